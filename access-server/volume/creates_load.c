@@ -167,7 +167,7 @@ static void forget_absent(struct volume *v, struct node *n)
 {
 	struct item *i, *next;
 
-	n->pins++;
+	node_hold(v, n);
 	DL_FOREACH_SAFE(n->items, i, next)
 		if (i->key[8] == ITEM_ENTRY && !i->ino && !i->unknown && i->believed_until <= v->now)
 			item_drop(v, i);

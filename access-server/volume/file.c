@@ -17,6 +17,8 @@ struct file *file_find(struct volume *v, uint64_t ino)
 	struct file *f;
 
 	HASH_FIND(hh, v->files, &ino, sizeof(ino), f);
+	if (f && f->dormant)
+		file_stir(f);
 	return f;
 }
 
@@ -47,6 +49,7 @@ struct file *file_get(struct volume *v, uint64_t ino)
 	repair_init(f);
 	stale_init(&f->stale);
 	HASH_ADD(hh, v->files, ino, sizeof(ino), f);
+	file_stir(f);
 	return f;
 }
 
@@ -81,6 +84,8 @@ void file_destroy(struct file *f)
 	 * its last recall is forgotten, so it is kept here for all unknown files. */
 	v->recall_unknown = MAX(v->recall_unknown, f->others_seq);
 	HASH_DEL(v->files, f);
+	if (!f->dormant)
+		DL_DELETE2(v->astir, f, astir_prev, astir_next);
 	mem_free(f);
 }
 
@@ -552,6 +557,7 @@ void file_run(struct file *f)
 {
 	enum lease_mode want;
 
+	CHECK(!f->dormant);
 	if (f->phase == PHASE_RECOVER && !f->recovery)
 		recovery_start(f); /* it was waiting for the map */
 	f->run_again = true;

@@ -78,11 +78,11 @@ static bool attr_on_way(struct file *f)
 
 static void sync_points(struct volume *v, struct vol_req *req)
 {
-	struct file *f, *next;
+	struct file *f;
 	unsigned n = 0, capacity = 0;
 	struct sync_point *point = NULL;
 
-	HASH_ITER(hh, v->files, f, next) {
+	FILES_ASTIR(v, f) {
 		bool dirty;
 
 		if (f->lease != LEASE_EXCLUSIVE)

@@ -280,6 +280,7 @@ void lease_granted(struct file *f, enum lease_mode mode, bool fresh)
 	CHECK(!f->records && !f->blocks);
 	CHECK(f->lease == LEASE_NONE && mode != LEASE_NONE);
 	CHECK(!f->recovery);
+	CHECK(!f->dormant);
 	f->phase = PHASE_IDLE;
 	f->lease = mode;
 	f->grant++;
@@ -559,12 +560,12 @@ static void file_session_ended(struct file *f, session_id_t old)
 
 void lease_session_ended(struct volume *v, session_id_t old)
 {
-	struct file *f, *next;
+	struct file *f;
 
 	/* Reclaims are sent in this order. Files that are open here come first. */
 	v->sessions_ended++;
 	for (unsigned all = 0; all < 2; all++) {
-		HASH_ITER(hh, v->files, f, next) {
+		FILES_ASTIR(v, f) {
 			if ((!all && !f->handles) || f->ended == v->sessions_ended)
 				continue;
 			f->ended = v->sessions_ended;
@@ -577,13 +578,13 @@ void lease_session_ended(struct volume *v, session_id_t old)
 
 /* No heartbeat was answered for a long time, and the session may end soon. The kernel has to drop all pages
  * now: requests are still served, so none of them keeps a page locked for long (trap A11). Cached attributes
- * expire by themselves. */
+ * expire by themselves, and pages of dormant files go when they are opened. */
 void lease_fencing(struct volume *v)
 {
-	struct file *f, *next;
+	struct file *f;
 
 	v->fence_told = true;
-	HASH_ITER(hh, v->files, f, next)
+	FILES_ASTIR(v, f)
 		if (f->phase == PHASE_IDLE && file_regular(f))
 			lease_inval_fronts(f);
 }

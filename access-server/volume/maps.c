@@ -22,9 +22,9 @@ static void on_map_timer(struct volume *v UNUSED, struct vol_timer *t)
 
 static void give_to_files(struct vol_map_entry *e)
 {
-	struct file *f, *next;
+	struct file *f;
 
-	HASH_ITER(hh, e->v->files, f, next)
+	FILES_ASTIR(e->v, f)
 		if (!f->map && f->have_attr && f->attr.map == e->version) {
 			file_set_map(f, e->map);
 			repair_kick(f, 0); /* it may be held for nothing else */

@@ -31,9 +31,10 @@ struct node;
 
 struct item {
 	UT_hash_handle hh;
-	struct item *prev, *next;         /* in node.items */
+	struct item *prev, *next;         /* in node.items, node.pages, or names.dropped */
 	struct item *lru_prev, *lru_next; /* in names.lru: least recently used first */
 	struct node *node;
+	uint64_t life;                    /* node.life when it was made; with another one it is dropped */
 	struct file *leads;               /* ENTRY that the kernel was told: the file whose `names` has it */
 	struct item *also_prev, *also_next;
 	nsec_t believed_until;              /* ENTRY: a front end may believe it until then */
@@ -60,6 +61,10 @@ struct node {
 	bool bare;            /* while leased: all its extended attributes are cached */
 	struct dir_load *load; /* set while its names are fetched and none is dropped (creates_load.c) */
 	unsigned pins;        /* operations under way that need it */
+	struct node *prev, *next; /* in names.pinned, while there are some */
+	uint64_t voids;       /* names.voids when it was last used */
+	uint64_t life;        /* how often its items went to names.dropped, */
+	unsigned dropped;     /* ... and how many are still there */
 	unsigned changing;    /* changes by this server that are under way */
 	uint64_t changes;     /* how many changes by this server have begun or ended */
 	uint64_t relisted;    /* how often all pages were dropped: answers under way are older */
@@ -91,6 +96,9 @@ struct names {
 		nsec_t at;
 	} contended[NAMES_CONTENDED];
 	struct node *nodes;
+	struct node *pinned;
+	struct item *dropped; /* they count for nothing, and are freed by the timer */
+	struct vol_timer freeing;
 	struct item *items;
 	struct item *lru;
 	unsigned n;
@@ -109,6 +117,7 @@ static inline struct names *names_of(struct volume *v)
 /* --- names_cache.c --- */
 struct node *node_find(struct volume *v, uint64_t ino);
 struct node *node_pin(struct volume *v, uint64_t ino); /* creates it if needed */
+void node_hold(struct volume *v, struct node *n);      /* pins it */
 void node_unpin(struct volume *v, struct node *n);     /* frees it if it is empty */
 /* Drops all items except the target of a symlink. */
 void node_drop(struct volume *v, struct node *n);
@@ -118,7 +127,6 @@ void node_lease(struct volume *v, struct node *n);
 /* For an inode that was just created here. A directory has no entries; `bare`: it has no extended
  * attributes. */
 void node_begin_new(struct volume *v, uint64_t ino, bool dir, bool bare);
-void names_drop_all(struct volume *v);
 void names_free_all(struct volume *v);
 
 struct item *item_find(struct volume *v, uint64_t ino, enum item_kind kind, struct span name);

@@ -387,7 +387,7 @@ static void take_moved(struct volume *v, uint64_t ino)
 	names_touch(v, ino);
 	if (!n)
 		return;
-	n->pins++;
+	node_hold(v, n);
 	node_drop_kind(v, n, ITEM_DIRENTS);
 	if (up)
 		item_drop(v, up);

@@ -177,24 +177,3 @@ void names_invalidated(struct volume *v, uint64_t cookie)
 		return;
 	}
 }
-
-/* Attributes and names in the kernel expire by themselves: they were never valid for longer than the shared
- * leases. */
-void names_shared_void(struct volume *v)
-{
-	struct file *f, *next;
-
-	names_of(v)->voids++;
-	v->shared_void_seq = v->recall_unknown = ++v->recall_seq; /* answers under way bring none */
-	/* These answers wait for a valid session, and then their attributes are too old. */
-	for (struct vol_req *req = v->done; req; req = rs(req)->next)
-		req->attr_valid = req->entry_valid = 0;
-	HASH_ITER(hh, v->files, f, next) {
-		f->meta = false;
-		f->attr_old = true;
-		if (f->acl_told && f->handles) /* else it has to look up the name, and drops it */
-			fronts_invalidate(v, f->ino, VOL_ATTRIBUTES_ONLY, 0);
-		f->acl_told = false;
-	}
-	names_drop_all(v);
-}

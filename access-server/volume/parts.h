@@ -28,6 +28,13 @@ void file_requeue(struct file *f, struct vol_req *req); /* the request starts ag
 bool file_idle(const struct file *f);
 bool file_unused(const struct file *f); /* nothing but what front ends know keeps it */
 
+/* --- dormant.c --- */
+#define FILES_ASTIR(v, f) DL_FOREACH2((v)->astir, f, astir_next) /* all but those that nothing uses */
+bool file_quiet(const struct file *f); /* unused, and nothing is under way or due for it */
+void file_expire(struct file *f);      /* its shared leases, on data and metadata, are over */
+void file_stir(struct file *f);        /* it is new, or was dormant */
+void dormant_tick(struct volume *v);
+
 /* --- ops: each tries at once; false: it cannot yet, keep it waiting (something will call
  * file_run()); true: it is taken over or completed. */
 enum need op_need(const struct file *f, const struct vol_req *req);

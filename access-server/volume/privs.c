@@ -36,7 +36,7 @@ void privs_killed(struct file *f)
 
 	if (!n)
 		return;
-	n->pins++;
+	node_hold(f->v, n);
 	node_drop_kind(f->v, n, ITEM_XATTR);
 	node_drop_kind(f->v, n, ITEM_XATTR_LIST);
 	node_unpin(f->v, n);

@@ -53,9 +53,9 @@ static void take_told(struct volume *v)
 /* Files read here whose replicas are known to lag. */
 static void take_wanted(struct volume *v)
 {
-	struct file *f, *next;
+	struct file *f;
 
-	HASH_ITER(hh, v->files, f, next)
+	FILES_ASTIR(v, f)
 		if (f->wants_repair && f->behinds && places(v) > 0)
 			(void)taken_add(v, &v->repairs, f->ino);
 }

@@ -4,11 +4,11 @@
 
 void vol_give_back(struct volume *v)
 {
-	struct file *f, *next;
+	struct file *f;
 
 	vol_enter(v);
 	creates_give_back(v);
-	HASH_ITER(hh, v->files, f, next) {
+	FILES_ASTIR(v, f) {
 		if (f->lease == LEASE_EXCLUSIVE && f->phase == PHASE_IDLE)
 			give_back(f, LEASE_NONE);
 	}
@@ -20,7 +20,7 @@ bool vol_gave_back(const struct volume *v)
 
 	if (!creates_gave_back(v))
 		return false;
-	for (f = v->files; f; f = f->hh.next) {
+	FILES_ASTIR(v, f) {
 		if (f->lease == LEASE_EXCLUSIVE || f->phase == PHASE_RELEASE)
 			return false;
 	}

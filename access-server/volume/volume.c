@@ -109,6 +109,8 @@ struct volume *vol_new(struct env *env, struct session *session, const struct vo
 		v->config.dirents_bytes = NAMES_DIRENTS_BYTES;
 	if (v->config.turn_blocks == 0)
 		v->config.turn_blocks = TURN_BLOCKS;
+	if (v->config.turn_items == 0)
+		v->config.turn_items = TURN_ITEMS;
 	if (v->config.held_max == 0)
 		v->config.held_max = HELD_MAX;
 	if (v->config.repairs_max == 0 || v->config.repairs_max > REPAIRS_MAX)
@@ -170,28 +172,21 @@ bool vol_session_valid(struct volume *v)
 	return VOL_BUG(v, VOLUME_BUG_SERVES_LAPSED) || session_valid(v->session);
 }
 
-/* There may be very many, and nobody uses pages of a file that is not open: the next open drops them. */
-static void void_file(struct file *f)
-{
-	if (f->lease != LEASE_SHARED)
-		return;
-	if (f->handles || f->phase != PHASE_IDLE || f->inval_cookie) {
-		lease_drop_shared(f);
-		return;
-	}
-	f->lease = LEASE_NONE;
-	f->cache_suspect |= f->front_caches;
-}
-
+/* Attributes and names in the kernel expire by themselves: they were never valid for longer than the shared
+ * leases. */
 static void shared_void(struct volume *v)
 {
-	struct file *f, *next;
+	struct file *f;
 
 	v->shared_until = 0;
 	if (VOL_BUG(v, VOLUME_BUG_SERVES_LAPSED))
 		return;
-	HASH_ITER(hh, v->files, f, next)
-		void_file(f);
+	v->shared_void_seq = v->recall_unknown = ++v->recall_seq; /* answers under way bring none */
+	/* These answers wait for a valid session, and then their attributes are too old. */
+	for (struct vol_req *req = v->done; req; req = rs(req)->next)
+		req->attr_valid = req->entry_valid = 0;
+	FILES_ASTIR(v, f)
+		file_expire(f);
 	names_shared_void(v);
 }
 
@@ -633,6 +628,7 @@ nsec_t vol_tick(struct volume *v, nsec_t now UNUSED)
 	vol_sync_check(v);
 	deliver(v);
 	reap(v);
+	dormant_tick(v);
 	blocks_evict(v);
 	lease_bound(v);
 	/* Requests that wait for a valid session need no timer: a heartbeat's answer wakes them. */

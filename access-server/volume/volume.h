@@ -74,6 +74,8 @@ enum volume_bug {
 	VOLUME_BUG_LIST_SKIPS = 1ll << 56, /* a listing goes on one place behind the end of its last page */
 	VOLUME_BUG_LIST_OLD = 1ll << 54, /* P3: a listing begins with what was read for an earlier one */
 	VOLUME_BUG_AHEAD_KEPT = 1ll << 55, /* P3: attributes asked for ahead stay when the file changes */
+	VOLUME_BUG_DORMANT_KEPT = 1ll << 57, /* P3: shared leases of unused files do not expire */
+	VOLUME_BUG_NAMES_KEPT = 1ll << 58, /* P3: ... or those of unused directories */
 };
 
 struct volume_config {
@@ -93,6 +95,7 @@ struct volume_config {
 	unsigned held_max;               /* exclusive leases on unused files; default 20000 */
 	unsigned exceptions_max;         /* exceptions in one CLOSE; default 65536, which core servers accept */
 	unsigned turn_blocks;            /* blocks that recovery decides without a pause; default 4096 */
+	unsigned turn_items;             /* cached names that are freed without a pause; default 4096 */
 	uint32_t dirents_bytes;          /* of a directory are asked for at once; default 256 KiB */
 	uint64_t bugs;                   /* enum volume_bug */
 };

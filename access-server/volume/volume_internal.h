@@ -20,6 +20,7 @@
 #define ERRORS_MAX 1024 /* files that are kept only to report an error */
 #define HELD_MAX 20000       /* exclusive leases that are kept while nobody uses the files */
 #define TURN_BLOCKS 4096
+#define TURN_ITEMS 4096
 #define EXCEPTIONS_MAX 65536 /* what a core server accepts in one CLOSE */
 #define MOVERS_MAX 16   /* files whose replicas are moved at the same time, without being in use */
 #define REPAIRS_MAX 32  /* the same for files that are repaired */
@@ -284,6 +285,9 @@ struct file {
 	struct file *lru_prev, *lru_next; /* in volume.held_lru: exclusive leases, least recently used first */
 	bool in_lru;
 	bool releasing;                   /* on its way back because there are too many (lease_bound()) */
+	struct file *astir_prev, *astir_next; /* in volume.astir, unless it is */
+	bool dormant;                     /* ... dormant (dormant.c), */
+	uint64_t dormant_seq;             /* since volume.recall_seq was this */
 	bool reap;                        /* in volume.reap */
 	struct file *reap_next;
 	bool cache_suspect;               /* front ends were told to drop pages and have not answered */
@@ -393,6 +397,8 @@ struct volume {
 	struct creates *creates;    /* creates.c */
 
 	struct file *files;
+	struct file *astir;         /* those that may be in use (dormant.c), */
+	uint64_t astir_looks;       /* and how many of them are to be looked at */
 	struct file *invals;
 	unsigned sessions_ended;
 	bool fence_told;            /* the kernel was told to drop all pages: the session may end */

@@ -49,6 +49,9 @@ class Loads:
             load()
         self.problems += b.problems
 
+    def look(self):
+        subprocess.run(["ls", "-l", self.files[self.other]], stdout=subprocess.DEVNULL, check=True)
+
     def leader_moves(self):
         """To where files are made, and others changed."""
         def work():
@@ -61,10 +64,24 @@ class Loads:
         self.beside(f"{FILES} files are made and the leader follows", work)
 
     def listing(self):
+        self.beside(f"ls -l of {FILES} files", self.look)
+
+    def change(self):
+        """Of the directory that was listed: its names are recalled."""
+        self.look()
+        self.beside(f"a directory of {FILES} known files changes", lambda: os.mkdir(f"{self.files[self.home]}/one-more"))
+
+    def leader_dies(self):
+        """All shared leases of a server that knows all files run out."""
+        self.look()
+        leader = wait_for("a leader of the catalog", self.cluster.leader)
+
         def work():
-            for _ in range(2):
-                subprocess.run(["ls", "-l", self.files[self.other]], stdout=subprocess.DEVNULL, check=True)
-        self.beside(f"ls -l of {FILES} files", work)
+            leader.kill()
+            os.rmdir(f"{self.files[self.home]}/one-more")
+            leader.start()
+            self.cluster.wait_healthy()
+        self.beside(f"the leader dies, and a server knows {FILES} files", work)
 
     def normal_stop(self):
         """Of a server that knows all files, and holds some."""
@@ -121,15 +138,17 @@ class Loads:
                     [s for s in self.cluster.sites if s != self.home])
 
 
-LOADS = [name for name in vars(Loads) if name not in ("beside",) and not name.startswith("_")]
+LOADS = [name for name in vars(Loads) if name not in ("beside", "look") and not name.startswith("_")]
 
 
 def test(cluster):
     cluster.start()
     cluster.wait_healthy()
-    fill(cluster, CATALOG_MIB)
+    names = os.environ.get("LOADS", " ".join(LOADS)).split()
+    if "hint_catches_up" in names:
+        fill(cluster, CATALOG_MIB)
     loads = Loads(cluster)
-    for name in os.environ.get("LOADS", " ".join(LOADS)).split():
+    for name in names:
         getattr(loads, name)()
     if loads.problems:
         raise Failure("; ".join(loads.problems))

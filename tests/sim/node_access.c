@@ -133,6 +133,7 @@ void access_start(struct node *n)
 	        .repairs_max = n->c->shape.repairs_max,
 	        .exceptions_max = n->c->shape.exceptions_max,
 	        .turn_blocks = n->c->shape.exceptions_max ? 1 : 0,
+	        .turn_items = n->c->shape.seed % 2 ? 1 : 0,
 	        .dirents_bytes = n->c->shape.lists ? 1 : 0, /* as few as there can be */
 	        .hold_after = n->c->shape.hold_after,
 	        .load_max = n->c->shape.load_max,

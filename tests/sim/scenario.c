@@ -135,6 +135,8 @@ const struct scenario scenarios[] = {
         {"p4-removed", "... or not", shape_creates, scenario_p4_removed},
         {"p3-removed", "others who look for them", shape_creates, scenario_p3_removed},
         {"p3-parent", "\"..\" of a directory that another site moved", shape_three_sites, scenario_p3_parent},
+        {"p3-unused", "leases run out on what nobody has used for a while", shape_three_sites,
+         scenario_p3_unused},
         {"p3-emptied", "a tree that one site empties, and others use", shape_creates, scenario_p3_emptied},
         {"p3-links", "others who know how many names a file had", shape_creates, scenario_p3_links},
         {"p3-links-asked", "... or ask", shape_creates, scenario_p3_links_asked},
