@@ -397,7 +397,7 @@ bool vol_recalled_since(struct volume *v, uint64_t ino, uint64_t seq)
 {
 	struct file *f = file_find(v, ino);
 
-	return (f && f->recall_seq > seq) || v->recall_unknown > seq;
+	return (f && f->recall_seq > seq) || v->recall_unknown > seq || spared_since(v, ino, seq);
 }
 
 /* A leader that was replaced, but has not noticed yet, may answer (hint-server/quorum/at_once.c). Its answer

@@ -287,6 +287,7 @@ nsec_t names_note_told(struct volume *v, const struct vol_req *req, struct item 
 	nsec_t valid = front_remembers(req) ? names_entry_valid(v, i->node) : 0;
 
 	i->believed_until = MAX(i->believed_until, v->now + valid);
+	i->node->believed_until = MAX(i->node->believed_until, i->believed_until);
 	if (valid > 0)
 		item_lead(v, i);
 	return valid;

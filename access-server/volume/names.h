@@ -60,6 +60,7 @@ struct node {
 	bool whole;           /* while leased: all its entries are cached */
 	bool bare;            /* while leased: all its extended attributes are cached */
 	struct dir_load *load; /* set while its names are fetched and none is dropped (creates_load.c) */
+	nsec_t believed_until; /* the latest of its entries */
 	unsigned pins;        /* operations under way that need it */
 	struct node *prev, *next; /* in names.pinned, while there are some */
 	uint64_t voids;       /* names.voids when it was last used */

@@ -35,6 +35,12 @@ void file_expire(struct file *f);      /* its shared leases, on data and metadat
 void file_stir(struct file *f);        /* it is new, or was dormant */
 void dormant_tick(struct volume *v);
 
+/* --- rest.c, spare.c --- */
+bool file_believed(const struct file *f); /* a front end may still believe its attributes, or a name of it */
+void spare_check_arrived(struct volume *v, const struct msg *m);
+bool spared_since(const struct volume *v, uint64_t ino, uint64_t seq); /* seq: a vol_recall_seq() */
+void spares_free(struct volume *v);
+
 /* --- ops: each tries at once; false: it cannot yet, keep it waiting (something will call
  * file_run()); true: it is taken over or completed. */
 enum need op_need(const struct file *f, const struct vol_req *req);

@@ -11,7 +11,7 @@
 
 #define RUN_OUT (100 * NSEC_MSEC) /* the kernel counts in jiffies, and from when it reads the answer */
 
-static bool is_believed(const struct file *f)
+bool file_believed(const struct file *f)
 {
 	const struct item *i;
 
@@ -32,7 +32,7 @@ bool vol_rest(struct volume *v, struct front *front, uint64_t ino)
 	if (!f)
 		return true;
 	/* Answers that wait may tell the front end more. */
-	if (v->done || v->fenced || f->reap || f->known != front->bit || !file_unused(f) || is_believed(f))
+	if (v->done || v->fenced || f->reap || f->known != front->bit || !file_unused(f) || file_believed(f))
 		return false;
 	if (f->gone || f->unlinked_at || f->orphan_of || f->error || f->in_doubt || f->recalled)
 		return false;

@@ -150,6 +150,7 @@ void vol_free(struct volume *v)
 	req_calls_free(v);
 	afar_free(v);
 	holder_free(v);
+	spares_free(v);
 	timers_free(v);
 	mem_free(v);
 }
@@ -565,6 +566,9 @@ void vol_recv(struct volume *v, const struct msg *m)
 		break;
 	case MSG_TYPE_orphan_check:
 		on_orphan_check(v, m);
+		break;
+	case MSG_TYPE_spare_check:
+		spare_check_arrived(v, m);
 		break;
 	case MSG_TYPE_lock_ready:
 		locks_ready(v, &m->lock_ready);

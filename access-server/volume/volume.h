@@ -76,6 +76,7 @@ enum volume_bug {
 	VOLUME_BUG_AHEAD_KEPT = 1ll << 55, /* P3: attributes asked for ahead stay when the file changes */
 	VOLUME_BUG_DORMANT_KEPT = 1ll << 57, /* P3: shared leases of unused files do not expire */
 	VOLUME_BUG_NAMES_KEPT = 1ll << 58, /* P3: ... or those of unused directories */
+	VOLUME_BUG_SPARED_KEPT = 1ll << 59, /* P3: a lease is used after the leader was told that it is not */
 };
 
 struct volume_config {

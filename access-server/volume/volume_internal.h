@@ -411,6 +411,7 @@ struct volume {
 	uint64_t next_cookie;
 	uint64_t newest_ino;        /* the highest number of an inode that the catalog has told of */
 	uint64_t recall_seq, recall_unknown;
+	struct spares *spares;    /* spare.c; NULL: none were given up yet */
 	uint64_t shared_void_seq; /* recall_seq when shared leases last expired */
 	uint64_t unknown_id;      /* like file.recalled_id, for all files that are not in memory */
 	uint64_t taken_seq;       /* vol_recall_seq() when take_unknown() last asked for a lease */

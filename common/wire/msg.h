@@ -17,7 +17,7 @@
 #include "common/wire/status.h"
 #include "common/wire/values.h"
 
-#define WIRE_VERSION 24
+#define WIRE_VERSION 25
 #define WIRE_HEADER_BYTES 48
 #define WIRE_BODY_BYTES_MAX (4u << 20)
 #define WIRE_PAYLOAD_BYTES_MAX (1u << BLOCK_SHIFT_MAX)
@@ -91,6 +91,8 @@
 	M(peer_attr_reply, 68, MSG_HOLDER_ATTR_REPLY) \
 	M(mapped, 69, MSG_MAPPED) /* a program there stores to a mapping of the file */ \
 	M(mapped_elsewhere, 70, MSG_MAPPED_ELSEWHERE) /* and so does a program on another server */ \
+	M(spare_check, 71, MSG_INOS) /* are the shared leases on these needed? SPARE_CHECK_MAX at most */ \
+	M(spare_answer, 72, MSG_INOS) /* those that were given up */ \
 	MSG_QUERIES(M) \
 	MSG_CHANGES(M, M) \
 	/* --- catalog: replies --- */ \

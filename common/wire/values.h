@@ -57,6 +57,7 @@ enum inode_state {
 #define REFUSED_FILE_BYTES 10 /* u64 ino, u16 status */
 #define OP_SHOWN_BYTES 28 /* of one server in op_shown and op_release */
 #define Q_INODES_MAX 1024 /* asked for at once */
+#define SPARE_CHECK_MAX 1024
 /* Of the question q_files, for each file: u64 id, u64 its seal at the asker, u64 the map by which the asker
  * has no block of it but those that belong there; 0: it does not know. */
 #define Q_FILES_BYTES 24

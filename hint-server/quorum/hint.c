@@ -223,7 +223,6 @@ void hint_lose(struct hint *h, bool tell)
 	if (tell)
 		beats_refuse(h);
 	sessions_clear(h);
-	leases_clear(h);
 	snapshots_stop(h->snapshots);
 	grace_lost(h);
 	h->leader = h->ready = false;
@@ -381,6 +380,7 @@ nsec_t hint_tick(struct hint *h, nsec_t now)
 	if (h->in_batch && now >= h->batch_since + COMMIT_AFTER)
 		commit(h);
 	leave(h);
+	next = MIN(next, leftovers_tick(h, now));
 	if (h->in_batch && !kv_committing(h->kv) && !room_stuck(h))
 		next = MIN(next, h->batch_since + COMMIT_AFTER);
 	if (h->leader)

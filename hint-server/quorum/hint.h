@@ -61,6 +61,7 @@ enum hint_bug {
 	HINT_BUG_OVERTAKEN = 1ll << 37,  /* A8: registrations of one server overtake each other */
 	HINT_BUG_COUNTER_BACK = 1ll << 38, /* A8: a late word sets an access server's counter back */
 	HINT_BUG_FULL_KEPT = 1ll << 39,  /* P8: a new leader takes voters for full that once were */
+	HINT_BUG_SPARED_ANEW = 1ll << 51, /* P3: a lease that was spared once ends though granted again */
 	HINT_BUG_PLACES_COUNTED = 1ll << 50, /* a listing goes on after as many entries as it had */
 	HINT_BUG_FIRST_ANYWHERE = 1ll << 31, /* P6: the first files are placed before all sites have come */
 };
@@ -87,7 +88,7 @@ struct hint_config {
 	uint64_t snapshot_entries;     /* log entries between snapshots; default 16384 */
 	uint64_t reserve_bytes;        /* reserved in the file system for the catalog to grow; default 8 MiB */
 	unsigned requests_max;         /* waiting at the same time; default 16384 */
-	unsigned holds_max;            /* shared leases of a session; default 262144 */
+	unsigned holds_max;            /* shared leases of a session; default 393216 */
 	uint64_t log_bytes;            /* of the voter's log file at least; default 64 MiB */
 	char snapshot_dir[256];        /* "" : snapshots in memory (simulator) */
 	uint64_t bugs;                  /* enum hint_bug */

@@ -112,6 +112,9 @@ static void recv_for_leader(struct hint *h, const struct msg *m)
 	case MSG_TYPE_recall_ack:
 		lease_ack(h, m);
 		break;
+	case MSG_TYPE_spare_answer:
+		spares_answer(h, m);
+		break;
 	case MSG_TYPE_holder_attr_reply:
 		query_attr_reply(h, m);
 		break;

@@ -17,8 +17,8 @@
 #include <utlist.h>
 
 #define REQUESTS_MAX 16384
-#define HOLDS_MAX 262144                 /* of a session; past 7/8 the oldest are recalled, */
-#define HOLDS_LEAVING 64                /* recalled at the same time */
+#define HOLDS_MAX 393216               /* of a session, two for a file. See spares.c; past 7/8 the oldest */
+#define HOLDS_LEAVING 64               /* ... are recalled, so many at a time */
 #define RECALL_RESEND (100 * NSEC_MSEC)
 #define REPAIRS_MAX 64                 /* files in one answer */
 #define LEASE_HOLD_MIN (2 * NSEC_MSEC) /* under contention: time for a few operations */
@@ -42,6 +42,8 @@ struct sess {
 	nsec_t shared_until;            /* its shared leases are certainly over then */
 	struct hold *holds;
 	unsigned n_holds, n_recalled;
+	unsigned spares_due;            /* holds to ask about (spares.c) */
+	struct sess *next_ended;        /* in hint.leftovers */
 	struct msg_heartbeat stats;
 	nsec_t clock_ahead;             /* its clock compared with ours, when last heard */
 	uint64_t *unlogged;             /* by slot: seq of the last request granted a shared lease; or NULL */
@@ -58,6 +60,7 @@ struct hold {
 	nsec_t granted_at;
 	uint64_t recall;                /* id of the recall; 0: none */
 	nsec_t recalled_at, resend_at;
+	uint64_t spare_check;           /* id of the last one since it was granted; 0: none */
 };
 
 /* What the leader knows of an inode's leases beyond the catalog. */
@@ -234,6 +237,12 @@ struct hint {
 		bool known;             /* as leader: grace_until is set by the answers of a majority */
 		uint64_t over;          /* no shared lease of this term or an earlier one is valid */
 	} grace;
+
+	struct leftovers {
+		struct sess *sessions;  /* that have ended, with their holds */
+		struct ilease *inodes;  /* of earlier leaderships, linked by hh.next */
+		nsec_t due;
+	} leftovers;
 
 	/* On the leader only. */
 	bool leader, ready;
@@ -435,14 +444,21 @@ void lease_ack(struct hint *h, const struct msg *m);
 void lease_holder_changed(struct hint *h, uint64_t ino);
 bool lease_others(struct hint *h, uint64_t ino, session_id_t mine); /* others share its data, or wait for it */
 void lease_ask_back(struct hint *h, uint64_t ino, session_id_t holder); /* though nobody else needs it */
-void lease_drop_session(struct hint *h, struct sess *s);
-void leases_clear(struct hint *h);
+void hold_drop(struct hint *h, struct hold *d);          /* lease_maybe_free() comes next */
 nsec_t leases_tick(struct hint *h, nsec_t now);
 void leases_shift(struct hint *h, nsec_t late);
 /* Outstanding recalls of a session, as records for a heartbeat reply. */
 unsigned lease_recalls(struct hint *h, struct sess *s, uint8_t *out, unsigned max);
 /* A recall is overdue: the session's heartbeats are not answered (trap B3). */
 bool lease_overdue(const struct hint *h, const struct sess *s);
+
+/* --- spares.c, leftovers.c --- */
+void spares_count(struct hint *h, struct sess *s);       /* it is about to get one more hold */
+void spares_answer(struct hint *h, const struct msg *m);
+void leftovers_of_session(struct hint *h, struct sess *s); /* takes ownership of it */
+void leftovers_of_leadership(struct hint *h);            /* all sessions and leases */
+nsec_t leftovers_tick(struct hint *h, nsec_t now);
+void leftovers_free(struct hint *h);
 
 /* --- locks (requests.c) --- */
 /* A lock was refused, and its caller waits. False: it would wait for ever, EDEADLK. */

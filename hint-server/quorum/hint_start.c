@@ -331,6 +331,7 @@ void hint_free(struct hint *h)
 		return;
 	if (h->voter && h->leader)
 		hint_lose(h, false);
+	leftovers_free(h);
 	if (h->snapshots) {
 		snapshots_stop(h->snapshots);
 		kv_copy_wait(h->kv); /* it writes to memory that is freed below */

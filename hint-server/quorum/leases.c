@@ -48,7 +48,7 @@ static void recall_end(struct hint *h, struct hold *d)
 	h->dirty = true;
 }
 
-static void hold_drop(struct hint *h, struct hold *d)
+void hold_drop(struct hint *h, struct hold *d)
 {
 	struct sess *s = d->sess;
 
@@ -67,32 +67,6 @@ static void ex_clear(struct hint *h, struct ilease *il)
 	DL_DELETE2(h->ex_recalled, il, ex_prev, ex_next);
 	il->ex_id = 0;
 	il->ex_from = 0;
-}
-
-void lease_drop_session(struct hint *h, struct sess *s)
-{
-	struct hold *d, *tmp;
-
-	DL_FOREACH_SAFE2(s->holds, d, tmp, s_next) {
-		struct ilease *il = d->il;
-
-		hold_drop(h, d);
-		lease_maybe_free(h, il);
-	}
-	CHECK(s->n_holds == 0 && s->n_recalled == 0);
-}
-
-void leases_clear(struct hint *h)
-{
-	struct ilease *il, *tmp;
-
-	HASH_ITER(hh, h->ileases, il, tmp) {
-		while (il->holds)
-			hold_drop(h, il->holds);
-		ex_clear(h, il);
-		HASH_DEL(h->ileases, il);
-		mem_free(il);
-	}
 }
 
 static void send_recall(struct hint *h, const struct sess *s, uint64_t ino, uint8_t what, uint8_t to,
@@ -140,7 +114,7 @@ static struct hold *hold_find(struct ilease *il, const struct sess *s, unsigned 
 	return NULL;
 }
 
-/* A session that looks at more and more inodes gives back its oldest leases. */
+/* A session that does not spare enough of its leases has to give back the oldest. */
 static void make_room(struct hint *h, struct sess *s)
 {
 	unsigned max = h->config.holds_max;
@@ -167,11 +141,13 @@ static void note(struct hint *h, struct sess *s, uint64_t ino, unsigned what)
 		if (d) {
 			/* an answer to an earlier recall is not about this grant */
 			recall_end(h, d);
+			d->spare_check = 0;
 			DL_DELETE2(s->holds, d, s_prev, s_next);
 			DL_APPEND2(s->holds, d, s_prev, s_next);
 			d->granted_at = hint_now(h);
 			continue;
 		}
+		spares_count(h, s);
 		d = mem_new(sizeof(*d));
 		d->sess = s;
 		d->il = il;

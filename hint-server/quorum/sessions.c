@@ -46,10 +46,8 @@ void sess_gone(struct hint *h, session_id_t id)
 	if (!s)
 		return;
 	absent_add(h, id);
-	lease_drop_session(h, s);
 	HASH_DEL(h->sessions, s);
-	mem_free(s->unlogged);
-	mem_free(s);
+	leftovers_of_session(h, s);
 	h->dirty = true;
 }
 
@@ -134,15 +132,9 @@ void sessions_load(struct hint *h)
 
 void sessions_clear(struct hint *h)
 {
-	struct sess *s, *tmp;
 	struct beat *b, *next;
 
-	HASH_ITER(hh, h->sessions, s, tmp) {
-		lease_drop_session(h, s);
-		HASH_DEL(h->sessions, s);
-		mem_free(s->unlogged);
-		mem_free(s);
-	}
+	leftovers_of_leadership(h);
 	DL_FOREACH_SAFE(h->beats, b, next) {
 		DL_DELETE(h->beats, b);
 		mem_free(b);

@@ -46,7 +46,7 @@ void run_shape(struct shape *s, const struct run_options *o)
 	        .think = (nsec_t)(5 + random_below(&r, 60)) * NSEC_MSEC,
 	        .disk_bytes = 64u << 20,
 	        .requests_max = o->seed % 4 == 2 ? 6 : 0,
-	        .holds_max = o->seed % 14 == 0 ? 5 : 0,
+	        .holds_max = o->seed % 14 == 0 ? 5 : o->seed % 14 == 9 ? 16 : 0,
 	        .exceptions_max = o->seed % 3 == 2 ? 2 : 0,
 	        .lists = !o->scenario && (o->lists || o->seed % 10 == 0 || o->seed % 5 == 3),
 	        .long_names = o->seed % 3 > 0,

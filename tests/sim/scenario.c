@@ -137,6 +137,7 @@ const struct scenario scenarios[] = {
         {"p3-parent", "\"..\" of a directory that another site moved", shape_three_sites, scenario_p3_parent},
         {"p3-unused", "leases run out on what nobody has used for a while", shape_three_sites,
          scenario_p3_unused},
+        {"p3-spared", "or are given up, because there are too many", shape_few_holds, scenario_p3_spared},
         {"p3-emptied", "a tree that one site empties, and others use", shape_creates, scenario_p3_emptied},
         {"p3-links", "others who know how many names a file had", shape_creates, scenario_p3_links},
         {"p3-links-asked", "... or ask", shape_creates, scenario_p3_links_asked},

@@ -185,6 +185,8 @@ void scenario_p4_removed(struct cluster *c);
 void scenario_p3_removed(struct cluster *c);
 void scenario_p3_parent(struct cluster *c);
 void scenario_p3_unused(struct cluster *c);
+void shape_few_holds(struct shape *s);
+void scenario_p3_spared(struct cluster *c);
 void scenario_p3_emptied(struct cluster *c);
 void scenario_p3_links(struct cluster *c);
 void scenario_p3_links_asked(struct cluster *c);

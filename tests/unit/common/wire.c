@@ -229,7 +229,7 @@ Test(wire, the_layout_is_that_of_its_version)
 {
 	const uint64_t hash = hash64(layout, sizeof(layout));
 
-	cr_assert_eq(WIRE_VERSION, 24, "write the new layout's hash here");
-	cr_assert_eq(hash, UINT64_C(0x0b05853b5ec4689f), "messages have changed, hash %#lx: raise "
+	cr_assert_eq(WIRE_VERSION, 25, "write the new layout's hash here");
+	cr_assert_eq(hash, UINT64_C(0xbde517c17b50a9b2), "messages have changed, hash %#lx: raise "
 	             "WIRE_VERSION; add an op_ instead of changing one", hash);
 }

@@ -297,21 +297,32 @@ void world_down(void)
 
 /* --- the leader's answers --- */
 
-bool orphan_given_up(uint64_t ino)
+/* True if the question about one inode is answered. */
+static bool answers(enum msg_type type, uint64_t ino, enum msg_type answer)
 {
-	struct msg m = {.type = MSG_TYPE_orphan_check};
+	struct msg m = {.type = type};
 	uint8_t bytes[8];
 	bool answered;
 
 	put_u64le(bytes, ino);
-	m.orphan_check.session = w.given;
+	m.orphan_check.session = w.given; /* both have the same fields */
 	m.orphan_check.inos = (struct span){bytes, sizeof(bytes)};
 	w.len = 0;
 	receive(&m);
-	answered = w.len > 0 && strstr(w.trace, "orphan_answer");
+	answered = w.len > 0 && strstr(w.trace, msg_type_name(answer));
 	w.len = 0;
 	w.trace[0] = '\0';
 	return answered;
+}
+
+bool orphan_given_up(uint64_t ino)
+{
+	return answers(MSG_TYPE_orphan_check, ino, MSG_TYPE_orphan_answer);
+}
+
+bool spared(uint64_t ino)
+{
+	return answers(MSG_TYPE_spare_check, ino, MSG_TYPE_spare_answer);
 }
 
 struct asked *find_asked(enum msg_type type)

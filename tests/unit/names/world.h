@@ -66,6 +66,8 @@ void answer_lock(enum status status, uint8_t type);
 void recall_meta(uint64_t ino, uint64_t id);
 /* The leader asks who uses an inode without names: nobody here. */
 bool orphan_given_up(uint64_t ino);
+/* The leader asks whether the leases on the inode are needed. True: they were given up. */
+bool spared(uint64_t ino);
 void lock_ready(uint64_t ino, uint64_t owner);
 
 /* Requests: each prints "done NAME rc ..." when it completes. */
