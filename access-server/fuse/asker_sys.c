@@ -5,9 +5,11 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <sys/wait.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -74,6 +76,28 @@ static void wait_for_lock(int fd)
 		errno = 0;
 }
 
+/* Unlike mount(2), this leaves all options as they are. Another mount may cover ours. */
+static int remount(const char *path, dev_t device)
+{
+	int root = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC), fs = -1, rc = 0;
+	struct statx st;
+
+	if (root < 0)
+		return -errno;
+	if (statx(root, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &st) < 0)
+		rc = -errno;
+	else if (makedev(st.stx_dev_major, st.stx_dev_minor) != device)
+		rc = -EXDEV;
+	else if ((fs = fspick(root, "", FSPICK_EMPTY_PATH | FSPICK_CLOEXEC)) < 0)
+		rc = -errno;
+	close(root);
+	if (fs < 0)
+		return rc;
+	rc = fsconfig(fs, FSCONFIG_CMD_RECONFIGURE, NULL, NULL, 0) < 0 ? -errno : 0;
+	close(fs);
+	return rc;
+}
+
 static void answer(const char *path, struct asked *q)
 {
 	int fd = open_inode(path, q->ino);
@@ -106,7 +130,10 @@ static void NORETURN serve(const char *path, uint32_t by, int questions, int ans
 	dup2(answers, 1);
 	close_range(2, ~0u, 0); /* above all the FUSE connection */
 	while (read(0, &q, sizeof(q)) == sizeof(q)) {
-		answer(path, &q);
+		if (q.what == ASK_FORGET)
+			q.rc = remount(path, q.size);
+		else
+			answer(path, &q);
 		q.by = by;
 		if (write(1, &q, sizeof(q)) != sizeof(q))
 			break;

@@ -189,7 +189,7 @@ nsec_t fs_watch(struct fs *fs, nsec_t now)
 	struct call *c, *next;
 
 	due = MIN(due, MIN(background_watch(fs, now), MIN(appends_watch(fs, now), recalls_watch(fs, now))));
-	due = MIN(due, MIN(looks_watch(fs, now), known_watch(fs, now)));
+	due = MIN(due, MIN(looks_watch(fs, now), MIN(known_watch(fs, now), forget_watch(fs, now))));
 	if (!fs->watched)
 		return due;
 	if (now < fs->watch_at)

@@ -228,6 +228,9 @@ struct fs {
 	struct resting resting;      /* inodes that the kernel knows as well, but has not used for a while */
 	nsec_t rest_at;              /* when to look for more of them */
 	unsigned fruitless;          /* how many were looked at in vain since the last */
+	struct forgotten *forgotten; /* forget_sys.c: inodes that the kernel has forgotten, but not yet we */
+	uint64_t forget_above;       /* when it knows more than that, it is made to forget */
+	bool remounting;
 	struct call *calls;
 	struct writeback *writebacks;
 	unsigned unanswered;         /* how many writebacks the kernel still waits for */
@@ -325,6 +328,12 @@ struct known *known_find(struct fs *fs, uint64_t ino); /* NULL: the kernel does 
 bool known_has(void *ctx, uint64_t ino);               /* as front_ops.knows */
 nsec_t known_watch(struct fs *fs, nsec_t now);         /* lets some rest; when to call it again */
 int fs_errno(int rc); /* a positive number that the kernel accepts */
+
+/* forget_sys.c. The first on any thread, the others on the loop. */
+void forget_post(struct fs *fs, const struct fuse_forget_data *items, size_t n);
+void forget_remounted(struct fs *fs, int rc);          /* an asker's answer to ASK_FORGET */
+nsec_t forget_watch(struct fs *fs, nsec_t now);
+void forget_free(struct fs *fs);
 
 /* writeback_sys.c, on the loop. */
 void writeback_begin(struct call *c);       /* answers the kernel if there is memory; the call itself goes on */

@@ -33,30 +33,9 @@ static void op_lookup(fuse_req_t fuse, fuse_ino_t dir, const char *name)
 	call_post(call_named(fuse, VOL_LOOKUP, dir, name, 0), reply_entry);
 }
 
-struct forget_letter {
-	struct letter letter;
-	struct fs *fs;
-	size_t n;
-	struct fuse_forget_data item[];
-};
-
-static void deliver_forget(struct letter *letter)
-{
-	struct forget_letter *f = container_of(letter, struct forget_letter, letter);
-
-	for (size_t i = 0; i < f->n; i++)
-		known_forget(f->fs, f->item[i].ino, f->item[i].nlookup);
-	mem_free(f);
-}
-
 static void op_forget_multi(fuse_req_t fuse, size_t n, struct fuse_forget_data *items)
 {
-	struct forget_letter *f = mem_new(sizeof(*f) + n * sizeof(*items));
-
-	f->fs = fuse_req_userdata(fuse);
-	f->n = n;
-	memcpy(f->item, items, n * sizeof(*items));
-	fs_post(f->fs, &f->letter, deliver_forget);
+	forget_post(fuse_req_userdata(fuse), items, n);
 	fuse_reply_none(fuse);
 }
 

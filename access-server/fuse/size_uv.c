@@ -301,6 +301,8 @@ static void on_report(struct fs *fs, const struct asked *a)
 	nsec_t now = clock_boottime();
 
 	fs->sizes.taking[a->by % ASKERS].ino = 0;
+	if (a->what == ASK_FORGET)
+		forget_remounted(fs, a->rc);
 	if (!q || a->what == ASK_NAME)
 		return;
 	q->asked &= a->what == ASK_LOOK;

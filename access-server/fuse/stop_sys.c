@@ -147,6 +147,7 @@ void fs_free(struct fs *fs)
 		fuse_session_destroy(fs->session);
 	}
 	writebacks_free(fs);
+	forget_free(fs);
 	known_free(fs);
 	looks_free(fs);
 	size_free(fs);

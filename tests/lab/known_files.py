@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """Files that the kernel remembers and nobody uses: they cost an access server little memory, and whatever uses one
 without an open file keeps it. The servers let files rest as soon as they can, which they do otherwise only if the
-kernel knows very many (fuse/known_sys.c).
+kernel knows very many (fuse/known_sys.c). Then the kernel is made to forget, with a low limit as well (forget_sys.c).
 
 usage: known_files.py BINDIR DIRECTORY
 FILES (default 15,000).
 """
 
+import json
 import os
 import subprocess
 import sys
@@ -17,7 +18,8 @@ from cluster import Cluster, Failure, main_guard, wait_for
 
 FILES = int(os.environ.get("FILES", "15000"))
 BYTES_MAX = 250  # for each: about 80, 33 in the cached listing, and what the heap does not give back
-REST_EARLY = 256 # enum fs_bug
+REST_EARLY, FORGET_EARLY = 256, 512     # enum fs_bug
+KNOWN_MAX = 4000                        # with the latter
 
 
 def memory(server):
@@ -31,11 +33,11 @@ def make(directory, files):
         os.close(os.open(f"{directory}/file-{i:06}", os.O_CREAT | os.O_WRONLY, 0o644))
 
 
-def look_at(directory):
+def look_at(directory, then=10):
     with os.scandir(directory) as entries:
         for entry in entries:
             entry.stat()
-    time.sleep(10)
+    time.sleep(then)
 
 
 def cost_little(cluster, here, there):
@@ -63,7 +65,7 @@ def changes_are_seen(here, there):
                 raise Failure(f"{name} is old")
 
 
-def stay_in_use(cluster, here, there):
+def stay_in_use(cluster, here, there, meanwhile):
     """A directory that a process is in, a descriptor that only names a file, and a mount on a file."""
     os.mkdir(f"{here}/in")
     with open(f"{here}/named", "w") as f:
@@ -74,7 +76,7 @@ def stay_in_use(cluster, here, there):
     named = os.open(f"{here}/named", os.O_PATH)
     lab.run(["mount", "--bind", f"{here}/second/file-000000", f"{here}/covered"])
     try:
-        time.sleep(5)
+        meanwhile()
         os.rmdir(f"{there}/in")
         os.unlink(f"{there}/named")
         time.sleep(5)
@@ -94,13 +96,37 @@ def stay_in_use(cluster, here, there):
     wait_for("the deleted files to go", lambda: cluster.status()["files"]["orphans"] == 0, 120)
 
 
+def options(mount):
+    with open("/proc/self/mounts") as f:
+        return next(line.split()[3] for line in f if line.split()[1] == mount)
+
+
+def are_forgotten(cluster, here):
+    server, = cluster.of("access", cluster.sites[0])
+
+    def known():
+        return json.loads(cluster.distcloud("server", "show", str(server.id), "--json"))["mount"]["inodes_known"]
+    before = options(here)
+    look_at(f"{here}/first", 0)
+    look_at(f"{here}/second", 0)
+    wait_for(f"the kernel to know no more than {KNOWN_MAX} files", lambda: known() <= KNOWN_MAX)
+    if options(here) != before:
+        raise Failure(f"the mount's options were {before}, and are {options(here)}")
+
+
 def test(cluster):
     os.environ["DISTCLOUD_FS_BUGS"] = str(REST_EARLY)
     cluster.start()
     here, there = (cluster.mount(s) for s in cluster.sites[:2])
     cost_little(cluster, here, there)
     changes_are_seen(here, there)
-    stay_in_use(cluster, here, there)
+    stay_in_use(cluster, here, there, lambda: time.sleep(5))
+    server, = cluster.of("access", cluster.sites[0])
+    server.stop()
+    os.environ["DISTCLOUD_FS_BUGS"] = str(FORGET_EARLY)
+    server.options["mount_options"] = "noexec"
+    cluster.start()
+    stay_in_use(cluster, here, there, lambda: are_forgotten(cluster, here))
 
 
 if __name__ == "__main__":

@@ -1,0 +1,103 @@
+/* The kernel forgets inodes, and is made to when it knows more than a million.
+ *
+ * By itself it forgets only when the machine needs memory, and does not count the server's part of that.
+ * Dropping names one by one (FUSE_NOTIFY_INVAL_ENTRY) would unmount what is mounted on them. A remount that
+ * changes nothing drops all that nobody uses, and only these. It syncs first, so an asker does it, which takes
+ * root. Files that are not open lose their cached pages with it.
+ *
+ * The kernel then names 65,000 inodes in each request. Those wait here for their turn. */
+#include "access-server/fuse/fs_internal.h"
+
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/sysmacros.h>
+
+#include "common/base/log.h"
+#include "common/base/mem.h"
+
+#define KNOWN_MAX 1000000
+#define KNOWN_MAX_EARLY 4000
+#define TURN 2048
+
+struct forgotten {
+	struct letter letter;
+	struct forgotten *prev, *next; /* in fs.forgotten */
+	struct fs *fs;
+	size_t n;                      /* how many are left */
+	struct fuse_forget_data item[];
+};
+
+/* True if none is left. */
+static bool forget_some(struct forgotten *f)
+{
+	for (unsigned i = 0; i < TURN && f->n > 0; i++) {
+		f->n--;
+		known_forget(f->fs, f->item[f->n].ino, f->item[f->n].nlookup);
+	}
+	return f->n == 0;
+}
+
+static void deliver(struct letter *letter)
+{
+	struct forgotten *f = container_of(letter, struct forgotten, letter);
+
+	if (f->n <= TURN && forget_some(f))
+		mem_free(f);
+	else
+		DL_APPEND(f->fs->forgotten, f);
+}
+
+void forget_post(struct fs *fs, const struct fuse_forget_data *items, size_t n)
+{
+	struct forgotten *f = mem_new(sizeof(*f) + n * sizeof(*items));
+
+	f->fs = fs;
+	f->n = n;
+	memcpy(f->item, items, n * sizeof(*items));
+	fs_post(fs, &f->letter, deliver);
+}
+
+/* Inodes in use stay. If they are very many, the next try waits for a quarter of the limit more. */
+static void bound(struct fs *fs)
+{
+	const uint64_t most = FS_BUG(fs, FS_FORGET_EARLY) ? KNOWN_MAX_EARLY : KNOWN_MAX;
+	const uint64_t known = fs->stats.inodes_known;
+	const dev_t device = makedev(fs->connection.major, fs->connection.minor);
+	const struct asked a = {.what = ASK_FORGET, .size = device};
+
+	fs->forget_above = MAX(most, MIN(fs->forget_above, known + most / 4));
+	if (known <= fs->forget_above || fs->remounting || fs->stopping || fs->sizes.askers.ask < 0)
+		return;
+	fs->forget_above = known + most / 4;
+	fs->remounting = send(fs->sizes.askers.ask, &a, sizeof(a), MSG_DONTWAIT | MSG_NOSIGNAL) == sizeof(a);
+}
+
+void forget_remounted(struct fs *fs, int rc)
+{
+	fs->remounting = false;
+	if (rc < 0)
+		log_warn("fuse.forget",
+		         "the kernel knows %" PRIu64 " files, and the remount that makes it forget them "
+		         "failed: %s; each costs this server about 80 bytes",
+		         fs->stats.inodes_known, strerror(-rc));
+}
+
+nsec_t forget_watch(struct fs *fs, nsec_t now)
+{
+	struct forgotten *f = fs->forgotten;
+
+	if (f && forget_some(f)) {
+		DL_DELETE(fs->forgotten, f);
+		mem_free(f);
+	}
+	bound(fs);
+	return f ? now : NSEC_NEVER;
+}
+
+void forget_free(struct fs *fs)
+{
+	struct forgotten *f, *next;
+
+	DL_FOREACH_SAFE(fs->forgotten, f, next)
+		mem_free(f);
+}
