@@ -19,9 +19,8 @@ import guest_image
 import qemu
 from cluster import Cluster, Failure, main_guard, run, wait_for
 from pauses import Pauses
-from workload import longest_gap
 
-GAP_MAX = float(os.environ.get("GAP_MAX", "3.0"))  # the guest itself is slow without KVM
+GAP_MAX = float(os.environ.get("GAP_MAX", "3.0"))
 FILES = 20
 
 # Prints "w N SUM" once the N-th file is durable; N modulo FILES names the file.
@@ -35,17 +34,23 @@ class Guest(qemu.Guest):
 
     def __init__(self, image):
         self.written = []  # (when, n, sum)
+        self.busy = []     # for each of them: computing()
         super().__init__(image, told=self.note)
 
     def note(self, line):
         words = line.split()
         if words[:1] != ["w"] or len(words) != 3:
             return False
+        self.busy.append(self.computing())
         self.written.append((time.monotonic(), int(words[1]), words[2]))
         return True
 
     def longest_gap(self, since, pauses):
-        return longest_gap([w[0] for w in self.written], since, pauses)
+        """Between two files, or since the last one. Without KVM a file takes the guest itself a good part of a
+        second, and several on a busy machine. That does not count: a guest that waits for its disk sleeps."""
+        marks = [*zip((w[0] for w in self.written), self.busy), (time.monotonic(), self.computing())]
+        return max((b - a - max(pauses.between(a, b), *(now - was.get(thread, now) for thread, now in busy.items()), 0)
+                    for (a, was), (b, busy) in zip(marks, marks[1:]) if b > since), default=0.0)
 
     def stop_writer(self):
         self.command("echo >/tmp/stop; wait; rm /tmp/stop")

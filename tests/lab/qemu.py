@@ -1,7 +1,9 @@
 """A virtual machine of guest_image.py's, run by QEMU without KVM and spoken to over its serial console; and the
 machine protocol (QMP) of a running QEMU, as far as live migration needs it."""
 
+import contextlib
 import ctypes
+import glob
 import json
 import queue
 import signal
@@ -44,6 +46,14 @@ class Guest:
             if not self.told(line):
                 self.lines.put(line)
         self.lines.put(None)
+
+    def computing(self):
+        """{thread: seconds for which it has had a processor, or waited for one}"""
+        found = {}
+        for path in glob.glob(f"/proc/{self.process.pid}/task/*/schedstat"):
+            with contextlib.suppress(OSError), open(path) as f:     # threads come and go
+                found[path] = sum(map(int, f.read().split()[:2])) / 1e9
+        return found
 
     def console(self):
         """What was said last, by the guest or by QEMU."""
