@@ -208,6 +208,7 @@ struct fs {
 	struct kernel_names kernel_names;
 	char path[4096];
 	struct mount_id connection;
+	int abort_file;              /* of the connection; negative: there is none */
 	pid_t guard;
 	struct mailbox mailbox;
 	struct serving serving;

@@ -28,9 +28,8 @@ static void NORETURN watch(int abort_file, pid_t server)
 	_exit(write(0, "1", 1) == 1 ? 0 : 1);
 }
 
-pid_t guard_start(const struct mount_id *connection)
+pid_t guard_start(int abort_file)
 {
-	int abort_file = mount_control(connection, "abort");
 	pid_t server = getpid(), guard;
 
 	if (abort_file < 0)
@@ -38,10 +37,7 @@ pid_t guard_start(const struct mount_id *connection)
 	guard = fork();
 	if (guard == 0)
 		watch(abort_file, server);
-	if (guard < 0)
-		guard = -errno;
-	close(abort_file);
-	return guard;
+	return guard < 0 ? -errno : guard;
 }
 
 void guard_stop(pid_t guard)

@@ -9,10 +9,9 @@
 
 #include <sys/types.h>
 
-#include "access-server/fuse/mount.h"
 #include "common/base/base.h"
 
 /* To be called by the thread that lives as long as the server. Returns the process id, a negative errno, or 0
- * if the kernel allows this to root only. */
-pid_t guard_start(const struct mount_id *connection);
+ * without an `abort_file` (mount.h), which takes root. */
+pid_t guard_start(int abort_file);
 void guard_stop(pid_t guard);

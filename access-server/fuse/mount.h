@@ -22,7 +22,9 @@ unsigned mount_would_hide(const char *path, char *one, size_t size);
 void mount_set_readahead(const struct mount_id *id, unsigned kib);
 /* Opens one of the kernel's files about the connection for writing. They are in /sys/fs/fuse/connections,
  * which need not be mounted anywhere. Returns a negative errno on failure, for example if this process is not
- * root. */
+ * root. Only while the mount is certain to be there: its number goes to the next FUSE mount of the machine the
+ * moment it ends. An open file stays with its own connection. */
 MUST_CHECK int mount_control(const struct mount_id *id, const char *name);
-/* Ends the connection, even if it is not mounted any more. Its users get ENOTCONN. */
-void mount_abort(const struct mount_id *id);
+/* Ends the connection, even if it is not mounted any more. Its users get ENOTCONN. Takes the control file
+ * "abort"; a negative number does nothing. */
+void mount_abort(int abort_file);

@@ -208,13 +208,8 @@ int mount_control(const struct mount_id *id, const char *name)
 	return fd;
 }
 
-void mount_abort(const struct mount_id *id)
+void mount_abort(int abort_file)
 {
-	int fd = mount_control(id, "abort");
-
-	if (fd < 0)
-		return;
-	if (write(fd, "1", 1) < 0)
+	if (abort_file >= 0 && write(abort_file, "1", 1) < 0)
 		errno = 0;
-	close(fd);
 }

@@ -209,6 +209,7 @@ int fs_new(struct fs **out, uv_loop_t *loop, const struct fs_config *c, const st
 	}
 	serving_init(fs);
 	fs->sizes.askers = (struct askers){.ask = -1, .look = -1};
+	fs->abort_file = -1;
 	background_init(&fs->background);
 	*out = fs;
 	return 0;
@@ -340,7 +341,8 @@ int fs_start(struct fs *fs, struct volume *v, const char **why)
 	rc = mount_find(fs->path, &fs->connection);
 	if (rc == 0) {
 		background_open(fs);
-		fs->guard = guard_start(&fs->connection);
+		fs->abort_file = mount_control(&fs->connection, "abort");
+		fs->guard = guard_start(fs->abort_file);
 		rc = MIN(fs->guard, 0);
 	}
 	*why = "out of threads or memory";

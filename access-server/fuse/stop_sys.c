@@ -134,7 +134,7 @@ void fs_stop(struct fs *fs, void (*done)(void *ctx), void *ctx)
 		fs_close(fs);
 		return;
 	}
-	mount_abort(&fs->connection);
+	mount_abort(fs->abort_file);
 	fs_kick(fs);
 }
 
@@ -151,6 +151,8 @@ void fs_free(struct fs *fs)
 	known_free(fs);
 	looks_free(fs);
 	size_free(fs);
+	if (fs->abort_file >= 0)
+		close(fs->abort_file);
 	background_close(&fs->background);
 	serving_free(fs);
 	mem_free(fs);
@@ -167,7 +169,7 @@ void fs_abort(struct fs *fs)
 		return;
 	/* MNT_FORCE aborts the connection even if the mount is busy and stays. */
 	if (!is_there(fs) || umount2(fs->path, MNT_FORCE) < 0)
-		mount_abort(&fs->connection);
+		mount_abort(fs->abort_file);
 }
 
 void fs_get_stats(const struct fs *fs, struct fs_stats *out)

@@ -1,8 +1,12 @@
-/* Where a mount point is, as the mount table will name it. */
+/* Where a mount point is, as the mount table will name it, and whose connection is ended. */
 #include <criterion/criterion.h>
+#include <fcntl.h>
 #include <limits.h>
+#include <poll.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -73,4 +77,46 @@ Test(mount, point_needs_a_directory_above)
 
 	cr_expect_eq(mount_path("none/real", found, sizeof(found)), -ENOENT);
 	cr_expect_eq(mount_path("real", found, 4), -ENAMETOOLONG);
+}
+
+/* A mount that nobody serves. Returns its connection. */
+static int mount_one(const char *path, struct mount_id *id)
+{
+	const int device = open("/dev/fuse", O_RDWR);
+	char options[80];
+
+	snprintf(options, sizeof(options), "fd=%d,rootmode=40000,user_id=0,group_id=0", device);
+	cr_assert_eq(mount("test", path, MOUNT_TYPE, 0, options), 0);
+	cr_assert_eq(mount_find(path, id), 0);
+	return device;
+}
+
+static bool has_ended(int device)
+{
+	struct pollfd p = {.fd = device};
+
+	return poll(&p, 1, 0) == 1 && p.revents & POLLERR;
+}
+
+/* A server that stops ends its connection after it has unmounted. By then its number may be another mount's. */
+Test(mount, the_next_mount_with_the_same_number_is_not_aborted)
+{
+	struct mount_id first, next;
+	char path[PATH_MAX];
+	int device, old;
+
+	if (unshare(CLONE_NEWNS) < 0)
+		cr_skip_test("needs root");
+	cr_assert_eq(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
+	cr_assert_eq(mount_path("real", path, sizeof(path)), 0);
+	(void)mount_one(path, &first);
+	old = mount_control(&first, "abort");
+	cr_assert_geq(old, 0);
+	cr_assert_eq(mount_clean(path), 1);
+	device = mount_one(path, &next); /* has the same number, unless somebody else was quicker */
+	mount_abort(old);
+	cr_expect_not(has_ended(device));
+	mount_abort(mount_control(&next, "abort"));
+	cr_expect(has_ended(device));
+	cr_assert_eq(mount_clean(path), 1);
 }
