@@ -95,6 +95,8 @@ void rivals_add(struct hint *h, server_id_t server, uint64_t identity, struct sp
 		r->decided = false;
 	}
 	r->at = now;
+	r->successor = h->started && !h->failed &&
+	               catalog_identity(h->catalog, server, identity) == CATALOG_IDENTITY_OTHER;
 	copy_addr(r->addr, addr);
 	hint_wake(h, now + LOOK_EVERY);
 }
@@ -308,7 +310,8 @@ void rivals_warn(struct hint *h, json_t *root, json_t *warnings)
 	for (unsigned i = 0; i < RIVALS_MAX; i++) {
 		const struct rival *r = &h->rivals.one[i];
 
-		if (r->server && hint_now(h) < r->at + TOLD_FOR && hint_owns(h, r->server, r->identity))
+		if (r->server && !r->successor && hint_now(h) < r->at + TOLD_FOR &&
+		    hint_owns(h, r->server, r->identity))
 			warn(warnings, mem_printf("a server at %s was started with a copy of the directory of "
 			                          "server %u, which runs at %s: format it under an id of its "
 			                          "own", r->addr, r->server, address_of(h, r->server, &s)));

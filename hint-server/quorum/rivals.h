@@ -18,6 +18,7 @@ struct rival {
 	uint64_t nonce;           /* of the newest heartbeat of the real server */
 	unsigned beats;           /* heartbeats that came so much later that they prove that it is alive */
 	bool decided;
+	bool successor;           /* it came with a new directory, which may be the known one by now */
 	char addr[ADDR_TEXT_MAX]; /* the address of the newcomer */
 };
 

@@ -117,6 +117,7 @@ class Loads:
             finally:
                 changes.end()
         self.beside(f"an erased hint server gets {CATALOG_MIB} MiB", work)
+        self.problems += [f"status takes {lost} for a copy" for w in self.cluster.status()["warnings"] if "copy" in w]
 
     def core_catches_up(self):
         """It was away while a part of a large file was written."""
