@@ -20,6 +20,8 @@ struct alone_ask {
 	uint32_t number;
 	bool listed;  /* about what was listed; entries do not have the number */
 	uint64_t seq; /* vol_recall_seq() when it was sent */
+	uint32_t n;
+	uint8_t inos[];
 };
 
 void alone_add(struct held_dir *d, struct file *f)
@@ -89,6 +91,15 @@ static bool wants_home(const struct held_dir *d, const struct file *f)
 	       f->attr.nlink > 0 && f->attr.parent != d->ino;
 }
 
+static bool any_wants_home(const struct alone_ask *a)
+{
+	for (uint32_t k = 0; k < a->n; k++)
+		if (wants_home(a->dir, file_find(a->v, get_u64le(a->inos + 8 * (size_t)k))))
+			return true;
+	return false;
+}
+
+/* Their names are found by going over all of the directory, which is seldom needed. */
 static void home_files(struct volume *v, struct held_dir *d, uint32_t asked)
 {
 	const struct node *n = node_find(v, d->ino);
@@ -149,7 +160,8 @@ static void on_answer(struct session_call *call, const struct msg *m)
 			file_put_if_unused(f);
 	}
 	d->ask = NULL;
-	home_files(v, d, a->number);
+	if (any_wants_home(a))
+		home_files(v, d, a->number);
 	mem_free(a);
 	if (!d->homing)
 		alone_wake(v, d);
@@ -191,7 +203,9 @@ static void ask(struct volume *v, struct held_dir *d, const uint8_t *inos, uint3
 {
 	struct msg m = {.type = MSG_TYPE_q_inodes};
 
-	d->ask = mem_new(sizeof(*d->ask));
+	d->ask = mem_new(sizeof(*d->ask) + 8 * (size_t)n);
+	d->ask->n = n;
+	memcpy(d->ask->inos, inos, 8 * (size_t)n);
 	d->ask->v = v;
 	d->ask->dir = d;
 	d->ask->listed = listed;

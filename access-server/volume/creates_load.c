@@ -162,15 +162,18 @@ void load_start(struct volume *v, struct held_dir *d)
 	begin(v, d, 0);
 }
 
-/* Names that were removed would in the end fill the cache. */
+/* Names that were removed would in the end fill the cache. They are among those that were used last. */
 static void forget_absent(struct volume *v, struct node *n)
 {
-	struct item *i, *next;
+	struct item *i = names_of(v)->lru ? names_of(v)->lru->lru_prev : NULL, *before;
 
 	node_hold(v, n);
-	DL_FOREACH_SAFE(n->items, i, next)
-		if (i->key[8] == ITEM_ENTRY && !i->ino && !i->unknown && i->believed_until <= v->now)
+	for (unsigned left = 2 * names_max(v); i && left > 0; left--, i = before) {
+		before = i == names_of(v)->lru ? NULL : i->lru_prev;
+		if (i->node == n && i->key[8] == ITEM_ENTRY && !i->ino && !i->unknown &&
+		    i->believed_until <= v->now)
 			item_drop(v, i);
+	}
 	node_unpin(v, n);
 }
 
