@@ -4,7 +4,7 @@ without an open file keeps it. The servers let files rest as soon as they can, w
 kernel knows very many (fuse/known_sys.c). Then the kernel is made to forget, with a low limit as well (forget_sys.c).
 
 usage: known_files.py BINDIR DIRECTORY
-FILES (default 15,000).
+FILES (default 16,000).
 """
 
 import json
@@ -16,7 +16,8 @@ import time
 import cluster as lab
 from cluster import Cluster, Failure, main_guard, wait_for
 
-FILES = int(os.environ.get("FILES", "15000"))
+FILES = int(os.environ.get("FILES", "16000"))
+PARTS = 8
 BYTES_MAX = 250  # for each: about 80, 33 in the cached listing, and what the heap does not give back
 REST_EARLY, FORGET_EARLY = 256, 512     # enum fs_bug
 KNOWN_MAX = 4000                        # with the latter
@@ -33,22 +34,31 @@ def make(directory, files):
         os.close(os.open(f"{directory}/file-{i:06}", os.O_CREAT | os.O_WRONLY, 0o644))
 
 
-def look_at(directory, then=10):
+def look_at(directory):
     with os.scandir(directory) as entries:
         for entry in entries:
             entry.stat()
-    time.sleep(then)
+
+
+def stats(cluster):
+    server, = cluster.of("access", cluster.sites[0])
+    return json.loads(cluster.distcloud("server", "show", str(server.id), "--json"))
 
 
 def cost_little(cluster, here, there):
-    """Where they were not made. The first ones fill tables and the heap of the server."""
+    """Where they were not made. Files cost more until they rest, and the heap keeps that memory. So they come in
+    parts, each when the last one rests, and the first part does not count."""
     server, = cluster.of("access", cluster.sites[0])
-    make(f"{there}/first", FILES)
-    make(f"{there}/second", FILES)
-    look_at(f"{here}/first")
-    before = memory(server)
-    look_at(f"{here}/second")
-    each = (memory(server) - before) / FILES
+    sizes = []
+    for part in range(PARTS):
+        make(f"{there}/{part}", FILES // PARTS)
+    for part in range(PARTS):
+        look_at(f"{here}/{part}")
+        wait_for("the files to rest", lambda: stats(cluster)["volume"]["files"] < 100, 60, 0.2)
+        sizes.append(memory(server))
+    if stats(cluster)["mount"]["inodes_known"] < FILES:
+        raise Failure("the kernel does not know all files")
+    each = (sizes[-1] - sizes[0]) / (FILES - FILES // PARTS)
     print(f"{each:.0f} bytes for each known file", flush=True)
     if each > BYTES_MAX:
         raise Failure(f"that is more than {BYTES_MAX}")
@@ -56,7 +66,7 @@ def cost_little(cluster, here, there):
 
 def changes_are_seen(here, there):
     for i in range(0, 200, 10):
-        name = f"second/file-{i:06}"
+        name = f"1/file-{i:06}"
         with open(f"{there}/{name}", "w") as f:
             f.write(f"{i} {name}")
         os.chmod(f"{there}/{name}", 0o600)
@@ -74,7 +84,7 @@ def stay_in_use(cluster, here, there, meanwhile):
         f.write("below")
     inside = subprocess.Popen(["sleep", "1000"], cwd=f"{here}/in")
     named = os.open(f"{here}/named", os.O_PATH)
-    lab.run(["mount", "--bind", f"{here}/second/file-000000", f"{here}/covered"])
+    lab.run(["mount", "--bind", f"{here}/1/file-000000", f"{here}/covered"])
     try:
         meanwhile()
         os.rmdir(f"{there}/in")
@@ -102,14 +112,11 @@ def options(mount):
 
 
 def are_forgotten(cluster, here):
-    server, = cluster.of("access", cluster.sites[0])
-
-    def known():
-        return json.loads(cluster.distcloud("server", "show", str(server.id), "--json"))["mount"]["inodes_known"]
     before = options(here)
-    look_at(f"{here}/first", 0)
-    look_at(f"{here}/second", 0)
-    wait_for(f"the kernel to know no more than {KNOWN_MAX} files", lambda: known() <= KNOWN_MAX)
+    for part in range(PARTS):
+        look_at(f"{here}/{part}")
+    wait_for(f"the kernel to know no more than {KNOWN_MAX} files",
+             lambda: stats(cluster)["mount"]["inodes_known"] <= KNOWN_MAX)
     if options(here) != before:
         raise Failure(f"the mount's options were {before}, and are {options(here)}")
 
