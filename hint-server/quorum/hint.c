@@ -15,7 +15,8 @@
 #define COMMIT_ENTRIES_FULL 128         /* each rewrites some pages before it frees others */
 #define BATCH_PARTS 4                   /* parts of the reserve: two batches, and what is on its way */
 #define COMMIT_AFTER (500 * NSEC_MSEC)
-#define APPLY_MAX 2048                  /* entries applied in one turn */
+#define APPLY_MAX 2048                  /* entries applied in one turn, */
+#define APPLY_FOR (10 * NSEC_MSEC)      /* ... or fewer, if they are large or the catalog is not cached */
 #define TRAILING_MIN 64u
 #define KEPT_BYTES_MAX ((uint64_t)256 << 20) /* of entries in memory, for voters that get a copy */
 #define FORGOTTEN_MAX 65536u            /* of them at once: to free them takes time */
@@ -180,7 +181,8 @@ static bool batch_closed(struct hint *h)
 
 static void apply(struct hint *h)
 {
-	uint64_t to = voter_applicable(h->voter);
+	const uint64_t to = voter_applicable(h->voter);
+	nsec_t until = 0;
 
 	for (unsigned n = 0; !h->failed && !room_stuck(h) && catalog_applied(h->catalog) < to; n++) {
 		uint64_t index = catalog_applied(h->catalog) + 1;
@@ -189,7 +191,9 @@ static void apply(struct hint *h)
 
 		if (batch_closed(h))
 			break; /* called again by on_committed() */
-		if (n == APPLY_MAX) {
+		if (n == 0)
+			until = hint_now(h) + APPLY_FOR;
+		if (n == APPLY_MAX || (n > 0 && hint_now(h) > until)) {
 			hint_wake(h, hint_now(h));
 			break;
 		}
