@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 
 #include "common/base/mem.h"
+#include "common/base/table.h"
 
 #define AWAKE_LONG 32768      /* with more than that, those rest that are not used for ... */
 #define LONG (30 * NSEC_SEC)
@@ -24,6 +25,7 @@ static struct known *known_new(struct fs *fs, uint64_t ino, uint32_t mode)
 	k->ino = ino;
 	k->mode = mode;
 	HASH_ADD(hh, fs->known, ino, sizeof(ino), k);
+	table_grow_early(&k->hh);
 	DL_APPEND(fs->awake, k);
 	return k;
 }

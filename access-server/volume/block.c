@@ -87,6 +87,7 @@ struct block *block_get(struct file *f, uint64_t no)
 	b->timer.fire = on_block_timer;
 	CHECK(file_place(f, no, b->server));
 	HASH_ADD(hh, f->blocks, no, sizeof(no), b);
+	table_grow_early(&b->hh);
 	DL_APPEND(v->clean_lru, b);
 	v->clean_blocks++;
 	return b;
@@ -99,7 +100,9 @@ void block_clean(struct block *b)
 	CHECK(!b->records);
 	block_gathered(b);
 	timer_stop(v, &b->timer);
+	CHECK(v->dirty_blocks > 0);
 	DL_DELETE(v->dirty, b);
+	v->dirty_blocks--;
 	DL_APPEND(v->clean_lru, b);
 	v->clean_blocks++;
 }

@@ -49,6 +49,7 @@ struct file *file_get(struct volume *v, uint64_t ino)
 	repair_init(f);
 	stale_init(&f->stale);
 	HASH_ADD(hh, v->files, ino, sizeof(ino), f);
+	table_grow_early(&f->hh);
 	file_stir(f);
 	return f;
 }

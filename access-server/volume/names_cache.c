@@ -55,6 +55,7 @@ struct node *node_pin(struct volume *v, uint64_t ino)
 		n->ino = ino;
 		n->voids = names_of(v)->voids;
 		HASH_ADD(hh, names_of(v)->nodes, ino, sizeof(ino), n);
+		table_grow_early(&n->hh);
 	}
 	node_hold(v, n);
 	return n;
@@ -204,6 +205,7 @@ static struct item *item_new(struct volume *v, struct node *n, enum item_kind ki
 	i->life = n->life;
 	i->key_bytes = make_key(i->key, n->ino, kind, name);
 	HASH_ADD_KEYPTR(hh, nm->items, i->key, i->key_bytes, i);
+	table_grow_early(&i->hh);
 	DL_APPEND(*list_of(n, kind), i);
 	n->n[kind]++;
 	DL_APPEND2(nm->lru, i, lru_prev, lru_next);

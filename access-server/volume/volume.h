@@ -95,7 +95,7 @@ struct volume_config {
 	nsec_t hold_rest;                /* ... but not so soon after others wanted it; default 10 s */
 	unsigned held_max;               /* exclusive leases on unused files; default 20000 */
 	unsigned exceptions_max;         /* exceptions in one CLOSE; default 65536, which core servers accept */
-	unsigned turn_blocks;            /* blocks that recovery decides without a pause; default 4096 */
+	unsigned turn_blocks;            /* blocks that are decided or settled in a turn; default 4096 */
 	unsigned turn_items;             /* cached names that are freed without a pause; default 4096 */
 	uint32_t dirents_bytes;          /* of a directory are asked for at once; default 256 KiB */
 	uint64_t bugs;                   /* enum volume_bug */

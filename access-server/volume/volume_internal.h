@@ -11,6 +11,7 @@
 #include "access-server/volume/volume.h"
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
+#include "common/base/table.h"
 #include "common/wire/stale.h"
 
 #define ATTR_VALID_MAX (500 * NSEC_MSEC)
@@ -435,11 +436,13 @@ struct volume {
 	struct vol_req *unpromised; /* writes that wait until two replicas of each block have promised space */
 	bool in_room, room_blocked;
 	struct vol_timer pressure;  /* looks for lagging replicas while the buffer is half full */
+	unsigned pressure_left;     /* blocks that it has still to look at in this round */
 	uint64_t buffered;
 	struct block *gathering;    /* blocks whose small records wait a little, to be sent together */
 	uint64_t gathered;          /* the bytes in these records */
 	struct vol_timer push;      /* sends them at the latest */
 	struct block *dirty;        /* blocks with records */
+	unsigned dirty_blocks;
 	struct block *clean_lru;    /* blocks without records, least recently used first */
 	unsigned clean_blocks;
 

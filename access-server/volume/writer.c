@@ -96,6 +96,7 @@ static void block_make_dirty(struct block *b)
 	DL_DELETE(v->clean_lru, b);
 	v->clean_blocks--;
 	DL_APPEND(v->dirty, b);
+	v->dirty_blocks++;
 	for (unsigned i = 0; i < REPLICAS; i++)
 		b->wait[i] = peer_resend_after(v, b->server[i]);
 }
@@ -475,17 +476,26 @@ void file_settle(struct file *f)
 	}
 }
 
-/* The buffer is half full. Records that two replicas have are not kept for a third one that lags. */
+/* The buffer is half full. Records that two replicas have are not kept for a third one that lags. A round over
+ * all blocks with records may take several turns. */
 void writer_pressure(struct volume *v)
 {
-	struct file *f, *next;
+	if (v->pressure_left == 0)
+		v->pressure_left = v->dirty_blocks;
+	for (unsigned n = 0; n < v->config.turn_blocks && v->pressure_left > 0; n++) {
+		struct block *b = v->dirty;
 
-	for (f = v->held_lru; f; f = next) {
-		next = f->lru_next;
-		if (f->records)
-			file_settle(f);
+		v->pressure_left = b ? v->pressure_left - 1 : 0;
+		if (!b)
+			break;
+		DL_DELETE(v->dirty, b);
+		DL_APPEND(v->dirty, b);
+		if (b->f->in_lru)
+			block_settle(b);
 	}
-	if (v->buffered > v->config.buffer_bytes / 2)
+	if (v->pressure_left > 0)
+		timer_set(v, &v->pressure, v->now + NSEC_MSEC);
+	else if (v->buffered > v->config.buffer_bytes / 2)
 		timer_set(v, &v->pressure, v->now + 50 * NSEC_MSEC);
 }
 

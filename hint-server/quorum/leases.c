@@ -10,6 +10,7 @@
  * leases live in the catalog; here is only their recall. */
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
+#include "common/base/table.h"
 #include "common/base/trace.h"
 #include "hint-server/quorum/hint_private.h"
 
@@ -25,6 +26,7 @@ struct ilease *lease_get(struct hint *h, uint64_t ino)
 	il = mem_new(sizeof(*il));
 	il->ino = ino;
 	HASH_ADD(hh, h->ileases, ino, sizeof(il->ino), il);
+	table_grow_early(&il->hh);
 	return il;
 }
 
