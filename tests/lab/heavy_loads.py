@@ -3,11 +3,12 @@
 for more than half a second, but for the site whose server is killed, and no loop is busy for more than 50 ms at a time.
 
 usage: heavy_loads.py BINDIR DIRECTORY
-SHARE (default 1): a part of the full size, which is a catalog of 4 GiB, 160,000 files in a directory, and a file of a
-million blocks. LOADS: some of those below, by name.
+SHARE (default 1): a part of the full size, which is a catalog of 4 GiB, 160,000 files in a directory, a walk through
+1.2 million, and a file of a million blocks. LOADS: some of those below, by name.
 """
 
 import itertools
+import json
 import os
 import shutil
 import subprocess
@@ -17,12 +18,14 @@ import time
 import large_file
 from bystanders import Bystanders
 from cluster import Cluster, Failure, main_guard, wait_for
-from large_catalog import Changes, fill
+from large_catalog import Changes, fill, filled
 
 SHARE = float(os.environ.get("SHARE", "1"))
 CATALOG_MIB = int(4096 * SHARE)
 FILES = int(160_000 * SHARE)
 BLOCKS = int(1_000_000 * SHARE)
+WALKED = int(1_200_000 * SHARE)
+KNOWN_MAX = 1_000_000
 MISSED = BLOCKS // 20
 CHANGES = 1000      # a second
 WRITTEN = 1000      # files that a server holds when it ends
@@ -119,6 +122,19 @@ class Loads:
         self.beside(f"an erased hint server gets {CATALOG_MIB} MiB", work)
         self.problems += [f"status takes {lost} for a copy" for w in self.cluster.status()["warnings"] if "copy" in w]
 
+    def walk(self):
+        """Through more files than the leader has leases for, and at full size than the kernel may know."""
+        server, = self.cluster.of("access", self.other)
+
+        def known():
+            return json.loads(self.cluster.distcloud("server", "show", str(server.id), "--json"))["mount"]["inodes_known"]
+
+        def work():
+            for entry in itertools.islice(filled(self.cluster.mount(self.other)), WALKED):
+                entry.stat()
+            wait_for(f"{server} to know at most {KNOWN_MAX} files", lambda: known() <= KNOWN_MAX)
+        self.beside(f"a program looks at {WALKED} files", work)
+
     def core_catches_up(self):
         """It was away while a part of a large file was written."""
         core, = self.cluster.of("core", self.other)
@@ -146,7 +162,7 @@ def test(cluster):
     cluster.start()
     cluster.wait_healthy()
     names = os.environ.get("LOADS", " ".join(LOADS)).split()
-    if "hint_catches_up" in names:
+    if {"hint_catches_up", "walk"} & set(names):
         fill(cluster, CATALOG_MIB)
     loads = Loads(cluster)
     for name in names:

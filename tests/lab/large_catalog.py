@@ -1,6 +1,7 @@
 """A catalog of many files, and many changes of it.
 
     fill(cluster, mib)              gives the hint servers of a running cluster so much of it
+    filled(mount)                   the files that this made
     changes = Changes(mount, 1000)  so many changes a second, until changes.end()
 """
 
@@ -75,3 +76,9 @@ def fill(cluster, mib, bindir=None, files=10000):
     for s in hints:
         s.start()
     cluster.wait_healthy()
+
+
+def filled(mount):
+    for directory in os.scandir(mount):
+        if directory.name.startswith("filled-"):
+            yield from os.scandir(directory.path)
