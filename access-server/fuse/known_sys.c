@@ -17,6 +17,7 @@
 #define LOOKS 1024            /* how many are looked at in one turn, */
 #define PAUSE (10 * NSEC_MSEC) /* ... and what comes between two, */
 #define LONG_PAUSE NSEC_SEC   /* ... or if hardly any could be let go */
+#define HURRY 2048            /* so many beyond AWAKE_MAX halve the pause */
 
 static struct known *known_new(struct fs *fs, uint64_t ino, uint32_t mode)
 {
@@ -143,6 +144,14 @@ static bool let_rest(struct fs *fs, struct known *k)
 	return true;
 }
 
+/* Each inode takes a few looks, and a listing brings 40,000 a second: the pace has to follow. */
+static nsec_t pause_for(unsigned known)
+{
+	if (known <= AWAKE_MAX)
+		return LONG * LOOKS / known;
+	return MAX(PAUSE * HURRY / (HURRY + known - AWAKE_MAX), PAUSE / 10);
+}
+
 nsec_t known_watch(struct fs *fs, nsec_t now)
 {
 	const unsigned known = HASH_COUNT(fs->known), most = FS_BUG(fs, FS_REST_EARLY) ? 0 : AWAKE_LONG;
@@ -152,7 +161,7 @@ nsec_t known_watch(struct fs *fs, nsec_t now)
 	if (known <= most)
 		return NSEC_NEVER;
 	/* One that was not used since it was last looked at rests. */
-	pause = most && known <= AWAKE_MAX ? LONG * LOOKS / known : PAUSE;
+	pause = most ? pause_for(known) : PAUSE;
 	if (now < fs->rest_at)
 		return fs->rest_at;
 	for (unsigned n = MIN(known, LOOKS); n > 0 && HASH_COUNT(fs->known) > most; n--) {

@@ -26,6 +26,7 @@ FILES = int(160_000 * SHARE)
 BLOCKS = int(1_000_000 * SHARE)
 WALKED = int(1_200_000 * SHARE)
 KNOWN_MAX = 1_000_000
+AWAKE_MAX = 200_000     # 131,072 that do not rest, and those that are asked for ahead
 MISSED = BLOCKS // 20
 CHANGES = 1000      # a second
 WRITTEN = 1000      # files that a server holds when it ends
@@ -126,13 +127,15 @@ class Loads:
         """Through more files than the leader has leases for, and at full size than the kernel may know."""
         server, = self.cluster.of("access", self.other)
 
-        def known():
-            return json.loads(self.cluster.distcloud("server", "show", str(server.id), "--json"))["mount"]["inodes_known"]
+        def stats():
+            return json.loads(self.cluster.distcloud("server", "show", str(server.id), "--json"))
 
         def work():
-            for entry in itertools.islice(filled(self.cluster.mount(self.other)), WALKED):
+            for n, entry in enumerate(itertools.islice(filled(self.cluster.mount(self.other)), WALKED)):
                 entry.stat()
-            wait_for(f"{server} to know at most {KNOWN_MAX} files", lambda: known() <= KNOWN_MAX)
+                if n % 20_000 == 0 and (awake := stats()["volume"]["files"]) > AWAKE_MAX:
+                    raise Failure(f"{server} has {awake} files in memory")
+            wait_for(f"{server} to know at most {KNOWN_MAX} files", lambda: stats()["mount"]["inodes_known"] <= KNOWN_MAX)
         self.beside(f"a program looks at {WALKED} files", work)
 
     def core_catches_up(self):
