@@ -311,8 +311,8 @@ bool open_try(struct file *f, struct vol_req *req)
 		vol_complete(f->v, req, -ENFILE);
 		return true;
 	}
-	/* an open that does not keep the kernel's pages drops them */
-	if (!f->inval_cookie)
+	/* an open that does not keep the kernel's pages drops them; that of another front end does not */
+	if (!f->inval_cookie && front_remembers(req))
 		f->cache_suspect = false;
 	req->keep_cache = keep;
 	handle_open(f->v, f, req);

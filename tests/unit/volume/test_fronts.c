@@ -35,3 +35,26 @@ Test(volume_fronts, a_write_waits_for_nobody_who_has_nothing_of_the_file)
 	cr_assert_eq(rc_of(write), 0);
 	cr_assert_eq(w.invalidateds, 0);
 }
+
+/* The lease on a closed file ends without a word to the kernel, whose next open has to drop the pages. */
+Test(volume_fronts, an_open_by_another_one_does_not_stand_for_that_of_the_kernel)
+{
+	uint64_t h = opened();
+	struct vol_req *open;
+
+	reads(h, 0, 4096);
+	settle();
+	op(VOL_CLOSE, h);
+	session_ends();
+	pass(NSEC_SEC);
+	w.asker = &w.plain;
+	reads(opened(), 0, 4096);
+	settle();
+	w.asker = &w.front;
+	for (unsigned n = 0; n < 2; n++) {
+		open = op(VOL_OPEN, 0);
+		settle();
+		cr_assert_eq(rc_of(open), 0);
+		cr_assert_eq(open->keep_cache, n > 0);
+	}
+}
