@@ -70,8 +70,7 @@ static void begin_next(struct volume *v, const struct item *i)
 
 void creates_listed(struct volume *v, uint64_t dir)
 {
-	const struct file *f = file_find(v, dir);
-	const struct item *i = f ? f->names : NULL;
+	const struct item *i = item_leading_to(file_find(v, dir));
 	const struct held_dir *above = i ? held_find(v, i->node->ino) : NULL;
 	const nsec_t removed_at = above ? above->removed_at : 0;
 

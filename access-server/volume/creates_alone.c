@@ -223,6 +223,7 @@ void alone_look_ahead(struct volume *v, struct held_dir *d, struct item *from)
 	uint8_t *inos;
 	uint32_t n;
 
+	CHECK(from->life == from->node->life); /* it is in that node's list */
 	if (d->ask || v->now < d->look_after)
 		return;
 	inos = mem_new_array(ASKED_MAX, 8);

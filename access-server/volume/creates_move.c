@@ -63,7 +63,7 @@ bool creates_link(struct volume *v, struct vol_req *req)
 	    S_ISDIR(f->attr.mode) || f->attr.nlink == 0 || f->attr.nlink >= LINKS_MAX)
 		return false;
 	if (!names_ours(v, f))
-		return !ask_about(v, req, f->names);
+		return !ask_about(v, req, item_leading_to(f));
 	if (!ids_left(v))
 		return false;
 	creates_of(v)->linking_until = v->now + LINKING;

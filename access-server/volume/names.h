@@ -137,6 +137,8 @@ struct item *item_put(struct volume *v, struct node *n, enum item_kind kind, str
 void item_drop(struct volume *v, struct item *i);
 void item_use(struct volume *v, struct item *i); /* it was used just now */
 void item_lead(struct volume *v, struct item *i);  /* notes that the kernel was told of the entry */
+/* The first of file.names that counts; that list also has dropped ones. NULL if there is none, or no file. */
+struct item *item_leading_to(const struct file *f);
 static inline struct span item_name(const struct item *i)
 {
 	return (struct span){i->key + 9, i->key_bytes - 9};

@@ -84,6 +84,11 @@ void node_unpin(struct volume *v, struct node *n)
 	free_if_unused(v, n);
 }
 
+static bool is_dropped(const struct item *i)
+{
+	return i->life != i->node->life;
+}
+
 void item_lead(struct volume *v, struct item *i)
 {
 	if (i->leads || !i->ino)
@@ -100,15 +105,22 @@ static void unlead(struct item *i)
 	i->leads = NULL;
 }
 
+struct item *item_leading_to(const struct file *f)
+{
+	while (f && f->names) {
+		if (expire(f->v, f->names->node))
+			continue;
+		if (!is_dropped(f->names))
+			return f->names;
+		item_drop(f->v, f->names);
+	}
+	return NULL;
+}
+
 void names_file_free(struct file *f)
 {
 	while (f->names)
 		unlead(f->names);
-}
-
-static bool is_dropped(const struct item *i)
-{
-	return i->life != i->node->life;
 }
 
 static void leave_node(struct item *i)

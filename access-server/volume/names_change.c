@@ -25,6 +25,7 @@ static struct item *set_entry(struct name_op *op, struct node *dir, struct span 
 	}
 	i = item_put(v, dir, ITEM_ENTRY, name, (struct span){0});
 	i->believed_until = believed_until;
+	dir->believed_until = MAX(dir->believed_until, believed_until);
 	i->ino = known ? ino : 0;
 	i->unknown = !known;
 	if (believed_until > v->now)

@@ -32,7 +32,7 @@ static bool name_of(struct volume *v, uint64_t ino, uint64_t *dir, struct span *
 		*name = m->f.name;
 		return true;
 	}
-	if (!f || !f->names)
+	if (!item_leading_to(f))
 		return false;
 	*dir = f->names->node->ino;
 	*name = item_name(f->names);

@@ -45,7 +45,20 @@ Test(spares, so_are_the_names_in_such_a_directory)
 	pass(2 * NSEC_SEC);
 	cr_assert(spared(1));
 	lookup(1, "d");
-	expect("ask lookup 1/d\n");
+	expect("ask spare_answer\n"
+	       "ask lookup 1/d\n");
+}
+
+/* No recall will come when it changes. */
+Test(spares, the_kernel_drops_an_acl)
+{
+	lookup(1, "d");
+	found(5);
+	named(VOL_GETXATTR, 5, "system.posix_acl_access");
+	pass(2 * NSEC_SEC);
+	cr_assert(spared(5));
+	expect("kernel drops attributes of 5\n"
+	       "ask spare_answer\n");
 }
 
 /* The leader granted it, asked about it, and its question came first. */

@@ -310,14 +310,16 @@ static bool answers(enum msg_type type, uint64_t ino, enum msg_type answer)
 	w.len = 0;
 	receive(&m);
 	answered = w.len > 0 && strstr(w.trace, msg_type_name(answer));
-	w.len = 0;
-	w.trace[0] = '\0';
 	return answered;
 }
 
 bool orphan_given_up(uint64_t ino)
 {
-	return answers(MSG_TYPE_orphan_check, ino, MSG_TYPE_orphan_answer);
+	const bool answered = answers(MSG_TYPE_orphan_check, ino, MSG_TYPE_orphan_answer);
+
+	w.len = 0;
+	w.trace[0] = '\0';
+	return answered;
 }
 
 bool spared(uint64_t ino)
