@@ -1,5 +1,6 @@
 /* Traps A5, A6, A7: handover, chains of versions, sizes and holes. */
 
+#include "tests/sim/client_nfs.h"
 #include "tests/sim/scenarios.h"
 
 /* The last flush is on sites 1 and 2, site 3 never got it. C reads from its own replica. */
@@ -17,19 +18,22 @@ void scenario_a5(struct cluster *c)
 	stage_end(c);
 }
 
-/* A flush succeeds when the second site has it; then the first burns. */
-void scenario_p1(struct cluster *c)
+/* A flush succeeds when the second site has it; then the first burns. `apart`: it is a call of its own. */
+static void first_site_burns(struct cluster *c, bool apart)
 {
 	struct client *a, *b;
 
 	if (!stage_start(c))
 		return;
 	a = stage_client(c, 1);
+	if (c->shape.nfs)
+		client_nfs_new(a, c->shape.seed % 2);
 	b = stage_client(c, 3);
 	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 1, true) == 0, "first write");
 	for (unsigned s = 2; s <= 3; s++)
 		stage_delay(c, MSG_TYPE_write, cluster_access_id(1), cluster_core_id(s, 0), 300 * NSEC_MSEC);
-	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "second write");
+	stage_expect(c, stage_write(a, 1, 0, 1, !apart) == 0 && (!apart || stage_sync(a, 1) == 0),
+	             "second write");
 	stage_cut(c, cluster_access_id(1), cluster_core_id(2, 0), true);
 	stage_cut(c, cluster_access_id(1), cluster_core_id(3, 0), true);
 	for (unsigned s = 2; s <= 3; s++) /* what is under way is lost with its sender */
@@ -41,6 +45,16 @@ void scenario_p1(struct cluster *c)
 	stage_lift(c);
 	stage_expect(c, stage_open(b, 1) == 0 && stage_read(b, 1, 0, 1) == 0, "C reads");
 	stage_end(c);
+}
+
+void scenario_p1(struct cluster *c)
+{
+	first_site_burns(c, false);
+}
+
+void scenario_p1_apart(struct cluster *c)
+{
+	first_site_burns(c, true);
 }
 
 /* C writes after that: its replica is behind, and nothing may be "repaired" from it. */

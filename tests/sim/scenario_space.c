@@ -266,6 +266,42 @@ void scenario_p3_refused(struct cluster *c)
 	stage_end(c);
 }
 
+void shape_names_one_place(struct shape *s)
+{
+	shape_names(s);
+	s->hold_after = UINT32_MAX;
+	s->requests_max = 1;
+}
+
+/* The same with a leader that has no place for the second copy, as a question waits there for a holder. The
+ * first copy comes when there is one, and before any other. */
+void scenario_p3_busy(struct cluster *c)
+{
+	struct stage_rule *first, *question;
+	struct client *a, *b, *holder;
+
+	if (!stage_begin(c, 2, &b, 3, &holder))
+		return;
+	a = stage_client(c, 1);
+	stage_expect(c, stage_create(a, 0) == 0 && stage_write(holder, 1, 0, 1, true) == 0, "create, write");
+	question = stage_drop(c, MSG_TYPE_holder_attr, 0, cluster_access_id(3));
+	stage_begin_stat(b, 1);
+	for (unsigned n = 0; n < 200 && question->hits == 0; n++)
+		stage_wait(c, 10 * NSEC_MSEC);
+	first = stage_delay(c, MSG_TYPE_op_create, cluster_access_id(1), 0, 1500 * NSEC_MSEC);
+	first->times = 1;
+	stage_begin_create(a, 2);
+	stage_wait(c, 500 * NSEC_MSEC);
+	stage_expect(c, question->hits > 0 && first->hits == 1 && a->busy, "the leader has no place");
+	stage_drop(c, MSG_TYPE_op_create, cluster_access_id(1), 0);
+	question->times = 0;
+	stage_wait(c, 1500 * NSEC_MSEC);
+	stage_lift(c);
+	stage_expect(c, stage_finish(a, STAGE_OP_MAX) == 0, "P3: who made the name is told so");
+	stage_expect(c, stage_finish(b, STAGE_OP_MAX) == 0, "stat");
+	stage_end(c);
+}
+
 /* Two have their reserve left. Nothing new is made; what exists is written, renamed and deleted. */
 void scenario_p8_voters(struct cluster *c)
 {

@@ -47,6 +47,7 @@ void scenario_close_partial(struct cluster *c);
 
 void scenario_checks_leader(struct cluster *c);
 void scenario_p1(struct cluster *c);
+void scenario_p1_apart(struct cluster *c);
 void scenario_a5(struct cluster *c);
 void scenario_a5_direction(struct cluster *c);
 void scenario_a6_gaps(struct cluster *c);
@@ -207,6 +208,8 @@ void scenario_p8_one(struct cluster *c);
 void scenario_p8_promised(struct cluster *c);
 void scenario_p8_voter(struct cluster *c);
 void scenario_p3_refused(struct cluster *c);
+void shape_names_one_place(struct shape *s);
+void scenario_p3_busy(struct cluster *c);
 void scenario_p8_voters(struct cluster *c);
 void scenario_p8_voters_past(struct cluster *c);
 void shape_names(struct shape *s);
