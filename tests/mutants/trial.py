@@ -81,8 +81,21 @@ ROOMS = {
     "hint-server": Room("", lab=("start", "admin")),
     "hint-server/ctl": Room("ctl_codes_test", lab=("admin",)),
 }
-SERVERS = ("distcloud", "distcloud-access", "distcloud-core", "distcloud-hint")
-CLIENTS = ("kernel_io", "nfs_session")
+# Lab tests that have what those of a file's room do not reach. They come first.
+LAB_OF_FILE = {f"access-server/{name}.c": tests for names, tests in {
+    "fuse/ops_sys fuse/ops_data_sys fuse/dirents_sys fuse/places_sys fuse/unused_sys": ("durable", "posix"),
+    "fuse/reply_sys fuse/invalidate_sys": ("durable", "kernel_cache", "posix"),
+    "fuse/writeback_sys": ("durable", "full_disk", "posix"),
+    "fuse/stop_sys fuse/session_sys fuse/mount_sys stop_uv": ("durable", "restart", "signals"),
+    "fuse/known_sys fuse/forget_sys": ("known_files",),
+    "fuse/recalls_sys fuse/guard_sys fuse/pages_sys": ("kernel_locked",),
+    "fuse/size_uv fuse/asker_sys fuse/taking_sys": ("size_seen",),
+    "fuse/call_sys fuse/caller_sys": ("signals",),
+    "fuse/looks_sys": ("hypervisor_calls",),
+    "service_uv": ("nfs_address 4.2",),
+}.items() for name in names.split()}
+SERVERS = ("distcloud", "distcloud-access", "distcloud-core", "distcloud-hint", "access_with_bugs")
+CLIENTS = ("kernel_io", "nfs_session", "distcloud-wan")
 
 
 def limits() -> None:
@@ -300,7 +313,8 @@ class Tree:
                 return " ".join((program, *words))
         if room.lab:
             linked |= {server: self.link(server, fault.path, name) for server in SERVERS}
-            for test in room.lab if thorough else room.lab[:1]:
+            tests = list(dict.fromkeys((*LAB_OF_FILE.get(fault.path, ()), *room.lab)))
+            for test in tests if thorough else tests[:1]:
                 if self.lab_fails(test):
                     return f"lab_{test}"
         if not any(linked.values()):
