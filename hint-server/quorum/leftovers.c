@@ -81,9 +81,10 @@ nsec_t leftovers_tick(struct hint *h, nsec_t now)
 	struct leftovers *l = &h->leftovers;
 
 	if (now >= l->due) {
-		for (unsigned n = 0; n < MIN((unsigned)TURN, h->config.holds_max / 4 + 1); n++)
-			if (l->inodes || l->sessions)
-				free_one(h);
+		const unsigned most = MIN((unsigned)TURN, h->config.holds_max / 4 + 1);
+
+		for (unsigned n = 0; n < most && (l->inodes || l->sessions); n++)
+			free_one(h);
 		l->due = now + PAUSE;
 	}
 	return l->inodes || l->sessions ? l->due : NSEC_NEVER;
