@@ -41,8 +41,10 @@ void leftovers_of_leadership(struct hint *h)
 		HASH_DEL(h->sessions, s);
 		sess_free(s);
 	}
-	LL_FOREACH_SAFE2(l->sessions, s, next, next_ended)
+	for (s = l->sessions; s; s = next) {
+		next = s->next_ended;
 		sess_free(s);
+	}
 	l->sessions = NULL;
 	h->recalled = NULL;
 	h->ex_recalled = NULL;
