@@ -79,7 +79,8 @@ void forget_remounted(struct fs *fs, int rc)
 		log_warn("fuse.forget",
 		         "the kernel knows %" PRIu64 " files, and the remount that makes it forget them "
 		         "failed: %s; each costs this server about 80 bytes",
-		         fs->stats.inodes_known, strerror(-rc));
+		         fs->stats.inodes_known,
+		         rc == -EXDEV ? "another mount covers this one" : strerror(-rc));
 }
 
 nsec_t forget_watch(struct fs *fs, nsec_t now)

@@ -155,7 +155,7 @@ static nsec_t pause_for(unsigned known)
 nsec_t known_watch(struct fs *fs, nsec_t now)
 {
 	const unsigned known = HASH_COUNT(fs->known), most = FS_BUG(fs, FS_REST_EARLY) ? 0 : AWAKE_LONG;
-	unsigned rested = 0;
+	bool fruit = false;
 	nsec_t pause;
 
 	if (known <= most)
@@ -171,9 +171,9 @@ nsec_t known_watch(struct fs *fs, nsec_t now)
 		DL_DELETE(fs->awake, k);
 		DL_APPEND(fs->awake, k);
 		k->used = false;
-		rested += !used && let_rest(fs, k);
+		fruit |= used || let_rest(fs, k); /* one that was used may rest next time */
 	}
-	fs->fruitless = rested ? 0 : fs->fruitless + LOOKS;
+	fs->fruitless = fruit ? 0 : fs->fruitless + LOOKS;
 	fs->rest_at = now + (fs->fruitless > 3 * HASH_COUNT(fs->known) ? MAX(pause, LONG_PAUSE) : pause);
 	return fs->rest_at;
 }

@@ -133,6 +133,8 @@ class Loads:
         def work():
             for n, entry in enumerate(itertools.islice(filled(self.cluster.mount(self.other)), WALKED)):
                 entry.stat()
+                if n < WALKED // 5 and n % 1000 == 0:
+                    time.sleep(0.1)     # a slow walk gives files more time to stay awake
                 if n % 20_000 == 0 and (awake := stats()["volume"]["files"]) > AWAKE_MAX:
                     raise Failure(f"{server} has {awake} files in memory")
             wait_for(f"{server} to know at most {KNOWN_MAX} files", lambda: stats()["mount"]["inodes_known"] <= KNOWN_MAX)
