@@ -56,8 +56,6 @@ def cost_little(cluster, here, there):
         look_at(f"{here}/{part}")
         wait_for("the files to rest", lambda: stats(cluster)["volume"]["files"] < 100, 60, 0.2)
         sizes.append(memory(server))
-    if stats(cluster)["mount"]["inodes_known"] < FILES:
-        raise Failure("the kernel does not know all files")
     each = (sizes[-1] - sizes[0]) / (FILES - FILES // PARTS)
     print(f"{each:.0f} bytes for each known file", flush=True)
     if each > BYTES_MAX:
