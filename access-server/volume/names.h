@@ -207,6 +207,7 @@ struct item *names_page(struct node *n, uint64_t cookie, uint32_t *off);
 void names_ahead_missed(struct volume *v, uint64_t dir, struct span name);
 void names_ahead_came(struct volume *v, uint64_t dir, uint64_t ino);
 void names_ahead_listed(struct volume *v, uint64_t dir, uint64_t cookie); /* with attributes, up to there */
+void names_ahead_reads(struct volume *v, uint64_t dir); /* a program reads its listing */
 bool names_ahead_asks(struct volume *v, uint64_t dir); /* attributes of some entries are under way */
 void names_ahead_free(struct volume *v);
 /* names_plus.c: completes a READDIR with records and cached attributes. Asks once for attributes that are

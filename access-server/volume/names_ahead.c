@@ -8,6 +8,9 @@
  * Files that another site holds, but has closed, have no attributes here. The question makes their holder give
  * them back, so it is asked again a moment later.
  *
+ * `find` and `du` read a listing to its end before they look at the entries. If another site changes the
+ * directory meanwhile, the pages are dropped here. Then each look that has to wait fetches one of them again.
+ *
  * The kernel knows nothing of these files yet. `file.ahead` keeps them until their part goes. */
 #include "access-server/volume/names.h"
 
@@ -16,6 +19,8 @@
 #define UNREAD_MAX 16               /* ... comes to, */
 #define PARTS_MAX 64                /* ... and all parts, read ones too: programs may walk in another order */
 #define WALKS_ON NSEC_SEC           /* the longest time between two looks that had to wait */
+#define LISTED 64                   /* directories that are remembered as listed, */
+#define LISTED_FOR (10 * NSEC_SEC)  /* ... after the last page or part that the program came to */
 #define KEPT (3 * NSEC_SEC)
 #define TRIES 5
 #define PAUSE_MIN (5 * NSEC_MSEC)
@@ -42,6 +47,11 @@ struct ahead {
 		unsigned unread;    /* how many parts may be ahead of the program */
 		bool ended, turning; /* turning: the next page is under way */
 	} walk[WALKS];
+	struct listed {
+		uint64_t dir;
+		nsec_t until;
+		nsec_t again_at;    /* its first page is not fetched again before */
+	} listed[LISTED];
 	struct part *parts;         /* oldest first */
 	unsigned n;
 };
@@ -280,13 +290,52 @@ bool names_ahead_asks(struct volume *v, uint64_t dir)
 	return false;
 }
 
+void names_ahead_reads(struct volume *v, uint64_t dir)
+{
+	struct listed *l = &ahead_of(v)->listed[dir % LISTED];
+
+	if (l->dir != dir)
+		*l = (struct listed){.dir = dir};
+	l->until = v->now + LISTED_FOR;
+}
+
+static bool was_listed(struct volume *v, uint64_t dir)
+{
+	const struct listed *l = &ahead_of(v)->listed[dir % LISTED];
+
+	return l->dir == dir && v->now < l->until;
+}
+
+/* Fetches the first page that is missing, without attributes. False: none is, or it is not the time. */
+static bool list_again(struct volume *v, struct node *n, struct walk *w)
+{
+	struct listed *l = &ahead_of(v)->listed[n->ino % LISTED];
+	const struct item *page;
+	uint32_t at;
+
+	if (!was_listed(v, n->ino))
+		return false;
+	for (w->next = 0; (page = names_page(n, w->next, &at)) != NULL; w->next = page->next_cookie)
+		if (page->next_cookie <= w->next)
+			return false;
+	if (w->next == 0 && v->now < l->again_at)
+		return false;
+	if (w->next == 0)
+		l->again_at = v->now + WALKS_ON;
+	(void)add_part(v, n, w);
+	w->next = UINT64_MAX; /* the walk does not go on from that page */
+	w->turning = false;
+	w->ended = true;
+	return true;
+}
+
 void names_ahead_missed(struct volume *v, uint64_t dir, struct span name)
 {
 	struct node *n = node_find(v, dir);
 	struct walk *w = walk_of(v, dir);
 	const bool again = w->dir == dir && v->now < w->missed_at + WALKS_ON;
 
-	if (!n || !n->pages || !node_usable(v, n))
+	if (!n || !(n->pages || was_listed(v, dir)) || !node_usable(v, n))
 		return;
 	if (w->dir != dir)
 		*w = (struct walk){.dir = dir, .unread = UNREAD};
@@ -294,7 +343,8 @@ void names_ahead_missed(struct volume *v, uint64_t dir, struct span name)
 	if (!again || v->now < w->rests_until || names_ahead_asks(v, dir))
 		return;
 	if (!find_entry(n, name, &w->next)) {
-		w->rests_until = v->now + WALKS_ON;
+		if (!list_again(v, n, w))
+			w->rests_until = v->now + WALKS_ON;
 		return;
 	}
 	w->ended = false;
@@ -328,6 +378,7 @@ void names_ahead_came(struct volume *v, uint64_t dir, uint64_t ino)
 			break;
 	if (!p)
 		return;
+	names_ahead_reads(v, dir);
 	for (q = a->parts; q != p->next; q = q->next)
 		q->read |= q->dir == dir;
 	w = walk_of(v, dir);

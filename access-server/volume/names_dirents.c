@@ -130,6 +130,8 @@ void names_readdir(struct volume *v, struct vol_req *req)
 	struct name_op *op;
 	uint32_t off = 0;
 
+	if (req->front)
+		names_ahead_reads(v, req->ino);
 	if (req->off == 0 && req->front)
 		creates_listed(v, req->ino);
 	if (n && req->off == 0 && !node_usable(v, n) && !VOL_BUG(v, VOLUME_BUG_LIST_OLD))

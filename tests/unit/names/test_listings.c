@@ -104,6 +104,40 @@ Test(listings, attributes_are_asked_for_ahead_of_who_looks_at_one_entry_after_th
 	expect("done lookup: 13 known\n");
 }
 
+/* `du` has read the whole listing when another site makes a file there. */
+Test(listings, a_listing_that_was_recalled_is_fetched_again_for_who_goes_on_looking)
+{
+	uint8_t page[100], inodes[1000];
+	const uint32_t bytes = three_records(page);
+
+	readdir(1, 0, 4096);
+	answer_bytes(MSG_TYPE_q_readdir, STATUS_OK, page, bytes, true, 0);
+	recall_meta(1, 77);
+	pass(5 * NSEC_MSEC);
+	for (unsigned n = 0; n < 3; n++) {
+		lookup(1, (const char *[]){"x", "y", "a"}[n]);
+		answer_inode(MSG_TYPE_q_lookup, STATUS_OK, 20 + n, DIR_MODE, true);
+	}
+	answer_bytes(MSG_TYPE_q_readdir, STATUS_OK, page, bytes, true, 0);
+	settle();
+	cr_assert_null(find_asked(MSG_TYPE_q_inodes), "not from the beginning");
+	lookup(1, "b");
+	answer_bytes(MSG_TYPE_q_inodes, STATUS_OK, inodes, put_inode(inodes, 13), false, 0);
+	settle();
+	w.len = 0;
+	lookup(1, "c");
+	expect("done lookup: 13\n");
+}
+
+Test(listings, looks_alone_fetch_no_listing)
+{
+	for (unsigned n = 0; n < 3; n++) {
+		lookup(1, (const char *[]){"a", "b", "c"}[n]);
+		answer_inode(MSG_TYPE_q_lookup, STATUS_OK, 11 + n, DIR_MODE, true);
+	}
+	cr_assert_null(find_asked(MSG_TYPE_q_readdir));
+}
+
 Test(listings, a_page_that_is_not_the_last_is_followed_by_another)
 {
 	uint8_t page[100];
