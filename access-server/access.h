@@ -49,6 +49,7 @@ struct access {
 	enum stop_phase phase;
 	nsec_t stop_by;             /* data that is not written by then is given up, */
 	nsec_t stop_latest;         /* which progress can put off until then */
+	nsec_t give_back_at;        /* when to look again for files that are held */
 	uint64_t acknowledged, held; /* vol_stats at the last look */
 	struct vol_req sync;
 	bool syncing, told_lost;

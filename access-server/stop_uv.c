@@ -12,6 +12,7 @@
 #define STOP_LATEST (55 * NSEC_SEC) /* in all; a little less than core and hint servers wait for this one */
 #define FENCED_STOP_WITHIN (3 * NSEC_SEC) /* when no data waits to be written */
 #define RELEASE_WITHIN (3 * NSEC_SEC)
+#define GIVE_BACK_EVERY (100 * NSEC_MSEC)
 
 static void on_quiesced(void *ctx, bool free)
 {
@@ -230,9 +231,13 @@ static void release_step(struct access *a, nsec_t now)
 	struct lost l = {.len = 0};
 	struct vol_stats stats;
 
-	if (vol_gave_back(a->volume)) {
+	if (vol_gave_back(a->volume) && !(a->fs && fs_unwritten(a->fs))) {
 		stop_mount(a);
 		return;
+	}
+	if (now >= a->give_back_at) { /* pages of a mapping may have brought a file here again */
+		vol_give_back(a->volume);
+		a->give_back_at = now + GIVE_BACK_EVERY;
 	}
 	vol_get_stats(a->volume, &stats);
 	if (stats.held < a->held && a->stop_by)

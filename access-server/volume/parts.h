@@ -433,7 +433,8 @@ void afar_free(struct volume *v);
 
 /* --- unwritten.c --- */
 void unwritten_attr_safe(struct file *f, struct slice record); /* two sites have the record */
-bool unwritten_too_late(const struct vol_req *req); /* it came after vol_end_changes() */
+/* For a request that came after vol_end_changes(). */
+bool unwritten_too_late(const struct volume *v, const struct vol_req *req);
 void repair_poll_soon(struct volume *v); /* another file can be repaired */
 void move_ended(struct volume *v); /* a file that was held to be moved was given back */
 

@@ -7,6 +7,7 @@ void vol_give_back(struct volume *v)
 	struct file *f;
 
 	vol_enter(v);
+	v->giving_back = true;
 	creates_give_back(v);
 	FILES_ASTIR(v, f) {
 		if (f->lease == LEASE_EXCLUSIVE && f->phase == PHASE_IDLE)

@@ -165,7 +165,7 @@ void vol_each_held(struct volume *v, bool (*f)(void *ctx, uint64_t ino, const ch
 
 /* --- the last changes --- */
 
-bool unwritten_too_late(const struct vol_req *req)
+bool unwritten_too_late(const struct volume *v, const struct vol_req *req)
 {
 	switch (req->op) {
 	case VOL_WRITE:
@@ -176,6 +176,8 @@ bool unwritten_too_late(const struct vol_req *req)
 	case VOL_SETATTR:
 	case VOL_FALLOCATE:
 		return true;
+	case VOL_FSYNC: /* or a program that keeps calling msync(2) would take its file back each time */
+		return v->giving_back;
 	case VOL_LOOKUP:
 	case VOL_GETATTR:
 	case VOL_READLINK:
@@ -185,7 +187,6 @@ bool unwritten_too_late(const struct vol_req *req)
 	case VOL_RENAME:
 	case VOL_CLOSE:
 	case VOL_READ:
-	case VOL_FSYNC:
 	case VOL_FLUSH:
 	case VOL_READDIR:
 	case VOL_STATFS:

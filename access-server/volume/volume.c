@@ -275,7 +275,7 @@ void vol_submit(struct volume *v, struct vol_req *req)
 	req->out_len = 0;
 	req->attr_valid = req->entry_valid = 0;
 	req->keep_cache = req->looked = false;
-	if (v->ending && unwritten_too_late(req))
+	if (v->ending && unwritten_too_late(v, req))
 		req_push(&v->too_late, req);
 	else if (req->op == VOL_CLOSE || vol_session_valid(v))
 		vol_dispatch(v, req);

@@ -277,7 +277,7 @@ uint64_t vol_each_unwritten(struct volume *v,
                             void (*f)(void *ctx, uint64_t ino, const char *path, uint64_t bytes), void *ctx);
 /* Calls f for the files that are held exclusively, until it returns false. `path` as above. */
 void vol_each_held(struct volume *v, bool (*f)(void *ctx, uint64_t ino, const char *path), void *ctx);
-/* Gives all exclusive leases back, as if they were recalled. */
+/* Gives all exclusive leases back, as if they were recalled. From now on no fsync is accepted. */
 void vol_give_back(struct volume *v);
 bool vol_gave_back(const struct volume *v); /* true if none is left */
 void vol_get_stats(const struct volume *v, struct vol_stats *out);

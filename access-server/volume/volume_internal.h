@@ -423,7 +423,7 @@ struct volume {
 	struct vol_req *fenced;     /* requests and answers that wait for a valid session */
 	struct vol_req *syncing;    /* SYNC requests */
 	struct vol_req *too_late;   /* requests that came after vol_end_changes() */
-	bool ending;
+	bool ending, giving_back;   /* since vol_end_changes(), and vol_give_back() */
 	struct req_call *calls;
 	struct afar_ask *afar;
 	uint64_t looked;            /* bytes asked of holders since ... */

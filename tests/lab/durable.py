@@ -3,7 +3,8 @@
 
 A kill would hardly show a flag that got lost between the kernel and the volume: the data is on its way within a
 millisecond anyway. So the servers of the other sites are stopped, and no such call may return until they go on.
-Then a server is told to end while a program has stored to a mapping, and another site reads that.
+Then a server is told to end while one program stores to a mapping and another one keeps calling msync. It gives
+both files back, and another site reads what was stored.
 
 usage: durable.py BINDIR DIRECTORY
 """
@@ -138,19 +139,36 @@ def names(cluster, here):
 def stop_with_stores(cluster, here, there):
     server, = cluster.of("access", cluster.sites[0])
 
-    def stores_and_stays(fd, stored):
-        mapped = mmap.mmap(fd, PAGE)
-        mapped[:] = b"s" * PAGE
-        stored.set()
-        signal.pause()
-    stored = multiprocessing.Event()
-    call = Call(lambda: stores_and_stays(os.open(f"{here}/msync", os.O_RDWR), stored))
+    def keeps_storing(fd, stored):
+        os.ftruncate(fd, 4000 * PAGE)
+        mapped = mmap.mmap(fd, 0)
+        for at in range(0, len(mapped), PAGE):
+            mapped[at:at + PAGE] = b"s" * PAGE
+            stored.set()
+            time.sleep(0.002)
+
+    def keeps_syncing(fd, synced):
+        os.ftruncate(fd, 4000 * PAGE)
+        mapped = mmap.mmap(fd, 0)
+        with contextlib.suppress(OSError):      # the mount ends
+            for at in range(0, len(mapped), PAGE):
+                mapped[at] = 1
+                mapped.flush()
+                synced.set()
+    stored, synced = multiprocessing.Event(), multiprocessing.Event()
+    Call(lambda: keeps_syncing(os.open(f"{here}/fsync", os.O_RDWR), synced)).go.set()
+    wait_for("an msync", synced.is_set)
+    call = Call(lambda: keeps_storing(os.open(f"{here}/msync", os.O_RDWR), stored))
     call.go.set()
     wait_for("a store to a mapping", stored.is_set)
+    time.sleep(0.5)
+    process = server.process
     server.stop()
     call.process.kill()
+    if process.returncode != 0:
+        raise Failure(f"{server} ended with {process.returncode}")
     with open(f"{there}/msync", "rb") as f:
-        if f.read() != b"s" * PAGE:
+        if f.read(PAGE) != b"s" * PAGE:
             raise Failure("a server that was told to end has dropped what was stored to a mapping")
 
 
