@@ -248,6 +248,31 @@ def fenced(cluster):
             r.stop()
 
 
+def reopened(cluster):
+    """The lease on a closed file runs out, and another site changes the file but neither its size nor its time. So
+    the kernel sees no reason of its own to drop the page."""
+    server = cluster.of("access", cluster.sites[0])[0]
+    here, there = (f"{cluster.mount(s)}/reopened" for s in cluster.sites[:2])
+
+    def change(number):
+        put(there, number)
+        os.utime(there, (1000, 1000))
+
+    def read():
+        with open(here, "rb") as f:
+            return f.read()
+    change(1)
+    before = read()
+    server.signal(signal.SIGSTOP)
+    try:
+        change(2)
+    finally:
+        server.signal(signal.SIGCONT)
+    if read() == before:
+        raise Failure("a file that is opened again has the pages of a lease that ran out")
+    print("pages of a lease that ran out go when the file is opened", flush=True)
+
+
 def write_synced(path, number):
     """By a process of its own, past the page cache."""
     pid = os.fork()
@@ -291,13 +316,14 @@ def synced(cluster):
 def test(cluster):
     cluster.start()
     cluster.wait_healthy()
-    for path in ("synced", "short", "long", "ended"):
+    for path in ("synced", "short", "long", "reopened", "ended"):
         with open(f"{cluster.mount(cluster.sites[1])}/{path}", "wb") as f:
             f.write(record(1, 0, 0))
     synced(cluster)
     stopped(cluster, "short", 2.5, "stopped for less than its session")
     stopped(cluster, "long", SESSION + 3, "stopped for longer than its session")
     holder_stopped(cluster)
+    reopened(cluster)
     ended(cluster)
     fenced(cluster)
 
