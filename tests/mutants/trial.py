@@ -134,6 +134,7 @@ class Tree:
         self.root = os.path.join(directory, "tree")
         self.build = os.path.join(self.root, "build/release")   # as everywhere: the compiler's cache knows it
         self.own = mkdtemp(prefix="changed.", dir=directory)    # what is built with the fault
+        os.chmod(self.own, 0o755)       # lab tests act as other users, too
         self.object = os.path.join(self.own, "changed.o")
         os.makedirs(self.root, exist_ok=True)
         with open(os.path.join(directory, "lock"), "w") as lock:
