@@ -18,6 +18,7 @@
 #define KNOWN_MAX 1000000
 #define KNOWN_MAX_EARLY 4000
 #define TURN 2048
+#define TURN_EARLY 2
 
 struct forgotten {
 	struct letter letter;
@@ -27,10 +28,15 @@ struct forgotten {
 	struct fuse_forget_data item[];
 };
 
+static unsigned turn(const struct fs *fs)
+{
+	return FS_BUG(fs, FS_FORGET_EARLY) ? TURN_EARLY : TURN;
+}
+
 /* True if none is left. */
 static bool forget_some(struct forgotten *f)
 {
-	for (unsigned i = 0; i < TURN && f->n > 0; i++) {
+	for (unsigned i = 0; i < turn(f->fs) && f->n > 0; i++) {
 		f->n--;
 		known_forget(f->fs, f->item[f->n].ino, f->item[f->n].nlookup);
 	}
@@ -41,7 +47,7 @@ static void deliver(struct letter *letter)
 {
 	struct forgotten *f = container_of(letter, struct forgotten, letter);
 
-	if (f->n <= TURN && forget_some(f))
+	if (f->n <= turn(f->fs) && forget_some(f))
 		mem_free(f);
 	else
 		DL_APPEND(f->fs->forgotten, f);

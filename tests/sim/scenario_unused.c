@@ -68,21 +68,24 @@ static bool walk(struct client *cl, enum vol_op op, unsigned from, unsigned end)
 }
 
 /* A keeps looking at new inodes and needs no recall for that. It gives up a file that it has read, and reads it
- * again while the leader has not heard of that yet. B's write must reach it both times. */
+ * again while the leader has not heard of that yet. B's write must reach it both times, and C, which
+ * gave up nothing. */
 void scenario_p3_spared(struct cluster *c)
 {
 	const struct stage_rule *recalls, *late;
-	struct client *a, *b;
+	struct client *a, *b, *third;
 
 	if (!stage_start(c))
 		return;
 	a = stage_client(c, 1);
 	b = stage_client(c, 2);
-	stage_expect(c, walk(b, VOL_CREATE, 0, LINKS) && writes(b, 1) && reads(a), "B makes all, A reads");
+	third = stage_client(c, 3);
+	stage_expect(c, walk(b, VOL_CREATE, 0, LINKS) && writes(b, 1), "B makes all");
+	stage_expect(c, reads(a) && reads(third), "A and C read");
 	stage_wait(c, UNUSED_FOR);
 	recalls = stage_delay(c, MSG_TYPE_recall, 0, a->n->id, 1);
 	stage_expect(c, walk(a, VOL_LOOKUP, 0, LINKS) && recalls->hits == 0, "A looks at all without a recall");
-	stage_expect(c, writes(b, 2) && reads(a), "B writes, A reads");
+	stage_expect(c, writes(b, 2) && reads(third) && reads(a), "B writes, both read");
 	stage_wait(c, UNUSED_FOR);
 	stage_expect(c, walk(a, VOL_LOOKUP, 0, HOLDS / 2), "A looks at some again");
 	late = stage_delay(c, MSG_TYPE_spare_answer, a->n->id, 0, UNUSED_FOR);
