@@ -225,9 +225,14 @@ static void meet(struct hint *h, const struct msg_hello *hello)
 {
 	unsigned voter = voter_of(h, hello->server);
 
-	if (hello->kind == SERVER_HINT && voter < h->config.voters &&
-	    (!h->rivals.voter[voter] || !relay_direct(h, hello->server)))
-		h->rivals.voter[voter] = hello->identity;
+	if (hello->kind != SERVER_HINT || voter == h->config.voters)
+		return;
+	if (h->rivals.voter[voter] && relay_direct(h, hello->server))
+		return;
+	/* It has a new directory, and may be heard before it says so: the status is not healthy meanwhile. */
+	if (h->rivals.voter[voter] && h->rivals.voter[voter] != hello->identity)
+		h->unproven[voter] = hint_now(h);
+	h->rivals.voter[voter] = hello->identity;
 }
 
 enum hint_greeting hint_greeting(struct hint *h, const struct msg_hello *hello, char *why, size_t size)

@@ -118,6 +118,7 @@ class Loads:
                 lost.start()
                 time.sleep(1)
                 self.cluster.wait_healthy(CATCH_UP_SECONDS)
+                wait_for(f"{lost} to vote, as status says", lambda: "hint.votes" in lost.log_tail(1000).rpartition("hint.new")[2], 2)
             finally:
                 changes.end()
         self.beside(f"an erased hint server gets {CATALOG_MIB} MiB", work)
