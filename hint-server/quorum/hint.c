@@ -193,7 +193,8 @@ static void apply(struct hint *h)
 			break; /* called again by on_committed() */
 		if (n == 0)
 			until = hint_now(h) + APPLY_FOR;
-		if (n == APPLY_MAX || (n > 0 && hint_now(h) > until)) {
+		h->apply_rests |= n > 0 && hint_now(h) > until;
+		if (n == APPLY_MAX || h->apply_rests) {
 			hint_wake(h, hint_now(h));
 			break;
 		}
@@ -360,6 +361,7 @@ nsec_t hint_tick(struct hint *h, nsec_t now)
 	if (h->failed || !h->started)
 		return NSEC_NEVER;
 	enter(h);
+	h->apply_rests = false;
 	if (now >= h->wake_at) {
 		h->wake_at = NSEC_NEVER;
 		h->dirty = true;

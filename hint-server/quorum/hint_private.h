@@ -211,6 +211,7 @@ struct hint {
 	nsec_t unproven[HINT_VOTERS_MAX]; /* when it last asked whether it may vote; 0 never */
 	char why[320];
 	bool in_batch;                  /* applied entries since the last commit of the kv */
+	bool apply_rests;               /* it has had its time in this turn, and goes on at the next tick */
 	nsec_t batch_since;
 	uint64_t batch_entries, batch_bytes; /* batch_bytes: of commands */
 	uint64_t committing_bytes;      /* of the batch being committed, or that found no space */
