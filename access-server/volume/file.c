@@ -76,6 +76,7 @@ void file_destroy(struct file *f)
 	file_not_alone(f);
 	locks_file_free(f);
 	stale_fini(&f->stale);
+	mem_free(f->asks);
 	mem_free(f->behind);
 	mem_free(f->refused);
 	lost_forget(f);

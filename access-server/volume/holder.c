@@ -115,6 +115,8 @@ void holder_attr_progress(struct file *f)
 
 static void answer_soon(struct file *f, const struct holder_ask *ask)
 {
+	if (!f->asks)
+		f->asks = mem_new_array(HOLDER_ASKS_MAX, sizeof(*f->asks));
 	f->asks[f->asks_n++] = *ask;
 	holder_attr_progress(f);
 	writer_push(f->v);

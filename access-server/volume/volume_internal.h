@@ -299,8 +299,8 @@ struct file {
 		struct slice data;        /* that was asked for as well, without zeros at the end */
 		uint32_t bytes;           /* with them */
 		bool taken, along;        /* along: the bytes are not needed */
-	} asks[HOLDER_ASKS_MAX];          /* requests for size and times, answered when these are durable */
-	unsigned asks_n;
+	} *asks;                          /* requests for size and times, answered when these are durable; */
+	unsigned asks_n;                  /* ... room for HOLDER_ASKS_MAX from the first one on */
 };
 
 struct file *file_find(struct volume *v, uint64_t ino);
