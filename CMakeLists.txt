@@ -29,6 +29,7 @@ pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
 pkg_check_modules(URING REQUIRED IMPORTED_TARGET liburing)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(INIH REQUIRED IMPORTED_TARGET inih)
+pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
 pkg_check_modules(LMDB REQUIRED IMPORTED_TARGET lmdb)
 # Not Debian 12's own 0.15, which loses committed entries: hint-server/quorum/voter_start.c.
 pkg_check_modules(RAFT REQUIRED IMPORTED_TARGET raft>=0.22)

@@ -202,7 +202,6 @@ nsec_t access_tick(struct server *s, nsec_t now)
 		due = MIN(due, access_tick_service(a, now));
 		due = MIN(due, vol_tick(a->volume, now));
 		due = MIN(due, a->fs ? fs_looks_until(a->fs) : NSEC_NEVER); /* answers to READ begin them */
-		due = MIN(due, memory_watch(now));
 		connect_maps(a);
 	}
 	access_stop_step(a, now);

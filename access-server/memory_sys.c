@@ -5,22 +5,14 @@
 #include "common/base/iobuf.h"
 #include "common/server/heap_sys.h"
 
-#include <malloc.h>
-
-#define GROWN ((uint64_t)16 << 20) /* heap growth since the last trim that makes another one worth its time */
-
-static uint64_t limit;
+#define GROWN ((uint64_t)16 << 20) /* near the limit, free memory is returned after so much growth */
 
 void memory_divide(struct config *c)
 {
-	limit = c->memory ? c->memory : CONFIG_MEMORY_DEFAULT;
+	const uint64_t limit = c->memory ? c->memory : CONFIG_MEMORY_DEFAULT;
+
 	iobuf_budget_set(limit / 8 * 5);
 	if (c->buffer == 0)
 		c->buffer = limit / 2;
-	(void)mallopt(M_TRIM_THRESHOLD, 256 << 20);
-}
-
-nsec_t memory_watch(nsec_t now)
-{
-	return heap_watch(limit / 8 * 5, GROWN, now);
+	heap_watch(limit / 8 * 5, GROWN);
 }

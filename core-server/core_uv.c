@@ -3,12 +3,9 @@
 #include "core-server/core.h"
 
 #include "common/base/log.h"
-#include "common/server/heap_sys.h"
 
 #define FULL_BELOW ((uint64_t)1 << 20)
 #define ROOM_AGAIN ((uint64_t)16 << 20)
-#define HEAP_KEPT ((uint64_t)512 << 20) /* caches and buffers as configured by default take about half of it */
-#define HEAP_GROWN ((uint64_t)128 << 20)
 
 /* --- the session --- */
 static void on_up(void *ctx, session_id_t given, session_id_t before, const struct msg_r_session *r)
@@ -199,7 +196,6 @@ nsec_t core_tick(struct server *s, nsec_t now)
 		stop_store(c);
 		return NSEC_NEVER;
 	}
-	(void)heap_watch(HEAP_KEPT, HEAP_GROWN, now); /* it grows by requests, and each leads here */
 	if (c->store != NULL)
 		due = store_tick(c->store, now);
 	if (c->replica == NULL || s->stopping)

@@ -5,6 +5,7 @@
 
 #include "common/base/clock.h"
 #include "common/disk/disk_uring.h"
+#include "common/server/heap_sys.h"
 
 /* Page tables take about a hundredth of the data, files of one page an eighth (store/space.c); LMDB keeps
  * old versions during a checkpoint. Twice that, so that never the index but the disk is full first. The file
@@ -91,6 +92,7 @@ int core_start(struct server *s, char *why, size_t why_size)
 
 	if (rc < 0)
 		goto out_close;
+	heap_watch(HEAP_KEPT, HEAP_GROWN);
 	rc = disk_uring_uv_start(&c->disk_loop, &s->loop, c->disk);
 	if (rc < 0) {
 		snprintf(why, why_size, "cannot wait for the disk in the event loop: %s", err_text(rc));

@@ -5,6 +5,7 @@
 
 #include "common/base/log.h"
 #include "common/disk/disk_uring.h"
+#include "common/server/heap_sys.h"
 #include "hint-server/quorum/log.h"
 
 #define KV_BYTES ((uint64_t)16 << 30) /* a limit: the file is sparse */
@@ -168,6 +169,7 @@ int hint_server_start(struct server *s, char *why, size_t why_size)
 		rc = make_missing_log(h, why, why_size);
 	if (rc)
 		return rc;
+	heap_watch(HEAP_KEPT, HEAP_GROWN);
 	rc = disk_uring_uv_start(&h->disk_loop, &s->loop, h->disk);
 	if (rc) {
 		snprintf(why, why_size, "cannot wait for the disk in the event loop: %s", err_text(rc));

@@ -2,18 +2,13 @@
 #include "common/server/server_uv.h"
 
 #include <getopt.h>
-#include <malloc.h>
 #include <stdio.h>
-#include <sys/mman.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 #include "common/base/iobuf.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
-
-#define HEAP_BYTES (1 << 30)
-#define HUGE_BYTES ((uintptr_t)2 << 20)
 
 #define MACHINE_FILE "/etc/distcloud/distcloud.conf"
 
@@ -138,24 +133,6 @@ static void raise_files_limit(void)
 	}
 }
 
-/* Buffers of a block are allocated and freed with every message. If malloc got each from the kernel and
- * returned it, every page would be a fault and be zeroed first: more than half of a core server's processor
- * time in a sequential write. Huge pages are used where the kernel has them, so the heap gets its addresses
- * at once: HEAP_BYTES, which cost nothing before they are used. */
-static void keep_heap(void)
-{
-	uintptr_t begin = ALIGN_UP((uintptr_t)sbrk(0), HUGE_BYTES), end;
-
-	(void)mallopt(M_MMAP_THRESHOLD, 32 << 20);
-	(void)mallopt(M_TRIM_THRESHOLD, HEAP_BYTES + (64 << 20));
-	(void)mallopt(M_TOP_PAD, HEAP_BYTES);
-	mem_free(mem_new(1 << 20)); /* more than it has: the heap grows */
-	(void)mallopt(M_TOP_PAD, 16 << 20);
-	end = (uintptr_t)sbrk(0);
-	if (end > begin)
-		(void)madvise((void *)begin, end - begin, MADV_HUGEPAGE);
-}
-
 int server_main(struct server *s, const struct server_ops *ops, int argc, char **argv)
 {
 	struct options options = {0};
@@ -170,7 +147,6 @@ int server_main(struct server *s, const struct server_ops *ops, int argc, char *
 	snprintf(name, sizeof(name), "%s %" PRIu32, config_kind_name(ops->kind), s->config.id);
 	log_init(name, s->config.log);
 	raise_files_limit();
-	keep_heap();
 	if (s->config.memory != 0)
 		iobuf_budget_set(s->config.memory);
 	if (uv_random(NULL, NULL, &s->boot, sizeof(s->boot), 0, NULL) < 0)
