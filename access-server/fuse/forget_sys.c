@@ -12,12 +12,14 @@
 #include <sys/socket.h>
 #include <sys/sysmacros.h>
 
+#include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 
 #define KNOWN_MAX 1000000
 #define KNOWN_MAX_EARLY 4000
-#define TURN 2048
+#define TURN 2048     /* inodes at a time, */
+#define TURN_MIN 256  /* ... or so many if the loop has worked for long */
 #define TURN_EARLY 2
 
 struct forgotten {
@@ -37,6 +39,8 @@ static unsigned turn(const struct fs *fs)
 static bool forget_some(struct forgotten *f)
 {
 	for (unsigned i = 0; i < turn(f->fs) && f->n > 0; i++) {
+		if (i >= TURN_MIN && clock_turn_over())
+			break;
 		f->n--;
 		known_forget(f->fs, f->item[f->n].ino, f->item[f->n].nlookup);
 	}

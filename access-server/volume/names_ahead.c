@@ -18,6 +18,7 @@
 #define UNREAD 2                    /* parts ahead of the program at first; twice as many for each that it */
 #define UNREAD_MAX 16               /* ... comes to, */
 #define PARTS_MAX 64                /* ... and all parts, read ones too: programs may walk in another order */
+#define AT_ONCE 4                   /* parts that are added in one go: a cached one takes up to 2 ms */
 #define WALKS_ON NSEC_SEC           /* the longest time between two looks that had to wait */
 #define LISTED 64                   /* directories that are remembered as listed, */
 #define LISTED_FOR (10 * NSEC_SEC)  /* ... after the last page or part that the program came to */
@@ -259,7 +260,7 @@ static void go_on(struct volume *v, struct node *dir, struct walk *w)
 
 	DL_FOREACH(ahead_of(v)->parts, p)
 		unread += p->dir == dir->ino && !p->read;
-	while (!w->ended && !w->turning && unread++ < w->unread)
+	for (unsigned n = 0; n < AT_ONCE && !w->ended && !w->turning && unread + n < w->unread; n++)
 		w->ended = !add_part(v, dir, w);
 }
 
