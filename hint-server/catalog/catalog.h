@@ -175,6 +175,8 @@ struct catalog_move {
 bool catalog_move_wanted(struct catalog *c, uint64_t ino, struct catalog_move *out);
 /* Another step that is as good, but not to one of these sites. False: there is none. */
 bool catalog_move_elsewhere(struct catalog *c, struct catalog_move *move, const uint16_t *but, unsigned n);
+/* False: the newest map places all files, so none should be moved. */
+bool catalog_has_old_maps(struct catalog *c);
 /* Looks at up to `max` inodes above *ino for one that should be moved. False: there is none among them; *ino
  * is 0 then if these were the last. Of the step only `spread`, `pages` and `map` (not 0 if a step is
  * possible) are set. */

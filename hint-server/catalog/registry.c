@@ -134,6 +134,13 @@ static void map_forget_old(struct catalog *c)
 	}
 }
 
+bool catalog_has_old_maps(struct catalog *c)
+{
+	uint64_t version;
+
+	return db_next(c, 'n', 0, &version);
+}
+
 /* For the current version the count is in the meta record, so that a new file costs no write of its own. */
 void map_count(struct catalog *c, uint64_t version, int files)
 {

@@ -8,12 +8,13 @@
  * time at most, again and again until a whole walk finds none to move. It gives what it finds to access
  * servers that ask for such work: files that nobody holds to any of them, held ones to their holder.
  * Whether a move is right and still wanted is decided by the catalog. All this is volatile: a new leader
- * walks anew. */
+ * walks anew, unless the newest map places all files. */
 #include "common/base/bytes.h"
 #include "hint-server/quorum/hint_private.h"
 
 #define LOOKS 512                   /* inodes per tick if none is found */
 #define FINDS 64                    /* files found per tick */
+#define FINDS_FOR (5 * NSEC_MSEC)   /* ... or fewer, if they are far apart */
 #define LOOK_EVERY NSEC_MSEC
 #define WALK_PAUSE NSEC_SEC
 #define PAUSE_RATIO 9               /* the pause between walks, in times of a walk's own duration */
@@ -96,9 +97,28 @@ static void count(struct hint *h, const struct catalog_move *move)
 	take(h, move);
 }
 
+/* The walk's next few files. The cursor is 0 at its end. */
+static void walk_on(struct hint *h)
+{
+	const nsec_t until = hint_now(h) + FINDS_FOR;
+	struct moves *m = &h->moves;
+	struct catalog_move move;
+
+	if (!catalog_has_old_maps(h->catalog)) {
+		m->cursor = 0;
+		return;
+	}
+	for (unsigned n = 0; n < FINDS && catalog_move_next(h->catalog, &m->cursor, LOOKS, &move); n++) {
+		count(h, &move);
+		if (hint_now(h) >= until)
+			break;
+	}
+}
+
 /* Refills the list between two walks, from where it was last filled. */
 static void fill(struct hint *h)
 {
+	const nsec_t until = hint_now(h) + FINDS_FOR;
 	struct moves *m = &h->moves;
 	struct catalog_move move;
 
@@ -106,6 +126,8 @@ static void fill(struct hint *h)
 		if (!catalog_move_next(h->catalog, &m->next, LOOKS, &move))
 			break;
 		take(h, &move);
+		if (hint_now(h) >= until)
+			break;
 	}
 	m->filler = m->next != 0;
 }
@@ -142,7 +164,6 @@ nsec_t moves_tick(struct hint *h, nsec_t now)
 {
 	struct moves *m = &h->moves;
 	const uint64_t map = catalog_map(h->catalog)->version;
-	struct catalog_move move;
 	bool more = m->left.files > 0 || (m->left.spread > 0 && spreads(h));
 	nsec_t begins;
 
@@ -166,8 +187,7 @@ nsec_t moves_tick(struct hint *h, nsec_t now)
 		}
 		walk_begin(m, map, now);
 	}
-	for (unsigned n = 0; n < FINDS && catalog_move_next(h->catalog, &m->cursor, LOOKS, &move); n++)
-		count(h, &move);
+	walk_on(h);
 	if (m->cursor == 0)
 		walk_end(h, now);
 	return now + LOOK_EVERY;
