@@ -216,6 +216,10 @@ struct catalog_touch {
 unsigned catalog_touches(struct catalog *c, const struct msg *op,
                          struct catalog_touch out[CATALOG_TOUCH_MAX]);
 
+/* Reads the next of the many files that a question or change names, and does nothing else: the disk is waited
+ * for in small steps. *at is 0 at first. False: there are no more. */
+bool catalog_read_ahead(struct catalog *c, const struct msg *m, uint32_t *at);
+
 /* --- getters: true when found. *_next: the first above `after`, ascending; start with 0 --- */
 
 struct catalog_session {

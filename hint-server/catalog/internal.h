@@ -137,6 +137,7 @@ struct catalog {
 	bool given_known;
 	const struct catalog_watch *watch;
 	void *watch_ctx;
+	uint64_t parent_read; /* the directory that ahead.c read last */
 	uint8_t *scratch;
 	size_t scratch_bytes;
 };

@@ -193,12 +193,13 @@ static void apply(struct hint *h)
 			break; /* called again by on_committed() */
 		if (n == 0)
 			until = hint_now(h) + APPLY_FOR;
+		CHECK(e);
 		h->apply_rests |= n > 0 && hint_now(h) > until;
+		h->apply_rests = h->apply_rests || !turn_fits_entry(h, e, index, until);
 		if (n == APPLY_MAX || h->apply_rests) {
 			hint_wake(h, hint_now(h));
 			break;
 		}
-		CHECK(e);
 		rc = apply_one(h, e, index);
 		if (rc)
 			hint_fail(h, rc, "a log entry could not be applied to the catalog");
@@ -386,6 +387,7 @@ nsec_t hint_tick(struct hint *h, nsec_t now)
 	if (h->in_batch && now >= h->batch_since + COMMIT_AFTER)
 		commit(h);
 	leave(h);
+	next = MIN(next, turn_ends(h, now));
 	next = MIN(next, leftovers_tick(h, now));
 	if (h->in_batch && !kv_committing(h->kv) && !room_stuck(h))
 		next = MIN(next, h->batch_since + COMMIT_AFTER);

@@ -11,6 +11,7 @@
 #include "hint-server/quorum/read_index.h"
 #include "hint-server/quorum/removed_files.h"
 #include "hint-server/quorum/rivals.h"
+#include "hint-server/quorum/turns.h"
 #include "hint-server/quorum/voter.h"
 
 #include <uthash.h>
@@ -106,6 +107,7 @@ struct request {
 	uint64_t round, commit;         /* what a read has to wait for; round 0: not set yet */
 	bool unconfirmed;               /* ... and whether it still does */
 	bool looked_at;
+	uint32_t ahead_at;              /* how far the files of a question are read (turns.c) */
 	uint64_t index;                 /* log index once proposed */
 	unsigned touches, names;
 	struct catalog_touch touch[CATALOG_TOUCH_MAX];
@@ -211,6 +213,7 @@ struct hint {
 	nsec_t unproven[HINT_VOTERS_MAX]; /* when it last asked whether it may vote; 0 never */
 	char why[320];
 	bool in_batch;                  /* applied entries since the last commit of the kv */
+	struct turns turns;
 	bool apply_rests;               /* it has had its time in this turn, and goes on at the next tick */
 	nsec_t batch_since;
 	uint64_t batch_entries, batch_bytes; /* batch_bytes: of commands */
@@ -417,15 +420,6 @@ void beats_arrive(struct hint *h, const struct msg *m);
 void beats_run(struct hint *h);
 void beats_refuse(struct hint *h);                       /* those that wait: it does not lead any more */
 const struct sess *sessions_of_server(const struct hint *h, server_id_t server);
-
-/* --- shown.c --- */
-/* A core server's heartbeat came. False while the catalog does not remember yet what it shows. */
-bool shown_note(struct hint *h, const struct catalog_session *c, const struct beat *b);
-void shown_log(struct hint *h);                          /* proposes values that rose, from time to time */
-void shown_logged(struct hint *h);                       /* ... and they were applied */
-/* True if this registration of a core server shows less than its heartbeats did. */
-bool shown_more(struct hint *h, const struct msg_op_session *op);
-void shown_clear(struct hint *h);
 
 /* --- leases.c --- */
 struct ilease *lease_get(struct hint *h, uint64_t ino);  /* created if it is new */

@@ -4,6 +4,7 @@
  * the session of the living one. So registrations of one server are judged one after the other: what is under
  * way may give it that session. */
 #include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/shown.h"
 
 static bool has_another(const struct request *list, const struct msg_op_session *op)
 {

@@ -14,6 +14,7 @@
 #include "common/wire/new_file.h"
 #include "common/wire/release.h"
 #include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/shown.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -583,11 +584,12 @@ void requests_run(struct hint *h)
 		DL_FOREACH_SAFE(h->waiting, r, tmp) {
 			if (!all && r->looked_at && !r->unconfirmed)
 				continue;
-			r->looked_at = true;
-			if (msg_is_query(r->m.type))
-				(void)query_run(h, r);
-			else
+			if (msg_is_query(r->m.type)) {
+				turn_query(h, r);
+			} else {
+				r->looked_at = true;
 				run_change(h, r);
+			}
 		}
 	}
 }

@@ -10,6 +10,7 @@
 #include "common/base/trace.h"
 #include "hint-server/quorum/clocks.h"
 #include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/shown.h"
 
 #define BEATS_MAX 4096
 

@@ -9,6 +9,7 @@
 #include "common/base/mem.h"
 #include "common/base/trace.h"
 #include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/shown.h"
 
 #define SHOWN_EVERY (200 * NSEC_MSEC)
 #define SHOWN_WAIT NSEC_SEC

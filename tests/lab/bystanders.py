@@ -28,9 +28,9 @@ LONG_TURN = re.compile(r"^(\S+)Z \w+ .*? loop\.long: \D+(\d+) ms\D+(\d+) ms")
 
 
 class Bystanders:
-    def __init__(self, cluster, what, sites=None):
+    def __init__(self, cluster, what, sites=None, turn_max=TURN_MAX):
         self.cluster, self.what, self.sites = cluster, what, sites or cluster.sites
-        self.problems = []
+        self.turn_max, self.problems = turn_max, []
 
     def __enter__(self):
         self.pauses = Pauses(self.cluster.root, short=TURN_MAX / 2)
@@ -86,7 +86,7 @@ class Bystanders:
             end = datetime.datetime.fromisoformat(stamp + "+00:00").timestamp() - apart
             took, own = int(took) / 1e3, int(own) / 1e3
             own -= self.pauses.between(end - took, end)
-            if own > TURN_MAX:
+            if own > self.turn_max:
                 yield server, took, own
 
 

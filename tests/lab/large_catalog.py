@@ -13,6 +13,7 @@ import time
 from cluster import Failure, run, wait_for
 
 THREADS = 32
+FILES = 10000           # in a directory
 LOGGED = 25000          # changes until no log has its beginning any more
 
 
@@ -52,7 +53,7 @@ class Changes:
             raise Failure(f"a change fails: {self.errors[0]}")
 
 
-def fill(cluster, mib, bindir=None, files=10000):
+def fill(cluster, mib, bindir=None, files=FILES):
     """Gives all hint servers the same large catalog while they do not run, with so many files in each of the
     directories filled-0, filled-1 and so on. bindir: of the program that makes it."""
     def same():

@@ -4,8 +4,8 @@ if(TARGET dc_quorum AND TARGET dc_sim_disk)
 	dc_unit_test(quorum_cluster_test test_cluster.c LIBS dc_quorum_rig)
 	dc_unit_test(quorum_status_test test_status.c LIBS dc_quorum_rig)
 	dc_unit_test(quorum_disks_test test_disks.c LIBS dc_quorum_rig)
-	dc_unit_test(quorum_leases_test test_leases.c test_sessions.c test_writers.c test_locks.c leases.c
-		LIBS dc_quorum_rig)
+	dc_unit_test(quorum_leases_test test_leases.c test_sessions.c test_writers.c test_locks.c test_turns.c
+		leases.c LIBS dc_quorum_rig)
 	dc_unit_test(quorum_registering_test test_registering.c LIBS dc_quorum_rig)
 	dc_unit_test(quorum_follow_test test_follow.c LIBS dc_quorum_rig)
 	dc_unit_test(quorum_orders_test test_orders.c LIBS dc_quorum_rig)

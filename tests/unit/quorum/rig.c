@@ -22,7 +22,7 @@ static nsec_t env_now(struct env *env)
 {
 	server_id_t id;
 
-	return rig_of(env, &id)->w.now;
+	return rig_of(env, &id)->w.now + container_of(env, struct rig_node, env)->worked;
 }
 
 static uint64_t env_wall(struct env *env)
@@ -74,7 +74,7 @@ static void arm(struct rig_node *n, nsec_t at)
 	t->e = (struct event){.fire = tick_fire, .drop = drop};
 	t->node = n;
 	t->number = n->tick_number;
-	world_at(&n->rig->w, MAX(at, n->rig->w.now), &t->e);
+	world_at(&n->rig->w, MAX(at - n->worked, n->rig->w.now), &t->e);
 }
 
 static void poke(struct rig_node *n)
@@ -82,10 +82,12 @@ static void poke(struct rig_node *n)
 	if (!n->hint)
 		return;
 	if (n->paused) {
-		arm(n, n->rig->w.now + 10 * NSEC_MSEC);
+		arm(n, env_now(&n->env) + 10 * NSEC_MSEC);
 		return;
 	}
-	arm(n, hint_tick(n->hint, n->rig->w.now));
+	arm(n, hint_tick(n->hint, env_now(&n->env)));
+	n->longest_turn = MAX(n->longest_turn, n->worked - n->turn_began);
+	n->turn_began = n->worked;
 }
 
 /* --- the disk's completions --- */

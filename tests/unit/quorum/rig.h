@@ -25,6 +25,8 @@ struct rig_node {
 	uint64_t tick_number;   /* only the newest armed tick counts */
 	bool paused;
 	nsec_t clock_ahead;     /* of the others' */
+	nsec_t worked;          /* a test adds the time that work takes: only this server's clock shows it */
+	nsec_t turn_began, longest_turn; /* by that count, from the end of one tick to the end of the next */
 };
 
 struct rig_client {
