@@ -385,6 +385,7 @@ bool query_run(struct hint *h, struct request *r)
 
 	if (!answered_blindly(h, r) && !request_at_once(h, r) && !request_confirmed(h, r))
 		return false;
+	r->unconfirmed = false; /* also if it has waited for a round that it needs no more */
 	if (!session_known(h, r)) {
 		*reply = (struct msg){.type = MSG_TYPE_r_status};
 		reply->r_status = (struct msg_r_status){STATUS_NO_SESSION, r->m.q_statfs.session,

@@ -16,17 +16,20 @@
 static struct rig_node *slow;
 static struct kv_ops fast_ops, slow_ops;
 static bool cached[PAGES];
+static nsec_t cached_takes;
 static uint64_t ino[FILES];
 
 /* Each key lies on a page of its own. */
 static int slow_get(struct kv *kv, struct kv_span key, struct kv_span *value)
 {
 	uint32_t page = 0;
+	nsec_t takes;
 
 	for (size_t i = 0; i < key.len; i++)
 		page = (page * 263 + ((const uint8_t *)key.p)[i]) % PAGES;
+	takes = cached[page] ? cached_takes : READ_TAKES;
 	for (unsigned i = 0; i < g.hints; i++)
-		g.node[i].worked += g.node[i].kv.kv == kv && !cached[page] ? READ_TAKES : 0;
+		g.node[i].worked += g.node[i].kv.kv == kv ? takes : 0;
 	cached[page] = true;
 	return fast_ops.get(kv, key, value);
 }
@@ -150,6 +153,35 @@ Test(turns, a_new_leader_does_not_read_files_that_the_newest_map_places)
 	cr_assert(rig_until(&g, 10 * NSEC_SEC, rig_has_leader));
 	rig_run(&g, NSEC_SEC);
 	cr_assert_lt(g.node[rig_leader(&g)].worked, FILES * READ_TAKES / 2);
+}
+
+/* They came while the holder's lease was in the log, so at first they waited for a round as well. */
+Test(turns, questions_that_wait_for_a_holder_leave_time_for_new_ones)
+{
+	struct msg other = {.type = MSG_TYPE_q_lookup};
+	unsigned leader;
+	uint64_t held;
+
+	start_with_file(&held);
+	leader = (unsigned)rig_leader(&g);
+	g.client[0].at = g.client[1].at = g.client[2].at = leader;
+	g.jitter = 0;
+	send_lease(0, held, LEASE_EXCLUSIVE);
+	for (unsigned i = 0; i < 2 * FILES; i++) {
+		struct msg m = {.type = MSG_TYPE_q_inode};
+
+		m.q_inode.ino = held;
+		m.q_inode.seq = 1000 + i;
+		rig_send(&g, 1, &m);
+		rig_run(&g, 1);
+	}
+	rig_run(&g, 200 * NSEC_MSEC);
+	cr_assert_not(rig_replied(&g, 1));
+	make_cold(leader);
+	cached_takes = READ_TAKES / 100;
+	other.q_lookup.dir = FILE_ROOT;
+	other.q_lookup.name = span_of("other");
+	cr_assert_not_null(rig_call(&g, 2, &other, 20 * NSEC_MSEC));
 }
 
 Test(turns, a_follower_applies_what_it_missed_in_several)
