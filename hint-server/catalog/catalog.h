@@ -167,6 +167,7 @@ struct catalog_move {
 	uint16_t from, to;
 	uint64_t map;
 	bool spread;           /* no server has to be left: it is only to spread the load */
+	bool nameless;         /* it does not move, and needs the server until it is closed or gets a name */
 	uint64_t pages;        /* of the file */
 };
 
@@ -178,8 +179,8 @@ bool catalog_move_elsewhere(struct catalog *c, struct catalog_move *move, const 
 /* False: the newest map places all files, so none should be moved. */
 bool catalog_has_old_maps(struct catalog *c);
 /* Looks at up to `max` inodes above *ino for one that should be moved. False: there is none among them; *ino
- * is 0 then if these were the last. Of the step only `spread`, `pages` and `map` (not 0 if a step is
- * possible) are set. */
+ * is 0 then if these were the last. Of the step only `spread`, `nameless`, `pages` and `map` (not 0 if a
+ * step is possible) are set. */
 bool catalog_move_next(struct catalog *c, uint64_t *ino, unsigned max, struct catalog_move *out);
 
 enum balance_word {

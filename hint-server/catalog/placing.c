@@ -117,7 +117,7 @@ static bool wanted(struct catalog *c, uint64_t ino, struct catalog_move *out, st
 {
 	const struct map *by;
 
-	if (!inode_load(c, ino, i) || !inode_is(i, S_IFREG) || i->nlink == 0 || i->map == c->meta.map)
+	if (!inode_load(c, ino, i) || !inode_is(i, S_IFREG) || i->map == c->meta.map)
 		return false;
 	by = map_cached(c, i->map);
 	if (!by)
@@ -125,9 +125,9 @@ static bool wanted(struct catalog *c, uint64_t ino, struct catalog_move *out, st
 	const struct sites sites = sites_of(i);
 
 	compare(c, by);
-	*out = (struct catalog_move){.ino = ino, .pages = i->pages};
+	*out = (struct catalog_move){.ino = ino, .nameless = i->nlink == 0, .pages = i->pages};
 	out->spread = !(c->compared.left & bits_of(&sites));
-	return !out->spread || (c->compared.differs & bits_of(&sites));
+	return !out->spread || (!out->nameless && c->compared.differs & bits_of(&sites));
 }
 
 bool catalog_move_wanted(struct catalog *c, uint64_t ino, struct catalog_move *out)
@@ -137,7 +137,7 @@ bool catalog_move_wanted(struct catalog *c, uint64_t ino, struct catalog_move *o
 
 	if (!wanted(c, ino, out, &i))
 		return false;
-	if (find_step(c, &i, &step)) {
+	if (!out->nameless && find_step(c, &i, &step)) {
 		out->from = step.from;
 		out->to = step.to;
 		out->map = step.map;

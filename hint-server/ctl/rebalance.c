@@ -48,7 +48,7 @@ static void print_spread(const json_t *moves)
 void ctl_print_moves(const json_t *moves, bool always)
 {
 	uint64_t files = ctl_number(moves, "files_left"), stuck = ctl_number(moves, "files_stuck");
-	uint64_t spread = ctl_number(moves, "files_to_spread");
+	uint64_t spread = ctl_number(moves, "files_to_spread"), nameless = ctl_number(moves, "files_nameless");
 
 	if (!json_is_true(json_object_get(moves, "counted"))) {
 		puts("moves:    files that have to move to other core servers are being counted");
@@ -59,9 +59,12 @@ void ctl_print_moves(const json_t *moves, bool always)
 	if (stuck)
 		printf("moves:    %" PRIu64 " of them have no place to go to; add core servers elsewhere\n",
 		       stuck);
+	if (nameless)
+		printf("moves:    %" PRIu64 " of them are deleted but open, and do not move; end the programs "
+		       "that have them (lsof +L1)\n", nameless);
 	if (spread)
 		print_spread(moves);
-	if (files || (spread && strcmp(ctl_text(moves, "rebalance"), "on") == 0))
+	if (files > nameless || (spread && strcmp(ctl_text(moves, "rebalance"), "on") == 0))
 		print_speed(moves);
 	if (always && !files && !spread)
 		printf("moves:    all files lie where they belong%s\n",

@@ -181,6 +181,7 @@ struct moves {                          /* For moves.c, on the leader. */
 	struct moves_count {
 		uint64_t files;         /* that have to leave a core server; among them */
 		uint64_t stuck;         /* ... with nowhere to go */
+		uint64_t nameless;      /* ... that do not move, and are waited for */
 		uint64_t spread;        /* that only move to spread the load */
 		uint64_t pages;         /* of all of them */
 	} found, left;                  /* by the present walk; by the last complete one */

@@ -92,8 +92,9 @@ static void count(struct hint *h, const struct catalog_move *move)
 
 	c->files += !move->spread;
 	c->spread += move->spread;
-	c->stuck += move->map == 0;
-	c->pages += move->pages;
+	c->stuck += move->map == 0 && !move->nameless;
+	c->nameless += move->nameless;
+	c->pages += move->nameless ? 0 : move->pages;
 	take(h, move);
 }
 

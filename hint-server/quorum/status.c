@@ -364,6 +364,7 @@ static void add_moves(const struct hint *h, json_t *root)
 	admin_put_bool(o, "counted", m->counted == catalog_map(h->catalog)->version);
 	admin_put(o, "files_left", m->left.files);
 	admin_put(o, "files_stuck", m->left.stuck);
+	admin_put(o, "files_nameless", m->left.nameless);
 	admin_put(o, "files_to_spread", m->left.spread);
 	admin_put(o, "bytes", m->left.pages * PAGE_BYTES);
 	admin_put(o, "bytes_a_second", m->speed * PAGE_BYTES);

@@ -99,6 +99,25 @@ def wait_drained(cluster, servers):
     wait_for("the last blocks to go", lambda: blocks_on(cluster, servers) == 0, 180)
 
 
+def open_and_deleted(cluster, path):
+    f = os.open(path, os.O_RDWR | os.O_CREAT, 0o644)
+    os.write(f, os.urandom(SIZE))
+    os.fsync(f)
+    os.unlink(path)
+    wait_for("the catalog to know it", lambda: cluster.status()["files"]["orphans"] == 1, 60)
+    return f
+
+
+def waits_for_nameless(cluster, server):
+    """Such a file does not move, so the server is needed until it is closed."""
+    def moves():
+        return cluster.status()["moves"]
+    wait_for("all other files to have moved", lambda: (m := moves())["counted"] and m["files_left"] <= 1, 300)
+    if state(cluster, server) != "draining":
+        raise Failure(f"{server} is {state(cluster, server)}, and has blocks of a deleted file that is open")
+    wait_for("status to say why", lambda: "1 of them are deleted but open" in cluster.distcloud("status", well=(0, 1)))
+
+
 def refused(cluster, *words, says):
     out = cluster.distcloud(*words, well=(2, 64))
     if says not in out:
@@ -116,7 +135,10 @@ def test(cluster):
 
     guest = Guest(f"{cluster.mount(a)}/disk", 1, pauses)
     first = cluster.of("core", b)[0]
+    deleted = open_and_deleted(cluster, f"{cluster.mount(b)}/deleted")
     cluster.distcloud("server", "drain", str(first.id))
+    waits_for_nameless(cluster, first)
+    os.close(deleted)
     wait_drained(cluster, [first])
     guest.stop()
     first.kill()
