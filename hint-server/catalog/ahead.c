@@ -1,8 +1,10 @@
-/* Reads what a request of many files will need, one file at a time, so that their pages are in memory. */
+/* Brings into memory what a request of many files will need, a file or a page at a time. */
 #include "hint-server/catalog/internal.h"
 
 #include "common/wire/new_file.h"
 #include "common/wire/release.h"
+
+#define ENTRIES_AT_ONCE 64 /* about a page */
 
 static struct span list_of(const struct msg *m)
 {
@@ -44,21 +46,46 @@ static uint64_t take(struct catalog *c, const struct msg *m, struct cursor *list
 	return ino;
 }
 
-bool catalog_read_ahead(struct catalog *c, const struct msg *m, uint32_t *at)
+struct listing {
+	struct catalog_ahead *a;
+	unsigned n;
+};
+
+static bool pass_entry(void *ctx, const struct entry *e, struct span name)
+{
+	struct listing *l = ctx;
+
+	l->a->at += DIRENT_BYTES + name.len;
+	l->a->cookie = e->cookie;
+	return ++l->n < ENTRIES_AT_ONCE;
+}
+
+static bool read_listing(struct catalog *c, const struct msg_q_readdir *q, struct catalog_ahead *a)
+{
+	struct listing l = {a, 0};
+
+	if (a->at < dirents_bytes(q))
+		entries_walk(c, q->dir, MAX(a->cookie, q->cookie), pass_entry, &l);
+	return l.n == ENTRIES_AT_ONCE;
+}
+
+bool catalog_read_ahead(struct catalog *c, const struct msg *m, struct catalog_ahead *a)
 {
 	const struct span all = list_of(m);
 	struct cursor list;
 	struct inode i;
 	uint64_t ino;
 
-	if (*at >= all.len)
+	if (m->type == MSG_TYPE_q_readdir)
+		return read_listing(c, &m->q_readdir, a);
+	if (a->at >= all.len)
 		return false;
-	list = (struct cursor){all.p + *at, all.len - *at, false};
+	list = (struct cursor){all.p + a->at, all.len - a->at, false};
 	ino = take(c, m, &list);
 	if (ino && inode_load(c, ino, &i) && i.parent != c->parent_read) {
 		c->parent_read = i.parent;
 		(void)inode_load(c, c->parent_read, &i);
 	}
-	*at = list.bad ? all.len : (uint32_t)(list.p - all.p);
+	a->at = list.bad ? all.len : (uint32_t)(list.p - all.p);
 	return true;
 }

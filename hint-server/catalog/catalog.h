@@ -217,9 +217,15 @@ struct catalog_touch {
 unsigned catalog_touches(struct catalog *c, const struct msg *op,
                          struct catalog_touch out[CATALOG_TOUCH_MAX]);
 
+/* How far that has come; all 0 at first. */
+struct catalog_ahead {
+	uint32_t at;           /* bytes of the request's list, or of the listing that it asks for */
+	uint64_t cookie;
+};
+
 /* Reads the next of the many files that a question or change names, and does nothing else: the disk is waited
- * for in small steps. *at is 0 at first. False: there are no more. */
-bool catalog_read_ahead(struct catalog *c, const struct msg *m, uint32_t *at);
+ * for in small steps. False: there are no more. */
+bool catalog_read_ahead(struct catalog *c, const struct msg *m, struct catalog_ahead *a);
 
 /* --- getters: true when found. *_next: the first above `after`, ascending; start with 0 --- */
 

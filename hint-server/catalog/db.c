@@ -93,6 +93,12 @@ bool db_seek(struct catalog *c, struct key *from, size_t prefix, struct kv_span 
 	return true;
 }
 
+void db_walk(struct catalog *c, const struct key *from, size_t prefix, kv_each *each, void *ctx)
+{
+	if (c->rc == 0)
+		keep_error(c, kv_walk(c->kv, key_span(from), prefix, each, ctx));
+}
+
 bool db_next(struct catalog *c, char letter, uint64_t after, uint64_t *out)
 {
 	struct key k = key1(letter, after + 1);

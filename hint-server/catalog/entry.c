@@ -88,25 +88,53 @@ void entry_rename(struct catalog *c, uint64_t dir, struct span name, const struc
 	entry_put(c, dir, new_name, e);
 }
 
+static bool entry_decode(struct catalog *c, struct kv_span key, struct kv_span v, struct entry *out,
+                         struct span *name)
+{
+	struct cursor cur = {v.p, v.len, false};
+
+	out->ino = cursor_u64(&cur);
+	out->type = cursor_u8(&cur);
+	if (key.len != 17 || cur.bad || cur.left == 0 || cur.left > NAME_BYTES_MAX) {
+		db_corrupt(c);
+		return false;
+	}
+	out->cookie = get_u64be((const uint8_t *)key.p + 9);
+	*name = (struct span){cur.p, (uint32_t)cur.left};
+	return true;
+}
+
 bool entry_next(struct catalog *c, uint64_t dir, uint64_t cookie, struct entry *out,
                 struct span *name)
 {
 	struct key k = key2('c', dir, cookie + 1);
 	struct kv_span v;
 
-	if (cookie == UINT64_MAX || !db_seek(c, &k, 9, &v))
-		return false;
-	struct cursor cur = {v.p, v.len, false};
+	return cookie != UINT64_MAX && db_seek(c, &k, 9, &v) &&
+	       entry_decode(c, (struct kv_span){k.bytes, k.len}, v, out, name);
+}
 
-	out->cookie = get_u64be(k.bytes + 9);
-	out->ino = cursor_u64(&cur);
-	out->type = cursor_u8(&cur);
-	if (cur.bad || cur.left == 0 || cur.left > NAME_BYTES_MAX) {
-		db_corrupt(c);
-		return false;
-	}
-	*name = (struct span){cur.p, (uint32_t)cur.left};
-	return true;
+struct entries {
+	struct catalog *c;
+	entry_each *each;
+	void *ctx;
+};
+
+static bool walk_entry(void *ctx, struct kv_span key, struct kv_span value)
+{
+	const struct entries *w = ctx;
+	struct span name;
+	struct entry e;
+
+	return entry_decode(w->c, key, value, &e, &name) && w->each(w->ctx, &e, name);
+}
+
+void entries_walk(struct catalog *c, uint64_t dir, uint64_t cookie, entry_each *each, void *ctx)
+{
+	const struct key k = key2('c', dir, cookie + 1);
+
+	if (cookie != UINT64_MAX)
+		db_walk(c, &k, 9, walk_entry, &(struct entries){c, each, ctx});
 }
 
 bool entry_is_below(struct catalog *c, uint64_t below, uint64_t dir)

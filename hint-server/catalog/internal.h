@@ -31,6 +31,7 @@
 #define SERVER_PAST_BOOTS 8
 #define SERVER_PAST_DISKS 8
 #define SWEEP_DEFAULT 1024
+#define DIRENT_BYTES 22 /* in a listing: u64 ino, u64 next cookie, u32 type, u16 name length */
 #define COOKIE_FIRST 3 /* 0: start, 1: after ".", 2: after ".." */
 #define ID_COUNTER_BITS 48
 
@@ -154,6 +155,7 @@ void db_mark(struct catalog *c, const struct key *k); /* an index entry without 
 void db_del(struct catalog *c, const struct key *k);  /* absent: nothing happens */
 /* First key >= *from that starts with its first `prefix` bytes; *from becomes that key. */
 bool db_seek(struct catalog *c, struct key *from, size_t prefix, struct kv_span *value);
+void db_walk(struct catalog *c, const struct key *from, size_t prefix, kv_each *each, void *ctx);
 /* First number > `after` behind letter (and `a`, when two is set) in an index. */
 bool db_next(struct catalog *c, char letter, uint64_t after, uint64_t *out);
 bool db_next2(struct catalog *c, char letter, uint64_t a, uint64_t after, uint64_t *out);
@@ -161,6 +163,10 @@ bool db_next2(struct catalog *c, char letter, uint64_t a, uint64_t after, uint64
 uint8_t *catalog_scratch(struct catalog *c, size_t bytes);
 /* Stored data cannot be what was written: catalog.rc becomes ERR_CORRUPT. */
 void db_corrupt(struct catalog *c);
+
+/* --- query.c --- */
+
+uint32_t dirents_bytes(const struct msg_q_readdir *q); /* the most that its answer has */
 
 /* --- meta.c --- */
 
@@ -213,6 +219,9 @@ void entry_replace(struct catalog *c, uint64_t dir, struct span name, const stru
 /* The first entry behind `cookie`; name points into the kv. */
 bool entry_next(struct catalog *c, uint64_t dir, uint64_t cookie, struct entry *out,
                 struct span *name);
+/* Calls each() for the entries behind `cookie`, until it returns false. It may not use the catalog. */
+typedef bool entry_each(void *ctx, const struct entry *e, struct span name);
+void entries_walk(struct catalog *c, uint64_t dir, uint64_t cookie, entry_each *each, void *ctx);
 /* True if directory `below` is `dir` or lies under it. */
 bool entry_is_below(struct catalog *c, uint64_t below, uint64_t dir);
 

@@ -4,7 +4,6 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#define DIRENT_BYTES 22         /* u64 ino, u64 next cookie, u32 type, u16 name length */
 #define DIRENTS_BYTES_DEFAULT 65536u
 #define DIRENTS_BYTES_MAX (1u << 20)
 #define LISTXATTR_BYTES_MAX CATALOG_XATTR_NAMES_BYTES_MAX
@@ -57,6 +56,9 @@ static enum status q_inode(struct catalog *c, const struct msg *q, struct catalo
 struct dirents {
 	uint8_t *p;
 	size_t len, size;
+	uint64_t cookie; /* of the last entry */
+	uint64_t place;  /* for CATALOG_BUG_PLACES_COUNTED */
+	bool full;
 };
 
 static bool add_dirent(struct dirents *d, const struct entry *e, struct span name)
@@ -86,29 +88,34 @@ static bool add_dots(struct dirents *d, const struct inode *dir, uint64_t *cooki
 	return true;
 }
 
-static bool next_dirent(struct catalog *c, uint64_t dir, uint64_t cookie, struct entry *e, struct span *name)
+static bool add_entry(void *ctx, const struct entry *e, struct span name)
 {
-	uint64_t at = COOKIE_FIRST - 1, n = at;
+	struct dirents *d = ctx;
 
-	if (!(c->bugs & CATALOG_BUG_PLACES_COUNTED))
-		return entry_next(c, dir, cookie, e, name);
-	for (; n <= cookie; n++, at = e->cookie)
-		if (!entry_next(c, dir, at, e, name))
-			return false;
-	e->cookie = n;
-	return true;
+	d->full = !add_dirent(d, e, name);
+	if (!d->full)
+		d->cookie = e->cookie;
+	return !d->full;
+}
+
+static bool add_by_place(void *ctx, const struct entry *e, struct span name)
+{
+	struct dirents *d = ctx;
+
+	return ++d->place <= d->cookie || add_entry(d, &(struct entry){d->place, e->ino, e->type}, name);
+}
+
+uint32_t dirents_bytes(const struct msg_q_readdir *q)
+{
+	return MAX(MIN(q->bytes_max ? q->bytes_max : DIRENTS_BYTES_DEFAULT, DIRENTS_BYTES_MAX),
+	           (uint32_t)DIRENT_BYTES + NAME_BYTES_MAX);
 }
 
 static enum status q_readdir(struct catalog *c, const struct msg *q, struct catalog_reply *reply)
 {
 	const struct msg_q_readdir *op = &q->q_readdir;
-	struct dirents d = {.size = MIN(op->bytes_max ? op->bytes_max : DIRENTS_BYTES_DEFAULT,
-	                                DIRENTS_BYTES_MAX)};
-	uint64_t cookie = op->cookie;
-	struct span name;
+	struct dirents d = {.size = dirents_bytes(op), .cookie = op->cookie, .place = COOKIE_FIRST - 1};
 	struct inode dir;
-	struct entry e;
-	bool room;
 
 	if (!inode_load(c, op->dir, &dir))
 		return STATUS_STALE;
@@ -116,15 +123,13 @@ static enum status q_readdir(struct catalog *c, const struct msg *q, struct cata
 		return STATUS_NOT_DIR;
 	if (dir.nlink == 0)
 		return STATUS_OK; /* a removed directory does not even list dots, as in local file systems */
-	d.size = MAX(d.size, (size_t)DIRENT_BYTES + NAME_BYTES_MAX);
 	d.p = reply_bytes(reply, d.size);
-	room = add_dots(&d, &dir, &cookie);
-	while (room && next_dirent(c, op->dir, cookie, &e, &name)) {
-		room = add_dirent(&d, &e, name);
-		if (room)
-			cookie = e.cookie;
-	}
-	reply->m.r_dirents.next = room ? 0 : cookie;
+	d.full = !add_dots(&d, &dir, &d.cookie);
+	if (c->bugs & CATALOG_BUG_PLACES_COUNTED)
+		entries_walk(c, op->dir, d.place, add_by_place, &d);
+	else if (!d.full)
+		entries_walk(c, op->dir, d.cookie, add_entry, &d);
+	reply->m.r_dirents.next = d.full ? d.cookie : 0;
 	reply->m.r_dirents.bytes = (struct span){d.p, (uint32_t)d.len};
 	return STATUS_OK;
 }

@@ -107,7 +107,7 @@ struct request {
 	uint64_t round, commit;         /* what a read has to wait for; round 0: not set yet */
 	bool unconfirmed;               /* ... and whether it still does */
 	bool looked_at;
-	uint32_t ahead_at;              /* how far the files of a question are read (turns.c) */
+	struct catalog_ahead ahead;     /* how far the files of a question are read (turns.c) */
 	uint64_t index;                 /* log index once proposed */
 	unsigned touches, names;
 	struct catalog_touch touch[CATALOG_TOUCH_MAX];

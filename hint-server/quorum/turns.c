@@ -8,9 +8,9 @@
 #define QUERIES_FOR (10 * NSEC_MSEC)
 
 /* False: the time is over before all of its files are read. */
-static bool read_ahead(struct hint *h, const struct msg *m, uint32_t *at, nsec_t until)
+static bool read_ahead(struct hint *h, const struct msg *m, struct catalog_ahead *a, nsec_t until)
 {
-	while (catalog_read_ahead(h->catalog, m, at))
+	while (catalog_read_ahead(h->catalog, m, a))
 		if (hint_now(h) >= until)
 			return false;
 	return true;
@@ -24,9 +24,9 @@ bool turn_fits_entry(struct hint *h, const struct rlog_entry *e, uint64_t index,
 		return true;
 	if (h->turns.entry != index) {
 		h->turns.entry = index;
-		h->turns.entry_at = 0;
+		h->turns.ahead = (struct catalog_ahead){0};
 	}
-	return read_ahead(h, &op, &h->turns.entry_at, until);
+	return read_ahead(h, &op, &h->turns.ahead, until);
 }
 
 void turn_query(struct hint *h, struct request *r)
@@ -42,7 +42,7 @@ void turn_query(struct hint *h, struct request *r)
 	if (h->turns.queries_took >= QUERIES_FOR)
 		return;
 	began = hint_now(h);
-	if (read_ahead(h, &r->m, &r->ahead_at, began + QUERIES_FOR - h->turns.queries_took)) {
+	if (read_ahead(h, &r->m, &r->ahead, began + QUERIES_FOR - h->turns.queries_took)) {
 		r->looked_at = true;
 		(void)query_run(h, r);
 	}

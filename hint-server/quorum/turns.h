@@ -1,16 +1,16 @@
 /* How much of the catalog is read in one turn of the loop. A turn ends with a tick. */
 #pragma once
 
-#include "common/base/base.h"
+#include "hint-server/catalog/catalog.h"
 
 struct hint;
 struct request;
 struct rlog_entry;
 
 struct turns {
-	nsec_t queries_took; /* in this turn */
-	uint64_t entry;      /* index of the log entry that is applied next, */
-	uint32_t entry_at;   /* ... and how far its files are read */
+	nsec_t queries_took;        /* in this turn */
+	uint64_t entry;             /* index of the log entry that is applied next, */
+	struct catalog_ahead ahead; /* ... and how far its files are read */
 };
 
 /* query_run(), if this turn has time for it. */

@@ -16,22 +16,46 @@
 static struct rig_node *slow;
 static struct kv_ops fast_ops, slow_ops;
 static bool cached[PAGES];
-static nsec_t cached_takes;
+static nsec_t read_takes = READ_TAKES, cached_takes;
 static uint64_t ino[FILES];
 
 /* Each key lies on a page of its own. */
-static int slow_get(struct kv *kv, struct kv_span key, struct kv_span *value)
+static void read_key(const struct kv *kv, struct kv_span key)
 {
 	uint32_t page = 0;
 	nsec_t takes;
 
 	for (size_t i = 0; i < key.len; i++)
 		page = (page * 263 + ((const uint8_t *)key.p)[i]) % PAGES;
-	takes = cached[page] ? cached_takes : READ_TAKES;
+	takes = cached[page] ? cached_takes : read_takes;
 	for (unsigned i = 0; i < g.hints; i++)
 		g.node[i].worked += g.node[i].kv.kv == kv ? takes : 0;
 	cached[page] = true;
+}
+
+static int slow_get(struct kv *kv, struct kv_span key, struct kv_span *value)
+{
+	read_key(kv, key);
 	return fast_ops.get(kv, key, value);
+}
+
+struct walk {
+	const struct kv *kv;
+	kv_each *each;
+	void *ctx;
+};
+
+static bool slow_each(void *ctx, struct kv_span key, struct kv_span value)
+{
+	const struct walk *w = ctx;
+
+	read_key(w->kv, key);
+	return w->each(w->ctx, key, value);
+}
+
+static int slow_walk(struct kv *kv, struct kv_span from, size_t prefix, kv_each *each, void *ctx)
+{
+	return fast_ops.walk(kv, from, prefix, slow_each, &(struct walk){kv, each, ctx});
 }
 
 static void make_cold(unsigned node)
@@ -39,6 +63,7 @@ static void make_cold(unsigned node)
 	slow = &g.node[node];
 	fast_ops = slow_ops = *slow->kv.kv->ops;
 	slow_ops.get = slow_get;
+	slow_ops.walk = slow_walk;
 	slow->kv.kv->ops = &slow_ops;
 }
 
@@ -92,6 +117,26 @@ Test(turns, so_does_a_collector_s_question)
 	m.q_files.inos = (struct span){asked, sizeof(asked)};
 	make_cold((unsigned)rig_leader(&g));
 	cr_assert_not_null(rig_call(&g, 1, &m, 20 * NSEC_MSEC));
+	assert_turns_were_short();
+}
+
+Test(turns, so_does_a_long_listing)
+{
+	struct msg m = {.type = MSG_TYPE_q_readdir};
+	const struct msg *reply;
+	char name[16];
+
+	start(2);
+	for (unsigned i = 0; i < 10 * FILES; i++) {
+		snprintf(name, sizeof(name), "f%03u", i);
+		cr_assert_eq(rig_create(&g, 0, name), STATUS_OK);
+	}
+	m.q_readdir.dir = FILE_ROOT;
+	read_takes = READ_TAKES / 10;
+	make_cold((unsigned)rig_leader(&g));
+	reply = rig_call(&g, 1, &m, 20 * NSEC_MSEC);
+	cr_assert_not_null(reply);
+	cr_assert_eq(reply->r_dirents.bytes.len, (10 * FILES + 2) * 22 + 10 * FILES * strlen(name) + 3);
 	assert_turns_were_short();
 }
 
