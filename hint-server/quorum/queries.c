@@ -22,41 +22,31 @@ static bool is_file(const struct msg_r_inode *i)
 
 /* Finds the directory that decides what is true of the inode: itself, or that in which a file got its last
  * name. Returns who has it for itself, or 0. */
-static session_id_t hidden_by(struct hint *h, uint64_t ino, uint64_t *dir)
+static session_id_t hidden_by(struct hint *h, const struct catalog_inode *c, uint64_t *dir)
 {
-	struct catalog_inode c;
+	struct catalog_inode d;
 
-	*dir = ino;
-	if (!catalog_inode(h->catalog, ino, &c))
+	*dir = S_ISDIR(c->fields.mode) ? c->fields.ino : c->parent;
+	if (S_ISDIR(c->fields.mode))
+		return c->holder;
+	if (c->fields.nlink == 0 || !catalog_inode(h->catalog, c->parent, &d) || !S_ISDIR(d.fields.mode))
 		return 0;
-	if (!S_ISDIR(c.fields.mode)) {
-		*dir = c.parent;
-		if (c.fields.nlink == 0 || !catalog_inode(h->catalog, c.parent, &c) ||
-		    !S_ISDIR(c.fields.mode))
-			return 0;
-	}
-	return c.holder;
+	return d.holder;
 }
 
-/* The same if it is another session than the asker's, else 0. */
-static session_id_t hidden_from(struct hint *h, uint64_t ino, session_id_t asker, uint64_t *dir)
+/* True if that is another session than the asker's. */
+static bool hides(const struct hint *h, session_id_t by, const struct catalog_inode *c, session_id_t asker)
 {
-	session_id_t by = hidden_by(h, ino, dir);
-
-	if (by == asker || h->config.bugs & HINT_BUG_HOLD_UNSEEN ||
-	    (*dir != ino && h->config.bugs & HINT_BUG_LINKS_UNSEEN))
-		return 0;
-	return by;
+	return by && by != asker && !(h->config.bugs & HINT_BUG_HOLD_UNSEEN) &&
+	       (S_ISDIR(c->fields.mode) || !(h->config.bugs & HINT_BUG_LINKS_UNSEEN));
 }
 
 /* True if the session has the file's directory for itself, and nobody else knows the file's attributes, nor
  * will before the directory has been given back. */
-static bool is_alone(struct hint *h, const struct sess *s, const struct catalog_inode *c)
+static bool is_alone(struct hint *h, const struct sess *s, const struct catalog_inode *c, session_id_t by)
 {
-	uint64_t dir;
-
 	return !S_ISDIR(c->fields.mode) && !c->unclean && !c->lost_by && hint_now(h) >= h->grace_until &&
-	       hidden_by(h, c->fields.ino, &dir) == s->id && !lease_others(h, c->fields.ino, s->id);
+	       by == s->id && !lease_others(h, c->fields.ino, s->id);
 }
 
 /* Grants META on what the reply shows, and DATA on a clean file that nobody writes. */
@@ -67,6 +57,7 @@ static void grant_inode(struct hint *h, struct request *r, struct msg_r_inode *i
 	bool lookup = r->m.type == MSG_TYPE_q_lookup;
 	bool found = i->status == STATUS_OK;
 	unsigned what = RECALL_META;
+	session_id_t by = 0;
 	uint64_t dir;
 
 	if (!s || (!found && !(lookup && i->status == STATUS_NOT_FOUND)))
@@ -76,8 +67,8 @@ static void grant_inode(struct hint *h, struct request *r, struct msg_r_inode *i
 	if (found) {
 		if (!lease_may_grant(h, s, i->ino) || !catalog_inode(h->catalog, i->ino, &c))
 			return;
-		if ((is_file(i) && c.unclean) || (c.holder && c.holder != s->id) ||
-		    hidden_from(h, i->ino, s->id, &dir))
+		by = hidden_by(h, &c, &dir);
+		if ((is_file(i) && c.unclean) || (c.holder && c.holder != s->id) || hides(h, by, &c, s->id))
 			return;
 		if (is_file(i) && !c.holder && !(i->state & INODE_STALE))
 			what |= RECALL_DATA;
@@ -86,7 +77,7 @@ static void grant_inode(struct hint *h, struct request *r, struct msg_r_inode *i
 	}
 	if (lookup && !lease_grant(h, s, r->m.q_lookup.dir, RECALL_META))
 		return;
-	i->meta = found && is_alone(h, s, &c) ? META_ALONE : 1;
+	i->meta = found && is_alone(h, s, &c, by) ? META_ALONE : 1;
 	i->parent = found ? c.parent : 0;
 	if (what & RECALL_DATA)
 		i->lease = LEASE_SHARED;
@@ -265,10 +256,14 @@ static void answer_inodes(struct hint *h, struct request *r)
 /* True: the request waits until the directory's holder has given it back. */
 static bool dir_waits(struct hint *h, const struct request *r, uint64_t ino)
 {
+	struct catalog_inode c;
+	session_id_t by;
 	uint64_t dir;
-	session_id_t by = hidden_from(h, ino, r->m.q_statfs.session, &dir);
 
-	if (!by)
+	if (!catalog_inode(h->catalog, ino, &c))
+		return false;
+	by = hidden_by(h, &c, &dir);
+	if (!hides(h, by, &c, r->m.q_statfs.session))
 		return false;
 	if (holder_lives(h, by))
 		lease_ask_back(h, dir, by);
