@@ -63,6 +63,7 @@ enum hint_bug {
 	HINT_BUG_FULL_KEPT = 1ll << 39,  /* P8: a new leader takes voters for full that once were */
 	HINT_BUG_SPARED_ANEW = 1ll << 51, /* P3: a lease that was spared once ends though granted again */
 	HINT_BUG_PLACES_COUNTED = 1ll << 50, /* a listing goes on after as many entries as it had */
+	HINT_BUG_NAMELESS_LEFT = 1ll << 52, /* P1: a core server is drained though an open file needs it */
 	HINT_BUG_FIRST_ANYWHERE = 1ll << 31, /* P6: the first files are placed before all sites have come */
 };
 

@@ -90,6 +90,8 @@ static void count(struct hint *h, const struct catalog_move *move)
 {
 	struct moves_count *c = &h->moves.found;
 
+	if (move->nameless && h->config.bugs & HINT_BUG_NAMELESS_LEFT)
+		return;
 	c->files += !move->spread;
 	c->spread += move->spread;
 	c->stuck += move->map == 0 && !move->nameless;

@@ -217,6 +217,8 @@ const struct planted_bug planted_bugs[] = {
          BUG_VOLUME(VOLUME_BUG_ACCEPT_EMPTY), BY_SCENARIO("a8-accept-late")},
         {"fills-blank", "P1: a new disk counts for blocks that it lost, since others were moved to it",
          BUG_VOLUME(VOLUME_BUG_FILLS_BLANK), BY_SCENARIO("a4-new-disk")},
+        {"nameless-left", "P1: a core server is drained though an open file without a name needs it",
+         BUG_HINT(HINT_BUG_NAMELESS_LEFT), BY_SCENARIO("a4-nameless")},
         {"joins-unmoved", "A4: a server that joins a site knows nothing of the move that led there",
          BUG_VOLUME(VOLUME_BUG_JOINS_UNMOVED), BY_SCENARIO("a4-grown-moved")},
         {"spreads-at-once", "files go to core servers that were added without a word",

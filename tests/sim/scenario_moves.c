@@ -258,12 +258,14 @@ void scenario_a4_drain_dead(struct cluster *c)
 	drain_in_use(c, leader, a, dead);
 }
 
-/* Files without a name stay where they are. One that gets a name after the others have left goes as well. */
+/* Files without a name stay where they are, and the server is needed for them. One that gets a name after the
+ * others have left goes as well. */
 void scenario_a4_nameless(struct cluster *c)
 {
 	struct node *leader;
 	struct client *a;
 	uint32_t file;
+	bool pardoned;
 
 	if (!stage_start(c))
 		return;
@@ -277,6 +279,10 @@ void scenario_a4_nameless(struct cluster *c)
 	for (unsigned n = 0; n < 100 && (n < 4 || mover_left(c)) && !c->w.failed; n++)
 		stage_wait(c, AGAIN);
 	stage_wait(c, 12 * NSEC_SEC);
+	leader = stage_leader(c);
+	stage_expect(c,
+	             leader && hint_forget(leader->hint, cluster_core_id(2, 1), &pardoned) == STATUS_NOT_EMPTY,
+	             "P1: the server does not count as empty");
 	stage_expect(c, stage_link(a, file) == 0, "it gets a name");
 	stage_expect(c, mover_left(c) != 0, "and has to leave");
 	stage_end(c);
