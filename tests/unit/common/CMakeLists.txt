@@ -1,4 +1,4 @@
-dc_unit_test(unit_base base.c LIBS dc_base)
+dc_unit_test(unit_base base.c text.c LIBS dc_base)
 dc_unit_test(unit_log log.c LIBS dc_base)
 dc_unit_test(unit_wire wire.c wire_values.c LIBS dc_wire)
 dc_unit_test(unit_stale stale.c LIBS dc_wire)
