@@ -1,9 +1,6 @@
 # The Debian package: `cpack` in a build directory with DC_PACKAGE makes it. common/package/build prepares that.
 set(scripts preinst postinst prerm postrm)
-file(STRINGS ${CMAKE_SOURCE_DIR}/common/wire/msg.h protocol REGEX "#define WIRE_VERSION")
-string(REGEX MATCH "[0-9]+" protocol "${protocol}")
-file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/protocol "${protocol}\n")
-install(FILES ${CMAKE_CURRENT_BINARY_DIR}/protocol DESTINATION ${CMAKE_INSTALL_DATADIR}/distcloud)
+install(FILES protocol DESTINATION ${CMAKE_INSTALL_DATADIR}/distcloud)
 
 # What is linked statically is a part of the package, so its licence is, too.
 file(READ copyright copyright)
