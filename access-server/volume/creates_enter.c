@@ -38,14 +38,15 @@ static void dir_entered(struct volume *v, struct held_dir *d)
 		flush_check(f);
 }
 
-/* Answers to questions that were asked before are old. */
-static void inode_entered(struct volume *v, uint64_t ino)
+/* Answers to questions that were asked before are old. `counted`: by creates_unentered(), as every change but
+ * the inode's creation is. */
+static void inode_entered(struct volume *v, uint64_t ino, bool counted)
 {
 	struct file *f = ino ? file_find(v, ino) : NULL;
 
 	if (!f)
 		return;
-	if (f->unentered) {
+	if (f->unentered && (counted || VOL_BUG(v, VOLUME_BUG_CREATE_COUNTED))) {
 		f->unentered--;
 		f->recall_seq = ++v->recall_seq;
 		file_put_if_unused(f);
@@ -62,8 +63,8 @@ static void entered(struct volume *v, struct made *m)
 	creates_of(v)->entered++;
 	for (unsigned i = 0; i < MADE_DIRS && was.dir[i]; i++)
 		dir_entered(v, was.dir[i]);
-	inode_entered(v, was.ino);
-	inode_entered(v, was.over);
+	inode_entered(v, was.ino, !new_file_made(&was.f));
+	inode_entered(v, was.over, true);
 }
 
 /* The first change of that inode in the message. */

@@ -55,6 +55,7 @@ enum volume_bug {
 	VOLUME_BUG_PAGES_HELD = 1ll << 36, /* P6: a recall waits for a read that waits for the next lease */
 	VOLUME_BUG_UNENTERED = 1ll << 37, /* P1: an fsync does not wait until the file has its name */
 	VOLUME_BUG_BACK_EARLY = 1ll << 38, /* P3: a directory goes back before its new files are entered */
+	VOLUME_BUG_CREATE_COUNTED = 1ll << 62, /* P1: a file's creation is taken for its next queued change */
 	VOLUME_BUG_REMOVES_KNOWN = 1ll << 52, /* P3: a file is removed ahead though others know it */
 	VOLUME_BUG_MOVED_EMPTY = 1ll << 53, /* a file replaces another one before its data is safe */
 	VOLUME_BUG_MADE_FORGOTTEN = 1ll << 43, /* P3: such files are forgotten when the cache is dropped */

@@ -336,6 +336,13 @@ struct asked *find_asked(enum msg_type type)
 	return NULL;
 }
 
+void answer(struct asked *a, struct msg *m)
+{
+	a->answered = true;
+	m->id = a->m.id;
+	receive(m);
+}
+
 static struct msg begin_answer(enum msg_type type, enum msg_type reply)
 {
 	struct asked *a = find_asked(type);

@@ -57,6 +57,7 @@ static inline void settle(void)
 
 /* The last message of that type not answered yet; NULL: none. */
 struct asked *find_asked(enum msg_type type);
+void answer(struct asked *a, struct msg *m);
 /* Answers the oldest open question of that type. */
 void answer_inode(enum msg_type type, enum status status, uint64_t ino, uint32_t mode, bool meta);
 void answer_status(enum msg_type type, enum status status);

@@ -1,0 +1,131 @@
+/* Changes in a held directory, which reach the catalog after their answer: what has to wait for them. */
+#include "tests/unit/names/world.h"
+
+#include <criterion/criterion.h>
+#include <sys/stat.h>
+
+#include "common/topology/map.h"
+
+#define DIR 6
+#define FILE_INO 100
+
+TestSuite(creates, .init = world_up, .fini = world_down);
+
+static void answer_hold(enum msg_type type, uint64_t first)
+{
+	struct asked *a = find_asked(type);
+	struct msg m = {.type = MSG_TYPE_r_hold};
+
+	cr_assert(a, "nobody asked %s", msg_type_name(type));
+	m.r_hold = (struct msg_r_hold){.meta = 1, .first = first, .end = first ? first + 1024 : 0, .map = 1};
+	answer(a, &m);
+	settle();
+}
+
+static void answer_map(void)
+{
+	struct map *map = map_new(3);
+	uint8_t bytes[4096];
+
+	map->version = 1;
+	map->sites = map->servers = 3;
+	for (unsigned i = 0; i < 3; i++) {
+		map->site[i].id = map->server[i].site = (uint16_t)(i + 1);
+		map->server[i].id = 10 * (i + 1) + 1;
+		map->server[i].weight = 1;
+	}
+	cr_assert_leq(map_encoded_bytes(map), sizeof(bytes));
+	map_encode(map, bytes);
+	answer_bytes(MSG_TYPE_q_map, STATUS_OK, bytes, (uint32_t)map_encoded_bytes(map), false, 0);
+	map_free(map);
+	settle();
+}
+
+/* The directory is held, and the creation of the file "f" in it is on its way to the catalog. */
+static void create_ahead(void)
+{
+	static const char *const names[] = {"a", "b", "c", "d"};
+
+	create(1, "dir", S_IFDIR | 0755, VOL_F_EXCL);
+	answer_inode(MSG_TYPE_op_create, STATUS_OK, DIR, S_IFDIR | 0755, true);
+	for (unsigned i = 0; i < ARRAY_LEN(names); i++) {
+		w.dir_size = i + 1;
+		create(DIR, names[i], S_IFIFO | 0644, VOL_F_EXCL);
+		answer_inode(MSG_TYPE_op_create, STATUS_OK, 10 + i, S_IFIFO | 0644, true);
+	}
+	settle();
+	answer_hold(MSG_TYPE_op_hold, FILE_INO);
+	answer_map();
+	cr_assert_eq(create(DIR, "f", S_IFREG | 0755, VOL_F_EXCL)->attr.ino, FILE_INO);
+	pass(10 * NSEC_MSEC);
+	cr_assert(find_asked(MSG_TYPE_op_creates));
+}
+
+static void on_done(struct vol_req *r)
+{
+	r->done = NULL;
+}
+
+static void submit(struct vol_req *r)
+{
+	r->front = w.asker;
+	r->done = on_done;
+	vol_submit(w.volume, r);
+	pass(10 * NSEC_MSEC);
+}
+
+static void chown_ahead(void)
+{
+	struct vol_req r = {.op = VOL_SETATTR, .ino = FILE_INO, .valid = SETATTR_GID, .gid = 50};
+
+	submit(&r);
+	cr_assert(!r.done && r.rc == 0 && r.attr.gid == 50);
+}
+
+/* The queued chown carries the old mode, and would undo a chmod that overtook it. */
+Test(creates, a_chmod_with_setuid_waits_for_a_queued_chown)
+{
+	struct vol_req chmod = {.op = VOL_SETATTR, .ino = FILE_INO, .valid = SETATTR_MODE, .mode = 04755};
+
+	create_ahead();
+	chown_ahead();
+	submit(&chmod);
+	answer_hold(MSG_TYPE_op_creates, 0);
+	cr_assert_not(find_asked(MSG_TYPE_op_setattr), "sent when only the creation was entered");
+	answer_hold(MSG_TYPE_op_creates, 0);
+	answer_inode(MSG_TYPE_op_setattr, STATUS_OK, FILE_INO, S_IFREG | 04755, true);
+	settle();
+	cr_assert(!chmod.done && chmod.rc == 0);
+}
+
+static void fsync_waits_for_the_second_message(void)
+{
+	struct vol_req sync = {.op = VOL_FSYNC, .ino = FILE_INO, .flags = VOL_F_SYNC};
+
+	submit(&sync);
+	answer_hold(MSG_TYPE_op_creates, 0);
+	cr_assert(sync.done, "returned when only the creation was entered");
+	answer_hold(MSG_TYPE_op_creates, 0);
+	cr_assert(!sync.done && sync.rc == 0);
+}
+
+Test(creates, fsync_waits_for_a_queued_chown)
+{
+	create_ahead();
+	chown_ahead();
+	fsync_waits_for_the_second_message();
+}
+
+Test(creates, fsync_waits_for_a_queued_rename)
+{
+	create_ahead();
+	cr_assert_eq(renamed(DIR, "f", DIR, "g", 0)->attr.ino, FILE_INO);
+	fsync_waits_for_the_second_message();
+}
+
+Test(creates, fsync_waits_for_a_queued_link)
+{
+	create_ahead();
+	cr_assert_eq(linked(FILE_INO, DIR, "g")->attr.nlink, 2);
+	fsync_waits_for_the_second_message();
+}
