@@ -19,8 +19,8 @@
  *   are entered: a name is seen elsewhere as soon as create() has returned here (P3).
  * - While somebody waits for a directory, no file is made in it without asking. So nobody waits for ever.
  * - If the session ends, op_reclaim finds out for each file whether it was entered in time. If not, its
- *   handles are lost, and the next fsync of the directory gives EIO. Nothing is entered in a later
- *   session.
+ *   handles are lost. The next fsync of the directory gives EIO, and so does that of a file whose names or
+ *   attributes were changed. Nothing is entered in a later session.
  * - An id is a promise of room in the catalog. A full catalog gives none; create() then asks, and gets
  *   ENOSPC.
  *
@@ -168,31 +168,36 @@ bool creates_try(struct volume *v, struct vol_req *req)
 
 /* --- life --- */
 
-/* The next sync of the directory reports the error. For each file the catalog tells what happened
- * (op_reclaim). */
-static void dir_failed(struct volume *v, uint64_t ino)
+/* A change of the file or directory may be lost. The fsyncs that wait for it report that, or else the next
+ * one. */
+static void change_lost(struct volume *v, uint64_t ino)
 {
-	struct file *dir = file_find(v, ino);
+	struct file *f = file_find(v, ino);
 	struct vol_req *req;
 
-	if (!dir)
+	if (!f)
 		return;
-	if (!dir->flushing)
-		dir->error = -EIO;
-	while ((req = req_pop(&dir->flushing)))
+	if (!f->flushing) {
+		v->errors += f->error == 0;
+		f->error = -EIO;
+	}
+	while ((req = req_pop(&f->flushing)))
 		vol_complete(v, req, -EIO);
 }
 
+/* Whether a new file was entered in time is for the catalog to tell (op_reclaim). */
 static void unmake(struct volume *v, const struct made *m)
 {
 	struct file *f = file_find(v, m->ino);
 
+	if (!new_file_made(&m->f) && m->f.what != FILE_HOMED)
+		change_lost(v, m->ino);
 	if (!new_file_made(&m->f) && m->f.what == FILE_GONE)
 		creates_unremove(v, m->ino);
 	else if (!new_file_made(&m->f))
 		creates_unmove(v, m);
 	else if (S_ISDIR(m->f.mode))
-		dir_failed(v, m->ino);
+		change_lost(v, m->ino);
 	else if (f && file_regular(f))
 		f->in_doubt = true;
 	else
@@ -214,7 +219,7 @@ void creates_lost(struct volume *v)
 	}
 	HASH_ITER(hh, c->dirs, d, next) {
 		if (d->files > 0)
-			dir_failed(v, d->ino);
+			change_lost(v, d->ino);
 		held_free(v, d);
 	}
 	c->entered = c->made;

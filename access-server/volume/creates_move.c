@@ -198,14 +198,11 @@ bool creates_rename(struct volume *v, struct vol_req *req)
 void creates_unmove(struct volume *v, const struct made *m)
 {
 	struct file *f = file_find(v, m->ino);
-	struct vol_req *req;
 
 	if (f) {
 		f->unentered = 0;
 		f->attr.nlink -= m->f.what == FILE_LINKED && f->attr.nlink > 1;
 		names_touch(v, m->ino);
-		while (m->f.what != FILE_HOMED && (req = req_pop(&f->flushing)))
-			vol_complete(v, req, -EIO);
 		file_put_if_unused(f);
 	}
 	if (m->over)

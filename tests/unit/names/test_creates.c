@@ -129,3 +129,51 @@ Test(creates, fsync_waits_for_a_queued_link)
 	cr_assert_eq(linked(FILE_INO, DIR, "g")->attr.nlink, 2);
 	fsync_waits_for_the_second_message();
 }
+
+/* The file itself is in the catalog, and nobody has taken it. */
+static void lose_session_and_reclaim(void)
+{
+	struct msg m = {.type = MSG_TYPE_r_lease};
+
+	m.r_lease = (struct msg_r_lease){.granted = LEASE_EXCLUSIVE, .epoch = 1, .ino = FILE_INO, .nlink = 1,
+	                                 .mode = S_IFREG | 0755, .block_shift = BLOCK_SHIFT_DEFAULT, .map = 1,
+	                                 .site0 = 1, .site1 = 2, .site2 = 3};
+	w.no_session = true;
+	w.given = 8;
+	for (unsigned ms = 0; ms < 1000 && !find_asked(MSG_TYPE_op_session); ms++)
+		pass(NSEC_MSEC);
+	w.no_session = false;
+	pass(20 * NSEC_MSEC);
+	cr_assert(find_asked(MSG_TYPE_op_reclaim));
+	answer(find_asked(MSG_TYPE_op_reclaim), &m);
+}
+
+static int synced(uint64_t ino)
+{
+	struct vol_req sync = {.op = VOL_FSYNC, .ino = ino, .flags = VOL_F_SYNC};
+
+	submit(&sync);
+	cr_assert(!sync.done);
+	return sync.rc;
+}
+
+Test(creates, the_next_fsync_reports_a_chown_that_ended_with_the_session)
+{
+	create_ahead();
+	chown_ahead();
+	answer_hold(MSG_TYPE_op_creates, 0);
+	lose_session_and_reclaim();
+	cr_assert_eq(synced(FILE_INO), -EIO);
+	cr_assert_eq(synced(FILE_INO), 0);
+	cr_assert_eq(synced(DIR), -EIO);
+	cr_assert_eq(synced(DIR), 0);
+}
+
+Test(creates, the_next_fsync_reports_a_rename_that_ended_with_the_session)
+{
+	create_ahead();
+	renamed(DIR, "f", DIR, "g", 0);
+	answer_hold(MSG_TYPE_op_creates, 0);
+	lose_session_and_reclaim();
+	cr_assert_eq(synced(FILE_INO), -EIO);
+}
