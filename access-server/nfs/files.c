@@ -141,12 +141,17 @@ void proc_setattr(struct op *op)
 
 /* --- READ --- */
 
+/* The attributes are newer than the data. A read that got nothing was at the end, even if the file has grown
+ * since: clients take any other answer for an error. The new size is left out then, or they would fill in zeros
+ * up to it. */
 static void read_answer(struct op *op, const struct msg_r_inode *a)
 {
-	uint64_t end = op->c->args.nfs3.read.offset + op->list_bytes;
+	const uint64_t end = op->c->args.nfs3.read.offset + op->list_bytes;
+	const bool grown = op->list_bytes == 0 && op->c->args.nfs3.read.count > 0 && end < a->size;
 
-	op->c->res.nfs3.read.attr = post_attr_of(op->n, a);
-	op->c->res.nfs3.read.eof = end >= a->size;
+	if (!grown)
+		op->c->res.nfs3.read.attr = post_attr_of(op->n, a);
+	op->c->res.nfs3.read.eof = grown || end >= a->size;
 	serve_end(op, NFS3_OK);
 }
 

@@ -323,6 +323,26 @@ Test(nfs_data, who_may_do_neither_may_not)
 	cr_assert_eq(reads_with(1, 0700), NFS3_ACCES);
 }
 
+/* The file grows between the read and its answer. Neither data nor the end is an error to Linux, and the end
+ * together with a larger size would make it read zeros. */
+Test(nfs_data, a_read_without_data_is_at_the_end)
+{
+	const union nfs3_args at_end = {.read = {.file = handle(), .offset = sizeof(data), .count = 4096}};
+	struct answered *read;
+
+	w.meta = true;
+	write_at(1, handle(), 0, NFS3_UNSTABLE);
+	read = call_nfs(2, NFS3_PROC_read, &at_end);
+	cr_assert_eq(write_at(3, handle(), sizeof(data), NFS3_UNSTABLE)->res.status, NFS3_OK);
+	cr_assert(read->done);
+	cr_assert_eq(read->res.read.count, 0);
+	cr_assert(read->res.read.eof);
+	cr_assert_not(read->res.read.attr.known);
+	read = call_nfs(4, NFS3_PROC_read, &(union nfs3_args){.read = {.file = handle()}});
+	settle();
+	cr_assert(read->done && !read->res.read.eof, "it asked for no data");
+}
+
 static unsigned files_known(void)
 {
 	struct vol_stats s;

@@ -39,6 +39,25 @@ Test(nfs_steps, each_write_stores_its_own_data)
 	cr_assert_eq(memcmp(r.read.data.p, two, sizeof(two)), 0);
 }
 
+/* The file grows between the read and its answer. */
+Test(nfs_steps, a_read_without_data_is_at_the_end)
+{
+	static uint8_t data[4096];
+	const struct task file = TASK(putfh, .fh = fh_of(INO));
+	struct sent *read;
+
+	w.meta = true;
+	(void)SEND(file, TASK(write, .data = {data, sizeof(data)}));
+	pass(50 * NSEC_MSEC);
+	read = SEND(file, TASK(read, .offset = sizeof(data), .count = sizeof(data)));
+	slot_used = 1;
+	sequence_used = 0;
+	(void)SEND(file, TASK(write, .offset = sizeof(data), .data = {data, sizeof(data)}));
+	pass(50 * NSEC_MSEC);
+	cr_assert_eq(result(read, 2).read.data.len, 0);
+	cr_assert(result(read, 2).read.eof);
+}
+
 /* Another server may have done the rest already, and others may have written there since. What has happened
  * becomes durable. */
 Test(nfs_steps, nothing_begins_once_the_client_asks_elsewhere)
