@@ -3,8 +3,8 @@
  * overwrite what was written since. So such a call gets the answer of the first one, also if that is not done
  * yet.
  *
- * Answers are kept here only, the newest of them. A call is recognized by its sender and by every byte of it:
- * a client that has started anew may use the numbers of its former self, for other data. */
+ * Answers are kept here only, the newest of them. A call is recognized by its sender, its number and every byte
+ * of its arguments: a client that has started anew may use the numbers of its former self, for other data. */
 #include "access-server/nfs/serve.h"
 #include "common/base/hash.h"
 
@@ -73,18 +73,33 @@ static void drop_oldest(struct nfs *n)
 	}
 }
 
+/* Of the credential only the user counts: Linux before 5.1 stamps it with the time of each transmission. */
+static uint64_t key_of(const struct nfs *n, const struct nfs_call *c)
+{
+	const uint32_t call[] = {c->rpc.xid, c->rpc.proc, c->rpc.cred.flavor, c->rpc.cred.uid};
+	struct xdr_in args = record_in(&c->record);
+	struct rpc_call header;
+	const enum rpc_status status = rpc_get_call(&args, &header);
+	uint64_t key = hash64_seeded(c->from.ip, sizeof(c->from.ip), n->boot);
+
+	CHECK(status == RPC_SUCCESS);
+	key = hash64_seeded(call, sizeof(call), key);
+	key = hash64_seeded(args.p, (size_t)(c->record.head + c->record.head_bytes - args.p), key);
+	if (c->record.bulk.len > 0)
+		key = hash64_seeded(slice_data(c->record.bulk), c->record.bulk.len, key);
+	return key;
+}
+
 bool repeat_begins(struct op *op)
 {
 	struct nfs *n = op->n;
 	struct nfs_call *c = op->c;
-	uint64_t key = hash64_seeded(c->from.ip, sizeof(c->from.ip), n->boot);
 	struct repeat *r;
+	uint64_t key;
 
 	if (!changes(c->rpc.proc) || NFS_BUG(n, NFS_BUG_REPEATED))
 		return false;
-	key = hash64_seeded(c->record.head, c->record.head_bytes, key);
-	if (c->record.bulk.len > 0)
-		key = hash64_seeded(slice_data(c->record.bulk), c->record.bulk.len, key);
+	key = key_of(n, c);
 	HASH_FIND(hh, n->repeats, &key, sizeof(key), r);
 	if (!r) {
 		r = mem_new(sizeof(*r));

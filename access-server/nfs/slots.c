@@ -17,10 +17,12 @@ static enum nfs4_status look(const struct slot *slot, uint32_t sequence, uint64_
 	return slot->busy ? NFS4_DELAY : slot->answer ? NFS4_OK : NFS4_RETRY_UNCACHED_REP;
 }
 
-/* All but the header of the call, whose number may be new, and the data of a write. */
-static uint64_t hash_of(const struct nfs_call *c)
+/* What follows SEQUENCE, but for the data of a write. What comes before may be new in a request that is sent
+ * again: the number of the call, and the highest slot in use. */
+static uint64_t hash_of(const struct compound *co)
 {
-	const uint8_t *from = c->args.nfs4.ops.p;
+	const struct nfs_call *c = co->call;
+	const uint8_t *from = co->in.p;
 
 	return hash64_seeded(from, (size_t)(c->record.head + c->record.head_bytes - from), c->rpc.cred.uid);
 }
@@ -51,7 +53,7 @@ void op_sequence(struct compound *co)
 {
 	const __typeof__(co->a.sequence) *a = &co->a.sequence;
 	struct nfs_session *s = nfs_session_find(co->n, &a->session);
-	const uint64_t asked = hash_of(co->call);
+	const uint64_t asked = hash_of(co);
 	enum nfs4_status status = !s ? NFS4_BADSESSION : a->slot >= s->slots_n ? NFS4_BADSLOT : NFS4_OK;
 	struct slot *slot;
 

@@ -6,7 +6,7 @@
 
 struct nfs *server;
 uint8_t calls_from = 1;
-uint32_t calls_uid;
+uint32_t calls_uid, calls_stamp;
 bool calls_resent;
 static struct answered *made[64];
 static unsigned mades;
@@ -38,7 +38,7 @@ static void receive(struct xdr_out *x, struct record *r)
 static void begin_call(struct xdr_out *x, unsigned number, uint32_t prog, uint32_t proc)
 {
 	const struct rpc_call rpc = {.xid = nfs3_xid(number, proc), .prog = prog, .vers = 3, .proc = proc,
-	                             .cred = {.flavor = RPC_AUTH_SYS, .uid = calls_uid}};
+	                             .cred = {.flavor = RPC_AUTH_SYS, .stamp = calls_stamp, .uid = calls_uid}};
 
 	rpc_begin(x);
 	rpc_put_call(x, &rpc);

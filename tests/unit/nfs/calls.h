@@ -16,6 +16,6 @@ extern struct nfs *server;
 struct answered *call_nfs(unsigned number, enum nfs3_proc proc, const union nfs3_args *args);
 struct answered *call_mount(unsigned number, const char *path); /* the answer: call.res.mount3 */
 extern uint8_t calls_from; /* last byte of the client's address */
-extern uint32_t calls_uid;
+extern uint32_t calls_uid, calls_stamp; /* of the credential */
 extern bool calls_resent; /* perhaps: to another server first */
 void calls_end(void);

@@ -135,6 +135,24 @@ Test(nfs_data, a_repeated_write_happens_once)
 	cr_assert_gt(w.wrotes, wrotes);
 }
 
+/* Linux before 5.1 puts the present second into the credential, each time that it sends a call. */
+Test(nfs_data, a_write_that_is_repeated_with_a_new_stamp_happens_once)
+{
+	unsigned wrotes;
+
+	w.mode = 0666;
+	write_at(1, handle(), 0, NFS3_FILE_SYNC);
+	ack(11);
+	ack(21);
+	settle();
+	wrotes = w.wrotes;
+	calls_stamp++;
+	cr_assert(write_at(1, handle(), 0, NFS3_FILE_SYNC)->done);
+	cr_assert_eq(w.wrotes, wrotes);
+	calls_uid++;
+	cr_assert(!write_at(1, handle(), 0, NFS3_FILE_SYNC)->done, "another user's call is another call");
+}
+
 /* A9: the machine was started elsewhere meanwhile. Its old host gets nothing any more by what it had open,
  * another client does, and so does whoever looks the file up again. The verifier changes, since data may be
  * gone. */

@@ -115,6 +115,24 @@ Test(nfs_sessions, a_request_that_comes_again_is_answered_and_not_carried_out)
 	cr_assert_eq(open_as("c", 1, 0)->status, NFS4_SEQ_MISORDERED);
 }
 
+/* Linux encodes it anew, with the highest slot that is in use by then. */
+Test(nfs_sessions, a_request_that_comes_again_beside_others_is_recognized)
+{
+	struct task ops[] = {
+		TASK(sequence, .session = session_used, .sequence = 1, .slot = 1, .slot_max = 1, .cache = true),
+		TASK(putfh, .fh = fh_of(INO)),
+		TASK(open, .access = 1, .owner = owner_named("a"), .claim = {.type = NFS4_CLAIM_FH}),
+	};
+	struct sent *first = send_ops(ops, ARRAY_LEN(ops)), *again;
+
+	settle();
+	ops[0].a.sequence.slot_max = 3;
+	again = send_ops(ops, ARRAY_LEN(ops));
+	cr_assert_eq(again->status, NFS4_OK);
+	cr_assert_eq(result(again, 2).open.stateid.seqid, result(first, 2).open.stateid.seqid);
+	cr_assert_eq(makes(), 1);
+}
+
 /* While the first one waits, its copy is told to ask again, and so is who uses the slot too early. */
 Test(nfs_sessions, a_slot_in_use_waits)
 {
