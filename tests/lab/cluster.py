@@ -446,11 +446,13 @@ def main_guard(test, cluster, prepare=None):
     code = 1
     signal.signal(signal.SIGTERM, on_terminated)
     failed.watch(fail, lambda: kill_servers(cluster))
+    os.umask(0o022)
     try:
         if prepare:
             prepare(cluster)
         try:
             isolate.isolate()
+            isolate.open_way_to(os.path.dirname(cluster.root))
         except OSError as e:
             raise Failure(f"{e}; the lab runs as root, with the right to make namespaces") from None
         clear(cluster)

@@ -11,6 +11,7 @@ import os
 import sys
 
 from cluster import Cluster, Failure, main_guard, mounts, run
+from isolate import open_way_to
 
 VDSM = 36                   # user and group of oVirt's images
 SECTOR, LEASES = 512, 1 << 20
@@ -128,6 +129,7 @@ def cloudstack(here, there):
 
 
 def test(cluster):
+    open_way_to(cluster.root)
     cluster.start()
     cluster.wait_healthy()
     here, there = (cluster.mount(site) for site in cluster.sites[:2])

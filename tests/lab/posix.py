@@ -29,6 +29,7 @@ import posix_open
 import posix_tmpfile
 import posix_xattrs
 from cluster import Cluster, Failure, main_guard
+from isolate import open_way_to
 
 MODULES = [posix_open, posix_data, posix_data_limits, posix_names, posix_names_rename,
            posix_names_links, posix_names_dirs, posix_names_special, posix_names_modes, posix_attributes,
@@ -37,6 +38,7 @@ MODULES = [posix_open, posix_data, posix_data_limits, posix_names, posix_names_r
 
 
 def test(cluster):
+    open_way_to(cluster.root)
     cluster.start()
     a, b = (cluster.mount(s) for s in cluster.sites[:2])
     wanted, failed = sys.argv[3:], []
