@@ -267,7 +267,8 @@ class Cluster:
             pass
 
     def start(self, seconds=60):
-        """Writes configs, formats what is new, starts all servers; ready when all mounts are."""
+        """Writes configs, formats what is new, starts all servers; ready when all mounts are, and a new cluster
+        knows all its core servers."""
         os.makedirs(self.root, exist_ok=True)
         for s in self.servers:
             if s.ending():
@@ -275,12 +276,23 @@ class Cluster:
             if not s.running():
                 s.check_address()
         self.write_configs()
-        if not self.formatted():
+        new = not self.formatted()
+        if new:
             self.format()
         for s in self.servers:
             if not s.running():
                 s.start()
         self.wait_mounted(seconds)
+        if new:
+            wait_for("all core servers to register", self.knows_cores, seconds)
+
+    def knows_cores(self):
+        """Status cannot miss a server of which it has never heard."""
+        try:
+            known = {s["id"] for s in self.status()["servers"]}
+        except (Failure, ValueError, subprocess.TimeoutExpired):
+            return False
+        return all(s.id in known or not s.running() for s in self.of("core"))
 
     def wait_mounted(self, seconds=60, sites=None):
         for site in sites or self.sites:

@@ -10,8 +10,10 @@ are counted, and logged within bounds.
 usage: hostile.py BINDIR DIRECTORY, of a build with -DDC_SANITIZE=address
 """
 
+import contextlib
 import json
 import os
+import socket
 import subprocess
 import sys
 import time
@@ -33,12 +35,21 @@ def reports(cluster):
     return found
 
 
-def state(server):
-    """What a process holds: descriptors and memory."""
-    pid = server.pid()
-    with open(f"/proc/{pid}/status") as f:
-        rss = next(int(line.split()[1]) for line in f if line.startswith("VmRSS"))
-    return len(os.listdir(f"/proc/{pid}/fd")), rss
+def memory(server):
+    with open(f"/proc/{server.pid()}/status") as f:
+        return next(int(line.split()[1]) for line in f if line.startswith("VmRSS"))
+
+
+def descriptors(cluster, server):
+    """What it has open, but for its connections with the cluster's servers: those come when they are needed."""
+    hosts = {f"{int.from_bytes(socket.inet_aton(s.address.split(':')[0]), sys.byteorder):08X}" for s in cluster.servers}
+    found, fds = [], f"/proc/{server.pid()}/fd"
+    for fd in os.listdir(fds):
+        with contextlib.suppress(FileNotFoundError):
+            found.append(os.readlink(f"{fds}/{fd}"))
+    with open("/proc/net/tcp") as f:
+        own = {f"socket:[{row[9]}]" for row in map(str.split, f) if row[2].split(":")[0] in hosts}
+    return [name for name in found if name not in own]
 
 
 def log_lines(server):
@@ -68,9 +79,9 @@ def attack(cluster, id_of_cluster):
 
 
 def strangers(cluster):
-    before = {s: state(s) for s in cluster.servers}
-    lines = {s: log_lines(s) for s in cluster.servers}
     count = {s: counters(cluster, s) for s in cluster.servers}
+    before = {s: descriptors(cluster, s) for s in cluster.servers}    # each has answered, so its files are open
+    lines = {s: log_lines(s) for s in cluster.servers}
     writer = Writer(1, os.path.join(cluster.mount(cluster.sites[0]), "written"))
     writer.start()
     wait_for("the writer to write", lambda: writer.count() > 5, 120)
@@ -85,8 +96,10 @@ def strangers(cluster):
         more = log_lines(s) - lines[s]
         if not 0 < more <= LOG_LINES_MAX:
             raise Failure(f"{s} logged {more} lines about it:\n{s.log_tail(30)}")
-        wait_for(f"{s} to let go of {state(s)[0] - before[s][0]} descriptors",
-                 lambda: state(s)[0] <= before[s][0] + 3, 30)
+        try:
+            wait_for(f"{s} to close descriptors", lambda: len(descriptors(cluster, s)) <= len(before[s]), 30)
+        except Failure as e:
+            raise Failure(f"{e}; new are {set(descriptors(cluster, s)) - set(before[s])}") from None
     cluster.wait_healthy()
     for site in cluster.sites:
         if problems := check(os.path.join(cluster.mount(site), "written"), writer):
@@ -94,7 +107,7 @@ def strangers(cluster):
 
 
 def mad_servers(cluster):
-    before = {s: state(s)[1] for s in cluster.servers}
+    before = {s: memory(s) for s in cluster.servers}
     lines = {s: log_lines(s) for s in cluster.servers}
     count = {s: counters(cluster, s)["frames_in"] for s in cluster.servers}
     attack(cluster, 1)
@@ -103,7 +116,7 @@ def mad_servers(cluster):
             raise Failure(f"{s} took {taken} messages only: this tests nothing")
         if (more := log_lines(s) - lines[s]) > LOG_LINES_MAX:
             raise Failure(f"{s} logged {more} lines about it:\n{s.log_tail(30)}")
-        print(f"{s}: {before[s] >> 10} MiB, then {state(s)[1] >> 10} MiB", flush=True)
+        print(f"{s}: {before[s] >> 10} MiB, then {memory(s) >> 10} MiB", flush=True)
     time.sleep(1)
 
 
