@@ -286,7 +286,8 @@ def hints_that_end(cluster):
 
 def moved_hint(cluster):
     """It has a new address, and only its own file says so."""
-    server = next(s for s in cluster.of("hint") if s.id != cluster.status()["leader"])
+    leader = wait_for("a leader", cluster.leader)
+    server = next(s for s in cluster.of("hint") if s != leader)
     moved = server.address.replace(":7200", ":7299")
     server.stop()
     with open(server.config) as f:

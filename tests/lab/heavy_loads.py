@@ -62,7 +62,8 @@ class Loads:
             make(self.files[self.home])
             changes = Changes(self.cluster.mount(self.home), CHANGES)
             try:
-                wait_for("the leader to follow", lambda: (self.cluster.leader() or changes).site == self.home, 120, 0.5)
+                wait_for("the leader to follow", lambda: self.cluster.leader() in self.cluster.of("hint", self.home),
+                         120, 0.5)
             finally:
                 changes.end()
         self.beside(f"{FILES} files are made and the leader follows", work)

@@ -116,7 +116,7 @@ def test(cluster):
         f.write("kept")
     cluster.wait_healthy()
     copies = [Copy(cluster.of(kind, cluster.sites[n])[0]) for n, kind in enumerate(("access", "core"))]
-    leader = cluster.status()["leader"]     # its copy meets the other two alone
+    leader = wait_for("a leader", cluster.leader).id     # its copy meets the other two alone
     copies += [Copy(min(cluster.of("hint"), key=lambda s: (s.id == leader) != leads)) for leads in (True, False)]
     clone = Copy(cluster.of("access", cluster.sites[2])[0], clone=True)
     try:

@@ -59,7 +59,7 @@ def fill(cluster, mib, bindir=None, files=FILES):
     def same():
         status = cluster.status()
         return all(v["log"] == status["commit"] for v in status["votes"])
-    changes = Changes(cluster.mount(cluster.leader().site), 1e6)
+    changes = Changes(cluster.mount(wait_for("a leader", cluster.leader).site), 1e6)
     try:
         wait_for("the logs to be trimmed", lambda: cluster.status()["commit"] > LOGGED, 120, 1)
     finally:

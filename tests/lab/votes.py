@@ -206,7 +206,7 @@ def new_directories(cluster):
     made = os.path.join(cluster.mount(cluster.sites[0]), "made-before")
     with open(made, "w") as f:
         f.write("there")
-    leader = cluster.status()["leader"]
+    leader = wait_for("a leader", cluster.leader).id
 
     def votes_again(s, before):
         """For a moment the leader still counts the one that was killed."""
