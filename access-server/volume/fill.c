@@ -15,7 +15,8 @@
  * as one of the three must be whole for the same reason: if its disk is new, it is proven and repaired
  * first.
  *
- * A recall ends this. Whoever begins again finds what was copied. */
+ * A recall ends this, and so does a target without space for moves (space.c). Whoever begins again finds
+ * what was copied. */
 #include "access-server/volume/copy.h"
 #include "access-server/volume/listing.h"
 
@@ -24,6 +25,7 @@
 #define LITTLE 16      /* if no more blocks than that differ, they are left to the repair after the move */
 #define FAILURES_MAX 16
 #define LACKS_MAX 65536
+#define SPACE_WAIT (10 * NSEC_MSEC)
 
 struct target {
 	server_id_t id;
@@ -77,6 +79,14 @@ bool fill_placement(const struct file *f, server_id_t s, uint64_t *id)
 	return false;
 }
 
+static void drop_copy(struct fill *fill, struct copy *c)
+{
+	space_move_end(c->f->v, c->into, c->bytes);
+	DL_DELETE(fill->copies, c);
+	fill->running--;
+	copy_free(c);
+}
+
 static void drop_pass(struct fill *fill)
 {
 	listing_end(&fill->listing);
@@ -88,13 +98,8 @@ static void drop_pass(struct fill *fill)
 	mem_free(fill->differs);
 	fill->differs = NULL;
 	fill->n = fill->next = 0;
-	while (fill->copies) {
-		struct copy *c = fill->copies;
-
-		DL_DELETE(fill->copies, c);
-		copy_free(c);
-	}
-	fill->running = 0;
+	while (fill->copies)
+		drop_copy(fill, fill->copies);
 }
 
 void fill_stop(struct file *f)
@@ -261,9 +266,7 @@ static void on_copied(struct copy *c, enum copy_result result)
 		repair_succeeded(f);
 	else
 		fill->failures++;
-	DL_DELETE(fill->copies, c);
-	fill->running--;
-	copy_free(c);
+	drop_copy(fill, c);
 	copy_more(fill);
 }
 
@@ -293,7 +296,21 @@ static bool copy_one(struct fill *fill, uint64_t no)
 	DL_APPEND(fill->copies, c);
 	fill->running++;
 	copy_start(c);
+	space_move_begin(f->v, c->into, c->bytes);
 	return true;
+}
+
+/* True if the next block may be copied now. If the target has no space the move fails. */
+static bool space_for_next(struct fill *fill)
+{
+	struct file *f = fill->f;
+	int rc = space_move_check(f->v, target(fill)->id, block_len(f, fill->differs[fill->next]));
+
+	if (rc == 0)
+		repair_kick(f, SPACE_WAIT);
+	if (rc < 0)
+		fill->failures = FAILURES_MAX;
+	return rc > 0;
 }
 
 static void copy_more(struct fill *fill)
@@ -307,9 +324,9 @@ static void copy_more(struct fill *fill)
 		return;
 	}
 	while (fill->next < fill->n && fill->running < COPIES_FILE && go_on &&
-	       copy_has_place(fill->f, fill->differs[fill->next]))
+	       copy_has_place(fill->f, fill->differs[fill->next]) && space_for_next(fill))
 		fill->failures += !copy_one(fill, fill->differs[fill->next++]);
-	if (fill->running > 0 || (fill->next < fill->n && go_on))
+	if (fill->running > 0 || (fill->next < fill->n && fill->failures < FAILURES_MAX))
 		return; /* others copy now; fill_run() tries again */
 	drop_pass(fill);
 	fill->pass++;
@@ -331,11 +348,25 @@ static bool lags_there(struct fill *fill, uint64_t no, struct version here)
 	return i < REPLICAS && (stale_get(&fill->f->stale, no) >> i & 1);
 }
 
+/* True if the blocks that differ are few enough to be copied after the move, and the target has space for
+ * those that it does not have at all. A file that keeps growing has to move in the end, too. */
+static bool leaves_to_repair(struct fill *fill, unsigned absent)
+{
+	struct volume *v = fill->f->v;
+	const unsigned max = v->config.exceptions_max;
+
+	if (fill->pass >= PASSES_MAX)
+		return fill->n <= max;
+	if (fill->n > MIN(max, (unsigned)LITTLE))
+		return false;
+	return absent == 0 || space_move_defer(v, target(fill)->id, absent * file_block_bytes(fill->f));
+}
+
 static void compare(struct fill *fill)
 {
 	const struct scan *s = fill->scan;
 	const struct listing *l = &fill->listing;
-	unsigned i = 0, j = 0, old = 0, leaves, max = fill->f->v->config.exceptions_max;
+	unsigned i = 0, j = 0, old = 0, absent = 0, leaves;
 	bool lags = false;
 
 	while (i < s->n || j < l->n) {
@@ -353,6 +384,7 @@ static void compare(struct fill *fill)
 		fill->differs = mem_resize(fill->differs, fill->n + 1, sizeof(*fill->differs));
 		fill->differs[fill->n++] = no;
 		old += here.epoch < fill->f->epoch;
+		absent += version_eq(there, VERSION_NONE);
 	}
 	scan_free(fill->scan);
 	fill->scan = NULL;
@@ -362,7 +394,7 @@ static void compare(struct fill *fill)
 		fill_stop(fill->f);
 		return;
 	}
-	if (old == 0 && fill->n <= (fill->pass < PASSES_MAX ? MIN(max, (unsigned)LITTLE) : max))
+	if (old == 0 && leaves_to_repair(fill, absent))
 		close_target(fill);
 	else
 		copy_more(fill);
@@ -429,6 +461,7 @@ static void target_begin(struct fill *fill)
 	m.seal.map = file_placement(f, m.dst);
 	m.seal.epoch = f->epoch;
 	fill->rpc = rpc_start(f->v, &m, on_sealed, fill, 0);
+	space_move_prepare(f->v, m.dst);
 }
 
 /* --- */

@@ -6,7 +6,8 @@
  *
  * Follow the writer: a file that has been held for writing here for a while, and has its home in another
  * site, gets its home replica here. The lease is given back for a moment, so this is only begun when it
- * can succeed: nothing of the file lags, the servers of all its replicas answer, and no disk here is full. */
+ * can succeed: nothing of the file lags, the servers of all its replicas answer, and the disks here have
+ * space for it. */
 #include "access-server/volume/parts.h"
 
 #define LOOK_AGAIN NSEC_SEC
@@ -168,14 +169,20 @@ static bool all_up(struct file *f)
 	return true;
 }
 
-/* False if a disk of this site is full, or not known to have space yet. The replica that the file would give up
- * for one here may be one of the two that a write needs (P8). */
+/* False if a disk of this site has no space for its share of the file, or is not known to have it yet. The
+ * replica that the file would give up for one here may be one of the two that a write needs (P8). */
 static bool space_here(struct file *f)
 {
+	const struct map_server *s = f->map->server;
+	const double bytes = (double)f->pages * PAGE_BYTES;
+	uint64_t weight = 0;
 	bool left = true;
 
 	for (unsigned k = 0; k < f->map->servers; k++)
-		if (f->map->server[k].site == f->v->config.site && !space_left(f->v, f->map->server[k].id))
+		weight += s[k].site == f->v->config.site ? s[k].weight : 0;
+	for (unsigned k = 0; k < f->map->servers; k++)
+		if (s[k].site == f->v->config.site &&
+		    !space_left(f->v, s[k].id, (uint64_t)(bytes * s[k].weight / (double)weight)))
 			left = false;
 	return left;
 }

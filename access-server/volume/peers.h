@@ -28,6 +28,12 @@ struct peer {
 	bool no_space;         /* the last request for space was refused: */
 	nsec_t asked_at, refused_until; /* ... when it was sent, and until when none is sent again */
 	nsec_t full_until;     /* it was too full for a copy; the next one tries then. 0: it has room */
+	struct {               /* space for moves (space.c), in bytes */
+		nsec_t known_until;
+		uint64_t space;   /* as last reported */
+		uint64_t spent;   /* by copies that this report may not include, of them ... */
+		uint64_t running; /* ... by those that have not ended */
+	} moves;
 	struct vol_timer ask_timer;
 	struct vol_timer compare_timer; /* tells the server how much promised space is still needed here */
 	unsigned proofs;       /* for how many files it is being proven (repair.c) */
@@ -84,8 +90,15 @@ void rpcs_peer_up(struct volume *v, server_id_t peer);
 
 /* space.c */
 void space_want(struct volume *v, struct peer *p, uint64_t need);
-/* False also while the server is being asked: look again later. */
-bool space_left(struct volume *v, server_id_t server);
+/* True if so much can move there. False also while the server is being asked: look again later. */
+bool space_left(struct volume *v, server_id_t server, uint64_t bytes);
+void space_move_prepare(struct volume *v, server_id_t server); /* a move is about to copy to it */
+/* May a move copy `bytes` to the server? 1: yes; 0: not known yet, ask again soon; -ENOSPC. */
+int space_move_check(struct volume *v, server_id_t server, uint64_t bytes);
+/* True if so much can be left to the repair after the move, which nothing limits. It counts as used then. */
+bool space_move_defer(struct volume *v, server_id_t server, uint64_t bytes);
+void space_move_begin(struct volume *v, server_id_t server, uint64_t bytes);
+void space_move_end(struct volume *v, server_id_t server, uint64_t bytes);
 /* Have two of the three servers promised space for `bytes`, not counting stale ones? 1: yes; 0: not yet;
  * -ENOSPC. */
 int space_check(struct volume *v, const server_id_t server[REPLICAS], uint8_t stale, uint64_t bytes);

@@ -3,12 +3,19 @@
  * when that breaks, both sides forget what was not used.
  *
  * A write uses up promised space here until its record is freed, even if the server never got the write. So
- * the server is told now and then how much of its promises is still needed, and takes back the rest. */
+ * the server is told now and then how much of its promises is still needed, and takes back the rest.
+ *
+ * Moves copy without a promise, and a core server would let them use even its reserve, as it lets repair. So
+ * the mover limits itself by the free space in these answers. Between two answers it uses only a part of what
+ * is left for moves, since other access servers move files there, too. */
 #include "access-server/volume/parts.h"
+#include "common/topology/capacity.h"
 
 #define REFUSED_FOR (1 * NSEC_SEC)
 #define REFUSED_FOR_MOST (4 * NSEC_SEC)
 #define COMPARE_EVERY (2 * NSEC_SEC) /* before a core server forgets the grants of a broken connection */
+#define REPORT_GOOD_FOR (2 * COMPARE_EVERY)
+#define MOVES_PART 16 /* of the space for moves, one part in so many may be used without asking again */
 
 /* A refusal counts for at least as long as it took to arrive. Otherwise a write that needs two of them could
  * never see both at once. */
@@ -34,6 +41,9 @@ static bool on_space(struct rpc *rpc, const struct msg *m)
 	p->asking = NULL;
 	peer_answered(v, m, STATUS_OK);
 	p->granted += m->space_reply.granted;
+	p->moves.space = capacity_for_moves(m->space_reply.total, m->space_reply.free);
+	p->moves.spent = p->moves.running;
+	p->moves.known_until = v->now + REPORT_GOOD_FOR;
 	if (rpc->m.space.want > 0)
 		on_wanted(v, p, m->space_reply.granted);
 	room_retry(v);
@@ -83,12 +93,63 @@ void space_want(struct volume *v, struct peer *p, uint64_t need)
 	ask(v, p, MAX(slack, need) - p->granted);
 }
 
-bool space_left(struct volume *v, server_id_t server)
+void space_move_prepare(struct volume *v, server_id_t server)
+{
+	struct peer *p = peer_get(v, server);
+
+	if (!p->asking && v->now + REPORT_GOOD_FOR / 2 >= p->moves.known_until)
+		ask(v, p, 0);
+}
+
+bool space_left(struct volume *v, server_id_t server, uint64_t bytes)
 {
 	struct peer *p = peer_get(v, server);
 
 	space_want(v, p, 0);
-	return !p->asking && !p->no_space;
+	space_move_prepare(v, server);
+	return !p->no_space && v->now < p->moves.known_until && p->moves.space > p->moves.spent + bytes;
+}
+
+int space_move_check(struct volume *v, server_id_t server, uint64_t bytes)
+{
+	struct peer *p = peer_get(v, server);
+
+	space_move_prepare(v, server);
+	if (v->now >= p->moves.known_until)
+		return p->down ? -ENOSPC : 0;
+	if (p->moves.space == 0)
+		return -ENOSPC;
+	if (p->moves.spent == 0 || p->moves.spent + bytes <= p->moves.space / MOVES_PART)
+		return 1;
+	if (!p->asking && p->moves.spent > p->moves.running)
+		ask(v, p, 0);
+	return 0;
+}
+
+bool space_move_defer(struct volume *v, server_id_t server, uint64_t bytes)
+{
+	struct peer *p = peer_get(v, server);
+
+	if (v->now >= p->moves.known_until || p->moves.spent + bytes >= p->moves.space / MOVES_PART)
+		return false;
+	p->moves.spent += bytes;
+	return true;
+}
+
+void space_move_begin(struct volume *v, server_id_t server, uint64_t bytes)
+{
+	struct peer *p = peer_get(v, server);
+
+	p->moves.spent += bytes;
+	p->moves.running += bytes;
+}
+
+void space_move_end(struct volume *v, server_id_t server, uint64_t bytes)
+{
+	struct peer *p = peer_get(v, server);
+
+	CHECK(p->moves.running >= bytes);
+	p->moves.running -= bytes;
 }
 
 /* How many stale replicas cannot be repaired because their servers are full. Servers that are down, or only

@@ -7,9 +7,9 @@
 #include <stdio.h>
 
 #include "access-server/volume/creates.h"
+#include "common/topology/capacity.h"
 
 #define DEFAULT_BUFFER ((uint64_t)256 << 20)
-#define DEFAULT_SLACK ((uint64_t)64 << 20)
 
 /* --- lists of requests --- */
 
@@ -102,7 +102,7 @@ struct volume *vol_new(struct env *env, struct session *session, const struct vo
 	if (v->config.buffer_bytes == 0)
 		v->config.buffer_bytes = DEFAULT_BUFFER;
 	if (v->config.journal_slack_bytes == 0)
-		v->config.journal_slack_bytes = DEFAULT_SLACK;
+		v->config.journal_slack_bytes = CAPACITY_PROMISED;
 	if (v->config.exceptions_max == 0)
 		v->config.exceptions_max = EXCEPTIONS_MAX;
 	if (v->config.dirents_bytes == 0)

@@ -6,6 +6,7 @@
  * pages replaced before the kv ever knew them are listed in `next`.
  *
  * The file is grown when space is promised, not when it is used: what was promised is there. */
+#include "common/topology/capacity.h"
 #include "core-server/store/format.h"
 
 static bool bit(const uint64_t *v, uint64_t i)
@@ -144,10 +145,7 @@ static uint64_t total_pages(const struct store *s)
 
 static uint64_t reserve_pages(const struct store *s)
 {
-	uint64_t total = total_pages(s);
-	uint64_t wish = MAX(((uint64_t)64 << 20) / PAGE_BYTES, total / 50);
-
-	return MIN(wish, total / 8); /* small stores would be all reserve */
+	return capacity_reserve(total_pages(s) * PAGE_BYTES) / PAGE_BYTES;
 }
 
 /* --- what the index needs of the file system ---

@@ -57,8 +57,8 @@ void ctl_print_moves(const json_t *moves, bool always)
 	if (files)
 		printf("moves:    %" PRIu64 " files have to leave drained core servers\n", files);
 	if (stuck)
-		printf("moves:    %" PRIu64 " of them have no place to go to; add core servers elsewhere\n",
-		       stuck);
+		printf("moves:    %" PRIu64 " of them have no place to go to, or no space there; add core "
+		       "servers or space, delete files, or undrain\n", stuck);
 	if (nameless)
 		printf("moves:    %" PRIu64 " of them are deleted but open, and do not move; end the programs "
 		       "that have them (lsof +L1)\n", nameless);

@@ -2,6 +2,7 @@
 #include "common/base/mem.h"
 #include "common/server/admin.h"
 #include "hint-server/catalog/path.h"
+#include "hint-server/quorum/drain_fit.h"
 #include "hint-server/quorum/hint_private.h"
 
 #include <stdlib.h>
@@ -145,9 +146,15 @@ static json_t *run_drain(void *ctx, const json_t *args, enum status *status)
 	const char *name = json_string_value(json_object_get(args, "site"));
 	server_id_t server = (server_id_t)json_integer_value(json_object_get(args, "server"));
 	bool drain = json_is_true(json_object_get(args, "drain"));
+	char *too_much = drain ? drain_does_not_fit(h, name ? 0 : server, site_called(h, name)) : NULL;
 	enum status s;
 	json_t *o;
 
+	if (too_much) {
+		o = admin_refuse(status, STATUS_NO_SPACE, too_much);
+		mem_free(too_much);
+		return o;
+	}
 	s = name ? hint_drain_site(h, site_called(h, name), drain) : hint_drain(h, server, drain);
 	if (s != STATUS_OK && s != STATUS_EXISTS)
 		return drain_refused(status, s, name != NULL);

@@ -8,9 +8,13 @@
  * time at most, again and again until a whole walk finds none to move. It gives what it finds to access
  * servers that ask for such work: files that nobody holds to any of them, held ones to their holder.
  * Whether a move is right and still wanted is decided by the catalog. All this is volatile: a new leader
- * walks anew, unless the newest map places all files. */
+ * walks anew, unless the newest map places all files.
+ *
+ * A file is not given out while its new place has no space for moves. The movers look at the space, too,
+ * before each block (access-server/volume/space.c). */
 #include "common/base/bytes.h"
 #include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/space.h"
 
 #define LOOKS 512                   /* inodes per tick if none is found */
 #define FINDS 64                    /* files found per tick */
@@ -50,6 +54,29 @@ void moves_placed(struct hint *h, uint64_t map)
 	m->map_left = 0;
 }
 
+static bool among(uint64_t sites, uint16_t site)
+{
+	return site && sites >> (site - 1) & 1;
+}
+
+/* False if the replica has to go to a site that is full, and no other site will do. Within a site one full
+ * server does not stop all moves: those that take blocks from it give it space again. */
+static bool has_space(struct hint *h, struct full_sites full, const struct catalog_move *move)
+{
+	struct catalog_move other = *move;
+	uint16_t but[SITES_MAX];
+	unsigned n = 0;
+
+	if (move->from == move->to)
+		return !among(full.all, move->to);
+	if (!among(full.some, move->to))
+		return true;
+	for (uint16_t site = 1; site <= SITES_MAX; site++)
+		if (among(full.some, site))
+			but[n++] = site;
+	return catalog_move_elsewhere(h->catalog, &other, but, n);
+}
+
 /* --- counting --- */
 
 static void walk_begin(struct moves *m, uint64_t map, nsec_t now)
@@ -74,11 +101,11 @@ static void walk_end(struct hint *h, nsec_t now)
 		m->map_left = m->map;
 }
 
-static void take(struct hint *h, const struct catalog_move *move)
+static void take(struct hint *h, struct full_sites full, const struct catalog_move *move)
 {
 	struct moves *m = &h->moves;
 
-	if (move->map == 0 || m->n == MOVES_MAX || (move->spread && !spreads(h)))
+	if (move->map == 0 || m->n == MOVES_MAX || (move->spread && !spreads(h)) || !has_space(h, full, move))
 		return;
 	for (unsigned i = 0; i < m->n; i++)
 		if (m->list[i].ino == move->ino)
@@ -86,7 +113,16 @@ static void take(struct hint *h, const struct catalog_move *move)
 	m->list[m->n++] = (struct move_to_do){.ino = move->ino, .pages = move->pages};
 }
 
-static void count(struct hint *h, const struct catalog_move *move)
+static bool stuck(struct hint *h, struct full_sites full, const struct catalog_move *move)
+{
+	if (move->nameless || move->spread)
+		return false;
+	if (move->map == 0)
+		return true;
+	return move->from == move->to ? among(full.some, move->to) : !has_space(h, full, move);
+}
+
+static void count(struct hint *h, struct full_sites full, const struct catalog_move *move)
 {
 	struct moves_count *c = &h->moves.found;
 
@@ -94,16 +130,17 @@ static void count(struct hint *h, const struct catalog_move *move)
 		return;
 	c->files += !move->spread;
 	c->spread += move->spread;
-	c->stuck += move->map == 0 && !move->nameless;
+	c->stuck += stuck(h, full, move);
 	c->nameless += move->nameless;
 	c->pages += move->nameless ? 0 : move->pages;
-	take(h, move);
+	take(h, full, move);
 }
 
 /* The walk's next few files. The cursor is 0 at its end. */
 static void walk_on(struct hint *h)
 {
 	const nsec_t until = hint_now(h) + FINDS_FOR;
+	const struct full_sites full = space_full_sites(h);
 	struct moves *m = &h->moves;
 	struct catalog_move move;
 
@@ -112,7 +149,7 @@ static void walk_on(struct hint *h)
 		return;
 	}
 	for (unsigned n = 0; n < FINDS && catalog_move_next(h->catalog, &m->cursor, LOOKS, &move); n++) {
-		count(h, &move);
+		count(h, full, &move);
 		if (hint_now(h) >= until)
 			break;
 	}
@@ -122,13 +159,14 @@ static void walk_on(struct hint *h)
 static void fill(struct hint *h)
 {
 	const nsec_t until = hint_now(h) + FINDS_FOR;
+	const struct full_sites full = space_full_sites(h);
 	struct moves *m = &h->moves;
 	struct catalog_move move;
 
 	for (unsigned n = 0; n < FINDS && m->n < MOVES_MAX; n++) {
 		if (!catalog_move_next(h->catalog, &m->next, LOOKS, &move))
 			break;
-		take(h, &move);
+		take(h, full, &move);
 		if (hint_now(h) >= until)
 			break;
 	}
@@ -217,7 +255,8 @@ static bool site_up(const struct hint *h, uint16_t site)
 }
 
 /* Two replicas stay and must be complete, since the new one is filled from them; and its site must be well. */
-static bool can_go(struct hint *h, const struct catalog_inode *i, struct catalog_move *move)
+static bool can_go(struct hint *h, struct full_sites full, const struct catalog_inode *i,
+                   struct catalog_move *move)
 {
 	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
 	uint16_t down[SITES_MAX];
@@ -228,7 +267,7 @@ static bool can_go(struct hint *h, const struct catalog_inode *i, struct catalog
 	for (unsigned k = 0; k < REPLICAS; k++)
 		if (site[k] != move->from && !site_up(h, site[k]))
 			return false;
-	while (move->to && !site_up(h, move->to)) {
+	while (move->to && (!site_up(h, move->to) || (move->to != move->from && among(full.some, move->to)))) {
 		down[n++] = move->to;
 		if (n == SITES_MAX || !catalog_move_elsewhere(h->catalog, move, down, n))
 			return false;
@@ -242,7 +281,7 @@ static void drop(struct moves *m, unsigned i)
 }
 
 /* False: the file need not move any more, or cannot now. */
-static bool still(struct hint *h, const struct move_to_do *t, struct catalog_move *out)
+static bool still(struct hint *h, struct full_sites full, const struct move_to_do *t, struct catalog_move *out)
 {
 	struct moves *m = &h->moves;
 
@@ -250,11 +289,11 @@ static bool still(struct hint *h, const struct move_to_do *t, struct catalog_mov
 		m->pages += t->pages;
 		return false;
 	}
-	return out->map != 0 && (!out->spread || spreads(h));
+	return out->map != 0 && (!out->spread || spreads(h)) && has_space(h, full, out);
 }
 
 /* Finds a file for that session to move; false: none. Those that have to leave a server come first. */
-static bool find(struct hint *h, session_id_t asker, struct catalog_move *out)
+static bool find(struct hint *h, struct full_sites full, session_id_t asker, struct catalog_move *out)
 {
 	struct moves *m = &h->moves;
 	struct move_to_do *best = NULL;
@@ -270,12 +309,12 @@ static bool find(struct hint *h, session_id_t asker, struct catalog_move *out)
 			k++;
 			continue;
 		}
-		if (!still(h, t, &move) || !catalog_inode(h->catalog, t->ino, &i)) {
+		if (!still(h, full, t, &move) || !catalog_inode(h->catalog, t->ino, &i)) {
 			drop(m, k);
 			continue;
 		}
 		k++;
-		if ((best && move.spread) || (i.holder && i.holder != asker) || !can_go(h, &i, &move))
+		if ((best && move.spread) || (i.holder && i.holder != asker) || !can_go(h, full, &i, &move))
 			continue;
 		best = t;
 		by = i.fields.map;
@@ -292,10 +331,11 @@ static bool find(struct hint *h, session_id_t asker, struct catalog_move *out)
 void moves_answer(struct hint *h, const struct msg *q, struct msg *reply)
 {
 	const struct msg_q_move *ask = &q->q_move;
+	const struct full_sites full = h->moves.n ? space_full_sites(h) : (struct full_sites){0};
 	uint8_t *p = h->moves.answer;
 	struct catalog_move move;
 
-	for (unsigned n = 0; n < MIN(ask->max, Q_MOVE_MAX) && find(h, ask->session, &move); n++) {
+	for (unsigned n = 0; n < MIN(ask->max, Q_MOVE_MAX) && find(h, full, ask->session, &move); n++) {
 		put_u64le(p, move.ino);
 		put_u16le(p + 8, move.from);
 		put_u16le(p + 10, move.to);

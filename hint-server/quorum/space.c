@@ -1,6 +1,7 @@
 #include "hint-server/quorum/space.h"
 
 #include "common/base/mem.h"
+#include "common/topology/capacity.h"
 
 #define FULL_BYTES ((uint64_t)1 << 20)
 
@@ -44,6 +45,36 @@ bool space_told(struct hint *h, struct msg_r_statfs *r)
 	if (sum.heard)
 		r->free = (uint64_t)((double)sum.free / (double)sum.heard * (double)r->total);
 	return true;
+}
+
+static bool heard(const struct hint *h, const struct sess *s)
+{
+	return s->stats.total && !s->ending && !sess_lapsed(h, s) && !relay_lost(h, s->server);
+}
+
+const struct sess *space_heard(const struct hint *h, server_id_t core)
+{
+	const struct sess *s = sessions_of_server(h, core);
+
+	return s && heard(h, s) ? s : NULL;
+}
+
+struct full_sites space_full_sites(const struct hint *h)
+{
+	const struct map *map = catalog_map(h->catalog);
+	uint64_t full = 0, not_full = 0;
+
+	for (const struct sess *s = h->sessions; s; s = s->hh.next) {
+		const struct map_server *core = s->kind == SERVER_CORE ? map_find_server(map, s->server) : NULL;
+
+		if (!core)
+			continue;
+		if (heard(h, s) && capacity_for_moves(s->stats.total, s->stats.free) == 0)
+			full |= (uint64_t)1 << (core->site - 1);
+		else
+			not_full |= (uint64_t)1 << (core->site - 1);
+	}
+	return (struct full_sites){.some = full, .all = full & ~not_full};
 }
 
 char *space_low(const struct sess *core, unsigned part)

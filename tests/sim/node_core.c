@@ -44,7 +44,7 @@ static void on_stats(void *ctx, struct msg_heartbeat *hb)
 	hb->start = replica_shown_start(n->replica);
 	hb->journal = store_journal_position(n->store);
 	hb->total = space.total + ((uint64_t)n->gib << 30);
-	hb->free = space.free + space.coming;
+	hb->free = space.free + space.coming + ((uint64_t)n->gib << 30);
 }
 
 static void on_recalls(void *ctx, struct span recalls)

@@ -282,6 +282,8 @@ const struct scenario scenarios[] = {
         {"p8-two", "two full disks: ENOSPC from write, from nothing else", shape_two_full,
          scenario_p8_full},
         {"p8-all", "the same with all disks", shape_all_full, scenario_p8_full},
+        {"p8-drain", "moves stop before a disk is full, and go on when it has space", shape_drain_full,
+         scenario_p8_drain},
         {"p8-freed", "ENOSPC is not for who comes right behind a deletion", shape_two_full, scenario_p8_freed},
         {"checks-leader", "where replicas lie is asked of a leader that knows", shape_three_sites,
          scenario_checks_leader},

@@ -390,14 +390,13 @@ void shape_follow_full(struct shape *s)
 	s->full_sites = UINT32_MAX;
 }
 
-/* Of the three replicas two have space, and the writer's site has none. An operator may move one there all the
- * same: then two are full. */
+/* Of the three replicas two have space, and the writer's site has none. No replica moves there until it has
+ * space, whoever asks. */
 void scenario_follow_full(struct cluster *c)
 {
 	const uint16_t *site = c->hist.file[FILE].site;
 	uint16_t old, new;
 	struct client *b;
-	int rc = 0;
 
 	if (!stage_start(c))
 		return;
@@ -412,13 +411,11 @@ void scenario_follow_full(struct cluster *c)
 		stage_wait(c, 500 * NSEC_MSEC);
 	}
 	stage_expect(c, !lives_in(c, new), "the home does not follow to a full disk");
-	stage_expect(c, move(c, old, new), "an operator moves it there");
-	for (unsigned n = 0; n < 2 * BLOCKS * BLOCK_UNITS && rc == 0; n += 4)
-		rc = stage_write(b, FILE, n % (BLOCKS * BLOCK_UNITS), 4, false);
-	stage_expect(c, rc == -ENOSPC, "ENOSPC when two replicas are full");
+	stage_expect(c, !move(c, old, new), "P8: nor does an operator move it there");
 	for (uint16_t s = 1; s <= c->shape.sites; s++)
 		core_unfill(cluster_find(c, cluster_core_id(s, 0)));
 	stage_wait(c, 3 * NSEC_SEC);
+	stage_expect(c, move(c, old, new), "it moves when there is space");
 	stage_expect(c, stage_write(b, FILE, 0, 16, true) == 0, "a write when there is space again");
 	stage_end(c);
 }

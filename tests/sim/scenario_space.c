@@ -1,5 +1,8 @@
 /* P8: full disks. Files 1 and 2 have 48 pages each. */
 
+#include "core-server/store/store.h"
+#include "hint-server/quorum/hint.h"
+#include "tests/sim/mover.h"
 #include "tests/sim/scenarios.h"
 
 #define LEFT (160u << 10) /* twice that is less than the two files */
@@ -153,6 +156,73 @@ void scenario_p8_freed(struct cluster *c)
 	stage_expect(c, stage_truncate(a, 1, 4) == 0 && stage_sync(a, 1) == 0, "truncate");
 	stage_expect(c, stage_open(b, 2) == 0 && stage_write(b, 2, 0, 16, true) == 0,
 	             "P8: a write right behind a cut that makes room for it");
+	stage_end(c);
+}
+
+#define DRAIN_FILES 36u
+
+void shape_drain_full(struct shape *s)
+{
+	shape_drained(s);
+	s->disk_left = 8u << 20; /* enough for half of those files, the reserve and the promises */
+	s->full_sites = 1u << 2;
+}
+
+static struct store_space space_of(const struct node *core)
+{
+	struct store_space space;
+
+	store_get_space(core->store, &space);
+	return space;
+}
+
+static json_int_t files_stuck(struct node *leader)
+{
+	json_t *status = leader ? hint_status_json(leader->hint) : NULL;
+	json_int_t n = json_integer_value(json_object_get(json_object_get(status, "moves"), "files_stuck"));
+
+	json_decref(status);
+	return n;
+}
+
+/* A dead core server is drained, and the other one of its site has space for only a part of its blocks. */
+void scenario_p8_drain(struct cluster *c)
+{
+	const server_id_t dead = cluster_core_id(2, 1);
+	struct node *leader, *stays = cluster_find(c, cluster_core_id(2, 0));
+	uint64_t before, least = UINT64_MAX;
+	struct client *a;
+
+	if (!stage_start(c))
+		return;
+	a = stage_client(c, 1);
+	for (unsigned i = 0; i < DRAIN_FILES && !c->w.failed; i++) {
+		const uint32_t file = c->hist.files;
+
+		stage_expect(c, stage_make(a) == 0, "make");
+		for (uint32_t unit = 0; unit < UNITS; unit += 16)
+			stage_expect(c, stage_write(a, file, unit, 16, true) == 0, "write");
+		stage_expect(c, stage_close(a, file) == 0, "close");
+	}
+	stage_wait(c, 5 * NSEC_SEC);
+	before = space_of(stays).free;
+	stage_crash(c, dead, true);
+	leader = stage_leader(c);
+	stage_expect(c, leader && hint_drain(leader->hint, dead, true) == STATUS_OK, "drain");
+	if (!leader)
+		return;
+	node_after(leader);
+	for (unsigned n = 0; n < 200 && !c->w.failed; n++) {
+		stage_wait(c, 50 * NSEC_MSEC);
+		least = MIN(least, space_of(stays).free);
+	}
+	stage_expect(c, least >= space_of(stays).total / 20, "P8: moves leave space for writers");
+	stage_expect(c, least < before && mover_left(c) != 0, "some blocks move, and not all fit");
+	stage_expect(c, files_stuck(stage_leader(c)) > 0, "status says that files cannot move");
+	core_unfill(stays);
+	for (unsigned n = 0; n < 100 && mover_left(c) && !c->w.failed; n++)
+		stage_wait(c, 300 * NSEC_MSEC);
+	stage_expect(c, mover_left(c) == 0, "the rest moves when there is space");
 	stage_end(c);
 }
 

@@ -14,6 +14,8 @@ void scenario_a4_unfilled(struct cluster *c);
 void scenario_a4_written(struct cluster *c);
 void scenario_a4_drain(struct cluster *c);
 void scenario_a4_drain_dead(struct cluster *c);
+void shape_drain_full(struct shape *s);
+void scenario_p8_drain(struct cluster *c);
 void scenario_a4_nameless(struct cluster *c);
 void shape_grown(struct shape *s);
 void scenario_a4_grown(struct cluster *c);

@@ -1,0 +1,24 @@
+/* How the capacity of a core server is divided. The store, the movers and the leader all count on this.
+ *
+ * The free space that a core server reports excludes its reserve and what it has promised to access servers. */
+#pragma once
+
+#include "common/base/base.h"
+
+/* An access server asks each core server that it writes to for this much in advance. */
+#define CAPACITY_PROMISED ((uint64_t)64 << 20)
+
+/* Kept for repair and for deletes. Small stores would be all reserve without the second limit. */
+static inline uint64_t capacity_reserve(uint64_t total)
+{
+	return MIN(MAX((uint64_t)64 << 20, total / 50), total / 8);
+}
+
+/* What moves may still add. They leave 5 % to writers, and on a small disk enough for the last block of each
+ * mover. */
+static inline uint64_t capacity_for_moves(uint64_t total, uint64_t free)
+{
+	const uint64_t kept = MAX(total / 20, MIN((uint64_t)16 << 20, total / 8));
+
+	return free > kept ? free - kept : 0;
+}
