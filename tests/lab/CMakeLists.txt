@@ -81,5 +81,7 @@ elseif(NOT DC_SANITIZE)
 	lab_test(drill_run SECONDS 70 LIMIT 1200)
 	dc_test(drill_report COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/drill_report.py
 		${CMAKE_BINARY_DIR}/lab/drill_report LABELS lab check COMPUTES)
+	dc_test(drill_files COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/drill_files.py
+		${CMAKE_BINARY_DIR}/lab/drill_files LABELS lab check COMPUTES)
 	lab_test(hiroshima-cut SCRIPT drill_run WORDS hiroshima-cut SECONDS 90 LIMIT 1200)
 endif()

@@ -18,6 +18,7 @@ from . import expect, faults, ini, topology, units, vm
 NAME = re.compile(r"[a-z][a-z0-9-]*")
 AND, OR = re.compile(r"\s+and\s+"), re.compile(r"\s+or\s+")
 LENGTH_MAX, ROUNDS_MAX = 24 * 3600, 10000
+WORKERS_MAX, EVENTS_MAX = 1000, 100000     # each worker is a process; a day has 86,400 events of a second
 SLOT_MAX = 16 << 20
 PACE = {"every": (units.duration, 0.0), "begin": (units.duration, 0.0)}
 # What each kind may say beside its site: (parser, default); None: it must.
@@ -77,8 +78,9 @@ class Drill:
             self.rounds * (self.settle + self.length)
 
 
-def load(path):
-    sections = ini.parse(path)
+def load(path, sections=None):
+    """sections: those of the file, if it has been read already."""
+    sections = sections or ini.parse(path)
     heads = [s for s in sections if s.kind == "drill"]
     if len(heads) != 1 or sections[0] is not heads[0]:
         raise ini.BadFile(f"{path}:1: a drill begins with [drill], once")
@@ -95,6 +97,8 @@ def load(path):
         elif section.kind != "expect":
             raise section.bad(f"[{section}]: there is no such section; write [servers KIND], [event NAME], [random NAME], [expect], " +
                               ", ".join(f"[{kind} NAME]" for kind in WORKERS))
+        if len(drill.events) > EVENTS_MAX:
+            raise section.bad(f"too many events: a round has at most {EVENTS_MAX:,}")
     if not drill.workers:
         raise heads[0].bad("a drill needs somebody who works: [writer NAME], [reader NAME], ...")
     for worker in drill.workers.values():
@@ -133,6 +137,8 @@ def add_worker(drill, section):
     keys = WORKERS[section.kind]
     section.only("site", *keys)
     name = name_of(section, drill.workers)
+    if len(drill.workers) == WORKERS_MAX:
+        raise section.bad(f"too many workers: a drill has at most {WORKERS_MAX:,}, since each is a process")
     site = section.get("site")
     with_mounts = [s.name for s in drill.topology.sites.values() if s.servers["access"]]
     if site not in with_mounts:

@@ -23,7 +23,7 @@ SERVERS_MAX = 9
 SERVER_PLACE = {"core": 10, "hint": 20, "access": 30}   # last byte of the address: core2 has 12
 HOST_PLACE = 1                                          # the site's own address, for its programs
 OURS = ipaddress.ip_network("10.254.0.0/15")            # links and loopbacks of routers
-ROUTERS_MAX = 250
+ROUTERS_MAX, SITES_MAX, LINKS_MAX = 250, 250, 2000
 
 
 @dataclass
@@ -110,15 +110,20 @@ class Topology:
                 return link, 1
         raise Failure(f"there is no link {name}; there are {', '.join(self.links)}")
 
-    def path(self, site_a, site_b):
-        first, last = self.sites[site_a].router, self.sites[site_b].router
-        before, reached = {first: None}, deque([first])
+    def reached_from(self, first: str) -> dict:
+        """For each router that links lead to, the one before it on the shortest way."""
+        before: dict = {first: None}
+        reached = deque([first])
         while reached:
             router = reached.popleft()
             for other in self.neighbours(router):
                 if other not in before:
                     before[other] = router
                     reached.append(other)
+        return before
+
+    def path(self, site_a, site_b):
+        before, last = self.reached_from(self.sites[site_a].router), self.sites[site_b].router
         path = [last] if last in before else []
         while path and before[path[0]]:
             path.insert(0, before[path[0]])
@@ -144,7 +149,7 @@ def name_of(section, taken):
 
 def number_from(low, high):
     def parse(text):
-        if not text.isdigit() or not low <= int(text) <= high:
+        if not units.is_whole(text) or not low <= int(text) <= high:
             raise ValueError(f"write a number from {low} to {high}")
         return int(text)
     return parse
@@ -186,6 +191,8 @@ def add_router(t, section, taken):
 def add_site(t, section, taken):
     section.only("prefix", "router", *KINDS)
     name = name_of(section, taken)
+    if len(t.sites) == SITES_MAX:
+        raise section.bad(f"too many sites: a topology has at most {SITES_MAX}")
     prefix = section.get("prefix", parse_prefix)
     for other in t.sites.values():
         if other.prefix.overlaps(prefix):
@@ -208,8 +215,10 @@ def add_link(t, section, lines):
     for name in section.names:
         if name not in t.routers:
             raise section.bad(unknown_router(t, name))
+    if len(t.links) == LINKS_MAX:
+        raise section.bad(f"too many links: a topology has at most {LINKS_MAX:,}")
     names = {"-".join(section.names), "-".join(reversed(section.names))}
-    for name in names & set(lines):
+    for name in names & lines.keys():
         raise section.bad(f"a link {name} stands in line {lines[name]} already")
     lines.update(dict.fromkeys(names, section.line))
     link = Link(tuple(section.names), len(t.links), section.get("delay", units.duration),
@@ -224,8 +233,9 @@ def check_connected(t, path):
     if not t.sites:
         raise ini.BadFile(f"{path}: no [site NAME] in it")
     first = next(iter(t.sites))
-    for name in t.sites:
-        if not t.path(first, name):
+    reached = t.reached_from(t.sites[first].router)
+    for name, site in t.sites.items():
+        if site.router not in reached:
             raise ini.BadFile(f"{path}: no links lead from site {first} to site {name}")
 
 
@@ -241,10 +251,11 @@ def find(name, directory="."):
     return os.path.join(SHIPPED, short + ".conf") if short in shipped() else None
 
 
-def load(path):
-    """The topology in a file; ini.BadFile says what is wrong with it, and in which line."""
+def load(path, sections=None):
+    """The topology in a file; ini.BadFile says what is wrong with it, and in which line. sections: those of the
+    file, if it has been read already."""
     t, taken, lines = Topology(str(path)), {}, {}
-    sections = ini.parse(path)
+    sections = sections or ini.parse(path)
     for section in sections:
         if section.kind == "network" and not section.names:
             section.only("hold", "bfd")

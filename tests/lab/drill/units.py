@@ -7,8 +7,12 @@ SIZES = {"KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30}
 RATES = {"kbit": 1e3, "Mbit": 1e6, "Gbit": 1e9}
 
 
+def is_whole(text: str) -> bool:
+    return text.isdecimal() and len(text) <= 40
+
+
 def parse_number(text, units, example):
-    found = re.fullmatch(r"(\d+(?:\.\d+)?) ?([A-Za-z]+)", text)
+    found = re.fullmatch(r"(\d{1,40}(?:\.\d+)?)\s?([A-Za-z]+)", text)
     if not found or found.group(2) not in units:
         raise ValueError(f"write a number with one of the units {', '.join(units)}, such as {example}")
     return float(found.group(1)) * units[found.group(2)]
@@ -31,14 +35,14 @@ def size(text):
 
 def count(text):
     """A whole number from 1 on."""
-    if not text.isdigit() or int(text) == 0:
+    if not is_whole(text) or int(text) == 0:
         raise ValueError("write a whole number from 1 on")
     return int(text)
 
 
 def mtu(text):
     """Bytes of an IP packet. Every network carries 576, and our links 1500."""
-    if not text.isdigit() or not 576 <= int(text) < 1500:
+    if not is_whole(text) or not 576 <= int(text) < 1500:
         raise ValueError("write how long a packet may be, from 576 to 1499")
     return int(text)
 
@@ -51,7 +55,7 @@ def yes_no(text):
 
 def percent(text):
     """A part of one."""
-    found = re.fullmatch(r"(\d+(?:\.\d+)?) ?%", text)
+    found = re.fullmatch(r"(\d+(?:\.\d+)?)\s?%", text)
     if not found or float(found.group(1)) > 100:
         raise ValueError("write a percentage from 0% to 100%")
     return float(found.group(1)) / 100

@@ -146,16 +146,16 @@ def login(section, defaults, sudo=False, like=None):
         return like
     here = os.path.dirname(os.path.abspath(section.path))
 
-    def get(key, parse, default):
+    def get(key, parse, default, as_written=False):
         of = section if key in section.values else defaults
-        return of.get(key, parse, default)
+        return of.get(key, parse, default, as_written)
 
     def path(text):
         return os.path.join(here, os.path.expanduser(text))
     return Login(f"[{section}]", section.get("ssh", matching(DESTINATION, "root@192.0.2.1")),
                  get("port", matching(re.compile(r"\d{1,5}"), "22"), ""), get("sudo", units.yes_no, sudo),
-                 get("identity", path, ""), get("known_hosts", path, ""), get("options", shlex.split, []),
-                 get("state", absolute, STATE))
+                 get("identity", path, ""), get("known_hosts", path, ""),
+                 get("options", shlex.split, [], as_written=True), get("state", absolute, STATE))
 
 
 def one_of(words):
@@ -166,8 +166,14 @@ def one_of(words):
     return parse
 
 
+def command(section: ini.Section, key: str, default: str = "") -> str:
+    """Quotes are the shell's where it can use them: around a path, which may have spaces."""
+    value = section.get(key, str, default)
+    return section.written[key] if value.startswith(("/", ".", "~", "$")) and section.written[key][0] in "\"'" else value
+
+
 def commands(section, keys):
-    return {key: section.values[key][0] for key in keys if key in section.values}
+    return {key: command(section, key) for key in keys if key in section.values}
 
 
 def parse_way(text):
@@ -189,14 +195,14 @@ def add_router(c, section, name):
     sudo, routing = DIALECTS[section.get("dialect", one_of(DIALECTS))]
     routing = section.get("routing", one_of(ROUTING), routing)
     ways = {key.split(None, 1)[1]: section.get(key, parse_way) for key in to}
-    c.routers[name] = Router(section, login(section, c.head, sudo), routing, section.get("birdc", str, "birdc"),
+    c.routers[name] = Router(section, login(section, c.head, sudo), routing, command(section, "birdc", "birdc"),
                              section.get("netem", units.yes_no, True), ways, commands(section, ("down", "up")))
 
 
 def add_site(c, section, name):
     section.only(*LOGIN, "mount", "distcloud", "down", "up")
     c.sites[name] = Site(section, login(section, c.head), section.get("mount", absolute),
-                         section.get("distcloud", str, "distcloud"), commands(section, ("down", "up")))
+                         command(section, "distcloud", "distcloud"), commands(section, ("down", "up")))
 
 
 def add_server(c, section, name):
