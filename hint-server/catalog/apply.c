@@ -108,6 +108,7 @@ static void slot_answer(struct catalog *c, struct cursor cur, struct catalog_rep
 	if (reply->m.type == MSG_TYPE_r_lease && r->granted == LEASE_EXCLUSIVE &&
 	    inode_load(c, r->ino, &i) && i.holder == r->session && i.epoch == r->epoch)
 		reply_stale(c, reply, r->ino);
+	reply_derive(c, &reply->m);
 }
 
 /* True if the slot already has the answer: to a repeated request, or to an impossible one. */
@@ -172,6 +173,7 @@ static void apply_op(struct catalog *c, const struct msg *op, struct catalog_rep
 	reply->m.r_status.status = (uint16_t)h.apply(c, op, reply);
 	if (h.slotted && c->rc == 0)
 		slot_store(c, op, &reply->m);
+	reply_derive(c, &reply->m);
 }
 
 int catalog_apply(struct catalog *c, uint64_t index, const struct msg *op,

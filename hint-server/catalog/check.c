@@ -237,7 +237,9 @@ static void check_lease(struct checker *k, const struct inode *i)
 	bool listed = (i->flags & INO_LISTED) != 0;
 	bool untidy = has(k, key2('h', i->lost_by, i->ino)) && ending_has(k->c, i->lost_by);
 
-	EXPECT(k, i->state == inode_state(i), "inode %" PRIu64 ": state %u", i->ino, i->state);
+	/* The first release did not store INODE_XATTRS. */
+	EXPECT(k, (i->state | (inode_state(i) & INODE_XATTRS)) == inode_state(i),
+	       "inode %" PRIu64 ": state %u", i->ino, i->state);
 	if (i->holder != 0) {
 		EXPECT(k, session_load(k->c, i->holder, &s), "file %" PRIu64 ": holder is no session", i->ino);
 		EXPECT(k, has(k, key2('h', i->holder, i->ino)), "file %" PRIu64 ": lease index", i->ino);

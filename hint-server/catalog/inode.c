@@ -212,12 +212,30 @@ void reply_inode(struct msg_r_inode *r, const struct inode *i)
 #undef X
 }
 
+void answer_inode(struct msg_r_inode *r, const struct inode *i)
+{
+	reply_inode(r, i);
+	if (i->xattr_names)
+		r->state |= INODE_XATTRS;
+}
+
 void reply_lease(struct msg_r_lease *r, const struct inode *i)
 {
 #define X(kind, name) r->name = i->name;
 	INODE_FIELDS(X)
 #undef X
 	r->told = (struct version){i->told_epoch, i->told_n};
+}
+
+void reply_derive(struct catalog *c, struct msg *reply)
+{
+	const bool lease = reply->type == MSG_TYPE_r_lease;
+	uint8_t *state = lease ? &reply->r_lease.state : &reply->r_inode.state;
+	struct inode i;
+
+	if ((lease || reply->type == MSG_TYPE_r_inode) && !(*state & INODE_XATTRS) &&
+	    inode_load(c, lease ? reply->r_lease.ino : reply->r_inode.ino, &i) && i.xattr_names)
+		*state |= INODE_XATTRS;
 }
 
 void reply_stale(struct catalog *c, struct catalog_reply *reply, uint64_t ino)

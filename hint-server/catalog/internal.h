@@ -199,7 +199,11 @@ static inline bool inode_is(const struct inode *i, uint32_t type)
 }
 
 void reply_inode(struct msg_r_inode *r, const struct inode *i);
+void answer_inode(struct msg_r_inode *r, const struct inode *i); /* for queries: with reply_derive() done */
 void reply_lease(struct msg_r_lease *r, const struct inode *i);
+/* Adds to the inode's state in a reply what the first release did not store. Slots keep the reply without
+ * it, as voters of level 25 do. */
+void reply_derive(struct catalog *c, struct msg *reply);
 /* r->stale := the file's stale runs. */
 void reply_stale(struct catalog *c, struct catalog_reply *reply, uint64_t ino);
 

@@ -37,7 +37,7 @@ static enum status q_lookup(struct catalog *c, const struct msg *q, struct catal
 		return STATUS_NOT_FOUND;
 	if (!inode_load(c, e.ino, &i))
 		return STATUS_STALE; /* the parent of a removed directory */
-	reply_inode(&reply->m.r_inode, &i);
+	answer_inode(&reply->m.r_inode, &i);
 	return STATUS_OK;
 }
 
@@ -47,7 +47,7 @@ static enum status q_inode(struct catalog *c, const struct msg *q, struct catalo
 
 	if (!inode_load(c, q->q_inode.ino, &i))
 		return STATUS_STALE;
-	reply_inode(&reply->m.r_inode, &i);
+	answer_inode(&reply->m.r_inode, &i);
 	return STATUS_OK;
 }
 
