@@ -16,6 +16,7 @@
 #define LOOK_EVERY NSEC_SEC
 #define GROWTH_PARTS 4
 #define SERVERS_WITHIN (10 * NSEC_SEC)
+#define SITES_WITHIN (600 * NSEC_SEC)
 
 bool room_stuck(const struct hint *h)
 {
@@ -193,19 +194,26 @@ static unsigned sites_with_cores(const struct map *m)
 }
 
 /* True if the file had better wait for more core servers. It gets three replicas, in three sites if possible,
- * and keeps the sites it is created with. Right after an election others may be about to come: the cluster
- * has just been started, and for the first time if it has no files yet. */
+ * and keeps the sites it is created with. Right after an election or a registration others may be about to
+ * come: the cluster has just been started, and for the first time if it has no files yet. If the file could
+ * not be stored at all, a configured site without core servers is waited for much longer. */
 static bool servers_come(struct hint *h, const struct msg *op)
 {
 	const struct map *m = catalog_map(h->catalog);
-	nsec_t until = h->led_since + SERVERS_WITHIN;
+	nsec_t until = MAX(h->led_since, h->moves.map_since);
 	struct catalog_stats have;
+	bool site_missing;
 
-	if (op->type != MSG_TYPE_op_create || !S_ISREG(op->op_create.mode) || hint_now(h) >= until)
+	if (op->type != MSG_TYPE_op_create || !S_ISREG(op->op_create.mode))
 		return false;
 	catalog_get_stats(h->catalog, &have);
-	if (m->servers >= REPLICAS && (have.files || sites_with_cores(m) >= MIN(REPLICAS, m->sites) ||
-	                               h->config.bugs & HINT_BUG_FIRST_ANYWHERE))
+	if (m->servers >= REPLICAS && (have.files || h->config.bugs & HINT_BUG_FIRST_ANYWHERE))
+		return false;
+	site_missing = sites_with_cores(m) < MIN(REPLICAS, m->sites);
+	if (m->servers >= REPLICAS && !site_missing)
+		return false;
+	until += m->servers < REPLICAS && site_missing ? SITES_WITHIN : SERVERS_WITHIN;
+	if (hint_now(h) >= until)
 		return false;
 	hint_wake(h, until);
 	return true;

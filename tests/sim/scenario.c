@@ -287,6 +287,8 @@ const struct scenario scenarios[] = {
         {"p8-freed", "ENOSPC is not for who comes right behind a deletion", shape_two_full, scenario_p8_freed},
         {"checks-leader", "where replicas lie is asked of a leader that knows", shape_three_sites,
          scenario_checks_leader},
+        {"late-site", "a create waits for the third core server of a new cluster", shape_late_site,
+         scenario_late_site},
         {"p6-first", "the first files of a new cluster outlive any site", shape_new, scenario_p6_first},
 };
 const unsigned scenarios_n = ARRAY_LEN(scenarios);

@@ -330,3 +330,30 @@ void scenario_p6_first(struct cluster *c)
 	}
 	stage_end(c);
 }
+
+void shape_late_site(struct shape *s)
+{
+	shape_new(s);
+	s->cores_per_site = 1;
+}
+
+/* The third core server starts long after the election. The first files are made meanwhile. */
+void scenario_late_site(struct cluster *c)
+{
+	struct node *late = cluster_find(c, cluster_core_id(3, 0));
+	struct client *maker;
+
+	late->later = true;
+	cluster_start(c);
+	stage_wait(c, 15 * NSEC_SEC);
+	maker = client_new(c, cluster_find(c, cluster_access_id(1)), CLIENT_MAKER);
+	c->calm = true;
+	client_wake(maker, 0);
+	stage_wait(c, 30 * NSEC_SEC);
+	stage_expect(c, maker->busy, "the first create waits");
+	late->later = false;
+	node_start(late);
+	stage_wait(c, 10 * NSEC_SEC);
+	stage_expect(c, maker->finished, "the files are made");
+	stage_end(c);
+}

@@ -23,6 +23,8 @@ void shape_grown_moved(struct shape *s);
 void scenario_a4_grown_moved(struct cluster *c);
 void shape_new(struct shape *s);
 void scenario_p6_first(struct cluster *c);
+void shape_late_site(struct shape *s);
+void scenario_late_site(struct cluster *c);
 void scenario_a4_counted(struct cluster *c);
 void scenario_a4_again(struct cluster *c);
 void scenario_a8_unregistered(struct cluster *c);
