@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(distcloud VERSION 0.1.0 LANGUAGES C)
+project(distcloud VERSION 0.2.0 LANGUAGES C)
 
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_C_EXTENSIONS ON)
@@ -42,7 +42,7 @@ endif()
 
 add_library(dc_flags INTERFACE)
 target_include_directories(dc_flags INTERFACE ${CMAKE_SOURCE_DIR})
-target_compile_definitions(dc_flags INTERFACE _GNU_SOURCE DC_VERSION="${PROJECT_VERSION}")
+target_compile_definitions(dc_flags INTERFACE _GNU_SOURCE)
 target_compile_options(dc_flags INTERFACE
 	-Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes
 	-Wswitch-enum -Wvla -Wpointer-arith -fno-strict-aliasing -fno-omit-frame-pointer

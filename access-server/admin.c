@@ -131,7 +131,7 @@ static json_t *run_invalidate(void *ctx, const json_t *args, enum status *status
 }
 
 const struct admin_verb access_verbs[ACCESS_VERBS] = {
-	{"stats", server_run_stats},
-	{"file", run_file},
-	{"invalidate", run_invalidate},
+	{"stats", server_run_stats, 0},
+	{"file", run_file, 0},
+	{"invalidate", run_invalidate, 0},
 };

@@ -1,12 +1,25 @@
 dc_library(dc_base base/check.c base/err.c base/iobuf_sys.c base/mem.c base/log_sys.c base/trace.c base/clock_sys.c base/close_sys.c
 	base/random.c base/hash.c base/text.c LIBS Threads::Threads PkgConfig::XXHASH)
-dc_library(dc_wire wire/catalog_requests.c wire/msg.c wire/msg_check.c wire/msg_print.c wire/new_file.c wire/release.c
+dc_library(dc_wire wire/catalog_requests.c wire/level.c wire/msg.c wire/msg_check.c wire/msg_print.c wire/new_file.c wire/release.c
 	wire/stale.c LIBS dc_base PkgConfig::XXHASH)
 dc_library(dc_topology topology/map.c topology/map_wire.c topology/placement.c topology/prefix.c
 	LIBS dc_base PkgConfig::XXHASH)
 dc_library(dc_kv_mem kv/kv.c kv/kv_behind.c kv/kv_mem.c LIBS dc_base)
 dc_library(dc_kv_lmdb kv/kv_lmdb_sys.c LIBS dc_kv_mem PkgConfig::LMDB)
 dc_library(dc_kv_worker kv/kv_worker_uv.c LIBS dc_kv_mem PkgConfig::UV)
+
+# dc_release(name STATIC|OBJECT level): a library with this_release (base/program.h). Every build looks at the commit.
+function(dc_release name kind level)
+	set(source ${CMAKE_CURRENT_BINARY_DIR}/${name}.c)
+	add_custom_target(${name}_source BYPRODUCTS ${source} VERBATIM
+		COMMAND ${CMAKE_COMMAND} -DOUTPUT=${source} -DVERSION=${PROJECT_VERSION} -DLEVEL=${level}
+			-DDC_COMMIT_ID=${DC_COMMIT_ID} -P ${CMAKE_SOURCE_DIR}/common/base/program.cmake)
+	add_library(${name} ${kind} ${source})
+	target_link_libraries(${name} PRIVATE dc_flags)
+	add_dependencies(${name} ${name}_source)
+endfunction()
+dc_release(dc_release STATIC WIRE_LEVEL)
+
 foreach(dir net session config disk server)
 	if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${dir}/CMakeLists.txt)
 		add_subdirectory(${dir})

@@ -137,9 +137,9 @@ static json_t *run_file(void *ctx, const json_t *args, enum status *status)
 }
 
 const struct admin_verb core_verbs[CORE_VERBS] = {
-	{"stats", server_run_stats},
-	{"space", run_space},
-	{"scrub", run_scrub},
-	{"scrub-report", run_scrub_report},
-	{"file", run_file},
+	{"stats", server_run_stats, 0},
+	{"space", run_space, 0},
+	{"scrub", run_scrub, 0},
+	{"scrub-report", run_scrub_report, 0},
+	{"file", run_file, 0},
 };

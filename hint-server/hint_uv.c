@@ -46,6 +46,11 @@ void hint_server_rival(struct server *s, const struct msg_hello *h)
 	hint_rival(((struct hint_server *)s)->hint, h);
 }
 
+void hint_server_too_old(struct server *s, server_id_t id)
+{
+	hint_too_old(((struct hint_server *)s)->hint, id);
+}
+
 /* --- opening --- */
 
 static int core_config(const struct config *c, struct hint_config *out, char *why, size_t why_size)
@@ -239,6 +244,11 @@ static void on_net_gone(struct server *s)
 {
 	((struct hint_server *)s)->net_gone = true;
 	server_wake(s);
+}
+
+bool hint_server_retire(struct server *s)
+{
+	return hint_retire(((struct hint_server *)s)->hint);
 }
 
 void hint_server_stop(struct server *s)

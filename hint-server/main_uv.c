@@ -18,7 +18,7 @@ static const char usage[] =
 	"asked or formatted, 1 failed, 2 wrong usage or configuration.\n";
 
 /* All other questions are for the core: the leader's. */
-static const struct admin_verb verbs[] = {{"stats", server_run_stats}};
+static const struct admin_verb verbs[] = {{"stats", server_run_stats, 0}};
 
 static const struct server_ops ops = {
 	.program = "distcloud-hint",
@@ -31,6 +31,7 @@ static const struct server_ops ops = {
 	.format = hint_server_format,
 	.start = hint_server_start,
 	.tick = hint_server_tick,
+	.retire = hint_server_retire,
 	.stop = hint_server_stop,
 	.close = hint_server_close,
 	.recv = hint_server_recv,
@@ -39,6 +40,7 @@ static const struct server_ops ops = {
 	.greeting = hint_server_greeting,
 	.owns = hint_server_owns,
 	.rival = hint_server_rival,
+	.too_old = hint_server_too_old,
 };
 
 int main(int argc, char **argv)

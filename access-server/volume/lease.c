@@ -118,7 +118,7 @@ static void placement_new(struct file *f, const struct msg_r_lease *r)
 static void take_attr(struct file *f, const struct msg_r_lease *r)
 {
 	placement_new(f, r);
-#define X(kind, name) f->attr.name = r->name;
+#define X(kind, name, ...) f->attr.name = r->name;
 	INODE_FIELDS(X)
 #undef X
 	f->have_attr = true;

@@ -145,8 +145,8 @@ static unsigned rpc_spans(struct msg *m, struct span *out[RPC_SPANS_MAX])
 #define SPAN_span(f, name) \
 	CHECK(n < RPC_SPANS_MAX); \
 	out[n++] = &(f)->name;
-#define X(kind, name) SPAN_##kind(f, name)
-#define M(name, number, fields) \
+#define X(kind, name, ...) SPAN_##kind(f, name)
+#define M(name, number, fields, ...) \
 	case MSG_TYPE_##name: { \
 		struct msg_##name *f UNUSED = &m->name; \
 \

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "common/base/base.h"
+#include "common/wire/level.h"
 
 struct msg;
 
@@ -18,4 +19,7 @@ struct env {
 	int (*send)(struct env *env, const struct msg *m);
 	/* Uniform random bits from the node's seeded generator. */
 	uint64_t (*random)(struct env *env);
+	/* send() uses the cluster's level, and new behaviour asks for it. The session or the catalog raises
+	 * it. */
+	struct levels levels;
 };

@@ -18,6 +18,7 @@ struct net_config {
 	enum server_kind kind;
 	uint64_t cluster;
 	uint64_t boot;
+	struct levels *levels;     /* the owner's; a dialed hint server's greeting raises it. May be NULL */
 	uint64_t identity;         /* of its directory, sent to peers; 0: none */
 	const char *addr;          /* where it listens, sent to peers; may be NULL */
 	const char *bind_addr;     /* local address of outgoing connections: decides our site; NULL: any */
@@ -44,6 +45,8 @@ struct net_ops { /* all may be NULL */
 	void (*refused)(void *ctx, server_id_t peer, const char *why);
 	/* A process was refused because another one with its id is connected and alive. */
 	void (*rival)(void *ctx, const struct msg_hello *h);
+	/* A process was refused because its release does not know the cluster's level. */
+	void (*too_old)(void *ctx, server_id_t id);
 	/* This server is refused because another process has its id. The net must not be
 	 * stopped from here. */
 	void (*in_use)(void *ctx, const char *why);
@@ -70,7 +73,7 @@ bool net_is_up(const struct net *n, server_id_t peer);
 unsigned net_peers_up(const struct net *n, enum server_kind kind, server_id_t *out, unsigned max);
 const char *net_addr(const struct net *n, server_id_t peer); /* of the other end; "?" */
 
-/* As env->send: m->via or m->dst names the neighbour. m->src is filled in when 0. */
+/* As env->send: m->via or m->dst names the neighbour. m->src is filled in when 0, and the level. */
 MUST_CHECK int net_send(struct net *n, const struct msg *m);
 nsec_t net_rtt(const struct net *n, server_id_t peer); /* smoothed, quicker answers count more; 0: unknown */
 /* *end: where the last message to the peer ends. *arrived: up to where TCP acknowledged them, or they were

@@ -72,32 +72,38 @@ void conn_close(struct conn *c)
 
 /* --- receiving --- */
 
+/* A message of the connection itself, in the form that every release reads. */
+static struct msg bare(const struct conn *c, enum msg_type type)
+{
+	const struct net_config *own = &c->net->config;
+
+	return (struct msg){.type = type, .src = own->server, .dst = c->peer,
+	                    .level = WIRE_LEVEL_OLDEST, .knows = own->levels->known};
+}
+
 static void send_bare(struct conn *c, enum msg_type type, uint64_t id)
 {
-	struct msg m = {.type = type, .src = c->net->config.server, .dst = c->peer, .id = id};
+	struct msg m = bare(c, type);
 
+	m.id = id;
 	conn_queue(c, &m);
 }
 
 static void greet(struct conn *c, enum msg_type type)
 {
 	const struct net_config *own = &c->net->config;
-	struct msg m = {
-		.type = type,
-		.src = own->server,
-		.dst = c->peer,
-		/* hello_ok has the same fields */
-		.hello = {
-			.server = own->server,
-			.kind = (uint8_t)own->kind,
-			.cluster = own->cluster,
-			.wire_version = WIRE_VERSION,
-			.boot = own->boot,
-			.identity = own->identity,
-			.addr = {(const uint8_t *)c->net->own_addr, (uint32_t)strlen(c->net->own_addr)},
-		},
-	};
+	struct msg m = bare(c, type);
 
+	m.cluster_level = own->levels->cluster;
+	m.hello = (struct msg_hello){ /* hello_ok has the same fields */
+		.server = own->server,
+		.kind = (uint8_t)own->kind,
+		.cluster = own->cluster,
+		.wire_version = WIRE_LEVEL_OLDEST,
+		.boot = own->boot,
+		.identity = own->identity,
+		.addr = {(const uint8_t *)c->net->own_addr, (uint32_t)strlen(c->net->own_addr)},
+	};
 	static_assert(sizeof(struct msg_hello) == sizeof(struct msg_hello_ok), "one layout");
 	conn_queue(c, &m);
 }
@@ -156,6 +162,8 @@ static void handle(struct conn *c, struct msg *m)
 		take_pong(c, m->id);
 	} else if (m->type <= MSG_TYPE_hello_no) {
 		bad_frame(c, "a second greeting");
+	} else if (m->level > n->config.levels->known) {
+		bad_frame(c, "it speaks a later release's level");
 	} else {
 		m->via = c->peer;
 		if (n->ops.recv)
@@ -206,7 +214,7 @@ static void drain(struct conn *c)
 		} else if (rc == -ENOMEM) {
 			return starve(c);
 		} else if (rc == ERR_VERSION && c->state == CONN_GREETING) {
-			return peer_speaks_other_version(c, c->rx.info.version);
+			return peer_speaks_other_version(c, c->rx.info.level);
 		} else {
 			return bad_frame(c, err_text(rc));
 		}
@@ -365,21 +373,17 @@ void conn_retire(struct conn *c)
 	conn_will_flush(c);
 }
 
-void conn_refuse(struct conn *c, enum hello_no_reason reason, const char *why)
+void conn_refuse(struct conn *c, unsigned level, enum hello_no_reason reason, const char *why)
 {
-	const struct net_config *own = &c->net->config;
-	struct msg m = {
-		.type = MSG_TYPE_hello_no,
-		.src = own->server,
-		.dst = c->peer,
-		.hello_no = {
-			.reason = (uint8_t)reason,
-			.cluster = own->cluster,
-			.wire_version = WIRE_VERSION,
-			.text = {(const uint8_t *)why, (uint32_t)strlen(why)},
-		},
-	};
+	struct msg m = bare(c, MSG_TYPE_hello_no);
 
+	m.level = (uint8_t)level;
+	m.hello_no = (struct msg_hello_no){
+		.reason = (uint8_t)reason,
+		.cluster = c->net->config.cluster,
+		.wire_version = WIRE_LEVEL_OLDEST,
+		.text = {(const uint8_t *)why, (uint32_t)strlen(why)},
+	};
 	conn_queue(c, &m);
 	set_state(c, CONN_REFUSED);
 }
@@ -429,6 +433,10 @@ void conn_tick(struct conn *c, nsec_t now)
 		return;
 	case CONN_UP:
 		break;
+	}
+	if (c->knows < config->levels->cluster) { /* it is told why when it connects again */
+		conn_close(c);
+		return;
 	}
 	if (!c->starved && !c->rests && now - c->heard > config->dead_after) {
 		if (!config->quiet)

@@ -47,6 +47,7 @@ struct conn {
 	uint64_t end;       /* of what was queued here, counted from net->queued when it became active */
 	server_id_t peer;   /* dialed: expected; accepted: 0 until greeted */
 	uint64_t boot, identity;
+	uint8_t knows;      /* the newest level that the peer speaks */
 	struct rx rx;
 	struct tx tx;
 	nsec_t since;       /* when the state began */
@@ -84,6 +85,7 @@ struct listener {
 struct net {
 	uv_loop_t *loop;
 	struct net_config config;
+	struct levels own_levels; /* if the owner has none */
 	char config_path[256];
 	char own_addr[NET_ADDR_MAX]; /* as sent to peers */
 	bool binds;
@@ -129,8 +131,8 @@ MUST_CHECK int conn_dial(struct conn *c, const struct sockaddr_storage *to);
 MUST_CHECK int conn_accept(struct conn *c, uv_stream_t *listener);
 void conn_set_up(struct conn *c);
 void conn_retire(struct conn *c);
-/* Says why in a hello_no and ends it. */
-void conn_refuse(struct conn *c, enum hello_no_reason reason, const char *why);
+/* Says why in a hello_no with this level in its header, and ends it. */
+void conn_refuse(struct conn *c, unsigned level, enum hello_no_reason reason, const char *why);
 bool conn_is_stranger(const struct conn *c);
 /* Ends it at once. The peer's owner learns of it through peer_lost(). */
 void conn_close(struct conn *c);
@@ -154,7 +156,7 @@ struct peer *peer_find(const struct net *n, server_id_t id);
 void peer_tick(struct net *n, nsec_t now);
 /* A hello or hello_ok arrived. False: refused, the connection is closing. */
 bool peer_greeted(struct conn *c, const struct msg *m);
-/* The other end speaks another version of the wire format: ends the connection. */
+/* The other end greets in another form than all releases since level 25: ends the connection. */
 void peer_speaks_other_version(struct conn *c, unsigned version);
 /* hello_no arrived on a dialed connection: ends it. */
 void peer_refuses(struct conn *c, const struct msg *m);

@@ -192,10 +192,27 @@ static const char *id_objection(const struct conn *c, const struct msg_hello *h)
 	return NULL;
 }
 
-/* False if the greeting is accepted, otherwise says why not. */
-static bool objection(const struct conn *c, const struct msg_hello *h,
-                      enum hello_no_reason *reason, char why[REASON_BYTES])
+/* The sentence is for both logs. A release of level 25 shows the text only with HELLO_NO_OTHER. */
+static bool too_old(const struct net *n, const struct msg *m, char why[REASON_BYTES])
 {
+	const unsigned level = n->config.levels->cluster;
+
+	if (m->knows >= level)
+		return false;
+	snprintf(why, REASON_BYTES, "%s runs release %s, and the cluster has been upgraded to level %u: "
+	         "upgrade its machine to distcloud %s%s",
+	         m->hello.kind == SERVER_ADMIN ? "the command" : "the server", level_version(m->knows), level,
+	         level_version(level), m->hello.kind == SERVER_ADMIN ? "" : " and restart it");
+	if (m->hello.kind != SERVER_ADMIN && n->ops.too_old)
+		n->ops.too_old(n->ctx, m->hello.server);
+	return true;
+}
+
+/* False if the greeting is accepted, otherwise says why not. */
+static bool objection(const struct conn *c, const struct msg *m, enum hello_no_reason *reason,
+                      char why[REASON_BYTES])
+{
+	const struct msg_hello *h = &m->hello;
 	const struct net *n = c->net;
 	const char *text;
 
@@ -205,13 +222,15 @@ static bool objection(const struct conn *c, const struct msg_hello *h,
 		         PRIu64, h->cluster, n->config.cluster);
 		return true;
 	}
-	if (h->wire_version != WIRE_VERSION) {
+	if (h->wire_version != WIRE_LEVEL_OLDEST) {
 		*reason = HELLO_NO_VERSION;
 		snprintf(why, REASON_BYTES, "it speaks version %" PRIu32 " of the wire format, the other side "
-		         "version %u", h->wire_version, WIRE_VERSION);
+		         "version %u", h->wire_version, WIRE_LEVEL_OLDEST);
 		return true;
 	}
 	*reason = HELLO_NO_OTHER;
+	if (too_old(n, m, why))
+		return true;
 	text = id_objection(c, h);
 	if (h->server == n->config.server && h->identity != n->config.identity)
 		tell_rival(n, h);
@@ -230,7 +249,8 @@ static bool objection(const struct conn *c, const struct msg_hello *h,
 	return text != NULL;
 }
 
-static void refuse(struct conn *c, server_id_t id, enum hello_no_reason reason, const char *why)
+static void refuse(struct conn *c, server_id_t id, unsigned level, enum hello_no_reason reason,
+                   const char *why)
 {
 	struct peer *p = c->dialed ? peer_find(c->net, c->peer) : NULL;
 
@@ -242,16 +262,27 @@ static void refuse(struct conn *c, server_id_t id, enum hello_no_reason reason, 
 	if (c->dialed)
 		conn_close(c);
 	else
-		conn_refuse(c, reason, why);
+		conn_refuse(c, level, reason, why);
 }
 
+/* Releases before level 25 read a hello_no that has their own version in its header. */
 void peer_speaks_other_version(struct conn *c, unsigned version)
 {
+	const bool older = version > 0 && version < WIRE_LEVEL_OLDEST, dialed = c->dialed;
+	const server_id_t id = c->peer;
+	struct net *n = c->net;
 	char why[REASON_BYTES];
 
-	snprintf(why, sizeof(why), "it speaks version %u of the wire format, the other side version %u",
-	         version, WIRE_VERSION);
-	refuse(c, c->peer, HELLO_NO_VERSION, why);
+	if (older)
+		snprintf(why, sizeof(why), "a release with wire version %u cannot work with distcloud %s: stop "
+		         "all servers, upgrade every machine, and start them again (upgrade.md in the manual)",
+		         version, level_version(n->config.levels->known));
+	else
+		snprintf(why, sizeof(why), "it speaks version %u of the wire format, the other side version %u",
+		         version, WIRE_LEVEL_OLDEST);
+	refuse(c, id, older ? version : WIRE_LEVEL_OLDEST, older ? HELLO_NO_OTHER : HELLO_NO_VERSION, why);
+	if (dialed && n->ops.refused)
+		n->ops.refused(n->ctx, id, why);
 }
 
 /* --- being refused --- */
@@ -278,7 +309,7 @@ static void reason_text(const struct net *n, const struct msg_hello_no *no, char
 		break;
 	case HELLO_NO_VERSION:
 		snprintf(why, REASON_BYTES, "it speaks another version of the wire format (theirs %" PRIu32
-		         ", ours %u): run one release everywhere", no->wire_version, WIRE_VERSION);
+		         ", ours %u): run one release everywhere", no->wire_version, WIRE_LEVEL_OLDEST);
 		break;
 	case HELLO_NO_IN_USE:
 		copy_printable(theirs, sizeof(theirs), no->text);
@@ -346,10 +377,13 @@ bool peer_greeted(struct conn *c, const struct msg *m)
 	struct conn *old;
 	struct peer *p;
 
-	if (objection(c, h, &reason, why)) {
-		refuse(c, h->server, reason, why);
+	if (objection(c, m, &reason, why)) {
+		refuse(c, h->server, WIRE_LEVEL_OLDEST, reason, why);
 		return false;
 	}
+	if (c->dialed && h->kind == SERVER_HINT)
+		levels_learn(n->config.levels, m->cluster_level);
+	c->knows = m->knows;
 	c->peer = h->server;
 	p = peer_add(n, h->server);
 	p->kind = h->kind;

@@ -179,6 +179,9 @@ int net_new(struct net **out, uv_loop_t *loop, const struct net_config *c,
 	n->config = *c;
 	n->ops = *ops;
 	n->ctx = ctx;
+	n->own_levels = levels_at_start(WIRE_LEVEL);
+	if (!n->config.levels)
+		n->config.levels = &n->own_levels;
 	if (!n->config.queue_bytes_max)
 		n->config.queue_bytes_max = QUEUE_BYTES_DEFAULT;
 	if (!n->config.idle_ping)
@@ -253,12 +256,12 @@ int net_send(struct net *n, const struct msg *m)
 
 	if (!p || !p->active)
 		return -ENOTCONN;
-	if (m->src)
-		return conn_send(p->active, m);
-	struct msg own = *m;
+	struct msg out = *m;
 
-	own.src = n->config.server;
-	return conn_send(p->active, &own);
+	if (!out.src)
+		out.src = n->config.server;
+	levels_stamp(n->config.levels, n->config.server, &out);
+	return conn_send(p->active, &out);
 }
 
 bool net_is_up(const struct net *n, server_id_t peer)

@@ -69,6 +69,17 @@ static json_t *refuse_unknown(const struct admin_verb *verbs, unsigned n, enum s
 	return admin_refuse(status, STATUS_INVALID, text);
 }
 
+static json_t *refuse_too_new(const struct admin_verb *verb, unsigned cluster_level, enum status *status)
+{
+	char text[256];
+
+	snprintf(text, sizeof(text),
+	         "this needs level %u (distcloud %s), and the cluster is at level %u: finish the upgrade "
+	         "first; distcloud upgrade says what to do next",
+	         verb->level, level_version(verb->level), cluster_level);
+	return admin_refuse(status, STATUS_NOT_PERMITTED, text);
+}
+
 char *admin_answer_with(json_t *out, enum status status, struct msg *reply)
 {
 	char *text = json_dumps(out, JSON_COMPACT);
@@ -85,15 +96,20 @@ char *admin_answer_with(json_t *out, enum status status, struct msg *reply)
 	return text;
 }
 
-char *admin_answer(const struct admin_verb *verbs, unsigned n, void *ctx, const struct msg *m,
-                   struct msg *reply)
+char *admin_answer(const struct admin_verb *verbs, unsigned n, void *ctx, unsigned cluster_level,
+                   const struct msg *m, struct msg *reply)
 {
 	const struct admin_verb *verb = admin_find(verbs, n, m->admin.verb);
 	struct span in = m->admin.json;
 	json_t *args = in.len > 0 ? json_loadb((const char *)in.p, in.len, 0, NULL) : NULL, *out;
 	enum status status = STATUS_OK;
 
-	out = verb ? verb->run(ctx, args, &status) : refuse_unknown(verbs, n, &status);
+	if (!verb)
+		out = refuse_unknown(verbs, n, &status);
+	else if (cluster_level < verb->level)
+		out = refuse_too_new(verb, cluster_level, &status);
+	else
+		out = verb->run(ctx, args, &status);
 	json_decref(args);
 	return admin_answer_with(out, status, reply);
 }

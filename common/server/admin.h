@@ -10,14 +10,16 @@ struct admin_verb {
 	/* Returns a new object, which the caller releases; *status is STATUS_OK unless set. `args` is
 	 * NULL when none or no JSON came. */
 	json_t *(*run)(void *ctx, const json_t *args, enum status *status);
+	/* Refused until the cluster has this level, with what to do about it; 0: any. */
+	unsigned level;
 };
 
 const struct admin_verb *admin_find(const struct admin_verb *verbs, unsigned n, struct span name);
 
 /* Answers the question *m: *reply is an admin_reply with status and text, its addresses to be filled
  * in. Its text points into the returned memory, which the caller gives to free() when it is sent. */
-char *admin_answer(const struct admin_verb *verbs, unsigned n, void *ctx, const struct msg *m,
-                   struct msg *reply);
+char *admin_answer(const struct admin_verb *verbs, unsigned n, void *ctx, unsigned cluster_level,
+                   const struct msg *m, struct msg *reply);
 /* The same with an answer that the caller has; takes over `out`. */
 char *admin_answer_with(json_t *out, enum status status, struct msg *reply);
 

@@ -6,6 +6,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/base/program.h"
 
 /* --- the world, for the protocol cores --- */
 
@@ -35,7 +36,7 @@ static uint64_t env_random(struct env *env)
 
 void server_env_init(struct server *s)
 {
-	s->env = (struct env){env_now, env_wall, env_send, env_random};
+	s->env = (struct env){env_now, env_wall, env_send, env_random, levels_at_start(this_release.level)};
 }
 
 /* --- messages --- */
@@ -43,7 +44,7 @@ void server_env_init(struct server *s)
 static void answer_admin(struct server *s, const struct msg *m)
 {
 	struct msg reply;
-	char *json = admin_answer(s->ops->verbs, s->ops->n_verbs, s, m, &reply);
+	char *json = admin_answer(s->ops->verbs, s->ops->n_verbs, s, s->env.levels.cluster, m, &reply);
 
 	reply.src = s->config.id;
 	reply.dst = m->src;
@@ -176,6 +177,14 @@ static void on_rival(void *ctx, const struct msg_hello *h)
 		s->ops->rival(s, h);
 }
 
+static void on_too_old(void *ctx, server_id_t id)
+{
+	struct server *s = ctx;
+
+	if (s->ops->too_old && !s->net_stopping)
+		s->ops->too_old(s, id);
+}
+
 static bool on_owns(void *ctx, server_id_t id, uint64_t identity)
 {
 	struct server *s = ctx;
@@ -240,6 +249,7 @@ int server_start_net(struct server *s, char *why, size_t why_size)
 		.object = on_greeting,
 		.owns = s->ops->owns ? on_owns : NULL,
 		.rival = on_rival,
+		.too_old = on_too_old,
 		.in_use = on_in_use,
 		.deaf = on_deaf,
 	};
@@ -250,6 +260,7 @@ int server_start_net(struct server *s, char *why, size_t why_size)
 		.kind = s->config.kind,
 		.cluster = s->config.cluster,
 		.boot = s->boot,
+		.levels = &s->env.levels,
 		.identity = s->identity,
 		.addr = s->config.listen,
 		.bind_addr = host,

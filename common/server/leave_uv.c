@@ -5,6 +5,7 @@
 #include "common/base/log.h"
 
 #define PEERS_MAX 4096
+#define RETIRE_POLL (20 * NSEC_MSEC)
 
 void server_leave(struct server *s)
 {
@@ -29,6 +30,7 @@ nsec_t server_leave_tick(struct server *s, nsec_t now)
 	static server_id_t id[PEERS_MAX];
 	const struct leave_peer *p;
 	unsigned n = 0;
+	bool retired;
 	nsec_t due;
 
 	if (!s->leave.since || s->stopping)
@@ -37,8 +39,9 @@ nsec_t server_leave_tick(struct server *s, nsec_t now)
 		n = net_peers_up(s->net, SERVER_ACCESS, id, PEERS_MAX);
 	due = leave_tick(&s->leave, &s->env, id, n, now);
 	say_needed(s, now);
-	if (due != NSEC_NEVER)
-		return due;
+	retired = !s->ops->retire || s->ops->retire(s);
+	if (due != NSEC_NEVER || !retired)
+		return MIN(due, now + RETIRE_POLL);
 	p = leave_needed_by(&s->leave);
 	if (p)
 		log_warn("server.late", "ending, although access server %" PRIu32 " still has %" PRIu64

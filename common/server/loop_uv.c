@@ -54,6 +54,16 @@ void server_wake(struct server *s)
 		uv_timer_start(&s->tick, on_timer, 0, 0);
 }
 
+static void say_level(struct server *s)
+{
+	const unsigned level = s->env.levels.cluster;
+
+	if (level > s->level_said && level > WIRE_LEVEL_OLDEST)
+		log_info("server.level", "the cluster is at level %u (distcloud %s)", level,
+		         level_version(level));
+	s->level_said = (uint8_t)level;
+}
+
 /* After each batch of events, before the loop sleeps. */
 static void on_prepare(uv_prepare_t *p)
 {
@@ -61,6 +71,7 @@ static void on_prepare(uv_prepare_t *p)
 	nsec_t now = clock_boottime(), due = s->ops->tick(s, now);
 
 	due = MIN(due, server_leave_tick(s, now));
+	say_level(s);
 	if (s->id_taken)
 		server_stop(s, EXIT_USAGE);
 	server_count_turn(s);

@@ -9,6 +9,7 @@
 #include "common/base/iobuf.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
+#include "common/base/program.h"
 
 #define MACHINE_FILE "/etc/distcloud/distcloud.conf"
 
@@ -54,7 +55,7 @@ static int parse_options(const struct server_ops *ops, int argc, char **argv, st
 			fputs(ops->usage, stdout);
 			return EXIT_STOPPED;
 		case 'V':
-			printf("%s " DC_VERSION "\n", ops->program);
+			printf("%s %s (%s)\n", ops->program, this_release.version, this_release.commit);
 			return EXIT_STOPPED;
 		default: /* getopt has printed why */
 			fputs(ops->usage, stderr);

@@ -53,6 +53,9 @@ struct server_ops {
 	int (*start)(struct server *s, char *why, size_t why_size);
 	/* The work of a batch of events. Returns when it wants to be called again at the latest. */
 	nsec_t (*tick)(struct server *s, nsec_t now);
+	/* It was told to end, and passes its duties on. Called in every turn; true once stop() may follow. May
+	 * be NULL. */
+	bool (*retire)(struct server *s);
 	void (*stop)(struct server *s);
 	void (*stop_now)(struct server *s); /* a second signal; may be NULL */
 	void (*close)(struct server *s);    /* the loop has ended; may be NULL */
@@ -66,6 +69,7 @@ struct server_ops {
 	const char *(*greeting)(struct server *s, const struct msg_hello *h, enum hello_no_reason *reason);
 	bool (*owns)(struct server *s, server_id_t id, uint64_t identity);
 	void (*rival)(struct server *s, const struct msg_hello *h);
+	void (*too_old)(struct server *s, server_id_t id);
 	void (*session_heard)(struct server *s); /* the session got a message; may be NULL */
 };
 
@@ -101,6 +105,7 @@ struct server {
 	/* private */
 	struct leave leave;
 	bool said_needed;
+	uint8_t level_said;              /* the last level of the cluster that was logged */
 	nsec_t in_use_since;             /* since when hint servers refuse it because of its id; 0: not */
 	bool id_taken;                   /* they refused it for too long, or for good: it ends */
 	enum status refused;             /* the last logged reason for having no session */

@@ -3,6 +3,7 @@
 #include "common/base/clock.h"
 #include "common/base/iobuf.h"
 #include "common/base/log.h"
+#include "common/base/program.h"
 
 static json_t *loop_json(const struct loop_stats *l)
 {
@@ -74,7 +75,10 @@ json_t *server_run_stats(void *ctx, const json_t *args, enum status *status)
 	(void)args, (void)status;
 	admin_put(o, "server", s->config.id);
 	admin_put_text(o, "kind", config_kind_name(s->config.kind));
-	admin_put_text(o, "version", DC_VERSION);
+	admin_put_text(o, "version", this_release.version);
+	admin_put_text(o, "commit", this_release.commit);
+	admin_put(o, "level_known", s->env.levels.known);
+	admin_put(o, "level", s->env.levels.cluster);
 	admin_put_bool(o, "old_program", service_is_old());
 	admin_put_text(o, "site", config_site_name(&s->config, s->config.own_site));
 	admin_put_text(o, "address", s->config.listen);

@@ -381,6 +381,7 @@ static void recv_heartbeat_reply(struct session *s, const struct msg *m)
 	n = take_nonce(s, r->nonce);
 	if (!n.nonce)
 		return;
+	levels_learn(&s->env->levels, m->level);
 	if (r->status == STATUS_NO_SESSION) {
 		end_session(s);
 		return;
@@ -410,8 +411,10 @@ bool session_recv(struct session *s, const struct msg *m)
 		notice_lapse(s, now_of(s));
 		recv_heartbeat_reply(s, m);
 	} else if (m->type == MSG_TYPE_r_session) {
-		if (s->open_id && m->id == s->open_id)
+		if (s->open_id && m->id == s->open_id) {
+			levels_learn(&s->env->levels, m->level);
 			recv_opened(s, &m->r_session);
+		}
 	} else if (m->type >= MSG_TYPE_r_status && m->type <= MSG_TYPE_r_hold) {
 		calls_recv(s, m, &ended);
 		if (ended)

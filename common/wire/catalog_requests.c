@@ -1,7 +1,7 @@
 #include "common/wire/catalog_requests.h"
 
-#define NONE(name, number, fields)
-#define CASE(name, number, fields) case MSG_TYPE_##name:
+#define NONE(name, number, fields, ...)
+#define CASE(name, number, fields, ...) case MSG_TYPE_##name:
 
 bool msg_is_query(unsigned type)
 {

@@ -6,17 +6,17 @@
 
 #include "common/wire/msg.h"
 
-#define NONE(name, number, fields)
+#define NONE(name, number, fields, ...)
 
 enum catalog_change {
-#define M(name, number, fields) CHANGE_##name = (number),
+#define M(name, number, fields, ...) CHANGE_##name = (number),
 	MSG_CHANGES(M, M)
 #undef M
 };
 
 /* What a server may send to the catalog's leader. */
 enum server_request {
-#define M(name, number, fields) REQUEST_##name = (number),
+#define M(name, number, fields, ...) REQUEST_##name = (number),
 	MSG_QUERIES(M)
 	MSG_CHANGES(M, NONE)
 #undef M

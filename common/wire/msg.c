@@ -10,10 +10,42 @@
 
 /* Header layout; all little-endian. */
 enum {
-	OFF_MAGIC = 0, OFF_VERSION = 4, OFF_TYPE = 6, OFF_SRC = 8, OFF_DST = 12, OFF_ID = 16,
-	OFF_BODY = 24, OFF_PAYLOAD = 28, OFF_DATA_SUM = 32, OFF_ZERO = 40, OFF_HEAD_SUM = 44,
+	OFF_MAGIC = 0, OFF_LEVEL = 4, OFF_TYPE = 6, OFF_SRC = 8, OFF_DST = 12, OFF_ID = 16,
+	OFF_BODY = 24, OFF_PAYLOAD = 28, OFF_DATA_SUM = 32, OFF_KNOWS = 40, OFF_CLUSTER_LEVEL = 41,
+	OFF_HEAD_SUM = 44,
 };
 static_assert(OFF_HEAD_SUM + 4 == WIRE_HEADER_BYTES, "header size");
+static_assert(MSG_TYPE_MAX <= 256, "a stored body has one byte for its type");
+
+/* True if `level` has the field or message whose further arguments these are. */
+#define AT(level, ...) ((int)(level) >= __VA_ARGS__ + 0)
+
+static unsigned level_of(const struct msg *m)
+{
+	return m->level ? m->level : WIRE_LEVEL;
+}
+
+/* Level 25 wrote zeros where levels are now. */
+static uint8_t level_byte(unsigned level)
+{
+	return level > WIRE_LEVEL_OLDEST ? (uint8_t)level : 0;
+}
+
+static uint8_t byte_level(uint8_t byte)
+{
+	return byte > WIRE_LEVEL_OLDEST ? byte : WIRE_LEVEL_OLDEST;
+}
+
+unsigned msg_type_level(enum msg_type type)
+{
+	static const uint8_t levels[MSG_TYPE_MAX] = {
+#define M(name, number, fields, ...) [number] = __VA_ARGS__ + 0,
+		MSG_LIST(M)
+#undef M
+	};
+
+	return byte_level(levels[type]);
+}
 
 /* --- sizes --- */
 
@@ -23,11 +55,11 @@ static_assert(OFF_HEAD_SUM + 4 == WIRE_HEADER_BYTES, "header size");
 #define SIZE_u64(m, name) 8
 #define SIZE_ver(m, name) 16
 #define SIZE_span(m, name) (4 + (size_t)(m)->name.len)
-#define X(kind, name) +SIZE_##kind(m, name)
-#define M(name, number, fields) \
-	static size_t size_##name(const struct msg_##name *m) \
+#define X(kind, name, ...) +(AT(level, __VA_ARGS__) ? (size_t)SIZE_##kind(m, name) : 0)
+#define M(name, number, fields, ...) \
+	static size_t size_##name(const struct msg_##name *m, unsigned level) \
 	{ \
-		(void)m; \
+		(void)m, (void)level; \
 		return 0 fields(X); \
 	}
 MSG_LIST(M)
@@ -50,11 +82,11 @@ static uint8_t *put_span(uint8_t *p, struct span s)
 #define PUT_u64(name) put_u64le(p, m->name); p += 8;
 #define PUT_ver(name) put_u64le(p, m->name.epoch); put_u64le(p + 8, m->name.n); p += 16;
 #define PUT_span(name) p = put_span(p, m->name);
-#define X(kind, name) PUT_##kind(name)
-#define M(name, number, fields) \
-	static uint8_t *encode_##name(const struct msg_##name *m, uint8_t *p) \
+#define X(kind, name, ...) if (AT(level, __VA_ARGS__)) { PUT_##kind(name) }
+#define M(name, number, fields, ...) \
+	static uint8_t *encode_##name(const struct msg_##name *m, unsigned level, uint8_t *p) \
 	{ \
-		(void)m; \
+		(void)m, (void)level; \
 		fields(X) return p; \
 	}
 MSG_LIST(M)
@@ -63,12 +95,11 @@ MSG_LIST(M)
 
 /* --- decoding --- */
 
-#define X(kind, name) m->name = cursor_##kind(c);
-#define M(name, number, fields) \
-	static void decode_##name(struct msg_##name *m, struct cursor *c) \
+#define X(kind, name, ...) if (AT(level, __VA_ARGS__)) { m->name = cursor_##kind(c); }
+#define M(name, number, fields, ...) \
+	static void decode_##name(struct msg_##name *m, unsigned level, struct cursor *c) \
 	{ \
-		(void)m; \
-		(void)c; \
+		(void)m, (void)level, (void)c; \
 		fields(X) \
 	}
 MSG_LIST(M)
@@ -80,9 +111,9 @@ MSG_LIST(M)
 static size_t fields_bytes(const struct msg *m)
 {
 	switch (m->type) {
-#define M(name, number, fields) \
+#define M(name, number, fields, ...) \
 	case MSG_TYPE_##name: \
-		return size_##name(&m->name);
+		return size_##name(&m->name, level_of(m));
 		MSG_LIST(M)
 #undef M
 	case MSG_TYPE_MAX:
@@ -95,9 +126,10 @@ static size_t fields_bytes(const struct msg *m)
 static uint8_t *encode_fields(const struct msg *m, uint8_t *p)
 {
 	switch (m->type) {
-#define M(name, number, fields) \
+#define M(name, number, fields, ...) \
 	case MSG_TYPE_##name: \
-		return encode_##name(&m->name, p);
+		CHECK(AT(level_of(m), __VA_ARGS__)); \
+		return encode_##name(&m->name, level_of(m), p);
 		MSG_LIST(M)
 #undef M
 	case MSG_TYPE_MAX:
@@ -107,15 +139,15 @@ static uint8_t *encode_fields(const struct msg *m, uint8_t *p)
 	return p;
 }
 
-/* False when the type is unknown. */
+/* False when the type is unknown at m->level. */
 static bool decode_fields(unsigned type, struct msg *m, struct cursor *c)
 {
 	switch (type) {
-#define M(name, number, fields) \
+#define M(name, number, fields, ...) \
 	case MSG_TYPE_##name: \
 		m->type = MSG_TYPE_##name; \
-		decode_##name(&m->name, c); \
-		return true;
+		decode_##name(&m->name, m->level, c); \
+		return AT(m->level, __VA_ARGS__);
 		MSG_LIST(M)
 #undef M
 	default:
@@ -147,7 +179,7 @@ void msg_encode(const struct msg *m, uint8_t *out)
 	CHECK(m->payload.len <= WIRE_PAYLOAD_BYTES_MAX);
 	memset(out, 0, WIRE_HEADER_BYTES);
 	put_u32le(out + OFF_MAGIC, MAGIC);
-	put_u16le(out + OFF_VERSION, WIRE_VERSION);
+	put_u16le(out + OFF_LEVEL, (uint16_t)level_of(m));
 	put_u16le(out + OFF_TYPE, (uint16_t)m->type);
 	put_u32le(out + OFF_SRC, m->src);
 	put_u32le(out + OFF_DST, m->dst);
@@ -155,6 +187,8 @@ void msg_encode(const struct msg *m, uint8_t *out)
 	put_u32le(out + OFF_BODY, body_bytes);
 	put_u32le(out + OFF_PAYLOAD, m->payload.len);
 	put_u64le(out + OFF_DATA_SUM, data_sum(body, body_bytes, m->payload));
+	out[OFF_KNOWS] = level_byte(m->knows ? m->knows : level_of(m));
+	out[OFF_CLUSTER_LEVEL] = level_byte(m->cluster_level);
 	put_u32le(out + OFF_HEAD_SUM, XXH32(out, OFF_HEAD_SUM, 0));
 }
 
@@ -164,8 +198,8 @@ int msg_decode_header(const uint8_t head[WIRE_HEADER_BYTES], struct frame_info *
 		return ERR_CORRUPT;
 	if (get_u32le(head + OFF_HEAD_SUM) != XXH32(head, OFF_HEAD_SUM, 0))
 		return ERR_CORRUPT;
-	out->version = get_u16le(head + OFF_VERSION);
-	if (out->version != WIRE_VERSION)
+	out->level = get_u16le(head + OFF_LEVEL);
+	if (out->level < WIRE_LEVEL_OLDEST || out->level > WIRE_LEVEL)
 		return ERR_VERSION;
 	out->type = get_u16le(head + OFF_TYPE);
 	out->body_bytes = get_u32le(head + OFF_BODY);
@@ -187,6 +221,9 @@ int msg_decode(const uint8_t head[WIRE_HEADER_BYTES], const uint8_t *body, struc
 	*m = (struct msg){
 		.src = get_u32le(head + OFF_SRC),
 		.dst = get_u32le(head + OFF_DST),
+		.level = (uint8_t)get_u16le(head + OFF_LEVEL),
+		.knows = byte_level(head[OFF_KNOWS]),
+		.cluster_level = byte_level(head[OFF_CLUSTER_LEVEL]),
 		.id = get_u64le(head + OFF_ID),
 		.payload = payload,
 	};
@@ -202,16 +239,21 @@ size_t msg_body_bytes(const struct msg *m)
 
 void msg_encode_body(const struct msg *m, uint8_t *out)
 {
-	put_u16le(out, (uint16_t)m->type);
+	out[0] = (uint8_t)m->type;
+	out[1] = level_byte(level_of(m));
 	encode_fields(m, out + 2);
 }
 
 int msg_decode_body(const uint8_t *p, size_t len, struct msg *m)
 {
 	struct cursor c = {p, len, false};
-	unsigned type = cursor_u16(&c);
+	const uint8_t type = cursor_u8(&c), level = cursor_u8(&c);
 
-	*m = (struct msg){0};
+	*m = (struct msg){.level = byte_level(level)};
+	if (m->level > WIRE_LEVEL)
+		return ERR_VERSION;
+	if (level != level_byte(m->level))
+		return ERR_CORRUPT;
 	if (!decode_fields(type, m, &c) || !cursor_done(&c))
 		return ERR_CORRUPT;
 	return 0;

@@ -3,8 +3,9 @@
  * The lists below generate the structs, the encoder, the decoder with its bounds checks, the
  * trace printer (msg.c) and the fuzz target. Little-endian. A frame on a connection is
  *
- *   header  48 bytes: magic, wire version, type, source, destination, request id,
- *           body length, payload length, XXH3 of body and payload, XXH32 of the header
+ *   header  48 bytes: magic, level, type, source, destination, request id, body length, payload
+ *           length, XXH3 of body and payload, the newest level that the source knows (u8), in
+ *           greetings the cluster's level (u8), two bytes of zero, XXH32 of the header
  *   body    the fields in the order of the list; a span is u32 length + bytes
  *   payload bulk data, page-aligned in memory at the receiver
  *
@@ -14,10 +15,10 @@
 #pragma once
 #include "common/base/iobuf.h"
 #include "common/base/types.h"
+#include "common/wire/level.h"
 #include "common/wire/status.h"
 #include "common/wire/values.h"
 
-#define WIRE_VERSION 25
 #define WIRE_HEADER_BYTES 48
 #define WIRE_BODY_BYTES_MAX (4u << 20)
 #define WIRE_PAYLOAD_BYTES_MAX (1u << BLOCK_SHIFT_MAX)
@@ -40,7 +41,10 @@
 #define REPLY_FIELDS(X) X(u16, status) X(u64, session) X(u16, slot) X(u32, seq)
 
 /* M(NAME, number, FIELDS): struct msg_<lower name>; FIELDS(X) lists X(kind, name), kinds u8 u16
- * u32 u64 ver span. Comments give meaning; [payload] marks bulk data. */
+ * u32 u64 ver span. Comments give meaning; [payload] marks bulk data.
+ *
+ * A message or field that is newer than WIRE_LEVEL_OLDEST names its level as a further argument:
+ * X(u32, rate, 26). Such a field may stand anywhere; below its level it is not sent and reads as zero. */
 #define MSG_LIST(M) \
 	/* --- connection --- */ \
 	M(hello, 1, MSG_HELLO) \
@@ -149,10 +153,12 @@
 	M(op_releases, 121, MSG_OP_RELEASES) /* -> r_hold: many releases that nobody waits for */ \
 	L(op_site, 122, MSG_OP_SITE) /* a site that the cluster was not formatted with */ \
 	L(op_forget, 123, MSG_OP_FORGET) /* an access server is not to come back */ \
-	L(op_identity, 124, MSG_OP_IDENTITY) /* whose a server's id is */
+	L(op_identity, 124, MSG_OP_IDENTITY) /* whose a server's id is */ \
+	L(op_level, 125, MSG_OP_LEVEL, 26) /* raises the cluster's level */
 
 #define MSG_NONE(X)
-/* identity: of its directory, drawn when that was first used; 0: none. addr: where it listens, for people. */
+/* identity: of its directory, drawn when that was first used; 0: none. addr: where it listens, for people.
+ * wire_version: always WIRE_LEVEL_OLDEST; the frame's header has the levels. */
 #define MSG_HELLO(X) X(u32, server) X(u8, kind) X(u64, cluster) X(u32, wire_version) X(u64, boot) \
 	X(u64, identity) X(span, addr)
 #define MSG_HELLO_OK(X) MSG_HELLO(X)
@@ -322,6 +328,7 @@
 #define MSG_OP_BALANCE(X) OP_FIELDS(X) X(u64, map) X(u8, what) /* enum balance_word (catalog.h) */
 #define MSG_OP_SITE(X) OP_FIELDS(X) X(span, map) /* of the one site, without servers */
 #define MSG_OP_FORGET(X) OP_FIELDS(X) X(u32, server)
+#define MSG_OP_LEVEL(X) OP_FIELDS(X) X(u8, level)
 /* what: enum identity_word; addr: where the process with that identity was. */
 #define MSG_OP_IDENTITY(X) OP_FIELDS(X) X(u32, server) X(u64, identity) X(u8, what) X(span, addr)
 /* shown: per core server u32 server, u64 boot, u64 start, u64 journal (as in heartbeats). */
@@ -370,7 +377,7 @@
 #define MSG_R_HOLD(X) REPLY_FIELDS(X) X(u64, first) X(u64, end) X(u64, map) X(u8, meta) X(span, refused)
 
 enum msg_type {
-#define M(name, number, fields) MSG_TYPE_##name = (number),
+#define M(name, number, fields, ...) MSG_TYPE_##name = (number),
 	MSG_LIST(M)
 #undef M
 	MSG_TYPE_MAX = 160
@@ -382,8 +389,8 @@ enum msg_type {
 #define FIELD_u64(name) uint64_t name;
 #define FIELD_ver(name) struct version name;
 #define FIELD_span(name) struct span name;
-#define X(kind, name) FIELD_##kind(name)
-#define M(name, number, fields) struct msg_##name { fields(X) };
+#define X(kind, name, ...) FIELD_##kind(name)
+#define M(name, number, fields, ...) struct msg_##name { fields(X) };
 MSG_LIST(M)
 #undef M
 #undef X
@@ -397,10 +404,13 @@ struct msg {
 	server_id_t dst;
 	server_id_t via; /* not on the wire. Sending: the neighbour to hand it to; 0: dst itself.
 	                    Received: the neighbour it came from, so a reply's via is the request's */
+	uint8_t level; /* the form that it has or gets on the wire; 0: the newest */
+	uint8_t knows; /* the newest level that its source speaks */
+	uint8_t cluster_level; /* greetings only: as far as the source knows */
 	uint64_t id; /* request id; a reply repeats it */
 	struct slice payload;
 	union {
-#define M(name, number, fields) struct msg_##name name;
+#define M(name, number, fields, ...) struct msg_##name name;
 		MSG_LIST(M)
 #undef M
 	};
@@ -413,7 +423,7 @@ void msg_encode(const struct msg *m, uint8_t *out);
 
 struct frame_info {
 	uint16_t type; /* as the peer says: any number */
-	uint16_t version; /* set also with ERR_VERSION */
+	uint16_t level; /* set also with ERR_VERSION */
 	uint32_t body_bytes;
 	uint32_t payload_bytes;
 };
@@ -423,11 +433,13 @@ MUST_CHECK int msg_decode_header(const uint8_t head[WIRE_HEADER_BYTES], struct f
 MUST_CHECK int msg_decode(const uint8_t head[WIRE_HEADER_BYTES], const uint8_t *body,
                           struct slice payload, struct msg *m);
 
-/* The body alone, for the catalog's log and cached replies: type u16, then the fields. */
+/* The body alone, for the catalog's log and cached replies: type u8, level u8 (0: the oldest), then the
+ * fields. Whoever stores or sends a body sets m->level first. */
 size_t msg_body_bytes(const struct msg *m);
 void msg_encode_body(const struct msg *m, uint8_t *out);
 MUST_CHECK int msg_decode_body(const uint8_t *p, size_t len, struct msg *m);
 const char *msg_type_name(enum msg_type type);
+unsigned msg_type_level(enum msg_type type); /* the level that introduced it */
 /* One readable line, for traces: "write file=7 block=3 ...". Returns snprintf's length. */
 int msg_print(const struct msg *m, char *out, size_t size);
 

@@ -43,8 +43,8 @@ static void print_span(struct printer *p, const char *name, struct span s)
 #define PRINT_u64(name) print(p, " " #name "=%" PRIu64, m->name);
 #define PRINT_ver(name) print(p, " " #name "=%" PRIu64 ".%" PRIu64, m->name.epoch, m->name.n);
 #define PRINT_span(name) print_span(p, #name, m->name);
-#define X(kind, name) PRINT_##kind(name)
-#define M(name, number, fields) \
+#define X(kind, name, ...) PRINT_##kind(name)
+#define M(name, number, fields, ...) \
 	static void print_##name(struct printer *p, const struct msg_##name *m) \
 	{ \
 		(void)p; \
@@ -63,7 +63,7 @@ int msg_print(const struct msg *m, char *out, size_t size)
 		out[0] = '\0';
 	print(&p, "%s", msg_type_name(m->type));
 	switch (m->type) {
-#define M(name, number, fields) \
+#define M(name, number, fields, ...) \
 	case MSG_TYPE_##name: \
 		print_##name(&p, &m->name); \
 		break;
@@ -80,7 +80,7 @@ int msg_print(const struct msg *m, char *out, size_t size)
 const char *msg_type_name(enum msg_type type)
 {
 	switch (type) {
-#define M(name, number, fields) \
+#define M(name, number, fields, ...) \
 	case MSG_TYPE_##name: \
 		return #name;
 		MSG_LIST(M)

@@ -72,14 +72,16 @@ static struct handler handler_of(const struct msg *op)
 		return (struct handler){op_forget, MSG_TYPE_r_status, false};
 	case CHANGE_op_identity:
 		return (struct handler){op_identity, MSG_TYPE_r_status, false};
+	case CHANGE_op_level:
+		return (struct handler){op_level, MSG_TYPE_r_status, false};
 	}
 	return (struct handler){0};
 }
 
 /* --- slots --- */
 
-/* Slot record: u32 seq, the reply's body (msg.h). A stale map is left out: it can be large, and
- * as long as the asker holds the lease it is the file's. */
+/* Slot record: u32 seq, the reply's body (msg.h) at the catalog's level. A stale map is left out: it can be
+ * large, and as long as the asker holds the lease it is the file's. */
 static void slot_store(struct catalog *c, const struct msg *op, const struct msg *reply)
 {
 	struct key k = key2('r', op->q_statfs.session, op->q_statfs.slot);
@@ -87,6 +89,7 @@ static void slot_store(struct catalog *c, const struct msg *op, const struct msg
 	size_t len;
 	uint8_t *bytes;
 
+	kept.level = c->bugs & CATALOG_BUG_SLOTS_NEWEST ? WIRE_LEVEL : (uint8_t)catalog_level(c);
 	if (kept.type == MSG_TYPE_r_lease)
 		kept.r_lease.stale = (struct span){0};
 	len = 4 + msg_body_bytes(&kept);

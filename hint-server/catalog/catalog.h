@@ -41,6 +41,7 @@ enum catalog_bug {
 	CATALOG_BUG_MOVE_UNMARKED = 16, /* A4: a replica that moved counts as complete */
 	CATALOG_BUG_LAST_SESSION = 128, /* only the last session's files can be reclaimed */
 	CATALOG_BUG_PLACES_COUNTED = 256, /* a listing goes on after as many entries as it had */
+	CATALOG_BUG_SLOTS_NEWEST = 512, /* slots keep replies in the form of the newest level */
 	CATALOG_BUG_IDS_GONE = 64,    /* A15: a file on its way to the catalog counts as deleted */
 };
 
@@ -63,6 +64,7 @@ struct catalog_seed {
 	uint32_t session_ms, margin_ms; /* told to servers in r_session */
 	uint32_t shared_ms;             /* how long shared leases are good */
 	uint32_t sweep;                 /* leases of ended sessions tidied per entry; 0: default */
+	uint8_t level;                  /* 0: the oldest, at which the log of every real cluster begins */
 };
 
 /* Writes the state of a new cluster, the root directory (mode 0755, root) included, and commits.
@@ -95,6 +97,8 @@ void catalog_set_watch(struct catalog *c, const struct catalog_watch *watch, voi
 
 /* Index of the last entry applied (0: none): replay goes on behind it. In a batch: with it. */
 uint64_t catalog_applied(const struct catalog *c);
+unsigned catalog_level(const struct catalog *c); /* of the cluster, as of that entry */
+bool catalog_is_unused(const struct catalog *c); /* no server has ever had a session */
 /* Fills in only the times that the catalog was formatted with. */
 void catalog_get_times(const struct catalog *c, struct catalog_seed *out);
 
@@ -112,8 +116,8 @@ void catalog_abort(struct catalog *c);
  * Exactly once: op.session's slot remembers seq and reply; the same seq again gives the same reply
  * and changes nothing, an older one INVALID; op_refused
  * gives a request its refusal as the reply. op_session, op_session_end, op_orphan_gone, op_drain, op_balance,
- * op_site, op_forget, op_identity and op_shown use no slot (session 0, slot 0xffff); they are idempotent by
- * themselves.
+ * op_site, op_forget, op_identity, op_level and op_shown use no slot (session 0, slot 0xffff); they are
+ * idempotent by themselves.
  *
  * Statuses of note, beyond the obvious:
  *   op_lease      BUSY: another session holds it exclusively (recall first). A request for SHARED
@@ -145,6 +149,7 @@ void catalog_abort(struct catalog *c);
  *   op_drain      EXISTS: it is so. NO_SPACE: without the server there would be too few of them or of sites
  *                 for three replicas; or the map is full. NOT_FOUND: no core server is called that.
  *   op_identity   EXISTS: what it says of the identity, or another last word on it, is known.
+ *   op_level      EXISTS: the cluster has that level, or a higher one.
  *   op_forget     EXISTS: it is so. BUSY: it has a session. NOT_FOUND: no server is called that.
  *                 NOT_EMPTY: a core server that was not told to leave (op_drain). */
 MUST_CHECK int catalog_apply(struct catalog *c, uint64_t index, const struct msg *op,

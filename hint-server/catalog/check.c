@@ -422,9 +422,14 @@ static void check_sessions(struct checker *k)
 	EXPECT(k, count(k, 'e') == k->c->endings, "sessions that end");
 	EXPECT(k, identities_sound(k->c), "identities of servers");
 	EXPECT(k, (count(k, 'b') > 0) == k->c->refilling, "new disks");
-	for (; scan(k, &key, &value); advance(&key))
+	for (; scan(k, &key, &value); advance(&key)) {
+		const uint8_t *reply = (const uint8_t *)value.p + 4; /* type, level, fields */
+
+		EXPECT(k, value.len >= 6 && reply[1] <= catalog_level(k->c),
+		       "slot of session %" PRIu64 " has a reply of a later level", number(&key, 0));
 		EXPECT(k, has(k, key1('s', number(&key, 0))) && number(&key, 1) < CATALOG_SLOTS,
 		       "slot of session %" PRIu64 ", which is gone", number(&key, 0));
+	}
 }
 
 /* Ids given to sessions have not been used, and cannot be given again. */

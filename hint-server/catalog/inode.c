@@ -207,7 +207,7 @@ void inode_remove(struct catalog *c, struct inode *i)
 
 void reply_inode(struct msg_r_inode *r, const struct inode *i)
 {
-#define X(kind, name) r->name = i->name;
+#define X(kind, name, ...) r->name = i->name;
 	INODE_FIELDS(X)
 #undef X
 }
@@ -221,7 +221,7 @@ void answer_inode(struct msg_r_inode *r, const struct inode *i)
 
 void reply_lease(struct msg_r_lease *r, const struct inode *i)
 {
-#define X(kind, name) r->name = i->name;
+#define X(kind, name, ...) r->name = i->name;
 	INODE_FIELDS(X)
 #undef X
 	r->told = (struct version){i->told_epoch, i->told_n};

@@ -27,7 +27,7 @@
 #include "common/base/bytes.h"
 #include "hint-server/catalog/catalog.h"
 
-#define FORMAT_VERSION 10
+#define FORMAT_VERSION 10 /* at WIRE_LEVEL_OLDEST; one more with each level, so that older programs refuse it */
 #define SERVER_PAST_BOOTS 8
 #define SERVER_PAST_DISKS 8
 #define SWEEP_DEFAULT 1024
@@ -51,11 +51,17 @@ struct key {
 	X(u64, repairs) X(u64, sessions) X(u32, session_ms) X(u32, margin_ms) X(u32, shared_ms) \
 	X(u32, sweep) X(u64, balance) X(u8, balance_off)
 
-/* cookie: of the entry added last (directories). taken_by: server that was last granted a lease or
+/* It begins with what replies tell (INODE_FIELDS), but does not grow with them. state: as of when it was
+ * stored, by whatever release; see reply_derive().
+ * cookie: of the entry added last (directories). taken_by: server that was last granted a lease or
  * lock, at taken_index; other_index: when last another server was (A9, "lost handles"). lost_by:
  * session that held the exclusive lease when it ended, until somebody is granted it. */
 #define INODE_RECORD(X) \
-	INODE_FIELDS(X) X(u64, holder) X(u64, parent) X(u16, flags) X(u64, cookie) X(u32, taken_by) \
+	X(u64, ino) X(u32, mode) X(u32, uid) X(u32, gid) X(u32, nlink) X(u64, rdev) X(u64, size) \
+	X(u64, pages) X(u64, atime) X(u64, mtime) X(u64, ctime) X(u64, epoch) X(u64, map) \
+	X(u16, site0) X(u16, site1) X(u16, site2) X(u32, moved0) X(u32, moved1) X(u32, moved2) \
+	X(u8, block_shift) X(u8, state) \
+	X(u64, holder) X(u64, parent) X(u16, flags) X(u64, cookie) X(u32, taken_by) \
 	X(u64, taken_index) X(u64, other_index) X(u64, lost_by) X(u32, xattr_names) \
 	X(u32, xattr_values) X(u64, told_epoch) X(u64, told_n)
 
@@ -322,10 +328,15 @@ typedef enum status catalog_op(struct catalog *c, const struct msg *op,
 
 catalog_op op_session, op_session_end, op_create, op_link, op_unlink, op_rename, op_setattr,
 	op_setxattr, op_lease, op_release, op_reclaim, op_lock, op_orphan_gone, op_drain, op_shown,
-	op_move, op_accept, op_balance, op_site, op_hold, op_creates, op_releases, op_forget, op_identity;
+	op_move, op_accept, op_balance, op_site, op_hold, op_creates, op_releases, op_forget, op_identity,
+	op_level;
 
 /* Ends a session that exists: leases become unclean, locks drop, slots go. */
 void session_end(struct catalog *c, const struct session_record *s);
+
+/* --- op_level.c --- */
+
+uint32_t level_format(unsigned level); /* meta.format at that level */
 
 /* --- op_identity.c --- */
 

@@ -45,7 +45,7 @@ static int meta_read(struct catalog *c)
 	struct cursor cur = {v.p, v.len, false};
 
 	take_meta(&c->meta, &cur);
-	if (c->meta.format != FORMAT_VERSION)
+	if (c->meta.format < FORMAT_VERSION || c->meta.format > level_format(WIRE_LEVEL))
 		return ERR_VERSION;
 	return cursor_done(&cur) ? 0 : ERR_CORRUPT;
 }
@@ -110,7 +110,7 @@ static int format_fill(struct catalog *c, const struct catalog_seed *seed)
 	map->sites = seed->sites;
 	memcpy(map->site, seed->site, seed->sites * sizeof(map->site[0]));
 	c->meta = (struct meta){
-		.format = FORMAT_VERSION,
+		.format = level_format(seed->level ? seed->level : WIRE_LEVEL_OLDEST),
 		.cluster = seed->cluster,
 		.incarnation = 1,
 		.next_file = 1,

@@ -157,6 +157,7 @@ unsigned catalog_touches(struct catalog *c, const struct msg *op,
 	case CHANGE_op_site:
 	case CHANGE_op_forget:
 	case CHANGE_op_identity:
+	case CHANGE_op_level:
 		break;
 	}
 	return t.n;

@@ -1,6 +1,8 @@
 /* `distcloud`: the administrator's command. */
 #include "hint-server/ctl/commands.h"
 
+#include "common/base/program.h"
+
 #include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -324,7 +326,7 @@ static bool parse_options(int argc, char **argv, struct ctl *c, bool *help, enum
 			*help = true;
 			break;
 		case 'V':
-			puts("distcloud " DC_VERSION);
+			printf("distcloud %s (%s)\n", this_release.version, this_release.commit);
 			*code = CTL_OK;
 			return false;
 		default:

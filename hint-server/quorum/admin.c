@@ -211,16 +211,17 @@ static json_t *run_rebalance(void *ctx, const json_t *args, enum status *status)
 }
 
 static const struct admin_verb verbs[] = {
-	{"status", run_status},
-	{"file-show", run_file_show},
-	{"stepdown", run_stepdown},
-	{"drain", run_drain},
-	{"site-add", run_site_add},
-	{"forget", run_forget},
-	{"rebalance", run_rebalance},
-	{"why", run_why},
-	{"rival", run_rival},
-	{"recover", run_recover},
+	{"status", run_status, 0},
+	{"file-show", run_file_show, 0},
+	{"stepdown", run_stepdown, 0},
+	{"drain", run_drain, 0},
+	{"site-add", run_site_add, 0},
+	{"forget", run_forget, 0},
+	{"rebalance", run_rebalance, 0},
+	{"why", run_why, 0},
+	{"rival", run_rival, 0},
+	{"recover", run_recover, 0},
+	{"upgrade-finish", level_run_finish, 0},
 };
 
 /* --- orders --- */
@@ -283,7 +284,7 @@ void admin_recv(struct hint *h, const struct msg *m)
 	o->from = (struct msg){.type = m->type, .src = m->src, .via = m->via, .id = m->id};
 	DL_APPEND(h->orders, o);
 	h->order = o;
-	o->text = admin_answer(verbs, ARRAY_LEN(verbs), h, m, &o->reply);
+	o->text = admin_answer(verbs, ARRAY_LEN(verbs), h, catalog_level(h->catalog), m, &o->reply);
 	h->order = NULL;
 	if (o->entries == 0)
 		order_answer(h, o);

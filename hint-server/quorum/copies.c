@@ -201,8 +201,10 @@ static void finish_install(struct hint *h)
 		rc = catalog_reload(h->catalog);
 	if (rc == 0 && catalog_applied(h->catalog) != index)
 		rc = ERR_CORRUPT;
-	if (rc == 0)
+	if (rc == 0) {
 		hint_take_times(h);
+		level_follow(h);
+	}
 	incoming_drop(h->incoming);
 	h->copies.install.step = INSTALL_NONE;
 	h->committing_bytes = 0;

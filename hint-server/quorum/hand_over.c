@@ -16,7 +16,16 @@ static bool can_lead(const struct hint *h, unsigned i)
 	server_id_t id = h->config.voter[i].id;
 
 	return h->config.voter[i].vote && id != h->config.server && hint_hears(h, i) && !hint_is_new(h, i) &&
-	       voter_match(h->voter, id) + LAG_MAX >= voter_last(h->voter);
+	       voter_match(h->voter, id) + LAG_MAX >= voter_last(h->voter) &&
+	       (!h->retire.until || hint_is_there(h, i));
+}
+
+bool hand_over_possible(const struct hint *h)
+{
+	for (unsigned i = 0; i < h->config.voters; i++)
+		if (can_lead(h, i) && h->voter_room[i] <= ROOM_RESERVE)
+			return true;
+	return false;
 }
 
 static bool is_better(const struct hint *h, unsigned i, unsigned than)

@@ -19,6 +19,11 @@ struct parting {
 	nsec_t until;                    /* ... and this long it waits for another leader */
 };
 
+struct retire {
+	nsec_t until;                    /* it stops then, whoever leads; 0: it was not told to stop */
+	bool transferred;
+};
+
 struct behind {
 	uint64_t term;                   /* of this leadership */
 	uint64_t index;                  /* an entry that was committed */
@@ -29,6 +34,12 @@ struct behind {
 void follow_reset(struct hint *h);                          /* leadership began */
 void follow_count(struct hint *h, const struct msg *m);     /* a request of a session */
 nsec_t follow_tick(struct hint *h, nsec_t now);
+
+/* --- hand_over.c --- */
+bool hand_over_possible(const struct hint *h);              /* a connected voter could take over now */
+
+/* --- retire.c --- */
+nsec_t retire_tick(struct hint *h, nsec_t now);             /* on a leader that was told to stop */
 
 /* --- parting.c --- */
 nsec_t parting_begin(struct hint *h);                       /* when leadership can be handed over */

@@ -160,11 +160,15 @@ static int apply_one(struct hint *h, const struct rlog_entry *e, uint64_t index)
 	h->batch_bytes += e->len;
 	if (e->type != VOTER_COMMAND)
 		return catalog_apply(h->catalog, index, NULL, &h->reply);
-	if (msg_decode_body(e->data, e->len, &op))
-		return ERR_CORRUPT;
+	rc = msg_decode_body(e->data, e->len, &op);
+	if (rc == ERR_VERSION || (rc == 0 && op.level > h->env->levels.known))
+		hint_fail(h, ERR_VERSION, "the cluster has been upgraded: install the new release here");
+	if (rc || h->failed)
+		return rc ? rc : ERR_VERSION;
 	if (op.type == MSG_TYPE_op_shown && !h->leader && h->config.bugs & HINT_BUG_SHOWN_BY_LEADER)
 		return catalog_apply(h->catalog, index, NULL, &h->reply);
 	rc = catalog_apply(h->catalog, index, &op, &h->reply);
+	level_follow(h);
 	if (rc == 0 && h->leader)
 		requests_applied(h, index, &op, &h->reply);
 	return rc;
@@ -348,7 +352,7 @@ void hint_recv(struct hint *h, const struct msg *m)
 {
 	enter(h);
 	relay_learn(h, m);
-	if (!h->failed && h->started && !relay_pass_on(h, m) && voter_running(h->voter))
+	if (!h->failed && h->started && level_admits(h, m) && !relay_pass_on(h, m) && voter_running(h->voter))
 		hint_dispatch(h, m);
 	leave(h);
 }
@@ -379,7 +383,8 @@ nsec_t hint_tick(struct hint *h, nsec_t now)
 		next = MIN(next, orphans_tick(h, now));
 		removed_files_tell(h);
 		next = MIN(next, moves_tick(h, now));
-		next = MIN(next, follow_tick(h, now));
+		(void)level_start_new(h);
+		next = MIN(next, h->retire.until ? retire_tick(h, now) : follow_tick(h, now));
 		next = MIN(next, parting_tick(h, now));
 		next = MIN(next, behind_tick(h, now));
 		next = MIN(next, rivals_tick(h, now));

@@ -64,6 +64,10 @@ enum hint_bug {
 	HINT_BUG_SPARED_ANEW = 1ll << 51, /* P3: a lease that was spared once ends though granted again */
 	HINT_BUG_PLACES_COUNTED = 1ll << 50, /* a listing goes on after as many entries as it had */
 	HINT_BUG_NAMELESS_LEFT = 1ll << 52, /* P1: a core server is drained though an open file needs it */
+	HINT_BUG_LEVEL_SESSIONS = 1ll << 56, /* the level rises although an old server has a live session */
+	HINT_BUG_LEVEL_VOTERS = 1ll << 57, /* ... or although a hint server is old */
+	HINT_BUG_SLOTS_NEWEST = 1ll << 58, /* voters store replies in a form that old ones cannot read */
+	HINT_BUG_STOPS_LEADING = 1ll << 59, /* a leader that is told to stop does not hand over */
 	HINT_BUG_FIRST_ANYWHERE = 1ll << 31, /* P6: the first files are placed before all sites have come */
 };
 
@@ -91,6 +95,7 @@ struct hint_config {
 	unsigned requests_max;         /* waiting at the same time; default 16384 */
 	unsigned holds_max;            /* shared leases of a session; default 393216 */
 	uint64_t log_bytes;            /* of the voter's log file at least; default 64 MiB */
+	uint8_t first_level;           /* for hint_format(); 0: the oldest, as on real servers (level.c) */
 	char snapshot_dir[256];        /* "" : snapshots in memory (simulator) */
 	uint64_t bugs;                  /* enum hint_bug */
 };
@@ -115,7 +120,11 @@ enum hint_greeting hint_greeting(struct hint *h, const struct msg_hello *hello, 
 bool hint_owns(struct hint *h, server_id_t server, uint64_t identity);
 /* A process was refused, since another one with its id is connected. */
 void hint_rival(struct hint *h, const struct msg_hello *hello);
+/* A process was refused, since its release does not know the cluster's level. */
+void hint_too_old(struct hint *h, server_id_t server);
 nsec_t hint_tick(struct hint *h, nsec_t now);
+/* The server is to stop. False while it transfers its leadership, for three seconds at most: ask again. */
+bool hint_retire(struct hint *h);
 
 struct hint_status {
 	bool leader;
@@ -145,10 +154,13 @@ MUST_CHECK enum status hint_rebalance(struct hint *h, bool start);
  * it runs. NOT_EMPTY: not drained yet. NOT_LEADER, and what else op_forget answers. In any case processes
  * that were refused under that id may come again: *pardoned says if there were any. */
 MUST_CHECK enum status hint_forget(struct hint *h, server_id_t server, bool *pardoned);
+/* On the leader: raises the cluster's level to the newest that this server knows, a moment after OK. EXISTS:
+ * it is there. NOT_PERMITTED: *culprit runs an older release. BUSY: it has not been heard. NOT_LEADER. */
+MUST_CHECK enum status hint_raise_level(struct hint *h, server_id_t *culprit);
 void hint_stepdown(struct hint *h);         /* hands leadership to another voter, if there is one */
 /* Cluster status for `distcloud status`; complete only on the leader. A new object:
  * {"health": "healthy" or "degraded: what ...; ...", "leader": id, "term", "commit", "applied",
- *  "map", "margin": how many more voters may fail, "warnings": [text],
+ *  "map", "level", "margin": how many more voters may fail, "warnings": [text],
  *  "refused": [{"id", "addr", "server_addr"}] those that came with the id of a server that ran,
  *  "votes": [{"id", "site", "vote": bool, "heard": bool, "full": bool, "new": its directory is, and
  *            it does not vote yet, "copy": {"done", "total"}: bytes of the catalog that it has got;

@@ -77,6 +77,7 @@ static void recv_chunk(struct hint *h, const struct msg *m)
 static void recv_from_voter(struct hint *h, const struct msg *m)
 {
 	h->heard[voter_number(h, m->src)] = hint_now(h);
+	h->level.voter_knows[voter_number(h, m->src)] = m->knows;
 	switch ((unsigned)m->type) {
 	case MSG_TYPE_raft:
 		voter_recv(h->voter, m);

@@ -6,6 +6,7 @@
 #include "hint-server/quorum/copies.h"
 #include "hint-server/quorum/hand_over.h"
 #include "hint-server/quorum/hint.h"
+#include "hint-server/quorum/level.h"
 #include "hint-server/quorum/mapped.h"
 #include "hint-server/quorum/proof.h"
 #include "hint-server/quorum/read_index.h"
@@ -37,6 +38,7 @@ struct sess {
 	session_id_t id;
 	server_id_t server;
 	uint8_t kind;
+	uint8_t knows;                  /* the newest level that its server speaks; 0: not heard yet */
 	bool ending;                    /* its end is proposed, so it is not answered any more */
 	nsec_t since;                   /* since when this leader knows it */
 	nsec_t deadline;                /* it lapses then */
@@ -122,6 +124,7 @@ struct beat {                           /* a heartbeat that waits for its round 
 	server_id_t from, via;
 	uint64_t id, round, commit;
 	nsec_t arrived, clock_ahead;
+	uint8_t knows;
 	struct msg_heartbeat hb;
 };
 
@@ -231,6 +234,8 @@ struct hint {
 	bool room_short;                /* the last attempt to reserve space failed */
 	struct catalog_reply reply, scratch;
 	struct rivals rivals;
+	struct level level;
+	struct retire retire;
 	struct mapped mapped[MAPPED_MAX];
 	struct route *routes;
 	struct held *held;

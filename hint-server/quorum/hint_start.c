@@ -242,6 +242,7 @@ int hint_format(struct disk *disk, struct kv *kv, const struct hint_config *conf
 		.session_ms = (uint32_t)(c.session_timeout / NSEC_MSEC),
 		.margin_ms = (uint32_t)(c.margin / NSEC_MSEC),
 		.shared_ms = (uint32_t)(c.shared_timeout / NSEC_MSEC),
+		.level = c.first_level,
 	};
 	rc = catalog_format(kv, &seed);
 	if (rc)
@@ -286,13 +287,18 @@ int hint_new(struct hint **out, struct env *env, struct disk *disk, struct kv *k
 	catalog_reply_init(&h->reply);
 	catalog_reply_init(&h->scratch);
 	rc = catalog_open(&h->catalog, kv);
+	if (rc == 0 && catalog_level(h->catalog) > env->levels.known)
+		rc = ERR_VERSION;
 	if (rc) {
-		*why = rc == -ENOENT ? "no catalog here: format it first"
-		                     : "the catalog's store cannot be read";
+		*why = rc == -ENOENT       ? "no catalog here: format it first"
+		       : rc == ERR_VERSION ? "another release has written this catalog: if the cluster has "
+		                             "been upgraded, install the new release here"
+		                           : "the catalog's store cannot be read";
 		hint_free(h);
 		return rc;
 	}
 	hint_take_times(h);
+	level_follow(h);
 	catalog_set_watch(h->catalog, &watch, h);
 	catalog_set_bugs(h->catalog,
 	                 (h->config.bugs & HINT_BUG_NO_SLOTS ? CATALOG_BUG_NO_SLOTS : 0) |
@@ -303,6 +309,7 @@ int hint_new(struct hint **out, struct env *env, struct disk *disk, struct kv *k
 	                 (h->config.bugs & HINT_BUG_ACCEPTS ? CATALOG_BUG_ACCEPTS : 0) |
 	                 (h->config.bugs & HINT_BUG_PLACES_COUNTED ? CATALOG_BUG_PLACES_COUNTED : 0) |
 	                 (h->config.bugs & HINT_BUG_LAST_SESSION ? CATALOG_BUG_LAST_SESSION : 0) |
+	                 (h->config.bugs & HINT_BUG_SLOTS_NEWEST ? CATALOG_BUG_SLOTS_NEWEST : 0) |
 	                 (h->config.bugs & HINT_BUG_GC_STALE ? CATALOG_BUG_UNKNOWN_GONE : 0));
 	h->applied_durable = catalog_applied(h->catalog);
 	h->seed = seed_of(kv);

@@ -222,7 +222,7 @@ static bool inode_leased(struct hint *h, struct request *r, uint64_t ino, struct
 	q.q_inode.ino = ino;
 	if (catalog_query(h->catalog, &q, &h->scratch) || h->scratch.m.r_inode.status != STATUS_OK)
 		return false;
-	*out = (struct msg){.type = MSG_TYPE_r_inode, .r_inode = h->scratch.m.r_inode};
+	*out = (struct msg){.type = MSG_TYPE_r_inode, .level = r->m.level, .r_inode = h->scratch.m.r_inode};
 	grant_inode(h, r, &out->r_inode);
 	if (!out->r_inode.meta)
 		ask_ahead(h, &out->r_inode);
@@ -232,7 +232,7 @@ static bool inode_leased(struct hint *h, struct request *r, uint64_t ino, struct
 static void answer_inodes(struct hint *h, struct request *r)
 {
 	const struct span inos = r->m.q_inodes.inos;
-	struct msg reply = {.type = MSG_TYPE_r_bytes}, one = {.type = MSG_TYPE_r_inode};
+	struct msg reply = {.type = MSG_TYPE_r_bytes}, one = {.type = MSG_TYPE_r_inode, .level = r->m.level};
 	size_t each = 2 + msg_body_bytes(&one);
 	uint32_t n = MIN(inos.len / 8, (uint32_t)Q_INODES_MAX), used = 0;
 	uint8_t *p = mem_new(n * each + 1);

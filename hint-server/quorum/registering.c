@@ -74,7 +74,7 @@ int registering_check(struct hint *h, const struct msg *m)
 
 	if (op->server != m->src)
 		return STATUS_INVALID;
-	if (another_comes(h, op))
+	if (level_start_new(h) || another_comes(h, op))
 		return -EAGAIN;
 	if (said_before(h, op) || other_disk_serves(h, op))
 		return STATUS_BUSY;

@@ -168,6 +168,7 @@ static void hold(struct hint *h, const struct msg *m)
 	w->m.dst = m->dst;
 	w->m.via = m->via;
 	w->m.id = m->id;
+	w->m.knows = m->knows;
 	w->until = hint_now(h) + HELD_FOR;
 	if (m->type == MSG_TYPE_heartbeat)
 		relay_refuse(h, m); /* so that the sender does not blame this server for the missing leader */

@@ -194,7 +194,7 @@ void requests_arrive(struct hint *h, const struct msg *m)
 		relay_reply(h, &refusal, m);
 		return;
 	}
-	if (m->type != MSG_TYPE_op_session && join_earlier(h, m))
+	if (!level_admits(h, m) || (m->type != MSG_TYPE_op_session && join_earlier(h, m)))
 		return;
 	if (!has_place(h, m)) {
 		/* Dropped without an answer, so that it will be repeated. If the sender were told that it was
@@ -396,7 +396,7 @@ static void grant_shared(struct hint *h, struct request *r, const struct catalog
 #define u16(name) l->name = i->fields.name;
 #define u32(name) l->name = i->fields.name;
 #define u64(name) l->name = i->fields.name;
-#define X(kind, name) kind(name)
+#define X(kind, name, ...) kind(name)
 	INODE_FIELDS(X)
 #undef X
 #undef u8
@@ -456,8 +456,12 @@ static void propose(struct hint *h, struct request *r)
 
 struct request *requests_internal(struct hint *h, const struct msg *op)
 {
-	struct request *r = request_new(h, op);
+	struct msg m = *op;
+	struct request *r;
 
+	if (!m.level)
+		m.level = (uint8_t)catalog_level(h->catalog);
+	r = request_new(h, &m);
 	r->internal = true;
 	propose(h, r);
 	return r;

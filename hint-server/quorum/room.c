@@ -154,6 +154,7 @@ bool room_grows(const struct msg *op)
 	case CHANGE_op_site:
 	case CHANGE_op_forget:
 	case CHANGE_op_identity:
+	case CHANGE_op_level:
 		break;
 	}
 	return false;

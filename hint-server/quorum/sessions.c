@@ -200,6 +200,7 @@ static bool judge(struct hint *h, const struct beat *b)
 	}
 	h->dirty |= !s->stats.session; /* requests may wait for this in space_told() */
 	s->stats = b->hb;
+	s->knows = b->knows;
 	s->clock_ahead = b->clock_ahead;
 	if (s->ending || lease_overdue(h, s))
 		return true;
@@ -240,6 +241,7 @@ void beats_arrive(struct hint *h, const struct msg *m)
 	b->id = m->id;
 	b->arrived = hint_now(h);
 	b->hb = m->heartbeat;
+	b->knows = m->knows;
 	b->clock_ahead = clock_ahead(h, m->heartbeat.wall);
 	b->round = read_index_join(&h->reads);
 	b->commit = voter_commit(h->voter);

@@ -397,6 +397,7 @@ json_t *hint_status_json(struct hint *h)
 		warn_of_clocks(h, warnings);
 		add_catalog(h, root, warnings);
 		rivals_warn(h, root, warnings);
+		level_add_status(h, root, warnings);
 		mapped_warn(h, warnings);
 		add_files(h, root);
 		add_moves(h, root);

@@ -41,8 +41,8 @@ static struct span take_span(struct cursor *c)
 #define TAKE_u64(name) m->name = cursor_u64(c);
 #define TAKE_ver(name) m->name = cursor_ver(c);
 #define TAKE_span(name) m->name = take_span(c);
-#define X(kind, name) TAKE_##kind(name)
-#define M(name, number, fields) \
+#define X(kind, name, ...) TAKE_##kind(name)
+#define M(name, number, fields, ...) \
 	static void fill_##name(struct msg_##name *m, struct cursor *c) \
 	{ \
 		(void)m; \
@@ -56,14 +56,14 @@ MSG_LIST(M)
 static void fill(struct msg *m, struct cursor *c)
 {
 	static const enum msg_type types[] = {
-#define M(name, number, fields) MSG_TYPE_##name,
+#define M(name, number, fields, ...) MSG_TYPE_##name,
 		MSG_LIST(M)
 #undef M
 	};
 
 	m->type = types[cursor_u8(c) % ARRAY_LEN(types)];
 	switch (m->type) {
-#define M(name, number, fields) \
+#define M(name, number, fields, ...) \
 	case MSG_TYPE_##name: \
 		fill_##name(&m->name, c); \
 		break;

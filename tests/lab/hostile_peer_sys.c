@@ -94,7 +94,7 @@ static size_t greeting(struct peer *p, uint64_t cluster, uint8_t out[FRAME_MAX])
 	static const uint8_t kinds[] = {SERVER_CORE, SERVER_ACCESS, SERVER_HINT};
 	struct msg m = {.type = MSG_TYPE_hello, .src = STRANGER + (server_id_t)below(p, 20)};
 
-	m.hello = (struct msg_hello){m.src, kinds[below(p, ARRAY_LEN(kinds))], cluster, WIRE_VERSION,
+	m.hello = (struct msg_hello){m.src, kinds[below(p, ARRAY_LEN(kinds))], cluster, WIRE_LEVEL_OLDEST,
 	                             below(p, 1000), below(p, 4), {0}};
 	return encode(&m, out);
 }
@@ -103,7 +103,7 @@ static size_t greeting(struct peer *p, uint64_t cluster, uint8_t out[FRAME_MAX])
 static size_t senseless(struct peer *p, uint8_t out[FRAME_MAX])
 {
 	static const enum msg_type types[] = {
-#define M(name, number, fields) MSG_TYPE_##name,
+#define M(name, number, fields, ...) MSG_TYPE_##name,
 		MSG_LIST(M)
 #undef M
 	};

@@ -82,6 +82,7 @@ static void init_nodes(struct cluster *c)
 static void observe(struct cluster *c, const struct node *from, const struct msg *m)
 {
 	check_fence_sent(c, from, m);
+	check_level_sent(c, from, m);
 	check_wire_sent(c, from, m);
 }
 

@@ -3,6 +3,7 @@
 
 #include "common/topology/map.h"
 #include "tests/sim/check_fence.h"
+#include "tests/sim/check_level.h"
 #include "tests/sim/check_wire.h"
 #include "tests/sim/history.h"
 #include "tests/sim/simnet.h"
@@ -52,6 +53,8 @@ struct shape {
 	unsigned hold_after;        /* files made in a row until a directory is wanted alone; 0: as always */
 	unsigned load_max;          /* names of it that are fetched at a time; 0: as always */
 	nsec_t hold_rest;           /* and when again; 0: as always */
+	bool old_programs;          /* all servers begin with the previous release */
+	bool upgrade;               /* catalogs begin at the oldest level, and an operator raises it */
 	unsigned replica_bugs, store_bugs, nfs_bugs;
 	uint64_t hint_bugs, volume_bugs;
 	unsigned drift_ppm;         /* clock rates differ by up to this */
@@ -65,6 +68,7 @@ struct cluster {
 	struct history hist;
 	struct check_wire wire;
 	struct check_fence fence;
+	struct check_level level;
 	struct node node[NODES_MAX];
 	unsigned nodes;
 	struct map_site site[SITES_MAX];  /* as configured */

@@ -66,8 +66,8 @@ static struct span scramble(struct hostile *h, struct random *r, struct span s)
 #define LOOK_u64(name) remember(h, m->name);
 #define LOOK_ver(name) remember(h, m->name.n);
 #define LOOK_span(name)
-#define X(kind, name) LOOK_##kind(name)
-#define M(name, number, fields) \
+#define X(kind, name, ...) LOOK_##kind(name)
+#define M(name, number, fields, ...) \
 	static void look_##name(struct hostile *h, const struct msg_##name *m) \
 	{ \
 		(void)h; \
@@ -84,10 +84,10 @@ MSG_LIST(M)
 #define TWIST_u64(name) m->name = number(h, r, m->name)
 #define TWIST_ver(name) m->name = (struct version){number(h, r, m->name.epoch), number(h, r, m->name.n)}
 #define TWIST_span(name) m->name = scramble(h, r, m->name)
-#define X(kind, name) \
+#define X(kind, name, ...) \
 	if (random_chance(r, per_mille)) \
 		TWIST_##kind(name);
-#define M(name, number_, fields) \
+#define M(name, number_, fields, ...) \
 	static void twist_##name(struct hostile *h, struct random *r, unsigned per_mille, \
 	                         struct msg_##name *m) \
 	{ \
@@ -104,7 +104,7 @@ MSG_LIST(M)
 void hostile_look(struct hostile *h, const struct msg *m)
 {
 	switch (m->type) {
-#define M(name, number, fields) \
+#define M(name, number, fields, ...) \
 	case MSG_TYPE_##name: \
 		look_##name(h, &m->name); \
 		break;
@@ -121,7 +121,7 @@ static void twist_fields(struct hostile *h, struct random *r, struct msg *m)
 	unsigned per_mille = how_much[random_below(r, ARRAY_LEN(how_much))];
 
 	switch (m->type) {
-#define M(name, number, fields) \
+#define M(name, number, fields, ...) \
 	case MSG_TYPE_##name: \
 		twist_##name(h, r, per_mille, &m->name); \
 		break;
@@ -135,7 +135,7 @@ static void twist_fields(struct hostile *h, struct random *r, struct msg *m)
 void hostile_twist(struct hostile *h, struct random *r, struct msg *m)
 {
 	static const enum msg_type types[] = {
-#define M(name, number, fields) MSG_TYPE_##name,
+#define M(name, number, fields, ...) MSG_TYPE_##name,
 		MSG_LIST(M)
 #undef M
 	};

@@ -158,7 +158,8 @@ void node_init(struct node *n, struct cluster *c, server_id_t id, enum server_ki
 	struct world *w = &c->w;
 
 	memset(n, 0, sizeof(*n));
-	n->env = (struct env){env_now, env_wall, env_send, env_random};
+	n->env = (struct env){env_now, env_wall, env_send, env_random, {0}};
+	n->installed = c->shape.old_programs ? WIRE_LEVEL_OLDEST : WIRE_LEVEL;
 	n->c = c;
 	n->index = c->nodes++;
 	n->id = id;
@@ -199,6 +200,7 @@ void node_start(struct node *n)
 		return;
 	n->alive = true;
 	n->life++;
+	n->env.levels = levels_at_start(n->installed);
 	n->tick_at = NSEC_NEVER;
 	n->tick_seq++;
 	n->serving = false;

@@ -30,6 +30,7 @@ struct node {
 	enum server_kind kind;
 	uint16_t site;
 	char addr[64];
+	uint8_t installed;         /* the level of the program that its next start runs */
 	bool alive;
 	bool serving;              /* core: the store is open */
 	bool blank;                /* its disk is to be formatted at the next start */

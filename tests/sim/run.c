@@ -12,6 +12,7 @@
 #include "tests/sim/faults.h"
 #include "tests/sim/mover.h"
 #include "tests/sim/scenario.h"
+#include "tests/sim/upgrader.h"
 
 #define START_MAX (20 * NSEC_SEC)
 #define CALM_DOWN_MAX (30 * NSEC_SEC)
@@ -68,6 +69,10 @@ void run_shape(struct shape *s, const struct run_options *o)
 	        .wan_ms_max = 1 + (unsigned)random_below(&r, 50),
 	};
 	s->long_names &= s->lists;
+	s->upgrade = o->upgrade;
+	s->old_programs = !o->hostile && (o->upgrade ? o->seed % 7 != 0 : o->seed % 11 % 3 == 2);
+	if (s->upgrade && !o->until)
+		s->faults_for += 6 * NSEC_SEC;
 	if (random_chance(&r, 100)) {
 		s->disk_left = (64 + random_below(&r, 600)) << 10;
 		s->full_sites = random_chance(&r, 500) ? UINT32_MAX : (unsigned)random_u64(&r);
@@ -241,15 +246,16 @@ static void random_run(struct cluster *c)
 	if (!run_until_made(c))
 		return;
 	c->calm = classes == 0 && !c->shape.lone_writers && c->shape.drift_ppm == 0 &&
-	          c->shape.full_sites == 0;
+	          c->shape.full_sites == 0 && !c->shape.upgrade;
 	start_clients(c);
 	faults_start(&f, c, classes);
 	mover_start(c);
+	upgrader_start(c);
 	world_run(&c->w, c->w.now + c->shape.faults_for);
 	if (c->w.failed)
 		return;
 	faults_heal(&f);
-	if (run_heal(c) && run_converge(c))
+	if (upgrader_finish(c) && run_heal(c) && run_converge(c))
 		run_go_on(c);
 }
 

@@ -22,6 +22,7 @@ static const char usage[] =
         "  --bug NAME    plants a bug (see --list): a run is then expected to fail\n"
         "  --nfs         every other client of data reaches its server by NFS\n"
         "  --lists       every run lists directories, not only three in ten\n"
+        "  --upgrade     servers get the new release one by one, and the level is raised\n"
         "  --hostile     peers send senseless messages: nothing may crash, nothing else is checked\n"
         "  --twice       runs the seed twice: the replay must be exact\n";
 
@@ -86,7 +87,7 @@ static void parse_seeds(struct command *cmd, const char *text)
 
 enum { OPT_SEED = 1, OPT_SEEDS, OPT_SOAK, OPT_SCENARIO, OPT_SITES, OPT_UNTIL, OPT_BUG, OPT_TRACE,
        OPT_JOBS, OPT_LIST, OPT_BUGS, OPT_TWICE, OPT_SCENARIOS, OPT_KEPT, OPT_HOSTILE, OPT_NFS,
-       OPT_LISTS, OPT_HELP };
+       OPT_LISTS, OPT_UPGRADE, OPT_HELP };
 
 static const struct option options[] = {
         {"seed", required_argument, NULL, OPT_SEED},
@@ -106,6 +107,7 @@ static const struct option options[] = {
         {"hostile", no_argument, NULL, OPT_HOSTILE},
         {"nfs", no_argument, NULL, OPT_NFS},
         {"lists", no_argument, NULL, OPT_LISTS},
+        {"upgrade", no_argument, NULL, OPT_UPGRADE},
         {"help", no_argument, NULL, OPT_HELP},
         {NULL, 0, NULL, 0},
 };
@@ -138,6 +140,9 @@ static void parse_one(struct command *cmd, int opt)
 		break;
 	case OPT_LISTS:
 		r->lists = true;
+		break;
+	case OPT_UPGRADE:
+		r->upgrade = true;
 		break;
 	case OPT_SITES:
 		r->sites = parse_number(optarg);

@@ -62,6 +62,8 @@ static void deliver(struct node *n, struct node_event *ev)
 	if (rc < 0) {
 		CHECK(p->corrupt); /* what we encoded decodes, and nobody wrote into a sent buffer */
 		s->lost++;
+	} else if (m.level > n->env.levels.known) { /* its program cannot read that */
+		s->lost++;
 	} else {
 		CHECK(!p->corrupt);
 		m.via = p->from->id; /* as common/net has it: answers go back the way the question came */
@@ -192,6 +194,7 @@ int simnet_send(struct simnet *s, struct node *from, const struct msg *given)
 
 	if (m.src == 0)
 		m.src = from->id;
+	levels_stamp(&from->env.levels, from->id, &m);
 	if (!to || to == from || !s->pair[from->index][to->index].up)
 		return -ENOTCONN;
 	p = &s->pair[from->index][to->index];

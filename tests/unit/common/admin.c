@@ -16,7 +16,8 @@ static json_t *run_double(void *ctx, const json_t *args, enum status *status)
 	return o;
 }
 
-static const struct admin_verb verbs[] = {{"double", run_double}, {"other", run_double}};
+static const struct admin_verb verbs[] = {{"double", run_double, 0}, {"other", run_double, 26}};
+static unsigned level = 25;
 
 static char *answer(const char *verb, const char *json, enum status *status)
 {
@@ -26,7 +27,7 @@ static char *answer(const char *verb, const char *json, enum status *status)
 
 	m.admin.verb = (struct span){(const uint8_t *)verb, (uint32_t)strlen(verb)};
 	m.admin.json = (struct span){(const uint8_t *)json, (uint32_t)strlen(json)};
-	text = admin_answer(verbs, ARRAY_LEN(verbs), &factor, &m, &reply);
+	text = admin_answer(verbs, ARRAY_LEN(verbs), &factor, level, &m, &reply);
 	cr_assert_eq(reply.type, MSG_TYPE_admin_reply);
 	cr_assert_eq(reply.admin_reply.json.p, (const uint8_t *)text);
 	cr_assert_eq(reply.admin_reply.json.len, strlen(text));
@@ -64,6 +65,15 @@ Test(admin, refuses_what_it_does_not_know_and_says_what_it_does)
 {
 	expect("doub", "", STATUS_INVALID, "{\"error\":\"this server knows the verbs double, other\"}");
 	expect("", "", STATUS_INVALID, "{\"error\":\"this server knows the verbs double, other\"}");
+}
+
+Test(admin, a_verb_of_a_later_level_says_what_to_do)
+{
+	expect("other", "{\"n\":1}", STATUS_NOT_PERMITTED,
+	       "{\"error\":\"this needs level 26 (distcloud 0.2.0), and the cluster is at level 25: finish the "
+	       "upgrade first; distcloud upgrade says what to do next\"}");
+	level = 26;
+	expect("other", "{\"n\":1}", STATUS_OK, "{\"n\":2}");
 }
 
 Test(admin, lives_with_arguments_that_are_none)

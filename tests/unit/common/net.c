@@ -116,7 +116,7 @@ static unsigned take_dialed(int listener, int *fd)
 {
 	struct msg m = {
 		.type = MSG_TYPE_hello_ok, .src = 55, .dst = 21,
-		.hello = {55, SERVER_CORE, CLUSTER, WIRE_VERSION, 1, 0, {0}},
+		.hello = {55, SERVER_CORE, CLUSTER, WIRE_LEVEL_OLDEST, 1, 0, {0}},
 	};
 	struct tcp_info info;
 	socklen_t len = sizeof(info);

@@ -96,7 +96,7 @@ Test(net, who_is_refused_learns_why)
 Test(net, another_wire_version_is_refused)
 {
 	struct msg m = {.type = MSG_TYPE_hello, .src = 55,
-	                .hello = {55, SERVER_CORE, CLUSTER, WIRE_VERSION + 1, 1, 0, {0}}};
+	                .hello = {55, SERVER_CORE, CLUSTER, WIRE_LEVEL_OLDEST + 1, 1, 0, {0}}};
 	uint8_t buf[256], back[4096];
 	struct frame_info info;
 	size_t len = msg_head_bytes(&m);
@@ -105,7 +105,7 @@ Test(net, another_wire_version_is_refused)
 
 	start(&b, 21);
 	msg_encode(&m, buf);
-	put_u16le(buf + 4, WIRE_VERSION + 1);
+	put_u16le(buf + 4, WIRE_LEVEL + 1);
 	put_u32le(buf + WIRE_HEADER_BYTES - 4, XXH32(buf, WIRE_HEADER_BYTES - 4, 0));
 	cr_assert_eq(msg_decode_header(buf, &info), ERR_VERSION);
 	fd = raw_connect(b.addr);
@@ -163,7 +163,7 @@ Test(net, a_new_process_replaces_the_old_connection_when_that_is_dead)
 {
 	struct net_config config = config_of(21);
 	struct msg m = {.type = MSG_TYPE_hello, .src = 55,
-	                .hello = {55, SERVER_CORE, CLUSTER, WIRE_VERSION, 1, 0, {0}}};
+	                .hello = {55, SERVER_CORE, CLUSTER, WIRE_LEVEL_OLDEST, 1, 0, {0}}};
 	size_t got = 0;
 	int old, new = -1, second;
 
@@ -212,7 +212,7 @@ Test(net, the_owner_of_an_id_replaces_a_living_process)
 	struct net_config config = config_of(21);
 	struct net_ops owned = node_ops;
 	struct msg m = {.type = MSG_TYPE_hello, .src = 55,
-	                .hello = {55, SERVER_CORE, CLUSTER, WIRE_VERSION, 1, 8, {0}}};
+	                .hello = {55, SERVER_CORE, CLUSTER, WIRE_LEVEL_OLDEST, 1, 8, {0}}};
 	size_t got = 0;
 	int other, own, late;
 

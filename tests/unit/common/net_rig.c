@@ -229,7 +229,7 @@ void raw_hello(int fd, server_id_t id, uint64_t cluster)
 	struct msg m = {
 		.type = MSG_TYPE_hello,
 		.src = id,
-		.hello = {id, SERVER_CORE, cluster, WIRE_VERSION, 1, 0, {0}},
+		.hello = {id, SERVER_CORE, cluster, WIRE_LEVEL_OLDEST, 1, 0, {0}},
 	};
 
 	raw_send(fd, &m);

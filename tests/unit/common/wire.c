@@ -6,6 +6,7 @@
 #include "common/base/random.h"
 
 #include <criterion/criterion.h>
+#include <stdio.h>
 #include <xxhash.h>
 
 /* Fills every field of a message with random values, by the one description in msg.h. */
@@ -17,8 +18,8 @@ static uint8_t noise[4096];
 #define FILL_u64(name) m->name = random_u64(r);
 #define FILL_ver(name) m->name = (struct version){random_u64(r), random_u64(r)};
 #define FILL_span(name) m->name = (struct span){noise, (uint32_t)random_below(r, 64)};
-#define X(kind, name) FILL_##kind(name)
-#define M(name, number, fields) \
+#define X(kind, name, ...) FILL_##kind(name)
+#define M(name, number, fields, ...) \
 	static void fill_##name(struct msg_##name *m, struct random *r) \
 	{ \
 		(void)m; \
@@ -38,8 +39,8 @@ MSG_LIST(M)
 	cr_expect_eq(a->name.len, b->name.len); \
 	if (a->name.len > 0) \
 		cr_expect_arr_eq(a->name.p, b->name.p, a->name.len);
-#define X(kind, name) SAME_##kind(name)
-#define M(name, number, fields) \
+#define X(kind, name, ...) SAME_##kind(name)
+#define M(name, number, fields, ...) \
 	static void same_##name(const struct msg_##name *a, const struct msg_##name *b) \
 	{ \
 		(void)a; \
@@ -51,7 +52,7 @@ MSG_LIST(M)
 #undef X
 
 static const enum msg_type types[] = {
-#define M(name, number, fields) MSG_TYPE_##name,
+#define M(name, number, fields, ...) MSG_TYPE_##name,
 	MSG_LIST(M)
 #undef M
 };
@@ -60,7 +61,7 @@ static void fill(struct msg *m, enum msg_type type, struct random *r)
 {
 	*m = (struct msg){.type = type, .src = 1, .dst = 2, .id = random_u64(r)};
 	switch (type) {
-#define M(name, number, fields) \
+#define M(name, number, fields, ...) \
 	case MSG_TYPE_##name: \
 		fill_##name(&m->name, r); \
 		break;
@@ -78,7 +79,7 @@ static void same(const struct msg *a, const struct msg *b)
 	cr_assert_eq(a->dst, b->dst);
 	cr_assert_eq(a->id, b->id);
 	switch (a->type) {
-#define M(name, number, fields) \
+#define M(name, number, fields, ...) \
 	case MSG_TYPE_##name: \
 		same_##name(&a->name, &b->name); \
 		break;
@@ -217,19 +218,59 @@ Test(rank, puts_closed_before_version)
 	cr_assert_eq(rank_cmp(later, (struct rank){2, {2, 1}}), 0);
 }
 
-/* Servers of two versions understand each other while they speak the same wire version; hint servers keep the
- * changes that begin with op_ in their logs, and read them again after an upgrade. */
-#define X(kind, name) #kind " " #name ";"
-#define M(name, number, fields) #name "=" #number "{" fields(X) "}"
-static const char layout[] = MSG_LIST(M);
+/* Names, numbers and kinds of all that a level has. */
+static uint64_t layout_hash(int level)
+{
+	static char text[32768];
+	size_t len = 0;
+
+#define SAY(words, ...) \
+	if (level >= __VA_ARGS__ + 0) \
+		len += (size_t)snprintf(text + len, sizeof(text) - len, "%s", words);
+#define X(kind, name, ...) SAY(#kind " " #name ";", __VA_ARGS__)
+#define M(name, number, fields, ...) \
+	if (level >= __VA_ARGS__ + 0) { \
+		SAY(#name "=" #number "{") fields(X) SAY("}") \
+	}
+	MSG_LIST(M)
 #undef M
 #undef X
+	return hash64(text, len + 1);
+}
 
-Test(wire, the_layout_is_that_of_its_version)
+/* A released level never changes: its servers run beside today's, and logs keep its entries. */
+Test(wire, a_released_level_keeps_its_layout)
 {
-	const uint64_t hash = hash64(layout, sizeof(layout));
+	cr_assert_eq(layout_hash(25), UINT64_C(0xbde517c17b50a9b2),
+	             "messages of level 25 have changed: give what is new the level WIRE_LEVEL in msg.h");
+}
 
-	cr_assert_eq(WIRE_VERSION, 25, "write the new layout's hash here");
-	cr_assert_eq(hash, UINT64_C(0xbde517c17b50a9b2), "messages have changed, hash %#lx: raise "
-	             "WIRE_VERSION; add an op_ instead of changing one", hash);
+Test(wire, a_message_is_unknown_below_its_level)
+{
+	struct msg m = {.type = MSG_TYPE_op_level, .level = 26}, back;
+	uint8_t body[64];
+
+	msg_encode_body(&m, body);
+	cr_assert_eq(msg_decode_body(body, msg_body_bytes(&m), &back), 0);
+	cr_assert_eq(back.level, 26);
+	body[1] = 0;
+	cr_assert_eq(msg_decode_body(body, msg_body_bytes(&m), &back), ERR_CORRUPT);
+	body[1] = WIRE_LEVEL + 1;
+	cr_assert_eq(msg_decode_body(body, msg_body_bytes(&m), &back), ERR_VERSION);
+}
+
+Test(levels, stamp_own_messages_and_leave_relayed_ones)
+{
+	struct levels l = levels_at_start(WIRE_LEVEL);
+	struct msg own = {.src = 1, .level = WIRE_LEVEL}, relayed = {.src = 2, .level = 25, .knows = 25};
+
+	levels_stamp(&l, 1, &own);
+	cr_assert(own.level == WIRE_LEVEL_OLDEST && own.knows == WIRE_LEVEL);
+	levels_learn(&l, WIRE_LEVEL + 1);
+	cr_assert_eq(l.cluster, WIRE_LEVEL_OLDEST);
+	levels_learn(&l, WIRE_LEVEL);
+	levels_learn(&l, WIRE_LEVEL_OLDEST);
+	levels_stamp(&l, 1, &own);
+	levels_stamp(&l, 1, &relayed);
+	cr_assert(own.level == WIRE_LEVEL && relayed.level == 25 && relayed.knows == 25);
 }

@@ -205,6 +205,7 @@ static int env_send(struct env *env, const struct msg *m)
 
 	if (!out.src)
 		out.src = id;
+	levels_stamp(&env->levels, id, &out);
 	return transmit(g, id, &out);
 }
 
@@ -272,6 +273,7 @@ void rig_init(struct rig *g, unsigned hints, unsigned clients, uint64_t seed)
 	g->config.site[0].id = 1;
 	snprintf(g->config.site[0].name, sizeof(g->config.site[0].name), "nara");
 	g->config.log_bytes = 1 << 20;
+	g->config.first_level = WIRE_LEVEL;
 	for (unsigned i = 0; i < hints; i++) {
 		g->config.voter[i].id = i + 1;
 		g->config.voter[i].vote = true;
@@ -282,7 +284,7 @@ void rig_init(struct rig *g, unsigned hints, unsigned clients, uint64_t seed)
 
 		n->rig = g;
 		n->id = i + 1;
-		n->env = (struct env){env_now, env_wall, env_send, env_random};
+		n->env = (struct env){env_now, env_wall, env_send, env_random, levels_at_start(WIRE_LEVEL)};
 		n->disk = sim_disk_new(seed * 31 + i, 64 << 20, &disk_env);
 		sim_kv_init(&n->kv, seed * 37 + i, &disk_env);
 		g->config.server = n->id;

@@ -51,7 +51,7 @@ static struct span some_span(void)
 #define SOME_u64 some_u64()
 #define SOME_ver (struct version){some_u64() % 6, some_u64() % 6}
 #define SOME_span some_span()
-#define X(kind, name) m->name = SOME_##kind;
+#define X(kind, name, ...) m->name = SOME_##kind;
 #define FILLER(name, fields) \
 	static void fill_##name(struct msg_##name *m) \
 	{ \

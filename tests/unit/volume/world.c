@@ -151,7 +151,7 @@ static void leader_lease(const struct msg *m, struct msg *reply)
 	say("%s mode=%u", msg_type_name(m->type), m->type == MSG_TYPE_op_lease ? m->op_lease.mode : 0u);
 	reply->type = MSG_TYPE_r_lease;
 	put_inode(&inode);
-#define X(kind, name) r->name = inode.name;
+#define X(kind, name, ...) r->name = inode.name;
 	INODE_FIELDS(X)
 #undef X
 	r->told = w.told_before;
@@ -636,7 +636,7 @@ void world_up_in(uint16_t second_site)
 
 	memset(&w, 0, sizeof(w));
 	mades = 0;
-	w.env = (struct env){env_now, env_wall, env_send, env_random};
+	w.env = (struct env){env_now, env_wall, env_send, env_random, levels_at_start(WIRE_LEVEL)};
 	w.now = NSEC_SEC;
 	w.wall = 1000;
 	w.given = 5;

@@ -1,0 +1,32 @@
+/* The cluster's level (common/wire/level.h). It is stored as the catalog's format version, so a program that
+ * does not know the level refuses the directory. */
+#include "hint-server/catalog/internal.h"
+
+unsigned catalog_level(const struct catalog *c)
+{
+	return c->meta.format - FORMAT_VERSION + WIRE_LEVEL_OLDEST;
+}
+
+uint32_t level_format(unsigned level)
+{
+	return level - WIRE_LEVEL_OLDEST + FORMAT_VERSION;
+}
+
+bool catalog_is_unused(const struct catalog *c)
+{
+	return c->meta.incarnation == 1 && c->meta.next_session == 1;
+}
+
+/* The entry has the form of the level that it asks for: a voter that does not know that level cannot read
+ * it, and stops. */
+enum status op_level(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
+{
+	(void)reply;
+	if (m->op_level.level != m->level)
+		return STATUS_INVALID;
+	if (m->op_level.level <= catalog_level(c))
+		return STATUS_EXISTS;
+	c->meta.format = level_format(m->op_level.level);
+	meta_changed(c);
+	return STATUS_OK;
+}
