@@ -2,6 +2,9 @@
 #include "hint-server/ctl/commands.h"
 
 #include "common/base/clock.h"
+#include "common/wire/level.h"
+
+#include <stdio.h>
 
 #define ANSWERS_WITHIN (2 * NSEC_SEC)
 #define CONNECTED_WITHIN (500 * NSEC_MSEC)
@@ -64,22 +67,53 @@ void ctl_ask_all(struct ctl *c, const json_t *servers, const char *kind, const c
 	}
 }
 
-static void add_old(struct ctl *c, const json_t *server, json_t *answer, void *ctx)
+static void add_release(struct ctl *c, const json_t *server, json_t *answer, void *ctx)
 {
+	static const char *const keys[] = {"version", "commit", "level_known", "old_program", "up_seconds"};
+	json_t *status = ctx, *s;
+	size_t i;
+
 	(void)c;
+	json_array_foreach(json_object_get(status, "servers"), i, s) {
+		if (s != server || !answer)
+			continue;
+		json_object_set_new(s, "level_known", json_integer(WIRE_LEVEL_OLDEST)); /* 0.1.0 does not say */
+		for (unsigned k = 0; k < ARRAY_LEN(keys); k++)
+			if (json_object_get(answer, keys[k]))
+				json_object_set(s, keys[k], json_object_get(answer, keys[k]));
+	}
 	if (json_is_true(json_object_get(answer, "old_program")))
-		json_array_append_new(ctx, json_integer((json_int_t)ctl_number(server, "id")));
+		json_array_append(json_object_get(status, "old_programs"), json_object_get(server, "id"));
 }
 
-void ctl_add_old_programs(struct ctl *c, json_t *status)
+void ctl_add_releases(struct ctl *c, json_t *status)
 {
-	json_t *list = json_array(), *up = json_array(), *s;
+	json_t *running = json_array(), *s;
 	size_t i;
 
 	json_array_foreach(json_object_get(status, "servers"), i, s)
-		if (strcmp(ctl_text(s, "state"), "up") == 0)
-			json_array_append(up, s);
-	ctl_ask_all(c, up, NULL, "stats", NULL, add_old, list);
-	json_object_set_new(status, "old_programs", list);
-	json_decref(up);
+		if (ctl_server_runs(s))
+			json_array_append(running, s);
+	json_object_set_new(status, "old_programs", json_array());
+	if (!json_object_get(status, "level"))
+		json_object_set_new(status, "level", json_integer(WIRE_LEVEL_OLDEST));
+	ctl_ask_all(c, running, NULL, "stats", NULL, add_release, status);
+	json_decref(running);
+}
+
+bool ctl_server_runs(const json_t *server)
+{
+	const char *state = ctl_text(server, "state");
+
+	return strcmp(state, "up") == 0 || strcmp(state, "draining") == 0 ||
+	       (strcmp(state, "drained") == 0 && ctl_number(server, "total") > 0);
+}
+
+const char *ctl_release_text(const json_t *server)
+{
+	static char text[80];
+	const char *version = ctl_text(server, "version"), *commit = ctl_text(server, "commit");
+
+	snprintf(text, sizeof(text), *commit ? "%.30s (%.30s)" : "%.30s", *version ? version : "?", commit);
+	return text;
 }

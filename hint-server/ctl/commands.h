@@ -19,6 +19,7 @@ struct ctl {
 	nsec_t timeout;      /* how long to look for a leader */
 	bool json;
 	bool accept_loss;    /* file recover */
+	bool finish;         /* upgrade */
 };
 
 enum ctl_exit ctl_status(struct ctl *c);
@@ -28,8 +29,16 @@ enum ctl_exit ctl_why(struct ctl *c, const char *path);
 /* Adds "bad_pages": [{"server", "ino", "block", "page", "path"}], which core servers found and nobody has
  * repaired yet, at most 100 of each. */
 void ctl_add_bad_pages(struct ctl *c, json_t *status);
-/* Adds "old_programs": ids of the servers whose program was replaced since they started. */
-void ctl_add_old_programs(struct ctl *c, json_t *status);
+/* Asks every server that runs, and adds to its entry "version", "commit", "level_known", "old_program" and
+ * "up_seconds"; and to the status "old_programs": ids of those whose program was replaced meanwhile. */
+void ctl_add_releases(struct ctl *c, json_t *status);
+bool ctl_server_runs(const json_t *server);          /* by its entry in the status */
+const char *ctl_release_text(const json_t *server);  /* "0.2.0 (1a2b3c4)", until the next call */
+/* Shows who runs which release and what to do next; with c->finish raises the cluster's level. */
+enum ctl_exit ctl_upgrade(struct ctl *c);
+enum ctl_exit ctl_ok_to_stop(struct ctl *c, const char *id);
+/* Whether that entry of the status' servers may be stopped now. *why is a sentence; mem_free() it. */
+bool ctl_may_stop(const json_t *status, const json_t *server, char **why);
 enum ctl_exit ctl_site_list(struct ctl *c);
 /* Adds a site of the configuration to a cluster that was formatted without it. */
 enum ctl_exit ctl_site_add(struct ctl *c, const char *name);

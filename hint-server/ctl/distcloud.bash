@@ -15,7 +15,7 @@ _distcloud() {
 		return
 		;;
 	drill\ ,*) words=$(distcloud drill --help | sed -n 's/.* distcloud drill \([a-z]*\) .*/\1/p') ;;
-	*) words=$(distcloud --help | sed -n "s/^  $command\([a-z]*\) .*/\1/p") ;;
+	*) words=$(distcloud --help | sed -n "s/^  $command\([a-z-]*\) .*/\1/p") ;;
 	esac
 	[[ $word != -* ]] || words=$(distcloud --help | grep -o -- '--[a-z-]*')
 	mapfile -t COMPREPLY < <(compgen -W "$words" -- "$word")

@@ -31,6 +31,15 @@ static const char *verdict(const struct outcome *o)
 	}
 }
 
+/* All hint servers refuse this command, so asking again is useless. */
+static bool all_refuse(const struct outcome *outcome, unsigned n)
+{
+	for (unsigned i = 0; i < n; i++)
+		if (outcome[i].rc != -EPERM)
+			return false;
+	return true;
+}
+
 static void say_nobody(const struct ctl *c, const struct outcome *outcome)
 {
 	const struct config *config = c->config;
@@ -43,18 +52,11 @@ static void say_nobody(const struct ctl *c, const struct outcome *outcome)
 	for (unsigned i = 0; i < config->hints; i++)
 		fprintf(stderr, "  hint server %" PRIu32 " at %s: %s\n", config->hint[i].id,
 		        config->hint[i].addr, verdict(&outcome[i]));
+	if (all_refuse(outcome, config->hints))
+		return;
 	fprintf(stderr, "%u of %u votes must run and reach each other; start the missing servers, their "
 	        "logs say more. One with a new directory votes only once it has met all others, or a leader: "
 	        "format none while there is no leader\n", votes / 2 + 1, votes);
-}
-
-/* All hint servers refuse this command, so asking again is useless. */
-static bool all_refuse(const struct outcome *outcome, unsigned n)
-{
-	for (unsigned i = 0; i < n; i++)
-		if (outcome[i].rc != -EPERM)
-			return false;
-	return true;
 }
 
 /* The next server in turn. As long as others may still connect, only connected ones are asked. */
@@ -70,6 +72,17 @@ static unsigned next_of(struct ctl *c, unsigned i, nsec_t until)
 			return i;
 		ask_pause(c->ask, PAUSE_FOR_CONNECTIONS);
 	}
+}
+
+/* A leader of an older release lists the verbs that it has, which helps nobody. */
+static void explain_unknown_verb(json_t *reply)
+{
+	static const char head[] = "this server knows the verbs";
+
+	if (strncmp(ctl_text(reply, "error"), head, sizeof(head) - 1) == 0)
+		json_object_set_new(reply, "error",
+		                    json_string("the leading hint server runs an older release, which lacks "
+		                                "this command; distcloud upgrade says what to do next"));
 }
 
 /* All hint servers are asked again and again, since a leader may just have died. All are connected to at
@@ -95,6 +108,8 @@ int ctl_ask_leader(struct ctl *c, const char *verb, json_t *args, json_t **reply
 		h = &c->config->hint[i];
 		rc = ask(c->ask, h->id, h->addr, SERVER_LEADER, verb, args,
 		            MAX(MIN(left, ANSWER_WITHIN), 50 * NSEC_MSEC), reply);
+		if (rc == -EREMOTEIO)
+			explain_unknown_verb(*reply);
 		if (rc == 0 || rc == -EREMOTEIO)
 			return rc;
 		/* A server cut short by our own timeout keeps its earlier result. */

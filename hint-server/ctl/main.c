@@ -22,6 +22,7 @@ static const char usage_text[] =
 	"  site remove NAME   move all replicas out of a site, for good (undone by: site restore NAME)\n"
 	"  server list        servers and their state\n"
 	"  server show ID     one server's counters: loop, connections, buffers, log, its work\n"
+	"  server ok-to-stop ID  whether that server can be stopped now without harm\n"
 	"  server drain ID    move all replicas off a core server (undone by: server undrain ID)\n"
 	"  server forget ID   stop listing a server that was taken away for good\n"
 	"  rebalance status   how many files still move to new core servers, and how long that takes\n"
@@ -29,6 +30,7 @@ static const char usage_text[] =
 	"  rebalance stop     leave them where they are, until rebalance start\n"
 	"  scrub              verify every stored page on every core server, in the background\n"
 	"  scrub status       how far that is, what it found and what waits for repair\n"
+	"  upgrade            who runs which release, and what to restart next; --finish ends the upgrade\n"
 	"  drill ...          rehearse disasters with real servers in networks of their own\n"
 	"  check [CONFIG]     what a configuration file says, and everything that is wrong with it\n"
 	"  format [SERVER]    make the directories of this machine's new servers, or of one (also: init)\n"
@@ -43,8 +45,8 @@ static const char options_text[] =
 	"  -h, --help         print this\n"
 	"  -V, --version      print the version\n"
 	"\n"
-	"exit codes: 0 all is well, 1 it works but needs attention (status, scrub, why, file recover, check),\n"
-	"2 failed, 64 wrong usage\n";
+	"exit codes: 0 all is well, 1 it works but needs attention (status, scrub, why, file recover, check)\n"
+	"or is not safe now (server ok-to-stop, upgrade), 2 failed, 64 wrong usage\n";
 
 struct command {
 	const char *word[2];
@@ -101,6 +103,12 @@ static enum ctl_exit run_scrub_status(struct ctl *c, const char *argument)
 	return ctl_scrub_status(c);
 }
 
+static enum ctl_exit run_upgrade(struct ctl *c, const char *argument)
+{
+	(void)argument;
+	return ctl_upgrade(c);
+}
+
 static enum ctl_exit run_check(struct ctl *c, const char *argument)
 {
 	return ctl_check(argument ? argument : c->config_path);
@@ -149,6 +157,11 @@ static const struct command commands[] = {
 	{{"server", "show"}, 2, 1, ctl_server_show,
 	 "usage: distcloud server show ID\n\n"
 	 "Shows one server's counters since its start. Hint servers answer without a leader.\n"},
+	{{"upgrade", NULL}, 1, 0, run_upgrade,
+	 "usage: distcloud upgrade [--finish]\n\n"
+	 "Shows the cluster's level, which release each server runs, the next step of an upgrade, and whether\n"
+	 "it is safe now; exit code 1 if it is not. It restarts nothing. --finish raises the level once every\n"
+	 "server runs the new release; no server can go back afterwards. See upgrade.md in the manual.\n"},
 	{{"server", "drain"}, 2, 1, ctl_server_drain,
 	 "usage: distcloud server drain ID\n\n"
 	 "Takes a core server out of use while clients go on. New files are placed elsewhere. Its replicas\n"
@@ -167,6 +180,11 @@ static const struct command commands[] = {
 	 "drained. It is refused while the server runs. A server that is started again is listed again.\n"
 	 "\n"
 	 "It also lifts the ban on others that were started with this number while the server ran.\n"},
+	{{"server", "ok-to-stop"}, 2, 1, ctl_ok_to_stop,
+	 "usage: distcloud server ok-to-stop ID\n\n"
+	 "Says whether a server can be stopped now. Exit code 1 if the others could not make up for it,\n"
+	 "though they will once the named problem is gone. Where a stop can never be harmless, as with an\n"
+	 "access server or the only vote, the exit code is 0 and the sentence says what will wait.\n"},
 	{{"site", "add"}, 2, 1, ctl_site_add,
 	 "usage: distcloud site add NAME\n\n"
 	 "Adds a site that the cluster was not formatted with, as its section [site NAME] in the\n"
@@ -300,7 +318,8 @@ static bool parse_options(int argc, char **argv, struct ctl *c, bool *help, enum
 	static const struct option options[] = {
 		{"config", required_argument, NULL, 'c'}, {"json", no_argument, NULL, 'j'},
 		{"timeout", required_argument, NULL, 't'}, {"help", no_argument, NULL, 'h'},
-		{"version", no_argument, NULL, 'V'}, {"accept-loss", no_argument, NULL, 'A'}, {0},
+		{"version", no_argument, NULL, 'V'}, {"accept-loss", no_argument, NULL, 'A'},
+		{"finish", no_argument, NULL, 'F'}, {0},
 	};
 	int option;
 
@@ -321,6 +340,9 @@ static bool parse_options(int argc, char **argv, struct ctl *c, bool *help, enum
 			return false;
 		case 'A':
 			c->accept_loss = true;
+			break;
+		case 'F':
+			c->finish = true;
 			break;
 		case 'h':
 			*help = true;
@@ -370,6 +392,8 @@ int main(int argc, char **argv)
 		                        "an argument is missing" : "an argument too many", command);
 	if (c.accept_loss && command->run != ctl_file_recover)
 		return (int)usage_error("--accept-loss is for file recover", command);
+	if (c.finish && command->run != run_upgrade)
+		return (int)usage_error("--finish is for upgrade", command);
 	if (local)
 		return (int)command->run(&c, argv[command->words]);
 	return (int)run(command, &c, argv[command->words]);

@@ -171,7 +171,34 @@ static void print_old_programs(const json_t *status)
 		printf("%s %" PRIu64, i ? "," : "warning:  a new version waits for a restart of server",
 		       (uint64_t)json_integer_value(id));
 	if (json_array_size(old) > 0)
-		putchar('\n');
+		puts(": see distcloud upgrade");
+}
+
+/* Each release once, with the number of its servers if there are several. */
+static void print_releases(const json_t *status)
+{
+	json_t *count = json_object(), *s, *n;
+	unsigned known = 0;
+	const char *release;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "servers"), i, s) {
+		if (!json_object_get(s, "version"))
+			continue;
+		release = ctl_release_text(s);
+		json_object_set_new(count, release, json_integer((json_int_t)ctl_number(count, release) + 1));
+		known = MAX(known, (unsigned)ctl_number(s, "level_known"));
+	}
+	printf("release: ");
+	json_object_foreach(count, release, n)
+		if (json_object_size(count) == 1)
+			printf(" %s,", release);
+		else
+			printf(" %s on %" PRIu64 " servers,", release, (uint64_t)json_integer_value(n));
+	printf(" level %" PRIu64 "%s\n", ctl_number(status, "level"),
+	       known > ctl_number(status, "level") ? "; the upgrade is not finished: see distcloud upgrade"
+	                                           : "");
+	json_decref(count);
 }
 
 static void print_status(const json_t *status)
@@ -185,6 +212,7 @@ static void print_status(const json_t *status)
 	       ", map %" PRIu64 ", incarnation %" PRIu64 "\n", ctl_number(status, "leader"),
 	       ctl_number(status, "term"), ctl_number(status, "commit"), ctl_number(status, "map"),
 	       ctl_number(status, "incarnation"));
+	print_releases(status);
 	print_votes(status);
 	json_array_foreach(json_object_get(status, "votes"), i, w)
 		print_copy(w, ctl_number(status, "commit"));
@@ -218,7 +246,7 @@ enum ctl_exit ctl_status(struct ctl *c)
 	if (!status)
 		return CTL_FAILED;
 	ctl_add_bad_pages(c, status);
-	ctl_add_old_programs(c, status);
+	ctl_add_releases(c, status);
 	if (c->json)
 		code = ctl_print_json(status);
 	else

@@ -5,6 +5,21 @@ add_subdirectory(nfs)
 # Everything a stranger may send, to servers that a sanitizer watches.
 dc_executable(hostile_peer hostile_peer_sys.c ${CMAKE_SOURCE_DIR}/tests/sim/hostile.c LIBS dc_wire)
 
+# Today's servers as they would be if they knew only the oldest level: `make test` needs no history to have a previous
+# release. They lie in bin/oldest-level.
+if(NOT DC_SANITIZE)
+	dc_release(dc_release_oldest OBJECT WIRE_LEVEL_OLDEST) # an object is linked before any library
+	foreach(program distcloud-core distcloud-hint distcloud-access)
+		get_target_property(sources ${program} SOURCES)
+		get_target_property(directory ${program} SOURCE_DIR)
+		get_target_property(libraries ${program} LINK_LIBRARIES)
+		list(TRANSFORM sources PREPEND ${directory}/)
+		dc_executable(${program}-oldest ${sources} LIBS ${libraries} dc_release_oldest)
+		set_target_properties(${program}-oldest PROPERTIES OUTPUT_NAME ${program}
+			RUNTIME_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/oldest-level)
+	endforeach()
+endif()
+
 # lab_test(name SECONDS n [LIMIT n] [LABELS more...] [SCRIPT name] [WORDS more...] [ENVIRONMENT pairs...]): real servers as
 # processes, real mounts, real kills. Each has networks and mounts of its own (isolate.py), and mostly waits, so several
 # run beside one another. LIMIT: many times what it takes, since machines are slow at times. A test that hangs tells
@@ -36,6 +51,7 @@ elseif(NOT DC_SANITIZE)
 	foreach(version 4a15d32 9ff12d6)
 		lab_test(released_${version} SCRIPT released WORDS ${version} SECONDS 6)
 	endforeach()
+	lab_test(upgrade SECONDS 50)
 	lab_test(setup SECONDS 15)
 	lab_test(admin SECONDS 40)
 	lab_test(add_site SECONDS 25)
