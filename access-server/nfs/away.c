@@ -59,6 +59,22 @@ void away_add(struct away *a, uint64_t ino, uint64_t mtime, uint32_t era)
 	a->file[a->n++] = (struct away_file){.ino = ino, .mtime = mtime, .era = era, .fresh = true};
 }
 
+bool away_lose(struct away *a, uint64_t ino, uint32_t era)
+{
+	for (unsigned i = 0; i < a->n; i++) {
+		if (a->file[i].ino != ino || a->file[i].mtime)
+			continue;
+		if (a->file[i].era >= era)
+			return false;
+		a->file[i].era = era;
+		return true;
+	}
+	if (a->n == AWAY_FILES_MAX)
+		remove_at(a, 0);
+	a->file[a->n++] = (struct away_file){.ino = ino, .era = era};
+	return true;
+}
+
 bool away_confirm(struct away *a)
 {
 	bool any = false;

@@ -34,6 +34,7 @@ size_t away_encode(const struct away *a, uint8_t out[AWAY_BYTES_MAX]);
 void away_add(struct away *a, uint64_t ino, uint64_t mtime, uint32_t era);
 
 /* Each returns whether the list has changed. */
+bool away_lose(struct away *a, uint64_t ino, uint32_t era); /* that is known already */
 bool away_confirm(struct away *a); /* of fresh ones those stay that are found as they were left */
 bool away_judge(struct away *a);   /* the client is back: what has changed is lost, other files are not */
 bool away_forgive(struct away *a); /* it was never away, as another server knows */

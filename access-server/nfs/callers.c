@@ -31,6 +31,7 @@ enum why {
 	RETURNS,
 	STAYS,   /* it is known here: what another server notes meanwhile is wrong */
 	CUT_OFF,
+	LOSES,   /* caller_loses() */
 };
 
 struct look {
@@ -63,6 +64,8 @@ struct caller {
 	bool known;
 	bool waited_for;        /* some of its calls wait */
 	bool noted;             /* it is cut off, and the catalog has the note */
+	struct away *lost;      /* what the note is still to say; NULL: nothing */
+	bool lost_more;         /* ... since the task has taken it in */
 	struct task *task;
 };
 
@@ -121,8 +124,13 @@ static void task_end(struct task *t)
 
 	if (why != CUT_OFF && !failed)
 		refuse_lost(c, &t->away);
+	if (why == LOSES && !failed && !c->lost_more) {
+		mem_free(c->lost);
+		c->lost = NULL;
+	}
 	c->done = c->n->env->now(c->n->env);
-	c->again = failed ? 0 : c->done + (why == RETURNS ? LOOK_AGAIN : KNOWN_FOR);
+	if (why != LOSES)
+		c->again = failed ? 0 : c->done + (why == RETURNS ? LOOK_AGAIN : KNOWN_FOR);
 	c->noted = why == CUT_OFF && !c->waited_for && !failed;
 	c->task = NULL;
 	mem_free(t->look);
@@ -132,6 +140,8 @@ static void task_end(struct task *t)
 		go_on(c);
 	else if (c->waited_for)
 		begin(c, RETURNS);
+	if (c->lost && !c->task && !failed)
+		begin(c, LOSES);
 }
 
 /* --- the note --- */
@@ -156,6 +166,17 @@ static void on_written(struct vol_req *req)
 	task_end(t);
 }
 
+static bool add_lost(struct task *t)
+{
+	const struct away *lost = t->of->lost;
+	bool changed = false;
+
+	for (unsigned i = 0; i < lost->n; i++)
+		changed |= away_lose(&t->away, lost->file[i].ino, lost->file[i].era);
+	t->of->lost_more = false;
+	return changed;
+}
+
 static void judge(struct task *t)
 {
 	bool changed = false;
@@ -169,6 +190,9 @@ static void judge(struct task *t)
 		break;
 	case CUT_OFF:
 		changed = away_confirm(&t->away);
+		break;
+	case LOSES:
+		changed = add_lost(t);
 		break;
 	}
 	if (changed)
@@ -276,6 +300,17 @@ bool caller_enters(struct op *op)
 	return c->known;
 }
 
+void caller_loses(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, uint32_t era)
+{
+	struct caller *c = caller_of(n, client);
+
+	if (!c->lost)
+		c->lost = mem_new(sizeof(*c->lost));
+	c->lost_more |= away_lose(c->lost, ino, era);
+	if (!c->task)
+		begin(c, LOSES);
+}
+
 /* Its last calls have to be done: they changed its files. */
 bool nfs_cut_off(struct nfs *n, const struct nfs_client_addr *client)
 {
@@ -325,6 +360,8 @@ void callers_tick(struct nfs *n, nsec_t now)
 	HASH_ITER(hh, n->callers, c, next) {
 		if (c->task) {
 			hurry(n, c->task, now);
+		} else if (c->lost) {
+			begin(c, LOSES);
 		} else if (now > MAX(c->heard, c->done) + KNOWN_FOR) {
 			HASH_DEL(n->callers, c);
 			mem_free(c);
@@ -341,6 +378,7 @@ void callers_free(struct nfs *n)
 		if (c->task)
 			mem_free(c->task->look);
 		mem_free(c->task);
+		mem_free(c->lost);
 		mem_free(c);
 	}
 }

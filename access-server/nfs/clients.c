@@ -5,7 +5,7 @@
  *
  *   EXCHANGE_ID --> known --CREATE_SESSION--> confirmed --RECLAIM_COMPLETE--> complete
  *
- * Who was not heard of for its lease is forgotten, with all it had open and locked. */
+ * A client whose lease has expired keeps what it has (courtesy.c), until its room here is needed. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -40,6 +40,13 @@ struct nfs_session *nfs_session_find(const struct nfs *n, const struct nfs4_sess
 	return s;
 }
 
+struct nfs_client *nfs_session_client(const struct nfs *n, const struct nfs4_session_id *id)
+{
+	const struct nfs_session *s = nfs_session_find(n, id);
+
+	return s ? client_find(n, s->client) : NULL;
+}
+
 void nfs_session_end(struct nfs *n, struct nfs_client *c, struct nfs_session *s)
 {
 	struct nfs_session **at = &c->sessions;
@@ -54,8 +61,13 @@ void nfs_session_end(struct nfs *n, struct nfs_client *c, struct nfs_session *s)
 	mem_free(s);
 }
 
-static void client_end(struct nfs *n, struct nfs_client *c)
+static void note_lapse(struct nfs *n, const struct nfs_client *c);
+
+void client_end(struct nfs *n, struct nfs_client *c)
 {
+	if (c->presence != CLIENT_PRESENT)
+		note_lapse(n, c);
+	courtesy_end(c);
 	while (c->sessions)
 		nfs_session_end(n, c, c->sessions);
 	while (c->states)
@@ -86,7 +98,20 @@ static uint64_t key_of(const struct compound *co)
 	return hash64_seeded(name.p, name.len, key);
 }
 
-/* Those that never had a session go first. */
+bool clients_evict(struct nfs *n, bool with_states)
+{
+	struct nfs_client *c, *next, *oldest = NULL;
+
+	HASH_ITER(hh, n->clients->by_id, c, next)
+		if (c->presence == CLIENT_SILENT && with_states == (c->states != NULL) &&
+		    (!oldest || c->heard < oldest->heard))
+			oldest = c;
+	if (oldest)
+		client_end(n, oldest);
+	return oldest != NULL;
+}
+
+/* Those that never had a session go first, then those that have nothing to lose. */
 static bool make_room(struct nfs *n)
 {
 	struct nfs_client *c, *next;
@@ -99,7 +124,7 @@ static bool make_room(struct nfs *n)
 			return true;
 		}
 	}
-	return false;
+	return clients_evict(n, false) || clients_evict(n, true);
 }
 
 static struct nfs_client *client_new(struct compound *co, uint64_t key)
@@ -141,12 +166,14 @@ static void tell_client(struct compound *co, const struct nfs_client *c)
 	compound_next(co, NFS4_OK);
 }
 
+/* A courtesy client that makes itself known has been at another server, and what it has by now is not known
+ * here. It begins anew. */
 void op_exchange_id(struct compound *co)
 {
 	const __typeof__(co->a.exchange_id) *a = &co->a.exchange_id;
 	const uint64_t key = key_of(co);
 	struct nfs_client *c = find_key(co->n, key, true);
-	const bool same = c && c->verifier == a->verifier;
+	const bool same = c && c->verifier == a->verifier && c->presence == CLIENT_PRESENT;
 
 	if (a->protect != NFS4_PROTECT_NONE) {
 		compound_next(co, NFS4_INVAL);
@@ -340,12 +367,16 @@ void clients_tick(struct nfs *n, nsec_t now)
 	n->clients->looked = now;
 	HASH_ITER(hh, n->clients->by_id, c, next) {
 		c->heard += slept;
-		if (c->busy == 0 && now > c->heard + LEASE) {
-			note_lapse(n, c);
-			c->silent = true;
+		if (c->presence != CLIENT_PRESENT || c->busy > 0 || now <= c->heard + LEASE)
+			continue;
+		if (c->complete) {
+			courtesy_begin(n, c);
+		} else {
+			c->presence = CLIENT_SILENT;
 			client_end(n, c);
 		}
 	}
+	courtesy_tick(n, now);
 }
 
 struct clients *clients_new(void)
@@ -363,5 +394,6 @@ void clients_free(struct nfs *n)
 			s->open = 0; /* locks ended with the volume */
 		client_end(n, c);
 	}
+	courtesy_free(n);
 	mem_free(n->clients);
 }

@@ -168,18 +168,14 @@ static bool is_resent(const struct compound *co)
 	return c && c->complete && co->n->env->now(co->n->env) < c->complete + RESEND_WITHIN;
 }
 
-void compound_step(struct compound *co, enum nfs3_proc like, void (*proc)(struct op *op),
-                   void (*then)(struct compound *co, enum nfs4_status status))
+void compound_step_alone(struct compound *co, enum nfs3_proc like, void (*proc)(struct op *op),
+                         void (*then)(struct compound *co, enum nfs4_status status))
 {
 	struct nfs_call *step = &co->step;
 
 	co->then = then;
 	if (co->left) { /* it may have repeated this elsewhere already */
 		compound_next(co, NFS4_DELAY);
-		return;
-	}
-	if (!co->fh.len) {
-		compound_next(co, NFS4_NOFILEHANDLE);
 		return;
 	}
 	step->rpc = co->call->rpc;
@@ -191,6 +187,15 @@ void compound_step(struct compound *co, enum nfs3_proc like, void (*proc)(struct
 	step->done = on_step;
 	step->res = (__typeof__(step->res)){0};
 	serve_step(co->n, co, step, co->opened, proc);
+}
+
+void compound_step(struct compound *co, enum nfs3_proc like, void (*proc)(struct op *op),
+                   void (*then)(struct compound *co, enum nfs4_status status))
+{
+	if (co->fh.len)
+		compound_step_alone(co, like, proc, then);
+	else
+		compound_next(co, NFS4_NOFILEHANDLE);
 }
 
 /* --- the beginning --- */

@@ -15,6 +15,7 @@
 #define OPS_MAX 32        /* in a compound */
 #define KEPT_BYTES_MAX 2048 /* of an answer, for a client that asks again */
 #define STATES_MAX 262144 /* opens and owners of locks */
+#define KEPT_LOCKS_MAX 262144 /* byte ranges of all courtesy clients */
 #define ANSWER_BYTES 6144 /* but for data */
 
 struct compound {
@@ -49,7 +50,7 @@ struct compound {
 	struct msg_r_statfs statfs;
 	bool again;
 	uint64_t ino, owner, number;   /* LOCK: for the volume; of the state */
-	uint32_t pid;
+	uint32_t pid, era;
 	bool denied;
 	struct nfs3_fh file;           /* OPEN */
 	struct nfs4_denied holder;
@@ -63,6 +64,9 @@ void compound_finish(struct compound *co); /* with the answer in `out` */
 /* What of the arguments is set in co->step before; `then` gets how it ended. */
 void compound_step(struct compound *co, enum nfs3_proc like, void (*proc)(struct op *op),
                    void (*then)(struct compound *co, enum nfs4_status status));
+/* The same for a step that needs no current file. */
+void compound_step_alone(struct compound *co, enum nfs3_proc like, void (*proc)(struct op *op),
+                         void (*then)(struct compound *co, enum nfs4_status status));
 static inline struct compound *compound_of(struct op *op)
 {
 	return op->of;
@@ -88,12 +92,20 @@ struct nfs_session {
 	struct slot slot[SLOTS_MAX];
 };
 
+enum presence {
+	CLIENT_PRESENT,
+	CLIENT_SILENT,                 /* its lease has expired: a courtesy client */
+	CLIENT_RETURNING,              /* its requests wait until its locks are restored or lost */
+};
+
 struct nfs_client {
 	UT_hash_handle hh;
 	uint64_t id;
 	uint64_t key;                  /* who it is: its name, its address, and how it reached this server */
 	uint64_t who;                  /* the same at every server, until it starts anew */
-	bool silent;                   /* its lease has ended */
+	struct nfs_client_addr addr;   /* of its last request */
+	enum presence presence;
+	struct kept_file *kept;        /* courtesy.c; none while it is present */
 	uint64_t verifier;             /* of its start */
 	bool confirmed;                /* it has had a session */
 	uint32_t sequence;             /* of the last CREATE_SESSION */
@@ -112,7 +124,9 @@ struct clients {
 	struct state *states, *uses;   /* states.c */
 	uint64_t next_state;
 	unsigned denying;              /* how many opens deny something */
-	uint64_t lapsed[LAPSED_MAX];   /* keys of clients whose lease ended with what they had open */
+	struct kept_file *asking;      /* courtesy.c: those that wait for the volume */
+	unsigned kept_locks;
+	uint64_t lapsed[LAPSED_MAX];   /* keys of silent clients that ended with what they had open */
 	unsigned lapsed_at;
 	nsec_t looked;
 };
@@ -121,15 +135,28 @@ struct nfs_client *client_find(const struct nfs *n, uint64_t id);
 /* Only a client that comes from another server, or from one that has started anew, may claim what it had. */
 bool client_may_claim(const struct nfs *n, const struct nfs_client *c);
 struct nfs_session *nfs_session_find(const struct nfs *n, const struct nfs4_session_id *id);
+struct nfs_client *nfs_session_client(const struct nfs *n, const struct nfs4_session_id *id); /* or NULL */
+void client_end(struct nfs *n, struct nfs_client *c); /* with all that it has */
+/* Ends the courtesy client that is silent for longest, of those with or without states. False: none. */
+bool clients_evict(struct nfs *n, bool with_states);
 void nfs_session_end(struct nfs *n, struct nfs_client *c, struct nfs_session *s);
 void slot_done(struct compound *co); /* the compound has its answer */
 void slots_free(struct nfs_session *s);
+
+/* --- courtesy.c: clients whose lease has expired --- */
+void courtesy_begin(struct nfs *n, struct nfs_client *c);
+/* For SEQUENCE of a client that is not present. `then` gets NFS4_OK when it is. */
+void courtesy_return(struct compound *co, void (*then)(struct compound *co, enum nfs4_status status));
+void courtesy_end(struct nfs_client *c); /* before its states end */
+void courtesy_tick(struct nfs *n, nsec_t now);
+void courtesy_free(struct nfs *n);       /* after all clients have ended */
 
 /* --- states.c: what a client has open or locked --- */
 struct state {
 	UT_hash_handle hh;             /* by number, which is in its stateid */
 	UT_hash_handle used;           /* by `use` */
 	struct state *prev, *next;     /* of the client */
+	struct state *sibling;         /* courtesy.c: of the same client and file */
 	uint64_t number;
 	struct state_use {
 		uint64_t client, ino;
@@ -140,6 +167,7 @@ struct state {
 	bool held;                     /* writers_hold() */
 	uint64_t open;                 /* locks: number of the open they belong to */
 	uint32_t pid;                  /* ... and of their owner, with LOCK_PID_CLAIMABLE */
+	uint32_t era;                  /* ... of the file handle that the last one was taken by */
 	unsigned locks;                /* opens: how many such states there are */
 };
 
@@ -157,6 +185,7 @@ void state_unlock(struct nfs *n, uint64_t ino, uint64_t owner, bool silent);
 /* The current file has to be that of the state. */
 enum nfs4_status state_is_here(const struct compound *co, const struct state *s);
 void state_hold(struct nfs *n, struct state *s);
+void state_unhold(struct nfs *n, struct state *s);
 struct nfs4_stateid stateid_of(const struct nfs *n, const struct state *s);
 /* The state that a stateid names. `special`: those that name none give OK and NULL. */
 enum nfs4_status state_find(struct compound *co, const struct nfs4_stateid *id, bool special,
@@ -164,8 +193,8 @@ enum nfs4_status state_find(struct compound *co, const struct nfs4_stateid *id, 
 /* The same for reading (or writing) the current file. *opened: the client has it open for that. */
 enum nfs4_status state_allows(struct compound *co, const struct nfs4_stateid *id, enum nfs4_share access,
                               bool *opened);
-/* NFS4_OK, or SHARE_DENIED: somebody else's open is in the way. */
-enum nfs4_status share_check(const struct nfs *n, uint64_t ino, const struct state *own, uint32_t access,
+/* NFS4_OK, or SHARE_DENIED: somebody else's open is in the way. A courtesy client that is in the way ends. */
+enum nfs4_status share_check(struct nfs *n, uint64_t ino, const struct state *own, uint32_t access,
                              uint32_t deny);
 
 /* --- attrs4.c --- */

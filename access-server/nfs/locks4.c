@@ -109,6 +109,7 @@ static void on_opened(struct op *op, int rc)
 		serve_answer(op, rc);
 		return;
 	}
+	op->of->era = op->era;
 	serve_start(op, VOL_SETLK, op->ino, on_lock);
 	op->req.handle = writers_find(op->n, op->ino);
 	if (op->of->a.lock.reclaim && !NFS_BUG(op->n, NFS_BUG_UNASKED))
@@ -148,6 +149,7 @@ static void locked(struct compound *co, enum nfs4_status status)
 	}
 	if (status == NFS4_OK) {
 		s->seqid++;
+		s->era = co->era;
 		state_hold(co->n, s);
 		co->stateid = co->r.lock.stateid = stateid_of(co->n, s);
 	} else if (s && s->seqid == 0) {

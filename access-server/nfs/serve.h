@@ -121,6 +121,7 @@ void writers_wrote(struct op *op); /* the client of op->ino, and it is done */
 void writers_alone(struct nfs *n, const struct nfs_client_addr *client, struct away *a);
 /* The handle that this client gets when it looks up the file. */
 struct nfs3_fh writers_handle(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino);
+uint32_t writers_era(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino); /* of that handle */
 /* op->req gets the volume's handle of the file; `then` when there is one. */
 void writers_open(struct op *op, uint64_t ino, void (*then)(struct op *op, int rc));
 /* The same, with one that CREATE has brought. */
@@ -137,6 +138,8 @@ void writers_hold(struct nfs *n, uint64_t ino, bool on);
 /* The first call on files of a client that was not heard of lately waits until it is known which of them it has
  * lost while it was cut off. True: it need not, or any more. */
 bool caller_enters(struct op *op);
+/* Has the catalog note that the client is refused the file by handles of an earlier era. */
+void caller_loses(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, uint32_t era);
 void callers_tick(struct nfs *n, nsec_t now);
 void callers_free(struct nfs *n);
 

@@ -36,6 +36,7 @@ static void take(struct compound *co, struct nfs_client *c, struct slot *slot, u
 	slot->answer = NULL;
 	c->busy++;
 	c->heard = co->n->env->now(co->n->env);
+	c->addr = co->call->from;
 	co->client = c->id;
 	co->session = co->a.sequence.session;
 	co->slot = co->a.sequence.slot;
@@ -49,16 +50,30 @@ static void answer_again(struct compound *co, const struct slot *slot)
 	compound_finish(co);
 }
 
+static void on_returned(struct compound *co, enum nfs4_status status)
+{
+	if (status == NFS4_OK)
+		op_sequence(co);
+	else
+		compound_next(co, NFS4_DELAY);
+}
+
 void op_sequence(struct compound *co)
 {
 	const __typeof__(co->a.sequence) *a = &co->a.sequence;
 	struct nfs_session *s = nfs_session_find(co->n, &a->session);
 	const uint64_t asked = hash_of(co);
 	enum nfs4_status status = !s ? NFS4_BADSESSION : a->slot >= s->slots_n ? NFS4_BADSLOT : NFS4_OK;
+	struct nfs_client *c;
 	struct slot *slot;
 
 	if (status != NFS4_OK) {
 		compound_next(co, status);
+		return;
+	}
+	c = client_find(co->n, s->client);
+	if (c->presence != CLIENT_PRESENT) {
+		courtesy_return(co, on_returned);
 		return;
 	}
 	slot = &s->slot[a->slot];
@@ -73,7 +88,7 @@ void op_sequence(struct compound *co)
 		answer_again(co, slot);
 		return;
 	}
-	take(co, client_find(co->n, s->client), slot, asked);
+	take(co, c, slot, asked);
 	co->r.sequence.session = a->session;
 	co->r.sequence.sequence = a->sequence;
 	co->r.sequence.slot = a->slot;

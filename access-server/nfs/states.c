@@ -114,7 +114,7 @@ static struct state *state_new(struct compound *co, const struct state_use *use,
 	struct nfs_client *c = client_find(co->n, co->client);
 	struct state *s;
 
-	if (!c || HASH_COUNT(all->states) >= STATES_MAX)
+	if (!c || (HASH_COUNT(all->states) >= STATES_MAX && !clients_evict(co->n, true)))
 		return NULL;
 	s = mem_new(sizeof(*s));
 	s->number = ++all->next_state;
@@ -172,6 +172,13 @@ void state_hold(struct nfs *n, struct state *s)
 	s->held = true;
 }
 
+void state_unhold(struct nfs *n, struct state *s)
+{
+	if (s->held)
+		writers_hold(n, s->use.ino, false);
+	s->held = false;
+}
+
 void state_share(struct nfs *n, struct state *s, uint32_t access, uint32_t deny)
 {
 	n->clients->denying += (deny != 0) - (unsigned)(s->deny != 0);
@@ -204,9 +211,8 @@ static void drop(struct nfs *n, struct state *s)
 	if (open)
 		open->locks--;
 	if (s->open)
-		state_unlock(n, s->use.ino, s->use.owner, c->silent);
-	if (s->held)
-		writers_hold(n, s->use.ino, false);
+		state_unlock(n, s->use.ino, s->use.owner, c->presence != CLIENT_PRESENT);
+	state_unhold(n, s);
 	n->clients->denying -= s->deny != 0;
 	DL_DELETE(c->states, s);
 	HASH_DELETE(used, n->clients->uses, s);
@@ -297,15 +303,31 @@ void op_delegreturn(struct compound *co)
 
 /* --- shares --- */
 
-enum nfs4_status share_check(const struct nfs *n, uint64_t ino, const struct state *own, uint32_t access,
+/* The client of an open that is in the way; a courtesy client only if there is no other. */
+static struct nfs_client *in_the_way(const struct nfs *n, uint64_t ino, const struct state *own,
+                                     uint32_t access, uint32_t deny)
+{
+	struct nfs_client *c = NULL;
+	struct state *s, *next;
+
+	HASH_ITER(hh, n->clients->states, s, next) {
+		if (s == own || s->use.ino != ino || s->open || !(s->deny & access || s->access & deny))
+			continue;
+		c = client_find(n, s->use.client);
+		if (c->presence != CLIENT_SILENT)
+			break;
+	}
+	return c;
+}
+
+enum nfs4_status share_check(struct nfs *n, uint64_t ino, const struct state *own, uint32_t access,
                              uint32_t deny)
 {
-	struct state *s, *next;
+	struct nfs_client *c;
 
 	if (!deny && n->clients->denying == 0)
 		return NFS4_OK;
-	HASH_ITER(hh, n->clients->states, s, next)
-		if (s != own && s->use.ino == ino && !s->open && (s->deny & access || s->access & deny))
-			return NFS4_SHARE_DENIED;
-	return NFS4_OK;
+	while ((c = in_the_way(n, ino, own, access, deny)) && c->presence == CLIENT_SILENT)
+		client_end(n, c);
+	return c ? NFS4_SHARE_DENIED : NFS4_OK;
 }

@@ -195,17 +195,22 @@ int writers_admit_again(struct op *op)
 	return writers_admit(op->n, &op->c->from, op->ino, op->era) ? 0 : -ESTALE;
 }
 
-struct nfs3_fh writers_handle(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino)
+uint32_t writers_era(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino)
 {
 	struct written *w = find(n, ino);
 	const struct writer *r = NULL;
 
-	seen_note(n, ino);
 	if (w) {
 		see_loss(n, w);
 		r = find_writer(w, client);
 	}
-	return handle_make(n, ino, r ? r->era : 0);
+	return r ? r->era : 0;
+}
+
+struct nfs3_fh writers_handle(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino)
+{
+	seen_note(n, ino);
+	return handle_make(n, ino, writers_era(n, client, ino));
 }
 
 void writers_adopt(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, uint64_t handle)

@@ -1,4 +1,5 @@
 /* The locks this server holds on a file, as ranges per owner. */
+#include "access-server/volume/held_locks.h"
 #include "access-server/volume/locks.h"
 
 #define RECLAIM_BYTES 30 /* u64 owner, start, end, u32 pid, u8 type, flavour: the format of op_reclaim */
@@ -143,6 +144,18 @@ bool held_take_any(struct file *f, struct msg_op_lock *out)
 bool locks_held(const struct file *f)
 {
 	return list_of(f) != NULL;
+}
+
+void vol_each_lock(struct volume *v, uint64_t ino, uint64_t owner, void (*f)(void *ctx, struct vol_range r),
+                   void *ctx)
+{
+	const struct file *file = file_find(v, ino);
+	struct held_lock *h, *list = file ? list_of(file) : NULL;
+
+	DL_FOREACH(list, h) {
+		if (h->owner == owner && h->flavour == LOCK_POSIX)
+			f(ctx, (struct vol_range){h->start, h->end, h->type});
+	}
 }
 
 struct span locks_encode(struct file *f)

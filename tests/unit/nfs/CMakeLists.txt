@@ -14,3 +14,4 @@ dc_unit_test(unit_nfs_steps steps.c compounds.c ../volume/world.c LIBS dc_nfs dc
 dc_unit_test(unit_nfs_locks locks.c compounds.c ../names/world.c LIBS dc_nfs dc_volume dc_session)
 dc_unit_test(unit_nfs_opens opens.c compounds.c ../names/world.c LIBS dc_nfs dc_volume dc_session)
 dc_unit_test(unit_nfs_away away.c LIBS dc_nfs dc_nfs_listen)
+dc_unit_test(unit_nfs_courtesy courtesy.c compounds.c ../names/world.c LIBS dc_nfs dc_volume dc_session dc_catalog)

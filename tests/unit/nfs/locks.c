@@ -191,29 +191,6 @@ Test(nfs_locks, a_lock_that_somebody_had_meanwhile_is_lost)
 	settle();
 }
 
-/* A hypervisor that died: its machines can be started elsewhere. */
-Test(nfs_locks, locks_end_with_the_clients_lease)
-{
-	struct nfs4_stateid open = opened_file();
-
-	complete();
-	lock_file(open, NFS4_LOCK_WRITE, false);
-	answer_status(MSG_TYPE_op_lock, STATUS_OK);
-	settle();
-	for (unsigned i = 0; i < 29; i++) {
-		cr_assert_null(find_asked(MSG_TYPE_op_lock));
-		pass(NSEC_SEC);
-		nfs_tick(server, w.now);
-	}
-	pass(3 * NSEC_SEC);
-	nfs_tick(server, w.now);
-	settle();
-	cr_assert_eq(lock_asked()->type, F_UNLCK);
-	cr_assert_eq(lock_asked()->wait, LOCK_CLAIMS, "but it may claim them elsewhere");
-	answer_status(MSG_TYPE_op_lock, STATUS_OK);
-	settle();
-}
-
 /* --- names --- */
 
 static uint32_t put_dirent(uint8_t *p, uint64_t ino, uint64_t cookie, const char *name)

@@ -205,18 +205,18 @@ static unsigned states(void)
 	return HASH_COUNT(server->clients->states);
 }
 
-Test(nfs_sessions, a_client_that_is_silent_for_its_lease_is_forgotten)
+Test(nfs_sessions, a_client_that_is_silent_for_its_lease_keeps_its_opens)
 {
-	opened_file();
-	cr_assert_eq(states(), 1);
+	struct nfs4_stateid id = opened_file();
+
 	for (unsigned i = 0; i < 3; i++) {
 		go_on(20 * NSEC_SEC);
 		cr_assert_eq(SEND(TASK(putrootfh))->status, NFS4_OK, "whoever asks is there");
 	}
-	cr_assert_eq(states(), 1);
+	cr_assert_eq(client_find(server, client_used)->presence, CLIENT_PRESENT);
 	go_on(32 * NSEC_SEC);
-	cr_assert_eq(states(), 0);
-	cr_assert_eq(SEND(TASK(putrootfh))->status, NFS4_BADSESSION);
+	cr_assert_eq(client_find(server, client_used)->presence, CLIENT_SILENT);
+	cr_assert_eq(write_file(id, NFS3_UNSTABLE)->status, NFS4_OK);
 }
 
 /* It was not heard because the server slept. */
@@ -226,7 +226,7 @@ Test(nfs_sessions, clients_outlive_a_pause_of_the_server)
 	nfs_tick(server, w.now);
 	pass(40 * NSEC_SEC);
 	nfs_tick(server, w.now);
-	cr_assert_eq(states(), 1);
+	cr_assert_eq(client_find(server, client_used)->presence, CLIENT_PRESENT);
 	cr_assert_eq(SEND(TASK(putrootfh))->status, NFS4_OK);
 }
 
@@ -297,8 +297,8 @@ Test(nfs_sessions, what_ended_with_a_lease_is_not_claimed)
 
 	opened_file();
 	go_on(32 * NSEC_SEC);
-	cr_assert_eq(states(), 0);
 	client_known(1);
+	cr_assert_eq(states(), 0);
 	cr_assert_eq(SEND(file, claim)->status, NFS4_NO_GRACE);
 	cr_assert_eq(SEND(TASK(reclaim_complete, .one_fs = false))->status, NFS4_OK);
 	opened_file();
