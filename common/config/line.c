@@ -120,6 +120,31 @@ static void keep(char out[LINE_BYTES], struct piece t)
 	out[t.len] = '\0';
 }
 
+void config_blame_quotes(struct parser *p, const char *key)
+{
+	static const struct {
+		const char *begin, *name;
+	} kinds[] = {
+		{"'", "single quotes"}, {"`", "back quotes"}, {"\"", "a quote that is not closed at its end"},
+		{"\u201c", "curly quotes"}, {"\u201d", "curly quotes"}, {"\u201e", "curly quotes"},
+		{"\u2018", "curly quotes"}, {"\u2019", "curly quotes"}, {"\u201a", "curly quotes"},
+		{"\x93", "curly quotes"}, {"\x91", "curly quotes"}, /* in Windows-1252 */
+		{"\u00ab", "angle quotes"}, {"\u00bb", "angle quotes"},
+	};
+	const char *at = p->value;
+
+	if (p->section == SECTION_MACHINE)
+		at += strspn(at, "0123456789 \t");
+	for (unsigned i = 0; i < ARRAY_LEN(kinds); i++) {
+		if (strncmp(at, kinds[i].begin, strlen(kinds[i].begin)) != 0)
+			continue;
+		p->c->wrongs--;
+		config_wrong(p, "%s has %s, %.80s: write the value without quotes, or in straight double "
+		             "quotes (\")", key, kinds[i].name, at);
+		return;
+	}
+}
+
 int config_read_line(struct parser *p, const char *line, size_t len)
 {
 	struct piece all = trim((struct piece){line, len}), value, quoted = all, id = {0};

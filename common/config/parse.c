@@ -225,13 +225,14 @@ static int on_key(void *ctx, const char *section, const char *key, const char *i
 		[SECTION_SERVER] = config_server_key,
 	};
 	struct parser *p = ctx;
+	const unsigned wrongs = p->c->wrongs;
 
 	(void)section; /* see_header() knows it */
 	(void)inih_value;
 	if (!p->in_section)
 		config_wrong(p, "\"%s\" stands before the first [section]", key);
-	else if (!p->skip && see_key(p, key))
-		(void)take[p->section](p, key, p->value);
+	else if (!p->skip && see_key(p, key) && !take[p->section](p, key, p->value) && p->c->wrongs > wrongs)
+		config_blame_quotes(p, key);
 	return 1;
 }
 

@@ -54,6 +54,25 @@ Test(config_typed, a_value_may_have_the_signs_of_a_comment)
 	cr_assert_str_eq(c.site[1].name, "rack #3");
 }
 
+Test(config_typed, quotes_that_are_not_understood_are_named)
+{
+	static const char *const cases[][2] = {
+		{"[machine]\ncore = 11 \u201c/srv/disk 2\u201d\n", "x.conf:10: core has curly quotes"},
+		{"[machine]\ncore = 11 '/srv/disk 2'\n", "x.conf:10: core has single quotes"},
+		{"[machine]\ncore = \u201811 /srv/disk\u2019\n", "x.conf:10: core has curly quotes"},
+		{"[machine]\naccess = 19 \"/datastore\n", "x.conf:10: access has a quote that is not closed"},
+		{CORE "directory = '/srv/core'\n", "x.conf:13: directory has single quotes"},
+		{CORE "capacity = \u201e2TiB\u201c\n", "x.conf:13: capacity has curly quotes"},
+	};
+
+	for (unsigned i = 0; i < ARRAY_LEN(cases); i++) {
+		cr_assert_eq(parse(cases[i][0]), -EINVAL);
+		cr_assert(strstr(why, cases[i][1]) && strstr(why, "straight double quotes"), "%s", why);
+		cr_assert_eq(c.wrongs, 1);
+	}
+	cr_assert_eq(parse(CORE "directory = /srv/bob's\n"), 0, "%s", why);
+}
+
 Test(config_typed, comments_may_be_long)
 {
 	char text[800];
