@@ -10,6 +10,7 @@ int config_cluster_key(struct parser *p, const char *key, const char *value)
 	}
 	if (strcmp(key, "name") == 0) {
 		config_note_before(p, p->c->name_before);
+		config_doubt_name(p, "cluster", value);
 		if (config_copy(p->c->name, sizeof(p->c->name), value))
 			return 1;
 		return config_wrong(p, "cluster name: use 1 to %zu characters",

@@ -4,6 +4,8 @@
  * over a section without keys, and cuts long names) and has line.c read the value (inih knows no quotes). */
 #include "common/config/parser.h"
 
+#include "common/base/text.h"
+
 #include <ini.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +13,7 @@
 int config_wrong(struct parser *p, const char *fmt, ...)
 {
 	struct config *c = p->c;
+	char text[sizeof(c->wrong[0].text)];
 	va_list ap;
 
 	p->wrong_in |= p->in_section ? 1u << p->section : UINT32_MAX;
@@ -18,25 +21,39 @@ int config_wrong(struct parser *p, const char *fmt, ...)
 		return 0;
 	c->wrong[c->wrongs].line = p->line;
 	va_start(ap, fmt);
-	vsnprintf(c->wrong[c->wrongs].text, sizeof(c->wrong[0].text), fmt, ap);
+	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
-	c->wrongs++;
+	text_escape(c->wrong[c->wrongs++].text, sizeof(text), text);
 	return 0;
 }
 
 void config_doubt(struct parser *p, const char *fmt, ...)
 {
 	struct config *c = p->c;
+	char text[sizeof(c->doubt[0])];
 	size_t len;
 	va_list ap;
 
 	if (c->doubts == CONFIG_DOUBTS_MAX)
 		return;
-	len = (size_t)snprintf(c->doubt[c->doubts], sizeof(c->doubt[0]), p->line ? "%.80s:%u: " : "%.80s: ",
-	                       p->path, p->line);
+	len = (size_t)snprintf(text, sizeof(text), p->line ? "%.80s:%u: " : "%.80s: ", p->path, p->line);
 	va_start(ap, fmt);
-	vsnprintf(c->doubt[c->doubts++] + len, sizeof(c->doubt[0]) - len, fmt, ap);
+	vsnprintf(text + len, sizeof(text) - len, fmt, ap);
 	va_end(ap);
+	text_escape(c->doubt[c->doubts++], sizeof(text), text);
+}
+
+/* Letters of a code page have a doubt of their own. */
+void config_doubt_name(struct parser *p, const char *what, const char *name)
+{
+	char escaped[TEXT_ESCAPED_BYTES(LINE_BYTES)];
+	bool control = !p->foreign && strcmp(text_escape(escaped, sizeof(escaped), name), name) != 0;
+
+	for (const char *at = name; *at; at++)
+		control |= (uint8_t)*at < ' ' || *at == 0x7f;
+	if (control)
+		config_doubt(p, "%s name \"%s\" has a control character: take it out, unless the cluster was "
+		             "formatted with this name", what, name);
 }
 
 bool config_number(const char *text, uint64_t min, uint64_t max, uint64_t *out)
@@ -75,6 +92,7 @@ static int begin_site(struct parser *p, const char *name)
 	if (!config_copy(p->site->name, sizeof(p->site->name), name))
 		return config_wrong(p, "site name \"%s\": use 1 to %zu characters", name,
 		                    sizeof(p->site->name) - 1);
+	config_doubt_name(p, "site", name);
 	return 1;
 }
 

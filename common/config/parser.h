@@ -53,6 +53,7 @@ struct parser {
 PRINTF(2, 3) int config_wrong(struct parser *p, const char *fmt, ...);
 /* Records a doubt: a value that is accepted, as by earlier releases, but probably a mistake. */
 PRINTF(2, 3) void config_doubt(struct parser *p, const char *fmt, ...);
+void config_doubt_name(struct parser *p, const char *what, const char *name); /* if it is not printable */
 /* The value of `key` was just refused. If it begins with a quote that is not understood, says that instead. */
 void config_blame_quotes(struct parser *p, const char *key);
 /* Fills text, value and whole. As config_wrong() if it is too long. */

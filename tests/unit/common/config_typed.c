@@ -140,6 +140,21 @@ Test(config_typed, other_characters_are_named)
 	       "names in these letters");
 }
 
+/* Such a name may be in a catalog already, so it is kept as it is. */
+Test(config_typed, control_characters_are_doubted_and_never_printed)
+{
+#define TAKE_OUT "has a control character: take it out, unless the cluster was formatted with this name"
+	doubts("[site a\033[31mred]\nid = 2\nprefixes = 127.2.0.0/16\n",
+	       "x.conf:9: site name \"a\\x1b[31mred\" " TAKE_OUT);
+	cr_assert_str_eq(c.site[1].name, "a\033[31mred");
+	cr_assert_eq(config_parse(&c, "[cluster]\nid = 7\nname = p\302\2332J\n"
+	                              "[hint 1]\naddress = 127.1.0.8:1\n",
+	                          "", "x.conf", why, sizeof(why)), 0, "%s", why);
+	cr_assert_str_eq(c.doubt[0], "x.conf:3: cluster name \"p\\xc2\\x9b2J\" " TAKE_OUT);
+	cr_assert_eq(parse(CORE "capacity = \033[2J\n"), -EINVAL);
+	cr_assert(strstr(why, "\\x1b[2J"), "%s", why);
+}
+
 /* A cluster that has one good address works; with none nobody is found. */
 Test(config_typed, host_names_are_not_addresses)
 {
