@@ -1,5 +1,5 @@
 /* check: what a configuration says, and what is wrong with it, without starting anything. */
-#include "hint-server/ctl/commands.h"
+#include "hint-server/ctl/check_report.h"
 
 #include "common/base/mem.h"
 
@@ -9,22 +9,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-static void print_sites(const struct config *c)
-{
-	for (unsigned i = 0; i < c->sites; i++) {
-		printf("site      %s, id %u:", c->site[i].name, c->site[i].id);
-		for (unsigned j = 0; j < c->site[i].prefixes; j++) {
-			char prefix[PREFIX_TEXT_MAX];
-
-			prefix_format(&c->site[i].prefix[j], prefix);
-			printf(" %s", prefix);
-		}
-		putchar('\n');
-	}
-}
-
 /* Warns about votes now: format fixes them, and when status warns it is too late. */
-static void print_votes(const struct config *c)
+static void check_votes(struct report *r, const struct config *c)
 {
 	unsigned votes = 0;
 
@@ -36,86 +22,48 @@ static void print_votes(const struct config *c)
 		for (unsigned j = 0; j < c->hints; j++)
 			here += c->hint[j].vote && c->hint[j].site == c->site[i].id;
 		if (here > 0 && votes - here <= votes / 2)
-			fprintf(stderr, "distcloud: site %s holds %u of %u votes: without it nobody decides; "
-			        "three sites with a vote each can do without any one\n", c->site[i].name, here,
-			        votes);
+			report_say(r, REPORT_NOTICE, "site %s holds %u of %u votes: without it nobody decides; "
+			           "three sites with a vote each can do without any one", c->site[i].name, here,
+			           votes);
 	}
 }
 
-static void print_server(const struct config *c)
-{
-	printf("server    %s %" PRIu32 " at %s, in %s\n", config_kind_name(c->kind), c->id, c->listen,
-	       config_site_name(c, c->own_site));
-	printf("directory %s\n", c->directory);
-	if (c->mount[0])
-		printf("mount     %s\n", c->mount);
-	if (c->nfs)
-		printf("NFS       for %u networks\n", c->nfs_clients);
-}
-
-/* Says something only once, even if it is wrong for several servers of a machine. */
-static void say_once(const char *sentence)
-{
-	static char *said; /* each sentence, with a newline around it */
-	char *line = mem_printf("\n%s\n", sentence), *all;
-
-	if (!said || !strstr(said, line)) {
-		fprintf(stderr, "distcloud: %s\n", sentence);
-		all = mem_printf("%s%s", said ? said : "", line);
-		mem_free(said);
-		said = all;
-	}
-	mem_free(line);
-}
-
-static enum ctl_exit print_wrongs(const struct config *c, const char *path, const char *why)
+static void say_wrongs(struct report *r, const struct config *c, const char *path, const char *why)
 {
 	for (unsigned i = 0; i < c->wrongs; i++) {
 		const struct config_wrong *w = &c->wrong[i];
-		char *sentence = w->line ? mem_printf("%s:%u: %s", path, w->line, w->text)
-		                         : mem_printf("%s: %s", path, w->text);
 
-		say_once(sentence);
-		mem_free(sentence);
+		if (w->line)
+			report_say(r, REPORT_ERROR, "%s:%u: %s", path, w->line, w->text);
+		else
+			report_say(r, REPORT_ERROR, "%s: %s", path, w->text);
 	}
 	if (c->wrongs == 0)
-		fprintf(stderr, "distcloud: %s\n", why);
+		report_say(r, REPORT_ERROR, "%s", why);
 	if (c->wrongs == CONFIG_WRONGS_MAX)
-		fprintf(stderr, "distcloud: %s: there may be more\n", path);
-	return CTL_FAILED;
+		report_say(r, REPORT_ERROR, "%s: there may be more", path);
 }
 
-static void print_doubts(const struct config *c)
+static void say_doubts(struct report *r, const struct config *c)
 {
 	for (unsigned i = 0; i < c->doubts; i++)
-		say_once(c->doubt[i]);
+		report_say(r, REPORT_WARNING, "%s", c->doubt[i]);
 }
 
 /* Finds addresses and directories that two servers of a machine share. Each may be right on its own. */
-static enum ctl_exit check_places(const struct config *c, const char *name, const struct config *others,
-                                  unsigned n)
+static void check_places(struct report *r, const struct config *c, const char *name,
+                         const struct config *others, unsigned n)
 {
-	enum ctl_exit code = CTL_OK;
-
 	for (unsigned i = 0; i < n; i++) {
 		const struct config *o = &others[i];
 
 		if (strcmp(o->listen, c->listen) == 0)
-			fprintf(stderr, "distcloud: %s listens on %s, where %s %u does\n", name, c->listen,
-			        config_kind_name(o->kind), o->id);
+			report_say(r, REPORT_ERROR, "%s listens on %s, where %s %u does", name, c->listen,
+			           config_kind_name(o->kind), o->id);
 		else if (strcmp(o->directory, c->directory) == 0)
-			fprintf(stderr, "distcloud: %s keeps its data in %s, where %s %u does\n", name,
-			        c->directory, config_kind_name(o->kind), o->id);
-		else
-			continue;
-		code = CTL_FAILED;
+			report_say(r, REPORT_ERROR, "%s keeps its data in %s, where %s %u does", name,
+			           c->directory, config_kind_name(o->kind), o->id);
 	}
-	return code;
-}
-
-static enum ctl_exit worse(enum ctl_exit a, enum ctl_exit b)
-{
-	return MAX(a, b);
 }
 
 /* Nothing is sent: only a machine's own addresses can be bound. */
@@ -148,7 +96,7 @@ static int find_directory(const char *path)
 }
 
 /* Says why an access server could not mount on this machine. No mistake if the file is for another one. */
-static void check_mount(const struct config *c, const char *path)
+static void check_mount(struct report *r, const struct config *c, const char *path)
 {
 	char above[CONFIG_PATH_MAX];
 	size_t len = strlen(c->mount);
@@ -163,27 +111,26 @@ static void check_mount(const struct config *c, const char *path)
 	snprintf(above, sizeof(above), "%.*s", (int)len, c->mount);
 	rc_above = find_directory(above);
 	if (rc_above == -ENOENT || rc_above == -ENOTDIR)
-		fprintf(stderr, "distcloud: %s: this machine cannot mount on %s: there is no directory %s: "
-		        "make it, or correct the path\n", path, c->mount, above);
+		report_say(r, REPORT_NOTICE, "%s: this machine cannot mount on %s: there is no directory %s: "
+		           "make it, or correct the path", path, c->mount, above);
 	else if (rc == -ENOTDIR)
-		fprintf(stderr, "distcloud: %s: this machine cannot mount on %s: a file is there: name a "
-		        "directory, or a path that does not exist yet\n", path, c->mount);
+		report_say(r, REPORT_NOTICE, "%s: this machine cannot mount on %s: a file is there: name a "
+		           "directory, or a path that does not exist yet", path, c->mount);
 }
 
 /* The server makes all directories of the path, so only a file can be in its way. */
-static void check_directory(const struct config *c, const char *path)
+static void check_directory(struct report *r, const struct config *c, const char *path)
 {
 	if (c->directory[0] && find_directory(c->directory) == -ENOTDIR)
-		fprintf(stderr, "distcloud: %s: this machine cannot keep data in %s: a file is in the way: "
-		        "name a directory, or a path that does not exist yet\n", path, c->directory);
+		report_say(r, REPORT_NOTICE, "%s: this machine cannot keep data in %s: a file is in the way: "
+		           "name a directory, or a path that does not exist yet", path, c->directory);
 }
 
 /* Checks each server as its program will read it, from its own file if there is one. */
-static enum ctl_exit check_machine(const struct config *machine, const char *path)
+static void check_machine(struct report *r, const struct config *machine, const char *path)
 {
 	struct config *all = mem_new(machine->servers * sizeof(*all));
 	bool for_this = machine->address[0] == '\0' || is_here(machine->address);
-	enum ctl_exit worst = CTL_OK;
 	char why[512], file[CONFIG_PATH_MAX];
 	unsigned n = 0;
 
@@ -193,50 +140,44 @@ static enum ctl_exit check_machine(const struct config *machine, const char *pat
 
 		config_find_file(path, here->name, file);
 		if (config_load_server(c, file, here->name, here->kind, why, sizeof(why)) < 0) {
-			worst = print_wrongs(c, file, why);
+			say_wrongs(r, c, file, why);
 			continue;
 		}
-		printf("%-9s id %" PRIu32 ", listens on %s, %s %s", here->name, c->id, c->listen,
-		       c->kind != SERVER_ACCESS ? "data in" : c->mount[0] ? "mounts" : "serves",
-		       c->kind != SERVER_ACCESS ? c->directory : c->mount[0] ? c->mount : "NFS alone");
-		if (strcmp(file, path) != 0)
-			printf("; from %s alone", file);
-		putchar('\n');
-		print_doubts(c);
+		report_server_here(r, c, here->name, file);
+		say_doubts(r, c);
 		if (for_this) {
-			check_mount(c, file);
-			check_directory(c, file);
+			check_mount(r, c, file);
+			check_directory(r, c, file);
 		}
-		worst = worse(worst, check_places(c, here->name, all, n));
-		worst = worse(worst, c->doubts ? CTL_DEGRADED : CTL_OK);
+		check_places(r, c, here->name, all, n);
 		n++;
 	}
 	/* No mistake if the file is for another machine, or the network is not up yet. */
-	if (worst != CTL_FAILED && !for_this)
-		fprintf(stderr, "distcloud: %s: this machine does not have the address %s: is [machine] that "
-		        "of another one?\n", path, machine->address);
+	if (r->worst != REPORT_ERROR && !for_this)
+		report_say(r, REPORT_NOTICE, "%s: this machine does not have the address %s: is [machine] that "
+		           "of another one?", path, machine->address);
 	mem_free(all);
-	return worst;
 }
 
-enum ctl_exit ctl_check(const char *path)
+enum ctl_exit ctl_check(const char *path, bool json)
 {
 	static struct config c;
+	struct report r;
 	char why[512];
 
-	if (config_load(&c, path, why, sizeof(why)) < 0)
-		return print_wrongs(&c, path, why);
-	printf("cluster   %s, id %" PRIu64 "\n", c.name, c.cluster);
-	print_sites(&c);
-	for (unsigned i = 0; i < c.hints; i++)
-		printf("hint      %" PRIu32 " at %s, in %s%s\n", c.hint[i].id, c.hint[i].addr,
-		       config_site_name(&c, c.hint[i].site), c.hint[i].vote ? "" : ", without a vote");
-	if (c.kind != 0) {
-		print_server(&c);
-		check_mount(&c, path);
-		check_directory(&c, path);
+	report_begin(&r, path, json);
+	if (config_load(&c, path, why, sizeof(why)) < 0) {
+		say_wrongs(&r, &c, path, why);
+		return report_end(&r);
 	}
-	print_votes(&c);
-	print_doubts(&c);
-	return worse(check_machine(&c, path), c.doubts ? CTL_DEGRADED : CTL_OK);
+	report_cluster(&r, &c);
+	if (c.kind != 0) {
+		report_server(&r, &c);
+		check_mount(&r, &c, path);
+		check_directory(&r, &c, path);
+	}
+	check_votes(&r, &c);
+	say_doubts(&r, &c);
+	check_machine(&r, &c, path);
+	return report_end(&r);
 }

@@ -59,7 +59,7 @@ void ctl_print_moves(const json_t *moves, bool always);
 enum ctl_exit ctl_scrub(struct ctl *c);
 enum ctl_exit ctl_scrub_status(struct ctl *c);
 /* Prints what the configuration in `path` says; CTL_DEGRADED if something in it is probably a mistake. */
-enum ctl_exit ctl_check(const char *path);
+enum ctl_exit ctl_check(const char *path, bool json);
 /* Formats the directory of a server by running its own program. `server`: one of the machine that `path`
  * configures, or its own file; NULL: all of that machine. */
 enum ctl_exit ctl_format(const char *path, const char *server);

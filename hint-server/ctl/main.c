@@ -111,7 +111,7 @@ static enum ctl_exit run_upgrade(struct ctl *c, const char *argument)
 
 static enum ctl_exit run_check(struct ctl *c, const char *argument)
 {
-	return ctl_check(argument ? argument : c->config_path);
+	return ctl_check(argument ? argument : c->config_path, c->json);
 }
 
 static enum ctl_exit run_format(struct ctl *c, const char *argument)

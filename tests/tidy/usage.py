@@ -5,6 +5,7 @@ usage: usage.py BINDIR
 """
 
 import fcntl
+import json
 import os
 import socket
 import subprocess
@@ -122,6 +123,26 @@ def wrong_mount(c):
             c.problems.append(f"distcloud check does not take mount = {mount}")
 
 
+def check_output(c):
+    """With --json the same facts come as one object, whatever the exit code; a name never steers the terminal."""
+    def check(text, *options):
+        done = subprocess.run([os.path.join(c.bindir, "distcloud"), *options, "check", write(f"{c.root}/c.conf", text)],
+                              text=True, capture_output=True, timeout=120)
+        if "\x1b" in done.stdout + done.stderr:
+            c.problems.append(f"distcloud check prints an escape character: {done}")
+        return done.returncode, json.loads(done.stdout) if options else done.stdout
+    machine = CLUSTER + f"[machine]\nhint = 18\ncore = 11 {c.root}/disk\n"
+    odd = machine.replace("test", "p\x1b[2Jq").replace("here", "a\x1b[31m")
+    (good, g), (doubted, d), (refused, r) = (check(text, "--json") for text in (machine, odd, machine + "x = 1\n"))
+    if (good, doubted, refused) != (0, 1, 2) or g["errors"] or g["warnings"] or len(d["warnings"]) != 2 or \
+            "unknown key" not in r["errors"][0] or d["cluster"] != {"id": "1", "name": "p\x1b[2Jq"} or \
+            g["sites"][0]["prefixes"] != ["127.0.0.0/8", "192.0.2.0/24"] or not g["hints"][0]["vote"] or \
+            [(s["name"], s["id"], s["site"]) for s in g["servers"]] != [("hint", 18, "here"), ("core", 11, "here")]:
+        c.problems.append(f"distcloud --json check: {good} {g}; {doubted} {d}; {refused} {r}")
+    if "p\\x1b[2Jq" not in check(odd)[1]:
+        c.problems.append("distcloud check does not show a control character in a name")
+
+
 def taken_address(c, kind):
     host, port = LISTEN[kind].split(":")
     with socket.create_server((host, int(port))):
@@ -170,6 +191,7 @@ def main():
             wrong_directory(c, kind)
             taken_address(c, kind)
         wrong_mount(c)
+        check_output(c)
         wrong_commands(c)
         for kind in KEEPS_DATA:
             late_address(c, kind)

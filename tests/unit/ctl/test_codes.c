@@ -96,7 +96,7 @@ static void check_says(const char *text, enum ctl_exit code, const char *message
 		end = *c == '@' ? stpcpy(end, path) : (*end = *c, end + 1);
 	*end = '\0';
 	cr_redirect_stderr();
-	cr_assert_eq(ctl_check(path), code);
+	cr_assert_eq(ctl_check(path, false), code);
 	fflush(stderr);
 	unlink(path);
 	cr_assert_stderr_eq_str(said);
