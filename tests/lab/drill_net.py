@@ -118,14 +118,13 @@ class Lab:
     """`distcloud drill up` as a process, and commands to it."""
     started = []
 
-    def __init__(self, bindir, directory):
+    def __init__(self, bindir, directory, words=(shipped("triangle"), "--bare")):
         self.started.append(self)
         self.directory, self.program = directory, os.path.join(bindir, "distcloud")
-        self.process = subprocess.Popen([self.program, "drill", "up",
-                                         shipped("triangle"), directory, "--bare"],
+        self.process = subprocess.Popen([self.program, "drill", "up", *words, directory],
                                         stdout=subprocess.PIPE, text=True, start_new_session=True)
         self.run = f"{self.process.pid}.{run_id.start_of(self.process.pid)}"
-        first = self.process.stdout.readline()
+        first = next((line for line in self.process.stdout if " has mounted " not in line), "")
         expect(f"lab up: {first!r}", first.startswith("The network is up"))
 
     def do(self, command, *words, well=0):
@@ -164,6 +163,22 @@ def ends_well(bindir, root):
     except ZeroDivisionError:
         expect(f"nothing is left after an exception: {netns.names()}", not netns.names())
     step("Ctrl-C, SIGTERM and an exception leave nothing")
+
+
+def ends_with_broken_disks(bindir, root):
+    """Other processes have broken the disks, and started a server anew."""
+    path = os.path.join(root, "one-site.conf")
+    with open(path, "w") as f:
+        f.write("[router gw]\nas = 1\n[site nara]\nprefix = 10.1.0.0/24\nrouter = gw\ncore = 3\nhint = 1\naccess = 1\n")
+    lab = Lab(bindir, os.path.join(root, "disks"), (path, "--disks"))
+    lab.do("fault", "disk", "nara/core1", "wiped")
+    lab.do("fault", "disk", "nara/core2", "hung")
+    lab.end(signal.SIGTERM)
+    with open("/proc/self/mounts") as f:
+        mounted = [line.split()[1] for line in f if lab.directory in line]
+    expect(f"nothing stays mounted: {mounted}", not mounted)
+    expect(f"nothing else is left: {lab.left()}", not lab.left() and not os.path.exists(f"{lab.directory}/sites"))
+    step("faults of disks leave nothing either")
 
 
 def finds_new_processes():
@@ -216,6 +231,7 @@ def test(bindir, root):
     finds_new_processes()
     try:
         ends_well(bindir, root)
+        ends_with_broken_disks(bindir, root)
         is_cleaned(bindir, root)
     finally:
         for lab in Lab.started:     # what a failure left

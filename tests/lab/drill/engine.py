@@ -90,8 +90,10 @@ class Engine:
             self.story.ended = self.story.ended or time.monotonic()
             for process in self.processes.values():
                 process.kill()
-            self.network.faults.forget()    # nothing dies that waits for a frozen disk
-            self.cluster.remove()
+            try:
+                self.network.faults.forget()    # nothing dies that waits for a frozen disk
+            finally:
+                self.cluster.remove()
             for process in self.processes.values():
                 process.wait()
         finally:

@@ -135,8 +135,9 @@ class Ledger:
         """The value that a key has under the active faults."""
         return self.value(self.load(), key)
 
-    def forget(self):
+    def forget(self, cluster=None):
         """For the end of the network: undoes only what would outlive it."""
+        self.cluster = cluster or self.cluster
         faults = self.load()
         keys = [tuple(key) for f in faults for key, _ in f["claims"] if KINDS[key[0]].lasting]
         failed = self.settle_all(faults, [], dict.fromkeys(keys[::-1]))

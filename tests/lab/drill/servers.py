@@ -92,6 +92,9 @@ class NetCluster(Cluster):
         return Pauses(self.root, 0.8 * interval * times, ROUTES_SECONDS)
 
     def remove(self):
+        for s in self.servers:
+            if not s.running():
+                s.process = None    # another process may have started it again: its pid file tells
         self.kill_all()
         for s in self.servers:
             if s.directory != s.base:
