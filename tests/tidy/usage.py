@@ -169,7 +169,7 @@ def late_address(c, kind):
 
 def wrong_commands(c):
     """`distcloud` says which words are missing, and each mistake once."""
-    c.call(None, ["server"], CTL_USAGE, "server needs a subcommand", "list, show, drain", "undrain, forget;")
+    c.call(None, ["server"], CTL_USAGE, "server needs a subcommand", "list, show, drain", "undrain, forget")
     c.call(None, ["rebalance"], CTL_USAGE, "status, start, stop;")
     c.call(None, ["site", "delete", "nara"], CTL_USAGE, 'site has no subcommand "delete"; it has list, add')
     c.call(None, ["sites"], CTL_USAGE, "no such command")
