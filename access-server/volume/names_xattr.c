@@ -197,7 +197,12 @@ static void on_setxattr(struct name_op *op, const struct msg *m)
 			f->attr_old = true;
 		}
 	}
-	op_end(op, vol_status_errno(m->r_status.status));
+	/* As on local file systems, it is no error to remove an ACL that is not there. */
+	if (m->r_status.status == STATUS_NO_ATTR && op->ask.op_setxattr.flags == OP_XATTR_REMOVE &&
+	    acl_state(op->name))
+		op_end(op, 0);
+	else
+		op_end(op, vol_status_errno(m->r_status.status));
 }
 
 void names_setxattr(struct volume *v, struct vol_req *req)

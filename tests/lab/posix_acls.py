@@ -58,6 +58,7 @@ def acl_tools(a, b):
     expect("after a rename, by another name", shown(f"{a}/h"), shown(f"{b}/g"))
     setfacl("-b", f"{b}/g")
     expect("removed", (shown(f"{a}/g"), os.listxattr(f"{a}/g")), ("user::rw- group::r-- other::---", []))
+    os.removexattr(f"{a}/g", ACCESS)    # no error, unlike with other attributes
     os.setxattr(f"{a}/g", ACCESS, acl((OWNER, 6), (GROUP, 6), (OTHERS, 4)))
     expect("one that is a mode", (mode_of(f"{b}/g"), os.listxattr(f"{b}/g")), (0o4664, []))
     fails(errno.ENODATA, "its value", os.getxattr, f"{b}/g", ACCESS)
