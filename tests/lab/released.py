@@ -1,120 +1,34 @@
 #!/usr/bin/env python3
-"""What released versions left on the disks, killed while they wrote, is opened by today's servers: with the
-configuration of then every file is there, byte for byte, and can be written on.
+"""Today's servers, started on the directories and configuration of a release, show exactly the tree that the release
+showed, and everything in it can be written on. released_make.py makes such directories.
 
-usage: released.py BINDIR DIRECTORY VERSION          # released/VERSION.tar.xz beside this file
-       released.py BINDIR DIRECTORY VERSION --make   # writes that file, with the programs of that version
+usage: released.py BINDIR DIRECTORY NAME      # released/NAME.tar.xz beside this file, such as 8171c3a-killed
 """
 
-import contextlib
+import json
 import os
+import shutil
 import sys
 
 from cluster import Cluster, Failure, main_guard, run
+from posix_acls import ACCESS, DEFAULT
+from posix_calls import Opened, expect, read, write
+from released_dump import WHOLE_MAX, compare, digest, dump, path_of
 
+KEPT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "released")
 ROOT = "@DIRECTORY@"      # stands in the kept configurations for where the test runs
-BLOCK = 4 << 20
-NAMES = [f"name-{n}" for n in range(60)]
+DUMP = "dump.json"
+CAPABILITY = "security.capability"
+MORE = b"written after the upgrade"
 
 
-def text(name, first, size):
-    """Bytes that tell whose they are and where they belong: a line has 16."""
-    lines = range(first // 16, (first + size) // 16 + 1)
-    whole = b"".join(b"%-6.6s %08x\n" % (name.encode(), n) for n in lines)
-    return whole[first % 16:first % 16 + size]
+def kept_cluster(bindir, root):
+    """The cluster that all kept directories are of."""
+    return Cluster(bindir, root, cores=1, options={"core": {"capacity": "1GiB", "journal": "8MiB"}})
 
 
-def contents():
-    """Each file as it was left."""
-    large = bytearray(text("large", 0, BLOCK + 300_001))
-    large[8192:16384] = text("over", 8192, 8192)
-    large[BLOCK - 5000:BLOCK + 5000] = text("across", BLOCK - 5000, 10_000)
-    cut = text("cut", 0, 70_000) + bytes(30_000) + text("cut", 100_000, 5)
-    return {
-        "small": text("small", 0, 100),
-        "empty": b"",
-        "large": bytes(large),
-        "cut": cut,
-        "sparse": bytes(3 * BLOCK) + text("sparse", 3 * BLOCK, 4096),
-        "dir/moved": text("moved", 0, 5000),
-        "dir/other-site": text("site", 0, 20_000),
-        "held": text("held", 0, 50_000),
-    }
-
-
-def put(path, data, at=0, flags=os.O_CREAT):
-    """The file, still open; its data is on the disks."""
-    fd = os.open(path, os.O_RDWR | flags, 0o640)
-    os.pwrite(fd, data, at)
-    os.fsync(fd)
-    return fd
-
-
-def write(a, b):
-    """By way of two mounts. What is returned stays open until the servers are killed."""
-    files = contents()
-    os.makedirs(f"{a}/dir/below")
-    for name in ("small", "empty", "dir/moved"):
-        os.close(put(f"{a}/{name.replace('moved', 'new')}", files[name]))
-    os.close(put(f"{a}/large", text("large", 0, BLOCK + 300_001)))
-    os.close(put(f"{b}/large", text("over", 8192, 8192), 8192))
-    os.close(put(f"{a}/large", text("across", BLOCK - 5000, 10_000), BLOCK - 5000))
-    os.close(put(f"{a}/cut", text("cut", 0, 90_000)))
-    os.truncate(f"{b}/cut", 70_000)
-    os.close(put(f"{a}/cut", text("cut", 100_000, 5), 100_000))
-    os.close(put(f"{a}/sparse", files["sparse"][3 * BLOCK:], 3 * BLOCK))
-    os.close(put(f"{b}/dir/other-site", files["dir/other-site"]))
-    os.rename(f"{b}/dir/new", f"{b}/dir/moved")
-    os.link(f"{a}/small", f"{a}/dir/linked")
-    os.symlink("dir/moved", f"{a}/symlink")
-    os.setxattr(f"{a}/small", "user.kept", b"an attribute")
-    os.chmod(f"{a}/dir/moved", 0o4711)
-    os.utime(f"{a}/dir/moved", (1_000_000_000, 1_100_000_000))
-    os.close(put(f"{a}/dir/moved", b""))
-    for name in NAMES:
-        os.close(put(f"{a}/dir/below/{name}", name.encode()))
-    os.unlink(f"{b}/dir/below/{NAMES[0]}")
-    return put(f"{a}/held", files["held"])
-
-
-def expect(what, found, right):
-    if found != right:
-        if isinstance(right, bytes):
-            at = next((i for i, (x, y) in enumerate(zip(found, right)) if x != y), min(len(found), len(right)))
-            found, right = (f"{len(x)} bytes with {x[at:at + 32]!r} at {at}" for x in (found, right))
-        raise Failure(f"{what}: {found}, not {right}")
-
-
-def read(path):
-    with open(path, "rb") as f:
-        return f.read()
-
-
-def check(mount):
-    for name, data in contents().items():
-        expect(name, read(f"{mount}/{name}"), data)
-    expect("names", sorted(os.listdir(f"{mount}/dir/below")), sorted(NAMES[1:]))
-    for name in NAMES[1:]:
-        expect(name, read(f"{mount}/dir/below/{name}"), name.encode())
-    expect("root", sorted(os.listdir(mount)), ["cut", "dir", "empty", "held", "large", "small", "sparse", "symlink"])
-    expect("link", os.stat(f"{mount}/dir/linked").st_ino, os.stat(f"{mount}/small").st_ino)
-    expect("symlink", os.readlink(f"{mount}/symlink"), "dir/moved")
-    expect("attribute", os.getxattr(f"{mount}/small", "user.kept"), b"an attribute")
-    moved = os.stat(f"{mount}/dir/moved")
-    expect("mode and time", (oct(moved.st_mode), moved.st_mtime), (oct(0o104711), 1_100_000_000))
-
-
-def write_on(a, b):
-    """Into old files and a new one, read in the other site."""
-    for name, data in contents().items():
-        os.close(put(f"{a}/{name}", b"more", len(data)))
-        expect(f"{name}, written on", read(f"{b}/{name}"), data + b"more")
-    os.close(put(f"{b}/new", b"new"))
-    expect("a new file", read(f"{a}/new"), b"new")
-
-
-def kept(version):
-    return os.path.join(os.path.dirname(os.path.abspath(__file__)), "released", version + ".tar.xz")
+def archive(name):
+    return f"{KEPT}/{name}.tar.xz"
 
 
 def configurations(cluster):
@@ -123,51 +37,106 @@ def configurations(cluster):
 
 def replace(paths, old, new):
     for path in paths:
-        with open(path) as f:
-            lines = f.read().replace(old, new)
-        with open(path, "w") as f:
-            f.write(lines)
+        write(path, read(path).replace(old.encode(), new.encode()))
 
 
-def make(cluster):
-    cluster.start()
-    cluster.wait_healthy()
-    fd = write(cluster.mount(cluster.sites[0]), cluster.mount(cluster.sites[1]))
-    cluster.kill_all()
-    with contextlib.suppress(OSError):     # its mount is dead
-        os.close(fd)
-    replace(configurations(cluster), cluster.root, ROOT)
-    for place, _, names in os.walk(cluster.root):
-        for name in {"data", "journal", "votes.log"}.intersection(names):
-            run(["fallocate", "--dig-holes", os.path.join(place, name)])   # zeros that were written
-    paths = [os.path.relpath(p, cluster.root) for p in configurations(cluster) + [s.directory for s in cluster.servers]]
-    run(["tar", "--create", "--xz", "--sparse", "--exclude=lock.mdb", "--sort=name", "--owner=0", "--group=0",
-         "--numeric-owner", "--file", kept(VERSION), "--directory", cluster.root, *paths])
+def unpack(cluster, path):
+    """An archive() into the root of a kept_cluster(). Then each server's start() uses the release's configuration, and
+    the cluster's start() writes today's."""
+    os.makedirs(cluster.root, exist_ok=True)
+    run(["tar", "--extract", "--file", path, "--directory", cluster.root])
+    replace(configurations(cluster), ROOT, cluster.root)
+    write(f"{cluster.root}/formatted", b"")
+    for site in cluster.sites:
+        os.makedirs(cluster.mount(site), exist_ok=True)
+
+
+def kept_dump(cluster):
+    """After unpack(): what released_dump.dump() of a mount has to give."""
+    return json.loads(read(f"{cluster.root}/{DUMP}"))
+
+
+def check_variety(tree):
+    """The tree is drawn: it must not lack what it is kept for."""
+    wanted = {f"type {kind}": lambda e, kind=kind: e["mode"][0] == kind for kind in "-dlpscb"}
+    for name in (ACCESS, DEFAULT, CAPABILITY, "user.", "trusted.", "security.kept"):
+        wanted[name] = lambda e, name=name: any(x.startswith(name) for x in e["xattrs"])
+    wanted.update({
+        "hard link": lambda e: "content" in e and e["nlink"] > 1,
+        "hole": lambda e: len(e.get("extents", [])) > 1,
+        "huge file": lambda e: e["size"] > WHOLE_MAX,
+        "setuid": lambda e: e["mode"][3] in "sS",
+        "time before 1970": lambda e: e["mtime_ns"] < 0,
+        "group that an ACL refuses": lambda e: ACCESS in e["xattrs"] and e["mode"][4] == "r" and
+            e.get(f"access of user 2000 in groups {[e['gid']]}", "r")[0] == "-",
+    })
+    expect("what the kept tree lacks", [what for what, has in wanted.items() if not any(map(has, tree.values()))], [])
+
+
+def owners(cluster):
+    """Of the servers' directories and all below them, and of the mount points while nothing is mounted."""
+    places = [place for s in cluster.servers for place, _, _ in os.walk(s.directory)]
+    return {place: (os.stat(place).st_uid, os.stat(place).st_gid) for place in places + list(map(cluster.mount, cluster.sites))}
 
 
 def check_identities(cluster):
-    """Directories have had a number of their own since."""
+    """Those of the first releases had no number."""
     for server in cluster.servers:
         lines = read(f"{server.directory}/identity").decode().splitlines()
-        expect(f"{server}'s identity", [line.split()[0] for line in lines], [server.kind, "identity"])
+        expect(f"{server}'s identity", [line.split()[0] for line in lines[:2]], [server.kind, "identity"])
+
+
+def write_on(tree, a, b):
+    """Every file gets more data, and every directory a file; both get an attribute. Site b has to see old and new."""
+    for key, entry in {e["ino"]: (key, e) for key, e in tree.items() if e["mode"][0] in "-d"}.values():
+        here, there = (os.path.join(os.fsencode(mount), path_of(key)) for mount in (a, b))
+        xattrs = {**entry["xattrs"], "user.new": digest(MORE)}
+        os.setxattr(here, "user.new", MORE)
+        if "entries" in entry:
+            write(here + b"/new", MORE)
+            expect(f"a new file in {key!a}", read(there + b"/new"), MORE)
+            expect(f"names in {key!a}", sorted(os.listdir(there)), sorted([b"new", *(path_of(e[0]) for e in entry["entries"])]))
+            expect(f"whether {key!a} passes an ACL on", ACCESS in os.listxattr(there + b"/new"), DEFAULT in xattrs)
+        else:
+            size = entry["size"]
+            with Opened(here, os.O_RDWR) as fd:
+                tail = os.pread(fd, 8192, max(0, size - 8192))
+                os.pwrite(fd, MORE, size)
+                os.fsync(fd)
+            with Opened(there, os.O_RDONLY) as fd:
+                expect(f"the end of {key!a}", os.pread(fd, 16384, max(0, size - 8192)), tail + MORE)
+            xattrs.pop(CAPABILITY, None)     # a write takes it away
+        expect(f"attributes of {key!a}", {name: digest(os.getxattr(there, name)) for name in os.listxattr(there)}, xattrs)
+
+
+def remove_all(a, b):
+    for entry in list(os.scandir(a)):
+        (shutil.rmtree if entry.is_dir(follow_symlinks=False) else os.unlink)(entry.path)
+    expect("what is left", os.listdir(b), [])
 
 
 def test(cluster):
-    os.makedirs(cluster.root)
-    run(["tar", "--extract", "--file", kept(VERSION), "--directory", cluster.root])
-    replace(configurations(cluster), ROOT, cluster.root)
+    unpack(cluster, archive(sys.argv[3]))
+    tree = kept_dump(cluster)
+    check_variety(tree)
+    for server in cluster.of(site=cluster.sites[0]):
+        run(["chown", "-R", "1234:5678", server.directory])
+    before = owners(cluster)
     for server in cluster.servers:
-        os.makedirs(server.mount, exist_ok=True)
         server.start()
     cluster.wait_mounted()
     first, second, third = (cluster.mount(site) for site in cluster.sites)
-    check(third)
+    compare("after the upgrade", dump(third), tree)
     check_identities(cluster)
-    write_on(first, second)
+    write_on(tree, first, second)
     cluster.wait_healthy()
+    remove_all(third, first)
+    if crashed := cluster.crashed():
+        raise Failure("ended by themselves: " + "\n".join(crashed))
+    cluster.kill_all()
+    after = owners(cluster)
+    expect("directories with another owner", {p: after[p] for p in before if after.get(p, before[p]) != before[p]}, {})
 
 
 if __name__ == "__main__":
-    VERSION = sys.argv[3]
-    CLUSTER = Cluster(sys.argv[1], sys.argv[2], cores=1, options={"core": {"capacity": "1GiB", "journal": "8MiB"}})
-    sys.exit(main_guard(make if "--make" in sys.argv else test, CLUSTER))
+    sys.exit(main_guard(test, kept_cluster(sys.argv[1], sys.argv[2])))
