@@ -240,6 +240,15 @@ static void escape(char *out, size_t size, const char *text)
 	out[n] = '\0';
 }
 
+/* libfuse would write to standard error by itself, and wait for its reader. */
+static void PRINTF(2, 0) on_fuse_log(enum fuse_log_level level, const char *fmt, va_list ap)
+{
+	char text[512];
+
+	vsnprintf(text, sizeof(text), fmt, ap);
+	log_plain(level <= FUSE_LOG_ERR ? LOG_ERROR : LOG_INFO, "%s", text);
+}
+
 static struct fuse_session *new_session(struct fs *fs)
 {
 	const char *source = fs->config.source && fs->config.source[0] ? fs->config.source : "distcloud";
@@ -259,6 +268,7 @@ static struct fuse_session *new_session(struct fs *fs)
 	         more[0] ? "," : "", more);
 	fs_fill_ops(&ops);
 	fs_fill_data_ops(&ops);
+	fuse_set_log_func(on_fuse_log);
 	se = fuse_session_new(&args, &ops, sizeof(ops), fs);
 	fuse_opt_free_args(&args);
 	return se;

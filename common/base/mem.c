@@ -1,4 +1,5 @@
 #include "common/base/mem.h"
+#include "common/base/log.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -6,6 +7,7 @@
 static void *must(void *p, size_t bytes)
 {
 	if (!p) {
+		log_before_abort();
 		fprintf(stderr, "distcloud: out of memory (%zu bytes asked for)\n", bytes);
 		abort();
 	}

@@ -197,9 +197,16 @@ static uint64_t lmdb_held(struct kv *kv)
 /* LMDB reads through a mapping, so a page that the disk cannot read raises a signal. */
 static char unreadable[PATH_MAX + 256];
 
+static void exit_failed(int number UNUSED)
+{
+	_exit(1);
+}
+
 static void on_unreadable(int number, siginfo_t *info, void *context UNUSED)
 {
 	if (info->si_code == BUS_ADRERR) {
+		(void)signal(SIGALRM, exit_failed); /* if nobody reads the log */
+		alarm(3);
 		(void)!write(STDERR_FILENO, unreadable, strlen(unreadable));
 		_exit(1);
 	}

@@ -14,7 +14,7 @@ static void on_signal(uv_signal_t *handle, int signum)
 
 	clock_awake();
 	if (signum == SIGUSR1) {
-		trace_dump(stderr);
+		log_trace();
 		return;
 	}
 	if (s->stopping) {

@@ -69,7 +69,7 @@ static int parse_options(const struct server_ops *ops, int argc, char **argv, st
 
 static int fail(const struct server *s, enum exit_status status, const char *why)
 {
-	fprintf(stderr, "%s: %s\n", s->ops->program, why);
+	log_plain(LOG_ERROR, "%s: %s", s->ops->program, why);
 	return (int)status;
 }
 
@@ -143,6 +143,7 @@ int server_main(struct server *s, const struct server_ops *ops, int argc, char *
 	if (status >= 0)
 		return status;
 	s->ops = ops;
+	log_never_block();
 	if (load_config(s, &options, file, why, sizeof(why)) < 0)
 		return fail(s, EXIT_USAGE, why);
 	snprintf(name, sizeof(name), "%s %" PRIu32, config_kind_name(ops->kind), s->config.id);

@@ -64,6 +64,8 @@ static json_t *log_json(void)
 	admin_put(o, "errors", n.lines[LOG_ERROR]);
 	admin_put(o, "warnings", n.lines[LOG_WARN]);
 	admin_put(o, "left_out", n.left_out);
+	admin_put(o, "dropped", n.dropped);
+	admin_put(o, "queued", n.queued);
 	return o;
 }
 

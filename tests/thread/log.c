@@ -29,6 +29,7 @@ int main(void)
 	uint64_t before = 0;
 
 	log_init("threads", LOG_INFO);
+	log_never_block();
 	for (unsigned i = 0; i < THREADS; i++)
 		CHECK(pthread_create(&thread[i], NULL, log_all, key[i]) == 0);
 	while (before < THREADS * LINES) {

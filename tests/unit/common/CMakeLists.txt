@@ -1,5 +1,5 @@
 dc_unit_test(unit_base base.c text.c LIBS dc_base)
-dc_unit_test(unit_log log.c LIBS dc_base)
+dc_unit_test(unit_log log.c log_queue.c LIBS dc_base)
 dc_unit_test(unit_wire wire.c wire_values.c LIBS dc_wire)
 dc_unit_test(unit_stale stale.c LIBS dc_wire)
 dc_unit_test(unit_topology topology.c LIBS dc_topology)

@@ -3,6 +3,8 @@
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -75,6 +77,53 @@ Test(log, of_one_key_is_limited)
 	cr_expect(strstr(text, "warn core 1 test.flood: line 0\n"));
 	cr_expect(strstr(text, "error core 1 test.other: not to be missed\n"));
 	cr_expect_eq(n.lines[LOG_DEBUG] + lines_with("test.debug"), 0);
+}
+
+Test(log, a_line_stays_one_line_of_text)
+{
+	char controls[2000] = "";
+	int saved;
+	FILE *f = capture_begin(&saved);
+
+	memset(controls, 1, sizeof(controls) - 1);
+	log_warn("test.name", "%s is odd", "広島\nerror \033[2J\xff");
+	log_warn("test.long", "%s", controls);
+	log_plain(LOG_ERROR, "program: %s\n", "a\rb");
+	capture_end(f, saved);
+	cr_expect(strstr(text, " test.name: 広島\\nerror \\x1b[2J\\xff is odd\n"), "%s", text);
+	cr_expect(strstr(text, "\\x01\nprogram: a\\rb\n"), "%s", text);
+	cr_expect_eq(lines_with("\n"), 3);
+}
+
+/* `off`: added to the inode that JOURNAL_STREAM names. */
+static void log_with_journal_stream(unsigned off)
+{
+	char stream[64];
+	struct stat st;
+	int saved;
+	FILE *f = capture_begin(&saved);
+
+	CHECK(fstat(STDERR_FILENO, &st) == 0);
+	snprintf(stream, sizeof(stream), "%ju:%ju", (uintmax_t)st.st_dev, (uintmax_t)st.st_ino + off);
+	setenv("JOURNAL_STREAM", stream, 1);
+	log_init("core 1", LOG_DEBUG);
+	for (enum log_level level = LOG_ERROR; level <= LOG_DEBUG; level++)
+		log_line(level, "test.level", "%d", level);
+	trace_clear();
+	TRACE("event", 1, 2, 3, 4);
+	log_trace();
+	capture_end(f, saved);
+}
+
+Test(log, has_priorities_in_the_journal_alone)
+{
+	log_with_journal_stream(0);
+	cr_expect_eq(strncmp(text, "<3>2", 4), 0, "%s", text);
+	cr_expect(strstr(text, ": 0\n<4>2") && strstr(text, ": 1\n<6>2") && strstr(text, ": 2\n<7>2"));
+	cr_expect(strstr(text, "\n<6>event: 1 2 3 4\n"), "%s", text);
+	log_with_journal_stream(1);
+	cr_expect_eq(lines_with("\n"), 5);
+	cr_expect_eq(lines_with("<"), 0, "%s", text);
 }
 
 Test(trace, keeps_the_newest_oldest_first)
