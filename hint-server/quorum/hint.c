@@ -215,13 +215,6 @@ static void apply(struct hint *h)
 
 /* --- leadership --- */
 
-uint16_t hint_voter_site(const struct hint *h, unsigned i)
-{
-	const struct map *map = catalog_map(h->catalog);
-
-	return map_site_of(map->site, map->sites, h->config.voter[i].addr);
-}
-
 void hint_lose(struct hint *h, bool tell)
 {
 	TRACE("hint.follows term", h->leader_term, 0, 0, 0);

@@ -124,6 +124,37 @@ Test(disks, a_full_leader_hands_over_to_one_that_can_lead)
 	cr_assert_eq(rig_create(&g, 0, "b"), STATUS_OK);
 }
 
+static void describe_site(unsigned i, const char *name, uint8_t network)
+{
+	g.config.site[i] = (struct map_site){.id = (uint16_t)(i + 1), .prefixes = 1,
+	                                     .prefix = {{4, 16, {10, network}}}};
+	snprintf(g.config.site[i].name, sizeof(g.config.site[i].name), "%s", name);
+}
+
+/* The catalog keeps the prefixes that it was formatted with. */
+Test(disks, a_hint_server_stays_in_its_site_when_that_gets_another_network)
+{
+	json_t *status, *vote;
+	size_t n;
+
+	rig_init(&g, 3, 1, 1);
+	for (uint8_t network = 1; network <= 2; network++) {
+		describe_site(0, "nara", network);
+		for (unsigned i = 0; i < 3; i++)
+			snprintf(g.config.voter[i].addr, ADDR_TEXT_MAX, "10.%u.0.%u:7200", network, i + 1);
+		for (unsigned i = 0; i < 3; i++) {
+			(network == 1 ? rig_wipe : rig_kill)(&g, i);
+			rig_start(&g, i);
+		}
+		cr_assert(rig_until(&g, 10 * NSEC_SEC, rig_has_leader));
+	}
+	status = hint_status_json(g.node[rig_leader(&g)].hint);
+	cr_assert_eq(json_array_size(json_object_get(status, "votes")), 3);
+	json_array_foreach(json_object_get(status, "votes"), n, vote)
+		cr_assert_str_eq(json_string_value(json_object_get(vote, "site")), "nara");
+	json_decref(status);
+}
+
 /* `site add` brought a site after the others were formatted; or somebody changed a time. */
 Test(disks, a_new_one_made_of_something_else_is_refused)
 {
