@@ -42,6 +42,7 @@ bool ctl_may_stop(const json_t *status, const json_t *server, char **why);
 enum ctl_exit ctl_site_list(struct ctl *c);
 /* Adds a site of the configuration to a cluster that was formatted without it. */
 enum ctl_exit ctl_site_add(struct ctl *c, const char *name);
+enum ctl_exit ctl_site_formatted(struct ctl *c, const char *unused);
 enum ctl_exit ctl_server_list(struct ctl *c);
 enum ctl_exit ctl_server_show(struct ctl *c, const char *id);
 /* Moves all replicas off the core server, or out of the site; or allows them there again. */

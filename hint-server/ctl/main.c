@@ -19,6 +19,7 @@ static const char usage_text[] =
 	"  why PATH           what keeps a file from being used, and what to do\n"
 	"  site list          sites and their space\n"
 	"  site add NAME      add a site, as the configuration describes it\n"
+	"  site formatted     the sections that a replaced hint server has to be formatted with\n"
 	"  site remove NAME   move all replicas out of a site, for good (undone by: site restore NAME)\n"
 	"  server list        servers and their state\n"
 	"  server show ID     one server's counters: loop, connections, buffers, log, its work\n"
@@ -168,7 +169,7 @@ static const struct command commands[] = {
 	 "move in the background, to other core servers of its site or, if there are none, to other sites.\n"
 	 "Once server list calls it drained it can be stopped and taken away. It may be dead already: its\n"
 	 "replicas are then made from the others. Refused if too few core servers or sites would be left for\n"
-	 "three replicas.\n"},
+	 "three replicas, or if it runs and its replicas cannot fit on the others.\n"},
 	{{"server", "undrain"}, 2, 1, ctl_server_undrain,
 	 "usage: distcloud server undrain ID\n\n"
 	 "Undoes server drain: the core server gets replicas of new files again, and keeps those that have\n"
@@ -191,6 +192,11 @@ static const struct command commands[] = {
 	 "configuration of this command describes it. Core and access servers can then be started there, with\n"
 	 "a configuration that has this section. Running servers need not know of it, and the votes stay\n"
 	 "where they are.\n"},
+	{{"site", "formatted"}, 2, 0, ctl_site_formatted,
+	 "usage: distcloud site formatted\n\n"
+	 "Prints the [site] sections and the times that the hint servers were formatted with. A hint server\n"
+	 "with a new directory has to be formatted with the same, even if sites were added or got other\n"
+	 "prefixes since. It is started with the present configuration.\n"},
 	{{"site", "remove"}, 2, 1, ctl_site_remove,
 	 "usage: distcloud site remove NAME\n\n"
 	 "Drains all core servers of a site, as server drain does with one. Its access servers go on working,\n"

@@ -4,6 +4,7 @@
 #include "hint-server/catalog/path.h"
 #include "hint-server/quorum/drain_fit.h"
 #include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/sites.h"
 
 #include <stdlib.h>
 
@@ -216,6 +217,7 @@ static const struct admin_verb verbs[] = {
 	{"stepdown", run_stepdown, 0},
 	{"drain", run_drain, 0},
 	{"site-add", run_site_add, 0},
+	{"formatted", hint_formatted_json, 0},
 	{"forget", run_forget, 0},
 	{"rebalance", run_rebalance, 0},
 	{"why", run_why, 0},

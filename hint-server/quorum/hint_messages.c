@@ -58,7 +58,8 @@ static void recv_term_check_reply(struct hint *h, const struct msg *m)
 			voter_prove(h->voter);
 		else if (proof_is_foreign(&h->proof, &h->voter_config))
 			hint_fail(h, -EINVAL, "it was formatted with other [site] sections, session or shared "
-			          "than the others: empty its directory and format it with what they had");
+			          "than the others: empty its directory, and format it with the sections that "
+			          "distcloud site formatted prints");
 	} else if (h->leader) {
 		h->news |= read_index_answer(&h->reads, m, hint_now(h));
 		grace_learn(h);

@@ -5,6 +5,7 @@
 #include "common/base/hash.h"
 #include "common/base/mem.h"
 #include "hint-server/quorum/copies.h"
+#include "hint-server/quorum/sites.h"
 
 #define HEARTBEAT_MS 50u
 
@@ -111,7 +112,7 @@ static int mark_used(struct hint *h)
 
 /* A hash of what the catalog is made of, which has to be the same on every voter. The order of sites does not
  * matter. */
-static uint64_t seed_hash(const struct catalog_seed *s)
+uint64_t hint_seed_hash(const struct catalog_seed *s)
 {
 	uint64_t times[] = {s->session_ms, s->margin_ms, s->shared_ms}, sum = hash64(times, sizeof(times));
 
@@ -247,7 +248,7 @@ int hint_format(struct disk *disk, struct kv *kv, const struct hint_config *conf
 	rc = catalog_format(kv, &seed);
 	if (rc)
 		return rc;
-	put_u64le(hash, seed_hash(&seed));
+	put_u64le(hash, hint_seed_hash(&seed));
 	return put_alone(kv, (struct kv_span){seed_key, sizeof(seed_key) - 1},
 	                 (struct kv_span){hash, sizeof(hash)});
 }

@@ -7,6 +7,8 @@ usage: add_site.py BINDIR DIRECTORY
 
 import json
 import os
+import re
+import shutil
 import subprocess
 import sys
 
@@ -63,6 +65,24 @@ def come(cluster):
     return new
 
 
+def replace_hint(cluster, server):
+    """As the manual says: formatted with what the command prints, started with today's sections."""
+    printed = cluster.distcloud("site", "formatted")
+    if NEW in printed:
+        raise Failure(f"the cluster was not formatted with {NEW}: {printed}")
+    server.stop()
+    server.write_config()
+    with open(server.config) as f:
+        today = f.read()
+    sites, _, times = printed.partition("[server hint]\n")
+    with open(server.config, "w") as f:
+        f.write(sites + re.sub(r"\[site [^[]*|(session|shared) = .*\n", "", today) + times)
+    shutil.rmtree(server.directory)
+    server.format()
+    server.write_config()
+    server.start()
+
+
 def test(cluster):
     cluster.start()
     here = cluster.mount(SITES[0])
@@ -87,12 +107,16 @@ def test(cluster):
         old.write_config()
 
     cluster.distcloud("site", "remove", NEW)
+    replaced = cluster.of("hint", SITES[1])[0]
+    replace_hint(cluster, replaced)
     for s in new[:2]:
         wait_for(f"{s} to be drained", lambda: state(cluster, s) == "drained", 180, 0.5)
         s.stop()
     if get(f"{there}/new") != b"n" * 100000:
         raise Failure("a file is not whole without the site that left")
     print(f"{NEW} went", flush=True)
+    cluster.wait_healthy()
+    print(f"{replaced} has its vote again", flush=True)
 
 
 if __name__ == "__main__":

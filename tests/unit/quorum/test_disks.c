@@ -169,6 +169,7 @@ Test(disks, a_new_one_made_of_something_else_is_refused)
 	hint_get_status(g.node[fresh].hint, &st);
 	cr_assert(st.failed);
 	cr_assert(strstr(hint_why(g.node[fresh].hint), "[site] sections"));
+	cr_assert(strstr(hint_why(g.node[fresh].hint), "distcloud site formatted"));
 	cr_assert_not(strstr(hint_why(g.node[fresh].hint), "Invalid argument"));
 	g.client[0].at = (unsigned)rig_leader(&g);
 	cr_assert_eq(rig_create(&g, 0, "a"), STATUS_OK);
