@@ -14,11 +14,11 @@ static inline uint64_t capacity_reserve(uint64_t total)
 	return MIN(MAX((uint64_t)64 << 20, total / 50), total / 8);
 }
 
-/* What moves may still add. They leave 5 % to writers, and on a small disk enough for the last block of each
- * mover. */
+/* What moves may still add. They leave 5 % to writers, and on a small disk enough for a writer to renew its
+ * promise, which it does at half, and for the last block of each mover. */
 static inline uint64_t capacity_for_moves(uint64_t total, uint64_t free)
 {
-	const uint64_t kept = MAX(total / 20, MIN((uint64_t)16 << 20, total / 8));
+	const uint64_t kept = MAX(total / 20, MIN(CAPACITY_PROMISED / 2 + ((uint64_t)16 << 20), total / 8));
 
 	return free > kept ? free - kept : 0;
 }

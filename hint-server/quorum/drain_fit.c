@@ -116,7 +116,7 @@ static char *refusal(uint64_t moves, const char *where, uint64_t takes, const st
 	                          scaled(tightest->first_takes, &unit[2])};
 
 	return mem_printf("it does not fit: at least %.1f %s would have to move to %s, which can take %.1f %s; "
-	                  "core server %u has space for only %.1f %s more, if 5 %% are to stay free. %s",
+	                  "core server %u has space for only %.1f %s more before moves stop. %s",
 	                  figure[0], unit[0], where, figure[1], unit[1], tightest->first, figure[2], unit[2],
 	                  advice);
 }
