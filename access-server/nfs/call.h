@@ -23,6 +23,7 @@ struct nfs_call {
 	struct nfs_client_addr from;
 	struct nfs_client_addr to;     /* where the client reached this server */
 	bool resent;                   /* perhaps: to another server first, which has died */
+	bool abandoned;                /* its connection has ended since: no answer reaches the client */
 	struct rpc_call rpc;           /* rpc.prog is NFS3_PROGRAM or MOUNT3_PROGRAM; rpc.cred says who asks */
 	union {
 		union nfs3_args nfs3;
@@ -51,6 +52,14 @@ struct nfs_call {
 static inline bool nfs_call_is_4(const struct nfs_call *c)
 {
 	return c->rpc.prog == NFS3_PROGRAM && c->rpc.vers == NFS4_VERSION;
+}
+
+/* As in QEMU's nfs: driver. It neither compares write verifiers nor repeats a call after JUKEBOX. */
+static inline bool nfs_call_is_libnfs(const struct nfs_call *c)
+{
+	const struct span machine = c->rpc.cred.machine;
+
+	return machine.len == 6 && memcmp(machine.p, "libnfs", 6) == 0;
 }
 
 /* Takes ownership of the call. */

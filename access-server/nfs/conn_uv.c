@@ -549,8 +549,11 @@ static void on_closed(uv_handle_t *h)
 static void end(struct nfs_conn *c, bool reset)
 {
 	struct nfs_listen *l = c->l;
+	struct serving *s;
 
 	CHECK(!c->closing);
+	DL_FOREACH(c->asked, s)
+		s->call.abandoned = true;
 	if (c->dirty)
 		DL_DELETE2(l->dirty, c, dirty_prev, dirty_next);
 	c->dirty = false;

@@ -121,32 +121,36 @@ bool repeat_begins(struct op *op)
 	return true;
 }
 
-static void answer_waiting(struct repeat *r, const struct nfs_call *first)
-{
-	while (r->waiting) {
-		struct nfs_call *c = r->waiting;
-
-		r->waiting = *next_of(c);
-		c->status = first->status;
-		c->res.nfs3 = first->res.nfs3;
-		c->done(c);
-	}
-}
-
-/* JUKEBOX is an answer for now only. */
+/* JUKEBOX is an answer for now only. A copy whose client cannot take it is carried out instead. */
 void repeat_answered(struct op *op)
 {
+	const struct nfs_call *first = op->c;
+	const bool later = first->status == RPC_SUCCESS && first->res.nfs3.status == NFS3_JUKEBOX;
 	struct repeat *r = op->repeat;
+	struct nfs_call *waiting;
 
 	if (!r)
 		return;
 	CHECK(!r->answered);
 	op->repeat = NULL;
-	answer_waiting(r, op->c);
+	waiting = r->waiting;
+	r->waiting = NULL;
 	r->answered = true;
-	r->res = op->c->res.nfs3;
-	if (r->res.status == NFS3_JUKEBOX || op->c->status != RPC_SUCCESS)
+	r->res = first->res.nfs3;
+	if (later || first->status != RPC_SUCCESS)
 		drop(op->n, r);
+	while (waiting) {
+		struct nfs_call *c = waiting;
+
+		waiting = *next_of(c);
+		if (later && wants_no_jukebox(c)) {
+			nfs_call(op->n, c);
+			continue;
+		}
+		c->status = first->status;
+		c->res.nfs3 = first->res.nfs3;
+		c->done(c);
+	}
 }
 
 void repeats_free(struct nfs *n)

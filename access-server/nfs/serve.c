@@ -4,7 +4,7 @@
  * Nothing waits here for anything but the volume, so a file that waits holds up nobody else. A call that waits
  * for long is answered with JUKEBOX, and the client asks again: silence would make some of them give up, or
  * connect anew. Changes of names are not cut short like that, as they may have happened, nor is MOUNT, which
- * has no such answer. */
+ * has no such answer, nor what libnfs still waits for, which takes it for an error. */
 #include "access-server/nfs/serve.h"
 
 #include <errno.h>
@@ -274,6 +274,8 @@ static void cut_short(struct nfs *n, nsec_t before, bool failed)
 	struct op *op, *next;
 
 	DL_FOREACH_SAFE(n->ops, op, next) {
+		if (!failed && wants_no_jukebox(op->of ? compound_call(op->of) : op->c))
+			continue;
 		if (op->waits && op->since <= before) {
 			op->waits = NULL;
 			serve_answer(op, failed ? -EIO : -EINTR);

@@ -89,6 +89,10 @@ void serve_step(struct nfs *n, struct compound *of, struct nfs_call *c, bool all
 void serve_look(struct op *op, uint64_t ino, struct msg_r_inode *attr, void (*looked)(struct op *op, int rc));
 /* The inode of a handle that a call came with. False: the call is answered. */
 bool serve_file(struct op *op, const struct nfs3_fh *fh, uint64_t *ino);
+static inline bool wants_no_jukebox(const struct nfs_call *c)
+{
+	return nfs_call_is_libnfs(c) && !c->abandoned;
+}
 uint64_t nfs_verifier(const struct nfs *n);
 
 /* --- attrs.c --- */

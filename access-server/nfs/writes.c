@@ -30,14 +30,12 @@ static void write_done(struct op *op, int rc)
 	write_end(op, 0);
 }
 
-/* libnfs, as in QEMU's nfs: driver, never compares verifiers: it would not send lost data again. */
+/* libnfs would not send lost data again. */
 static unsigned sync_flags(const struct op *op)
 {
-	const struct span machine = op->c->rpc.cred.machine;
-
 	if (NFS_BUG(op->n, NFS_BUG_SYNC_EARLY))
 		return 0;
-	if (machine.len == 6 && memcmp(machine.p, "libnfs", 6) == 0)
+	if (nfs_call_is_libnfs(op->c))
 		return VOL_F_SYNC;
 	switch (op->c->args.nfs3.write.stable) {
 	case NFS3_UNSTABLE: return 0;

@@ -8,6 +8,7 @@ struct nfs *server;
 uint8_t calls_from = 1;
 uint32_t calls_uid, calls_stamp;
 bool calls_resent;
+const char *calls_machine = "";
 static struct answered *made[64];
 static unsigned mades;
 
@@ -37,8 +38,10 @@ static void receive(struct xdr_out *x, struct record *r)
 
 static void begin_call(struct xdr_out *x, unsigned number, uint32_t prog, uint32_t proc)
 {
+	const struct span machine = {(const uint8_t *)calls_machine, (uint32_t)strlen(calls_machine)};
 	const struct rpc_call rpc = {.xid = nfs3_xid(number, proc), .prog = prog, .vers = 3, .proc = proc,
-	                             .cred = {.flavor = RPC_AUTH_SYS, .stamp = calls_stamp, .uid = calls_uid}};
+	                             .cred = {.flavor = RPC_AUTH_SYS, .stamp = calls_stamp, .uid = calls_uid,
+	                                      .machine = machine}};
 
 	rpc_begin(x);
 	rpc_put_call(x, &rpc);

@@ -17,5 +17,6 @@ struct answered *call_nfs(unsigned number, enum nfs3_proc proc, const union nfs3
 struct answered *call_mount(unsigned number, const char *path); /* the answer: call.res.mount3 */
 extern uint8_t calls_from; /* last byte of the client's address */
 extern uint32_t calls_uid, calls_stamp; /* of the credential */
+extern const char *calls_machine;       /* ... too */
 extern bool calls_resent; /* perhaps: to another server first */
 void calls_end(void);

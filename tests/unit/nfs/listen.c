@@ -594,6 +594,20 @@ Test(nfs_listen, calls_that_waited_are_dropped_when_the_client_has_left)
 	cr_assert_eq(stats().calls_total, 1);
 }
 
+Test(nfs_listen, a_call_is_abandoned_when_its_connection_ends)
+{
+	int fd;
+
+	start();
+	fd = dial();
+	ask(fd, 1, NFS3_PROC_write, 100);
+	RUN_UNTIL(held_n == 1);
+	cr_assert_not(held[0]->abandoned);
+	close(fd);
+	RUN_UNTIL(held[0]->abandoned);
+	answer(0, 0);
+}
+
 /* The server has had its turn when such a call begins: the loop must not sleep before the next one. */
 Test(nfs_listen, a_call_that_waited_for_others_is_served_at_once)
 {

@@ -256,6 +256,47 @@ Test(nfs_data, a_call_that_waits_for_long_is_to_be_repeated)
 	w.mute = false;
 }
 
+/* QEMU would hand JUKEBOX to its guest as a disk error. */
+Test(nfs_data, libnfs_waits_however_long_it_takes)
+{
+	struct answered *first, *later;
+
+	calls_machine = "libnfs";
+	w.mute = true;
+	go_on(6 * NSEC_SEC);
+	first = getattr(1, handle());
+	go_on(30 * NSEC_SEC);
+	cr_assert(!first->done);
+	w.mute = false;
+	go_on(3 * NSEC_SEC);
+	cr_assert(first->done && first->res.status == NFS3_OK);
+	later = write_at(2, handle(), 0, NFS3_UNSTABLE);
+	go_on(30 * NSEC_SEC);
+	cr_assert(!later->done, "no replica has answered");
+	go_on_served(2 * NSEC_SEC);
+	cr_assert(later->done && later->res.status == NFS3_OK);
+}
+
+/* A write that nobody waits for must not happen much later. One that was resent on a new connection must. */
+Test(nfs_data, a_call_of_libnfs_is_cut_short_once_its_connection_has_ended)
+{
+	struct answered *first, *resent;
+
+	calls_machine = "libnfs";
+	w.mute = true;
+	go_on(6 * NSEC_SEC);
+	first = write_at(1, handle(), 0, NFS3_UNSTABLE);
+	go_on(12 * NSEC_SEC);
+	first->call.abandoned = true;
+	resent = write_at(1, handle(), 0, NFS3_UNSTABLE);
+	go_on(12 * NSEC_SEC);
+	cr_assert(first->done && first->res.status == NFS3_JUKEBOX);
+	cr_assert(!resent->done);
+	w.mute = false;
+	go_on_served(4 * NSEC_SEC);
+	cr_assert(resent->done && resent->res.status == NFS3_OK);
+}
+
 /* The service address moved while a write waited here. The client writes at the next server: a late write here
  * would undo that. */
 Test(nfs_data, a_write_that_waits_does_not_happen_when_the_client_has_left)
