@@ -174,10 +174,21 @@ static void look(struct compound *co, void (*then)(struct compound *co, enum nfs
 	compound_step(co, NFS3_PROC_getattr, proc_look, then);
 }
 
+static bool close_follows(const struct compound *co)
+{
+	struct xdr_in next = co->in;
+
+	return co->ops_left > 0 && xdr_get_u32(&next) == NFS4_OP_close;
+}
+
+/* Linux asks for attributes before it closes a file. After ACCESS it sends the CLOSE alone; after any other
+ * error it forgets the open, which would stay here for ever. */
 static void got(struct compound *co, enum nfs4_status status)
 {
 	if (status == NFS4_OK)
 		co->r.getattr.attr = encode(co);
+	else if ((status == NFS4_STALE || status == NFS4_IO) && close_follows(co))
+		status = NFS4_ACCESS;
 	compound_next(co, status);
 }
 

@@ -160,7 +160,7 @@ struct state {
 	uint64_t number;
 	struct state_use {
 		uint64_t client, ino;
-		uint64_t owner;        /* hash of the client's name for it, and of what it is for */
+		uint64_t owner;        /* as the volume knows it: a hash, see state_use() */
 	} use;
 	uint32_t seqid;
 	uint8_t access, deny;          /* enum nfs4_share; access 0: an owner of locks */
@@ -171,15 +171,16 @@ struct state {
 	unsigned locks;                /* opens: how many such states there are */
 };
 
-/* The client's state for this owner and file, made if there is none. `open`: the open that locks belong to, or
- * NULL if it is one itself. NULL: there are too many. */
-struct state *state_get(struct compound *co, uint64_t ino, struct span owner, struct state *open);
-struct state *state_known(const struct compound *co, uint64_t ino, struct span owner); /* an open; NULL: none */
+/* The client's state for this owner and file handle, made if there is none. `open`: the open that locks belong
+ * to, or NULL if it is one itself. NULL: there are too many. */
+struct state *state_get(struct compound *co, const struct nfs3_fh *fh, struct span owner, struct state *open);
+/* An open; NULL: none. */
+struct state *state_known(const struct compound *co, const struct nfs3_fh *fh, struct span owner);
 void state_share(struct nfs *n, struct state *s, uint32_t access, uint32_t deny);
 void state_end(struct nfs *n, struct state *s); /* what it had locked is unlocked */
 struct state *state_number(const struct nfs *n, uint64_t number);
-/* As the volume knows it: the owner of locks, or of opens. */
-uint64_t state_owner(const struct compound *co, struct span owner, bool locks);
+/* For an owner of locks, or of opens. Handles of two eras are two files to a client, so they share no state. */
+struct state_use state_use(const struct compound *co, const struct nfs3_fh *fh, struct span owner, bool locks);
 /* `silent`: the client may come to another server, and claim it there. */
 void state_unlock(struct nfs *n, uint64_t ino, uint64_t owner, bool silent);
 /* The current file has to be that of the state. */

@@ -84,7 +84,7 @@ void op_lockt(struct compound *co)
 		compound_next(co, status);
 		return;
 	}
-	co->owner = state_owner(co, co->a.lockt.owner.owner, true);
+	co->owner = state_use(co, &co->fh, co->a.lockt.owner.owner, true).owner;
 	co->step.args.nfs3.getattr.file = co->fh;
 	compound_step(co, NFS3_PROC_getattr, proc_test, tested);
 }
@@ -180,7 +180,7 @@ static enum nfs4_status find_owner(struct compound *co, struct state **out)
 	open = s->open ? state_number(co->n, s->open) : s;
 	if (!(open->access & need))
 		return NFS4_OPENMODE;
-	*out = l->first ? state_get(co, s->use.ino, l->owner.owner, s) : s;
+	*out = l->first ? state_get(co, &co->fh, l->owner.owner, s) : s;
 	return *out ? NFS4_OK : NFS4_DELAY;
 }
 

@@ -35,7 +35,7 @@ static void remember(struct compound *co)
 
 	status = (enum nfs4_status)handle_read(co->n, &co->file, &ino, &era);
 	CHECK(status == NFS4_OK);
-	s = state_get(co, ino, co->a.open.owner.owner, NULL);
+	s = state_get(co, &co->file, co->a.open.owner.owner, NULL);
 	status = s ? share_check(co->n, ino, s, access_of(co), deny) : NFS4_DELAY;
 	if (status != NFS4_OK) {
 		if (s && !s->access)
@@ -107,7 +107,7 @@ static enum nfs4_status may_cut(const struct compound *co)
 
 	if (status != NFS4_OK)
 		return status;
-	own = state_known(co, ino, co->a.open.owner.owner);
+	own = state_known(co, &co->file, co->a.open.owner.owner);
 	return share_check(co->n, ino, own, access_of(co) | NFS4_SHARE_WRITE, co->a.open.deny);
 }
 

@@ -106,6 +106,7 @@ static void look_acl(struct op *op)
 {
 	op->dir = (struct secured){op->look_attr, {0}};
 	if (op->look_attr->state & INODE_ORPHAN) {
+		writers_deleted(op->n, op->look_attr->ino);
 		op->looked(op, -ESTALE);
 	} else if (op->who.uid == 0 || !(op->look_attr->state & INODE_ACL)) {
 		op->looked(op, 0);

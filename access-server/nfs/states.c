@@ -129,9 +129,14 @@ static struct state *state_new(struct compound *co, const struct state_use *use,
 	return s;
 }
 
-uint64_t state_owner(const struct compound *co, struct span owner, bool locks)
+struct state_use state_use(const struct compound *co, const struct nfs3_fh *fh, struct span owner, bool locks)
 {
-	return hash64_seeded(owner.p, owner.len, co->client + !locks);
+	uint32_t era = 0;
+	uint64_t ino = 0;
+
+	(void)handle_read(co->n, fh, &ino, &era); /* without a handle the operation fails later */
+	return (struct state_use){co->client, ino,
+	                          hash64_seeded(owner.p, owner.len, co->client + !locks + 2 * (uint64_t)era)};
 }
 
 /* By which the catalog knows the owner again when it comes from another server. */
@@ -142,9 +147,9 @@ static uint32_t pid_of(const struct compound *co, struct span owner)
 	return (uint32_t)hash64_seeded(owner.p, owner.len, c->who) | LOCK_PID_CLAIMABLE;
 }
 
-struct state *state_get(struct compound *co, uint64_t ino, struct span owner, struct state *open)
+struct state *state_get(struct compound *co, const struct nfs3_fh *fh, struct span owner, struct state *open)
 {
-	const struct state_use use = {co->client, ino, state_owner(co, owner, open != NULL)};
+	const struct state_use use = state_use(co, fh, owner, open != NULL);
 	struct state *s;
 
 	HASH_FIND(used, co->n->clients->uses, &use, sizeof(use), s);
@@ -156,9 +161,9 @@ struct state *state_get(struct compound *co, uint64_t ino, struct span owner, st
 	return s;
 }
 
-struct state *state_known(const struct compound *co, uint64_t ino, struct span owner)
+struct state *state_known(const struct compound *co, const struct nfs3_fh *fh, struct span owner)
 {
-	const struct state_use use = {co->client, ino, state_owner(co, owner, false)};
+	const struct state_use use = state_use(co, fh, owner, false);
 	struct state *s;
 
 	HASH_FIND(used, co->n->clients->uses, &use, sizeof(use), s);

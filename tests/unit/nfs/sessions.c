@@ -198,12 +198,60 @@ Test(nfs_sessions, rights_are_those_of_the_open)
 	compounds_uid = 0;
 }
 
-/* --- the end of clients --- */
-
 static unsigned states(void)
 {
 	return HASH_COUNT(server->clients->states);
 }
+
+/* As Linux does: it asks for attributes first, and leaves that out only after ACCESS. */
+static void close_file(struct nfs4_stateid id)
+{
+	const struct task file = TASK(putfh, .fh = fh_of(INO)), close = TASK(close, .stateid = id);
+	struct sent *s = SEND(file, TASK(getattr), close);
+
+	settle();
+	cr_assert(s->done);
+	if (s->status == NFS4_ACCESS)
+		s = SEND(file, close);
+	cr_assert_eq(s->status, NFS4_OK);
+}
+
+Test(nfs_sessions, a_file_that_was_deleted_elsewhere_is_closed)
+{
+	struct nfs4_stateid id = opened_file();
+	struct sent *s;
+
+	w.state = INODE_ORPHAN;
+	close_file(id);
+	cr_assert_eq(states(), 0);
+	cr_assert_eq(writers_find(server, INO), 0, "its space comes back");
+	s = SEND(TASK(putfh, .fh = fh_of(INO)), TASK(getattr), TASK(getfh));
+	settle();
+	cr_assert_eq(s->status, NFS4_STALE);
+}
+
+/* To Linux the new handle is another file, with an open of its own under the same owner. */
+Test(nfs_sessions, a_file_that_was_refused_is_closed_and_its_new_open_stays)
+{
+	const struct nfs_client_addr client = {.ip = {[15] = 1}};
+	struct nfs4_stateid old = opened_file(), new;
+	struct task anew = TASK(putfh, .fh = fh_of(INO));
+	struct sent *s;
+
+	writers_refuse(server, &client, INO, 0);
+	memcpy(anew.a.putfh.fh.data, writers_handle(server, &client, INO).data, anew.a.putfh.fh.len);
+	s = SEND(anew, TASK(open, .access = 3, .owner = owner_named("a"), .claim = {.type = NFS4_CLAIM_FH}));
+	settle();
+	new = result(s, 2).open.stateid;
+	old.seqid = 0;
+	close_file(old);
+	cr_assert_eq(states(), 1);
+	s = SEND(anew, TASK(write, .stateid = new, .data = {data, sizeof(data)}));
+	settle();
+	cr_assert_eq(s->status, NFS4_OK);
+}
+
+/* --- the end of clients --- */
 
 Test(nfs_sessions, a_client_that_is_silent_for_its_lease_keeps_its_opens)
 {
