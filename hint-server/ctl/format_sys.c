@@ -2,6 +2,7 @@
 
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -20,15 +21,37 @@ static int program_path(char *out, size_t size, const char *kind)
 	return snprintf(out, size, "%s/distcloud-%s", self, kind) < (int)size ? 0 : -ENAMETOOLONG;
 }
 
+/* Whether env(1) would find it. */
+static bool has_program(const char *name)
+{
+	const char *at = getenv("PATH");
+	char path[PATH_MAX];
+
+	for (at = at ? at : "/bin:/usr/bin";; at++) {
+		int len = (int)strcspn(at, ":");
+
+		snprintf(path, sizeof(path), "%.*s%s%s", len, at, len ? "/" : "", name);
+		if (access(path, X_OK) == 0)
+			return true;
+		at += len;
+		if (!*at)
+			return false;
+	}
+}
+
 enum ctl_exit ctl_drill(char **argv)
 {
 	char program[PATH_MAX];
 
 	if (program_path(program, sizeof(program), "drill") < 0)
 		return CTL_FAILED;
+	if (!has_program("python3")) {
+		fprintf(stderr, "distcloud: the drills need the package python3: apt install python3\n");
+		return CTL_FAILED;
+	}
 	execv(program, argv);
-	fprintf(stderr, "distcloud: cannot run %s: %s; the build puts it beside distcloud, and it needs "
-	        "python3\n", program, err_text(-errno));
+	fprintf(stderr, "distcloud: cannot run %s: %s; it is installed beside distcloud\n", program,
+	        err_text(-errno));
 	return CTL_FAILED;
 }
 

@@ -9,7 +9,8 @@ file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR}/distcloud-drill ${CMAKE_RUNTIME_OUT
 set(lab ${CMAKE_INSTALL_DATADIR}/distcloud/lab)
 install(TARGETS distcloud-wan RUNTIME DESTINATION ${CMAKE_INSTALL_SBINDIR})
 install(PROGRAMS distcloud-drill DESTINATION ${lab}/drill)
-install(DIRECTORY . DESTINATION ${lab}/drill FILES_MATCHING PATTERN "*.py" PATTERN "*.conf" PATTERN "*.drill")
+install(DIRECTORY . DESTINATION ${lab}/drill FILES_MATCHING PATTERN "*.py" PATTERN "*.conf" PATTERN "*.drill"
+	PATTERN __pycache__ EXCLUDE)
 install(FILES ../cluster.py ../failed.py ../guest_image.py ../isolate.py ../pauses.py ../qemu.py ../workload.py DESTINATION ${lab})
 file(CREATE_LINK ../share/distcloud/lab/drill/distcloud-drill ${CMAKE_CURRENT_BINARY_DIR}/distcloud-drill SYMBOLIC)
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/distcloud-drill DESTINATION ${CMAKE_INSTALL_SBINDIR})

@@ -13,7 +13,7 @@ import subprocess
 
 from cluster import Failure, run
 
-from . import background, faults
+from . import background, faults, packages
 from .breakable import worst_of
 from .cleanup import thaw
 from .ledger import Kind, register
@@ -26,6 +26,7 @@ SLOW = "while :; do fsfreeze -f {0}; sleep 0.3; fsfreeze -u {0}; sleep 0.03; don
 
 def make(image, mount):
     """A file system in a file, mounted."""
+    packages.need(packages.DISKS)
     os.makedirs(mount, exist_ok=True)
     with open(image, "wb") as f:
         f.truncate(DISK_MIB * MIB)

@@ -42,7 +42,7 @@ from signal import SIG_IGN, SIGINT, signal
 from cluster import Failure
 
 from . import breakable  # noqa: F401 - the ledger knows its kinds
-from . import bird, cleanup, ledger, netns, run_id, topology, wan, ways
+from . import bird, cleanup, ledger, netns, packages, run_id, topology, wan, ways
 
 PINGS_AT_ONCE = 40
 OWNER_FILE = "network.json"
@@ -118,9 +118,7 @@ class Network(ways.Ways):
         """All of it, from nothing; on any failure it is gone again."""
         if os.geteuid() != 0:
             raise Failure("the lab makes network namespaces: run it as root")
-        for program in ("ip", "ping", "bird", "birdc", "nsenter", "sysctl"):
-            if not shutil.which(program):
-                raise Failure(f"there is no {program}; .ci/install-packages installs it")
+        packages.need(packages.NETWORK)
         self.take_rundir()
         try:
             with open(os.path.join(self.rundir, OWNER_FILE), "w") as f:

@@ -12,7 +12,7 @@ import subprocess
 import guest_image
 from cluster import Failure, run, wait_for
 
-from . import oplog, units
+from . import oplog, packages, units
 from .expect import known, literal, register, seconds
 
 SLOTS = 8
@@ -23,7 +23,7 @@ PROGRAM = os.path.join(os.path.dirname(os.path.realpath(__file__)), "vm_worker.p
 
 
 def fetch(rundir):
-    os.environ["PATH"] += ":/sbin:/usr/sbin"
+    packages.need(packages.VIRTUAL_MACHINE)
     return guest_image.fetch_kernel(os.path.join(os.path.dirname(os.path.abspath(rundir)), KERNEL))
 
 

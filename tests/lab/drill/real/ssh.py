@@ -78,7 +78,7 @@ class Connections:
         try:
             return subprocess.Popen(self.command(login, words), start_new_session=True, **kw)
         except OSError as e:
-            raise Failure(f"ssh: {e.strerror}; .ci/install-packages installs it") from None
+            raise Failure(f"ssh: {e.strerror}; the package openssh-client has it") from None
 
     def ask(self, login, script):
         """The script is read as a whole before it begins, so half of one is never carried out."""
