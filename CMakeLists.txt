@@ -47,7 +47,8 @@ target_compile_options(dc_flags INTERFACE
 	-Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes
 	-Wswitch-enum -Wvla -Wpointer-arith -fno-strict-aliasing -fno-omit-frame-pointer
 	-ffile-prefix-map=${CMAKE_SOURCE_DIR}/= # the same program wherever it is built
-	$<$<CONFIG:RelWithDebInfo>:-Werror> # the build that is tested; with -O3 GCC warns of what cannot be
+	# In the build that is tested. With -O3 GCC warns of what cannot be, and a package has other compilers and flags.
+	$<$<AND:$<CONFIG:RelWithDebInfo>,$<NOT:$<BOOL:${DC_PACKAGE}>>>:-Werror>
 	$<$<C_COMPILER_ID:Clang>:-Wno-string-conversion>) # CHECK(!"what must not be")
 if(DC_SANITIZE STREQUAL "address")
 	target_compile_options(dc_flags INTERFACE -fsanitize=address,undefined -fno-sanitize-recover=all)
@@ -84,6 +85,7 @@ function(dc_install program page)
 	install(TARGETS ${program} RUNTIME DESTINATION ${CMAKE_INSTALL_SBINDIR})
 	install(FILES ${page} DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
 endfunction()
+install(DIRECTORY docs/ DESTINATION ${CMAKE_INSTALL_DOCDIR})
 
 if(DC_PACKAGE)
 	set(parts common core-server hint-server access-server tests/lab/drill common/package)

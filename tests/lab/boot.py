@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The services of the package in a virtual machine with systemd: the datastore is there before a service that needs it
 starts, and stays until that service has ended. What the service wrote last, unsynced, is there after the next boot.
+The journal has the servers' names and priorities, and needrestart restarts none of them.
 
 usage: boot.py BINDIR DIRECTORY [SUITE]         exit status 77: this machine has no QEMU or no debootstrap
 
@@ -63,9 +64,33 @@ stop)
 esac
 say "$1 $2 with $there"
 """
+# Once. The idle service shows that needrestart does restart what has a new program.
+LOOK_PROGRAM = """#!/bin/sh
+say() { echo "user: $*" >/dev/console; }
+has() { name=$1 priority=$2; shift 2; journalctl -b -q -o cat -t $name -p $priority..$priority | grep -q "$@"; }
+started() { systemctl show -p InvocationID "$@"; }
+[ ! -e /var/lib/looked ] || exit 0
+touch /var/lib/looked
+bash -c 'head -c 100 /dev/zero >/dev/tcp/127.2.0.1/7100'
+systemctl start distcloud@core9 idle
+sleep 3
+journalctl --sync
+has distcloud-access 6 '^2.* info access 19 ' && has distcloud-core2 4 '^2.* warn core 21 net.stranger: ' &&
+	has distcloud-core9 3 '^distcloud-core: ' && ! has distcloud-core2 3 . && ! has distcloud-core2 6 ' warn ' &&
+	say "the journal has names and priorities"
+servers=$(started 'distcloud@*') idle=$(started idle)
+for program in /usr/sbin/distcloud-core /usr/sbin/distcloud-hint /usr/sbin/distcloud-access /usr/bin/sleep; do
+	cp $program $program.new && mv $program.new $program
+done
+needrestart -l -r a >/dev/console 2>&1
+[ "$idle" = "$(started idle)" ] || [ "$servers" != "$(started 'distcloud@*')" ] || say "needrestart leaves the servers alone"
+"""
+LOOKED = ["the journal has names and priorities", "needrestart leaves the servers alone"]
 POWER_OFF = """[Unit]
 After=multi-user.target
 [Service]
+Type=oneshot
+ExecStart=-/usr/local/bin/look
 ExecStart=systemctl --no-block poweroff
 [Install]
 WantedBy=graphical.target
@@ -99,10 +124,12 @@ def install(machine, package):
     with open("/etc/resolv.conf") as f:
         machine.write("/etc/resolv.conf", f.read())
     machine.run("rm /usr/local/bin/systemctl; apt-get -q update", seconds=600)
-    machine.run("DEBIAN_FRONTEND=noninteractive apt-get -qy --no-install-recommends install systemd-sysv "
+    machine.run("DEBIAN_FRONTEND=noninteractive apt-get -qy --no-install-recommends install systemd-sysv needrestart "
                 "/root/distcloud_*.deb", seconds=900)
     machine.write(FILE, config(TYPES[0]))
     machine.write("/usr/local/bin/user", USER_PROGRAM, 0o755)
+    machine.write("/usr/local/bin/look", LOOK_PROGRAM, 0o755)
+    machine.write("/etc/systemd/system/idle.service", "[Service]\nExecStart=/usr/bin/sleep infinity\n")
     machine.write("/etc/systemd/system/over.service", POWER_OFF)
     for name, order in USERS.items():
         machine.write(f"/etc/systemd/system/user-{name}.service", USER.format(order=order, name=name))
@@ -180,11 +207,12 @@ class Boots:
             machine.end()
 
     def test(self, _cluster):
-        for mount_type in TYPES:
+        for number, mount_type in enumerate(TYPES):
             self.disk.replace(FILE, config(mount_type))
             print(f"boots with mount_type = {mount_type}", flush=True)
             said = self.disk.boot()
             wanted = [f"{name} {word} with {mount_type}" for name in USERS for word in ("start", "stop")]
+            wanted += LOOKED if number == 0 else []
             if sorted(said) != sorted(wanted):
                 raise Failure("the services said\n  {}\nand not\n  {}".format("\n  ".join(said), "\n  ".join(wanted)))
 

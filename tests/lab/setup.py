@@ -10,6 +10,7 @@ and removed on one of them.
 """
 
 import glob
+import json
 import os
 import shutil
 import subprocess
@@ -23,6 +24,7 @@ ROOT = os.path.realpath(os.path.join(os.path.dirname(os.path.realpath(__file__))
 FILE = "/etc/distcloud/distcloud.conf"
 HEALTHY = "health:   healthy"
 WAITING = "a new version waits for a restart of server"
+RESTART = "'distcloud upgrade' tells what to restart next"
 
 
 def read_page(path):
@@ -69,11 +71,13 @@ class Follower:
             raise Failure(f"docs/setup.md has no commands in section {section}")
         return found
 
+    def make_machines(self, lower):
+        subprocess.run(["rm", "-rf", self.directory], check=True)
+        self.machines = {name: Machine(name, self.directory, lower) for name in self.sites}
+
     def prepare(self, cluster):
         """With the machine's network: apt needs it."""
-        subprocess.run(["rm", "-rf", self.directory], check=True)
-        lower = run([f"{ROOT}/common/package/system", self.suite]).strip() if self.suite else "/"
-        self.machines = {name: Machine(name, self.directory, lower) for name in self.sites}
+        self.make_machines(run([f"{ROOT}/common/package/system", self.suite]).strip() if self.suite else "/")
         if self.suite:
             self.install_package()
         else:
@@ -93,6 +97,20 @@ class Follower:
                 m.write("/etc/resolv.conf", f.read())
             m.run("apt-get -q update", seconds=600)
             m.run(f"export DEBIAN_FRONTEND=noninteractive; {install}", seconds=600)
+        commit = run(["git", "-C", ROOT, "rev-parse", "--short=7", "HEAD"]).strip()
+        if f"({commit})" not in m.run("distcloud --version"):
+            raise Failure(f"the programs do not know that they are of commit {commit}")
+        self.install_for_drills(m)
+
+    @staticmethod
+    def install_for_drills(m):
+        """The drills name the packages that they lack."""
+        said = m.run("distcloud drill list", (2,))
+        m.run(f"export DEBIAN_FRONTEND=noninteractive; {said[said.index('apt install '):]}", seconds=600)
+        m.run("distcloud drill list")
+        said = m.run("distcloud drill run hiroshima-cut", (2,))
+        if "apt install bird2 " not in said:
+            raise Failure(f"a drill does not name its packages:\n{said}")
 
     def write_files(self):
         """A file of which the page says "In nara:" is nara's, any other one belongs to all."""
@@ -137,18 +155,32 @@ class Follower:
         if f"{WAITING} 31:" not in said:
             raise Failure(f"core server 31 runs an old program, which status does not say:\n{said}")
 
+    def restart_as_told(self):
+        """Each server that `distcloud upgrade` names, when it says that this is safe. Their kinds."""
+        kinds, one = [], next(iter(self.machines.values()))
+
+        def safe_step():
+            said = one.run("distcloud --json upgrade", range(3))
+            step = json.loads(said) if said.startswith("{") else {"safe": False}
+            return step["safe"] and all("version" in s for s in step["servers"]) and step
+        while (step := wait_for("a safe next step", safe_step, 120, 0.5))["next"] == "restart":
+            server = next(s for s in step["servers"] if s["id"] == step["server"])
+            self.machines[server["site"]].run(f"systemctl restart distcloud@{server['kind']}")
+            kinds.append(server["kind"])
+            if len(kinds) > len(step["servers"]):
+                raise Failure(f"distcloud upgrade names servers again: {kinds}")
+        return kinds
+
     def upgrade(self):
-        """The package installed anew touches no server, and says how to restart them."""
+        """The package installed anew touches no server, and says how to learn which to restart."""
         m = self.machines["nara"]
         said = m.run("dpkg -i distcloud_*.deb")
-        restarts = [line.strip() for line in said.splitlines() if line.startswith("  systemctl restart ")]
-        if [line.split("@")[1] for line in restarts] != ["hint", "core", "access"]:
-            raise Failure(f"an upgrade does not say what to restart:\n{said}")
+        if RESTART not in said:
+            raise Failure(f"an upgrade does not say what to do:\n{said}")
         if WAITING not in m.run("distcloud status") or m.run("cat /datastore/greeting") != "hello\n":
             raise Failure("an upgrade is not seen in status, or reached the servers that run")
-        for command in restarts:
-            m.run(command)
-            wait_for(f"health after {command}", lambda: self.healthy(m), 120, 0.5)
+        if (kinds := self.restart_as_told()) != ["hint", "core", "access"]:
+            raise Failure(f"distcloud upgrade has named {kinds}")
         wait_for("no server to wait for a restart", lambda: self.healthy(m, WAITING), 60, 0.5)
 
     def remove(self):
@@ -161,7 +193,8 @@ class Follower:
         for command in [*stops, "dpkg -r distcloud", "dpkg -P distcloud"]:
             m.run(command)
         m.run(f"ls {FILE} /srv/distcloud/data /var/lib/distcloud/hint/votes.log")
-        left = m.run("ls -d /usr/sbin/distcloud* /usr/share/distcloud /usr/lib/systemd/system/distcloud*", range(256))
+        left = m.run("ls -d /usr/sbin/distcloud* /usr/share/distcloud /usr/share/doc/distcloud "
+                     "/usr/lib/systemd/system/distcloud* /etc/needrestart/conf.d/distcloud*", range(256))
         if any(line.startswith("/") for line in left.splitlines()):
             raise Failure(f"purged, the package leaves behind:\n{left}")
 
@@ -169,18 +202,21 @@ class Follower:
         return "".join(failed.tail(path) for m in self.machines.values()
                        for path in sorted(glob.glob(f"{m.base}/disk/var/log/distcloud@*.log")))
 
+    def steps(self):
+        self.write_files()
+        self.start()
+        self.use()
+        if self.suite:
+            self.upgrade()
+            self.remove()
+        else:
+            self.replace_program()
+
     def test(self, _cluster):
         for address in self.sites.values():
             run(["ip", "address", "add", f"{address}/32", "dev", "lo"])
-        self.write_files()
         try:
-            self.start()
-            self.use()
-            if self.suite:
-                self.upgrade()
-                self.remove()
-            else:
-                self.replace_program()
+            self.steps()
         except Failure as e:
             raise Failure(f"{e}\n{self.logs()}") from None
 
@@ -189,8 +225,7 @@ class Follower:
             m.end()
 
 
-def main():
-    follower = Follower(f"{os.path.abspath(sys.argv[2])}.machines", sys.argv[3] if len(sys.argv) > 3 else None)
+def follow(follower):
     try:
         code = main_guard(follower.test, Cluster(sys.argv[1], sys.argv[2], sites=0), follower.prepare)
     finally:
@@ -201,4 +236,4 @@ def main():
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(follow(Follower(f"{os.path.abspath(sys.argv[2])}.machines", sys.argv[3] if len(sys.argv) > 3 else None)))

@@ -62,6 +62,11 @@ def check(prefix):
     code, said = run(os.path.join(sbin, "distcloud"), "drill", "list")
     if code or "hiroshima-cut" not in said:
         yield f"distcloud drill list: {code}, {said}"
+    code, said = run(os.path.join(sbin, "distcloud"), "drill", "list", env={"PATH": sbin})
+    if code != 2 or "apt install python3" not in said:
+        yield f"distcloud drill list without Python: {code}, {said}"
+    if not os.path.exists(os.path.join(prefix, "share/doc/distcloud/upgrade.md")):
+        yield "docs/ is not installed"
     shared = example_with(os.path.join(man, "distcloud.8"), "cluster")
     machine = os.path.join(prefix, "machine.conf")
     with open(machine, "w") as f:
