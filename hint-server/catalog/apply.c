@@ -99,12 +99,29 @@ static void slot_store(struct catalog *c, const struct msg *op, const struct msg
 	db_put(c, &k, bytes, len);
 }
 
+/* Release 4a15d32 stored r_inode without `holder` (u32) and `parent` (u64, the last field). The catalog sets
+ * neither in the reply to a change. */
+#define FIRST_R_INODE_BYTES 173
+#define FIRST_R_INODE_HOLDER_AT 20
+
+static int slot_decode(struct cursor cur, struct msg *reply)
+{
+	const size_t at = FIRST_R_INODE_HOLDER_AT;
+	uint8_t body[FIRST_R_INODE_BYTES + 4 + 8] = {0};
+
+	if (cur.left != FIRST_R_INODE_BYTES || get_u16le(cur.p) != MSG_TYPE_r_inode)
+		return msg_decode_body(cur.p, cur.left, reply);
+	memcpy(body, cur.p, at);
+	memcpy(body + at + 4, cur.p + at, cur.left - at);
+	return msg_decode_body(body, sizeof(body), reply);
+}
+
 static void slot_answer(struct catalog *c, struct cursor cur, struct catalog_reply *reply)
 {
 	const struct msg_r_lease *r = &reply->m.r_lease;
 	struct inode i;
 
-	if (msg_decode_body(cur.p, cur.left, &reply->m) < 0) {
+	if (slot_decode(cur, &reply->m) < 0) {
 		db_corrupt(c);
 		return;
 	}
