@@ -97,6 +97,9 @@ WRAP(int, catalog_format, struct kv *kv, const struct catalog_seed *seed)
 		fprintf(out(), "catalog %" PRIu64 " %u %u %u %u", seed->cluster, seed->session_ms,
 		        seed->margin_ms, seed->shared_ms, seed->sweep);
 		hex_put(out(), bytes, map_encoded_bytes(sites));
+#ifdef WIRE_LEVEL /* 8171c3a has no levels */
+		fprintf(out(), " %u", seed->level);
+#endif
 		fputc('\n', out());
 		mem_free(bytes);
 		map_free(sites);

@@ -138,7 +138,10 @@ void replay_catalog(char *words)
 	seed.margin_ms = (uint32_t)next_number(&words);
 	seed.shared_ms = (uint32_t)next_number(&words);
 	seed.sweep = (uint32_t)next_number(&words);
-	bytes = hex_take(words);
+	bytes = hex_take(strsep(&words, " "));
+#ifdef WIRE_LEVEL /* 8171c3a has no levels */
+	seed.level = words ? (uint8_t)next_number(&words) : WIRE_LEVEL_OLDEST;
+#endif
 	rc = map_decode(bytes.p, bytes.len, &sites);
 	CHECK(rc == 0);
 	seed.sites = sites->sites;
