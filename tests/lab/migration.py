@@ -84,7 +84,10 @@ class Guest:
 
 def start(guest, host, raw):
     image = f"{DATASTORE}/{guest.name}.{guest.form}"
-    host.run("qemu-img", "convert", "-O", guest.form, raw, image)
+    seen = f"/var/tmp/{guest.name}.raw"     # the host's own /var and /mnt would hide a clone that lies there
+    os.link(raw, host.outside(seen))
+    host.run("qemu-img", "convert", "-O", guest.form, seen, image)
+    os.unlink(host.outside(seen))
     with open(host.outside(f"/var/tmp/{guest.name}.xml"), "w") as f:
         f.write(guest.xml)
     host.run("virsh", "create", f"/var/tmp/{guest.name}.xml")
