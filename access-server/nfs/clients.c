@@ -365,6 +365,7 @@ void clients_tick(struct nfs *n, nsec_t now)
 	struct nfs_client *c, *next;
 
 	n->clients->looked = now;
+	n->clients->session_for = MAX(n->clients->session_for, session_valid_until(n->session) - now);
 	HASH_ITER(hh, n->clients->by_id, c, next) {
 		c->heard += slept;
 		if (c->presence != CLIENT_PRESENT || c->busy > 0 || now <= c->heard + LEASE)

@@ -129,6 +129,7 @@ struct clients {
 	uint64_t lapsed[LAPSED_MAX];   /* keys of silent clients that ended with what they had open */
 	unsigned lapsed_at;
 	nsec_t looked;
+	nsec_t session_for;            /* the longest that this server's session was valid ahead */
 };
 
 struct nfs_client *client_find(const struct nfs *n, uint64_t id);

@@ -9,7 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 
-#define CLAIM_FOR (20 * NSEC_SEC) /* sessions have ended by then */
+#define CLAIM_FOR (20 * NSEC_SEC) /* at least */
 
 /* A length of all ones: to the end, wherever that will be. */
 static enum nfs4_status range_of(uint64_t offset, uint64_t length, uint64_t *end)
@@ -128,12 +128,14 @@ static void proc_lock(struct op *op)
 static enum nfs4_status judge(const struct compound *co, enum nfs4_status status)
 {
 	const struct nfs_client *c = client_find(co->n, co->client);
+	/* The dead server's session has ended by then. */
+	const nsec_t claim_for = MAX(CLAIM_FOR, 2 * co->n->clients->session_for);
 
 	if (status != NFS4_OK || !co->denied)
 		return status;
 	if (!co->a.lock.reclaim)
 		return NFS4_DENIED;
-	return c && co->n->env->now(co->n->env) < c->since + CLAIM_FOR ? NFS4_DELAY : NFS4_STALE;
+	return c && co->n->env->now(co->n->env) < c->since + claim_for ? NFS4_DELAY : NFS4_STALE;
 }
 
 static void locked(struct compound *co, enum nfs4_status status)

@@ -118,7 +118,7 @@ static void answer_heartbeat(uint64_t session, uint64_t nonce)
 	m.heartbeat_reply.session = session;
 	m.heartbeat_reply.nonce = nonce;
 	m.heartbeat_reply.term = 1;
-	m.heartbeat_reply.session_ms = T_MS;
+	m.heartbeat_reply.session_ms = w.session_ms ? w.session_ms : T_MS;
 	m.heartbeat_reply.shared_ms = w.shared_ms;
 	if (w.no_session)
 		m.heartbeat_reply.status = STATUS_NO_SESSION;

@@ -27,6 +27,7 @@ struct world {
 	bool no_session;         /* they are answered NO_SESSION */
 	bool kernel_waits;       /* invalidations of entries do not come back */
 	uint32_t shared_ms;
+	uint32_t session_ms;     /* in answers to heartbeats; 0: 5 s */
 	uint64_t moved, swapped; /* of answers to renames */
 	uint8_t state;           /* of inodes in answers */
 	uint64_t size;           /* the same */

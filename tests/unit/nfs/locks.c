@@ -167,6 +167,23 @@ Test(nfs_locks, a_lock_is_claimed_until_the_dead_servers_session_has_ended)
 	cr_assert_eq(lock_file(open, NFS4_LOCK_WRITE, true)->status, NFS4_NO_GRACE);
 }
 
+Test(nfs_locks, a_claim_waits_longer_where_sessions_last_longer)
+{
+	struct nfs4_stateid open = opened_file();
+	struct sent *s;
+
+	w.session_ms = 40000;
+	pass(NSEC_SEC);
+	nfs_tick(server, w.now);
+	pass(45 * NSEC_SEC);
+	s = lock_file(open, NFS4_LOCK_WRITE, true);
+	answer_status(MSG_TYPE_op_lock, STATUS_AGAIN);
+	settle();
+	answer_lock(STATUS_OK, F_WRLCK);
+	settle();
+	cr_assert_eq(s->status, NFS4_DELAY);
+}
+
 /* The catalog remembers whose it was, by a number that is the same at every server. The client must not go on
  * without its lock. */
 Test(nfs_locks, a_lock_that_somebody_had_meanwhile_is_lost)
