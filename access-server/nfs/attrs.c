@@ -128,6 +128,6 @@ void sattr_fill(struct vol_req *req, const struct nfs3_sattr *s)
 	req->uid = s->uid;
 	req->gid = s->gid;
 	req->size = s->size;
-	req->atime = ns_of(s->atime);
-	req->mtime = ns_of(s->mtime);
+	req->atime = ns_of(s->atime) + (uint64_t)(s->atime_sec * NSEC_SEC);
+	req->mtime = ns_of(s->mtime) + (uint64_t)(s->mtime_sec * NSEC_SEC);
 }

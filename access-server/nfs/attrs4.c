@@ -74,7 +74,7 @@ static void fill_constants(const struct compound *co, struct nfs4_attrs *out)
 	out->case_preserving = out->chown_restricted = out->homogeneous = out->no_trunc = true;
 	out->fsid = (struct nfs4_pair){co->n->config.cluster, 0};
 	out->lease_time = LEASE_SEC;
-	out->maxfilesize = INT64_MAX;
+	out->maxfilesize = FILE_BYTES_MAX;
 	out->maxlink = 65000;
 	out->maxname = 255;
 	out->maxread = out->maxwrite = IO_BYTES_MAX;
@@ -245,11 +245,14 @@ static bool read_id(struct span s, uint32_t *id)
 	return at > 0 && v <= UINT32_MAX && (at == s.len || s.p[at] == '@');
 }
 
-static void set_time(const struct nfs4_set_time *t, enum nfs3_set_time *how, struct nfs3_time *to)
+/* Returns the seconds. A time before 1677 or after 2262 becomes the nearest one, as on a mount. */
+static int64_t set_time(const struct nfs4_set_time *t, enum nfs3_set_time *how, struct nfs3_time *to)
 {
+	const int64_t most = INT64_MAX / NSEC_SEC - 1;
+
 	*how = t->client ? NFS3_TIME_CLIENT : NFS3_TIME_SERVER;
-	if (t->time.sec > 0)
-		*to = (struct nfs3_time){(uint32_t)MIN(t->time.sec, (int64_t)UINT32_MAX), t->time.nsec};
+	to->nsec = t->time.nsec;
+	return t->time.sec < -most ? -most : MIN(t->time.sec, most);
 }
 
 enum nfs4_status sattr_read(const struct nfs4_fattr *f, struct nfs3_sattr *out)
@@ -281,8 +284,8 @@ enum nfs4_status sattr_read(const struct nfs4_fattr *f, struct nfs3_sattr *out)
 	if (out->set_gid && !read_id(a.owner_group, &out->gid))
 		return NFS4_BADOWNER;
 	if (nfs4_has(&f->mask, NFS4_ATTR_time_access_set))
-		set_time(&a.time_access_set, &out->set_atime, &out->atime);
+		out->atime_sec = set_time(&a.time_access_set, &out->set_atime, &out->atime);
 	if (nfs4_has(&f->mask, NFS4_ATTR_time_modify_set))
-		set_time(&a.time_modify_set, &out->set_mtime, &out->mtime);
+		out->mtime_sec = set_time(&a.time_modify_set, &out->set_mtime, &out->mtime);
 	return NFS4_OK;
 }

@@ -1,5 +1,5 @@
 /* READDIR and READDIRPLUS. Cookies are the catalog's, so a listing goes on at any server. Attributes come along
- * where they are known without asking a file's holder. */
+ * where they are known without asking a file's holder, and are fetched for a client that cannot do without. */
 #include <errno.h>
 
 #include "access-server/nfs/serve.h"
@@ -63,10 +63,43 @@ static bool put(struct op *op, const uint8_t *record, uint16_t name_len, const s
 
 static void ask(struct op *op);
 
+/* The listing goes on with the same entry. One that is gone is left out. */
+static void on_fetched(struct op *op, int rc)
+{
+	if (rc == 0)
+		op->found = op->req.attr;
+	if (rc == -ESTALE)
+		op->cookie = op->cookie_next;
+	if (rc == 0 || rc == -ESTALE)
+		ask(op);
+	else if (op->entries.len > 0)
+		end(op, false);
+	else
+		serve_answer(op, rc);
+}
+
+/* True: the listing waits for the attributes of this entry. */
+static bool fetches(struct op *op, const uint8_t *record, uint16_t name_len, struct vol_dirent_plus *plus)
+{
+	const struct span name = {record + DIRENT_HEAD_BYTES, name_len};
+	const uint64_t ino = get_u64le(record);
+
+	if (plus->attr.ino || !compound_needs_attrs(op->of, name))
+		return false;
+	if (op->found.ino == ino) {
+		plus->attr = op->found;
+		return false;
+	}
+	op->cookie_next = get_u64le(record + 8);
+	serve_start(op, VOL_GETATTR, ino, on_fetched);
+	serve_submit(op);
+	return true;
+}
+
 static void on_records(struct op *op, int rc)
 {
 	struct cursor in = {slice_data(op->req.out), op->req.out.len, false};
-	struct vol_dirent_plus plus;
+	struct vol_dirent_plus plus = {0};
 
 	if (rc < 0) {
 		serve_answer(op, rc);
@@ -83,6 +116,8 @@ static void on_records(struct op *op, int rc)
 		cursor_take(&in, name_len);
 		if (is_plus(op))
 			memcpy(&plus, cursor_take(&in, sizeof(plus)), sizeof(plus));
+		if (op->of && fetches(op, record, name_len, &plus))
+			return;
 		if (!put(op, record, name_len, is_plus(op) ? &plus : NULL)) {
 			end(op, false);
 			return;

@@ -255,7 +255,7 @@ static void fsinfo_looked(struct op *op, int rc)
 	res->fsinfo.write_max = res->fsinfo.write_best = IO_BYTES_MAX;
 	res->fsinfo.read_multiple = res->fsinfo.write_multiple = PAGE_BYTES;
 	res->fsinfo.readdir_best = 64 << 10;
-	res->fsinfo.file_bytes_max = INT64_MAX;
+	res->fsinfo.file_bytes_max = FILE_BYTES_MAX;
 	res->fsinfo.time_delta.nsec = 1;
 	res->fsinfo.properties = NFS3_FSF_LINK | NFS3_FSF_SYMLINK | NFS3_FSF_HOMOGENEOUS | NFS3_FSF_CANSETTIME;
 	serve_end(op, NFS3_OK);

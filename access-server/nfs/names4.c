@@ -185,6 +185,30 @@ void op_link(struct compound *co)
 
 /* --- READDIR --- */
 
+/* Those of the attributes asked for that need no look at the inode. */
+static struct nfs4_bitmap without_inode(const struct compound *co)
+{
+	struct nfs4_bitmap b = {0};
+
+	nfs4_add(&b, NFS4_ATTR_rdattr_error);
+	nfs4_add(&b, NFS4_ATTR_mounted_on_fileid);
+	for (unsigned i = 0; i < NFS4_BITMAP_WORDS; i++)
+		b.word[i] &= co->a.readdir.mask.word[i];
+	return b;
+}
+
+static bool needs_inode(const struct compound *co)
+{
+	const struct nfs4_bitmap b = without_inode(co);
+
+	return memcmp(&b, &co->a.readdir.mask, sizeof(b)) != 0;
+}
+
+bool compound_needs_attrs(const struct compound *co, struct span name)
+{
+	return !is_dots(name) && needs_inode(co) && !nfs4_has(&co->a.readdir.mask, NFS4_ATTR_rdattr_error);
+}
+
 /* Where attributes are not known without asking a file's holder, the client asks for them when it wants
  * them. */
 bool compound_put_entry(struct op *op, uint64_t ino, uint64_t cookie, struct span name,
@@ -203,14 +227,10 @@ bool compound_put_entry(struct op *op, uint64_t ino, uint64_t cookie, struct spa
 	fh = writers_handle(op->n, &op->c->from, ino);
 	if (!a.ino && !vol_known_attr(op->n->v, ino, &a)) {
 		a = (struct msg_r_inode){.ino = ino};
-		want = (struct nfs4_bitmap){0};
-		nfs4_add(&want, NFS4_ATTR_rdattr_error);
-		nfs4_add(&want, NFS4_ATTR_mounted_on_fileid);
-		for (unsigned i = 0; i < NFS4_BITMAP_WORDS; i++)
-			want.word[i] &= co->a.readdir.mask.word[i];
+		want = without_inode(co);
 	}
 	attrs_fill(co, &a, &fh, &attrs);
-	attrs.rdattr_error = a.mode ? NFS4_OK : NFS4_DELAY;
+	attrs.rdattr_error = a.mode || !needs_inode(co) ? NFS4_OK : NFS4_DELAY;
 	nfs4_put_attrs(&values, &attrs, &want, &e.attr);
 	CHECK(!values.bad);
 	return nfs4_put_entry(&op->entries, &e);

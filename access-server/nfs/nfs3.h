@@ -77,6 +77,7 @@ struct nfs3_sattr {
 	uint64_t size;
 	enum nfs3_set_time set_atime, set_mtime;
 	struct nfs3_time atime, mtime; /* NFS3_TIME_CLIENT */
+	int64_t atime_sec, mtime_sec;  /* added to them; from version 4, whose seconds have 64 bits */
 };
 
 struct nfs3_guard { /* SETATTR: change nothing unless this is still the ctime */

@@ -4,9 +4,9 @@
 #include "access-server/nfs/rpc.h"
 
 #define TAG_BYTES_MAX 1024
-/* The first operation of version 4.2, and the last one there is. */
+/* The first operation of version 4.2, and the last one there is, with extended attributes (RFC 8276). */
 #define OP_42 59
-#define OP_LAST 71
+#define OP_LAST 75
 #define OP_FIRST 3
 
 /* --- directory entries: each behind a 1, a 0 ends them --- */

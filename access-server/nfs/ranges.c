@@ -17,14 +17,16 @@ static int may(struct op *op, unsigned right)
 
 /* --- SEEK --- */
 
-/* Nothing of the kind is no error, unless there is no file so far out. */
+/* Nothing of the kind is no error, unless there is no file so far out. The end of the file is a hole. */
 static void on_sought(struct op *op, int rc)
 {
 	__typeof__(op->of->r.seek) *r = &op->of->r.seek;
+	const bool none = rc == -ENXIO && op->of->a.seek.offset < op->attr.size;
+	const bool hole = rc == 0 && !(op->req.flags & VOL_F_SEEK_DATA);
 
 	r->offset = op->req.out_len;
-	r->eof = rc == -ENXIO && op->of->a.seek.offset < op->attr.size;
-	serve_answer(op, r->eof ? 0 : rc);
+	r->eof = none || (hole && r->offset == op->attr.size);
+	serve_answer(op, none ? 0 : rc);
 }
 
 static void seek_looked(struct op *op, int rc)

@@ -50,6 +50,7 @@ struct op {
 	uint32_t list_bytes;         /* READ: given */
 	struct xdr_out entries;
 	uint64_t cookie;
+	uint64_t cookie_next;        /* ... behind the entry whose attributes are fetched into `found` */
 };
 
 /* --- a file that clients write, or wrote when it was lost: writers.c --- */
@@ -169,6 +170,7 @@ struct nfs_call *compound_call(const struct compound *co); /* of the client */
 /* dirs.c: adds an entry of READDIR. False: there is no room for it. */
 bool compound_put_entry(struct op *op, uint64_t ino, uint64_t cookie, struct span name,
                         const struct vol_dirent_plus *plus);
+bool compound_needs_attrs(const struct compound *co, struct span name); /* it cannot be listed without */
 struct clients *clients_new(void);
 void clients_tick(struct nfs *n, nsec_t now);
 void clients_free(struct nfs *n);

@@ -252,6 +252,45 @@ Test(nfs_locks, a_listing_has_names_alone_that_lead_on)
 	cr_assert(r.readdir.eof);
 }
 
+/* Without rdattr_error there is no way to leave attributes out. A file that is gone meanwhile is not listed. */
+Test(nfs_locks, a_listing_fetches_attributes_for_a_client_that_takes_no_errors)
+{
+	const struct nfs4_bitmap want = {{1u << NFS4_ATTR_size}};
+	struct sent *s = SEND(TASK(putrootfh), TASK(readdir, .dir_count = 4096, .count = 4096, .mask = want));
+	uint8_t records[128];
+	const uint32_t gone = put_dirent(records, 6, 3, "e");
+	const uint32_t len = gone + put_dirent(records + gone, 7, 4, "f");
+	struct nfs4_attrs attrs;
+	struct nfs4_entry e;
+	struct xdr_in in;
+	struct nfs4_res r;
+
+	inode_known(FILE_ROOT, S_IFDIR | 0755);
+	w.size = 123;
+	w.state = INODE_CLEAN;
+	for (unsigned i = 0; i < 20 && !s->done; i++) {
+		const struct asked *list = find_asked(MSG_TYPE_q_readdir), *one = find_asked(MSG_TYPE_q_inode);
+		const uint64_t cookie = list ? list->m.q_readdir.cookie : 0;
+		const uint32_t skip = cookie < 3 ? 0 : cookie == 3 ? gone : len;
+
+		if (list)
+			answer_bytes(MSG_TYPE_q_readdir, STATUS_OK, records + skip, len - skip, true, 0);
+		else if (one)
+			answer_inode(MSG_TYPE_q_inode, one->m.q_inode.ino == 7 ? STATUS_OK : STATUS_STALE,
+			             one->m.q_inode.ino, S_IFREG | 0644, false);
+		else if (find_asked(MSG_TYPE_q_inodes))
+			answer_status(MSG_TYPE_q_inodes, STATUS_NOT_FOUND);
+		settle();
+	}
+	r = result(s, 2);
+	in = xdr_in(r.readdir.entries.p, r.readdir.entries.len);
+	cr_assert(nfs4_get_entry(&in, &e));
+	cr_assert_eq(e.name.p[0], 'f');
+	cr_assert_eq(nfs4_get_attrs(&e.attr, &attrs), NFS4_OK);
+	cr_assert_eq(attrs.size, 123);
+	cr_assert(!nfs4_get_entry(&in, &e) && r.readdir.eof);
+}
+
 /* The client was told that its session is unknown, and has claimed what it had: what it asks for then may have
  * been done by the server that died. Later it has not. */
 Test(nfs_locks, a_remove_that_another_server_may_have_done_succeeds)

@@ -99,7 +99,10 @@ Test(nfs4, operations_of_other_versions_have_their_answer)
 	cr_assert_eq(status_of(69, 1), NFS4_ILLEGAL, "SEEK comes with 4.2");
 	cr_assert_eq(status_of(69, 2), NFS4_OK);
 	cr_assert_eq(status_of(2, 2), NFS4_ILLEGAL);
-	cr_assert_eq(status_of(72, 2), NFS4_ILLEGAL);
+	cr_assert_eq(status_of(72, 1), NFS4_ILLEGAL);
+	cr_assert_eq(status_of(72, 2), NFS4_NOTSUPP, "GETXATTR");
+	cr_assert_eq(status_of(75, 2), NFS4_NOTSUPP, "REMOVEXATTR");
+	cr_assert_eq(status_of(76, 2), NFS4_ILLEGAL);
 	cr_assert_eq(status_of(10044, 2), NFS4_ILLEGAL);
 }
 

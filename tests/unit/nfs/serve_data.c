@@ -349,6 +349,14 @@ Test(nfs_data, handles_are_checked)
 	cr_assert_eq(getattr(4, handle())->res.status, NFS3_OK);
 }
 
+Test(nfs_data, the_largest_size_of_a_file_is_told)
+{
+	struct answered *info = call_nfs(1, NFS3_PROC_fsinfo, &(union nfs3_args){.fsinfo.file = handle()});
+
+	settle();
+	cr_assert_eq(info->res.fsinfo.file_bytes_max, FILE_BYTES_MAX);
+}
+
 Test(nfs_data, modes_are_obeyed)
 {
 	calls_uid = 1000;
