@@ -26,7 +26,8 @@ static char *list_clients(const struct config *c)
 int access_start_nfs(struct access *a, char *why, size_t why_size)
 {
 	const struct config *c = &a->server.config;
-	const struct nfs_listen_config listen = {.clients = c->nfs_client, .clients_n = c->nfs_clients};
+	const struct nfs_listen_config listen = {.clients = c->nfs_client, .clients_n = c->nfs_clients,
+	                                         .version = c->nfs_version};
 	struct nfs_config config = {.cluster = c->cluster, .squash = c->nfs_squash};
 	char host[ADDR_TEXT_MAX];
 	uint16_t port;

@@ -273,7 +273,7 @@ static bool answers_itself(uint32_t prog)
 
 static void answer_itself(struct serving *s)
 {
-	struct portmap m = {s->conn->l->services, SERVICES, s->conn->host};
+	struct portmap m = {s->conn->l->services, s->conn->l->services_n, s->conn->host};
 	union {
 		uint8_t portmap[PORTMAP_REPLY_BYTES_MAX], nlm4[NLM4_REPLY_BYTES_MAX];
 	} buf;
@@ -330,6 +330,10 @@ static int start_call(struct nfs_conn *c, const struct record *record)
 	s->call.to = c->own;
 	s->call.done = on_done;
 	status = nfs_call_read(&s->call, &r);
+	if (status < RPC_DENIED && !nfs_listen_serves(c->l, s->call.rpc.prog, s->call.rpc.vers)) {
+		status = r.status = RPC_PROG_MISMATCH;
+		r.low = r.high = c->l->config.version;
+	}
 	s->read = status == RPC_SUCCESS;
 	serving_begin(s);
 	s->call.resent = is_resent(c, &s->call.rpc);

@@ -66,7 +66,8 @@ struct nfs_listen {
 		nsec_t told;            /* when the log named it; 0: never */
 	} strangers[STRANGERS_MAX];
 	struct portmap_service services[SERVICES]; /* those of PORTMAP itself first */
-	bool told_rpcbind;
+	unsigned services_n;
+	bool told_rpcbind, told_ipv6;
 	uint8_t *buf;                   /* READ_BYTES long, for the connection that is being read */
 
 	nsec_t took_over;               /* when it started, or got an address from another server */
@@ -87,6 +88,12 @@ struct nfs_listen {
 
 void ports_handle_closed(struct nfs_listen *l);
 void ports_retry(struct nfs_listen *l); /* tries again soon what waits for memory */
+
+/* False: it is a version of NFS that the configuration leaves out. */
+static inline bool nfs_listen_serves(const struct nfs_listen *l, uint32_t prog, uint32_t vers)
+{
+	return prog != NFS3_PROGRAM || !l->config.version || vers == l->config.version;
+}
 
 /* False: the client is not in nfs_clients. The log says so, but not each time. */
 bool nfs_listen_permits(struct nfs_listen *l, const struct nfs_conn *c);

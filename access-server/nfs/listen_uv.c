@@ -199,8 +199,10 @@ struct nfs_listen *nfs_listen_new(uv_loop_t *loop, struct nfs *n, const struct n
 	if (c->clients_n > 0)
 		memcpy(l->clients, c->clients, c->clients_n * sizeof(*l->clients));
 	l->config.clients = l->clients;
-	memcpy(l->services, services, sizeof(services));
 	for (unsigned i = 0; i < SERVICES; i++)
+		if (nfs_listen_serves(l, services[i].prog, services[i].vers))
+			l->services[l->services_n++] = services[i];
+	for (unsigned i = 0; i < l->services_n; i++)
 		if (l->services[i].port == 0)
 			l->services[i].port = l->config.port;
 	l->buf = mem_new(READ_BYTES);
@@ -278,7 +280,8 @@ int nfs_listen_portmap(struct nfs_listen *l, const char *host)
 
 	if (rc != -EADDRINUSE)
 		return rc;
-	rc = rpcbind_tell(l->services + SERVICES_PORTMAP, SERVICES - SERVICES_PORTMAP);
+	l->told_ipv6 |= !host || strchr(host, ':');
+	rc = rpcbind_tell(l->services + SERVICES_PORTMAP, l->services_n - SERVICES_PORTMAP, l->told_ipv6);
 	l->told_rpcbind = rc == 0;
 	return rc;
 }
@@ -332,7 +335,7 @@ void nfs_listen_stop(struct nfs_listen *l, void (*done)(void *ctx), void *ctx)
 	l->stopped = done;
 	l->ctx = ctx;
 	if (l->told_rpcbind)
-		rpcbind_forget(l->services + SERVICES_PORTMAP, SERVICES - SERVICES_PORTMAP);
+		rpcbind_forget(l->services + SERVICES_PORTMAP, l->services_n - SERVICES_PORTMAP, l->told_ipv6);
 	LL_FOREACH_SAFE(l->ports, p, next)
 		uv_close((uv_handle_t *)&p->tcp, on_port_closed);
 	DL_FOREACH_SAFE(l->conns, c, other)

@@ -14,6 +14,7 @@ struct nfs_listen_config {
 	const struct prefix *clients;  /* who may connect; copied. Connections of others are closed */
 	unsigned clients_n;
 	uint16_t port;                 /* the port of NFS and MOUNT that PORTMAP tells; 0: NFS3_PORT */
+	unsigned version;              /* the only one of NFS that is served; 0: all */
 	unsigned conns_max;            /* default 1024; with more, the longest idle one is closed */
 	nsec_t stuck_max;              /* within a call that does not go on; default 60 s */
 	unsigned calls_max;            /* calls under way on one connection; default 128 */

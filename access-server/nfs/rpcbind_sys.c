@@ -1,8 +1,10 @@
 #include "access-server/nfs/rpcbind_sys.h"
 
+#include "access-server/nfs/nlm4.h"
 #include "access-server/nfs/record.h"
 
 #include <netinet/in.h>
+#include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -58,57 +60,107 @@ static int take_reply(int fd, struct record *out)
 	return rc;
 }
 
-/* SET or UNSET of one service: whether it did so. */
-static int ask(int fd, enum portmap_proc proc, const struct portmap_service *s)
+/* Sends the call that was begun in `x`. Each answer here is one word. */
+static int call(int fd, struct xdr_out *x, uint32_t *answer)
 {
-	const struct rpc_call call = {.xid = s->prog, .prog = PORTMAP_PROGRAM, .vers = 2, .proc = proc};
-	uint8_t buf[256];
-	struct xdr_out x = xdr_out(buf, sizeof(buf));
 	struct rpc_reply r;
 	struct record reply;
 	struct xdr_in in;
 	bool done;
 	int rc;
 
-	rpc_begin(&x);
-	rpc_put_call(&x, &call);
-	xdr_put_u32(&x, s->prog);
-	xdr_put_u32(&x, s->vers);
-	xdr_put_u32(&x, s->protocol);
-	xdr_put_u32(&x, s->port);
-	CHECK(rpc_end(&x));
-	if (send(fd, buf, x.len, MSG_NOSIGNAL) != (ssize_t)x.len)
+	CHECK(rpc_end(x));
+	if (send(fd, x->p, x->len, MSG_NOSIGNAL) != (ssize_t)x->len)
 		return -EPIPE;
 	rc = take_reply(fd, &reply);
 	if (rc < 0)
 		return rc;
 	in = record_in(&reply);
-	done = rpc_get_reply(&in, &r) && r.status == RPC_SUCCESS && xdr_get_bool(&in);
+	done = rpc_get_reply(&in, &r) && r.status == RPC_SUCCESS;
+	*answer = xdr_get_u32(&in);
 	record_free(&reply);
 	return done ? 0 : -EACCES;
 }
 
-int rpcbind_tell(const struct portmap_service *services, unsigned n)
+static void begin(struct xdr_out *x, uint32_t vers, uint32_t proc, const struct portmap_service *s)
+{
+	const struct rpc_call head = {.xid = s->prog, .prog = PORTMAP_PROGRAM, .vers = vers, .proc = proc};
+
+	rpc_begin(x);
+	rpc_put_call(x, &head);
+	xdr_put_u32(x, s->prog);
+	xdr_put_u32(x, s->vers);
+}
+
+/* The kernel's lockd serves this machine's own mounts of version 3. */
+static bool is_others(int fd, const struct portmap_service *s)
+{
+	uint8_t buf[256];
+	struct xdr_out x = xdr_out(buf, sizeof(buf));
+	uint32_t port = 0;
+
+	if (s->prog != NLM4_PROGRAM)
+		return false;
+	begin(&x, 2, PORTMAP_PROC_getport, s);
+	xdr_put_u32(&x, s->protocol);
+	xdr_put_u32(&x, 0);
+	return call(fd, &x, &port) < 0 || (port != 0 && port != s->port);
+}
+
+/* SET or UNSET of one service: whether it did so. Version 2 would remove that for UDP as well. */
+static int change(int fd, enum rpcbind_proc proc, const struct portmap_service *s, bool ipv6)
+{
+	uint8_t buf[256];
+	struct xdr_out x = xdr_out(buf, sizeof(buf));
+	char address[32];
+	uint32_t done = 0;
+	int rc;
+
+	(void)snprintf(address, sizeof(address), "%s.%d.%d", ipv6 ? "::" : "0.0.0.0", s->port >> 8,
+	               s->port & 0xff);
+	begin(&x, 3, proc, s);
+	xdr_put_text(&x, ipv6 ? "tcp6" : "tcp");
+	xdr_put_text(&x, address);
+	xdr_put_text(&x, ""); /* the owner, which rpcbind finds out itself */
+	rc = call(fd, &x, &done);
+	return rc == 0 && !done ? -EACCES : rc;
+}
+
+static int replace(int fd, const struct portmap_service *s, bool ipv6)
+{
+	(void)change(fd, RPCBIND_PROC_unset, s, ipv6); /* fails, too, if there was nothing */
+	return change(fd, RPCBIND_PROC_set, s, ipv6);
+}
+
+int rpcbind_tell(const struct portmap_service *services, unsigned n, bool ipv6)
 {
 	int fd = dial(), rc = 0;
 
 	if (fd < 0)
 		return fd;
 	for (unsigned i = 0; i < n && rc == 0; i++) {
-		(void)ask(fd, PORTMAP_PROC_unset, &services[i]); /* false, too, if there was nothing */
-		rc = ask(fd, PORTMAP_PROC_set, &services[i]);
+		if (is_others(fd, &services[i]))
+			continue;
+		rc = replace(fd, &services[i], false);
+		if (rc == 0 && ipv6)
+			rc = replace(fd, &services[i], true);
 	}
 	close(fd);
 	return rc;
 }
 
-void rpcbind_forget(const struct portmap_service *services, unsigned n)
+void rpcbind_forget(const struct portmap_service *services, unsigned n, bool ipv6)
 {
 	int fd = dial();
 
 	if (fd < 0)
 		return;
-	for (unsigned i = 0; i < n; i++)
-		(void)ask(fd, PORTMAP_PROC_unset, &services[i]);
+	for (unsigned i = 0; i < n; i++) {
+		if (is_others(fd, &services[i]))
+			continue;
+		(void)change(fd, RPCBIND_PROC_unset, &services[i], false);
+		if (ipv6)
+			(void)change(fd, RPCBIND_PROC_unset, &services[i], true);
+	}
 	close(fd);
 }

@@ -53,7 +53,7 @@ static int check_keys(struct parser *p)
 		{"capacity", SERVER_CORE}, {"journal", SERVER_CORE}, {"cache", SERVER_CORE},
 		{"mount", SERVER_ACCESS}, {"mount_type", SERVER_ACCESS},
 		{"nfs", SERVER_ACCESS}, {"nfs_clients", SERVER_ACCESS}, {"nfs_squash", SERVER_ACCESS},
-		{"nfs_address", SERVER_ACCESS},
+		{"nfs_address", SERVER_ACCESS}, {"nfs_version", SERVER_ACCESS},
 		{"buffer", SERVER_ACCESS}, {"block", SERVER_ACCESS},
 		{"stale_after", SERVER_ACCESS}, {"on_fence", SERVER_ACCESS},
 		{"follow_writer", SERVER_ACCESS},
@@ -113,6 +113,9 @@ static void check_nfs(struct parser *p)
 		                "out");
 	if (p->c->nfs_squash != NFS_SQUASH_NONE && !p->c->nfs)
 		config_doubt(p, "nfs_squash has no effect, as there is no NFS server: add nfs = yes, or take "
+		                "it out");
+	if (p->c->nfs_version && !p->c->nfs)
+		config_doubt(p, "nfs_version has no effect, as there is no NFS server: add nfs = yes, or take "
 		                "it out");
 	if (p->c->nfs && p->c->nfs_clients == 0)
 		config_doubt(

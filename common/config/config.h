@@ -42,6 +42,7 @@
  *   nfs = yes            access: an NFS server for the same files; then mount may be left out
  *   nfs_clients = 10.1.0.0/16  access: who may use it; without this nobody
  *   nfs_address = 10.1.0.50/24  access: a service address, which moves to another server when one dies
+ *   nfs_version = all    access: which one is served: 3, 4 or all
  *   nfs_squash = none    access: whose calls count as nobody's: none, root or all
  *   session = 5s         hint: T of the sessions; as it is when the cluster is formatted, for ever
  *   shared = 800ms       hint: R of the shared leases; the same
@@ -118,6 +119,7 @@ struct config {
 	bool mount_as_glusterfs; /* mount_type = fuse.glusterfs */
 	bool nfs;
 	enum nfs_squash nfs_squash;
+	unsigned nfs_version;       /* 0: all */
 	struct prefix nfs_address;  /* with its host part; family 0: none */
 	unsigned nfs_clients;
 	struct prefix nfs_client[CONFIG_NFS_CLIENTS_MAX];

@@ -99,6 +99,14 @@ static int server_nfs_address(struct parser *p, const char *value)
 	                    "as 10.1.0.50/24", value);
 }
 
+static int server_nfs_version(struct parser *p, const char *value)
+{
+	if (strcmp(value, "3") != 0 && strcmp(value, "4") != 0 && strcmp(value, "all") != 0)
+		return config_wrong(p, "nfs_version \"%s\": use 3, 4 (for 4.1 and 4.2) or all", value);
+	p->c->nfs_version = value[0] == 'a' ? 0 : (unsigned)(value[0] - '0');
+	return 1;
+}
+
 static int server_nfs_squash(struct parser *p, const char *value)
 {
 	static const char *const name[] = {"none", "root", "all"};
@@ -224,6 +232,8 @@ int config_server_key(struct parser *p, const char *key, const char *value)
 		return server_nfs_clients(p, value);
 	if (strcmp(key, "nfs_address") == 0)
 		return server_nfs_address(p, value);
+	if (strcmp(key, "nfs_version") == 0)
+		return server_nfs_version(p, value);
 	if (strcmp(key, "nfs_squash") == 0)
 		return server_nfs_squash(p, value);
 	if (strcmp(key, "on_fence") == 0)

@@ -7,6 +7,8 @@ usage: nfs_session.py BINDIR DIRECTORY
 
 import os
 import shutil
+import socket
+import struct
 import subprocess
 import sys
 
@@ -14,6 +16,7 @@ from cluster import Cluster, Failure, main_guard, run, wait_for
 
 TOOLS = {"rpcbind": "rpcbind", "rpcinfo": "rpcbind", "showmount": "nfs-common"}
 NETWORK = "10.98.0.0/24"
+NLM, LOCKD_PORT = 100021, 40000
 HOST, OTHER = "10.98.0.1", "10.98.0.2"  # of two access servers: rpcbind leads nobody to 127.1.0.9
 
 
@@ -34,17 +37,43 @@ def finds_nfs(host):
     return {(100003, 3, 2049), (100005, 3, 2049)} <= services(host) and shown.stdout.split() == ["/", NETWORK]
 
 
+def register_lockd():
+    """As the kernel does on a host that has mounts of version 3."""
+    with socket.create_connection(("127.0.0.1", 111), source_address=("127.0.0.1", 599)) as s:
+        for protocol in (socket.IPPROTO_TCP, socket.IPPROTO_UDP):
+            call = struct.pack(">14I", 1, 0, 2, 100000, 2, 1, 0, 0, 0, 0, NLM, 4, protocol, LOCKD_PORT)
+            s.sendall(struct.pack(">I", 1 << 31 | len(call)) + call)
+            s.recv(32, socket.MSG_WAITALL)
+
+
+def check_lockd(when):
+    found = [line.split()[2:4] for line in run(["rpcinfo", "-p"]).splitlines() if line.split()[0] == str(NLM)]
+    if sorted(found) != [["tcp", str(LOCKD_PORT)], ["udp", str(LOCKD_PORT)]]:
+        raise Failure(f"{when}, rpcbind has these for the kernel's lock manager: {found}")
+
+
+def check_one_version(host):
+    """ESXi must not be offered both."""
+    if (100003, 4, 2049) in services(host) or not finds_nfs(host):
+        raise Failure(f"with nfs_version = 3 these are offered: {services(host)}")
+    for version, well in (("3", 0), ("4", 1)):
+        run(["rpcinfo", "-a", f"{host}.8.1", "-T", "tcp", "100003", version], well=(well,))
+
+
 def with_rpcbind(cluster, host):
     """As on a machine that has it running before anything of ours."""
     run(["mount", "-t", "tmpfs", "none", "/run"])   # its socket is for this test alone
     rpcbind = subprocess.Popen(["rpcbind", "-f"])
     try:
         wait_for("rpcbind", lambda: subprocess.run(["rpcinfo", "-p"], capture_output=True).returncode == 0)
+        register_lockd()
         cluster.start()
         # Three servers on one machine tell it the same, one after the other.
         wait_for("mount's tools to find NFS by rpcbind", lambda: finds_nfs(host))
+        check_lockd("while access servers run")
         for s in cluster.of("access"):
             s.stop()
+        check_lockd("after access servers have ended")
         if (100003, 3, 2049) in services(host):
             raise Failure("rpcbind still leads to access servers that have ended")
     finally:
@@ -55,12 +84,14 @@ def with_rpcbind(cluster, host):
 def test(cluster):
     for host in (HOST, OTHER):
         run(["ip", "addr", "add", f"{host}/24", "dev", "lo"])
+    cluster.of("access", cluster.sites[1])[0].options = {"nfs_version": "3"}
     with_rpcbind(cluster, HOST)
     for s in cluster.of("access"):
         s.start()
     cluster.wait_mounted()
     if not finds_nfs(HOST):
         raise Failure("mount's tools do not find NFS by the access server itself")
+    check_one_version(OTHER)
     run([os.path.join(cluster.bindir, "nfs_session"), HOST, OTHER])
     if os.listdir(cluster.mount(cluster.sites[2])):
         raise Failure("the session left something")

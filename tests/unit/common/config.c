@@ -108,6 +108,13 @@ Test(config, takes_who_may_use_nfs)
 	snprintf(text, sizeof(text), access, "mount = /m\nnfs_squash = all");
 	cr_assert_eq(parse(text), 0, "%s", why);
 	cr_assert_not_null(strstr(c.doubt[0], "nfs_squash has no effect"), "%s", c.doubt[0]);
+	snprintf(text, sizeof(text), access, "mount = /m\nnfs_version = 3");
+	cr_assert_eq(parse(text), 0, "%s", why);
+	cr_assert_eq(c.nfs_version, 3);
+	cr_assert_not_null(strstr(c.doubt[0], "nfs_version has no effect"), "%s", c.doubt[0]);
+	snprintf(text, sizeof(text), access, "nfs = yes\nnfs_version = 4.1");
+	cr_assert_lt(parse(text), 0);
+	cr_assert_not_null(strstr(why, "use 3, 4 (for 4.1 and 4.2) or all"), "%s", why);
 	snprintf(text, sizeof(text), access, "nfs = yes\nnfs_clients = 10.1.0.7");
 	cr_assert_lt(parse(text), 0);
 	cr_assert_not_null(strstr(why, "10.1.0.7/32 for one address"), "%s", why);
