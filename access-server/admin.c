@@ -104,6 +104,7 @@ static json_t *run_file(void *ctx, const json_t *args, enum status *status)
 
 	(void)status;
 	json_object_set_new(o, "held", json_boolean(held));
+	admin_put(o, "waiting_ms", (uint64_t)(vol_waiting(a->volume, ino) / NSEC_MSEC));
 	add_loss(a, ino, o);
 	if (!held)
 		return o;

@@ -20,6 +20,7 @@ struct core {
 	struct kv *kv;
 	struct kv_worker kv_worker;
 	struct disk *disk;
+	bool hangs;                /* as last logged */
 	struct disk_uring_uv disk_loop;
 	struct store *store;
 	bool store_open;

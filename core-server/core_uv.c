@@ -2,6 +2,7 @@
  * loop sleeps, and the end comes in the order that loses nothing. */
 #include "core-server/core.h"
 
+#include "common/base/clock.h"
 #include "common/base/log.h"
 
 #define FULL_BELOW ((uint64_t)1 << 20)
@@ -34,6 +35,18 @@ static void tell_full(struct core *c, const struct store_space *space)
 	c->full = full;
 }
 
+static void tell_hanging(struct core *c, bool hangs)
+{
+	if (hangs && !c->hangs)
+		log_warn("core.hangs",
+		         "the disk under %s has not completed an operation for %d s: check it, and the "
+		         "kernel's log",
+		         c->server.dir.path, (int)(DISK_HANGS_AFTER / NSEC_SEC));
+	else if (!hangs && c->hangs)
+		log_info("core.answers", "the disk under %s answers again", c->server.dir.path);
+	c->hangs = hangs;
+}
+
 static void on_stats(void *ctx, struct msg_heartbeat *hb)
 {
 	struct core *c = ctx;
@@ -48,6 +61,8 @@ static void on_stats(void *ctx, struct msg_heartbeat *hb)
 	hb->free = space.free;
 	hb->stale_blocks = replica_get_bad(c->replica, NULL, 0);
 	hb->map = c->map_seen;
+	hb->disk_ms = (uint32_t)(disk_oldest(c->disk, clock_boottime()) / NSEC_MSEC);
+	tell_hanging(c, hb->disk_ms * NSEC_MSEC >= DISK_HANGS_AFTER);
 }
 
 /* Each message names the map version it goes by. The number is only repeated in heartbeats. */

@@ -9,6 +9,7 @@ struct peer {
 	UT_hash_handle hh;
 	server_id_t id;
 	struct volume *v;
+	bool connected;
 	bool down;             /* disconnected, or silent for seconds */
 	nsec_t refused_at;     /* when it last said that it cannot serve (no session, or its disk failed) */
 	bool reconnected;      /* set while its peer_up is handled: messages on their way were lost */

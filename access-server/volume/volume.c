@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "access-server/volume/creates.h"
+#include "access-server/volume/evidence.h"
 #include "common/topology/capacity.h"
 
 #define DEFAULT_BUFFER ((uint64_t)256 << 20)
@@ -275,6 +276,7 @@ void vol_submit(struct volume *v, struct vol_req *req)
 	req->out_len = 0;
 	req->attr_valid = req->entry_valid = 0;
 	req->keep_cache = req->looked = false;
+	evidence_begin(v, req);
 	if (v->ending && unwritten_too_late(v, req))
 		req_push(&v->too_late, req);
 	else if (req->op == VOL_CLOSE || vol_session_valid(v))
@@ -384,6 +386,7 @@ static void deliver_one(struct volume *v, struct vol_req *req)
 	req->entry_valid = MAX(MIN(req->entry_valid, left), 0);
 	if (req->op == VOL_READ || req->op == VOL_WRITE)
 		req->leaving = !lease_keeps_pages(file_find(v, req->ino), rs(req)->grant);
+	evidence_end(v, req);
 	req->done(req);
 }
 
@@ -586,6 +589,7 @@ void vol_peer_up(struct volume *v, server_id_t peer)
 	vol_enter(v);
 	peer_get(v, peer)->reconnected = peer_get(v, peer)->down;
 	peer_get(v, peer)->down = false;
+	peer_get(v, peer)->connected = true;
 	rpcs_peer_up(v, peer);
 	writer_peer_up(v, peer);
 	repair_peer_up(v, peer);
@@ -596,6 +600,7 @@ void vol_peer_down(struct volume *v, server_id_t peer)
 {
 	vol_enter(v);
 	peer_get(v, peer)->down = true;
+	peer_get(v, peer)->connected = false;
 	space_peer_down(v, peer);
 }
 
@@ -684,6 +689,7 @@ static void on_stats(void *ctx, struct msg_heartbeat *hb)
 	}
 	hb->stale_blocks = v->stale_blocks;
 	hb->dirty_bytes = v->buffered;
+	evidence_report(v, hb);
 	hb->map = v->newest ? v->newest->version : 0;
 }
 

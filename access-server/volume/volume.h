@@ -209,7 +209,7 @@ struct vol_req {
 	                         /* it has of the file: that is still good */
 	struct slice out;        /* READ data, READLINK, xattrs, dirents: one reference is the caller's */
 	struct msg_r_statfs statfs;
-	void *backend[12];       /* for the volume */
+	void *backend[15];       /* for the volume */
 };
 
 /* READDIR output records, each: u64 ino, u64 next cookie, u32 type (mode bits), u16 name length,
@@ -282,6 +282,8 @@ void vol_each_held(struct volume *v, bool (*f)(void *ctx, uint64_t ino, const ch
 void vol_give_back(struct volume *v);
 bool vol_gave_back(const struct volume *v); /* true if none is left */
 void vol_get_stats(const struct volume *v, struct vol_stats *out);
+/* How long the oldest request about that inode has waited, except for a lock; 0: there is none. */
+nsec_t vol_waiting(struct volume *v, uint64_t ino);
 /* How many bytes of the space that the core server promised are still needed here. */
 uint64_t vol_promised(const struct volume *v, server_id_t core);
 

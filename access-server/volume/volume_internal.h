@@ -68,6 +68,8 @@ struct req_state {
 	uint32_t grant;              /* READ, WRITE: file.grant when done */
 	void *op;                    /* belongs to whatever runs the request: a read, a scan, a call */
 	void *names[4];              /* for names*.c and locks.c while they have the request */
+	struct req_state *older, *newer; /* in volume.timed, if `older` is set (evidence.c) */
+	nsec_t since;
 };
 enum req_flag {
 	REQ_INTERRUPTED = 1, /* the caller got a signal: ends where that is possible */
@@ -394,6 +396,7 @@ struct volume {
 	struct vol_stats stats;
 	uint64_t stale_blocks;      /* the number in heartbeats, and until when it is not counted again */
 	nsec_t stale_counted_until;
+	struct req_state *timed;   /* requests of programs that are not answered yet, oldest first */
 	void *names, *locks;        /* belong to names*.c and locks.c */
 	struct creates *creates;    /* creates.c */
 

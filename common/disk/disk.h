@@ -8,6 +8,8 @@
 
 #include "common/base/base.h"
 
+#define DISK_HANGS_AFTER (5 * NSEC_SEC) /* an operation that takes longer is reported */
+
 struct disk;
 struct disk_file;
 
@@ -32,6 +34,7 @@ struct disk_req {
 	void (*done)(struct disk_req *req); /* `result` is set: 0 or a negative errno; a short */
 	                                    /* read (past the end) is -ENODATA */
 	int result;
+	uint8_t era;            /* of struct disk */
 	void *owner;            /* the caller's own */
 	void *backend[8];       /* the backend's own */
 };
@@ -61,11 +64,40 @@ struct disk_ops {
 /* Embedded first in each backend's own struct. */
 struct disk {
 	const struct disk_ops *ops;
+	/* For disk_oldest(): requests belong to the present era or to the one before, which ended at
+	 * era_began. */
+	unsigned pending[2];
+	uint8_t era;
+	nsec_t era_began;
 };
+
+/* How long the oldest request has been waiting, at least; exact to the time between two calls. */
+static inline nsec_t disk_oldest(struct disk *d, nsec_t now)
+{
+	if (d->pending[!d->era] == 0) {
+		d->era = !d->era;
+		d->era_began = now;
+	}
+	return now - d->era_began;
+}
+
+/* For backends: a request is complete; all requests are abandoned. */
+static inline void disk_complete(struct disk *d, struct disk_req *req)
+{
+	d->pending[req->era]--;
+	req->done(req);
+}
+
+static inline void disk_forget_pending(struct disk *d)
+{
+	d->pending[0] = d->pending[1] = 0;
+}
 
 /* A completed DISK_SYNC covers the writes completed before it was submitted, nothing else.
  * A failed one is final: the caller takes the disk out of service and never retries. */
 static inline void disk_submit(struct disk *d, struct disk_req *req)
 {
+	req->era = d->era;
+	d->pending[d->era]++;
 	d->ops->submit(d, req);
 }

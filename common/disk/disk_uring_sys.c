@@ -371,7 +371,7 @@ static void answer_nops(struct disk_uring *d)
 	d->nops = (struct list){0};
 	while (generation == d->generation && (r = list_pop(&nops)) != NULL) {
 		r->result = 0;
-		r->done(r);
+		disk_complete(&d->base, r);
 	}
 }
 
@@ -456,7 +456,7 @@ static bool reap(struct disk_uring *d, bool tell)
 		return true;
 	}
 	r->result = result_of(r, res);
-	r->done(r);
+	disk_complete(&d->base, r);
 	return true;
 }
 
@@ -490,6 +490,7 @@ static void uring_abandon(struct disk *base)
 
 	d->nops = d->waiting = (struct list){0};
 	d->generation++;
+	disk_forget_pending(base);
 	while (d->queued)
 		hand_over(d);
 	while (d->inflight)

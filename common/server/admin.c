@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "common/base/mem.h"
+#include "common/base/text.h"
 
 void admin_put(json_t *o, const char *key, uint64_t n)
 {
@@ -29,6 +30,46 @@ json_t *admin_text(const char *text)
 	s = json_string(utf8);
 	mem_free(utf8);
 	return s;
+}
+
+json_t *admin_path(const char *path)
+{
+	const size_t size = TEXT_ESCAPED_BYTES(strlen(path));
+	json_t *s = json_string(path);
+	char *escaped;
+
+	if (s)
+		return s;
+	escaped = mem_new(size);
+	s = json_string(text_escape(escaped, size, path));
+	mem_free(escaped);
+	return s;
+}
+
+void admin_put_path(json_t *args, const char *path)
+{
+	json_t *bytes;
+
+	json_object_set_new(args, "path", admin_path(path));
+	if (strcmp(json_string_value(json_object_get(args, "path")), path) == 0)
+		return;
+	bytes = json_array();
+	for (; *path; path++)
+		json_array_append_new(bytes, json_integer((uint8_t)*path));
+	json_object_set_new(args, "path_bytes", bytes);
+}
+
+const char *admin_get_path(const json_t *args, char *buffer, size_t size)
+{
+	const json_t *bytes = json_object_get(args, "path_bytes");
+	const size_t len = json_array_size(bytes);
+
+	if (len == 0 || len >= size)
+		return json_string_value(json_object_get(args, "path"));
+	for (size_t i = 0; i < len; i++)
+		buffer[i] = (char)json_integer_value(json_array_get(bytes, i));
+	buffer[len] = '\0';
+	return buffer;
 }
 
 void admin_put_text(json_t *o, const char *key, const char *text)

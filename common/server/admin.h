@@ -28,5 +28,9 @@ json_t *admin_refuse(enum status *status, enum status why_status, const char *wh
 
 void admin_put(json_t *o, const char *key, uint64_t n);
 json_t *admin_text(const char *text); /* a new string, whatever the text is written in */
+json_t *admin_path(const char *path); /* a new string; escaped (text.h) if the path is not UTF-8 */
+/* A path among the arguments of a verb: "path", and its exact "path_bytes" if it is not UTF-8. */
+void admin_put_path(json_t *args, const char *path);
+const char *admin_get_path(const json_t *args, char *buffer, size_t size); /* NULL: there is none */
 void admin_put_text(json_t *o, const char *key, const char *text);
 void admin_put_bool(json_t *o, const char *key, bool yes);

@@ -69,6 +69,16 @@ static json_t *log_json(void)
 	return o;
 }
 
+static json_t *unreached_hints(const struct server *s)
+{
+	json_t *list = json_array();
+
+	for (unsigned i = 0; i < s->config.hints; i++)
+		if (s->config.hint[i].id != s->config.id && !net_is_up(s->net, s->config.hint[i].id))
+			json_array_append_new(list, json_integer(s->config.hint[i].id));
+	return list;
+}
+
 json_t *server_run_stats(void *ctx, const json_t *args, enum status *status)
 {
 	struct server *s = ctx;
@@ -87,6 +97,7 @@ json_t *server_run_stats(void *ctx, const json_t *args, enum status *status)
 	admin_put(o, "up_seconds", (uint64_t)((clock_boottime() - s->started) / NSEC_SEC));
 	admin_put(buffers, "used_bytes", iobuf_used());
 	admin_put(buffers, "budget_bytes", iobuf_budget());
+	json_object_set_new(o, "unreached_hints", unreached_hints(s));
 	json_object_set_new(o, "buffers", buffers);
 	json_object_set_new(o, "loop", loop_json(&s->loop_stats));
 	json_object_set_new(o, "net", net_json(s->net));

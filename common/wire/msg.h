@@ -233,10 +233,14 @@
 #define MSG_ADMIN(X) X(span, verb) X(span, json)
 #define MSG_ADMIN_REPLY(X) X(u16, status) X(span, json)
 
-/* start, journal (core): start counter, durable journal position. wall: the time there, for status. */
+/* start, journal (core): start counter, durable journal position. wall: the time there, for status.
+ * For health: disk_ms, the age of its oldest disk operation; wait_ms, of its oldest request, which is about
+ * wait_ino; unreached, the first of unreached_n core servers to which it has no connection. */
 #define MSG_HEARTBEAT(X) \
 	X(u64, session) X(u64, nonce) X(u8, kind) X(u64, start) X(u64, journal) X(u64, total) \
-	X(u64, free) X(u64, stale_blocks) X(u64, dirty_bytes) X(u64, map) X(u64, wall)
+	X(u64, free) X(u64, stale_blocks) X(u64, dirty_bytes) X(u64, map) X(u64, wall) \
+	X(u32, disk_ms, 26) X(u32, wait_ms, 26) X(u64, wait_ino, 26) \
+	X(u32, unreached, 26) X(u16, unreached_n, 26)
 /* OK, NO_SESSION, NOT_LEADER. Sent after a majority confirmed the term in a round begun after the
  * heartbeat arrived. shared_ms: how long shared leases are good after the heartbeat was sent; those
  * of an older term are void. NOT_LEADER: it is passed on should there be a leader soon. */
@@ -248,9 +252,10 @@
 /* In answers room: whether the catalog there can grow (enum room, quorum/room.c); commit: how far the log is
  * committed, from the leader where it ends; older_ms: when an earlier term than the answer's was confirmed last
  * (quorum/grace.c); wall: as in heartbeats; addr: where it listens. over: the leader that asks has let all
- * shared leases run out, and grants none in this term any more (quorum/parting.c). */
+ * shared leases run out, and grants none in this term any more (quorum/parting.c). unreached: a hint server
+ * to which it has no connection; 0: none. */
 #define MSG_TERM_CHECK(X) X(u64, term) X(u64, nonce) X(u64, commit) X(u8, room) X(u32, older_ms) X(u64, seed) \
-	X(u64, wall) X(span, addr) X(u8, over)
+	X(u64, wall) X(span, addr) X(u8, over) X(u32, unreached, 26)
 #define MSG_SNAPSHOT_CHUNK(X) \
 	X(u64, term) X(u64, index) X(u64, snapshot_term) X(u64, total) X(u64, off) X(span, bytes)
 #define MSG_SNAPSHOT_ACK(X) X(u64, term) X(u64, index) X(u64, off)

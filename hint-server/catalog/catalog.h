@@ -188,6 +188,13 @@ bool catalog_has_old_maps(struct catalog *c);
  * step is possible) are set. */
 bool catalog_move_next(struct catalog *c, uint64_t *ino, unsigned max, struct catalog_move *out);
 
+/* Files with several replicas in one site. */
+struct catalog_crowded {
+	uint64_t files, first; /* first: an inode of them */
+	bool more;             /* there may be more, behind the inodes that were looked at */
+};
+void catalog_count_crowded(struct catalog *c, unsigned inodes_max, struct catalog_crowded *out);
+
 enum balance_word {
 	BALANCE_STOP,  /* not by this map or by later ones, until the operator says otherwise */
 	BALANCE_START, /* by this map */

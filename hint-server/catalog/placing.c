@@ -231,3 +231,24 @@ bool placing_may_go(struct catalog *c, const uint8_t *asked, server_id_t asker, 
 	put_answer(c, answer, &i, held ? Q_FILES_HELD : Q_FILES_PLACED, now < REPLICAS ? now : next);
 	return tidy != i.map;
 }
+
+/* Ids and placement are given together, a cluster never falls below three sites again, and such a file never
+ * changes its sites. So all of them come before the first file that has three sites. */
+void catalog_count_crowded(struct catalog *c, unsigned inodes_max, struct catalog_crowded *out)
+{
+	uint64_t ino = 0;
+	struct inode i;
+
+	*out = (struct catalog_crowded){0};
+	while (db_next(c, 'i', ino, &ino)) {
+		out->more = inodes_max-- == 0;
+		if (out->more)
+			return;
+		if (!inode_load(c, ino, &i) || !inode_is(&i, S_IFREG))
+			continue;
+		if (sites_distinct((uint16_t[]){i.site0, i.site1, i.site2}))
+			return;
+		if (i.nlink > 0 && out->files++ == 0)
+			out->first = ino;
+	}
+}

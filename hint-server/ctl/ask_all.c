@@ -16,6 +16,7 @@ json_t *ctl_ask_server(struct ctl *c, const json_t *server, const char *verb, js
 	json_t *answer = NULL;
 	int rc = ask(c->ask, id, ctl_text(server, "addr"), id, verb, args, ANSWERS_WITHIN, &answer);
 
+	ctl_escape_answer(c, answer);
 	if (rc == 0)
 		return answer;
 	json_decref(answer);
@@ -69,7 +70,8 @@ void ctl_ask_all(struct ctl *c, const json_t *servers, const char *kind, const c
 
 static void add_release(struct ctl *c, const json_t *server, json_t *answer, void *ctx)
 {
-	static const char *const keys[] = {"version", "commit", "level_known", "old_program", "up_seconds"};
+	static const char *const keys[] = {"version", "commit", "level_known", "old_program", "up_seconds",
+	                                   "unreached_hints"};
 	json_t *status = ctx, *s;
 	size_t i;
 

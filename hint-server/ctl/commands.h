@@ -29,8 +29,9 @@ enum ctl_exit ctl_why(struct ctl *c, const char *path);
 /* Adds "bad_pages": [{"server", "ino", "block", "page", "path"}], which core servers found and nobody has
  * repaired yet, at most 100 of each. */
 void ctl_add_bad_pages(struct ctl *c, json_t *status);
-/* Asks every server that runs, and adds to its entry "version", "commit", "level_known", "old_program" and
- * "up_seconds"; and to the status "old_programs": ids of those whose program was replaced meanwhile. */
+/* Asks every server that runs, and adds to its entry "version", "commit", "level_known", "old_program",
+ * "unreached_hints" and "up_seconds"; and to the status "old_programs": ids of those whose program was
+ * replaced meanwhile. */
 void ctl_add_releases(struct ctl *c, json_t *status);
 bool ctl_server_runs(const json_t *server);          /* by its entry in the status */
 const char *ctl_release_text(const json_t *server);  /* "0.2.0 (1a2b3c4)", until the next call */
@@ -82,6 +83,12 @@ json_t *ctl_get_status(struct ctl *c);
  * is taken from there (nothing is asked of the mount, it may hang); any other is one already.
  * mem_free() it. */
 char *ctl_datastore_path(const char *path);
+
+/* Escapes all strings of a server's answer (common/base/text.h), unless JSON is to be printed. The functions
+ * above that ask servers do that. */
+void ctl_escape_answer(const struct ctl *c, json_t *answer);
+json_t *ctl_path_args(const char *path); /* new arguments for a verb that takes a path */
+const char *ctl_shown(const char *text); /* an argument, escaped; lives until the second call after */
 
 enum ctl_exit ctl_print_json(const json_t *value); /* CTL_OK, or CTL_FAILED with a message */
 

@@ -156,18 +156,16 @@ static enum ctl_exit ask_servers(struct ctl *c, json_t *file)
 
 static enum ctl_exit show(struct ctl *c, const char *given, const char *path)
 {
-	json_t *args = json_pack("{s:s}", "path", path), *file = NULL;
-	int rc = args ? ctl_ask_leader(c, "file-show", args, &file) : -EILSEQ;
+	json_t *args = ctl_path_args(path), *file = NULL;
+	int rc = ctl_ask_leader(c, "file-show", args, &file);
 	enum ctl_exit code = CTL_FAILED;
 
 	json_decref(args);
-	if (rc == -EILSEQ)
-		fprintf(stderr, "distcloud: the path is not UTF-8 text; such names cannot be asked for\n");
-	else if (rc == -EREMOTEIO && strcmp(given, path) != 0)
-		fprintf(stderr, "distcloud: %s (%s in the datastore): %s\n", given, path,
+	if (rc == -EREMOTEIO && strcmp(given, path) != 0)
+		fprintf(stderr, "distcloud: %s (%s in the datastore): %s\n", ctl_shown(given), ctl_shown(path),
 		        ctl_text(file, "error"));
 	else if (rc == -EREMOTEIO)
-		fprintf(stderr, "distcloud: %s: %s\n", given, ctl_text(file, "error"));
+		fprintf(stderr, "distcloud: %s: %s\n", ctl_shown(given), ctl_text(file, "error"));
 	else if (rc == 0)
 		code = ask_servers(c, file);
 	if (code == CTL_OK && c->json)

@@ -52,8 +52,8 @@ static void say_nobody(const struct ctl *c, const struct outcome *outcome)
 	for (unsigned i = 0; i < config->hints; i++)
 		fprintf(stderr, "  hint server %" PRIu32 " at %s: %s\n", config->hint[i].id,
 		        config->hint[i].addr, verdict(&outcome[i]));
-	if (all_refuse(outcome, config->hints))
-		return;
+	if (all_refuse(outcome, config->hints) && strstr(outcome[0].refused, "upgrade"))
+		return; /* they run, and have said what to do */
 	fprintf(stderr, "%u of %u votes must run and reach each other; start the missing servers, their "
 	        "logs say more. One with a new directory votes only once it has met all others, or a leader: "
 	        "format none while there is no leader\n", votes / 2 + 1, votes);
@@ -108,6 +108,7 @@ int ctl_ask_leader(struct ctl *c, const char *verb, json_t *args, json_t **reply
 		h = &c->config->hint[i];
 		rc = ask(c->ask, h->id, h->addr, SERVER_LEADER, verb, args,
 		            MAX(MIN(left, ANSWER_WITHIN), 50 * NSEC_MSEC), reply);
+		ctl_escape_answer(c, *reply);
 		if (rc == -EREMOTEIO)
 			explain_unknown_verb(*reply);
 		if (rc == 0 || rc == -EREMOTEIO)

@@ -114,6 +114,10 @@ static bool core_may_stop(const json_t *status, const json_t *problems, const js
 		*why = mem_printf("with two sites a flush needs both: for files whose only replica in %s is "
 		                  "on this server, fsync waits until it is back",
 		                  ctl_text(server, "site"));
+	else if (ctl_number(json_object_get(status, "files"), "crowded") > 0)
+		*why = mem_printf("files from before the third site have only two sites: for those whose only "
+		                  "replica in %s is on this server, fsync waits until it is back",
+		                  ctl_text(server, "site"));
 	else
 		*why = mem_printf("every block has two other replicas that are up to date");
 	return true;

@@ -68,14 +68,14 @@ static void say(const json_t *file, bool accept)
 enum ctl_exit ctl_file_recover(struct ctl *c, const char *given)
 {
 	char *path = ctl_datastore_path(given);
-	json_t *args = json_pack("{s:s, s:b}", "path", path, "accept_loss", c->accept_loss), *file = NULL;
-	int rc = args ? ctl_ask_leader(c, "recover", args, &file) : -EILSEQ;
+	json_t *args = ctl_path_args(path), *file = NULL;
 	enum ctl_exit code = CTL_FAILED;
+	int rc;
 
-	if (rc == -EILSEQ)
-		fprintf(stderr, "distcloud: the path is not UTF-8 text; such names cannot be asked for\n");
-	else if (rc == -EREMOTEIO)
-		fprintf(stderr, "distcloud: %s: %s\n", given, ctl_text(file, "error"));
+	json_object_set_new(args, "accept_loss", json_boolean(c->accept_loss));
+	rc = ctl_ask_leader(c, "recover", args, &file);
+	if (rc == -EREMOTEIO)
+		fprintf(stderr, "distcloud: %s: %s\n", ctl_shown(given), ctl_text(file, "error"));
 	if (rc == 0 && !c->json)
 		say(file, c->accept_loss);
 	if (rc == 0 && (!c->json || ctl_print_json(file) == CTL_OK))

@@ -101,6 +101,7 @@ enum ctl_exit ctl_server_show(struct ctl *c, const char *text)
 		return CTL_USAGE;
 	}
 	rc = ask_server(c, (server_id_t)id, &addr, &stats);
+	ctl_escape_answer(c, stats);
 	if (!addr)
 		return CTL_FAILED;
 	if (rc == -EPERM)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #define BAD_PAGES_SHOWN 20
+#define CONNECTED_SECONDS 5 /* after a start, servers have found each other by then */
 
 enum ctl_exit ctl_print_json(const json_t *value)
 {
@@ -26,10 +27,11 @@ static void print_votes(const json_t *status)
 
 	printf("votes:   ");
 	json_array_foreach(json_object_get(status, "votes"), i, v)
-		printf(" %" PRIu64 " (%s%s%s%s)", ctl_number(v, "id"), ctl_text(v, "site"),
+		printf(" %" PRIu64 " (%s%s%s%s%s)", ctl_number(v, "id"), ctl_text(v, "site"),
 		       json_is_true(json_object_get(v, "vote")) ? "" : ", no vote",
 		       json_is_true(json_object_get(v, "heard")) ? "" : ", not heard",
-		       json_is_true(json_object_get(v, "new")) ? ", new" : "");
+		       json_is_true(json_object_get(v, "new")) ? ", new" : "",
+		       json_is_true(json_object_get(v, "lags")) ? ", lags" : "");
 	printf("; %" PRIu64 " more may fail\n", ctl_number(status, "margin"));
 }
 
@@ -171,7 +173,7 @@ static void print_old_programs(const json_t *status)
 		printf("%s %" PRIu64, i ? "," : "warning:  a new version waits for a restart of server",
 		       (uint64_t)json_integer_value(id));
 	if (json_array_size(old) > 0)
-		puts(": see distcloud upgrade");
+		puts("\nnotice:   distcloud upgrade says which one to restart next");
 }
 
 /* Each release once, with the number of its servers if there are several. */
@@ -201,6 +203,51 @@ static void print_releases(const json_t *status)
 	json_decref(count);
 }
 
+static void print_remedies(const json_t *status)
+{
+	json_t *p;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "problems"), i, p)
+		printf("to do:    %s: %s\n", ctl_text(p, "text"), ctl_text(p, "remedy"));
+}
+
+static const json_t *server_of(const json_t *status, const json_t *id)
+{
+	json_t *s;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "servers"), i, s)
+		if (json_equal(json_object_get(s, "id"), id))
+			return s;
+	return NULL;
+}
+
+/* One hint server is enough for a core or access server, until that one fails. */
+static void warn_of_unreached_hints(json_t *status)
+{
+	json_t *s, *id;
+	size_t i, k;
+
+	json_array_foreach(json_object_get(status, "servers"), i, s) {
+		if (strcmp(ctl_text(s, "kind"), "hint") == 0 || ctl_number(s, "up_seconds") < CONNECTED_SECONDS)
+			continue;
+		json_array_foreach(json_object_get(s, "unreached_hints"), k, id) {
+			const json_t *hint = server_of(status, id);
+
+			if (ctl_number(hint, "up_seconds") >= CONNECTED_SECONDS)
+				json_array_append_new(json_object_get(status, "warnings"),
+				                      json_sprintf("%s server %" PRIu64 " cannot reach hint "
+				                                                        "server %" PRIu64
+				                                   " at %s: open that port to it, or correct "
+				                                   "the address in its configuration",
+				                                   ctl_text(s, "kind"), ctl_number(s, "id"),
+				                                   ctl_number(hint, "id"),
+				                                   ctl_text(hint, "addr")));
+		}
+	}
+}
+
 static void print_status(const json_t *status)
 {
 	const json_t *files = json_object_get(status, "files"), *catalog = json_object_get(status, "catalog");
@@ -208,6 +255,7 @@ static void print_status(const json_t *status)
 	size_t i;
 
 	printf("health:   %s\n", ctl_text(status, "health"));
+	print_remedies(status);
 	printf("leader:   hint server %" PRIu64 ", term %" PRIu64 ", log committed to %" PRIu64
 	       ", map %" PRIu64 ", incarnation %" PRIu64 "\n", ctl_number(status, "leader"),
 	       ctl_number(status, "term"), ctl_number(status, "commit"), ctl_number(status, "map"),
@@ -229,6 +277,8 @@ static void print_status(const json_t *status)
 	json_array_foreach(json_object_get(status, "warnings"), i, w)
 		printf("warning:  %s\n", json_string_value(w));
 	print_old_programs(status);
+	json_array_foreach(json_object_get(status, "notices"), i, w)
+		printf("notice:   %s\n", json_string_value(w));
 	putchar('\n');
 	sites = summaries(status);
 	print_sites(sites);
@@ -247,6 +297,7 @@ enum ctl_exit ctl_status(struct ctl *c)
 		return CTL_FAILED;
 	ctl_add_bad_pages(c, status);
 	ctl_add_releases(c, status);
+	warn_of_unreached_hints(status);
 	if (c->json)
 		code = ctl_print_json(status);
 	else

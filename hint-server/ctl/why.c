@@ -6,6 +6,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#define WAIT_TOLD_MS 3000
+
 struct verdict {
 	bool silent;      /* only the exit code is wanted */
 	unsigned wrong;   /* number of sentences that report a problem */
@@ -65,17 +67,36 @@ static bool say_replica(const json_t *replica, struct verdict *v)
 static void say_replicas(const json_t *why, struct verdict *v)
 {
 	const json_t *list = json_object_get(why, "replicas");
+	const char *first = ctl_text(json_array_get(list, 0), "site"), *reached = NULL;
+	bool several_sites = false, reached_several = false;
 	unsigned good = 0;
 	json_t *r;
 	size_t i;
 
-	json_array_foreach(list, i, r)
-		good += say_replica(r, v);
+	json_array_foreach(list, i, r) {
+		const char *site = ctl_text(r, "site");
+
+		several_sites |= strcmp(site, first) != 0;
+		if (!say_replica(r, v))
+			continue;
+		good++;
+		reached_several |= reached && strcmp(site, reached) != 0;
+		reached = site;
+	}
+	if (json_is_true(json_object_get(why, "crowded"))) {
+		v->wrong++;
+		tell(v, "- it has two replicas in one site, although there are three sites: copy it, and "
+		        "rename the copy over it\n");
+	}
 	if (json_array_size(list) == 0 || good == json_array_size(list))
 		return;
 	if (good < 2)
 		tell(v, "- fewer than two of its replicas are whole and can be reached: parts of it cannot be "
 		     "written or recovered until there are two\n");
+	else if (several_sites && !reached_several)
+		tell(v,
+		     "- only its replicas in %s can be reached: fsync waits, since a flush needs two sites\n",
+		     reached);
 	else
 		tell(v, "- two of its replicas can be reached: it can be read and written\n");
 }
@@ -174,10 +195,33 @@ static void say_lost(const json_t *lost, struct verdict *v)
 	     "there\n", handles);
 }
 
-/* Adds "lost": [{"server", "site", and as the server tells}] of all access servers that answer. */
-static void add_lost(struct ctl *c, json_t *why)
+/* --- what access servers and the cluster's health say --- */
+
+static void say_waiting(const json_t *waiting, struct verdict *v)
 {
-	json_t *status = ctl_get_status(c), *list = json_array(), *which, *s, *answer, *lost;
+	v->wrong++;
+	tell(v, "- a program on access server %" PRIu64 " in %s has been waiting for it for %.1f s\n",
+	     ctl_number(waiting, "id"), ctl_text(waiting, "site"), seconds(waiting, "ms"));
+}
+
+static void say_problem(const json_t *problem, struct verdict *v)
+{
+	v->wrong++;
+	tell(v, "- %s: %s\n", ctl_text(problem, "text"), ctl_text(problem, "remedy"));
+}
+
+static void append_from(json_t *list, json_t *entry, const json_t *server)
+{
+	json_object_set(entry, "id", json_object_get(server, "id"));
+	json_object_set(entry, "site", json_object_get(server, "site"));
+	json_array_append_new(list, entry);
+}
+
+/* Adds "lost": [{"id", "site", and as the server tells}] and "waiting": [{"id", "site", "ms"}], of all access
+ * servers that answer. */
+static void ask_access_servers(struct ctl *c, const json_t *status, json_t *why)
+{
+	json_t *lost = json_array(), *waiting = json_array(), *which, *s, *answer;
 	size_t i;
 
 	which = json_pack("{s:I}", "ino", (json_int_t)ctl_number(why, "ino"));
@@ -185,23 +229,59 @@ static void add_lost(struct ctl *c, json_t *why)
 		if (strcmp(ctl_text(s, "kind"), "access") != 0 || !is_up(s))
 			continue;
 		answer = ctl_ask_server(c, s, "file", which);
-		lost = json_object_get(answer, "lost");
-		if (lost) {
-			json_object_set(lost, "id", json_object_get(s, "id"));
-			json_object_set(lost, "site", json_object_get(s, "site"));
-			json_array_append(list, lost);
-		}
+		if (json_object_get(answer, "lost"))
+			append_from(lost, json_incref(json_object_get(answer, "lost")), s);
+		if (ctl_number(answer, "waiting_ms") >= WAIT_TOLD_MS)
+			append_from(waiting, json_pack("{s:O}", "ms", json_object_get(answer, "waiting_ms")),
+			            s);
 		json_decref(answer);
 	}
-	json_object_set_new(why, "lost", list);
+	json_object_set_new(why, "lost", lost);
+	json_object_set_new(why, "waiting", waiting);
 	json_decref(which);
-	json_decref(status);
+}
+
+/* True if the list has that server, and it has a session: what else may be wrong with it was not said yet. */
+static bool has_up(const json_t *servers, uint64_t id)
+{
+	json_t *s;
+	size_t i;
+
+	json_array_foreach(servers, i, s)
+		if (ctl_number(s, "id") == id)
+			return !json_object_get(s, "state") || is_up(s);
+	return false;
+}
+
+/* True if the server has a replica of the file, holds it, or has a program that waits for it. */
+static bool is_involved(const json_t *why, uint64_t id)
+{
+	const json_t *holder = json_object_get(why, "holder");
+	json_t *r;
+	size_t i;
+
+	json_array_foreach(json_object_get(why, "replicas"), i, r)
+		if (has_up(json_object_get(r, "servers"), id))
+			return true;
+	return (ctl_number(holder, "id") == id && is_up(holder)) || has_up(json_object_get(why, "waiting"), id);
+}
+
+/* Adds "problems": those of the status that keep replicas from the servers that are involved. */
+static void add_problems(const json_t *status, json_t *why)
+{
+	json_t *list = json_array(), *p;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "problems"), i, p)
+		if (strcmp(ctl_text(p, "about"), "data") == 0 && is_involved(why, ctl_number(p, "server")))
+			json_array_append(list, p);
+	json_object_set_new(why, "problems", list);
 }
 
 static enum ctl_exit say(const json_t *why, bool silent)
 {
 	struct verdict v = {.silent = silent};
-	json_t *lost;
+	json_t *one;
 	size_t i;
 
 	tell(&v, "%s, inode %" PRIu64 ":\n", ctl_text(why, "path"), ctl_number(why, "ino"));
@@ -209,8 +289,12 @@ static enum ctl_exit say(const json_t *why, bool silent)
 	say_holder(why, &v);
 	say_locks(why, &v);
 	say_unclean(why, &v);
-	json_array_foreach(json_object_get(why, "lost"), i, lost)
-		say_lost(lost, &v);
+	json_array_foreach(json_object_get(why, "lost"), i, one)
+		say_lost(one, &v);
+	json_array_foreach(json_object_get(why, "waiting"), i, one)
+		say_waiting(one, &v);
+	json_array_foreach(json_object_get(why, "problems"), i, one)
+		say_problem(one, &v);
 	if (v.wrong == 0)
 		tell(&v, "- nothing is wrong with it\n");
 	return v.wrong ? CTL_DEGRADED : CTL_OK;
@@ -219,16 +303,18 @@ static enum ctl_exit say(const json_t *why, bool silent)
 enum ctl_exit ctl_why(struct ctl *c, const char *given)
 {
 	char *path = ctl_datastore_path(given);
-	json_t *args = json_pack("{s:s}", "path", path), *why = NULL;
-	int rc = args ? ctl_ask_leader(c, "why", args, &why) : -EILSEQ;
+	json_t *args = ctl_path_args(path), *why = NULL;
+	int rc = ctl_ask_leader(c, "why", args, &why);
 	enum ctl_exit code = CTL_FAILED;
 
-	if (rc == -EILSEQ)
-		fprintf(stderr, "distcloud: the path is not UTF-8 text; such names cannot be asked for\n");
-	else if (rc == -EREMOTEIO)
-		fprintf(stderr, "distcloud: %s: %s\n", given, ctl_text(why, "error"));
+	if (rc == -EREMOTEIO)
+		fprintf(stderr, "distcloud: %s: %s\n", ctl_shown(given), ctl_text(why, "error"));
 	if (rc == 0) {
-		add_lost(c, why);
+		json_t *status = ctl_get_status(c);
+
+		ask_access_servers(c, status, why);
+		add_problems(status, why);
+		json_decref(status);
 		code = say(why, c->json);
 		if (c->json && ctl_print_json(why) != CTL_OK)
 			code = CTL_FAILED;

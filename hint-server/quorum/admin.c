@@ -30,7 +30,7 @@ static json_t *run_status(void *ctx, const json_t *args, enum status *status)
 	struct hint *h = ctx;
 
 	(void)args;
-	if (h->leader && !h->ready) /* not ready yet, it would show every session as ended */
+	if (h->leader && (!h->ready || !evidence_complete(h))) /* it would take sessions for ended or silent */
 		return admin_refuse(status, STATUS_NOT_LEADER,
 		                    "this hint server has only just become the leader");
 	return hint_status_json(h);
@@ -40,7 +40,8 @@ static json_t *run_status(void *ctx, const json_t *args, enum status *status)
 
 static json_t *run_file_show(void *ctx, const json_t *args, enum status *status)
 {
-	const char *path = json_string_value(json_object_get(args, "path"));
+	char bytes[PATH_SHOWN_BYTES];
+	const char *path = admin_get_path(args, bytes, sizeof(bytes));
 	uint64_t ino = (uint64_t)json_integer_value(json_object_get(args, "ino"));
 	unsigned entries = ENTRIES_OF_ONE;
 	char found[PATH_SHOWN_BYTES];
@@ -52,14 +53,18 @@ static json_t *run_file_show(void *ctx, const json_t *args, enum status *status)
 		return ino ? admin_refuse(status, STATUS_NOT_FOUND, "no such inode, or no name of it is left")
 		           : admin_refuse(status, STATUS_INVALID, "no path given");
 	o = hint_file_json(ctx, (struct span){(const uint8_t *)path, (uint32_t)strlen(path)});
-	return o ? o : admin_refuse(status, STATUS_NOT_FOUND, no_such_path);
+	if (!o)
+		return admin_refuse(status, STATUS_NOT_FOUND, no_such_path);
+	json_object_set_new(o, "path", admin_path(path));
+	return o;
 }
 
 /* {"path"} -> hint_why_json(), with the path */
 static json_t *run_why(void *ctx, const json_t *args, enum status *status)
 {
 	struct hint *h = ctx;
-	const char *path = json_string_value(json_object_get(args, "path"));
+	char bytes[PATH_SHOWN_BYTES];
+	const char *path = admin_get_path(args, bytes, sizeof(bytes));
 	json_t *o;
 	uint64_t ino;
 
@@ -70,7 +75,7 @@ static json_t *run_why(void *ctx, const json_t *args, enum status *status)
 	if (catalog_path(h->catalog, (struct span){(const uint8_t *)path, (uint32_t)strlen(path)}, &ino) ||
 	    !(o = hint_why_json(h, ino)))
 		return admin_refuse(status, STATUS_NOT_FOUND, no_such_path);
-	admin_put_text(o, "path", path);
+	json_object_set_new(o, "path", admin_path(path));
 	return o;
 }
 
@@ -78,7 +83,8 @@ static json_t *run_why(void *ctx, const json_t *args, enum status *status)
 static json_t *run_recover(void *ctx, const json_t *args, enum status *status)
 {
 	struct hint *h = ctx;
-	const char *path = json_string_value(json_object_get(args, "path")), *why = NULL;
+	char bytes[PATH_SHOWN_BYTES];
+	const char *path = admin_get_path(args, bytes, sizeof(bytes)), *why = NULL;
 	bool accept = json_is_true(json_object_get(args, "accept_loss"));
 	json_t *o;
 	uint64_t ino;
@@ -90,7 +96,7 @@ static json_t *run_recover(void *ctx, const json_t *args, enum status *status)
 	if (catalog_path(h->catalog, (struct span){(const uint8_t *)path, (uint32_t)strlen(path)}, &ino) ||
 	    !(o = hint_recover_json(h, ino, accept, &why)))
 		return admin_refuse(status, STATUS_NOT_FOUND, no_such_path);
-	admin_put_text(o, "path", path);
+	json_object_set_new(o, "path", admin_path(path));
 	if (why)
 		admin_put_text(o, "refused", why);
 	return o;

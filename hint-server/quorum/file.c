@@ -110,7 +110,6 @@ json_t *hint_file_json(struct hint *h, struct span path)
 	if (catalog_path(h->catalog, path, &ino) || !catalog_inode(h->catalog, ino, &i))
 		return NULL;
 	root = json_object();
-	(void)json_object_set_new(root, "path", json_stringn((const char *)path.p, path.len));
 	admin_put(root, "ino", ino);
 	admin_put_text(root, "type", type_name(i.fields.mode));
 	admin_put(root, "size", i.fields.size);

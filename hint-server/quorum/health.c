@@ -1,147 +1,247 @@
-/* The first line of `distcloud status`: healthy, or in one sentence what is missing. */
+/* Problems of servers and of the links between them, and the sentence that sums up all problems. */
+#include "hint-server/quorum/health.h"
+
 #include "common/base/mem.h"
+#include "common/server/admin.h"
+#include "hint-server/catalog/path.h"
 #include "hint-server/quorum/hint_private.h"
-#include "hint-server/quorum/space.h"
 
 #include <stdio.h>
 
-#define ATTENTION_PART 20 /* "nearly full" means less than one part in so many left */
+#define WAIT_NAMED_MS 8000 /* so that status has it before a program has waited for 10 s */
+#define TEXT_BYTES 1024
+#define ENTRIES_LOOKED_AT 2000u
 
-static void degraded(char **text, char *what)
+void health_add(json_t *problems, const struct problem *p, const char *fmt, ...)
 {
-	char *old = *text;
+	static const char *const about[] = {
+		[ABOUT_VOTES] = "votes", [ABOUT_DATA] = "data", [ABOUT_ACCESS] = "access",
+		[ABOUT_SPACE] = "space", [ABOUT_PLACEMENT] = "placement",
+	};
+	char text[TEXT_BYTES];
+	json_t *o = json_object();
+	va_list ap;
 
-	*text = old ? mem_printf("%s; %s", old, what) : mem_printf("degraded: %s", what);
-	mem_free(old);
-	mem_free(what);
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	admin_put_text(o, "text", text);
+	admin_put_text(o, "remedy", p->remedy);
+	admin_put_text(o, "about", about[p->about]);
+	admin_put(o, "server", p->server);
+	admin_put(o, "peer", p->peer);
+	admin_put(o, "ino", p->ino);
+	(void)json_array_append_new(problems, o);
 }
 
-static void judge_voters(const struct hint *h, char **text)
+/* --- hint servers --- */
+
+static bool voter_is_there(const struct hint *h, server_id_t id)
 {
-	if (h->failed)
-		degraded(text, mem_printf("hint server %u is out of service: %s", h->config.server, h->why));
-	if (!h->leader)
-		degraded(text, mem_printf("hint server %u does not lead", h->config.server));
 	for (unsigned i = 0; i < h->config.voters; i++)
-		if (!hint_is_there(h, i))
-			degraded(text, mem_printf("hint server %u is not heard", h->config.voter[i].id));
-		else if (hint_is_new(h, i))
-			degraded(text, mem_printf("hint server %u has a new directory and no vote yet: replace "
-			                          "no other one meanwhile", h->config.voter[i].id));
-		else if (room_full(h, i))
-			degraded(text, mem_printf("hint server %u: no room for the catalog, its file system is "
-			                          "full or the catalog as large as it may be",
-			                          h->config.voter[i].id));
+		if (h->config.voter[i].id == id)
+			return hint_is_there(h, i);
+	return false;
 }
 
-static bool serves(const char *state)
+static void judge_voter(const struct hint *h, unsigned i, json_t *list)
 {
-	return strcmp(state, "up") == 0 || strcmp(state, "draining") == 0 || strcmp(state, "drained") == 0;
-}
+	const server_id_t id = h->config.voter[i].id;
+	const server_id_t unreached = evidence_lasting(h, &h->evidence.voter[i].unreached);
+	const int stuck = (int)(evidence_log_stuck(h, i) / NSEC_SEC);
+	struct problem p = {ABOUT_VOTES, .server = id};
+	uint64_t done, total;
 
-/* A session stays valid for some seconds after its server has died. Somebody who waits for "healthy" before
- * stopping the next server must not be misled by that. */
-static void judge_servers(struct hint *h, char **text)
-{
-	struct catalog_server s = {0};
-	uint64_t stale = 0;
-
-	while (catalog_server_next(h->catalog, s.id, &s)) {
-		const struct sess *sess = sessions_of_server(h, s.id);
-		const char *state = hint_server_state(h, &s);
-
-		if (s.kind != SERVER_CORE && s.kind != SERVER_ACCESS)
-			continue;
-		if (!serves(state))
-			degraded(text, mem_printf("%s server %u is %s",
-			                          s.kind == SERVER_CORE ? "core" : "access", s.id, state));
-		else if (strcmp(state, "drained") != 0 && relay_lost(h, s.id))
-			degraded(text, mem_printf("%s server %u lost its connection",
-			                          s.kind == SERVER_CORE ? "core" : "access", s.id));
-		stale += sess ? sess->stats.stale_blocks : 0;
-	}
-	if (stale)
-		degraded(text, mem_printf("%" PRIu64 " blocks wait for repair", stale));
-	if (catalog_refilling(h->catalog))
-		degraded(text, mem_printf("the files of a new disk are being looked up"));
-}
-
-/* Reported before writers get errors, for those who only look at exit codes. */
-static void judge_space(struct hint *h, char **text)
-{
-	struct catalog_server s = {0};
-
-	while (catalog_server_next(h->catalog, s.id, &s)) {
-		const struct sess *sess = sessions_of_server(h, s.id);
-		bool needed = s.kind == SERVER_CORE && !(s.flags & CATALOG_SERVER_DRAINED);
-		char *low = sess && needed ? space_low(sess, ATTENTION_PART) : NULL;
-
-		if (low)
-			degraded(text, low);
+	if (!hint_is_there(h, i)) {
+		p.remedy = "start it, or mend the network to its site; if its disk is lost, replace it";
+		health_add(list, &p, "hint server %u is not heard", id);
+	} else if (hint_is_new(h, i)) {
+		p.remedy = "wait until it has the catalog";
+		health_add(list, &p, "hint server %u has a new directory and no vote yet: replace no other one "
+		           "meanwhile", id);
+	} else if (room_full(h, i)) {
+		p.remedy = "free space there, or raise catalog = in its configuration and restart it";
+		health_add(list, &p, "hint server %u: no room for the catalog, its file system is full or the "
+		           "catalog as large as it may be", id);
+	} else if (stuck && h->leader && snapshots_progress(h->snapshots, id, &done, &total)) {
+		p.remedy = "wait; if the copy does not advance, check its disk";
+		health_add(list, &p,
+		           "hint server %u is getting a copy of the catalog, and its vote does not count",
+		           id);
+	} else if (stuck) {
+		p.remedy = "check its disk and the kernel's log there; stop no other hint server meanwhile";
+		health_add(list, &p,
+		           "the log of hint server %u has lagged for %d s, and its vote does not count",
+		           id, stuck);
+	} else if (unreached && voter_is_there(h, unreached)) {
+		p.peer = unreached;
+		p.remedy = "open the hint servers' port between the two, in both directions";
+		health_add(list, &p, "hint server %u cannot reach hint server %u", id, unreached);
 	}
 }
 
-static bool site_serves(struct hint *h, uint16_t site)
+static void judge_voters(const struct hint *h, json_t *list)
 {
-	struct catalog_server s = {0};
-	bool cores = false;
+	struct problem p = {ABOUT_VOTES, .server = h->config.server};
 
-	while (catalog_server_next(h->catalog, s.id, &s)) {
-		if (s.kind != SERVER_CORE || s.site != site)
-			continue;
-		if (serves(hint_server_state(h, &s)))
-			return true;
-		cores = true;
+	if (h->failed) {
+		p.remedy = "see its log, mend the cause and start it again";
+		health_add(list, &p, "hint server %u is out of service: %s", p.server, h->why);
 	}
-	return !cores;
+	if (!h->leader) {
+		p.remedy = "ask the leader; if there is none, start the missing hint servers";
+		health_add(list, &p, "hint server %u does not lead", p.server);
+	}
+	for (unsigned i = 0; i < h->config.voters; i++)
+		judge_voter(h, i, list);
 }
 
-/* A file needs two of its three sites. */
-static void judge_sites(struct hint *h, char **text)
+/* --- core and access servers --- */
+
+static bool is_well(struct hint *h, const struct catalog_server *s)
 {
-	const struct map *map = catalog_map(h->catalog);
-	char *names = NULL, *old;
+	const struct sess *sess = sessions_of_server(h, s->id);
+
+	return sess && health_serves(hint_server_state(h, s)) && !relay_lost(h, s->id) &&
+	       evidence_alive(h, sess);
+}
+
+static unsigned cores_unwell(struct hint *h)
+{
+	struct catalog_server s = {0};
 	unsigned n = 0;
 
-	for (unsigned i = 0; i < map->sites; i++) {
-		if (site_serves(h, map->site[i].id))
-			continue;
-		old = names;
-		names = old ? mem_printf("%s, %s", old, map->site[i].name)
-		            : mem_printf("%s", map->site[i].name);
-		mem_free(old);
-		n++;
-	}
-	if (n >= 2)
-		degraded(text, mem_printf("files with two replicas in %s wait", names));
-	mem_free(names);
+	while (catalog_server_next(h->catalog, s.id, &s))
+		n += s.kind == SERVER_CORE && s.flags & CATALOG_SERVER_MAPPED && !is_well(h, &s);
+	return n;
 }
 
-static void judge_files(const json_t *files, char **text)
+/* A core server that nobody reaches because it is down is named for that. */
+static void judge_links(struct hint *h, const struct sess *sess, json_t *list)
 {
-	json_int_t stale = json_integer_value(json_object_get(files, "stale"));
-	json_int_t unclean = json_integer_value(json_object_get(files, "unclean"));
-	json_int_t lost = json_integer_value(json_object_get(files, "lost"));
+	const unsigned n = sess->stats.unreached_n;
+	struct problem p = {ABOUT_DATA, .server = sess->server, .peer = evidence_lasting(h, &sess->unreached),
+	                    .remedy = "open the core servers' ports to that machine, and check routes and NAT; "
+	                              "its log has the details"};
+	struct catalog_server core;
+	char more[32] = "";
 
-	if (stale)
-		degraded(text, mem_printf("%lld files have a stale replica", (long long)stale));
-	if (unclean)
-		degraded(text, mem_printf("%lld files wait for recovery", (long long)unclean));
-	if (lost)
-		degraded(text, mem_printf("%lld files lost two of their three disks (distcloud file recover)",
-		                          (long long)lost));
+	if (!p.peer || !catalog_server(h->catalog, p.peer, &core))
+		return;
+	if (n > 1)
+		snprintf(more, sizeof(more), " and %u more", n - 1);
+	if (is_well(h, &core) || n > cores_unwell(h))
+		health_add(list, &p, "access server %u cannot reach core server %u at %s%s", p.server, p.peer,
+		           core.addr, more);
 }
 
-char *hint_health(struct hint *h, const json_t *files)
+static void judge_wait(struct hint *h, const struct sess *sess, json_t *list)
+{
+	struct problem p = {ABOUT_ACCESS, .server = sess->server, .ino = sess->stats.wait_ino,
+	                    .remedy = "mend the other problems first; distcloud why PATH says what keeps a "
+	                              "file"};
+	unsigned entries = ENTRIES_LOOKED_AT;
+	char path[TEXT_BYTES / 2];
+
+	if (sess->stats.wait_ms < WAIT_NAMED_MS)
+		return;
+	if (catalog_path_of(h->catalog, p.ino, path, sizeof(path), &entries) != 0)
+		snprintf(path, sizeof(path), "inode %" PRIu64, p.ino);
+	health_add(list, &p, "a program on access server %u has waited %u s for %s", p.server,
+	           sess->stats.wait_ms / 1000, path);
+}
+
+static const char *remedy_for(const struct catalog_server *s)
+{
+	if (s->kind == SERVER_ACCESS)
+		return "start it, or mend its network; if it is gone for good: distcloud server forget";
+	if (s->flags & CATALOG_SERVER_REFUSED)
+		return "its disk has lost data: empty its directory, format it and start it";
+	return "start it, or mend its network; if it is gone for good: distcloud server drain";
+}
+
+static void judge_server(struct hint *h, const struct catalog_server *s, json_t *list)
+{
+	const struct sess *sess = sessions_of_server(h, s->id);
+	const char *state = hint_server_state(h, s), *kind = s->kind == SERVER_CORE ? "core" : "access";
+	struct problem p = {s->kind == SERVER_CORE ? ABOUT_DATA : ABOUT_ACCESS, .server = s->id,
+	                    .remedy = remedy_for(s)};
+
+	if (strcmp(state, "drained") == 0)
+		return;
+	if (!health_serves(state)) {
+		health_add(list, &p, "%s server %u is %s", kind, s->id, state);
+	} else if (relay_lost(h, s->id)) {
+		health_add(list, &p, "%s server %u lost its connection", kind, s->id);
+	} else if (!evidence_alive(h, sess)) {
+		p.remedy = "if it has just been restarted or replaced, wait; otherwise see its log";
+		health_add(list, &p, "%s server %u is not heard", kind, s->id);
+	} else if (h->config.bugs & HINT_BUG_HEALTH_DEAF) {
+		return;
+	} else if (sess->stats.disk_ms * NSEC_MSEC >= DISK_HANGS_AFTER) {
+		p.remedy = "check that disk and the kernel's log there; if it stays so, stop the server and "
+		           "replace the disk";
+		health_add(list, &p, "the disk of %s server %u has not answered for %u s", kind, s->id,
+		           sess->stats.disk_ms / 1000);
+	} else {
+		judge_links(h, sess, list);
+		judge_wait(h, sess, list);
+	}
+}
+
+static void judge_servers(struct hint *h, json_t *list)
+{
+	struct catalog_server s = {0};
+
+	while (catalog_server_next(h->catalog, s.id, &s))
+		if (s.kind == SERVER_CORE || s.kind == SERVER_ACCESS)
+			judge_server(h, &s, list);
+}
+
+/* --- the sum --- */
+
+static json_t *notices(const struct hint *h)
+{
+	json_t *list = json_array();
+
+	if (catalog_level(h->catalog) < 26)
+		json_array_append_new(list, json_string("until the upgrade is finished, servers do not report "
+		                                        "hanging disks, blocked links or long waits"));
+	if (sites_with_cores(catalog_map(h->catalog)) == 1)
+		json_array_append_new(list, json_string("all core servers are in one site: both copies of a "
+		                                        "flush may be on one machine"));
+	return list;
+}
+
+static char *sum_up(const json_t *problems)
 {
 	char *text = NULL;
+	json_t *p;
+	size_t i;
 
-	judge_voters(h, &text);
-	if (h->started) {
-		judge_servers(h, &text);
-		judge_space(h, &text);
-		judge_sites(h, &text);
-		judge_files(files, &text);
+	json_array_foreach(problems, i, p) {
+		const char *what = json_string_value(json_object_get(p, "text"));
+		char *old = text;
+
+		text = old ? mem_printf("%s; %s", old, what) : mem_printf("degraded: %s", what);
+		mem_free(old);
 	}
 	return text ? text : mem_printf("healthy");
+}
+
+void health_judge(struct hint *h, json_t *status)
+{
+	json_t *problems = json_array();
+	char *text;
+
+	judge_voters(h, problems);
+	if (h->started) {
+		judge_servers(h, problems);
+		health_judge_data(h, json_object_get(status, "files"), problems);
+	}
+	text = sum_up(problems);
+	admin_put_text(status, "health", text);
+	mem_free(text);
+	(void)json_object_set_new(status, "problems", problems);
+	(void)json_object_set_new(status, "notices", notices(h));
 }

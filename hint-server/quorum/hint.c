@@ -247,6 +247,7 @@ static void win(struct hint *h)
 	h->parting = (struct parting){0};
 	absent_reset(h);
 	room_reset(h);
+	evidence_reset(h);
 	TRACE("hint.leads term ready_index", h->leader_term, h->ready_index, 0, 0);
 }
 
@@ -365,6 +366,7 @@ nsec_t hint_tick(struct hint *h, nsec_t now)
 		h->dirty = true;
 	}
 	next = MIN(next, voter_tick(h->voter, now));
+	evidence_tick(h, now);
 	next = MIN(next, copies_tick(h, now));
 	next = MIN(next, relay_tick(h, now));
 	next = MIN(next, room_tick(h, now));

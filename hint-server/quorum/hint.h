@@ -68,6 +68,9 @@ enum hint_bug {
 	HINT_BUG_LEVEL_VOTERS = 1ll << 57, /* ... or although a hint server is old */
 	HINT_BUG_SLOTS_NEWEST = 1ll << 58, /* voters store replies in a form that old ones cannot read */
 	HINT_BUG_STOPS_LEADING = 1ll << 59, /* a leader that is told to stop does not hand over */
+	HINT_BUG_HEALTH_CONNECTED = 1ll << 60, /* a server is healthy once its successor is connected */
+	HINT_BUG_HEALTH_LOGS = 1ll << 61, /* a vote counts although its log does not advance */
+	HINT_BUG_HEALTH_DEAF = 1ll << 62, /* what heartbeats report of disks, links and waits is ignored */
 	HINT_BUG_FIRST_ANYWHERE = 1ll << 31, /* P6: the first files are placed before all sites have come */
 };
 
@@ -131,6 +134,7 @@ struct hint_status {
 	bool ready;                    /* ... and has applied all that earlier ones committed */
 	server_id_t leader_id;         /* 0: unknown */
 	uint64_t term, commit, applied;
+	uint64_t stored;               /* committed, and durable in its own log */
 	unsigned voters, voters_heard;
 	bool failed;                   /* its disk is out of service */
 	bool full;                     /* no room for the catalog to grow */
@@ -173,10 +177,9 @@ void hint_stepdown(struct hint *h);         /* hands leadership to another voter
  *            "epoch", "stale": bool, "unclean": bool}], the first 20 that are stale or unclean},
  *  "moves": {"files_left": that have to leave drained servers, "files_stuck": of them without a place to go to,
  *            "counted": false as long as these are not known}; absent if there are none}
- * healthy: all voters heard and not full, every registered core and access server up, no stale or unclean file,
- * no stale blocks reported by a holder. */
+ * Also "problems" and "notices"; healthy: there is no problem (health.h). */
 json_t *hint_status_json(struct hint *h);
-/* `file show`; NULL: no such file. {"path", "ino", "type", "size", "state": [text], "block_bytes",
+/* `file show`; NULL: no such file. {"ino", "type", "size", "state": [text], "block_bytes",
  *  "map", "home": site name, "sites": [names], "holder": server id or 0, "epoch", "stale_runs":
  *  [{"first", "last", "site"}]}; size as the catalog knows it: of a file that is held, as of when its lease
  *  was taken. What only files have is left out of directories and the like. */

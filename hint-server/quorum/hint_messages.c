@@ -39,6 +39,7 @@ static void recv_term_check(struct hint *h, const struct msg *m)
 	r.term_check_reply.nonce = m->term_check.nonce;
 	r.term_check_reply.commit = h->leader ? voter_last(h->voter) : voter_commit(h->voter);
 	r.term_check_reply.room = (uint8_t)room_of(h);
+	r.term_check_reply.unreached = evidence_own_unreached(h);
 	r.term_check_reply.seed = h->seed;
 	r.term_check_reply.wall = h->env->wall(h->env);
 	own = h->config.voter[voter_number(h, h->config.server)].addr;
@@ -51,6 +52,8 @@ static void recv_term_check(struct hint *h, const struct msg *m)
 static void recv_term_check_reply(struct hint *h, const struct msg *m)
 {
 	room_told(h, m);
+	evidence_unreached(h, &h->evidence.voter[voter_number(h, m->src)].unreached,
+	                   m->term_check_reply.unreached);
 	h->voter_ahead[voter_number(h, m->src)] = clock_ahead(h, m->term_check_reply.wall);
 	take_address(h, voter_number(h, m->src), m->term_check_reply.addr);
 	if (!voter_may_vote(h->voter)) {

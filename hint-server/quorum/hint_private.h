@@ -4,6 +4,7 @@
 
 #include "hint-server/catalog/catalog.h"
 #include "hint-server/quorum/copies.h"
+#include "hint-server/quorum/evidence.h"
 #include "hint-server/quorum/hand_over.h"
 #include "hint-server/quorum/hint.h"
 #include "hint-server/quorum/level.h"
@@ -41,6 +42,8 @@ struct sess {
 	uint8_t knows;                  /* the newest level that its server speaks; 0: not heard yet */
 	bool ending;                    /* its end is proposed, so it is not answered any more */
 	nsec_t since;                   /* since when this leader knows it */
+	nsec_t heard_at;                /* its last heartbeat or its opening; 0: not by this leader */
+	struct unreached unreached;
 	nsec_t deadline;                /* it lapses then */
 	nsec_t shared_until;            /* its shared leases are certainly over then */
 	struct hold *holds;
@@ -134,6 +137,7 @@ struct route {
 	server_id_t via;                /* the neighbour that its last message came through */
 	bool direct;                    /* it is connected to this server; */
 	nsec_t lost_at;                 /* when that connection broke; 0: heard since */
+	nsec_t broke_at;                /* the same, whatever was heard since */
 };
 
 struct held {                           /* a frame that waits for a leader to be known */
@@ -235,6 +239,7 @@ struct hint {
 	struct catalog_reply reply, scratch;
 	struct rivals rivals;
 	struct level level;
+	struct evidence evidence;
 	struct retire retire;
 	struct mapped mapped[MAPPED_MAX];
 	struct route *routes;
@@ -363,6 +368,7 @@ enum room room_of(const struct hint *h);
 bool room_full(const struct hint *h, unsigned i); /* voter i has no room */
 bool room_refuses(const struct hint *h, const struct msg *op); /* the change has to be refused: NO_SPACE */
 bool room_waits(struct hint *h, const struct msg *op);   /* the change has to wait for a commit */
+unsigned sites_with_cores(const struct map *m);
 bool room_grows(const struct msg *op);                         /* the change makes the catalog grow */
 void room_applied(struct hint *h);
 
@@ -370,7 +376,6 @@ void room_applied(struct hint *h);
 bool hint_hears(const struct hint *h, unsigned i); /* voter i was heard lately */
 bool hint_is_there(const struct hint *h, unsigned i); /* ... and is still connected: for the status */
 bool hint_is_new(const struct hint *h, unsigned i); /* it has a new directory and does not vote yet */
-char *hint_health(struct hint *h, const json_t *files);  /* health.c; `files` of the status; mem_free() it */
 const char *hint_site_name(const struct hint *h, uint16_t id);
 const char *hint_server_state(const struct hint *h, const struct catalog_server *s);
 
@@ -387,6 +392,8 @@ nsec_t relay_tick(struct hint *h, nsec_t now);
 void relay_free(struct hint *h);
 bool relay_is_hint(const struct hint *h, server_id_t id);
 bool relay_lost(const struct hint *h, server_id_t id); /* its connection broke, and it was not heard since */
+/* Its connection broke after `since`, and a message that came at `heard_at` may have been sent before. */
+bool relay_broke_since(const struct hint *h, server_id_t id, nsec_t since, nsec_t heard_at);
 bool relay_direct(const struct hint *h, server_id_t id);
 void relay_refuse(struct hint *h, const struct msg *m); /* answers NOT_LEADER in the right form */
 

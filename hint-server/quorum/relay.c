@@ -63,6 +63,13 @@ bool relay_lost(const struct hint *h, server_id_t id)
 	return r && r->lost_at;
 }
 
+bool relay_broke_since(const struct hint *h, server_id_t id, nsec_t since, nsec_t heard_at)
+{
+	const struct route *r = route_find(h, id);
+
+	return r && r->broke_at > since && heard_at <= r->broke_at + LATE_VIA;
+}
+
 void relay_learn(struct hint *h, const struct msg *m)
 {
 	struct route *r;
@@ -90,7 +97,7 @@ void hint_peer_down(struct hint *h, server_id_t peer)
 
 	if (r) {
 		r->direct = false;
-		r->lost_at = hint_now(h);
+		r->lost_at = r->broke_at = hint_now(h);
 	}
 	HASH_ITER(hh, h->routes, other, tmp)
 		if (other->via == peer)

@@ -181,7 +181,7 @@ bool room_refuses(const struct hint *h, const struct msg *op)
 	return full > 0 && fit < votes / 2 + 1 && room_grows(op) && op->type != MSG_TYPE_op_creates;
 }
 
-static unsigned sites_with_cores(const struct map *m)
+unsigned sites_with_cores(const struct map *m)
 {
 	unsigned n = 0;
 

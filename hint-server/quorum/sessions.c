@@ -33,7 +33,7 @@ struct sess *sess_add(struct hint *h, session_id_t id, server_id_t server, uint8
 		s->kind = kind;
 		HASH_ADD(hh, h->sessions, id, sizeof(s->id), s);
 	}
-	s->since = hint_now(h);
+	s->since = s->heard_at = hint_now(h);
 	s->deadline = s->since + h->config.session_timeout;
 	if (kind == SERVER_CORE)
 		repairs_look_again(h);
@@ -128,7 +128,7 @@ void sessions_load(struct hint *h)
 	struct catalog_session s = {0};
 
 	while (catalog_session_next(h->catalog, s.id, &s))
-		sess_add(h, s.id, s.server, s.kind);
+		sess_add(h, s.id, s.server, s.kind)->heard_at = 0;
 }
 
 void sessions_clear(struct hint *h)
@@ -201,6 +201,8 @@ static bool judge(struct hint *h, const struct beat *b)
 	h->dirty |= !s->stats.session; /* requests may wait for this in space_told() */
 	s->stats = b->hb;
 	s->knows = b->knows;
+	s->heard_at = MAX(s->heard_at, b->arrived);
+	evidence_unreached(h, &s->unreached, b->hb.unreached);
 	s->clock_ahead = b->clock_ahead;
 	if (s->ending || lease_overdue(h, s))
 		return true;

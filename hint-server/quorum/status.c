@@ -3,6 +3,7 @@
 #include "common/server/admin.h"
 #include "hint-server/catalog/path.h"
 #include "hint-server/quorum/clocks.h"
+#include "hint-server/quorum/health.h"
 #include "hint-server/quorum/hint_private.h"
 #include "hint-server/quorum/space.h"
 
@@ -56,6 +57,7 @@ void hint_get_status(const struct hint *h, struct hint_status *out)
 	out->leader_id = voter_leader(h->voter);
 	out->term = voter_term(h->voter);
 	out->commit = voter_commit(h->voter);
+	out->stored = voter_applicable(h->voter);
 	out->applied = catalog_applied(h->catalog);
 	for (unsigned i = 0; i < h->config.voters; i++) {
 		if (!h->config.voter[i].vote)
@@ -133,6 +135,7 @@ static void add_votes(const struct hint *h, json_t *root, json_t *warnings)
 		admin_put_bool(v, "heard", here);
 		admin_put_bool(v, "full", room_full(h, i));
 		admin_put_bool(v, "new", hint_is_new(h, i));
+		admin_put_bool(v, "lags", evidence_log_stuck(h, i) > 0);
 		if (h->leader)
 			admin_put(v, "log", h->config.voter[i].id == h->config.server
 			                      ? voter_last(h->voter)
@@ -140,7 +143,7 @@ static void add_votes(const struct hint *h, json_t *root, json_t *warnings)
 		add_copy(h, i, v);
 		(void)json_array_append_new(list, v);
 		votes += h->config.voter[i].vote;
-		alive += h->config.voter[i].vote && here && !hint_is_new(h, i);
+		alive += h->config.voter[i].vote && here && !hint_is_new(h, i) && !evidence_log_stuck(h, i);
 	}
 	needed = votes / 2 + 1;
 	(void)json_object_set_new(root, "votes", list);
@@ -236,15 +239,8 @@ static void add_servers(struct hint *h, json_t *root)
 static void warn_of_few_sites(const struct hint *h, json_t *warnings)
 {
 	const struct map *map = catalog_map(h->catalog);
-	unsigned have = 0;
+	const unsigned have = sites_with_cores(map);
 
-	for (unsigned i = 0; i < map->sites; i++) {
-		bool cores = false;
-
-		for (unsigned k = 0; k < map->servers; k++)
-			cores |= map->server[k].site == map->site[i].id;
-		have += cores;
-	}
 	if (have < MIN(map->sites, REPLICAS))
 		warn(warnings, mem_printf("%u of %u sites have core servers: new files get several replicas in "
 		                          "one site, and keep them there", have, map->sites));
@@ -303,7 +299,7 @@ static void name_file(struct hint *h, json_t *list, const struct catalog_inode *
 		return;
 	o = json_object();
 	name = catalog_path_of(h->catalog, i->fields.ino, path, sizeof(path), entries) ? NULL
-	                                                                              : json_string(path);
+	                                                                              : admin_path(path);
 	(void)json_object_set_new(o, "path", name ? name : json_null());
 	admin_put(o, "ino", i->fields.ino);
 	admin_put(o, "epoch", i->fields.epoch);
@@ -380,7 +376,6 @@ static void add_moves(const struct hint *h, json_t *root)
 json_t *hint_status_json(struct hint *h)
 {
 	json_t *root = json_object(), *warnings = json_array();
-	char *health;
 
 	admin_put(root, "server", h->config.server);
 	if (h->started) {
@@ -402,9 +397,7 @@ json_t *hint_status_json(struct hint *h)
 		add_files(h, root);
 		add_moves(h, root);
 	}
-	health = hint_health(h, json_object_get(root, "files"));
-	admin_put_text(root, "health", health);
-	mem_free(health);
+	health_judge(h, root);
 	(void)json_object_set_new(root, "warnings", warnings);
 	return root;
 }

@@ -51,6 +51,8 @@ static void add_replicas(struct hint *h, json_t *o, const struct catalog_inode *
 	}
 	stale_fini(&stale);
 	(void)json_object_set_new(o, "replicas", list);
+	admin_put_bool(o, "crowded", sites_with_cores(catalog_map(h->catalog)) >= REPLICAS &&
+	                             (site[0] == site[1] || site[0] == site[2] || site[1] == site[2]));
 }
 
 /* --- who has it, or had it --- */

@@ -152,7 +152,7 @@ class Follower:
         m = self.machines["nara"]
         m.run("cd /usr/local/sbin; cp distcloud-core new; mv new distcloud-core")
         said = m.run("distcloud status")
-        if f"{WAITING} 31:" not in said:
+        if f"{WAITING} 31\n" not in said:
             raise Failure(f"core server 31 runs an old program, which status does not say:\n{said}")
 
     def restart_as_told(self):

@@ -3,6 +3,7 @@
 
 #include "common/topology/map.h"
 #include "tests/sim/check_fence.h"
+#include "tests/sim/check_health.h"
 #include "tests/sim/check_level.h"
 #include "tests/sim/check_wire.h"
 #include "tests/sim/history.h"
@@ -69,6 +70,7 @@ struct cluster {
 	struct check_wire wire;
 	struct check_fence fence;
 	struct check_level level;
+	struct check_health health;
 	struct node node[NODES_MAX];
 	unsigned nodes;
 	struct map_site site[SITES_MAX];  /* as configured */

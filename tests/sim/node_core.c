@@ -43,6 +43,7 @@ static void on_stats(void *ctx, struct msg_heartbeat *hb)
 	store_get_space(n->store, &space);
 	hb->start = replica_shown_start(n->replica);
 	hb->journal = store_journal_position(n->store);
+	hb->disk_ms = (uint32_t)(disk_oldest(n->disk, node_clock(n)) / NSEC_MSEC);
 	hb->total = space.total + ((uint64_t)n->gib << 30);
 	hb->free = space.free + space.coming + ((uint64_t)n->gib << 30);
 }

@@ -10,6 +10,7 @@
 #include "tests/sim/check_space.h"
 #include "tests/sim/client.h"
 #include "tests/sim/faults.h"
+#include "tests/sim/lasting.h"
 #include "tests/sim/mover.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/upgrader.h"
@@ -88,6 +89,11 @@ void run_shape(struct shape *s, const struct run_options *o)
 	s->moves = (s->sites > 3 || s->cores_per_site > 1) && o->seed % 5 < 3;
 	s->added = s->moves && o->seed % 2;
 	s->rebalance_after = s->moves ? NSEC_SEC : 0;
+	if (o->lasting) { /* nothing else keeps a client waiting, and status has all its evidence */
+		s->old_programs = s->moves = s->added = s->lone_writers = false;
+		s->disk_left = s->full_sites = s->requests_max = 0;
+		s->think *= 4;
+	}
 }
 
 static bool all_serving(struct cluster *c)
@@ -259,6 +265,23 @@ static void random_run(struct cluster *c)
 		run_go_on(c);
 }
 
+static void lasting_run(struct cluster *c)
+{
+	struct faults f = {.c = c};
+
+	if (!run_until_made(c))
+		return;
+	c->calm = false;
+	start_clients(c);
+	lasting_faults(c);
+	if (c->w.failed)
+		return;
+	faults_heal(&f);
+	lasting_watch(c, LASTING_FOR, NSEC_SEC); /* what a disk has swallowed comes out */
+	if (!c->w.failed && run_heal(c) && run_converge(c))
+		run_go_on(c);
+}
+
 /* With mad peers no promise holds; servers must go on, or end in an orderly way and start again. */
 static void hostile_run(struct cluster *c)
 {
@@ -307,6 +330,8 @@ void run(const struct run_options *o, struct run_result *out)
 	cluster_init(c, &shape, o->tracing);
 	if (o->scenario)
 		scenario_run(c, o->scenario);
+	else if (o->lasting)
+		lasting_run(c);
 	else if (o->hostile)
 		hostile_run(c);
 	else

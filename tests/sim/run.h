@@ -11,6 +11,7 @@ struct run_options {
 	bool nfs;                    /* every other client of data by NFS */
 	bool lists;                  /* every run lists directories */
 	bool upgrade;                /* servers are upgraded, and the level is raised, under the faults */
+	bool lasting;                /* faults that last, and what status says of them (lasting.h) */
 	bool hostile;                /* mad peers instead (hostile.h); only crashes fail */
 	unsigned replica_bugs, store_bugs, nfs_bugs;
 	uint64_t hint_bugs, volume_bugs;

@@ -454,7 +454,7 @@ static void answer(void *arg)
 	if (d->fail_all && r->op != DISK_NOP)
 		r->result = -EIO;
 	io_free(io);
-	r->done(r);
+	disk_complete(&d->base, r);
 }
 
 static struct sim_write *log_write(struct sim_disk *d, const struct disk_req *r)
@@ -539,6 +539,7 @@ static void sim_abandon(struct disk *base)
 
 	DL_FOREACH(self(base)->ios, io)
 		io->req = NULL;
+	disk_forget_pending(base);
 }
 
 /* --- faults --- */

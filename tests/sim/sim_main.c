@@ -23,6 +23,7 @@ static const char usage[] =
         "  --nfs         every other client of data reaches its server by NFS\n"
         "  --lists       every run lists directories, not only three in ten\n"
         "  --upgrade     servers get the new release one by one, and the level is raised\n"
+        "  --lasting     one or two faults that last; what status says is checked all the time\n"
         "  --hostile     peers send senseless messages: nothing may crash, nothing else is checked\n"
         "  --twice       runs the seed twice: the replay must be exact\n";
 
@@ -87,7 +88,7 @@ static void parse_seeds(struct command *cmd, const char *text)
 
 enum { OPT_SEED = 1, OPT_SEEDS, OPT_SOAK, OPT_SCENARIO, OPT_SITES, OPT_UNTIL, OPT_BUG, OPT_TRACE,
        OPT_JOBS, OPT_LIST, OPT_BUGS, OPT_TWICE, OPT_SCENARIOS, OPT_KEPT, OPT_HOSTILE, OPT_NFS,
-       OPT_LISTS, OPT_UPGRADE, OPT_HELP };
+       OPT_LISTS, OPT_UPGRADE, OPT_LASTING, OPT_HELP };
 
 static const struct option options[] = {
         {"seed", required_argument, NULL, OPT_SEED},
@@ -108,6 +109,7 @@ static const struct option options[] = {
         {"nfs", no_argument, NULL, OPT_NFS},
         {"lists", no_argument, NULL, OPT_LISTS},
         {"upgrade", no_argument, NULL, OPT_UPGRADE},
+        {"lasting", no_argument, NULL, OPT_LASTING},
         {"help", no_argument, NULL, OPT_HELP},
         {NULL, 0, NULL, 0},
 };
@@ -143,6 +145,9 @@ static void parse_one(struct command *cmd, int opt)
 		break;
 	case OPT_UPGRADE:
 		r->upgrade = true;
+		break;
+	case OPT_LASTING:
+		r->lasting = true;
 		break;
 	case OPT_SITES:
 		r->sites = parse_number(optarg);

@@ -128,7 +128,7 @@ Test(sessions, status_calls_no_session_ended_behind_an_election)
 	r = rig_call(&g, 1, &m, NSEC_SEC);
 	cr_assert_not_null(r);
 	cr_assert_eq(r->admin_reply.status, STATUS_NOT_LEADER);
-	rig_run(&g, 200 * NSEC_MSEC);
+	rig_run(&g, 700 * NSEC_MSEC); /* it waits a moment for the sessions that are cut off */
 	r = rig_call(&g, 1, &m, NSEC_SEC);
 	cr_assert_eq(r->admin_reply.status, STATUS_OK);
 	cr_assert_not(memmem(r->admin_reply.json.p, r->admin_reply.json.len, "\"ended\"", 7));
