@@ -71,6 +71,7 @@ enum hint_bug {
 	HINT_BUG_HEALTH_CONNECTED = 1ll << 60, /* a server is healthy once its successor is connected */
 	HINT_BUG_HEALTH_LOGS = 1ll << 61, /* a vote counts although its log does not advance */
 	HINT_BUG_HEALTH_DEAF = 1ll << 62, /* what heartbeats report of disks, links and waits is ignored */
+	HINT_BUG_RECALL_OVERTAKES = 1ll << 49, /* P6: a recall arrives before its grant, each time */
 	HINT_BUG_FIRST_ANYWHERE = 1ll << 31, /* P6: the first files are placed before all sites have come */
 };
 

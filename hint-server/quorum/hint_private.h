@@ -23,6 +23,7 @@
 #define HOLDS_MAX 393216               /* of a session, two for a file. See spares.c; past 7/8 the oldest */
 #define HOLDS_LEAVING 64               /* ... are recalled, so many at a time */
 #define RECALL_RESEND (100 * NSEC_MSEC)
+#define GRANT_UNDER_WAY (150 * NSEC_MSEC) /* longer than any detour through a hint server */
 #define REPAIRS_MAX 64                 /* files in one answer */
 #define LEASE_HOLD_MIN (2 * NSEC_MSEC) /* under contention: time for a few operations */
 #define HEARTBEAT_RECALLS_MAX 512
@@ -48,6 +49,7 @@ struct sess {
 	nsec_t shared_until;            /* its shared leases are certainly over then */
 	struct hold *holds;
 	unsigned n_holds, n_recalled;
+	server_id_t granted_via;        /* the neighbour that its last shared data lease was sent through */
 	unsigned spares_due;            /* holds to ask about (spares.c) */
 	struct sess *next_ended;        /* in hint.leftovers */
 	struct msg_heartbeat stats;

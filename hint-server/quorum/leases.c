@@ -80,6 +80,23 @@ static void send_recall(struct hint *h, const struct sess *s, uint64_t ino, uint
 	relay_send(h, &m);
 }
 
+/* A grant goes back the way its request came, which may be a detour. A recall that overtook it would void it,
+ * and the reader would never get a turn while others write. So it follows a grant that may still be under
+ * way. */
+static void send_shared_recall(struct hint *h, const struct hold *d)
+{
+	const struct msg asker = {.src = d->sess->server, .via = d->sess->granted_via};
+	struct msg m = {.type = MSG_TYPE_recall};
+
+	m.recall = (struct msg_recall){.ino = d->il->ino, .what = d->what, .to = LEASE_NONE, .id = d->recall};
+	if (d->what == RECALL_DATA && hint_now(h) < d->granted_at + GRANT_UNDER_WAY &&
+	    relay_is_hint(h, asker.via) && relay_direct(h, asker.via) &&
+	    !(h->config.bugs & HINT_BUG_RECALL_OVERTAKES))
+		relay_reply(h, &m, &asker);
+	else
+		send_recall(h, d->sess, d->il->ino, d->what, LEASE_NONE, d->recall);
+}
+
 static void recall_hold(struct hint *h, struct hold *d)
 {
 	if (d->recall)
@@ -91,7 +108,7 @@ static void recall_hold(struct hint *h, struct hold *d)
 	d->sess->n_recalled++;
 	hint_wake(h, d->resend_at);
 	TRACE("lease.recall ino what session id", d->il->ino, d->what, d->sess->id, d->recall);
-	send_recall(h, d->sess, d->il->ino, d->what, LEASE_NONE, d->recall);
+	send_shared_recall(h, d);
 }
 
 /* --- granting --- */
@@ -465,7 +482,7 @@ nsec_t leases_tick(struct hint *h, nsec_t now)
 	DL_FOREACH2(h->recalled, d, r_next) {
 		if (now >= d->resend_at) {
 			d->resend_at = now + RECALL_RESEND;
-			send_recall(h, d->sess, d->il->ino, d->what, LEASE_NONE, d->recall);
+			send_shared_recall(h, d);
 		}
 		next = MIN(next, d->resend_at);
 	}

@@ -383,6 +383,7 @@ static void grant_shared(struct hint *h, struct request *r, const struct catalog
 		return;
 	}
 	note_unlogged(s, r);
+	s->granted_via = r->m.via;
 	stale_init(&stale);
 	(void)catalog_stale(h->catalog, i->fields.ino, &stale);
 	len = stale_encoded_bytes(&stale);

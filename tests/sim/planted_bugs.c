@@ -164,6 +164,8 @@ const struct planted_bug planted_bugs[] = {
          BUG_HINT(HINT_BUG_HEALTH_LOGS), BY_SCENARIO("health-voter")},
         {"health-deaf", "hanging disks, blocked links and waits are not named",
          BUG_HINT(HINT_BUG_HEALTH_DEAF), BY_SCENARIO("health-port")},
+        {"recall-overtakes", "P6: a recall arrives before its grant, each time",
+         BUG_HINT(HINT_BUG_RECALL_OVERTAKES), BY_SCENARIO("detour")},
         {"level-past-sessions", "the level rises although an old server has a live session",
          BUG_HINT(HINT_BUG_LEVEL_SESSIONS), BY_SCENARIO("upgrade-absent")},
         {"level-past-voters", "the level rises although a hint server is old",

@@ -19,6 +19,7 @@ const struct scenario scenarios[] = {
         {"health-votes-apart", "two voters cannot reach each other", shape_health, scenario_health_votes_apart},
         {"health-grown", "too few core servers; files from before the third site", shape_health_grown,
          scenario_health_grown},
+        {"detour", "a reader whose grants take a detour gets its turns", shape_detour, scenario_detour},
         {"upgrade-voter", "the level waits for every hint server", shape_upgrade, scenario_upgrade_voter},
         {"upgrade-absent", "and for servers with a session; an absent one is refused later", shape_upgrade,
          scenario_upgrade_absent},

@@ -145,3 +145,44 @@ void scenario_hand_over_lost(struct cluster *c)
 		cut_off(&s, s.old->site);
 	stage_end(c);
 }
+
+void shape_detour(struct shape *s)
+{
+	shape_hand_over(s);
+	s->follow = 0;
+}
+
+/* Answers reach the reader by a detour through its hint server, while two other sites take turns with
+ * writing. */
+void scenario_detour(struct cluster *c)
+{
+	struct node *leader = stage_start_led(c);
+	struct client *reader, *writer[2];
+	nsec_t end, since, longest = 0;
+	unsigned site;
+
+	if (!leader)
+		return;
+	site = leader->site % 3 + 1;
+	reader = stage_client(c, site);
+	writer[0] = stage_client(c, leader->site);
+	writer[1] = stage_client(c, site % 3 + 1);
+	stage_expect(c,
+	             stage_open(reader, 1) == 0 && stage_open(writer[0], 1) == 0 &&
+	                     stage_open(writer[1], 1) == 0,
+	             "open");
+	stage_delay(c, 0, cluster_hint_id(site), cluster_access_id(site), 30 * NSEC_MSEC);
+	since = c->w.now;
+	for (end = since + 6 * NSEC_SEC; c->w.now < end && !c->w.failed; stage_wait(c, NSEC_MSEC)) {
+		for (unsigned i = 0; i < 2; i++)
+			if (!writer[i]->busy)
+				stage_begin_write(writer[i], 1, 0, 1, false);
+		longest = MAX(longest, c->w.now - since);
+		if (reader->busy)
+			continue;
+		since = c->w.now;
+		stage_begin_read(reader, 1, 0, 1);
+	}
+	stage_expect(c, longest < 2 * NSEC_SEC, "P6: the reader gets its turns");
+	stage_end(c);
+}

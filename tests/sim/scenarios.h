@@ -180,6 +180,8 @@ void shape_hand_over_cut(struct shape *s);
 void scenario_hand_over(struct cluster *c);
 void scenario_hand_over_cut(struct cluster *c);
 void scenario_hand_over_lost(struct cluster *c);
+void shape_detour(struct shape *s);
+void scenario_detour(struct cluster *c);
 void shape_follow(struct shape *s);
 void scenario_follow(struct cluster *c);
 void scenario_follow_slowly(struct cluster *c);
