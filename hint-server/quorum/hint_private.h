@@ -11,6 +11,7 @@
 #include "hint-server/quorum/mapped.h"
 #include "hint-server/quorum/proof.h"
 #include "hint-server/quorum/read_index.h"
+#include "hint-server/quorum/relay.h"
 #include "hint-server/quorum/removed_files.h"
 #include "hint-server/quorum/rivals.h"
 #include "hint-server/quorum/turns.h"
@@ -131,22 +132,6 @@ struct beat {                           /* a heartbeat that waits for its round 
 	nsec_t arrived, clock_ahead;
 	uint8_t knows;
 	struct msg_heartbeat hb;
-};
-
-struct route {
-	UT_hash_handle hh;
-	server_id_t server;
-	server_id_t via;                /* the neighbour that its last message came through */
-	bool direct;                    /* it is connected to this server; */
-	nsec_t lost_at;                 /* when that connection broke; 0: heard since */
-	nsec_t broke_at;                /* the same, whatever was heard since */
-};
-
-struct held {                           /* a frame that waits for a leader to be known */
-	struct held *next, *prev;
-	struct msg m;
-	uint8_t *body;
-	nsec_t until;
 };
 
 struct lock_wait {
@@ -383,21 +368,6 @@ const char *hint_server_state(const struct hint *h, const struct catalog_server 
 
 /* --- hint_messages.c --- */
 void hint_dispatch(struct hint *h, const struct msg *m); /* handles a message for this server */
-
-/* --- relay.c --- */
-void relay_send(struct hint *h, const struct msg *m);   /* to m->dst by the best known way */
-void relay_reply(struct hint *h, struct msg *m, const struct msg *to); /* back the way it came */
-void relay_learn(struct hint *h, const struct msg *m);
-bool relay_pass_on(struct hint *h, const struct msg *m); /* true: it was not for this server */
-void relay_leader_known(struct hint *h);
-nsec_t relay_tick(struct hint *h, nsec_t now);
-void relay_free(struct hint *h);
-bool relay_is_hint(const struct hint *h, server_id_t id);
-bool relay_lost(const struct hint *h, server_id_t id); /* its connection broke, and it was not heard since */
-/* Its connection broke after `since`, and a message that came at `heard_at` may have been sent before. */
-bool relay_broke_since(const struct hint *h, server_id_t id, nsec_t since, nsec_t heard_at);
-bool relay_direct(const struct hint *h, server_id_t id);
-void relay_refuse(struct hint *h, const struct msg *m); /* answers NOT_LEADER in the right form */
 
 /* --- requests.c --- */
 void requests_arrive(struct hint *h, const struct msg *m);
