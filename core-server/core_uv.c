@@ -82,8 +82,12 @@ static const struct session_ops session_ops = {
 void core_session_heard(struct server *s)
 {
 	struct core *c = (struct core *)s;
+	const nsec_t until = session_valid_until(s->session);
 
-	replica_set_session(c->replica, session_valid_until(s->session), c->complete_from);
+	/* An answer from a new timeline counts once that is on the disk. */
+	if (seen_file_keep(&c->seen, session_seen(s->session)) || until < c->valid_until)
+		c->valid_until = until;
+	replica_set_session(c->replica, c->valid_until, c->complete_from);
 }
 
 /* --- the network --- */
@@ -112,6 +116,7 @@ static int serve(struct core *c, char *why, size_t why_size)
 	rc = server_start_net(&c->server, why, why_size);
 	if (rc < 0)
 		return rc;
+	c->server.seen = seen_file_open(&c->seen, &c->server, c->server.identity);
 	c->replica = replica_new(&c->server.env, c->store, &config);
 	server_start_session(&c->server, store_start_counter(c->store), store_journal_position(c->store),
 	                     &session_ops, c);

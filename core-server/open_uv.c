@@ -116,6 +116,7 @@ void core_close(struct server *s)
 {
 	struct core *c = (struct core *)s;
 
+	seen_file_close(&c->seen);
 	if (c->disk != NULL)
 		disk_uring_close(c->disk);
 	c->disk = NULL;

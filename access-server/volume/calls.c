@@ -98,6 +98,8 @@ int vol_status_errno(unsigned status)
 	case STATUS_MOVED:
 	case STATUS_LOST:
 	case STATUS_PENDING:
+	case STATUS_OTHER_CATALOG:
+	case STATUS_OLDER_CATALOG:
 		break;
 	}
 	return -EIO;

@@ -171,6 +171,8 @@ static bool on_refusal(struct block *b, unsigned i, const struct msg_write_reply
 	case STATUS_RANGE:
 	case STATUS_NOT_PERMITTED:
 	case STATUS_PENDING:
+	case STATUS_OTHER_CATALOG:
+	case STATUS_OLDER_CATALOG:
 		return true; /* it will be sent again */
 	}
 	return true;

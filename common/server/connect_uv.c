@@ -63,16 +63,46 @@ static bool is_question(const struct server *s, const struct msg *m)
 
 #define REFUSED_AGAIN (60 * NSEC_SEC) /* logged no more often; it asks three times a second */
 
-static void say_refused(struct server *s, enum status status)
+static bool is_news(struct server *s, enum status status)
 {
-	const char *why = status_text(status), *what_to_do = "";
 	nsec_t now = clock_boottime();
 
 	if (status == s->refused && now < s->refused_said + REFUSED_AGAIN)
-		return;
+		return false;
 	s->refused = status;
 	s->refused_said = now;
+	return true;
+}
 
+static bool is_wrong_catalog(enum status status)
+{
+	return status == STATUS_OTHER_CATALOG || status == STATUS_OLDER_CATALOG;
+}
+
+static void say_wrong_catalog(struct server *s)
+{
+	const enum status why = session_refusal(s->session);
+
+	if (why == STATUS_OK && is_wrong_catalog(s->refused))
+		s->refused = STATUS_OK;
+	if (why == STATUS_OK || !is_news(s, why))
+		return;
+	log_error("session.catalog", "not serving: %s (%s). Put back their latest directories, or %s",
+	          status_text(why),
+	          why == STATUS_OTHER_CATALOG ? "it does not know this server: were they formatted anew?"
+	                                      : "this server has seen a later state",
+	          s->config.kind == SERVER_CORE
+	                  ? "start over as distcloud-core(8) says, which deletes all files. With this catalog "
+	                    "new files would show the data of old ones. Nothing here was changed"
+	                  : "restart this server, which drops what it has not flushed");
+}
+
+static void say_refused(struct server *s, enum status status)
+{
+	const char *why = status_text(status), *what_to_do = "";
+
+	if (is_wrong_catalog(status) || !is_news(s, status))
+		return;
 	if (status == STATUS_BUSY) {
 		why = "another directory has its id, and its process was heard a moment ago";
 		what_to_do = "; if that process has ended, this one takes its place in a few seconds";
@@ -127,9 +157,12 @@ static void on_recv(void *ctx, const struct msg *m)
 			server_wake(s);
 		}
 	}
-	if (!session_recv(s->session, m))
+	if (!session_recv(s->session, m)) {
 		s->ops->recv(s, m);
-	else if (s->ops->session_heard)
+		return;
+	}
+	say_wrong_catalog(s);
+	if (s->ops->session_heard)
 		s->ops->session_heard(s);
 }
 
@@ -303,6 +336,7 @@ void server_start_session(struct server *s, uint64_t opened, uint64_t journal, c
 		.disk = s->identity,
 		.opened = opened,
 		.journal = journal,
+		.seen = s->seen,
 		.hints = s->config.hints,
 	};
 

@@ -95,6 +95,7 @@ struct server {
 	struct random random;
 	uint64_t boot;                   /* random, drawn at process start */
 	uint64_t identity;               /* of its directory, or its disk: before server_start_net() */
+	struct catalog_seen seen;        /* by earlier processes: before server_start_session() */
 	uv_loop_t loop;
 	struct net *net;                 /* NULL once it is gone */
 	struct session *session;         /* NULL: hint servers have none */

@@ -39,6 +39,7 @@ struct session *session_new(struct env *env, const struct session_config *c,
 	s->config = *c;
 	if (!s->config.heartbeat)
 		s->config.heartbeat = HEARTBEAT_DEFAULT;
+	s->seen = c->seen;
 	s->ops = *ops;
 	s->ctx = ctx;
 	/* Random, so that no answer to an earlier process fits. */
@@ -57,6 +58,8 @@ void session_free(struct session *s)
 
 int session_send(struct session *s, struct msg *m, unsigned hint)
 {
+	if (s->silent || (s->refusal && m->type != MSG_TYPE_heartbeat && m->type != MSG_TYPE_op_session))
+		return 0; /* as if it were lost */
 	m->src = s->config.server;
 	m->via = s->config.hint[hint];
 	return s->env->send(s->env, m);
@@ -69,6 +72,8 @@ static struct msg_heartbeat get_stats(struct session *s)
 	if (s->ops.stats)
 		s->ops.stats(s->ctx, &hb);
 	hb.session = s->id;
+	hb.timeline = s->seen.timeline;
+	hb.applied = s->seen.applied;
 	hb.kind = (uint8_t)s->config.kind;
 	hb.wall = s->env->wall(s->env);
 	return hb;
@@ -97,6 +102,8 @@ static int send_open(struct session *s)
 			 * that again. */
 			.journal = c->journal,
 			.total = hb.total,
+			.timeline = hb.timeline,
+			.applied = hb.applied,
 			.addr = {(const uint8_t *)c->addr, (uint32_t)strlen(c->addr)},
 			.site = {(const uint8_t *)c->site, (uint32_t)strlen(c->site)},
 		},
@@ -113,7 +120,8 @@ static int send_heartbeat(struct session *s, unsigned hint, bool probe)
 
 	m.id = m.heartbeat.nonce = s->next_id++;
 	s->map_said = m.heartbeat.map;
-	*n = (struct session_nonce){m.heartbeat.nonce, now_of(s), hint, probe};
+	*n = (struct session_nonce){m.heartbeat.nonce, now_of(s), hint, probe, s->seen.applied != 0,
+	                            s->seen.term};
 	s->stats.heartbeats++;
 	if (hint == s->hint)
 		s->unanswered++;
@@ -237,6 +245,7 @@ void session_hint_down(struct session *s, server_id_t hint)
 	unsigned next = (s->hint + 1) % s->config.hints;
 
 	notice_lapse(s, now);
+	s->silent = false;
 	if (s->config.hint[s->hint] != hint || s->config.hints == 1)
 		return;
 	use_hint(s, next, now);
@@ -292,9 +301,20 @@ static void end_session(struct session *s)
 	calls_finish(s);
 }
 
-static void recv_opened(struct session *s, const struct msg_r_session *r)
+/* A session that was never confirmed came from the wrong catalog, and means nothing to the right one. */
+static void fence_refused(struct session *s)
 {
-	if (s->state != SESSION_OPENING)
+	if (s->state == SESSION_PROVING)
+		end_session(s);
+	s->valid_until = 0;
+	void_shared(s);
+}
+
+static void recv_opened(struct session *s, const struct msg *m)
+{
+	const struct msg_r_session *r = &m->r_session;
+
+	if (s->state != SESSION_OPENING || seen_refuses_opening(s, m))
 		return;
 	/* The catalog knows an earlier process with a higher number: this one is newer, and asks with one
 	 * above that. */
@@ -382,12 +402,17 @@ static void recv_heartbeat_reply(struct session *s, const struct msg *m)
 	if (!n.nonce)
 		return;
 	levels_learn(&s->env->levels, m->level);
+	if (seen_refuses_beat(s, m, &n)) {
+		fence_refused(s);
+		return;
+	}
 	if (r->status == STATUS_NO_SESSION) {
 		end_session(s);
 		return;
 	}
 	if (r->status != STATUS_OK || r->term < s->term)
 		return;
+	seen_accept(s, r);
 	s->stats.answered++;
 	s->leaderless = 0;
 	succeeds = s->term && r->term > s->term;
@@ -413,10 +438,11 @@ bool session_recv(struct session *s, const struct msg *m)
 	} else if (m->type == MSG_TYPE_r_session) {
 		if (s->open_id && m->id == s->open_id) {
 			levels_learn(&s->env->levels, m->level);
-			recv_opened(s, &m->r_session);
+			recv_opened(s, m);
 		}
 	} else if (m->type >= MSG_TYPE_r_status && m->type <= MSG_TYPE_r_hold) {
-		calls_recv(s, m, &ended);
+		if (!s->refusal)
+			calls_recv(s, m, &ended);
 		if (ended)
 			end_session(s);
 	} else {

@@ -18,6 +18,13 @@
 
 struct session;
 
+/* The newest that answered heartbeats have shown of the catalog (trap A16). Zeros: nothing. */
+struct catalog_seen {
+	uint64_t timeline, applied; /* from LEVEL_TIMELINES on */
+	uint64_t term;
+	session_id_t session;
+};
+
 struct session_config {
 	server_id_t server;
 	enum server_kind kind;
@@ -25,6 +32,7 @@ struct session_config {
 	uint64_t disk;               /* identity of its directory, or core: of its disk; 0: none */
 	uint64_t opened;             /* core: how often that was opened, with this time */
 	uint64_t journal;            /* core: how far its journal went then */
+	struct catalog_seen seen;    /* core: by earlier processes on that disk */
 	char addr[64];               /* where peers reach this server; "" for access servers */
 	char site[32];               /* name of its site; "" if none */
 	unsigned hints;              /* hint servers, nearest first */
@@ -85,6 +93,9 @@ bool session_shared_valid(const struct session *s);
 nsec_t session_shared_until(const struct session *s);
 uint64_t session_term(const struct session *s);          /* of the last answered heartbeat */
 server_id_t session_leader(const struct session *s);     /* who answered it */
+struct catalog_seen session_seen(const struct session *s);
+/* OK, or why the server is fenced until the right catalog is back: OTHER_CATALOG, OLDER_CATALOG. */
+enum status session_refusal(const struct session *s);
 /* The hint server in use, for messages to SERVER_LEADER that are not calls (recall_ack, ...). */
 server_id_t session_via(const struct session *s);
 

@@ -1,4 +1,5 @@
-/* Inside of the session client: session.c owns standing and time, session_calls.c the calls. */
+/* Inside of the session client: session.c owns standing and time, session_calls.c the calls,
+ * session_seen.c which catalog it may be. */
 #pragma once
 
 #include "common/session/session.h"
@@ -19,6 +20,8 @@ struct session_nonce {
 	nsec_t sent;
 	unsigned hint;
 	bool probe;     /* to a nearer hint server than the one in use */
+	bool showed_state;
+	uint64_t term;  /* the newest that was seen when it was sent */
 };
 
 enum pending_place {
@@ -55,6 +58,10 @@ struct session {
 	server_id_t leader;   /* of that term */
 	bool up_told, shared_told; /* what the owner heard last: session valid, shared leases valid */
 
+	struct catalog_seen seen;
+	enum status refusal;
+	bool silent;          /* refused, and sends nothing */
+
 	unsigned hint;        /* index of the one in use */
 	nsec_t patient_until; /* no more distant one is used before this only because it connected first */
 	unsigned unanswered;  /* messages sent through it since it last passed on an answer */
@@ -88,6 +95,11 @@ struct session {
 };
 
 int session_send(struct session *s, struct msg *m, unsigned hint);
+
+/* True if the answer is a refusal, or comes from a catalog that has to be refused. Sets s->refusal. */
+bool seen_refuses_opening(struct session *s, const struct msg *m);
+bool seen_refuses_beat(struct session *s, const struct msg *m, const struct session_nonce *n);
+void seen_accept(struct session *s, const struct msg_heartbeat_reply *r);
 
 /* Sends what waits, as far as slots go. */
 void calls_pump(struct session *s);

@@ -16,6 +16,8 @@
 #define WIRE_LEVEL_OLDEST 25
 #define WIRE_LEVEL 26
 
+#define LEVEL_TIMELINES 26 /* hint-server/quorum/timeline.c */
+
 struct msg;
 
 /* What one process knows. */

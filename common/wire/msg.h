@@ -40,6 +40,10 @@
 #define OP_FIELDS(X) X(u64, session) X(u16, slot) X(u32, seq)
 #define REPLY_FIELDS(X) X(u16, status) X(u64, session) X(u16, slot) X(u32, seq)
 
+/* A committed state of the catalog (trap A16): the leader's in an answer, otherwise the newest that the sender
+ * has seen. applied 0: none. */
+#define STATE_FIELDS(X) X(u64, timeline, 26) X(u64, applied, 26)
+
 /* M(NAME, number, FIELDS): struct msg_<lower name>; FIELDS(X) lists X(kind, name), kinds u8 u16
  * u32 u64 ver span. Comments give meaning; [payload] marks bulk data.
  *
@@ -154,7 +158,8 @@
 	L(op_site, 122, MSG_OP_SITE) /* a site that the cluster was not formatted with */ \
 	L(op_forget, 123, MSG_OP_FORGET) /* an access server is not to come back */ \
 	L(op_identity, 124, MSG_OP_IDENTITY) /* whose a server's id is */ \
-	L(op_level, 125, MSG_OP_LEVEL, 26) /* raises the cluster's level */
+	L(op_level, 125, MSG_OP_LEVEL, 26) /* raises the cluster's level */ \
+	L(op_timeline, 129, MSG_OP_TIMELINE, 26) /* begins one, after all hint servers have started */
 
 #define MSG_NONE(X)
 /* identity: of its directory, drawn when that was first used; 0: none. addr: where it listens, for people.
@@ -237,16 +242,17 @@
  * For health: disk_ms, the age of its oldest disk operation; wait_ms, of its oldest request, which is about
  * wait_ino; unreached, the first of unreached_n core servers to which it has no connection. */
 #define MSG_HEARTBEAT(X) \
+	STATE_FIELDS(X) \
 	X(u64, session) X(u64, nonce) X(u8, kind) X(u64, start) X(u64, journal) X(u64, total) \
 	X(u64, free) X(u64, stale_blocks) X(u64, dirty_bytes) X(u64, map) X(u64, wall) \
 	X(u32, disk_ms, 26) X(u32, wait_ms, 26) X(u64, wait_ino, 26) \
 	X(u32, unreached, 26) X(u16, unreached_n, 26)
-/* OK, NO_SESSION, NOT_LEADER. Sent after a majority confirmed the term in a round begun after the
- * heartbeat arrived. shared_ms: how long shared leases are good after the heartbeat was sent; those
+/* OK, NO_SESSION, OTHER_CATALOG, OLDER_CATALOG: sent after a majority confirmed the term in a round begun after
+ * the heartbeat arrived. shared_ms: how long shared leases are good after the heartbeat was sent; those
  * of an older term are void. NOT_LEADER: it is passed on should there be a leader soon. */
 #define MSG_HEARTBEAT_REPLY(X) \
 	X(u16, status) X(u64, session) X(u64, nonce) X(u64, term) X(u32, session_ms) X(u32, shared_ms) \
-	X(u64, map) X(span, recalls)
+	X(u64, map) X(span, recalls) STATE_FIELDS(X)
 
 #define MSG_RAFT(X) X(span, bytes)
 /* In answers room: whether the catalog there can grow (enum room, quorum/room.c); commit: how far the log is
@@ -291,7 +297,7 @@
  * processes opened it, this one included; start is the same once the disk was registered, 1 before. */
 #define MSG_OP_SESSION(X) \
 	OP_FIELDS(X) X(u32, server) X(u8, kind) X(u64, boot) X(u64, disk) X(u64, opened) X(u64, start) \
-	X(u64, journal) X(u64, total) X(span, addr) X(span, site)
+	X(u64, journal) X(u64, total) X(span, addr) X(span, site) STATE_FIELDS(X)
 #define MSG_OP_SESSION_END(X) OP_FIELDS(X) X(u64, ended)
 /* lease: enum lease_mode wanted on the new file. value: a symlink's target. Without a name: a file that
  * goes when its creator closes it, unless op_link gave it one. umask: void under a default ACL. */
@@ -333,7 +339,8 @@
 #define MSG_OP_BALANCE(X) OP_FIELDS(X) X(u64, map) X(u8, what) /* enum balance_word (catalog.h) */
 #define MSG_OP_SITE(X) OP_FIELDS(X) X(span, map) /* of the one site, without servers */
 #define MSG_OP_FORGET(X) OP_FIELDS(X) X(u32, server)
-#define MSG_OP_LEVEL(X) OP_FIELDS(X) X(u8, level)
+#define MSG_OP_LEVEL(X) OP_FIELDS(X) X(u8, level) X(u64, timeline) /* which begins with it */
+#define MSG_OP_TIMELINE(X) OP_FIELDS(X) X(u64, timeline)
 /* what: enum identity_word; addr: where the process with that identity was. */
 #define MSG_OP_IDENTITY(X) OP_FIELDS(X) X(u32, server) X(u64, identity) X(u8, what) X(span, addr)
 /* shown: per core server u32 server, u64 boot, u64 start, u64 journal (as in heartbeats). */

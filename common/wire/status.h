@@ -34,7 +34,9 @@
 	X(FILE_TOO_BIG, 28, "file too big") \
 	X(RANGE, 29, "buffer too small") \
 	X(NOT_PERMITTED, 30, "operation not permitted") \
-	X(PENDING, 31, "accepted, not durable yet")
+	X(PENDING, 31, "accepted, not durable yet") \
+	X(OTHER_CATALOG, 32, "the hint servers have another catalog than before") \
+	X(OLDER_CATALOG, 33, "the hint servers have an older copy of the catalog")
 
 enum status {
 #define X(name, code, text) STATUS_##name = (code),

@@ -74,6 +74,8 @@ static struct handler handler_of(const struct msg *op)
 		return (struct handler){op_identity, MSG_TYPE_r_status, false};
 	case CHANGE_op_level:
 		return (struct handler){op_level, MSG_TYPE_r_status, false};
+	case CHANGE_op_timeline:
+		return (struct handler){op_timeline, MSG_TYPE_r_status, false};
 	}
 	return (struct handler){0};
 }

@@ -99,6 +99,12 @@ void catalog_set_watch(struct catalog *c, const struct catalog_watch *watch, voi
 uint64_t catalog_applied(const struct catalog *c);
 unsigned catalog_level(const struct catalog *c); /* of the cluster, as of that entry */
 bool catalog_is_unused(const struct catalog *c); /* no server has ever had a session */
+struct catalog_timeline {
+	uint64_t id, first; /* first: index of the entry that began it */
+};
+struct catalog_timeline catalog_timeline(struct catalog *c); /* the present one (op_timeline.c) */
+/* True if the catalog is, or once was, in that state. */
+bool catalog_went_through(struct catalog *c, uint64_t timeline, uint64_t index);
 /* Fills in only the times that the catalog was formatted with. */
 void catalog_get_times(const struct catalog *c, struct catalog_seed *out);
 
@@ -116,8 +122,8 @@ void catalog_abort(struct catalog *c);
  * Exactly once: op.session's slot remembers seq and reply; the same seq again gives the same reply
  * and changes nothing, an older one INVALID; op_refused
  * gives a request its refusal as the reply. op_session, op_session_end, op_orphan_gone, op_drain, op_balance,
- * op_site, op_forget, op_identity, op_level and op_shown use no slot (session 0, slot 0xffff); they are
- * idempotent by themselves.
+ * op_site, op_forget, op_identity, op_level, op_timeline and op_shown use no slot (session 0, slot 0xffff);
+ * they are idempotent by themselves.
  *
  * Statuses of note, beyond the obvious:
  *   op_lease      BUSY: another session holds it exclusively (recall first). A request for SHARED
@@ -278,6 +284,8 @@ struct catalog_server {
 };
 
 bool catalog_server(struct catalog *c, server_id_t id, struct catalog_server *out);
+session_id_t catalog_last_session(struct catalog *c, server_id_t id); /* open or ended; 0: it never had one */
+bool catalog_knows_disk(struct catalog *c, server_id_t id, uint64_t disk); /* its own, or a replaced one */
 /* Passes over those that are forgotten. */
 bool catalog_server_next(struct catalog *c, server_id_t after, struct catalog_server *out);
 

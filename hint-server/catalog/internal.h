@@ -18,6 +18,7 @@
  *   f session           ids that it may make files with (op_creates.c)
  *   g ino               locks of ended sessions that may be claimed (left.c)
  *   j server identity   a directory that has the server's id, had it, or is refused (op_identity.c)
+ *   T, T id             the present timeline, earlier ones (op_timeline.c)
  *
  * Errors of the kv stick in catalog.rc, and reads then find nothing: handlers stay straight-line
  * code, and catalog_apply() fails as a whole. Handlers check first and change afterwards, so a
@@ -329,7 +330,7 @@ typedef enum status catalog_op(struct catalog *c, const struct msg *op,
 catalog_op op_session, op_session_end, op_create, op_link, op_unlink, op_rename, op_setattr,
 	op_setxattr, op_lease, op_release, op_reclaim, op_lock, op_orphan_gone, op_drain, op_shown,
 	op_move, op_accept, op_balance, op_site, op_hold, op_creates, op_releases, op_forget, op_identity,
-	op_level;
+	op_level, op_timeline;
 
 /* Ends a session that exists: leases become unclean, locks drop, slots go. */
 void session_end(struct catalog *c, const struct session_record *s);
@@ -337,6 +338,10 @@ void session_end(struct catalog *c, const struct session_record *s);
 /* --- op_level.c --- */
 
 uint32_t level_format(unsigned level); /* meta.format at that level */
+
+/* --- op_timeline.c --- */
+
+enum status timeline_begin(struct catalog *c, uint64_t id); /* with the entry being applied; EXISTS */
 
 /* --- op_identity.c --- */
 

@@ -28,5 +28,6 @@ enum status op_level(struct catalog *c, const struct msg *m, struct catalog_repl
 		return STATUS_EXISTS;
 	c->meta.format = level_format(m->op_level.level);
 	meta_changed(c);
+	(void)timeline_begin(c, m->op_level.timeline);
 	return STATUS_OK;
 }

@@ -121,6 +121,20 @@ static bool among(const uint64_t *past, unsigned n, uint64_t id)
 	return false;
 }
 
+bool catalog_knows_disk(struct catalog *c, server_id_t id, uint64_t disk)
+{
+	struct server_record s;
+
+	return server_load(c, id, &s) && (s.disk == disk || among(s.past_disk, SERVER_PAST_DISKS, disk));
+}
+
+session_id_t catalog_last_session(struct catalog *c, server_id_t id)
+{
+	struct server_record s;
+
+	return server_load(c, id, &s) ? MAX(s.session, s.ended[0].id) : 0;
+}
+
 static void push(uint64_t *past, unsigned n, uint64_t id)
 {
 	memmove(past + 1, past, (n - 1) * sizeof(past[0]));

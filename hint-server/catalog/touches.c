@@ -158,6 +158,7 @@ unsigned catalog_touches(struct catalog *c, const struct msg *op,
 	case CHANGE_op_forget:
 	case CHANGE_op_identity:
 	case CHANGE_op_level:
+	case CHANGE_op_timeline:
 		break;
 	}
 	return t.n;

@@ -194,7 +194,7 @@ static void judge_servers(struct hint *h, json_t *list)
 	struct catalog_server s = {0};
 
 	while (catalog_server_next(h->catalog, s.id, &s))
-		if (s.kind == SERVER_CORE || s.kind == SERVER_ACCESS)
+		if ((s.kind == SERVER_CORE || s.kind == SERVER_ACCESS) && !timeline_refuses(h, s.id))
 			judge_server(h, &s, list);
 }
 
@@ -236,6 +236,7 @@ void health_judge(struct hint *h, json_t *status)
 
 	judge_voters(h, problems);
 	if (h->started) {
+		timeline_add_problems(h, problems);
 		judge_servers(h, problems);
 		health_judge_data(h, json_object_get(status, "files"), problems);
 	}

@@ -169,6 +169,7 @@ static int apply_one(struct hint *h, const struct rlog_entry *e, uint64_t index)
 		return catalog_apply(h->catalog, index, NULL, &h->reply);
 	rc = catalog_apply(h->catalog, index, &op, &h->reply);
 	level_follow(h);
+	timeline_applied(h, e->term);
 	if (rc == 0 && h->leader)
 		requests_applied(h, index, &op, &h->reply);
 	return rc;
@@ -270,6 +271,7 @@ static void become_ready(struct hint *h)
 	h->ready = true;
 	h->dirty = true;
 	sessions_load(h);
+	timeline_lead(h);
 	h->orphans.due = true;
 	moves_reset(h);
 	repairs_reset(h);

@@ -72,6 +72,10 @@ enum hint_bug {
 	HINT_BUG_HEALTH_LOGS = 1ll << 61, /* a vote counts although its log does not advance */
 	HINT_BUG_HEALTH_DEAF = 1ll << 62, /* what heartbeats report of disks, links and waits is ignored */
 	HINT_BUG_RECALL_OVERTAKES = 1ll << 49, /* P6: a recall arrives before its grant, each time */
+	HINT_BUG_ANY_CATALOG = 1ll << 46, /* A16: servers that have seen another catalog get sessions */
+	HINT_BUG_ONE_TIMELINE = 1ll << 47, /* A16: a copy passes once its log is as long again */
+	HINT_BUG_ANSWERS_UNJUDGED = 1ll << 48, /* A16: a copy answers calls before it has refused the caller */
+	HINT_BUG_REFUSES_UNCONFIRMED = 1ll << 53, /* A16: a leader that was replaced refuses servers */
 	HINT_BUG_FIRST_ANYWHERE = 1ll << 31, /* P6: the first files are placed before all sites have come */
 };
 

@@ -14,6 +14,7 @@
 #include "hint-server/quorum/relay.h"
 #include "hint-server/quorum/removed_files.h"
 #include "hint-server/quorum/rivals.h"
+#include "hint-server/quorum/timeline.h"
 #include "hint-server/quorum/turns.h"
 #include "hint-server/quorum/voter.h"
 
@@ -227,6 +228,7 @@ struct hint {
 	struct rivals rivals;
 	struct level level;
 	struct evidence evidence;
+	struct timeline timeline;
 	struct retire retire;
 	struct mapped mapped[MAPPED_MAX];
 	struct route *routes;
@@ -383,7 +385,7 @@ void request_finish(struct hint *h, struct request *r, struct msg *reply);
 
 /* --- registering.c --- */
 /* May this op_session go to the catalog? 0: yes; otherwise the status to answer with; -EAGAIN: wait. */
-int registering_check(struct hint *h, const struct msg *m);
+int registering_check(struct hint *h, struct request *r);
 
 /* --- at_once.c --- */
 bool request_at_once(struct hint *h, const struct request *r); /* its answer is certain without a round */

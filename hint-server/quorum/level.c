@@ -25,6 +25,8 @@ bool level_admits(const struct hint *h, const struct msg *m)
 
 	if (m->knows && m->knows < level)
 		return false;
+	if (m->type == MSG_TYPE_op_session && m->op_session.applied && level < LEVEL_TIMELINES)
+		return true; /* it waits until the level has risen, or is refused and told why (timeline.c) */
 	return !h->leader || !msg_is_change(m->type) || m->level <= level;
 }
 
@@ -32,7 +34,7 @@ static void propose(struct hint *h)
 {
 	struct msg op = {.type = MSG_TYPE_op_level, .level = h->env->levels.known};
 
-	op.op_level = (struct msg_op_level){.slot = 0xffff, .level = op.level};
+	op.op_level = (struct msg_op_level){.slot = 0xffff, .level = op.level, .timeline = timeline_new_id(h)};
 	h->level.proposed_in = h->leader_term;
 	order_propose(h, &op);
 }

@@ -388,6 +388,8 @@ bool query_run(struct hint *h, struct request *r)
 		request_finish(h, r, reply);
 		return true;
 	}
+	if (timeline_holds_back(h, r->m.q_statfs.session))
+		return false;
 	if (r->m.type == MSG_TYPE_q_repair) {
 		repairs_answer(h, &r->m, reply);
 		request_finish(h, r, reply);

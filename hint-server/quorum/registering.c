@@ -68,14 +68,33 @@ static bool ends_lapsed(struct hint *h, const struct msg_op_session *op)
 	return true;
 }
 
-int registering_check(struct hint *h, const struct msg *m)
+static int check_catalog(struct hint *h, struct request *r)
 {
-	const struct msg_op_session *op = &m->op_session;
+	const struct msg_op_session *op = &r->m.op_session;
+	const enum status why = timeline_judge_opening(h, op);
 
-	if (op->server != m->src)
+	if (why == STATUS_OK) {
+		r->unconfirmed = false;
+		return 0;
+	}
+	if (!request_confirmed(h, r) && !(h->config.bugs & HINT_BUG_REFUSES_UNCONFIRMED))
+		return -EAGAIN;
+	timeline_note_refused(h, op->server, op->kind, why);
+	return (int)why;
+}
+
+int registering_check(struct hint *h, struct request *r)
+{
+	const struct msg_op_session *op = &r->m.op_session;
+	int rc;
+
+	if (op->server != r->m.src)
 		return STATUS_INVALID;
 	if (level_start_new(h) || another_comes(h, op))
 		return -EAGAIN;
+	rc = check_catalog(h, r);
+	if (rc)
+		return rc;
 	if (said_before(h, op) || other_disk_serves(h, op))
 		return STATUS_BUSY;
 	if (ends_lapsed(h, op))

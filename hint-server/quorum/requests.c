@@ -495,11 +495,11 @@ static int check_session(struct hint *h, struct request *r)
 	struct catalog_session c;
 
 	if (r->m.type == MSG_TYPE_op_session)
-		return registering_check(h, &r->m);
+		return registering_check(h, r);
 	if (!catalog_session(h->catalog, op_fields(r)->session, &c) || c.server != r->m.src ||
 	    !sess_find(h, c.id))
 		return request_confirmed(h, r) ? STATUS_NO_SESSION : -EAGAIN;
-	return sess_find(h, c.id)->ending ? -EAGAIN : 0;
+	return sess_find(h, c.id)->ending || timeline_holds_back(h, c.id) ? -EAGAIN : 0;
 }
 
 /* True for a move of a file whose holder is absent and may come back (absent.c): it has to find the file

@@ -155,6 +155,7 @@ bool room_grows(const struct msg *op)
 	case CHANGE_op_forget:
 	case CHANGE_op_identity:
 	case CHANGE_op_level:
+	case CHANGE_op_timeline:
 		break;
 	}
 	return false;

@@ -178,6 +178,8 @@ static void answer(struct hint *h, const struct beat *b, enum status status, str
 		unsigned n = lease_recalls(h, s, recalls, HEARTBEAT_RECALLS_MAX);
 		nsec_t promise = parting_promise(h, b->arrived);
 
+		r->timeline = catalog_timeline(h->catalog).id;
+		r->applied = catalog_applied(h->catalog);
 		r->session_ms = (uint32_t)(h->config.session_timeout / NSEC_MSEC);
 		r->shared_ms = (uint32_t)(promise / NSEC_MSEC);
 		r->recalls = (struct span){recalls, n * RECALL_RECORD_BYTES};
@@ -193,7 +195,13 @@ static bool judge(struct hint *h, const struct beat *b)
 {
 	struct catalog_session c;
 	struct sess *s = sess_find(h, b->hb.session);
+	const enum status refusal = timeline_judge_beat(h, b->from, &b->hb);
 
+	if (refusal != STATUS_OK) {
+		timeline_note_refused(h, b->from, b->hb.kind, refusal);
+		answer(h, b, refusal, NULL);
+		return true;
+	}
 	if (!catalog_session(h->catalog, b->hb.session, &c) || c.server != b->from || !s) {
 		answer(h, b, STATUS_NO_SESSION, NULL);
 		return true;
@@ -256,7 +264,7 @@ void beats_run(struct hint *h)
 	struct beat *b, *tmp;
 	bool blind = h->config.bugs & HINT_BUG_OLD_LEADER_ACKS;
 
-	if (!h->ready)
+	if (!h->ready || timeline_pending(h))
 		return;
 	DL_FOREACH_SAFE(h->beats, b, tmp) {
 		if (!blind && (b->round > h->reads.confirmed ||

@@ -134,3 +134,10 @@ void catalogs_check(struct cluster *c)
 		first = first ? first : n;
 	}
 }
+
+void check_catalog_accepted(const struct node *n)
+{
+	if (n->session && session_refusal(n->session) && !n->c->wrong_catalog)
+		world_fail(&n->c->w, "A16: server %u is wrongly told that %s", n->id,
+		           status_text(session_refusal(n->session)));
+}

@@ -79,6 +79,7 @@ struct cluster {
 	uint64_t last_value;        /* writes are numbered */
 	bool quiet;                 /* clients begin nothing new */
 	bool calm;                  /* no fault in this run: clients may meet no error */
+	bool wrong_catalog;         /* a scenario has replaced the directories of all hint servers */
 	uint64_t dir;               /* inode of the names' directory */
 	unsigned appends;           /* begun */
 	uint64_t unknown_since[NODES_MAX]; /* names: event after which an outcome is unknown; 0 none */

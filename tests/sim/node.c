@@ -5,6 +5,7 @@
 
 #include "common/base/mem.h"
 #include "hint-server/quorum/hint.h"
+#include "tests/sim/check_catalogs.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/sim_disk.h"
 
@@ -315,6 +316,7 @@ void node_wipe(struct node *n)
 	sim_kv_wipe(&n->kv);
 	free(n->image); /* the new disk's files take the place of what the disk remembers */
 	n->image = NULL;
+	n->seen = (struct catalog_seen){0};
 	n->blank = true;
 }
 
@@ -324,6 +326,7 @@ void node_remember(struct node *n)
 
 	world_trace(&n->c->w, "an image of the disk of %u is kept", n->id);
 	sim_disk_snapshot(n->disk);
+	n->seen_image = n->seen;
 	free(n->image);
 	rc = kv_export_mem(n->kv.kv, &n->image, &n->image_bytes);
 	CHECK(rc == 0);
@@ -336,6 +339,7 @@ void node_restore(struct node *n)
 	CHECK(!n->alive && n->image);
 	n->replaced = true;
 	sim_disk_rollback(n->disk);
+	n->seen = n->seen_image;
 	rc = kv_import_mem(n->kv.kv, n->image, n->image_bytes);
 	CHECK(rc == 0);
 }
@@ -431,6 +435,7 @@ void node_after(struct node *n)
 
 	limit_ticks(n);
 	due = call_tick(n);
+	check_catalog_accepted(n);
 	if (n->disk && node_disk_failed(n))
 		node_restart_soon(n);
 	if (due == NSEC_NEVER || !n->alive)

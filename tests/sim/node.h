@@ -64,6 +64,8 @@ struct node {
 	uint32_t refused;          /* the life in which the catalog refused it */
 	uint32_t restarting;       /* the life that is about to end because its disk failed */
 	uint64_t complete_from;    /* core: told by the catalog */
+	struct catalog_seen seen;  /* core: its file catalog.seen, */
+	struct catalog_seen seen_image; /* ... and that in the image */
 	void *image;               /* of the kv, beside sim_disk_snapshot() */
 	size_t image_bytes;
 };

@@ -93,6 +93,7 @@ static void on_open(void *ctx, int rc)
 	session.disk = store_disk_id(n->store);
 	session.opened = store_start_counter(n->store);
 	session.journal = store_journal_position(n->store);
+	session.seen = n->seen;
 	config.boot = session.boot;
 	n->session = session_new(&n->env, &session, &ops, n);
 	n->replica = replica_new(&n->env, n->store, &config);
@@ -153,6 +154,7 @@ nsec_t core_tick(struct node *n, nsec_t now)
 		return due;
 	t = session_tick(n->session, now);
 	due = MIN(due, t);
+	n->seen = session_seen(n->session);
 	replica_set_session(n->replica, session_valid_until(n->session), n->complete_from);
 	t = replica_tick(n->replica, now);
 	return MIN(due, t);

@@ -152,6 +152,7 @@ void answer_open(const struct msg *open, session_id_t given)
 		.type = MSG_TYPE_r_session,
 		.src = HINT_FAR,
 		.dst = 11,
+		.level = w.level,
 		.id = open->id,
 		.r_session = {
 			.status = STATUS_OK,
@@ -171,6 +172,7 @@ void answer_beat_with(const struct msg *beat, enum status status, uint64_t term,
 		.type = MSG_TYPE_heartbeat_reply,
 		.src = HINT_FAR,
 		.dst = 11,
+		.level = w.level,
 		.id = beat->id,
 		.heartbeat_reply = {
 			.status = (uint16_t)status,
@@ -180,6 +182,8 @@ void answer_beat_with(const struct msg *beat, enum status status, uint64_t term,
 			.session_ms = 5000,
 			.shared_ms = shared_ms,
 			.map = 4,
+			.timeline = w.timeline,
+			.applied = w.applied,
 		},
 	};
 

@@ -15,6 +15,8 @@ struct world {
 	nsec_t now;
 	uint64_t random;
 	bool down[64];            /* by server id: nothing leads there */
+	uint8_t level;            /* of answers; 0: the newest */
+	uint64_t timeline, applied; /* in answers to heartbeats */
 	unsigned sent_n;
 	struct msg sent[SENT_MAX];
 

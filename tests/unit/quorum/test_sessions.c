@@ -23,10 +23,19 @@ Test(sessions, a_session_lives_by_answered_heartbeats)
 Test(sessions, an_unknown_session_hears_so)
 {
 	start(1);
-	g.client[0].session += 1000;
+	g.client[0].session -= 1000;
 	rig_run(&g, NSEC_SEC);
 	cr_assert_eq(g.client[0].beat_status, STATUS_NO_SESSION);
 	cr_assert_eq(rig_create(&g, 0, "x"), STATUS_NO_SESSION);
+}
+
+/* A16: only a later state of the catalog can have given it. */
+Test(sessions, a_session_above_all_that_its_server_had_is_refused)
+{
+	start(1);
+	g.client[0].session += 1000;
+	rig_run(&g, NSEC_SEC);
+	cr_assert_eq(g.client[0].beat_status, STATUS_OLDER_CATALOG);
 }
 
 Test(sessions, a_second_process_of_a_server_ends_the_first)
