@@ -92,6 +92,7 @@ static void copy_asks(struct cluster *c, const struct node *real, uint64_t ident
 		m.id++;
 		if (!leader)
 			continue;
+		m.level = leader->env.levels.cluster;
 		hint_recv(leader->hint, &m);
 		node_after(leader);
 	}
