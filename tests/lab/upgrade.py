@@ -182,7 +182,9 @@ def old_servers_are_refused(cluster, load):
 def start_old(cluster):
     for server in cluster.servers:
         install(server, "old")
+    cluster.bindir = PROGRAMS["old" if RELEASE else "new"]      # for the command that sees it start
     cluster.start()
+    cluster.bindir = PROGRAMS["new"]
 
 
 def rolling(cluster):

@@ -259,6 +259,19 @@ Test(wire, a_message_is_unknown_below_its_level)
 	cr_assert_eq(msg_decode_body(body, msg_body_bytes(&m), &back), ERR_VERSION);
 }
 
+Test(wire, a_field_reads_as_zero_below_its_level)
+{
+	struct msg m = {.type = MSG_TYPE_heartbeat, .heartbeat = {.wall = 7, .disk_ms = 9}}, back;
+	uint8_t body[256];
+
+	for (m.level = 25; m.level <= 26; m.level++) {
+		msg_encode_body(&m, body);
+		cr_assert_eq(msg_decode_body(body, msg_body_bytes(&m), &back), 0);
+		cr_assert_eq(back.heartbeat.wall, 7);
+		cr_assert_eq(back.heartbeat.disk_ms, m.level == 26 ? 9 : 0);
+	}
+}
+
 Test(levels, stamp_own_messages_and_leave_relayed_ones)
 {
 	struct levels l = levels_at_start(WIRE_LEVEL);
