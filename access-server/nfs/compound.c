@@ -10,6 +10,11 @@
 #define SPARE_BYTES 64 /* of the answer: for the operation that it has no room for */
 #define RESEND_WITHIN NSEC_SEC
 
+bool compound_by_writer(const struct compound *co)
+{
+	return co->by_writer;
+}
+
 struct nfs_call *compound_call(const struct compound *co)
 {
 	return co->call;
@@ -90,7 +95,7 @@ static void go_on(struct compound *co)
 	}
 	co->ops_left--;
 	co->r = (struct nfs4_res){0};
-	co->opened = co->again = co->denied = false;
+	co->opened = co->by_writer = co->again = co->denied = false;
 	co->holder = (struct nfs4_denied){0};
 	status = nfs4_get_op(&co->in, co->call->args.nfs4.head.minor, &co->op, &co->a);
 	if (status == NFS4_OK)

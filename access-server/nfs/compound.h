@@ -36,6 +36,7 @@ struct compound {
 	unsigned keeps;                /* how many of call->keep are in use */
 	struct iobuf *bulk;            /* data of the step's results */
 	bool opened;                   /* the client has the file open for the step */
+	bool by_writer;                /* ... and that open allows writing */
 
 	struct nfs3_fh fh, saved_fh;   /* len 0: none */
 	struct nfs4_stateid stateid, saved_stateid;
@@ -165,7 +166,7 @@ struct state {
 	} use;
 	uint32_t seqid;
 	uint8_t access, deny;          /* enum nfs4_share; access 0: an owner of locks */
-	bool held;                     /* writers_hold() */
+	bool held, held_to_write;      /* writers_hold(), writers_hold_to_write() */
 	uint64_t open;                 /* locks: number of the open they belong to */
 	uint32_t pid;                  /* ... and of their owner, with LOCK_PID_CLAIMABLE */
 	uint32_t era;                  /* ... of the file handle that the last one was taken by */
@@ -182,6 +183,7 @@ void state_end(struct nfs *n, struct state *s); /* what it had locked is unlocke
 struct state *state_number(const struct nfs *n, uint64_t number);
 /* For an owner of locks, or of opens. Handles of two eras are two files to a client, so they share no state. */
 struct state_use state_use(const struct compound *co, const struct nfs3_fh *fh, struct span owner, bool locks);
+uint64_t client_lock_owner(const struct nfs_client *c, uint64_t hash); /* the catalog tells whose it is */
 /* `silent`: the client may come to another server, and claim it there. */
 void state_unlock(struct nfs *n, uint64_t ino, uint64_t owner, bool silent);
 /* The current file has to be that of the state. */

@@ -105,7 +105,8 @@ static struct vol_req whole_file(enum vol_op op, uint64_t owner, uint8_t type)
 static struct vol_req claim_of(const struct kept_file *f, const struct kept_lock *l, uint64_t owner)
 {
 	return (struct vol_req){
-		.op = VOL_SETLK, .flags = VOL_F_CLAIM, .handle = writers_find(f->n, f->ino),
+		.op = VOL_SETLK, .flags = VOL_F_CLAIM | (f->writes ? 0u : VOL_F_READ_ONLY),
+		.handle = writers_find(f->n, f->ino),
 		.lock = {owner, l->range.start, l->range.end, l->of->pid, l->range.type}};
 }
 
@@ -245,7 +246,7 @@ static void on_opened(struct kept_file *f, int rc)
 
 static void restore(struct kept_file *f)
 {
-	ask(f, (struct vol_req){.op = VOL_OPEN}, on_opened);
+	ask(f, (struct vol_req){.op = VOL_OPEN, .flags = f->writes ? 0 : VOL_F_READ_ONLY}, on_opened);
 }
 
 static void proc_return(struct op *op)
@@ -345,7 +346,7 @@ static struct kept_file *file_of(struct nfs *n, struct nfs_client *c, uint64_t i
 	f->c = c;
 	f->addr = c->addr;
 	f->ino = ino;
-	f->guard = n->env->random(n->env);
+	f->guard = client_lock_owner(c, n->env->random(n->env));
 	HASH_ADD(hh, c->kept, ino, sizeof(ino), f);
 	return f;
 }

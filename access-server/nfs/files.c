@@ -204,6 +204,7 @@ static void read_looked(struct op *op, int rc)
 		return;
 	}
 	serve_start(op, VOL_READ, op->ino, read_done);
+	op->req.flags = op->of && compound_by_writer(op->of) ? VOL_F_BY_WRITER : 0;
 	op->req.off = op->c->args.nfs3.read.offset;
 	op->req.len = MIN(op->c->args.nfs3.read.count, IO_BYTES_MAX);
 	serve_submit(op);

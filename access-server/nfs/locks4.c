@@ -2,8 +2,8 @@
  *
  * They belong to this server's session there. A client whose server has died claims them at another one: that
  * succeeds as soon as the dead server's session has ended, unless somebody else has one of them, or had it
- * meanwhile. The client is then refused like one that lost the file here (writers.c). STALE tells it so: after
- * RECLAIM_CONFLICT Linux goes on to write without the lock. */
+ * meanwhile, or has taken the file in another way (trap A9). The client is then refused like one that lost the
+ * file here (writers.c). STALE tells it so: after RECLAIM_CONFLICT Linux goes on to write without the lock. */
 #include "access-server/nfs/compound.h"
 
 #include <errno.h>
@@ -113,7 +113,7 @@ static void on_opened(struct op *op, int rc)
 	serve_start(op, VOL_SETLK, op->ino, on_lock);
 	op->req.handle = writers_find(op->n, op->ino);
 	if (op->of->a.lock.reclaim && !NFS_BUG(op->n, NFS_BUG_UNASKED))
-		op->req.flags = VOL_F_CLAIM;
+		op->req.flags = VOL_F_CLAIM | (op->of->by_writer ? 0u : VOL_F_READ_ONLY);
 	set_lock(op);
 	serve_submit(op);
 }
@@ -122,7 +122,7 @@ static void on_opened(struct op *op, int rc)
 static void proc_lock(struct op *op)
 {
 	if (serve_file(op, &op->c->args.nfs3.getattr.file, &op->ino))
-		writers_open(op, op->ino, on_opened);
+		writers_open_to_lock(op, op->ino, on_opened);
 }
 
 static enum nfs4_status judge(const struct compound *co, enum nfs4_status status)
@@ -182,6 +182,7 @@ static enum nfs4_status find_owner(struct compound *co, struct state **out)
 	open = s->open ? state_number(co->n, s->open) : s;
 	if (!(open->access & need))
 		return NFS4_OPENMODE;
+	co->by_writer = (open->access & NFS4_SHARE_WRITE) != 0;
 	*out = l->first ? state_get(co, &co->fh, l->owner.owner, s) : s;
 	return *out ? NFS4_OK : NFS4_DELAY;
 }

@@ -129,6 +129,7 @@ struct nfs3_fh writers_handle(struct nfs *n, const struct nfs_client_addr *clien
 uint32_t writers_era(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino); /* of that handle */
 /* op->req gets the volume's handle of the file; `then` when there is one. */
 void writers_open(struct op *op, uint64_t ino, void (*then)(struct op *op, int rc));
+void writers_open_to_lock(struct op *op, uint64_t ino, void (*then)(struct op *op, int rc));
 /* The same, with one that CREATE has brought. */
 void writers_adopt(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, uint64_t handle);
 uint64_t writers_find(const struct nfs *n, uint64_t ino); /* 0: not open */
@@ -138,6 +139,8 @@ unsigned writers_count(const struct nfs *n);
 void writers_free(struct nfs *n);
 /* An open of version 4 begins to use the file, or ends: while there is one the file is kept open. */
 void writers_hold(struct nfs *n, uint64_t ino, bool on);
+void writers_hold_to_write(struct nfs *n, uint64_t ino, bool on); /* in addition */
+void writers_closed(struct nfs *n, uint64_t ino); /* a client has given up an open that allowed writing */
 
 /* --- callers.c --- */
 /* The first call on files of a client that was not heard of lately waits until it is known which of them it has
@@ -167,6 +170,7 @@ void repeats_free(struct nfs *n);
 void compound_begin(struct nfs *n, struct nfs_call *c);
 void compound_left(struct compound *co);
 struct nfs_call *compound_call(const struct compound *co); /* of the client */
+bool compound_by_writer(const struct compound *co); /* the operation names an open that allows writing */
 /* dirs.c: adds an entry of READDIR. False: there is no room for it. */
 bool compound_put_entry(struct op *op, uint64_t ino, uint64_t cookie, struct span name,
                         const struct vol_dirent_plus *plus);

@@ -103,6 +103,7 @@ enum nfs4_status state_allows(struct compound *co, const struct nfs4_stateid *id
 	if (status != NFS4_OK)
 		return status;
 	*opened = (s->access & access) != 0;
+	co->by_writer = (s->access & NFS4_SHARE_WRITE) != 0;
 	return *opened || access == NFS4_SHARE_READ ? NFS4_OK : NFS4_OPENMODE;
 }
 
@@ -129,14 +130,20 @@ static struct state *state_new(struct compound *co, const struct state_use *use,
 	return s;
 }
 
+uint64_t client_lock_owner(const struct nfs_client *c, uint64_t hash)
+{
+	return (c->who & LOCK_OWNER_CLIENT) | (hash & ~LOCK_OWNER_CLIENT);
+}
+
 struct state_use state_use(const struct compound *co, const struct nfs3_fh *fh, struct span owner, bool locks)
 {
+	const struct nfs_client *c = client_find(co->n, co->client);
 	uint32_t era = 0;
-	uint64_t ino = 0;
+	uint64_t ino = 0, hash;
 
 	(void)handle_read(co->n, fh, &ino, &era); /* without a handle the operation fails later */
-	return (struct state_use){co->client, ino,
-	                          hash64_seeded(owner.p, owner.len, co->client + !locks + 2 * (uint64_t)era)};
+	hash = hash64_seeded(owner.p, owner.len, co->client + !locks + 2 * (uint64_t)era);
+	return (struct state_use){co->client, ino, locks && c ? client_lock_owner(c, hash) : hash};
 }
 
 /* By which the catalog knows the owner again when it comes from another server. */
@@ -170,11 +177,19 @@ struct state *state_known(const struct compound *co, const struct nfs3_fh *fh, s
 	return s;
 }
 
+static void hold_to_write(struct nfs *n, struct state *s, bool on)
+{
+	if (on != s->held_to_write)
+		writers_hold_to_write(n, s->use.ino, on);
+	s->held_to_write = on;
+}
+
 void state_hold(struct nfs *n, struct state *s)
 {
 	if (!s->held)
 		writers_hold(n, s->use.ino, true);
 	s->held = true;
+	hold_to_write(n, s, (s->access & NFS4_SHARE_WRITE) != 0);
 }
 
 void state_unhold(struct nfs *n, struct state *s)
@@ -182,6 +197,7 @@ void state_unhold(struct nfs *n, struct state *s)
 	if (s->held)
 		writers_hold(n, s->use.ino, false);
 	s->held = false;
+	hold_to_write(n, s, false);
 }
 
 void state_share(struct nfs *n, struct state *s, uint32_t access, uint32_t deny)
@@ -190,8 +206,12 @@ void state_share(struct nfs *n, struct state *s, uint32_t access, uint32_t deny)
 	s->access = (uint8_t)access;
 	s->deny = (uint8_t)deny;
 	s->seqid++;
-	if (access & NFS4_SHARE_WRITE)
+	if (access & NFS4_SHARE_WRITE) {
 		state_hold(n, s);
+	} else if (s->held_to_write) {
+		hold_to_write(n, s, false);
+		writers_closed(n, s->use.ino);
+	}
 }
 
 void state_unlock(struct nfs *n, uint64_t ino, uint64_t owner, bool silent)
@@ -246,8 +266,10 @@ void op_close(struct compound *co)
 
 	if (status == NFS4_OK && s->open)
 		status = NFS4_BAD_STATEID;
-	if (status == NFS4_OK)
+	if (status == NFS4_OK) {
+		state_share(co->n, s, 0, 0);
 		state_end(co->n, s);
+	}
 	/* As RFC 8881 (18.2.4) wants it: nobody can use it. */
 	co->r.close.stateid.seqid = UINT32_MAX;
 	compound_next(co, status);

@@ -3,7 +3,8 @@
  * NFSv3 has no open. But a virtual machine that was started elsewhere, while this site was cut off, must not be
  * joined by its ghost once the link is back (trap A9). Where a program keeps a file open, the volume sees to
  * it: the handle is lost when another server takes the file over. So the first write of a client opens the file
- * here, and the handle stays until nobody has written for a while. Version 4 tells when it is closed.
+ * here, and the handle stays until nobody has written for a while. Version 4 tells when it is closed:
+ * without an open that allows writing the handle only reads, and has the locks of readers.
  *
  *   open --another server took the file over--> lost: all who wrote are refused (STALE), for good
  *
@@ -14,7 +15,7 @@
  * locks4.c. */
 #include <errno.h>
 
-#include "access-server/nfs/serve.h"
+#include "access-server/nfs/compound.h"
 
 #define WRITTEN_MAX 65536
 #define IDLE_FOR (300 * NSEC_SEC)
@@ -31,7 +32,8 @@ struct written {
 	struct written *prev, *next; /* in n->kept, or with an era in n->lost */
 	uint64_t ino, handle;        /* handle 0: not open */
 	bool lost;                   /* at least once, for one of them */
-	unsigned holds;              /* opens of version 4 */
+	unsigned holds, write_holds; /* opens and lock owners of version 4; opens that allow writing */
+	bool without_open;           /* written by version 3 */
 	nsec_t used;
 	uint64_t epoch, mtime;       /* after the last write */
 	nsec_t shared;               /* when another server was found to have written it meanwhile; 0: never */
@@ -217,10 +219,13 @@ void writers_adopt(struct nfs *n, const struct nfs_client_addr *client, uint64_t
 {
 	struct written *w = used_by(n, client, ino);
 
-	if (w->handle)
-		close_handle(n, ino, handle);
-	else
+	if (!w->handle) {
 		w->handle = handle;
+		return;
+	}
+	if (vol_handle_writes(n->v, handle))
+		vol_handle_set_writes(n->v, w->handle, true);
+	close_handle(n, ino, handle);
 }
 
 static void on_opened(struct op *op, int rc)
@@ -230,15 +235,39 @@ static void on_opened(struct op *op, int rc)
 	op->opened(op, rc);
 }
 
-void writers_open(struct op *op, uint64_t ino, void (*then)(struct op *op, int rc))
+static void open_for(struct op *op, uint64_t ino, bool writes, void (*then)(struct op *op, int rc))
 {
-	if (used_by(op->n, &op->c->from, ino)->handle) {
+	struct written *w = used_by(op->n, &op->c->from, ino);
+
+	w->without_open |= !op->of;
+	if (w->handle && writes)
+		vol_handle_set_writes(op->n->v, w->handle, true);
+	if (w->handle) {
 		then(op, 0);
 		return;
 	}
 	op->opened = then;
 	serve_start(op, VOL_OPEN, ino, on_opened);
+	op->req.flags = writes ? 0 : VOL_F_READ_ONLY;
 	serve_submit(op);
+}
+
+void writers_open(struct op *op, uint64_t ino, void (*then)(struct op *op, int rc))
+{
+	open_for(op, ino, true, then);
+}
+
+void writers_open_to_lock(struct op *op, uint64_t ino, void (*then)(struct op *op, int rc))
+{
+	open_for(op, ino, op->of->by_writer, then);
+}
+
+void writers_closed(struct nfs *n, uint64_t ino)
+{
+	const struct written *w = find(n, ino);
+
+	if (w && w->handle && w->write_holds == 0 && !w->without_open)
+		vol_handle_set_writes(n->v, w->handle, false);
 }
 
 /* --- who writes alone --- */
@@ -304,6 +333,16 @@ void writers_hold(struct nfs *n, uint64_t ino, bool on)
 		w->holds++;
 	else if (w && w->holds > 0)
 		w->holds--;
+}
+
+void writers_hold_to_write(struct nfs *n, uint64_t ino, bool on)
+{
+	struct written *w = find(n, ino);
+
+	if (w && on)
+		w->write_holds++;
+	else if (w && w->write_holds > 0)
+		w->write_holds--;
 }
 
 uint64_t writers_find(const struct nfs *n, uint64_t ino)

@@ -84,7 +84,7 @@ static bool record(struct file *f, int64_t ahead)
 {
 	struct attr_record a = {f->size, f->atime, f->mtime + (uint64_t)ahead, f->ctime + (uint64_t)ahead,
 	                        f->trim_from, f->trim_at};
-	bool firm = f->size_dirty || f->times_set;
+	const bool firm = f->size_dirty || f->times_set, unowed = f->unowed;
 	struct block *b;
 	struct iobuf *page;
 
@@ -102,7 +102,9 @@ static bool record(struct file *f, int64_t ahead)
 	attr_record_encode(&a, page->data);
 	f->size_dirty = f->times_dirty = f->times_set = false;
 	timer_stop(f->v, &f->attr_timer);
+	f->unowed |= !firm;
 	writer_add(f, b, WRITE_DATA, 0, PAGE_BYTES, (struct slice){page, 0, PAGE_BYTES}, f->gate);
+	f->unowed = unowed;
 	attr_times_recorded(f, (struct times){(int64_t)a.mtime, (int64_t)a.ctime}, false);
 	if (firm)
 		f->firm_n = f->n;

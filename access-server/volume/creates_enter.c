@@ -373,6 +373,8 @@ bool creates_may_go(void *ctx, const struct msg *m)
 		return creates_entered(v, m->op_release.ino);
 	case REQUEST_op_reclaim:
 		return creates_entered(v, m->op_reclaim.ino);
+	case REQUEST_op_use:
+		return creates_entered(v, m->op_use.ino);
 	case REQUEST_op_move:
 		return creates_entered(v, m->op_move.ino);
 	case REQUEST_q_inodes:

@@ -299,6 +299,7 @@ static struct file *take(struct volume *v, const struct msg_r_inode *r, bool lat
 	if (r->lease == LEASE_SHARED && f->lease == LEASE_NONE && f->phase == PHASE_IDLE &&
 	    file_regular(f) && !(r->state & (INODE_STALE | INODE_HELD)) && (r->state & INODE_CLEAN)) {
 		f->epoch = r->epoch;
+		uses_granted(f, LEASE_SHARED, r->watched);
 		lease_granted(f, LEASE_SHARED, false);
 		if (f->waiting) /* for the same lease, which the leader has refused for the moment */
 			timer_set(v, &f->lease_timer, v->now);
@@ -337,6 +338,7 @@ struct file *file_created_with_lease(struct volume *v, const struct msg_r_inode 
 	f->told = VERSION_NONE;
 	f->size = r->size;
 	f->pages = 0;
+	f->announced = USE_WRITE;
 	lease_granted(f, LEASE_EXCLUSIVE, true);
 	return f;
 }
@@ -493,6 +495,7 @@ static bool run_one(struct file *f, struct vol_req *req)
 {
 	struct volume *v = f->v;
 	enum need need;
+	bool taken;
 
 	if (req->flags & VOL_F_LENT && (f->lease != LEASE_EXCLUSIVE || !vol_session_valid(v))) {
 		vol_complete(v, req, -ESTALE); /* who asked for it asks the leader now */
@@ -526,13 +529,15 @@ static bool run_one(struct file *f, struct vol_req *req)
 	need = op_need(f, req);
 	if (VOL_BUG(v, VOLUME_BUG_APPEND_EARLY) && (req->flags & VOL_F_APPEND) && !rs(req)->step++)
 		req->off = f->size;
-	return file_admits(f, req, need) && op_try(f, req);
+	if (!file_admits(f, req, need))
+		return false;
+	return uses_admit(f, req, &taken) ? op_try(f, req) : taken;
 }
 
 /* True if a read should take an exclusive lease. Another site writes the file, and it is open for writing
  * here as well: probably somebody moves there, such as a virtual machine, and is about to write. Not if
  * others wanted the file back a moment ago, when it was only read here. */
-static bool takes_over(const struct file *f)
+bool file_takes_over(const struct file *f)
 {
 	return file_held_afar(f) && f->holder && f->written_afar && handles_write(f) &&
 	       f->v->now >= f->reads_until;
@@ -552,7 +557,8 @@ static enum lease_mode lease_wanted(struct file *f)
 	}
 	/* Far from the leader a shared lease may always have expired when it arrives. An exclusive one lasts
 	 * as long as the session. */
-	return want == LEASE_SHARED && (f->lapses >= LAPSES_MAX || takes_over(f)) ? LEASE_EXCLUSIVE : want;
+	return want == LEASE_SHARED && (f->lapses >= LAPSES_MAX || file_takes_over(f)) ? LEASE_EXCLUSIVE
+	                                                                               : want;
 }
 
 void file_run(struct file *f)

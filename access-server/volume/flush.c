@@ -49,8 +49,13 @@ void flush_check(struct file *f)
 bool fsync_try(struct file *f, struct vol_req *req)
 {
 	bool attr = f->size_dirty || (f->times_dirty && !(req->flags & VOL_F_DSYNC));
+	const struct handle *h = req->handle ? handle_find(f->v, req->handle) : NULL;
 
 	f->v->stats.flushes++;
+	if (h && h->sync_fails) {
+		vol_complete(f->v, req, -EIO);
+		return true;
+	}
 	if (f->error) {
 		vol_complete(f->v, req, f->error);
 		f->error = 0;

@@ -100,6 +100,23 @@ bool vol_handle_lost(struct volume *v, uint64_t handle)
 	return h && h->lost;
 }
 
+bool vol_handle_writes(struct volume *v, uint64_t handle)
+{
+	const struct handle *h = handle_find(v, handle);
+
+	return h && !h->read_only;
+}
+
+void vol_handle_set_writes(struct volume *v, uint64_t handle, bool writes)
+{
+	struct handle *h = handle_find(v, handle);
+
+	if (!h)
+		return;
+	h->read_only = !writes;
+	h->sync_fails &= !writes; /* as if it was opened now */
+}
+
 bool vol_get_held(struct volume *v, uint64_t ino, struct vol_file_stats *out)
 {
 	const struct file *f = file_find(v, ino);

@@ -2,11 +2,11 @@
  *
  *   IDLE --lease_ask--> ASK --r_lease--> IDLE (lease held) or RECOVER (recovery.c) --> IDLE
  *   IDLE --recall--> INVAL --> DRAIN --> SETTLE --> RELEASE --> IDLE            (recall.c)
- *   any, exclusive --session ended--> RECLAIM --r_lease--> IDLE, or LOST
+ *   any, exclusive --session ended--> RECLAIM --r_lease--> IDLE, or LOST       (reclaim.c)
  *
  * Invariants (P2, P3, traps A9, A10):
  * - records exist only under an exclusive lease; lease_none() finds none, or they were dropped by
- *   file_fail(), which marks the handles lost;
+ *   file_fail(), which marks the handles lost, or by reclaim.c;
  * - a shared lease that ran out once is dropped for good (vol_enter());
  * - between the end of a session and the answer to op_reclaim nothing is served. */
 #include "access-server/volume/creates.h"
@@ -16,7 +16,7 @@
 #define LOOKED_AT_MAX 16
 #define TURN_MAX (500 * NSEC_MSEC)
 
-static void call_abandon(struct file *f)
+void lease_call_abandon(struct file *f)
 {
 	if (f->lease_call)
 		f->lease_call->f = NULL;
@@ -55,7 +55,7 @@ void lease_init(struct file *f)
 }
 
 /* Also drops a call that is still waiting for a session. */
-static void call_cancel(struct file *f)
+void lease_call_cancel(struct file *f)
 {
 	if (f->lease_call) {
 		session_cancel(f->v->session, &f->lease_call->call);
@@ -67,7 +67,7 @@ static void call_cancel(struct file *f)
 
 void lease_fini(struct file *f)
 {
-	call_cancel(f);
+	lease_call_cancel(f);
 	timer_stop(f->v, &f->lease_timer);
 	lease_inval_forget(f);
 }
@@ -206,6 +206,7 @@ static void on_lease(struct session_call *c, const struct msg *m)
 	if (f->lease == LEASE_SHARED)
 		f->lease = LEASE_NONE;
 	take_attr(f, r);
+	uses_granted(f, (enum lease_mode)r->granted, r->watched);
 	f->stale_told = r->stale.len > 0;
 	if (!r->recover)
 		lost_forget(f);
@@ -246,7 +247,9 @@ void lease_ask(struct file *f, enum lease_mode mode)
 	f->asked_at = f->v->now;
 	if (mode == LEASE_EXCLUSIVE)
 		write_ahead(f);
+	f->asked_use = uses_waiting(f);
 	m.op_lease.ino = f->ino;
+	m.op_lease.use = (uint8_t)f->asked_use;
 	m.op_lease.mode = (uint8_t)mode;
 	m.op_lease.above = mode == LEASE_EXCLUSIVE ? f->above : 0;
 	m.op_lease.repair = f->repair_only && !f->waiting;
@@ -352,14 +355,14 @@ void lease_drop_shared(struct file *f)
 	}
 }
 
-void lease_none(struct file *f)
+void lease_drop(struct file *f)
 {
 	struct volume *v = f->v;
-	bool reclaiming = f->phase == PHASE_RECLAIM && !VOL_BUG(v, VOLUME_BUG_QUEUE_KEPT);
 
 	CHECK(!f->records);
-	call_abandon(f);
-	f->phase = PHASE_IDLE;
+	lease_call_abandon(f);
+	if (f->phase != PHASE_RECLAIM)
+		f->phase = PHASE_IDLE;
 	f->lease = LEASE_NONE;
 	recovery_abort(f);
 	repair_stop(f);
@@ -385,14 +388,22 @@ void lease_none(struct file *f)
 	timer_stop(v, &f->lease_timer);
 	timer_stop(v, &f->attr_timer);
 	flush_check(f);
+}
+
+void lease_none(struct file *f)
+{
+	bool reclaiming = f->phase == PHASE_RECLAIM && !VOL_BUG(f->v, VOLUME_BUG_QUEUE_KEPT);
+
+	f->phase = PHASE_IDLE;
+	lease_drop(f);
 	if (reclaiming) /* the reclaim has ended: a core server showed a higher seal before the answer came */
 		locks_reclaimed(f);
 	file_put_if_unused(f);
 }
 
 /* Trap A9: if acknowledged data cannot be made durable any more, no later success may hide that. Every handle
- * gives -EIO until it is closed; if none is open, the next fsync does. Handles that only read go on if there
- * was neither a lease nor a lock, since they missed nothing. */
+ * gives -EIO until it is closed; if none is open, the next fsync does. Handles that only read and hold no
+ * lock go on; below LEVEL_USES only if the file had neither a lease nor a lock. */
 void file_fail(struct file *f)
 {
 	struct volume *v = f->v;
@@ -409,7 +420,9 @@ void file_fail(struct file *f)
 		f->losses++;
 		v->losses++;
 		DL_FOREACH(f->handles, h) {
-			if (h->lost || (h->read_only && !held))
+			h->sync_fails |= held && uses_known(v);
+			if (h->lost ||
+			    (h->read_only && (uses_known(v) ? !locks_held_through(f, h->id) : !held)))
 				continue;
 			v->stats.lost_handles++;
 			h->lost = true;
@@ -424,7 +437,7 @@ void file_fail(struct file *f)
 	file_waiting_fail(f);
 }
 
-void lease_lost(struct file *f, const char *why, server_id_t by)
+void lease_log_loss(struct file *f, const char *why, server_id_t by)
 {
 	bool told = !f->taken || f->handles; /* otherwise nobody here used the file */
 
@@ -440,6 +453,11 @@ void lease_lost(struct file *f, const char *why, server_id_t by)
 		        f->ino, f->epoch, why);
 	if (told)
 		loss_note(f, why, by);
+}
+
+void lease_lost(struct file *f, const char *why, server_id_t by)
+{
+	lease_log_loss(f, why, by);
 	file_fail(f);
 	locks_lost(f);
 	lease_none(f);
@@ -455,123 +473,14 @@ void lease_sealed(struct file *f, uint64_t seal)
 		return;
 	}
 	if (f->lease == LEASE_EXCLUSIVE) {
-		lease_lost(f, "a core server is sealed at a higher epoch", 0);
+		if (!reclaim_sealed(f))
+			lease_lost(f, "a core server is sealed at a higher epoch", 0);
 		return;
 	}
 	lease_drop_shared(f);
 	reads_abort(f);
 	scans_abort(f);
 	file_run(f);
-}
-
-/* --- a new session after the old one ended --- */
-
-static void on_reclaim(struct session_call *c, const struct msg *m)
-{
-	uint64_t seq;
-	struct file *f = lease_call_end(c, &seq);
-	struct block *b, *next;
-
-	if (!f || !m)
-		return; /* the next session asks again */
-	if (m->r_status.status == STATUS_BUSY || m->r_status.status == STATUS_NOT_LEADER) {
-		timer_set(f->v, &f->lease_timer, f->v->now + ASK_AGAIN);
-		return;
-	}
-	if (m->r_status.status == STATUS_LOST && f->given == GIVEN_PERHAPS) {
-		f->given = GIVEN_BACK;
-		lease_reclaim(f);
-		return;
-	}
-	if (m->type == MSG_TYPE_r_lease && m->r_lease.status == STATUS_OK && f->given == GIVEN_BACK) {
-		f->release_to = LEASE_NONE;
-		privs_unknown(f);
-		lease_released(f, STATUS_OK, seq);
-		return;
-	}
-	if (m->type != MSG_TYPE_r_lease || m->r_lease.status != STATUS_OK ||
-	    (f->lease == LEASE_EXCLUSIVE &&
-	     (m->r_lease.epoch != f->epoch || m->r_lease.granted != LEASE_EXCLUSIVE))) {
-		if (m->type == MSG_TYPE_r_lease && m->r_lease.told.epoch == f->epoch &&
-		    m->r_lease.told.n >= f->n)
-			f->size_dirty = false; /* the release was taken, so nothing is lost */
-		lease_lost(f, "taken by another after the session ended",
-		           m->type == MSG_TYPE_r_lease ? m->r_lease.taken_by : 0);
-		locks_reclaimed(f);
-		return;
-	}
-	f->phase = PHASE_IDLE;
-	f->in_doubt = false;
-	flush_check(f); /* some may only have been waiting until the file is in the catalog */
-	privs_unknown(f); /* while there was no session, others could change these */
-	HASH_ITER(hh, f->blocks, b, next)
-		if (b->records)
-			block_send(b);
-	if (!stale_empty(&f->stale) || f->behinds || f->repair_only)
-		repair_kick(f, NSEC_SEC);
-	locks_reclaimed(f);
-	file_run(f);
-}
-
-void lease_reclaim(struct file *f)
-{
-	struct msg m = {.type = MSG_TYPE_op_reclaim};
-
-	m.op_reclaim.ino = f->ino;
-	/* The lease may have been given back before the session ended, while locks remain: then only these
-	 * are reclaimed. If the answer to the release is missing, the lease is tried first, as the release
-	 * may not have been taken. */
-	m.op_reclaim.epoch = f->lease == LEASE_EXCLUSIVE && f->given != GIVEN_BACK ? f->epoch : 0;
-	m.op_reclaim.old_session = f->reclaim_session;
-	m.op_reclaim.locks = locks_encode(f);
-	lease_call(f, &m, on_reclaim);
-}
-
-static void file_session_ended(struct file *f, session_id_t old)
-{
-	/* A file that was not held has lost nothing. But if it is open for writing, the same virtual machine
-	 * may have been started elsewhere, and the old one must not write beside it. So the catalog is asked
-	 * whether anybody has written. That costs a log entry per file. The price: a file to which two sites
-	 * append has to be opened again after a long interruption. */
-	bool ask = locks_held(f) || handles_write(f);
-
-	/* The file was not fully recovered, so nothing was served in this epoch. The next lease recovers
-	 * it. */
-	if (f->phase == PHASE_RECOVER || f->unserved) {
-		lease_none(f);
-		if (!ask)
-			file_run(f);
-	}
-	if (f->lease != LEASE_EXCLUSIVE && !ask)
-		return; /* a question that is under way ends by itself */
-	if (VOL_BUG(f->v, VOLUME_BUG_LATE_RELEASE))
-		call_abandon(f);
-	call_cancel(f); /* a release that arrives after the reclaim would give back what was reclaimed */
-	if (f->phase != PHASE_RECLAIM) {
-		f->reclaim_session = old;
-		f->given = f->phase == PHASE_RELEASE ? GIVEN_PERHAPS : GIVEN_NOT;
-	}
-	f->phase = PHASE_RECLAIM;
-	f->recalled = false;
-	file_not_releasing(f);
-	timer_stop(f->v, &f->lease_timer);
-	lease_reclaim(f);
-}
-
-void lease_session_ended(struct volume *v, session_id_t old)
-{
-	struct file *f;
-
-	/* Reclaims are sent in this order. Files that are open here come first. */
-	v->sessions_ended++;
-	for (unsigned all = 0; all < 2; all++) {
-		FILES_ASTIR(v, f) {
-			if ((!all && !f->handles) || f->ended == v->sessions_ended)
-				continue;
-			f->ended = v->sessions_ended;
-			file_session_ended(f, old);
-		}
-	}
 }
 
 /* --- before the session runs out --- */

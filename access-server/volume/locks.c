@@ -198,6 +198,8 @@ static void on_lock(struct lock_op *op)
 	bool lost;
 
 	if (op->lock.type == F_UNLCK) {
+		if (op->lock.wait == LOCK_CLAIMS && file_find(v, op->lock.ino))
+			uses_forget(file_find(v, op->lock.ino));
 		op_end(op, 0);
 		return;
 	}
@@ -313,6 +315,7 @@ static struct msg_op_lock lock_of(const struct vol_req *req)
 		.type = req->lock.type,
 		.flavour = req->flags & VOL_F_FLOCK ? LOCK_FLOCK : LOCK_POSIX,
 		.wait = req->flags & VOL_F_WAIT ? LOCK_WAITS : req->flags & VOL_F_CLAIM ? LOCK_CLAIMS : 0,
+		.reader = (req->flags & VOL_F_READ_ONLY) != 0,
 	};
 }
 
@@ -387,6 +390,20 @@ void locks_lost(struct file *f)
 	locks_file_free(f);
 	DL_FOREACH_SAFE(table_of(v)->ops, op, next) {
 		if (op->lock.ino == f->ino && !op->in_call && op->req)
+			op_end(op, -EIO);
+	}
+}
+
+void locks_of_writers_lost(struct file *f)
+{
+	struct lock_op *op, *next;
+	struct handle *h;
+
+	DL_FOREACH(f->handles, h)
+		if (h->lost && !VOL_BUG(f->v, VOLUME_BUG_LOCK_KEPT))
+			locks_release(f->v, f, h->id);
+	DL_FOREACH_SAFE(table_of(f->v)->ops, op, next) {
+		if (op->lock.ino == f->ino && !op->in_call && op->req && handle_is_lost(f->v, op->req))
 			op_end(op, -EIO);
 	}
 }

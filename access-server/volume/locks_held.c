@@ -158,6 +158,17 @@ void vol_each_lock(struct volume *v, uint64_t ino, uint64_t owner, void (*f)(voi
 	}
 }
 
+bool locks_held_through(const struct file *f, uint64_t handle)
+{
+	struct held_lock *h, *list = list_of(f);
+
+	DL_FOREACH(list, h) {
+		if (h->handle == handle)
+			return true;
+	}
+	return false;
+}
+
 struct span locks_encode(struct file *f)
 {
 	struct held_locks *all = f->locks;

@@ -307,6 +307,8 @@ bool open_try(struct file *f, struct vol_req *req)
 		return truncate_try(f, req);
 	keep = !f->cache_suspect && f->phase == PHASE_IDLE && f->lease != LEASE_NONE &&
 	       file_lease_good(f, LEASE_SHARED);
+	if (f->announced == USE_LOOK && !(req->flags & VOL_F_READ_ONLY))
+		keep = false; /* its first read has to come here (uses.c) */
 	if (HASH_COUNT(f->v->handles) >= HANDLES_MAX) {
 		vol_complete(f->v, req, -ENFILE);
 		return true;

@@ -15,6 +15,7 @@ void vol_sync_check(struct volume *v);
 /* --- file.c: admission --- */
 enum need { NEED_NOTHING, NEED_SHARED, NEED_EXCLUSIVE };
 bool file_lease_good(struct file *f, enum lease_mode mode); /* it is held and has not expired */
+bool file_takes_over(const struct file *f); /* a read takes the lease for the writes that will follow */
 bool file_admits(struct file *f, const struct vol_req *req, enum need need);
 bool cut_in_inval(const struct file *f, const struct vol_req *req);
 void file_run(struct file *f);               /* to be called after any change that waiting requests may need */
@@ -79,9 +80,25 @@ bool lease_keeps_pages(const struct file *f, uint32_t grant); /* pages read unde
 void lease_inval_forget(struct file *f);
 void lease_fencing(struct volume *v);        /* the session may end soon */
 void lease_none(struct file *f);             /* drops everything that depended on the lease */
-void lease_session_ended(struct volume *v, session_id_t old);
+void lease_drop(struct file *f);             /* the same, but a reclaim goes on */
+void lease_call_cancel(struct file *f);
+void lease_call_abandon(struct file *f);
+void lease_log_loss(struct file *f, const char *why, server_id_t by);
 void lease_bound(struct volume *v);          /* gives some back if there are too many */
 void file_fail(struct file *f);              /* drops unwritten data; open handles fail from now on */
+
+/* --- reclaim.c --- */
+void lease_session_ended(struct volume *v, session_id_t old);
+/* A core server has a higher seal. False: the end of a session does not explain that. */
+bool reclaim_sealed(struct file *f);
+
+/* --- uses.c --- */
+bool uses_known(const struct volume *v); /* the cluster's level has them */
+enum file_use uses_waiting(struct file *f); /* the strongest that a waiting request needs */
+void uses_granted(struct file *f, enum lease_mode mode, bool watched);
+void uses_forget(struct file *f); /* a client was away, or is from now on: the next use is announced again */
+/* False: the request has to wait. With *taken it is requeued later. */
+bool uses_admit(struct file *f, struct vol_req *req, bool *taken);
 
 /* --- recall.c --- */
 void recall_arrived(struct volume *v, uint64_t ino, unsigned what, unsigned to, uint64_t id);
@@ -187,6 +204,7 @@ struct record {
 	uint64_t charged;               /* how much it takes of the write buffer */
 	uint32_t paid[REPLICAS];        /* how much it takes of the space that each replica promised */
 	bool flushed;
+	bool owed;                      /* it has data or a size that a program was told is written */
 	uint8_t sent;                   /* bits: replicas it was sent to; then it does not change any more */
 	struct version floor[REPLICAS]; /* the version that each replica had when it was first sent */
 	nsec_t flushed_at;

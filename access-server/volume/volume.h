@@ -77,6 +77,7 @@ enum volume_bug {
 	VOLUME_BUG_AHEAD_KEPT = 1ll << 55, /* P3: attributes asked for ahead stay when the file changes */
 	VOLUME_BUG_DORMANT_KEPT = 1ll << 57, /* P3: shared leases of unused files do not expire */
 	VOLUME_BUG_NAMES_KEPT = 1ll << 58, /* P3: ... or those of unused directories */
+	VOLUME_BUG_OWED_DROPPED = 1ll << 61, /* A9: a client goes on although its buffer was dropped */
 	VOLUME_BUG_SPARED_KEPT = 1ll << 59, /* P3: a lease is used after the leader was told that it is not */
 };
 
@@ -134,7 +135,9 @@ enum vol_flags {
 	VOL_F_SEEK_DATA = 1024, /* SEEK; else SEEK_HOLE */
 	VOL_F_TRUNC = 2048,     /* OPEN */
 	VOL_F_KILL_SUID = 4096, /* WRITE, SETATTR size: clear setuid/setgid */
-	VOL_F_READ_ONLY = 8192, /* OPEN, CREATE: the handle does not allow writing */
+	VOL_F_READ_ONLY = 8192, /* OPEN, CREATE: the handle does not allow writing; */
+	                        /* SETLK with VOL_F_CLAIM: nor does any open of that client */
+	VOL_F_BY_WRITER = 1 << 24, /* READ without a handle: the client has the file open for writing */
 	VOL_F_PLUS = 16384,     /* READDIR: with attributes */
 	VOL_F_READS = 32768,    /* GETATTR: a read of the file follows */
 	VOL_F_KEPT = 262144,    /* READ: what asked for it uses the answer without asking again, as a mapping */
@@ -296,6 +299,9 @@ bool vol_get_attr(struct volume *v, uint64_t ino, struct msg_r_inode *out);
 bool vol_known_attr(struct volume *v, uint64_t ino, struct msg_r_inode *out);
 /* Every call on it gives -EIO until it is closed: another server took the file, or what was written is gone. */
 bool vol_handle_lost(struct volume *v, uint64_t handle);
+/* For a handle that stands for the opens of several clients: whether any of them allows writing. */
+bool vol_handle_writes(struct volume *v, uint64_t handle);
+void vol_handle_set_writes(struct volume *v, uint64_t handle, bool writes);
 /* After a crash mtime and ctime may be so much later than the last write. */
 #define VOL_TIMES_AHEAD (2 * NSEC_SEC)
 /* How often something may have been dropped that was written and not flushed. */

@@ -99,6 +99,7 @@ struct handle {
 	struct file *f;
 	bool lost; /* every call through it gives -EIO */
 	bool read_only;
+	bool sync_fails; /* it only reads, and goes on; but data was dropped while it was open */
 };
 void handle_open(struct volume *v, struct file *f, struct vol_req *req); /* sets req->out_handle */
 bool handles_write(const struct file *f); /* true if one of them allows writing and is not lost */
@@ -202,6 +203,12 @@ struct file {
 	nsec_t reads_until;     /* until then it is read under shared leases, because others want it */
 	uint64_t reclaim_session; /* in PHASE_RECLAIM: the session that ended */
 	enum given given;         /* in PHASE_RECLAIM: whether the lease had been given back */
+	enum reclaim_role role;   /* in PHASE_RECLAIM: what was asked */
+	enum file_use asked_use;  /* in op_lease */
+	enum file_use announced;  /* a stronger use needs an op_use first (uses.c), */
+	bool announcing;          /* ... which is under way */
+	uint32_t announced_era;   /* grows whenever earlier announcements cease to count */
+	bool unowed;              /* records that are added now are not record.owed */
 	struct lease_call *lease_call;
 	struct releases *releases;  /* the message that has its release, and the place there */
 	unsigned releases_at;
@@ -375,6 +382,8 @@ bool locks_held(const struct file *f);
 struct span locks_encode(struct file *f);
 /* Another took the file after the session had ended: all locks are gone. */
 void locks_lost(struct file *f);
+void locks_of_writers_lost(struct file *f); /* only those of handles that are lost */
+bool locks_held_through(const struct file *f, uint64_t handle);
 void locks_reclaimed(struct file *f);  /* op_reclaim was answered: sends the requests that waited for it */
 void locks_file_free(struct file *f);
 

@@ -207,10 +207,12 @@ static void write_pieces(struct file *f, struct slice data, uint64_t off, uint64
 }
 
 /* A durable write sends the attribute record at the same time, so that both take one round trip. */
-static void write_done(struct file *f, struct vol_req *req)
+static void write_done(struct file *f, struct vol_req *req, bool unowed)
 {
+	f->unowed = unowed;
 	if (f->size_dirty || ((req->flags & VOL_F_SYNC) && f->times_dirty))
 		attr_write(f);
+	f->unowed = false;
 	flush_wait(f, req, f->n);
 }
 
@@ -236,7 +238,7 @@ bool write_try(struct file *f, struct vol_req *req)
 	struct volume *v = f->v;
 	bool append = req->flags & VOL_F_APPEND && !VOL_BUG(v, VOLUME_BUG_APPEND_EARLY);
 	uint64_t off = append ? f->size : req->off, end;
-	bool durable = (req->flags & (VOL_F_DSYNC | VOL_F_SYNC)) != 0, room = false;
+	bool durable = (req->flags & (VOL_F_DSYNC | VOL_F_SYNC)) != 0, room = false, attr_unowed;
 	struct slice data;
 	int rc;
 
@@ -267,7 +269,11 @@ bool write_try(struct file *f, struct vol_req *req)
 		return space_wait(f, req);
 	if (!room || !buffer_has_room(v, req, req->data.len) || !own_data(req->data, &data))
 		return room_wait(v, req);
+	/* Nobody is told of a durable write before it is flushed, and it can be done again (reclaim.c). */
+	f->unowed = durable && !append;
+	attr_unowed = f->unowed && !f->size_dirty && !f->times_set;
 	write_pieces(f, data, off, end);
+	f->unowed = false;
 	iobuf_put(data.buf);
 	attr_now(f, true);
 	if (end > f->size) {
@@ -282,7 +288,7 @@ bool write_try(struct file *f, struct vol_req *req)
 	req->out_off = off;
 	req->out_len = req->data.len;
 	if (durable)
-		write_done(f, req);
+		write_done(f, req, attr_unowed);
 	else
 		vol_complete(v, req, 0);
 	return true;

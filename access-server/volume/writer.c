@@ -115,6 +115,7 @@ void writer_add(struct file *f, struct block *b, enum write_op op, uint32_t off,
 	if (f->losts)
 		lost_written(f, b->no, off, len);
 	if (op == WRITE_DATA && merge(b, off, len, data)) {
+		b->records->prev->owed |= !f->unowed;
 		pay(b->records->prev);
 		block_gather(b, b->records->prev, len);
 		return;
@@ -123,6 +124,7 @@ void writer_add(struct file *f, struct block *b, enum write_op op, uint32_t off,
 	r->b = b;
 	r->n = ++f->n;
 	r->gate = gate;
+	r->owed = !f->unowed;
 	r->before = b->version;
 	r->version = b->version = (struct version){f->epoch, r->n};
 	fill_note_write(f, b->no);

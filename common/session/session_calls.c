@@ -56,7 +56,7 @@ static void send_pending(struct session *s, struct pending *p, nsec_t now)
 static bool gives_back(const struct msg *m)
 {
 	return m->type == MSG_TYPE_op_release || m->type == MSG_TYPE_op_releases ||
-	       m->type == MSG_TYPE_op_creates || m->type == MSG_TYPE_op_reclaim ||
+	       m->type == MSG_TYPE_op_creates || m->type == MSG_TYPE_op_reclaim || m->type == MSG_TYPE_op_use ||
 	       (m->type == MSG_TYPE_op_setattr &&
 	        m->op_setattr.valid & (SETATTR_KILL_SUID | SETATTR_KILL_CAPS));
 }

@@ -26,12 +26,13 @@
 /* Fields of an inode as the catalog knows it. pages: how many of its PAGE_BYTES are stored, the rest
  * being holes; as of the last release, like the size. Times are ns since 1970 (wall clock of the
  * access server that made the change: shown to users, never decides anything). moved: the number of the
- * file's move that brought the replica to its site, 0: it was made there. */
+ * file's move that brought the replica to its site, 0: it was made there. watched: a client that is away
+ * may return to the file, so reads through handles open for writing need an op_use first. */
 #define INODE_FIELDS(X) \
 	X(u64, ino) X(u32, mode) X(u32, uid) X(u32, gid) X(u32, nlink) X(u64, rdev) X(u64, size) \
 	X(u64, pages) X(u64, atime) X(u64, mtime) X(u64, ctime) X(u64, epoch) X(u64, map) \
 	X(u16, site0) X(u16, site1) X(u16, site2) X(u32, moved0) X(u32, moved1) X(u32, moved2) \
-	X(u8, block_shift) X(u8, state)
+	X(u8, block_shift) X(u8, state) X(u8, watched, 26)
 /* state: bits of enum inode_state */
 
 /* First fields of every request to the catalog, and of every reply from it. slot/seq give
@@ -159,6 +160,7 @@
 	L(op_forget, 123, MSG_OP_FORGET) /* an access server is not to come back */ \
 	L(op_identity, 124, MSG_OP_IDENTITY) /* whose a server's id is */ \
 	L(op_level, 125, MSG_OP_LEVEL, 26) /* raises the cluster's level */ \
+	M(op_use, 126, MSG_OP_USE, 26) /* -> r_status: a use that the lease was not asked for */ \
 	L(op_timeline, 129, MSG_OP_TIMELINE, 26) /* begins one, after all hint servers have started */
 
 #define MSG_NONE(X)
@@ -316,8 +318,9 @@
 #define MSG_OP_SETXATTR(X) \
 	OP_FIELDS(X) X(u64, ino) X(span, name) X(span, value) X(u32, flags) X(u64, now)
 /* repair = 1: asked for by the background repairer, yields at once. above: the highest seal the
- * asker met on a core server (0: none); a new epoch will be above it (trap A8d). */
-#define MSG_OP_LEASE(X) OP_FIELDS(X) X(u64, ino) X(u8, mode) X(u8, repair) X(u64, above)
+ * asker met on a core server (0: none); a new epoch will be above it (trap A8d). use: enum file_use. */
+#define MSG_OP_LEASE(X) OP_FIELDS(X) X(u64, ino) X(u8, mode) X(u8, repair) X(u64, above) X(u8, use, 26)
+#define MSG_OP_USE(X) OP_FIELDS(X) X(u64, ino) X(u8, use)
 /* Gives an exclusive lease back (to: what is kept, shared or none), with the attributes as of now
  * and the stale runs (stale.h). clean = 0: exceptions are left, the next grant recovers. shown: how
  * far core servers acknowledged to the holder, as in op_shown. told: size and times here are newer than all
@@ -329,12 +332,15 @@
 	X(u64, atime) X(u64, mtime) X(u64, ctime) X(ver, told) X(span, stale) X(span, shown) \
 	X(u16, from) X(u16, move_to) X(u64, map)
 /* locks: those the old session held here, CATALOG_RECLAIM_LOCK_BYTES each (catalog.h): u64 owner,
- * u64 start, u64 end, u32 pid, u8 type, u8 flavour. epoch 0: no exclusive lease was held. */
-#define MSG_OP_RECLAIM(X) OP_FIELDS(X) X(u64, ino) X(u64, epoch) X(u64, old_session) X(span, locks)
-/* [start, end], end inclusive; type: F_RDLCK, F_WRLCK, F_UNLCK; flavour, wait: see values.h. */
+ * u64 start, u64 end, u32 pid, u8 type, u8 flavour. epoch 0: no exclusive lease was held. role: enum
+ * reclaim_role. */
+#define MSG_OP_RECLAIM(X) \
+	OP_FIELDS(X) X(u64, ino) X(u64, epoch) X(u64, old_session) X(span, locks) X(u8, role, 26)
+/* [start, end], end inclusive; type: F_RDLCK, F_WRLCK, F_UNLCK; flavour, wait: see values.h. reader: with
+ * LOCK_CLAIMS, the client does not have the file open for writing. */
 #define MSG_LOCK(X) \
 	OP_FIELDS(X) X(u64, ino) X(u64, owner) X(u64, start) X(u64, end) X(u32, pid) X(u8, type) \
-	X(u8, flavour) X(u8, wait)
+	X(u8, flavour) X(u8, wait) X(u8, reader, 26)
 #define MSG_OP_DRAIN(X) OP_FIELDS(X) X(u32, server) X(u8, drain) /* 0: it comes back */
 #define MSG_OP_BALANCE(X) OP_FIELDS(X) X(u64, map) X(u8, what) /* enum balance_word (catalog.h) */
 #define MSG_OP_SITE(X) OP_FIELDS(X) X(span, map) /* of the one site, without servers */

@@ -21,6 +21,18 @@ enum lease_recover {
 enum write_op { WRITE_DATA = 0, WRITE_ZERO = 1 };
 enum read_flags { READ_SUMS_ONLY = 1, READ_REPAIR = 2 };
 enum lease_mode { LEASE_NONE = 0, LEASE_SHARED = 1, LEASE_EXCLUSIVE = 2 };
+#define LEVEL_USES 26 /* from this level on the catalog tells uses apart */
+/* What a server does with a file, the strongest first: a request of level 25 counts as a write (trap A9). */
+enum file_use {
+	USE_WRITE = 0,
+	USE_READ = 1, /* through a handle that is open for writing */
+	USE_LOOK = 2, /* any other read, stat, repair */
+};
+enum reclaim_role {
+	RECLAIM_ANY = 0,    /* any lease or lock of another server refuses it, as at level 25 */
+	RECLAIM_WRITER = 1, /* the file is open for writing */
+	RECLAIM_READER = 2,
+};
 enum inode_meta { META_SIZE_AFAR = 2, META_ALONE = 3 }; /* r_inode.meta */
 enum recall_what {
 	RECALL_META = 1,
@@ -36,6 +48,8 @@ enum lock_patience { /* op_lock.wait */
 };
 /* In a pid: the owner outlives the session, and has the same pid in the next one. */
 #define LOCK_PID_CLAIMABLE (1u << 31)
+/* In the owner of such a lock: these bits are the same for all locks of a client. */
+#define LOCK_OWNER_CLIENT 0xffffffff00000000u
 enum setattr_valid {
 	SETATTR_MODE = 1, SETATTR_UID = 2, SETATTR_GID = 4,
 	SETATTR_ATIME = 8, SETATTR_MTIME = 16, SETATTR_CTIME = 32,

@@ -72,6 +72,8 @@ static struct handler handler_of(const struct msg *op)
 		return (struct handler){op_forget, MSG_TYPE_r_status, false};
 	case CHANGE_op_identity:
 		return (struct handler){op_identity, MSG_TYPE_r_status, false};
+	case CHANGE_op_use:
+		return (struct handler){op_use, MSG_TYPE_r_status, true};
 	case CHANGE_op_level:
 		return (struct handler){op_level, MSG_TYPE_r_status, false};
 	case CHANGE_op_timeline:

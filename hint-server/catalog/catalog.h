@@ -42,6 +42,12 @@ enum catalog_bug {
 	CATALOG_BUG_LAST_SESSION = 128, /* only the last session's files can be reclaimed */
 	CATALOG_BUG_PLACES_COUNTED = 256, /* a listing goes on after as many entries as it had */
 	CATALOG_BUG_SLOTS_NEWEST = 512, /* slots keep replies in the form of the newest level */
+	CATALOG_BUG_WRITES_UNSEEN = 1 << 16, /* A9: a client returns to a file that another one has written */
+	CATALOG_BUG_READS_UNSEEN = 1 << 17,  /* A9: ... or has read through a handle open for writing */
+	CATALOG_BUG_LOCKS_UNSEEN = 1 << 18,  /* A9: ... or holds a read lock on */
+	CATALOG_BUG_CONFLICTS_UNSEEN = 1 << 19, /* A9: ... or has had a conflicting lock on */
+	CATALOG_BUG_LOOKS_FENCE = 1 << 20,   /* A9: a look counts as a write */
+	CATALOG_BUG_READERS_FENCED = 1 << 21, /* A9: a client that only reads is judged like a writer */
 	CATALOG_BUG_IDS_GONE = 64,    /* A15: a file on its way to the catalog counts as deleted */
 };
 

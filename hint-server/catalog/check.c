@@ -375,9 +375,9 @@ static void check_locks(struct checker *k, struct totals *total)
 }
 
 /* What may be claimed has no session any more. */
-static void check_left(struct checker *k)
+static void check_left(struct checker *k, char table)
 {
-	struct key key = letter('g');
+	struct key key = letter(table);
 	struct lock_table t;
 	struct kv_span v;
 
@@ -510,7 +510,8 @@ int catalog_check(struct catalog *c, char *why, size_t size)
 	check_inodes(&k, &totals);
 	check_accepted(&k);
 	check_locks(&k, &totals);
-	check_left(&k);
+	check_left(&k, 'g');
+	check_left(&k, 'G');
 	check_sessions(&k);
 	check_ids(&k);
 	check_maps(&k);

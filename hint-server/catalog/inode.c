@@ -6,6 +6,17 @@
 
 RECORD_CODEC(inode, INODE_RECORD)
 
+static uint8_t *put_uses(const struct inode *r, uint8_t *p)
+{
+	INODE_USES(RECORD_PUT)
+	return p;
+}
+
+static void take_uses(struct inode *r, struct cursor *c)
+{
+	INODE_USES(RECORD_TAKE)
+}
+
 bool inode_load(struct catalog *c, uint64_t ino, struct inode *out)
 {
 	struct key k = key1('i', ino);
@@ -16,6 +27,10 @@ bool inode_load(struct catalog *c, uint64_t ino, struct inode *out)
 	struct cursor cur = {v.p, v.len, false};
 
 	take_inode(out, &cur);
+	if (cur.left > 0)
+		take_uses(out, &cur);
+	else
+		uses_assume(out);
 	if (!cursor_done(&cur) || out->ino != ino) {
 		db_corrupt(c);
 		return false;
@@ -76,6 +91,8 @@ void inode_store(struct catalog *c, struct inode *i)
 	set_repair(c, i, wants_repair(i));
 	i->state = inode_state(i);
 	end = put_inode(i, bytes);
+	if (!uses_assumed(i))
+		end = put_uses(i, end);
 	db_put(c, &k, bytes, (size_t)(end - bytes));
 }
 
@@ -94,15 +111,6 @@ void inode_set_holder(struct catalog *c, struct inode *i, session_id_t holder)
 	}
 	if (c->watch && c->watch->holder_changed)
 		c->watch->holder_changed(c->watch_ctx, i->ino, holder);
-}
-
-void inode_mark_taken(struct catalog *c, struct inode *i, server_id_t by)
-{
-	if (i->taken_by != by) {
-		i->other_index = i->taken_index;
-		i->taken_by = by;
-	}
-	i->taken_index = c->index;
 }
 
 #define NAMELESS "n" /* value in the index of orphans; files that had a name have none */

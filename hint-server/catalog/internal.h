@@ -17,6 +17,7 @@
  *   a ino               its loss was accepted           b server    new disk: how far files are marked
  *   f session           ids that it may make files with (op_creates.c)
  *   g ino               locks of ended sessions that may be claimed (left.c)
+ *   G ino               all locks of ended sessions, until somebody gets a conflicting one (left.c)
  *   j server identity   a directory that has the server's id, had it, or is refused (op_identity.c)
  *   T, T id             the present timeline, earlier ones (op_timeline.c)
  *
@@ -66,6 +67,12 @@ struct key {
 	X(u64, taken_index) X(u64, other_index) X(u64, lost_by) X(u32, xattr_names) \
 	X(u32, xattr_values) X(u64, told_epoch) X(u64, told_n)
 
+/* The inode's record goes on with these, unless they only repeat taken_* (uses.c). They are like those, for
+ * writes (wrote) and for writes or reads through a handle open for writing (used). */
+#define INODE_USES(X) \
+	X(u32, wrote_by) X(u64, wrote_index) X(u64, wrote_other) \
+	X(u32, used_by) X(u64, used_index) X(u64, used_other) X(u8, watched)
+
 #define SESSION_RECORD(X) X(u64, id) X(u32, server) X(u8, kind) X(u64, boot) X(u64, index)
 
 /* began: the journal when the present boot registered; UINT64_MAX: on a new disk. */
@@ -79,6 +86,7 @@ struct meta {
 };
 struct inode {
 	INODE_RECORD(X)
+	INODE_USES(X)
 };
 struct session_record {
 	SESSION_RECORD(X)
@@ -192,7 +200,6 @@ void inode_store(struct catalog *c, struct inode *i); /* also updates the state 
 uint8_t inode_state(const struct inode *i); /* enum inode_state */
 void inode_remove(struct catalog *c, struct inode *i); /* with everything that belongs to it */
 void inode_set_holder(struct catalog *c, struct inode *i, session_id_t holder);
-void inode_mark_taken(struct catalog *c, struct inode *i, server_id_t by);
 /* A new file becomes an orphan that may still get a name, once (O_TMPFILE). */
 void inode_make_nameless(struct catalog *c, struct inode *i);
 bool inode_nameless(struct catalog *c, const struct inode *i);
@@ -330,10 +337,23 @@ typedef enum status catalog_op(struct catalog *c, const struct msg *op,
 catalog_op op_session, op_session_end, op_create, op_link, op_unlink, op_rename, op_setattr,
 	op_setxattr, op_lease, op_release, op_reclaim, op_lock, op_orphan_gone, op_drain, op_shown,
 	op_move, op_accept, op_balance, op_site, op_hold, op_creates, op_releases, op_forget, op_identity,
-	op_level, op_timeline;
+	op_level, op_timeline, op_use;
 
 /* Ends a session that exists: leases become unclean, locks drop, slots go. */
 void session_end(struct catalog *c, const struct session_record *s);
+
+/* --- uses.c: what others did with a file while a client was away --- */
+
+bool uses_known(const struct catalog *c); /* the level has them */
+void uses_assume(struct inode *i);        /* nothing was recorded: every grant counts as a write */
+bool uses_assumed(const struct inode *i); /* ... and that is all that the inode says */
+/* The session's server gets a lease or a lock, or announces a use. The caller stores the inode. */
+void uses_note(struct catalog *c, struct inode *i, enum file_use use);
+void uses_watch(struct catalog *c, uint64_t ino); /* a client that is away has left locks */
+/* True if a server but `mine` has had a lease or lock after that entry; if it has used the file in a way that
+ * takes it from a writer, or from a reader. */
+bool uses_taken(const struct inode *i, server_id_t mine, uint64_t index);
+bool uses_fence(const struct catalog *c, const struct inode *i, server_id_t mine, uint64_t index, bool writer);
 
 /* --- op_level.c --- */
 
@@ -374,7 +394,10 @@ void acl_inherit(struct catalog *c, struct inode *i, const struct inode *dir, ui
 /* Remembers how far core servers were, in op_shown's form. INVALID: what comes before the error is kept. */
 enum status shown_take(struct catalog *c, struct span shown);
 /* Sets all locks of op_reclaim or none. AGAIN: another session's lock is in the way; INVALID, NO_SPACE. */
-enum status locks_restore(struct catalog *c, uint64_t ino, session_id_t s, struct span locks);
+enum status locks_restore(struct catalog *c, const struct msg_op_reclaim *op);
+/* True if another client holds any lock on the file; if one may have had a lock that conflicts with these. */
+bool locks_of_others(struct catalog *c, const struct msg_op_reclaim *op);
+bool locks_passed_on(struct catalog *c, const struct msg_op_reclaim *op);
 void locks_drop_session(struct catalog *c, uint64_t ino, session_id_t s);
 void locks_drop_all(struct catalog *c, uint64_t ino);
 
@@ -383,7 +406,12 @@ void locks_drop_all(struct catalog *c, uint64_t ino);
 struct lock_table;
 /* Of those held, the session's that may be claimed; pid != 0: only what `of` unlocks. */
 void left_add(struct catalog *c, uint64_t ino, const struct lock_table *held, const struct catalog_lock *of);
-/* Somebody else had it since: it cannot be claimed. */
-bool left_passed_on(struct catalog *c, uint64_t ino, const struct catalog_lock *claimed);
-void left_granted(struct catalog *c, uint64_t ino, const struct catalog_lock *l);
+/* Somebody else had it since, or has used the file: it cannot be claimed. */
+bool left_passed_on(struct catalog *c, const struct inode *i, const struct catalog_lock *claimed, bool writer);
+/* `before`: the session that had this very lock, if it is reclaimed; else 0. */
+void left_granted(struct catalog *c, uint64_t ino, const struct catalog_lock *l, session_id_t before);
+void left_used(struct catalog *c, uint64_t ino, enum file_use use);
+/* The locks that ended sessions left, and that nobody has had since. The caller frees the table. */
+void left_by_sessions(struct catalog *c, uint64_t ino, struct lock_table *t);
+void locks_load(struct catalog *c, char letter, uint64_t ino, struct lock_table *t); /* op_lock.c */
 void left_drop(struct catalog *c, uint64_t ino);

@@ -66,7 +66,7 @@ bool new_file_place(struct catalog *c, struct inode *i, const struct map *map, u
 	c->meta.files++;
 	if (holder) {
 		i->epoch = 1;
-		inode_mark_taken(c, i, c->session.server);
+		uses_note(c, i, USE_WRITE);
 		inode_set_holder(c, i, holder);
 	}
 	return true;

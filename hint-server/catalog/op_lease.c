@@ -34,7 +34,7 @@ static enum status grant_reply(struct catalog *c, const struct inode *i, enum le
 	return STATUS_OK;
 }
 
-static void grant(struct catalog *c, struct inode *i, uint64_t above)
+static void grant(struct catalog *c, struct inode *i, uint64_t above, enum file_use use)
 {
 	bool recover = i->flags & (INO_UNCLEAN | INO_RECOVER) || above > i->epoch;
 
@@ -47,8 +47,10 @@ static void grant(struct catalog *c, struct inode *i, uint64_t above)
 	/* the recovery finds out by itself which disks are new */
 	if (recover && accept_asked(c, i->ino))
 		i->flags &= (uint16_t)~INO_REFILL;
+	if (i->lost_by && uses_known(c))
+		i->watched = 1;
 	i->lost_by = 0;
-	inode_mark_taken(c, i, c->session.server);
+	uses_note(c, i, use);
 	inode_set_holder(c, i, c->session.id);
 	inode_store(c, i);
 }
@@ -58,7 +60,7 @@ enum status op_lease(struct catalog *c, const struct msg *m, struct catalog_repl
 	const struct msg_op_lease *op = &m->op_lease;
 	struct inode i;
 
-	if (op->mode != LEASE_SHARED && op->mode != LEASE_EXCLUSIVE)
+	if ((op->mode != LEASE_SHARED && op->mode != LEASE_EXCLUSIVE) || op->use > USE_LOOK)
 		return STATUS_INVALID;
 	if (!inode_load(c, op->ino, &i))
 		return STATUS_STALE;
@@ -67,13 +69,18 @@ enum status op_lease(struct catalog *c, const struct msg *m, struct catalog_repl
 		return STATUS_INVALID;
 	if (i.holder != 0 && i.holder != op->session)
 		return STATUS_BUSY;
-	if (i.holder == op->session && op->above <= i.epoch)
+	if (i.holder == op->session && op->above <= i.epoch) {
+		if (uses_known(c) && op->use != USE_LOOK) {
+			uses_note(c, &i, (enum file_use)op->use);
+			inode_store(c, &i);
+		}
 		return grant_reply(c, &i, LEASE_EXCLUSIVE, reply);
+	}
 	if (op->mode == LEASE_SHARED && i.holder == 0 && !(i.flags & INO_UNCLEAN) &&
 	    op->above <= i.epoch)
 		return grant_reply(c, &i, LEASE_SHARED, reply);
 	/* A seal above the known epoch: stored data may be newer than the catalog (A8d), so recover. */
-	grant(c, &i, op->above);
+	grant(c, &i, op->above, (enum file_use)op->use);
 	return grant_reply(c, &i, LEASE_EXCLUSIVE, reply);
 }
 
@@ -159,12 +166,6 @@ enum status op_releases(struct catalog *c, const struct msg *m, struct catalog_r
 
 /* --- reclaim: handles of a session that ended (A9) --- */
 
-/* Index of the last grant, of a lease or a lock, to another server than `mine`. */
-static uint64_t last_other_grant(const struct inode *i, server_id_t mine)
-{
-	return i->taken_by == mine ? i->other_index : i->taken_index;
-}
-
 /* Gives the lease back to a holder whose session had ended, in the same epoch: its replicas were not sealed,
  * and its buffer is unchanged. */
 static void give_back(struct catalog *c, struct inode *i)
@@ -189,6 +190,17 @@ static uint64_t ended_at(const struct server_record *s, session_id_t old, sessio
 	return 0;
 }
 
+/* True if what others did after entry `ended` takes the file from the server that returns. */
+static bool is_fenced(struct catalog *c, const struct inode *i, const struct msg_op_reclaim *op, uint64_t ended)
+{
+	const bool taken = uses_taken(i, c->session.server, ended), writer = op->role == RECLAIM_WRITER;
+
+	if (op->role == RECLAIM_ANY || !uses_known(c))
+		return taken;
+	return uses_fence(c, i, c->session.server, ended, writer) || (taken && locks_passed_on(c, op)) ||
+	       ((writer || c->bugs & CATALOG_BUG_READERS_FENCED) && locks_of_others(c, op));
+}
+
 enum status op_reclaim(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
 {
 	const struct msg_op_reclaim *op = &m->op_reclaim;
@@ -199,7 +211,8 @@ enum status op_reclaim(struct catalog *c, const struct msg *m, struct catalog_re
 	uint64_t ended;
 
 	if (op->locks.len % CATALOG_RECLAIM_LOCK_BYTES != 0 ||
-	    op->locks.len / CATALOG_RECLAIM_LOCK_BYTES > CATALOG_LOCKS_PER_FILE_MAX)
+	    op->locks.len / CATALOG_RECLAIM_LOCK_BYTES > CATALOG_LOCKS_PER_FILE_MAX ||
+	    op->role > RECLAIM_READER)
 		return STATUS_INVALID;
 	if (!inode_load(c, op->ino, &i))
 		return STATUS_STALE;
@@ -209,21 +222,22 @@ enum status op_reclaim(struct catalog *c, const struct msg *m, struct catalog_re
 		ended_at(&server, op->old_session, i.lost_by, &exclusive) : 0;
 	if (c->bugs & CATALOG_BUG_LAST_SESSION && server.ended[0].id != op->old_session)
 		ended = 0;
-	if (ended == 0 || last_other_grant(&i, server.id) > ended)
+	if (ended == 0 || is_fenced(c, &i, op, ended))
 		return STATUS_LOST;
 	/* An unclean file belongs to some dead holder. If our own server was granted it since, its epoch is
 	 * another one. */
 	if (op->epoch != 0 && (i.epoch != op->epoch || (!exclusive && i.holder != op->session)))
 		return STATUS_LOST;
-	status = locks_restore(c, op->ino, op->session, op->locks);
+	status = locks_restore(c, op);
 	if (status != STATUS_OK)
 		return status == STATUS_AGAIN ? STATUS_LOST : status;
 	if (op->epoch != 0 && exclusive) {
 		give_back(c, &i);
 		refill_keep(c, &i);
 	}
+	/* A server that names its role announces its next use. */
 	if (i.holder == op->session || op->locks.len > 0)
-		inode_mark_taken(c, &i, c->session.server);
+		uses_note(c, &i, i.holder == op->session && op->role == RECLAIM_ANY ? USE_WRITE : USE_LOOK);
 	inode_store(c, &i);
 	return grant_reply(c, &i, i.holder == op->session ? LEASE_EXCLUSIVE : LEASE_NONE, reply);
 }

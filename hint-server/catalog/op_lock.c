@@ -4,14 +4,19 @@
 
 #include <fcntl.h>
 
-static void load(struct catalog *c, uint64_t ino, struct lock_table *t)
+void locks_load(struct catalog *c, char letter, uint64_t ino, struct lock_table *t)
 {
-	struct key k = key1('l', ino);
+	struct key k = key1(letter, ino);
 	struct kv_span v;
 
 	lock_table_init(t);
 	if (db_get(c, &k, &v) && lock_table_decode(t, v.p, v.len) < 0)
 		db_corrupt(c);
+}
+
+static void load(struct catalog *c, uint64_t ino, struct lock_table *t)
+{
+	locks_load(c, 'l', ino, t);
 }
 
 static void store(struct catalog *c, uint64_t ino, const struct lock_table *t)
@@ -100,6 +105,31 @@ static void leave(struct catalog *c, uint64_t ino, const struct catalog_lock *of
 	load(c, ino, &t);
 	left_add(c, ino, &t, of);
 	lock_table_fini(&t);
+	uses_watch(c, ino);
+}
+
+/* A client that outlives its server may have locks in several sessions, and through several owners. */
+static bool same_client(const struct catalog_lock *a, const struct catalog_lock *b)
+{
+	return a->pid & b->pid & LOCK_PID_CLAIMABLE &&
+	       (a->pid == b->pid || !((a->owner ^ b->owner) & LOCK_OWNER_CLIENT));
+}
+
+/* QEMU takes only read locks, and a second one that is paused has done nothing else yet. */
+static bool claim_refused(struct catalog *c, const struct inode *i, const struct catalog_lock *want,
+                          bool reader)
+{
+	const bool writer = !reader || c->bugs & CATALOG_BUG_READERS_FENCED;
+	bool refused = left_passed_on(c, i, want, writer);
+	struct lock_table t;
+
+	if (refused || !writer || !uses_known(c) || c->bugs & CATALOG_BUG_LOCKS_UNSEEN)
+		return refused;
+	load(c, i->ino, &t);
+	for (unsigned k = 0; k < t.n && !refused; k++)
+		refused = !same_client(&t.lock[k], want);
+	lock_table_fini(&t);
+	return refused;
 }
 
 enum status op_lock(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
@@ -116,7 +146,7 @@ enum status op_lock(struct catalog *c, const struct msg *m, struct catalog_reply
 		return STATUS_INVALID;
 	if (!inode_load(c, m->op_lock.ino, &i))
 		return STATUS_STALE;
-	if (claims && want.type != F_UNLCK && left_passed_on(c, i.ino, &want))
+	if (claims && want.type != F_UNLCK && claim_refused(c, &i, &want, m->op_lock.reader))
 		return STATUS_LOST;
 	load(c, i.ino, &t);
 	had = lock_table_has_session(&t, want.session);
@@ -129,8 +159,8 @@ enum status op_lock(struct catalog *c, const struct msg *m, struct catalog_reply
 		keep(c, i.ino, &t, want.session, had, less);
 	lock_table_fini(&t);
 	if (status == STATUS_OK && want.type != F_UNLCK) {
-		left_granted(c, i.ino, &want);
-		inode_mark_taken(c, &i, c->session.server);
+		left_granted(c, i.ino, &want, 0);
+		uses_note(c, &i, USE_LOOK);
 		inode_store(c, &i);
 	}
 	return status;
@@ -149,8 +179,62 @@ static struct catalog_lock take_lock(struct cursor *cur, session_id_t s)
 	return l;
 }
 
-enum status locks_restore(struct catalog *c, uint64_t ino, session_id_t s, struct span locks)
+static bool is_reclaimers(const struct catalog_lock *l, const struct msg_op_reclaim *op)
 {
+	struct cursor cur = {op->locks.p, op->locks.len, false};
+	bool own = l->session == op->session;
+
+	while (cur.left > 0 && !own) {
+		const struct catalog_lock mine = take_lock(&cur, op->session);
+
+		own = same_client(l, &mine);
+	}
+	return own;
+}
+
+bool locks_of_others(struct catalog *c, const struct msg_op_reclaim *op)
+{
+	struct lock_table t;
+	bool any = false;
+
+	load(c, op->ino, &t);
+	for (unsigned k = 0; k < t.n && !any; k++)
+		any = !is_reclaimers(&t.lock[k], op);
+	lock_table_fini(&t);
+	return any && !(c->bugs & CATALOG_BUG_LOCKS_UNSEEN);
+}
+
+static bool is_covered(const struct lock_table *t, const struct catalog_lock *l)
+{
+	for (const struct catalog_lock *by = t->lock; by && by < t->lock + t->n; by++)
+		if (by->session == l->session && by->flavour == l->flavour && by->start <= l->start &&
+		    by->end >= l->end && (by->type == F_WRLCK || l->type == F_RDLCK))
+			return true;
+	return false;
+}
+
+/* A lock without a record counts as passed on: its session may have ended at level 25. */
+bool locks_passed_on(struct catalog *c, const struct msg_op_reclaim *op)
+{
+	struct cursor cur = {op->locks.p, op->locks.len, false};
+	struct lock_table t;
+	bool passed = false;
+
+	left_by_sessions(c, op->ino, &t);
+	while (cur.left > 0 && !passed) {
+		const struct catalog_lock l = take_lock(&cur, op->old_session);
+
+		passed = !is_covered(&t, &l);
+	}
+	lock_table_fini(&t);
+	return passed && !(c->bugs & CATALOG_BUG_CONFLICTS_UNSEEN);
+}
+
+enum status locks_restore(struct catalog *c, const struct msg_op_reclaim *op)
+{
+	const uint64_t ino = op->ino;
+	const session_id_t s = op->session;
+	const struct span locks = op->locks;
 	struct cursor cur = {locks.p, locks.len, false};
 	enum status status = STATUS_OK;
 	bool had, less = false;
@@ -173,7 +257,7 @@ enum status locks_restore(struct catalog *c, uint64_t ino, session_id_t s, struc
 	while (cur.left > 0 && status == STATUS_OK) {
 		struct catalog_lock l = take_lock(&cur, s);
 
-		left_granted(c, ino, &l);
+		left_granted(c, ino, &l, op->old_session);
 	}
 	return status;
 }

@@ -148,6 +148,7 @@ unsigned catalog_touches(struct catalog *c, const struct msg *op,
 	case CHANGE_op_reclaim:
 	case CHANGE_op_creates:
 	case CHANGE_op_lock:
+	case CHANGE_op_use:
 	case CHANGE_op_orphan_gone:
 	case CHANGE_op_drain:
 	case CHANGE_op_shown:

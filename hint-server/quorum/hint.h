@@ -61,6 +61,12 @@ enum hint_bug {
 	HINT_BUG_OVERTAKEN = 1ll << 37,  /* A8: registrations of one server overtake each other */
 	HINT_BUG_COUNTER_BACK = 1ll << 38, /* A8: a late word sets an access server's counter back */
 	HINT_BUG_FULL_KEPT = 1ll << 39,  /* P8: a new leader takes voters for full that once were */
+	HINT_BUG_WRITES_UNSEEN = 1ll << 40, /* A9: a client returns to a file that another one has written */
+	HINT_BUG_READS_UNSEEN = 1ll << 41, /* A9: ... or has read through a handle open for writing */
+	HINT_BUG_LOCKS_UNSEEN = 1ll << 42, /* A9: ... or holds a read lock on */
+	HINT_BUG_CONFLICTS_UNSEEN = 1ll << 43, /* A9: ... or has had a conflicting lock on */
+	HINT_BUG_LOOKS_FENCE = 1ll << 44, /* A9: a look counts as a write */
+	HINT_BUG_READERS_FENCED = 1ll << 45, /* A9: a client that only reads is judged like a writer */
 	HINT_BUG_SPARED_ANEW = 1ll << 51, /* P3: a lease that was spared once ends though granted again */
 	HINT_BUG_PLACES_COUNTED = 1ll << 50, /* a listing goes on after as many entries as it had */
 	HINT_BUG_NAMELESS_LEFT = 1ll << 52, /* P1: a core server is drained though an open file needs it */

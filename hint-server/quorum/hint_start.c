@@ -311,6 +311,12 @@ int hint_new(struct hint **out, struct env *env, struct disk *disk, struct kv *k
 	                 (h->config.bugs & HINT_BUG_PLACES_COUNTED ? CATALOG_BUG_PLACES_COUNTED : 0) |
 	                 (h->config.bugs & HINT_BUG_LAST_SESSION ? CATALOG_BUG_LAST_SESSION : 0) |
 	                 (h->config.bugs & HINT_BUG_SLOTS_NEWEST ? CATALOG_BUG_SLOTS_NEWEST : 0) |
+	                 (h->config.bugs & HINT_BUG_WRITES_UNSEEN ? CATALOG_BUG_WRITES_UNSEEN : 0) |
+	                 (h->config.bugs & HINT_BUG_READS_UNSEEN ? CATALOG_BUG_READS_UNSEEN : 0) |
+	                 (h->config.bugs & HINT_BUG_LOCKS_UNSEEN ? CATALOG_BUG_LOCKS_UNSEEN : 0) |
+	                 (h->config.bugs & HINT_BUG_CONFLICTS_UNSEEN ? CATALOG_BUG_CONFLICTS_UNSEEN : 0) |
+	                 (h->config.bugs & HINT_BUG_LOOKS_FENCE ? CATALOG_BUG_LOOKS_FENCE : 0) |
+	                 (h->config.bugs & HINT_BUG_READERS_FENCED ? CATALOG_BUG_READERS_FENCED : 0) |
 	                 (h->config.bugs & HINT_BUG_GC_STALE ? CATALOG_BUG_UNKNOWN_GONE : 0));
 	h->applied_durable = catalog_applied(h->catalog);
 	h->seed = seed_of(kv);

@@ -172,8 +172,8 @@ static bool others_wait_for(struct hint *h, const struct msg *m)
 {
 	return m->type == MSG_TYPE_op_session || m->type == MSG_TYPE_op_release ||
 	       m->type == MSG_TYPE_op_releases || m->type == MSG_TYPE_op_reclaim ||
-	       m->type == MSG_TYPE_op_creates || m->type == MSG_TYPE_q_map || from_holder(h, m) ||
-	       (msg_is_change(m->type) && catalog_repeated(h->catalog, m, &h->scratch));
+	       m->type == MSG_TYPE_op_use || m->type == MSG_TYPE_op_creates || m->type == MSG_TYPE_q_map ||
+	       from_holder(h, m) || (msg_is_change(m->type) && catalog_repeated(h->catalog, m, &h->scratch));
 }
 
 static bool has_place(struct hint *h, const struct msg *m)

@@ -144,6 +144,7 @@ bool room_grows(const struct msg *op)
 	case CHANGE_op_releases:
 	case CHANGE_op_reclaim:
 	case CHANGE_op_lock:
+	case CHANGE_op_use:
 	case CHANGE_op_orphan_gone:
 	case CHANGE_op_drain:
 	case CHANGE_op_shown:

@@ -18,7 +18,9 @@
 struct item {
 	uint64_t value;
 	uint32_t op;     /* NO_OP: the first, or what a takeover kept */
-	uint32_t stamp;  /* event at which it was placed */
+	uint32_t stamp;  /* event at which it was placed, or kept by a takeover */
+	uint32_t first;  /* the former, while a write may be carried out again; otherwise as `stamp` */
+	uint32_t unused; /* items are compared as bytes */
 };
 
 /* A write taken back by the takeover at `stamp`. */
@@ -43,6 +45,7 @@ struct set {
 
 struct slot {
 	bool used, dead;   /* dead: its mount crashed; may take effect until a takeover */
+	bool again;        /* a synchronous write that saw a takeover: may take effect once more */
 	uint32_t op;
 	uint32_t begun;
 };
@@ -118,7 +121,7 @@ static void insert(struct check *c, struct state *s, unsigned at, uint64_t value
 		return;
 	}
 	memmove(&s->item[at + 1], &s->item[at], (s->n - at) * sizeof(s->item[0]));
-	s->item[at] = (struct item){value, op, c->at};
+	s->item[at] = (struct item){value, op, c->at, c->at, 0};
 	s->n++;
 }
 
@@ -136,6 +139,8 @@ static void place(struct check *c, const struct state *s, unsigned slot, uint32_
 	satisfy(c, &new);
 	emit(c, &new);
 	for (unsigned i = s->n; i-- > 0 && s->item[i].stamp > from;) {
+		if (t->again && s->item[i].first <= t->begun && !mark && c->events[c->at].type == REG_RETURN)
+			break; /* an older value cannot hide a write that is durable */
 		new = *s;
 		new.placed |= 1ULL << slot;
 		new.seen |= mark;
@@ -219,7 +224,7 @@ static bool through_lost(const struct check *c, const struct state *s, uint32_t 
 	const struct register_op *o = &c->ops[op];
 	bool flush = o->type == REG_SYNC || o->sync;
 
-	for (unsigned i = 0; i < s->n_lost; i++) {
+	for (unsigned i = 0; i < s->n_lost && (flush || !o->read_only); i++) {
 		uint32_t lost = s->lost[i].op, stamp = s->lost[i].stamp;
 
 		if (c->told[lost] && c->told[lost] < o->opened)
@@ -251,7 +256,7 @@ static void return_write(struct check *c, unsigned slot)
 	for (unsigned k = 0; k < c->now.n; k++) {
 		if (c->now.s[k].placed & bit)
 			emit(c, &c->now.s[k]);
-		else
+		if (!(c->now.s[k].placed & bit) || c->slot[slot].again)
 			place(c, &c->now.s[k], slot, 0, 0);
 	}
 	for (unsigned k = 0; c->ops[op].sync && k < c->next.n; k++) {
@@ -277,8 +282,8 @@ static void return_read(struct check *c, unsigned slot)
 		for (unsigned i = 0; i < SLOTS_MAX; i++) {
 			const struct slot *t = &c->slot[i];
 
-			if (t->used && !(s->placed & (1ULL << i)) && c->ops[t->op].type == REG_WRITE &&
-			    c->ops[t->op].value == read->value)
+			if (t->used && (t->again || !(s->placed & (1ULL << i))) &&
+			    c->ops[t->op].type == REG_WRITE && c->ops[t->op].value == read->value)
 				place(c, s, i, c->slot[slot].begun, bit);
 		}
 	}
@@ -320,7 +325,7 @@ static void fail_write(struct check *c, unsigned slot)
 	c->next.n = 0;
 	for (unsigned k = 0; k < c->now.n; k++) {
 		emit(c, &c->now.s[k]);
-		if (matters && !(c->now.s[k].placed & (1ULL << slot)))
+		if (matters && (c->slot[slot].again || !(c->now.s[k].placed & (1ULL << slot))))
 			place(c, &c->now.s[k], slot, 0, 0);
 	}
 }
@@ -397,15 +402,33 @@ static void crash(struct check *c, uint32_t mount)
 	}
 }
 
+/* The slot of a write that may be carried out again, as a bit; else 0. */
+static uint64_t repeatable(const struct check *c, uint32_t op)
+{
+	for (unsigned i = 0; i < SLOTS_MAX; i++)
+		if (c->slot[i].used && c->slot[i].again && c->slot[i].op == op)
+			return 1ULL << i;
+	return 0;
+}
+
+static bool any_repeatable(const struct check *c)
+{
+	for (unsigned i = 0; i < SLOTS_MAX; i++)
+		if (c->slot[i].used && c->slot[i].again)
+			return true;
+	return false;
+}
+
 /* The takeover keeps `value`; of the state's items, those from `first_lost` on are taken back. */
-static void keep(struct check *c, const struct state *s, uint64_t value, unsigned first_lost)
+static void keep(struct check *c, const struct state *s, uint64_t value, uint32_t first, unsigned first_lost)
 {
 	struct state new = *s;
 
 	new.n = 1;
-	new.item[0] = (struct item){value, NO_OP, c->at};
+	new.item[0] = (struct item){value, NO_OP, c->at, any_repeatable(c) ? first : c->at, 0};
 	for (unsigned i = first_lost; i < s->n; i++) {
-		if (s->item[i].op == NO_OP)
+		new.placed &= ~repeatable(c, s->item[i].op);
+		if (s->item[i].op == NO_OP || repeatable(c, s->item[i].op))
 			continue;
 		if (new.n_lost == LOST_MAX)
 			memmove(new.lost, new.lost + 1, (--new.n_lost) * sizeof(new.lost[0]));
@@ -417,17 +440,19 @@ static void keep(struct check *c, const struct state *s, uint64_t value, unsigne
 
 static void take_over(struct check *c)
 {
+	for (struct slot *t = c->slot; t < c->slot + SLOTS_MAX; t++)
+		t->again |= t->used && !t->dead && c->ops[t->op].type == REG_WRITE && c->ops[t->op].sync;
 	c->next.n = 0;
 	for (unsigned k = 0; k < c->now.n; k++) {
 		const struct state *s = &c->now.s[k];
 
 		for (unsigned i = 0; i < s->n; i++)
-			keep(c, s, s->item[i].value, i + 1);
+			keep(c, s, s->item[i].value, s->item[i].first, i + 1);
 		for (unsigned i = 0; i < SLOTS_MAX; i++) {
 			const struct slot *t = &c->slot[i];
 
-			if (t->used && t->dead && !(s->placed & (1ULL << i)))
-				keep(c, s, c->ops[t->op].value, s->n);
+			if (t->used && t->dead && (t->again || !(s->placed & (1ULL << i))))
+				keep(c, s, c->ops[t->op].value, c->at, s->n);
 		}
 	}
 	swap(c);

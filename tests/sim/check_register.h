@@ -7,7 +7,8 @@
  * a sync of the mount that made them, or a read through another mount. What may take unsafe ones
  * back: a takeover (the file granted for recovery), which keeps any prefix, and nothing else. What a
  * takeover dropped makes the handles of its mount lost: no later success through them (P1); those
- * opened after the mount said so are good. */
+ * opened after the mount said so are good, and those that only read may go on reading. A synchronous write that
+ * was under way at a takeover may be carried out again. */
 #pragma once
 
 #include "common/base/base.h"
@@ -28,6 +29,7 @@ struct register_op {
 	uint32_t mount;   /* which incarnation of which access server */
 	uint64_t value;   /* written, or what the read returned; 0: zeros */
 	bool sync;        /* WRITE: returns when durable, with all before it */
+	bool read_only;   /* its handle */
 	uint32_t opened;  /* stamp at which its handle was opened */
 	uint32_t tag;     /* the caller's, for the report */
 };

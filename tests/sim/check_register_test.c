@@ -5,6 +5,7 @@
  *   "s1"     client 1's sync succeeds                "W1=5" a synchronous write
  *   "x1"     the mount of client 1 crashes           "t" takeover
  *   "o1"     client 1 opens a new handle   "L1" its mount ends the handles it has
+ *   "R1"     the handle of client 1 only reads
  * Clients 1-3 are on mount 1, 4-6 on mount 2, 7-9 on mount 3. */
 
 #include "tests/sim/check_register.h"
@@ -20,6 +21,7 @@ struct history {
 	struct register_event event[2 * MAX_OPS];
 	unsigned ops, events;
 	uint32_t under_way[10], opened[10];
+	bool read_only[10];
 };
 
 static void event(struct history *h, enum register_event_type type, uint32_t op)
@@ -35,6 +37,7 @@ static void op_begin(struct history *h, unsigned client, char type, uint64_t val
 	*o = (struct register_op){.mount = (client + 2) / 3, .value = value, .opened = h->opened[client]};
 	o->type = type == 'r' ? REG_READ : type == 's' ? REG_SYNC : REG_WRITE;
 	o->sync = type == 'W';
+	o->read_only = h->read_only[client];
 	h->under_way[client] = h->ops;
 	event(h, REG_INVOKE, h->ops++);
 }
@@ -55,6 +58,9 @@ static void step(struct history *h, const char *s)
 		return;
 	case 'x':
 		event(h, REG_CRASH, (client + 2) / 3);
+		return;
+	case 'R':
+		h->read_only[client] = true;
 		return;
 	case 'L':
 		event(h, REG_LOSS, (client + 2) / 3);
@@ -196,6 +202,21 @@ Test(register, lost_handles_stay_lost)
 	BROKEN("w1=5 L1 o2 t r4=0 r3=0");
 	BROKEN("w1=5 o2 L1 t r4=0 r2=0");
 	BROKEN("w1=5 L1 o2 w2=6 t r4=0 r2=0");
+}
+
+Test(register, readers_go_on_but_cannot_hide_a_loss)
+{
+	HOLDS("R2 w1=5 t r4=0 r2=0");
+	BROKEN("R2 w1=5 t r4=0 r2=5");
+	BROKEN("R2 w1=5 t r4=0 s2");
+}
+
+Test(register, an_unanswered_synchronous_write_may_be_done_again)
+{
+	HOLDS("(1W5 r2=5 t r4=0 )1 r4=5");
+	BROKEN("(1W5 r2=5 t r4=0 )1 r4=0");
+	HOLDS("(1W5 t r4=5 w4=6 r7=6 )1 r7=5");
+	BROKEN("(1W5 r4=5 w4=6 r7=6 )1 r7=5");
 }
 
 /* P2: a flush under way at the takeover succeeds only if the takeover kept what it flushes. */

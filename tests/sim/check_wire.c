@@ -104,6 +104,7 @@ static void on_heartbeat(struct cluster *c, const struct msg *m)
 
 void check_wire_sent(struct cluster *c, const struct node *from, const struct msg *m)
 {
+	check_returns_sent(c, from, m);
 	if (m->type == MSG_TYPE_op_session && from->id == m->src) {
 		cluster_find(c, m->src)->opening = m->id;
 	} else if (m->type == MSG_TYPE_heartbeat) {

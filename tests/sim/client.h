@@ -38,7 +38,7 @@ struct client {
 	char name[2][4];
 	unsigned step;
 	unsigned errors;              /* one after the other */
-	bool locked;
+	bool locked, has_locked;      /* now; asked for it at any time */
 	bool read_only;               /* how it opens files */
 	bool asks;                    /* for the size, before each read */
 	bool naming;                  /* an operation on a name is under way */

@@ -6,6 +6,7 @@
 #include <fcntl.h>
 
 #include "common/base/mem.h"
+#include "tests/sim/check_returns.h"
 #include "tests/sim/content.h"
 
 
@@ -30,7 +31,7 @@ static void begin(struct client *cl, enum hist_type type, uint32_t unit, uint32_
 	struct hist_op op = {
 	        .type = type, .client = cl->id, .mount = cl->mount, .opened = cl->opened[cl->file],
 	        .file = cl->file, .unit = unit, .units = units, .value = value, .sync = sync,
-	        .begun = cl->c->w.now,
+	        .read_only = cl->read_only, .begun = cl->c->w.now,
 	};
 
 	if (cl->nfs)
@@ -41,6 +42,7 @@ static void begin(struct client *cl, enum hist_type type, uint32_t unit, uint32_
 static void ended(struct client *cl)
 {
 	history_end(&cl->c->hist, cl->op, cl->rc, cl->c->w.now);
+	check_returned_io(cl);
 	cl->next(cl);
 }
 
@@ -85,6 +87,7 @@ void client_lock(struct client *cl, uint32_t file, uint8_t type, bool wait,
 	req->lock.pid = cl->id + 1;
 	req->lock.end = UINT64_MAX;
 	req->lock.type = type;
+	cl->has_locked = true;
 	client_submit(cl, after);
 }
 

@@ -259,6 +259,8 @@ void client_nfs_goes_on(struct client *cl)
 	if (!next->nfs)
 		client_nfs_new(next, cl->nfs->v4);
 	*next->nfs = *cl->nfs;
+	if (cl->kind == CLIENT_SCRIPT)
+		next->read_only = cl->read_only;
 	next->nfs->complete = next->nfs->session_up = false;
 	next->nfs->id = 0;
 	for (uint32_t i = 0; i < FILES_MAX; i++) {

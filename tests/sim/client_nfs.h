@@ -16,7 +16,7 @@ struct nfs_file {
 	bool lost;          /* the verifier has changed since the last COMMIT */
 	uint32_t wrote;     /* version 3: stamp of the first write since it was looked up; 0: none */
 	struct nfs4_stateid open, lock; /* version 4; lock.seqid 0: none */
-	bool locked;
+	bool locked, read_lock;
 	uint8_t claim;      /* NFS_CLAIM_*: what is to be claimed from a server that died */
 };
 #define NFS_CLAIM_OPEN 1

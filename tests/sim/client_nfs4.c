@@ -64,8 +64,8 @@ static bool claim_next(struct client *cl)
 			.access = cl->read_only ? NFS4_SHARE_READ : NFS4_SHARE_READ | NFS4_SHARE_WRITE,
 			.claim = {.type = NFS4_CLAIM_PREVIOUS}));
 	else
-		send_on_file(cl, &(const struct step)STEP(lock, .type = NFS4_LOCK_WRITE, .reclaim = true,
-			.length = UINT64_MAX,
+		send_on_file(cl, &(const struct step)STEP(lock, .reclaim = true, .length = UINT64_MAX,
+			.type = client_nfs4_file(cl)->read_lock ? NFS4_LOCK_READ : NFS4_LOCK_WRITE,
 			.locker = {.first = true, .stateid = client_nfs4_file(cl)->open,
 			           .owner = owner_of(cl)}));
 	return true;
@@ -130,6 +130,7 @@ static void lock_file(struct client *cl)
 		client_nfs_answer(cl, 0);
 		return;
 	}
+	f->read_lock = cl->req.lock.type == F_RDLCK;
 	if (cl->req.lock.type == F_UNLCK)
 		f->locked = false; /* it does not claim what it gives back, answered or not */
 	if (cl->req.lock.type == F_UNLCK)

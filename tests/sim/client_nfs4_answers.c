@@ -127,8 +127,9 @@ static int take(struct client *cl, uint32_t op, const struct nfs4_res *r)
 	case NFS4_OP_lock:
 		f->lock = r->lock.stateid;
 		f->locked = true;
-		if (f->claim)
+		if (f->claim && !f->read_lock)
 			claimed(cl, f);
+		f->claim = 0;
 		return 0;
 	case NFS4_OP_locku:
 		f->lock = r->locku.stateid;

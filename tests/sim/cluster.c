@@ -109,6 +109,7 @@ void cluster_fini(struct cluster *c)
 	clients_free(c);
 	history_fini(&c->hist);
 	check_wire_fini(&c->wire);
+	check_returns_fini(&c->returns);
 	check_fence_fini(&c->fence);
 }
 

@@ -5,6 +5,7 @@
 #include "tests/sim/check_fence.h"
 #include "tests/sim/check_health.h"
 #include "tests/sim/check_level.h"
+#include "tests/sim/check_returns.h"
 #include "tests/sim/check_wire.h"
 #include "tests/sim/history.h"
 #include "tests/sim/simnet.h"
@@ -71,6 +72,7 @@ struct cluster {
 	struct check_fence fence;
 	struct check_level level;
 	struct check_health health;
+	struct check_returns returns;
 	struct node node[NODES_MAX];
 	unsigned nodes;
 	struct map_site site[SITES_MAX];  /* as configured */

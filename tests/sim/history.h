@@ -23,6 +23,7 @@ struct hist_op {
 	bool cut;                    /* WRITE of zeros: the file ends at `unit` */
 	uint64_t *values;            /* READ: one per unit */
 	bool sync;
+	bool read_only;              /* its handle */
 	int rc;
 	nsec_t begun, ended;
 };

@@ -26,7 +26,8 @@ static void take_op(const struct history *h, struct scratch *s, uint32_t i, uint
 	const struct hist_op *o = &h->op[i];
 	struct register_op *r = &s->op[s->ops];
 
-	*r = (struct register_op){.mount = o->mount, .sync = o->sync, .opened = o->opened, .tag = i};
+	*r = (struct register_op){.mount = o->mount, .sync = o->sync, .read_only = o->read_only,
+	                          .opened = o->opened, .tag = i};
 	switch (o->type) {
 	case HIST_READ:
 		r->type = REG_READ;

@@ -195,13 +195,23 @@ int stage_sync(struct client *cl, uint32_t file)
 	return stage_finish(cl, STAGE_OP_MAX);
 }
 
-int stage_lock(struct client *cl, uint32_t file)
+static int lock_as(struct client *cl, uint32_t file, uint8_t type)
 {
 	if (!ready(cl))
 		return -ETIMEDOUT;
-	client_lock(cl, file, F_WRLCK, false, nothing);
+	client_lock(cl, file, type, false, nothing);
 	began(cl);
 	return stage_finish(cl, STAGE_OP_MAX);
+}
+
+int stage_lock(struct client *cl, uint32_t file)
+{
+	return lock_as(cl, file, F_WRLCK);
+}
+
+int stage_read_lock(struct client *cl, uint32_t file)
+{
+	return lock_as(cl, file, F_RDLCK);
 }
 
 void stage_begin_lock(struct client *cl, uint32_t file)

@@ -1,0 +1,80 @@
+/* Tells the catalog before a file is written, or read through a handle open for writing: a client that is away
+ * loses the file to that, and not to a look (trap A9, hint-server/catalog/uses.c).
+ *
+ * The request for a lease names the use, so this costs nothing as a rule. An op_use is needed for the first
+ * write under a lease that was taken to look, recover or repair, and for the first such read of a watched
+ * file. */
+#include "access-server/volume/parts.h"
+
+bool uses_known(const struct volume *v)
+{
+	return v->env->levels.cluster >= LEVEL_USES;
+}
+
+static enum file_use use_of(struct file *f, const struct vol_req *req)
+{
+	const struct handle *h;
+
+	if (op_need(f, req) == NEED_EXCLUSIVE)
+		return USE_WRITE;
+	if (req->op != VOL_READ)
+		return USE_LOOK;
+	h = req->handle ? handle_find(f->v, req->handle) : NULL;
+	return req->flags & VOL_F_BY_WRITER || (h && !h->read_only) ? USE_READ : USE_LOOK;
+}
+
+enum file_use uses_waiting(struct file *f)
+{
+	enum file_use use = uses_known(f->v) && !file_takes_over(f) ? USE_LOOK : USE_WRITE;
+
+	for (struct vol_req *req = f->waiting; req && f->have_attr && use != USE_WRITE; req = rs(req)->next)
+		use = MIN(use, use_of(f, req));
+	return use;
+}
+
+void uses_granted(struct file *f, enum lease_mode mode, bool watched)
+{
+	f->announced = watched && uses_known(f->v) ? USE_LOOK : USE_READ;
+	if (mode == LEASE_EXCLUSIVE)
+		f->announced = MIN(f->announced, f->asked_use);
+	f->announced_era++;
+}
+
+void uses_forget(struct file *f)
+{
+	if (!uses_known(f->v))
+		return;
+	f->announced = USE_LOOK;
+	f->announced_era++;
+}
+
+static void on_announced(struct file *f, struct vol_req *req, const struct msg *m, uint64_t seq UNUSED)
+{
+	const enum status status = m ? (enum status)m->r_status.status : STATUS_NO_SESSION;
+
+	f->announcing = false;
+	if (!req)
+		return;
+	/* Nobody returns to a file that is gone. */
+	if ((status == STATUS_OK || status == STATUS_STALE) && rs(req)->n == f->announced_era)
+		f->announced = MIN(f->announced, use_of(f, req));
+	rs(req)->n = 0;
+	file_requeue(f, req);
+}
+
+bool uses_admit(struct file *f, struct vol_req *req, bool *taken)
+{
+	struct msg m = {.type = MSG_TYPE_op_use};
+
+	*taken = false;
+	if (f->announced == USE_WRITE || use_of(f, req) >= f->announced)
+		return true;
+	if (f->announcing)
+		return false;
+	f->announcing = *taken = true;
+	m.op_use.ino = f->ino;
+	m.op_use.use = (uint8_t)use_of(f, req);
+	rs(req)->n = f->announced_era;
+	req_call(f, req, &m, on_announced);
+	return false;
+}
