@@ -106,7 +106,7 @@ static void answer(const char *path, struct asked *q)
 		q->rc = fd;
 		return;
 	}
-	if (q->what == ASK_LAST)
+	if (q->what == ASK_LAST || q->what == ASK_LOCK)
 		wait_for_lock(fd);
 	q->rc = q->what == ASK_SIZE || q->what == ASK_LAST ? get_size(fd, AT_STATX_FORCE_SYNC, &q->size) : 0;
 	if (q->what == ASK_NAME)

@@ -17,6 +17,7 @@
 enum ask {
 	ASK_SIZE, /* makes the kernel ask the server for the size */
 	ASK_LAST, /* the same, after waiting for all changes of the file that are under way */
+	ASK_LOCK, /* only waits for these changes */
 	ASK_LOOK, /* only reads the size that the kernel has */
 	ASK_NAME, /* makes the kernel look up the inode's name again, and drop it if it is gone */
 	ASK_FORGET, /* makes it forget all inodes that nobody uses; ino is 0, size the mount's device */

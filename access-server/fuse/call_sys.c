@@ -79,6 +79,7 @@ void call_reply(struct call *c)
 static void on_done(struct vol_req *req)
 {
 	struct call *c = container_of(req, struct call, req);
+	bool held;
 
 	if (size_holds(c) || look_is_late(c))
 		return;
@@ -88,7 +89,8 @@ static void on_done(struct vol_req *req)
 	if (req->stripped)
 		drop_attributes(c->fs, req->ino); /* after a write the kernel would go on with the old mode */
 	taking_limits(c);
-	if (pages_hold(c))
+	held = tails_hold(c);
+	if (pages_hold(c) || held)
 		return;
 	c->reply(c);
 	if (c->deferred)
@@ -124,6 +126,7 @@ static void deliver_call(struct letter *letter)
 	size_changer(c);
 	look_begins(c);
 	pages_begin(c);
+	tails_begin(c);
 	if (call_is_writeback(c))
 		writeback_begin(c);
 	append_undo(c);

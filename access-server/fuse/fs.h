@@ -21,6 +21,7 @@ enum fs_bug {
 	FS_BUG_PIECES = 32,    /* the pieces of one append are written in the order of their arrival */
 	FS_BUG_EARLY = 128,    /* reads past the cache see such a write before the old pages are gone */
 	FS_BUG_UNDO = 64,      /* undoing a failed write removes what others appended, too */
+	FS_BUG_TAILS = 1024,   /* the kernel's zeros behind its size replace what another site wrote there */
 	FS_REST_EARLY = 256,   /* no bug, but rare: inodes rest as soon as they can (known_sys.c) */
 	FS_FORGET_EARLY = 512, /* the same: the kernel may know a few thousand only (forget_sys.c) */
 };

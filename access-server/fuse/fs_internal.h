@@ -57,7 +57,7 @@ struct call {
 	struct call **among;         /* the list of its struct known that it is in, by */
 	struct call *io_prev, *io_next;
 	struct overtaking *overtaken; /* WRITE: reads that overtook it */
-	struct invalidation *leaving; /* places_sys.c: the answer waits for this invalidation */
+	struct invalidation *leaving; /* the answer waits for this invalidation (places_watch()), */
 	nsec_t leave_until;          /* ... but not longer than that */
 	void (*reply)(struct call *c);
 	struct fuse_file_info fi;
@@ -101,6 +101,13 @@ struct known {
 	pid_t changer;
 	pid_t reader;                /* looks_sys.c: asked for attributes last, to read */
 	struct newest newest;
+	struct tails {               /* tails_sys.c */
+		struct tail *list;
+		uint64_t shown;      /* the size that programs here know of, */
+		uint64_t shown_at;   /* ... since so many calls had arrived */
+		uint64_t settling;   /* the next one, when callers have returned; 0: there is none */
+		uint32_t settles;    /* counts these */
+	} tails;
 	struct next_read next_read;
 	struct call *reading, *writing; /* pages_sys.c: calls through the page cache */
 	struct call *cutting;        /* calls that change the size */
@@ -143,6 +150,7 @@ struct invalidation {
 	struct invalidator *by;
 	struct slice stored;         /* FS_BUG_STORE: data to store in the cache */
 	nsec_t since;
+	uint64_t calls;              /* how many had arrived by then */
 	bool posted;                 /* counted in fs.dropping */
 	bool forget;                 /* entry: forget the name; otherwise the kernel only looks it up again */
 	bool keep;                   /* entry: if the kernel cannot look it up again, leave it */
@@ -206,6 +214,7 @@ struct fs {
 	struct fuse_session *session;
 	uint64_t kernel_flags;       /* what the kernel offered in FUSE_INIT */
 	struct kernel_names kernel_names;
+	uint64_t page_bytes;         /* of this machine */
 	char path[4096];
 	struct mount_id connection;
 	int abort_file;              /* of the connection; negative: there is none */
@@ -381,6 +390,23 @@ void size_written(struct call *c, uint64_t end);
 void size_pages_dropped(struct fs *fs, uint64_t ino); /* known.leftovers is 0 again */
 /* An asker need not wait for the lock of the inode, but does. */
 void size_unlocked(struct fs *fs, uint64_t ino);
+/* Has an asker take the inode's lock; tails_locked() follows, with `number`. False: there is no asker. */
+bool size_ask_lock(struct fs *fs, uint64_t ino, uint32_t number);
+
+/* tails_sys.c, on the loop. */
+void tails_begin(struct call *c);                /* it arrived */
+bool tails_hold(struct call *c);                 /* it is done; true: it will be answered later */
+void tails_read(struct call *c, struct known *k); /* a READ through the cache was answered */
+bool tails_below(const struct known *k, uint64_t size);
+/* The answer to `c` has attributes, sets the size, or makes the file at least that long. */
+void tails_size_told(struct call *c, struct known *k, uint64_t size);
+void tails_size_set(struct call *c, struct known *k, uint64_t size);
+void tails_size_written(struct call *c, struct known *k, uint64_t end);
+/* The kernel has this size, and answers are about to show it. They wait for known.leftovers. */
+void tails_size_seen(struct fs *fs, struct known *k, uint64_t size);
+void tails_locked(struct fs *fs, uint64_t ino, uint32_t number);
+void tails_dropped(struct known *k, const struct invalidation *in);
+void tails_free(struct known *k);
 
 /* looks_sys.c, on the loop. */
 void look_begins(struct call *c);                /* it arrived */
@@ -425,6 +451,8 @@ nsec_t appends_watch(struct fs *fs, nsec_t now);
 void drop_pages(struct fs *fs, uint64_t ino, uint64_t off, uint64_t len, struct call *then);
 /* The same for pages of a READ that overtook the write `then`. */
 void drop_overtaken(struct fs *fs, uint64_t ino, uint64_t off, uint64_t len, struct call *then);
+/* The same for the page with the byte at `off`. `then` waits no longer than `limit`, unless that is 0. */
+void drop_tail(struct fs *fs, uint64_t ino, uint64_t off, struct call *then, nsec_t limit);
 void drop_leftover(struct fs *fs, uint64_t ino, uint64_t off, uint64_t len);
 /* Takes ownership of `list`. Calls recall_others_dropped() afterwards. */
 void drop_ranges(struct fs *fs, uint64_t ino, struct pages *list, unsigned n, uint64_t recall);

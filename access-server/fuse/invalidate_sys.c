@@ -52,9 +52,10 @@ static void deliver_done(struct letter *letter)
 	else if (!in->entry)
 		pages_dropped(in->fs, in);
 	if (in->then) {
-		if (in->then->leaving)
+		if (in->then->leaving == in) {
 			in->fs->leaving--;
-		in->then->leaving = NULL;
+			in->then->leaving = NULL;
+		}
 		if (--in->then->drops == 0)
 			call_reply(in->then);
 	} else if (in->cookie) {
@@ -173,6 +174,7 @@ static struct invalidator *least_busy(struct fs *fs, unsigned kind)
 static void give(struct fs *fs, unsigned kind, struct invalidation *in)
 {
 	in->since = clock_boottime();
+	in->calls = fs->stats.calls;
 	if (fs->mounted && !fs->stop_done) {
 		in->posted = kind != INVALIDATE_NAMES;
 		fs->dropping += in->posted;
@@ -188,7 +190,8 @@ static void give(struct fs *fs, unsigned kind, struct invalidation *in)
 	mailbox_post(&fs->mailbox, &in->letter, deliver_done);
 }
 
-static void drop_then(struct fs *fs, unsigned kind, uint64_t ino, uint64_t off, uint64_t len, struct call *then)
+static struct invalidation *drop_then(struct fs *fs, unsigned kind, uint64_t ino, uint64_t off, uint64_t len,
+                                      struct call *then)
 {
 	struct invalidation *in = mem_new(sizeof(*in));
 
@@ -198,6 +201,7 @@ static void drop_then(struct fs *fs, unsigned kind, uint64_t ino, uint64_t off, 
 	}
 	*in = (struct invalidation){.fs = fs, .then = then, .ino = ino, .off = off, .len = len};
 	give(fs, kind, in);
+	return in;
 }
 
 void drop_pages(struct fs *fs, uint64_t ino, uint64_t off, uint64_t len, struct call *then)
@@ -208,6 +212,17 @@ void drop_pages(struct fs *fs, uint64_t ino, uint64_t off, uint64_t len, struct 
 void drop_overtaken(struct fs *fs, uint64_t ino, uint64_t off, uint64_t len, struct call *then)
 {
 	drop_then(fs, INVALIDATE_OVERTAKEN, ino, off, len, then);
+}
+
+void drop_tail(struct fs *fs, uint64_t ino, uint64_t off, struct call *then, nsec_t limit)
+{
+	struct invalidation *in = drop_then(fs, then->cached ? INVALIDATE_OVERTAKEN : INVALIDATE_OWN, ino, off, 1, then);
+
+	if (!limit)
+		return;
+	then->leaving = in;
+	then->leave_until = in->since + limit;
+	fs->leaving++;
 }
 
 void drop_leftover(struct fs *fs, uint64_t ino, uint64_t off, uint64_t len)

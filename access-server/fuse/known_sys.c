@@ -36,6 +36,7 @@ static void free_known(struct fs *fs, struct known *k)
 	HASH_DEL(fs->known, k);
 	DL_DELETE(fs->awake, k);
 	pages_forget(k);
+	tails_free(k);
 	names_free(k);
 	mem_free(k->name);
 	mem_free(k);
@@ -121,7 +122,7 @@ static bool is_quiet(const struct fs *fs, const struct known *k)
 {
 	if (k->reading || k->writing || k->cutting || k->changing || k->appends || k->appending || k->changers)
 		return false;
-	if (k->recall || k->emptying || k->leftovers || k->deleted || k->lookups > UINT32_MAX)
+	if (k->recall || k->emptying || k->leftovers || k->tails.list || k->deleted || k->lookups > UINT32_MAX)
 		return false;
 	/* An older answer could still come, and must not replace what the kernel was told since. */
 	return !fs->calls || fs->calls->number > k->newest.told;

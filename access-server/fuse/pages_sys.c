@@ -181,6 +181,8 @@ void pages_answered(struct call *c)
 	struct known *k = c->cached ? known_find(c->fs, c->req.ino) : NULL;
 
 	end(c);
+	if (k && c->req.op == VOL_READ)
+		tails_read(c, k);
 	if (!k || c->req.rc)
 		return;
 	k->cached_at = clock_boottime();
@@ -203,6 +205,7 @@ void pages_dropped(struct fs *fs, struct invalidation *in)
 	recall_ends(fs, k, in);
 	if (!k)
 		return;
+	tails_dropped(k, in);
 	if (in->off == 0 && in->len == 0) {
 		k->emptying = false;
 		if (!k->reading && !k->writing && k->cached_at < in->since)

@@ -97,8 +97,8 @@ nsec_t places_watch(struct fs *fs, nsec_t now)
 		c->leaving->then = NULL;
 		c->leaving = NULL;
 		fs->leaving--;
-		c->reply(c);
-		call_finish(c);
+		if (--c->drops == 0)
+			call_reply(c);
 	}
 	return due;
 }

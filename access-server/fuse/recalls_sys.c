@@ -110,9 +110,9 @@ static void drop_others(struct fs *fs, struct known *k, unsigned n)
 	list_locked(k, list);
 	qsort(list, n, sizeof(*list), by_place);
 	for (unsigned i = 0; i < n; i++) {
-		uint64_t end = MAX(from, ALIGN_UP(list[i].end, PAGE_BYTES));
+		uint64_t end = MAX(from, ALIGN_UP(list[i].end, fs->page_bytes));
 
-		list[i] = (struct pages){from, ALIGN_DOWN(list[i].from, PAGE_BYTES)};
+		list[i] = (struct pages){from, ALIGN_DOWN(list[i].from, fs->page_bytes)};
 		from = end;
 	}
 	list[n] = (struct pages){from, UINT64_MAX};

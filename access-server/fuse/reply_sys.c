@@ -162,8 +162,9 @@ void reply_create(struct call *c)
 	}
 }
 
-static void set_size(struct known *k, uint64_t size)
+static void set_size(struct call *c, struct known *k, uint64_t size)
 {
+	tails_size_set(c, k, size);
 	kernel_size_set(&k->size, size);
 	k->append_next = 0;
 }
@@ -177,7 +178,7 @@ void reply_open(struct call *c)
 	fill_open(c);
 	k = c->req.flags & VOL_F_TRUNC ? known_find(c->fs, c->req.ino) : NULL;
 	if (k)
-		set_size(k, 0);
+		set_size(c, k, 0);
 	if (fuse_reply_open(c->fuse, &c->fi) == -ENOENT)
 		call_close_handle(c->fs, c->req.ino, c->req.out_handle);
 }
@@ -196,7 +197,7 @@ void reply_attr(struct call *c)
 	st = stat_of(a);
 	k = c->req.op == VOL_SETATTR ? known_find(c->fs, a->ino) : NULL;
 	if (k)
-		set_size(k, a->size);
+		set_size(c, k, a->size);
 	/* The kernel takes the size in an answer to SETATTR even if it has changed since. So it has to ask
 	 * again before it reads. */
 	valid = k && S_ISREG(a->mode) ? 0 : attr_seconds(c->fs, a->ino, c->req.attr_valid);

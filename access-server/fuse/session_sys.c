@@ -197,6 +197,7 @@ int fs_new(struct fs **out, uv_loop_t *loop, const struct fs_config *c, const st
 	fs->loop = loop;
 	fs->ops = ops;
 	fs->ctx = ctx;
+	fs->page_bytes = (uint64_t)sysconf(_SC_PAGESIZE);
 	if (!fs->config.threads)
 		fs->config.threads = 4;
 	fs->config.threads = MIN(fs->config.threads, FS_THREADS_MAX);

@@ -93,7 +93,7 @@ static void ask(struct fs *fs, struct question *q, bool look)
 
 static void step(struct fs *fs, struct question *q)
 {
-	const struct known *k = known_find(fs, q->ino);
+	struct known *k = known_find(fs, q->ino);
 	nsec_t now = clock_boottime();
 
 	if (!k || now >= q->since + WAIT_MAX) {
@@ -101,6 +101,8 @@ static void step(struct fs *fs, struct question *q)
 		return;
 	}
 	q->seen |= kernel_size_is(&k->size, q->attr.size);
+	if (q->seen)
+		tails_size_seen(fs, k, q->attr.size);
 	if (q->seen && !k->leftovers)
 		finish(fs, q);
 	else if (!q->seen && !q->asked && q->due == NSEC_NEVER)
@@ -140,6 +142,14 @@ void size_unlocked(struct fs *fs, uint64_t ino)
 		ask(fs, q, false);
 }
 
+bool size_ask_lock(struct fs *fs, uint64_t ino, uint32_t number)
+{
+	struct asked a = {.ino = ino, .what = ASK_LOCK, .callers = number};
+	int to = fs->sizes.askers.ask;
+
+	return to >= 0 && send(to, &a, sizeof(a), MSG_DONTWAIT | MSG_NOSIGNAL) == sizeof(a);
+}
+
 /* When a caller takes a new size, the kernel drops pages behind it, but perhaps much later than it set the
  * size. Until then others would see zeros. So lookups wait as well, and the kernel gets new sizes through
  * askers only. */
@@ -161,7 +171,7 @@ bool size_awaits(struct call *c, const struct msg_r_inode *a)
 		kernel_size_awake(&k->size, k->size.callers); /* this thread's own change is through */
 	if (!k || fs->sizes.askers.ask < 0 || FS_BUG(fs, FS_BUG_SIZES))
 		return false;
-	if (kernel_size_is(&k->size, a->size) && !k->leftovers)
+	if (kernel_size_is(&k->size, a->size) && !k->leftovers && !tails_below(k, a->size))
 		return false;
 	q = find(fs, a->ino);
 	if (!q) {
@@ -271,8 +281,10 @@ void size_told(struct call *c, struct msg_r_inode *a)
 
 	if (a->ino == ROOT)
 		fs->sizes.root = *a;
-	if (k && S_ISREG(a->mode))
+	if (k && S_ISREG(a->mode)) {
 		newest_tell(&k->newest, c->number, fs->stats.calls, a);
+		tails_size_told(c, k, a->size);
+	}
 	if (k)
 		kernel_size_told(&k->size, a->size);
 	if (q)
@@ -286,8 +298,10 @@ void size_written(struct call *c, uint64_t end)
 	struct question *q = c->fs->sizes.questions ? find(c->fs, r->ino) : NULL;
 	struct msg_r_inode attr;
 
-	if (k)
+	if (k) {
 		kernel_size_written(&k->size, end, c->grows);
+		tails_size_written(c, k, end);
+	}
 	if (q && vol_get_attr(c->fs->volume, r->ino, &attr))
 		renew(q, &attr);
 }
@@ -303,7 +317,9 @@ static void on_report(struct fs *fs, const struct asked *a)
 	fs->sizes.taking[a->by % ASKERS].ino = 0;
 	if (a->what == ASK_FORGET)
 		forget_remounted(fs, a->rc);
-	if (!q || a->what == ASK_NAME)
+	if (a->what == ASK_LOCK)
+		tails_locked(fs, a->ino, a->callers);
+	if (!q || a->what == ASK_NAME || a->what == ASK_LOCK)
 		return;
 	q->asked &= a->what == ASK_LOOK;
 	if (a->rc < 0) {

@@ -67,6 +67,7 @@ bool truncate_try(struct file *f, struct vol_req *req)
 	if (f->trim_from != UINT64_MAX || f->gate || f->recovery_waits || !block_known(f, BLOCK_ATTR))
 		return false;
 	f->front_caches |= front_remembers(req);
+	req->size_before = f->size;
 	if (undo_is_late(f, req)) {
 		setattr_after_truncate(f, req, 0);
 		return true;
@@ -110,6 +111,7 @@ static void grow(struct file *f, struct vol_req *req)
 {
 	uint64_t end = range_end(req);
 
+	req->size_before = f->size;
 	if (!(req->flags & VOL_F_KEEP_SIZE) && !(req->flags & VOL_F_PUNCH) && end > f->size) {
 		f->size = end;
 		attr_dirty(f, true);

@@ -204,6 +204,7 @@ struct vol_req {
 	                         /* by it, with its state in `attr`; 0: none that is known here */
 	uint64_t out_off;        /* WRITE: where the data went (VOL_F_APPEND); RENAME: the inode that it */
 	                         /* changed places with, 0: none */
+	uint64_t size_before;    /* FALLOCATE, and SETATTR or OPEN that set the size */
 	bool leaving;            /* READ, WRITE: the lease is being given up, or is gone: what the front */
 	                         /* end keeps of it may grow old unnoticed */
 	bool looked;             /* READ: another server holds the file, and may write it now */
