@@ -242,6 +242,9 @@ bool write_try(struct file *f, struct vol_req *req)
 	struct slice data;
 	int rc;
 
+	/* The kernel writes a page up to the size that it has, which another site may have cut since. */
+	if (req->flags & VOL_F_WRITEBACK)
+		req->data.len = (uint32_t)MIN(req->data.len, f->size - MIN(off, f->size));
 	if (off < FILE_BYTES_MAX && req->data.len > FILE_BYTES_MAX - off) /* writes as much as fits */
 		req->data.len = (uint32_t)(FILE_BYTES_MAX - off);
 	if (req->data.len == 0 || __builtin_add_overflow(off, req->data.len, &end) || end > FILE_BYTES_MAX) {

@@ -34,6 +34,23 @@ Test(volume_write, flush_waits_for_two_of_three)
 	cr_assert_eq(rc_of(sync), 0);
 }
 
+/* The kernel may still have the size from before another site's truncate. */
+Test(volume_write, a_writeback_does_not_make_the_file_longer)
+{
+	uint64_t h = opened();
+	struct vol_req *partly, *behind, *attr;
+
+	writes(h, 0, 100, 1, 0);
+	settle();
+	partly = writes(h, 0, 4096, 2, VOL_F_WRITEBACK);
+	behind = writes(h, 4096, 4096, 3, VOL_F_WRITEBACK);
+	attr = op(VOL_GETATTR, h);
+	settle();
+	cr_assert(rc_of(partly) == 0 && rc_of(behind) == 0 && rc_of(attr) == 0);
+	cr_assert_eq(partly->out_len, 100);
+	cr_assert_eq(attr->attr.size, 100);
+}
+
 /* The bits are taken away first, as they are when the lease comes, and once. */
 Test(volume_write, a_write_takes_rights_away_first)
 {
