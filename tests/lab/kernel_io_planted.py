@@ -34,6 +34,8 @@ FAULTS = {
     "undo": (64, 3, "ways=aio-direct+append,fail=50,writers=1000,span=65536,length=4096,kept=0,cut=0"),
     "early": (128, 1, "ways=cached+uring+direct+aio-direct-reader,span=16,length=64,kept=0,unit=8,writers=300,write=50,sync=0,"
                       "ask=0,reopen=0,fail=0,cut=0,punch=0,pause=0"),
+    "tails": (1024, 3, "ways=mapped,span=3072,length=64,kept=104,unit=8,writers=1000,write=0,cut=100,blind=600,sync=0,ask=20,"
+                       "reopen=0,punch=0,fail=0,lookers=0"),
 }
 
 

@@ -42,12 +42,31 @@ static const struct key {
     KEY("depth", depth, 1, HANDLE_DEPTH_MAX),
     KEY("lookers", lookers, 0, 0, 1),
     KEY("unasked", unasked, 0),
+    KEY("blind", chance[ACT_BLIND], 0),
 #undef KEY
 };
 
 static uint32_t *value(struct plan *p, const struct key *k)
 {
 	return (uint32_t *)(void *)((uint8_t *)p + k->at);
+}
+
+/* The file ends within the page that mappings store to, and its size changes all the time. Whoever asks for the size
+ * tells the kernel of its site, so in some rounds hardly anybody does. */
+static void draw_short_file(struct plan *p, struct random *r)
+{
+	p->span = random_chance(r, 500) ? 3 * KIB : 6 * KIB;
+	p->length = 64;
+	p->kept = 104;
+	p->unit = 8;
+	p->writers = 1000;
+	p->chance[ACT_REOPEN] = MIN(p->chance[ACT_REOPEN], 10);
+	p->chance[ACT_WRITE] = 200;
+	p->chance[ACT_CUT] = 100;
+	p->chance[ACT_BLIND] = 300;
+	p->ways = 1u << WAY_MAPPED;
+	if (random_chance(r, 500))
+		p->ways |= 1u << (random_chance(r, 500) ? WAY_CACHED : WAY_DIRECT);
 }
 
 void plan_draw(struct plan *p, uint64_t seed)
@@ -72,6 +91,8 @@ void plan_draw(struct plan *p, uint64_t seed)
 		if (p->unit % 8 == 0 || !way_appends(&ways[way]))
 			p->ways |= 1u << way;
 	}
+	if (seed % 5 == 0)
+		draw_short_file(p, &r);
 }
 
 static bool set_ways(struct plan *p, const char *list)

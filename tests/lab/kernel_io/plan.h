@@ -3,9 +3,9 @@
 
 #include "common/base/base.h"
 
-enum act { ACT_SYNC, ACT_ASK, ACT_REOPEN, ACT_WRITE, ACT_CUT, ACT_PUNCH, ACT_FAIL, ACTS };
+enum act { ACT_SYNC, ACT_ASK, ACT_REOPEN, ACT_WRITE, ACT_CUT, ACT_PUNCH, ACT_FAIL, ACT_BLIND, ACTS };
 
-#define PLAN_TEXT_MAX 300
+#define PLAN_TEXT_MAX 400
 
 /* Lengths in bytes, chances of 1000. */
 struct plan {

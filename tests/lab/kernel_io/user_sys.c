@@ -176,23 +176,31 @@ static void load(struct user *u, uint64_t off, uint64_t len)
 	keep(u, c, u->data);
 }
 
-static void store(struct user *u, uint64_t off, uint64_t len)
+/* The range is claimed. `between`, unless NULL, is called while the page is dirty. */
+static void store_claimed(struct user *u, uint64_t off, uint64_t len, void (*between)(struct user *u))
 {
 	struct io_call *c;
 	int rc;
 
-	off = ALIGN_DOWN(off, IO_WORD);
-	len = ALIGN_UP(len, IO_WORD);
-	if (off + len > u->plan->kept || !claim_range(u, off, len, true))
-		return;
 	c = begin(u, IO_STORE, off, len);
 	io_fill(u->data, off, len, id_of(u, c));
 	rc = handle_store(u->h, off, u->data, len);
+	if (between)
+		between(u);
 	if (rc == 0)
 		rc = handle_msync(u->h, off, len);
 	end(c, rc < 0 ? rc : (int64_t)len);
 	if (rc < 0)
 		trouble(u, "a store to the mapping", off, len, rc);
+}
+
+static void store(struct user *u, uint64_t off, uint64_t len)
+{
+	off = ALIGN_DOWN(off, IO_WORD);
+	len = ALIGN_UP(len, IO_WORD);
+	if (off + len > u->plan->kept || !claim_range(u, off, len, true))
+		return;
+	store_claimed(u, off, len, NULL);
 	release_range(u, off, len, true);
 }
 
@@ -280,7 +288,7 @@ static void append(struct user *u, uint64_t len)
 	}
 }
 
-static void cut(struct user *u)
+static void cut_claimed(struct user *u)
 {
 	uint64_t more = below(u, u->plan->span),
 		 to = u->plan->kept + ALIGN_DOWN(more, u->plan->unit);
@@ -291,6 +299,19 @@ static void cut(struct user *u)
 	if (rc < 0)
 		trouble(u, "ftruncate", to, 0, c->result);
 	u->size = to;
+}
+
+/* It may change the page at `kept`, to which mappings store unless the page begins there. */
+static void cut(struct user *u)
+{
+	const uint64_t kept = u->plan->kept;
+
+	if (kept % PAGE == 0) {
+		cut_claimed(u);
+	} else if (claim_range(u, kept, 1, false)) {
+		cut_claimed(u);
+		release_range(u, kept, 1, false);
+	}
 }
 
 static void punch(struct user *u, uint64_t off, uint64_t len)
@@ -317,6 +338,58 @@ static void sync_file(struct user *u)
 	end(c, rc < 0 ? -errno : 0);
 	if (rc < 0)
 		trouble(u, "fsync", 0, 0, c->result);
+}
+
+/* --- a mapping whose kernel may have an old size --- */
+
+/* One word behind `kept`, in the same page. For the checker, to allocate up to its end first is part of the write. */
+static void write_word(struct user *u, bool allocates)
+{
+	const uint64_t kept = ALIGN_UP(u->plan->kept, IO_WORD);
+	const uint64_t off = kept + IO_WORD * below(u, (ALIGN_UP(kept, PAGE) - kept) / IO_WORD);
+	struct io_call *c = begin(u, IO_WRITE, off, IO_WORD);
+	uint64_t word;
+	ssize_t n = allocates ? fallocate(handle_fd(u->h), 0, (off_t)off, IO_WORD) : 0;
+
+	io_fill(&word, off, IO_WORD, id_of(u, c));
+	if (n == 0)
+		n = pwrite(handle_fd(u->h), &word, IO_WORD, (off_t)off);
+	end(c, n < 0 ? -errno : n);
+	if (n != IO_WORD)
+		trouble(u, "a write", off, IO_WORD, c->result);
+	u->size = MAX(u->size, off + IO_WORD);
+}
+
+/* Each of these calls may give the kernel a new size. */
+static void change_size(struct user *u)
+{
+	const int fd = handle_fd(u->h);
+	const uint64_t how = below(u, 5);
+
+	if (how < 2)
+		write_word(u, how == 1);
+	else if (how == 2)
+		cut_claimed(u);
+	else if ((how == 3 ? fchmod(fd, 0644) : futimens(fd, NULL)) < 0)
+		trouble(u, "a change of attributes", 0, 0, -errno);
+}
+
+/* The page at `kept` is brought in by a fault, which asks for no size. Then comes a call that changes the size,
+ * before a store or between the store and its msync. */
+static void store_blindly(struct user *u)
+{
+	const uint64_t page = ALIGN_DOWN(u->plan->kept, PAGE), words = (u->plan->kept - page) / IO_WORD;
+	const bool before = below(u, 2);
+	uint64_t word;
+
+	if (u->way->engine != ENGINE_MAPPING || words == 0 || !claim_range(u, page, 1, true))
+		return;
+	if (handle_load(u->h, page, &word, IO_WORD) < 0)
+		trouble(u, "a load from the mapping", page, IO_WORD, -EFAULT);
+	if (before)
+		change_size(u);
+	store_claimed(u, page + IO_WORD * below(u, words), IO_WORD, before ? NULL : change_size);
+	release_range(u, page, 1, true);
 }
 
 /* --- choices --- */
@@ -403,6 +476,9 @@ static void step(struct user *u)
 	case ACT_FAIL:
 		if (u->way->flags & O_DIRECT && !(way_appends(u->way)))
 			write_some(u, FILE_BYTES_MAX, 512, 1);
+		break;
+	case ACT_BLIND:
+		store_blindly(u);
 		break;
 	case ACTS:
 		read_one(u, off, len);
