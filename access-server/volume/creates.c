@@ -106,6 +106,8 @@ struct made *creates_remember(struct volume *v, const struct new_file *f, struct
 	DL_APPEND(creates_of(v)->queue, m);
 	m->number = ++creates_of(v)->made;
 	m->since = v->now;
+	if (new_file_made(f) || (f->what != FILE_SET && f->what != FILE_HOMED))
+		d->changed = m->number;
 	concerns(v, m, d);
 	for (unsigned i = 0; also && i < MADE_DIRS - 1; i++)
 		concerns(v, m, also[i]);
@@ -148,8 +150,9 @@ bool creates_try(struct volume *v, struct vol_req *req)
 	    !may_make(v, req) || req->name.len == 0)
 		return false;
 	load_start(v, d);
-	if (!node_usable(v, n) || !file_attr_cached(dir) || dir->attr.state & INODE_DEFAULT_ACL ||
-	    !known_absent(v, d->ino, req->name) || !ids_left(v) || !answer(v, req, dir, &r))
+	if (!node_usable(v, n) || !file_attr_cached(dir) || !none_under_way(dir) ||
+	    dir->attr.state & INODE_DEFAULT_ACL || !known_absent(v, d->ino, req->name) || !ids_left(v) ||
+	    !answer(v, req, dir, &r))
 		return false;
 	creates_remember(v, &(struct new_file){
 		.ino = r.ino, .dir = d->ino, .now = r.ctime, .mode = r.mode, .uid = r.uid, .gid = r.gid,
@@ -183,6 +186,7 @@ static void change_lost(struct volume *v, uint64_t ino)
 	}
 	while ((req = req_pop(&f->flushing)))
 		vol_complete(v, req, -EIO);
+	file_put_if_unused(f);
 }
 
 /* Whether a new file was entered in time is for the catalog to tell (op_reclaim). */
@@ -192,6 +196,8 @@ static void unmake(struct volume *v, const struct made *m)
 
 	if (!new_file_made(&m->f) && m->f.what != FILE_HOMED)
 		change_lost(v, m->ino);
+	if (m->over)
+		change_lost(v, m->over);
 	if (!new_file_made(&m->f) && m->f.what == FILE_GONE)
 		creates_unremove(v, m->ino);
 	else if (!new_file_made(&m->f))

@@ -74,6 +74,7 @@ struct held_dir {
 	uint64_t load_next; /* cookie of the next names, if it is large */
 	unsigned files;   /* how many changes that concern it are not entered */
 	unsigned sending; /* ... and how many of those are in the message that is being encoded */
+	uint64_t changed; /* number of the last change of a name in it, and so of its size and times */
 	nsec_t used;
 	uint32_t asks_before;  /* what was asked about until then is asked about again */
 	uint64_t homing;       /* the last change of those that make files be alone here, until it is entered */
@@ -141,6 +142,13 @@ static inline bool creates_have_room(struct volume *v)
 static inline bool held_free_to_use(const struct held_dir *d)
 {
 	return d && d->state == DIR_HELD && !d->recalled && !d->wanted;
+}
+
+/* False while a SETATTR may be on its way to the catalog. Its answer would lack what is changed here meanwhile, and a
+ * queued change of attributes would undo it. */
+static inline bool none_under_way(const struct file *f)
+{
+	return f->active == 0;
 }
 
 /* creates.c */

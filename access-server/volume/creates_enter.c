@@ -18,6 +18,13 @@ struct made *creates_find(struct volume *v, uint64_t ino)
 	return m;
 }
 
+bool file_unentered(const struct file *f)
+{
+	const struct held_dir *d = f->have_attr && S_ISDIR(f->attr.mode) ? held_find(f->v, f->ino) : NULL;
+
+	return f->unentered || (d && d->changed > creates_of(f->v)->entered);
+}
+
 void creates_hurry(struct volume *v)
 {
 	creates_of(v)->due = true;
@@ -29,13 +36,19 @@ void creates_hurry(struct volume *v)
 
 static void dir_entered(struct volume *v, struct held_dir *d)
 {
-	struct file *f = --d->files == 0 ? file_find(v, d->ino) : NULL;
+	const bool last = d->changed == creates_of(v)->entered;
+	struct file *f = --d->files == 0 || last ? file_find(v, d->ino) : NULL;
 
 	alone_homed(v, d);
 	if (d->files == 0)
 		d->wanted = false;
-	if (f)
+	if (!f)
+		return;
+	if (last)
+		f->recall_seq = ++v->recall_seq; /* answers under way may have its old size and times */
+	if (d->files == 0)
 		flush_check(f);
+	file_put_if_unused(f);
 }
 
 /* Answers to questions that were asked before are old. `counted`: by creates_unentered(), as every change but

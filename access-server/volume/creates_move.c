@@ -28,8 +28,7 @@ static bool may_change(struct volume *v, struct held_dir *d)
 	if (!dir || !held_free_to_use(d) || creates_of(v)->all_wanted)
 		return false;
 	load_start(v, d);
-	return node_usable(v, n) && file_attr_cached(dir) &&
-	       creates_have_room(v);
+	return node_usable(v, n) && file_attr_cached(dir) && none_under_way(dir) && creates_have_room(v);
 }
 
 /* False: the request waits for the answer whether others know the file. */
@@ -152,6 +151,7 @@ static void rename_now(struct volume *v, struct vol_req *req, struct held_dir *d
 	                                                        .to_dir = to->ino, .to_name = req->new_name},
 	                                  d, also);
 
+	to->changed = m->number;
 	m->data_n = data_n;
 	m->data_epoch = f->epoch;
 	creates_unentered(m, f);

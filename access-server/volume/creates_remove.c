@@ -27,7 +27,7 @@ struct msg_r_inode remove_result(struct volume *v, const struct file *f)
 
 bool names_ours(struct volume *v, const struct file *f)
 {
-	return f && f->have_attr && f->meta && !S_ISDIR(f->attr.mode) && f->attr.nlink > 0 &&
+	return f && f->have_attr && f->meta && !S_ISDIR(f->attr.mode) && f->attr.nlink > 0 && none_under_way(f) &&
 	       (alone(f) || VOL_BUG(v, VOLUME_BUG_REMOVES_KNOWN));
 }
 
@@ -87,7 +87,7 @@ bool creates_remove(struct volume *v, struct vol_req *req)
 		req_push(&d->asking, req);
 		return true;
 	}
-	if (!creates_have_room(v) || !file_attr_cached(dir))
+	if (!creates_have_room(v) || !file_attr_cached(dir) || !none_under_way(dir))
 		return false;
 	remove_now(v, req, d, f);
 	return true;

@@ -16,7 +16,7 @@ static bool may_set(struct volume *v, const struct file *f, const struct held_di
 	                       SETATTR_KILL_CAPS | (S_ISREG(f->attr.mode) ? 0 : times);
 
 	return held_free_to_use(d) && !creates_of(v)->all_wanted && session_shared_valid(v->session) &&
-	       creates_have_room(v) && f->have_attr && f->meta &&
+	       creates_have_room(v) && f->have_attr && f->meta && none_under_way(f) &&
 	       f->attr.nlink > 0 && !(s->valid & ~known) &&
 	       !(f->attr.state & (INODE_ACL | INODE_DEFAULT_ACL | INODE_CAPS)) &&
 	       !((f->attr.mode | (s->valid & SETATTR_MODE ? s->mode : 0)) & RIGHTS);

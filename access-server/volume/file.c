@@ -110,7 +110,7 @@ bool file_idle(const struct file *f)
 /* True if nothing but the front ends' knowledge keeps it. */
 bool file_unused(const struct file *f)
 {
-	if (f->handles || !file_idle(f) || locks_held(f) || f->taken || f->unentered)
+	if (f->handles || !file_idle(f) || locks_held(f) || f->taken || file_unentered(f))
 		return false;
 	if (f->lease == LEASE_EXCLUSIVE || f->size_dirty || f->times_dirty)
 		return false; /* lease_bound() gives the lease back in time */
@@ -264,7 +264,7 @@ static struct file *take(struct volume *v, const struct msg_r_inode *r, bool lat
 	bool leases = session_shared_valid(v->session) || VOL_BUG(v, VOLUME_BUG_SERVES_LAPSED);
 
 	v->newest_ino = MAX(v->newest_ino, r->ino);
-	if (f->unentered && !change)
+	if (!change && file_unentered(f))
 		return f; /* the catalog does not know yet what is known here */
 	/* An older answer that was overtaken by a change or by the answer that granted the lease. What is
 	 * known here is newer, since nobody changes it without a recall. */

@@ -407,7 +407,7 @@ void lease_none(struct file *f)
 void file_fail(struct file *f)
 {
 	struct volume *v = f->v;
-	bool dropped = f->records > 0 || f->size_dirty;
+	bool dropped = f->records > 0 || f->size_dirty || f->in_doubt;
 	bool held = f->lease == LEASE_EXCLUSIVE || locks_held(f);
 	struct handle *h;
 	struct vol_req *req;

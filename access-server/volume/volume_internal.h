@@ -363,6 +363,8 @@ void names_recall_meta(struct volume *v, uint64_t ino, uint64_t id);
 void names_shared_void(struct volume *v); /* all metadata leases have expired: drops everything cached */
 void names_invalidated(struct volume *v, uint64_t cookie); /* for cookies with COOKIE_NAMES */
 void names_file_free(struct file *f);     /* the file is about to be freed */
+/* The catalog lacks a change of the inode or, if it is a directory, of names in it (creates_enter.c). */
+bool file_unentered(const struct file *f);
 void file_not_alone(struct file *f);      /* others may know it (creates_alone.c) */
 void vol_send_recall_ack(struct volume *v, uint64_t ino, unsigned what, unsigned to, uint64_t id);
 

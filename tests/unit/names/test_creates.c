@@ -98,6 +98,35 @@ Test(creates, a_chmod_with_setuid_waits_for_a_queued_chown)
 	cr_assert(!chmod.done && chmod.rc == 0);
 }
 
+/* NFS clients in two machines can do that, and a program whose predecessor was killed in its call. */
+Test(creates, a_chown_is_not_queued_while_a_chmod_is_under_way)
+{
+	struct vol_req chmod = {.op = VOL_SETATTR, .ino = FILE_INO, .valid = SETATTR_MODE, .mode = 04700};
+	struct vol_req chown = {.op = VOL_SETATTR, .ino = FILE_INO, .valid = SETATTR_GID, .gid = 50};
+
+	create_ahead();
+	answer_hold(MSG_TYPE_op_creates, 0);
+	submit(&chmod);
+	submit(&chown);
+	cr_assert_not(find_asked(MSG_TYPE_op_creates), "queued with the mode from before the chmod");
+	answer_inode(MSG_TYPE_op_setattr, STATUS_OK, FILE_INO, S_IFREG | 04700, true);
+	answer_inode(MSG_TYPE_op_setattr, STATUS_OK, FILE_INO, S_IFREG | 0700, true);
+	settle();
+	cr_assert(!chmod.done && !chown.done);
+}
+
+Test(creates, a_lookup_brings_no_directory_from_before_its_queued_changes)
+{
+	struct vol_req *found;
+
+	create_ahead();
+	found = lookup(2, "dir");
+	w.size = 4;
+	answer_inode(MSG_TYPE_q_lookup, STATUS_OK, DIR, S_IFDIR | 0755, true);
+	settle();
+	cr_assert_eq(found->attr.size, 5);
+}
+
 static void fsync_waits_for_the_second_message(void)
 {
 	struct vol_req sync = {.op = VOL_FSYNC, .ino = FILE_INO, .flags = VOL_F_SYNC};
