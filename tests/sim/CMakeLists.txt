@@ -1,7 +1,7 @@
 # The deterministic simulator. README.md tells how to use it.
 
 # Checkers: they know histories, never a core.
-dc_library(dc_sim_check check_register.c check_names.c check_listing.c check_prefix.c check_sizes.c history.c LIBS dc_base)
+dc_library(dc_sim_check check_register.c check_names.c check_listing.c check_prefix.c check_sizes.c check_tree.c history.c LIBS dc_base)
 
 dc_unit_test(sim_check_register check_register_test.c LIBS dc_sim_check)
 dc_unit_test(sim_check_prefix check_prefix_test.c LIBS dc_sim_check)
@@ -34,6 +34,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 	dc_executable(sim
 		world.c simnet.c hostile.c node.c node_hint.c node_core.c node_access.c cluster.c
 		client.c client_io.c client_kinds.c client_names.c client_lists.c client_nfs.c client_nfs3.c client_nfs4.c client_nfs4_answers.c content.c history_check.c
+		client_tree.c scenario_metadata.c
 		${CMAKE_SOURCE_DIR}/access-server/volume/rights.c
 		check_wire.c check_level.c check_health.c check_fence.c check_refused.c check_returns.c check_replicas.c check_space.c check_catalogs.c check_deleted.c
 		faults.c faults_disk.c faults_clients.c run.c stage.c scenario.c scenario_recovery.c scenario_sessions.c scenario_data.c
@@ -69,6 +70,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(nfs SECONDS 20 --nfs --seeds 1-80 --jobs 1)
 		sim_test(upgrade SECONDS 10 --upgrade --seeds 1-21 --jobs 1)
 		sim_test(lasting SECONDS 10 --lasting --seeds 1-8 --jobs 1)
+		sim_test(metadata SECONDS 3 --scenario metadata --seeds 3-30 --jobs 1)
 		sim_test(replays_exactly SECONDS 1 --seed 3 --twice)
 		sim_test(scenarios SECONDS 150 --scenarios --seeds 1-2 --jobs 1)
 		sim_test(kept_seeds SECONDS 10 --kept ${kept} --jobs 1)

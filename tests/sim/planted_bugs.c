@@ -150,6 +150,8 @@ const struct planted_bug planted_bugs[] = {
          BUG_HINT(HINT_BUG_LINKS_UNSEEN), BY_SCENARIO("p3-linked-less")},
         {"moved-unentered", "P1: an fsync does not wait until the catalog knows what was renamed",
          BUG_VOLUME(VOLUME_BUG_UNENTERED), BY_SCENARIO("p1-moved")},
+        {"create-counted", "P1: a chmod or fsync overtakes a queued change of a new file",
+         BUG_VOLUME(VOLUME_BUG_CREATE_COUNTED), BY_SCENARIO("metadata")},
         {"moved-empty", "P4: a new file replaces the old one before its data is safe",
          BUG_VOLUME(VOLUME_BUG_MOVED_EMPTY), BY_SCENARIO("p4-replaced")},
         {"listing-skips", "an entry at the end of a page is left out of a listing",

@@ -180,6 +180,8 @@ const struct scenario scenarios[] = {
          scenario_p3_linked},
         {"p3-mode", "... or what its mode is", shape_creates, scenario_p3_mode},
         {"p3-linked-less", "... or lost one of several", shape_creates, scenario_p3_linked_less},
+        {"metadata", "drawn metadata calls give what a local file system gives", shape_metadata,
+         scenario_metadata},
         {"b2", "a late copy does not go over a newer write", shape_three_sites, scenario_b2},
         {"b3-slow", "a holder with a slow link keeps its file while it flushes", shape_three_sites,
          scenario_b3_slow},

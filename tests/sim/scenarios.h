@@ -239,6 +239,8 @@ void scenario_p4_moved(struct cluster *c);
 void scenario_p4_replaced(struct cluster *c);
 void scenario_p3_linked(struct cluster *c);
 void scenario_p3_mode(struct cluster *c);
+void shape_metadata(struct shape *s);
+void scenario_metadata(struct cluster *c);
 void scenario_p3_linked_less(struct cluster *c);
 void scenario_a15(struct cluster *c);
 void scenario_p8_one(struct cluster *c);
