@@ -30,6 +30,8 @@ void creates_lost(struct volume *v);
 /* True if the catalog knows this inode as it is and, for a directory, all that was made and removed in it. If
  * not, that is hurried. */
 bool creates_entered(struct volume *v, uint64_t ino);
+/* True if an answer to a question from then may have the directory's size and times from before its changes here. */
+bool creates_entered_since(struct volume *v, uint64_t dir, uint64_t seq);
 /* For SYNC: returns how many changes were made so far. creates_done() is true once these are all entered. */
 uint64_t creates_made(struct volume *v);
 bool creates_done(struct volume *v, uint64_t made);
@@ -75,6 +77,7 @@ struct held_dir {
 	unsigned files;   /* how many changes that concern it are not entered */
 	unsigned sending; /* ... and how many of those are in the message that is being encoded */
 	uint64_t changed; /* number of the last change of a name in it, and so of its size and times */
+	uint64_t entered_seq; /* vol_recall_seq() when that was entered: earlier questions may get the old ones */
 	nsec_t used;
 	uint32_t asks_before;  /* what was asked about until then is asked about again */
 	uint64_t homing;       /* the last change of those that make files be alone here, until it is entered */

@@ -25,6 +25,13 @@ bool file_unentered(const struct file *f)
 	return f->unentered || (d && d->changed > creates_of(f->v)->entered);
 }
 
+bool creates_entered_since(struct volume *v, uint64_t dir, uint64_t seq)
+{
+	const struct held_dir *d = held_find(v, dir);
+
+	return d && d->entered_seq > seq;
+}
+
 void creates_hurry(struct volume *v)
 {
 	creates_of(v)->due = true;
@@ -36,18 +43,16 @@ void creates_hurry(struct volume *v)
 
 static void dir_entered(struct volume *v, struct held_dir *d)
 {
-	const bool last = d->changed == creates_of(v)->entered;
-	struct file *f = --d->files == 0 || last ? file_find(v, d->ino) : NULL;
+	struct file *f = --d->files == 0 ? file_find(v, d->ino) : NULL;
 
 	alone_homed(v, d);
 	if (d->files == 0)
 		d->wanted = false;
+	if (d->changed == creates_of(v)->entered)
+		d->entered_seq = ++v->recall_seq;
 	if (!f)
 		return;
-	if (last)
-		f->recall_seq = ++v->recall_seq; /* answers under way may have its old size and times */
-	if (d->files == 0)
-		flush_check(f);
+	flush_check(f);
 	file_put_if_unused(f);
 }
 

@@ -6,7 +6,7 @@
  *   a lease that is changing, or an error that nobody has been told of (but see rest.c);
  * - in PHASE_IDLE and PHASE_ASK requests run as far as file.lease allows, checked against the clock each
  *   time; in every other phase they wait, with the exceptions in file_admits(). */
-#include "access-server/volume/parts.h"
+#include "access-server/volume/creates.h"
 
 /* By then the catalog was told size and times; otherwise a record is written. */
 #define TOLD_WITHIN (4 * NSEC_SEC)
@@ -309,7 +309,7 @@ static struct file *take(struct volume *v, const struct msg_r_inode *r, bool lat
 
 struct file *file_take_inode(struct volume *v, const struct msg_r_inode *r, uint64_t seq)
 {
-	return take(v, r, vol_recalled_since(v, r->ino, seq), false);
+	return take(v, r, vol_recalled_since(v, r->ino, seq) || creates_entered_since(v, r->ino, seq), false);
 }
 
 struct file *file_take_change(struct volume *v, const struct msg_r_inode *r, uint64_t seq)
