@@ -230,6 +230,24 @@ static unsigned planted_bugs(void)
 #endif
 }
 
+/* Requests wait for as long as the site is cut off. With such a limit the kernel then ends the whole mount. */
+static void warn_of_request_timeout(const char *name)
+{
+	char path[64], text[16] = "";
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/sys/fs/fuse/%s", name);
+	f = fopen(path, "re");
+	if (!f)
+		return;
+	if (fgets(text, sizeof(text), f) && strtoul(text, NULL, 10) > 0)
+		log_warn("mount.timeout",
+		         "sysctl fs.fuse.%s is %lu: the kernel ends the mount when a request waits that many "
+		         "seconds, as in a partition; set it to 0 and restart this server",
+		         name, strtoul(text, NULL, 10));
+	fclose(f);
+}
+
 static int start_mount(struct access *a, char *why, size_t why_size)
 {
 	static const struct fs_ops ops = {.unmounted = on_unmounted};
@@ -241,6 +259,8 @@ static int start_mount(struct access *a, char *why, size_t why_size)
 	const char *what = "the event loop takes no more handles";
 	int rc = fs_new(&a->fs, &a->server.loop, &config, &ops, a);
 
+	warn_of_request_timeout("default_request_timeout");
+	warn_of_request_timeout("max_request_timeout");
 	if (rc == 0)
 		rc = fs_start(a->fs, a->volume, &what);
 	if (rc < 0)
