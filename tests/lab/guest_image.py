@@ -15,6 +15,7 @@ SECTOR = 512
 BOOT_AT, BOOT_MIB = 1 * MIB, 24
 DATA_AT = (1 + BOOT_MIB) * MIB
 MODULES = ["virtio_pci", "virtio_blk", "ext4", "crc32c_generic"]
+CLOUD_KERNEL = "linux-image-cloud-amd64"
 APPLETS = ["sh", "mount", "umount", "modprobe", "cat", "echo", "dd", "sync", "poweroff", "md5sum", "stty",
            "ls", "rm", "mv", "cut", "switch_root"]
 
@@ -35,19 +36,19 @@ done
 """
 
 
-def kernel_package():
-    """Name of the newest cloud kernel of this release, as its metapackage says it."""
-    for line in run(["apt-cache", "--no-all-versions", "show", "linux-image-cloud-amd64"]).splitlines():
+def kernel_package(meta):
+    """Name of the newest kernel of that metapackage."""
+    for line in run(["apt-cache", "--no-all-versions", "show", meta]).splitlines():
         if line.startswith("Depends: linux-image-"):
             return line.split()[1].rstrip(",")
-    raise Failure("apt knows no package linux-image-cloud-amd64; run apt-get update")
+    raise Failure(f"apt knows no package {meta}; run apt-get update")
 
 
-def download_kernel(directory):
+def download_kernel(directory, meta):
     """The lists of this machine may be older than what the mirror has: then they are read anew."""
     def download():
         run(["apt-get", "-qq", "-o", "APT::Sandbox::User=root", "-o", "Acquire::Retries=3", "download",
-             kernel_package()], cwd=directory)
+             kernel_package(meta)], cwd=directory)
     try:
         download()
     except Failure as e:
@@ -56,7 +57,7 @@ def download_kernel(directory):
         download()
 
 
-def fetch_kernel(directory):
+def fetch_kernel(directory, meta=CLOUD_KERNEL):
     """Downloads and unpacks (does not install) the kernel, once. The unpacked tree."""
     tree = os.path.join(directory, "kernel")
     if os.path.exists(tree):
@@ -64,7 +65,7 @@ def fetch_kernel(directory):
     os.makedirs(directory, exist_ok=True)
     for old in glob.glob(f"{directory}/*.deb"):
         os.unlink(old)
-    download_kernel(directory)
+    download_kernel(directory, meta)
     shutil.rmtree(tree + ".part", ignore_errors=True)
     run(["dpkg-deb", "-x", *glob.glob(f"{directory}/*.deb"), tree + ".part"])
     version = os.listdir(f"{tree}.part/lib/modules")[0]
@@ -90,7 +91,8 @@ def module_files(modules, wanted):
     return sorted({path for m in loadable(modules, wanted) for path in depends[m]})
 
 
-def make_initramfs(tree, scratch, init=INIT, wanted=MODULES):
+def make_initramfs(tree, scratch, init=INIT, wanted=MODULES, files=()):
+    """`files` of this machine get the same paths in it."""
     root = f"{scratch}/initramfs"
     version = os.listdir(f"{tree}/lib/modules")[0]
     modules = f"lib/modules/{version}"
@@ -102,6 +104,9 @@ def make_initramfs(tree, scratch, init=INIT, wanted=MODULES):
     run(["depmod", "-b", root, version])
     shutil.copy("/bin/busybox", f"{root}/bin/busybox")
     shutil.copy("/sbin/e2fsck.static", f"{root}/bin/e2fsck")
+    for path in files:
+        os.makedirs(root + os.path.dirname(path), exist_ok=True)
+        shutil.copy(path, root + path)
     for name in APPLETS:
         os.symlink("busybox", f"{root}/bin/{name}")
     with open(f"{root}/init", "w") as f:
