@@ -40,8 +40,9 @@ int main(int argc, char **argv)
 {
 	static struct access access;
 
-	/* Dirty pages of others are written through this process, so it must never wait for them when it needs
-	 * memory. Threads inherit this. Without CAP_SYS_RESOURCE it is refused, and the server runs all the same. */
+	/* Dirty pages of others are written through this process, so it must never wait for them when it
+	 * needs memory. Threads inherit this. Without CAP_SYS_RESOURCE it is refused, and the server runs all
+	 * the same. */
 	(void)prctl(PR_SET_IO_FLUSHER, 1, 0, 0, 0);
 	return server_main(&access.server, &ops, argc, argv);
 }

@@ -216,7 +216,8 @@ void drop_overtaken(struct fs *fs, uint64_t ino, uint64_t off, uint64_t len, str
 
 void drop_tail(struct fs *fs, uint64_t ino, uint64_t off, struct call *then, nsec_t limit)
 {
-	struct invalidation *in = drop_then(fs, then->cached ? INVALIDATE_OVERTAKEN : INVALIDATE_OWN, ino, off, 1, then);
+	const unsigned kind = then->cached ? INVALIDATE_OVERTAKEN : INVALIDATE_OWN;
+	struct invalidation *in = drop_then(fs, kind, ino, off, 1, then);
 
 	if (!limit)
 		return;

@@ -1,18 +1,20 @@
 /* Bytes in a cached page behind the size that the kernel has for the file.
  *
- * A page fault asks for no size. If another site has made the file longer, the READ of the last page brings bytes
- * that lie behind the end for this kernel: a *tail*. Newer kernels fill that part of the page with zeros when a
- * call here makes the file longer: a cached write behind the end before it is sent, fallocate(2) and every SETATTR
- * when the caller wakes up. A mapping would show these zeros, and write them back over the other site's data.
+ * A page fault asks for no size. If another site has made the file longer, the READ of the last page brings
+ * bytes that lie behind the end for this kernel: a *tail*. Newer kernels fill that part of the page with
+ * zeros when a call here makes the file longer: a cached write behind the end before it is sent, fallocate(2)
+ * and every SETATTR when the caller wakes up. A mapping would show these zeros, and write them back over the
+ * other site's data.
  *
  * So a tail is noted, with a copy of its bytes, until its page has been dropped:
  *
  * - In a writeback, zeros in the tail are replaced by the bytes that were read.
- * - No program may have a reason to store zeros there meanwhile. So the page is dropped before a call returns that
- *   shows a larger size (tails.shown is the one before). After a SETATTR the kernel does that by itself.
+ * - No program may have a reason to store zeros there meanwhile. So the page is dropped before a call returns
+ *   that shows a larger size (tails.shown is the one before). After a SETATTR the kernel does that by itself.
  *
- * A caller that has seen the old size can still zero a page that is read anew. So the new size counts as shown only
- * when all such callers have returned, which an asker finds out by taking the inode's lock (settle()). */
+ * A caller that has seen the old size can still zero a page that is read anew. So the new size counts as
+ * shown only when all such callers have returned, which an asker finds out by taking the inode's lock
+ * (settle()). */
 #include "access-server/fuse/fs_internal.h"
 
 #include "common/base/mem.h"
@@ -210,8 +212,10 @@ static void forget_bytes(struct known *k, uint64_t off, uint64_t end)
 void tails_begin(struct call *c)
 {
 	struct vol_req *r = &c->req;
-	const bool reads = r->op == VOL_READ && c->cached, empties = r->op == VOL_OPEN && r->flags & VOL_F_TRUNC;
-	struct known *k = reads || empties || c->changes || call_is_writeback(c) ? known_find(c->fs, r->ino) : NULL;
+	const bool reads = r->op == VOL_READ && c->cached;
+	const bool empties = r->op == VOL_OPEN && r->flags & VOL_F_TRUNC;
+	const bool concerns = reads || empties || c->changes || call_is_writeback(c);
+	struct known *k = concerns ? known_find(c->fs, r->ino) : NULL;
 	const struct tail *t;
 
 	if (!k || FS_BUG(c->fs, FS_BUG_TAILS))

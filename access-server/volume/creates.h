@@ -30,7 +30,8 @@ void creates_lost(struct volume *v);
 /* True if the catalog knows this inode as it is and, for a directory, all that was made and removed in it. If
  * not, that is hurried. */
 bool creates_entered(struct volume *v, uint64_t ino);
-/* True if an answer to a question from then may have the directory's size and times from before its changes here. */
+/* True if an answer to a question from then may have the directory's size and times from before its changes
+ * here. */
 bool creates_entered_since(struct volume *v, uint64_t dir, uint64_t seq);
 /* For SYNC: returns how many changes were made so far. creates_done() is true once these are all entered. */
 uint64_t creates_made(struct volume *v);
@@ -77,7 +78,7 @@ struct held_dir {
 	unsigned files;   /* how many changes that concern it are not entered */
 	unsigned sending; /* ... and how many of those are in the message that is being encoded */
 	uint64_t changed; /* number of the last change of a name in it, and so of its size and times */
-	uint64_t entered_seq; /* vol_recall_seq() when that was entered: earlier questions may get the old ones */
+	uint64_t entered_seq; /* vol_recall_seq() when that was entered */
 	nsec_t used;
 	uint32_t asks_before;  /* what was asked about until then is asked about again */
 	uint64_t homing;       /* the last change of those that make files be alone here, until it is entered */
@@ -147,8 +148,8 @@ static inline bool held_free_to_use(const struct held_dir *d)
 	return d && d->state == DIR_HELD && !d->recalled && !d->wanted;
 }
 
-/* False while a SETATTR may be on its way to the catalog. Its answer would lack what is changed here meanwhile, and a
- * queued change of attributes would undo it. */
+/* False while a SETATTR may be on its way to the catalog. Its answer would lack what is changed here
+ * meanwhile, and a queued change of attributes would undo it. */
 static inline bool none_under_way(const struct file *f)
 {
 	return f->active == 0;

@@ -27,8 +27,8 @@ struct msg_r_inode remove_result(struct volume *v, const struct file *f)
 
 bool names_ours(struct volume *v, const struct file *f)
 {
-	return f && f->have_attr && f->meta && !S_ISDIR(f->attr.mode) && f->attr.nlink > 0 && none_under_way(f) &&
-	       (alone(f) || VOL_BUG(v, VOLUME_BUG_REMOVES_KNOWN));
+	return f && f->have_attr && f->meta && !S_ISDIR(f->attr.mode) && f->attr.nlink > 0 &&
+	       none_under_way(f) && (alone(f) || VOL_BUG(v, VOLUME_BUG_REMOVES_KNOWN));
 }
 
 /* Nobody else knows a directory that is held, nor what is in it. */

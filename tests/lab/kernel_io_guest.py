@@ -27,7 +27,7 @@ ROUND_MS = 3000     # an emulated processor makes few calls in a second
 SLOW_SECONDS = 900  # for the start, and for the last round
 
 INIT = """#!/bin/sh
-busybox --install -s /bin
+/bin/busybox --install -s /bin
 mount -t proc proc /proc
 mount -t sysfs sys /sys
 mount -t devtmpfs dev /dev

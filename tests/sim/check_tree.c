@@ -107,7 +107,8 @@ static bool same_data(const struct tree_attr *a, const struct tree_attr *b)
 	return a->size == b->size && a->atime == b->atime && a->mtime == b->mtime;
 }
 
-/* Owner and mode, the number of names, and the data reach the disks by different ways. Of the data, parts may. */
+/* Owner and mode, the number of names, and the data reach the disks by different ways. Of the data, parts
+ * may. */
 bool tree_attr_may_be(const struct tree *t, unsigned inode, const struct tree_attr *a, bool data)
 {
 	const struct tree_attr *now = &t->now.attr[inode];
@@ -116,7 +117,8 @@ bool tree_attr_may_be(const struct tree *t, unsigned inode, const struct tree_at
 	for (unsigned i = t->attr_synced[inode]; i < t->calls; i++) {
 		const struct tree_attr *was = &t->past[i].attr[inode];
 
-		rights |= was->mode == a->mode && was->uid == a->uid && was->gid == a->gid && was->xattr == a->xattr;
+		rights |= was->mode == a->mode && was->uid == a->uid && was->gid == a->gid &&
+		          was->xattr == a->xattr;
 		links |= was->links == a->links;
 		data &= was->mode && same_data(was, now);
 	}

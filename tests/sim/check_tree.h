@@ -1,5 +1,5 @@
-/* A tree of names and attributes as a local file system would have it after each metadata call, and what of it has
- * to survive a crash. It knows calls and answers, never a core. */
+/* A tree of names and attributes as a local file system would have it after each metadata call, and what of
+ * it has to survive a crash. It knows calls and answers, never a core. */
 #pragma once
 
 #include "common/base/base.h"

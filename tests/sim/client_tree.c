@@ -37,7 +37,8 @@ static int ask(struct tree_user *u, struct vol_req req)
 	client_submit(u->cl, nothing);
 	node_after(u->cl->n);
 	if (stage_finish(u->cl, STAGE_OP_MAX) == -ETIMEDOUT)
-		world_fail(&u->c->w, "liveness: metadata call %u (op %d) does not end", u->tree.calls, (int)req.op);
+		world_fail(&u->c->w, "liveness: metadata call %u (op %d) does not end", u->tree.calls,
+		           (int)req.op);
 	return u->c->w.failed ? -ETIMEDOUT : u->cl->rc;
 }
 
@@ -46,8 +47,8 @@ static void expect(struct tree_user *u, struct vol_req req, int want)
 	const int rc = ask(u, req);
 
 	if (rc != want)
-		world_fail(&u->c->w, "P3: metadata call %u (op %d) gives %d, a local file system %d", u->tree.calls,
-		           (int)req.op, rc, want);
+		world_fail(&u->c->w, "P3: metadata call %u (op %d) gives %d, a local file system %d",
+		           u->tree.calls, (int)req.op, rc, want);
 }
 
 static struct vol_req named(const struct tree_user *u, enum vol_op op, struct tree_place p)
@@ -65,13 +66,15 @@ static uint64_t time_of(uint64_t ns)
 /* The attribute's value is its length. */
 static struct tree_attr told(const struct msg_r_inode *r, uint32_t xattr)
 {
-	return (struct tree_attr){.mode = r->mode, .uid = r->uid, .gid = r->gid, .links = r->nlink, .xattr = xattr,
-	                          .size = r->size, .atime = time_of(r->atime), .mtime = time_of(r->mtime)};
+	return (struct tree_attr){.mode = r->mode, .uid = r->uid, .gid = r->gid, .links = r->nlink,
+	                          .xattr = xattr, .size = r->size, .atime = time_of(r->atime),
+	                          .mtime = time_of(r->mtime)};
 }
 
 static void print_attr(char *out, size_t size, const struct tree_attr *a)
 {
-	snprintf(out, size, "mode %o, owner %u:%u, %u links, xattr %u, size %" PRIu64 ", times %" PRIu64 " %" PRIu64,
+	snprintf(out, size,
+	         "mode %o, owner %u:%u, %u links, xattr %u, size %" PRIu64 ", times %" PRIu64 " %" PRIu64,
 	         a->mode, a->uid, a->gid, a->links, a->xattr, a->size, a->atime, a->mtime);
 }
 
@@ -81,8 +84,8 @@ static void attr_differs(struct tree_user *u, const char *what, unsigned inode, 
 
 	print_attr(is, sizeof(is), got);
 	print_attr(should, sizeof(should), attr_of(u, inode));
-	world_fail(&u->c->w, "%s: after %u metadata calls, %u says of inode %" PRIu64 ": %s; the calls gave it %s", what,
-	           u->tree.calls, u->cl->n->id, u->ino[inode], is, should);
+	world_fail(&u->c->w, "%s: after %u metadata calls, %u says of inode %" PRIu64 ": %s; expected %s",
+	           what, u->tree.calls, u->cl->n->id, u->ino[inode], is, should);
 }
 
 static bool same_attr(const struct tree_attr *a, const struct tree_attr *b)
@@ -109,7 +112,7 @@ static void look_up(struct tree_user *u, struct tree_place p)
 		return;
 	expect(u, named(u, VOL_LOOKUP, p), inode ? 0 : -ENOENT);
 	if (inode && u->cl->req.attr.ino != u->ino[inode])
-		world_fail(&u->c->w, "P3: after %u metadata calls a name leads to inode %" PRIu64 ", not %" PRIu64,
+		world_fail(&u->c->w, "P3: after %u metadata calls a name leads to %" PRIu64 ", not %" PRIu64,
 		           u->tree.calls, u->cl->req.attr.ino, u->ino[inode]);
 }
 
@@ -183,7 +186,8 @@ static bool create(struct tree_user *u, uint32_t type)
 	u->told[u->last] = (uint8_t)(1u << u->cl->n->site);
 	check_answer(u, u->last);
 	if (type == S_IFREG)
-		expect(u, (struct vol_req){.op = VOL_CLOSE, .ino = u->ino[u->last], .handle = u->cl->req.out_handle}, 0);
+		expect(u, (struct vol_req){.op = VOL_CLOSE, .ino = u->ino[u->last],
+		                           .handle = u->cl->req.out_handle}, 0);
 	return true;
 }
 
@@ -344,7 +348,8 @@ static bool do_xattr(struct tree_user *u)
 	if (!S_ISREG(a->mode) && !S_ISDIR(a->mode))
 		return false;
 	expect(u, (struct vol_req){.op = value ? VOL_SETXATTR : VOL_REMOVEXATTR, .ino = u->ino[u->last],
-	                           .name = xattr_name, .value = {letters, value}}, value || a->xattr ? 0 : -ENODATA);
+	                           .name = xattr_name, .value = {letters, value}},
+	       value || a->xattr ? 0 : -ENODATA);
 	a->xattr = value;
 	return true;
 }
@@ -379,8 +384,8 @@ static bool do_pause(struct tree_user *u)
 /* As programs that unpack or copy: a new file, and at once a few changes of it. */
 static bool do_unpack(struct tree_user *u)
 {
-	static bool (*const changes[])(struct tree_user *u) = {do_chown, do_chown, do_chmod, do_chmod, do_utimes,
-	                                                       do_link, do_rename};
+	static bool (*const changes[])(struct tree_user *u) = {do_chown, do_chown, do_chmod, do_chmod,
+	                                                       do_utimes, do_link, do_rename};
 	const unsigned faithful = u->faithful;
 
 	if (!do_create(u))
@@ -463,15 +468,19 @@ static void compare_attr(struct tree_user *u, unsigned inode, enum tree_loss los
 
 static void compare(struct tree_user *u, unsigned inode, enum tree_loss loss)
 {
-	compare_attr(u, inode, loss);
-	for (struct tree_place p = {inode, 0}; S_ISDIR(attr_of(u, inode)->mode) && p.name < TREE_NAMES; p.name++) {
-		const int rc = ask(u, named(u, VOL_LOOKUP, p));
-		const unsigned found = rc == -ENOENT ? 0 : rc ? TREE_INODES : inode_numbered(u, u->cl->req.attr.ino);
+	const unsigned names = S_ISDIR(attr_of(u, inode)->mode) ? TREE_NAMES : 0;
 
-		if (loss == TREE_LOST_NOTHING ? found != tree_at(&u->tree, p) : !tree_entry_may_be(&u->tree, p, found))
-			world_fail(&u->c->w, "%s: %u finds inode %" PRIu64 " (rc %d) as %c in %" PRIu64 ", not %" PRIu64,
-			           loss ? "P1: older than its last fsync" : "P3", u->cl->n->id, u->cl->req.attr.ino, rc,
-			           letters[p.name], u->ino[inode], u->ino[tree_at(&u->tree, p)]);
+	compare_attr(u, inode, loss);
+	for (struct tree_place p = {inode, 0}; p.name < names; p.name++) {
+		const int rc = ask(u, named(u, VOL_LOOKUP, p));
+		const uint64_t ino = u->cl->req.attr.ino;
+		const unsigned found = rc == -ENOENT ? 0 : rc ? TREE_INODES : inode_numbered(u, ino);
+		const unsigned now = tree_at(&u->tree, p);
+
+		if (loss == TREE_LOST_NOTHING ? found != now : !tree_entry_may_be(&u->tree, p, found))
+			world_fail(&u->c->w, "%s: %u finds %" PRIu64 " (rc %d) as %" PRIu64 "/%c, not %" PRIu64,
+			           loss ? "P1: older than its last fsync" : "P3", u->cl->n->id, ino, rc,
+			           u->ino[inode], letters[p.name], u->ino[now]);
 		else if (found)
 			compare(u, found, loss);
 	}

@@ -1,5 +1,5 @@
-/* A program that makes drawn metadata calls below one directory, one after the other, and compares every answer with
- * the model of check_tree.h. Its random numbers are its own. */
+/* A program that makes drawn metadata calls below one directory, one after the other, and compares every
+ * answer with the model of check_tree.h. Its random numbers are its own. */
 #pragma once
 
 #include "tests/sim/check_tree.h"

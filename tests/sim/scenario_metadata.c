@@ -1,5 +1,6 @@
-/* Drawn sequences of metadata calls, most of which site 1 answers before the catalog knows of them. The result has to
- * be that of a local file system, and what was synced survives the loss of the server or of its session. */
+/* Drawn sequences of metadata calls, most of which site 1 answers before the catalog knows of them. The
+ * result has to be that of a local file system, and what was synced survives the loss of the server or of its
+ * session. */
 
 #include "common/base/mem.h"
 #include "tests/sim/client_tree.h"

@@ -51,8 +51,8 @@ static uint32_t *value(struct plan *p, const struct key *k)
 	return (uint32_t *)(void *)((uint8_t *)p + k->at);
 }
 
-/* The file ends within the page that mappings store to, and its size changes all the time. Whoever asks for the size
- * tells the kernel of its site, so in some rounds hardly anybody does. */
+/* The file ends within the page that mappings store to, and its size changes all the time. Whoever asks for
+ * the size tells the kernel of its site, so in some rounds hardly anybody does. */
 static void draw_short_file(struct plan *p, struct random *r)
 {
 	p->span = random_chance(r, 500) ? 3 * KIB : 6 * KIB;

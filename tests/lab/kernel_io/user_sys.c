@@ -342,7 +342,8 @@ static void sync_file(struct user *u)
 
 /* --- a mapping whose kernel may have an old size --- */
 
-/* One word behind `kept`, in the same page. For the checker, to allocate up to its end first is part of the write. */
+/* One word behind `kept`, in the same page. For the checker, to allocate up to its end first is part of the
+ * write. */
 static void write_word(struct user *u, bool allocates)
 {
 	const uint64_t kept = ALIGN_UP(u->plan->kept, IO_WORD);
