@@ -33,12 +33,15 @@ void ctl_add_bad_pages(struct ctl *c, json_t *status);
  * "unreached_hints" and "up_seconds"; and to the status "old_programs": ids of those whose program was
  * replaced meanwhile. */
 void ctl_add_releases(struct ctl *c, json_t *status);
+/* Adds "problems" if the leader is of 0.1.0 and has none, and corrects its "health". */
+void ctl_complete_problems(struct ctl *c, json_t *status);
 bool ctl_server_runs(const json_t *server);          /* by its entry in the status */
 const char *ctl_release_text(const json_t *server);  /* "0.2.0 (1a2b3c4)", until the next call */
 /* Shows who runs which release and what to do next; with c->finish raises the cluster's level. */
 enum ctl_exit ctl_upgrade(struct ctl *c);
 enum ctl_exit ctl_ok_to_stop(struct ctl *c, const char *id);
-/* Whether that entry of the status' servers may be stopped now. *why is a sentence; mem_free() it. */
+/* Whether that entry of the status' servers may be stopped now, by its "problems". *why is a sentence;
+ * mem_free() it. */
 bool ctl_may_stop(const json_t *status, const json_t *server, char **why);
 enum ctl_exit ctl_site_list(struct ctl *c);
 /* Adds a site of the configuration to a cluster that was formatted without it. */

@@ -13,35 +13,6 @@ static bool is_kind(const json_t *server, const char *kind)
 	return strcmp(ctl_text(server, "kind"), kind) == 0;
 }
 
-/* A leader of 0.1.0 has its problems only in the text of "health", each beginning with its server if it
- * has one. */
-static json_t *problems_from_text(const char *health)
-{
-	static const char head[] = "degraded: ";
-	json_t *list = json_array();
-	const char *p = strncmp(health, head, sizeof(head) - 1) == 0 ? health + sizeof(head) - 1 : NULL;
-
-	while (p) {
-		const char *end = strstr(p, "; "), *space = strchr(p, ' ');
-		const bool named = space && strncmp(space, " server ", 8) == 0;
-		const char *about = !named ? "data" : *p == 'h' ? "votes" : *p == 'a' ? "access" : "data";
-
-		json_array_append_new(list,
-		                      json_pack("{s:s%, s:s, s:I}", "text", p,
-		                                end ? (size_t)(end - p) : strlen(p), "about", about, "server",
-		                                (json_int_t)(named ? strtoul(space + 8, NULL, 10) : 0)));
-		p = end ? end + 2 : NULL;
-	}
-	return list;
-}
-
-static json_t *problems_of(const json_t *status)
-{
-	json_t *list = json_object_get(status, "problems");
-
-	return list ? json_incref(list) : problems_from_text(ctl_text(status, "health"));
-}
-
 /* The first problem of that kind with server `id`, or with anything else; NULL: there is none. */
 static const char *find(const json_t *problems, const char *about, uint64_t id, bool own)
 {
@@ -125,7 +96,7 @@ static bool core_may_stop(const json_t *status, const json_t *problems, const js
 
 bool ctl_may_stop(const json_t *status, const json_t *server, char **why)
 {
-	json_t *problems = problems_of(status);
+	const json_t *problems = json_object_get(status, "problems");
 	bool ok = true;
 
 	if (is_kind(server, "hint"))
@@ -135,7 +106,6 @@ bool ctl_may_stop(const json_t *status, const json_t *server, char **why)
 	else
 		*why = mem_printf("no other server depends on it, but programs on its mount lose their open "
 		                  "files, and its NFS clients wait: move virtual machines away first");
-	json_decref(problems);
 	return ok;
 }
 
@@ -181,6 +151,8 @@ enum ctl_exit ctl_ok_to_stop(struct ctl *c, const char *text)
 		return CTL_USAGE;
 	}
 	status = ctl_get_status(c);
+	if (status)
+		ctl_complete_problems(c, status);
 	server = status ? find_server(status, id) : NULL;
 	code = server ? answer(c, status, server) : CTL_FAILED;
 	json_decref(status);

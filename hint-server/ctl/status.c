@@ -291,10 +291,12 @@ enum ctl_exit ctl_status(struct ctl *c)
 {
 	json_t *status = ctl_get_status(c);
 	enum ctl_exit code = CTL_OK;
-	bool healthy = strcmp(ctl_text(status, "health"), "healthy") == 0;
+	bool healthy;
 
 	if (!status)
 		return CTL_FAILED;
+	ctl_complete_problems(c, status);
+	healthy = strcmp(ctl_text(status, "health"), "healthy") == 0;
 	ctl_add_bad_pages(c, status);
 	ctl_add_releases(c, status);
 	warn_of_unreached_hints(status);

@@ -86,6 +86,11 @@ static void judge(const json_t *status, struct plan *p)
 	} else if (p->action == ACTION_FINISH) {
 		p->safe = true;
 		p->why = mem_printf("every server runs the new release; afterwards none can go back");
+	} else if (unknown) {
+		p->safe = true;
+		p->why = mem_printf("the cluster has the newest level, but %s server %" PRIu64 " is away: it "
+		                    "is refused if it runs an older release (distcloud status)",
+		                    ctl_text(unknown, "kind"), ctl_number(unknown, "id"));
 	} else {
 		p->safe = true;
 		p->why = mem_printf("no server waits for a restart, and the cluster has the newest level");
@@ -244,6 +249,7 @@ enum ctl_exit ctl_upgrade(struct ctl *c)
 
 	if (!status)
 		return CTL_FAILED;
+	ctl_complete_problems(c, status);
 	ctl_add_releases(c, status);
 	plan = make_plan(status);
 	code = c->finish ? finish(c, status, &plan) : show(c, status, &plan);

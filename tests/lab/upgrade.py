@@ -179,6 +179,21 @@ def old_servers_are_refused(cluster, load):
     hint.start()
 
 
+def new_disk_is_not_safe(cluster, load):
+    """While the old release leads: from the moment that a core server runs with an empty disk, no other one may stop."""
+    replaced, other = cluster.of("core")[0], cluster.of("core")[-1]
+    replaced.stop()
+    shutil.rmtree(replaced.directory)
+    replaced.format()
+    before = len(log_of(replaced))
+    replaced.start()
+    wait_for(f"{replaced} to listen", lambda: " core.up: " in log_of(replaced)[before:], 60, 0.02)
+    said = cluster.distcloud("server", "ok-to-stop", str(other.id), well=(0, 1))
+    expect(said.startswith("no"), f"{other} may stop beside an empty disk: {said}")
+    cluster.wait_healthy()
+    load.goes_on()
+
+
 def start_old(cluster):
     for server in cluster.servers:
         install(server, "old")
@@ -195,6 +210,8 @@ def rolling(cluster):
     expect((first["level"], first["level_newest"], first["next"]) == (OLD_LEVEL, NEW_LEVEL, "restart"), str(first))
     expect("install the new package, then restart hint server" in cluster.distcloud("upgrade", well=(0, 1)),
            "upgrade does not ask for the package")
+    if RELEASE:
+        new_disk_is_not_safe(cluster, load)
     for server in cluster.servers:
         install(server, "new")
     order = [s.kind for s in follow(cluster, load)]
