@@ -83,6 +83,11 @@ static void say_replicas(const json_t *why, struct verdict *v)
 		reached_several |= reached && strcmp(site, reached) != 0;
 		reached = site;
 	}
+	if (json_is_true(json_object_get(why, "lost_two_disks"))) {
+		v->wrong++;
+		tell(v, "- two of its three disks are lost: distcloud file recover says what is left\n");
+		return;
+	}
 	if (json_is_true(json_object_get(why, "crowded"))) {
 		v->wrong++;
 		tell(v, "- it has two replicas in one site, although there are three sites: copy it, and "
@@ -273,7 +278,9 @@ static void add_problems(const json_t *status, json_t *why)
 	size_t i;
 
 	json_array_foreach(json_object_get(status, "problems"), i, p)
-		if (strcmp(ctl_text(p, "about"), "data") == 0 && is_involved(why, ctl_number(p, "server")))
+		if (strcmp(ctl_text(p, "about"), "data") == 0 &&
+		    (is_involved(why, ctl_number(p, "server")) ||
+		     (ctl_number(p, "peer") && is_involved(why, ctl_number(p, "peer")))))
 			json_array_append(list, p);
 	json_object_set_new(why, "problems", list);
 }

@@ -137,6 +137,7 @@ json_t *hint_why_json(struct hint *h, uint64_t ino)
 	admin_put(o, "ino", ino);
 	admin_put(o, "epoch", i.fields.epoch);
 	admin_put_bool(o, "unclean", i.unclean);
+	admin_put_bool(o, "lost_two_disks", hint_lost_two(h, &i));
 	if (i.fields.site0 != 0)
 		add_replicas(h, o, &i);
 	add_lease(h, o, &i);

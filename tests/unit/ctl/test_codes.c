@@ -72,6 +72,8 @@ Test(codes, why_tells_whether_something_is_wrong)
 	access_server = "{}";
 	leader = "{\"path\": \"/f\", \"ino\": 2, \"unclean\": true}";
 	ends_with(CTL_DEGRADED, ctl_why, false);
+	leader = "{\"path\": \"/f\", \"ino\": 2, \"lost_two_disks\": true}";
+	ends_with(CTL_DEGRADED, ctl_why, false);
 }
 
 Test(codes, file_recover_tells_whether_it_waits)
