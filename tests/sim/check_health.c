@@ -157,7 +157,8 @@ static const struct client *longest_waiting(const struct cluster *c)
 	for (unsigned i = 0; i < c->clients; i++) {
 		const struct client *cl = c->client[i];
 
-		if (!cl->dead && cl->busy && cl->req.op != VOL_SETLK && c->w.now >= cl->begun + WAIT_MAX)
+		if (!cl->dead && cl->busy && cl->req.op != VOL_SETLK &&
+		    c->w.now >= MAX(cl->begun, c->health.healed_at) + WAIT_MAX)
 			return cl;
 	}
 	return NULL;

@@ -15,6 +15,7 @@
 
 struct check_health {
 	nsec_t fault_at;             /* when the last fault began */
+	nsec_t healed_at;            /* a wait counts from then on: no culprit is left to name */
 	bool hit[NODES_MAX];         /* by any fault of this run */
 	nsec_t sampled_at;
 	struct health_sample {

@@ -277,6 +277,7 @@ static void lasting_run(struct cluster *c)
 	if (c->w.failed)
 		return;
 	faults_heal(&f);
+	c->health.healed_at = c->w.now;
 	lasting_watch(c, LASTING_FOR, NSEC_SEC); /* what a disk has swallowed comes out */
 	if (!c->w.failed && run_heal(c) && run_converge(c))
 		run_go_on(c);
