@@ -53,7 +53,8 @@ static void judge_voter(const struct hint *h, unsigned i, json_t *list)
 	uint64_t done, total;
 
 	if (!hint_is_there(h, i)) {
-		p.remedy = "start it, or mend the network to its site; if its disk is lost, replace it";
+		p.remedy = "start it and see its log, or mend the network to its site; if its disk is lost, "
+		           "replace it";
 		health_add(list, &p, "hint server %u is not heard", id);
 	} else if (hint_is_new(h, i)) {
 		p.remedy = "wait until it has the catalog";
