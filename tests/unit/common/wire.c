@@ -218,23 +218,31 @@ Test(rank, puts_closed_before_version)
 	cr_assert_eq(rank_cmp(later, (struct rank){2, {2, 1}}), 0);
 }
 
+/* The description of all messages, in pieces, each with the level that brought it. */
+static const struct piece {
+	const char *text;
+	bool begins; /* a message */
+	int level;
+} pieces[] = {
+#define X(kind, name, ...) {#kind " " #name ";", false, __VA_ARGS__ + 0},
+#define M(name, number, fields, ...) {#name "=" #number "{", true, __VA_ARGS__ + 0}, fields(X) {"}", false, 0},
+	MSG_LIST(M)
+#undef M
+#undef X
+};
+
 /* Names, numbers and kinds of all that a level has. */
 static uint64_t layout_hash(int level)
 {
 	static char text[32768];
+	bool known = false;
 	size_t len = 0;
 
-#define SAY(words, ...) \
-	if (level >= __VA_ARGS__ + 0) \
-		len += (size_t)snprintf(text + len, sizeof(text) - len, "%s", words);
-#define X(kind, name, ...) SAY(#kind " " #name ";", __VA_ARGS__)
-#define M(name, number, fields, ...) \
-	if (level >= __VA_ARGS__ + 0) { \
-		SAY(#name "=" #number "{") fields(X) SAY("}") \
+	for (const struct piece *p = pieces; p < pieces + ARRAY_LEN(pieces); p++) {
+		known = p->begins ? p->level <= level : known;
+		if (known && p->level <= level)
+			len += (size_t)snprintf(text + len, sizeof(text) - len, "%s", p->text);
 	}
-	MSG_LIST(M)
-#undef M
-#undef X
 	return hash64(text, len + 1);
 }
 
