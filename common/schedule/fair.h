@@ -1,0 +1,50 @@
+/* A queue that decides whose turn it is. Pure, and without a clock.
+ *
+ * Work belongs to a flow, usually a file, and has a priority and a size.
+ * - The items of one flow keep their order. A flow has the highest priority of its items, so whatever stands
+ *   before an urgent item inherits its priority.
+ * - Flows of one priority get equal numbers of bytes, and small items need not wait for many large ones.
+ * - While several priorities have work, each gets an eighth of what the next higher one gets. None starves.
+ *
+ * An item may be served in parts. The queue owns no item, and a zeroed struct fair_queue is an empty one. */
+#pragma once
+
+#include "common/base/types.h"
+#include "common/schedule/priority.h"
+
+struct fair_flow;
+
+struct fair_item {                 /* embedded by the owner; read-only outside fair.c */
+	struct fair_item *prev, *next; /* in its flow; `next` of the last one is NULL */
+	struct fair_flow *flow;        /* NULL: not queued */
+	uint64_t left;                 /* bytes not served yet */
+	enum priority priority;
+};
+
+struct fair_queue {                /* read-only outside fair.c */
+	struct fair_flow *flows;       /* by key */
+	struct fair_flow *turn[PRIORITIES];
+	uint64_t used[PRIORITIES];     /* bytes served, weighted */
+	uint64_t used_now;             /* that of the priority that was served last, before it was */
+	uint64_t bytes;                /* left in all items */
+};
+
+/* Appends the item to flow `key`. `bytes` is more than 0. */
+void fair_add(struct fair_queue *q, struct fair_item *item, uint64_t key, enum priority priority,
+              uint64_t bytes);
+/* The item whose turn it is; NULL: the queue is empty. It stays queued. */
+struct fair_item *fair_next(struct fair_queue *q);
+/* Charges the first item of a flow with so many bytes, `left` at most. It leaves the queue when none is left. */
+void fair_served(struct fair_queue *q, struct fair_item *item, uint64_t bytes);
+/* Takes any queued item out, free of charge. */
+void fair_remove(struct fair_queue *q, struct fair_item *item);
+/* Somebody waits for everything that the flow has queued now. */
+void fair_hurry(struct fair_queue *q, uint64_t key);
+
+struct fair_item *fair_first(const struct fair_queue *q, uint64_t key); /* NULL: the flow has none */
+uint64_t fair_flow_bytes(const struct fair_queue *q, uint64_t key);
+
+static inline bool fair_empty(const struct fair_queue *q)
+{
+	return q->bytes == 0;
+}
