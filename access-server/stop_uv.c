@@ -240,9 +240,10 @@ static void release_step(struct access *a, nsec_t now)
 		a->give_back_at = now + GIVE_BACK_EVERY;
 	}
 	vol_get_stats(a->volume, &stats);
-	if (stats.held < a->held && a->stop_by)
+	if ((stats.held < a->held || stats.acknowledged != a->acknowledged) && a->stop_by)
 		a->stop_by = MIN(now + RELEASE_WITHIN, a->stop_latest);
 	a->held = stats.held;
+	a->acknowledged = stats.acknowledged;
 	if (now < a->stop_by)
 		return;
 	vol_each_held(a->volume, add_held, &l);

@@ -4,7 +4,8 @@
 A kill would hardly show a flag that got lost between the kernel and the volume: the data is on its way within a
 millisecond anyway. So the servers of the other sites are stopped, and no such call may return until they go on.
 Then a server is told to end while one program stores to a mapping and another one keeps calling msync. It gives
-both files back, and another site reads what was stored.
+both files back, and another site reads what was stored. So it does of many mapped files that the server had only
+read: the kernel writes those late, and syncfs does not wait for it.
 
 usage: durable.py BINDIR DIRECTORY
 """
@@ -13,6 +14,7 @@ import contextlib
 import mmap
 import multiprocessing
 import os
+import pathlib
 import signal
 import sys
 import time
@@ -22,6 +24,7 @@ from cluster import Cluster, Failure, main_guard, wait_for
 PAGE = 4096
 WATCHED = 0.5       # seconds; a call that does not wait takes a millisecond
 SILENT = 2.0        # by then connections are broken, and with them promises of space: all writes wait
+MAPPED = 300        # files
 
 
 def page(byte):
@@ -136,6 +139,32 @@ def names(cluster, here):
     os.close(directory)
 
 
+def dirty_mappings(here, there):
+    """Files that another site wrote, so that they are dirtied under a shared lease."""
+    os.mkdir(f"{there}/mapped")
+    for i in range(MAPPED):
+        with open(f"{there}/mapped/{i}", "wb") as f:
+            f.write(b"o" * 4 * PAGE)
+    mappings = [mmap.mmap(os.open(f"{here}/mapped/{i}", os.O_RDWR), 0) for i in range(MAPPED)]
+    for mapped in mappings:
+        mapped[:] = mapped[:].replace(b"o", b"s")
+    return mappings
+
+
+def stop_with_mappings(cluster, here, there):
+    server, = cluster.of("access", cluster.sites[1])
+    stored = multiprocessing.Event()
+    call = Call(lambda: (dirty_mappings(here, there), stored.set(), signal.pause()))
+    call.go.set()
+    wait_for("stores to many mappings", stored.is_set, 120)
+    process = server.process
+    server.stop()
+    call.process.kill()
+    lost = sum(pathlib.Path(f"{there}/mapped/{i}").read_bytes() != b"s" * 4 * PAGE for i in range(MAPPED))
+    if lost or process.returncode != 0:
+        raise Failure(f"{server} ended with {process.returncode}, and has dropped the stores to {lost} mapped files")
+
+
 def stop_with_stores(cluster, here, there):
     server, = cluster.of("access", cluster.sites[0])
 
@@ -179,6 +208,7 @@ def test(cluster):
     data(cluster, here, there)
     names(cluster, here)
     stop_with_stores(cluster, here, there)
+    stop_with_mappings(cluster, there, cluster.mount(cluster.sites[2]))
 
 
 if __name__ == "__main__":
