@@ -1,6 +1,8 @@
 /* distcloud-core: command line and start. */
 #include "core-server/core.h"
 
+#include <sys/prctl.h>
+
 static const char usage[] =
 	"usage: distcloud-core [--config FILE] [--name NAME] [--format]\n"
 	"\n"
@@ -40,5 +42,8 @@ int main(int argc, char **argv)
 {
 	static struct core core;
 
+	/* The writeback of mounts on this machine waits for this process, which must therefore not wait for it
+	 * when it needs memory. Threads inherit this. Without CAP_SYS_RESOURCE it is refused. */
+	(void)prctl(PR_SET_IO_FLUSHER, 1, 0, 0, 0);
 	return server_main(&core.server, &ops, argc, argv);
 }

@@ -5,11 +5,25 @@ warns of anything.
 usage: start.py BINDIR DIRECTORY
 """
 
+import ctypes
 import os
 import re
 import sys
 
 from cluster import Cluster, Failure, main_guard
+
+PF_MEMALLOC_NOIO = 0x80000
+PR_GET_IO_FLUSHER = 58
+
+
+def check_io_flushers(cluster):
+    """Servers that the writeback of a mount waits for tell the kernel so, where root is allowed to."""
+    if ctypes.CDLL(None).prctl(PR_GET_IO_FLUSHER, *[ctypes.c_ulong(0)] * 4) < 0:
+        return
+    for s in cluster.of("access") + cluster.of("core"):
+        with open(f"/proc/{s.pid()}/stat") as f:
+            if not int(f.read().rpartition(") ")[2].split()[6]) & PF_MEMALLOC_NOIO:
+                raise Failure(f"{s} is no I/O flusher")
 
 
 def test(cluster):
@@ -25,6 +39,7 @@ def test(cluster):
                 if f.read() != data:
                     raise Failure(f"{site} reads other bytes than {writer} wrote")
     cluster.wait_healthy()
+    check_io_flushers(cluster)
     killed = cluster.stop()
     if killed:
         raise Failure(f"did not end within 20 s: {', '.join(map(str, killed))}")
