@@ -2,8 +2,8 @@
  * heartbeat is answered after a round in which a majority confirmed the term, so that a leader that was
  * replaced keeps nobody alive (trap A10).
  *
- *   live --(T without an answered heartbeat)--> lapsed --(somebody needs what it has)--> ending
- *     ^                                           |
+ *   live --(T without an answered heartbeat)--> lapsed --(somebody needs what it has,--> ending
+ *     ^                                           |       or a recall is overdue)
  *     +-------- a heartbeat revives it -----------+     ending: never answered again */
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
@@ -190,6 +190,18 @@ static void answer(struct hint *h, const struct beat *b, enum status status, str
 	relay_reply(h, &m, &to);
 }
 
+/* True if a recall is overdue: heartbeats get no answer then, and the session lapses (trap B3). A request that
+ * waits for the lease ends it. If there is none any more, the server would stay fenced with all its files for
+ * as long as it cannot give back this one. */
+static bool ignores_recall(struct hint *h, struct sess *s)
+{
+	if (!lease_overdue(h, s))
+		return false;
+	if (sess_lapsed(h, s))
+		sess_end(h, s);
+	return true;
+}
+
 /* The heartbeat's round is confirmed: answers it. False: the answer has to wait. */
 static bool judge(struct hint *h, const struct beat *b)
 {
@@ -212,7 +224,7 @@ static bool judge(struct hint *h, const struct beat *b)
 	s->heard_at = MAX(s->heard_at, b->arrived);
 	evidence_unreached(h, &s->unreached, b->hb.unreached);
 	s->clock_ahead = b->clock_ahead;
-	if (s->ending || lease_overdue(h, s))
+	if (s->ending || ignores_recall(h, s))
 		return true;
 	if (s->kind == SERVER_CORE && !shown_note(h, &c, b))
 		return false;

@@ -186,6 +186,8 @@ const struct scenario scenarios[] = {
         {"b3-slow", "a holder with a slow link keeps its file while it flushes", shape_three_sites,
          scenario_b3_slow},
         {"b3-stat", "who asks for a size does not wait for ever", shape_three_sites, scenario_b3_stat},
+        {"b3-unwanted", "nor does the holder, when nobody wants its file any more", shape_default_timers,
+         scenario_b3_unwanted},
         {"p3-regrant", "what is granted again is not taken back by the answer to an older recall",
          shape_three_sites, scenario_p3_regrant},
         {"p3-refused", "what was refused for want of room does not happen later", shape_names,

@@ -367,3 +367,29 @@ void scenario_b3_stat(struct cluster *c)
 		world_fail(&c->w, "B3: stat waits for ever for a holder that cannot flush");
 	stage_end(c);
 }
+
+/* The holder cannot flush, and the reader that it was recalled for dies. Its heartbeats are not answered any
+ * more, and no request is left that would end its session. All its other files would wait with this one. */
+void scenario_b3_unwanted(struct cluster *c)
+{
+	struct client *a, *b;
+
+	if (!stage_begin(c, 1, &a, 2, &b))
+		return;
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "first write");
+	for (unsigned site = 2; site <= 3; site++)
+		stage_cut(c, a->n->id, cluster_core_id(site, 0), true);
+	stage_expect(c, stage_write(a, 1, 1, 1, false) == 0, "second write");
+	stage_begin_read(b, 1, 0, 1);
+	stage_wait(c, 500 * NSEC_MSEC);
+	stage_crash(c, cluster_access_id(2), false);
+	c->shape.clients = c->shape.lists = 0; /* none come with the new process */
+	stage_restart(c, cluster_access_id(2));
+	stage_wait(c, 3 * c->shape.session_timeout);
+	if (!session_valid(a->n->session))
+		world_fail(&c->w, "B3: a holder stays fenced for a recall that nobody waits for");
+	for (unsigned site = 2; site <= 3; site++)
+		stage_cut(c, a->n->id, cluster_core_id(site, 0), false);
+	stage_expect(c, stage_write(a, 1, 2, 1, true) == 0, "it has kept the file");
+	stage_end(c);
+}

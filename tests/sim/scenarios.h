@@ -277,5 +277,6 @@ void scenario_p8(struct cluster *c);
 void scenario_b2(struct cluster *c);
 void scenario_b3_slow(struct cluster *c);
 void scenario_b3_stat(struct cluster *c);
+void scenario_b3_unwanted(struct cluster *c);
 void scenario_calm(struct cluster *c);
 void scenario_p6(struct cluster *c);
