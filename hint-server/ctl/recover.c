@@ -5,6 +5,7 @@
 #include "common/base/mem.h"
 
 #include <stdio.h>
+#include <string.h>
 
 static void say_replicas(const json_t *file)
 {
@@ -38,10 +39,26 @@ static void say_missing(const json_t *file)
 		       "back may be missing, where only the lost replicas had it\n");
 }
 
+/* False if the replicas that are whole and in reach may lack synced data. Only regular files have any. */
+static bool is_complete(const json_t *file)
+{
+	const json_t *replicas = json_object_get(file, "replicas");
+	unsigned whole = 0;
+	json_t *r;
+	size_t i;
+
+	json_array_foreach(replicas, i, r)
+		whole += strcmp(ctl_text(r, "state"), "whole") == 0;
+	if (whole == 1)
+		return !json_is_true(json_object_get(file, "unclean")) &&
+		       json_array_size(json_object_get(file, "older")) == 0;
+	return whole > 1 || !replicas;
+}
+
 static enum ctl_exit verdict(const json_t *file, bool accept)
 {
 	if (*ctl_text(file, "refused"))
-		return accept ? CTL_FAILED : CTL_OK;
+		return accept ? CTL_FAILED : is_complete(file) ? CTL_OK : CTL_DEGRADED;
 	return accept ? CTL_OK : CTL_DEGRADED;
 }
 

@@ -82,6 +82,10 @@ def lose(cluster):
         os.makedirs(core.base)
         core.format()
         core.start()
+    wait_for("no replica to be left", lambda: "nothing could be recovered" in cluster.distcloud(
+        "file", "recover", "/older", well=(0, 1)), 60, 0.5)
+    code, said, _ = recover(cluster, "/older")
+    expect("file recover fails while no replica is left", code == 1, said)
     third.start()
     return newer, third
 
