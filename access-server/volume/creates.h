@@ -24,6 +24,8 @@ void creates_listed(struct volume *v, uint64_t dir);
 void creates_note(struct volume *v, uint64_t dir);
 /* Another server looks at the directory, or wants to change it. */
 void creates_recalled(struct volume *v, uint64_t dir);
+/* A core server says that its disk is newer than this file's number. */
+void creates_note_blank(struct volume *v, uint64_t ino);
 /* The session has ended: what was not entered into the catalog is lost. */
 void creates_lost(struct volume *v);
 
@@ -114,6 +116,7 @@ struct creates {
 	struct peek *peeks;
 	bool ungated;             /* the session's gate is open for the present question */
 	struct ids ids, more;     /* `more` is used after `ids` */
+	uint64_t discarded;       /* the end of the last numbers that were thrown away */
 	nsec_t no_ids_until;      /* the catalog had none to give */
 	struct session_call call; /* op_creates */
 	bool in_call;

@@ -47,6 +47,21 @@ static void ids_take(struct volume *v, const struct msg_r_hold *r)
 	maps_want_newest(v, r->map);
 }
 
+/* A disk that was replaced since the numbers were given counts for no file that gets one of them (trap A8):
+ * each would need a repair. The catalog gives new ones when it hears that these are gone, see used(). */
+static void ids_discard(struct creates *c)
+{
+	c->ids.first = c->ids.end;
+	c->more.first = c->more.end;
+	c->discarded = MAX(c->ids.end, c->more.end);
+}
+
+void creates_note_blank(struct volume *v, uint64_t ino)
+{
+	if (ino >= creates_of(v)->discarded)
+		ids_discard(creates_of(v));
+}
+
 /* --- having the directory --- */
 
 static struct run *run_of(struct volume *v, uint64_t dir)
@@ -136,6 +151,8 @@ void hold_begin(struct volume *v, uint64_t dir)
 	if (v->now < run_of(v, dir)->rest_until || names_contended(v, dir, rest(v)) || held_find(v, dir) ||
 	    HASH_COUNT(creates_of(v)->dirs) >= HELD_DIRS_MAX)
 		return;
+	if (!creates_of(v)->dirs) /* they may be old, and new ones come with the directory */
+		ids_discard(creates_of(v));
 	held_new(v, dir, DIR_ASKED);
 	hold_ask(v, dir);
 }

@@ -10,6 +10,7 @@
  *
  * Only the holder of the exclusive lease does this, in its epoch, and it stops when it is recalled. */
 #include "access-server/volume/copy.h"
+#include "access-server/volume/creates.h"
 #include "access-server/volume/listing.h"
 
 #define COPIES_FILE 4
@@ -716,6 +717,7 @@ void repair_peer_up(struct volume *v, server_id_t peer UNUSED)
 void repair_note_blank(struct file *f, server_id_t server)
 {
 	file_behind_add(f, server);
+	creates_note_blank(f->v, f->ino);
 	f->wants_repair = true;
 	if (f->phase == PHASE_IDLE)
 		repair_kick(f, NSEC_SEC);

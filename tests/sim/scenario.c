@@ -308,6 +308,8 @@ const struct scenario scenarios[] = {
          scenario_a16_cut_off},
         {"a16-innocent", "power cuts and replaced leaders refuse nobody", shape_timelines,
          scenario_a16_innocent},
+        {"a8-ids", "files that are made after a disk was replaced do not lag on it", shape_creates,
+         scenario_a8_ids},
         {"a8-vote", "a hint server with a new disk votes again while the leader stays", shape_names,
          scenario_a8_vote},
         {"p8-voter", "one voter without room for the catalog stops nothing", shape_names,

@@ -1,5 +1,7 @@
 /* Files made in a directory that one site has for itself, before the catalog knows them. */
 
+#include "hint-server/catalog/catalog.h"
+#include "hint-server/quorum/hint.h"
 #include "tests/sim/scenarios.h"
 
 void shape_creates(struct shape *s)
@@ -134,6 +136,46 @@ void scenario_a15_held(struct cluster *c)
 	stage_expect(c, stage_open(b, file) == 0 && stage_read(b, file, 0, 4) == 0,
 	             "P1: what was synced can be read");
 	stage_restart(c, cluster_access_id(1));
+	stage_end(c);
+}
+
+/* True if the new file has a number for which that server's disk counts from the start. */
+static bool makes_whole_file(struct client *a, server_id_t core)
+{
+	struct cluster *c = a->c;
+	const uint32_t file = c->hist.files;
+	const struct node *leader;
+	struct catalog_server s;
+
+	stage_expect(c, stage_look_for(a, file) == -ENOENT, "no such name");
+	stage_expect(c, stage_make(a) == 0 && stage_write(a, file, 0, 1, true) == 0, "a new file");
+	stage_wait(c, 500 * NSEC_MSEC);
+	leader = stage_leader(c);
+	return leader && catalog_server(hint_catalog(leader->hint), core, &s) && s.complete_from > 0 &&
+	       c->hist.file[file].ino > s.complete_from;
+}
+
+/* Site 1 has unused inode numbers when a disk is replaced. With odd seeds it has the directory all the time,
+ * and learns of the disk from its next write. */
+void scenario_a8_ids(struct cluster *c)
+{
+	struct node *core = cluster_find(c, cluster_core_id(3, 0));
+	const bool busy = c->shape.seed % 2;
+	struct client *a;
+
+	if (!stage_start(c))
+		return;
+	a = stage_client(c, 1);
+	(void)makes_whole_file(a, core->id);
+	stage_crash(c, core->id, true);
+	node_wipe(core);
+	stage_restart(c, core->id);
+	for (unsigned i = 0; i < 24; i++) {
+		stage_expect(c, !busy || stage_make_other(a, i) == 0, "an empty file");
+		stage_wait(c, 500 * NSEC_MSEC);
+	}
+	stage_expect(c, makes_whole_file(a, core->id) || busy, "A8: the first new file is whole");
+	stage_expect(c, makes_whole_file(a, core->id), "A8: the second new file is whole");
 	stage_end(c);
 }
 

@@ -20,6 +20,12 @@ static void power_off(struct node *n)
 	node_crash(n, true);
 }
 
+static void restart(struct cluster *c, enum server_kind kind)
+{
+	each(c, kind, power_off);
+	each(c, kind, node_start);
+}
+
 static void start_if_down(struct node *n)
 {
 	if (!n->alive)
@@ -40,11 +46,16 @@ static bool all_valid(struct cluster *c)
 	return true;
 }
 
-static void copy_catalog(struct cluster *c)
+static void take_copy(struct cluster *c)
 {
 	each(c, SERVER_HINT, power_off);
 	each(c, SERVER_HINT, node_remember);
 	each(c, SERVER_HINT, node_start);
+}
+
+static void copy_catalog(struct cluster *c)
+{
+	take_copy(c);
 	stage_wait(c, 2 * NSEC_SEC);
 	stage_expect(c, cluster_wait(c, 20 * NSEC_SEC, all_valid), "the cluster goes on after the copy");
 }
@@ -68,6 +79,16 @@ static void write_new_file(struct cluster *c)
 
 	stage_expect(c, stage_look_for(a, c->hist.files) == -ENOENT, "no such name");
 	stage_expect(c, stage_make(a) == 0 && stage_write(a, c->hist.files - 1, 0, 4, true) == 0, "a new file");
+}
+
+/* Starts the cluster, copies the catalog, and writes a file that the copy lacks. */
+static bool start_beyond_copy(struct cluster *c)
+{
+	if (!stage_start(c))
+		return false;
+	copy_catalog(c);
+	write_new_file(c);
+	return true;
 }
 
 static uint64_t journals(struct cluster *c)
@@ -121,6 +142,15 @@ static void expect_refused(struct cluster *c, enum status why)
 	stage_expect(c, status_says(c, status_text(why)), "A16: the status says why");
 }
 
+/* Puts the copy back. With odd seeds the core servers restart, too. */
+static void expect_copy_refused(struct cluster *c)
+{
+	if (c->shape.seed % 2)
+		each(c, SERVER_CORE, power_off);
+	replace_catalog(c, node_restore);
+	expect_refused(c, STATUS_OLDER_CATALOG);
+}
+
 /* At either level, with core servers that keep running, in their first process or a later one, or restart. */
 void scenario_a16_formatted(struct cluster *c)
 {
@@ -128,8 +158,7 @@ void scenario_a16_formatted(struct cluster *c)
 		return;
 	write_new_file(c);
 	if (c->shape.seed % 3 == 1) {
-		each(c, SERVER_CORE, power_off);
-		each(c, SERVER_CORE, node_start);
+		restart(c, SERVER_CORE);
 		stage_expect(c, cluster_wait(c, 20 * NSEC_SEC, all_valid), "the core servers are back");
 	}
 	if (c->shape.seed % 3 == 2)
@@ -148,14 +177,9 @@ void shape_timelines(struct shape *s)
 /* The copy is put back the moment that one more file is synced. */
 void scenario_a16_copy(struct cluster *c)
 {
-	if (!stage_start(c))
+	if (!start_beyond_copy(c))
 		return;
-	copy_catalog(c);
-	write_new_file(c);
-	if (c->shape.seed % 2)
-		each(c, SERVER_CORE, power_off);
-	replace_catalog(c, node_restore);
-	expect_refused(c, STATUS_OLDER_CATALOG);
+	expect_copy_refused(c);
 }
 
 /* The core servers come when the copy has the same term again, and a longer log. */
@@ -163,16 +187,13 @@ void scenario_a16_grown(struct cluster *c)
 {
 	const struct node *core = cluster_find(c, cluster_core_id(1, 0)), *leader;
 
-	if (!stage_start(c))
+	if (!start_beyond_copy(c))
 		return;
-	copy_catalog(c);
-	write_new_file(c);
 	each(c, SERVER_CORE, power_off);
 	replace_catalog(c, node_restore);
 	stage_wait(c, 3 * NSEC_SEC);
 	for (unsigned i = 0; i < 20; i++) { /* each registration is an entry */
-		each(c, SERVER_ACCESS, power_off);
-		each(c, SERVER_ACCESS, node_start);
+		restart(c, SERVER_ACCESS);
 		stage_wait(c, 300 * NSEC_MSEC);
 	}
 	leader = stage_leader(c);
@@ -191,10 +212,7 @@ void scenario_a16_level(struct cluster *c)
 		return;
 	stage_wait(c, 2 * NSEC_SEC);
 	write_new_file(c);
-	if (c->shape.seed % 2)
-		each(c, SERVER_CORE, power_off);
-	replace_catalog(c, node_restore);
-	expect_refused(c, STATUS_OLDER_CATALOG);
+	expect_copy_refused(c);
 }
 
 void shape_timelines_ids(struct shape *s)
@@ -223,7 +241,7 @@ void scenario_a16_collector(struct cluster *c)
 	write_new_file(c);
 	stage_wait(c, NSEC_SEC);
 	catalog_get_stats(hint_catalog(cluster_find(c, cluster_hint_id(1))->hint), &copied);
-	copy_catalog(c);
+	take_copy(c); /* without a pause: the maker would discard its ids with the directory */
 	for (unsigned i = 0; i < 3; i++) {
 		write_new_file(c);
 		stage_wait(c, 100 * NSEC_MSEC);
@@ -249,10 +267,8 @@ void scenario_a16_cut_off(struct cluster *c)
 {
 	struct node *core = cluster_find(c, cluster_core_id(1, 0));
 
-	if (!stage_start(c))
+	if (!start_beyond_copy(c))
 		return;
-	copy_catalog(c);
-	write_new_file(c);
 	stage_cut_hints(c, core->id, true);
 	replace_catalog(c, node_restore);
 	stage_wait(c, 3 * NSEC_SEC);
@@ -269,10 +285,8 @@ void scenario_a16_innocent(struct cluster *c)
 {
 	struct node *core = cluster_find(c, cluster_core_id(1, 0)), *old, *other;
 
-	if (!stage_start(c))
+	if (!start_beyond_copy(c))
 		return;
-	copy_catalog(c);
-	write_new_file(c);
 	for (unsigned i = 0; i < c->nodes; i++)
 		power_off(&c->node[i]);
 	for (unsigned i = 0; i < c->nodes; i++)

@@ -218,6 +218,7 @@ void shape_held(struct shape *s);
 void scenario_p8_held(struct cluster *c);
 void scenario_p4_held(struct cluster *c);
 void scenario_a15_held(struct cluster *c);
+void scenario_a8_ids(struct cluster *c);
 void scenario_p1_removed(struct cluster *c);
 void scenario_p4_removed(struct cluster *c);
 void scenario_p3_removed(struct cluster *c);
