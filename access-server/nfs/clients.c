@@ -62,6 +62,7 @@ void nfs_session_end(struct nfs *n, struct nfs_client *c, struct nfs_session *s)
 }
 
 static void note_lapse(struct nfs *n, const struct nfs_client *c);
+static void forget_lapse(struct nfs *n, const struct nfs_client *c);
 
 void client_end(struct nfs *n, struct nfs_client *c)
 {
@@ -199,12 +200,28 @@ static struct nfs4_channel channel_of(const struct nfs4_channel *asked)
 	};
 }
 
-/* It has started anew if there was another one: nobody uses any more what that one had open. */
+/* A courtesy client is back from another server, and will claim what it has now. From LEVEL_USES on the catalog
+ * knows whether somebody else has taken a file that it had locked; this server does not. */
+static void come_back(struct nfs *n, struct nfs_client *c, struct nfs_client *former)
+{
+	const struct state *s;
+
+	DL_FOREACH(former->states, s)
+		if (s->open)
+			writers_forgive(n, &former->addr, s->use.ino, s->era);
+	client_end(n, former);
+	forget_lapse(n, c);
+}
+
+/* Otherwise it has started anew if there was another one: nobody uses any more what that one had open. */
 static void confirm(struct nfs *n, struct nfs_client *c)
 {
 	struct nfs_client *former = c->confirmed ? NULL : find_key(n, c->key, true);
 
-	if (former)
+	if (former && former->verifier == c->verifier && former->presence == CLIENT_SILENT &&
+	    n->env->levels.cluster >= LEVEL_USES)
+		come_back(n, c, former);
+	else if (former)
 		client_end(n, former);
 	if (!c->confirmed)
 		c->since = n->env->now(n->env);

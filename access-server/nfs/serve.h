@@ -121,6 +121,9 @@ int writers_admit_again(struct op *op);
 /* It had the file at another server, and has lost it to somebody else: it is refused from now on, unless it
  * looks the file up again. It gets handles of `era` then; 0: of a new one. */
 void writers_refuse(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, uint32_t era);
+/* The client has been at another server with a handle of `era`, so it may itself have taken the file from this
+ * one. That loss no longer refuses it; what writers_refuse() said stays. */
+void writers_forgive(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, uint32_t era);
 void writers_wrote(struct op *op); /* the client of op->ino, and it is done */
 /* Adds what the client writes, and nobody else. */
 void writers_alone(struct nfs *n, const struct nfs_client_addr *client, struct away *a);
@@ -137,8 +140,10 @@ void writers_deleted(struct nfs *n, uint64_t ino);
 void writers_tick(struct nfs *n, nsec_t now);
 unsigned writers_count(const struct nfs *n);
 void writers_free(struct nfs *n);
-/* An open of version 4 begins to use the file, or ends: while there is one the file is kept open. */
-void writers_hold(struct nfs *n, uint64_t ino, bool on);
+/* An open of version 4 begins to use the file, or ends: while there is one the file is kept open. `by_client`:
+ * the client ends it, not the expiry of its lease. */
+void writers_hold(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino);
+void writers_unhold(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, bool by_client);
 void writers_hold_to_write(struct nfs *n, uint64_t ino, bool on); /* in addition */
 void writers_closed(struct nfs *n, uint64_t ino); /* a client has given up an open that allowed writing */
 

@@ -187,15 +187,17 @@ static void hold_to_write(struct nfs *n, struct state *s, bool on)
 void state_hold(struct nfs *n, struct state *s)
 {
 	if (!s->held)
-		writers_hold(n, s->use.ino, true);
+		writers_hold(n, &client_find(n, s->use.client)->addr, s->use.ino);
 	s->held = true;
 	hold_to_write(n, s, (s->access & NFS4_SHARE_WRITE) != 0);
 }
 
 void state_unhold(struct nfs *n, struct state *s)
 {
+	const struct nfs_client *c = client_find(n, s->use.client);
+
 	if (s->held)
-		writers_hold(n, s->use.ino, false);
+		writers_unhold(n, &c->addr, s->use.ino, c->presence == CLIENT_PRESENT);
 	s->held = false;
 	hold_to_write(n, s, false);
 }
@@ -209,7 +211,7 @@ void state_share(struct nfs *n, struct state *s, uint32_t access, uint32_t deny)
 	if (access & NFS4_SHARE_WRITE) {
 		state_hold(n, s);
 	} else if (s->held_to_write) {
-		hold_to_write(n, s, false);
+		state_unhold(n, s);
 		writers_closed(n, s->use.ino);
 	}
 }

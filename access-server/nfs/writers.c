@@ -6,7 +6,8 @@
  * here, and the handle stays until nobody has written for a while. Version 4 tells when it is closed:
  * without an open that allows writing the handle only reads, and has the locks of readers.
  *
- *   open --another server took the file over--> lost: all who wrote are refused (STALE), for good
+ *   open --another server took the file over--> lost: all who wrote or locked it are refused (STALE), for good,
+ *                                                     unless they had closed it (version 4)
  *
  * What a refused client looks up again gets a handle of a new *era*, and is served. Linux keeps what it had
  * open on the old one. Eras are seconds, so any server knows which handle is older.
@@ -24,7 +25,11 @@ struct writer {
 	struct writer *next;
 	uint8_t ip[16];
 	uint32_t era; /* not 0: it is refused, unless by a handle of that era or a later one */
+	uint32_t era_told; /* the part of it that writers_refuse() asked for */
 	nsec_t wrote; /* 0: not since it was refused */
+	unsigned holds;    /* its share of written.holds */
+	bool without_open; /* it has written by version 3 */
+	bool closed;       /* it has given up its last lock and open for writing, so it has nothing to lose */
 };
 
 struct written {
@@ -114,7 +119,8 @@ static void see_loss(struct nfs *n, struct written *w)
 	w->handle = 0;
 	note_lost(n, w);
 	for (struct writer *r = w->writers; r; r = r->next)
-		refuse(r, new_era(n, r));
+		if (!r->closed)
+			refuse(r, new_era(n, r));
 }
 
 /* Who was refused is forgotten last. What a client has open stays: its locks would go with it. */
@@ -155,12 +161,14 @@ static struct written *used_by(struct nfs *n, const struct nfs_client_addr *clie
 	}
 	DL_APPEND(*list_of(n, w), w);
 	w->used = n->env->now(n->env);
-	if (!find_writer(w, client)) {
+	r = find_writer(w, client);
+	if (!r) {
 		r = mem_new(sizeof(*r));
 		memcpy(r->ip, client->ip, sizeof(r->ip));
 		r->next = w->writers;
 		w->writers = r;
 	}
+	r->closed = false;
 	make_room(n, w);
 	return w;
 }
@@ -184,12 +192,26 @@ void writers_refuse(struct nfs *n, const struct nfs_client_addr *client, uint64_
 	struct written *w = find(n, ino);
 	struct writer *r = w ? find_writer(w, client) : NULL;
 
-	if (r && era && r->era >= era)
+	if (r && era && r->era >= era) {
+		r->era_told = MAX(r->era_told, era);
 		return;
+	}
 	w = used_by(n, client, ino);
 	r = find_writer(w, client);
 	note_lost(n, w);
 	refuse(r, era ? era : new_era(n, r));
+	r->era_told = r->era;
+}
+
+void writers_forgive(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, uint32_t era)
+{
+	struct written *w = find(n, ino);
+	struct writer *r = w ? find_writer(w, client) : NULL;
+
+	if (!r || r->without_open)
+		return;
+	see_loss(n, w);
+	r->era = MIN(r->era, MAX(r->era_told, era));
 }
 
 int writers_admit_again(struct op *op)
@@ -240,6 +262,7 @@ static void open_for(struct op *op, uint64_t ino, bool writes, void (*then)(stru
 	struct written *w = used_by(op->n, &op->c->from, ino);
 
 	w->without_open |= !op->of;
+	find_writer(w, &op->c->from)->without_open |= !op->of;
 	if (w->handle && writes)
 		vol_handle_set_writes(op->n->v, w->handle, true);
 	if (w->handle) {
@@ -310,7 +333,7 @@ static void add_written(struct nfs *n, struct written *all, const struct nfs_cli
 	DL_FOREACH(all, w) {
 		const struct writer *r = find_writer(w, client);
 
-		if (r && r->wrote && w->mtime && !is_shared(n, w, r))
+		if (r && r->wrote && !r->closed && w->mtime && !is_shared(n, w, r))
 			away_add(a, w->ino, w->mtime, new_era(n, r));
 	}
 }
@@ -325,14 +348,30 @@ void writers_alone(struct nfs *n, const struct nfs_client_addr *client, struct a
 	add_written(n, n->kept, client, a);
 }
 
-void writers_hold(struct nfs *n, uint64_t ino, bool on)
+void writers_hold(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino)
 {
 	struct written *w = find(n, ino);
+	struct writer *r = w ? find_writer(w, client) : NULL;
 
-	if (w && on)
+	if (w)
 		w->holds++;
-	else if (w && w->holds > 0)
+	if (!r)
+		return;
+	r->holds++;
+	r->closed = false;
+}
+
+void writers_unhold(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, bool by_client)
+{
+	struct written *w = find(n, ino);
+	struct writer *r = w ? find_writer(w, client) : NULL;
+
+	if (w && w->holds > 0)
 		w->holds--;
+	if (!r || r->holds == 0)
+		return;
+	r->holds--;
+	r->closed = by_client && r->holds == 0 && !r->without_open;
 }
 
 void writers_hold_to_write(struct nfs *n, uint64_t ino, bool on)

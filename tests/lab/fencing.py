@@ -30,7 +30,7 @@ class Locks:
         try:
             return call()
         except OSError as e:
-            if e.errno not in (errno.EIO, errno.ESTALE):
+            if e.errno not in (errno.EIO, errno.ESTALE, errno.EBADF):    # the last: after a refused reclaim
                 raise
             return False
 

@@ -116,6 +116,8 @@ const struct scenario scenarios[] = {
          scenario_a9_read_by_writer},
         {"a9-unflushed", "or if a look recovered the file without its acknowledged changes", shape_returns,
          scenario_a9_unflushed},
+        {"a9-former-writer", "a client that has closed the file and only reads is not fenced with the writer",
+         shape_returns, scenario_a9_former_writer},
         {"a9-looked-at", "but a look alone fences nobody", shape_returns,
          scenario_a9_looked_at},
         {"a9-template", "nor does a linked clone that starts elsewhere", shape_returns,

@@ -87,6 +87,12 @@ static void session_ends(struct story *s)
 	writes_spare(s->c, 3);
 }
 
+static void host_starts_and_leaves(struct story *s, bool read_only)
+{
+	host_starts(s, read_only);
+	session_ends(s);
+}
+
 static void host_returns(struct story *s)
 {
 	if (s->way == NFS_DIES)
@@ -134,8 +140,7 @@ static void written(struct story *s)
 {
 	struct client *other;
 
-	host_starts(s, false);
-	session_ends(s);
+	host_starts_and_leaves(s, false);
 	other = other_opens(s, false);
 	stage_expect(s->c, stage_stat(other, s->file, false) == 0, "a look recovers the file");
 	stage_expect(s->c, stage_write(other, s->file, 2, 1, true) == 0, "and then it is written");
@@ -152,8 +157,7 @@ static void paused(struct story *s)
 {
 	struct client *other;
 
-	host_starts(s, false);
-	session_ends(s);
+	host_starts_and_leaves(s, false);
 	other = other_opens(s, false);
 	stage_expect(s->c, stage_read_lock(other, s->file) == 0, "a second machine starts paused");
 	host_is_fenced(s, "the old host writes beside a paused machine");
@@ -170,8 +174,7 @@ static void read_by_writer(struct story *s)
 {
 	struct client *backup, *other;
 
-	host_starts(s, false);
-	session_ends(s);
+	host_starts_and_leaves(s, false);
 	backup = opens(s, 2, false, true);
 	stage_expect(s->c, stage_read(backup, s->file, 0, 1) == 0, "a backup recovers the file");
 	closes(s, backup);
@@ -213,6 +216,32 @@ static void unflushed(struct story *s)
 void scenario_a9_unflushed(struct cluster *c)
 {
 	tell(c, unflushed);
+}
+
+/* Another client of the old host's server wrote the file before, and now only reads it. */
+static void former_writer(struct story *s)
+{
+	struct client *reader, *other;
+
+	if (s->way == NFS_DIES)
+		return;
+	reader = opens(s, 1, s->way == NFS_CUT, false);
+	stage_expect(s->c, stage_write(reader, s->file, 0, 1, true) == 0, "it writes");
+	closes(s, reader);
+	reader->read_only = true;
+	stage_expect(s->c, stage_open(reader, s->file) == 0, "it opens the file to read");
+	host_starts_and_leaves(s, false);
+	other = other_opens(s, false);
+	stage_expect(s->c, stage_write(other, s->file, 2, 1, true) == 0, "the file is taken");
+	closes(s, other);
+	host_is_fenced(s, "the old host writes after the new one");
+	expect(s, stage_read(reader, s->file, 0, 1) == 0, "a reader without a lock is fenced");
+	closes(s, reader);
+}
+
+void scenario_a9_former_writer(struct cluster *c)
+{
+	tell(c, former_writer);
 }
 
 /* --- a writer goes on --- */
@@ -257,8 +286,7 @@ static void clone_starts(struct story *s)
 {
 	struct client *clone, *other;
 
-	host_starts(s, true);
-	session_ends(s);
+	host_starts_and_leaves(s, true);
 	clone = other_opens(s, true);
 	other = other_opens(s, false);
 	stage_expect(s->c, stage_read_lock(clone, s->file) == 0 && stage_read(clone, s->file, 0, 1) == 0 &&

@@ -154,6 +154,7 @@ void scenario_a9_written(struct cluster *c);
 void scenario_a9_paused(struct cluster *c);
 void scenario_a9_read_by_writer(struct cluster *c);
 void scenario_a9_unflushed(struct cluster *c);
+void scenario_a9_former_writer(struct cluster *c);
 void scenario_a9_looked_at(struct cluster *c);
 void scenario_a9_template(struct cluster *c);
 void scenario_a9_template_taken(struct cluster *c);

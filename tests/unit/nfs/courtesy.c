@@ -418,14 +418,55 @@ Test(nfs_courtesy, locks_are_released_although_the_file_cannot_be_looked_at)
 
 /* --- it ends --- */
 
-/* It comes from another server. A claim would not notice a rival's read locks or writes. */
-Test(nfs_courtesy, a_client_that_makes_itself_known_again_cannot_claim)
+/* It comes back from another server, and claims its open. */
+static struct sent *moves_back(uint8_t level)
+{
+	w.env.levels.cluster = level;
+	client_known(1);
+	return ON_FILE(TASK(open, .access = BOTH, .owner = owner_named("open"),
+	                    .claim = {.type = NFS4_CLAIM_PREVIOUS}));
+}
+
+static enum nfs4_status claims_lock(const struct sent *open)
+{
+	return ON_FILE(TASK(lock, .type = NFS4_LOCK_READ, .reclaim = true, .offset = 100, .length = 1,
+	                    .locker = {.first = true, .stateid = result(open, 2).open.stateid,
+	                               .owner = owner_named("a")}))->status;
+}
+
+Test(nfs_courtesy, a_client_that_moves_back_claims_its_locks)
 {
 	qemu_opens("a", BOTH);
 	lease_expires();
-	client_known(1);
-	cr_assert_eq(ON_FILE(TASK(open, .access = BOTH, .owner = owner_named("open"),
-	                          .claim = {.type = NFS4_CLAIM_PREVIOUS}))->status, NFS4_NO_GRACE);
+	inode.mtime++; /* its own write, through the other server */
+	cr_assert_eq(claims_lock(moves_back(LEVEL_USES)), NFS4_OK);
+	cr_assert_eq(held_here(), 1);
+}
+
+Test(nfs_courtesy, unless_the_catalog_has_passed_them_on)
+{
+	qemu_opens("a", BOTH);
+	lease_expires();
+	passed_on = true;
+	cr_assert_eq(claims_lock(moves_back(LEVEL_USES)), NFS4_STALE);
+}
+
+Test(nfs_courtesy, moving_back_does_not_undo_a_refusal)
+{
+	const struct nfs_client_addr client = {.ip = {[15] = 1}};
+
+	qemu_opens("a", BOTH);
+	lease_expires();
+	writers_refuse(server, &client, INO, 1);
+	cr_assert_eq(moves_back(LEVEL_USES)->status, NFS4_STALE);
+}
+
+/* A claim would not notice a rival's read locks or writes. */
+Test(nfs_courtesy, at_the_previous_level_it_cannot_claim)
+{
+	qemu_opens("a", BOTH);
+	lease_expires();
+	cr_assert_eq(moves_back(LEVEL_USES - 1)->status, NFS4_NO_GRACE);
 	cr_assert_eq(held_here(), 0);
 	cr_assert_eq(HASH_COUNT(server->clients->states), 0);
 }

@@ -99,17 +99,17 @@ Test(nfs_opens, files_that_clients_have_open_do_not_make_room)
 	const uint64_t kept = 10, lost = 11, first = 12;
 
 	writers_adopt(server, &client, kept, 1000);
-	writers_hold(server, kept, true);
+	writers_hold(server, &client, kept);
 	writers_adopt(server, &client, lost, 1001);
 	writers_refuse(server, &other, lost, 0);
-	writers_hold(server, lost, true);
+	writers_hold(server, &client, lost);
 	for (uint64_t i = 0; i < WRITTEN_MAX + 10; i++)
 		writers_adopt(server, &client, first + i, 2000 + i);
 	cr_assert_eq(writers_count(server), WRITTEN_MAX);
 	cr_assert_eq(writers_find(server, kept), 1000);
 	cr_assert_eq(writers_find(server, lost), 1001);
 	cr_assert_eq(writers_find(server, first), 0, "the one used first has made room");
-	writers_hold(server, kept, false);
+	writers_unhold(server, &client, kept, true);
 	writers_adopt(server, &client, first, 2000);
 	cr_assert_eq(writers_find(server, kept), 0);
 	cr_assert_not(writers_admit(server, &other, lost, 0), "who was refused is forgotten last");
