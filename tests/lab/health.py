@@ -4,6 +4,7 @@ files with odd names.
 
 usage: health.py BINDIR DIRECTORY
        health.py BINDIR DIRECTORY disks     # of disks that hang instead; needs loop devices
+       health.py BINDIR DIRECTORY two       # of a cluster with two data sites, one of which is down
 """
 
 import contextlib
@@ -155,14 +156,31 @@ def hanging_disks(cluster):
         cluster.wait_healthy()
 
 
+def one_of_two_sites_down(cluster):
+    put(f"{cluster.mount(cluster.sites[0])}/file", b"data")
+    for s in cluster.of("core", cluster.sites[1]):
+        s.kill()
+    wait_for("status to say that syncs wait", lambda: b"every fsync waits for" in ctl(cluster, "status")[1], 60, 0.2)
+
+    def why_says_so():
+        code, said = ctl(cluster, "why", "/file")
+        return code == 1 and b"fsync waits" in said and b"can be read and written" not in said
+    wait_for("why to say so", why_says_so, 60, 0.2)
+
+
+PARTS = {"": (replaced_disk, blocked_data_port, odd_names), "disks": (hanging_disks,), "two": (one_of_two_sites_down,)}
+WORD = " ".join(sys.argv[3:])
+
+
 def test(cluster):
     cluster.start()
     cluster.wait_healthy()
-    for part in (hanging_disks,) if sys.argv[3:] == ["disks"] else (replaced_disk, blocked_data_port, odd_names):
+    for part in PARTS[WORD]:
         part(cluster)
         print(part.__name__.replace("_", " "), flush=True)
 
 
 if __name__ == "__main__":
-    sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], cores=1,
+    shape = {"sites": 2, "cores": 2, "hints": (1, 1, 1)} if WORD == "two" else {"cores": 1}
+    sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], **shape,
                                       options={"core": {"capacity": "1GiB", "journal": "8MiB"}})))
