@@ -15,9 +15,19 @@ static nsec_t on_rtt(void *ctx, server_id_t server)
 	return net_rtt(((struct access *)ctx)->server.net, server);
 }
 
-static void on_progress(void *ctx, server_id_t server, uint64_t *end, uint64_t *arrived)
+static uint64_t on_position(void *ctx, server_id_t server)
 {
-	net_progress(((struct access *)ctx)->server.net, server, end, arrived);
+	return net_position(((struct access *)ctx)->server.net, server);
+}
+
+static bool on_its_way(void *ctx, server_id_t server, uint64_t ino, uint64_t position)
+{
+	return net_on_its_way(((struct access *)ctx)->server.net, server, ino, position);
+}
+
+static void on_expedite(void *ctx, uint64_t ino)
+{
+	net_expedite(((struct access *)ctx)->server.net, ino);
 }
 
 static void on_log(void *ctx, const char *key, const char *text)
@@ -28,7 +38,9 @@ static void on_log(void *ctx, const char *key, const char *text)
 
 static const struct volume_ops volume_ops = {
 	.rtt = on_rtt,
-	.progress = on_progress,
+	.position = on_position,
+	.on_its_way = on_its_way,
+	.expedite = on_expedite,
 	.log = on_log,
 };
 

@@ -21,6 +21,8 @@
 #define AT_ONCE_BYTES (64u << 10) /* sending that much is cheaper than another round trip */
 #define COPIES_MAX 64
 #define COPIES_BYTES_MAX (32u << 20)
+#define COPIES_BYTES_MIN (8u << 20)
+#define COPIES_TAKE NSEC_SEC /* background copies under way, at the rate at which they end */
 #define BUSY_PAUSE (100 * NSEC_MSEC)
 #define AHEAD (20 * NSEC_MSEC) /* small copies may begin a little too early */
 #define FULL_FOR (2 * NSEC_SEC)
@@ -41,12 +43,14 @@ static uint32_t bytes_needed(const struct file *f, uint64_t no)
 	return (uint32_t)MIN(f->size - start, bytes);
 }
 
-bool copy_has_place(const struct file *f, uint64_t no)
+bool copy_has_place(const struct file *f, uint64_t no, enum priority priority)
 {
 	const struct volume *v = f->v;
+	uint64_t most = COPIES_BYTES_MAX;
 
-	return v->copies == 0 ||
-	       (v->copies < COPIES_MAX && v->copy_bytes + bytes_needed(f, no) <= COPIES_BYTES_MAX);
+	if (priority != PRIORITY_WAITED)
+		most = MIN(most, MAX(meter_read(v->copied, COPIES_TAKE, v->now), COPIES_BYTES_MIN));
+	return v->copies == 0 || (v->copies < COPIES_MAX && v->copy_bytes + bytes_needed(f, no) <= most);
 }
 
 nsec_t copy_pause(const struct volume *v, unsigned busy_copies)
@@ -67,7 +71,11 @@ void copy_pay(const struct copy *c)
 
 void copy_end(struct copy *c, enum copy_result result)
 {
-	timer_stop(c->f->v, &c->timer);
+	struct volume *v = c->f->v;
+
+	timer_stop(v, &c->timer);
+	if (result == COPY_DONE)
+		meter_add(&v->copied, c->bytes, COPIES_TAKE, v->now);
 	c->done(c, result);
 }
 
@@ -204,7 +212,7 @@ void copy_install(struct copy *c)
 	uint32_t pages = block_len(f, c->no) / PAGE_BYTES, n, bytes = DIV_UP(pages, 8);
 	uint8_t *set = mem_new(bytes), *zero = mem_new(bytes), *lost = mem_new(bytes);
 	uint8_t *sums = mem_new_array(pages, 8);
-	struct msg m = {.type = MSG_TYPE_install, .dst = c->server[c->to]};
+	struct msg m = {.type = MSG_TYPE_install, .dst = c->server[c->to], .priority = c->priority};
 
 	n = gather_pages(c, set, zero, lost, sums);
 	m.install.file = f->ino;
@@ -235,8 +243,10 @@ void copy_read(struct copy *c, unsigned replica, unsigned flags, uint32_t first,
                bool (*done)(struct rpc *rpc, const struct msg *m))
 {
 	struct file *f = c->f;
-	struct msg m = {.type = MSG_TYPE_read, .dst = c->server[replica]};
+	struct msg m = {.type = MSG_TYPE_read, .dst = c->server[replica], .priority = c->priority};
 
+	if (c->priority == PRIORITY_BACKGROUND && f->v->env->levels.cluster >= LEVEL_PARTS)
+		flags |= READ_BACKGROUND;
 	m.read.file = f->ino;
 	m.read.map = file_placement(f, m.dst);
 	m.read.epoch = f->epoch;

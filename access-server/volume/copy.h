@@ -30,6 +30,7 @@ struct copy {
 	server_id_t server[REPLICAS];
 	server_id_t into;              /* the target, if it is not the present server of replica `to`; else 0 */
 	uint64_t closed;               /* what `closed` becomes on the target; 0: the same as at the source */
+	enum priority priority;
 	bool whole;                    /* copies all pages, not only those with other checksums */
 	uint8_t spare;                 /* bits: replicas that are asked for pages that are bad at the source */
 	bool may_lose;                 /* a page that nobody has becomes an unreadable one of the target, if
@@ -60,9 +61,9 @@ struct copy {
 	struct vol_timer timer;
 };
 
-/* True if another copy may begin: their number and size are limited for all files together. Recovery does not
- * ask. */
-bool copy_has_place(const struct file *f, uint64_t no);
+/* True if another copy may begin: their number and size are limited for all files together, for background
+ * work by the measured rate. Recovery does not ask. */
+bool copy_has_place(const struct file *f, uint64_t no, enum priority priority);
 /* How long the next background copy has to wait. Nobody waits for these: they serve moves, and files that are
  * not in use. Their rate is limited by the operator, and while the write buffer is half full there are no
  * more than `busy_copies` at once. */

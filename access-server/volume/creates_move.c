@@ -101,7 +101,7 @@ static bool secure_data(struct file *f, uint64_t *n)
 	if (f->lease != LEASE_EXCLUSIVE || f->phase != PHASE_IDLE || (f->size_dirty && !attr_write(f)))
 		return false;
 	*n = f->n;
-	writer_push(f->v);
+	file_hurry(f);
 	return true;
 }
 

@@ -289,6 +289,7 @@ static bool copy_one(struct fill *fill, uint64_t no)
 	c->no = no;
 	c->from = order[i];
 	c->to = leaves;
+	c->priority = PRIORITY_BACKGROUND;
 	c->into = target(fill)->id;
 	c->closed = f->epoch;
 	c->spare = (uint8_t)(((1u << REPLICAS) - 1) & ~(1u << c->from | 1u << c->to));
@@ -324,7 +325,7 @@ static void copy_more(struct fill *fill)
 		return;
 	}
 	while (fill->next < fill->n && fill->running < COPIES_FILE && go_on &&
-	       copy_has_place(fill->f, fill->differs[fill->next]) && space_for_next(fill))
+	       copy_has_place(fill->f, fill->differs[fill->next], PRIORITY_BACKGROUND) && space_for_next(fill))
 		fill->failures += !copy_one(fill, fill->differs[fill->next++]);
 	if (fill->running > 0 || (fill->next < fill->n && fill->failures < FAILURES_MAX))
 		return; /* others copy now; fill_run() tries again */

@@ -28,7 +28,7 @@ void flush_wait(struct file *f, struct vol_req *req, uint64_t n)
 		return;
 	}
 	req_push(&f->flushing, req);
-	writer_push(f->v);
+	file_hurry(f);
 }
 
 void flush_check(struct file *f)
@@ -99,6 +99,7 @@ static void sync_points(struct volume *v, struct vol_req *req)
 			capacity = capacity ? 2 * capacity : 16;
 			point = mem_resize(point, capacity, sizeof(*point));
 		}
+		file_hurry(f);
 		point[n++] = (struct sync_point){f->ino, f->epoch, f->n, dirty};
 	}
 	rs(req)->op = point;
@@ -151,7 +152,6 @@ void sync_submit(struct volume *v, struct vol_req *req)
 {
 	sync_points(v, req);
 	rs(req)->n = creates_made(v);
-	writer_push(v);
 	req_push(&v->syncing, req);
 	v->sync_check = true;
 }

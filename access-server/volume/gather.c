@@ -1,6 +1,6 @@
 /* When small records are sent. If nobody waits for them they leave after a few milliseconds, together with
  * what was written meanwhile: one message, one journal record and one sync serve many small writes, and
- * neighbours are merged. A flush calls writer_push(), which sends them at once. */
+ * neighbours are merged. A flush calls file_hurry(), which sends them at once and lets them overtake. */
 #include "access-server/volume/parts.h"
 
 #define GATHER_FOR (4 * NSEC_MSEC)
@@ -8,14 +8,25 @@
 /* A file with no more records than that between two flushes will soon be flushed again. */
 #define EAGER_RECORDS 4
 
+/* A file that is flushed after every few writes gains nothing by waiting, and its records are half-way when
+ * the flush comes. */
+static bool flush_expected(const struct file *f)
+{
+	return f->flush_asked && f->n - f->flush_asked <= EAGER_RECORDS;
+}
+
+enum priority record_priority(const struct record *r)
+{
+	const struct file *f = r->b->f;
+
+	return r->n <= f->hurried || flush_expected(f) ? PRIORITY_WAITED : PRIORITY_BEHIND;
+}
+
 void block_gather(struct block *b, const struct record *r, uint32_t len)
 {
 	struct volume *v = b->f->v;
 
-	/* A file that is flushed after every few writes gains nothing by waiting, and its records are
-	 * half-way when the flush comes. */
-	if (r->len >= GATHER_RECORD || r->op != WRITE_DATA ||
-	    (b->f->flush_asked && b->f->n - b->f->flush_asked <= EAGER_RECORDS)) {
+	if (r->len >= GATHER_RECORD || r->op != WRITE_DATA || flush_expected(b->f)) {
 		block_send(b);
 		return;
 	}
@@ -47,4 +58,14 @@ void writer_push(struct volume *v)
 		block_gathered(b);
 		block_send(b);
 	}
+}
+
+void file_hurry(struct file *f)
+{
+	struct volume *v = f->v;
+
+	f->hurried = f->n;
+	if (v->ops->expedite)
+		v->ops->expedite(v->ctx, f->ino);
+	writer_push(v);
 }

@@ -118,8 +118,9 @@ static void answer_soon(struct file *f, const struct holder_ask *ask)
 	if (!f->asks)
 		f->asks = mem_new_array(HOLDER_ASKS_MAX, sizeof(*f->asks));
 	f->asks[f->asks_n++] = *ask;
+	f->sought_at = f->v->now;
 	holder_attr_progress(f);
-	writer_push(f->v);
+	file_hurry(f);
 }
 
 /* --- bytes --- */

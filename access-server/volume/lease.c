@@ -292,7 +292,7 @@ void lease_granted(struct file *f, enum lease_mode mode, bool fresh)
 	f->turn_until = f->v->now + turn(f);
 	f->served = false;
 	f->lapses = mode == LEASE_SHARED ? 0 : MIN(f->lapses, LAPSES_MAX - 1); /* then a shared one is tried */
-	f->n = f->flush_asked = 0;
+	f->n = f->flush_asked = f->hurried = 0;
 	f->safe_size = f->size;
 	f->firm_n = 0;
 	f->times_ahead = false;
@@ -384,7 +384,7 @@ void lease_drop(struct file *f)
 	f->recalled = f->give_back = f->repair_only = f->recovery_waits = false;
 	f->unclean = f->unserved = f->to_move.wanted = f->in_doubt = false;
 	holder_attr_refuse(f);
-	f->n = f->flush_asked = 0;
+	f->n = f->flush_asked = f->hurried = 0;
 	timer_stop(v, &f->lease_timer);
 	timer_stop(v, &f->attr_timer);
 	flush_check(f);

@@ -210,7 +210,7 @@ struct record {
 	nsec_t flushed_at;
 };
 /* Adds a record; takes ownership of the reference in `data`. The version of the block must be known. Small
- * records are sent within 4 ms, or by the next writer_push(). */
+ * records are sent within 4 ms, or by the next file_hurry(). */
 void writer_add(struct file *f, struct block *b, enum write_op op, uint32_t off, uint32_t len,
                 struct slice data, uint64_t gate);
 void writer_recv(struct volume *v, const struct msg *m);
@@ -225,17 +225,25 @@ void writer_ungate(struct file *f);      /* a flush has ended: sends records tha
 void writer_pressure(struct volume *v);
 void write_ahead(struct file *f);            /* asks for space while the lease is being asked for */
 uint64_t block_cost(uint32_t off, uint32_t len);
-void room_retry(struct volume *v);
+bool space_waits(const struct file *f); /* one of its writes waits for space */
+void space_retry(struct volume *v);     /* those try again; only for room_retry() */
+void space_leave(struct file *f);
+
+/* --- room.c --- */
+bool room_has(struct file *f, const struct vol_req *write);
+void room_wait(struct file *f, struct vol_req *write);
+void room_retry(struct volume *v);      /* room or space may have come free */
 void room_leave(struct file *f);
 bool room_waits(const struct file *f);  /* one of its writes waits for buffer or space */
-bool space_waits(const struct file *f); /* one of its writes waits for space */
 
 /* --- gather.c --- */
 #define GATHER_RECORD (64u << 10)        /* records of this size are sent at once */
 /* `len` bytes were added to record r. */
 void block_gather(struct block *b, const struct record *r, uint32_t len);
 void block_gathered(struct block *b);    /* none of its records waits any more */
-void writer_push(struct volume *v);      /* sends all records that wait, because somebody waits for them */
+void writer_push(struct volume *v);      /* sends all records that are being gathered */
+void file_hurry(struct file *f);         /* somebody waits for all records that the file has now */
+enum priority record_priority(const struct record *r);
 
 /* --- pages.c: how much of the file is stored --- */
 void pages_written(struct block *b, enum write_op op, uint32_t off, uint32_t len);

@@ -77,20 +77,12 @@ nsec_t peer_rtt(struct volume *v, server_id_t id)
 
 uint64_t peer_sent(struct volume *v, server_id_t id)
 {
-	uint64_t end = 0;
-
-	if (v->ops->progress)
-		v->ops->progress(v->ctx, id, &end, NULL);
-	return end;
+	return v->ops->position ? v->ops->position(v->ctx, id) : 0;
 }
 
-bool peer_on_its_way(struct volume *v, server_id_t id, uint64_t end)
+bool peer_on_its_way(struct volume *v, server_id_t id, uint64_t ino, uint64_t end)
 {
-	uint64_t last, arrived = end;
-
-	if (v->ops->progress)
-		v->ops->progress(v->ctx, id, &last, &arrived);
-	return arrived < end;
+	return v->ops->on_its_way && v->ops->on_its_way(v->ctx, id, ino, end);
 }
 
 void peer_took(struct volume *v, server_id_t id, nsec_t sent_at)
@@ -214,7 +206,7 @@ static void on_rpc_timer(struct volume *v, struct vol_timer *t)
 {
 	struct rpc *rpc = container_of(t, struct rpc, timer);
 
-	if (peer_on_its_way(v, rpc->m.dst, rpc->end))
+	if (peer_on_its_way(v, rpc->m.dst, msg_changed_file(&rpc->m), rpc->end))
 		timer_set(v, t, v->now + rpc->wait);
 	else
 		rpc_send(rpc);

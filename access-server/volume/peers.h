@@ -54,7 +54,7 @@ nsec_t peer_rtt(struct volume *v, server_id_t id); /* 0: unknown */
 /* peer_sent() returns where the message just sent ends in the stream to that server. peer_on_its_way() tells
  * whether it may still be on its way: then sending it again would not help. */
 uint64_t peer_sent(struct volume *v, server_id_t id);
-bool peer_on_its_way(struct volume *v, server_id_t id, uint64_t end);
+bool peer_on_its_way(struct volume *v, server_id_t id, uint64_t ino, uint64_t end);
 /* The server has answered a message that was sent then; 0: never sent. */
 void peer_took(struct volume *v, server_id_t id, nsec_t sent_at);
 /* How long to wait for an answer before a message is sent again: 2 round trips + 200 ms, and at least twice

@@ -68,7 +68,8 @@ static void drain_start(struct file *f)
  * page can reach other sites later. */
 static void inval_held(struct file *f)
 {
-	bool held = (f->recovery_waits && f->waiting) || space_waits(f) ||
+	bool needs_repair = f->no_room && f->unflushed && block_stale(f, f->unflushed->b);
+	bool held = (f->recovery_waits && f->waiting) || space_waits(f) || needs_repair ||
 	            reads_since(f, f->v->now - INVAL_HELD_FOR);
 
 	if (held && !VOL_BUG(f->v, VOLUME_BUG_PAGES_HELD))
@@ -312,7 +313,7 @@ static void settle_step(struct file *f)
 		return; /* the version of its block is not known yet */
 	if (VOL_BUG(f->v, VOLUME_BUG_NO_THIRD) && !f->unflushed)
 		writer_drop(f);
-	writer_push(f->v);
+	file_hurry(f);
 	if (f->records || (f->trim_from != UINT64_MAX && !f->recovery_waits && f->trim_n != TRIM_DROPPED))
 		return;
 	if (f->again)

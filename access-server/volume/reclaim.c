@@ -39,7 +39,7 @@ static bool owes(const struct file *f)
 	if (f->size_dirty || f->times_set || f->in_doubt || (f->inval_cookie && f->mapped_grant == f->grant))
 		return true;
 	return has_mapped_pages(f, f->waiting) || has_mapped_pages(f, v->fenced) ||
-	       has_mapped_pages(f, v->room) || has_mapped_pages(f, v->unpromised);
+	       has_mapped_pages(f, f->no_room) || has_mapped_pages(f, v->unpromised);
 }
 
 /* The handles open for writing, and with `lockers` those that hold a lock. */

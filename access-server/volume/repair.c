@@ -256,7 +256,7 @@ static bool copying(const struct repair *r, uint64_t no)
 	return false;
 }
 
-static bool copy_one(struct repair *r, uint64_t no, unsigned to)
+static bool copy_one(struct repair *r, uint64_t no, unsigned to, enum priority priority)
 {
 	struct file *f = r->f;
 	unsigned order[REPLICAS], n;
@@ -276,6 +276,7 @@ static bool copy_one(struct repair *r, uint64_t no, unsigned to)
 	c->no = no;
 	c->from = order[r->shift % n];
 	c->to = to;
+	c->priority = priority;
 	c->whole = b && (b->bad >> to & 1);
 	if (c->whole)
 		b->bad &= (uint8_t)~(1u << to);
@@ -293,8 +294,9 @@ static void copy_first(struct repair *r, uint64_t no)
 	const struct block *b = block_find(r->f, no);
 	uint8_t mask = stale_get(&r->f->stale, no);
 
-	if (mask && r->n < COPIES_FILE && copy_has_place(r->f, no) && !(b && r->f->v->now < b->copy_after))
-		copy_one(r, no, (unsigned)__builtin_ctz(mask));
+	if (mask && r->n < COPIES_FILE && copy_has_place(r->f, no, PRIORITY_WAITED) &&
+	    !(b && r->f->v->now < b->copy_after))
+		copy_one(r, no, (unsigned)__builtin_ctz(mask), PRIORITY_WAITED);
 }
 
 /* Copies the blocks that somebody waits for: a flush may need a second replica of new data, and a write may
@@ -320,6 +322,7 @@ static void copy_needed(struct repair *r)
 static bool copy_next(struct repair *r)
 {
 	struct file *f = r->f;
+	enum priority priority = f->phase != PHASE_IDLE || f->waiting ? PRIORITY_WAITED : PRIORITY_BACKGROUND;
 	struct stale_run run;
 
 	for (unsigned looked = 0; r->n < COPIES_FILE && r->rounds < 2 && looked < LOOKS_MAX; looked++) {
@@ -328,9 +331,9 @@ static bool copy_next(struct repair *r)
 			r->rounds++;
 			continue;
 		}
-		if (!copy_has_place(f, run.first))
+		if (!copy_has_place(f, run.first, priority))
 			return false;
-		if (copy_one(r, run.first, (unsigned)__builtin_ctz(run.mask)))
+		if (copy_one(r, run.first, (unsigned)__builtin_ctz(run.mask), priority))
 			r->rounds = 0;
 		r->at = run.first + 1;
 		r->rounds += run.first == BLOCK_ATTR;

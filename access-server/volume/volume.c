@@ -10,6 +10,7 @@
 #include "access-server/volume/evidence.h"
 #include "common/topology/capacity.h"
 
+#define DEFAULT_BACKLOG (4u << 20)
 #define DEFAULT_BUFFER ((uint64_t)256 << 20)
 
 /* --- lists of requests --- */
@@ -87,6 +88,11 @@ static void on_push(struct volume *v, struct vol_timer *t UNUSED)
 	writer_push(v);
 }
 
+static void on_room(struct volume *v, struct vol_timer *t UNUSED)
+{
+	room_retry(v);
+}
+
 struct volume *vol_new(struct env *env, struct session *session, const struct volume_config *c,
                        const struct volume_ops *ops, void *ctx)
 {
@@ -102,6 +108,8 @@ struct volume *vol_new(struct env *env, struct session *session, const struct vo
 		v->config.block_shift = BLOCK_SHIFT_DEFAULT;
 	if (v->config.buffer_bytes == 0)
 		v->config.buffer_bytes = DEFAULT_BUFFER;
+	if (v->config.backlog_bytes == 0)
+		v->config.backlog_bytes = DEFAULT_BACKLOG;
 	if (v->config.journal_slack_bytes == 0)
 		v->config.journal_slack_bytes = CAPACITY_PROMISED;
 	if (v->config.exceptions_max == 0)
@@ -127,6 +135,7 @@ struct volume *vol_new(struct env *env, struct session *session, const struct vo
 	creates_init(v);
 	v->pressure.fire = on_pressure;
 	v->push.fire = on_push;
+	v->room_timer.fire = on_room;
 	repair_poll_start(v);
 	follow_start(v);
 	return v;
@@ -630,9 +639,8 @@ nsec_t vol_tick(struct volume *v, nsec_t now UNUSED)
 	fenced_run(v);
 	fence = fence_at(v);
 	timers_run(v);
-	/* While a file's requests run, only the first request that waits for room is woken, and writer_drop()
-	 * wakes none. */
-	if (v->room || v->unpromised)
+	/* Writes that wait for room are not woken while their file's requests run, nor by writer_drop(). */
+	if (v->crowded || v->unpromised)
 		room_retry(v);
 	vol_sync_check(v);
 	deliver(v);

@@ -86,6 +86,7 @@ struct volume_config {
 	uint16_t site;                   /* the site of this access server; 0: none */
 	uint8_t block_shift;             /* of new files; default BLOCK_SHIFT_DEFAULT */
 	uint64_t buffer_bytes;           /* write buffer; default 256 MiB */
+	uint64_t backlog_bytes;          /* of it, what a file may always have; default 4 MiB */
 	uint64_t journal_slack_bytes;    /* space asked of each core server in advance */
 	nsec_t stale_after;              /* a replica that is silent for so long becomes stale; default 1 s */
 	nsec_t repair_every;             /* how often background repair looks for work; default 2 s */
@@ -107,8 +108,10 @@ struct volume_config {
 struct volume_ops {
 	/* Round-trip time to a server in ns; 0: unknown. The nearest replica is asked first. */
 	nsec_t (*rtt)(void *ctx, server_id_t server);
-	/* net_progress() of a server. NULL: unknown. */
-	void (*progress)(void *ctx, server_id_t server, uint64_t *end, uint64_t *arrived);
+	/* net_position(), net_on_its_way() and net_expedite(). NULL: the connections have no queues. */
+	uint64_t (*position)(void *ctx, server_id_t server);
+	bool (*on_its_way)(void *ctx, server_id_t server, uint64_t ino, uint64_t position);
+	void (*expedite)(void *ctx, uint64_t ino);
 	void (*log)(void *ctx, const char *key, const char *text);
 };
 

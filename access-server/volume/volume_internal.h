@@ -8,10 +8,12 @@
 #include <uthash.h>
 #include <utlist.h>
 
+#include "access-server/volume/timer.h"
 #include "access-server/volume/volume.h"
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"
+#include "common/schedule/backlog.h"
 #include "common/wire/stale.h"
 
 #define ATTR_VALID_MAX (500 * NSEC_MSEC)
@@ -39,23 +41,6 @@ struct learn;
 struct rpc;
 struct recovery;
 struct repair;
-
-/* --- timers: one heap per volume --- */
-struct vol_timer {
-	nsec_t due;
-	unsigned slot; /* its place in the heap + 1; 0: it is not set */
-	void (*fire)(struct volume *v, struct vol_timer *t);
-};
-struct timer_heap {
-	struct vol_timer **heap;
-	unsigned n, capacity;
-};
-void timer_set(struct volume *v, struct vol_timer *t, nsec_t due); /* sets it, or changes its time */
-void timer_set_sooner(struct volume *v, struct vol_timer *t, nsec_t due);
-void timer_stop(struct volume *v, struct vol_timer *t);
-void timers_run(struct volume *v);
-nsec_t timers_due(const struct volume *v);
-void timers_free(struct volume *v);
 
 /* --- a request inside the volume: lives in vol_req.backend --- */
 struct req_state {
@@ -147,6 +132,7 @@ struct file {
 	uint64_t looked;        /* bytes asked of the holder since `looked_since` */
 	nsec_t looked_since;
 	nsec_t written_at;      /* the last time by a program here */
+	nsec_t sought_at;       /* when another site last asked for its size or data */
 	bool attr_old;          /* others may have changed mode, owner or ACLs since */
 	bool acl_told;          /* a front end may have cached an ACL, or that there is none */
 	unsigned unentered;     /* changes of its names that the catalog does not know yet, */
@@ -172,6 +158,7 @@ struct file {
 	uint64_t above;         /* the highest seal seen on a core server; 0: none above `epoch` */
 	uint64_t n;             /* how many records were numbered in this epoch */
 	uint64_t flush_asked;   /* the last record for which a flush was asked; 0: none */
+	uint64_t hurried;       /* the last record that anybody has waited for */
 	uint64_t recall_seq;    /* vol_recall_seq() of the last recall, or change by this server */
 	uint64_t others_seq;    /* the same of the last recall only */
 	uint64_t recalled_id;   /* the highest number of a recall of its data: older leases are void */
@@ -221,6 +208,8 @@ struct file {
 	/* Requests that wait for a lease, a version or a trim, and those that run. */
 	struct vol_req *waiting;
 	struct vol_req *flushing;   /* in the order of req_state.n */
+	struct vol_req *no_room;    /* writes that wait for room in the buffer (room.c) */
+	struct file *crowded_prev, *crowded_next; /* in volume.crowded, if `crowded_prev` is set */
 	unsigned active;            /* how many operations run under the lease */
 	struct read_op *reads;
 	struct scan *scans;
@@ -258,6 +247,7 @@ struct file {
 	struct record *unflushed;   /* records not yet on two replicas that count together, by number */
 	struct record *kept;        /* records not yet on all replicas that are not stale, by number */
 	unsigned records;
+	struct backlog backlog;     /* what they are charged */
 	uint64_t gate;              /* records wait until all up to this are flushed (truncate.c), or 0 */
 	nsec_t settle_since;
 	struct stale_map stale;
@@ -446,9 +436,11 @@ struct volume {
 	bool sync_check;
 	struct file *reap;
 	unsigned errors;            /* files with an error that was not reported yet */
-	struct vol_req *room;       /* writes that wait for room in the buffer, first come first served */
+	struct file *crowded;       /* files whose writes may wait for room in the buffer (room.c) */
+	struct vol_req *given_room; /* the write whose turn it is */
+	struct vol_timer room_timer;
 	struct vol_req *unpromised; /* writes that wait until two replicas of each block have promised space */
-	bool in_room, room_blocked;
+	bool in_room;
 	struct vol_timer pressure;  /* looks for lagging replicas while the buffer is half full */
 	unsigned pressure_left;     /* blocks that it has still to look at in this round */
 	uint64_t buffered;
@@ -491,6 +483,7 @@ struct volume {
 	struct vol_timer follow;
 	unsigned copies;            /* block copies under way */
 	uint64_t copy_bytes;        /* ... and the memory that they may need */
+	struct meter copied;
 	struct repair *repair_queue; /* files that wait until they may copy, or have a server proven */
 };
 

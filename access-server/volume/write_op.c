@@ -1,21 +1,10 @@
 /* WRITE: a request becomes records as soon as everything for it is there at once: the versions of
- * its blocks, promised space on two replicas of each (trap B7), and room in the buffer. Until then it
- * waits and keeps no state, so a recall finds nothing half done. */
+ * its blocks, promised space on two replicas of each (trap B7), and room in the buffer (room.c). Until
+ * then it waits and keeps no state, so a recall finds nothing half done. */
 #include "access-server/volume/parts.h"
 
 /* How long servers may take to promise space, before a stale replica is repaired for it. */
 #define PROMISES_TAKE (100 * NSEC_MSEC)
-
-static bool room_wait(struct volume *v, struct vol_req *req)
-{
-	if (v->in_room) {
-		req_push_front(&v->room, req);
-		v->room_blocked = true;
-	} else {
-		req_push(&v->room, req);
-	}
-	return true;
-}
 
 /* The write waits until two replicas promise space. Perhaps one has to be repaired first. Writes to other
  * files need not wait for that. */
@@ -27,7 +16,7 @@ static bool space_wait(struct file *f, struct vol_req *req)
 	return true;
 }
 
-static void space_retry(struct volume *v)
+void space_retry(struct volume *v)
 {
 	unsigned n = 0;
 
@@ -46,31 +35,11 @@ static void space_retry(struct volume *v)
 		space_none_waits(v);
 }
 
-/* Room in the buffer is given to requests in the order of their arrival. */
-void room_retry(struct volume *v)
-{
-	if (v->in_room)
-		return;
-	v->in_room = true;
-	v->room_blocked = false;
-	space_retry(v);
-	while (v->room && !v->room_blocked) {
-		struct vol_req *req = req_pop(&v->room);
-		struct file *f = rs(req)->f;
-
-		req_push_front(&f->waiting, req);
-		file_run(f);
-		if (f->in_run)
-			break; /* called by file_run() of this file, which will look at the request again */
-	}
-	v->in_room = false;
-}
-
-static void leave(struct file *f, struct vol_req *list)
+void space_leave(struct file *f)
 {
 	struct vol_req *req, *next;
 
-	for (req = list; req; req = next) {
+	for (req = f->v->unpromised; req; req = next) {
 		next = rs(req)->next;
 		if (rs(req)->f != f)
 			continue;
@@ -79,29 +48,12 @@ static void leave(struct file *f, struct vol_req *list)
 	}
 }
 
-/* The lease is ending. Requests that wait for room now wait for the next lease. */
-void room_leave(struct file *f)
+bool space_waits(const struct file *f)
 {
-	leave(f, f->v->room);
-	leave(f, f->v->unpromised);
-}
-
-static bool is_in(const struct file *f, struct vol_req *list)
-{
-	for (struct vol_req *req = list; req; req = rs(req)->next)
+	for (struct vol_req *req = f->v->unpromised; req; req = rs(req)->next)
 		if (rs(req)->f == f)
 			return true;
 	return false;
-}
-
-bool space_waits(const struct file *f)
-{
-	return is_in(f, f->v->unpromised);
-}
-
-bool room_waits(const struct file *f)
-{
-	return space_waits(f) || is_in(f, f->v->room);
 }
 
 struct piece {
@@ -172,18 +124,6 @@ void write_ahead(struct file *f)
 			space_want(f->v, peer_get(f->v, server[i]), 0);
 		return;
 	}
-}
-
-static bool buffer_has_room(struct volume *v, const struct vol_req *req, uint64_t len)
-{
-	uint64_t limit = VOL_BUG(v, VOLUME_BUG_UNBOUNDED) ? UINT64_MAX / 2 : v->config.buffer_bytes;
-
-	/* A recall waits for the kernel, and the kernel for its writebacks. So these may exceed the limit. */
-	if (req->flags & VOL_F_WRITEBACK)
-		limit += limit / 4;
-	else if (v->room && !v->in_room)
-		return false;
-	return v->buffered == 0 || v->buffered + len <= limit;
 }
 
 static void write_pieces(struct file *f, struct slice data, uint64_t off, uint64_t end)
@@ -270,8 +210,10 @@ bool write_try(struct file *f, struct vol_req *req)
 		return false;
 	if (!room && !VOL_BUG(v, VOLUME_BUG_ALL_WAIT))
 		return space_wait(f, req);
-	if (!room || !buffer_has_room(v, req, req->data.len) || !own_data(req->data, &data))
-		return room_wait(v, req);
+	if (!room || !room_has(f, req) || !own_data(req->data, &data)) {
+		room_wait(f, req);
+		return true;
+	}
 	/* Nobody is told of a durable write before it is flushed, and it can be done again (reclaim.c). */
 	f->unowed = durable && !append;
 	attr_unowed = f->unowed && !f->size_dirty && !f->times_set;

@@ -14,6 +14,7 @@
 
 #define RECORD_OVERHEAD 256
 #define SETTLE_PATIENCE (300 * NSEC_MSEC)
+#define SETTLE_BACKLOG (400 * NSEC_MSEC)
 
 uint64_t block_cost(uint32_t off, uint32_t len)
 {
@@ -29,6 +30,15 @@ static uint64_t charge(struct slice data)
 	while (bytes < data.len)
 		bytes *= 2;
 	return RECORD_OVERHEAD + (data.buf ? MIN(bytes, data.buf->size) : 0);
+}
+
+static void charge_to(struct record *r, uint64_t bytes)
+{
+	struct file *f = r->b->f;
+
+	f->v->buffered += bytes - r->charged;
+	backlog_added(&f->backlog, bytes - r->charged, f->v->now);
+	r->charged = bytes;
 }
 
 /* --- making records --- */
@@ -80,9 +90,7 @@ static bool merge(struct block *b, uint32_t off, uint32_t len, struct slice data
 	iobuf_put(r->data.buf);
 	iobuf_put(data.buf);
 	r->data = (struct slice){both, 0, total};
-	v->buffered -= r->charged;
-	r->charged = charge(r->data);
-	v->buffered += r->charged;
+	charge_to(r, MAX(charge(r->data), r->charged));
 	r->len = total;
 	record_sums(r);
 	return true;
@@ -132,10 +140,9 @@ void writer_add(struct file *f, struct block *b, enum write_op op, uint32_t off,
 	r->off = off;
 	r->len = len;
 	r->data = data;
-	r->charged = charge(data);
+	charge_to(r, charge(data));
 	record_sums(r);
 	pay(r);
-	v->buffered += r->charged;
 	if (!b->records)
 		block_make_dirty(b);
 	DL_APPEND(b->records, r);
@@ -165,6 +172,7 @@ static int record_send(struct block *b, unsigned i, struct record *r)
 	struct msg m = {.type = MSG_TYPE_write, .dst = b->server[i], .id = ++v->next_id, .payload = r->data};
 	int rc;
 
+	m.priority = record_priority(r);
 	m.write.file = f->ino;
 	m.write.map = file_placement(f, m.dst);
 	m.write.epoch = f->epoch;
@@ -271,7 +279,7 @@ static void probe(struct block *b, unsigned i)
 	struct record *r;
 
 	b->sent_at[i] = b->f->v->now;
-	if (peer_on_its_way(b->f->v, b->server[i], b->end[i]))
+	if (peer_on_its_way(b->f->v, b->server[i], b->f->ino, b->end[i]))
 		return;
 	b->wait[i] = MIN(2 * b->wait[i], peer_resend_max(b->f->v, b->server[i]));
 	DL_FOREACH(b->records, r)
@@ -360,6 +368,15 @@ static bool pair_has(struct block *b, const struct record *r, uint8_t stale)
 	return false;
 }
 
+/* Somebody else wants the file. A replica with which the writer has kept pace gets the time for its backlog, as
+ * long as it answers. */
+static nsec_t settle_until(const struct file *f, const struct peer *peer)
+{
+	nsec_t answered = backlog_outruns(&f->backlog) ? 0 : MIN(peer->heard, f->settle_since + SETTLE_BACKLOG);
+
+	return MAX(f->settle_since, answered) + SETTLE_PATIENCE;
+}
+
 /* True if replica i may be marked as stale now. The others have the oldest record already. */
 static bool give_up_on(struct block *b, unsigned i)
 {
@@ -370,8 +387,7 @@ static bool give_up_on(struct block *b, unsigned i)
 
 	if (b->want_stale >> i & 1)
 		return true;
-	/* Somebody else wants the file. */
-	if (f->phase == PHASE_SETTLE && (peer->down || v->now >= f->settle_since + SETTLE_PATIENCE))
+	if (f->phase == PHASE_SETTLE && (peer->down || v->now >= settle_until(f, peer)))
 		return true;
 	if (v->buffered > v->config.buffer_bytes / 2 && v->now >= b->records->flushed_at + 200 * NSEC_MSEC)
 		return true;
@@ -434,6 +450,7 @@ static bool settle(struct block *b)
 	for (r = first_unflushed(b); r && pair_has(b, r, stale); r = r->next) {
 		r->flushed = true;
 		r->flushed_at = f->v->now;
+		backlog_flushed(&f->backlog, r->charged, f->v->now);
 		if (b->no == BLOCK_ATTR)
 			unwritten_attr_safe(f, r->data);
 		DL_DELETE2(f->unflushed, r, uprev, unext);
@@ -443,6 +460,9 @@ static bool settle(struct block *b)
 		stale = mark_laggards(b, stale);
 	while ((r = b->records) && r->flushed && !b->retain && all_have(b, r, stale)) {
 		b->freed = r->version;
+		backlog_settled(&f->backlog, r->charged, f->v->now);
+		if (!stale)
+			backlog_all_answered(&f->backlog, f->v->config.backlog_bytes);
 		record_free(r);
 		progress = true;
 	}
@@ -515,5 +535,6 @@ void writer_drop(struct file *f)
 		block_clean(b);
 	}
 	f->gate = 0;
+	f->backlog = (struct backlog){0};
 	CHECK(!f->records && !f->kept && !f->unflushed);
 }

@@ -73,13 +73,17 @@ bool net_is_up(const struct net *n, server_id_t peer);
 unsigned net_peers_up(const struct net *n, enum server_kind kind, server_id_t *out, unsigned max);
 const char *net_addr(const struct net *n, server_id_t peer); /* of the other end; "?" */
 
-/* As env->send: m->via or m->dst names the neighbour. m->src is filled in when 0, and the level. */
+/* As env->send: m->via or m->dst names the neighbour. m->src is filled in when 0, and the level. Messages may
+ * overtake file data, and that of one file may overtake that of another (outbox.h). */
 MUST_CHECK int net_send(struct net *n, const struct msg *m);
 nsec_t net_rtt(const struct net *n, server_id_t peer); /* smoothed, quicker answers count more; 0: unknown */
-/* *end: where the last message to the peer ends. *arrived: up to where TCP acknowledged them, or they were
- * lost with their connection. Both count bytes and only grow. A message that ends behind *arrived is on its
- * way, however long that takes, and need not be sent again. `arrived` may be NULL, which is cheaper. */
-void net_progress(const struct net *n, server_id_t peer, uint64_t *end, uint64_t *arrived);
+/* Somebody waits for the queued requests that change this file, at whatever peer. */
+void net_expedite(struct net *n, file_id_t file);
+/* net_position() right after net_send() names that message. net_on_its_way() is true until TCP has acknowledged
+ * it or it was lost with its connection: however long that takes, it need not be sent again. `file`: which one
+ * it changes, if any. */
+uint64_t net_position(const struct net *n, server_id_t peer);
+bool net_on_its_way(const struct net *n, server_id_t peer, file_id_t file, uint64_t position);
 
 struct net_stats {
 	uint64_t frames_in, frames_out, bytes_in, bytes_out, bad_frames, refused, reconnects;

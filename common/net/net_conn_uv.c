@@ -29,7 +29,7 @@ struct conn *conn_new(struct net *n, bool dialed)
 	c->net = n;
 	c->dialed = dialed;
 	rx_init(&c->rx);
-	tx_init(&c->tx);
+	outbox_init(&c->out, n->config.server, n->config.levels);
 	c->heard = clock_boottime();
 	set_state(c, CONN_DIALING);
 	CHECK(uv_tcp_init(n->loop, &c->tcp) == 0);
@@ -49,7 +49,7 @@ static void on_closed(uv_handle_t *h)
 	n->conns_n--;
 	n->accepted_n -= !c->dialed;
 	rx_fini(&c->rx);
-	tx_fini(&c->tx);
+	outbox_fini(&c->out);
 	mem_free(c);
 	net_handle_closed(n);
 }
@@ -81,14 +81,6 @@ static struct msg bare(const struct conn *c, enum msg_type type)
 	                    .level = WIRE_LEVEL_OLDEST, .knows = own->levels->known};
 }
 
-static void send_bare(struct conn *c, enum msg_type type, uint64_t id)
-{
-	struct msg m = bare(c, type);
-
-	m.id = id;
-	conn_queue(c, &m);
-}
-
 static void greet(struct conn *c, enum msg_type type)
 {
 	const struct net_config *own = &c->net->config;
@@ -110,12 +102,16 @@ static void greet(struct conn *c, enum msg_type type)
 
 /* A pong repeats the ping's id, which is the time it was sent. A slow one mostly means a busy server, not a
  * long way: it counts for an eighth, a quicker one in full. */
-static void take_pong(struct conn *c, uint64_t id)
+static void take_pong(struct conn *c, const struct msg *m)
 {
-	uint64_t age = (uint64_t)clock_boottime() - id; /* the peer may have sent any number */
+	uint64_t age = (uint64_t)clock_boottime() - m->id; /* the peer may have sent any number */
 	struct peer *p = peer_find(c->net, c->peer);
 	nsec_t rtt = (nsec_t)age;
 
+	if (c->state == CONN_UP) {
+		outbox_answered(&c->out, m, clock_boottime(), clock_wall());
+		conn_queued(c);
+	}
 	if (!p || age == 0 || age > (uint64_t)(60 * NSEC_SEC))
 		return;
 	p->rtt = p->rtt && rtt > p->rtt ? p->rtt + (rtt - p->rtt) / (1 << RTT_SHIFT) : rtt;
@@ -155,11 +151,13 @@ static void handle(struct conn *c, struct msg *m)
 		handle_greeting(c, m);
 	} else if (m->type == MSG_TYPE_ping) {
 		/* A peer that sends pings without reading gets no more answers than others. */
-		if (!c->shut && c->tx.bytes <= n->config.queue_bytes_max)
-			send_bare(c, MSG_TYPE_pong, m->id);
+		if (!c->shut && c->out.tx.bytes <= n->config.queue_bytes_max) {
+			outbox_answer(&c->out, m, clock_boottime());
+			conn_queued(c);
+		}
 		c->answered = c->heard;
 	} else if (m->type == MSG_TYPE_pong) {
-		take_pong(c, m->id);
+		take_pong(c, m);
 	} else if (m->type <= MSG_TYPE_hello_no) {
 		bad_frame(c, "a second greeting");
 	} else if (m->level > n->config.levels->known) {
@@ -360,6 +358,7 @@ int conn_dial(struct conn *c, const struct sockaddr_storage *to)
 void conn_set_up(struct conn *c)
 {
 	set_state(c, CONN_UP);
+	c->out.dst = c->peer;
 	if (!c->dialed)
 		greet(c, MSG_TYPE_hello_ok);
 	c->pinged = c->answered = 0;
@@ -370,6 +369,7 @@ void conn_retire(struct conn *c)
 	if (c->state == CONN_GREETING && !c->dialed)
 		greet(c, MSG_TYPE_hello_ok);
 	set_state(c, CONN_RETIRED);
+	outbox_empty(&c->out);
 	conn_will_flush(c);
 }
 
@@ -403,12 +403,12 @@ static nsec_t patience(const struct conn *c)
 }
 
 /* Who answers a ping is heard and hears, so one side is enough: that with the lower id. Access servers go by
- * distances, and measure them themselves. */
+ * distances, and measure them themselves. So does whoever waits for its window, in case a pong was left out. */
 static nsec_t next_ping(const struct conn *c)
 {
 	const struct net_config *config = &c->net->config;
 
-	if (config->kind == SERVER_ACCESS || !c->pinged)
+	if (config->kind == SERVER_ACCESS || !c->pinged || !fair_empty(&c->out.queue))
 		return c->pinged + config->idle_ping;
 	return MAX(c->pinged, c->answered) + config->idle_ping +
 	       (config->server > c->peer ? config->idle_ping / 2 : 0);
@@ -447,6 +447,7 @@ void conn_tick(struct conn *c, nsec_t now)
 	}
 	if (now + NET_TICK / 2 >= next_ping(c)) {
 		c->pinged = now;
-		send_bare(c, MSG_TYPE_ping, (uint64_t)clock_boottime());
+		outbox_ping(&c->out, clock_boottime());
+		conn_queued(c);
 	}
 }

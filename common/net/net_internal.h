@@ -5,8 +5,8 @@
 #pragma once
 
 #include "common/net/net.h"
+#include "common/net/outbox.h"
 #include "common/net/rx.h"
-#include "common/net/tx.h"
 
 #include <uthash.h>
 
@@ -44,12 +44,13 @@ struct conn {
 	bool full;          /* a sender got -EAGAIN */
 	int broken;         /* an error to act on outside of net_send() */
 	size_t write_bytes;
-	uint64_t end;       /* of what was queued here, counted from net->queued when it became active */
+	uint64_t base;      /* net->queued when it became active; positions in its stream count from there */
+	uint64_t counted;   /* of out.tx.added, in net->queued */
 	server_id_t peer;   /* dialed: expected; accepted: 0 until greeted */
 	uint64_t boot, identity;
 	uint8_t knows;      /* the newest level that the peer speaks */
 	struct rx rx;
-	struct tx tx;
+	struct outbox out;
 	nsec_t since;       /* when the state began */
 	nsec_t dial_for;    /* dialing ends after so long, and starts again */
 	nsec_t heard, pinged, answered; /* answered: the peer's ping */
@@ -142,7 +143,8 @@ void conn_tick(struct conn *c, nsec_t now);
 
 /* --- net_send_uv.c --- */
 MUST_CHECK int conn_send(struct conn *c, const struct msg *m);
-void conn_queue(struct conn *c, const struct msg *m); /* however much waits already */
+void conn_queue(struct conn *c, const struct msg *m); /* at once, however much waits already */
+void conn_queued(struct conn *c);                      /* its outbox may have sent something */
 void conn_will_flush(struct conn *c);                  /* before the loop waits; also ends a retired one */
 void conn_flush_dirty(struct net *n);
 uint64_t conn_pending(const struct conn *c); /* bytes that the other end has not acknowledged */

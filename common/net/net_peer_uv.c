@@ -349,7 +349,7 @@ static void set_active(struct peer *p, struct conn *c)
 	struct net *n = c->net;
 
 	p->active = c;
-	c->end = n->queued;
+	c->base = n->queued;
 	p->backoff = 0;
 	conn_set_up(c);
 	if (p->told && !n->config.quiet)

@@ -1,7 +1,9 @@
-/* Sending over one connection: frames queue in `tx`; the loop's prepare callback writes what a round of
- * callbacks has queued with one writev, and hands the kernel's refusal to uv_write(), one at a time. */
+/* Sending over one connection: frames leave the outbox through its `tx`; the loop's prepare callback
+ * writes what a round of callbacks has queued with one writev, and hands the kernel's refusal to uv_write(),
+ * one at a time. */
 #include "common/net/net_internal.h"
 
+#include "common/base/clock.h"
 #include "common/base/log.h"
 
 #include <linux/sockios.h>
@@ -27,11 +29,11 @@ static void on_written(uv_write_t *req, int status);
 
 static unsigned get_bufs(struct conn *c, uv_buf_t bufs[PIECES_MAX], size_t *total)
 {
-	unsigned n = tx_seal(&c->tx, PIECES_MAX);
+	unsigned n = tx_seal(&c->out.tx, PIECES_MAX);
 
 	*total = 0;
 	for (unsigned i = 0; i < n; i++) {
-		const struct tx_piece *piece = tx_piece(&c->tx, i);
+		const struct tx_piece *piece = tx_piece(&c->out.tx, i);
 
 		bufs[i] = uv_buf_init((char *)(uintptr_t)piece->p, (unsigned)piece->len);
 		*total += piece->len;
@@ -53,7 +55,7 @@ static void queue_write(struct conn *c)
 
 static void sent(struct conn *c, size_t bytes)
 {
-	tx_consume(&c->tx, bytes);
+	tx_consume(&c->out.tx, bytes);
 	c->net->stats.bytes_out += bytes;
 }
 
@@ -62,7 +64,7 @@ static void flush(struct conn *c)
 {
 	uv_buf_t bufs[PIECES_MAX];
 
-	while (!c->writing && !c->broken && c->tx.bytes > 0) {
+	while (!c->writing && !c->broken && c->out.tx.bytes > 0) {
 		size_t total;
 		unsigned n = get_bufs(c, bufs, &total);
 		int rc = uv_try_write((uv_stream_t *)&c->tcp, bufs, n);
@@ -96,13 +98,13 @@ static void after_flush(struct conn *c)
 		conn_close(c);
 		return;
 	}
-	if ((c->state == CONN_RETIRED || c->state == CONN_REFUSED) && c->tx.bytes == 0 && !c->shut) {
+	if ((c->state == CONN_RETIRED || c->state == CONN_REFUSED) && c->out.tx.bytes == 0 && !c->shut) {
 		c->shut = true;
 		if (uv_shutdown(&c->shutdown, (uv_stream_t *)&c->tcp, on_shut) < 0)
 			conn_close(c);
 		return;
 	}
-	if (c->full && c->tx.bytes <= n->config.queue_bytes_max / 2) {
+	if (c->full && outbox_unsent(&c->out) <= n->config.queue_bytes_max / 2) {
 		c->full = false;
 		if (c->state == CONN_UP)
 			net_tell_up(n, c->peer);
@@ -142,28 +144,36 @@ void conn_flush_dirty(struct net *n)
 	}
 }
 
+void conn_queued(struct conn *c)
+{
+	if (c->counted == c->out.tx.added)
+		return;
+	c->net->queued += c->out.tx.added - c->counted;
+	c->counted = c->out.tx.added;
+	conn_will_flush(c);
+	if (c->out.tx.bytes >= FLUSH_BYTES)
+		flush(c);
+}
+
 void conn_queue(struct conn *c, const struct msg *m)
 {
-	uint64_t before = c->tx.bytes;
-
-	tx_add(&c->tx, m);
-	c->end += c->tx.bytes - before;
-	c->net->queued += c->tx.bytes - before;
+	tx_add(&c->out.tx, m);
 	c->net->stats.frames_out++;
-	conn_will_flush(c);
-	if (c->tx.bytes >= FLUSH_BYTES)
-		flush(c);
+	conn_queued(c);
 }
 
 int conn_send(struct conn *c, const struct msg *m)
 {
+	int rc;
+
 	CHECK(c->state == CONN_UP);
-	if (c->tx.bytes > 0 &&
-	    c->tx.bytes + msg_head_bytes(m) + m->payload.len > c->net->config.queue_bytes_max) {
+	rc = outbox_send(&c->out, m, c->net->config.queue_bytes_max, clock_boottime());
+	if (rc < 0) {
 		c->full = true;
-		return -EAGAIN;
+		return rc;
 	}
-	conn_queue(c, m);
+	c->net->stats.frames_out++;
+	conn_queued(c);
 	return 0;
 }
 
@@ -173,5 +183,5 @@ uint64_t conn_pending(const struct conn *c)
 
 	if (uv_fileno((const uv_handle_t *)&c->tcp, &fd) < 0 || ioctl(fd, SIOCOUTQ, &unacked) < 0)
 		unacked = 0;
-	return c->tx.bytes + (uint64_t)unacked;
+	return c->out.tx.bytes + (uint64_t)unacked;
 }

@@ -296,14 +296,34 @@ nsec_t net_rtt(const struct net *n, server_id_t peer)
 	return p ? p->rtt : 0;
 }
 
-void net_progress(const struct net *n, server_id_t peer, uint64_t *end, uint64_t *arrived)
+void net_expedite(struct net *n, file_id_t file)
+{
+	struct conn *c;
+
+	DL_FOREACH(n->conns, c) {
+		if (c->state != CONN_UP || !fair_first(&c->out.queue, file))
+			continue;
+		outbox_hurry(&c->out, file, clock_boottime());
+		conn_queued(c);
+	}
+}
+
+uint64_t net_position(const struct net *n, server_id_t peer)
+{
+	const struct peer *p = peer_find(n, peer);
+
+	return p && p->active ? p->active->base + p->active->out.tx.added : 0;
+}
+
+bool net_on_its_way(const struct net *n, server_id_t peer, file_id_t file, uint64_t position)
 {
 	const struct peer *p = peer_find(n, peer);
 	const struct conn *c = p ? p->active : NULL;
 
-	*end = c ? c->end : n->queued;
-	if (arrived)
-		*arrived = *end - (c ? conn_pending(c) : 0);
+	if (!c || position <= c->base)
+		return false;
+	position -= c->base;
+	return outbox_waits_since(&c->out, file) <= position || c->out.tx.added - conn_pending(c) < position;
 }
 
 void net_get_stats(const struct net *n, struct net_stats *out)

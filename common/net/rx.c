@@ -11,14 +11,33 @@
 /* With less room than this at the end of the buffer, its content is moved to the front. */
 #define ROOM_MIN (16u << 10)
 
+/* Of all connections. The rest of these payloads may stand behind any other frame, so they are left out when
+ * the budget is checked: if they could use it up, nothing would ever be read again. */
+static _Thread_local uint64_t all_lane_bytes;
+
 void rx_init(struct rx *rx)
 {
 	*rx = (struct rx){.cap = GREETING_BUF_BYTES, .body_max = GREETING_BYTES_MAX};
 	rx->buf = mem_new(rx->cap);
 }
 
+/* Returns its buffer. */
+static struct iobuf *lane_end(struct rx *rx, struct rx_lane *lane)
+{
+	struct iobuf *buf = lane->buf;
+
+	rx->lane_bytes -= lane->total;
+	all_lane_bytes -= buf->size;
+	*lane = (struct rx_lane){0};
+	return buf;
+}
+
 void rx_fini(struct rx *rx)
 {
+	for (unsigned i = 0; rx->lanes && i < WIRE_LANES; i++)
+		if (rx->lanes[i].buf)
+			iobuf_put(lane_end(rx, &rx->lanes[i]));
+	mem_free(rx->lanes);
 	iobuf_put(rx->payload);
 	mem_free(rx->buf);
 	*rx = (struct rx){0};
@@ -27,11 +46,6 @@ void rx_fini(struct rx *rx)
 static size_t head_bytes(const struct rx *rx)
 {
 	return WIRE_HEADER_BYTES + (rx->head_good ? (size_t)rx->info.body_bytes : 0);
-}
-
-static uint32_t payload_left(const struct rx *rx)
-{
-	return rx->payload ? rx->info.payload_bytes - rx->payload_got : 0;
 }
 
 /* Drops the frame that was handed out. */
@@ -82,9 +96,9 @@ static void make_room(struct rx *rx)
 void rx_space(struct rx *rx, uint8_t **p, size_t *len)
 {
 	release(rx);
-	if (payload_left(rx) >= DIRECT_BYTES) {
-		*p = rx->payload->data + rx->payload_got;
-		*len = payload_left(rx);
+	if (rx->wanted >= DIRECT_BYTES) {
+		*p = rx->to;
+		*len = rx->wanted;
 		return;
 	}
 	make_room(rx);
@@ -94,9 +108,10 @@ void rx_space(struct rx *rx, uint8_t **p, size_t *len)
 
 void rx_filled(struct rx *rx, size_t len)
 {
-	if (payload_left(rx) >= DIRECT_BYTES) {
-		CHECK(len <= payload_left(rx));
-		rx->payload_got += (uint32_t)len;
+	if (rx->wanted >= DIRECT_BYTES) {
+		CHECK(len <= rx->wanted);
+		rx->to += len;
+		rx->wanted -= (uint32_t)len;
 		return;
 	}
 	CHECK(len <= rx->cap - rx->end);
@@ -112,44 +127,101 @@ static int take_head(struct rx *rx)
 	if (rx->info.body_bytes > rx->body_max || rx->info.payload_bytes > rx->payload_max)
 		return ERR_CORRUPT;
 	rx->head_good = true;
-	rx->payload_got = 0;
+	rx->taken = 0;
 	return 0;
 }
 
-/* Memory for the payload. Replies to this server's own requests may use the reserve: they free memory, and
+/* Memory for a payload. Replies to this server's own requests may use the reserve: they free memory, and
  * other replies wait behind them on the same connection. */
-static int take_buffer(struct rx *rx)
+static struct iobuf *new_buffer(unsigned type, uint32_t size)
 {
-	uint32_t size = rx->info.payload_bytes;
+	bool asked_for = type == MSG_TYPE_read_reply || type == MSG_TYPE_peer_attr_reply;
 
-	bool asked_for = rx->info.type == MSG_TYPE_read_reply || rx->info.type == MSG_TYPE_peer_attr_reply;
-
-	rx->payload = asked_for ? iobuf_new_reserve(size) : iobuf_new(size);
-	return rx->payload ? 0 : -ENOMEM;
+	if (!asked_for && iobuf_used() + size > iobuf_budget() + all_lane_bytes)
+		return NULL;
+	return iobuf_new_reserve(size);
 }
 
-/* Copies the part of the payload that is in the buffer. */
-static void pull_payload(struct rx *rx)
+static int lane_begin(struct rx *rx, struct rx_lane *lane, const struct msg_part *part)
 {
-	size_t n = MIN(rx->end - (rx->start + rx->taken), payload_left(rx));
+	if (part->total > rx->payload_max || rx->lane_bytes + part->total > WIRE_LANE_BYTES_MAX)
+		return ERR_CORRUPT;
+	lane->buf = new_buffer(part->type, part->total);
+	if (!lane->buf)
+		return -ENOMEM;
+	lane->total = part->total;
+	lane->type = part->type;
+	rx->lane_bytes += lane->total;
+	all_lane_bytes += lane->buf->size;
+	return 0;
+}
 
-	memcpy(rx->payload->data + rx->payload_got, rx->buf + rx->start + rx->taken, n);
-	rx->payload_got += (uint32_t)n;
+static int expect_part(struct rx *rx)
+{
+	const uint8_t *head = rx->buf + rx->start;
+	struct rx_lane *lane;
+	struct msg m;
+	int rc = msg_decode(head, head + WIRE_HEADER_BYTES, (struct slice){0}, &m);
+
+	if (rc < 0)
+		return rc;
+	if (m.part.lane >= WIRE_LANES || m.part.bytes == 0 || m.part.bytes > m.part.total)
+		return ERR_CORRUPT;
+	if (!rx->lanes)
+		rx->lanes = mem_new_array(WIRE_LANES, sizeof(*rx->lanes));
+	lane = &rx->lanes[m.part.lane];
+	if (!lane->buf && (rc = lane_begin(rx, lane, &m.part)) < 0)
+		return rc;
+	if (m.part.total != lane->total || m.part.bytes > lane->total - lane->got)
+		return ERR_CORRUPT;
+	rx->filling = lane;
+	rx->to = lane->buf->data + lane->got;
+	rx->wanted = m.part.bytes;
+	lane->got += m.part.bytes;
+	return 0;
+}
+
+/* The head is here. Finds the place for what follows it. */
+static int expect_rest(struct rx *rx)
+{
+	if (rx->full) {
+		if (rx->info.type != rx->full->type || rx->info.payload_bytes != rx->full->total)
+			return ERR_CORRUPT;
+		rx->payload = lane_end(rx, rx->full);
+		rx->full = NULL;
+	} else if (rx->info.type == MSG_TYPE_part) {
+		return expect_part(rx);
+	} else if (rx->info.payload_bytes > 0) {
+		rx->payload = new_buffer(rx->info.type, rx->info.payload_bytes);
+		if (!rx->payload)
+			return -ENOMEM;
+		rx->to = rx->payload->data;
+		rx->wanted = rx->info.payload_bytes;
+	}
+	return 0;
+}
+
+/* Copies what the buffer has of the wanted bytes. */
+static void pull(struct rx *rx)
+{
+	size_t n = MIN(rx->end - (rx->start + rx->taken), rx->wanted);
+
+	memcpy(rx->to, rx->buf + rx->start + rx->taken, n);
+	rx->to += n;
+	rx->wanted -= (uint32_t)n;
 	rx->taken += n;
-	if (payload_left(rx) > 0) {
+	if (rx->wanted > 0) {
 		/* Nothing follows it in the buffer: that room is free again. */
 		rx->taken = head_bytes(rx);
 		rx->end = rx->start + rx->taken;
 	}
 }
 
-int rx_next(struct rx *rx, struct msg *m)
+/* 1: a frame or a part is complete; otherwise as rx_next(). */
+static int complete(struct rx *rx)
 {
-	struct slice payload = {0};
-	const uint8_t *head;
 	int rc;
 
-	release(rx);
 	if (!rx->head_good) {
 		if (rx->end - rx->start < WIRE_HEADER_BYTES)
 			return 0;
@@ -159,17 +231,35 @@ int rx_next(struct rx *rx, struct msg *m)
 	}
 	if (rx->end - rx->start < head_bytes(rx))
 		return 0;
-	if (!rx->payload)
-		rx->taken = head_bytes(rx);
-	if (rx->info.payload_bytes > 0) {
-		if (!rx->payload && (rc = take_buffer(rx)) < 0)
+	if (rx->taken == 0) {
+		rc = expect_rest(rx);
+		if (rc < 0)
 			return rc;
-		pull_payload(rx);
-		if (payload_left(rx) > 0)
-			return 0;
-		payload = (struct slice){rx->payload, 0, rx->info.payload_bytes};
+		rx->taken = head_bytes(rx);
 	}
+	if (rx->wanted > 0)
+		pull(rx);
+	return rx->wanted == 0;
+}
+
+int rx_next(struct rx *rx, struct msg *m)
+{
+	struct slice payload;
+	const uint8_t *head;
+	int rc;
+
+	release(rx);
+	while ((rc = complete(rx)) == 1 && rx->filling) {
+		if (rx->filling->got == rx->filling->total)
+			rx->full = rx->filling;
+		rx->filling = NULL;
+		rx->held = true;
+		release(rx);
+	}
+	if (rc != 1)
+		return rc;
 	head = rx->buf + rx->start;
+	payload = (struct slice){rx->payload, 0, rx->info.payload_bytes};
 	rc = msg_decode(head, head + WIRE_HEADER_BYTES, payload, m);
 	if (rc < 0)
 		return rc;

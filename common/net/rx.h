@@ -2,7 +2,8 @@
  * to where rx_space() points.
  *
  * Headers, bodies and small payloads arrive through a buffer, many frames by one read; of a large
- * payload the rest goes straight into the iobuf that is handed on. */
+ * payload the rest goes straight into the iobuf that is handed on. A payload that comes in parts (outbox.h)
+ * is put together there, too: the owner sees whole frames only. */
 #pragma once
 
 #include "common/wire/msg.h"
@@ -17,8 +18,18 @@ struct rx {
 	bool head_good;            /* `info` is set */
 	bool held;                 /* handed out: goes with the next call */
 	struct iobuf *payload;
-	uint32_t payload_got;
+	uint8_t *to;               /* where the next bytes of its payload go, or of the part behind it, ... */
+	uint32_t wanted;           /* ... and how many are missing */
 	size_t taken;              /* bytes of it in `buf` */
+
+	struct rx_lane {
+		struct iobuf *buf;     /* NULL: the lane is free */
+		uint32_t total, got;
+		uint8_t type;
+	} *lanes;                  /* WIRE_LANES of them, from the first part on */
+	struct rx_lane *filling;   /* the frame is a part for this one */
+	struct rx_lane *full;      /* the next frame is the one that this payload belongs to */
+	uint64_t lane_bytes;
 };
 
 void rx_init(struct rx *rx);

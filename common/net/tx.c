@@ -105,6 +105,7 @@ static uint8_t *extend(struct tx *tx, size_t len)
 	p = tx->chunk->data + tx->chunk->used;
 	tx->chunk->used += len;
 	tx->bytes += len;
+	tx->added += len;
 	if (last && last->chunk == tx->chunk) {
 		last->len += len;
 	} else {
@@ -114,22 +115,28 @@ static uint8_t *extend(struct tx *tx, size_t len)
 	return p;
 }
 
-void tx_add(struct tx *tx, const struct msg *m)
+void tx_add_bytes(struct tx *tx, const uint8_t *p, size_t len)
 {
-	size_t head = msg_head_bytes(m);
-	uint32_t len = m->payload.len;
-	uint8_t *p;
+	memcpy(extend(tx, len), p, len);
+}
 
-	if (len <= COPY_BYTES) {
-		p = extend(tx, head + len);
-		msg_encode(m, p);
-		if (len > 0)
-			memcpy(p + head, slice_data(m->payload), len);
+void tx_add_slice(struct tx *tx, struct slice s)
+{
+	if (s.len == 0)
+		return;
+	if (s.len <= COPY_BYTES) {
+		tx_add_bytes(tx, slice_data(s), s.len);
 		return;
 	}
-	msg_encode(m, extend(tx, head));
-	add_piece(tx, slice_data(m->payload), len)->buf = iobuf_get(m->payload.buf);
-	tx->bytes += len;
+	add_piece(tx, slice_data(s), s.len)->buf = iobuf_get(s.buf);
+	tx->bytes += s.len;
+	tx->added += s.len;
+}
+
+void tx_add(struct tx *tx, const struct msg *m)
+{
+	msg_encode(m, extend(tx, msg_head_bytes(m)));
+	tx_add_slice(tx, m->payload);
 }
 
 unsigned tx_seal(struct tx *tx, unsigned max)

@@ -22,11 +22,14 @@ struct tx {
 	struct tx_chunk *chunk;    /* where the next head goes */
 	struct tx_chunk *spare;
 	uint64_t bytes;            /* not sent yet */
+	uint64_t added;            /* bytes so far */
 };
 
 void tx_init(struct tx *tx);
 void tx_fini(struct tx *tx);
 void tx_add(struct tx *tx, const struct msg *m);
+void tx_add_bytes(struct tx *tx, const uint8_t *p, size_t len); /* copies them */
+void tx_add_slice(struct tx *tx, struct slice s);               /* takes a reference of its own */
 /* Seals the first `max` pieces at most and returns how many; they stay until consumed. */
 unsigned tx_seal(struct tx *tx, unsigned max);
 const struct tx_piece *tx_piece(const struct tx *tx, unsigned i);

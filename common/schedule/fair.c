@@ -37,6 +37,7 @@ static void enter(struct fair_queue *q, struct fair_flow *f, enum priority prior
 		q->used[priority] = MAX(q->used[priority], q->used_now);
 	f->priority = priority;
 	DL_APPEND(q->turn[priority], f);
+	q->flows_at[priority]++;
 }
 
 /* Called after the flow's items have changed. */
@@ -49,6 +50,7 @@ static void place(struct fair_queue *q, struct fair_flow *f)
 	if (highest == f->priority)
 		return;
 	DL_DELETE(q->turn[f->priority], f);
+	q->flows_at[f->priority]--;
 	if (highest < PRIORITIES) {
 		enter(q, f, highest);
 		return;

@@ -24,6 +24,7 @@ struct fair_item {                 /* embedded by the owner; read-only outside f
 struct fair_queue {                /* read-only outside fair.c */
 	struct fair_flow *flows;       /* by key */
 	struct fair_flow *turn[PRIORITIES];
+	unsigned flows_at[PRIORITIES]; /* how many are in these lists */
 	uint64_t used[PRIORITIES];     /* bytes served, weighted */
 	uint64_t used_now;             /* that of the priority that was served last, before it was */
 	uint64_t bytes;                /* left in all items */
@@ -34,7 +35,7 @@ void fair_add(struct fair_queue *q, struct fair_item *item, uint64_t key, enum p
               uint64_t bytes);
 /* The item whose turn it is; NULL: the queue is empty. It stays queued. */
 struct fair_item *fair_next(struct fair_queue *q);
-/* Charges the first item of a flow with so many bytes, `left` at most. It leaves the queue when none is left. */
+/* Charges the first item of a flow with up to `left` bytes. It leaves the queue when none is left. */
 void fair_served(struct fair_queue *q, struct fair_item *item, uint64_t bytes);
 /* Takes any queued item out, free of charge. */
 void fair_remove(struct fair_queue *q, struct fair_item *item);

@@ -8,7 +8,7 @@
  *   25  0.1.0 (commit 8171c3a)
  *   26  0.2.0
  *
- * Greetings and pings keep the form of WIRE_LEVEL_OLDEST for ever. */
+ * Greetings keep the form of WIRE_LEVEL_OLDEST for ever. */
 #pragma once
 
 #include <stdint.h>
@@ -17,6 +17,7 @@
 #define WIRE_LEVEL 26
 
 #define LEVEL_TIMELINES 26 /* hint-server/quorum/timeline.c */
+#define LEVEL_PARTS 26     /* common/net/outbox.c, and READ_BACKGROUND */
 
 struct msg;
 

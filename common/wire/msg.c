@@ -259,6 +259,19 @@ int msg_decode_body(const uint8_t *p, size_t len, struct msg *m)
 	return 0;
 }
 
+file_id_t msg_changed_file(const struct msg *m)
+{
+	if (m->type == MSG_TYPE_write)
+		return m->write.file;
+	if (m->type == MSG_TYPE_install)
+		return m->install.file;
+	if (m->type == MSG_TYPE_seal)
+		return m->seal.file;
+	if (m->type == MSG_TYPE_close)
+		return m->close.file;
+	return m->type == MSG_TYPE_read && (m->read.flags & READ_REPAIR) ? m->read.file : 0; /* begins a copy */
+}
+
 uint64_t page_sum(file_id_t file, uint64_t block, uint32_t page, const void *data)
 {
 	uint8_t place[20];

@@ -15,6 +15,7 @@
 #pragma once
 #include "common/base/iobuf.h"
 #include "common/base/types.h"
+#include "common/schedule/priority.h"
 #include "common/wire/level.h"
 #include "common/wire/status.h"
 #include "common/wire/values.h"
@@ -22,6 +23,8 @@
 #define WIRE_HEADER_BYTES 48
 #define WIRE_BODY_BYTES_MAX (4u << 20)
 #define WIRE_PAYLOAD_BYTES_MAX (1u << BLOCK_SHIFT_MAX)
+#define WIRE_LANES 32 /* payloads that may be on their way in parts on one connection, ... */
+#define WIRE_LANE_BYTES_MAX WIRE_PAYLOAD_BYTES_MAX /* ... and their size together */
 
 /* Fields of an inode as the catalog knows it. pages: how many of its PAGE_BYTES are stored, the rest
  * being holes; as of the last release, like the size. Times are ns since 1970 (wall clock of the
@@ -55,10 +58,11 @@
 	M(hello, 1, MSG_HELLO) \
 	M(hello_ok, 2, MSG_HELLO_OK) \
 	M(ping, 3, MSG_NONE) \
-	M(pong, 4, MSG_NONE) \
+	M(pong, 4, MSG_PONG) \
 	M(hello_no, 5, MSG_HELLO_NO) /* instead of hello_ok; the connection ends */ \
 	M(leaving, 6, MSG_NONE) /* core or hint server to access server: told to end; is it still needed? */ \
 	M(leaving_reply, 7, MSG_LEAVING_REPLY) \
+	M(part, 8, MSG_PART, 26) \
 	/* --- data path: access server to core server --- */ \
 	M(write, 10, MSG_WRITE) \
 	M(write_reply, 11, MSG_WRITE_REPLY) \
@@ -171,6 +175,12 @@
 #define MSG_HELLO_OK(X) MSG_HELLO(X)
 /* reason: enum hello_no_reason; cluster and wire_version: of the server that refuses. text: for people. */
 #define MSG_HELLO_NO(X) X(u8, reason) X(u64, cluster) X(u32, wire_version) X(span, text)
+
+/* At the level of its ping. arrived: when that did, by a clock of any origin. */
+#define MSG_PONG(X) X(u64, arrived, 26)
+/* `bytes` of a payload of `total` follow this frame, bare. After the last part of a lane comes the frame of
+ * that `type` whose payload it is, with header and body only. */
+#define MSG_PART(X) X(u8, lane) X(u8, type) X(u32, total) X(u32, bytes)
 
 #define MSG_LEAVING_REPLY(X) X(u8, needed) X(u64, unwritten) /* bytes */
 
@@ -425,6 +435,7 @@ struct msg {
 	uint8_t level; /* the form that it has or gets on the wire; 0: the newest */
 	uint8_t knows; /* the newest level that its source speaks */
 	uint8_t cluster_level; /* greetings only: as far as the source knows */
+	enum priority priority; /* not on the wire. Sending: of file data, in the connection's queue */
 	uint64_t id; /* request id; a reply repeats it */
 	struct slice payload;
 	union {
@@ -456,6 +467,8 @@ MUST_CHECK int msg_decode(const uint8_t head[WIRE_HEADER_BYTES], const uint8_t *
 size_t msg_body_bytes(const struct msg *m);
 void msg_encode_body(const struct msg *m, uint8_t *out);
 MUST_CHECK int msg_decode_body(const uint8_t *p, size_t len, struct msg *m);
+/* The file of a request that has to keep its order among those that change that file; 0: it is none. */
+file_id_t msg_changed_file(const struct msg *m);
 const char *msg_type_name(enum msg_type type);
 unsigned msg_type_level(enum msg_type type); /* the level that introduced it */
 /* One readable line, for traces: "write file=7 block=3 ...". Returns snprintf's length. */

@@ -19,7 +19,11 @@ enum lease_recover {
 	RECOVER_ACCEPT = 2, /* the operator accepts that what the lost replicas had may be missing */
 };
 enum write_op { WRITE_DATA = 0, WRITE_ZERO = 1 };
-enum read_flags { READ_SUMS_ONLY = 1, READ_REPAIR = 2 };
+enum read_flags {
+	READ_SUMS_ONLY = 1,
+	READ_REPAIR = 2,
+	READ_BACKGROUND = 4, /* nobody waits for it; from LEVEL_PARTS on */
+};
 enum lease_mode { LEASE_NONE = 0, LEASE_SHARED = 1, LEASE_EXCLUSIVE = 2 };
 #define LEVEL_USES 26 /* from this level on the catalog tells uses apart */
 /* What a server does with a file, the strongest first: a request of level 25 counts as a write (trap A9). */

@@ -117,6 +117,7 @@ struct read_state {
 	uint64_t epoch;
 	struct version min;
 	bool repair;
+	enum priority priority;
 	nsec_t due;               /* while parked */
 	struct read_state *prev, *next;
 };

@@ -9,7 +9,7 @@ static void answer(struct read_state *s, enum status status)
 	struct replica *r = s->r;
 	struct store_read *rd = &s->rd;
 	struct durable d = {0};
-	struct msg m = {.type = MSG_TYPE_read_reply};
+	struct msg m = {.type = MSG_TYPE_read_reply, .priority = s->priority};
 	struct msg_read_reply *reply = &m.read_reply;
 
 	if (status != STATUS_DISK && status != STATUS_INVALID)
@@ -122,6 +122,7 @@ static struct read_state *read_new(struct replica *r, const struct msg *m)
 	s->epoch = q->epoch;
 	s->min = q->min;
 	s->repair = (q->flags & READ_REPAIR) != 0;
+	s->priority = q->flags & READ_BACKGROUND ? PRIORITY_BACKGROUND : PRIORITY_WAITED;
 	s->due = r->env->now(r->env) + READ_WAIT;
 	s->rd.file = q->file;
 	s->rd.block = q->block;

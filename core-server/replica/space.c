@@ -7,8 +7,8 @@
  *
  * A peer can give up a write before it was accepted here, for example over a slow link. What that write
  * had paid is then known to nobody but this server. So peers report now and then how much they still count
- * on. Messages of a connection arrive in order: a write that was sent before the report has been looked
- * at, and one that may be sent again is included. What was promised beyond that is taken back as well,
+ * on. A report includes every write that the peer still holds, whether it was sent, waits in a queue or may
+ * be sent again, and no later write overtakes it. What was promised beyond that is taken back as well,
  * after a while: should such a write arrive late after all, it takes nothing from others. */
 #include "core-server/replica/internal.h"
 

@@ -112,14 +112,14 @@ static unsigned stream(const uint8_t *data, size_t size)
 }
 
 /* A whole frame, of today's wire version whatever the corpus holds, as a stream. */
-static void arrives(const uint8_t *wire, size_t head, struct slice payload)
+static void arrives(enum msg_type type, const uint8_t *wire, size_t head, struct slice payload)
 {
 	uint8_t *all = mem_new(head + payload.len);
 
 	memcpy(all, wire, head);
 	if (payload.len > 0)
 		memcpy(all + head, slice_data(payload), payload.len);
-	CHECK(stream(all, head + payload.len) == 1);
+	CHECK(stream(all, head + payload.len) == (type != MSG_TYPE_part)); /* which is not handed on */
 	mem_free(all);
 }
 
@@ -149,7 +149,7 @@ static void frame(const uint8_t *data, size_t size)
 	CHECK(back.type == m.type && back.src == m.src && back.id == m.id);
 	msg_encode(&back, again);
 	CHECK(memcmp(wire, again, head) == 0);
-	arrives(wire, head, m.payload);
+	arrives(m.type, wire, head, m.payload);
 
 	wire[flip / 8 % head] ^= (uint8_t)(1u << flip % 8);
 	rc = msg_decode_header(wire, &info);

@@ -1,14 +1,6 @@
 /* What a connection may use: queues, memory, strangers. */
 #include "tests/unit/common/net_rig.h"
 
-static uint64_t on_their_way(struct node *n, server_id_t peer)
-{
-	uint64_t given, arrived;
-
-	net_progress(n->net, peer, &given, &arrived);
-	return given - arrived;
-}
-
 /* P8: the queue has a limit, the sender waits for the drained event, and can tell what is on its way. */
 
 Test(net, says_again_at_the_limit_and_up_when_drained)
@@ -32,11 +24,11 @@ Test(net, says_again_at_the_limit_and_up_when_drained)
 	}
 	cr_assert_eq(rc, -EAGAIN);
 	cr_assert_eq(b.ups, 1);
-	cr_assert_gt(on_their_way(&b, 11), 1 << 19);
+	cr_assert(net_on_its_way(b.net, 11, 0, net_position(b.net, 11) - (1 << 19)));
 	RUN_UNTIL(!raw_ended(fd, &got) && b.ups == 2);
 	cr_assert_eq(send_to(&b, &a, sent, 65536), 0);
 	RUN_UNTIL(!raw_ended(fd, &got) && got > (size_t)(sent + 1) * 65536);
-	RUN_UNTIL(!raw_ended(fd, &got) && on_their_way(&b, 11) == 0);
+	RUN_UNTIL(!raw_ended(fd, &got) && !net_on_its_way(b.net, 11, 0, net_position(b.net, 11)));
 	close(fd);
 }
 

@@ -1,0 +1,267 @@
+/* A payload that goes in parts has a lane until its last part is out. Its own frame follows that part at once,
+ * without the payload (msg.h, `part`). Parts of other lanes and whole frames may come in between. */
+#include "common/net/outbox.h"
+
+#include "common/base/mem.h"
+
+#define SMALL_BYTES (36u << 10) /* 32 KiB of data with its head */
+#define OVERTAKEN_MAX 4 /* with so many waited flows in the queue, small messages take their turn, too */
+#define NO_LANE WIRE_LANES
+
+/* Flows. A file's id alone is that of the requests that change it. Answers with data need no order: those for
+ * background work have a flow of their own, so that a program's read does not wait for them. */
+#define FLOW_READS ((uint64_t)1 << 63)
+#define FLOW_BACKGROUND ((uint64_t)1 << 62)
+#define FLOW_OTHER FLOW_READS
+#define FLOW_NONE UINT64_MAX
+
+struct parcel {
+	struct fair_item item; /* first */
+	uint64_t id, since;
+	server_id_t dst;
+	enum msg_type type;
+	unsigned lane;
+	struct slice payload;
+	uint32_t payload_sent;
+	size_t head_bytes;
+	uint8_t head[];
+};
+
+static uint64_t flow_of(const struct msg *m)
+{
+	file_id_t changed = msg_changed_file(m);
+
+	if (changed)
+		return changed;
+	if (m->payload.len == 0)
+		return FLOW_NONE;
+	if (m->type == MSG_TYPE_read_reply)
+		return m->read_reply.file | FLOW_READS | (m->priority == PRIORITY_WAITED ? 0 : FLOW_BACKGROUND);
+	return FLOW_OTHER;
+}
+
+void outbox_init(struct outbox *o, server_id_t src, const struct levels *levels)
+{
+	*o = (struct outbox){.src = src, .levels = levels};
+	tx_init(&o->tx);
+	window_init(&o->window);
+}
+
+static void parcel_free(struct parcel *p)
+{
+	iobuf_put(p->payload.buf);
+	mem_free(p);
+}
+
+void outbox_fini(struct outbox *o)
+{
+	struct fair_item *item;
+
+	while ((item = fair_next(&o->queue))) {
+		fair_remove(&o->queue, item);
+		parcel_free((struct parcel *)item);
+	}
+	tx_fini(&o->tx);
+}
+
+/* --- out of the queue --- */
+
+static struct msg own_frame(const struct outbox *o, enum msg_type type)
+{
+	return (struct msg){.type = type, .src = o->src, .dst = o->dst, .knows = o->levels->known,
+	                    .level = o->levels->cluster};
+}
+
+void outbox_ping(struct outbox *o, nsec_t now)
+{
+	struct msg m = own_frame(o, MSG_TYPE_ping);
+
+	m.id = (uint64_t)window_mark(&o->window, now);
+	tx_add(&o->tx, &m);
+}
+
+static void served(struct outbox *o, struct parcel *p, uint64_t bytes)
+{
+	window_sent(&o->window, bytes, o->queue.flows_at[PRIORITY_WAITED]);
+	fair_served(&o->queue, &p->item, bytes);
+	if (!p->item.flow)
+		parcel_free(p);
+}
+
+static void send_whole(struct outbox *o, struct parcel *p)
+{
+	tx_add_bytes(&o->tx, p->head, p->head_bytes);
+	tx_add_slice(&o->tx, p->payload);
+	served(o, p, p->item.left);
+}
+
+static void send_part(struct outbox *o, struct parcel *p, uint32_t chunk)
+{
+	uint32_t left = p->payload.len - p->payload_sent, bytes = left < 2 * chunk ? left : chunk;
+	struct msg m = own_frame(o, MSG_TYPE_part);
+
+	m.part = (struct msg_part){.lane = (uint8_t)p->lane, .type = (uint8_t)p->type, .total = p->payload.len,
+	                           .bytes = bytes};
+	tx_add(&o->tx, &m);
+	tx_add_slice(&o->tx, (struct slice){p->payload.buf, p->payload.off + p->payload_sent, bytes});
+	p->payload_sent += bytes;
+	if (bytes < left) {
+		served(o, p, bytes);
+		return;
+	}
+	tx_add_bytes(&o->tx, p->head, p->head_bytes);
+	o->lane[p->lane] = NULL;
+	o->lane_bytes -= p->payload.len;
+	served(o, p, p->item.left);
+}
+
+/* Gives the parcel a lane and returns it. If there is none, returns the parcel that frees one soonest. */
+static struct parcel *take_lane(struct outbox *o, struct parcel *p)
+{
+	bool fits = o->lane_bytes + p->payload.len <= WIRE_LANE_BYTES_MAX;
+	struct parcel *soonest = NULL;
+
+	for (unsigned i = 0; i < WIRE_LANES; i++) {
+		if (!o->lane[i] && fits) {
+			o->lane[i] = p;
+			o->lane_bytes += p->payload.len;
+			p->lane = i;
+			return p;
+		}
+		if (o->lane[i] && (!soonest || o->lane[i]->item.left < soonest->item.left))
+			soonest = o->lane[i];
+	}
+	CHECK(soonest);
+	return soonest;
+}
+
+static void send_some(struct outbox *o, struct parcel *p, uint32_t chunk)
+{
+	if (p->lane != NO_LANE)
+		send_part(o, p, chunk);
+	else if (p->payload.len <= 2 * chunk)
+		send_whole(o, p);
+	else
+		send_part(o, take_lane(o, p), chunk);
+}
+
+static bool is_urgent(enum priority priority, uint64_t bytes)
+{
+	return priority == PRIORITY_WAITED && bytes <= SMALL_BYTES;
+}
+
+static void pump(struct outbox *o, nsec_t now)
+{
+	for (;;) {
+		struct parcel *p = (struct parcel *)fair_next(&o->queue);
+		bool alone = p && p->payload_sent == 0 && !p->item.next;
+
+		if (window_wants_mark(&o->window, p != NULL))
+			outbox_ping(o, now);
+		if (!p || !window_admits(&o->window, alone && is_urgent(p->item.priority, p->item.left)))
+			return;
+		send_some(o, p, window_chunk(&o->window));
+	}
+}
+
+void outbox_empty(struct outbox *o)
+{
+	while (!fair_empty(&o->queue))
+		send_some(o, (struct parcel *)fair_next(&o->queue), WIRE_PAYLOAD_BYTES_MAX);
+}
+
+/* --- into the queue --- */
+
+/* True if this is a repetition, or the answer to one, and the first has not even left. */
+static bool waits_already(const struct fair_item *first, const struct msg *m)
+{
+	if (m->type == MSG_TYPE_write || m->payload.len <= SMALL_BYTES)
+		return false;
+	for (const struct fair_item *item = first; item; item = item->next) {
+		const struct parcel *p = (const struct parcel *)item;
+
+		if (m->id != 0 && p->id == m->id && p->type == m->type && p->dst == m->dst)
+			return true;
+	}
+	return false;
+}
+
+static void enqueue(struct outbox *o, const struct msg *m, uint64_t flow, size_t head_bytes)
+{
+	struct parcel *p = mem_new(sizeof(*p) + head_bytes);
+
+	*p = (struct parcel){.id = m->id, .since = o->tx.added, .dst = m->dst, .type = m->type, .lane = NO_LANE,
+	                     .head_bytes = head_bytes};
+	if (m->payload.len > 0)
+		p->payload = (struct slice){iobuf_get(m->payload.buf), m->payload.off, m->payload.len};
+	msg_encode(m, p->head);
+	fair_add(&o->queue, &p->item, flow, m->priority, head_bytes + m->payload.len);
+}
+
+/* True if a message whose flow has nothing queued need not be queued either. */
+static bool passes(struct outbox *o, const struct msg *m, uint64_t bytes)
+{
+	if (is_urgent(m->priority, bytes))
+		return o->queue.flows_at[PRIORITY_WAITED] < OVERTAKEN_MAX && window_admits(&o->window, true);
+	return fair_empty(&o->queue) && m->payload.len <= 2 * window_chunk(&o->window) &&
+	       window_admits(&o->window, false);
+}
+
+int outbox_send(struct outbox *o, const struct msg *m, uint64_t limit, nsec_t now)
+{
+	const size_t head_bytes = msg_head_bytes(m);
+	const uint64_t flow = o->levels->cluster < LEVEL_PARTS ? FLOW_NONE : flow_of(m);
+	const uint64_t bytes = head_bytes + m->payload.len;
+	const struct fair_item *first = fair_first(&o->queue, flow);
+
+	if (o->tx.bytes > 0 && o->tx.bytes + bytes > limit)
+		return -EAGAIN;
+	if (flow == FLOW_NONE) {
+		tx_add(&o->tx, m);
+		return 0;
+	}
+	if (!first && passes(o, m, bytes)) {
+		tx_add(&o->tx, m);
+		window_sent(&o->window, bytes, o->queue.flows_at[PRIORITY_WAITED]);
+	} else if (!fair_empty(&o->queue) && outbox_unsent(o) + bytes > (first ? limit : 2 * limit)) {
+		return -EAGAIN;
+	} else if (!waits_already(first, m)) {
+		enqueue(o, m, flow, head_bytes);
+	}
+	pump(o, now);
+	return 0;
+}
+
+void outbox_hurry(struct outbox *o, file_id_t file, nsec_t now)
+{
+	fair_hurry(&o->queue, file);
+	pump(o, now);
+}
+
+void outbox_answer(struct outbox *o, const struct msg *ping, nsec_t now)
+{
+	struct msg m = own_frame(o, MSG_TYPE_pong);
+
+	m.level = (uint8_t)MIN(ping->level, o->levels->known);
+	m.id = ping->id;
+	m.pong.arrived = (uint64_t)now;
+	tx_add(&o->tx, &m);
+}
+
+void outbox_answered(struct outbox *o, const struct msg *pong, nsec_t now, uint64_t wall)
+{
+	window_answered(&o->window, &(struct window_answer){(nsec_t)pong->id, pong->pong.arrived, now, wall});
+	pump(o, now);
+}
+
+uint64_t outbox_unsent(const struct outbox *o)
+{
+	return o->tx.bytes + o->queue.bytes;
+}
+
+uint64_t outbox_waits_since(const struct outbox *o, file_id_t file)
+{
+	const struct parcel *p = (const struct parcel *)fair_first(&o->queue, file);
+
+	return p ? p->since : UINT64_MAX;
+}

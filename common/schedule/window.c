@@ -1,0 +1,223 @@
+/* A round lasts one round trip. Its queueing delay is the shortest time that a mark took, less the shortest one
+ * of the last minute: the shortest, because a busy machine delays single answers. Only the way there
+ * counts, by the peer's clock, so that data in the other direction does not slow us down. The round trip is an
+ * upper limit for that, whatever the peer's clock does.
+ *
+ * - In each round the window grows by a step, and shrinks in proportion to the delay beyond a floor. The step
+ *   is less than proportional to the window, so senders on one link come to equal shares, or to shares by
+ *   their number of waited files. It doubles from round to round while there is no queue at all.
+ * - A delay that does not yield when the window shrinks comes from other people's TCP, which fills any queue.
+ *   Giving way would starve us. So twice that delay is tolerated, once, and TCP's congestion control decides.
+ * - At the start of each period of the wall clock all servers stop tolerating, and let the queue run empty.
+ *   Otherwise each could take the others for strangers, or their queue for distance, for ever. */
+#include "common/schedule/window.h"
+
+#define BYTES_FIRST (64u << 10)
+#define BYTES_FIRST_NEAR (1u << 20)
+#define NEAR NSEC_MSEC
+#define BYTES_MIN (8u << 10)
+#define BYTES_MAX (256u << 20)
+#define URGENT_BYTES (32u << 10)
+#define CHUNK_MIN (4u << 10)
+#define CHUNK_MAX (1u << 20)
+#define CHUNK_TIME NSEC_MSEC
+#define FLOOR_MIN NSEC_MSEC
+#define ROUND_MIN (10 * NSEC_MSEC)
+#define CALM_ROUNDS 2 /* without a queue, before the step doubles */
+#define CALM_MAX 16
+#define FLOWS_MAX 64u
+#define FOREIGN_ROUNDS 8
+#define FOREIGN_MAX (500 * NSEC_MSEC)
+#define CLOCK_BITS (((uint64_t)1 << 61) - 1) /* of the peer's: differences must not overflow */
+#define PERIOD (8 * NSEC_SEC)
+#define BASE_PERIOD (4 * PERIOD) /* the pings of an idle connection miss some drains */
+#define DRAIN (120 * NSEC_MSEC) /* and two round trips. Clocks may differ by nearly as much */
+
+void window_init(struct window *w)
+{
+	*w = (struct window){.bytes = BYTES_FIRST, .limit = BYTES_FIRST, .calm = CALM_MAX};
+}
+
+/* --- sending --- */
+
+bool window_admits(struct window *w, bool urgent)
+{
+	uint64_t on_way = w->sent - w->acked;
+
+	if (on_way < w->limit)
+		return true;
+	w->round.limited = true;
+	return urgent && on_way < w->limit + URGENT_BYTES;
+}
+
+/* What the connection carries in CHUNK_TIME. Smaller chunks cost processor time, larger ones are a queue. */
+uint32_t window_chunk(const struct window *w)
+{
+	nsec_t rtt = MAX(w->rtt, 2 * CHUNK_TIME);
+	uint64_t bytes = w->limit * CHUNK_TIME / (uint64_t)rtt;
+
+	return (uint32_t)MIN(MAX(ALIGN_DOWN(bytes, CHUNK_MIN), CHUNK_MIN), CHUNK_MAX);
+}
+
+void window_sent(struct window *w, uint64_t bytes, unsigned flows)
+{
+	w->round.flows = MAX(w->round.flows, flows);
+	w->sent += bytes;
+	w->round.peak = MAX(w->round.peak, w->sent - w->acked);
+}
+
+/* Less than the limit is ever unmarked, so an answer is always due when the window is full. */
+bool window_wants_mark(const struct window *w, bool backlog)
+{
+	uint64_t every = backlog ? MAX(window_chunk(w), w->limit / (WINDOW_MARKS / 2)) : w->limit / 4;
+
+	return w->marks < WINDOW_MARKS && w->sent - w->marked >= MIN(every, w->limit);
+}
+
+nsec_t window_mark(struct window *w, nsec_t now)
+{
+	w->marked_at = MAX(now, w->marked_at + 1);
+	if (w->marks < WINDOW_MARKS) {
+		w->mark[(w->first + w->marks++) % WINDOW_MARKS] = (struct window_mark){w->marked_at, w->sent};
+		w->marked = w->sent;
+	}
+	return w->marked_at;
+}
+
+/* --- the end of a round --- */
+
+static struct window_trip shorter(struct window_trip a, struct window_trip b)
+{
+	if (!a.round || !b.round)
+		return a.round ? a : b;
+	return (struct window_trip){MIN(a.round, b.round), MIN(a.there, b.there)};
+}
+
+static struct window_trip base_of(const struct window *w)
+{
+	return shorter(w->base[0], w->base[1]);
+}
+
+static uint64_t square_root(uint64_t n)
+{
+	uint64_t root = 0;
+
+	for (uint64_t bit = 1u << 20; bit > 0; bit >>= 1)
+		if ((root | bit) * (root | bit) <= n)
+			root |= bit;
+	return root;
+}
+
+static uint64_t share(uint64_t bytes, nsec_t part, nsec_t whole)
+{
+	return (uint64_t)((double)bytes * (double)part / (double)whole);
+}
+
+static uint64_t step_up(struct window *w, bool calm)
+{
+	uint64_t step = 16 * square_root(w->bytes * MIN(MAX(w->round.flows, 1u), FLOWS_MAX));
+
+	w->calm = calm ? MIN(w->calm + 1, CALM_MAX) : 0;
+	if (w->calm > CALM_ROUNDS)
+		step <<= w->calm - CALM_ROUNDS;
+	return MIN(step, w->bytes / (w->calm == CALM_MAX ? 2 : 4));
+}
+
+static void watch_foreign(struct window *w, bool shrank, nsec_t delay)
+{
+	if (!shrank || w->yielding == 0 || delay < w->yielded_at / 8 * 7) {
+		w->yielding = shrank;
+		w->yielded_at = delay;
+	} else if (++w->yielding < FOREIGN_ROUNDS) {
+		w->yielded_at = MAX(w->yielded_at, delay);
+	} else {
+		w->foreign = MIN(2 * delay, FOREIGN_MAX);
+		w->yielding = 0;
+		w->bytes = MAX(w->bytes, w->largest / 2);
+		w->calm = CALM_MAX / 2;
+	}
+}
+
+static void end_round(struct window *w)
+{
+	const struct window_round *r = &w->round;
+	struct window_trip base = base_of(w);
+	nsec_t delay = MIN(r->least.round - base.round, r->least.there - base.there);
+	nsec_t floor = MAX(FLOOR_MIN, base.round / 8) + w->foreign;
+	uint64_t up = r->limited ? step_up(w, delay < floor * 3 / 4) : 0, down = 0;
+
+	/* A connection that uses little of its window is not the cause of a queue. */
+	if (delay > floor && r->peak >= w->bytes / 2)
+		down = share(w->bytes, delay - floor, 2 * r->least.round);
+	w->bytes = MIN(MAX(w->bytes + up - down, BYTES_MIN), BYTES_MAX);
+	w->rtt = r->least.round;
+	w->largest = MAX(w->largest, w->bytes);
+	watch_foreign(w, r->limited && down > 2 * up && !w->foreign, delay);
+}
+
+static void begin_round(struct window *w, nsec_t now)
+{
+	w->round = (struct window_round){.began = now, .peak = w->sent - w->acked};
+}
+
+/* Half of what the link holds without a queue. */
+static uint64_t drain_limit(const struct window *w)
+{
+	nsec_t base = base_of(w).round;
+
+	return MAX(share(w->bytes, base, MAX(w->rtt, base)) / 2, w->bytes / 4);
+}
+
+static void measure(struct window *w, struct window_trip trip, nsec_t now)
+{
+	if (!w->rtt) {
+		w->rtt = trip.round;
+		w->bytes = trip.round < NEAR ? BYTES_FIRST_NEAR : BYTES_FIRST;
+	}
+	if (now - w->base_since > BASE_PERIOD) {
+		w->base[1] = w->base[0];
+		w->base[0] = trip;
+		w->base_since = now;
+	}
+	w->base[0] = shorter(w->base[0], trip);
+}
+
+/* False if there is no such mark. */
+static bool acknowledge(struct window *w, nsec_t id)
+{
+	bool found = false;
+
+	for (; w->marks > 0 && w->mark[w->first].at <= id; w->marks--) {
+		found = w->mark[w->first].at == id;
+		w->acked = w->mark[w->first].sent;
+		w->first = (w->first + 1) % WINDOW_MARKS;
+	}
+	return found;
+}
+
+void window_answered(struct window *w, const struct window_answer *a)
+{
+	struct window_round *r = &w->round;
+	struct window_trip trip;
+
+	if (!acknowledge(w, a->id) || a->arrived == 0)
+		return;
+	trip = (struct window_trip){MAX(a->now - a->id, 1), (nsec_t)(a->arrived & CLOCK_BITS) - a->id};
+	measure(w, trip, a->now);
+	if (a->wall / PERIOD != w->period) {
+		w->period = a->wall / PERIOD;
+		w->largest = w->bytes;
+		w->foreign = 0;
+	}
+	if ((nsec_t)(a->wall % PERIOD) < DRAIN + 2 * base_of(w).round) {
+		w->limit = drain_limit(w);
+		begin_round(w, a->now);
+		return;
+	}
+	r->least = shorter(r->least, trip);
+	if (a->id >= r->began && a->now >= r->began + ROUND_MIN) {
+		end_round(w);
+		begin_round(w, a->now);
+	}
+	w->limit = w->bytes;
+}

@@ -1,0 +1,63 @@
+/* How many bytes one connection may have on their way, so that the link is busy and the queue of its router
+ * is nearly empty. Pure: the owner sends the marks and brings their answers.
+ *
+ * A mark is a ping behind some data. Its answer acknowledges that data, and its round trip is what a small
+ * message would have taken. */
+#pragma once
+
+#include "common/base/types.h"
+
+#define WINDOW_MARKS 64
+
+struct window_trip {
+	nsec_t round;                /* 0: none was measured */
+	nsec_t there;                /* one way, plus the difference of the clocks */
+};
+
+struct window {                  /* read-only outside window.c */
+	uint64_t bytes;              /* its size */
+	uint64_t limit;              /* what may be on its way now: less while the queue is drained */
+	uint64_t sent, marked, acked; /* bytes so far */
+	struct window_mark {
+		nsec_t at;
+		uint64_t sent;
+	} mark[WINDOW_MARKS];        /* a ring of those that are not answered */
+	unsigned first, marks;
+	nsec_t marked_at;
+	struct window_trip base[2];  /* the shortest since `base_since`, and for half a minute before */
+	nsec_t base_since;
+	nsec_t rtt;                  /* the shortest of the last round */
+	struct window_round {
+		nsec_t began;            /* it ends when a later mark is answered */
+		struct window_trip least;
+		uint64_t peak;           /* bytes on their way */
+		unsigned flows;          /* the most that window_sent() was told */
+		bool limited;            /* the window held something back */
+	} round;
+	unsigned calm;               /* rounds in a row without a queue */
+	unsigned yielding;           /* rounds in a row in which it shrank fast, ... */
+	nsec_t yielded_at;           /* ... and the delay hardly fell below this peak */
+	nsec_t foreign;              /* delay that is tolerated since it is not ours, ... */
+	uint64_t period;             /* ... during this period of the wall clock */
+	uint64_t largest;            /* size in this period */
+};
+
+void window_init(struct window *w);
+
+/* True if more may be sent now. A small message that somebody waits for may exceed the window a little. */
+bool window_admits(struct window *w, bool urgent);
+/* How much to send at once. */
+uint32_t window_chunk(const struct window *w);
+void window_sent(struct window *w, uint64_t bytes, unsigned flows); /* so many are waited for, and queued */
+/* True if a mark has to follow what was sent. `backlog`: more waits to be sent. */
+bool window_wants_mark(const struct window *w, bool backlog);
+/* Notes a mark and returns its id: the time, or a little later to be unique. Any ping may be one. */
+nsec_t window_mark(struct window *w, nsec_t now);
+
+struct window_answer {           /* the first two come from the peer, and may be any numbers */
+	nsec_t id;
+	uint64_t arrived;            /* when the mark did, by the peer's clock; 0: it does not say */
+	nsec_t now;
+	uint64_t wall;               /* ns since 1970 */
+};
+void window_answered(struct window *w, const struct window_answer *a);

@@ -1,0 +1,269 @@
+/* An outbox and the receiver at the other end of its connection, whose pongs come when the test says. */
+#include "common/net/outbox.h"
+
+#include <criterion/criterion.h>
+
+#include "common/base/random.h"
+#include "common/net/rx.h"
+
+#define KIB 1024u
+#define MIB (1024 * KIB)
+#define LIMIT (64 * MIB)
+#define FRAMES_MAX 4096
+
+static struct levels levels;
+static struct outbox out;
+static struct rx rx;
+static struct random rnd;
+static nsec_t now;
+static uint64_t last_ping;
+static struct {
+	uint64_t id, file;
+} got[FRAMES_MAX];
+static unsigned gots;
+
+static void setup(void)
+{
+	levels = (struct levels){WIRE_LEVEL, WIRE_LEVEL};
+	now = NSEC_SEC;
+	random_seed(&rnd, 1);
+	outbox_init(&out, 1, &levels);
+	rx_init(&rx);
+	rx_set_limits(&rx, WIRE_BODY_BYTES_MAX, WIRE_PAYLOAD_BYTES_MAX);
+}
+
+static void teardown(void)
+{
+	outbox_fini(&out);
+	rx_fini(&rx);
+	cr_assert_eq(iobuf_used(), 0);
+}
+
+TestSuite(outbox, .init = setup, .fini = teardown, .timeout = 120);
+
+static uint64_t word_of(uint64_t id, uint32_t at)
+{
+	return id << 32 | at;
+}
+
+static int send_as(enum msg_type type, uint64_t id, uint64_t file, uint32_t bytes, enum priority priority)
+{
+	struct msg m = {.type = type, .id = id, .priority = priority, .level = levels.cluster};
+	int rc;
+
+	if (type == MSG_TYPE_write)
+		m.write.file = file;
+	else if (type == MSG_TYPE_seal)
+		m.seal.file = file;
+	else if (type == MSG_TYPE_read_reply)
+		m.read_reply.file = file;
+	if (bytes > 0)
+		m.payload = (struct slice){iobuf_new_reserve(bytes), 0, bytes};
+	for (uint32_t at = 0; at < bytes; at += 8)
+		memcpy(m.payload.buf->data + at, &(uint64_t){word_of(id, at)}, 8);
+	rc = outbox_send(&out, &m, LIMIT, now);
+	iobuf_put(m.payload.buf);
+	return rc;
+}
+
+static void put(uint64_t id, uint64_t file, uint32_t bytes, enum priority priority)
+{
+	cr_assert_eq(send_as(MSG_TYPE_write, id, file, bytes, priority), 0);
+}
+
+static void take(const struct msg *m)
+{
+	bool right = true;
+
+	if (m->type == MSG_TYPE_ping) {
+		last_ping = m->id;
+		return;
+	}
+	for (uint32_t at = 0; at < m->payload.len; at += 8)
+		right &= memcmp(slice_data(m->payload) + at, &(uint64_t){word_of(m->id, at)}, 8) == 0;
+	cr_assert(right && gots < FRAMES_MAX);
+	got[gots].id = m->id;
+	got[gots++].file = msg_changed_file(m);
+}
+
+/* Brings what has left the outbox to the receiver, cut at random. Returns the receiver's last word. */
+static int carry(void)
+{
+	struct msg m;
+	int rc = 0;
+
+	while (out.tx.bytes > 0 && rc == 0) {
+		const struct tx_piece *piece = tx_piece(&out.tx, 0);
+		uint8_t *p;
+		size_t len;
+
+		rx_space(&rx, &p, &len);
+		len = MIN(MIN(len, piece->len), 1 + random_below(&rnd, random_chance(&rnd, 500) ? 100 : MIB));
+		memcpy(p, piece->p, len);
+		tx_consume(&out.tx, len);
+		rx_filled(&rx, len);
+		while ((rc = rx_next(&rx, &m)) == 1)
+			take(&m);
+	}
+	return rc;
+}
+
+static void round_trip(void)
+{
+	struct msg pong = {.type = MSG_TYPE_pong};
+
+	cr_assert_eq(carry(), 0);
+	now += 10 * NSEC_MSEC;
+	pong.id = last_ping;
+	pong.pong.arrived = (uint64_t)now;
+	outbox_answered(&out, &pong, now, (uint64_t)now);
+}
+
+static void until_empty(void)
+{
+	for (unsigned n = 0; outbox_unsent(&out) > 0; n++) {
+		cr_assert_lt(n, 10000, "the window is stuck");
+		round_trip();
+	}
+}
+
+static unsigned place_of(uint64_t id)
+{
+	for (unsigned i = 0; i < gots; i++)
+		if (got[i].id == id)
+			return i;
+	return FRAMES_MAX;
+}
+
+Test(outbox, heartbeats_and_small_flushes_overtake_other_files)
+{
+	put(1, 7, 4 * MIB, PRIORITY_BEHIND);
+	cr_assert_eq(send_as(MSG_TYPE_heartbeat, 2, 0, 0, PRIORITY_WAITED), 0);
+	put(3, 8, 4 * KIB, PRIORITY_WAITED);
+	cr_assert_lt(out.tx.bytes, 128 * KIB);
+	cr_assert_eq(carry(), 0);
+	cr_assert(gots == 2 && got[0].id == 2 && got[1].id == 3);
+	until_empty();
+	cr_assert_eq(place_of(1), 2);
+}
+
+Test(outbox, a_seal_stays_behind_the_writes_of_its_file_and_pulls_them)
+{
+	put(1, 8, 4 * MIB, PRIORITY_BEHIND);
+	put(2, 7, 4 * MIB, PRIORITY_BACKGROUND);
+	cr_assert_eq(send_as(MSG_TYPE_seal, 3, 7, 0, PRIORITY_WAITED), 0);
+	cr_assert_neq(outbox_waits_since(&out, 7), UINT64_MAX);
+	until_empty();
+	cr_assert(place_of(2) == 0 && place_of(3) == 1 && place_of(1) == 2);
+	cr_assert_eq(outbox_waits_since(&out, 7), UINT64_MAX);
+}
+
+Test(outbox, a_flush_pulls_what_its_file_has_queued)
+{
+	put(1, 8, 2 * MIB, PRIORITY_BEHIND);
+	put(2, 7, 4 * MIB, PRIORITY_BEHIND);
+	outbox_hurry(&out, 7, now);
+	until_empty();
+	cr_assert(place_of(2) == 0 && place_of(1) == 1);
+}
+
+Test(outbox, an_answer_for_a_program_overtakes_one_for_repair_and_none_waits_twice)
+{
+	cr_assert_eq(send_as(MSG_TYPE_read_reply, 1, 7, MIB, PRIORITY_BACKGROUND), 0);
+	cr_assert_eq(send_as(MSG_TYPE_read_reply, 1, 7, MIB, PRIORITY_BACKGROUND), 0);
+	cr_assert_eq(send_as(MSG_TYPE_read_reply, 2, 7, MIB, PRIORITY_WAITED), 0);
+	until_empty();
+	cr_assert(gots == 2 && got[0].id == 2 && got[1].id == 1);
+}
+
+Test(outbox, the_previous_level_gets_whole_frames_in_order)
+{
+	levels.cluster = WIRE_LEVEL_OLDEST;
+	put(1, 7, 4 * MIB, PRIORITY_BACKGROUND);
+	put(2, 8, 4 * KIB, PRIORITY_WAITED);
+	cr_assert_eq(carry(), 0);
+	cr_assert(gots == 2 && got[0].id == 1 && !rx.lanes && !last_ping);
+}
+
+/* P8 */
+Test(outbox, a_full_queue_refuses_bulk_data_and_not_the_others)
+{
+	uint64_t id = 1;
+
+	while (send_as(MSG_TYPE_write, id, 7, 4 * MIB, PRIORITY_BEHIND) == 0)
+		cr_assert_leq(id++, LIMIT / (4 * MIB));
+	cr_assert_eq(send_as(MSG_TYPE_write_reply, 100, 0, 0, PRIORITY_WAITED), 0);
+	for (id = 8; send_as(MSG_TYPE_write, id, id, 4 * MIB, PRIORITY_BEHIND) == 0; id++)
+		cr_assert_leq(outbox_unsent(&out), 2 * LIMIT);
+	cr_assert_gt(id, 8);
+}
+
+/* More files and bytes than there are lanes for. */
+Test(outbox, everything_arrives_whole_and_each_file_in_order)
+{
+	static const uint32_t sizes[] = {0, 8, 4 * KIB, 8 * KIB + 8, 40 * KIB, 100 * KIB, 300 * KIB, MIB};
+	uint64_t last[51] = {0};
+
+	for (uint64_t id = 1; id <= 600; id++) {
+		uint64_t file = 1 + random_below(&rnd, 50);
+		enum priority priority = (enum priority)random_below(&rnd, PRIORITIES);
+		uint32_t bytes = sizes[random_below(&rnd, ARRAY_LEN(sizes))];
+
+		while (send_as(MSG_TYPE_write, id, file, id % 250 == 10 ? 16 * MIB : bytes, priority) < 0)
+			round_trip();
+		if (random_chance(&rnd, 20))
+			outbox_hurry(&out, file, now);
+		if (random_chance(&rnd, 20))
+			round_trip();
+	}
+	outbox_empty(&out);
+	cr_assert_eq(carry(), 0);
+	cr_assert_eq(gots, 600);
+	for (unsigned i = 0; i < gots; i++) {
+		cr_assert_gt(got[i].id, last[got[i].file]);
+		last[got[i].file] = got[i].id;
+	}
+}
+
+/* P8: payloads that have begun can always be completed. */
+Test(outbox, parts_cannot_use_up_the_receivers_memory)
+{
+	for (uint64_t id = 1; id <= 4; id++)
+		put(id, id, MIB, PRIORITY_BEHIND);
+	iobuf_budget_set(iobuf_used() + MIB);
+	until_empty();
+	cr_assert_eq(gots, 4);
+}
+
+static int after_parts(const struct msg_part *part, unsigned n)
+{
+	static const uint8_t zeros[64];
+	int rc;
+
+	for (unsigned i = 0; i < n; i++) {
+		tx_add(&out.tx, &(struct msg){.type = MSG_TYPE_part, .part = part[i]});
+		tx_add_bytes(&out.tx, zeros, MIN(part[i].bytes, sizeof(zeros)));
+	}
+	tx_add(&out.tx, &(struct msg){.type = MSG_TYPE_heartbeat});
+	rc = carry();
+	teardown();
+	setup();
+	return rc;
+}
+
+/* P9 */
+Test(outbox, parts_that_do_not_fit_together_end_the_connection)
+{
+	const uint8_t write = MSG_TYPE_write;
+
+	cr_expect_eq(after_parts((struct msg_part[]){{0, write, 64, 8}, {0, write, 64, 8}}, 2), 0);
+	cr_expect_eq(after_parts((struct msg_part[]){{WIRE_LANES, write, 64, 8}}, 1), ERR_CORRUPT);
+	cr_expect_eq(after_parts((struct msg_part[]){{0, write, 64, 0}}, 1), ERR_CORRUPT);
+	cr_expect_eq(after_parts((struct msg_part[]){{0, write, 8, 64}}, 1), ERR_CORRUPT);
+	cr_expect_eq(after_parts((struct msg_part[]){{0, write, UINT32_MAX, 8}}, 1), ERR_CORRUPT);
+	cr_expect_eq(after_parts((struct msg_part[]){{0, write, 64, 40}, {0, write, 64, 40}}, 2), ERR_CORRUPT);
+	cr_expect_eq(after_parts((struct msg_part[]){{0, write, 64, 8}, {0, write, 128, 8}}, 2), ERR_CORRUPT);
+	cr_expect_eq(after_parts((struct msg_part[]){{0, write, 16 * MIB, 8}, {1, write, 64, 8}}, 2),
+	             ERR_CORRUPT);
+	cr_expect_eq(after_parts((struct msg_part[]){{0, write, 64, 64}}, 1), ERR_CORRUPT); /* wrong frame */
+}

@@ -1,0 +1,211 @@
+/* Senders that always have data, on one link whose router has a queue. */
+#include "common/schedule/window.h"
+
+#include <criterion/criterion.h>
+
+#include "common/base/random.h"
+
+#define MBIT (1000000u / 8)
+#define SENDERS_MAX 12
+#define STEP (100 * 1000)
+
+struct sender {
+	struct window w;
+	uint64_t before;
+	nsec_t clock;                 /* of its peer, less ours */
+	struct {
+		nsec_t id, arrives, answered;
+	} mark[WINDOW_MARKS];
+	unsigned first, marks;
+};
+
+static struct {
+	uint64_t rate;
+	nsec_t rtt, now, free_at;
+	nsec_t foreign;               /* others keep the queue so long, and take whatever is left of the rate */
+	nsec_t back;                  /* a queue on the way back */
+	nsec_t jitter;                /* of answers */
+	int drift_ppm;
+	struct sender sender[SENDERS_MAX];
+	unsigned senders;
+	nsec_t queue;                 /* mean, of the last run() */
+	struct random random;
+} net;
+
+static void mark(struct sender *s, nsec_t arrives)
+{
+	unsigned i = (s->first + s->marks++) % WINDOW_MARKS;
+
+	s->mark[i].id = window_mark(&s->w, net.now);
+	s->mark[i].arrives = arrives + (nsec_t)random_below(&net.random, (uint64_t)net.jitter + 1);
+	s->mark[i].answered = s->mark[i].arrives + net.rtt / 2 + net.back;
+}
+
+static void turn(struct sender *s)
+{
+	for (; s->marks > 0 && s->mark[s->first].answered <= net.now; s->marks--) {
+		nsec_t at = s->mark[s->first].arrives;
+
+		at += s->clock + at / 1000000 * net.drift_ppm;
+		window_answered(&s->w, &(struct window_answer){s->mark[s->first].id, (uint64_t)at, net.now,
+		                                               (uint64_t)net.now});
+		s->first = (s->first + 1) % WINDOW_MARKS;
+	}
+	for (;;) {
+		uint32_t bytes = window_chunk(&s->w);
+
+		if (window_wants_mark(&s->w, true))
+			mark(s, MAX(net.free_at, net.now) + net.rtt / 2);
+		if (!window_admits(&s->w, false))
+			return;
+		window_sent(&s->w, bytes, 0);
+		net.free_at = MAX(net.free_at, net.now + net.foreign) + (nsec_t)(bytes * NSEC_SEC / net.rate);
+	}
+}
+
+static void join(void)
+{
+	struct sender *s = &net.sender[net.senders++];
+
+	window_init(&s->w);
+	s->clock = (nsec_t)random_below(&net.random, 1000 * NSEC_SEC);
+	mark(s, MAX(net.free_at, net.now) + net.rtt / 2);
+}
+
+static void begin(unsigned mbit, unsigned rtt_ms, unsigned senders)
+{
+	memset(&net, 0, sizeof(net));
+	random_seed(&net.random, 1);
+	net.rate = (uint64_t)mbit * MBIT;
+	net.rtt = rtt_ms * NSEC_MSEC;
+	net.now = NSEC_SEC;
+	while (net.senders < senders)
+		join();
+}
+
+/* Returns how many percent of the link were used. */
+static unsigned run(unsigned seconds)
+{
+	nsec_t steps = seconds * NSEC_SEC / STEP, queued = 0;
+	uint64_t carried = 0;
+
+	for (unsigned i = 0; i < net.senders; i++)
+		net.sender[i].before = net.sender[i].w.acked;
+	for (nsec_t n = 0; n < steps; n++, net.now += STEP) {
+		for (unsigned i = 0; i < net.senders; i++)
+			turn(&net.sender[i]);
+		queued += MAX(net.free_at - net.now, 0);
+	}
+	for (unsigned i = 0; i < net.senders; i++)
+		carried += net.sender[i].w.acked - net.sender[i].before;
+	net.queue = queued / steps;
+	return (unsigned)(carried * 100 / seconds / net.rate);
+}
+
+static void expect_full_and_short(unsigned seconds, nsec_t queue)
+{
+	unsigned used = run(seconds);
+
+	cr_expect(used >= 93 && net.queue <= queue,
+	          "%u senders, %" PRIu64 " Mbit/s, %" PRId64 " ms: %u %%, queue %.1f ms",
+	          net.senders, net.rate / MBIT, net.rtt / NSEC_MSEC, used, (double)net.queue / NSEC_MSEC);
+}
+
+TestSuite(window, .timeout = 120);
+
+Test(window, fills_the_link_and_not_the_queue)
+{
+	static const unsigned mbit[] = {20, 100, 1000, 10000}, rtt_ms[] = {1, 10, 30, 100};
+
+	for (unsigned i = 0; i < 16; i++) {
+		begin(mbit[i / 4], rtt_ms[i % 4], 1);
+		run(10);
+		expect_full_and_short(8, 3 * NSEC_MSEC + net.rtt * 2 / 5);
+	}
+}
+
+Test(window, latecomers_get_about_equal_shares)
+{
+	for (unsigned mbit = 100; mbit <= 1000; mbit *= 10) {
+		begin(mbit, 10, 1);
+		while (net.senders < 6) {
+			run(1);
+			join();
+		}
+		run(20);
+		expect_full_and_short(8, 6 * NSEC_MSEC);
+		for (unsigned i = 0; i < net.senders; i++) {
+			uint64_t rate = (net.sender[i].w.acked - net.sender[i].before) / 8;
+			uint64_t got = rate * net.senders * 100 / net.rate;
+
+			cr_expect(got >= 60 && got <= 150, "sender %u has %" PRIu64 " %% of its share", i, got);
+		}
+	}
+}
+
+Test(window, its_own_queue_never_passes_for_distance)
+{
+	for (int ppm = -50; ppm <= 50; ppm += 50) {
+		begin(100, 10, 4);
+		net.drift_ppm = ppm;
+		run(200);
+		expect_full_and_short(8, 5 * NSEC_MSEC);
+	}
+}
+
+Test(window, neither_late_answers_nor_the_way_back_slow_it_down)
+{
+	begin(1000, 10, 2);
+	net.jitter = 2 * NSEC_MSEC;
+	run(2);
+	expect_full_and_short(8, 5 * NSEC_MSEC);
+	net.jitter = 0;
+	net.back = 20 * NSEC_MSEC;
+	run(2);
+	expect_full_and_short(8, 4 * NSEC_MSEC);
+}
+
+/* The window must leave it to TCP what share the connection gets, and be polite again afterwards. */
+Test(window, does_not_yield_to_a_queue_that_others_keep_full)
+{
+	for (nsec_t foreign = 8 * NSEC_MSEC; foreign <= 128 * NSEC_MSEC; foreign *= 4) {
+		unsigned used;
+
+		begin(1000, 10, 3);
+		run(2);
+		net.foreign = foreign;
+		used = run(8);
+		cr_expect_geq(used, 40, "%u %% beside a queue of %" PRId64 " ms", used, foreign / NSEC_MSEC);
+		net.foreign = 0;
+		run(16);
+		expect_full_and_short(8, 4 * NSEC_MSEC);
+	}
+}
+
+Test(window, finds_a_longer_route)
+{
+	begin(1000, 10, 2);
+	run(2);
+	net.rtt = 25 * NSEC_MSEC;
+	run(70);
+	expect_full_and_short(8, 6 * NSEC_MSEC);
+}
+
+/* P9 */
+Test(window, takes_any_answer)
+{
+	static const uint64_t odd[] = {0, 1, INT64_MAX, (uint64_t)INT64_MIN, UINT64_MAX};
+	struct window w;
+
+	random_seed(&net.random, 1);
+	window_init(&w);
+	for (nsec_t now = NSEC_SEC; now < 60 * NSEC_SEC; now += NSEC_MSEC) {
+		nsec_t id = window_mark(&w, now - NSEC_MSEC / 2);
+
+		window_sent(&w, window_admits(&w, false) ? w.limit : 0, 0);
+		id = random_chance(&net.random, 900) ? id : (nsec_t)odd[now / NSEC_MSEC % 5];
+		window_answered(&w, &(struct window_answer){id, odd[now / NSEC_MSEC / 7 % 5], now,
+		                                            (uint64_t)now});
+		cr_assert(w.limit >= 1024 && w.limit <= 1u << 30);
+	}
+}
