@@ -32,7 +32,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 	sim_isolate(dc_volume vol_)
 	sim_isolate(dc_nfs nfs_)
 	dc_executable(sim
-		world.c simnet.c hostile.c node.c node_hint.c node_core.c node_access.c cluster.c
+		world.c simnet.c simlink.c load.c scenario_neighbours.c hostile.c node.c node_hint.c node_core.c node_access.c cluster.c
 		client.c client_io.c client_kinds.c client_names.c client_lists.c client_nfs.c client_nfs3.c client_nfs4.c client_nfs4_answers.c content.c history_check.c
 		client_tree.c scenario_metadata.c
 		${CMAKE_SOURCE_DIR}/access-server/volume/rights.c
@@ -42,7 +42,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		scenario_lagging.c scenario_healing.c scenario_promises.c scenario_told.c scenario_waiting.c scenario_moves.c scenario_distance.c scenario_grown.c mover.c
 		scenario_timelines.c scenario_upgrade.c upgrader.c scenario_returns.c scenario_health.c lasting.c
 		scenario_snapshot.c scenario_ended.c scenario_registering.c scenario_checks.c planted_bugs.c jobs_sys.c sim_main.c ${SIM_OBJECTS}
-		LIBS dc_nfs_wire dc_sim_check dc_sim_disk dc_store dc_quorum dc_catalog dc_topology dc_wire dc_kv_mem
+		LIBS dc_net_core dc_schedule dc_nfs_wire dc_sim_check dc_sim_disk dc_store dc_quorum dc_catalog dc_topology dc_wire dc_kv_mem
 		dc_base PkgConfig::XXHASH)
 
 	# sim_test(name SECONDS n words...): the simulator with these words. Each run is a process of its own: with

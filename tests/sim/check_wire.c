@@ -95,7 +95,7 @@ static void on_session(struct cluster *c, const struct msg *m)
  * must get rid of, and one record. */
 static void on_heartbeat(struct cluster *c, const struct msg *m)
 {
-	uint64_t limit = ACCESS_BUFFER_BYTES + ACCESS_BUFFER_BYTES / 4 + (128u << 10);
+	uint64_t limit = ACCESS_BUFFER_BYTES(c->shape) / 4 * 5 + (128u << 10);
 
 	if (m->heartbeat.dirty_bytes > limit)
 		world_fail(&c->w, "P8: access server %u holds %" PRIu64 " bytes of writes", m->src,

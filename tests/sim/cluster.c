@@ -4,6 +4,7 @@
 
 #include "common/base/mem.h"
 #include "tests/sim/client.h"
+#include "tests/sim/simlink.h"
 
 server_id_t cluster_hint_id(unsigned site)
 {
@@ -106,6 +107,7 @@ void cluster_fini(struct cluster *c)
 	for (unsigned i = 0; i < c->nodes; i++)
 		node_fini(&c->node[i]);
 	world_fini(&c->w);
+	simlink_free(c->net.links);
 	clients_free(c);
 	history_fini(&c->hist);
 	check_wire_fini(&c->wire);

@@ -35,6 +35,9 @@ struct shape {
 	nsec_t think;               /* mean pause between a client's operations */
 	unsigned looking_site;      /* whose data clients only look at what others write; 0: none */
 	bool lone_writers;          /* takeovers, each without a replica that has more (trap A1) */
+	bool full_size;             /* buffers and journals have room for large files */
+	uint8_t block_shift;        /* of new files; 0: FILE_BLOCK_SHIFT, as the history needs it */
+	uint64_t backlog_bytes;     /* that a file may always have in the buffer; 0: as many as always */
 	uint64_t disk_bytes;        /* of a core server */
 	uint64_t disk_left;         /* for its data while others fill it from the start; 0: they do not */
 	unsigned full_sites;        /* whose disks those are; bits */

@@ -20,7 +20,7 @@ struct volume;
 struct hint;
 
 #define NODES_MAX 52
-#define ACCESS_BUFFER_BYTES (4u << 20) /* an access server's write buffer */
+#define ACCESS_BUFFER_BYTES(shape) ((shape).full_size ? 256u << 20 : 4u << 20) /* its write buffer */
 
 struct node {
 	struct env env;            /* first */

@@ -4,6 +4,7 @@
 #include "common/base/mem.h"
 #include "tests/sim/client.h"
 #include "tests/sim/cluster.h"
+#include "tests/sim/simlink.h"
 
 /* The session is made before the volume that it reports to. */
 
@@ -110,7 +111,34 @@ static void on_log(void *ctx, const char *key, const char *text)
 		history_loss(&n->c->hist, n->index << 16 | n->life, ino);
 }
 
-static const struct volume_ops volume_ops = {.rtt = rtt, .log = on_log};
+static uint64_t position(void *ctx, server_id_t server)
+{
+	struct node *n = ctx;
+
+	return n->c->net.links ? simlink_position(n->c->net.links, n, cluster_find(n->c, server)) : 0;
+}
+
+static bool on_its_way(void *ctx, server_id_t server, uint64_t ino, uint64_t at)
+{
+	struct node *n = ctx;
+
+	return simlink_on_its_way(n->c->net.links, n, cluster_find(n->c, server), ino, at);
+}
+
+static void expedite(void *ctx, uint64_t ino)
+{
+	struct node *n = ctx;
+
+	simlink_expedite(n->c->net.links, n, ino);
+}
+
+static const struct volume_ops volume_ops = {
+        .rtt = rtt,
+        .position = position,
+        .on_its_way = on_its_way,
+        .expedite = expedite,
+        .log = on_log,
+};
 static const struct front_ops front_ops = {
         .invalidate = invalidate,
         .invalidate_entry = invalidate_entry,
@@ -125,9 +153,10 @@ void access_start(struct node *n)
 	struct volume_config volume = {
 	        .server = n->id,
 	        .site = n->site,
-	        .block_shift = FILE_BLOCK_SHIFT,
-	        .buffer_bytes = ACCESS_BUFFER_BYTES,
-	        .journal_slack_bytes = 1u << 20,
+	        .block_shift = n->c->shape.block_shift ? n->c->shape.block_shift : FILE_BLOCK_SHIFT,
+	        .buffer_bytes = ACCESS_BUFFER_BYTES(n->c->shape),
+	        .backlog_bytes = n->c->shape.backlog_bytes,
+	        .journal_slack_bytes = n->c->shape.full_size ? 0 : 1u << 20,
 	        .follow_writer = n->c->shape.follow_writer,
 	        .held_max = n->c->shape.held_max,
 	        .repairs_max = n->c->shape.repairs_max,

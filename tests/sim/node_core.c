@@ -12,8 +12,8 @@ static nsec_t store_now(void *ctx)
 static void configure(struct node *n, struct store_config *out)
 {
 	*out = (struct store_config){
-	        .journal_bytes = 2u << 20,
-	        .cache_bytes = 1u << 20,
+	        .journal_bytes = n->c->shape.full_size ? 32u << 20 : 2u << 20,
+	        .cache_bytes = n->c->shape.full_size ? 32u << 20 : 1u << 20,
 	        .large_bytes = 64u << 10,
 	        .bugs = n->c->shape.store_bugs,
 	        .now = store_now,

@@ -46,6 +46,7 @@ void run_shape(struct shape *s, const struct run_options *o)
 	        .looking_site = o->seed % 5 == 4 ? 2 : 0,
 	        .lone_writers = o->seed % 4 == 3,
 	        .think = (nsec_t)(5 + random_below(&r, 60)) * NSEC_MSEC,
+	        .backlog_bytes = !o->scenario && o->seed % 13 < 5 ? PAGE_BYTES << o->seed % 13 : 0,
 	        .disk_bytes = 64u << 20,
 	        .requests_max = o->seed % 4 == 2 ? 6 : 0,
 	        .holds_max = o->seed % 14 == 0 ? 5 : o->seed % 14 == 9 ? 16 : 0,

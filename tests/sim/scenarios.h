@@ -282,3 +282,13 @@ void scenario_b3_stat(struct cluster *c);
 void scenario_b3_unwanted(struct cluster *c);
 void scenario_calm(struct cluster *c);
 void scenario_p6(struct cluster *c);
+
+void shape_neighbours(struct shape *s);
+void scenario_neighbour_copy(struct cluster *c);
+void scenario_neighbour_copy_fast(struct cluster *c);
+void scenario_neighbour_random(struct cluster *c);
+void scenario_neighbour_hosts(struct cluster *c);
+void scenario_neighbour_thirty(struct cluster *c);
+void scenario_neighbour_own(struct cluster *c);
+void scenario_neighbour_dead_site(struct cluster *c);
+void scenario_neighbour_refill(struct cluster *c);

@@ -2,6 +2,7 @@
 
 #include "common/base/mem.h"
 #include "tests/sim/cluster.h"
+#include "tests/sim/simlink.h"
 
 struct packet {
 	struct node_event ev;   /* first */
@@ -43,6 +44,23 @@ static struct slice own_payload(struct slice s)
 	return out;
 }
 
+void simnet_arrived(struct simnet *s, const struct node *from, struct node *n, struct msg *m)
+{
+	m->via = from->id; /* as common/net has it: answers go back the way the question came */
+	s->delivered++;
+	s->count[m->type]++;
+	world_mix(&s->c->w, (uint64_t)m->type << 32 ^ (uint64_t)n->id << 16 ^ m->src ^ m->id);
+	if (s->c->w.tracing != TRACING_OFF) {
+		char text[260];
+
+		msg_print(m, text, sizeof(text));
+		world_trace(&s->c->w, "%u->%u at %u: %s", m->src, m->dst, n->id, text);
+	}
+	if (s->arrived)
+		s->arrived(s->c, n, m);
+	node_recv(n, m);
+}
+
 static void deliver(struct node *n, struct node_event *ev)
 {
 	struct packet *p = (struct packet *)ev;
@@ -66,19 +84,7 @@ static void deliver(struct node *n, struct node_event *ev)
 		s->lost++;
 	} else {
 		CHECK(!p->corrupt);
-		m.via = p->from->id; /* as common/net has it: answers go back the way the question came */
-		s->delivered++;
-		s->count[m.type]++;
-		world_mix(&s->c->w, (uint64_t)m.type << 32 ^ (uint64_t)n->id << 16 ^ m.src ^ m.id);
-		if (s->c->w.tracing != TRACING_OFF) {
-			char text[260];
-
-			msg_print(&m, text, sizeof(text));
-			world_trace(&s->c->w, "%u->%u at %u: %s", m.src, m.dst, n->id, text);
-		}
-		if (s->arrived)
-			s->arrived(s->c, n, &m);
-		node_recv(n, &m);
+		simnet_arrived(s, p->from, n, &m);
 	}
 	iobuf_put(payload.buf);
 }
@@ -198,7 +204,7 @@ int simnet_send(struct simnet *s, struct node *from, const struct msg *given)
 	if (!to || to == from || !s->pair[from->index][to->index].up)
 		return -ENOTCONN;
 	p = &s->pair[from->index][to->index];
-	if (p->clogged || p->bytes > SIMNET_QUEUE_BYTES_MAX ||
+	if (p->clogged || p->bytes > SIMNET_QUEUE_BYTES_MAX(s->c->shape) ||
 	    world_chance(&s->c->w, STREAM_NET, s->faults.clog_permille))
 		return refuse(s, from, to);
 	s->sent++;
@@ -210,6 +216,8 @@ int simnet_send(struct simnet *s, struct node *from, const struct msg *given)
 		s->lost++;
 		return 0;
 	}
+	if (simlink_between(s->links, from, to))
+		return simlink_send(s->links, from, to, &m);
 	spoiled = spoiled && m.payload.len > 0;
 	if (spoiled) {
 		m.payload = own_payload(m.payload);
@@ -293,6 +301,8 @@ static void change_view(struct event *e)
 	ab->changing = false;
 	if (up && ab->up != ba->up)
 		up = false; /* the rest of the old connection goes first */
+	if (up && !ab->up && s->links)
+		simlink_connected(s->links, &s->c->node[v->a], &s->c->node[v->b]);
 	set_view(s, v->a, v->b, up);
 	set_view(s, v->b, v->a, up);
 	mem_free(v);

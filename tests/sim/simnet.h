@@ -8,7 +8,7 @@
 #include "tests/sim/hostile.h"
 #include "tests/sim/node.h"
 
-#define SIMNET_QUEUE_BYTES_MAX (4u << 20)
+#define SIMNET_QUEUE_BYTES_MAX(shape) ((shape).full_size ? 64u << 20 : 4u << 20)
 #define SIMNET_HOOKS_MAX 8
 
 struct simnet_faults {
@@ -50,6 +50,7 @@ struct simnet {
 	struct simnet_hook hook[SIMNET_HOOKS_MAX];
 	unsigned hooks;
 	struct hostile hostile;
+	struct simlink *links;               /* NULL: no link limits the rate */
 	uint64_t sent, delivered, lost;
 	uint64_t count[MSG_TYPE_MAX];        /* delivered, by type */
 	void (*observe)(struct cluster *c, const struct node *from, const struct msg *m);
@@ -58,6 +59,7 @@ struct simnet {
 
 void simnet_init(struct simnet *s, struct cluster *c);
 int simnet_send(struct simnet *s, struct node *from, const struct msg *m);
+void simnet_arrived(struct simnet *s, const struct node *from, struct node *n, struct msg *m);
 /* Reachability changed (node, cut, map): views follow after a while. */
 void simnet_update(struct simnet *s);
 /* The node died: peers notice at once (reset) or by missing pings. */
