@@ -10,7 +10,7 @@ AT_ONCE ?= $(shell df -P -B3G . | awk -v most=$$((3 * $(JOBS))) 'NR == 2 { n = $
 # Programs as root: mounting needs it.
 SUDO := $(shell [ "$$(id -u)" = 0 ] || echo sudo)
 
-.PHONY: all deps build install package asan tsan demo demo-stop check test fresh soak bench bench-distance iozone clean
+.PHONY: all deps build install package asan tsan demo demo-stop check test fresh soak bench bench-distance bench-neighbours iozone clean
 .PHONY: mutants steady suite
 
 all: build
@@ -89,6 +89,10 @@ bench: build
 # The same servers with 0, 10 and 30 ms of round trip between the sites, beside what may be expected there.
 bench-distance: build
 	@$(SUDO) bench/distance $(BUILD)/bin
+
+# A guest's commits beside copies, backups and repair, over links of 100 Mbit/s and 1 Gbit/s.
+bench-neighbours: build
+	@$(SUDO) bench/neighbours $(BUILD)/bin
 
 # The throughput of iozone's access patterns over the sizes of files and records, as pictures. MAX=16m: a quick look.
 iozone: build
