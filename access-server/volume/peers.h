@@ -20,6 +20,8 @@ struct peer {
 		uint64_t boot, journal;
 	} acked, acked_before;
 	nsec_t latency;        /* average time of a read; 0: unknown */
+	bool owes_read;        /* it was asked for a read since it last answered one */
+	nsec_t silent_since;   /* when that was, or else the answer */
 	nsec_t lag;            /* the longest time that it recently took to answer anything */
 	nsec_t answered;       /* when it last answered */
 	uint64_t granted;      /* bytes of space that it promised and that are not used (space.c) */

@@ -12,6 +12,10 @@
 
 #define HEDGE_MIN (10 * NSEC_MSEC)
 #define HEDGE_UNKNOWN (50 * NSEC_MSEC)
+#define HEDGE_UNIT (128u << 10)         /* smaller reads cost a link next to nothing */
+#define HEDGE_PER_UNIT (12 * NSEC_MSEC) /* at about 100 Mbit/s */
+#define HEDGE_SILENT_MAX (125 * NSEC_MSEC)
+#define HEDGE_BUSY_TIMES 4
 #define RETRY (200 * NSEC_MSEC)
 
 struct read_op;
@@ -29,6 +33,9 @@ struct read_piece {
 	uint32_t end;        /* end of all pages; `to` is less if they are read one by one */
 	bool single;
 	struct rpc *rpc[REPLICAS];
+	unsigned last;       /* the replica that was asked last, */
+	nsec_t asked_at;     /* ... when, */
+	nsec_t patience;     /* ... and hedge_after() at that time */
 	struct vol_timer timer;
 	bool done;
 };
@@ -279,6 +286,8 @@ static void note_latency(struct volume *v, const struct rpc *rpc)
 	struct peer *peer = peer_get(v, rpc->m.dst);
 	nsec_t took = v->now - rpc->sent_at;
 
+	peer->owes_read = false;
+	peer->silent_since = v->now;
 	if (rpc->sent_at == 0)
 		return;
 	peer->latency = peer->latency ? (7 * peer->latency + took) / 8 : took;
@@ -328,7 +337,13 @@ static void ask(struct read_piece *p, unsigned i)
 	struct file *f = p->op->f;
 	struct block *b = block_find(f, p->no);
 	struct msg m = {.type = MSG_TYPE_read, .dst = p->server[i]};
+	struct peer *peer = peer_get(f->v, m.dst);
 
+	if (!peer->owes_read)
+		peer->silent_since = f->v->now;
+	peer->owes_read = true;
+	p->last = i;
+	p->asked_at = f->v->now;
 	p->tried |= 1u << i;
 	m.read.file = f->ino;
 	m.read.map = file_placement(f, m.dst);
@@ -348,6 +363,19 @@ static nsec_t hedge_after(struct volume *v, server_id_t s)
 	if (VOL_BUG(v, VOLUME_BUG_NO_HEDGE))
 		return 10 * NSEC_SEC;
 	return latency ? MAX(2 * latency, HEDGE_MIN) : MAX(2 * peer_rtt(v, s), HEDGE_UNKNOWN);
+}
+
+/* When to ask the next replica. A second copy of a large read takes a link from others, so such a read waits
+ * longer: until the server has answered no read for as long as that copy would take, and a few times as long
+ * if it goes on answering others. A server that hangs costs that once, not for each read (P6). */
+static nsec_t hedge_at(const struct read_piece *p)
+{
+	struct volume *v = p->op->f->v;
+	const struct peer *peer = peer_get(v, p->server[p->last]);
+	const nsec_t copy = MIN((p->to - p->from) / HEDGE_UNIT * HEDGE_PER_UNIT, HEDGE_SILENT_MAX);
+	const nsec_t silent = peer->silent_since + copy, busy = p->asked_at + HEDGE_BUSY_TIMES * copy;
+
+	return (peer->down ? p->asked_at : MAX(p->asked_at, MIN(silent, busy))) + p->patience;
 }
 
 /* --- bad pages --- */
@@ -454,7 +482,8 @@ static void piece_next(struct read_piece *p)
 		if (p->tried >> i & 1)
 			continue;
 		ask(p, i);
-		timer_set(f->v, &p->timer, f->v->now + hedge_after(f->v, p->server[i]));
+		p->patience = hedge_after(f->v, p->server[i]);
+		timer_set(f->v, &p->timer, hedge_at(p));
 		return;
 	}
 	for (unsigned i = 0; i < REPLICAS; i++)
@@ -481,6 +510,9 @@ static void on_piece_timer(struct volume *v, struct vol_timer *t)
 		for (unsigned i = 0; i < REPLICAS; i++)
 			if (p->rpc[i])
 				p->tried |= 1u << i;
+	} else if (hedge_at(p) > v->now) {
+		timer_set(v, t, hedge_at(p));
+		return;
 	} else {
 		v->stats.hedged++;
 	}

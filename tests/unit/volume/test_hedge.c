@@ -1,0 +1,92 @@
+/* When a read goes to a second replica. Server 11 is the nearest. */
+#include <criterion/criterion.h>
+
+#include "tests/unit/volume/world.h"
+
+#define MIB ((uint32_t)1 << 20)
+
+static uint64_t handle;
+
+/* 11 answers its oldest read: there is a hole. */
+static void near_answers(void)
+{
+	static const uint8_t none[BLOCK_PAGES_MAX / 8];
+	struct msg *q = asked(MSG_TYPE_read, 11), r = {.type = MSG_TYPE_read_reply};
+
+	cr_assert(q);
+	r.read_reply = (struct msg_read_reply){
+		.file = INO, .block = q->read.block, .off = q->read.off, .len = q->read.len,
+		.present = {none, DIV_UP(q->read.len / PAGE_BYTES, 8)}};
+	answer(q, &r);
+	pass(NSEC_MSEC);
+}
+
+/* 11 usually answers within some milliseconds. */
+static void up(void)
+{
+	world_up();
+	w.block_shift = 22;
+	w.size = 4 * MIB;
+	handle = opened();
+	cr_assert_eq(rc_of(reads(handle, 0, PAGE_BYTES)), 0);
+	w.quiet = true;
+}
+
+TestSuite(volume_hedge, .init = up, .fini = world_down);
+
+/* Milliseconds until 21 is asked for a read that has just begun. */
+static unsigned hedged_after(void)
+{
+	unsigned ms = 0;
+
+	for (; !asked(MSG_TYPE_read, 21) && ms < 1000; ms++)
+		pass(NSEC_MSEC);
+	return ms;
+}
+
+Test(volume_hedge, a_small_read_is_hedged_soon)
+{
+	reads(handle, 0, PAGE_BYTES);
+	cr_assert_leq(hedged_after(), 10);
+}
+
+/* P6 */
+Test(volume_hedge, only_the_first_large_read_waits_longer_for_a_silent_server)
+{
+	unsigned ms;
+
+	pass(NSEC_SEC); /* it was asked nothing: that is no silence */
+	reads(handle, 0, MIB);
+	ms = hedged_after();
+	cr_assert(ms >= 50 && ms <= 200, "%u ms", ms);
+	reads(handle, MIB, MIB);
+	cr_assert_leq(hedged_after(), 10);
+}
+
+Test(volume_hedge, large_reads_wait_for_a_server_that_works_through_them)
+{
+	struct vol_req *last;
+
+	for (unsigned i = 0; i < 4; i++)
+		last = reads(handle, i * MIB, MIB);
+	for (unsigned i = 0; i < 4; i++) {
+		pass(60 * NSEC_MSEC);
+		near_answers();
+	}
+	cr_assert_eq(rc_of(last), 0);
+	cr_assert_null(asked(MSG_TYPE_read, 21));
+}
+
+/* P6: one place on its disk hangs. */
+Test(volume_hedge, a_read_is_hedged_though_the_server_answers_others)
+{
+	const nsec_t began = w.now;
+
+	reads(handle, 0, 4 * MIB);
+	cr_assert(asked(MSG_TYPE_read, 11));
+	while (!asked(MSG_TYPE_read, 21)) {
+		cr_assert_lt(w.now - began, 700 * NSEC_MSEC);
+		reads(handle, 0, MIB);
+		near_answers();
+	}
+}
