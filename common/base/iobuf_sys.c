@@ -4,6 +4,7 @@
 
 #include <pthread.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 
 /* Sizes up to 2 MiB are rounded up to powers of two, and free buffers of each size are kept: a page-aligned
  * allocation costs malloc a search, and a page fault for each new page, while a buffer that was just freed is
@@ -14,6 +15,14 @@
 #define CLASS_BIG 4 /* 64 KiB and more */
 #define SMALL_KEEP 32
 #define BIG_KEEP_BYTES ((uint64_t)64 << 20)
+
+/* The first buffers of 1 MiB, which is what the kernel reads at a time, lie in huge pages. The kernel pins
+ * those faster, and a disk gets one segment instead of 256. They are never freed, so they get a sixteenth of
+ * the budget at most. */
+#define CLASS_HUGE 8
+#define HUGE_BUFFER_BYTES ((uint32_t)1 << (CLASS_HUGE + CLASS_MIN_SHIFT))
+#define HUGE_PAGE_BYTES ((uintptr_t)2 << 20)
+#define HUGE_BUFFERS 32
 
 static uint64_t budget = (uint64_t)512 << 20;
 static uint64_t used;
@@ -28,6 +37,14 @@ static struct {
 	struct iobuf *first[CLASSES];
 	uint64_t bytes;
 } big = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+/* Guarded by big.lock. Free ones count in big.bytes. */
+static struct {
+	struct iobuf buffer[HUGE_BUFFERS];
+	unsigned made;
+	uint8_t *memory;
+	struct iobuf *first;
+} huge;
 
 /* Class whose buffers hold `size` bytes, or CLASSES when too big for any. */
 static unsigned class_of(uint32_t size)
@@ -56,6 +73,43 @@ static struct iobuf *big_take(unsigned c)
 	return b;
 }
 
+static uint8_t *huge_map(void)
+{
+	const size_t bytes = (size_t)HUGE_BUFFERS * HUGE_BUFFER_BYTES;
+	uint8_t *p = mmap(NULL, bytes + HUGE_PAGE_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS,
+	                  -1, 0);
+
+	if (p == MAP_FAILED)
+		return NULL;
+	p += -(uintptr_t)p % HUGE_PAGE_BYTES;
+	(void)madvise(p, bytes, MADV_HUGEPAGE); /* a kernel without them uses small pages */
+	return p;
+}
+
+/* NULL: all are in use. */
+static struct iobuf *huge_take(void)
+{
+	struct iobuf *b = huge.first;
+
+	if (b) {
+		huge.first = b->next;
+		big.bytes -= b->size;
+		return b;
+	}
+	if (huge.made >= MIN(HUGE_BUFFERS, iobuf_budget() / 16 / HUGE_BUFFER_BYTES))
+		return NULL;
+	if (!huge.memory && (huge.memory = huge_map()) == NULL)
+		return NULL;
+	b = &huge.buffer[huge.made];
+	b->data = huge.memory + (size_t)huge.made++ * HUGE_BUFFER_BYTES;
+	return b;
+}
+
+static bool is_huge(const struct iobuf *b)
+{
+	return (uintptr_t)b - (uintptr_t)huge.buffer < sizeof(huge.buffer);
+}
+
 /* A kept buffer of this class, or NULL. If there is none and `size` more bytes would exceed the budget, kept
  * buffers of other classes are freed. */
 static struct iobuf *big_get(unsigned c, uint32_t size)
@@ -63,7 +117,9 @@ static struct iobuf *big_get(unsigned c, uint32_t size)
 	struct iobuf *b = NULL, *other;
 
 	pthread_mutex_lock(&big.lock);
-	if (c < CLASSES)
+	if (c == CLASS_HUGE)
+		b = huge_take();
+	if (!b && c < CLASSES)
 		b = big_take(c);
 	for (unsigned i = CLASSES; !b && i-- > CLASS_BIG;) {
 		while (iobuf_used() + big.bytes + size > iobuf_budget() && (other = big_take(i)) != NULL)
@@ -76,13 +132,15 @@ static struct iobuf *big_get(unsigned c, uint32_t size)
 /* False if buffers in use and kept ones would exceed the budget together. */
 static bool big_keep(unsigned c, struct iobuf *b)
 {
+	struct iobuf **first = is_huge(b) ? &huge.first : &big.first[c];
 	bool room;
 
 	pthread_mutex_lock(&big.lock);
-	room = big.bytes + b->size <= BIG_KEEP_BYTES && iobuf_used() + big.bytes + b->size <= iobuf_budget();
+	room = is_huge(b) ||
+	       (big.bytes + b->size <= BIG_KEEP_BYTES && iobuf_used() + big.bytes + b->size <= iobuf_budget());
 	if (room) {
-		b->next = big.first[c];
-		big.first[c] = b;
+		b->next = *first;
+		*first = b;
 		big.bytes += b->size;
 	}
 	pthread_mutex_unlock(&big.lock);

@@ -56,6 +56,25 @@ Test(iobuf, keeps_no_more_than_its_budget)
 	cr_assert_leq(heap_with_all_in(256 << 10), before + BUDGET / 8 * 9);
 }
 
+/* Some of them lie in huge pages, and the others on the heap. */
+Test(iobuf, buffers_of_a_mebibyte_do_not_overlap_and_come_back)
+{
+	struct iobuf *all[40];
+
+	for (unsigned round = 0; round < 2; round++) {
+		for (unsigned i = 0; i < ARRAY_LEN(all); i++) {
+			all[i] = iobuf_new(1 << 20);
+			all[i]->data[0] = all[i]->data[(1 << 20) - 1] = (uint8_t)i;
+		}
+		cr_assert_eq((uintptr_t)MIN(all[0]->data, all[31]->data) % (2 << 20), 0);
+		for (unsigned i = 0; i < ARRAY_LEN(all); i++) {
+			cr_assert(all[i]->data[0] == i && all[i]->data[(1 << 20) - 1] == i);
+			iobuf_put(all[i]);
+		}
+		cr_assert_eq(iobuf_used(), 0);
+	}
+}
+
 /* What older disks have must be read by any processor. */
 Test(hash, is_xxh3_whatever_the_vectors)
 {
