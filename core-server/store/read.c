@@ -8,6 +8,8 @@
 #include "common/base/trace.h"
 #include "common/wire/msg.h"
 
+#define CACHE_LINE_BYTES 64
+
 struct piece {
 	struct reading *reading;
 	struct disk_req io;
@@ -47,6 +49,13 @@ bool guard_clear(const struct store *s, uint64_t seq)
 	return !s->reads || s->reads->seq >= seq;
 }
 
+/* What a disk has read is in no cache of the processor, whose own prefetching stops at the end of a page. */
+static void prefetch_page(const uint8_t *p)
+{
+	for (unsigned at = 0; at < PAGE_BYTES; at += CACHE_LINE_BYTES)
+		__builtin_prefetch(p + at);
+}
+
 static void verify(struct reading *rd)
 {
 	struct store_read *r = rd->r;
@@ -56,6 +65,8 @@ static void verify(struct reading *rd)
 	for (uint32_t k = 0; k < r->present_pages && !r->sums_only; k++) {
 		const uint8_t *p = slice_data(r->data) + (size_t)k * PAGE_BYTES;
 
+		if (k + 1 < r->present_pages)
+			prefetch_page(p + PAGE_BYTES);
 		if (page_sum(r->file, r->block, rd->pages[k], p) == r->sums[k])
 			continue;
 		r->result = ERR_CORRUPT;
