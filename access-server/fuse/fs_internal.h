@@ -182,7 +182,7 @@ struct serving {
 	bool by_loop;                /* only the loop changes it, with the lock held */
 	bool ready;                  /* FUSE_INIT is answered; atomic */
 	bool large;                  /* a thread has read a large write; atomic */
-	bool several;                /* the last look found as many requests as it could take */
+	bool several;                /* the last look found several, or took only one and looked no further */
 	bool no_memory;              /* the loop read a write for which only the reserve had memory */
 	nsec_t now, until;           /* threads read requests until then */
 	struct fuse_buf buf;         /* the loop's buffer */

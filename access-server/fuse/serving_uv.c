@@ -1,9 +1,10 @@
 /* Who reads the kernel's requests: the loop itself, or threads.
  *
- *   THREADS -- mounted, and no large write for a while ------------> LOOP
- *   LOOP    -- a large write, many requests at once, no memory ----> THREADS
+ *   THREADS -- mounted, and no large write for a while --> LOOP
+ *   LOOP    -- a large write, no memory -----------------> THREADS
  *
- * A request that the loop reads needs one wakeup less, which is most of what a small request costs.
+ * A request that the loop reads needs one wakeup less, which is most of what a small request costs. It takes
+ * many in one turn, so that they go to a core server together.
  * Threads copy large data beside the loop, and may wait for memory (P8). While the loop reads, the
  * connection does not block and the threads are parked. A thread that was inside its read when that began
  * serves one more request. */
@@ -14,7 +15,7 @@
 #include "common/base/clock.h"
 
 #define THREADS_FOR (200 * NSEC_MSEC)
-#define READS_MAX 4
+#define REQUESTS_MAX 64 /* in one turn of the loop */
 
 static _Thread_local bool on_loop;
 
@@ -84,14 +85,17 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 {
 	struct fs *fs = container_of(container_of(poll, struct serving, poll), struct fs, serving);
 	struct serving *s = &fs->serving;
-	unsigned n = 0, max = s->several ? READS_MAX : 1;
+	unsigned n = 0, max = s->several ? REQUESTS_MAX : 1;
 
 	clock_awake();
 	(void)events;
-	while (n < max && s->by_loop && read_one(fs))
+	while (n < max && s->by_loop && read_one(fs)) {
 		n++;
-	s->several = n == max;
-	if (n == READS_MAX || status < 0)
+		if (clock_turn_over())
+			break;
+	}
+	s->several = n == max || n > 1;
+	if (status < 0)
 		to_threads(fs);
 }
 
