@@ -216,6 +216,7 @@ nsec_t access_tick(struct server *s, nsec_t now)
 		due = MIN(due, a->fs ? fs_looks_until(a->fs) : NSEC_NEVER); /* answers to READ begin them */
 		connect_maps(a);
 	}
+	s->expects = a->phase == STOP_NOT && a->fs && fs_expects(a->fs, now);
 	access_stop_step(a, now);
 	return a->phase == STOP_NOT ? due : MIN(due, now + STOP_LOOK);
 }

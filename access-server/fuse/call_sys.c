@@ -6,6 +6,9 @@
 #include "common/base/mem.h"
 
 #define WATCH_EVERY (200 * NSEC_MSEC)
+#define EAGER_WITHIN (NSEC_MSEC / 4)
+#define EAGER_FOR NSEC_MSEC
+#define EAGER_CALLS_MAX 2 /* with more, the loop has enough to do without polling */
 
 struct call *call_new(fuse_req_t fuse, enum vol_op op, uint64_t ino, size_t text_bytes)
 {
@@ -37,6 +40,25 @@ static void unwatch(struct call *c)
 	c->fs->watched--;
 }
 
+static void read_begins(struct reading *r, uint64_t len)
+{
+	r->calls++;
+	r->eager = len <= FS_LARGE_BYTES && clock_boottime() - r->answered < EAGER_WITHIN;
+}
+
+static void read_ends(struct reading *r)
+{
+	r->calls--;
+	r->answered = clock_boottime();
+}
+
+bool fs_expects(const struct fs *fs, nsec_t now)
+{
+	const struct reading *r = &fs->reading;
+
+	return r->eager && r->calls <= EAGER_CALLS_MAX && now - r->answered < EAGER_FOR;
+}
+
 /* An interrupt of the call may still be on its way to the loop. Whichever comes last, that or the answer,
  * frees the call. */
 void call_finish(struct call *c)
@@ -45,6 +67,8 @@ void call_finish(struct call *c)
 	unwatch(c);
 	size_changed(c);
 	c->fs->stats.in_flight--;
+	if (c->req.op == VOL_READ)
+		read_ends(&c->fs->reading);
 	DL_DELETE(c->fs->calls, c);
 	if (!c->interrupt_posted || c->interrupted)
 		call_free(c);
@@ -119,6 +143,8 @@ static void deliver_call(struct letter *letter)
 
 	c->number = ++c->fs->stats.calls;
 	c->fs->stats.in_flight++;
+	if (c->req.op == VOL_READ)
+		read_begins(&c->fs->reading, c->req.len);
 	DL_APPEND(c->fs->calls, c);
 	c->req.done = on_done;
 	if (size_asked(c))

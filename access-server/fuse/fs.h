@@ -75,6 +75,8 @@ void fs_fail_waiting(struct fs *fs);
  * be called before the loop sleeps. Returns when to call it again, or NSEC_NEVER. */
 nsec_t fs_watch(struct fs *fs, nsec_t now);
 nsec_t fs_looks_until(const struct fs *fs); /* when it is to be called for answers that have gone since */
+/* True while a program reads small pieces in a row: its next request, or the data, is about to come. */
+bool fs_expects(const struct fs *fs, nsec_t now);
 
 struct fs_stats {
 	uint64_t calls, in_flight, inodes_known, invalidations, interrupts, sizes_told;

@@ -189,6 +189,13 @@ struct serving {
 	void (*closed)(struct fs *fs);
 };
 
+/* call_sys.c: whether a program reads one small piece after the other. */
+struct reading {
+	unsigned calls;              /* READs under way */
+	nsec_t answered;             /* the last one */
+	bool eager;                  /* the last one was small, and came just after an answer */
+};
+
 /* size_uv.c */
 struct sizes {
 	struct askers askers;
@@ -242,6 +249,7 @@ struct fs {
 	uint64_t forget_above;       /* when it knows more than that, it is made to forget */
 	bool remounting;
 	struct call *calls;
+	struct reading reading;
 	struct writeback *writebacks;
 	unsigned unanswered;         /* how many writebacks the kernel still waits for */
 	unsigned dropping;           /* how many invalidations of pages are under way */

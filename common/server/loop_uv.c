@@ -84,6 +84,11 @@ static void on_prepare(uv_prepare_t *p)
 		               due <= now ? 0 : (uint64_t)DIV_UP(due - now, NSEC_MSEC), 0);
 }
 
+static void on_last(uv_prepare_t *p)
+{
+	server_poll(container_of(p, struct server, last));
+}
+
 void server_stop(struct server *s, enum exit_status status)
 {
 	if (s->stopping)
@@ -100,6 +105,7 @@ void server_end(struct server *s)
 {
 	uv_close((uv_handle_t *)&s->tick, NULL);
 	uv_close((uv_handle_t *)&s->prepare, NULL);
+	uv_close((uv_handle_t *)&s->last, NULL);
 	for (unsigned i = 0; i < ARRAY_LEN(s->signal); i++)
 		uv_close((uv_handle_t *)&s->signal[i], NULL);
 }
@@ -113,6 +119,8 @@ int server_run(struct server *s)
 	s->started = clock_boottime();
 	uv_timer_init(&s->loop, &s->tick);
 	uv_prepare_init(&s->loop, &s->prepare);
+	uv_prepare_init(&s->loop, &s->last);
+	uv_prepare_start(&s->last, on_last);
 	catch_signals(s);
 	if (s->ops->start(s, why, sizeof(why)) < 0) {
 		log_error("server.start", "%s", why);

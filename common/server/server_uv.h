@@ -8,6 +8,7 @@
  * admin.c          what `distcloud` may ask, answered in JSON
  * stats_uv.c       counters that all servers have
  * turns_sys.c      how long the loop is busy at a time
+ * polling_uv.c     the loop polls for a moment before it sleeps
  * service_sys.c    words to systemd: ready, stopping
  *
  * A server's struct begins with a struct server and has a table of its own functions; all of them
@@ -23,6 +24,7 @@
 #include "common/base/random.h"
 #include "common/net/net.h"
 #include "common/server/admin.h"
+#include "common/server/polling.h"
 #include "common/server/service_sys.h"
 #include "common/server/state_dir.h"
 #include "common/session/leave.h"
@@ -102,6 +104,7 @@ struct server {
 	bool stopping;
 	nsec_t stopping_since;
 	enum exit_status status;
+	bool expects;                    /* set by tick(): an event is about to come, so the loop may poll */
 
 	/* private */
 	struct leave leave;
@@ -114,9 +117,12 @@ struct server {
 	bool net_stopping;
 	void (*net_gone)(struct server *s);
 	struct loop_stats loop_stats;
+	struct polling polling;
+	bool spare;                      /* the machine has a processor to spare for that */
+	nsec_t spare_known_until;
 	nsec_t started;
 	uv_timer_t tick;
-	uv_prepare_t prepare;
+	uv_prepare_t prepare, last;      /* before and behind those of all other parts */
 	uv_signal_t signal[3];
 };
 
@@ -137,6 +143,10 @@ nsec_t server_leave_tick(struct server *s, nsec_t now);
 /* --- turns_sys.c --- */
 /* Called before the loop sleeps. */
 void server_count_turn(struct server *s);
+
+/* --- polling_uv.c --- */
+/* Called when all is sent and the loop is about to sleep. Returns within POLLING_LONGEST of its own time. */
+void server_poll(struct server *s);
 
 /* --- stats_uv.c --- */
 /* The verb "stats"; ctx is the server. */
