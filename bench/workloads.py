@@ -23,18 +23,23 @@ def slowest_second(log):
     return min(seconds[:-1] or seconds)
 
 
+def fio_jobs(path, size, jobs):
+    """Runs jobs, each a list of options, one right after the other; what fio says of each."""
+    command = ["fio", f"--filename={path}", f"--size={size}", "--ioengine=psync", "--output-format=json",
+               "--randseed=7", *(word for options in jobs for word in ("--name=b", "--stonewall", *options))]
+    done = subprocess.run(command, capture_output=True, text=True)
+    if done.returncode != 0:
+        raise Failure(f"fio: {done.stderr or done.stdout}")
+    return json.loads(done.stdout[done.stdout.index("{"):])["jobs"]
+
+
 def fio(directory, unit, options, scratch, size, seconds):
     """(value, p50 ms, p99 ms, slowest second) of one fio job on directory/bench; scratch: for its log."""
     drop_caches()
     log = os.path.join(scratch, "fio")
-    command = ["fio", "--name=b", f"--filename={directory}/bench", f"--size={size}", "--ioengine=psync",
-               "--output-format=json", "--randseed=7", *options]
-    if "--time_based" in options:  # else all of the file, however long it takes
-        command += [f"--runtime={seconds}", f"--write_iops_log={log}", "--log_avg_msec=1000"]
-    done = subprocess.run(command, capture_output=True, text=True)
-    if done.returncode != 0:
-        raise Failure(f"fio: {done.stderr or done.stdout}")
-    job = json.loads(done.stdout[done.stdout.index("{"):])["jobs"][0]
+    # without --time_based all of the file, however long it takes
+    timed = [f"--runtime={seconds}", f"--write_iops_log={log}", "--log_avg_msec=1000"]
+    job = fio_jobs(f"{directory}/bench", size, [[*options, *(timed if "--time_based" in options else [])]])[0]
     side = job["read"] if "read" in options[0] else job["write"]
     if options[0] == "--rw=randrw":
         side = dict(job["read"], total_ios=job["read"]["total_ios"] + job["write"]["total_ios"])
