@@ -96,8 +96,8 @@ def fio(path: str, seconds: float, *options: str) -> Work:
     return Work(ended - took, ended, (job["read"]["io_bytes"] + job["write"]["io_bytes"]) / took / MIB)
 
 
-def disk_bytes(pids: list[int], key: str) -> int:
-    """key: read_bytes or write_bytes."""
+def io_bytes(pids: list[int], key: str) -> int:
+    """key: read_bytes, from disks, or rchar, which includes sockets."""
     total = 0
     for pid in pids:
         with open(f"/proc/{pid}/io") as f:
@@ -106,7 +106,7 @@ def disk_bytes(pids: list[int], key: str) -> int:
 
 
 class Progress:
-    """Watches what servers read or write, for work that begins and ends by itself."""
+    """Watches what servers read, for work that begins and ends by itself."""
 
     def __init__(self, pids: list[int], key: str) -> None:
         self.samples: list[tuple[float, int]] = []
@@ -116,7 +116,7 @@ class Progress:
 
     def watch(self, pids: list[int], key: str) -> None:
         while not self.ends.wait(0.05):
-            self.samples.append((time.monotonic(), disk_bytes(pids, key)))
+            self.samples.append((time.monotonic(), io_bytes(pids, key)))
 
     def end(self, least: int) -> Work:
         """The busiest stretch of time in which `least` bytes passed: waits before and after do not count."""

@@ -24,7 +24,7 @@ struct backlog_ask {
 	uint64_t least;            /* the bound is never lower */
 	nsec_t rtt;                /* to the farthest replica */
 	bool replica_down;         /* one is known not to answer */
-	bool sought;               /* another site waits for flushes, and may take the file: a quarter is enough */
+	bool sought;               /* another site looks at the file and may take it: a quarter is enough */
 };
 
 /* 0: the write may be added now. Otherwise when to ask again at the latest, or NSEC_NEVER: after the next

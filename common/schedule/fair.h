@@ -26,7 +26,7 @@ struct fair_queue {                /* read-only outside fair.c */
 	struct fair_flow *turn[PRIORITIES];
 	unsigned flows_at[PRIORITIES]; /* how many are in these lists */
 	uint64_t used[PRIORITIES];     /* bytes served, weighted */
-	uint64_t used_now;             /* that of the priority that was served last, before it was */
+	uint64_t used_now;             /* that of the priority served last, before it was */
 	uint64_t bytes;                /* left in all items */
 };
 
