@@ -82,12 +82,12 @@ void fair_add(struct fair_queue *q, struct fair_item *item, uint64_t key, enum p
 	place(q, f);
 }
 
-struct fair_item *fair_next(struct fair_queue *q)
+struct fair_item *fair_next_of(struct fair_queue *q, enum priority lowest)
 {
 	unsigned best = PRIORITIES;
 	struct fair_flow *f;
 
-	for (unsigned p = 0; p < PRIORITIES; p++)
+	for (unsigned p = 0; p <= lowest; p++)
 		if (q->turn[p] && (best == PRIORITIES || q->used[p] < q->used[best]))
 			best = p;
 	if (best == PRIORITIES)
@@ -98,6 +98,11 @@ struct fair_item *fair_next(struct fair_queue *q)
 		DL_APPEND(q->turn[best], f);
 	}
 	return f->items;
+}
+
+struct fair_item *fair_next(struct fair_queue *q)
+{
+	return fair_next_of(q, PRIORITY_BACKGROUND);
 }
 
 void fair_served(struct fair_queue *q, struct fair_item *item, uint64_t bytes)

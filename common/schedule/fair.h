@@ -35,6 +35,8 @@ void fair_add(struct fair_queue *q, struct fair_item *item, uint64_t key, enum p
               uint64_t bytes);
 /* The item whose turn it is; NULL: the queue is empty. It stays queued. */
 struct fair_item *fair_next(struct fair_queue *q);
+/* The same among the priorities down to `lowest`, if the others have no room. */
+struct fair_item *fair_next_of(struct fair_queue *q, enum priority lowest);
 /* Charges the first item of a flow with up to `left` bytes. It leaves the queue when none is left. */
 void fair_served(struct fair_queue *q, struct fair_item *item, uint64_t bytes);
 /* Takes any queued item out, free of charge. */
