@@ -15,8 +15,10 @@ struct disk_file;
 
 /* DISCARD: the file system may free the blocks of the range; nothing may be written there until allocate()
  * has taken blocks again. NOP does nothing: its done() is called from the owner loop after the current
- * events. It is for work that may not be done inside a call, and for writes that are to be gathered. */
-enum disk_op { DISK_READ, DISK_WRITE, DISK_SYNC, DISK_DISCARD, DISK_NOP };
+ * events. It is for work that may not be done inside a call, and for writes that are to be gathered.
+ * RESIZE (to `len` bytes) and ALLOCATE (`len` ranges at iov[0].p) are resize() and allocate() without blocking;
+ * only one of these four at a time. */
+enum disk_op { DISK_READ, DISK_WRITE, DISK_SYNC, DISK_DISCARD, DISK_NOP, DISK_RESIZE, DISK_ALLOCATE };
 
 /* One request, embedded by the caller, untouched by it until done() is called. */
 struct disk_req {

@@ -2,8 +2,12 @@
  * `waiting` (more than the kernel's queue holds), or the kernel. `req->backend` holds the links.
  *
  * fdatasync by IORING_OP_FSYNC: it covers what was completed before, as disk.h says. A durable write is
- * RWF_DSYNC: one request instead of two, and no worker thread of the kernel for the second. Files are grown
- * by fallocate, so that a full file system is noticed when space is promised.
+ * RWF_DSYNC: one request instead of two, and no worker thread of the kernel for the second. Files grow
+ * on a thread (blocks_sys.h), whose end the ring reads.
+ *
+ * The kernel tries each request within the system call that submits it, and may sleep there: for a place in
+ * the device's queue, for metadata, or for the sync of a durable write that was done quickly. So where that
+ * is likely, and a worker thread costs little in comparison, it is told to use one (may_sleep()).
  *
  * EAGAIN, EINTR and less than was asked for are no faults of a disk: kernels before 6.14 pass them on when a
  * device is busy. The rest is asked for again; only a sync is not (disk.h). */
@@ -20,12 +24,23 @@
 #include "common/base/clock.h"
 #include "common/base/iobuf.h"
 #include "common/base/mem.h"
+#include "common/disk/blocks_sys.h"
 
 #define FREE_FOR (100 * NSEC_MSEC) /* how long an answer of statvfs() is used */
 #define BUSY_MAX (30 * NSEC_SEC)    /* a device that is busy for longer has failed */
+#define LARGE_WRITE (256u << 10)
+#define SLOW_DURABLE (2 * NSEC_MSEC)
+#define OVERDUE (10 * NSEC_MSEC)
 
 struct list {
 	struct disk_req *first, *last;
+};
+
+/* Times one request after the other. */
+struct probe {
+	const struct disk_req *req;
+	nsec_t since;
+	nsec_t took;               /* the one before */
 };
 
 struct disk_uring {
@@ -38,11 +53,15 @@ struct disk_uring {
 	uint64_t generation;       /* incremented by every abandon() */
 	uint64_t free_bytes;
 	nsec_t free_again;
+	struct probe any, durable;
+	struct blocks_job job;
 };
 
 struct disk_file {
 	struct disk_uring *disk;
 	int fd;
+	int job_fd;                /* Linux tells each descriptor once that a sync failed: the job must not take
+	                              that from the requests */
 	uint64_t bytes;
 };
 
@@ -89,64 +108,22 @@ static struct disk_req *list_pop(struct list *l)
 }
 
 /* --- files --- */
-static int take_blocks(int fd, uint64_t off, uint64_t len)
+static int resized(struct disk_file *f, uint64_t bytes, int rc)
 {
-	int rc;
-
-	do {
-		rc = fallocate(fd, 0, (off_t)off, (off_t)len);
-	} while (rc < 0 && errno == EINTR);
-	return rc < 0 ? -errno : 0;
-}
-
-static int grow(int fd, uint64_t from, uint64_t bytes)
-{
-	int rc = take_blocks(fd, from, bytes - from);
-
-	if (rc != -EOPNOTSUPP)
-		return rc;
-	return ftruncate(fd, (off_t)bytes) < 0 ? -errno : 0; /* old tmpfs, some network file systems */
-}
-
-/* Frees the blocks that fallocate took before the file system was full. */
-static void give_back(struct disk_file *f)
-{
-	(void)!ftruncate(f->fd, (off_t)f->bytes);
+	if (rc == 0)
+		f->bytes = MAX(f->bytes, bytes);
 	f->disk->free_again = 0;
+	return rc;
 }
 
-/* Any error of the sync is final, even ENOSPC from a thin disk: data written before may be lost with it. */
 static int uring_resize(struct disk_file *f, uint64_t bytes)
 {
-	int rc = bytes > f->bytes ? grow(f->fd, f->bytes, bytes) : 0;
-
-	if (rc < 0)
-		give_back(f);
-	if (!rc && bytes > f->bytes)
-		rc = fsync(f->fd) < 0 ? -EIO : 0; /* syncs the size, too: later ones need not */
-	if (rc < 0)
-		return rc;
-	f->bytes = MAX(f->bytes, bytes);
-	f->disk->free_again = 0;
-	return 0;
+	return resized(f, bytes, blocks_resize(f->fd, f->bytes, bytes));
 }
 
 static int uring_allocate(struct disk_file *f, const struct disk_range *v, unsigned n)
 {
-	unsigned i = 0;
-	int rc = 0;
-
-	for (; i < n && rc == 0; i++)
-		rc = take_blocks(f->fd, v[i].off, v[i].len);
-	f->disk->free_again = 0;
-	if (rc == -EOPNOTSUPP)
-		return 0; /* then nothing was discarded there, either */
-	while (rc < 0 && i-- > 0)
-		(void)!fallocate(f->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)v[i].off,
-		                 (off_t)v[i].len);
-	if (rc < 0)
-		return rc;
-	return fsync(f->fd) < 0 ? -EIO : 0;
+	return resized(f, 0, blocks_allocate(f->fd, v, n));
 }
 
 static int open_at(int dir, const char *name)
@@ -177,6 +154,8 @@ static int uring_open_file(struct disk *base, const char *name, uint64_t bytes,
 	f = mem_new(sizeof(*f));
 	*f = (struct disk_file){.disk = d, .fd = fd, .bytes = (uint64_t)st.st_size};
 	rc = uring_resize(f, bytes);
+	if (rc == 0)
+		rc = f->job_fd = open_at(d->dir, name);
 	if (rc < 0) {
 		close(fd);
 		mem_free(f);
@@ -190,7 +169,7 @@ static int uring_open_file(struct disk *base, const char *name, uint64_t bytes,
 
 static int fill(int fd, const void *zeros, uint64_t bytes)
 {
-	int rc = grow(fd, 0, bytes);
+	int rc = blocks_take(fd, 0, bytes);
 
 	for (uint64_t off = 0; rc == 0 && off < bytes; off += FILL_BYTES) {
 		ssize_t n = pwrite(fd, zeros, FILL_BYTES, (off_t)off);
@@ -230,6 +209,7 @@ static uint64_t uring_size(struct disk_file *f)
 static void uring_close_file(struct disk_file *f)
 {
 	close(f->fd);
+	close(f->job_fd);
 	mem_free(f);
 }
 
@@ -270,6 +250,54 @@ static unsigned iovecs(struct disk_req *r, struct iovec **out)
 	return n;
 }
 
+static bool is_job(const struct disk_req *r)
+{
+	return r->op == DISK_RESIZE || r->op == DISK_ALLOCATE;
+}
+
+static void prepare_job(struct io_uring_sqe *sqe, const struct disk_req *r)
+{
+	struct blocks_job *j = &r->file->disk->job;
+
+	CHECK(!j->req);
+	*j = (struct blocks_job){.req = r, .fd = r->file->job_fd, .bytes = r->file->bytes};
+	blocks_job_start(j);
+	if (j->done >= 0)
+		io_uring_prep_read(sqe, j->done, &j->event, sizeof(j->event), 0);
+	else
+		io_uring_prep_nop(sqe);
+}
+
+static void probe_begin(struct probe *p, const struct disk_req *r, nsec_t now)
+{
+	if (p->req)
+		return;
+	p->req = r;
+	p->since = now;
+}
+
+static void probe_end(struct probe *p, const struct disk_req *r)
+{
+	if (p->req != r)
+		return;
+	p->req = NULL;
+	p->took = clock_boottime() - p->since;
+}
+
+static bool may_sleep(struct disk_uring *d, const struct disk_req *r)
+{
+	nsec_t now;
+
+	if (r->op != DISK_READ && r->op != DISK_WRITE)
+		return false;
+	now = clock_boottime();
+	probe_begin(&d->any, r, now);
+	if (r->durable)
+		probe_begin(&d->durable, r, now);
+	return now - d->any.since >= OVERDUE || (r->op == DISK_WRITE && r->len >= LARGE_WRITE) ||
+	       (r->durable && d->durable.took >= SLOW_DURABLE);
+}
+
 static void prepare(struct io_uring_sqe *sqe, struct disk_req *r)
 {
 	const struct pending *p = pending(r);
@@ -299,8 +327,12 @@ static void prepare(struct io_uring_sqe *sqe, struct disk_req *r)
 	case DISK_NOP:
 		io_uring_prep_nop(sqe);
 		break;
+	case DISK_RESIZE:
+	case DISK_ALLOCATE:
+		prepare_job(sqe, r);
+		break;
 	}
-	if (p->busy_since)
+	if (may_sleep(r->file->disk, r) || p->busy_since)
 		io_uring_sqe_set_flags(sqe, IOSQE_ASYNC); /* a thread that may wait for the device */
 	io_uring_sqe_set_data(sqe, r);
 }
@@ -449,6 +481,10 @@ static bool reap(struct disk_uring *d, bool tell)
 	if (!r)
 		return true; /* from wake() */
 	mem_free(pending(r)->many);
+	probe_end(&d->any, r);
+	probe_end(&d->durable, r);
+	if (is_job(r))
+		res = resized(r->file, r->op == DISK_RESIZE ? r->len : 0, blocks_job_end(&d->job));
 	if (!tell)
 		return true;
 	if (goes_on(r, res)) {

@@ -22,7 +22,7 @@
  * Full. Files grow within the size of the file system; past it resize gives -ENOSPC.
  * Discarded pages are the file system's again: a write there gives -ENOSPC.
  * Wipe, rollback. Between two stores: an empty disk, or the medium as it was at a snapshot.
- * Latency. A base per kind, plus bytes, plus jitter: so requests overtake one another.
+ * Latency. A base per kind, plus bytes, plus jitter: so requests overtake one another. Or one at a time.
  *
  * Not modelled: reads that change, a disk that hangs for ever (the simulator pauses nodes instead),
  * tearing below 512 bytes. */
@@ -78,6 +78,7 @@ struct sim_disk {
 	uint64_t bytes;
 	uint64_t tickets;
 	uint64_t ops;
+	nsec_t busy_until;
 	struct disk_file files[FILES_MAX];
 	struct sim_write *log;      /* unsynced writes, in order of submission */
 	struct sim_io *ios;
@@ -450,6 +451,12 @@ static void answer(void *arg)
 	case DISK_NOP:
 		r->result = 0;
 		break;
+	case DISK_RESIZE:
+		r->result = d->base.ops->resize(r->file, r->len);
+		break;
+	case DISK_ALLOCATE:
+		r->result = d->base.ops->allocate(r->file, r->iov[0].p, (unsigned)r->len);
+		break;
 	}
 	if (d->fail_all && r->op != DISK_NOP)
 		r->result = -EIO;
@@ -501,6 +508,9 @@ static nsec_t latency(struct sim_disk *d, const struct disk_req *r)
 	case DISK_SYNC:
 		ns = sync_latency(d);
 		break;
+	case DISK_RESIZE:
+	case DISK_ALLOCATE:
+		return sync_latency(d);
 	case DISK_DISCARD:
 	case DISK_NOP:
 		return 0;
@@ -511,11 +521,23 @@ static nsec_t latency(struct sim_disk *d, const struct disk_req *r)
 	return ns;
 }
 
+/* With `serial`: how long the request waits for those before it. */
+static nsec_t queued(struct sim_disk *d, const struct disk_req *r, nsec_t takes)
+{
+	nsec_t now = d->env.now(d->env.ctx), wait = MAX(d->busy_until - now, 0);
+
+	if (!d->faults.serial || r->op == DISK_NOP)
+		return 0;
+	d->busy_until = now + wait + takes;
+	return wait;
+}
+
 static void sim_submit(struct disk *base, struct disk_req *r)
 {
 	struct sim_disk *d = self(base);
 	struct sim_io *io = mem_new(sizeof(*io));
 	uint64_t sum = 0;
+	nsec_t takes;
 
 	for (unsigned i = 0; i < r->iovs; i++)
 		sum += r->iov[i].len;
@@ -530,7 +552,8 @@ static void sim_submit(struct disk *base, struct disk_req *r)
 	if (r->op == DISK_WRITE)
 		io->write = log_write(d, r);
 	DL_APPEND(d->ios, io);
-	d->env.after(d->env.ctx, latency(d, r), answer, io);
+	takes = latency(d, r);
+	d->env.after(d->env.ctx, queued(d, r, takes) + takes, answer, io);
 }
 
 static void sim_abandon(struct disk *base)

@@ -18,6 +18,7 @@ struct sim_disk_env {
 struct sim_disk_faults {
 	nsec_t read_ns, write_ns, sync_ns;  /* base latencies; 0: 80 us, 20 us, 60 us */
 	nsec_t byte_ps;                     /* per byte, picoseconds; 0: 1000 (1 GB/s) */
+	bool serial;                        /* one request at a time, in the order of arrival */
 	unsigned jitter_percent;            /* of the latency, uniform */
 	unsigned slow_sync_permille;        /* syncs that take slow_sync_ns */
 	nsec_t slow_sync_ns;

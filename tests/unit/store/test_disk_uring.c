@@ -110,6 +110,36 @@ Test(disk_uring, writes_syncs_and_reads_back)
 	iobuf_put(b);
 }
 
+Test(disk_uring, grows_a_file_by_requests)
+{
+	struct disk_range hole = {1 << 20, 1 << 20};
+	struct disk_file *f;
+	struct disk_req r;
+	char name[128];
+	struct stat st;
+
+	snprintf(name, sizeof(name), "%s/a", dir);
+	cr_assert_eq(disk->ops->open_file(disk, "a", 0, &f), 0);
+	r = request(DISK_RESIZE, f, 0, NULL, 2 << 20);
+	cr_assert_eq(run(&r), 0);
+	cr_assert_eq(disk->ops->size(f), 2 << 20);
+	r = request(DISK_DISCARD, f, hole.off, NULL, hole.len);
+	cr_assert_eq(run(&r), 0);
+	cr_assert(stat(name, &st) == 0 && st.st_blocks * 512 < 2 << 20);
+	r = request(DISK_ALLOCATE, f, 0, &hole, 1);
+	cr_assert_eq(run(&r), 0);
+	cr_assert(stat(name, &st) == 0 && st.st_blocks * 512 >= 2 << 20);
+	r = request(DISK_RESIZE, f, 0, NULL, UINT64_MAX / 2 + 1);
+	cr_assert_lt(run(&r), 0);
+	cr_assert_eq(disk->ops->size(f), 2 << 20);
+	r = request(DISK_RESIZE, f, 0, NULL, 3 << 20);
+	disk_submit(disk, &r);
+	disk->ops->abandon(disk);
+	cr_assert_eq(answers, 4);
+	cr_assert_eq(disk->ops->size(f), 3 << 20, "the thread has ended");
+	disk->ops->close_file(f);
+}
+
 /* What stood there before is gone: the caller takes what it reads for never written. */
 Test(disk_uring, a_filled_file_is_zeros_over_its_whole_size)
 {
