@@ -29,7 +29,7 @@ struct kv_lmdb {
 	struct kv base;
 	char *path;
 	uint64_t map_bytes;
-	uint64_t held; /* bytes that the file has blocks for */
+	uint64_t held; /* bytes that the file has blocks for; a task on another thread may raise it */
 	MDB_env *env;
 	MDB_dbi dbi;
 	MDB_txn *write; /* open write transaction */
@@ -185,13 +185,13 @@ static int lmdb_hold(struct kv *kv, uint64_t bytes)
 	if (rc == 0 && fsync(fd) < 0)
 		rc = -errno;
 	close(fd);
-	l->held = rc == 0 ? take : measure(l);
+	__atomic_store_n(&l->held, rc == 0 ? take : measure(l), __ATOMIC_RELAXED);
 	return rc < 0 ? rc : beyond;
 }
 
 static uint64_t lmdb_held(struct kv *kv)
 {
-	return lmdb_of(kv)->held;
+	return __atomic_load_n(&lmdb_of(kv)->held, __ATOMIC_RELAXED);
 }
 
 /* LMDB reads through a mapping, so a page that the disk cannot read raises a signal. */

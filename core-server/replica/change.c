@@ -80,6 +80,7 @@ static void on_durable(struct store_req *req)
 	TRACE("durable file block kind result", f->file, req->block, c->kind, -req->result);
 	unlink_change(c);
 	finish(c);
+	doubt_change_done(c);
 	replica_seal_progress(r, f, c->kind == CHANGE_RECORD ? req->result : 0);
 	file_check(f);
 	if (of_block)
@@ -95,6 +96,7 @@ void change_submit(struct change *c, uint64_t block)
 
 	CHECK(c->epoch <= f->rec.seal); /* stays true, since a seal never falls */
 	c->r->n_changes++;
+	c->number = ++c->r->accepted;
 	f->busy++;
 	c->req.done = on_durable;
 	if (c->kind == CHANGE_RECORD || c->kind == CHANGE_DELETE) {

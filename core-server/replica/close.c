@@ -62,6 +62,7 @@ static void accept_close(struct replica *r, struct file_state *f, const struct m
 	c = file_submit_record(r, f);
 	c->close = true;
 	c->from = origin_of(m);
+	store_hurry(r->store, f->file);
 }
 
 void replica_close(struct replica *r, const struct msg *m)

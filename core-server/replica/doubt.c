@@ -3,8 +3,9 @@
  * The catalog remembers the highest file id that existed when this disk joined (complete_from). Files up
  * to it are complete here only where a holder's MSG_CLOSE said so. When the catalog's number rises, the
  * disk has shown less than it had shown before. What its records say about completeness is worth nothing
- * then, and is taken back file by file. The new number becomes durable after that, so that a crash in
- * between starts the walk again. It is kept in the journal, as the record of a file that never exists. */
+ * then, and is taken back file by file. The new number is written when all that is durable, so that a
+ * crash in between starts the walk again: in the store, changes of different files overtake one another. It
+ * is kept in the journal, as the record of a file that never exists. */
 #include "core-server/replica/internal.h"
 
 static void write_book(struct replica *r)
@@ -15,6 +16,24 @@ static void write_book(struct replica *r)
 		return; /* too many files in memory: the next session brings the number again */
 	book->rec.closed = book->rec.seal = r->complete_from;
 	(void)file_submit_record(r, book);
+}
+
+static void write_book_if_due(struct replica *r)
+{
+	if (!r->doubt.book_due || r->doubt.in_flight > 0 || r->disk_failed)
+		return;
+	r->doubt.book_due = false;
+	write_book(r);
+}
+
+void doubt_change_done(const struct change *c)
+{
+	struct replica *r = c->r;
+
+	if (!r->doubt.book_due || c->number > r->doubt.last)
+		return;
+	r->doubt.in_flight--;
+	write_book_if_due(r);
 }
 
 void doubt_load(struct replica *r)
@@ -39,6 +58,7 @@ void doubt_start(struct replica *r, uint64_t complete_from)
 		return;
 	}
 	r->doubt.on = true;
+	r->doubt.book_due = false;
 	r->doubt.after = 0;
 	for (f = r->files; f != NULL; f = f->hh.next)
 		if (f->file <= complete_from)
@@ -76,7 +96,10 @@ nsec_t doubt_tick(struct replica *r, nsec_t now)
 		file = store_next_file(r->store, r->doubt.after);
 		if (file == 0 || file > r->complete_from) {
 			r->doubt.on = false;
-			write_book(r);
+			r->doubt.book_due = true;
+			r->doubt.last = r->accepted;
+			r->doubt.in_flight = r->n_changes;
+			write_book_if_due(r);
 			return NSEC_NEVER;
 		}
 		doubt_file(r, file);

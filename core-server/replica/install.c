@@ -8,8 +8,17 @@
  *   its rank is higher   AHEAD: nothing ever repairs a replica that is ahead
  *   otherwise            MOVED: the holder starts again from what the reply says
  *
- * A block lost to damage takes a copy of all its pages, or none: BAD_PAGE. */
+ * A block lost to damage takes a copy of all its pages, or none: BAD_PAGE.
+ *
+ * An install does not say whether somebody waits for it. But each copy begins by reading the checksums here,
+ * and that read does. */
 #include "core-server/replica/internal.h"
+
+/* Between its seal and its close. */
+static bool in_recovery(const struct file_state *f, uint64_t epoch)
+{
+	return !f->copied_behind && !f->only_written && f->rec.complete && f->rec.closed < epoch;
+}
 
 static void accept_install(struct replica *r, struct file_state *f, const struct msg *m)
 {
@@ -25,6 +34,7 @@ static void accept_install(struct replica *r, struct file_state *f, const struct
 	c->epoch = i->epoch;
 	c->from = origin_of(m);
 	c->req.op = STORE_INSTALL;
+	c->req.background = f->copied_behind;
 	c->req.block_shift = i->block_shift;
 	c->req.data = m->payload;
 	c->req.sums = i->sums.p;
@@ -39,6 +49,8 @@ static void accept_install(struct replica *r, struct file_state *f, const struct
 	scrub_note_fixed(r, m);
 	TRACE("install.accept file block epoch n", f->file, i->block, i->version.epoch, i->version.n);
 	change_submit(c, i->block);
+	if (in_recovery(f, i->epoch))
+		store_hurry(r->store, f->file);
 	c->req.data = (struct slice){0}; /* the store has its own reference */
 	c->req.sums = NULL;
 	c->req.set = c->req.zeroed = c->req.lost = (struct span){0};

@@ -70,6 +70,7 @@ struct change {
 	struct block_state *block; /* NULL: of the file */
 	enum change_kind kind;
 	uint64_t epoch;            /* of the request */
+	uint64_t number;           /* in the order accepted, over all files */
 	struct origin from;
 	bool close;
 	struct change *prev, *next;
@@ -98,6 +99,7 @@ struct file_state {
 	bool moved_here;          /* by the request its replica moved here: nothing is known of it */
 	bool only_written;        /* nobody asked for a seal in the epoch of the seal: so nobody counts on
 	                             more than what belongs here. False if that is not known */
+	bool copied_behind;       /* the last copy that asked for checksums here was one of the background */
 	unsigned installs;        /* accepted since the state was loaded */
 	uint64_t seal_durable;
 	unsigned busy;            /* changes and seal waits: never evicted while > 0 */
@@ -132,6 +134,7 @@ struct peer {
 	struct origin from;       /* of that request, */
 	uint64_t want;            /* ... and the bytes it asked for */
 	bool undecided;           /* nothing to grant now, but there may be soon */
+	bool growing;             /* ... since the store's files grow */
 	nsec_t decide_at;
 	uint64_t patience;        /* see store_makes_room() */
 	nsec_t return_at;         /* when `old` is taken back; NSEC_NEVER: there is none */
@@ -154,6 +157,7 @@ struct replica {
 
 	struct file_state *files; /* least recently used first */
 	unsigned n_files, n_changes;
+	uint64_t accepted;        /* number of the last change */
 
 	unsigned n_reads;
 	struct read_state *reading, *parked;
@@ -163,7 +167,9 @@ struct replica {
 	struct {                  /* doubt.c */
 		bool on;
 		file_id_t after;
-		unsigned in_flight;
+		bool book_due;      /* the walk has ended, */
+		uint64_t last;      /* ... and this was the last change then */
+		unsigned in_flight; /* changes up to it that are not durable */
 	} doubt;
 	struct {                  /* collect.c */
 		struct session_call call;
@@ -311,6 +317,7 @@ void scrub_note_deleted(struct replica *r, file_id_t file);
 void scrub_note_dropped(struct replica *r, file_id_t file, uint64_t block);
 nsec_t doubt_tick(struct replica *r, nsec_t now);
 void doubt_start(struct replica *r, uint64_t complete_from);
+void doubt_change_done(const struct change *c);
 void doubt_load(struct replica *r);
 
 /* --- check.c: requests come from untrusted bytes --- */

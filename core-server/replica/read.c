@@ -130,6 +130,7 @@ static struct read_state *read_new(struct replica *r, const struct msg *m)
 	s->rd.off = q->off;
 	s->rd.len = q->len;
 	s->rd.sums_only = (q->flags & READ_SUMS_ONLY) != 0;
+	s->rd.background = s->priority == PRIORITY_BACKGROUND;
 	return s;
 }
 
@@ -143,6 +144,8 @@ void replica_read(struct replica *r, const struct msg *m)
 	if (check_read(m))
 		status = replica_admit(r, q->file, q->map, q->epoch,
 		                       replica_has_bug(r, REPLICA_BUG_SERVES_FENCED), &f);
+	if (status == STATUS_OK && s->repair && s->rd.sums_only)
+		f->copied_behind = s->rd.background;
 	if (status == STATUS_OK && !file_complete(r, f) && !s->repair)
 		status = STATUS_UNKNOWN;
 	if (status == STATUS_OK && r->n_reads > READS_MAX)

@@ -110,6 +110,7 @@ static void wait_for_seal(struct replica *r, struct file_state *f, const struct 
 	w->from = origin_of(m); /* of a repeat: the newest */
 	TRACE("seal file epoch seal older", f->file, q->epoch, f->rec.seal, f->older);
 	replica_seal_progress(r, f, 0);
+	store_hurry(r->store, f->file);
 }
 
 void replica_seal(struct replica *r, const struct msg *m)

@@ -100,14 +100,18 @@ static void compare(struct replica *r, struct peer *p, const struct msg_space *t
 }
 
 /* Deleted files free their space, and room in the index, only with a checkpoint. If the peer heard "full"
- * before that, programs would get ENOSPC. So it hears that there may be more soon, and the result later. */
+ * before that, programs would get ENOSPC. So it hears that there may be more soon, and the result later.
+ * The same while the store's files grow. */
 static void decide(struct replica *r, struct peer *p, nsec_t now)
 {
+	p->decide_at = now + DECIDE_EVERY;
+	p->growing = store_grow_for(r->store, p->want);
+	if (p->growing)
+		return;
 	p->last_grant = store_grant(r->store, p->want);
 	p->granted += p->last_grant;
 	p->undecided = p->last_grant == 0 && store_makes_room(r->store, &p->patience) &&
 	               !replica_has_bug(r, REPLICA_BUG_FULL_EARLY);
-	p->decide_at = now + DECIDE_EVERY;
 }
 
 static bool may_promise(const struct replica *r)
@@ -167,9 +171,9 @@ static nsec_t decide_later(struct replica *r, struct peer *p, nsec_t now)
 {
 	if (!p->undecided || !may_promise(r))
 		return NSEC_NEVER;
-	if (now < p->decide_at)
+	if (now < p->decide_at && (!p->growing || store_growing(r->store)))
 		return p->decide_at;
-	if (nothing_new(r, p))
+	if (!p->growing && nothing_new(r, p))
 		p->decide_at = now + DECIDE_EVERY;
 	else
 		decide(r, p, now);

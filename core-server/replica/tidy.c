@@ -188,6 +188,7 @@ static void drop(struct replica *r, struct tidy *t, uint64_t block)
 	c->req.version = VERSION_NONE;
 	TRACE("tidy.drop file block map", f->file, block, t->map, 0);
 	scrub_note_dropped(r, f->file, block);
+	c->req.background = true;
 	change_submit(c, block);
 }
 

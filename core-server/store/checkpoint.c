@@ -156,6 +156,7 @@ static void cut(struct checkpoint *c)
 	j->cut_head = j->head;
 	j->cut_used = j->used;
 	s->dirty_since = 0;
+	pace_start(s, &c->pace);
 	space_cut(s);
 	while ((f = s->dirty_files) != NULL) {
 		DL_DELETE2(s->dirty_files, f, dprev, dnext);
@@ -180,7 +181,6 @@ static void cut(struct checkpoint *c)
 	if (c->items_n)
 		qsort(c->items, c->items_n, sizeof(*c->items), by_loc);
 	c->guard_seq = s->read_seq;
-	pace_start(s, &c->pace);
 	c->moved = (struct moved){.blk = s->cut_blks, .file = s->cut_files};
 	TRACE("store.checkpoint.cut seq pages", j->cut_seq, c->items_n, 0, 0);
 }
@@ -341,7 +341,6 @@ void checkpoint_free(struct store *s)
 
 	if (!c)
 		return;
-	kv_commit_forget(s->kv);
 	for (size_t i = 0; i < c->items_n; i++)
 		jbuf_put(c->items[i].buf);
 	for (unsigned i = 0; i < WRITES_MAX; i++)
@@ -403,6 +402,7 @@ static void finish(struct checkpoint *c)
 	holes_saved(s);
 	space_cut_done(s);
 	s->checkpoints += !left;
+	s->room.round++;
 	answer_waiters(s);
 	if (left || waiting(s) || checkpoint_due(s, s->config.now(s->config.ctx)))
 		checkpoint_want(s);
@@ -424,7 +424,7 @@ void checkpoint_step(struct store *s)
 	if (c->phase == PHASE_READERS && guard_clear(s, c->guard_seq))
 		c->phase = PHASE_WRITE;
 	if (c->phase == PHASE_WRITE) {
-		size_t due = pace_due(s, &c->pace, c->items_n);
+		size_t due = pace_due(s, &c->pace, c->items_n, c->next);
 
 		for (unsigned i = 0; i < WRITES_MAX && c->next < due; i++)
 			if (!c->writes[i].busy)
@@ -440,7 +440,7 @@ void checkpoint_step(struct store *s)
 		return;
 	if (c->indexed)
 		finish(c);
-	else if (!kv_committing(s->kv)) /* only STORE_BUG_EARLY_CUT leaves one behind */
+	else if (!kv_committing(s->kv)) /* the index grows, or STORE_BUG_EARLY_CUT left one behind */
 		index_step(c);
 }
 

@@ -91,8 +91,7 @@ static void on_discarded(struct disk_req *io)
 
 	h->busy = false;
 	h->unable |= io->result < 0;
-	if (++h->discarded == h->going.n)
-		grains_move(&h->given, &h->going);
+	h->discarded++;
 	store_kick(s);
 }
 
@@ -103,6 +102,11 @@ void holes_step(struct store *s)
 
 	if (!h->going.n || h->busy || s->failed)
 		return;
+	if (h->discarded == h->going.n) {
+		if (!s->growth.data) /* it may be filling the last of `given` */
+			grains_move(&h->given, &h->going);
+		return;
+	}
 	if (!h->saved) {
 		checkpoint_want(s);
 		return;
@@ -115,25 +119,27 @@ void holes_step(struct store *s)
 }
 
 /* --- taking back --- */
-bool holes_fill(struct store *s, uint64_t pages)
+struct disk_range *holes_last(const struct store *s, uint64_t pages, unsigned *n)
+{
+	const struct grains *given = &s->space.holes.given;
+	struct disk_range *v = mem_new_array(given->n + 1, sizeof(*v));
+
+	*n = 0;
+	for (size_t i = given->n; i-- > 0 && pages; ++*n) {
+		uint64_t some = MIN(pages, given->v[i].pages);
+
+		v[*n].off = ((uint64_t)given->v[i].loc + given->v[i].pages - some) * PAGE_BYTES;
+		v[*n].len = some * PAGE_BYTES;
+		pages -= some;
+	}
+	return v;
+}
+
+void holes_filled(struct store *s, const struct disk_range *v, unsigned n)
 {
 	struct grains *given = &s->space.holes.given;
-	struct disk_range *v = mem_new_array(given->n + 1, sizeof(*v));
-	uint64_t left = pages;
-	unsigned n = 0;
-	int rc;
 
-	for (size_t i = given->n; i-- > 0 && left; n++) {
-		uint64_t some = MIN(left, given->v[i].pages);
-
-		v[n].off = ((uint64_t)given->v[i].loc + given->v[i].pages - some) * PAGE_BYTES;
-		v[n].len = some * PAGE_BYTES;
-		left -= some;
-	}
-	rc = n ? s->disk->ops->allocate(s->data, v, n) : 0;
-	if (!space_grown(s, rc))
-		left = pages;
-	for (unsigned i = 0; i < n && rc == 0; i++) {
+	for (unsigned i = 0; i < n; i++) {
 		struct grain *g = &given->v[given->n - 1];
 		uint32_t some = (uint32_t)(v[i].len / PAGE_BYTES);
 
@@ -143,8 +149,6 @@ bool holes_fill(struct store *s, uint64_t pages)
 		space_unmark(s, (uint32_t)(v[i].off / PAGE_BYTES), some);
 		s->space.holes.changed = true;
 	}
-	mem_free(v);
-	return left == 0;
 }
 
 /* --- the list in the index --- */

@@ -38,6 +38,7 @@ void holes_saved(struct store *s);       /* the checkpoint that saved them has e
 MUST_CHECK int holes_save(struct store *s);
 MUST_CHECK int holes_load(struct store *s);
 void holes_rebuild(struct store *s);     /* when `used` has all pages that are in use */
-/* Takes up to so many pages from the file system again. True if it got all. */
-bool holes_fill(struct store *s, uint64_t pages);
+/* Up to so many of the given pages, as `n` ranges that the caller frees; they have blocks again. */
+struct disk_range *holes_last(const struct store *s, uint64_t pages, unsigned *n);
+void holes_filled(struct store *s, const struct disk_range *v, unsigned n);
 void holes_fini(struct store *s);

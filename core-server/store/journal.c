@@ -1,18 +1,11 @@
 /* The journal: a circular file of records (record.c) behind two header blocks (open.c), and group
  * commit. One record is on its way at a time; whatever becomes ready meanwhile goes together into the
- * next one. A commit is: write the record, and wait for the large data of its changes; then sync
- * journal and, if it has large data, data file, in parallel; then all of it is durable. */
+ * next one, the files taking turns. A commit is: write the record, and wait for the large data of its
+ * changes; then sync journal and, if it has large data, data file, in parallel; then all of it is durable.
+ * Bulk is ready only when its data is written, so that no record waits for that. */
 #include "core-server/store/state.h"
 
 #include "common/base/trace.h"
-
-void journal_push(struct op *op)
-{
-	struct store *s = op->store;
-
-	DL_APPEND(s->journal.ready, op);
-	store_kick(s);
-}
 
 static uint64_t journal_data_pages(const struct change *c)
 {
@@ -21,6 +14,24 @@ static uint64_t journal_data_pages(const struct change *c)
 	for (unsigned i = 0; i < c->runs_n; i++)
 		n += c->runs[i].kind == RUN_JOURNAL ? c->runs[i].pages : 0;
 	return n;
+}
+
+static void make_ready(struct store *s, struct file *f)
+{
+	struct op *op;
+
+	while ((op = f->writing) != NULL && (!op->writes_left || (op->room.little && !s->failed))) {
+		DL_DELETE(f->writing, op);
+		fair_add(&s->journal.ready, &op->turn, f->id, room_priority(op),
+		         record_change_bytes(&op->c) + journal_data_pages(&op->c) * PAGE_BYTES);
+		store_kick(s);
+	}
+}
+
+void journal_push(struct op *op)
+{
+	DL_APPEND(op->file->writing, op);
+	make_ready(op->store, op->file);
 }
 
 /* Where a record of `bytes` goes; false if the journal has no room for it. The page behind the last
@@ -45,22 +56,27 @@ static void gather(struct store *s, struct record *r)
 	struct batch *b = &s->batch;
 	struct op *op;
 	uint64_t data = 0;
+	enum priority lowest = PRIORITY_BACKGROUND;
 
+	s->journal.full = false;
 	r->last_n = s->journal.last_n;
 	r->body_bytes = record_footprint_bytes(r->last_n);
-	while ((op = s->journal.ready) != NULL && b->ops_n < BATCH_OPS_MAX) {
+	while ((op = op_of(fair_next_of(&s->journal.ready, lowest))) != NULL && b->ops_n < BATCH_OPS_MAX) {
 		uint64_t body = r->body_bytes + record_change_bytes(&op->c);
 		uint64_t pages = data + journal_data_pages(&op->c), off, waste;
 		uint64_t bytes = ALIGN_UP(body + RECORD_HEAD_BYTES, PAGE_BYTES) + pages * PAGE_BYTES;
 
 		if (b->ops_n && bytes > MIN((uint64_t)BATCH_BYTES_MAX, s->journal.bytes / 8))
 			break;
-		s->journal.full = !place(s, bytes, 2 * PAGE_BYTES, &off, &waste);
-		if (s->journal.full) {
+		if (!place(s, bytes, 2 * PAGE_BYTES + room_journal_kept(op), &off, &waste)) {
+			s->journal.full = true;
 			checkpoint_want(s);
-			break;
+			if (lowest == PRIORITY_WAITED)
+				break;
+			lowest = PRIORITY_WAITED;
+			continue;
 		}
-		DL_DELETE(s->journal.ready, op);
+		fair_served(&s->journal.ready, &op->turn, op->turn.left);
 		DL_APPEND(b->ops, op);
 		b->ops_n++;
 		r->body_bytes = body;
@@ -124,6 +140,7 @@ static void write_batch(struct store *s, struct record *r)
 	struct op *op;
 
 	b->busy = true;
+	b->began = s->config.now(s->config.ctx);
 	b->head_bytes = r->head_bytes;
 	b->data = false;
 	b->bytes = r->head_bytes + r->data_pages * PAGE_BYTES;
@@ -152,7 +169,7 @@ void journal_start(struct store *s)
 {
 	struct record r = {0};
 
-	if (s->batch.busy || !s->journal.ready || s->failed || !s->serving)
+	if (s->batch.busy || fair_empty(&s->journal.ready) || s->failed || !s->serving)
 		return;
 	gather(s, &r);
 	if (s->batch.ops_n)
@@ -167,7 +184,7 @@ void journal_seal(struct store *s)
 	struct record r = {.last_n = j->last_n, .body_bytes = record_footprint_bytes(j->last_n)};
 	uint64_t off, waste;
 
-	if (s->batch.busy || j->ready || j->sealed || s->failed)
+	if (s->batch.busy || !fair_empty(&j->ready) || j->sealed || s->failed)
 		return;
 	r.head_bytes = ALIGN_UP(r.body_bytes + RECORD_HEAD_BYTES, PAGE_BYTES);
 	if (place(s, r.head_bytes, PAGE_BYTES, &off, &waste))
@@ -236,6 +253,7 @@ static void end_batch(struct store *s)
 		CHECK(j->used <= j->bytes - JOURNAL_FIRST);
 		j->sealed = b->ops_n == 0;
 		j->written = s->config.now(s->config.ctx);
+		room_time_commit(s, j->written - b->began);
 		remember(s);
 		apply_batch(s);
 	}
@@ -307,8 +325,8 @@ void journal_data_written(struct op *op)
 {
 	if (op->in_batch)
 		part_written(op->store);
-	else if (op->store->failed)
-		store_kick(op->store);
+	else
+		make_ready(op->store, op->file);
 }
 
 uint64_t store_journal_position(const struct store *s)

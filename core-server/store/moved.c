@@ -8,6 +8,14 @@
 #include "core-server/store/format.h"
 
 #define REMOVE_LEAST 8 /* for one file at once, which suffices for many small ones */
+#define TURN_MAX (20 * NSEC_MSEC)
+
+/* Each page of the index that is not in memory makes the loop wait for the disk. So a transaction also ends
+ * when it has taken long. */
+static bool late(const struct store *s, const struct moved *m)
+{
+	return s->config.now(s->config.ctx) - m->began >= TURN_MAX;
+}
 
 static uint32_t place_at(const struct leaf *l, unsigned p)
 {
@@ -55,21 +63,21 @@ static int replace_table(struct store *s, const struct block_key *k, unsigned i,
 
 /* Removes what the kv has of a deleted file, some of it. 1: more is left. Each search begins at the last find:
  * one from the file's first key steps over all that this transaction has deleted. */
-static int remove_file(struct store *s, struct file *f, unsigned *budget)
+static int remove_file(struct store *s, const struct moved *m, struct file *f, unsigned *budget)
 {
 	struct block_key k = {.file = f->id};
 	unsigned i = 0;
 	int rc = 0;
 
 	while (*budget && format_next_leaf(s->kv, &k, &i)) {
-		(*budget)--;
+		*budget = late(s, m) ? 0 : *budget - 1;
 		rc = replace_table(s, &k, i, NULL);
 		if (rc < 0)
 			return rc;
 	}
 	k.block = 0;
 	while (*budget && format_next_blk(s->kv, f->id, k.block, &k.block)) {
-		(*budget)--;
+		*budget = late(s, m) ? 0 : *budget - 1;
 		rc = format_del_blk(s->kv, &k);
 		if (rc < 0)
 			return rc;
@@ -99,7 +107,7 @@ static int remove_files(struct store *s, struct moved *m, unsigned *budget)
 		if (!all)
 			return 1;
 		*budget = some;
-		rc = remove_file(s, f, budget);
+		rc = remove_file(s, m, f, budget);
 		*budget += all - some;
 		if (rc > 0) {
 			m->removing += !leave;
@@ -185,12 +193,17 @@ int moved_put_start(struct store *s)
 int moved_put_some(struct store *s, struct moved *m, bool *done)
 {
 	unsigned budget = s->config.commit_tables;
-	int rc = remove_files(s, m, &budget);
+	int rc;
 
+	m->began = s->config.now(s->config.ctx);
+	rc = remove_files(s, m, &budget);
 	if (rc)
 		return rc < 0 ? rc : 0;
-	for (; m->blk && budget > 1 && !rc; m->blk = m->blk->cnext)
+	for (; m->blk && budget > 1 && !rc; m->blk = m->blk->cnext) {
 		rc = put_blk(s, m->blk, &budget);
+		if (late(s, m))
+			budget = 0;
+	}
 	for (; !rc && !m->blk && m->file && budget > 1; m->file = m->file->cnext, budget--)
 		rc = put_file(s, m->file);
 	*done = !rc && !m->blk && !m->file;

@@ -6,6 +6,7 @@
 struct moved {
 	struct blk *blk;           /* next to write */
 	struct file *file;
+	nsec_t began;              /* of the transaction */
 	unsigned removing;         /* transactions that were full of records of deleted files */
 	bool left;                 /* some of it is for the next checkpoint */
 };

@@ -1,16 +1,34 @@
 /* How fast a checkpoint writes home. Done all at once, every commit beside it would wait behind a queue of
  * random writes. So the pages go out as the room for the next checkpoint fills, to be done when half of it
  * is full (as PostgreSQL does, see its checkpoint_completion_target), or after some seconds. Whoever waits
- * for the checkpoint has it at once. */
+ * for the checkpoint has it at once.
+ *
+ * It yields to reads: while they come it takes a minute, and hurries only as far as new writes need room. */
 #include "core-server/store/state.h"
 
 #define LONGEST (5 * NSEC_SEC)
+#define LONGEST_YIELDING (60 * NSEC_SEC)
+#define READ_LATELY (20 * NSEC_MSEC)
+#define WRITTEN_LATELY (5 * NSEC_MSEC)
 
-/* Somebody waits for room, or will soon. */
+/* Somebody waits for room. */
 static bool urgent(const struct store *s)
 {
-	return s->queue || s->no_space || s->waiters || s->journal.full || s->space.refused ||
-	       s->journal.used > s->journal.bytes / 4 * 3;
+	return s->room.memory_full || s->journal.full || (s->no_space && !store_growing(s)) || s->waiters ||
+	       s->space.refused;
+}
+
+/* Not if much was deleted: people look whether it is free. */
+static bool yields(const struct store *s, const struct pace *p, nsec_t now)
+{
+	nsec_t read_at = s->read_queue.waited_at;
+
+	return read_at && now - read_at < READ_LATELY && !p->frees_much && s->space.deleted < MUCH_DELETED;
+}
+
+static bool being_written(const struct store *s, nsec_t now)
+{
+	return s->ops_n || (!s->journal.sealed && now - s->journal.written < WRITTEN_LATELY);
 }
 
 static uint64_t memory_used(const struct store *s)
@@ -20,9 +38,12 @@ static uint64_t memory_used(const struct store *s)
 
 void pace_start(struct store *s, struct pace *p)
 {
-	p->began = s->config.now(s->config.ctx);
-	p->journal = s->journal.used;
-	p->memory = memory_used(s);
+	*p = (struct pace){
+		.journal = s->journal.used,
+		.memory = memory_used(s),
+		.frees_much = s->space.deleted >= MUCH_DELETED,
+		.at = s->config.now(s->config.ctx),
+	};
 }
 
 /* The share of `all` that corresponds to `used`, if half of `room` is the whole. */
@@ -36,15 +57,29 @@ static uint64_t grown(uint64_t now, uint64_t before)
 	return now > before ? now - before : 0;
 }
 
-size_t pace_due(const struct store *s, const struct pace *p, size_t pages)
+static uint64_t due_for_room(const struct store *s, const struct pace *p, size_t pages)
 {
-	uint64_t journal = s->journal.bytes - JOURNAL_FIRST, memory = s->config.cache_bytes;
-	nsec_t took = s->config.now(s->config.ctx) - p->began;
+	uint64_t journal = room_for_bulk(s->journal.bytes - JOURNAL_FIRST);
+	uint64_t memory = room_for_bulk(s->config.cache_bytes);
+
+	if (s->journal.used > s->journal.bytes / 4 * 3)
+		return pages;
+	return MAX(share(pages, grown(s->journal.used, p->journal), grown(journal, p->journal)),
+	           share(pages, grown(memory_used(s), p->memory), grown(memory, p->memory)));
+}
+
+size_t pace_due(const struct store *s, struct pace *p, size_t pages, size_t begun)
+{
+	nsec_t now = s->config.now(s->config.ctx);
+	bool yielding = yields(s, p, now);
 	uint64_t due;
 
+	if (yielding)
+		p->timed = MAX(p->timed, (double)begun);
+	p->timed += (double)pages * (double)(now - p->at) / (double)(yielding ? LONGEST_YIELDING : LONGEST);
+	p->at = now;
 	if (urgent(s))
 		return pages;
-	due = share(pages, grown(s->journal.used, p->journal), grown(journal, p->journal));
-	due = MAX(due, share(pages, grown(memory_used(s), p->memory), grown(memory, p->memory)));
-	return MAX(due, share(pages, (uint64_t)took, 2 * LONGEST));
+	due = MIN((uint64_t)p->timed, pages);
+	return yielding && !being_written(s, now) ? due : MAX(due, due_for_room(s, p, pages));
 }

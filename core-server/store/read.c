@@ -95,6 +95,7 @@ static void end_read(struct reading *rd)
 	mem_free(rd->pages);
 	mem_free(rd->pieces);
 	mem_free(rd);
+	read_queue_done(s, r);
 	r->done(r);
 }
 
@@ -265,7 +266,7 @@ static int begin_read(struct reading *rd)
 	return 0;
 }
 
-void store_read(struct store *s, struct store_read *r)
+void read_start(struct store *s, struct store_read *r)
 {
 	struct reading *rd = mem_new(sizeof(*rd));
 
@@ -394,6 +395,7 @@ void store_scrub_next(struct store *s,
 	sc->read.off = 0;
 	sc->read.len = b->shift ? blk_pages(b) * PAGE_BYTES : 0;
 	sc->read.sums_only = false;
+	sc->read.background = true;
 	sc->read.done = on_scrub_read;
 	store_read(s, &sc->read);
 }

@@ -29,8 +29,9 @@ static size_t words(uint64_t pages)
 	return (size_t)(ALIGN_UP(pages, SPACE_CHUNK_PAGES) / 64);
 }
 
-static void set_pages(struct space *sp, uint64_t pages)
+void space_set_pages(struct store *s, uint64_t pages)
 {
+	struct space *sp = &s->space;
 	size_t old = words(sp->pages), new = words(pages);
 
 	if (new > old || !sp->used) {
@@ -52,7 +53,7 @@ void space_init(struct store *s, uint64_t pages)
 	uint64_t max = s->config.data_bytes_max / PAGE_BYTES;
 
 	sp->pages_max = max ? MIN(max, (uint64_t)LOC_LOST - 1) : LOC_LOST - 1;
-	set_pages(sp, MIN(pages, (uint64_t)LOC_LOST - 1));
+	space_set_pages(s, MIN(pages, (uint64_t)LOC_LOST - 1));
 	sp->pages_max = MAX(sp->pages_max, sp->pages); /* a file is not made smaller */
 }
 
@@ -205,45 +206,6 @@ uint64_t space_index_lacks(const struct store *s, uint64_t pages)
 	return held < need && room < need - held ? DIV_UP(need - held - room, PAGE_BYTES) : 0;
 }
 
-/* Growing syncs the file, and with it all that was written before: an error is as final as for any sync
- * (A13). */
-bool space_grown(struct store *s, int rc)
-{
-	if (rc < 0 && rc != -ENOSPC && rc != -EDQUOT && rc != -EFBIG)
-		store_fail(s, rc, "making the data file larger failed: %s; replace the disk", err_text(rc));
-	return rc == 0;
-}
-
-static bool resize(struct store *s, uint64_t pages)
-{
-	return space_grown(s, s->disk->ops->resize(s->data, pages * PAGE_BYTES));
-}
-
-/* Makes at least `pages` free pages exist beyond what is promised, by growing the file. */
-static bool grow(struct store *s, uint64_t pages)
-{
-	struct space *sp = &s->space;
-	uint64_t need = sp->reserved + pages, step, target;
-
-	if (sp->free >= need)
-		return true;
-	step = MIN(GROW_BYTES / PAGE_BYTES, MAX(sp->pages, 256));
-	if (sp->holes.given.n && !holes_fill(s, MAX(step, need - sp->free)) && !s->failed && sp->free < need)
-		(void)holes_fill(s, need - sp->free);
-	if (sp->free >= need || s->failed)
-		return !s->failed;
-	target = MIN(sp->pages_max, sp->pages + MAX(step, need - sp->free));
-	if (sp->free + (target - sp->pages) < need)
-		return false;
-	if (!resize(s, target)) {
-		target = sp->pages + (need - sp->free);
-		if (s->failed || !resize(s, target))
-			return false;
-	}
-	set_pages(sp, target);
-	return true;
-}
-
 static uint64_t pages_left(const struct store *s)
 {
 	const struct space *sp = &s->space;
@@ -272,9 +234,10 @@ bool space_reserve(struct store *s, uint64_t pages, bool privileged, uint64_t gr
 		return true;
 	if (!privileged && pages > own_pages)
 		kept += reserve_pages(s);
-	if (pages_left(s) < pages + kept || !grow(s, pages))
+	if (pages_left(s) < pages + kept || grow_data_start(s, pages) || !grow_data(s, pages))
 		return false;
 	sp->reserved += pages;
+	(void)grow_data_start(s, DIV_UP(sp->granted - own, PAGE_BYTES)); /* if it took pages of theirs */
 	return true;
 }
 
@@ -478,7 +441,7 @@ void space_rebuild(struct store *s)
 	keep_replaced(s);
 	holes_rebuild(s);
 	space_hold_index(s);
-	(void)grow(s, reserve_pages(s)); /* may fail if others have filled the file system */
+	(void)grow_data(s, reserve_pages(s)); /* may fail if others have filled the file system */
 }
 
 /* --- the public side --- */
@@ -505,6 +468,26 @@ uint64_t space_spare(const struct store *s)
 	return sp->free > kept ? sp->free - kept : 0;
 }
 
+static uint64_t pages_for_grant(const struct store *s, uint64_t give)
+{
+	return DIV_UP(s->space.granted + give, PAGE_BYTES) + reserve_pages(s);
+}
+
+bool store_grow_for(struct store *s, uint64_t want)
+{
+	struct store_space now;
+	uint64_t give;
+
+	if (s->failed)
+		return false;
+	store_get_space(s, &now);
+	if (now.free < want && store_growing(s))
+		return true; /* what the file system has given already is not counted yet */
+	give = MIN(want, now.free);
+	return grow_index_start(s, index_need(s, promised(s) + give)) ||
+	       grow_data_start(s, pages_for_grant(s, ALIGN_DOWN(give, PAGE_BYTES)));
+}
+
 uint64_t store_grant(struct store *s, uint64_t want)
 {
 	struct store_space now;
@@ -514,14 +497,14 @@ uint64_t store_grant(struct store *s, uint64_t want)
 		return 0;
 	store_get_space(s, &now);
 	give = MIN(want, now.free);
-	if (kv_hold(s->kv, index_need(s, promised(s) + give)) < 0)
+	if (!grow_index(s, index_need(s, promised(s) + give)))
 		give = MIN(give, index_allows(s, kv_held(s->kv)));
 	give -= give % PAGE_BYTES;
-	if (!grow(s, DIV_UP(s->space.granted + give, PAGE_BYTES) + reserve_pages(s)))
+	if (!grow_data(s, pages_for_grant(s, give)))
 		give = MIN(give, space_spare(s) * PAGE_BYTES);
 	if (s->failed)
 		return 0;
-	s->space.refused = give < want;
+	s->space.refused = give < want && !store_growing(s);
 	if (s->space.refused && checkpoint_useful(s))
 		checkpoint_want(s); /* frees deleted data; a refused writer asks again */
 	s->space.granted += give;
@@ -537,7 +520,7 @@ bool store_makes_room(const struct store *s, uint64_t *patience)
 {
 	if (*patience == 0)
 		*patience = space_back_at(s);
-	return !s->failed && (s->space.limbo.n || s->space.holes.going.n ||
+	return !s->failed && (s->space.limbo.n || s->space.holes.going.n || store_growing(s) ||
 	                      (s->checkpoint && s->checkpoints < *patience));
 }
 

@@ -1,6 +1,6 @@
 /* What the parts of the store share. Private to core-server/store.
  *
- * A change passes: submit.c (admission, order) -> prepare.c (old pages read and merged, large data
+ * A change passes: submit.c (order; room.c: admission) -> prepare.c (old pages read and merged, large data
  * written to new space) -> journal.c (one record and one sync for all that wait) -> apply.c (durable:
  * becomes the state that reads see) -> checkpoint.c (moves it to the data file and the kv). */
 #pragma once
@@ -12,7 +12,9 @@
 #pragma GCC diagnostic pop
 
 #include "common/base/mem.h"
+#include "core-server/store/grow.h"
 #include "core-server/store/holes.h"
+#include "core-server/store/room.h"
 #include "core-server/store/store.h"
 
 #define LEAF_SHIFT 6
@@ -98,9 +100,12 @@ struct file {
 	bool kv_dead;              /* what the kv has of it is deleted, not removed yet */
 	bool dirty, cut, cut_removed;
 	bool deleting;             /* a DELETE is on its way */
+	bool waits_growth;         /* a request waits for the data file to grow */
 	unsigned refs;
 	unsigned preparing;        /* requests between start and journal */
 	struct op *waiting;        /* in order */
+	struct op *writing;        /* in order: large data of the first one is being written */
+	struct file_room room;
 	struct blk *blks;          /* in memory */
 	uint64_t *fresh;           /* blocks without a record in the kv, ascending */
 	size_t fresh_n, fresh_max;
@@ -171,6 +176,8 @@ struct op {
 	uint64_t grant;            /* of req->grant_bytes, what is not spent yet */
 	bool large;
 	bool admitted, preparing, in_batch;
+	struct op_room room;
+	struct fair_item turn;     /* in store.queue, later in journal.ready */
 	int result;
 	unsigned reads_left;       /* old pages being read */
 	unsigned writes_left;      /* large data being written */
@@ -180,7 +187,7 @@ struct op {
 	unsigned old_n;
 	struct data_write *writes;
 	struct later later;
-	struct op *prev, *next;    /* admission queue, file's waiting list or journal queue */
+	struct op *prev, *next;    /* a list of its file, of the store or of the batch */
 	struct op *bprev, *bnext;  /* block's inflight list */
 };
 
@@ -215,6 +222,7 @@ struct space {
 struct batch {
 	bool busy;
 	bool data;                 /* the data file must be synced too */
+	nsec_t began;
 	struct op *ops;
 	unsigned ops_n;
 	struct jbuf *buf;
@@ -245,13 +253,21 @@ struct journal {
 	bool full;                 /* the next record waits for a checkpoint */
 	bool sealed;               /* an empty record vouches for the last one */
 	nsec_t written;            /* when */
-	struct op *ready;          /* prepared, waiting for a batch */
+	struct fair_queue ready;   /* prepared, waiting for a batch */
+};
+
+struct read_queue {
+	struct fair_queue queue;
+	uint64_t bytes[PRIORITIES]; /* being read, of those that were in the queue */
+	nsec_t waited_at;          /* of the last read that somebody waited for; 0: none yet */
 };
 
 struct checkpoint;
 struct pace {
-	nsec_t began;
-	uint64_t journal, memory;  /* bytes in use then */
+	uint64_t journal, memory;  /* bytes in use at the cut */
+	bool frees_much;           /* of deleted files */
+	nsec_t at;                 /* of the last look */
+	double timed;              /* pages that were due by then for the time that had passed */
 };
 struct replay;
 struct scrub;
@@ -297,15 +313,17 @@ struct store {
 
 	uint64_t overlay_bytes;    /* jbufs */
 	uint64_t admitted_bytes;   /* costs of requests not yet in one */
-	struct op *queue;          /* not admitted yet */
+	struct fair_queue queue;   /* not admitted yet */
+	struct room room;
 	struct op *failing;        /* answer is on its way */
 	struct op *merging;        /* old pages are being read */
-	struct op *no_space;       /* wait for a checkpoint to give space back */
+	struct op *no_space;       /* wait for the data file to grow, or for a checkpoint to give space back */
 	bool pumping;
 
 	struct journal journal;
 	struct batch batch;
 	struct space space;
+	struct growth growth;
 	struct checkpoint *checkpoint;
 	struct waiter *waiters;
 	uint64_t checkpoints;      /* that left nothing of deleted files for the next one */
@@ -313,6 +331,7 @@ struct store {
 	uint64_t read_seq;
 	struct read_guard *reads;  /* oldest first */
 	struct reading *readings;
+	struct read_queue read_queue;
 	struct later *later;
 	struct disk_req nop;
 	bool nop_busy;
@@ -367,7 +386,7 @@ uint64_t space_last_run(const struct store *s, uint64_t *end, uint64_t most);
 uint64_t space_spare(const struct store *s); /* free pages of the file that nobody was promised */
 /* Pages that the index would have to take for them, and has not. */
 uint64_t space_index_lacks(const struct store *s, uint64_t pages);
-bool space_grown(struct store *s, int rc); /* any error but "no room" is final */
+void space_set_pages(struct store *s, uint64_t pages); /* the data file has grown */
 void space_commit(struct store *s, uint32_t loc, bool on);      /* `committed` bit */
 bool space_committed(const struct store *s, uint32_t loc);
 void space_spend(struct store *s, struct op *op);
@@ -390,6 +409,10 @@ bool space_index_full(const struct store *s); /* it takes no new data */
 void space_hold_index(struct store *s); /* as far as the file system allows */
 
 /* submit.c, prepare.c */
+static inline struct op *op_of(struct fair_item *turn)
+{
+	return turn ? container_of(turn, struct op, turn) : NULL;
+}
 void submit_pump(struct store *s);
 void submit_pump_file(struct store *s, struct file *f);
 void submit_wait_space(struct op *op);
@@ -438,8 +461,8 @@ void apply_damage(struct store *s, const struct footprint *f);
 
 /* pace.c */
 void pace_start(struct store *s, struct pace *p);
-/* How many of this many pages should be on their way home by now. */
-size_t pace_due(const struct store *s, const struct pace *p, size_t pages);
+/* How many of this many pages should be on their way home by now; `begun` are. */
+size_t pace_due(const struct store *s, struct pace *p, size_t pages, size_t begun);
 
 /* checkpoint.c */
 void checkpoint_want(struct store *s);
@@ -450,7 +473,10 @@ nsec_t checkpoint_tick(struct store *s, nsec_t now); /* also makes it continue, 
 nsec_t checkpoint_interval(const struct store *s);
 bool checkpoint_due(const struct store *s, nsec_t now);
 
-/* read.c */
+/* read_queue.c, read.c */
+void read_queue_done(struct store *s, struct store_read *r);
+void read_queue_free(struct store *s);
+void read_start(struct store *s, struct store_read *r);
 void guard_begin(struct store *s, struct read_guard *g);
 void guard_end(struct store *s, struct read_guard *g);
 void read_free(struct store *s);

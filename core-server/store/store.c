@@ -11,6 +11,7 @@
 #define CACHE_DEFAULT ((uint64_t)128 << 20)
 #define INDEX_DEFAULT ((uint64_t)64 << 20)
 #define LARGE_DEFAULT 65536u
+#define WINDOW_DEFAULT (8u << 20)
 #define COMMIT_TABLES_DEFAULT 512 /* 128 MiB of data */
 #define REMOVE_COMMITS_DEFAULT 128
 #define SEAL_AFTER (50 * NSEC_MSEC)
@@ -25,6 +26,7 @@ static struct store_config defaults(const struct store_config *c)
 	d.index_bytes = d.index_bytes ? d.index_bytes : INDEX_DEFAULT;
 	d.large_bytes = d.large_bytes ? d.large_bytes : LARGE_DEFAULT;
 	d.large_bytes = MIN(d.large_bytes, (uint32_t)(d.journal_bytes / 16));
+	d.window_bytes = d.window_bytes ? d.window_bytes : WINDOW_DEFAULT;
 	d.commit_tables = d.commit_tables ? MAX(d.commit_tables, 2) : COMMIT_TABLES_DEFAULT;
 	d.remove_commits = d.remove_commits ? d.remove_commits : REMOVE_COMMITS_DEFAULT;
 	return d;
@@ -93,6 +95,24 @@ static void free_ops(struct op **list)
 	}
 }
 
+/* Takes any request out. NULL: there is none. */
+static struct op *take_op(struct fair_queue *q)
+{
+	struct op *op = op_of(fair_next(q));
+
+	if (op)
+		fair_remove(q, &op->turn);
+	return op;
+}
+
+static void free_queue(struct fair_queue *q)
+{
+	struct op *op;
+
+	while ((op = take_op(q)) != NULL)
+		op_free(op);
+}
+
 void store_close(struct store *s)
 {
 	struct waiter *w;
@@ -105,20 +125,26 @@ void store_close(struct store *s)
 		DL_DELETE(s->failing, op);
 		op_free(op);
 	}
-	free_ops(&s->queue);
+	free_queue(&s->queue);
 	free_ops(&s->no_space);
-	free_ops(&s->journal.ready);
+	free_queue(&s->journal.ready);
 	free_ops(&s->batch.ops);
 	free_ops(&s->merging);
 	DL_FOREACH(s->file_lru, f)
+	{
 		free_ops(&f->waiting);
+		free_ops(&f->writing);
+	}
 	while ((w = s->waiters) != NULL) {
 		DL_DELETE(s->waiters, w);
 		mem_free(w);
 	}
 	if (s->batch.buf)
 		jbuf_put(s->batch.buf);
+	kv_commit_forget(s->kv);
 	checkpoint_free(s);
+	grow_fini(s);
+	read_queue_free(s);
 	read_free(s);
 	index_free(s);
 	space_fini(s);
@@ -174,13 +200,13 @@ void store_fail(struct store *s, int rc, const char *fmt, ...)
 /* --- what waits for the loop --- */
 static void fail_ready(struct store *s)
 {
-	struct op *op, *t;
+	struct op *op;
 
-	DL_FOREACH_SAFE(s->journal.ready, op, t)
-	{
-		if (op->writes_left)
-			continue; /* the disk still uses its memory */
-		DL_DELETE(s->journal.ready, op);
+	while ((op = take_op(&s->journal.ready)) != NULL) {
+		if (op->writes_left) { /* the disk still uses its memory */
+			DL_APPEND(op->file->writing, op);
+			continue;
+		}
 		op_landed(op);
 		op_fail(op, s->failed);
 	}
@@ -193,10 +219,8 @@ static void fail_waiting(struct store *s)
 
 	fail_ready(s);
 	submit_retry_space(s);
-	while ((op = s->queue) != NULL) {
-		DL_DELETE(s->queue, op);
+	while ((op = take_op(&s->queue)) != NULL)
 		op_fail(op, s->failed);
-	}
 	DL_FOREACH_SAFE(s->file_lru, f, t)
 		submit_pump_file(s, f);
 	checkpoint_step(s);
@@ -224,6 +248,7 @@ static void on_nop(struct disk_req *io)
 		fail_waiting(s);
 		return;
 	}
+	grow_step(s);
 	checkpoint_step(s);
 	holes_step(s);
 	submit_pump(s);

@@ -13,7 +13,8 @@
  * - space.c: allocator, grants, reserve.
  *
  * Writes of one block are applied in the order submitted; a write's done() is called when it and
- * everything submitted before it for that block and file is durable. Reads see durable data only.
+ * everything submitted before it for that block and file is durable. Changes of different files overtake
+ * one another (room.c). Reads see durable data only.
  * A failed sync or journal write is final: the store answers ERR -EIO from then on (P1, A13). */
 #pragma once
 
@@ -45,6 +46,8 @@ struct store_config {
 	uint64_t cache_bytes;       /* pages waiting for a checkpoint; default 128 MiB */
 	uint64_t index_bytes;       /* block records kept in memory; default 64 MiB */
 	uint32_t large_bytes;       /* writes from this size on go to new space; default 64 KiB */
+	uint32_t window_bytes;      /* of large reads on their way at once, and the measure for changes
+	                               (room.c); default 8 MiB */
 	uint32_t commit_tables;     /* page tables changed in one transaction of the index; default 512 */
 	uint32_t remove_commits;    /* after so many for deleted files a checkpoint leaves the rest of them to
 	                               the next one; default 128 */
@@ -132,6 +135,7 @@ struct store_req {
 	uint64_t block;
 	uint8_t block_shift;
 	bool zero;              /* WRITE: zero the range, no data */
+	bool background;        /* nobody waits for it: it takes what the other changes leave */
 	uint32_t off, len;      /* WRITE */
 	struct slice data;      /* WRITE, INSTALL: the store takes its own references */
 	const uint8_t *sums;    /* WRITE: of pages wholly inside; INSTALL: of pages set. Copied. */
@@ -159,6 +163,8 @@ struct store_req {
 #define STORE_REQS_MAX (1u << 18)
 /* done() is never called from inside store_submit(). The caller owns the req, which stays valid until then. */
 void store_submit(struct store *s, struct store_req *req);
+/* Somebody waits for all changes of the file that were submitted so far. */
+void store_hurry(struct store *s, file_id_t file);
 
 /* --- reads --- */
 struct store_read {
@@ -167,6 +173,7 @@ struct store_read {
 	uint8_t block_shift;
 	uint32_t off, len;      /* multiples of PAGE_BYTES */
 	bool sums_only;
+	bool background;        /* nobody waits for it */
 	/* filled in: */
 	struct store_block at;  /* the version these pages belong to: one atomic state */
 	struct slice data;      /* present pages in order; the caller drops data.buf's reference */
@@ -190,8 +197,13 @@ struct store_space {
 	uint64_t reserve;
 };
 void store_get_space(struct store *s, struct store_space *out);
-/* Promises up to `want` bytes: returns what it gives, 0 when full. */
+/* Promises up to `want` bytes: returns what it gives, 0 when full. It blocks if the store's files have to grow
+ * for that, and gives only what is there while they are growing. */
 uint64_t store_grant(struct store *s, uint64_t want);
+/* Makes the files grow in the background as far as such a promise needs. True: ask again when
+ * store_growing() is false. */
+bool store_grow_for(struct store *s, uint64_t want);
+bool store_growing(const struct store *s);
 /* After a refusal: may files that were deleted until then still free some space, so that asking again is
  * worth while? *patience is 0 at first, and remembers for how many checkpoints to wait. */
 bool store_makes_room(const struct store *s, uint64_t *patience);

@@ -1,6 +1,6 @@
 /* Order and admission of changes.
  *
- *   store.queue  all requests, in order, until there is room in memory (P8)
+ *   store.queue  all requests, in order within each file, until there is room (room.c, P8)
  *   file.waiting a file's requests, in order, until nothing before them must come first: a write waits
  *                while an earlier one of its block still merges old pages; FILE and DELETE wait
  *                until everything before them is in the journal's queue; what follows a DELETE
@@ -108,22 +108,21 @@ void store_submit(struct store *s, struct store_req *req)
 	}
 	copy_request(op);
 	prepare_copy(op);
-	DL_APPEND(s->queue, op);
+	room_judge(op);
+	fair_add(&s->queue, &op->turn, req->file, room_priority(op), op->cost);
 	submit_pump(s);
 }
 
-static bool admit(struct store *s, struct op *op)
+/* If the one whose turn it is has to wait, those that somebody waits for may still have room. */
+static struct op *admit_next(struct store *s)
 {
-	uint64_t held = s->overlay_bytes + s->admitted_bytes + s->dirty_bytes;
+	struct op *op = op_of(fair_next(&s->queue));
 
-	if (held && held + op->cost > s->config.cache_bytes) {
-		if (checkpoint_useful(s))
-			checkpoint_want(s);
-		return false;
-	}
-	if (op->req->op == STORE_WRITE && space_index_full(s))
-		op->result = -ENOSPC;
-	return true;
+	s->room.memory_full = false;
+	if (!op || s->failed || room_admit(op))
+		return op;
+	op = op_of(fair_next_of(&s->queue, PRIORITY_WAITED));
+	return op && room_admit(op) ? op : NULL;
 }
 
 void submit_pump(struct store *s)
@@ -133,10 +132,10 @@ void submit_pump(struct store *s)
 	if (s->pumping || (!s->serving && !s->failed))
 		return; /* requests that come while the store opens wait */
 	s->pumping = true;
-	while ((op = s->queue) != NULL) {
-		if (!s->failed && !admit(s, op))
-			break;
-		DL_DELETE(s->queue, op);
+	while ((op = admit_next(s)) != NULL) {
+		fair_served(&s->queue, &op->turn, op->cost);
+		if (!s->failed && op->req->op == STORE_WRITE && space_index_full(s))
+			op->result = -ENOSPC;
 		op->admitted = true;
 		s->admitted_bytes += op->cost;
 		DL_APPEND(op->file->waiting, op);
@@ -156,7 +155,7 @@ void submit_pump_file(struct store *s, struct file *f)
 			op_fail(op, s->failed);
 			continue;
 		}
-		if (f->deleting || (op->blk ? op->blk->preparing : f->preparing != 0))
+		if (f->deleting || f->waits_growth || (op->blk ? op->blk->preparing : f->preparing != 0))
 			break;
 		DL_DELETE(f->waiting, op);
 		f->preparing++;
@@ -174,15 +173,20 @@ void submit_pump_file(struct store *s, struct file *f)
 	}
 }
 
-/* Full, but checkpoints may free the space of replaced pages: the one after the next at the latest, which
- * waits for reads that still use them. Later requests for the block wait meanwhile, and so do FILE and DELETE
- * of its file. */
+/* The data file is growing: all later requests of the file wait, too. Or it is full, but checkpoints may free
+ * the space of replaced pages: the one after the next at the latest, which waits for reads that still use
+ * them. Later requests for the block wait meanwhile, and so do FILE and DELETE of its file. */
 void submit_wait_space(struct op *op)
 {
 	struct store *s = op->store;
 
 	if (s->failed) { /* the attempt to make space failed */
 		op_fail(op, s->failed);
+		return;
+	}
+	if (store_growing(s)) {
+		op->file->waits_growth = true;
+		DL_APPEND(s->no_space, op);
 		return;
 	}
 	if (!op->patience)
@@ -204,6 +208,7 @@ void submit_retry_space(struct store *s)
 		struct file *f = op->file;
 
 		DL_DELETE(list, op);
+		f->waits_growth = false;
 		if (s->failed)
 			op_fail(op, s->failed);
 		else
@@ -263,6 +268,7 @@ void op_free(struct op *op)
 	CHECK(!op->admitted || s->admitted_bytes >= op->cost);
 	if (op->admitted)
 		s->admitted_bytes -= op->cost;
+	room_leave(op);
 	s->ops_n--;
 	if (op->file)
 		op->file->refs--;
@@ -285,6 +291,7 @@ static void on_fail_later(struct later *l)
 	space_spend(s, op);
 	DL_DELETE(s->failing, op);
 	op_free(op);
+	store_kick(s); /* it has made room */
 	req->done(req);
 }
 

@@ -15,6 +15,7 @@ static void configure(struct node *n, struct store_config *out)
 	        .journal_bytes = n->c->shape.full_size ? 32u << 20 : 2u << 20,
 	        .cache_bytes = n->c->shape.full_size ? 32u << 20 : 1u << 20,
 	        .large_bytes = 64u << 10,
+	        .window_bytes = n->site % 2 ? 256u << 10 : 2u << 20,
 	        .bugs = n->c->shape.store_bugs,
 	        .now = store_now,
 	        .ctx = n,

@@ -1,7 +1,14 @@
 /* Space grants, collection of files that are gone, scrub and bad pages, a failing disk. */
 #include "tests/unit/replica/rig.h"
 
-TestSuite(replica_service, .init = rig_start, .fini = rig_stop);
+/* With a data file that need not grow for small grants. */
+static void setup(void)
+{
+	rig_start();
+	store_grant_return(rig.store, store_grant(rig.store, 1u << 20));
+}
+
+TestSuite(replica_service, .init = setup, .fini = rig_stop);
 
 static void drop_log(void)
 {
@@ -40,6 +47,19 @@ Test(replica_service, grants_are_used_up_by_writes)
 	rig_write(0, VERSION_NONE, ver(1, 1), 0, 4, 'a');
 	rig_run();
 	cr_assert_eq(granted(), 6 * PAGE_BYTES);
+}
+
+Test(replica_service, a_grant_waits_for_the_data_file_to_grow)
+{
+	struct msg m = {.type = MSG_TYPE_space, .space = {.want = 100u << 20}};
+
+	sim_disk_set_faults(rig.disk, &(struct sim_disk_faults){.sync_ns = 2 * NSEC_SEC});
+	rig_send(&m);
+	rig_advance(2 * NSEC_SEC - NSEC_MSEC);
+	cr_assert_eq(granted(), 0);
+	cr_assert_null(strstr(rig.log, "space_reply status=0"), "%s", rig.log);
+	rig_advance(2 * NSEC_MSEC);
+	cr_assert_not_null(strstr(rig.log, "31#1 space_reply status=0 granted=104857600 "), "%s", rig.log);
 }
 
 Test(replica_service, a_repeated_request_gets_the_same_grant)
@@ -390,6 +410,8 @@ Test(replica_service, a_failed_store_says_nothing_about_space)
 /* A full disk refuses one write; what follows on it in the chain does not slip in. */
 Test(replica_service, a_write_without_space_takes_its_followers_with_it)
 {
+	rig_stop();
+	rig_start(); /* with the smallest data file */
 	sim_disk_set_bytes(rig.disk, 0);
 	rig_write(0, VERSION_NONE, ver(1, 1), 0, 1, 'a');
 	for (uint32_t i = 1; i < 600; i++)

@@ -579,6 +579,7 @@ static void setup(struct trial *t)
 		.cache_bytes = 256 << 10,
 		.index_bytes = 4096,
 		.large_bytes = 16384,
+		.window_bytes = (64u << 10) << (t->o->seed % 3 * 3), /* much is bulk, some, or little */
 		.commit_tables = t->o->seed % 2 ? 2 + t->o->seed / 2 % 8 : 0,
 		.remove_commits = 1,
 		.bugs = t->o->bugs,

@@ -1,0 +1,185 @@
+/* Growing a file waits for all that is being written to it, and syncs it: seconds on a busy disk. So the data
+ * file and the index grow in the background, and whoever needs the space waits. The loop does it itself only
+ * when the store is opened, and for a moment after the file system has refused what it seemed to have: then
+ * it has to be known exactly what is left. */
+#include "core-server/store/state.h"
+
+#define AGAIN_AFTER NSEC_SEC
+#define INDEX_MORE ((uint64_t)1 << 20) /* what it needs goes on rising meanwhile */
+
+bool store_growing(const struct store *s)
+{
+	return s->growth.data || s->growth.index;
+}
+
+static nsec_t now_of(const struct store *s)
+{
+	return s->config.now(s->config.ctx);
+}
+
+static void ended(struct store *s)
+{
+	submit_retry_space(s);
+	store_kick(s);
+}
+
+/* --- the data file --- */
+
+/* Growing syncs the file, and with it all that was written before: an error is as final as for any sync
+ * (A13). */
+static bool grown(struct store *s, int rc)
+{
+	if (rc < 0 && rc != -ENOSPC && rc != -EDQUOT && rc != -EFBIG)
+		store_fail(s, rc, "making the data file larger failed: %s; replace the disk", err_text(rc));
+	return rc == 0;
+}
+
+static uint64_t lacking(const struct store *s, uint64_t pages)
+{
+	uint64_t need = s->space.reserved + pages;
+
+	return need > s->space.free ? need - s->space.free : 0;
+}
+
+static uint64_t step_pages(const struct store *s, uint64_t lacks)
+{
+	return MAX(MIN(GROW_BYTES / PAGE_BYTES, MAX(s->space.pages, 256)), lacks);
+}
+
+/* True if it got all. */
+static bool fill_holes(struct store *s, uint64_t pages)
+{
+	bool all = s->space.holes.given.pages >= pages;
+	unsigned n;
+	struct disk_range *v = holes_last(s, pages, &n);
+
+	if (grown(s, s->disk->ops->allocate(s->data, v, n)))
+		holes_filled(s, v, n);
+	else
+		all = false;
+	mem_free(v);
+	return all;
+}
+
+static bool resize(struct store *s, uint64_t pages)
+{
+	if (s->failed || !grown(s, s->disk->ops->resize(s->data, pages * PAGE_BYTES)))
+		return false;
+	space_set_pages(s, pages);
+	return true;
+}
+
+bool grow_data(struct store *s, uint64_t pages)
+{
+	struct space *sp = &s->space;
+	uint64_t lacks = lacking(s, pages);
+
+	if (!lacks || store_growing(s))
+		return !lacks;
+	if (sp->holes.given.n && !fill_holes(s, step_pages(s, lacks)) && !s->failed && sp->holes.given.n &&
+	    lacking(s, pages))
+		(void)fill_holes(s, lacking(s, pages));
+	lacks = lacking(s, pages);
+	if (!lacks || s->failed)
+		return !s->failed;
+	if (sp->pages_max - sp->pages < lacks)
+		return false;
+	return resize(s, MIN(sp->pages_max, sp->pages + step_pages(s, lacks))) || resize(s, sp->pages + lacks);
+}
+
+static void on_data_grown(struct disk_req *io)
+{
+	struct store *s = io->owner;
+	struct growth *g = &s->growth;
+
+	if (!grown(s, io->result))
+		g->data_again = now_of(s) + AGAIN_AFTER;
+	else if (g->ranges)
+		holes_filled(s, g->ranges, g->ranges_n);
+	else
+		space_set_pages(s, io->len / PAGE_BYTES);
+	mem_free(g->ranges);
+	g->ranges = NULL;
+	g->data = false;
+	ended(s);
+}
+
+bool grow_data_start(struct store *s, uint64_t pages)
+{
+	struct space *sp = &s->space;
+	struct growth *g = &s->growth;
+	uint64_t lacks = lacking(s, pages), room, more;
+
+	if (!lacks || g->data)
+		return lacks > 0;
+	room = s->disk->ops->free_bytes(s->disk) / PAGE_BYTES;
+	if (s->failed || now_of(s) < g->data_again ||
+	    lacks > MIN(room, sp->pages_max - sp->pages + sp->holes.given.pages))
+		return false;
+	more = step_pages(s, lacks) <= room ? step_pages(s, lacks) : lacks;
+	g->io = (struct disk_req){.file = s->data, .done = on_data_grown, .owner = s};
+	if (sp->holes.given.n) {
+		g->io.op = DISK_ALLOCATE;
+		g->io.iov[0].p = g->ranges = holes_last(s, more, &g->ranges_n);
+		g->io.len = g->ranges_n;
+	} else {
+		g->io.op = DISK_RESIZE;
+		g->io.len = MIN(sp->pages_max, sp->pages + more) * PAGE_BYTES;
+	}
+	g->data = true;
+	disk_submit(s->disk, &g->io);
+	return true;
+}
+
+/* --- the index --- */
+
+bool grow_index(struct store *s, uint64_t bytes)
+{
+	return store_growing(s) ? kv_held(s->kv) >= bytes : kv_hold(s->kv, bytes) == 0;
+}
+
+/* On the thread that writes the index. The store may be closed meanwhile, so `pages` is no pointer. */
+static int hold(struct kv *kv, void *pages)
+{
+	return kv_hold(kv, (uint64_t)(uintptr_t)pages * PAGE_BYTES);
+}
+
+static void on_held(void *ctx, int rc)
+{
+	struct store *s = ctx;
+	struct growth *g = &s->growth;
+
+	if (rc < 0 || kv_held(s->kv) < g->index)
+		g->index_again = now_of(s) + AGAIN_AFTER;
+	g->index = 0;
+	g->holding = false;
+	ended(s);
+}
+
+/* Between two commits of a checkpoint. */
+void grow_step(struct store *s)
+{
+	struct growth *g = &s->growth;
+
+	if (!g->index || g->holding || kv_committing(s->kv))
+		return;
+	g->holding = true;
+	CHECK(kv_task_start(s->kv, hold, (void *)(uintptr_t)DIV_UP(g->index, PAGE_BYTES), on_held, s) == 0);
+}
+
+bool grow_index_start(struct store *s, uint64_t bytes)
+{
+	struct growth *g = &s->growth;
+
+	if (kv_held(s->kv) >= bytes || s->failed || now_of(s) < g->index_again)
+		return false;
+	if (!g->index)
+		g->index = bytes + INDEX_MORE;
+	store_kick(s);
+	return true;
+}
+
+void grow_fini(struct store *s)
+{
+	mem_free(s->growth.ranges);
+}
