@@ -126,5 +126,6 @@ class Progress:
                           None) for i, (t0, b0) in enumerate(self.samples)]
         found = [s for s in stretches if s]
         if not found:
-            raise Failure(f"the work moved less than {least // MIB} MiB")
+            moved = self.samples[-1][1] - self.samples[0][1]
+            raise Failure(f"the work moved {moved // MIB} MiB, less than the {least // MIB} that it should")
         return max(found, key=lambda s: s.mib_s)
