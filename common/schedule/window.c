@@ -16,6 +16,8 @@
 #define BYTES_FIRST_NEAR (1u << 20)
 #define NEAR NSEC_MSEC
 #define BYTES_MIN (8u << 10)
+#define STARVED_BYTES (2 * BYTES_MIN)
+#define STARVED_DELAY (4 * NSEC_MSEC)
 #define BYTES_MAX (256u << 20)
 #define URGENT_BYTES (32u << 10)
 #define CHUNK_MIN (4u << 10)
@@ -123,10 +125,10 @@ static uint64_t step_up(struct window *w, bool calm)
 	return MIN(step, w->bytes / (w->calm == CALM_MAX ? 2 : 4));
 }
 
-static void watch_foreign(struct window *w, bool shrank, nsec_t delay)
+static void watch_foreign(struct window *w, bool yields, nsec_t delay)
 {
-	if (!shrank || w->yielding == 0 || delay < w->yielded_at / 8 * 7) {
-		w->yielding = shrank;
+	if (!yields || w->yielding == 0 || delay < w->yielded_at / 8 * 7) {
+		w->yielding = yields;
 		w->yielded_at = delay;
 	} else if (++w->yielding < FOREIGN_ROUNDS) {
 		w->yielded_at = MAX(w->yielded_at, delay);
@@ -145,14 +147,17 @@ static void end_round(struct window *w)
 	nsec_t delay = MIN(r->least.round - base.round, r->least.there - base.there);
 	nsec_t floor = MAX(FLOOR_MIN, base.round / 8) + w->foreign;
 	uint64_t up = r->limited ? step_up(w, delay < floor * 3 / 4) : 0, down = 0;
+	bool starves;
 
 	/* A connection that uses little of its window is not the cause of a queue. */
 	if (delay > floor && r->peak >= w->bytes / 2)
 		down = share(w->bytes, delay - floor, 2 * r->least.round);
 	w->bytes = MIN(MAX(w->bytes + up - down, BYTES_MIN), BYTES_MAX);
 	w->rtt = r->least.round;
+	w->queues = r->peak >= w->bytes / 2 && (delay > floor / 2 || w->foreign);
 	w->largest = MAX(w->largest, w->bytes);
-	watch_foreign(w, r->limited && down > 2 * up && !w->foreign, delay);
+	starves = down > 2 * up || (w->bytes < STARVED_BYTES && delay > floor + STARVED_DELAY);
+	watch_foreign(w, r->limited && starves && !w->foreign, delay);
 }
 
 static void begin_round(struct window *w, nsec_t now)
@@ -160,12 +165,14 @@ static void begin_round(struct window *w, nsec_t now)
 	w->round = (struct window_round){.began = now, .peak = w->sent - w->acked};
 }
 
-/* Half of what the link holds without a queue. */
+/* Half of what the link holds without a queue. A new connection does not know that yet. */
 static uint64_t drain_limit(const struct window *w)
 {
-	nsec_t base = base_of(w).round;
+	nsec_t base = MAX(base_of(w).round, 2 * NEAR);
 
-	return MAX(share(w->bytes, base, MAX(w->rtt, base)) / 2, w->bytes / 4);
+	if (w->periods <= 2 && w->rtt > base)
+		return BYTES_MIN;
+	return MAX(share(w->bytes, base, MAX(w->rtt, base)) / 2, BYTES_MIN);
 }
 
 static void measure(struct window *w, struct window_trip trip, nsec_t now)
@@ -206,10 +213,11 @@ void window_answered(struct window *w, const struct window_answer *a)
 	measure(w, trip, a->now);
 	if (a->wall / PERIOD != w->period) {
 		w->period = a->wall / PERIOD;
+		w->periods++;
 		w->largest = w->bytes;
 		w->foreign = 0;
 	}
-	if ((nsec_t)(a->wall % PERIOD) < DRAIN + 2 * base_of(w).round) {
+	if (w->queues && (nsec_t)(a->wall % PERIOD) < DRAIN + 2 * MIN(w->rtt, FOREIGN_MAX)) {
 		w->limit = drain_limit(w);
 		begin_round(w, a->now);
 		return;

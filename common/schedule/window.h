@@ -34,11 +34,13 @@ struct window {                  /* read-only outside window.c */
 		unsigned flows;          /* the most that window_sent() was told */
 		bool limited;            /* the window held something back */
 	} round;
+	bool queues;                 /* it had its part in a queue in the last round */
 	unsigned calm;               /* rounds in a row without a queue */
-	unsigned yielding;           /* rounds in a row in which it shrank fast, ... */
+	unsigned yielding;           /* rounds in a row in which it shrank fast or was tiny, ... */
 	nsec_t yielded_at;           /* ... and the delay hardly fell below this peak */
 	nsec_t foreign;              /* delay that is tolerated since it is not ours, ... */
 	uint64_t period;             /* ... during this period of the wall clock */
+	uint64_t periods;            /* that it has seen */
 	uint64_t largest;            /* size in this period */
 };
 

@@ -168,14 +168,16 @@ Test(window, neither_late_answers_nor_the_way_back_slow_it_down)
 /* The window must leave it to TCP what share the connection gets, and be polite again afterwards. */
 Test(window, does_not_yield_to_a_queue_that_others_keep_full)
 {
-	for (nsec_t foreign = 8 * NSEC_MSEC; foreign <= 128 * NSEC_MSEC; foreign *= 4) {
+	static const unsigned foreign_ms[] = {6, 11, 30, 120};
+
+	for (unsigned i = 0; i < 8; i++) {
 		unsigned used;
 
-		begin(1000, 10, 3);
+		begin(i < 4 ? 100 : 1000, 10, 3);
 		run(2);
-		net.foreign = foreign;
+		net.foreign = foreign_ms[i % 4] * NSEC_MSEC;
 		used = run(8);
-		cr_expect_geq(used, 40, "%u %% beside a queue of %" PRId64 " ms", used, foreign / NSEC_MSEC);
+		cr_expect_geq(used, 40, "case %u: %u %% of the link", i, used);
 		net.foreign = 0;
 		run(16);
 		expect_full_and_short(8, 4 * NSEC_MSEC);
