@@ -51,6 +51,9 @@ struct call {
 	bool deferred;               /* answered later: after invalidations, or when the kernel has the size */
 	unsigned drops;              /* how many invalidations that are */
 	bool cached;                 /* READ, WRITE: the kernel keeps the data */
+	struct bulk_read *bulk_read; /* leaseless_sys.c: the read(2) that a cached READ belongs to, */
+	nsec_t bulk_read_since;      /* ... when it was last submitted, */
+	unsigned again;              /* ... and how often it was too late */
 	bool changes;                /* counted in known.changers */
 	bool grows;                  /* ends behind the size that the kernel had on its arrival */
 	bool append;                 /* sets known.appending */
@@ -101,6 +104,7 @@ struct known {
 	pid_t changer;
 	pid_t reader;                /* looks_sys.c: asked for attributes last, to read */
 	struct newest newest;
+	uint64_t told_stamp;         /* the highest vol_req.stamp of the calls that were told attributes */
 	struct tails {               /* tails_sys.c */
 		struct tail *list;
 		uint64_t shown;      /* the size that programs here know of, */
@@ -255,6 +259,7 @@ struct fs {
 	unsigned dropping;           /* how many invalidations of pages are under way */
 	struct invalidation *recalls; /* those among them that a call may hold up */
 	struct look *looks;          /* looks_sys.c */
+	struct bulk_read *bulk_reads; /* leaseless_sys.c */
 	struct sizes sizes;
 	unsigned appends_held;       /* how many pieces wait, in all of known.appends */
 	nsec_t appends_until;
@@ -423,6 +428,15 @@ void look_told(struct call *c);                  /* its attributes are about to 
 void look_answered(struct call *c);              /* a READ whose pages nobody may keep */
 void looks_free(struct fs *fs);
 nsec_t looks_watch(struct fs *fs, nsec_t now);
+
+/* leaseless_sys.c: the same for reads from a replica; called by looks_sys.c and pages_sys.c. */
+void bulk_read_begins(struct call *c);
+bool bulk_read_is_late(struct call *c, const struct known *k);
+void bulk_read_told(struct call *c);
+void bulk_read_answered(struct call *c);         /* one with call.bulk_read */
+void bulk_reads_watch(struct fs *fs, nsec_t now);
+nsec_t bulk_reads_until(const struct fs *fs);
+void bulk_reads_free(struct fs *fs);
 
 /* taking_sys.c, on the loop. */
 void taking_begins(struct fs *fs, pid_t asker, uint64_t ino, uint64_t size);

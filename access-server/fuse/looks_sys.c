@@ -76,6 +76,7 @@ void look_begins(struct call *c)
 		next_read_note(&k->next_read, r->off, r->len);
 	else if (r->op == VOL_OPEN && (k = known_find(c->fs, r->ino)))
 		k->next_read = (struct next_read){0};
+	bulk_read_begins(c);
 }
 
 void look_told(struct call *c)
@@ -83,6 +84,7 @@ void look_told(struct call *c)
 	const struct known *k = c->req.along.data.buf ? known_find(c->fs, c->req.ino) : NULL;
 	struct look *l;
 
+	bulk_read_told(c);
 	if (!k || k->newest.told >= c->number)
 		return;
 	l = begin(c, READS_WITHIN);
@@ -98,6 +100,8 @@ bool look_is_late(struct call *c)
 	struct vol_req *r = &c->req;
 	const struct known *k = c->cached && r->looked ? known_find(c->fs, r->ino) : NULL;
 
+	if (k && r->as_of)
+		return bulk_read_is_late(c, k);
 	if (!k || k->newest.told < c->number)
 		return false;
 	iobuf_put(r->out.buf);
@@ -117,7 +121,7 @@ void look_answered(struct call *c)
 
 nsec_t fs_looks_until(const struct fs *fs)
 {
-	nsec_t until = NSEC_NEVER;
+	nsec_t until = bulk_reads_until(fs);
 	const struct look *l;
 
 	DL_FOREACH(fs->looks, l)
@@ -132,6 +136,7 @@ nsec_t looks_watch(struct fs *fs, nsec_t now)
 	DL_FOREACH_SAFE(fs->looks, l, next)
 		if (l->until <= now)
 			end(fs, l);
+	bulk_reads_watch(fs, now);
 	return fs_looks_until(fs);
 }
 
@@ -144,4 +149,5 @@ void looks_free(struct fs *fs)
 		iobuf_put(l->along.data.buf);
 		mem_free(l);
 	}
+	bulk_reads_free(fs);
 }

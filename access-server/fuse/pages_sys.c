@@ -176,7 +176,7 @@ bool pages_hold(struct call *c)
 	return c->cached ? hold_overtaken(c) : hold_uncached(c, k);
 }
 
-void pages_answered(struct call *c)
+static void answered(struct call *c)
 {
 	struct known *k = c->cached ? known_find(c->fs, c->req.ino) : NULL;
 
@@ -188,7 +188,7 @@ void pages_answered(struct call *c)
 	k->cached_at = clock_boottime();
 	if (FS_BUG(c->fs, FS_BUG_STORE) && c->req.op == VOL_READ && c->req.out.len)
 		store_pages(c->fs, k->ino, c->req.off, c->req.out);
-	if (!c->req.leaving || FS_BUG(c->fs, FS_BUG_LEFTOVERS))
+	if (!c->req.leaving || (c->bulk_read && c->req.as_of) || FS_BUG(c->fs, FS_BUG_LEFTOVERS))
 		return;
 	k->leftovers++;
 	if (c->req.looked) {
@@ -196,6 +196,13 @@ void pages_answered(struct call *c)
 		return;
 	}
 	drop_leftover(c->fs, k->ino, c->req.off, c->req.len);
+}
+
+void pages_answered(struct call *c)
+{
+	answered(c);
+	if (c->bulk_read)
+		bulk_read_answered(c);
 }
 
 void pages_dropped(struct fs *fs, struct invalidation *in)

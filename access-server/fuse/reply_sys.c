@@ -12,6 +12,7 @@
 
 /* The I/O size that stat(2) recommends: tools copy files in pieces of it. */
 #define BLKSIZE (128 * 1024)
+#define BLKSIZE_AFAR (2 * 1024 * 1024) /* if each read costs a round trip to the writer's site */
 
 static struct timespec timespec_of(uint64_t ns)
 {
@@ -195,6 +196,8 @@ void reply_attr(struct call *c)
 	look_told(c);
 	size_told(c, a);
 	st = stat_of(a);
+	if (c->req.looked)
+		st.st_blksize = BLKSIZE_AFAR;
 	k = c->req.op == VOL_SETATTR ? known_find(c->fs, a->ino) : NULL;
 	if (k)
 		set_size(c, k, a->size);

@@ -283,6 +283,7 @@ void size_told(struct call *c, struct msg_r_inode *a)
 		fs->sizes.root = *a;
 	if (k && S_ISREG(a->mode)) {
 		newest_tell(&k->newest, c->number, fs->stats.calls, a);
+		k->told_stamp = MAX(k->told_stamp, c->req.stamp);
 		tails_size_told(c, k, a->size);
 	}
 	if (k)

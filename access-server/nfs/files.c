@@ -177,7 +177,8 @@ static void read_done(struct op *op, int rc)
 	c->res.nfs3.read.data = (struct span){slice_data(op->req.out), op->req.out.len};
 	c->keep[0] = op->req.out.buf;
 	op->req.out = (struct slice){0};
-	if (vol_known_attr(op->n->v, op->ino, &now)) {
+	now = op->req.attr;
+	if (op->req.as_of || vol_known_attr(op->n->v, op->ino, &now)) {
 		read_answer(op, &now);
 		return;
 	}
@@ -195,6 +196,8 @@ static int may_read(struct op *op)
 
 static void read_looked(struct op *op, int rc)
 {
+	const uint64_t since = op->req.stamp; /* of the question for its attributes, if there was one */
+
 	if (rc == 0 && !S_ISREG(op->attr.mode))
 		rc = S_ISDIR(op->attr.mode) ? -EISDIR : -EINVAL;
 	if (rc == 0)
@@ -205,6 +208,7 @@ static void read_looked(struct op *op, int rc)
 	}
 	serve_start(op, VOL_READ, op->ino, read_done);
 	op->req.flags = op->of && compound_by_writer(op->of) ? VOL_F_BY_WRITER : 0;
+	op->req.since = since;
 	op->req.off = op->c->args.nfs3.read.offset;
 	op->req.len = MIN(op->c->args.nfs3.read.count, IO_BYTES_MAX);
 	serve_submit(op);

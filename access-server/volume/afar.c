@@ -7,11 +7,11 @@
  *
  * A read that takes the lease costs the writer two handovers. So a file that is being written elsewhere is
  * read through its holder at first, and the kernel keeps none of that (vol_req.looked). Who reads more than a
- * look takes the lease and can cache.
+ * look goes to the replicas (leaseless.c); below LEVEL_LEASELESS it takes the lease.
  *
  * Linux asks for a file's size before each read(2). If the caller says what will be read, those bytes come
  * along with the size, and the read costs no second round trip. */
-#include "access-server/volume/parts.h"
+#include "access-server/volume/afar.h"
 
 #define ANSWER_WITHIN (500 * NSEC_MSEC)
 #define LOOKS_BYTES (2u << 20) /* of one file within ... */
@@ -22,7 +22,11 @@ struct afar_ask {
 	struct afar_ask *prev, *next;
 	struct file *f;
 	struct vol_req *req; /* NULL after an interrupt */
-	uint64_t id, seq;
+	afar_then *then;     /* instead of a request */
+	void *ctx;
+	uint64_t id;
+	struct asked_at at;
+	enum peer_what what;
 	server_id_t holder;
 	struct vol_timer timer;
 };
@@ -35,10 +39,11 @@ bool afar_known(const struct file *f)
 bool afar_may_look(const struct file *f)
 {
 	const struct volume *v = f->v;
+	const uint32_t most = v->config.look_bytes ? v->config.look_bytes : LOOKS_BYTES;
 	bool again = v->now >= f->looked_since + LOOKS_FOR, all = v->now >= v->looked_since + LOOKS_FOR;
 
 	return afar_known(f) && f->written_afar && f->phase == PHASE_IDLE && !handles_write(f) &&
-	       (again || f->looked < LOOKS_BYTES) && (all || v->looked < LOOKS_ALL);
+	       !leaseless_runs(f) && (again || f->looked < most) && (all || v->looked < LOOKS_ALL);
 }
 
 bool afar_lends(const struct file *f, const struct vol_req *read)
@@ -87,8 +92,12 @@ static void give_up(struct afar_ask *a)
 	if (f->holder)
 		f->meta = false; /* otherwise an answer of the leader that grants no lease would be ignored */
 	f->holder = 0;
+	if (a->req && a->req->op == VOL_READ)
+		leaseless_declined(f);
 	if (a->req)
 		file_requeue(f, a->req);
+	if (a->then)
+		a->then(a->ctx, NULL, a->at);
 	end(a);
 }
 
@@ -97,33 +106,53 @@ static void on_timer(struct volume *v UNUSED, struct vol_timer *t)
 	give_up(container_of(t, struct afar_ask, timer));
 }
 
-void afar_ask(struct file *f, struct vol_req *req)
+struct afar_ask *afar_question(struct file *f, const struct msg_peer_attr *q, afar_then *then, void *ctx)
 {
 	struct volume *v = f->v;
 	struct afar_ask *a = mem_new(sizeof(*a));
 	struct msg m = {.type = MSG_TYPE_peer_attr, .dst = f->holder, .via = session_via(v->session)};
 
 	a->f = f;
-	a->req = req;
+	a->then = then;
+	a->ctx = ctx;
 	a->id = ++v->next_id;
-	a->seq = vol_recall_seq(v);
+	a->at = (struct asked_at){v->stamps, vol_recall_seq(v)};
+	a->what = q->what;
 	a->holder = f->holder;
 	a->timer.fire = on_timer;
 	DL_APPEND(v->afar, a);
 	f->active++;
 	timer_set(v, &a->timer, v->now + ANSWER_WITHIN);
-	m.peer_attr = (struct msg_peer_attr){.ino = f->ino, .id = a->id};
+	m.peer_attr = *q;
+	m.peer_attr.ino = f->ino;
+	m.peer_attr.id = a->id;
+	(void)vol_send(v, &m);
+	return a;
+}
+
+void afar_cancel(struct afar_ask *a)
+{
+	if (a)
+		a->then = NULL;
+}
+
+void afar_ask(struct file *f, struct vol_req *req)
+{
+	struct msg_peer_attr q = {0};
+
 	if (req->op == VOL_READ) {
-		m.peer_attr.off = req->off;
-		m.peer_attr.len = (uint32_t)req->len;
+		q.off = req->off;
+		q.len = (uint32_t)req->len;
 		count_read(f, req->len);
 	} else if (req->flags & VOL_F_READS && req->along.len <= LOOK_MAX && afar_may_look(f)) {
-		m.peer_attr.off = req->along.off;
-		m.peer_attr.len = req->along.len;
-		m.peer_attr.along = 1;
+		q.off = req->along.off;
+		q.len = req->along.len;
+		q.along = 1;
+	} else {
+		leaseless_ask_ahead(f, &q);
 	}
-	count_sent(v, m.peer_attr.len);
-	(void)vol_send(v, &m);
+	count_sent(f->v, q.len);
+	afar_question(f, &q, NULL, NULL)->req = req;
 }
 
 static struct afar_ask *find(struct volume *v, const struct msg *m)
@@ -136,9 +165,15 @@ static struct afar_ask *find(struct volume *v, const struct msg *m)
 	return NULL;
 }
 
-static uint64_t wanted(const struct vol_req *req)
+static bool as_asked(const struct afar_ask *a, const struct msg *m)
 {
-	return !req ? LOOK_MAX : req->op == VOL_READ ? req->len : req->along.len;
+	const struct msg_peer_attr_reply *r = &m->peer_attr_reply;
+	const struct vol_req *req = a->req;
+	const uint64_t wanted = !req ? LOOK_MAX : req->op == VOL_READ ? req->len : req->along.len;
+
+	if (r->what != PEER_BYTES)
+		return r->what == a->what && (!req || r->bytes == 0);
+	return r->bytes <= wanted && m->payload.len <= r->bytes;
 }
 
 /* The holder sends no zeros at the end. */
@@ -178,7 +213,7 @@ static void complete(struct afar_ask *a, struct slice data, uint32_t bytes)
 	if (bytes > 0) {
 		req->along.data = with_zeros(data, bytes);
 		req->along.size = f->size;
-		req->along.seq = a->seq;
+		req->along.seq = a->at.seq;
 	}
 	file_complete_attr(f, req, 0);
 }
@@ -209,7 +244,7 @@ void afar_recv(struct volume *v, const struct msg *m)
 		return;
 	/* If the lease on the catalog's attributes was recalled meanwhile, the answer is not enough. */
 	if (r->status != STATUS_OK || r->size > FILE_BYTES_MAX || !afar_known(f) || f->holder != a->holder ||
-	    vol_recalled_since(v, f->ino, a->seq) || r->bytes > wanted(a->req) || m->payload.len > r->bytes) {
+	    vol_recalled_since(v, f->ino, a->at.seq) || !as_asked(a, m)) {
 		give_up(a);
 		return;
 	}
@@ -219,8 +254,11 @@ void afar_recv(struct volume *v, const struct msg *m)
 	f->mtime = f->attr.mtime = r->mtime;
 	f->ctime = f->attr.ctime = MAX(f->attr.ctime, r->ctime);
 	f->written_afar = r->writes;
+	leaseless_heard(f, m, a->at);
 	if (a->req)
 		complete(a, m->payload, r->bytes);
+	if (a->then)
+		a->then(a->ctx, m, a->at);
 	end(a);
 }
 

@@ -6,6 +6,7 @@
  *   a lease that is changing, or an error that nobody has been told of (but see rest.c);
  * - in PHASE_IDLE and PHASE_ASK requests run as far as file.lease allows, checked against the clock each
  *   time; in every other phase they wait, with the exceptions in file_admits(). */
+#include "access-server/volume/afar.h"
 #include "access-server/volume/creates.h"
 
 /* By then the catalog was told size and times; otherwise a record is written. */
@@ -59,6 +60,7 @@ void file_destroy(struct file *f)
 	struct volume *v = f->v;
 
 	holder_file_free(f);
+	leaseless_file_free(f);
 	while (f->handles)
 		handle_close(v, f->handles);
 	reads_abort(f);
@@ -388,6 +390,7 @@ void file_complete_attr(struct file *f, struct vol_req *req, int rc)
 	if (rc == 0) {
 		file_fill_attr(f, &req->attr);
 		req->attr_valid = file_attr_valid(f, req);
+		req->looked = file_held_afar(f) && leaseless_may(f);
 	}
 	vol_complete(f->v, req, rc);
 }
@@ -526,6 +529,8 @@ static bool run_one(struct file *f, struct vol_req *req)
 		afar_ask(f, req);
 		return true;
 	}
+	if (leaseless_try(f, req))
+		return true;
 	need = op_need(f, req);
 	if (VOL_BUG(v, VOLUME_BUG_APPEND_EARLY) && (req->flags & VOL_F_APPEND) && !rs(req)->step++)
 		req->off = f->size;

@@ -1,4 +1,5 @@
 /* GETATTR, SETATTR, OPEN: what they need, and what they do when they may run. */
+#include "access-server/volume/afar.h"
 #include "access-server/volume/creates.h"
 
 #define SETATTR_CATALOG (SETATTR_MODE | SETATTR_UID | SETATTR_GID)
@@ -165,7 +166,7 @@ bool getattr_try(struct file *f, struct vol_req *req)
 	 * only checks again and again whether the file has grown takes the lease from the writer just
 	 * once. */
 	if ((req->flags & VOL_F_READS) && file_regular(f) && f->lease == LEASE_NONE && !f->read_awaited &&
-	    !afar_may_look(f)) {
+	    !afar_may_look(f) && !leaseless_may(f)) {
 		f->read_awaited = true;
 		rs(req)->step = STEP_LEASE;
 		return false;

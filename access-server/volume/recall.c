@@ -9,6 +9,7 @@
  *
  * A shared lease skips 3 and 4 and ends with recall_ack. A lease lasts for at least one operation, or 200
  * ms. */
+#include "access-server/volume/afar.h"
 #include "access-server/volume/creates.h"
 #include "access-server/volume/recovery.h"
 #include "common/wire/release.h"
@@ -113,6 +114,10 @@ void recall_start(struct file *f)
 	}
 	if (!f->served && !f->repair_only && v->now < f->granted_at + least(f)) {
 		timer_set_sooner(v, &f->lease_timer, f->granted_at + least(f));
+		return;
+	}
+	if (v->now < leaseless_keeps(f)) {
+		timer_set_sooner(v, &f->lease_timer, leaseless_keeps(f));
 		return;
 	}
 	if (syncs(f)) {

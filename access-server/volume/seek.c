@@ -2,10 +2,14 @@
  * another are read (reads of checksums only), with records on their way laid over them, page by page.
  *
  * What programs look for is usually near: the first scan covers a few blocks, each further one twice as
- * many. */
+ * many.
+ *
+ * For another site (VOL_F_LENT, leaseless.c) a block that has any page counts as data. The search for a hole
+ * pauses after a few scans: it ends with -EAGAIN and the place to go on from. */
 #include "access-server/volume/parts.h"
 
 #define WINDOW 256
+#define LENT_BLOCKS (3 * WINDOW) /* the lists of all sites cross the links that the writer needs */
 
 static void look(struct scan_op *op);
 
@@ -147,6 +151,7 @@ static void look(struct scan_op *op)
 {
 	struct file *f = op->f;
 	bool want = (op->req->flags & VOL_F_SEEK_DATA) != 0;
+	bool lent = (op->req->flags & VOL_F_LENT) != 0;
 	uint64_t bytes = file_block_bytes(f);
 
 	timer_stop(f->v, &op->timer);
@@ -155,6 +160,10 @@ static void look(struct scan_op *op)
 		uint64_t no = op->pos / bytes;
 		struct scan_entry *e;
 
+		if (no > s->last && lent && !want && no - op->req->off / bytes >= LENT_BLOCKS) {
+			finish(op, -EAGAIN, op->pos);
+			return;
+		}
 		if (no > s->last) {
 			scan_next(op, no);
 			return;
@@ -162,6 +171,14 @@ static void look(struct scan_op *op)
 		while (op->at < s->n && s->entry[op->at].no < no)
 			op->at++;
 		e = op->at < s->n ? &s->entry[op->at] : NULL;
+		if (e && e->no == no && lent) {
+			if ((e->pages > 0) == want) {
+				finish(op, 0, op->pos);
+				return;
+			}
+			op->pos = (no + 1) * bytes;
+			continue;
+		}
 		if (e && e->no == no) {
 			ask(op, no);
 			return;

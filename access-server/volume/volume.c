@@ -6,6 +6,7 @@
  * - a request is in at most one list, or belongs to one running operation. */
 #include <stdio.h>
 
+#include "access-server/volume/afar.h"
 #include "access-server/volume/creates.h"
 #include "access-server/volume/evidence.h"
 #include "common/topology/capacity.h"
@@ -149,6 +150,8 @@ void vol_free(struct volume *v)
 	if (v->repair_asking)
 		session_cancel(v->session, &v->repair_call);
 	HASH_ITER(hh, v->files, f, next)
+		f->holder = 0; /* nobody is asked anything any more */
+	HASH_ITER(hh, v->files, f, next)
 		file_destroy(f);
 	fronts_fini(v);
 	creates_fini(v);
@@ -285,6 +288,8 @@ void vol_submit(struct volume *v, struct vol_req *req)
 	req->out_len = 0;
 	req->attr_valid = req->entry_valid = 0;
 	req->keep_cache = req->looked = false;
+	req->stamp = ++v->stamps;
+	req->as_of = 0;
 	evidence_begin(v, req);
 	if (v->ending && unwritten_too_late(v, req))
 		req_push(&v->too_late, req);
@@ -444,7 +449,7 @@ void vol_interrupt(struct volume *v, struct vol_req *req)
 		vol_complete(v, req, -EINTR);
 		return;
 	}
-	if (s->f && (req_call_interrupt(v, req) || afar_interrupt(v, req)))
+	if (s->f && (req_call_interrupt(v, req) || afar_interrupt(v, req) || leaseless_interrupt(s->f, req)))
 		return;
 	if (s->f && (reader_interrupt(s->f, req) || scan_op_interrupt(s->f, req)))
 		return;

@@ -81,6 +81,21 @@ enum volume_bug {
 	VOLUME_BUG_SPARED_KEPT = 1ll << 59, /* P3: a lease is used after the leader was told that it is not */
 };
 
+/* The same for reads without a lease (leaseless.c). */
+enum leaseless_bug {
+	LEASELESS_BUG_EARLY = 1,      /* P3: versions count that were asked for before the read began */
+	LEASELESS_BUG_EPOCH = 2,      /* P3: versions are compared without their epochs */
+	LEASELESS_BUG_SIZE = 4,       /* P3: the size is that of an earlier answer */
+	LEASELESS_BUG_CUT = 8,        /* P3: a pending truncate is not told */
+	LEASELESS_BUG_UNFLUSHED = 16, /* P4: a version is named before it is flushed */
+	LEASELESS_BUG_STALE = 32,     /* P3: a stale replica counts */
+	LEASELESS_BUG_BLANK = 64,     /* P3: ... or a blank one */
+	LEASELESS_BUG_OLDER = 128,    /* P3: ... or one with an older version */
+	LEASELESS_BUG_NEWER = 256,    /* P4: ... or with a newer one */
+	LEASELESS_BUG_COMPARED = 512, /* P4: compared pages are told before they are flushed */
+	LEASELESS_BUG_HOLE = 1024,    /* P4: ... or a hole is */
+};
+
 struct volume_config {
 	server_id_t server;
 	uint16_t site;                   /* the site of this access server; 0: none */
@@ -101,7 +116,9 @@ struct volume_config {
 	unsigned turn_blocks;            /* blocks that are decided or settled in a turn; default 4096 */
 	unsigned turn_items;             /* cached names that are freed without a pause; default 4096 */
 	uint32_t dirents_bytes;          /* of a directory are asked for at once; default 256 KiB */
+	uint32_t look_bytes;             /* of a file are read through its holder a second; default 2 MiB */
 	uint64_t bugs;                   /* enum volume_bug */
+	unsigned leaseless_bugs;         /* enum leaseless_bug */
 };
 
 /* What the volume wants from the program around it. */
@@ -144,7 +161,7 @@ enum vol_flags {
 	VOL_F_PLUS = 16384,     /* READDIR: with attributes */
 	VOL_F_READS = 32768,    /* GETATTR: a read of the file follows */
 	VOL_F_KEPT = 262144,    /* READ: what asked for it uses the answer without asking again, as a mapping */
-	VOL_F_LENT = 131072,    /* READ, by the volume itself: for another site, under the lease held here */
+	VOL_F_LENT = 131072,    /* READ, SEEK by the volume itself: for another site, under the lease here */
 	VOL_F_UNDO = 65536,     /* SETATTR size: removes what a failed write has left, up to `len` at most */
 };
 
@@ -188,6 +205,7 @@ struct vol_req {
 	uint64_t size, atime, mtime;
 	uint64_t off, len;       /* READ WRITE FALLOCATE SEEK(off) READDIR(off = cookie, len = bytes) */
 	struct vol_along along;  /* GETATTR, and then the READ of the same system call */
+	uint64_t since;          /* READ: the `stamp` of a request that came after its caller began; 0: none */
 	struct slice data;       /* WRITE: the volume takes its own reference */
 	struct {                 /* SETLK GETLK; also filled by GETLK */
 		uint64_t owner, start, end;
@@ -210,7 +228,11 @@ struct vol_req {
 	uint64_t size_before;    /* FALLOCATE, and SETATTR or OPEN that set the size */
 	bool leaving;            /* READ, WRITE: the lease is being given up, or is gone: what the front */
 	                         /* end keeps of it may grow old unnoticed */
-	bool looked;             /* READ: another server holds the file, and may write it now */
+	bool looked;             /* READ: another server holds the file, and may write it now. With */
+	                         /* attributes: each read of the file will cost a round trip to that server */
+	uint64_t stamp;          /* counts requests; set by vol_submit() */
+	uint64_t as_of;          /* READ without a lease: data and `attr` are not older than the request with */
+	                         /* this stamp; otherwise 0 */
 	bool stripped;           /* the change removed setuid, setgid or capabilities */
 	bool keep_cache;         /* OPEN: a data lease is held and was since the front end read what */
 	                         /* it has of the file: that is still good */
@@ -266,6 +288,7 @@ struct vol_stats {
 	uint64_t files, buffered_bytes, stale_blocks, repairs, recoveries, hedged, lost_handles;
 	uint64_t lost_pages; /* pages that no replica can read */
 	uint64_t writes, reads, flushes;
+	uint64_t leaseless, compared; /* reads without a lease, and questions about pages that differ */
 	uint64_t held; /* files */
 	uint64_t moves; /* moves asked for and completed here */
 	uint64_t acknowledged; /* records that core servers acknowledged */

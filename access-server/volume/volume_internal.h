@@ -103,8 +103,6 @@ enum file_phase {
 	PHASE_RECLAIM, /* the session has ended; op_reclaim is under way */
 };
 
-#define HOLDER_ASKS_MAX 8
-
 struct lease_call {
 	struct session_call call;
 	struct volume *v;
@@ -131,6 +129,8 @@ struct file {
 	bool written_afar;      /* a program there has it open for writing */
 	uint64_t looked;        /* bytes asked of the holder since `looked_since` */
 	nsec_t looked_since;
+	struct leaseless *leaseless; /* NULL: it was never read without a lease */
+	uint32_t declined;      /* `grant` + 1 when the holder last said that readers need a lease */
 	nsec_t written_at;      /* the last time by a program here */
 	nsec_t sought_at;       /* when another site last asked for its size or data */
 	bool attr_old;          /* others may have changed mode, owner or ACLs since */
@@ -291,15 +291,8 @@ struct file {
 	bool reap;                        /* in volume.reap */
 	struct file *reap_next;
 	bool cache_suspect;               /* front ends were told to drop pages and have not answered */
-	struct holder_ask {
-		uint64_t id, n, size, atime, mtime, ctime;
-		server_id_t from, via;    /* who asks; from 0: the leader */
-		uint64_t off;
-		struct slice data;        /* that was asked for as well, without zeros at the end */
-		uint32_t bytes;           /* with them */
-		bool taken, along;        /* along: the bytes are not needed */
-	} *asks;                          /* requests for size and times, answered when these are durable; */
-	unsigned asks_n;                  /* ... room for HOLDER_ASKS_MAX from the first one on */
+	struct holder_ask *asks;          /* requests for size and times, answered when these are durable */
+	unsigned asks_n, asks_room;
 };
 
 struct file *file_find(struct volume *v, uint64_t ino);
@@ -432,6 +425,9 @@ struct volume {
 	struct afar_ask *afar;
 	uint64_t looked;            /* bytes asked of holders since ... */
 	nsec_t looked_since;
+	uint64_t stamps;            /* the last vol_req.stamp */
+	struct leaseless_piece *to_compare; /* leaseless_read.c: pieces that wait for their turn, */
+	unsigned comparing;         /* ... and how many have it */
 	struct lent_read *lent;     /* holder.c: reads for other access servers */
 	bool sync_check;
 	struct file *reap;

@@ -101,7 +101,7 @@
 	M(orphan_answer, 65, MSG_INOS) /* those that are NOT open, and will not be */ \
 	M(lock_ready, 66, MSG_LOCK_READY) /* a waiting lock may be asked for again */ \
 	M(peer_attr, 67, MSG_PEER_ATTR) /* as holder_attr, from another access server */ \
-	M(peer_attr_reply, 68, MSG_HOLDER_ATTR_REPLY) \
+	M(peer_attr_reply, 68, MSG_PEER_ATTR_REPLY) \
 	M(mapped, 69, MSG_MAPPED) /* a program there stores to a mapping of the file */ \
 	M(mapped_elsewhere, 70, MSG_MAPPED_ELSEWHERE) /* and so does a program on another server */ \
 	M(spare_check, 71, MSG_INOS) /* are the shared leases on these needed? SPARE_CHECK_MAX at most */ \
@@ -283,11 +283,16 @@
 /* id 0: nobody waits for the answer, but a file that is not in use any more should be given back. */
 #define MSG_HOLDER_ATTR(X) X(u64, ino) X(u64, id)
 /* len > 0: that many bytes of the file as well; fewer at its end. The reply says how many, and has them as
- * [payload] without the zeros at their end. along: they are welcome, but it may leave them out. */
-#define MSG_PEER_ATTR(X) X(u64, ino) X(u64, id) X(u64, off) X(u32, len) X(u8, along)
+ * [payload] without the zeros at their end. along: they are welcome, but it may leave them out. what: enum
+ * peer_what. */
+#define MSG_PEER_ATTR(X) \
+	X(u64, ino) X(u64, id) X(u64, off) X(u32, len) X(u8, along) X(u8, what, 26) X(span, sums, 26)
 #define MSG_HOLDER_ATTR_REPLY(X) X(u16, status) X(u64, ino) X(u64, id) X(u64, size) X(u64, pages) \
 	X(u64, atime) X(u64, mtime) X(u64, ctime) X(u8, writes) /* somebody there has it open for that */ \
 	X(u32, bytes)
+/* what, off: of the question; PEER_BYTES if it was declined. lends: the file may be read without a lease. */
+#define MSG_PEER_ATTR_REPLY(X) MSG_HOLDER_ATTR_REPLY(X) \
+	X(u8, lends, 26) X(u8, what, 26) X(u64, off, 26) X(u64, epoch, 26) X(u64, pos, 26) X(u8, more, 26)
 #define MSG_MAPPED(X) X(u64, ino)
 #define MSG_MAPPED_ELSEWHERE(X) X(u64, ino) X(u32, other) X(span, path)
 #define MSG_LOCK_READY(X) X(u64, ino) X(u64, owner)

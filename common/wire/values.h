@@ -70,6 +70,22 @@ enum inode_state {
 	INODE_XATTRS = 128,  /* has extended attributes, these included */
 };
 
+#define LEVEL_LEASELESS 26 /* from this level on a file that is being written is read without a lease */
+/* What peer_attr asks of the holder beside size and times, and what the answer has. */
+enum peer_what {
+	PEER_BYTES = 0,
+	/* [payload]: PEER_VERSION_BYTES for each block from that of `off` on. pos: where a pending truncate
+	 * ends the file; ~0: there is none. */
+	PEER_VERSIONS,
+	/* sums: page_sum() of each page of [off, off + len) as the asker has it. bytes: how many of these the
+	 * file has. [payload]: a bit for each page before `pos` that differs, in 32 bytes; then those pages. */
+	PEER_COMPARE,
+	/* pos: the next data or hole from `off` on; ~0: there is none. more: there is none before `pos`. */
+	PEER_SEEK_DATA,
+	PEER_SEEK_HOLE,
+};
+#define PEER_VERSION_BYTES 18 /* u8 whether it is named, u8 stale replicas, u64 epoch, u64 n */
+
 #define Q_MOVE_BYTES 20  /* of the answer, for each file: u64 id, u16 from, u16 to, u64 map as in op_release */
 #define Q_MOVE_MAX 64
 #define REFUSED_FILE_BYTES 10 /* u64 ino, u16 status */

@@ -39,7 +39,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		check_wire.c check_level.c check_health.c check_fence.c check_refused.c check_returns.c check_replicas.c check_space.c check_catalogs.c check_deleted.c
 		faults.c faults_disk.c faults_clients.c run.c stage.c scenario.c scenario_recovery.c scenario_sessions.c scenario_data.c
 		scenario_servers.c scenario_handles.c scenario_space.c scenario_catalog.c scenario_hand_over.c scenario_repair.c scenario_creates.c scenario_removes.c scenario_links.c scenario_lists.c scenario_unused.c
-		scenario_lagging.c scenario_healing.c scenario_promises.c scenario_told.c scenario_waiting.c scenario_moves.c scenario_distance.c scenario_grown.c mover.c
+		scenario_lagging.c scenario_healing.c scenario_promises.c scenario_told.c scenario_waiting.c scenario_moves.c scenario_distance.c scenario_backup.c scenario_grown.c mover.c
 		scenario_timelines.c scenario_upgrade.c upgrader.c scenario_returns.c scenario_health.c lasting.c
 		scenario_snapshot.c scenario_ended.c scenario_registering.c scenario_checks.c planted_bugs.c jobs_sys.c sim_main.c ${SIM_OBJECTS}
 		LIBS dc_net_core dc_schedule dc_nfs_wire dc_sim_check dc_sim_disk dc_store dc_quorum dc_catalog dc_topology dc_wire dc_kv_mem
@@ -68,6 +68,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(two SECONDS 15 --sites 2 --seeds 1-80 --jobs 1)
 		sim_test(hostile SECONDS 30 --hostile --seeds 1-150 --jobs 1)
 		sim_test(nfs SECONDS 20 --nfs --seeds 1-80 --jobs 1)
+		sim_test(backups SECONDS 3 --backups --seeds 1-15 --jobs 1)
 		sim_test(upgrade SECONDS 10 --upgrade --seeds 1-21 --jobs 1)
 		sim_test(lasting SECONDS 10 --lasting --seeds 1-8 --jobs 1)
 		sim_test(metadata SECONDS 3 --scenario metadata --seeds 3-30 --jobs 1)

@@ -78,7 +78,8 @@ struct client *client_new(struct cluster *c, struct node *n, enum client_kind ki
 	cl->kind = kind;
 	cl->id = c->clients;
 	cl->mount = n->index << 16 | n->life;
-	cl->read_only = kind == CLIENT_DATA && n->site == c->shape.looking_site;
+	cl->read_only = kind == CLIENT_DATA && (n->site == c->shape.looking_site ||
+	                                        (c->shape.writing_site && n->site != c->shape.writing_site));
 	cl->asks = cl->read_only || cl->id % 4 == 2;
 	c->client[c->clients++] = cl;
 	if (n->nfs && cl->id % 2 && (kind == CLIENT_DATA || kind == CLIENT_LOCK || kind == CLIENT_LIST))

@@ -79,6 +79,8 @@ void client_open(struct client *cl, uint32_t file, void (*after)(struct client *
 void client_close(struct client *cl, uint32_t file, void (*after)(struct client *cl));
 void client_read(struct client *cl, uint32_t file, uint32_t unit, uint32_t units,
                  void (*after)(struct client *cl));
+void client_seek(struct client *cl, uint32_t file, uint32_t unit, uint32_t units,
+                 void (*after)(struct client *cl)); /* SEEK_DATA; it tells of these units at most */
 uint64_t client_write(struct client *cl, uint32_t file, uint32_t unit, uint32_t units, bool sync,
                       void (*after)(struct client *cl)); /* returns the value */
 void client_sync(struct client *cl, uint32_t file, void (*after)(struct client *cl));

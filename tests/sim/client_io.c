@@ -149,6 +149,7 @@ static void read_now(struct client *cl)
 static void size_known(struct client *cl)
 {
 	const struct vol_along along = cl->req.along;
+	const uint64_t since = cl->req.stamp;
 
 	cl->data = along.data.buf;
 	if (cl->rc != 0) {
@@ -157,6 +158,7 @@ static void size_known(struct client *cl)
 	}
 	read_now(cl);
 	cl->req.along = along;
+	cl->req.since = since;
 	client_submit(cl, read_done);
 }
 
@@ -177,6 +179,34 @@ void client_read(struct client *cl, uint32_t file, uint32_t unit, uint32_t units
 		read_now(cl);
 	}
 	client_submit(cl, asks ? size_known : read_done);
+}
+
+/* What it skips was read as zeros. */
+static void seek_done(struct client *cl)
+{
+	struct hist_op *op = &cl->c->hist.op[cl->op];
+
+	if (cl->rc == 0 && cl->req.out_len < cl->req.off)
+		world_fail(&cl->c->w, "client %u on %u: SEEK_DATA goes backwards", cl->id, cl->n->id);
+	else if (cl->rc == 0)
+		op->units = MIN((uint32_t)((cl->req.out_len - cl->req.off) / unit_bytes(cl)), op->units);
+	if (cl->rc == -ENXIO)
+		cl->rc = 0;
+	if (cl->rc == 0)
+		op->values = mem_new_array(op->units + 1, sizeof(*op->values));
+	ended(cl);
+}
+
+void client_seek(struct client *cl, uint32_t file, uint32_t unit, uint32_t units,
+                 void (*after)(struct client *cl))
+{
+	struct vol_req *req = fresh(cl, VOL_SEEK, file);
+
+	req->flags = VOL_F_SEEK_DATA;
+	req->off = (uint64_t)unit * unit_bytes(cl);
+	cl->next = after;
+	begin(cl, HIST_READ, unit, units, 0, false);
+	client_submit(cl, seek_done);
 }
 
 /* --- write --- */

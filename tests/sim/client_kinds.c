@@ -89,8 +89,10 @@ static void look(struct client *cl, uint32_t file, uint32_t unit, uint32_t units
 {
 	uint64_t dice = draw(cl, 100);
 
-	if (dice < 40)
+	if (dice < (cl->c->shape.seeks ? 5 : 40))
 		client_stat(cl, file, cl->ops & 1 ? VOL_F_READS : 0, data_done);
+	else if (dice < 20 && cl->c->shape.seeks && cl->read_only && !cl->nfs)
+		client_seek(cl, file, unit, units, data_done);
 	else if (dice < 90)
 		client_read(cl, file, unit, units, data_done);
 	else

@@ -34,6 +34,9 @@ struct shape {
 	nsec_t rebalance_after;     /* until files go to core servers that came; 0: the default */
 	nsec_t think;               /* mean pause between a client's operations */
 	unsigned looking_site;      /* whose data clients only look at what others write; 0: none */
+	unsigned writing_site;      /* the only one whose data clients write; 0: all do */
+	uint32_t look_bytes;        /* a second, beyond which files are read without a lease; 0: as always */
+	bool seeks;                 /* those who look ask for SEEK_DATA, too */
 	bool lone_writers;          /* takeovers, each without a replica that has more (trap A1) */
 	bool full_size;             /* buffers and journals have room for large files */
 	uint8_t block_shift;        /* of new files; 0: FILE_BLOCK_SHIFT, as the history needs it */
@@ -60,7 +63,7 @@ struct shape {
 	nsec_t hold_rest;           /* and when again; 0: as always */
 	bool old_programs;          /* all servers begin with the previous release */
 	bool upgrade;               /* catalogs begin at the oldest level, and an operator raises it */
-	unsigned replica_bugs, store_bugs, nfs_bugs;
+	unsigned replica_bugs, store_bugs, nfs_bugs, leaseless_bugs;
 	uint64_t hint_bugs, volume_bugs;
 	unsigned drift_ppm;         /* clock rates differ by up to this */
 	unsigned wan_ms_max;
@@ -97,6 +100,7 @@ struct cluster {
 	uint32_t lock_owner;        /* the client that was granted the lock last, ... */
 	uint32_t lock_granted;      /* ... and when */
 	unsigned left_over;         /* the node that check_deleted looked at last */
+	uint64_t leaseless, compared; /* as in vol_stats, of mounts that have ended */
 	nsec_t longest_sync;        /* P6: the slowest flush so far */
 };
 

@@ -16,7 +16,7 @@ struct jobs_options {
 
 struct jobs_result {
 	uint64_t passed, failed;
-	uint64_t ops, events;
+	uint64_t ops, events, leaseless, compared;
 	nsec_t virtual_time;
 	uint64_t first_failed;    /* seed */
 	char why[160];            /* it failed; cut */

@@ -125,6 +125,8 @@ static bool hear(struct pool *p, struct child *ch)
 	if (n == sizeof(v)) {
 		count(p, v.seed, v.r.failed, v.r.failure);
 		p->out->ops += v.r.ops;
+		p->out->leaseless += v.r.leaseless;
+		p->out->compared += v.r.compared;
 		p->out->events += v.r.events;
 		p->out->virtual_time += v.r.virtual_time;
 		ch->at = v.seed + 1;

@@ -167,7 +167,9 @@ void access_start(struct node *n)
 	        .hold_after = n->c->shape.hold_after,
 	        .load_max = n->c->shape.load_max,
 	        .hold_rest = n->c->shape.hold_rest,
+	        .look_bytes = n->c->shape.look_bytes,
 	        .bugs = n->c->shape.volume_bugs,
+	        .leaseless_bugs = n->c->shape.leaseless_bugs,
 	};
 
 	node_session_config(n, &session);
@@ -183,6 +185,11 @@ void access_start(struct node *n)
 
 void access_stop(struct node *n)
 {
+	struct vol_stats stats;
+
+	vol_get_stats(n->volume, &stats);
+	n->c->leaseless += stats.leaseless;
+	n->c->compared += stats.compared;
 	clients_die(n->c, n);
 	vol_free(n->volume);
 	if (n->nfs)

@@ -12,6 +12,7 @@
 #define BUG_HINT(bits) .hint = (bits)
 #define BUG_STORE(bits) .store = (bits)
 #define BUG_NFS(bits) .nfs = (bits)
+#define BUG_LEASELESS(bits) .leaseless = (bits)
 #define BY_SCENARIO(s) .scenario = (s), .seeds = 40
 #define BY_SEEDS(n) .seeds = (n)
 
@@ -90,6 +91,28 @@ const struct planted_bug planted_bugs[] = {
          BUG_VOLUME(VOLUME_BUG_ALONG_UNSYNCED), BY_SCENARIO("p4-along")},
         {"times-back", "P4: times are told to others before they are durable",
          BUG_VOLUME(VOLUME_BUG_TIMES_BACK), BY_SCENARIO("p4-times")},
+        {"backup-early", "P3: a backup goes by versions from before its read began",
+         BUG_LEASELESS(LEASELESS_BUG_EARLY), BY_SCENARIO("backup-again")},
+        {"backup-size", "P3: ... or by such a size",
+         BUG_LEASELESS(LEASELESS_BUG_SIZE), BY_SCENARIO("backup-again")},
+        {"backup-epoch", "P3: it compares versions without their epochs",
+         BUG_LEASELESS(LEASELESS_BUG_EPOCH), BY_SCENARIO("backup-epoch")},
+        {"backup-cut", "P3: it is not told of a pending truncate",
+         BUG_LEASELESS(LEASELESS_BUG_CUT), BY_SCENARIO("backup-cut")},
+        {"backup-older", "P3: it takes an older version from its replica",
+         BUG_LEASELESS(LEASELESS_BUG_OLDER), BY_SCENARIO("backup-lags")},
+        {"backup-stale", "P3: ... or whatever a stale replica has",
+         BUG_LEASELESS(LEASELESS_BUG_STALE), BY_SCENARIO("backup-lags")},
+        {"backup-blank", "P3: ... or zeros from a blank one",
+         BUG_LEASELESS(LEASELESS_BUG_BLANK), BY_SCENARIO("backup-blank")},
+        {"backup-newer", "P4: ... or a newer version",
+         BUG_LEASELESS(LEASELESS_BUG_NEWER), BY_SCENARIO("backup-newer")},
+        {"backup-unflushed", "P4: it is named a version that is not flushed",
+         BUG_LEASELESS(LEASELESS_BUG_UNFLUSHED), BY_SCENARIO("backup-unflushed")},
+        {"backup-compared", "P4: ... or sent such pages",
+         BUG_LEASELESS(LEASELESS_BUG_COMPARED), BY_SCENARIO("backup-unflushed")},
+        {"backup-hole", "P4: ... or told of such a hole",
+         BUG_LEASELESS(LEASELESS_BUG_HOLE), BY_SCENARIO("backup-hole")},
         {"no-grants", "P8: a write is accepted that no two replicas have space for",
          BUG_VOLUME(VOLUME_BUG_NO_GRANTS), BY_SCENARIO("p8-all")},
         {"keeps-grants", "P8: space stays promised for writes that were given up",

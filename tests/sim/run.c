@@ -24,6 +24,24 @@
 #define PROMISES_MAX (25 * NSEC_SEC) /* told within 2 s, back 5 s later, or 10 */
 #define DELETED_MAX (40 * NSEC_SEC) /* two walks over all files, and what holds them up */
 
+/* One site only reads, and sooner without a lease than a real mount does. */
+static void shape_backups(struct shape *s, const struct run_options *o)
+{
+	s->leaseless_bugs = o->leaseless_bugs;
+	if (o->scenario || !(o->backups || o->seed % 10 == 9))
+		return;
+	s->looking_site = 2;
+	s->look_bytes = 1;
+	s->seeks = true;
+	if (!o->backups)
+		return;
+	s->old_programs &= o->upgrade;
+	s->appends = s->locks = false; /* their clients would have files open for writing there */
+	s->writing_site = o->seed % 3 ? 1 : 0;
+	s->think /= 4;
+	s->faults_for = o->until ? o->until : MAX(s->faults_for, 6 * NSEC_SEC);
+}
+
 void run_shape(struct shape *s, const struct run_options *o)
 {
 	struct random r;
@@ -90,6 +108,7 @@ void run_shape(struct shape *s, const struct run_options *o)
 	s->moves = (s->sites > 3 || s->cores_per_site > 1) && o->seed % 5 < 3;
 	s->added = s->moves && o->seed % 2;
 	s->rebalance_after = s->moves ? NSEC_SEC : 0;
+	shape_backups(s, o);
 	if (o->lasting) { /* nothing else keeps a client waiting, and status has all its evidence */
 		s->old_programs = s->moves = s->added = s->lone_writers = false;
 		s->disk_left = s->full_sites = s->requests_max = 0;
@@ -348,5 +367,7 @@ void run(const struct run_options *o, struct run_result *out)
 	if (c->w.failed)
 		world_print_ring(&c->w);
 	cluster_fini(c);
+	out->leaseless = c->leaseless;
+	out->compared = c->compared;
 	mem_free(c);
 }

@@ -10,10 +10,11 @@ struct run_options {
 	const char *scenario;        /* NULL: random faults */
 	bool nfs;                    /* every other client of data by NFS */
 	bool lists;                  /* every run lists directories */
+	bool backups;                /* every run has a site that reads without leases */
 	bool upgrade;                /* servers are upgraded, and the level is raised, under the faults */
 	bool lasting;                /* faults that last, and what status says of them (lasting.h) */
 	bool hostile;                /* mad peers instead (hostile.h); only crashes fail */
-	unsigned replica_bugs, store_bugs, nfs_bugs;
+	unsigned replica_bugs, store_bugs, nfs_bugs, leaseless_bugs;
 	uint64_t hint_bugs, volume_bugs;
 	enum world_tracing tracing;
 };
@@ -21,7 +22,7 @@ struct run_options {
 struct run_result {
 	bool failed;
 	char failure[600];
-	uint64_t hash, events, ops, acks;
+	uint64_t hash, events, ops, acks, leaseless, compared;
 	nsec_t virtual_time;
 	nsec_t longest_sync;
 };

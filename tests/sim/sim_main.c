@@ -22,6 +22,7 @@ static const char usage[] =
         "  --bug NAME    plants a bug (see --list): a run is then expected to fail\n"
         "  --nfs         every other client of data reaches its server by NFS\n"
         "  --lists       every run lists directories, not only three in ten\n"
+        "  --backups     every run has a site that reads without leases, not only one in ten\n"
         "  --upgrade     servers get the new release one by one, and the level is raised\n"
         "  --lasting     one or two faults that last; what status says is checked all the time\n"
         "  --hostile     peers send senseless messages: nothing may crash, nothing else is checked\n"
@@ -68,6 +69,7 @@ static void plant(struct run_options *o, const char *name)
 	o->hint_bugs |= b->hint;
 	o->store_bugs |= b->store;
 	o->nfs_bugs |= b->nfs;
+	o->leaseless_bugs |= b->leaseless;
 }
 
 static void parse_seeds(struct command *cmd, const char *text)
@@ -88,7 +90,7 @@ static void parse_seeds(struct command *cmd, const char *text)
 
 enum { OPT_SEED = 1, OPT_SEEDS, OPT_SOAK, OPT_SCENARIO, OPT_SITES, OPT_UNTIL, OPT_BUG, OPT_TRACE,
        OPT_JOBS, OPT_LIST, OPT_BUGS, OPT_TWICE, OPT_SCENARIOS, OPT_KEPT, OPT_HOSTILE, OPT_NFS,
-       OPT_LISTS, OPT_UPGRADE, OPT_LASTING, OPT_HELP };
+       OPT_LISTS, OPT_BACKUPS, OPT_UPGRADE, OPT_LASTING, OPT_HELP };
 
 static const struct option options[] = {
         {"seed", required_argument, NULL, OPT_SEED},
@@ -108,6 +110,7 @@ static const struct option options[] = {
         {"hostile", no_argument, NULL, OPT_HOSTILE},
         {"nfs", no_argument, NULL, OPT_NFS},
         {"lists", no_argument, NULL, OPT_LISTS},
+        {"backups", no_argument, NULL, OPT_BACKUPS},
         {"upgrade", no_argument, NULL, OPT_UPGRADE},
         {"lasting", no_argument, NULL, OPT_LASTING},
         {"help", no_argument, NULL, OPT_HELP},
@@ -142,6 +145,9 @@ static void parse_one(struct command *cmd, int opt)
 		break;
 	case OPT_LISTS:
 		r->lists = true;
+		break;
+	case OPT_BACKUPS:
+		r->backups = true;
 		break;
 	case OPT_UPGRADE:
 		r->upgrade = true;
@@ -227,7 +233,11 @@ static int run_many(const struct jobs_options *o)
 	jobs_run(o, &r);
 	printf("%" PRIu64 " passed, %" PRIu64 " failed; %.2f virtual hours, %" PRIu64 " writes, %" PRIu64
 	       " events\n", r.passed, r.failed, (double)r.virtual_time / 3600e9, r.ops, r.events);
-	return r.failed != 0;
+	if (!o->run.backups)
+		return r.failed != 0;
+	printf("%" PRIu64 " reads without a lease, %" PRIu64 " comparisons by the holder\n", r.leaseless,
+	       r.compared);
+	return r.failed != 0 || r.leaseless == 0 || r.compared == 0;
 }
 
 /* What is known to pass proves little: it begins elsewhere each time. */

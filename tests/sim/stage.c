@@ -160,6 +160,14 @@ void stage_begin_read(struct client *cl, uint32_t file, uint32_t unit, uint32_t 
 	began(cl);
 }
 
+void stage_begin_seek(struct client *cl, uint32_t file, uint32_t unit, uint32_t units)
+{
+	if (!ready(cl))
+		return;
+	client_seek(cl, file, unit, units, nothing);
+	began(cl);
+}
+
 int stage_stat(struct client *cl, uint32_t file, bool reads)
 {
 	if (!ready(cl))
