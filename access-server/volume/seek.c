@@ -209,6 +209,13 @@ bool seek_try(struct file *f, struct vol_req *req)
 		vol_complete(f->v, req, -ENXIO);
 		return true;
 	}
+	/* Of a block that waits for its servers nothing is known. A read of it waits or fails, but a program
+	 * would skip a hole. */
+	if (f->recovery_waits) {
+		req->out_len = req->flags & VOL_F_SEEK_DATA ? req->off : f->size;
+		vol_complete(f->v, req, 0);
+		return true;
+	}
 	scan_op_start(f, req, first, MIN(first + WINDOW - 1, (f->size - 1) / bytes), start);
 	return true;
 }

@@ -53,6 +53,7 @@ const struct scenario scenarios[] = {
         {"a3-locked", "a page is locked that waits for another recovery", shape_two_cores, scenario_a3_locked},
         {"a3-wanted", "the same while another site wants the file", shape_two_cores, scenario_a3_wanted},
         {"a3-lagging", "nor does it count for a decision before", shape_two_cores, scenario_a3_lagging},
+        {"a3-seek", "nor for what is a hole", shape_two_cores, scenario_a3_seek},
         {"a4-unfilled", "a replica does not go where nothing of it arrives", shape_four_sites,
          scenario_a4_unfilled},
         {"a4-written", "a write just before a replica moves", shape_four_sites, scenario_a4_written},

@@ -223,6 +223,33 @@ void scenario_a3_wanted(struct cluster *c)
 	read_waiting_block(c, true);
 }
 
+/* The only server of the block that is there has a hole where the other two have flushed data. */
+void scenario_a3_seek(struct cluster *c)
+{
+	server_id_t away[2];
+	struct client *a, *b;
+	uint64_t no, other;
+
+	if (!stage_begin(c, 1, &a, 2, &b))
+		return;
+	no = waiting_block(c, away, &other);
+	if (no == UINT64_MAX)
+		return;
+	stage_expect(c, stage_write(a, 1, 0, 48, false) == 0 && stage_punch(a, 1, (uint32_t)no * 16, 1) == 0 &&
+	                stage_sync(a, 1) == 0, "a hole");
+	stage_wait(c, 100 * NSEC_MSEC);
+	for (unsigned s = 1; s <= 3; s++)
+		if (stage_replica(c, 1, no, s) != away[0] && stage_replica(c, 1, no, s) != away[1])
+			stage_drop(c, MSG_TYPE_write, cluster_access_id(1), stage_replica(c, 1, no, s));
+	stage_expect(c, stage_write(a, 1, (uint32_t)no * 16, 1, true) == 0, "it is filled");
+	stage_crash(c, cluster_access_id(1), true);
+	stage_crash(c, away[0], false);
+	stage_crash(c, away[1], false);
+	stage_begin_seek(b, 1, (uint32_t)no * 16, 1);
+	stage_expect(c, stage_finish(b, STAGE_OP_MAX) == 0, "B looks for data");
+	stage_end(c);
+}
+
 /* The only server of the block that is there has missed the last write. It must not decide alone: the other two
  * come back with what was flushed. */
 void scenario_a3_lagging(struct cluster *c)

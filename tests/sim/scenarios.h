@@ -45,6 +45,7 @@ void scenario_a3(struct cluster *c);
 void scenario_a3_locked(struct cluster *c);
 void scenario_a3_wanted(struct cluster *c);
 void scenario_a3_lagging(struct cluster *c);
+void scenario_a3_seek(struct cluster *c);
 void shape_few_exceptions(struct shape *s);
 void scenario_close_refill(struct cluster *c);
 void scenario_close_partial(struct cluster *c);
