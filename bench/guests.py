@@ -92,7 +92,7 @@ def fio(path: str, seconds: float, *options: str) -> Work:
     if done.returncode != 0:
         raise Failure(f"fio: {done.stderr or done.stdout}")
     job = json.loads(done.stdout[done.stdout.index("{"):])["jobs"][0]
-    took = job["job_runtime"] / 1e3
+    took = job["job_runtime"] / 1e3 / int(job["job options"].get("numjobs", 1))
     return Work(ended - took, ended, (job["read"]["io_bytes"] + job["write"]["io_bytes"]) / took / MIB)
 
 

@@ -2,10 +2,10 @@
  * io_uring, writebacks, closes), for all files of the mount together. One file that waits for core servers
  * that are away would soon use them all up, and everybody else's requests would wait with it.
  *
- * So requests that wait for long are not counted: the kernel may send that many more. Requests that are
- * answered in time stay as few as before, since each may bring or want 1 MiB. A read that waits costs next
- * to nothing here. A write costs its data: what all of them hold beyond a quarter of the buffers is
- * counted (P8). */
+ * So requests that wait for long, and writes that wait for their file's backlog, are not counted: the kernel
+ * may send that many more. Requests that are answered in time stay as few as before, since each may bring or
+ * want 1 MiB. A read that waits costs next to nothing here. A write costs its data: what all of them hold
+ * beyond a quarter of the buffers is counted (P8). */
 #include "access-server/fuse/fs_internal.h"
 
 #include <fcntl.h>
@@ -49,7 +49,7 @@ static bool is_background(const struct call *c)
 	return c->fuse && (c->req.op == VOL_READ || c->req.op == VOL_WRITE || c->req.op == VOL_CLOSE);
 }
 
-/* How many requests up to that number are still waiting. The oldest come first. */
+/* How many requests up to that number are still waiting, and how many later ones wait for room. */
 static unsigned waiting(const struct fs *fs, uint64_t number)
 {
 	uint64_t bytes = 0, most = iobuf_budget() / 4;
@@ -57,9 +57,9 @@ static unsigned waiting(const struct fs *fs, uint64_t number)
 	unsigned n = 0;
 
 	DL_FOREACH(fs->calls, c) {
-		if (c->number > number || n == MOST)
+		if (n == MOST)
 			break;
-		if (!is_background(c))
+		if (!is_background(c) || (c->number > number && !vol_waits_for_room(&c->req)))
 			continue;
 		if (c->req.op == VOL_WRITE)
 			bytes += c->req.len;

@@ -120,3 +120,10 @@ bool room_waits(const struct file *f)
 {
 	return f->no_room || space_waits(f);
 }
+
+bool vol_waits_for_room(const struct vol_req *req)
+{
+	const struct req_state *s = (const struct req_state *)(const void *)req->backend;
+
+	return s->f && s->list == &s->f->no_room;
+}

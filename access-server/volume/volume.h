@@ -259,6 +259,7 @@ void vol_submit(struct volume *v, struct vol_req *req); /* never calls done() it
 /* The caller is about to die, or does not want to wait for a lock any more. If the request is waiting (for a
  * session, lock or lease) it ends with -EINTR. */
 void vol_interrupt(struct volume *v, struct vol_req *req);
+bool vol_waits_for_room(const struct vol_req *req); /* a submitted write does, in the write buffer */
 
 /* Messages for the volume: answers of core servers, recalls and others. Answers to session requests go to the
  * session. */
