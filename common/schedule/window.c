@@ -117,7 +117,7 @@ static uint64_t share(uint64_t bytes, nsec_t part, nsec_t whole)
 
 static uint64_t step_up(struct window *w, bool calm)
 {
-	uint64_t step = 16 * square_root(w->bytes * MIN(MAX(w->round.flows, 1u), FLOWS_MAX));
+	uint64_t step = 12 * square_root(w->bytes * MIN(MAX(w->round.flows, 1u), FLOWS_MAX));
 
 	w->calm = calm ? MIN(w->calm + 1, CALM_MAX) : 0;
 	if (w->calm > CALM_ROUNDS)
