@@ -154,7 +154,6 @@ static void connect_maps(struct access *a)
 }
 
 #define FOLLOW_WRITER_DEFAULT (120 * NSEC_SEC)
-#define MOVE_RATE_DEFAULT ((uint64_t)64 << 20)
 
 static nsec_t follow_writer(nsec_t given)
 {
@@ -170,7 +169,7 @@ static void start_volume(struct access *a)
 		.buffer_bytes = a->server.config.buffer,
 		.stale_after = a->server.config.stale_after,
 		.follow_writer = follow_writer(a->server.config.follow_writer),
-		.copy_rate = a->server.config.move_rate ? a->server.config.move_rate : MOVE_RATE_DEFAULT,
+		.copy_rate = a->server.config.move_rate,
 	};
 
 	a->volume = vol_new(&a->server.env, a->server.session, &config, &volume_ops, a);

@@ -18,6 +18,7 @@
 #define GIVE_UP_SLOW (60 * NSEC_SEC)
 #define SLOW (500 * NSEC_MSEC) /* a server that takes longer to answer has a slow link or a slow disk */
 #define RATE_LEAST (1u << 20) /* bytes a second; a slower copy is given up */
+#define RATE_UNSCHEDULED (64u << 20) /* the default limit at a level at which copies cannot yield */
 #define AT_ONCE_BYTES (64u << 10) /* sending that much is cheaper than another round trip */
 #define COPIES_MAX 64
 #define COPIES_BYTES_MAX (32u << 20)
@@ -65,6 +66,8 @@ void copy_pay(const struct copy *c)
 	struct volume *v = c->f->v;
 	uint64_t rate = v->config.copy_rate, bytes = (uint64_t)c->pages * PAGE_BYTES;
 
+	if (!rate && v->env->levels.cluster < LEVEL_PARTS)
+		rate = RATE_UNSCHEDULED;
 	if (rate)
 		v->copies_paid = MAX(v->copies_paid, v->now) + (nsec_t)(bytes * NSEC_SEC / rate);
 }

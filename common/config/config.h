@@ -129,7 +129,7 @@ struct config {
 	uint8_t block_shift;
 	nsec_t session, shared, election, follow, recover_after, stale_after; /* 0: the default */
 	nsec_t rebalance_after; /* the same; NSEC_NEVER: never */
-	uint64_t move_rate;     /* bytes a second; 0: the default */
+	uint64_t move_rate;     /* bytes a second; 0: no limit */
 	nsec_t follow_writer;   /* 0: not given; NSEC_NEVER: never */
 	bool fence_error;       /* on_fence = error, or wait:TIME */
 	nsec_t fence_wait;      /* then: how long to wait before the error */
