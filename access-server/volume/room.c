@@ -44,6 +44,8 @@ static bool backlog_takes(struct file *f, const struct vol_req *req)
 
 bool room_has(struct file *f, const struct vol_req *req)
 {
+	if (VOL_BUG(f->v, VOLUME_BUG_ALL_WAIT) && f->v->unpromised)
+		return false;
 	if (f->no_room && req != f->v->given_room && !(req->flags & VOL_F_WRITEBACK))
 		return false;
 	return backlog_takes(f, req) && buffer_takes(f, req);

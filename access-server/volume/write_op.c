@@ -208,9 +208,9 @@ bool write_try(struct file *f, struct vol_req *req)
 		return false;
 	if (rc == 0)
 		return false;
-	if (!room && !VOL_BUG(v, VOLUME_BUG_ALL_WAIT))
+	if (!room)
 		return space_wait(f, req);
-	if (!room || !room_has(f, req) || !own_data(req->data, &data)) {
+	if (!room_has(f, req) || !own_data(req->data, &data)) {
 		room_wait(f, req);
 		return true;
 	}
