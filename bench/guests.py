@@ -24,9 +24,11 @@ class Lap(NamedTuple):
 
 
 class Guest:
-    """Writes a random page of its image with O_DIRECT and calls fdatasync, again and again."""
+    """Writes a random page of its image with O_DIRECT and calls fdatasync, again and again.
+    journal: every other write goes to the first page."""
 
-    def __init__(self, path: str) -> None:
+    def __init__(self, path: str, journal: bool = False) -> None:
+        self.journal = journal
         self.fd = os.open(path, os.O_RDWR | os.O_DIRECT)
         self.pages = os.fstat(self.fd).st_size // PAGE
         self.commits: list[tuple[float, float]] = []     # when each began and ended
@@ -37,11 +39,12 @@ class Guest:
 
     def work(self) -> None:
         page = mmap.mmap(-1, PAGE)
-        page.write(os.urandom(PAGE))
         try:
             while not self.ends:
+                at = 0 if self.journal and len(self.commits) % 2 else random.randrange(self.pages)
+                page[:] = random.randbytes(PAGE)
                 began = time.monotonic()
-                os.pwrite(self.fd, page, random.randrange(self.pages) * PAGE)
+                os.pwrite(self.fd, page, at * PAGE)
                 os.fdatasync(self.fd)
                 self.commits.append((began, time.monotonic()))
         except OSError as e:
@@ -60,7 +63,7 @@ class Guest:
             raise Failure(f"a guest's commit failed: {self.error}")
 
     def lap(self, began: float, ended: float) -> Lap:
-        """Of all commits that overlap this time. Call it after the guest has ended."""
+        """Of all commits that overlap this time. One that is under way is not known yet."""
         took = sorted(1e3 * (b - a) for a, b in self.commits if b > began and a < ended)
         if not took:
             raise Failure("a guest made no commit")
