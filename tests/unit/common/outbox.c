@@ -3,6 +3,7 @@
 
 #include <criterion/criterion.h>
 
+#include "common/base/bytes.h"
 #include "common/base/random.h"
 #include "common/net/rx.h"
 
@@ -60,7 +61,7 @@ static int send_as(enum msg_type type, uint64_t id, uint64_t file, uint32_t byte
 	if (bytes > 0)
 		m.payload = (struct slice){iobuf_new_reserve(bytes), 0, bytes};
 	for (uint32_t at = 0; at < bytes; at += 8)
-		memcpy(m.payload.buf->data + at, &(uint64_t){word_of(id, at)}, 8);
+		put_u64le(m.payload.buf->data + at, word_of(id, at));
 	rc = outbox_send(&out, &m, LIMIT, now);
 	iobuf_put(m.payload.buf);
 	return rc;
@@ -80,7 +81,7 @@ static void take(const struct msg *m)
 		return;
 	}
 	for (uint32_t at = 0; at < m->payload.len; at += 8)
-		right &= memcmp(slice_data(m->payload) + at, &(uint64_t){word_of(m->id, at)}, 8) == 0;
+		right &= get_u64le(slice_data(m->payload) + at) == word_of(m->id, at);
 	cr_assert(right && gots < FRAMES_MAX);
 	got[gots].id = m->id;
 	got[gots++].file = msg_changed_file(m);
