@@ -126,6 +126,8 @@ void recall_start(struct file *f)
 	}
 	f->inval_rounds = 0;
 	f->turn_ended = v->now;
+	if (f->no_room)
+		file_hurry(f); /* the kernel may wait for these writes */
 	timer_stop(v, &f->lease_timer);
 	/* This is also needed if a shared lease remains: the kernel writes pages that were dirtied through a
 	 * mapping only when it has to drop them. An earlier invalidation may still be under way. */
