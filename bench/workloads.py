@@ -20,7 +20,7 @@ def slowest_second(log):
     with open(log) as f:
         seconds = [int(line.split(",")[1]) for line in f]
     os.remove(log)
-    return min(seconds[:-1] or seconds)
+    return min(seconds[:-1] or seconds, default=0)    # a job of one second may log none
 
 
 def fio_jobs(path, size, jobs):
