@@ -140,6 +140,7 @@ static struct nfs_client *client_new(struct compound *co, uint64_t key)
 	c = mem_new(sizeof(*c));
 	c->id = n->env->random(n->env) | 1;
 	c->key = key;
+	c->to = co->call->to;
 	c->verifier = co->a.exchange_id.verifier;
 	c->who = hash64_seeded(co->a.exchange_id.owner.p, co->a.exchange_id.owner.len, c->verifier);
 	c->heard = n->env->now(n->env);
@@ -168,13 +169,13 @@ static void tell_client(struct compound *co, const struct nfs_client *c)
 }
 
 /* A courtesy client that makes itself known has been at another server, and what it has by now is not known
- * here. It begins anew. */
+ * here. It begins anew. So does one that has strayed. Any other asks because it mounts once more. */
 void op_exchange_id(struct compound *co)
 {
 	const __typeof__(co->a.exchange_id) *a = &co->a.exchange_id;
 	const uint64_t key = key_of(co);
 	struct nfs_client *c = find_key(co->n, key, true);
-	const bool same = c && c->verifier == a->verifier && c->presence == CLIENT_PRESENT;
+	const bool same = c && c->verifier == a->verifier && c->presence == CLIENT_PRESENT && !c->strayed;
 
 	if (a->protect != NFS4_PROTECT_NONE) {
 		compound_next(co, NFS4_INVAL);
@@ -200,15 +201,16 @@ static struct nfs4_channel channel_of(const struct nfs4_channel *asked)
 	};
 }
 
-/* A courtesy client is back from another server, and will claim what it has now. From LEVEL_USES on the catalog
- * knows whether somebody else has taken a file that it had locked; this server does not. */
+/* A client is back from another server, and will claim what it has now. From LEVEL_USES on the catalog knows
+ * whether somebody else has taken a file that it had locked or open for writing; this server does not. */
 static void come_back(struct nfs *n, struct nfs_client *c, struct nfs_client *former)
 {
 	const struct state *s;
 
 	DL_FOREACH(former->states, s)
-		if (s->open)
+		if (s->open || s->marker)
 			writers_forgive(n, &former->addr, s->use.ino, s->era);
+	former->presence = CLIENT_SILENT;
 	client_end(n, former);
 	forget_lapse(n, c);
 }
@@ -218,8 +220,8 @@ static void confirm(struct nfs *n, struct nfs_client *c)
 {
 	struct nfs_client *former = c->confirmed ? NULL : find_key(n, c->key, true);
 
-	if (former && former->verifier == c->verifier && former->presence == CLIENT_SILENT &&
-	    n->env->levels.cluster >= LEVEL_USES)
+	if (former && former->verifier == c->verifier && n->env->levels.cluster >= LEVEL_USES &&
+	    (former->presence == CLIENT_SILENT || former->strayed))
 		come_back(n, c, former);
 	else if (former)
 		client_end(n, former);
@@ -250,6 +252,18 @@ static struct nfs_session *nfs_session_new(struct nfs *n, struct nfs_client *c)
 	return s;
 }
 
+/* A client that comes from another server first asks for a session under the number that it had there. */
+static void note_strays(const struct compound *co)
+{
+	const struct nfs_client_addr *from = &co->call->from;
+	struct nfs_client *c, *next;
+
+	HASH_ITER(hh, co->n->clients->by_id, c, next)
+		if (c->confirmed && memcmp(c->addr.ip, from->ip, sizeof(from->ip)) == 0 &&
+		    memcmp(c->to.ip, co->call->to.ip, sizeof(c->to.ip)) == 0)
+			c->strayed = true;
+}
+
 void op_create_session(struct compound *co)
 {
 	const __typeof__(co->a.create_session) *a = &co->a.create_session;
@@ -257,6 +271,8 @@ void op_create_session(struct compound *co)
 	struct nfs_session *s;
 
 	if (!c) {
+		if (co->n->env->levels.cluster >= LEVEL_USES)
+			note_strays(co);
 		compound_next(co, NFS4_STALE_CLIENTID);
 	} else if (a->sequence == c->sequence && c->sequence > 0) { /* it comes again */
 		co->r = c->created;
@@ -395,6 +411,7 @@ void clients_tick(struct nfs *n, nsec_t now)
 		}
 	}
 	courtesy_tick(n, now);
+	markers_tick(n);
 }
 
 struct clients *clients_new(void)
@@ -408,10 +425,13 @@ void clients_free(struct nfs *n)
 	struct state *s;
 
 	HASH_ITER(hh, n->clients->by_id, c, next) {
-		DL_FOREACH(c->states, s)
-			s->open = 0; /* locks ended with the volume */
+		DL_FOREACH(c->states, s) { /* locks and markers ended with the volume */
+			s->open = 0;
+			s->marker = NULL;
+		}
 		client_end(n, c);
 	}
 	courtesy_free(n);
+	markers_free(n);
 	mem_free(n->clients);
 }

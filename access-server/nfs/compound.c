@@ -95,7 +95,8 @@ static void go_on(struct compound *co)
 	}
 	co->ops_left--;
 	co->r = (struct nfs4_res){0};
-	co->opened = co->by_writer = co->again = co->denied = false;
+	co->opened = co->by_writer = co->by_reader = co->again = co->created = co->denied = false;
+	co->open = 0;
 	co->holder = (struct nfs4_denied){0};
 	status = nfs4_get_op(&co->in, co->call->args.nfs4.head.minor, &co->op, &co->a);
 	if (status == NFS4_OK)
@@ -123,6 +124,9 @@ void compound_next(struct compound *co, enum nfs4_status status)
 	const struct xdr_out before = co->out;
 	const struct nfs4_answer counted = co->answer;
 
+	/* An open that could not be claimed now is claimed again. */
+	marker_put(co->marker, co->op == NFS4_OP_open && co->a.open.claim.type == NFS4_CLAIM_PREVIOUS);
+	co->marker = NULL;
 	co->r.status = status;
 	nfs4_put_res(&co->out, &co->answer, co->op, &co->r);
 	if (co->out.bad || !keep(co, before.pieces_n)) {

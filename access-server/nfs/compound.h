@@ -37,6 +37,9 @@ struct compound {
 	struct iobuf *bulk;            /* data of the step's results */
 	bool opened;                   /* the client has the file open for the step */
 	bool by_writer;                /* ... and that open allows writing */
+	bool by_reader;                /* ... or is a plain reader's: compound_refusal() */
+	uint64_t open;                 /* ... its number; 0: none */
+	struct marker *marker;         /* that the operation waits for; put when it is done */
 
 	struct nfs3_fh fh, saved_fh;   /* len 0: none */
 	struct nfs4_stateid stateid, saved_stateid;
@@ -49,7 +52,7 @@ struct compound {
 	/* --- of the operation --- */
 	struct msg_r_inode attr;       /* GETATTR and what compares */
 	struct msg_r_statfs statfs;
-	bool again;
+	bool again, created;
 	uint64_t ino, owner, number;   /* LOCK: for the volume; of the state */
 	uint32_t pid, era;
 	bool denied;
@@ -105,10 +108,12 @@ struct nfs_client {
 	uint64_t key;                  /* who it is: its name, its address, and how it reached this server */
 	uint64_t who;                  /* the same at every server, until it starts anew */
 	struct nfs_client_addr addr;   /* of its last request */
+	struct nfs_client_addr to;     /* how it reached this server */
 	enum presence presence;
 	struct kept_file *kept;        /* courtesy.c; none while it is present */
 	uint64_t verifier;             /* of its start */
 	bool confirmed;                /* it has had a session */
+	bool strayed;                  /* since its last request its host has come with another server's id */
 	uint32_t sequence;             /* of the last CREATE_SESSION */
 	struct nfs4_res created;       /* ... and its answer */
 	nsec_t heard, since;           /* since: it was confirmed */
@@ -127,6 +132,7 @@ struct clients {
 	unsigned denying;              /* how many opens deny something */
 	struct kept_file *asking;      /* courtesy.c: those that wait for the volume */
 	unsigned kept_locks;
+	struct marker *markers;
 	uint64_t lapsed[LAPSED_MAX];   /* keys of silent clients that ended with what they had open */
 	unsigned lapsed_at;
 	nsec_t looked;
@@ -149,9 +155,24 @@ void slots_free(struct nfs_session *s);
 void courtesy_begin(struct nfs *n, struct nfs_client *c);
 /* For SEQUENCE of a client that is not present. `then` gets NFS4_OK when it is. */
 void courtesy_return(struct compound *co, void (*then)(struct compound *co, enum nfs4_status status));
+void courtesy_claimed(struct nfs *n, uint64_t client, uint64_t ino); /* a marker is no longer awaited */
 void courtesy_end(struct nfs_client *c); /* before its states end */
 void courtesy_tick(struct nfs *n, nsec_t now);
 void courtesy_free(struct nfs *n);       /* after all clients have ended */
+
+/* --- markers.c: what the catalog knows of opens for writing --- */
+/* That of the compound's client, which is set or claimed in the background. NULL: the client has ended. */
+struct marker *marker_get(struct compound *co, const struct nfs3_fh *fh, bool claims);
+void marker_put(struct marker *m, bool leaves); /* or NULL. `leaves`: the client may claim it elsewhere */
+/* `then` when co->marker is set, or the client was refused the file (writers.c). */
+void marker_await(struct compound *co, void (*then)(struct compound *co, enum nfs4_status status));
+/* In place of compound_next(), for an operation that has changed the file through co->open. */
+void marker_changed(struct compound *co, enum nfs4_status status);
+void marker_leave(struct marker *m);  /* the client's lease has expired */
+void marker_return(struct marker *m); /* it is claimed; courtesy_claimed() follows if marker_awaited() */
+bool marker_awaited(const struct marker *m);
+void markers_tick(struct nfs *n);
+void markers_free(struct nfs *n);     /* after all clients have ended */
 
 /* --- states.c: what a client has open or locked --- */
 struct state {
@@ -169,7 +190,9 @@ struct state {
 	bool held, held_to_write;      /* writers_hold(), writers_hold_to_write() */
 	uint64_t open;                 /* locks: number of the open they belong to */
 	uint32_t pid;                  /* ... and of their owner, with LOCK_PID_CLAIMABLE */
-	uint32_t era;                  /* ... of the file handle that the last one was taken by */
+	uint32_t era;                  /* of the file handle that it was opened by, or last locked by */
+	struct marker *marker;         /* an open that allows writing */
+	bool locked;                   /* an open through which a lock was asked for */
 	unsigned locks;                /* opens: how many such states there are */
 };
 

@@ -9,11 +9,11 @@
  *   open for reading: somebody has written it, or has or had a conflicting lock
  *
  * The client is refused such a file (writers.c), also by any server at which it claims the locks later
- * (callers.c). Its stateids are not revoked: on that news Linux gives up all its locks, on every file. What was
- * open without a lock is left to callers.c.
+ * (callers.c). Its stateids are not revoked: on that news Linux gives up all its locks, on every file. The
+ * marker of an open for writing (markers.c) is released and claimed like a lock.
  *
  *   lease expires:  note attributes -> release locks -> released
- *   client returns: open -> [guard -> probe] -> lock -> [drop guard] -> compare attributes -> done
+ *   client returns: open -> [marker -> guard -> probe] -> lock -> [drop guard] -> compare attributes -> done
  *
  * The order is QEMU's own: first lock, then look for others. So of two hosts that start at the same time one at
  * least sees the other. A probe does not tell the client's other lock owners from strangers, so a single owner,
@@ -49,6 +49,7 @@ struct kept_file {
 	struct kept_lock *lock;
 	unsigned locks, lock_at;
 	bool writes;
+	bool claiming;                 /* it waits for markers */
 	bool unsure;                   /* its locks or attributes could not be noted */
 	struct version_of_file {
 		uint64_t size, mtime, ctime, epoch;
@@ -106,7 +107,7 @@ static struct vol_req claim_of(const struct kept_file *f, const struct kept_lock
 {
 	return (struct vol_req){
 		.op = VOL_SETLK, .flags = VOL_F_CLAIM | (f->writes ? 0u : VOL_F_READ_ONLY),
-		.handle = writers_find(f->n, f->ino),
+		.handle = writers_find_to_lock(f->n, f->ino, f->writes),
 		.lock = {owner, l->range.start, l->range.end, l->of->pid, l->range.type}};
 }
 
@@ -130,7 +131,7 @@ static void resume(struct nfs *n, struct nfs_client *c)
 
 static bool is_refused(const struct kept_file *f, const struct state *s)
 {
-	return s->open && !writers_admit(f->n, &f->addr, f->ino, s->era);
+	return (s->open || s->marker) && !writers_admit(f->n, &f->addr, f->ino, s->era);
 }
 
 /* The client may also have lost the file in another way, such as by the end of this server's session. */
@@ -142,7 +143,8 @@ static void restored(struct kept_file *f)
 	for (struct state *s = f->states; s; s = s->sibling) {
 		if (!is_refused(f, s))
 			continue;
-		state_unlock(n, f->ino, s->use.owner, false);
+		if (s->open)
+			state_unlock(n, f->ino, s->use.owner, false);
 		caller_loses(n, &f->addr, f->ino, writers_era(n, &f->addr, f->ino));
 	}
 	HASH_DEL(c->kept, f);
@@ -226,13 +228,10 @@ static void guard_next(struct kept_file *f, int rc)
 		ask(f, whole_file(VOL_GETLK, f->guard, F_WRLCK), on_probed);
 }
 
-static void on_opened(struct kept_file *f, int rc)
+static void take_locks(struct kept_file *f, int rc)
 {
-	bool locked;
+	const bool locked = next_lock(f, false) != NULL;
 
-	for (struct state *s = f->states; s && rc == 0; s = s->sibling)
-		state_hold(f->n, s);
-	locked = next_lock(f, false) != NULL;
 	f->lock_at = 0;
 	if (f->unsure)
 		lose(f);
@@ -242,6 +241,41 @@ static void on_opened(struct kept_file *f, int rc)
 		guard_next(f, rc);
 	else
 		lock_next(f, rc);
+}
+
+static bool awaits_markers(const struct kept_file *f)
+{
+	const struct state *s = f->states;
+
+	while (s && !(s->marker && marker_awaited(s->marker)))
+		s = s->sibling;
+	return s != NULL;
+}
+
+void courtesy_claimed(struct nfs *n, uint64_t client, uint64_t ino)
+{
+	const struct nfs_client *c = client_find(n, client);
+	struct kept_file *f = NULL;
+
+	if (c)
+		HASH_FIND(hh, c->kept, &ino, sizeof(ino), f);
+	if (!f || !f->claiming || awaits_markers(f))
+		return;
+	f->claiming = false;
+	take_locks(f, f->req.rc);
+}
+
+static void on_opened(struct kept_file *f, int rc)
+{
+	for (struct state *s = f->states; s; s = s->sibling) {
+		if (rc == 0)
+			state_hold(f->n, s);
+		if (s->marker)
+			marker_return(s->marker);
+	}
+	f->claiming = awaits_markers(f);
+	if (!f->claiming)
+		take_locks(f, rc);
 }
 
 static void restore(struct kept_file *f)
@@ -292,8 +326,11 @@ static void note_lock(void *ctx, struct vol_range r)
 /* The volume's handle may be closed now, so a dead client does not keep the space of a deleted file. */
 static void released(struct kept_file *f)
 {
-	for (struct state *s = f->states; s; s = s->sibling)
+	for (struct state *s = f->states; s; s = s->sibling) {
+		if (s->marker)
+			marker_leave(s->marker);
 		state_unhold(f->n, s);
+	}
 	if (f->c->presence == CLIENT_RETURNING)
 		restore(f);
 }

@@ -97,7 +97,7 @@ static void was_set(struct compound *co, enum nfs4_status status)
 {
 	if (status == NFS4_OK)
 		co->r.setattr.set = co->a.setattr.attr.mask;
-	compound_next(co, status);
+	marker_changed(co, status);
 }
 
 void op_setattr(struct compound *co)
@@ -144,7 +144,7 @@ static void written(struct compound *co, enum nfs4_status status)
 	co->r.write.count = res->write.count;
 	co->r.write.committed = res->write.committed;
 	co->r.write.verifier = res->write.verifier;
-	compound_next(co, status);
+	marker_changed(co, status);
 }
 
 void op_write(struct compound *co)

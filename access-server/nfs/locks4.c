@@ -111,7 +111,7 @@ static void on_opened(struct op *op, int rc)
 	}
 	op->of->era = op->era;
 	serve_start(op, VOL_SETLK, op->ino, on_lock);
-	op->req.handle = writers_find(op->n, op->ino);
+	op->req.handle = writers_find_to_lock(op->n, op->ino, op->of->by_writer);
 	if (op->of->a.lock.reclaim && !NFS_BUG(op->n, NFS_BUG_UNASKED))
 		op->req.flags = VOL_F_CLAIM | (op->of->by_writer ? 0u : VOL_F_READ_ONLY);
 	set_lock(op);

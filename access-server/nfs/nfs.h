@@ -24,6 +24,9 @@ enum nfs_bug {
 	NFS_BUG_MOVED_ON = 256,   /* A9: a client that was cut off goes on with what others wrote */
 	NFS_BUG_UNCHANGED = 512,  /* ... or is refused what nobody else wrote */
 	NFS_BUG_ANYBODY = 1024,   /* ... or others are refused with it */
+	NFS_BUG_UNMARKED = 2048,  /* A9: an open for writing is claimed, whoever wrote the file meanwhile */
+	NFS_BUG_UNSHARED = 4096,  /* ... or is refused although its client shares the file */
+	NFS_BUG_ONE_OPEN = 8192,  /* ... or readers with a lock lose the file with its writer */
 };
 
 struct nfs_config {

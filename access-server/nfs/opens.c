@@ -1,6 +1,6 @@
 /* OPEN: finds or makes the file, looks whether the client may use it like that, and remembers it.
  *
- *   by name: LOOKUP -- there ------------------> ACCESS -> cut, if asked for -> opened for the volume -> answer
+ *   by name: LOOKUP -- there ------------------> ACCESS -> cut, if asked for -> opened, marked -> answer
  *            `--- not there, to be made: CREATE -------------------------------^
  *   by handle, or claimed again: as if it was found
  *
@@ -44,6 +44,11 @@ static void remember(struct compound *co)
 		return;
 	}
 	state_share(co->n, s, s->access | access_of(co), s->deny | deny);
+	s->era = era;
+	if (co->marker && !s->marker) {
+		s->marker = co->marker;
+		co->marker = NULL;
+	}
 	co->r.open.change = change_after(co->n, &co->fh);
 	co->fh = co->file;
 	co->stateid = co->r.open.stateid = stateid_of(co->n, s);
@@ -72,6 +77,25 @@ static void opened(struct compound *co, enum nfs4_status status)
 		compound_next(co, status);
 }
 
+static void marked(struct compound *co, enum nfs4_status status)
+{
+	uint32_t era;
+	uint64_t ino;
+
+	CHECK(handle_read(co->n, &co->file, &ino, &era) == NFS3_OK);
+	opened(co, status == NFS4_OK && !writers_admit(co->n, &co->call->from, ino, era) ? NFS4_STALE : status);
+}
+
+static void mark(struct compound *co, enum nfs4_status status)
+{
+	if (status == NFS4_OK)
+		co->marker = marker_get(co, &co->file, co->a.open.claim.type == NFS4_CLAIM_PREVIOUS);
+	if (status != NFS4_OK || co->created)
+		opened(co, status);
+	else
+		marker_await(co, marked);
+}
+
 static void open_to_write(struct compound *co, enum nfs4_status status)
 {
 	if (status != NFS4_OK || !(access_of(co) & NFS4_SHARE_WRITE)) {
@@ -79,7 +103,7 @@ static void open_to_write(struct compound *co, enum nfs4_status status)
 		return;
 	}
 	co->step.args.nfs3.getattr.file = co->file;
-	compound_step(co, NFS3_PROC_getattr, proc_open_to_write, opened);
+	compound_step(co, NFS3_PROC_getattr, proc_open_to_write, mark);
 }
 
 /* --- a file that is there --- */
@@ -166,6 +190,7 @@ static void on_created(struct compound *co, enum nfs4_status status)
 		return;
 	}
 	co->file = res->create.file.fh;
+	co->created = true;
 	if (how_of(co)->mode >= NFS4_CREATE_EXCLUSIVE) {
 		if (nfs4_has(&how_of(co)->attr.mask, NFS4_ATTR_mode))
 			nfs4_add(&co->r.open.set, NFS4_ATTR_mode);

@@ -122,7 +122,7 @@ void op_allocate(struct compound *co)
 		return;
 	}
 	co->step.args.nfs3.getattr.file = co->fh;
-	compound_step(co, NFS3_PROC_getattr, proc_change, compound_next);
+	compound_step(co, NFS3_PROC_getattr, proc_change, marker_changed);
 }
 
 void op_deallocate(struct compound *co)

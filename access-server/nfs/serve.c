@@ -147,7 +147,7 @@ bool serve_file(struct op *op, const struct nfs3_fh *fh, uint64_t *ino)
 	enum nfs3_status status = handle_read(op->n, fh, ino, &era);
 
 	if (status == NFS3_OK && !writers_admit(op->n, &op->c->from, *ino, era))
-		status = NFS3_STALE;
+		status = op->of ? compound_refusal(op->of, *ino, era) : NFS3_STALE;
 	if (status != NFS3_OK)
 		serve_end(op, status);
 	else

@@ -125,6 +125,9 @@ void writers_refuse(struct nfs *n, const struct nfs_client_addr *client, uint64_
  * one. That loss no longer refuses it; what writers_refuse() said stays. */
 void writers_forgive(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, uint32_t era);
 void writers_wrote(struct op *op); /* the client of op->ino, and it is done */
+/* Another client of this server has written the file since. */
+bool writers_others_wrote(const struct nfs *n, const struct nfs_client_addr *client, uint64_t ino,
+                          nsec_t since);
 /* Adds what the client writes, and nobody else. */
 void writers_alone(struct nfs *n, const struct nfs_client_addr *client, struct away *a);
 /* The handle that this client gets when it looks up the file. */
@@ -136,6 +139,7 @@ void writers_open_to_lock(struct op *op, uint64_t ino, void (*then)(struct op *o
 /* The same, with one that CREATE has brought. */
 void writers_adopt(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, uint64_t handle);
 uint64_t writers_find(const struct nfs *n, uint64_t ino); /* 0: not open */
+uint64_t writers_find_to_lock(const struct nfs *n, uint64_t ino, bool by_writer);
 void writers_deleted(struct nfs *n, uint64_t ino);
 void writers_tick(struct nfs *n, nsec_t now);
 unsigned writers_count(const struct nfs *n);
@@ -144,7 +148,8 @@ void writers_free(struct nfs *n);
  * the client ends it, not the expiry of its lease. */
 void writers_hold(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino);
 void writers_unhold(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, bool by_client);
-void writers_hold_to_write(struct nfs *n, uint64_t ino, bool on); /* in addition */
+/* In addition. */
+void writers_hold_to_write(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, bool on);
 void writers_closed(struct nfs *n, uint64_t ino); /* a client has given up an open that allowed writing */
 
 /* --- callers.c --- */
@@ -176,6 +181,8 @@ void compound_begin(struct nfs *n, struct nfs_call *c);
 void compound_left(struct compound *co);
 struct nfs_call *compound_call(const struct compound *co); /* of the client */
 bool compound_by_writer(const struct compound *co); /* the operation names an open that allows writing */
+/* states.c: the answer to a client that has lost the file. NFS3_OK: it has a plain reader, which goes on. */
+enum nfs3_status compound_refusal(const struct compound *co, uint64_t ino, uint32_t era);
 /* dirs.c: adds an entry of READDIR. False: there is no room for it. */
 bool compound_put_entry(struct op *op, uint64_t ino, uint64_t cookie, struct span name,
                         const struct vol_dirent_plus *plus);

@@ -37,6 +37,7 @@ static void take(struct compound *co, struct nfs_client *c, struct slot *slot, u
 	c->busy++;
 	c->heard = co->n->env->now(co->n->env);
 	c->addr = co->call->from;
+	c->strayed = false;
 	co->client = c->id;
 	co->session = co->a.sequence.session;
 	co->slot = co->a.sequence.slot;

@@ -88,6 +88,11 @@ static enum nfs4_status anybody_may(const struct compound *co, enum nfs4_share a
 	return share_check(co->n, ino, NULL, access, 0) == NFS4_OK ? NFS4_OK : NFS4_LOCKED;
 }
 
+static bool is_plain_reader(const struct state *s)
+{
+	return s->access == NFS4_SHARE_READ && !s->locked;
+}
+
 enum nfs4_status state_allows(struct compound *co, const struct nfs4_stateid *id, enum nfs4_share access,
                               bool *opened)
 {
@@ -103,8 +108,42 @@ enum nfs4_status state_allows(struct compound *co, const struct nfs4_stateid *id
 	if (status != NFS4_OK)
 		return status;
 	*opened = (s->access & access) != 0;
+	co->open = s->number;
+	co->by_reader = is_plain_reader(s);
 	co->by_writer = (s->access & NFS4_SHARE_WRITE) != 0;
 	return *opened || access == NFS4_SHARE_READ ? NFS4_OK : NFS4_OPENMODE;
+}
+
+/* --- plain readers on a client that is refused --- */
+
+static bool has_plain_reader(const struct compound *co, uint64_t ino, uint32_t era)
+{
+	const struct nfs_client *c = client_find(co->n, co->client);
+
+	for (const struct state *s = c ? c->states : NULL; s; s = s->next)
+		if (s->use.ino == ino && s->era == era && is_plain_reader(s))
+			return true;
+	return false;
+}
+
+/* GETATTR and ACCESS name no open. When they or a READ are answered STALE, Linux ends the file for all its
+ * programs. So beside a plain reader the writer's READ gets another error. */
+enum nfs3_status compound_refusal(const struct compound *co, uint64_t ino, uint32_t era)
+{
+	switch (co->op) {
+	case NFS4_OP_read:
+	case NFS4_OP_seek:
+		return co->by_reader ? NFS3_OK : has_plain_reader(co, ino, era) ? NFS3_IO : NFS3_STALE;
+	case NFS4_OP_getattr:
+	case NFS4_OP_access:
+		return has_plain_reader(co, ino, era) ? NFS3_OK : NFS3_STALE;
+	case NFS4_OP_open:
+		return co->a.open.claim.type == NFS4_CLAIM_PREVIOUS && !(co->a.open.access & NFS4_SHARE_WRITE)
+		               ? NFS3_OK
+		               : NFS3_STALE;
+	default:
+		return NFS3_STALE;
+	}
 }
 
 /* --- their life --- */
@@ -123,6 +162,7 @@ static struct state *state_new(struct compound *co, const struct state_use *use,
 	if (open) {
 		s->open = open->number;
 		open->locks++;
+		open->locked = true;
 	}
 	HASH_ADD(hh, all->states, number, sizeof(s->number), s);
 	HASH_ADD(used, all->uses, use, sizeof(s->use), s);
@@ -180,7 +220,7 @@ struct state *state_known(const struct compound *co, const struct nfs3_fh *fh, s
 static void hold_to_write(struct nfs *n, struct state *s, bool on)
 {
 	if (on != s->held_to_write)
-		writers_hold_to_write(n, s->use.ino, on);
+		writers_hold_to_write(n, &client_find(n, s->use.client)->addr, s->use.ino, on);
 	s->held_to_write = on;
 }
 
@@ -210,7 +250,11 @@ void state_share(struct nfs *n, struct state *s, uint32_t access, uint32_t deny)
 	s->seqid++;
 	if (access & NFS4_SHARE_WRITE) {
 		state_hold(n, s);
-	} else if (s->held_to_write) {
+		return;
+	}
+	marker_put(s->marker, false);
+	s->marker = NULL;
+	if (s->held_to_write) {
 		state_unhold(n, s);
 		writers_closed(n, s->use.ino);
 	}
@@ -239,6 +283,7 @@ static void drop(struct nfs *n, struct state *s)
 		open->locks--;
 	if (s->open)
 		state_unlock(n, s->use.ino, s->use.owner, c->presence != CLIENT_PRESENT);
+	marker_put(s->marker, c->presence != CLIENT_PRESENT);
 	state_unhold(n, s);
 	n->clients->denying -= s->deny != 0;
 	DL_DELETE(c->states, s);

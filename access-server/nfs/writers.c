@@ -4,7 +4,8 @@
  * joined by its ghost once the link is back (trap A9). Where a program keeps a file open, the volume sees to
  * it: the handle is lost when another server takes the file over. So the first write of a client opens the file
  * here, and the handle stays until nobody has written for a while. Version 4 tells when it is closed:
- * without an open that allows writing the handle only reads, and has the locks of readers.
+ * without an open that allows writing the handle only reads. The locks of clients that only read go through a
+ * second handle, as these lose the file to less than a writer does.
  *
  *   open --another server took the file over--> lost: all who wrote or locked it are refused (STALE), for good,
  *                                                     unless they had closed it (version 4)
@@ -29,6 +30,7 @@ struct writer {
 	nsec_t wrote; /* 0: not since it was refused */
 	unsigned holds;    /* its share of written.holds */
 	bool without_open; /* it has written by version 3 */
+	bool writes;       /* it has used written.handle since it was last `closed` */
 	bool closed;       /* it has given up its last lock and open for writing, so it has nothing to lose */
 };
 
@@ -36,6 +38,7 @@ struct written {
 	UT_hash_handle hh;
 	struct written *prev, *next; /* in n->kept, or with an era in n->lost */
 	uint64_t ino, handle;        /* handle 0: not open */
+	uint64_t read_handle;        /* for the locks of readers */
 	bool lost;                   /* at least once, for one of them */
 	unsigned holds, write_holds; /* opens and lock owners of version 4; opens that allow writing */
 	bool without_open;           /* written by version 3 */
@@ -81,6 +84,7 @@ static struct written **list_of(struct nfs *n, const struct written *w)
 static void forget(struct nfs *n, struct written *w)
 {
 	close_handle(n, w->ino, w->handle);
+	close_handle(n, w->ino, w->read_handle);
 	while (w->writers) {
 		struct writer *r = w->writers;
 
@@ -110,16 +114,26 @@ static void note_lost(struct nfs *n, struct written *w)
 	DL_APPEND(n->lost, w);
 }
 
+static bool close_if_lost(struct nfs *n, uint64_t ino, uint64_t *handle)
+{
+	if (!*handle || !vol_handle_lost(n->v, *handle))
+		return false;
+	close_handle(n, ino, *handle);
+	*handle = 0;
+	return true;
+}
+
 /* Was it taken over meanwhile? */
 static void see_loss(struct nfs *n, struct written *w)
 {
-	if (!w->handle || !vol_handle_lost(n->v, w->handle))
+	const bool writers = close_if_lost(n, w->ino, &w->handle);
+	const bool all = close_if_lost(n, w->ino, &w->read_handle);
+
+	if (!writers && !all)
 		return;
-	close_handle(n, w->ino, w->handle);
-	w->handle = 0;
 	note_lost(n, w);
 	for (struct writer *r = w->writers; r; r = r->next)
-		if (!r->closed)
+		if (!r->closed && (all || r->writes || NFS_BUG(n, NFS_BUG_ONE_OPEN)))
 			refuse(r, new_era(n, r));
 }
 
@@ -168,6 +182,7 @@ static struct written *used_by(struct nfs *n, const struct nfs_client_addr *clie
 		r->next = w->writers;
 		w->writers = r;
 	}
+	r->writes &= !r->closed;
 	r->closed = false;
 	make_room(n, w);
 	return w;
@@ -216,7 +231,9 @@ void writers_forgive(struct nfs *n, const struct nfs_client_addr *client, uint64
 
 int writers_admit_again(struct op *op)
 {
-	return writers_admit(op->n, &op->c->from, op->ino, op->era) ? 0 : -ESTALE;
+	const bool reader = op->of && op->of->by_reader;
+
+	return reader || writers_admit(op->n, &op->c->from, op->ino, op->era) ? 0 : -ESTALE;
 }
 
 uint32_t writers_era(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino)
@@ -239,13 +256,16 @@ struct nfs3_fh writers_handle(struct nfs *n, const struct nfs_client_addr *clien
 
 void writers_adopt(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, uint64_t handle)
 {
+	const bool writes = vol_handle_writes(n->v, handle);
 	struct written *w = used_by(n, client, ino);
+	uint64_t *kept = writes ? &w->handle : &w->read_handle;
 
-	if (!w->handle) {
-		w->handle = handle;
+	find_writer(w, client)->writes |= writes;
+	if (!*kept) {
+		*kept = handle;
 		return;
 	}
-	if (vol_handle_writes(n->v, handle))
+	if (writes)
 		vol_handle_set_writes(n->v, w->handle, true);
 	close_handle(n, ino, handle);
 }
@@ -260,12 +280,14 @@ static void on_opened(struct op *op, int rc)
 static void open_for(struct op *op, uint64_t ino, bool writes, void (*then)(struct op *op, int rc))
 {
 	struct written *w = used_by(op->n, &op->c->from, ino);
+	struct writer *r = find_writer(w, &op->c->from);
 
 	w->without_open |= !op->of;
-	find_writer(w, &op->c->from)->without_open |= !op->of;
+	r->without_open |= !op->of;
+	r->writes |= writes;
 	if (w->handle && writes)
 		vol_handle_set_writes(op->n->v, w->handle, true);
-	if (w->handle) {
+	if (writes ? w->handle : w->read_handle) {
 		then(op, 0);
 		return;
 	}
@@ -315,14 +337,26 @@ void writers_wrote(struct op *op)
 	w->mtime = file.mtime;
 }
 
+static bool others_wrote(const struct written *w, const struct writer *by, nsec_t since)
+{
+	for (const struct writer *r = w->writers; r; r = r->next)
+		if (r != by && r->wrote && r->wrote > since)
+			return true;
+	return false;
+}
+
+bool writers_others_wrote(const struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, nsec_t since)
+{
+	const struct written *w = find(n, ino);
+
+	return w && others_wrote(w, find_writer(w, client), since);
+}
+
 static bool is_shared(const struct nfs *n, const struct written *w, const struct writer *by)
 {
 	const nsec_t since = n->env->now(n->env) - n->config.shared_for;
-	bool shared = w->shared && w->shared > since;
 
-	for (const struct writer *r = w->writers; r && !shared; r = r->next)
-		shared = r != by && r->wrote && r->wrote > since;
-	return shared;
+	return (w->shared && w->shared > since) || others_wrote(w, by, since);
 }
 
 static void add_written(struct nfs *n, struct written *all, const struct nfs_client_addr *client,
@@ -374,10 +408,16 @@ void writers_unhold(struct nfs *n, const struct nfs_client_addr *client, uint64_
 	r->closed = by_client && r->holds == 0 && !r->without_open;
 }
 
-void writers_hold_to_write(struct nfs *n, uint64_t ino, bool on)
+/* Another open may have been closed since writers_open(). */
+void writers_hold_to_write(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, bool on)
 {
 	struct written *w = find(n, ino);
+	struct writer *r = w ? find_writer(w, client) : NULL;
 
+	if (r && on)
+		r->writes = true;
+	if (w && on && w->handle)
+		vol_handle_set_writes(n->v, w->handle, true);
 	if (w && on)
 		w->write_holds++;
 	else if (w && w->write_holds > 0)
@@ -389,6 +429,13 @@ uint64_t writers_find(const struct nfs *n, uint64_t ino)
 	const struct written *w = find(n, ino);
 
 	return w ? w->handle : 0;
+}
+
+uint64_t writers_find_to_lock(const struct nfs *n, uint64_t ino, bool by_writer)
+{
+	const struct written *w = find(n, ino);
+
+	return !w ? 0 : by_writer ? w->handle : w->read_handle;
 }
 
 void writers_deleted(struct nfs *n, uint64_t ino)
@@ -442,7 +489,8 @@ void writers_tick(struct nfs *n, nsec_t now)
 		if (w->holds > 0)
 			continue;
 		close_handle(n, w->ino, w->handle);
-		w->handle = 0;
+		close_handle(n, w->ino, w->read_handle);
+		w->handle = w->read_handle = 0;
 	}
 }
 
@@ -454,7 +502,7 @@ unsigned writers_count(const struct nfs *n)
 void writers_free(struct nfs *n)
 {
 	while (n->written) {
-		n->written->handle = 0; /* it ended with the volume */
+		n->written->handle = n->written->read_handle = 0; /* they ended with the volume */
 		forget(n, n->written);
 	}
 }

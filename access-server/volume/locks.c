@@ -313,7 +313,9 @@ static struct msg_op_lock lock_of(const struct vol_req *req)
 		.end = req->lock.end,
 		.pid = req->lock.pid,
 		.type = req->lock.type,
-		.flavour = req->flags & VOL_F_FLOCK ? LOCK_FLOCK : LOCK_POSIX,
+		.flavour = req->flags & VOL_F_MARKER  ? LOCK_MARKER
+		           : req->flags & VOL_F_FLOCK ? LOCK_FLOCK
+		                                      : LOCK_POSIX,
 		.wait = req->flags & VOL_F_WAIT ? LOCK_WAITS : req->flags & VOL_F_CLAIM ? LOCK_CLAIMS : 0,
 		.reader = (req->flags & VOL_F_READ_ONLY) != 0,
 	};

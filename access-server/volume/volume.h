@@ -149,6 +149,7 @@ enum vol_flags {
 	VOL_F_CLAIM = 524288,   /* SETLK: the owner had it at another server; -ESTALE: somebody else had it */
 	                        /* since. F_UNLCK: the owner is not heard of, and may claim it later */
 	VOL_F_FLOCK = 64,       /* SETLK, GETLK */
+	VOL_F_MARKER = 1 << 27, /* SETLK, GETLK: of the flavour LOCK_MARKER */
 	VOL_F_KEEP_SIZE = 128,  /* FALLOCATE */
 	VOL_F_PUNCH = 256,
 	VOL_F_ZERO_RANGE = 512,

@@ -44,7 +44,11 @@ enum recall_what {
 	RECALL_HELD = 4, /* with DATA: the exclusive lease */
 	RECALL_DIR = 8,  /* with HELD: of a directory (op_hold) */
 };
-enum lock_flavour { LOCK_POSIX = 0, LOCK_FLOCK = 1 };
+enum lock_flavour {
+	LOCK_POSIX = 0,
+	LOCK_FLOCK = 1,
+	LOCK_MARKER = 2, /* from level 26 on; no lock, but an open for writing: hint-server/catalog/markers.c */
+};
 enum lock_patience { /* op_lock.wait */
 	LOCK_AT_ONCE = 0,
 	LOCK_WAITS = 1,

@@ -408,10 +408,25 @@ struct lock_table;
 void left_add(struct catalog *c, uint64_t ino, const struct lock_table *held, const struct catalog_lock *of);
 /* Somebody else had it since, or has used the file: it cannot be claimed. */
 bool left_passed_on(struct catalog *c, const struct inode *i, const struct catalog_lock *claimed, bool writer);
+bool left_has(struct catalog *c, uint64_t ino, const struct catalog_lock *claimed); /* a record of it */
 /* `before`: the session that had this very lock, if it is reclaimed; else 0. */
 void left_granted(struct catalog *c, uint64_t ino, const struct catalog_lock *l, session_id_t before);
 void left_used(struct catalog *c, uint64_t ino, enum file_use use);
 /* The locks that ended sessions left, and that nobody has had since. The caller frees the table. */
 void left_by_sessions(struct catalog *c, uint64_t ino, struct lock_table *t);
 void locks_load(struct catalog *c, char letter, uint64_t ino, struct lock_table *t); /* op_lock.c */
+
+/* --- markers.c: locks that stand for opens --- */
+
+/* Gives it its range. False: it is not valid. */
+bool marker_prepare(const struct catalog *c, struct catalog_lock *l);
+/* The same client's newest marker under another session or owner; NULL: none. */
+const struct catalog_lock *marker_elsewhere(const struct lock_table *held, const struct catalog_lock *m);
+/* Another server was the last to write the file, and began after the marker was set. */
+bool marker_overwritten(struct catalog *c, uint64_t ino, const struct catalog_lock *m);
+/* The same of a marker that is claimed while the client's former server still has it. */
+bool marker_lost_elsewhere(struct catalog *c, uint64_t ino, const struct catalog_lock *claimed);
+/* For q_getlk: the asker's own marker, if another server has written the file since it was set; else NULL. */
+const struct catalog_lock *marker_test(struct catalog *c, uint64_t ino, const struct lock_table *held,
+                                       const struct catalog_lock *want);
 void left_drop(struct catalog *c, uint64_t ino);

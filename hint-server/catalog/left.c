@@ -67,7 +67,7 @@ static bool is_owners(const struct catalog_lock *left, const struct catalog_lock
 
 static bool conflict(const struct catalog_lock *a, const struct catalog_lock *b)
 {
-	return overlap(a, b) && (a->type == F_WRLCK || b->type == F_WRLCK);
+	return overlap(a, b) && a->flavour != LOCK_MARKER && (a->type == F_WRLCK || b->type == F_WRLCK);
 }
 
 static void add_session(struct catalog *c, uint64_t ino, const struct lock_table *held, session_id_t s)
@@ -79,7 +79,7 @@ static void add_session(struct catalog *c, uint64_t ino, const struct lock_table
 		struct catalog_lock l = held->lock[i];
 
 		l.owner = l.pid = 0;
-		if (l.session == s)
+		if (l.session == s && l.flavour != LOCK_MARKER)
 			(void)lock_table_set(&t, &l);
 	}
 	store(c, BY_SESSION, ino, &t);
@@ -111,14 +111,19 @@ void left_add(struct catalog *c, uint64_t ino, const struct lock_table *held, co
 	locks_load(c, BY_OWNER, ino, &t);
 	for (unsigned i = 0; i < held->n; i++) {
 		struct catalog_lock l = held->lock[i];
+		const bool marker = l.flavour == LOCK_MARKER;
 
 		if (l.session != of->session || !may_be_claimed(&l) ||
 		    (of->pid && (l.owner != of->owner || !overlap(&l, of))))
+			continue;
+		if (marker && (l.type == F_RDLCK || marker_elsewhere(held, &l)))
 			continue;
 		if (uses_known(c))
 			drop_unwatched(&t, &l);
 		l.owner = l.pid;
 		l.pid = uses_known(c) ? LEFT : LEFT_UNWATCHED;
+		if (marker && marker_overwritten(c, ino, &l))
+			l.pid = PASSED_ON;
 		(void)lock_table_set(&t, &l);
 	}
 	store(c, BY_OWNER, ino, &t);
@@ -156,6 +161,18 @@ bool left_passed_on(struct catalog *c, const struct inode *i, const struct catal
 		         refuses(c, i, &t.lock[k], writer);
 	lock_table_fini(&t);
 	return passed;
+}
+
+bool left_has(struct catalog *c, uint64_t ino, const struct catalog_lock *claimed)
+{
+	struct lock_table t;
+	bool has = false;
+
+	locks_load(c, BY_OWNER, ino, &t);
+	for (unsigned k = 0; k < t.n && !has; k++)
+		has = is_owners(&t.lock[k], claimed) && overlap(&t.lock[k], claimed);
+	lock_table_fini(&t);
+	return has;
 }
 
 /* A client may claim a read lock before the session that had it ends. It is not away then. */

@@ -36,7 +36,7 @@ static bool touch(const struct catalog_lock *a, const struct catalog_lock *b)
 const struct catalog_lock *lock_table_conflict(const struct lock_table *t,
                                                const struct catalog_lock *want)
 {
-	for (unsigned i = 0; i < t->n && want->type != F_UNLCK; i++) {
+	for (unsigned i = 0; i < t->n && want->type != F_UNLCK && want->flavour != LOCK_MARKER; i++) {
 		const struct catalog_lock *l = &t->lock[i];
 
 		if (l->flavour == want->flavour && !same_owner(l, want) && overlap(l, want) &&
@@ -147,8 +147,7 @@ void lock_table_encode(const struct lock_table *t, uint8_t *p)
 
 static bool valid(const struct catalog_lock *l)
 {
-	return l->start <= l->end && (l->type == F_RDLCK || l->type == F_WRLCK) &&
-	       (l->flavour == LOCK_POSIX || l->flavour == LOCK_FLOCK);
+	return l->start <= l->end && (l->type == F_RDLCK || l->type == F_WRLCK) && l->flavour <= LOCK_MARKER;
 }
 
 int lock_table_decode(struct lock_table *t, const uint8_t *p, size_t len)

@@ -70,7 +70,7 @@ static struct catalog_lock lock_of(session_id_t s, const struct msg_op_lock *op)
 
 static bool valid(const struct catalog_lock *l)
 {
-	return l->start <= l->end && l->flavour <= LOCK_FLOCK &&
+	return l->start <= l->end && l->flavour <= LOCK_MARKER &&
 	       (l->type == F_RDLCK || l->type == F_WRLCK || l->type == F_UNLCK);
 }
 
@@ -125,24 +125,60 @@ static bool claim_refused(struct catalog *c, const struct inode *i, const struct
 
 	if (refused || !writer || !uses_known(c) || c->bugs & CATALOG_BUG_LOCKS_UNSEEN)
 		return refused;
+	if (want->flavour == LOCK_MARKER && !left_has(c, i->ino, want))
+		return marker_lost_elsewhere(c, i->ino, want); /* it shares the file, or was not missed yet */
 	load(c, i->ino, &t);
 	for (unsigned k = 0; k < t.n && !refused; k++)
-		refused = !same_client(&t.lock[k], want);
+		refused = t.lock[k].flavour != LOCK_MARKER && !same_client(&t.lock[k], want);
 	lock_table_fini(&t);
 	return refused;
+}
+
+/* The same marker, or a read lock of the same owner in that range, as another server has it. */
+static const struct catalog_lock *held_elsewhere(const struct catalog *c, const struct lock_table *t,
+                                                 const struct catalog_lock *of)
+{
+	if (of->flavour == LOCK_MARKER)
+		return marker_elsewhere(t, of);
+	if (!uses_known(c) || of->type != F_RDLCK || !(of->pid & LOCK_PID_CLAIMABLE))
+		return NULL;
+	for (const struct catalog_lock *l = t->lock; l && l < t->lock + t->n; l++)
+		if (l->session != of->session && l->pid == of->pid && l->flavour == of->flavour &&
+		    l->type == F_RDLCK && l->start <= of->end && of->start <= l->end &&
+		    !((l->owner ^ of->owner) & LOCK_OWNER_CLIENT))
+			return l;
+	return NULL;
+}
+
+/* The client has left its former server, which may not know that yet. What stayed there would hide it when the
+ * client is away next time. */
+static void take_over(struct catalog *c, uint64_t ino, struct lock_table *t, const struct catalog_lock *claimed)
+{
+	const struct catalog_lock *old;
+
+	while ((old = held_elsewhere(c, t, claimed))) {
+		struct catalog_lock gone = *old;
+
+		gone.start = MAX(old->start, claimed->start);
+		gone.end = MIN(old->end, claimed->end);
+		gone.type = F_UNLCK;
+		(void)lock_table_set(t, &gone);
+		index_session(c, ino, t, gone.session, true);
+	}
 }
 
 enum status op_lock(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
 {
 	struct catalog_lock want = lock_of(m->op_lock.session, &m->op_lock);
 	const bool claims = m->op_lock.wait == LOCK_CLAIMS && want.pid & LOCK_PID_CLAIMABLE;
+	const bool marker = want.flavour == LOCK_MARKER;
 	bool had, less = false;
 	enum status status;
 	struct lock_table t;
 	struct inode i;
 
 	(void)reply;
-	if (!valid(&want))
+	if (!valid(&want) || (marker && !marker_prepare(c, &want)))
 		return STATUS_INVALID;
 	if (!inode_load(c, m->op_lock.ino, &i))
 		return STATUS_STALE;
@@ -155,11 +191,14 @@ enum status op_lock(struct catalog *c, const struct msg *m, struct catalog_reply
 	             &less);
 	if (status == STATUS_OK && claims && want.type == F_UNLCK)
 		leave(c, i.ino, &want);
+	else if (status == STATUS_OK && claims && t.n < CATALOG_LOCKS_NEW_MAX)
+		take_over(c, i.ino, &t, &want);
 	if (status == STATUS_OK)
-		keep(c, i.ino, &t, want.session, had, less);
+		keep(c, i.ino, &t, want.session, had, less && !marker);
 	lock_table_fini(&t);
-	if (status == STATUS_OK && want.type != F_UNLCK) {
+	if (status == STATUS_OK && want.type != F_UNLCK)
 		left_granted(c, i.ino, &want, 0);
+	if (status == STATUS_OK && want.type != F_UNLCK && !marker) {
 		uses_note(c, &i, USE_LOOK);
 		inode_store(c, &i);
 	}
@@ -199,7 +238,7 @@ bool locks_of_others(struct catalog *c, const struct msg_op_reclaim *op)
 
 	load(c, op->ino, &t);
 	for (unsigned k = 0; k < t.n && !any; k++)
-		any = !is_reclaimers(&t.lock[k], op);
+		any = t.lock[k].flavour != LOCK_MARKER && !is_reclaimers(&t.lock[k], op);
 	lock_table_fini(&t);
 	return any && !(c->bugs & CATALOG_BUG_LOCKS_UNSEEN);
 }
@@ -224,10 +263,18 @@ bool locks_passed_on(struct catalog *c, const struct msg_op_reclaim *op)
 	while (cur.left > 0 && !passed) {
 		const struct catalog_lock l = take_lock(&cur, op->old_session);
 
-		passed = !is_covered(&t, &l);
+		passed = l.flavour != LOCK_MARKER && !is_covered(&t, &l);
 	}
 	lock_table_fini(&t);
 	return passed && !(c->bugs & CATALOG_BUG_CONFLICTS_UNSEEN);
+}
+
+/* Its client has claimed all of it at another server. */
+static bool has_moved(const struct catalog *c, const struct lock_table *t, const struct catalog_lock *l)
+{
+	const struct catalog_lock *there = held_elsewhere(c, t, l);
+
+	return there && (l->flavour == LOCK_MARKER || (there->start <= l->start && there->end >= l->end));
 }
 
 enum status locks_restore(struct catalog *c, const struct msg_op_reclaim *op)
@@ -247,8 +294,10 @@ enum status locks_restore(struct catalog *c, const struct msg_op_reclaim *op)
 	while (cur.left > 0 && status == STATUS_OK) {
 		struct catalog_lock want = take_lock(&cur, s);
 
-		status = want.type == F_UNLCK ? STATUS_INVALID
-		                              : set(&t, &want, CATALOG_LOCKS_PER_FILE_MAX, &less);
+		if (want.type == F_UNLCK || (want.flavour == LOCK_MARKER && !marker_prepare(c, &want)))
+			status = STATUS_INVALID;
+		else if (!has_moved(c, &t, &want))
+			status = set(&t, &want, CATALOG_LOCKS_PER_FILE_MAX, &less);
 	}
 	if (status == STATUS_OK)
 		keep(c, ino, &t, s, had, less);
@@ -295,12 +344,12 @@ void locks_drop_all(struct catalog *c, uint64_t ino)
 unsigned catalog_locks(struct catalog *c, uint64_t ino, struct catalog_lock *out, unsigned max)
 {
 	struct lock_table t;
-	unsigned n;
+	unsigned n = 0;
 
 	load(c, ino, &t);
-	n = MIN(t.n, max);
-	for (unsigned i = 0; i < n; i++)
-		out[i] = t.lock[i];
+	for (unsigned i = 0; i < t.n && n < max; i++)
+		if (t.lock[i].flavour != LOCK_MARKER)
+			out[n++] = t.lock[i];
 	lock_table_fini(&t);
 	return n;
 }
@@ -315,7 +364,8 @@ bool catalog_lock_blocker(struct catalog *c, session_id_t s, const struct msg_op
 	if (!valid(&wanted))
 		return false;
 	load(c, want->ino, &t);
-	blocker = lock_table_conflict(&t, &wanted);
+	blocker = wanted.flavour == LOCK_MARKER ? marker_test(c, want->ino, &t, &wanted)
+	                                        : lock_table_conflict(&t, &wanted);
 	if (blocker)
 		*out = *blocker;
 	lock_table_fini(&t);

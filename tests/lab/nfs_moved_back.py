@@ -3,7 +3,7 @@
 client of version 4.2 has the images of fencing.py open, and writes them through both servers. During the second move
 the first server's mount uses them. The client loses those that were taken, and keeps the others.
 
-usage: nfs_moved_back.py BINDIR DIRECTORY
+usage: nfs_moved_back.py BINDIR DIRECTORY [soon]    (before the client's lease at the first server has expired)
 """
 
 import os
@@ -34,6 +34,8 @@ def in_guest(shared):
     host["looked-at"].write(fencing.OLD)
     tell(shared, "back-done")
     hear(shared, "end")
+    for name in fencing.TEMPLATES:    # Linux reads cached pages for as long as it trusts the attributes
+        os.posix_fadvise(host[name].fd, 0, 0, os.POSIX_FADV_DONTNEED)
     fencing.check_host(host)
     print("fenced from what was taken, and from nothing else")
 
@@ -55,6 +57,7 @@ def test(cluster):
 
     try:
         cluster.make_network()
+        run(["ip", "link", "set", "br0", "address", "02:00:00:00:00:01"])    # else it may change when tap0 leaves
         cluster.start()
         second.stop(60)
         wait_for("the first server to have the address", lambda: holder(cluster) == first, 60)
@@ -66,7 +69,7 @@ def test(cluster):
         move(first, second)
         step("moved", "moved-done")
         first.signal(signal.SIGCONT)
-        time.sleep(LEASE + 5)
+        time.sleep(1 if sys.argv[3:] == ["soon"] else LEASE + 5)
         step("again", "again-done")
         run(["ip", "link", "set", "tap0", "nomaster"])
         move(second, first)

@@ -41,7 +41,7 @@ void check_refused(const struct client *cl)
 	const struct history *h = &cl->c->hist;
 
 	if (cl->kind == CLIENT_NAMES || h->file[cl->file].gone || cl->nfs->unclaimed || is_lost(h, cl) ||
-	    (cl->nfs->cut && others_wrote(h, cl)))
+	    cl->nfs->lapsed || (cl->nfs->cut && others_wrote(h, cl)))
 		return;
 	world_fail(&cl->c->w, "A9: client %u on %u is refused file %u, which nobody took from it", cl->id,
 	           cl->n->id, cl->file);

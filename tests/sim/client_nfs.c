@@ -12,6 +12,7 @@
 #include "tests/sim/client.h"
 
 #define LISTING_BYTES (16u << 10)
+#define LEASE_AT_LEAST (28 * NSEC_SEC) /* by a clock that is fast */
 
 struct sent {
 	struct nfs_call call;        /* first */
@@ -204,6 +205,8 @@ void client_nfs_send(struct client *cl, struct xdr_out *x)
 	uint8_t *copy;
 
 	CHECK(rpc_end(x));
+	cl->nfs->lapsed |= cl->nfs->v4 && cl->nfs->asked && cl->c->w.now > cl->nfs->asked + LEASE_AT_LEAST;
+	cl->nfs->asked = cl->c->w.now;
 	copy = mem_new(xdr_out_bytes(x));
 	xdr_out_copy(x, copy);
 	bytes = (struct span){copy, (uint32_t)xdr_out_bytes(x)};

@@ -36,6 +36,8 @@ struct nfs_side {
 	uint32_t created, sequence;      /* numbers of CREATE_SESSION, and of the calls in slot 0 */
 	bool session_up, complete;       /* complete: it claims nothing any more */
 	uint32_t claims;                 /* until then: the file whose open or lock it claims */
+	nsec_t asked;                    /* when it sent its last call */
+	bool lapsed;                     /* its lease may have expired at some time, as it renews nothing */
 	uint32_t granted;                /* when it got the lock of the history that it has */
 };
 

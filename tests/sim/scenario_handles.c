@@ -211,7 +211,7 @@ void scenario_a9_came_back(struct cluster *c)
 }
 
 /* Two clients share a file. One is idle while its server dies, and also later, when it is cut off: nobody has
- * taken the file from it. */
+ * taken the file from it. With version 4 they must have taken turns before. */
 void scenario_a9_shared(struct cluster *c)
 {
 	struct client *idle, *other;
@@ -223,6 +223,9 @@ void scenario_a9_shared(struct cluster *c)
 	other = stage_client(c, 3);
 	client_nfs_new(other, is_v4(c));
 	stage_expect(c, stage_open(idle, 1) == 0 && stage_write(idle, 1, 0, 1, true) == 0, "it writes");
+	if (idle->nfs->v4)
+		stage_expect(c, stage_open(other, 1) == 0 && stage_write(other, 1, 1, 1, true) == 0 &&
+		             stage_close(other, 1) == 0 && stage_write(idle, 1, 0, 1, true) == 0, "in turn");
 	stage_crash(c, idle->n->id, true);
 	idle = c->client[c->clients - 1];
 	stage_wait(c, 10 * NSEC_SEC);
@@ -262,9 +265,9 @@ void scenario_a9_claims(struct cluster *c)
 	stage_begin_lock(b, 0);
 	stage_expect(c, stage_finish(b, 20 * NSEC_SEC) == 0, "B locks after the dead server's session");
 	stage_begin_write(a, 0, 2, 1, true);
-	stage_expect(c, stage_finish(a, 30 * NSEC_SEC) == -ESTALE && !a->locked, "P3: A has lost its lock");
-	stage_expect(c, stage_close(a, 0) == 0 && stage_open(a, 0) == 0 && stage_lock(a, 0) == -EAGAIN,
-	             "P3: it is B's");
+	stage_expect(c, is_refused(stage_finish(a, 30 * NSEC_SEC)) && !a->locked, "P3: A has lost its lock");
+	(void)stage_close(a, 0);
+	stage_expect(c, stage_open(a, 0) == 0 && stage_lock(a, 0) == -EAGAIN, "P3: it is B's");
 	stage_end(c);
 }
 
@@ -283,7 +286,8 @@ void scenario_a9_passed_on(struct cluster *c)
 	a = loses_server(c, a);
 	stage_begin_lock(b, 0);
 	stage_expect(c, stage_finish(b, 20 * NSEC_SEC) == 0, "B locks after the dead server's session");
-	stage_expect(c, stage_write(b, 0, 1, 1, true) == 0 && stage_close(b, 0) == 0, "B writes and unlocks");
+	stage_expect(c, stage_close(b, 0) == 0, "B unlocks");
+	stage_wait(c, 200 * NSEC_MSEC);
 	stage_expect(c, stage_write(a, 0, 2, 1, true) == -ESTALE, "P3: A has lost its lock");
 	stage_expect(c, stage_write(a, 0, 2, 1, true) == -ESTALE, "P3: and does not write without it");
 	stage_expect(c, stage_close(a, 0) == 0 && stage_open(a, 0) == 0 && stage_lock(a, 0) == 0 &&

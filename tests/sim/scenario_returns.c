@@ -11,6 +11,7 @@ struct story {
 	enum way way;
 	struct client *host;
 	uint32_t file;
+	bool unlocked; /* the old host takes no locks */
 };
 
 #define SPARE 0 /* a file that the old host's server holds: who writes it ends that server's session */
@@ -20,6 +21,12 @@ void shape_returns(struct shape *s)
 	shape_nfs(s);
 	s->old_programs = s->upgrade = false;
 	s->clients = s->lists = 0; /* none come with a server that starts again */
+}
+
+void shape_sharers(struct shape *s)
+{
+	shape_returns(s);
+	s->turn = 160 * NSEC_SEC; /* a file counts as shared for a quarter of that */
 }
 
 static void expect(const struct story *s, bool ok, const char *what)
@@ -59,7 +66,8 @@ static void writes_spare(struct cluster *c, unsigned site)
 static void host_starts(struct story *s, bool read_only)
 {
 	s->host = opens(s, 1, s->way != MOUNT, read_only);
-	stage_expect(s->c, stage_read_lock(s->host, s->file) == 0 && stage_read(s->host, s->file, 0, 1) == 0 &&
+	stage_expect(s->c, (s->unlocked || stage_read_lock(s->host, s->file) == 0) &&
+	             stage_read(s->host, s->file, 0, 1) == 0 &&
 	             (read_only || stage_write(s->host, s->file, 0, 1, true) == 0), "the machine starts");
 	writes_spare(s->c, 1);
 }
@@ -126,7 +134,7 @@ static void tell(struct cluster *c, void (*story)(struct story *s))
 	if (!stage_start(c))
 		return;
 	for (enum way way = MOUNT; way <= NFS_DIES && !c->w.failed; way++) {
-		struct story s = {c, way, NULL, 1};
+		struct story s = {c, way, NULL, 1, false};
 
 		story(&s);
 		stage_wait(c, 200 * NSEC_MSEC);
@@ -269,7 +277,7 @@ static void looked_at(struct story *s)
 		               stage_read(s->host, s->file, 3, 1) == 0,
 		       "a look fences a synced disk");
 		other = other_opens(s, false);
-		expect(s, stage_lock(other, s->file) == -EAGAIN, "the host has lost its lock");
+		expect(s, s->unlocked || stage_lock(other, s->file) == -EAGAIN, "the host has lost its lock");
 		closes(s, other);
 	}
 	closes(s, s->host);
@@ -280,7 +288,117 @@ void scenario_a9_looked_at(struct cluster *c)
 	tell(c, looked_at);
 }
 
+/* --- the same without locks --- */
+
+static void unlocked(struct story *s)
+{
+	static void (*const story[])(struct story *s) = {written, paused, read_by_writer, looked_at};
+
+	s->unlocked = true;
+	for (unsigned i = 0; i < ARRAY_LEN(story) && s->way != MOUNT && !s->c->w.failed; i++)
+		story[i](s);
+}
+
+void scenario_a9_unlocked(struct cluster *c)
+{
+	tell(c, unlocked);
+}
+
+static bool writes(const struct story *s, struct client *cl)
+{
+	return stage_write(cl, s->file, cl->id % 4, 1, true) == 0;
+}
+
+/* Its access server lives, and the rival begins before the lease of the old host expires, or after. */
+void scenario_a9_unlocked_silent(struct cluster *c)
+{
+	if (!stage_start(c))
+		return;
+	for (unsigned i = 0; i < 4 && !c->w.failed; i++) {
+		struct story s = {c, NFS_CUT, NULL, 1, true};
+		const bool early = i & 1, moves = i & 2;
+		struct client *other;
+
+		host_starts(&s, false);
+		client_nfs_cut(s.host);
+		stage_wait(c, (early ? 1 : 33) * NSEC_SEC);
+		other = other_opens(&s, false);
+		stage_expect(c, writes(&s, other), "the machine is started elsewhere");
+		stage_wait(c, (early && !moves ? 33 : 1) * NSEC_SEC);
+		if (moves) {
+			client_nfs_goes_on(s.host);
+			s.host = c->client[c->clients - 1];
+		} else {
+			client_nfs_found(s.host);
+		}
+		expect(&s, is_fenced(stage_write(s.host, s.file, 1, 1, true)), "the old host writes");
+		(void)stage_close(s.host, s.file);
+		closes(&s, other);
+	}
+	stage_end(c);
+}
+
+/* The host takes turns with another writer, or is heard after that one has written. When that was long ago, it
+ * writes alone again. */
+void scenario_a9_sharers(struct cluster *c)
+{
+	enum { TURNS, SAME_SERVER, IDLE, LONG_AGO };
+
+	if (!stage_start(c))
+		return;
+	for (unsigned i = TURNS; i <= LONG_AGO && !c->w.failed; i++) {
+		struct story s = {c, NFS_DIES, NULL, 1, true};
+		struct client *other;
+
+		host_starts(&s, false);
+		other = i == SAME_SERVER ? opens(&s, 1, true, false) : other_opens(&s, false);
+		stage_expect(c, writes(&s, other) && (i == IDLE || writes(&s, s.host)), "both write");
+		closes(&s, other);
+		other->dead = true; /* only the host goes on when their server dies */
+		for (unsigned k = 0; k < (i == IDLE ? 2u : i == LONG_AGO ? 3u : 0u); k++) {
+			stage_wait(c, 12 * NSEC_SEC);
+			stage_expect(c, stage_stat(s.host, s.file, false) == 0, "the host is heard");
+		}
+		stage_wait(c, i < IDLE ? 0 : 2 * NSEC_SEC);
+		session_ends(&s);
+		other = other_opens(&s, false);
+		stage_expect(c, writes(&s, other), "the other one goes on");
+		host_returns(&s);
+		expect(&s, writes(&s, s.host) == (i != LONG_AGO),
+		       i == LONG_AGO ? "a file is shared for ever" : "a client that shares it is refused");
+		(void)stage_close(s.host, s.file);
+		closes(&s, other);
+	}
+	stage_end(c);
+}
+
 /* --- a template --- */
+
+/* Another client of the old host's server reads the file under a lock, and the writer loses it to a lock. */
+static void beside_writer(struct story *s)
+{
+	struct client *reader, *other;
+
+	if (s->way == NFS_DIES)
+		return;
+	reader = opens(s, 1, s->way == NFS_CUT, true);
+	stage_expect(s->c, stage_read_lock(reader, s->file) == 0, "it locks");
+	host_starts_and_leaves(s, false);
+	other = other_opens(s, false);
+	stage_expect(s->c, stage_read_lock(other, s->file) == 0, "a second machine starts paused");
+	host_is_fenced(s, "the old host writes beside a paused machine");
+	expect(s, stage_read(reader, s->file, 0, 1) == 0, "a reader with a lock is fenced with the writer");
+	closes(s, other);
+	other = other_opens(s, false);
+	expect(s, stage_lock(other, s->file) == -EAGAIN, "the reader has lost its lock");
+	closes(s, other);
+	closes(s, reader);
+}
+
+void scenario_a9_beside_writer(struct cluster *c)
+{
+	tell(c, beside_writer);
+}
 
 static void clone_starts(struct story *s)
 {

@@ -186,3 +186,41 @@ Test(catalog_uses, nor_by_those_of_level_25)
 {
 	own_writes(false);
 }
+
+/* --- markers --- */
+
+static enum status marker(session_id_t s, uint64_t host, uint8_t wait)
+{
+	return at_level((struct msg){.type = MSG_TYPE_op_lock, .op_lock = {
+		.session = s, .ino = f, .owner = host, .type = F_WRLCK, .flavour = LOCK_MARKER, .wait = wait,
+		.pid = LOCK_PID_CLAIMABLE | (uint32_t)(host >> 32)}});
+}
+
+Test(catalog_uses, a_marker_needs_the_level_and_is_no_lock)
+{
+	struct catalog_lock shown;
+	session_id_t old;
+
+	cr_assert_eq(marker(w.b, HOST_2, 0), STATUS_INVALID);
+	raise_level();
+	cr_assert_eq(marker(w.a, HOST_1, 0), STATUS_OK);
+	old = leaves();
+	cr_assert_eq(marker(w.b, HOST_2, 0), STATUS_OK);
+	cr_assert_eq(catalog_locks(w.cat, f, &shown, 1), 0);
+	cr_assert_eq(marker(w.a, HOST_1, LOCK_CLAIMS), STATUS_OK);
+	cr_assert_eq(reclaim(old, RECLAIM_WRITER), STATUS_OK);
+}
+
+Test(catalog_uses, a_claim_leaves_nothing_at_the_former_server)
+{
+	raise_level();
+	cr_assert_eq(marker(w.a, HOST_1, 0), STATUS_OK);
+	cr_assert_eq(nfs_lock(w.a, HOST_1, 0, true), STATUS_OK);
+	cr_assert_eq(marker(w.b, HOST_1, LOCK_CLAIMS), STATUS_OK);
+	cr_assert_eq(nfs_lock(w.b, HOST_1, LOCK_CLAIMS, true), STATUS_OK);
+	cr_assert_eq(end_session(w.b), STATUS_OK);
+	w.b = open_session(102, SERVER_ACCESS, 2);
+	other_has(USE_WRITE);
+	cr_assert_eq(marker(w.b, HOST_1, LOCK_CLAIMS), STATUS_LOST);
+	cr_assert_eq(nfs_lock(w.b, HOST_1, LOCK_CLAIMS, true), STATUS_LOST);
+}

@@ -15,7 +15,7 @@
 
 static struct lock_table locks;
 static struct msg_r_inode inode;
-static bool inode_hangs, passed_on;
+static bool inode_hangs, passed_on, marker_passed_on;
 static unsigned left_claimable;
 static void (*after_lock)(void); /* once, when the server was granted one */
 
@@ -55,7 +55,7 @@ static void set_lock(struct asked *a)
 	struct msg m = {.type = MSG_TYPE_r_status};
 	void (*then)(void) = want.type == F_UNLCK ? NULL : after_lock;
 
-	if (want.type != F_UNLCK && claims && passed_on)
+	if (want.type != F_UNLCK && claims && (want.flavour == LOCK_MARKER ? marker_passed_on : passed_on))
 		m.r_status.status = STATUS_LOST;
 	else if (lock_table_conflict(&locks, &want))
 		m.r_status.status = STATUS_AGAIN;
@@ -133,7 +133,7 @@ static unsigned held_here(void)
 	unsigned n = 0;
 
 	for (unsigned i = 0; i < locks.n; i++)
-		n += locks.lock[i].session != ELSEWHERE;
+		n += locks.lock[i].session != ELSEWHERE && locks.lock[i].flavour != LOCK_MARKER;
 	return n;
 }
 
@@ -395,6 +395,54 @@ Test(nfs_courtesy, a_reader_without_a_lock_loses_nothing)
 	cr_assert_eq(ON_FILE(TASK(getattr))->status, NFS4_OK);
 }
 
+Test(nfs_courtesy, a_writer_without_a_lock_claims_its_marker)
+{
+	struct nfs4_stateid open;
+
+	w.env.levels.cluster = LEVEL_USES;
+	open = result(open_file(BOTH, 0), 2).open.stateid;
+	cr_assert_eq(locks.n, 1);
+	lease_expires();
+	cr_assert(locks.n == 0 && left_claimable == 1);
+	cr_assert_eq(writes(open), NFS4_OK);
+	cr_assert_eq(locks.n, 1);
+	lease_expires();
+	marker_passed_on = true;
+	cr_assert_eq(writes(open), NFS4_STALE);
+	cr_assert_eq(ON_FILE(TASK(close, .stateid = open))->status, NFS4_OK);
+	cr_assert(locks.n == 0 && !server->clients->markers);
+}
+
+Test(nfs_courtesy, an_open_gets_its_marker_when_the_level_rises)
+{
+	const struct nfs4_stateid open = result(open_file(BOTH, 0), 2).open.stateid;
+
+	go_on(2);
+	cr_assert_eq(locks.n, 0);
+	w.env.levels.cluster = LEVEL_USES;
+	go_on(2);
+	cr_assert_eq(locks.n, 1);
+	cr_assert_eq(ON_FILE(TASK(close, .stateid = open))->status, NFS4_OK);
+	cr_assert_eq(locks.n, 0);
+}
+
+Test(nfs_courtesy, a_plain_reader_goes_on_beside_its_fenced_writer)
+{
+	struct image im = qemu_opens("a", BOTH);
+	const struct sent *s = ON_FILE(TASK(open, .access = NFS4_SHARE_READ, .owner = owner_named("other user"),
+	                                    .claim = {.type = NFS4_CLAIM_FH}));
+	const struct nfs4_stateid reader = result(s, 2).open.stateid;
+
+	lease_expires();
+	inode.mtime++;
+	cr_assert_eq(writes(im.lock), NFS4_STALE);
+	cr_assert_eq(ON_FILE(TASK(read, .stateid = im.lock))->status, NFS4_IO);
+	cr_assert_eq(ON_FILE(TASK(getattr))->status, NFS4_OK);
+	cr_assert_eq(ON_FILE(TASK(close, .stateid = reader))->status, NFS4_OK);
+	cr_assert_eq(ON_FILE(TASK(getattr))->status, NFS4_STALE);
+	has_lost(im);
+}
+
 Test(nfs_courtesy, locks_on_a_file_that_it_was_refused_are_not_taken_again)
 {
 	const struct nfs_client_addr client = {.ip = {[15] = 1}};
@@ -439,6 +487,19 @@ Test(nfs_courtesy, a_client_that_moves_back_claims_its_locks)
 	qemu_opens("a", BOTH);
 	lease_expires();
 	inode.mtime++; /* its own write, through the other server */
+	cr_assert_eq(claims_lock(moves_back(LEVEL_USES)), NFS4_OK);
+	cr_assert_eq(held_here(), 1);
+}
+
+/* It names the id that it had at the other server first. Without that it only mounts once more. */
+Test(nfs_courtesy, also_before_its_lease_has_expired)
+{
+	const struct task stray = TASK(create_session, .client = 2, .sequence = 1);
+
+	qemu_opens("a", BOTH);
+	cr_assert_eq(moves_back(LEVEL_USES)->status, NFS4_NO_GRACE);
+	cr_assert_eq(held_here(), 2);
+	cr_assert_eq(send_ops(&stray, 1)->status, NFS4_STALE_CLIENTID);
 	cr_assert_eq(claims_lock(moves_back(LEVEL_USES)), NFS4_OK);
 	cr_assert_eq(held_here(), 1);
 }

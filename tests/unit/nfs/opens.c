@@ -106,11 +106,11 @@ Test(nfs_opens, files_that_clients_have_open_do_not_make_room)
 	for (uint64_t i = 0; i < WRITTEN_MAX + 10; i++)
 		writers_adopt(server, &client, first + i, 2000 + i);
 	cr_assert_eq(writers_count(server), WRITTEN_MAX);
-	cr_assert_eq(writers_find(server, kept), 1000);
-	cr_assert_eq(writers_find(server, lost), 1001);
-	cr_assert_eq(writers_find(server, first), 0, "the one used first has made room");
+	cr_assert_eq(writers_find_to_lock(server, kept, false), 1000);
+	cr_assert_eq(writers_find_to_lock(server, lost, false), 1001);
+	cr_assert_eq(writers_find_to_lock(server, first, false), 0, "the one used first has made room");
 	writers_unhold(server, &client, kept, true);
 	writers_adopt(server, &client, first, 2000);
-	cr_assert_eq(writers_find(server, kept), 0);
+	cr_assert_eq(writers_find_to_lock(server, kept, false), 0);
 	cr_assert_not(writers_admit(server, &other, lost, 0), "who was refused is forgotten last");
 }
