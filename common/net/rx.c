@@ -11,8 +11,9 @@
 /* With less room than this at the end of the buffer, its content is moved to the front. */
 #define ROOM_MIN (16u << 10)
 
-/* Of all connections. The rest of these payloads may stand behind any other frame, so they are left out when
- * the budget is checked: if they could use it up, nothing would ever be read again. */
+/* Of all connections. The rest of these payloads may stand behind any other frame, so a connection that has
+ * some leaves them out when it checks the budget: if they could use it up, nothing would ever be read again.
+ * Other connections wait. The budget is exceeded by WIRE_LANE_BYTES_MAX at most for each one that goes on. */
 static _Thread_local uint64_t all_lane_bytes;
 
 void rx_init(struct rx *rx)
@@ -133,11 +134,11 @@ static int take_head(struct rx *rx)
 
 /* Memory for a payload. Replies to this server's own requests may use the reserve: they free memory, and
  * other replies wait behind them on the same connection. */
-static struct iobuf *new_buffer(unsigned type, uint32_t size)
+static struct iobuf *new_buffer(const struct rx *rx, unsigned type, uint32_t size)
 {
 	bool asked_for = type == MSG_TYPE_read_reply || type == MSG_TYPE_peer_attr_reply;
 
-	if (!asked_for && iobuf_used() + size > iobuf_budget() + all_lane_bytes)
+	if (!asked_for && iobuf_used() + size > iobuf_budget() + (rx->lane_bytes ? all_lane_bytes : 0))
 		return NULL;
 	return iobuf_new_reserve(size);
 }
@@ -146,7 +147,7 @@ static int lane_begin(struct rx *rx, struct rx_lane *lane, const struct msg_part
 {
 	if (part->total > rx->payload_max || rx->lane_bytes + part->total > WIRE_LANE_BYTES_MAX)
 		return ERR_CORRUPT;
-	lane->buf = new_buffer(part->type, part->total);
+	lane->buf = new_buffer(rx, part->type, part->total);
 	if (!lane->buf)
 		return -ENOMEM;
 	lane->total = part->total;
@@ -192,7 +193,7 @@ static int expect_rest(struct rx *rx)
 	} else if (rx->info.type == MSG_TYPE_part) {
 		return expect_part(rx);
 	} else if (rx->info.payload_bytes > 0) {
-		rx->payload = new_buffer(rx->info.type, rx->info.payload_bytes);
+		rx->payload = new_buffer(rx, rx->info.type, rx->info.payload_bytes);
 		if (!rx->payload)
 			return -ENOMEM;
 		rx->to = rx->payload->data;

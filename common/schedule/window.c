@@ -6,17 +6,21 @@
  * - In each round the window grows by a step, and shrinks in proportion to the delay beyond a floor. The step
  *   is less than proportional to the window, so senders on one link come to equal shares, or to shares by
  *   their number of waited files. It doubles from round to round while there is no queue at all.
- * - A delay that does not yield when the window shrinks comes from other people's TCP, which fills any queue.
- *   Giving way would starve us. So twice that delay is tolerated, once, and TCP's congestion control decides.
- * - At the start of each period of the wall clock all servers stop tolerating, and let the queue run empty.
- *   Otherwise each could take the others for strangers, or their queue for distance, for ever. */
+ * - Not every delay is our queue: other people's TCP fills any queue, a route gets longer, packets jitter.
+ *   Giving way to that would starve us. So at the start of each period of the wall clock all servers together
+ *   let their queue run empty. Twice the delay that remains is tolerated for the period, and TCP's own
+ *   congestion control decides. The drain also keeps our own queue from passing for distance.
+ * - A delay that clearly does not yield when the window shrinks is tolerated without waiting for the drain. */
 #include "common/schedule/window.h"
 
-#define BYTES_FIRST (64u << 10)
+#include <stdlib.h>
+
+#define BYTES_FIRST (64u << 10) /* at least, and for each FIRST_RTT of the round trip */
+#define FIRST_RTT (10 * NSEC_MSEC)
 #define BYTES_FIRST_NEAR (1u << 20)
 #define NEAR NSEC_MSEC
 #define BYTES_MIN (8u << 10)
-#define STARVED_BYTES (2 * BYTES_MIN)
+#define STARVED_BYTES (32u << 10)
 #define STARVED_DELAY (4 * NSEC_MSEC)
 #define BYTES_MAX (256u << 20)
 #define URGENT_BYTES (32u << 10)
@@ -33,6 +37,8 @@
 #define CLOCK_BITS (((uint64_t)1 << 61) - 1) /* of the peer's: differences must not overflow */
 #define PERIOD (8 * NSEC_SEC)
 #define BASE_PERIOD (4 * PERIOD) /* the pings of an idle connection miss some drains */
+#define SAMPLE_EVERY (6 * NSEC_MSEC)
+#define SAMPLES_MIN 3
 #define DRAIN (120 * NSEC_MSEC) /* and two round trips. Clocks may differ by nearly as much */
 
 void window_init(struct window *w)
@@ -73,11 +79,12 @@ bool window_wants_mark(const struct window *w, bool backlog)
 {
 	uint64_t every = backlog ? MAX(window_chunk(w), w->limit / (WINDOW_MARKS / 2)) : w->limit / 4;
 
-	return w->marks < WINDOW_MARKS && w->sent - w->marked >= MIN(every, w->limit);
+	return w->marks < WINDOW_MARKS && (w->drain.probe || w->sent - w->marked >= MIN(every, w->limit));
 }
 
 nsec_t window_mark(struct window *w, nsec_t now)
 {
+	w->drain.probe = false;
 	w->marked_at = MAX(now, w->marked_at + 1);
 	if (w->marks < WINDOW_MARKS) {
 		w->mark[(w->first + w->marks++) % WINDOW_MARKS] = (struct window_mark){w->marked_at, w->sent};
@@ -119,50 +126,80 @@ static uint64_t step_up(struct window *w, bool calm)
 {
 	uint64_t step = 12 * square_root(w->bytes * MIN(MAX(w->round.flows, 1u), FLOWS_MAX));
 
-	w->calm = calm ? MIN(w->calm + 1, CALM_MAX) : 0;
-	if (w->calm > CALM_ROUNDS)
+	w->calm = calm ? MIN(w->calm + 1, CALM_MAX) : w->calm / 2;
+	if (calm && w->calm > CALM_ROUNDS)
 		step <<= w->calm - CALM_ROUNDS;
 	return MIN(step, w->bytes / (w->calm == CALM_MAX ? 2 : 4));
 }
 
-static void watch_foreign(struct window *w, bool yields, nsec_t delay)
+static nsec_t delay_of(const struct window *w, struct window_trip trip)
 {
-	if (!yields || w->yielding == 0 || delay < w->yielded_at / 8 * 7) {
-		w->yielding = yields;
+	struct window_trip base = base_of(w);
+
+	return MIN(trip.round - base.round, trip.there - base.there);
+}
+
+static nsec_t floor_of(const struct window *w)
+{
+	return MAX(FLOOR_MIN, base_of(w).round / 8);
+}
+
+/* The window may have given way to this delay, and grows back quickly. */
+static void tolerate(struct window *w, nsec_t delay)
+{
+	w->foreign = MIN(2 * delay, FOREIGN_MAX);
+	w->calm = MAX(w->calm, CALM_MAX / 2u);
+}
+
+/* `shrank`: much more than it grew. Our own queue would have become shorter by that. */
+static void watch_foreign(struct window *w, bool shrank, nsec_t delay)
+{
+	bool tiny = w->bytes < STARVED_BYTES && delay > floor_of(w) + w->foreign + STARVED_DELAY;
+
+	if (!w->round.limited || w->raised || (!shrank && !tiny)) {
+		w->yielding /= 2;
+	} else if (w->yielding == 0 || (!tiny && delay < w->yielded_at / 8 * 7)) {
+		w->yielding = 1;
 		w->yielded_at = delay;
 	} else if (++w->yielding < FOREIGN_ROUNDS) {
 		w->yielded_at = MAX(w->yielded_at, delay);
 	} else {
-		w->foreign = MIN(2 * delay, FOREIGN_MAX);
-		w->yielding = 0;
+		tolerate(w, delay);
 		w->bytes = MAX(w->bytes, w->largest / 2);
-		w->calm = CALM_MAX / 2;
+		w->raised = true;
 	}
 }
 
 static void end_round(struct window *w)
 {
 	const struct window_round *r = &w->round;
-	struct window_trip base = base_of(w);
-	nsec_t delay = MIN(r->least.round - base.round, r->least.there - base.there);
-	nsec_t floor = MAX(FLOOR_MIN, base.round / 8) + w->foreign;
+	nsec_t delay = delay_of(w, r->least), floor = floor_of(w) + w->foreign;
 	uint64_t up = r->limited ? step_up(w, delay < floor * 3 / 4) : 0, down = 0;
-	bool starves;
+	bool busy = r->peak >= w->bytes / 2; /* otherwise it is not the cause of a queue */
 
-	/* A connection that uses little of its window is not the cause of a queue. */
-	if (delay > floor && r->peak >= w->bytes / 2)
+	if (busy && delay > floor)
 		down = share(w->bytes, delay - floor, 2 * r->least.round);
 	w->bytes = MIN(MAX(w->bytes + up - down, BYTES_MIN), BYTES_MAX);
 	w->rtt = r->least.round;
-	w->queues = r->peak >= w->bytes / 2 && (delay > floor / 2 || w->foreign);
+	w->queues = busy && (delay > floor / 2 || w->foreign);
 	w->largest = MAX(w->largest, w->bytes);
-	starves = down > 2 * up || (w->bytes < STARVED_BYTES && delay > floor + STARVED_DELAY);
-	watch_foreign(w, r->limited && starves && !w->foreign, delay);
+	watch_foreign(w, down > 2 * up, delay);
 }
 
 static void begin_round(struct window *w, nsec_t now)
 {
 	w->round = (struct window_round){.began = now, .peak = w->sent - w->acked};
+}
+
+/* --- periods --- */
+
+static void begin_period(struct window *w, uint64_t period)
+{
+	w->period = period;
+	w->periods++;
+	w->largest = w->bytes;
+	w->foreign = 0;
+	w->raised = false;
 }
 
 /* Half of what the link holds without a queue. A new connection does not know that yet. */
@@ -175,11 +212,43 @@ static uint64_t drain_limit(const struct window *w)
 	return MAX(share(w->bytes, base, MAX(w->rtt, base)) / 2, BYTES_MIN);
 }
 
+/* `bare`: the mark had no data of its own before it. Only these count, spread over the end of the drain. */
+static void drain(struct window *w, struct window_trip trip, bool bare, nsec_t now)
+{
+	struct window_drain *d = &w->drain;
+
+	w->limit = drain_limit(w);
+	d->probe = !bare;
+	if (bare && now >= d->sampled + SAMPLE_EVERY) {
+		d->delay[d->samples++ % WINDOW_SAMPLES] = delay_of(w, trip);
+		d->sampled = now;
+	}
+	begin_round(w, now);
+}
+
+static int compare_delays(const void *a, const void *b)
+{
+	return (*(const nsec_t *)a > *(const nsec_t *)b) - (*(const nsec_t *)a < *(const nsec_t *)b);
+}
+
+/* By the median: the shortest delay would not show jitter. */
+static void end_drain(struct window *w)
+{
+	struct window_drain *d = &w->drain;
+	unsigned n = MIN(d->samples, (unsigned)WINDOW_SAMPLES);
+
+	qsort(d->delay, n, sizeof(d->delay[0]), compare_delays);
+	if (n >= SAMPLES_MIN && d->delay[n / 2] > floor_of(w))
+		tolerate(w, d->delay[n / 2]);
+	*d = (struct window_drain){0};
+}
+
 static void measure(struct window *w, struct window_trip trip, nsec_t now)
 {
 	if (!w->rtt) {
 		w->rtt = trip.round;
-		w->bytes = trip.round < NEAR ? BYTES_FIRST_NEAR : BYTES_FIRST;
+		w->bytes = trip.round < NEAR ? BYTES_FIRST_NEAR
+		                             : BYTES_FIRST * (uint64_t)MIN(MAX(trip.round / FIRST_RTT, 1), 16);
 	}
 	if (now - w->base_since > BASE_PERIOD) {
 		w->base[1] = w->base[0];
@@ -205,23 +274,21 @@ static bool acknowledge(struct window *w, nsec_t id)
 void window_answered(struct window *w, const struct window_answer *a)
 {
 	struct window_round *r = &w->round;
+	const uint64_t acked = w->acked;
 	struct window_trip trip;
 
 	if (!acknowledge(w, a->id) || a->arrived == 0)
 		return;
 	trip = (struct window_trip){MAX(a->now - a->id, 1), (nsec_t)(a->arrived & CLOCK_BITS) - a->id};
 	measure(w, trip, a->now);
-	if (a->wall / PERIOD != w->period) {
-		w->period = a->wall / PERIOD;
-		w->periods++;
-		w->largest = w->bytes;
-		w->foreign = 0;
-	}
+	if (a->wall / PERIOD != w->period)
+		begin_period(w, a->wall / PERIOD);
 	if (w->queues && (nsec_t)(a->wall % PERIOD) < DRAIN + 2 * MIN(w->rtt, FOREIGN_MAX)) {
-		w->limit = drain_limit(w);
-		begin_round(w, a->now);
+		drain(w, trip, w->acked == acked, a->now);
 		return;
 	}
+	if (w->drain.samples > 0)
+		end_drain(w);
 	r->least = shorter(r->least, trip);
 	if (a->id >= r->began && a->now >= r->began + ROUND_MIN) {
 		end_round(w);

@@ -8,6 +8,7 @@
 #include "common/base/types.h"
 
 #define WINDOW_MARKS 64
+#define WINDOW_SAMPLES 15
 
 struct window_trip {
 	nsec_t round;                /* 0: none was measured */
@@ -40,8 +41,14 @@ struct window {                  /* read-only outside window.c */
 	nsec_t yielded_at;           /* ... and the delay hardly fell below this peak */
 	nsec_t foreign;              /* delay that is tolerated since it is not ours, ... */
 	uint64_t period;             /* ... during this period of the wall clock */
+	bool raised;                 /* `foreign` was, since the drain */
 	uint64_t periods;            /* that it has seen */
 	uint64_t largest;            /* size in this period */
+	struct window_drain {        /* the one that is under way */
+		bool probe;              /* a mark goes before the next data, so as not to wait for it */
+		nsec_t delay[WINDOW_SAMPLES], sampled;
+		unsigned samples;
+	} drain;
 };
 
 void window_init(struct window *w);

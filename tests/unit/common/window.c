@@ -25,6 +25,8 @@ static struct {
 	nsec_t foreign;               /* others keep the queue so long, and take whatever is left of the rate */
 	nsec_t back;                  /* a queue on the way back */
 	nsec_t jitter;                /* of answers */
+	nsec_t late;                  /* packets take up to so much longer, and hold up those behind them */
+	nsec_t last_arrives;
 	int drift_ppm;
 	struct sender sender[SENDERS_MAX];
 	unsigned senders;
@@ -36,6 +38,10 @@ static void mark(struct sender *s, nsec_t arrives)
 {
 	unsigned i = (s->first + s->marks++) % WINDOW_MARKS;
 
+	for (uint64_t n = 0; net.late && n <= MIN((s->w.sent - s->w.marked) / 1500, 20u); n++)
+		net.last_arrives = MAX(net.last_arrives,
+		                       arrives + (nsec_t)random_below(&net.random, (uint64_t)net.late));
+	arrives = MAX(arrives, net.last_arrives);
 	s->mark[i].id = window_mark(&s->w, net.now);
 	s->mark[i].arrives = arrives + (nsec_t)random_below(&net.random, (uint64_t)net.jitter + 1);
 	s->mark[i].answered = s->mark[i].arrives + net.rtt / 2 + net.back;
@@ -158,10 +164,10 @@ Test(window, neither_late_answers_nor_the_way_back_slow_it_down)
 	begin(1000, 10, 2);
 	net.jitter = 2 * NSEC_MSEC;
 	run(2);
-	expect_full_and_short(8, 5 * NSEC_MSEC);
+	expect_full_and_short(8, 8 * NSEC_MSEC);
 	net.jitter = 0;
 	net.back = 20 * NSEC_MSEC;
-	run(2);
+	run(8);
 	expect_full_and_short(8, 4 * NSEC_MSEC);
 }
 
@@ -184,13 +190,37 @@ Test(window, does_not_yield_to_a_queue_that_others_keep_full)
 	}
 }
 
-Test(window, finds_a_longer_route)
+Test(window, finds_a_longer_route_within_a_period)
 {
-	begin(1000, 10, 2);
-	run(2);
-	net.rtt = 25 * NSEC_MSEC;
-	run(70);
-	expect_full_and_short(8, 6 * NSEC_MSEC);
+	static const unsigned longer_ms[] = {12, 13, 16, 25};
+
+	for (unsigned i = 0; i < 8; i++) {
+		unsigned used;
+
+		begin(i < 4 ? 100 : 1000, 10, 2);
+		run(2);
+		net.rtt = longer_ms[i % 4] * NSEC_MSEC;
+		run(7);
+		used = run(8);
+		cr_expect_geq(used, 88, "case %u: %u %% of the link", i, used);
+		run(70);
+		expect_full_and_short(8, 6 * NSEC_MSEC);
+	}
+}
+
+/* Packets keep their order, so in a dense stream each is nearly as late as the latest, and a ping is not. */
+Test(window, takes_jitter_for_no_queue)
+{
+	for (unsigned i = 0; i < 4; i++) {
+		unsigned used;
+
+		begin(i < 2 ? 100 : 1000, 10, 2);
+		run(1);
+		net.late = (i % 2 ? 10 : 4) * NSEC_MSEC;
+		run(8);
+		used = run(16);
+		cr_expect_geq(used, 85, "case %u: %u %% of the link", i, used);
+	}
 }
 
 /* P9 */
