@@ -125,7 +125,11 @@ bool catalog_knows_disk(struct catalog *c, server_id_t id, uint64_t disk)
 {
 	struct server_record s;
 
-	return server_load(c, id, &s) && (s.disk == disk || among(s.past_disk, SERVER_PAST_DISKS, disk));
+	if (!server_load(c, id, &s))
+		return false;
+	/* At level 25 a disk that is condemned again and again drops out of the past ones (op_shown.c). */
+	return s.disk == disk || among(s.past_disk, SERVER_PAST_DISKS, disk) ||
+	       (s.disk == 0 && s.flags & CATALOG_SERVER_REFUSED);
 }
 
 session_id_t catalog_last_session(struct catalog *c, server_id_t id)

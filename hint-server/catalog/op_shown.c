@@ -16,6 +16,8 @@ static void condemn(struct catalog *c, struct server_record *s)
 {
 	struct session_record session;
 
+	if (s->disk == 0 && catalog_level(c) >= LEVEL_TIMELINES)
+		return; /* it is condemned already, and must stay among the past disks */
 	s->flags |= CATALOG_SERVER_REFUSED;
 	memmove(s->past_disk + 1, s->past_disk, sizeof(s->past_disk) - sizeof(s->past_disk[0]));
 	s->past_disk[0] = s->disk;
