@@ -336,6 +336,7 @@ def foreign(lab):
     lab.disk[b].fill()
     old = lab.files[0]
     taken = lab.until_full(400)
+    large = lab.files[-1]
     lab.shown_full([a, b])
     rc = old.overwrite(5000, os.urandom(100))
     lab.say(f"two full: ENOSPC after {taken} MiB; an overwrite: {errno.errorcode.get(rc, 'taken')}")
@@ -355,6 +356,7 @@ def foreign(lab):
     lab.room("a delete on full disks")
     lab.say("a delete made room")
     lab.remove(rest)
+    lab.remove(large)  # its size varies, and a disk shows as full if all that is left is promised to a writer
     for s in lab.cores:
         lab.disk[s].free()
     lab.shown_room(20, lab.cores[:2])

@@ -56,6 +56,12 @@ def restore(cluster, name):
         run(["tar", "-C", s.directory, "-xf", f"{s.base}-{name}.tar"])
 
 
+def seen(core):
+    """The timeline that it remembers. With an earlier one it has no reason to refuse the copy."""
+    with open(f"{core.directory}/catalog.seen", "rb") as f:
+        return f.read()[8:16]
+
+
 def refusal(server):
     with open(server.base + ".log", errors="replace") as f:
         f.seek(getattr(server, "log_from", 0))
@@ -101,8 +107,10 @@ def test(cluster):
     write(cluster, "old")
     end(hints, signal.SIGTERM)
     save(cluster, "copy")
+    before = [seen(s) for s in cores]
     start(hints)
     write(cluster, "later")
+    wait_for("each core server to hear of the later catalog", lambda: all(seen(s) != b for s, b in zip(cores, before)))
 
     # The copy is seconds old, and all other servers keep running.
     end(hints, signal.SIGKILL)
