@@ -88,7 +88,7 @@ endfunction()
 install(DIRECTORY docs/ DESTINATION ${CMAKE_INSTALL_DOCDIR})
 
 if(DC_PACKAGE)
-	set(parts common core-server hint-server access-server tests/lab/drill common/package)
+	set(parts common core-server hint-server access-server common/package)
 else()
 	set(parts common core-server hint-server access-server tests bench)
 	enable_testing()

@@ -22,14 +22,12 @@ import subprocess
 import sys
 from typing import NamedTuple
 
-HERE = os.path.dirname(os.path.realpath(__file__))
-LAB = os.path.join(HERE, "..", "tests", "lab")
-sys.path.insert(0, LAB)
-from cluster import Cluster, Failure, on_terminated, wait_for  # noqa: E402
-from drill import net, topology  # noqa: E402
-from drill.servers import NetCluster  # noqa: E402
+import lab_paths
+from cluster import Cluster, Failure, on_terminated, wait_for
+from drill import net, topology
+from drill.servers import NetCluster
 
-TOPOLOGY = os.path.join(LAB, "drill", "topologies", "triangle.conf")
+TOPOLOGY = os.path.join(lab_paths.TOPOLOGIES, "triangle.conf")
 
 
 class Run(NamedTuple):

@@ -1,9 +1,8 @@
-add_subdirectory(drill)
 add_subdirectory(kernel_io)
 add_subdirectory(nfs)
 
 # Everything a stranger may send, to servers that a sanitizer watches.
-dc_executable(hostile_peer hostile_peer_sys.c ${CMAKE_SOURCE_DIR}/tests/sim/hostile.c LIBS dc_wire)
+dc_executable(hostile_peer faults/hostile_peer_sys.c ${CMAKE_SOURCE_DIR}/tests/sim/hostile.c LIBS dc_wire)
 
 # Today's servers as they would be if they knew only the oldest level: `make test` needs no history to have a previous
 # release. They lie in bin/oldest-level.
@@ -32,8 +31,12 @@ function(lab_test name)
 	if(NOT ARG_SCRIPT)
 		set(ARG_SCRIPT ${name})
 	endif()
+	file(GLOB script */${ARG_SCRIPT}.py)
+	if(NOT EXISTS "${script}")
+		message(FATAL_ERROR "exactly one folder of tests/lab must have ${ARG_SCRIPT}.py: see tests/README.md")
+	endif()
 	math(EXPR last_word "${ARG_LIMIT} + 90")
-	dc_test(lab_${name} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${ARG_SCRIPT}.py
+	dc_test(lab_${name} COMMAND ${Python3_EXECUTABLE} ${script}
 		${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${CMAKE_BINARY_DIR}/lab/${name} ${ARG_WORDS}
 		LABELS lab ${ARG_LABELS} SECONDS ${ARG_SECONDS} LIMIT ${last_word}
 		ENVIRONMENT LAB_SECONDS=${ARG_LIMIT} ${ARG_ENVIRONMENT})
@@ -103,9 +106,9 @@ elseif(NOT DC_SANITIZE)
 	lab_test(drill_faults SECONDS 60)
 	lab_test(drill_ssh SECONDS 60 LIMIT 1200 WORDS refused_files dialects refused_machines killed interrupted)
 	lab_test(drill_run SECONDS 70 LIMIT 1200)
-	dc_test(drill_report COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/drill_report.py
+	dc_test(drill_report COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/drills/drill_report.py
 		${CMAKE_BINARY_DIR}/lab/drill_report LABELS lab check COMPUTES)
-	dc_test(drill_files COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/drill_files.py
+	dc_test(drill_files COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/drills/drill_files.py
 		${CMAKE_BINARY_DIR}/lab/drill_files LABELS lab check COMPUTES)
 	lab_test(hiroshima-cut SCRIPT drill_run WORDS hiroshima-cut SECONDS 90 LIMIT 1200)
 endif()

@@ -2,6 +2,7 @@
 
 import fcntl
 import json
+import glob
 import os
 import resource
 import shlex
@@ -288,7 +289,7 @@ class Tree:
         if (test,) not in self.sound:
             self.right_servers()
             if not self.lab(test):
-                raise SystemExit(f"tests/lab/{test} fails without any fault")
+                raise SystemExit(f"the lab test {test} fails without any fault")
             self.sound.add((test,))
         return True
 
@@ -298,8 +299,8 @@ class Tree:
             if not os.path.exists(os.path.join(self.own, program)):
                 os.symlink(os.path.join(self.build, "bin", program), os.path.join(self.own, program))
         script, *words = test.split()
-        return self.ends(sys.executable, os.path.join(self.root, "tests/lab", script + ".py"), self.own,
-                         os.path.join(self.own, "lab"), *words, patience=2 * LAB_SECONDS) == 0
+        path, = glob.glob(f"{glob.escape(self.root)}/tests/lab/*/{script}.py")
+        return self.ends(sys.executable, path, self.own, os.path.join(self.own, "lab"), *words, patience=2 * LAB_SECONDS) == 0
 
     def notices(self, fault: Fault, thorough: bool) -> str:
         """The first test that fails with the object that is_fault() left, or nothing."""

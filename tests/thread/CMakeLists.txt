@@ -18,7 +18,7 @@ dc_thread_test(log LIBS dc_base)
 dc_thread_test(kv_worker LIBS dc_kv_worker dc_kv_lmdb)
 
 if(DC_SANITIZE STREQUAL "thread")
-	dc_test(servers COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/tests/lab/threads.py
+	dc_test(servers COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/tests/lab/faults/threads.py
 		${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${CMAKE_BINARY_DIR}/lab/threads LABELS thread
 		SECONDS 60 LIMIT 990 ENVIRONMENT LAB_SECONDS=900)
 endif()

@@ -120,7 +120,7 @@ def check_targets(root, commands, paths):
 
 def check_scripts(root):
     """What an interpreter says only when it gets there, or never: unknown names, one name for two methods."""
-    scripts = [p for p in listed(root, "tests", "bench", ".ci") if p.endswith(".py") or is_python(os.path.join(root, p))]
+    scripts = [p for p in listed(root) if p.endswith(".py") or is_python(os.path.join(root, p))]
     said = subprocess.run(["pyflakes3", *scripts], cwd=root, capture_output=True, text=True)
     for line in (said.stdout + said.stderr).splitlines():
         path, number, what = re.fullmatch(r"([^:]+):(\d+)(?::\d+:?)? (.*)|.*", line).groups()

@@ -1,0 +1,1 @@
+"""The lab of the disaster drills: see README.md. Scripts that import it have the folder above in sys.path."""

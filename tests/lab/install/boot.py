@@ -1,0 +1,234 @@
+#!/usr/bin/env python3
+"""The services of the package in a virtual machine with systemd: the datastore is there before a service that needs it
+starts, and stays until that service has ended. What the service wrote last, unsynced, is there after the next boot.
+The journal has the servers' names and priorities, and needrestart restarts none of them.
+
+usage: boot.py BINDIR DIRECTORY [SUITE]         exit status 77: this machine has no QEMU or no debootstrap
+
+The machine is a fresh Debian, bookworm unless said otherwise, with the package and a kernel from apt. It is three sites by
+itself, and boots with each mount_type.
+"""
+
+import glob
+import os
+import shutil
+import subprocess
+import sys
+
+import lab_paths
+import guest_image
+import qemu
+from cluster import Cluster, Failure, main_guard, run
+from machine import Machine
+
+ROOT = lab_paths.SOURCE
+FILE = "/etc/distcloud/distcloud.conf"
+SKIPPED = 77
+NEEDED = ("qemu-system-x86_64", "debootstrap", "mkfs.ext4", "debugfs")
+BOOT_SECONDS = 900      # from the kernel's start to power off, without KVM
+SITES = ("hiroshima", "kanazawa", "nara")
+TYPES = ("fuse.glusterfs", "fuse.distcloud", "fuse.glusterfs")  # of one boot after the other
+SERVERS = [f"{kind}{n}" for kind in ("hint", "core") for n in ("", 2, 3)] + ["access"]
+
+# What a service that needs the mount may say in its unit.
+USERS = {
+    "service": "After=distcloud@access.service",
+    "target": "After=remote-fs.target",
+    "path": "After=distcloud@access.service\nRequiresMountsFor=/datastore",
+}
+USER = """[Unit]
+{order}
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=/usr/local/bin/user {name} start
+ExecStop=/usr/local/bin/user {name} stop
+TimeoutStopSec=300
+[Install]
+WantedBy=multi-user.target
+"""
+# It keeps the sum of what it wrote on the machine's own disk, and looks for the same in the datastore.
+USER_PROGRAM = """#!/bin/sh
+file=/datastore/$1 sum=/var/lib/$1.sum
+say() { echo "user: $*" >/dev/console; }
+there=$(findmnt -n -o FSTYPE /datastore) || { say "$1 $2 without the datastore"; exit 1; }
+case $2 in
+start)
+	[ ! -e $sum ] || md5sum --status -c $sum || { say "$1 start with other data than it wrote last"; exit 1; }
+	;;
+stop)
+	[ $1 != service ] || sleep 10 # the others are done by then: the mount stays for this one alone
+	head -c 8M /dev/urandom >/var/lib/$1.new
+	findmnt -n /datastore >/dev/null || { say "$1 stop lost the datastore"; exit 1; }
+	cat /var/lib/$1.new >$file || { say "$1 stop cannot write"; exit 1; }
+	echo "$(md5sum </var/lib/$1.new | cut -c 1-32)  $file" >$sum
+esac
+say "$1 $2 with $there"
+"""
+# Once. The idle service shows that needrestart does restart what has a new program.
+LOOK_PROGRAM = """#!/bin/sh
+say() { echo "user: $*" >/dev/console; }
+has() { name=$1 priority=$2; shift 2; journalctl -b -q -o cat -t $name -p $priority..$priority | grep -q "$@"; }
+started() { systemctl show -p InvocationID "$@"; }
+[ ! -e /var/lib/looked ] || exit 0
+touch /var/lib/looked
+bash -c 'head -c 100 /dev/zero >/dev/tcp/127.2.0.1/7100'
+systemctl start distcloud@core9 idle
+sleep 3
+journalctl --sync
+has distcloud-access 6 '^2.* info access 19 ' && has distcloud-core2 4 '^2.* warn core 21 net.stranger: ' &&
+	has distcloud-core9 3 '^distcloud-core: ' && ! has distcloud-core2 3 . && ! has distcloud-core2 6 ' warn ' &&
+	say "the journal has names and priorities"
+servers=$(started 'distcloud@*') idle=$(started idle)
+for program in /usr/sbin/distcloud-core /usr/sbin/distcloud-hint /usr/sbin/distcloud-access /usr/bin/sleep; do
+	cp $program $program.new && mv $program.new $program
+done
+needrestart -l -r a >/dev/console 2>&1
+[ "$idle" = "$(started idle)" ] || [ "$servers" != "$(started 'distcloud@*')" ] || say "needrestart leaves the servers alone"
+"""
+LOOKED = ["the journal has names and priorities", "needrestart leaves the servers alone"]
+POWER_OFF = """[Unit]
+After=multi-user.target
+[Service]
+Type=oneshot
+ExecStart=-/usr/local/bin/look
+ExecStart=systemctl --no-block poweroff
+[Install]
+WantedBy=graphical.target
+"""
+# The kernel's first program: the machine needs no modules of its own.
+MODULES = [*guest_image.MODULES, "fuse"]
+INIT = """#!/bin/sh
+mount -t devtmpfs dev /dev
+for m in {modules}; do modprobe $m; done
+mount -t ext4 /dev/vda /mnt
+umount /dev
+exec switch_root /mnt /sbin/init
+"""
+
+
+def config(mount_type):
+    lines = ["[cluster]", "id = 1", "name = prod"]
+    for i, site in enumerate(SITES, 1):
+        lines += [f"[site {site}]", f"id = {i}", f"prefixes = 127.{i}.0.0/16"]
+        lines += [f"[hint {i}8]", f"address = 127.{i}.0.1:7200"]
+    lines += ["[machine]", "hint = 18", "hint2 = 28", "hint3 = 38", "core = 11", "core2 = 21", "core3 = 31",
+              "access = 19 /datastore", "[server access]", f"mount_type = {mount_type}"]
+    for i in (2, 3):
+        lines += [f"[server core{i}]", f"listen = 127.{i}.0.1:7100"]
+    return "\n".join(lines) + "\n"
+
+
+def install(machine, package):
+    """The package and systemd, as apt has them, and the services that use the datastore."""
+    machine.unpack(os.path.dirname(package), os.path.basename(package), "/root")
+    with open("/etc/resolv.conf") as f:
+        machine.write("/etc/resolv.conf", f.read())
+    machine.run("rm /usr/local/bin/systemctl; apt-get -q update", seconds=600)
+    machine.run("DEBIAN_FRONTEND=noninteractive apt-get -qy --no-install-recommends install systemd-sysv needrestart "
+                "/root/distcloud_*.deb", seconds=900)
+    machine.write(FILE, config(TYPES[0]))
+    machine.write("/usr/local/bin/user", USER_PROGRAM, 0o755)
+    machine.write("/usr/local/bin/look", LOOK_PROGRAM, 0o755)
+    machine.write("/etc/systemd/system/idle.service", "[Service]\nExecStart=/usr/bin/sleep infinity\n")
+    machine.write("/etc/systemd/system/over.service", POWER_OFF)
+    for name, order in USERS.items():
+        machine.write(f"/etc/systemd/system/user-{name}.service", USER.format(order=order, name=name))
+    units = [f"distcloud@{name}" for name in SERVERS] + [f"user-{name}" for name in USERS] + ["over"]
+    # Nobody logs in, and what systemd does once after an installation takes long without KVM.
+    machine.run("ln -s /dev/null /etc/systemd/system/serial-getty@ttyS0.service; "
+                "touch -r /usr /etc/.updated /var/.updated")
+    machine.run(f"distcloud check; distcloud format; SYSTEMD_OFFLINE=1 systemctl enable {' '.join(units)}")
+
+
+class Disk:
+    """An ext4 filesystem with all of the machine, and the kernel beside it."""
+
+    def __init__(self, directory):
+        self.directory, self.image = directory, f"{directory}/disk"
+
+    def make(self, machine, kernel):
+        files = f"{self.directory}/files"
+        os.makedirs(files)
+        pack = subprocess.Popen(machine.argv("tar -C / --exclude='./proc/*' --exclude='./dev/*' --exclude='./run/*' "
+                                             "--exclude='./var/cache/apt/*' -c ."), stdout=subprocess.PIPE)
+        run(["tar", "-C", files, "-x"], stdin=pack.stdout)
+        if pack.wait() != 0:
+            raise Failure("the machine's files cannot be packed")
+        shutil.copy(glob.glob(f"{kernel}/boot/vmlinuz-*")[0], f"{self.directory}/vmlinuz")
+        guest_image.make_initramfs(kernel, self.directory, INIT, MODULES)
+        run(["mkfs.ext4", "-q", "-d", files, self.image, "6G"])
+        shutil.rmtree(files)
+
+    def replace(self, path, text):
+        with open(f"{self.directory}/text", "w") as f:
+            f.write(text)
+        run(["debugfs", "-w", "-f", "-", self.image], input=f"rm {path}\nwrite {self.directory}/text {path}\n")
+
+    def boot(self):
+        """Until it is off again; what the services said."""
+        said = []
+
+        def told(line):
+            with open(f"{self.directory}/console", "a") as f:
+                f.write(line + "\n")
+            if "user: " in line:
+                said.append(line.partition("user: ")[2])
+                print(f"    {said[-1]}", flush=True)
+            elif "Failed unmounting" in line and "datastore" in line:
+                said.append("systemd tried to unmount the datastore while it was in use")
+            return True
+        guest = qemu.Guest(self.image, "raw", told=told, extra=(
+            "-m", "1024", "-smp", "1", "-kernel", f"{self.directory}/vmlinuz", "-initrd", f"{self.directory}/initrd",
+            "-append", "console=ttyS0 quiet no_timer_check rdinit=/init"))
+        try:
+            guest.process.wait(BOOT_SECONDS)
+        except subprocess.TimeoutExpired:
+            raise Failure(f"the machine was not off after {BOOT_SECONDS} s:\n{guest.console()}") from None
+        finally:
+            guest.kill()
+        return said
+
+
+class Boots:
+    def __init__(self, directory, suite):
+        self.directory, self.suite = directory, suite
+        self.disk = Disk(directory)
+
+    def prepare(self, _cluster):
+        """With the machine's network: apt needs it."""
+        shutil.rmtree(self.directory, ignore_errors=True)
+        package = run(["make", "-s", "-C", ROOT, "package", f"SUITE={self.suite}"]).split()[-1]
+        kernel = guest_image.fetch_kernel(f"{self.directory}-kernel")
+        machine = Machine("one", self.directory, run([f"{ROOT}/common/package/system", self.suite]).strip())
+        try:
+            install(machine, os.path.join(ROOT, package))
+            self.disk.make(machine, kernel)
+        finally:
+            machine.end()
+
+    def test(self, _cluster):
+        for number, mount_type in enumerate(TYPES):
+            self.disk.replace(FILE, config(mount_type))
+            print(f"boots with mount_type = {mount_type}", flush=True)
+            said = self.disk.boot()
+            wanted = [f"{name} {word} with {mount_type}" for name in USERS for word in ("start", "stop")]
+            wanted += LOOKED if number == 0 else []
+            if sorted(said) != sorted(wanted):
+                raise Failure("the services said\n  {}\nand not\n  {}".format("\n  ".join(said), "\n  ".join(wanted)))
+
+
+def main():
+    missing = [name for name in NEEDED if not shutil.which(name, path=os.environ["PATH"] + ":/usr/sbin:/sbin")]
+    if missing:
+        print(f"not installed: {', '.join(missing)}")
+        return SKIPPED
+    boots = Boots(f"{os.path.abspath(sys.argv[2])}.machine", sys.argv[3] if len(sys.argv) > 3 else "bookworm")
+    code = main_guard(boots.test, Cluster(sys.argv[1], sys.argv[2], sites=0), boots.prepare)
+    if code == 0:
+        shutil.rmtree(boots.directory)
+    return code
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,143 @@
+#!/usr/bin/env python3
+"""Today's servers, started on the directories and configuration of a release, show exactly the tree that the release
+showed, and everything in it can be written on. released_make.py makes such directories.
+
+usage: released.py BINDIR DIRECTORY NAME      # released/NAME.tar.xz beside this file, such as 8171c3a-killed
+"""
+
+import json
+import os
+import shutil
+import sys
+
+import lab_paths
+from cluster import Cluster, Failure, main_guard, run
+from posix_acls import ACCESS, DEFAULT
+from posix_calls import Opened, expect, read, write
+from released_dump import WHOLE_MAX, compare, digest, dump, path_of
+
+KEPT = os.path.join(lab_paths.TESTS, "released")
+ROOT = "@DIRECTORY@"      # stands in the kept configurations for where the test runs
+DUMP = "dump.json"
+CAPABILITY = "security.capability"
+MORE = b"written after the upgrade"
+
+
+def kept_cluster(bindir, root):
+    """The cluster that all kept directories are of."""
+    return Cluster(bindir, root, cores=1, options={"core": {"capacity": "1GiB", "journal": "8MiB"}})
+
+
+def archive(name):
+    return f"{KEPT}/{name}.tar.xz"
+
+
+def configurations(cluster):
+    return [s.config for s in cluster.servers] + [os.path.join(cluster.root, "distcloud.conf")]
+
+
+def replace(paths, old, new):
+    for path in paths:
+        write(path, read(path).replace(old.encode(), new.encode()))
+
+
+def unpack(cluster, path):
+    """An archive() into the root of a kept_cluster(). Then each server's start() uses the release's configuration, and
+    the cluster's start() writes today's."""
+    os.makedirs(cluster.root, exist_ok=True)
+    run(["tar", "--extract", "--file", path, "--directory", cluster.root])
+    replace(configurations(cluster), ROOT, cluster.root)
+    write(f"{cluster.root}/formatted", b"")
+    for site in cluster.sites:
+        os.makedirs(cluster.mount(site), exist_ok=True)
+
+
+def kept_dump(cluster):
+    """After unpack(): what released_dump.dump() of a mount has to give."""
+    return json.loads(read(f"{cluster.root}/{DUMP}"))
+
+
+def check_variety(tree):
+    """The tree is drawn: it must not lack what it is kept for."""
+    wanted = {f"type {kind}": lambda e, kind=kind: e["mode"][0] == kind for kind in "-dlpscb"}
+    for name in (ACCESS, DEFAULT, CAPABILITY, "user.", "trusted.", "security.kept"):
+        wanted[name] = lambda e, name=name: any(x.startswith(name) for x in e["xattrs"])
+    wanted.update({
+        "hard link": lambda e: "content" in e and e["nlink"] > 1,
+        "hole": lambda e: len(e.get("extents", [])) > 1,
+        "huge file": lambda e: e["size"] > WHOLE_MAX,
+        "setuid": lambda e: e["mode"][3] in "sS",
+        "time before 1970": lambda e: e["mtime_ns"] < 0,
+        "group that an ACL refuses": lambda e: ACCESS in e["xattrs"] and e["mode"][4] == "r" and
+            e.get(f"access of user 2000 in groups {[e['gid']]}", "r")[0] == "-",
+    })
+    expect("what the kept tree lacks", [what for what, has in wanted.items() if not any(map(has, tree.values()))], [])
+
+
+def owners(cluster):
+    """Of the servers' directories and all below them, and of the mount points while nothing is mounted."""
+    places = [place for s in cluster.servers for place, _, _ in os.walk(s.directory)]
+    return {place: (os.stat(place).st_uid, os.stat(place).st_gid) for place in places + list(map(cluster.mount, cluster.sites))}
+
+
+def check_identities(cluster):
+    """Those of the first releases had no number."""
+    for server in cluster.servers:
+        lines = read(f"{server.directory}/identity").decode().splitlines()
+        expect(f"{server}'s identity", [line.split()[0] for line in lines[:2]], [server.kind, "identity"])
+
+
+def write_on(tree, a, b):
+    """Every file gets more data, and every directory a file; both get an attribute. Site b has to see old and new."""
+    for key, entry in {e["ino"]: (key, e) for key, e in tree.items() if e["mode"][0] in "-d"}.values():
+        here, there = (os.path.join(os.fsencode(mount), path_of(key)) for mount in (a, b))
+        xattrs = {**entry["xattrs"], "user.new": digest(MORE)}
+        os.setxattr(here, "user.new", MORE)
+        if "entries" in entry:
+            write(here + b"/new", MORE)
+            expect(f"a new file in {key!a}", read(there + b"/new"), MORE)
+            expect(f"names in {key!a}", sorted(os.listdir(there)), sorted([b"new", *(path_of(e[0]) for e in entry["entries"])]))
+            expect(f"whether {key!a} passes an ACL on", ACCESS in os.listxattr(there + b"/new"), DEFAULT in xattrs)
+        else:
+            size = entry["size"]
+            with Opened(here, os.O_RDWR) as fd:
+                tail = os.pread(fd, 8192, max(0, size - 8192))
+                os.pwrite(fd, MORE, size)
+                os.fsync(fd)
+            with Opened(there, os.O_RDONLY) as fd:
+                expect(f"the end of {key!a}", os.pread(fd, 16384, max(0, size - 8192)), tail + MORE)
+            xattrs.pop(CAPABILITY, None)     # a write takes it away
+        expect(f"attributes of {key!a}", {name: digest(os.getxattr(there, name)) for name in os.listxattr(there)}, xattrs)
+
+
+def remove_all(a, b):
+    for entry in list(os.scandir(a)):
+        (shutil.rmtree if entry.is_dir(follow_symlinks=False) else os.unlink)(entry.path)
+    expect("what is left", os.listdir(b), [])
+
+
+def test(cluster):
+    unpack(cluster, archive(sys.argv[3]))
+    tree = kept_dump(cluster)
+    check_variety(tree)
+    for server in cluster.of(site=cluster.sites[0]):
+        run(["chown", "-R", "1234:5678", server.directory])
+    before = owners(cluster)
+    for server in cluster.servers:
+        server.start()
+    cluster.wait_mounted()
+    first, second, third = (cluster.mount(site) for site in cluster.sites)
+    compare("after the upgrade", dump(third), tree)
+    check_identities(cluster)
+    write_on(tree, first, second)
+    cluster.wait_healthy()
+    remove_all(third, first)
+    if crashed := cluster.crashed():
+        raise Failure("ended by themselves: " + "\n".join(crashed))
+    cluster.kill_all()
+    after = owners(cluster)
+    expect("directories with another owner", {p: after[p] for p in before if after.get(p, before[p]) != before[p]}, {})
+
+
+if __name__ == "__main__":
+    sys.exit(main_guard(test, kept_cluster(sys.argv[1], sys.argv[2])))

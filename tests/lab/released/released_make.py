@@ -1,0 +1,131 @@
+#!/usr/bin/env python3
+"""Has a release write a random tree, and keeps its servers' directories for released.py.
+
+usage: released_make.py COMMIT stopped|killed DIRECTORY [SEED]     # writes released/COMMIT-HOW.tar.xz
+
+The release is built from the repository's history. The dump that is kept with the directories is what the same
+release shows on a copy of them.
+"""
+
+import contextlib
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+
+import lab_paths  # noqa: F401
+from cluster import Failure, clear, main_guard, run
+from posix_calls import Opened
+from released import DUMP, KEPT, ROOT, archive, check_variety, configurations, kept_cluster, replace, unpack
+from released_dump import compare, content, dump
+from released_tree import Tree
+
+ROUNDS = 3
+
+
+def stop(cluster, tree):
+    tree.round()
+    tree.leave_open()
+    tree.last_changes()
+    cluster.wait_healthy()
+    if cluster.stop(60):
+        raise Failure("some servers did not stop")
+    tree.unsynced.clear()     # a clean stop loses nothing
+
+
+def kill(cluster, tree):
+    """It leaves stale replicas, files to recover, and entries that are in the log but not yet in the catalog. No write
+    is under way, though: else what survives would depend on which servers come up first."""
+    cluster.of("core")[-1].kill()
+    tree.round()
+    tree.leave_open()
+    time.sleep(5)
+    tree.last_changes()
+    for server in cluster.of("core"):
+        server.signal(signal.SIGSTOP)
+    tree.write_open()
+    for server in cluster.of("access"):
+        server.signal(signal.SIGKILL)
+    time.sleep(0.05)
+    cluster.kill_all()
+
+
+def write(cluster, twins):
+    """What the files must contain that are known to be on the disks, by inode number."""
+    for server, block in zip(cluster.of("access"), ("4MiB", "64KiB", "1MiB")):
+        server.options["block"] = block
+    cluster.start()
+    cluster.wait_healthy()
+    os.umask(0o022)
+    os.makedirs(twins)
+    tree = Tree(SEED, [cluster.mount(site) for site in cluster.sites], twins)
+    tree.begin()
+    for _ in range(ROUNDS - 1):
+        tree.round()
+    {"stopped": stop, "killed": kill}[HOW](cluster, tree)
+    for fd in tree.open:
+        with contextlib.suppress(OSError):     # its mount is dead
+            os.close(fd)
+    safe = {}
+    for ino in set(map(int, os.listdir(twins))) - tree.unsynced:
+        with Opened(f"{twins}/{ino}", os.O_RDONLY) as fd:
+            safe[ino] = content(fd)
+    return safe
+
+
+def pack(cluster, path):
+    """Not compressed yet: the dump is still to be added."""
+    replace(configurations(cluster), cluster.root, ROOT)
+    for place, _, names in os.walk(cluster.root):
+        for name in {"data", "journal", "votes.log"}.intersection(names):
+            run(["fallocate", "--dig-holes", os.path.join(place, name)])     # zeros that were written
+    paths = configurations(cluster) + [s.directory for s in cluster.servers]
+    run(["tar", "--create", "--sparse", "--exclude=lock.mdb", "--sort=name", "--numeric-owner", "--file", path,
+         "--directory", cluster.root, *(os.path.relpath(p, cluster.root) for p in paths)])
+
+
+def shown_by_copy(cluster, path, site, absent=()):
+    clear(cluster)
+    unpack(cluster, path)
+    for server in cluster.servers:
+        if server not in absent:
+            server.start()
+    cluster.wait_mounted(sites=[site])
+    tree = dump(cluster.mount(site))
+    cluster.kill_all()
+    return tree
+
+
+def check_written(tree, safe):
+    files = {key: entry for key, entry in tree.items() if entry["ino"] in safe}
+    compare("the release's own data", files, {key: {**e, "content": safe[e["ino"]]} for key, e in files.items()})
+    print(f"{len(tree)} entries; {len(files)} of {sum('content' in e for e in tree.values())} files were safe")
+
+
+def make(cluster):
+    plain = cluster.root + ".tar"
+    safe = write(cluster, f"{cluster.root}/twins")
+    pack(cluster, plain)
+    tree = shown_by_copy(cluster, plain, cluster.sites[0])
+    check_variety(tree)     # if it fails, give another seed
+    check_written(tree, safe)
+    hints, cores = cluster.of("hint"), cluster.of("core")
+    for site, absent in zip(cluster.sites, ([hints[0]], [hints[1]], [hints[2], cores[2]])):
+        compare(f"another start, without {', '.join(map(str, absent))}", shown_by_copy(cluster, plain, site, absent), tree)
+    with open(f"{cluster.root}/{DUMP}", "w") as f:
+        json.dump(tree, f, indent=1)
+    run(["tar", "--append", "--numeric-owner", "--file", plain, "--directory", cluster.root, DUMP])
+    with open(archive(f"{COMMIT}-{HOW}"), "wb") as f:
+        subprocess.run(["xz", "-9e", "--stdout", plain], stdout=f, check=True)
+    os.unlink(plain)
+
+
+if __name__ == "__main__":
+    if len(sys.argv) not in (4, 5) or sys.argv[2] not in ("stopped", "killed"):
+        sys.exit(__doc__)
+    COMMIT, HOW = sys.argv[1:3]
+    SEED = sys.argv[4] if len(sys.argv) == 5 else f"{COMMIT}-{HOW}"
+    BUILT = subprocess.run([f"{KEPT}/build", COMMIT], stdout=subprocess.PIPE, text=True)
+    sys.exit(BUILT.returncode or main_guard(make, kept_cluster(BUILT.stdout.strip(), sys.argv[3])))

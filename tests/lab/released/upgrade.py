@@ -1,0 +1,276 @@
+#!/usr/bin/env python3
+"""A cluster of the previous release is upgraded server by server, as `distcloud upgrade` says, while a writer in
+each site syncs continuously. It goes back once, is upgraded again and finished. No writer meets an error and
+nothing is lost; a writer whose own access server is replaced opens its file again.
+
+usage: upgrade.py BINDIR DIRECTORY             # the previous release is BINDIR/oldest-level
+       upgrade.py BINDIR DIRECTORY 8171c3a     # its real programs; all servers go back, and no commit may take
+                                               # more than 0.5 s
+       upgrade.py BINDIR DIRECTORY 4a15d32     # the release without levels: one full stop
+"""
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+
+import lab_paths
+import workload
+from cluster import PROGRAM, Cluster, Failure, main_guard, run, wait_for
+from pauses import Pauses
+
+COMMIT_MAX = 0.5
+OLD_LEVEL, NEW_LEVEL = 25, 26
+RELEASE = sys.argv[3] if len(sys.argv) > 3 else None
+PROGRAMS = {}    # "old", "new": their directories
+
+
+def expect(ok, what):
+    if not ok:
+        raise Failure(what)
+
+
+def log_of(server):
+    with open(server.base + ".log", errors="replace") as f:
+        return f.read()
+
+
+def install(server, which):
+    """As a package does it: the file is replaced, and a running server keeps the program that it has."""
+    path = os.path.join(server.base + ".bin", PROGRAM[server.kind])
+    os.makedirs(os.path.dirname(path), exist_ok=True)
+    shutil.copy(os.path.join(PROGRAMS[which], PROGRAM[server.kind]), path + ".new")
+    os.rename(path + ".new", path)
+    server.program = lambda: path
+
+
+class Load:
+    """A writer in each site."""
+
+    def __init__(self, cluster):
+        self.cluster, self.writers, self.ended = cluster, {}, []
+        self.pauses = Pauses(cluster.root) if RELEASE else None
+        for site in cluster.sites:
+            self.start(site)
+
+    def start(self, site):
+        name = f"image-{len(self.ended) + len(self.writers)}"
+        self.writers[site] = workload.Writer(1, os.path.join(self.cluster.mount(site), name))
+        self.writers[site].start()
+        wait_for(f"a commit in {site}", lambda: self.writers[site].count() > 0 or self.writers[site].error)
+
+    def stop(self, site):
+        writer = self.writers.pop(site)
+        writer.slowest = writer.longest_gap(pauses=self.pauses)
+        expect(writer.stop(), f"the writer in {site} hangs")
+        expect(not writer.error, f"the writer in {site} met an error: {writer.error}")
+        self.ended.append(writer)
+
+    def goes_on(self):
+        for site, writer in self.writers.items():
+            then = writer.count()
+            wait_for(f"more commits in {site}", lambda: writer.count() > then + 3 or writer.error)
+            expect(not writer.error, f"the writer in {site} met an error: {writer.error}")
+
+    def verify(self):
+        for site in list(self.writers):
+            self.stop(site)
+        for writer in self.ended:
+            for site in self.cluster.sites:
+                problems = workload.check(os.path.join(self.cluster.mount(site), os.path.basename(writer.path)), writer)
+                expect(not problems, "\n".join(problems))
+        slowest = max(w.slowest for w in self.ended)
+        print(f"{sum(w.count() for w in self.ended)} commits, the slowest took {slowest:.3f} s")
+        expect(not RELEASE or slowest <= COMMIT_MAX, f"a commit took {slowest:.3f} s")
+
+
+def restart(cluster, load, server):
+    if server.kind == "access":
+        load.stop(server.site)
+    server.stop()
+    server.start()
+    if server.kind == "access":
+        cluster.wait_mounted(sites=[server.site])
+        load.start(server.site)
+    load.goes_on()
+
+
+def plan(cluster):
+    said = subprocess.run(cluster.distcloud_argv("--json", "upgrade"), capture_output=True, text=True, timeout=60)
+    if said.returncode == 2:
+        return {"safe": False, "why": said.stderr}
+    answer = json.loads(said.stdout)
+    expect(said.returncode == (0 if answer["safe"] else 1), f"upgrade ends with {said.returncode}: {said.stdout}")
+    return answer
+
+
+def safe_plan(cluster):
+    last = {}
+
+    def safe():
+        last.update(plan(cluster))
+        return last["safe"] and all("version" in s for s in last["servers"])
+    try:
+        wait_for("a safe next step", safe, 120, 0.1)
+    except Failure as e:
+        raise Failure(f"{e}: {last['why']}") from None
+    return last
+
+
+def follow(cluster, load, kinds=("hint", "core", "access")):
+    """Restarts what `distcloud upgrade` names, when it says that this is safe. The servers in that order."""
+    done = []
+    while (step := safe_plan(cluster))["next"] == "restart":
+        server = next(s for s in cluster.servers if s.id == step["server"])
+        if server.kind not in kinds:
+            break
+        expect(server not in done, f"{server} is named again")
+        leads = server is cluster.leader()
+        expect(not leads or not any(s["kind"] == "hint" and s["old_program"] and s["id"] != server.id
+                                    for s in step["servers"]), "the leader is named before another hint server")
+        restart(cluster, load, server)
+        done.append(server)
+    return done
+
+
+def go_back(cluster, load, servers):
+    for server in servers:
+        safe_plan(cluster)
+        wait_for(f"{server} may stop", lambda: cluster.distcloud("server", "ok-to-stop", str(server.id),
+                                                                 well=(0, 1)).startswith("yes"), 120)
+        install(server, "old")
+        restart(cluster, load, server)
+    known = {s["id"]: s["level_known"] for s in safe_plan(cluster)["servers"]}
+    expect(all(known[s.id] == OLD_LEVEL for s in servers), f"they have not gone back: {known}")
+
+
+def finish_is_refused(cluster, server):
+    said = cluster.distcloud("upgrade", "--finish", well=(2,))
+    expect(str(server.id) in said and "distcloud upgrade says" in said, f"--finish does not name {server}: {said}")
+    expect(cluster.status()["level"] == OLD_LEVEL, "the level has risen")
+
+
+def leader_hands_over(cluster):
+    """Its own log shows that another one led before it ended."""
+    leader = wait_for("a leader", cluster.leader)
+    before = len(log_of(leader))
+    leader.stop()
+    said = log_of(leader)[before:]
+    expect(" hint.follows: " in said, f"{leader} ended as the leader:\n{said}")
+    leader.start()
+
+
+def old_servers_are_refused(cluster, load):
+    core, hint = cluster.of("core")[0], cluster.of("hint")[0]
+    install(core, "old")
+    restart(cluster, load, core)
+    wait_for("advice in the old server's log", lambda: "upgrade its machine to distcloud 0.2.0" in log_of(core))
+    wait_for("advice in status", lambda: any(f"server {core.id} runs an older release" in w
+                                             for w in cluster.status()["warnings"]))
+    expect(cluster.distcloud("server", "ok-to-stop", str(cluster.of("core")[1].id), well=(1,)).startswith("no"),
+           "a second core server may be stopped")
+    install(core, "new")
+    restart(cluster, load, core)
+    hint.stop()
+    install(hint, "old")
+    said = run([hint.program(), "--config", hint.config], well=(1,), timeout=60)
+    expect("version" in said, f"an old hint server on an upgraded directory: {said}")
+    install(hint, "new")
+    hint.start()
+
+
+def new_disk_is_not_safe(cluster, load):
+    """While the old release leads: from the moment that a core server runs with an empty disk, no other one may stop."""
+    replaced, other = cluster.of("core")[0], cluster.of("core")[-1]
+    replaced.stop()
+    shutil.rmtree(replaced.directory)
+    replaced.format()
+    before = len(log_of(replaced))
+    replaced.start()
+    wait_for(f"{replaced} to listen", lambda: " core.up: " in log_of(replaced)[before:], 60, 0.02)
+    said = cluster.distcloud("server", "ok-to-stop", str(other.id), well=(0, 1))
+    expect(said.startswith("no"), f"{other} may stop beside an empty disk: {said}")
+    cluster.wait_healthy()
+    load.goes_on()
+
+
+def start_old(cluster):
+    for server in cluster.servers:
+        install(server, "old")
+    cluster.bindir = PROGRAMS["old" if RELEASE else "new"]      # for the command that sees it start
+    cluster.start()
+    cluster.bindir = PROGRAMS["new"]
+
+
+def rolling(cluster):
+    start_old(cluster)
+    cluster.wait_healthy()
+    load = Load(cluster)
+    first = safe_plan(cluster)
+    expect((first["level"], first["level_newest"], first["next"]) == (OLD_LEVEL, NEW_LEVEL, "restart"), str(first))
+    expect("install the new package, then restart hint server" in cluster.distcloud("upgrade", well=(0, 1)),
+           "upgrade does not ask for the package")
+    if RELEASE:
+        new_disk_is_not_safe(cluster, load)
+    for server in cluster.servers:
+        install(server, "new")
+    order = [s.kind for s in follow(cluster, load)]
+    expect(order == ["hint"] * 3 + ["core"] * len(cluster.of("core")) + ["access"] * 3, f"restarted: {order}")
+    expect("the upgrade is not finished" in cluster.distcloud("status", well=(0, 1)), "status is silent")
+
+    back = cluster.servers if RELEASE else cluster.of(site=wait_for("a leader", cluster.leader).site)
+    go_back(cluster, load, back)
+    finish_is_refused(cluster, back[0])
+    for server in back:
+        install(server, "new")
+    follow(cluster, load)
+
+    expect(safe_plan(cluster)["next"] == "finish", "upgrade does not say to finish")
+    expect(f"is at level {NEW_LEVEL}" in cluster.distcloud("upgrade", "--finish"), "not finished")
+    expect("nothing to do" in cluster.distcloud("upgrade", "--finish"), "finished twice")
+    for server in cluster.servers:
+        wait_for(f"{server} to learn the level", lambda: json.loads(
+            cluster.distcloud("--json", "server", "show", str(server.id)))["level"] == NEW_LEVEL)
+    expect(safe_plan(cluster)["next"] == "none", "something is left to do")
+    cluster.wait_healthy()
+    leader_hands_over(cluster)
+    cluster.wait_healthy()
+    old_servers_are_refused(cluster, load)
+    cluster.wait_healthy()
+    load.verify()
+
+
+def full_stop(cluster):
+    start_old(cluster)
+    load = Load(cluster)
+    said = cluster.distcloud("status", well=(2,))
+    expect("stop all servers, upgrade every machine" in said and "does not run" not in said, said)
+    core = cluster.of("core")[0]
+    install(core, "new")
+    restart(cluster, load, core)
+    wait_for("advice in the new server's log", lambda: "stop all servers, upgrade every machine" in log_of(core))
+    for site in cluster.sites:
+        load.stop(site)
+    expect(not cluster.stop(), "servers had to be killed")
+    for server in cluster.servers:
+        install(server, "new")
+    cluster.start()
+    step = safe_plan(cluster)
+    expect((step["level"], step["next"]) == (OLD_LEVEL, "finish"), str(step))
+    cluster.distcloud("upgrade", "--finish")
+    cluster.wait_healthy()
+    load.verify()
+
+
+def find_programs(cluster):
+    PROGRAMS["new"], PROGRAMS["old"] = cluster.bindir, os.path.join(cluster.bindir, "oldest-level")
+    if RELEASE:
+        build = os.path.join(lab_paths.TESTS, "released", "build")
+        PROGRAMS["old"] = run([build, RELEASE]).split()[-1]
+
+
+if __name__ == "__main__":
+    CLUSTER = Cluster(sys.argv[1], sys.argv[2], cores=2 if RELEASE else 1,
+                      options={"core": {"capacity": "1GiB", "journal": "8MiB"}})
+    sys.exit(main_guard(full_stop if RELEASE == "4a15d32" else rolling, CLUSTER, find_programs))

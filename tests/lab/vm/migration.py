@@ -1,0 +1,172 @@
+#!/usr/bin/env python3
+"""Migration with stock libvirt: two hypervisors in two sites, and a guest that writes and syncs all the time. It moves
+there and back; then its power is cut, and both sites have everything that it was told is safe.
+
+usage: migration.py BINDIR DIRECTORY            exit status 77: this machine has no libvirt
+"""
+
+import os
+import socket
+import sys
+import threading
+import time
+
+import lab_paths  # noqa: F401
+import guest_image
+import hypervisor
+from cluster import Cluster, Failure, main_guard, run, wait_for
+from drill import vm
+from drill.vm_worker import LOOP
+from hypervisor import DATASTORE, Hypervisor
+
+SKIPPED = 77
+BOOT_SECONDS = 400      # without KVM, on a busy machine
+HOSTS = {"hv1": "127.1.0.101", "hv2": "127.2.0.101"}
+DOMAIN = """<domain type='qemu'><name>{name}</name><memory unit='MiB'>192</memory><vcpu>1</vcpu>
+<os><type arch='x86_64' machine='pc'>hvm</type></os><on_reboot>destroy</on_reboot>
+<devices><disk type='file' device='disk'><driver name='qemu' type='{form}'{cache}/>
+<source file='{datastore}/{name}.{form}'/><target dev='vda' bus='virtio'/></disk>
+<serial type='unix'><source mode='bind' path='/var/tmp/{name}'/></serial></devices></domain>
+"""
+
+
+class Guest:
+    """What it says, wherever it runs: `w N` once write N is safe."""
+
+    def __init__(self, name, form="qcow2", cache=None):
+        self.name, self.form = name, form
+        self.xml = DOMAIN.format(name=name, form=form, datastore=DATASTORE, cache=f" cache='{cache}'" if cache else "")
+        self.safe, self.said, self.gap = {}, [], 0.0
+        self.last, self.newest = None, 0
+
+    def listen(self, host):
+        """Its console there, from when QEMU has made it; the socket to speak to it."""
+        door = os.open(host.outside("/var/tmp"), os.O_PATH)
+        console = socket.socket(socket.AF_UNIX)
+
+        def connected():
+            try:
+                console.connect(f"/proc/self/fd/{door}/{self.name}")    # a path may have 107 bytes only
+                return True
+            except OSError:
+                return False
+        wait_for(f"the console of {self.name} in {host.name}", connected, 60, 0.02)
+        os.close(door)
+        threading.Thread(target=self.read, args=[console], daemon=True).start()
+        return console
+
+    def read(self, console):
+        for raw in console.makefile("rb"):
+            line = raw.decode(errors="replace").strip()
+            self.said.append(line)
+            words = line.split()
+            if len(words) == 2 and words[0] in ("w", "e") and words[1].isdigit():
+                self.note(words[0], int(words[1]))
+
+    def note(self, word, n):
+        now = time.monotonic()
+        if word == "e":
+            raise Failure(f"write {n} of {self.name} failed")
+        self.gap = max(self.gap, now - (self.last or now))
+        self.last, self.newest = now, n
+        self.safe[n % vm.SLOTS] = n
+
+    def wait(self, what, condition, seconds):
+        try:
+            wait_for(f"{self.name} to {what}", condition, seconds)
+        except Failure as e:
+            raise Failure("\n".join([f"{e}; what it said last:", *self.said[-40:]])) from None
+
+    def goes_on(self):
+        """Writes and hears that it is safe."""
+        before = self.newest
+        self.wait(f"go on writing after write {before}", lambda: self.newest > before + 5, 60)
+
+
+def start(guest, host, raw):
+    image = f"{DATASTORE}/{guest.name}.{guest.form}"
+    seen = f"/var/tmp/{guest.name}.raw"     # the host's own /var and /mnt would hide a clone that lies there
+    os.link(raw, host.outside(seen))
+    host.run("qemu-img", "convert", "-O", guest.form, seen, image)
+    os.unlink(host.outside(seen))
+    with open(host.outside(f"/var/tmp/{guest.name}.xml"), "w") as f:
+        f.write(guest.xml)
+    host.run("virsh", "create", f"/var/tmp/{guest.name}.xml")
+    console = guest.listen(host)
+    guest.wait("be up", lambda: "guest ready" in guest.said, BOOT_SECONDS)
+    console.sendall(LOOP.format(slots=vm.SLOTS).encode() + b"\n")
+    guest.goes_on()
+
+
+def move(guest, source, target, *flags):
+    """Without --live: the guest rests while its memory is sent. QEMU without KVM loses pages that are written meanwhile
+    if its thread has to wait for a processor just then (notdirty_write() in its cputlb.c), and the guest panics where it
+    arrives, on any disk. For the storage it is the same move. The longest time that it waited for a write."""
+    listener = threading.Thread(target=guest.listen, args=[target], daemon=True)
+    listener.start()
+    guest.gap = 0.0
+    source.run("virsh", "migrate", *flags, guest.name, f"qemu+tcp://{target.name}/system")
+    guest.goes_on()
+    if target.run("virsh", "domstate", guest.name) != "running":
+        raise Failure(f"{guest.name} does not run in {target.name}")
+    listener.join()
+    return guest.gap
+
+
+def owner(host, guest):
+    return host.run("stat", "-c", "%U", f"{DATASTORE}/{guest.name}.{guest.form}")
+
+
+def check(guest, hosts):
+    """After a power cut: its filesystem is whole, and has what was safe, seen from each site."""
+    for host in hosts:
+        host.run("qemu-img", "convert", "-O", "raw", f"{DATASTORE}/{guest.name}.{guest.form}", "/var/tmp/seen")
+        seen = host.outside("/var/tmp/seen")
+        run(["dd", f"if={seen}", f"of={seen}.fs", "bs=1M", f"skip={guest_image.DATA_AT >> 20}", "conv=sparse"])
+        run(["e2fsck", "-fp", f"{seen}.fs"], well=(0, 1))
+        for slot, n in guest.safe.items():
+            there = vm.contents(f"{seen}.fs", slot, 0)
+            if there < n:
+                raise Failure(f"{host.name} has write {there} in file {slot} of {guest.name}; write {n} was safe")
+        os.unlink(seen)
+
+
+def kernel(cluster):
+    os.environ["PATH"] += ":/sbin:/usr/sbin"
+    return guest_image.fetch_kernel(cluster.root + "-kernel")
+
+
+def test(cluster):
+    raw = os.path.join(cluster.root, "vm.raw")
+    os.makedirs(cluster.root, exist_ok=True)
+    making = threading.Thread(target=guest_image.make_image, args=[kernel(cluster), raw])
+    making.start()
+    cluster.start()
+    making.join()
+    hosts = [Hypervisor(name, HOSTS, cluster.root, cluster.mount(site)) for name, site in zip(HOSTS, cluster.sites)]
+    try:
+        guest = Guest("vm")
+        start(guest, hosts[0], raw)
+        for source, target in (hosts, hosts[::-1]):
+            gap = move(guest, source, target)
+            print(f"moved to {target.name}; longest time without a safe write: {gap:.2f} s", flush=True)
+            if owner(target, guest) != hypervisor.USER:
+                raise Failure(f"the image belongs to {owner(target, guest)} after the move")
+        hosts[0].run("virsh", "destroy", guest.name)
+        check(guest, hosts)
+        print(f"{guest.newest} writes were safe, and both sites have them", flush=True)
+    except BaseException:
+        for host in hosts:
+            print(f"--- {host.name}\n{host.log()}", file=sys.stderr)
+        raise
+    finally:
+        for host in hosts:
+            host.end()
+
+
+if __name__ == "__main__":
+    if not hypervisor.installed():
+        print("skipped: libvirt is not installed; .ci/install-packages brings it")
+        sys.exit(SKIPPED)
+    sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], options={"access": {"mount_type": "fuse.glusterfs"}}),
+                        prepare=kernel))
