@@ -1,0 +1,1 @@
+kernel_io/kernel_io.py

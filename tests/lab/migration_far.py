@@ -1,0 +1,1 @@
+vm/migration_far.py

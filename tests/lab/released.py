@@ -1,0 +1,1 @@
+released/released.py

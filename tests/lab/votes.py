@@ -1,0 +1,1 @@
+faults/votes.py
