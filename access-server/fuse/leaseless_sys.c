@@ -1,4 +1,4 @@
-/* Large reads through the page cache while another server writes the file (volume/leaseless.c).
+/* Large reads through the page cache while another server writes the file (volume/io/leaseless.c).
  *
  * One read(2) is a GETATTR and then several READs, and other threads may do the same meanwhile. A page must not
  * serve a call that began after the holder was asked for it. So:

@@ -1,4 +1,4 @@
-/* Pages that were read through the server that holds the file (volume/afar.c).
+/* Pages that were read through the server that holds the file (volume/io/remote_read.c).
  *
  * They are old as soon as that server writes again, so they leave the kernel's cache at once. But whoever
  * reads them has to wake up first: if they are gone by then, Linux reads them again, another round trip. So

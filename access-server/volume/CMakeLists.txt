@@ -1,8 +1,21 @@
 dc_library(dc_volume
-	timer.c peers.c space.c maps.c move.c fill.c listing.c calls.c
-	volume.c front.c rights.c stop.c unwritten.c afar.c holder.c holder_data.c leaseless.c leaseless_read.c mapped.c file.c dormant.c evidence.c rest.c spare.c handle.c ops.c lease.c reclaim.c uses.c recall.c releases.c
-	block.c writer.c gather.c writer_acks.c write_op.c room.c flush.c attr_record.c pages.c privs.c losses.c lost.c reader.c
-	scan.c truncate.c seek.c recovery.c recovery_list.c recovery_decide.c repair.c repair_poll.c repair_told.c taken.c copy.c copy_bad.c stale_told.c
-	creates.c creates_ahead.c creates_alone.c creates_enter.c creates_hold.c creates_load.c creates_move.c creates_remove.c creates_set.c names.c names_ahead.c names_cache.c names_change.c names_dirents.c names_plus.c names_query.c names_recall.c names_xattr.c
-	locks.c locks_held.c
+	engine/files.c engine/front.c engine/handle.c engine/idle_files.c engine/timer.c
+	rpc/catalog_call.c rpc/credits.c rpc/maps.c rpc/peers.c
+	blocks/block.c blocks/block_list.c blocks/buffer.c blocks/coalesce.c blocks/scan.c
+	blocks/unreadable.c blocks/usage.c blocks/writer.c blocks/writer_acks.c
+	inode/attr_record.c
+	locks/locks.c locks/locks_held.c
+	names/change.c names/deleg.c names/deleg_acquire.c names/deleg_load.c names/deleg_move.c
+	names/deleg_prefetch.c names/deleg_private.c names/deleg_remove.c names/deleg_setattr.c
+	names/deleg_writeback.c names/dirents.c names/killpriv.c names/meta_recall.c names/name_cache.c
+	names/names.c names/query.c names/readdirplus.c names/statahead.c names/xattr.c
+	recovery/copy.c recovery/copy_salvage.c recovery/recovery.c recovery/recovery_decide.c
+	recovery/recovery_list.c
+	repair/background.c repair/bad_pages.c repair/move.c repair/move_fill.c repair/repair.c
+	repair/repair_poll.c
+	io/flush.c io/leaseless.c io/leaseless_read.c io/mmap_conflict.c io/ops.c io/read.c
+	io/remote_read.c io/remote_serve.c io/remote_serve_data.c io/seek.c io/truncate.c io/write.c
+	lease/lease.c lease/loss.c lease/recall.c lease/reclaim.c lease/release_all.c lease/release_batch.c
+	lease/stale_report.c lease/trim_shared.c lease/uses.c
+	evict.c evidence.c rights.c unwritten.c volume.c
 	LIBS dc_schedule dc_session dc_wire dc_topology dc_base)

@@ -1,8 +1,8 @@
-/* Calls between the parts of the data path. volume_internal.h has the state they share. */
+/* Calls between the parts of the data path. state.h has the state they share. */
 #pragma once
 
-#include "access-server/volume/peers.h"
-#include "access-server/volume/volume_internal.h"
+#include "access-server/volume/rpc/rpc.h"
+#include "access-server/volume/state.h"
 
 /* --- volume.c --- */
 /* To be called first by every entry point: reads the clock, drops expired shared leases. */
@@ -12,7 +12,7 @@ bool vol_send(struct volume *v, struct msg *m);
 void vol_sync_check(struct volume *v);
 #define VOL_BUG(v, bug) (((v)->config.bugs & (bug)) != 0)
 
-/* --- file.c: admission --- */
+/* --- files.c: admission --- */
 enum need { NEED_NOTHING, NEED_SHARED, NEED_EXCLUSIVE };
 bool file_lease_good(struct file *f, enum lease_mode mode); /* it is held and has not expired */
 bool file_takes_over(const struct file *f); /* a read takes the lease for the writes that will follow */
@@ -29,14 +29,14 @@ void file_requeue(struct file *f, struct vol_req *req); /* the request starts ag
 bool file_idle(const struct file *f);
 bool file_unused(const struct file *f); /* nothing but what front ends know keeps it */
 
-/* --- dormant.c --- */
+/* --- idle_files.c --- */
 #define FILES_ASTIR(v, f) DL_FOREACH2((v)->astir, f, astir_next) /* all but those that nothing uses */
 bool file_quiet(const struct file *f); /* unused, and nothing is under way or due for it */
 void file_expire(struct file *f);      /* its shared leases, on data and metadata, are over */
 void file_stir(struct file *f);        /* it is new, or was dormant */
 void dormant_tick(struct volume *v);
 
-/* --- rest.c, spare.c --- */
+/* --- evict.c, trim_shared.c --- */
 bool file_believed(const struct file *f); /* a front end may still believe its attributes, or a name of it */
 void spare_check_arrived(struct volume *v, const struct msg *m);
 bool spared_since(const struct volume *v, uint64_t ino, uint64_t seq); /* seq: a vol_recall_seq() */
@@ -53,7 +53,7 @@ bool open_try(struct file *f, struct vol_req *req);
 bool write_try(struct file *f, struct vol_req *req);
 bool fsync_try(struct file *f, struct vol_req *req);
 bool read_try(struct file *f, struct vol_req *req);
-/* privs.c: setuid, setgid and capabilities */
+/* killpriv.c: setuid, setgid and capabilities */
 void privs_known(struct file *f);   /* file.attr came with a lease or a change by this server, and is right */
 void privs_heard(struct file *f);   /* file.attr may be older than that */
 void privs_unknown(struct file *f);
@@ -117,7 +117,7 @@ void lease_released(struct file *f, enum status status, uint64_t seq);
 bool release_tells(const struct file *f);
 void release_of(const struct file *f, struct msg_op_release *m); /* fills in what comes from the file */
 
-/* --- releases.c: PHASE_RELEASE for files that nobody waits for --- */
+/* --- release_batch.c: PHASE_RELEASE for files that nobody waits for --- */
 void releases_add(struct file *f, const struct msg_op_release *m);
 /* Tells the catalog size and times without a release; false: a record is needed. */
 bool releases_tell(struct file *f);
@@ -229,14 +229,14 @@ bool space_waits(const struct file *f); /* one of its writes waits for space */
 void space_retry(struct volume *v);     /* those try again; only for room_retry() */
 void space_leave(struct file *f);
 
-/* --- room.c --- */
+/* --- buffer.c --- */
 bool room_has(struct file *f, const struct vol_req *write);
 void room_wait(struct file *f, struct vol_req *write);
 void room_retry(struct volume *v);      /* room or space may have come free */
 void room_leave(struct file *f);
 bool room_waits(const struct file *f);  /* one of its writes waits for buffer or space */
 
-/* --- gather.c --- */
+/* --- coalesce.c --- */
 #define GATHER_RECORD (64u << 10)        /* records of this size are sent at once */
 /* `len` bytes were added to record r. */
 void block_gather(struct block *b, const struct record *r, uint32_t len);
@@ -245,12 +245,12 @@ void writer_push(struct volume *v);      /* sends all records that are being gat
 void file_hurry(struct file *f);         /* somebody waits for all records that the file has now */
 enum priority record_priority(const struct record *r);
 
-/* --- pages.c: how much of the file is stored --- */
+/* --- usage.c: how much of the file is stored --- */
 void pages_written(struct block *b, enum write_op op, uint32_t off, uint32_t len);
 /* A replica has told the number of pages. */
 void pages_told(struct block *b, struct version at, uint32_t pages);
 
-/* --- lost.c: pages that no replica can read --- */
+/* --- unreadable.c: pages that no replica can read --- */
 void lost_add(struct file *f, uint64_t no, uint32_t page);
 bool lost_has(const struct file *f, uint64_t no, uint32_t page);
 /* Part of an unreadable page would be written. */
@@ -264,7 +264,7 @@ bool file_flushed(const struct file *f, uint64_t n);
 void flush_wait(struct file *f, struct vol_req *req, uint64_t n);
 void flush_check(struct file *f);
 void sync_submit(struct volume *v, struct vol_req *req);
-/* creates.c: files created after the first `entered` ones are lost. */
+/* deleg.c: files created after the first `entered` ones are lost. */
 void sync_failed(struct volume *v, uint64_t entered);
 
 /* --- attr_record.c --- */
@@ -283,7 +283,7 @@ bool attr_safe(struct file *f);          /* size and times would not go back if 
 void attr_times_recorded(struct file *f, struct times t, bool durable);
 void attr_now(struct file *f, bool modified); /* sets mtime and ctime after a change of data */
 
-/* --- reader.c --- */
+/* --- read.c --- */
 void reads_abort(struct file *f);        /* the requests wait again */
 bool reads_since(const struct file *f, nsec_t since); /* a read has been under way since then */
 bool reader_interrupt(struct file *f, struct vol_req *req);
@@ -382,7 +382,7 @@ void repair_take_told(struct file *f);  /* marks them as stale; needs the exclus
 void repair_forget_told(struct volume *v, uint64_t ino);
 void repair_peer_up(struct volume *v, server_id_t peer);
 
-/* --- more of file.c, handle.c, calls.c --- */
+/* --- more of files.c, handle.c, catalog_call.c --- */
 void file_destroy(struct file *f);       /* frees it with everything it has; no request may wait for it */
 void reap(struct volume *v);
 bool file_give_up_orphan(struct file *f); /* false: it is in use here */
@@ -429,23 +429,23 @@ void block_timer(struct block *b);
 void lease_call(struct file *f, const struct msg *m, void (*done)(struct session_call *c, const struct msg *m));
 struct file *lease_call_end(struct session_call *c, uint64_t *seq);
 void lease_reclaim(struct file *f);
-void stale_tell_clean(struct file *f); /* stale_told.c: tells the catalog that nothing is stale any more */
+void stale_tell_clean(struct file *f); /* stale_report.c: tells the catalog that nothing is stale any more */
 void recall_timer(struct file *f);
 void recall_ask_timer(struct file *f); /* the same while a lease is being asked for */
-void loss_note(struct file *f, const char *why, server_id_t by); /* losses.c */
+void loss_note(struct file *f, const char *why, server_id_t by); /* loss.c */
 
-/* mapped.c: programs that share memory through a file */
+/* mmap_conflict.c: programs that share memory through a file */
 void mapped_written(struct file *f);
 void mapped_elsewhere(struct volume *v, const struct msg_mapped_elsewhere *m);
 
-/* holder.c: what others ask about files held here */
+/* remote_serve.c: what others ask about files held here */
 void holder_attr_arrived(struct volume *v, const struct msg *m);
 void holder_attr_refuse(struct file *f); /* the lease is gone: other access servers that asked are told so */
 void holder_attr_progress(struct file *f);
 void holder_file_free(struct file *f);
 void holder_free(struct volume *v);
 
-/* afar.c: a look at a file that another access server holds */
+/* remote_read.c: a look at a file that another access server holds */
 #define LOOK_MAX (256u << 10) /* bytes in one answer */
 /* The holder is known, and so are all attributes that the catalog keeps. */
 bool afar_known(const struct file *f);
@@ -464,7 +464,7 @@ bool unwritten_too_late(const struct volume *v, const struct vol_req *req);
 void repair_poll_soon(struct volume *v); /* another file can be repaired */
 void move_ended(struct volume *v); /* a file that was held to be moved was given back */
 
-/* --- taken.c --- */
+/* --- background.c --- */
 /* Holds a file for background work. NULL: it is in use here, or too many are held. */
 struct file *taken_add(struct volume *v, struct taken *t, uint64_t ino);
 void taken_drop_refused(struct taken *t); /* drops files whose lease was refused */
@@ -477,7 +477,7 @@ void move_stop(struct volume *v);
 /* Goes on with a wanted move of a file that is held and repaired as far as possible. False: no move is
  * wanted, or something still lags. */
 bool move_go(struct file *f);
-/* fill.c: fills the new place of a replica that is to move. */
+/* move_fill.c: fills the new place of a replica that is to move. */
 enum fill_state { FILL_RUNS, FILL_READY, FILL_FAILED };
 enum fill_state fill_run(struct file *f); /* continues; calls repair_kick() when it has to be called again */
 bool fill_ready(const struct file *f);

@@ -4,7 +4,7 @@
  * For a file that is held here this is all data that is not on two replicas yet, and everything beyond the size
  * that a recovery would find: data may be safe while the attribute record with the new size is not. For a file
  * that is not in the catalog yet it is the whole file. */
-#include "access-server/volume/creates.h"
+#include "access-server/volume/names/deleg.h"
 
 #include <stdlib.h>
 

@@ -6,8 +6,8 @@
  * - a request is in at most one list, or belongs to one running operation. */
 #include <stdio.h>
 
-#include "access-server/volume/afar.h"
-#include "access-server/volume/creates.h"
+#include "access-server/volume/io/remote.h"
+#include "access-server/volume/names/deleg.h"
 #include "access-server/volume/evidence.h"
 #include "common/topology/capacity.h"
 

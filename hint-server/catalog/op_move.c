@@ -1,12 +1,11 @@
 /* Changes where the replicas of a file lie (trap A4).
  *
  * The holder of the exclusive lease has made the replica whole at its new place, and its release is the
- * move (access-server/volume/fill.c): a swap in one entry, of a file that is clean and that nobody holds
- * then. Every block is whole on the two replicas that stay, since none of their stale bits is set, and on
+ * move (access-server/volume/repair/move_fill.c): a swap in one entry, of a file that is clean and that nobody
+ * holds then. Every block is whole on the two replicas that stay, since none of their stale bits is set, and on
  * the new one except for the blocks that the release names. So any majority after the move has whatever a
- * majority before it acknowledged. Requests for a replica that came to another site carry the number of
- * its move: what servers there have of the file from earlier counts for nothing until a holder has made it
- * whole.
+ * majority before it acknowledged. Requests for a replica that came to another site carry the number of its
+ * move: what servers there have of the file from earlier counts for nothing until a holder has made it whole.
  *
  * op_move is for changes that need no copy: another map by which every replica lies where it lay, and
  * another home. */

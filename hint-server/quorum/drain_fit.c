@@ -3,7 +3,7 @@
  * It refuses only what cannot fit. Heartbeats do not tell data from promised space, so a server is taken to
  * have promised all that it can have. A server that is not heard has no data that counts, so a dead one can
  * always be drained. If a drain is accepted and does not fit after all, the movers stop before a disk is
- * full (access-server/volume/space.c). */
+ * full (access-server/volume/rpc/credits.c). */
 #include "hint-server/quorum/drain_fit.h"
 
 #include "common/base/mem.h"

@@ -1,6 +1,6 @@
 /* Files that programs in several sites store into through mappings, in turns: they lose each other's
- * changes (access-server/volume/mapped.c). A virtual machine that moves or a database that fails over goes
- * from one site to the other and stays there. So only a site that comes back within a minute counts as
+ * changes (access-server/volume/io/mmap_conflict.c). A virtual machine that moves or a database that fails over
+ * goes from one site to the other and stays there. So only a site that comes back within a minute counts as
  * taking turns. */
 #include "common/base/mem.h"
 #include "common/server/admin.h"

@@ -11,7 +11,7 @@
  * walks anew, unless the newest map places all files.
  *
  * A file is not given out while its new place has no space for moves. The movers look at the space, too,
- * before each block (access-server/volume/space.c). */
+ * before each block (access-server/volume/rpc/credits.c). */
 #include "common/base/bytes.h"
 #include "hint-server/quorum/hint_private.h"
 #include "hint-server/quorum/space.h"

@@ -1,4 +1,5 @@
-/* Asks a session with many shared leases which of its oldest it can spare (access-server/volume/spare.c).
+/* Asks a session with many shared leases which of its oldest it can spare
+ * (access-server/volume/lease/trim_shared.c).
  *
  * A recall takes a round trip and a word to the kernel for each lease, and a listing gets new ones much faster.
  * So beyond 5/8 of the limit each new lease makes two old ones due, and one message asks about many. Nothing

@@ -1,4 +1,4 @@
-/* A backup reads, from its own site's replica, a file that another site writes (volume/leaseless.c). Each
+/* A backup reads, from its own site's replica, a file that another site writes (volume/io/leaseless.c). Each
  * schedule sets a trap for one condition; the checkers of the history tell whether the reader fell into it. */
 #include "tests/sim/scenarios.h"
 

@@ -52,10 +52,10 @@ def guide(root, path, text, files):
         inside = os.path.join(os.path.dirname(path), folder) + "/"
         named = re.findall(r"`([\w*]+\.c)`", section)
         for f in files:
-            if f.startswith(inside) and f.endswith(".c") and not any(fnmatch.fnmatch(f[len(inside):], n) for n in named):
+            if f.startswith(inside) and f.endswith(".c") and not any(fnmatch.fnmatch(os.path.basename(f), n) for n in named):
                 yield f"{path}: does not say what {f} is"
         for name in named:
-            if not any(fnmatch.fnmatch(f, inside + name) for f in files):
+            if not any(f.startswith(inside) and fnmatch.fnmatch(os.path.basename(f), name) for f in files):
                 yield f"{path}: {inside} has no {name}"
 
 

@@ -5,7 +5,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include "access-server/volume/locks.h"
+#include "access-server/volume/locks/lock_table.h"
 
 #define FILE_MODE (S_IFREG | 0644)
 

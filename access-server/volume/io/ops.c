@@ -1,0 +1,324 @@
+/* GETATTR, SETATTR, OPEN: what they need, and what they do when they may run. */
+#include "access-server/volume/io/remote.h"
+#include "access-server/volume/names/deleg.h"
+
+#define SETATTR_CATALOG (SETATTR_MODE | SETATTR_UID | SETATTR_GID)
+#define SETATTR_TIMES                                                                              \
+	((unsigned)SETATTR_ATIME | (unsigned)SETATTR_MTIME | (unsigned)VOL_ATTR_ATIME_NOW |        \
+	 (unsigned)VOL_ATTR_MTIME_NOW)
+#define HANDLES_MAX (1u << 20)
+
+/* Steps of a SETATTR, followed by those of a GETATTR. A SETATTR ends with a GETATTR. If that has to ask
+ * again, the first steps must not be repeated, or the file would be cut once more. STEP_LEASE: the writer has
+ * died, so the size is unknown until somebody takes a lease and recovers the file. */
+enum { STEP_SIZE, STEP_TIMES, STEP_CATALOG, STEP_ASKED_FREE, STEP_ASKED_HELD, STEP_LEASE };
+
+enum need op_need(const struct file *f, const struct vol_req *req)
+{
+	unsigned step = rs((struct vol_req *)(uintptr_t)req)->step;
+
+	switch (req->op) {
+	case VOL_GETATTR:
+	case VOL_LINK:
+		return step == STEP_LEASE ? NEED_SHARED : NEED_NOTHING;
+	case VOL_SETATTR:
+		if (!file_regular(f))
+			return NEED_NOTHING;
+		if (step == STEP_LEASE)
+			return NEED_SHARED;
+		if (step <= STEP_SIZE && (req->valid & VOL_ATTR_SIZE))
+			return NEED_EXCLUSIVE;
+		return step <= STEP_TIMES && (req->valid & SETATTR_TIMES) ? NEED_EXCLUSIVE : NEED_NOTHING;
+	case VOL_OPEN:
+		return (req->flags & VOL_F_TRUNC) && file_regular(f) ? NEED_EXCLUSIVE : NEED_NOTHING;
+	case VOL_WRITE:
+	case VOL_FALLOCATE:
+		return NEED_EXCLUSIVE;
+	case VOL_READ:
+	case VOL_SEEK:
+		return NEED_SHARED;
+	case VOL_LOOKUP:
+	case VOL_READLINK:
+	case VOL_CREATE:
+	case VOL_UNLINK:
+	case VOL_RMDIR:
+	case VOL_RENAME:
+	case VOL_CLOSE:
+	case VOL_FSYNC:
+	case VOL_FLUSH:
+	case VOL_READDIR:
+	case VOL_STATFS:
+	case VOL_GETXATTR:
+	case VOL_LISTXATTR:
+	case VOL_SETXATTR:
+	case VOL_REMOVEXATTR:
+	case VOL_GETLK:
+	case VOL_SETLK:
+	case VOL_SYNC:
+		break;
+	}
+	return NEED_NOTHING;
+}
+
+bool op_try(struct file *f, struct vol_req *req)
+{
+	if (f->lease == LEASE_EXCLUSIVE)
+		file_touch(f);
+	switch (req->op) {
+	case VOL_GETATTR:
+	case VOL_LINK: return getattr_try(f, req);
+	case VOL_SETATTR: return setattr_try(f, req);
+	case VOL_OPEN: return open_try(f, req);
+	case VOL_READ: return read_try(f, req);
+	case VOL_WRITE: return write_try(f, req);
+	case VOL_FSYNC: return fsync_try(f, req);
+	case VOL_FALLOCATE: return fallocate_try(f, req);
+	case VOL_SEEK: return seek_try(f, req);
+	/* vol_dispatch() sends these elsewhere. */
+	case VOL_LOOKUP:
+	case VOL_READLINK:
+	case VOL_CREATE:
+	case VOL_UNLINK:
+	case VOL_RMDIR:
+	case VOL_RENAME:
+	case VOL_CLOSE:
+	case VOL_FLUSH:
+	case VOL_READDIR:
+	case VOL_STATFS:
+	case VOL_GETXATTR:
+	case VOL_LISTXATTR:
+	case VOL_SETXATTR:
+	case VOL_REMOVEXATTR:
+	case VOL_GETLK:
+	case VOL_SETLK:
+	case VOL_SYNC:
+		break;
+	}
+	vol_complete(f->v, req, -EINVAL);
+	return true;
+}
+
+/* --- GETATTR --- */
+
+/* Takes over the answer about an inode, and calls the function kept in req_state.names[0]. */
+static void on_inode(struct file *f, struct vol_req *req, const struct msg *m, uint64_t seq)
+{
+	void (*then)(struct file *f, struct vol_req *req);
+	int rc;
+
+	if (m && m->type == MSG_TYPE_r_inode && m->r_inode.status == STATUS_OK && m->r_inode.ino == f->ino)
+		file_take_inode(f->v, &m->r_inode, seq);
+	if (!req)
+		return;
+	/* Without an answer the attributes known here may be too old. */
+	if (!m || m->r_status.status == STATUS_BUSY) {
+		file_requeue(f, req);
+		return;
+	}
+	memcpy(&then, rs(req)->names, sizeof(then));
+	if (m->r_status.status == STATUS_OK) {
+		then(f, req);
+		return;
+	}
+	rc = vol_status_errno(m->r_status.status);
+	vol_complete(f->v, req, rc == -ENOENT ? -ESTALE : rc);
+}
+
+void inode_ask(struct file *f, struct vol_req *req, void (*then)(struct file *f, struct vol_req *req))
+{
+	struct msg m = {.type = MSG_TYPE_q_inode};
+
+	memcpy(rs(req)->names, &then, sizeof(then));
+	m.q_inode.ino = f->ino;
+	req_call(f, req, &m, on_inode);
+}
+
+/* The answer was right at some moment during the call, which is enough. If a lease came or went meanwhile,
+ * the request starts again. */
+static void getattr_answered(struct file *f, struct vol_req *req)
+{
+	bool held_then = rs(req)->step == STEP_ASKED_HELD;
+	bool unclean = file_regular(f) && !(f->attr.state & (INODE_CLEAN | INODE_HELD));
+
+	if (f->have_attr && unclean && f->lease == LEASE_NONE) {
+		rs(req)->step = STEP_LEASE;
+		file_requeue(f, req);
+		return;
+	}
+	if (!f->have_attr || held_then != (f->lease == LEASE_EXCLUSIVE) ||
+	    (f->phase != PHASE_IDLE && f->phase != PHASE_ASK && !cut_in_inval(f, req)))
+		file_requeue(f, req);
+	else
+		file_complete_attr(f, req, 0);
+}
+
+bool getattr_try(struct file *f, struct vol_req *req)
+{
+	/* If a lease was taken for this call, its attributes are good enough. Otherwise others could take the
+	 * lease away each time before the next answer. */
+	bool taken = rs(req)->step == STEP_LEASE && f->have_attr && file_lease_good(f, LEASE_SHARED);
+
+	if (taken || file_attr_cached(f)) {
+		file_complete_attr(f, req, 0);
+		return true;
+	}
+	/* A read follows, and its lease brings the attributes too, which saves a question. But a program that
+	 * only checks again and again whether the file has grown takes the lease from the writer just
+	 * once. */
+	if ((req->flags & VOL_F_READS) && file_regular(f) && f->lease == LEASE_NONE && !f->read_awaited &&
+	    !afar_may_look(f) && !leaseless_may(f)) {
+		f->read_awaited = true;
+		rs(req)->step = STEP_LEASE;
+		return false;
+	}
+	if (afar_known(f)) {
+		afar_ask(f, req);
+		return true;
+	}
+	rs(req)->step = f->lease == LEASE_EXCLUSIVE ? STEP_ASKED_HELD : STEP_ASKED_FREE;
+	inode_ask(f, req, getattr_answered);
+	return true;
+}
+
+/* Continues a LINK as a GETATTR, which may have to wait and ask again. Its step shows that the link was
+ * made. */
+void link_attr(struct file *f, struct vol_req *req)
+{
+	rs(req)->f = f;
+	rs(req)->step = STEP_ASKED_FREE;
+	front_knows(f, req);
+	(void)getattr_try(f, req);
+}
+
+/* --- SETATTR: size first, then times under the lease, then what the catalog keeps --- */
+
+static void on_setattr(struct file *f, struct vol_req *req, const struct msg *m, uint64_t seq)
+{
+	int rc = m ? vol_status_errno(m->r_status.status) : -EIO;
+
+	privs_killed(f);
+	if (m && m->type == MSG_TYPE_r_inode && rc == 0)
+		file_take_change(f->v, &m->r_inode, seq);
+	if (req && m && m->r_status.status == STATUS_BUSY)
+		file_requeue(f, req); /* somebody has just taken the file */
+	else if (req && rc == 0 && file_held_afar(f))
+		(void)getattr_try(f, req);
+	else if (req)
+		file_complete_attr(f, req, rc);
+}
+
+static void setattr_catalog(struct file *f, struct vol_req *req, unsigned valid)
+{
+	struct msg m = {.type = MSG_TYPE_op_setattr}, reply;
+	uint64_t wall = f->v->env->wall(f->v->env);
+
+	m.op_setattr.ino = f->ino;
+	m.op_setattr.valid = valid | SETATTR_CTIME;
+	m.op_setattr.mode = req->mode;
+	m.op_setattr.uid = req->uid;
+	m.op_setattr.gid = req->gid;
+	m.op_setattr.atime = req->valid & VOL_ATTR_ATIME_NOW ? wall : req->atime;
+	m.op_setattr.mtime = req->valid & VOL_ATTR_MTIME_NOW ? wall : req->mtime;
+	m.op_setattr.ctime = wall;
+	if (creates_set(f, &m.op_setattr, &reply))
+		on_setattr(f, req, &reply, vol_recall_seq(f->v));
+	else
+		req_call(f, req, &m, on_setattr);
+}
+
+static void setattr_times(struct file *f, struct vol_req *req)
+{
+	uint64_t wall = f->v->env->wall(f->v->env);
+
+	if (req->valid & (SETATTR_ATIME | VOL_ATTR_ATIME_NOW))
+		f->atime = req->valid & VOL_ATTR_ATIME_NOW ? wall : req->atime;
+	if (req->valid & (SETATTR_MTIME | VOL_ATTR_MTIME_NOW))
+		f->mtime = req->valid & VOL_ATTR_MTIME_NOW ? wall : req->mtime;
+	f->ctime = MAX(wall, f->ctime + 1);
+	f->times_set = true;
+	attr_dirty(f, false);
+}
+
+bool setattr_try(struct file *f, struct vol_req *req)
+{
+	struct req_state *s = rs(req);
+	unsigned catalog = req->valid & SETATTR_CATALOG;
+
+	if (s->step > STEP_CATALOG)
+		return getattr_try(f, req); /* only the attributes for the answer are missing */
+	if (s->step == STEP_SIZE && (req->valid & VOL_ATTR_SIZE)) {
+		if (!file_regular(f)) {
+			vol_complete(f->v, req, -EISDIR);
+			return true;
+		}
+		return truncate_try(f, req);
+	}
+	if (s->step <= STEP_TIMES && (req->valid & SETATTR_TIMES)) {
+		if (file_regular(f))
+			setattr_times(f, req);
+		else
+			catalog |= (req->valid & (SETATTR_ATIME | VOL_ATTR_ATIME_NOW) ? SETATTR_ATIME : 0u) |
+			           (req->valid & (SETATTR_MTIME | VOL_ATTR_MTIME_NOW) ? SETATTR_MTIME : 0u);
+	}
+	s->step = STEP_CATALOG;
+	if (catalog & (SETATTR_UID | SETATTR_GID) && req->flags & VOL_F_KILL_SUID)
+		catalog |= SETATTR_KILL_SUID | SETATTR_KILL_CAPS;
+	if (catalog)
+		setattr_catalog(f, req, catalog);
+	else
+		getattr_try(f, req);
+	return true;
+}
+
+/* The file was cut, or that failed. Does the rest of a SETATTR or OPEN. */
+void setattr_after_truncate(struct file *f, struct vol_req *req, int rc)
+{
+	if (rc < 0) {
+		vol_complete(f->v, req, rc);
+		return;
+	}
+	if (req->op == VOL_OPEN) {
+		handle_open(f->v, f, req);
+		vol_complete(f->v, req, 0);
+		return;
+	}
+	rs(req)->step = STEP_TIMES;
+	setattr_try(f, req);
+}
+
+/* --- OPEN --- */
+
+/* True if the file was deleted and this server does not use it, as others were told. */
+static bool is_gone(const struct file *f)
+{
+	bool used = f->handles || f->unlinked_at || fronts_forget_unused(f);
+
+	return f->gone || ((f->attr.state & INODE_ORPHAN) && !used);
+}
+
+bool open_try(struct file *f, struct vol_req *req)
+{
+	bool keep;
+
+	if (is_gone(f)) {
+		vol_complete(f->v, req, -ESTALE);
+		return true;
+	}
+	if ((req->flags & VOL_F_TRUNC) && file_regular(f))
+		return truncate_try(f, req);
+	keep = !f->cache_suspect && f->phase == PHASE_IDLE && f->lease != LEASE_NONE &&
+	       file_lease_good(f, LEASE_SHARED);
+	if (f->announced == USE_LOOK && !(req->flags & VOL_F_READ_ONLY))
+		keep = false; /* its first read has to come here (uses.c) */
+	if (HASH_COUNT(f->v->handles) >= HANDLES_MAX) {
+		vol_complete(f->v, req, -ENFILE);
+		return true;
+	}
+	/* an open that does not keep the kernel's pages drops them; that of another front end does not */
+	if (!f->inval_cookie && front_remembers(req))
+		f->cache_suspect = false;
+	req->keep_cache = keep;
+	handle_open(f->v, f, req);
+	vol_complete(f->v, req, 0);
+	return true;
+}

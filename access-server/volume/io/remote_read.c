@@ -1,0 +1,287 @@
+/* A look at a file that another access server holds: that server is asked, in one round trip.
+ *
+ * The leader names the holder (r_inode.holder) and grants a lease on what the catalog keeps itself: name,
+ * mode and owner. Size, times and a few bytes come from the holder. Its answer is true at that moment, since
+ * nobody else can change them while its session is valid. If the holder has given the file back or does not
+ * answer, the leader is asked instead.
+ *
+ * A read that takes the lease costs the writer two handovers. So a file that is being written elsewhere is
+ * read through its holder at first, and the kernel keeps none of that (vol_req.looked). Who reads more than a
+ * look goes to the replicas (leaseless.c); below LEVEL_LEASELESS it takes the lease.
+ *
+ * Linux asks for a file's size before each read(2). If the caller says what will be read, those bytes come
+ * along with the size, and the read costs no second round trip. */
+#include "access-server/volume/io/remote.h"
+
+#define ANSWER_WITHIN (500 * NSEC_MSEC)
+#define LOOKS_BYTES (2u << 20) /* of one file within ... */
+#define LOOKS_FOR NSEC_SEC
+#define LOOKS_ALL (8u << 20)   /* of all files: heartbeats travel the same way */
+
+struct afar_ask {
+	struct afar_ask *prev, *next;
+	struct file *f;
+	struct vol_req *req; /* NULL after an interrupt */
+	afar_then *then;     /* instead of a request */
+	void *ctx;
+	uint64_t id;
+	struct asked_at at;
+	enum peer_what what;
+	server_id_t holder;
+	struct vol_timer timer;
+};
+
+bool afar_known(const struct file *f)
+{
+	return f->meta && f->holder && f->lease == LEASE_NONE && session_shared_valid(f->v->session);
+}
+
+bool afar_may_look(const struct file *f)
+{
+	const struct volume *v = f->v;
+	const uint32_t most = v->config.look_bytes ? v->config.look_bytes : LOOKS_BYTES;
+	bool again = v->now >= f->looked_since + LOOKS_FOR, all = v->now >= v->looked_since + LOOKS_FOR;
+
+	return afar_known(f) && f->written_afar && f->phase == PHASE_IDLE && !handles_write(f) &&
+	       !leaseless_runs(f) && (again || f->looked < most) && (all || v->looked < LOOKS_ALL);
+}
+
+bool afar_lends(const struct file *f, const struct vol_req *read)
+{
+	return read->len > 0 && read->len <= LOOK_MAX && !(read->flags & VOL_F_KEPT) && afar_may_look(f);
+}
+
+static void count(nsec_t now, uint64_t bytes, uint64_t *looked, nsec_t *since)
+{
+	if (now >= *since + LOOKS_FOR) {
+		*since = now;
+		*looked = 0;
+	}
+	*looked += bytes;
+}
+
+/* What a program reads of the file, */
+static void count_read(struct file *f, uint64_t bytes)
+{
+	count(f->v->now, bytes, &f->looked, &f->looked_since);
+}
+
+/* ... and what is sent, which may be more. */
+static void count_sent(struct volume *v, uint64_t bytes)
+{
+	count(v->now, bytes, &v->looked, &v->looked_since);
+}
+
+static void end(struct afar_ask *a)
+{
+	struct file *f = a->f;
+
+	timer_stop(f->v, &a->timer);
+	DL_DELETE(f->v->afar, a);
+	mem_free(a);
+	f->active--;
+	file_run(f);
+	file_put_if_unused(f);
+}
+
+/* Asks the leader instead. */
+static void give_up(struct afar_ask *a)
+{
+	struct file *f = a->f;
+
+	if (f->holder)
+		f->meta = false; /* otherwise an answer of the leader that grants no lease would be ignored */
+	f->holder = 0;
+	if (a->req && a->req->op == VOL_READ)
+		leaseless_declined(f);
+	if (a->req)
+		file_requeue(f, a->req);
+	if (a->then)
+		a->then(a->ctx, NULL, a->at);
+	end(a);
+}
+
+static void on_timer(struct volume *v UNUSED, struct vol_timer *t)
+{
+	give_up(container_of(t, struct afar_ask, timer));
+}
+
+struct afar_ask *afar_question(struct file *f, const struct msg_peer_attr *q, afar_then *then, void *ctx)
+{
+	struct volume *v = f->v;
+	struct afar_ask *a = mem_new(sizeof(*a));
+	struct msg m = {.type = MSG_TYPE_peer_attr, .dst = f->holder, .via = session_via(v->session)};
+
+	a->f = f;
+	a->then = then;
+	a->ctx = ctx;
+	a->id = ++v->next_id;
+	a->at = (struct asked_at){v->stamps, vol_recall_seq(v)};
+	a->what = q->what;
+	a->holder = f->holder;
+	a->timer.fire = on_timer;
+	DL_APPEND(v->afar, a);
+	f->active++;
+	timer_set(v, &a->timer, v->now + ANSWER_WITHIN);
+	m.peer_attr = *q;
+	m.peer_attr.ino = f->ino;
+	m.peer_attr.id = a->id;
+	(void)vol_send(v, &m);
+	return a;
+}
+
+void afar_cancel(struct afar_ask *a)
+{
+	if (a)
+		a->then = NULL;
+}
+
+void afar_ask(struct file *f, struct vol_req *req)
+{
+	struct msg_peer_attr q = {0};
+
+	if (req->op == VOL_READ) {
+		q.off = req->off;
+		q.len = (uint32_t)req->len;
+		count_read(f, req->len);
+	} else if (req->flags & VOL_F_READS && req->along.len <= LOOK_MAX && afar_may_look(f)) {
+		q.off = req->along.off;
+		q.len = req->along.len;
+		q.along = 1;
+	} else {
+		leaseless_ask_ahead(f, &q);
+	}
+	count_sent(f->v, q.len);
+	afar_question(f, &q, NULL, NULL)->req = req;
+}
+
+static struct afar_ask *find(struct volume *v, const struct msg *m)
+{
+	struct afar_ask *a;
+
+	DL_FOREACH(v->afar, a)
+		if (a->id == m->peer_attr_reply.id && a->holder == m->src)
+			return a;
+	return NULL;
+}
+
+static bool as_asked(const struct afar_ask *a, const struct msg *m)
+{
+	const struct msg_peer_attr_reply *r = &m->peer_attr_reply;
+	const struct vol_req *req = a->req;
+	const uint64_t wanted = !req ? LOOK_MAX : req->op == VOL_READ ? req->len : req->along.len;
+
+	if (r->what != PEER_BYTES)
+		return r->what == a->what && (!req || r->bytes == 0);
+	return r->bytes <= wanted && m->payload.len <= r->bytes;
+}
+
+/* The holder sends no zeros at the end. */
+static struct slice with_zeros(struct slice data, uint32_t bytes)
+{
+	struct slice all = {NULL, 0, bytes};
+
+	if (data.len == bytes) {
+		if (data.buf)
+			iobuf_get(data.buf);
+		return data;
+	}
+	all.buf = iobuf_new_reserve(bytes);
+	memset(all.buf->data + data.len, 0, bytes - data.len);
+	if (data.len > 0)
+		memcpy(all.buf->data, slice_data(data), data.len);
+	return all;
+}
+
+static void complete_read(struct file *f, struct vol_req *req, struct slice data)
+{
+	req->out = data;
+	req->out_len = data.len;
+	req->looked = true;
+	vol_complete(f->v, req, 0);
+}
+
+static void complete(struct afar_ask *a, struct slice data, uint32_t bytes)
+{
+	struct vol_req *req = a->req;
+	struct file *f = a->f;
+
+	if (req->op == VOL_READ) {
+		complete_read(f, req, with_zeros(data, bytes));
+		return;
+	}
+	if (bytes > 0) {
+		req->along.data = with_zeros(data, bytes);
+		req->along.size = f->size;
+		req->along.seq = a->at.seq;
+	}
+	file_complete_attr(f, req, 0);
+}
+
+/* With a lease here, or after a recall, the file may have changed since. */
+bool afar_came_along(struct file *f, struct vol_req *read)
+{
+	const struct vol_along *c = &read->along;
+	const uint64_t end = c->off + c->data.len, wants = MIN(read->off + read->len, c->size);
+
+	if (!c->data.buf || read->flags & VOL_F_KEPT || read->off < c->off || read->off >= end || wants > end ||
+	    !afar_known(f) || f->phase != PHASE_IDLE || vol_recalled_since(f->v, f->ino, c->seq))
+		return false;
+	count_read(f, read->len);
+	iobuf_get(c->data.buf);
+	complete_read(f, read, (struct slice){c->data.buf, c->data.off + (uint32_t)(read->off - c->off),
+	                                      (uint32_t)MIN(read->len, end - read->off)});
+	return true;
+}
+
+void afar_recv(struct volume *v, const struct msg *m)
+{
+	const struct msg_peer_attr_reply *r = &m->peer_attr_reply;
+	struct afar_ask *a = find(v, m);
+	struct file *f = a ? a->f : NULL;
+
+	if (!a)
+		return;
+	/* If the lease on the catalog's attributes was recalled meanwhile, the answer is not enough. */
+	if (r->status != STATUS_OK || r->size > FILE_BYTES_MAX || !afar_known(f) || f->holder != a->holder ||
+	    vol_recalled_since(v, f->ino, a->at.seq) || !as_asked(a, m)) {
+		give_up(a);
+		return;
+	}
+	f->size = f->attr.size = r->size;
+	f->pages = f->attr.pages = r->pages;
+	f->atime = f->attr.atime = r->atime;
+	f->mtime = f->attr.mtime = r->mtime;
+	f->ctime = f->attr.ctime = MAX(f->attr.ctime, r->ctime);
+	f->written_afar = r->writes;
+	leaseless_heard(f, m, a->at);
+	if (a->req)
+		complete(a, m->payload, r->bytes);
+	if (a->then)
+		a->then(a->ctx, m, a->at);
+	end(a);
+}
+
+bool afar_interrupt(struct volume *v, struct vol_req *req)
+{
+	struct afar_ask *a;
+
+	DL_FOREACH(v->afar, a)
+		if (a->req == req) {
+			a->req = NULL;
+			rs(req)->flags |= REQ_INTERRUPTED;
+			vol_complete(v, req, -EINTR);
+			return true;
+		}
+	return false;
+}
+
+void afar_free(struct volume *v)
+{
+	struct afar_ask *a, *next;
+
+	DL_FOREACH_SAFE(v->afar, a, next) {
+		DL_DELETE(v->afar, a);
+		mem_free(a);
+	}
+}

@@ -1,0 +1,240 @@
+/* WRITE: a request becomes records as soon as everything for it is there at once: the versions of
+ * its blocks, promised space on two replicas of each (trap B7), and room in the buffer (buffer.c). Until
+ * then it waits and keeps no state, so a recall finds nothing half done. */
+#include "access-server/volume/parts.h"
+
+/* How long servers may take to promise space, before a stale replica is repaired for it. */
+#define PROMISES_TAKE (100 * NSEC_MSEC)
+
+/* The write waits until two replicas promise space. Perhaps one has to be repaired first. Writes to other
+ * files need not wait for that. */
+static bool space_wait(struct file *f, struct vol_req *req)
+{
+	req_push(&f->v->unpromised, req);
+	if (!f->v->in_room && !stale_empty(&f->stale))
+		repair_kick(f, PROMISES_TAKE);
+	return true;
+}
+
+void space_retry(struct volume *v)
+{
+	unsigned n = 0;
+
+	if (!v->unpromised)
+		return;
+	for (struct vol_req *req = v->unpromised; req; req = rs(req)->next)
+		n++;
+	while (n-- > 0 && v->unpromised) {
+		struct vol_req *req = req_pop(&v->unpromised);
+		struct file *f = rs(req)->f;
+
+		req_push_front(&f->waiting, req);
+		file_run(f);
+	}
+	if (!v->unpromised)
+		space_none_waits(v);
+}
+
+void space_leave(struct file *f)
+{
+	struct vol_req *req, *next;
+
+	for (req = f->v->unpromised; req; req = next) {
+		next = rs(req)->next;
+		if (rs(req)->f != f)
+			continue;
+		req_remove(req);
+		req_push(&f->waiting, req);
+	}
+}
+
+bool space_waits(const struct file *f)
+{
+	for (struct vol_req *req = f->v->unpromised; req; req = rs(req)->next)
+		if (rs(req)->f == f)
+			return true;
+	return false;
+}
+
+struct piece {
+	uint64_t no;
+	uint32_t off, len;
+};
+
+/* The part of [off, end) in block `no`. */
+static struct piece piece_of(const struct file *f, uint64_t no, uint64_t off, uint64_t end)
+{
+	uint64_t bytes = file_block_bytes(f), start = no * bytes;
+	uint64_t from = MAX(off, start), to = MIN(end, start + bytes);
+
+	return (struct piece){no, (uint32_t)(from - start), (uint32_t)(to - from)};
+}
+
+/* Is there enough space for all blocks of [off, end) together? 1: yes; 0: not yet; -ENOSPC. It is not enough
+ * to ask for each block alone: some could then never be flushed, and the file never be given back. */
+static int space_ready(struct file *f, uint64_t off, uint64_t end)
+{
+	uint64_t bytes = file_block_bytes(f), first = off / bytes, no;
+	int rc = 1, all = 1;
+
+	for (no = first; no * bytes < end && rc >= 0; no++) {
+		struct piece p = piece_of(f, no, off, end);
+		struct block *b = block_find(f, no);
+		uint8_t stale = block_stale(f, b);
+
+		rc = space_check(f->v, b->server, stale, block_cost(p.off, p.len));
+		all = MIN(all, rc);
+		if ((no + 1) * bytes < end)
+			space_claim(f->v, b->server, stale, block_cost(p.off, p.len));
+	}
+	while (no-- > first + 1)
+		space_unclaim(f->v, block_find(f, no - 1)->server);
+	return all;
+}
+
+/* 1: all blocks of [off, end) are known, and *room says if there is space. 0: not yet. */
+static int blocks_ready(struct file *f, uint64_t off, uint64_t end, bool *room)
+{
+	uint64_t bytes = file_block_bytes(f);
+	bool known = true;
+	int rc;
+
+	for (uint64_t no = off / bytes; no * bytes < end; no++) {
+		if (recovery_block_waits(f, no) || !block_known(f, no))
+			known = false;
+	}
+	if (!known)
+		return 0;
+	rc = space_ready(f, off, end);
+	*room = rc > 0;
+	return rc < 0 ? rc : 1;
+}
+
+/* Asks for space while the lease is being asked for. */
+void write_ahead(struct file *f)
+{
+	server_id_t server[REPLICAS];
+
+	if (!file_regular(f))
+		return; /* for other types f->site may be meaningless */
+	for (struct vol_req *req = f->waiting; req; req = rs(req)->next) {
+		if (req->op != VOL_WRITE || !file_place(f, req->off / file_block_bytes(f), server))
+			continue;
+		for (unsigned i = 0; i < REPLICAS; i++)
+			space_want(f->v, peer_get(f->v, server[i]), 0);
+		return;
+	}
+}
+
+static void write_pieces(struct file *f, struct slice data, uint64_t off, uint64_t end)
+{
+	uint64_t bytes = file_block_bytes(f);
+
+	for (uint64_t no = off / bytes; no * bytes < end; no++) {
+		struct piece p = piece_of(f, no, off, end);
+		struct block *b = block_find(f, no);
+		uint8_t stale = block_stale(f, b);
+
+		for (unsigned i = 0; i < REPLICAS; i++)
+			if (!(stale >> i & 1))
+				b->paid[i] = (uint32_t)space_use(f->v, b->server[i],
+				                                 block_cost(p.off, p.len));
+		writer_add(f, b, WRITE_DATA, p.off, p.len,
+			   (struct slice){iobuf_get(data.buf),
+					  data.off + (uint32_t)(no * bytes + p.off - off), p.len},
+			   0);
+	}
+}
+
+/* A durable write sends the attribute record at the same time, so that both take one round trip. */
+static void write_done(struct file *f, struct vol_req *req, bool unowed)
+{
+	f->unowed = unowed;
+	if (f->size_dirty || ((req->flags & VOL_F_SYNC) && f->times_dirty))
+		attr_write(f);
+	f->unowed = false;
+	flush_wait(f, req, f->n);
+}
+
+/* Takes a reference to the data, or copies a small write out of a large buffer, so that this gets free. */
+static bool own_data(struct slice in, struct slice *out)
+{
+	struct iobuf *copy;
+
+	if (in.len >= in.buf->size / 4 || in.buf->size <= PAGE_BYTES) {
+		*out = (struct slice){iobuf_get(in.buf), in.off, in.len};
+		return true;
+	}
+	copy = iobuf_new(in.len);
+	if (!copy)
+		return false;
+	memcpy(copy->data, slice_data(in), in.len);
+	*out = (struct slice){copy, 0, in.len};
+	return true;
+}
+
+bool write_try(struct file *f, struct vol_req *req)
+{
+	struct volume *v = f->v;
+	bool append = req->flags & VOL_F_APPEND && !VOL_BUG(v, VOLUME_BUG_APPEND_EARLY);
+	uint64_t off = append ? f->size : req->off, end;
+	bool durable = (req->flags & (VOL_F_DSYNC | VOL_F_SYNC)) != 0, room = false, attr_unowed;
+	struct slice data;
+	int rc;
+
+	/* The kernel writes a page up to the size that it has, which another site may have cut since. */
+	if (req->flags & VOL_F_WRITEBACK)
+		req->data.len = (uint32_t)MIN(req->data.len, f->size - MIN(off, f->size));
+	if (off < FILE_BYTES_MAX && req->data.len > FILE_BYTES_MAX - off) /* writes as much as fits */
+		req->data.len = (uint32_t)(FILE_BYTES_MAX - off);
+	if (req->data.len == 0 || __builtin_add_overflow(off, req->data.len, &end) || end > FILE_BYTES_MAX) {
+		vol_complete(v, req, req->data.len == 0 ? 0 : -EFBIG);
+		return true;
+	}
+	if (privs_strip(f, req))
+		return true;
+	if (recovery_refuses(f, off, end) || lost_in_part(f, off, end)) {
+		vol_complete(v, req, -EIO);
+		return true;
+	}
+	if (f->recovery_waits && end > f->size)
+		return false;
+	rc = blocks_ready(f, off, end, &room);
+	if (rc < 0) {
+		vol_complete(v, req, rc);
+		return true;
+	}
+	if (!block_known(f, BLOCK_ATTR) && durable)
+		return false;
+	if (rc == 0)
+		return false;
+	if (!room)
+		return space_wait(f, req);
+	if (!room_has(f, req) || !own_data(req->data, &data)) {
+		room_wait(f, req);
+		return true;
+	}
+	/* Nobody is told of a durable write before it is flushed, and it can be done again (reclaim.c). */
+	f->unowed = durable && !append;
+	attr_unowed = f->unowed && !f->size_dirty && !f->times_set;
+	write_pieces(f, data, off, end);
+	f->unowed = false;
+	iobuf_put(data.buf);
+	attr_now(f, true);
+	if (end > f->size) {
+		f->size = end;
+		attr_dirty(f, true);
+	}
+	v->stats.writes++;
+	f->written_at = v->now;
+	if (req->flags & VOL_F_WRITEBACK)
+		mapped_written(f);
+	f->front_caches |= front_remembers(req);
+	req->out_off = off;
+	req->out_len = req->data.len;
+	if (durable)
+		write_done(f, req, attr_unowed);
+	else
+		vol_complete(v, req, 0);
+	return true;
+}

@@ -1,0 +1,212 @@
+/* Gives back leases that nobody asked for, many in one message (op_releases). A log entry for each would cost
+ * more than creating a small file. In the same way the catalog learns size and times of files that were closed
+ * a while ago and are still held, which saves an attribute record on three replicas for each.
+ *
+ * A message takes releases for a few milliseconds (GATHER). If the leader asks for one of the files, because
+ * somebody looks at it, the message is sent at once. A file that leaves PHASE_RELEASE before the answer takes
+ * no part any more. If the answer is lost, op_reclaim tells what became of the release, as with op_release. */
+#include "access-server/volume/names/deleg.h"
+
+#include "common/wire/release.h"
+
+#define GATHER (4 * NSEC_MSEC)
+#define FILES_MAX 128
+
+struct releases {
+	struct releases *prev, *next;
+	bool sent;
+	struct session_call call;
+	struct volume *v;
+	uint64_t seq;
+	unsigned n;
+	struct file *file[FILES_MAX]; /* NULL: the file does not take part any more */
+	uint8_t bytes[FILES_MAX][RELEASE_BYTES];
+};
+
+void releases_leave(struct file *f)
+{
+	if (f->releases)
+		f->releases->file[f->releases_at] = NULL;
+	f->releases = NULL;
+	f->telling = false;
+}
+
+/* The catalog knows the size and times in `bytes` now. Changes since then still have to be written. */
+static void told(struct file *f, const uint8_t bytes[RELEASE_BYTES])
+{
+	struct cursor c = {bytes, RELEASE_BYTES, false};
+	struct msg m;
+
+	CHECK(release_take(&c, 0, &m));
+	f->told = m.op_release.told;
+	f->safe_size = m.op_release.size;
+	f->attr.size = m.op_release.size;
+	f->attr.pages = m.op_release.pages;
+	f->attr.atime = m.op_release.atime;
+	f->attr.mtime = m.op_release.mtime;
+	f->attr.ctime = MAX(f->attr.ctime, m.op_release.ctime);
+	if (!f->telling)
+		return;
+	f->size_dirty = f->times_dirty = f->times_set = f->times_ahead = false;
+	attr_times_recorded(f, (struct times){(int64_t)f->mtime, (int64_t)f->ctime}, true);
+	timer_stop(f->v, &f->attr_timer);
+}
+
+static enum status status_of(const struct msg *m, uint64_t ino)
+{
+	struct cursor c = {m->r_hold.refused.p, m->r_hold.refused.len, false};
+
+	if (m->type != MSG_TYPE_r_hold || m->r_hold.status != STATUS_OK)
+		return (enum status)m->r_status.status;
+	while (c.left >= REFUSED_FILE_BYTES) {
+		uint64_t refused = cursor_u64(&c);
+		enum status status = (enum status)cursor_u16(&c);
+
+		if (refused == ino)
+			return status;
+	}
+	return STATUS_OK;
+}
+
+/* True if the file is not held any more, whatever this server does. */
+static bool is_final(enum status status)
+{
+	return status != STATUS_OK && status != STATUS_BUSY && status != STATUS_NOT_LEADER;
+}
+
+static void on_answer(struct session_call *c, const struct msg *m)
+{
+	struct releases *r = container_of(c, struct releases, call);
+	enum status status;
+
+	vol_enter(r->v);
+	DL_DELETE(r->v->released, r);
+	for (unsigned i = 0; i < r->n; i++) {
+		struct file *f = r->file[i];
+
+		if (!f)
+			continue;
+		status = m ? status_of(m, f->ino) : STATUS_NO_SESSION;
+		if (f->phase == PHASE_IDLE && status == STATUS_OK)
+			told(f, r->bytes[i]);
+		releases_leave(f);
+		if (m && (f->phase == PHASE_RELEASE || (f->phase == PHASE_IDLE && is_final(status))))
+			lease_released(f, status, r->seq); /* without an answer see op_reclaim */
+	}
+	mem_free(r);
+}
+
+/* How far all servers acknowledged writes to this server: see servers_shown(). */
+static struct span shown(struct volume *v)
+{
+	uint8_t *bytes = mem_new_array(HASH_COUNT(v->peers) + 1, PEER_SHOWN_MAX), *p = bytes;
+	const struct peer *peer;
+
+	for (peer = v->peers; peer; peer = peer->hh.next)
+		p = peer_shown(peer, p);
+	return (struct span){bytes, (uint32_t)(p - bytes)};
+}
+
+static void send(struct releases *r)
+{
+	struct msg m = {.type = MSG_TYPE_op_releases};
+	unsigned n = 0;
+
+	for (unsigned i = 0; i < r->n; i++) {
+		if (!r->file[i])
+			continue;
+		r->file[n] = r->file[i];
+		r->file[n]->releases_at = n;
+		memmove(r->bytes[n++], r->bytes[i], RELEASE_BYTES);
+	}
+	r->n = n;
+	if (n == 0) {
+		mem_free(r);
+		return;
+	}
+	r->sent = true;
+	DL_APPEND(r->v->released, r);
+	m.op_releases.files = (struct span){r->bytes[0], n * RELEASE_BYTES};
+	m.op_releases.shown = shown(r->v);
+	r->seq = vol_recall_seq(r->v);
+	r->call.done = on_answer;
+	session_call(r->v->session, &r->call, &m);
+	mem_free((void *)(uintptr_t)m.op_releases.shown.p);
+}
+
+/* Only within a valid session: in a later one these leases may belong to others. */
+static void push(struct volume *v, struct vol_timer *t)
+{
+	struct releases *r;
+
+	if (!vol_session_valid(v)) {
+		timer_set(v, t, v->now + 10 * GATHER);
+		return;
+	}
+	timer_stop(v, t);
+	while ((r = v->releases)) {
+		DL_DELETE(v->releases, r);
+		send(r);
+	}
+}
+
+void releases_hurry(struct file *f)
+{
+	if (f->releases && !f->releases->sent)
+		push(f->v, &f->v->releases_push);
+}
+
+static void add(struct file *f, const struct msg_op_release *m, nsec_t wait)
+{
+	struct volume *v = f->v;
+	struct releases *r;
+
+	releases_leave(f); /* an older message about it does not count any more */
+	r = v->releases ? v->releases->prev : NULL; /* the message that is being filled */
+	if (!r || r->n == FILES_MAX) {
+		r = mem_new(sizeof(*r));
+		r->v = v;
+		DL_APPEND(v->releases, r);
+		v->releases_push.fire = push;
+	}
+	timer_set_sooner(v, &v->releases_push, v->now + wait);
+	release_put(m, r->bytes[r->n]);
+	f->releases = r;
+	f->releases_at = r->n;
+	r->file[r->n++] = f;
+	if (r->n == FILES_MAX)
+		push(v, &v->releases_push);
+}
+
+void releases_add(struct file *f, const struct msg_op_release *m)
+{
+	add(f, m, f->releasing || f->gone ? GATHER : 0);
+}
+
+bool releases_tell(struct file *f)
+{
+	struct msg_op_release m = {.to = LEASE_EXCLUSIVE};
+
+	if (f->telling || f->handles || f->recalled || f->lease_call || !file_idle(f) || !release_tells(f) ||
+	    !stale_empty(&f->stale) || f->stale_told || f->behinds || creates_find(f->v, f->ino) ||
+	    !vol_session_valid(f->v))
+		return false;
+	release_of(f, &m);
+	attr_times_recorded(f, (struct times){INT64_MIN, INT64_MIN}, true); /* unknown until the answer */
+	add(f, &m, GATHER);
+	f->telling = f->said = true;
+	return true;
+}
+
+void releases_fini(struct volume *v)
+{
+	struct releases *r, *next;
+
+	timer_stop(v, &v->releases_push);
+	DL_FOREACH_SAFE(v->releases, r, next)
+		mem_free(r);
+	DL_FOREACH_SAFE(v->released, r, next) {
+		session_cancel(v->session, &r->call);
+		mem_free(r);
+	}
+}

@@ -1,0 +1,112 @@
+/* Shared leases that this server can do without.
+ *
+ * The leader has room for a limited number of each session's. Somebody who walks through a large tree gets
+ * 30,000 a second, so the leader asks about the oldest, a thousand at a time (hint-server/quorum/spares.c).
+ * Those of inodes that nobody uses and of which the kernel believes nothing end here at once, as if they had
+ * expired, and the answer names them. All others stay.
+ *
+ * An answer of the catalog that is still under way may grant a lease that was just given up. So the last
+ * answers are kept, and count as recalls (vol_recalled_since()). */
+#include "access-server/volume/names/deleg.h"
+
+#include <stdlib.h>
+
+#define KEPT 128             /* far more than are sent in a round trip */
+#define UNUSED_FOR NSEC_SEC  /* a directory, after the last entry that was told has run out */
+
+struct spares {
+	struct spared {
+		uint64_t seq;        /* vol_recall_seq() */
+		uint64_t *inos;      /* ascending */
+		size_t n;
+	} last[KEPT];
+	uint64_t count;
+};
+
+static int compare(const void *a, const void *b)
+{
+	const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+	return (x > y) - (x < y);
+}
+
+/* Takes ownership of `inos`. */
+static void remember(struct volume *v, uint64_t *inos, size_t n)
+{
+	struct spared *oldest;
+
+	if (!v->spares)
+		v->spares = mem_new(sizeof(*v->spares));
+	oldest = &v->spares->last[v->spares->count++ % KEPT];
+	v->recall_unknown = MAX(v->recall_unknown, oldest->seq);
+	mem_free(oldest->inos);
+	qsort(inos, n, sizeof(*inos), compare);
+	*oldest = (struct spared){++v->recall_seq, inos, n};
+}
+
+bool spared_since(const struct volume *v, uint64_t ino, uint64_t seq)
+{
+	for (uint64_t back = 1; v->spares && back <= MIN(v->spares->count, (uint64_t)KEPT); back++) {
+		const struct spared *s = &v->spares->last[(v->spares->count - back) % KEPT];
+
+		if (s->seq <= seq)
+			break;
+		if (bsearch(&ino, s->inos, s->n, sizeof(ino), compare))
+			return true;
+	}
+	return false;
+}
+
+static bool give_up(struct volume *v, uint64_t ino)
+{
+	struct file *f = file_find(v, ino);
+	struct node *n = node_find(v, ino);
+
+	if (f && (!file_quiet(f) || f->ahead || f->alone_in || file_believed(f)))
+		return false;
+	if (held_find(v, ino) || (n && (n->pins || v->now < n->believed_until + UNUSED_FOR)))
+		return false;
+	/* The kernel keeps an ACL until it is told, or until it checks a name that it knows. */
+	if (f && f->acl_told)
+		fronts_invalidate(v, ino, VOL_ATTRIBUTES_ONLY, 0);
+	if (f && !VOL_BUG(v, VOLUME_BUG_SPARED_KEPT))
+		file_expire(f);
+	if (n)
+		node_drop(v, n);
+	return true;
+}
+
+void spare_check_arrived(struct volume *v, const struct msg *m)
+{
+	const struct span asked = m->spare_check.inos;
+	struct msg answer = {.type = MSG_TYPE_spare_answer, .dst = SERVER_LEADER, .id = m->id};
+	uint64_t *inos;
+	uint8_t *bytes;
+	uint32_t n = 0;
+
+	if (m->spare_check.session != session_id(v->session))
+		return;
+	inos = mem_new_array(asked.len / 8 + 1, sizeof(*inos));
+	bytes = mem_new(asked.len + 1);
+	for (uint32_t at = 0; at + 8 <= asked.len && n < SPARE_CHECK_MAX; at += 8) {
+		inos[n] = get_u64le(asked.p + at);
+		put_u64le(bytes + 8 * (size_t)n, inos[n]);
+		n += give_up(v, inos[n]);
+	}
+	answer.spare_answer.session = m->spare_check.session;
+	answer.spare_answer.inos = (struct span){bytes, 8 * n};
+	if (n > 0) {
+		remember(v, inos, n);
+		vol_send(v, &answer);
+	} else {
+		mem_free(inos);
+	}
+	mem_free(bytes);
+}
+
+void spares_free(struct volume *v)
+{
+	for (unsigned i = 0; v->spares && i < KEPT; i++)
+		mem_free(v->spares->last[i].inos);
+	mem_free(v->spares);
+}

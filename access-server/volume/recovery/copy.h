@@ -1,0 +1,90 @@
+/* Copying one block from one replica to another, for recovery and repair (traps A1, A5, B2). */
+#pragma once
+
+#include "access-server/volume/parts.h"
+
+enum copy_result {
+	COPY_DONE,    /* the target has the version of the source, copy.at */
+	COPY_AGAIN,   /* something changed meanwhile, or a server did not answer in time */
+	COPY_AHEAD,   /* the target outranks the source, so it must not be repaired */
+	COPY_BAD,     /* a page is bad at the source, and nobody else who was asked has it */
+};
+
+enum page_state {
+	PAGE_LEAVE,   /* the target has it already */
+	PAGE_ZERO,
+	PAGE_WANTED,  /* to be read from the source */
+	PAGE_GOT,
+	PAGE_SKIPPED, /* bad at the source, but the target has it */
+	PAGE_BAD,     /* wanted, and bad at the source */
+	PAGE_KEPT,    /* like PAGE_BAD, but the target keeps what it has */
+};
+
+enum { SOURCE, TARGET };
+
+struct copy {
+	struct copy *prev, *next;      /* in a list of whoever started it */
+	struct file *f;
+	uint64_t no;
+	unsigned from, to;             /* replica numbers */
+	server_id_t server[REPLICAS];
+	server_id_t into;              /* the target, if it is not the present server of replica `to`; else 0 */
+	uint64_t closed;               /* what `closed` becomes on the target; 0: the same as at the source */
+	enum priority priority;
+	bool whole;                    /* copies all pages, not only those with other checksums */
+	uint8_t spare;                 /* bits: replicas that are asked for pages that are bad at the source */
+	bool may_lose;                 /* a page that nobody has becomes an unreadable one of the target, if
+	                                * all spares were asked and none has more than the source */
+	void (*done)(struct copy *c, enum copy_result result); /* has to call copy_free() */
+	void *ctx;
+
+	struct version at;             /* version of the source */
+	struct version old;            /* version of the target */
+	uint64_t at_closed, old_closed;
+	uint8_t *present[2];           /* bits: which pages the source has, and the target */
+	uint8_t *sums[2];
+	bool comparable;               /* the target could tell its checksums */
+	uint8_t *page;                 /* enum page_state of each */
+	uint32_t first, pages;         /* the range of pages to be read; `data` has room for it */
+	struct iobuf *data;
+	uint32_t page_at, page_end;    /* the range that is being read now */
+	unsigned spare_now;
+	uint8_t *fits;                 /* bits: pages of the spare replica that may help */
+	bool unasked, newer;           /* a spare replica could not be asked; one has a newer version */
+	bool bad;                      /* a page was found nowhere */
+	bool at_once;                  /* the source sends its pages together with the checksums */
+	bool again;                    /* it did not, and has to: the block was written in between */
+	uint32_t bytes;                /* how much memory it may need */
+	bool retains;                  /* the block's records are kept until the copy is done */
+	struct rpc *rpc;
+	nsec_t began;
+	struct vol_timer timer;
+};
+
+/* True if another copy may begin: their number and size are limited for all files together, for background
+ * work by the measured rate. Recovery does not ask. */
+bool copy_has_place(const struct file *f, uint64_t no, enum priority priority);
+/* How long the next background copy has to wait. Nobody waits for these: they serve moves, and files that are
+ * not in use. Their rate is limited by the operator, and while the write buffer is half full there are no
+ * more than `busy_copies` at once. */
+nsec_t copy_pause(const struct volume *v, unsigned busy_copies);
+void copy_pay(const struct copy *c); /* counts it against that rate */
+/* True if a block may be copied to that server. A full server refuses a copy only after all data was sent, so
+ * for a while only one copy tries. */
+bool copy_finds_room(struct volume *v, server_id_t server);
+void copy_start(struct copy *c); /* f, no, from, to, done, and others as needed, have to be set */
+void copy_free(struct copy *c);
+void copy_note_lost(const struct copy *c); /* calls lost_add() for pages that were found nowhere */
+uint32_t block_len(const struct file *f, uint64_t no);
+
+/* --- between copy.c and copy_salvage.c --- */
+void copy_end(struct copy *c, enum copy_result result);
+bool copy_same_sum(const struct copy *c, uint32_t p);
+void copy_read(struct copy *c, unsigned replica, unsigned flags, uint32_t first, uint32_t pages,
+               bool (*done)(struct rpc *rpc, const struct msg *m));
+/* Checks an answer. False: the caller returns *finished at once, since the answer does not help or the copy
+ * has ended. */
+bool copy_take(struct rpc *rpc, const struct msg *m, bool *finished);
+void copy_got_page(struct copy *c, uint32_t p, const uint8_t *data);
+void copy_install(struct copy *c);  /* the last step: sends everything to the target */
+void copy_bad_pages(struct copy *c); /* looks for them elsewhere, then calls copy_install() or copy_end() */

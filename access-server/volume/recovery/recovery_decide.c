@@ -1,0 +1,279 @@
+/* Recovery, the decision: for each block the highest rank (closed, epoch, n) among the servers that
+ * count, and a second replica for it where there is none (trap A1). */
+#include "access-server/volume/recovery/recovery_run.h"
+
+#define COPYING_MAX 8
+#define TURN_PAUSE (NSEC_MSEC / 10)
+
+static struct rec_block *block_of(struct recovery *r, uint64_t no)
+{
+	struct rec_block *rb;
+
+	HASH_FIND(hh, r->blocks, &no, sizeof(no), rb);
+	if (rb)
+		return rb;
+	rb = mem_new(sizeof(*rb));
+	rb->no = no;
+	CHECK(file_place(r->f, no, rb->server));
+	HASH_ADD(hh, r->blocks, no, sizeof(no), rb);
+	return rb;
+}
+
+/* A server that counts but has no record of the block: it was never written there, and closed with the rest
+ * of the file. */
+static struct rec_entry entry_at(const struct rec_server *s, uint64_t no)
+{
+	const struct rec_entry *e = rec_find(s, no);
+
+	return e ? *e : (struct rec_entry){no, {s->closed, VERSION_NONE}, true, 0};
+}
+
+static void judge(struct recovery *r, struct rec_block *rb)
+{
+	struct rec_entry entry[REPLICAS] = {0};
+	bool first = true;
+
+	rb->known = rb->good = rb->left = 0;
+	for (unsigned i = 0; i < REPLICAS; i++) {
+		struct rec_server *s = rec_server(r, rb->server[i]);
+
+		if (!s || !rec_open(s) || (rb->unreadable >> i & 1))
+			continue;
+		rb->known |= 1u << i;
+		rb->left |= s->complete || rec_find(s, rb->no) ? 1u << i : 0;
+		entry[i] = entry_at(s, rb->no);
+		if (first || rank_cmp(entry[i].rank, rb->winner) > 0) {
+			rb->winner = entry[i].rank;
+			rb->source = i;
+			rb->holes = entry[i].holes;
+			rb->pages = entry[i].pages;
+		}
+		first = false;
+	}
+	rb->waits = !rec_pair(r->f, rb->known);
+	if (rb->waits && rec_sites_sealed(r))
+		rb->waits = false;
+	/* Replicas with the same version have the same bytes, since these are fixed before a record is
+	 * sent. */
+	for (unsigned i = 0; i < REPLICAS; i++)
+		if ((rb->known >> i & 1) && version_eq(entry[i].rank.version, rb->winner.version))
+			rb->good |= 1u << i;
+}
+
+#define ALL_REPLICAS ((1u << REPLICAS) - 1)
+
+/* For a winner that only one server has, with a page that it cannot read. If both others count, this version
+ * was never flushed and never served after a recovery, and may be dropped like any unsynced write. If one is
+ * missing nobody can tell, and the block waits until all three are here. But the attribute record cannot wait
+ * for a server that will never have it again, because its disk is new. */
+static bool passed_over(struct recovery *r, struct rec_block *rb, unsigned from)
+{
+	bool tells = rb->known == ALL_REPLICAS || (rb->no == BLOCK_ATTR && r->f->attr_wait_all);
+
+	if (!tells || rb->good != 1u << from)
+		return false;
+	r->attr_doubt = r->attr_doubt || rb->known != ALL_REPLICAS;
+	rb->unreadable |= 1u << from;
+	judge(r, rb);
+	return true;
+}
+
+/* The same if another server is missing: the block is not closed, and gives errors until a recovery with all
+ * three servers. The rest of the file can be used. */
+static bool refused(struct recovery *r, struct rec_block *rb)
+{
+	if (rb->no == BLOCK_ATTR || rb->known == ALL_REPLICAS || r->f->refuseds == REFUSED_MAX)
+		return false;
+	rb->waits = true;
+	recovery_refuse(r->f, rb->no);
+	return true;
+}
+
+/* A CLOSE has room for a limited number of exceptions. Half of them are kept for blocks that wait. */
+static void count_exceptions(struct recovery *r, struct rec_block *rb)
+{
+	for (unsigned i = 0; i < REPLICAS && !rb->waits; i++) {
+		struct rec_server *s = rec_server(r, rb->server[i]);
+
+		if (!(rb->known >> i & 1) || (rb->good >> i & 1))
+			continue;
+		if (++s->excepts > r->f->v->config.exceptions_max / 2)
+			rb->must |= 1u << i;
+	}
+}
+
+static bool copy_missing(struct recovery *r, const struct rec_block *rb)
+{
+	if (rb->waits)
+		return false;
+	return (rb->must & ~rb->good) || (!rec_pair(r->f, rb->good) && rec_pair(r->f, rb->known));
+}
+
+static unsigned target(struct recovery *r, const struct rec_block *rb)
+{
+	unsigned to = 0;
+
+	if (rb->must & ~rb->good)
+		return (unsigned)__builtin_ctz(rb->must & ~rb->good);
+	while (to < REPLICAS && (!(rb->known >> to & 1) || (rb->good >> to & 1) ||
+	                         !rec_pair(r->f, rb->good | 1u << to)))
+		to++;
+	CHECK(to < REPLICAS);
+	return to;
+}
+
+/* Uses another replica with the winner as the source, if there is one. */
+static void on_bad(struct recovery *r, struct rec_block *rb, const struct copy *c)
+{
+	unsigned others = rb->good & ~(1u << c->from);
+
+	vol_log(r->f->v, "volume.bad_page",
+		"file=%" PRIu64 " block=%" PRIu64 " server=%u: bad page in recovery",
+		r->f->ino, c->no, c->server[c->from]);
+	if (others)
+		rb->source = (unsigned)__builtin_ctz(others);
+	else if (passed_over(r, rb, c->from) || refused(r, rb))
+		rec_progress(r);
+}
+
+static void on_copied(struct copy *c, enum copy_result result)
+{
+	struct recovery *r = c->ctx;
+	struct rec_block *rb = block_of(r, c->no);
+
+	if (result == COPY_DONE) {
+		copy_note_lost(c);
+		rb->good |= 1u << c->to;
+		rec_progress(r);
+	} else if (result == COPY_BAD) {
+		on_bad(r, rb, c);
+		if (rb->no == BLOCK_ATTR && rb->good == 1u << c->from) {
+			rec_attr_wait(r);
+			return;
+		}
+	}
+	DL_DELETE(r->copies, c);
+	r->copying--;
+	copy_free(c);
+	if (result != COPY_DONE || copy_missing(r, rb))
+		r->copy_next = r->blocks;
+	rec_copy_some(r);
+}
+
+static bool copying(const struct recovery *r, uint64_t no)
+{
+	struct copy *c;
+
+	DL_FOREACH(r->copies, c)
+		if (c->no == no)
+			return true;
+	return false;
+}
+
+static void copy_block(struct recovery *r, struct rec_block *rb)
+{
+	struct copy *c = mem_new(sizeof(*c));
+
+	c->f = r->f;
+	c->no = rb->no;
+	c->from = rb->source;
+	c->to = target(r, rb);
+	CHECK(c->from != c->to && (rb->good >> c->from & 1));
+	/* If two replicas have this version it may have been flushed, so older data is obsolete, and an
+	 * unreadable page may be lost. If only one has it, it may be an unsynced write: then old pages are
+	 * kept as long as that is uncertain. */
+	c->spare = (uint8_t)(ALL_REPLICAS & ~(1u << c->from | 1u << c->to));
+	c->may_lose = (rb->good & (rb->good - 1)) != 0;
+	c->closed = VOL_BUG(r->f->v, VOLUME_BUG_NO_CLOSE) ? 0 : r->f->epoch;
+	c->done = on_copied;
+	c->ctx = r;
+	DL_APPEND(r->copies, c);
+	r->copying++;
+	copy_start(c);
+}
+
+void rec_copy_some(struct recovery *r)
+{
+	struct rec_block *rb = r->copy_next;
+
+	while (rb && r->copying < COPYING_MAX) {
+		if (copy_missing(r, rb) && !copying(r, rb->no))
+			copy_block(r, rb);
+		rb = rb->hh.next;
+	}
+	r->copy_next = rb;
+	if (r->copying == 0)
+		rec_copied(r);
+}
+
+/* True if it is time for a pause. Deciding a million blocks at once takes seconds, in which nobody else would
+ * be served. */
+static bool turn_over(struct recovery *r, unsigned *looked)
+{
+	if (++*looked <= r->f->v->config.turn_blocks)
+		return false;
+	rec_progress(r);
+	timer_set(r->f->v, &r->turn, r->f->v->now + TURN_PAUSE);
+	return true;
+}
+
+static void decide_some(struct recovery *r)
+{
+	unsigned looked = 0;
+
+	for (; r->gathered < r->servers; r->gathered++, r->gathered_entry = 0) {
+		struct rec_server *s = &r->server[r->gathered];
+
+		for (; rec_open(s) && r->gathered_entry < s->n; r->gathered_entry++) {
+			if (turn_over(r, &looked))
+				return;
+			block_of(r, s->entry[r->gathered_entry].no);
+		}
+	}
+	if (!r->judging)
+		r->judge_next = r->blocks;
+	r->judging = true;
+	for (; r->judge_next; r->judge_next = r->judge_next->hh.next) {
+		if (turn_over(r, &looked))
+			return;
+		if (r->judge_next->judged || rec_note_left_out(r, r->judge_next))
+			continue;
+		judge(r, r->judge_next);
+		count_exceptions(r, r->judge_next);
+		r->judge_next->judged = true;
+	}
+	rec_progress(r);
+	if (rec_list_left_out(r))
+		return;
+	r->copy_next = r->blocks;
+	rec_copy_some(r);
+}
+
+void rec_decide_more(struct recovery *r)
+{
+	r->phase = REC_COPY;
+	r->gathered = r->gathered_entry = 0;
+	r->judging = false;
+	decide_some(r);
+}
+
+static void on_turn(struct volume *v UNUSED, struct vol_timer *t)
+{
+	decide_some(container_of(t, struct recovery, turn));
+}
+
+void rec_decide(struct recovery *r)
+{
+	if (rec_lists_lack(r))
+		return;
+	r->phase = REC_COPY;
+	r->turn.fire = on_turn;
+	rec_progress(r);
+	/* Servers that answer later take no part, and are proven afterwards (repair.c). */
+	for (unsigned k = 0; k < r->servers; k++) {
+		rpc_cancel(r->server[k].rpc);
+		r->server[k].rpc = NULL;
+	}
+	block_of(r, BLOCK_ATTR);
+	decide_some(r);
+}

@@ -1,0 +1,123 @@
+/* State of one recovery: recovery.c gathers and closes, recovery_list.c asks which blocks there are,
+ * recovery_decide.c decides and copies. */
+#pragma once
+
+#include "access-server/volume/recovery/copy.h"
+
+enum rec_state {
+	REC_SEALING,
+	REC_LISTING,
+	REC_READY,   /* sealed, complete and listed: it counts */
+	REC_BLANK,   /* sealed, but it does not have all of the file: it does not count */
+	REC_EMPTY,   /* the same, but it counts, because loss was accepted */
+	REC_CLOSED,  /* `closed` = this epoch is durable there */
+};
+
+struct rec_entry {
+	uint64_t no;
+	struct rank rank;
+	bool holes;
+	uint32_t pages;
+};
+
+struct rec_server {
+	struct recovery *r;
+	server_id_t id;
+	unsigned sites;         /* bits: replicas that are in its site */
+	enum rec_state state;
+	bool complete;          /* from the answer to the seal */
+	uint64_t closed;        /* of the whole file there, also for blocks that are absent */
+	struct rec_entry *entry; /* in ascending order */
+	unsigned n, capacity;
+	unsigned listed;        /* entries of earlier lists; those behind them are to be merged */
+	bool newer;             /* asked to leave out what all replicas have, */
+	bool told;              /* ... which it knows */
+	bool more;              /* asked for some of that since */
+	uint64_t left;          /* one past the last block that it left out; 0: none */
+	uint64_t left_pages;    /* how many these blocks have, */
+	bool uncounted;         /* ... but that is not known */
+	uint8_t *these;         /* blocks that it left out and another server did not, 8 bytes each */
+	unsigned these_n, these_max, these_told;
+	unsigned excepts;       /* how many blocks differ from the winner there */
+	struct rpc *rpc;
+};
+
+struct rec_block {
+	UT_hash_handle hh;
+	uint64_t no;
+	server_id_t server[REPLICAS];
+	struct rank winner;
+	uint32_t pages;         /* how many pages the winner has */
+	unsigned source;        /* a replica that has the winner */
+	unsigned known;         /* bits: replicas whose server counted when the block was decided */
+	unsigned good;          /* bits: replicas that have the winner */
+	unsigned left;          /* bits: those in `known` that had the block, or all of the file */
+	unsigned unreadable;    /* bits: the newest version there has a bad page, and does not count */
+	unsigned must;          /* bits: replicas that must get the winner: their CLOSE is full */
+	bool judged;
+	bool waits;             /* too few replicas are known to decide */
+	bool holes;
+};
+
+enum rec_phase { REC_GATHER, REC_COPY, REC_ATTR, REC_CLOSE };
+
+struct recovery {
+	struct file *f;
+	enum rec_phase phase;
+	unsigned servers;
+	struct rec_server *server;
+	struct rec_block *blocks;
+	struct vol_timer turn;      /* continues to decide, which is done in parts: */
+	unsigned gathered, gathered_entry; /* up to here the lists were taken over, */
+	bool judging;               /* then the blocks are decided, up to: */
+	struct rec_block *judge_next;
+	struct rec_block *copy_next;
+	struct copy *copies;
+	unsigned copying;
+	struct vol_timer patience;  /* ends the waiting for servers that may still answer */
+	struct vol_timer deadline;  /* without progress until then another epoch has to begin */
+	struct attr_record attr;
+	struct rpc *attr_rpc;
+	bool attr_known;            /* `attr` is the record to go on with, */
+	bool attr_search;           /* ... but blocks may tell of a larger size than this one, */
+	struct version attr_at;     /* ... which has this version */
+	unsigned attr_tried;
+	bool attr_doubt;            /* a newer one was passed over, which may have been flushed */
+	bool attr_lost;             /* the newest one cannot be read: `attr` is older, or the catalog's */
+};
+
+/* Sealed and listed, but not closed yet. */
+static inline bool rec_open(const struct rec_server *s)
+{
+	return s->state == REC_READY || s->state == REC_EMPTY;
+}
+
+/* --- recovery_list.c --- */
+void rec_list(struct rec_server *s);   /* calls rec_consider() when the server has told its blocks */
+const struct rec_entry *rec_find(const struct rec_server *s, uint64_t no);
+/* Before the decision. True if the lists do not do for it: whole ones are asked for, and rec_consider() is
+ * called again. */
+bool rec_lists_lack(struct recovery *r);
+bool rec_left(const struct recovery *r, uint64_t from); /* blocks from this one on were left out */
+uint64_t rec_left_pages(const struct recovery *r); /* of blocks that nobody listed */
+/* Notes the block if servers left it out, which have to be asked for their version of it. */
+bool rec_note_left_out(struct recovery *r, const struct rec_block *rb);
+/* After the decision has begun: asks for blocks that were left out, those noted or all from this one on. False:
+ * there are none. Calls rec_decide_more(). */
+bool rec_list_left_out(struct recovery *r);
+bool rec_list_rest(struct recovery *r, uint64_t from);
+
+void rec_consider(struct recovery *r); /* decides, if enough servers have told their blocks */
+bool rec_partial(struct recovery *r);  /* some blocks would have to wait for missing servers */
+struct rec_server *rec_server(struct recovery *r, server_id_t id);
+void rec_decide(struct recovery *r);   /* takes over the lists, decides the blocks, and starts copying */
+void rec_decide_more(struct recovery *r); /* the same for blocks that were listed since */
+void rec_copy_some(struct recovery *r);
+/* Every block is on two replicas that count together: begins the next phase. */
+void rec_copied(struct recovery *r);
+void rec_progress(struct recovery *r); /* puts off the deadline */
+bool rec_sites_sealed(struct recovery *r); /* for the planted bug of trap A3 */
+/* Ends this recovery; the next one waits for all servers that may have the record. */
+void rec_attr_wait(struct recovery *r);
+bool rec_pair(struct file *f, unsigned mask); /* true if two replicas in `mask` count together */
+void recovery_free(struct recovery *r);

@@ -1,0 +1,580 @@
+/* Makes a replica that is about to move whole at its new place, beside the three that count. Then the
+ * release of the lease moves it (hint-server/catalog/op_move.c).
+ *
+ * The holder of the exclusive lease does this, while no replica of the file lags except the one that
+ * leaves: that one may be on a dead server. Each core server of the new place is sealed, its blocks are
+ * listed and compared, and what differs is copied, again and again until little differs. Then the server
+ * is told that it is complete except for these blocks (as repair.c does when it proves a server). From its
+ * last listing on, every block that is written is noted; the release says which these are. So three
+ * replicas count for each block all the time, or two for one that was written in the last moments.
+ *
+ * A server that already has other blocks of the file may have closed a recovery for all of them (`closed`
+ * is a property of the whole file), including those that arrive only now, and would outrank the servers
+ * that have them. Therefore copies are closed in this epoch, and only blocks written in this epoch may be
+ * left for later: these outrank whatever the server has (rank_cmp()). Blocks that the server already has
+ * as one of the three must be whole for the same reason: if its disk is new, it is proven and repaired
+ * first.
+ *
+ * A recall ends this, and so does a target without space for moves (credits.c). Whoever begins again finds
+ * what was copied. */
+#include "access-server/volume/recovery/copy.h"
+#include "access-server/volume/blocks/block_list.h"
+
+#define COPIES_FILE 4
+#define PASSES_MAX 8
+#define LITTLE 16      /* if no more blocks than that differ, they are left to the repair after the move */
+#define FAILURES_MAX 16
+#define LACKS_MAX 65536
+#define SPACE_WAIT (10 * NSEC_MSEC)
+
+struct target {
+	server_id_t id;
+	bool listed;              /* from now on its missing blocks are noted in `lacks` */
+	struct stale_map lacks;   /* only bit 0 is used */
+};
+
+struct fill {
+	struct file *f;
+	const struct map *map;    /* the map by which the replica will be placed */
+	unsigned k;               /* number of the replica that moves */
+	uint16_t site[REPLICAS];  /* the file's sites after the move */
+	bool shared;              /* several replicas are in one site */
+	struct target *target;
+	unsigned targets, at;     /* `at` is the one that is being filled */
+	unsigned pass, failures;
+	struct listing listing;
+	struct scan *scan;
+	struct rpc *rpc;
+	uint64_t *differs;        /* blocks that differ at the target, ascending */
+	unsigned n, next;
+	struct copy *copies;
+	unsigned running;
+};
+
+static void target_begin(struct fill *fill);
+
+static struct target *target(struct fill *fill)
+{
+	return &fill->target[fill->at];
+}
+
+/* Sets *id to the placement that server `s` is to note with the file. If it joins a site that has a replica,
+ * that is the present one, and otherwise that of the coming move: with another one its blocks would not count
+ * after the move. The map in it is the present one, because the next move may use an older map if this one
+ * fails. */
+bool fill_placement(const struct file *f, server_id_t s, uint64_t *id)
+{
+	uint32_t last = MAX(f->moved[0], MAX(f->moved[1], f->moved[2]));
+	const struct fill *fill = f->fill;
+	bool stays = f->to_move.from == f->to_move.to;
+
+	for (unsigned i = 0; fill && i < fill->targets; i++) {
+		if (fill->target[i].id != s)
+			continue;
+		if (stays && VOL_BUG(f->v, VOLUME_BUG_JOINS_UNMOVED) && !map_find_server(f->map, s))
+			return false;
+		*id = placement_id(f->attr.map, stays ? f->moved[fill->k] : last + 1);
+		return true;
+	}
+	return false;
+}
+
+static void drop_copy(struct fill *fill, struct copy *c)
+{
+	space_move_end(c->f->v, c->into, c->bytes);
+	DL_DELETE(fill->copies, c);
+	fill->running--;
+	copy_free(c);
+}
+
+static void drop_pass(struct fill *fill)
+{
+	listing_end(&fill->listing);
+	if (fill->scan)
+		scan_free(fill->scan);
+	fill->scan = NULL;
+	rpc_cancel(fill->rpc);
+	fill->rpc = NULL;
+	mem_free(fill->differs);
+	fill->differs = NULL;
+	fill->n = fill->next = 0;
+	while (fill->copies)
+		drop_copy(fill, fill->copies);
+}
+
+void fill_stop(struct file *f)
+{
+	struct fill *fill = f->fill;
+
+	if (!fill)
+		return;
+	f->fill = NULL;
+	drop_pass(fill);
+	for (unsigned i = 0; i < fill->targets; i++)
+		stale_fini(&fill->target[i].lacks);
+	mem_free(fill->target);
+	mem_free(fill);
+}
+
+bool fill_ready(const struct file *f)
+{
+	return f->fill && f->fill->at == f->fill->targets;
+}
+
+void fill_pause(struct file *f)
+{
+	if (!fill_ready(f))
+		fill_stop(f);
+}
+
+static const struct map *map_wanted(const struct file *f)
+{
+	return f->fill ? f->fill->map : maps_get(f->v, f->to_move.map ? f->to_move.map : f->attr.map);
+}
+
+bool fill_others_lag(const struct file *f)
+{
+	const uint16_t from = f->to_move.from, to = f->to_move.to;
+	bool shared = f->site[0] == f->site[1] || f->site[0] == f->site[2] || f->site[1] == f->site[2];
+	const struct map *map;
+	struct stale_run run;
+
+	if (stale_empty(&f->stale) && !f->behinds)
+		return false;
+	map = map_wanted(f);
+	if (shared || !map || (from != to && (f->site[0] == to || f->site[1] == to || f->site[2] == to)))
+		return true;
+	for (unsigned k = 0; k < f->behinds; k++) {
+		const struct map_server *s = map_find_server(f->map, f->behind[k]);
+
+		if (!s || s->site != from || (from == to && map_find_server(map, s->id)))
+			return true;
+	}
+	for (uint64_t at = 0; stale_next(&f->stale, at, &run); at = run.last + 1) {
+		if (f->site[__builtin_ctz(run.mask)] != from)
+			return true;
+		if (run.last == BLOCK_ATTR)
+			break;
+	}
+	return false;
+}
+
+/* --- the end of a target: it is complete but for what it lacks --- */
+
+static void failed(struct fill *fill)
+{
+	fill->failures++;
+	drop_pass(fill);
+	repair_kick(fill->f, 0);
+}
+
+static bool on_closed(struct rpc *rpc, const struct msg *m)
+{
+	struct fill *fill = rpc->ctx;
+	struct file *f = fill->f;
+	unsigned status = m->close_reply.status;
+
+	if (m->type != MSG_TYPE_close_reply || m->close_reply.file != f->ino ||
+	    m->close_reply.epoch != f->epoch)
+		return false;
+	if (m->close_reply.seal > f->epoch) {
+		lease_sealed(f, m->close_reply.seal);
+		return true;
+	}
+	if (status == STATUS_BUSY || status == STATUS_FENCED)
+		return false;
+	if (status != STATUS_OK) {
+		failed(fill);
+		return true;
+	}
+	drop_pass(fill);
+	fill->at++;
+	fill->pass = 0;
+	repair_kick(f, 0);
+	return true;
+}
+
+static void close_target(struct fill *fill)
+{
+	struct file *f = fill->f;
+	struct msg m = {.type = MSG_TYPE_close, .dst = target(fill)->id};
+	uint8_t *bytes = mem_new_array(fill->n + 1, 8);
+
+	for (unsigned i = 0; i < fill->n; i++) {
+		put_u64le(bytes + 8 * i, fill->differs[i]);
+		if (stale_set(&target(fill)->lacks, fill->differs[i], fill->differs[i], 0) < 0)
+			CHECK(false); /* with one replica in the map this cannot fail */
+	}
+	m.close.file = f->ino;
+	m.close.map = file_placement(f, m.dst);
+	m.close.epoch = f->epoch;
+	m.close.complete = 1;
+	m.close.exceptions = (struct span){bytes, fill->n * 8};
+	fill->rpc = rpc_start(f->v, &m, on_closed, fill, 0);
+	mem_free(bytes);
+}
+
+/* --- which replica of a block is to go: where a site stands for several, another one for each block --- */
+
+static unsigned find_server(const server_id_t server[REPLICAS], server_id_t id)
+{
+	unsigned i = 0;
+
+	while (i < REPLICAS && server[i] != id)
+		i++;
+	return i;
+}
+
+/* True if the block is missing on server `to` and belongs there after the move. Sets *leaves to the replica
+ * that `to` takes over. */
+static bool comes(const struct fill *fill, uint64_t no, server_id_t to, unsigned *leaves)
+{
+	server_id_t then[REPLICAS], now[REPLICAS];
+
+	if (map_place(fill->map, fill->site, fill->f->ino, no, then) < 0 || !file_place(fill->f, no, now) ||
+	    find_server(then, to) == REPLICAS || find_server(now, to) < REPLICAS)
+		return false;
+	for (unsigned i = 0; i < REPLICAS; i++)
+		if (find_server(then, now[i]) == REPLICAS)
+			*leaves = i;
+	return true;
+}
+
+void fill_note_write(struct file *f, uint64_t no)
+{
+	struct fill *fill = f->fill;
+	unsigned leaves;
+
+	for (unsigned i = 0; fill && i < fill->targets; i++)
+		if (fill->target[i].listed && comes(fill, no, fill->target[i].id, &leaves) &&
+		    stale_set(&fill->target[i].lacks, no, no, 0) < 0)
+			CHECK(false);
+}
+
+/* --- copying --- */
+
+static void copy_more(struct fill *fill);
+
+static void on_copied(struct copy *c, enum copy_result result)
+{
+	struct file *f = c->f;
+	struct fill *fill = f->fill;
+
+	copy_note_lost(c);
+	copy_pay(c);
+	if (result == COPY_DONE)
+		repair_succeeded(f);
+	else
+		fill->failures++;
+	drop_copy(fill, c);
+	copy_more(fill);
+}
+
+static bool copy_one(struct fill *fill, uint64_t no)
+{
+	struct file *f = fill->f;
+	unsigned order[REPLICAS], n, i = 0, leaves = 0;
+	server_id_t server[REPLICAS];
+	struct copy *c;
+
+	n = replicas_by_nearness(f, no, order, server);
+	if (!comes(fill, no, target(fill)->id, &leaves))
+		return false;
+	while (i < n && order[i] == leaves)
+		i++;
+	if (i == n)
+		return false;
+	c = mem_new(sizeof(*c));
+	c->f = f;
+	c->no = no;
+	c->from = order[i];
+	c->to = leaves;
+	c->priority = PRIORITY_BACKGROUND;
+	c->into = target(fill)->id;
+	c->closed = f->epoch;
+	c->spare = (uint8_t)(((1u << REPLICAS) - 1) & ~(1u << c->from | 1u << c->to));
+	c->done = on_copied;
+	DL_APPEND(fill->copies, c);
+	fill->running++;
+	copy_start(c);
+	space_move_begin(f->v, c->into, c->bytes);
+	return true;
+}
+
+/* True if the next block may be copied now. If the target has no space the move fails. */
+static bool space_for_next(struct fill *fill)
+{
+	struct file *f = fill->f;
+	int rc = space_move_check(f->v, target(fill)->id, block_len(f, fill->differs[fill->next]));
+
+	if (rc == 0)
+		repair_kick(f, SPACE_WAIT);
+	if (rc < 0)
+		fill->failures = FAILURES_MAX;
+	return rc > 0;
+}
+
+static void copy_more(struct fill *fill)
+{
+	struct volume *v = fill->f->v;
+	bool go_on = fill->failures < FAILURES_MAX;
+	nsec_t pause = copy_pause(v, 0);
+
+	if (fill->next < fill->n && go_on && pause > 0) {
+		repair_kick(fill->f, pause);
+		return;
+	}
+	while (fill->next < fill->n && fill->running < COPIES_FILE && go_on &&
+	       copy_has_place(fill->f, fill->differs[fill->next], PRIORITY_BACKGROUND) && space_for_next(fill))
+		fill->failures += !copy_one(fill, fill->differs[fill->next++]);
+	if (fill->running > 0 || (fill->next < fill->n && fill->failures < FAILURES_MAX))
+		return; /* others copy now; fill_run() tries again */
+	drop_pass(fill);
+	fill->pass++;
+	repair_kick(fill->f, 0);
+}
+
+/* --- comparing --- */
+
+/* True if the target already has one of the three replicas of the block, but an old one from before this
+ * epoch. Closed in this epoch, it would outrank the others. */
+static bool lags_there(struct fill *fill, uint64_t no, struct version here)
+{
+	server_id_t now[REPLICAS];
+	unsigned i;
+
+	if (here.epoch >= fill->f->epoch || !file_place(fill->f, no, now))
+		return false;
+	i = find_server(now, target(fill)->id);
+	return i < REPLICAS && (stale_get(&fill->f->stale, no) >> i & 1);
+}
+
+/* True if the blocks that differ are few enough to be copied after the move, and the target has space for
+ * those that it does not have at all. A file that keeps growing has to move in the end, too. */
+static bool leaves_to_repair(struct fill *fill, unsigned absent)
+{
+	struct volume *v = fill->f->v;
+	const unsigned max = v->config.exceptions_max;
+
+	if (fill->pass >= PASSES_MAX)
+		return fill->n <= max;
+	if (fill->n > MIN(max, (unsigned)LITTLE))
+		return false;
+	return absent == 0 || space_move_defer(v, target(fill)->id, absent * file_block_bytes(fill->f));
+}
+
+static void compare(struct fill *fill)
+{
+	const struct scan *s = fill->scan;
+	const struct listing *l = &fill->listing;
+	unsigned i = 0, j = 0, old = 0, absent = 0, leaves;
+	bool lags = false;
+
+	while (i < s->n || j < l->n) {
+		uint64_t no = i == s->n || (j < l->n && l->list[j].no < s->entry[i].no) ? l->list[j].no
+		                                                                        : s->entry[i].no;
+		bool ours = i < s->n && s->entry[i].no == no, theirs = j < l->n && l->list[j].no == no;
+		struct version here = ours ? s->entry[i].version : VERSION_NONE;
+		struct version there = theirs ? l->list[j].version : VERSION_NONE;
+
+		i += ours;
+		j += theirs;
+		lags |= lags_there(fill, no, here);
+		if (version_eq(here, there) || !comes(fill, no, target(fill)->id, &leaves))
+			continue;
+		fill->differs = mem_resize(fill->differs, fill->n + 1, sizeof(*fill->differs));
+		fill->differs[fill->n++] = no;
+		old += here.epoch < fill->f->epoch;
+		absent += version_eq(there, VERSION_NONE);
+	}
+	scan_free(fill->scan);
+	fill->scan = NULL;
+	listing_end(&fill->listing);
+	if (lags) {
+		repair_kick(fill->f, NSEC_SEC);
+		fill_stop(fill->f);
+		return;
+	}
+	if (old == 0 && leaves_to_repair(fill, absent))
+		close_target(fill);
+	else
+		copy_more(fill);
+}
+
+static void on_scanned(struct scan *s)
+{
+	compare(s->ctx);
+}
+
+static void on_listed(struct listing *l)
+{
+	struct fill *fill = l->ctx;
+
+	fill->scan = scan_start(fill->f, 0, BLOCK_ATTR, on_scanned, fill);
+	if (fill->scan->finished)
+		compare(fill);
+}
+
+/* True if the server already has some blocks of this replica. */
+static bool serves_already(struct fill *fill)
+{
+	const struct file *f = fill->f;
+
+	return f->to_move.from == f->to_move.to && map_find_server(f->map, target(fill)->id);
+}
+
+static bool on_sealed(struct rpc *rpc, const struct msg *m)
+{
+	struct fill *fill = rpc->ctx;
+	struct file *f = fill->f;
+	struct target *t = target(fill);
+
+	if (m->type != MSG_TYPE_seal_reply || m->seal_reply.file != f->ino || m->seal_reply.epoch != f->epoch)
+		return false;
+	if (m->seal_reply.seal > f->epoch) {
+		lease_sealed(f, m->seal_reply.seal);
+		return true;
+	}
+	if (m->seal_reply.status != STATUS_OK)
+		return false;
+	fill->rpc = NULL;
+	rpc_cancel(rpc);
+	if (!m->seal_reply.complete && serves_already(fill) && !VOL_BUG(f->v, VOLUME_BUG_FILLS_BLANK)) {
+		server_id_t blank = t->id;
+
+		fill_stop(f);
+		repair_note_blank(f, blank);
+		return true;
+	}
+	stale_fini(&t->lacks);
+	stale_init(&t->lacks);
+	t->listed = true;
+	listing_start(&fill->listing, f, t->id, on_listed, fill);
+	return true;
+}
+
+static void target_begin(struct fill *fill)
+{
+	struct file *f = fill->f;
+	struct msg m = {.type = MSG_TYPE_seal, .dst = target(fill)->id};
+
+	m.seal.file = f->ino;
+	m.seal.map = file_placement(f, m.dst);
+	m.seal.epoch = f->epoch;
+	fill->rpc = rpc_start(f->v, &m, on_sealed, fill, 0);
+	space_move_prepare(f->v, m.dst);
+}
+
+/* --- */
+
+static struct fill *begin(struct file *f, struct map *map)
+{
+	struct fill *fill = mem_new(sizeof(*fill));
+
+	fill->f = f;
+	fill->map = map;
+	memcpy(fill->site, f->site, sizeof(fill->site));
+	while (fill->k < REPLICAS && f->site[fill->k] != f->to_move.from)
+		fill->k++;
+	if (fill->k < REPLICAS)
+		fill->site[fill->k] = f->to_move.to;
+	fill->shared = fill->site[0] == fill->site[1] || fill->site[0] == fill->site[2] ||
+	               fill->site[1] == fill->site[2];
+	/* Two replicas of a block cannot be on one server. */
+	if (fill->k == REPLICAS || (fill->shared && f->to_move.from != f->to_move.to)) {
+		mem_free(fill);
+		return NULL;
+	}
+	fill->target = mem_new_array(map->servers, sizeof(*fill->target));
+	for (unsigned i = 0; i < map->servers; i++) {
+		if (map->server[i].site != f->to_move.to)
+			continue;
+		fill->target[fill->targets].id = map->server[i].id;
+		stale_init(&fill->target[fill->targets++].lacks);
+	}
+	return fill;
+}
+
+enum fill_state fill_run(struct file *f)
+{
+	struct fill *fill = f->fill;
+	struct map *map;
+
+	if (!fill) {
+		map = maps_get(f->v, f->to_move.map ? f->to_move.map : f->attr.map);
+		if (!map)
+			return FILL_RUNS; /* the map is being fetched */
+		fill = f->fill = begin(f, map);
+		if (!fill || fill->targets == 0)
+			return FILL_FAILED;
+	}
+	if (fill->failures >= FAILURES_MAX)
+		return FILL_FAILED;
+	if (fill->at == fill->targets)
+		return FILL_READY;
+	if (fill->n > fill->next && !fill->rpc)
+		copy_more(fill);
+	else if (!fill->rpc && !fill->listing.f && !fill->scan && fill->running == 0)
+		target_begin(fill);
+	return FILL_RUNS;
+}
+
+/* If several replicas are in one site, their numbers on the new server differ from block to block. False:
+ * there are too many blocks to list. */
+static bool lacks_one_by_one(const struct file *f, const struct stale_run *run, server_id_t id,
+                             struct stale_map *stale)
+{
+	const struct fill *fill = f->fill;
+	server_id_t server[REPLICAS];
+
+	if (run->last - run->first > LACKS_MAX)
+		return false;
+	for (uint64_t no = run->first;; no++) {
+		bool placed = map_place(fill->map, fill->site, f->ino, no, server) == 0;
+		unsigned i = placed ? find_server(server, id) : REPLICAS;
+
+		if (i < REPLICAS && stale_set(stale, no, no, i) < 0)
+			return false;
+		if (no == run->last)
+			return true;
+	}
+}
+
+static bool lacks(const struct file *f, const struct target *t, struct stale_map *stale)
+{
+	struct stale_run run;
+	bool told = true;
+
+	for (uint64_t at = 0; told && stale_next(&t->lacks, at, &run); at = run.last + 1) {
+		if (f->fill->shared)
+			told = lacks_one_by_one(f, &run, t->id, stale);
+		else if (stale_set(stale, run.first, run.last, f->fill->k) < 0)
+			CHECK(false); /* cannot fail, since no other replica is stale */
+		if (run.last == BLOCK_ATTR)
+			break;
+	}
+	return told;
+}
+
+/* f->stale itself does not change: if the session ends before the answer, the file stays where it is. */
+bool fill_release(const struct file *f, struct msg_op_release *m, struct stale_map *stale)
+{
+	const struct fill *fill = f->fill;
+
+	if (!fill_ready(f) || f->unclean || fill_others_lag(f))
+		return false;
+	/* A new site begins without the gaps that the replica had in the old one. */
+	if (f->to_move.from != f->to_move.to)
+		stale_clear(stale, 0, BLOCK_ATTR, fill->k);
+	for (unsigned i = 0; i < fill->targets; i++) {
+		if (lacks(f, &fill->target[i], stale))
+			continue;
+		stale_fini(stale); /* too many gaps: nothing moves this time */
+		stale_init(stale);
+		return false;
+	}
+	m->from = f->to_move.from;
+	m->move_to = f->to_move.to;
+	m->map = fill->map->version;
+	return true;
+}

@@ -1,0 +1,750 @@
+/* The lease holder makes replicas that lag whole again (traps A5, A8).
+ *
+ * There are two kinds of lag:
+ * - stale bits (file.stale): block by block, a copy from a clean replica, then the bit is cleared and the
+ *   records kept meanwhile are sent; the replica is one of three again;
+ * - servers that count for nothing (file.behind): blank, or not sealed by the recovery of this epoch. They
+ *   are *proven*: seal, list, compare with what clean replicas say exists. Each block that differs gets a
+ *   stale bit; then CLOSE (complete, except for those blocks), and the server counts. If more blocks
+ *   differ than a CLOSE can except, some are copied first, and the server is proven again.
+ *
+ * Only the holder of the exclusive lease does this, in its epoch, and it stops when it is recalled. */
+#include "access-server/volume/recovery/copy.h"
+#include "access-server/volume/names/deleg.h"
+#include "access-server/volume/blocks/block_list.h"
+
+#define COPIES_FILE 4
+#define LOOKS_MAX 4096 /* how many blocks or records are examined without a pause */
+#define LOOK_ON (100 * NSEC_MSEC) /* then it continues after this time */
+#define PROOFS_PEER 64 /* a server that comes back may have missed writes to all files that are held */
+#define RETRY (300 * NSEC_MSEC)
+#define LOOK_AGAIN NSEC_SEC
+#define GIVE_BACK_AFTER (10 * NSEC_SEC)
+/* After a core server is connected again, the leader may need this time to know it. */
+#define PEER_IS_BACK NSEC_SEC
+#define SETTLE_SILENT (300 * NSEC_MSEC)
+#define TURN_EPOCHS 16 /* in one of so many epochs repair gets half a second before a recall is obeyed */
+#define TURN (500 * NSEC_MSEC)
+/* Background repair gives a file up after so many failed copies in a row, or so long without a successful
+ * one. The reason may be permanent: a full disk, or a deleted file. */
+#define FAILURES_MAX 16
+#define SUCCESS_AFTER (20 * NSEC_SEC)
+
+struct repair {
+	struct file *f;
+	struct repair *prev, *next; /* in volume.repair_queue */
+	bool queued;
+	struct copy *copies;
+	unsigned n;
+	uint64_t at;             /* the stale block to try next */
+	unsigned rounds;         /* how often all stale blocks were passed since a copy last began */
+	unsigned shift;          /* selects the replica to copy from; another one after each failure */
+	unsigned failures;       /* since the last successful copy, which ended at */
+	nsec_t success_at;
+	/* while a server is being proven: */
+	server_id_t server;      /* that server, or 0 */
+	uint64_t n_before;       /* file.n when its blocks were listed; it does not have later ones */
+	struct listing listing;
+	bool listed;
+	struct scan *scan;
+	struct rpc *rpc;
+	uint64_t *except;
+	unsigned excepts;
+	server_id_t filled;      /* a server that gets `fill` more blocks before it is proven; 0: none */
+	unsigned fill;
+};
+
+static void repair_run(struct file *f);
+static bool may_run(struct file *f);
+static bool is_needed(struct file *f);
+
+static void on_repair_timer(struct volume *v UNUSED, struct vol_timer *t)
+{
+	repair_run(container_of(t, struct file, repair_timer));
+}
+
+void repair_init(struct file *f)
+{
+	f->repair_timer.fire = on_repair_timer;
+}
+
+void repair_kick(struct file *f, nsec_t after)
+{
+	if (f->lease == LEASE_EXCLUSIVE)
+		timer_set_sooner(f->v, &f->repair_timer, f->v->now + after);
+}
+
+static void prove_end(struct repair *r)
+{
+	if (r->server) {
+		peer_get(r->f->v, r->server)->proofs--;
+		repair_place_free(r->f->v);
+	}
+	rpc_cancel(r->rpc);
+	r->rpc = NULL;
+	if (r->scan)
+		scan_free(r->scan);
+	r->scan = NULL;
+	listing_end(&r->listing);
+	r->listed = false;
+	mem_free(r->except);
+	r->except = NULL;
+	r->excepts = 0;
+	r->server = 0;
+}
+
+/* --- files that wait for others to end a copy, or to have a server proven: first come, first served --- */
+
+static void queue_join(struct repair *r)
+{
+	if (r->queued)
+		return;
+	r->queued = true;
+	DL_APPEND(r->f->v->repair_queue, r);
+}
+
+static void queue_leave(struct repair *r)
+{
+	if (r->queued)
+		DL_DELETE(r->f->v->repair_queue, r);
+	r->queued = false;
+}
+
+void repair_place_free(struct volume *v)
+{
+	struct repair *r;
+	bool runs = false;
+
+	while (!runs && (r = v->repair_queue)) {
+		queue_leave(r);
+		runs = may_run(r->f);
+		repair_kick(r->f, 0);
+	}
+}
+
+void repair_stop(struct file *f)
+{
+	struct repair *r = f->repair;
+
+	timer_stop(f->v, &f->repair_timer);
+	fill_pause(f);
+	if (!r)
+		return;
+	f->repair = NULL;
+	queue_leave(r);
+	prove_end(r);
+	while (r->copies) {
+		struct copy *c = r->copies;
+
+		DL_DELETE(r->copies, c);
+		copy_free(c);
+	}
+	mem_free(r);
+}
+
+void repair_succeeded(struct file *f)
+{
+	if (!f->repair)
+		return;
+	f->repair->failures = 0;
+	f->repair->success_at = f->v->now;
+}
+
+/* --- stale blocks --- */
+
+/* The target has the version of the source, and only needs the records since then. False: the block has to be
+ * copied once more. */
+static bool copied(struct copy *c)
+{
+	struct file *f = c->f;
+	struct block *b = block_find(f, c->no);
+	uint8_t bit = (uint8_t)(1u << c->to);
+
+	/* A server that does not count is not sent any records. So after a write the block has to be copied
+	 * again. */
+	if (b && file_behind(f, c->server[c->to]) && version_cmp(c->at, b->version) < 0)
+		return false;
+	stale_clear(&f->stale, c->no, c->no, c->to);
+	f->v->stats.repairs++;
+	repair_succeeded(f);
+	if (f->repair->filled == c->server[c->to] && f->repair->fill > 0)
+		f->repair->fill--;
+	if (!b)
+		return true;
+	b->durable[c->to] = c->at;
+	b->sent[c->to] = c->at.epoch == f->epoch ? c->at.n : 0;
+	b->sent_at[c->to] = f->v->now;
+	b->want_stale &= (uint8_t)~bit;
+	b->ahead &= (uint8_t)~bit;
+	b->no_space &= (uint8_t)~bit;
+	b->only_bad &= (uint8_t)~bit;
+	return true;
+}
+
+/* True for background repair while nobody wants the file. */
+static bool waits(const struct file *f)
+{
+	return f->repair_only && !f->waiting && !f->recalled;
+}
+
+/* Clean replicas on connected servers, nearest first. */
+static unsigned sources(struct file *f, uint64_t no, unsigned order[REPLICAS], server_id_t server[REPLICAS])
+{
+	unsigned all = replicas_by_nearness(f, no, order, server), n = 0;
+
+	for (unsigned k = 0; k < all; k++)
+		if (!peer_get(f->v, server[order[k]])->down)
+			order[n++] = order[k];
+	return n;
+}
+
+/* Takes another source next time. Several copies from the same one may fail together, so only the first
+ * failure counts. */
+static void avoid_source(struct repair *r, const struct copy *c)
+{
+	unsigned order[REPLICAS], n;
+	server_id_t server[REPLICAS];
+
+	n = sources(c->f, c->no, order, server);
+	if (n == 0 || order[r->shift % n] == c->from)
+		r->shift++;
+}
+
+static void on_copied(struct copy *c, enum copy_result result)
+{
+	struct file *f = c->f;
+	struct repair *r = f->repair;
+	uint64_t no = c->no;
+	unsigned to = c->to;
+	bool again = c->whole && result != COPY_DONE, done = false;
+	struct block *b;
+
+	copy_note_lost(c);
+	if (waits(f))
+		copy_pay(c);
+	if (result == COPY_DONE) {
+		done = copied(c);
+	} else if (result == COPY_AHEAD) {
+		f->unclean = true; /* the next holder recovers the file, and decides by rank */
+	}
+	if (result != COPY_DONE) {
+		avoid_source(r, c);
+		r->failures++;
+	}
+	DL_DELETE(r->copies, c);
+	r->n--;
+	copy_free(c);
+	b = block_find(f, no);
+	if (b && !done)
+		b->copy_after = f->v->now + RETRY;
+	if (b && again)
+		b->bad |= (uint8_t)(1u << to);
+	if (b && b->records) {
+		block_send(b);
+		block_settle(b);
+	}
+	repair_kick(f, done ? 0 : RETRY);
+}
+
+static bool copying(const struct repair *r, uint64_t no)
+{
+	struct copy *c;
+
+	DL_FOREACH(r->copies, c)
+		if (c->no == no)
+			return true;
+	return false;
+}
+
+static bool copy_one(struct repair *r, uint64_t no, unsigned to, enum priority priority)
+{
+	struct file *f = r->f;
+	unsigned order[REPLICAS], n;
+	server_id_t server[REPLICAS];
+	struct copy *c;
+	struct block *b = block_find(f, no);
+
+	if (copying(r, no) || (n = sources(f, no, order, server)) == 0)
+		return false;
+	if (peer_get(f->v, server[to])->down || recovery_block_waits(f, no) ||
+	    (file_behind(f, server[to]) && server[to] != r->filled))
+		return false;
+	if (!f->repair_only && !copy_finds_room(f->v, server[to]))
+		return false;
+	c = mem_new(sizeof(*c));
+	c->f = f;
+	c->no = no;
+	c->from = order[r->shift % n];
+	c->to = to;
+	c->priority = priority;
+	c->whole = b && (b->bad >> to & 1);
+	if (c->whole)
+		b->bad &= (uint8_t)~(1u << to);
+	c->spare = (uint8_t)(((1u << REPLICAS) - 1) & ~(1u << c->from | 1u << to));
+	c->may_lose = true;
+	c->done = on_copied;
+	DL_APPEND(r->copies, c);
+	r->n++;
+	copy_start(c);
+	return true;
+}
+
+static void copy_first(struct repair *r, uint64_t no)
+{
+	const struct block *b = block_find(r->f, no);
+	uint8_t mask = stale_get(&r->f->stale, no);
+
+	if (mask && r->n < COPIES_FILE && copy_has_place(r->f, no, PRIORITY_WAITED) &&
+	    !(b && r->f->v->now < b->copy_after))
+		copy_one(r, no, (unsigned)__builtin_ctz(mask), PRIORITY_WAITED);
+}
+
+/* Copies the blocks that somebody waits for: a flush may need a second replica of new data, and a write may
+ * need space on one. There may be millions of other stale blocks. */
+static void copy_needed(struct repair *r)
+{
+	struct file *f = r->f;
+	uint64_t bytes = file_block_bytes(f);
+	const struct record *w = f->unflushed;
+
+	for (unsigned looked = 0; w && r->n < COPIES_FILE && looked < LOOKS_MAX; looked++, w = w->unext)
+		copy_first(r, w->b->no);
+	for (struct vol_req *req = f->v->unpromised; req && r->n < COPIES_FILE; req = rs(req)->next) {
+		uint64_t off = req->flags & VOL_F_APPEND ? f->size : req->off;
+
+		for (uint64_t no = off / bytes; rs(req)->f == f && no * bytes < off + req->data.len; no++)
+			copy_first(r, no);
+	}
+}
+
+/* Copies the others in turn, so that blocks that cannot be copied do not hold up the rest. False: too many
+ * copies are under way. */
+static bool copy_next(struct repair *r)
+{
+	struct file *f = r->f;
+	enum priority priority = f->phase != PHASE_IDLE || f->waiting ? PRIORITY_WAITED : PRIORITY_BACKGROUND;
+	struct stale_run run;
+
+	for (unsigned looked = 0; r->n < COPIES_FILE && r->rounds < 2 && looked < LOOKS_MAX; looked++) {
+		if (!stale_next(&f->stale, r->at, &run)) {
+			r->at = 0;
+			r->rounds++;
+			continue;
+		}
+		if (!copy_has_place(f, run.first, priority))
+			return false;
+		if (copy_one(r, run.first, (unsigned)__builtin_ctz(run.mask), priority))
+			r->rounds = 0;
+		r->at = run.first + 1;
+		r->rounds += run.first == BLOCK_ATTR;
+	}
+	return true;
+}
+
+/* Starts copies. True: some are under way, or there are more blocks to examine. */
+static bool copy_some(struct repair *r)
+{
+	struct file *f = r->f;
+	bool place, all;
+	nsec_t pause = waits(f) ? copy_pause(f->v, 1) : 0;
+
+	if (pause > 0 && !stale_empty(&f->stale)) {
+		r->success_at = f->v->now;
+		repair_kick(f, pause);
+		return true;
+	}
+	copy_needed(r);
+	place = copy_next(r);
+	all = r->rounds >= 2;
+	if (all)
+		r->rounds = 0;
+	else if (place && r->n < COPIES_FILE && (r->n > 0 || f->repair_only))
+		repair_kick(f, LOOK_ON); /* otherwise nothing can be copied now, and nobody waits for it */
+	if (r->n == 0 && !place)
+		queue_join(r);
+	return r->n > 0 || (place && !all && !f->fill);
+}
+
+/* --- servers that count for nothing --- */
+
+static bool on_proven(struct rpc *rpc, const struct msg *m)
+{
+	struct repair *r = rpc->ctx;
+	struct file *f = r->f;
+	struct block *b, *next;
+	server_id_t s = r->server;
+
+	if (m->type != MSG_TYPE_close_reply || m->close_reply.file != f->ino ||
+	    m->close_reply.epoch != f->epoch)
+		return false;
+	if (m->close_reply.seal > f->epoch) {
+		lease_sealed(f, m->close_reply.seal);
+		return true;
+	}
+	if (m->close_reply.status == STATUS_BUSY || m->close_reply.status == STATUS_FENCED)
+		return false;
+	r->rpc = NULL;
+	rpc_cancel(rpc);
+	if (m->close_reply.status != STATUS_OK)
+		goto out_again;
+	/* The server did not get what was written after its blocks were listed. */
+	HASH_ITER(hh, f->blocks, b, next)
+		for (unsigned i = 0; i < REPLICAS; i++)
+			if (b->server[i] == s && b->version.epoch == f->epoch &&
+			    b->version.n > r->n_before && !(stale_get(&f->stale, b->no) >> i & 1) &&
+			    stale_set(&f->stale, b->no, b->no, i) < 0)
+				goto out_again;
+	file_behind_remove(f, s);
+	prove_end(r);
+	repair_kick(f, 0);
+	return true;
+
+out_again:
+	prove_end(r);
+	repair_kick(f, LOOK_AGAIN);
+	return true;
+}
+
+/* Adds a block to the exceptions. False: another replica of it is stale too, and has to be copied first. */
+static bool except(struct repair *r, uint64_t no)
+{
+	struct file *f = r->f;
+	server_id_t server[REPLICAS];
+
+	if (!file_place(f, no, server))
+		return false;
+	for (unsigned i = 0; i < REPLICAS; i++) {
+		if (server[i] != r->server)
+			continue;
+		if (!(stale_get(&f->stale, no) >> i & 1) && stale_set(&f->stale, no, no, i) < 0)
+			return false;
+		r->except = mem_resize(r->except, r->excepts + 1, sizeof(*r->except));
+		r->except[r->excepts++] = no;
+	}
+	return true;
+}
+
+static void prove_close(struct repair *r)
+{
+	struct file *f = r->f;
+	struct msg m = {.type = MSG_TYPE_close, .dst = r->server};
+	uint8_t *bytes = mem_new_array(r->excepts + 1, 8);
+
+	for (unsigned i = 0; i < r->excepts; i++)
+		put_u64le(bytes + 8 * i, r->except[i]);
+	m.close.file = f->ino;
+	m.close.map = file_placement(f, m.dst);
+	m.close.epoch = f->epoch;
+	m.close.complete = 1;
+	m.close.exceptions = (struct span){bytes, r->excepts * 8};
+	r->rpc = rpc_start(f->v, &m, on_proven, r, 0);
+	mem_free(bytes);
+}
+
+/* Goes through both lists in ascending order, so that the exceptions are ascending, too. */
+static void prove_compare(struct repair *r)
+{
+	struct scan *s = r->scan;
+	const struct listing *l = &r->listing;
+	unsigned i = 0, j = 0, max = r->f->v->config.exceptions_max;
+	bool ok = true;
+
+	while (ok && r->excepts <= max && (i < s->n || j < l->n)) {
+		uint64_t no = i < s->n ? s->entry[i].no : UINT64_MAX;
+
+		if (j < l->n && (i == s->n || l->list[j].no < no)) {
+			/* The server has a record that no other server has. */
+			ok = version_eq(l->list[j].version, VERSION_NONE) || except(r, l->list[j].no);
+			j++;
+			continue;
+		}
+		if (!version_eq(listing_version(l, no), s->entry[i].version))
+			ok = except(r, no);
+		j += j < l->n && l->list[j].no == no;
+		i++;
+	}
+	if (ok && r->excepts <= max) {
+		prove_close(r);
+		return;
+	}
+	if (ok) {
+		r->filled = r->server;
+		r->fill = r->excepts - max / 2;
+	}
+	prove_end(r);
+	repair_kick(r->f, ok ? 0 : LOOK_AGAIN);
+}
+
+static void on_prove_scan(struct scan *s)
+{
+	struct repair *r = s->ctx;
+
+	if (r->listed)
+		prove_compare(r);
+}
+
+static void on_prove_listed(struct listing *l)
+{
+	struct repair *r = l->ctx;
+
+	r->listed = true;
+	if (r->scan->finished)
+		prove_compare(r);
+}
+
+static bool on_prove_seal(struct rpc *rpc, const struct msg *m)
+{
+	struct repair *r = rpc->ctx;
+	struct file *f = r->f;
+
+	if (m->type != MSG_TYPE_seal_reply || m->seal_reply.file != f->ino || m->seal_reply.epoch != f->epoch)
+		return false;
+	if (m->seal_reply.seal > f->epoch) {
+		lease_sealed(f, m->seal_reply.seal);
+		return true;
+	}
+	if (m->seal_reply.status != STATUS_OK)
+		return false;
+	r->rpc = NULL;
+	rpc_cancel(rpc);
+	/* Some blocks wait for this server, and have to be decided by rank. So the file is recovered again,
+	 * with it. */
+	if (f->recovery_waits) {
+		prove_end(r);
+		f->unclean = true;
+		recover_again(f);
+		return true;
+	}
+	r->n_before = f->n;
+	r->scan = scan_start(f, 0, BLOCK_ATTR, on_prove_scan, r);
+	listing_start(&r->listing, f, r->server, on_prove_listed, r);
+	return true;
+}
+
+static void prove_some(struct repair *r)
+{
+	struct file *f = r->f;
+	struct msg m = {.type = MSG_TYPE_seal};
+
+	for (unsigned k = 0; k < f->behinds && !r->server; k++)
+		if (!peer_get(f->v, f->behind[k])->down &&
+		    (f->behind[k] != r->filled || r->fill == 0))
+			r->server = f->behind[k];
+	if (!r->server)
+		return;
+	if (peer_get(f->v, r->server)->proofs >= PROOFS_PEER && !is_needed(f)) {
+		r->server = 0;
+		queue_join(r);
+		return;
+	}
+	peer_get(f->v, r->server)->proofs++;
+	m.dst = r->server;
+	m.seal.file = f->ino;
+	m.seal.map = file_placement(f, m.dst);
+	m.seal.epoch = f->epoch;
+	r->rpc = rpc_start(f->v, &m, on_prove_seal, r, 0);
+}
+
+/* True if the server that is being proven is down, and another one that needs it is up. */
+static bool proves_absent(const struct repair *r)
+{
+	const struct file *f = r->f;
+	bool other = false;
+
+	for (unsigned k = 0; k < f->behinds; k++)
+		other |= !peer_get(f->v, f->behind[k])->down;
+	return r->server && other && peer_get(f->v, r->server)->down;
+}
+
+/* --- one look --- */
+
+/* If every possible block is stale, a server of that site did not count when the file was given back. Then
+ * all servers of the site are proven again. */
+static void spread_runs(struct file *f)
+{
+	struct stale_run run;
+	server_id_t *id;
+	unsigned i, n;
+
+	if (!stale_next(&f->stale, 0, &run) || run.first != 0 || run.last != BLOCK_ATTR)
+		return;
+	i = (unsigned)__builtin_ctz(run.mask);
+	id = mem_new_array(f->map->servers, sizeof(*id));
+	n = file_servers(f, id, f->map->servers, (int)i);
+	stale_clear(&f->stale, 0, BLOCK_ATTR, i);
+	while (n-- > 0)
+		file_behind_add(f, id[n]);
+	mem_free(id);
+}
+
+/* True if a flush may depend on repair: a record cannot reach two replicas that count, or one of the last two
+ * is silent. */
+static bool flush_needs_repair(struct file *f)
+{
+	int enough = f->v->now >= f->settle_since + SETTLE_SILENT ? 1 : 2;
+	struct record *r;
+
+	for (r = f->unflushed; r; r = r->unext)
+		if (__builtin_popcount(block_stale(f, r->b)) >= enough)
+			return true;
+	return false;
+}
+
+/* True if repair may delay a recall. When sites take turns with a file, no holder has it long enough to
+ * repair it. */
+static bool in_turn(const struct file *f)
+{
+	return f->epoch % TURN_EPOCHS == 0 && !f->repair_only && f->v->now < f->granted_at + TURN &&
+	       !VOL_BUG(f->v, VOLUME_BUG_REPAIR_YIELDS);
+}
+
+nsec_t repair_turn(const struct file *f)
+{
+	const struct repair *r = f->repair;
+	bool due = f->repair_timer.slot && f->repair_timer.due <= f->v->now;
+
+	if (f->lease != LEASE_EXCLUSIVE || !in_turn(f))
+		return 0;
+	return due || (r && (r->n || r->server || r->queued)) ? f->granted_at + TURN : 0;
+}
+
+void repair_soon(struct file *f)
+{
+	repair_kick(f, f->repair_only || in_turn(f) ? 0 : NSEC_SEC);
+}
+
+/* True if somebody waits for the repair. */
+static bool is_needed(struct file *f)
+{
+	return f->phase != PHASE_IDLE || f->waiting || in_turn(f) || flush_needs_repair(f) || space_waits(f);
+}
+
+/* A recall stops repair, except during its turn, or if the recall or a write depends on it. */
+static bool may_run(struct file *f)
+{
+	if (f->lease != LEASE_EXCLUSIVE || !f->map)
+		return false;
+	if (f->phase == PHASE_SETTLE)
+		return flush_needs_repair(f);
+	if (f->phase == PHASE_INVAL)
+		return f->recovery_waits; /* the kernel may wait for a page in a block that waits */
+	return f->phase == PHASE_IDLE && (!f->recalled || in_turn(f) || space_waits(f));
+}
+
+static bool hopeless(const struct repair *r)
+{
+	const struct volume *v = r->f->v;
+
+	return r->f->repair_only && !VOL_BUG(v, VOLUME_BUG_REPAIRS_ONE) &&
+	       (r->failures >= FAILURES_MAX || v->now > r->success_at + SUCCESS_AFTER);
+}
+
+/* Core servers delete blocks that belong elsewhere now, but hardly from a file that was sealed and is still
+ * held in the same epoch (core-server/replica/tidy.c). So it is given back once nobody uses it. */
+static void end_repair(struct file *f)
+{
+	if (f->repaired_at && f->v->now >= f->repaired_at + GIVE_BACK_AFTER && file_idle(f)) {
+		give_back(f, f->handles ? LEASE_SHARED : LEASE_NONE);
+		return;
+	}
+	if (!f->repaired_at && f->stale_told)
+		f->repaired_at = f->v->now;
+	stale_tell_clean(f);
+	if (f->repaired_at)
+		repair_kick(f, GIVE_BACK_AFTER);
+}
+
+static void repair_run(struct file *f)
+{
+	struct repair *r = f->repair;
+
+	if (!may_run(f))
+		return;
+	if (!r) {
+		r = f->repair = mem_new(sizeof(*r));
+		r->f = f;
+		r->success_at = f->v->now;
+	}
+	if (hopeless(r)) {
+		give_back(f, LEASE_NONE);
+		return;
+	}
+	repair_take_told(f);
+	spread_runs(f);
+	if (proves_absent(r))
+		prove_end(r);
+	if (f->behinds && !r->server)
+		prove_some(r);
+	if (f->repair != r || !may_run(f))
+		return;
+	if (copy_some(r) || r->server || r->queued) {
+		repair_kick(f, LOOK_AGAIN);
+		return;
+	}
+	r->fill = 0; /* the missing blocks cannot be copied now, so the server is proven without them */
+	if (f->recalled && f->phase == PHASE_IDLE) { /* its turn is over */
+		repair_stop(f);
+		recall_start(f);
+		return;
+	}
+	if (move_go(f))
+		return;
+	if (!stale_empty(&f->stale) || f->behinds) {
+		repair_kick(f, LOOK_AGAIN);
+		if (!f->repair_only)
+			return;
+	} else {
+		repair_stop(f);
+		if (!f->repair_only)
+			end_repair(f);
+	}
+	/* Held only for this: either all is repaired, or nothing more can be done now. */
+	if (f->repair_only)
+		give_back(f, LEASE_NONE);
+}
+
+void repair_peer_up(struct volume *v, server_id_t peer UNUSED)
+{
+	struct file *f;
+
+	timer_set_sooner(v, &v->repair_poll, v->now + PEER_IS_BACK);
+	DL_FOREACH2(v->held_lru, f, lru_next) {
+		lost_forget(f); /* the server may have these pages */
+		if (!stale_empty(&f->stale) || f->behinds)
+			repair_kick(f, 100 * NSEC_MSEC);
+	}
+}
+
+/* The server does not have all of the file, for example because its disk is new. The next exclusive holder
+ * repairs that, or the background repair does. */
+void repair_note_blank(struct file *f, server_id_t server)
+{
+	file_behind_add(f, server);
+	creates_note_blank(f->v, f->ino);
+	f->wants_repair = true;
+	if (f->phase == PHASE_IDLE)
+		repair_kick(f, NSEC_SEC);
+}
+
+/* A page on that server has a wrong checksum. The replica is stale until the whole block was copied. Under a
+ * shared lease that is not possible, but the server itself remembers the page. */
+void repair_note_bad(struct file *f, uint64_t no, server_id_t server, uint32_t page)
+{
+	struct block *b;
+	bool stale;
+
+	if (lost_has(f, no, page))
+		return;
+	vol_log(f->v, "volume.bad_page", "file=%" PRIu64 " block=%" PRIu64 " server=%u", f->ino, no, server);
+	if (f->lease != LEASE_EXCLUSIVE || f->phase != PHASE_IDLE)
+		return;
+	b = block_get(f, no);
+	for (unsigned i = 0; i < REPLICAS; i++) {
+		stale = block_stale(f, b) >> i & 1;
+		if (b->server[i] != server || stale_set(&f->stale, no, no, i) < 0)
+			continue;
+		b->bad |= (uint8_t)(1u << i);
+		b->only_bad |= (uint8_t)(stale ? 0 : 1u << i);
+		repair_kick(f, 0);
+	}
+}

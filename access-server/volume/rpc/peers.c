@@ -1,0 +1,272 @@
+/* Core servers and requests to them (rpc.h). */
+#include "access-server/volume/parts.h"
+
+#define RESEND_MAX (2 * NSEC_SEC)
+#define LAG_MAX (5 * NSEC_SEC)
+#define ANSWER_RATE (4u << 20) /* bytes a second; how long to wait for data before asking again */
+
+struct peer *peer_get(struct volume *v, server_id_t id)
+{
+	struct peer *p;
+
+	HASH_FIND(hh, v->peers, &id, sizeof(id), p);
+	if (p)
+		return p;
+	p = mem_new(sizeof(*p));
+	p->id = id;
+	p->v = v;
+	HASH_ADD(hh, v->peers, id, sizeof(id), p);
+	return p;
+}
+
+#define UNWELL_FOR (2 * NSEC_SEC)
+
+void peer_answered(struct volume *v, const struct msg *m, unsigned status)
+{
+	struct peer *p = peer_get(v, m->src);
+
+	p->down = false;
+	p->refused_at = status == STATUS_FENCED || status == STATUS_DISK ? v->now : 0;
+}
+
+void peer_acknowledged(struct volume *v, server_id_t id, const struct msg_write_reply *r)
+{
+	struct peer *p = peer_get(v, id);
+
+	/* The positions from before a restart are kept: they reveal a disk that forgot something. */
+	if (p->acked.boot != r->boot) {
+		if (!VOL_BUG(v, VOLUME_BUG_ACKS_FORGOTTEN))
+			p->acked_before = p->acked;
+		p->acked = (struct peer_acked){r->boot, 0};
+	}
+	p->acked.journal = MAX(p->acked.journal, r->journal);
+}
+
+bool peer_overtaken(const struct peer *p, const struct msg_write_reply *r)
+{
+	return r->boot == p->acked.boot && r->journal < p->acked.journal;
+}
+
+static uint8_t *put_acked(uint8_t *out, server_id_t id, const struct peer_acked *a)
+{
+	if (!a->journal)
+		return out;
+	put_u32le(out, id);
+	put_u64le(out + 4, a->boot);
+	put_u64le(out + 12, 0);
+	put_u64le(out + 20, a->journal);
+	return out + OP_SHOWN_BYTES;
+}
+
+uint8_t *peer_shown(const struct peer *p, uint8_t *out)
+{
+	return put_acked(put_acked(out, p->id, &p->acked_before), p->id, &p->acked);
+}
+
+bool peer_unwell(struct volume *v, server_id_t id)
+{
+	struct peer *p = peer_get(v, id);
+
+	return p->down || (p->refused_at && v->now < p->refused_at + UNWELL_FOR);
+}
+
+nsec_t peer_rtt(struct volume *v, server_id_t id)
+{
+	return v->ops->rtt ? v->ops->rtt(v->ctx, id) : 0;
+}
+
+uint64_t peer_sent(struct volume *v, server_id_t id)
+{
+	return v->ops->position ? v->ops->position(v->ctx, id) : 0;
+}
+
+bool peer_on_its_way(struct volume *v, server_id_t id, uint64_t ino, uint64_t end)
+{
+	return v->ops->on_its_way && v->ops->on_its_way(v->ctx, id, ino, end);
+}
+
+void peer_took(struct volume *v, server_id_t id, nsec_t sent_at)
+{
+	struct peer *p = peer_get(v, id);
+
+	p->answered = v->now;
+	if (sent_at)
+		p->lag = MIN(MAX(v->now - sent_at, p->lag - p->lag / 8), LAG_MAX);
+}
+
+nsec_t peer_resend_after(struct volume *v, server_id_t id)
+{
+	return 2 * peer_rtt(v, id) + 200 * NSEC_MSEC + 2 * peer_get(v, id)->lag;
+}
+
+nsec_t peer_resend_max(struct volume *v, server_id_t id)
+{
+	return MAX(RESEND_MAX, peer_resend_after(v, id));
+}
+
+void peers_free(struct volume *v)
+{
+	struct peer *p, *next_peer;
+	struct rpc *r, *next_rpc;
+
+	HASH_ITER(hh, v->rpcs, r, next_rpc)
+		rpc_cancel(r);
+	HASH_ITER(hh, v->peers, p, next_peer) {
+		timer_stop(v, &p->ask_timer);
+		timer_stop(v, &p->compare_timer);
+		HASH_DEL(v->peers, p);
+		mem_free(p);
+	}
+}
+
+/* --- requests --- */
+
+#define RPC_SPANS_MAX 4
+
+/* The spans of a message. They come from the lists in msg.h, so that a new one cannot be forgotten. */
+static unsigned rpc_spans(struct msg *m, struct span *out[RPC_SPANS_MAX])
+{
+	unsigned n = 0;
+
+	switch (m->type) {
+#define SPAN_u8(f, name)
+#define SPAN_u16(f, name)
+#define SPAN_u32(f, name)
+#define SPAN_u64(f, name)
+#define SPAN_ver(f, name)
+#define SPAN_span(f, name) \
+	CHECK(n < RPC_SPANS_MAX); \
+	out[n++] = &(f)->name;
+#define X(kind, name, ...) SPAN_##kind(f, name)
+#define M(name, number, fields, ...) \
+	case MSG_TYPE_##name: { \
+		struct msg_##name *f UNUSED = &m->name; \
+\
+		fields(X) \
+		break; \
+	}
+	MSG_LIST(M)
+#undef M
+#undef X
+	case MSG_TYPE_MAX:
+		break;
+	}
+	return n;
+}
+
+static void rpc_copy(struct rpc *rpc, const struct msg *m)
+{
+	struct span *span[RPC_SPANS_MAX];
+	unsigned n;
+	size_t total = 0;
+	uint8_t *p;
+
+	rpc->m = *m;
+	n = rpc_spans(&rpc->m, span);
+	for (unsigned i = 0; i < n; i++)
+		total += span[i]->len;
+	rpc->bytes = total ? mem_new(total) : NULL;
+	p = rpc->bytes;
+	for (unsigned i = 0; i < n; i++) {
+		if (span[i]->len)
+			memcpy(p, span[i]->p, span[i]->len);
+		span[i]->p = p;
+		p += span[i]->len;
+	}
+	if (rpc->m.payload.buf)
+		iobuf_get(rpc->m.payload.buf);
+}
+
+/* How long the data in the answer may take on a slow link. */
+static nsec_t answer_takes(const struct msg *m)
+{
+	bool data = m->type == MSG_TYPE_read && !(m->read.flags & READ_SUMS_ONLY);
+
+	return data ? m->read.len * NSEC_SEC / ANSWER_RATE : 0;
+}
+
+static void rpc_send(struct rpc *rpc)
+{
+	struct volume *v = rpc->v;
+	int rc = v->env->send(v->env, &rpc->m);
+
+	rpc->refused = rc < 0;
+	if (rc == 0 && rpc->sent_at == 0)
+		rpc->sent_at = v->now;
+	/* Nobody reports a disconnect if the server was never connected. */
+	if (rc == -ENOTCONN && rpc->wait >= RESEND_MAX)
+		peer_get(v, rpc->m.dst)->down = true;
+	if (rc == 0)
+		rpc->end = peer_sent(v, rpc->m.dst);
+	timer_set(v, &rpc->timer, v->now + rpc->wait + answer_takes(&rpc->m));
+	rpc->wait = MIN(2 * rpc->wait, peer_resend_max(v, rpc->m.dst));
+}
+
+static void on_rpc_timer(struct volume *v, struct vol_timer *t)
+{
+	struct rpc *rpc = container_of(t, struct rpc, timer);
+
+	if (peer_on_its_way(v, rpc->m.dst, msg_changed_file(&rpc->m), rpc->end))
+		timer_set(v, t, v->now + rpc->wait);
+	else
+		rpc_send(rpc);
+}
+
+struct rpc *rpc_start(struct volume *v, const struct msg *m,
+                      bool (*done)(struct rpc *rpc, const struct msg *reply), void *ctx, unsigned tag)
+{
+	struct rpc *rpc = mem_new(sizeof(*rpc));
+
+	rpc_copy(rpc, m);
+	rpc->v = v;
+	rpc->id = rpc->m.id = ++v->next_id;
+	rpc->done = done;
+	rpc->ctx = ctx;
+	rpc->tag = tag;
+	rpc->wait = peer_resend_after(v, m->dst);
+	rpc->timer.fire = on_rpc_timer;
+	HASH_ADD(hh, v->rpcs, id, sizeof(rpc->id), rpc);
+	rpc_send(rpc);
+	return rpc;
+}
+
+void rpc_cancel(struct rpc *rpc)
+{
+	if (!rpc)
+		return;
+	timer_stop(rpc->v, &rpc->timer);
+	HASH_DEL(rpc->v->rpcs, rpc);
+	iobuf_put(rpc->m.payload.buf);
+	mem_free(rpc->bytes);
+	mem_free(rpc);
+}
+
+bool rpc_recv(struct volume *v, const struct msg *m)
+{
+	struct rpc *rpc;
+	uint64_t id = m->id;
+
+	HASH_FIND(hh, v->rpcs, &id, sizeof(id), rpc);
+	if (!rpc || rpc->m.dst != m->src)
+		return false;
+	peer_get(v, m->src)->down = false;
+	peer_took(v, m->src, rpc->sent_at);
+	if (!rpc->done(rpc, m)) {
+		rpc->sent_at = 0; /* the time of the next answer must not be measured from here */
+		return true;      /* the timer sends the request again */
+	}
+	HASH_FIND(hh, v->rpcs, &id, sizeof(id), rpc); /* done() may have cancelled and freed it */
+	rpc_cancel(rpc);
+	return true;
+}
+
+void rpcs_peer_up(struct volume *v, server_id_t peer)
+{
+	struct rpc *rpc, *next;
+
+	HASH_ITER(hh, v->rpcs, rpc, next)
+		if (rpc->m.dst == peer && (rpc->refused || peer_get(v, peer)->reconnected)) {
+			rpc->wait = peer_resend_after(v, peer);
+			rpc_send(rpc);
+		}
+}

@@ -1,0 +1,125 @@
+/* The core servers as the volume sees them, and requests to them that are sent again until they are
+ * answered. Writes do not use rpcs: their acknowledgements are cumulative (writer.c). */
+#pragma once
+
+#include "access-server/volume/state.h"
+
+struct rpc;
+struct peer {
+	UT_hash_handle hh;
+	server_id_t id;
+	struct volume *v;
+	bool connected;
+	bool down;             /* disconnected, or silent for seconds */
+	nsec_t refused_at;     /* when it last said that it cannot serve (no session, or its disk failed) */
+	bool reconnected;      /* set while its peer_up is handled: messages on their way were lost */
+	nsec_t heard;          /* the last answer that was not a refusal */
+	/* The furthest journal position that it acknowledged, in its present process and in the one before.
+	 * Sent with releases (trap A8). */
+	struct peer_acked {
+		uint64_t boot, journal;
+	} acked, acked_before;
+	nsec_t latency;        /* average time of a read; 0: unknown */
+	bool owes_read;        /* it was asked for a read since it last answered one */
+	nsec_t silent_since;   /* when that was, or else the answer */
+	nsec_t lag;            /* the longest time that it recently took to answer anything */
+	nsec_t answered;       /* when it last answered */
+	uint64_t granted;      /* bytes of space that it promised and that are not used (credits.c) */
+	uint64_t paid;         /* bytes of promised space that present records use */
+	uint64_t claimed;      /* bytes of `granted` that other blocks of the same write need */
+	struct rpc *asking;    /* the request for space that is under way */
+	bool no_space;         /* the last request for space was refused: */
+	nsec_t asked_at, refused_until; /* ... when it was sent, and until when none is sent again */
+	nsec_t full_until;     /* it was too full for a copy; the next one tries then. 0: it has room */
+	struct {               /* space for moves (credits.c), in bytes */
+		nsec_t known_until;
+		uint64_t space;   /* as last reported */
+		uint64_t spent;   /* by copies that this report may not include, of them ... */
+		uint64_t running; /* ... by those that have not ended */
+	} moves;
+	struct vol_timer ask_timer;
+	struct vol_timer compare_timer; /* tells the server how much promised space is still needed here */
+	unsigned proofs;       /* for how many files it is being proven (repair.c) */
+};
+
+struct peer *peer_get(struct volume *v, server_id_t id);
+/* Notes from an answer how the server is doing. */
+void peer_answered(struct volume *v, const struct msg *m, unsigned status);
+void peer_acknowledged(struct volume *v, server_id_t id, const struct msg_write_reply *r);
+/* True if a later answer of the same process was here first. */
+bool peer_overtaken(const struct peer *p, const struct msg_write_reply *r);
+/* Appends the positions it acknowledged, encoded for op_release. Returns the end. */
+#define PEER_SHOWN_MAX (2 * OP_SHOWN_BYTES)
+uint8_t *peer_shown(const struct peer *p, uint8_t *out);
+bool peer_unwell(struct volume *v, server_id_t id); /* down, or unable to serve: others are asked first */
+nsec_t peer_rtt(struct volume *v, server_id_t id); /* 0: unknown */
+/* peer_sent() returns where the message just sent ends in the stream to that server. peer_on_its_way() tells
+ * whether it may still be on its way: then sending it again would not help. */
+uint64_t peer_sent(struct volume *v, server_id_t id);
+bool peer_on_its_way(struct volume *v, server_id_t id, uint64_t ino, uint64_t end);
+/* The server has answered a message that was sent then; 0: never sent. */
+void peer_took(struct volume *v, server_id_t id, nsec_t sent_at);
+/* How long to wait for an answer before a message is sent again: 2 round trips + 200 ms, and at least twice
+ * the time that its answers take. On a slow link, repeated messages queue behind the first ones and slow
+ * everything down. */
+nsec_t peer_resend_after(struct volume *v, server_id_t id);
+nsec_t peer_resend_max(struct volume *v, server_id_t id); /* the same after several repetitions */
+void peers_free(struct volume *v);
+
+struct rpc {
+	UT_hash_handle hh;
+	uint64_t id;
+	struct volume *v;
+	struct msg m;          /* its spans point to `bytes` */
+	uint8_t *bytes;        /* copies of the spans */
+	nsec_t sent_at;        /* 0: it could not be sent yet */
+	nsec_t wait;
+	uint64_t end;          /* see peer_sent() */
+	bool refused;          /* the last attempt to send it failed */
+	struct vol_timer timer;
+	/* Called with each answer. False: it does not help (busy, fenced), so the request is repeated. After
+	 * true the rpc is freed. */
+	bool (*done)(struct rpc *rpc, const struct msg *reply);
+	void *ctx;
+	unsigned tag;
+};
+
+/* Sends `m` to m->dst, again and again until done() returns true. Never calls done() itself. */
+struct rpc *rpc_start(struct volume *v, const struct msg *m,
+                      bool (*done)(struct rpc *rpc, const struct msg *reply), void *ctx, unsigned tag);
+void rpc_cancel(struct rpc *rpc); /* may be NULL */
+bool rpc_recv(struct volume *v, const struct msg *m); /* false: it answers no request */
+void rpcs_peer_up(struct volume *v, server_id_t peer);
+
+/* credits.c */
+void space_want(struct volume *v, struct peer *p, uint64_t need);
+/* True if so much can move there. False also while the server is being asked: look again later. */
+bool space_left(struct volume *v, server_id_t server, uint64_t bytes);
+void space_move_prepare(struct volume *v, server_id_t server); /* a move is about to copy to it */
+/* May a move copy `bytes` to the server? 1: yes; 0: not known yet, ask again soon; -ENOSPC. */
+int space_move_check(struct volume *v, server_id_t server, uint64_t bytes);
+/* True if so much can be left to the repair after the move, which nothing limits. It counts as used then. */
+bool space_move_defer(struct volume *v, server_id_t server, uint64_t bytes);
+void space_move_begin(struct volume *v, server_id_t server, uint64_t bytes);
+void space_move_end(struct volume *v, server_id_t server, uint64_t bytes);
+/* Have two of the three servers promised space for `bytes`, not counting stale ones? 1: yes; 0: not yet;
+ * -ENOSPC. */
+int space_check(struct volume *v, const server_id_t server[REPLICAS], uint8_t stale, uint64_t bytes);
+/* Reserves promised space for one block of a write, so that its other blocks do not count on it too. To be
+ * undone by space_unclaim(). */
+void space_claim(struct volume *v, const server_id_t server[REPLICAS], uint8_t stale, uint64_t bytes);
+void space_unclaim(struct volume *v, const server_id_t server[REPLICAS]);
+/* Returns how much of it was promised. */
+uint64_t space_use(struct volume *v, server_id_t server, uint64_t bytes);
+void space_settled(struct volume *v, server_id_t server, uint64_t paid); /* the record is freed */
+void space_given(struct volume *v, server_id_t server, uint64_t bytes);
+void space_void(struct volume *v, server_id_t server); /* it refused a write in spite of its promise */
+void space_peer_down(struct volume *v, server_id_t server);
+/* No write waits any more; the next one is not judged by old refusals. */
+void space_none_waits(struct volume *v);
+
+/* maps.c */
+void maps_want_newest(struct volume *v, uint64_t version);
+struct map *maps_get(struct volume *v, uint64_t version); /* NULL: it is being fetched */
+void maps_session_up(struct volume *v);
+void maps_free(struct volume *v);
