@@ -31,7 +31,7 @@ pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(INIH REQUIRED IMPORTED_TARGET inih)
 pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
 pkg_check_modules(LMDB REQUIRED IMPORTED_TARGET lmdb)
-# Not Debian 12's own 0.15, which loses committed entries: hint-server/quorum/voter_start.c.
+# Not Debian 12's own 0.15, which loses committed entries: hint-server/raft/voter_start.c.
 pkg_check_modules(RAFT REQUIRED IMPORTED_TARGET raft>=0.22)
 if(DC_STATIC_RAFT)
 	set_target_properties(PkgConfig::RAFT PROPERTIES INTERFACE_LINK_LIBRARIES ${RAFT_LIBDIR}/libraft.a)

@@ -1,4 +1,4 @@
-foreach(dir catalog quorum ctl)
+foreach(dir catalog raft quorum ctl)
 	if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${dir}/CMakeLists.txt)
 		add_subdirectory(${dir})
 	endif()

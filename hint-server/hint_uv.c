@@ -6,7 +6,7 @@
 #include "common/base/log.h"
 #include "common/disk/disk_uring.h"
 #include "common/server/heap_sys.h"
-#include "hint-server/quorum/log.h"
+#include "hint-server/raft/log.h"
 
 #define KV_BYTES ((uint64_t)16 << 30) /* a limit: the file is sparse */
 

@@ -1,7 +1,7 @@
 /* What a server has seen of the catalog, and catalogs that it must not work with (trap A16).
  *
  * From LEVEL_TIMELINES on the leader decides, by the state that openings and heartbeats show
- * (hint-server/quorum/timeline.c). An answer of a lower level is judged here, by what never goes back in one
+ * (quorum/sessions/timeline.c). An answer of a lower level is judged here, by what never goes back in one
  * catalog: the level, the term, and the number of a server's session.
  *
  * A refused server is fenced and sends no calls. It keeps its session and what it has seen, so it goes on when

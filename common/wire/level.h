@@ -16,7 +16,7 @@
 #define WIRE_LEVEL_OLDEST 25
 #define WIRE_LEVEL 26
 
-#define LEVEL_TIMELINES 26 /* hint-server/quorum/timeline.c */
+#define LEVEL_TIMELINES 26 /* hint-server/quorum/sessions/timeline.c */
 #define LEVEL_PARTS 26     /* common/net/outbox.c, and READ_BACKGROUND */
 
 struct msg;

@@ -267,10 +267,10 @@
 	X(u64, map) X(span, recalls) STATE_FIELDS(X)
 
 #define MSG_RAFT(X) X(span, bytes)
-/* In answers room: whether the catalog there can grow (enum room, quorum/room.c); commit: how far the log is
+/* In answers room: whether the catalog there can grow (enum room, reserve.c); commit: how far the log is
  * committed, from the leader where it ends; older_ms: when an earlier term than the answer's was confirmed last
- * (quorum/grace.c); wall: as in heartbeats; addr: where it listens. over: the leader that asks has let all
- * shared leases run out, and grants none in this term any more (quorum/parting.c). unreached: a hint server
+ * (leases/grace.c); wall: as in heartbeats; addr: where it listens. over: the leader that asks has let all
+ * shared leases run out, and grants none in this term any more (lease_drain.c). unreached: a hint server
  * to which it has no connection; 0: none. */
 #define MSG_TERM_CHECK(X) X(u64, term) X(u64, nonce) X(u64, commit) X(u8, room) X(u32, older_ms) X(u64, seed) \
 	X(u64, wall) X(span, addr) X(u8, over) X(u32, unreached, 26)
@@ -386,7 +386,7 @@
  * just after this change follow. moved: the inode that a rename moved, swapped: the other one of an
  * exchange (0: none). holder: the access server to ask for size and times from now on, if another one holds the
  * file; META_SIZE_AFAR: they are not told here. META_ALONE: nobody else has META, nor will before the session
- * gives `parent` back (quorum/queries.c). */
+ * gives `parent` back (quorum/requests/queries.c). */
 #define MSG_R_INODE(X) \
 	REPLY_FIELDS(X) X(u8, meta) X(u8, lease) X(u32, holder) INODE_FIELDS(X) X(u64, moved) X(u64, swapped) \
 	X(u8, dir_meta) X(u32, dir_nlink) X(u64, dir_size) X(u64, dir_mtime) X(u64, dir_ctime) X(u64, parent)

@@ -10,7 +10,7 @@ struct handler {
 	bool slotted;
 };
 
-/* The slot remembers the refusal like any other answer: see refuse() in quorum/requests.c. */
+/* The slot remembers the refusal like any other answer: see refuse() in quorum/requests/requests.c. */
 static enum status op_refused(struct catalog *c, const struct msg *op, struct catalog_reply *reply)
 {
 	(void)c;

@@ -2,7 +2,7 @@
  *
  * A log index names a state only as long as nobody starts hint servers on a copy of their directories: the copy
  * uses the same indexes and terms again. So the log is divided into timelines with ids that never repeat, and a
- * state is (timeline, index). quorum/timeline.c decides when one begins. Until then the timeline is 0.
+ * state is (timeline, index). quorum/sessions/timeline.c decides when one begins. Until then the timeline is 0.
  *
  *   T      the present timeline: u64 id, u64 index of its first entry
  *   T id   an earlier one: u64 index of its last entry */

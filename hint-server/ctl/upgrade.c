@@ -1,7 +1,7 @@
 /* upgrade: who runs which release, the next step, and whether it is safe now; --finish raises the level.
  *
  * The servers themselves are asked for their releases, since a leader of 0.1.0 knows nothing of them. Whether
- * the level may rise is for the leader alone to decide (quorum/level.c). */
+ * the level may rise is for the leader alone to decide (quorum/node/level.c). */
 #include "hint-server/ctl/commands.h"
 
 #include "common/base/clock.h"

@@ -127,7 +127,7 @@ void hint_recv(struct hint *h, const struct msg *m);
 void hint_peer_up(struct hint *h, server_id_t peer);
 void hint_peer_down(struct hint *h, server_id_t peer);
 /* Whether a process that connects is the one that has its id, by what the catalog knows of directories
- * (rivals.c). If not GOOD, *why is a sentence; LATER: not decided yet, it may ask again. */
+ * (duplicate_ids.c). If not GOOD, *why is a sentence; LATER: not decided yet, it may ask again. */
 enum hint_greeting { HINT_GREETING_GOOD, HINT_GREETING_LATER, HINT_GREETING_REFUSED };
 enum hint_greeting hint_greeting(struct hint *h, const struct msg_hello *hello, char *why, size_t size);
 /* True if this directory has the server's id. */
@@ -149,7 +149,7 @@ struct hint_status {
 	unsigned voters, voters_heard;
 	bool failed;                   /* its disk is out of service */
 	bool full;                     /* no room for the catalog to grow */
-	bool unproven;                 /* its directory is new, so it does not vote yet (proof.h) */
+	bool unproven;                 /* its directory is new, so it does not vote yet (rejoin.h) */
 };
 void hint_get_status(const struct hint *h, struct hint_status *out);
 /* T and R as fixed when this cluster was formatted. */

@@ -1,6 +1,6 @@
 /* Decides which part gets which message. */
 #include "common/wire/catalog_requests.h"
-#include "hint-server/quorum/clocks.h"
+#include "hint-server/quorum/sessions/clock_skew.h"
 #include "hint-server/quorum/hint_private.h"
 
 static unsigned voter_number(const struct hint *h, server_id_t id)
@@ -32,7 +32,7 @@ static void recv_term_check(struct hint *h, const struct msg *m)
 	const char *own;
 
 	if (!m->term_check.term)
-		h->unproven[voter_number(h, m->src)] = hint_now(h); /* proof.c; every leader has one */
+		h->unproven[voter_number(h, m->src)] = hint_now(h); /* rejoin.c; every leader has one */
 	if (m->term_check.over)
 		h->grace.over = MAX(h->grace.over, m->term_check.term);
 	r.term_check_reply.term = voter_term(h->voter);

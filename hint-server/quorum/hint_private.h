@@ -3,26 +3,26 @@
 #pragma once
 
 #include "hint-server/catalog/catalog.h"
-#include "hint-server/quorum/copies.h"
-#include "hint-server/quorum/evidence.h"
-#include "hint-server/quorum/hand_over.h"
+#include "hint-server/quorum/node/catalog_copy.h"
+#include "hint-server/quorum/sessions/evidence.h"
+#include "hint-server/quorum/jobs/leader_transfer.h"
 #include "hint-server/quorum/hint.h"
-#include "hint-server/quorum/level.h"
-#include "hint-server/quorum/mapped.h"
-#include "hint-server/quorum/proof.h"
-#include "hint-server/quorum/read_index.h"
-#include "hint-server/quorum/relay.h"
-#include "hint-server/quorum/removed_files.h"
-#include "hint-server/quorum/rivals.h"
-#include "hint-server/quorum/timeline.h"
-#include "hint-server/quorum/turns.h"
-#include "hint-server/quorum/voter.h"
+#include "hint-server/quorum/node/level.h"
+#include "hint-server/quorum/leases/mmap_conflict.h"
+#include "hint-server/raft/rejoin.h"
+#include "hint-server/raft/read_index.h"
+#include "hint-server/quorum/node/relay.h"
+#include "hint-server/quorum/jobs/removed_files.h"
+#include "hint-server/quorum/sessions/duplicate_ids.h"
+#include "hint-server/quorum/sessions/timeline.h"
+#include "hint-server/quorum/requests/time_slice.h"
+#include "hint-server/raft/voter.h"
 
 #include <uthash.h>
 #include <utlist.h>
 
 #define REQUESTS_MAX 16384
-#define HOLDS_MAX 393216               /* of a session, two for a file. See spares.c; past 7/8 the oldest */
+#define HOLDS_MAX 393216               /* of a session, two for a file. See trim.c; past 7/8 the oldest */
 #define HOLDS_LEAVING 64               /* ... are recalled, so many at a time */
 #define RECALL_RESEND (100 * NSEC_MSEC)
 #define GRANT_UNDER_WAY (150 * NSEC_MSEC) /* longer than any detour through a hint server */
@@ -52,7 +52,7 @@ struct sess {
 	struct hold *holds;
 	unsigned n_holds, n_recalled;
 	server_id_t granted_via;        /* the neighbour that its last shared data lease was sent through */
-	unsigned spares_due;            /* holds to ask about (spares.c) */
+	unsigned spares_due;            /* holds to ask about (trim.c) */
 	struct sess *next_ended;        /* in hint.leftovers */
 	struct msg_heartbeat stats;
 	nsec_t clock_ahead;             /* its clock compared with ours, when last heard */
@@ -116,7 +116,7 @@ struct request {
 	uint64_t round, commit;         /* what a read has to wait for; round 0: not set yet */
 	bool unconfirmed;               /* ... and whether it still does */
 	bool looked_at;
-	struct catalog_ahead ahead;     /* how far the files of a question are read (turns.c) */
+	struct catalog_ahead ahead;     /* how far the files of a question are read (time_slice.c) */
 	uint64_t index;                 /* log index once proposed */
 	unsigned touches, names;
 	struct catalog_touch touch[CATALOG_TOUCH_MAX];
@@ -217,7 +217,7 @@ struct hint {
 	uint64_t applied_durable;
 	uint64_t committing;            /* what applied_durable will be when the commit under way has ended */
 	uint64_t checkpoint_at;
-	bool full;                      /* room.c */
+	bool full;                      /* reserve.c */
 	uint8_t voter_room[HINT_VOTERS_MAX]; /* enum room, as last reported */
 	nsec_t voter_ahead[HINT_VOTERS_MAX]; /* its clock compared with ours, as last reported */
 	uint64_t growing_bytes;         /* of changes that are proposed, not applied, and will make it grow */
@@ -276,7 +276,7 @@ struct hint {
 	struct parting parting;
 	struct behind behind;
 	struct absent *absent;          /* sessions that ended under this leader */
-	struct {                        /* absent.c: the last answer, and when it was found */
+	struct {                        /* reclaim_grace.c: the last answer, and when it was found */
 		session_id_t ended, now;
 		uint64_t applied;
 		bool found;
@@ -313,7 +313,7 @@ void hint_send(void *ctx, const struct msg *m);
 void hint_commit_again(struct hint *h);    /* the commit that had no space */
 void hint_take_times(struct hint *h);      /* hint_start.c */
 
-/* --- absent.c --- */
+/* --- reclaim_grace.c --- */
 void absent_reset(struct hint *h);                           /* leadership began or ended */
 void absent_add(struct hint *h, session_id_t id);            /* this session has ended */
 /* True if what this session holds or held may be recovered though nobody asks for it. */
@@ -340,13 +340,13 @@ enum room {
 	ROOM_NONE,     /* none: a commit found no space */
 };
 
-/* --- hand_over.c --- */
+/* --- leader_transfer.c --- */
 /* Hands leadership to the best voter in `site` (0: in any) whose room is `worst` or better. Does nothing if
  * there is none. */
 void hand_over(struct hint *h, uint16_t site, enum room worst);
 nsec_t behind_tick(struct hint *h, nsec_t now);             /* looks after the leader's disk */
 
-/* --- room.c --- */
+/* --- reserve.c --- */
 nsec_t room_tick(struct hint *h, nsec_t now);
 void room_committed(struct hint *h);       /* a commit has ended */
 void room_refused(struct hint *h);         /* ... or found no space */
@@ -383,11 +383,11 @@ struct request *requests_internal(struct hint *h, const struct msg *op);
 bool request_confirmed(struct hint *h, struct request *r); /* joins a round if it has none yet */
 void request_finish(struct hint *h, struct request *r, struct msg *reply);
 
-/* --- registering.c --- */
+/* --- register.c --- */
 /* May this op_session go to the catalog? 0: yes; otherwise the status to answer with; -EAGAIN: wait. */
 int registering_check(struct hint *h, struct request *r);
 
-/* --- at_once.c --- */
+/* --- lease_read.c --- */
 bool request_at_once(struct hint *h, const struct request *r); /* its answer is certain without a round */
 
 /* --- queries.c: true when answered --- */
@@ -434,7 +434,7 @@ unsigned lease_recalls(struct hint *h, struct sess *s, uint8_t *out, unsigned ma
 /* A recall is overdue: the session's heartbeats are not answered (trap B3). */
 bool lease_overdue(const struct hint *h, const struct sess *s);
 
-/* --- spares.c, leftovers.c --- */
+/* --- trim.c, reap.c --- */
 void spares_count(struct hint *h, struct sess *s);       /* it is about to get one more hold */
 void spares_answer(struct hint *h, const struct msg *m);
 void leftovers_of_session(struct hint *h, struct sess *s); /* takes ownership of it */

@@ -4,8 +4,8 @@
 #include "common/base/bytes.h"
 #include "common/base/hash.h"
 #include "common/base/mem.h"
-#include "hint-server/quorum/copies.h"
-#include "hint-server/quorum/sites.h"
+#include "hint-server/quorum/node/catalog_copy.h"
+#include "hint-server/quorum/admin/sites.h"
 
 #define HEARTBEAT_MS 50u
 

@@ -5,7 +5,7 @@
  * value. */
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
-#include "hint-server/quorum/log_format.h"
+#include "hint-server/raft/log_format.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/quorum/world_disk.h"
 

@@ -23,6 +23,11 @@ SKIPPED = re.compile(r"CHECK|_free\(|_BUG_|\btrace|\blog_|printf|^\S|^#|^\s*(?:s
 NO_CODE = re.compile(r'/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\\n])*"|\'(?:\\.|[^\'\\\n])*\'', re.S)
 
 
+def room_of(path: str) -> str:
+    """Folders further down share the tests of the second level."""
+    return "/".join(os.path.dirname(path).split("/")[:2])
+
+
 @dataclass(frozen=True)
 class Fault:
     """Lines of a file and what they become. Its place is a function, so that it is found again when lines move."""
@@ -37,7 +42,7 @@ class Fault:
         return self.path, self.function, self.was, self.now
 
     def room(self) -> str:
-        return os.path.dirname(self.path)
+        return room_of(self.path)
 
     def start(self, source: str) -> int:
         """Where in the file the lines stand today, or -1."""

@@ -15,7 +15,7 @@ from shutil import rmtree, which
 from tempfile import mkdtemp
 from typing import NamedTuple
 
-from places import Fault
+from places import Fault, room_of
 
 HERE = os.path.dirname(os.path.realpath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
@@ -59,8 +59,11 @@ ROOMS = {
     "access-server/volume": Room("test_rights test_names test_volume", ""),
     "common/wire": Room("unit_wire unit_stale unit_session unit_catalog", ""),
     "core-server/replica": Room("test_replica", ""),
+    "hint-server/raft": Room(
+        "quorum_read_index_test quorum_log_test quorum_raft_wire_test quorum_voter_test quorum_disks_test "
+        "quorum_chaos_test quorum_cluster_test", ""),
     "hint-server/quorum": Room(
-        "quorum_read_index_test quorum_log_test quorum_raft_wire_test quorum_voter_test quorum_status_test quorum_disks_test "
+        "quorum_status_test quorum_disks_test "
         "quorum_registering_test quorum_follow_test quorum_orders_test quorum_chaos_test quorum_cluster_test "
         "quorum_leases_test", ""),
     "access-server/nfs": Room(
@@ -169,7 +172,7 @@ class Tree:
             return f.read()
 
     def files(self, room: str) -> list[str]:
-        return sorted(path for path in self.commands if os.path.dirname(path) == room and "print" not in path)
+        return sorted(path for path in self.commands if room_of(path) == room and "print" not in path)
 
     def plain(self, thing: str) -> bytes:
         """An object without notes about lines and files."""

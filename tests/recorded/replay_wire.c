@@ -7,7 +7,7 @@
 #include "common/wire/new_file.h"
 #include "common/wire/release.h"
 #include "common/wire/stale.h"
-#include "hint-server/quorum/raft_wire.h"
+#include "hint-server/raft/raft_wire.h"
 #include "tests/recorded/hex.h"
 
 #include <sys/stat.h>

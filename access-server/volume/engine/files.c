@@ -407,7 +407,7 @@ bool vol_recalled_since(struct volume *v, uint64_t ino, uint64_t seq)
 	return (f && f->recall_seq > seq) || v->recall_unknown > seq || spared_since(v, ino, seq);
 }
 
-/* A leader that was replaced, but has not noticed yet, may answer (hint-server/quorum/at_once.c). Its answer
+/* A leader that was replaced, but has not noticed yet, may answer (requests/lease_read.c). Its answer
  * is correct, but the next leader does not know of the leases in it, and would not recall them. So they are
  * ignored, as if they had been recalled. */
 uint64_t vol_answer_seq(const struct volume *v, const struct msg *m, uint64_t seq)

@@ -1,7 +1,7 @@
 /* Shared leases that this server can do without.
  *
  * The leader has room for a limited number of each session's. Somebody who walks through a large tree gets
- * 30,000 a second, so the leader asks about the oldest, a thousand at a time (hint-server/quorum/spares.c).
+ * 30,000 a second, so the leader asks about the oldest, a thousand at a time (quorum/leases/trim.c).
  * Those of inodes that nobody uses and of which the kernel believes nothing end here at once, as if they had
  * expired, and the answer names them. All others stay.
  *

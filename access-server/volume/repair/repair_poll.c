@@ -1,5 +1,5 @@
 /* Background repair of files that nobody holds. The leader says which files need it, and gives each to one
- * access server only (hint-server/quorum/repairs.c). Many are taken at once, under ordinary exclusive
+ * access server only (hint-server/quorum/jobs/repairs.c). Many are taken at once, under ordinary exclusive
  * leases that yield at once. One follows the other without a pause until the leader has no more; after a
  * while it is asked again from the beginning.
  *

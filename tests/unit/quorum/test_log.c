@@ -4,7 +4,7 @@
 
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
-#include "hint-server/quorum/log.h"
+#include "hint-server/raft/log.h"
 #include "tests/unit/quorum/world_disk.h"
 
 #define LOG_BYTES (512u << 10)

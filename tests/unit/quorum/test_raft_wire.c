@@ -4,7 +4,7 @@
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
 #include "common/base/random.h"
-#include "hint-server/quorum/raft_wire.h"
+#include "hint-server/raft/raft_wire.h"
 
 static struct raft_message out;
 

@@ -1,7 +1,7 @@
 /* The rounds that confirm a leader: which answers count for which question. */
 #include <criterion/criterion.h>
 
-#include "hint-server/quorum/read_index.h"
+#include "hint-server/raft/read_index.h"
 
 #define TERM 7u
 

@@ -2,8 +2,8 @@
 #include <criterion/criterion.h>
 
 #include "common/base/mem.h"
-#include "hint-server/quorum/raft_wire.h"
-#include "hint-server/quorum/voter.h"
+#include "hint-server/raft/raft_wire.h"
+#include "hint-server/raft/voter.h"
 #include "tests/unit/quorum/world_disk.h"
 
 static struct world w;

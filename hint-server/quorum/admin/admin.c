@@ -1,0 +1,299 @@
+/* Verbs of the admin's tool, as MSG_admin: a name and JSON both ways. */
+#include "common/base/mem.h"
+#include "common/server/admin.h"
+#include "hint-server/catalog/path.h"
+#include "hint-server/quorum/admin/drain_fit.h"
+#include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/admin/sites.h"
+
+#include <stdlib.h>
+
+#define PATH_SHOWN_BYTES 4096
+
+/* An operator's order. It is answered when the changes that it proposed are applied. */
+struct order {
+	struct order *next, *prev;
+	struct msg from;                /* the question, without its text */
+	struct msg reply;               /* the answer if all goes well, */
+	char *text;                     /* ... and the answer's text */
+	unsigned entries;               /* changes that are not applied yet */
+	enum status refused;            /* the status of one that was refused; else OK */
+};
+
+static const char too_little_left[] = "too little would be left: files have three replicas, in three sites "
+                                      "where there are as many, else two in one site; add core servers first";
+static const char no_such_path[] = "no such file or directory in the datastore; a path counts from its root, "
+                                   "such as /dir/file, or lies in one of its mounts";
+
+static json_t *run_status(void *ctx, const json_t *args, enum status *status)
+{
+	struct hint *h = ctx;
+
+	(void)args;
+	if (h->leader && (!h->ready || !evidence_complete(h))) /* it would take sessions for ended or silent */
+		return admin_refuse(status, STATUS_NOT_LEADER,
+		                    "this hint server has only just become the leader");
+	return hint_status_json(h);
+}
+
+#define ENTRIES_OF_ONE 1000000u /* takes half a second, and only for whoever asks for this name */
+
+static json_t *run_file_show(void *ctx, const json_t *args, enum status *status)
+{
+	char bytes[PATH_SHOWN_BYTES];
+	const char *path = admin_get_path(args, bytes, sizeof(bytes));
+	uint64_t ino = (uint64_t)json_integer_value(json_object_get(args, "ino"));
+	unsigned entries = ENTRIES_OF_ONE;
+	char found[PATH_SHOWN_BYTES];
+	json_t *o;
+
+	if (ino && catalog_path_of(((struct hint *)ctx)->catalog, ino, found, sizeof(found), &entries) == 0)
+		path = found;
+	if (!path)
+		return ino ? admin_refuse(status, STATUS_NOT_FOUND, "no such inode, or no name of it is left")
+		           : admin_refuse(status, STATUS_INVALID, "no path given");
+	o = hint_file_json(ctx, (struct span){(const uint8_t *)path, (uint32_t)strlen(path)});
+	if (!o)
+		return admin_refuse(status, STATUS_NOT_FOUND, no_such_path);
+	json_object_set_new(o, "path", admin_path(path));
+	return o;
+}
+
+/* {"path"} -> hint_why_json(), with the path */
+static json_t *run_why(void *ctx, const json_t *args, enum status *status)
+{
+	struct hint *h = ctx;
+	char bytes[PATH_SHOWN_BYTES];
+	const char *path = admin_get_path(args, bytes, sizeof(bytes));
+	json_t *o;
+	uint64_t ino;
+
+	if (!path)
+		return admin_refuse(status, STATUS_INVALID, "no path given");
+	if (!h->leader || !h->ready)
+		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
+	if (catalog_path(h->catalog, (struct span){(const uint8_t *)path, (uint32_t)strlen(path)}, &ino) ||
+	    !(o = hint_why_json(h, ino)))
+		return admin_refuse(status, STATUS_NOT_FOUND, no_such_path);
+	json_object_set_new(o, "path", admin_path(path));
+	return o;
+}
+
+/* {"path", "accept_loss": bool} -> hint_recover_json(), with the path, and "refused": why not */
+static json_t *run_recover(void *ctx, const json_t *args, enum status *status)
+{
+	struct hint *h = ctx;
+	char bytes[PATH_SHOWN_BYTES];
+	const char *path = admin_get_path(args, bytes, sizeof(bytes)), *why = NULL;
+	bool accept = json_is_true(json_object_get(args, "accept_loss"));
+	json_t *o;
+	uint64_t ino;
+
+	if (!path)
+		return admin_refuse(status, STATUS_INVALID, "no path given");
+	if (!h->leader || !h->ready)
+		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
+	if (catalog_path(h->catalog, (struct span){(const uint8_t *)path, (uint32_t)strlen(path)}, &ino) ||
+	    !(o = hint_recover_json(h, ino, accept, &why)))
+		return admin_refuse(status, STATUS_NOT_FOUND, no_such_path);
+	json_object_set_new(o, "path", admin_path(path));
+	if (why)
+		admin_put_text(o, "refused", why);
+	return o;
+}
+
+/* {"identity", "addr"}: another hint server met a process with this server's id and another directory. */
+static json_t *run_rival(void *ctx, const json_t *args, enum status *status)
+{
+	struct hint *h = ctx;
+	const char *addr = json_string_value(json_object_get(args, "addr"));
+	uint64_t identity = (uint64_t)json_integer_value(json_object_get(args, "identity"));
+
+	if (!addr || !identity || identity == h->config.identity)
+		return admin_refuse(status, STATUS_INVALID, "no other directory");
+	rivals_add(h, h->config.server, identity, (struct span){(const uint8_t *)addr, (uint32_t)strlen(addr)});
+	return json_object();
+}
+
+static json_t *run_stepdown(void *ctx, const json_t *args, enum status *status)
+{
+	struct hint *h = ctx;
+
+	(void)args;
+	if (!h->leader)
+		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
+	voter_stepdown(h->voter);
+	return json_object();
+}
+
+static uint16_t site_called(const struct hint *h, const char *name)
+{
+	const struct map *m = catalog_map(h->catalog);
+
+	for (unsigned i = 0; name && i < m->sites; i++)
+		if (strcmp(m->site[i].name, name) == 0)
+			return m->site[i].id;
+	return 0;
+}
+
+static json_t *drain_refused(enum status *status, enum status s, bool site)
+{
+	if (s == STATUS_NOT_FOUND)
+		return admin_refuse(status, s, site ? "no core server is known in a site of that name"
+		                                    : "no core server of that number is known");
+	if (s == STATUS_NO_SPACE)
+		return admin_refuse(status, s, too_little_left);
+	return admin_refuse(status, s, "this hint server does not lead");
+}
+
+/* {"server": id} or {"site": name}, {"drain": bool} -> {"changed": false if it is so already} */
+static json_t *run_drain(void *ctx, const json_t *args, enum status *status)
+{
+	struct hint *h = ctx;
+	const char *name = json_string_value(json_object_get(args, "site"));
+	server_id_t server = (server_id_t)json_integer_value(json_object_get(args, "server"));
+	bool drain = json_is_true(json_object_get(args, "drain"));
+	char *too_much = drain ? drain_does_not_fit(h, name ? 0 : server, site_called(h, name)) : NULL;
+	enum status s;
+	json_t *o;
+
+	if (too_much) {
+		o = admin_refuse(status, STATUS_NO_SPACE, too_much);
+		mem_free(too_much);
+		return o;
+	}
+	s = name ? hint_drain_site(h, site_called(h, name), drain) : hint_drain(h, server, drain);
+	if (s != STATUS_OK && s != STATUS_EXISTS)
+		return drain_refused(status, s, name != NULL);
+	o = json_object();
+	admin_put_bool(o, "changed", s == STATUS_OK);
+	return o;
+}
+
+/* {"id", "name", "prefixes": [text]} -> {"changed": false if it is there already} */
+static json_t *run_site_add(void *ctx, const json_t *args, enum status *status)
+{
+	return hint_add_site_json(ctx, args, status);
+}
+
+/* {"server": id} -> {"changed": false if it is so already, "pardoned": some were refused under that id, and may
+ * come again, "missed": the server itself still is} */
+static json_t *run_forget(void *ctx, const json_t *args, enum status *status)
+{
+	server_id_t server = (server_id_t)json_integer_value(json_object_get(args, "server"));
+	bool pardoned = false, missed;
+	enum status s = hint_forget(ctx, server, &pardoned);
+	json_t *o;
+
+	missed = pardoned && (s == STATUS_NOT_FOUND || s == STATUS_NOT_EMPTY || s == STATUS_BUSY);
+	if (missed)
+		s = STATUS_OK;
+	if (s == STATUS_NOT_FOUND)
+		return admin_refuse(status, s, "no core or access server of that number is known");
+	if (s == STATUS_NOT_EMPTY)
+		return admin_refuse(status, s, "it may have replicas of files: distcloud server drain, then "
+		                    "wait until it is drained");
+	if (s == STATUS_BUSY)
+		return admin_refuse(status, s, "it runs: stop it first, and wait some seconds");
+	if (s != STATUS_OK && s != STATUS_EXISTS)
+		return admin_refuse(status, s, "this hint server does not lead");
+	o = json_object();
+	admin_put_bool(o, "changed", s == STATUS_OK || pardoned);
+	admin_put_bool(o, "pardoned", pardoned);
+	admin_put_bool(o, "missed", missed);
+	return o;
+}
+
+/* {"start": bool} -> {"changed": false if it is so already} */
+static json_t *run_rebalance(void *ctx, const json_t *args, enum status *status)
+{
+	enum status s = hint_rebalance(ctx, json_is_true(json_object_get(args, "start")));
+	json_t *o;
+
+	if (s != STATUS_OK && s != STATUS_EXISTS)
+		return admin_refuse(status, s, "this hint server does not lead");
+	o = json_object();
+	admin_put_bool(o, "changed", s == STATUS_OK);
+	return o;
+}
+
+static const struct admin_verb verbs[] = {
+	{"status", run_status, 0},
+	{"file-show", run_file_show, 0},
+	{"stepdown", run_stepdown, 0},
+	{"drain", run_drain, 0},
+	{"site-add", run_site_add, 0},
+	{"formatted", hint_formatted_json, 0},
+	{"forget", run_forget, 0},
+	{"rebalance", run_rebalance, 0},
+	{"why", run_why, 0},
+	{"rival", run_rival, 0},
+	{"recover", run_recover, 0},
+	{"upgrade-finish", level_run_finish, 0},
+};
+
+/* --- orders --- */
+
+static void order_free(struct hint *h, struct order *o)
+{
+	DL_DELETE(h->orders, o);
+	free(o->text);
+	mem_free(o);
+}
+
+static void order_answer(struct hint *h, struct order *o)
+{
+	relay_reply(h, &o->reply, &o->from);
+	order_free(h, o);
+}
+
+void order_propose(struct hint *h, const struct msg *op)
+{
+	struct request *r = requests_internal(h, op);
+
+	r->order = h->order;
+	if (r->order)
+		r->order->entries++;
+	hint_wake(h, hint_now(h));
+}
+
+/* What was possible when the change was proposed may not be any more. */
+void order_applied(struct hint *h, struct order *o, enum status status)
+{
+	json_t *why;
+
+	if (status != STATUS_OK && status != STATUS_EXISTS)
+		o->refused = status;
+	if (--o->entries > 0)
+		return;
+	if (o->refused != STATUS_OK) {
+		why = admin_refuse(&status, o->refused, o->refused == STATUS_NO_SPACE ? too_little_left :
+		                   "this has just been changed by somebody else; repeat the command");
+		free(o->text);
+		o->text = admin_answer_with(why, o->refused, &o->reply);
+	}
+	order_answer(h, o);
+}
+
+/* Only the new leader knows whether the change happens. It is asked next. */
+void orders_drop(struct hint *h, bool tell)
+{
+	while (h->orders) {
+		if (tell)
+			relay_refuse(h, &h->orders->from);
+		order_free(h, h->orders);
+	}
+}
+
+void admin_recv(struct hint *h, const struct msg *m)
+{
+	struct order *o = mem_new(sizeof(*o));
+
+	o->from = (struct msg){.type = m->type, .src = m->src, .via = m->via, .id = m->id};
+	DL_APPEND(h->orders, o);
+	h->order = o;
+	o->text = admin_answer(verbs, ARRAY_LEN(verbs), h, catalog_level(h->catalog), m, &o->reply);
+	h->order = NULL;
+	if (o->entries == 0)
+		order_answer(h, o);
+}

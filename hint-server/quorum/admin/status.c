@@ -1,0 +1,403 @@
+/* What `distcloud status` prints, as JSON; health.c has the sentence. Complete only on the leader. */
+#include "common/base/mem.h"
+#include "common/server/admin.h"
+#include "hint-server/catalog/path.h"
+#include "hint-server/quorum/sessions/clock_skew.h"
+#include "hint-server/quorum/admin/health.h"
+#include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/sessions/data_space.h"
+
+#include <stdio.h>
+#include <sys/stat.h>
+
+#define HEARD_WITHIN (1500 * NSEC_MSEC)
+#define NEW_WITHIN (400 * NSEC_MSEC) /* it asks every 100 ms (rejoin.c) */
+#define FILES_COUNTED_MAX 20000u      /* at 2 us each, while others wait */
+#define ENTRIES_LOOKED_AT 20000u
+#define FILES_NAMED_MAX 20u
+#define PATH_SHOWN_BYTES 4096
+#define CATALOG_PARTS 5 /* one part left: a warning */
+#define LOW_PART 10
+
+bool hint_hears(const struct hint *h, unsigned i)
+{
+	if (h->config.voter[i].id == h->config.server)
+		return true;
+	return h->heard[i] && hint_now(h) - h->heard[i] < HEARD_WITHIN;
+}
+
+bool hint_is_there(const struct hint *h, unsigned i)
+{
+	return hint_hears(h, i) && !relay_lost(h, h->config.voter[i].id);
+}
+
+bool hint_is_new(const struct hint *h, unsigned i)
+{
+	return h->unproven[i] && hint_now(h) - h->unproven[i] < NEW_WITHIN;
+}
+
+struct catalog *hint_catalog(struct hint *h)
+{
+	return h->catalog;
+}
+
+void hint_get_times(const struct hint *h, nsec_t *session, nsec_t *shared)
+{
+	*session = h->config.session_timeout;
+	*shared = h->config.shared_timeout;
+}
+
+void hint_get_status(const struct hint *h, struct hint_status *out)
+{
+	*out = (struct hint_status){.failed = h->failed, .leader = h->leader, .ready = h->ready,
+	                            .full = h->full};
+	if (!h->started)
+		return;
+	out->unproven = !voter_may_vote(h->voter);
+	out->leader_id = voter_leader(h->voter);
+	out->term = voter_term(h->voter);
+	out->commit = voter_commit(h->voter);
+	out->stored = voter_applicable(h->voter);
+	out->applied = catalog_applied(h->catalog);
+	for (unsigned i = 0; i < h->config.voters; i++) {
+		if (!h->config.voter[i].vote)
+			continue;
+		out->voters++;
+		out->voters_heard += hint_hears(h, i);
+	}
+}
+
+const char *hint_site_name(const struct hint *h, uint16_t id)
+{
+	const struct map *map = catalog_map(h->catalog);
+
+	for (unsigned i = 0; i < map->sites; i++)
+		if (map->site[i].id == id)
+			return map->site[i].name;
+	return "";
+}
+
+/* --- votes --- */
+
+static void warn(json_t *warnings, char *text)
+{
+	(void)json_array_append_new(warnings, admin_text(text));
+	mem_free(text);
+}
+
+/* Warns if one site alone has so many votes that the others have no majority without it. */
+static void warn_of_one_site(const struct hint *h, unsigned votes, json_t *warnings)
+{
+	for (unsigned i = 0; i < h->config.voters; i++) {
+		uint16_t site = hint_voter_site(h, i);
+		unsigned here = 0, before = 0;
+
+		for (unsigned j = 0; j < h->config.voters; j++) {
+			bool same = h->config.voter[j].vote && hint_voter_site(h, j) == site;
+
+			here += same;
+			before += same && j < i;
+		}
+		if (before || !h->config.voter[i].vote || votes == 1 || votes - here > votes / 2)
+			continue;
+		warn(warnings, mem_printf("site %s holds %u of %u votes: without it nobody decides",
+		                          hint_site_name(h, site), here, votes));
+	}
+}
+
+/* How far this voter is with a copy of the catalog. */
+static void add_copy(const struct hint *h, unsigned i, json_t *vote)
+{
+	uint64_t done, total;
+	json_t *o;
+
+	if (!h->leader || !snapshots_progress(h->snapshots, h->config.voter[i].id, &done, &total))
+		return;
+	o = json_object();
+	admin_put(o, "done", done);
+	admin_put(o, "total", total);
+	(void)json_object_set_new(vote, "copy", o);
+}
+
+static void add_votes(const struct hint *h, json_t *root, json_t *warnings)
+{
+	json_t *list = json_array();
+	unsigned votes = 0, alive = 0, needed;
+
+	for (unsigned i = 0; i < h->config.voters; i++) {
+		json_t *v = json_object();
+		bool here = hint_is_there(h, i);
+
+		admin_put(v, "id", h->config.voter[i].id);
+		admin_put_text(v, "addr", h->config.voter[i].addr);
+		admin_put_text(v, "site", hint_site_name(h, hint_voter_site(h, i)));
+		admin_put_bool(v, "vote", h->config.voter[i].vote);
+		admin_put_bool(v, "heard", here);
+		admin_put_bool(v, "full", room_full(h, i));
+		admin_put_bool(v, "new", hint_is_new(h, i));
+		admin_put_bool(v, "lags", evidence_log_stuck(h, i) > 0);
+		if (h->leader)
+			admin_put(v, "log", h->config.voter[i].id == h->config.server
+			                      ? voter_last(h->voter)
+			                      : voter_match(h->voter, h->config.voter[i].id));
+		add_copy(h, i, v);
+		(void)json_array_append_new(list, v);
+		votes += h->config.voter[i].vote;
+		alive += h->config.voter[i].vote && here && !hint_is_new(h, i) && !evidence_log_stuck(h, i);
+	}
+	needed = votes / 2 + 1;
+	(void)json_object_set_new(root, "votes", list);
+	admin_put(root, "margin", alive > needed ? alive - needed : 0);
+	if (votes % 2 == 0)
+		warn(warnings, mem_printf("%u votes are no better than %u: use an odd number", votes,
+		                          votes - 1));
+	if (alive <= needed && votes > 1)
+		warn(warnings, mem_printf("no further hint server may fail (%u of %u votes count, %u needed)",
+		                          alive, votes, needed));
+	warn_of_one_site(h, votes, warnings);
+}
+
+/* --- servers --- */
+
+const char *hint_server_state(const struct hint *h, const struct catalog_server *s)
+{
+	const struct sess *sess = sessions_of_server(h, s->id);
+	bool up = sess && !sess_lapsed(h, sess);
+
+	if (s->flags & CATALOG_SERVER_DRAINED && moves_done(h))
+		return "drained";
+	if (s->flags & CATALOG_SERVER_DRAINED && up)
+		return "draining";
+	if (s->flags & CATALOG_SERVER_REFUSED)
+		return "blank";
+	if (!s->session || (h->leader && !sess))
+		return "ended";
+	return up ? "up" : "lapsed";
+}
+
+static json_t *server_json(const struct hint *h, const struct catalog_server *s)
+{
+	const struct sess *sess = sessions_of_server(h, s->id);
+	json_t *o = json_object();
+
+	admin_put(o, "id", s->id);
+	admin_put_text(o, "kind", s->kind == SERVER_CORE ? "core" : "access");
+	admin_put_text(o, "site", hint_site_name(h, s->site));
+	admin_put_text(o, "addr", s->addr);
+	admin_put_text(o, "state", hint_server_state(h, s));
+	admin_put(o, "session", s->session);
+	admin_put(o, "total", sess ? sess->stats.total : 0);
+	admin_put(o, "free", sess ? sess->stats.free : 0);
+	admin_put(o, "stale_blocks", sess ? sess->stats.stale_blocks : 0);
+	admin_put(o, "dirty_bytes", sess ? sess->stats.dirty_bytes : 0);
+	return o;
+}
+
+/* Hint servers have no session: this shows when the leader last heard them. */
+static void add_hints(struct hint *h, json_t *list)
+{
+	for (unsigned i = 0; i < h->config.voters; i++) {
+		json_t *o = json_object();
+
+		admin_put(o, "id", h->config.voter[i].id);
+		admin_put_text(o, "kind", "hint");
+		admin_put_text(o, "site", hint_site_name(h, hint_voter_site(h, i)));
+		admin_put_text(o, "addr", h->config.voter[i].addr);
+		admin_put_text(o, "state", hint_is_there(h, i) ? "up" : "silent");
+		(void)json_array_append_new(list, o);
+	}
+}
+
+static void add_sites(struct hint *h, json_t *root)
+{
+	const struct map *map = catalog_map(h->catalog);
+	json_t *list = json_array();
+
+	for (unsigned i = 0; i < map->sites; i++) {
+		json_t *o = json_object();
+
+		admin_put(o, "id", map->site[i].id);
+		admin_put_text(o, "name", map->site[i].name);
+		(void)json_array_append_new(list, o);
+	}
+	(void)json_object_set_new(root, "sites", list);
+}
+
+static void add_servers(struct hint *h, json_t *root)
+{
+	json_t *list = json_array();
+	struct catalog_server s = {0};
+
+	while (catalog_server_next(h->catalog, s.id, &s))
+		if (s.kind == SERVER_CORE || s.kind == SERVER_ACCESS)
+			(void)json_array_append_new(list, server_json(h, &s));
+	add_hints(h, list);
+	(void)json_object_set_new(root, "servers", list);
+}
+
+/* A file has replicas in three sites only if three had core servers when it was created. */
+static void warn_of_few_sites(const struct hint *h, json_t *warnings)
+{
+	const struct map *map = catalog_map(h->catalog);
+	const unsigned have = sites_with_cores(map);
+
+	if (have < MIN(map->sites, REPLICAS))
+		warn(warnings, mem_printf("%u of %u sites have core servers: new files get several replicas in "
+		                          "one site, and keep them there", have, map->sites));
+}
+
+/* Warns before writers get errors. */
+static void warn_of_space(const struct hint *h, json_t *warnings)
+{
+	struct catalog_server s = {0};
+
+	while (catalog_server_next(h->catalog, s.id, &s)) {
+		const struct sess *sess = sessions_of_server(h, s.id);
+		char *low = sess && s.kind == SERVER_CORE ? space_low(sess, LOW_PART) : NULL;
+
+		if (low)
+			warn(warnings, mem_printf("%s: add space or core servers, or delete files", low));
+		mem_free(low);
+	}
+}
+
+/* Of the leader's catalog: those of the others are as large. */
+static void add_catalog(const struct hint *h, json_t *root, json_t *warnings)
+{
+	json_t *o = json_object();
+	uint64_t used, total;
+
+	kv_space(h->kv, &used, &total);
+	admin_put(o, "used", used);
+	admin_put(o, "total", total);
+	(void)json_object_set_new(root, "catalog", o);
+	if (used >= total / CATALOG_PARTS * (CATALOG_PARTS - 1))
+		warn(warnings, mem_printf("the catalog takes %" PRIu64 " %% of its %" PRIu64 " MiB: write a "
+		                          "higher catalog = into the configuration of all hint servers and "
+		                          "restart them, or delete files", used * 100 / total, total >> 20));
+}
+
+static void warn_of_clocks(const struct hint *h, json_t *warnings)
+{
+	char *text = clocks_warning(h);
+
+	if (text)
+		warn(warnings, text);
+}
+
+/* --- files --- */
+
+/* Names a file that needs attention, up to a limit. If it is in a large directory only the inode is shown:
+ * searching for its name each time would take too much of the leader's time. */
+static void name_file(struct hint *h, json_t *list, const struct catalog_inode *i, bool lost,
+                      unsigned *entries)
+{
+	char path[PATH_SHOWN_BYTES];
+	json_t *o, *name;
+
+	if (json_array_size(list) >= FILES_NAMED_MAX)
+		return;
+	o = json_object();
+	name = catalog_path_of(h->catalog, i->fields.ino, path, sizeof(path), entries) ? NULL
+	                                                                              : admin_path(path);
+	(void)json_object_set_new(o, "path", name ? name : json_null());
+	admin_put(o, "ino", i->fields.ino);
+	admin_put(o, "epoch", i->fields.epoch);
+	admin_put_bool(o, "stale", i->fields.state & INODE_STALE);
+	admin_put_bool(o, "unclean", i->unclean);
+	admin_put_bool(o, "lost", lost);
+	(void)json_array_append_new(list, o);
+}
+
+static void add_files(struct hint *h, json_t *root)
+{
+	json_t *o = json_object(), *named = json_array();
+	struct catalog_stats st;
+	struct catalog_inode i;
+	struct catalog_session s = {0};
+	uint64_t ino = 0, stale = 0, unclean = 0, held = 0, lost = 0;
+	unsigned n = 0, entries = ENTRIES_LOOKED_AT;
+
+	catalog_get_stats(h->catalog, &st);
+	while (n++ < FILES_COUNTED_MAX && catalog_repair_next(h->catalog, ino, &ino)) {
+		bool lost_two;
+
+		if (!catalog_inode(h->catalog, ino, &i))
+			continue;
+		lost_two = hint_lost_two(h, &i);
+		stale += (i.fields.state & INODE_STALE) != 0;
+		unclean += i.unclean;
+		lost += lost_two;
+		if (i.unclean || (i.fields.state & INODE_STALE) || lost_two)
+			name_file(h, named, &i, lost_two, &entries);
+	}
+	n = 0;
+	while (catalog_session_next(h->catalog, s.id, &s))
+		for (ino = 0; n < FILES_COUNTED_MAX && catalog_lease_next(h->catalog, s.id, ino, &ino); n++)
+			held++;
+	admin_put(o, "total", st.files);
+	admin_put(o, "stale", stale);
+	admin_put(o, "unclean", unclean);
+	admin_put(o, "lost", lost);
+	admin_put(o, "orphans", st.orphans);
+	admin_put(o, "held", held);
+	(void)json_object_set_new(o, "attention", named);
+	(void)json_object_set_new(root, "files", o);
+	admin_put(root, "incarnation", st.incarnation);
+}
+
+/* Adds how many files still have to move to other core servers, as last counted, and how fast they do. */
+static void add_moves(const struct hint *h, json_t *root)
+{
+	static const char *const words[] = {
+		[CATALOG_BALANCE_WAITS] = "waits", [CATALOG_BALANCE_ON] = "on", [CATALOG_BALANCE_OFF] = "off",
+	};
+	const struct moves *m = &h->moves;
+	const enum catalog_balance now = catalog_balance(h->catalog);
+	const bool waits = now == CATALOG_BALANCE_WAITS && h->config.rebalance_after != NSEC_NEVER;
+	json_t *o = json_object();
+
+	admin_put_bool(o, "counted", m->counted == catalog_map(h->catalog)->version);
+	admin_put(o, "files_left", m->left.files);
+	admin_put(o, "files_stuck", m->left.stuck);
+	admin_put(o, "files_nameless", m->left.nameless);
+	admin_put(o, "files_to_spread", m->left.spread);
+	admin_put(o, "bytes", m->left.pages * PAGE_BYTES);
+	admin_put(o, "bytes_a_second", m->speed * PAGE_BYTES);
+	admin_put_text(o, "rebalance", words[now]);
+	if (waits) {
+		nsec_t left = m->map_since + h->config.rebalance_after - hint_now(h);
+
+		admin_put(o, "rebalance_in", (uint64_t)(MAX(left, 0) / NSEC_SEC));
+	}
+	(void)json_object_set_new(root, "moves", o);
+}
+
+json_t *hint_status_json(struct hint *h)
+{
+	json_t *root = json_object(), *warnings = json_array();
+
+	admin_put(root, "server", h->config.server);
+	if (h->started) {
+		admin_put(root, "leader", voter_leader(h->voter));
+		admin_put(root, "term", voter_term(h->voter));
+		admin_put(root, "commit", voter_commit(h->voter));
+		admin_put(root, "applied", catalog_applied(h->catalog));
+		admin_put(root, "map", catalog_map(h->catalog)->version);
+		add_votes(h, root, warnings);
+		add_sites(h, root);
+		add_servers(h, root);
+		warn_of_few_sites(h, warnings);
+		warn_of_space(h, warnings);
+		warn_of_clocks(h, warnings);
+		add_catalog(h, root, warnings);
+		rivals_warn(h, root, warnings);
+		level_add_status(h, root, warnings);
+		mapped_warn(h, warnings);
+		add_files(h, root);
+		add_moves(h, root);
+	}
+	health_judge(h, root);
+	(void)json_object_set_new(root, "warnings", warnings);
+	return root;
+}

@@ -1,0 +1,97 @@
+/* Leadership goes to the site that changes most. Its changes are then made a round trip sooner.
+ *
+ * The leader counts the changes that came through the hint servers of each site, second by second. If one site
+ * sent more than two thirds of all, and sent some at all, through `follow` seconds, a voter there takes over,
+ * provided that it is heard and has room. This uses raft's own transfer, so nothing is lost and nothing waits
+ * for a timeout, and shared leases have run out before (lease_drain.c). But caches are filled anew, and for two
+ * or three round trips there is no leader. So questions do not count, and a new leader counts from the
+ * beginning: two sites that take turns rarely move it. */
+#include "common/wire/catalog_requests.h"
+#include "hint-server/quorum/hint_private.h"
+
+#define WINDOW NSEC_SEC
+/* Fewer changes a second than this are not worth a move. A single program that creates one file after
+ * another makes more, even at two round trips of 50 ms each. The more distant the leader, the fewer requests
+ * there are, and the more a move helps. */
+#define SOME 8
+
+static unsigned own(const struct hint *h)
+{
+	for (unsigned i = 0; i < h->config.voters; i++)
+		if (h->config.voter[i].id == h->config.server)
+			return i;
+	return 0;
+}
+
+void follow_reset(struct hint *h)
+{
+	h->follow = (struct follow){.window_ends = hint_now(h) + WINDOW};
+}
+
+void follow_count(struct hint *h, const struct msg *m)
+{
+	unsigned by = own(h);
+
+	if (!msg_is_change(m->type) || repairs_asks(h, m))
+		return;
+	for (unsigned i = 0; i < h->config.voters; i++)
+		if (h->config.voter[i].id == m->via)
+			by = i;
+	h->follow.asked[by]++;
+	h->follow.all++;
+}
+
+static uint64_t asked_in(const struct hint *h, uint16_t site)
+{
+	uint64_t n = 0;
+
+	for (unsigned i = 0; i < h->config.voters; i++)
+		if (hint_voter_site(h, i) == site)
+			n += h->follow.asked[i];
+	return n;
+}
+
+/* The site with more than two thirds of the requests of this window; 0: none. */
+static uint16_t busiest(const struct hint *h)
+{
+	for (unsigned i = 0; i < h->config.voters && h->follow.all >= SOME; i++) {
+		uint16_t site = hint_voter_site(h, i);
+
+		if (site && 3 * asked_in(h, site) > 2 * h->follow.all)
+			return site;
+	}
+	return 0;
+}
+
+nsec_t follow_tick(struct hint *h, nsec_t now)
+{
+	struct follow *f = &h->follow;
+	uint16_t site;
+
+	if (h->config.follow == NSEC_NEVER)
+		return NSEC_NEVER;
+	if (f->to && now < h->parting.over_at)
+		return h->parting.over_at;
+	if (f->to) {
+		hand_over(h, f->to, ROOM_ENOUGH);
+		parting_end(h);
+		f->to = 0;
+	}
+	if (h->parting.said)
+		return NSEC_NEVER;
+	if (now < f->window_ends)
+		return f->all ? f->window_ends : NSEC_NEVER;
+	site = busiest(h);
+	if (site != f->site || site == 0)
+		f->since = now;
+	f->site = site;
+	f->all = 0;
+	memset(f->asked, 0, sizeof(f->asked));
+	f->window_ends = now + WINDOW;
+	if (!site || site == hint_voter_site(h, own(h)) || now - f->since + WINDOW < h->config.follow ||
+	    copies_needed(h)) /* another leader would begin them anew */
+		return NSEC_NEVER; /* until there are requests */
+	f->since = now; /* if nobody there can lead, it is not tried again at once */
+	f->to = site;
+	return parting_begin(h);
+}

@@ -1,0 +1,407 @@
+/* Files that must move to other core servers: who moves them, how many are left, and when that may begin.
+ *
+ * Files leave drained core servers at once, since that was an operator's order. Files that are only spread
+ * over new or larger core servers wait until the map has been the same for `rebalance_after`, or for the
+ * operator's order (catalog/op_balance.c), and come after the others.
+ *
+ * After each change of the map the leader walks over all inodes, a few at a time and for a tenth of its
+ * time at most, again and again until a whole walk finds none to move. It gives what it finds to access
+ * servers that ask for such work: files that nobody holds to any of them, held ones to their holder.
+ * Whether a move is right and still wanted is decided by the catalog. All this is volatile: a new leader
+ * walks anew, unless the newest map places all files.
+ *
+ * A file is not given out while its new place has no space for moves. The movers look at the space, too,
+ * before each block (access-server/volume/rpc/credits.c). */
+#include "common/base/bytes.h"
+#include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/sessions/data_space.h"
+
+#define LOOKS 512                   /* inodes per tick if none is found */
+#define FINDS 64                    /* files found per tick */
+#define FINDS_FOR (5 * NSEC_MSEC)   /* ... or fewer, if they are far apart */
+#define LOOK_EVERY NSEC_MSEC
+#define WALK_PAUSE NSEC_SEC
+#define PAUSE_RATIO 9               /* the pause between walks, in times of a walk's own duration */
+#define GIVEN_FOR (3 * NSEC_SEC)    /* after that another server may get it */
+#define SPEED_OVER (10 * NSEC_SEC)
+
+void moves_reset(struct hint *h)
+{
+	h->moves = (struct moves){.map_since = hint_now(h), .speed_at = hint_now(h)};
+}
+
+static bool spreads(struct hint *h)
+{
+	return catalog_balance(h->catalog) == CATALOG_BALANCE_ON ||
+	       h->config.bugs & HINT_BUG_SPREADS_AT_ONCE;
+}
+
+bool moves_done(const struct hint *h)
+{
+	return h->moves.map_left == catalog_map(h->catalog)->version;
+}
+
+/* A move under an older map has ended, or a file that an older map places got its first name. A walk by the
+ * newest map may have passed it already, and found nothing to move: so walk again. */
+void moves_placed(struct hint *h, uint64_t map)
+{
+	struct moves *m = &h->moves;
+
+	if (map == catalog_map(h->catalog)->version)
+		return;
+	m->left.files++;
+	m->found.files++;
+	m->map_left = 0;
+}
+
+static bool among(uint64_t sites, uint16_t site)
+{
+	return site && sites >> (site - 1) & 1;
+}
+
+/* False if the replica has to go to a site that is full, and no other site will do. Within a site one full
+ * server does not stop all moves: those that take blocks from it give it space again. */
+static bool has_space(struct hint *h, struct full_sites full, const struct catalog_move *move)
+{
+	struct catalog_move other = *move;
+	uint16_t but[SITES_MAX];
+	unsigned n = 0;
+
+	if (move->from == move->to)
+		return !among(full.all, move->to);
+	if (!among(full.some, move->to))
+		return true;
+	for (uint16_t site = 1; site <= SITES_MAX; site++)
+		if (among(full.some, site))
+			but[n++] = site;
+	return catalog_move_elsewhere(h->catalog, &other, but, n);
+}
+
+/* --- counting --- */
+
+static void walk_begin(struct moves *m, uint64_t map, nsec_t now)
+{
+	m->walking = true;
+	m->map = map;
+	m->cursor = 0;
+	m->found = (struct moves_count){0};
+	m->began = now;
+}
+
+static void walk_end(struct hint *h, nsec_t now)
+{
+	struct moves *m = &h->moves;
+
+	m->walking = false;
+	m->left = m->found;
+	m->counted = m->map;
+	m->due = now + MAX(WALK_PAUSE, PAUSE_RATIO * (now - m->began));
+	m->filler = m->left.files > 0 || m->left.spread > 0;
+	if (m->found.files == 0)
+		m->map_left = m->map;
+}
+
+static void take(struct hint *h, struct full_sites full, const struct catalog_move *move)
+{
+	struct moves *m = &h->moves;
+
+	if (move->map == 0 || m->n == MOVES_MAX || (move->spread && !spreads(h)) || !has_space(h, full, move))
+		return;
+	for (unsigned i = 0; i < m->n; i++)
+		if (m->list[i].ino == move->ino)
+			return;
+	m->list[m->n++] = (struct move_to_do){.ino = move->ino, .pages = move->pages};
+}
+
+static bool stuck(struct hint *h, struct full_sites full, const struct catalog_move *move)
+{
+	if (move->nameless || move->spread)
+		return false;
+	if (move->map == 0)
+		return true;
+	return move->from == move->to ? among(full.some, move->to) : !has_space(h, full, move);
+}
+
+static void count(struct hint *h, struct full_sites full, const struct catalog_move *move)
+{
+	struct moves_count *c = &h->moves.found;
+
+	if (move->nameless && h->config.bugs & HINT_BUG_NAMELESS_LEFT)
+		return;
+	c->files += !move->spread;
+	c->spread += move->spread;
+	c->stuck += stuck(h, full, move);
+	c->nameless += move->nameless;
+	c->pages += move->nameless ? 0 : move->pages;
+	take(h, full, move);
+}
+
+/* The walk's next few files. The cursor is 0 at its end. */
+static void walk_on(struct hint *h)
+{
+	const nsec_t until = hint_now(h) + FINDS_FOR;
+	const struct full_sites full = space_full_sites(h);
+	struct moves *m = &h->moves;
+	struct catalog_move move;
+
+	if (!catalog_has_old_maps(h->catalog)) {
+		m->cursor = 0;
+		return;
+	}
+	for (unsigned n = 0; n < FINDS && catalog_move_next(h->catalog, &m->cursor, LOOKS, &move); n++) {
+		count(h, full, &move);
+		if (hint_now(h) >= until)
+			break;
+	}
+}
+
+/* Refills the list between two walks, from where it was last filled. */
+static void fill(struct hint *h)
+{
+	const nsec_t until = hint_now(h) + FINDS_FOR;
+	const struct full_sites full = space_full_sites(h);
+	struct moves *m = &h->moves;
+	struct catalog_move move;
+
+	for (unsigned n = 0; n < FINDS && m->n < MOVES_MAX; n++) {
+		if (!catalog_move_next(h->catalog, &m->next, LOOKS, &move))
+			break;
+		take(h, full, &move);
+		if (hint_now(h) >= until)
+			break;
+	}
+	m->filler = m->next != 0;
+}
+
+/* Allows spreading, once the map has been the same for long enough. */
+static nsec_t start_spreading(struct hint *h, nsec_t now)
+{
+	struct moves *m = &h->moves;
+	struct msg op = {.type = MSG_TYPE_op_balance};
+
+	if (m->left.spread == 0 || h->config.rebalance_after == NSEC_NEVER ||
+	    catalog_balance(h->catalog) != CATALOG_BALANCE_WAITS)
+		return NSEC_NEVER;
+	if (now < m->map_since + h->config.rebalance_after)
+		return m->map_since + h->config.rebalance_after;
+	op.op_balance.slot = 0xffff;
+	op.op_balance.map = m->map;
+	op.op_balance.what = BALANCE_DUE;
+	requests_internal(h, &op);
+	m->map_since = now; /* do not repeat it at once */
+	return now + WALK_PAUSE;
+}
+
+static void measure(struct moves *m, nsec_t now)
+{
+	if (now < m->speed_at + SPEED_OVER)
+		return;
+	m->speed = (m->speed + m->pages * NSEC_SEC / (uint64_t)(now - m->speed_at)) / (m->speed ? 2 : 1);
+	m->pages = 0;
+	m->speed_at = now;
+}
+
+nsec_t moves_tick(struct hint *h, nsec_t now)
+{
+	struct moves *m = &h->moves;
+	const uint64_t map = catalog_map(h->catalog)->version;
+	bool more = m->left.files > 0 || (m->left.spread > 0 && spreads(h));
+	nsec_t begins;
+
+	if (!h->ready)
+		return NSEC_NEVER;
+	if (m->map_seen != map) {
+		m->map_seen = map;
+		m->map_since = now;
+	}
+	measure(m, now);
+	if (!m->walking) {
+		/* also while others still have to leave a server, as those may have nowhere to go */
+		begins = m->counted == map ? start_spreading(h, now) : NSEC_NEVER;
+		if (m->counted == map && !more)
+			return begins;
+		if (now < m->due && m->counted == map) {
+			if (!m->filler || m->n > MOVES_MAX / 2)
+				return MIN(m->due, begins);
+			fill(h);
+			return now + LOOK_EVERY;
+		}
+		walk_begin(m, map, now);
+	}
+	walk_on(h);
+	if (m->cursor == 0)
+		walk_end(h, now);
+	return now + LOOK_EVERY;
+}
+
+/* --- giving --- */
+
+static bool server_up(const struct hint *h, server_id_t id)
+{
+	const struct sess *s = sessions_of_server(h, id);
+
+	return s && !sess_lapsed(h, s);
+}
+
+/* True if all servers that the map has in the site are up. */
+static bool site_up(const struct hint *h, uint16_t site)
+{
+	const struct map *map = catalog_map(h->catalog);
+
+	for (unsigned i = 0; i < map->servers; i++)
+		if (map->server[i].site == site && !server_up(h, map->server[i].id))
+			return false;
+	return true;
+}
+
+/* Two replicas stay and must be complete, since the new one is filled from them; and its site must be well. */
+static bool can_go(struct hint *h, struct full_sites full, const struct catalog_inode *i,
+                   struct catalog_move *move)
+{
+	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
+	uint16_t down[SITES_MAX];
+	unsigned n = 0;
+
+	if (i->unclean || i->refill)
+		return false;
+	for (unsigned k = 0; k < REPLICAS; k++)
+		if (site[k] != move->from && !site_up(h, site[k]))
+			return false;
+	while (move->to && (!site_up(h, move->to) || (move->to != move->from && among(full.some, move->to)))) {
+		down[n++] = move->to;
+		if (n == SITES_MAX || !catalog_move_elsewhere(h->catalog, move, down, n))
+			return false;
+	}
+	return true;
+}
+
+static void drop(struct moves *m, unsigned i)
+{
+	m->list[i] = m->list[--m->n];
+}
+
+/* False: the file need not move any more, or cannot now. */
+static bool still(struct hint *h, struct full_sites full, const struct move_to_do *t, struct catalog_move *out)
+{
+	struct moves *m = &h->moves;
+
+	if (!catalog_move_wanted(h->catalog, t->ino, out)) {
+		m->pages += t->pages;
+		return false;
+	}
+	return out->map != 0 && (!out->spread || spreads(h)) && has_space(h, full, out);
+}
+
+/* Finds a file for that session to move; false: none. Those that have to leave a server come first. */
+static bool find(struct hint *h, struct full_sites full, session_id_t asker, struct catalog_move *out)
+{
+	struct moves *m = &h->moves;
+	struct move_to_do *best = NULL;
+	const nsec_t now = hint_now(h);
+	struct catalog_move move;
+	struct catalog_inode i;
+	uint64_t by = 0;
+
+	for (unsigned k = 0; k < m->n && (!best || (out->spread && m->left.files > 0));) {
+		struct move_to_do *t = &m->list[k];
+
+		if (catalog_inode(h->catalog, t->ino, &i) && i.fields.map == t->by && now < t->given) {
+			k++;
+			continue;
+		}
+		if (!still(h, full, t, &move) || !catalog_inode(h->catalog, t->ino, &i)) {
+			drop(m, k);
+			continue;
+		}
+		k++;
+		if ((best && move.spread) || (i.holder && i.holder != asker) || !can_go(h, full, &i, &move))
+			continue;
+		best = t;
+		by = i.fields.map;
+		*out = move;
+	}
+	if (best) {
+		best->given = now + GIVEN_FOR;
+		best->by = by;
+	}
+	hint_wake(h, now); /* the list may have room now */
+	return best != NULL;
+}
+
+void moves_answer(struct hint *h, const struct msg *q, struct msg *reply)
+{
+	const struct msg_q_move *ask = &q->q_move;
+	const struct full_sites full = h->moves.n ? space_full_sites(h) : (struct full_sites){0};
+	uint8_t *p = h->moves.answer;
+	struct catalog_move move;
+
+	for (unsigned n = 0; n < MIN(ask->max, Q_MOVE_MAX) && find(h, full, ask->session, &move); n++) {
+		put_u64le(p, move.ino);
+		put_u16le(p + 8, move.from);
+		put_u16le(p + 10, move.to);
+		put_u64le(p + 12, move.map);
+		p += Q_MOVE_BYTES;
+	}
+	*reply = (struct msg){.type = MSG_TYPE_r_bytes};
+	reply->r_bytes.status = STATUS_OK;
+	reply->r_bytes.session = ask->session;
+	reply->r_bytes.slot = ask->slot;
+	reply->r_bytes.seq = ask->seq;
+	reply->r_bytes.bytes = (struct span){h->moves.answer, (uint32_t)(p - h->moves.answer)};
+}
+
+/* --- the operator's word --- */
+
+static void propose(struct hint *h, server_id_t server, bool drain)
+{
+	struct msg op = {.type = MSG_TYPE_op_drain};
+
+	op.op_drain.slot = 0xffff;
+	op.op_drain.server = server;
+	op.op_drain.drain = drain;
+	order_propose(h, &op);
+}
+
+enum status hint_drain(struct hint *h, server_id_t server, bool drain)
+{
+	enum status s;
+
+	if (!h->leader || !h->ready)
+		return STATUS_NOT_LEADER;
+	s = catalog_can_drain(h->catalog, server, drain);
+	if (s == STATUS_OK)
+		propose(h, server, drain);
+	return s;
+}
+
+enum status hint_drain_site(struct hint *h, uint16_t site, bool drain)
+{
+	struct catalog_server server = {0};
+	enum status s;
+
+	if (!h->leader || !h->ready)
+		return STATUS_NOT_LEADER;
+	s = catalog_can_drain_site(h->catalog, site, drain);
+	while (s == STATUS_OK && catalog_server_next(h->catalog, server.id, &server))
+		if (server.kind == SERVER_CORE && server.site == site &&
+		    drain != !!(server.flags & CATALOG_SERVER_DRAINED))
+			propose(h, server.id, drain);
+	return s;
+}
+
+enum status hint_rebalance(struct hint *h, bool start)
+{
+	struct msg op = {.type = MSG_TYPE_op_balance};
+	enum catalog_balance now;
+
+	if (!h->leader || !h->ready)
+		return STATUS_NOT_LEADER;
+	now = catalog_balance(h->catalog);
+	if (now == (start ? CATALOG_BALANCE_ON : CATALOG_BALANCE_OFF))
+		return STATUS_EXISTS;
+	op.op_balance.slot = 0xffff;
+	op.op_balance.map = catalog_map(h->catalog)->version;
+	op.op_balance.what = start ? BALANCE_START : BALANCE_STOP;
+	order_propose(h, &op);
+	return STATUS_OK;
+}

@@ -1,0 +1,86 @@
+/* Clocks that differ, for `distcloud status`. Files get their times from the access servers' clocks; if
+ * one is an hour wrong, times jump back and forth. Nothing is decided by these clocks. */
+#include "hint-server/quorum/sessions/clock_skew.h"
+#include "common/base/mem.h"
+#include "hint-server/quorum/hint_private.h"
+
+#include <stdlib.h>
+
+#define CLOCKS_DIFFER (5 * NSEC_SEC) /* more than a message can take */
+#define NAMED_MAX 8u
+
+struct clock {
+	server_id_t server;
+	nsec_t ahead; /* compared with this server's */
+};
+
+nsec_t clock_ahead(const struct hint *h, uint64_t wall)
+{
+	return (nsec_t)(wall - h->env->wall(h->env));
+}
+
+static int by_time(const void *a, const void *b)
+{
+	const struct clock *x = a, *y = b;
+
+	return (x->ahead > y->ahead) - (x->ahead < y->ahead);
+}
+
+/* Collects and sorts them; mem_free() the result. */
+static struct clock *collect(const struct hint *h, unsigned *n)
+{
+	struct clock *all = mem_new((HASH_COUNT(h->sessions) + h->config.voters) * sizeof(*all));
+	struct sess *s, *tmp;
+
+	*n = 0;
+	HASH_ITER(hh, h->sessions, s, tmp)
+		if (s->stats.session && !s->ending && !sess_lapsed(h, s))
+			all[(*n)++] = (struct clock){s->server, s->clock_ahead};
+	for (unsigned i = 0; i < h->config.voters; i++)
+		if (hint_hears(h, i))
+			all[(*n)++] = (struct clock){h->config.voter[i].id, h->voter_ahead[i]};
+	qsort(all, *n, sizeof(*all), by_time);
+	return all;
+}
+
+static char *name_clock(char *before, server_id_t server, nsec_t ahead)
+{
+	const char *unit = "s";
+	nsec_t by = (ahead < 0 ? -ahead : ahead) / NSEC_SEC;
+	char *text;
+
+	if (by >= 2 * 3600) {
+		by /= 3600;
+		unit = "h";
+	} else if (by >= 2 * 60) {
+		by /= 60;
+		unit = "min";
+	}
+	text = mem_printf("%s%s %" PRIu32 " (%" PRId64 " %s %s)", before ? before : "", before ? "," : "",
+	                  server, by, unit, ahead < 0 ? "behind" : "ahead");
+	mem_free(before);
+	return text;
+}
+
+char *clocks_warning(const struct hint *h)
+{
+	unsigned n, wrong = 0;
+	struct clock *all = collect(h, &n);
+	char *named = NULL, *text = NULL;
+
+	for (unsigned i = 0; i < n; i++) {
+		nsec_t ahead = all[i].ahead - all[n / 2].ahead; /* most clocks are right, so the median is */
+
+		if (ahead > -CLOCKS_DIFFER && ahead < CLOCKS_DIFFER)
+			continue;
+		if (wrong++ < NAMED_MAX)
+			named = name_clock(named, all[i].server, ahead);
+	}
+	if (wrong)
+		text = mem_printf("clocks differ from most others: of server%s%s%s: let NTP set them, files "
+		                  "get wrong times", wrong > 1 ? "s" : "", named,
+		                  wrong > NAMED_MAX ? " and more" : "");
+	mem_free(named);
+	mem_free(all);
+	return text;
+}

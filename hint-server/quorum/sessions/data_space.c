@@ -1,0 +1,90 @@
+#include "hint-server/quorum/sessions/data_space.h"
+
+#include "common/base/mem.h"
+#include "common/topology/capacity.h"
+
+#define FULL_BYTES ((uint64_t)1 << 20)
+
+/* Space of core servers that take new data. */
+struct space_sum {
+	uint64_t total;        /* of all of them */
+	uint64_t heard, free;  /* of those that have reported to this leader */
+	nsec_t awaited;        /* until when to wait for one that has not; 0: for none */
+};
+
+static void add_server(struct hint *h, const struct catalog_server *s, struct space_sum *sum)
+{
+	const struct sess *sess = sessions_of_server(h, s->id);
+
+	if (sess && sess->stats.total) {
+		sum->total += sess->stats.total;
+		sum->heard += sess->stats.total;
+		sum->free += sess->stats.free;
+		return;
+	}
+	sum->total += s->total;
+	if (sess && !sess_lapsed(h, sess))
+		sum->awaited = MAX(sum->awaited, sess->deadline);
+}
+
+/* A server that is away, or has not reported to this leader yet, counts with the same share of free space as
+ * the others, so that df does not change because of it. */
+bool space_told(struct hint *h, struct msg_r_statfs *r)
+{
+	struct catalog_server s = {0};
+	struct space_sum sum = {0};
+
+	while (catalog_server_next(h->catalog, s.id, &s))
+		if (s.kind == SERVER_CORE && s.flags & CATALOG_SERVER_MAPPED)
+			add_server(h, &s, &sum);
+	if (!sum.heard && sum.awaited) {
+		hint_wake(h, sum.awaited);
+		return false;
+	}
+	r->total = sum.total / REPLICAS;
+	if (sum.heard)
+		r->free = (uint64_t)((double)sum.free / (double)sum.heard * (double)r->total);
+	return true;
+}
+
+static bool heard(const struct hint *h, const struct sess *s)
+{
+	return s->stats.total && !s->ending && !sess_lapsed(h, s) && !relay_lost(h, s->server);
+}
+
+const struct sess *space_heard(const struct hint *h, server_id_t core)
+{
+	const struct sess *s = sessions_of_server(h, core);
+
+	return s && heard(h, s) ? s : NULL;
+}
+
+struct full_sites space_full_sites(const struct hint *h)
+{
+	const struct map *map = catalog_map(h->catalog);
+	uint64_t full = 0, not_full = 0;
+
+	for (const struct sess *s = h->sessions; s; s = s->hh.next) {
+		const struct map_server *core = s->kind == SERVER_CORE ? map_find_server(map, s->server) : NULL;
+
+		if (!core)
+			continue;
+		if (heard(h, s) && capacity_for_moves(s->stats.total, s->stats.free) == 0)
+			full |= (uint64_t)1 << (core->site - 1);
+		else
+			not_full |= (uint64_t)1 << (core->site - 1);
+	}
+	return (struct full_sites){.some = full, .all = full & ~not_full};
+}
+
+char *space_low(const struct sess *core, unsigned part)
+{
+	uint64_t total = core->stats.total, left = core->stats.free;
+
+	if (total == 0 || left >= MAX(total / part, FULL_BYTES))
+		return NULL;
+	if (left < FULL_BYTES)
+		return mem_printf("core server %u is full", core->server);
+	return mem_printf("core server %u has %u %% of its space left", core->server,
+	                  (unsigned)(100 * left / total));
+}
