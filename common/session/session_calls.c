@@ -15,7 +15,7 @@
 
 /* Requests to the catalog all begin with OP_FIELDS and replies with REPLY_FIELDS, so that any
  * member stands for them. */
-#define OP(m) ((m)->q_statfs)
+#define OP(m) ((m)->request)
 #define REPLY(m) ((m)->r_status)
 
 static bool is_change(const struct pending *p)

@@ -267,7 +267,7 @@
 	X(u64, map) X(span, recalls) STATE_FIELDS(X)
 
 #define MSG_RAFT(X) X(span, bytes)
-/* In answers room: whether the catalog there can grow (enum room, reserve.c); commit: how far the log is
+/* In answers room: whether the catalog there can grow (quorum/node/reserve.c); commit: how far the log is
  * committed, from the leader where it ends; older_ms: when an earlier term than the answer's was confirmed last
  * (leases/grace.c); wall: as in heartbeats; addr: where it listens. over: the leader that asks has let all
  * shared leases run out, and grants none in this term any more (lease_drain.c). unreached: a hint server
@@ -426,6 +426,7 @@ enum msg_type {
 #define M(name, number, fields, ...) struct msg_##name { fields(X) };
 MSG_LIST(M)
 #undef M
+struct msg_request { OP_FIELDS(X) };
 #undef X
 
 /* A decoded message. Spans point into memory of who made it (the frame, when received) and live as
@@ -447,6 +448,7 @@ struct msg {
 #define M(name, number, fields, ...) struct msg_##name name;
 		MSG_LIST(M)
 #undef M
+		struct msg_request request; /* the head that every op_* and q_* begins with */
 	};
 };
 

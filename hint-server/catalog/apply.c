@@ -88,7 +88,7 @@ static struct handler handler_of(const struct msg *op)
  * large, and as long as the asker holds the lease it is the file's. */
 static void slot_store(struct catalog *c, const struct msg *op, const struct msg *reply)
 {
-	struct key k = key2('r', op->q_statfs.session, op->q_statfs.slot);
+	struct key k = key2('r', op->request.session, op->request.slot);
 	struct msg kept = *reply;
 	size_t len;
 	uint8_t *bytes;
@@ -98,7 +98,7 @@ static void slot_store(struct catalog *c, const struct msg *op, const struct msg
 		kept.r_lease.stale = (struct span){0};
 	len = 4 + msg_body_bytes(&kept);
 	bytes = catalog_scratch(c, len);
-	put_u32le(bytes, op->q_statfs.seq);
+	put_u32le(bytes, op->request.seq);
 	msg_encode_body(&kept, bytes + 4);
 	db_put(c, &k, bytes, len);
 }
@@ -139,7 +139,7 @@ static void slot_answer(struct catalog *c, struct cursor cur, struct catalog_rep
 static bool slot_settles(struct catalog *c, const struct msg *op, const struct handler *h,
                          struct catalog_reply *reply)
 {
-	const struct msg_q_statfs *head = &op->q_statfs;
+	const struct msg_request *head = &op->request;
 	struct key k = key2('r', head->session, head->slot);
 	struct kv_span v;
 	uint32_t seq;
@@ -170,7 +170,7 @@ static bool slot_settles(struct catalog *c, const struct msg *op, const struct h
 bool catalog_repeated(struct catalog *c, const struct msg *op, struct catalog_reply *reply)
 {
 	const struct handler h = handler_of(op);
-	const struct msg_q_statfs *head = &op->q_statfs;
+	const struct msg_request *head = &op->request;
 	struct key k = key2('r', head->session, head->slot);
 	struct kv_span v;
 

@@ -30,9 +30,9 @@ void reply_start(struct catalog_reply *r, enum msg_type type, const struct msg *
 	memset(&r->m, 0, sizeof(r->m));
 	r->m.type = type;
 	r->m.r_status.status = (uint16_t)status;
-	r->m.r_status.session = op->q_statfs.session;
-	r->m.r_status.slot = op->q_statfs.slot;
-	r->m.r_status.seq = op->q_statfs.seq;
+	r->m.r_status.session = op->request.session;
+	r->m.r_status.slot = op->request.slot;
+	r->m.r_status.seq = op->request.seq;
 }
 
 void reply_refuse(struct catalog_reply *r, uint64_t ino, enum status status)

@@ -104,7 +104,7 @@ static void touch_xattr(struct touches *t, const struct msg_op_setxattr *op)
 unsigned catalog_touches(struct catalog *c, const struct msg *op,
                          struct catalog_touch out[CATALOG_TOUCH_MAX])
 {
-	struct touches t = {c, op->q_statfs.session, out, 0};
+	struct touches t = {c, op->request.session, out, 0};
 
 	switch ((enum catalog_change)op->type) {
 	case CHANGE_op_create:

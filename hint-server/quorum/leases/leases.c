@@ -222,7 +222,7 @@ bool lease_others(struct hint *h, uint64_t ino, session_id_t mine)
 	DL_FOREACH(il->holds, d)
 		if (d->sess->id != mine && hint_now(h) < d->sess->shared_until)
 			return true;
-	return il->claim && il->claim->m.q_statfs.session != mine;
+	return il->claim && il->claim->m.request.session != mine;
 }
 
 static void recall_exclusive(struct hint *h, struct ilease *il, const struct sess *s, uint8_t to)
@@ -319,7 +319,7 @@ static bool clear_touch(struct hint *h, struct request *r, unsigned i)
 {
 	const struct catalog_touch *t = &r->touch[i];
 	struct ilease *il = r->touched[i];
-	session_id_t mine = r->m.q_statfs.session;
+	session_id_t mine = r->m.request.session;
 	bool lease = r->m.type == MSG_TYPE_op_lease;
 	bool move = r->m.type == MSG_TYPE_op_move; /* the asker, too, has to learn the new placement */
 	bool clear = true;

@@ -148,9 +148,9 @@ void relay_refuse(struct hint *h, const struct msg *m)
 	} else if (msg_is_change(m->type) || msg_is_query(m->type)) {
 		r.type = MSG_TYPE_r_status;
 		r.r_status.status = STATUS_NOT_LEADER;
-		r.r_status.session = m->q_statfs.session;
-		r.r_status.slot = m->q_statfs.slot;
-		r.r_status.seq = m->q_statfs.seq;
+		r.r_status.session = m->request.session;
+		r.r_status.slot = m->request.slot;
+		r.r_status.seq = m->request.seq;
 	} else {
 		return;
 	}

@@ -60,7 +60,7 @@ static bool tells_inodes(struct hint *h, struct span inos, session_id_t asker)
 
 static bool tells(struct hint *h, const struct msg *q)
 {
-	session_id_t asker = q->q_statfs.session;
+	session_id_t asker = q->request.session;
 	uint64_t ino;
 
 	switch ((unsigned)q->type) {
@@ -92,6 +92,6 @@ bool request_at_once(struct hint *h, const struct request *r)
 
 	return read_index_fresh(&h->reads, hint_now(h) - h->config.shared_timeout) &&
 	       catalog_applied(h->catalog) >= r->commit &&
-	       catalog_session(h->catalog, r->m.q_statfs.session, &c) && c.server == r->m.src &&
+	       catalog_session(h->catalog, r->m.request.session, &c) && c.server == r->m.src &&
 	       tells(h, &r->m);
 }

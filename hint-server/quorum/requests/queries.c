@@ -263,7 +263,7 @@ static bool dir_waits(struct hint *h, const struct request *r, uint64_t ino)
 	if (!catalog_inode(h->catalog, ino, &c))
 		return false;
 	by = hidden_by(h, &c, &dir);
-	if (!hides(h, by, &c, r->m.q_statfs.session))
+	if (!hides(h, by, &c, r->m.request.session))
 		return false;
 	if (holder_lives(h, by))
 		lease_ask_back(h, dir, by);
@@ -362,7 +362,7 @@ void query_attr_reply(struct hint *h, const struct msg *m)
 static bool session_known(struct hint *h, struct request *r)
 {
 	struct catalog_session c;
-	session_id_t id = r->m.q_statfs.session;
+	session_id_t id = r->m.request.session;
 
 	return catalog_session(h->catalog, id, &c) && c.server == r->m.src;
 }
@@ -383,12 +383,12 @@ bool query_run(struct hint *h, struct request *r)
 	r->unconfirmed = false; /* also if it has waited for a round that it needs no more */
 	if (!session_known(h, r)) {
 		*reply = (struct msg){.type = MSG_TYPE_r_status};
-		reply->r_status = (struct msg_r_status){STATUS_NO_SESSION, r->m.q_statfs.session,
-		                                        r->m.q_statfs.slot, r->m.q_statfs.seq};
+		reply->r_status = (struct msg_r_status){STATUS_NO_SESSION, r->m.request.session,
+		                                        r->m.request.slot, r->m.request.seq};
 		request_finish(h, r, reply);
 		return true;
 	}
-	if (timeline_holds_back(h, r->m.q_statfs.session))
+	if (timeline_holds_back(h, r->m.request.session))
 		return false;
 	if (r->m.type == MSG_TYPE_q_repair) {
 		repairs_answer(h, &r->m, reply);

@@ -22,12 +22,6 @@
 #define SUBMIT_MAX 256
 #define COMMAND_BYTES_MAX (3u << 20)
 
-/* Every op and query begins with OP_FIELDS. */
-static const struct msg_q_statfs *op_fields(const struct request *r)
-{
-	return &r->m.q_statfs;
-}
-
 /* --- life --- */
 
 static struct request **list_of(struct hint *h, const struct request *r)
@@ -107,8 +101,8 @@ static void finish_status(struct hint *h, struct request *r, enum status status)
 	struct msg m = {.type = r->m.type == MSG_TYPE_op_session ? MSG_TYPE_r_session
 	                                                         : MSG_TYPE_r_status};
 
-	m.r_status = (struct msg_r_status){(uint16_t)status, op_fields(r)->session,
-	                                   op_fields(r)->slot, op_fields(r)->seq};
+	m.r_status = (struct msg_r_status){(uint16_t)status, r->m.request.session,
+	                                   r->m.request.slot, r->m.request.seq};
 	request_finish(h, r, &m);
 }
 
@@ -130,8 +124,8 @@ void requests_drop(struct hint *h, bool tell)
 /* A query has no slot, and keeps its id when it is repeated. */
 static struct slot_key key_of(const struct msg *m)
 {
-	return (struct slot_key){m->q_statfs.session, msg_is_query(m->type) ? m->id | (uint64_t)1 << 63
-	                                                                         : m->q_statfs.slot};
+	return (struct slot_key){m->request.session, msg_is_query(m->type) ? m->id | (uint64_t)1 << 63
+	                                                                         : m->request.slot};
 }
 
 /* True if the request repeats one that is waiting. The answer then goes to the newer copy. */
@@ -143,13 +137,13 @@ static bool join_earlier(struct hint *h, const struct msg *m)
 	HASH_FIND(hh_slot, h->by_slot, &key, sizeof(key), old);
 	if (!old)
 		return false;
-	if (old->m.q_statfs.seq == m->q_statfs.seq) {
+	if (old->m.request.seq == m->request.seq) {
 		old->m.src = m->src;
 		old->m.via = m->via;
 		old->m.id = m->id;
 		return true;
 	}
-	if (old->m.q_statfs.seq > m->q_statfs.seq)
+	if (old->m.request.seq > m->request.seq)
 		return true; /* a late copy of a request that was answered long ago */
 	HASH_DELETE(hh_slot, h->by_slot, old);
 	old->keyed = false;
@@ -163,7 +157,7 @@ static bool from_holder(struct hint *h, const struct msg *m)
 	             : m->type == MSG_TYPE_op_setattr ? m->op_setattr.ino : 0;
 	struct catalog_inode i;
 
-	return ino && catalog_inode(h->catalog, ino, &i) && i.holder == m->q_statfs.session;
+	return ino && catalog_inode(h->catalog, ino, &i) && i.holder == m->request.session;
 }
 
 /* Requests that many others may wait for are accepted even when others take all places. So are changes that
@@ -188,8 +182,8 @@ void requests_arrive(struct hint *h, const struct msg *m)
 	struct request *r;
 	struct msg refusal = {.type = MSG_TYPE_r_status};
 
-	refusal.r_status = (struct msg_r_status){STATUS_INVALID, m->q_statfs.session,
-	                                         m->q_statfs.slot, m->q_statfs.seq};
+	refusal.r_status = (struct msg_r_status){STATUS_INVALID, m->request.session,
+	                                         m->request.slot, m->request.seq};
 	if (!msg_from_server(m->type) || msg_body_bytes(m) > COMMAND_BYTES_MAX) {
 		relay_reply(h, &refusal, m);
 		return;
@@ -354,10 +348,10 @@ static bool shared_suffices(struct hint *h, const struct request *r, struct cata
  * would be one that nobody knows about. */
 static bool was_unlogged(struct hint *h, const struct request *r)
 {
-	const struct sess *s = sess_find(h, op_fields(r)->session);
+	const struct sess *s = sess_find(h, r->m.request.session);
 
 	return r->m.type == MSG_TYPE_op_lease && s && s->unlogged && r->key.slot < CATALOG_SLOTS &&
-	       op_fields(r)->seq <= s->unlogged[r->key.slot];
+	       r->m.request.seq <= s->unlogged[r->key.slot];
 }
 
 static void note_unlogged(struct sess *s, const struct request *r)
@@ -366,12 +360,12 @@ static void note_unlogged(struct sess *s, const struct request *r)
 		return;
 	if (!s->unlogged)
 		s->unlogged = mem_new_array(CATALOG_SLOTS, sizeof(*s->unlogged));
-	s->unlogged[r->key.slot] = MAX(s->unlogged[r->key.slot], op_fields(r)->seq);
+	s->unlogged[r->key.slot] = MAX(s->unlogged[r->key.slot], r->m.request.seq);
 }
 
 static void grant_shared(struct hint *h, struct request *r, const struct catalog_inode *i)
 {
-	struct sess *s = sess_find(h, op_fields(r)->session);
+	struct sess *s = sess_find(h, r->m.request.session);
 	struct msg m = {.type = MSG_TYPE_r_lease};
 	struct msg_r_lease *l = &m.r_lease;
 	struct stale_map stale;
@@ -389,8 +383,8 @@ static void grant_shared(struct hint *h, struct request *r, const struct catalog
 	len = stale_encoded_bytes(&stale);
 	runs = mem_new(len + 1);
 	stale_encode(&stale, runs);
-	*l = (struct msg_r_lease){.status = STATUS_OK, .session = op_fields(r)->session,
-	                          .slot = op_fields(r)->slot, .seq = op_fields(r)->seq,
+	*l = (struct msg_r_lease){.status = STATUS_OK, .session = r->m.request.session,
+	                          .slot = r->m.request.slot, .seq = r->m.request.seq,
 	                          .granted = LEASE_SHARED, .grant = ++h->next_id,
 	                          .stale = {runs, (uint32_t)len}};
 #define u8(name) l->name = i->fields.name;
@@ -472,7 +466,7 @@ struct request *requests_internal(struct hint *h, const struct msg *op)
  * late copy of the request could be carried out after its sender was told that it was refused. */
 static void refuse(struct hint *h, struct request *r, enum status status)
 {
-	const struct msg_q_statfs head = *op_fields(r);
+	const struct msg_request head = r->m.request;
 
 	if (h->config.bugs & HINT_BUG_REFUSES_UNLOGGED) {
 		finish_status(h, r, status);
@@ -496,7 +490,7 @@ static int check_session(struct hint *h, struct request *r)
 
 	if (r->m.type == MSG_TYPE_op_session)
 		return registering_check(h, r);
-	if (!catalog_session(h->catalog, op_fields(r)->session, &c) || c.server != r->m.src ||
+	if (!catalog_session(h->catalog, r->m.request.session, &c) || c.server != r->m.src ||
 	    !sess_find(h, c.id))
 		return request_confirmed(h, r) ? STATUS_NO_SESSION : -EAGAIN;
 	return sess_find(h, c.id)->ending || timeline_holds_back(h, c.id) ? -EAGAIN : 0;
@@ -518,7 +512,7 @@ static bool moves_absent(struct hint *h, const struct request *r)
 /* True if others use the directory or wait for it: then nobody can have it for itself. */
 static bool holds_shared(struct hint *h, const struct request *r)
 {
-	session_id_t mine = op_fields(r)->session;
+	session_id_t mine = r->m.request.session;
 	struct catalog_inode i;
 
 	if (r->m.type != MSG_TYPE_op_hold)
@@ -696,7 +690,7 @@ static void grant_new(struct hint *h, struct sess *s, const struct msg_op_create
 /* Grants what comes with the reply, beyond what the catalog itself decided. */
 static void grant_with_reply(struct hint *h, const struct msg *op, struct msg *reply)
 {
-	struct sess *s = sess_find(h, op->q_statfs.session);
+	struct sess *s = sess_find(h, op->request.session);
 	bool ok = reply->type && reply->r_status.status == STATUS_OK;
 
 	if (!s || !ok)

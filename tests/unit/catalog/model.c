@@ -565,9 +565,9 @@ Test(catalog_model, survives_senseless_operations)
 		if (msg_decode_body(bytes, len, &op) < 0)
 			continue;
 		if (below(2)) {
-			op.q_statfs.session = living_session();
-			op.q_statfs.slot = 5;
-			op.q_statfs.seq = ++w.seq;
+			op.request.session = living_session();
+			op.request.slot = 5;
+			op.request.seq = ++w.seq;
 		}
 		cr_assert_eq(catalog_apply(w.cat, catalog_applied(w.cat) + 1, &op, &w.reply), 0);
 		cr_assert_eq(catalog_query(w.cat, &op, &w.reply), 0);

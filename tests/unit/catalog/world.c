@@ -84,8 +84,8 @@ enum status apply(struct msg *op)
 {
 	struct msg decoded;
 
-	if (has_slot(op) && op->q_statfs.seq == 0)
-		op->q_statfs.seq = ++w.seq;
+	if (has_slot(op) && op->request.seq == 0)
+		op->request.seq = ++w.seq;
 	keep(op);
 	w.index++;
 	/* Not cr_assert: each costs more than an operation. */
@@ -98,7 +98,7 @@ enum status apply(struct msg *op)
 
 enum status query(struct msg *q)
 {
-	q->q_statfs.slot = 0xffff;
+	q->request.slot = 0xffff;
 	cr_assert_eq(catalog_query(w.cat, q, &w.reply), 0);
 	return w.reply.m.r_status.status;
 }

@@ -204,9 +204,9 @@ void answer_call(const struct msg *call, enum status status)
 		.id = call->id,
 		.r_status = {
 			.status = (uint16_t)status,
-			.session = call->q_statfs.session,
-			.slot = call->q_statfs.slot,
-			.seq = call->q_statfs.seq,
+			.session = call->request.session,
+			.slot = call->request.slot,
+			.seq = call->request.seq,
 		},
 	};
 

@@ -516,10 +516,10 @@ void rig_send(struct rig *g, unsigned client, struct msg *m)
 
 	m->id = ++g->next_id;
 	if (m->type != MSG_TYPE_admin) {
-		m->q_statfs.session = c->session;
-		m->q_statfs.slot = change && m->type != MSG_TYPE_op_session ? 0 : 0xffff;
+		m->request.session = c->session;
+		m->request.slot = change && m->type != MSG_TYPE_op_session ? 0 : 0xffff;
 		if (change && m->type != MSG_TYPE_op_session)
-			m->q_statfs.seq = ++c->seq;
+			m->request.seq = ++c->seq;
 	}
 	x->e = (struct event){.fire = request_fire, .drop = request_drop};
 	x->c = c;
