@@ -10,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/hash.h"
 #include "common/base/mem.h"
 
 /* What a child says of one seed. */
@@ -124,6 +125,7 @@ static bool hear(struct pool *p, struct child *ch)
 
 	if (n == sizeof(v)) {
 		count(p, v.seed, v.r.failed, v.r.failure);
+		p->out->hash += hash64_seeded(&v.r.hash, sizeof(v.r.hash), v.seed);
 		p->out->ops += v.r.ops;
 		p->out->leaseless += v.r.leaseless;
 		p->out->compared += v.r.compared;

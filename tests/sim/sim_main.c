@@ -232,7 +232,8 @@ static int run_many(const struct jobs_options *o)
 
 	jobs_run(o, &r);
 	printf("%" PRIu64 " passed, %" PRIu64 " failed; %.2f virtual hours, %" PRIu64 " writes, %" PRIu64
-	       " events\n", r.passed, r.failed, (double)r.virtual_time / 3600e9, r.ops, r.events);
+	       " events, hash %016" PRIx64 "\n", r.passed, r.failed, (double)r.virtual_time / 3600e9, r.ops,
+	       r.events, r.hash);
 	if (!o->run.backups)
 		return r.failed != 0;
 	printf("%" PRIu64 " reads without a lease, %" PRIu64 " comparisons by the holder\n", r.leaseless,
@@ -252,7 +253,8 @@ static int soak(struct command *cmd)
 
 static int run_scenarios(const struct jobs_options *given)
 {
-	int failed = 0;
+	uint64_t hash = 0;
+	unsigned failed = 0;
 
 	for (unsigned i = 0; i < scenarios_n; i++) {
 		struct jobs_options o = *given;
@@ -261,9 +263,12 @@ static int run_scenarios(const struct jobs_options *given)
 		o.run.scenario = scenarios[i].name;
 		o.verbose = false;
 		jobs_run(&o, &r);
-		printf("%-22s %" PRIu64 " passed, %" PRIu64 " failed\n", scenarios[i].name, r.passed, r.failed);
+		printf("%-22s %" PRIu64 " passed, %" PRIu64 " failed, hash %016" PRIx64 "\n", scenarios[i].name,
+		       r.passed, r.failed, r.hash);
 		failed += r.failed != 0;
+		hash += r.hash;
 	}
+	printf("%u scenarios, %u failed, hash %016" PRIx64 "\n", scenarios_n, failed, hash);
 	return failed != 0;
 }
 

@@ -1,5 +1,6 @@
 #include "tests/sim/simlink.h"
 
+#include "common/base/hash.h"
 #include "common/base/mem.h"
 #include "common/net/outbox.h"
 #include "common/net/rx.h"
@@ -104,6 +105,7 @@ static void transmit(struct simlink *l, struct stream *s)
 		g->len += piece->len;
 		tx_consume(tx, piece->len);
 	}
+	world_mix(&l->c->w, hash64(g->bytes, g->len));
 	r->free_at = MAX(r->free_at, l->c->w.now) + (nsec_t)(g->len * NSEC_SEC / l->rate);
 	r->carried += g->len;
 	node_event_at(s->to, r->free_at + l->c->net.latency[s->from->site][s->to->site], &g->ev);

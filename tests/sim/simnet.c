@@ -1,5 +1,6 @@
 #include "tests/sim/simnet.h"
 
+#include "common/base/hash.h"
 #include "common/base/mem.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/simlink.h"
@@ -84,6 +85,8 @@ static void deliver(struct node *n, struct node_event *ev)
 		s->lost++;
 	} else {
 		CHECK(!p->corrupt);
+		/* The header holds a checksum of body and payload, so it stands for the whole message. */
+		world_mix(&s->c->w, hash64(p->frame, WIRE_HEADER_BYTES));
 		simnet_arrived(s, p->from, n, &m);
 	}
 	iobuf_put(payload.buf);

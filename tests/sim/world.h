@@ -34,7 +34,7 @@ struct world {
 	enum world_tracing tracing;
 	char (*ring)[WORLD_LINE_BYTES];
 	unsigned ring_next;
-	uint64_t hash;          /* of all that was traced: tells whether a replay is exact */
+	uint64_t hash;          /* of all messages and results, with their times: the replay hash */
 	uint64_t fired;
 	bool forgiving;         /* broken promises do not end the run */
 	bool failed;
