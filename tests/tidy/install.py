@@ -67,7 +67,8 @@ def check(prefix):
         yield f"distcloud drill list without Python: {code}, {said}"
     if not os.path.exists(os.path.join(prefix, "share/doc/distcloud/upgrade.md")):
         yield "docs/ is not installed"
-    shared = example_with(os.path.join(man, "distcloud.8"), "cluster")
+    with open(os.path.join(prefix, "share/doc/distcloud/setup.md")) as f:
+        shared = re.search(r"^```ini\n(\[cluster\].*?)^```", f.read(), re.M | re.S).group(1)
     machine = os.path.join(prefix, "machine.conf")
     with open(machine, "w") as f:
         f.write(shared)
