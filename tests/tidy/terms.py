@@ -1,16 +1,43 @@
 #!/usr/bin/env python3
 """Promises (P1) and traps (A1, A8b) that comments name are defined in docs/, and the scenarios that docs/traps.md names
-exist.
+exist. The manual uses the field's standard terms.
 
 usage: terms.py ROOT
 """
 
+import glob
 import os
 import re
 import subprocess
 import sys
 
 TERM = re.compile(r"\b(P[1-9]|[AB]\d{1,2}[a-c]?)\b")
+
+# Private words of this project, and what the manual says instead. Only those that cannot mean anything else.
+STANDARD = {
+    r"\bafar\b": "remote",
+    r"\b(dormant|astir)\b": "idle, active",
+    r"\b(give|gives|given|giving|gave)( (it|them|(a|the|its|their) (file|lease|directory)s?))? back\b": "release, free",
+    r"\b(asks?|asked)( it| them)? back\b": "recall",
+    r"\bheld director(y|ies)\b": "directory delegation",
+    r"\b(made|asked|asked for) ahead\b": "asynchronous create, prefetch, statahead",
+    r"\bturns? of (the|a|its) [\w' ]*loop\b": "event-loop iteration",
+    r"\bpromises? of space\b|\bpromise[sd]? (no more )?space\b": "space reservation",
+    r"\broom (in|for|on)\b|\b(no|make|needs?) room\b": "free space, buffer space",
+    r"\bghosts?\b|\brefused for good\b": "stale client, fenced",
+    r"\blapse[sd]?\b": "expire",
+    r"\brivals?\b": "duplicate server id",
+    r"\bservice address(es)?\b": "floating IP",
+    r"\btold to end\b|\bends with (status )?\d": "shut down, exit",
+    r"\b(site|host)s? (is|are|was|were|that is) cut off\b": "partitioned",
+    r"\bmend(s|ed)?\b": "repair, undo",
+    r"\bmajority of (the |their )?votes\b": "majority of the voters",
+    r"\bon (its|their) way\b": "in flight",
+    r"(^|[.|] )(Who|Whoever) [a-z]": "name the subject",
+}
+# Code, program output, commands in manual pages, headings that are link targets, and the table of old words.
+LITERAL = re.compile(r"^```.*?^```|`[^`]*`|^    [^\n]*|^\.(It|Li|Cm|Dl|Ql|Pq Li) [^\n]*|^#+ [^\n]*|"
+                     r"^\| in the code \|.*?(\n\n|\Z)", re.M | re.S)
 
 
 def read(*path):
@@ -43,8 +70,19 @@ def missing_scenarios(root):
                 yield f"docs/traps.md: the simulator has no scenario {word}"
 
 
+def private_words(root):
+    for pattern in "README.md", "docs/*.md", "*-server/*.8", "*-server/ctl/*.8":
+        for path in sorted(glob.glob(pattern, root_dir=root)):
+            if path in ("docs/nfs.md", "docs/recipes.md"):
+                continue
+            text = LITERAL.sub(lambda m: re.sub(r"[^\n]", "_", m.group()), read(root, path))
+            for words, instead in STANDARD.items():
+                for found in re.finditer(words, text.replace("\n", " ")):
+                    yield f"{path}:{text.count(chr(10), 0, found.start()) + 1}: \"{found.group().strip()}\": {instead}"
+
+
 def main():
-    found = [*undefined(sys.argv[1]), *missing_scenarios(sys.argv[1])]
+    found = [*undefined(sys.argv[1]), *missing_scenarios(sys.argv[1]), *private_words(sys.argv[1])]
     print("\n".join(found) or f"all of {len(defined(sys.argv[1]))} terms")
     return 1 if found else 0
 
