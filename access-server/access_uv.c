@@ -1,6 +1,7 @@
 /* Connects the parts: messages go to the session or to the volume, and both get their ticks before the loop
  * sleeps. */
 #include "access-server/access.h"
+#include "access-server/fuse/bugs.h"
 #include "access-server/memory_sys.h"
 
 #include <stdio.h>
@@ -230,15 +231,17 @@ static void on_unmounted(void *ctx)
 	server_stop(&a->server, EXIT_STOPPED);
 }
 
-/* Bugs for testing the tests (fs.h). Other builds have none. */
-static unsigned planted_bugs(void)
+/* Bugs for testing the tests (fuse/bugs.h). Other builds have none. */
+static void plant_bugs(void)
 {
 #ifdef DC_PLANT_BUGS
-	const char *bugs = getenv("DISTCLOUD_FS_BUGS");
+	const char *text = getenv("DISTCLOUD_FS_BUGS");
+	unsigned long bits = text ? strtoul(text, NULL, 0) : 0;
 
-	return bugs ? (unsigned)strtoul(bugs, NULL, 0) : 0;
-#else
-	return 0;
+	for (unsigned bug = FS_BUGS + 1; bits; bug++, bits >>= 1) {
+		if (bits & 1)
+			plant(bug);
+	}
 #endif
 }
 
@@ -266,11 +269,11 @@ static int start_mount(struct access *a, char *why, size_t why_size)
 	const struct config *given = &a->server.config;
 	struct fs_config config = {.mount = given->mount, .source = given->name,
 	                           .as_glusterfs = given->mount_as_glusterfs,
-	                           .options = given->mount_options,
-	                           .bugs = planted_bugs()};
+	                           .options = given->mount_options};
 	const char *what = "the event loop takes no more handles";
 	int rc = fs_new(&a->fs, &a->server.loop, &config, &ops, a);
 
+	plant_bugs();
 	warn_of_request_timeout("default_request_timeout");
 	warn_of_request_timeout("max_request_timeout");
 	if (rc == 0)

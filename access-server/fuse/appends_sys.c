@@ -30,7 +30,7 @@ bool append_holds(struct call *c)
 	bool append = r->op == VOL_WRITE && r->flags & VOL_F_APPEND && !c->cached;
 	struct known *k = append ? known_find(c->fs, r->ino) : NULL;
 
-	if (!k || FS_BUG(c->fs, FS_BUG_PIECES))
+	if (!k || PLANTED(FS_BUG_PIECES))
 		return false;
 	if (!k->appending && (!k->size.known || r->off <= MAX(k->size.size, k->append_next))) {
 		begin(k, c);
@@ -129,7 +129,7 @@ void append_undo(struct call *c)
 	bool cuts = r->op == VOL_SETATTR && r->valid == VOL_ATTR_SIZE && r->handle;
 	struct known *k = cuts ? known_find(c->fs, r->ino) : NULL;
 
-	if (!k || FS_BUG(c->fs, FS_BUG_UNDO) || k->undo != r->handle || !is_kernels_size(k, r->size) ||
+	if (!k || PLANTED(FS_BUG_UNDO) || k->undo != r->handle || !is_kernels_size(k, r->size) ||
 	    clock_boottime() >= k->undo_until)
 		return;
 	k->undo = 0;

@@ -30,9 +30,9 @@ struct forgotten {
 	struct fuse_forget_data item[];
 };
 
-static unsigned turn(const struct fs *fs)
+static unsigned turn(void)
 {
-	return FS_BUG(fs, FS_FORGET_EARLY) ? TURN_EARLY : TURN;
+	return PLANTED(FS_FORGET_EARLY) ? TURN_EARLY : TURN;
 }
 
 /* True if none is left. */
@@ -70,7 +70,7 @@ void forget_post(struct fs *fs, const struct fuse_forget_data *items, size_t n)
 /* Inodes in use stay. If they are very many, the next try waits for a quarter of the limit more. */
 static void bound(struct fs *fs)
 {
-	const uint64_t most = FS_BUG(fs, FS_FORGET_EARLY) ? KNOWN_MAX_EARLY : KNOWN_MAX;
+	const uint64_t most = PLANTED(FS_FORGET_EARLY) ? KNOWN_MAX_EARLY : KNOWN_MAX;
 	const uint64_t known = fs->stats.inodes_known;
 	const dev_t device = makedev(fs->connection.major, fs->connection.minor);
 	const struct asked a = {.what = ASK_FORGET, .size = device};

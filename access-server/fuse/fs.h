@@ -11,21 +11,6 @@
 
 struct fs;
 
-/* Bugs that tests/lab/kernel_io plants to test itself. Each one shows programs something that is not so. */
-enum fs_bug {
-	FS_BUG_STORE = 1,      /* the kernel is given data that may be overwritten already */
-	FS_BUG_SIZES = 2,      /* reads do not wait until the kernel has the right size */
-	FS_BUG_UNCACHED = 4,   /* the kernel keeps old pages after a write past the page cache */
-	FS_BUG_OVERTAKEN = 8,  /* ... after a read that overtook a write through the cache */
-	FS_BUG_LEFTOVERS = 16, /* ... after a read that was answered while the lease was given up */
-	FS_BUG_PIECES = 32,    /* the pieces of one append are written in the order of their arrival */
-	FS_BUG_EARLY = 128,    /* reads past the cache see such a write before the old pages are gone */
-	FS_BUG_UNDO = 64,      /* undoing a failed write removes what others appended, too */
-	FS_BUG_TAILS = 1024,   /* the kernel's zeros behind its size replace what another site wrote there */
-	FS_REST_EARLY = 256,   /* no bug, but rare: inodes rest as soon as they can (known_sys.c) */
-	FS_FORGET_EARLY = 512, /* the same: the kernel may know a few thousand only (forget_sys.c) */
-};
-
 struct fs_config {
 	const char *mount;        /* the mount point; created if its parent exists */
 	const char *source;       /* the name that df(1) shows, usually the cluster's; NULL or "": distcloud */
@@ -34,7 +19,6 @@ struct fs_config {
 	unsigned threads;         /* how many read requests; default 4 */
 	unsigned readahead_kib;   /* default 4096 */
 	bool debug;               /* libfuse prints every request */
-	unsigned bugs;            /* enum fs_bug */
 };
 
 struct fs_ops {

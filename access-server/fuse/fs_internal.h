@@ -12,6 +12,7 @@
 
 #include "access-server/fuse/asker_sys.h"
 #include "access-server/fuse/background.h"
+#include "access-server/fuse/bugs.h"
 #include "access-server/fuse/fs.h"
 #include "access-server/fuse/guard_sys.h"
 #include "access-server/fuse/kernel_names.h"
@@ -22,7 +23,6 @@
 #include "access-server/fuse/next_read.h"
 #include "access-server/fuse/resting.h"
 
-#define FS_BUG(fs, bug) (((fs)->config.bugs & (bug)) != 0)
 #define FS_THREADS_MAX 32
 #define FS_INVALIDATORS 8 /* threads of each kind */
 #define FS_REQUEST_BYTES_MAX (1u << 20)

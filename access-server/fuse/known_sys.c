@@ -155,7 +155,7 @@ static nsec_t pause_for(unsigned known)
 
 nsec_t known_watch(struct fs *fs, nsec_t now)
 {
-	const unsigned known = HASH_COUNT(fs->known), most = FS_BUG(fs, FS_REST_EARLY) ? 0 : AWAKE_LONG;
+	const unsigned known = HASH_COUNT(fs->known), most = PLANTED(FS_REST_EARLY) ? 0 : AWAKE_LONG;
 	bool fruit = false;
 	nsec_t pause;
 

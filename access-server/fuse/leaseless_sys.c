@@ -129,7 +129,7 @@ void bulk_read_answered(struct call *c)
 {
 	struct bulk_read *r = c->bulk_read;
 	struct known *k = known_find(c->fs, c->req.ino);
-	const bool leaves_pages = c->req.rc == 0 && c->req.as_of && !FS_BUG(c->fs, FS_BUG_LEFTOVERS);
+	const bool leaves_pages = c->req.rc == 0 && c->req.as_of && !PLANTED(FS_BUG_LEFTOVERS);
 	const bool counts_on = leaves_pages && r->to == r->from;
 
 	c->bulk_read = NULL;

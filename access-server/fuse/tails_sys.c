@@ -122,7 +122,7 @@ void tails_size_seen(struct fs *fs, struct known *k, uint64_t size)
 /* The caller will zero what lies behind its kernel's size when it wakes up. The file had `before` bytes. */
 static void caller_grows(struct fs *fs, struct known *k, uint64_t before, uint64_t size)
 {
-	if (MIN(before, size) > k->tails.shown && k->tails.shown % fs->page_bytes && !FS_BUG(fs, FS_BUG_TAILS))
+	if (MIN(before, size) > k->tails.shown && k->tails.shown % fs->page_bytes && !PLANTED(FS_BUG_TAILS))
 		settle(fs, k, size);
 	else
 		show(fs, k, size);
@@ -218,7 +218,7 @@ void tails_begin(struct call *c)
 	struct known *k = concerns ? known_find(c->fs, r->ino) : NULL;
 	const struct tail *t;
 
-	if (!k || FS_BUG(c->fs, FS_BUG_TAILS))
+	if (!k || PLANTED(FS_BUG_TAILS))
 		return;
 	if (reads) {
 		read_begins(c, k);

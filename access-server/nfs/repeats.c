@@ -97,7 +97,7 @@ bool repeat_begins(struct op *op)
 	struct repeat *r;
 	uint64_t key;
 
-	if (!changes(c->rpc.proc) || NFS_BUG(n, NFS_BUG_REPEATED))
+	if (!changes(c->rpc.proc) || PLANTED(NFS_BUG_REPEATED))
 		return false;
 	key = key_of(n, c);
 	HASH_FIND(hh, n->repeats, &key, sizeof(key), r);

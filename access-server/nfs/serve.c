@@ -329,7 +329,7 @@ nsec_t nfs_tick(struct nfs *n, nsec_t now)
 
 uint64_t nfs_verifier(const struct nfs *n)
 {
-	return (NFS_BUG(n, NFS_BUG_VERIFIER) ? 0 : n->boot) + vol_losses(n->v);
+	return (PLANTED(NFS_BUG_VERIFIER) ? 0 : n->boot) + vol_losses(n->v);
 }
 
 struct nfs *nfs_new(struct env *env, struct volume *v, const struct session *session,

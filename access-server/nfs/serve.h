@@ -6,12 +6,12 @@
 #include <utlist.h>
 
 #include "access-server/nfs/away.h"
+#include "access-server/nfs/bugs.h"
 #include "access-server/nfs/call.h"
 #include "access-server/nfs/nfs.h"
 #include "access-server/volume/rights.h"
 #include "common/base/mem.h"
 
-#define NFS_BUG(n, bug) (((n)->config.bugs & (bug)) != 0)
 #define IO_BYTES_MAX (1u << 20)
 #define NOBODY 65534
 #define ACL_NAME "system.posix_acl_access"

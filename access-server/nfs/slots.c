@@ -78,7 +78,7 @@ void op_sequence(struct compound *co)
 		return;
 	}
 	slot = &s->slot[a->slot];
-	if (NFS_BUG(co->n, NFS_BUG_SLOT) && a->sequence == slot->sequence)
+	if (PLANTED(NFS_BUG_SLOT) && a->sequence == slot->sequence)
 		slot->sequence--, slot->busy = false;
 	status = look(slot, a->sequence, asked);
 	if (status != NFS4_OK) {

@@ -33,7 +33,7 @@ static void write_done(struct op *op, int rc)
 /* libnfs would not send lost data again. */
 static unsigned sync_flags(const struct op *op)
 {
-	if (NFS_BUG(op->n, NFS_BUG_SYNC_EARLY))
+	if (PLANTED(NFS_BUG_SYNC_EARLY))
 		return 0;
 	if (nfs_call_is_libnfs(op->c))
 		return VOL_F_SYNC;
@@ -110,7 +110,7 @@ void proc_commit(struct op *op)
 {
 	if (!serve_file(op, &op->c->args.nfs3.commit.file, &op->ino))
 		return;
-	if (NFS_BUG(op->n, NFS_BUG_COMMIT_EARLY)) {
+	if (PLANTED(NFS_BUG_COMMIT_EARLY)) {
 		commit_done(op, 0);
 		return;
 	}

@@ -10,7 +10,6 @@ void vol_enter(struct volume *v);
 void vol_dispatch(struct volume *v, struct vol_req *req); /* also without a valid session */
 bool vol_send(struct volume *v, struct msg *m);
 void vol_sync_check(struct volume *v);
-#define VOL_BUG(v, bug) (((v)->config.bugs & (bug)) != 0)
 
 /* --- files.c: admission --- */
 enum need { NEED_NOTHING, NEED_SHARED, NEED_EXCLUSIVE };

@@ -183,7 +183,7 @@ void vol_log(struct volume *v, const char *key, const char *fmt, ...)
 
 bool vol_session_valid(struct volume *v)
 {
-	return VOL_BUG(v, VOLUME_BUG_SERVES_LAPSED) || session_valid(v->session);
+	return PLANTED(VOLUME_BUG_SERVES_LAPSED) || session_valid(v->session);
 }
 
 /* Attributes and names in the kernel expire by themselves: they were never valid for longer than the shared
@@ -193,7 +193,7 @@ static void shared_void(struct volume *v)
 	struct file *f;
 
 	v->shared_until = 0;
-	if (VOL_BUG(v, VOLUME_BUG_SERVES_LAPSED))
+	if (PLANTED(VOLUME_BUG_SERVES_LAPSED))
 		return;
 	v->shared_void_seq = v->recall_unknown = ++v->recall_seq; /* answers under way bring none */
 	/* These answers wait for a valid session, and then their attributes are too old. */
@@ -502,7 +502,7 @@ static void answer_orphans(struct volume *v, uint64_t id, const uint8_t *inos, u
 static void on_orphan_check(struct volume *v, const struct msg *m)
 {
 	struct span in = m->orphan_check.inos;
-	bool denies = VOL_BUG(v, VOLUME_BUG_NAMELESS_DENIED);
+	bool denies = PLANTED(VOLUME_BUG_NAMELESS_DENIED);
 	uint32_t len = 0;
 	uint8_t *out;
 
@@ -668,7 +668,7 @@ static void on_up(void *ctx, session_id_t given, session_id_t before, const stru
 	vol_enter(v);
 	maps_want_newest(v, r->map);
 	maps_session_up(v);
-	if (VOL_BUG(v, VOLUME_BUG_UNPROVEN_KEPT) && before != v->valid_session)
+	if (PLANTED(VOLUME_BUG_UNPROVEN_KEPT) && before != v->valid_session)
 		before = 0;
 	v->valid_session = given;
 	if (before && before != given) {

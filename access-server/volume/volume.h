@@ -15,87 +15,6 @@
 
 struct volume;
 
-/* Bugs that the simulator plants to test itself. With each comes the rule that it breaks. */
-enum volume_bug {
-	VOLUME_BUG_SEAL_SITES = 1,       /* A3: recovery counts sites, not servers per block */
-	VOLUME_BUG_NO_THIRD = 2,         /* A5: release without the third replica or its stale bit */
-	VOLUME_BUG_MERGE_SENT = 4,       /* A6b: merges into a write that was sent already */
-	VOLUME_BUG_NO_TRIM = 8,          /* A7: truncate cuts only the size */
-	VOLUME_BUG_RETRY_FLUSH = 16,     /* A9a: a failed flush is forgotten */
-	VOLUME_BUG_SAME_SITE = 32,       /* A12: two replicas in one site count */
-	VOLUME_BUG_NO_CLOSE = 64,        /* A1: recovery does not close */
-	VOLUME_BUG_REPAIR_AHEAD = 128,   /* A5: "repairs" a replica that is ahead */
-	VOLUME_BUG_SERVES_LAPSED = 256,  /* A10: serves without a valid session */
-	VOLUME_BUG_FLUSH_ONE = 512,      /* P1: one durable replica is enough */
-	VOLUME_BUG_FLUSH_ALL = 1024,     /* P6: a flush waits for all three replicas */
-	VOLUME_BUG_NO_HEDGE = 2048,      /* P6: a read waits for the replica it asked first */
-	VOLUME_BUG_SUMS_UNCHECKED = 4096, /* P7: what a replica sends is taken as it is */
-	VOLUME_BUG_UNBOUNDED = 8192,     /* P8: the write buffer has no limit */
-	VOLUME_BUG_APPEND_EARLY = 16384, /* P3: appends go to the end known when they were asked for */
-	VOLUME_BUG_NO_GRANTS = 1 << 16,  /* P8: a write waits for no promise of space */
-	VOLUME_BUG_ONE_FULL = 1 << 17,   /* P8: one full replica is enough for ENOSPC */
-	VOLUME_BUG_TOLD_UNSYNCED = 1 << 18, /* P4: a size is told to others before it is durable */
-	VOLUME_BUG_LOSE_EARLY = 1 << 19,  /* P1: a page is given up that an absent replica may have */
-	VOLUME_BUG_NO_REBUILD = 1 << 20, /* P1: ... or the writes that the holder keeps */
-	VOLUME_BUG_TOLD_UNRECOVERED = 1 << 21, /* P3: a size is told though recovery failed */
-	VOLUME_BUG_OLD_RECALLS = 1 << 23, /* P6: the recall of an earlier lease voids a later one */
-	VOLUME_BUG_REPAIR_YIELDS = 1 << 24, /* a file that sites take turns with is never repaired */
-	VOLUME_BUG_REPAIR_RESTS = 1 << 25, /* P8: files that nobody holds are repaired at fixed times */
-	VOLUME_BUG_LOCK_KEPT = 1 << 22,  /* a lock stays although the handle that it was granted to is lost */
-	VOLUME_BUG_UNKNOWN_KEPT = 1 << 15, /* P6: a lease unknown to its holder is never given back */
-	VOLUME_BUG_ALL_WAIT = 1 << 26,   /* P6: a write that waits for space holds up those of other files */
-	VOLUME_BUG_LIST_BEHIND = 1 << 27, /* P3: servers that do not count tell which blocks exist */
-	VOLUME_BUG_QUEUE_KEPT = 1 << 28, /* A9: an unlock waits for a reclaim that was given up */
-	VOLUME_BUG_REPAIRS_ONE = 1 << 29, /* background repair never gives up on a file */
-	VOLUME_BUG_EQUAL_AHEAD = 1 << 30, /* a replica with the same version is ahead, if closed later */
-	VOLUME_BUG_RECALL_KEPT = 1ll << 31, /* P6: a recall goes on although its lease has expired */
-	VOLUME_BUG_FILLS_BLANK = 1ll << 33, /* P1: a new disk counts for the whole file after a few blocks */
-	VOLUME_BUG_JOINS_UNMOVED = 1ll << 41, /* A4: a server that joins a site forgets what it was given */
-	VOLUME_BUG_ONE_MISSING = 1ll << 34, /* P1: if only one server is missing, every block counts as known */
-	VOLUME_BUG_PAGES_HELD = 1ll << 36, /* P6: a recall waits for a read that waits for the next lease */
-	VOLUME_BUG_UNENTERED = 1ll << 37, /* P1: an fsync does not wait until the file has its name */
-	VOLUME_BUG_BACK_EARLY = 1ll << 38, /* P3: a directory goes back before its new files are entered */
-	VOLUME_BUG_CREATE_COUNTED = 1ll << 62, /* P1: a file's creation is taken for its next queued change */
-	VOLUME_BUG_REMOVES_KNOWN = 1ll << 52, /* P3: a file is removed ahead though others know it */
-	VOLUME_BUG_MOVED_EMPTY = 1ll << 53, /* a file replaces another one before its data is safe */
-	VOLUME_BUG_MADE_FORGOTTEN = 1ll << 43, /* P3: such files are forgotten when the cache is dropped */
-	VOLUME_BUG_ANY_LEADER = 1ll << 39, /* A14: leases of a leader that was replaced are taken */
-	VOLUME_BUG_OLD_RECORD = 1ll << 40, /* P3: an attribute record counts although a release was later */
-	VOLUME_BUG_TOLD_TWICE = 1ll << 42, /* P1: two different sizes are told under the same number */
-	VOLUME_BUG_ACCEPT_EMPTY = 1ll << 32, /* P1: after an accepted loss, new disks alone count as complete */
-	VOLUME_BUG_ACKS_FORGOTTEN = 1ll << 44, /* A8: acknowledgements are forgotten when the server restarts */
-	VOLUME_BUG_TAIL_LATE = 1ll << 45, /* A7: a file grows before recovery has zeroed beyond its end */
-	VOLUME_BUG_SPACE_TWICE = 1ll << 46, /* P8: two blocks of a write count on the same promise of space */
-	VOLUME_BUG_ALONG_UNSYNCED = 1ll << 51, /* P4: ... or the bytes that come with it */
-	VOLUME_BUG_TIMES_BACK = 1ll << 47, /* P4: times are told to others before they are durable */
-	VOLUME_BUG_UNPROVEN_KEPT = 1ll << 48, /* A9: leases outlive a session without an answered heartbeat */
-	VOLUME_BUG_LATE_RELEASE = 1ll << 49, /* A9: a file is given back after it was reclaimed */
-	VOLUME_BUG_ALL_HIGH = 1ll << 50,  /* A1: a write says that all replicas have it, before they do */
-	VOLUME_BUG_NAMELESS_DENIED = 1ll << 35, /* A15: a file is denied before its number is known */
-	VOLUME_BUG_LIST_SKIPS = 1ll << 56, /* a listing goes on one place behind the end of its last page */
-	VOLUME_BUG_LIST_OLD = 1ll << 54, /* P3: a listing begins with what was read for an earlier one */
-	VOLUME_BUG_AHEAD_KEPT = 1ll << 55, /* P3: attributes asked for ahead stay when the file changes */
-	VOLUME_BUG_DORMANT_KEPT = 1ll << 57, /* P3: shared leases of unused files do not expire */
-	VOLUME_BUG_NAMES_KEPT = 1ll << 58, /* P3: ... or those of unused directories */
-	VOLUME_BUG_OWED_DROPPED = 1ll << 61, /* A9: a client goes on although its buffer was dropped */
-	VOLUME_BUG_SPARED_KEPT = 1ll << 59, /* P3: a lease is used after the leader was told that it is not */
-};
-
-/* The same for reads without a lease (leaseless.c). */
-enum leaseless_bug {
-	LEASELESS_BUG_EARLY = 1,      /* P3: versions count that were asked for before the read began */
-	LEASELESS_BUG_EPOCH = 2,      /* P3: versions are compared without their epochs */
-	LEASELESS_BUG_SIZE = 4,       /* P3: the size is that of an earlier answer */
-	LEASELESS_BUG_CUT = 8,        /* P3: a pending truncate is not told */
-	LEASELESS_BUG_UNFLUSHED = 16, /* P4: a version is named before it is flushed */
-	LEASELESS_BUG_STALE = 32,     /* P3: a stale replica counts */
-	LEASELESS_BUG_BLANK = 64,     /* P3: ... or a blank one */
-	LEASELESS_BUG_OLDER = 128,    /* P3: ... or one with an older version */
-	LEASELESS_BUG_NEWER = 256,    /* P4: ... or with a newer one */
-	LEASELESS_BUG_COMPARED = 512, /* P4: compared pages are told before they are flushed */
-	LEASELESS_BUG_HOLE = 1024,    /* P4: ... or a hole is */
-};
-
 struct volume_config {
 	server_id_t server;
 	uint16_t site;                   /* the site of this access server; 0: none */
@@ -117,8 +36,6 @@ struct volume_config {
 	unsigned turn_items;             /* cached names that are freed without a pause; default 4096 */
 	uint32_t dirents_bytes;          /* of a directory are asked for at once; default 256 KiB */
 	uint32_t look_bytes;             /* of a file are read through its holder a second; default 2 MiB */
-	uint64_t bugs;                   /* enum volume_bug */
-	unsigned leaseless_bugs;         /* enum leaseless_bug */
 };
 
 /* What the volume wants from the program around it. */

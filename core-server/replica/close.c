@@ -22,7 +22,7 @@ static void answer(struct replica *r, struct origin to, file_id_t file, uint64_t
 static void keep_closed(struct replica *r, struct file_state *f, uint64_t block)
 {
 	struct store_block tip = block_tip(r, f, block);
-	uint64_t counts = closed_of(r, &f->rec, block, &tip);
+	uint64_t counts = closed_of(&f->rec, block, &tip);
 	struct change *c;
 
 	if (counts <= tip.closed)

@@ -88,7 +88,7 @@ void file_put_idle(struct replica *r, struct file_state *used)
 
 bool file_complete(const struct replica *r, const struct file_state *f)
 {
-	if (replica_has_bug(r, REPLICA_BUG_BLANK_COUNTS))
+	if (PLANTED(REPLICA_BUG_BLANK_COUNTS))
 		return true;
 	return f->exists ? f->rec.complete : !f->moved_here && f->file > r->complete_from;
 }
@@ -224,10 +224,9 @@ static bool is_exception(const struct store_file *rec, uint64_t block)
 	return low < rec->exceptions && rec->exception[low] == block;
 }
 
-uint64_t closed_of(const struct replica *r, const struct store_file *rec, uint64_t block,
-                   const struct store_block *b)
+uint64_t closed_of(const struct store_file *rec, uint64_t block, const struct store_block *b)
 {
-	if (b->damaged || replica_has_bug(r, REPLICA_BUG_NO_CLOSED))
+	if (b->damaged || PLANTED(REPLICA_BUG_NO_CLOSED))
 		return 0;
 	return is_exception(rec, block) ? b->closed : MAX(b->closed, rec->closed);
 }
@@ -240,7 +239,7 @@ struct durable block_durable(const struct replica *r, file_id_t file, uint64_t b
 	if (!store_get_block(r->store, file, block, &d.block))
 		d.block = (struct store_block){.version = VERSION_NONE};
 	(void)file_durable(r, file, &rec);
-	d.closed = closed_of(r, &rec, block, &d.block);
+	d.closed = closed_of(&rec, block, &d.block);
 	d.seal = rec.seal;
 	return d;
 }

@@ -76,10 +76,10 @@ static enum status judge(struct replica *r, struct file_state *f, const struct m
 {
 	const struct msg_install *i = &m->install;
 	struct store_block tip = block_tip(r, f, i->block);
-	struct rank now = {closed_of(r, &f->rec, i->block, &tip), tip.version};
+	struct rank now = {closed_of(&f->rec, i->block, &tip), tip.version};
 	struct rank sent = {i->closed, i->version};
 	struct change *last = newest_change(f, i->block);
-	bool blind = replica_has_bug(r, REPLICA_BUG_INSTALL_BLIND);
+	bool blind = PLANTED(REPLICA_BUG_INSTALL_BLIND);
 
 	if (tip.damaged && !is_whole(i))
 		return STATUS_BAD_PAGE;

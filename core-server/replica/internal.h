@@ -12,6 +12,7 @@
 #include "common/base/mem.h"
 #include "common/base/trace.h"
 #include "common/session/session.h"
+#include "core-server/replica/bugs.h"
 #include "core-server/replica/replica.h"
 
 #define FILES_CACHED_MAX 4096     /* idle file states kept; more only while busy */
@@ -209,11 +210,6 @@ struct replica {
 	} scrub;
 };
 
-static inline bool replica_has_bug(const struct replica *r, enum replica_bug bug)
-{
-	return (r->config.bugs & (unsigned)bug) != 0;
-}
-
 static inline struct origin origin_of(const struct msg *m)
 {
 	return (struct origin){m->src, m->via, m->id};
@@ -261,8 +257,7 @@ struct block_state *block_find(const struct file_state *f, uint64_t block);
 /* Version and own `closed` of a block after all accepted changes. */
 struct store_block block_tip(const struct replica *r, const struct file_state *f, uint64_t block);
 /* `closed` that counts for the block, given what its own and a file record say. */
-uint64_t closed_of(const struct replica *r, const struct store_file *rec, uint64_t block,
-                   const struct store_block *b);
+uint64_t closed_of(const struct store_file *rec, uint64_t block, const struct store_block *b);
 /* Durable version, closed and seal of a block, as replies report them. */
 struct durable {
 	struct store_block block;

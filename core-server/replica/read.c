@@ -62,7 +62,7 @@ static enum status judge_result(struct read_state *s)
 		scrub_note_bad(r, s->rd.file, s->rd.block, s->rd.bad_page);
 	if (status != STATUS_OK)
 		return status;
-	if (replica_fenced(r) && !replica_has_bug(r, REPLICA_BUG_SERVES_FENCED))
+	if (replica_fenced(r) && !PLANTED(REPLICA_BUG_SERVES_FENCED))
 		return STATUS_FENCED;
 	f = file_get(r, s->rd.file);
 	if (f == NULL)
@@ -143,7 +143,7 @@ void replica_read(struct replica *r, const struct msg *m)
 
 	if (check_read(m))
 		status = replica_admit(r, q->file, q->map, q->epoch,
-		                       replica_has_bug(r, REPLICA_BUG_SERVES_FENCED), &f);
+		                       PLANTED(REPLICA_BUG_SERVES_FENCED), &f);
 	if (status == STATUS_OK && s->repair && s->rd.sums_only)
 		f->copied_behind = s->rd.background;
 	if (status == STATUS_OK && !file_complete(r, f) && !s->repair)

@@ -22,29 +22,11 @@
 struct replica;
 struct session;
 
-/* Planted bugs, for the simulator's own tests: each breaks one rule and must be found. */
-enum replica_bug {
-	REPLICA_BUG_NO_CLOSED = 1,        /* A1: rank ignores closed */
-	REPLICA_BUG_ACK_AFTER_SEAL = 2,   /* A2: seals wait for nothing, acks still leave after one */
-	REPLICA_BUG_DUP_ACKED_EARLY = 4,  /* A6: a repeated version is acked before it is durable */
-	REPLICA_BUG_BLANK_COUNTS = 8,     /* A8: unknown blocks are served as zeros */
-	REPLICA_BUG_SERVES_FENCED = 16,   /* A10: reads go on without a session */
-	REPLICA_BUG_INSTALL_BLIND = 32,   /* B2: install does not look at the target's version */
-	REPLICA_BUG_WRITES_FENCED = 64,   /* P5: writes and seals go on without a session */
-	REPLICA_BUG_GAP_ACCEPTED = 1 << 16, /* P4: a write goes upon any older version */
-	REPLICA_BUG_WALKS_ONCE = 1 << 17,   /* A15: looks for deleted files only after the start */
-	REPLICA_BUG_DROPS_COUNTED = 1 << 18, /* A4: deletes moved blocks that a holder counts on */
-	REPLICA_BUG_KEEPS_LEFT = 1 << 19,    /* blocks that belong elsewhere are never deleted */
-	REPLICA_BUG_KEEPS_GRANTS = 1 << 20,  /* P8: space of writes that never arrive stays promised */
-	REPLICA_BUG_FULL_EARLY = 1 << 21,    /* P8: says "full" just before deleted data frees space */
-};
-
 struct replica_config {
 	server_id_t server;
 	uint64_t boot;           /* as sent to the catalog */
 	unsigned exceptions_max; /* of a file; default 65536. A CLOSE with more is refused: BUSY */
 	unsigned list_few;       /* a recovery is told all blocks of a file that has no more; default 256 */
-	unsigned bugs;
 };
 
 struct replica *replica_new(struct env *env, struct store *store, const struct replica_config *c);

@@ -32,7 +32,7 @@ static void answer(struct replica *r, struct file_state *f, file_id_t file, stru
 	*reply = (struct msg_seal_reply){.status = (uint16_t)s, .file = file, .epoch = epoch};
 	if (s != STATUS_INVALID && s != STATUS_DISK && file_durable(r, file, &rec)) {
 		reply->seal = rec.seal;
-		reply->closed = replica_has_bug(r, REPLICA_BUG_NO_CLOSED) ? 0 : rec.closed;
+		reply->closed = PLANTED(REPLICA_BUG_NO_CLOSED) ? 0 : rec.closed;
 	}
 	if (f != NULL) {
 		reply->complete = file_complete(r, f);
@@ -61,7 +61,7 @@ void replica_seal_progress(struct replica *r, struct file_state *f, int result)
 
 	if (f->seal_waits == NULL)
 		return;
-	if (failed == STATUS_OK && !replica_has_bug(r, REPLICA_BUG_ACK_AFTER_SEAL)) {
+	if (failed == STATUS_OK && !PLANTED(REPLICA_BUG_ACK_AFTER_SEAL)) {
 		if (f->older > 0)
 			return;
 		if (f->seal_durable < f->rec.seal) {

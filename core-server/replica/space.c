@@ -89,7 +89,7 @@ static void compare(struct replica *r, struct peer *p, const struct msg_space *t
 {
 	uint64_t held = told->unused + MIN(told->paid, UINT64_MAX - told->unused);
 
-	if (replica_has_bug(r, REPLICA_BUG_KEEPS_GRANTS))
+	if (PLANTED(REPLICA_BUG_KEEPS_GRANTS))
 		return;
 	if (held < p->granted)
 		give_up(r, p, p->granted - held);
@@ -111,7 +111,7 @@ static void decide(struct replica *r, struct peer *p, nsec_t now)
 	p->last_grant = store_grant(r->store, p->want);
 	p->granted += p->last_grant;
 	p->undecided = p->last_grant == 0 && store_makes_room(r->store, &p->patience) &&
-	               !replica_has_bug(r, REPLICA_BUG_FULL_EARLY);
+	               !PLANTED(REPLICA_BUG_FULL_EARLY);
 }
 
 static bool may_promise(const struct replica *r)
@@ -215,7 +215,7 @@ static nsec_t give_up_untold(struct replica *r, struct peer *p, nsec_t now)
 {
 	nsec_t due = p->told + UNTOLD_MAX;
 
-	if (p->granted == 0 || replica_has_bug(r, REPLICA_BUG_KEEPS_GRANTS))
+	if (p->granted == 0 || PLANTED(REPLICA_BUG_KEEPS_GRANTS))
 		return NSEC_NEVER;
 	if (now < due)
 		return due;

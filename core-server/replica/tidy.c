@@ -135,9 +135,9 @@ static bool lies_here(const struct replica *r, const struct tidy *t, const struc
 }
 
 /* The catalog's answer is still true, and nobody counts on what is here. */
-static bool may_drop(const struct replica *r, const struct tidy *t, const struct file_state *f)
+static bool may_drop(const struct tidy *t, const struct file_state *f)
 {
-	if (replica_has_bug(r, REPLICA_BUG_DROPS_COUNTED))
+	if (PLANTED(REPLICA_BUG_DROPS_COUNTED))
 		return !f->gone && f->exists;
 	return !f->gone && f->exists && f->rec.complete && f->rec.seal == t->seal && f->rec.map == t->map &&
 	       (!t->held || f->only_written);
@@ -161,7 +161,7 @@ static bool begin(struct replica *r, struct tidy *t)
 {
 	struct file_state *f = file_get(r, t->file);
 
-	if (f == NULL || f->leaving || !may_drop(r, t, f))
+	if (f == NULL || f->leaving || !may_drop(t, f))
 		return false;
 	if (t->place != f->rec.map && (placement_moved(t->place) != placement_moved(f->rec.map) ||
 	                               file_take_placement(r, f, t->place) != STATUS_OK))
@@ -201,7 +201,7 @@ static bool look(struct replica *r, struct tidy *t, const struct map *now, const
 	if (!store_next_block(r->store, t->file, t->next, &block, &b))
 		return false;
 	t->next = block + 1;
-	if (!lies_here(r, t, now, block) && !replica_has_bug(r, REPLICA_BUG_KEEPS_LEFT)) {
+	if (!lies_here(r, t, now, block) && !PLANTED(REPLICA_BUG_KEEPS_LEFT)) {
 		if (lies_here(r, t, newest, block) || block_find(r->tidy.file, block) != NULL)
 			t->more = true;
 		else
@@ -233,7 +233,7 @@ nsec_t tidy_tick(struct replica *r, nsec_t now)
 			return NSEC_NEVER;
 		if (r->n_changes >= CHANGES_MAX / 2)
 			return now + NSEC_MSEC;
-		if (!t->began ? !begin(r, t) : !may_drop(r, t, r->tidy.file)) {
+		if (!t->began ? !begin(r, t) : !may_drop(t, r->tidy.file)) {
 			end_file(r);
 		} else if (!look(r, t, by, newest)) {
 			finish(r, t);

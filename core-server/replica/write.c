@@ -24,7 +24,7 @@ void replica_answer_write(struct replica *r, struct origin to, enum msg_type typ
 
 	if (s != STATUS_INVALID && s != STATUS_DISK)
 		d = block_durable(r, file, block);
-	if (s == STATUS_OK && replica_has_bug(r, REPLICA_BUG_DUP_ACKED_EARLY) &&
+	if (s == STATUS_OK && PLANTED(REPLICA_BUG_DUP_ACKED_EARLY) &&
 	    version_cmp(d.block.version, asked) < 0)
 		d.block.version = asked;
 	*reply = (struct msg_write_reply){
@@ -102,7 +102,7 @@ static enum status judge(struct replica *r, struct file_state *f, const struct m
 	if (version_cmp(w->version, durable) <= 0)
 		return STATUS_OK;
 	if (version_cmp(w->version, cur) <= 0) {
-		if (replica_has_bug(r, REPLICA_BUG_DUP_ACKED_EARLY))
+		if (PLANTED(REPLICA_BUG_DUP_ACKED_EARLY))
 			return STATUS_OK;
 		c = find_on_its_way(f, w->block, w->version);
 		if (c != NULL)
@@ -111,7 +111,7 @@ static enum status judge(struct replica *r, struct file_state *f, const struct m
 	}
 	if (block_broken(f, w->block))
 		return STATUS_BUSY;
-	if (version_cmp(cur, w->prev) < 0 && !replica_has_bug(r, REPLICA_BUG_GAP_ACCEPTED))
+	if (version_cmp(cur, w->prev) < 0 && !PLANTED(REPLICA_BUG_GAP_ACCEPTED))
 		return STATUS_GAP;
 	if (version_cmp(cur, w->prev) > 0)
 		return STATUS_AHEAD;
@@ -156,7 +156,7 @@ void replica_write_done(struct change *c)
 		f->seal_durable = MAX(f->seal_durable, c->epoch);
 		if (install)
 			file_end_exception(f, c->req.block);
-		if (c->epoch < f->rec.seal && !replica_has_bug(r, REPLICA_BUG_ACK_AFTER_SEAL))
+		if (c->epoch < f->rec.seal && !PLANTED(REPLICA_BUG_ACK_AFTER_SEAL))
 			s = replica_refuse(r, STATUS_SEALED);
 	} else if (s == STATUS_GAP && install) {
 		s = STATUS_MOVED;

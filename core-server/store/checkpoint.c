@@ -233,7 +233,7 @@ static void on_home_synced(struct disk_req *io)
 	struct checkpoint *c = s->checkpoint;
 
 	c->syncing = false;
-	if (io->result < 0 && s->config.bugs & STORE_BUG_SYNC_RETRIED) {
+	if (io->result < 0 && PLANTED(STORE_BUG_SYNC_RETRIED)) {
 		c->syncing = true;
 		store_io(s, io, DISK_SYNC, s->data, 0, NULL, 0, on_home_synced);
 		return;
@@ -287,7 +287,7 @@ static void index_step(struct checkpoint *c)
 	}
 	c->phase = PHASE_COMMIT;
 	kv_commit_start(s->kv, on_index_committed, s);
-	if (s->config.bugs & STORE_BUG_EARLY_CUT && c->indexed) {
+	if (PLANTED(STORE_BUG_EARLY_CUT) && c->indexed) {
 		kv_commit_forget(s->kv);
 		c->phase = PHASE_INDEX;
 		store_kick(s);

@@ -277,7 +277,7 @@ static void on_synced(struct disk_req *io)
 	struct store *s = io->owner;
 	struct batch *b = &s->batch;
 
-	if (io->result < 0 && s->config.bugs & STORE_BUG_SYNC_RETRIED && !s->failed) {
+	if (io->result < 0 && PLANTED(STORE_BUG_SYNC_RETRIED) && !s->failed) {
 		store_io(s, io, DISK_SYNC, io->file, 0, NULL, 0, on_synced);
 		return;
 	}
@@ -302,7 +302,7 @@ static void part_written(struct store *s)
 		end_batch(s);
 		return;
 	}
-	if (s->config.bugs & STORE_BUG_NO_DATA_SYNC)
+	if (PLANTED(STORE_BUG_NO_DATA_SYNC))
 		b->data = false;
 	b->left = 1 + b->data;
 	if (b->data)

@@ -253,7 +253,7 @@ static int check_sums(struct op *op)
 			uint64_t sum = page_sum(c->file, c->block, p, op->src[k]);
 
 			if (c->sums[k] && c->sums[k] != sum && !old_mem(op, p) &&
-			    !(op->store->config.bugs & STORE_BUG_SUMS_UNCHECKED)) {
+			    !PLANTED(STORE_BUG_SUMS_UNCHECKED)) {
 				op->req->bad_page = p;
 				op->req->bad_given = true;
 				return ERR_CORRUPT;
@@ -330,7 +330,7 @@ static uint32_t place_of(struct op *op, uint32_t page, uint32_t want, uint32_t *
 {
 	struct leaf *l = index_leaf(op->store, op->blk, page / LEAF_PAGES, false);
 
-	if (op->store->config.bugs & STORE_BUG_IN_PLACE && l && !op->blk->inflight &&
+	if (PLANTED(STORE_BUG_IN_PLACE) && l && !op->blk->inflight &&
 	    l->present >> (page % LEAF_PAGES) & 1 && loc_real(l->loc[page % LEAF_PAGES])) {
 		*loc = l->loc[page % LEAF_PAGES];
 		op->reserved--;
@@ -407,7 +407,7 @@ static void on_old_read(struct disk_req *io)
 	if (io->result == -ENOMEM) {
 		op->result = -ENOMEM;
 	} else if (io->result < 0 || (page_sum(op->c.file, op->c.block, o->page, o->mem) != o->sum &&
-	                              !(s->config.bugs & STORE_BUG_MERGE_BLIND))) {
+	                              !PLANTED(STORE_BUG_MERGE_BLIND))) {
 		op->result = ERR_CORRUPT;
 		op->req->bad_page = o->page;
 	}

@@ -12,6 +12,7 @@
 #pragma GCC diagnostic pop
 
 #include "common/base/mem.h"
+#include "core-server/store/bugs.h"
 #include "core-server/store/grow.h"
 #include "core-server/store/holes.h"
 #include "core-server/store/room.h"

@@ -26,19 +26,6 @@
 
 struct store;
 
-/* Planted bugs, for the tests of the tests: each breaks one rule of trap A13, or P7, and must be found. */
-enum store_bug {
-	STORE_BUG_SYNC_RETRIED = 1,  /* a failed sync is tried again, and success then counts */
-	STORE_BUG_IN_PLACE = 2,      /* large writes overwrite committed pages in place */
-	STORE_BUG_NO_DATA_SYNC = 4,  /* a commit does not wait for its large writes to be synced */
-	STORE_BUG_EARLY_CUT = 8,     /* the journal is cut before the index is durable */
-	STORE_BUG_SUMS_UNCHECKED = 16, /* P7: data that does not fit the sums it came with is taken */
-	STORE_BUG_MERGE_BLIND = 32,  /* P7: a part of a page is written into whatever the disk gives */
-	STORE_BUG_RECORD_UNSYNCED = 128, /* P1: a record counts as durable when it is written */
-	STORE_BUG_SECTOR_FINAL = 256, /* P7: a sector that cannot be read stops the server */
-	STORE_BUG_READ_BLIND = 64,   /* P7: what the disk gives is sent with the sum it should have */
-};
-
 /* Zeros mean defaults. */
 struct store_config {
 	uint64_t journal_bytes;     /* default 256 MiB */
@@ -51,7 +38,6 @@ struct store_config {
 	uint32_t commit_tables;     /* page tables changed in one transaction of the index; default 512 */
 	uint32_t remove_commits;    /* after so many for deleted files a checkpoint leaves the rest of them to
 	                               the next one; default 128 */
-	unsigned bugs;              /* bits of enum store_bug */
 	nsec_t (*now)(void *ctx);
 	void *ctx;
 };

@@ -32,25 +32,6 @@ enum {
 
 struct catalog;
 
-enum catalog_bug {
-	CATALOG_BUG_NO_SLOTS = 1,     /* B5: a repeated change is applied again */
-	CATALOG_BUG_EPOCH_KEPT = 2,   /* P2: a recovery gets the old epoch */
-	CATALOG_BUG_ORPHAN_UNMARKED = 4, /* an inode without names is in no index of such */
-	CATALOG_BUG_UNKNOWN_GONE = 8, /* A15: a file that the catalog has never had counts as deleted */
-	CATALOG_BUG_ACCEPTS = 32,     /* A8: lost data is accepted without the operator's consent */
-	CATALOG_BUG_MOVE_UNMARKED = 16, /* A4: a replica that moved counts as complete */
-	CATALOG_BUG_LAST_SESSION = 128, /* only the last session's files can be reclaimed */
-	CATALOG_BUG_PLACES_COUNTED = 256, /* a listing goes on after as many entries as it had */
-	CATALOG_BUG_SLOTS_NEWEST = 512, /* slots keep replies in the form of the newest level */
-	CATALOG_BUG_WRITES_UNSEEN = 1 << 16, /* A9: a client returns to a file that another one has written */
-	CATALOG_BUG_READS_UNSEEN = 1 << 17,  /* A9: ... or has read through a handle open for writing */
-	CATALOG_BUG_LOCKS_UNSEEN = 1 << 18,  /* A9: ... or holds a read lock on */
-	CATALOG_BUG_CONFLICTS_UNSEEN = 1 << 19, /* A9: ... or has had a conflicting lock on */
-	CATALOG_BUG_LOOKS_FENCE = 1 << 20,   /* A9: a look counts as a write */
-	CATALOG_BUG_READERS_FENCED = 1 << 21, /* A9: a client that only reads is judged like a writer */
-	CATALOG_BUG_IDS_GONE = 64,    /* A15: a file on its way to the catalog counts as deleted */
-};
-
 /* A reply and the memory its spans point into. Reusable; valid until used again. */
 struct catalog_reply {
 	struct msg m;           /* type 0: nothing to answer */
@@ -81,7 +62,6 @@ MUST_CHECK int catalog_open(struct catalog **out, struct kv *kv);
 void catalog_close(struct catalog *c);
 /* After kv_import_*(): reads again what it had cached. */
 MUST_CHECK int catalog_reload(struct catalog *c);
-void catalog_set_bugs(struct catalog *c, unsigned bugs);
 
 /* What the leader needs to know about an entry beyond the reply. Called from inside catalog_apply(), on every
  * voter, while the entry is half applied: only take a note, and look when catalog_apply() has returned. All

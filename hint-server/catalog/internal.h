@@ -27,6 +27,7 @@
 #pragma once
 
 #include "common/base/bytes.h"
+#include "hint-server/catalog/bugs.h"
 #include "hint-server/catalog/catalog.h"
 
 #define FORMAT_VERSION 10 /* at WIRE_LEVEL_OLDEST; one more with each level, so that older programs refuse it */
@@ -134,7 +135,6 @@ struct catalog {
 		uint64_t by, to;        /* maps compared last (placing.c) */
 		uint64_t left, differs; /* bit per site: a server has left it; its servers or shares differ */
 	} compared;
-	unsigned bugs;
 	uint64_t index;        /* of the entry being applied */
 	struct session_record session; /* of the op being applied */
 	session_id_t *ending;  /* ended sessions with leases left to tidy, ascending */
@@ -353,7 +353,7 @@ void uses_watch(struct catalog *c, uint64_t ino); /* a client that is away has l
 /* True if a server but `mine` has had a lease or lock after that entry; if it has used the file in a way that
  * takes it from a writer, or from a reader. */
 bool uses_taken(const struct inode *i, server_id_t mine, uint64_t index);
-bool uses_fence(const struct catalog *c, const struct inode *i, server_id_t mine, uint64_t index, bool writer);
+bool uses_fence(const struct inode *i, server_id_t mine, uint64_t index, bool writer);
 
 /* --- op_level.c --- */
 

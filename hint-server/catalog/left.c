@@ -146,7 +146,7 @@ static uint64_t end_of(struct catalog *c, session_id_t session)
 static bool refuses(struct catalog *c, const struct inode *i, const struct catalog_lock *left, bool writer)
 {
 	if (left->pid == LEFT_UNWATCHED)
-		return uses_known(c) && uses_fence(c, i, 0, end_of(c, left->session), writer);
+		return uses_known(c) && uses_fence(i, 0, end_of(c, left->session), writer);
 	return left->pid == PASSED_ON || (left->pid == READ_SINCE && writer);
 }
 

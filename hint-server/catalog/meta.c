@@ -77,7 +77,7 @@ bool meta_file_gone(struct catalog *c, uint64_t ino)
 
 	if (incarnation < c->meta.incarnation && db_get(c, &k, &v) && v.len == 8)
 		next = get_u64le(v.p);
-	if ((counter == 0 || counter >= next) && !(c->bugs & CATALOG_BUG_UNKNOWN_GONE))
+	if ((counter == 0 || counter >= next) && !PLANTED(CATALOG_BUG_UNKNOWN_GONE))
 		return false;
 	k = key1('i', ino);
 	return !db_get(c, &k, &v) && c->rc == 0 && !catalog_id_owner(c, ino);
@@ -191,11 +191,6 @@ int catalog_reload(struct catalog *c)
 	if (rc == 0)
 		rc = refill_read(c);
 	return rc < 0 ? rc : accept_read(c);
-}
-
-void catalog_set_bugs(struct catalog *c, unsigned bugs)
-{
-	c->bugs = bugs;
 }
 
 void catalog_set_watch(struct catalog *c, const struct catalog_watch *watch, void *ctx)

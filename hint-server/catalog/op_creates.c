@@ -106,7 +106,7 @@ static void read_given(struct catalog *c)
 
 session_id_t catalog_id_owner(struct catalog *c, uint64_t ino)
 {
-	if (c->bugs & CATALOG_BUG_IDS_GONE)
+	if (PLANTED(CATALOG_BUG_IDS_GONE))
 		return 0;
 	if (!c->given_known)
 		read_given(c);

@@ -39,7 +39,7 @@ static void grant(struct catalog *c, struct inode *i, uint64_t above, enum file_
 	bool recover = i->flags & (INO_UNCLEAN | INO_RECOVER) || above > i->epoch;
 
 	CHECK(i->holder == 0 || i->holder == c->session.id);
-	if (!(recover && c->bugs & CATALOG_BUG_EPOCH_KEPT && i->epoch > 0))
+	if (!(recover && PLANTED(CATALOG_BUG_EPOCH_KEPT) && i->epoch > 0))
 		i->epoch = MAX(i->epoch, above) + 1;
 	i->flags &= (uint16_t)~(INO_UNCLEAN | INO_RECOVER);
 	if (recover)
@@ -197,8 +197,8 @@ static bool is_fenced(struct catalog *c, const struct inode *i, const struct msg
 
 	if (op->role == RECLAIM_ANY || !uses_known(c))
 		return taken;
-	return uses_fence(c, i, c->session.server, ended, writer) || (taken && locks_passed_on(c, op)) ||
-	       ((writer || c->bugs & CATALOG_BUG_READERS_FENCED) && locks_of_others(c, op));
+	return uses_fence(i, c->session.server, ended, writer) || (taken && locks_passed_on(c, op)) ||
+	       ((writer || PLANTED(CATALOG_BUG_READERS_FENCED)) && locks_of_others(c, op));
 }
 
 enum status op_reclaim(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
@@ -220,7 +220,7 @@ enum status op_reclaim(struct catalog *c, const struct msg *m, struct catalog_re
 	reply->m.r_lease.told = (struct version){i.told_epoch, i.told_n};
 	ended = server_load(c, c->session.server, &server) ?
 		ended_at(&server, op->old_session, i.lost_by, &exclusive) : 0;
-	if (c->bugs & CATALOG_BUG_LAST_SESSION && server.ended[0].id != op->old_session)
+	if (PLANTED(CATALOG_BUG_LAST_SESSION) && server.ended[0].id != op->old_session)
 		ended = 0;
 	if (ended == 0 || is_fenced(c, &i, op, ended))
 		return STATUS_LOST;

@@ -119,11 +119,11 @@ static bool same_client(const struct catalog_lock *a, const struct catalog_lock 
 static bool claim_refused(struct catalog *c, const struct inode *i, const struct catalog_lock *want,
                           bool reader)
 {
-	const bool writer = !reader || c->bugs & CATALOG_BUG_READERS_FENCED;
+	const bool writer = !reader || PLANTED(CATALOG_BUG_READERS_FENCED);
 	bool refused = left_passed_on(c, i, want, writer);
 	struct lock_table t;
 
-	if (refused || !writer || !uses_known(c) || c->bugs & CATALOG_BUG_LOCKS_UNSEEN)
+	if (refused || !writer || !uses_known(c) || PLANTED(CATALOG_BUG_LOCKS_UNSEEN))
 		return refused;
 	if (want->flavour == LOCK_MARKER && !left_has(c, i->ino, want))
 		return marker_lost_elsewhere(c, i->ino, want); /* it shares the file, or was not missed yet */
@@ -240,7 +240,7 @@ bool locks_of_others(struct catalog *c, const struct msg_op_reclaim *op)
 	for (unsigned k = 0; k < t.n && !any; k++)
 		any = t.lock[k].flavour != LOCK_MARKER && !is_reclaimers(&t.lock[k], op);
 	lock_table_fini(&t);
-	return any && !(c->bugs & CATALOG_BUG_LOCKS_UNSEEN);
+	return any && !PLANTED(CATALOG_BUG_LOCKS_UNSEEN);
 }
 
 static bool is_covered(const struct lock_table *t, const struct catalog_lock *l)
@@ -266,7 +266,7 @@ bool locks_passed_on(struct catalog *c, const struct msg_op_reclaim *op)
 		passed = l.flavour != LOCK_MARKER && !is_covered(&t, &l);
 	}
 	lock_table_fini(&t);
-	return passed && !(c->bugs & CATALOG_BUG_CONFLICTS_UNSEEN);
+	return passed && !PLANTED(CATALOG_BUG_CONFLICTS_UNSEEN);
 }
 
 /* Its client has claimed all of it at another server. */

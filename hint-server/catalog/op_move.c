@@ -172,7 +172,7 @@ void move_released(struct catalog *c, struct inode *i, const struct msg_op_relea
 		i->flags &= (uint16_t)~(INO_REFILL_0 << k); /* the flag was about a disk that it has left */
 	}
 	set_map(c, i, map->version);
-	if (c->bugs & CATALOG_BUG_MOVE_UNMARKED) {
+	if (PLANTED(CATALOG_BUG_MOVE_UNMARKED)) {
 		stale_init(&none);
 		inode_set_stale(c, i, &none);
 		stale_fini(&none);

@@ -125,7 +125,7 @@ static enum status q_readdir(struct catalog *c, const struct msg *q, struct cata
 		return STATUS_OK; /* a removed directory does not even list dots, as in local file systems */
 	d.p = reply_bytes(reply, d.size);
 	d.full = !add_dots(&d, &dir, &d.cookie);
-	if (c->bugs & CATALOG_BUG_PLACES_COUNTED)
+	if (PLANTED(CATALOG_BUG_PLACES_COUNTED))
 		entries_walk(c, op->dir, d.place, add_by_place, &d);
 	else if (!d.full)
 		entries_walk(c, op->dir, d.cookie, add_entry, &d);

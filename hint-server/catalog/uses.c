@@ -42,9 +42,9 @@ static void mark(const struct catalog *c, uint32_t *by, uint64_t *index, uint64_
 
 void uses_note(struct catalog *c, struct inode *i, enum file_use use)
 {
-	if (!uses_known(c) || c->bugs & CATALOG_BUG_LOOKS_FENCE)
+	if (!uses_known(c) || PLANTED(CATALOG_BUG_LOOKS_FENCE))
 		use = USE_WRITE;
-	else if (c->bugs & (use == USE_WRITE ? CATALOG_BUG_WRITES_UNSEEN : CATALOG_BUG_READS_UNSEEN))
+	else if (PLANTED(use == USE_WRITE ? CATALOG_BUG_WRITES_UNSEEN : CATALOG_BUG_READS_UNSEEN))
 		use = USE_LOOK;
 	mark(c, &i->taken_by, &i->taken_index, &i->other_index);
 	if (use == USE_LOOK)
@@ -72,9 +72,9 @@ bool uses_taken(const struct inode *i, server_id_t mine, uint64_t index)
 	return (i->taken_by == mine ? i->other_index : i->taken_index) > index;
 }
 
-bool uses_fence(const struct catalog *c, const struct inode *i, server_id_t mine, uint64_t index, bool writer)
+bool uses_fence(const struct inode *i, server_id_t mine, uint64_t index, bool writer)
 {
-	if (writer || c->bugs & CATALOG_BUG_READERS_FENCED)
+	if (writer || PLANTED(CATALOG_BUG_READERS_FENCED))
 		return (i->used_by == mine ? i->used_other : i->used_index) > index;
 	return (i->wrote_by == mine ? i->wrote_other : i->wrote_index) > index;
 }

@@ -126,7 +126,7 @@ static void checkpoint_if_due(struct hint *h)
 
 	if (h->copies.exporting)
 		needed = h->copies.exporting_from;
-	if (h->config.bugs & HINT_BUG_TRIMS_NEEDED)
+	if (PLANTED(HINT_BUG_TRIMS_NEEDED))
 		needed = UINT64_MAX;
 	rlog_space(voter_log(h->voter), &used, &total);
 	if (needed < UINT64_MAX && rlog_memory(voter_log(h->voter)) < KEPT_BYTES_MAX) {
@@ -165,7 +165,7 @@ static int apply_one(struct hint *h, const struct rlog_entry *e, uint64_t index)
 		hint_fail(h, ERR_VERSION, "the cluster has been upgraded: install the new release here");
 	if (rc || h->failed)
 		return rc ? rc : ERR_VERSION;
-	if (op.type == MSG_TYPE_op_shown && !h->leader && h->config.bugs & HINT_BUG_SHOWN_BY_LEADER)
+	if (op.type == MSG_TYPE_op_shown && !h->leader && PLANTED(HINT_BUG_SHOWN_BY_LEADER))
 		return catalog_apply(h->catalog, index, NULL, &h->reply);
 	rc = catalog_apply(h->catalog, index, &op, &h->reply);
 	level_follow(h);
@@ -238,7 +238,7 @@ static void win(struct hint *h)
 	h->ready = false;
 	h->leader_term = voter_term(h->voter);
 	/* Answers to questions of an earlier leader must not match those of this one: they are out of date. */
-	h->next_id = h->config.bugs & HINT_BUG_IDS_REPEAT ? 0 : MAX(h->next_id, h->leader_term << 32);
+	h->next_id = PLANTED(HINT_BUG_IDS_REPEAT) ? 0 : MAX(h->next_id, h->leader_term << 32);
 	/* Includes the barrier that libraft appends if it is needed: trap B6. */
 	h->ready_index = voter_last(h->voter);
 	read_index_reset(&h->reads, h->leader_term, &h->voter_config);

@@ -19,72 +19,6 @@
 struct hint;
 struct catalog;
 
-enum hint_bug {
-	HINT_BUG_OLD_LEADER_ACKS = 1,  /* A10b: heartbeats answered without a confirming round */
-	HINT_BUG_READ_LOCAL = 2,       /* A14: queries answered without the read index */
-	HINT_BUG_NO_SLOTS = 4,         /* B5: a repeated change is applied again */
-	HINT_BUG_NO_RECALL = 8,        /* directory changes do not wait for cached entries */
-	HINT_BUG_EPOCH_KEPT = 16,      /* P2: a recovery gets the old epoch */
-	HINT_BUG_SYNC_RETRIED = 32,    /* A13: a failed log sync is retried */
-	HINT_BUG_GC_STALE = 64,        /* A15: the collector is answered without the read index, and
-	                                  by absence alone: with ids that are never reused a late
-	                                  answer by itself does no harm */
-	HINT_BUG_ORPHANS_UNASKED = 128, /* A15: deletes files without a name while they are open */
-	HINT_BUG_LAST_SESSION = 1 << 9, /* only the last session's files can be reclaimed */
-	HINT_BUG_TRIMS_NEEDED = 1 << 10, /* trims the log that a snapshot's receiver needs */
-	HINT_BUG_PROGRESS_UNHEARD = 1 << 11, /* B3: a holder on a slow link counts as one that hangs */
-	HINT_BUG_STAT_WAITS = 1 << 12,   /* B3: whoever asks for a size waits for ever if the holder hangs */
-	HINT_BUG_SHARED_KEPT = 1 << 13,  /* P6: a shared lease older than the exclusive one is recalled, too */
-	HINT_BUG_HANGING_LEADS = 1 << 14, /* P6: a leader whose disk hangs does not hand over */
-	HINT_BUG_NEW_LOG_EMPTY = 1 << 15, /* A8: a new log gets no entries while the leader stays */
-	HINT_BUG_ORPHAN_UNMARKED = 1 << 16, /* the catalog contradicts itself */
-	HINT_BUG_SHOWN_BY_LEADER = 1 << 17, /* followers do not apply what servers showed: voters differ */
-	HINT_BUG_FULL_LEADS = 1 << 18,   /* P8: a leader whose commits find no space does not hand over */
-	HINT_BUG_FULL_UNHEARD = 1 << 19, /* P8: new names are accepted although voters have no room for them */
-	HINT_BUG_GRACE_FOR_ALL = 1 << 22, /* P6: under a new leader readers wait for other readers */
-	HINT_BUG_RECOVERS_AT_ONCE = 1 << 21, /* files of an absent holder are recovered at once */
-	HINT_BUG_MOVE_UNMARKED = 1 << 26, /* A4: a replica that moved counts as complete */
-	HINT_BUG_IDS_REPEAT = 1 << 23,   /* P3: a new leader's questions have the same ids as the old one's */
-	HINT_BUG_GRACE_OWN = 1 << 25,    /* P3: a new leader only knows the terms it confirmed itself */
-	HINT_BUG_SPREADS_AT_ONCE = 1 << 28, /* files move to new core servers without delay or order */
-	HINT_BUG_ACCEPTS = 1 << 27,      /* A8: lost data is accepted without the operator's consent */
-	HINT_BUG_HOLD_UNSEEN = 1 << 8,  /* P3: others see a directory that one server has for itself */
-	HINT_BUG_LINKS_UNSEEN = 1ll << 34, /* P3: ... or a file that may have lost its name there */
-	HINT_BUG_IDS_GONE = 1 << 29,     /* A15: a file on its way to the catalog counts as deleted */
-	HINT_BUG_LATE_DISK = 1 << 24,    /* A8: a late message of a disk that was replaced is accepted */
-	HINT_BUG_TELLS_PROPOSED = 1 << 30, /* P3: answers with what its proposals may have changed */
-	HINT_BUG_REFUSES_UNLOGGED = 1 << 20, /* P3: a refusal for want of room, or of a place, is not logged */
-	HINT_BUG_SHOWN_NEWEST = 1ll << 32, /* P5: a heartbeat waits until the log has what came after it */
-	HINT_BUG_COPY_FORGOTTEN = 1ll << 33, /* A8: a copy of a live server may come again */
-	HINT_BUG_PARTS_AT_ONCE = 1ll << 35, /* P3: hands over as if shared leases had run out */
-	HINT_BUG_PARTED_GRANTS = 1ll << 36, /* P3: leads on after it said so */
-	HINT_BUG_OVERTAKEN = 1ll << 37,  /* A8: registrations of one server overtake each other */
-	HINT_BUG_COUNTER_BACK = 1ll << 38, /* A8: a late word sets an access server's counter back */
-	HINT_BUG_FULL_KEPT = 1ll << 39,  /* P8: a new leader takes voters for full that once were */
-	HINT_BUG_WRITES_UNSEEN = 1ll << 40, /* A9: a client returns to a file that another one has written */
-	HINT_BUG_READS_UNSEEN = 1ll << 41, /* A9: ... or has read through a handle open for writing */
-	HINT_BUG_LOCKS_UNSEEN = 1ll << 42, /* A9: ... or holds a read lock on */
-	HINT_BUG_CONFLICTS_UNSEEN = 1ll << 43, /* A9: ... or has had a conflicting lock on */
-	HINT_BUG_LOOKS_FENCE = 1ll << 44, /* A9: a look counts as a write */
-	HINT_BUG_READERS_FENCED = 1ll << 45, /* A9: a client that only reads is judged like a writer */
-	HINT_BUG_SPARED_ANEW = 1ll << 51, /* P3: a lease that was spared once ends though granted again */
-	HINT_BUG_PLACES_COUNTED = 1ll << 50, /* a listing goes on after as many entries as it had */
-	HINT_BUG_NAMELESS_LEFT = 1ll << 52, /* P1: a core server is drained though an open file needs it */
-	HINT_BUG_LEVEL_SESSIONS = 1ll << 56, /* the level rises although an old server has a live session */
-	HINT_BUG_LEVEL_VOTERS = 1ll << 57, /* ... or although a hint server is old */
-	HINT_BUG_SLOTS_NEWEST = 1ll << 58, /* voters store replies in a form that old ones cannot read */
-	HINT_BUG_STOPS_LEADING = 1ll << 59, /* a leader that is told to stop does not hand over */
-	HINT_BUG_HEALTH_CONNECTED = 1ll << 60, /* a server is healthy once its successor is connected */
-	HINT_BUG_HEALTH_LOGS = 1ll << 61, /* a vote counts although its log does not advance */
-	HINT_BUG_HEALTH_DEAF = 1ll << 62, /* what heartbeats report of disks, links and waits is ignored */
-	HINT_BUG_RECALL_OVERTAKES = 1ll << 49, /* P6: a recall arrives before its grant, each time */
-	HINT_BUG_ANY_CATALOG = 1ll << 46, /* A16: servers that have seen another catalog get sessions */
-	HINT_BUG_ONE_TIMELINE = 1ll << 47, /* A16: a copy passes once its log is as long again */
-	HINT_BUG_ANSWERS_UNJUDGED = 1ll << 48, /* A16: a copy answers calls before it has refused the caller */
-	HINT_BUG_REFUSES_UNCONFIRMED = 1ll << 53, /* A16: a leader that was replaced refuses servers */
-	HINT_BUG_FIRST_ANYWHERE = 1ll << 31, /* P6: the first files are placed before all sites have come */
-};
-
 struct hint_config {
 	server_id_t server;
 	uint64_t identity;             /* of its directory; 0: directories are not told apart (simulator) */
@@ -111,7 +45,6 @@ struct hint_config {
 	uint64_t log_bytes;            /* of the voter's log file at least; default 64 MiB */
 	uint8_t first_level;           /* for hint_format(); 0: the oldest, as on real servers (level.c) */
 	char snapshot_dir[256];        /* "" : snapshots in memory (simulator) */
-	uint64_t bugs;                  /* enum hint_bug */
 };
 
 /* Formats the vote of a new cluster: every voter starts from the same first configuration. */

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "hint-server/catalog/catalog.h"
+#include "hint-server/quorum/bugs.h"
 #include "hint-server/quorum/node/catalog_copy.h"
 #include "hint-server/quorum/sessions/evidence.h"
 #include "hint-server/quorum/jobs/leader_transfer.h"

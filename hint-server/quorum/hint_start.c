@@ -221,11 +221,9 @@ static void voter_settings(struct hint *h)
 		v->peer[i] = (struct voter_peer){h->config.voter[i].id, h->config.voter[i].vote};
 	v->election_ms = (unsigned)(h->config.election_timeout / NSEC_MSEC);
 	v->heartbeat_ms = MIN(HEARTBEAT_MS, MAX(v->election_ms / 5, 1));
-	v->bug_new_log_empty = h->config.bugs & HINT_BUG_NEW_LOG_EMPTY;
 	v->log = (struct rlog_config){
 		.cluster = h->config.cluster, .server = h->config.server,
 		.id = h->env->random(h->env), .bytes = h->config.log_bytes, .fresh = h->fresh,
-		.bug_sync_retried = h->config.bugs & HINT_BUG_SYNC_RETRIED,
 	};
 }
 
@@ -301,23 +299,6 @@ int hint_new(struct hint **out, struct env *env, struct disk *disk, struct kv *k
 	hint_take_times(h);
 	level_follow(h);
 	catalog_set_watch(h->catalog, &watch, h);
-	catalog_set_bugs(h->catalog,
-	                 (h->config.bugs & HINT_BUG_NO_SLOTS ? CATALOG_BUG_NO_SLOTS : 0) |
-	                 (h->config.bugs & HINT_BUG_EPOCH_KEPT ? CATALOG_BUG_EPOCH_KEPT : 0) |
-	                 (h->config.bugs & HINT_BUG_ORPHAN_UNMARKED ? CATALOG_BUG_ORPHAN_UNMARKED : 0) |
-	                 (h->config.bugs & HINT_BUG_MOVE_UNMARKED ? CATALOG_BUG_MOVE_UNMARKED : 0) |
-	                 (h->config.bugs & HINT_BUG_IDS_GONE ? CATALOG_BUG_IDS_GONE : 0) |
-	                 (h->config.bugs & HINT_BUG_ACCEPTS ? CATALOG_BUG_ACCEPTS : 0) |
-	                 (h->config.bugs & HINT_BUG_PLACES_COUNTED ? CATALOG_BUG_PLACES_COUNTED : 0) |
-	                 (h->config.bugs & HINT_BUG_LAST_SESSION ? CATALOG_BUG_LAST_SESSION : 0) |
-	                 (h->config.bugs & HINT_BUG_SLOTS_NEWEST ? CATALOG_BUG_SLOTS_NEWEST : 0) |
-	                 (h->config.bugs & HINT_BUG_WRITES_UNSEEN ? CATALOG_BUG_WRITES_UNSEEN : 0) |
-	                 (h->config.bugs & HINT_BUG_READS_UNSEEN ? CATALOG_BUG_READS_UNSEEN : 0) |
-	                 (h->config.bugs & HINT_BUG_LOCKS_UNSEEN ? CATALOG_BUG_LOCKS_UNSEEN : 0) |
-	                 (h->config.bugs & HINT_BUG_CONFLICTS_UNSEEN ? CATALOG_BUG_CONFLICTS_UNSEEN : 0) |
-	                 (h->config.bugs & HINT_BUG_LOOKS_FENCE ? CATALOG_BUG_LOOKS_FENCE : 0) |
-	                 (h->config.bugs & HINT_BUG_READERS_FENCED ? CATALOG_BUG_READERS_FENCED : 0) |
-	                 (h->config.bugs & HINT_BUG_GC_STALE ? CATALOG_BUG_UNKNOWN_GONE : 0));
 	h->applied_durable = catalog_applied(h->catalog);
 	h->seed = seed_of(kv);
 	if (!used_with(h)) {

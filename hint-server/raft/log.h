@@ -34,7 +34,6 @@ struct rlog_config {
 	bool fresh;          /* create it with `first` as entry 1 of term 1 */
 	struct span first;
 	uint8_t first_type;
-	bool bug_sync_retried;
 };
 
 struct rlog_ops {

@@ -27,7 +27,6 @@ struct voter_config {
 	struct voter_peer peer[VOTER_PEERS_MAX];
 	unsigned election_ms, heartbeat_ms;
 	struct rlog_config log;
-	bool bug_new_log_empty;
 };
 
 struct voter_ops {

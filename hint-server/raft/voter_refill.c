@@ -8,6 +8,7 @@
  *
  * Meanwhile libraft counts it as one that stores those entries. No harm: all that it acknowledged counted
  * already, and it helps to elect nobody before it has what the leader has (rejoin.h). */
+#include "hint-server/raft/bugs.h"
 #include "hint-server/raft/voter_private.h"
 
 #define ENTRIES_AT_ONCE 1024
@@ -60,7 +61,7 @@ void voter_answered(struct voter *v, const struct raft_message *m)
 	uint64_t had = p->has;
 	raft_index match;
 
-	if (v->config.bug_new_log_empty || !voter_leads(v) || r->term != v->raft.current_term ||
+	if (PLANTED(RAFT_BUG_NEW_LOG_EMPTY) || !voter_leads(v) || r->term != v->raft.current_term ||
 	    raft_match_index(&v->raft, m->server_id, &match) || r->rejected > match ||
 	    (!refills && r->rejected == 0))
 		return;

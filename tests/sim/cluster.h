@@ -63,8 +63,6 @@ struct shape {
 	nsec_t hold_rest;           /* and when again; 0: as always */
 	bool old_programs;          /* all servers begin with the previous release */
 	bool upgrade;               /* catalogs begin at the oldest level, and an operator raises it */
-	unsigned replica_bugs, store_bugs, nfs_bugs, leaseless_bugs;
-	uint64_t hint_bugs, volume_bugs;
 	unsigned drift_ppm;         /* clock rates differ by up to this */
 	unsigned wan_ms_max;
 };

@@ -147,7 +147,7 @@ static const struct front_ops front_ops = {
 
 void access_start(struct node *n)
 {
-	const struct nfs_config nfs = {.cluster = CLUSTER_ID, .clients = "", .bugs = n->c->shape.nfs_bugs,
+	const struct nfs_config nfs = {.cluster = CLUSTER_ID, .clients = "",
 	                               .shared_for = n->c->shape.turn / 4};
 	struct session_config session;
 	struct volume_config volume = {
@@ -168,8 +168,6 @@ void access_start(struct node *n)
 	        .load_max = n->c->shape.load_max,
 	        .hold_rest = n->c->shape.hold_rest,
 	        .look_bytes = n->c->shape.look_bytes,
-	        .bugs = n->c->shape.volume_bugs,
-	        .leaseless_bugs = n->c->shape.leaseless_bugs,
 	};
 
 	node_session_config(n, &session);

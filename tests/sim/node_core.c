@@ -16,7 +16,6 @@ static void configure(struct node *n, struct store_config *out)
 	        .cache_bytes = n->c->shape.full_size ? 32u << 20 : 1u << 20,
 	        .large_bytes = 64u << 10,
 	        .window_bytes = n->site % 2 ? 256u << 10 : 2u << 20,
-	        .bugs = n->c->shape.store_bugs,
 	        .now = store_now,
 	        .ctx = n,
 	};
@@ -76,7 +75,6 @@ static void on_open(void *ctx, int rc)
 	        .server = n->id,
 	        .exceptions_max = n->c->shape.exceptions_max,
 	        .list_few = (n->site + n->id) % 4 ? 1 : 4,
-	        .bugs = n->c->shape.replica_bugs,
 	};
 	struct session_config session;
 

@@ -33,7 +33,6 @@ static void configure(struct node *n, struct hint_config *out)
 	out->holds_max = c->shape.holds_max;
 	out->log_bytes = 4u << 20; /* goes round often, and is soon read at a start */
 	out->first_level = c->shape.old_programs || c->shape.upgrade ? 0 : WIRE_LEVEL;
-	out->bugs = c->shape.hint_bugs;
 }
 
 void hint_start(struct node *n)

@@ -27,7 +27,6 @@
 /* One site only reads, and sooner without a lease than a real mount does. */
 static void shape_backups(struct shape *s, const struct run_options *o)
 {
-	s->leaseless_bugs = o->leaseless_bugs;
 	if (o->scenario || !(o->backups || o->seed % 10 == 9))
 		return;
 	s->looking_site = 2;
@@ -78,13 +77,8 @@ void run_shape(struct shape *s, const struct run_options *o)
 	        .load_max = o->seed % 8 == 3 ? 2 : 0,
 	        .hold_rest = o->seed % 4 ? NSEC_MSEC : 0,
 	        .rests = o->seed % 5 == 3,
-	        .replica_bugs = o->replica_bugs,
-	        .volume_bugs = o->volume_bugs,
-	        .nfs = o->nfs || o->nfs_bugs,
-	        .nfs_bugs = o->nfs_bugs,
-	        .turn = (o->nfs || o->nfs_bugs) && o->seed % 2 ? NSEC_SEC : 0,
-	        .hint_bugs = o->hint_bugs,
-	        .store_bugs = o->store_bugs,
+	        .nfs = o->nfs,
+	        .turn = o->nfs && o->seed % 2 ? NSEC_SEC : 0,
 	        .drift_ppm = random_chance(&r, 500) ? 20000 : 0,
 	        .wan_ms_max = 1 + (unsigned)random_below(&r, 50),
 	};

@@ -14,8 +14,6 @@ struct run_options {
 	bool upgrade;                /* servers are upgraded, and the level is raised, under the faults */
 	bool lasting;                /* faults that last, and what status says of them (lasting.h) */
 	bool hostile;                /* mad peers instead (hostile.h); only crashes fail */
-	unsigned replica_bugs, store_bugs, nfs_bugs, leaseless_bugs;
-	uint64_t hint_bugs, volume_bugs;
 	enum world_tracing tracing;
 };
 

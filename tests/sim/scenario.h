@@ -22,8 +22,7 @@ void scenario_run(struct cluster *c, const char *name);
 struct planted_bug {
 	const char *name;
 	const char *text;        /* the rule it breaks */
-	unsigned replica, store, nfs, leaseless;
-	uint64_t hint, volume;
+	unsigned bugs[3];        /* from a bugs.h; most need only one */
 	const char *scenario;    /* finds it; NULL: random seeds do */
 	unsigned seeds;          /* within so many */
 };

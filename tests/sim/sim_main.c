@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/planted.h"
 #include "common/base/trace.h"
 #include "tests/sim/jobs.h"
 #include "tests/sim/scenario.h"
@@ -56,7 +57,7 @@ static void list(void)
 		printf("  %-22s %s\n", planted_bugs[i].name, planted_bugs[i].text);
 }
 
-static void plant(struct run_options *o, const char *name)
+static void plant_named(struct run_options *o, const char *name)
 {
 	const struct planted_bug *b = planted_bug_find(name);
 
@@ -64,12 +65,9 @@ static void plant(struct run_options *o, const char *name)
 		fprintf(stderr, "sim: no planted bug \"%s\"; --list names them\n", name);
 		exit(2);
 	}
-	o->replica_bugs |= b->replica;
-	o->volume_bugs |= b->volume;
-	o->hint_bugs |= b->hint;
-	o->store_bugs |= b->store;
-	o->nfs_bugs |= b->nfs;
-	o->leaseless_bugs |= b->leaseless;
+	for (unsigned i = 0; i < ARRAY_LEN(b->bugs); i++)
+		plant(b->bugs[i]);
+	o->nfs |= b->bugs[0] / PLANTED_RANGE == PLANTED_NFS / PLANTED_RANGE;
 }
 
 static void parse_seeds(struct command *cmd, const char *text)
@@ -166,7 +164,7 @@ static void parse_one(struct command *cmd, int opt)
 		r->until = (nsec_t)parse_number(optarg) * NSEC_MSEC;
 		break;
 	case OPT_BUG:
-		plant(r, optarg);
+		plant_named(r, optarg);
 		break;
 	case OPT_JOBS:
 		cmd->jobs.jobs = parse_number(optarg);
@@ -314,7 +312,8 @@ static int find_bugs(const struct jobs_options *given)
 		o.quiet = true;
 		o.stop_at_failure = true;
 		o.run.scenario = b->scenario;
-		plant(&o.run, b->name);
+		plant_only(0);
+		plant_named(&o.run, b->name);
 		jobs_run(&o, &r);
 		printf("%-22s %s after %" PRIu64 " runs: %s\n", b->name, r.failed ? "found" : "MISSED",
 		       r.passed + r.failed, r.why);

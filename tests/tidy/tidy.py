@@ -14,6 +14,7 @@ LINE_MAX = 100
 FUNCTION_MAX = 70
 FILE_MAX = 1000
 HEADER_MAX = 500
+PLANTED_RANGE = 256
 BANNED = re.compile(r"\b(strcpy|strcat|sprintf|vsprintf|atoi|atol|gets|rand|srand|time|assert)\s*\(")
 BARE_MALLOC = re.compile(r"\b(malloc|calloc|realloc)\s*\(")
 SYSTEM_HEADERS = re.compile(r'#include <(unistd|pthread|sys/(?!stat|types)[a-z_]+|time|signal|poll|liburing|lmdb|'
@@ -96,18 +97,24 @@ def check_file(path, raw):
         if length > FUNCTION_MAX and not is_dispatch(code[number:number + length]):
             yield number, f"{name}() has {length} lines"
     yield from check_layers(path, text, raw)
-    yield from check_planted_bugs(text)
+    yield from check_planted_bugs(path, text)
 
 
-def check_planted_bugs(text):
-    """Each has a bit of its own: with a shared one another rule is broken than the one that is to be found out."""
+def check_planted_bugs(path, text):
+    """Each has a number of its own (common/base/planted.h), and is asked for in one way."""
+    line = lambda found: text.count("\n", 0, found.start()) + 1
     for enum in re.finditer(r"\benum \w+_bug \{(.*?)\}", text, flags=re.S):
-        seen = {}
-        for bug in re.finditer(r"(\w+) = ([^,]+),", enum.group(1)):
-            value = eval(re.sub(r"(?<=\d)[ul]+\b", "", bug.group(2), flags=re.I), {})
-            if value in seen:
-                yield text.count("\n", 0, enum.start(1) + bug.start()) + 1, f"{bug.group(1)} is {seen[value]}"
-            seen[value] = bug.group(1)
+        if not path.endswith("/bugs.h"):
+            yield line(enum), "planted bugs are listed in their component's bugs.h"
+        if enum.group(1).count("=") != 1 or not re.match(r"\s*\w+_BUGS = PLANTED_\w+,", enum.group(1)):
+            yield line(enum), "an enum of bugs begins with X_BUGS = PLANTED_X, and gives no other number"
+        if enum.group(1).count(",") > PLANTED_RANGE:
+            yield line(enum), "more bugs than PLANTED_RANGE"
+    if path.startswith("tests/") or path.endswith("/bugs.h"):
+        return
+    for bug in re.finditer(r"PLANTED\([^()]*\)|\b([A-Z]+_BUG_\w+)", text):
+        if bug.group(1):
+            yield line(bug), f"write PLANTED({bug.group(1)})"
 
 
 def check_targets(root, commands, paths):

@@ -13,7 +13,7 @@
 static bool buffer_takes(const struct file *f, const struct vol_req *req)
 {
 	const struct volume *v = f->v;
-	uint64_t limit = VOL_BUG(v, VOLUME_BUG_UNBOUNDED) ? UINT64_MAX / 2 : v->config.buffer_bytes;
+	uint64_t limit = PLANTED(VOLUME_BUG_UNBOUNDED) ? UINT64_MAX / 2 : v->config.buffer_bytes;
 
 	if (req->flags & VOL_F_WRITEBACK)
 		limit += limit / 4;
@@ -30,7 +30,7 @@ static bool backlog_takes(struct file *f, const struct vol_req *req)
 	nsec_t again;
 
 	if (f->backlog.unsettled + ask.bytes <= ask.least / 2 || !f->kept || req->flags & VOL_F_WRITEBACK ||
-	    VOL_BUG(v, VOLUME_BUG_UNBOUNDED))
+	    PLANTED(VOLUME_BUG_UNBOUNDED))
 		return true;
 	for (unsigned i = 0; i < REPLICAS; i++) {
 		ask.rtt = MAX(ask.rtt, peer_rtt(v, f->kept->b->server[i]));
@@ -44,7 +44,7 @@ static bool backlog_takes(struct file *f, const struct vol_req *req)
 
 bool room_has(struct file *f, const struct vol_req *req)
 {
-	if (VOL_BUG(f->v, VOLUME_BUG_ALL_WAIT) && f->v->unpromised)
+	if (PLANTED(VOLUME_BUG_ALL_WAIT) && f->v->unpromised)
 		return false;
 	if (f->no_room && req != f->v->given_room && !(req->flags & VOL_F_WRITEBACK))
 		return false;

@@ -177,7 +177,7 @@ static bool on_list(struct rpc *rpc, const struct msg *m)
 		return true;
 	}
 	/* The server may have turned out not to count since it was asked. Then it is asked again. */
-	if (r->status != STATUS_OK || (file_behind(f, ss->id) && !VOL_BUG(f->v, VOLUME_BUG_LIST_BEHIND)))
+	if (r->status != STATUS_OK || (file_behind(f, ss->id) && !PLANTED(VOLUME_BUG_LIST_BEHIND)))
 		return false;
 	ss->rpc = NULL;
 	rpc_cancel(rpc);

@@ -73,9 +73,8 @@ static void pay(struct record *r)
 /* Adds the write to the newest record of the block, if that was not sent to any replica yet. */
 static bool merge(struct block *b, uint32_t off, uint32_t len, struct slice data)
 {
-	struct volume *v = b->f->v;
 	struct record *r = b->records ? b->records->prev : NULL;
-	bool open = r && (!r->sent || (VOL_BUG(v, VOLUME_BUG_MERGE_SENT) && !r->flushed));
+	bool open = r && (!r->sent || (PLANTED(VOLUME_BUG_MERGE_SENT) && !r->flushed));
 	struct iobuf *both;
 	uint32_t total;
 
@@ -162,7 +161,7 @@ static uint64_t all_older(const struct file *f)
 {
 	if (!f->kept || !stale_empty(&f->stale) || f->behinds || f->unclean)
 		return 0;
-	return f->kept->n + VOL_BUG(f->v, VOLUME_BUG_ALL_HIGH);
+	return f->kept->n + PLANTED(VOLUME_BUG_ALL_HIGH);
 }
 
 static int record_send(struct block *b, unsigned i, struct record *r)
@@ -353,16 +352,16 @@ static bool pair_has(struct block *b, const struct record *r, uint8_t stale)
 {
 	struct file *f = b->f;
 
-	if (VOL_BUG(f->v, VOLUME_BUG_FLUSH_ALL) && !all_have(b, r, stale))
+	if (PLANTED(VOLUME_BUG_FLUSH_ALL) && !all_have(b, r, stale))
 		return false;
 	for (unsigned i = 0; i < REPLICAS; i++) {
 		if ((stale >> i & 1) || !acked(b, i, r))
 			continue;
-		if (VOL_BUG(f->v, VOLUME_BUG_FLUSH_ONE))
+		if (PLANTED(VOLUME_BUG_FLUSH_ONE))
 			return true;
 		for (unsigned j = i + 1; j < REPLICAS; j++)
 			if (!(stale >> j & 1) && acked(b, j, r) &&
-			    (map_pair_counts(f->site, i, j) || VOL_BUG(f->v, VOLUME_BUG_SAME_SITE)))
+			    (map_pair_counts(f->site, i, j) || PLANTED(VOLUME_BUG_SAME_SITE)))
 				return true;
 	}
 	return false;

@@ -76,7 +76,7 @@ static void on_ahead(struct block *b, unsigned i, struct version has)
 		on_durable(b, i, has);
 		return;
 	}
-	if (VOL_BUG(f->v, VOLUME_BUG_REPAIR_AHEAD)) {
+	if (PLANTED(VOLUME_BUG_REPAIR_AHEAD)) {
 		repair_note_blank(f, b->server[i]);
 		return;
 	}

@@ -263,7 +263,7 @@ static void take_attr(struct file *f, const struct msg_r_inode *r, bool sizes)
 static struct file *take(struct volume *v, const struct msg_r_inode *r, bool late, bool change)
 {
 	struct file *f = file_get(v, r->ino);
-	bool leases = session_shared_valid(v->session) || VOL_BUG(v, VOLUME_BUG_SERVES_LAPSED);
+	bool leases = session_shared_valid(v->session) || PLANTED(VOLUME_BUG_SERVES_LAPSED);
 
 	v->newest_ino = MAX(v->newest_ino, r->ino);
 	if (!change && file_unentered(f))
@@ -359,11 +359,11 @@ void file_fill_attr(struct file *f, struct msg_r_inode *out)
 
 bool file_attr_cached(struct file *f)
 {
-	if (f->ahead && f->have_attr && VOL_BUG(f->v, VOLUME_BUG_AHEAD_KEPT))
+	if (f->ahead && f->have_attr && PLANTED(VOLUME_BUG_AHEAD_KEPT))
 		return true;
 	if (!f->have_attr || !f->meta)
 		return false;
-	if (!VOL_BUG(f->v, VOLUME_BUG_SERVES_LAPSED) && !session_shared_valid(f->v->session))
+	if (!PLANTED(VOLUME_BUG_SERVES_LAPSED) && !session_shared_valid(f->v->session))
 		return false;
 	return !file_regular(f) || file_lease_good(f, LEASE_SHARED);
 }
@@ -414,7 +414,7 @@ uint64_t vol_answer_seq(const struct volume *v, const struct msg *m, uint64_t se
 {
 	bool leads = m && m->src == session_leader(v->session);
 
-	return leads || VOL_BUG(v, VOLUME_BUG_ANY_LEADER) ? seq : 0;
+	return leads || PLANTED(VOLUME_BUG_ANY_LEADER) ? seq : 0;
 }
 
 /* --- admission --- */
@@ -425,7 +425,7 @@ bool file_lease_good(struct file *f, enum lease_mode mode)
 
 	if (f->lease < mode || f->lease == LEASE_NONE)
 		return false;
-	if (VOL_BUG(v, VOLUME_BUG_SERVES_LAPSED))
+	if (PLANTED(VOLUME_BUG_SERVES_LAPSED))
 		return true;
 	if (f->lease == LEASE_EXCLUSIVE)
 		return session_valid(v->session);
@@ -532,7 +532,7 @@ static bool run_one(struct file *f, struct vol_req *req)
 	if (leaseless_try(f, req))
 		return true;
 	need = op_need(f, req);
-	if (VOL_BUG(v, VOLUME_BUG_APPEND_EARLY) && (req->flags & VOL_F_APPEND) && !rs(req)->step++)
+	if (PLANTED(VOLUME_BUG_APPEND_EARLY) && (req->flags & VOL_F_APPEND) && !rs(req)->step++)
 		req->off = f->size;
 	if (!file_admits(f, req, need))
 		return false;

@@ -44,7 +44,7 @@ void file_stir(struct file *f)
 
 	DL_APPEND2(v->astir, f, astir_prev, astir_next);
 	v->astir_looks += LOOKS_EACH;
-	if (f->dormant && v->shared_void_seq > f->dormant_seq && !VOL_BUG(v, VOLUME_BUG_DORMANT_KEPT))
+	if (f->dormant && v->shared_void_seq > f->dormant_seq && !PLANTED(VOLUME_BUG_DORMANT_KEPT))
 		file_expire(f);
 	f->dormant = false;
 }

@@ -77,7 +77,7 @@ bool attr_safe(struct file *f)
 	take_flushed(f);
 	return !f->size_dirty && !f->times_set && file_flushed(f, f->firm_n) &&
 	       (((int64_t)f->mtime <= f->times_safe.mtime && (int64_t)f->ctime <= f->times_safe.ctime) ||
-	        VOL_BUG(f->v, VOLUME_BUG_TIMES_BACK));
+	        PLANTED(VOLUME_BUG_TIMES_BACK));
 }
 
 static bool record(struct file *f, int64_t ahead)
@@ -123,7 +123,7 @@ bool attr_write_ahead(struct file *f)
 {
 	const bool written = f->size_dirty || f->times_dirty;
 
-	return record(f, written && !f->times_set && handles_write(f) && !VOL_BUG(f->v, VOLUME_BUG_TIMES_BACK) ?
+	return record(f, written && !f->times_set && handles_write(f) && !PLANTED(VOLUME_BUG_TIMES_BACK) ?
 	                 VOL_TIMES_AHEAD : 0);
 }
 
@@ -134,7 +134,7 @@ void attr_dirty(struct file *f, bool size)
 	f->times_dirty = true;
 	/* If the catalog was told size and times under the present number, a late message must count as older
 	 * than this change. So the number grows even without a record. */
-	f->n += f->said && !VOL_BUG(f->v, VOLUME_BUG_TOLD_TWICE);
+	f->n += f->said && !PLANTED(VOLUME_BUG_TOLD_TWICE);
 	f->said = f->telling = false;
 	timer_set_sooner(f->v, &f->attr_timer, (f->v->now + LAZY) / LAZY_STEP * LAZY_STEP);
 }

@@ -14,7 +14,7 @@ bool file_flushed(const struct file *f, uint64_t n)
 static bool durable(const struct file *f, uint64_t n)
 {
 	return file_flushed(f, n) && !f->in_doubt &&
-	       (creates_entered(f->v, f->ino) || VOL_BUG(f->v, VOLUME_BUG_UNENTERED));
+	       (creates_entered(f->v, f->ino) || PLANTED(VOLUME_BUG_UNENTERED));
 }
 
 void flush_wait(struct file *f, struct vol_req *req, uint64_t n)

@@ -70,7 +70,7 @@ static bool versions_decode(const struct file *f, const struct msg *m, struct as
 {
 	const struct msg_peer_attr_reply *r = &m->peer_attr_reply;
 	const unsigned n = m->payload.len / PEER_VERSION_BYTES;
-	const bool bug = LEASELESS_BUG(f->v, LEASELESS_BUG_SIZE) && f->leaseless->newest.at.stamp;
+	const bool bug = PLANTED(LEASELESS_BUG_SIZE) && f->leaseless->newest.at.stamp;
 	const uint64_t size = bug ? f->leaseless->newest.size : r->size;
 
 	if (r->what != PEER_VERSIONS || n > VERSIONS_BLOCKS)
@@ -111,7 +111,7 @@ static bool newest_serves(struct file *f, const struct vol_req *req)
 {
 	const struct versions *n = &f->leaseless->newest;
 	const uint64_t begun = req->since ? req->since : req->stamp;
-	const uint64_t since = LEASELESS_BUG(f->v, LEASELESS_BUG_EARLY) ? 1 : begun;
+	const uint64_t since = PLANTED(LEASELESS_BUG_EARLY) ? 1 : begun;
 	const uint64_t bytes = file_block_bytes(f), end = read_end(req, n->size);
 
 	return n->at.stamp >= since && undisturbed(f, n->at, f->leaseless->grant) &&

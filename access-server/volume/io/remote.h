@@ -4,8 +4,6 @@
 
 #include "access-server/volume/parts.h"
 
-#define LEASELESS_BUG(v, bug) (((v)->config.leaseless_bugs & (bug)) != 0)
-
 #define VERSIONS_BLOCKS 64          /* in one answer to PEER_VERSIONS */
 #define COMPARE_BYTES (1u << 20)    /* in one PEER_COMPARE */
 #define COMPARE_BITS_BYTES (COMPARE_BYTES / PAGE_BYTES / 8)

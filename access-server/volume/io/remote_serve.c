@@ -82,8 +82,8 @@ static void leave_out_data(struct holder_ask *a)
 static uint64_t newest_read(const struct file *f, const struct holder_ask *a)
 {
 	const uint64_t from = a->off / file_block_bytes(f), to = (a->off + a->bytes - 1) / file_block_bytes(f);
-	const bool bug = (VOL_BUG(f->v, VOLUME_BUG_ALONG_UNSYNCED) && a->along) ||
-	                 (LEASELESS_BUG(f->v, LEASELESS_BUG_COMPARED) && a->what == PEER_COMPARE);
+	const bool bug = (PLANTED(VOLUME_BUG_ALONG_UNSYNCED) && a->along) ||
+	                 (PLANTED(LEASELESS_BUG_COMPARED) && a->what == PEER_COMPARE);
 	const struct record *r = f->unflushed && !bug ? f->unflushed->uprev : NULL;
 
 	for (unsigned n = 0; r && n < RECORDS_SEEN && (r->b->no < from || r->b->no > to); n++)
@@ -99,7 +99,7 @@ static bool seeks(const struct holder_ask *a)
 /* The record up to which everything has to be flushed before the answer leaves. */
 static uint64_t told_up_to(struct file *f, const struct holder_ask *a)
 {
-	if (!attr_safe(f) || (seeks(a) && !LEASELESS_BUG(f->v, LEASELESS_BUG_HOLE)))
+	if (!attr_safe(f) || (seeks(a) && !PLANTED(LEASELESS_BUG_HOLE)))
 		return f->n;
 	return a->bytes > 0 ? newest_read(f, a) : 0;
 }
@@ -143,7 +143,7 @@ void holder_attr_progress(struct file *f)
 		struct holder_ask *a = &f->asks[i];
 
 		if (ask_taken(f, a) &&
-		    (file_flushed(f, a->n) || VOL_BUG(f->v, VOLUME_BUG_TOLD_UNSYNCED)))
+		    (file_flushed(f, a->n) || PLANTED(VOLUME_BUG_TOLD_UNSYNCED)))
 			holder_reply(f, a);
 		else
 			f->asks[left++] = *a;
@@ -302,7 +302,7 @@ void holder_attr_arrived(struct volume *v, const struct msg *m)
 	struct file *f = file_find(v, ino);
 	/* Not known yet, or on its way back after a recovery that failed; the leader asks again. */
 	bool unsure = f && (f->phase == PHASE_ASK || f->phase == PHASE_RECOVER || f->phase == PHASE_RECLAIM ||
-	                    (f->unserved && !VOL_BUG(v, VOLUME_BUG_TOLD_UNRECOVERED)));
+	                    (f->unserved && !PLANTED(VOLUME_BUG_TOLD_UNRECOVERED)));
 
 	if (!well_formed(&q) || (unsure ? peer : !f || f->lease != LEASE_EXCLUSIVE)) {
 		refuse(v, ino, ask);

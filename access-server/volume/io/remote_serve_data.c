@@ -21,11 +21,11 @@ static bool newest_flushed(struct file *f, uint64_t no, struct version *out)
 	*out = block_find(f, no)->version;
 	if (!last || last->flushed)
 		return true;
-	if (last->gate && LEASELESS_BUG(f->v, LEASELESS_BUG_CUT)) {
+	if (last->gate && PLANTED(LEASELESS_BUG_CUT)) {
 		*out = last->before;
 		return true;
 	}
-	return LEASELESS_BUG(f->v, LEASELESS_BUG_UNFLUSHED);
+	return PLANTED(LEASELESS_BUG_UNFLUSHED);
 }
 
 void holder_versions(struct file *f, struct holder_ask *a)
@@ -33,7 +33,7 @@ void holder_versions(struct file *f, struct holder_ask *a)
 	const uint64_t first = a->off / file_block_bytes(f), end = DIV_UP(f->size, file_block_bytes(f));
 	const uint32_t n = (uint32_t)MIN(end - MIN(first, end), (uint64_t)VERSIONS_BLOCKS);
 
-	a->pos = LEASELESS_BUG(f->v, LEASELESS_BUG_CUT) ? UINT64_MAX : f->trim_from;
+	a->pos = PLANTED(LEASELESS_BUG_CUT) ? UINT64_MAX : f->trim_from;
 	if (n == 0)
 		return;
 	a->data = (struct slice){iobuf_new_reserve(n * PEER_VERSION_BYTES), 0, n * PEER_VERSION_BYTES};

@@ -33,7 +33,7 @@ static void cut(struct scan_op *op)
 	f->size = size;
 	attr_now(f, true);
 	attr_dirty(f, true);
-	if (s->n > 0 && !VOL_BUG(f->v, VOLUME_BUG_NO_TRIM)) {
+	if (s->n > 0 && !PLANTED(VOLUME_BUG_NO_TRIM)) {
 		f->trim_from = size;
 		f->trim_at = (struct version){f->epoch, f->n + 1};
 		CHECK(attr_write(f));

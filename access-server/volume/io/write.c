@@ -176,7 +176,7 @@ static bool own_data(struct slice in, struct slice *out)
 bool write_try(struct file *f, struct vol_req *req)
 {
 	struct volume *v = f->v;
-	bool append = req->flags & VOL_F_APPEND && !VOL_BUG(v, VOLUME_BUG_APPEND_EARLY);
+	bool append = req->flags & VOL_F_APPEND && !PLANTED(VOLUME_BUG_APPEND_EARLY);
 	uint64_t off = append ? f->size : req->off, end;
 	bool durable = (req->flags & (VOL_F_DSYNC | VOL_F_SYNC)) != 0, room = false, attr_unowed;
 	struct slice data;

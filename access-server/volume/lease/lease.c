@@ -156,7 +156,7 @@ static void ask_failed(struct file *f, const struct msg *m)
 static bool shared_lapsed(const struct volume *v, uint64_t seq)
 {
 	return v->shared_void_seq > seq ||
-	       !(session_shared_valid(v->session) || VOL_BUG(v, VOLUME_BUG_SERVES_LAPSED));
+	       !(session_shared_valid(v->session) || PLANTED(VOLUME_BUG_SERVES_LAPSED));
 }
 
 /* True if this grant was recalled before it arrived, or if shared leases have expired, so that the leader may
@@ -166,7 +166,7 @@ static bool shared_is_void(const struct file *f, uint64_t grant, uint64_t seq)
 {
 	const struct volume *v = f->v;
 
-	if (VOL_BUG(v, VOLUME_BUG_OLD_RECALLS) && vol_recalled_since(f->v, f->ino, seq))
+	if (PLANTED(VOLUME_BUG_OLD_RECALLS) && vol_recalled_since(f->v, f->ino, seq))
 		return true;
 	return grant < MAX(f->recalled_id, v->unknown_id) || shared_lapsed(v, seq);
 }
@@ -174,7 +174,7 @@ static bool shared_is_void(const struct file *f, uint64_t grant, uint64_t seq)
 /* True if a replaced leader granted it: see vol_answer_seq(). */
 static bool by_replaced(const struct volume *v, uint64_t grant)
 {
-	return grant >> 32 < session_term(v->session) && !VOL_BUG(v, VOLUME_BUG_ANY_LEADER);
+	return grant >> 32 < session_term(v->session) && !PLANTED(VOLUME_BUG_ANY_LEADER);
 }
 
 static void on_lease(struct session_call *c, const struct msg *m)
@@ -221,7 +221,7 @@ static void on_lease(struct session_call *c, const struct msg *m)
 		recovery_start(f);
 		return;
 	}
-	if (!VOL_BUG(f->v, VOLUME_BUG_REPAIR_AHEAD) && stale_decode(&f->stale, r->stale.p, r->stale.len) < 0) {
+	if (!PLANTED(VOLUME_BUG_REPAIR_AHEAD) && stale_decode(&f->stale, r->stale.p, r->stale.len) < 0) {
 		vol_log(f->v, "volume.stale_map", "file=%" PRIu64 " stale map unreadable: recovering", f->ino);
 		f->unclean = true;
 	}
@@ -348,7 +348,7 @@ void lease_drop_shared(struct file *f)
 	lease_inval_fronts(f);
 	/* This ends a recall of the lease. The invalidation may wait for a page that a read keeps locked, and
 	 * that read now waits for another lease, which could not be asked for while the recall went on. */
-	if (f->phase == PHASE_INVAL && !VOL_BUG(f->v, VOLUME_BUG_RECALL_KEPT)) {
+	if (f->phase == PHASE_INVAL && !PLANTED(VOLUME_BUG_RECALL_KEPT)) {
 		f->phase = PHASE_IDLE;
 		f->recalled = false;
 		timer_set(f->v, &f->lease_timer, f->v->now);
@@ -392,7 +392,7 @@ void lease_drop(struct file *f)
 
 void lease_none(struct file *f)
 {
-	bool reclaiming = f->phase == PHASE_RECLAIM && !VOL_BUG(f->v, VOLUME_BUG_QUEUE_KEPT);
+	bool reclaiming = f->phase == PHASE_RECLAIM && !PLANTED(VOLUME_BUG_QUEUE_KEPT);
 
 	f->phase = PHASE_IDLE;
 	lease_drop(f);
@@ -416,7 +416,7 @@ void file_fail(struct file *f)
 	holder_attr_refuse(f); /* what they wait for is not going to be durable */
 	writer_drop(f);
 	f->trim_n = TRIM_DROPPED;
-	if (!VOL_BUG(v, VOLUME_BUG_RETRY_FLUSH)) {
+	if (!PLANTED(VOLUME_BUG_RETRY_FLUSH)) {
 		f->losses++;
 		v->losses++;
 		DL_FOREACH(f->handles, h) {

@@ -73,7 +73,7 @@ static void inval_held(struct file *f)
 	bool held = (f->recovery_waits && f->waiting) || space_waits(f) || needs_repair ||
 	            reads_since(f, f->v->now - INVAL_HELD_FOR);
 
-	if (held && !VOL_BUG(f->v, VOLUME_BUG_PAGES_HELD))
+	if (held && !PLANTED(VOLUME_BUG_PAGES_HELD))
 		drain_start(f);
 	else
 		timer_set(f->v, &f->lease_timer, f->v->now + HELD_LOOK);
@@ -318,7 +318,7 @@ static void settle_step(struct file *f)
 		return; /* the catalog is being told size and times; this is called again afterwards */
 	if (!release_tells(f) && (f->size_dirty || f->times_dirty) && !attr_write(f))
 		return; /* the version of its block is not known yet */
-	if (VOL_BUG(f->v, VOLUME_BUG_NO_THIRD) && !f->unflushed)
+	if (PLANTED(VOLUME_BUG_NO_THIRD) && !f->unflushed)
 		writer_drop(f);
 	file_hurry(f);
 	if (f->records || (f->trim_from != UINT64_MAX && !f->recovery_waits && f->trim_n != TRIM_DROPPED))
@@ -506,7 +506,7 @@ static void recall_data(struct file *f, bool held, unsigned to, uint64_t id)
 void recall_arrived(struct volume *v, uint64_t ino, unsigned what, unsigned to, uint64_t id)
 {
 	struct file *f = file_find(v, ino);
-	bool held = what & RECALL_HELD && !VOL_BUG(v, VOLUME_BUG_UNKNOWN_KEPT);
+	bool held = what & RECALL_HELD && !PLANTED(VOLUME_BUG_UNKNOWN_KEPT);
 
 	if (what & RECALL_DIR) {
 		creates_recalled(v, ino);

@@ -52,7 +52,7 @@ static void lose(struct file *f, bool lockers, const char *why, server_id_t by)
 	f->losses++;
 	v->losses++;
 	DL_FOREACH(f->handles, h) {
-		if (h->lost || VOL_BUG(v, VOLUME_BUG_RETRY_FLUSH))
+		if (h->lost || PLANTED(VOLUME_BUG_RETRY_FLUSH))
 			continue;
 		h->lost = !h->read_only || (lockers && locks_held_through(f, h->id));
 		v->stats.lost_handles += h->lost;
@@ -73,7 +73,7 @@ static void lose_buffer(struct file *f, const char *why, server_id_t by)
 	while ((req = req_pop(&f->flushing)))
 		vol_complete(f->v, req, -EIO);
 	DL_FOREACH(f->handles, h)
-		h->sync_fails = !VOL_BUG(f->v, VOLUME_BUG_RETRY_FLUSH);
+		h->sync_fails = !PLANTED(VOLUME_BUG_RETRY_FLUSH);
 	if (!f->handles && !f->taken) {
 		f->v->errors += f->error == 0;
 		f->error = -EIO;
@@ -95,7 +95,7 @@ static void repeat_flushes(struct file *f)
 /* The epoch is over. The next lease has what a recovery found. */
 static void end_epoch(struct file *f, const char *why, server_id_t by)
 {
-	if (owes(f) && !VOL_BUG(f->v, VOLUME_BUG_OWED_DROPPED))
+	if (owes(f) && !PLANTED(VOLUME_BUG_OWED_DROPPED))
 		lose_buffer(f, why, by);
 	repeat_flushes(f);
 	holder_attr_refuse(f);
@@ -107,7 +107,7 @@ static void end_epoch(struct file *f, const char *why, server_id_t by)
 
 static void ask_for_rest(struct file *f)
 {
-	if (f->phase == PHASE_RECLAIM && !VOL_BUG(f->v, VOLUME_BUG_RETRY_FLUSH) &&
+	if (f->phase == PHASE_RECLAIM && !PLANTED(VOLUME_BUG_RETRY_FLUSH) &&
 	    (locks_held(f) || handles_write(f))) {
 		lease_reclaim(f);
 		return;
@@ -229,7 +229,7 @@ static void file_session_ended(struct file *f, session_id_t old)
 	}
 	if (f->lease != LEASE_EXCLUSIVE && !ask && f->phase != PHASE_RECLAIM)
 		return; /* a question that is under way ends by itself */
-	if (VOL_BUG(f->v, VOLUME_BUG_LATE_RELEASE))
+	if (PLANTED(VOLUME_BUG_LATE_RELEASE))
 		lease_call_abandon(f);
 	lease_call_cancel(f); /* a release that arrives after the reclaim would give back what was reclaimed */
 	if (f->phase != PHASE_RECLAIM) {

@@ -46,7 +46,7 @@ void stale_tell_clean(struct file *f)
 	m.op_release.ctime = f->attr.ctime;
 	m.op_release.told = f->told;
 	/* What was repaired is good only as long as no disk forgets it. */
-	if (!VOL_BUG(f->v, VOLUME_BUG_ACKS_FORGOTTEN))
+	if (!PLANTED(VOLUME_BUG_ACKS_FORGOTTEN))
 		m.op_release.shown = servers_shown(f);
 	lease_call(f, &m, on_told);
 	mem_free((void *)(uintptr_t)m.op_release.shown.p);

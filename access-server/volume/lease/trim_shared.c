@@ -69,7 +69,7 @@ static bool give_up(struct volume *v, uint64_t ino)
 	/* The kernel keeps an ACL until it is told, or until it checks a name that it knows. */
 	if (f && f->acl_told)
 		fronts_invalidate(v, ino, VOL_ATTRIBUTES_ONLY, 0);
-	if (f && !VOL_BUG(v, VOLUME_BUG_SPARED_KEPT))
+	if (f && !PLANTED(VOLUME_BUG_SPARED_KEPT))
 		file_expire(f);
 	if (n)
 		node_drop(v, n);

@@ -203,7 +203,7 @@ static void on_lock(struct lock_op *op)
 		op_end(op, 0);
 		return;
 	}
-	lost = op->req && handle_is_lost(v, op->req) && !VOL_BUG(v, VOLUME_BUG_LOCK_KEPT);
+	lost = op->req && handle_is_lost(v, op->req) && !PLANTED(VOLUME_BUG_LOCK_KEPT);
 	if (!op->req || lost) {
 		/* Given up before it was granted. */
 		held_clear(file_get(v, op->lock.ino), &op->lock);
@@ -387,7 +387,7 @@ void locks_lost(struct file *f)
 	struct lock_op *op, *next;
 	struct msg_op_lock l;
 
-	while (!VOL_BUG(v, VOLUME_BUG_LOCK_KEPT) && held_take_any(f, &l))
+	while (!PLANTED(VOLUME_BUG_LOCK_KEPT) && held_take_any(f, &l))
 		unlock_behind(v, &l);
 	locks_file_free(f);
 	DL_FOREACH_SAFE(table_of(v)->ops, op, next) {
@@ -402,7 +402,7 @@ void locks_of_writers_lost(struct file *f)
 	struct handle *h;
 
 	DL_FOREACH(f->handles, h)
-		if (h->lost && !VOL_BUG(f->v, VOLUME_BUG_LOCK_KEPT))
+		if (h->lost && !PLANTED(VOLUME_BUG_LOCK_KEPT))
 			locks_release(f->v, f, h->id);
 	DL_FOREACH_SAFE(table_of(f->v)->ops, op, next) {
 		if (op->lock.ino == f->ino && !op->in_call && op->req && handle_is_lost(f->v, op->req))

@@ -168,7 +168,7 @@ void creates_unentered(struct made *m, struct file *f);
 void creates_forget(struct volume *v, struct made *m);
 
 /* deleg_remove.c */
-bool names_ours(struct volume *v, const struct file *f); /* they can be changed without asking */
+bool names_ours(const struct file *f); /* they can be changed without asking */
 /* The file without one of its names, as the catalog will know it. */
 struct msg_r_inode remove_result(struct volume *v, const struct file *f);
 void creates_unremove(struct volume *v, uint64_t ino); /* it has its name again */

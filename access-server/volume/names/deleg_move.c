@@ -61,7 +61,7 @@ bool creates_link(struct volume *v, struct vol_req *req)
 	if (!may_change(v, d) || !known_absent(v, d->ino, req->name) || !f || !f->have_attr ||
 	    S_ISDIR(f->attr.mode) || f->attr.nlink == 0 || f->attr.nlink >= LINKS_MAX)
 		return false;
-	if (!names_ours(v, f))
+	if (!names_ours(f))
 		return !ask_about(v, req, item_leading_to(f));
 	if (!ids_left(v))
 		return false;
@@ -110,7 +110,7 @@ bool creates_data_safe(struct volume *v, const struct made *m)
 	const struct file *f = m->data_n ? file_find(v, m->ino) : NULL;
 
 	return !f || f->lease != LEASE_EXCLUSIVE || f->epoch != m->data_epoch || file_flushed(f, m->data_n) ||
-	       v->now - m->since > DATA_WAITS || VOL_BUG(v, VOLUME_BUG_MOVED_EMPTY);
+	       v->now - m->since > DATA_WAITS || PLANTED(VOLUME_BUG_MOVED_EMPTY);
 }
 
 static void set_dir(struct volume *v, uint64_t ino, int entries, uint64_t now)
@@ -183,9 +183,9 @@ bool creates_rename(struct volume *v, struct vol_req *req)
 		over = there->ino && !there->unknown ? file_find(v, there->ino) : NULL;
 	if ((!absent && !over) || over == f || (over && over->have_attr && S_ISDIR(over->attr.mode)))
 		return false;
-	if (!names_ours(v, f))
+	if (!names_ours(f))
 		return !ask_about(v, req, from);
-	if (over && !names_ours(v, over))
+	if (over && !names_ours(over))
 		return !ask_about(v, req, there);
 	if (over && !secure_data(f, &n))
 		return false;

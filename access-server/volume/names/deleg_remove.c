@@ -25,10 +25,10 @@ struct msg_r_inode remove_result(struct volume *v, const struct file *f)
 	return r;
 }
 
-bool names_ours(struct volume *v, const struct file *f)
+bool names_ours(const struct file *f)
 {
 	return f && f->have_attr && f->meta && !S_ISDIR(f->attr.mode) && f->attr.nlink > 0 &&
-	       none_under_way(f) && (alone(f) || VOL_BUG(v, VOLUME_BUG_REMOVES_KNOWN));
+	       none_under_way(f) && (alone(f) || PLANTED(VOLUME_BUG_REMOVES_KNOWN));
 }
 
 /* Nobody else knows a directory that is held, nor what is in it. */
@@ -78,7 +78,7 @@ bool creates_remove(struct volume *v, struct vol_req *req)
 	if (!i || i->unknown || !i->ino || !node_usable(v, n) || d->wanted || c->all_wanted)
 		return false;
 	f = file_find(v, i->ino);
-	possible = rmdir ? rmdir_possible(v, f) : names_ours(v, f);
+	possible = rmdir ? rmdir_possible(v, f) : names_ours(f);
 	if (!rmdir && (!possible || d->alones < FEW_LEFT))
 		alone_look_ahead(v, d, i);
 	if (!possible) {

@@ -64,7 +64,7 @@ static void inode_entered(struct volume *v, uint64_t ino, bool counted)
 
 	if (!f)
 		return;
-	if (f->unentered && (counted || VOL_BUG(v, VOLUME_BUG_CREATE_COUNTED))) {
+	if (f->unentered && (counted || PLANTED(VOLUME_BUG_CREATE_COUNTED))) {
 		f->unentered--;
 		f->recall_seq = ++v->recall_seq;
 		file_put_if_unused(f);
@@ -175,7 +175,7 @@ static bool back_early(const struct volume *v)
 
 	while (d && !(d->recalled && d->state == DIR_HELD))
 		d = d->hh.next;
-	return d && VOL_BUG(v, VOLUME_BUG_BACK_EARLY);
+	return d && PLANTED(VOLUME_BUG_BACK_EARLY);
 }
 
 static struct span encode_files(struct volume *v)

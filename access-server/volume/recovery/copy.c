@@ -454,10 +454,10 @@ static bool on_source_sums(struct rpc *rpc, const struct msg *m)
 	c->at = r->version;
 	c->at_closed = r->closed;
 	/* Equal versions have equal bytes, whichever of the two was recovered or copied since. */
-	if (version_eq(c->at, c->old) && !VOL_BUG(c->f->v, VOLUME_BUG_EQUAL_AHEAD))
+	if (version_eq(c->at, c->old) && !PLANTED(VOLUME_BUG_EQUAL_AHEAD))
 		c->at_closed = MAX(r->closed, c->old_closed);
 	source = (struct rank){MAX(c->at_closed, c->closed), r->version};
-	if (rank_cmp(source, target) < 0 && !VOL_BUG(c->f->v, VOLUME_BUG_REPAIR_AHEAD)) {
+	if (rank_cmp(source, target) < 0 && !PLANTED(VOLUME_BUG_REPAIR_AHEAD)) {
 		copy_end(c, COPY_AHEAD);
 		return true;
 	}

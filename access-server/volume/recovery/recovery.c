@@ -44,7 +44,7 @@ bool rec_pair(struct file *f, unsigned mask)
 	for (unsigned i = 0; i < REPLICAS; i++)
 		for (unsigned j = i + 1; j < REPLICAS; j++)
 			if ((mask >> i & 1) && (mask >> j & 1) &&
-			    (map_pair_counts(f->site, i, j) || VOL_BUG(f->v, VOLUME_BUG_SAME_SITE)))
+			    (map_pair_counts(f->site, i, j) || PLANTED(VOLUME_BUG_SAME_SITE)))
 				return true;
 	return false;
 }
@@ -74,7 +74,7 @@ static bool some_wait(struct recovery *r, bool closed)
 		}
 	if (missing == 1)
 		sites &= ~(sites - 1);
-	if (missing <= 1 && VOL_BUG(r->f->v, VOLUME_BUG_ONE_MISSING))
+	if (missing <= 1 && PLANTED(VOLUME_BUG_ONE_MISSING))
 		return false;
 	return !rec_pair(r->f, ((1u << REPLICAS) - 1) & ~sites);
 }
@@ -84,7 +84,7 @@ bool rec_sites_sealed(struct recovery *r)
 {
 	unsigned sites = 0;
 
-	if (!VOL_BUG(r->f->v, VOLUME_BUG_SEAL_SITES))
+	if (!PLANTED(VOLUME_BUG_SEAL_SITES))
 		return false;
 	for (unsigned k = 0; k < r->servers; k++)
 		if (counts(&r->server[k]))
@@ -185,7 +185,7 @@ void rec_consider(struct recovery *r)
 		all = all && (counts(&r->server[k]) || r->server[k].state == REC_BLANK);
 	if ((!attr_has_two(r) && !rec_sites_sealed(r)) || (r->f->attr_wait_all && !attr_all_told(r)))
 		return;
-	if (r->f->accept && !one_is_left(r) && !VOL_BUG(v, VOLUME_BUG_ACCEPT_EMPTY))
+	if (r->f->accept && !one_is_left(r) && !PLANTED(VOLUME_BUG_ACCEPT_EMPTY))
 		return;
 	if (!all && r->f->accept && !too_large(r, 0)) {
 		timer_set_sooner(v, &r->patience, v->now + PATIENCE_ACCEPT);
@@ -316,7 +316,7 @@ static void take_over(struct recovery *r, const struct attr_record *a)
 	/* If this server dies too, the next recovery must not find a larger size while old data beyond the
 	 * size is still there. So no record with a larger size is sent before these zeros are flushed. The
 	 * price: the first fsync of a file that grows right after a recovery takes one more round trip. */
-	if (!VOL_BUG(f->v, VOLUME_BUG_TAIL_LATE))
+	if (!PLANTED(VOLUME_BUG_TAIL_LATE))
 		f->gate = f->n;
 	/* While blocks wait the trim stays pending: the recovery that decides them needs it. */
 	if (a->trim_from != UINT64_MAX) {
@@ -357,7 +357,7 @@ static void attr_of_catalog(struct recovery *r)
 static bool told_since(const struct file *f, struct version record)
 {
 	return version_eq(record, VERSION_NONE) ||
-	       (version_cmp(record, f->told) <= 0 && !VOL_BUG(f->v, VOLUME_BUG_OLD_RECORD));
+	       (version_cmp(record, f->told) <= 0 && !PLANTED(VOLUME_BUG_OLD_RECORD));
 }
 
 /* The newest attribute record is lost. Goes on with the one in r->attr, of version `at`, or with the
@@ -602,7 +602,7 @@ static void rec_close(struct recovery *r)
 
 		if (!rec_open(s))
 			continue;
-		if (VOL_BUG(r->f->v, VOLUME_BUG_NO_CLOSE))
+		if (PLANTED(VOLUME_BUG_NO_CLOSE))
 			s->state = REC_CLOSED;
 		else
 			close_send(r, s);

@@ -184,7 +184,7 @@ static void copy_block(struct recovery *r, struct rec_block *rb)
 	 * kept as long as that is uncertain. */
 	c->spare = (uint8_t)(ALL_REPLICAS & ~(1u << c->from | 1u << c->to));
 	c->may_lose = (rb->good & (rb->good - 1)) != 0;
-	c->closed = VOL_BUG(r->f->v, VOLUME_BUG_NO_CLOSE) ? 0 : r->f->epoch;
+	c->closed = PLANTED(VOLUME_BUG_NO_CLOSE) ? 0 : r->f->epoch;
 	c->done = on_copied;
 	c->ctx = r;
 	DL_APPEND(r->copies, c);

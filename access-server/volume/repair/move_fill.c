@@ -71,7 +71,7 @@ bool fill_placement(const struct file *f, server_id_t s, uint64_t *id)
 	for (unsigned i = 0; fill && i < fill->targets; i++) {
 		if (fill->target[i].id != s)
 			continue;
-		if (stays && VOL_BUG(f->v, VOLUME_BUG_JOINS_UNMOVED) && !map_find_server(f->map, s))
+		if (stays && PLANTED(VOLUME_BUG_JOINS_UNMOVED) && !map_find_server(f->map, s))
 			return false;
 		*id = placement_id(f->attr.map, stays ? f->moved[fill->k] : last + 1);
 		return true;
@@ -439,7 +439,7 @@ static bool on_sealed(struct rpc *rpc, const struct msg *m)
 		return false;
 	fill->rpc = NULL;
 	rpc_cancel(rpc);
-	if (!m->seal_reply.complete && serves_already(fill) && !VOL_BUG(f->v, VOLUME_BUG_FILLS_BLANK)) {
+	if (!m->seal_reply.complete && serves_already(fill) && !PLANTED(VOLUME_BUG_FILLS_BLANK)) {
 		server_id_t blank = t->id;
 
 		fill_stop(f);

@@ -595,7 +595,7 @@ static bool flush_needs_repair(struct file *f)
 static bool in_turn(const struct file *f)
 {
 	return f->epoch % TURN_EPOCHS == 0 && !f->repair_only && f->v->now < f->granted_at + TURN &&
-	       !VOL_BUG(f->v, VOLUME_BUG_REPAIR_YIELDS);
+	       !PLANTED(VOLUME_BUG_REPAIR_YIELDS);
 }
 
 nsec_t repair_turn(const struct file *f)
@@ -635,7 +635,7 @@ static bool hopeless(const struct repair *r)
 {
 	const struct volume *v = r->f->v;
 
-	return r->f->repair_only && !VOL_BUG(v, VOLUME_BUG_REPAIRS_ONE) &&
+	return r->f->repair_only && !PLANTED(VOLUME_BUG_REPAIRS_ONE) &&
 	       (r->failures >= FAILURES_MAX || v->now > r->success_at + SUCCESS_AFTER);
 }
 

@@ -173,7 +173,7 @@ static unsigned stale_and_full(struct volume *v, const server_id_t server[REPLIC
 void space_claim(struct volume *v, const server_id_t server[REPLICAS], uint8_t stale, uint64_t bytes)
 {
 	for (unsigned i = 0; i < REPLICAS; i++)
-		if (!(stale >> i & 1) && !VOL_BUG(v, VOLUME_BUG_SPACE_TWICE))
+		if (!(stale >> i & 1) && !PLANTED(VOLUME_BUG_SPACE_TWICE))
 			peer_get(v, server[i])->claimed += bytes;
 }
 
@@ -187,7 +187,7 @@ int space_check(struct volume *v, const server_id_t server[REPLICAS], uint8_t st
 {
 	unsigned enough = 0, refusing = 0;
 
-	if (VOL_BUG(v, VOLUME_BUG_NO_GRANTS))
+	if (PLANTED(VOLUME_BUG_NO_GRANTS))
 		return 1;
 	for (unsigned i = 0; i < REPLICAS; i++) {
 		struct peer *p = peer_get(v, server[i]);
@@ -202,7 +202,7 @@ int space_check(struct volume *v, const server_id_t server[REPLICAS], uint8_t st
 		else if (p->no_space && !p->asking) /* if its refusal is old it is being asked again */
 			refusing++;
 	}
-	if (refusing && VOL_BUG(v, VOLUME_BUG_ONE_FULL))
+	if (refusing && PLANTED(VOLUME_BUG_ONE_FULL))
 		return -ENOSPC;
 	if (enough >= 2)
 		return 1;

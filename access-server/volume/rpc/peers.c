@@ -35,7 +35,7 @@ void peer_acknowledged(struct volume *v, server_id_t id, const struct msg_write_
 
 	/* The positions from before a restart are kept: they reveal a disk that forgot something. */
 	if (p->acked.boot != r->boot) {
-		if (!VOL_BUG(v, VOLUME_BUG_ACKS_FORGOTTEN))
+		if (!PLANTED(VOLUME_BUG_ACKS_FORGOTTEN))
 			p->acked_before = p->acked;
 		p->acked = (struct peer_acked){r->boot, 0};
 	}

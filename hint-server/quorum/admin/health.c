@@ -177,7 +177,7 @@ static void judge_server(struct hint *h, const struct catalog_server *s, json_t 
 	} else if (!evidence_alive(h, sess)) {
 		p.remedy = "if it has just been restarted or replaced, wait; otherwise see its log";
 		health_add(list, &p, "%s server %u is not heard", kind, s->id);
-	} else if (h->config.bugs & HINT_BUG_HEALTH_DEAF) {
+	} else if (PLANTED(HINT_BUG_HEALTH_DEAF)) {
 		return;
 	} else if (sess->stats.disk_ms * NSEC_MSEC >= DISK_HANGS_AFTER) {
 		p.remedy = "check that disk and the kernel's log there; if it stays so, stop the server and "

@@ -58,7 +58,7 @@ nsec_t behind_tick(struct hint *h, nsec_t now)
 
 	if (b->term != h->leader_term || stored >= b->index)
 		*b = (struct behind){h->leader_term, voter_commit(h->voter), now};
-	if (stored >= b->index || h->config.bugs & HINT_BUG_HANGING_LEADS)
+	if (stored >= b->index || PLANTED(HINT_BUG_HANGING_LEADS))
 		return NSEC_NEVER;
 	due = MAX(b->since + BEHIND_MAX, h->led_since + LED_MIN);
 	if (now < due)

@@ -33,7 +33,7 @@ void moves_reset(struct hint *h)
 static bool spreads(struct hint *h)
 {
 	return catalog_balance(h->catalog) == CATALOG_BALANCE_ON ||
-	       h->config.bugs & HINT_BUG_SPREADS_AT_ONCE;
+	       PLANTED(HINT_BUG_SPREADS_AT_ONCE);
 }
 
 bool moves_done(const struct hint *h)
@@ -126,7 +126,7 @@ static void count(struct hint *h, struct full_sites full, const struct catalog_m
 {
 	struct moves_count *c = &h->moves.found;
 
-	if (move->nameless && h->config.bugs & HINT_BUG_NAMELESS_LEFT)
+	if (move->nameless && PLANTED(HINT_BUG_NAMELESS_LEFT))
 		return;
 	c->files += !move->spread;
 	c->spread += move->spread;

@@ -132,7 +132,7 @@ static bool conclude(struct hint *h)
 	unsigned n = 0;
 
 	for (unsigned i = 0; i < o->n; i++) {
-		bool asked = !(h->config.bugs & HINT_BUG_ORPHANS_UNASKED), open = false;
+		bool asked = !PLANTED(HINT_BUG_ORPHANS_UNASKED), open = false;
 
 		for (unsigned a = 0; a < o->askers && asked; a++)
 			open |= may_have_open(h, a, i);

@@ -10,7 +10,7 @@ bool hint_retire(struct hint *h)
 	const nsec_t now = hint_now(h);
 	server_id_t leader;
 
-	if (h->failed || !h->started || h->config.bugs & HINT_BUG_STOPS_LEADING)
+	if (h->failed || !h->started || PLANTED(HINT_BUG_STOPS_LEADING))
 		return true;
 	if (!h->retire.until) {
 		h->retire.until = now + h->config.shared_timeout + h->shared_margin + RETIRE_WITHIN;

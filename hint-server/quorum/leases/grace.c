@@ -71,7 +71,7 @@ void grace_learn(struct hint *h)
 
 	if (h->grace.known || !read_index_older(&h->reads, h->grace.before, &last))
 		return;
-	if (h->config.bugs & HINT_BUG_GRACE_OWN)
+	if (PLANTED(HINT_BUG_GRACE_OWN))
 		last = h->grace.before;
 	h->grace.known = true;
 	h->grace_until = MIN(h->grace_until, until(h, last));

@@ -24,7 +24,7 @@ nsec_t parting_begin(struct hint *h)
 
 	CHECK(!h->parting.said); /* that is final */
 	h->parting.over_at = MAX(now + h->config.shared_timeout + h->shared_margin, h->grace_until);
-	if (h->config.bugs & HINT_BUG_PARTS_AT_ONCE)
+	if (PLANTED(HINT_BUG_PARTS_AT_ONCE))
 		h->parting.over_at = now;
 	return h->parting.over_at;
 }
@@ -34,7 +34,7 @@ nsec_t parting_promise(const struct hint *h, nsec_t arrived)
 {
 	nsec_t left = h->parting.over_at - h->shared_margin - arrived;
 
-	if (!h->parting.over_at || h->config.bugs & HINT_BUG_PARTS_AT_ONCE)
+	if (!h->parting.over_at || PLANTED(HINT_BUG_PARTS_AT_ONCE))
 		return h->config.shared_timeout;
 	return MAX(MIN(left, h->config.shared_timeout), 0);
 }
@@ -76,7 +76,7 @@ nsec_t parting_tick(struct hint *h, nsec_t now)
 		return h->parting.until;
 	TRACE("hint.gives_up term", h->leader_term, 0, 0, 0);
 	h->parting.until = now + h->config.election_timeout;
-	if (h->config.bugs & HINT_BUG_PARTED_GRANTS)
+	if (PLANTED(HINT_BUG_PARTED_GRANTS))
 		h->parting = (struct parting){0};
 	else
 		voter_resign(h->voter);

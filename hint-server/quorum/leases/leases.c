@@ -91,7 +91,7 @@ static void send_shared_recall(struct hint *h, const struct hold *d)
 	m.recall = (struct msg_recall){.ino = d->il->ino, .what = d->what, .to = LEASE_NONE, .id = d->recall};
 	if (d->what == RECALL_DATA && hint_now(h) < d->granted_at + GRANT_UNDER_WAY &&
 	    relay_is_hint(h, asker.via) && relay_direct(h, asker.via) &&
-	    !(h->config.bugs & HINT_BUG_RECALL_OVERTAKES))
+	    !PLANTED(HINT_BUG_RECALL_OVERTAKES))
 		relay_reply(h, &m, &asker);
 	else
 		send_recall(h, d->sess, d->il->ino, d->what, LEASE_NONE, d->recall);
@@ -202,7 +202,7 @@ void lease_exclusive_granted(struct hint *h, const struct sess *s, uint64_t ino)
 
 	HASH_FIND(hh, h->ileases, &ino, sizeof(ino), il);
 	d = il ? hold_find(il, s, RECALL_DATA) : NULL;
-	if (!d || h->config.bugs & HINT_BUG_SHARED_KEPT)
+	if (!d || PLANTED(HINT_BUG_SHARED_KEPT))
 		return;
 	hold_drop(h, d);
 	lease_maybe_free(h, il);
@@ -329,7 +329,7 @@ static bool clear_touch(struct hint *h, struct request *r, unsigned i)
 		return false;
 	if (lease && il->changes)
 		return false;
-	if (t->what && !(h->config.bugs & HINT_BUG_NO_RECALL && t->what == RECALL_META))
+	if (t->what && !(PLANTED(HINT_BUG_NO_RECALL) && t->what == RECALL_META))
 		clear = clear_shared(h, il, t->what, move ? 0 : mine);
 	/* A release in the log is applied before what is proposed now. If it fails, so does this change. */
 	if (t->holder && (t->holder != mine || move) && !(lease && t->holder == il->releasing))
@@ -395,7 +395,7 @@ void lease_ack(struct hint *h, const struct msg *m)
 		return;
 	if (a->what & RECALL_HELD) { /* the holder is flushing, as fast as its link allows */
 		holder = il->ex_id == a->id ? sess_find(h, il->ex_from) : NULL;
-		if (holder && holder->server == m->src && !(h->config.bugs & HINT_BUG_PROGRESS_UNHEARD))
+		if (holder && holder->server == m->src && !PLANTED(HINT_BUG_PROGRESS_UNHEARD))
 			il->ex_heard = hint_now(h);
 		return;
 	}

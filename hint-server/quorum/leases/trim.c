@@ -75,7 +75,7 @@ void spares_answer(struct hint *h, const struct msg *m)
 		struct hold *d, *next;
 
 		DL_FOREACH_SAFE(il->holds, d, next)
-			if (d->sess == s && (d->spare_check == m->id || h->config.bugs & HINT_BUG_SPARED_ANEW))
+			if (d->sess == s && (d->spare_check == m->id || PLANTED(HINT_BUG_SPARED_ANEW)))
 				hold_drop(h, d);
 		lease_maybe_free(h, il);
 	}

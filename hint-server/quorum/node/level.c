@@ -72,12 +72,12 @@ enum status hint_raise_level(struct hint *h, server_id_t *culprit)
 		*culprit = h->config.voter[i].id;
 		if (!hint_is_there(h, i))
 			return STATUS_BUSY;
-		if (voter_knows(h, i) < newest && !(h->config.bugs & HINT_BUG_LEVEL_VOTERS))
+		if (voter_knows(h, i) < newest && !PLANTED(HINT_BUG_LEVEL_VOTERS))
 			return STATUS_NOT_PERMITTED;
 	}
 	HASH_ITER(hh, h->sessions, s, next) {
 		*culprit = s->server;
-		if (s->knows < newest && !sess_lapsed(h, s) && !(h->config.bugs & HINT_BUG_LEVEL_SESSIONS))
+		if (s->knows < newest && !sess_lapsed(h, s) && !PLANTED(HINT_BUG_LEVEL_SESSIONS))
 			return s->knows && !relay_lost(h, s->server) ? STATUS_NOT_PERMITTED : STATUS_BUSY;
 	}
 	propose(h);

@@ -80,7 +80,7 @@ nsec_t room_tick(struct hint *h, nsec_t now)
 
 	if (kv_committing(h->kv) || h->copies.install.step)
 		return NSEC_NEVER; /* the end of that wakes this server */
-	if (room_stuck(h) && h->leader && !(h->config.bugs & HINT_BUG_FULL_LEADS))
+	if (room_stuck(h) && h->leader && !PLANTED(HINT_BUG_FULL_LEADS))
 		hand_over(h, 0, ROOM_RESERVE); /* at once, since it applies nothing and answers no heartbeats */
 	if (now < h->room_look)
 		return h->room_look;
@@ -103,7 +103,7 @@ nsec_t room_tick(struct hint *h, nsec_t now)
  * what is proposed meanwhile fits into their reserve. */
 void room_reset(struct hint *h)
 {
-	if (!(h->config.bugs & HINT_BUG_FULL_KEPT))
+	if (!PLANTED(HINT_BUG_FULL_KEPT))
 		memset(h->voter_room, ROOM_ENOUGH, sizeof(h->voter_room));
 }
 
@@ -169,7 +169,7 @@ bool room_refuses(const struct hint *h, const struct msg *op)
 {
 	unsigned votes = 0, fit = 0, full = 0;
 
-	if (h->config.bugs & HINT_BUG_FULL_UNHEARD)
+	if (PLANTED(HINT_BUG_FULL_UNHEARD))
 		return false;
 	for (unsigned i = 0; i < h->config.voters; i++) {
 		if (!h->config.voter[i].vote)
@@ -210,7 +210,7 @@ static bool servers_come(struct hint *h, const struct msg *op)
 	if (op->type != MSG_TYPE_op_create || !S_ISREG(op->op_create.mode))
 		return false;
 	catalog_get_stats(h->catalog, &have);
-	if (m->servers >= REPLICAS && (have.files || h->config.bugs & HINT_BUG_FIRST_ANYWHERE))
+	if (m->servers >= REPLICAS && (have.files || PLANTED(HINT_BUG_FIRST_ANYWHERE)))
 		return false;
 	site_missing = sites_with_cores(m) < MIN(REPLICAS, m->sites);
 	if (m->servers >= REPLICAS && !site_missing)

@@ -24,7 +24,7 @@ static bool undisturbed(struct hint *h, uint64_t ino)
 	struct ilease *il;
 
 	HASH_FIND(hh, h->ileases, &ino, sizeof(ino), il);
-	return !il || !il->changes || h->config.bugs & HINT_BUG_TELLS_PROPOSED;
+	return !il || !il->changes || PLANTED(HINT_BUG_TELLS_PROPOSED);
 }
 
 /* An attribute that is missing here may have been set by the holder since. */

@@ -194,7 +194,7 @@ void requests_arrive(struct hint *h, const struct msg *m)
 		/* Dropped without an answer, so that it will be repeated. If the sender were told that it was
 		 * refused, a late copy of the request could still be carried out. */
 		refusal.r_status.status = STATUS_BUSY;
-		if (h->config.bugs & HINT_BUG_REFUSES_UNLOGGED)
+		if (PLANTED(HINT_BUG_REFUSES_UNLOGGED))
 			relay_reply(h, &refusal, m);
 		return;
 	}
@@ -468,7 +468,7 @@ static void refuse(struct hint *h, struct request *r, enum status status)
 {
 	const struct msg_request head = r->m.request;
 
-	if (h->config.bugs & HINT_BUG_REFUSES_UNLOGGED) {
+	if (PLANTED(HINT_BUG_REFUSES_UNLOGGED)) {
 		finish_status(h, r, status);
 		return;
 	}
@@ -550,7 +550,7 @@ static void run_change(struct hint *h, struct request *r)
 	}
 	find_touches(h, r);
 	shared = shared_suffices(h, r, &inode);
-	if (!lease_clear_for(h, r, !shared || h->config.bugs & HINT_BUG_GRACE_FOR_ALL))
+	if (!lease_clear_for(h, r, !shared || PLANTED(HINT_BUG_GRACE_FOR_ALL)))
 		return;
 	if (in_flight_collides(h, r)) {
 		claim_changing(r);

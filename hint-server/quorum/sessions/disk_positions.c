@@ -60,7 +60,7 @@ bool shown_note(struct hint *h, const struct catalog_session *c, const struct be
 	 * between two heartbeats, each would otherwise wait for the next. */
 	mine = (struct shown){
 		.server = c->server, .boot = c->boot, .start = b->hb.start, .journal = b->hb.journal};
-	if (remembered(h, &mine) && !(h->config.bugs & HINT_BUG_SHOWN_NEWEST))
+	if (remembered(h, &mine) && !PLANTED(HINT_BUG_SHOWN_NEWEST))
 		return true;
 	if (hint_now(h) >= b->arrived + wait)
 		return true;

@@ -150,7 +150,7 @@ void rivals_heard(struct hint *h, const struct sess *s, uint64_t nonce, nsec_t a
 			continue;
 		r->nonce = nonce;
 		r->beats += arrived > r->since + LATE;
-		if (r->beats < BEATS_PROVE || r->decided || h->config.bugs & HINT_BUG_COPY_FORGOTTEN ||
+		if (r->beats < BEATS_PROVE || r->decided || PLANTED(HINT_BUG_COPY_FORGOTTEN) ||
 		    catalog_identity(h->catalog, r->server, r->identity) != CATALOG_IDENTITY_OTHER)
 			continue;
 		r->decided = true;

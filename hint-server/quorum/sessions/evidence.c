@@ -50,7 +50,7 @@ nsec_t evidence_log_stuck(const struct hint *h, unsigned i)
 	const nsec_t stuck = own ? h->evidence.own_disk
 	                   : h->leader ? hint_now(h) - h->evidence.voter[i].in_time_at : 0;
 
-	return stuck >= DISK_HANGS_AFTER && !(h->config.bugs & HINT_BUG_HEALTH_LOGS) ? stuck : 0;
+	return stuck >= DISK_HANGS_AFTER && !PLANTED(HINT_BUG_HEALTH_LOGS) ? stuck : 0;
 }
 
 server_id_t evidence_lasting(const struct hint *h, const struct unreached *u)
@@ -60,7 +60,7 @@ server_id_t evidence_lasting(const struct hint *h, const struct unreached *u)
 
 bool evidence_alive(const struct hint *h, const struct sess *s)
 {
-	if (h->config.bugs & HINT_BUG_HEALTH_CONNECTED)
+	if (PLANTED(HINT_BUG_HEALTH_CONNECTED))
 		return true;
 	return s->heard_at && hint_now(h) - s->heard_at < HEARD_WITHIN &&
 	       !relay_broke_since(h, s->server, s->since, s->heard_at);

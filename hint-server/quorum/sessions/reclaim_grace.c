@@ -95,7 +95,7 @@ bool absent_over(struct hint *h, session_id_t id)
 	const struct sess *s = sess_find(h, id);
 	session_id_t next = 0;
 
-	if (h->config.bugs & HINT_BUG_RECOVERS_AT_ONCE)
+	if (PLANTED(HINT_BUG_RECOVERS_AT_ONCE))
 		return true;
 	if (s)
 		return sess_lapsed(h, s) && hint_now(h) >= until(h, id);

@@ -274,7 +274,7 @@ void beats_arrive(struct hint *h, const struct msg *m)
 void beats_run(struct hint *h)
 {
 	struct beat *b, *tmp;
-	bool blind = h->config.bugs & HINT_BUG_OLD_LEADER_ACKS;
+	bool blind = PLANTED(HINT_BUG_OLD_LEADER_ACKS);
 
 	if (!h->ready || timeline_pending(h))
 		return;

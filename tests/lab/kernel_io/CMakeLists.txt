@@ -3,7 +3,7 @@ dc_library(dc_kernel_io_check history.c check_word.c check_words.c check_size.c 
 	LIBS dc_base)
 dc_executable(kernel_io kernel_io_sys.c user_sys.c plan.c handle_sys.c report_sys.c
 	LIBS dc_kernel_io_check PkgConfig::URING)
-# The access server with faults that the checker must find (fuse/fs.h).
+# The access server with faults that the checker must find (fuse/bugs.h).
 set(access ${CMAKE_SOURCE_DIR}/access-server)
 dc_executable(access_with_bugs ${access}/main_uv.c ${access}/access_uv.c ${access}/stop_uv.c ${access}/leaving.c
 	${access}/admin.c ${access}/memory_sys.c ${access}/nfs_uv.c ${access}/service_uv.c

@@ -1,4 +1,5 @@
 #include "common/kv/kv_behind.h"
+#include "hint-server/catalog/bugs.h"
 #include "tests/unit/catalog/world.h"
 
 #include "common/wire/release.h"
@@ -537,7 +538,7 @@ Test(catalog_leases, planted_bug_keeps_the_epoch)
 {
 	uint64_t f = make_held(w.a, "f");
 
-	catalog_set_bugs(w.cat, CATALOG_BUG_EPOCH_KEPT);
+	plant(CATALOG_BUG_EPOCH_KEPT);
 	cr_assert_eq(end_session(w.a), STATUS_OK);
 	cr_assert_eq(lease(w.b, f, LEASE_EXCLUSIVE), STATUS_OK);
 	cr_assert_eq(reply()->epoch, 1);

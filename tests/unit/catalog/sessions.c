@@ -1,3 +1,4 @@
+#include "hint-server/catalog/bugs.h"
 #include "tests/unit/catalog/world.h"
 
 TestSuite(catalog_sessions, .init = world_setup, .fini = world_teardown);
@@ -676,7 +677,7 @@ Test(catalog_sessions, planted_bug_forgets_the_slots)
 {
 	struct msg op = create_in_slot(3, 10, "f");
 
-	catalog_set_bugs(w.cat, CATALOG_BUG_NO_SLOTS);
+	plant(CATALOG_BUG_NO_SLOTS);
 	cr_assert_eq(apply(&op), STATUS_OK);
 	cr_assert_eq(apply(&op), STATUS_EXISTS);
 }

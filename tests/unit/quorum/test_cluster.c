@@ -2,6 +2,8 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 
+#include "hint-server/catalog/bugs.h"
+#include "hint-server/quorum/bugs.h"
 #include "tests/unit/quorum/rig.h"
 
 static struct rig g;
@@ -126,7 +128,7 @@ Test(cluster, a_cut_off_leader_answers_nothing)
 
 /* Reads on a cut-off leader right after the majority has acknowledged a change: how many say the
  * old. */
-static unsigned stale_reads(unsigned bugs)
+static unsigned stale_reads(unsigned bug)
 {
 	unsigned stale = 0;
 
@@ -135,7 +137,7 @@ static unsigned stale_reads(unsigned bugs)
 		struct msg q = {.type = MSG_TYPE_q_lookup}, m = {.type = MSG_TYPE_op_create};
 
 		rig_init(&g, 3, 2, turn + 1);
-		g.config.bugs = bugs;
+		plant_only(bug);
 		for (unsigned i = 0; i < 3; i++)
 			rig_start(&g, i);
 		cr_assert(rig_until(&g, 10 * NSEC_SEC, rig_has_leader));
@@ -182,13 +184,13 @@ Test(cluster, the_test_of_stale_reads_can_fail)
 
 /* Every frame may come twice or not at all and leaders die: how many names, each made once, are
  * said to exist already. */
-static unsigned made_twice(unsigned bugs)
+static unsigned made_twice(unsigned bug)
 {
 	char name[16];
 	unsigned twice = 0;
 
 	rig_init(&g, 5, 1, 4);
-	g.config.bugs = bugs;
+	plant_only(bug);
 	for (unsigned i = 0; i < 5; i++)
 		rig_start(&g, i);
 	rig_open(&g, 0);
@@ -221,7 +223,7 @@ Test(cluster, a_repeated_change_happens_once)
 
 Test(cluster, the_test_of_repeated_changes_can_fail)
 {
-	cr_assert_gt(made_twice(HINT_BUG_NO_SLOTS), 0);
+	cr_assert_gt(made_twice(CATALOG_BUG_NO_SLOTS), 0);
 }
 
 Test(cluster, brings_a_lagging_voter_up_by_snapshot)

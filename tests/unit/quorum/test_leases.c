@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 #include <sys/stat.h>
 
+#include "hint-server/quorum/bugs.h"
 #include "tests/unit/quorum/leases.h"
 
 TestSuite(leases, .fini = stop);
@@ -116,10 +117,10 @@ Test(leases, a_busy_directory_can_be_changed_itself)
 	cr_assert_eq(lookup(1, "d")->r_inode.ctime, 3, "the later file came first");
 }
 
-static unsigned recalls_missed(unsigned bugs)
+static unsigned recalls_missed(unsigned bug)
 {
 	rig_init(&g, 3, 2, 2);
-	g.config.bugs = bugs;
+	plant_only(bug);
 	for (unsigned i = 0; i < 3; i++)
 		rig_start(&g, i);
 	for (unsigned i = 0; i < 2; i++)

@@ -4,6 +4,7 @@
 
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
+#include "hint-server/raft/bugs.h"
 #include "hint-server/raft/log.h"
 #include "tests/unit/quorum/world_disk.h"
 
@@ -15,7 +16,6 @@ static struct disk *disk;
 static struct rlog *l;
 static int loaded;      /* 1: not yet */
 static int failures;
-static bool retries;   /* HINT_BUG_SYNC_RETRIED */
 
 static void on_loaded(void *ctx, int rc)
 {
@@ -44,8 +44,7 @@ static int open_log(bool fresh)
 {
 	static const struct rlog_ops ops = {on_loaded, on_durable, on_failed};
 	struct rlog_config c = {.cluster = 5, .server = 1, .id = 99, .bytes = LOG_BYTES, .fresh = fresh,
-	                        .first = {(const uint8_t *)"conf", 4}, .first_type = 3,
-	                        .bug_sync_retried = retries};
+	                        .first = {(const uint8_t *)"conf", 4}, .first_type = 3};
 
 	loaded = 1;
 	cr_assert_eq(rlog_open(&l, disk, &c, &ops, NULL), 0);
@@ -60,7 +59,7 @@ static void setup_seed(uint64_t seed)
 	world_init(&w, seed, TRACING_OFF);
 	disk = sim_disk_new(seed, 16 << 20, &env);
 	failures = 0;
-	retries = false;
+	plant_only(0);
 }
 
 static void setup(void)
@@ -314,7 +313,7 @@ Test(log, a_retried_sync_lies)
 {
 	uint64_t last;
 
-	retries = true;
+	plant(RAFT_BUG_SYNC_RETRIED);
 	fill_pages(3);
 	append(rlog_last(l) + 1, 3, 3900);
 	last = rlog_last(l);

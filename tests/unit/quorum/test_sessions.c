@@ -1,6 +1,7 @@
 /* Sessions on the leader: who is alive, and who is not let in any more. */
 #include <criterion/criterion.h>
 
+#include "hint-server/quorum/bugs.h"
 #include "tests/unit/quorum/leases.h"
 
 TestSuite(sessions, .fini = stop);
@@ -52,13 +53,13 @@ Test(sessions, a_second_process_of_a_server_ends_the_first)
 }
 
 /* Heartbeats at a leader cut off from the others: answered after its majority was gone? (A10b) */
-static unsigned old_leader_answers(unsigned bugs)
+static unsigned old_leader_answers(unsigned bug)
 {
 	unsigned leader, before;
 	nsec_t cut_at;
 
 	rig_init(&g, 3, 1, 2);
-	g.config.bugs = bugs;
+	plant_only(bug);
 	for (unsigned i = 0; i < 3; i++)
 		rig_start(&g, i);
 	rig_open(&g, 0);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/base/mem.h"
+#include "common/base/planted.h"
 
 struct rig rig;
 
@@ -178,7 +179,7 @@ static void on_open(void *ctx, int rc)
 static void open_all(void)
 {
 	struct store_config sc = store_config();
-	struct replica_config rc = {.server = 1, .list_few = 1, .bugs = rig.bugs};
+	struct replica_config rc = {.server = 1, .list_few = 1};
 	int result = 1;
 
 	store_open(&rig.store, rig.disk, rig.kv, 9, 1, &sc, on_open, &result);
@@ -192,13 +193,13 @@ static void open_all(void)
 	rig_run();
 }
 
-void rig_start_with(unsigned bugs)
+void rig_start_with(unsigned bug)
 {
 	struct sim_disk_env env = {.now = disk_now, .after = disk_after};
 	struct store_config sc = store_config();
 
 	rig = (struct rig){.env = {env_now, env_wall, env_send, env_random}, .now = NSEC_SEC};
-	rig.bugs = bugs;
+	plant_only(bug);
 	rig.disk = sim_disk_new(1, 256u << 20, &env);
 	rig.kv = kv_new_mem();
 	cr_assert_eq(store_format(rig.disk, rig.kv, 9, 1, &sc), 0);

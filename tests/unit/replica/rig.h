@@ -28,7 +28,6 @@ extern struct rig {
 	struct session *session;
 	uint64_t next_id;
 	uint64_t all;         /* told with writes */
-	unsigned bugs;
 	char log[65536];
 	size_t log_len;
 	struct iobuf *payload; /* of the last message with one */
@@ -41,7 +40,7 @@ extern struct rig {
 } rig;
 
 void rig_start(void);               /* formatted, serving, session for ever, complete from 0 */
-void rig_start_with(unsigned bugs);
+void rig_start_with(unsigned bug);
 void rig_stop(void);
 void rig_reopen(bool crash);        /* a new process on the same disk */
 void rig_run(void);                 /* until nothing more happens at this time and the disk is idle */

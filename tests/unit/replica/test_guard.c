@@ -1,5 +1,6 @@
 /* What is refused before the protocol looks at it: no session, wrong map, files not held
  * completely, bytes that make no sense. */
+#include "core-server/replica/bugs.h"
 #include "tests/unit/replica/rig.h"
 
 TestSuite(replica_guard, .init = rig_start, .fini = rig_stop);

@@ -1,4 +1,5 @@
 /* Recovery and repair: installs, lists and the closing of the past (traps A1, A5, B2). */
+#include "core-server/replica/bugs.h"
 #include "tests/unit/replica/rig.h"
 
 #include <stdio.h>

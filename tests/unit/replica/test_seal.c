@@ -1,4 +1,5 @@
 /* Seals (trap A2): nothing of a lower epoch is acknowledged once a seal was answered. */
+#include "core-server/replica/bugs.h"
 #include "tests/unit/replica/rig.h"
 
 TestSuite(replica_seal, .init = rig_start, .fini = rig_stop);

@@ -1,4 +1,5 @@
 /* Version chains: what is accepted, what is answered, and when (trap A6). */
+#include "core-server/replica/bugs.h"
 #include "tests/unit/replica/rig.h"
 
 TestSuite(replica_write, .init = rig_start, .fini = rig_stop);

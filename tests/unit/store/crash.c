@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/planted.h"
 #include "common/base/random.h"
 #include "common/base/trace.h"
 #include "core-server/store/format.h"
@@ -582,7 +583,6 @@ static void setup(struct trial *t)
 		.window_bytes = (64u << 10) << (t->o->seed % 3 * 3), /* much is bulk, some, or little */
 		.commit_tables = t->o->seed % 2 ? 2 + t->o->seed / 2 % 8 : 0,
 		.remove_commits = 1,
-		.bugs = t->o->bugs,
 	};
 	struct sim_disk_faults f = {.jitter_percent = 100};
 	static const uint8_t shifts[FILES] = {16, 17, 19};
@@ -609,6 +609,7 @@ const char *crash_run(const struct crash_options *o)
 	static char error[256];
 	struct trial *t = mem_new(sizeof(*t));
 
+	plant_only(o->bug);
 	t->o = o;
 	trace_clear();
 	setup(t);

@@ -5,7 +5,7 @@
 
 struct crash_options {
 	uint64_t seed;
-	unsigned bugs;        /* enum store_bug */
+	unsigned bug;         /* enum store_bug; 0: none */
 	unsigned rounds;      /* power cuts */
 	bool full_disk;       /* a disk so small that writes meet ENOSPC */
 	bool sync_fails;

@@ -1,16 +1,19 @@
-/* store_crash FIRST COUNT [BUGS [full] [sync] [rot]]: runs seeds; prints those that break a promise. */
+/* store_crash FIRST COUNT [BUG [full] [sync] [rot]]: runs seeds; prints those that break a promise.
+ * BUG is a position in enum store_bug, from 1; 0: none. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/trace.h"
+#include "core-server/store/bugs.h"
 #include "tests/unit/store/crash.h"
 
 int main(int argc, char **argv)
 {
 	uint64_t first = argc > 1 ? strtoull(argv[1], NULL, 0) : 1;
 	uint64_t count = argc > 2 ? strtoull(argv[2], NULL, 0) : 1;
-	struct crash_options o = {.bugs = argc > 3 ? (unsigned)strtoul(argv[3], NULL, 0) : 0, .rounds = 4};
+	unsigned bug = argc > 3 ? (unsigned)strtoul(argv[3], NULL, 0) : 0;
+	struct crash_options o = {.bug = bug ? STORE_BUGS + bug : 0, .rounds = 4};
 	unsigned bad = 0;
 
 	for (int i = 4; i < argc; i++) {

@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 #include <signal.h>
 
+#include "core-server/store/bugs.h"
 #include "core-server/store/store.h"
 #include "tests/unit/store/crash.h"
 
@@ -13,7 +14,7 @@ static unsigned broken(uint64_t first, uint64_t count, struct crash_options o)
 	for (o.seed = first; o.seed < first + count; o.seed++) {
 		const char *error = crash_run(&o);
 
-		if (error && !o.bugs)
+		if (error && !o.bug)
 			cr_log_error("%s", error);
 		n += error != NULL;
 	}
@@ -45,17 +46,17 @@ Test(store_crash, returns_nothing_rotten)
 Test(store_crash, finds_a_failed_sync_tried_again)
 {
 	cr_assert_gt(broken(1, 20, (struct crash_options){.rounds = 4, .sync_fails = true,
-	                                                  .bugs = STORE_BUG_SYNC_RETRIED}), 0);
+	                                                  .bug = STORE_BUG_SYNC_RETRIED}), 0);
 }
 
 Test(store_crash, finds_large_writes_in_place)
 {
-	cr_assert_gt(broken(1, 20, (struct crash_options){.rounds = 4, .bugs = STORE_BUG_IN_PLACE}), 0);
+	cr_assert_gt(broken(1, 20, (struct crash_options){.rounds = 4, .bug = STORE_BUG_IN_PLACE}), 0);
 }
 
 Test(store_crash, finds_a_commit_without_its_data)
 {
-	cr_assert_gt(broken(1, 20, (struct crash_options){.rounds = 4, .bugs = STORE_BUG_NO_DATA_SYNC}),
+	cr_assert_gt(broken(1, 20, (struct crash_options){.rounds = 4, .bug = STORE_BUG_NO_DATA_SYNC}),
 	             0);
 }
 
@@ -63,5 +64,5 @@ Test(store_crash, finds_a_commit_without_its_data)
  * contradicts itself, and a CHECK says so. */
 Test(store_crash, finds_a_journal_cut_before_the_index_is_durable, .signal = SIGABRT)
 {
-	broken(1, 200, (struct crash_options){.rounds = 4, .bugs = STORE_BUG_EARLY_CUT});
+	broken(1, 200, (struct crash_options){.rounds = 4, .bug = STORE_BUG_EARLY_CUT});
 }

@@ -1,0 +1,20 @@
+/* Planted bugs of the FUSE layer. Each shows programs wrong data, and kernel_io must find it.
+ * The tests name them by position: bit 0 of DISTCLOUD_FS_BUGS is the first. So add new ones at the end. */
+#pragma once
+
+#include "common/base/planted.h"
+
+enum fs_bug {
+	FS_BUGS = PLANTED_FUSE,
+	FS_BUG_STORE,     /* the kernel is given data that may be overwritten already */
+	FS_BUG_SIZES,     /* reads do not wait until the kernel has the right size */
+	FS_BUG_UNCACHED,  /* the kernel keeps old pages after a write past the page cache */
+	FS_BUG_OVERTAKEN, /* ... after a read that overtook a write through the cache */
+	FS_BUG_LEFTOVERS, /* ... after a read that was answered while the lease was given up */
+	FS_BUG_PIECES,    /* the pieces of one append are written in the order of their arrival */
+	FS_BUG_UNDO,      /* undoing a failed write removes what others appended, too */
+	FS_BUG_EARLY,     /* direct reads see a direct write before the old pages are gone */
+	FS_REST_EARLY,    /* no bug, but rare: inodes rest as soon as they can (known_sys.c) */
+	FS_FORGET_EARLY,  /* the same: the kernel may know a few thousand only (forget_sys.c) */
+	FS_BUG_TAILS,     /* the kernel's zeros behind its size replace what another site wrote there */
+};

@@ -1,0 +1,86 @@
+/* Planted bugs of the volume. Each breaks one rule, and the simulator must find it. */
+#pragma once
+
+#include "common/base/planted.h"
+
+enum volume_bug {
+	VOLUME_BUGS = PLANTED_VOLUME,
+	VOLUME_BUG_SEAL_SITES,       /* A3: recovery counts sites, not servers per block */
+	VOLUME_BUG_NO_THIRD,         /* A5: release without the third replica or its stale bit */
+	VOLUME_BUG_MERGE_SENT,       /* A6b: merges into a write that was sent already */
+	VOLUME_BUG_NO_TRIM,          /* A7: truncate cuts only the size */
+	VOLUME_BUG_RETRY_FLUSH,      /* A9a: a failed flush is forgotten */
+	VOLUME_BUG_SAME_SITE,        /* A12: two replicas in one site count */
+	VOLUME_BUG_NO_CLOSE,         /* A1: recovery does not close */
+	VOLUME_BUG_REPAIR_AHEAD,     /* A5: "repairs" a replica that is ahead */
+	VOLUME_BUG_SERVES_LAPSED,    /* A10: serves without a valid session */
+	VOLUME_BUG_FLUSH_ONE,        /* P1: one durable replica is enough */
+	VOLUME_BUG_FLUSH_ALL,        /* P6: a flush waits for all three replicas */
+	VOLUME_BUG_NO_HEDGE,         /* P6: a read waits for the replica it asked first */
+	VOLUME_BUG_SUMS_UNCHECKED,   /* P7: what a replica sends is taken as it is */
+	VOLUME_BUG_UNBOUNDED,        /* P8: the write buffer has no limit */
+	VOLUME_BUG_APPEND_EARLY,     /* P3: appends go to the end known when they were asked for */
+	VOLUME_BUG_NO_GRANTS,        /* P8: a write waits for no promise of space */
+	VOLUME_BUG_ONE_FULL,         /* P8: one full replica is enough for ENOSPC */
+	VOLUME_BUG_TOLD_UNSYNCED,    /* P4: a size is told to others before it is durable */
+	VOLUME_BUG_LOSE_EARLY,       /* P1: a page is given up that an absent replica may have */
+	VOLUME_BUG_NO_REBUILD,       /* P1: ... or the writes that the holder keeps */
+	VOLUME_BUG_TOLD_UNRECOVERED, /* P3: a size is told though recovery failed */
+	VOLUME_BUG_OLD_RECALLS,      /* P6: the recall of an earlier lease voids a later one */
+	VOLUME_BUG_REPAIR_YIELDS,    /* a file that sites take turns with is never repaired */
+	VOLUME_BUG_REPAIR_RESTS,     /* P8: files that nobody holds are repaired at fixed times */
+	VOLUME_BUG_LOCK_KEPT,        /* a lock stays although the handle that it was granted to is lost */
+	VOLUME_BUG_UNKNOWN_KEPT,     /* P6: a lease unknown to its holder is never given back */
+	VOLUME_BUG_ALL_WAIT,         /* P6: a write that waits for space holds up those of other files */
+	VOLUME_BUG_LIST_BEHIND,      /* P3: servers that do not count tell which blocks exist */
+	VOLUME_BUG_QUEUE_KEPT,       /* A9: an unlock waits for a reclaim that was given up */
+	VOLUME_BUG_REPAIRS_ONE,      /* background repair never gives up on a file */
+	VOLUME_BUG_EQUAL_AHEAD,      /* a replica with the same version is ahead, if closed later */
+	VOLUME_BUG_RECALL_KEPT,      /* P6: a recall goes on although its lease has expired */
+	VOLUME_BUG_FILLS_BLANK,      /* P1: a new disk counts for the whole file after a few blocks */
+	VOLUME_BUG_JOINS_UNMOVED,    /* A4: a server that joins a site forgets what it was given */
+	VOLUME_BUG_ONE_MISSING,      /* P1: if only one server is missing, every block counts as known */
+	VOLUME_BUG_PAGES_HELD,       /* P6: a recall waits for a read that waits for the next lease */
+	VOLUME_BUG_UNENTERED,        /* P1: an fsync does not wait until the file has its name */
+	VOLUME_BUG_BACK_EARLY,       /* P3: a directory goes back before its new files are entered */
+	VOLUME_BUG_CREATE_COUNTED,   /* P1: a file's creation is taken for its next queued change */
+	VOLUME_BUG_REMOVES_KNOWN,    /* P3: a file is removed ahead though others know it */
+	VOLUME_BUG_MOVED_EMPTY,      /* a file replaces another one before its data is safe */
+	VOLUME_BUG_MADE_FORGOTTEN,   /* P3: such files are forgotten when the cache is dropped */
+	VOLUME_BUG_ANY_LEADER,       /* A14: leases of a leader that was replaced are taken */
+	VOLUME_BUG_OLD_RECORD,       /* P3: an attribute record counts although a release was later */
+	VOLUME_BUG_TOLD_TWICE,       /* P1: two different sizes are told under the same number */
+	VOLUME_BUG_ACCEPT_EMPTY,     /* P1: after an accepted loss, new disks alone count as complete */
+	VOLUME_BUG_ACKS_FORGOTTEN,   /* A8: acknowledgements are forgotten when the server restarts */
+	VOLUME_BUG_TAIL_LATE,        /* A7: a file grows before recovery has zeroed beyond its end */
+	VOLUME_BUG_SPACE_TWICE,      /* P8: two blocks of a write count on the same promise of space */
+	VOLUME_BUG_ALONG_UNSYNCED,   /* P4: ... or the bytes that come with it */
+	VOLUME_BUG_TIMES_BACK,       /* P4: times are told to others before they are durable */
+	VOLUME_BUG_UNPROVEN_KEPT,    /* A9: leases outlive a session without an answered heartbeat */
+	VOLUME_BUG_LATE_RELEASE,     /* A9: a file is given back after it was reclaimed */
+	VOLUME_BUG_ALL_HIGH,         /* A1: a write says that all replicas have it, before they do */
+	VOLUME_BUG_NAMELESS_DENIED,  /* A15: a file is denied before its number is known */
+	VOLUME_BUG_LIST_SKIPS,       /* a listing goes on one place behind the end of its last page */
+	VOLUME_BUG_LIST_OLD,         /* P3: a listing begins with what was read for an earlier one */
+	VOLUME_BUG_AHEAD_KEPT,       /* P3: attributes asked for ahead stay when the file changes */
+	VOLUME_BUG_DORMANT_KEPT,     /* P3: shared leases of unused files do not expire */
+	VOLUME_BUG_NAMES_KEPT,       /* P3: ... or those of unused directories */
+	VOLUME_BUG_OWED_DROPPED,     /* A9: a client goes on although its buffer was dropped */
+	VOLUME_BUG_SPARED_KEPT,      /* P3: a lease is used after the leader was told that it is not */
+};
+
+/* Reads without a lease. */
+enum leaseless_bug {
+	LEASELESS_BUGS = PLANTED_LEASELESS,
+	LEASELESS_BUG_EARLY,     /* P3: versions count that were asked for before the read began */
+	LEASELESS_BUG_EPOCH,     /* P3: versions are compared without their epochs */
+	LEASELESS_BUG_SIZE,      /* P3: the size is that of an earlier answer */
+	LEASELESS_BUG_CUT,       /* P3: a pending truncate is not told */
+	LEASELESS_BUG_UNFLUSHED, /* P4: a version is named before it is flushed */
+	LEASELESS_BUG_STALE,     /* P3: a stale replica counts */
+	LEASELESS_BUG_BLANK,     /* P3: ... or a blank one */
+	LEASELESS_BUG_OLDER,     /* P3: ... or one with an older version */
+	LEASELESS_BUG_NEWER,     /* P4: ... or with a newer one */
+	LEASELESS_BUG_COMPARED,  /* P4: compared pages are told before they are flushed */
+	LEASELESS_BUG_HOLE,      /* P4: ... or a hole is */
+};

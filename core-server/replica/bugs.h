@@ -1,0 +1,21 @@
+/* Planted bugs of the replica protocol. Each breaks one rule, and the simulator must find it. */
+#pragma once
+
+#include "common/base/planted.h"
+
+enum replica_bug {
+	REPLICA_BUGS = PLANTED_REPLICA,
+	REPLICA_BUG_NO_CLOSED,       /* A1: rank ignores closed */
+	REPLICA_BUG_ACK_AFTER_SEAL,  /* A2: seals wait for nothing, acks still leave after one */
+	REPLICA_BUG_DUP_ACKED_EARLY, /* A6: a repeated version is acked before it is durable */
+	REPLICA_BUG_BLANK_COUNTS,    /* A8: unknown blocks are served as zeros */
+	REPLICA_BUG_SERVES_FENCED,   /* A10: reads go on without a session */
+	REPLICA_BUG_INSTALL_BLIND,   /* B2: install does not look at the target's version */
+	REPLICA_BUG_WRITES_FENCED,   /* P5: writes and seals go on without a session */
+	REPLICA_BUG_GAP_ACCEPTED,    /* P4: a write goes upon any older version */
+	REPLICA_BUG_WALKS_ONCE,      /* A15: looks for deleted files only after the start */
+	REPLICA_BUG_DROPS_COUNTED,   /* A4: deletes moved blocks that a holder counts on */
+	REPLICA_BUG_KEEPS_LEFT,      /* blocks that belong elsewhere are never deleted */
+	REPLICA_BUG_KEEPS_GRANTS,    /* P8: space of writes that never arrive stays promised */
+	REPLICA_BUG_FULL_EARLY,      /* P8: says "full" just before deleted data frees space */
+};

@@ -1,0 +1,53 @@
+/* Planted bugs of the hint server. Each breaks one rule, and the simulator must find it. */
+#pragma once
+
+#include "common/base/planted.h"
+
+enum hint_bug {
+	HINT_BUGS = PLANTED_HINT,
+	HINT_BUG_OLD_LEADER_ACKS,     /* A10b: heartbeats answered without a confirming round */
+	HINT_BUG_READ_LOCAL,          /* A14: queries answered without the read index */
+	HINT_BUG_NO_RECALL,           /* directory changes do not wait for cached entries */
+	HINT_BUG_GC_STALE, /* A15: the collector is answered without the read index, and by absence alone:
+	                    * with ids that are never reused a late answer by itself does no harm */
+	HINT_BUG_ORPHANS_UNASKED,     /* A15: deletes files without a name while they are open */
+	HINT_BUG_TRIMS_NEEDED,        /* trims the log that a snapshot's receiver needs */
+	HINT_BUG_PROGRESS_UNHEARD,    /* B3: a holder on a slow link counts as one that hangs */
+	HINT_BUG_STAT_WAITS,          /* B3: whoever asks for a size waits for ever if the holder hangs */
+	HINT_BUG_SHARED_KEPT,         /* P6: a shared lease older than the exclusive one is recalled, too */
+	HINT_BUG_HANGING_LEADS,       /* P6: a leader whose disk hangs does not hand over */
+	HINT_BUG_SHOWN_BY_LEADER,     /* followers do not apply what servers showed: voters differ */
+	HINT_BUG_FULL_LEADS,          /* P8: a leader whose commits find no space does not hand over */
+	HINT_BUG_FULL_UNHEARD,        /* P8: new names are accepted although voters have no room for them */
+	HINT_BUG_GRACE_FOR_ALL,       /* P6: under a new leader readers wait for other readers */
+	HINT_BUG_RECOVERS_AT_ONCE,    /* files of an absent holder are recovered at once */
+	HINT_BUG_IDS_REPEAT,          /* P3: a new leader's questions have the same ids as the old one's */
+	HINT_BUG_GRACE_OWN,           /* P3: a new leader only knows the terms it confirmed itself */
+	HINT_BUG_SPREADS_AT_ONCE,     /* files move to new core servers without delay or order */
+	HINT_BUG_HOLD_UNSEEN,         /* P3: others see a directory that one server has for itself */
+	HINT_BUG_LINKS_UNSEEN,        /* P3: ... or a file that may have lost its name there */
+	HINT_BUG_LATE_DISK,           /* A8: a late message of a disk that was replaced is accepted */
+	HINT_BUG_TELLS_PROPOSED,      /* P3: answers with what its proposals may have changed */
+	HINT_BUG_REFUSES_UNLOGGED,    /* P3: a refusal for want of room, or of a place, is not logged */
+	HINT_BUG_SHOWN_NEWEST,        /* P5: a heartbeat waits until the log has what came after it */
+	HINT_BUG_COPY_FORGOTTEN,      /* A8: a copy of a live server may come again */
+	HINT_BUG_PARTS_AT_ONCE,       /* P3: hands over as if shared leases had run out */
+	HINT_BUG_PARTED_GRANTS,       /* P3: leads on after it said so */
+	HINT_BUG_OVERTAKEN,           /* A8: registrations of one server overtake each other */
+	HINT_BUG_COUNTER_BACK,        /* A8: a late word sets an access server's counter back */
+	HINT_BUG_FULL_KEPT,           /* P8: a new leader takes voters for full that once were */
+	HINT_BUG_SPARED_ANEW,         /* P3: a lease that was spared once ends though granted again */
+	HINT_BUG_NAMELESS_LEFT,       /* P1: a core server is drained though an open file needs it */
+	HINT_BUG_LEVEL_SESSIONS,      /* the level rises although an old server has a live session */
+	HINT_BUG_LEVEL_VOTERS,        /* ... or although a hint server is old */
+	HINT_BUG_STOPS_LEADING,       /* a leader that is told to stop does not hand over */
+	HINT_BUG_HEALTH_CONNECTED,    /* a server is healthy once its successor is connected */
+	HINT_BUG_HEALTH_LOGS,         /* a vote counts although its log does not advance */
+	HINT_BUG_HEALTH_DEAF,         /* what heartbeats report of disks, links and waits is ignored */
+	HINT_BUG_RECALL_OVERTAKES,    /* P6: a recall arrives before its grant, each time */
+	HINT_BUG_ANY_CATALOG,         /* A16: servers that have seen another catalog get sessions */
+	HINT_BUG_ONE_TIMELINE,        /* A16: a copy passes once its log is as long again */
+	HINT_BUG_ANSWERS_UNJUDGED,    /* A16: a copy answers calls before it has refused the caller */
+	HINT_BUG_REFUSES_UNCONFIRMED, /* A16: a leader that was replaced refuses servers */
+	HINT_BUG_FIRST_ANYWHERE,      /* P6: the first files are placed before all sites have come */
+};
