@@ -38,7 +38,7 @@ static unsigned turn(void)
 /* True if none is left. */
 static bool forget_some(struct forgotten *f)
 {
-	for (unsigned i = 0; i < turn(f->fs) && f->n > 0; i++) {
+	for (unsigned i = 0; i < turn() && f->n > 0; i++) {
 		if (i >= TURN_MIN && clock_turn_over())
 			break;
 		f->n--;
@@ -51,7 +51,7 @@ static void deliver(struct letter *letter)
 {
 	struct forgotten *f = container_of(letter, struct forgotten, letter);
 
-	if (f->n <= turn(f->fs) && forget_some(f))
+	if (f->n <= turn() && forget_some(f))
 		mem_free(f);
 	else
 		DL_APPEND(f->fs->forgotten, f);
