@@ -444,7 +444,7 @@ def refused_files(t):
         d = drillfile.load(t.put("bad.drill", drill))
         says(what, words, lambda: plan.check(d, conf.load(path)))
     with open(os.path.join(os.path.dirname(conf.__file__), "README.md")) as f:
-        example = f.read().partition("    [cluster]\n")[2].partition("\nOnly what")[0]
+        example = f.read().partition("    [cluster]\n")[2].partition("\nOnly the keys")[0]
     conf.load(t.put("real.conf", "[cluster]\n" + example))
     step(f"{len(cases)} drills that a real cluster cannot have are refused")
 
