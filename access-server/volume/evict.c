@@ -8,20 +8,7 @@
  * That must not leave anything in a front end that could become untrue. For an unknown inode a recall drops
  * attributes, but no data and no names that lead to it. So these go first, or have run out. */
 #include "access-server/volume/names/name_cache.h"
-
-#define RUN_OUT (100 * NSEC_MSEC) /* the kernel counts in jiffies, and from when it reads the answer */
-
-bool file_believed(const struct file *f)
-{
-	const struct item *i;
-
-	if (f->v->now < f->attr_until + RUN_OUT)
-		return true;
-	DL_FOREACH2(f->names, i, also_next)
-		if (f->v->now < i->believed_until + RUN_OUT)
-			return true;
-	return false;
-}
+#include "access-server/volume/top.h"
 
 bool vol_rest(struct volume *v, struct front *front, uint64_t ino)
 {
@@ -32,20 +19,22 @@ bool vol_rest(struct volume *v, struct front *front, uint64_t ino)
 	if (!f)
 		return true;
 	/* Answers that wait may tell the front end more. */
-	if (v->done || v->fenced || f->reap || f->known != front->bit || !file_unused(f) || file_believed(f))
+	if (v->engine.done || v->engine.fenced || f->engine.reap || f->engine.known != front->bit ||
+	    !file_unused(f) || file_believed(f))
 		return false;
-	if (f->gone || f->unlinked_at || f->orphan_of || f->error || f->in_doubt || f->recalled)
+	if (f->lease.gone || f->names.unlinked_at || f->lease.orphan_of || f->engine.error ||
+	    f->names.in_doubt || f->lease.recalled)
 		return false;
 	/* The log names files that lose data by their paths (unwritten.c). */
 	if (!file_regular(f) && node_find(v, ino))
 		return false;
-	if (f->acl_told || (f->cache_suspect && !f->inval_cookie)) {
-		f->acl_told = false;
-		f->front_caches = true;
+	if (f->engine.acl_cached || (f->engine.cache_suspect && !f->engine.inval_cookie)) {
+		f->engine.acl_cached = false;
+		f->engine.cached = true;
 	}
 	lease_drop_shared(f);
-	lease_inval_fronts(f);
-	if (f->inval_cookie || f->cache_suspect)
+	cache_invalidate(f);
+	if (f->engine.inval_cookie || f->engine.cache_suspect)
 		return false;
 	file_destroy(f);
 	return true;

@@ -1,6 +1,6 @@
 #include "access-server/volume/evidence.h"
 
-#include "access-server/volume/parts.h"
+#include "access-server/volume/top.h"
 
 #include <utlist.h>
 
@@ -37,11 +37,11 @@ void evidence_report(struct volume *v, struct msg_heartbeat *hb)
 		                            (nsec_t)UINT32_MAX);
 		hb->wait_ino = req_of(v->timed)->ino;
 	}
-	for (unsigned i = 0; v->newest && i < v->newest->servers; i++) {
-		const server_id_t id = v->newest->server[i].id;
+	for (unsigned i = 0; v->rpc.newest && i < v->rpc.newest->servers; i++) {
+		const server_id_t id = v->rpc.newest->server[i].id;
 		const struct peer *p;
 
-		HASH_FIND(hh, v->peers, &id, sizeof(id), p);
+		HASH_FIND(hh, v->rpc.peers, &id, sizeof(id), p);
 		if ((!p || !p->connected) && hb->unreached_n++ == 0)
 			hb->unreached = id;
 	}

@@ -2,7 +2,7 @@
  * servers it cannot reach. */
 #pragma once
 
-#include "access-server/volume/state.h"
+#include "access-server/volume/top.h"
 
 void evidence_begin(struct volume *v, struct vol_req *req); /* it was submitted */
 void evidence_end(struct volume *v, struct vol_req *req);   /* it is answered; also if it never began */

@@ -5,26 +5,19 @@
  * that a recovery would find: data may be safe while the attribute record with the new size is not. For a file
  * that is not in the catalog yet it is the whole file. */
 #include "access-server/volume/names/deleg.h"
+#include "access-server/volume/top.h"
 
 #include <stdlib.h>
 
 #define PATH_BYTES 4096
 #define DEPTH_MAX 256
 
-void unwritten_attr_safe(struct file *f, struct slice record)
-{
-	struct attr_record a;
-
-	if (attr_record_decode(slice_data(record), record.len, &a) == 0)
-		f->safe_size = a.size;
-}
-
 /* --- names --- */
 
 /* Finds a name of the inode and the directory it is in. False: none is known here. */
 static bool name_of(struct volume *v, uint64_t ino, uint64_t *dir, struct span *name)
 {
-	const struct made *m = creates_find(v, ino);
+	const struct made *m = deleg_find_new(v, ino);
 	const struct file *f = file_find(v, ino);
 
 	if (m) {
@@ -34,8 +27,8 @@ static bool name_of(struct volume *v, uint64_t ino, uint64_t *dir, struct span *
 	}
 	if (!item_leading_to(f))
 		return false;
-	*dir = f->names->node->ino;
-	*name = item_name(f->names);
+	*dir = f->names.items->node->ino;
+	*name = item_name(f->names.items);
 	return true;
 }
 
@@ -58,17 +51,18 @@ static const char *path_of(struct volume *v, uint64_t ino, char buf[PATH_BYTES])
 
 static bool lacks(struct volume *v, const struct file *f)
 {
-	return f->lease == LEASE_EXCLUSIVE && file_regular(f) &&
-	       (f->unflushed || f->size_dirty || f->times_dirty || creates_find(v, f->ino));
+	return f->lease.mode == LEASE_EXCLUSIVE && file_regular(f) &&
+	       (f->blocks.unflushed || f->inode.size_dirty || f->inode.times_dirty ||
+	        deleg_find_new(v, f->ino));
 }
 
 bool vol_has_unwritten(struct volume *v)
 {
-	const struct file *f = v->held_lru;
+	const struct file *f = v->lease.held_lru;
 
 	while (f && !lacks(v, f))
-		f = f->lru_next;
-	return f || !creates_done(v, creates_made(v));
+		f = f->lease.lru_next;
+	return f || !deleg_written_back(v, deleg_changes(v));
 }
 
 void vol_note_paths(struct volume *v)
@@ -76,7 +70,7 @@ void vol_note_paths(struct volume *v)
 	char buf[PATH_BYTES];
 	struct file *f;
 
-	for (f = v->held_lru; f; f = f->lru_next) {
+	for (f = v->lease.held_lru; f; f = f->lease.lru_next) {
 		const char *path = f->path || !lacks(v, f) ? NULL : path_of(v, f->ino, buf);
 
 		if (path)
@@ -114,22 +108,22 @@ static uint64_t covered(struct part *part, unsigned n)
 
 static uint64_t bytes_of(struct volume *v, const struct file *f)
 {
-	const uint64_t safe = MIN(f->safe_size, f->size);
+	const uint64_t safe = MIN(f->inode.durable.size, f->inode.current.size);
 	const struct record *r;
 	struct part *part;
 	uint64_t bytes;
 	unsigned n = 0;
 
-	if (creates_find(v, f->ino))
-		return f->size;
-	part = mem_new_array(f->records + 1, sizeof(*part));
-	DL_FOREACH2(f->unflushed, r, unext) {
+	if (deleg_find_new(v, f->ino))
+		return f->inode.current.size;
+	part = mem_new_array(f->blocks.records + 1, sizeof(*part));
+	DL_FOREACH2(f->blocks.unflushed, r, unext) {
 		uint64_t start = r->b->no * file_block_bytes(f) + r->off;
 
 		if (r->b->no != BLOCK_ATTR && r->op == WRITE_DATA && start < safe)
 			part[n++] = (struct part){start, MIN(start + r->len, safe)};
 	}
-	bytes = covered(part, n) + f->size - safe;
+	bytes = covered(part, n) + f->inode.current.size - safe;
 	mem_free(part);
 	return bytes;
 }
@@ -141,7 +135,7 @@ uint64_t vol_each_unwritten(struct volume *v,
 	uint64_t sum = 0;
 
 	vol_note_paths(v);
-	for (file = v->held_lru; file; file = file->lru_next) {
+	for (file = v->lease.held_lru; file; file = file->lease.lru_next) {
 		uint64_t bytes = lacks(v, file) ? bytes_of(v, file) : 0;
 
 		if (lacks(v, file))
@@ -155,7 +149,7 @@ void vol_each_held(struct volume *v, bool (*f)(void *ctx, uint64_t ino, const ch
 {
 	char buf[PATH_BYTES];
 
-	for (const struct file *file = v->held_lru; file; file = file->lru_next) {
+	for (const struct file *file = v->lease.held_lru; file; file = file->lease.lru_next) {
 		const char *path = file->path ? file->path : path_of(v, file->ino, buf);
 
 		if (!f(ctx, file->ino, path ? path : ""))

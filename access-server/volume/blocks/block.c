@@ -5,7 +5,7 @@
  *   a block may be forgotten (LRU), since a LIST of any clean replica brings its version back;
  * - while something is being learnt or scanned in a file none of its blocks is forgotten, so a late
  *   answer never replaces newer knowledge. */
-#include "access-server/volume/parts.h"
+#include "access-server/volume/blocks/writer.h"
 
 #define LEARN_AHEAD 64
 #define LEARNS_MAX 16
@@ -22,29 +22,11 @@ struct learn {
 	struct vol_timer timer; /* when to try the next replica */
 };
 
-bool file_place(struct file *f, uint64_t no, server_id_t out[REPLICAS])
-{
-	return f->map && map_place(f->map, f->site, f->ino, no, out) == 0;
-}
-
-uint64_t file_placement(const struct file *f, server_id_t s)
-{
-	const struct map_server *server = f->map ? map_find_server(f->map, s) : NULL;
-	uint64_t id;
-
-	if (fill_placement(f, s, &id))
-		return id;
-	for (unsigned i = 0; server && i < REPLICAS; i++)
-		if (f->site[i] == server->site)
-			return placement_id(f->attr.map, f->moved[i]);
-	return placement_id(f->attr.map, 0);
-}
-
 struct block *block_find(struct file *f, uint64_t no)
 {
 	struct block *b;
 
-	HASH_FIND(hh, f->blocks, &no, sizeof(no), b);
+	HASH_FIND(hh, f->blocks.table, &no, sizeof(no), b);
 	return b;
 }
 
@@ -55,15 +37,15 @@ void blocks_evict(struct volume *v)
 {
 	unsigned kept = 0;
 
-	for (unsigned n = 0; v->clean_blocks > BLOCKS_CLEAN_MAX && n < EVICT_MAX && kept < EVICT_KEPT; n++) {
-		struct block *b = v->clean_lru;
+	for (unsigned n = 0; v->blocks.clean_n > BLOCKS_CLEAN_MAX && n < EVICT_MAX && kept < EVICT_KEPT; n++) {
+		struct block *b = v->blocks.clean_lru;
 
-		if (b->f->learns || b->f->scans || b->retain) {
-			DL_DELETE(v->clean_lru, b);
-			DL_APPEND(v->clean_lru, b);
+		if (b->f->blocks.learns || b->f->blocks.scans || b->retain) {
+			DL_DELETE(v->blocks.clean_lru, b);
+			DL_APPEND(v->blocks.clean_lru, b);
 			kept++;
 		} else {
-			b->f->all_known = false;
+			b->f->blocks.all_known = false;
 			block_drop(b);
 		}
 	}
@@ -86,10 +68,10 @@ struct block *block_get(struct file *f, uint64_t no)
 	b->no = no;
 	b->timer.fire = on_block_timer;
 	CHECK(file_place(f, no, b->server));
-	HASH_ADD(hh, f->blocks, no, sizeof(no), b);
+	HASH_ADD(hh, f->blocks.table, no, sizeof(no), b);
 	table_grow_early(&b->hh);
-	DL_APPEND(v->clean_lru, b);
-	v->clean_blocks++;
+	DL_APPEND(v->blocks.clean_lru, b);
+	v->blocks.clean_n++;
 	return b;
 }
 
@@ -98,13 +80,13 @@ void block_clean(struct block *b)
 	struct volume *v = b->f->v;
 
 	CHECK(!b->records);
-	block_gathered(b);
+	block_coalesced(b);
 	timer_stop(v, &b->timer);
-	CHECK(v->dirty_blocks > 0);
-	DL_DELETE(v->dirty, b);
-	v->dirty_blocks--;
-	DL_APPEND(v->clean_lru, b);
-	v->clean_blocks++;
+	CHECK(v->blocks.dirty_n > 0);
+	DL_DELETE(v->blocks.dirty, b);
+	v->blocks.dirty_n--;
+	DL_APPEND(v->blocks.clean_lru, b);
+	v->blocks.clean_n++;
 }
 
 void block_drop(struct block *b)
@@ -113,10 +95,10 @@ void block_drop(struct block *b)
 
 	CHECK(!b->records);
 	timer_stop(v, &b->timer);
-	CHECK(v->clean_blocks > 0);
-	DL_DELETE(v->clean_lru, b);
-	v->clean_blocks--;
-	HASH_DEL(b->f->blocks, b);
+	CHECK(v->blocks.clean_n > 0);
+	DL_DELETE(v->blocks.clean_lru, b);
+	v->blocks.clean_n--;
+	HASH_DEL(b->f->blocks.table, b);
 	mem_free(b);
 }
 
@@ -124,91 +106,9 @@ void blocks_drop(struct file *f)
 {
 	struct block *b, *next;
 
-	HASH_ITER(hh, f->blocks, b, next)
+	HASH_ITER(hh, f->blocks.table, b, next)
 		block_drop(b);
-	f->all_known = false;
-}
-
-/* --- which replicas lag --- */
-
-bool file_behind(const struct file *f, server_id_t s)
-{
-	for (unsigned i = 0; i < f->behinds; i++)
-		if (f->behind[i] == s)
-			return true;
-	return false;
-}
-
-void file_behind_add(struct file *f, server_id_t s)
-{
-	if (file_behind(f, s))
-		return;
-	f->behind = mem_resize(f->behind, f->behinds + 1, sizeof(*f->behind));
-	f->behind[f->behinds++] = s;
-}
-
-void file_behind_remove(struct file *f, server_id_t s)
-{
-	for (unsigned i = 0; i < f->behinds; i++)
-		if (f->behind[i] == s) {
-			f->behind[i] = f->behind[--f->behinds];
-			return;
-		}
-}
-
-uint8_t stale_mask(struct file *f, uint64_t no, const server_id_t server[REPLICAS])
-{
-	uint8_t mask = stale_get(&f->stale, no);
-
-	for (unsigned i = 0; f->behinds && i < REPLICAS; i++)
-		if (file_behind(f, server[i]))
-			mask |= (uint8_t)(1u << i);
-	return mask;
-}
-
-uint8_t block_stale(struct file *f, const struct block *b)
-{
-	return stale_mask(f, b->no, b->server);
-}
-
-/* Order in which replicas are asked: our own site first, then by round trip, servers that are down last. A
- * server in our site is asked first even if it is busy; if it does not answer soon, the next one is asked as
- * well. */
-static nsec_t distance(struct file *f, unsigned i, server_id_t s)
-{
-	struct volume *v = f->v;
-	nsec_t rtt = peer_rtt(v, s);
-
-	if (peer_unwell(v, s))
-		return NSEC_NEVER;
-	if (f->site[i] == v->config.site)
-		return 0;
-	return rtt ? rtt : NSEC_SEC;
-}
-
-unsigned replicas_by_nearness(struct file *f, uint64_t no, unsigned order[REPLICAS],
-                              server_id_t server[REPLICAS])
-{
-	unsigned n = 0;
-	uint8_t mask;
-
-	if (!file_place(f, no, server))
-		return 0;
-	mask = stale_mask(f, no, server);
-	for (unsigned i = 0; i < REPLICAS; i++) {
-		unsigned at = n;
-
-		if (mask >> i & 1)
-			continue;
-		while (at > 0 && distance(f, order[at - 1], server[order[at - 1]]) >
-				     distance(f, i, server[i])) {
-			order[at] = order[at - 1];
-			at--;
-		}
-		order[at] = i;
-		n++;
-	}
-	return n;
+	f->blocks.all_known = false;
 }
 
 /* --- learning versions of a file granted clean --- */
@@ -221,7 +121,7 @@ static void learn_end(struct learn *l)
 
 	timer_stop(f->v, &l->timer);
 	rpc_cancel(l->rpc);
-	DL_DELETE(f->learns, l);
+	DL_DELETE(f->blocks.learns, l);
 	mem_free(l);
 }
 
@@ -276,7 +176,7 @@ static bool on_learn_list(struct rpc *rpc, const struct msg *m)
 	if (m->type != MSG_TYPE_list_reply || r.file != f->ino || r.status == STATUS_BUSY)
 		return false;
 	peer_answered(f->v, m, r.status);
-	if (r.seal > f->epoch) {
+	if (r.seal > f->lease.epoch) {
 		lease_sealed(f, r.seal);
 		return true;
 	}
@@ -288,7 +188,7 @@ static bool on_learn_list(struct rpc *rpc, const struct msg *m)
 		return true;
 	}
 	if (r.status == STATUS_UNKNOWN)
-		repair_note_blank(f, m->src);
+		lag_note_blank(f, m->src);
 	l->tried |= 1u << l->asking;
 	learn_next(l);
 	return true;
@@ -327,7 +227,7 @@ static void learn_next(struct learn *l)
 	m.dst = server[l->asking];
 	m.list.file = f->ino;
 	m.list.map = file_placement(f, m.dst);
-	m.list.epoch = f->epoch;
+	m.list.epoch = f->lease.epoch;
 	m.list.first = l->no;
 	m.list.last = l->no == BLOCK_ATTR ? BLOCK_ATTR : MIN(l->no + LEARN_AHEAD - 1, BLOCK_ATTR - 1);
 	m.list.max = LEARN_AHEAD;
@@ -343,12 +243,12 @@ struct block *block_known(struct file *f, uint64_t no)
 
 	if (b && b->known)
 		return b;
-	if (f->all_known) {
+	if (f->blocks.all_known) {
 		b = block_get(f, no);
 		block_learnt(b, VERSION_NONE, 0);
 		return b;
 	}
-	DL_FOREACH(f->learns, l) {
+	DL_FOREACH(f->blocks.learns, l) {
 		/* A question about an earlier block may bring this one too, but only if the same server has
 		 * it. */
 		if (l->no == no)
@@ -361,13 +261,13 @@ struct block *block_known(struct file *f, uint64_t no)
 	l->f = f;
 	l->no = no;
 	l->timer.fire = on_learn_timer;
-	DL_APPEND(f->learns, l);
+	DL_APPEND(f->blocks.learns, l);
 	learn_next(l);
 	return NULL;
 }
 
 void learns_cancel(struct file *f)
 {
-	while (f->learns)
-		learn_end(f->learns);
+	while (f->blocks.learns)
+		learn_end(f->blocks.learns);
 }

@@ -1,4 +1,5 @@
 #include "access-server/volume/blocks/block_list.h"
+#include "access-server/volume/blocks/writer.h"
 
 #define LIST_MAX 4096
 
@@ -21,7 +22,7 @@ static bool on_list(struct rpc *rpc, const struct msg *m)
 	if (m->type != MSG_TYPE_list_reply || r->file != l->f->ino ||
 	    (r->status != STATUS_OK && r->status != STATUS_UNKNOWN))
 		return false;
-	if (r->seal > l->f->epoch) {
+	if (r->seal > l->f->lease.epoch) {
 		lease_sealed(l->f, r->seal);
 		return true;
 	}
@@ -42,7 +43,7 @@ static void list_next(struct listing *l, uint64_t from)
 
 	m.list.file = l->f->ino;
 	m.list.map = file_placement(l->f, m.dst);
-	m.list.epoch = l->f->epoch;
+	m.list.epoch = l->f->lease.epoch;
 	m.list.first = from;
 	m.list.last = BLOCK_ATTR;
 	m.list.max = LIST_MAX;

@@ -1,7 +1,7 @@
 /* What blocks one core server has of a file held here, for repair and for moves. */
 #pragma once
 
-#include "access-server/volume/parts.h"
+#include "access-server/volume/state.h"
 
 struct listing {
 	struct file *f;

@@ -5,10 +5,66 @@
  *
  * A recall waits for the kernel, and the kernel for its writebacks. So these are not bound by their file's
  * backlog, and may exceed the buffer by a quarter. */
-#include "access-server/volume/parts.h"
+#include "access-server/volume/blocks/writer.h"
 
 #define LITTLE_SHARE 256 /* of the buffer */
 #define SOUGHT_FOR (2 * NSEC_SEC)
+/* How long servers may take to promise space, before a stale replica is repaired for it. */
+#define PROMISES_TAKE (100 * NSEC_MSEC)
+
+/* --- space on the replicas --- */
+
+/* The write waits until two replicas promise space. Perhaps one has to be repaired first. Writes to other
+ * files need not wait for that. */
+bool space_wait(struct file *f, struct vol_req *req)
+{
+	req_push(&f->v->blocks.unpromised, req);
+	if (!f->v->blocks.in_room && !stale_empty(&f->blocks.stale))
+		resync_schedule(f, PROMISES_TAKE);
+	return true;
+}
+
+static void space_retry(struct volume *v)
+{
+	unsigned n = 0;
+
+	if (!v->blocks.unpromised)
+		return;
+	for (struct vol_req *req = v->blocks.unpromised; req; req = rs(req)->next)
+		n++;
+	while (n-- > 0 && v->blocks.unpromised) {
+		struct vol_req *req = req_pop(&v->blocks.unpromised);
+		struct file *f = rs(req)->f;
+
+		req_push_front(&f->engine.waiting, req);
+		file_run(f);
+	}
+	if (!v->blocks.unpromised)
+		space_none_waits(v);
+}
+
+static void space_leave(struct file *f)
+{
+	struct vol_req *req, *next;
+
+	for (req = f->v->blocks.unpromised; req; req = next) {
+		next = rs(req)->next;
+		if (rs(req)->f != f)
+			continue;
+		req_remove(req);
+		req_push(&f->engine.waiting, req);
+	}
+}
+
+bool space_waits(const struct file *f)
+{
+	for (struct vol_req *req = f->v->blocks.unpromised; req; req = rs(req)->next)
+		if (rs(req)->f == f)
+			return true;
+	return false;
+}
+
+/* --- space in the buffer --- */
 
 static bool buffer_takes(const struct file *f, const struct vol_req *req)
 {
@@ -17,60 +73,60 @@ static bool buffer_takes(const struct file *f, const struct vol_req *req)
 
 	if (req->flags & VOL_F_WRITEBACK)
 		limit += limit / 4;
-	else if (f->backlog.unsettled + req->data.len > limit / LITTLE_SHARE)
+	else if (f->blocks.backlog.unsettled + req->data.len > limit / LITTLE_SHARE)
 		limit -= limit / 8;
-	return v->buffered == 0 || v->buffered + req->data.len <= limit;
+	return v->blocks.buffered == 0 || v->blocks.buffered + req->data.len <= limit;
 }
 
 static bool backlog_takes(struct file *f, const struct vol_req *req)
 {
 	struct volume *v = f->v;
 	struct backlog_ask ask = {.bytes = req->data.len, .least = v->config.backlog_bytes,
-	                          .sought = f->sought_at && v->now < f->sought_at + SOUGHT_FOR};
+	                          .sought = f->io.sought_at && v->now < f->io.sought_at + SOUGHT_FOR};
 	nsec_t again;
 
-	if (f->backlog.unsettled + ask.bytes <= ask.least / 2 || !f->kept || req->flags & VOL_F_WRITEBACK ||
-	    PLANTED(VOLUME_BUG_UNBOUNDED))
+	if (f->blocks.backlog.unsettled + ask.bytes <= ask.least / 2 || !f->blocks.kept ||
+	    req->flags & VOL_F_WRITEBACK || PLANTED(VOLUME_BUG_UNBOUNDED))
 		return true;
 	for (unsigned i = 0; i < REPLICAS; i++) {
-		ask.rtt = MAX(ask.rtt, peer_rtt(v, f->kept->b->server[i]));
-		ask.replica_down |= peer_unwell(v, f->kept->b->server[i]);
+		ask.rtt = MAX(ask.rtt, peer_rtt(v, f->blocks.kept->b->server[i]));
+		ask.replica_down |= peer_unwell(v, f->blocks.kept->b->server[i]);
 	}
-	again = backlog_wait(&f->backlog, &ask, v->now);
+	again = backlog_wait(&f->blocks.backlog, &ask, v->now);
 	if (again != 0 && again != NSEC_NEVER)
-		timer_set_sooner(v, &v->room_timer, again);
+		timer_set_sooner(v, &v->blocks.room_timer, again);
 	return again == 0;
 }
 
-bool room_has(struct file *f, const struct vol_req *req)
+bool buffer_has_room(struct file *f, const struct vol_req *req)
 {
-	if (PLANTED(VOLUME_BUG_ALL_WAIT) && f->v->unpromised)
+	if (PLANTED(VOLUME_BUG_ALL_WAIT) && f->v->blocks.unpromised)
 		return false;
-	if (f->no_room && req != f->v->given_room && !(req->flags & VOL_F_WRITEBACK))
+	if (f->blocks.no_room && req != f->v->blocks.given_room && !(req->flags & VOL_F_WRITEBACK))
 		return false;
 	return backlog_takes(f, req) && buffer_takes(f, req);
 }
 
-void room_wait(struct file *f, struct vol_req *req)
+void buffer_wait(struct file *f, struct vol_req *req)
 {
 	struct volume *v = f->v;
 
-	if (req == v->given_room) {
-		req_push_front(&f->no_room, req);
-		v->given_room = NULL;
+	if (req == v->blocks.given_room) {
+		req_push_front(&f->blocks.no_room, req);
+		v->blocks.given_room = NULL;
 	} else {
-		req_push(&f->no_room, req);
+		req_push(&f->blocks.no_room, req);
 	}
-	if (!f->crowded_prev)
-		DL_APPEND2(v->crowded, f, crowded_prev, crowded_next);
+	if (!f->blocks.crowded_prev)
+		DL_APPEND2(v->blocks.crowded, f, blocks.crowded_prev, blocks.crowded_next);
 }
 
 static void uncrowd(struct file *f)
 {
-	if (!f->crowded_prev)
+	if (!f->blocks.crowded_prev)
 		return;
-	DL_DELETE2(f->v->crowded, f, crowded_prev, crowded_next);
-	f->crowded_prev = NULL;
+	DL_DELETE2(f->v->blocks.crowded, f, blocks.crowded_prev, blocks.crowded_next);
+	f->blocks.crowded_prev = NULL;
 }
 
 /* A file whose requests are running is left to the next tick. */
@@ -78,54 +134,55 @@ static struct file *next_file(struct volume *v)
 {
 	struct file *f, *next, *best = NULL;
 
-	DL_FOREACH_SAFE2(v->crowded, f, next, crowded_next) {
-		if (!f->no_room)
+	DL_FOREACH_SAFE2(v->blocks.crowded, f, next, blocks.crowded_next) {
+		if (!f->blocks.no_room)
 			uncrowd(f);
-		else if (!f->in_run && (!best || f->backlog.unsettled < best->backlog.unsettled) &&
-		         backlog_takes(f, f->no_room))
+		else if (!f->engine.in_run &&
+		         (!best || f->blocks.backlog.unsettled < best->blocks.backlog.unsettled) &&
+		         backlog_takes(f, f->blocks.no_room))
 			best = f;
 	}
-	return best && buffer_takes(best, best->no_room) ? best : NULL;
+	return best && buffer_takes(best, best->blocks.no_room) ? best : NULL;
 }
 
-void room_retry(struct volume *v)
+void buffer_retry(struct volume *v)
 {
 	struct file *f;
 
-	if (v->in_room)
+	if (v->blocks.in_room)
 		return;
-	v->in_room = true;
+	v->blocks.in_room = true;
 	space_retry(v);
 	while ((f = next_file(v))) {
-		v->given_room = req_pop(&f->no_room);
-		req_push_front(&f->waiting, v->given_room);
+		v->blocks.given_room = req_pop(&f->blocks.no_room);
+		req_push_front(&f->engine.waiting, v->blocks.given_room);
 		file_run(f);
-		if (!v->given_room)
+		if (!v->blocks.given_room)
 			break; /* it waits again: there is no memory for its copy */
 	}
-	v->given_room = NULL;
-	v->in_room = false;
+	v->blocks.given_room = NULL;
+	v->blocks.in_room = false;
 }
 
 /* The lease is ending. Requests that wait for room or space now wait for the next lease. */
-void room_leave(struct file *f)
+void buffer_leave(struct file *f)
 {
 	struct vol_req *req;
 
-	while ((req = req_pop(&f->no_room)))
-		req_push(&f->waiting, req);
+	while ((req = req_pop(&f->blocks.no_room)))
+		req_push(&f->engine.waiting, req);
 	uncrowd(f);
 	space_leave(f);
 }
 
-bool room_waits(const struct file *f)
+bool buffer_waits(const struct file *f)
 {
-	return f->no_room || space_waits(f);
+	return f->blocks.no_room || space_waits(f);
 }
 
 bool vol_waits_for_room(const struct vol_req *req)
 {
 	const struct req_state *s = (const struct req_state *)(const void *)req->backend;
 
-	return s->f && s->list == &s->f->no_room;
+	return s->f && s->list == &s->f->blocks.no_room;
 }

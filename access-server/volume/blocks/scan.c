@@ -4,7 +4,7 @@
  * in both. Nothing is inferred from a server that did not answer. */
 #include <stdlib.h>
 
-#include "access-server/volume/parts.h"
+#include "access-server/volume/blocks/writer.h"
 
 #define LIST_MAX 4096
 
@@ -23,10 +23,11 @@ unsigned file_servers(struct file *f, server_id_t *out, unsigned max, int site_i
 {
 	unsigned n = 0;
 
-	for (unsigned k = 0; k < f->map->servers && n < max; k++)
+	for (unsigned k = 0; k < f->blocks.map->servers && n < max; k++)
 		for (unsigned i = 0; i < REPLICAS; i++)
-			if ((site_index < 0 || (int)i == site_index) && f->map->server[k].site == f->site[i]) {
-				out[n++] = f->map->server[k].id;
+			if ((site_index < 0 || (int)i == site_index) &&
+			    f->blocks.map->server[k].site == f->blocks.site[i]) {
+				out[n++] = f->blocks.map->server[k].id;
 				break;
 			}
 	return n;
@@ -51,7 +52,7 @@ static int by_no(const void *a, const void *b)
 /* True if it is faster to look up each block of the range than to go through all known blocks. */
 static bool is_short(const struct file *f, uint64_t first, uint64_t last)
 {
-	return last - first < HASH_COUNT(f->blocks);
+	return last - first < HASH_COUNT(f->blocks.table);
 }
 
 static void add_known(struct scan *s, const struct block *b)
@@ -71,7 +72,7 @@ static void merge_entries(struct scan *s)
 		for (uint64_t k = 0; k <= s->last - s->first; k++)
 			add_known(s, block_find(f, s->first + k));
 	else
-		HASH_ITER(hh, f->blocks, b, next)
+		HASH_ITER(hh, f->blocks.table, b, next)
 			add_known(s, b);
 	if (s->n == 0)
 		return;
@@ -96,7 +97,7 @@ static bool site_clean(struct scan *s, unsigned i)
 	struct stale_run run;
 	uint64_t from = s->first;
 
-	while (stale_next(&s->f->stale, from, &run) && run.first <= s->last) {
+	while (stale_next(&s->f->blocks.stale, from, &run) && run.first <= s->last) {
 		if (run.mask >> i & 1)
 			return false;
 		if (run.last >= s->last)
@@ -172,12 +173,12 @@ static bool on_list(struct rpc *rpc, const struct msg *m)
 
 	if (m->type != MSG_TYPE_list_reply || r->file != f->ino)
 		return false;
-	if (r->seal > f->epoch) {
+	if (r->seal > f->lease.epoch) {
 		lease_sealed(f, r->seal);
 		return true;
 	}
 	/* The server may have turned out not to count since it was asked. Then it is asked again. */
-	if (r->status != STATUS_OK || (file_behind(f, ss->id) && !PLANTED(VOLUME_BUG_LIST_BEHIND)))
+	if (r->status != STATUS_OK || (lag_unsynced(f, ss->id) && !PLANTED(VOLUME_BUG_LIST_BEHIND)))
 		return false;
 	ss->rpc = NULL;
 	rpc_cancel(rpc);
@@ -207,7 +208,7 @@ static void server_ask(struct scan_server *ss)
 
 	m.list.file = f->ino;
 	m.list.map = file_placement(f, m.dst);
-	m.list.epoch = f->epoch;
+	m.list.epoch = f->lease.epoch;
 	m.list.first = ss->from;
 	m.list.last = ss->s->last;
 	m.list.max = LIST_MAX;
@@ -219,8 +220,8 @@ static bool knows_all(struct file *f, uint64_t first, uint64_t last)
 {
 	const struct block *b;
 
-	if (f->all_known || !is_short(f, first, last))
-		return f->all_known;
+	if (f->blocks.all_known || !is_short(f, first, last))
+		return f->blocks.all_known;
 	for (uint64_t k = 0; k <= last - first; k++) {
 		b = block_find(f, first + k);
 		if (!b || !b->known)
@@ -233,7 +234,7 @@ static bool knows_all(struct file *f, uint64_t first, uint64_t last)
 struct scan *scan_start(struct file *f, uint64_t first, uint64_t last, void (*done)(struct scan *s), void *ctx)
 {
 	struct scan *s = mem_new(sizeof(*s));
-	unsigned n = f->map->servers;
+	unsigned n = f->blocks.map->servers;
 	server_id_t *id;
 
 	s->f = f;
@@ -241,7 +242,7 @@ struct scan *scan_start(struct file *f, uint64_t first, uint64_t last, void (*do
 	s->last = last;
 	s->done = done;
 	s->ctx = ctx;
-	DL_APPEND(f->scans, s);
+	DL_APPEND(f->blocks.scans, s);
 	if (knows_all(f, first, last)) {
 		merge_entries(s);
 		s->finished = true;
@@ -251,13 +252,13 @@ struct scan *scan_start(struct file *f, uint64_t first, uint64_t last, void (*do
 	s->servers = file_servers(f, id, n, -1);
 	s->server = mem_new_array(s->servers, sizeof(*s->server));
 	for (unsigned k = 0; k < s->servers; k++) {
-		const struct map_server *server = map_find_server(f->map, id[k]);
+		const struct map_server *server = map_find_server(f->blocks.map, id[k]);
 
 		s->server[k].s = s;
 		s->server[k].id = id[k];
 		s->server[k].from = first;
 		for (unsigned i = 0; i < REPLICAS; i++)
-			if (server->site == f->site[i])
+			if (server->site == f->blocks.site[i])
 				s->server[k].sites |= 1u << i;
 		server_ask(&s->server[k]);
 	}
@@ -268,7 +269,7 @@ struct scan *scan_start(struct file *f, uint64_t first, uint64_t last, void (*do
 void scan_free(struct scan *s)
 {
 	quiet(s);
-	DL_DELETE(s->f->scans, s);
+	DL_DELETE(s->f->blocks.scans, s);
 	mem_free(s->server);
 	mem_free(s->entry);
 	mem_free(s);
@@ -280,89 +281,4 @@ struct block *scan_block(struct file *f, const struct scan_entry *e)
 
 	block_learnt(b, e->version, e->pages);
 	return b;
-}
-
-/* --- operations that begin with a scan --- */
-
-void scan_op_end(struct scan_op *op)
-{
-	timer_stop(op->f->v, &op->timer);
-	rpc_cancel(op->rpc);
-	if (op->scan)
-		scan_free(op->scan);
-	DL_DELETE(op->f->scan_ops, op);
-	if (op->req)
-		rs(op->req)->op = NULL;
-	mem_free(op);
-}
-
-static void op_run(struct scan_op *op)
-{
-	struct file *f = op->f;
-	struct vol_req *req = op->req;
-	enum need need = op_need(f, req);
-
-	if (f->epoch == op->epoch && file_lease_good(f, need == NEED_SHARED ? LEASE_SHARED : LEASE_EXCLUSIVE)) {
-		op->run(op);
-	} else {
-		scan_op_end(op);
-		file_requeue(f, req);
-	}
-	file_run(f);
-	recall_step(f);
-	file_put_if_unused(f);
-}
-
-static void on_scanned(struct scan *s)
-{
-	op_run(s->ctx);
-}
-
-void scan_op_start(struct file *f, struct vol_req *req, uint64_t first, uint64_t last,
-		   void (*run)(struct scan_op *op))
-{
-	struct scan_op *op = mem_new(sizeof(*op));
-
-	op->f = f;
-	op->req = req;
-	op->epoch = f->epoch;
-	op->run = run;
-	rs(req)->op = op;
-	DL_APPEND(f->scan_ops, op);
-	op->scan = scan_start(f, first, last, on_scanned, op);
-	if (op->scan->finished)
-		op->run(op);
-}
-
-void scan_op_more(struct scan_op *op, uint64_t first, uint64_t last)
-{
-	scan_free(op->scan);
-	op->scan = scan_start(op->f, first, last, on_scanned, op);
-	if (op->scan->finished)
-		op->run(op);
-}
-
-void scans_abort(struct file *f)
-{
-	while (f->scan_ops) {
-		struct vol_req *req = f->scan_ops->req;
-
-		scan_op_end(f->scan_ops);
-		file_requeue(f, req);
-	}
-}
-
-bool scan_op_interrupt(struct file *f, struct vol_req *req)
-{
-	struct scan_op *op;
-
-	DL_FOREACH(f->scan_ops, op)
-		if (op->req == req) {
-			scan_op_end(op);
-			rs(req)->flags |= REQ_INTERRUPTED;
-			vol_complete(f->v, req, -EINTR);
-			recall_step(f);
-			return true;
-		}
-	return false;
 }

@@ -5,27 +5,28 @@
  * the rest. The list here is only a memory, kept for files that are held exclusively or being recovered:
  * it saves trying again, and goes to the log and to the administrator. A file that ends within such a page
  * keeps it until it is cut or grows. */
-#include "access-server/volume/parts.h"
+#include "access-server/volume/blocks/writer.h"
 
-static struct lost_page *find(const struct file *f, uint64_t no, uint32_t page)
+static struct unreadable_page *find(const struct file *f, uint64_t no, uint32_t page)
 {
-	for (unsigned i = 0; i < f->losts; i++)
-		if (f->lost[i].no == no && f->lost[i].page == page)
-			return &f->lost[i];
+	for (unsigned i = 0; i < f->blocks.unreadable_n; i++)
+		if (f->blocks.unreadable[i].no == no && f->blocks.unreadable[i].page == page)
+			return &f->blocks.unreadable[i];
 	return NULL;
 }
 
-bool lost_has(const struct file *f, uint64_t no, uint32_t page)
+bool unreadable_has(const struct file *f, uint64_t no, uint32_t page)
 {
 	return find(f, no, page) != NULL;
 }
 
-void lost_add(struct file *f, uint64_t no, uint32_t page)
+void unreadable_add(struct file *f, uint64_t no, uint32_t page)
 {
-	if (f->losts == LOST_MAX || find(f, no, page))
+	if (f->blocks.unreadable_n == UNREADABLE_MAX || find(f, no, page))
 		return;
-	f->lost = mem_resize(f->lost, f->losts + 1, sizeof(*f->lost));
-	f->lost[f->losts++] = (struct lost_page){no, page};
+	f->blocks.unreadable =
+	    mem_resize(f->blocks.unreadable, f->blocks.unreadable_n + 1, sizeof(*f->blocks.unreadable));
+	f->blocks.unreadable[f->blocks.unreadable_n++] = (struct unreadable_page){no, page};
 	f->v->stats.lost_pages++;
 	vol_log(f->v, "volume.lost_page",
 	        "file=%" PRIu64 " block=%" PRIu64 " page=%u offset=%" PRIu64
@@ -35,28 +36,29 @@ void lost_add(struct file *f, uint64_t no, uint32_t page)
 
 static void drop(struct file *f, unsigned i)
 {
-	f->lost[i] = f->lost[--f->losts];
+	f->blocks.unreadable[i] = f->blocks.unreadable[--f->blocks.unreadable_n];
 }
 
 /* [off, off + len) of the block will be overwritten, so whole pages in it can be read again. */
-void lost_written(struct file *f, uint64_t no, uint32_t off, uint32_t len)
+void unreadable_written(struct file *f, uint64_t no, uint32_t off, uint32_t len)
 {
-	for (unsigned i = 0; i < f->losts;) {
-		uint32_t at = f->lost[i].page * PAGE_BYTES;
+	for (unsigned i = 0; i < f->blocks.unreadable_n;) {
+		uint32_t at = f->blocks.unreadable[i].page * PAGE_BYTES;
 
-		if (f->lost[i].no == no && off <= at && at + PAGE_BYTES <= off + len)
+		if (f->blocks.unreadable[i].no == no && off <= at && at + PAGE_BYTES <= off + len)
 			drop(f, i);
 		else
 			i++;
 	}
 }
 
-bool lost_in_part(const struct file *f, uint64_t off, uint64_t end)
+bool unreadable_in_part(const struct file *f, uint64_t off, uint64_t end)
 {
-	for (unsigned i = 0; i < f->losts; i++) {
-		uint64_t at = f->lost[i].no * file_block_bytes(f) + (uint64_t)f->lost[i].page * PAGE_BYTES;
+	for (unsigned i = 0; i < f->blocks.unreadable_n; i++) {
+		uint64_t at = f->blocks.unreadable[i].no * file_block_bytes(f) +
+		              (uint64_t)f->blocks.unreadable[i].page * PAGE_BYTES;
 
-		if (f->lost[i].no == BLOCK_ATTR || at >= end || at + PAGE_BYTES <= off)
+		if (f->blocks.unreadable[i].no == BLOCK_ATTR || at >= end || at + PAGE_BYTES <= off)
 			continue;
 		if (off > at || end < at + PAGE_BYTES)
 			return true;
@@ -65,9 +67,9 @@ bool lost_in_part(const struct file *f, uint64_t off, uint64_t end)
 }
 
 /* Others may write these pages, or replicas that have them may come back. */
-void lost_forget(struct file *f)
+void unreadable_forget(struct file *f)
 {
-	mem_free(f->lost);
-	f->lost = NULL;
-	f->losts = 0;
+	mem_free(f->blocks.unreadable);
+	f->blocks.unreadable = NULL;
+	f->blocks.unreadable_n = 0;
 }

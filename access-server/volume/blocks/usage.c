@@ -7,12 +7,12 @@
  * bound is exact for a block written to the end of the file, the usual case, and for others as soon as the
  * first replica answers. So stat never reports holes where there is data. Space that fallocate asked for
  * is not stored and does not count. */
-#include "access-server/volume/parts.h"
+#include "access-server/volume/blocks/writer.h"
 
 static uint32_t after_zeros(const struct block *b, uint32_t pages, uint32_t off, uint32_t len)
 {
 	uint64_t bytes = file_block_bytes(b->f), start = b->no * bytes;
-	uint64_t size = MAX(b->f->size, start) - start;
+	uint64_t size = MAX(b->f->inode.current.size, start) - start;
 	uint32_t below_end = (uint32_t)DIV_UP(MIN(size, bytes), PAGE_BYTES);
 	uint32_t first = DIV_UP(off, PAGE_BYTES), end = MIN((off + len) / PAGE_BYTES, below_end);
 
@@ -29,19 +29,19 @@ static uint32_t after(const struct block *b, uint32_t pages, enum write_op op, u
 
 static void set(struct block *b, uint32_t pages)
 {
-	uint64_t others = b->f->pages - MIN(b->f->pages, b->pages);
+	uint64_t others = b->f->blocks.pages - MIN(b->f->blocks.pages, b->pages);
 
 	if (b->no != BLOCK_ATTR)
-		b->f->pages = others + pages;
+		b->f->blocks.pages = others + pages;
 	b->pages = pages;
 }
 
-void pages_written(struct block *b, enum write_op op, uint32_t off, uint32_t len)
+void usage_written(struct block *b, enum write_op op, uint32_t off, uint32_t len)
 {
 	set(b, after(b, b->pages, op, off, len));
 }
 
-void pages_told(struct block *b, struct version at, uint32_t pages)
+void usage_reported(struct block *b, struct version at, uint32_t pages)
 {
 	struct record *r;
 

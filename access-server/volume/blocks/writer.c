@@ -10,7 +10,7 @@
  *   when every replica without a stale bit has it; records are freed, in order, when settled;
  * - a stale bit is set only for a block whose oldest record is flushed by the other two, and
  *   stale_set() refuses a second one: then the data stays, and callers wait for room. */
-#include "access-server/volume/parts.h"
+#include "access-server/volume/blocks/writer.h"
 
 #define RECORD_OVERHEAD 256
 #define SETTLE_PATIENCE (300 * NSEC_MSEC)
@@ -36,9 +36,14 @@ static void charge_to(struct record *r, uint64_t bytes)
 {
 	struct file *f = r->b->f;
 
-	f->v->buffered += bytes - r->charged;
-	backlog_added(&f->backlog, bytes - r->charged, f->v->now);
+	f->v->blocks.buffered += bytes - r->charged;
+	backlog_added(&f->blocks.backlog, bytes - r->charged, f->v->now);
 	r->charged = bytes;
+}
+
+bool file_flushed(const struct file *f, uint64_t n)
+{
+	return !f->blocks.unflushed || f->blocks.unflushed->n > n;
 }
 
 /* --- making records --- */
@@ -81,7 +86,7 @@ static bool merge(struct block *b, uint32_t off, uint32_t len, struct slice data
 	if (!open || r->op != WRITE_DATA || r->gate || off < r->off || off > r->off + r->len)
 		return false;
 	total = MAX(r->len, off + len - r->off);
-	both = total > GATHER_RECORD ? NULL : iobuf_new(total);
+	both = total > COALESCE_RECORD ? NULL : iobuf_new(total);
 	if (!both)
 		return false;
 	memcpy(both->data, slice_data(r->data), r->len);
@@ -99,11 +104,11 @@ static void block_make_dirty(struct block *b)
 {
 	struct volume *v = b->f->v;
 
-	CHECK(v->clean_blocks > 0);
-	DL_DELETE(v->clean_lru, b);
-	v->clean_blocks--;
-	DL_APPEND(v->dirty, b);
-	v->dirty_blocks++;
+	CHECK(v->blocks.clean_n > 0);
+	DL_DELETE(v->blocks.clean_lru, b);
+	v->blocks.clean_n--;
+	DL_APPEND(v->blocks.dirty, b);
+	v->blocks.dirty_n++;
 	for (unsigned i = 0; i < REPLICAS; i++)
 		b->wait[i] = peer_resend_after(v, b->server[i]);
 }
@@ -115,25 +120,25 @@ void writer_add(struct file *f, struct block *b, enum write_op op, uint32_t off,
 	struct record *r;
 
 	CHECK(b->known);
-	CHECK(f->lease == LEASE_EXCLUSIVE);
-	CHECK(f->phase != PHASE_RELEASE); /* that has told size and times already */
+	CHECK(f->lease.mode == LEASE_EXCLUSIVE);
+	CHECK(f->lease.phase != PHASE_RELEASE); /* that has told size and times already */
 	CHECK(len <= file_block_bytes(f) && off <= file_block_bytes(f) - len);
-	pages_written(b, op, off, len);
-	if (f->losts)
-		lost_written(f, b->no, off, len);
+	usage_written(b, op, off, len);
+	if (f->blocks.unreadable_n)
+		unreadable_written(f, b->no, off, len);
 	if (op == WRITE_DATA && merge(b, off, len, data)) {
-		b->records->prev->owed |= !f->unowed;
+		b->records->prev->owed |= !f->blocks.unowed;
 		pay(b->records->prev);
-		block_gather(b, b->records->prev, len);
+		block_coalesce(b, b->records->prev, len);
 		return;
 	}
 	r = mem_new(sizeof(*r));
 	r->b = b;
-	r->n = ++f->n;
+	r->n = ++f->blocks.n;
 	r->gate = gate;
-	r->owed = !f->unowed;
+	r->owed = !f->blocks.unowed;
 	r->before = b->version;
-	r->version = b->version = (struct version){f->epoch, r->n};
+	r->version = b->version = (struct version){f->lease.epoch, r->n};
 	fill_note_write(f, b->no);
 	r->op = (uint8_t)op;
 	r->off = off;
@@ -145,12 +150,12 @@ void writer_add(struct file *f, struct block *b, enum write_op op, uint32_t off,
 	if (!b->records)
 		block_make_dirty(b);
 	DL_APPEND(b->records, r);
-	DL_APPEND2(f->unflushed, r, uprev, unext);
-	DL_APPEND2(f->kept, r, kprev, knext);
-	f->records++;
-	block_gather(b, r, len);
-	if (v->buffered > v->config.buffer_bytes / 2)
-		timer_set_sooner(v, &v->pressure, v->now + 20 * NSEC_MSEC);
+	DL_APPEND2(f->blocks.unflushed, r, uprev, unext);
+	DL_APPEND2(f->blocks.kept, r, kprev, knext);
+	f->blocks.records++;
+	block_coalesce(b, r, len);
+	if (v->blocks.buffered > v->config.buffer_bytes / 2)
+		timer_set_sooner(v, &v->blocks.pressure, v->now + 20 * NSEC_MSEC);
 }
 
 /* --- sending --- */
@@ -159,24 +164,25 @@ void writer_add(struct file *f, struct block *b, enum write_op op, uint32_t off,
  * Recovery counts on it (recovery_list.c). */
 static uint64_t all_older(const struct file *f)
 {
-	if (!f->kept || !stale_empty(&f->stale) || f->behinds || f->unclean)
+	if (!f->blocks.kept || !stale_empty(&f->blocks.stale) || f->blocks.unsynced_n || f->blocks.unclean)
 		return 0;
-	return f->kept->n + PLANTED(VOLUME_BUG_ALL_HIGH);
+	return f->blocks.kept->n + PLANTED(VOLUME_BUG_ALL_HIGH);
 }
 
 static int record_send(struct block *b, unsigned i, struct record *r)
 {
 	struct file *f = b->f;
 	struct volume *v = f->v;
-	struct msg m = {.type = MSG_TYPE_write, .dst = b->server[i], .id = ++v->next_id, .payload = r->data};
+	struct msg m = {
+	    .type = MSG_TYPE_write, .dst = b->server[i], .id = ++v->rpc.next_id, .payload = r->data};
 	int rc;
 
 	m.priority = record_priority(r);
 	m.write.file = f->ino;
 	m.write.map = file_placement(f, m.dst);
-	m.write.epoch = f->epoch;
+	m.write.epoch = f->lease.epoch;
 	m.write.block = b->no;
-	m.write.block_shift = f->attr.block_shift;
+	m.write.block_shift = f->inode.catalog.block_shift;
 	m.write.op = r->op;
 	m.write.off = r->off;
 	m.write.len = r->len;
@@ -267,7 +273,7 @@ void block_send(struct block *b)
 
 void block_resend(struct block *b, unsigned i)
 {
-	b->sent[i] = b->durable[i].epoch == b->f->epoch ? b->durable[i].n : 0;
+	b->sent[i] = b->durable[i].epoch == b->f->lease.epoch ? b->durable[i].n : 0;
 	b->probing &= (uint8_t)~(1u << i);
 	block_send_to(b, i);
 }
@@ -312,7 +318,7 @@ void writer_peer_up(struct volume *v, server_id_t peer)
 {
 	struct block *b, *next;
 
-	DL_FOREACH_SAFE(v->dirty, b, next)
+	DL_FOREACH_SAFE(v->blocks.dirty, b, next)
 		for (unsigned i = 0; i < REPLICAS; i++) {
 			if (b->server[i] != peer || (block_stale(b->f, b) >> i & 1))
 				continue;
@@ -329,10 +335,10 @@ void writer_ungate(struct file *f)
 {
 	struct block *b, *next;
 
-	if (!f->gate || !file_flushed(f, f->gate))
+	if (!f->blocks.gate || !file_flushed(f, f->blocks.gate))
 		return;
-	f->gate = 0;
-	HASH_ITER(hh, f->blocks, b, next)
+	f->blocks.gate = 0;
+	HASH_ITER(hh, f->blocks.table, b, next)
 		if (b->records)
 			block_send(b);
 	file_run(f); /* a truncate may wait for the gate */
@@ -361,7 +367,7 @@ static bool pair_has(struct block *b, const struct record *r, uint8_t stale)
 			return true;
 		for (unsigned j = i + 1; j < REPLICAS; j++)
 			if (!(stale >> j & 1) && acked(b, j, r) &&
-			    (map_pair_counts(f->site, i, j) || PLANTED(VOLUME_BUG_SAME_SITE)))
+			    (map_pair_counts(f->blocks.site, i, j) || PLANTED(VOLUME_BUG_SAME_SITE)))
 				return true;
 	}
 	return false;
@@ -371,9 +377,10 @@ static bool pair_has(struct block *b, const struct record *r, uint8_t stale)
  * long as it answers. */
 static nsec_t settle_until(const struct file *f, const struct peer *peer)
 {
-	nsec_t answered = backlog_outruns(&f->backlog) ? 0 : MIN(peer->heard, f->settle_since + SETTLE_BACKLOG);
+	nsec_t answered =
+	    backlog_outruns(&f->blocks.backlog) ? 0 : MIN(peer->heard, f->lease.settle_since + SETTLE_BACKLOG);
 
-	return MAX(f->settle_since, answered) + SETTLE_PATIENCE;
+	return MAX(f->lease.settle_since, answered) + SETTLE_PATIENCE;
 }
 
 /* True if replica i may be marked as stale now. The others have the oldest record already. */
@@ -386,9 +393,10 @@ static bool give_up_on(struct block *b, unsigned i)
 
 	if (b->want_stale >> i & 1)
 		return true;
-	if (f->phase == PHASE_SETTLE && (peer->down || v->now >= settle_until(f, peer)))
+	if (f->lease.phase == PHASE_SETTLE && (peer->down || v->now >= settle_until(f, peer)))
 		return true;
-	if (v->buffered > v->config.buffer_bytes / 2 && v->now >= b->records->flushed_at + 200 * NSEC_MSEC)
+	if (v->blocks.buffered > v->config.buffer_bytes / 2 &&
+	    v->now >= b->records->flushed_at + 200 * NSEC_MSEC)
 		return true;
 	return v->now >= since + v->config.stale_after;
 }
@@ -400,10 +408,10 @@ static uint8_t mark_laggards(struct block *b, uint8_t stale)
 	for (unsigned i = 0; i < REPLICAS; i++) {
 		if ((stale >> i & 1) || acked(b, i, b->records) || !give_up_on(b, i))
 			continue;
-		if (stale || stale_set(&f->stale, b->no, b->no, i) < 0)
+		if (stale || stale_set(&f->blocks.stale, b->no, b->no, i) < 0)
 			continue;
 		stale |= (uint8_t)(1u << i);
-		repair_kick(f, NSEC_SEC);
+		resync_schedule(f, NSEC_SEC);
 	}
 	return stale;
 }
@@ -412,14 +420,14 @@ static void record_free(struct record *r)
 {
 	struct file *f = r->b->f;
 
-	CHECK(f->records > 0);
-	CHECK(f->v->buffered >= r->charged);
+	CHECK(f->blocks.records > 0);
+	CHECK(f->v->blocks.buffered >= r->charged);
 	DL_DELETE(r->b->records, r);
 	if (!r->flushed)
-		DL_DELETE2(f->unflushed, r, uprev, unext);
-	DL_DELETE2(f->kept, r, kprev, knext);
-	f->records--;
-	f->v->buffered -= r->charged;
+		DL_DELETE2(f->blocks.unflushed, r, uprev, unext);
+	DL_DELETE2(f->blocks.kept, r, kprev, knext);
+	f->blocks.records--;
+	f->v->blocks.buffered -= r->charged;
 	for (unsigned i = 0; i < REPLICAS; i++)
 		space_settled(f->v, r->b->server[i], r->paid[i]);
 	iobuf_put(r->data.buf);
@@ -449,19 +457,19 @@ static bool settle(struct block *b)
 	for (r = first_unflushed(b); r && pair_has(b, r, stale); r = r->next) {
 		r->flushed = true;
 		r->flushed_at = f->v->now;
-		backlog_flushed(&f->backlog, r->charged, f->v->now);
+		backlog_flushed(&f->blocks.backlog, r->charged, f->v->now);
 		if (b->no == BLOCK_ATTR)
-			unwritten_attr_safe(f, r->data);
-		DL_DELETE2(f->unflushed, r, uprev, unext);
+			attr_record_flushed(f, r->data);
+		DL_DELETE2(f->blocks.unflushed, r, uprev, unext);
 		progress = true;
 	}
 	if (b->records && b->records->flushed)
 		stale = mark_laggards(b, stale);
 	while ((r = b->records) && r->flushed && !b->retain && all_have(b, r, stale)) {
 		b->freed = r->version;
-		backlog_settled(&f->backlog, r->charged, f->v->now);
+		backlog_settled(&f->blocks.backlog, r->charged, f->v->now);
 		if (!stale)
-			backlog_all_answered(&f->backlog, f->v->config.backlog_bytes);
+			backlog_all_answered(&f->blocks.backlog, f->v->config.backlog_bytes);
 		record_free(r);
 		progress = true;
 	}
@@ -480,7 +488,7 @@ void block_settle(struct block *b)
 	if (!b->records || !settle(b))
 		return;
 	file_progress(f);
-	room_retry(f->v);
+	buffer_retry(f->v);
 }
 
 void file_settle(struct file *f)
@@ -488,12 +496,12 @@ void file_settle(struct file *f)
 	struct block *b, *next;
 	bool progress = false;
 
-	HASH_ITER(hh, f->blocks, b, next)
+	HASH_ITER(hh, f->blocks.table, b, next)
 		if (b->records && settle(b))
 			progress = true;
 	if (progress) {
 		file_progress(f);
-		room_retry(f->v);
+		buffer_retry(f->v);
 	}
 }
 
@@ -501,23 +509,23 @@ void file_settle(struct file *f)
  * all blocks with records may take several turns. */
 void writer_pressure(struct volume *v)
 {
-	if (v->pressure_left == 0)
-		v->pressure_left = v->dirty_blocks;
-	for (unsigned n = 0; n < v->config.turn_blocks && v->pressure_left > 0; n++) {
-		struct block *b = v->dirty;
+	if (v->blocks.pressure_left == 0)
+		v->blocks.pressure_left = v->blocks.dirty_n;
+	for (unsigned n = 0; n < v->config.turn_blocks && v->blocks.pressure_left > 0; n++) {
+		struct block *b = v->blocks.dirty;
 
-		v->pressure_left = b ? v->pressure_left - 1 : 0;
+		v->blocks.pressure_left = b ? v->blocks.pressure_left - 1 : 0;
 		if (!b)
 			break;
-		DL_DELETE(v->dirty, b);
-		DL_APPEND(v->dirty, b);
-		if (b->f->in_lru)
+		DL_DELETE(v->blocks.dirty, b);
+		DL_APPEND(v->blocks.dirty, b);
+		if (b->f->lease.in_lru)
 			block_settle(b);
 	}
-	if (v->pressure_left > 0)
-		timer_set(v, &v->pressure, v->now + NSEC_MSEC);
-	else if (v->buffered > v->config.buffer_bytes / 2)
-		timer_set(v, &v->pressure, v->now + 50 * NSEC_MSEC);
+	if (v->blocks.pressure_left > 0)
+		timer_set(v, &v->blocks.pressure, v->now + NSEC_MSEC);
+	else if (v->blocks.buffered > v->config.buffer_bytes / 2)
+		timer_set(v, &v->blocks.pressure, v->now + 50 * NSEC_MSEC);
 }
 
 /* Requests that wait for room are not woken here, but in the next tick. One may be a write to this very file,
@@ -526,14 +534,14 @@ void writer_drop(struct file *f)
 {
 	struct block *b, *next;
 
-	HASH_ITER(hh, f->blocks, b, next) {
+	HASH_ITER(hh, f->blocks.table, b, next) {
 		if (!b->records)
 			continue;
 		while (b->records)
 			record_free(b->records);
 		block_clean(b);
 	}
-	f->gate = 0;
-	f->backlog = (struct backlog){0};
-	CHECK(!f->records && !f->kept && !f->unflushed);
+	f->blocks.gate = 0;
+	f->blocks.backlog = (struct backlog){0};
+	CHECK(!f->blocks.records && !f->blocks.kept && !f->blocks.unflushed);
 }

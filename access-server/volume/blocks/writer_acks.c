@@ -5,7 +5,7 @@
  *   the file counts until it is proven again (repair.c);
  * - a gap is filled from the records kept, or the replica becomes stale; a replica that is ahead is never
  *   repaired: the file becomes unclean, and the next grant decides by rank. */
-#include "access-server/volume/parts.h"
+#include "access-server/volume/blocks/writer.h"
 
 static void on_durable(struct block *b, unsigned i, struct version durable)
 {
@@ -16,7 +16,7 @@ static void on_durable(struct block *b, unsigned i, struct version durable)
 	if (version_cmp(durable, b->durable[i]) <= 0)
 		return;
 	b->durable[i] = durable;
-	f->acked++;
+	f->blocks.acked++;
 	v->stats.acknowledged++;
 	peer_took(v, b->server[i], b->sent_at[i]);
 	b->want_stale &= (uint8_t)~bit;
@@ -24,8 +24,8 @@ static void on_durable(struct block *b, unsigned i, struct version durable)
 	b->wait[i] = peer_resend_after(v, b->server[i]);
 	b->sent_at[i] = v->now;
 	/* The replica was only slow, and now has everything that was written to this block. */
-	if ((stale_get(&f->stale, b->no) & bit) && version_eq(durable, b->version))
-		stale_clear(&f->stale, b->no, b->no, i);
+	if ((stale_get(&f->blocks.stale, b->no) & bit) && version_eq(durable, b->version))
+		stale_clear(&f->blocks.stale, b->no, b->no, i);
 	if (b->probing & bit)
 		block_resend(b, i);
 }
@@ -46,8 +46,8 @@ static void on_gap(struct block *b, unsigned i, struct version asked, struct ver
 		vol_log(v, "volume.rolled_back", "file=%" PRIu64 " server=%u shows less than it acknowledged",
 		        b->f->ino, b->server[i]);
 		b->durable[i] = has;
-		file_behind_add(b->f, b->server[i]);
-		repair_kick(b->f, NSEC_SEC);
+		lag_add_unsynced(b->f, b->server[i]);
+		resync_schedule(b->f, NSEC_SEC);
 		return;
 	}
 	DL_FOREACH(b->records, r)
@@ -72,15 +72,15 @@ static void on_ahead(struct block *b, unsigned i, struct version has)
 {
 	struct file *f = b->f;
 
-	if (has.epoch == f->epoch && version_cmp(has, b->version) <= 0) {
+	if (has.epoch == f->lease.epoch && version_cmp(has, b->version) <= 0) {
 		on_durable(b, i, has);
 		return;
 	}
 	if (PLANTED(VOLUME_BUG_REPAIR_AHEAD)) {
-		repair_note_blank(f, b->server[i]);
+		lag_note_blank(f, b->server[i]);
 		return;
 	}
-	f->unclean = true;
+	f->blocks.unclean = true;
 	b->want_stale |= (uint8_t)(1u << i);
 	if (!(b->ahead >> i & 1))
 		vol_log(f->v, "volume.ahead",
@@ -106,7 +106,7 @@ static bool on_lost_page(const struct block *b, struct version asked)
 
 	DL_FOREACH(b->records, r)
 		if (version_eq(r->version, asked))
-			return lost_in_part(b->f, start + r->off, start + r->off + r->len);
+			return unreadable_in_part(b->f, start + r->off, start + r->off + r->len);
 	return false;
 }
 
@@ -117,7 +117,7 @@ static bool on_refusal(struct block *b, unsigned i, const struct msg_write_reply
 
 	switch ((enum status)r->status) {
 	case STATUS_SEALED:
-		if (r->seal > f->epoch) {
+		if (r->seal > f->lease.epoch) {
 			lease_sealed(f, r->seal);
 			return false;
 		}
@@ -135,17 +135,17 @@ static bool on_refusal(struct block *b, unsigned i, const struct msg_write_reply
 		b->want_stale |= (uint8_t)(1u << i);
 		return true;
 	case STATUS_UNKNOWN:
-		repair_note_blank(f, b->server[i]);
+		lag_note_blank(f, b->server[i]);
 		return true;
 	case STATUS_STALE:
 		file_deleted(f);
-		return f->lease == LEASE_EXCLUSIVE;
+		return f->lease.mode == LEASE_EXCLUSIVE;
 	case STATUS_BAD_PAGE:
 		/* Part of a page with a wrong checksum was to be written. The replica needs the whole
 		 * block. */
 		b->want_stale |= (uint8_t)(1u << i);
 		b->stuck = b->stuck || on_lost_page(b, r->asked);
-		repair_note_bad(f, b->no, b->server[i], PAGE_UNKNOWN);
+		lag_note_bad(f, b->no, b->server[i], PAGE_UNKNOWN);
 		return true;
 	case STATUS_OK:
 	case STATUS_FENCED:
@@ -191,12 +191,12 @@ void writer_recv(struct volume *v, const struct msg *m)
 	unsigned i = 0;
 
 	space_given(v, m->src, r->space);
-	b = f && f->lease == LEASE_EXCLUSIVE ? block_find(f, r->block) : NULL;
+	b = f && f->lease.mode == LEASE_EXCLUSIVE ? block_find(f, r->block) : NULL;
 	while (b && i < REPLICAS && b->server[i] != m->src)
 		i++;
-	if (!b || i == REPLICAS || r->asked.epoch != f->epoch)
+	if (!b || i == REPLICAS || r->asked.epoch != f->lease.epoch)
 		return;
-	if (r->seal > f->epoch) {
+	if (r->seal > f->lease.epoch) {
 		lease_sealed(f, r->seal);
 		return;
 	}
@@ -205,14 +205,14 @@ void writer_recv(struct volume *v, const struct msg *m)
 		peer_get(v, m->src)->heard = v->now;
 		peer_acknowledged(v, m->src, r);
 		on_durable(b, i, r->durable);
-		pages_told(b, r->durable, r->pages);
+		usage_reported(b, r->durable, r->pages);
 	} else if (!on_refusal(b, i, r)) {
 		return;
 	}
 	if (hopeless(b)) {
-		f->unclean = true;
+		f->blocks.unclean = true;
 		file_fail(f);
-		give_back(f, LEASE_NONE);
+		lease_release(f, LEASE_NONE);
 		return;
 	}
 	block_settle(b);

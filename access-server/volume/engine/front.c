@@ -1,36 +1,16 @@
-/* Several front ends on one volume (front.h): who is told what, and who knows which inode.
- *
- * Changes that come from one front end are made under the leases of all, so no recall tells the others. A
- * change's answer therefore waits here until each other front end that may remember what it made untrue has
- * dropped it:
- *
- *   vol_complete() -> delivery -> something to drop? -> v->telling --all have answered--> delivery
- *
- * For names and attributes that takes no longer than they were given validity: dropping a name may wait for a
- * change of the same directory. */
-#include "access-server/volume/names/name_cache.h"
-
-#define RAN_OUT (ATTR_VALID_MAX + 20 * NSEC_MSEC) /* the kernel counts in jiffies */
-
-struct telling {
-	struct telling *prev, *next;
-	struct volume *v;
-	struct vol_req *req;
-	uint64_t cookie;
-	unsigned waiting;
-	struct vol_timer timer;
-};
+/* Several front ends on one volume (front.h): who is told what, and who knows which inode. */
+#include "access-server/volume/state.h"
 
 void vol_front_add(struct volume *v, struct front *front)
 {
 	unsigned n = 0;
 
-	for (const struct front *other = v->fronts; other; other = other->next)
+	for (const struct front *other = v->engine.fronts; other; other = other->next)
 		n++;
 	CHECK(n < FRONTS_MAX);
 	front->bit = 1u << n;
-	front->next = v->fronts;
-	v->fronts = front;
+	front->next = v->engine.fronts;
+	v->engine.fronts = front;
 }
 
 bool front_remembers(const struct vol_req *req)
@@ -41,7 +21,7 @@ bool front_remembers(const struct vol_req *req)
 void front_knows(struct file *f, const struct vol_req *req)
 {
 	if (req->front)
-		f->known |= req->front->bit;
+		f->engine.known |= req->front->bit;
 }
 
 struct file *fronts_find(struct volume *v, uint64_t ino)
@@ -49,28 +29,28 @@ struct file *fronts_find(struct volume *v, uint64_t ino)
 	struct file *f = file_find(v, ino);
 	unsigned bits = 0;
 
-	for (const struct front *front = v->fronts; front; front = front->next)
+	for (const struct front *front = v->engine.fronts; front; front = front->next)
 		if (front->ops && front->ops->knows && front->ops->knows(front->ctx, ino))
 			bits |= front->bit;
 	if (!f && bits)
 		f = file_get(v, ino);
 	if (f)
-		f->known |= bits;
+		f->engine.known |= bits;
 	return f;
 }
 
 bool fronts_use_inode(const struct file *f)
 {
-	for (const struct front *front = f->v->fronts; front; front = front->next)
-		if (f->known & front->bit && front->ops && front->ops->uses_inodes)
+	for (const struct front *front = f->v->engine.fronts; front; front = front->next)
+		if (f->engine.known & front->bit && front->ops && front->ops->uses_inodes)
 			return true;
 	return false;
 }
 
 bool fronts_forget_unused(const struct file *f)
 {
-	for (const struct front *front = f->v->fronts; front; front = front->next)
-		if (f->known & front->bit && front->ops && front->ops->forget_unused)
+	for (const struct front *front = f->v->engine.fronts; front; front = front->next)
+		if (f->engine.known & front->bit && front->ops && front->ops->forget_unused)
 			return true;
 	return false;
 }
@@ -80,10 +60,10 @@ int fronts_ask_unused(const struct file *f)
 {
 	int rc = 0;
 
-	for (const struct front *front = f->v->fronts; front; front = front->next) {
+	for (const struct front *front = f->v->engine.fronts; front; front = front->next) {
 		int one;
 
-		if (!(f->known & front->bit) || !front->ops)
+		if (!(f->engine.known & front->bit) || !front->ops)
 			continue;
 		one = front->ops->forget_unused ? front->ops->forget_unused(front->ctx, f->ino) : -ENOTSUP;
 		rc = one > 0 || rc > 0 ? 1 : MIN(rc, one);
@@ -93,12 +73,12 @@ int fronts_ask_unused(const struct file *f)
 
 /* --- telling. Each returns how many answers with `cookie` will come. --- */
 
-static unsigned tell_data(struct volume *v, const struct front *but, uint64_t ino, uint64_t off, uint64_t len,
+unsigned others_invalidate(struct volume *v, const struct front *but, uint64_t ino, uint64_t off, uint64_t len,
                           uint64_t cookie)
 {
 	unsigned n = 0;
 
-	for (const struct front *front = v->fronts; front; front = front->next) {
+	for (const struct front *front = v->engine.fronts; front; front = front->next) {
 		if (front == but || !front->ops)
 			continue;
 		front->ops->invalidate(front->ctx, ino, off, len, cookie);
@@ -107,12 +87,12 @@ static unsigned tell_data(struct volume *v, const struct front *but, uint64_t in
 	return n;
 }
 
-static unsigned tell_entry(struct volume *v, const struct front *but, uint64_t dir, struct span name,
+unsigned others_drop_entry(struct volume *v, const struct front *but, uint64_t dir, struct span name,
                            bool expire, uint64_t cookie)
 {
 	unsigned n = 0;
 
-	for (const struct front *front = v->fronts; front; front = front->next) {
+	for (const struct front *front = v->engine.fronts; front; front = front->next) {
 		if (front == but || !front->ops)
 			continue;
 		(expire ? front->ops->expire_entry : front->ops->invalidate_entry)(front->ctx, dir, name,
@@ -124,177 +104,10 @@ static unsigned tell_entry(struct volume *v, const struct front *but, uint64_t d
 
 unsigned fronts_invalidate(struct volume *v, uint64_t ino, uint64_t off, uint64_t cookie)
 {
-	return tell_data(v, NULL, ino, off, 0, cookie);
+	return others_invalidate(v, NULL, ino, off, 0, cookie);
 }
 
 unsigned fronts_drop_entry(struct volume *v, uint64_t dir, struct span name, bool expire, uint64_t cookie)
 {
-	return tell_entry(v, NULL, dir, name, expire, cookie);
-}
-
-/* --- changes that came from one of them --- */
-
-static bool others_remember(const struct volume *v, const struct front *but)
-{
-	for (const struct front *front = v->fronts; front; front = front->next)
-		if (front != but && front->ops)
-			return true;
-	return false;
-}
-
-static unsigned changed_data(struct telling *t, uint64_t ino, uint64_t off, uint64_t len)
-{
-	const struct file *f = file_find(t->v, ino);
-
-	if (!f || !(f->front_caches || f->inval_cookie))
-		return 0;
-	return tell_data(t->v, t->req->front, ino, off, len, t->cookie);
-}
-
-static unsigned changed_attr(struct telling *t, uint64_t ino)
-{
-	const struct file *f = file_find(t->v, ino);
-
-	if (!f || (!f->acl_told && t->v->now >= f->attr_until))
-		return 0;
-	return tell_data(t->v, t->req->front, ino, VOL_ATTRIBUTES_ONLY, 0, t->cookie);
-}
-
-static unsigned changed_name(struct telling *t, uint64_t dir, struct span name)
-{
-	const struct item *i = item_find(t->v, dir, ITEM_ENTRY, name);
-	unsigned n = changed_attr(t, dir);
-
-	if (i && i->believed_until > t->v->now)
-		n += tell_entry(t->v, t->req->front, dir, name, false, t->cookie);
-	return n;
-}
-
-/* Linux checks chmod(2) with the owner that it knows until it looks up the name. */
-static unsigned changed_rights(struct telling *t, uint64_t ino)
-{
-	const struct file *f = file_find(t->v, ino);
-	unsigned n = changed_attr(t, ino);
-	const struct item *i;
-
-	if (!f)
-		return n;
-	DL_FOREACH2(f->names, i, also_next)
-		if (i->believed_until > t->v->now)
-			n += tell_entry(t->v, t->req->front, i->node->ino, item_name(i), true, t->cookie);
-	return n;
-}
-
-static unsigned tell_others(struct telling *t)
-{
-	const struct vol_req *req = t->req;
-
-	switch (req->op) {
-	case VOL_WRITE:
-		return changed_data(t, req->ino, req->out_off, req->out_len);
-	case VOL_FALLOCATE:
-		return changed_data(t, req->ino, req->off, 0);
-	case VOL_SETATTR:
-		return req->valid & VOL_ATTR_SIZE ? changed_data(t, req->ino, 0, 0)
-		                                  : changed_rights(t, req->ino);
-	case VOL_OPEN:
-		return req->flags & VOL_F_TRUNC ? changed_data(t, req->ino, 0, 0) : 0;
-	case VOL_SETXATTR:
-	case VOL_REMOVEXATTR:
-		return changed_attr(t, req->ino);
-	case VOL_CREATE:
-		return changed_name(t, req->ino, req->name);
-	case VOL_LINK:
-		return changed_name(t, req->ino, req->name) + changed_attr(t, req->new_ino);
-	case VOL_UNLINK:
-	case VOL_RMDIR:
-		return changed_name(t, req->ino, req->name) + changed_attr(t, req->attr.ino);
-	case VOL_RENAME:
-		return changed_name(t, req->ino, req->name) + changed_name(t, req->new_ino, req->new_name) +
-		       changed_attr(t, req->attr.ino) + changed_attr(t, req->out_len);
-	case VOL_LOOKUP:
-	case VOL_GETATTR:
-	case VOL_READLINK:
-	case VOL_CLOSE:
-	case VOL_READ:
-	case VOL_FSYNC:
-	case VOL_FLUSH:
-	case VOL_READDIR:
-	case VOL_STATFS:
-	case VOL_GETXATTR:
-	case VOL_LISTXATTR:
-	case VOL_GETLK:
-	case VOL_SETLK:
-	case VOL_SEEK:
-	case VOL_SYNC:
-		break;
-	}
-	return 0;
-}
-
-static void telling_ends(struct telling *t)
-{
-	struct volume *v = t->v;
-	struct vol_req *req = t->req;
-
-	timer_stop(v, &t->timer);
-	DL_DELETE(v->tellings, t);
-	mem_free(t);
-	rs(req)->flags |= REQ_TOLD;
-	req_remove(req);
-	req_push(&v->done, req);
-}
-
-static void on_timer(struct volume *v, struct vol_timer *timer)
-{
-	(void)v;
-	telling_ends(container_of(timer, struct telling, timer));
-}
-
-static bool is_about_data(const struct vol_req *req)
-{
-	return req->op == VOL_WRITE || req->op == VOL_FALLOCATE || req->op == VOL_OPEN ||
-	       (req->op == VOL_SETATTR && req->valid & VOL_ATTR_SIZE);
-}
-
-bool fronts_must_hear(struct volume *v, struct vol_req *req)
-{
-	struct telling now = {.v = v, .req = req, .cookie = COOKIE_FRONTS | ++v->next_cookie,
-	                      .timer.fire = on_timer}, *t;
-
-	if (req->rc < 0 || rs(req)->flags & REQ_TOLD || !others_remember(v, req->front))
-		return false;
-	now.waiting = tell_others(&now);
-	if (!now.waiting)
-		return false;
-	t = mem_dup(&now, sizeof(now));
-	DL_APPEND(v->tellings, t);
-	if (!is_about_data(req))
-		timer_set(v, &t->timer, v->now + RAN_OUT);
-	req_remove(req);
-	req_push(&v->telling, req);
-	return true;
-}
-
-void fronts_answered(struct volume *v, uint64_t cookie)
-{
-	struct telling *t;
-
-	DL_FOREACH(v->tellings, t) {
-		if (t->cookie != cookie)
-			continue;
-		if (--t->waiting == 0)
-			telling_ends(t);
-		return;
-	}
-}
-
-void fronts_fini(struct volume *v)
-{
-	struct telling *t, *next;
-
-	DL_FOREACH_SAFE(v->tellings, t, next) {
-		timer_stop(v, &t->timer);
-		mem_free(t);
-	}
+	return others_drop_entry(v, NULL, dir, name, expire, cookie);
 }

@@ -39,7 +39,7 @@ static void sift_down(struct timer_heap *h, unsigned i)
 
 void timer_set(struct volume *v, struct vol_timer *t, nsec_t due)
 {
-	struct timer_heap *h = &v->timers;
+	struct timer_heap *h = &v->engine.timers;
 
 	if (t->slot) {
 		t->due = due;
@@ -64,7 +64,7 @@ void timer_set_sooner(struct volume *v, struct vol_timer *t, nsec_t due)
 
 void timer_stop(struct volume *v, struct vol_timer *t)
 {
-	struct timer_heap *h = &v->timers;
+	struct timer_heap *h = &v->engine.timers;
 	unsigned i = t->slot;
 
 	if (i == 0)
@@ -83,10 +83,10 @@ void timer_stop(struct volume *v, struct vol_timer *t)
 /* A timer that sets itself to a past time runs again only in the next tick, so that each tick ends. */
 void timers_run(struct volume *v)
 {
-	unsigned most = v->timers.n;
+	unsigned most = v->engine.timers.n;
 
-	while (most-- > 0 && v->timers.n > 0 && v->timers.heap[0]->due <= v->now) {
-		struct vol_timer *t = v->timers.heap[0];
+	while (most-- > 0 && v->engine.timers.n > 0 && v->engine.timers.heap[0]->due <= v->now) {
+		struct vol_timer *t = v->engine.timers.heap[0];
 
 		timer_stop(v, t);
 		t->fire(v, t);
@@ -95,11 +95,11 @@ void timers_run(struct volume *v)
 
 nsec_t timers_due(const struct volume *v)
 {
-	return v->timers.n ? v->timers.heap[0]->due : NSEC_NEVER;
+	return v->engine.timers.n ? v->engine.timers.heap[0]->due : NSEC_NEVER;
 }
 
 void timers_free(struct volume *v)
 {
-	mem_free(v->timers.heap);
-	v->timers = (struct timer_heap){0};
+	mem_free(v->engine.timers.heap);
+	v->engine.timers = (struct timer_heap){0};
 }

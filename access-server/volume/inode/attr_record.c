@@ -6,12 +6,9 @@
  *
  * It is written beside the data at a flush that must carry it, and within a second of a change
  * otherwise. */
-#include "access-server/volume/parts.h"
+#include "access-server/volume/state.h"
 
 #define MAGIC 0x72746164u /* "datr" */
-#define LAZY NSEC_SEC
-/* Timers are rounded to it, so that the records of many files are sent together. */
-#define LAZY_STEP (NSEC_SEC / 4)
 
 static_assert(ATTR_RECORD_BYTES == 4 + 5 * 8 + 16, "layout");
 
@@ -58,59 +55,64 @@ static struct times earlier(struct times a, struct times b)
 
 static void take_flushed(struct file *f)
 {
-	if (f->times_n && file_flushed(f, f->times_n)) {
-		f->times_safe = f->times_next;
-		f->times_n = 0;
+	if (f->inode.durable.next_n && file_flushed(f, f->inode.durable.next_n)) {
+		f->inode.durable.times = f->inode.durable.next;
+		f->inode.durable.next_n = 0;
 	}
 }
 
 void attr_times_recorded(struct file *f, struct times t, bool durable)
 {
 	take_flushed(f);
-	f->times_next = durable || !f->times_n ? t : earlier(f->times_next, t);
-	f->times_safe = durable ? t : earlier(f->times_safe, t);
-	f->times_n = durable ? 0 : f->n;
+	f->inode.durable.next = durable || !f->inode.durable.next_n ? t : earlier(f->inode.durable.next, t);
+	f->inode.durable.times = durable ? t : earlier(f->inode.durable.times, t);
+	f->inode.durable.next_n = durable ? 0 : f->blocks.n;
 }
 
 bool attr_safe(struct file *f)
 {
 	take_flushed(f);
-	return !f->size_dirty && !f->times_set && file_flushed(f, f->firm_n) &&
-	       (((int64_t)f->mtime <= f->times_safe.mtime && (int64_t)f->ctime <= f->times_safe.ctime) ||
+	return !f->inode.size_dirty && !f->inode.times_set && file_flushed(f, f->inode.durable.firm_n) &&
+	       (((int64_t)f->inode.current.mtime <= f->inode.durable.times.mtime &&
+	         (int64_t)f->inode.current.ctime <= f->inode.durable.times.ctime) ||
 	        PLANTED(VOLUME_BUG_TIMES_BACK));
 }
 
 static bool record(struct file *f, int64_t ahead)
 {
-	struct attr_record a = {f->size, f->atime, f->mtime + (uint64_t)ahead, f->ctime + (uint64_t)ahead,
-	                        f->trim_from, f->trim_at};
-	const bool firm = f->size_dirty || f->times_set, unowed = f->unowed;
+	struct attr_record a = {f->inode.current.size,
+	                        f->inode.current.atime,
+	                        f->inode.current.mtime + (uint64_t)ahead,
+	                        f->inode.current.ctime + (uint64_t)ahead,
+	                        f->inode.trim_from,
+	                        f->inode.trim_at};
+	const bool firm = f->inode.size_dirty || f->inode.times_set, unowed = f->blocks.unowed;
 	struct block *b;
 	struct iobuf *page;
 
-	CHECK(f->phase != PHASE_RELEASE);
-	if (!f->map || f->lease != LEASE_EXCLUSIVE)
+	CHECK(f->lease.phase != PHASE_RELEASE);
+	if (!f->blocks.map || f->lease.mode != LEASE_EXCLUSIVE)
 		return false;
 	/* A release was under way when the session ended. If the catalog took it, others may have the file
 	 * now. */
-	if (f->phase == PHASE_RECLAIM && f->given != GIVEN_NOT)
+	if (f->lease.phase == PHASE_RECLAIM && f->lease.given != GIVEN_NOT)
 		return false;
 	b = block_known(f, BLOCK_ATTR);
 	if (!b)
 		return false;
 	page = iobuf_new_reserve(PAGE_BYTES);
 	attr_record_encode(&a, page->data);
-	f->size_dirty = f->times_dirty = f->times_set = false;
-	timer_stop(f->v, &f->attr_timer);
-	f->unowed |= !firm;
-	writer_add(f, b, WRITE_DATA, 0, PAGE_BYTES, (struct slice){page, 0, PAGE_BYTES}, f->gate);
-	f->unowed = unowed;
+	f->inode.size_dirty = f->inode.times_dirty = f->inode.times_set = false;
+	timer_stop(f->v, &f->inode.timer);
+	f->blocks.unowed |= !firm;
+	writer_add(f, b, WRITE_DATA, 0, PAGE_BYTES, (struct slice){page, 0, PAGE_BYTES}, f->blocks.gate);
+	f->blocks.unowed = unowed;
 	attr_times_recorded(f, (struct times){(int64_t)a.mtime, (int64_t)a.ctime}, false);
 	if (firm)
-		f->firm_n = f->n;
-	f->times_ahead = ahead != 0;
+		f->inode.durable.firm_n = f->blocks.n;
+	f->inode.durable.times_ahead = ahead != 0;
 	if (ahead)
-		timer_set(f->v, &f->attr_timer, f->v->now + VOL_TIMES_AHEAD);
+		timer_set(f->v, &f->inode.timer, f->v->now + VOL_TIMES_AHEAD);
 	return true;
 }
 
@@ -121,36 +123,16 @@ bool attr_write(struct file *f)
 
 bool attr_write_ahead(struct file *f)
 {
-	const bool written = f->size_dirty || f->times_dirty;
+	const bool written = f->inode.size_dirty || f->inode.times_dirty;
 
-	return record(f, written && !f->times_set && handles_write(f) && !PLANTED(VOLUME_BUG_TIMES_BACK) ?
+	return record(f, written && !f->inode.times_set && handles_write(f) && !PLANTED(VOLUME_BUG_TIMES_BACK) ?
 	                 VOL_TIMES_AHEAD : 0);
 }
 
-void attr_dirty(struct file *f, bool size)
+void attr_record_flushed(struct file *f, struct slice record)
 {
-	if (size)
-		f->size_dirty = true;
-	f->times_dirty = true;
-	/* If the catalog was told size and times under the present number, a late message must count as older
-	 * than this change. So the number grows even without a record. */
-	f->n += f->said && !PLANTED(VOLUME_BUG_TOLD_TWICE);
-	f->said = f->telling = false;
-	timer_set_sooner(f->v, &f->attr_timer, (f->v->now + LAZY) / LAZY_STEP * LAZY_STEP);
-}
+	struct attr_record a;
 
-#define CLOCKS_APART (10 * NSEC_SEC)
-
-/* mtime grows with every change, even within one tick of the clock, or if another site's clock is ahead: by
- * this the kernels of other sites notice that their pages are old. But an mtime that was set far into the
- * future, or before 1970 (negative), is replaced by the present time. */
-void attr_now(struct file *f, bool modified)
-{
-	uint64_t wall = f->v->env->wall(f->v->env);
-
-	if (!modified)
-		return;
-	f->mtime = f->mtime + 1 - wall < (uint64_t)CLOCKS_APART ? f->mtime + 1 : wall;
-	f->ctime = MAX(wall, f->ctime + 1);
-	attr_dirty(f, false);
+	if (attr_record_decode(slice_data(record), record.len, &a) == 0)
+		f->inode.durable.size = a.size;
 }

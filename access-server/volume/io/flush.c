@@ -1,33 +1,28 @@
 /* FSYNC, SYNC, and all others that wait until what was written is durable (promise P1).
  *
- * A flush point is a number n of the file. It is passed when file.unflushed has nothing up to n: every
+ * A flush point is a number n of the file. It is passed when file_blocks.unflushed has nothing up to n: every
  * record up to it is on two replicas that count together. A flush that can no longer succeed has lost its
  * handles: file_fail() answers EIO, now and to every later call (trap A9a). */
-#include "access-server/volume/names/deleg.h"
-
-bool file_flushed(const struct file *f, uint64_t n)
-{
-	return !f->unflushed || f->unflushed->n > n;
-}
+#include "access-server/volume/io/ops.h"
 
 /* True if everything up to `n` is flushed, and the file is in the catalog. */
 static bool durable(const struct file *f, uint64_t n)
 {
-	return file_flushed(f, n) && !f->in_doubt &&
-	       (creates_entered(f->v, f->ino) || PLANTED(VOLUME_BUG_UNENTERED));
+	return file_flushed(f, n) && !f->names.in_doubt &&
+	       (deleg_in_catalog(f->v, f->ino) || PLANTED(VOLUME_BUG_UNENTERED));
 }
 
 void flush_wait(struct file *f, struct vol_req *req, uint64_t n)
 {
-	CHECK(n <= f->n);
+	CHECK(n <= f->blocks.n);
 	rs(req)->n = n;
-	f->flush_asked = n;
+	f->blocks.flush_asked = n;
 	if (durable(f, n)) {
-		f->synced_at = f->v->now;
+		f->io.synced_at = f->v->now;
 		vol_complete(f->v, req, 0);
 		return;
 	}
-	req_push(&f->flushing, req);
+	req_push(&f->io.flushing, req);
 	file_hurry(f);
 }
 
@@ -36,19 +31,19 @@ void flush_check(struct file *f)
 	struct vol_req *req, *next;
 
 	/* Requests are almost always in the order of their numbers. */
-	for (req = f->flushing; req; req = next) {
+	for (req = f->io.flushing; req; req = next) {
 		next = rs(req)->next;
 		if (!durable(f, rs(req)->n))
 			break;
 		req_remove(req);
-		f->synced_at = f->v->now;
+		f->io.synced_at = f->v->now;
 		vol_complete(f->v, req, 0);
 	}
 }
 
 bool fsync_try(struct file *f, struct vol_req *req)
 {
-	bool attr = f->size_dirty || (f->times_dirty && !(req->flags & VOL_F_DSYNC));
+	bool attr = f->inode.size_dirty || (f->inode.times_dirty && !(req->flags & VOL_F_DSYNC));
 	const struct handle *h = req->handle ? handle_find(f->v, req->handle) : NULL;
 
 	f->v->stats.flushes++;
@@ -56,15 +51,15 @@ bool fsync_try(struct file *f, struct vol_req *req)
 		vol_complete(f->v, req, -EIO);
 		return true;
 	}
-	if (f->error) {
-		vol_complete(f->v, req, f->error);
-		f->error = 0;
-		f->v->errors--;
+	if (f->engine.error) {
+		vol_complete(f->v, req, f->engine.error);
+		f->engine.error = 0;
+		f->v->engine.errors--;
 		return true;
 	}
-	if (attr && f->lease == LEASE_EXCLUSIVE && (f->phase == PHASE_RELEASE || !attr_write(f)))
+	if (attr && f->lease.mode == LEASE_EXCLUSIVE && (f->lease.phase == PHASE_RELEASE || !attr_write(f)))
 		return false; /* the release that is under way has them */
-	flush_wait(f, req, f->n);
+	flush_wait(f, req, f->blocks.n);
 	return true;
 }
 
@@ -78,7 +73,8 @@ struct sync_point {
 /* False if a release that is under way has them, or if their record cannot be written yet. */
 static bool attr_on_way(struct file *f)
 {
-	return (!f->size_dirty && !f->times_dirty) || (f->phase != PHASE_RELEASE && attr_write(f));
+	return (!f->inode.size_dirty && !f->inode.times_dirty) ||
+	       (f->lease.phase != PHASE_RELEASE && attr_write(f));
 }
 
 static void sync_points(struct volume *v, struct vol_req *req)
@@ -87,20 +83,20 @@ static void sync_points(struct volume *v, struct vol_req *req)
 	unsigned n = 0, capacity = 0;
 	struct sync_point *point = NULL;
 
-	FILES_ASTIR(v, f) {
+	FILES_ACTIVE(v, f) {
 		bool dirty;
 
-		if (f->lease != LEASE_EXCLUSIVE)
+		if (f->lease.mode != LEASE_EXCLUSIVE)
 			continue;
 		dirty = !attr_on_way(f);
-		if (!f->unflushed && !dirty)
+		if (!f->blocks.unflushed && !dirty)
 			continue;
 		if (n == capacity) {
 			capacity = capacity ? 2 * capacity : 16;
 			point = mem_resize(point, capacity, sizeof(*point));
 		}
 		file_hurry(f);
-		point[n++] = (struct sync_point){f->ino, f->epoch, f->n, dirty};
+		point[n++] = (struct sync_point){f->ino, f->lease.epoch, f->blocks.n, dirty};
 	}
 	rs(req)->op = point;
 	rs(req)->step = n;
@@ -108,12 +104,12 @@ static void sync_points(struct volume *v, struct vol_req *req)
 
 static bool point_done(struct file *f, struct sync_point *p)
 {
-	if (!f || f->lease != LEASE_EXCLUSIVE || f->epoch != p->epoch)
+	if (!f || f->lease.mode != LEASE_EXCLUSIVE || f->lease.epoch != p->epoch)
 		return true;
 	if (p->dirty && !attr_on_way(f))
 		return false;
 	if (p->dirty)
-		p->n = f->n;
+		p->n = f->blocks.n;
 	p->dirty = false;
 	return file_flushed(f, p->n);
 }
@@ -129,7 +125,7 @@ static bool sync_done(struct volume *v, struct vol_req *req)
 			return false;
 		rs(req)->step--;
 	}
-	return creates_done(v, rs(req)->n);
+	return deleg_written_back(v, rs(req)->n);
 }
 
 /* The files that were created after the first `entered` ones are lost. */
@@ -137,7 +133,7 @@ void sync_failed(struct volume *v, uint64_t entered)
 {
 	struct vol_req *req, *next;
 
-	for (req = v->syncing; req; req = next) {
+	for (req = v->io.syncing; req; req = next) {
 		next = rs(req)->next;
 		if (rs(req)->n <= entered)
 			continue;
@@ -151,19 +147,19 @@ void sync_failed(struct volume *v, uint64_t entered)
 void sync_submit(struct volume *v, struct vol_req *req)
 {
 	sync_points(v, req);
-	rs(req)->n = creates_made(v);
-	req_push(&v->syncing, req);
-	v->sync_check = true;
+	rs(req)->n = deleg_changes(v);
+	req_push(&v->io.syncing, req);
+	v->io.sync_check = true;
 }
 
 void vol_sync_check(struct volume *v)
 {
 	struct vol_req *req, *next;
 
-	if (!v->sync_check)
+	if (!v->io.sync_check)
 		return;
-	v->sync_check = false;
-	for (req = v->syncing; req; req = next) {
+	v->io.sync_check = false;
+	for (req = v->io.syncing; req; req = next) {
 		next = rs(req)->next;
 		if (!sync_done(v, req))
 			continue;

@@ -26,30 +26,32 @@
 
 bool leaseless_may(const struct file *f)
 {
-	if (f->v->env->levels.cluster < LEVEL_LEASELESS || !file_regular(f) || f->lease != LEASE_NONE ||
-	    f->phase != PHASE_IDLE || handles_write(f) || f->declined == f->grant + 1)
+	if (f->v->env->levels.cluster < LEVEL_LEASELESS || !file_regular(f) || f->lease.mode != LEASE_NONE ||
+	    f->lease.phase != PHASE_IDLE || handles_write(f) || f->io.declined == f->lease.grant + 1)
 		return false;
-	if (leaseless_runs(f) && f->leaseless->catches_up == f->grant + 1)
+	if (leaseless_runs(f) && f->io.leaseless->catches_up == f->lease.grant + 1)
 		return false;
 	/* After a recall the file is probably held, whatever the catalog said before. */
-	return afar_known(f) || file_held_afar(f) || f->others_seq;
+	return remote_known(f) || file_held_remotely(f) || f->engine.others_seq;
 }
 
 bool leaseless_runs(const struct file *f)
 {
-	return f->leaseless && f->v->now < f->leaseless->until && f->leaseless->read_grant == f->grant;
+	return f->io.leaseless && f->v->now < f->io.leaseless->until &&
+	       f->io.leaseless->read_grant == f->lease.grant;
 }
 
 nsec_t leaseless_keeps(const struct file *f)
 {
-	const bool keeps = f->leaseless && f->lease == LEASE_SHARED && f->leaseless->catches_up == f->grant;
+	const bool keeps =
+	    f->io.leaseless && f->lease.mode == LEASE_SHARED && f->io.leaseless->catches_up == f->lease.grant;
 
-	return keeps ? f->granted_at + CATCHES_UP_WITHIN : 0;
+	return keeps ? f->lease.granted_at + CATCHES_UP_WITHIN : 0;
 }
 
 void leaseless_declined(struct file *f)
 {
-	f->declined = f->grant + 1;
+	f->io.declined = f->lease.grant + 1;
 }
 
 /* --- versions --- */
@@ -63,15 +65,15 @@ static void ask_around(const struct file *f, uint64_t off, struct msg_peer_attr 
 void leaseless_ask_ahead(const struct file *f, struct msg_peer_attr *q)
 {
 	if (leaseless_runs(f) && leaseless_may(f))
-		ask_around(f, f->leaseless->off, q);
+		ask_around(f, f->io.leaseless->off, q);
 }
 
 static bool versions_decode(const struct file *f, const struct msg *m, struct asked_at at, struct versions *out)
 {
 	const struct msg_peer_attr_reply *r = &m->peer_attr_reply;
 	const unsigned n = m->payload.len / PEER_VERSION_BYTES;
-	const bool bug = PLANTED(LEASELESS_BUG_SIZE) && f->leaseless->newest.at.stamp;
-	const uint64_t size = bug ? f->leaseless->newest.size : r->size;
+	const bool bug = PLANTED(LEASELESS_BUG_SIZE) && f->io.leaseless->newest.at.stamp;
+	const uint64_t size = bug ? f->io.leaseless->newest.size : r->size;
 
 	if (r->what != PEER_VERSIONS || n > VERSIONS_BLOCKS)
 		return false;
@@ -88,17 +90,17 @@ static bool versions_decode(const struct file *f, const struct msg *m, struct as
 
 void leaseless_heard(struct file *f, const struct msg *answer, struct asked_at at)
 {
-	struct leaseless *l = f->leaseless;
+	struct leaseless *l = f->io.leaseless;
 
-	f->declined = answer->peer_attr_reply.lends ? 0 : f->grant + 1;
+	f->io.declined = answer->peer_attr_reply.lends ? 0 : f->lease.grant + 1;
 	if (l && at.stamp >= l->newest.at.stamp && versions_decode(f, answer, at, &l->newest))
-		l->grant = f->grant;
+		l->grant = f->lease.grant;
 }
 
 /* True if neither a lease nor a change came between the question and now. */
 static bool undisturbed(struct file *f, struct asked_at at, uint32_t grant)
 {
-	return afar_known(f) && f->phase == PHASE_IDLE && f->grant == grant &&
+	return remote_known(f) && f->lease.phase == PHASE_IDLE && f->lease.grant == grant &&
 	       !vol_recalled_since(f->v, f->ino, at.seq);
 }
 
@@ -109,12 +111,12 @@ static uint64_t read_end(const struct vol_req *req, uint64_t size)
 
 static bool newest_serves(struct file *f, const struct vol_req *req)
 {
-	const struct versions *n = &f->leaseless->newest;
+	const struct versions *n = &f->io.leaseless->newest;
 	const uint64_t begun = req->since ? req->since : req->stamp;
 	const uint64_t since = PLANTED(LEASELESS_BUG_EARLY) ? 1 : begun;
 	const uint64_t bytes = file_block_bytes(f), end = read_end(req, n->size);
 
-	return n->at.stamp >= since && undisturbed(f, n->at, f->leaseless->grant) &&
+	return n->at.stamp >= since && undisturbed(f, n->at, f->io.leaseless->grant) &&
 	       (end == req->off || (req->off / bytes >= n->first && (end - 1) / bytes < n->first + n->blocks));
 }
 
@@ -124,13 +126,13 @@ static struct leaseless_op *op_new(struct file *f, struct vol_req *req)
 {
 	struct leaseless_op *op = mem_new(sizeof(*op));
 
-	if (!f->leaseless)
-		f->leaseless = mem_new(sizeof(*f->leaseless));
+	if (!f->io.leaseless)
+		f->io.leaseless = mem_new(sizeof(*f->io.leaseless));
 	op->f = f;
 	op->req = req;
-	op->grant = f->grant;
-	DL_APPEND(f->leaseless->ops, op);
-	f->active++;
+	op->grant = f->lease.grant;
+	DL_APPEND(f->io.leaseless->ops, op);
+	f->engine.ops++;
 	return op;
 }
 
@@ -138,12 +140,12 @@ static void op_free(struct leaseless_op *op)
 {
 	struct file *f = op->f;
 
-	afar_cancel(op->ask);
+	remote_cancel(op->ask);
 	pieces_free(op);
 	iobuf_put(op->out.buf);
-	DL_DELETE(f->leaseless->ops, op);
+	DL_DELETE(f->io.leaseless->ops, op);
 	mem_free(op);
-	f->active--;
+	f->engine.ops--;
 }
 
 static void op_end(struct leaseless_op *op, int rc)
@@ -184,13 +186,13 @@ void leaseless_read_done(struct leaseless_op *op)
 
 static void note_chase(struct file *f, const struct leaseless_op *op, uint64_t size)
 {
-	struct leaseless *l = f->leaseless;
+	struct leaseless *l = f->io.leaseless;
 	const bool goes_on = op->end == size && size > l->end && op->start == ALIGN_DOWN(l->end, PAGE_BYTES);
 
 	l->chases = goes_on ? l->chases + 1 : 0;
 	l->end = op->end;
 	if (l->chases >= CHASES_MAX)
-		l->catches_up = f->grant + 1;
+		l->catches_up = f->lease.grant + 1;
 }
 
 static void read_by(struct leaseless_op *op, const struct versions *versions)
@@ -230,15 +232,15 @@ static void read_start(struct leaseless_op *op)
 	struct file *f = op->f;
 	struct msg_peer_attr q = {0};
 
-	f->leaseless->off = op->req->off;
-	f->leaseless->read_grant = f->grant;
-	f->leaseless->until = f->v->now + RUNS_FOR;
+	f->io.leaseless->off = op->req->off;
+	f->io.leaseless->read_grant = f->lease.grant;
+	f->io.leaseless->until = f->v->now + RUNS_FOR;
 	if (newest_serves(f, op->req)) {
-		read_by(op, &f->leaseless->newest);
+		read_by(op, &f->io.leaseless->newest);
 		return;
 	}
 	ask_around(f, op->req->off, &q);
-	op->ask = afar_question(f, &q, on_versions, op);
+	op->ask = remote_question(f, &q, on_versions, op);
 }
 
 /* --- SEEK --- */
@@ -273,7 +275,7 @@ static void on_sought(void *ctx, const struct msg *answer, struct asked_at at UN
 static void seek_from(struct leaseless_op *op, uint64_t off)
 {
 	op->start = off;
-	op->ask = afar_question(op->f, &(struct msg_peer_attr){.what = (uint8_t)sought(op->req), .off = off},
+	op->ask = remote_question(op->f, &(struct msg_peer_attr){.what = (uint8_t)sought(op->req), .off = off},
 	                        on_sought, op);
 }
 
@@ -281,7 +283,7 @@ static void seek_from(struct leaseless_op *op, uint64_t off)
 
 static void on_leader_asked(struct file *f, struct vol_req *req)
 {
-	rs(req)->step = file_held_afar(f) ? rs(req)->step + 1 : TRIES_MAX;
+	rs(req)->step = file_held_remotely(f) ? rs(req)->step + 1 : TRIES_MAX;
 	file_requeue(f, req);
 }
 
@@ -292,7 +294,7 @@ bool leaseless_try(struct file *f, struct vol_req *req)
 	if ((!reads && req->op != VOL_SEEK) || req->flags & (VOL_F_KEPT | VOL_F_BY_WRITER) ||
 	    rs(req)->step >= TRIES_MAX || !leaseless_may(f))
 		return false;
-	if (!afar_known(f))
+	if (!remote_known(f))
 		inode_ask(f, req, on_leader_asked);
 	else if (reads)
 		read_start(op_new(f, req));
@@ -303,7 +305,7 @@ bool leaseless_try(struct file *f, struct vol_req *req)
 
 bool leaseless_interrupt(struct file *f, struct vol_req *req)
 {
-	for (struct leaseless_op *op = f->leaseless ? f->leaseless->ops : NULL; op; op = op->next)
+	for (struct leaseless_op *op = f->io.leaseless ? f->io.leaseless->ops : NULL; op; op = op->next)
 		if (op->req == req) {
 			rs(req)->flags |= REQ_INTERRUPTED;
 			op_end(op, -EINTR);
@@ -314,7 +316,7 @@ bool leaseless_interrupt(struct file *f, struct vol_req *req)
 
 void leaseless_file_free(struct file *f)
 {
-	while (f->leaseless && f->leaseless->ops)
-		op_free(f->leaseless->ops);
-	mem_free(f->leaseless);
+	while (f->io.leaseless && f->io.leaseless->ops)
+		op_free(f->io.leaseless->ops);
+	mem_free(f->io.leaseless);
 }

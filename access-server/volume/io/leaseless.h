@@ -20,21 +20,21 @@ struct versions {
 
 struct leaseless {
 	struct versions newest;
-	uint32_t grant;     /* file.grant then */
+	uint32_t grant;     /* file_lease.grant then */
 	uint64_t off, end;  /* of the last read, */
 	uint32_t read_grant;
 	nsec_t until;       /* ... and until when more are expected */
 	unsigned chases;    /* reads in a row that went from the end of the file to its new end */
-	uint32_t catches_up; /* the file.grant of the lease that is to end that; 0: none */
+	uint32_t catches_up; /* the file_lease.grant of the lease that is to end that; 0: none */
 	struct leaseless_op *ops;
 };
 
-/* A READ or SEEK. Counts in file.active. */
+/* A READ or SEEK. Counts in file_engine.ops. */
 struct leaseless_op {
 	struct leaseless_op *prev, *next;
 	struct file *f;
 	struct vol_req *req;
-	struct afar_ask *ask;   /* for versions, or for data or a hole */
+	struct remote_ask *ask;   /* for versions, or for data or a hole */
 	struct asked_at at;     /* of the versions that it goes by */
 	uint32_t grant;
 	uint64_t epoch;

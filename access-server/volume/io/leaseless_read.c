@@ -15,7 +15,7 @@
 #define COMPARING_MAX 4 /* questions of all files: their answers take the way of heartbeats */
 
 struct leaseless_piece {
-	struct leaseless_piece *prev, *next; /* in volume.to_compare, if `waits` */
+	struct leaseless_piece *prev, *next; /* in vol_io.to_compare, if `waits` */
 	struct leaseless_op *op;
 	uint64_t no;
 	uint64_t from, to;                   /* whole pages that are still missing, as offsets in the file */
@@ -25,7 +25,7 @@ struct leaseless_piece {
 	struct rpc *rpc[REPLICAS];
 	struct vol_timer timer;
 	bool waits;
-	struct afar_ask *comparing;
+	struct remote_ask *comparing;
 };
 
 static uint8_t *out_at(struct leaseless_op *op, uint64_t off)
@@ -72,7 +72,7 @@ static void compare(struct leaseless_piece *p)
 	struct volume *v = p->op->f->v;
 
 	p->waits = true;
-	DL_APPEND(v->to_compare, p);
+	DL_APPEND(v->io.to_compare, p);
 	compare_next(v);
 }
 
@@ -101,7 +101,7 @@ static void on_compared(void *ctx, const struct msg *answer, struct asked_at at 
 	struct volume *v = p->op->f->v;
 
 	p->comparing = NULL;
-	v->comparing--;
+	v->io.comparing--;
 	if (!answer || !take_differing(p, answer))
 		leaseless_again(p->op);
 	else if (p->from < p->to)
@@ -122,9 +122,9 @@ static void compare_ask(struct leaseless_piece *p)
 
 	for (uint32_t i = 0; i < len / PAGE_BYTES; i++)
 		put_u64le(sums + i * 8, page_sum(f->ino, p->no, first + i, data + i * PAGE_BYTES));
-	f->v->comparing++;
+	f->v->io.comparing++;
 	f->v->stats.compared++;
-	p->comparing = afar_question(f, &q, on_compared, p);
+	p->comparing = remote_question(f, &q, on_compared, p);
 }
 
 static void on_holder_unknown(struct volume *v UNUSED, struct vol_timer *t)
@@ -139,12 +139,12 @@ static void on_holder_unknown(struct volume *v UNUSED, struct vol_timer *t)
 /* Ends no operation itself: its callers may be in the middle of one. */
 static void compare_next(struct volume *v)
 {
-	while (v->to_compare && v->comparing < COMPARING_MAX) {
-		struct leaseless_piece *p = v->to_compare;
+	while (v->io.to_compare && v->io.comparing < COMPARING_MAX) {
+		struct leaseless_piece *p = v->io.to_compare;
 
-		DL_DELETE(v->to_compare, p);
+		DL_DELETE(v->io.to_compare, p);
 		p->waits = false;
-		if (afar_known(p->op->f)) {
+		if (remote_known(p->op->f)) {
 			compare_ask(p);
 		} else {
 			p->timer.fire = on_holder_unknown;
@@ -217,7 +217,7 @@ static bool on_read(struct rpc *rpc, const struct msg *m)
 		rpc_cancel(rpc);
 		ask_next(p);
 	}
-	if (f->waiting)
+	if (f->engine.waiting)
 		file_run(f);
 	return true;
 }
@@ -229,7 +229,7 @@ static nsec_t distance(const struct leaseless_piece *p, unsigned i)
 
 	if (peer_unwell(f->v, p->server[i]))
 		return NSEC_NEVER - 1;
-	return f->site[i] == f->v->config.site ? 0 : rtt ? rtt : NSEC_SEC;
+	return f->blocks.site[i] == f->v->config.site ? 0 : rtt ? rtt : NSEC_SEC;
 }
 
 /* The next replica is asked later than by a reader with a lease: it is behind a link that the writer needs. */
@@ -250,7 +250,7 @@ static void ask_next(struct leaseless_piece *p)
 	p->asked |= 1u << best;
 	m.dst = p->server[best];
 	m.read = (struct msg_read){.file = f->ino, .map = file_placement(f, m.dst), .epoch = p->op->epoch,
-	                           .block = p->no, .block_shift = f->attr.block_shift,
+	                           .block = p->no, .block_shift = f->inode.catalog.block_shift,
 	                           .off = (uint32_t)(p->from % file_block_bytes(f)),
 	                           .len = (uint32_t)(p->to - p->from)};
 	p->rpc[best] = rpc_start(f->v, &m, on_read, p, best);
@@ -309,9 +309,9 @@ void pieces_free(struct leaseless_op *op)
 
 		replicas_quiet(p);
 		if (p->waits)
-			DL_DELETE(v->to_compare, p);
-		v->comparing -= p->comparing != NULL;
-		afar_cancel(p->comparing);
+			DL_DELETE(v->io.to_compare, p);
+		v->io.comparing -= p->comparing != NULL;
+		remote_cancel(p->comparing);
 	}
 	mem_free(op->piece);
 	compare_next(v);

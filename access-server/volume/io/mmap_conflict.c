@@ -8,7 +8,7 @@
  * Reading such files into the page cache under the exclusive lease alone would keep all of SQLite's commits.
  * But where several sites read and write one without a pause, its pages leave before the programs that asked
  * for them have used them, and nobody gets on. */
-#include "access-server/volume/parts.h"
+#include "access-server/volume/io/ops.h"
 
 #define PATH_SHOWN 160
 
@@ -16,9 +16,9 @@ void mapped_written(struct file *f)
 {
 	struct msg m = {.type = MSG_TYPE_mapped, .dst = SERVER_LEADER};
 
-	if (f->mapped_grant == f->grant)
+	if (f->io.mapped_grant == f->lease.grant)
 		return;
-	f->mapped_grant = f->grant;
+	f->io.mapped_grant = f->lease.grant;
 	m.mapped.ino = f->ino;
 	(void)vol_send(f->v, &m);
 }

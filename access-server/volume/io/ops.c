@@ -1,6 +1,5 @@
 /* GETATTR, SETATTR, OPEN: what they need, and what they do when they may run. */
 #include "access-server/volume/io/remote.h"
-#include "access-server/volume/names/deleg.h"
 
 #define SETATTR_CATALOG (SETATTR_MODE | SETATTR_UID | SETATTR_GID)
 #define SETATTR_TIMES                                                                              \
@@ -62,7 +61,7 @@ enum need op_need(const struct file *f, const struct vol_req *req)
 
 bool op_try(struct file *f, struct vol_req *req)
 {
-	if (f->lease == LEASE_EXCLUSIVE)
+	if (f->lease.mode == LEASE_EXCLUSIVE)
 		file_touch(f);
 	switch (req->op) {
 	case VOL_GETATTR:
@@ -96,6 +95,23 @@ bool op_try(struct file *f, struct vol_req *req)
 	}
 	vol_complete(f->v, req, -EINVAL);
 	return true;
+}
+
+/* A truncate is answered before the invalidation has ended: until then Linux writes no dirty pages of
+ * mappings (fuse_set_nowrite), and the invalidation waits for those. */
+bool truncate_in_inval(const struct file *f, const struct vol_req *req)
+{
+	return f->lease.phase == PHASE_INVAL && req->op == VOL_SETATTR && req->valid & VOL_ATTR_SIZE;
+}
+
+void file_complete_attr(struct file *f, struct vol_req *req, int rc)
+{
+	if (rc == 0) {
+		file_fill_attr(f, &req->attr);
+		req->attr_valid = file_attr_valid(f, req);
+		req->looked = file_held_remotely(f) && leaseless_may(f);
+	}
+	vol_complete(f->v, req, rc);
 }
 
 /* --- GETATTR --- */
@@ -138,15 +154,15 @@ void inode_ask(struct file *f, struct vol_req *req, void (*then)(struct file *f,
 static void getattr_answered(struct file *f, struct vol_req *req)
 {
 	bool held_then = rs(req)->step == STEP_ASKED_HELD;
-	bool unclean = file_regular(f) && !(f->attr.state & (INODE_CLEAN | INODE_HELD));
+	bool unclean = file_regular(f) && !(f->inode.catalog.state & (INODE_CLEAN | INODE_HELD));
 
-	if (f->have_attr && unclean && f->lease == LEASE_NONE) {
+	if (f->inode.known && unclean && f->lease.mode == LEASE_NONE) {
 		rs(req)->step = STEP_LEASE;
 		file_requeue(f, req);
 		return;
 	}
-	if (!f->have_attr || held_then != (f->lease == LEASE_EXCLUSIVE) ||
-	    (f->phase != PHASE_IDLE && f->phase != PHASE_ASK && !cut_in_inval(f, req)))
+	if (!f->inode.known || held_then != (f->lease.mode == LEASE_EXCLUSIVE) ||
+	    (f->lease.phase != PHASE_IDLE && f->lease.phase != PHASE_ASK && !truncate_in_inval(f, req)))
 		file_requeue(f, req);
 	else
 		file_complete_attr(f, req, 0);
@@ -156,7 +172,7 @@ bool getattr_try(struct file *f, struct vol_req *req)
 {
 	/* If a lease was taken for this call, its attributes are good enough. Otherwise others could take the
 	 * lease away each time before the next answer. */
-	bool taken = rs(req)->step == STEP_LEASE && f->have_attr && file_lease_good(f, LEASE_SHARED);
+	bool taken = rs(req)->step == STEP_LEASE && f->inode.known && file_lease_good(f, LEASE_SHARED);
 
 	if (taken || file_attr_cached(f)) {
 		file_complete_attr(f, req, 0);
@@ -165,17 +181,17 @@ bool getattr_try(struct file *f, struct vol_req *req)
 	/* A read follows, and its lease brings the attributes too, which saves a question. But a program that
 	 * only checks again and again whether the file has grown takes the lease from the writer just
 	 * once. */
-	if ((req->flags & VOL_F_READS) && file_regular(f) && f->lease == LEASE_NONE && !f->read_awaited &&
-	    !afar_may_look(f) && !leaseless_may(f)) {
-		f->read_awaited = true;
+	if ((req->flags & VOL_F_READS) && file_regular(f) && f->lease.mode == LEASE_NONE &&
+	    !f->io.read_awaited && !remote_may_read(f) && !leaseless_may(f)) {
+		f->io.read_awaited = true;
 		rs(req)->step = STEP_LEASE;
 		return false;
 	}
-	if (afar_known(f)) {
-		afar_ask(f, req);
+	if (remote_known(f)) {
+		remote_ask(f, req);
 		return true;
 	}
-	rs(req)->step = f->lease == LEASE_EXCLUSIVE ? STEP_ASKED_HELD : STEP_ASKED_FREE;
+	rs(req)->step = f->lease.mode == LEASE_EXCLUSIVE ? STEP_ASKED_HELD : STEP_ASKED_FREE;
 	inode_ask(f, req, getattr_answered);
 	return true;
 }
@@ -196,12 +212,12 @@ static void on_setattr(struct file *f, struct vol_req *req, const struct msg *m,
 {
 	int rc = m ? vol_status_errno(m->r_status.status) : -EIO;
 
-	privs_killed(f);
+	killpriv_killed(f);
 	if (m && m->type == MSG_TYPE_r_inode && rc == 0)
 		file_take_change(f->v, &m->r_inode, seq);
 	if (req && m && m->r_status.status == STATUS_BUSY)
 		file_requeue(f, req); /* somebody has just taken the file */
-	else if (req && rc == 0 && file_held_afar(f))
+	else if (req && rc == 0 && file_held_remotely(f))
 		(void)getattr_try(f, req);
 	else if (req)
 		file_complete_attr(f, req, rc);
@@ -220,7 +236,7 @@ static void setattr_catalog(struct file *f, struct vol_req *req, unsigned valid)
 	m.op_setattr.atime = req->valid & VOL_ATTR_ATIME_NOW ? wall : req->atime;
 	m.op_setattr.mtime = req->valid & VOL_ATTR_MTIME_NOW ? wall : req->mtime;
 	m.op_setattr.ctime = wall;
-	if (creates_set(f, &m.op_setattr, &reply))
+	if (deleg_setattr(f, &m.op_setattr, &reply))
 		on_setattr(f, req, &reply, vol_recall_seq(f->v));
 	else
 		req_call(f, req, &m, on_setattr);
@@ -231,11 +247,11 @@ static void setattr_times(struct file *f, struct vol_req *req)
 	uint64_t wall = f->v->env->wall(f->v->env);
 
 	if (req->valid & (SETATTR_ATIME | VOL_ATTR_ATIME_NOW))
-		f->atime = req->valid & VOL_ATTR_ATIME_NOW ? wall : req->atime;
+		f->inode.current.atime = req->valid & VOL_ATTR_ATIME_NOW ? wall : req->atime;
 	if (req->valid & (SETATTR_MTIME | VOL_ATTR_MTIME_NOW))
-		f->mtime = req->valid & VOL_ATTR_MTIME_NOW ? wall : req->mtime;
-	f->ctime = MAX(wall, f->ctime + 1);
-	f->times_set = true;
+		f->inode.current.mtime = req->valid & VOL_ATTR_MTIME_NOW ? wall : req->mtime;
+	f->inode.current.ctime = MAX(wall, f->inode.current.ctime + 1);
+	f->inode.times_set = true;
 	attr_dirty(f, false);
 }
 
@@ -291,9 +307,9 @@ void setattr_after_truncate(struct file *f, struct vol_req *req, int rc)
 /* True if the file was deleted and this server does not use it, as others were told. */
 static bool is_gone(const struct file *f)
 {
-	bool used = f->handles || f->unlinked_at || fronts_forget_unused(f);
+	bool used = f->engine.handles || f->names.unlinked_at || fronts_forget_unused(f);
 
-	return f->gone || ((f->attr.state & INODE_ORPHAN) && !used);
+	return f->lease.gone || ((f->inode.catalog.state & INODE_ORPHAN) && !used);
 }
 
 bool open_try(struct file *f, struct vol_req *req)
@@ -306,17 +322,17 @@ bool open_try(struct file *f, struct vol_req *req)
 	}
 	if ((req->flags & VOL_F_TRUNC) && file_regular(f))
 		return truncate_try(f, req);
-	keep = !f->cache_suspect && f->phase == PHASE_IDLE && f->lease != LEASE_NONE &&
+	keep = !f->engine.cache_suspect && f->lease.phase == PHASE_IDLE && f->lease.mode != LEASE_NONE &&
 	       file_lease_good(f, LEASE_SHARED);
-	if (f->announced == USE_LOOK && !(req->flags & VOL_F_READ_ONLY))
+	if (f->lease.announced == USE_LOOK && !(req->flags & VOL_F_READ_ONLY))
 		keep = false; /* its first read has to come here (uses.c) */
-	if (HASH_COUNT(f->v->handles) >= HANDLES_MAX) {
+	if (HASH_COUNT(f->v->engine.handles) >= HANDLES_MAX) {
 		vol_complete(f->v, req, -ENFILE);
 		return true;
 	}
 	/* an open that does not keep the kernel's pages drops them; that of another front end does not */
-	if (!f->inval_cookie && front_remembers(req))
-		f->cache_suspect = false;
+	if (!f->engine.inval_cookie && front_remembers(req))
+		f->engine.cache_suspect = false;
 	req->keep_cache = keep;
 	handle_open(f->v, f, req);
 	vol_complete(f->v, req, 0);

@@ -8,7 +8,7 @@
  * - a reply is given only under a lease that is valid at that moment; otherwise the request starts again
  *   under the next one;
  * - a reply that shows a seal above our epoch ends the lease, whatever the clock says (trap A10c). */
-#include "access-server/volume/parts.h"
+#include "access-server/volume/io/ops.h"
 
 #define HEDGE_MIN (10 * NSEC_MSEC)
 #define HEDGE_UNKNOWN (50 * NSEC_MSEC)
@@ -54,35 +54,6 @@ struct read_op {
 
 static void piece_next(struct read_piece *p);
 
-unsigned bits_count(struct span bits, unsigned n)
-{
-	unsigned count = 0;
-
-	for (unsigned i = 0; i < n; i++)
-		count += bit_get(bits, i);
-	return count;
-}
-
-bool read_reply_good(struct file *f, const struct msg_read_reply *r, struct slice payload)
-{
-	uint32_t first = r->off / PAGE_BYTES, pages = r->len / PAGE_BYTES, at = 0;
-	unsigned count = bits_count(r->present, pages);
-
-	if (PLANTED(VOLUME_BUG_SUMS_UNCHECKED))
-		return true;
-	if (r->sums.len != count * 8 || payload.len != count * PAGE_BYTES || r->present.len * 8 < pages)
-		return false;
-	for (uint32_t i = 0; i < pages; i++) {
-		if (!bit_get(r->present, i))
-			continue;
-		if (page_sum(f->ino, r->block, first + i, slice_data(payload) + at * PAGE_BYTES) !=
-		    get_u64le(r->sums.p + at * 8))
-			return false;
-		at++;
-	}
-	return true;
-}
-
 /* --- the end of an operation --- */
 
 static void piece_quiet(struct read_piece *p)
@@ -98,7 +69,7 @@ static void op_free(struct read_op *op)
 {
 	for (unsigned i = 0; i < op->pieces; i++)
 		piece_quiet(&op->piece[i]);
-	DL_DELETE(op->f->reads, op);
+	DL_DELETE(op->f->io.reads, op);
 	if (op->req)
 		rs(op->req)->op = NULL;
 	iobuf_put(op->out.buf);
@@ -107,8 +78,8 @@ static void op_free(struct read_op *op)
 
 void reads_abort(struct file *f)
 {
-	while (f->reads) {
-		struct read_op *op = f->reads;
+	while (f->io.reads) {
+		struct read_op *op = f->io.reads;
 		struct vol_req *req = op->req;
 
 		op_free(op);
@@ -118,14 +89,14 @@ void reads_abort(struct file *f)
 
 bool reads_since(const struct file *f, nsec_t since)
 {
-	return f->reads && f->reads->begun <= since; /* the first one is the oldest */
+	return f->io.reads && f->io.reads->begun <= since; /* the first one is the oldest */
 }
 
-bool reader_interrupt(struct file *f, struct vol_req *req)
+bool read_interrupt(struct file *f, struct vol_req *req)
 {
 	struct read_op *op;
 
-	DL_FOREACH(f->reads, op)
+	DL_FOREACH(f->io.reads, op)
 		if (op->req == req) {
 			op_free(op);
 			rs(req)->flags |= REQ_INTERRUPTED;
@@ -140,7 +111,7 @@ bool reader_interrupt(struct file *f, struct vol_req *req)
  * program could see zeros beyond the end before the kernel has dropped these pages. */
 static void end_at_size(struct read_op *op)
 {
-	uint64_t left = op->f->size - MIN(op->req->off, op->f->size);
+	uint64_t left = op->f->inode.current.size - MIN(op->req->off, op->f->inode.current.size);
 
 	op->len = (uint32_t)MIN(op->len, left);
 	op->out.len = MIN(op->out.len, op->len);
@@ -151,7 +122,7 @@ static void op_finish(struct read_op *op)
 	struct file *f = op->f;
 	struct vol_req *req = op->req;
 
-	if (!file_lease_good(f, LEASE_SHARED) || f->epoch != op->epoch) {
+	if (!file_lease_good(f, LEASE_SHARED) || f->lease.epoch != op->epoch) {
 		op_free(op);
 		file_requeue(f, req);
 		file_run(f);
@@ -162,7 +133,7 @@ static void op_finish(struct read_op *op)
 	req->out_len = op->len;
 	op->out = (struct slice){0};
 	op_free(op);
-	f->front_caches |= front_remembers(req);
+	f->engine.cached |= front_remembers(req);
 	vol_complete(f->v, req, 0);
 	recall_step(f);
 	file_put_if_unused(f);
@@ -272,7 +243,7 @@ static void piece_take(struct read_piece *p, const struct msg_read_reply *r, str
 			lay_over(p, b);
 	}
 	if (p->single) {
-		lost_written(op->f, p->no, p->from, PAGE_BYTES); /* it can be read after all */
+		unreadable_written(op->f, p->no, p->from, PAGE_BYTES); /* it can be read after all */
 		page_next(p);
 	} else {
 		piece_done(p);
@@ -306,7 +277,7 @@ static bool on_read(struct rpc *rpc, const struct msg *m)
 	if (m->type != MSG_TYPE_read_reply || r->file != f->ino || r->block != p->no)
 		return false;
 	peer_answered(v, m, r->status);
-	if (r->seal > f->epoch && !PLANTED(VOLUME_BUG_SERVES_LAPSED)) {
+	if (r->seal > f->lease.epoch && !PLANTED(VOLUME_BUG_SERVES_LAPSED)) {
 		lease_sealed(f, r->seal);
 		return true;
 	}
@@ -319,12 +290,12 @@ static bool on_read(struct rpc *rpc, const struct msg *m)
 		}
 		vol_log(v, "volume.checksum", "file=%" PRIu64 " block=%" PRIu64 " server=%u",
 			f->ino, p->no, m->src);
-		repair_note_bad(f, p->no, m->src, PAGE_UNKNOWN);
+		lag_note_bad(f, p->no, m->src, PAGE_UNKNOWN);
 	} else if (r->status == STATUS_BAD_PAGE) {
 		p->bad |= 1u << i;
-		repair_note_bad(f, p->no, m->src, r->off / PAGE_BYTES);
+		lag_note_bad(f, p->no, m->src, r->off / PAGE_BYTES);
 	} else if (r->status == STATUS_UNKNOWN) {
-		repair_note_blank(f, m->src);
+		lag_note_blank(f, m->src);
 	}
 	p->rpc[i] = NULL;
 	rpc_cancel(rpc);
@@ -347,9 +318,9 @@ static void ask(struct read_piece *p, unsigned i)
 	p->tried |= 1u << i;
 	m.read.file = f->ino;
 	m.read.map = file_placement(f, m.dst);
-	m.read.epoch = f->epoch;
+	m.read.epoch = f->lease.epoch;
 	m.read.block = p->no;
-	m.read.block_shift = f->attr.block_shift;
+	m.read.block_shift = f->inode.catalog.block_shift;
 	m.read.off = p->from;
 	m.read.len = p->to - p->from;
 	m.read.min = b ? b->freed : VERSION_NONE;
@@ -389,8 +360,8 @@ static void find_replicas(struct read_piece *p)
 
 	p->replicas = replicas_by_nearness(f, p->no, p->order, p->server);
 	for (unsigned i = 0; b && p->single && i < REPLICAS; i++)
-		if ((b->only_bad >> i & 1) && (stale_get(&f->stale, p->no) >> i & 1) &&
-		    !file_behind(f, b->server[i]))
+		if ((b->only_bad >> i & 1) && (stale_get(&f->blocks.stale, p->no) >> i & 1) &&
+		    !lag_unsynced(f, b->server[i]))
 			p->order[p->replicas++] = i;
 }
 
@@ -439,7 +410,7 @@ static void op_fail(struct read_op *op)
 	struct file *f = op->f;
 	struct vol_req *req = op->req;
 
-	if (!file_lease_good(f, LEASE_SHARED) || f->epoch != op->epoch) {
+	if (!file_lease_good(f, LEASE_SHARED) || f->lease.epoch != op->epoch) {
 		op_finish(op);
 		return;
 	}
@@ -461,7 +432,7 @@ static void piece_bad(struct read_piece *p)
 		lay_over(p, block_find(f, p->no));
 		page_next(p);
 	} else {
-		lost_add(f, p->no, p->from / PAGE_BYTES);
+		unreadable_add(f, p->no, p->from / PAGE_BYTES);
 		op_fail(p->op);
 	}
 }
@@ -521,10 +492,10 @@ static void on_piece_timer(struct volume *v, struct vol_timer *t)
 
 static bool hole(struct file *f, const struct block *b)
 {
-	if (f->lease != LEASE_EXCLUSIVE)
+	if (f->lease.mode != LEASE_EXCLUSIVE)
 		return false;
 	if (!b)
-		return f->all_known;
+		return f->blocks.all_known;
 	return b->known && !b->records && version_eq(b->version, VERSION_NONE);
 }
 
@@ -573,13 +544,13 @@ bool read_try(struct file *f, struct vol_req *req)
 	struct read_op *op;
 	unsigned pieces, i;
 
-	if (req->off >= f->size || req->len == 0) {
-		f->front_caches |= front_remembers(req);
+	if (req->off >= f->inode.current.size || req->len == 0) {
+		f->engine.cached |= front_remembers(req);
 		vol_complete(f->v, req, 0);
 		return true;
 	}
-	f->read_awaited = false;
-	end = MIN(f->size, req->off + MIN(req->len, (uint64_t)1 << BLOCK_SHIFT_MAX));
+	f->io.read_awaited = false;
+	end = MIN(f->inode.current.size, req->off + MIN(req->len, (uint64_t)1 << BLOCK_SHIFT_MAX));
 	if (recovery_refuses(f, req->off, end)) {
 		vol_complete(f->v, req, -EIO);
 		return true;
@@ -591,12 +562,12 @@ bool read_try(struct file *f, struct vol_req *req)
 	op = mem_new(sizeof(*op) + pieces * sizeof(op->piece[0]));
 	op->f = f;
 	op->req = req;
-	op->epoch = f->epoch;
+	op->epoch = f->lease.epoch;
 	op->begun = f->v->now;
 	op->len = (uint32_t)(end - req->off);
 	op->pieces = op->left = pieces;
 	rs(req)->op = op;
-	DL_APPEND(f->reads, op);
+	DL_APPEND(f->io.reads, op);
 	pieces_cut(op, req->off, end);
 	f->v->stats.reads++;
 	for (i = 0; i < pieces; i++)

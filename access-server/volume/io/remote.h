@@ -2,8 +2,9 @@
  * ask, remote_serve.c and remote_serve_data.c answer. */
 #pragma once
 
-#include "access-server/volume/parts.h"
+#include "access-server/volume/io/ops.h"
 
+#define LOOK_MAX (256u << 10)       /* bytes in one answer */
 #define VERSIONS_BLOCKS 64          /* in one answer to PEER_VERSIONS */
 #define COMPARE_BYTES (1u << 20)    /* in one PEER_COMPARE */
 #define COMPARE_BITS_BYTES (COMPARE_BYTES / PAGE_BYTES / 8)
@@ -16,23 +17,19 @@ struct asked_at {
 	uint64_t seq;   /* vol_recall_seq() */
 };
 /* Gets the holder's answer, or NULL if the holder is not known any more. file_run() follows. */
-typedef void afar_then(void *ctx, const struct msg *answer, struct asked_at at);
-/* Requires afar_known(). Never calls then() itself. */
-struct afar_ask *afar_question(struct file *f, const struct msg_peer_attr *q, afar_then *then, void *ctx);
-void afar_cancel(struct afar_ask *a); /* may be NULL */
+typedef void remote_then(void *ctx, const struct msg *answer, struct asked_at at);
+/* Requires remote_known(). Never calls then() itself. */
+struct remote_ask *remote_question(struct file *f, const struct msg_peer_attr *q, remote_then *then, void *ctx);
+bool remote_may_read(const struct file *f); /* the next read need not take the lease */
+void remote_cancel(struct remote_ask *a); /* may be NULL */
 
 /* --- leaseless.c --- */
 
 bool leaseless_may(const struct file *f);  /* the holder is to be asked before a lease is taken to read */
 bool leaseless_runs(const struct file *f); /* the file was read this way a moment ago */
-nsec_t leaseless_keeps(const struct file *f); /* until then a recall waits */
-/* READ and SEEK. True: the request is taken over. */
-bool leaseless_try(struct file *f, struct vol_req *req);
 void leaseless_ask_ahead(const struct file *f, struct msg_peer_attr *q); /* for what will be read next */
 void leaseless_heard(struct file *f, const struct msg *answer, struct asked_at at);
 void leaseless_declined(struct file *f); /* by the holder: the next read takes a lease */
-bool leaseless_interrupt(struct file *f, struct vol_req *req);
-void leaseless_file_free(struct file *f);
 
 /* --- remote_serve.c --- */
 

@@ -18,11 +18,11 @@
 #define LOOKS_FOR NSEC_SEC
 #define LOOKS_ALL (8u << 20)   /* of all files: heartbeats travel the same way */
 
-struct afar_ask {
-	struct afar_ask *prev, *next;
+struct remote_ask {
+	struct remote_ask *prev, *next;
 	struct file *f;
 	struct vol_req *req; /* NULL after an interrupt */
-	afar_then *then;     /* instead of a request */
+	remote_then *then;     /* instead of a request */
 	void *ctx;
 	uint64_t id;
 	struct asked_at at;
@@ -31,24 +31,26 @@ struct afar_ask {
 	struct vol_timer timer;
 };
 
-bool afar_known(const struct file *f)
+bool remote_known(const struct file *f)
 {
-	return f->meta && f->holder && f->lease == LEASE_NONE && session_shared_valid(f->v->session);
+	return f->names.meta && f->names.holder && f->lease.mode == LEASE_NONE &&
+	       session_shared_valid(f->v->session);
 }
 
-bool afar_may_look(const struct file *f)
+bool remote_may_read(const struct file *f)
 {
 	const struct volume *v = f->v;
 	const uint32_t most = v->config.look_bytes ? v->config.look_bytes : LOOKS_BYTES;
-	bool again = v->now >= f->looked_since + LOOKS_FOR, all = v->now >= v->looked_since + LOOKS_FOR;
+	bool again = v->now >= f->io.remote_since + LOOKS_FOR, all = v->now >= v->io.remote_since + LOOKS_FOR;
 
-	return afar_known(f) && f->written_afar && f->phase == PHASE_IDLE && !handles_write(f) &&
-	       !leaseless_runs(f) && (again || f->looked < most) && (all || v->looked < LOOKS_ALL);
+	return remote_known(f) && f->io.holder_writes && f->lease.phase == PHASE_IDLE && !handles_write(f) &&
+	       !leaseless_runs(f) && (again || f->io.remote_bytes < most) &&
+	       (all || v->io.remote_bytes < LOOKS_ALL);
 }
 
-bool afar_lends(const struct file *f, const struct vol_req *read)
+bool remote_takes(const struct file *f, const struct vol_req *read)
 {
-	return read->len > 0 && read->len <= LOOK_MAX && !(read->flags & VOL_F_KEPT) && afar_may_look(f);
+	return read->len > 0 && read->len <= LOOK_MAX && !(read->flags & VOL_F_KEPT) && remote_may_read(f);
 }
 
 static void count(nsec_t now, uint64_t bytes, uint64_t *looked, nsec_t *since)
@@ -63,35 +65,36 @@ static void count(nsec_t now, uint64_t bytes, uint64_t *looked, nsec_t *since)
 /* What a program reads of the file, */
 static void count_read(struct file *f, uint64_t bytes)
 {
-	count(f->v->now, bytes, &f->looked, &f->looked_since);
+	count(f->v->now, bytes, &f->io.remote_bytes, &f->io.remote_since);
 }
 
 /* ... and what is sent, which may be more. */
 static void count_sent(struct volume *v, uint64_t bytes)
 {
-	count(v->now, bytes, &v->looked, &v->looked_since);
+	count(v->now, bytes, &v->io.remote_bytes, &v->io.remote_since);
 }
 
-static void end(struct afar_ask *a)
+static void end(struct remote_ask *a)
 {
 	struct file *f = a->f;
 
 	timer_stop(f->v, &a->timer);
-	DL_DELETE(f->v->afar, a);
+	DL_DELETE(f->v->io.remote, a);
 	mem_free(a);
-	f->active--;
+	f->engine.ops--;
 	file_run(f);
 	file_put_if_unused(f);
 }
 
 /* Asks the leader instead. */
-static void give_up(struct afar_ask *a)
+static void give_up(struct remote_ask *a)
 {
 	struct file *f = a->f;
 
-	if (f->holder)
-		f->meta = false; /* otherwise an answer of the leader that grants no lease would be ignored */
-	f->holder = 0;
+	if (f->names.holder)
+		/* otherwise an answer of the leader that grants no lease would be ignored */
+		f->names.meta = false;
+	f->names.holder = 0;
 	if (a->req && a->req->op == VOL_READ)
 		leaseless_declined(f);
 	if (a->req)
@@ -103,25 +106,25 @@ static void give_up(struct afar_ask *a)
 
 static void on_timer(struct volume *v UNUSED, struct vol_timer *t)
 {
-	give_up(container_of(t, struct afar_ask, timer));
+	give_up(container_of(t, struct remote_ask, timer));
 }
 
-struct afar_ask *afar_question(struct file *f, const struct msg_peer_attr *q, afar_then *then, void *ctx)
+struct remote_ask *remote_question(struct file *f, const struct msg_peer_attr *q, remote_then *then, void *ctx)
 {
 	struct volume *v = f->v;
-	struct afar_ask *a = mem_new(sizeof(*a));
-	struct msg m = {.type = MSG_TYPE_peer_attr, .dst = f->holder, .via = session_via(v->session)};
+	struct remote_ask *a = mem_new(sizeof(*a));
+	struct msg m = {.type = MSG_TYPE_peer_attr, .dst = f->names.holder, .via = session_via(v->session)};
 
 	a->f = f;
 	a->then = then;
 	a->ctx = ctx;
-	a->id = ++v->next_id;
+	a->id = ++v->rpc.next_id;
 	a->at = (struct asked_at){v->stamps, vol_recall_seq(v)};
 	a->what = q->what;
-	a->holder = f->holder;
+	a->holder = f->names.holder;
 	a->timer.fire = on_timer;
-	DL_APPEND(v->afar, a);
-	f->active++;
+	DL_APPEND(v->io.remote, a);
+	f->engine.ops++;
 	timer_set(v, &a->timer, v->now + ANSWER_WITHIN);
 	m.peer_attr = *q;
 	m.peer_attr.ino = f->ino;
@@ -130,13 +133,13 @@ struct afar_ask *afar_question(struct file *f, const struct msg_peer_attr *q, af
 	return a;
 }
 
-void afar_cancel(struct afar_ask *a)
+void remote_cancel(struct remote_ask *a)
 {
 	if (a)
 		a->then = NULL;
 }
 
-void afar_ask(struct file *f, struct vol_req *req)
+void remote_ask(struct file *f, struct vol_req *req)
 {
 	struct msg_peer_attr q = {0};
 
@@ -144,7 +147,7 @@ void afar_ask(struct file *f, struct vol_req *req)
 		q.off = req->off;
 		q.len = (uint32_t)req->len;
 		count_read(f, req->len);
-	} else if (req->flags & VOL_F_READS && req->along.len <= LOOK_MAX && afar_may_look(f)) {
+	} else if (req->flags & VOL_F_READS && req->along.len <= LOOK_MAX && remote_may_read(f)) {
 		q.off = req->along.off;
 		q.len = req->along.len;
 		q.along = 1;
@@ -152,20 +155,20 @@ void afar_ask(struct file *f, struct vol_req *req)
 		leaseless_ask_ahead(f, &q);
 	}
 	count_sent(f->v, q.len);
-	afar_question(f, &q, NULL, NULL)->req = req;
+	remote_question(f, &q, NULL, NULL)->req = req;
 }
 
-static struct afar_ask *find(struct volume *v, const struct msg *m)
+static struct remote_ask *find(struct volume *v, const struct msg *m)
 {
-	struct afar_ask *a;
+	struct remote_ask *a;
 
-	DL_FOREACH(v->afar, a)
+	DL_FOREACH(v->io.remote, a)
 		if (a->id == m->peer_attr_reply.id && a->holder == m->src)
 			return a;
 	return NULL;
 }
 
-static bool as_asked(const struct afar_ask *a, const struct msg *m)
+static bool as_asked(const struct remote_ask *a, const struct msg *m)
 {
 	const struct msg_peer_attr_reply *r = &m->peer_attr_reply;
 	const struct vol_req *req = a->req;
@@ -201,7 +204,7 @@ static void complete_read(struct file *f, struct vol_req *req, struct slice data
 	vol_complete(f->v, req, 0);
 }
 
-static void complete(struct afar_ask *a, struct slice data, uint32_t bytes)
+static void complete(struct remote_ask *a, struct slice data, uint32_t bytes)
 {
 	struct vol_req *req = a->req;
 	struct file *f = a->f;
@@ -212,20 +215,20 @@ static void complete(struct afar_ask *a, struct slice data, uint32_t bytes)
 	}
 	if (bytes > 0) {
 		req->along.data = with_zeros(data, bytes);
-		req->along.size = f->size;
+		req->along.size = f->inode.current.size;
 		req->along.seq = a->at.seq;
 	}
 	file_complete_attr(f, req, 0);
 }
 
 /* With a lease here, or after a recall, the file may have changed since. */
-bool afar_came_along(struct file *f, struct vol_req *read)
+bool remote_came_along(struct file *f, struct vol_req *read)
 {
 	const struct vol_along *c = &read->along;
 	const uint64_t end = c->off + c->data.len, wants = MIN(read->off + read->len, c->size);
 
 	if (!c->data.buf || read->flags & VOL_F_KEPT || read->off < c->off || read->off >= end || wants > end ||
-	    !afar_known(f) || f->phase != PHASE_IDLE || vol_recalled_since(f->v, f->ino, c->seq))
+	    !remote_known(f) || f->lease.phase != PHASE_IDLE || vol_recalled_since(f->v, f->ino, c->seq))
 		return false;
 	count_read(f, read->len);
 	iobuf_get(c->data.buf);
@@ -234,26 +237,26 @@ bool afar_came_along(struct file *f, struct vol_req *read)
 	return true;
 }
 
-void afar_recv(struct volume *v, const struct msg *m)
+void remote_recv(struct volume *v, const struct msg *m)
 {
 	const struct msg_peer_attr_reply *r = &m->peer_attr_reply;
-	struct afar_ask *a = find(v, m);
+	struct remote_ask *a = find(v, m);
 	struct file *f = a ? a->f : NULL;
 
 	if (!a)
 		return;
 	/* If the lease on the catalog's attributes was recalled meanwhile, the answer is not enough. */
-	if (r->status != STATUS_OK || r->size > FILE_BYTES_MAX || !afar_known(f) || f->holder != a->holder ||
-	    vol_recalled_since(v, f->ino, a->at.seq) || !as_asked(a, m)) {
+	if (r->status != STATUS_OK || r->size > FILE_BYTES_MAX || !remote_known(f) ||
+	    f->names.holder != a->holder || vol_recalled_since(v, f->ino, a->at.seq) || !as_asked(a, m)) {
 		give_up(a);
 		return;
 	}
-	f->size = f->attr.size = r->size;
-	f->pages = f->attr.pages = r->pages;
-	f->atime = f->attr.atime = r->atime;
-	f->mtime = f->attr.mtime = r->mtime;
-	f->ctime = f->attr.ctime = MAX(f->attr.ctime, r->ctime);
-	f->written_afar = r->writes;
+	f->inode.current.size = f->inode.catalog.size = r->size;
+	f->blocks.pages = f->inode.catalog.pages = r->pages;
+	f->inode.current.atime = f->inode.catalog.atime = r->atime;
+	f->inode.current.mtime = f->inode.catalog.mtime = r->mtime;
+	f->inode.current.ctime = f->inode.catalog.ctime = MAX(f->inode.catalog.ctime, r->ctime);
+	f->io.holder_writes = r->writes;
 	leaseless_heard(f, m, a->at);
 	if (a->req)
 		complete(a, m->payload, r->bytes);
@@ -262,11 +265,11 @@ void afar_recv(struct volume *v, const struct msg *m)
 	end(a);
 }
 
-bool afar_interrupt(struct volume *v, struct vol_req *req)
+bool remote_interrupt(struct volume *v, struct vol_req *req)
 {
-	struct afar_ask *a;
+	struct remote_ask *a;
 
-	DL_FOREACH(v->afar, a)
+	DL_FOREACH(v->io.remote, a)
 		if (a->req == req) {
 			a->req = NULL;
 			rs(req)->flags |= REQ_INTERRUPTED;
@@ -276,12 +279,12 @@ bool afar_interrupt(struct volume *v, struct vol_req *req)
 	return false;
 }
 
-void afar_free(struct volume *v)
+void remote_free(struct volume *v)
 {
-	struct afar_ask *a, *next;
+	struct remote_ask *a, *next;
 
-	DL_FOREACH_SAFE(v->afar, a, next) {
-		DL_DELETE(v->afar, a);
+	DL_FOREACH_SAFE(v->io.remote, a, next) {
+		DL_DELETE(v->io.remote, a);
 		mem_free(a);
 	}
 }

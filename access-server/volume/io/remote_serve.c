@@ -23,8 +23,8 @@ struct lent_read {
 /* What a program has stored to a mapping shows only once the lease goes. */
 static bool lends(const struct file *f)
 {
-	return f->phase == PHASE_IDLE && !f->recalled && !f->taken && f->mapped_grant != f->grant &&
-	       f->v->now < f->written_at + IN_USE;
+	return f->lease.phase == PHASE_IDLE && !f->lease.recalled && !f->repair.background &&
+	       f->io.mapped_grant != f->lease.grant && f->v->now < f->io.written_at + IN_USE;
 }
 
 /* The same words to the leader and to another access server. */
@@ -48,10 +48,10 @@ static void reply(struct volume *v, const struct holder_ask *ask, const struct m
 
 static void holder_reply(struct file *f, const struct holder_ask *ask)
 {
-	reply(f->v, ask, &(struct msg_peer_attr_reply){
-		STATUS_OK, f->ino, ask->id, ask->size, f->pages, ask->atime, ask->mtime, ask->ctime,
-		handles_write(f), ask->bytes, ask->lends, (uint8_t)ask->what, ask->off, f->epoch, ask->pos,
-		ask->more});
+	reply(f->v, ask,
+	      &(struct msg_peer_attr_reply){STATUS_OK, f->ino, ask->id, ask->size, f->blocks.pages, ask->atime,
+	                                    ask->mtime, ask->ctime, handles_write(f), ask->bytes, ask->lends,
+	                                    (uint8_t)ask->what, ask->off, f->lease.epoch, ask->pos, ask->more});
 }
 
 static void refuse(struct volume *v, uint64_t ino, struct holder_ask ask)
@@ -63,10 +63,10 @@ static void refuse(struct volume *v, uint64_t ino, struct holder_ask ask)
 
 void holder_attr_refuse(struct file *f)
 {
-	for (unsigned i = 0; i < f->asks_n; i++)
-		if (f->asks[i].from) /* the leader sees by itself that the holder is another one */
-			refuse(f->v, f->ino, f->asks[i]);
-	f->asks_n = 0;
+	for (unsigned i = 0; i < f->io.asks_n; i++)
+		if (f->io.asks[i].from) /* the leader sees by itself that the holder is another one */
+			refuse(f->v, f->ino, f->io.asks[i]);
+	f->io.asks_n = 0;
 }
 
 /* --- size and times --- */
@@ -84,10 +84,10 @@ static uint64_t newest_read(const struct file *f, const struct holder_ask *a)
 	const uint64_t from = a->off / file_block_bytes(f), to = (a->off + a->bytes - 1) / file_block_bytes(f);
 	const bool bug = (PLANTED(VOLUME_BUG_ALONG_UNSYNCED) && a->along) ||
 	                 (PLANTED(LEASELESS_BUG_COMPARED) && a->what == PEER_COMPARE);
-	const struct record *r = f->unflushed && !bug ? f->unflushed->uprev : NULL;
+	const struct record *r = f->blocks.unflushed && !bug ? f->blocks.unflushed->uprev : NULL;
 
 	for (unsigned n = 0; r && n < RECORDS_SEEN && (r->b->no < from || r->b->no > to); n++)
-		r = r == f->unflushed ? NULL : r->uprev;
+		r = r == f->blocks.unflushed ? NULL : r->uprev;
 	return r ? r->n : 0;
 }
 
@@ -100,24 +100,24 @@ static bool seeks(const struct holder_ask *a)
 static uint64_t told_up_to(struct file *f, const struct holder_ask *a)
 {
 	if (!attr_safe(f) || (seeks(a) && !PLANTED(LEASELESS_BUG_HOLE)))
-		return f->n;
+		return f->blocks.n;
 	return a->bytes > 0 ? newest_read(f, a) : 0;
 }
 
 static bool lends_replicas(const struct file *f)
 {
-	return lends(f) && handles_write(f) && !f->unclean && f->map;
+	return lends(f) && handles_write(f) && !f->blocks.unclean && f->blocks.map;
 }
 
 /* Size and times as of now, once the record that carries them has its number. Bytes that only came along were
  * read a moment ago: with another size they would show a file that never was. */
 static bool ask_taken(struct file *f, struct holder_ask *a)
 {
-	bool dirty = (f->size_dirty || f->times_dirty) && !attr_safe(f);
+	bool dirty = (f->inode.size_dirty || f->inode.times_dirty) && !attr_safe(f);
 
-	if (!a->taken && a->along && a->n != f->n)
+	if (!a->taken && a->along && a->n != f->blocks.n)
 		leave_out_data(a);
-	if (dirty && f->phase == PHASE_RELEASE)
+	if (dirty && f->lease.phase == PHASE_RELEASE)
 		return false; /* the catalog knows in a moment */
 	if (!a->taken && (!dirty || attr_write_ahead(f))) {
 		a->taken = true;
@@ -127,10 +127,10 @@ static bool ask_taken(struct file *f, struct holder_ask *a)
 			holder_versions(f, a);
 		else if (a->what == PEER_VERSIONS)
 			a->what = PEER_BYTES;
-		a->size = f->size;
-		a->atime = f->atime;
-		a->mtime = f->mtime;
-		a->ctime = f->ctime;
+		a->size = f->inode.current.size;
+		a->atime = f->inode.current.atime;
+		a->mtime = f->inode.current.mtime;
+		a->ctime = f->inode.current.ctime;
 	}
 	return a->taken;
 }
@@ -139,28 +139,28 @@ void holder_attr_progress(struct file *f)
 {
 	unsigned left = 0;
 
-	for (unsigned i = 0; i < f->asks_n && f->lease == LEASE_EXCLUSIVE; i++) {
-		struct holder_ask *a = &f->asks[i];
+	for (unsigned i = 0; i < f->io.asks_n && f->lease.mode == LEASE_EXCLUSIVE; i++) {
+		struct holder_ask *a = &f->io.asks[i];
 
 		if (ask_taken(f, a) &&
 		    (file_flushed(f, a->n) || PLANTED(VOLUME_BUG_TOLD_UNSYNCED)))
 			holder_reply(f, a);
 		else
-			f->asks[left++] = *a;
+			f->io.asks[left++] = *a;
 	}
-	f->asks_n = left;
+	f->io.asks_n = left;
 }
 
 static void answer_soon(struct file *f, const struct holder_ask *ask)
 {
-	if (f->asks_n == f->asks_room) {
-		f->asks_room = MAX(2 * f->asks_room, 4u);
-		f->asks = mem_resize(f->asks, f->asks_room, sizeof(*f->asks));
+	if (f->io.asks_n == f->io.asks_room) {
+		f->io.asks_room = MAX(2 * f->io.asks_room, 4u);
+		f->io.asks = mem_resize(f->io.asks, f->io.asks_room, sizeof(*f->io.asks));
 	}
-	f->asks[f->asks_n++] = *ask;
-	f->sought_at = f->v->now;
+	f->io.asks[f->io.asks_n++] = *ask;
+	f->io.sought_at = f->v->now;
 	holder_attr_progress(f);
-	if (f->asks_n > 0)
+	if (f->io.asks_n > 0)
 		file_hurry(f);
 }
 
@@ -207,12 +207,12 @@ static void on_read(struct vol_req *req)
 	struct file *f = file_find(v, req->ino);
 
 	l->ask.data = req->out;
-	if (f && f->lease == LEASE_EXCLUSIVE && f->epoch == l->epoch && !f->unclean && f->asks_n < ASKS_MAX &&
-	    take_result(f, l))
+	if (f && f->lease.mode == LEASE_EXCLUSIVE && f->lease.epoch == l->epoch && !f->blocks.unclean &&
+	    f->io.asks_n < ASKS_MAX && take_result(f, l))
 		answer_soon(f, &l->ask);
 	else
 		refuse(v, req->ino, l->ask);
-	DL_DELETE(v->lent, l);
+	DL_DELETE(v->io.lent, l);
 	mem_free(l);
 }
 
@@ -222,8 +222,8 @@ static void lend_read(struct file *f, const struct holder_ask *ask, const struct
 
 	l->v = f->v;
 	l->ask = *ask;
-	l->ask.n = f->n;
-	l->epoch = f->epoch;
+	l->ask.n = f->blocks.n;
+	l->epoch = f->lease.epoch;
 	if (q->sums.len > 0)
 		memcpy(l->sums, q->sums.p, q->sums.len);
 	l->req = (struct vol_req){.op = seeks(ask) ? VOL_SEEK : VOL_READ, .ino = f->ino, .off = q->off,
@@ -231,23 +231,23 @@ static void lend_read(struct file *f, const struct holder_ask *ask, const struct
 	                          .len = ask->what == PEER_COMPARE ? q->len : MIN(q->len, LOOK_MAX),
 	                          .done = on_read};
 	rs(&l->req)->f = f;
-	DL_APPEND(f->v->lent, l);
-	req_push(&f->waiting, &l->req);
+	DL_APPEND(f->v->io.lent, l);
+	req_push(&f->engine.waiting, &l->req);
 	file_run(f);
 }
 
 void holder_file_free(struct file *f)
 {
-	for (unsigned i = 0; i < f->asks_n; i++)
-		iobuf_put(f->asks[i].data.buf);
+	for (unsigned i = 0; i < f->io.asks_n; i++)
+		iobuf_put(f->io.asks[i].data.buf);
 }
 
 void holder_free(struct volume *v)
 {
 	struct lent_read *l, *next;
 
-	DL_FOREACH_SAFE(v->lent, l, next) {
-		DL_DELETE(v->lent, l);
+	DL_FOREACH_SAFE(v->io.lent, l, next) {
+		DL_DELETE(v->io.lent, l);
 		iobuf_put(l->req.out.buf);
 		mem_free(l);
 	}
@@ -258,13 +258,14 @@ void holder_free(struct volume *v)
 /* Nothing can be written here any more, unless somebody opens it again. */
 static bool done_with(const struct file *f)
 {
-	return file_idle(f) && !handles_write(f) && ((!f->size_dirty && !f->times_dirty) || release_tells(f));
+	return file_quiescent(f) && !handles_write(f) &&
+	       ((!f->inode.size_dirty && !f->inode.times_dirty) || report_suffices(f));
 }
 
 static bool asked_already(const struct file *f, const struct holder_ask *ask)
 {
-	for (unsigned i = 0; i < f->asks_n; i++)
-		if (f->asks[i].id == ask->id && f->asks[i].from == ask->from)
+	for (unsigned i = 0; i < f->io.asks_n; i++)
+		if (f->io.asks[i].id == ask->id && f->io.asks[i].from == ask->from)
 			return true;
 	return false;
 }
@@ -301,10 +302,11 @@ void holder_attr_arrived(struct volume *v, const struct msg *m)
 	                               .what = q.what, .off = q.off, .along = q.along};
 	struct file *f = file_find(v, ino);
 	/* Not known yet, or on its way back after a recovery that failed; the leader asks again. */
-	bool unsure = f && (f->phase == PHASE_ASK || f->phase == PHASE_RECOVER || f->phase == PHASE_RECLAIM ||
-	                    (f->unserved && !PLANTED(VOLUME_BUG_TOLD_UNRECOVERED)));
+	bool unsure = f && (f->lease.phase == PHASE_ASK || f->lease.phase == PHASE_RECOVER ||
+	                    f->lease.phase == PHASE_RECLAIM ||
+	                    (f->lease.unserved && !PLANTED(VOLUME_BUG_TOLD_UNRECOVERED)));
 
-	if (!well_formed(&q) || (unsure ? peer : !f || f->lease != LEASE_EXCLUSIVE)) {
+	if (!well_formed(&q) || (unsure ? peer : !f || f->lease.mode != LEASE_EXCLUSIVE)) {
 		refuse(v, ino, ask);
 		return;
 	}
@@ -312,7 +314,7 @@ void holder_attr_arrived(struct volume *v, const struct msg *m)
 		return;
 	/* Who asks wants to open it, perhaps: with the lease gone all that follows is answered there. */
 	if (done_with(f)) {
-		give_back(f, f->handles ? LEASE_SHARED : LEASE_NONE);
+		lease_release(f, f->engine.handles ? LEASE_SHARED : LEASE_NONE);
 		if (peer)
 			refuse(v, ino, ask); /* the leader answers once it is back */
 		return;
@@ -323,7 +325,7 @@ void holder_attr_arrived(struct volume *v, const struct msg *m)
 	}
 	if (!ask.id || asked_already(f, &ask))
 		return;
-	if (f->asks_n == ASKS_MAX) {
+	if (f->io.asks_n == ASKS_MAX) {
 		if (peer)
 			refuse(v, ino, ask);
 		return;

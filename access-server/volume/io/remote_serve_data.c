@@ -14,7 +14,7 @@ static bool newest_flushed(struct file *f, uint64_t no, struct version *out)
 	const struct record *last = b && b->records ? b->records->prev : NULL;
 
 	*out = VERSION_NONE;
-	if (!b && f->all_known)
+	if (!b && f->blocks.all_known)
 		return true;
 	if (!block_known(f, no))
 		return false;
@@ -30,10 +30,11 @@ static bool newest_flushed(struct file *f, uint64_t no, struct version *out)
 
 void holder_versions(struct file *f, struct holder_ask *a)
 {
-	const uint64_t first = a->off / file_block_bytes(f), end = DIV_UP(f->size, file_block_bytes(f));
+	const uint64_t first = a->off / file_block_bytes(f),
+	               end = DIV_UP(f->inode.current.size, file_block_bytes(f));
 	const uint32_t n = (uint32_t)MIN(end - MIN(first, end), (uint64_t)VERSIONS_BLOCKS);
 
-	a->pos = PLANTED(LEASELESS_BUG_CUT) ? UINT64_MAX : f->trim_from;
+	a->pos = PLANTED(LEASELESS_BUG_CUT) ? UINT64_MAX : f->inode.trim_from;
 	if (n == 0)
 		return;
 	a->data = (struct slice){iobuf_new_reserve(n * PEER_VERSION_BYTES), 0, n * PEER_VERSION_BYTES};

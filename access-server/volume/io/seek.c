@@ -6,7 +6,7 @@
  *
  * For another site (VOL_F_LENT, leaseless.c) a block that has any page counts as data. The search for a hole
  * pauses after a few scans: it ends with -EAGAIN and the place to go on from. */
-#include "access-server/volume/parts.h"
+#include "access-server/volume/io/ops.h"
 
 #define WINDOW 256
 #define LENT_BLOCKS (3 * WINDOW) /* the lists of all sites cross the links that the writer needs */
@@ -56,7 +56,7 @@ static bool look_in(struct scan_op *op, uint64_t no, struct span present)
 
 	memcpy(bits, present.p, MIN(present.len, BLOCK_PAGES_MAX / 8));
 	lay_over(block_find(f, no), bits, pages);
-	while (pos < start + bytes && pos < f->size) {
+	while (pos < start + bytes && pos < f->inode.current.size) {
 		unsigned page = (unsigned)((pos - start) / PAGE_BYTES);
 
 		if ((bits[page / 8] >> page % 8 & 1) == want)
@@ -65,7 +65,7 @@ static bool look_in(struct scan_op *op, uint64_t no, struct span present)
 	}
 	mem_free(bits);
 	op->pos = pos;
-	if (pos >= f->size || pos >= start + bytes)
+	if (pos >= f->inode.current.size || pos >= start + bytes)
 		return false;
 	finish(op, 0, pos);
 	return true;
@@ -81,7 +81,7 @@ static bool on_sums(struct rpc *rpc, const struct msg *m)
 
 	if (m->type != MSG_TYPE_read_reply || r->file != f->ino || r->block != rpc->m.read.block)
 		return false;
-	if (r->seal > f->epoch) {
+	if (r->seal > f->lease.epoch) {
 		lease_sealed(f, r->seal);
 		return true;
 	}
@@ -129,9 +129,9 @@ static void ask(struct scan_op *op, uint64_t no)
 	m.dst = server[order[k]];
 	m.read.file = f->ino;
 	m.read.map = file_placement(f, m.dst);
-	m.read.epoch = f->epoch;
+	m.read.epoch = f->lease.epoch;
 	m.read.block = no;
-	m.read.block_shift = f->attr.block_shift;
+	m.read.block_shift = f->inode.catalog.block_shift;
 	m.read.flags = READ_SUMS_ONLY;
 	m.read.len = (uint32_t)file_block_bytes(f);
 	op->rpc = rpc_start(f->v, &m, on_sums, op, 0);
@@ -143,7 +143,7 @@ static void scan_next(struct scan_op *op, uint64_t no)
 	uint64_t blocks = 2 * (op->scan->last - op->scan->first + 1);
 
 	op->at = 0;
-	scan_op_more(op, no, MIN(no + blocks - 1, (op->f->size - 1) / file_block_bytes(op->f)));
+	scan_op_more(op, no, MIN(no + blocks - 1, (op->f->inode.current.size - 1) / file_block_bytes(op->f)));
 }
 
 /* Goes on from op->pos: a gap between existing blocks is a hole. */
@@ -155,7 +155,7 @@ static void look(struct scan_op *op)
 	uint64_t bytes = file_block_bytes(f);
 
 	timer_stop(f->v, &op->timer);
-	while (op->pos < f->size) {
+	while (op->pos < f->inode.current.size) {
 		struct scan *s = op->scan;
 		uint64_t no = op->pos / bytes;
 		struct scan_entry *e;
@@ -187,12 +187,12 @@ static void look(struct scan_op *op)
 			finish(op, 0, op->pos);
 			return;
 		}
-		op->pos = e ? e->no * bytes : MIN((s->last + 1) * bytes, f->size);
+		op->pos = e ? e->no * bytes : MIN((s->last + 1) * bytes, f->inode.current.size);
 	}
 	if (want)
 		finish(op, -ENXIO, 0);
 	else
-		finish(op, 0, f->size);
+		finish(op, 0, f->inode.current.size);
 }
 
 static void start(struct scan_op *op)
@@ -205,17 +205,17 @@ bool seek_try(struct file *f, struct vol_req *req)
 {
 	uint64_t bytes = file_block_bytes(f), first = req->off / bytes;
 
-	if (req->off >= f->size) {
+	if (req->off >= f->inode.current.size) {
 		vol_complete(f->v, req, -ENXIO);
 		return true;
 	}
 	/* Of a block that waits for its servers nothing is known. A read of it waits or fails, but a program
 	 * would skip a hole. */
-	if (f->recovery_waits) {
-		req->out_len = req->flags & VOL_F_SEEK_DATA ? req->off : f->size;
+	if (f->recovery.partial) {
+		req->out_len = req->flags & VOL_F_SEEK_DATA ? req->off : f->inode.current.size;
 		vol_complete(f->v, req, 0);
 		return true;
 	}
-	scan_op_start(f, req, first, MIN(first + WINDOW - 1, (f->size - 1) / bytes), start);
+	scan_op_start(f, req, first, MIN(first + WINDOW - 1, (f->inode.current.size - 1) / bytes), start);
 	return true;
 }

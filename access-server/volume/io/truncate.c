@@ -5,7 +5,7 @@
  * numbers after it. The zeros wait (record.gate) until the attribute record is flushed, so that no crash
  * leaves zeros under the old size; a recovery repeats a pending trim. A second cut waits for the first.
  * Opening a file that has data with O_TRUNC returns at once, and is durable two round trips later. */
-#include "access-server/volume/parts.h"
+#include "access-server/volume/io/ops.h"
 
 static void zero_part(struct file *f, const struct scan_entry *e, uint64_t off, uint64_t end, uint64_t gate)
 {
@@ -25,22 +25,23 @@ static void cut(struct scan_op *op)
 	struct scan *s = op->scan;
 	uint64_t size = req->op == VOL_OPEN ? 0 : req->size, bytes = file_block_bytes(f);
 
-	if (f->trim_from != UINT64_MAX || f->gate || !block_known(f, BLOCK_ATTR) || size >= f->size) {
+	if (f->inode.trim_from != UINT64_MAX || f->blocks.gate || !block_known(f, BLOCK_ATTR) ||
+	    size >= f->inode.current.size) {
 		scan_op_end(op);
 		file_requeue(f, req); /* another truncate was faster */
 		return;
 	}
-	f->size = size;
+	f->inode.current.size = size;
 	attr_now(f, true);
 	attr_dirty(f, true);
 	if (s->n > 0 && !PLANTED(VOLUME_BUG_NO_TRIM)) {
-		f->trim_from = size;
-		f->trim_at = (struct version){f->epoch, f->n + 1};
+		f->inode.trim_from = size;
+		f->inode.trim_at = (struct version){f->lease.epoch, f->blocks.n + 1};
 		CHECK(attr_write(f));
-		f->gate = f->n;
+		f->blocks.gate = f->blocks.n;
 		for (unsigned i = 0; i < s->n; i++)
-			zero_part(f, &s->entry[i], size, (s->entry[i].no + 1) * bytes, f->gate);
-		f->trim_n = f->n;
+			zero_part(f, &s->entry[i], size, (s->entry[i].no + 1) * bytes, f->blocks.gate);
+		f->inode.trim_n = f->blocks.n;
 		file_hurry(f);
 	}
 	scan_op_end(op);
@@ -51,7 +52,8 @@ static void cut(struct scan_op *op)
 /* Others have appended since, or cut the file: an undo never makes it longer. */
 static bool undo_is_late(const struct file *f, const struct vol_req *req)
 {
-	return req->flags & VOL_F_UNDO && (f->size <= req->size || f->size != req->len);
+	return req->flags & VOL_F_UNDO &&
+	       (f->inode.current.size <= req->size || f->inode.current.size != req->len);
 }
 
 bool truncate_try(struct file *f, struct vol_req *req)
@@ -62,23 +64,24 @@ bool truncate_try(struct file *f, struct vol_req *req)
 		vol_complete(f->v, req, -EFBIG);
 		return true;
 	}
-	if (privs_strip(f, req))
+	if (killpriv_strip(f, req))
 		return true;
-	if (f->trim_from != UINT64_MAX || f->gate || f->recovery_waits || !block_known(f, BLOCK_ATTR))
+	if (f->inode.trim_from != UINT64_MAX || f->blocks.gate || f->recovery.partial ||
+	    !block_known(f, BLOCK_ATTR))
 		return false;
-	f->front_caches |= front_remembers(req);
-	req->size_before = f->size;
+	f->engine.cached |= front_remembers(req);
+	req->size_before = f->inode.current.size;
 	if (undo_is_late(f, req)) {
 		setattr_after_truncate(f, req, 0);
 		return true;
 	}
-	if (size < f->size) {
+	if (size < f->inode.current.size) {
 		/* Up to the largest possible block, because a write may extend the file during the scan. */
 		scan_op_start(f, req, size / bytes, FILE_BYTES_MAX / bytes - 1, cut);
 		return true;
 	}
-	if (size > f->size) {
-		f->size = size;
+	if (size > f->inode.current.size) {
+		f->inode.current.size = size;
 		attr_dirty(f, true);
 	}
 	attr_now(f, true);
@@ -90,10 +93,10 @@ bool truncate_try(struct file *f, struct vol_req *req)
  * blocks that it would trim have newer versions. */
 void truncate_progress(struct file *f)
 {
-	if (f->trim_from == UINT64_MAX || f->recovery_waits || f->lease != LEASE_EXCLUSIVE ||
-	    f->trim_n == TRIM_DROPPED || !file_flushed(f, f->trim_n))
+	if (f->inode.trim_from == UINT64_MAX || f->recovery.partial || f->lease.mode != LEASE_EXCLUSIVE ||
+	    f->inode.trim_n == TRIM_DROPPED || !file_flushed(f, f->inode.trim_n))
 		return;
-	f->trim_from = UINT64_MAX;
+	f->inode.trim_from = UINT64_MAX;
 	attr_dirty(f, false);
 	file_run(f);
 }
@@ -111,13 +114,13 @@ static void grow(struct file *f, struct vol_req *req)
 {
 	uint64_t end = range_end(req);
 
-	req->size_before = f->size;
-	if (!(req->flags & VOL_F_KEEP_SIZE) && !(req->flags & VOL_F_PUNCH) && end > f->size) {
-		f->size = end;
+	req->size_before = f->inode.current.size;
+	if (!(req->flags & VOL_F_KEEP_SIZE) && !(req->flags & VOL_F_PUNCH) && end > f->inode.current.size) {
+		f->inode.current.size = end;
 		attr_dirty(f, true);
 	}
 	attr_now(f, true);
-	f->front_caches |= front_remembers(req);
+	f->engine.cached |= front_remembers(req);
 	vol_complete(f->v, req, 0);
 }
 
@@ -140,7 +143,7 @@ enum { STEP_ROOM_UNKNOWN, STEP_ROOM };
 
 static void on_room(struct file *f, struct vol_req *req, const struct msg *m, uint64_t seq)
 {
-	uint64_t stored = f->pages * PAGE_BYTES; /* some of that may be in the range already */
+	uint64_t stored = f->blocks.pages * PAGE_BYTES; /* some of that may be in the range already */
 
 	(void)seq;
 	if (!req)
@@ -173,13 +176,13 @@ bool fallocate_try(struct file *f, struct vol_req *req)
 		vol_complete(f->v, req, req->len == 0 ? -EINVAL : -EFBIG);
 		return true;
 	}
-	if (asks_for_room(f, req) || privs_strip(f, req))
+	if (asks_for_room(f, req) || killpriv_strip(f, req))
 		return true;
 	/* Blocks that recovery has not decided yet cannot be zeroed upon. */
-	if (f->recovery_waits)
+	if (f->recovery.partial)
 		return false;
-	if ((req->flags & (VOL_F_PUNCH | VOL_F_ZERO_RANGE)) && req->off < f->size)
-		scan_op_start(f, req, req->off / bytes, (MIN(end, f->size) - 1) / bytes, punch);
+	if ((req->flags & (VOL_F_PUNCH | VOL_F_ZERO_RANGE)) && req->off < f->inode.current.size)
+		scan_op_start(f, req, req->off / bytes, (MIN(end, f->inode.current.size) - 1) / bytes, punch);
 	else
 		grow(f, req);
 	return true;

@@ -1,60 +1,7 @@
 /* WRITE: a request becomes records as soon as everything for it is there at once: the versions of
  * its blocks, promised space on two replicas of each (trap B7), and room in the buffer (buffer.c). Until
  * then it waits and keeps no state, so a recall finds nothing half done. */
-#include "access-server/volume/parts.h"
-
-/* How long servers may take to promise space, before a stale replica is repaired for it. */
-#define PROMISES_TAKE (100 * NSEC_MSEC)
-
-/* The write waits until two replicas promise space. Perhaps one has to be repaired first. Writes to other
- * files need not wait for that. */
-static bool space_wait(struct file *f, struct vol_req *req)
-{
-	req_push(&f->v->unpromised, req);
-	if (!f->v->in_room && !stale_empty(&f->stale))
-		repair_kick(f, PROMISES_TAKE);
-	return true;
-}
-
-void space_retry(struct volume *v)
-{
-	unsigned n = 0;
-
-	if (!v->unpromised)
-		return;
-	for (struct vol_req *req = v->unpromised; req; req = rs(req)->next)
-		n++;
-	while (n-- > 0 && v->unpromised) {
-		struct vol_req *req = req_pop(&v->unpromised);
-		struct file *f = rs(req)->f;
-
-		req_push_front(&f->waiting, req);
-		file_run(f);
-	}
-	if (!v->unpromised)
-		space_none_waits(v);
-}
-
-void space_leave(struct file *f)
-{
-	struct vol_req *req, *next;
-
-	for (req = f->v->unpromised; req; req = next) {
-		next = rs(req)->next;
-		if (rs(req)->f != f)
-			continue;
-		req_remove(req);
-		req_push(&f->waiting, req);
-	}
-}
-
-bool space_waits(const struct file *f)
-{
-	for (struct vol_req *req = f->v->unpromised; req; req = rs(req)->next)
-		if (rs(req)->f == f)
-			return true;
-	return false;
-}
+#include "access-server/volume/io/ops.h"
 
 struct piece {
 	uint64_t no;
@@ -116,8 +63,8 @@ void write_ahead(struct file *f)
 	server_id_t server[REPLICAS];
 
 	if (!file_regular(f))
-		return; /* for other types f->site may be meaningless */
-	for (struct vol_req *req = f->waiting; req; req = rs(req)->next) {
+		return; /* for other types f->blocks.site may be meaningless */
+	for (struct vol_req *req = f->engine.waiting; req; req = rs(req)->next) {
 		if (req->op != VOL_WRITE || !file_place(f, req->off / file_block_bytes(f), server))
 			continue;
 		for (unsigned i = 0; i < REPLICAS; i++)
@@ -149,11 +96,11 @@ static void write_pieces(struct file *f, struct slice data, uint64_t off, uint64
 /* A durable write sends the attribute record at the same time, so that both take one round trip. */
 static void write_done(struct file *f, struct vol_req *req, bool unowed)
 {
-	f->unowed = unowed;
-	if (f->size_dirty || ((req->flags & VOL_F_SYNC) && f->times_dirty))
+	f->blocks.unowed = unowed;
+	if (f->inode.size_dirty || ((req->flags & VOL_F_SYNC) && f->inode.times_dirty))
 		attr_write(f);
-	f->unowed = false;
-	flush_wait(f, req, f->n);
+	f->blocks.unowed = false;
+	flush_wait(f, req, f->blocks.n);
 }
 
 /* Takes a reference to the data, or copies a small write out of a large buffer, so that this gets free. */
@@ -177,27 +124,28 @@ bool write_try(struct file *f, struct vol_req *req)
 {
 	struct volume *v = f->v;
 	bool append = req->flags & VOL_F_APPEND && !PLANTED(VOLUME_BUG_APPEND_EARLY);
-	uint64_t off = append ? f->size : req->off, end;
+	uint64_t off = append ? f->inode.current.size : req->off, end;
 	bool durable = (req->flags & (VOL_F_DSYNC | VOL_F_SYNC)) != 0, room = false, attr_unowed;
 	struct slice data;
 	int rc;
 
 	/* The kernel writes a page up to the size that it has, which another site may have cut since. */
 	if (req->flags & VOL_F_WRITEBACK)
-		req->data.len = (uint32_t)MIN(req->data.len, f->size - MIN(off, f->size));
+		req->data.len =
+		    (uint32_t)MIN(req->data.len, f->inode.current.size - MIN(off, f->inode.current.size));
 	if (off < FILE_BYTES_MAX && req->data.len > FILE_BYTES_MAX - off) /* writes as much as fits */
 		req->data.len = (uint32_t)(FILE_BYTES_MAX - off);
 	if (req->data.len == 0 || __builtin_add_overflow(off, req->data.len, &end) || end > FILE_BYTES_MAX) {
 		vol_complete(v, req, req->data.len == 0 ? 0 : -EFBIG);
 		return true;
 	}
-	if (privs_strip(f, req))
+	if (killpriv_strip(f, req))
 		return true;
-	if (recovery_refuses(f, off, end) || lost_in_part(f, off, end)) {
+	if (recovery_refuses(f, off, end) || unreadable_in_part(f, off, end)) {
 		vol_complete(v, req, -EIO);
 		return true;
 	}
-	if (f->recovery_waits && end > f->size)
+	if (f->recovery.partial && end > f->inode.current.size)
 		return false;
 	rc = blocks_ready(f, off, end, &room);
 	if (rc < 0) {
@@ -210,26 +158,26 @@ bool write_try(struct file *f, struct vol_req *req)
 		return false;
 	if (!room)
 		return space_wait(f, req);
-	if (!room_has(f, req) || !own_data(req->data, &data)) {
-		room_wait(f, req);
+	if (!buffer_has_room(f, req) || !own_data(req->data, &data)) {
+		buffer_wait(f, req);
 		return true;
 	}
 	/* Nobody is told of a durable write before it is flushed, and it can be done again (reclaim.c). */
-	f->unowed = durable && !append;
-	attr_unowed = f->unowed && !f->size_dirty && !f->times_set;
+	f->blocks.unowed = durable && !append;
+	attr_unowed = f->blocks.unowed && !f->inode.size_dirty && !f->inode.times_set;
 	write_pieces(f, data, off, end);
-	f->unowed = false;
+	f->blocks.unowed = false;
 	iobuf_put(data.buf);
 	attr_now(f, true);
-	if (end > f->size) {
-		f->size = end;
+	if (end > f->inode.current.size) {
+		f->inode.current.size = end;
 		attr_dirty(f, true);
 	}
 	v->stats.writes++;
-	f->written_at = v->now;
+	f->io.written_at = v->now;
 	if (req->flags & VOL_F_WRITEBACK)
 		mapped_written(f);
-	f->front_caches |= front_remembers(req);
+	f->engine.cached |= front_remembers(req);
 	req->out_off = off;
 	req->out_len = req->data.len;
 	if (durable)

@@ -9,10 +9,8 @@
  *
  * A shared lease skips 3 and 4 and ends with recall_ack. A lease lasts for at least one operation, or 200
  * ms. */
-#include "access-server/volume/io/remote.h"
-#include "access-server/volume/names/deleg.h"
+#include "access-server/volume/lease/machine.h"
 #include "access-server/volume/recovery/recovery_run.h"
-#include "common/wire/release.h"
 
 #define LEAST (200 * NSEC_MSEC)
 #define SYNCS_AGAIN NSEC_MSEC /* a writer that starts the next fsync within this time keeps its turn */
@@ -31,34 +29,34 @@
 
 static void ack(struct file *f)
 {
-	vol_send_recall_ack(f->v, f->ino, RECALL_DATA, f->recall_to, f->recall_id);
-	f->recalled = false;
+	vol_send_recall_ack(f->v, f->ino, RECALL_DATA, f->lease.recall_to, f->lease.recall_id);
+	f->lease.recalled = false;
 }
 
 /* The recall may be meant for the exclusive lease that this server is asking for. Then it also applies to
  * that one when it arrives. */
 static void ack_while_asking(struct file *f)
 {
-	if (f->recall_to == LEASE_NONE)
-		f->lease = LEASE_NONE;
+	if (f->lease.recall_to == LEASE_NONE)
+		f->lease.mode = LEASE_NONE;
 	ack(f);
-	f->recalled = f->recall_held && f->asked == LEASE_EXCLUSIVE;
+	f->lease.recalled = f->lease.recall_held && f->lease.asked == LEASE_EXCLUSIVE;
 }
 
 static void inval_start(struct file *f)
 {
-	f->phase = PHASE_INVAL;
-	f->inval_dirty = false;
-	f->front_caches = true;
-	lease_inval_fronts(f);
-	if (f->lease == LEASE_EXCLUSIVE)
-		timer_set(f->v, &f->lease_timer, f->v->now + INVAL_HELD_FOR);
+	f->lease.phase = PHASE_INVAL;
+	f->lease.inval_dirty = false;
+	f->engine.cached = true;
+	cache_invalidate(f);
+	if (f->lease.mode == LEASE_EXCLUSIVE)
+		timer_set(f->v, &f->lease.timer, f->v->now + INVAL_HELD_FOR);
 }
 
 static void drain_start(struct file *f)
 {
-	f->phase = PHASE_DRAIN;
-	timer_set(f->v, &f->lease_timer, f->v->now + (f->served ? DRAIN_FOR : DRAIN_FIRST_FOR));
+	f->lease.phase = PHASE_DRAIN;
+	timer_set(f->v, &f->lease.timer, f->v->now + (f->engine.served ? DRAIN_FOR : DRAIN_FIRST_FOR));
 	recall_step(f);
 }
 
@@ -69,69 +67,69 @@ static void drain_start(struct file *f)
  * page can reach other sites later. */
 static void inval_held(struct file *f)
 {
-	bool needs_repair = f->no_room && f->unflushed && block_stale(f, f->unflushed->b);
-	bool held = (f->recovery_waits && f->waiting) || space_waits(f) || needs_repair ||
+	bool needs_repair = f->blocks.no_room && f->blocks.unflushed && block_stale(f, f->blocks.unflushed->b);
+	bool held = (f->recovery.partial && f->engine.waiting) || space_waits(f) || needs_repair ||
 	            reads_since(f, f->v->now - INVAL_HELD_FOR);
 
 	if (held && !PLANTED(VOLUME_BUG_PAGES_HELD))
 		drain_start(f);
 	else
-		timer_set(f->v, &f->lease_timer, f->v->now + HELD_LOOK);
+		timer_set(f->v, &f->lease.timer, f->v->now + HELD_LOOK);
 }
 
 /* How long a lease is kept that has served nothing yet. A write may need a replica to be repaired first.
  * Giving the lease back before that would not help others, since they would have to repair it too. */
 static nsec_t least(const struct file *f)
 {
-	if (space_waits(f) && f->repair)
+	if (space_waits(f) && f->repair.run)
 		return REPAIR_MAY_TAKE;
-	return f->waiting || room_waits(f) ? LEAST : 0;
+	return f->engine.waiting || buffer_waits(f) ? LEAST : 0;
 }
 
 /* True if the writer syncs again and again and still has its turn (lease_granted()). Not while a replica
  * lags, because it is repaired after the file was given back, and hardly between such writes. */
 static bool syncs(const struct file *f)
 {
-	if (f->lease != LEASE_EXCLUSIVE || !stale_empty(&f->stale) || f->behinds)
+	if (f->lease.mode != LEASE_EXCLUSIVE || !stale_empty(&f->blocks.stale) || f->blocks.unsynced_n)
 		return false;
-	return f->v->now < f->turn_until && f->recall_id &&
-	       (f->flushing || f->v->now < f->synced_at + SYNCS_AGAIN);
+	return f->v->now < f->lease.hold_until && f->lease.recall_id &&
+	       (f->io.flushing || f->v->now < f->io.synced_at + SYNCS_AGAIN);
 }
 
 void recall_start(struct file *f)
 {
 	struct volume *v = f->v;
 
-	if (!f->recalled || f->phase != PHASE_IDLE || f->in_run)
+	if (!f->lease.recalled || f->lease.phase != PHASE_IDLE || f->engine.in_run)
 		return;
-	if (f->lease == LEASE_NONE || f->recall_to >= f->lease) {
+	if (f->lease.mode == LEASE_NONE || f->lease.recall_to >= f->lease.mode) {
 		ack(f);
 		return;
 	}
 	if (repair_turn(f)) {
-		timer_set_sooner(v, &f->lease_timer, repair_turn(f));
+		timer_set_sooner(v, &f->lease.timer, repair_turn(f));
 		return;
 	}
-	if (!f->served && !f->repair_only && v->now < f->granted_at + least(f)) {
-		timer_set_sooner(v, &f->lease_timer, f->granted_at + least(f));
+	if (!f->engine.served && !f->repair.only && v->now < f->lease.granted_at + least(f)) {
+		timer_set_sooner(v, &f->lease.timer, f->lease.granted_at + least(f));
 		return;
 	}
 	if (v->now < leaseless_keeps(f)) {
-		timer_set_sooner(v, &f->lease_timer, leaseless_keeps(f));
+		timer_set_sooner(v, &f->lease.timer, leaseless_keeps(f));
 		return;
 	}
 	if (syncs(f)) {
-		timer_set_sooner(v, &f->lease_timer, MIN(f->turn_until, v->now + SYNCS_AGAIN));
+		timer_set_sooner(v, &f->lease.timer, MIN(f->lease.hold_until, v->now + SYNCS_AGAIN));
 		return;
 	}
-	f->inval_rounds = 0;
-	f->turn_ended = v->now;
-	if (f->no_room)
+	f->lease.inval_rounds = 0;
+	f->lease.hold_ended = v->now;
+	if (f->blocks.no_room)
 		file_hurry(f); /* the kernel may wait for these writes */
-	timer_stop(v, &f->lease_timer);
+	timer_stop(v, &f->lease.timer);
 	/* This is also needed if a shared lease remains: the kernel writes pages that were dirtied through a
 	 * mapping only when it has to drop them. An earlier invalidation may still be under way. */
-	if ((f->front_caches || f->inval_cookie) && !f->again)
+	if ((f->engine.cached || f->engine.inval_cookie) && !f->lease.again)
 		inval_start(f);
 	else
 		drain_start(f);
@@ -141,192 +139,27 @@ void recall_invalidated(struct volume *v, uint64_t cookie)
 {
 	struct file *f;
 
-	HASH_FIND(hh_inval, v->invals, &cookie, sizeof(cookie), f);
-	if (!f || --f->inval_waiting > 0)
+	HASH_FIND(engine.hh_inval, v->engine.invals, &cookie, sizeof(cookie), f);
+	if (!f || --f->engine.inval_waiting > 0)
 		return;
-	lease_inval_forget(f);
-	f->cache_suspect = false;
-	if (f->phase == PHASE_ASK && f->recalled && f->lease == LEASE_SHARED) {
+	cache_inval_forget(f);
+	f->engine.cache_suspect = false;
+	if (f->lease.phase == PHASE_ASK && f->lease.recalled && f->lease.mode == LEASE_SHARED) {
 		/* Reads have put new pages into the cache meanwhile. */
-		if (f->front_caches && ++f->inval_rounds < INVAL_ROUNDS) {
-			lease_inval_fronts(f);
+		if (f->engine.cached && ++f->lease.inval_rounds < INVAL_ROUNDS) {
+			cache_invalidate(f);
 			return;
 		}
-		f->cache_suspect = f->front_caches;
+		f->engine.cache_suspect = f->engine.cached;
 		ack_while_asking(f);
-	} else if (f->phase == PHASE_INVAL && f->inval_dirty && ++f->inval_rounds < INVAL_ROUNDS) {
+	} else if (f->lease.phase == PHASE_INVAL && f->lease.inval_dirty &&
+	           ++f->lease.inval_rounds < INVAL_ROUNDS) {
 		inval_start(f);
-	} else if (f->phase == PHASE_INVAL) {
+	} else if (f->lease.phase == PHASE_INVAL) {
 		/* There were new pages each time. The next open drops them. */
-		f->cache_suspect = f->inval_dirty;
+		f->engine.cache_suspect = f->lease.inval_dirty;
 		drain_start(f);
 	}
-}
-
-/* --- the release --- */
-
-void lease_released(struct file *f, enum status status, uint64_t seq)
-{
-	enum lease_mode kept;
-	struct stale_map stale;
-
-	if (status == STATUS_BUSY || status == STATUS_NOT_LEADER) {
-		f->phase = PHASE_SETTLE;
-		timer_set(f->v, &f->lease_timer, f->v->now + 50 * NSEC_MSEC);
-		return;
-	}
-	if (status == STATUS_STALE)
-		file_deleted(f);
-	if (status != STATUS_OK) {
-		if (f->lease != LEASE_NONE)
-			lease_lost(f, "taken by another before it was given back", 0);
-		else
-			file_run(f);
-		return;
-	}
-	kept = f->release_to;
-	stale = f->stale;
-	stale_init(&f->stale);
-	f->attr.state = (uint8_t)((f->attr.state & ~(INODE_HELD | INODE_STALE | INODE_CLEAN)) |
-	                          (f->unclean ? 0 : INODE_CLEAN));
-	f->attr.size = f->size;
-	f->attr.pages = f->pages;
-	f->attr.atime = f->atime;
-	f->attr.mtime = f->mtime;
-	f->attr.ctime = MAX(f->ctime, f->attr.ctime);
-	lease_none(f);
-	/* The remaining lease may have been recalled or expired before this answer came. */
-	if (kept == LEASE_SHARED && session_shared_valid(f->v->session) &&
-	    !vol_recalled_since(f->v, f->ino, seq)) {
-		f->stale = stale;
-		f->lease = LEASE_SHARED;
-	} else {
-		stale_fini(&stale);
-	}
-	if (f->taken)
-		taken_ended(f);
-	file_run(f);
-	file_put_if_unused(f);
-}
-
-static void on_release(struct session_call *c, const struct msg *m)
-{
-	uint64_t seq;
-	struct file *f = lease_call_end(c, &seq);
-
-	if (f && m) /* without a session op_reclaim finds out whether it was taken */
-		lease_released(f, (enum status)m->r_status.status, seq);
-}
-
-/* Turns servers that count for nothing into stale bits of their site. If another replica is stale there too,
- * the file stays unclean, and the next holder recovers it. */
-static void behind_to_stale(struct file *f)
-{
-	if (f->behinds && !f->map) { /* without the map it is not known where they are */
-		f->unclean = true;
-		return;
-	}
-	for (unsigned k = 0; k < f->behinds; k++) {
-		const struct map_server *s = map_find_server(f->map, f->behind[k]);
-
-		for (unsigned i = 0; s && i < REPLICAS; i++)
-			if (f->site[i] == s->site && stale_set(&f->stale, 0, BLOCK_ATTR, i) < 0)
-				f->unclean = true;
-	}
-}
-
-/* Collects how far the file's servers acknowledged writes to this server. The catalog may not have heard it
- * in their heartbeats, and then would not notice a disk that forgets. */
-struct span servers_shown(struct file *f)
-{
-	unsigned servers = f->map ? f->map->servers : 0;
-	server_id_t *id = mem_new_array(servers + 1, sizeof(*id));
-	unsigned n = f->map ? file_servers(f, id, servers, -1) : 0;
-	uint8_t *bytes = mem_new_array(n + 1, PEER_SHOWN_MAX), *p = bytes;
-
-	for (unsigned k = 0; k < n; k++)
-		p = peer_shown(peer_get(f->v, id[k]), p);
-	mem_free(id);
-	return (struct span){bytes, (uint32_t)(p - bytes)};
-}
-
-static void settle_step(struct file *f);
-
-bool release_tells(const struct file *f)
-{
-	return !f->unclean && !f->again && !f->recovery_waits && f->trim_from == UINT64_MAX;
-}
-
-void release_of(const struct file *f, struct msg_op_release *m)
-{
-	m->ino = f->ino;
-	m->epoch = f->epoch;
-	m->clean = !f->unclean;
-	m->size = f->size;
-	m->pages = f->pages;
-	m->atime = f->atime;
-	m->mtime = f->mtime;
-	m->ctime = f->ctime;
-	m->told = release_tells(f) ? (struct version){f->epoch, f->n} : f->told;
-}
-
-static void release_send(struct file *f)
-{
-	struct msg m = {.type = MSG_TYPE_op_release};
-	struct stale_map stale;
-	size_t len;
-	uint8_t *bytes;
-
-	releases_leave(f);
-	behind_to_stale(f);
-	/* Repair splits runs of stale blocks, and a release has room for so many runs. If they do not fit,
-	 * the next holder has to find out. */
-	if (!f->unclean && !stale_coarsen(&f->stale, STALE_RUNS_MAX))
-		f->unclean = true;
-	if (!release_tells(f) && (f->size_dirty || f->times_dirty)) {
-		settle_step(f);
-		return;
-	}
-	stale_copy(&stale, &f->stale);
-	if (fill_release(f, &m.op_release, &stale) || f->unclean)
-		f->recall_to = LEASE_NONE;
-	CHECK(f->lease == LEASE_EXCLUSIVE);
-	CHECK(!f->records); /* all replicas have everything, or are marked (trap A5) */
-	f->phase = PHASE_RELEASE;
-	f->release_to = f->recall_to;
-	len = stale_encoded_bytes(&stale);
-	bytes = mem_new(len ? len : 1);
-	stale_encode(&stale, bytes);
-	stale_fini(&stale);
-	m.op_release.to = (uint8_t)f->recall_to;
-	release_of(f, &m.op_release);
-	m.op_release.stale = (struct span){bytes, (uint32_t)len};
-	timer_stop(f->v, &f->lease_timer);
-	if (!f->recall_id && release_is_plain(&m.op_release) && !creates_find(f->v, f->ino)) {
-		releases_add(f, &m.op_release);
-	} else {
-		m.op_release.shown = servers_shown(f);
-		lease_call(f, &m, on_release);
-	}
-	mem_free(bytes);
-	mem_free((void *)m.op_release.shown.p);
-}
-
-static void settle_step(struct file *f)
-{
-	if (f->lease_call)
-		return; /* the catalog is being told size and times; this is called again afterwards */
-	if (!release_tells(f) && (f->size_dirty || f->times_dirty) && !attr_write(f))
-		return; /* the version of its block is not known yet */
-	if (PLANTED(VOLUME_BUG_NO_THIRD) && !f->unflushed)
-		writer_drop(f);
-	file_hurry(f);
-	if (f->records || (f->trim_from != UINT64_MAX && !f->recovery_waits && f->trim_n != TRIM_DROPPED))
-		return;
-	if (f->again)
-		lease_again(f);
-	else
-		release_send(f);
 }
 
 /* To be called when something has ended that the recall may wait for. */
@@ -334,48 +167,48 @@ void recall_step(struct file *f)
 {
 	struct volume *v = f->v;
 
-	if (f->phase == PHASE_DRAIN) {
-		if ((f->reads || f->scan_ops) && v->now < f->lease_timer.due && f->lease_timer.slot)
+	if (f->lease.phase == PHASE_DRAIN) {
+		if ((f->io.reads || f->io.scan_ops) && v->now < f->lease.timer.due && f->lease.timer.slot)
 			return;
 		reads_abort(f);
 		scans_abort(f);
-		if (f->lease != LEASE_EXCLUSIVE) {
-			f->phase = PHASE_IDLE;
-			f->lease = LEASE_NONE;
-			timer_stop(v, &f->lease_timer);
+		if (f->lease.mode != LEASE_EXCLUSIVE) {
+			f->lease.phase = PHASE_IDLE;
+			f->lease.mode = LEASE_NONE;
+			timer_stop(v, &f->lease.timer);
 			ack(f);
 			file_run(f);
 			return;
 		}
 		repair_stop(f);
-		f->phase = PHASE_SETTLE;
-		repair_kick(f, 0); /* it runs only if the flush needs it */
-		f->settle_since = v->now;
-		timer_set(v, &f->lease_timer, v->now + SETTLE_FIRST_LOOK);
+		f->lease.phase = PHASE_SETTLE;
+		resync_schedule(f, 0); /* it runs only if the flush needs it */
+		f->lease.settle_since = v->now;
+		timer_set(v, &f->lease.timer, v->now + SETTLE_FIRST_LOOK);
 	}
-	if (f->phase == PHASE_SETTLE)
-		settle_step(f);
+	if (f->lease.phase == PHASE_SETTLE)
+		release_step(f);
 }
 
 void recall_timer(struct file *f)
 {
-	if (f->phase == PHASE_RECOVER) {
+	if (f->lease.phase == PHASE_RECOVER) {
 		/* A recovery that has all its seals is nearly done, and gets more time. Otherwise two sites
 		 * with slow disks that both want the file would interrupt each other for ever. */
-		if (f->recovery && f->recovery->phase != REC_GATHER &&
-		    f->v->now < f->granted_at + RECOVERY_DECIDED_MAY_TAKE)
-			timer_set(f->v, &f->lease_timer, f->granted_at + RECOVERY_DECIDED_MAY_TAKE);
+		if (f->recovery.run && f->recovery.run->phase != REC_GATHER &&
+		    f->v->now < f->lease.granted_at + RECOVERY_DECIDED_MAY_TAKE)
+			timer_set(f->v, &f->lease.timer, f->lease.granted_at + RECOVERY_DECIDED_MAY_TAKE);
 		else
 			recovery_failed(f);
 		return;
 	}
-	if (f->phase == PHASE_INVAL) {
+	if (f->lease.phase == PHASE_INVAL) {
 		inval_held(f);
 		return;
 	}
-	if (f->phase == PHASE_SETTLE) {
-		timer_set(f->v, &f->lease_timer, f->v->now + SETTLE_LOOK);
-		repair_kick(f, 0);
+	if (f->lease.phase == PHASE_SETTLE) {
+		timer_set(f->v, &f->lease.timer, f->v->now + SETTLE_LOOK);
+		resync_schedule(f, 0);
 		file_settle(f);
 	}
 	recall_step(f);
@@ -385,22 +218,22 @@ void recall_timer(struct file *f)
 void recovery_failed(struct file *f)
 {
 	recovery_abort(f);
-	f->unclean = f->unserved = true;
-	f->recalled = true;
-	f->recall_to = LEASE_NONE;
-	f->lease = LEASE_EXCLUSIVE;
-	f->phase = PHASE_SETTLE;
-	settle_step(f);
+	f->blocks.unclean = f->lease.unserved = true;
+	f->lease.recalled = true;
+	f->lease.recall_to = LEASE_NONE;
+	f->lease.mode = LEASE_EXCLUSIVE;
+	f->lease.phase = PHASE_SETTLE;
+	release_step(f);
 }
 
-void give_back(struct file *f, enum lease_mode to)
+void lease_release(struct file *f, enum lease_mode to)
 {
-	if (f->phase != PHASE_IDLE || f->lease == LEASE_NONE || f->recalled)
+	if (f->lease.phase != PHASE_IDLE || f->lease.mode == LEASE_NONE || f->lease.recalled)
 		return;
-	f->recalled = f->served = true;
-	f->recalled_at = f->v->now;
-	f->recall_to = to;
-	f->recall_id = 0;
+	f->lease.recalled = f->engine.served = true;
+	f->lease.recalled_at = f->v->now;
+	f->lease.recall_to = to;
+	f->lease.recall_id = 0;
 	recall_start(f);
 }
 
@@ -408,13 +241,13 @@ void give_back(struct file *f, enum lease_mode to)
  * would have to drop its pages, and those stay locked that somebody is reading from such a block. */
 void recover_again(struct file *f)
 {
-	if (f->phase == PHASE_INVAL) { /* the leader will repeat the recall */
-		f->again = true;
+	if (f->lease.phase == PHASE_INVAL) { /* the leader will repeat the recall */
+		f->lease.again = true;
 		drain_start(f);
 		return;
 	}
-	f->again = f->phase == PHASE_IDLE && f->lease == LEASE_EXCLUSIVE && !f->recalled;
-	give_back(f, LEASE_NONE);
+	f->lease.again = f->lease.phase == PHASE_IDLE && f->lease.mode == LEASE_EXCLUSIVE && !f->lease.recalled;
+	lease_release(f, LEASE_NONE);
 }
 
 /* --- recalls --- */
@@ -424,21 +257,21 @@ void recover_again(struct file *f)
  * map. Asking for a lease brings these. A shared one is enough, as the recall may be a late copy itself. */
 static void take_unknown(struct file *f)
 {
-	f->v->taken_seq = f->v->recall_seq;
+	f->v->engine.taken_seq = f->v->engine.recall_seq;
 	lease_ask(f, LEASE_SHARED);
-	f->recalled = f->phase == PHASE_ASK;
+	f->lease.recalled = f->lease.phase == PHASE_ASK;
 }
 
 /* The leader may wait for this answer before it grants the lease that was asked for. If the recall means that
  * very lease, on_lease() notices it by its number. */
 static void recall_while_asking(struct file *f)
 {
-	if (f->lease == LEASE_SHARED && f->recall_to == LEASE_NONE) {
-		if (f->inval_cookie)
+	if (f->lease.mode == LEASE_SHARED && f->lease.recall_to == LEASE_NONE) {
+		if (f->engine.inval_cookie)
 			return; /* the leader repeats the recall */
-		if (f->front_caches) {
-			f->inval_rounds = 0;
-			lease_inval_fronts(f);
+		if (f->engine.cached) {
+			f->lease.inval_rounds = 0;
+			cache_invalidate(f);
 			return;
 		}
 	}
@@ -447,7 +280,7 @@ static void recall_while_asking(struct file *f)
 
 void recall_ask_timer(struct file *f)
 {
-	if (f->recalled && f->lease == LEASE_SHARED && f->recall_to == LEASE_NONE)
+	if (f->lease.recalled && f->lease.mode == LEASE_SHARED && f->lease.recall_to == LEASE_NONE)
 		recall_while_asking(f);
 }
 
@@ -455,40 +288,40 @@ void recall_ask_timer(struct file *f)
  * nothing is sent. */
 static void tell_progress(struct file *f)
 {
-	if (!f->recall_held || f->acked == f->acked_told)
+	if (!f->lease.recall_held || f->blocks.acked == f->lease.acked)
 		return;
-	f->acked_told = f->acked;
-	vol_send_recall_ack(f->v, f->ino, RECALL_DATA | RECALL_HELD, f->recall_to, f->recall_id);
+	f->lease.acked = f->blocks.acked;
+	vol_send_recall_ack(f->v, f->ino, RECALL_DATA | RECALL_HELD, f->lease.recall_to, f->lease.recall_id);
 }
 
 static void recall_data(struct file *f, bool held, unsigned to, uint64_t id)
 {
 	struct volume *v = f->v;
 
-	f->recall_to = to == LEASE_SHARED ? LEASE_SHARED : LEASE_NONE;
-	f->recall_id = id;
-	f->recall_held = held || (f->recalled && f->recall_held);
-	if (f->lease == LEASE_EXCLUSIVE && f->n == 0)
-		f->reads_until = v->now + READS_FOR;
-	if (!f->recalled)
-		f->recalled_at = v->now;
-	switch (f->phase) {
+	f->lease.recall_to = to == LEASE_SHARED ? LEASE_SHARED : LEASE_NONE;
+	f->lease.recall_id = id;
+	f->lease.recall_held = held || (f->lease.recalled && f->lease.recall_held);
+	if (f->lease.mode == LEASE_EXCLUSIVE && f->blocks.n == 0)
+		f->lease.reads_until = v->now + READS_FOR;
+	if (!f->lease.recalled)
+		f->lease.recalled_at = v->now;
+	switch (f->lease.phase) {
 	case PHASE_IDLE:
-		if (held && f->lease != LEASE_EXCLUSIVE) {
+		if (held && f->lease.mode != LEASE_EXCLUSIVE) {
 			take_unknown(f);
 			break;
 		}
-		f->recalled = true;
+		f->lease.recalled = true;
 		recall_start(f);
 		break;
 	case PHASE_ASK:
-		f->recalled = true;
+		f->lease.recalled = true;
 		recall_while_asking(f);
 		break;
 	case PHASE_RECOVER:
-		if (!f->recalled)
-			timer_set(v, &f->lease_timer, v->now + RECOVERY_MAY_TAKE);
-		f->recalled = true;
+		if (!f->lease.recalled)
+			timer_set(v, &f->lease.timer, v->now + RECOVERY_MAY_TAKE);
+		f->lease.recalled = true;
 		break;
 	case PHASE_RELEASE:
 		releases_hurry(f);
@@ -509,18 +342,18 @@ void recall_arrived(struct volume *v, uint64_t ino, unsigned what, unsigned to, 
 	bool held = what & RECALL_HELD && !PLANTED(VOLUME_BUG_UNKNOWN_KEPT);
 
 	if (what & RECALL_DIR) {
-		creates_recalled(v, ino);
+		deleg_recalled(v, ino);
 		return;
 	}
-	v->recall_seq++;
+	v->engine.recall_seq++;
 	if (f)
-		f->recall_seq = f->others_seq = v->recall_seq;
+		f->engine.recall_seq = f->engine.others_seq = v->engine.recall_seq;
 	else
-		v->recall_unknown = v->recall_seq;
+		v->engine.recall_unknown = v->engine.recall_seq;
 	if (what & RECALL_DATA && f)
-		f->recalled_id = MAX(f->recalled_id, id);
+		f->engine.recalled_id = MAX(f->engine.recalled_id, id);
 	else if (what & RECALL_DATA)
-		v->unknown_id = MAX(v->unknown_id, id);
+		v->engine.unknown_id = MAX(v->engine.unknown_id, id);
 	if (!f && held)
 		f = file_get(v, ino);
 	if (what == RECALL_META)

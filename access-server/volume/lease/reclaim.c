@@ -8,7 +8,7 @@
  *
  * What is left goes on under a new lease, and nothing is served before that is known. Below LEVEL_USES there is
  * one question, and a refusal loses all handles but those of readers of a file without lease or locks. */
-#include "access-server/volume/names/deleg.h"
+#include "access-server/volume/lease/machine.h"
 
 #define ASK_AGAIN (50 * NSEC_MSEC)
 #define TAKEN "taken by another after the session ended"
@@ -30,16 +30,17 @@ static bool owes(const struct file *f)
 	const struct volume *v = f->v;
 	const struct record *r;
 
-	DL_FOREACH2(f->unflushed, r, unext)
+	DL_FOREACH2(f->blocks.unflushed, r, unext)
 		if (r->owed)
 			return true;
-	for (struct vol_req *req = f->flushing; req; req = rs(req)->next)
+	for (struct vol_req *req = f->io.flushing; req; req = rs(req)->next)
 		if (req->op == VOL_WRITE && req->flags & VOL_F_APPEND)
 			return true; /* it cannot be done again */
-	if (f->size_dirty || f->times_set || f->in_doubt || (f->inval_cookie && f->mapped_grant == f->grant))
+	if (f->inode.size_dirty || f->inode.times_set || f->names.in_doubt ||
+	    (f->engine.inval_cookie && f->io.mapped_grant == f->lease.grant))
 		return true;
-	return has_mapped_pages(f, f->waiting) || has_mapped_pages(f, v->fenced) ||
-	       has_mapped_pages(f, f->no_room) || has_mapped_pages(f, v->unpromised);
+	return has_mapped_pages(f, f->engine.waiting) || has_mapped_pages(f, v->engine.fenced) ||
+	       has_mapped_pages(f, f->blocks.no_room) || has_mapped_pages(f, v->blocks.unpromised);
 }
 
 /* The handles open for writing, and with `lockers` those that hold a lock. */
@@ -49,9 +50,9 @@ static void lose(struct file *f, bool lockers, const char *why, server_id_t by)
 	struct handle *h;
 
 	lease_log_loss(f, why, by);
-	f->losses++;
-	v->losses++;
-	DL_FOREACH(f->handles, h) {
+	f->engine.losses++;
+	v->engine.losses++;
+	DL_FOREACH(f->engine.handles, h) {
 		if (h->lost || PLANTED(VOLUME_BUG_RETRY_FLUSH))
 			continue;
 		h->lost = !h->read_only || (lockers && locks_held_through(f, h->id));
@@ -70,13 +71,13 @@ static void lose_buffer(struct file *f, const char *why, server_id_t by)
 	struct vol_req *req;
 	struct handle *h;
 
-	while ((req = req_pop(&f->flushing)))
+	while ((req = req_pop(&f->io.flushing)))
 		vol_complete(f->v, req, -EIO);
-	DL_FOREACH(f->handles, h)
+	DL_FOREACH(f->engine.handles, h)
 		h->sync_fails = !PLANTED(VOLUME_BUG_RETRY_FLUSH);
-	if (!f->handles && !f->taken) {
-		f->v->errors += f->error == 0;
-		f->error = -EIO;
+	if (!f->engine.handles && !f->repair.background) {
+		f->v->engine.errors += f->engine.error == 0;
+		f->engine.error = -EIO;
 	}
 	lose(f, false, why, by);
 }
@@ -84,11 +85,11 @@ static void lose_buffer(struct file *f, const char *why, server_id_t by)
 /* Durable writes and syncs that were not answered begin again, before all that came later. */
 static void repeat_flushes(struct file *f)
 {
-	while (f->flushing) {
-		struct vol_req *last = rs(f->flushing)->prev;
+	while (f->io.flushing) {
+		struct vol_req *last = rs(f->io.flushing)->prev;
 
 		req_remove(last);
-		req_push_front(&f->waiting, last);
+		req_push_front(&f->engine.waiting, last);
 	}
 }
 
@@ -101,13 +102,13 @@ static void end_epoch(struct file *f, const char *why, server_id_t by)
 	holder_attr_refuse(f);
 	writer_drop(f);
 	lease_drop(f);
-	lease_inval_fronts(f);
-	f->given = GIVEN_NOT;
+	cache_invalidate(f);
+	f->lease.given = GIVEN_NOT;
 }
 
 static void ask_for_rest(struct file *f)
 {
-	if (f->phase == PHASE_RECLAIM && !PLANTED(VOLUME_BUG_RETRY_FLUSH) &&
+	if (f->lease.phase == PHASE_RECLAIM && !PLANTED(VOLUME_BUG_RETRY_FLUSH) &&
 	    (locks_held(f) || handles_write(f))) {
 		lease_reclaim(f);
 		return;
@@ -118,21 +119,21 @@ static void ask_for_rest(struct file *f)
 
 static void refused(struct file *f, const struct msg_r_lease *r)
 {
-	if (f->lease == LEASE_EXCLUSIVE && r->told.epoch == f->epoch && r->told.n >= f->n &&
-	    f->given == GIVEN_PERHAPS)
-		f->size_dirty = f->times_set = false; /* the release was taken */
-	if (f->lease == LEASE_EXCLUSIVE)
+	if (f->lease.mode == LEASE_EXCLUSIVE && r->told.epoch == f->lease.epoch && r->told.n >= f->blocks.n &&
+	    f->lease.given == GIVEN_PERHAPS)
+		f->inode.size_dirty = f->inode.times_set = false; /* the release was taken */
+	if (f->lease.mode == LEASE_EXCLUSIVE)
 		end_epoch(f, TAKEN, r->taken_by);
 	else
-		lose(f, f->role == RECLAIM_READER, TAKEN, r->taken_by);
-	lease_inval_fronts(f);
+		lose(f, f->lease.role == RECLAIM_READER, TAKEN, r->taken_by);
+	cache_invalidate(f);
 	ask_for_rest(f);
 }
 
 /* Without a valid session nothing is served, and the next one begins with a reclaim. */
 bool reclaim_sealed(struct file *f)
 {
-	if (!uses_known(f->v) || (f->phase != PHASE_RECLAIM && session_valid(f->v->session)))
+	if (!uses_known(f->v) || (f->lease.phase != PHASE_RECLAIM && session_valid(f->v->session)))
 		return false;
 	end_epoch(f, "a core server is sealed at a higher epoch", 0);
 	ask_for_rest(f);
@@ -150,45 +151,45 @@ static void on_reclaim(struct session_call *c, const struct msg *m)
 	if (!f || !m)
 		return; /* the next session asks again */
 	if (m->r_status.status == STATUS_BUSY || m->r_status.status == STATUS_NOT_LEADER) {
-		timer_set(f->v, &f->lease_timer, f->v->now + ASK_AGAIN);
+		timer_set(f->v, &f->lease.timer, f->v->now + ASK_AGAIN);
 		return;
 	}
-	if (m->type == MSG_TYPE_r_lease && m->r_lease.status == STATUS_LOST && f->role != RECLAIM_ANY) {
+	if (m->type == MSG_TYPE_r_lease && m->r_lease.status == STATUS_LOST && f->lease.role != RECLAIM_ANY) {
 		refused(f, &m->r_lease);
 		return;
 	}
-	if (m->r_status.status == STATUS_LOST && f->given == GIVEN_PERHAPS) {
-		f->given = GIVEN_BACK;
+	if (m->r_status.status == STATUS_LOST && f->lease.given == GIVEN_PERHAPS) {
+		f->lease.given = GIVEN_BACK;
 		lease_reclaim(f);
 		return;
 	}
-	if (m->type == MSG_TYPE_r_lease && m->r_lease.status == STATUS_OK && f->given == GIVEN_BACK) {
-		f->release_to = LEASE_NONE;
-		privs_unknown(f);
+	if (m->type == MSG_TYPE_r_lease && m->r_lease.status == STATUS_OK && f->lease.given == GIVEN_BACK) {
+		f->lease.release_to = LEASE_NONE;
+		killpriv_unknown(f);
 		lease_released(f, STATUS_OK, seq);
 		return;
 	}
 	if (m->type != MSG_TYPE_r_lease || m->r_lease.status != STATUS_OK ||
-	    (f->lease == LEASE_EXCLUSIVE &&
-	     (m->r_lease.epoch != f->epoch || m->r_lease.granted != LEASE_EXCLUSIVE))) {
-		if (m->type == MSG_TYPE_r_lease && m->r_lease.told.epoch == f->epoch &&
-		    m->r_lease.told.n >= f->n)
-			f->size_dirty = false; /* the release was taken, so nothing is lost */
+	    (f->lease.mode == LEASE_EXCLUSIVE &&
+	     (m->r_lease.epoch != f->lease.epoch || m->r_lease.granted != LEASE_EXCLUSIVE))) {
+		if (m->type == MSG_TYPE_r_lease && m->r_lease.told.epoch == f->lease.epoch &&
+		    m->r_lease.told.n >= f->blocks.n)
+			f->inode.size_dirty = false; /* the release was taken, so nothing is lost */
 		lease_lost(f, TAKEN, m->type == MSG_TYPE_r_lease ? m->r_lease.taken_by : 0);
 		locks_reclaimed(f);
 		return;
 	}
-	f->phase = PHASE_IDLE;
-	f->in_doubt = false;
-	if (f->role != RECLAIM_ANY)
+	f->lease.phase = PHASE_IDLE;
+	f->names.in_doubt = false;
+	if (f->lease.role != RECLAIM_ANY)
 		uses_forget(f);
 	flush_check(f); /* some may only have been waiting until the file is in the catalog */
-	privs_unknown(f); /* while there was no session, others could change these */
-	HASH_ITER(hh, f->blocks, b, next)
+	killpriv_unknown(f); /* while there was no session, others could change these */
+	HASH_ITER(hh, f->blocks.table, b, next)
 		if (b->records)
 			block_send(b);
-	if (!stale_empty(&f->stale) || f->behinds || f->repair_only)
-		repair_kick(f, NSEC_SEC);
+	if (!stale_empty(&f->blocks.stale) || f->blocks.unsynced_n || f->repair.only)
+		resync_schedule(f, NSEC_SEC);
 	locks_reclaimed(f);
 	file_run(f);
 }
@@ -201,13 +202,14 @@ void lease_reclaim(struct file *f)
 	/* The lease may have been given back before the session ended, while locks remain: then only these
 	 * are reclaimed. If the answer to the release is missing, the lease is tried first, as the release
 	 * may not have been taken. */
-	m.op_reclaim.epoch = f->lease == LEASE_EXCLUSIVE && f->given != GIVEN_BACK ? f->epoch : 0;
-	if (!uses_known(f->v) || f->given == GIVEN_BACK)
-		f->role = RECLAIM_ANY;
+	m.op_reclaim.epoch =
+	    f->lease.mode == LEASE_EXCLUSIVE && f->lease.given != GIVEN_BACK ? f->lease.epoch : 0;
+	if (!uses_known(f->v) || f->lease.given == GIVEN_BACK)
+		f->lease.role = RECLAIM_ANY;
 	else
-		f->role = handles_write(f) ? RECLAIM_WRITER : RECLAIM_READER;
-	m.op_reclaim.role = (uint8_t)f->role;
-	m.op_reclaim.old_session = f->reclaim_session;
+		f->lease.role = handles_write(f) ? RECLAIM_WRITER : RECLAIM_READER;
+	m.op_reclaim.role = (uint8_t)f->lease.role;
+	m.op_reclaim.old_session = f->lease.reclaim_session;
 	m.op_reclaim.locks = locks_encode(f);
 	lease_call(f, &m, on_reclaim);
 }
@@ -222,24 +224,24 @@ static void file_session_ended(struct file *f, session_id_t old)
 
 	/* The file was not fully recovered, so nothing was served in this epoch. The next lease recovers
 	 * it. */
-	if (f->phase == PHASE_RECOVER || f->unserved) {
+	if (f->lease.phase == PHASE_RECOVER || f->lease.unserved) {
 		lease_none(f);
 		if (!ask)
 			file_run(f);
 	}
-	if (f->lease != LEASE_EXCLUSIVE && !ask && f->phase != PHASE_RECLAIM)
+	if (f->lease.mode != LEASE_EXCLUSIVE && !ask && f->lease.phase != PHASE_RECLAIM)
 		return; /* a question that is under way ends by itself */
 	if (PLANTED(VOLUME_BUG_LATE_RELEASE))
 		lease_call_abandon(f);
 	lease_call_cancel(f); /* a release that arrives after the reclaim would give back what was reclaimed */
-	if (f->phase != PHASE_RECLAIM) {
-		f->reclaim_session = old;
-		f->given = f->phase == PHASE_RELEASE ? GIVEN_PERHAPS : GIVEN_NOT;
+	if (f->lease.phase != PHASE_RECLAIM) {
+		f->lease.reclaim_session = old;
+		f->lease.given = f->lease.phase == PHASE_RELEASE ? GIVEN_PERHAPS : GIVEN_NOT;
 	}
-	f->phase = PHASE_RECLAIM;
-	f->recalled = false;
+	f->lease.phase = PHASE_RECLAIM;
+	f->lease.recalled = false;
 	file_not_releasing(f);
-	timer_stop(f->v, &f->lease_timer);
+	timer_stop(f->v, &f->lease.timer);
 	lease_reclaim(f);
 }
 
@@ -248,12 +250,12 @@ void lease_session_ended(struct volume *v, session_id_t old)
 	struct file *f;
 
 	/* Reclaims are sent in this order. Files that are open here come first. */
-	v->sessions_ended++;
+	v->lease.sessions_ended++;
 	for (unsigned all = 0; all < 2; all++) {
-		FILES_ASTIR(v, f) {
-			if ((!all && !f->handles) || f->ended == v->sessions_ended)
+		FILES_ACTIVE(v, f) {
+			if ((!all && !f->engine.handles) || f->lease.ended == v->lease.sessions_ended)
 				continue;
-			f->ended = v->sessions_ended;
+			f->lease.ended = v->lease.sessions_ended;
 			file_session_ended(f, old);
 		}
 	}

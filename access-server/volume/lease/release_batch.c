@@ -5,12 +5,14 @@
  * A message takes releases for a few milliseconds (GATHER). If the leader asks for one of the files, because
  * somebody looks at it, the message is sent at once. A file that leaves PHASE_RELEASE before the answer takes
  * no part any more. If the answer is lost, op_reclaim tells what became of the release, as with op_release. */
-#include "access-server/volume/names/deleg.h"
+#include "access-server/volume/lease/machine.h"
 
 #include "common/wire/release.h"
 
 #define GATHER (4 * NSEC_MSEC)
 #define FILES_MAX 128
+/* By then the catalog was told size and times; otherwise a record is written. */
+#define TOLD_WITHIN (4 * NSEC_SEC)
 
 struct releases {
 	struct releases *prev, *next;
@@ -25,10 +27,10 @@ struct releases {
 
 void releases_leave(struct file *f)
 {
-	if (f->releases)
-		f->releases->file[f->releases_at] = NULL;
-	f->releases = NULL;
-	f->telling = false;
+	if (f->lease.batch)
+		f->lease.batch->file[f->lease.batch_at] = NULL;
+	f->lease.batch = NULL;
+	f->inode.reporting = false;
 }
 
 /* The catalog knows the size and times in `bytes` now. Changes since then still have to be written. */
@@ -38,18 +40,19 @@ static void told(struct file *f, const uint8_t bytes[RELEASE_BYTES])
 	struct msg m;
 
 	CHECK(release_take(&c, 0, &m));
-	f->told = m.op_release.told;
-	f->safe_size = m.op_release.size;
-	f->attr.size = m.op_release.size;
-	f->attr.pages = m.op_release.pages;
-	f->attr.atime = m.op_release.atime;
-	f->attr.mtime = m.op_release.mtime;
-	f->attr.ctime = MAX(f->attr.ctime, m.op_release.ctime);
-	if (!f->telling)
+	f->inode.reported = m.op_release.told;
+	f->inode.durable.size = m.op_release.size;
+	f->inode.catalog.size = m.op_release.size;
+	f->inode.catalog.pages = m.op_release.pages;
+	f->inode.catalog.atime = m.op_release.atime;
+	f->inode.catalog.mtime = m.op_release.mtime;
+	f->inode.catalog.ctime = MAX(f->inode.catalog.ctime, m.op_release.ctime);
+	if (!f->inode.reporting)
 		return;
-	f->size_dirty = f->times_dirty = f->times_set = f->times_ahead = false;
-	attr_times_recorded(f, (struct times){(int64_t)f->mtime, (int64_t)f->ctime}, true);
-	timer_stop(f->v, &f->attr_timer);
+	f->inode.size_dirty = f->inode.times_dirty = f->inode.times_set = f->inode.durable.times_ahead = false;
+	attr_times_recorded(f, (struct times){(int64_t)f->inode.current.mtime, (int64_t)f->inode.current.ctime},
+	                    true);
+	timer_stop(f->v, &f->inode.timer);
 }
 
 static enum status status_of(const struct msg *m, uint64_t ino)
@@ -80,17 +83,18 @@ static void on_answer(struct session_call *c, const struct msg *m)
 	enum status status;
 
 	vol_enter(r->v);
-	DL_DELETE(r->v->released, r);
+	DL_DELETE(r->v->lease.sent, r);
 	for (unsigned i = 0; i < r->n; i++) {
 		struct file *f = r->file[i];
 
 		if (!f)
 			continue;
 		status = m ? status_of(m, f->ino) : STATUS_NO_SESSION;
-		if (f->phase == PHASE_IDLE && status == STATUS_OK)
+		if (f->lease.phase == PHASE_IDLE && status == STATUS_OK)
 			told(f, r->bytes[i]);
 		releases_leave(f);
-		if (m && (f->phase == PHASE_RELEASE || (f->phase == PHASE_IDLE && is_final(status))))
+		if (m &&
+		    (f->lease.phase == PHASE_RELEASE || (f->lease.phase == PHASE_IDLE && is_final(status))))
 			lease_released(f, status, r->seq); /* without an answer see op_reclaim */
 	}
 	mem_free(r);
@@ -99,10 +103,10 @@ static void on_answer(struct session_call *c, const struct msg *m)
 /* How far all servers acknowledged writes to this server: see servers_shown(). */
 static struct span shown(struct volume *v)
 {
-	uint8_t *bytes = mem_new_array(HASH_COUNT(v->peers) + 1, PEER_SHOWN_MAX), *p = bytes;
+	uint8_t *bytes = mem_new_array(HASH_COUNT(v->rpc.peers) + 1, PEER_SHOWN_MAX), *p = bytes;
 	const struct peer *peer;
 
-	for (peer = v->peers; peer; peer = peer->hh.next)
+	for (peer = v->rpc.peers; peer; peer = peer->hh.next)
 		p = peer_shown(peer, p);
 	return (struct span){bytes, (uint32_t)(p - bytes)};
 }
@@ -116,7 +120,7 @@ static void send(struct releases *r)
 		if (!r->file[i])
 			continue;
 		r->file[n] = r->file[i];
-		r->file[n]->releases_at = n;
+		r->file[n]->lease.batch_at = n;
 		memmove(r->bytes[n++], r->bytes[i], RELEASE_BYTES);
 	}
 	r->n = n;
@@ -125,7 +129,7 @@ static void send(struct releases *r)
 		return;
 	}
 	r->sent = true;
-	DL_APPEND(r->v->released, r);
+	DL_APPEND(r->v->lease.sent, r);
 	m.op_releases.files = (struct span){r->bytes[0], n * RELEASE_BYTES};
 	m.op_releases.shown = shown(r->v);
 	r->seq = vol_recall_seq(r->v);
@@ -144,16 +148,16 @@ static void push(struct volume *v, struct vol_timer *t)
 		return;
 	}
 	timer_stop(v, t);
-	while ((r = v->releases)) {
-		DL_DELETE(v->releases, r);
+	while ((r = v->lease.unsent)) {
+		DL_DELETE(v->lease.unsent, r);
 		send(r);
 	}
 }
 
 void releases_hurry(struct file *f)
 {
-	if (f->releases && !f->releases->sent)
-		push(f->v, &f->v->releases_push);
+	if (f->lease.batch && !f->lease.batch->sent)
+		push(f->v, &f->v->lease.push);
 }
 
 static void add(struct file *f, const struct msg_op_release *m, nsec_t wait)
@@ -162,50 +166,64 @@ static void add(struct file *f, const struct msg_op_release *m, nsec_t wait)
 	struct releases *r;
 
 	releases_leave(f); /* an older message about it does not count any more */
-	r = v->releases ? v->releases->prev : NULL; /* the message that is being filled */
+	r = v->lease.unsent ? v->lease.unsent->prev : NULL; /* the message that is being filled */
 	if (!r || r->n == FILES_MAX) {
 		r = mem_new(sizeof(*r));
 		r->v = v;
-		DL_APPEND(v->releases, r);
-		v->releases_push.fire = push;
+		DL_APPEND(v->lease.unsent, r);
+		v->lease.push.fire = push;
 	}
-	timer_set_sooner(v, &v->releases_push, v->now + wait);
+	timer_set_sooner(v, &v->lease.push, v->now + wait);
 	release_put(m, r->bytes[r->n]);
-	f->releases = r;
-	f->releases_at = r->n;
+	f->lease.batch = r;
+	f->lease.batch_at = r->n;
 	r->file[r->n++] = f;
 	if (r->n == FILES_MAX)
-		push(v, &v->releases_push);
+		push(v, &v->lease.push);
 }
 
 void releases_add(struct file *f, const struct msg_op_release *m)
 {
-	add(f, m, f->releasing || f->gone ? GATHER : 0);
+	add(f, m, f->lease.releasing || f->lease.gone ? GATHER : 0);
 }
 
 bool releases_tell(struct file *f)
 {
 	struct msg_op_release m = {.to = LEASE_EXCLUSIVE};
 
-	if (f->telling || f->handles || f->recalled || f->lease_call || !file_idle(f) || !release_tells(f) ||
-	    !stale_empty(&f->stale) || f->stale_told || f->behinds || creates_find(f->v, f->ino) ||
+	if (f->inode.reporting || f->engine.handles || f->lease.recalled || f->lease.call ||
+	    !file_quiescent(f) || !report_suffices(f) || !stale_empty(&f->blocks.stale) ||
+	    f->lease.stale_reported || f->blocks.unsynced_n || deleg_find_new(f->v, f->ino) ||
 	    !vol_session_valid(f->v))
 		return false;
-	release_of(f, &m);
+	report_fill(f, &m);
 	attr_times_recorded(f, (struct times){INT64_MIN, INT64_MIN}, true); /* unknown until the answer */
 	add(f, &m, GATHER);
-	f->telling = f->said = true;
+	f->inode.reporting = f->inode.n_reported = true;
 	return true;
+}
+
+void on_attr_timer(struct volume *v, struct vol_timer *t)
+{
+	struct file *f = container_of(t, struct file, inode.timer);
+
+	if (f->lease.mode != LEASE_EXCLUSIVE ||
+	    !(f->inode.size_dirty || f->inode.times_dirty || f->inode.durable.times_ahead))
+		return;
+	if (f->lease.phase != PHASE_IDLE || releases_tell(f))
+		timer_set(v, t, v->now + TOLD_WITHIN);
+	else if (!attr_write_ahead(f))
+		timer_set(v, t, v->now + TOLD_WITHIN);
 }
 
 void releases_fini(struct volume *v)
 {
 	struct releases *r, *next;
 
-	timer_stop(v, &v->releases_push);
-	DL_FOREACH_SAFE(v->releases, r, next)
+	timer_stop(v, &v->lease.push);
+	DL_FOREACH_SAFE(v->lease.unsent, r, next)
 		mem_free(r);
-	DL_FOREACH_SAFE(v->released, r, next) {
+	DL_FOREACH_SAFE(v->lease.sent, r, next) {
 		session_cancel(v->session, &r->call);
 		mem_free(r);
 	}

@@ -5,7 +5,7 @@
  * degraded. So once nothing is stale any more the holder reports that, with an op_release that keeps the
  * lease. The opposite is never reported early: bits set in this epoch go with the release, and if there is
  * none, the next grant recovers and asks the replicas themselves. */
-#include "access-server/volume/parts.h"
+#include "access-server/volume/lease/machine.h"
 
 #define ASK_AGAIN NSEC_SEC
 
@@ -16,9 +16,9 @@ static void on_told(struct session_call *c, const struct msg *m)
 	if (!f)
 		return;
 	if (m && m->r_status.status == STATUS_OK)
-		f->stale_told = false;
+		f->lease.stale_reported = false;
 	else if (m && (m->r_status.status == STATUS_BUSY || m->r_status.status == STATUS_NOT_LEADER))
-		repair_kick(f, ASK_AGAIN);
+		resync_schedule(f, ASK_AGAIN);
 	else if (m) {
 		lease_lost(f, "taken by another while it was held", 0);
 		return;
@@ -26,25 +26,25 @@ static void on_told(struct session_call *c, const struct msg *m)
 	recall_step(f); /* a release may wait for this call */
 }
 
-void stale_tell_clean(struct file *f)
+void stale_report_clean(struct file *f)
 {
 	struct msg m = {.type = MSG_TYPE_op_release};
 
-	CHECK(stale_empty(&f->stale));
-	if (!f->stale_told || f->lease_call || f->unclean || f->phase != PHASE_IDLE ||
+	CHECK(stale_empty(&f->blocks.stale));
+	if (!f->lease.stale_reported || f->lease.call || f->blocks.unclean || f->lease.phase != PHASE_IDLE ||
 	    !vol_session_valid(f->v))
 		return;
 	m.op_release.ino = f->ino;
-	m.op_release.epoch = f->epoch;
+	m.op_release.epoch = f->lease.epoch;
 	m.op_release.to = LEASE_EXCLUSIVE;
 	m.op_release.clean = 1;
 	/* The size and times that the catalog has already. The present ones may not be durable yet. */
-	m.op_release.size = f->attr.size;
-	m.op_release.pages = f->attr.pages;
-	m.op_release.atime = f->attr.atime;
-	m.op_release.mtime = f->attr.mtime;
-	m.op_release.ctime = f->attr.ctime;
-	m.op_release.told = f->told;
+	m.op_release.size = f->inode.catalog.size;
+	m.op_release.pages = f->inode.catalog.pages;
+	m.op_release.atime = f->inode.catalog.atime;
+	m.op_release.mtime = f->inode.catalog.mtime;
+	m.op_release.ctime = f->inode.catalog.ctime;
+	m.op_release.told = f->inode.reported;
 	/* What was repaired is good only as long as no disk forgets it. */
 	if (!PLANTED(VOLUME_BUG_ACKS_FORGOTTEN))
 		m.op_release.shown = servers_shown(f);

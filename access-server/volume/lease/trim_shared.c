@@ -7,6 +7,7 @@
  *
  * An answer of the catalog that is still under way may grant a lease that was just given up. So the last
  * answers are kept, and count as recalls (vol_recalled_since()). */
+#include "access-server/volume/lease/machine.h"
 #include "access-server/volume/names/deleg.h"
 
 #include <stdlib.h>
@@ -35,19 +36,20 @@ static void remember(struct volume *v, uint64_t *inos, size_t n)
 {
 	struct spared *oldest;
 
-	if (!v->spares)
-		v->spares = mem_new(sizeof(*v->spares));
-	oldest = &v->spares->last[v->spares->count++ % KEPT];
-	v->recall_unknown = MAX(v->recall_unknown, oldest->seq);
+	if (!v->lease.trimmed)
+		v->lease.trimmed = mem_new(sizeof(*v->lease.trimmed));
+	oldest = &v->lease.trimmed->last[v->lease.trimmed->count++ % KEPT];
+	v->engine.recall_unknown = MAX(v->engine.recall_unknown, oldest->seq);
 	mem_free(oldest->inos);
 	qsort(inos, n, sizeof(*inos), compare);
-	*oldest = (struct spared){++v->recall_seq, inos, n};
+	*oldest = (struct spared){++v->engine.recall_seq, inos, n};
 }
 
 bool spared_since(const struct volume *v, uint64_t ino, uint64_t seq)
 {
-	for (uint64_t back = 1; v->spares && back <= MIN(v->spares->count, (uint64_t)KEPT); back++) {
-		const struct spared *s = &v->spares->last[(v->spares->count - back) % KEPT];
+	for (uint64_t back = 1; v->lease.trimmed && back <= MIN(v->lease.trimmed->count, (uint64_t)KEPT);
+	     back++) {
+		const struct spared *s = &v->lease.trimmed->last[(v->lease.trimmed->count - back) % KEPT];
 
 		if (s->seq <= seq)
 			break;
@@ -62,12 +64,12 @@ static bool give_up(struct volume *v, uint64_t ino)
 	struct file *f = file_find(v, ino);
 	struct node *n = node_find(v, ino);
 
-	if (f && (!file_quiet(f) || f->ahead || f->alone_in || file_believed(f)))
+	if (f && (!file_may_idle(f) || f->names.statahead || f->names.alone_in || file_believed(f)))
 		return false;
 	if (held_find(v, ino) || (n && (n->pins || v->now < n->believed_until + UNUSED_FOR)))
 		return false;
 	/* The kernel keeps an ACL until it is told, or until it checks a name that it knows. */
-	if (f && f->acl_told)
+	if (f && f->engine.acl_cached)
 		fronts_invalidate(v, ino, VOL_ATTRIBUTES_ONLY, 0);
 	if (f && !PLANTED(VOLUME_BUG_SPARED_KEPT))
 		file_expire(f);
@@ -106,7 +108,7 @@ void spare_check_arrived(struct volume *v, const struct msg *m)
 
 void spares_free(struct volume *v)
 {
-	for (unsigned i = 0; v->spares && i < KEPT; i++)
-		mem_free(v->spares->last[i].inos);
-	mem_free(v->spares);
+	for (unsigned i = 0; v->lease.trimmed && i < KEPT; i++)
+		mem_free(v->lease.trimmed->last[i].inos);
+	mem_free(v->lease.trimmed);
 }

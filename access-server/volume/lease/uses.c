@@ -4,7 +4,7 @@
  * The request for a lease names the use, so this costs nothing as a rule. An op_use is needed for the first
  * write under a lease that was taken to look, recover or repair, and for the first such read of a watched
  * file. */
-#include "access-server/volume/parts.h"
+#include "access-server/volume/lease/machine.h"
 
 bool uses_known(const struct volume *v)
 {
@@ -27,37 +27,38 @@ enum file_use uses_waiting(struct file *f)
 {
 	enum file_use use = uses_known(f->v) && !file_takes_over(f) ? USE_LOOK : USE_WRITE;
 
-	for (struct vol_req *req = f->waiting; req && f->have_attr && use != USE_WRITE; req = rs(req)->next)
+	for (struct vol_req *req = f->engine.waiting; req && f->inode.known && use != USE_WRITE;
+	     req = rs(req)->next)
 		use = MIN(use, use_of(f, req));
 	return use;
 }
 
 void uses_granted(struct file *f, enum lease_mode mode, bool watched)
 {
-	f->announced = watched && uses_known(f->v) ? USE_LOOK : USE_READ;
+	f->lease.announced = watched && uses_known(f->v) ? USE_LOOK : USE_READ;
 	if (mode == LEASE_EXCLUSIVE)
-		f->announced = MIN(f->announced, f->asked_use);
-	f->announced_era++;
+		f->lease.announced = MIN(f->lease.announced, f->lease.asked_use);
+	f->lease.announced_era++;
 }
 
 void uses_forget(struct file *f)
 {
 	if (!uses_known(f->v))
 		return;
-	f->announced = USE_LOOK;
-	f->announced_era++;
+	f->lease.announced = USE_LOOK;
+	f->lease.announced_era++;
 }
 
 static void on_announced(struct file *f, struct vol_req *req, const struct msg *m, uint64_t seq UNUSED)
 {
 	const enum status status = m ? (enum status)m->r_status.status : STATUS_NO_SESSION;
 
-	f->announcing = false;
+	f->lease.announcing = false;
 	if (!req)
 		return;
 	/* Nobody returns to a file that is gone. */
-	if ((status == STATUS_OK || status == STATUS_STALE) && rs(req)->n == f->announced_era)
-		f->announced = MIN(f->announced, use_of(f, req));
+	if ((status == STATUS_OK || status == STATUS_STALE) && rs(req)->n == f->lease.announced_era)
+		f->lease.announced = MIN(f->lease.announced, use_of(f, req));
 	rs(req)->n = 0;
 	file_requeue(f, req);
 }
@@ -67,14 +68,14 @@ bool uses_admit(struct file *f, struct vol_req *req, bool *taken)
 	struct msg m = {.type = MSG_TYPE_op_use};
 
 	*taken = false;
-	if (f->announced == USE_WRITE || use_of(f, req) >= f->announced)
+	if (f->lease.announced == USE_WRITE || use_of(f, req) >= f->lease.announced)
 		return true;
-	if (f->announcing)
+	if (f->lease.announcing)
 		return false;
-	f->announcing = *taken = true;
+	f->lease.announcing = *taken = true;
 	m.op_use.ino = f->ino;
 	m.op_use.use = (uint8_t)use_of(f, req);
-	rs(req)->n = f->announced_era;
+	rs(req)->n = f->lease.announced_era;
 	req_call(f, req, &m, on_announced);
 	return false;
 }

@@ -1,7 +1,7 @@
 /* Locks: what this server holds (locks_held.c) and what it asks for (locks.c). */
 #pragma once
 
-#include "access-server/volume/parts.h"
+#include "access-server/volume/state.h"
 
 struct held_lock {
 	struct held_lock *prev, *next;
@@ -11,7 +11,7 @@ struct held_lock {
 	uint8_t type, flavour;
 };
 
-/* Of a file: in file.locks. */
+/* Of a file: in file_locks.held. */
 struct held_locks {
 	struct held_lock *list;
 	uint8_t *encoded;
@@ -35,7 +35,7 @@ struct lock_table {
 
 static inline struct lock_table *table_of(struct volume *v)
 {
-	return v->locks;
+	return v->locks.table;
 }
 
 /* The lock was granted, and replaces what the same owner held in that range (fcntl(2)). */

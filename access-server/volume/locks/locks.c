@@ -19,7 +19,7 @@
 
 void locks_init(struct volume *v)
 {
-	v->locks = mem_new(sizeof(struct lock_table));
+	v->locks.table = mem_new(sizeof(struct lock_table));
 }
 
 static void op_free(struct lock_op *op)
@@ -38,8 +38,8 @@ void locks_fini(struct volume *v)
 			session_cancel(v->session, &op->call);
 		op_free(op);
 	}
-	mem_free(v->locks);
-	v->locks = NULL;
+	mem_free(v->locks.table);
+	v->locks.table = NULL;
 }
 
 static void op_end(struct lock_op *op, int rc)
@@ -93,7 +93,7 @@ static bool must_queue(const struct lock_op *op)
 				return true;
 		return false;
 	}
-	if (f && f->phase == PHASE_RECLAIM)
+	if (f && f->lease.phase == PHASE_RECLAIM)
 		return true;
 	DL_FOREACH(table_of(op->v)->ops, other) {
 		if (other != op && other->in_call && !other->query &&
@@ -182,7 +182,7 @@ static void session_ended(struct lock_op *op)
 	if (!req)
 		return;
 	rs(req)->names[1] = NULL;
-	req_push(&v->fenced, req);
+	req_push(&v->engine.fenced, req);
 }
 
 static bool handle_is_lost(struct volume *v, const struct vol_req *req)
@@ -401,7 +401,7 @@ void locks_of_writers_lost(struct file *f)
 	struct lock_op *op, *next;
 	struct handle *h;
 
-	DL_FOREACH(f->handles, h)
+	DL_FOREACH(f->engine.handles, h)
 		if (h->lost && !PLANTED(VOLUME_BUG_LOCK_KEPT))
 			locks_release(f->v, f, h->id);
 	DL_FOREACH_SAFE(table_of(f->v)->ops, op, next) {

@@ -6,7 +6,7 @@
 
 static struct held_lock *list_of(const struct file *f)
 {
-	const struct held_locks *h = f->locks;
+	const struct held_locks *h = f->locks.held;
 
 	return h ? h->list : NULL;
 }
@@ -58,7 +58,7 @@ static void cut(struct held_locks *all, struct held_lock *h, uint64_t start, uin
 
 void held_clear(struct file *f, const struct msg_op_lock *l)
 {
-	struct held_locks *all = f->locks;
+	struct held_locks *all = f->locks.held;
 	struct held_lock *h, *next;
 
 	if (!all)
@@ -84,9 +84,9 @@ void held_set(struct file *f, const struct msg_op_lock *l, uint64_t handle)
 	struct held_lock *h, *next;
 
 	held_clear(f, l);
-	if (!f->locks)
-		f->locks = mem_new(sizeof(struct held_locks));
-	all = f->locks;
+	if (!f->locks.held)
+		f->locks.held = mem_new(sizeof(struct held_locks));
+	all = f->locks.held;
 	DL_FOREACH_SAFE(all->list, h, next) {
 		if (!continues(h, l, handle))
 			continue;
@@ -115,7 +115,7 @@ static void take(struct file *f, struct held_lock *h, struct msg_op_lock *out)
 		.pid = h->pid,
 		.flavour = h->flavour,
 	};
-	drop(f->locks, h);
+	drop(f->locks.held, h);
 }
 
 bool held_take(struct file *f, uint64_t handle, struct msg_op_lock *out)
@@ -171,7 +171,7 @@ bool locks_held_through(const struct file *f, uint64_t handle)
 
 struct span locks_encode(struct file *f)
 {
-	struct held_locks *all = f->locks;
+	struct held_locks *all = f->locks.held;
 	struct held_lock *h;
 	unsigned n = 0;
 	uint8_t *p;
@@ -195,7 +195,7 @@ struct span locks_encode(struct file *f)
 
 void locks_file_free(struct file *f)
 {
-	struct held_locks *all = f->locks;
+	struct held_locks *all = f->locks.held;
 
 	if (!all)
 		return;
@@ -203,5 +203,5 @@ void locks_file_free(struct file *f)
 		drop(all, all->list);
 	mem_free(all->encoded);
 	mem_free(all);
-	f->locks = NULL;
+	f->locks.held = NULL;
 }

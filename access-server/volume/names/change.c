@@ -72,13 +72,13 @@ static void take_dir_attr(struct name_op *op, const struct msg_r_inode *r, bool 
 	struct file *f = file_find(op->v, op->dir->ino);
 
 	touch_dirs(op);
-	if (!leased || !f || !f->have_attr || f->attr_old)
+	if (!leased || !f || !f->inode.known || f->names.attr_old)
 		return;
-	f->attr.nlink = r->dir_nlink;
-	f->size = f->attr.size = r->dir_size;
-	f->mtime = f->attr.mtime = r->dir_mtime;
-	f->ctime = f->attr.ctime = r->dir_ctime;
-	f->meta = true;
+	f->inode.catalog.nlink = r->dir_nlink;
+	f->inode.current.size = f->inode.catalog.size = r->dir_size;
+	f->inode.current.mtime = f->inode.catalog.mtime = r->dir_mtime;
+	f->inode.current.ctime = f->inode.catalog.ctime = r->dir_ctime;
+	f->names.meta = true;
 }
 
 /* --- create --- */
@@ -88,7 +88,7 @@ static struct file *take_created(struct name_op *op, const struct msg_r_inode *r
 	struct file *f = r->lease == LEASE_EXCLUSIVE ? file_created_with_lease(op->v, r, op->seq)
 	                                             : file_take_change(op->v, r, op->seq);
 
-	if (r->meta && f->meta)
+	if (r->meta && f->names.meta)
 		node_begin_new(op->v, r->ino, S_ISDIR(r->mode), !(r->state & (INODE_ACL | INODE_DEFAULT_ACL)));
 	return f;
 }
@@ -148,7 +148,7 @@ static void on_create(struct name_op *op, const struct msg *m)
 	else if (status == STATUS_EXISTS)
 		rc = on_exists(op, &m->r_inode);
 	if (op->change && rc == 0)
-		creates_note(op->v, op->dir->ino);
+		deleg_note(op->v, op->dir->ino);
 	op_end(op, rc);
 }
 
@@ -223,11 +223,11 @@ void names_create(struct volume *v, struct vol_req *req)
 	bool named = req->name.len > 0;
 	struct name_op *op;
 
-	if (creates_try(v, req))
+	if (deleg_try(v, req))
 		return;
 	op = op_new(v, req, named ? on_create : on_nameless);
 	fill_create(op);
-	op->after = MAX(v->newest_ino, 1);
+	op->after = MAX(v->names.newest_ino, 1);
 	if (named) {
 		op->dir = node_pin(v, req->ino);
 		send_change(op);
@@ -251,12 +251,12 @@ static void on_link(struct name_op *op, const struct msg *m)
 		return;
 	}
 	if (op->change)
-		creates_note(op->v, op->dir->ino);
+		deleg_note(op->v, op->dir->ino);
 	leased = take_dir_lease(op, r);
 	i = set_entry(op, op->dir, op->name, r->ino, 0);
 	take_dir_attr(op, r, leased);
 	f = file_take_change(op->v, r, op->seq);
-	if (req && file_held_afar(f)) {
+	if (req && file_held_remotely(f)) {
 		/* The catalog has an old size, and the kernel would cut the file to it. */
 		rs(req)->names[2] = op->req = NULL;
 		link_attr(f, req);
@@ -282,7 +282,7 @@ void names_link(struct volume *v, struct vol_req *req)
 		link_attr(file_get(v, req->new_ino), req);
 		return;
 	}
-	if (creates_link(v, req))
+	if (deleg_link(v, req))
 		return;
 	op = op_new(v, req, on_link);
 	op->dir = node_pin(v, req->ino);
@@ -317,7 +317,7 @@ static void take_unlinked(struct name_op *op, const struct msg_r_inode *r)
 			op->req->attr.ino = r->ino;
 		if (op->req)
 			op->req->attr.state = r->state;
-		f->unlinked_at = r->state & INODE_ORPHAN && fronts_use_inode(f) ? op->v->now : 0;
+		f->names.unlinked_at = r->state & INODE_ORPHAN && fronts_use_inode(f) ? op->v->now : 0;
 	}
 	drop_node_of(op->v, r->ino);
 }
@@ -329,7 +329,7 @@ static void on_unlink(struct name_op *op, const struct msg *m)
 	bool leased = status == STATUS_OK && inode && take_dir_lease(op, &m->r_inode);
 
 	if (op->change && status == STATUS_OK)
-		creates_note(op->v, op->dir->ino);
+		deleg_note(op->v, op->dir->ino);
 	if (status == STATUS_OK) {
 		set_entry(op, op->dir, op->name, 0, 0);
 		take_dir_attr(op, &m->r_inode, leased);
@@ -348,7 +348,7 @@ void names_unlink(struct volume *v, struct vol_req *req)
 {
 	struct name_op *op;
 
-	if (creates_remove(v, req))
+	if (deleg_remove(v, req))
 		return;
 	op = op_new(v, req, on_unlink);
 	op->dir = node_pin(v, req->ino);
@@ -426,9 +426,9 @@ static void on_rename(struct name_op *op, const struct msg *m)
 	bool replaced = m->type == MSG_TYPE_r_inode && r->ino != 0;
 
 	if (m->r_status.status == STATUS_OK && op->change) {
-		creates_note(op->v, op->dir->ino);
+		deleg_note(op->v, op->dir->ino);
 		if (op->other)
-			creates_note(op->v, op->other->ino);
+			deleg_note(op->v, op->other->ino);
 	}
 	if (m->r_status.status == STATUS_OK) {
 		renamed(op, m);
@@ -459,7 +459,7 @@ static bool wants_flush(struct name_op *op)
 	struct file *f = op->moved ? file_find(op->v, op->moved) : NULL;
 	uint64_t target = cached_ino(op->v, op->ask.op_rename.new_dir, op->new_name);
 
-	return f && target && (f->unflushed || f->size_dirty);
+	return f && target && (f->blocks.unflushed || f->inode.size_dirty);
 }
 
 void names_renamed(struct volume *v, struct vol_req *req, const struct msg_r_inode *r)
@@ -471,7 +471,7 @@ void names_rename(struct volume *v, struct vol_req *req)
 {
 	struct name_op *op;
 
-	if (creates_rename(v, req))
+	if (deleg_rename(v, req))
 		return;
 	op = op_new(v, req, on_rename);
 	op->dir = node_pin(v, req->ino);

@@ -13,7 +13,7 @@
  *
  * What keeps the promises:
  * - Everything that the catalog is told or asked about a file that is not entered, or about a directory
- *   with such files, waits until they are entered (creates_may_go(), a gate before session_call()). So
+ *   with such files, waits until they are entered (deleg_may_go(), a gate before session_call()). So
  *   does the answer to an fsync of the file or the directory (P1).
  * - If others look at the directory or change it, it is recalled first, and they wait until all its files
  *   are entered: a name is seen elsewhere as soon as create() has returned here (P3).
@@ -48,27 +48,40 @@ bool known_absent(struct volume *v, uint64_t dir, struct span name)
 /* Answers as the catalog would. False: no sites can be chosen for the file. */
 static bool answer(struct volume *v, const struct vol_req *req, const struct file *dir, struct msg_r_inode *r)
 {
-	struct creates *c = creates_of(v);
+	struct deleg *c = deleg_of(v);
 	const bool is_dir = S_ISDIR(req->mode), is_file = S_ISREG(req->mode);
 	uint16_t site[REPLICAS] = {0};
 	uint64_t now = v->env->wall(v->env);
 
-	if (is_file && map_choose_sites(v->newest, c->ids.first, v->config.site, site) < 0)
+	if (is_file && map_choose_sites(v->rpc.newest, c->ids.first, v->config.site, site) < 0)
 		return false;
 	*r = (struct msg_r_inode){
-		.meta = 1, .lease = is_file ? LEASE_EXCLUSIVE : LEASE_NONE, .ino = c->ids.first++,
-		.mode = req->mode & (S_IFMT | 07777u) & ~(req->umask & 0777),
-		.uid = req->uid, .gid = dir->attr.mode & S_ISGID ? dir->attr.gid : req->gid,
-		.nlink = is_dir ? 2 : 1, .atime = now, .mtime = now, .ctime = now,
-		.size = req->value.len, .epoch = is_file, .map = is_file ? c->ids.map : 0,
-		.site0 = site[0], .site1 = site[1], .site2 = site[2],
-		.block_shift = is_file ? v->config.block_shift : 0,
-		.state = is_file || is_dir ? INODE_HELD : INODE_CLEAN,
-		.dir_meta = 1, .dir_nlink = dir->attr.nlink + is_dir, .dir_size = dir->attr.size + 1,
-		.dir_mtime = now, .dir_ctime = now,
+	    .meta = 1,
+	    .lease = is_file ? LEASE_EXCLUSIVE : LEASE_NONE,
+	    .ino = c->ids.first++,
+	    .mode = req->mode & (S_IFMT | 07777u) & ~(req->umask & 0777),
+	    .uid = req->uid,
+	    .gid = dir->inode.catalog.mode & S_ISGID ? dir->inode.catalog.gid : req->gid,
+	    .nlink = is_dir ? 2 : 1,
+	    .atime = now,
+	    .mtime = now,
+	    .ctime = now,
+	    .size = req->value.len,
+	    .epoch = is_file,
+	    .map = is_file ? c->ids.map : 0,
+	    .site0 = site[0],
+	    .site1 = site[1],
+	    .site2 = site[2],
+	    .block_shift = is_file ? v->config.block_shift : 0,
+	    .state = is_file || is_dir ? INODE_HELD : INODE_CLEAN,
+	    .dir_meta = 1,
+	    .dir_nlink = dir->inode.catalog.nlink + is_dir,
+	    .dir_size = dir->inode.catalog.size + 1,
+	    .dir_mtime = now,
+	    .dir_ctime = now,
 	};
 	if (is_dir)
-		r->mode |= dir->attr.mode & S_ISGID;
+		r->mode |= dir->inode.catalog.mode & S_ISGID;
 	return true;
 }
 
@@ -93,7 +106,7 @@ static void concerns(struct volume *v, struct made *m, struct held_dir *d)
 	d->used = v->now;
 }
 
-struct made *creates_remember(struct volume *v, const struct new_file *f, struct held_dir *d,
+struct made *deleg_remember(struct volume *v, const struct new_file *f, struct held_dir *d,
                               struct held_dir *const also[MADE_DIRS - 1])
 {
 	struct made *m = mem_new(sizeof(*m) + f->name.len + f->target.len + f->to_name.len);
@@ -102,30 +115,30 @@ struct made *creates_remember(struct volume *v, const struct new_file *f, struct
 	(void)keep(&m->f.to_name, keep(&m->f.target, keep(&m->f.name, m->text)));
 	m->ino = f->ino;
 	if (new_file_made(f))
-		HASH_ADD(hh, creates_of(v)->by_ino, ino, sizeof(m->ino), m);
-	DL_APPEND(creates_of(v)->queue, m);
-	m->number = ++creates_of(v)->made;
+		HASH_ADD(hh, deleg_of(v)->by_ino, ino, sizeof(m->ino), m);
+	DL_APPEND(deleg_of(v)->queue, m);
+	m->number = ++deleg_of(v)->made;
 	m->since = v->now;
 	if (new_file_made(f) || (f->what != FILE_SET && f->what != FILE_HOMED))
 		d->changed = m->number;
 	concerns(v, m, d);
 	for (unsigned i = 0; also && i < MADE_DIRS - 1; i++)
 		concerns(v, m, also[i]);
-	creates_of(v)->busy_until = v->now + RUN_GOES_ON;
+	deleg_of(v)->busy_until = v->now + RUN_GOES_ON;
 	return m;
 }
 
-void creates_unentered(struct made *m, struct file *f)
+void deleg_unentered(struct made *m, struct file *f)
 {
-	f->unentered++;
-	f->unentered_last = m->number;
+	f->names.unentered++;
+	f->names.unentered_last = m->number;
 }
 
-void creates_forget(struct volume *v, struct made *m)
+void deleg_forget(struct volume *v, struct made *m)
 {
 	if (new_file_made(&m->f))
-		HASH_DEL(creates_of(v)->by_ino, m);
-	DL_DELETE(creates_of(v)->queue, m);
+		HASH_DEL(deleg_of(v)->by_ino, m);
+	DL_DELETE(deleg_of(v)->queue, m);
 	mem_free(m);
 }
 
@@ -135,26 +148,26 @@ static bool may_make(const struct volume *v, const struct vol_req *req)
 		return req->value.len > 0 && req->value.len <= SYMLINK_BYTES_MAX &&
 		       !memchr(req->value.p, 0, req->value.len);
 	return !req->value.len &&
-	       (S_ISREG(req->mode) || (S_ISDIR(req->mode) && HASH_COUNT(v->creates->dirs) < HELD_DIRS_MAX));
+	       (S_ISREG(req->mode) || (S_ISDIR(req->mode) && HASH_COUNT(v->names.deleg->dirs) < HELD_DIRS_MAX));
 }
 
-bool creates_try(struct volume *v, struct vol_req *req)
+bool deleg_try(struct volume *v, struct vol_req *req)
 {
 	struct held_dir *d = held_find(v, req->ino);
 	struct node *n = d ? node_find(v, req->ino) : NULL;
 	struct file *dir = n ? file_find(v, req->ino) : NULL;
 	struct msg_r_inode r;
 
-	if (!dir || !held_free_to_use(d) || creates_of(v)->all_wanted ||
-	    v->held > 2 * v->config.held_max || /* leases could not be given back as fast */
+	if (!dir || !held_free_to_use(d) || deleg_of(v)->all_wanted ||
+	    v->lease.held > 2 * v->config.held_max || /* leases could not be given back as fast */
 	    !may_make(v, req) || req->name.len == 0)
 		return false;
 	load_start(v, d);
 	if (!node_usable(v, n) || !file_attr_cached(dir) || !none_under_way(dir) ||
-	    dir->attr.state & INODE_DEFAULT_ACL || !known_absent(v, d->ino, req->name) || !ids_left(v) ||
-	    !answer(v, req, dir, &r))
+	    dir->inode.catalog.state & INODE_DEFAULT_ACL || !known_absent(v, d->ino, req->name) ||
+	    !ids_left(v) || !answer(v, req, dir, &r))
 		return false;
-	creates_remember(v, &(struct new_file){
+	deleg_remember(v, &(struct new_file){
 		.ino = r.ino, .dir = d->ino, .now = r.ctime, .mode = r.mode, .uid = r.uid, .gid = r.gid,
 		.block_shift = r.block_shift, .name = req->name, .target = req->value,
 	}, d, NULL);
@@ -165,7 +178,7 @@ bool creates_try(struct volume *v, struct vol_req *req)
 		alone_add(d, file_get(v, r.ino));
 	if (S_ISLNK(r.mode) && node_find(v, r.ino))
 		item_put(v, node_find(v, r.ino), ITEM_LINK, (struct span){0}, req->value);
-	creates_send(v);
+	deleg_send(v);
 	return true;
 }
 
@@ -180,11 +193,11 @@ static void change_lost(struct volume *v, uint64_t ino)
 
 	if (!f)
 		return;
-	if (!f->flushing) {
-		v->errors += f->error == 0;
-		f->error = -EIO;
+	if (!f->io.flushing) {
+		v->engine.errors += f->engine.error == 0;
+		f->engine.error = -EIO;
 	}
-	while ((req = req_pop(&f->flushing)))
+	while ((req = req_pop(&f->io.flushing)))
 		vol_complete(v, req, -EIO);
 	file_put_if_unused(f);
 }
@@ -199,20 +212,20 @@ static void unmake(struct volume *v, const struct made *m)
 	if (m->over)
 		change_lost(v, m->over);
 	if (!new_file_made(&m->f) && m->f.what == FILE_GONE)
-		creates_unremove(v, m->ino);
+		deleg_unremove(v, m->ino);
 	else if (!new_file_made(&m->f))
-		creates_unmove(v, m);
+		deleg_unmove(v, m);
 	else if (S_ISDIR(m->f.mode))
 		change_lost(v, m->ino);
 	else if (f && file_regular(f))
-		f->in_doubt = true;
+		f->names.in_doubt = true;
 	else
 		names_touch(v, m->ino);
 }
 
-void creates_lost(struct volume *v)
+void deleg_lost(struct volume *v)
 {
-	struct creates *c = creates_of(v);
+	struct deleg *c = deleg_of(v);
 	uint64_t lost = c->made - c->entered;
 	struct held_dir *d, *next;
 	struct made *m, *after;
@@ -221,7 +234,7 @@ void creates_lost(struct volume *v)
 		sync_failed(v, c->entered);
 	DL_FOREACH_SAFE(c->queue, m, after) {
 		unmake(v, m);
-		creates_forget(v, m);
+		deleg_forget(v, m);
 	}
 	HASH_ITER(hh, c->dirs, d, next) {
 		if (d->files > 0)
@@ -238,35 +251,35 @@ void creates_lost(struct volume *v)
 		        "or back", lost);
 }
 
-void creates_give_back(struct volume *v)
+void deleg_release_all(struct volume *v)
 {
 	struct held_dir *d, *next;
 
-	HASH_ITER(hh, creates_of(v)->dirs, d, next)
+	HASH_ITER(hh, deleg_of(v)->dirs, d, next)
 		d->recalled = true;
-	if (creates_of(v)->dirs)
-		creates_hurry(v);
+	if (deleg_of(v)->dirs)
+		deleg_hurry(v);
 }
 
-bool creates_gave_back(const struct volume *v)
+bool deleg_all_released(const struct volume *v)
 {
-	const struct creates *c = v->creates;
+	const struct deleg *c = v->names.deleg;
 
 	return !c->dirs && !c->queue;
 }
 
-void creates_init(struct volume *v)
+void deleg_init(struct volume *v)
 {
-	v->creates = mem_new(sizeof(struct creates));
-	creates_of(v)->v = v;
-	creates_of(v)->push.fire = creates_push;
-	creates_of(v)->idle.fire = creates_idle;
-	session_set_gate(v->session, creates_may_go, v);
+	v->names.deleg = mem_new(sizeof(struct deleg));
+	deleg_of(v)->v = v;
+	deleg_of(v)->push.fire = deleg_push;
+	deleg_of(v)->idle.fire = deleg_idle;
+	session_set_gate(v->session, deleg_may_go, v);
 }
 
-void creates_fini(struct volume *v)
+void deleg_fini(struct volume *v)
 {
-	struct creates *c = creates_of(v);
+	struct deleg *c = deleg_of(v);
 	struct hold_call *h, *next;
 
 	session_set_gate(v->session, NULL, NULL);
@@ -281,9 +294,9 @@ void creates_fini(struct volume *v)
 	timer_stop(v, &c->push);
 	timer_stop(v, &c->idle);
 	while (c->queue)
-		creates_forget(v, c->queue);
+		deleg_forget(v, c->queue);
 	while (c->dirs)
 		held_free(v, c->dirs);
 	mem_free(c);
-	v->creates = NULL;
+	v->names.deleg = NULL;
 }

@@ -4,45 +4,23 @@
 #include "access-server/volume/names/name_cache.h"
 #include "common/wire/new_file.h"
 
-void creates_init(struct volume *v);
-void creates_fini(struct volume *v);
-
 /* Creates the file here and completes the request. False: the catalog has to be asked. */
-bool creates_try(struct volume *v, struct vol_req *req);
+bool deleg_try(struct volume *v, struct vol_req *req);
 /* The same for UNLINK and RMDIR (deleg_remove.c), LINK and RENAME (deleg_move.c). */
-bool creates_remove(struct volume *v, struct vol_req *req);
-bool creates_link(struct volume *v, struct vol_req *req);
-bool creates_rename(struct volume *v, struct vol_req *req);
-/* Sets attributes (deleg_setattr.c): *reply is what the catalog would answer. False: it has to be asked. */
-bool creates_set(struct file *f, const struct msg_op_setattr *s, struct msg *reply);
+bool deleg_remove(struct volume *v, struct vol_req *req);
+bool deleg_link(struct volume *v, struct vol_req *req);
+bool deleg_rename(struct volume *v, struct vol_req *req);
 /* The kernel looks up a name, or a program lists a directory: what was removed shortly before tells whether
  * more of it will go. */
-void creates_looked_up(struct volume *v, const struct vol_req *req);
-void creates_listed(struct volume *v, uint64_t dir);
+void deleg_looked_up(struct volume *v, const struct vol_req *req);
+void deleg_listed(struct volume *v, uint64_t dir);
 /* The catalog has changed a name in that directory for this server. After some more of these the directory is
  * held. */
-void creates_note(struct volume *v, uint64_t dir);
-/* Another server looks at the directory, or wants to change it. */
-void creates_recalled(struct volume *v, uint64_t dir);
-/* A core server says that its disk is newer than this file's number. */
-void creates_note_blank(struct volume *v, uint64_t ino);
-/* The session has ended: what was not entered into the catalog is lost. */
-void creates_lost(struct volume *v);
+void deleg_note(struct volume *v, uint64_t dir);
 
-/* True if the catalog knows this inode as it is and, for a directory, all that was made and removed in it. If
- * not, that is hurried. */
-bool creates_entered(struct volume *v, uint64_t ino);
 /* True if an answer to a question from then may have the directory's size and times from before its changes
  * here. */
-bool creates_entered_since(struct volume *v, uint64_t dir, uint64_t seq);
-/* For SYNC: returns how many changes were made so far. creates_done() is true once these are all entered. */
-uint64_t creates_made(struct volume *v);
-bool creates_done(struct volume *v, uint64_t made);
-
-void creates_give_back(struct volume *v); /* the server is about to end */
-bool creates_gave_back(const struct volume *v);
-
-/* --- for deleg*.c only --- */
+bool deleg_entered_since(struct volume *v, uint64_t dir, uint64_t seq);
 
 #define HELD_IDLE (2 * NSEC_SEC) /* then it is given back */
 #define HELD_RUNS 64
@@ -103,7 +81,7 @@ struct ids { /* inode numbers [first, end) that are unused */
 	uint64_t first, end, map;
 };
 
-struct creates {
+struct deleg {
 	struct volume *v;
 	struct made *by_ino;
 	struct made *queue;       /* all, in their order; the first `sent` are in a message under way */
@@ -134,15 +112,15 @@ struct creates {
 	} run[HELD_RUNS];
 };
 
-static inline struct creates *creates_of(struct volume *v)
+static inline struct deleg *deleg_of(struct volume *v)
 {
-	return v->creates;
+	return v->names.deleg;
 }
 
 /* Otherwise a change waits until those before it are entered. */
-static inline bool creates_have_room(struct volume *v)
+static inline bool deleg_have_room(struct volume *v)
 {
-	return creates_of(v)->made - creates_of(v)->entered < UNENTERED_MAX;
+	return deleg_of(v)->made - deleg_of(v)->entered < UNENTERED_MAX;
 }
 
 /* True if it is held and nobody waits for it. */
@@ -155,27 +133,27 @@ static inline bool held_free_to_use(const struct held_dir *d)
  * meanwhile, and a queued change of attributes would undo it. */
 static inline bool none_under_way(const struct file *f)
 {
-	return f->active == 0;
+	return f->engine.ops == 0;
 }
 
 /* deleg.c */
 bool known_absent(struct volume *v, uint64_t dir, struct span name);
 /* `also`: up to three more directories that it concerns, each may be NULL or one of the others. */
-struct made *creates_remember(struct volume *v, const struct new_file *f, struct held_dir *d,
+struct made *deleg_remember(struct volume *v, const struct new_file *f, struct held_dir *d,
                               struct held_dir *const also[MADE_DIRS - 1]);
 /* For an inode that was known before. */
-void creates_unentered(struct made *m, struct file *f);
-void creates_forget(struct volume *v, struct made *m);
+void deleg_unentered(struct made *m, struct file *f);
+void deleg_forget(struct volume *v, struct made *m);
 
 /* deleg_remove.c */
 bool names_ours(const struct file *f); /* they can be changed without asking */
 /* The file without one of its names, as the catalog will know it. */
 struct msg_r_inode remove_result(struct volume *v, const struct file *f);
-void creates_unremove(struct volume *v, uint64_t ino); /* it has its name again */
+void deleg_unremove(struct volume *v, uint64_t ino); /* it has its name again */
 
 /* deleg_move.c */
-void creates_unmove(struct volume *v, const struct made *m); /* the link or rename did not happen */
-bool creates_data_safe(struct volume *v, const struct made *m);
+void deleg_unmove(struct volume *v, const struct made *m); /* the link or rename did not happen */
+bool deleg_data_safe(struct volume *v, const struct made *m);
 
 /* deleg_private.c */
 void alone_add(struct held_dir *d, struct file *f);
@@ -191,12 +169,10 @@ void alone_wake(struct volume *v, struct held_dir *d); /* those in held_dir.aski
 /* True if the request now waits until the directory is held, or refused. */
 bool alone_waits(struct held_dir *d, struct vol_req *req);
 
-/* deleg_writeback.c */
-struct made *creates_find(struct volume *v, uint64_t ino); /* a new file */
-void creates_hurry(struct volume *v);  /* somebody waits until all are entered */
-void creates_send(struct volume *v);   /* now, or a little later together with more files */
-void creates_push(struct volume *v, struct vol_timer *t);
-bool creates_may_go(void *ctx, const struct msg *m); /* for session.gate: true if the message may be sent now */
+void deleg_hurry(struct volume *v);  /* somebody waits until all are entered */
+void deleg_send(struct volume *v);   /* now, or a little later together with more files */
+void deleg_push(struct volume *v, struct vol_timer *t);
+bool deleg_may_go(void *ctx, const struct msg *m); /* for session.gate: true if the message may be sent now */
 
 /* deleg_load.c */
 /* Fetches its names, unless they are known or being fetched. */
@@ -214,4 +190,4 @@ struct held_dir *held_new(struct volume *v, uint64_t ino, enum held_state state)
 void held_free(struct volume *v, struct held_dir *d);
 bool ids_left(struct volume *v);       /* creates.ids.first is there and may be used */
 void hold_begin(struct volume *v, uint64_t dir);
-void creates_idle(struct volume *v, struct vol_timer *t);
+void deleg_idle(struct volume *v, struct vol_timer *t);

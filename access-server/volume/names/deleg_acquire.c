@@ -10,7 +10,7 @@ struct held_dir *held_find(struct volume *v, uint64_t ino)
 {
 	struct held_dir *d;
 
-	HASH_FIND(hh, creates_of(v)->dirs, &ino, sizeof(ino), d);
+	HASH_FIND(hh, deleg_of(v)->dirs, &ino, sizeof(ino), d);
 	return d;
 }
 
@@ -21,21 +21,21 @@ struct held_dir *held_new(struct volume *v, uint64_t ino, enum held_state state)
 	d->ino = ino;
 	d->state = state;
 	d->used = v->now;
-	d->asks_before = creates_of(v)->asks;
-	HASH_ADD(hh, creates_of(v)->dirs, ino, sizeof(ino), d);
+	d->asks_before = deleg_of(v)->asks;
+	HASH_ADD(hh, deleg_of(v)->dirs, ino, sizeof(ino), d);
 	return d;
 }
 
 void held_free(struct volume *v, struct held_dir *d)
 {
-	HASH_DEL(creates_of(v)->dirs, d);
+	HASH_DEL(deleg_of(v)->dirs, d);
 	alone_end(v, d);
 	mem_free(d);
 }
 
 static void ids_take(struct volume *v, const struct msg_r_hold *r)
 {
-	struct creates *c = creates_of(v);
+	struct deleg *c = deleg_of(v);
 
 	if (r->end <= r->first || r->first < MAX(c->ids.end, c->more.end))
 		return;
@@ -49,24 +49,24 @@ static void ids_take(struct volume *v, const struct msg_r_hold *r)
 
 /* A disk that was replaced since the numbers were given counts for no file that gets one of them (trap A8):
  * each would need a repair. The catalog gives new ones when it hears that these are gone, see used(). */
-static void ids_discard(struct creates *c)
+static void ids_discard(struct deleg *c)
 {
 	c->ids.first = c->ids.end;
 	c->more.first = c->more.end;
 	c->discarded = MAX(c->ids.end, c->more.end);
 }
 
-void creates_note_blank(struct volume *v, uint64_t ino)
+void deleg_note_blank(struct volume *v, uint64_t ino)
 {
-	if (ino >= creates_of(v)->discarded)
-		ids_discard(creates_of(v));
+	if (ino >= deleg_of(v)->discarded)
+		ids_discard(deleg_of(v));
 }
 
 /* --- having the directory --- */
 
 static struct run *run_of(struct volume *v, uint64_t dir)
 {
-	struct run *r = &creates_of(v)->run[dir % HELD_RUNS];
+	struct run *r = &deleg_of(v)->run[dir % HELD_RUNS];
 
 	if (r->dir != dir)
 		*r = (struct run){.dir = dir};
@@ -86,12 +86,12 @@ static void on_hold(struct session_call *call, const struct msg *m)
 	bool ok = m && m->type == MSG_TYPE_r_hold && m->r_hold.status == STATUS_OK;
 
 	vol_enter(v);
-	DL_DELETE(creates_of(v)->holds, h);
+	DL_DELETE(deleg_of(v)->holds, h);
 	mem_free(h);
 	if (ok)
 		ids_take(v, &m->r_hold);
 	else
-		creates_of(v)->no_ids_until = v->now + NSEC_SEC;
+		deleg_of(v)->no_ids_until = v->now + NSEC_SEC;
 	if (!d || d->state != DIR_ASKED)
 		return;
 	d->used = v->now;
@@ -99,14 +99,14 @@ static void on_hold(struct session_call *call, const struct msg *m)
 		d->state = DIR_HELD;
 		if (d->peeks)
 			peek_start(v, d->ino);
-		else if (v->now < MAX(creates_of(v)->removing_until, creates_of(v)->linking_until))
+		else if (v->now < MAX(deleg_of(v)->removing_until, deleg_of(v)->linking_until))
 			alone_look_listed(v, d);
 		alone_wake(v, d);
 		load_start(v, d);
 		if (d->recalled)
-			creates_hurry(v);
-		if (!creates_of(v)->idle.slot)
-			timer_set(v, &creates_of(v)->idle, v->now + HELD_IDLE / 2);
+			deleg_hurry(v);
+		if (!deleg_of(v)->idle.slot)
+			timer_set(v, &deleg_of(v)->idle, v->now + HELD_IDLE / 2);
 		return;
 	}
 	run_of(v, d->ino)->rest_until = v->now + rest(v);
@@ -117,8 +117,8 @@ static void on_hold(struct session_call *call, const struct msg *m)
  * because they will not be used. */
 static uint64_t used(const struct volume *v)
 {
-	const struct creates *c = v->creates;
-	uint64_t map = v->newest ? v->newest->version : 0;
+	const struct deleg *c = v->names.deleg;
+	uint64_t map = v->rpc.newest ? v->rpc.newest->version : 0;
 	const struct made *m = c->queue;
 
 	while (m && !new_file_made(&m->f))
@@ -139,7 +139,7 @@ static void hold_ask(struct volume *v, uint64_t dir)
 	h->v = v;
 	h->ino = dir;
 	h->call.done = on_hold;
-	DL_APPEND(creates_of(v)->holds, h);
+	DL_APPEND(deleg_of(v)->holds, h);
 	m.op_hold.ino = dir;
 	m.op_hold.used = used(v);
 	session_call(v->session, &h->call, &m);
@@ -149,17 +149,17 @@ static void hold_ask(struct volume *v, uint64_t dir)
 void hold_begin(struct volume *v, uint64_t dir)
 {
 	if (v->now < run_of(v, dir)->rest_until || names_contended(v, dir, rest(v)) || held_find(v, dir) ||
-	    HASH_COUNT(creates_of(v)->dirs) >= HELD_DIRS_MAX)
+	    HASH_COUNT(deleg_of(v)->dirs) >= HELD_DIRS_MAX)
 		return;
-	if (!creates_of(v)->dirs) /* they may be old, and new ones come with the directory */
-		ids_discard(creates_of(v));
+	if (!deleg_of(v)->dirs) /* they may be old, and new ones come with the directory */
+		ids_discard(deleg_of(v));
 	held_new(v, dir, DIR_ASKED);
 	hold_ask(v, dir);
 }
 
-void creates_note(struct volume *v, uint64_t dir)
+void deleg_note(struct volume *v, uint64_t dir)
 {
-	struct creates *c = creates_of(v);
+	struct deleg *c = deleg_of(v);
 	struct run *r = run_of(v, dir);
 	const struct node *n = node_find(v, dir);
 	unsigned after = v->config.hold_after ? v->config.hold_after : HOLD_AFTER;
@@ -176,7 +176,7 @@ void creates_note(struct volume *v, uint64_t dir)
 		hold_begin(v, dir);
 }
 
-void creates_recalled(struct volume *v, uint64_t dir)
+void deleg_recalled(struct volume *v, uint64_t dir)
 {
 	struct held_dir *d = held_find(v, dir);
 
@@ -186,36 +186,36 @@ void creates_recalled(struct volume *v, uint64_t dir)
 		d = held_new(v, dir, DIR_BACK);
 	d->recalled = true;
 	if (d->state != DIR_ASKED)
-		creates_hurry(v);
+		deleg_hurry(v);
 }
 
 /* True if there are unused inode numbers by the newest map known here. */
 bool ids_left(struct volume *v)
 {
-	struct creates *c = creates_of(v);
+	struct deleg *c = deleg_of(v);
 	uint64_t left = c->ids.end - c->ids.first + c->more.end - c->more.first;
 
-	if (!v->newest)
+	if (!v->rpc.newest)
 		return false;
-	if ((left < IDS_LOW || c->more.map < v->newest->version) && !c->holds &&
+	if ((left < IDS_LOW || c->more.map < v->rpc.newest->version) && !c->holds &&
 	    v->now >= c->no_ids_until)
 		hold_ask(v, 0);
-	if (c->ids.first == c->ids.end || c->ids.map < v->newest->version) {
+	if (c->ids.first == c->ids.end || c->ids.map < v->rpc.newest->version) {
 		c->ids = c->more;
 		c->more.first = c->more.end;
 	}
-	return c->ids.first < c->ids.end && c->ids.map == v->newest->version;
+	return c->ids.first < c->ids.end && c->ids.map == v->rpc.newest->version;
 }
 
-void creates_idle(struct volume *v, struct vol_timer *t)
+void deleg_idle(struct volume *v, struct vol_timer *t)
 {
 	struct held_dir *d, *next;
 	bool old = false;
 
-	HASH_ITER(hh, creates_of(v)->dirs, d, next)
+	HASH_ITER(hh, deleg_of(v)->dirs, d, next)
 		old |= d->state == DIR_HELD && v->now - d->used >= HELD_IDLE;
 	if (old)
-		creates_push(v, t);
-	if (creates_of(v)->dirs)
+		deleg_push(v, t);
+	if (deleg_of(v)->dirs)
 		timer_set(v, t, v->now + HELD_IDLE / 2);
 }

@@ -32,7 +32,7 @@ static void end(struct dir_load *l)
 		alone_wake(l->v, d);
 	}
 	node_unpin(l->v, l->node);
-	DL_DELETE(creates_of(l->v)->loads, l);
+	DL_DELETE(deleg_of(l->v)->loads, l);
 	mem_free(l);
 }
 
@@ -91,9 +91,9 @@ static void ask(struct dir_load *l)
 	m.q_readdir.cookie = l->cookie;
 	m.q_readdir.bytes_max = l->v->config.dirents_bytes;
 	l->call.done = on_page;
-	creates_of(l->v)->ungated = true;
+	deleg_of(l->v)->ungated = true;
 	session_call(l->v->session, &l->call, &m);
-	creates_of(l->v)->ungated = false;
+	deleg_of(l->v)->ungated = false;
 }
 
 static void keep_name(struct volume *v, struct node *n, struct span name, uint64_t ino)
@@ -106,7 +106,7 @@ static void keep_name(struct volume *v, struct node *n, struct span name, uint64
  * lacks them, and the cache may have been dropped when shared leases expired. */
 static void keep_made(struct volume *v, const struct held_dir *d, struct node *n)
 {
-	const struct made *first = creates_of(v)->queue, *m = first;
+	const struct made *first = deleg_of(v)->queue, *m = first;
 
 	if (d->files == 0 || PLANTED(VOLUME_BUG_MADE_FORGOTTEN))
 		return;
@@ -135,7 +135,7 @@ static void begin(struct volume *v, struct held_dir *d, uint64_t cookie)
 	l->cookie = cookie;
 	l->all = !cookie;
 	l->left = names_max(v);
-	DL_APPEND(creates_of(v)->loads, l);
+	DL_APPEND(deleg_of(v)->loads, l);
 	keep_made(v, d, l->node);
 	ask(l);
 }
@@ -146,9 +146,9 @@ static bool may_load(struct volume *v, const struct held_dir *d, bool *large)
 	const struct node *n = node_find(v, d->ino);
 	const struct file *f = file_find(v, d->ino);
 
-	if (!n || n->whole || n->load || !n->leased || v->now < d->load_after || !f || !f->have_attr)
+	if (!n || n->whole || n->load || !n->leased || v->now < d->load_after || !f || !f->inode.known)
 		return false;
-	*large = f->attr.size > names_max(v);
+	*large = f->inode.catalog.size > names_max(v);
 	return true;
 }
 
@@ -191,8 +191,8 @@ void load_more(struct volume *v, struct held_dir *d)
 
 void loads_free(struct volume *v)
 {
-	while (creates_of(v)->loads) {
-		session_cancel(v->session, &creates_of(v)->loads->call);
-		end(creates_of(v)->loads);
+	while (deleg_of(v)->loads) {
+		session_cancel(v->session, &deleg_of(v)->loads->call);
+		end(deleg_of(v)->loads);
 	}
 }

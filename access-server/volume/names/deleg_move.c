@@ -25,10 +25,10 @@ static bool may_change(struct volume *v, struct held_dir *d)
 	struct node *n = d ? node_find(v, d->ino) : NULL;
 	struct file *dir = n ? file_find(v, d->ino) : NULL;
 
-	if (!dir || !held_free_to_use(d) || creates_of(v)->all_wanted)
+	if (!dir || !held_free_to_use(d) || deleg_of(v)->all_wanted)
 		return false;
 	load_start(v, d);
-	return node_usable(v, n) && file_attr_cached(dir) && none_under_way(dir) && creates_have_room(v);
+	return node_usable(v, n) && file_attr_cached(dir) && none_under_way(dir) && deleg_have_room(v);
 }
 
 /* False: the request waits for the answer whether others know the file. */
@@ -37,7 +37,7 @@ static bool ask_about(struct volume *v, struct vol_req *req, struct item *i)
 	struct held_dir *d = i ? held_find(v, i->node->ino) : NULL;
 
 	if (i && !d)
-		creates_note(v, i->node->ino);
+		deleg_note(v, i->node->ino);
 	if (!d || d->state != DIR_HELD || !i->ino || i->unknown || !node_usable(v, i->node))
 		return true;
 	alone_look_ahead(v, d, i);
@@ -49,7 +49,7 @@ static bool ask_about(struct volume *v, struct vol_req *req, struct item *i)
 
 /* --- links --- */
 
-bool creates_link(struct volume *v, struct vol_req *req)
+bool deleg_link(struct volume *v, struct vol_req *req)
 {
 	struct held_dir *d = held_find(v, req->ino), *also[MADE_DIRS - 1] = {0};
 	struct file *f = file_find(v, req->new_ino);
@@ -58,33 +58,34 @@ bool creates_link(struct volume *v, struct vol_req *req)
 
 	if (alone_waits(d, req))
 		return true;
-	if (!may_change(v, d) || !known_absent(v, d->ino, req->name) || !f || !f->have_attr ||
-	    S_ISDIR(f->attr.mode) || f->attr.nlink == 0 || f->attr.nlink >= LINKS_MAX)
+	if (!may_change(v, d) || !known_absent(v, d->ino, req->name) || !f || !f->inode.known ||
+	    S_ISDIR(f->inode.catalog.mode) || f->inode.catalog.nlink == 0 ||
+	    f->inode.catalog.nlink >= LINKS_MAX)
 		return false;
 	if (!names_ours(f))
 		return !ask_about(v, req, item_leading_to(f));
 	if (!ids_left(v))
 		return false;
-	creates_of(v)->linking_until = v->now + LINKING;
-	creates_of(v)->ids.first++; /* the room in the catalog that it promises is for this name */
+	deleg_of(v)->linking_until = v->now + LINKING;
+	deleg_of(v)->ids.first++; /* the room in the catalog that it promises is for this name */
 	dir = file_find(v, d->ino);
-	also[0] = f->alone_in;
-	r = f->attr;
+	also[0] = f->names.alone_in;
+	r = f->inode.catalog;
 	r.status = STATUS_OK;
 	r.meta = 1;
 	r.lease = LEASE_NONE;
 	r.nlink++;
 	r.ctime = MAX(v->env->wall(v->env), r.ctime);
 	r.dir_meta = 1;
-	r.dir_nlink = dir->attr.nlink;
-	r.dir_size = dir->attr.size + 1;
+	r.dir_nlink = dir->inode.catalog.nlink;
+	r.dir_size = dir->inode.catalog.size + 1;
 	r.dir_mtime = r.dir_ctime = r.ctime;
-	creates_unentered(creates_remember(v, &(struct new_file){.ino = f->ino, .dir = d->ino, .now = r.ctime,
+	deleg_unentered(deleg_remember(v, &(struct new_file){.ino = f->ino, .dir = d->ino, .now = r.ctime,
 	                                                         .name = req->name, .what = FILE_LINKED},
 	                                   d, also), f);
 	names_linked(v, req, &r);
 	alone_add(d, f);
-	creates_send(v);
+	deleg_send(v);
 	return true;
 }
 
@@ -94,33 +95,34 @@ bool creates_link(struct volume *v, struct vol_req *req)
 static bool secure_data(struct file *f, uint64_t *n)
 {
 	*n = 0;
-	if (f->error || f->size > DATA_BYTES_MAX)
-		return !f->error && !f->unflushed && !f->size_dirty;
-	if (!f->unflushed && !f->size_dirty)
+	if (f->engine.error || f->inode.current.size > DATA_BYTES_MAX)
+		return !f->engine.error && !f->blocks.unflushed && !f->inode.size_dirty;
+	if (!f->blocks.unflushed && !f->inode.size_dirty)
 		return true;
-	if (f->lease != LEASE_EXCLUSIVE || f->phase != PHASE_IDLE || (f->size_dirty && !attr_write(f)))
+	if (f->lease.mode != LEASE_EXCLUSIVE || f->lease.phase != PHASE_IDLE ||
+	    (f->inode.size_dirty && !attr_write(f)))
 		return false;
-	*n = f->n;
+	*n = f->blocks.n;
 	file_hurry(f);
 	return true;
 }
 
-bool creates_data_safe(struct volume *v, const struct made *m)
+bool deleg_data_safe(struct volume *v, const struct made *m)
 {
 	const struct file *f = m->data_n ? file_find(v, m->ino) : NULL;
 
-	return !f || f->lease != LEASE_EXCLUSIVE || f->epoch != m->data_epoch || file_flushed(f, m->data_n) ||
-	       v->now - m->since > DATA_WAITS || PLANTED(VOLUME_BUG_MOVED_EMPTY);
+	return !f || f->lease.mode != LEASE_EXCLUSIVE || f->lease.epoch != m->data_epoch ||
+	       file_flushed(f, m->data_n) || v->now - m->since > DATA_WAITS || PLANTED(VOLUME_BUG_MOVED_EMPTY);
 }
 
 static void set_dir(struct volume *v, uint64_t ino, int entries, uint64_t now)
 {
 	struct file *dir = file_find(v, ino);
 
-	dir->size = dir->attr.size += (uint64_t)(int64_t)entries;
-	dir->mtime = dir->attr.mtime = now;
-	dir->ctime = dir->attr.ctime = now;
-	dir->meta = true;
+	dir->inode.current.size = dir->inode.catalog.size += (uint64_t)(int64_t)entries;
+	dir->inode.current.mtime = dir->inode.catalog.mtime = now;
+	dir->inode.current.ctime = dir->inode.catalog.ctime = now;
+	dir->names.meta = true;
 }
 
 /* Completes the request and changes what is cached, as the catalog will. */
@@ -136,36 +138,36 @@ static void rename_here(struct volume *v, struct vol_req *req, struct held_dir *
 	names_renamed(v, req, &r);
 	set_dir(v, from, -1, now);
 	set_dir(v, to->ino, !over, now);
-	f->attr.ctime = MAX(now, f->attr.ctime);
-	f->meta = true;
+	f->inode.catalog.ctime = MAX(now, f->inode.catalog.ctime);
+	f->names.meta = true;
 	alone_add(to, f);
 }
 
 static void rename_now(struct volume *v, struct vol_req *req, struct held_dir *d, struct held_dir *to,
                        struct file *f, struct file *over, uint64_t data_n)
 {
-	struct held_dir *also[MADE_DIRS - 1] = {to, f->alone_in, over ? over->alone_in : NULL};
+	struct held_dir *also[MADE_DIRS - 1] = {to, f->names.alone_in, over ? over->names.alone_in : NULL};
 	const uint64_t now = v->env->wall(v->env);
-	struct made *m = creates_remember(v, &(struct new_file){.ino = f->ino, .dir = d->ino, .now = now,
+	struct made *m = deleg_remember(v, &(struct new_file){.ino = f->ino, .dir = d->ino, .now = now,
 	                                                        .name = req->name, .what = FILE_MOVED,
 	                                                        .to_dir = to->ino, .to_name = req->new_name},
 	                                  d, also);
 
 	to->changed = m->number;
 	m->data_n = data_n;
-	m->data_epoch = f->epoch;
-	creates_unentered(m, f);
+	m->data_epoch = f->lease.epoch;
+	deleg_unentered(m, f);
 	if (over) {
 		m->over = over->ino;
-		creates_unentered(m, over);
-		if (over->attr.nlink == 1)
+		deleg_unentered(m, over);
+		if (over->inode.catalog.nlink == 1)
 			file_not_alone(over);
 	}
 	rename_here(v, req, to, f, over, now);
-	creates_send(v);
+	deleg_send(v);
 }
 
-bool creates_rename(struct volume *v, struct vol_req *req)
+bool deleg_rename(struct volume *v, struct vol_req *req)
 {
 	struct held_dir *d = held_find(v, req->ino), *to = held_find(v, req->new_ino);
 	struct item *from = item_find(v, req->ino, ITEM_ENTRY, req->name);
@@ -176,12 +178,13 @@ bool creates_rename(struct volume *v, struct vol_req *req)
 
 	if (alone_waits(d, req) || alone_waits(to, req))
 		return true;
-	if (!may_change(v, d) || !may_change(v, to) || !f || !f->have_attr || S_ISDIR(f->attr.mode) ||
-	    req->rename_flags & ~(uint32_t)RENAME_NOREPLACE || (!absent && (req->rename_flags || !there)))
+	if (!may_change(v, d) || !may_change(v, to) || !f || !f->inode.known ||
+	    S_ISDIR(f->inode.catalog.mode) || req->rename_flags & ~(uint32_t)RENAME_NOREPLACE ||
+	    (!absent && (req->rename_flags || !there)))
 		return false;
 	if (!absent)
 		over = there->ino && !there->unknown ? file_find(v, there->ino) : NULL;
-	if ((!absent && !over) || over == f || (over && over->have_attr && S_ISDIR(over->attr.mode)))
+	if ((!absent && !over) || over == f || (over && over->inode.known && S_ISDIR(over->inode.catalog.mode)))
 		return false;
 	if (!names_ours(f))
 		return !ask_about(v, req, from);
@@ -195,16 +198,16 @@ bool creates_rename(struct volume *v, struct vol_req *req)
 
 /* --- the session ended before it was entered --- */
 
-void creates_unmove(struct volume *v, const struct made *m)
+void deleg_unmove(struct volume *v, const struct made *m)
 {
 	struct file *f = file_find(v, m->ino);
 
 	if (f) {
-		f->unentered = 0;
-		f->attr.nlink -= m->f.what == FILE_LINKED && f->attr.nlink > 1;
+		f->names.unentered = 0;
+		f->inode.catalog.nlink -= m->f.what == FILE_LINKED && f->inode.catalog.nlink > 1;
 		names_touch(v, m->ino);
 		file_put_if_unused(f);
 	}
 	if (m->over)
-		creates_unremove(v, m->over);
+		deleg_unremove(v, m->over);
 }

@@ -23,7 +23,7 @@ static void on_listed(struct vol_req *req)
 	struct peek *p = container_of(req, struct peek, req);
 
 	iobuf_put(req->out.buf);
-	DL_DELETE(creates_of(p->v)->peeks, p);
+	DL_DELETE(deleg_of(p->v)->peeks, p);
 	mem_free(p);
 }
 
@@ -34,16 +34,16 @@ void peek_start(struct volume *v, uint64_t dir)
 	p->v = v;
 	p->req = (struct vol_req){.op = VOL_READDIR, .ino = dir, .flags = VOL_F_PLUS, .len = LISTED_BYTES,
 	                          .done = on_listed};
-	DL_APPEND(creates_of(v)->peeks, p);
+	DL_APPEND(deleg_of(v)->peeks, p);
 	vol_dispatch(v, &p->req);
 }
 
 void peeks_free(struct volume *v)
 {
-	while (creates_of(v)->peeks) {
-		struct peek *p = creates_of(v)->peeks;
+	while (deleg_of(v)->peeks) {
+		struct peek *p = deleg_of(v)->peeks;
 
-		DL_DELETE(creates_of(v)->peeks, p);
+		DL_DELETE(deleg_of(v)->peeks, p);
 		mem_free(p);
 	}
 }
@@ -56,7 +56,7 @@ static void begin_next(struct volume *v, const struct item *i)
 	for (i = i->next; i && ahead < AHEAD && looked < LOOKED_AT_MAX; i = i->next, looked++) {
 		const struct file *f = i->key[8] == ITEM_ENTRY && i->ino ? file_find(v, i->ino) : NULL;
 
-		if (!f || !S_ISDIR(f->attr.mode))
+		if (!f || !S_ISDIR(f->inode.catalog.mode))
 			continue;
 		ahead++;
 		if (held_find(v, f->ino))
@@ -68,13 +68,13 @@ static void begin_next(struct volume *v, const struct item *i)
 	}
 }
 
-void creates_listed(struct volume *v, uint64_t dir)
+void deleg_listed(struct volume *v, uint64_t dir)
 {
 	const struct item *i = item_leading_to(file_find(v, dir));
 	const struct held_dir *above = i ? held_find(v, i->node->ino) : NULL;
 	const nsec_t removed_at = above ? above->removed_at : 0;
 
-	if (v->now >= creates_of(v)->linking_until && !(removed_at && v->now < removed_at + REMOVING))
+	if (v->now >= deleg_of(v)->linking_until && !(removed_at && v->now < removed_at + REMOVING))
 		return;
 	hold_begin(v, dir);
 	if (i && node_usable(v, i->node))

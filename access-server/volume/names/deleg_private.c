@@ -3,8 +3,8 @@
  *
  * That is so of files made in a directory since it is held. The catalog's leader tells it of others, many at
  * a time (META_ALONE), and lets nobody else see their attributes before the directory has been given back in
- * which they got their last name: file.alone_in. When a file is about to be removed, those that follow it in
- * the directory are asked about as well. */
+ * which they got their last name: file_names.alone_in. When a file is about to be removed, those that follow it
+ * in the directory are asked about as well. */
 #include "access-server/volume/names/deleg.h"
 
 #include <sys/stat.h>
@@ -26,28 +26,28 @@ struct alone_ask {
 
 void alone_add(struct held_dir *d, struct file *f)
 {
-	if (f->alone_in == d)
+	if (f->names.alone_in == d)
 		return;
 	file_not_alone(f);
-	f->alone_in = d;
-	DL_APPEND2(d->alone, f, alone_prev, alone_next);
+	f->names.alone_in = d;
+	DL_APPEND2(d->alone, f, names.alone_prev, names.alone_next);
 	d->alones++;
 }
 
 bool alone(const struct file *f)
 {
-	return held_free_to_use(f->alone_in);
+	return held_free_to_use(f->names.alone_in);
 }
 
 void file_not_alone(struct file *f)
 {
-	struct held_dir *d = f->alone_in;
+	struct held_dir *d = f->names.alone_in;
 
 	if (!d)
 		return;
-	DL_DELETE2(d->alone, f, alone_prev, alone_next);
+	DL_DELETE2(d->alone, f, names.alone_prev, names.alone_next);
 	d->alones--;
-	f->alone_in = NULL;
+	f->names.alone_in = NULL;
 }
 
 /* In the next turn. */
@@ -56,7 +56,7 @@ void alone_wake(struct volume *v, struct held_dir *d)
 	struct vol_req *req;
 
 	while ((req = req_pop(&d->asking)))
-		req_push(&v->fenced, req);
+		req_push(&v->engine.fenced, req);
 }
 
 bool alone_waits(struct held_dir *d, struct vol_req *req)
@@ -87,8 +87,9 @@ void alone_end(struct volume *v, struct held_dir *d)
  * have been removed since, or be nobody's. So this directory takes its place. */
 static bool wants_home(const struct held_dir *d, const struct file *f)
 {
-	return f && f->have_attr && f->meta && !f->alone_in && !f->unentered && !S_ISDIR(f->attr.mode) &&
-	       f->attr.nlink > 0 && f->attr.parent != d->ino;
+	return f && f->inode.known && f->names.meta && !f->names.alone_in && !f->names.unentered &&
+	       !S_ISDIR(f->inode.catalog.mode) && f->inode.catalog.nlink > 0 &&
+	       f->inode.catalog.parent != d->ino;
 }
 
 static bool any_wants_home(const struct alone_ask *a)
@@ -113,21 +114,21 @@ static void home_files(struct volume *v, struct held_dir *d, uint32_t asked)
 
 		if (!wants_home(d, f))
 			continue;
-		m = creates_remember(v, &(struct new_file){.ino = f->ino, .dir = d->ino, .name = item_name(i),
+		m = deleg_remember(v, &(struct new_file){.ino = f->ino, .dir = d->ino, .name = item_name(i),
 		                                           .what = FILE_HOMED}, d, NULL);
-		creates_unentered(m, f);
+		deleg_unentered(m, f);
 		d->homing = m->number;
 	}
 	if (d->homing)
-		creates_hurry(v);
+		deleg_hurry(v);
 }
 
 void alone_homed(struct volume *v, struct held_dir *d)
 {
-	if (!d->homing || creates_of(v)->entered < d->homing)
+	if (!d->homing || deleg_of(v)->entered < d->homing)
 		return;
 	d->homing = 0;
-	d->asks_before = creates_of(v)->asks;
+	d->asks_before = deleg_of(v)->asks;
 	d->look_after = 0;
 	alone_wake(v, d);
 }
@@ -136,7 +137,8 @@ void alone_heard(struct volume *v, struct file *f, const struct msg_r_inode *r, 
 {
 	struct held_dir *in = r->meta == META_ALONE ? held_find(v, r->parent) : NULL;
 
-	if (in && in->state == DIR_HELD && f->meta && !f->unentered && !vol_recalled_since(v, f->ino, seq))
+	if (in && in->state == DIR_HELD && f->names.meta && !f->names.unentered &&
+	    !vol_recalled_since(v, f->ino, seq))
 		alone_add(in, f);
 }
 
@@ -156,7 +158,7 @@ static void on_answer(struct session_call *call, const struct msg *m)
 		struct file *f = file_take_inode(v, &one.r_inode, seq);
 
 		alone_heard(v, f, &one.r_inode, seq);
-		if (!f->alone_in)
+		if (!f->names.alone_in)
 			file_put_if_unused(f);
 	}
 	d->ask = NULL;
@@ -170,7 +172,7 @@ static void on_answer(struct session_call *call, const struct msg *m)
 /* False if more is known here than there. */
 static bool in_catalog(struct volume *v, uint64_t ino)
 {
-	return !creates_find(v, ino) && !held_find(v, ino);
+	return !deleg_find_new(v, ino) && !held_find(v, ino);
 }
 
 /* Takes what has to be asked about: from `from` to the last item, and then from the first one on. */
@@ -182,10 +184,11 @@ static uint32_t choose(struct volume *v, struct held_dir *d, struct item *from, 
 
 	do {
 		const struct file *f = file_find(v, i->ino);
-		bool known = (f && ((f->alone_in && f->meta) || f->unentered)) || i->asked > d->asks_before;
+		bool known = (f && ((f->names.alone_in && f->names.meta) || f->names.unentered)) ||
+		             i->asked > d->asks_before;
 
 		if (i->key[8] == ITEM_ENTRY && i->ino && !i->unknown && !known && in_catalog(v, i->ino)) {
-			i->asked = creates_of(v)->asks + 1;
+			i->asked = deleg_of(v)->asks + 1;
 			put_u64le(inos + 8 * (size_t)n++, i->ino);
 		}
 		i = i->next ? i->next : from->node->items;
@@ -209,13 +212,13 @@ static void ask(struct volume *v, struct held_dir *d, const uint8_t *inos, uint3
 	d->ask->v = v;
 	d->ask->dir = d;
 	d->ask->listed = listed;
-	d->ask->number = ++creates_of(v)->asks;
+	d->ask->number = ++deleg_of(v)->asks;
 	d->ask->seq = vol_recall_seq(v);
 	d->ask->call.done = on_answer;
 	m.q_inodes.inos = (struct span){inos, n * 8};
-	creates_of(v)->ungated = true; /* these are all in the catalog */
+	deleg_of(v)->ungated = true; /* these are all in the catalog */
 	session_call(v->session, &d->ask->call, &m);
-	creates_of(v)->ungated = false;
+	deleg_of(v)->ungated = false;
 }
 
 void alone_look_ahead(struct volume *v, struct held_dir *d, struct item *from)
@@ -247,7 +250,7 @@ void alone_look_listed(struct volume *v, struct held_dir *d)
 		uint64_t ino = get_u64le(page->value + at);
 		const struct file *f = file_find(v, ino);
 
-		if (!(f && f->unentered) && in_catalog(v, ino))
+		if (!(f && f->names.unentered) && in_catalog(v, ino))
 			put_u64le(inos + 8 * (size_t)count++, ino);
 		at += bytes;
 	}

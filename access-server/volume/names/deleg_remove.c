@@ -11,7 +11,7 @@
 
 struct msg_r_inode remove_result(struct volume *v, const struct file *f)
 {
-	struct msg_r_inode r = f->attr;
+	struct msg_r_inode r = f->inode.catalog;
 
 	r.status = STATUS_OK;
 	r.meta = 1;
@@ -27,42 +27,43 @@ struct msg_r_inode remove_result(struct volume *v, const struct file *f)
 
 bool names_ours(const struct file *f)
 {
-	return f && f->have_attr && f->meta && !S_ISDIR(f->attr.mode) && f->attr.nlink > 0 &&
-	       none_under_way(f) && (alone(f) || PLANTED(VOLUME_BUG_REMOVES_KNOWN));
+	return f && f->inode.known && f->names.meta && !S_ISDIR(f->inode.catalog.mode) &&
+	       f->inode.catalog.nlink > 0 && none_under_way(f) &&
+	       (alone(f) || PLANTED(VOLUME_BUG_REMOVES_KNOWN));
 }
 
 /* Nobody else knows a directory that is held, nor what is in it. */
 static bool rmdir_possible(struct volume *v, const struct file *f)
 {
-	return f && f->have_attr && f->meta && S_ISDIR(f->attr.mode) && f->attr.size == 0 &&
-	       held_free_to_use(held_find(v, f->ino));
+	return f && f->inode.known && f->names.meta && S_ISDIR(f->inode.catalog.mode) &&
+	       f->inode.catalog.size == 0 && held_free_to_use(held_find(v, f->ino));
 }
 
 static void remove_now(struct volume *v, struct vol_req *req, struct held_dir *d, struct file *f)
 {
 	const struct file *dir = file_find(v, d->ino);
 	struct msg_r_inode r = remove_result(v, f);
-	struct held_dir *below = held_find(v, f->ino), *also[MADE_DIRS - 1] = {f->alone_in};
+	struct held_dir *below = held_find(v, f->ino), *also[MADE_DIRS - 1] = {f->names.alone_in};
 
 	r.dir_meta = 1;
-	r.dir_nlink = dir->attr.nlink - S_ISDIR(r.mode);
-	r.dir_size = dir->attr.size - 1;
+	r.dir_nlink = dir->inode.catalog.nlink - S_ISDIR(r.mode);
+	r.dir_size = dir->inode.catalog.size - 1;
 	r.dir_mtime = r.dir_ctime = r.ctime;
-	creates_unentered(creates_remember(v, &(struct new_file){.ino = f->ino, .dir = d->ino, .now = r.ctime,
+	deleg_unentered(deleg_remember(v, &(struct new_file){.ino = f->ino, .dir = d->ino, .now = r.ctime,
 	                                                         .name = req->name}, d, also), f);
 	if (below)
 		below->recalled = true; /* it goes back once the catalog knows that it is gone */
 	d->removed_at = v->now;
-	creates_of(v)->removing_until = v->now + REMOVING;
+	deleg_of(v)->removing_until = v->now + REMOVING;
 	if (r.nlink == 0)
 		file_not_alone(f);
 	names_removed(v, req, &r);
-	creates_send(v);
+	deleg_send(v);
 }
 
-bool creates_remove(struct volume *v, struct vol_req *req)
+bool deleg_remove(struct volume *v, struct vol_req *req)
 {
-	struct creates *c = creates_of(v);
+	struct deleg *c = deleg_of(v);
 	struct held_dir *d = held_find(v, req->ino);
 	struct node *n = d ? node_find(v, req->ino) : NULL;
 	struct file *dir = n ? file_find(v, req->ino) : NULL, *f;
@@ -87,15 +88,15 @@ bool creates_remove(struct volume *v, struct vol_req *req)
 		req_push(&d->asking, req);
 		return true;
 	}
-	if (!creates_have_room(v) || !file_attr_cached(dir) || !none_under_way(dir))
+	if (!deleg_have_room(v) || !file_attr_cached(dir) || !none_under_way(dir))
 		return false;
 	remove_now(v, req, d, f);
 	return true;
 }
 
-void creates_looked_up(struct volume *v, const struct vol_req *req)
+void deleg_looked_up(struct volume *v, const struct vol_req *req)
 {
-	struct held_dir *d = v->now < creates_of(v)->removing_until ? held_find(v, req->ino) : NULL;
+	struct held_dir *d = v->now < deleg_of(v)->removing_until ? held_find(v, req->ino) : NULL;
 	struct item *i = d && d->state == DIR_HELD ? item_find(v, req->ino, ITEM_ENTRY, req->name) : NULL;
 
 	if (i && i->ino && !i->unknown && node_usable(v, i->node))
@@ -104,16 +105,16 @@ void creates_looked_up(struct volume *v, const struct vol_req *req)
 		load_more(v, d);
 }
 
-void creates_unremove(struct volume *v, uint64_t ino)
+void deleg_unremove(struct volume *v, uint64_t ino)
 {
 	struct file *f = file_find(v, ino);
 
 	if (!f)
 		return;
-	f->unentered = 0;
-	f->unlinked_at = 0;
-	f->attr.nlink = S_ISDIR(f->attr.mode) ? 2 : f->attr.nlink + 1;
-	f->attr.state &= (uint8_t)~INODE_ORPHAN;
+	f->names.unentered = 0;
+	f->names.unlinked_at = 0;
+	f->inode.catalog.nlink = S_ISDIR(f->inode.catalog.mode) ? 2 : f->inode.catalog.nlink + 1;
+	f->inode.catalog.state &= (uint8_t)~INODE_ORPHAN;
 	names_touch(v, ino);
 	file_put_if_unused(f);
 }

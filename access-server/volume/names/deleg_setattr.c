@@ -13,20 +13,20 @@ static bool may_set(struct volume *v, const struct file *f, const struct held_di
 {
 	const uint32_t times = SETATTR_ATIME | SETATTR_MTIME;
 	const uint32_t known = SETATTR_MODE | SETATTR_UID | SETATTR_GID | SETATTR_CTIME | SETATTR_KILL_SUID |
-	                       SETATTR_KILL_CAPS | (S_ISREG(f->attr.mode) ? 0 : times);
+	                       SETATTR_KILL_CAPS | (S_ISREG(f->inode.catalog.mode) ? 0 : times);
 
-	return held_free_to_use(d) && !creates_of(v)->all_wanted && session_shared_valid(v->session) &&
-	       creates_have_room(v) && f->have_attr && f->meta && none_under_way(f) &&
-	       f->attr.nlink > 0 && !(s->valid & ~known) &&
-	       !(f->attr.state & (INODE_ACL | INODE_DEFAULT_ACL | INODE_CAPS)) &&
-	       !((f->attr.mode | (s->valid & SETATTR_MODE ? s->mode : 0)) & RIGHTS);
+	return held_free_to_use(d) && !deleg_of(v)->all_wanted && session_shared_valid(v->session) &&
+	       deleg_have_room(v) && f->inode.known && f->names.meta && none_under_way(f) &&
+	       f->inode.catalog.nlink > 0 && !(s->valid & ~known) &&
+	       !(f->inode.catalog.state & (INODE_ACL | INODE_DEFAULT_ACL | INODE_CAPS)) &&
+	       !((f->inode.catalog.mode | (s->valid & SETATTR_MODE ? s->mode : 0)) & RIGHTS);
 }
 
-bool creates_set(struct file *f, const struct msg_op_setattr *s, struct msg *reply)
+bool deleg_setattr(struct file *f, const struct msg_op_setattr *s, struct msg *reply)
 {
 	struct volume *v = f->v;
-	struct held_dir *d = S_ISDIR(f->attr.mode) ? held_find(v, f->ino) : f->alone_in;
-	struct msg_r_inode r = f->attr;
+	struct held_dir *d = S_ISDIR(f->inode.catalog.mode) ? held_find(v, f->ino) : f->names.alone_in;
+	struct msg_r_inode r = f->inode.catalog;
 
 	if (!may_set(v, f, d, s))
 		return false;
@@ -45,11 +45,11 @@ bool creates_set(struct file *f, const struct msg_op_setattr *s, struct msg *rep
 		r.atime = s->atime;
 	if (s->valid & SETATTR_MTIME)
 		r.mtime = s->mtime;
-	creates_unentered(creates_remember(v, &(struct new_file){
+	deleg_unentered(deleg_remember(v, &(struct new_file){
 		.ino = f->ino, .dir = d->ino, .now = r.ctime, .uid = r.uid, .gid = r.gid, .what = FILE_SET,
 		.set_mode = r.mode, .atime = r.atime, .mtime = r.mtime,
 	}, d, NULL), f);
 	*reply = (struct msg){.type = MSG_TYPE_r_inode, .r_inode = r};
-	creates_send(v);
+	deleg_send(v);
 	return true;
 }

@@ -10,33 +10,34 @@
 #define BATCH_FILES 256u
 #define RETRY (50 * NSEC_MSEC)
 
-struct made *creates_find(struct volume *v, uint64_t ino)
+struct made *deleg_find_new(struct volume *v, uint64_t ino)
 {
 	struct made *m;
 
-	HASH_FIND(hh, creates_of(v)->by_ino, &ino, sizeof(ino), m);
+	HASH_FIND(hh, deleg_of(v)->by_ino, &ino, sizeof(ino), m);
 	return m;
 }
 
 bool file_unentered(const struct file *f)
 {
-	const struct held_dir *d = f->have_attr && S_ISDIR(f->attr.mode) ? held_find(f->v, f->ino) : NULL;
+	const struct held_dir *d =
+	    f->inode.known && S_ISDIR(f->inode.catalog.mode) ? held_find(f->v, f->ino) : NULL;
 
-	return f->unentered || (d && d->changed > creates_of(f->v)->entered);
+	return f->names.unentered || (d && d->changed > deleg_of(f->v)->entered);
 }
 
-bool creates_entered_since(struct volume *v, uint64_t dir, uint64_t seq)
+bool deleg_entered_since(struct volume *v, uint64_t dir, uint64_t seq)
 {
 	const struct held_dir *d = held_find(v, dir);
 
 	return d && d->entered_seq > seq;
 }
 
-void creates_hurry(struct volume *v)
+void deleg_hurry(struct volume *v)
 {
-	creates_of(v)->due = true;
-	creates_of(v)->hurried = creates_of(v)->made;
-	timer_set(v, &creates_of(v)->push, v->now);
+	deleg_of(v)->due = true;
+	deleg_of(v)->hurried = deleg_of(v)->made;
+	timer_set(v, &deleg_of(v)->push, v->now);
 }
 
 /* --- entering --- */
@@ -48,15 +49,15 @@ static void dir_entered(struct volume *v, struct held_dir *d)
 	alone_homed(v, d);
 	if (d->files == 0)
 		d->wanted = false;
-	if (d->changed == creates_of(v)->entered)
-		d->entered_seq = ++v->recall_seq;
+	if (d->changed == deleg_of(v)->entered)
+		d->entered_seq = ++v->engine.recall_seq;
 	if (!f)
 		return;
 	flush_check(f);
 	file_put_if_unused(f);
 }
 
-/* Answers to questions that were asked before are old. `counted`: by creates_unentered(), as every change but
+/* Answers to questions that were asked before are old. `counted`: by deleg_unentered(), as every change but
  * the inode's creation is. */
 static void inode_entered(struct volume *v, uint64_t ino, bool counted)
 {
@@ -64,9 +65,9 @@ static void inode_entered(struct volume *v, uint64_t ino, bool counted)
 
 	if (!f)
 		return;
-	if (f->unentered && (counted || PLANTED(VOLUME_BUG_CREATE_COUNTED))) {
-		f->unentered--;
-		f->recall_seq = ++v->recall_seq;
+	if (f->names.unentered && (counted || PLANTED(VOLUME_BUG_CREATE_COUNTED))) {
+		f->names.unentered--;
+		f->engine.recall_seq = ++v->engine.recall_seq;
 		file_put_if_unused(f);
 	}
 	file_progress(f);
@@ -77,8 +78,8 @@ static void entered(struct volume *v, struct made *m)
 {
 	const struct made was = *m;
 
-	creates_forget(v, m);
-	creates_of(v)->entered++;
+	deleg_forget(v, m);
+	deleg_of(v)->entered++;
 	for (unsigned i = 0; i < MADE_DIRS && was.dir[i]; i++)
 		dir_entered(v, was.dir[i]);
 	inode_entered(v, was.ino, !new_file_made(&was.f));
@@ -88,9 +89,9 @@ static void entered(struct volume *v, struct made *m)
 /* The first change of that inode in the message. */
 static const struct made *find_sent(struct volume *v, uint64_t ino)
 {
-	const struct made *m = creates_of(v)->queue;
+	const struct made *m = deleg_of(v)->queue;
 
-	for (unsigned i = 0; i < creates_of(v)->sent; i++, m = m->next)
+	for (unsigned i = 0; i < deleg_of(v)->sent; i++, m = m->next)
 		if (m->ino == ino)
 			return m;
 	return NULL;
@@ -114,7 +115,7 @@ static void refused(struct volume *v, struct span list)
 		struct file *f = file_find(v, ino);
 
 		vol_log(v, "volume.refused", "file=%" PRIu64 ": %s here, refused by the catalog (%s)", ino,
-		        creates_find(v, ino) ? "made" : "changed", status_text((enum status)status));
+		        deleg_find_new(v, ino) ? "made" : "changed", status_text((enum status)status));
 		if (m)
 			change_refused(v, m);
 		if (m && new_file_made(&m->f) && f && file_regular(f))
@@ -126,9 +127,9 @@ static void refused(struct volume *v, struct span list)
  * them, so nothing of them stays cached. */
 static void unleased(struct volume *v)
 {
-	struct made *m = creates_of(v)->queue;
+	struct made *m = deleg_of(v)->queue;
 
-	for (unsigned i = 0; i < creates_of(v)->sent; i++, m = m->next) {
+	for (unsigned i = 0; i < deleg_of(v)->sent; i++, m = m->next) {
 		struct node *n = node_find(v, m->ino);
 
 		names_touch(v, m->ino);
@@ -139,7 +140,7 @@ static void unleased(struct volume *v)
 
 static void on_entered(struct session_call *call, const struct msg *m)
 {
-	struct creates *c = container_of(call, struct creates, call);
+	struct deleg *c = container_of(call, struct deleg, call);
 	struct volume *v = c->v;
 	struct held_dir *d, *next;
 
@@ -150,7 +151,7 @@ static void on_entered(struct session_call *call, const struct msg *m)
 		if (m)
 			timer_set(v, &c->push, v->now + RETRY);
 		else
-			creates_lost(v);
+			deleg_lost(v);
 		return;
 	}
 	if (!m->r_hold.meta)
@@ -165,13 +166,13 @@ static void on_entered(struct session_call *call, const struct msg *m)
 	if (!c->queue)
 		c->all_wanted = false;
 	session_calls_go(v->session);
-	v->sync_check = true;
-	creates_send(v);
+	v->io.sync_check = true;
+	deleg_send(v);
 }
 
 static bool back_early(const struct volume *v)
 {
-	const struct held_dir *d = v->creates->dirs;
+	const struct held_dir *d = v->names.deleg->dirs;
 
 	while (d && !(d->recalled && d->state == DIR_HELD))
 		d = d->hh.next;
@@ -180,12 +181,12 @@ static bool back_early(const struct volume *v)
 
 static struct span encode_files(struct volume *v)
 {
-	struct creates *c = creates_of(v);
+	struct deleg *c = deleg_of(v);
 	size_t len = 0;
 	struct made *m = c->queue;
 	uint8_t *bytes, *p;
 
-	for (c->sent = 0; m && c->sent < BATCH_FILES && !back_early(v) && creates_data_safe(v, m); c->sent++) {
+	for (c->sent = 0; m && c->sent < BATCH_FILES && !back_early(v) && deleg_data_safe(v, m); c->sent++) {
 		len += new_file_bytes(&m->f);
 		m = m->next;
 	}
@@ -202,11 +203,11 @@ static struct span encode_files(struct volume *v)
 /* False if the catalog will not know, after this message, that it was made or removed itself. */
 static bool is_sent(struct volume *v, uint64_t dir)
 {
-	const struct made *m = creates_find(v, dir);
+	const struct made *m = deleg_find_new(v, dir);
 	const struct file *f = file_find(v, dir);
-	uint64_t sent = creates_of(v)->entered + creates_of(v)->sent;
+	uint64_t sent = deleg_of(v)->entered + deleg_of(v)->sent;
 
-	return (!m || m->number <= sent) && (!f || !f->unentered || f->unentered_last <= sent);
+	return (!m || m->number <= sent) && (!f || !f->names.unentered || f->names.unentered_last <= sent);
 }
 
 static bool goes_back(struct volume *v, const struct held_dir *d)
@@ -221,10 +222,10 @@ static bool goes_back(struct volume *v, const struct held_dir *d)
 static struct span encode_back(struct volume *v)
 {
 	struct held_dir *d, *next;
-	uint8_t *bytes = mem_new(8 * (size_t)HASH_COUNT(creates_of(v)->dirs) + 1);
+	uint8_t *bytes = mem_new(8 * (size_t)HASH_COUNT(deleg_of(v)->dirs) + 1);
 	uint32_t len = 0;
 
-	HASH_ITER(hh, creates_of(v)->dirs, d, next) {
+	HASH_ITER(hh, deleg_of(v)->dirs, d, next) {
 		if (goes_back(v, d)) {
 			d->state = DIR_BACK;
 			put_u64le(bytes + len, d->ino);
@@ -237,7 +238,7 @@ static struct span encode_back(struct volume *v)
 
 static void send_now(struct volume *v)
 {
-	struct creates *c = creates_of(v);
+	struct deleg *c = deleg_of(v);
 	struct msg m = {.type = MSG_TYPE_op_creates};
 
 	c->due = false;
@@ -256,9 +257,9 @@ static void send_now(struct volume *v)
 }
 
 /* Sends now, or waits a little for more files. */
-void creates_send(struct volume *v)
+void deleg_send(struct volume *v)
 {
-	struct creates *c = creates_of(v);
+	struct deleg *c = deleg_of(v);
 
 	if (c->in_call)
 		return;
@@ -270,39 +271,39 @@ void creates_send(struct volume *v)
 		timer_set_sooner(v, &c->push, v->now + GATHER);
 }
 
-void creates_push(struct volume *v, struct vol_timer *t UNUSED)
+void deleg_push(struct volume *v, struct vol_timer *t UNUSED)
 {
-	if (creates_of(v)->in_call)
+	if (deleg_of(v)->in_call)
 		return; /* on_entered() continues */
 	if (vol_session_valid(v))
 		send_now(v);
-	else if (creates_of(v)->queue || creates_of(v)->due)
-		timer_set(v, &creates_of(v)->push, v->now + RETRY);
+	else if (deleg_of(v)->queue || deleg_of(v)->due)
+		timer_set(v, &deleg_of(v)->push, v->now + RETRY);
 }
 
 /* --- who has to wait --- */
 
-bool creates_entered(struct volume *v, uint64_t ino)
+bool deleg_in_catalog(struct volume *v, uint64_t ino)
 {
 	const struct file *f;
 	struct held_dir *d;
 
-	if (!creates_of(v)->queue)
+	if (!deleg_of(v)->queue)
 		return true;
 	d = held_find(v, ino);
 	f = file_find(v, ino);
 	if (d && d->files > 0)
 		d->wanted = true;
-	else if (!creates_find(v, ino) && !(f && f->unentered))
+	else if (!deleg_find_new(v, ino) && !(f && f->names.unentered))
 		return true;
-	creates_hurry(v);
+	deleg_hurry(v);
 	return false;
 }
 
 static bool all_entered(struct volume *v)
 {
-	creates_of(v)->all_wanted = true;
-	creates_hurry(v);
+	deleg_of(v)->all_wanted = true;
+	deleg_hurry(v);
 	return false;
 }
 
@@ -316,7 +317,7 @@ static bool made_named(struct volume *v, uint64_t dir, struct span name)
 {
 	const struct made *m;
 
-	DL_FOREACH(creates_of(v)->queue, m)
+	DL_FOREACH(deleg_of(v)->queue, m)
 		if (m->ino == dir || same_name(dir, name, m->f.dir, m->f.name) ||
 		    same_name(dir, name, m->f.to_dir, m->f.to_name))
 			return true;
@@ -331,11 +332,11 @@ static bool links_entered(struct volume *v, uint64_t dir, struct span name)
 	const struct made *m;
 
 	if (i && !i->unknown && i->ino)
-		return creates_entered(v, i->ino);
-	DL_FOREACH(creates_of(v)->queue, m) {
+		return deleg_in_catalog(v, i->ino);
+	DL_FOREACH(deleg_of(v)->queue, m) {
 		const struct file *f = new_file_made(&m->f) ? NULL : file_find(v, m->ino);
 
-		if (f && f->attr.nlink > 0 && !S_ISDIR(f->attr.mode))
+		if (f && f->inode.catalog.nlink > 0 && !S_ISDIR(f->inode.catalog.mode))
 			return all_entered(v);
 	}
 	return true;
@@ -346,55 +347,56 @@ static bool inodes_entered(struct volume *v, struct span inos)
 	bool all = true;
 
 	for (uint32_t at = 0; at + 8 <= inos.len; at += 8)
-		all &= creates_entered(v, get_u64le(inos.p + at));
+		all &= deleg_in_catalog(v, get_u64le(inos.p + at));
 	return all;
 }
 
 /* Keeps a message to the catalog back while it depends on changes that are not entered. Removing or moving a
  * directory may concern any file. */
-bool creates_may_go(void *ctx, const struct msg *m)
+bool deleg_may_go(void *ctx, const struct msg *m)
 {
 	struct volume *v = ctx;
 
-	if (!creates_of(v)->queue || creates_of(v)->ungated)
+	if (!deleg_of(v)->queue || deleg_of(v)->ungated)
 		return true;
 	switch ((enum server_request)m->type) {
 	case REQUEST_q_lookup:
-		return !made_named(v, m->q_lookup.dir, m->q_lookup.name) || creates_entered(v, m->q_lookup.dir);
+		return !made_named(v, m->q_lookup.dir, m->q_lookup.name) ||
+		       deleg_in_catalog(v, m->q_lookup.dir);
 	case REQUEST_q_readdir:
-		return creates_entered(v, m->q_readdir.dir);
+		return deleg_in_catalog(v, m->q_readdir.dir);
 	case REQUEST_q_inode:
 	case REQUEST_q_readlink:
 	case REQUEST_q_listxattr:
 	case REQUEST_q_stale:
-		return creates_entered(v, m->q_inode.ino);
+		return deleg_in_catalog(v, m->q_inode.ino);
 	case REQUEST_q_getxattr:
-		return creates_entered(v, m->q_getxattr.ino);
+		return deleg_in_catalog(v, m->q_getxattr.ino);
 	case REQUEST_q_getlk:
 	case REQUEST_op_lock:
-		return creates_entered(v, m->op_lock.ino);
+		return deleg_in_catalog(v, m->op_lock.ino);
 	case REQUEST_op_create:
-		return creates_entered(v, m->op_create.dir);
+		return deleg_in_catalog(v, m->op_create.dir);
 	case REQUEST_op_link:
-		return creates_entered(v, m->op_link.ino) & creates_entered(v, m->op_link.dir);
+		return deleg_in_catalog(v, m->op_link.ino) & deleg_in_catalog(v, m->op_link.dir);
 	case REQUEST_op_unlink:
 		return m->op_unlink.rmdir ? all_entered(v)
-		                          : creates_entered(v, m->op_unlink.dir) &
+		                          : deleg_in_catalog(v, m->op_unlink.dir) &
 		                                    links_entered(v, m->op_unlink.dir, m->op_unlink.name);
 	case REQUEST_op_setattr:
-		return creates_entered(v, m->op_setattr.ino);
+		return deleg_in_catalog(v, m->op_setattr.ino);
 	case REQUEST_op_setxattr:
-		return creates_entered(v, m->op_setxattr.ino);
+		return deleg_in_catalog(v, m->op_setxattr.ino);
 	case REQUEST_op_lease:
-		return creates_entered(v, m->op_lease.ino);
+		return deleg_in_catalog(v, m->op_lease.ino);
 	case REQUEST_op_release:
-		return creates_entered(v, m->op_release.ino);
+		return deleg_in_catalog(v, m->op_release.ino);
 	case REQUEST_op_reclaim:
-		return creates_entered(v, m->op_reclaim.ino);
+		return deleg_in_catalog(v, m->op_reclaim.ino);
 	case REQUEST_op_use:
-		return creates_entered(v, m->op_use.ino);
+		return deleg_in_catalog(v, m->op_use.ino);
 	case REQUEST_op_move:
-		return creates_entered(v, m->op_move.ino);
+		return deleg_in_catalog(v, m->op_move.ino);
 	case REQUEST_q_inodes:
 		return inodes_entered(v, m->q_inodes.inos);
 	case REQUEST_op_rename:
@@ -414,14 +416,14 @@ bool creates_may_go(void *ctx, const struct msg *m)
 	return true;
 }
 
-uint64_t creates_made(struct volume *v)
+uint64_t deleg_changes(struct volume *v)
 {
-	if (creates_of(v)->queue)
+	if (deleg_of(v)->queue)
 		(void)all_entered(v);
-	return creates_of(v)->made;
+	return deleg_of(v)->made;
 }
 
-bool creates_done(struct volume *v, uint64_t made)
+bool deleg_written_back(struct volume *v, uint64_t made)
 {
-	return creates_of(v)->entered >= made;
+	return deleg_of(v)->entered >= made;
 }

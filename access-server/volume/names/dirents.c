@@ -133,7 +133,7 @@ void names_readdir(struct volume *v, struct vol_req *req)
 	if (req->front)
 		names_ahead_reads(v, req->ino);
 	if (req->off == 0 && req->front)
-		creates_listed(v, req->ino);
+		deleg_listed(v, req->ino);
 	if (n && req->off == 0 && !node_usable(v, n) && !PLANTED(VOLUME_BUG_LIST_OLD))
 		node_drop_kind(v, n, ITEM_DIRENTS);
 	n = node_find(v, req->ino);

@@ -13,24 +13,24 @@ static bool has_suid(uint32_t mode)
 	return mode & S_ISUID || (mode & S_ISGID && mode & S_IXGRP);
 }
 
-void privs_known(struct file *f)
+void killpriv_known(struct file *f)
 {
-	f->suid = has_suid(f->attr.mode);
-	f->caps = f->attr.state & INODE_CAPS;
+	f->names.suid = has_suid(f->inode.catalog.mode);
+	f->names.caps = f->inode.catalog.state & INODE_CAPS;
 }
 
-void privs_heard(struct file *f)
+void killpriv_heard(struct file *f)
 {
-	f->suid |= has_suid(f->attr.mode);
-	f->caps |= (f->attr.state & INODE_CAPS) != 0;
+	f->names.suid |= has_suid(f->inode.catalog.mode);
+	f->names.caps |= (f->inode.catalog.state & INODE_CAPS) != 0;
 }
 
-void privs_unknown(struct file *f)
+void killpriv_unknown(struct file *f)
 {
-	f->suid = f->caps = true;
+	f->names.suid = f->names.caps = true;
 }
 
-void privs_killed(struct file *f)
+void killpriv_killed(struct file *f)
 {
 	struct node *n = node_find(f->v, f->ino);
 
@@ -44,22 +44,22 @@ void privs_killed(struct file *f)
 
 static void on_stripped(struct file *f, struct vol_req *req, const struct msg *m, uint64_t seq)
 {
-	privs_killed(f);
+	killpriv_killed(f);
 	if (m && m->type == MSG_TYPE_r_inode && m->r_inode.status == STATUS_OK)
 		file_take_change(f->v, &m->r_inode, seq);
 	else
-		f->suid = f->caps = false; /* not ours to change, or gone: the change goes on */
+		f->names.suid = f->names.caps = false; /* not ours to change, or gone: the change goes on */
 	if (!req)
 		return;
 	req->stripped = true;
 	file_requeue(f, req);
 }
 
-bool privs_strip(struct file *f, struct vol_req *req)
+bool killpriv_strip(struct file *f, struct vol_req *req)
 {
 	struct msg m = {.type = MSG_TYPE_op_setattr};
-	uint32_t kill = (f->suid && req->flags & VOL_F_KILL_SUID ? SETATTR_KILL_SUID : 0u) |
-	                (f->caps ? SETATTR_KILL_CAPS : 0u);
+	uint32_t kill = (f->names.suid && req->flags & VOL_F_KILL_SUID ? SETATTR_KILL_SUID : 0u) |
+	                (f->names.caps ? SETATTR_KILL_CAPS : 0u);
 
 	if (!kill)
 		return false;

@@ -44,7 +44,7 @@ static void note_kernel_names(struct names_recall *r, const struct node *n, cons
 		DL_FOREACH(n->items, i)
 			note_name(r, i);
 	if (f)
-		DL_FOREACH2(f->names, i, also_next)
+		DL_FOREACH2(f->names.items, i, also_next)
 			note_name(r, i);
 }
 
@@ -69,14 +69,14 @@ static void finish(struct names_recall *r)
 
 static bool attr_valid(const struct file *f)
 {
-	return f->v->now < f->attr_until + SLACK;
+	return f->v->now < f->engine.attr_until + SLACK;
 }
 
 /* True if the kernel may still use old attributes. It keeps ACLs until it asks for attributes, and for an
  * open file nobody may ask. */
 static bool believed(const struct file *f)
 {
-	return f->acl_told || attr_valid(f);
+	return f->engine.acl_cached || attr_valid(f);
 }
 
 static void tell_kernel(struct names_recall *r)
@@ -90,7 +90,7 @@ static void tell_kernel(struct names_recall *r)
 	if (!f || believed(f)) {
 		r->waiting += fronts_invalidate(v, r->ino, VOL_ATTRIBUTES_ONLY, r->cookie);
 		if (f)
-			f->acl_told = false;
+			f->engine.acl_cached = false;
 	}
 	while (at < r->names_bytes) {
 		uint64_t dir = get_u64le(r->names + at);
@@ -110,7 +110,7 @@ static void on_timer(struct volume *v, struct vol_timer *t)
 
 	if (r->asked)
 		finish(r);
-	else if (f && v->now < r->since + ATTR_VALID_MAX && f->inval_cookie && !attr_valid(f))
+	else if (f && v->now < r->since + ATTR_VALID_MAX && f->engine.inval_cookie && !attr_valid(f))
 		timer_set(v, t, v->now + SETTLE);
 	else
 		tell_kernel(r);
@@ -133,7 +133,7 @@ static struct names_recall *recall_new(struct volume *v, uint64_t ino)
 
 	r->v = v;
 	r->ino = ino;
-	r->cookie = COOKIE_NAMES | ++v->next_cookie;
+	r->cookie = COOKIE_NAMES | ++v->engine.next_cookie;
 	r->timer.fire = on_timer;
 	DL_APPEND(names_of(v)->recalls, r);
 	return r;
@@ -146,8 +146,8 @@ void names_recall_meta(struct volume *v, uint64_t ino, uint64_t id)
 	struct names_recall *r;
 
 	if (f) {
-		f->meta = false;
-		f->attr_old = true;
+		f->names.meta = false;
+		f->names.attr_old = true;
 		file_not_alone(f);
 	}
 	if (under_way(v, ino, id))

@@ -95,32 +95,32 @@ void item_lead(struct volume *v, struct item *i)
 		return;
 	i->leads = file_find(v, i->ino);
 	if (i->leads)
-		DL_APPEND2(i->leads->names, i, also_prev, also_next);
+		DL_APPEND2(i->leads->names.items, i, also_prev, also_next);
 }
 
 static void unlead(struct item *i)
 {
 	if (i->leads)
-		DL_DELETE2(i->leads->names, i, also_prev, also_next);
+		DL_DELETE2(i->leads->names.items, i, also_prev, also_next);
 	i->leads = NULL;
 }
 
 struct item *item_leading_to(const struct file *f)
 {
-	while (f && f->names) {
-		if (expire(f->v, f->names->node))
+	while (f && f->names.items) {
+		if (expire(f->v, f->names.items->node))
 			continue;
-		if (!is_dropped(f->names))
-			return f->names;
-		item_drop(f->v, f->names);
+		if (!is_dropped(f->names.items))
+			return f->names.items;
+		item_drop(f->v, f->names.items);
 	}
 	return NULL;
 }
 
 void names_file_free(struct file *f)
 {
-	while (f->names)
-		unlead(f->names);
+	while (f->names.items)
+		unlead(f->names.items);
 }
 
 static void leave_node(struct item *i)

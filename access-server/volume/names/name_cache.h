@@ -13,14 +13,15 @@
  * directory no entries but those cached (`whole`; the lookup before each create asks nobody). */
 #pragma once
 
-#include "access-server/volume/parts.h"
+#include "access-server/volume/state.h"
+
+#define RUN_OUT (100 * NSEC_MSEC) /* the kernel counts in jiffies, and from when it reads the answer */
 
 #define NAMES_ITEMS_MAX 200000
 #define NAMES_BYTES_MAX (64u << 20)
 /* The size of a page, however little the caller has room for. On a connection that was quiet a large one takes
  * TCP several round trips, so the first one is smaller. */
 #define NAMES_DIRENTS_FIRST 65536u
-#define NAMES_DIRENTS_BYTES 262144u
 
 /* ITEM_NEW only keeps the node of an inode that was created here, as long as there is room. */
 enum item_kind {
@@ -112,7 +113,7 @@ struct names {
 
 static inline struct names *names_of(struct volume *v)
 {
-	return v->names;
+	return v->names.cache;
 }
 
 /* --- name_cache.c --- */
@@ -137,7 +138,8 @@ struct item *item_put(struct volume *v, struct node *n, enum item_kind kind, str
 void item_drop(struct volume *v, struct item *i);
 void item_use(struct volume *v, struct item *i); /* it was used just now */
 void item_lead(struct volume *v, struct item *i);  /* notes that the kernel was told of the entry */
-/* The first of file.names that counts; that list also has dropped ones. NULL if there is none, or no file. */
+/* The first of file_names.items that counts; that list also has dropped ones. NULL if there is none, or no
+ * file. */
 struct item *item_leading_to(const struct file *f);
 static inline struct span item_name(const struct item *i)
 {

@@ -10,7 +10,7 @@
 
 void names_init(struct volume *v)
 {
-	v->names = mem_new(sizeof(struct names));
+	v->names.cache = mem_new(sizeof(struct names));
 }
 
 static void op_unpin(struct name_op *op)
@@ -50,7 +50,7 @@ void names_fini(struct volume *v)
 	names_ahead_free(v);
 	names_free_all(v);
 	mem_free(nm);
-	v->names = NULL;
+	v->names.cache = NULL;
 }
 
 static struct span copy_text(uint8_t *to, struct span from)
@@ -129,7 +129,7 @@ static void session_ended(struct name_op *op)
 	}
 	rs(req)->names[2] = NULL;
 	op_free(op);
-	req_push(&v->fenced, req);
+	req_push(&v->engine.fenced, req);
 }
 
 static void on_reply(struct session_call *call, const struct msg *m)
@@ -235,9 +235,9 @@ void names_touch(struct volume *v, uint64_t ino)
 
 	if (!f)
 		return;
-	f->meta = false;
+	f->names.meta = false;
 	file_not_alone(f);
-	f->recall_seq = ++v->recall_seq;
+	f->engine.recall_seq = ++v->engine.recall_seq;
 }
 
 void names_fill_attr(struct vol_req *req, struct file *f)

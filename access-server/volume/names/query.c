@@ -49,7 +49,7 @@ static bool lookup_cached(struct volume *v, struct vol_req *req)
 	if (!i || i->unknown || !node_usable(v, i->node))
 		return false;
 	f = i->ino ? file_find(v, i->ino) : NULL;
-	if (i->ino && (!f || !(file_attr_cached(f) || afar_known(f))))
+	if (i->ino && (!f || !(file_attr_cached(f) || remote_known(f))))
 		return false;
 	item_use(v, i);
 	if (f) {
@@ -117,7 +117,7 @@ void names_lookup(struct volume *v, struct vol_req *req)
 	}
 	if (lookup_cached(v, req) || lookup_absent(v, req))
 		return;
-	creates_looked_up(v, req);
+	deleg_looked_up(v, req);
 	names_ahead_missed(v, req->ino, req->name);
 	op = op_new(v, req, on_lookup);
 	op->dir = node_pin(v, req->ino);

@@ -11,7 +11,7 @@
  * `find` and `du` read a listing to its end before they look at the entries. If another site changes the
  * directory meanwhile, the pages are dropped here. Then each look that has to wait fetches one of them again.
  *
- * The kernel knows nothing of these files yet. `file.ahead` keeps them until their part goes. */
+ * The kernel knows nothing of these files yet. `file_names.statahead` keeps them until their part goes. */
 #include "access-server/volume/names/name_cache.h"
 
 #define WALKS 4
@@ -36,7 +36,7 @@ struct part {
 	unsigned tries;
 	bool asking, read;
 	bool page;                  /* only fetches the listing, from there on */
-	uint64_t *files;            /* with file.ahead */
+	uint64_t *files;            /* with file_names.statahead */
 	unsigned n;
 };
 
@@ -71,7 +71,7 @@ static void let_go(struct part *p)
 	for (unsigned i = 0; i < p->n; i++) {
 		struct file *f = file_find(p->v, p->files[i]);
 
-		if (f && f->ahead > 0 && --f->ahead == 0)
+		if (f && f->names.statahead > 0 && --f->names.statahead == 0)
 			file_put_if_unused(f);
 	}
 	mem_free(p->files);
@@ -147,7 +147,7 @@ static unsigned take(struct part *p, struct slice out)
 		missing += !f;
 		if (!f)
 			continue;
-		f->ahead++;
+		f->names.statahead++;
 		p->files[p->n++] = f->ino;
 	}
 	return missing;

@@ -69,7 +69,7 @@ static bool ask_again(struct name_op *op, const struct msg *m)
 {
 	bool cached = m->type == MSG_TYPE_r_bytes && m->r_bytes.meta && op_fresh(op, op->dir);
 	const struct file *f = file_find(op->v, op->dir->ino);
-	unsigned tries = f && S_ISDIR(f->attr.mode) ? ACL_TRIES_DIR : ACL_TRIES;
+	unsigned tries = f && S_ISDIR(f->inode.catalog.mode) ? ACL_TRIES_DIR : ACL_TRIES;
 
 	if (cached || !acl_state(op->name) || !op->req || op->interrupted || op->again >= tries ||
 	    (m->r_status.status != STATUS_OK && m->r_status.status != STATUS_NO_ATTR))
@@ -108,9 +108,9 @@ static bool answer_bare(struct volume *v, struct vol_req *req, int rc)
 {
 	const struct node *n = node_find(v, req->ino);
 	const struct file *f = file_find(v, req->ino);
-	const bool leased = f && f->have_attr && f->meta && session_shared_valid(v->session);
+	const bool leased = f && f->inode.known && f->names.meta && session_shared_valid(v->session);
 
-	if (!(n && n->bare && node_usable(v, n)) && !(leased && !(f->attr.state & INODE_XATTRS)))
+	if (!(n && n->bare && node_usable(v, n)) && !(leased && !(f->inode.catalog.state & INODE_XATTRS)))
 		return false;
 	vol_complete(v, req, rc);
 	return true;
@@ -125,8 +125,9 @@ static bool answer_no_acl(struct volume *v, struct vol_req *req)
 
 	if (!f)
 		return false;
-	f->acl_told = true;
-	if (!f->have_attr || !f->meta || !session_shared_valid(v->session) || f->attr.state & state)
+	f->engine.acl_cached = true;
+	if (!f->inode.known || !f->names.meta || !session_shared_valid(v->session) ||
+	    f->inode.catalog.state & state)
 		return false;
 	vol_complete(v, req, -ENODATA);
 	return true;
@@ -139,11 +140,12 @@ static bool answer_no_caps(struct volume *v, struct vol_req *req)
 	struct file *f = is(req->name, "security.capability") ? file_find(v, req->ino) : NULL;
 	bool none;
 
-	if (!f || !f->have_attr)
+	if (!f || !f->inode.known)
 		return false;
-	none = f->lease == LEASE_EXCLUSIVE && f->phase == PHASE_IDLE
-	               ? !f->caps
-	               : f->meta && session_shared_valid(v->session) && !(f->attr.state & INODE_CAPS);
+	none =
+	    f->lease.mode == LEASE_EXCLUSIVE && f->lease.phase == PHASE_IDLE
+	        ? !f->names.caps
+	        : f->names.meta && session_shared_valid(v->session) && !(f->inode.catalog.state & INODE_CAPS);
 	if (none)
 		vol_complete(v, req, -ENODATA);
 	return none;
@@ -192,9 +194,9 @@ static void on_setxattr(struct name_op *op, const struct msg *m)
 	if (m->r_status.status == STATUS_OK) {
 		names_touch(op->v, op->dir->ino);
 		if (f) {
-			f->caps |= is(op->name, "security.capability");
-			f->suid |= acl_state(op->name) != 0; /* a mode of after it is not in the answer */
-			f->attr_old = true;
+			f->names.caps |= is(op->name, "security.capability");
+			f->names.suid |= acl_state(op->name) != 0; /* a mode of after it is not in the answer */
+			f->names.attr_old = true;
 		}
 	}
 	/* As on local file systems, it is no error to remove an ACL that is not there. */

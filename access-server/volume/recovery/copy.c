@@ -39,9 +39,9 @@ static uint32_t bytes_needed(const struct file *f, uint64_t no)
 	uint32_t bytes = block_len(f, no);
 	uint64_t start = no * file_block_bytes(f);
 
-	if (no == BLOCK_ATTR || start >= f->size)
+	if (no == BLOCK_ATTR || start >= f->inode.current.size)
 		return bytes;
-	return (uint32_t)MIN(f->size - start, bytes);
+	return (uint32_t)MIN(f->inode.current.size - start, bytes);
 }
 
 bool copy_has_place(const struct file *f, uint64_t no, enum priority priority)
@@ -50,15 +50,16 @@ bool copy_has_place(const struct file *f, uint64_t no, enum priority priority)
 	uint64_t most = COPIES_BYTES_MAX;
 
 	if (priority != PRIORITY_WAITED)
-		most = MIN(most, MAX(meter_read(v->copied, COPIES_TAKE, v->now), COPIES_BYTES_MIN));
-	return v->copies == 0 || (v->copies < COPIES_MAX && v->copy_bytes + bytes_needed(f, no) <= most);
+		most = MIN(most, MAX(meter_read(v->recovery.copied, COPIES_TAKE, v->now), COPIES_BYTES_MIN));
+	return v->recovery.copies == 0 ||
+	       (v->recovery.copies < COPIES_MAX && v->recovery.copy_bytes + bytes_needed(f, no) <= most);
 }
 
 nsec_t copy_pause(const struct volume *v, unsigned busy_copies)
 {
-	if (v->buffered > v->config.buffer_bytes / 2 && v->copies >= busy_copies)
+	if (v->blocks.buffered > v->config.buffer_bytes / 2 && v->recovery.copies >= busy_copies)
 		return BUSY_PAUSE;
-	return v->copies_paid > v->now + AHEAD ? v->copies_paid - v->now : 0;
+	return v->recovery.copies_paid > v->now + AHEAD ? v->recovery.copies_paid - v->now : 0;
 }
 
 void copy_pay(const struct copy *c)
@@ -69,7 +70,8 @@ void copy_pay(const struct copy *c)
 	if (!rate && v->env->levels.cluster < LEVEL_PARTS)
 		rate = RATE_UNSCHEDULED;
 	if (rate)
-		v->copies_paid = MAX(v->copies_paid, v->now) + (nsec_t)(bytes * NSEC_SEC / rate);
+		v->recovery.copies_paid =
+		    MAX(v->recovery.copies_paid, v->now) + (nsec_t)(bytes * NSEC_SEC / rate);
 }
 
 void copy_end(struct copy *c, enum copy_result result)
@@ -78,7 +80,7 @@ void copy_end(struct copy *c, enum copy_result result)
 
 	timer_stop(v, &c->timer);
 	if (result == COPY_DONE)
-		meter_add(&v->copied, c->bytes, COPIES_TAKE, v->now);
+		meter_add(&v->recovery.copied, c->bytes, COPIES_TAKE, v->now);
 	c->done(c, result);
 }
 
@@ -90,8 +92,8 @@ void copy_free(struct copy *c)
 	rpc_cancel(c->rpc);
 	if (b)
 		b->retain--;
-	c->f->v->copies--;
-	c->f->v->copy_bytes -= c->bytes;
+	c->f->v->recovery.copies--;
+	c->f->v->recovery.copy_bytes -= c->bytes;
 	for (unsigned k = 0; k < 2; k++) {
 		mem_free(c->present[k]);
 		mem_free(c->sums[k]);
@@ -128,7 +130,7 @@ static void tell_pages(struct block *b, const struct msg_read_reply *r)
 	for (uint32_t i = 0; i < r->present.len; i++)
 		pages += (uint32_t)__builtin_popcount(r->present.p[i]);
 	if (b && b->known)
-		pages_told(b, r->version, pages);
+		usage_reported(b, r->version, pages);
 }
 
 bool copy_same_sum(const struct copy *c, uint32_t p)
@@ -162,7 +164,7 @@ static bool on_installed(struct rpc *rpc, const struct msg *m)
 
 	if (m->type != MSG_TYPE_install_reply || r->file != c->f->ino)
 		return false;
-	if (m->install_reply.seal > c->f->epoch) {
+	if (m->install_reply.seal > c->f->lease.epoch) {
 		lease_sealed(c->f, m->install_reply.seal);
 		return true;
 	}
@@ -220,9 +222,9 @@ void copy_install(struct copy *c)
 	n = gather_pages(c, set, zero, lost, sums);
 	m.install.file = f->ino;
 	m.install.map = file_placement(f, m.dst);
-	m.install.epoch = f->epoch;
+	m.install.epoch = f->lease.epoch;
 	m.install.block = c->no;
-	m.install.block_shift = f->attr.block_shift;
+	m.install.block_shift = f->inode.catalog.block_shift;
 	m.install.old = c->old;
 	m.install.old_closed = c->old_closed;
 	m.install.version = c->at;
@@ -252,9 +254,9 @@ void copy_read(struct copy *c, unsigned replica, unsigned flags, uint32_t first,
 		flags |= READ_BACKGROUND;
 	m.read.file = f->ino;
 	m.read.map = file_placement(f, m.dst);
-	m.read.epoch = f->epoch;
+	m.read.epoch = f->lease.epoch;
 	m.read.block = c->no;
-	m.read.block_shift = f->attr.block_shift;
+	m.read.block_shift = f->inode.catalog.block_shift;
 	m.read.flags = (uint8_t)flags;
 	m.read.off = first * PAGE_BYTES;
 	m.read.len = pages * PAGE_BYTES;
@@ -274,7 +276,7 @@ bool copy_take(struct rpc *rpc, const struct msg *m, bool *finished)
 		return false;
 	peer_answered(c->f->v, m, r->status);
 	*finished = true;
-	if (r->seal > c->f->epoch) {
+	if (r->seal > c->f->lease.epoch) {
 		lease_sealed(c->f, r->seal);
 		return false;
 	}
@@ -445,8 +447,8 @@ static bool on_source_sums(struct rpc *rpc, const struct msg *m)
 		read_source(c);
 		return true;
 	}
-	if (r->status == STATUS_UNKNOWN && c->f->lease == LEASE_EXCLUSIVE)
-		repair_note_blank(c->f, m->src);
+	if (r->status == STATUS_UNKNOWN && c->f->lease.mode == LEASE_EXCLUSIVE)
+		lag_note_blank(c->f, m->src);
 	if (r->status != STATUS_OK || (b && version_cmp(r->version, b->freed) < 0)) {
 		copy_end(c, r->status == STATUS_BAD_PAGE ? COPY_BAD : COPY_AGAIN);
 		return true;
@@ -521,16 +523,16 @@ void copy_start(struct copy *c)
 {
 	struct file *f = c->f;
 
-	f->v->copies++;
+	f->v->recovery.copies++;
 	c->bytes = bytes_needed(f, c->no);
-	f->v->copy_bytes += c->bytes;
+	f->v->recovery.copy_bytes += c->bytes;
 	c->timer.fire = on_copy_timer;
 	c->began = f->v->now;
 	timer_set(f->v, &c->timer, c->began + GIVE_UP + (nsec_t)(c->bytes * NSEC_SEC / RATE_LEAST));
 	CHECK(file_place(f, c->no, c->server));
 	if (c->into)
 		c->server[c->to] = c->into;
-	if (f->lease == LEASE_EXCLUSIVE) {
+	if (f->lease.mode == LEASE_EXCLUSIVE) {
 		block_get(f, c->no)->retain++;
 		c->retains = true;
 	}

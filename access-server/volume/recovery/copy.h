@@ -1,7 +1,7 @@
 /* Copying one block from one replica to another, for recovery and repair (traps A1, A5, B2). */
 #pragma once
 
-#include "access-server/volume/parts.h"
+#include "access-server/volume/state.h"
 
 enum copy_result {
 	COPY_DONE,    /* the target has the version of the source, copy.at */
@@ -74,7 +74,7 @@ void copy_pay(const struct copy *c); /* counts it against that rate */
 bool copy_finds_room(struct volume *v, server_id_t server);
 void copy_start(struct copy *c); /* f, no, from, to, done, and others as needed, have to be set */
 void copy_free(struct copy *c);
-void copy_note_lost(const struct copy *c); /* calls lost_add() for pages that were found nowhere */
+void copy_note_lost(const struct copy *c); /* calls unreadable_add() for pages that were found nowhere */
 uint32_t block_len(const struct file *f, uint64_t no);
 
 /* --- between copy.c and copy_salvage.c --- */

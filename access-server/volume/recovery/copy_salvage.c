@@ -21,7 +21,7 @@ void copy_note_lost(const struct copy *c)
 {
 	for (uint32_t p = c->first; c->bad && p < c->first + c->pages; p++)
 		if (c->page[p] == PAGE_BAD || c->page[p] == PAGE_KEPT)
-			lost_add(c->f, c->no, p);
+			unreadable_add(c->f, c->no, p);
 }
 
 /* All spare replicas were asked. */

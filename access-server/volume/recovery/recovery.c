@@ -14,9 +14,10 @@
  * - a winner, once decided in this epoch, is never decided again: if the servers it was decided with
  *   go away before it is closed, the lease is given back unclean and another epoch recovers;
  * - nothing is served before its block is closed on two replicas that count together;
- * - every replica outside the pair is stale (a bit, or its server is in file.behind) until compared;
+ * - every replica outside the pair is stale (a bit, or its server is in file_blocks.unsynced) until compared;
  * - a server without the file (a new disk) counts for nothing, unless the operator accepted what is lost
- *   (file.accept): then it counts as one that never had a block of which it has no record, once some site has
+ *   (file_recovery.accept): then it counts as one that never had a block of which it has no record, once some
+ *   site has
  *   all its servers here with what they had, and the others had time to come; it gets a copy of every block
  *   before that is served, so that from then on all is as ever;
  * - a block with fewer than two known replicas waits, and while there is one the file is unclean and
@@ -44,7 +45,7 @@ bool rec_pair(struct file *f, unsigned mask)
 	for (unsigned i = 0; i < REPLICAS; i++)
 		for (unsigned j = i + 1; j < REPLICAS; j++)
 			if ((mask >> i & 1) && (mask >> j & 1) &&
-			    (map_pair_counts(f->site, i, j) || PLANTED(VOLUME_BUG_SAME_SITE)))
+			    (map_pair_counts(f->blocks.site, i, j) || PLANTED(VOLUME_BUG_SAME_SITE)))
 				return true;
 	return false;
 }
@@ -130,7 +131,7 @@ void rec_attr_wait(struct recovery *r)
 	vol_log(f->v, "volume.attr_record",
 	        "file=%" PRIu64 ": its newest attribute record is unreadable where it is known: waiting "
 	        "for all servers that may have it", f->ino);
-	f->attr_wait_all = true;
+	f->recovery.attr_wait_all = true;
 	recovery_failed(f);
 }
 
@@ -144,7 +145,7 @@ bool rec_partial(struct recovery *r)
 static bool too_large(struct recovery *r, uint64_t size)
 {
 	struct file *f = r->f;
-	uint64_t blocks = DIV_UP(MAX(size, f->size), file_block_bytes(f));
+	uint64_t blocks = DIV_UP(MAX(size, f->inode.current.size), file_block_bytes(f));
 
 	for (unsigned k = 0; k < r->servers; k++) {
 		const struct rec_server *s = &r->server[k];
@@ -183,18 +184,18 @@ void rec_consider(struct recovery *r)
 		return;
 	for (unsigned k = 0; k < r->servers; k++)
 		all = all && (counts(&r->server[k]) || r->server[k].state == REC_BLANK);
-	if ((!attr_has_two(r) && !rec_sites_sealed(r)) || (r->f->attr_wait_all && !attr_all_told(r)))
+	if ((!attr_has_two(r) && !rec_sites_sealed(r)) || (r->f->recovery.attr_wait_all && !attr_all_told(r)))
 		return;
-	if (r->f->accept && !one_is_left(r) && !PLANTED(VOLUME_BUG_ACCEPT_EMPTY))
+	if (r->f->recovery.accept && !one_is_left(r) && !PLANTED(VOLUME_BUG_ACCEPT_EMPTY))
 		return;
-	if (!all && r->f->accept && !too_large(r, 0)) {
+	if (!all && r->f->recovery.accept && !too_large(r, 0)) {
 		timer_set_sooner(v, &r->patience, v->now + PATIENCE_ACCEPT);
 	} else if (all) {
 		timer_stop(v, &r->patience);
 		rec_decide(r);
 	} else if (!some_wait(r, false)) {
 		timer_set_sooner(v, &r->patience, v->now + PATIENCE);
-	} else if (!r->patience.slot && !r->f->recover_whole && !too_large(r, 0)) {
+	} else if (!r->patience.slot && !r->f->recovery.whole && !too_large(r, 0)) {
 		timer_set(v, &r->patience, v->now + PATIENCE_PARTIAL);
 	}
 }
@@ -205,12 +206,12 @@ static bool on_seal(struct rpc *rpc, const struct msg *m)
 	struct file *f = s->r->f;
 	const struct msg_seal_reply *r = &m->seal_reply;
 
-	if (m->type != MSG_TYPE_seal_reply || r->file != f->ino || r->epoch != f->epoch)
+	if (m->type != MSG_TYPE_seal_reply || r->file != f->ino || r->epoch != f->lease.epoch)
 		return false;
-	if (r->seal > f->epoch) {
+	if (r->seal > f->lease.epoch) {
 		vol_log(f->v, "volume.seal",
 			"file=%" PRIu64 " epoch=%" PRIu64 " server=%u is sealed at %" PRIu64,
-			f->ino, f->epoch, m->src, r->seal);
+			f->ino, f->lease.epoch, m->src, r->seal);
 		lease_sealed(f, r->seal);
 		return true;
 	}
@@ -219,7 +220,7 @@ static bool on_seal(struct rpc *rpc, const struct msg *m)
 	s->rpc = NULL;
 	rpc_cancel(rpc);
 	s->complete = r->complete;
-	if (r->complete || f->accept) {
+	if (r->complete || f->recovery.accept) {
 		rec_list(s);
 		return true;
 	}
@@ -235,7 +236,7 @@ static void seal_send(struct rec_server *s)
 
 	m.seal.file = f->ino;
 	m.seal.map = file_placement(f, m.dst);
-	m.seal.epoch = f->epoch;
+	m.seal.epoch = f->lease.epoch;
 	s->rpc = rpc_start(f->v, &m, on_seal, s, 0);
 }
 
@@ -249,9 +250,9 @@ static void zero_block(struct file *f, const struct rec_block *rb, const struct 
 
 	if (a->trim_from < from && version_cmp(rb->winner.version, a->trim_at) < 0)
 		from = MAX(a->trim_from, start);
-	if (f->size < from)
-		from = MAX(f->size, start);
-	if (from % PAGE_BYTES && lost_has(f, rb->no, (uint32_t)(from - start) / PAGE_BYTES))
+	if (f->inode.current.size < from)
+		from = MAX(f->inode.current.size, start);
+	if (from % PAGE_BYTES && unreadable_has(f, rb->no, (uint32_t)(from - start) / PAGE_BYTES))
 		from = ALIGN_UP(from, PAGE_BYTES); /* it cannot be written in part */
 	if (from < start + bytes && b)
 		writer_add(f, b, WRITE_ZERO, (uint32_t)(from - start),
@@ -271,8 +272,8 @@ static void log_accepted(struct recovery *r)
 	vol_log(f->v, "volume.loss_accepted",
 	        "file=%" PRIu64 " epoch=%" PRIu64 ": recovered from what is left, by the operator's word: %"
 	        PRIu64 " of its %" PRIu64 " blocks had one replica; what only the others had is lost",
-	        f->ino, f->epoch, alone, blocks);
-	f->accept = false;
+	        f->ino, f->lease.epoch, alone, blocks);
+	f->recovery.accept = false;
 }
 
 static void take_over(struct recovery *r, const struct attr_record *a)
@@ -280,35 +281,35 @@ static void take_over(struct recovery *r, const struct attr_record *a)
 	struct file *f = r->f;
 	struct rec_block *rb, *next;
 
-	if (f->accept)
+	if (f->recovery.accept)
 		log_accepted(r);
 
 	for (unsigned k = 0; k < r->servers; k++)
 		if (r->server[k].state != REC_CLOSED)
-			file_behind_add(f, r->server[k].id);
+			lag_add_unsynced(f, r->server[k].id);
 	HASH_ITER(hh, r->blocks, rb, next)
 		for (unsigned i = 0; !rb->waits && i < REPLICAS; i++)
-			if (!(rb->good >> i & 1) && !file_behind(f, rb->server[i]) &&
-			    stale_set(&f->stale, rb->no, rb->no, i) < 0)
-				file_behind_add(f, rb->server[i]);
-	f->recovery = NULL;
-	f->recover_whole = f->attr_wait_all = false;
-	f->unclean = f->recovery_waits =
-		f->refuseds > 0 ||
+			if (!(rb->good >> i & 1) && !lag_unsynced(f, rb->server[i]) &&
+			    stale_set(&f->blocks.stale, rb->no, rb->no, i) < 0)
+				lag_add_unsynced(f, rb->server[i]);
+	f->recovery.run = NULL;
+	f->recovery.whole = f->recovery.attr_wait_all = false;
+	f->blocks.unclean = f->recovery.partial =
+		f->recovery.refused_n > 0 ||
 		(some_wait(r, true) && !rec_sites_sealed(r));
-	f->size = a->size;
-	f->pages = rec_left_pages(r);
-	f->atime = a->atime;
-	f->mtime = a->mtime;
-	f->ctime = a->ctime;
+	f->inode.current.size = a->size;
+	f->blocks.pages = rec_left_pages(r);
+	f->inode.current.atime = a->atime;
+	f->inode.current.mtime = a->mtime;
+	f->inode.current.ctime = a->ctime;
 	lease_granted(f, LEASE_EXCLUSIVE, false);
 	HASH_ITER(hh, r->blocks, rb, next) {
 		if (rb->no != BLOCK_ATTR)
-			f->pages += rb->pages;
+			f->blocks.pages += rb->pages;
 		if (!rb->waits)
 			block_learnt(block_get(f, rb->no), rb->winner.version, rb->pages);
 	}
-	f->all_known = !f->recovery_waits && !rec_left(r, 0);
+	f->blocks.all_known = !f->recovery.partial && !rec_left(r, 0);
 	HASH_ITER(hh, r->blocks, rb, next)
 	if (!rb->waits && rb->no != BLOCK_ATTR && !rb->holes &&
 	    !version_eq(rb->winner.version, VERSION_NONE))
@@ -317,18 +318,18 @@ static void take_over(struct recovery *r, const struct attr_record *a)
 	 * size is still there. So no record with a larger size is sent before these zeros are flushed. The
 	 * price: the first fsync of a file that grows right after a recovery takes one more round trip. */
 	if (!PLANTED(VOLUME_BUG_TAIL_LATE))
-		f->gate = f->n;
+		f->blocks.gate = f->blocks.n;
 	/* While blocks wait the trim stays pending: the recovery that decides them needs it. */
 	if (a->trim_from != UINT64_MAX) {
-		f->trim_from = a->trim_from;
-		f->trim_at = a->trim_at;
-		f->trim_n = f->n;
+		f->inode.trim_from = a->trim_from;
+		f->inode.trim_at = a->trim_at;
+		f->inode.trim_n = f->blocks.n;
 	}
 	if (r->attr_lost || r->attr_doubt)
 		attr_dirty(f, true);
 	f->v->stats.recoveries++;
-	if (f->behinds || !stale_empty(&f->stale))
-		repair_kick(f, f->repair_only ? 0 : NSEC_SEC);
+	if (f->blocks.unsynced_n || !stale_empty(&f->blocks.stale))
+		resync_schedule(f, f->repair.only ? 0 : NSEC_SEC);
 }
 
 static void finish(struct recovery *r)
@@ -338,8 +339,8 @@ static void finish(struct recovery *r)
 	take_over(r, &r->attr);
 	recovery_free(r);
 	truncate_progress(f);
-	if (f->repair_only)
-		repair_kick(f, 0);
+	if (f->repair.only)
+		resync_schedule(f, 0);
 	file_run(f);
 }
 
@@ -350,14 +351,19 @@ static void attr_of_catalog(struct recovery *r)
 {
 	struct file *f = r->f;
 
-	r->attr = (struct attr_record){f->size, f->atime, f->mtime, f->ctime, UINT64_MAX, VERSION_NONE};
+	r->attr = (struct attr_record){f->inode.current.size,
+	                               f->inode.current.atime,
+	                               f->inode.current.mtime,
+	                               f->inode.current.ctime,
+	                               UINT64_MAX,
+	                               VERSION_NONE};
 }
 
 /* True if the catalog was told size and times after this record was written. */
 static bool told_since(const struct file *f, struct version record)
 {
 	return version_eq(record, VERSION_NONE) ||
-	       (version_cmp(record, f->told) <= 0 && !PLANTED(VOLUME_BUG_OLD_RECORD));
+	       (version_cmp(record, f->inode.reported) <= 0 && !PLANTED(VOLUME_BUG_OLD_RECORD));
 }
 
 /* The newest attribute record is lost. Goes on with the one in r->attr, of version `at`, or with the
@@ -371,7 +377,7 @@ static void attr_found(struct recovery *r, struct version at)
 
 	if (told) {
 		attr_of_catalog(r);
-		at = f->told;
+		at = f->inode.reported;
 	}
 	HASH_ITER(hh, r->blocks, rb, next)
 		if (rb->no != BLOCK_ATTR && !rb->waits && rb->pages > 0 &&
@@ -400,7 +406,7 @@ static bool on_attr(struct rpc *rpc, const struct msg *m)
 	if (m->type != MSG_TYPE_read_reply || reply->file != f->ino || reply->block != BLOCK_ATTR ||
 	    reply->status == STATUS_FENCED || reply->status == STATUS_BUSY)
 		return false;
-	if (reply->seal > f->epoch) {
+	if (reply->seal > f->lease.epoch) {
 		lease_sealed(f, reply->seal);
 		return true;
 	}
@@ -434,7 +440,7 @@ static void attr_ask(struct recovery *r)
 	}
 	/* Older records are only used if the newest one cannot be read anywhere. */
 	r->attr_lost = (rb->good & ~r->attr_tried) == 0;
-	if (r->attr_lost && !f->attr_wait_all && rb->known != (1u << REPLICAS) - 1) {
+	if (r->attr_lost && !f->recovery.attr_wait_all && rb->known != (1u << REPLICAS) - 1) {
 		rec_attr_wait(r);
 		return;
 	}
@@ -449,9 +455,9 @@ static void attr_ask(struct recovery *r)
 	m.dst = rb->server[i];
 	m.read.file = f->ino;
 	m.read.map = file_placement(f, m.dst);
-	m.read.epoch = f->epoch;
+	m.read.epoch = f->lease.epoch;
 	m.read.block = BLOCK_ATTR;
-	m.read.block_shift = f->attr.block_shift;
+	m.read.block_shift = f->inode.catalog.block_shift;
 	m.read.len = PAGE_BYTES;
 	m.read.min = r->attr_lost ? VERSION_NONE : rb->winner.version;
 	r->attr_rpc = rpc_start(f->v, &m, on_attr, r, 0);
@@ -504,9 +510,9 @@ static bool on_closed(struct rpc *rpc, const struct msg *m)
 	struct recovery *r = s->r;
 	const struct msg_close_reply *reply = &m->close_reply;
 
-	if (m->type != MSG_TYPE_close_reply || reply->file != r->f->ino || reply->epoch != r->f->epoch)
+	if (m->type != MSG_TYPE_close_reply || reply->file != r->f->ino || reply->epoch != r->f->lease.epoch)
 		return false;
-	if (reply->seal > r->f->epoch) {
+	if (reply->seal > r->f->lease.epoch) {
 		lease_sealed(r->f, reply->seal);
 		return true;
 	}
@@ -575,7 +581,7 @@ static void close_send(struct recovery *r, struct rec_server *s)
 	qsort(bytes, n, 8, by_number);
 	m.close.file = f->ino;
 	m.close.map = file_placement(f, m.dst);
-	m.close.epoch = f->epoch;
+	m.close.epoch = f->lease.epoch;
 	m.close.complete = s->state == REC_EMPTY;
 	m.close.exceptions = (struct span){bytes, n * 8};
 	s->rpc = rpc_start(f->v, &m, on_closed, s, 0);
@@ -592,7 +598,7 @@ static void rec_close(struct recovery *r)
 	if (rec_list_rest(r, MIN(r->attr.size, r->attr.trim_from) / file_block_bytes(r->f)))
 		return; /* take_over() writes zeros there */
 	if (rec_partial(r) && too_large(r, r->attr.size)) {
-		r->f->recover_whole = true;
+		r->f->recovery.whole = true;
 		recovery_failed(r->f);
 		return;
 	}
@@ -648,17 +654,17 @@ void recovery_start(struct file *f)
 	struct recovery *r;
 	server_id_t *id;
 
-	if (!f->map) { /* file_run() calls this again when the map is here */
+	if (!f->blocks.map) { /* file_run() calls this again when the map is here */
 		return;
 	}
-	CHECK(!f->recovery && !f->records);
-	f->refuseds = 0;
-	r = f->recovery = mem_new(sizeof(*r));
+	CHECK(!f->recovery.run && !f->blocks.records);
+	f->recovery.refused_n = 0;
+	r = f->recovery.run = mem_new(sizeof(*r));
 	r->f = f;
 	r->patience.fire = on_patience;
 	r->deadline.fire = on_deadline;
-	id = mem_new_array(f->map->servers, sizeof(*id));
-	r->servers = file_servers(f, id, f->map->servers, -1);
+	id = mem_new_array(f->blocks.map->servers, sizeof(*id));
+	r->servers = file_servers(f, id, f->blocks.map->servers, -1);
 	r->server = mem_new_array(r->servers, sizeof(*r->server));
 	for (unsigned k = 0; k < r->servers; k++) {
 		struct rec_server *s = &r->server[k];
@@ -666,7 +672,7 @@ void recovery_start(struct file *f)
 		s->r = r;
 		s->id = id[k];
 		for (unsigned i = 0; i < REPLICAS; i++)
-			if (map_find_server(f->map, s->id)->site == f->site[i])
+			if (map_find_server(f->blocks.map, s->id)->site == f->blocks.site[i])
 				s->sites |= 1u << i;
 		seal_send(s);
 	}
@@ -703,17 +709,17 @@ void recovery_free(struct recovery *r)
 
 void recovery_abort(struct file *f)
 {
-	struct recovery *r = f->recovery;
+	struct recovery *r = f->recovery.run;
 
-	f->recovery = NULL;
+	f->recovery.run = NULL;
 	if (r)
 		recovery_free(r);
 }
 
 static bool is_refused(const struct file *f, uint64_t no)
 {
-	for (unsigned i = 0; i < f->refuseds; i++)
-		if (f->refused[i] == no)
+	for (unsigned i = 0; i < f->recovery.refused_n; i++)
+		if (f->recovery.refused[i] == no)
 			return true;
 	return false;
 }
@@ -724,10 +730,10 @@ bool recovery_block_waits(struct file *f, uint64_t no)
 	server_id_t server[REPLICAS];
 	unsigned mask = 0;
 
-	if (!f->recovery_waits || !file_place(f, no, server))
+	if (!f->recovery.partial || !file_place(f, no, server))
 		return false;
 	for (unsigned i = 0; i < REPLICAS; i++)
-		if (!file_behind(f, server[i]))
+		if (!lag_unsynced(f, server[i]))
 			mask |= 1u << i;
 	return !rec_pair(f, mask) || is_refused(f, no);
 }
@@ -736,16 +742,17 @@ bool recovery_refuses(const struct file *f, uint64_t off, uint64_t end)
 {
 	uint64_t bytes = file_block_bytes(f);
 
-	for (unsigned i = 0; i < f->refuseds && f->recovery_waits; i++)
-		if (f->refused[i] * bytes < end && (f->refused[i] + 1) * bytes > off)
+	for (unsigned i = 0; i < f->recovery.refused_n && f->recovery.partial; i++)
+		if (f->recovery.refused[i] * bytes < end && (f->recovery.refused[i] + 1) * bytes > off)
 			return true;
 	return false;
 }
 
 void recovery_refuse(struct file *f, uint64_t no)
 {
-	f->refused = mem_resize(f->refused, f->refuseds + 1, sizeof(*f->refused));
-	f->refused[f->refuseds++] = no;
+	f->recovery.refused =
+	    mem_resize(f->recovery.refused, f->recovery.refused_n + 1, sizeof(*f->recovery.refused));
+	f->recovery.refused[f->recovery.refused_n++] = no;
 	vol_log(f->v, "volume.refused",
 	        "file=%" PRIu64 " block=%" PRIu64 ": its newest version is unreadable, and a replica that "
 	        "could tell whether it counts is missing: I/O there fails until it is back", f->ino, no);

@@ -68,7 +68,7 @@ static void judge(struct recovery *r, struct rec_block *rb)
  * for a server that will never have it again, because its disk is new. */
 static bool passed_over(struct recovery *r, struct rec_block *rb, unsigned from)
 {
-	bool tells = rb->known == ALL_REPLICAS || (rb->no == BLOCK_ATTR && r->f->attr_wait_all);
+	bool tells = rb->known == ALL_REPLICAS || (rb->no == BLOCK_ATTR && r->f->recovery.attr_wait_all);
 
 	if (!tells || rb->good != 1u << from)
 		return false;
@@ -82,7 +82,7 @@ static bool passed_over(struct recovery *r, struct rec_block *rb, unsigned from)
  * three servers. The rest of the file can be used. */
 static bool refused(struct recovery *r, struct rec_block *rb)
 {
-	if (rb->no == BLOCK_ATTR || rb->known == ALL_REPLICAS || r->f->refuseds == REFUSED_MAX)
+	if (rb->no == BLOCK_ATTR || rb->known == ALL_REPLICAS || r->f->recovery.refused_n == REFUSED_MAX)
 		return false;
 	rb->waits = true;
 	recovery_refuse(r->f, rb->no);
@@ -184,7 +184,7 @@ static void copy_block(struct recovery *r, struct rec_block *rb)
 	 * kept as long as that is uncertain. */
 	c->spare = (uint8_t)(ALL_REPLICAS & ~(1u << c->from | 1u << c->to));
 	c->may_lose = (rb->good & (rb->good - 1)) != 0;
-	c->closed = PLANTED(VOLUME_BUG_NO_CLOSE) ? 0 : r->f->epoch;
+	c->closed = PLANTED(VOLUME_BUG_NO_CLOSE) ? 0 : r->f->lease.epoch;
 	c->done = on_copied;
 	c->ctx = r;
 	DL_APPEND(r->copies, c);

@@ -117,7 +117,7 @@ static bool on_list(struct rpc *rpc, const struct msg *m)
 
 	if (m->type != MSG_TYPE_list_reply || l->file != f->ino)
 		return false;
-	if (l->seal > f->epoch) {
+	if (l->seal > f->lease.epoch) {
 		lease_sealed(f, l->seal);
 		return true;
 	}
@@ -130,7 +130,7 @@ static bool on_list(struct rpc *rpc, const struct msg *m)
 		on_more(s, l);
 		return true;
 	}
-	if ((l->status == STATUS_UNKNOWN && !f->accept) || s->n > ENTRIES_MAX + 1) {
+	if ((l->status == STATUS_UNKNOWN && !f->recovery.accept) || s->n > ENTRIES_MAX + 1) {
 		s->state = REC_BLANK;
 		rec_consider(s->r);
 		return true;
@@ -157,7 +157,7 @@ static void ask(struct rec_server *s, uint64_t from)
 
 	m.list.file = f->ino;
 	m.list.map = file_placement(f, m.dst);
-	m.list.epoch = f->epoch;
+	m.list.epoch = f->lease.epoch;
 	m.list.first = from;
 	m.list.last = BLOCK_ATTR;
 	m.list.max = LIST_MAX;
@@ -174,7 +174,7 @@ void rec_list(struct rec_server *s)
 	const struct file *f = s->r->f;
 
 	s->state = REC_LISTING;
-	s->newer = s->told = !f->accept && !(f->attr.state & INODE_STALE);
+	s->newer = s->told = !f->recovery.accept && !(f->inode.catalog.state & INODE_STALE);
 	ask(s, 0);
 }
 

@@ -1,49 +1,50 @@
 /* Bad pages that nobody reads. The scrub of a core server finds them and reports them to the access
  * servers that come there for data. One that can get the file's lease copies the whole block. */
-#include "access-server/volume/parts.h"
+#include "access-server/volume/repair/work.h"
 
-void repair_told(struct volume *v, const struct msg *m)
+void bad_page_reported(struct volume *v, const struct msg *m)
 {
 	const struct msg_bad_page *q = &m->bad_page;
 	struct file *f = file_find(v, q->file);
 
-	if (f && f->lease == LEASE_EXCLUSIVE && f->phase == PHASE_IDLE && f->map) {
-		repair_note_bad(f, q->block, m->src, q->page);
+	if (f && f->lease.mode == LEASE_EXCLUSIVE && f->lease.phase == PHASE_IDLE && f->blocks.map) {
+		lag_note_bad(f, q->block, m->src, q->page);
 		return;
 	}
-	for (unsigned i = 0; i < v->bad_tolds; i++)
-		if (v->bad_told[i].ino == q->file && v->bad_told[i].block == q->block &&
-		    v->bad_told[i].server == m->src)
+	for (unsigned i = 0; i < v->repair.bad_pages; i++)
+		if (v->repair.bad_page[i].ino == q->file && v->repair.bad_page[i].block == q->block &&
+		    v->repair.bad_page[i].server == m->src)
 			return;
-	if (v->bad_tolds < BAD_TOLD_MAX)
-		v->bad_told[v->bad_tolds++] = (struct bad_told){q->file, q->block, m->src, q->page};
+	if (v->repair.bad_pages < BAD_PAGES_MAX)
+		v->repair.bad_page[v->repair.bad_pages++] =
+		    (struct bad_page){q->file, q->block, m->src, q->page};
 }
 
-bool repair_was_told(const struct file *f)
+bool bad_pages_pending(const struct file *f)
 {
-	for (unsigned i = 0; i < f->v->bad_tolds; i++)
-		if (f->v->bad_told[i].ino == f->ino)
+	for (unsigned i = 0; i < f->v->repair.bad_pages; i++)
+		if (f->v->repair.bad_page[i].ino == f->ino)
 			return true;
 	return false;
 }
 
-void repair_take_told(struct file *f)
+void bad_pages_take(struct file *f)
 {
 	struct volume *v = f->v;
 
-	for (unsigned i = 0; i < v->bad_tolds; i++)
-		if (v->bad_told[i].ino == f->ino)
-			repair_note_bad(f, v->bad_told[i].block, v->bad_told[i].server,
-			                v->bad_told[i].page);
-	repair_forget_told(v, f->ino);
+	for (unsigned i = 0; i < v->repair.bad_pages; i++)
+		if (v->repair.bad_page[i].ino == f->ino)
+			lag_note_bad(f, v->repair.bad_page[i].block, v->repair.bad_page[i].server,
+			                v->repair.bad_page[i].page);
+	bad_pages_forget(v, f->ino);
 }
 
-void repair_forget_told(struct volume *v, uint64_t ino)
+void bad_pages_forget(struct volume *v, uint64_t ino)
 {
 	unsigned kept = 0;
 
-	for (unsigned i = 0; i < v->bad_tolds; i++)
-		if (v->bad_told[i].ino != ino)
-			v->bad_told[kept++] = v->bad_told[i];
-	v->bad_tolds = kept;
+	for (unsigned i = 0; i < v->repair.bad_pages; i++)
+		if (v->repair.bad_page[i].ino != ino)
+			v->repair.bad_page[kept++] = v->repair.bad_page[i];
+	v->repair.bad_pages = kept;
 }

@@ -8,7 +8,7 @@
  * site, gets its home replica here. The lease is given back for a moment, so this is only begun when it
  * can succeed: nothing of the file lags, the servers of all its replicas answer, and the disks here have
  * space for it. */
-#include "access-server/volume/parts.h"
+#include "access-server/volume/repair/work.h"
 
 #define LOOK_AGAIN NSEC_SEC
 #define LOOKS 12             /* how often files are examined within follow_writer */
@@ -20,25 +20,25 @@
 static void moved(struct volume *v)
 {
 	v->stats.moves++;
-	timer_set_sooner(v, &v->repair_poll, v->now);
+	timer_set_sooner(v, &v->repair.poll, v->now);
 }
 
 void move_ended(struct volume *v)
 {
-	timer_set_sooner(v, &v->repair_poll, v->now);
+	timer_set_sooner(v, &v->repair.poll, v->now);
 	move_poll(v);
 }
 
 static void on_moved(struct session_call *c, const struct msg *m)
 {
-	struct volume *v = container_of(c, struct volume, move_call);
+	struct volume *v = container_of(c, struct volume, repair.move_call);
 
 	vol_enter(v);
-	v->move_asking = false;
+	v->repair.move_asking = false;
 	if (m && (m->r_status.status == STATUS_OK || m->r_status.status == STATUS_EXISTS))
 		moved(v);
 	else if (m && m->r_status.status != STATUS_BUSY)
-		vol_log(v, "volume.move", "a replica of file=%" PRIu64 " is not moved: %s", v->move_ino,
+		vol_log(v, "volume.move", "a replica of file=%" PRIu64 " is not moved: %s", v->repair.move_ino,
 		        status_text((enum status)m->r_status.status));
 }
 
@@ -46,46 +46,47 @@ static bool ask(struct volume *v, uint64_t ino, uint16_t from, uint16_t to, uint
 {
 	struct msg m = {.type = MSG_TYPE_op_move};
 
-	if (v->move_asking || !vol_session_valid(v))
+	if (v->repair.move_asking || !vol_session_valid(v))
 		return false;
-	v->move_asking = true;
-	v->move_ino = ino;
-	v->move_call.done = on_moved;
+	v->repair.move_asking = true;
+	v->repair.move_ino = ino;
+	v->repair.move_call.done = on_moved;
 	m.op_move.ino = ino;
 	m.op_move.from = from;
 	m.op_move.to = to;
 	m.op_move.map = map;
-	session_call(v->session, &v->move_call, &m);
+	session_call(v->session, &v->repair.move_call, &m);
 	return true;
 }
 
 static bool has_replica(const struct file *f, uint16_t site)
 {
-	return f->site[0] == site || f->site[1] == site || f->site[2] == site;
+	return f->blocks.site[0] == site || f->blocks.site[1] == site || f->blocks.site[2] == site;
 }
 
 /* --- files that have to leave a core server: the leader says which --- */
 
 bool move_go(struct file *f)
 {
-	if (!f->to_move.wanted || f->phase != PHASE_IDLE || f->recalled || fill_others_lag(f))
+	if (!f->repair.to_move.wanted || f->lease.phase != PHASE_IDLE || f->lease.recalled ||
+	    fill_others_lag(f))
 		return false;
-	if (f->site[0] == f->to_move.from && f->to_move.to != f->to_move.from &&
-	    has_replica(f, f->to_move.to)) {
-		f->to_move.wanted = false; /* its replica there becomes the home */
-		(void)ask(f->v, f->ino, f->to_move.from, f->to_move.to, 0);
+	if (f->blocks.site[0] == f->repair.to_move.from && f->repair.to_move.to != f->repair.to_move.from &&
+	    has_replica(f, f->repair.to_move.to)) {
+		f->repair.to_move.wanted = false; /* its replica there becomes the home */
+		(void)ask(f->v, f->ino, f->repair.to_move.from, f->repair.to_move.to, 0);
 		return false;
 	}
 	switch (fill_run(f)) {
 	case FILL_RUNS:
-		repair_kick(f, LOOK_AGAIN);
+		resync_schedule(f, LOOK_AGAIN);
 		return true;
 	case FILL_READY:
 		f->v->stats.moves++;
-		give_back(f, LEASE_NONE); /* this carries out the move */
+		lease_release(f, LEASE_NONE); /* this carries out the move */
 		return true;
 	case FILL_FAILED:
-		f->to_move.wanted = false;
+		f->repair.to_move.wanted = false;
 		fill_stop(f);
 		return false;
 	}
@@ -94,13 +95,14 @@ bool move_go(struct file *f)
 
 static void want(struct file *f, uint16_t from, uint16_t to, uint64_t map)
 {
-	if (f->to_move.wanted && f->to_move.from == from && f->to_move.to == to && f->to_move.map == map)
+	if (f->repair.to_move.wanted && f->repair.to_move.from == from && f->repair.to_move.to == to &&
+	    f->repair.to_move.map == map)
 		return;
 	fill_stop(f);
-	f->to_move.wanted = true;
-	f->to_move.from = from;
-	f->to_move.to = to;
-	f->to_move.map = map;
+	f->repair.to_move.wanted = true;
+	f->repair.to_move.from = from;
+	f->repair.to_move.to = to;
+	f->repair.to_move.map = map;
 }
 
 bool vol_move(struct volume *v, uint64_t ino, uint16_t from, uint16_t to, uint64_t map)
@@ -111,12 +113,13 @@ bool vol_move(struct volume *v, uint64_t ino, uint16_t from, uint16_t to, uint64
 	f = file_find(v, ino);
 	if (from == 0) /* nothing has to be copied: the catalog moves it by itself */
 		return ask(v, ino, from, to, map);
-	if (f && f->lease == LEASE_EXCLUSIVE && !f->repair_only) {
+	if (f && f->lease.mode == LEASE_EXCLUSIVE && !f->repair.only) {
 		want(f, from, to, map); /* the move is made while the file is in use */
-		repair_kick(f, 0);
+		resync_schedule(f, 0);
 		return true;
 	}
-	f = vol_session_valid(v) && v->moving.n < MOVERS_MAX ? taken_add(v, &v->moving, ino) : NULL;
+	f = vol_session_valid(v) && v->repair.moving.n < MOVERS_MAX ? background_add(v, &v->repair.moving, ino)
+	                                                            : NULL;
 	if (!f)
 		return false;
 	want(f, from, to, map);
@@ -125,10 +128,10 @@ bool vol_move(struct volume *v, uint64_t ino, uint16_t from, uint16_t to, uint64
 
 static void on_found(struct session_call *c, const struct msg *m)
 {
-	struct volume *v = container_of(c, struct volume, move_call);
+	struct volume *v = container_of(c, struct volume, repair.move_call);
 
 	vol_enter(v);
-	v->move_asking = false;
+	v->repair.move_asking = false;
 	if (!m || m->type != MSG_TYPE_r_bytes || m->r_bytes.status != STATUS_OK)
 		return;
 	for (uint32_t at = 0; at + Q_MOVE_BYTES <= m->r_bytes.bytes.len; at += Q_MOVE_BYTES) {
@@ -142,13 +145,13 @@ void move_poll(struct volume *v)
 {
 	struct msg m = {.type = MSG_TYPE_q_move};
 
-	taken_drop_refused(&v->moving);
-	if (v->move_asking || v->moving.n > MOVERS_MAX / 2 || !vol_session_valid(v))
+	background_drop_refused(&v->repair.moving);
+	if (v->repair.move_asking || v->repair.moving.n > MOVERS_MAX / 2 || !vol_session_valid(v))
 		return;
-	v->move_asking = true;
-	v->move_call.done = on_found;
-	m.q_move.max = MOVERS_MAX - v->moving.n;
-	session_call(v->session, &v->move_call, &m);
+	v->repair.move_asking = true;
+	v->repair.move_call.done = on_found;
+	m.q_move.max = MOVERS_MAX - v->repair.moving.n;
+	session_call(v->session, &v->repair.move_call, &m);
 }
 
 /* --- files that follow their writers --- */
@@ -158,10 +161,10 @@ static bool all_up(struct file *f)
 {
 	uint16_t here = f->v->config.site;
 
-	for (unsigned k = 0; k < f->map->servers; k++) {
-		const struct map_server *s = &f->map->server[k];
-		bool ours = s->site == here || s->site == f->site[0] || s->site == f->site[1] ||
-		            s->site == f->site[2];
+	for (unsigned k = 0; k < f->blocks.map->servers; k++) {
+		const struct map_server *s = &f->blocks.map->server[k];
+		bool ours = s->site == here || s->site == f->blocks.site[0] || s->site == f->blocks.site[1] ||
+		            s->site == f->blocks.site[2];
 
 		if (ours && peer_get(f->v, s->id)->down)
 			return false;
@@ -173,14 +176,14 @@ static bool all_up(struct file *f)
  * replica that the file would give up for one here may be one of the two that a write needs (P8). */
 static bool space_here(struct file *f)
 {
-	const struct map_server *s = f->map->server;
-	const double bytes = (double)f->pages * PAGE_BYTES;
+	const struct map_server *s = f->blocks.map->server;
+	const double bytes = (double)f->blocks.pages * PAGE_BYTES;
 	uint64_t weight = 0;
 	bool left = true;
 
-	for (unsigned k = 0; k < f->map->servers; k++)
+	for (unsigned k = 0; k < f->blocks.map->servers; k++)
 		weight += s[k].site == f->v->config.site ? s[k].weight : 0;
-	for (unsigned k = 0; k < f->map->servers; k++)
+	for (unsigned k = 0; k < f->blocks.map->servers; k++)
 		if (s[k].site == f->v->config.site &&
 		    !space_left(f->v, s[k].id, (uint64_t)(bytes * s[k].weight / (double)weight)))
 			left = false;
@@ -190,28 +193,29 @@ static bool space_here(struct file *f)
 /* The same conditions as in op_move() of the catalog. */
 static bool can_follow(struct file *f)
 {
-	uint16_t here = f->v->config.site, sites[REPLICAS] = {here, f->site[1], f->site[2]};
+	uint16_t here = f->v->config.site, sites[REPLICAS] = {here, f->blocks.site[1], f->blocks.site[2]};
 	server_id_t server[REPLICAS];
 
-	if (f->site[0] == f->site[1] || f->site[0] == f->site[2] || f->site[1] == f->site[2])
+	if (f->blocks.site[0] == f->blocks.site[1] || f->blocks.site[0] == f->blocks.site[2] ||
+	    f->blocks.site[1] == f->blocks.site[2])
 		return false;
 	for (unsigned i = 1; i < REPLICAS; i++)
-		if (f->site[i] == here)
-			sites[i] = f->site[0];
-	return map_place(f->map, sites, f->ino, 0, server) == 0;
+		if (f->blocks.site[i] == here)
+			sites[i] = f->blocks.site[0];
+	return map_place(f->blocks.map, sites, f->ino, 0, server) == 0;
 }
 
 static bool wants_to_follow(struct file *f)
 {
 	const struct volume *v = f->v;
 
-	if (f->lease != LEASE_EXCLUSIVE || f->phase != PHASE_IDLE || f->recalled || f->repair_only || !f->map ||
-	    f->to_move.wanted)
+	if (f->lease.mode != LEASE_EXCLUSIVE || f->lease.phase != PHASE_IDLE || f->lease.recalled ||
+	    f->repair.only || !f->blocks.map || f->repair.to_move.wanted)
 		return false;
-	if (f->site[0] == v->config.site ||
-	    v->now < MAX(f->granted_at + v->config.follow_writer, f->follow_after))
+	if (f->blocks.site[0] == v->config.site ||
+	    v->now < MAX(f->lease.granted_at + v->config.follow_writer, f->repair.follow_after))
 		return false;
-	if (f->n == 0 || f->unclean || f->behinds || !stale_empty(&f->stale))
+	if (f->blocks.n == 0 || f->blocks.unclean || f->blocks.unsynced_n || !stale_empty(&f->blocks.stale))
 		return false;
 	return can_follow(f) && all_up(f);
 }
@@ -225,36 +229,36 @@ static void on_follow(struct volume *v, struct vol_timer *t)
 	unsigned n = 0;
 
 	timer_set(v, t, v->now + look);
-	DL_FOREACH2(v->held_lru, f, lru_next) {
-		if (v->move_asking)
+	DL_FOREACH2(v->lease.held_lru, f, lease.lru_next) {
+		if (v->repair.move_asking)
 			timer_set(v, t, v->now + LOOK_MIN); /* for the next file */
-		if (++n > LOOKED_AT_MAX || v->move_asking)
+		if (++n > LOOKED_AT_MAX || v->repair.move_asking)
 			return;
 		if (!wants_to_follow(f))
 			continue;
-		f->follow_after = v->now + look;
+		f->repair.follow_after = v->now + look;
 		if (has_replica(f, v->config.site)) {
-			(void)ask(v, f->ino, f->site[0], v->config.site, 0);
+			(void)ask(v, f->ino, f->blocks.site[0], v->config.site, 0);
 			continue;
 		}
 		if (!space_here(f))
 			continue;
-		want(f, f->site[0], v->config.site, f->attr.map);
-		repair_kick(f, 0);
+		want(f, f->blocks.site[0], v->config.site, f->inode.catalog.map);
+		resync_schedule(f, 0);
 	}
 }
 
 void follow_start(struct volume *v)
 {
-	v->follow.fire = on_follow;
+	v->repair.follow.fire = on_follow;
 	if (v->config.follow_writer > 0 && v->config.site != 0)
-		timer_set(v, &v->follow, v->now + MAX(v->config.follow_writer / LOOKS, LOOK_MIN));
+		timer_set(v, &v->repair.follow, v->now + MAX(v->config.follow_writer / LOOKS, LOOK_MIN));
 }
 
 void move_stop(struct volume *v)
 {
-	timer_stop(v, &v->follow);
-	if (v->move_asking)
-		session_cancel(v->session, &v->move_call);
-	v->move_asking = false;
+	timer_stop(v, &v->repair.follow);
+	if (v->repair.move_asking)
+		session_cancel(v->session, &v->repair.move_call);
+	v->repair.move_asking = false;
 }

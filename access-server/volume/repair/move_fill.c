@@ -17,8 +17,9 @@
  *
  * A recall ends this, and so does a target without space for moves (credits.c). Whoever begins again finds
  * what was copied. */
-#include "access-server/volume/recovery/copy.h"
 #include "access-server/volume/blocks/block_list.h"
+#include "access-server/volume/recovery/copy.h"
+#include "access-server/volume/repair/work.h"
 
 #define COPIES_FILE 4
 #define PASSES_MAX 8
@@ -64,16 +65,16 @@ static struct target *target(struct fill *fill)
  * fails. */
 bool fill_placement(const struct file *f, server_id_t s, uint64_t *id)
 {
-	uint32_t last = MAX(f->moved[0], MAX(f->moved[1], f->moved[2]));
-	const struct fill *fill = f->fill;
-	bool stays = f->to_move.from == f->to_move.to;
+	uint32_t last = MAX(f->blocks.moved[0], MAX(f->blocks.moved[1], f->blocks.moved[2]));
+	const struct fill *fill = f->repair.fill;
+	bool stays = f->repair.to_move.from == f->repair.to_move.to;
 
 	for (unsigned i = 0; fill && i < fill->targets; i++) {
 		if (fill->target[i].id != s)
 			continue;
-		if (stays && PLANTED(VOLUME_BUG_JOINS_UNMOVED) && !map_find_server(f->map, s))
+		if (stays && PLANTED(VOLUME_BUG_JOINS_UNMOVED) && !map_find_server(f->blocks.map, s))
 			return false;
-		*id = placement_id(f->attr.map, stays ? f->moved[fill->k] : last + 1);
+		*id = placement_id(f->inode.catalog.map, stays ? f->blocks.moved[fill->k] : last + 1);
 		return true;
 	}
 	return false;
@@ -104,11 +105,11 @@ static void drop_pass(struct fill *fill)
 
 void fill_stop(struct file *f)
 {
-	struct fill *fill = f->fill;
+	struct fill *fill = f->repair.fill;
 
 	if (!fill)
 		return;
-	f->fill = NULL;
+	f->repair.fill = NULL;
 	drop_pass(fill);
 	for (unsigned i = 0; i < fill->targets; i++)
 		stale_fini(&fill->target[i].lacks);
@@ -118,7 +119,7 @@ void fill_stop(struct file *f)
 
 bool fill_ready(const struct file *f)
 {
-	return f->fill && f->fill->at == f->fill->targets;
+	return f->repair.fill && f->repair.fill->at == f->repair.fill->targets;
 }
 
 void fill_pause(struct file *f)
@@ -129,29 +130,33 @@ void fill_pause(struct file *f)
 
 static const struct map *map_wanted(const struct file *f)
 {
-	return f->fill ? f->fill->map : maps_get(f->v, f->to_move.map ? f->to_move.map : f->attr.map);
+	return f->repair.fill
+	           ? f->repair.fill->map
+	           : maps_get(f->v, f->repair.to_move.map ? f->repair.to_move.map : f->inode.catalog.map);
 }
 
 bool fill_others_lag(const struct file *f)
 {
-	const uint16_t from = f->to_move.from, to = f->to_move.to;
-	bool shared = f->site[0] == f->site[1] || f->site[0] == f->site[2] || f->site[1] == f->site[2];
+	const uint16_t from = f->repair.to_move.from, to = f->repair.to_move.to;
+	bool shared = f->blocks.site[0] == f->blocks.site[1] || f->blocks.site[0] == f->blocks.site[2] ||
+	              f->blocks.site[1] == f->blocks.site[2];
 	const struct map *map;
 	struct stale_run run;
 
-	if (stale_empty(&f->stale) && !f->behinds)
+	if (stale_empty(&f->blocks.stale) && !f->blocks.unsynced_n)
 		return false;
 	map = map_wanted(f);
-	if (shared || !map || (from != to && (f->site[0] == to || f->site[1] == to || f->site[2] == to)))
+	if (shared || !map ||
+	    (from != to && (f->blocks.site[0] == to || f->blocks.site[1] == to || f->blocks.site[2] == to)))
 		return true;
-	for (unsigned k = 0; k < f->behinds; k++) {
-		const struct map_server *s = map_find_server(f->map, f->behind[k]);
+	for (unsigned k = 0; k < f->blocks.unsynced_n; k++) {
+		const struct map_server *s = map_find_server(f->blocks.map, f->blocks.unsynced[k]);
 
 		if (!s || s->site != from || (from == to && map_find_server(map, s->id)))
 			return true;
 	}
-	for (uint64_t at = 0; stale_next(&f->stale, at, &run); at = run.last + 1) {
-		if (f->site[__builtin_ctz(run.mask)] != from)
+	for (uint64_t at = 0; stale_next(&f->blocks.stale, at, &run); at = run.last + 1) {
+		if (f->blocks.site[__builtin_ctz(run.mask)] != from)
 			return true;
 		if (run.last == BLOCK_ATTR)
 			break;
@@ -165,7 +170,7 @@ static void failed(struct fill *fill)
 {
 	fill->failures++;
 	drop_pass(fill);
-	repair_kick(fill->f, 0);
+	resync_schedule(fill->f, 0);
 }
 
 static bool on_closed(struct rpc *rpc, const struct msg *m)
@@ -175,9 +180,9 @@ static bool on_closed(struct rpc *rpc, const struct msg *m)
 	unsigned status = m->close_reply.status;
 
 	if (m->type != MSG_TYPE_close_reply || m->close_reply.file != f->ino ||
-	    m->close_reply.epoch != f->epoch)
+	    m->close_reply.epoch != f->lease.epoch)
 		return false;
-	if (m->close_reply.seal > f->epoch) {
+	if (m->close_reply.seal > f->lease.epoch) {
 		lease_sealed(f, m->close_reply.seal);
 		return true;
 	}
@@ -190,7 +195,7 @@ static bool on_closed(struct rpc *rpc, const struct msg *m)
 	drop_pass(fill);
 	fill->at++;
 	fill->pass = 0;
-	repair_kick(f, 0);
+	resync_schedule(f, 0);
 	return true;
 }
 
@@ -207,7 +212,7 @@ static void close_target(struct fill *fill)
 	}
 	m.close.file = f->ino;
 	m.close.map = file_placement(f, m.dst);
-	m.close.epoch = f->epoch;
+	m.close.epoch = f->lease.epoch;
 	m.close.complete = 1;
 	m.close.exceptions = (struct span){bytes, fill->n * 8};
 	fill->rpc = rpc_start(f->v, &m, on_closed, fill, 0);
@@ -242,7 +247,7 @@ static bool comes(const struct fill *fill, uint64_t no, server_id_t to, unsigned
 
 void fill_note_write(struct file *f, uint64_t no)
 {
-	struct fill *fill = f->fill;
+	struct fill *fill = f->repair.fill;
 	unsigned leaves;
 
 	for (unsigned i = 0; fill && i < fill->targets; i++)
@@ -258,7 +263,7 @@ static void copy_more(struct fill *fill);
 static void on_copied(struct copy *c, enum copy_result result)
 {
 	struct file *f = c->f;
-	struct fill *fill = f->fill;
+	struct fill *fill = f->repair.fill;
 
 	copy_note_lost(c);
 	copy_pay(c);
@@ -291,7 +296,7 @@ static bool copy_one(struct fill *fill, uint64_t no)
 	c->to = leaves;
 	c->priority = PRIORITY_BACKGROUND;
 	c->into = target(fill)->id;
-	c->closed = f->epoch;
+	c->closed = f->lease.epoch;
 	c->spare = (uint8_t)(((1u << REPLICAS) - 1) & ~(1u << c->from | 1u << c->to));
 	c->done = on_copied;
 	DL_APPEND(fill->copies, c);
@@ -308,7 +313,7 @@ static bool space_for_next(struct fill *fill)
 	int rc = space_move_check(f->v, target(fill)->id, block_len(f, fill->differs[fill->next]));
 
 	if (rc == 0)
-		repair_kick(f, SPACE_WAIT);
+		resync_schedule(f, SPACE_WAIT);
 	if (rc < 0)
 		fill->failures = FAILURES_MAX;
 	return rc > 0;
@@ -321,7 +326,7 @@ static void copy_more(struct fill *fill)
 	nsec_t pause = copy_pause(v, 0);
 
 	if (fill->next < fill->n && go_on && pause > 0) {
-		repair_kick(fill->f, pause);
+		resync_schedule(fill->f, pause);
 		return;
 	}
 	while (fill->next < fill->n && fill->running < COPIES_FILE && go_on &&
@@ -331,7 +336,7 @@ static void copy_more(struct fill *fill)
 		return; /* others copy now; fill_run() tries again */
 	drop_pass(fill);
 	fill->pass++;
-	repair_kick(fill->f, 0);
+	resync_schedule(fill->f, 0);
 }
 
 /* --- comparing --- */
@@ -343,10 +348,10 @@ static bool lags_there(struct fill *fill, uint64_t no, struct version here)
 	server_id_t now[REPLICAS];
 	unsigned i;
 
-	if (here.epoch >= fill->f->epoch || !file_place(fill->f, no, now))
+	if (here.epoch >= fill->f->lease.epoch || !file_place(fill->f, no, now))
 		return false;
 	i = find_server(now, target(fill)->id);
-	return i < REPLICAS && (stale_get(&fill->f->stale, no) >> i & 1);
+	return i < REPLICAS && (stale_get(&fill->f->blocks.stale, no) >> i & 1);
 }
 
 /* True if the blocks that differ are few enough to be copied after the move, and the target has space for
@@ -384,14 +389,14 @@ static void compare(struct fill *fill)
 			continue;
 		fill->differs = mem_resize(fill->differs, fill->n + 1, sizeof(*fill->differs));
 		fill->differs[fill->n++] = no;
-		old += here.epoch < fill->f->epoch;
+		old += here.epoch < fill->f->lease.epoch;
 		absent += version_eq(there, VERSION_NONE);
 	}
 	scan_free(fill->scan);
 	fill->scan = NULL;
 	listing_end(&fill->listing);
 	if (lags) {
-		repair_kick(fill->f, NSEC_SEC);
+		resync_schedule(fill->f, NSEC_SEC);
 		fill_stop(fill->f);
 		return;
 	}
@@ -420,7 +425,8 @@ static bool serves_already(struct fill *fill)
 {
 	const struct file *f = fill->f;
 
-	return f->to_move.from == f->to_move.to && map_find_server(f->map, target(fill)->id);
+	return f->repair.to_move.from == f->repair.to_move.to &&
+	       map_find_server(f->blocks.map, target(fill)->id);
 }
 
 static bool on_sealed(struct rpc *rpc, const struct msg *m)
@@ -429,9 +435,10 @@ static bool on_sealed(struct rpc *rpc, const struct msg *m)
 	struct file *f = fill->f;
 	struct target *t = target(fill);
 
-	if (m->type != MSG_TYPE_seal_reply || m->seal_reply.file != f->ino || m->seal_reply.epoch != f->epoch)
+	if (m->type != MSG_TYPE_seal_reply || m->seal_reply.file != f->ino ||
+	    m->seal_reply.epoch != f->lease.epoch)
 		return false;
-	if (m->seal_reply.seal > f->epoch) {
+	if (m->seal_reply.seal > f->lease.epoch) {
 		lease_sealed(f, m->seal_reply.seal);
 		return true;
 	}
@@ -443,7 +450,7 @@ static bool on_sealed(struct rpc *rpc, const struct msg *m)
 		server_id_t blank = t->id;
 
 		fill_stop(f);
-		repair_note_blank(f, blank);
+		lag_note_blank(f, blank);
 		return true;
 	}
 	stale_fini(&t->lacks);
@@ -460,7 +467,7 @@ static void target_begin(struct fill *fill)
 
 	m.seal.file = f->ino;
 	m.seal.map = file_placement(f, m.dst);
-	m.seal.epoch = f->epoch;
+	m.seal.epoch = f->lease.epoch;
 	fill->rpc = rpc_start(f->v, &m, on_sealed, fill, 0);
 	space_move_prepare(f->v, m.dst);
 }
@@ -473,21 +480,21 @@ static struct fill *begin(struct file *f, struct map *map)
 
 	fill->f = f;
 	fill->map = map;
-	memcpy(fill->site, f->site, sizeof(fill->site));
-	while (fill->k < REPLICAS && f->site[fill->k] != f->to_move.from)
+	memcpy(fill->site, f->blocks.site, sizeof(fill->site));
+	while (fill->k < REPLICAS && f->blocks.site[fill->k] != f->repair.to_move.from)
 		fill->k++;
 	if (fill->k < REPLICAS)
-		fill->site[fill->k] = f->to_move.to;
+		fill->site[fill->k] = f->repair.to_move.to;
 	fill->shared = fill->site[0] == fill->site[1] || fill->site[0] == fill->site[2] ||
 	               fill->site[1] == fill->site[2];
 	/* Two replicas of a block cannot be on one server. */
-	if (fill->k == REPLICAS || (fill->shared && f->to_move.from != f->to_move.to)) {
+	if (fill->k == REPLICAS || (fill->shared && f->repair.to_move.from != f->repair.to_move.to)) {
 		mem_free(fill);
 		return NULL;
 	}
 	fill->target = mem_new_array(map->servers, sizeof(*fill->target));
 	for (unsigned i = 0; i < map->servers; i++) {
-		if (map->server[i].site != f->to_move.to)
+		if (map->server[i].site != f->repair.to_move.to)
 			continue;
 		fill->target[fill->targets].id = map->server[i].id;
 		stale_init(&fill->target[fill->targets++].lacks);
@@ -497,14 +504,14 @@ static struct fill *begin(struct file *f, struct map *map)
 
 enum fill_state fill_run(struct file *f)
 {
-	struct fill *fill = f->fill;
+	struct fill *fill = f->repair.fill;
 	struct map *map;
 
 	if (!fill) {
-		map = maps_get(f->v, f->to_move.map ? f->to_move.map : f->attr.map);
+		map = maps_get(f->v, f->repair.to_move.map ? f->repair.to_move.map : f->inode.catalog.map);
 		if (!map)
 			return FILL_RUNS; /* the map is being fetched */
-		fill = f->fill = begin(f, map);
+		fill = f->repair.fill = begin(f, map);
 		if (!fill || fill->targets == 0)
 			return FILL_FAILED;
 	}
@@ -524,7 +531,7 @@ enum fill_state fill_run(struct file *f)
 static bool lacks_one_by_one(const struct file *f, const struct stale_run *run, server_id_t id,
                              struct stale_map *stale)
 {
-	const struct fill *fill = f->fill;
+	const struct fill *fill = f->repair.fill;
 	server_id_t server[REPLICAS];
 
 	if (run->last - run->first > LACKS_MAX)
@@ -546,9 +553,9 @@ static bool lacks(const struct file *f, const struct target *t, struct stale_map
 	bool told = true;
 
 	for (uint64_t at = 0; told && stale_next(&t->lacks, at, &run); at = run.last + 1) {
-		if (f->fill->shared)
+		if (f->repair.fill->shared)
 			told = lacks_one_by_one(f, &run, t->id, stale);
-		else if (stale_set(stale, run.first, run.last, f->fill->k) < 0)
+		else if (stale_set(stale, run.first, run.last, f->repair.fill->k) < 0)
 			CHECK(false); /* cannot fail, since no other replica is stale */
 		if (run.last == BLOCK_ATTR)
 			break;
@@ -556,15 +563,15 @@ static bool lacks(const struct file *f, const struct target *t, struct stale_map
 	return told;
 }
 
-/* f->stale itself does not change: if the session ends before the answer, the file stays where it is. */
+/* f->blocks.stale itself does not change: if the session ends before the answer, the file stays where it is. */
 bool fill_release(const struct file *f, struct msg_op_release *m, struct stale_map *stale)
 {
-	const struct fill *fill = f->fill;
+	const struct fill *fill = f->repair.fill;
 
-	if (!fill_ready(f) || f->unclean || fill_others_lag(f))
+	if (!fill_ready(f) || f->blocks.unclean || fill_others_lag(f))
 		return false;
 	/* A new site begins without the gaps that the replica had in the old one. */
-	if (f->to_move.from != f->to_move.to)
+	if (f->repair.to_move.from != f->repair.to_move.to)
 		stale_clear(stale, 0, BLOCK_ATTR, fill->k);
 	for (unsigned i = 0; i < fill->targets; i++) {
 		if (lacks(f, &fill->target[i], stale))
@@ -573,8 +580,8 @@ bool fill_release(const struct file *f, struct msg_op_release *m, struct stale_m
 		stale_init(stale);
 		return false;
 	}
-	m->from = f->to_move.from;
-	m->move_to = f->to_move.to;
+	m->from = f->repair.to_move.from;
+	m->move_to = f->repair.to_move.to;
 	m->map = fill->map->version;
 	return true;
 }

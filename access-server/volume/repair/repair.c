@@ -1,17 +1,19 @@
 /* The lease holder makes replicas that lag whole again (traps A5, A8).
  *
  * There are two kinds of lag:
- * - stale bits (file.stale): block by block, a copy from a clean replica, then the bit is cleared and the
+ * - stale bits (file_blocks.stale): block by block, a copy from a clean replica, then the bit is cleared and
+ *   the
  *   records kept meanwhile are sent; the replica is one of three again;
- * - servers that count for nothing (file.behind): blank, or not sealed by the recovery of this epoch. They
+ * - servers that count for nothing (file_blocks.unsynced): blank, or not sealed by the recovery of this epoch.
+ *   They
  *   are *proven*: seal, list, compare with what clean replicas say exists. Each block that differs gets a
  *   stale bit; then CLOSE (complete, except for those blocks), and the server counts. If more blocks
  *   differ than a CLOSE can except, some are copied first, and the server is proven again.
  *
  * Only the holder of the exclusive lease does this, in its epoch, and it stops when it is recalled. */
-#include "access-server/volume/recovery/copy.h"
-#include "access-server/volume/names/deleg.h"
 #include "access-server/volume/blocks/block_list.h"
+#include "access-server/volume/recovery/copy.h"
+#include "access-server/volume/repair/work.h"
 
 #define COPIES_FILE 4
 #define LOOKS_MAX 4096 /* how many blocks or records are examined without a pause */
@@ -32,7 +34,7 @@
 
 struct repair {
 	struct file *f;
-	struct repair *prev, *next; /* in volume.repair_queue */
+	struct repair *prev, *next; /* in vol_repair.queue */
 	bool queued;
 	struct copy *copies;
 	unsigned n;
@@ -60,18 +62,12 @@ static bool is_needed(struct file *f);
 
 static void on_repair_timer(struct volume *v UNUSED, struct vol_timer *t)
 {
-	repair_run(container_of(t, struct file, repair_timer));
+	repair_run(container_of(t, struct file, blocks.resync_timer));
 }
 
 void repair_init(struct file *f)
 {
-	f->repair_timer.fire = on_repair_timer;
-}
-
-void repair_kick(struct file *f, nsec_t after)
-{
-	if (f->lease == LEASE_EXCLUSIVE)
-		timer_set_sooner(f->v, &f->repair_timer, f->v->now + after);
+	f->blocks.resync_timer.fire = on_repair_timer;
 }
 
 static void prove_end(struct repair *r)
@@ -100,13 +96,13 @@ static void queue_join(struct repair *r)
 	if (r->queued)
 		return;
 	r->queued = true;
-	DL_APPEND(r->f->v->repair_queue, r);
+	DL_APPEND(r->f->v->repair.queue, r);
 }
 
 static void queue_leave(struct repair *r)
 {
 	if (r->queued)
-		DL_DELETE(r->f->v->repair_queue, r);
+		DL_DELETE(r->f->v->repair.queue, r);
 	r->queued = false;
 }
 
@@ -115,22 +111,22 @@ void repair_place_free(struct volume *v)
 	struct repair *r;
 	bool runs = false;
 
-	while (!runs && (r = v->repair_queue)) {
+	while (!runs && (r = v->repair.queue)) {
 		queue_leave(r);
 		runs = may_run(r->f);
-		repair_kick(r->f, 0);
+		resync_schedule(r->f, 0);
 	}
 }
 
 void repair_stop(struct file *f)
 {
-	struct repair *r = f->repair;
+	struct repair *r = f->repair.run;
 
-	timer_stop(f->v, &f->repair_timer);
+	timer_stop(f->v, &f->blocks.resync_timer);
 	fill_pause(f);
 	if (!r)
 		return;
-	f->repair = NULL;
+	f->repair.run = NULL;
 	queue_leave(r);
 	prove_end(r);
 	while (r->copies) {
@@ -144,10 +140,10 @@ void repair_stop(struct file *f)
 
 void repair_succeeded(struct file *f)
 {
-	if (!f->repair)
+	if (!f->repair.run)
 		return;
-	f->repair->failures = 0;
-	f->repair->success_at = f->v->now;
+	f->repair.run->failures = 0;
+	f->repair.run->success_at = f->v->now;
 }
 
 /* --- stale blocks --- */
@@ -162,17 +158,17 @@ static bool copied(struct copy *c)
 
 	/* A server that does not count is not sent any records. So after a write the block has to be copied
 	 * again. */
-	if (b && file_behind(f, c->server[c->to]) && version_cmp(c->at, b->version) < 0)
+	if (b && lag_unsynced(f, c->server[c->to]) && version_cmp(c->at, b->version) < 0)
 		return false;
-	stale_clear(&f->stale, c->no, c->no, c->to);
+	stale_clear(&f->blocks.stale, c->no, c->no, c->to);
 	f->v->stats.repairs++;
 	repair_succeeded(f);
-	if (f->repair->filled == c->server[c->to] && f->repair->fill > 0)
-		f->repair->fill--;
+	if (f->repair.run->filled == c->server[c->to] && f->repair.run->fill > 0)
+		f->repair.run->fill--;
 	if (!b)
 		return true;
 	b->durable[c->to] = c->at;
-	b->sent[c->to] = c->at.epoch == f->epoch ? c->at.n : 0;
+	b->sent[c->to] = c->at.epoch == f->lease.epoch ? c->at.n : 0;
 	b->sent_at[c->to] = f->v->now;
 	b->want_stale &= (uint8_t)~bit;
 	b->ahead &= (uint8_t)~bit;
@@ -184,7 +180,7 @@ static bool copied(struct copy *c)
 /* True for background repair while nobody wants the file. */
 static bool waits(const struct file *f)
 {
-	return f->repair_only && !f->waiting && !f->recalled;
+	return f->repair.only && !f->engine.waiting && !f->lease.recalled;
 }
 
 /* Clean replicas on connected servers, nearest first. */
@@ -213,7 +209,7 @@ static void avoid_source(struct repair *r, const struct copy *c)
 static void on_copied(struct copy *c, enum copy_result result)
 {
 	struct file *f = c->f;
-	struct repair *r = f->repair;
+	struct repair *r = f->repair.run;
 	uint64_t no = c->no;
 	unsigned to = c->to;
 	bool again = c->whole && result != COPY_DONE, done = false;
@@ -225,7 +221,7 @@ static void on_copied(struct copy *c, enum copy_result result)
 	if (result == COPY_DONE) {
 		done = copied(c);
 	} else if (result == COPY_AHEAD) {
-		f->unclean = true; /* the next holder recovers the file, and decides by rank */
+		f->blocks.unclean = true; /* the next holder recovers the file, and decides by rank */
 	}
 	if (result != COPY_DONE) {
 		avoid_source(r, c);
@@ -243,7 +239,7 @@ static void on_copied(struct copy *c, enum copy_result result)
 		block_send(b);
 		block_settle(b);
 	}
-	repair_kick(f, done ? 0 : RETRY);
+	resync_schedule(f, done ? 0 : RETRY);
 }
 
 static bool copying(const struct repair *r, uint64_t no)
@@ -267,9 +263,9 @@ static bool copy_one(struct repair *r, uint64_t no, unsigned to, enum priority p
 	if (copying(r, no) || (n = sources(f, no, order, server)) == 0)
 		return false;
 	if (peer_get(f->v, server[to])->down || recovery_block_waits(f, no) ||
-	    (file_behind(f, server[to]) && server[to] != r->filled))
+	    (lag_unsynced(f, server[to]) && server[to] != r->filled))
 		return false;
-	if (!f->repair_only && !copy_finds_room(f->v, server[to]))
+	if (!f->repair.only && !copy_finds_room(f->v, server[to]))
 		return false;
 	c = mem_new(sizeof(*c));
 	c->f = f;
@@ -292,7 +288,7 @@ static bool copy_one(struct repair *r, uint64_t no, unsigned to, enum priority p
 static void copy_first(struct repair *r, uint64_t no)
 {
 	const struct block *b = block_find(r->f, no);
-	uint8_t mask = stale_get(&r->f->stale, no);
+	uint8_t mask = stale_get(&r->f->blocks.stale, no);
 
 	if (mask && r->n < COPIES_FILE && copy_has_place(r->f, no, PRIORITY_WAITED) &&
 	    !(b && r->f->v->now < b->copy_after))
@@ -305,12 +301,12 @@ static void copy_needed(struct repair *r)
 {
 	struct file *f = r->f;
 	uint64_t bytes = file_block_bytes(f);
-	const struct record *w = f->unflushed;
+	const struct record *w = f->blocks.unflushed;
 
 	for (unsigned looked = 0; w && r->n < COPIES_FILE && looked < LOOKS_MAX; looked++, w = w->unext)
 		copy_first(r, w->b->no);
-	for (struct vol_req *req = f->v->unpromised; req && r->n < COPIES_FILE; req = rs(req)->next) {
-		uint64_t off = req->flags & VOL_F_APPEND ? f->size : req->off;
+	for (struct vol_req *req = f->v->blocks.unpromised; req && r->n < COPIES_FILE; req = rs(req)->next) {
+		uint64_t off = req->flags & VOL_F_APPEND ? f->inode.current.size : req->off;
 
 		for (uint64_t no = off / bytes; rs(req)->f == f && no * bytes < off + req->data.len; no++)
 			copy_first(r, no);
@@ -322,11 +318,12 @@ static void copy_needed(struct repair *r)
 static bool copy_next(struct repair *r)
 {
 	struct file *f = r->f;
-	enum priority priority = f->phase != PHASE_IDLE || f->waiting ? PRIORITY_WAITED : PRIORITY_BACKGROUND;
+	enum priority priority =
+	    f->lease.phase != PHASE_IDLE || f->engine.waiting ? PRIORITY_WAITED : PRIORITY_BACKGROUND;
 	struct stale_run run;
 
 	for (unsigned looked = 0; r->n < COPIES_FILE && r->rounds < 2 && looked < LOOKS_MAX; looked++) {
-		if (!stale_next(&f->stale, r->at, &run)) {
+		if (!stale_next(&f->blocks.stale, r->at, &run)) {
 			r->at = 0;
 			r->rounds++;
 			continue;
@@ -348,9 +345,9 @@ static bool copy_some(struct repair *r)
 	bool place, all;
 	nsec_t pause = waits(f) ? copy_pause(f->v, 1) : 0;
 
-	if (pause > 0 && !stale_empty(&f->stale)) {
+	if (pause > 0 && !stale_empty(&f->blocks.stale)) {
 		r->success_at = f->v->now;
-		repair_kick(f, pause);
+		resync_schedule(f, pause);
 		return true;
 	}
 	copy_needed(r);
@@ -358,11 +355,11 @@ static bool copy_some(struct repair *r)
 	all = r->rounds >= 2;
 	if (all)
 		r->rounds = 0;
-	else if (place && r->n < COPIES_FILE && (r->n > 0 || f->repair_only))
-		repair_kick(f, LOOK_ON); /* otherwise nothing can be copied now, and nobody waits for it */
+	else if (place && r->n < COPIES_FILE && (r->n > 0 || f->repair.only))
+		resync_schedule(f, LOOK_ON); /* otherwise nothing can be copied now, and nobody waits for it */
 	if (r->n == 0 && !place)
 		queue_join(r);
-	return r->n > 0 || (place && !all && !f->fill);
+	return r->n > 0 || (place && !all && !f->repair.fill);
 }
 
 /* --- servers that count for nothing --- */
@@ -375,9 +372,9 @@ static bool on_proven(struct rpc *rpc, const struct msg *m)
 	server_id_t s = r->server;
 
 	if (m->type != MSG_TYPE_close_reply || m->close_reply.file != f->ino ||
-	    m->close_reply.epoch != f->epoch)
+	    m->close_reply.epoch != f->lease.epoch)
 		return false;
-	if (m->close_reply.seal > f->epoch) {
+	if (m->close_reply.seal > f->lease.epoch) {
 		lease_sealed(f, m->close_reply.seal);
 		return true;
 	}
@@ -388,20 +385,20 @@ static bool on_proven(struct rpc *rpc, const struct msg *m)
 	if (m->close_reply.status != STATUS_OK)
 		goto out_again;
 	/* The server did not get what was written after its blocks were listed. */
-	HASH_ITER(hh, f->blocks, b, next)
+	HASH_ITER(hh, f->blocks.table, b, next)
 		for (unsigned i = 0; i < REPLICAS; i++)
-			if (b->server[i] == s && b->version.epoch == f->epoch &&
-			    b->version.n > r->n_before && !(stale_get(&f->stale, b->no) >> i & 1) &&
-			    stale_set(&f->stale, b->no, b->no, i) < 0)
+			if (b->server[i] == s && b->version.epoch == f->lease.epoch &&
+			    b->version.n > r->n_before && !(stale_get(&f->blocks.stale, b->no) >> i & 1) &&
+			    stale_set(&f->blocks.stale, b->no, b->no, i) < 0)
 				goto out_again;
-	file_behind_remove(f, s);
+	lag_remove_unsynced(f, s);
 	prove_end(r);
-	repair_kick(f, 0);
+	resync_schedule(f, 0);
 	return true;
 
 out_again:
 	prove_end(r);
-	repair_kick(f, LOOK_AGAIN);
+	resync_schedule(f, LOOK_AGAIN);
 	return true;
 }
 
@@ -416,7 +413,7 @@ static bool except(struct repair *r, uint64_t no)
 	for (unsigned i = 0; i < REPLICAS; i++) {
 		if (server[i] != r->server)
 			continue;
-		if (!(stale_get(&f->stale, no) >> i & 1) && stale_set(&f->stale, no, no, i) < 0)
+		if (!(stale_get(&f->blocks.stale, no) >> i & 1) && stale_set(&f->blocks.stale, no, no, i) < 0)
 			return false;
 		r->except = mem_resize(r->except, r->excepts + 1, sizeof(*r->except));
 		r->except[r->excepts++] = no;
@@ -434,7 +431,7 @@ static void prove_close(struct repair *r)
 		put_u64le(bytes + 8 * i, r->except[i]);
 	m.close.file = f->ino;
 	m.close.map = file_placement(f, m.dst);
-	m.close.epoch = f->epoch;
+	m.close.epoch = f->lease.epoch;
 	m.close.complete = 1;
 	m.close.exceptions = (struct span){bytes, r->excepts * 8};
 	r->rpc = rpc_start(f->v, &m, on_proven, r, 0);
@@ -472,7 +469,7 @@ static void prove_compare(struct repair *r)
 		r->fill = r->excepts - max / 2;
 	}
 	prove_end(r);
-	repair_kick(r->f, ok ? 0 : LOOK_AGAIN);
+	resync_schedule(r->f, ok ? 0 : LOOK_AGAIN);
 }
 
 static void on_prove_scan(struct scan *s)
@@ -497,9 +494,10 @@ static bool on_prove_seal(struct rpc *rpc, const struct msg *m)
 	struct repair *r = rpc->ctx;
 	struct file *f = r->f;
 
-	if (m->type != MSG_TYPE_seal_reply || m->seal_reply.file != f->ino || m->seal_reply.epoch != f->epoch)
+	if (m->type != MSG_TYPE_seal_reply || m->seal_reply.file != f->ino ||
+	    m->seal_reply.epoch != f->lease.epoch)
 		return false;
-	if (m->seal_reply.seal > f->epoch) {
+	if (m->seal_reply.seal > f->lease.epoch) {
 		lease_sealed(f, m->seal_reply.seal);
 		return true;
 	}
@@ -509,13 +507,13 @@ static bool on_prove_seal(struct rpc *rpc, const struct msg *m)
 	rpc_cancel(rpc);
 	/* Some blocks wait for this server, and have to be decided by rank. So the file is recovered again,
 	 * with it. */
-	if (f->recovery_waits) {
+	if (f->recovery.partial) {
 		prove_end(r);
-		f->unclean = true;
+		f->blocks.unclean = true;
 		recover_again(f);
 		return true;
 	}
-	r->n_before = f->n;
+	r->n_before = f->blocks.n;
 	r->scan = scan_start(f, 0, BLOCK_ATTR, on_prove_scan, r);
 	listing_start(&r->listing, f, r->server, on_prove_listed, r);
 	return true;
@@ -526,10 +524,10 @@ static void prove_some(struct repair *r)
 	struct file *f = r->f;
 	struct msg m = {.type = MSG_TYPE_seal};
 
-	for (unsigned k = 0; k < f->behinds && !r->server; k++)
-		if (!peer_get(f->v, f->behind[k])->down &&
-		    (f->behind[k] != r->filled || r->fill == 0))
-			r->server = f->behind[k];
+	for (unsigned k = 0; k < f->blocks.unsynced_n && !r->server; k++)
+		if (!peer_get(f->v, f->blocks.unsynced[k])->down &&
+		    (f->blocks.unsynced[k] != r->filled || r->fill == 0))
+			r->server = f->blocks.unsynced[k];
 	if (!r->server)
 		return;
 	if (peer_get(f->v, r->server)->proofs >= PROOFS_PEER && !is_needed(f)) {
@@ -541,7 +539,7 @@ static void prove_some(struct repair *r)
 	m.dst = r->server;
 	m.seal.file = f->ino;
 	m.seal.map = file_placement(f, m.dst);
-	m.seal.epoch = f->epoch;
+	m.seal.epoch = f->lease.epoch;
 	r->rpc = rpc_start(f->v, &m, on_prove_seal, r, 0);
 }
 
@@ -551,8 +549,8 @@ static bool proves_absent(const struct repair *r)
 	const struct file *f = r->f;
 	bool other = false;
 
-	for (unsigned k = 0; k < f->behinds; k++)
-		other |= !peer_get(f->v, f->behind[k])->down;
+	for (unsigned k = 0; k < f->blocks.unsynced_n; k++)
+		other |= !peer_get(f->v, f->blocks.unsynced[k])->down;
 	return r->server && other && peer_get(f->v, r->server)->down;
 }
 
@@ -566,14 +564,14 @@ static void spread_runs(struct file *f)
 	server_id_t *id;
 	unsigned i, n;
 
-	if (!stale_next(&f->stale, 0, &run) || run.first != 0 || run.last != BLOCK_ATTR)
+	if (!stale_next(&f->blocks.stale, 0, &run) || run.first != 0 || run.last != BLOCK_ATTR)
 		return;
 	i = (unsigned)__builtin_ctz(run.mask);
-	id = mem_new_array(f->map->servers, sizeof(*id));
-	n = file_servers(f, id, f->map->servers, (int)i);
-	stale_clear(&f->stale, 0, BLOCK_ATTR, i);
+	id = mem_new_array(f->blocks.map->servers, sizeof(*id));
+	n = file_servers(f, id, f->blocks.map->servers, (int)i);
+	stale_clear(&f->blocks.stale, 0, BLOCK_ATTR, i);
 	while (n-- > 0)
-		file_behind_add(f, id[n]);
+		lag_add_unsynced(f, id[n]);
 	mem_free(id);
 }
 
@@ -581,10 +579,10 @@ static void spread_runs(struct file *f)
  * is silent. */
 static bool flush_needs_repair(struct file *f)
 {
-	int enough = f->v->now >= f->settle_since + SETTLE_SILENT ? 1 : 2;
+	int enough = f->v->now >= f->lease.settle_since + SETTLE_SILENT ? 1 : 2;
 	struct record *r;
 
-	for (r = f->unflushed; r; r = r->unext)
+	for (r = f->blocks.unflushed; r; r = r->unext)
 		if (__builtin_popcount(block_stale(f, r->b)) >= enough)
 			return true;
 	return false;
@@ -594,48 +592,49 @@ static bool flush_needs_repair(struct file *f)
  * repair it. */
 static bool in_turn(const struct file *f)
 {
-	return f->epoch % TURN_EPOCHS == 0 && !f->repair_only && f->v->now < f->granted_at + TURN &&
+	return f->lease.epoch % TURN_EPOCHS == 0 && !f->repair.only && f->v->now < f->lease.granted_at + TURN &&
 	       !PLANTED(VOLUME_BUG_REPAIR_YIELDS);
 }
 
 nsec_t repair_turn(const struct file *f)
 {
-	const struct repair *r = f->repair;
-	bool due = f->repair_timer.slot && f->repair_timer.due <= f->v->now;
+	const struct repair *r = f->repair.run;
+	bool due = f->blocks.resync_timer.slot && f->blocks.resync_timer.due <= f->v->now;
 
-	if (f->lease != LEASE_EXCLUSIVE || !in_turn(f))
+	if (f->lease.mode != LEASE_EXCLUSIVE || !in_turn(f))
 		return 0;
-	return due || (r && (r->n || r->server || r->queued)) ? f->granted_at + TURN : 0;
+	return due || (r && (r->n || r->server || r->queued)) ? f->lease.granted_at + TURN : 0;
 }
 
 void repair_soon(struct file *f)
 {
-	repair_kick(f, f->repair_only || in_turn(f) ? 0 : NSEC_SEC);
+	resync_schedule(f, f->repair.only || in_turn(f) ? 0 : NSEC_SEC);
 }
 
 /* True if somebody waits for the repair. */
 static bool is_needed(struct file *f)
 {
-	return f->phase != PHASE_IDLE || f->waiting || in_turn(f) || flush_needs_repair(f) || space_waits(f);
+	return f->lease.phase != PHASE_IDLE || f->engine.waiting || in_turn(f) || flush_needs_repair(f) ||
+	       space_waits(f);
 }
 
 /* A recall stops repair, except during its turn, or if the recall or a write depends on it. */
 static bool may_run(struct file *f)
 {
-	if (f->lease != LEASE_EXCLUSIVE || !f->map)
+	if (f->lease.mode != LEASE_EXCLUSIVE || !f->blocks.map)
 		return false;
-	if (f->phase == PHASE_SETTLE)
+	if (f->lease.phase == PHASE_SETTLE)
 		return flush_needs_repair(f);
-	if (f->phase == PHASE_INVAL)
-		return f->recovery_waits; /* the kernel may wait for a page in a block that waits */
-	return f->phase == PHASE_IDLE && (!f->recalled || in_turn(f) || space_waits(f));
+	if (f->lease.phase == PHASE_INVAL)
+		return f->recovery.partial; /* the kernel may wait for a page in a block that waits */
+	return f->lease.phase == PHASE_IDLE && (!f->lease.recalled || in_turn(f) || space_waits(f));
 }
 
 static bool hopeless(const struct repair *r)
 {
 	const struct volume *v = r->f->v;
 
-	return r->f->repair_only && !PLANTED(VOLUME_BUG_REPAIRS_ONE) &&
+	return r->f->repair.only && !PLANTED(VOLUME_BUG_REPAIRS_ONE) &&
 	       (r->failures >= FAILURES_MAX || v->now > r->success_at + SUCCESS_AFTER);
 }
 
@@ -643,108 +642,75 @@ static bool hopeless(const struct repair *r)
  * held in the same epoch (core-server/replica/tidy.c). So it is given back once nobody uses it. */
 static void end_repair(struct file *f)
 {
-	if (f->repaired_at && f->v->now >= f->repaired_at + GIVE_BACK_AFTER && file_idle(f)) {
-		give_back(f, f->handles ? LEASE_SHARED : LEASE_NONE);
+	if (f->repair.repaired_at && f->v->now >= f->repair.repaired_at + GIVE_BACK_AFTER &&
+	    file_quiescent(f)) {
+		lease_release(f, f->engine.handles ? LEASE_SHARED : LEASE_NONE);
 		return;
 	}
-	if (!f->repaired_at && f->stale_told)
-		f->repaired_at = f->v->now;
-	stale_tell_clean(f);
-	if (f->repaired_at)
-		repair_kick(f, GIVE_BACK_AFTER);
+	if (!f->repair.repaired_at && f->lease.stale_reported)
+		f->repair.repaired_at = f->v->now;
+	stale_report_clean(f);
+	if (f->repair.repaired_at)
+		resync_schedule(f, GIVE_BACK_AFTER);
 }
 
 static void repair_run(struct file *f)
 {
-	struct repair *r = f->repair;
+	struct repair *r = f->repair.run;
 
 	if (!may_run(f))
 		return;
 	if (!r) {
-		r = f->repair = mem_new(sizeof(*r));
+		r = f->repair.run = mem_new(sizeof(*r));
 		r->f = f;
 		r->success_at = f->v->now;
 	}
 	if (hopeless(r)) {
-		give_back(f, LEASE_NONE);
+		lease_release(f, LEASE_NONE);
 		return;
 	}
-	repair_take_told(f);
+	bad_pages_take(f);
 	spread_runs(f);
 	if (proves_absent(r))
 		prove_end(r);
-	if (f->behinds && !r->server)
+	if (f->blocks.unsynced_n && !r->server)
 		prove_some(r);
-	if (f->repair != r || !may_run(f))
+	if (f->repair.run != r || !may_run(f))
 		return;
 	if (copy_some(r) || r->server || r->queued) {
-		repair_kick(f, LOOK_AGAIN);
+		resync_schedule(f, LOOK_AGAIN);
 		return;
 	}
 	r->fill = 0; /* the missing blocks cannot be copied now, so the server is proven without them */
-	if (f->recalled && f->phase == PHASE_IDLE) { /* its turn is over */
+	if (f->lease.recalled && f->lease.phase == PHASE_IDLE) { /* its turn is over */
 		repair_stop(f);
 		recall_start(f);
 		return;
 	}
 	if (move_go(f))
 		return;
-	if (!stale_empty(&f->stale) || f->behinds) {
-		repair_kick(f, LOOK_AGAIN);
-		if (!f->repair_only)
+	if (!stale_empty(&f->blocks.stale) || f->blocks.unsynced_n) {
+		resync_schedule(f, LOOK_AGAIN);
+		if (!f->repair.only)
 			return;
 	} else {
 		repair_stop(f);
-		if (!f->repair_only)
+		if (!f->repair.only)
 			end_repair(f);
 	}
 	/* Held only for this: either all is repaired, or nothing more can be done now. */
-	if (f->repair_only)
-		give_back(f, LEASE_NONE);
+	if (f->repair.only)
+		lease_release(f, LEASE_NONE);
 }
 
 void repair_peer_up(struct volume *v, server_id_t peer UNUSED)
 {
 	struct file *f;
 
-	timer_set_sooner(v, &v->repair_poll, v->now + PEER_IS_BACK);
-	DL_FOREACH2(v->held_lru, f, lru_next) {
-		lost_forget(f); /* the server may have these pages */
-		if (!stale_empty(&f->stale) || f->behinds)
-			repair_kick(f, 100 * NSEC_MSEC);
-	}
-}
-
-/* The server does not have all of the file, for example because its disk is new. The next exclusive holder
- * repairs that, or the background repair does. */
-void repair_note_blank(struct file *f, server_id_t server)
-{
-	file_behind_add(f, server);
-	creates_note_blank(f->v, f->ino);
-	f->wants_repair = true;
-	if (f->phase == PHASE_IDLE)
-		repair_kick(f, NSEC_SEC);
-}
-
-/* A page on that server has a wrong checksum. The replica is stale until the whole block was copied. Under a
- * shared lease that is not possible, but the server itself remembers the page. */
-void repair_note_bad(struct file *f, uint64_t no, server_id_t server, uint32_t page)
-{
-	struct block *b;
-	bool stale;
-
-	if (lost_has(f, no, page))
-		return;
-	vol_log(f->v, "volume.bad_page", "file=%" PRIu64 " block=%" PRIu64 " server=%u", f->ino, no, server);
-	if (f->lease != LEASE_EXCLUSIVE || f->phase != PHASE_IDLE)
-		return;
-	b = block_get(f, no);
-	for (unsigned i = 0; i < REPLICAS; i++) {
-		stale = block_stale(f, b) >> i & 1;
-		if (b->server[i] != server || stale_set(&f->stale, no, no, i) < 0)
-			continue;
-		b->bad |= (uint8_t)(1u << i);
-		b->only_bad |= (uint8_t)(stale ? 0 : 1u << i);
-		repair_kick(f, 0);
+	timer_set_sooner(v, &v->repair.poll, v->now + PEER_IS_BACK);
+	DL_FOREACH2(v->lease.held_lru, f, lease.lru_next) {
+		unreadable_forget(f); /* the server may have these pages */
+		if (!stale_empty(&f->blocks.stale) || f->blocks.unsynced_n)
+			resync_schedule(f, 100 * NSEC_MSEC);
 	}
 }

@@ -5,32 +5,32 @@
  *
  * The price: if this server dies for good meanwhile, these files are unclean, and wait for `recover_after`
  * or for somebody who opens them. */
-#include "access-server/volume/parts.h"
+#include "access-server/volume/repair/work.h"
 
 static unsigned places(const struct volume *v)
 {
-	return v->config.repairs_max - MIN(v->repairs.n, v->config.repairs_max);
+	return v->config.repairs_max - MIN(v->repair.repairs.n, v->config.repairs_max);
 }
 
 /* The leader is asked for many at once, not for one whenever one is done. */
 void repair_poll_soon(struct volume *v)
 {
-	if (v->repair_cursor && places(v) > v->config.repairs_max / 4 && !PLANTED(VOLUME_BUG_REPAIR_RESTS))
-		timer_set(v, &v->repair_poll, v->now);
+	if (v->repair.cursor && places(v) > v->config.repairs_max / 4 && !PLANTED(VOLUME_BUG_REPAIR_RESTS))
+		timer_set(v, &v->repair.poll, v->now);
 }
 
 static void on_found(struct session_call *c, const struct msg *m)
 {
-	struct volume *v = container_of(c, struct volume, repair_call);
+	struct volume *v = container_of(c, struct volume, repair.call);
 	static const struct msg_r_bytes none;
 	const struct msg_r_bytes *r = m && m->type == MSG_TYPE_r_bytes ? &m->r_bytes : &none;
 
 	vol_enter(v);
-	v->repair_asking = false;
-	timer_set(v, &v->repair_poll, v->now + v->config.repair_every);
-	v->repair_cursor = r->next;
+	v->repair.asking = false;
+	timer_set(v, &v->repair.poll, v->now + v->config.repair_every);
+	v->repair.cursor = r->next;
 	for (uint32_t at = 0; at + 8 <= r->bytes.len && places(v) > 0; at += 8)
-		(void)taken_add(v, &v->repairs, get_u64le(r->bytes.p + at));
+		(void)background_add(v, &v->repair.repairs, get_u64le(r->bytes.p + at));
 	if (r->bytes.len == 0 && r->next == 0)
 		move_poll(v); /* nothing lags that could be repaired here */
 	repair_poll_soon(v);
@@ -39,14 +39,15 @@ static void on_found(struct session_call *c, const struct msg *m)
 /* Files that core servers told of bad pages in. */
 static void take_told(struct volume *v)
 {
-	for (unsigned i = 0; i < v->bad_tolds && places(v) > 0;) {
-		uint64_t ino = v->bad_told[i].ino;
+	for (unsigned i = 0; i < v->repair.bad_pages && places(v) > 0;) {
+		uint64_t ino = v->repair.bad_page[i].ino;
 		struct file *f = file_find(v, ino);
 
-		if ((f && f->taken == &v->repairs) || taken_add(v, &v->repairs, ino))
+		if ((f && f->repair.background == &v->repair.repairs) ||
+		    background_add(v, &v->repair.repairs, ino))
 			i++;
 		else
-			repair_forget_told(v, ino); /* core servers report the pages again that are still bad */
+			bad_pages_forget(v, ino); /* core servers report the pages again that are still bad */
 	}
 }
 
@@ -55,29 +56,29 @@ static void take_wanted(struct volume *v)
 {
 	struct file *f;
 
-	FILES_ASTIR(v, f)
-		if (f->wants_repair && f->behinds && places(v) > 0)
-			(void)taken_add(v, &v->repairs, f->ino);
+	FILES_ACTIVE(v, f)
+		if (f->blocks.wants_repair && f->blocks.unsynced_n && places(v) > 0)
+			(void)background_add(v, &v->repair.repairs, f->ino);
 }
 
 static void ask(struct volume *v)
 {
 	struct msg m = {.type = MSG_TYPE_q_repair};
 
-	v->repair_asking = true;
-	v->repair_call.done = on_found;
-	m.q_repair.ino = v->repair_cursor;
+	v->repair.asking = true;
+	v->repair.call.done = on_found;
+	m.q_repair.ino = v->repair.cursor;
 	m.q_repair.max = places(v);
-	session_call(v->session, &v->repair_call, &m);
+	session_call(v->session, &v->repair.call, &m);
 }
 
 static void on_poll(struct volume *v, struct vol_timer *t)
 {
 	timer_set(v, t, v->now + v->config.repair_every);
-	taken_drop_refused(&v->repairs);
-	if (v->repair_asking || !vol_session_valid(v))
+	background_drop_refused(&v->repair.repairs);
+	if (v->repair.asking || !vol_session_valid(v))
 		return;
-	if (!v->repair_cursor) { /* a new round */
+	if (!v->repair.cursor) { /* a new round */
 		take_wanted(v);
 		take_told(v);
 	}
@@ -87,6 +88,6 @@ static void on_poll(struct volume *v, struct vol_timer *t)
 
 void repair_poll_start(struct volume *v)
 {
-	v->repair_poll.fire = on_poll;
-	timer_set(v, &v->repair_poll, v->now + v->config.repair_every);
+	v->repair.poll.fire = on_poll;
+	timer_set(v, &v->repair.poll, v->now + v->config.repair_every);
 }

@@ -1,5 +1,15 @@
 /* Calls to the catalog on behalf of requests (struct req_call), and enum status as errno. */
-#include "access-server/volume/parts.h"
+#include "access-server/volume/state.h"
+
+struct req_call {
+	struct session_call call;
+	struct req_call *prev, *next;
+	struct volume *v;
+	struct file *f;
+	struct vol_req *req;
+	uint64_t seq;
+	void (*then)(struct file *f, struct vol_req *req, const struct msg *m, uint64_t seq);
+};
 
 static void on_reply(struct session_call *c, const struct msg *m)
 {
@@ -9,10 +19,10 @@ static void on_reply(struct session_call *c, const struct msg *m)
 	uint64_t seq = vol_answer_seq(rc->v, m, rc->seq);
 
 	vol_enter(rc->v);
-	DL_DELETE(rc->v->calls, rc);
+	DL_DELETE(rc->v->rpc.calls, rc);
 	if (req)
 		rs(req)->op = NULL;
-	f->active--;
+	f->engine.ops--;
 	rc->then(f, req, m, seq);
 	mem_free(rc);
 	file_run(f);
@@ -31,8 +41,8 @@ void req_call(struct file *f, struct vol_req *req, const struct msg *m,
 	rc->then = then;
 	rc->call.done = on_reply;
 	rs(req)->op = rc;
-	f->active++;
-	DL_APPEND(f->v->calls, rc);
+	f->engine.ops++;
+	DL_APPEND(f->v->rpc.calls, rc);
 	session_call(f->v->session, &rc->call, m);
 }
 
@@ -41,7 +51,7 @@ bool req_call_interrupt(struct volume *v, struct vol_req *req)
 {
 	struct req_call *rc;
 
-	DL_FOREACH(v->calls, rc)
+	DL_FOREACH(v->rpc.calls, rc)
 		if (rc->req == req) {
 			rc->req = NULL;
 			rs(req)->op = NULL;
@@ -56,9 +66,9 @@ void req_calls_free(struct volume *v)
 {
 	struct req_call *rc, *next;
 
-	DL_FOREACH_SAFE(v->calls, rc, next) {
+	DL_FOREACH_SAFE(v->rpc.calls, rc, next) {
 		session_cancel(v->session, &rc->call);
-		DL_DELETE(v->calls, rc);
+		DL_DELETE(v->rpc.calls, rc);
 		mem_free(rc);
 	}
 }

@@ -8,7 +8,7 @@
  * Moves copy without a promise, and a core server would let them use even its reserve, as it lets repair. So
  * the mover limits itself by the free space in these answers. Between two answers it uses only a part of what
  * is left for moves, since other access servers move files there, too. */
-#include "access-server/volume/parts.h"
+#include "access-server/volume/state.h"
 #include "common/topology/capacity.h"
 
 #define REFUSED_FOR (1 * NSEC_SEC)
@@ -46,14 +46,14 @@ static bool on_space(struct rpc *rpc, const struct msg *m)
 	p->moves.known_until = v->now + REPORT_GOOD_FOR;
 	if (rpc->m.space.want > 0)
 		on_wanted(v, p, m->space_reply.granted);
-	room_retry(v);
+	buffer_retry(v);
 	return true;
 }
 
 /* Requests that wait for space try again, and ask for what they need. */
 static void on_ask_timer(struct volume *v, struct vol_timer *t UNUSED)
 {
-	room_retry(v);
+	buffer_retry(v);
 }
 
 static void on_compare(struct volume *v, struct vol_timer *t);
@@ -237,7 +237,7 @@ uint64_t vol_promised(const struct volume *v, server_id_t core)
 {
 	const struct peer *p;
 
-	HASH_FIND(hh, v->peers, &core, sizeof(core), p);
+	HASH_FIND(hh, v->rpc.peers, &core, sizeof(core), p);
 	return p ? p->granted + p->paid : 0;
 }
 
@@ -250,14 +250,14 @@ void space_given(struct volume *v, server_id_t server, uint64_t bytes)
 	p = peer_get(v, server);
 	p->granted += bytes;
 	p->no_space = false;
-	room_retry(v);
+	buffer_retry(v);
 }
 
 void space_none_waits(struct volume *v)
 {
 	struct peer *p, *next;
 
-	HASH_ITER(hh, v->peers, p, next)
+	HASH_ITER(hh, v->rpc.peers, p, next)
 		p->refused_until = MIN(p->refused_until, v->now + REFUSED_FOR);
 }
 

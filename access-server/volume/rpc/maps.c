@@ -1,5 +1,5 @@
 /* Cluster maps: the newest, and every older one that a file in use is placed by. */
-#include "access-server/volume/parts.h"
+#include "access-server/volume/state.h"
 
 #define MAP_RETRY (300 * NSEC_MSEC)
 
@@ -24,10 +24,10 @@ static void give_to_files(struct vol_map_entry *e)
 {
 	struct file *f;
 
-	FILES_ASTIR(e->v, f)
-		if (!f->map && f->have_attr && f->attr.map == e->version) {
+	FILES_ACTIVE(e->v, f)
+		if (!f->blocks.map && f->inode.known && f->inode.catalog.map == e->version) {
 			file_set_map(f, e->map);
-			repair_kick(f, 0); /* it may be held for nothing else */
+			resync_schedule(f, 0); /* it may be held for nothing else */
 			file_run(f);
 		}
 }
@@ -44,7 +44,7 @@ static bool take_map(struct vol_map_entry *e, const struct msg *m)
 		return false;
 	}
 	e->map = map;
-	e->v->maps_taken++;
+	e->v->rpc.maps_taken++;
 	return true;
 }
 
@@ -57,16 +57,16 @@ static void on_map(struct session_call *c, const struct msg *m)
 	e->asking = false;
 	if (!take_map(e, m)) {
 		/* Old ones are kept only while an inode names them: asked for again when one does. */
-		if (m && m->r_status.status == STATUS_NOT_FOUND && e->version < v->newest_wanted) {
-			HASH_DEL(v->maps, e);
+		if (m && m->r_status.status == STATUS_NOT_FOUND && e->version < v->rpc.newest_wanted) {
+			HASH_DEL(v->rpc.maps, e);
 			mem_free(e);
 			return;
 		}
 		timer_set(v, &e->timer, v->now + MAP_RETRY);
 		return;
 	}
-	if (!v->newest || e->map->version > v->newest->version)
-		v->newest = e->map;
+	if (!v->rpc.newest || e->map->version > v->rpc.newest->version)
+		v->rpc.newest = e->map;
 	give_to_files(e);
 }
 
@@ -90,13 +90,13 @@ struct map *maps_get(struct volume *v, uint64_t version)
 
 	if (version == 0)
 		return NULL;
-	HASH_FIND(hh, v->maps, &version, sizeof(version), e);
+	HASH_FIND(hh, v->rpc.maps, &version, sizeof(version), e);
 	if (!e) {
 		e = mem_new(sizeof(*e));
 		e->v = v;
 		e->version = version;
 		e->timer.fire = on_map_timer;
-		HASH_ADD(hh, v->maps, version, sizeof(version), e);
+		HASH_ADD(hh, v->rpc.maps, version, sizeof(version), e);
 		fetch(e);
 	}
 	return e->map;
@@ -104,16 +104,16 @@ struct map *maps_get(struct volume *v, uint64_t version)
 
 void maps_want_newest(struct volume *v, uint64_t version)
 {
-	if (version > v->newest_wanted)
-		v->newest_wanted = version;
-	maps_get(v, v->newest_wanted);
+	if (version > v->rpc.newest_wanted)
+		v->rpc.newest_wanted = version;
+	maps_get(v, v->rpc.newest_wanted);
 }
 
 void maps_session_up(struct volume *v)
 {
 	struct vol_map_entry *e, *next;
 
-	HASH_ITER(hh, v->maps, e, next)
+	HASH_ITER(hh, v->rpc.maps, e, next)
 		fetch(e);
 }
 
@@ -121,11 +121,11 @@ void maps_free(struct volume *v)
 {
 	struct vol_map_entry *e, *next;
 
-	HASH_ITER(hh, v->maps, e, next) {
+	HASH_ITER(hh, v->rpc.maps, e, next) {
 		if (e->asking)
 			session_cancel(v->session, &e->call);
 		timer_stop(v, &e->timer);
-		HASH_DEL(v->maps, e);
+		HASH_DEL(v->rpc.maps, e);
 		map_free(e->map);
 		mem_free(e);
 	}
@@ -133,7 +133,7 @@ void maps_free(struct volume *v)
 
 unsigned vol_maps(const struct volume *v)
 {
-	return v->maps_taken;
+	return v->rpc.maps_taken;
 }
 
 const struct map *vol_map_next(const struct volume *v, const struct map *after)
@@ -141,7 +141,7 @@ const struct map *vol_map_next(const struct volume *v, const struct map *after)
 	struct vol_map_entry *e, *next;
 	const struct map *found = NULL;
 
-	HASH_ITER(hh, v->maps, e, next)
+	HASH_ITER(hh, v->rpc.maps, e, next)
 		if (e->map && (!after || e->version > after->version) &&
 		    (!found || e->version < found->version))
 			found = e->map;
@@ -152,7 +152,7 @@ bool vol_knows_server(const struct volume *v, server_id_t core)
 {
 	struct vol_map_entry *e, *next;
 
-	HASH_ITER(hh, v->maps, e, next)
+	HASH_ITER(hh, v->rpc.maps, e, next)
 		if (e->map && map_find_server(e->map, core))
 			return true;
 	return false;

@@ -1,5 +1,5 @@
 /* Core servers and requests to them (rpc.h). */
-#include "access-server/volume/parts.h"
+#include "access-server/volume/state.h"
 
 #define RESEND_MAX (2 * NSEC_SEC)
 #define LAG_MAX (5 * NSEC_SEC)
@@ -9,13 +9,13 @@ struct peer *peer_get(struct volume *v, server_id_t id)
 {
 	struct peer *p;
 
-	HASH_FIND(hh, v->peers, &id, sizeof(id), p);
+	HASH_FIND(hh, v->rpc.peers, &id, sizeof(id), p);
 	if (p)
 		return p;
 	p = mem_new(sizeof(*p));
 	p->id = id;
 	p->v = v;
-	HASH_ADD(hh, v->peers, id, sizeof(id), p);
+	HASH_ADD(hh, v->rpc.peers, id, sizeof(id), p);
 	return p;
 }
 
@@ -109,12 +109,12 @@ void peers_free(struct volume *v)
 	struct peer *p, *next_peer;
 	struct rpc *r, *next_rpc;
 
-	HASH_ITER(hh, v->rpcs, r, next_rpc)
+	HASH_ITER(hh, v->rpc.rpcs, r, next_rpc)
 		rpc_cancel(r);
-	HASH_ITER(hh, v->peers, p, next_peer) {
+	HASH_ITER(hh, v->rpc.peers, p, next_peer) {
 		timer_stop(v, &p->ask_timer);
 		timer_stop(v, &p->compare_timer);
-		HASH_DEL(v->peers, p);
+		HASH_DEL(v->rpc.peers, p);
 		mem_free(p);
 	}
 }
@@ -219,13 +219,13 @@ struct rpc *rpc_start(struct volume *v, const struct msg *m,
 
 	rpc_copy(rpc, m);
 	rpc->v = v;
-	rpc->id = rpc->m.id = ++v->next_id;
+	rpc->id = rpc->m.id = ++v->rpc.next_id;
 	rpc->done = done;
 	rpc->ctx = ctx;
 	rpc->tag = tag;
 	rpc->wait = peer_resend_after(v, m->dst);
 	rpc->timer.fire = on_rpc_timer;
-	HASH_ADD(hh, v->rpcs, id, sizeof(rpc->id), rpc);
+	HASH_ADD(hh, v->rpc.rpcs, id, sizeof(rpc->id), rpc);
 	rpc_send(rpc);
 	return rpc;
 }
@@ -235,7 +235,7 @@ void rpc_cancel(struct rpc *rpc)
 	if (!rpc)
 		return;
 	timer_stop(rpc->v, &rpc->timer);
-	HASH_DEL(rpc->v->rpcs, rpc);
+	HASH_DEL(rpc->v->rpc.rpcs, rpc);
 	iobuf_put(rpc->m.payload.buf);
 	mem_free(rpc->bytes);
 	mem_free(rpc);
@@ -246,7 +246,7 @@ bool rpc_recv(struct volume *v, const struct msg *m)
 	struct rpc *rpc;
 	uint64_t id = m->id;
 
-	HASH_FIND(hh, v->rpcs, &id, sizeof(id), rpc);
+	HASH_FIND(hh, v->rpc.rpcs, &id, sizeof(id), rpc);
 	if (!rpc || rpc->m.dst != m->src)
 		return false;
 	peer_get(v, m->src)->down = false;
@@ -255,7 +255,7 @@ bool rpc_recv(struct volume *v, const struct msg *m)
 		rpc->sent_at = 0; /* the time of the next answer must not be measured from here */
 		return true;      /* the timer sends the request again */
 	}
-	HASH_FIND(hh, v->rpcs, &id, sizeof(id), rpc); /* done() may have cancelled and freed it */
+	HASH_FIND(hh, v->rpc.rpcs, &id, sizeof(id), rpc); /* done() may have cancelled and freed it */
 	rpc_cancel(rpc);
 	return true;
 }
@@ -264,7 +264,7 @@ void rpcs_peer_up(struct volume *v, server_id_t peer)
 {
 	struct rpc *rpc, *next;
 
-	HASH_ITER(hh, v->rpcs, rpc, next)
+	HASH_ITER(hh, v->rpc.rpcs, rpc, next)
 		if (rpc->m.dst == peer && (rpc->refused || peer_get(v, peer)->reconnected)) {
 			rpc->wait = peer_resend_after(v, peer);
 			rpc_send(rpc);

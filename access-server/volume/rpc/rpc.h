@@ -1,8 +1,25 @@
-/* The core servers as the volume sees them, and requests to them that are sent again until they are
- * answered. Writes do not use rpcs: their acknowledgements are cumulative (writer.c). */
+/* RPC: talking to other servers. The core servers as the volume sees them, requests to them that are sent again
+ * until they are answered, the space that they have reserved, cluster maps, and calls to the catalog.
+ *
+ * An answer reaches the room that asked through the function that it passed with the question, never from
+ * within the call that asks. Writes do not use rpcs: their acknowledgements are cumulative
+ * (blocks/writer.c). */
 #pragma once
 
-#include "access-server/volume/state.h"
+#include "access-server/volume/engine/engine.h"
+
+struct vol_rpc {
+	struct peer *peers;
+	struct rpc *rpcs;
+	uint64_t next_id;
+	struct req_call *calls;
+	struct vol_map_entry *maps;
+	unsigned maps_taken;
+	struct map *newest;
+	uint64_t newest_wanted;
+};
+
+/* --- peers.c --- */
 
 struct rpc;
 struct peer {
@@ -91,7 +108,8 @@ void rpc_cancel(struct rpc *rpc); /* may be NULL */
 bool rpc_recv(struct volume *v, const struct msg *m); /* false: it answers no request */
 void rpcs_peer_up(struct volume *v, server_id_t peer);
 
-/* credits.c */
+/* --- credits.c: space that core servers have reserved --- */
+
 void space_want(struct volume *v, struct peer *p, uint64_t need);
 /* True if so much can move there. False also while the server is being asked: look again later. */
 bool space_left(struct volume *v, server_id_t server, uint64_t bytes);
@@ -118,8 +136,19 @@ void space_peer_down(struct volume *v, server_id_t server);
 /* No write waits any more; the next one is not judged by old refusals. */
 void space_none_waits(struct volume *v);
 
-/* maps.c */
+/* --- maps.c --- */
+
 void maps_want_newest(struct volume *v, uint64_t version);
 struct map *maps_get(struct volume *v, uint64_t version); /* NULL: it is being fetched */
 void maps_session_up(struct volume *v);
 void maps_free(struct volume *v);
+
+/* --- catalog_call.c --- */
+
+/* Calls the catalog for a request. then() gets the answer, or NULL if the session has ended, and the request,
+ * or NULL if it was interrupted. */
+void req_call(struct file *f, struct vol_req *req, const struct msg *m,
+              void (*then)(struct file *f, struct vol_req *req, const struct msg *m, uint64_t seq));
+bool req_call_interrupt(struct volume *v, struct vol_req *req);
+void req_calls_free(struct volume *v);
+int vol_status_errno(unsigned status); /* enum status as 0 or a negative errno */

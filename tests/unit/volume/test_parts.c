@@ -1,7 +1,7 @@
 /* The small parts: attribute record, timers. */
 #include <criterion/criterion.h>
 
-#include "access-server/volume/parts.h"
+#include "access-server/volume/state.h"
 #include "tests/unit/volume/world.h"
 
 Test(attr_record, round_trip)
@@ -79,12 +79,12 @@ Test(volume_blocks, files_under_repair_keep_no_more_than_others, .init = world_u
 	writes(opened(), 0, 4096, 1, 0);
 	pass(1500 * NSEC_MSEC);
 	f = file_find(w.volume, INO);
-	cr_assert(f && f->repair);
+	cr_assert(f && f->repair.run);
 	learns_cancel(f);
 	for (uint64_t no = 1; no < BLOCKS_CLEAN_MAX + 1000; no++)
 		(void)block_get(f, no);
 	settle();
-	cr_assert_leq(w.volume->clean_blocks, BLOCKS_CLEAN_MAX);
+	cr_assert_leq(w.volume->blocks.clean_n, BLOCKS_CLEAN_MAX);
 }
 
 /* A busy server in our own site takes longer to answer than one that is idle and far away. */

@@ -4,7 +4,7 @@
  * The kernel writes dirty pages of mappings before it drops them, and a mapping can be dirtied under a shared
  * lease, too. So shared leases of files that are open for writing end as well. syncfs(2) is not enough: in
  * newer kernels it only starts the writeback. */
-#include "access-server/volume/names/deleg.h"
+#include "access-server/volume/top.h"
 
 void vol_give_back(struct volume *v)
 {
@@ -13,10 +13,10 @@ void vol_give_back(struct volume *v)
 
 	vol_enter(v);
 	v->giving_back = true;
-	creates_give_back(v);
-	FILES_ASTIR(v, f) {
-		if (f->lease == LEASE_EXCLUSIVE || (first && handles_write(f)))
-			give_back(f, LEASE_NONE);
+	deleg_release_all(v);
+	FILES_ACTIVE(v, f) {
+		if (f->lease.mode == LEASE_EXCLUSIVE || (first && handles_write(f)))
+			lease_release(f, LEASE_NONE);
 	}
 }
 
@@ -24,10 +24,11 @@ bool vol_gave_back(const struct volume *v)
 {
 	const struct file *f;
 
-	if (!creates_gave_back(v))
+	if (!deleg_all_released(v))
 		return false;
-	FILES_ASTIR(v, f) {
-		if (f->lease == LEASE_EXCLUSIVE || f->phase == PHASE_RELEASE || f->phase == PHASE_INVAL)
+	FILES_ACTIVE(v, f) {
+		if (f->lease.mode == LEASE_EXCLUSIVE || f->lease.phase == PHASE_RELEASE ||
+		    f->lease.phase == PHASE_INVAL)
 			return false;
 	}
 	return true;

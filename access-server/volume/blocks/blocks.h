@@ -1,0 +1,244 @@
+/* Blocks: the write buffer, and which replica has which version of each block.
+ *
+ * A write becomes a record, which is *flushed* when two replicas that count together have it, and *settled*
+ * when all have it that are not stale. Records exist only under an exclusive lease. This room notes that a
+ * replica is out of sync; repair/ mends that. */
+#pragma once
+
+#include "access-server/volume/engine/engine.h"
+#include "common/schedule/backlog.h"
+#include "common/wire/stale.h"
+
+#define BLOCKS_CLEAN_MAX 262144
+#define UNREADABLE_MAX 1024 /* pages that are remembered per file */
+#define PAGE_UNKNOWN UINT32_MAX
+
+struct file_blocks {
+	uint16_t site[REPLICAS];
+	uint32_t moved[REPLICAS]; /* number of the move that brought the replica to its site; 0: none */
+	struct map *map;          /* belongs to maps.c; NULL: not fetched yet */
+
+	struct block *table; /* by number */
+	bool all_known;      /* blocks that are not in the table were never written */
+	struct learn *learns;
+	struct scan *scans;
+	uint64_t pages; /* how many pages are stored, without holes (usage.c) */
+
+	uint64_t n;               /* how many records were numbered in this epoch */
+	uint64_t flush_asked;     /* the last record for which a flush was asked; 0: none */
+	uint64_t hurried;         /* the last record that anybody has waited for */
+	uint64_t gate;            /* records wait until all up to this are flushed (truncate.c), or 0 */
+	struct record *unflushed; /* records not yet on two replicas that count together, by number */
+	struct record *kept;      /* records not yet on all replicas that are not stale, by number */
+	unsigned records;
+	struct backlog backlog;   /* what they are charged */
+	uint32_t acked;           /* acknowledgements of replicas so far */
+	bool unowed;              /* records that are added now are not record.owed */
+	struct vol_req *no_room;  /* writes that wait for buffer space (buffer.c) */
+	struct file *crowded_prev, *crowded_next; /* in vol_blocks.crowded, if `crowded_prev` is set */
+
+	struct stale_map stale;
+	server_id_t *unsynced; /* servers that are out of sync as a whole: blank, or not sealed */
+	unsigned unsynced_n;
+	bool unclean;          /* the next holder has to recover the file */
+	bool wants_repair;     /* somebody who reads the file noticed that it needs repair */
+	struct vol_timer resync_timer;
+	struct unreadable_page {
+		uint64_t no;
+		uint32_t page;
+	} *unreadable;
+	unsigned unreadable_n;
+};
+
+struct vol_blocks {
+	uint64_t buffered;
+	struct block *dirty; /* blocks with records */
+	unsigned dirty_n;
+	struct block *clean_lru; /* blocks without records, least recently used first */
+	unsigned clean_n;
+	struct block *coalescing; /* blocks whose small records wait a little, to be sent together */
+	uint64_t coalesced;       /* the bytes in these records */
+	struct vol_timer push;    /* sends them at the latest */
+	struct vol_timer pressure; /* scans for lagging replicas while the buffer is half full */
+	unsigned pressure_left;    /* blocks that it has still to scan in this round */
+	struct file *crowded;       /* files whose writes may wait for buffer space */
+	struct vol_req *given_room; /* the write whose turn it is */
+	struct vol_timer room_timer;
+	struct vol_req *unpromised; /* writes that wait until two replicas of each block have reserved space */
+	bool in_room;
+};
+
+/* --- placement.c: which core servers have a block --- */
+
+void file_set_placement(struct file *f);            /* takes map and sites from the catalog's attributes */
+void file_set_map(struct file *f, struct map *map); /* of the version named there; NULL: not fetched yet */
+bool file_place(struct file *f, uint64_t no, server_id_t out[REPLICAS]);
+/* placement_id() of the file's replica on that server. */
+uint64_t file_placement(const struct file *f, server_id_t s);
+/* The replicas of a block that are not stale, nearest first. Returns how many. */
+unsigned replicas_by_nearness(struct file *f, uint64_t no, unsigned order[REPLICAS],
+                              server_id_t server[REPLICAS]);
+
+/* --- block.c: versions --- */
+
+struct block {
+	UT_hash_handle hh;
+	struct file *f;
+	uint64_t no;
+	struct block *prev, *next;      /* in vol_blocks.dirty or vol_blocks.clean_lru */
+	server_id_t server[REPLICAS];
+	bool known;                     /* `version` is known */
+	struct version version;         /* the newest one that was written or found */
+	uint32_t pages;                 /* stored at `version`; only an upper bound if */
+	struct version pages_at;        /* ... this is older: the version for which a replica told the number */
+	struct version freed;           /* the newest version that all replicas have, except stale ones */
+	struct version durable[REPLICAS]; /* what each replica acknowledged */
+	struct record *records;         /* those that are not settled, oldest first */
+	uint64_t sent[REPLICAS];        /* number of the newest record sent to each replica */
+	nsec_t sent_at[REPLICAS];
+	uint64_t end[REPLICAS];         /* peer_sent() after that */
+	uint32_t paid[REPLICAS];        /* space used for the record that is about to be added */
+	nsec_t wait[REPLICAS];          /* how long until unacknowledged records are sent again */
+	uint8_t probing;                /* bits: only the oldest record was sent again; others follow */
+	uint8_t want_stale;             /* bits: cannot catch up (missing records, or its disk) */
+	uint8_t ahead;                  /* bits: has something newer than this server knows of */
+	uint8_t no_space;
+	bool stuck;                     /* no replica can ever take one of its records */
+	uint8_t bad;                    /* bits: has a bad page, so the whole block has to be copied */
+	uint8_t only_bad;               /* bits: stale because of a bad page only; the others can be read */
+	nsec_t gap_at[REPLICAS];
+	unsigned retain;                /* copies under way: until they are done records are kept */
+	nsec_t copy_after;              /* after a failed copy: other blocks come first until then */
+	bool gathering;                 /* in vol_blocks.coalescing, with records that are not sent yet */
+	struct block *gprev, *gnext;
+	struct vol_timer timer;
+};
+struct block *block_find(struct file *f, uint64_t no);
+struct block *block_get(struct file *f, uint64_t no); /* creates it if needed; requires the map */
+/* NULL: its version is being asked for, file_run() is called afterwards. */
+struct block *block_known(struct file *f, uint64_t no);
+/* Sets the version, unless it is known already. */
+void block_learnt(struct block *b, struct version version, uint32_t pages);
+void blocks_drop(struct file *f);
+void blocks_evict(struct volume *v);
+void learns_cancel(struct file *f);
+
+/* --- lag.c: replicas that are out of sync --- */
+
+/* Bits: the replicas of the block that count for nothing. */
+uint8_t block_stale(struct file *f, const struct block *b);
+uint8_t stale_mask(struct file *f, uint64_t no, const server_id_t server[REPLICAS]);
+bool lag_unsynced(const struct file *f, server_id_t s);
+void lag_add_unsynced(struct file *f, server_id_t s);
+void lag_remove_unsynced(struct file *f, server_id_t s);
+void lag_unsynced_to_stale(struct file *f); /* for a release, which has no list of servers */
+void lag_note_blank(struct file *f, server_id_t server);
+void lag_note_bad(struct file *f, uint64_t no, server_id_t server, uint32_t page); /* or PAGE_UNKNOWN */
+/* Repair examines the file after that time at the latest, if it is held exclusively. */
+void resync_schedule(struct file *f, nsec_t after);
+
+/* --- writer.c, writer_acks.c, coalesce.c: records --- */
+
+struct record {
+	struct record *prev, *next;     /* in block.records */
+	struct record *uprev, *unext;   /* in file_blocks.unflushed */
+	struct record *kprev, *knext;   /* in file_blocks.kept */
+	struct block *b;
+	uint64_t n;
+	uint64_t gate;                  /* not to be sent before everything up to this is flushed */
+	struct version before, version;
+	uint8_t op;
+	uint32_t off, len;
+	struct slice data;
+	uint64_t *sums;
+	unsigned sums_n;
+	uint64_t charged;               /* how much it takes of the write buffer */
+	uint32_t paid[REPLICAS];        /* how much it takes of the space that each replica promised */
+	bool flushed;
+	bool owed;                      /* it has data or a size that a program was told is written */
+	uint8_t sent;                   /* bits: replicas it was sent to; then it does not change any more */
+	struct version floor[REPLICAS]; /* the version that each replica had when it was first sent */
+	nsec_t flushed_at;
+};
+/* Adds a record; takes ownership of the reference in `data`. The version of the block must be known. Small
+ * records are sent within 4 ms, or by the next file_hurry(). */
+void writer_add(struct file *f, struct block *b, enum write_op op, uint32_t off, uint32_t len,
+                struct slice data, uint64_t gate);
+/* True if everything up to n is on two replicas that count together. */
+bool file_flushed(const struct file *f, uint64_t n);
+void file_hurry(struct file *f); /* somebody waits for all records that the file has now */
+void writer_recv(struct volume *v, const struct msg *m);
+void writer_peer_up(struct volume *v, server_id_t peer);
+void writer_drop(struct file *f);   /* drops all records, sent or not */
+void writer_ungate(struct file *f); /* a flush has ended: sends records that waited for it */
+void writer_pressure(struct volume *v);
+void writer_push(struct volume *v); /* sends all records that are being coalesced */
+void block_send(struct block *b);
+void block_settle(struct block *b);
+void file_settle(struct file *f); /* all blocks with records */
+uint64_t block_cost(uint32_t off, uint32_t len);
+
+/* --- buffer.c: writes that wait for buffer space, or for space on the replicas --- */
+
+bool buffer_has_room(struct file *f, const struct vol_req *write);
+void buffer_wait(struct file *f, struct vol_req *write);
+bool space_wait(struct file *f, struct vol_req *write);
+void buffer_retry(struct volume *v);     /* space of either kind may have come free */
+void buffer_leave(struct file *f);       /* the lease ends: its writes wait for the next one */
+bool buffer_waits(const struct file *f); /* one of its writes waits for space of either kind */
+bool space_waits(const struct file *f);  /* ... for space on the replicas */
+
+/* --- usage.c --- */
+
+/* A replica has reported the number of pages. */
+void usage_reported(struct block *b, struct version at, uint32_t pages);
+
+/* --- unreadable.c: pages that no replica can read --- */
+
+void unreadable_add(struct file *f, uint64_t no, uint32_t page);
+bool unreadable_has(const struct file *f, uint64_t no, uint32_t page);
+/* True if only a part of an unreadable page lies in [off, end). */
+bool unreadable_in_part(const struct file *f, uint64_t off, uint64_t end);
+void unreadable_written(struct file *f, uint64_t no, uint32_t off, uint32_t len);
+void unreadable_forget(struct file *f);
+
+/* --- read_reply.c --- */
+
+/* Checks a read reply against the page sums. */
+bool read_reply_good(struct file *f, const struct msg_read_reply *r, struct slice payload);
+unsigned bits_count(struct span bits, unsigned n);
+static inline bool bit_get(struct span bits, unsigned i)
+{
+	return i / 8 < bits.len && (bits.p[i / 8] >> i % 8 & 1);
+}
+static inline void bit_set(uint8_t *bits, unsigned i)
+{
+	bits[i / 8] |= (uint8_t)(1u << i % 8);
+}
+
+/* --- scan.c: which blocks in [first, last] exist --- */
+
+struct scan_entry {
+	uint64_t no;
+	bool holes;
+	uint32_t pages;
+	struct version version;
+};
+struct scan {
+	struct scan *prev, *next;
+	struct file *f;
+	uint64_t first, last;
+	struct scan_entry *entry;  /* in ascending order when the scan has finished */
+	unsigned n, capacity;
+	unsigned servers;
+	struct scan_server *server;
+	struct vol_timer timer;
+	bool finished;
+	void (*done)(struct scan *s);
+	void *ctx;
+};
+struct scan *scan_start(struct file *f, uint64_t first, uint64_t last, void (*done)(struct scan *s), void *ctx);
+void scan_free(struct scan *s);
+unsigned file_servers(struct file *f, server_id_t *out, unsigned max, int site_index);
+/* The block, with the version that was found. */
+struct block *scan_block(struct file *f, const struct scan_entry *e);

@@ -1,0 +1,23 @@
+/* Calls among the files of blocks/. */
+#pragma once
+
+#include "access-server/volume/state.h"
+
+/* --- block.c --- */
+void block_clean(struct block *b); /* it has no records any more: moves it to clean_lru */
+void block_drop(struct block *b);
+
+/* --- writer.c --- */
+void block_send_to(struct block *b, unsigned i); /* what replica i was not sent yet */
+void block_resend(struct block *b, unsigned i);  /* everything that it did not acknowledge */
+void block_timer(struct block *b);
+
+/* --- coalesce.c --- */
+#define COALESCE_RECORD (64u << 10) /* records of this size are sent at once */
+/* `len` bytes were added to record r. */
+void block_coalesce(struct block *b, const struct record *r, uint32_t len);
+void block_coalesced(struct block *b); /* none of its records waits any more */
+enum priority record_priority(const struct record *r);
+
+/* --- usage.c --- */
+void usage_written(struct block *b, enum write_op op, uint32_t off, uint32_t len);

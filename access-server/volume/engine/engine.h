@@ -1,0 +1,185 @@
+/* Engine: what every room works with. Requests, timers, the table of files, open handles, and what front ends
+ * cache. It knows no protocol.
+ *
+ * A request is in at most one list, or belongs to one running operation. The room that has it may write it. */
+#pragma once
+
+#include <uthash.h>
+#include <utlist.h>
+
+#include "access-server/volume/bugs.h"
+#include "access-server/volume/engine/timer.h"
+#include "access-server/volume/volume.h"
+#include "common/base/bytes.h"
+#include "common/base/mem.h"
+#include "common/base/table.h"
+
+#define ATTR_VALID_MAX (500 * NSEC_MSEC)
+#define ERRORS_MAX 1024 /* files that are kept only to report an error */
+
+struct file;
+
+struct file_engine {
+	struct vol_req *waiting; /* requests that wait for a lease, a version or a truncate */
+	unsigned ops;            /* questions to other servers that are under way for the file */
+	bool served;             /* an operation has ended since the lease was granted */
+	bool in_run;             /* file_run() is running */
+	bool run_again;
+
+	struct handle *handles;
+	int error;       /* kept for the next fsync: data was lost while nobody had the file open */
+	uint64_t losses; /* how often acknowledged data may have been lost */
+
+	unsigned known;         /* to these front ends, by front.bit */
+	bool cached;            /* a front end got data or attributes since the last invalidation */
+	bool cache_suspect;     /* front ends were told to drop pages and have not answered */
+	bool acl_cached;        /* a front end may have cached an ACL, or that there is none */
+	nsec_t attr_until;      /* then all attributes that front ends got have expired */
+	uint64_t inval_cookie;  /* of the invalidation that is under way; 0: none */
+	unsigned inval_waiting; /* answers still to come */
+	UT_hash_handle hh_inval;
+
+	uint64_t recall_seq;  /* vol_recall_seq() of the last recall, or change by this server */
+	uint64_t others_seq;  /* the same of the last recall only */
+	uint64_t recalled_id; /* the highest number of a recall of its data: older leases are void */
+	uint64_t gone_seq;    /* vol_recall_seq() when this server last said that it does not use the file */
+
+	struct file *active_prev, *active_next; /* in vol_engine.active, unless it is */
+	bool idle;                              /* ... idle (idle_files.c), */
+	uint64_t idle_seq;                      /* ... since vol_recall_seq() was this */
+	bool reap;                              /* in vol_engine.reap */
+	struct file *reap_next;
+};
+
+struct vol_engine {
+	struct timer_heap timers;
+	struct file *files;
+	struct file *active;    /* files that may be in use (idle_files.c), */
+	uint64_t active_checks; /* ... and how many of them are to be checked */
+	struct file *reap;
+	struct vol_req *done;   /* completed, their answers are not delivered yet */
+	struct vol_req *fenced; /* requests that wait for a valid session */
+	struct handle *handles;
+	uint64_t next_handle;
+	unsigned errors; /* files with an error that was not reported yet */
+	uint64_t losses; /* of all files */
+	struct front *fronts;
+	struct file *invals; /* by file_engine.inval_cookie */
+	uint64_t next_cookie;
+
+	uint64_t recall_seq, recall_unknown;
+	uint64_t shared_void_seq; /* recall_seq when shared leases last expired */
+	uint64_t unknown_id;      /* like file_engine.recalled_id, for all files that are not in memory */
+	uint64_t taken_seq;       /* vol_recall_seq() when take_unknown() last asked for a lease */
+};
+
+/* --- server.c: the program around the volume --- */
+
+bool vol_session_valid(struct volume *v); /* reads the clock */
+void vol_log(struct volume *v, const char *key, const char *fmt, ...) PRINTF(3, 4);
+bool vol_send(struct volume *v, struct msg *m);
+void vol_send_recall_ack(struct volume *v, uint64_t ino, unsigned what, unsigned to, uint64_t id);
+
+/* --- request.c --- */
+
+/* A request inside the volume: lives in vol_req.backend. */
+struct req_state {
+	struct vol_req *prev, *next; /* in the list that the request is in */
+	struct vol_req **list;       /* that list, or NULL */
+	struct file *f;
+	uint64_t n;                  /* flush: everything up to this record of the file */
+	uint32_t step;               /* for operations of several steps */
+	uint32_t flags;              /* enum req_flag */
+	uint32_t grant;              /* READ, WRITE: file_lease.grant when done */
+	void *op;                    /* belongs to whatever runs the request: a read, a scan, a call */
+	void *names[4];              /* for names/ and locks/ while they have the request */
+	struct req_state *older, *newer; /* in volume.timed, if `older` is set (evidence.c) */
+	nsec_t since;
+};
+enum req_flag {
+	REQ_INTERRUPTED = 1, /* the caller got a signal: ends where that is possible */
+	REQ_TOLD = 2,        /* the other front ends have dropped what it changed */
+};
+static_assert(sizeof(struct req_state) <= sizeof(((struct vol_req *)0)->backend), "fits");
+static inline struct req_state *rs(struct vol_req *req)
+{
+	return (struct req_state *)(void *)req->backend;
+}
+/* FIFO lists of requests. */
+void req_push(struct vol_req **list, struct vol_req *req);
+void req_push_front(struct vol_req **list, struct vol_req *req);
+void req_remove(struct vol_req *req); /* from the list that it is in */
+struct vol_req *req_pop(struct vol_req **list);
+
+/* Ends a request. Its answer is delivered by the next vol_tick(), or when there is a valid session if it
+ * needs one. The caller fills in the attributes. */
+void vol_complete(struct volume *v, struct vol_req *req, int rc);
+/* The file whose loss would make a successful answer wrong, if the session ends before it is delivered. */
+struct file *req_held_file(struct volume *v, const struct vol_req *req);
+
+/* --- files.c, idle_files.c: the table of files --- */
+
+#define FILES_ACTIVE(v, f) DL_FOREACH2((v)->engine.active, f, engine.active_next) /* all but idle files */
+
+struct file *file_find(struct volume *v, uint64_t ino);
+struct file *file_get(struct volume *v, uint64_t ino); /* creates it if it is unknown */
+void file_put_if_unused(struct file *f); /* frees it at the end of the entry point if nothing needs it */
+bool file_quiescent(const struct file *f); /* no request, record or change of the lease is under way */
+bool file_lease_good(struct file *f, enum lease_mode mode); /* the lease is held and has not expired */
+void file_requeue(struct file *f, struct vol_req *req);     /* the request starts again, before others */
+void file_waiting_fail(struct file *f); /* requests that wait on lost handles get -EIO */
+void file_activate(struct file *f);     /* the file is new, or was idle */
+void idle_files_tick(struct volume *v);
+
+/* --- revoke.c: was a lease revoked while the reply that grants it was in flight? --- */
+
+uint64_t vol_recall_seq(struct volume *v);
+bool vol_recalled_since(struct volume *v, uint64_t ino, uint64_t seq);
+/* The `seq` to use for leases in the answer `m`, which a replaced leader may have sent. */
+uint64_t vol_answer_seq(const struct volume *v, const struct msg *m, uint64_t seq);
+
+/* --- handle.c: open files --- */
+
+struct handle {
+	UT_hash_handle hh;
+	struct handle *prev, *next; /* in file_engine.handles */
+	uint64_t id;
+	struct file *f;
+	bool lost; /* every call through it gives -EIO */
+	bool read_only;
+	bool sync_fails; /* it only reads, and goes on; but data was dropped while it was open */
+};
+void handle_open(struct volume *v, struct file *f, struct vol_req *req); /* sets req->out_handle */
+bool handles_write(const struct file *f); /* true if one of them allows writing and is not lost */
+struct handle *handle_find(struct volume *v, uint64_t id); /* NULL: no such handle */
+void handle_close(struct volume *v, struct handle *h);
+
+/* --- front.c: the front ends --- */
+
+bool front_remembers(const struct vol_req *req); /* the request's front end caches the answer */
+void front_knows(struct file *f, const struct vol_req *req); /* the inode, until vol_forget() */
+struct file *fronts_find(struct volume *v, uint64_t ino);    /* as file_find(), but also if it was evicted */
+bool fronts_use_inode(const struct file *f);     /* one that knows it uses inodes without handles */
+bool fronts_forget_unused(const struct file *f); /* one that knows it can be asked to forget it, as by: */
+int fronts_ask_unused(const struct file *f);     /* asks them all; as front_ops.forget_unused */
+/* Front ends drop data or a name: all, or all `but` one. Each returns how many answers with that cookie will
+ * come. */
+unsigned fronts_invalidate(struct volume *v, uint64_t ino, uint64_t off, uint64_t cookie);
+unsigned fronts_drop_entry(struct volume *v, uint64_t dir, struct span name, bool expire, uint64_t cookie);
+unsigned others_invalidate(struct volume *v, const struct front *but, uint64_t ino, uint64_t off, uint64_t len,
+                           uint64_t cookie);
+unsigned others_drop_entry(struct volume *v, const struct front *but, uint64_t dir, struct span name,
+                           bool expire, uint64_t cookie);
+
+/* --- front_cache.c: what front ends cache of a file --- */
+
+void cache_invalidate(struct file *f);   /* front ends drop its pages and attributes, if they have any */
+void cache_inval_forget(struct file *f); /* nobody waits for the end of the invalidation any more */
+
+/* --- callbacks: the file `rooms` says why --- */
+
+/* To be called first by every entry point: reads the clock, drops expired shared leases. */
+void vol_enter(struct volume *v);
+void vol_dispatch(struct volume *v, struct vol_req *req); /* also without a valid session */
+void file_run(struct file *f);      /* to be called after any change that waiting requests may need */
+void file_progress(struct file *f); /* records were flushed or settled, or an operation ended */

@@ -1,0 +1,125 @@
+/* Lists of requests, and their completion. */
+#include "access-server/volume/state.h"
+
+void req_push(struct vol_req **list, struct vol_req *req)
+{
+	struct req_state *s = rs(req);
+
+	CHECK(!s->list);
+	s->list = list;
+	s->next = NULL;
+	if (!*list) {
+		s->prev = req;
+		*list = req;
+		return;
+	}
+	s->prev = rs(*list)->prev;
+	rs(s->prev)->next = req;
+	rs(*list)->prev = req;
+}
+
+void req_push_front(struct vol_req **list, struct vol_req *req)
+{
+	struct req_state *s = rs(req);
+
+	if (!*list) {
+		req_push(list, req);
+		return;
+	}
+	CHECK(!s->list);
+	s->list = list;
+	s->next = *list;
+	s->prev = rs(*list)->prev;
+	rs(*list)->prev = req;
+	*list = req;
+}
+
+void req_remove(struct vol_req *req)
+{
+	struct req_state *s = rs(req);
+	struct vol_req **list = s->list;
+
+	if (!list)
+		return;
+	if (*list == req)
+		*list = s->next;
+	else
+		rs(s->prev)->next = s->next;
+	if (s->next)
+		rs(s->next)->prev = s->prev;
+	else if (*list)
+		rs(*list)->prev = s->prev;
+	s->list = NULL;
+	s->prev = s->next = NULL;
+}
+
+struct vol_req *req_pop(struct vol_req **list)
+{
+	struct vol_req *req = *list;
+
+	if (req)
+		req_remove(req);
+	return req;
+}
+
+struct file *req_held_file(struct volume *v, const struct vol_req *req)
+{
+	unsigned in_catalog = SETATTR_MODE | SETATTR_UID | SETATTR_GID;
+	bool held = false;
+
+	switch (req->op) {
+	case VOL_SETLK:
+	case VOL_WRITE:
+	case VOL_FALLOCATE:
+		held = true;
+		break;
+	case VOL_CREATE: /* it may not be in the catalog yet */
+		return req->rc == 0 && req->out_handle ? file_find(v, req->attr.ino) : NULL;
+	case VOL_SETATTR:
+		held = (req->valid & ~in_catalog) != 0;
+		break;
+	case VOL_OPEN:
+		held = (req->flags & VOL_F_TRUNC) != 0;
+		break;
+	case VOL_LOOKUP:
+	case VOL_GETATTR:
+	case VOL_READLINK:
+	case VOL_LINK:
+	case VOL_UNLINK:
+	case VOL_RMDIR:
+	case VOL_RENAME:
+	case VOL_CLOSE:
+	case VOL_READ:
+	case VOL_FSYNC:
+	case VOL_FLUSH:
+	case VOL_READDIR:
+	case VOL_STATFS:
+	case VOL_GETXATTR:
+	case VOL_LISTXATTR:
+	case VOL_SETXATTR:
+	case VOL_REMOVEXATTR:
+	case VOL_GETLK:
+	case VOL_SEEK:
+	case VOL_SYNC:
+		break;
+	}
+	return held && req->rc == 0 ? file_find(v, req->ino) : NULL;
+}
+
+void vol_complete(struct volume *v, struct vol_req *req, int rc)
+{
+	struct file *f = rs(req)->f;
+
+	req->rc = rc;
+	if (f && (req->op == VOL_READ || req->op == VOL_WRITE))
+		rs(req)->grant = f->lease.grant;
+	if (f && rc == 0) {
+		f->engine.served = true;
+		if (f->repair.background && op_need(f, req) != NEED_NOTHING)
+			background_used(f);
+	}
+	f = req_held_file(v, req);
+	if (f)
+		rs(req)->n = f->engine.losses;
+	req_push(&v->engine.done, req);
+}

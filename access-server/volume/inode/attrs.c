@@ -1,0 +1,76 @@
+/* The attributes of a file as programs here see them, and for how long they may be cached. */
+#include "access-server/volume/state.h"
+
+void file_fill_attr(struct file *f, struct msg_r_inode *out)
+{
+	*out = f->inode.catalog;
+	if (f->lease.mode == LEASE_NONE || !file_regular(f))
+		return;
+	out->size = f->inode.current.size;
+	out->pages = f->blocks.pages;
+	out->atime = f->inode.current.atime;
+	out->mtime = f->inode.current.mtime;
+	out->ctime = MAX(f->inode.current.ctime, f->inode.catalog.ctime);
+}
+
+bool file_attr_cached(struct file *f)
+{
+	if (f->names.statahead && f->inode.known && PLANTED(VOLUME_BUG_AHEAD_KEPT))
+		return true;
+	if (!f->inode.known || !f->names.meta)
+		return false;
+	if (!PLANTED(VOLUME_BUG_SERVES_LAPSED) && !session_shared_valid(f->v->session))
+		return false;
+	return !file_regular(f) || file_lease_good(f, LEASE_SHARED);
+}
+
+bool file_attr_stays(struct file *f)
+{
+	return file_attr_cached(f) && (f->lease.phase == PHASE_IDLE || f->lease.phase == PHASE_ASK) &&
+	       !f->lease.recalled;
+}
+
+nsec_t file_attr_valid(struct file *f, const struct vol_req *req)
+{
+	nsec_t left = session_shared_until(f->v->session) - f->v->now;
+
+	if (!front_remembers(req) || !file_attr_stays(f))
+		return 0;
+	left = MAX(MIN(left, ATTR_VALID_MAX), 0);
+	f->engine.cached = true;
+	f->engine.attr_until = MAX(f->engine.attr_until, f->v->now + left);
+	return left;
+}
+
+#define LAZY NSEC_SEC
+/* Timers are rounded to it, so that the records of many files are sent together. */
+#define LAZY_STEP (NSEC_SEC / 4)
+
+void attr_dirty(struct file *f, bool size)
+{
+	if (size)
+		f->inode.size_dirty = true;
+	f->inode.times_dirty = true;
+	/* If the catalog was told size and times under the present number, a late message must count as older
+	 * than this change. So the number grows even without a record. */
+	f->blocks.n += f->inode.n_reported && !PLANTED(VOLUME_BUG_TOLD_TWICE);
+	f->inode.n_reported = f->inode.reporting = false;
+	timer_set_sooner(f->v, &f->inode.timer, (f->v->now + LAZY) / LAZY_STEP * LAZY_STEP);
+}
+
+#define CLOCKS_APART (10 * NSEC_SEC)
+
+/* mtime grows with every change, even within one tick of the clock, or if another site's clock is ahead: by
+ * this the kernels of other sites notice that their pages are old. But an mtime that was set far into the
+ * future, or before 1970 (negative), is replaced by the present time. */
+void attr_now(struct file *f, bool modified)
+{
+	uint64_t wall = f->v->env->wall(f->v->env);
+
+	if (!modified)
+		return;
+	f->inode.current.mtime =
+	    f->inode.current.mtime + 1 - wall < (uint64_t)CLOCKS_APART ? f->inode.current.mtime + 1 : wall;
+	f->inode.current.ctime = MAX(wall, f->inode.current.ctime + 1);
+	attr_dirty(f, false);
+}

@@ -1,0 +1,73 @@
+/* What the volume says about itself and its files, without changing anything. */
+#include "access-server/volume/top.h"
+
+bool vol_holds(struct volume *v, uint64_t ino)
+{
+	const struct file *f = file_find(v, ino);
+
+	return f && f->lease.mode == LEASE_EXCLUSIVE;
+}
+
+bool vol_get_attr(struct volume *v, uint64_t ino, struct msg_r_inode *out)
+{
+	struct file *f = file_find(v, ino);
+
+	if (!f || !f->inode.known || f->lease.mode == LEASE_NONE || f->lease.phase == PHASE_RECOVER ||
+	    f->lease.phase == PHASE_RECLAIM || !vol_session_valid(v))
+		return false;
+	if (f->lease.mode == LEASE_SHARED && !session_shared_valid(v->session))
+		return false;
+	file_fill_attr(f, out);
+	return true;
+}
+
+bool vol_known_attr(struct volume *v, uint64_t ino, struct msg_r_inode *out)
+{
+	struct file *f;
+
+	vol_enter(v);
+	f = vol_session_valid(v) ? file_find(v, ino) : NULL;
+	if (!f || !file_attr_stays(f))
+		return false;
+	file_fill_attr(f, out);
+	return true;
+}
+
+bool vol_get_held(struct volume *v, uint64_t ino, struct vol_file_stats *out)
+{
+	const struct file *f = file_find(v, ino);
+
+	if (!f || f->lease.mode != LEASE_EXCLUSIVE || !vol_session_valid(v) || f->lease.phase == PHASE_ASK ||
+	    f->lease.phase == PHASE_RECOVER || f->lease.phase == PHASE_RECLAIM)
+		return false;
+	*out = (struct vol_file_stats){f->lease.epoch, f->inode.current.size, f->inode.current.mtime, 0};
+	return true;
+}
+
+bool vol_get_file(struct volume *v, uint64_t ino, struct vol_file_stats *out)
+{
+	const struct record *r;
+
+	if (!vol_get_held(v, ino, out))
+		return false;
+	DL_FOREACH2(file_find(v, ino)->blocks.unflushed, r, unext)
+		out->unflushed_bytes += r->len;
+	return true;
+}
+
+void vol_get_stats(const struct volume *v, struct vol_stats *out)
+{
+	struct file *f;
+
+	*out = v->stats;
+	out->files = HASH_COUNT(v->engine.files);
+	out->buffered_bytes = v->blocks.buffered;
+	out->held = v->lease.held;
+	out->stale_blocks = 0;
+	for (f = v->lease.held_lru; f; f = f->lease.lru_next) {
+		if (!stale_empty(&f->blocks.stale) && f->inode.known)
+			out->stale_blocks +=
+			    stale_count(&f->blocks.stale, DIV_UP(f->inode.current.size, file_block_bytes(f)));
+		out->stale_blocks += f->blocks.unsynced_n; /* at least some of their blocks are stale */
+	}
+}

@@ -1,0 +1,100 @@
+/* I/O: the operations on a file. GETATTR SETATTR OPEN CLOSE READ WRITE FSYNC FLUSH FALLOCATE SEEK and SYNC; and
+ * reads of a file that another access server holds, on both sides.
+ *
+ * This room asks for no lease. op_need() says which one a request needs, and op_try() is called once it is
+ * there. When the lease ends, running operations are aborted and start again under the next one. */
+#pragma once
+
+#include "access-server/volume/engine/engine.h"
+
+struct file_io {
+	struct vol_req *flushing; /* in the order of req_state.n */
+	struct read_op *reads;
+	struct scan_op *scan_ops;
+	nsec_t written_at;     /* the last time by a program here */
+	nsec_t synced_at;      /* when a flush last ended */
+	uint32_t mapped_grant; /* file_lease.grant when a program last stored to a mapping */
+	bool read_awaited;     /* a lease was taken for a read that has not arrived yet */
+
+	/* While another access server holds the file. */
+	bool holder_writes;          /* a program there has it open for writing */
+	uint64_t remote_bytes;       /* asked of the holder since */
+	nsec_t remote_since;
+	struct leaseless *leaseless; /* NULL: it was never read without a lease */
+	uint32_t declined; /* file_lease.grant + 1 when the holder last said that readers need a lease */
+
+	/* While this one does. */
+	struct holder_ask *asks; /* questions of others, answered when the answer is durable */
+	unsigned asks_n, asks_room;
+	nsec_t sought_at;        /* when another site last asked for its size or data */
+};
+
+struct vol_io {
+	struct vol_req *syncing; /* SYNC requests */
+	bool sync_check;
+	struct remote_ask *remote;
+	uint64_t remote_bytes; /* asked of all holders since */
+	nsec_t remote_since;
+	struct leaseless_piece *to_compare; /* leaseless_read.c: pieces that wait for their turn, */
+	unsigned comparing;                 /* ... and how many have it */
+	struct lent_read *lent;             /* remote_serve.c: reads for other access servers */
+};
+
+/* --- ops.c, close.c --- */
+
+enum need { NEED_NOTHING, NEED_SHARED, NEED_EXCLUSIVE };
+enum need op_need(const struct file *f, const struct vol_req *req);
+/* True: the request is taken over or completed. False: it has to wait; something will call file_run(). */
+bool op_try(struct file *f, struct vol_req *req);
+bool truncate_in_inval(const struct file *f, const struct vol_req *req);
+/* Asks the catalog for the inode, and calls then() if it is there. */
+void inode_ask(struct file *f, struct vol_req *req, void (*then)(struct file *f, struct vol_req *req));
+void link_attr(struct file *f, struct vol_req *req); /* completes a LINK that was made, with attributes */
+void close_submit(struct file *f, struct vol_req *req);
+void flush_submit(struct file *f, struct vol_req *req);
+
+/* --- read.c, scan_op.c, write.c, truncate.c --- */
+
+void reads_abort(struct file *f);                     /* the requests wait again */
+bool reads_since(const struct file *f, nsec_t since); /* a read has been under way since then */
+bool read_interrupt(struct file *f, struct vol_req *req);
+void scans_abort(struct file *f);
+bool scan_op_interrupt(struct file *f, struct vol_req *req);
+void write_ahead(struct file *f); /* asks for space while the lease is being asked for */
+void truncate_progress(struct file *f);
+
+/* --- flush.c --- */
+
+void flush_check(struct file *f); /* completes the flushes that are durable now */
+void sync_submit(struct volume *v, struct vol_req *req);
+void vol_sync_check(struct volume *v);
+/* Changes of names after the first `entered` ones are lost. */
+void sync_failed(struct volume *v, uint64_t entered);
+
+/* --- remote_read.c, leaseless.c: another access server holds the file --- */
+
+/* True if the holder is known, and so are all attributes that the catalog keeps. */
+bool remote_known(const struct file *f);
+bool remote_takes(const struct file *f, const struct vol_req *read); /* this read goes through the holder */
+bool remote_came_along(struct file *f, struct vol_req *read); /* answers it with what a GETATTR brought */
+void remote_ask(struct file *f, struct vol_req *req);         /* ends it, or has it start again */
+void remote_recv(struct volume *v, const struct msg *m);
+bool remote_interrupt(struct volume *v, struct vol_req *req);
+void remote_free(struct volume *v);
+/* READ and SEEK on the nearest replica. True: the request is taken over. */
+bool leaseless_try(struct file *f, struct vol_req *req);
+nsec_t leaseless_keeps(const struct file *f); /* until then a recall waits */
+bool leaseless_interrupt(struct file *f, struct vol_req *req);
+void leaseless_file_free(struct file *f);
+
+/* --- remote_serve.c: what others ask about files held here --- */
+
+void holder_attr_arrived(struct volume *v, const struct msg *m);
+void holder_attr_refuse(struct file *f); /* the lease is gone: other access servers that asked are told so */
+void holder_attr_progress(struct file *f);
+void holder_file_free(struct file *f);
+void holder_free(struct volume *v);
+
+/* --- mmap_conflict.c: programs that share memory through a file --- */
+
+void mapped_elsewhere(struct volume *v, const struct msg_mapped_elsewhere *m);

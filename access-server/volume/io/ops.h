@@ -1,0 +1,41 @@
+/* Calls among the files of io/. */
+#pragma once
+
+#include "access-server/volume/state.h"
+
+/* As op_try(), for one operation each. */
+bool getattr_try(struct file *f, struct vol_req *req);
+bool setattr_try(struct file *f, struct vol_req *req);
+bool open_try(struct file *f, struct vol_req *req);
+bool write_try(struct file *f, struct vol_req *req);
+bool fsync_try(struct file *f, struct vol_req *req);
+bool read_try(struct file *f, struct vol_req *req);
+bool truncate_try(struct file *f, struct vol_req *req); /* SETATTR of the size, or OPEN with VOL_F_TRUNC */
+bool fallocate_try(struct file *f, struct vol_req *req);
+bool seek_try(struct file *f, struct vol_req *req);
+
+void setattr_after_truncate(struct file *f, struct vol_req *req, int rc);
+void file_complete_attr(struct file *f, struct vol_req *req, int rc); /* completes it with attributes */
+void flush_wait(struct file *f, struct vol_req *req, uint64_t n);
+void mapped_written(struct file *f);
+
+/* An operation that begins with a scan. run() is called with the result, if the lease is still the same. It
+ * ends the operation with scan_op_end(). */
+struct scan_op {
+	struct scan_op *prev, *next;
+	struct file *f;
+	struct vol_req *req;
+	uint64_t epoch;
+	struct scan *scan;
+	void (*run)(struct scan_op *op);
+	/* seek.c: */
+	unsigned at, tried;
+	uint64_t pos;
+	struct rpc *rpc;
+	struct vol_timer timer;
+};
+void scan_op_start(struct file *f, struct vol_req *req, uint64_t first, uint64_t last,
+		   void (*run)(struct scan_op *op));
+/* Scans these blocks and calls run() again. */
+void scan_op_more(struct scan_op *op, uint64_t first, uint64_t last);
+void scan_op_end(struct scan_op *op);

@@ -1,0 +1,45 @@
+/* Calls among the files of lease/. */
+#pragma once
+
+#include "access-server/volume/state.h"
+
+/* --- lease.c --- */
+/* A file's one call to the catalog about its lease. */
+void lease_call(struct file *f, const struct msg *m, void (*done)(struct session_call *c, const struct msg *m));
+struct file *lease_call_end(struct session_call *c, uint64_t *seq);
+void lease_call_cancel(struct file *f);
+void lease_call_abandon(struct file *f);
+void lease_again(struct file *f); /* asks for the next epoch, to recover the file once more */
+void lease_none(struct file *f);  /* drops everything that depended on the lease */
+void lease_drop(struct file *f);  /* the same, but a reclaim goes on */
+
+/* --- loss.c --- */
+void lease_log_loss(struct file *f, const char *why, server_id_t by);
+void loss_note(struct file *f, const char *why, server_id_t by);
+
+/* --- reclaim.c --- */
+void lease_reclaim(struct file *f);
+/* A core server has a higher seal. False: the end of a session does not explain that. */
+bool reclaim_sealed(struct file *f);
+
+/* --- uses.c --- */
+bool uses_known(const struct volume *v);    /* the cluster's level has them */
+enum file_use uses_waiting(struct file *f); /* the strongest that a waiting request needs */
+
+/* --- recall.c, release.c --- */
+void recall_timer(struct file *f);
+void release_step(struct file *f); /* in PHASE_SETTLE: sends the release once all is settled */
+/* The release was answered. `seq` is vol_recall_seq() when it was sent. */
+void lease_released(struct file *f, enum status status, uint64_t seq);
+/* How far the file's servers acknowledged writes to this server; to be freed by the caller. */
+struct span servers_shown(struct file *f);
+
+/* --- release_batch.c: PHASE_RELEASE for files that nobody waits for --- */
+void releases_add(struct file *f, const struct msg_op_release *m);
+/* Reports size and times to the catalog without a release; false: a record is needed. */
+bool releases_tell(struct file *f);
+void releases_hurry(struct file *f); /* sends the message at once, because somebody waits */
+void releases_leave(struct file *f); /* the file leaves PHASE_RELEASE */
+
+/* --- held.c --- */
+void file_not_releasing(struct file *f); /* the lease stays here after all */

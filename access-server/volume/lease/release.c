@@ -1,0 +1,133 @@
+/* The last steps of a handover (recall.c): PHASE_SETTLE, the release, and its answer (trap A5). */
+#include "access-server/volume/lease/machine.h"
+
+#include "common/wire/release.h"
+
+void lease_released(struct file *f, enum status status, uint64_t seq)
+{
+	enum lease_mode kept;
+	struct stale_map stale;
+
+	if (status == STATUS_BUSY || status == STATUS_NOT_LEADER) {
+		f->lease.phase = PHASE_SETTLE;
+		timer_set(f->v, &f->lease.timer, f->v->now + 50 * NSEC_MSEC);
+		return;
+	}
+	if (status == STATUS_STALE)
+		file_deleted(f);
+	if (status != STATUS_OK) {
+		if (f->lease.mode != LEASE_NONE)
+			lease_lost(f, "taken by another before it was given back", 0);
+		else
+			file_run(f);
+		return;
+	}
+	kept = f->lease.release_to;
+	stale = f->blocks.stale;
+	stale_init(&f->blocks.stale);
+	f->inode.catalog.state =
+	    (uint8_t)((f->inode.catalog.state & ~(INODE_HELD | INODE_STALE | INODE_CLEAN)) |
+	              (f->blocks.unclean ? 0 : INODE_CLEAN));
+	f->inode.catalog.size = f->inode.current.size;
+	f->inode.catalog.pages = f->blocks.pages;
+	f->inode.catalog.atime = f->inode.current.atime;
+	f->inode.catalog.mtime = f->inode.current.mtime;
+	f->inode.catalog.ctime = MAX(f->inode.current.ctime, f->inode.catalog.ctime);
+	lease_none(f);
+	/* The remaining lease may have been recalled or expired before this answer came. */
+	if (kept == LEASE_SHARED && session_shared_valid(f->v->session) &&
+	    !vol_recalled_since(f->v, f->ino, seq)) {
+		f->blocks.stale = stale;
+		f->lease.mode = LEASE_SHARED;
+	} else {
+		stale_fini(&stale);
+	}
+	if (f->repair.background)
+		background_ended(f);
+	file_run(f);
+	file_put_if_unused(f);
+}
+
+static void on_release(struct session_call *c, const struct msg *m)
+{
+	uint64_t seq;
+	struct file *f = lease_call_end(c, &seq);
+
+	if (f && m) /* without a session op_reclaim finds out whether it was taken */
+		lease_released(f, (enum status)m->r_status.status, seq);
+}
+
+/* Collects how far the file's servers acknowledged writes to this server. The catalog may not have heard it
+ * in their heartbeats, and then would not notice a disk that forgets. */
+struct span servers_shown(struct file *f)
+{
+	unsigned servers = f->blocks.map ? f->blocks.map->servers : 0;
+	server_id_t *id = mem_new_array(servers + 1, sizeof(*id));
+	unsigned n = f->blocks.map ? file_servers(f, id, servers, -1) : 0;
+	uint8_t *bytes = mem_new_array(n + 1, PEER_SHOWN_MAX), *p = bytes;
+
+	for (unsigned k = 0; k < n; k++)
+		p = peer_shown(peer_get(f->v, id[k]), p);
+	mem_free(id);
+	return (struct span){bytes, (uint32_t)(p - bytes)};
+}
+
+static void release_send(struct file *f)
+{
+	struct msg m = {.type = MSG_TYPE_op_release};
+	struct stale_map stale;
+	size_t len;
+	uint8_t *bytes;
+
+	releases_leave(f);
+	lag_unsynced_to_stale(f);
+	/* Repair splits runs of stale blocks, and a release has room for so many runs. If they do not fit,
+	 * the next holder has to find out. */
+	if (!f->blocks.unclean && !stale_coarsen(&f->blocks.stale, STALE_RUNS_MAX))
+		f->blocks.unclean = true;
+	if (!report_suffices(f) && (f->inode.size_dirty || f->inode.times_dirty)) {
+		release_step(f);
+		return;
+	}
+	stale_copy(&stale, &f->blocks.stale);
+	if (fill_release(f, &m.op_release, &stale) || f->blocks.unclean)
+		f->lease.recall_to = LEASE_NONE;
+	CHECK(f->lease.mode == LEASE_EXCLUSIVE);
+	CHECK(!f->blocks.records); /* all replicas have everything, or are marked (trap A5) */
+	f->lease.phase = PHASE_RELEASE;
+	f->lease.release_to = f->lease.recall_to;
+	len = stale_encoded_bytes(&stale);
+	bytes = mem_new(len ? len : 1);
+	stale_encode(&stale, bytes);
+	stale_fini(&stale);
+	m.op_release.to = (uint8_t)f->lease.recall_to;
+	report_fill(f, &m.op_release);
+	m.op_release.stale = (struct span){bytes, (uint32_t)len};
+	timer_stop(f->v, &f->lease.timer);
+	if (!f->lease.recall_id && release_is_plain(&m.op_release) && !deleg_find_new(f->v, f->ino)) {
+		releases_add(f, &m.op_release);
+	} else {
+		m.op_release.shown = servers_shown(f);
+		lease_call(f, &m, on_release);
+	}
+	mem_free(bytes);
+	mem_free((void *)m.op_release.shown.p);
+}
+
+void release_step(struct file *f)
+{
+	if (f->lease.call)
+		return; /* the catalog is being told size and times; this is called again afterwards */
+	if (!report_suffices(f) && (f->inode.size_dirty || f->inode.times_dirty) && !attr_write(f))
+		return; /* the version of its block is not known yet */
+	if (PLANTED(VOLUME_BUG_NO_THIRD) && !f->blocks.unflushed)
+		writer_drop(f);
+	file_hurry(f);
+	if (f->blocks.records ||
+	    (f->inode.trim_from != UINT64_MAX && !f->recovery.partial && f->inode.trim_n != TRIM_DROPPED))
+		return;
+	if (f->lease.again)
+		lease_again(f);
+	else
+		release_send(f);
+}

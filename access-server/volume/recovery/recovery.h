@@ -1,0 +1,36 @@
+/* Recovery: taking over from a writer that ended uncleanly (traps A1, A2, A3, A7). It runs in PHASE_RECOVER,
+ * while nothing else is served. This room also copies blocks between replicas, for itself and for repair/
+ * (copy.h). */
+#pragma once
+
+#include "access-server/volume/engine/engine.h"
+#include "common/schedule/meter.h"
+
+#define REFUSED_MAX 4096 /* unreadable blocks per file; with more of them none of the file is served */
+
+struct file_recovery {
+	struct recovery *run; /* NULL: none is running */
+	bool partial;         /* some blocks wait for servers that were missing */
+	uint64_t *refused;    /* blocks whose newest version is on one server only, and unreadable */
+	unsigned refused_n;
+	bool accept;          /* recovery may take what is left: the operator accepts the loss */
+	bool attr_wait_all;   /* the next recovery waits for all servers that may have an attribute record */
+	bool whole;           /* too many blocks would wait: recovery needs all servers */
+};
+
+struct vol_recovery {
+	unsigned copies;     /* block copies under way */
+	uint64_t copy_bytes; /* ... and the memory that they may need */
+	struct meter copied;
+	nsec_t copies_paid;  /* until then background copies have used up their rate */
+};
+
+void recovery_start(struct file *f);
+void recovery_abort(struct file *f);
+/* True if too few of the block's servers took part in the recovery, so that it waits for another one. */
+bool recovery_block_waits(struct file *f, uint64_t no);
+/* True if a block in [off, end) cannot be read at present: its newest version is on one server only, with a
+ * bad page, and the servers that could tell whether this version counts are missing. Reads give -EIO until
+ * they are back. */
+bool recovery_refuses(const struct file *f, uint64_t off, uint64_t end);
+void recovery_refuse(struct file *f, uint64_t no);

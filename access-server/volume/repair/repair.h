@@ -1,0 +1,78 @@
+/* Repair: resyncs replicas that are out of sync, and moves replicas to other servers (traps A4, A5, A8).
+ *
+ * Only the holder of the exclusive lease does either. Files that nobody uses are held for background work, and
+ * released as soon as anybody wants them. */
+#pragma once
+
+#include "access-server/volume/engine/engine.h"
+#include "common/wire/stale.h"
+
+#define MOVERS_MAX 16    /* files whose replicas are moved at the same time, without being in use */
+#define REPAIRS_MAX 32   /* the same for files that are repaired */
+#define BAD_PAGES_MAX 64 /* the core servers report the others again later */
+
+struct file_repair {
+	struct repair *run;
+	nsec_t repaired_at;            /* under this lease, to the end; 0: nothing was */
+	bool only;                     /* the file is held for background work and nothing else */
+	struct background *background; /* vol_repair.repairs or .moving, or NULL */
+	struct {
+		bool wanted;
+		uint16_t from, to; /* sites, as in op_move */
+		uint64_t map;
+	} to_move;           /* a move that begins when all replicas are in sync (move.c) */
+	struct fill *fill;   /* move_fill.c */
+	nsec_t follow_after; /* its home is not moved here before */
+};
+
+struct vol_repair {
+	struct background { /* files held only for background work */
+		struct file *file[REPAIRS_MAX];
+		unsigned n;
+	} repairs, moving;
+	struct repair *queue; /* files that wait until they may copy, or resync a server */
+	struct vol_timer poll;
+	struct session_call call;
+	bool asking;
+	uint64_t cursor;
+	struct bad_page { /* as core servers reported them */
+		uint64_t ino, block;
+		server_id_t server;
+		uint32_t page;
+	} bad_page[BAD_PAGES_MAX];
+	unsigned bad_pages;
+	struct session_call move_call;
+	bool move_asking;
+	uint64_t move_ino; /* the file in the op_move that is under way */
+	struct vol_timer follow;
+};
+
+/* --- repair.c --- */
+
+void repair_init(struct file *f);
+void repair_soon(struct file *f); /* the lease was just granted */
+/* Until when repair goes on in spite of a recall; 0: it stops. */
+nsec_t repair_turn(const struct file *f);
+void repair_stop(struct file *f);
+void repair_place_free(struct volume *v); /* a copy or a resync has ended, so another file may begin */
+void repair_peer_up(struct volume *v, server_id_t peer);
+
+/* --- repair_poll.c, bad_pages.c, background.c: files that nobody uses --- */
+
+void repair_poll_start(struct volume *v);
+void bad_page_reported(struct volume *v, const struct msg *m); /* by a core server */
+bool bad_pages_pending(const struct file *f);
+void background_ended(struct file *f); /* its lease was released */
+void background_used(struct file *f);  /* a program here uses the file: its lease becomes an ordinary one */
+
+/* --- move.c, move_fill.c --- */
+
+void follow_start(struct volume *v);
+void move_stop(struct volume *v);
+void fill_stop(struct file *f);
+void fill_note_write(struct file *f, uint64_t no);
+/* Makes the release carry out the move. `stale` is a copy of the stale map, and becomes what is stale after
+ * the move. False: there is nothing to move. */
+bool fill_release(const struct file *f, struct msg_op_release *m, struct stale_map *stale);
+/* Sets *id to the placement_id() of the replica that will be on `s`. False: none will be. */
+bool fill_placement(const struct file *f, server_id_t s, uint64_t *id);

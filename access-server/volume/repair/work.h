@@ -1,0 +1,33 @@
+/* Calls among the files of repair/. */
+#pragma once
+
+#include "access-server/volume/state.h"
+
+/* --- repair.c, repair_poll.c --- */
+void repair_succeeded(struct file *f);   /* a copy succeeded, so there is hope */
+void repair_poll_soon(struct volume *v); /* another file can be repaired */
+
+/* --- bad_pages.c --- */
+void bad_pages_take(struct file *f); /* marks them as stale; needs the exclusive lease */
+void bad_pages_forget(struct volume *v, uint64_t ino);
+
+/* --- background.c --- */
+/* Holds a file for background work. NULL: it is in use here, or too many are held. */
+struct file *background_add(struct volume *v, struct background *t, uint64_t ino);
+void background_drop_refused(struct background *t); /* drops files whose lease was refused */
+
+/* --- move.c --- */
+void move_poll(struct volume *v);  /* asks which files are to be moved, and begins */
+void move_ended(struct volume *v); /* a file that was held to be moved was released */
+/* Goes on with a wanted move of a file that is held and repaired as far as possible. False: no move is
+ * wanted, or a replica is still out of sync. */
+bool move_go(struct file *f);
+
+/* --- move_fill.c --- */
+enum fill_state { FILL_RUNS, FILL_READY, FILL_FAILED };
+/* continues; calls resync_schedule() when it has to be called again */
+enum fill_state fill_run(struct file *f);
+bool fill_ready(const struct file *f);
+/* True if a replica that does not leave is out of sync. That is repaired first. */
+bool fill_others_lag(const struct file *f);
+void fill_pause(struct file *f); /* stops it; if it is ready, writes are still noted */

@@ -1,0 +1,26 @@
+/* Calls among the files at the top of the volume: entry points, dispatch and the step of a file. */
+#pragma once
+
+#include "access-server/volume/state.h"
+
+#define COOKIE_FRONTS                                                                                          \
+	((uint64_t)1 << 62) /* set in the cookies of invalidations that front_notify.c asked for */
+
+/* --- file.c --- */
+void file_destroy(struct file *f); /* frees it with everything it has; no request may wait for it */
+void reap(struct volume *v);       /* frees the files that file_put_if_unused() named */
+
+/* --- deliver.c --- */
+void deliver(struct volume *v); /* calls done() of the completed requests that may be answered now */
+bool more_to_deliver(struct volume *v);
+
+/* --- front_notify.c --- */
+/* For a completed request. True if other front ends have to drop something first: it is delivered after
+ * that. */
+bool fronts_must_hear(struct volume *v, struct vol_req *req);
+void fronts_answered(struct volume *v, uint64_t cookie); /* cookie has COOKIE_FRONTS */
+void fronts_fini(struct volume *v);
+
+/* --- unwritten.c --- */
+/* For a request that came after vol_end_changes(). */
+bool unwritten_too_late(const struct volume *v, const struct vol_req *req);
