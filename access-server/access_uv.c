@@ -154,22 +154,16 @@ static void connect_maps(struct access *a)
 				net_connect(a->server.net, map->server[i].id, map->server[i].addr);
 }
 
-#define FOLLOW_WRITER_DEFAULT (120 * NSEC_SEC)
-
-static nsec_t follow_writer(nsec_t given)
-{
-	return given == NSEC_NEVER ? 0 : given == 0 ? FOLLOW_WRITER_DEFAULT : given;
-}
-
 static void start_volume(struct access *a)
 {
+	const nsec_t follow_writer = a->server.config.follow_writer;
 	struct volume_config config = {
 		.server = a->server.config.id,
 		.site = a->server.config.own_site,
 		.block_shift = a->server.config.block_shift,
 		.buffer_bytes = a->server.config.buffer,
 		.stale_after = a->server.config.stale_after,
-		.follow_writer = follow_writer(a->server.config.follow_writer),
+		.follow_writer = follow_writer == NSEC_NEVER ? 0 : follow_writer,
 		.copy_rate = a->server.config.move_rate,
 	};
 

@@ -7,12 +7,10 @@
 
 #define GROWN ((uint64_t)16 << 20) /* near the limit, free memory is returned after so much growth */
 
-void memory_divide(struct config *c)
+void memory_divide(const struct config *c)
 {
-	const uint64_t limit = c->memory ? c->memory : CONFIG_MEMORY_DEFAULT;
+	const uint64_t limit = c->memory;
 
 	iobuf_budget_set(limit / 8 * 5);
-	if (c->buffer == 0)
-		c->buffer = limit / 2;
 	heap_watch(limit / 8 * 5, GROWN);
 }

@@ -3,6 +3,6 @@
 
 #include "common/config/config.h"
 
-/* Divides c->memory (0: the default) and fills in c->buffer if it is 0. From then on the heap's free memory
- * goes back to the kernel when the process is near its limit. To be called before other threads start. */
-void memory_divide(struct config *c);
+/* Divides c->memory. From then on the heap's free memory goes back to the kernel when the process is near
+ * its limit. To be called before other threads start. */
+void memory_divide(const struct config *c);

@@ -8,7 +8,6 @@
 #include "common/server/heap_sys.h"
 #include "hint-server/raft/log.h"
 
-#define KV_BYTES ((uint64_t)16 << 30) /* a limit: the file is sparse */
 
 /* --- connections --- */
 
@@ -86,8 +85,7 @@ static int core_config(const struct config *c, struct hint_config *out, char *wh
 static int open_parts(struct hint_server *h, char *why, size_t why_size)
 {
 	const struct state_dir *dir = &h->server.dir;
-	const uint64_t bytes = h->server.config.catalog;
-	int rc = kv_open_lmdb(&h->kv, dir->below, bytes ? ALIGN_DOWN(bytes, 1u << 20) : KV_BYTES);
+	int rc = kv_open_lmdb(&h->kv, dir->below, ALIGN_DOWN(h->server.config.catalog, 1u << 20));
 
 	if (rc) {
 		snprintf(why, why_size, "cannot open the catalog in %s: %s", dir->below, err_text(rc));
@@ -155,7 +153,7 @@ static void tell_times(const struct hint_server *h)
 	nsec_t session, shared;
 
 	hint_get_times(h->hint, &session, &shared);
-	if ((c->session && c->session != session) || (c->shared && c->shared != shared))
+	if ((c->given.session && c->session != session) || (c->given.shared && c->shared != shared))
 		log_warn("hint.times", "session = %" PRId64 "ms and shared = %" PRId64 "ms, as this cluster "
 		         "was formatted; other values in the configuration are not used",
 		         session / NSEC_MSEC, shared / NSEC_MSEC);

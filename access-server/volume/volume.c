@@ -1,6 +1,7 @@
 /* Entry points: dispatch of operations and messages, the tick, the session's events. */
 #include "access-server/volume/evidence.h"
 #include "access-server/volume/top.h"
+#include "common/config/keys.h"
 #include "common/topology/capacity.h"
 
 #define HELD_MAX 20000       /* exclusive leases that are kept while nobody uses the files */
@@ -59,7 +60,7 @@ struct volume *vol_new(struct env *env, struct session *session, const struct vo
 	if (v->config.repairs_max == 0 || v->config.repairs_max > REPAIRS_MAX)
 		v->config.repairs_max = REPAIRS_MAX;
 	if (v->config.stale_after == 0)
-		v->config.stale_after = NSEC_SEC;
+		v->config.stale_after = config_defaults.stale_after;
 	if (v->config.repair_every == 0)
 		v->config.repair_every = 2 * NSEC_SEC;
 	/* Ids must differ from those of an earlier process, whose answers may still arrive. */

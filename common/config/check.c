@@ -1,10 +1,7 @@
 /* What must hold between the keys of a configuration, and what follows from them. */
 #include "common/config/parser.h"
 
-#define MEMORY_LEAST ((uint64_t)128 << 20)
-#define CACHE_DEFAULT ((uint64_t)128 << 20) /* as in core-server/store */
-#define CATALOG_LEAST ((uint64_t)256 << 20)
-#define VOTER_LOG_LEAST ((uint64_t)64 << 20)
+#define ACCESS_MEMORY_LEAST (128 * CONFIG_MiB)
 #define NO_SITE_OF_HINT \
 	"hint %u at %s lies in no site's prefixes: correct its address, or add its network to a [site]"
 
@@ -43,64 +40,11 @@ static void check_hints(struct parser *p)
 		config_wrong(p, "no hint server has a vote: write vote = yes in its section");
 }
 
-/* Keys that belong to one kind of server only. */
-static int check_keys(struct parser *p)
+int config_check_session(struct parser *p)
 {
-	static const struct {
-		const char *key;
-		enum server_kind kind;
-	} row[] = {
-		{"capacity", SERVER_CORE}, {"journal", SERVER_CORE}, {"cache", SERVER_CORE},
-		{"mount", SERVER_ACCESS}, {"mount_type", SERVER_ACCESS},
-		{"nfs", SERVER_ACCESS}, {"nfs_clients", SERVER_ACCESS}, {"nfs_squash", SERVER_ACCESS},
-		{"nfs_address", SERVER_ACCESS}, {"nfs_version", SERVER_ACCESS},
-		{"buffer", SERVER_ACCESS}, {"block", SERVER_ACCESS},
-		{"stale_after", SERVER_ACCESS}, {"on_fence", SERVER_ACCESS},
-		{"follow_writer", SERVER_ACCESS},
-		{"session", SERVER_HINT}, {"shared", SERVER_HINT}, {"election", SERVER_HINT},
-		{"follow", SERVER_HINT}, {"recover_after", SERVER_HINT},
-		{"rebalance_after", SERVER_HINT}, {"move_rate", SERVER_ACCESS},
-		{"voter_log", SERVER_HINT}, {"catalog", SERVER_HINT},
-	};
-	int good = 1;
-
-	for (unsigned i = 0; i < p->server_seen; i++) {
-		for (unsigned j = 0; j < ARRAY_LEN(row); j++) {
-			if (strcmp(p->server_key[i].name, row[j].key) != 0 || row[j].kind == p->c->kind)
-				continue;
-			p->line = p->server_key[i].line;
-			good = config_wrong(p, "%s is for kind = %s: take it out of this file",
-			                    row[j].key, config_kind_name(row[j].kind));
-		}
-	}
-	p->line = 0;
-	return good;
-}
-
-static int check_times(struct parser *p)
-{
-	const struct config *c = p->c;
-	nsec_t session = c->session ? c->session : 5 * NSEC_SEC;
-	nsec_t shared = c->shared ? c->shared : 800 * NSEC_MSEC;
-
-	/* A heartbeat goes out every 200 ms: shorter ones would lapse between two. */
-	if (shared < 500 * NSEC_MSEC)
-		return config_wrong(p, "shared is too short: use 500ms or more");
-	if (session < 2 * shared)
+	if (p->c->session < 2 * p->c->shared)
 		return config_wrong(p, "session must be at least twice as long as shared");
 	return 1;
-}
-
-static int check_voter_log(struct parser *p)
-{
-	return !p->c->voter_log || p->c->voter_log >= VOTER_LOG_LEAST ? 1
-	       : config_wrong(p, "voter_log is too small: use 64MiB or more");
-}
-
-static int check_catalog(struct parser *p)
-{
-	return !p->c->catalog || p->c->catalog >= CATALOG_LEAST ? 1
-	       : config_wrong(p, "catalog is too small: use 256MiB or more");
 }
 
 static void check_nfs(struct parser *p)
@@ -123,12 +67,19 @@ static void check_nfs(struct parser *p)
 		       "nfs_clients = 10.1.0.0/16");
 }
 
-static int check_memory(struct parser *p)
+int config_check_memory(struct parser *p)
 {
-	uint64_t memory = p->c->memory ? p->c->memory : CONFIG_MEMORY_DEFAULT;
-
-	if (memory < MEMORY_LEAST)
+	if (p->c->kind == SERVER_ACCESS && p->c->memory < ACCESS_MEMORY_LEAST)
 		return config_wrong(p, "memory is too little for an access server: use 128MiB or more");
+	return 1;
+}
+
+int config_check_buffer(struct parser *p)
+{
+	const uint64_t memory = p->c->memory;
+
+	if (!p->c->given.buffer)
+		p->c->buffer = memory / 2;
 	if (p->c->buffer > memory / 2)
 		return config_wrong(p, "buffer may be half of memory at most (memory is %" PRIu64 "MiB): raise "
 		                    "memory, or lower buffer", memory >> 20);
@@ -137,12 +88,12 @@ static int check_memory(struct parser *p)
 
 /* Pages in the cache occupy buffers of that memory. With none left, every request would wait for a
  * checkpoint, which starts when half of the cache is full, or after half a minute. */
-static int check_cache(struct parser *p)
+int config_check_cache(struct parser *p)
 {
-	uint64_t memory = p->c->memory ? p->c->memory : CONFIG_MEMORY_DEFAULT;
+	const uint64_t memory = p->c->memory;
 
-	if (!p->c->cache)
-		p->c->cache = MIN(CACHE_DEFAULT, memory);
+	if (!p->c->given.cache)
+		p->c->cache = MIN(p->c->cache, memory);
 	return p->c->cache <= memory ? 1
 	       : config_wrong(p, "cache (%" PRIu64 "MiB) may not be larger than memory (%" PRIu64 "MiB): raise "
 	                      "memory, or lower cache", p->c->cache >> 20, memory >> 20);
@@ -206,7 +157,7 @@ static void check_server(struct parser *p)
 	c->own_site = map_site_of(c->site, c->sites, c->listen);
 	if (c->own_site == 0)
 		no_site(p);
-	(void)check_keys(p);
+	config_check_kinds(p);
 	for (unsigned i = 0; i < c->hints; i++) {
 		if (c->hint[i].id != c->id)
 			continue;
@@ -221,12 +172,8 @@ static void check_server(struct parser *p)
 	if (c->kind == SERVER_ACCESS) {
 		check_mount(p);
 		check_nfs(p);
-		(void)check_memory(p);
 	}
-	if (c->kind == SERVER_CORE)
-		(void)check_cache(p);
-	if (c->kind == SERVER_HINT && check_times(p) && check_voter_log(p))
-		(void)check_catalog(p);
+	config_check_limits(p);
 }
 
 void config_check(struct parser *p)

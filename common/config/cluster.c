@@ -1,25 +1,23 @@
 /* What all servers share: [cluster], [site NAME] and [hint ID]. */
 #include "common/config/parser.h"
 
-int config_cluster_key(struct parser *p, const char *key, const char *value)
+int config_take_cluster_id(struct parser *p, const char *value)
 {
-	if (strcmp(key, "id") == 0) {
-		if (config_number(value, 1, UINT64_MAX, &p->c->cluster))
-			return 1;
-		return config_wrong(p, "cluster id \"%s\": use a whole number from 1 up", value);
-	}
-	if (strcmp(key, "name") == 0) {
-		config_note_before(p, p->c->name_before);
-		config_doubt_name(p, "cluster", value);
-		if (config_copy(p->c->name, sizeof(p->c->name), value))
-			return 1;
-		return config_wrong(p, "cluster name: use 1 to %zu characters",
-		                    sizeof(p->c->name) - 1);
-	}
-	return config_wrong(p, "unknown key \"%s\" in [cluster]; it has id and name", key);
+	if (config_number(value, 1, UINT64_MAX, &p->c->cluster))
+		return 1;
+	return config_wrong(p, "cluster id \"%s\": use a whole number from 1 up", value);
 }
 
-static int site_prefixes(struct parser *p, const char *value)
+int config_take_cluster_name(struct parser *p, const char *value)
+{
+	config_note_before(p, p->c->name_before);
+	config_doubt_name(p, "cluster", value);
+	if (config_copy(p->c->name, sizeof(p->c->name), value))
+		return 1;
+	return config_wrong(p, "cluster name: use 1 to %zu characters", sizeof(p->c->name) - 1);
+}
+
+int config_take_prefixes(struct parser *p, const char *value)
 {
 	char text[512], *rest = text, *one;
 
@@ -38,15 +36,10 @@ static int site_prefixes(struct parser *p, const char *value)
 	return 1;
 }
 
-int config_site_key(struct parser *p, const char *key, const char *value)
+int config_take_site_id(struct parser *p, const char *value)
 {
 	uint64_t id;
 
-	if (strcmp(key, "prefixes") == 0)
-		return site_prefixes(p, value);
-	if (strcmp(key, "id") != 0)
-		return config_wrong(p, "unknown key \"%s\" in [site %s]; it has id and prefixes",
-		                    key, p->site->name);
 	if (!config_number(value, 1, SITES_MAX, &id))
 		return config_wrong(p, "id \"%s\" of site %s: use a number from 1 to %d", value,
 		                    p->site->name, SITES_MAX);
@@ -77,16 +70,15 @@ int config_take_address(struct parser *p, const char *key, const char *value, ch
 	return 1;
 }
 
-int config_hint_key(struct parser *p, const char *key, const char *value)
+int config_take_hint_address(struct parser *p, const char *value)
 {
-	if (strcmp(key, "address") == 0)
-		return config_take_address(p, key, value, p->hint->addr);
-	if (strcmp(key, "vote") != 0)
-		return config_wrong(p, "unknown key \"%s\" in [hint %u]; it has address and vote",
-		                    key, p->hint->id);
+	return config_take_address(p, "address", value, p->hint->addr);
+}
+
+int config_take_vote(struct parser *p, const char *value)
+{
 	p->hint->vote = strcmp(value, "yes") == 0;
 	if (!p->hint->vote && strcmp(value, "no") != 0)
 		return config_wrong(p, "vote of hint %u: use yes or no", p->hint->id);
 	return 1;
 }
-

@@ -27,39 +27,14 @@
  *   kind = core          core, hint or access
  *   listen = 127.1.0.1:7100
  *   directory = /var/lib/distcloud/core
- *   log = info           error, warn, info, debug
- *   capacity = 16GiB     core: most it stores; default: what the file system gives
- *   journal = 256MiB     core
- *   cache = 128MiB       core: pages waiting for a checkpoint, at most memory
- *   memory = 512MiB      access: limit of the whole process; core, hint: budget of bulk buffers
- *   mount = /datastore   access
- *   mount_type = fuse.distcloud  access: what the mount table calls it; or fuse.glusterfs
- *   buffer = 256MiB      access: write buffer, at most half of memory, which is the default
- *   block = 4MiB         access: block size of new files
- *   stale_after = 1s     access: a replica silent for so long is left behind
- *   follow_writer = 2min  access: until the home of a file goes where it is written; or never
- *   on_fence = wait      access: wait, error, or wait:30s
- *   nfs = yes            access: an NFS server for the same files; then mount may be left out
- *   nfs_clients = 10.1.0.0/16  access: who may use it; without this nobody
- *   nfs_address = 10.1.0.50/24  access: a service address, which moves to another server when one dies
- *   nfs_version = all    access: which one is served: 3, 4 or all
- *   nfs_squash = none    access: whose calls count as nobody's: none, root or all
- *   session = 5s         hint: T of the sessions; as it is when the cluster is formatted, for ever
- *   shared = 800ms       hint: R of the shared leases; the same
- *   election = 500ms     hint
- *   voter_log = 64MiB    hint: size of the log of changes, as it is when the directory is made
- *   catalog = 16GiB      hint: most that names and attributes take
- *   follow = 10s         hint: until leadership goes to the site that asks most, or never
- *   recover_after = 10min hint: until files are recovered that a server held which is away
- *   rebalance_after = 10min  hint: until files go to core servers that were added; or never
- *   move_rate = 64MiB    access: most it copies a second to move files, and to repair those not in use
  *
- * Sizes take KiB MiB GiB TiB, durations ms s min, from 1ms up. An unknown section or key is an
- * error. Comments begin with # or ;, at the start of a line or behind a blank; a value in "quotes" may have
- * both. */
+ * keys.h has all keys. Sizes take KiB MiB GiB TiB, durations ms s min, from 1ms up. An unknown section or
+ * key is an error. Comments begin with # or ;, at the start of a line or behind a blank; a value in "quotes"
+ * may have both. */
 #pragma once
 
 #include "common/base/log.h"
+#include "common/config/keys.h"
 #include "common/topology/map.h"
 
 #define CONFIG_HINTS_MAX 15
@@ -69,7 +44,6 @@
 #define CONFIG_HERE_MAX 32
 #define CONFIG_NAME_MAX 16
 #define CONFIG_NFS_CLIENTS_MAX 64
-#define CONFIG_MEMORY_DEFAULT ((uint64_t)512 << 20)
 
 struct config_hint {
 	server_id_t id;
@@ -117,7 +91,6 @@ struct config {
 	char mount[CONFIG_PATH_MAX];
 	char mount_options[64]; /* of ro,nosuid,nodev,noexec, each at most once */
 	bool mount_as_glusterfs; /* mount_type = fuse.glusterfs */
-	bool nfs;
 	enum nfs_squash nfs_squash;
 	unsigned nfs_version;       /* 0: all */
 	struct prefix nfs_address;  /* with its host part; family 0: none */
@@ -125,14 +98,14 @@ struct config {
 	struct prefix nfs_client[CONFIG_NFS_CLIENTS_MAX];
 	uint16_t own_site; /* by the address it listens on */
 	enum log_level log;
-	uint64_t capacity, journal, cache, memory, buffer, voter_log, catalog; /* bytes; 0: the default */
 	uint8_t block_shift;
-	nsec_t session, shared, election, follow, recover_after, stale_after; /* 0: the default */
-	nsec_t rebalance_after; /* the same; NSEC_NEVER: never */
-	uint64_t move_rate;     /* bytes a second; 0: no limit */
-	nsec_t follow_writer;   /* 0: not given; NSEC_NEVER: never */
 	bool fence_error;       /* on_fence = error, or wait:TIME */
 	nsec_t fence_wait;      /* then: how long to wait before the error */
+	/* A field for each VALUE of keys.h, with its default unless it is given. NSEC_NEVER: never. */
+	CONFIG_KEYS(CONFIG_FIELD, CONFIG_SKIP)
+	struct {
+		CONFIG_KEYS(CONFIG_FLAG, CONFIG_SKIP)
+	} given;
 
 	unsigned wrongs; /* all that is wrong, if the file is refused */
 	struct config_wrong wrong[CONFIG_WRONGS_MAX];
@@ -174,3 +147,7 @@ MUST_CHECK int config_split_address(const char *text, char *host, size_t host_si
 bool config_is_ip(const char *text); /* the same text, and no name stands in it */
 MUST_CHECK int config_parse_size(const char *text, uint64_t *out);
 MUST_CHECK int config_parse_duration(const char *text, nsec_t *out);
+#define CONFIG_AMOUNT_BYTES 32
+/* In the largest unit that gives a whole number. A duration is a multiple of 1 ms. */
+void config_format_size(uint64_t bytes, char out[CONFIG_AMOUNT_BYTES]);
+void config_format_duration(nsec_t time, char out[CONFIG_AMOUNT_BYTES]);

@@ -34,7 +34,7 @@ static void with_port(char out[ADDR_TEXT_MAX + 8], const char *address, unsigned
 	snprintf(out, ADDR_TEXT_MAX + 8, strchr(address, ':') ? "[%s]:%u" : "%s:%u", address, port);
 }
 
-static int take_machine_address(struct parser *p, const char *value)
+int config_take_machine_address(struct parser *p, const char *value)
 {
 	char text[ADDR_TEXT_MAX + 8];
 
@@ -64,22 +64,21 @@ static int check_lines(struct parser *p, const struct config_here *a, const stru
 	return 1;
 }
 
-int config_machine_key(struct parser *p, const char *key, const char *value)
+int config_take_server_line(struct parser *p, const char *key, const char *value)
 {
 	struct config *c = p->c;
 	struct config_here *here = &c->here[c->servers];
 	size_t digits = strspn(value, "0123456789"), blanks = strspn(value + digits, " \t");
-	char id_text[LINE_BYTES];
+	char id_text[LINE_BYTES], known[LINE_BYTES];
 	uint64_t id = 0;
 
-	if (strcmp(key, "address") == 0)
-		return take_machine_address(p, value);
+	config_list_keys(SECTION_MACHINE, known);
 	*here = (struct config_here){.line = p->line};
 	if (config_parse_name(key, &here->kind, &here->number) < 0)
 		return config_wrong(p,
-		                    "unknown key \"%s\" in [machine]; it has address, and this machine's "
+		                    "unknown key \"%s\" in [machine]; it has %s, and this machine's "
 		                    "servers: hint, core, access, or with a number, such as core2",
-		                    key);
+		                    key, known);
 	snprintf(id_text, sizeof(id_text), "%.*s", (int)digits, value);
 	if (!config_number(id_text, 1, SERVER_ID_MAX, &id) || (blanks == 0) != (value[digits] == '\0') ||
 	    (value[digits] != '\0' && value[digits + blanks] != '/'))

@@ -237,11 +237,6 @@ static int see_key(struct parser *p, const char *key)
 /* inih's handler. Always 1, so that inih goes on. */
 static int on_key(void *ctx, const char *section, const char *key, const char *inih_value)
 {
-	static int (*const take[])(struct parser *p, const char *key, const char *value) = {
-		[SECTION_CLUSTER] = config_cluster_key, [SECTION_SITE] = config_site_key,
-		[SECTION_HINT] = config_hint_key, [SECTION_MACHINE] = config_machine_key,
-		[SECTION_SERVER] = config_server_key,
-	};
 	struct parser *p = ctx;
 	const unsigned wrongs = p->c->wrongs;
 
@@ -249,7 +244,7 @@ static int on_key(void *ctx, const char *section, const char *key, const char *i
 	(void)inih_value;
 	if (!p->in_section)
 		config_wrong(p, "\"%s\" stands before the first [section]", key);
-	else if (!p->skip && see_key(p, key) && !take[p->section](p, key, p->value) && p->c->wrongs > wrongs)
+	else if (!p->skip && see_key(p, key) && !config_take_key(p, key, p->value) && p->c->wrongs > wrongs)
 		config_blame_quotes(p, key);
 	return 1;
 }
@@ -267,6 +262,7 @@ int config_parse(struct config *c, const char *text, const char *name, const cha
 	if (ini_parse_stream(read_line, &p, on_key, &p) != 0)
 		config_wrong(&p, "cannot be parsed");
 	end_section(&p);
+	config_use_defaults(c);
 	config_check(&p);
 	if (c->wrongs == 0)
 		return 0;

@@ -1,9 +1,10 @@
 /* Inside of the configuration parser.
  *
  * line.c     one line: comments, quotes, letters
- * parse.c    sections, and whose keys they have
- * cluster.c  [cluster], [site NAME], [hint ID]
- * server.c   [server], [server NAME]
+ * parse.c    sections and their lines
+ * keys.c     everything that follows from the table of keys, keys.h
+ * cluster.c  parsers for the keys of [cluster], [site NAME] and [hint ID]
+ * server.c   the same for [server] and [server NAME]
  * machine.c  [machine], and what a server gets from its line there
  * check.c    what must hold between them
  * values.c   sizes, durations, addresses */
@@ -59,12 +60,41 @@ void config_blame_quotes(struct parser *p, const char *key);
 /* Fills text, value and whole. As config_wrong() if it is too long. */
 int config_read_line(struct parser *p, const char *line, size_t len);
 
-/* Each takes a key of its section. 0 with an error remembered, or 1. */
-int config_cluster_key(struct parser *p, const char *key, const char *value);
-int config_site_key(struct parser *p, const char *key, const char *value);
-int config_hint_key(struct parser *p, const char *key, const char *value);
-int config_machine_key(struct parser *p, const char *key, const char *value);
-int config_server_key(struct parser *p, const char *key, const char *value);
+/* Each takes a value. 0 with an error remembered, or 1. */
+typedef int config_take(struct parser *p, const char *value);
+#define CONFIG_PARSER(section, name, kind, parser, ...) config_take parser;
+CONFIG_KEYS(CONFIG_SKIP, CONFIG_PARSER)
+
+/* Each checks a key against others, once everything is read. The same results. */
+typedef int config_check_key(struct parser *p);
+config_check_key config_check_memory, config_check_cache, config_check_buffer, config_check_session;
+
+/* A row of keys.h. */
+struct config_key {
+	const char *name;
+	enum section section;
+	enum server_kind kind;   /* 0: any */
+	enum { KEY_OWN, KEY_SIZE, KEY_DURATION, KEY_YES_NO } type;
+	config_take *take;       /* KEY_OWN */
+	size_t field, given;     /* the others: offsets in struct config, ... */
+	uint64_t usual;          /* ... and the default */
+
+	/* options */
+	uint64_t least;          /* of a size or duration */
+	bool never;              /* the duration may be "never" */
+	config_check_key *check;
+	bool from_machine;       /* a line of [machine] gives it, so [server NAME] must not */
+	bool others_ignore;      /* servers of another kind accept it, as earlier releases did */
+};
+
+/* Takes a key of the current section. 0 with an error remembered, or 1. */
+int config_take_key(struct parser *p, const char *key, const char *value);
+void config_list_keys(enum section section, char out[LINE_BYTES]); /* "id and name" */
+void config_use_defaults(struct config *c);
+void config_check_kinds(struct parser *p); /* the server has only keys of its kind */
+void config_check_limits(struct parser *p);
+
+int config_take_server_line(struct parser *p, const char *key, const char *value); /* of [machine] */
 int config_take_address(struct parser *p, const char *key, const char *value, char *out);
 
 /* Checks [machine], and gives the requested server what its line there says, and defaults. */

@@ -1,10 +1,10 @@
-/* The keys of [server]. */
+/* The keys of [server] that have a syntax of their own. */
 #include "common/config/mount_type.h"
 #include "common/config/parser.h"
 
 #include <stdio.h>
 
-static int server_kind(struct parser *p, const char *value)
+int config_take_kind(struct parser *p, const char *value)
 {
 	static const enum server_kind kinds[] = {SERVER_CORE, SERVER_ACCESS, SERVER_HINT};
 
@@ -17,7 +17,7 @@ static int server_kind(struct parser *p, const char *value)
 	return config_wrong(p, "kind \"%s\": use core, hint or access", value);
 }
 
-static int server_fence(struct parser *p, const char *value)
+int config_take_on_fence(struct parser *p, const char *value)
 {
 	p->c->fence_error = strcmp(value, "wait") != 0;
 	if (!p->c->fence_error || strcmp(value, "error") == 0)
@@ -27,7 +27,7 @@ static int server_fence(struct parser *p, const char *value)
 	return config_wrong(p, "on_fence \"%s\": use wait, error or wait:30s", value);
 }
 
-static int server_mount_options(struct parser *p, const char *value)
+int config_take_mount_options(struct parser *p, const char *value)
 {
 	static const char *const known[] = {"ro", "nosuid", "nodev", "noexec"};
 	char text[256], *rest = text, *one, *out = p->c->mount_options;
@@ -53,7 +53,7 @@ static int server_mount_options(struct parser *p, const char *value)
 	return 1;
 }
 
-static int server_mount_type(struct parser *p, const char *value)
+int config_take_mount_type(struct parser *p, const char *value)
 {
 	p->c->mount_as_glusterfs = strcmp(value, MOUNT_TYPE_GLUSTERFS) == 0;
 	return p->c->mount_as_glusterfs || strcmp(value, MOUNT_TYPE) == 0 ? 1
@@ -61,13 +61,7 @@ static int server_mount_type(struct parser *p, const char *value)
 	                      " for libvirt before 11", value);
 }
 
-static int server_nfs(struct parser *p, const char *value)
-{
-	p->c->nfs = strcmp(value, "yes") == 0;
-	return p->c->nfs || strcmp(value, "no") == 0 ? 1 : config_wrong(p, "nfs \"%s\": use yes or no", value);
-}
-
-static int server_nfs_clients(struct parser *p, const char *value)
+int config_take_nfs_clients(struct parser *p, const char *value)
 {
 	struct config *c = p->c;
 	char text[CONFIG_NFS_CLIENTS_MAX * PREFIX_TEXT_MAX], *rest = text, *one;
@@ -89,7 +83,7 @@ static int server_nfs_clients(struct parser *p, const char *value)
 	return 1;
 }
 
-static int server_nfs_address(struct parser *p, const char *value)
+int config_take_nfs_address(struct parser *p, const char *value)
 {
 	struct prefix *a = &p->c->nfs_address;
 
@@ -99,7 +93,7 @@ static int server_nfs_address(struct parser *p, const char *value)
 	                    "as 10.1.0.50/24", value);
 }
 
-static int server_nfs_version(struct parser *p, const char *value)
+int config_take_nfs_version(struct parser *p, const char *value)
 {
 	if (strcmp(value, "3") != 0 && strcmp(value, "4") != 0 && strcmp(value, "all") != 0)
 		return config_wrong(p, "nfs_version \"%s\": use 3, 4 (for 4.1 and 4.2) or all", value);
@@ -107,7 +101,7 @@ static int server_nfs_version(struct parser *p, const char *value)
 	return 1;
 }
 
-static int server_nfs_squash(struct parser *p, const char *value)
+int config_take_nfs_squash(struct parser *p, const char *value)
 {
 	static const char *const name[] = {"none", "root", "all"};
 
@@ -120,7 +114,7 @@ static int server_nfs_squash(struct parser *p, const char *value)
 	return config_wrong(p, "nfs_squash \"%s\": use none, root or all", value);
 }
 
-static int server_block(struct parser *p, const char *value)
+int config_take_block(struct parser *p, const char *value)
 {
 	uint64_t bytes;
 
@@ -132,62 +126,6 @@ static int server_block(struct parser *p, const char *value)
 	return 1;
 }
 
-/* So few bytes are a mistake, probably a missing unit. Earlier releases used the default or the minimum
- * instead. */
-static void doubt_size(struct parser *p, const char *key, const char *value, uint64_t bytes)
-{
-	if (bytes > 0 && bytes < 1u << 20 && value[strspn(value, "0123456789")] == '\0')
-		config_doubt(p, "%s \"%s\" is in bytes: say which unit is meant, such as %sMiB or %sGiB", key,
-		             value, value, value);
-}
-
-static bool may_be_never(const char *key)
-{
-	return strcmp(key, "follow") == 0 || strcmp(key, "follow_writer") == 0 ||
-	       strcmp(key, "rebalance_after") == 0;
-}
-
-/* Keys of [server] that are a size or a duration. */
-static int server_amount(struct parser *p, const char *key, const char *value)
-{
-	struct config *c = p->c;
-	const struct {
-		const char *key;
-		uint64_t *bytes;
-		nsec_t *time;
-	} row[] = {
-		{"capacity", &c->capacity, NULL}, {"journal", &c->journal, NULL},
-		{"cache", &c->cache, NULL}, {"voter_log", &c->voter_log, NULL},
-		{"catalog", &c->catalog, NULL},
-		{"memory", &c->memory, NULL}, {"buffer", &c->buffer, NULL},
-		{"session", NULL, &c->session}, {"shared", NULL, &c->shared},
-		{"election", NULL, &c->election}, {"follow", NULL, &c->follow},
-		{"recover_after", NULL, &c->recover_after},
-		{"rebalance_after", NULL, &c->rebalance_after}, {"move_rate", &c->move_rate, NULL},
-		{"stale_after", NULL, &c->stale_after}, {"follow_writer", NULL, &c->follow_writer},
-	};
-
-	for (unsigned i = 0; i < ARRAY_LEN(row); i++) {
-		if (strcmp(key, row[i].key) != 0)
-			continue;
-		if (row[i].time && may_be_never(key) && strcmp(value, "never") == 0) {
-			*row[i].time = NSEC_NEVER;
-			return 1;
-		}
-		if (row[i].bytes && config_parse_size(value, row[i].bytes) < 0)
-			return config_wrong(p, "%s \"%s\": use a size such as 256MiB", key, value);
-		if (row[i].bytes)
-			doubt_size(p, key, value, *row[i].bytes);
-		if (row[i].time && config_parse_duration(value, row[i].time) < 0)
-			return config_wrong(p, "%s \"%s\": use a duration such as 500ms or 5s", key,
-			                    value);
-		if (row[i].time && *row[i].time == 0) /* 0 stands for "not given" */
-			return config_wrong(p, "%s \"%s\": use 1ms or more", key, value);
-		return 1;
-	}
-	return config_wrong(p, "unknown key \"%s\" in [server]", key);
-}
-
 static int server_path(struct parser *p, const char *key, const char *value, char *out)
 {
 	if (value[0] == '/' && config_copy(out, CONFIG_PATH_MAX, value))
@@ -195,55 +133,36 @@ static int server_path(struct parser *p, const char *key, const char *value, cha
 	return config_wrong(p, "%s \"%s\": use an absolute path", key, value);
 }
 
-int config_server_key(struct parser *p, const char *key, const char *value)
+int config_take_directory(struct parser *p, const char *value)
 {
-	struct config *c = p->c;
+	config_note_before(p, p->c->directory_before);
+	return server_path(p, "directory", value, p->c->directory);
+}
+
+int config_take_mount(struct parser *p, const char *value)
+{
+	config_note_before(p, p->c->mount_before);
+	return server_path(p, "mount", value, p->c->mount);
+}
+
+int config_take_server_id(struct parser *p, const char *value)
+{
 	uint64_t id;
 
-	if (p->here && (strcmp(key, "id") == 0 || strcmp(key, "kind") == 0))
-		return config_wrong(p, "%s of %s follows from its line in [machine]: take it out here", key,
-		                    p->here->name);
-	if (strcmp(key, "id") == 0) {
-		if (!config_number(value, 1, SERVER_ID_MAX, &id))
-			return config_wrong(p, "server id \"%s\": use a whole number from 1 up",
-			                    value);
-		c->id = (server_id_t)id;
-		return 1;
-	}
-	if (strcmp(key, "kind") == 0)
-		return server_kind(p, value);
-	if (strcmp(key, "listen") == 0)
-		return config_take_address(p, key, value, c->listen);
-	if (strcmp(key, "directory") == 0) {
-		config_note_before(p, c->directory_before);
-		return server_path(p, key, value, c->directory);
-	}
-	if (strcmp(key, "mount") == 0) {
-		config_note_before(p, c->mount_before);
-		return server_path(p, key, value, c->mount);
-	}
-	if (strcmp(key, "mount_options") == 0)
-		return server_mount_options(p, value);
-	if (strcmp(key, "mount_type") == 0)
-		return server_mount_type(p, value);
-	if (strcmp(key, "nfs") == 0)
-		return server_nfs(p, value);
-	if (strcmp(key, "nfs_clients") == 0)
-		return server_nfs_clients(p, value);
-	if (strcmp(key, "nfs_address") == 0)
-		return server_nfs_address(p, value);
-	if (strcmp(key, "nfs_version") == 0)
-		return server_nfs_version(p, value);
-	if (strcmp(key, "nfs_squash") == 0)
-		return server_nfs_squash(p, value);
-	if (strcmp(key, "on_fence") == 0)
-		return server_fence(p, value);
-	if (strcmp(key, "block") == 0)
-		return server_block(p, value);
-	if (strcmp(key, "log") != 0)
-		return server_amount(p, key, value);
-	if (log_level_parse(value, &c->log) < 0)
-		return config_wrong(p, "log \"%s\": use error, warn, info or debug", value);
+	if (!config_number(value, 1, SERVER_ID_MAX, &id))
+		return config_wrong(p, "server id \"%s\": use a whole number from 1 up", value);
+	p->c->id = (server_id_t)id;
 	return 1;
 }
 
+int config_take_listen(struct parser *p, const char *value)
+{
+	return config_take_address(p, "listen", value, p->c->listen);
+}
+
+int config_take_log(struct parser *p, const char *value)
+{
+	if (log_level_parse(value, &p->c->log) < 0)
+		return config_wrong(p, "log \"%s\": use error, warn, info or debug", value);
+	return 1;
+}

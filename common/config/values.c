@@ -10,12 +10,11 @@ struct unit {
 };
 
 static const struct unit sizes[] = {
-	{"", 1}, {"B", 1}, {"KiB", 1ull << 10}, {"MiB", 1ull << 20}, {"GiB", 1ull << 30},
-	{"TiB", 1ull << 40},
+	{"", 1}, {"B", 1}, {"KiB", CONFIG_KiB}, {"MiB", CONFIG_MiB}, {"GiB", CONFIG_GiB}, {"TiB", CONFIG_TiB},
 };
 
 static const struct unit durations[] = {
-	{"ms", (uint64_t)NSEC_MSEC}, {"s", (uint64_t)NSEC_SEC}, {"min", 60 * (uint64_t)NSEC_SEC},
+	{"ms", CONFIG_ms}, {"s", CONFIG_s}, {"min", CONFIG_min},
 };
 
 static int parse_unit(const char *text, const struct unit *units, size_t n, uint64_t *out)
@@ -52,6 +51,23 @@ int config_parse_duration(const char *text, nsec_t *out)
 		return -EINVAL;
 	*out = (nsec_t)ns;
 	return 0;
+}
+
+static void format_unit(uint64_t amount, const struct unit *units, size_t n, char out[CONFIG_AMOUNT_BYTES])
+{
+	while (n > 1 && amount % units[n - 1].factor != 0)
+		n--;
+	snprintf(out, CONFIG_AMOUNT_BYTES, "%" PRIu64 "%s", amount / units[n - 1].factor, units[n - 1].name);
+}
+
+void config_format_size(uint64_t bytes, char out[CONFIG_AMOUNT_BYTES])
+{
+	format_unit(bytes, sizes, ARRAY_LEN(sizes), out);
+}
+
+void config_format_duration(nsec_t time, char out[CONFIG_AMOUNT_BYTES])
+{
+	format_unit((uint64_t)time, durations, ARRAY_LEN(durations), out);
 }
 
 bool config_is_ip(const char *text)

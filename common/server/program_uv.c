@@ -149,8 +149,7 @@ int server_main(struct server *s, const struct server_ops *ops, int argc, char *
 	snprintf(name, sizeof(name), "%s %" PRIu32, config_kind_name(ops->kind), s->config.id);
 	log_init(name, s->config.log);
 	raise_files_limit();
-	if (s->config.memory != 0)
-		iobuf_budget_set(s->config.memory);
+	iobuf_budget_set(s->config.memory);
 	if (uv_random(NULL, NULL, &s->boot, sizeof(s->boot), 0, NULL) < 0)
 		return fail(s, EXIT_FAILED, "the system gives no random numbers");
 	random_seed(&s->random, s->boot);

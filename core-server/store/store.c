@@ -5,10 +5,9 @@
 
 #include "common/base/hash.h"
 #include "common/base/trace.h"
+#include "common/config/keys.h"
 
-#define JOURNAL_DEFAULT ((uint64_t)256 << 20)
 #define JOURNAL_BYTES_MIN ((uint64_t)256 << 10)
-#define CACHE_DEFAULT ((uint64_t)128 << 20)
 #define INDEX_DEFAULT ((uint64_t)64 << 20)
 #define LARGE_DEFAULT 65536u
 #define WINDOW_DEFAULT (8u << 20)
@@ -20,9 +19,9 @@ static struct store_config defaults(const struct store_config *c)
 {
 	struct store_config d = *c;
 
-	d.journal_bytes = d.journal_bytes ? ALIGN_DOWN(d.journal_bytes, PAGE_BYTES) : JOURNAL_DEFAULT;
+	d.journal_bytes = d.journal_bytes ? ALIGN_DOWN(d.journal_bytes, PAGE_BYTES) : config_defaults.journal;
 	d.journal_bytes = MAX(d.journal_bytes, JOURNAL_BYTES_MIN);
-	d.cache_bytes = d.cache_bytes ? d.cache_bytes : CACHE_DEFAULT;
+	d.cache_bytes = d.cache_bytes ? d.cache_bytes : config_defaults.cache;
 	d.index_bytes = d.index_bytes ? d.index_bytes : INDEX_DEFAULT;
 	d.large_bytes = d.large_bytes ? d.large_bytes : LARGE_DEFAULT;
 	d.large_bytes = MIN(d.large_bytes, (uint32_t)(d.journal_bytes / 16));

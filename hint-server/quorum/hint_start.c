@@ -4,6 +4,7 @@
 #include "common/base/bytes.h"
 #include "common/base/hash.h"
 #include "common/base/mem.h"
+#include "common/config/keys.h"
 #include "hint-server/quorum/node/catalog_copy.h"
 #include "hint-server/quorum/admin/sites.h"
 
@@ -186,19 +187,19 @@ void hint_take_times(struct hint *h)
 static void set_defaults(struct hint_config *c)
 {
 	if (!c->session_timeout)
-		c->session_timeout = 5 * NSEC_SEC;
+		c->session_timeout = config_defaults.session;
 	if (!c->margin)
 		c->margin = c->session_timeout / 10;
 	if (!c->shared_timeout)
-		c->shared_timeout = 800 * NSEC_MSEC;
+		c->shared_timeout = config_defaults.shared;
 	if (!c->follow)
-		c->follow = 10 * NSEC_SEC;
+		c->follow = config_defaults.follow;
 	if (!c->recover_after)
-		c->recover_after = 600 * NSEC_SEC;
+		c->recover_after = config_defaults.recover_after;
 	if (!c->rebalance_after)
-		c->rebalance_after = 600 * NSEC_SEC;
+		c->rebalance_after = config_defaults.rebalance_after;
 	if (!c->election_timeout)
-		c->election_timeout = 500 * NSEC_MSEC;
+		c->election_timeout = config_defaults.election;
 	if (!c->snapshot_entries)
 		c->snapshot_entries = 16384;
 	if (!c->reserve_bytes)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Every program has --help, --version and a manual page that knows the same options and commands.
+"""Every program has --help, --version and a manual page that knows the same options, commands and keys.
 
 usage: man.py ROOT BINDIR
 """
@@ -44,9 +44,53 @@ def check(root, bindir, program, page):
             yield f"{page}: does not tell of the command {command}"
 
 
+def key_rows(root):
+    """(section, name, kind, what its entry must say) for each row of the table of configuration keys."""
+    with open(os.path.join(root, "common/config/keys.h")) as f:
+        table = f.read().split("#define CONFIG_KEYS(")[1].split("\n\n")[0]
+    table = re.sub(r"/\*.*?\*/", "", table, flags=re.S)
+    for macro, row in re.findall(r"\b(VALUE|OWN)\((.*?)\)\s*(?=\\|\Z)", table, re.S):
+        first, second, kind = [word.strip(" \t\n\\") for word in row.split(",")[:3]]
+        facts = ["".join(amount) for amount in re.findall(r"(\d+) \* CONFIG_(\w+)", row)]
+        facts += ["never"] * (".never" in row)
+        yield ("server", first, kind, facts) if macro == "VALUE" else (first.lower(), second, kind, facts)
+
+
+def entries(root, page):
+    """The text of each ".It Li NAME" of a page, by that name."""
+    with open(os.path.join(root, page)) as f:
+        return dict(re.findall(r"^\.It Li (\S+)(.*?)(?=^\.It |^\.El)", f.read(), re.M | re.S))
+
+
+def check_keys(root):
+    rows = list(key_rows(root))
+    for kind in "core", "hint", "access":
+        page = PAGES[f"distcloud-{kind}"]
+        described = entries(root, page)
+        described.setdefault("kind", "")  # it heads the list
+        own = {name: facts for section, name, of, facts in rows
+               if section == "server" and of in ("ANY", kind.upper())}
+        for name in sorted(described.keys() - own.keys()):
+            if re.fullmatch(r"[a-z_]+", name):
+                yield f"{page}: tells of the key {name}, which this server does not have"
+        for name, facts in own.items():
+            if name not in described:
+                yield f"{page}: does not tell of the key {name}"
+                continue
+            text = re.sub(r"(?<=\d) ", "", described[name])
+            for fact in facts:
+                if not re.search(rf"\b{fact}\b", text):
+                    yield f"{page}: the key {name} has a default or limit that is not told: {fact}"
+    sections = {name.strip("[]"): text for name, text in entries(root, PAGES["distcloud"]).items()}
+    for section, name, _, _ in rows:
+        if section != "server" and not re.search(rf"^\.Li {name}\b", sections.get(section, ""), re.M):
+            yield f"{PAGES['distcloud']}: does not tell of the key {name} of [{section}]"
+
+
 def main():
     root, bindir = sys.argv[1], sys.argv[2]
     problems = [p for program, page in PAGES.items() for p in check(root, bindir, program, page)]
+    problems += check_keys(root)
     print("\n".join(problems) or "all programs and their pages agree")
     return 1 if problems else 0
 

@@ -57,6 +57,19 @@ Test(config, homes_follow_their_writers_or_not)
 	cr_assert_lt(parse(text), 0);
 }
 
+Test(config, a_key_that_is_not_given_has_its_default)
+{
+	cr_assert_eq(parse("[server]\nid = 18\nkind = hint\nlisten = 127.1.0.8:7200\ndirectory = /var/h\n"
+	                   "shared = 1s\ncatalog = 0\n"), 0, "%s", why);
+	cr_assert(c.given.shared && c.shared == NSEC_SEC);
+	cr_assert(!c.given.session && c.session == 5 * NSEC_SEC);
+	cr_assert(!c.given.catalog && c.catalog == (uint64_t)16 << 30);
+	cr_assert_eq(parse("[server]\nid = 19\nkind = access\nlisten = 127.1.0.9:7300\ndirectory = /var/a\n"
+	                   "mount = /m\nmemory = 200MiB\n"), 0, "%s", why);
+	cr_assert_eq(c.buffer, 100u << 20);
+	cr_assert_eq(c.follow_writer, 120 * NSEC_SEC);
+}
+
 Test(config, takes_mount_options)
 {
 	const char *access = "[server]\nid = 19\nkind = access\nlisten = 127.1.0.9:7300\n"
