@@ -3,6 +3,8 @@
 #include "access-server/volume/volume.h"
 #include "common/base/bytes.h"
 
+#define OF_WRITERS ((uint64_t)1 << 63)
+
 bool away_decode(struct away *a, struct span bytes)
 {
 	struct cursor cur = {bytes.p, bytes.len, false};
@@ -13,6 +15,8 @@ bool away_decode(struct away *a, struct span bytes)
 	while (cur.left > 0) {
 		struct away_file f = {.ino = cursor_u64(&cur)};
 
+		f.loss = f.ino & OF_WRITERS ? LOSS_OF_WRITERS : LOSS_OF_ALL;
+		f.ino &= ~OF_WRITERS;
 		f.mtime = cursor_u64(&cur);
 		f.era = cursor_u32(&cur);
 		a->file[a->n++] = f;
@@ -25,7 +29,7 @@ size_t away_encode(const struct away *a, uint8_t out[AWAY_BYTES_MAX])
 	for (unsigned i = 0; i < a->n; i++) {
 		uint8_t *p = out + (size_t)i * AWAY_FILE_BYTES;
 
-		put_u64le(p, a->file[i].ino);
+		put_u64le(p, a->file[i].ino | (a->file[i].loss == LOSS_OF_WRITERS ? OF_WRITERS : 0));
 		put_u64le(p + 8, a->file[i].mtime);
 		put_u32le(p + 16, a->file[i].era);
 	}
@@ -59,10 +63,10 @@ void away_add(struct away *a, uint64_t ino, uint64_t mtime, uint32_t era)
 	a->file[a->n++] = (struct away_file){.ino = ino, .mtime = mtime, .era = era, .fresh = true};
 }
 
-bool away_lose(struct away *a, uint64_t ino, uint32_t era)
+bool away_lose(struct away *a, uint64_t ino, uint32_t era, enum loss loss)
 {
 	for (unsigned i = 0; i < a->n; i++) {
-		if (a->file[i].ino != ino || a->file[i].mtime)
+		if (a->file[i].ino != ino || a->file[i].mtime || a->file[i].loss != loss)
 			continue;
 		if (a->file[i].era >= era)
 			return false;
@@ -71,7 +75,7 @@ bool away_lose(struct away *a, uint64_t ino, uint32_t era)
 	}
 	if (a->n == AWAY_FILES_MAX)
 		remove_at(a, 0);
-	a->file[a->n++] = (struct away_file){.ino = ino, .era = era};
+	a->file[a->n++] = (struct away_file){.ino = ino, .loss = loss, .era = era};
 	return true;
 }
 
@@ -97,7 +101,7 @@ bool away_confirm(struct away *a)
 static void keep_lost(struct away *a, const struct away_file *f)
 {
 	for (unsigned i = 0; i < a->n; i++) {
-		if (a->file[i].ino == f->ino) {
+		if (a->file[i].ino == f->ino && a->file[i].loss == f->loss) {
 			a->file[i].era = MAX(a->file[i].era, f->era);
 			return;
 		}

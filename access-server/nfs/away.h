@@ -12,8 +12,15 @@
 #define AWAY_FILE_BYTES 20
 #define AWAY_BYTES_MAX ((size_t)AWAY_FILES_MAX * AWAY_FILE_BYTES)
 
+/* The programs of a client that lose a file (trap A9). Readers without a lock never do. */
+enum loss {
+	LOSS_OF_ALL,     /* writers, and readers with a lock: after a write or a conflicting lock */
+	LOSS_OF_WRITERS, /* from LEVEL_USES on */
+};
+
 struct away_file {
 	uint64_t ino;
+	enum loss loss; /* stored as the top bit of `ino` */
 	uint64_t mtime; /* when the client was cut off; 0: lost */
 	uint32_t era;   /* handles of earlier eras are refused once it is lost */
 
@@ -34,7 +41,7 @@ size_t away_encode(const struct away *a, uint8_t out[AWAY_BYTES_MAX]);
 void away_add(struct away *a, uint64_t ino, uint64_t mtime, uint32_t era);
 
 /* Each returns whether the list has changed. */
-bool away_lose(struct away *a, uint64_t ino, uint32_t era); /* that is known already */
+bool away_lose(struct away *a, uint64_t ino, uint32_t era, enum loss loss); /* that is known already */
 bool away_confirm(struct away *a); /* of fresh ones those stay that are found as they were left */
 bool away_judge(struct away *a);   /* the client is back: what has changed is lost, other files are not */
 bool away_forgive(struct away *a); /* it was never away, as another server knows */

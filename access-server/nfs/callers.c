@@ -111,7 +111,7 @@ static void refuse_lost(struct caller *c, const struct away *a)
 {
 	for (unsigned i = 0; i < a->n; i++)
 		if (!a->file[i].mtime && !PLANTED(NFS_BUG_MOVED_ON))
-			writers_refuse(c->n, &c->addr, a->file[i].ino, a->file[i].era);
+			writers_refuse(c->n, &c->addr, a->file[i].ino, a->file[i].era, a->file[i].loss);
 }
 
 /* A note that stays by mistake would refuse the client what it writes itself from now on. So its calls wait
@@ -172,7 +172,7 @@ static bool add_lost(struct task *t)
 	bool changed = false;
 
 	for (unsigned i = 0; i < lost->n; i++)
-		changed |= away_lose(&t->away, lost->file[i].ino, lost->file[i].era);
+		changed |= away_lose(&t->away, lost->file[i].ino, lost->file[i].era, lost->file[i].loss);
 	t->of->lost_more = false;
 	return changed;
 }
@@ -300,13 +300,14 @@ bool caller_enters(struct op *op)
 	return c->known;
 }
 
-void caller_loses(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, uint32_t era)
+void caller_loses(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, enum loss loss)
 {
 	struct caller *c = caller_of(n, client);
+	const uint32_t era = writers_era_after(n, client, ino, loss);
 
 	if (!c->lost)
 		c->lost = mem_new(sizeof(*c->lost));
-	c->lost_more |= away_lose(c->lost, ino, era);
+	c->lost_more |= away_lose(c->lost, ino, era, loss_at_level(n, loss));
 	if (!c->task)
 		begin(c, LOSES);
 }

@@ -37,7 +37,7 @@ struct compound {
 	struct iobuf *bulk;            /* data of the step's results */
 	bool opened;                   /* the client has the file open for the step */
 	bool by_writer;                /* ... and that open allows writing */
-	bool by_reader;                /* ... or is a plain reader's: compound_refusal() */
+	bool by_reader;                /* ... or is that of a reader that is not fenced */
 	uint64_t open;                 /* ... its number; 0: none */
 	struct marker *marker;         /* that the operation waits for; put when it is done */
 
@@ -192,7 +192,12 @@ struct state {
 	uint32_t pid;                  /* ... and of their owner, with LOCK_PID_CLAIMABLE */
 	uint32_t era;                  /* of the file handle that it was opened by, or last locked by */
 	struct marker *marker;         /* an open that allows writing */
-	bool locked;                   /* an open through which a lock was asked for */
+	enum locker {                  /* an open that has locks, or has lost them */
+		LOCKER_NONE,
+		LOCKER_READS,
+		LOCKER_WRITES,         /* it has allowed writing at some time since */
+	} locker;
+	uint32_t lock_era;             /* ... a loss with a later era fences it */
 	unsigned locks;                /* opens: how many such states there are */
 };
 
@@ -211,6 +216,8 @@ uint64_t client_lock_owner(const struct nfs_client *c, uint64_t hash); /* the ca
 void state_unlock(struct nfs *n, uint64_t ino, uint64_t owner, bool silent);
 /* The current file has to be that of the state. */
 enum nfs4_status state_is_here(const struct compound *co, const struct state *s);
+/* An open that only reads, and has either no locks or not lost them. */
+bool state_is_good_reader(struct nfs *n, const struct state *open);
 void state_hold(struct nfs *n, struct state *s);
 void state_unhold(struct nfs *n, struct state *s);
 struct nfs4_stateid stateid_of(const struct nfs *n, const struct state *s);

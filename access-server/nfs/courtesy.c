@@ -15,6 +15,8 @@
  *   lease expires:  note attributes -> release locks -> released
  *   client returns: open -> [marker -> guard -> probe] -> lock -> [drop guard] -> compare attributes -> done
  *
+ * A client that has both kinds of opens takes that way twice: for its writers, and then for its readers.
+ *
  * The order is QEMU's own: first lock, then look for others. So of two hosts that start at the same time one at
  * least sees the other. A probe does not tell the client's other lock owners from strangers, so a single owner,
  * the guard, stands in for all their read locks until it is over. Write locks need no guard: the catalog knows
@@ -48,7 +50,7 @@ struct kept_file {
 	struct state *state_at;
 	struct kept_lock *lock;
 	unsigned locks, lock_at;
-	bool writes;
+	bool writes;                   /* it has opens for writing, and their turn is not over */
 	bool claiming;                 /* it waits for markers */
 	bool unsure;                   /* its locks or attributes could not be noted */
 	struct version_of_file {
@@ -129,9 +131,24 @@ static void resume(struct nfs *n, struct nfs_client *c)
 	}
 }
 
+static bool is_writers(const struct kept_file *f, const struct state *s)
+{
+	return ((s->open ? state_number(f->n, s->open) : s)->access & NFS4_SHARE_WRITE) != 0;
+}
+
 static bool is_refused(const struct kept_file *f, const struct state *s)
 {
+	if (!is_writers(f, s))
+		return s->open && !state_is_good_reader(f->n, state_number(f->n, s->open));
 	return (s->open || s->marker) && !writers_admit(f->n, &f->addr, f->ino, s->era);
+}
+
+static bool has_locks(const struct kept_file *f, bool of_writers_too)
+{
+	for (unsigned i = 0; i < f->locks; i++)
+		if ((of_writers_too || !is_writers(f, f->lock[i].of)) && !is_refused(f, f->lock[i].of))
+			return true;
+	return false;
 }
 
 /* The client may also have lost the file in another way, such as by the end of this server's session. */
@@ -145,7 +162,9 @@ static void restored(struct kept_file *f)
 			continue;
 		if (s->open)
 			state_unlock(n, f->ino, s->use.owner, false);
-		caller_loses(n, &f->addr, f->ino, writers_era(n, &f->addr, f->ino));
+		caller_loses(n, &f->addr, f->ino, LOSS_OF_WRITERS);
+		if (writers_era_after(n, &f->addr, f->ino, LOSS_OF_ALL) > s->era)
+			caller_loses(n, &f->addr, f->ino, LOSS_OF_ALL);
 	}
 	HASH_DEL(c->kept, f);
 	file_free(f);
@@ -153,17 +172,31 @@ static void restored(struct kept_file *f)
 		resume(n, c);
 }
 
+static void restore(struct kept_file *f);
+
+static void turn_over(struct kept_file *f)
+{
+	if (!f->writes || !has_locks(f, false)) {
+		restored(f);
+		return;
+	}
+	f->writes = false;
+	f->lock_at = 0;
+	restore(f);
+}
+
 /* The era of a lock may come from another server, whose clock is ahead. */
 static void lose(struct kept_file *f)
 {
+	const enum loss loss = f->writes && !f->unsure ? LOSS_OF_WRITERS : LOSS_OF_ALL;
 	uint32_t era = 0;
 
 	state_unlock(f->n, f->ino, f->guard, false);
 	for (const struct state *s = f->states; s; s = s->sibling)
 		era = MAX(era, s->era);
-	writers_refuse(f->n, &f->addr, f->ino, 0);
-	writers_refuse(f->n, &f->addr, f->ino, era + 1);
-	restored(f);
+	writers_refuse(f->n, &f->addr, f->ino, 0, loss);
+	writers_refuse(f->n, &f->addr, f->ino, era + 1, loss);
+	turn_over(f);
 }
 
 /* A writer may have set the mtime back. The epoch alone also grows by repairs, the ctime alone by chmod. */
@@ -175,7 +208,7 @@ static void on_compared(struct kept_file *f, int rc)
 	    (a->ctime != f->left.ctime && a->epoch != f->left.epoch))
 		lose(f);
 	else
-		restored(f);
+		turn_over(f);
 }
 
 static void compare(struct kept_file *f, int rc)
@@ -192,7 +225,8 @@ static const struct kept_lock *next_lock(struct kept_file *f, bool reads_only)
 	while (f->lock_at < f->locks) {
 		const struct kept_lock *l = &f->lock[f->lock_at++];
 
-		if (!is_refused(f, l->of) && (!reads_only || l->range.type == F_RDLCK))
+		if (is_writers(f, l->of) == f->writes && !is_refused(f, l->of) &&
+		    (!reads_only || l->range.type == F_RDLCK))
 			return l;
 	}
 	f->lock_at = 0;
@@ -230,12 +264,10 @@ static void guard_next(struct kept_file *f, int rc)
 
 static void take_locks(struct kept_file *f, int rc)
 {
-	const bool locked = next_lock(f, false) != NULL;
-
 	f->lock_at = 0;
 	if (f->unsure)
 		lose(f);
-	else if (!locked)
+	else if (!has_locks(f, f->writes))
 		restored(f);
 	else if (f->writes)
 		guard_next(f, rc);

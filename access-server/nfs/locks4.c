@@ -144,7 +144,8 @@ static void locked(struct compound *co, enum nfs4_status status)
 
 	status = judge(co, status);
 	if (status == NFS4_STALE && co->a.lock.reclaim)
-		writers_refuse(co->n, &co->call->from, co->ino, 0);
+		writers_refuse(co->n, &co->call->from, co->ino, 0,
+		               co->by_writer ? LOSS_OF_WRITERS : LOSS_OF_ALL);
 	if (!s && status == NFS4_OK) { /* closed meanwhile */
 		state_unlock(co->n, co->ino, co->owner, false);
 		status = NFS4_BAD_STATEID;
@@ -184,6 +185,7 @@ static enum nfs4_status find_owner(struct compound *co, struct state **out)
 		return NFS4_OPENMODE;
 	co->by_writer = (open->access & NFS4_SHARE_WRITE) != 0;
 	*out = l->first ? state_get(co, &co->fh, l->owner.owner, s) : s;
+	co->by_reader = state_is_good_reader(co->n, open);
 	return *out ? NFS4_OK : NFS4_DELAY;
 }
 

@@ -149,8 +149,8 @@ static void advance_now(struct marker *m)
 static void was_set(struct marker *m, int rc)
 {
 	if (rc == -ESTALE && m->claims) {
-		writers_refuse(m->n, &m->addr, m->key.ino, 0);
-		writers_refuse(m->n, &m->addr, m->key.ino, (uint32_t)m->key.era + 1);
+		writers_refuse(m->n, &m->addr, m->key.ino, 0, LOSS_OF_WRITERS);
+		writers_refuse(m->n, &m->addr, m->key.ino, (uint32_t)m->key.era + 1, LOSS_OF_WRITERS);
 	}
 	if (rc == 0) {
 		m->held = m->req.lock.type;

@@ -116,11 +116,19 @@ enum nfs3_status handle_read(const struct nfs *n, const struct nfs3_fh *fh, uint
 /* --- writers.c --- */
 /* May this client use the file by a handle of that era? */
 bool writers_admit(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, uint32_t era);
-/* The same for a call that has waited since serve_file(), with op->ino: 0 or -ESTALE. */
+/* The first era that this kind of loss has not fenced; 0: the client has not had one. */
+uint32_t writers_era_after(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, enum loss loss);
+/* Below LEVEL_USES the catalog cannot tell a reader whether the file was written. */
+static inline enum loss loss_at_level(const struct nfs *n, enum loss loss)
+{
+	return n->env->levels.cluster < LEVEL_USES ? LOSS_OF_ALL : loss;
+}
+/* writers_admit() for a call that has waited since serve_file(), with op->ino: 0 or -ESTALE. */
 int writers_admit_again(struct op *op);
 /* It had the file at another server, and has lost it to somebody else: it is refused from now on, unless it
  * looks the file up again. It gets handles of `era` then; 0: of a new one. */
-void writers_refuse(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, uint32_t era);
+void writers_refuse(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, uint32_t era,
+                    enum loss loss);
 /* The client has been at another server with a handle of `era`, so it may itself have taken the file from this
  * one. That loss no longer refuses it; what writers_refuse() said stays. */
 void writers_forgive(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, uint32_t era);
@@ -156,8 +164,8 @@ void writers_closed(struct nfs *n, uint64_t ino); /* a client has given up an op
 /* The first call on files of a client that was not heard of lately waits until it is known which of them it has
  * lost while it was cut off. True: it need not, or any more. */
 bool caller_enters(struct op *op);
-/* Has the catalog note that the client is refused the file by handles of an earlier era. */
-void caller_loses(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, uint32_t era);
+/* Has the catalog note the loss, which writers.c knows already. */
+void caller_loses(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, enum loss loss);
 void callers_tick(struct nfs *n, nsec_t now);
 void callers_free(struct nfs *n);
 
@@ -181,7 +189,7 @@ void compound_begin(struct nfs *n, struct nfs_call *c);
 void compound_left(struct compound *co);
 struct nfs_call *compound_call(const struct compound *co); /* of the client */
 bool compound_by_writer(const struct compound *co); /* the operation names an open that allows writing */
-/* states.c: the answer to a client that has lost the file. NFS3_OK: it has a plain reader, which goes on. */
+/* states.c: the answer to a client that has lost the file. NFS3_OK: it has a reader that goes on. */
 enum nfs3_status compound_refusal(const struct compound *co, uint64_t ino, uint32_t era);
 /* dirs.c: adds an entry of READDIR. False: there is no room for it. */
 bool compound_put_entry(struct op *op, uint64_t ino, uint64_t cookie, struct span name,

@@ -88,9 +88,17 @@ static enum nfs4_status anybody_may(const struct compound *co, enum nfs4_share a
 	return share_check(co->n, ino, NULL, access, 0) == NFS4_OK ? NFS4_OK : NFS4_LOCKED;
 }
 
-static bool is_plain_reader(const struct state *s)
+static bool lost_locks(struct nfs *n, const struct state *open)
 {
-	return s->access == NFS4_SHARE_READ && !s->locked;
+	const enum loss loss = open->locker == LOCKER_READS ? LOSS_OF_ALL : LOSS_OF_WRITERS;
+	const struct nfs_client *c = open->locker == LOCKER_NONE ? NULL : client_find(n, open->use.client);
+
+	return c && open->lock_era < writers_era_after(n, &c->addr, open->use.ino, loss);
+}
+
+bool state_is_good_reader(struct nfs *n, const struct state *open)
+{
+	return open->access == NFS4_SHARE_READ && !lost_locks(n, open);
 }
 
 enum nfs4_status state_allows(struct compound *co, const struct nfs4_stateid *id, enum nfs4_share access,
@@ -109,34 +117,37 @@ enum nfs4_status state_allows(struct compound *co, const struct nfs4_stateid *id
 		return status;
 	*opened = (s->access & access) != 0;
 	co->open = s->number;
-	co->by_reader = is_plain_reader(s);
+	co->by_reader = state_is_good_reader(co->n, s);
 	co->by_writer = (s->access & NFS4_SHARE_WRITE) != 0;
 	return *opened || access == NFS4_SHARE_READ ? NFS4_OK : NFS4_OPENMODE;
 }
 
-/* --- plain readers on a client that is refused --- */
+/* --- readers on a client that is refused --- */
 
-static bool has_plain_reader(const struct compound *co, uint64_t ino, uint32_t era)
+static bool has_good_reader(const struct compound *co, uint64_t ino, uint32_t era)
 {
 	const struct nfs_client *c = client_find(co->n, co->client);
 
 	for (const struct state *s = c ? c->states : NULL; s; s = s->next)
-		if (s->use.ino == ino && s->era == era && is_plain_reader(s))
+		if (s->use.ino == ino && s->era == era && state_is_good_reader(co->n, s))
 			return true;
 	return false;
 }
 
-/* GETATTR and ACCESS name no open. When they or a READ are answered STALE, Linux ends the file for all its
- * programs. So beside a plain reader the writer's READ gets another error. */
+/* GETATTR, ACCESS and LOCKT name no open. When they or a READ are answered STALE, Linux ends the file for all
+ * its programs. So beside a reader that goes on, the writer's READ gets another error. */
 enum nfs3_status compound_refusal(const struct compound *co, uint64_t ino, uint32_t era)
 {
 	switch (co->op) {
 	case NFS4_OP_read:
 	case NFS4_OP_seek:
-		return co->by_reader ? NFS3_OK : has_plain_reader(co, ino, era) ? NFS3_IO : NFS3_STALE;
+		return co->by_reader ? NFS3_OK : has_good_reader(co, ino, era) ? NFS3_IO : NFS3_STALE;
+	case NFS4_OP_lock:
+		return co->by_reader ? NFS3_OK : NFS3_STALE;
 	case NFS4_OP_getattr:
 	case NFS4_OP_access:
-		return has_plain_reader(co, ino, era) ? NFS3_OK : NFS3_STALE;
+	case NFS4_OP_lockt:
+		return has_good_reader(co, ino, era) ? NFS3_OK : NFS3_STALE;
 	case NFS4_OP_open:
 		return co->a.open.claim.type == NFS4_CLAIM_PREVIOUS && !(co->a.open.access & NFS4_SHARE_WRITE)
 		               ? NFS3_OK
@@ -147,6 +158,25 @@ enum nfs3_status compound_refusal(const struct compound *co, uint64_t ino, uint3
 }
 
 /* --- their life --- */
+
+/* A new lock has nothing to do with the losses before it; one that is claimed has. */
+static void open_gets_owner(struct compound *co, struct state *open)
+{
+	open->locks++;
+	if (open->locker != LOCKER_NONE)
+		return;
+	open->locker = open->access & NFS4_SHARE_WRITE ? LOCKER_WRITES : LOCKER_READS;
+	open->lock_era = open->era;
+	if (open->locker == LOCKER_READS && !co->a.lock.reclaim)
+		open->lock_era = MAX(open->era, writers_era(co->n, &co->call->from, open->use.ino));
+}
+
+/* An open that has lost its locks stays fenced. */
+static void open_loses_owner(struct nfs *n, struct state *open)
+{
+	if (--open->locks == 0 && !lost_locks(n, open))
+		open->locker = LOCKER_NONE;
+}
 
 static struct state *state_new(struct compound *co, const struct state_use *use, struct state *open)
 {
@@ -161,8 +191,7 @@ static struct state *state_new(struct compound *co, const struct state_use *use,
 	s->use = *use;
 	if (open) {
 		s->open = open->number;
-		open->locks++;
-		open->locked = true;
+		open_gets_owner(co, open);
 	}
 	HASH_ADD(hh, all->states, number, sizeof(s->number), s);
 	HASH_ADD(used, all->uses, use, sizeof(s->use), s);
@@ -249,6 +278,8 @@ void state_share(struct nfs *n, struct state *s, uint32_t access, uint32_t deny)
 	s->deny = (uint8_t)deny;
 	s->seqid++;
 	if (access & NFS4_SHARE_WRITE) {
+		if (s->locker == LOCKER_READS)
+			s->locker = LOCKER_WRITES;
 		state_hold(n, s);
 		return;
 	}
@@ -280,7 +311,7 @@ static void drop(struct nfs *n, struct state *s)
 	CHECK(!open || open->locks > 0);
 	CHECK(!s->deny || n->clients->denying > 0);
 	if (open)
-		open->locks--;
+		open_loses_owner(n, open);
 	if (s->open)
 		state_unlock(n, s->use.ino, s->use.owner, c->presence != CLIENT_PRESENT);
 	marker_put(s->marker, c->presence != CLIENT_PRESENT);

@@ -27,6 +27,7 @@ struct writer {
 	uint8_t ip[16];
 	uint32_t era; /* not 0: it is refused, unless by a handle of that era or a later one */
 	uint32_t era_told; /* the part of it that writers_refuse() asked for */
+	uint32_t lock_era, lock_era_told; /* the same for its readers with a lock; never later than `era` */
 	nsec_t wrote; /* 0: not since it was refused */
 	unsigned holds;    /* its share of written.holds */
 	bool without_open; /* it has written by version 3 */
@@ -101,9 +102,11 @@ static uint32_t new_era(const struct nfs *n, const struct writer *r)
 	return MAX((uint32_t)(n->env->wall(n->env) / NSEC_SEC), r->era + 1);
 }
 
-static void refuse(struct writer *r, uint32_t era)
+static void refuse(const struct nfs *n, struct writer *r, uint32_t era, enum loss loss)
 {
 	r->era = MAX(r->era, era);
+	if (loss_at_level(n, loss) == LOSS_OF_ALL)
+		r->lock_era = MAX(r->lock_era, era);
 	r->wrote = 0;
 }
 
@@ -134,7 +137,7 @@ static void see_loss(struct nfs *n, struct written *w)
 	note_lost(n, w);
 	for (struct writer *r = w->writers; r; r = r->next)
 		if (!r->closed && (all || r->writes || PLANTED(NFS_BUG_ONE_OPEN)))
-			refuse(r, new_era(n, r));
+			refuse(n, r, new_era(n, r), all || !r->writes ? LOSS_OF_ALL : LOSS_OF_WRITERS);
 }
 
 /* Who was refused is forgotten last. What a client has open stays: its locks would go with it. */
@@ -202,20 +205,24 @@ bool writers_admit(struct nfs *n, const struct nfs_client_addr *client, uint64_t
 	return !r || era >= r->era || PLANTED(NFS_BUG_JOINED);
 }
 
-void writers_refuse(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, uint32_t era)
+void writers_refuse(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, uint32_t era,
+                    enum loss loss)
 {
 	struct written *w = find(n, ino);
 	struct writer *r = w ? find_writer(w, client) : NULL;
 
-	if (r && era && r->era >= era) {
-		r->era_told = MAX(r->era_told, era);
-		return;
+	if (!r || !era || r->era < era) {
+		w = used_by(n, client, ino);
+		r = find_writer(w, client);
+		note_lost(n, w);
+		era = era ? era : new_era(n, r);
+		refuse(n, r, era, loss);
 	}
-	w = used_by(n, client, ino);
-	r = find_writer(w, client);
-	note_lost(n, w);
-	refuse(r, era ? era : new_era(n, r));
-	r->era_told = r->era;
+	r->era_told = MAX(r->era_told, era);
+	if (loss_at_level(n, loss) == LOSS_OF_ALL) {
+		r->lock_era = MAX(r->lock_era, era);
+		r->lock_era_told = MAX(r->lock_era_told, era);
+	}
 }
 
 void writers_forgive(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, uint32_t era)
@@ -227,6 +234,7 @@ void writers_forgive(struct nfs *n, const struct nfs_client_addr *client, uint64
 		return;
 	see_loss(n, w);
 	r->era = MIN(r->era, MAX(r->era_told, era));
+	r->lock_era = MIN(r->lock_era, MAX(r->lock_era_told, era));
 }
 
 int writers_admit_again(struct op *op)
@@ -236,7 +244,7 @@ int writers_admit_again(struct op *op)
 	return reader || writers_admit(op->n, &op->c->from, op->ino, op->era) ? 0 : -ESTALE;
 }
 
-uint32_t writers_era(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino)
+uint32_t writers_era_after(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, enum loss loss)
 {
 	struct written *w = find(n, ino);
 	const struct writer *r = NULL;
@@ -245,7 +253,12 @@ uint32_t writers_era(struct nfs *n, const struct nfs_client_addr *client, uint64
 		see_loss(n, w);
 		r = find_writer(w, client);
 	}
-	return r ? r->era : 0;
+	return !r ? 0 : loss == LOSS_OF_ALL ? r->lock_era : r->era;
+}
+
+uint32_t writers_era(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino)
+{
+	return writers_era_after(n, client, ino, LOSS_OF_WRITERS);
 }
 
 struct nfs3_fh writers_handle(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino)

@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
-"""Trap A9 without locks, on a real Linux client of version 4.2. It has files open for writing, and another user of it
-reads one of them. First its access server stands still for longer than its session; then that server dies, and the
-client claims its opens at another one. Each time it loses the files that another site has taken, and the reader goes on.
+"""Trap A9 without locks, on a real Linux client of version 4.2. It has files open for writing, and other users of it
+read some of them. First its access server stands still for longer than its session; then the client is without network
+for longer than its lease; then the server dies, and the client claims its opens at another one. Each time the writers lose
+the files that another site has taken. A reader with a lock loses only the one that was written, and one without goes on.
 
 usage: nfs_unlocked.py BINDIR DIRECTORY
 """
 
+import fcntl
 import os
 import signal
 import subprocess
@@ -14,19 +16,27 @@ import sys
 import lab_paths  # noqa: F401
 import nfs
 import nfs_client
-from cluster import Failure, wait_for
+from cluster import Failure, run, wait_for
 from fencing import LATE, NEW, OLD, Locks
 from nfs_ghost import hear, tell
+from nfs_outage import LEASE, is_locked
 
-ROUNDS = ("stops", "dies")
-TAKEN = {"stops": ("written", "made"), "dies": ("written", "made", "read-by-writer")}
-KEPT = {"stops": ("looked-at",), "dies": ("looked-at", "shared")}
+ROUNDS = ("stops", "unplugged", "dies")
+TAKEN = {turn: ("written", "made", "locked") for turn in ROUNDS}
+TAKEN["dies"] += ("read-by-writer",)
+KEPT = {"stops": ("looked-at",), "unplugged": ("looked-at",), "dies": ("looked-at", "shared")}
 # Prints the first byte of a file for each line that it gets, past the page cache.
-READER = """import os, sys
-os.setuid(1000)
+READER = """import fcntl, os, sys
+locks = sys.argv[2] == "locks"
+os.setuid(1000 + locks)
 fd = os.open(sys.argv[1], os.O_RDONLY | os.O_DIRECT)
+if locks:
+    fcntl.lockf(fd, fcntl.LOCK_SH, 1, 201)
 for line in sys.stdin:
-    print(os.fstat(fd).st_size and os.pread(fd, 4096, 0)[0], flush=True)
+    try:
+        print(os.fstat(fd).st_size and os.pread(fd, 4096, 0)[0], flush=True)
+    except OSError:
+        print(-1, flush=True)
 """
 
 
@@ -40,11 +50,16 @@ def first_byte(reader):
     return int(reader.stdout.readline() or -1)
 
 
+def start_reader(path, how):
+    return subprocess.Popen([sys.executable, "-c", READER, path, how], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                            text=True)
+
+
 def host_round(at, turn, shared):
-    reader = subprocess.Popen([sys.executable, "-c", READER, f"{at}/written"], stdin=subprocess.PIPE,
-                              stdout=subprocess.PIPE, text=True)
+    reader = start_reader(f"{at}/written", "plain")
+    keeps, loses = start_reader(f"{at}/locked", "locks"), start_reader(f"{at}/written", "locks")
     host = {name: Unlocked(f"{at}/{name}") for name in (*KEPT[turn], *TAKEN[turn]) if name != "made"}
-    if first_byte(reader) != OLD or not all(m.write(OLD) for m in host.values()):
+    if any(first_byte(r) != OLD for r in (reader, keeps, loses)) or not all(m.write(OLD) for m in host.values()):
         raise Failure("the host cannot use its files")
     tell(shared, f"{turn}-wrote")
     hear(shared, f"{turn}-again")
@@ -59,13 +74,20 @@ def host_round(at, turn, shared):
                 raise Failure(f"{turn}: {name}: the old host {'goes on' if goes_on else 'is fenced'}")
     if first_byte(reader) != NEW:
         raise Failure(f"{turn}: the reader is fenced with the writer")
+    if first_byte(keeps) != OLD:
+        raise Failure(f"{turn}: the reader with a lock is fenced with the writer")
+    if first_byte(loses) != -1:
+        raise Failure(f"{turn}: the reader with a lock goes on with a file that was written")
+    tell(shared, f"{turn}-checked")
+    hear(shared, f"{turn}-end")
     for m in host.values():
         m.end()
     again = Unlocked(f"{at}/written")
     if not again.write(NEW):
         raise Failure(f"{turn}: a program that opens the file again is refused")
     again.end()
-    reader.communicate()
+    for r in (reader, keeps, loses):
+        r.communicate()
 
 
 def in_guest(address, shared):
@@ -83,17 +105,22 @@ def put(path, byte, mode="r+b"):
 
 
 def meanwhile(at):
+    """Returns the file of a machine that has started paused."""
     for name in ("written", "made", "shared"):
         put(f"{at}/{name}", NEW)
     for name, mode in (("looked-at", "rb"), ("read-by-writer", "r+b")):
         with open(f"{at}/{name}", mode) as f:
             f.read()
+    paused = open(f"{at}/locked", "r+b")
+    fcntl.lockf(paused, fcntl.LOCK_SH, 1, 100)
+    return paused
 
 
 def test(cluster):
     first, second = (nfs.ADDRESS[s] for s in cluster.sites[:2])
     shared, there = os.path.join(cluster.root, "shared"), cluster.mount(cluster.sites[2])
     server = cluster.of("access", cluster.sites[0])[0]
+    neighbour = [nfs_client.GUEST, "dev", "tap0"]
 
     def await_guest(word):
         wait_for(f"the guest to say {word}", lambda: guest.ended() or os.path.exists(f"{shared}/{word}"), 600)
@@ -105,7 +132,7 @@ def test(cluster):
     os.makedirs(shared)
     for turn in ROUNDS:
         os.mkdir(f"{there}/{turn}")
-        for name in ("written", "read-by-writer", "looked-at", "shared"):
+        for name in ("written", "read-by-writer", "looked-at", "shared", "locked"):
             put(f"{there}/{turn}/{name}", OLD, "wb")
     guest = nfs_client.Guest(cluster.root, nfs_client.in_guest(first, shared))
     try:
@@ -117,14 +144,24 @@ def test(cluster):
             if turn == "stops":
                 server.signal(signal.SIGSTOP)
                 try:
-                    meanwhile(f"{there}/{turn}")
+                    paused = meanwhile(f"{there}/{turn}")
                 finally:
                     server.signal(signal.SIGCONT)
+            elif turn == "unplugged":
+                run(["ip", "neigh", "replace", *neighbour, "lladdr", "02:00:00:00:00:99", "nud", "permanent"])   # nobody's
+                wait_for("the client's lease to expire", lambda: not is_locked(f"{there}/{turn}/locked"), 3 * LEASE)
+                paused = meanwhile(f"{there}/{turn}")
+                run(["ip", "neigh", "del", *neighbour])
             else:
                 server.kill()
-                meanwhile(f"{there}/{turn}")
+                paused = meanwhile(f"{there}/{turn}")
                 nfs.lead(first, second)
             tell(shared, f"{turn}-back")
+            await_guest(f"{turn}-checked")
+            paused.close()
+            if not is_locked(f"{there}/{turn}/locked"):
+                raise Failure(f"{turn}: the reader goes on without its lock")
+            tell(shared, f"{turn}-end")
         print(guest.wait(600))
     finally:
         guest.end()

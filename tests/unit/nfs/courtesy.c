@@ -449,7 +449,7 @@ Test(nfs_courtesy, locks_on_a_file_that_it_was_refused_are_not_taken_again)
 	struct image im = qemu_opens("a", BOTH);
 
 	lease_expires();
-	writers_refuse(server, &client, INO, 1);
+	writers_refuse(server, &client, INO, 1, LOSS_OF_ALL);
 	has_lost(im);
 }
 
@@ -518,7 +518,7 @@ Test(nfs_courtesy, moving_back_does_not_undo_a_refusal)
 
 	qemu_opens("a", BOTH);
 	lease_expires();
-	writers_refuse(server, &client, INO, 1);
+	writers_refuse(server, &client, INO, 1, LOSS_OF_ALL);
 	cr_assert_eq(moves_back(LEVEL_USES)->status, NFS4_STALE);
 }
 
@@ -559,6 +559,141 @@ Test(nfs_courtesy, an_open_that_denies_others_gives_way)
 	go_on(20);
 	cr_assert_eq(open_file(BOTH, 0)->status, NFS4_OK);
 	cr_assert_eq(HASH_COUNT(server->clients->by_id), 1);
+}
+
+/* --- another user's reader with a lock, beside a writer --- */
+
+static struct image reader_locks(enum nfs4_claim_type claim)
+{
+	const struct sent *s = ON_FILE(TASK(open, .access = NFS4_SHARE_READ, .owner = owner_named("other user"),
+	                                    .claim = {.type = claim}));
+	struct image im = {.open = result(s, 2).open.stateid};
+
+	s = ON_FILE(TASK(lock, .type = NFS4_LOCK_READ, .reclaim = claim == NFS4_CLAIM_PREVIOUS, .offset = 500,
+	                 .length = 1,
+	                 .locker = {.first = true, .stateid = im.open, .owner = owner_named("r")}));
+	im.lock = result(s, 2).lock.stateid;
+	return im;
+}
+
+/* There are no core servers: a read that passes all checks waits in the volume, and is given up. */
+static enum nfs4_status reads(struct nfs4_stateid id)
+{
+	struct sent *s = SEND(TASK(putfh, .fh = fh_of(INO)), TASK(read, .stateid = id));
+
+	serve();
+	if (s->done)
+		return s->status;
+	nfs_left(server, &s->call);
+	cr_assert_eq(served(s)->status, NFS4_DELAY);
+	return NFS4_OK;
+}
+
+static void server_is_replaced(void)
+{
+	const struct span note = w.note;
+
+	world_down();
+	compounds_end();
+	lock_table_fini(&locks);
+	lock_table_init(&locks);
+	world_up();
+	w.env.levels.cluster = LEVEL_USES;
+	w.note = note;
+	compounds_begin(&w.env, w.volume, w.session);
+	client_known(1);
+}
+
+static enum nfs4_status writer_claims(void)
+{
+	return ON_FILE(TASK(open, .access = BOTH, .owner = owner_named("open"),
+	                    .claim = {.type = NFS4_CLAIM_PREVIOUS}))->status;
+}
+
+Test(nfs_courtesy, a_reader_keeps_its_lock_when_only_the_writer_has_lost)
+{
+	struct image writer, reader;
+
+	w.env.levels.cluster = LEVEL_USES;
+	writer = qemu_opens("a", BOTH);
+	reader = reader_locks(NFS4_CLAIM_FH);
+	lease_expires();
+	rival_locks(F_RDLCK, 101);
+	cr_assert_eq(writes(writer.lock), NFS4_STALE);
+	cr_assert_eq(reads(writer.lock), NFS4_IO);
+	cr_assert_eq(reads(reader.lock), NFS4_OK);
+	cr_assert_eq(held_here(), 1);
+	lock_bytes(&reader, "r", NFS4_LOCK_READ, 600, 1);
+
+	server_is_replaced();
+	cr_assert_eq(writer_claims(), NFS4_STALE);
+	cr_assert_eq(reads(reader_locks(NFS4_CLAIM_PREVIOUS).lock), NFS4_OK);
+	cr_assert_eq(held_here(), 1);
+}
+
+Test(nfs_courtesy, that_reader_loses_to_a_write_or_a_conflicting_lock)
+{
+	for (unsigned written = 0; written < 2; written++) {
+		struct image writer, reader;
+
+		w.env.levels.cluster = LEVEL_USES;
+		writer = qemu_opens("a", BOTH);
+		reader = reader_locks(NFS4_CLAIM_FH);
+		lease_expires();
+		if (written)
+			inode.mtime++;
+		else
+			rival_locks(F_WRLCK, 500);
+		has_lost(writer);
+		cr_assert_eq(ON_FILE(TASK(free_stateid, .stateid = reader.lock))->status, NFS4_OK);
+		cr_assert_eq(reads(reader.open), NFS4_STALE);
+
+		server_is_replaced();
+		cr_assert_eq(reads(reader_locks(NFS4_CLAIM_PREVIOUS).open), NFS4_STALE);
+		end();
+		begin();
+	}
+}
+
+Test(nfs_courtesy, its_claim_is_judged_apart_from_the_writers)
+{
+	server_is_replaced();
+	marker_passed_on = true;
+	cr_assert_eq(writer_claims(), NFS4_STALE);
+	cr_assert_eq(reads(reader_locks(NFS4_CLAIM_PREVIOUS).lock), NFS4_OK);
+	server_is_replaced();
+	passed_on = true;
+	cr_assert_eq(writer_claims(), NFS4_STALE);
+	cr_assert_eq(reads(reader_locks(NFS4_CLAIM_PREVIOUS).open), NFS4_STALE);
+}
+
+Test(nfs_courtesy, a_reader_that_has_given_up_its_lock_loses_nothing)
+{
+	const struct image writer = qemu_opens("a", BOTH);
+	struct image reader = reader_locks(NFS4_CLAIM_FH);
+
+	cr_assert_eq(ON_FILE(TASK(free_stateid, .stateid = reader.lock))->status, NFS4_OK);
+	lease_expires();
+	inode.mtime++;
+	cr_assert_eq(writes(writer.lock), NFS4_STALE);
+	cr_assert_eq(reads(reader.open), NFS4_OK);
+	reader.lock.seqid = 0;
+	lock_bytes(&reader, "r", NFS4_LOCK_READ, 600, 1);
+	cr_assert_eq(reads(reader.lock), NFS4_OK);
+}
+
+/* The locks of a user's programs all belong to one open, and were lost with its writer. */
+Test(nfs_courtesy, a_fenced_writer_does_not_become_a_reader)
+{
+	struct image im;
+
+	w.env.levels.cluster = LEVEL_USES;
+	im = qemu_opens("a", BOTH);
+	lease_expires();
+	rival_locks(F_RDLCK, 101);
+	cr_assert_eq(ON_FILE(TASK(open_downgrade, .stateid = im.open, .access = NFS4_SHARE_READ))->status,
+	             NFS4_OK);
+	has_lost(im);
 }
 
 /* P8 */

@@ -101,7 +101,7 @@ Test(nfs_opens, files_that_clients_have_open_do_not_make_room)
 	writers_adopt(server, &client, kept, 1000);
 	writers_hold(server, &client, kept);
 	writers_adopt(server, &client, lost, 1001);
-	writers_refuse(server, &other, lost, 0);
+	writers_refuse(server, &other, lost, 0, LOSS_OF_ALL);
 	writers_hold(server, &client, lost);
 	for (uint64_t i = 0; i < WRITTEN_MAX + 10; i++)
 		writers_adopt(server, &client, first + i, 2000 + i);

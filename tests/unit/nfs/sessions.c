@@ -238,7 +238,7 @@ Test(nfs_sessions, a_file_that_was_refused_is_closed_and_its_new_open_stays)
 	struct task anew = TASK(putfh, .fh = fh_of(INO));
 	struct sent *s;
 
-	writers_refuse(server, &client, INO, 0);
+	writers_refuse(server, &client, INO, 0, LOSS_OF_ALL);
 	memcpy(anew.a.putfh.fh.data, writers_handle(server, &client, INO).data, anew.a.putfh.fh.len);
 	s = SEND(anew, TASK(open, .access = 3, .owner = owner_named("a"), .claim = {.type = NFS4_CLAIM_FH}));
 	settle();
