@@ -1,9 +1,7 @@
 /* One hint server: a vote of the catalog, the leader's duties when it leads, and a relay. Pure: raft by
  * raft_step(), log and snapshots through struct disk, the catalog in a struct kv.
  *
- * Layers beneath: catalog/ (the replicated state machine), log.c (entries, term and vote on disk), voter.c
- * (drives raft_step()), read_index.c (confirms the leader), sessions.c (liveness, expiry), leases.c
- * (shared leases and recalls, which are volatile and the leader's own). */
+ * This is its interface to the program and the simulator. state.h lists the rooms inside. */
 #pragma once
 
 #include <jansson.h>

@@ -1,61 +1,26 @@
 /* Decides which part gets which message. */
 #include "common/wire/catalog_requests.h"
-#include "hint-server/quorum/sessions/clock_skew.h"
-#include "hint-server/quorum/hint_private.h"
-
-static unsigned voter_number(const struct hint *h, server_id_t id)
-{
-	unsigned i = 0;
-
-	while (i < h->config.voters && h->config.voter[i].id != id)
-		i++;
-	return i;
-}
-
-/* A voter that has moved is shown at its new address, though the configuration here has the old one. */
-static void take_address(struct hint *h, unsigned voter, struct span addr)
-{
-	char *own = h->config.voter[voter].addr;
-
-	if (addr.len == 0 || addr.len >= sizeof(h->config.voter[voter].addr))
-		return;
-	for (uint32_t i = 0; i < addr.len; i++)
-		if (addr.p[i] <= ' ' || addr.p[i] > '~')
-			return;
-	memcpy(own, addr.p, addr.len);
-	own[addr.len] = '\0';
-}
+#include "hint-server/quorum/entry.h"
 
 static void recv_term_check(struct hint *h, const struct msg *m)
 {
 	struct msg r = {.type = MSG_TYPE_term_check_reply};
-	const char *own;
+	const char *own = voters_self(h)->addr;
 
-	if (!m->term_check.term)
-		h->unproven[voter_number(h, m->src)] = hint_now(h); /* rejoin.c; every leader has one */
-	if (m->term_check.over)
-		h->grace.over = MAX(h->grace.over, m->term_check.term);
 	r.term_check_reply.term = voter_term(h->voter);
 	r.term_check_reply.nonce = m->term_check.nonce;
-	r.term_check_reply.commit = h->leader ? voter_last(h->voter) : voter_commit(h->voter);
-	r.term_check_reply.room = (uint8_t)room_of(h);
-	r.term_check_reply.unreached = evidence_own_unreached(h);
+	r.term_check_reply.commit = h->leader->elected ? voter_last(h->voter) : voter_commit(h->voter);
+	r.term_check_reply.room = (uint8_t)reserve_of(h);
+	r.term_check_reply.unreached = voters_unreached(h);
 	r.term_check_reply.seed = h->seed;
 	r.term_check_reply.wall = h->env->wall(h->env);
-	own = h->config.voter[voter_number(h, h->config.server)].addr;
 	r.term_check_reply.addr = (struct span){(const uint8_t *)own, (uint32_t)strlen(own)};
-	grace_confirm(h, voter_term(h->voter));
-	r.term_check_reply.older_ms = grace_older_ms(h);
+	r.term_check_reply.older_ms = grace_checked(h, &m->term_check);
 	relay_reply(h, &r, m);
 }
 
 static void recv_term_check_reply(struct hint *h, const struct msg *m)
 {
-	room_told(h, m);
-	evidence_unreached(h, &h->evidence.voter[voter_number(h, m->src)].unreached,
-	                   m->term_check_reply.unreached);
-	h->voter_ahead[voter_number(h, m->src)] = clock_ahead(h, m->term_check_reply.wall);
-	take_address(h, voter_number(h, m->src), m->term_check_reply.addr);
 	if (!voter_may_vote(h->voter)) {
 		if (proof_answer(&h->proof, &h->voter_config, h->voter, h->seed, m))
 			voter_prove(h->voter);
@@ -63,8 +28,8 @@ static void recv_term_check_reply(struct hint *h, const struct msg *m)
 			hint_fail(h, -EINVAL, "it was formatted with other [site] sections, session or shared "
 			          "than the others: empty its directory, and format it with the sections that "
 			          "distcloud site formatted prints");
-	} else if (h->leader) {
-		h->news |= read_index_answer(&h->reads, m, hint_now(h));
+	} else if (h->leader->elected) {
+		leader_round_answered(h, m);
 		grace_learn(h);
 	}
 }
@@ -80,8 +45,7 @@ static void recv_chunk(struct hint *h, const struct msg *m)
 
 static void recv_from_voter(struct hint *h, const struct msg *m)
 {
-	h->heard[voter_number(h, m->src)] = hint_now(h);
-	h->level.voter_knows[voter_number(h, m->src)] = m->knows;
+	voters_heard(h, m);
 	switch ((unsigned)m->type) {
 	case MSG_TYPE_raft:
 		voter_recv(h->voter, m);
@@ -96,7 +60,7 @@ static void recv_from_voter(struct hint *h, const struct msg *m)
 		recv_chunk(h, m);
 		break;
 	case MSG_TYPE_snapshot_ack:
-		if (h->leader)
+		if (h->leader->elected)
 			snapshots_ack(h->snapshots, m);
 		break;
 	default:
@@ -106,7 +70,7 @@ static void recv_from_voter(struct hint *h, const struct msg *m)
 
 static void recv_for_leader(struct hint *h, const struct msg *m)
 {
-	if (!h->leader) {
+	if (!h->leader->elected) {
 		relay_refuse(h, m);
 		return;
 	}
@@ -118,13 +82,13 @@ static void recv_for_leader(struct hint *h, const struct msg *m)
 		lease_ack(h, m);
 		break;
 	case MSG_TYPE_spare_answer:
-		spares_answer(h, m);
+		trim_answer(h, m);
 		break;
 	case MSG_TYPE_holder_attr_reply:
 		query_attr_reply(h, m);
 		break;
 	case MSG_TYPE_mapped:
-		mapped_arrived(h, m);
+		mmap_conflict_arrived(h, m);
 		break;
 	case MSG_TYPE_orphan_answer:
 		orphans_answer(h, m);
@@ -139,11 +103,26 @@ static void recv_for_leader(struct hint *h, const struct msg *m)
 void hint_dispatch(struct hint *h, const struct msg *m)
 {
 	if (m->type >= MSG_TYPE_raft && m->type <= MSG_TYPE_snapshot_ack) {
-		if (m->dst == h->config.server && relay_is_hint(h, m->src))
+		if (m->dst == h->config.server && voters_find(h, m->src))
 			recv_from_voter(h, m);
 	} else if (m->type == MSG_TYPE_admin) {
 		admin_recv(h, m);
 	} else {
 		recv_for_leader(h, m);
+	}
+}
+
+void hint_dispatch_held(struct hint *h)
+{
+	while (h->node.relay.held) {
+		const struct msg *m = &h->node.relay.held->m;
+
+		if (m->type == MSG_TYPE_heartbeat)
+			beats_arrive(h, m);
+		else if (m->type == MSG_TYPE_admin)
+			admin_recv(h, m);
+		else
+			requests_arrive(h, m);
+		relay_held_done(h);
 	}
 }

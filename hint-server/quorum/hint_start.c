@@ -1,12 +1,8 @@
 /* Formats, opens and frees a hint server; callbacks of the catalog and the voter. */
-#include "hint-server/quorum/hint_private.h"
-
 #include "common/base/bytes.h"
-#include "common/base/hash.h"
 #include "common/base/mem.h"
 #include "common/config/keys.h"
-#include "hint-server/quorum/node/catalog_copy.h"
-#include "hint-server/quorum/admin/sites.h"
+#include "hint-server/quorum/entry.h"
 
 #define HEARTBEAT_MS 50u
 
@@ -15,8 +11,6 @@
  * day. A snapshot from another voter contains the same key and value. */
 static const char used_key[] = "\xff" "quorum.used";
 static const char seed_key[] = "\xff" "quorum.seed"; /* a hash of what the first catalog was made of */
-
-#define VOTER_BYTES 5 /* id, vote */
 
 static void on_locks_freed(void *ctx, uint64_t ino)
 {
@@ -32,16 +26,14 @@ static void on_holder_changed(void *ctx, uint64_t ino, session_id_t holder)
 static void on_session_ended(void *ctx, session_id_t ended, server_id_t server)
 {
 	(void)server;
+	reap_session(ctx, ended);
 	sess_gone(ctx, ended);
 }
 
 static void on_orphaned(void *ctx, uint64_t ino)
 {
-	struct hint *h = ctx;
-
 	(void)ino;
-	h->orphans.due = true;
-	hint_wake(h, hint_now(h));
+	orphans_appeared(ctx);
 }
 
 static void on_removed(void *ctx, uint64_t ino)
@@ -57,35 +49,14 @@ static const struct catalog_watch watch = {
 	.removed = on_removed,
 };
 
-/* Does not depend on their order in the configuration. */
-static struct kv_span encode_voters(const struct hint_config *c, uint8_t out[HINT_VOTERS_MAX * VOTER_BYTES])
-{
-	uint8_t *p = out;
-	server_id_t last = 0;
-
-	for (unsigned n = 0; n < c->voters; n++, p += VOTER_BYTES) {
-		unsigned next = c->voters;
-
-		for (unsigned i = 0; i < c->voters; i++)
-			if (c->voter[i].id > last && (next == c->voters || c->voter[i].id < c->voter[next].id))
-				next = i;
-		if (next == c->voters)
-			break;
-		last = c->voter[next].id;
-		put_u32le(p, last);
-		p[4] = c->voter[next].vote;
-	}
-	return (struct kv_span){out, (size_t)(p - out)};
-}
-
 /* False if it voted with other voters before. */
 static bool used_with(struct hint *h)
 {
 	struct kv_span key = {used_key, sizeof(used_key) - 1}, value, voters;
-	uint8_t bytes[HINT_VOTERS_MAX * VOTER_BYTES];
+	uint8_t bytes[VOTERS_ENCODED_BYTES];
 
 	h->fresh = kv_get(h->kv, key, &value) != 0;
-	voters = encode_voters(&h->config, bytes);
+	voters = voters_encode(h, bytes);
 	return h->fresh || (value.len == voters.len && memcmp(value.p, voters.p, voters.len) == 0);
 }
 
@@ -105,31 +76,10 @@ static int put_alone(struct kv *kv, struct kv_span key, struct kv_span value)
 
 static int mark_used(struct hint *h)
 {
-	uint8_t bytes[HINT_VOTERS_MAX * VOTER_BYTES];
+	uint8_t bytes[VOTERS_ENCODED_BYTES];
 
 	return put_alone(h->kv, (struct kv_span){used_key, sizeof(used_key) - 1},
-	                 encode_voters(&h->config, bytes));
-}
-
-/* A hash of what the catalog is made of, which has to be the same on every voter. The order of sites does not
- * matter. */
-uint64_t hint_seed_hash(const struct catalog_seed *s)
-{
-	uint64_t times[] = {s->session_ms, s->margin_ms, s->shared_ms}, sum = hash64(times, sizeof(times));
-
-	for (unsigned i = 0; i < s->sites; i++) {
-		const struct map_site *site = &s->site[i];
-		uint64_t id = hash64_seeded(site->name, strlen(site->name), site->id);
-
-		sum += id;
-		for (unsigned k = 0; k < site->prefixes; k++) {
-			char text[PREFIX_TEXT_MAX];
-
-			prefix_format(&site->prefix[k], text);
-			sum += hash64_seeded(text, strlen(text), id);
-		}
-	}
-	return sum | 1;
+	                 voters_encode(h, bytes));
 }
 
 static uint64_t seed_of(struct kv *kv)
@@ -146,12 +96,13 @@ static void on_loaded(void *ctx, int rc)
 	if (rc == 0 && h->fresh)
 		rc = mark_used(h);
 	if (rc == 0)
-		rc = voter_start(h->voter, h->applied_durable);
+		rc = voter_start(h->voter, h->node.batch.applied_durable);
 	if (rc)
 		hint_fail(h, rc, voter_why(h->voter)[0] ? voter_why(h->voter)
 		                                        : "the catalog's store failed");
 	h->started = rc == 0;
-	h->checkpoint_at = rc ? 0 : rlog_base(voter_log(h->voter));
+	if (h->started)
+		commit_log_loaded(h);
 	hint_progress(h);
 }
 
@@ -167,21 +118,6 @@ static void on_wants_snapshot(void *ctx, server_id_t peer, uint64_t index)
 	struct hint *h = ctx;
 
 	snapshots_start(h->snapshots, peer, voter_term(h->voter), index);
-}
-
-/* The times are those of when the cluster was formatted, whatever the configuration says now: a new leader
- * has to wait for what the one before it promised, and servers subtract the margin that they got when they
- * registered. */
-void hint_take_times(struct hint *h)
-{
-	struct catalog_seed seed;
-
-	catalog_get_times(h->catalog, &seed);
-	h->config.session_timeout = seed.session_ms * NSEC_MSEC;
-	h->config.margin = seed.margin_ms * NSEC_MSEC;
-	h->config.shared_timeout = seed.shared_ms * NSEC_MSEC;
-	h->shared_margin = (nsec_t)((double)h->config.shared_timeout * (double)h->config.margin /
-	                            (double)h->config.session_timeout);
 }
 
 static void set_defaults(struct hint_config *c)
@@ -217,9 +153,8 @@ static void voter_settings(struct hint *h)
 	struct voter_config *v = &h->voter_config;
 
 	v->self = h->config.server;
-	v->peers = h->config.voters;
-	for (unsigned i = 0; i < h->config.voters; i++)
-		v->peer[i] = (struct voter_peer){h->config.voter[i].id, h->config.voter[i].vote};
+	FOR_EACH_VOTER(h, peer)
+		v->peer[v->peers++] = (struct voter_peer){peer->id, peer->vote};
 	v->election_ms = (unsigned)(h->config.election_timeout / NSEC_MSEC);
 	v->heartbeat_ms = MIN(HEARTBEAT_MS, MAX(v->election_ms / 5, 1));
 	v->log = (struct rlog_config){
@@ -252,19 +187,6 @@ int hint_format(struct disk *disk, struct kv *kv, const struct hint_config *conf
 	                 (struct kv_span){hash, sizeof(hash)});
 }
 
-static bool config_ok(const struct hint_config *c, const char **why)
-{
-	bool self = false;
-	unsigned votes = 0;
-
-	for (unsigned i = 0; i < c->voters && i < HINT_VOTERS_MAX; i++) {
-		self |= c->voter[i].id == c->server;
-		votes += c->voter[i].vote;
-	}
-	*why = "the list of hint servers must name this server and at least one with a vote";
-	return self && votes > 0 && c->voters <= HINT_VOTERS_MAX;
-}
-
 int hint_new(struct hint **out, struct env *env, struct disk *disk, struct kv *kv,
              const struct hint_config *c, const char **why)
 {
@@ -274,18 +196,19 @@ int hint_new(struct hint **out, struct env *env, struct disk *disk, struct kv *k
 	struct hint *h;
 	int rc;
 
-	if (!config_ok(c, why))
+	if (!voters_config_ok(c, why))
 		return -EINVAL;
 	h = mem_new(sizeof(*h));
 	h->env = env;
 	h->disk = disk;
 	h->kv = kv;
 	h->config = *c;
-	h->wake_at = h->tick_due = NSEC_NEVER;
-	grace_start(h);
 	set_defaults(&h->config);
+	h->tick_due = NSEC_NEVER;
+	node_prepare(h);
+	grace_start(h);
 	catalog_reply_init(&h->reply);
-	catalog_reply_init(&h->scratch);
+	requests_init(h);
 	rc = catalog_open(&h->catalog, kv);
 	if (rc == 0 && catalog_level(h->catalog) > env->levels.known)
 		rc = ERR_VERSION;
@@ -297,10 +220,10 @@ int hint_new(struct hint **out, struct env *env, struct disk *disk, struct kv *k
 		hint_free(h);
 		return rc;
 	}
-	hint_take_times(h);
+	node_take_times(h);
 	level_follow(h);
 	catalog_set_watch(h->catalog, &watch, h);
-	h->applied_durable = catalog_applied(h->catalog);
+	commit_init(h);
 	h->seed = seed_of(kv);
 	if (!used_with(h)) {
 		*why = "the [hint] sections name other voters than those this cluster was formatted with";
@@ -325,25 +248,24 @@ void hint_free(struct hint *h)
 {
 	if (!h)
 		return;
-	if (h->voter && h->leader)
+	if (h->voter && h->leader->elected)
 		hint_lose(h, false);
-	leftovers_free(h);
+	reap_all(h);
 	if (h->snapshots) {
 		snapshots_stop(h->snapshots);
 		kv_copy_wait(h->kv); /* it writes to memory that is freed below */
 	}
-	relay_free(h);
-	repairs_reset(h);
 	kv_commit_forget(h->kv);
 	snapshots_free(h->snapshots);
 	incoming_free(h->incoming);
 	voter_free(h->voter);
 	if (h->catalog) {
-		if (h->in_batch)
+		if (h->node.batch.open)
 			catalog_abort(h->catalog);
 		catalog_close(h->catalog);
 	}
 	catalog_reply_fini(&h->reply);
-	catalog_reply_fini(&h->scratch);
+	requests_fini(h);
+	node_free(h);
 	mem_free(h);
 }

@@ -181,7 +181,7 @@ static void begin_export(struct snapshots *s)
 		s->exporting = false;
 }
 
-void snapshots_exported(struct snapshots *s, int rc)
+void snapshots_exported(struct snapshots *s, int rc, uint64_t index, uint64_t term)
 {
 	bool drop = rc || s->unwanted;
 
@@ -191,6 +191,8 @@ void snapshots_exported(struct snapshots *s, int rc)
 		image_drop(&s->out);
 		return;
 	}
+	s->out.index = index;
+	s->out.term = term;
 	TRACE("snapshot.export index term total", s->out.index, s->out.term, s->out.total, 0);
 	for (unsigned i = 0; i < VOTER_PEERS_MAX; i++)
 		if (s->transfer[i].peer && serves(s, &s->transfer[i]))

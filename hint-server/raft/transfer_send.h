@@ -18,7 +18,7 @@ struct snapshots;
 struct snapshots_ops {
 	void (*send)(void *ctx, const struct msg *m);
 	/* Begins to export the state machine as of its last commit or a later one; snapshots_exported()
-	 * follows, with index and term filled in, perhaps at once. An error: not now. */
+	 * follows, with its index and term, perhaps at once. An error: not now. */
 	int (*export)(void *ctx, struct image *im);
 	/* Begins to read a part of the image from the disk, so that image_read() has it; snapshots_loaded()
 	 * follows, perhaps at once. An error: not now. */
@@ -32,7 +32,7 @@ void snapshots_free(struct snapshots *s);
 void snapshots_start(struct snapshots *s, server_id_t peer, uint64_t term, uint64_t oldest);
 /* The connection to this voter is back: what was on its way is lost. */
 void snapshots_again(struct snapshots *s, server_id_t peer);
-void snapshots_exported(struct snapshots *s, int rc);
+void snapshots_exported(struct snapshots *s, int rc, uint64_t index, uint64_t term);
 void snapshots_loaded(struct snapshots *s); /* tick again */
 void snapshots_ack(struct snapshots *s, const struct msg *m);
 void snapshots_stop(struct snapshots *s); /* no longer the leader */

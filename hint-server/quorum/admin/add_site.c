@@ -1,7 +1,7 @@
 /* Adds sites after the cluster was formatted, and says what is against it. */
 #include "common/base/mem.h"
 #include "common/server/admin.h"
-#include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/admin/private.h"
 
 #include <stdio.h>
 
@@ -55,7 +55,7 @@ json_t *hint_add_site_json(struct hint *h, const json_t *args, enum status *stat
 	if (!take_site(args, &site))
 		return admin_refuse(status, STATUS_INVALID,
 		                    "say {\"id\", \"name\", \"prefixes\": [text]} of a site");
-	if (!h->leader || !h->ready)
+	if (!h->leader->elected || !h->leader->ready)
 		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
 	s = catalog_can_add_site(h->catalog, &site);
 	if (s == STATUS_BUSY)

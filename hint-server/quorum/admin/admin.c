@@ -2,9 +2,7 @@
 #include "common/base/mem.h"
 #include "common/server/admin.h"
 #include "hint-server/catalog/path.h"
-#include "hint-server/quorum/admin/drain_fit.h"
-#include "hint-server/quorum/hint_private.h"
-#include "hint-server/quorum/admin/sites.h"
+#include "hint-server/quorum/admin/private.h"
 
 #include <stdlib.h>
 
@@ -30,7 +28,8 @@ static json_t *run_status(void *ctx, const json_t *args, enum status *status)
 	struct hint *h = ctx;
 
 	(void)args;
-	if (h->leader && (!h->ready || !evidence_complete(h))) /* it would take sessions for ended or silent */
+	/* it would take sessions for ended or silent */
+	if (h->leader->elected && (!h->leader->ready || !evidence_complete(h)))
 		return admin_refuse(status, STATUS_NOT_LEADER,
 		                    "this hint server has only just become the leader");
 	return hint_status_json(h);
@@ -70,7 +69,7 @@ static json_t *run_why(void *ctx, const json_t *args, enum status *status)
 
 	if (!path)
 		return admin_refuse(status, STATUS_INVALID, "no path given");
-	if (!h->leader || !h->ready)
+	if (!h->leader->elected || !h->leader->ready)
 		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
 	if (catalog_path(h->catalog, (struct span){(const uint8_t *)path, (uint32_t)strlen(path)}, &ino) ||
 	    !(o = hint_why_json(h, ino)))
@@ -91,7 +90,7 @@ static json_t *run_recover(void *ctx, const json_t *args, enum status *status)
 
 	if (!path)
 		return admin_refuse(status, STATUS_INVALID, "no path given");
-	if (!h->leader || !h->ready)
+	if (!h->leader->elected || !h->leader->ready)
 		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
 	if (catalog_path(h->catalog, (struct span){(const uint8_t *)path, (uint32_t)strlen(path)}, &ino) ||
 	    !(o = hint_recover_json(h, ino, accept, &why)))
@@ -111,7 +110,8 @@ static json_t *run_rival(void *ctx, const json_t *args, enum status *status)
 
 	if (!addr || !identity || identity == h->config.identity)
 		return admin_refuse(status, STATUS_INVALID, "no other directory");
-	rivals_add(h, h->config.server, identity, (struct span){(const uint8_t *)addr, (uint32_t)strlen(addr)});
+	duplicates_add(h, h->config.server, identity,
+	               (struct span){(const uint8_t *)addr, (uint32_t)strlen(addr)});
 	return json_object();
 }
 
@@ -120,7 +120,7 @@ static json_t *run_stepdown(void *ctx, const json_t *args, enum status *status)
 	struct hint *h = ctx;
 
 	(void)args;
-	if (!h->leader)
+	if (!h->leader->elected)
 		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
 	voter_stepdown(h->voter);
 	return json_object();
@@ -236,7 +236,7 @@ static const struct admin_verb verbs[] = {
 
 static void order_free(struct hint *h, struct order *o)
 {
-	DL_DELETE(h->orders, o);
+	DL_DELETE(h->leader->admin.orders, o);
 	free(o->text);
 	mem_free(o);
 }
@@ -249,11 +249,11 @@ static void order_answer(struct hint *h, struct order *o)
 
 void order_propose(struct hint *h, const struct msg *op)
 {
-	struct request *r = requests_internal(h, op);
+	struct order *o = h->leader->admin.current;
 
-	r->order = h->order;
-	if (r->order)
-		r->order->entries++;
+	propose_order(h, op, o);
+	if (o)
+		o->entries++;
 	hint_wake(h, hint_now(h));
 }
 
@@ -278,10 +278,10 @@ void order_applied(struct hint *h, struct order *o, enum status status)
 /* Only the new leader knows whether the change happens. It is asked next. */
 void orders_drop(struct hint *h, bool tell)
 {
-	while (h->orders) {
+	while (h->leader->admin.orders) {
 		if (tell)
-			relay_refuse(h, &h->orders->from);
-		order_free(h, h->orders);
+			relay_refuse(h, &h->leader->admin.orders->from);
+		order_free(h, h->leader->admin.orders);
 	}
 }
 
@@ -290,10 +290,10 @@ void admin_recv(struct hint *h, const struct msg *m)
 	struct order *o = mem_new(sizeof(*o));
 
 	o->from = (struct msg){.type = m->type, .src = m->src, .via = m->via, .id = m->id};
-	DL_APPEND(h->orders, o);
-	h->order = o;
+	DL_APPEND(h->leader->admin.orders, o);
+	h->leader->admin.current = o;
 	o->text = admin_answer(verbs, ARRAY_LEN(verbs), h, catalog_level(h->catalog), m, &o->reply);
-	h->order = NULL;
+	h->leader->admin.current = NULL;
 	if (o->entries == 0)
 		order_answer(h, o);
 }

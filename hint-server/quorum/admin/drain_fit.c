@@ -4,11 +4,9 @@
  * have promised all that it can have. A server that is not heard has no data that counts, so a dead one can
  * always be drained. If a drain is accepted and does not fit after all, the movers stop before a disk is
  * full (access-server/volume/rpc/credits.c). */
-#include "hint-server/quorum/admin/drain_fit.h"
-
 #include "common/base/mem.h"
 #include "common/topology/capacity.h"
-#include "hint-server/quorum/sessions/data_space.h"
+#include "hint-server/quorum/admin/private.h"
 
 #define UNLIMITED ((uint64_t)1 << 56)
 
@@ -162,7 +160,7 @@ char *drain_does_not_fit(struct hint *h, server_id_t server, uint16_t site)
 	struct estimate e = {.h = h, .server = server, .site = site};
 	const struct site_sum *own;
 
-	if (!h->leader || !h->ready || !any_heard(h, &e))
+	if (!h->leader->elected || !h->leader->ready || !any_heard(h, &e))
 		return NULL;
 	if ((server ? catalog_can_drain(h->catalog, server, true)
 	            : catalog_can_drain_site(h->catalog, site, true)) != STATUS_OK)

@@ -1,7 +1,7 @@
 /* What `distcloud file show` prints of one file, as JSON. Complete only on the leader. */
 #include "common/server/admin.h"
 #include "hint-server/catalog/path.h"
-#include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/admin/private.h"
 
 #include <sys/stat.h>
 

@@ -4,7 +4,7 @@
 #include "common/base/mem.h"
 #include "common/server/admin.h"
 #include "hint-server/catalog/path.h"
-#include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/admin/private.h"
 
 #include <stdio.h>
 
@@ -38,33 +38,32 @@ void health_add(json_t *problems, const struct problem *p, const char *fmt, ...)
 
 static bool voter_is_there(const struct hint *h, server_id_t id)
 {
-	for (unsigned i = 0; i < h->config.voters; i++)
-		if (h->config.voter[i].id == id)
-			return hint_is_there(h, i);
-	return false;
+	const struct hint_voter *v = voters_find(h, id);
+
+	return v && hint_is_there(h, v);
 }
 
-static void judge_voter(const struct hint *h, unsigned i, json_t *list)
+static void judge_voter(const struct hint *h, const struct hint_voter *v, json_t *list)
 {
-	const server_id_t id = h->config.voter[i].id;
-	const server_id_t unreached = evidence_lasting(h, &h->evidence.voter[i].unreached);
-	const int stuck = (int)(evidence_log_stuck(h, i) / NSEC_SEC);
+	const server_id_t id = v->id;
+	const server_id_t unreached = unreached_lasting(h, &v->unreached);
+	const int stuck = (int)(hint_log_stuck(h, v) / NSEC_SEC);
 	struct problem p = {ABOUT_VOTES, .server = id};
 	uint64_t done, total;
 
-	if (!hint_is_there(h, i)) {
+	if (!hint_is_there(h, v)) {
 		p.remedy = "start it and see its log, or mend the network to its site; if its disk is lost, "
 		           "replace it";
 		health_add(list, &p, "hint server %u is not heard", id);
-	} else if (hint_is_new(h, i)) {
+	} else if (hint_is_new(h, v)) {
 		p.remedy = "wait until it has the catalog";
 		health_add(list, &p, "hint server %u has a new directory and no vote yet: replace no other one "
 		           "meanwhile", id);
-	} else if (room_full(h, i)) {
+	} else if (reserve_full(h, v)) {
 		p.remedy = "free space there, or raise catalog = in its configuration and restart it";
 		health_add(list, &p, "hint server %u: no room for the catalog, its file system is full or the "
 		           "catalog as large as it may be", id);
-	} else if (stuck && h->leader && snapshots_progress(h->snapshots, id, &done, &total)) {
+	} else if (stuck && h->leader->elected && snapshots_progress(h->snapshots, id, &done, &total)) {
 		p.remedy = "wait; if the copy does not advance, check its disk";
 		health_add(list, &p,
 		           "hint server %u is getting a copy of the catalog, and its vote does not count",
@@ -85,16 +84,16 @@ static void judge_voters(const struct hint *h, json_t *list)
 {
 	struct problem p = {ABOUT_VOTES, .server = h->config.server};
 
-	if (h->failed) {
+	if (h->node.failed) {
 		p.remedy = "see its log, mend the cause and start it again";
-		health_add(list, &p, "hint server %u is out of service: %s", p.server, h->why);
+		health_add(list, &p, "hint server %u is out of service: %s", p.server, h->node.why);
 	}
-	if (!h->leader) {
+	if (!h->leader->elected) {
 		p.remedy = "ask the leader; if there is none, start the missing hint servers";
 		health_add(list, &p, "hint server %u does not lead", p.server);
 	}
-	for (unsigned i = 0; i < h->config.voters; i++)
-		judge_voter(h, i, list);
+	FOR_EACH_VOTER(h, v)
+		judge_voter(h, v, list);
 }
 
 /* --- core and access servers --- */
@@ -121,7 +120,7 @@ static unsigned cores_unwell(struct hint *h)
 static void judge_links(struct hint *h, const struct sess *sess, json_t *list)
 {
 	const unsigned n = sess->stats.unreached_n;
-	struct problem p = {ABOUT_DATA, .server = sess->server, .peer = evidence_lasting(h, &sess->unreached),
+	struct problem p = {ABOUT_DATA, .server = sess->server, .peer = unreached_lasting(h, &sess->unreached),
 	                    .remedy = "open the core servers' ports to that machine, and check routes and NAT; "
 	                              "its log has the details"};
 	struct catalog_server core;
@@ -190,6 +189,24 @@ static void judge_server(struct hint *h, const struct catalog_server *s, json_t 
 	}
 }
 
+static void judge_refused(const struct hint *h, json_t *problems)
+{
+	const struct timeline *t = &h->sessions.timeline;
+
+	for (unsigned i = 0; i < TIMELINE_REFUSED_MAX; i++) {
+		const bool core = t->refused[i].kind == SERVER_CORE;
+		struct problem p = {core ? ABOUT_DATA : ABOUT_ACCESS, .server = t->refused[i].server};
+
+		if (!timeline_refuses(h, p.server))
+			continue;
+		p.remedy = core ? "put back the hint servers' latest directories, or start over as "
+		                  "distcloud-core(8) says"
+		                : "put back the hint servers' latest directories, or restart it";
+		health_add(problems, &p, "%s server %u does not serve: %s", core ? "core" : "access", p.server,
+		           status_text(t->refused[i].why));
+	}
+}
+
 static void judge_servers(struct hint *h, json_t *list)
 {
 	struct catalog_server s = {0};
@@ -237,7 +254,7 @@ void health_judge(struct hint *h, json_t *status)
 
 	judge_voters(h, problems);
 	if (h->started) {
-		timeline_add_problems(h, problems);
+		judge_refused(h, problems);
 		judge_servers(h, problems);
 		health_judge_data(h, json_object_get(status, "files"), problems);
 	}

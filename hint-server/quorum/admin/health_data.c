@@ -2,8 +2,7 @@
 #include "common/base/mem.h"
 #include "common/server/admin.h"
 #include "hint-server/quorum/admin/health.h"
-#include "hint-server/quorum/hint_private.h"
-#include "hint-server/quorum/sessions/data_space.h"
+#include "hint-server/quorum/admin/private.h"
 
 #define ATTENTION_PART 20 /* "nearly full" means less than one part in so many left */
 #define CROWDED_INODES_MAX 20000u

@@ -1,7 +1,7 @@
 /* A file that lost two of its three replicas (distcloud file recover): what is left of it, what may be
  * missing, and the operator's consent to that (catalog/op_accept.c). */
 #include "common/server/admin.h"
-#include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/admin/private.h"
 
 #define RANGES_SHOWN_MAX 64
 

@@ -2,39 +2,18 @@
 #include "common/base/mem.h"
 #include "common/server/admin.h"
 #include "hint-server/catalog/path.h"
-#include "hint-server/quorum/sessions/clock_skew.h"
 #include "hint-server/quorum/admin/health.h"
-#include "hint-server/quorum/hint_private.h"
-#include "hint-server/quorum/sessions/data_space.h"
+#include "hint-server/quorum/admin/private.h"
 
 #include <stdio.h>
 #include <sys/stat.h>
 
-#define HEARD_WITHIN (1500 * NSEC_MSEC)
-#define NEW_WITHIN (400 * NSEC_MSEC) /* it asks every 100 ms (rejoin.c) */
 #define FILES_COUNTED_MAX 20000u      /* at 2 us each, while others wait */
 #define ENTRIES_LOOKED_AT 20000u
 #define FILES_NAMED_MAX 20u
 #define PATH_SHOWN_BYTES 4096
 #define CATALOG_PARTS 5 /* one part left: a warning */
 #define LOW_PART 10
-
-bool hint_hears(const struct hint *h, unsigned i)
-{
-	if (h->config.voter[i].id == h->config.server)
-		return true;
-	return h->heard[i] && hint_now(h) - h->heard[i] < HEARD_WITHIN;
-}
-
-bool hint_is_there(const struct hint *h, unsigned i)
-{
-	return hint_hears(h, i) && !relay_lost(h, h->config.voter[i].id);
-}
-
-bool hint_is_new(const struct hint *h, unsigned i)
-{
-	return h->unproven[i] && hint_now(h) - h->unproven[i] < NEW_WITHIN;
-}
 
 struct catalog *hint_catalog(struct hint *h)
 {
@@ -43,14 +22,14 @@ struct catalog *hint_catalog(struct hint *h)
 
 void hint_get_times(const struct hint *h, nsec_t *session, nsec_t *shared)
 {
-	*session = h->config.session_timeout;
-	*shared = h->config.shared_timeout;
+	*session = h->node.session_timeout;
+	*shared = h->node.shared_timeout;
 }
 
 void hint_get_status(const struct hint *h, struct hint_status *out)
 {
-	*out = (struct hint_status){.failed = h->failed, .leader = h->leader, .ready = h->ready,
-	                            .full = h->full};
+	*out = (struct hint_status){.failed = h->node.failed, .leader = h->leader->elected,
+	                            .ready = h->leader->ready, .full = h->node.reserve.full};
 	if (!h->started)
 		return;
 	out->unproven = !voter_may_vote(h->voter);
@@ -59,22 +38,12 @@ void hint_get_status(const struct hint *h, struct hint_status *out)
 	out->commit = voter_commit(h->voter);
 	out->stored = voter_applicable(h->voter);
 	out->applied = catalog_applied(h->catalog);
-	for (unsigned i = 0; i < h->config.voters; i++) {
-		if (!h->config.voter[i].vote)
+	FOR_EACH_VOTER(h, v) {
+		if (!v->vote)
 			continue;
 		out->voters++;
-		out->voters_heard += hint_hears(h, i);
+		out->voters_heard += hint_hears(h, v);
 	}
-}
-
-const char *hint_site_name(const struct hint *h, uint16_t id)
-{
-	const struct map *map = catalog_map(h->catalog);
-
-	for (unsigned i = 0; i < map->sites; i++)
-		if (map->site[i].id == id)
-			return map->site[i].name;
-	return "";
 }
 
 /* --- votes --- */
@@ -88,17 +57,17 @@ static void warn(json_t *warnings, char *text)
 /* Warns if one site alone has so many votes that the others have no majority without it. */
 static void warn_of_one_site(const struct hint *h, unsigned votes, json_t *warnings)
 {
-	for (unsigned i = 0; i < h->config.voters; i++) {
-		uint16_t site = hint_voter_site(h, i);
+	FOR_EACH_VOTER(h, v) {
+		uint16_t site = hint_voter_site(h, v);
 		unsigned here = 0, before = 0;
 
-		for (unsigned j = 0; j < h->config.voters; j++) {
-			bool same = h->config.voter[j].vote && hint_voter_site(h, j) == site;
+		FOR_EACH_VOTER(h, other) {
+			bool same = other->vote && hint_voter_site(h, other) == site;
 
 			here += same;
-			before += same && j < i;
+			before += same && other < v;
 		}
-		if (before || !h->config.voter[i].vote || votes == 1 || votes - here > votes / 2)
+		if (before || !v->vote || votes == 1 || votes - here > votes / 2)
 			continue;
 		warn(warnings, mem_printf("site %s holds %u of %u votes: without it nobody decides",
 		                          hint_site_name(h, site), here, votes));
@@ -106,12 +75,12 @@ static void warn_of_one_site(const struct hint *h, unsigned votes, json_t *warni
 }
 
 /* How far this voter is with a copy of the catalog. */
-static void add_copy(const struct hint *h, unsigned i, json_t *vote)
+static void add_copy(const struct hint *h, const struct hint_voter *v, json_t *vote)
 {
 	uint64_t done, total;
 	json_t *o;
 
-	if (!h->leader || !snapshots_progress(h->snapshots, h->config.voter[i].id, &done, &total))
+	if (!h->leader->elected || !snapshots_progress(h->snapshots, v->id, &done, &total))
 		return;
 	o = json_object();
 	admin_put(o, "done", done);
@@ -124,26 +93,24 @@ static void add_votes(const struct hint *h, json_t *root, json_t *warnings)
 	json_t *list = json_array();
 	unsigned votes = 0, alive = 0, needed;
 
-	for (unsigned i = 0; i < h->config.voters; i++) {
-		json_t *v = json_object();
-		bool here = hint_is_there(h, i);
+	FOR_EACH_VOTER(h, v) {
+		json_t *o = json_object();
+		bool here = hint_is_there(h, v);
 
-		admin_put(v, "id", h->config.voter[i].id);
-		admin_put_text(v, "addr", h->config.voter[i].addr);
-		admin_put_text(v, "site", hint_site_name(h, hint_voter_site(h, i)));
-		admin_put_bool(v, "vote", h->config.voter[i].vote);
-		admin_put_bool(v, "heard", here);
-		admin_put_bool(v, "full", room_full(h, i));
-		admin_put_bool(v, "new", hint_is_new(h, i));
-		admin_put_bool(v, "lags", evidence_log_stuck(h, i) > 0);
-		if (h->leader)
-			admin_put(v, "log", h->config.voter[i].id == h->config.server
-			                      ? voter_last(h->voter)
-			                      : voter_match(h->voter, h->config.voter[i].id));
-		add_copy(h, i, v);
-		(void)json_array_append_new(list, v);
-		votes += h->config.voter[i].vote;
-		alive += h->config.voter[i].vote && here && !hint_is_new(h, i) && !evidence_log_stuck(h, i);
+		admin_put(o, "id", v->id);
+		admin_put_text(o, "addr", v->addr);
+		admin_put_text(o, "site", hint_site_name(h, hint_voter_site(h, v)));
+		admin_put_bool(o, "vote", v->vote);
+		admin_put_bool(o, "heard", here);
+		admin_put_bool(o, "full", reserve_full(h, v));
+		admin_put_bool(o, "new", hint_is_new(h, v));
+		admin_put_bool(o, "lags", hint_log_stuck(h, v) > 0);
+		if (h->leader->elected)
+			admin_put(o, "log", v->self ? voter_last(h->voter) : voter_match(h->voter, v->id));
+		add_copy(h, v, o);
+		(void)json_array_append_new(list, o);
+		votes += v->vote;
+		alive += v->vote && here && !hint_is_new(h, v) && !hint_log_stuck(h, v);
 	}
 	needed = votes / 2 + 1;
 	(void)json_object_set_new(root, "votes", list);
@@ -170,7 +137,7 @@ const char *hint_server_state(const struct hint *h, const struct catalog_server 
 		return "draining";
 	if (s->flags & CATALOG_SERVER_REFUSED)
 		return "blank";
-	if (!s->session || (h->leader && !sess))
+	if (!s->session || (h->leader->elected && !sess))
 		return "ended";
 	return up ? "up" : "lapsed";
 }
@@ -196,14 +163,14 @@ static json_t *server_json(const struct hint *h, const struct catalog_server *s)
 /* Hint servers have no session: this shows when the leader last heard them. */
 static void add_hints(struct hint *h, json_t *list)
 {
-	for (unsigned i = 0; i < h->config.voters; i++) {
+	FOR_EACH_VOTER(h, v) {
 		json_t *o = json_object();
 
-		admin_put(o, "id", h->config.voter[i].id);
+		admin_put(o, "id", v->id);
 		admin_put_text(o, "kind", "hint");
-		admin_put_text(o, "site", hint_site_name(h, hint_voter_site(h, i)));
-		admin_put_text(o, "addr", h->config.voter[i].addr);
-		admin_put_text(o, "state", hint_is_there(h, i) ? "up" : "silent");
+		admin_put_text(o, "site", hint_site_name(h, hint_voter_site(h, v)));
+		admin_put_text(o, "addr", v->addr);
+		admin_put_text(o, "state", hint_is_there(h, v) ? "up" : "silent");
 		(void)json_array_append_new(list, o);
 	}
 }
@@ -352,7 +319,7 @@ static void add_moves(const struct hint *h, json_t *root)
 	static const char *const words[] = {
 		[CATALOG_BALANCE_WAITS] = "waits", [CATALOG_BALANCE_ON] = "on", [CATALOG_BALANCE_OFF] = "off",
 	};
-	const struct moves *m = &h->moves;
+	const struct moves *m = &h->leader->jobs.moves;
 	const enum catalog_balance now = catalog_balance(h->catalog);
 	const bool waits = now == CATALOG_BALANCE_WAITS && h->config.rebalance_after != NSEC_NEVER;
 	json_t *o = json_object();
@@ -391,9 +358,9 @@ json_t *hint_status_json(struct hint *h)
 		warn_of_space(h, warnings);
 		warn_of_clocks(h, warnings);
 		add_catalog(h, root, warnings);
-		rivals_warn(h, root, warnings);
+		duplicates_warn(h, root, warnings);
 		level_add_status(h, root, warnings);
-		mapped_warn(h, warnings);
+		mmap_conflict_warn(h, warnings);
 		add_files(h, root);
 		add_moves(h, root);
 	}

@@ -1,7 +1,7 @@
 /* What `distcloud why` asks about one file: what keeps others from using it. */
 #include "common/base/mem.h"
 #include "common/server/admin.h"
-#include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/admin/private.h"
 
 #include <fcntl.h>
 
@@ -92,10 +92,10 @@ static void add_lease(struct hint *h, json_t *o, const struct catalog_inode *i)
 		add_server(h, o, "holder", server_of(h, i->holder));
 	if (i->unclean && i->lost_by) {
 		add_server(h, o, "lost_by", server_of(h, i->lost_by));
-		admin_put(o, "recovered_in_ms", (uint64_t)(absent_left(h, i->lost_by) / NSEC_MSEC));
+		admin_put(o, "recovered_in_ms", (uint64_t)(reclaim_grace_left(h, i->lost_by) / NSEC_MSEC));
 	}
 	add_server(h, o, "taken_by", i->taken_by);
-	HASH_FIND(hh, h->ileases, &i->fields.ino, sizeof(i->fields.ino), il);
+	il = lease_find(h, i->fields.ino);
 	if (il && i->holder && il->ex_from == i->holder)
 		admin_put(o, "asked_back_ms", (uint64_t)((hint_now(h) - il->ex_at) / NSEC_MSEC));
 }

@@ -7,7 +7,7 @@
  * or three round trips there is no leader. So questions do not count, and a new leader counts from the
  * beginning: two sites that take turns rarely move it. */
 #include "common/wire/catalog_requests.h"
-#include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/state.h"
 
 #define WINDOW NSEC_SEC
 /* Fewer changes a second than this are not worth a move. A single program that creates one file after
@@ -15,69 +15,67 @@
  * there are, and the more a move helps. */
 #define SOME 8
 
-static unsigned own(const struct hint *h)
+void placement_begin(struct hint *h)
 {
-	for (unsigned i = 0; i < h->config.voters; i++)
-		if (h->config.voter[i].id == h->config.server)
-			return i;
-	return 0;
+	h->leader->jobs.placement = (struct placement){.window_ends = hint_now(h) + WINDOW};
 }
 
-void follow_reset(struct hint *h)
+void placement_count(struct hint *h, const struct msg *m)
 {
-	h->follow = (struct follow){.window_ends = hint_now(h) + WINDOW};
-}
-
-void follow_count(struct hint *h, const struct msg *m)
-{
-	unsigned by = own(h);
+	struct placement *f = &h->leader->jobs.placement;
+	server_id_t via;
+	unsigned i = 0;
 
 	if (!msg_is_change(m->type) || repairs_asks(h, m))
 		return;
-	for (unsigned i = 0; i < h->config.voters; i++)
-		if (h->config.voter[i].id == m->via)
-			by = i;
-	h->follow.asked[by]++;
-	h->follow.all++;
+	via = voters_find(h, m->via) ? m->via : h->config.server;
+	while (f->asked[i].via && f->asked[i].via != via)
+		i++; /* there is a place for each voter */
+	f->asked[i].via = via;
+	f->asked[i].changes++;
+	f->all++;
 }
 
 static uint64_t asked_in(const struct hint *h, uint16_t site)
 {
+	const struct placement *f = &h->leader->jobs.placement;
 	uint64_t n = 0;
 
-	for (unsigned i = 0; i < h->config.voters; i++)
-		if (hint_voter_site(h, i) == site)
-			n += h->follow.asked[i];
+	for (unsigned i = 0; i < ARRAY_LEN(f->asked) && f->asked[i].via; i++)
+		if (hint_voter_site(h, voters_find(h, f->asked[i].via)) == site)
+			n += f->asked[i].changes;
 	return n;
 }
 
 /* The site with more than two thirds of the requests of this window; 0: none. */
 static uint16_t busiest(const struct hint *h)
 {
-	for (unsigned i = 0; i < h->config.voters && h->follow.all >= SOME; i++) {
-		uint16_t site = hint_voter_site(h, i);
+	if (h->leader->jobs.placement.all < SOME)
+		return 0;
+	FOR_EACH_VOTER(h, v) {
+		uint16_t site = hint_voter_site(h, v);
 
-		if (site && 3 * asked_in(h, site) > 2 * h->follow.all)
+		if (site && 3 * asked_in(h, site) > 2 * h->leader->jobs.placement.all)
 			return site;
 	}
 	return 0;
 }
 
-nsec_t follow_tick(struct hint *h, nsec_t now)
+nsec_t placement_tick(struct hint *h, nsec_t now)
 {
-	struct follow *f = &h->follow;
+	struct placement *f = &h->leader->jobs.placement;
 	uint16_t site;
 
 	if (h->config.follow == NSEC_NEVER)
 		return NSEC_NEVER;
-	if (f->to && now < h->parting.over_at)
-		return h->parting.over_at;
+	if (f->to && now < h->leader->leases.drain.over_at)
+		return h->leader->leases.drain.over_at;
 	if (f->to) {
-		hand_over(h, f->to, ROOM_ENOUGH);
-		parting_end(h);
+		leader_transfer(h, f->to, RESERVE_ENOUGH);
+		lease_drain_end(h);
 		f->to = 0;
 	}
-	if (h->parting.said)
+	if (h->leader->leases.drain.said)
 		return NSEC_NEVER;
 	if (now < f->window_ends)
 		return f->all ? f->window_ends : NSEC_NEVER;
@@ -88,10 +86,11 @@ nsec_t follow_tick(struct hint *h, nsec_t now)
 	f->all = 0;
 	memset(f->asked, 0, sizeof(f->asked));
 	f->window_ends = now + WINDOW;
-	if (!site || site == hint_voter_site(h, own(h)) || now - f->since + WINDOW < h->config.follow ||
+	if (!site || site == hint_voter_site(h, voters_self(h)) ||
+	    now - f->since + WINDOW < h->config.follow ||
 	    copies_needed(h)) /* another leader would begin them anew */
 		return NSEC_NEVER; /* until there are requests */
 	f->since = now; /* if nobody there can lead, it is not tried again at once */
 	f->to = site;
-	return parting_begin(h);
+	return lease_drain_begin(h);
 }

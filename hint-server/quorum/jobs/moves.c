@@ -13,8 +13,7 @@
  * A file is not given out while its new place has no space for moves. The movers look at the space, too,
  * before each block (access-server/volume/rpc/credits.c). */
 #include "common/base/bytes.h"
-#include "hint-server/quorum/hint_private.h"
-#include "hint-server/quorum/sessions/data_space.h"
+#include "hint-server/quorum/state.h"
 
 #define LOOKS 512                   /* inodes per tick if none is found */
 #define FINDS 64                    /* files found per tick */
@@ -27,7 +26,7 @@
 
 void moves_reset(struct hint *h)
 {
-	h->moves = (struct moves){.map_since = hint_now(h), .speed_at = hint_now(h)};
+	h->leader->jobs.moves = (struct moves){.map_since = hint_now(h), .speed_at = hint_now(h)};
 }
 
 static bool spreads(struct hint *h)
@@ -38,14 +37,14 @@ static bool spreads(struct hint *h)
 
 bool moves_done(const struct hint *h)
 {
-	return h->moves.map_left == catalog_map(h->catalog)->version;
+	return h->leader->jobs.moves.map_left == catalog_map(h->catalog)->version;
 }
 
 /* A move under an older map has ended, or a file that an older map places got its first name. A walk by the
  * newest map may have passed it already, and found nothing to move: so walk again. */
 void moves_placed(struct hint *h, uint64_t map)
 {
-	struct moves *m = &h->moves;
+	struct moves *m = &h->leader->jobs.moves;
 
 	if (map == catalog_map(h->catalog)->version)
 		return;
@@ -90,7 +89,7 @@ static void walk_begin(struct moves *m, uint64_t map, nsec_t now)
 
 static void walk_end(struct hint *h, nsec_t now)
 {
-	struct moves *m = &h->moves;
+	struct moves *m = &h->leader->jobs.moves;
 
 	m->walking = false;
 	m->left = m->found;
@@ -103,7 +102,7 @@ static void walk_end(struct hint *h, nsec_t now)
 
 static void take(struct hint *h, struct full_sites full, const struct catalog_move *move)
 {
-	struct moves *m = &h->moves;
+	struct moves *m = &h->leader->jobs.moves;
 
 	if (move->map == 0 || m->n == MOVES_MAX || (move->spread && !spreads(h)) || !has_space(h, full, move))
 		return;
@@ -124,7 +123,7 @@ static bool stuck(struct hint *h, struct full_sites full, const struct catalog_m
 
 static void count(struct hint *h, struct full_sites full, const struct catalog_move *move)
 {
-	struct moves_count *c = &h->moves.found;
+	struct moves_count *c = &h->leader->jobs.moves.found;
 
 	if (move->nameless && PLANTED(HINT_BUG_NAMELESS_LEFT))
 		return;
@@ -141,7 +140,7 @@ static void walk_on(struct hint *h)
 {
 	const nsec_t until = hint_now(h) + FINDS_FOR;
 	const struct full_sites full = space_full_sites(h);
-	struct moves *m = &h->moves;
+	struct moves *m = &h->leader->jobs.moves;
 	struct catalog_move move;
 
 	if (!catalog_has_old_maps(h->catalog)) {
@@ -160,7 +159,7 @@ static void fill(struct hint *h)
 {
 	const nsec_t until = hint_now(h) + FINDS_FOR;
 	const struct full_sites full = space_full_sites(h);
-	struct moves *m = &h->moves;
+	struct moves *m = &h->leader->jobs.moves;
 	struct catalog_move move;
 
 	for (unsigned n = 0; n < FINDS && m->n < MOVES_MAX; n++) {
@@ -176,7 +175,7 @@ static void fill(struct hint *h)
 /* Allows spreading, once the map has been the same for long enough. */
 static nsec_t start_spreading(struct hint *h, nsec_t now)
 {
-	struct moves *m = &h->moves;
+	struct moves *m = &h->leader->jobs.moves;
 	struct msg op = {.type = MSG_TYPE_op_balance};
 
 	if (m->left.spread == 0 || h->config.rebalance_after == NSEC_NEVER ||
@@ -187,7 +186,7 @@ static nsec_t start_spreading(struct hint *h, nsec_t now)
 	op.op_balance.slot = 0xffff;
 	op.op_balance.map = m->map;
 	op.op_balance.what = BALANCE_DUE;
-	requests_internal(h, &op);
+	propose_own(h, &op);
 	m->map_since = now; /* do not repeat it at once */
 	return now + WALK_PAUSE;
 }
@@ -203,12 +202,12 @@ static void measure(struct moves *m, nsec_t now)
 
 nsec_t moves_tick(struct hint *h, nsec_t now)
 {
-	struct moves *m = &h->moves;
+	struct moves *m = &h->leader->jobs.moves;
 	const uint64_t map = catalog_map(h->catalog)->version;
 	bool more = m->left.files > 0 || (m->left.spread > 0 && spreads(h));
 	nsec_t begins;
 
-	if (!h->ready)
+	if (!h->leader->ready)
 		return NSEC_NEVER;
 	if (m->map_seen != map) {
 		m->map_seen = map;
@@ -283,7 +282,7 @@ static void drop(struct moves *m, unsigned i)
 /* False: the file need not move any more, or cannot now. */
 static bool still(struct hint *h, struct full_sites full, const struct move_to_do *t, struct catalog_move *out)
 {
-	struct moves *m = &h->moves;
+	struct moves *m = &h->leader->jobs.moves;
 
 	if (!catalog_move_wanted(h->catalog, t->ino, out)) {
 		m->pages += t->pages;
@@ -295,7 +294,7 @@ static bool still(struct hint *h, struct full_sites full, const struct move_to_d
 /* Finds a file for that session to move; false: none. Those that have to leave a server come first. */
 static bool find(struct hint *h, struct full_sites full, session_id_t asker, struct catalog_move *out)
 {
-	struct moves *m = &h->moves;
+	struct moves *m = &h->leader->jobs.moves;
 	struct move_to_do *best = NULL;
 	const nsec_t now = hint_now(h);
 	struct catalog_move move;
@@ -330,9 +329,10 @@ static bool find(struct hint *h, struct full_sites full, session_id_t asker, str
 
 void moves_answer(struct hint *h, const struct msg *q, struct msg *reply)
 {
+	struct moves *m = &h->leader->jobs.moves;
 	const struct msg_q_move *ask = &q->q_move;
-	const struct full_sites full = h->moves.n ? space_full_sites(h) : (struct full_sites){0};
-	uint8_t *p = h->moves.answer;
+	const struct full_sites full = m->n ? space_full_sites(h) : (struct full_sites){0};
+	uint8_t *p = m->answer;
 	struct catalog_move move;
 
 	for (unsigned n = 0; n < MIN(ask->max, Q_MOVE_MAX) && find(h, full, ask->session, &move); n++) {
@@ -347,61 +347,5 @@ void moves_answer(struct hint *h, const struct msg *q, struct msg *reply)
 	reply->r_bytes.session = ask->session;
 	reply->r_bytes.slot = ask->slot;
 	reply->r_bytes.seq = ask->seq;
-	reply->r_bytes.bytes = (struct span){h->moves.answer, (uint32_t)(p - h->moves.answer)};
-}
-
-/* --- the operator's word --- */
-
-static void propose(struct hint *h, server_id_t server, bool drain)
-{
-	struct msg op = {.type = MSG_TYPE_op_drain};
-
-	op.op_drain.slot = 0xffff;
-	op.op_drain.server = server;
-	op.op_drain.drain = drain;
-	order_propose(h, &op);
-}
-
-enum status hint_drain(struct hint *h, server_id_t server, bool drain)
-{
-	enum status s;
-
-	if (!h->leader || !h->ready)
-		return STATUS_NOT_LEADER;
-	s = catalog_can_drain(h->catalog, server, drain);
-	if (s == STATUS_OK)
-		propose(h, server, drain);
-	return s;
-}
-
-enum status hint_drain_site(struct hint *h, uint16_t site, bool drain)
-{
-	struct catalog_server server = {0};
-	enum status s;
-
-	if (!h->leader || !h->ready)
-		return STATUS_NOT_LEADER;
-	s = catalog_can_drain_site(h->catalog, site, drain);
-	while (s == STATUS_OK && catalog_server_next(h->catalog, server.id, &server))
-		if (server.kind == SERVER_CORE && server.site == site &&
-		    drain != !!(server.flags & CATALOG_SERVER_DRAINED))
-			propose(h, server.id, drain);
-	return s;
-}
-
-enum status hint_rebalance(struct hint *h, bool start)
-{
-	struct msg op = {.type = MSG_TYPE_op_balance};
-	enum catalog_balance now;
-
-	if (!h->leader || !h->ready)
-		return STATUS_NOT_LEADER;
-	now = catalog_balance(h->catalog);
-	if (now == (start ? CATALOG_BALANCE_ON : CATALOG_BALANCE_OFF))
-		return STATUS_EXISTS;
-	op.op_balance.slot = 0xffff;
-	op.op_balance.map = catalog_map(h->catalog)->version;
-	op.op_balance.what = start ? BALANCE_START : BALANCE_STOP;
-	order_propose(h, &op);
-	return STATUS_OK;
+	reply->r_bytes.bytes = (struct span){m->answer, (uint32_t)(p - m->answer)};
 }

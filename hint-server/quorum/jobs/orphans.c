@@ -7,7 +7,7 @@
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
 #include "common/base/trace.h"
-#include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/state.h"
 
 #define ROUND_FILES_MAX 256
 #define ROUND_TIME (3 * NSEC_SEC)
@@ -17,7 +17,7 @@
 
 void orphans_clear(struct hint *h)
 {
-	struct orphans *o = &h->orphans;
+	struct orphans *o = &h->leader->jobs.orphans;
 
 	mem_free(o->ino);
 	mem_free(o->session);
@@ -26,9 +26,15 @@ void orphans_clear(struct hint *h)
 	*o = (struct orphans){0};
 }
 
+void orphans_appeared(struct hint *h)
+{
+	h->leader->jobs.orphans.due = h->leader->elected; /* a later leader searches anyway */
+	hint_wake(h, hint_now(h));
+}
+
 static void take_files(struct hint *h, uint64_t after)
 {
-	struct orphans *o = &h->orphans;
+	struct orphans *o = &h->leader->jobs.orphans;
 
 	while (o->n < ROUND_FILES_MAX && catalog_orphan_next(h->catalog, after, &after))
 		o->ino[o->n++] = after;
@@ -36,7 +42,7 @@ static void take_files(struct hint *h, uint64_t after)
 
 static void round_begin(struct hint *h, nsec_t now)
 {
-	struct orphans *o = &h->orphans;
+	struct orphans *o = &h->leader->jobs.orphans;
 	const uint64_t after = o->after;
 	struct sess *s, *tmp;
 
@@ -47,9 +53,9 @@ static void round_begin(struct hint *h, nsec_t now)
 		take_files(h, 0);
 	if (o->n == 0)
 		return;
-	o->session = mem_new_array(HASH_COUNT(h->sessions) + 1, sizeof(*o->session));
-	o->server = mem_new_array(HASH_COUNT(h->sessions) + 1, sizeof(*o->server));
-	HASH_ITER(hh, h->sessions, s, tmp) {
+	o->session = mem_new_array(HASH_COUNT(h->leader->sessions.table) + 1, sizeof(*o->session));
+	o->server = mem_new_array(HASH_COUNT(h->leader->sessions.table) + 1, sizeof(*o->server));
+	HASH_ITER(hh, h->leader->sessions.table, s, tmp) {
 		if (s->kind != SERVER_ACCESS)
 			continue;
 		o->server[o->askers] = s->server;
@@ -80,7 +86,7 @@ static bool has_answered(const struct orphans *o, unsigned asker)
 
 static void ask(struct hint *h)
 {
-	struct orphans *o = &h->orphans;
+	struct orphans *o = &h->leader->jobs.orphans;
 	uint8_t *inos = pack(o->ino, o->n);
 
 	for (unsigned a = 0; a < o->askers; a++) {
@@ -105,7 +111,7 @@ static void ask(struct hint *h)
  * asks it. */
 static bool may_have_open(struct hint *h, unsigned asker, unsigned i)
 {
-	const struct orphans *o = &h->orphans;
+	const struct orphans *o = &h->leader->jobs.orphans;
 
 	return !o->answered[(size_t)asker * o->n + i] &&
 	       (sess_find(h, o->session[asker]) || sessions_of_server(h, o->server[asker]));
@@ -114,7 +120,7 @@ static bool may_have_open(struct hint *h, unsigned asker, unsigned i)
 /* Servers that have answered are not asked again in this round. */
 static bool all_answered(struct hint *h)
 {
-	const struct orphans *o = &h->orphans;
+	const struct orphans *o = &h->leader->jobs.orphans;
 
 	for (unsigned a = 0; a < o->askers; a++)
 		if (sess_find(h, o->session[a]) && !has_answered(o, a))
@@ -125,7 +131,7 @@ static bool all_answered(struct hint *h)
 /* Proposes the removal of files that nobody has open. True: the round is over. */
 static bool conclude(struct hint *h)
 {
-	struct orphans *o = &h->orphans;
+	struct orphans *o = &h->leader->jobs.orphans;
 	uint64_t gone[ROUND_FILES_MAX];
 	struct msg op = {.type = MSG_TYPE_op_orphan_gone};
 	uint8_t *inos;
@@ -146,7 +152,7 @@ static bool conclude(struct hint *h)
 		inos = pack(gone, n);
 		op.op_orphan_gone.slot = 0xffff;
 		op.op_orphan_gone.inos = (struct span){inos, n * 8};
-		requests_internal(h, &op);
+		propose_own(h, &op);
 		mem_free(inos);
 	}
 	return true;
@@ -154,7 +160,7 @@ static bool conclude(struct hint *h)
 
 void orphans_answer(struct hint *h, const struct msg *m)
 {
-	struct orphans *o = &h->orphans;
+	struct orphans *o = &h->leader->jobs.orphans;
 	const struct msg_orphan_answer *a = &m->orphan_answer;
 	const struct sess *s = sess_find(h, a->session);
 	unsigned asker = 0;
@@ -178,7 +184,7 @@ void orphans_answer(struct hint *h, const struct msg *m)
 /* Sets where the next round goes on, and when. */
 static void round_end(struct hint *h, nsec_t now)
 {
-	struct orphans *o = &h->orphans;
+	struct orphans *o = &h->leader->jobs.orphans;
 	uint64_t last = o->ino[o->n - 1], next;
 	bool more = catalog_orphan_next(h->catalog, last, &next);
 
@@ -190,13 +196,13 @@ static void round_end(struct hint *h, nsec_t now)
 
 nsec_t orphans_tick(struct hint *h, nsec_t now)
 {
-	struct orphans *o = &h->orphans;
+	struct orphans *o = &h->leader->jobs.orphans;
 
-	const nsec_t begin = h->led_since + h->config.shared_timeout + h->shared_margin;
+	const nsec_t begin = h->leader->since + h->node.shared_timeout + h->node.shared_margin;
 
 	/* not before this leader knows which sessions are alive */
-	if (!h->ready || now < begin)
-		return h->ready ? begin : NSEC_NEVER;
+	if (!h->leader->ready || now < begin)
+		return h->leader->ready ? begin : NSEC_NEVER;
 	if (!o->n) {
 		if (!o->due)
 			return NSEC_NEVER;

@@ -11,7 +11,7 @@
  * together at most a tenth of the leader's time. */
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
-#include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/state.h"
 
 #define SCAN_MAX 1024
 #define LOOK_REST (NSEC_MSEC / 12)  /* for each file that was looked at in vain */
@@ -26,27 +26,26 @@ struct repair_given {
 
 static void forget(struct hint *h, struct repair_given *g)
 {
-	HASH_DEL(h->repairs, g);
+	HASH_DEL(h->leader->jobs.repairs.given, g);
 	mem_free(g);
 }
 
 void repairs_look_again(struct hint *h)
 {
-	h->passed_over.until = 0;
+	h->leader->jobs.repairs.passed_over.until = 0;
 }
 
-void repairs_reset(struct hint *h)
+void repairs_drop(struct hint *h)
 {
-	repairs_look_again(h);
-	while (h->repairs)
-		forget(h, h->repairs);
+	while (h->leader->jobs.repairs.given)
+		forget(h, h->leader->jobs.repairs.given);
 }
 
 void repairs_over(struct hint *h, uint64_t ino)
 {
 	struct repair_given *g;
 
-	HASH_FIND(hh, h->repairs, &ino, sizeof(ino), g);
+	HASH_FIND(hh, h->leader->jobs.repairs.given, &ino, sizeof(ino), g);
 	if (g)
 		forget(h, g);
 }
@@ -57,18 +56,18 @@ static void give(struct hint *h, uint64_t ino)
 	struct repair_given *g = mem_new(sizeof(*g));
 
 	repairs_over(h, ino);
-	if (HASH_COUNT(h->repairs) >= GIVEN_MAX)
-		forget(h, h->repairs);
+	if (HASH_COUNT(h->leader->jobs.repairs.given) >= GIVEN_MAX)
+		forget(h, h->leader->jobs.repairs.given);
 	g->ino = ino;
 	g->until = hint_now(h) + GIVEN_FOR;
-	HASH_ADD(hh, h->repairs, ino, sizeof(g->ino), g);
+	HASH_ADD(hh, h->leader->jobs.repairs.given, ino, sizeof(g->ino), g);
 }
 
 static bool given(struct hint *h, uint64_t ino, nsec_t now)
 {
 	struct repair_given *g;
 
-	HASH_FIND(hh, h->repairs, &ino, sizeof(ino), g);
+	HASH_FIND(hh, h->leader->jobs.repairs.given, &ino, sizeof(ino), g);
 	return g && g->until > now;
 }
 
@@ -82,9 +81,8 @@ bool repairs_asks(struct hint *h, const struct msg *m)
 /* True if somebody uses the file or waits for it: they come first. */
 static bool awaited(struct hint *h, uint64_t ino)
 {
-	struct ilease *il;
+	struct ilease *il = lease_find(h, ino);
 
-	HASH_FIND(hh, h->ileases, &ino, sizeof(ino), il);
 	return il && (il->claim || il->changes);
 }
 
@@ -134,8 +132,8 @@ static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 	 * it. */
 	if (s && !sess_lapsed(h, s) && (!c.refill || c.fields.nlink == 0))
 		return false;
-	if ((c.unclean && c.lost_by && !absent_over(h, c.lost_by)) ||
-	    (s && sess_lapsed(h, s) && !absent_over(h, c.holder)))
+	if ((c.unclean && c.lost_by && !reclaim_grace_over(h, c.lost_by)) ||
+	    (s && sess_lapsed(h, s) && !reclaim_grace_over(h, c.holder)))
 		return false;
 	return sites_alive(h, &c.fields) >= (c.unclean || c.holder ? REPLICAS - 1 : REPLICAS);
 }
@@ -143,27 +141,30 @@ static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 /* Skips files that were looked at lately. */
 static uint64_t skip(const struct hint *h, uint64_t after)
 {
-	bool known = hint_now(h) < h->passed_over.until && after >= h->passed_over.from;
+	const struct passed_over *p = &h->leader->jobs.repairs.passed_over;
+	bool known = hint_now(h) < p->until && after >= p->from;
 
-	return known ? MAX(after, h->passed_over.to) : after;
+	return known ? MAX(after, p->to) : after;
 }
 
 static void note_passed(struct hint *h, uint64_t after, uint64_t to, unsigned files)
 {
-	if (hint_now(h) >= h->passed_over.until || after < h->passed_over.from || after > h->passed_over.to) {
-		h->passed_over.from = after;
-		h->passed_over.files = 0;
+	struct passed_over *p = &h->leader->jobs.repairs.passed_over;
+
+	if (hint_now(h) >= p->until || after < p->from || after > p->to) {
+		p->from = after;
+		p->files = 0;
 	}
-	h->passed_over.to = to;
-	h->passed_over.files += files;
-	h->passed_over.until = hint_now(h) + (nsec_t)h->passed_over.files * LOOK_REST;
+	p->to = to;
+	p->files += files;
+	p->until = hint_now(h) + (nsec_t)p->files * LOOK_REST;
 }
 
 void repairs_answer(struct hint *h, const struct msg *q, struct msg *reply)
 {
 	const struct msg_q_repair *ask = &q->q_repair;
 	unsigned max = MIN(ask->max, REPAIRS_MAX), n = 0, looked = 0;
-	uint8_t *p = h->repairs_answer;
+	uint8_t *p = h->leader->jobs.repairs.answer;
 	const uint64_t after = skip(h, ask->ino);
 	uint64_t ino = after;
 	bool more = true;

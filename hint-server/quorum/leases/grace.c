@@ -15,66 +15,69 @@
  * The bound is that of leader leases in Raft, section 6.4.1 of Ongaro's dissertation, seen from the other
  * side. */
 #include "common/base/trace.h"
-#include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/leases/private.h"
 
 void grace_start(struct hint *h)
 {
-	h->grace.at = h->grace.before = hint_now(h);
+	h->leases.grace.at = h->leases.grace.before = hint_now(h);
 }
 
 /* This server confirms that `term` is the newest, or is a candidate in it. */
 static void enter_term(struct hint *h, uint64_t term)
 {
-	if (term <= h->grace.term)
+	if (term <= h->leases.grace.term)
 		return;
-	if (h->leader && h->leader_term < term)
-		h->grace.at = hint_now(h); /* it was the leader until now */
-	h->grace.before = h->grace.at;
-	h->grace.term = term;
+	if (h->leader->elected && h->leader->term < term)
+		h->leases.grace.at = hint_now(h); /* it was the leader until now */
+	h->leases.grace.before = h->leases.grace.at;
+	h->leases.grace.term = term;
 }
 
-void grace_confirm(struct hint *h, uint64_t term)
+static void grace_confirm(struct hint *h, uint64_t term)
 {
 	enter_term(h, term);
-	h->grace.at = hint_now(h);
+	h->leases.grace.at = hint_now(h);
 }
 
-uint32_t grace_older_ms(const struct hint *h)
+uint32_t grace_checked(struct hint *h, const struct msg_term_check *check)
 {
-	return (uint32_t)MIN((hint_now(h) - h->grace.before) / NSEC_MSEC, (nsec_t)UINT32_MAX);
+	if (check->over)
+		h->leases.grace.over = MAX(h->leases.grace.over, check->term);
+	grace_confirm(h, voter_term(h->voter));
+	return (uint32_t)MIN((hint_now(h) - h->leases.grace.before) / NSEC_MSEC, (nsec_t)UINT32_MAX);
 }
 
 static nsec_t until(const struct hint *h, nsec_t confirmed)
 {
-	return confirmed + h->config.shared_timeout + h->shared_margin;
+	return confirmed + h->node.shared_timeout + h->node.shared_margin;
 }
 
 void grace_won(struct hint *h)
 {
-	bool over = h->grace.over + 1 == h->leader_term;
+	bool over = h->leases.grace.over + 1 == h->leader->term;
 
-	grace_confirm(h, h->leader_term);
-	h->grace_until = over ? hint_now(h) : until(h, hint_now(h));
-	h->grace.known = over;
-	(void)read_index_join(&h->reads); /* asks the others at once */
+	grace_confirm(h, h->leader->term);
+	h->leader->leases.grace_until = over ? hint_now(h) : until(h, hint_now(h));
+	h->leader->leases.grace_known = over;
+	(void)leader_join_round(h); /* asks the others at once */
 }
 
 void grace_lost(struct hint *h)
 {
-	if (h->leader)
-		h->grace.at = hint_now(h);
+	h->leases.grace.at = hint_now(h);
 }
 
 void grace_learn(struct hint *h)
 {
+	struct leases_term *t = &h->leader->leases;
 	nsec_t last;
 
-	if (h->grace.known || !read_index_older(&h->reads, h->grace.before, &last))
+	if (t->grace_known || !read_index_older(&h->leader->reads, h->leases.grace.before, &last))
 		return;
 	if (PLANTED(HINT_BUG_GRACE_OWN))
-		last = h->grace.before;
-	h->grace.known = true;
-	h->grace_until = MIN(h->grace_until, until(h, last));
-	h->dirty = true;
-	TRACE("hint.grace term ms", h->leader_term, (h->grace_until - hint_now(h)) / NSEC_MSEC, 0, 0);
+		last = h->leases.grace.before;
+	t->grace_known = true;
+	t->grace_until = MIN(t->grace_until, until(h, last));
+	hint_retry(h, RETRY_ALL);
+	TRACE("hint.grace term ms", h->leader->term, (t->grace_until - hint_now(h)) / NSEC_MSEC, 0, 0);
 }

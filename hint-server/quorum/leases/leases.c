@@ -4,28 +4,59 @@
  *      |                    |  reader's validity runs out (shared_until)    ^
  *      +--------------------+---- session ends, leadership ends ------------+
  *
- * A change claims what it touches: from then on nobody is granted anything there, so that it cannot
- * starve; claims go by arrival. Recalls are pushed, repeated, and carried in heartbeat answers; who
- * does not give up in time is not answered any more, so its validity runs out (trap B3). Exclusive
- * leases live in the catalog; here is only their recall. */
+ * Changes cause the recalls (claims.c). Recalls are pushed, repeated, and carried in heartbeat answers; a
+ * session that does not give up in time is not answered any more, so its validity runs out (trap B3).
+ * Exclusive leases live in the catalog; here is only their recall. */
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"
 #include "common/base/trace.h"
-#include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/leases/private.h"
 
 #include <sys/stat.h>
 
-struct ilease *lease_get(struct hint *h, uint64_t ino)
+#define RECALL_RESEND (100 * NSEC_MSEC)
+#define GRANT_UNDER_WAY (150 * NSEC_MSEC) /* longer than any detour through a hint server */
+#define HOLDS_LEAVING 64 /* recalled at a time from a session near its limit */
+
+struct lessee *lessee_find(const struct hint *h, session_id_t id)
+{
+	struct lessee *l;
+
+	HASH_FIND(hh, h->leader->leases.lessees, &id, sizeof(id), l);
+	return l;
+}
+
+struct lessee *lessee_get(struct hint *h, const struct sess *s)
+{
+	struct lessee *l = lessee_find(h, s->id);
+
+	if (l)
+		return l;
+	l = mem_new(sizeof(*l));
+	l->id = s->id;
+	l->server = s->server;
+	HASH_ADD(hh, h->leader->leases.lessees, id, sizeof(l->id), l);
+	return l;
+}
+
+struct ilease *lease_find(const struct hint *h, uint64_t ino)
 {
 	struct ilease *il;
 
-	HASH_FIND(hh, h->ileases, &ino, sizeof(ino), il);
+	HASH_FIND(hh, h->leader->leases.inodes, &ino, sizeof(ino), il);
+	return il;
+}
+
+struct ilease *lease_get(struct hint *h, uint64_t ino)
+{
+	struct ilease *il = lease_find(h, ino);
+
 	if (il)
 		return il;
 	il = mem_new(sizeof(*il));
 	il->ino = ino;
-	HASH_ADD(hh, h->ileases, ino, sizeof(il->ino), il);
+	HASH_ADD(hh, h->leader->leases.inodes, ino, sizeof(il->ino), il);
 	table_grow_early(&il->hh);
 	return il;
 }
@@ -35,7 +66,7 @@ void lease_maybe_free(struct hint *h, struct ilease *il)
 	if (il->holds || il->claim || il->changes || il->users || il->ex_id)
 		return;
 	/* granted_at matters only under contention, and then there is a claim */
-	HASH_DEL(h->ileases, il);
+	HASH_DEL(h->leader->leases.inodes, il);
 	mem_free(il);
 }
 
@@ -43,16 +74,16 @@ static void recall_end(struct hint *h, struct hold *d)
 {
 	if (!d->recall)
 		return;
-	CHECK(d->sess->n_recalled > 0);
-	DL_DELETE2(h->recalled, d, r_prev, r_next);
-	d->sess->n_recalled--;
+	CHECK(d->lessee->n_recalled > 0);
+	DL_DELETE2(h->leader->leases.recalled, d, r_prev, r_next);
+	d->lessee->n_recalled--;
 	d->recall = 0;
-	h->dirty = true;
+	hint_retry(h, RETRY_ALL);
 }
 
 void hold_drop(struct hint *h, struct hold *d)
 {
-	struct sess *s = d->sess;
+	struct lessee *s = d->lessee;
 
 	CHECK(s->n_holds > 0);
 	recall_end(h, d);
@@ -66,15 +97,14 @@ static void ex_clear(struct hint *h, struct ilease *il)
 {
 	if (!il->ex_id)
 		return;
-	DL_DELETE2(h->ex_recalled, il, ex_prev, ex_next);
+	DL_DELETE2(h->leader->leases.ex_recalled, il, ex_prev, ex_next);
 	il->ex_id = 0;
 	il->ex_from = 0;
 }
 
-static void send_recall(struct hint *h, const struct sess *s, uint64_t ino, uint8_t what, uint8_t to,
-                        uint64_t id)
+static void send_recall(struct hint *h, server_id_t server, uint64_t ino, uint8_t what, uint8_t to, uint64_t id)
 {
-	struct msg m = {.type = MSG_TYPE_recall, .dst = s->server};
+	struct msg m = {.type = MSG_TYPE_recall, .dst = server};
 
 	m.recall = (struct msg_recall){.ino = ino, .what = what, .to = to, .id = id};
 	relay_send(h, &m);
@@ -85,29 +115,29 @@ static void send_recall(struct hint *h, const struct sess *s, uint64_t ino, uint
  * way. */
 static void send_shared_recall(struct hint *h, const struct hold *d)
 {
-	const struct msg asker = {.src = d->sess->server, .via = d->sess->granted_via};
+	const struct msg asker = {.src = d->lessee->server, .via = d->lessee->granted_via};
 	struct msg m = {.type = MSG_TYPE_recall};
 
 	m.recall = (struct msg_recall){.ino = d->il->ino, .what = d->what, .to = LEASE_NONE, .id = d->recall};
 	if (d->what == RECALL_DATA && hint_now(h) < d->granted_at + GRANT_UNDER_WAY &&
-	    relay_is_hint(h, asker.via) && relay_direct(h, asker.via) &&
+	    voters_find(h, asker.via) && relay_direct(h, asker.via) &&
 	    !PLANTED(HINT_BUG_RECALL_OVERTAKES))
 		relay_reply(h, &m, &asker);
 	else
-		send_recall(h, d->sess, d->il->ino, d->what, LEASE_NONE, d->recall);
+		send_recall(h, d->lessee->server, d->il->ino, d->what, LEASE_NONE, d->recall);
 }
 
-static void recall_hold(struct hint *h, struct hold *d)
+void recall_hold(struct hint *h, struct hold *d)
 {
 	if (d->recall)
 		return;
-	d->recall = ++h->next_id;
+	d->recall = hint_new_id(h);
 	d->recalled_at = hint_now(h);
 	d->resend_at = d->recalled_at + RECALL_RESEND;
-	DL_APPEND2(h->recalled, d, r_prev, r_next);
-	d->sess->n_recalled++;
+	DL_APPEND2(h->leader->leases.recalled, d, r_prev, r_next);
+	d->lessee->n_recalled++;
 	hint_wake(h, d->resend_at);
-	TRACE("lease.recall ino what session id", d->il->ino, d->what, d->sess->id, d->recall);
+	TRACE("lease.recall ino what session id", d->il->ino, d->what, d->lessee->id, d->recall);
 	send_shared_recall(h, d);
 }
 
@@ -119,22 +149,22 @@ bool lease_may_grant(struct hint *h, const struct sess *s, uint64_t ino)
 
 	if (!s || s->ending || sess_lapsed(h, s))
 		return false;
-	HASH_FIND(hh, h->ileases, &ino, sizeof(ino), il);
+	il = lease_find(h, ino);
 	return !il || (!il->claim && !il->changes);
 }
 
-static struct hold *hold_find(struct ilease *il, const struct sess *s, unsigned what)
+static struct hold *hold_find(struct ilease *il, const struct lessee *s, unsigned what)
 {
 	struct hold *d;
 
 	DL_FOREACH(il->holds, d)
-		if (d->sess == s && d->what == what)
+		if (d->lessee == s && d->what == what)
 			return d;
 	return NULL;
 }
 
 /* A session that does not spare enough of its leases has to give back the oldest. */
-static void make_room(struct hint *h, struct sess *s)
+static void make_room(struct hint *h, struct lessee *s)
 {
 	unsigned max = h->config.holds_max;
 
@@ -147,7 +177,7 @@ static void make_room(struct hint *h, struct sess *s)
 	}
 }
 
-static void note(struct hint *h, struct sess *s, uint64_t ino, unsigned what)
+static void note(struct hint *h, struct lessee *s, uint64_t ino, unsigned what)
 {
 	struct ilease *il = lease_get(h, ino);
 
@@ -166,9 +196,9 @@ static void note(struct hint *h, struct sess *s, uint64_t ino, unsigned what)
 			d->granted_at = hint_now(h);
 			continue;
 		}
-		spares_count(h, s);
+		trim_count(h, s);
 		d = mem_new(sizeof(*d));
-		d->sess = s;
+		d->lessee = s;
 		d->il = il;
 		d->what = (uint8_t)w;
 		d->granted_at = hint_now(h);
@@ -178,30 +208,60 @@ static void note(struct hint *h, struct sess *s, uint64_t ino, unsigned what)
 	}
 }
 
-bool lease_grant(struct hint *h, struct sess *s, uint64_t ino, unsigned what)
+bool lease_grant(struct hint *h, const struct sess *s, uint64_t ino, unsigned what)
 {
-	make_room(h, s);
-	if (s->n_holds + 2 > h->config.holds_max)
+	struct lessee *l = lessee_get(h, s);
+
+	make_room(h, l);
+	if (l->n_holds + 2 > h->config.holds_max)
 		return false;
-	note(h, s, ino, what);
+	note(h, l, ino, what);
 	return true;
 }
 
-void lease_granted(struct hint *h, struct sess *s, uint64_t ino, unsigned what)
+void lease_granted(struct hint *h, const struct sess *s, uint64_t ino, unsigned what)
 {
-	make_room(h, s);
-	note(h, s, ino, what);
+	struct lessee *l = lessee_get(h, s);
+
+	make_room(h, l);
+	note(h, l, ino, what);
+}
+
+bool lease_grant_unlogged(struct hint *h, const struct sess *s, const struct msg *op)
+{
+	const struct msg_op_lease *asked = &op->op_lease;
+	struct lessee *l = lessee_get(h, s);
+
+	if (!lease_grant(h, s, asked->ino, RECALL_DATA))
+		return false;
+	l->granted_via = op->via;
+	if (asked->slot >= CATALOG_SLOTS)
+		return true;
+	if (!l->unlogged)
+		l->unlogged = mem_new_array(CATALOG_SLOTS, sizeof(*l->unlogged));
+	l->unlogged[asked->slot] = MAX(l->unlogged[asked->slot], asked->seq);
+	return true;
+}
+
+/* True for a copy of a request that was answered without the log. Its session has long gone on, or repeats it
+ * because the answer was lost. What was granted then may not be available any more, and an exclusive lease
+ * would be one that nobody knows about. */
+bool lease_was_unlogged(const struct hint *h, const struct msg *op)
+{
+	const struct lessee *l = op->type == MSG_TYPE_op_lease ? lessee_find(h, op->request.session) : NULL;
+
+	return l && l->unlogged && op->request.slot < CATALOG_SLOTS &&
+	       op->request.seq <= l->unlogged[op->request.slot];
 }
 
 /* Drops the session's shared lease, since the exclusive one replaces it. If both were recalled, the holder
  * would take the recall of the shared one for that of the exclusive one, and never answer it. */
 void lease_exclusive_granted(struct hint *h, const struct sess *s, uint64_t ino)
 {
-	struct ilease *il;
+	struct ilease *il = lease_find(h, ino);
 	struct hold *d;
 
-	HASH_FIND(hh, h->ileases, &ino, sizeof(ino), il);
-	d = il ? hold_find(il, s, RECALL_DATA) : NULL;
+	d = il ? hold_find(il, lessee_find(h, s->id), RECALL_DATA) : NULL;
 	if (!d || PLANTED(HINT_BUG_SHARED_KEPT))
 		return;
 	hold_drop(h, d);
@@ -213,26 +273,25 @@ void lease_exclusive_granted(struct hint *h, const struct sess *s, uint64_t ino)
 /* True if another session shares the file, or waits for it. */
 bool lease_others(struct hint *h, uint64_t ino, session_id_t mine)
 {
-	const struct ilease *il;
+	const struct ilease *il = lease_find(h, ino);
 	const struct hold *d;
 
-	HASH_FIND(hh, h->ileases, &ino, sizeof(ino), il);
 	if (!il)
 		return false;
 	DL_FOREACH(il->holds, d)
-		if (d->sess->id != mine && hint_now(h) < d->sess->shared_until)
+		if (d->lessee->id != mine && hint_now(h) < d->lessee->shared_until)
 			return true;
-	return il->claim && il->claim->m.request.session != mine;
+	return il->claim && il->claim->m->request.session != mine;
 }
 
-static void recall_exclusive(struct hint *h, struct ilease *il, const struct sess *s, uint8_t to)
+void recall_exclusive(struct hint *h, struct ilease *il, const struct sess *s, uint8_t to)
 {
 	struct catalog_inode i;
 
 	if (il->ex_id && il->ex_from == s->id)
 		return;
 	ex_clear(h, il);
-	il->ex_id = ++h->next_id;
+	il->ex_id = hint_new_id(h);
 	il->ex_from = s->id;
 	il->ex_to = to;
 	il->ex_what = RECALL_DATA | RECALL_HELD;
@@ -240,10 +299,10 @@ static void recall_exclusive(struct hint *h, struct ilease *il, const struct ses
 		il->ex_what |= RECALL_DIR;
 	il->ex_at = il->ex_heard = hint_now(h);
 	il->ex_resend_at = il->ex_at + RECALL_RESEND;
-	DL_APPEND2(h->ex_recalled, il, ex_prev, ex_next);
+	DL_APPEND2(h->leader->leases.ex_recalled, il, ex_prev, ex_next);
 	hint_wake(h, il->ex_resend_at);
 	TRACE("lease.recall_exclusive ino session id", il->ino, s->id, il->ex_id, 0);
-	send_recall(h, s, il->ino, il->ex_what, to, il->ex_id);
+	send_recall(h, s->server, il->ino, il->ex_what, to, il->ex_id);
 }
 
 void lease_ask_back(struct hint *h, uint64_t ino, session_id_t holder)
@@ -254,143 +313,13 @@ void lease_ask_back(struct hint *h, uint64_t ino, session_id_t holder)
 		recall_exclusive(h, lease_get(h, ino), s, LEASE_NONE);
 }
 
-/* A grant lasts for at least one operation. Otherwise two writers would only pass the file to each other. */
-static bool too_fresh(struct hint *h, nsec_t granted_at)
-{
-	nsec_t until = granted_at + LEASE_HOLD_MIN;
-
-	if (!granted_at || hint_now(h) >= until)
-		return false;
-	hint_wake(h, until);
-	return true;
-}
-
-/* Recalls what others share of the inode. True when nobody does any more. */
-static bool clear_shared(struct hint *h, struct ilease *il, unsigned what, session_id_t mine)
-{
-	struct hold *d, *tmp;
-	bool clear = true;
-
-	DL_FOREACH_SAFE(il->holds, d, tmp) {
-		struct sess *s = d->sess;
-
-		if (!(d->what & what) || s->id == mine)
-			continue;
-		if (hint_now(h) >= s->shared_until) {
-			hold_drop(h, d); /* expired; its owner noticed that earlier */
-			continue;
-		}
-		clear = false;
-		hint_wake(h, s->shared_until);
-		if (d->what == RECALL_META || !too_fresh(h, d->granted_at))
-			recall_hold(h, d);
-	}
-	return clear;
-}
-
-static bool clear_exclusive(struct hint *h, struct ilease *il, session_id_t holder, uint8_t to)
-{
-	struct sess *s = sess_find(h, holder);
-
-	if (!s || s->ending)
-		return false; /* its end is being applied */
-	if (sess_lapsed(h, s)) {
-		sess_end(h, s);
-		return false;
-	}
-	hint_wake(h, s->deadline);
-	if (!too_fresh(h, il->granted_at))
-		recall_exclusive(h, il, s, to);
-	return false;
-}
-
-/* True if `claim` waits for the exclusive lease of this very session. The holder cannot give the lease back
- * before its own writes are done, and a write may need a change of the inode first, to clear setuid. So such
- * a change goes first. There will not be many, since the holder is being recalled. */
-static bool waits_for(const struct request *claim, uint64_t ino, session_id_t session)
-{
-	for (unsigned i = 0; i < claim->touches; i++)
-		if (claim->touch[i].ino == ino && claim->touch[i].holder == session)
-			return true;
-	return false;
-}
-
-static bool clear_touch(struct hint *h, struct request *r, unsigned i)
-{
-	const struct catalog_touch *t = &r->touch[i];
-	struct ilease *il = r->touched[i];
-	session_id_t mine = r->m.request.session;
-	bool lease = r->m.type == MSG_TYPE_op_lease;
-	bool move = r->m.type == MSG_TYPE_op_move; /* the asker, too, has to learn the new placement */
-	bool clear = true;
-
-	if (il->claim && il->claim != r && il->claim->arrival < r->arrival &&
-	    !waits_for(il->claim, t->ino, mine))
-		return false;
-	if (lease && il->changes)
-		return false;
-	if (t->what && !(PLANTED(HINT_BUG_NO_RECALL) && t->what == RECALL_META))
-		clear = clear_shared(h, il, t->what, move ? 0 : mine);
-	/* A release in the log is applied before what is proposed now. If it fails, so does this change. */
-	if (t->holder && (t->holder != mine || move) && !(lease && t->holder == il->releasing))
-		clear &= clear_exclusive(h, il, t->holder,
-		                         lease && r->m.op_lease.mode == LEASE_SHARED ? LEASE_SHARED
-		                                                                     : LEASE_NONE);
-	return clear;
-}
-
-/* r->touch has just been found, after lease_release_claims(). */
-bool lease_clear_for(struct hint *h, struct request *r, bool changes)
-{
-	bool clear = true;
-
-	for (unsigned i = 0; i < r->touches; i++) {
-		r->touched[i] = lease_get(h, r->touch[i].ino);
-		r->touched[i]->users++;
-	}
-	for (unsigned i = 0; i < r->touches; i++)
-		clear &= clear_touch(h, r, i);
-	/* Readers of the previous leader may still trust what it granted. */
-	if (changes && r->touches && hint_now(h) < h->grace_until) {
-		hint_wake(h, h->grace_until);
-		clear = false;
-	}
-	for (unsigned i = 0; i < r->touches; i++) {
-		struct ilease *il = r->touched[i];
-
-		if (!clear && (!il->claim || il->claim->arrival > r->arrival))
-			il->claim = r;
-		else if (clear && il->claim == r)
-			il->claim = NULL;
-	}
-	return clear;
-}
-
-/* Forgets which inodes the request touches, claims included. */
-void lease_release_claims(struct hint *h, struct request *r)
-{
-	for (unsigned i = 0; i < r->touches; i++) {
-		struct ilease *il = r->touched[i];
-
-		if (!il)
-			continue;
-		CHECK(il->users > 0);
-		r->touched[i] = NULL;
-		il->users--;
-		if (il->claim == r)
-			il->claim = NULL;
-		lease_maybe_free(h, il);
-	}
-}
-
 void lease_ack(struct hint *h, const struct msg *m)
 {
 	const struct msg_recall_ack *a = &m->recall_ack;
 	const struct sess *holder;
-	struct ilease *il;
+	struct ilease *il = lease_find(h, a->ino);
 	struct hold *d, *tmp;
 
-	HASH_FIND(hh, h->ileases, &a->ino, sizeof(a->ino), il);
 	if (!a->id || !il)
 		return;
 	if (a->what & RECALL_HELD) { /* the holder is flushing, as fast as its link allows */
@@ -400,7 +329,7 @@ void lease_ack(struct hint *h, const struct msg *m)
 		return;
 	}
 	DL_FOREACH_SAFE(il->holds, d, tmp) {
-		if (d->recall != a->id || d->sess->server != m->src)
+		if (d->recall != a->id || d->lessee->server != m->src)
 			continue;
 		hold_drop(h, d);
 		lease_maybe_free(h, il);
@@ -408,45 +337,66 @@ void lease_ack(struct hint *h, const struct msg *m)
 	}
 }
 
+/* Requests that wait for this lease need not wait until the release is applied. */
+void lease_release_proposed(struct hint *h, const struct msg *m)
+{
+	struct ilease *il = lease_find(h, m->op_release.ino);
+
+	if (!il || m->op_release.to != LEASE_NONE)
+		return;
+	il->releasing = m->op_release.session;
+	hint_retry(h, RETRY_ALL);
+}
+
+/* The release was applied, or refused: then its holder has to be asked again. */
+void lease_release_over(struct hint *h, const struct msg *m)
+{
+	struct ilease *il = lease_find(h, m->op_release.ino);
+
+	if (il && m->op_release.to == LEASE_NONE)
+		il->releasing = 0;
+}
+
 void lease_holder_changed(struct hint *h, uint64_t ino)
 {
-	struct ilease *il;
+	struct ilease *il = lease_find(h, ino);
 
-	HASH_FIND(hh, h->ileases, &ino, sizeof(ino), il);
 	if (il) {
 		il->releasing = 0;
 		ex_clear(h, il);
 		il->granted_at = hint_now(h);
 		lease_maybe_free(h, il); /* lease_ask_back() recalled it though nobody else needed it */
 	}
-	h->dirty = true;
+	hint_retry(h, RETRY_ALL);
 }
 
 /* --- time --- */
 
 bool lease_overdue(const struct hint *h, const struct sess *s)
 {
+	const struct lessee *l = lessee_find(h, s->id);
 	const struct hold *d;
 	const struct ilease *il;
 	nsec_t now = hint_now(h);
 
-	if (s->n_recalled)
-		DL_FOREACH2(h->recalled, d, r_next)
-			if (d->sess == s && now >= d->recalled_at + h->config.shared_timeout)
+	if (l && l->n_recalled)
+		DL_FOREACH2(h->leader->leases.recalled, d, r_next)
+			if (d->lessee == l && now >= d->recalled_at + h->node.shared_timeout)
 				return true;
-	DL_FOREACH2(h->ex_recalled, il, ex_next)
-		if (il->ex_from == s->id && now >= il->ex_heard + h->config.session_timeout)
+	DL_FOREACH2(h->leader->leases.ex_recalled, il, ex_next)
+		if (il->ex_from == s->id && now >= il->ex_heard + h->node.session_timeout)
 			return true;
 	return false;
 }
 
-unsigned lease_recalls(struct hint *h, struct sess *s, uint8_t *out, unsigned max)
+unsigned lease_recalls(struct hint *h, const struct sess *s, uint8_t *out, unsigned max)
 {
+	const struct lessee *l = lessee_find(h, s->id);
 	struct ilease *il;
 	struct hold *d;
 	unsigned n = 0;
 
-	DL_FOREACH2(h->ex_recalled, il, ex_next) {
+	DL_FOREACH2(h->leader->leases.ex_recalled, il, ex_next) {
 		uint8_t *p = out + (size_t)n * RECALL_RECORD_BYTES;
 
 		if (il->ex_from != s->id || n == max)
@@ -457,12 +407,12 @@ unsigned lease_recalls(struct hint *h, struct sess *s, uint8_t *out, unsigned ma
 		put_u64le(p + 10, il->ex_id);
 		n++;
 	}
-	if (!s->n_recalled)
+	if (!l || !l->n_recalled)
 		return n;
-	DL_FOREACH2(h->recalled, d, r_next) {
+	DL_FOREACH2(h->leader->leases.recalled, d, r_next) {
 		uint8_t *p = out + (size_t)n * RECALL_RECORD_BYTES;
 
-		if (d->sess != s || n == max)
+		if (d->lessee != l || n == max)
 			continue;
 		put_u64le(p, d->il->ino);
 		p[8] = d->what;
@@ -473,25 +423,32 @@ unsigned lease_recalls(struct hint *h, struct sess *s, uint8_t *out, unsigned ma
 	return n;
 }
 
+void leases_renew(struct hint *h, const struct sess *s, nsec_t arrived)
+{
+	struct lessee *l = lessee_get(h, s);
+
+	l->shared_until = MAX(l->shared_until, arrived + h->node.shared_timeout + h->node.shared_margin);
+}
+
 nsec_t leases_tick(struct hint *h, nsec_t now)
 {
 	nsec_t next = NSEC_NEVER;
 	struct ilease *il;
 	struct hold *d;
 
-	DL_FOREACH2(h->recalled, d, r_next) {
+	DL_FOREACH2(h->leader->leases.recalled, d, r_next) {
 		if (now >= d->resend_at) {
 			d->resend_at = now + RECALL_RESEND;
 			send_shared_recall(h, d);
 		}
 		next = MIN(next, d->resend_at);
 	}
-	DL_FOREACH2(h->ex_recalled, il, ex_next) {
+	DL_FOREACH2(h->leader->leases.ex_recalled, il, ex_next) {
 		const struct sess *s = sess_find(h, il->ex_from);
 
 		if (s && now >= il->ex_resend_at) {
 			il->ex_resend_at = now + RECALL_RESEND;
-			send_recall(h, s, il->ino, il->ex_what, il->ex_to, il->ex_id);
+			send_recall(h, s->server, il->ino, il->ex_what, il->ex_to, il->ex_id);
 		}
 		next = MIN(next, MAX(il->ex_resend_at, now + NSEC_MSEC));
 	}
@@ -500,11 +457,25 @@ nsec_t leases_tick(struct hint *h, nsec_t now)
 
 void leases_shift(struct hint *h, nsec_t late)
 {
+	struct lessee *l, *next;
 	struct ilease *il;
 	struct hold *d;
 
-	DL_FOREACH2(h->recalled, d, r_next)
+	HASH_ITER(hh, h->leader->leases.lessees, l, next)
+		if (l->shared_until)
+			l->shared_until += late;
+	if (h->leader->leases.grace_until)
+		h->leader->leases.grace_until += late;
+	DL_FOREACH2(h->leader->leases.recalled, d, r_next)
 		d->recalled_at += late;
-	DL_FOREACH2(h->ex_recalled, il, ex_next)
+	DL_FOREACH2(h->leader->leases.ex_recalled, il, ex_next)
 		il->ex_heard += late;
+}
+
+void leases_drop(struct hint *h)
+{
+	CHECK(!h->leader->leases.proposed);
+	lock_waits_drop(h);
+	reap_term(h);
+	grace_lost(h);
 }

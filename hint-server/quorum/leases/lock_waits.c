@@ -6,7 +6,7 @@
  * was given up. So a circle counts only when all of its members have asked again since it was found first.
  * flock has no such check. */
 #include "common/base/mem.h"
-#include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/leases/private.h"
 
 #include <fcntl.h>
 
@@ -15,10 +15,21 @@
 #define LOCK_READY_MAX 10
 #define CIRCLE_MAX 10
 
+struct lock_wait {
+	struct lock_wait *next, *prev;
+	session_id_t session;
+	uint64_t ino, owner;
+	struct msg_op_lock lock;        /* the lock it last asked for, and when */
+	nsec_t asked_at;
+	nsec_t circle_since;            /* since when it waits for itself, through others; 0: it does not */
+	nsec_t resend_at;               /* NSEC_NEVER: nothing was released */
+	unsigned sent;
+};
+
 static void wait_free(struct hint *h, struct lock_wait *w)
 {
-	DL_DELETE(h->lock_waits, w);
-	h->n_lock_waits--;
+	DL_DELETE(h->leader->leases.lock_waits, w);
+	h->leader->leases.n_lock_waits--;
 	mem_free(w);
 }
 
@@ -26,7 +37,7 @@ static struct lock_wait *find(struct hint *h, session_id_t session, uint64_t own
 {
 	struct lock_wait *w;
 
-	DL_FOREACH(h->lock_waits, w)
+	DL_FOREACH(h->leader->leases.lock_waits, w)
 		if (w->session == session && w->owner == owner && w->lock.flavour == LOCK_POSIX &&
 		    (ino == 0 || w->ino == ino))
 			return w;
@@ -63,8 +74,8 @@ bool lock_wait_add(struct hint *h, const struct msg *op)
 	lock_wait_forget(h, lock->session, lock->ino, lock->owner);
 	if (since && in_circle(h, lock, since))
 		return false;
-	if (h->n_lock_waits == LOCK_WAITS_MAX)
-		wait_free(h, h->lock_waits);
+	if (h->leader->leases.n_lock_waits == LOCK_WAITS_MAX)
+		wait_free(h, h->leader->leases.lock_waits);
 	w = mem_new(sizeof(*w));
 	w->session = lock->session;
 	w->ino = lock->ino;
@@ -73,8 +84,8 @@ bool lock_wait_add(struct hint *h, const struct msg *op)
 	w->asked_at = hint_now(h);
 	w->circle_since = since || !circle ? since : w->asked_at;
 	w->resend_at = NSEC_NEVER;
-	DL_APPEND(h->lock_waits, w);
-	h->n_lock_waits++;
+	DL_APPEND(h->leader->leases.lock_waits, w);
+	h->leader->leases.n_lock_waits++;
 	return true;
 }
 
@@ -82,7 +93,7 @@ void lock_wait_forget(struct hint *h, session_id_t session, uint64_t ino, uint64
 {
 	struct lock_wait *w, *tmp;
 
-	DL_FOREACH_SAFE(h->lock_waits, w, tmp)
+	DL_FOREACH_SAFE(h->leader->leases.lock_waits, w, tmp)
 		if (w->session == session && w->ino == ino && w->owner == owner)
 			wait_free(h, w);
 }
@@ -91,7 +102,7 @@ void lock_waits_freed(struct hint *h, uint64_t ino)
 {
 	struct lock_wait *w;
 
-	DL_FOREACH(h->lock_waits, w)
+	DL_FOREACH(h->leader->leases.lock_waits, w)
 		if (w->ino == ino) {
 			w->resend_at = hint_now(h);
 			hint_wake(h, w->resend_at);
@@ -121,7 +132,7 @@ nsec_t lock_waits_tick(struct hint *h, nsec_t now)
 	nsec_t next = NSEC_NEVER;
 	struct lock_wait *w, *tmp;
 
-	DL_FOREACH_SAFE(h->lock_waits, w, tmp) {
+	DL_FOREACH_SAFE(h->leader->leases.lock_waits, w, tmp) {
 		const struct sess *s = sess_find(h, w->session);
 		struct msg m = {.type = MSG_TYPE_lock_ready};
 
@@ -141,8 +152,8 @@ nsec_t lock_waits_tick(struct hint *h, nsec_t now)
 	return next;
 }
 
-void lock_waits_clear(struct hint *h)
+void lock_waits_drop(struct hint *h)
 {
-	while (h->lock_waits)
-		wait_free(h, h->lock_waits);
+	while (h->leader->leases.lock_waits)
+		wait_free(h, h->leader->leases.lock_waits);
 }

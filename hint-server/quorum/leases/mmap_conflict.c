@@ -5,7 +5,7 @@
 #include "common/base/mem.h"
 #include "common/server/admin.h"
 #include "hint-server/catalog/path.h"
-#include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/leases/private.h"
 
 #define TURN (60 * NSEC_SEC)
 #define SAID_FOR (600 * NSEC_SEC) /* shown in status; servers hear of it every minute */
@@ -14,10 +14,10 @@
 
 static struct mapped *find(struct hint *h, uint64_t ino)
 {
-	struct mapped *oldest = &h->mapped[0];
+	struct mapped *oldest = &h->leases.mapped[0];
 
 	for (unsigned i = 0; i < MAPPED_MAX; i++) {
-		struct mapped *e = &h->mapped[i];
+		struct mapped *e = &h->leases.mapped[i];
 
 		if (e->ino == ino)
 			return e;
@@ -55,7 +55,7 @@ static void tell(struct hint *h, struct mapped *e)
 	}
 }
 
-void mapped_arrived(struct hint *h, const struct msg *m)
+void mmap_conflict_arrived(struct hint *h, const struct msg *m)
 {
 	struct mapped *e = find(h, m->mapped.ino);
 	nsec_t now = hint_now(h);
@@ -80,12 +80,12 @@ static const char *site_of(struct hint *h, server_id_t server)
 	return catalog_server(h->catalog, server, &s) ? hint_site_name(h, s.site) : "?";
 }
 
-void mapped_warn(struct hint *h, json_t *warnings)
+void mmap_conflict_warn(struct hint *h, json_t *warnings)
 {
 	char *text;
 
 	for (unsigned i = 0; i < MAPPED_MAX; i++) {
-		const struct mapped *e = &h->mapped[i];
+		const struct mapped *e = &h->leases.mapped[i];
 
 		if (!e->said || hint_now(h) >= e->said + SAID_FOR)
 			continue;

@@ -3,63 +3,67 @@
  * When a session ends, its leases stay with their inodes as expired ones until they are freed. When leadership
  * ends, the whole table is put aside, and nothing points into it any more. */
 #include "common/base/mem.h"
-#include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/leases/private.h"
 
 #define TURN 4096
 #define PAUSE (2 * NSEC_MSEC)
 
-static void sess_free(struct sess *s)
+static void lessee_free(struct lessee *s)
 {
 	mem_free(s->unlogged);
 	mem_free(s);
 }
 
-void leftovers_of_session(struct hint *h, struct sess *s)
+void reap_session(struct hint *h, session_id_t id)
 {
+	const struct sess *ended = sess_find(h, id);
+	struct lessee *s;
 	struct hold *d, *next;
 
-	DL_FOREACH_SAFE2(h->recalled, d, next, r_next) {
+	if (!ended)
+		return;
+	s = lessee_get(h, ended);
+	HASH_DEL(h->leader->leases.lessees, s);
+	DL_FOREACH_SAFE2(h->leader->leases.recalled, d, next, r_next) {
 		struct ilease *il = d->il;
 
-		if (d->sess != s)
+		if (d->lessee != s)
 			continue;
 		hold_drop(h, d);
 		lease_maybe_free(h, il);
 	}
 	CHECK(s->n_recalled == 0);
 	s->shared_until = 0;
-	LL_PREPEND2(h->leftovers.sessions, s, next_ended);
+	LL_PREPEND2(h->leases.reap.lessees, s, next_ended);
 }
 
-void leftovers_of_leadership(struct hint *h)
+void reap_term(struct hint *h)
 {
-	struct leftovers *l = &h->leftovers;
-	struct ilease *first = h->ileases;
-	struct sess *s, *next;
+	struct reap *l = &h->leases.reap;
+	struct ilease *first = h->leader->leases.inodes;
+	struct lessee *s, *next;
 
-	HASH_ITER(hh, h->sessions, s, next) {
-		HASH_DEL(h->sessions, s);
-		sess_free(s);
+	HASH_ITER(hh, h->leader->leases.lessees, s, next) {
+		HASH_DEL(h->leader->leases.lessees, s);
+		lessee_free(s);
 	}
-	for (s = l->sessions; s; s = next) {
+	for (s = l->lessees; s; s = next) {
 		next = s->next_ended;
-		sess_free(s);
+		lessee_free(s);
 	}
-	l->sessions = NULL;
-	h->recalled = NULL;
-	h->ex_recalled = NULL;
+	l->lessees = NULL;
 	if (!first)
 		return;
 	first->hh.tbl->tail->next = l->inodes; /* they stay linked without their table */
 	l->inodes = first;
-	HASH_CLEAR(hh, h->ileases);
+	HASH_CLEAR(hh, h->leader->leases.inodes);
 }
 
 static void free_one(struct hint *h)
 {
-	struct leftovers *l = &h->leftovers;
+	struct reap *l = &h->leases.reap;
 	struct ilease *il = l->inodes;
-	struct sess *s = l->sessions;
+	struct lessee *s = l->lessees;
 	struct hold *d, *next;
 
 	if (il) {
@@ -73,27 +77,27 @@ static void free_one(struct hint *h)
 		lease_maybe_free(h, il);
 	} else {
 		CHECK(s->n_holds == 0);
-		l->sessions = s->next_ended;
-		sess_free(s);
+		l->lessees = s->next_ended;
+		lessee_free(s);
 	}
 }
 
-nsec_t leftovers_tick(struct hint *h, nsec_t now)
+nsec_t reap_tick(struct hint *h, nsec_t now)
 {
-	struct leftovers *l = &h->leftovers;
+	struct reap *l = &h->leases.reap;
 
 	if (now >= l->due) {
 		const unsigned most = MIN((unsigned)TURN, h->config.holds_max / 4 + 1);
 
-		for (unsigned n = 0; n < most && (l->inodes || l->sessions); n++)
+		for (unsigned n = 0; n < most && (l->inodes || l->lessees); n++)
 			free_one(h);
 		l->due = now + PAUSE;
 	}
-	return l->inodes || l->sessions ? l->due : NSEC_NEVER;
+	return l->inodes || l->lessees ? l->due : NSEC_NEVER;
 }
 
-void leftovers_free(struct hint *h)
+void reap_all(struct hint *h)
 {
-	while (h->leftovers.inodes || h->leftovers.sessions)
+	while (h->leases.reap.inodes || h->leases.reap.lessees)
 		free_one(h);
 }

@@ -9,19 +9,19 @@
  * An answer counts for the grants that were asked about. A lease that was granted again since stays. */
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
-#include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/leases/private.h"
 
 #define DUE_EACH 2
 #define PARTS 256 /* so much of the limit is asked about at a time */
 
 /* Marks all that the session has of the inode. Returns how many these are. */
-static unsigned mark(struct sess *s, struct ilease *il, uint64_t id)
+static unsigned mark(struct lessee *s, struct ilease *il, uint64_t id)
 {
 	struct hold *d;
 	unsigned n = 0;
 
 	DL_FOREACH(il->holds, d) {
-		if (d->sess != s)
+		if (d->lessee != s)
 			continue;
 		d->spare_check = id;
 		DL_DELETE2(s->holds, d, s_prev, s_next);
@@ -31,13 +31,13 @@ static unsigned mark(struct sess *s, struct ilease *il, uint64_t id)
 	return n;
 }
 
-static void ask(struct hint *h, struct sess *s)
+static void ask(struct hint *h, struct lessee *s)
 {
-	struct msg m = {.type = MSG_TYPE_spare_check, .dst = s->server, .id = ++h->next_id};
+	struct msg m = {.type = MSG_TYPE_spare_check, .dst = s->server, .id = hint_new_id(h)};
 	uint8_t *inos = mem_new_array(SPARE_CHECK_MAX, 8);
 	uint32_t n = 0;
 
-	for (unsigned holds = 0; holds < s->spares_due && n < SPARE_CHECK_MAX; n++) {
+	for (unsigned holds = 0; holds < s->trim_due && n < SPARE_CHECK_MAX; n++) {
 		struct hold *oldest = s->holds;
 
 		if (oldest->spare_check == m.id)
@@ -45,28 +45,28 @@ static void ask(struct hint *h, struct sess *s)
 		put_u64le(inos + 8 * (size_t)n, oldest->il->ino);
 		holds += mark(s, oldest->il, m.id);
 	}
-	s->spares_due = 0;
+	s->trim_due = 0;
 	m.spare_check.session = s->id;
 	m.spare_check.inos = (struct span){inos, 8 * n};
 	relay_send(h, &m);
 	mem_free(inos);
 }
 
-void spares_count(struct hint *h, struct sess *s)
+void trim_count(struct hint *h, struct lessee *s)
 {
 	const unsigned max = h->config.holds_max;
 
 	if (s->n_holds <= max / 2 + max / 8)
 		return;
-	s->spares_due += DUE_EACH;
-	if (s->spares_due >= MIN(max / PARTS, (unsigned)SPARE_CHECK_MAX))
+	s->trim_due += DUE_EACH;
+	if (s->trim_due >= MIN(max / PARTS, (unsigned)SPARE_CHECK_MAX))
 		ask(h, s);
 }
 
-void spares_answer(struct hint *h, const struct msg *m)
+void trim_answer(struct hint *h, const struct msg *m)
 {
 	const struct span inos = m->spare_answer.inos;
-	const struct sess *s = sess_find(h, m->spare_answer.session);
+	const struct lessee *s = lessee_find(h, m->spare_answer.session);
 
 	if (!s || s->server != m->src || !m->id)
 		return;
@@ -75,7 +75,7 @@ void spares_answer(struct hint *h, const struct msg *m)
 		struct hold *d, *next;
 
 		DL_FOREACH_SAFE(il->holds, d, next)
-			if (d->sess == s && (d->spare_check == m->id || PLANTED(HINT_BUG_SPARED_ANEW)))
+			if (d->lessee == s && (d->spare_check == m->id || PLANTED(HINT_BUG_SPARED_ANEW)))
 				hold_drop(h, d);
 		lease_maybe_free(h, il);
 	}

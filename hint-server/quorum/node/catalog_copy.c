@@ -1,7 +1,7 @@
-#include "hint-server/quorum/node/catalog_copy.h"
-
+/* Copies of the catalog: made of this server's, or taken in its place. What may wait for a disk runs on the
+ * store's thread for copies, one thing at a time. */
 #include "common/base/trace.h"
-#include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/state.h"
 
 #define AGAIN (10 * NSEC_MSEC) /* if the thread was busy */
 #define BEHIND_MAX 1024        /* entries that a voter may lack which has caught up */
@@ -12,14 +12,14 @@ static int start(struct hint *h, int (*fn)(struct kv *kv, void *arg), void *arg,
 {
 	int rc;
 
-	if (h->failed)
+	if (h->node.failed)
 		return -EIO;
 	if (kv_copying(h->kv))
 		return -EBUSY;
 	rc = kv_copy_start(h->kv, fn, arg, done, h);
 	if (rc == -EBUSY) {
-		hint_commit_wait(h);
-		rc = h->failed ? -EIO : kv_copy_start(h->kv, fn, arg, done, h);
+		commit_wait(h);
+		rc = h->node.failed ? -EIO : kv_copy_start(h->kv, fn, arg, done, h);
 	}
 	return rc;
 }
@@ -27,7 +27,7 @@ static int start(struct hint *h, int (*fn)(struct kv *kv, void *arg), void *arg,
 /* --- a copy for another voter --- */
 
 /* Commits go on meanwhile, so only the image itself says up to where it goes. */
-static int find_index(struct image *im, struct kv *kv)
+static int find_index(const struct image *im, struct kv *kv, uint64_t *out)
 {
 	struct catalog *c;
 	struct kv *copy;
@@ -37,7 +37,7 @@ static int find_index(struct image *im, struct kv *kv)
 		return rc;
 	rc = catalog_open(&c, copy);
 	if (rc == 0) {
-		im->index = catalog_applied(c);
+		*out = catalog_applied(c);
 		catalog_close(c);
 	}
 	kv_close(copy);
@@ -47,25 +47,26 @@ static int find_index(struct image *im, struct kv *kv)
 static int export(struct kv *kv, void *arg)
 {
 	struct hint *h = arg;
-	int rc = image_export(h->copies.exporting, kv, h->config.snapshot_dir);
+	int rc = image_export(h->node.copies.exporting, kv, h->config.snapshot_dir);
 
 	if (rc == 0)
-		rc = find_index(h->copies.exporting, kv);
-	image_unlink(h->copies.exporting);
+		rc = find_index(h->node.copies.exporting, kv, &h->node.copies.exported);
+	image_unlink(h->node.copies.exporting);
 	return rc;
 }
 
 static void on_exported(void *ctx, int rc)
 {
 	struct hint *h = ctx;
-	struct image *im = h->copies.exporting;
+	const uint64_t index = h->node.copies.exported;
+	uint64_t term = 0;
 
 	if (rc == 0) {
-		im->term = rlog_term_of(voter_log(h->voter), im->index);
-		rc = im->term ? 0 : -ESTALE; /* the log had to be trimmed */
+		term = rlog_term_of(voter_log(h->voter), index);
+		rc = term ? 0 : -ESTALE; /* the log had to be trimmed */
 	}
-	h->copies.exporting = NULL;
-	snapshots_exported(h->snapshots, rc);
+	h->node.copies.exporting = NULL;
+	snapshots_exported(h->snapshots, rc, index, term);
 	hint_wake(h, hint_now(h));
 }
 
@@ -74,17 +75,19 @@ static int on_export(void *ctx, struct image *im)
 	struct hint *h = ctx;
 	int rc;
 
-	h->copies.exporting = im;
-	h->copies.exporting_from = h->applied_durable;
+	h->node.copies.exporting = im;
+	h->node.copies.exporting_from = h->node.batch.applied_durable;
 	rc = start(h, export, h, on_exported);
 	if (rc)
-		h->copies.exporting = NULL;
+		h->node.copies.exporting = NULL;
 	return rc;
 }
 
-static int load(struct kv *kv UNUSED, void *part)
+static int load(struct kv *kv UNUSED, void *arg)
 {
-	image_part_load(part);
+	const struct hint *h = arg;
+
+	image_part_load(&h->node.copies.loading);
 	return 0;
 }
 
@@ -92,7 +95,7 @@ static void on_loaded(void *ctx, int rc UNUSED)
 {
 	struct hint *h = ctx;
 
-	image_part_close(&h->copies.loading);
+	image_part_close(&h->node.copies.loading);
 	snapshots_loaded(h->snapshots);
 	hint_wake(h, hint_now(h));
 }
@@ -104,10 +107,10 @@ static int on_load(void *ctx, const struct image *im, uint64_t off, size_t len)
 
 	if (kv_copying(h->kv))
 		return -EBUSY;
-	image_part_open(&h->copies.loading, im, off, len);
-	rc = start(h, load, &h->copies.loading, on_loaded);
+	image_part_open(&h->node.copies.loading, im, off, len);
+	rc = start(h, load, h, on_loaded);
 	if (rc)
-		image_part_close(&h->copies.loading);
+		image_part_close(&h->node.copies.loading);
 	return rc;
 }
 
@@ -154,14 +157,14 @@ void copies_install(void *ctx, uint64_t index, uint64_t term)
 {
 	struct hint *h = ctx;
 
-	if (h->in_batch)
+	if (h->node.batch.open)
 		catalog_abort(h->catalog);
-	h->in_batch = false;
-	h->batch_entries = 0;
-	h->batch_bytes = 0; /* otherwise batch_closed() would stop everything for ever */
-	h->copies.install.step = INSTALL_DUE;
-	h->copies.install.index = index;
-	h->copies.install.term = term;
+	h->node.batch.open = false;
+	h->node.batch.entries = 0;
+	h->node.batch.bytes = 0; /* otherwise commit_batch_closed() would stop everything for ever */
+	h->node.copies.install.step = INSTALL_DUE;
+	h->node.copies.install.index = index;
+	h->node.copies.install.term = term;
 	hint_wake(h, hint_now(h));
 }
 
@@ -174,59 +177,58 @@ static void on_prepared(void *ctx, int rc)
 {
 	struct hint *h = ctx;
 
-	h->copies.install.rc = rc;
-	h->copies.install.step = INSTALL_PREPARED;
+	h->node.copies.install.rc = rc;
+	h->node.copies.install.step = INSTALL_PREPARED;
 	hint_wake(h, hint_now(h));
 }
 
 static void begin_install(struct hint *h)
 {
-	const struct image *im = incoming_image(h->incoming, h->copies.install.index, h->copies.install.term);
+	struct copies *c = &h->node.copies;
+	const struct image *im = incoming_image(h->incoming, c->install.index, c->install.term);
 
-	h->copies.install.step = INSTALL_PREPARING;
+	c->install.step = INSTALL_PREPARING;
 	if (!im)
 		on_prepared(h, -ENOENT);
 	else if (start(h, prepare, (void *)(uintptr_t)im, on_prepared))
-		h->copies.install.step = INSTALL_DUE;
+		c->install.step = INSTALL_DUE;
 }
 
 static void finish_install(struct hint *h)
 {
-	uint64_t index = h->copies.install.index;
-	int rc = h->copies.install.rc;
+	uint64_t index = h->node.copies.install.index;
+	int rc = h->node.copies.install.rc;
 
 	if (rc == 0)
-		rc = image_import(incoming_image(h->incoming, index, h->copies.install.term), h->kv);
+		rc = image_import(incoming_image(h->incoming, index, h->node.copies.install.term), h->kv);
 	if (rc == 0)
 		rc = catalog_reload(h->catalog);
 	if (rc == 0 && catalog_applied(h->catalog) != index)
 		rc = ERR_CORRUPT;
 	if (rc == 0) {
-		hint_take_times(h);
+		node_take_times(h);
 		level_follow(h);
 	}
 	incoming_drop(h->incoming);
-	h->copies.install.step = INSTALL_NONE;
-	h->committing_bytes = 0;
-	h->applied_durable = h->checkpoint_at = index;
+	h->node.copies.install.step = INSTALL_NONE;
+	h->node.batch.committing_bytes = 0;
+	h->node.batch.applied_durable = h->node.batch.checkpoint_at = index;
 	TRACE("hint.installed index rc", index, rc, 0, 0);
 	voter_installed(h->voter, rc);
 }
 
 bool copies_needed(const struct hint *h)
 {
-	return h->copies.exporting || snapshots_need(h->snapshots) < UINT64_MAX;
+	return h->node.copies.exporting || snapshots_need(h->snapshots) < UINT64_MAX;
 }
 
 /* Entries are kept for a voter that gets a copy until it has followed. */
 static void see_who_follows(struct hint *h)
 {
-	for (unsigned i = 0; i < h->config.voters; i++) {
-		server_id_t id = h->config.voter[i].id;
-
-		if (id != h->config.server && voter_match(h->voter, id) + BEHIND_MAX >= voter_last(h->voter) &&
-		    voter_match(h->voter, id) >= snapshots_need(h->snapshots))
-			snapshots_over(h->snapshots, id);
+	FOR_EACH_VOTER(h, v) {
+		if (!v->self && voter_match(h->voter, v->id) + BEHIND_MAX >= voter_last(h->voter) &&
+		    voter_match(h->voter, v->id) >= snapshots_need(h->snapshots))
+			snapshots_over(h->snapshots, v->id);
 	}
 }
 
@@ -234,12 +236,12 @@ nsec_t copies_tick(struct hint *h, nsec_t now)
 {
 	nsec_t next;
 
-	if (h->copies.install.step == INSTALL_DUE && !kv_committing(h->kv) && !kv_copying(h->kv))
+	if (h->node.copies.install.step == INSTALL_DUE && !kv_committing(h->kv) && !kv_copying(h->kv))
 		begin_install(h);
-	if (h->copies.install.step == INSTALL_PREPARED)
+	if (h->node.copies.install.step == INSTALL_PREPARED)
 		finish_install(h);
-	if (h->leader && snapshots_need(h->snapshots) < UINT64_MAX)
+	if (h->leader->elected && snapshots_need(h->snapshots) < UINT64_MAX)
 		see_who_follows(h);
 	next = MIN(snapshots_tick(h->snapshots, now), incoming_tick(h->incoming, now));
-	return h->copies.install.step == INSTALL_DUE ? MIN(next, now + AGAIN) : next;
+	return h->node.copies.install.step == INSTALL_DUE ? MIN(next, now + AGAIN) : next;
 }

@@ -5,26 +5,28 @@
  * servers that each believe in the other send nothing round in circles. */
 #include "common/base/mem.h"
 #include "common/wire/catalog_requests.h"
-#include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/state.h"
 
 #define ROUTES_MAX 4096
+#define UNREACHED_FOR (2 * NSEC_SEC) /* a connection is tried again within a second */
 #define HELD_MAX 512 /* requests that wait for a leader */
 #define HELD_FOR (400 * NSEC_MSEC)
 #define LATE_VIA NSEC_SEC /* messages that a dead server sent through others have arrived by then */
 
-bool relay_is_hint(const struct hint *h, server_id_t id)
-{
-	for (unsigned i = 0; i < h->config.voters; i++)
-		if (h->config.voter[i].id == id)
-			return true;
-	return false;
-}
+struct route {
+	UT_hash_handle hh;
+	server_id_t server;
+	server_id_t via;                /* the neighbour that its last message came through */
+	bool direct;                    /* it is connected to this server; */
+	nsec_t lost_at;                 /* when that connection broke; 0: heard since */
+	nsec_t broke_at;                /* the same, whatever was heard since */
+};
 
 static struct route *route_find(const struct hint *h, server_id_t id)
 {
 	struct route *r;
 
-	HASH_FIND(hh, h->routes, &id, sizeof(id), r);
+	HASH_FIND(hh, h->node.relay.routes, &id, sizeof(id), r);
 	return r;
 }
 
@@ -34,18 +36,18 @@ static struct route *route_get(struct hint *h, server_id_t id)
 
 	if (r)
 		return r;
-	if (HASH_COUNT(h->routes) >= ROUTES_MAX) {
-		HASH_ITER(hh, h->routes, old, tmp) { /* drops the oldest one that is not connected */
+	if (HASH_COUNT(h->node.relay.routes) >= ROUTES_MAX) {
+		HASH_ITER(hh, h->node.relay.routes, old, tmp) { /* drops the oldest one that is not connected */
 			if (old->direct)
 				continue;
-			HASH_DEL(h->routes, old);
+			HASH_DEL(h->node.relay.routes, old);
 			mem_free(old);
 			break;
 		}
 	}
 	r = mem_new(sizeof(*r));
 	r->server = id;
-	HASH_ADD(hh, h->routes, server, sizeof(r->server), r);
+	HASH_ADD(hh, h->node.relay.routes, server, sizeof(r->server), r);
 	return r;
 }
 
@@ -68,6 +70,16 @@ bool relay_broke_since(const struct hint *h, server_id_t id, nsec_t since, nsec_
 	const struct route *r = route_find(h, id);
 
 	return r && r->broke_at > since && heard_at <= r->broke_at + LATE_VIA;
+}
+
+struct unreached unreached_after(const struct hint *h, struct unreached before, server_id_t server)
+{
+	return before.server == server ? before : (struct unreached){server, hint_now(h)};
+}
+
+server_id_t unreached_lasting(const struct hint *h, const struct unreached *u)
+{
+	return hint_now(h) - u->since >= UNREACHED_FOR ? u->server : 0;
 }
 
 void relay_learn(struct hint *h, const struct msg *m)
@@ -99,7 +111,7 @@ void hint_peer_down(struct hint *h, server_id_t peer)
 		r->direct = false;
 		r->lost_at = r->broke_at = hint_now(h);
 	}
-	HASH_ITER(hh, h->routes, other, tmp)
+	HASH_ITER(hh, h->node.relay.routes, other, tmp)
 		if (other->via == peer)
 			other->via = 0;
 	if (h->started && voter_leader(h->voter) == peer) {
@@ -122,6 +134,11 @@ void relay_send(struct hint *h, const struct msg *m)
 	else
 		out.via = 0;
 	(void)h->env->send(h->env, &out); /* if it is lost, the request will be repeated */
+}
+
+void hint_send(void *ctx, const struct msg *m)
+{
+	relay_send(ctx, m);
 }
 
 void relay_reply(struct hint *h, struct msg *m, const struct msg *to)
@@ -163,7 +180,7 @@ static void hold(struct hint *h, const struct msg *m)
 {
 	struct held *w;
 
-	if (h->n_held == HELD_MAX) {
+	if (h->node.relay.n_held == HELD_MAX) {
 		relay_refuse(h, m);
 		return;
 	}
@@ -180,14 +197,14 @@ static void hold(struct hint *h, const struct msg *m)
 	if (m->type == MSG_TYPE_heartbeat)
 		relay_refuse(h, m); /* so that the sender does not blame this server for the missing leader */
 	hint_wake(h, w->until);
-	DL_APPEND(h->held, w);
-	h->n_held++;
+	DL_APPEND(h->node.relay.held, w);
+	h->node.relay.n_held++;
 }
 
 static void held_free(struct hint *h, struct held *w)
 {
-	DL_DELETE(h->held, w);
-	h->n_held--;
+	DL_DELETE(h->node.relay.held, w);
+	h->node.relay.n_held--;
 	mem_free(w->body);
 	mem_free(w);
 }
@@ -197,7 +214,7 @@ static void to_leader(struct hint *h, const struct msg *m)
 	server_id_t leader = h->voter ? voter_leader(h->voter) : 0;
 	struct msg out = *m;
 
-	if (relay_is_hint(h, m->via)) { /* it has come through a hint server already */
+	if (voters_find(h, m->via)) { /* it has come through a hint server already */
 		relay_refuse(h, m);
 		return;
 	}
@@ -218,7 +235,7 @@ bool relay_pass_on(struct hint *h, const struct msg *m)
 	if (m->dst == h->config.server)
 		return false;
 	if (m->dst == SERVER_LEADER) {
-		if (h->leader)
+		if (h->leader->elected)
 			return false;
 		to_leader(h, m);
 		return true;
@@ -235,35 +252,26 @@ bool relay_pass_on(struct hint *h, const struct msg *m)
 	return true;
 }
 
-/* A leader is known: passes on what has waited, to it or to this server. */
 void relay_leader_known(struct hint *h)
 {
-	struct held *w, *tmp, *all = h->held;
-
-	if (!h->leader && (!voter_leader(h->voter) || voter_leader(h->voter) == h->config.server))
+	if (!voter_leader(h->voter) || voter_leader(h->voter) == h->config.server)
 		return;
-	h->held = NULL;
-	h->n_held = 0;
-	DL_FOREACH_SAFE(all, w, tmp) {
-		DL_DELETE(all, w);
-		if (!h->leader)
-			to_leader(h, &w->m);
-		else if (w->m.type == MSG_TYPE_heartbeat)
-			beats_arrive(h, &w->m);
-		else if (w->m.type == MSG_TYPE_admin)
-			admin_recv(h, &w->m);
-		else
-			requests_arrive(h, &w->m);
-		mem_free(w->body);
-		mem_free(w);
+	while (h->node.relay.held) {
+		to_leader(h, &h->node.relay.held->m);
+		held_free(h, h->node.relay.held);
 	}
+}
+
+void relay_held_done(struct hint *h)
+{
+	held_free(h, h->node.relay.held);
 }
 
 nsec_t relay_tick(struct hint *h, nsec_t now)
 {
 	struct held *w, *tmp;
 
-	DL_FOREACH_SAFE(h->held, w, tmp) {
+	DL_FOREACH_SAFE(h->node.relay.held, w, tmp) {
 		if (now < w->until)
 			return w->until;
 		relay_refuse(h, &w->m);
@@ -276,10 +284,10 @@ void relay_free(struct hint *h)
 {
 	struct route *r, *tmp;
 
-	while (h->held)
-		held_free(h, h->held);
-	HASH_ITER(hh, h->routes, r, tmp) {
-		HASH_DEL(h->routes, r);
+	while (h->node.relay.held)
+		held_free(h, h->node.relay.held);
+	HASH_ITER(hh, h->node.relay.routes, r, tmp) {
+		HASH_DEL(h->node.relay.routes, r);
 		mem_free(r);
 	}
 }

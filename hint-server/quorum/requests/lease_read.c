@@ -15,15 +15,14 @@
  *   here, and names and links in a directory that it has for itself;
  * - sessions, locks, and anything about deleting for good. */
 #include "common/base/bytes.h"
-#include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/requests/private.h"
 
 #include <sys/stat.h>
 
 static bool undisturbed(struct hint *h, uint64_t ino)
 {
-	struct ilease *il;
+	struct ilease *il = lease_find(h, ino);
 
-	HASH_FIND(hh, h->ileases, &ino, sizeof(ino), il);
 	return !il || !il->changes || PLANTED(HINT_BUG_TELLS_PROPOSED);
 }
 
@@ -79,18 +78,18 @@ static bool tells(struct hint *h, const struct msg *q)
 	case MSG_TYPE_q_inodes:
 		return tells_inodes(h, q->q_inodes.inos, asker);
 	case MSG_TYPE_q_readlink:
-	case MSG_TYPE_op_lease: /* a shared one, if no change of the file is under way (run_change()) */
+	case MSG_TYPE_op_lease: /* a shared one, if no change of the file is under way (change_run()) */
 		return true;
 	default:
 		return false;
 	}
 }
 
-bool request_at_once(struct hint *h, const struct request *r)
+bool lease_read_suffices(struct hint *h, const struct request *r)
 {
 	struct catalog_session c;
 
-	return read_index_fresh(&h->reads, hint_now(h) - h->config.shared_timeout) &&
+	return read_index_fresh(&h->leader->reads, hint_now(h) - h->node.shared_timeout) &&
 	       catalog_applied(h->catalog) >= r->commit &&
 	       catalog_session(h->catalog, r->m.request.session, &c) && c.server == r->m.src &&
 	       tells(h, &r->m);

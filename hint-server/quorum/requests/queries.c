@@ -4,8 +4,7 @@
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
 #include "common/base/trace.h"
-#include "hint-server/quorum/hint_private.h"
-#include "hint-server/quorum/sessions/data_space.h"
+#include "hint-server/quorum/requests/private.h"
 
 #include <sys/stat.h>
 
@@ -45,8 +44,9 @@ static bool hides(session_id_t by, const struct catalog_inode *c, session_id_t a
  * will before the directory has been given back. */
 static bool is_alone(struct hint *h, const struct sess *s, const struct catalog_inode *c, session_id_t by)
 {
-	return !S_ISDIR(c->fields.mode) && !c->unclean && !c->lost_by && hint_now(h) >= h->grace_until &&
-	       by == s->id && !lease_others(h, c->fields.ino, s->id);
+	return !S_ISDIR(c->fields.mode) && !c->unclean && !c->lost_by &&
+	       hint_now(h) >= h->leader->leases.grace_until && by == s->id &&
+	       !lease_others(h, c->fields.ino, s->id);
 }
 
 /* Grants META on what the reply shows, and DATA on a clean file that nobody writes. */
@@ -132,11 +132,11 @@ static void ask_holder(struct hint *h, struct request *r, const struct sess *hol
 		return;
 	}
 	if (!r->attr_id)
-		r->attr_id = ++h->next_id;
+		r->attr_id = hint_new_id(h);
 	if (!r->attr_since)
 		r->attr_since = hint_now(h);
 	/* The holder flushes before it answers. If it cannot, it is recalled, as for a reader (trap B3). */
-	if (hint_now(h) >= r->attr_since + h->config.session_timeout && !PLANTED(HINT_BUG_STAT_WAITS))
+	if (hint_now(h) >= r->attr_since + h->node.session_timeout && !PLANTED(HINT_BUG_STAT_WAITS))
 		lease_ask_back(h, ino, holder->id);
 	r->attr_resend_at = hint_now(h) + ATTR_RESEND;
 	hint_wake(h, r->attr_resend_at);
@@ -216,13 +216,14 @@ static bool lookup_names_holder(struct hint *h, const struct request *r, struct 
 
 static bool inode_leased(struct hint *h, struct request *r, uint64_t ino, struct msg *out)
 {
+	struct catalog_reply *found = &h->requests.scratch;
 	struct msg q = r->m;
 
 	q.type = MSG_TYPE_q_inode;
 	q.q_inode.ino = ino;
-	if (catalog_query(h->catalog, &q, &h->scratch) || h->scratch.m.r_inode.status != STATUS_OK)
+	if (catalog_query(h->catalog, &q, found) || found->m.r_inode.status != STATUS_OK)
 		return false;
-	*out = (struct msg){.type = MSG_TYPE_r_inode, .level = r->m.level, .r_inode = h->scratch.m.r_inode};
+	*out = (struct msg){.type = MSG_TYPE_r_inode, .level = r->m.level, .r_inode = found->m.r_inode};
 	grant_inode(h, r, &out->r_inode);
 	if (!out->r_inode.meta)
 		ask_ahead(h, &out->r_inode);
@@ -278,7 +279,7 @@ static void end_makers(struct hint *h, struct span files)
 		session_id_t id = catalog_id_owner(h->catalog, get_u64le(files.p + at));
 		struct sess *s = id ? sess_find(h, id) : NULL;
 
-		if (s && !s->ending && sess_lapsed(h, s) && absent_over(h, id))
+		if (s && !s->ending && sess_lapsed(h, s) && reclaim_grace_over(h, id))
 			sess_end(h, s);
 	}
 }
@@ -326,33 +327,34 @@ static void holder_knows(const struct hint *h, struct msg_r_inode *i)
 
 void query_attr_reply(struct hint *h, const struct msg *m)
 {
+	struct catalog_reply *found = &h->requests.scratch;
 	const struct msg_holder_attr_reply *a = &m->holder_attr_reply;
 	struct request *r, *tmp;
 
-	DL_FOREACH_SAFE(h->waiting, r, tmp) {
+	DL_FOREACH_SAFE(h->leader->requests.waiting, r, tmp) {
 		struct msg_r_inode *i;
 		struct catalog_inode c;
 		const struct sess *s;
 
 		if (!r->attr_id || r->attr_id != a->id)
 			continue;
-		if (a->status != STATUS_OK || catalog_query(h->catalog, &r->m, &h->scratch) ||
-		    h->scratch.m.type != MSG_TYPE_r_inode || h->scratch.m.r_inode.ino != a->ino ||
+		if (a->status != STATUS_OK || catalog_query(h->catalog, &r->m, found) ||
+		    found->m.type != MSG_TYPE_r_inode || found->m.r_inode.ino != a->ino ||
 		    !catalog_inode(h->catalog, a->ino, &c) || !(s = sess_find(h, c.holder)) ||
 		    s->server != m->src || question_waits(h, r)) {
 			r->attr_id = 0; /* the state has changed, or will: start again */
 			r->attr_resend_at = a->status == STATUS_OK ? 0 : hint_now(h) + ATTR_PAUSE;
-			h->dirty = true;
+			hint_retry(h, RETRY_ALL);
 			return;
 		}
-		i = &h->scratch.m.r_inode;
+		i = &found->m.r_inode;
 		i->size = a->size;
 		i->pages = a->pages;
 		i->atime = a->atime;
 		i->mtime = a->mtime;
 		i->ctime = MAX(i->ctime, a->ctime);
 		(void)names_holder(h, r, s, i);
-		request_finish(h, r, &h->scratch.m);
+		request_finish(h, r, &found->m);
 		return;
 	}
 }
@@ -375,10 +377,10 @@ static bool answered_blindly(const struct request *r)
 
 bool query_run(struct hint *h, struct request *r)
 {
-	struct msg *reply = &h->scratch.m;
+	struct msg *reply = &h->requests.scratch.m;
 	int rc;
 
-	if (!answered_blindly(r) && !request_at_once(h, r) && !request_confirmed(h, r))
+	if (!answered_blindly(r) && !lease_read_suffices(h, r) && !request_confirmed(h, r))
 		return false;
 	r->unconfirmed = false; /* also if it has waited for a round that it needs no more */
 	if (!session_known(h, r)) {
@@ -408,7 +410,7 @@ bool query_run(struct hint *h, struct request *r)
 		return false;
 	if (r->m.type == MSG_TYPE_q_files)
 		end_makers(h, r->m.q_files.inos);
-	rc = catalog_query(h->catalog, &r->m, &h->scratch);
+	rc = catalog_query(h->catalog, &r->m, &h->requests.scratch);
 	if (rc) {
 		hint_fail(h, rc, "the catalog cannot be read");
 		return false;

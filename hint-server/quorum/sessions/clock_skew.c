@@ -1,8 +1,7 @@
 /* Clocks that differ, for `distcloud status`. Files get their times from the access servers' clocks; if
  * one is an hour wrong, times jump back and forth. Nothing is decided by these clocks. */
-#include "hint-server/quorum/sessions/clock_skew.h"
 #include "common/base/mem.h"
-#include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/state.h"
 
 #include <stdlib.h>
 
@@ -14,11 +13,6 @@ struct clock {
 	nsec_t ahead; /* compared with this server's */
 };
 
-nsec_t clock_ahead(const struct hint *h, uint64_t wall)
-{
-	return (nsec_t)(wall - h->env->wall(h->env));
-}
-
 static int by_time(const void *a, const void *b)
 {
 	const struct clock *x = a, *y = b;
@@ -29,16 +23,16 @@ static int by_time(const void *a, const void *b)
 /* Collects and sorts them; mem_free() the result. */
 static struct clock *collect(const struct hint *h, unsigned *n)
 {
-	struct clock *all = mem_new((HASH_COUNT(h->sessions) + h->config.voters) * sizeof(*all));
+	struct clock *all = mem_new((HASH_COUNT(h->leader->sessions.table) + h->node.voters.n) * sizeof(*all));
 	struct sess *s, *tmp;
 
 	*n = 0;
-	HASH_ITER(hh, h->sessions, s, tmp)
+	HASH_ITER(hh, h->leader->sessions.table, s, tmp)
 		if (s->stats.session && !s->ending && !sess_lapsed(h, s))
 			all[(*n)++] = (struct clock){s->server, s->clock_ahead};
-	for (unsigned i = 0; i < h->config.voters; i++)
-		if (hint_hears(h, i))
-			all[(*n)++] = (struct clock){h->config.voter[i].id, h->voter_ahead[i]};
+	FOR_EACH_VOTER(h, v)
+		if (hint_hears(h, v))
+			all[(*n)++] = (struct clock){v->id, v->clock_ahead};
 	qsort(all, *n, sizeof(*all), by_time);
 	return all;
 }

@@ -1,4 +1,5 @@
-#include "hint-server/quorum/sessions/data_space.h"
+/* Free space for new data, for df, and when status should warn. */
+#include "hint-server/quorum/state.h"
 
 #include "common/base/mem.h"
 #include "common/topology/capacity.h"
@@ -64,7 +65,7 @@ struct full_sites space_full_sites(const struct hint *h)
 	const struct map *map = catalog_map(h->catalog);
 	uint64_t full = 0, not_full = 0;
 
-	for (const struct sess *s = h->sessions; s; s = s->hh.next) {
+	for (const struct sess *s = h->leader->sessions.table; s; s = s->hh.next) {
 		const struct map_server *core = s->kind == SERVER_CORE ? map_find_server(map, s->server) : NULL;
 
 		if (!core)

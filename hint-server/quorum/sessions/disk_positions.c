@@ -8,28 +8,27 @@
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
 #include "common/base/trace.h"
-#include "hint-server/quorum/hint_private.h"
-#include "hint-server/quorum/sessions/disk_positions.h"
+#include "hint-server/quorum/state.h"
 
 #define SHOWN_EVERY (200 * NSEC_MSEC)
 #define SHOWN_WAIT NSEC_SEC
 
 /* The furthest position that one process of a core server has shown. */
-struct shown {
+struct disk_position {
 	UT_hash_handle hh;
 	server_id_t server;
 	uint64_t boot, start, journal;
 };
 
-static struct shown *find(struct hint *h, server_id_t server)
+static struct disk_position *find(struct hint *h, server_id_t server)
 {
-	struct shown *s;
+	struct disk_position *s;
 
-	HASH_FIND(hh, h->shown, &server, sizeof(server), s);
+	HASH_FIND(hh, h->leader->sessions.positions.table, &server, sizeof(server), s);
 	return s;
 }
 
-static bool remembered(struct hint *h, const struct shown *s)
+static bool remembered(struct hint *h, const struct disk_position *s)
 {
 	struct catalog_server c;
 
@@ -38,15 +37,15 @@ static bool remembered(struct hint *h, const struct shown *s)
 	       (s->start <= c.start && s->journal <= c.journal);
 }
 
-bool shown_note(struct hint *h, const struct catalog_session *c, const struct beat *b)
+bool positions_note(struct hint *h, const struct catalog_session *c, const struct beat *b)
 {
-	nsec_t wait = MIN(SHOWN_WAIT, h->config.session_timeout / 2);
-	struct shown *s = find(h, c->server), mine;
+	nsec_t wait = MIN(SHOWN_WAIT, h->node.session_timeout / 2);
+	struct disk_position *s = find(h, c->server), mine;
 
 	if (!s) {
 		s = mem_new(sizeof(*s));
 		s->server = c->server;
-		HASH_ADD(hh, h->shown, server, sizeof(s->server), s);
+		HASH_ADD(hh, h->leader->sessions.positions.table, server, sizeof(s->server), s);
 	}
 	if (s->boot != c->boot)
 		s->start = s->journal = 0;
@@ -55,10 +54,10 @@ bool shown_note(struct hint *h, const struct catalog_session *c, const struct be
 	s->journal = MAX(s->journal, b->hb.journal);
 	if (remembered(h, s))
 		return true;
-	h->shown_due = true;
+	h->leader->sessions.positions.due = true;
 	/* Compare with what this heartbeat showed, not with newer ones: if logging takes as long as the time
 	 * between two heartbeats, each would otherwise wait for the next. */
-	mine = (struct shown){
+	mine = (struct disk_position){
 		.server = c->server, .boot = c->boot, .start = b->hb.start, .journal = b->hb.journal};
 	if (remembered(h, &mine) && !PLANTED(HINT_BUG_SHOWN_NEWEST))
 		return true;
@@ -68,21 +67,22 @@ bool shown_note(struct hint *h, const struct catalog_session *c, const struct be
 	return false;
 }
 
-void shown_log(struct hint *h)
+void positions_log(struct hint *h)
 {
+	struct positions *all = &h->leader->sessions.positions;
 	struct msg op = {.type = MSG_TYPE_op_shown};
-	struct shown *s, *tmp;
+	struct disk_position *s, *tmp;
 	uint8_t *bytes, *p;
 
 	/* one more entry also helps the catalog to go on marking files */
-	if ((!h->shown_due && !catalog_refilling(h->catalog)) || h->shown_logging)
+	if ((!all->due && !catalog_refilling(h->catalog)) || all->logging)
 		return;
-	if (hint_now(h) < h->shown_next) {
-		hint_wake(h, h->shown_next);
+	if (hint_now(h) < all->next) {
+		hint_wake(h, all->next);
 		return;
 	}
-	p = bytes = mem_new(HASH_COUNT(h->shown) * CATALOG_SHOWN_BYTES + 1);
-	HASH_ITER(hh, h->shown, s, tmp) {
+	p = bytes = mem_new(HASH_COUNT(all->table) * CATALOG_SHOWN_BYTES + 1);
+	HASH_ITER(hh, all->table, s, tmp) {
 		if (remembered(h, s))
 			continue;
 		put_u32le(p, s->server);
@@ -91,27 +91,27 @@ void shown_log(struct hint *h)
 		put_u64le(p + 20, s->journal);
 		p += CATALOG_SHOWN_BYTES;
 	}
-	h->shown_due = false;
+	all->due = false;
 	if (p > bytes || catalog_refilling(h->catalog)) {
 		op.op_shown.slot = 0xffff;
 		op.op_shown.shown = (struct span){bytes, (uint32_t)(p - bytes)};
-		h->shown_logging = true;
-		h->shown_next = hint_now(h) + SHOWN_EVERY;
-		requests_internal(h, &op);
+		all->logging = true;
+		all->next = hint_now(h) + SHOWN_EVERY;
+		propose_own(h, &op);
 	}
 	mem_free(bytes);
 }
 
-void shown_logged(struct hint *h)
+void positions_logged(struct hint *h)
 {
-	h->shown_logging = false;
+	h->leader->sessions.positions.logging = false;
 }
 
 /* Compares with what this leader has not logged yet. The catalog compares the rest, and recognises other
  * disks. */
-bool shown_more(struct hint *h, const struct msg_op_session *op)
+bool positions_went_back(struct hint *h, const struct msg_op_session *op)
 {
-	struct shown *s = find(h, op->server);
+	struct disk_position *s = find(h, op->server);
 	struct catalog_server c;
 
 	/* a process forgets nothing while it runs: such a registration only arrived late */
@@ -126,14 +126,12 @@ bool shown_more(struct hint *h, const struct msg_op_session *op)
 	return true;
 }
 
-void shown_clear(struct hint *h)
+void positions_drop(struct hint *h)
 {
-	struct shown *s, *tmp;
+	struct disk_position *s, *tmp;
 
-	HASH_ITER(hh, h->shown, s, tmp) {
-		HASH_DEL(h->shown, s);
+	HASH_ITER(hh, h->leader->sessions.positions.table, s, tmp) {
+		HASH_DEL(h->leader->sessions.positions.table, s);
 		mem_free(s);
 	}
-	h->shown_due = h->shown_logging = false;
-	h->shown_next = 0;
 }

@@ -3,7 +3,7 @@
  *
  *   the known directory                  is welcome, at once
  *   another one, and the server is away  takes its place, and the previous one is refused from then on
- *   another one, and the server lives    is refused for good: rivals_heard() proves that it lived afterwards
+ *   another one, and the server lives    is refused for good: heartbeats prove that it lived afterwards
  *
  * A server is away when it was not heard for as long as a session is valid. Until one or the other is
  * certain nothing is decided, and the newcomer asks again: a server with a new directory that starts right
@@ -11,7 +11,7 @@
  * so the leader knows of them. A new directory therefore waits up to one session length. */
 #include "common/base/mem.h"
 #include "common/server/admin.h"
-#include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/state.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,15 +22,6 @@
 #define BEATS_PROVE 5u       /* and hardly ever so many of them */
 #define LOOK_EVERY (500 * NSEC_MSEC)
 
-static unsigned voter_of(const struct hint *h, server_id_t id)
-{
-	unsigned i = 0;
-
-	while (i < h->config.voters && h->config.voter[i].id != id)
-		i++;
-	return i;
-}
-
 static void propose(struct hint *h, server_id_t server, uint64_t identity, enum identity_word what,
                     const char *addr)
 {
@@ -40,18 +31,17 @@ static void propose(struct hint *h, server_id_t server, uint64_t identity, enum 
 		.slot = 0xffff, .server = server, .identity = identity, .what = (uint8_t)what,
 		.addr = {(const uint8_t *)addr, (uint32_t)strlen(addr)},
 	};
-	requests_internal(h, &op);
+	propose_own(h, &op);
 	hint_wake(h, hint_now(h));
 }
 
 /* The address of the server that has the id, as far as it is known. */
 static const char *address_of(struct hint *h, server_id_t server, struct catalog_server *s)
 {
-	unsigned voter = voter_of(h, server);
+	const struct hint_voter *v = voters_find(h, server);
+	const char *addr = v ? v->addr : catalog_server(h->catalog, server, s) ? s->addr : "";
 
-	if (voter < h->config.voters)
-		return h->config.voter[voter].addr;
-	return catalog_server(h->catalog, server, s) && s->addr[0] ? s->addr : "another address";
+	return v || addr[0] ? addr : "another address";
 }
 
 /* --- who came --- */
@@ -66,26 +56,26 @@ static void copy_addr(char out[ADDR_TEXT_MAX], struct span addr)
 	out[len] = '\0';
 }
 
-static struct rival *find(struct hint *h, server_id_t server, uint64_t identity)
+static struct duplicate *find(struct hint *h, server_id_t server, uint64_t identity)
 {
-	struct rival *oldest = &h->rivals.one[0];
+	struct duplicate *oldest = &h->sessions.duplicates[0];
 
-	for (unsigned i = 0; i < RIVALS_MAX; i++) {
-		struct rival *r = &h->rivals.one[i];
+	for (unsigned i = 0; i < DUPLICATES_MAX; i++) {
+		struct duplicate *r = &h->sessions.duplicates[i];
 
 		if (r->server == server && r->identity == identity)
 			return r;
 		if (r->at < oldest->at)
 			oldest = r;
 	}
-	*oldest = (struct rival){.server = server, .identity = identity};
+	*oldest = (struct duplicate){.server = server, .identity = identity};
 	return oldest;
 }
 
-void rivals_add(struct hint *h, server_id_t server, uint64_t identity, struct span addr)
+void duplicates_add(struct hint *h, server_id_t server, uint64_t identity, struct span addr)
 {
-	const struct sess *s = h->leader ? sessions_of_server(h, server) : NULL;
-	struct rival *r = find(h, server, identity);
+	const struct sess *s = h->leader->elected ? sessions_of_server(h, server) : NULL;
+	struct duplicate *r = find(h, server, identity);
 	nsec_t now = hint_now(h);
 
 	if (!r->at || now - r->at > GAP) {
@@ -95,7 +85,7 @@ void rivals_add(struct hint *h, server_id_t server, uint64_t identity, struct sp
 		r->decided = false;
 	}
 	r->at = now;
-	r->successor = h->started && !h->failed &&
+	r->successor = h->started && !h->node.failed &&
 	               catalog_identity(h->catalog, server, identity) == CATALOG_IDENTITY_OTHER;
 	copy_addr(r->addr, addr);
 	hint_wake(h, now + LOOK_EVERY);
@@ -121,30 +111,30 @@ static void tell_leader(struct hint *h, const struct msg_hello *hello)
 
 void hint_rival(struct hint *h, const struct msg_hello *hello)
 {
-	rivals_add(h, hello->server, hello->identity, hello->addr);
-	if (!h->leader && hello->server == voter_leader(h->voter))
+	duplicates_add(h, hello->server, hello->identity, hello->addr);
+	if (!h->leader->elected && hello->server == voter_leader(h->voter))
 		tell_leader(h, hello);
 }
 
-void rivals_forget(struct hint *h, server_id_t server)
+void duplicates_forget(struct hint *h, server_id_t server)
 {
-	for (unsigned i = 0; i < RIVALS_MAX; i++)
-		if (h->rivals.one[i].server == server)
-			h->rivals.one[i] = (struct rival){0};
+	for (unsigned i = 0; i < DUPLICATES_MAX; i++)
+		if (h->sessions.duplicates[i].server == server)
+			h->sessions.duplicates[i] = (struct duplicate){0};
 }
 
-void rivals_shift(struct hint *h, nsec_t late)
+void duplicates_shift(struct hint *h, nsec_t late)
 {
-	for (unsigned i = 0; i < RIVALS_MAX; i++)
-		h->rivals.one[i].since += late;
+	for (unsigned i = 0; i < DUPLICATES_MAX; i++)
+		h->sessions.duplicates[i].since += late;
 }
 
 /* --- core and access servers: heartbeats prove that they live --- */
 
-void rivals_heard(struct hint *h, const struct sess *s, uint64_t nonce, nsec_t arrived)
+void duplicates_heard(struct hint *h, const struct sess *s, uint64_t nonce, nsec_t arrived)
 {
-	for (unsigned i = 0; i < RIVALS_MAX; i++) {
-		struct rival *r = &h->rivals.one[i];
+	for (unsigned i = 0; i < DUPLICATES_MAX; i++) {
+		struct duplicate *r = &h->sessions.duplicates[i];
 
 		if (r->server != s->server || nonce <= r->nonce || arrived > r->at + GAP)
 			continue;
@@ -160,11 +150,10 @@ void rivals_heard(struct hint *h, const struct sess *s, uint64_t nonce, nsec_t a
 
 /* --- hint servers: they have no session, and register here --- */
 
-static void judge_voter(struct hint *h, struct rival *r, unsigned voter)
+static void judge_voter(struct hint *h, struct duplicate *r, const struct hint_voter *v)
 {
-	bool self = r->server == h->config.server;
-	nsec_t now = hint_now(h), heard = self ? now : h->heard[voter];
-	nsec_t silent_since = MAX(MAX(heard, r->since), h->rivals.from);
+	nsec_t now = hint_now(h), heard = v->self ? now : v->heard;
+	nsec_t silent_since = MAX(MAX(heard, r->since), h->leader->since);
 
 	if (r->decided || now - r->at > GAP ||
 	    catalog_identity(h->catalog, r->server, r->identity) != CATALOG_IDENTITY_OTHER)
@@ -172,7 +161,7 @@ static void judge_voter(struct hint *h, struct rival *r, unsigned voter)
 	if (heard > r->since + 2 * LATE) {
 		r->decided = true;
 		propose(h, r->server, r->identity, IDENTITY_REFUSE, r->addr);
-	} else if (!relay_direct(h, r->server) && now - silent_since > h->config.session_timeout) {
+	} else if (!relay_direct(h, r->server) && now - silent_since > h->node.session_timeout) {
 		r->decided = true;
 		propose(h, r->server, r->identity, IDENTITY_TAKES, r->addr);
 	}
@@ -181,30 +170,29 @@ static void judge_voter(struct hint *h, struct rival *r, unsigned voter)
 /* Those that nobody has taken note of yet: of a new cluster, or one whose last release knew no identities. */
 static void register_voters(struct hint *h)
 {
-	for (unsigned i = 0; i < h->config.voters; i++) {
-		server_id_t id = h->config.voter[i].id;
-		uint64_t identity = id == h->config.server ? h->config.identity : h->rivals.voter[i];
+	FOR_EACH_VOTER(h, v) {
+		uint64_t identity = v->self ? h->config.identity : v->identity;
 
-		if (identity && catalog_identity(h->catalog, id, identity) == CATALOG_IDENTITY_NONE)
-			propose(h, id, identity, IDENTITY_TAKES, h->config.voter[i].addr);
+		if (identity && catalog_identity(h->catalog, v->id, identity) == CATALOG_IDENTITY_NONE)
+			propose(h, v->id, identity, IDENTITY_TAKES, v->addr);
 	}
 }
 
-nsec_t rivals_tick(struct hint *h, nsec_t now)
+nsec_t duplicates_tick(struct hint *h, nsec_t now)
 {
-	if (!h->ready || !h->config.identity)
+	if (!h->leader->ready || !h->config.identity)
 		return NSEC_NEVER;
-	if (now < h->rivals.look)
-		return h->rivals.look;
-	h->rivals.look = now + LOOK_EVERY;
+	if (now < h->leader->sessions.duplicates_due)
+		return h->leader->sessions.duplicates_due;
+	h->leader->sessions.duplicates_due = now + LOOK_EVERY;
 	register_voters(h);
-	for (unsigned i = 0; i < RIVALS_MAX; i++) {
-		unsigned voter = voter_of(h, h->rivals.one[i].server);
+	for (unsigned i = 0; i < DUPLICATES_MAX; i++) {
+		const struct hint_voter *v = voters_find(h, h->sessions.duplicates[i].server);
 
-		if (h->rivals.one[i].server && voter < h->config.voters)
-			judge_voter(h, &h->rivals.one[i], voter);
+		if (h->sessions.duplicates[i].server && v)
+			judge_voter(h, &h->sessions.duplicates[i], v);
 	}
-	return h->rivals.look;
+	return h->leader->sessions.duplicates_due;
 }
 
 /* --- greetings --- */
@@ -220,28 +208,13 @@ static void refused_text(struct hint *h, const struct msg_hello *hello, char *wh
 	         hello->server, address_of(h, hello->server, &s), addr, hello->server);
 }
 
-/* Of a voter that is connected the identity is known: who comes now is another process, and is refused. */
-static void meet(struct hint *h, const struct msg_hello *hello)
-{
-	unsigned voter = voter_of(h, hello->server);
-
-	if (hello->kind != SERVER_HINT || voter == h->config.voters)
-		return;
-	if (h->rivals.voter[voter] && relay_direct(h, hello->server))
-		return;
-	/* It has a new directory, and may be heard before it says so: the status is not healthy meanwhile. */
-	if (h->rivals.voter[voter] && h->rivals.voter[voter] != hello->identity)
-		h->unproven[voter] = hint_now(h);
-	h->rivals.voter[voter] = hello->identity;
-}
-
 enum hint_greeting hint_greeting(struct hint *h, const struct msg_hello *hello, char *why, size_t size)
 {
 	struct catalog_server s;
 
 	if (hello->identity && !h->started)
-		meet(h, hello);
-	if (!hello->identity || !h->started || h->failed)
+		voters_met(h, hello);
+	if (!hello->identity || !h->started || h->node.failed)
 		return HINT_GREETING_GOOD;
 	switch (catalog_identity(h->catalog, hello->server, hello->identity)) {
 	case CATALOG_IDENTITY_REFUSED:
@@ -260,19 +233,19 @@ enum hint_greeting hint_greeting(struct hint *h, const struct msg_hello *hello, 
 		hint_rival(h, hello);
 		snprintf(why, size, "hint server %u had another directory: this one takes its place once "
 		         "that one has not been heard for %" PRId64 " s", hello->server,
-		         h->config.session_timeout / NSEC_SEC);
+		         h->node.session_timeout / NSEC_SEC);
 		return HINT_GREETING_LATER;
 	case CATALOG_IDENTITY_NONE:
 	case CATALOG_IDENTITY_OWN:
 		break;
 	}
-	meet(h, hello);
+	voters_met(h, hello);
 	return HINT_GREETING_GOOD;
 }
 
 bool hint_owns(struct hint *h, server_id_t server, uint64_t identity)
 {
-	return h->started && !h->failed &&
+	return h->started && !h->node.failed &&
 	       catalog_identity(h->catalog, server, identity) == CATALOG_IDENTITY_OWN;
 }
 
@@ -307,13 +280,13 @@ static void add_refused(struct hint *h, json_t *root, json_t *warnings)
 
 /* Two processes with the same directory: a copy, or a machine that was reset. Nothing shows which one is
  * right. */
-void rivals_warn(struct hint *h, json_t *root, json_t *warnings)
+void duplicates_warn(struct hint *h, json_t *root, json_t *warnings)
 {
 	struct catalog_server s;
 
 	add_refused(h, root, warnings);
-	for (unsigned i = 0; i < RIVALS_MAX; i++) {
-		const struct rival *r = &h->rivals.one[i];
+	for (unsigned i = 0; i < DUPLICATES_MAX; i++) {
+		const struct duplicate *r = &h->sessions.duplicates[i];
 
 		if (r->server && !r->successor && hint_now(h) < r->at + TOLD_FOR &&
 		    hint_owns(h, r->server, r->identity))

@@ -6,7 +6,7 @@
  * The catalog knows a server's session and the last ones before it. When a session ended is known from
  * what this leader saw, or is counted from the beginning of its leadership. */
 #include "common/base/mem.h"
-#include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/state.h"
 
 #define ABSENT_MAX 1024
 #define RECLAIM_TIMEOUTS 2 /* session lengths within which a server that is back reclaims its files */
@@ -17,33 +17,32 @@ struct absent {
 	UT_hash_handle hh;
 };
 
-void absent_reset(struct hint *h)
+void reclaim_grace_drop(struct hint *h)
 {
 	struct absent *a, *tmp;
 
-	HASH_ITER(hh, h->absent, a, tmp) {
-		HASH_DEL(h->absent, a);
+	HASH_ITER(hh, h->leader->sessions.absent, a, tmp) {
+		HASH_DEL(h->leader->sessions.absent, a);
 		mem_free(a);
 	}
-	h->led_since = hint_now(h);
 }
 
-void absent_add(struct hint *h, session_id_t id)
+void reclaim_grace_begin(struct hint *h, session_id_t id)
 {
 	struct absent *a;
 
-	HASH_FIND(hh, h->absent, &id, sizeof(id), a);
+	HASH_FIND(hh, h->leader->sessions.absent, &id, sizeof(id), a);
 	if (a)
 		return;
-	if (HASH_COUNT(h->absent) >= ABSENT_MAX) {
-		a = h->absent; /* the oldest */
-		HASH_DEL(h->absent, a);
+	if (HASH_COUNT(h->leader->sessions.absent) >= ABSENT_MAX) {
+		a = h->leader->sessions.absent; /* the oldest */
+		HASH_DEL(h->leader->sessions.absent, a);
 		mem_free(a);
 	}
 	a = mem_new(sizeof(*a));
 	a->id = id;
 	a->since = hint_now(h);
-	HASH_ADD(hh, h->absent, id, sizeof(a->id), a);
+	HASH_ADD(hh, h->leader->sessions.absent, id, sizeof(a->id), a);
 }
 
 static bool find_follower(struct hint *h, session_id_t ended, session_id_t *now)
@@ -65,14 +64,16 @@ static bool find_follower(struct hint *h, session_id_t ended, session_id_t *now)
  * Called for thousands of files in a row, mostly of the same dead holder. */
 static bool followed_by(struct hint *h, session_id_t ended, session_id_t *now)
 {
-	if (h->followed.ended != ended || h->followed.applied != catalog_applied(h->catalog)) {
-		h->followed.now = 0;
-		h->followed.found = find_follower(h, ended, &h->followed.now);
-		h->followed.ended = ended;
-		h->followed.applied = catalog_applied(h->catalog);
+	struct followed *f = &h->leader->sessions.followed;
+
+	if (f->ended != ended || f->applied != catalog_applied(h->catalog)) {
+		f->now = 0;
+		f->found = find_follower(h, ended, &f->now);
+		f->ended = ended;
+		f->applied = catalog_applied(h->catalog);
 	}
-	*now = h->followed.now;
-	return h->followed.found;
+	*now = f->now;
+	return f->found;
 }
 
 /* When the session's files may be recovered, whether its server is back or not. */
@@ -81,16 +82,16 @@ static nsec_t until(struct hint *h, session_id_t id)
 	const struct sess *s = sess_find(h, id);
 	const struct absent *a;
 
-	HASH_FIND(hh, h->absent, &id, sizeof(id), a);
-	return (s ? s->deadline : a ? a->since : h->led_since) + h->config.recover_after;
+	HASH_FIND(hh, h->leader->sessions.absent, &id, sizeof(id), a);
+	return (s ? s->deadline : a ? a->since : h->leader->since) + h->config.recover_after;
 }
 
-nsec_t absent_left(struct hint *h, session_id_t id)
+nsec_t reclaim_grace_left(struct hint *h, session_id_t id)
 {
-	return absent_over(h, id) ? 0 : MAX(until(h, id) - hint_now(h), 0);
+	return reclaim_grace_over(h, id) ? 0 : MAX(until(h, id) - hint_now(h), 0);
 }
 
-bool absent_over(struct hint *h, session_id_t id)
+bool reclaim_grace_over(struct hint *h, session_id_t id)
 {
 	const struct sess *s = sess_find(h, id);
 	session_id_t next = 0;
@@ -103,5 +104,5 @@ bool absent_over(struct hint *h, session_id_t id)
 		return true;
 	s = next ? sess_find(h, next) : NULL;
 	return s && !sess_lapsed(h, s) &&
-	       hint_now(h) >= s->since + RECLAIM_TIMEOUTS * h->config.session_timeout;
+	       hint_now(h) >= s->since + RECLAIM_TIMEOUTS * h->node.session_timeout;
 }

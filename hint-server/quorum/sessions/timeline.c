@@ -8,29 +8,19 @@
  *
  * A copy can only take over when all hint servers start. So a timeline begins when a process leads that has not
  * seen the log grow yet, and with the level that introduces timelines. Other changes of leader cost nothing. */
-#include "common/base/hash.h"
-#include "hint-server/quorum/admin/health.h"
-#include "hint-server/quorum/hint_private.h"
+#include "hint-server/quorum/state.h"
 
 #define REFUSED_SHOWN_FOR (3 * NSEC_SEC) /* a refused server asks several times a second */
-
-/* Copies of a directory share all that is stored, but not the nanosecond in which they lead. */
-uint64_t timeline_new_id(const struct hint *h)
-{
-	const uint64_t parts[] = {h->env->wall(h->env), (uint64_t)hint_now(h), h->config.server};
-
-	return hash64(parts, sizeof(parts)) | 1;
-}
 
 /* The leader of the present term is running, and has begun a timeline before this command if it had to. */
 void timeline_applied(struct hint *h, uint64_t term)
 {
-	h->timeline.continued |= term == voter_term(h->voter) && voter_leader(h->voter);
+	h->sessions.timeline.continued |= term == voter_term(h->voter) && voter_leader(h->voter);
 }
 
 bool timeline_pending(const struct hint *h)
 {
-	return !h->timeline.continued && catalog_level(h->catalog) >= LEVEL_TIMELINES &&
+	return !h->sessions.timeline.continued && catalog_level(h->catalog) >= LEVEL_TIMELINES &&
 	       !catalog_is_unused(h->catalog) && !PLANTED(HINT_BUG_ONE_TIMELINE);
 }
 
@@ -41,7 +31,7 @@ void timeline_lead(struct hint *h)
 	if (!timeline_pending(h))
 		return;
 	op.op_timeline = (struct msg_op_timeline){.slot = 0xffff, .timeline = timeline_new_id(h)};
-	requests_internal(h, &op);
+	propose_own(h, &op);
 }
 
 /* --- who is refused --- */
@@ -84,9 +74,9 @@ static bool unjudged_core_serves(struct hint *h)
 {
 	const struct sess *s, *next;
 
-	if (hint_now(h) >= h->timeline.core_refused_until)
+	if (hint_now(h) >= h->sessions.timeline.core_refused_until)
 		return false;
-	HASH_ITER(hh, h->sessions, s, next) {
+	HASH_ITER(hh, h->leader->sessions.table, s, next) {
 		if (s->kind != SERVER_CORE || s->stats.session || sess_lapsed(h, s))
 			continue;
 		hint_wake(h, s->deadline);
@@ -115,7 +105,7 @@ bool timeline_holds_back(struct hint *h, session_id_t session)
 
 void timeline_note_refused(struct hint *h, server_id_t server, uint8_t kind, enum status why)
 {
-	struct timeline *t = &h->timeline;
+	struct timeline *t = &h->sessions.timeline;
 	unsigned at = 0;
 
 	for (unsigned i = 0; i < TIMELINE_REFUSED_MAX && t->refused[at].server != server; i++)
@@ -131,33 +121,17 @@ void timeline_note_refused(struct hint *h, server_id_t server, uint8_t kind, enu
 
 static bool is_refused(const struct hint *h, unsigned i)
 {
-	const struct sess *s = sessions_of_server(h, h->timeline.refused[i].server);
-	const nsec_t at = h->timeline.refused[i].at;
+	const struct sess *s = sessions_of_server(h, h->sessions.timeline.refused[i].server);
+	const nsec_t at = h->sessions.timeline.refused[i].at;
 
-	return h->timeline.refused[i].server && hint_now(h) < at + REFUSED_SHOWN_FOR &&
+	return h->sessions.timeline.refused[i].server && hint_now(h) < at + REFUSED_SHOWN_FOR &&
 	       !(s && s->stats.session && s->since > at);
 }
 
 bool timeline_refuses(const struct hint *h, server_id_t server)
 {
 	for (unsigned i = 0; i < TIMELINE_REFUSED_MAX; i++)
-		if (h->timeline.refused[i].server == server)
+		if (h->sessions.timeline.refused[i].server == server)
 			return is_refused(h, i);
 	return false;
-}
-
-void timeline_add_problems(const struct hint *h, json_t *problems)
-{
-	for (unsigned i = 0; i < TIMELINE_REFUSED_MAX; i++) {
-		const bool core = h->timeline.refused[i].kind == SERVER_CORE;
-		struct problem p = {core ? ABOUT_DATA : ABOUT_ACCESS, .server = h->timeline.refused[i].server};
-
-		if (!is_refused(h, i))
-			continue;
-		p.remedy = core ? "put back the hint servers' latest directories, or start over as "
-		                  "distcloud-core(8) says"
-		                : "put back the hint servers' latest directories, or restart it";
-		health_add(problems, &p, "%s server %u does not serve: %s", core ? "core" : "access", p.server,
-		           status_text(h->timeline.refused[i].why));
-	}
 }

@@ -3,8 +3,7 @@
  * The word of a dead process may come late, and shows no more than that of a new one. What tells them apart is
  * the session of the living one. So registrations of one server are judged one after the other: what is under
  * way may give it that session. */
-#include "hint-server/quorum/hint_private.h"
-#include "hint-server/quorum/sessions/disk_positions.h"
+#include "hint-server/quorum/requests/private.h"
 
 static bool has_another(const struct request *list, const struct msg_op_session *op)
 {
@@ -20,8 +19,7 @@ static bool has_another(const struct request *list, const struct msg_op_session 
 /* True if the catalog is just taking up another process of this server, or other words of this one. */
 static bool another_comes(const struct hint *h, const struct msg_op_session *op)
 {
-	return !PLANTED(HINT_BUG_OVERTAKEN) &&
-	       (has_another(h->submitting, op) || has_another(h->proposed, op));
+	return !PLANTED(HINT_BUG_OVERTAKEN) && has_another(h->leader->requests.proposed, op);
 }
 
 /* True for what an access server said before it was told to come with a higher counter, and did. Taken up, it
@@ -48,7 +46,7 @@ static bool other_disk_serves(struct hint *h, const struct msg_op_session *op)
 	    !catalog_server(h->catalog, op->server, &known) || known.disk == op->disk ||
 	    known.kind != op->kind || (op->kind != SERVER_CORE && (!known.disk || !op->disk)))
 		return false;
-	rivals_add(h, op->server, op->disk, op->addr);
+	duplicates_add(h, op->server, op->disk, op->addr);
 	return true;
 }
 
@@ -61,7 +59,7 @@ static bool ends_lapsed(struct hint *h, const struct msg_op_session *op)
 	struct catalog_server known;
 
 	if (op->kind != SERVER_CORE || op->start > 1 || !s ||
-	    hint_now(h) < s->deadline + h->config.session_timeout ||
+	    hint_now(h) < s->deadline + h->node.session_timeout ||
 	    !catalog_server(h->catalog, op->server, &known) || known.boot == op->boot)
 		return false;
 	sess_end(h, sess_find(h, s->id));
@@ -83,7 +81,7 @@ static int check_catalog(struct hint *h, struct request *r)
 	return (int)why;
 }
 
-int registering_check(struct hint *h, struct request *r)
+int registration_check(struct hint *h, struct request *r)
 {
 	const struct msg_op_session *op = &r->m.op_session;
 	int rc;
@@ -99,5 +97,5 @@ int registering_check(struct hint *h, struct request *r)
 		return STATUS_BUSY;
 	if (ends_lapsed(h, op))
 		return -EAGAIN;
-	return shown_more(h, op) ? STATUS_DISK : 0;
+	return positions_went_back(h, op) ? STATUS_DISK : 0;
 }

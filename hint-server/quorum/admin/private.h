@@ -1,0 +1,33 @@
+/* The inside of admin/. */
+#pragma once
+
+#include "hint-server/quorum/state.h"
+
+/* --- admin.c --- */
+/* Proposes the order. The operator is answered once it is applied. */
+void order_propose(struct hint *h, const struct msg *op);
+
+/* --- add_site.c, sites.c --- */
+json_t *hint_add_site_json(struct hint *h, const json_t *args, enum status *status);
+/* A verb of the leader: {"sites": [{"id", "name", "prefixes"}], "session_ms", "shared_ms", "recorded": false if
+ * sites that were added may be among them}. */
+json_t *hint_formatted_json(void *hint, const json_t *args, enum status *status);
+
+/* --- drain_fit.c --- */
+/* For one core server, or with server 0 for all of a site. Returns a sentence with the figures, to be given
+ * to mem_free(), if their replicas cannot fit on those that stay. NULL: they may fit, or the drain is refused
+ * for another reason. */
+char *drain_does_not_fit(struct hint *h, server_id_t server, uint16_t site);
+
+/* --- recover.c --- */
+/* True if two of its replicas are on new disks, so that what is left may be incomplete. */
+bool hint_lost_two(struct hint *h, const struct catalog_inode *i);
+
+/* --- status.c --- */
+const char *hint_server_state(const struct hint *h, const struct catalog_server *s);
+
+/* --- upgrade.c --- */
+/* The verb "upgrade-finish" -> {"changed": bool, "level"}. */
+json_t *level_run_finish(void *ctx, const json_t *args, enum status *status);
+/* Adds "level", and a warning for each server that is refused as too old. */
+void level_add_status(const struct hint *h, json_t *root, json_t *warnings);

@@ -1,0 +1,144 @@
+/* The leader's background work: repairs and moves that it gives out, files to delete, and the transfer of its
+ * own leadership.
+ *
+ * Owns h->jobs and h->leader->jobs, a struct for each job. Calls leases/, sessions/ and node/. All of it is
+ * volatile: a new leader finds the work again in the catalog. A job runs from jobs_tick(), acts through
+ * propose_own(), and never makes a request wait. */
+#pragma once
+
+#include "hint-server/quorum/leases/leases.h"
+
+#define REPAIRS_MAX 64                  /* files in one answer */
+#define MOVES_MAX 256
+#define REMOVED_MAX 1024
+
+struct repairs {
+	struct repair_given *given;
+	struct passed_over {            /* Files that were scanned lately and given to nobody: */
+		uint64_t from, to;      /* above the first, up to the last */
+		uint64_t files;
+		nsec_t until;
+	} passed_over;
+	uint8_t answer[8 * REPAIRS_MAX];
+};
+
+struct moves {
+	struct move_to_do {
+		uint64_t ino;
+		nsec_t given;           /* when a server got it; another one gets it later, ... */
+		uint64_t by;            /* ... unless this map does not place it any more */
+		uint64_t pages;
+	} list[MOVES_MAX];
+	unsigned n;
+	uint64_t next;                  /* where to go on filling the list */
+	bool filler;                    /* there may be more above `next` */
+	bool walking;
+	uint64_t cursor, map;           /* position of the walk, and the map when it began */
+	nsec_t began, due;
+	struct moves_count {
+		uint64_t files;         /* that have to leave a core server; among them */
+		uint64_t stuck;         /* ... with nowhere to go */
+		uint64_t nameless;      /* ... that do not move, and are waited for */
+		uint64_t spread;        /* that only move to spread the load */
+		uint64_t pages;         /* of all of them */
+	} found, left;                  /* by the present walk; by the last complete one */
+	uint64_t counted;               /* the map of that one; 0: there was none */
+	uint64_t map_left;              /* by this map no file has to leave a core server */
+	uint64_t map_seen;
+	nsec_t map_since;               /* since when the newest map has been the newest */
+	uint64_t pages, speed;          /* in files moved since speed_at; pages a second, before that */
+	nsec_t speed_at;
+	uint8_t answer[Q_MOVE_MAX * Q_MOVE_BYTES];
+};
+
+struct orphans {
+	unsigned n;
+	uint64_t *ino;
+	unsigned askers;                /* sessions that were asked; answers[asker * n + i] */
+	session_id_t *session;
+	server_id_t *server;            /* their servers */
+	bool *answered;
+	nsec_t resend_at, until;
+	bool due;                       /* there may be orphans to ask about; if n == 0, not before `until` */
+	uint64_t after;                 /* the next round asks about files above this one */
+};
+
+struct removed_files {
+	unsigned n;
+	uint8_t inos[REMOVED_MAX * 8];
+};
+
+struct placement {
+	struct {
+		server_id_t via;        /* the voter that passed them on; 0: unused */
+		uint64_t changes;       /* in this window */
+	} asked[HINT_VOTERS_MAX];
+	uint64_t all;
+	nsec_t window_ends;
+	uint16_t site;                  /* the busiest site, */
+	nsec_t since;                   /* ... and since when */
+	uint16_t to;                    /* where leadership goes after the lease drain; 0: nowhere */
+};
+
+struct stalled_log {
+	uint64_t index;                 /* an entry that was committed */
+	nsec_t since;                   /* ... at this time, when this server's disk did not have it yet */
+};
+
+struct jobs_state {
+	struct {
+		nsec_t until;           /* it stops then, whoever leads; 0: it was not told to stop */
+		bool transferred;
+	} retire;
+};
+
+struct jobs_term {
+	struct repairs repairs;
+	struct moves moves;
+	struct orphans orphans;
+	struct removed_files removed;
+	struct placement placement;
+	struct stalled_log stalled;
+};
+
+/* --- jobs.c --- */
+void jobs_begin(struct hint *h);                             /* this server is elected */
+void jobs_ready(struct hint *h);                             /* ... and its catalog is up to date */
+nsec_t jobs_tick(struct hint *h, nsec_t now);
+void jobs_drop(struct hint *h);                              /* the term ends */
+
+/* --- repairs.c --- */
+void repairs_answer(struct hint *h, const struct msg *q, struct msg *reply); /* q_repair */
+bool repairs_asks(struct hint *h, const struct msg *m);      /* a request of the background repair */
+void repairs_over(struct hint *h, uint64_t ino);             /* its holder released the file */
+void repairs_look_again(struct hint *h);                     /* a core server is back: more can be repaired */
+void repairs_drop(struct hint *h);
+
+/* --- moves.c --- */
+void moves_reset(struct hint *h);                            /* the search begins anew */
+nsec_t moves_tick(struct hint *h, nsec_t now);
+void moves_placed(struct hint *h, uint64_t map);             /* a file is placed by this map now */
+bool moves_done(const struct hint *h);                       /* no file has to leave a core server */
+void moves_answer(struct hint *h, const struct msg *q, struct msg *reply); /* q_move */
+
+/* --- orphans.c, removed_files.c --- */
+void orphans_appeared(struct hint *h);                       /* called while the log is applied */
+void orphans_answer(struct hint *h, const struct msg *m);
+nsec_t orphans_tick(struct hint *h, nsec_t now);
+void orphans_clear(struct hint *h);
+void removed_files_add(struct hint *h, uint64_t ino);        /* called while the log is applied */
+void removed_files_tell(struct hint *h);
+
+/* --- leader_transfer.c --- */
+/* Transfers leadership to the best voter in `site` (0: in any) whose reserve is `worst` or better. Does
+ * nothing if there is none. */
+void leader_transfer(struct hint *h, uint16_t site, enum reserve worst);
+bool leader_transfer_possible(const struct hint *h);         /* a connected voter could take over now */
+void leader_transfer_if_full(struct hint *h);                /* if a commit here has found no space */
+nsec_t stalled_log_tick(struct hint *h, nsec_t now);         /* watches the leader's disk */
+
+/* --- leader_placement.c, retire.c --- */
+void placement_begin(struct hint *h);
+void placement_count(struct hint *h, const struct msg *m);   /* a request of a session */
+nsec_t placement_tick(struct hint *h, nsec_t now);
+nsec_t retire_tick(struct hint *h, nsec_t now);              /* on a leader that was told to stop */

@@ -1,0 +1,188 @@
+/* Decides about a change that waits: it is proposed, refused, answered without the log, or waits on. */
+#include "common/base/mem.h"
+#include "hint-server/quorum/requests/private.h"
+
+#include <sys/stat.h>
+
+#define SERVERS_WITHIN (10 * NSEC_SEC)
+#define SITES_WITHIN (600 * NSEC_SEC)
+
+/* --- the shared lease that needs no log entry --- */
+
+static bool shared_suffices(struct hint *h, const struct request *r, struct catalog_inode *i)
+{
+	const struct msg_op_lease *op = &r->m.op_lease;
+
+	return r->m.type == MSG_TYPE_op_lease && op->mode == LEASE_SHARED &&
+	       catalog_inode(h->catalog, op->ino, i) && S_ISREG(i->fields.mode) && !i->holder &&
+	       !i->unclean && op->above <= i->fields.epoch;
+}
+
+static void grant_shared(struct hint *h, struct request *r, const struct catalog_inode *i)
+{
+	struct sess *s = sess_find(h, r->m.request.session);
+	struct msg m = {.type = MSG_TYPE_r_lease};
+	struct msg_r_lease *l = &m.r_lease;
+	struct stale_map stale;
+	uint8_t *runs;
+	size_t len;
+
+	if (!s || !lease_grant_unlogged(h, s, &r->m)) {
+		request_finish_status(h, r, STATUS_BUSY);
+		return;
+	}
+	stale_init(&stale);
+	(void)catalog_stale(h->catalog, i->fields.ino, &stale);
+	len = stale_encoded_bytes(&stale);
+	runs = mem_new(len + 1);
+	stale_encode(&stale, runs);
+	*l = (struct msg_r_lease){.status = STATUS_OK, .session = r->m.request.session,
+	                          .slot = r->m.request.slot, .seq = r->m.request.seq,
+	                          .granted = LEASE_SHARED, .grant = hint_new_id(h),
+	                          .stale = {runs, (uint32_t)len}};
+#define u8(name) l->name = i->fields.name;
+#define u16(name) l->name = i->fields.name;
+#define u32(name) l->name = i->fields.name;
+#define u64(name) l->name = i->fields.name;
+#define X(kind, name, ...) kind(name)
+	INODE_FIELDS(X)
+#undef X
+#undef u8
+#undef u16
+#undef u32
+#undef u64
+	request_finish(h, r, &m);
+	mem_free(runs);
+	stale_fini(&stale);
+}
+
+/* --- refusals and waits --- */
+
+/* A refusal that might be different a moment later goes through the log, in the request's slot. Otherwise a
+ * late copy of the request could be carried out after its sender was told that it was refused. */
+static void refuse(struct hint *h, struct request *r, enum status status)
+{
+	const struct msg_request head = r->m.request;
+
+	if (PLANTED(HINT_BUG_REFUSES_UNLOGGED)) {
+		request_finish_status(h, r, status);
+		return;
+	}
+	claim_end(h, &r->claim);
+	r->m.type = MSG_TYPE_op_refused;
+	r->m.op_refused = (struct msg_op_refused){head.session, head.slot, head.seq, (uint16_t)status};
+	mem_free(r->body);
+	r->body_len = msg_body_bytes(&r->m);
+	r->body = mem_new(r->body_len);
+	msg_encode_body(&r->m, r->body);
+	request_propose(h, r);
+}
+
+/* 0: go on; otherwise the status to answer with; -EAGAIN: wait. */
+static int check_session(struct hint *h, struct request *r)
+{
+	struct catalog_session c;
+
+	if (r->m.type == MSG_TYPE_op_session)
+		return registration_check(h, r);
+	if (!catalog_session(h->catalog, r->m.request.session, &c) || c.server != r->m.src ||
+	    !sess_find(h, c.id))
+		return request_confirmed(h, r) ? STATUS_NO_SESSION : -EAGAIN;
+	return sess_find(h, c.id)->ending || timeline_holds_back(h, c.id) ? -EAGAIN : 0;
+}
+
+/* True if the file had better wait for more core servers. It gets three replicas, in three sites if possible,
+ * and keeps the sites it is created with. Right after an election or a registration others may be about to
+ * come: the cluster has just been started, and for the first time if it has no files yet. If the file could
+ * not be stored at all, a configured site without core servers is waited for much longer. */
+static bool servers_come(struct hint *h, const struct msg *op)
+{
+	const struct map *m = catalog_map(h->catalog);
+	nsec_t until = MAX(h->leader->since, h->leader->jobs.moves.map_since);
+	struct catalog_stats have;
+	bool site_missing;
+
+	if (op->type != MSG_TYPE_op_create || !S_ISREG(op->op_create.mode))
+		return false;
+	catalog_get_stats(h->catalog, &have);
+	if (m->servers >= REPLICAS && (have.files || PLANTED(HINT_BUG_FIRST_ANYWHERE)))
+		return false;
+	site_missing = sites_with_cores(m) < MIN(REPLICAS, m->sites);
+	if (m->servers >= REPLICAS && !site_missing)
+		return false;
+	until += m->servers < REPLICAS && site_missing ? SITES_WITHIN : SERVERS_WITHIN;
+	if (hint_now(h) >= until)
+		return false;
+	hint_wake(h, until);
+	return true;
+}
+
+/* True for a move of a file whose holder is absent and may come back (reclaim_grace.c): it has to find the file
+ * unchanged. */
+static bool moves_absent(struct hint *h, const struct request *r)
+{
+	struct catalog_inode i;
+	const struct sess *s;
+
+	if (r->m.type != MSG_TYPE_op_move || !catalog_inode(h->catalog, r->m.op_move.ino, &i) || !i.holder)
+		return false;
+	s = sess_find(h, i.holder);
+	return !s || s->ending || sess_lapsed(h, s);
+}
+
+/* True if others use the directory or wait for it: then nobody can have it for itself. */
+static bool holds_shared(struct hint *h, const struct request *r)
+{
+	session_id_t mine = r->m.request.session;
+	struct catalog_inode i;
+
+	if (r->m.type != MSG_TYPE_op_hold)
+		return false;
+	if (catalog_inode(h->catalog, r->m.op_hold.ino, &i) && i.holder && i.holder != mine)
+		return true;
+	return lease_others(h, r->m.op_hold.ino, mine);
+}
+
+void change_run(struct hint *h, struct request *r)
+{
+	struct catalog_inode inode;
+	int rc = check_session(h, r);
+	bool shared;
+
+	if (rc == -EAGAIN)
+		return;
+	if (rc) {
+		request_finish_status(h, r, (enum status)rc);
+		return;
+	}
+	if (r->m.type != MSG_TYPE_op_session && catalog_repeated(h->catalog, &r->m, &h->requests.scratch)) {
+		request_finish(h, r, &h->requests.scratch.m);
+		return;
+	}
+	if (reserve_refuses(h, &r->m)) {
+		refuse(h, r, STATUS_NO_SPACE);
+		return;
+	}
+	if (servers_come(h, &r->m) || reserve_waits(h, &r->m))
+		return;
+	if (moves_absent(h, r) || holds_shared(h, r)) {
+		refuse(h, r, STATUS_BUSY);
+		return;
+	}
+	claim_find(h, &r->claim, &r->m, r->arrival);
+	shared = shared_suffices(h, r, &inode);
+	if (!claim_clear(h, &r->claim, !shared || PLANTED(HINT_BUG_GRACE_FOR_ALL)))
+		return;
+	if (claim_collides(h, &r->claim) || lock_waits_for_end(h, &r->m))
+		return;
+	if (shared) {
+		if (!lease_drain_lapses(h) && (lease_read_suffices(h, r) || request_confirmed(h, r)))
+			grant_shared(h, r, &inode);
+		return;
+	}
+	if (lease_was_unlogged(h, &r->m)) {
+		request_finish_status(h, r, STATUS_BUSY);
+		return;
+	}
+	request_propose(h, r);
+}

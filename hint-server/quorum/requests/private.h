@@ -1,0 +1,49 @@
+/* The inside of requests/. */
+#pragma once
+
+#include "hint-server/quorum/state.h"
+
+struct slot_key {
+	session_id_t session;
+	uint64_t slot;
+};
+
+/* A request of a session until its reply has left. */
+struct request {
+	struct request *next, *prev;    /* in arrival order: waiting or proposed */
+	bool proposed;
+	UT_hash_handle hh_slot;
+	struct msg m;                   /* spans point into `body` */
+	uint8_t *body;
+	size_t body_len;
+	struct slot_key key;
+	bool keyed;
+	uint64_t arrival;               /* number in order of arrival */
+	uint64_t round, commit;         /* what a read has to wait for; round 0: not set yet */
+	bool unconfirmed;               /* ... and whether it still does */
+	bool looked_at;
+	struct catalog_ahead ahead;     /* how far the files of a query are prefetched (time_slice.c) */
+	struct claim claim;             /* of a change; leases/ writes it */
+	uint64_t attr_id;               /* id of the question to a holder about attributes */
+	nsec_t attr_resend_at, attr_since;
+};
+
+/* --- requests.c --- */
+bool request_confirmed(struct hint *h, struct request *r); /* joins a round if it has none yet */
+void request_propose(struct hint *h, struct request *r);
+void request_finish(struct hint *h, struct request *r, struct msg *reply);
+void request_finish_status(struct hint *h, struct request *r, enum status status);
+/* Calls f() with an op_release for each file that `m` releases. */
+void each_release(struct hint *h, const struct msg *m, void (*f)(struct hint *h, const struct msg *m));
+
+/* --- changes.c --- */
+void change_run(struct hint *h, struct request *r);      /* proposes it, answers it, or leaves it waiting */
+
+/* --- register.c --- */
+/* May this op_session go to the catalog? 0: yes; otherwise the status to answer with; -EAGAIN: wait. */
+int registration_check(struct hint *h, struct request *r);
+
+/* --- queries.c, lease_read.c, time_slice.c --- */
+bool query_run(struct hint *h, struct request *r);       /* true when answered */
+bool lease_read_suffices(struct hint *h, const struct request *r); /* its answer is certain without a round */
+void slice_query(struct hint *h, struct request *r);     /* query_run(), if this iteration has time for it */

@@ -1,0 +1,154 @@
+/* Which core and access servers are alive, and whether a process is the server that it claims to be.
+ *
+ * Owns h->sessions, h->leader->sessions and struct sess. Calls node/. It knows nothing of leases: the callers
+ * of sess_gone() and sess_renew() tell leases/ as well. A session ends only through the log, so a struct sess
+ * stays valid until the next entry is applied or the term ends. On a follower there are no sessions. */
+#pragma once
+
+#include "hint-server/quorum/node/node.h"
+
+#define DUPLICATES_MAX 8
+#define TIMELINE_REFUSED_MAX 64
+
+/* A session as the leader sees it: volatile. */
+struct sess {
+	UT_hash_handle hh;
+	session_id_t id;
+	server_id_t server;
+	uint8_t kind;
+	uint8_t knows;                  /* the newest level that its server speaks; 0: not heard yet */
+	bool ending;                    /* its end is proposed, so it is not answered any more */
+	nsec_t since;                   /* since when this leader knows it */
+	nsec_t heard_at;                /* its last heartbeat or its opening; 0: not by this leader */
+	struct unreached unreached;
+	nsec_t deadline;                /* it expires then */
+	struct msg_heartbeat stats;
+	nsec_t clock_ahead;             /* its clock compared with ours, when last heard */
+};
+
+/* A heartbeat as it arrived. */
+struct beat {
+	struct msg_heartbeat hb;
+	nsec_t arrived, clock_ahead;
+	uint8_t knows;
+};
+
+/* A process that came with the id of a server that another one has. */
+struct duplicate {
+	server_id_t server;       /* the id it came with; 0: unused */
+	uint64_t identity;        /* of its directory */
+	nsec_t since, at;         /* when it first came, and when it was last seen */
+	uint64_t nonce;           /* of the newest heartbeat of the real server */
+	unsigned beats;           /* heartbeats that came so much later that they prove that it is alive */
+	bool decided;
+	bool successor;           /* it came with a new directory, which may be the known one by now */
+	char addr[ADDR_TEXT_MAX]; /* the address of the newcomer */
+};
+
+struct timeline {
+	bool continued; /* this process has seen the log grow under a running leader */
+	nsec_t core_refused_until;
+	struct {        /* for the status */
+		server_id_t server;
+		uint8_t kind;
+		enum status why;
+		nsec_t at;
+	} refused[TIMELINE_REFUSED_MAX];
+};
+
+struct sessions_state {
+	struct duplicate duplicates[DUPLICATES_MAX];
+	struct timeline timeline;
+};
+
+struct sessions_term {
+	struct sess *table;
+	struct positions {              /* disk_positions.c */
+		struct disk_position *table;
+		bool due, logging;
+		nsec_t next;
+	} positions;
+	struct absent *absent;          /* sessions that ended under this leader */
+	struct followed {               /* reclaim_grace.c: the last answer, and when it was found */
+		session_id_t ended, now;
+		uint64_t applied;
+		bool found;
+	} followed;
+	nsec_t duplicates_due;          /* the next work of duplicates_tick() */
+};
+
+/* --- sessions.c --- */
+struct sess *sess_find(struct hint *h, session_id_t id);
+const struct sess *sessions_of_server(const struct hint *h, server_id_t server);
+bool sess_lapsed(const struct hint *h, const struct sess *s); /* expired; a heartbeat may still revive it */
+struct sess *sess_add(struct hint *h, session_id_t id, server_id_t server, uint8_t kind);
+void sess_heard(struct hint *h, struct sess *s, const struct beat *b); /* takes what the heartbeat reports */
+void sess_renew(struct hint *h, struct sess *s, nsec_t arrived);       /* the heartbeat is answered */
+void sess_end(struct hint *h, struct sess *s);           /* proposes the session's end, once */
+void sess_gone(struct hint *h, session_id_t id);         /* ... which has been applied */
+void sessions_load(struct hint *h);                      /* takes them from the catalog, each with a full T */
+void sessions_shift(struct hint *h, nsec_t late);        /* this server slept for so long */
+void sessions_drop(struct hint *h);                      /* the term ends */
+
+/* --- duplicate_ids.c --- */
+/* A heartbeat came from the server that has the id. */
+void duplicates_heard(struct hint *h, const struct sess *s, uint64_t nonce, nsec_t arrived);
+/* A process came with another directory than the registered one, whose server may still be alive. */
+void duplicates_add(struct hint *h, server_id_t server, uint64_t identity, struct span addr);
+void duplicates_forget(struct hint *h, server_id_t server);
+void duplicates_shift(struct hint *h, nsec_t late);
+nsec_t duplicates_tick(struct hint *h, nsec_t now);
+void duplicates_warn(struct hint *h, json_t *root, json_t *warnings);
+
+/* --- disk_positions.c: the catalog remembers what core servers' heartbeats reported of their disks --- */
+/* A core server's heartbeat came. False while the catalog does not remember yet what it reports. */
+bool positions_note(struct hint *h, const struct catalog_session *c, const struct beat *b);
+void positions_log(struct hint *h);                      /* proposes values that rose, from time to time */
+void positions_logged(struct hint *h);                   /* ... and they were applied */
+/* True if this registration of a core server reports less than its heartbeats did. */
+bool positions_went_back(struct hint *h, const struct msg_op_session *op);
+void positions_drop(struct hint *h);
+
+/* --- timeline.c: refuses servers that have seen another catalog, or a later state of this one (A16) --- */
+void timeline_applied(struct hint *h, uint64_t term); /* a command of that term was applied */
+void timeline_lead(struct hint *h);                   /* this leader has become ready */
+bool timeline_pending(const struct hint *h);          /* ... and its timeline is not applied yet */
+/* OK, OTHER_CATALOG or OLDER_CATALOG. A refusal counts only if a majority has confirmed this leader since the
+ * message arrived: one that was replaced is out of date, too. */
+enum status timeline_judge_opening(struct hint *h, const struct msg_op_session *op);
+enum status timeline_judge_beat(struct hint *h, server_id_t server, const struct msg_heartbeat *hb);
+/* True if requests of the session have to wait until it is known who accepts this catalog. */
+bool timeline_holds_back(struct hint *h, session_id_t session);
+void timeline_note_refused(struct hint *h, server_id_t server, uint8_t kind, enum status why);
+bool timeline_refuses(const struct hint *h, server_id_t server); /* it was refused a moment ago */
+
+/* --- reclaim_grace.c --- */
+void reclaim_grace_begin(struct hint *h, session_id_t id); /* this session has ended */
+/* True if what this session holds or held may be recovered though nobody asks for it. */
+bool reclaim_grace_over(struct hint *h, session_id_t id);
+nsec_t reclaim_grace_left(struct hint *h, session_id_t id); /* it may be by then at the latest; 0: now */
+void reclaim_grace_drop(struct hint *h);
+
+/* --- evidence.c: admin/health.c judges by it --- */
+/* False unless the very process that has the session is known to live. A session stays valid for seconds after
+ * its server has died, and a successor with an empty disk may be connected by then. */
+bool evidence_alive(const struct hint *h, const struct sess *s);
+/* False while a new leader has not had the time to hear every session. */
+bool evidence_complete(const struct hint *h);
+
+/* --- clock_skew.c --- */
+/* On the leader: a sentence that names servers with wrong clocks, or NULL. mem_free() it. */
+char *clocks_warning(const struct hint *h);
+
+/* --- data_space.c: free space for new data, as heartbeats report it --- */
+/* Fills in total and free. False: ask again later, no core server has reported its space yet. */
+bool space_told(struct hint *h, struct msg_r_statfs *r);
+/* The session of a core server that runs and has reported its space; else NULL. */
+const struct sess *space_heard(const struct hint *h, server_id_t core);
+/* Sites, as bits (id - 1), in which some or all core servers of the map have no space for moves. */
+struct full_sites {
+	uint64_t some, all;
+};
+struct full_sites space_full_sites(const struct hint *h);
+/* One sentence if less than one of `part` parts of its space is left, else NULL; mem_free() it. */
+char *space_low(const struct sess *core, unsigned part);
