@@ -276,6 +276,14 @@ void call_post(struct call *c, void (*reply)(struct call *c))
 	fs_post(c->fs, &c->letter, deliver_call);
 }
 
+/* If the request was interrupted during its earlier call, libfuse tells this one at once. */
+void call_continue(struct call *c, void (*reply)(struct call *c))
+{
+	c->reply = reply;
+	fuse_req_interrupt_func(c->fuse, on_interrupt, c);
+	deliver_call(&c->letter);
+}
+
 static void reply_nobody(struct call *c)
 {
 	(void)c;

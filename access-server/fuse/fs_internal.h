@@ -73,20 +73,26 @@ static inline bool call_is_writeback(const struct call *c)
 	return c->req.op == VOL_WRITE && (c->req.flags & VOL_F_WRITEBACK);
 }
 
-/* A handle as the kernel gets it: the volume's handle, and whether it bypasses the page cache. */
-static inline uint64_t fh_make(uint64_t handle, bool direct)
+/* A handle as the kernel gets it: the volume's handle, whether it bypasses the page cache, and whether it was
+ * opened with O_SYNC or O_DSYNC. */
+static inline uint64_t fh_make(uint64_t handle, bool direct, bool syncs)
 {
-	return handle << 1 | (direct ? 1 : 0);
+	return handle << 2 | (syncs ? 2 : 0) | (direct ? 1 : 0);
 }
 
 static inline uint64_t fh_handle(uint64_t fh)
 {
-	return fh >> 1;
+	return fh >> 2;
 }
 
 static inline bool fh_direct(uint64_t fh)
 {
 	return fh & 1;
+}
+
+static inline bool fh_syncs(uint64_t fh)
+{
+	return fh & 2;
 }
 
 /* An inode that the kernel knows. `lookups` says how often it was told of it since it last forgot it; `dir`
@@ -284,6 +290,9 @@ int unused_forget(void *ctx, uint64_t ino); /* unused_sys.c */
 /* ops_*.c. These run on the thread that read the request. */
 void fs_fill_ops(struct fuse_lowlevel_ops *ops);
 void fs_fill_data_ops(struct fuse_lowlevel_ops *ops);
+void op_copy_file_range(fuse_req_t fuse, fuse_ino_t ino, off_t off, struct fuse_file_info *fi,
+                        fuse_ino_t to_ino, off_t to_off, struct fuse_file_info *to_fi, size_t len,
+                        int flags); /* copy_range_sys.c */
 /* The raw request that this thread is processing: libfuse hides some of its flags. */
 const struct fuse_in_header *fs_raw_request(void);
 bool fs_raw_nameless(void); /* a FUSE_CREATE that was a FUSE_TMPFILE */
@@ -339,6 +348,7 @@ double attr_seconds(struct fs *fs, uint64_t ino, nsec_t valid); /* how long the 
 
 /* call_sys.c, on the loop. */
 void call_close_handle(struct fs *fs, uint64_t ino, uint64_t handle);
+void call_continue(struct call *c, void (*reply)(struct call *c)); /* a request's next call, as call_post() */
 void call_submit(struct call *c);   /* hands it to the volume */
 void call_answered(struct call *c); /* to be called before the answer: no interrupt comes after this */
 void calls_abandon(struct fs *fs);

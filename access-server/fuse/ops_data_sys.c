@@ -228,5 +228,6 @@ void fs_fill_data_ops(struct fuse_lowlevel_ops *ops)
 	ops->flock = op_flock;
 	ops->fallocate = op_fallocate;
 	ops->lseek = op_lseek;
+	ops->copy_file_range = op_copy_file_range;
 	ops->ioctl = op_ioctl;
 }

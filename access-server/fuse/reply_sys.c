@@ -139,7 +139,7 @@ static void fill_open(struct call *c)
 	bool writes = (c->fi.flags & O_ACCMODE) != O_RDONLY;
 
 	c->fi.direct_io = writes && (c->fi.flags & (O_DIRECT | O_APPEND));
-	c->fi.fh = fh_make(c->req.out_handle, c->fi.direct_io);
+	c->fi.fh = fh_make(c->req.out_handle, c->fi.direct_io, c->fi.flags & O_DSYNC);
 	c->fi.keep_cache = c->req.keep_cache;
 }
 

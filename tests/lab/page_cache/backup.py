@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """An image is backed up in one site while its guest commits in another. Each backup has every byte of it, and every
 commit that ended before it began (P3). The lease stays with the guest, and the kernel of the backup's site keeps no
-page. Once the guest has ended, the image is cached there.
+page, whether the backup goes to the datastore or elsewhere. Once the guest has ended, the image is cached there.
 
 usage: backup.py BINDIR DIRECTORY
 """
@@ -82,18 +82,41 @@ class Cache:
         return sum(byte & 1 for byte in pages.raw) * mmap.PAGESIZE
 
 
-def by_programs(guest, path, copy):
+def readers(path, copy):
     programs = [["dd", f"if={path}", f"of={copy}", *words] for words in
                 (["bs=128K"], ["bs=16M"], ["bs=1000000"], ["bs=4M", "iflag=direct"])]
     programs.append(["cp", "--sparse=auto", path, copy])
     if shutil.which("qemu-img"):
         programs.append(["qemu-img", "convert", "-U", "-f", "raw", "-O", "raw", path, copy])
+    return programs
+
+
+def copiers(path, copy):
+    """Within a filesystem they call copy_file_range(). So does plain cp, for an image without holes."""
+    return [["cp", "--sparse=never", path, copy], ["sh", "-c", 'cat "$0" >"$1"', path, copy]]
+
+
+def by_programs(cluster, guest, programs, copy):
     for argv in programs:
         def read(argv=argv):
             run(argv)
             with open(copy, "rb") as f:
                 return f.read(SIZE if argv[0] == "qemu-img" else -1)    # that fills its last sector
+        epoch = epoch_of(cluster)
         guest.judge(" ".join(argv), read)
+        if epoch_of(cluster) != epoch:
+            raise Failure(f"{' '.join(argv)}: the guest had to take its lease back")
+
+
+def by_ranges(guest, fd, copy, cache):
+    """Each copy_file_range() has the commits before it, and no page of the image enters the cache."""
+    wait_for("the kernel to drop what was read", lambda: cache.bytes() == 0, 10)
+    to = os.open(copy, os.O_RDWR | os.O_CREAT, 0o644)
+    for off in HOT * 10:
+        guest.judge("copy_file_range", lambda off=off: os.pread(to, os.copy_file_range(fd, to, PAGE, off, 0), 0), off, PAGE)
+        if cached := cache.bytes():
+            raise Failure(f"copy_file_range left {cached} bytes in the cache")
+    os.close(to)
 
 
 def by_threads(guest, fd):
@@ -125,12 +148,15 @@ def test(cluster):
     there, here = (cluster.mount(site) + "/image" for site in cluster.sites[:2])
     guest = Guest(there)
     epoch = epoch_of(cluster)
-    by_programs(guest, here, os.path.join(cluster.root, "copy"))
+    outside = os.path.join(cluster.root, "copy")
+    by_programs(cluster, guest, readers(here, outside), outside)
+    by_programs(cluster, guest, copiers(here, here + ".copy"), cluster.mount(cluster.sites[2]) + "/image.copy")
     fd = os.open(here, os.O_RDONLY)
     found = [os.lseek(fd, 0, os.SEEK_HOLE), os.lseek(fd, HOLE.start, os.SEEK_DATA), os.lseek(fd, HOLE.stop, os.SEEK_HOLE)]
     if found != [HOLE.start, HOLE.stop, SIZE]:
         raise Failure(f"hole, data and hole begin at {found}")
     cache = Cache(fd)
+    by_ranges(guest, fd, cluster.mount(cluster.sites[1]) + "/range", cache)
     by_threads(guest, fd)
     guest.judge("at last", lambda: os.pread(fd, 2 * MIB, 8 * MIB), 8 * MIB, 2 * MIB)
     wait_for("the kernel to drop what was read", lambda: cache.bytes() == 0, 10)

@@ -47,6 +47,12 @@ def then(sync):
     return lambda fd: (write(fd), sync(fd))
 
 
+def copy(fd):
+    """From a file that holds the page already."""
+    source = os.open(os.path.dirname(os.readlink(f"/proc/self/fd/{fd}")) + "/source", os.O_RDONLY)
+    os.copy_file_range(source, fd, PAGE, 0, 0)
+
+
 def store(fd):
     mapped = mmap.mmap(fd, PAGE)
     mapped[:] = b"n" * PAGE
@@ -62,6 +68,8 @@ DURABLE = {kind + name: (flags | more, call) for kind, flags in KINDS.items() fo
     ("O_SYNC", os.O_SYNC, write), ("O_DSYNC", os.O_DSYNC, write),
     ("RWF_SYNC", 0, write_with(os.RWF_SYNC)), ("RWF_DSYNC", 0, write_with(os.RWF_DSYNC)))}
 ONLY_READ = "msync of a file that was only read here since another site wrote it"
+AT_ONCE |= {"copy_file_range": (0, copy)}
+DURABLE |= {"O_SYNC copy_file_range": (os.O_SYNC, copy), "O_DSYNC copy_file_range": (os.O_DSYNC, copy)}
 DURABLE |= {"msync": (0, store), ONLY_READ: (0, store)}
 
 
@@ -111,6 +119,7 @@ def these_wait(servers, durable, at_once):
 
 def data(cluster, here, there):
     fds = {}
+    pathlib.Path(f"{here}/source").write_bytes(b"n" * PAGE)
     for name, (flags, _) in (DURABLE | AT_ONCE).items():
         fds[name] = os.open(f"{here}/{name}", os.O_RDWR | os.O_CREAT | flags, 0o644)
         os.pwrite(fds[name], page(b"o"), 0)

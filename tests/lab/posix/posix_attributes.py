@@ -36,7 +36,10 @@ def suid(a, b):
     run(["setpriv", "--reuid=1000", "--regid=1000", "--clear-groups", "sh", "-c", f"printf y >> {b}/f"])
     expect("mode after a write", stat.S_IMODE(os.stat(f"{a}/f").st_mode), 0o777)
     expect("bytes", read(f"{a}/f"), b"xy")
-    changes = {"a write": "printf z 1<>", "O_TRUNC": ": >", "fallocate": "fallocate -l 9 "}
+    changes = {"a write": "printf z 1<>", "O_TRUNC": ": >", "fallocate": "fallocate -l 9 ",
+               "copy_file_range": f"cat {a}/from 1<>"}
+    write(f"{a}/from", b"0123456789")
+    os.chmod(f"{a}/from", 0o644)
     for what, change in changes.items():
         os.chmod(f"{a}/f", 0o6777)
         # stat(1) asks for the mode alone, which the kernel may have cached.

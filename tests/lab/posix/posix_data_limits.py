@@ -6,6 +6,7 @@ import mmap
 import os
 import resource
 import signal
+import threading
 
 from posix_calls import MIB, Opened, PAGE, as_user, checked, expect, fails, libc, pattern, read, write
 
@@ -115,6 +116,21 @@ def signal_of(call):
     return -min(0, os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
 
 
+def copies_beside_stores(a, _):
+    """copy_file_range into a part of a page loses no store to a mapping of the rest."""
+    write(f"{a}/from", pattern(PAGE))
+    write(f"{a}/to", bytes(PAGE))
+    with Opened(f"{a}/from", os.O_RDONLY) as src, Opened(f"{a}/to", os.O_RDWR) as dst, mmap.mmap(dst, PAGE) as mapped:
+        for at, length in ((0, 100), (PAGE - 100, 100)):
+            copier = threading.Thread(target=lambda at=at, n=length: [os.copy_file_range(src, dst, n, 0, at) for _ in range(50)])
+            copier.start()
+            while copier.is_alive():
+                mapped[200] = stored = (mapped[200] + 1) % 256
+                os.sched_yield()
+                expect("the byte that was stored", mapped[200], stored)
+            expect("the copy", mapped[at:at + length], pattern(PAGE)[:length])
+
+
 def mmap_end(a, b):
     """Behind the end: zeros in the last page, which never reach the file; SIGBUS in the next one."""
     write(f"{a}/f", pattern(PAGE + 100))
@@ -152,4 +168,4 @@ def mmap_private(a, b):
     expect("bytes elsewhere", read(f"{b}/f"), pattern(2 * PAGE))
 
 
-CALLS = [largest_file, limit_fsize, arguments, copies, mmap_end, mmap_private]
+CALLS = [largest_file, limit_fsize, arguments, copies, copies_beside_stores, mmap_end, mmap_private]
