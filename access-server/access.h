@@ -3,7 +3,7 @@
  * access_uv.c    session, volume and mount, wired together
  * nfs_uv.c       the NFS server, if there is one
  * stop_uv.c      the end: dirty data, leases, mount, connections, in that order
- * leaving.c      whether core and hint servers that are told to end are needed here
+ * peer_shutdown.c      whether core and hint servers that are told to end are needed here
  * admin.c        what `distcloud` may ask, answered in JSON
  * main_uv.c      its command line
  *
@@ -12,7 +12,7 @@
 #pragma once
 
 #include "access-server/fuse/fs.h"
-#include "access-server/nfs/listen_uv.h"
+#include "access-server/nfs/listen/listen.h"
 #include "access-server/nfs/nfs.h"
 #include "access-server/volume/volume.h"
 #include "common/server/server_uv.h"
@@ -31,7 +31,7 @@ enum stop_phase {
 struct leaver {                     /* a server that was told to end, and asks whether it is needed */
 	server_id_t id;
 	nsec_t since, asked;        /* when it first and last asked */
-	bool gone;                  /* counted as ended, by leaving.c */
+	bool gone;                  /* counted as ended, by peer_shutdown.c */
 };
 
 struct access {
@@ -68,7 +68,7 @@ void access_recv(struct server *s, const struct msg *m);
 void access_peer_up(struct server *s, server_id_t peer);
 void access_peer_down(struct server *s, server_id_t peer);
 
-/* --- service_uv.c --- */
+/* --- floating_ip_uv.c --- */
 MUST_CHECK int access_start_service(struct access *a); /* behind the NFS server's start */
 nsec_t access_tick_service(struct access *a, nsec_t now);
 void access_leave_service(struct access *a);
@@ -88,7 +88,7 @@ MUST_CHECK int access_start_nfs(struct access *a, char *why, size_t why_size);
 void access_stop_nfs(struct access *a); /* takes no more calls */
 void access_free_nfs(struct access *a);
 
-/* --- leaving.c --- */
+/* --- peer_shutdown.c --- */
 void access_asked_by_leaver(struct access *a, const struct msg *m);
 
 /* --- admin.c --- */

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "access-server/nfs/portmap.h"
+#include "access-server/nfs/wire/portmap.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 

@@ -2,10 +2,10 @@
  * come in any order. What fails ends the program with a sentence. */
 #pragma once
 
-#include "access-server/nfs/mount3.h"
-#include "access-server/nfs/nfs3.h"
-#include "access-server/nfs/record.h"
-#include "access-server/nfs/rpc.h"
+#include "access-server/nfs/wire/mount3.h"
+#include "access-server/nfs/wire/nfs3.h"
+#include "access-server/nfs/wire/record.h"
+#include "access-server/nfs/wire/rpc.h"
 
 #define NFS_CLIENT_SLOTS 32
 

@@ -1,4 +1,4 @@
-/* The NFS server: answers calls (call.h) with the files of a volume. Pure: the listener brings the calls, the
+/* The NFS server: answers calls (wire.h) with the files of a volume. Pure: the listener brings the calls, the
  * program's loop the ticks.
  *
  * Nothing that a client is given belongs to one server. File handles name cluster and inode, directory cookies

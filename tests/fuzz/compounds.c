@@ -2,7 +2,7 @@
  * was given: sessions, handles, stateids. Each compound is answered, once. */
 #include <fcntl.h>
 
-#include "access-server/nfs/compound.h"
+#include "access-server/nfs/v4/compound.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/nfs/compounds.h"
 #include "tests/unit/nfs/draw4.h"

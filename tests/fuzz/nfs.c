@@ -1,8 +1,8 @@
 /* NFS: any bytes as a client's stream, and as a server's results. What decodes encodes again, to the same
  * bytes as before once its padding is zeros. */
-#include "access-server/nfs/call.h"
-#include "access-server/nfs/nfs4_attrs.h"
-#include "access-server/nfs/portmap.h"
+#include "access-server/nfs/wire/nfs4_attrs.h"
+#include "access-server/nfs/wire/portmap.h"
+#include "access-server/nfs/wire/wire.h"
 #include "common/base/mem.h"
 #include "tests/fuzz/fuzz.h"
 

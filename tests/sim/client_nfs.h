@@ -1,8 +1,8 @@
 /* Clients that speak NFS to their access server. */
 #pragma once
 
-#include "access-server/nfs/call.h"
 #include "access-server/nfs/nfs.h"
+#include "access-server/nfs/wire/wire.h"
 #include "tests/sim/cluster.h"
 
 struct client;

@@ -3,7 +3,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 
-#include "access-server/nfs/nfs4_attrs.h"
+#include "access-server/nfs/wire/nfs4_attrs.h"
 #include "common/base/bytes.h"
 #include "tests/sim/client.h"
 

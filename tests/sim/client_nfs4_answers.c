@@ -2,7 +2,7 @@
 #include <errno.h>
 #include <sys/stat.h>
 
-#include "access-server/nfs/nfs4_attrs.h"
+#include "access-server/nfs/wire/nfs4_attrs.h"
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
 #include "tests/sim/client.h"

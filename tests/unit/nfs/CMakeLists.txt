@@ -8,7 +8,7 @@ dc_unit_test(unit_nfs_data serve_data.c calls.c ../volume/world.c LIBS dc_nfs dc
 dc_unit_test(unit_nfs_names serve_names.c calls.c ../names/world.c LIBS dc_nfs dc_volume dc_session)
 dc_unit_test(unit_nfs4 nfs4.c draw4.c LIBS dc_nfs_wire)
 dc_unit_test(unit_nfs_moved moved.c LIBS dc_nfs_listen)
-dc_unit_test(unit_nfs_service service.c ../names/world.c LIBS dc_nfs dc_volume dc_session)
+dc_unit_test(unit_nfs_service floating_ip.c ../names/world.c LIBS dc_nfs dc_volume dc_session)
 dc_unit_test(unit_nfs_sessions sessions.c compounds.c ../volume/world.c LIBS dc_nfs dc_volume dc_session)
 dc_unit_test(unit_nfs_steps steps.c compounds.c ../volume/world.c LIBS dc_nfs dc_volume dc_session)
 dc_unit_test(unit_nfs_locks locks.c compounds.c ../names/world.c LIBS dc_nfs dc_volume dc_session)

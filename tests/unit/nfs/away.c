@@ -1,9 +1,9 @@
 /* Who is cut off, and what is remembered of it. */
-#include "access-server/nfs/away.h"
+#include "access-server/nfs/fence/away_record.h"
 
 #include <criterion/criterion.h>
 
-#include "access-server/nfs/silent.h"
+#include "access-server/nfs/listen/liveness.h"
 #include "access-server/volume/volume.h"
 
 #define LATER (200 + VOL_TIMES_AHEAD)

@@ -1,8 +1,8 @@
 /* Calls as a client sends them: encoded, received, decoded, and handed to the server. */
 #pragma once
 
-#include "access-server/nfs/call.h"
 #include "access-server/nfs/nfs.h"
+#include "access-server/nfs/wire/wire.h"
 
 struct answered {
 	struct nfs_call call;

@@ -1,8 +1,8 @@
 /* Compounds as a client of version 4 sends them: encoded, received, decoded, and handed to the server. */
 #pragma once
 
-#include "access-server/nfs/call.h"
 #include "access-server/nfs/nfs.h"
+#include "access-server/nfs/wire/wire.h"
 
 struct sent {
 	struct nfs_call call;

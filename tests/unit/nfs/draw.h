@@ -1,7 +1,7 @@
 /* Arguments and results of NFS procedures with drawn values. */
 #pragma once
 
-#include "access-server/nfs/nfs3.h"
+#include "access-server/nfs/wire/nfs3.h"
 #include "common/base/random.h"
 
 /* Their spans are good until the next call. */

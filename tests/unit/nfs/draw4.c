@@ -1,6 +1,6 @@
 #include "tests/unit/nfs/draw4.h"
 
-#include "access-server/nfs/rpc.h"
+#include "access-server/nfs/wire/rpc.h"
 
 #define BYTES 4096
 

@@ -1,7 +1,7 @@
 /* Arguments and results of NFSv4 operations with drawn values. */
 #pragma once
 
-#include "access-server/nfs/nfs4_attrs.h"
+#include "access-server/nfs/wire/nfs4_attrs.h"
 #include "common/base/random.h"
 
 /* Their spans are good until the next call. */

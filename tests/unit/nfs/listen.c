@@ -1,7 +1,7 @@
 /* Real connections of NFS clients on loopback. The server behind the listener is this test: it answers when a
  * test wants it to. */
-#include "access-server/nfs/listen_uv.h"
-#include "access-server/nfs/portmap.h"
+#include "access-server/nfs/listen/listen.h"
+#include "access-server/nfs/wire/portmap.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"

@@ -3,7 +3,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include "access-server/nfs/compound.h"
+#include "access-server/nfs/v4/compound.h"
 #include "common/base/bytes.h"
 #include "tests/unit/names/world.h"
 #include "tests/unit/nfs/compounds.h"

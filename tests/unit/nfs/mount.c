@@ -1,7 +1,7 @@
 /* What mount, showmount and rpcinfo ask beside NFS itself. */
-#include "access-server/nfs/mount3.h"
-#include "access-server/nfs/nlm4.h"
-#include "access-server/nfs/portmap.h"
+#include "access-server/nfs/wire/mount3.h"
+#include "access-server/nfs/wire/nlm4.h"
+#include "access-server/nfs/wire/portmap.h"
 
 #include <criterion/criterion.h>
 

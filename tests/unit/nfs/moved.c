@@ -1,5 +1,5 @@
 /* An address that moves to another server takes its clients with it: in a network of the test's own. */
-#include "access-server/nfs/listen_uv.h"
+#include "access-server/nfs/listen/listen.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"

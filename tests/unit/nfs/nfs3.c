@@ -1,4 +1,4 @@
-#include "access-server/nfs/call.h"
+#include "access-server/nfs/wire/wire.h"
 #include "common/base/mem.h"
 #include "tests/unit/nfs/draw.h"
 

@@ -1,6 +1,6 @@
-#include "access-server/nfs/nfs4.h"
+#include "access-server/nfs/wire/nfs4.h"
 
-#include "access-server/nfs/rpc.h"
+#include "access-server/nfs/wire/rpc.h"
 #include "common/base/mem.h"
 #include "tests/unit/nfs/draw4.h"
 

@@ -1,7 +1,7 @@
-#include "access-server/nfs/record.h"
+#include "access-server/nfs/wire/record.h"
 
-#include "access-server/nfs/nfs3.h"
-#include "access-server/nfs/rpc.h"
+#include "access-server/nfs/wire/nfs3.h"
+#include "access-server/nfs/wire/rpc.h"
 #include "common/base/mem.h"
 #include "common/base/random.h"
 

@@ -1,4 +1,4 @@
-#include "access-server/nfs/rpc.h"
+#include "access-server/nfs/wire/rpc.h"
 
 #include <criterion/criterion.h>
 

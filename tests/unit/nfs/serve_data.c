@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <sys/stat.h>
 
-#include "access-server/nfs/serve.h"
+#include "access-server/nfs/serve/serve.h"
 #include "tests/unit/nfs/calls.h"
 #include "tests/unit/volume/world.h"
 

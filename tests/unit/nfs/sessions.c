@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <sys/stat.h>
 
-#include "access-server/nfs/compound.h"
+#include "access-server/nfs/v4/compound.h"
 #include "tests/unit/nfs/compounds.h"
 #include "tests/unit/volume/world.h"
 

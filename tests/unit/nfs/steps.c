@@ -1,7 +1,7 @@
 /* The operations of one compound of version 4, one after the other. */
 #include <criterion/criterion.h>
 
-#include "access-server/nfs/compound.h"
+#include "access-server/nfs/v4/compound.h"
 #include "tests/unit/nfs/compounds.h"
 #include "tests/unit/volume/world.h"
 

@@ -1,4 +1,4 @@
-#include "access-server/nfs/xdr.h"
+#include "access-server/nfs/wire/xdr.h"
 
 #include "common/base/random.h"
 

@@ -1,0 +1,122 @@
+/* The service address of the NFS server: on this machine's network while failover.h says so. */
+#include "access-server/access.h"
+
+#include <arpa/inet.h>
+
+#include "access-server/nfs/failover/address_sys.h"
+#include "access-server/nfs/failover/failover.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+
+/* Renewed every second. If this process dies the kernel gives the address up before the next server has it. */
+#define LIFE_SEC 4
+#define TELL_TIMES 6  /* at first; packets may be lost */
+#define TELL_EVERY 30 /* later: switches forget */
+
+struct access_service {
+	struct access *a;
+	struct service *service;
+	uint32_t ip;
+	unsigned bits;
+	char text[INET_ADDRSTRLEN];
+	int refused;             /* the last error, told once */
+	uint8_t clients[SERVICE_CLIENTS_MAX * SERVICE_CLIENT_BYTES];
+};
+
+static void tell_clients(const struct access_service *s, struct span clients)
+{
+	for (uint32_t at = 0; at + SERVICE_CLIENT_BYTES <= clients.len; at += SERVICE_CLIENT_BYTES) {
+		uint32_t ip;
+		uint16_t port;
+
+		memcpy(&ip, clients.p + at, 4);
+		memcpy(&port, clients.p + at + 4, 2);
+		address_tickle(s->ip, htons(NFS3_PORT), ip, port);
+	}
+}
+
+static int on_here(void *ctx, unsigned times, struct span clients)
+{
+	struct access_service *s = ctx;
+	int device = address_renew(s->ip, s->bits, LIFE_SEC);
+
+	if (device < 0) {
+		if (s->refused != device)
+			log_error("nfs.address", "%s cannot be an address of this machine: %s%s", s->text,
+			          err_text(device),
+			          device == -ENODEV ? "; it needs another one in the same network" : "");
+		s->refused = device;
+		return device;
+	}
+	s->refused = 0;
+	if (times == 0) {
+		log_info("nfs.address", "%s is served here now", s->text);
+		if (s->a->nfs_listen)
+			nfs_listen_took_over(s->a->nfs_listen);
+	}
+	if (times < TELL_TIMES || times % TELL_EVERY == 0)
+		address_announce(s->ip, device);
+	if (times < TELL_TIMES)
+		tell_clients(s, clients);
+	return 0;
+}
+
+static void on_gone(void *ctx)
+{
+	struct access_service *s = ctx;
+
+	address_remove(s->ip, s->bits);
+	log_info("nfs.address", "%s is not served here any more", s->text);
+}
+
+static struct span on_clients(void *ctx)
+{
+	struct access_service *s = ctx;
+	unsigned n = 0;
+
+	if (s->a->nfs_listen)
+		n = nfs_listen_clients(s->a->nfs_listen, s->ip, s->clients, SERVICE_CLIENTS_MAX);
+	return (struct span){s->clients, n * SERVICE_CLIENT_BYTES};
+}
+
+int access_start_service(struct access *a)
+{
+	static const struct service_ops ops = {.here = on_here, .gone = on_gone, .clients = on_clients};
+	const struct prefix *given = &a->server.config.nfs_address;
+	struct access_service *s;
+	int rc;
+
+	if (!given->family)
+		return 0;
+	s = mem_new(sizeof(*s));
+	s->a = a;
+	s->bits = given->bits;
+	memcpy(&s->ip, given->addr, 4);
+	(void)inet_ntop(AF_INET, &s->ip, s->text, sizeof(s->text));
+	a->service = s;
+	s->service = service_new(&a->server.env, a->volume, a->server.session, s->ip, &ops, s);
+	rc = nfs_listen_at(a->nfs_listen, s->text, NFS3_PORT);
+	if (rc == 0)
+		rc = nfs_listen_portmap(a->nfs_listen, s->text);
+	return rc;
+}
+
+nsec_t access_tick_service(struct access *a, nsec_t now)
+{
+	return a->service ? service_tick(a->service->service, now) : NSEC_NEVER;
+}
+
+void access_leave_service(struct access *a)
+{
+	if (a->service)
+		service_leave(a->service->service);
+}
+
+void access_free_service(struct access *a)
+{
+	if (!a->service)
+		return;
+	service_free(a->service->service);
+	mem_free(a->service);
+	a->service = NULL;
+}

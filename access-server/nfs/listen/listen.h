@@ -1,0 +1,45 @@
+/* The ports on which NFS clients connect: NFS and MOUNT on one, PORTMAP and rpcbind on another. On libuv.
+ *
+ * Calls go to nfs_call() (wire.h) as they come, answers leave as they are ready: one that waits holds up
+ * nobody. What clients can use of this server is bounded. Over a limit a connection is not read until an
+ * answer has left, so the client's TCP waits, and its other calls with it. */
+#pragma once
+
+#include "access-server/nfs/wire/wire.h"
+#include "common/topology/map.h"
+
+struct nfs_listen_config {
+	const struct prefix *clients;  /* who may connect; copied. Connections of others are closed */
+	unsigned clients_n;
+	uint16_t port;                 /* the port of NFS and MOUNT that PORTMAP tells; 0: NFS3_PORT */
+	unsigned version;              /* the only one of NFS that is served; 0: all */
+	unsigned conns_max;            /* default 1024; with more, the longest idle one is closed */
+	nsec_t stuck_max;              /* within a call that does not go on; default 60 s */
+	unsigned calls_max;            /* calls under way on one connection; default 128 */
+	uint64_t bytes_max;            /* memory for these and their answers; default 64 MiB */
+	uint64_t all_bytes_max;        /* ... of all connections; default 256 MiB. Each may have one call */
+	nsec_t resume_max;             /* so long clients come that another server left; default 5 min */
+};
+
+struct nfs_listen_stats {
+	uint64_t conns, calls, bytes;  /* now */
+	uint64_t accepted, refused, crowded_out, bad_streams, calls_total;
+};
+
+struct nfs_listen;
+struct uv_loop_s;
+
+struct nfs_listen *nfs_listen_new(struct uv_loop_s *loop, struct nfs *n, const struct nfs_listen_config *c);
+/* Listens at an address, which may come to the machine later, or at all (NULL). May be called for several
+ * ports, which all answer the same. -EADDRINUSE, -EACCES ... */
+MUST_CHECK int nfs_listen_at(struct nfs_listen *l, const char *host, uint16_t port);
+/* Tells clients at PORTMAP's port where NFS is, or has the machine's rpcbind do it, if that is there. */
+MUST_CHECK int nfs_listen_portmap(struct nfs_listen *l, const char *host);
+/* An address came here from another server, and brings its clients. So does the start. */
+void nfs_listen_took_over(struct nfs_listen *l);
+/* Closes everything, then calls `done`. Calls may still be under way; their answers are dropped. */
+void nfs_listen_stop(struct nfs_listen *l, void (*done)(void *ctx), void *ctx);
+/* Clients with IPv4 that are connected to that address of this server: address and port of each, six bytes
+ * as on the wire. How many, at most `max`. */
+unsigned nfs_listen_clients(const struct nfs_listen *l, uint32_t own, uint8_t *out, unsigned max);
+void nfs_listen_get_stats(const struct nfs_listen *l, struct nfs_listen_stats *out);

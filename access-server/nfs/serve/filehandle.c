@@ -1,0 +1,35 @@
+/* File handles, the same from every access server: 28 bytes.
+ *
+ *   u8 version, u8 0, u16 export (0: all there is), u32 era (writers.c), u64 cluster, u64 inode, u32 check
+ *
+ * Inode numbers are never reused, so they need no generation. The check is no secret: whoever may call at
+ * all can reach every file by its path as well. */
+#include "access-server/nfs/serve/serve.h"
+#include "common/base/bytes.h"
+#include "common/base/hash.h"
+
+#define VERSION 1
+#define BYTES 28
+
+struct nfs3_fh handle_make(const struct nfs *n, uint64_t ino, uint32_t era)
+{
+	struct nfs3_fh fh = {.len = BYTES, .data = {VERSION}};
+
+	put_u32le(fh.data + 4, era);
+	put_u64le(fh.data + 8, n->config.cluster);
+	put_u64le(fh.data + 16, ino);
+	put_u32le(fh.data + 24, (uint32_t)hash64(fh.data, BYTES - 4));
+	return fh;
+}
+
+enum nfs3_status handle_read(const struct nfs *n, const struct nfs3_fh *fh, uint64_t *ino, uint32_t *era)
+{
+	if (fh->len != BYTES || fh->data[0] != VERSION ||
+	    get_u32le(fh->data + 24) != (uint32_t)hash64(fh->data, BYTES - 4))
+		return NFS3_BADHANDLE;
+	if (get_u64le(fh->data + 8) != n->config.cluster)
+		return NFS3_STALE;
+	*era = get_u32le(fh->data + 4);
+	*ino = get_u64le(fh->data + 16);
+	return NFS3_OK;
+}

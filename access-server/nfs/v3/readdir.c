@@ -1,0 +1,168 @@
+/* READDIR and READDIRPLUS. Cookies are the catalog's, so a listing goes on at any server. Attributes come along
+ * where they are known without asking a file's holder, and are fetched for a client that cannot do without. */
+#include <errno.h>
+
+#include "access-server/nfs/serve/serve.h"
+#include "common/base/bytes.h"
+#include "common/base/iobuf.h"
+
+#define AROUND_BYTES 136 /* of the result: all but the entries */
+#define LIST_BYTES_MAX (64u << 10)
+#define ASK_BYTES_MIN 1024 /* one entry fits, whatever its name */
+
+static bool is_plus(const struct op *op)
+{
+	return op->c->rpc.proc == NFS3_PROC_readdirplus;
+}
+
+static void end(struct op *op, bool eof)
+{
+	struct nfs3_res *res = &op->c->res.nfs3;
+	const struct span entries = {op->list->data, (uint32_t)op->entries.len};
+
+	if (!entries.len && !eof) {
+		serve_end(op, NFS3_TOOSMALL);
+		return;
+	}
+	if (is_plus(op)) {
+		res->readdirplus.attr = post_attr_of(op->n, &op->attr);
+		res->readdirplus.entries = entries;
+		res->readdirplus.eof = eof;
+	} else {
+		res->readdir.attr = post_attr_of(op->n, &op->attr);
+		res->readdir.entries = entries;
+		res->readdir.eof = eof;
+	}
+	op->c->keep[0] = op->list;
+	op->list = NULL;
+	serve_end(op, NFS3_OK);
+}
+
+/* False: there is no room for it. */
+static bool put(struct op *op, const uint8_t *record, uint16_t name_len, const struct vol_dirent_plus *plus)
+{
+	struct nfs3_entry e = {.fileid = get_u64le(record), .cookie = get_u64le(record + 8),
+	                       .name = {record + DIRENT_HEAD_BYTES, name_len}};
+
+	if (op->of) {
+		if (!compound_put_entry(op, e.fileid, e.cookie, e.name, plus))
+			return false;
+		op->cookie = e.cookie;
+		return true;
+	}
+	if (plus) {
+		e.fh.known = true;
+		e.fh.fh = writers_handle(op->n, &op->c->from, e.fileid);
+		e.attr = plus->attr.ino ? post_attr_of(op->n, &plus->attr) : post_attr(op->n, e.fileid);
+	}
+	if (!nfs3_put_entry(&op->entries, &e, plus != NULL))
+		return false;
+	op->cookie = e.cookie;
+	return true;
+}
+
+static void ask(struct op *op);
+
+/* The listing goes on with the same entry. One that is gone is left out. */
+static void on_fetched(struct op *op, int rc)
+{
+	if (rc == 0)
+		op->found = op->req.attr;
+	if (rc == -ESTALE)
+		op->cookie = op->cookie_next;
+	if (rc == 0 || rc == -ESTALE)
+		ask(op);
+	else if (op->entries.len > 0)
+		end(op, false);
+	else
+		serve_answer(op, rc);
+}
+
+/* True: the listing waits for the attributes of this entry. */
+static bool fetches(struct op *op, const uint8_t *record, uint16_t name_len, struct vol_dirent_plus *plus)
+{
+	const struct span name = {record + DIRENT_HEAD_BYTES, name_len};
+	const uint64_t ino = get_u64le(record);
+
+	if (plus->attr.ino || !compound_needs_attrs(op->of, name))
+		return false;
+	if (op->found.ino == ino) {
+		plus->attr = op->found;
+		return false;
+	}
+	op->cookie_next = get_u64le(record + 8);
+	serve_start(op, VOL_GETATTR, ino, on_fetched);
+	serve_submit(op);
+	return true;
+}
+
+static void on_records(struct op *op, int rc)
+{
+	struct cursor in = {slice_data(op->req.out), op->req.out.len, false};
+	struct vol_dirent_plus plus = {0};
+
+	if (rc < 0) {
+		serve_answer(op, rc);
+		return;
+	}
+	if (!in.left) {
+		end(op, true);
+		return;
+	}
+	while (in.left) {
+		const uint8_t *record = cursor_take(&in, DIRENT_HEAD_BYTES);
+		uint16_t name_len = get_u16le(record + DIRENT_HEAD_BYTES - 2);
+
+		cursor_take(&in, name_len);
+		if (is_plus(op))
+			memcpy(&plus, cursor_take(&in, sizeof(plus)), sizeof(plus));
+		if (op->of && fetches(op, record, name_len, &plus))
+			return;
+		if (!put(op, record, name_len, is_plus(op) ? &plus : NULL)) {
+			end(op, false);
+			return;
+		}
+	}
+	ask(op);
+}
+
+static void ask(struct op *op)
+{
+	serve_start(op, VOL_READDIR, op->ino, on_records);
+	op->req.off = op->cookie;
+	op->req.len = MAX(op->entries.cap - op->entries.len, (size_t)ASK_BYTES_MIN);
+	op->req.flags = is_plus(op) ? VOL_F_PLUS : 0;
+	serve_submit(op);
+}
+
+static void looked(struct op *op, int rc)
+{
+	const union nfs3_args *a = &op->c->args.nfs3;
+	uint32_t count = is_plus(op) ? a->readdirplus.count : a->readdir.count;
+
+	if (rc == 0 && !S_ISDIR(op->attr.mode))
+		rc = -ENOTDIR;
+	if (rc == 0)
+		rc = rights_check(&op->who, &op->dir, RIGHT_READ);
+	if (rc < 0 || count <= AROUND_BYTES) {
+		serve_end(op, rc < 0 ? status_of(rc) : NFS3_TOOSMALL);
+		return;
+	}
+	op->cookie = is_plus(op) ? a->readdirplus.cookie : a->readdir.cookie;
+	count = MIN(count, LIST_BYTES_MAX) - AROUND_BYTES;
+	op->list = iobuf_new_reserve(count);
+	op->entries = xdr_out(op->list->data, count);
+	ask(op);
+}
+
+void proc_readdir(struct op *op)
+{
+	if (serve_file(op, &op->c->args.nfs3.readdir.dir, &op->ino))
+		serve_look(op, op->ino, &op->attr, looked);
+}
+
+void proc_readdirplus(struct op *op)
+{
+	if (serve_file(op, &op->c->args.nfs3.readdirplus.dir, &op->ino))
+		serve_look(op, op->ino, &op->attr, looked);
+}
