@@ -3,7 +3,6 @@
 
 #include <arpa/inet.h>
 
-#include "access-server/nfs/failover/address_sys.h"
 #include "access-server/nfs/failover/failover.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
@@ -15,17 +14,17 @@
 
 struct access_service {
 	struct access *a;
-	struct service *service;
+	struct floating_ip *service;
 	uint32_t ip;
 	unsigned bits;
 	char text[INET_ADDRSTRLEN];
 	int refused;             /* the last error, told once */
-	uint8_t clients[SERVICE_CLIENTS_MAX * SERVICE_CLIENT_BYTES];
+	uint8_t clients[FLOATING_IP_CLIENTS_MAX * FLOATING_IP_CLIENT_BYTES];
 };
 
 static void tell_clients(const struct access_service *s, struct span clients)
 {
-	for (uint32_t at = 0; at + SERVICE_CLIENT_BYTES <= clients.len; at += SERVICE_CLIENT_BYTES) {
+	for (uint32_t at = 0; at + FLOATING_IP_CLIENT_BYTES <= clients.len; at += FLOATING_IP_CLIENT_BYTES) {
 		uint32_t ip;
 		uint16_t port;
 
@@ -75,13 +74,13 @@ static struct span on_clients(void *ctx)
 	unsigned n = 0;
 
 	if (s->a->nfs_listen)
-		n = nfs_listen_clients(s->a->nfs_listen, s->ip, s->clients, SERVICE_CLIENTS_MAX);
-	return (struct span){s->clients, n * SERVICE_CLIENT_BYTES};
+		n = nfs_listen_clients(s->a->nfs_listen, s->ip, s->clients, FLOATING_IP_CLIENTS_MAX);
+	return (struct span){s->clients, n * FLOATING_IP_CLIENT_BYTES};
 }
 
 int access_start_service(struct access *a)
 {
-	static const struct service_ops ops = {.here = on_here, .gone = on_gone, .clients = on_clients};
+	static const struct floating_ip_ops ops = {.here = on_here, .gone = on_gone, .clients = on_clients};
 	const struct prefix *given = &a->server.config.nfs_address;
 	struct access_service *s;
 	int rc;
@@ -94,7 +93,7 @@ int access_start_service(struct access *a)
 	memcpy(&s->ip, given->addr, 4);
 	(void)inet_ntop(AF_INET, &s->ip, s->text, sizeof(s->text));
 	a->service = s;
-	s->service = service_new(&a->server.env, a->volume, a->server.session, s->ip, &ops, s);
+	s->service = floating_ip_new(&a->server.env, a->volume, a->server.session, s->ip, &ops, s);
 	rc = nfs_listen_at(a->nfs_listen, s->text, NFS3_PORT);
 	if (rc == 0)
 		rc = nfs_listen_portmap(a->nfs_listen, s->text);
@@ -103,20 +102,20 @@ int access_start_service(struct access *a)
 
 nsec_t access_tick_service(struct access *a, nsec_t now)
 {
-	return a->service ? service_tick(a->service->service, now) : NSEC_NEVER;
+	return a->service ? floating_ip_tick(a->service->service, now) : NSEC_NEVER;
 }
 
 void access_leave_service(struct access *a)
 {
 	if (a->service)
-		service_leave(a->service->service);
+		floating_ip_leave(a->service->service);
 }
 
 void access_free_service(struct access *a)
 {
 	if (!a->service)
 		return;
-	service_free(a->service->service);
+	floating_ip_free(a->service->service);
 	mem_free(a->service);
 	a->service = NULL;
 }

@@ -1,4 +1,4 @@
-#include "access-server/nfs/failover/address_sys.h"
+#include "access-server/nfs/failover/failover.h"
 
 #include <arpa/inet.h>
 #include <ifaddrs.h>

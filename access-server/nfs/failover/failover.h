@@ -1,31 +1,47 @@
-/* A service address: clients use it instead of a server's own, and it is always at one access server.
- *
- * Who has it holds a lock in the catalog, on a byte of the root directory that stands for the address. The
- * others wait for that lock. It ends with its holder's session, so the next one has it as soon as the catalog
- * knows that the holder is gone, and a holder that is cut off gives the address up before that. Pure. */
+/* The floating IP: an address that clients mount instead of a server's own, and that one access server of the
+ * site has at a time. The room owns struct floating_ip, and calls only the volume and the ops that it is given.
+ * floating_ip_uv.c connects its two halves. IPv4 only; addresses and ports are in network byte order. */
 #pragma once
 
 #include "access-server/volume/volume.h"
 #include "common/session/session.h"
 
-#define SERVICE_CLIENTS_MAX 1024
-#define SERVICE_CLIENT_BYTES 6 /* IPv4 address and port, as on the wire */
+/* --- floating_ip.c: the election. Pure. ---
+ *
+ * The holder has a lock in the catalog, on a byte of the root directory that stands for the address. The other
+ * servers wait for that lock. It ends with the holder's session, so the successor has it as soon as the catalog
+ * knows that the holder is gone, and a partitioned holder gives the address up before that. */
 
-struct service_ops {
-	/* Every second while the address is to be here, `times` before. `clients`: were connected to the last
-	 * holder and have to be told at first. An error: another server may have it. */
+#define FLOATING_IP_CLIENTS_MAX 1024
+#define FLOATING_IP_CLIENT_BYTES 6 /* address and port */
+
+struct floating_ip_ops {
+	/* Called every second while this server holds the address; `times` counts the earlier calls. `clients`
+	 * were connected to the last holder and need a tickle at first. An error: another server may have
+	 * it. */
 	int (*here)(void *ctx, unsigned times, struct span clients);
 	void (*gone)(void *ctx);
-	/* The clients that are connected to the address now; at most SERVICE_CLIENTS_MAX. */
+	/* The clients that are connected to the address now; at most FLOATING_IP_CLIENTS_MAX. */
 	struct span (*clients)(void *ctx);
 };
 
-struct service;
+struct floating_ip;
 
-/* ip: IPv4, as on the wire. */
-struct service *service_new(struct env *env, struct volume *v, const struct session *session, uint32_t ip,
-                            const struct service_ops *ops, void *ctx);
+struct floating_ip *floating_ip_new(struct env *env, struct volume *v, const struct session *session,
+                                    uint32_t ip, const struct floating_ip_ops *ops, void *ctx);
 /* Before the loop sleeps; returns when it wants to be called again. */
-nsec_t service_tick(struct service *s, nsec_t now);
-void service_leave(struct service *s); /* for good: the next one may have it at once */
-void service_free(struct service *s);  /* after vol_free() */
+nsec_t floating_ip_tick(struct floating_ip *s, nsec_t now);
+void floating_ip_leave(struct floating_ip *s); /* for good: the successor may have it at once */
+void floating_ip_free(struct floating_ip *s);  /* after vol_free() */
+
+/* --- address_sys.c: the address on this machine's network --- */
+
+/* Adds the address for `seconds` to the device that is in the same network, and returns the device's index.
+ * -ENODEV: there is none; -EPERM ... If the program dies, the kernel removes the address by itself. */
+MUST_CHECK int address_renew(uint32_t ip, unsigned bits, unsigned seconds);
+void address_remove(uint32_t ip, unsigned bits);
+/* Gratuitous ARP: the network sends packets for `ip` to the device from now on. */
+void address_announce(uint32_t ip, int device);
+/* A tickle ACK: a client that was connected to the last holder notices now, and reconnects. Otherwise it would
+ * wait for a reply that nobody sends. */
+void address_tickle(uint32_t ip, uint16_t port, uint32_t client, uint16_t client_port);

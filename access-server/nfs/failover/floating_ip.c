@@ -16,11 +16,11 @@
 
 enum state { FREE, ASKING, READING, HELD, RETURNING, LEFT };
 
-struct service {
+struct floating_ip {
 	struct env *env;
 	struct volume *v;
 	const struct session *session;
-	struct service_ops ops;
+	struct floating_ip_ops ops;
 	void *ctx;
 	struct front front;
 	uint32_t ip;
@@ -42,7 +42,7 @@ struct service {
 
 static void on_lock(struct vol_req *req);
 
-static void set_lock(struct service *s, uint8_t type)
+static void set_lock(struct floating_ip *s, uint8_t type)
 {
 	s->locking = true;
 	s->lock = (struct vol_req){
@@ -53,7 +53,7 @@ static void set_lock(struct service *s, uint8_t type)
 	vol_submit(s->v, &s->lock);
 }
 
-static void give_back(struct service *s, nsec_t rest)
+static void give_back(struct floating_ip *s, nsec_t rest)
 {
 	if (s->state == HELD)
 		s->ops.gone(s->ctx);
@@ -64,18 +64,18 @@ static void give_back(struct service *s, nsec_t rest)
 
 /* --- who is connected, for the next holder --- */
 
-static void name_list(const struct service *s, struct vol_req *req)
+static void name_list(const struct floating_ip *s, struct vol_req *req)
 {
 	req->ino = FILE_ROOT;
 	req->front = (struct front *)&s->front;
 	req->name = (struct span){(const uint8_t *)s->name, (uint32_t)strlen(s->name)};
 }
 
-static void read_list(struct service *s);
+static void read_list(struct floating_ip *s);
 
 static void on_read(struct vol_req *req)
 {
-	struct service *s = container_of(req, struct service, read);
+	struct floating_ip *s = container_of(req, struct floating_ip, read);
 
 	s->reading = false;
 	iobuf_put(s->before);
@@ -98,7 +98,7 @@ static void on_read(struct vol_req *req)
 	s->due = 0;
 }
 
-static void read_list(struct service *s)
+static void read_list(struct floating_ip *s)
 {
 	s->state = READING;
 	s->outdated = s->reading;
@@ -112,14 +112,14 @@ static void read_list(struct service *s)
 
 static void on_written(struct vol_req *req)
 {
-	struct service *s = container_of(req, struct service, write);
+	struct floating_ip *s = container_of(req, struct floating_ip, write);
 
 	s->writing = false;
 	if (req->rc < 0)
 		s->told_bytes = UINT32_MAX; /* once more */
 }
 
-static void write_list(struct service *s)
+static void write_list(struct floating_ip *s)
 {
 	struct span now = s->ops.clients(s->ctx);
 
@@ -138,7 +138,7 @@ static void write_list(struct service *s)
 
 static void on_lock(struct vol_req *req)
 {
-	struct service *s = container_of(req, struct service, lock);
+	struct floating_ip *s = container_of(req, struct floating_ip, lock);
 
 	s->locking = false;
 	if (s->leaving && req->lock.type != F_UNLCK && req->rc == 0) {
@@ -155,7 +155,7 @@ static void on_lock(struct vol_req *req)
 }
 
 /* The others have been told that it is here. */
-static void renew(struct service *s, nsec_t now)
+static void renew(struct floating_ip *s, nsec_t now)
 {
 	struct span before = {s->before ? s->before->data : NULL, s->before_bytes};
 	int rc = s->ops.here(s->ctx, s->times++, before);
@@ -167,7 +167,7 @@ static void renew(struct service *s, nsec_t now)
 		write_list(s);
 }
 
-nsec_t service_tick(struct service *s, nsec_t now)
+nsec_t floating_ip_tick(struct floating_ip *s, nsec_t now)
 {
 	bool valid = session_valid(s->session);
 
@@ -187,7 +187,7 @@ nsec_t service_tick(struct service *s, nsec_t now)
 	return valid ? MIN(MAX(s->due, now + LOOK), session_valid_until(s->session)) : now + LOOK;
 }
 
-void service_leave(struct service *s)
+void floating_ip_leave(struct floating_ip *s)
 {
 	if (s->leaving)
 		return;
@@ -198,10 +198,10 @@ void service_leave(struct service *s)
 		vol_interrupt(s->v, &s->lock);
 }
 
-struct service *service_new(struct env *env, struct volume *v, const struct session *session, uint32_t ip,
-                            const struct service_ops *ops, void *ctx)
+struct floating_ip *floating_ip_new(struct env *env, struct volume *v, const struct session *session,
+                                    uint32_t ip, const struct floating_ip_ops *ops, void *ctx)
 {
-	struct service *s = mem_new(sizeof(*s));
+	struct floating_ip *s = mem_new(sizeof(*s));
 
 	s->env = env;
 	s->v = v;
@@ -215,7 +215,7 @@ struct service *service_new(struct env *env, struct volume *v, const struct sess
 }
 
 /* What was under way has ended with the volume, without a word. */
-void service_free(struct service *s)
+void floating_ip_free(struct floating_ip *s)
 {
 	if (s->state == HELD)
 		s->ops.gone(s->ctx);

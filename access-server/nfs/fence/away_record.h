@@ -7,6 +7,7 @@
 #pragma once
 
 #include "common/base/types.h"
+#include "common/wire/values.h"
 
 #define AWAY_FILES_MAX 256 /* of a client; the last ones */
 #define AWAY_FILE_BYTES 20
@@ -17,6 +18,12 @@ enum loss {
 	LOSS_OF_ALL,     /* writers, and readers with a lock: after a write or a conflicting lock */
 	LOSS_OF_WRITERS, /* from LEVEL_USES on */
 };
+
+/* Below LEVEL_USES the catalog cannot tell a reader whether the file was written. */
+static inline enum loss loss_at_level(unsigned level, enum loss loss)
+{
+	return level < LEVEL_USES ? LOSS_OF_ALL : loss;
+}
 
 struct away_file {
 	uint64_t ino;

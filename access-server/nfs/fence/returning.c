@@ -19,7 +19,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "access-server/nfs/serve/serve.h"
+#include "access-server/nfs/shared.h"
 
 #define KNOWN_FOR (20 * NSEC_SEC)
 #define LOOK_AGAIN (2 * NSEC_SEC) /* after the first time; then every KNOWN_FOR */
@@ -31,7 +31,7 @@ enum why {
 	RETURNS,
 	STAYS,   /* it is known here: what another server notes meanwhile is wrong */
 	CUT_OFF,
-	LOSES,   /* caller_loses() */
+	LOSES,   /* returning_note_loss() */
 };
 
 struct look {
@@ -73,13 +73,13 @@ static struct caller *caller_of(struct nfs *n, const struct nfs_client_addr *add
 {
 	struct caller *c;
 
-	HASH_FIND(hh, n->callers, addr->ip, sizeof(addr->ip), c);
+	HASH_FIND(hh, n->fence.callers, addr->ip, sizeof(addr->ip), c);
 	if (c)
 		return c;
 	c = mem_new(sizeof(*c));
 	c->n = n;
 	c->addr = *addr;
-	HASH_ADD(hh, n->callers, addr.ip, sizeof(c->addr.ip), c);
+	HASH_ADD(hh, n->fence.callers, addr.ip, sizeof(c->addr.ip), c);
 	return c;
 }
 
@@ -97,14 +97,9 @@ static void go_on(struct caller *c)
 	struct op *op, *next;
 
 	c->waited_for = false;
-	DL_FOREACH_SAFE(c->n->ops, op, next) {
-		void (*proc)(struct op *op) = op->waits;
-
-		if (!proc || !is_from(op, &c->addr))
-			continue;
-		op->waits = NULL;
-		proc(op);
-	}
+	DL_FOREACH_SAFE(c->n->serve.ops, op, next)
+		if (op->waits && is_from(op, &c->addr))
+			serve_resume(op);
 }
 
 static void refuse_lost(struct caller *c, const struct away *a)
@@ -150,11 +145,11 @@ static void ask(struct task *t, enum vol_op what, void (*done)(struct vol_req *r
 {
 	struct nfs *n = t->of->n;
 
-	t->req = (struct vol_req){.op = what, .ino = FILE_ROOT, .front = &n->front, .done = done,
-	                          .name = {(const uint8_t *)t->name, (uint32_t)strlen(t->name)}};
+	t->req = serve_request(n, what, FILE_ROOT, done);
+	t->req.name = (struct span){(const uint8_t *)t->name, (uint32_t)strlen(t->name)};
 	if (what == VOL_SETXATTR)
 		t->req.value = (struct span){t->bytes, (uint32_t)away_encode(&t->away, t->bytes)};
-	seen_note(n, FILE_ROOT);
+	inode_lru_touch(n, FILE_ROOT);
 	vol_submit(n->v, &t->req);
 }
 
@@ -285,7 +280,7 @@ static void begin(struct caller *c, enum why why)
 
 /* --- what is heard --- */
 
-bool caller_enters(struct op *op)
+void fence_enter(struct op *op, void (*proc)(struct op *op))
 {
 	struct caller *c = caller_of(op->n, &op->c->from);
 	const nsec_t now = op->n->env->now(op->n->env);
@@ -297,28 +292,31 @@ bool caller_enters(struct op *op)
 	if (!c->task && (!c->known || now > c->again))
 		begin(c, c->known ? STAYS : RETURNS);
 	c->waited_for |= !c->known;
-	return c->known;
+	if (c->known)
+		proc(op);
+	else
+		serve_park(op, proc);
 }
 
-void caller_loses(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, enum loss loss)
+void returning_note_loss(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, enum loss loss)
 {
 	struct caller *c = caller_of(n, client);
 	const uint32_t era = writers_era_after(n, client, ino, loss);
 
 	if (!c->lost)
 		c->lost = mem_new(sizeof(*c->lost));
-	c->lost_more |= away_lose(c->lost, ino, era, loss_at_level(n, loss));
+	c->lost_more |= away_lose(c->lost, ino, era, loss_at_level(n->env->levels.cluster, loss));
 	if (!c->task)
 		begin(c, LOSES);
 }
 
 /* Its last calls have to be done: they changed its files. */
-bool nfs_cut_off(struct nfs *n, const struct nfs_client_addr *client)
+bool returning_note_away(struct nfs *n, const struct nfs_client_addr *client)
 {
 	struct caller *c;
 	struct op *op;
 
-	DL_FOREACH(n->ops, op)
+	DL_FOREACH(n->serve.ops, op)
 		if (is_from(op, client))
 			return false;
 	c = caller_of(n, client);
@@ -329,7 +327,7 @@ bool nfs_cut_off(struct nfs *n, const struct nfs_client_addr *client)
 }
 
 /* It may have nothing to ask for, but it is back. */
-void nfs_answers(struct nfs *n, const struct nfs_client_addr *client)
+void returning_note_back(struct nfs *n, const struct nfs_client_addr *client)
 {
 	struct caller *c = caller_of(n, client);
 
@@ -354,28 +352,28 @@ static void hurry(struct nfs *n, struct task *t, nsec_t now)
 			vol_interrupt(n->v, &t->look[i].req);
 }
 
-void callers_tick(struct nfs *n, nsec_t now)
+void returning_tick(struct nfs *n, nsec_t now)
 {
 	struct caller *c, *next;
 
-	HASH_ITER(hh, n->callers, c, next) {
+	HASH_ITER(hh, n->fence.callers, c, next) {
 		if (c->task) {
 			hurry(n, c->task, now);
 		} else if (c->lost) {
 			begin(c, LOSES);
 		} else if (now > MAX(c->heard, c->done) + KNOWN_FOR) {
-			HASH_DEL(n->callers, c);
+			HASH_DEL(n->fence.callers, c);
 			mem_free(c);
 		}
 	}
 }
 
-void callers_free(struct nfs *n)
+void returning_free(struct nfs *n)
 {
 	struct caller *c, *next;
 
-	HASH_ITER(hh, n->callers, c, next) {
-		HASH_DEL(n->callers, c);
+	HASH_ITER(hh, n->fence.callers, c, next) {
+		HASH_DEL(n->fence.callers, c);
 		if (c->task)
 			mem_free(c->task->look);
 		mem_free(c->task);

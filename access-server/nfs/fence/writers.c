@@ -15,9 +15,7 @@
  *
  * This is remembered here only. What other access servers know of a ghost is in returning.c, and of its locks
  * in locks.c. */
-#include <errno.h>
-
-#include "access-server/nfs/v4/compound.h"
+#include "access-server/nfs/shared.h"
 
 #define WRITTEN_MAX 65536
 #define IDLE_FOR (300 * NSEC_SEC)
@@ -37,7 +35,7 @@ struct writer {
 
 struct written {
 	UT_hash_handle hh;
-	struct written *prev, *next; /* in n->kept, or with an era in n->lost */
+	struct written *prev, *next; /* in n->fence.kept, or with an era in n->fence.lost */
 	uint64_t ino, handle;        /* handle 0: not open */
 	uint64_t read_handle;        /* for the locks of readers */
 	bool lost;                   /* at least once, for one of them */
@@ -55,16 +53,16 @@ static void close_handle(struct nfs *n, uint64_t ino, uint64_t handle)
 
 	if (!handle)
 		return;
-	req = behind_new(n, VOL_CLOSE, ino);
+	req = background_new(n, VOL_CLOSE, ino);
 	req->handle = handle;
-	behind_submit(n, req);
+	background_submit(n, req);
 }
 
 static struct written *find(const struct nfs *n, uint64_t ino)
 {
 	struct written *w;
 
-	HASH_FIND(hh, n->written, &ino, sizeof(ino), w);
+	HASH_FIND(hh, n->fence.written, &ino, sizeof(ino), w);
 	return w;
 }
 
@@ -79,7 +77,7 @@ static struct writer *find_writer(const struct written *w, const struct nfs_clie
 
 static struct written **list_of(struct nfs *n, const struct written *w)
 {
-	return w->lost ? &n->lost : &n->kept;
+	return w->lost ? &n->fence.lost : &n->fence.kept;
 }
 
 static void forget(struct nfs *n, struct written *w)
@@ -92,7 +90,7 @@ static void forget(struct nfs *n, struct written *w)
 		w->writers = r->next;
 		mem_free(r);
 	}
-	HASH_DEL(n->written, w);
+	HASH_DEL(n->fence.written, w);
 	DL_DELETE(*list_of(n, w), w);
 	mem_free(w);
 }
@@ -105,7 +103,7 @@ static uint32_t new_era(const struct nfs *n, const struct writer *r)
 static void refuse(const struct nfs *n, struct writer *r, uint32_t era, enum loss loss)
 {
 	r->era = MAX(r->era, era);
-	if (loss_at_level(n, loss) == LOSS_OF_ALL)
+	if (loss_at_level(n->env->levels.cluster, loss) == LOSS_OF_ALL)
 		r->lock_era = MAX(r->lock_era, era);
 	r->wrote = 0;
 }
@@ -114,7 +112,7 @@ static void note_lost(struct nfs *n, struct written *w)
 {
 	DL_DELETE(*list_of(n, w), w);
 	w->lost = true;
-	DL_APPEND(n->lost, w);
+	DL_APPEND(n->fence.lost, w);
 }
 
 static bool close_if_lost(struct nfs *n, uint64_t ino, uint64_t *handle)
@@ -145,9 +143,9 @@ static void make_room(struct nfs *n, const struct written *but)
 {
 	struct written *w, *next;
 
-	if (HASH_COUNT(n->written) <= WRITTEN_MAX)
+	if (HASH_COUNT(n->fence.written) <= WRITTEN_MAX)
 		return;
-	DL_FOREACH_SAFE(n->kept, w, next) {
+	DL_FOREACH_SAFE(n->fence.kept, w, next) {
 		if (w == but || w->holds > 0)
 			continue;
 		see_loss(n, w);
@@ -156,7 +154,7 @@ static void make_room(struct nfs *n, const struct written *but)
 			return;
 		}
 	}
-	DL_FOREACH_SAFE(n->lost, w, next) {
+	DL_FOREACH_SAFE(n->fence.lost, w, next) {
 		if (w != but && w->holds == 0) {
 			forget(n, w);
 			return;
@@ -172,7 +170,7 @@ static struct written *used_by(struct nfs *n, const struct nfs_client_addr *clie
 	if (!w) {
 		w = mem_new(sizeof(*w));
 		w->ino = ino;
-		HASH_ADD(hh, n->written, ino, sizeof(ino), w);
+		HASH_ADD(hh, n->fence.written, ino, sizeof(ino), w);
 	} else {
 		DL_DELETE(*list_of(n, w), w);
 	}
@@ -219,7 +217,7 @@ void writers_refuse(struct nfs *n, const struct nfs_client_addr *client, uint64_
 		refuse(n, r, era, loss);
 	}
 	r->era_told = MAX(r->era_told, era);
-	if (loss_at_level(n, loss) == LOSS_OF_ALL) {
+	if (loss_at_level(n->env->levels.cluster, loss) == LOSS_OF_ALL) {
 		r->lock_era = MAX(r->lock_era, era);
 		r->lock_era_told = MAX(r->lock_era_told, era);
 	}
@@ -235,13 +233,6 @@ void writers_forgive(struct nfs *n, const struct nfs_client_addr *client, uint64
 	see_loss(n, w);
 	r->era = MIN(r->era, MAX(r->era_told, era));
 	r->lock_era = MIN(r->lock_era, MAX(r->lock_era_told, era));
-}
-
-int writers_admit_again(struct op *op)
-{
-	const bool reader = op->of && op->of->by_reader;
-
-	return reader || writers_admit(op->n, &op->c->from, op->ino, op->era) ? 0 : -ESTALE;
 }
 
 uint32_t writers_era_after(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino, enum loss loss)
@@ -263,7 +254,7 @@ uint32_t writers_era(struct nfs *n, const struct nfs_client_addr *client, uint64
 
 struct nfs3_fh writers_handle(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino)
 {
-	seen_note(n, ino);
+	inode_lru_touch(n, ino);
 	return handle_make(n, ino, writers_era(n, client, ino));
 }
 
@@ -287,7 +278,7 @@ static void on_opened(struct op *op, int rc)
 {
 	if (rc == 0)
 		writers_adopt(op->n, &op->c->from, op->req.ino, op->req.out_handle);
-	op->opened(op, rc);
+	op->fence.opened(op, rc);
 }
 
 static void open_for(struct op *op, uint64_t ino, bool writes, void (*then)(struct op *op, int rc))
@@ -304,7 +295,7 @@ static void open_for(struct op *op, uint64_t ino, bool writes, void (*then)(stru
 		then(op, 0);
 		return;
 	}
-	op->opened = then;
+	op->fence.opened = then;
 	serve_start(op, VOL_OPEN, ino, on_opened);
 	op->req.flags = writes ? 0 : VOL_F_READ_ONLY;
 	serve_submit(op);
@@ -317,7 +308,7 @@ void writers_open(struct op *op, uint64_t ino, void (*then)(struct op *op, int r
 
 void writers_open_to_lock(struct op *op, uint64_t ino, void (*then)(struct op *op, int rc))
 {
-	open_for(op, ino, op->of->by_writer, then);
+	open_for(op, ino, op->open.writes, then);
 }
 
 void writers_closed(struct nfs *n, uint64_t ino)
@@ -332,17 +323,17 @@ void writers_closed(struct nfs *n, uint64_t ino)
 
 /* Each exclusive lease has the next epoch. If another server had one since the last write, it is not the next
  * one here. */
-void writers_wrote(struct op *op)
+void writers_wrote(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino)
 {
-	const nsec_t now = op->n->env->now(op->n->env);
-	struct written *w = find(op->n, op->ino);
-	struct writer *r = w ? find_writer(w, &op->c->from) : NULL;
+	const nsec_t now = n->env->now(n->env);
+	struct written *w = find(n, ino);
+	struct writer *r = w ? find_writer(w, client) : NULL;
 	struct vol_file_stats file;
 
 	if (!r)
 		return;
 	r->wrote = now;
-	if (!vol_get_held(op->n->v, op->ino, &file))
+	if (!vol_get_held(n->v, ino, &file))
 		return;
 	if (w->epoch && file.epoch > w->epoch + 1)
 		w->shared = now;
@@ -389,10 +380,10 @@ void writers_alone(struct nfs *n, const struct nfs_client_addr *client, struct a
 {
 	struct written *w, *next;
 
-	DL_FOREACH_SAFE(n->kept, w, next)
+	DL_FOREACH_SAFE(n->fence.kept, w, next)
 		see_loss(n, w);
-	add_written(n, n->lost, client, a);
-	add_written(n, n->kept, client, a);
+	add_written(n, n->fence.lost, client, a);
+	add_written(n, n->fence.kept, client, a);
 }
 
 void writers_hold(struct nfs *n, const struct nfs_client_addr *client, uint64_t ino)
@@ -466,9 +457,9 @@ static void keep_all(struct nfs *n, nsec_t now)
 {
 	struct written *w;
 
-	DL_FOREACH(n->kept, w)
+	DL_FOREACH(n->fence.kept, w)
 		w->used = now;
-	DL_FOREACH(n->lost, w)
+	DL_FOREACH(n->fence.lost, w)
 		w->used = now;
 }
 
@@ -481,7 +472,7 @@ void writers_tick(struct nfs *n, nsec_t now)
 		keep_all(n, now);
 		return;
 	}
-	DL_FOREACH_SAFE(n->kept, w, next) {
+	DL_FOREACH_SAFE(n->fence.kept, w, next) {
 		if (now < w->used + IDLE_FOR)
 			break;
 		see_loss(n, w);
@@ -492,10 +483,10 @@ void writers_tick(struct nfs *n, nsec_t now)
 			continue;
 		}
 		w->used = now;
-		DL_DELETE(n->kept, w);
-		DL_APPEND(n->kept, w);
+		DL_DELETE(n->fence.kept, w);
+		DL_APPEND(n->fence.kept, w);
 	}
-	DL_FOREACH_SAFE(n->lost, w, next) {
+	DL_FOREACH_SAFE(n->fence.lost, w, next) {
 		if (now < w->used + IDLE_FOR)
 			break;
 		see_loss(n, w);
@@ -509,13 +500,13 @@ void writers_tick(struct nfs *n, nsec_t now)
 
 unsigned writers_count(const struct nfs *n)
 {
-	return HASH_COUNT(n->written);
+	return HASH_COUNT(n->fence.written);
 }
 
 void writers_free(struct nfs *n)
 {
-	while (n->written) {
-		n->written->handle = n->written->read_handle = 0; /* they ended with the volume */
-		forget(n, n->written);
+	while (n->fence.written) {
+		n->fence.written->handle = n->fence.written->read_handle = 0; /* they ended with the volume */
+		forget(n, n->fence.written);
 	}
 }

@@ -1,11 +1,13 @@
-/* The ports on which NFS clients connect: NFS and MOUNT on one, PORTMAP and rpcbind on another. On libuv.
+/* The TCP ports of the NFS server, on libuv: NFS and MOUNT on one, PORTMAP and rpcbind on another.
  *
- * Calls go to nfs_call() (wire.h) as they come, answers leave as they are ready: one that waits holds up
- * nobody. What clients can use of this server is bounded. Over a limit a connection is not read until an
- * answer has left, so the client's TCP waits, and its other calls with it. */
+ * The room owns the sockets, the connections and their buffers. It sits above the server: it calls wire/ and
+ * the four functions "for the listener" in nfs.h, and is called back only through nfs_call.done.
+ *
+ * Calls go to nfs_call() as they arrive, and replies leave as they are ready. The resources of clients are
+ * bounded: over a limit a connection is not read until a reply has left, so TCP pushes back on the client. */
 #pragma once
 
-#include "access-server/nfs/wire/wire.h"
+#include "access-server/nfs/nfs.h"
 #include "common/topology/map.h"
 
 struct nfs_listen_config {

@@ -1,40 +1,40 @@
 /* Requests to the volume that no client waits for, such as closing a file. */
-#include "access-server/nfs/serve/serve.h"
+#include "access-server/nfs/shared.h"
 
-struct behind {
-	struct behind *prev, *next;
+struct background_req {
+	struct background_req *prev, *next;
 	struct nfs *n;
 	struct vol_req req;
 };
 
 static void on_done(struct vol_req *req)
 {
-	struct behind *b = container_of(req, struct behind, req);
+	struct background_req *b = container_of(req, struct background_req, req);
 
-	DL_DELETE(b->n->behind, b);
+	DL_DELETE(b->n->serve.background, b);
 	mem_free(b);
 }
 
 /* Of no front end: nobody would tell the volume again that the inode is forgotten. */
-struct vol_req *behind_new(struct nfs *n, enum vol_op what, uint64_t ino)
+struct vol_req *background_new(struct nfs *n, enum vol_op what, uint64_t ino)
 {
-	struct behind *b = mem_new(sizeof(*b));
+	struct background_req *b = mem_new(sizeof(*b));
 
 	b->n = n;
 	b->req = (struct vol_req){.op = what, .ino = ino, .done = on_done};
-	DL_APPEND(n->behind, b);
+	DL_APPEND(n->serve.background, b);
 	return &b->req;
 }
 
-void behind_submit(struct nfs *n, struct vol_req *req)
+void background_submit(struct nfs *n, struct vol_req *req)
 {
 	vol_submit(n->v, req);
 }
 
-void behind_free(struct nfs *n)
+void background_free(struct nfs *n)
 {
-	struct behind *b, *next;
+	struct background_req *b, *next;
 
-	DL_FOREACH_SAFE(n->behind, b, next)
+	DL_FOREACH_SAFE(n->serve.background, b, next)
 		mem_free(b);
 }

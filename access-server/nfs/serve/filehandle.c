@@ -4,7 +4,7 @@
  *
  * Inode numbers are never reused, so they need no generation. The check is no secret: whoever may call at
  * all can reach every file by its path as well. */
-#include "access-server/nfs/serve/serve.h"
+#include "access-server/nfs/shared.h"
 #include "common/base/bytes.h"
 #include "common/base/hash.h"
 

@@ -1,7 +1,5 @@
 /* Attributes, times and errors as NFSv3 has them. */
-#include <errno.h>
-
-#include "access-server/nfs/serve/serve.h"
+#include "access-server/nfs/shared.h"
 
 /* 1970 to 2106: NFSv3 counts seconds in 32 bits. */
 static struct nfs3_time time_of(uint64_t ns)
@@ -83,37 +81,6 @@ struct nfs3_post_attr post_attr(const struct nfs *n, uint64_t ino)
 struct nfs3_wcc wcc(const struct nfs *n, uint64_t ino)
 {
 	return (struct nfs3_wcc){.after = post_attr(n, ino)};
-}
-
-enum nfs3_status status_of(int rc)
-{
-	switch (-rc) {
-	case 0: return NFS3_OK;
-	case EPERM: return NFS3_PERM;
-	case ENOENT: return NFS3_NOENT;
-	case ENXIO: return NFS3_NXIO;
-	case EACCES: return NFS3_ACCES;
-	case EEXIST: return NFS3_EXIST;
-	case EXDEV: return NFS3_XDEV;
-	case ENODEV: return NFS3_NODEV;
-	case ENOTDIR: return NFS3_NOTDIR;
-	case EISDIR: return NFS3_ISDIR;
-	case EINVAL: return NFS3_INVAL;
-	case EFBIG: return NFS3_FBIG;
-	case ENOSPC: return NFS3_NOSPC;
-	case EROFS: return NFS3_ROFS;
-	case EMLINK: return NFS3_MLINK;
-	case ENAMETOOLONG: return NFS3_NAMETOOLONG;
-	case ENOTEMPTY: return NFS3_NOTEMPTY;
-	case EDQUOT: return NFS3_DQUOT;
-	case ESTALE: return NFS3_STALE;
-	case EOPNOTSUPP: return NFS3_NOTSUPP;
-	case EINTR:
-	case EAGAIN:
-	case ENFILE:
-	case ENOMEM: return NFS3_JUKEBOX;
-	default: return NFS3_IO;
-	}
 }
 
 void sattr_fill(struct vol_req *req, const struct nfs3_sattr *s)

@@ -9,7 +9,7 @@
  * client then sets the times, and with version 3 the mode. */
 #include <errno.h>
 
-#include "access-server/nfs/serve/serve.h"
+#include "access-server/nfs/shared.h"
 
 static const struct nfs3_sattr *attr_asked(const struct op *op)
 {
@@ -36,18 +36,18 @@ static void made(struct op *op, int rc)
 {
 	struct nfs3_res *res = &op->c->res.nfs3;
 
-	res->create.wcc = wcc(op->n, op->ino);
+	res->create.wcc = wcc(op->n, op->v3.ino);
 	if (rc == 0) {
 		res->create.file.known = true;
-		res->create.file.fh = writers_handle(op->n, &op->c->from, op->found.ino);
-		res->create.attr = post_attr(op->n, op->found.ino);
+		res->create.file.fh = writers_handle(op->n, &op->c->from, op->v3.found.ino);
+		res->create.attr = post_attr(op->n, op->v3.found.ino);
 	}
 	serve_answer(op, rc);
 }
 
 static void sync_dir(struct op *op)
 {
-	serve_start(op, VOL_FSYNC, op->ino, made);
+	serve_start(op, VOL_FSYNC, op->v3.ino, made);
 	serve_submit(op);
 }
 
@@ -65,7 +65,7 @@ static void on_set(struct op *op, int rc)
 		on_file_synced(op, rc);
 		return;
 	}
-	serve_start(op, VOL_FSYNC, op->found.ino, on_file_synced);
+	serve_start(op, VOL_FSYNC, op->v3.found.ino, on_file_synced);
 	op->req.flags = VOL_F_SYNC;
 	serve_submit(op);
 }
@@ -74,24 +74,24 @@ static void on_set(struct op *op, int rc)
 static void set_rest(struct op *op)
 {
 	struct vol_req want = {0};
-	const struct secured s = {&op->found, {0}};
+	const struct secured s = {&op->v3.found, {0}};
 	uint32_t mode = 0;
 
 	sattr_fill(&want, attr_asked(op));
 	want.valid &= ~(unsigned)SETATTR_MODE;
-	if (want.valid & SETATTR_UID && want.uid == op->found.uid)
+	if (want.valid & SETATTR_UID && want.uid == op->v3.found.uid)
 		want.valid &= ~(unsigned)SETATTR_UID;
-	if (want.valid & SETATTR_GID && want.gid == op->found.gid)
+	if (want.valid & SETATTR_GID && want.gid == op->v3.found.gid)
 		want.valid &= ~(unsigned)SETATTR_GID;
-	if (want.valid & VOL_ATTR_SIZE && (want.size == 0 || !S_ISREG(op->found.mode)))
+	if (want.valid & VOL_ATTR_SIZE && (want.size == 0 || !S_ISREG(op->v3.found.mode)))
 		want.valid &= ~(unsigned)VOL_ATTR_SIZE;
 	if (rights_change(&op->who, &s, want.valid & ~(unsigned)VOL_ATTR_SIZE, &mode, want.uid, want.gid) < 0)
 		want.valid &= ~(unsigned)(SETATTR_UID | SETATTR_GID);
-	if (!want.valid || S_ISLNK(op->found.mode)) {
+	if (!want.valid || S_ISLNK(op->v3.found.mode)) {
 		sync_dir(op);
 		return;
 	}
-	serve_start(op, VOL_SETATTR, op->found.ino, on_set);
+	serve_start(op, VOL_SETATTR, op->v3.found.ino, on_set);
 	op->req.valid = want.valid;
 	op->req.uid = want.uid;
 	op->req.gid = want.gid;
@@ -109,7 +109,7 @@ static void on_cut(struct op *op, int rc)
 		made(op, rc);
 		return;
 	}
-	serve_start(op, VOL_FSYNC, op->found.ino, made);
+	serve_start(op, VOL_FSYNC, op->v3.found.ino, made);
 	op->req.flags = VOL_F_SYNC;
 	serve_submit(op);
 }
@@ -119,13 +119,13 @@ static void take_unchecked(struct op *op, int rc)
 {
 	const struct nfs3_sattr *s = attr_asked(op);
 
-	if (rc == 0 && s->set_size && S_ISREG(op->found.mode))
-		rc = op->who.uid == op->found.uid ? 0 : rights_check(&op->who, &op->dir, RIGHT_WRITE);
-	if (rc < 0 || !s->set_size || !S_ISREG(op->found.mode)) {
+	if (rc == 0 && s->set_size && S_ISREG(op->v3.found.mode))
+		rc = op->who.uid == op->v3.found.uid ? 0 : rights_check(&op->who, &op->v3.dir, RIGHT_WRITE);
+	if (rc < 0 || !s->set_size || !S_ISREG(op->v3.found.mode)) {
 		made(op, rc);
 		return;
 	}
-	serve_start(op, VOL_SETATTR, op->found.ino, on_cut);
+	serve_start(op, VOL_SETATTR, op->v3.found.ino, on_cut);
 	op->req.valid = VOL_ATTR_SIZE;
 	op->req.size = s->size;
 	op->req.flags = rights_kill_suid(&op->who) ? VOL_F_KILL_SUID : 0;
@@ -145,18 +145,18 @@ static void on_target(struct op *op, int rc)
 static void on_found(struct op *op)
 {
 	const struct nfs3_how *how = &op->c->args.nfs3.create.how;
-	bool same = op->found.atime == VERIFIER_ATIME(how->verifier) &&
-	            op->found.mtime == VERIFIER_MTIME(how->verifier);
+	bool same = op->v3.found.atime == VERIFIER_ATIME(how->verifier) &&
+	            op->v3.found.mtime == VERIFIER_MTIME(how->verifier);
 
-	if (op->c->rpc.proc == NFS3_PROC_symlink && op->c->resent && S_ISLNK(op->found.mode)) {
-		serve_start(op, VOL_READLINK, op->found.ino, on_target);
+	if (op->c->rpc.proc == NFS3_PROC_symlink && op->c->resent && S_ISLNK(op->v3.found.mode)) {
+		serve_start(op, VOL_READLINK, op->v3.found.ino, on_target);
 		serve_submit(op);
 	} else if (op->c->rpc.proc != NFS3_PROC_create || how->mode == NFS3_GUARDED) {
 		made(op, -EEXIST);
 	} else if (how->mode == NFS3_EXCLUSIVE) {
 		made(op, same ? 0 : -EEXIST);
 	} else {
-		serve_look(op, op->found.ino, &op->found, take_unchecked);
+		v3_attrs(op, op->v3.found.ino, &op->v3.found, take_unchecked);
 	}
 }
 
@@ -166,8 +166,8 @@ static void look_for(struct op *op);
 
 static void on_made(struct op *op, int rc)
 {
-	if (rc == -EEXIST && !op->again) { /* somebody was faster */
-		op->again = true;
+	if (rc == -EEXIST && !op->v3.again) { /* somebody was faster */
+		op->v3.again = true;
 		look_for(op);
 		return;
 	}
@@ -175,10 +175,10 @@ static void on_made(struct op *op, int rc)
 		made(op, rc);
 		return;
 	}
-	op->changed = true;
-	op->found = op->req.attr;
+	serve_note_change(op);
+	op->v3.found = op->req.attr;
 	if (op->req.out_handle)
-		writers_adopt(op->n, &op->c->from, op->found.ino, op->req.out_handle);
+		writers_adopt(op->n, &op->c->from, op->v3.found.ino, op->req.out_handle);
 	set_rest(op);
 }
 
@@ -189,7 +189,7 @@ static void make(struct op *op)
 	static const uint32_t types[] = {[NFS3_BLK] = S_IFBLK, [NFS3_CHR] = S_IFCHR, [NFS3_SOCK] = S_IFSOCK,
 	                                 [NFS3_FIFO] = S_IFIFO};
 
-	serve_start(op, VOL_CREATE, op->ino, on_made);
+	serve_start(op, VOL_CREATE, op->v3.ino, on_made);
 	if (op->c->rpc.proc == NFS3_PROC_mkdir) {
 		mode |= S_IFDIR;
 	} else if (op->c->rpc.proc == NFS3_PROC_symlink) {
@@ -202,7 +202,7 @@ static void make(struct op *op)
 		mode |= S_IFREG;
 	}
 	op->req.name = a->create.name;
-	op->req.mode = rights_new_mode(&op->who, &op->attr, mode);
+	op->req.mode = rights_new_mode(&op->who, &op->v3.attr, mode);
 	op->req.uid = op->who.uid;
 	op->req.gid = op->who.gid;
 	op->req.flags = VOL_F_EXCL;
@@ -213,12 +213,12 @@ static void make(struct op *op)
 
 static void on_linked(struct op *op, int rc)
 {
-	if (rc == -EEXIST && !op->again) {
-		op->again = true;
+	if (rc == -EEXIST && !op->v3.again) {
+		op->v3.again = true;
 		look_for(op);
 		return;
 	}
-	op->changed = true;
+	serve_note_change(op);
 	made(op, rc);
 }
 
@@ -228,9 +228,9 @@ static void on_marked_durable(struct op *op, int rc)
 		made(op, rc);
 		return;
 	}
-	serve_start(op, VOL_LINK, op->ino, on_linked);
+	serve_start(op, VOL_LINK, op->v3.ino, on_linked);
 	op->req.name = op->c->args.nfs3.create.name;
-	op->req.new_ino = op->found.ino;
+	op->req.new_ino = op->v3.found.ino;
 	serve_submit(op);
 }
 
@@ -240,7 +240,7 @@ static void on_marked(struct op *op, int rc)
 		made(op, rc);
 		return;
 	}
-	serve_start(op, VOL_FSYNC, op->found.ino, on_marked_durable);
+	serve_start(op, VOL_FSYNC, op->v3.found.ino, on_marked_durable);
 	op->req.flags = VOL_F_SYNC;
 	serve_submit(op);
 }
@@ -253,9 +253,9 @@ static void on_nameless(struct op *op, int rc)
 		made(op, rc);
 		return;
 	}
-	op->found = op->req.attr;
-	writers_adopt(op->n, &op->c->from, op->found.ino, op->req.out_handle);
-	serve_start(op, VOL_SETATTR, op->found.ino, on_marked);
+	op->v3.found = op->req.attr;
+	writers_adopt(op->n, &op->c->from, op->v3.found.ino, op->req.out_handle);
+	serve_start(op, VOL_SETATTR, op->v3.found.ino, on_marked);
 	op->req.valid = SETATTR_ATIME | SETATTR_MTIME;
 	op->req.atime = VERIFIER_ATIME(verifier);
 	op->req.mtime = VERIFIER_MTIME(verifier);
@@ -264,8 +264,8 @@ static void on_nameless(struct op *op, int rc)
 
 static void make_exclusive(struct op *op)
 {
-	serve_start(op, VOL_CREATE, op->ino, on_nameless);
-	op->req.mode = rights_new_mode(&op->who, &op->attr, S_IFREG | mode_asked(op));
+	serve_start(op, VOL_CREATE, op->v3.ino, on_nameless);
+	op->req.mode = rights_new_mode(&op->who, &op->v3.attr, S_IFREG | mode_asked(op));
 	op->req.uid = op->who.uid;
 	op->req.gid = op->who.gid;
 	serve_submit(op);
@@ -276,12 +276,12 @@ static void make_exclusive(struct op *op)
 static void on_looked_for(struct op *op, int rc)
 {
 	if (rc == 0) {
-		op->found = op->req.attr;
+		op->v3.found = op->req.attr;
 		on_found(op);
 		return;
 	}
 	if (rc == -ENOENT)
-		rc = rights_check(&op->who, &(struct secured){&op->attr, op->dir.acl},
+		rc = rights_check(&op->who, &(struct secured){&op->v3.attr, op->v3.dir.acl},
 		                  RIGHT_WRITE | RIGHT_EXECUTE);
 	if (rc < 0)
 		made(op, rc);
@@ -293,17 +293,17 @@ static void on_looked_for(struct op *op, int rc)
 
 static void look_for(struct op *op)
 {
-	serve_start(op, VOL_LOOKUP, op->ino, on_looked_for);
+	serve_start(op, VOL_LOOKUP, op->v3.ino, on_looked_for);
 	op->req.name = op->c->args.nfs3.create.name;
 	serve_submit(op);
 }
 
 static void dir_looked(struct op *op, int rc)
 {
-	if (rc == 0 && !S_ISDIR(op->attr.mode))
+	if (rc == 0 && !S_ISDIR(op->v3.attr.mode))
 		rc = -ENOTDIR;
 	if (rc == 0)
-		rc = rights_check(&op->who, &op->dir, RIGHT_EXECUTE);
+		rc = rights_check(&op->who, &op->v3.dir, RIGHT_EXECUTE);
 	if (rc < 0)
 		made(op, rc);
 	else
@@ -313,9 +313,9 @@ static void dir_looked(struct op *op, int rc)
 /* The arguments of all four begin with directory and name, and they have the same results. */
 void proc_create(struct op *op)
 {
-	if (serve_file(op, &op->c->args.nfs3.create.dir, &op->ino) &&
+	if (v3_file(op, &op->c->args.nfs3.create.dir) &&
 	    name_is_good(op, op->c->args.nfs3.create.name))
-		serve_look(op, op->ino, &op->attr, dir_looked);
+		v3_attrs(op, op->v3.ino, &op->v3.attr, dir_looked);
 }
 
 void proc_mkdir(struct op *op)

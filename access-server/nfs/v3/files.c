@@ -1,7 +1,7 @@
 /* Procedures on a file: its data, its attributes, and what the whole volume is like. */
 #include <errno.h>
 
-#include "access-server/nfs/serve/serve.h"
+#include "access-server/nfs/shared.h"
 #include "common/base/iobuf.h"
 
 #define LINK_MAX_TOLD 65000
@@ -15,14 +15,13 @@ static void getattr_looked(struct op *op, int rc)
 		serve_answer(op, rc);
 		return;
 	}
-	op->c->res.nfs3.getattr.attr = attr_of(op->n, &op->attr);
+	op->c->res.nfs3.getattr.attr = attr_of(op->n, &op->v3.attr);
 	serve_end(op, NFS3_OK);
 }
 
 void proc_getattr(struct op *op)
 {
-	if (serve_file(op, &op->c->args.nfs3.getattr.file, &op->ino))
-		serve_look(op, op->ino, &op->attr, getattr_looked);
+	v3_file_attrs(op, &op->c->args.nfs3.getattr.file, getattr_looked);
 }
 
 static uint32_t access_of(const struct op *op, uint32_t asked)
@@ -41,9 +40,9 @@ static uint32_t access_of(const struct op *op, uint32_t asked)
 	uint32_t granted = 0;
 
 	for (unsigned i = 0; i < ARRAY_LEN(row); i++) {
-		unsigned want = S_ISDIR(op->attr.mode) ? row[i].dir : row[i].file;
+		unsigned want = S_ISDIR(op->v3.attr.mode) ? row[i].dir : row[i].file;
 
-		if (asked & row[i].access && want && rights_check(&op->who, &op->dir, want) == 0)
+		if (asked & row[i].access && want && rights_check(&op->who, &op->v3.dir, want) == 0)
 			granted |= row[i].access;
 	}
 	return granted;
@@ -55,22 +54,21 @@ static void access_looked(struct op *op, int rc)
 		serve_answer(op, rc);
 		return;
 	}
-	op->c->res.nfs3.access.attr = post_attr_of(op->n, &op->attr);
+	op->c->res.nfs3.access.attr = post_attr_of(op->n, &op->v3.attr);
 	op->c->res.nfs3.access.access = access_of(op, op->c->args.nfs3.access.access);
 	serve_end(op, NFS3_OK);
 }
 
 void proc_access(struct op *op)
 {
-	if (serve_file(op, &op->c->args.nfs3.access.file, &op->ino))
-		serve_look(op, op->ino, &op->attr, access_looked);
+	v3_file_attrs(op, &op->c->args.nfs3.access.file, access_looked);
 }
 
 /* --- SETATTR --- */
 
 static void setattr_end(struct op *op, int rc)
 {
-	op->c->res.nfs3.setattr.wcc = wcc(op->n, op->ino);
+	op->c->res.nfs3.setattr.wcc = wcc(op->n, op->v3.ino);
 	serve_answer(op, rc);
 }
 
@@ -81,9 +79,9 @@ static void setattr_done(struct op *op, int rc)
 		setattr_end(op, rc);
 		return;
 	}
-	op->changed = true;
-	serve_start(op, VOL_FSYNC, op->ino, setattr_end);
-	op->req.handle = S_ISREG(op->attr.mode) ? writers_find(op->n, op->ino) : 0;
+	serve_note_change(op);
+	serve_start(op, VOL_FSYNC, op->v3.ino, setattr_end);
+	op->req.handle = S_ISREG(op->v3.attr.mode) ? writers_find(op->n, op->v3.ino) : 0;
 	op->req.flags = VOL_F_SYNC;
 	serve_submit(op);
 }
@@ -91,7 +89,7 @@ static void setattr_done(struct op *op, int rc)
 static bool guard_holds(const struct op *op)
 {
 	const struct nfs3_guard *g = &op->c->args.nfs3.setattr.guard;
-	const struct nfs3_attr now = attr_of(op->n, &op->attr);
+	const struct nfs3_attr now = attr_of(op->n, &op->v3.attr);
 
 	return !g->check || (g->ctime.sec == now.ctime.sec && g->ctime.nsec == now.ctime.nsec);
 }
@@ -102,9 +100,9 @@ static int setattr_allowed(struct op *op, struct vol_req *want)
 {
 	unsigned valid = want->valid;
 
-	if (op->allowed || op->who.uid == op->attr.uid)
+	if (op->open.allows || op->who.uid == op->v3.attr.uid)
 		valid &= ~(unsigned)VOL_ATTR_SIZE;
-	return rights_change(&op->who, &op->dir, valid, &want->mode, want->uid, want->gid);
+	return rights_change(&op->who, &op->v3.dir, valid, &want->mode, want->uid, want->gid);
 }
 
 static void setattr_looked(struct op *op, int rc)
@@ -113,21 +111,22 @@ static void setattr_looked(struct op *op, int rc)
 
 	sattr_fill(&want, &op->c->args.nfs3.setattr.attr);
 	if (rc == 0)
-		rc = writers_admit_again(op);
+		rc = v3_still_admitted(op);
 	if (rc == 0)
 		rc = setattr_allowed(op, &want);
 	if (rc < 0 || !guard_holds(op) || !want.valid) {
-		op->c->res.nfs3.setattr.wcc = wcc(op->n, op->ino);
+		op->c->res.nfs3.setattr.wcc = wcc(op->n, op->v3.ino);
 		serve_end(op, rc < 0 ? status_of(rc) : guard_holds(op) ? NFS3_OK : NFS3_NOT_SYNC);
 		return;
 	}
-	serve_start(op, VOL_SETATTR, op->ino, setattr_done);
+	serve_start(op, VOL_SETATTR, op->v3.ino, setattr_done);
 	want.op = op->req.op;
 	want.ino = op->req.ino;
 	want.front = op->req.front;
 	want.done = op->req.done;
-	want.handle = S_ISREG(op->attr.mode) ? writers_find(op->n, op->ino) : 0;
-	if ((want.valid & (SETATTR_UID | SETATTR_GID) && !S_ISDIR(op->attr.mode)) || rights_kill_suid(&op->who))
+	want.handle = S_ISREG(op->v3.attr.mode) ? writers_find(op->n, op->v3.ino) : 0;
+	if ((want.valid & (SETATTR_UID | SETATTR_GID) && !S_ISDIR(op->v3.attr.mode)) ||
+	    rights_kill_suid(&op->who))
 		want.flags = VOL_F_KILL_SUID;
 	op->req = want;
 	serve_submit(op);
@@ -135,8 +134,7 @@ static void setattr_looked(struct op *op, int rc)
 
 void proc_setattr(struct op *op)
 {
-	if (serve_file(op, &op->c->args.nfs3.setattr.file, &op->ino))
-		serve_look(op, op->ino, &op->attr, setattr_looked);
+	v3_file_attrs(op, &op->c->args.nfs3.setattr.file, setattr_looked);
 }
 
 /* --- READ --- */
@@ -146,8 +144,8 @@ void proc_setattr(struct op *op)
  * up to it. */
 static void read_answer(struct op *op, const struct msg_r_inode *a)
 {
-	const uint64_t end = op->c->args.nfs3.read.offset + op->list_bytes;
-	const bool grown = op->list_bytes == 0 && op->c->args.nfs3.read.count > 0 && end < a->size;
+	const uint64_t end = op->c->args.nfs3.read.offset + op->v3.list_bytes;
+	const bool grown = op->v3.list_bytes == 0 && op->c->args.nfs3.read.count > 0 && end < a->size;
 
 	if (!grown)
 		op->c->res.nfs3.read.attr = post_attr_of(op->n, a);
@@ -172,42 +170,43 @@ static void read_done(struct op *op, int rc)
 		serve_answer(op, rc);
 		return;
 	}
-	op->list_bytes = op->req.out.len;
+	op->v3.list_bytes = op->req.out.len;
 	c->res.nfs3.read.count = op->req.out.len;
 	c->res.nfs3.read.data = (struct span){slice_data(op->req.out), op->req.out.len};
 	c->keep[0] = op->req.out.buf;
 	op->req.out = (struct slice){0};
 	now = op->req.attr;
-	if (op->req.as_of || vol_known_attr(op->n->v, op->ino, &now)) {
+	if (op->req.as_of || vol_known_attr(op->n->v, op->v3.ino, &now)) {
 		read_answer(op, &now);
 		return;
 	}
-	serve_start(op, VOL_GETATTR, op->ino, read_sized);
+	serve_start(op, VOL_GETATTR, op->v3.ino, read_sized);
 	serve_submit(op);
 }
 
 /* The owner may, who has opened it before its mode changed; and to execute a file is to read it. */
 static int may_read(struct op *op)
 {
-	if (op->allowed || op->who.uid == op->attr.uid || rights_check(&op->who, &op->dir, RIGHT_EXECUTE) == 0)
+	if (op->open.allows || op->who.uid == op->v3.attr.uid ||
+	    rights_check(&op->who, &op->v3.dir, RIGHT_EXECUTE) == 0)
 		return 0;
-	return rights_check(&op->who, &op->dir, RIGHT_READ);
+	return rights_check(&op->who, &op->v3.dir, RIGHT_READ);
 }
 
 static void read_looked(struct op *op, int rc)
 {
 	const uint64_t since = op->req.stamp; /* of the question for its attributes, if there was one */
 
-	if (rc == 0 && !S_ISREG(op->attr.mode))
-		rc = S_ISDIR(op->attr.mode) ? -EISDIR : -EINVAL;
+	if (rc == 0 && !S_ISREG(op->v3.attr.mode))
+		rc = S_ISDIR(op->v3.attr.mode) ? -EISDIR : -EINVAL;
 	if (rc == 0)
 		rc = may_read(op);
 	if (rc < 0) {
 		serve_answer(op, rc);
 		return;
 	}
-	serve_start(op, VOL_READ, op->ino, read_done);
-	op->req.flags = op->of && compound_by_writer(op->of) ? VOL_F_BY_WRITER : 0;
+	serve_start(op, VOL_READ, op->v3.ino, read_done);
+	op->req.flags = op->open.writes ? VOL_F_BY_WRITER : 0;
 	op->req.since = since;
 	op->req.off = op->c->args.nfs3.read.offset;
 	op->req.len = MIN(op->c->args.nfs3.read.count, IO_BYTES_MAX);
@@ -216,8 +215,7 @@ static void read_looked(struct op *op, int rc)
 
 void proc_read(struct op *op)
 {
-	if (serve_file(op, &op->c->args.nfs3.read.file, &op->ino))
-		serve_look(op, op->ino, &op->attr, read_looked);
+	v3_file_attrs(op, &op->c->args.nfs3.read.file, read_looked);
 }
 
 /* --- what the volume is like --- */
@@ -231,7 +229,7 @@ static void fsstat_done(struct op *op, int rc)
 		serve_answer(op, rc);
 		return;
 	}
-	res->fsstat.attr = post_attr(op->n, op->ino);
+	res->fsstat.attr = post_attr(op->n, op->v3.ino);
 	res->fsstat.total_bytes = s->total;
 	res->fsstat.free_bytes = res->fsstat.avail_bytes = s->free;
 	res->fsstat.total_files = UINT32_MAX;
@@ -241,9 +239,9 @@ static void fsstat_done(struct op *op, int rc)
 
 void proc_fsstat(struct op *op)
 {
-	if (!serve_file(op, &op->c->args.nfs3.fsstat.file, &op->ino))
+	if (!v3_file(op, &op->c->args.nfs3.fsstat.file))
 		return;
-	serve_start(op, VOL_STATFS, op->ino, fsstat_done);
+	serve_start(op, VOL_STATFS, op->v3.ino, fsstat_done);
 	serve_submit(op);
 }
 
@@ -255,7 +253,7 @@ static void fsinfo_looked(struct op *op, int rc)
 		serve_answer(op, rc);
 		return;
 	}
-	res->fsinfo.attr = post_attr_of(op->n, &op->attr);
+	res->fsinfo.attr = post_attr_of(op->n, &op->v3.attr);
 	res->fsinfo.read_max = res->fsinfo.read_best = IO_BYTES_MAX;
 	res->fsinfo.write_max = res->fsinfo.write_best = IO_BYTES_MAX;
 	res->fsinfo.read_multiple = res->fsinfo.write_multiple = PAGE_BYTES;
@@ -268,8 +266,7 @@ static void fsinfo_looked(struct op *op, int rc)
 
 void proc_fsinfo(struct op *op)
 {
-	if (serve_file(op, &op->c->args.nfs3.fsinfo.file, &op->ino))
-		serve_look(op, op->ino, &op->attr, fsinfo_looked);
+	v3_file_attrs(op, &op->c->args.nfs3.fsinfo.file, fsinfo_looked);
 }
 
 static void pathconf_looked(struct op *op, int rc)
@@ -280,7 +277,7 @@ static void pathconf_looked(struct op *op, int rc)
 		serve_answer(op, rc);
 		return;
 	}
-	res->pathconf.attr = post_attr_of(op->n, &op->attr);
+	res->pathconf.attr = post_attr_of(op->n, &op->v3.attr);
 	res->pathconf.link_max = LINK_MAX_TOLD;
 	res->pathconf.name_max = NAME_BYTES;
 	res->pathconf.no_trunc = res->pathconf.chown_restricted = res->pathconf.case_preserving = true;
@@ -289,6 +286,5 @@ static void pathconf_looked(struct op *op, int rc)
 
 void proc_pathconf(struct op *op)
 {
-	if (serve_file(op, &op->c->args.nfs3.pathconf.file, &op->ino))
-		serve_look(op, op->ino, &op->attr, pathconf_looked);
+	v3_file_attrs(op, &op->c->args.nfs3.pathconf.file, pathconf_looked);
 }

@@ -2,7 +2,7 @@
  * not remembered: a client is known by its calls. */
 #include <errno.h>
 
-#include "access-server/nfs/serve/serve.h"
+#include "access-server/nfs/shared.h"
 #include "common/base/iobuf.h"
 
 #define GROUPS_MAX 64
@@ -19,7 +19,7 @@ static void mnt_end(struct op *op, int rc)
 	/* The two protocols share their numbers, but for this one. */
 	res->status = status == NFS3_JUKEBOX ? MOUNT3_SERVERFAULT : (enum mount3_status)status;
 	if (rc == 0) {
-		res->fh = writers_handle(op->n, &op->c->from, op->ino);
+		res->fh = writers_handle(op->n, &op->c->from, op->v3.ino);
 		res->flavors_n = 1;
 		res->flavors[0] = flavor;
 	}
@@ -36,7 +36,7 @@ static void on_step(struct op *op, int rc)
 		mnt_end(op, rc);
 		return;
 	}
-	op->ino = op->req.attr.ino;
+	op->v3.ino = op->req.attr.ino;
 	walk(op);
 }
 
@@ -57,7 +57,7 @@ static void walk(struct op *op)
 		name.len++;
 	path->p += name.len;
 	path->len -= name.len;
-	serve_start(op, VOL_LOOKUP, op->ino, on_step);
+	serve_start(op, VOL_LOOKUP, op->v3.ino, on_step);
 	op->req.name = name;
 	serve_submit(op);
 }
@@ -86,7 +86,7 @@ void proc_mount(struct op *op)
 {
 	op->c->res.mount3 = (struct mount3_res){0};
 	if (op->c->rpc.proc == MOUNT3_PROC_mnt) {
-		op->ino = FILE_ROOT;
+		op->v3.ino = FILE_ROOT;
 		walk(op);
 	} else if (op->c->rpc.proc == MOUNT3_PROC_export) {
 		list_exports(op);

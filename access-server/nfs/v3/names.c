@@ -2,7 +2,7 @@
  * when it is answered: that takes an FSYNC of the directory. */
 #include <errno.h>
 
-#include "access-server/nfs/serve/serve.h"
+#include "access-server/nfs/shared.h"
 #include "common/base/iobuf.h"
 
 #define RESENT_WITHIN (300 * (uint64_t)NSEC_SEC) /* a client waits so long for a server that takes over */
@@ -29,7 +29,7 @@ static void lookup_done(struct op *op, int rc)
 {
 	struct nfs3_res *res = &op->c->res.nfs3;
 
-	res->lookup.dir_attr = post_attr(op->n, op->ino);
+	res->lookup.dir_attr = post_attr(op->n, op->v3.ino);
 	if (rc == 0) {
 		res->lookup.file = writers_handle(op->n, &op->c->from, op->req.attr.ino);
 		/* The catalog has an old size of what others are writing: whoever needs it asks for it. */
@@ -41,23 +41,22 @@ static void lookup_done(struct op *op, int rc)
 
 static void lookup_looked(struct op *op, int rc)
 {
-	if (rc == 0 && !S_ISDIR(op->attr.mode))
+	if (rc == 0 && !S_ISDIR(op->v3.attr.mode))
 		rc = -ENOTDIR;
 	if (rc == 0)
-		rc = rights_check(&op->who, &op->dir, RIGHT_EXECUTE);
+		rc = rights_check(&op->who, &op->v3.dir, RIGHT_EXECUTE);
 	if (rc < 0) {
 		lookup_done(op, rc);
 		return;
 	}
-	serve_start(op, VOL_LOOKUP, op->ino, lookup_done);
+	serve_start(op, VOL_LOOKUP, op->v3.ino, lookup_done);
 	op->req.name = op->c->args.nfs3.lookup.name;
 	serve_submit(op);
 }
 
 void proc_lookup(struct op *op)
 {
-	if (serve_file(op, &op->c->args.nfs3.lookup.dir, &op->ino))
-		serve_look(op, op->ino, &op->attr, lookup_looked);
+	v3_file_attrs(op, &op->c->args.nfs3.lookup.dir, lookup_looked);
 }
 
 /* --- READLINK --- */
@@ -66,7 +65,7 @@ static void readlink_done(struct op *op, int rc)
 {
 	struct nfs3_res *res = &op->c->res.nfs3;
 
-	res->readlink.attr = post_attr(op->n, op->ino);
+	res->readlink.attr = post_attr(op->n, op->v3.ino);
 	if (rc == 0) {
 		res->readlink.target = (struct span){slice_data(op->req.out), op->req.out.len};
 		op->c->keep[0] = op->req.out.buf;
@@ -77,9 +76,9 @@ static void readlink_done(struct op *op, int rc)
 
 void proc_readlink(struct op *op)
 {
-	if (!serve_file(op, &op->c->args.nfs3.readlink.file, &op->ino))
+	if (!v3_file(op, &op->c->args.nfs3.readlink.file))
 		return;
-	serve_start(op, VOL_READLINK, op->ino, readlink_done);
+	serve_start(op, VOL_READLINK, op->v3.ino, readlink_done);
 	serve_submit(op);
 }
 
@@ -87,7 +86,7 @@ void proc_readlink(struct op *op)
 
 static void remove_answer(struct op *op, int rc)
 {
-	op->c->res.nfs3.remove.wcc = wcc(op->n, op->ino);
+	op->c->res.nfs3.remove.wcc = wcc(op->n, op->v3.ino);
 	serve_answer(op, rc);
 }
 
@@ -102,8 +101,8 @@ static void remove_done(struct op *op, int rc)
 		remove_answer(op, rc);
 		return;
 	}
-	op->changed = true;
-	serve_start(op, VOL_FSYNC, op->ino, remove_answer);
+	serve_note_change(op);
+	serve_start(op, VOL_FSYNC, op->v3.ino, remove_answer);
 	serve_submit(op);
 }
 
@@ -111,7 +110,7 @@ static void remove_now(struct op *op)
 {
 	const bool dir = op->c->rpc.proc == NFS3_PROC_rmdir;
 
-	serve_start(op, dir ? VOL_RMDIR : VOL_UNLINK, op->ino, remove_done);
+	serve_start(op, dir ? VOL_RMDIR : VOL_UNLINK, op->v3.ino, remove_done);
 	op->req.name = op->c->args.nfs3.remove.name;
 	serve_submit(op);
 }
@@ -119,7 +118,7 @@ static void remove_now(struct op *op)
 static void remove_found(struct op *op, int rc)
 {
 	if (rc == 0)
-		rc = rights_remove(&op->who, &(struct secured){&op->attr, op->dir.acl}, &op->req.attr);
+		rc = rights_remove(&op->who, &(struct secured){&op->v3.attr, op->v3.dir.acl}, &op->req.attr);
 	if (rc < 0)
 		remove_done(op, rc);
 	else
@@ -134,11 +133,11 @@ static bool is_sticky_for(const struct op *op, const struct msg_r_inode *dir)
 static void remove_looked(struct op *op, int rc)
 {
 	if (rc == 0)
-		rc = rights_check(&op->who, &op->dir, RIGHT_WRITE | RIGHT_EXECUTE);
+		rc = rights_check(&op->who, &op->v3.dir, RIGHT_WRITE | RIGHT_EXECUTE);
 	if (rc < 0) {
 		remove_done(op, rc);
-	} else if (is_sticky_for(op, &op->attr)) {
-		serve_start(op, VOL_LOOKUP, op->ino, remove_found);
+	} else if (is_sticky_for(op, &op->v3.attr)) {
+		serve_start(op, VOL_LOOKUP, op->v3.ino, remove_found);
 		op->req.name = op->c->args.nfs3.remove.name;
 		serve_submit(op);
 	} else {
@@ -148,8 +147,7 @@ static void remove_looked(struct op *op, int rc)
 
 void proc_remove(struct op *op)
 {
-	if (serve_file(op, &op->c->args.nfs3.remove.dir, &op->ino))
-		serve_look(op, op->ino, &op->attr, remove_looked);
+	v3_file_attrs(op, &op->c->args.nfs3.remove.dir, remove_looked);
 }
 
 void proc_rmdir(struct op *op)
@@ -171,8 +169,8 @@ static void rename_sought(struct op *op, int rc)
 
 static void rename_answer(struct op *op, int rc)
 {
-	op->c->res.nfs3.rename.from_wcc = wcc(op->n, op->ino);
-	op->c->res.nfs3.rename.to_wcc = wcc(op->n, op->other);
+	op->c->res.nfs3.rename.from_wcc = wcc(op->n, op->v3.ino);
+	op->c->res.nfs3.rename.to_wcc = wcc(op->n, op->v3.other);
 	serve_answer(op, rc);
 }
 
@@ -180,7 +178,7 @@ static void rename_done(struct op *op, int rc)
 {
 	/* What has come to the new place a moment ago was moved by this call. */
 	if (rc == -ENOENT && op->c->resent) {
-		serve_start(op, VOL_LOOKUP, op->other, rename_sought);
+		serve_start(op, VOL_LOOKUP, op->v3.other, rename_sought);
 		op->req.name = op->c->args.nfs3.rename.to_name;
 		serve_submit(op);
 		return;
@@ -191,16 +189,16 @@ static void rename_done(struct op *op, int rc)
 		rename_answer(op, rc);
 		return;
 	}
-	op->changed = true;
-	serve_start(op, VOL_FSYNC, op->ino, rename_answer);
+	serve_note_change(op);
+	serve_start(op, VOL_FSYNC, op->v3.ino, rename_answer);
 	serve_submit(op);
 }
 
 static void rename_now(struct op *op)
 {
-	serve_start(op, VOL_RENAME, op->ino, rename_done);
+	serve_start(op, VOL_RENAME, op->v3.ino, rename_done);
 	op->req.name = op->c->args.nfs3.rename.from_name;
-	op->req.new_ino = op->other;
+	op->req.new_ino = op->v3.other;
 	op->req.new_name = op->c->args.nfs3.rename.to_name;
 	serve_submit(op);
 }
@@ -209,7 +207,7 @@ static void rename_now(struct op *op)
 static void rename_target(struct op *op, int rc)
 {
 	if (rc == 0)
-		rc = rights_remove(&op->who, &op->dir, &op->req.attr);
+		rc = rights_remove(&op->who, &op->v3.dir, &op->req.attr);
 	if (rc < 0 && rc != -ENOENT)
 		rename_done(op, rc);
 	else
@@ -219,11 +217,11 @@ static void rename_target(struct op *op, int rc)
 static void rename_to(struct op *op, int rc)
 {
 	if (rc == 0)
-		rc = rights_check(&op->who, &op->dir, RIGHT_WRITE | RIGHT_EXECUTE);
+		rc = rights_check(&op->who, &op->v3.dir, RIGHT_WRITE | RIGHT_EXECUTE);
 	if (rc < 0) {
 		rename_done(op, rc);
-	} else if (is_sticky_for(op, &op->other_attr)) {
-		serve_start(op, VOL_LOOKUP, op->other, rename_target);
+	} else if (is_sticky_for(op, &op->v3.other_attr)) {
+		serve_start(op, VOL_LOOKUP, op->v3.other, rename_target);
 		op->req.name = op->c->args.nfs3.rename.to_name;
 		serve_submit(op);
 	} else {
@@ -237,36 +235,36 @@ static void rename_source(struct op *op, int rc)
 	const struct msg_r_inode *source = &op->req.attr;
 
 	if (rc == 0)
-		rc = rights_remove(&op->who, &op->dir, source);
-	if (rc == 0 && S_ISDIR(source->mode) && op->other != op->ino)
+		rc = rights_remove(&op->who, &op->v3.dir, source);
+	if (rc == 0 && S_ISDIR(source->mode) && op->v3.other != op->v3.ino)
 		rc = rights_check(&op->who, &(struct secured){source, {0}}, RIGHT_WRITE);
 	if (rc < 0)
 		rename_done(op, rc);
 	else
-		serve_look(op, op->other, &op->other_attr, rename_to);
+		v3_attrs(op, op->v3.other, &op->v3.other_attr, rename_to);
 }
 
 static void rename_from(struct op *op, int rc)
 {
 	if (rc == 0)
-		rc = rights_check(&op->who, &op->dir, RIGHT_WRITE | RIGHT_EXECUTE);
+		rc = rights_check(&op->who, &op->v3.dir, RIGHT_WRITE | RIGHT_EXECUTE);
 	if (rc < 0) {
 		rename_done(op, rc);
 	} else if (op->who.uid != 0) {
-		serve_start(op, VOL_LOOKUP, op->ino, rename_source);
+		serve_start(op, VOL_LOOKUP, op->v3.ino, rename_source);
 		op->req.name = op->c->args.nfs3.rename.from_name;
 		serve_submit(op);
 	} else {
-		serve_look(op, op->other, &op->other_attr, rename_to);
+		v3_attrs(op, op->v3.other, &op->v3.other_attr, rename_to);
 	}
 }
 
 void proc_rename(struct op *op)
 {
-	if (serve_file(op, &op->c->args.nfs3.rename.from_dir, &op->ino) &&
-	    serve_file(op, &op->c->args.nfs3.rename.to_dir, &op->other) &&
+	if (v3_file(op, &op->c->args.nfs3.rename.from_dir) &&
+	    v3_inode(op, &op->c->args.nfs3.rename.to_dir, &op->v3.other) &&
 	    name_is_good(op, op->c->args.nfs3.rename.to_name))
-		serve_look(op, op->ino, &op->attr, rename_from);
+		v3_attrs(op, op->v3.ino, &op->v3.attr, rename_from);
 }
 
 /* --- LINK --- */
@@ -276,20 +274,20 @@ static void link_done(struct op *op, int rc);
 static void link_sought(struct op *op, int rc)
 {
 	op->c->resent = false;
-	link_done(op, rc == 0 && op->req.attr.ino == op->other ? 0 : -EEXIST);
+	link_done(op, rc == 0 && op->req.attr.ino == op->v3.other ? 0 : -EEXIST);
 }
 
 static void link_answer(struct op *op, int rc)
 {
-	op->c->res.nfs3.link.attr = post_attr(op->n, op->other);
-	op->c->res.nfs3.link.wcc = wcc(op->n, op->ino);
+	op->c->res.nfs3.link.attr = post_attr(op->n, op->v3.other);
+	op->c->res.nfs3.link.wcc = wcc(op->n, op->v3.ino);
 	serve_answer(op, rc);
 }
 
 static void link_done(struct op *op, int rc)
 {
 	if (rc == -EEXIST && op->c->resent) { /* the name may lead there by this very call */
-		serve_start(op, VOL_LOOKUP, op->ino, link_sought);
+		serve_start(op, VOL_LOOKUP, op->v3.ino, link_sought);
 		op->req.name = op->c->args.nfs3.link.name;
 		serve_submit(op);
 		return;
@@ -298,29 +296,29 @@ static void link_done(struct op *op, int rc)
 		link_answer(op, rc);
 		return;
 	}
-	op->changed = true;
-	serve_start(op, VOL_FSYNC, op->ino, link_answer);
+	serve_note_change(op);
+	serve_start(op, VOL_FSYNC, op->v3.ino, link_answer);
 	serve_submit(op);
 }
 
 static void link_looked(struct op *op, int rc)
 {
 	if (rc == 0)
-		rc = rights_check(&op->who, &op->dir, RIGHT_WRITE | RIGHT_EXECUTE);
+		rc = rights_check(&op->who, &op->v3.dir, RIGHT_WRITE | RIGHT_EXECUTE);
 	if (rc < 0) {
 		link_done(op, rc);
 		return;
 	}
-	serve_start(op, VOL_LINK, op->ino, link_done);
+	serve_start(op, VOL_LINK, op->v3.ino, link_done);
 	op->req.name = op->c->args.nfs3.link.name;
-	op->req.new_ino = op->other;
+	op->req.new_ino = op->v3.other;
 	serve_submit(op);
 }
 
 void proc_link(struct op *op)
 {
-	if (serve_file(op, &op->c->args.nfs3.link.dir, &op->ino) &&
-	    serve_file(op, &op->c->args.nfs3.link.file, &op->other) &&
+	if (v3_file(op, &op->c->args.nfs3.link.dir) &&
+	    v3_inode(op, &op->c->args.nfs3.link.file, &op->v3.other) &&
 	    name_is_good(op, op->c->args.nfs3.link.name))
-		serve_look(op, op->ino, &op->attr, link_looked);
+		v3_attrs(op, op->v3.ino, &op->v3.attr, link_looked);
 }

@@ -2,7 +2,7 @@
  * where they are known without asking a file's holder, and are fetched for a client that cannot do without. */
 #include <errno.h>
 
-#include "access-server/nfs/serve/serve.h"
+#include "access-server/nfs/shared.h"
 #include "common/base/bytes.h"
 #include "common/base/iobuf.h"
 
@@ -18,23 +18,23 @@ static bool is_plus(const struct op *op)
 static void end(struct op *op, bool eof)
 {
 	struct nfs3_res *res = &op->c->res.nfs3;
-	const struct span entries = {op->list->data, (uint32_t)op->entries.len};
+	const struct span entries = {op->v3.list->data, (uint32_t)op->v3.entries.len};
 
 	if (!entries.len && !eof) {
 		serve_end(op, NFS3_TOOSMALL);
 		return;
 	}
 	if (is_plus(op)) {
-		res->readdirplus.attr = post_attr_of(op->n, &op->attr);
+		res->readdirplus.attr = post_attr_of(op->n, &op->v3.attr);
 		res->readdirplus.entries = entries;
 		res->readdirplus.eof = eof;
 	} else {
-		res->readdir.attr = post_attr_of(op->n, &op->attr);
+		res->readdir.attr = post_attr_of(op->n, &op->v3.attr);
 		res->readdir.entries = entries;
 		res->readdir.eof = eof;
 	}
-	op->c->keep[0] = op->list;
-	op->list = NULL;
+	op->c->keep[0] = op->v3.list;
+	op->v3.list = NULL;
 	serve_end(op, NFS3_OK);
 }
 
@@ -45,9 +45,9 @@ static bool put(struct op *op, const uint8_t *record, uint16_t name_len, const s
 	                       .name = {record + DIRENT_HEAD_BYTES, name_len}};
 
 	if (op->of) {
-		if (!compound_put_entry(op, e.fileid, e.cookie, e.name, plus))
+		if (!compound_put_entry(op, &op->v3.entries, e.fileid, e.cookie, e.name, plus))
 			return false;
-		op->cookie = e.cookie;
+		op->v3.cookie = e.cookie;
 		return true;
 	}
 	if (plus) {
@@ -55,9 +55,9 @@ static bool put(struct op *op, const uint8_t *record, uint16_t name_len, const s
 		e.fh.fh = writers_handle(op->n, &op->c->from, e.fileid);
 		e.attr = plus->attr.ino ? post_attr_of(op->n, &plus->attr) : post_attr(op->n, e.fileid);
 	}
-	if (!nfs3_put_entry(&op->entries, &e, plus != NULL))
+	if (!nfs3_put_entry(&op->v3.entries, &e, plus != NULL))
 		return false;
-	op->cookie = e.cookie;
+	op->v3.cookie = e.cookie;
 	return true;
 }
 
@@ -67,12 +67,12 @@ static void ask(struct op *op);
 static void on_fetched(struct op *op, int rc)
 {
 	if (rc == 0)
-		op->found = op->req.attr;
+		op->v3.found = op->req.attr;
 	if (rc == -ESTALE)
-		op->cookie = op->cookie_next;
+		op->v3.cookie = op->v3.cookie_next;
 	if (rc == 0 || rc == -ESTALE)
 		ask(op);
-	else if (op->entries.len > 0)
+	else if (op->v3.entries.len > 0)
 		end(op, false);
 	else
 		serve_answer(op, rc);
@@ -86,11 +86,11 @@ static bool fetches(struct op *op, const uint8_t *record, uint16_t name_len, str
 
 	if (plus->attr.ino || !compound_needs_attrs(op->of, name))
 		return false;
-	if (op->found.ino == ino) {
-		plus->attr = op->found;
+	if (op->v3.found.ino == ino) {
+		plus->attr = op->v3.found;
 		return false;
 	}
-	op->cookie_next = get_u64le(record + 8);
+	op->v3.cookie_next = get_u64le(record + 8);
 	serve_start(op, VOL_GETATTR, ino, on_fetched);
 	serve_submit(op);
 	return true;
@@ -128,9 +128,9 @@ static void on_records(struct op *op, int rc)
 
 static void ask(struct op *op)
 {
-	serve_start(op, VOL_READDIR, op->ino, on_records);
-	op->req.off = op->cookie;
-	op->req.len = MAX(op->entries.cap - op->entries.len, (size_t)ASK_BYTES_MIN);
+	serve_start(op, VOL_READDIR, op->v3.ino, on_records);
+	op->req.off = op->v3.cookie;
+	op->req.len = MAX(op->v3.entries.cap - op->v3.entries.len, (size_t)ASK_BYTES_MIN);
 	op->req.flags = is_plus(op) ? VOL_F_PLUS : 0;
 	serve_submit(op);
 }
@@ -140,29 +140,27 @@ static void looked(struct op *op, int rc)
 	const union nfs3_args *a = &op->c->args.nfs3;
 	uint32_t count = is_plus(op) ? a->readdirplus.count : a->readdir.count;
 
-	if (rc == 0 && !S_ISDIR(op->attr.mode))
+	if (rc == 0 && !S_ISDIR(op->v3.attr.mode))
 		rc = -ENOTDIR;
 	if (rc == 0)
-		rc = rights_check(&op->who, &op->dir, RIGHT_READ);
+		rc = rights_check(&op->who, &op->v3.dir, RIGHT_READ);
 	if (rc < 0 || count <= AROUND_BYTES) {
 		serve_end(op, rc < 0 ? status_of(rc) : NFS3_TOOSMALL);
 		return;
 	}
-	op->cookie = is_plus(op) ? a->readdirplus.cookie : a->readdir.cookie;
+	op->v3.cookie = is_plus(op) ? a->readdirplus.cookie : a->readdir.cookie;
 	count = MIN(count, LIST_BYTES_MAX) - AROUND_BYTES;
-	op->list = iobuf_new_reserve(count);
-	op->entries = xdr_out(op->list->data, count);
+	op->v3.list = iobuf_new_reserve(count);
+	op->v3.entries = xdr_out(op->v3.list->data, count);
 	ask(op);
 }
 
 void proc_readdir(struct op *op)
 {
-	if (serve_file(op, &op->c->args.nfs3.readdir.dir, &op->ino))
-		serve_look(op, op->ino, &op->attr, looked);
+	v3_file_attrs(op, &op->c->args.nfs3.readdir.dir, looked);
 }
 
 void proc_readdirplus(struct op *op)
 {
-	if (serve_file(op, &op->c->args.nfs3.readdirplus.dir, &op->ino))
-		serve_look(op, op->ino, &op->attr, looked);
+	v3_file_attrs(op, &op->c->args.nfs3.readdirplus.dir, looked);
 }

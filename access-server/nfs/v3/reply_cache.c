@@ -5,7 +5,7 @@
  *
  * Answers are kept here only, the newest of them. A call is recognized by its sender, its number and every byte
  * of its arguments: a client that has started anew may use the numbers of its former self, for other data. */
-#include "access-server/nfs/serve/serve.h"
+#include "access-server/nfs/shared.h"
 #include "common/base/hash.h"
 
 #define REPEATS_MAX 16384
@@ -57,7 +57,7 @@ static bool changes(enum nfs3_proc proc)
 
 static void drop(struct nfs *n, struct repeat *r)
 {
-	HASH_DEL(n->repeats, r);
+	HASH_DEL(n->v3.replies, r);
 	mem_free(r);
 }
 
@@ -65,8 +65,8 @@ static void drop_oldest(struct nfs *n)
 {
 	struct repeat *r, *next;
 
-	HASH_ITER(hh, n->repeats, r, next) {
-		if (HASH_COUNT(n->repeats) <= REPEATS_MAX)
+	HASH_ITER(hh, n->v3.replies, r, next) {
+		if (HASH_COUNT(n->v3.replies) <= REPEATS_MAX)
 			return;
 		if (r->answered)
 			drop(n, r);
@@ -90,7 +90,7 @@ static uint64_t key_of(const struct nfs *n, const struct nfs_call *c)
 	return key;
 }
 
-bool repeat_begins(struct op *op)
+bool reply_cache_hit(struct op *op)
 {
 	struct nfs *n = op->n;
 	struct nfs_call *c = op->c;
@@ -100,16 +100,16 @@ bool repeat_begins(struct op *op)
 	if (!changes(c->rpc.proc) || PLANTED(NFS_BUG_REPEATED))
 		return false;
 	key = key_of(n, c);
-	HASH_FIND(hh, n->repeats, &key, sizeof(key), r);
+	HASH_FIND(hh, n->v3.replies, &key, sizeof(key), r);
 	if (!r) {
 		r = mem_new(sizeof(*r));
 		r->key = key;
-		HASH_ADD(hh, n->repeats, key, sizeof(key), r);
-		op->repeat = r;
+		HASH_ADD(hh, n->v3.replies, key, sizeof(key), r);
+		op->v3.repeat = r;
 		drop_oldest(n);
 		return false;
 	}
-	n->stats.repeated++;
+	n->v3.repeated++;
 	if (r->answered) {
 		c->res.nfs3 = r->res;
 		serve_end(op, r->res.status);
@@ -122,17 +122,17 @@ bool repeat_begins(struct op *op)
 }
 
 /* JUKEBOX is an answer for now only. A copy whose client cannot take it is carried out instead. */
-void repeat_answered(struct op *op)
+void reply_cache_store(struct op *op)
 {
 	const struct nfs_call *first = op->c;
 	const bool later = first->status == RPC_SUCCESS && first->res.nfs3.status == NFS3_JUKEBOX;
-	struct repeat *r = op->repeat;
+	struct repeat *r = op->v3.repeat;
 	struct nfs_call *waiting;
 
 	if (!r)
 		return;
 	CHECK(!r->answered);
-	op->repeat = NULL;
+	op->v3.repeat = NULL;
 	waiting = r->waiting;
 	r->waiting = NULL;
 	r->answered = true;
@@ -144,7 +144,7 @@ void repeat_answered(struct op *op)
 
 		waiting = *next_of(c);
 		if (later && wants_no_jukebox(c)) {
-			nfs_call(op->n, c);
+			v3_call(op->n, c);
 			continue;
 		}
 		c->status = first->status;
@@ -153,8 +153,8 @@ void repeat_answered(struct op *op)
 	}
 }
 
-void repeats_free(struct nfs *n)
+void reply_cache_free(struct nfs *n)
 {
-	while (n->repeats)
-		drop(n, n->repeats);
+	while (n->v3.replies)
+		drop(n, n->v3.replies);
 }

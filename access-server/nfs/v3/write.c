@@ -2,14 +2,19 @@
  * as a page cache here; the client keeps it until a COMMIT has the same verifier as its writes. */
 #include <errno.h>
 
-#include "access-server/nfs/serve/serve.h"
+#include "access-server/nfs/shared.h"
 #include "common/base/iobuf.h"
+
+uint64_t nfs_verifier(const struct nfs *n)
+{
+	return (PLANTED(NFS_BUG_VERIFIER) ? 0 : n->boot) + vol_losses(n->v);
+}
 
 /* --- WRITE --- */
 
 static void write_end(struct op *op, int rc)
 {
-	op->c->res.nfs3.write.wcc = wcc(op->n, op->ino);
+	op->c->res.nfs3.write.wcc = wcc(op->n, op->v3.ino);
 	serve_answer(op, rc);
 }
 
@@ -26,7 +31,7 @@ static void write_done(struct op *op, int rc)
 	                       : op->req.flags & VOL_F_DSYNC ? NFS3_DATA_SYNC
 	                                                     : NFS3_UNSTABLE;
 	res->write.verifier = nfs_verifier(op->n);
-	writers_wrote(op);
+	writers_wrote(op->n, &op->c->from, op->v3.ino);
 	write_end(op, 0);
 }
 
@@ -53,9 +58,9 @@ static struct slice data_of(struct op *op)
 
 	if (in_place.len == data.len && (data.len == 0 || slice_data(in_place) == data.p))
 		return in_place;
-	op->list = iobuf_new_reserve(data.len);
-	memcpy(op->list->data, data.p, data.len);
-	return (struct slice){op->list, 0, data.len};
+	op->v3.list = iobuf_new_reserve(data.len);
+	memcpy(op->v3.list->data, data.p, data.len);
+	return (struct slice){op->v3.list, 0, data.len};
 }
 
 static void write_opened(struct op *op, int rc)
@@ -64,8 +69,8 @@ static void write_opened(struct op *op, int rc)
 		write_end(op, rc);
 		return;
 	}
-	serve_start(op, VOL_WRITE, op->ino, write_done);
-	op->req.handle = writers_find(op->n, op->ino);
+	serve_start(op, VOL_WRITE, op->v3.ino, write_done);
+	op->req.handle = writers_find(op->n, op->v3.ino);
 	op->req.off = op->c->args.nfs3.write.offset;
 	op->req.data = data_of(op);
 	op->req.len = op->req.data.len = MIN(op->req.data.len, op->c->args.nfs3.write.count);
@@ -77,30 +82,29 @@ static void write_opened(struct op *op, int rc)
 static void write_looked(struct op *op, int rc)
 {
 	if (rc == 0)
-		rc = writers_admit_again(op);
-	if (rc == 0 && !S_ISREG(op->attr.mode))
-		rc = S_ISDIR(op->attr.mode) ? -EISDIR : -EINVAL;
-	if (rc == 0 && op->who.uid != op->attr.uid && !op->allowed)
-		rc = rights_check(&op->who, &op->dir, RIGHT_WRITE);
+		rc = v3_still_admitted(op);
+	if (rc == 0 && !S_ISREG(op->v3.attr.mode))
+		rc = S_ISDIR(op->v3.attr.mode) ? -EISDIR : -EINVAL;
+	if (rc == 0 && op->who.uid != op->v3.attr.uid && !op->open.allows)
+		rc = rights_check(&op->who, &op->v3.dir, RIGHT_WRITE);
 	if (rc < 0)
 		write_end(op, rc);
 	else if (op->c->args.nfs3.write.count == 0)
 		write_done(op, 0);
 	else
-		writers_open(op, op->ino, write_opened);
+		writers_open(op, op->v3.ino, write_opened);
 }
 
 void proc_write(struct op *op)
 {
-	if (serve_file(op, &op->c->args.nfs3.write.file, &op->ino))
-		serve_look(op, op->ino, &op->attr, write_looked);
+	v3_file_attrs(op, &op->c->args.nfs3.write.file, write_looked);
 }
 
 /* --- COMMIT --- */
 
 static void commit_done(struct op *op, int rc)
 {
-	op->c->res.nfs3.commit.wcc = wcc(op->n, op->ino);
+	op->c->res.nfs3.commit.wcc = wcc(op->n, op->v3.ino);
 	op->c->res.nfs3.commit.verifier = nfs_verifier(op->n);
 	serve_answer(op, rc);
 }
@@ -108,14 +112,14 @@ static void commit_done(struct op *op, int rc)
 /* All of the file: the part that the client names is seldom less. */
 void proc_commit(struct op *op)
 {
-	if (!serve_file(op, &op->c->args.nfs3.commit.file, &op->ino))
+	if (!v3_file(op, &op->c->args.nfs3.commit.file))
 		return;
 	if (PLANTED(NFS_BUG_COMMIT_EARLY)) {
 		commit_done(op, 0);
 		return;
 	}
-	serve_start(op, VOL_FSYNC, op->ino, commit_done);
-	op->req.handle = writers_find(op->n, op->ino);
+	serve_start(op, VOL_FSYNC, op->v3.ino, commit_done);
+	op->req.handle = writers_find(op->n, op->v3.ino);
 	op->req.flags = VOL_F_SYNC;
 	serve_submit(op);
 }

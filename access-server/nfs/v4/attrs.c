@@ -135,21 +135,20 @@ static void looked(struct op *op, int rc)
 	                                    NFS4_ATTR_space_avail, NFS4_ATTR_space_free, NFS4_ATTR_space_total};
 	bool ask = false;
 
-	op->of->attr = op->attr;
+	op->of->attr = op->v3.attr;
 	for (unsigned i = 0; i < ARRAY_LEN(of_volume); i++)
 		ask = ask || nfs4_has(want, of_volume[i]);
 	if (rc < 0 || !ask) {
 		serve_answer(op, rc);
 		return;
 	}
-	serve_start(op, VOL_STATFS, op->ino, on_statfs);
+	serve_start(op, VOL_STATFS, op->v3.ino, on_statfs);
 	serve_submit(op);
 }
 
 static void proc_look(struct op *op)
 {
-	if (serve_file(op, &op->c->args.nfs3.getattr.file, &op->ino))
-		serve_look(op, op->ino, &op->attr, looked);
+	v3_file_attrs(op, &op->c->args.nfs3.getattr.file, looked);
 }
 
 static struct nfs4_fattr encode(struct compound *co)

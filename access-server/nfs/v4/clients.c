@@ -28,7 +28,7 @@ struct nfs_client *client_find(const struct nfs *n, uint64_t id)
 {
 	struct nfs_client *c;
 
-	HASH_FIND(hh, n->clients->by_id, &id, sizeof(id), c);
+	HASH_FIND(hh, n->v4.by_id, &id, sizeof(id), c);
 	return c;
 }
 
@@ -36,7 +36,7 @@ struct nfs_session *nfs_session_find(const struct nfs *n, const struct nfs4_sess
 {
 	struct nfs_session *s;
 
-	HASH_FIND(hh, n->clients->sessions, id, sizeof(*id), s);
+	HASH_FIND(hh, n->v4.sessions, id, sizeof(*id), s);
 	return s;
 }
 
@@ -56,7 +56,7 @@ void nfs_session_end(struct nfs *n, struct nfs_client *c, struct nfs_session *s)
 	CHECK(c->sessions_n > 0);
 	*at = s->next;
 	c->sessions_n--;
-	HASH_DEL(n->clients->sessions, s);
+	HASH_DEL(n->v4.sessions, s);
 	slots_free(s);
 	mem_free(s);
 }
@@ -73,7 +73,7 @@ void client_end(struct nfs *n, struct nfs_client *c)
 		nfs_session_end(n, c, c->sessions);
 	while (c->states)
 		state_end(n, c->states);
-	HASH_DEL(n->clients->by_id, c);
+	HASH_DEL(n->v4.by_id, c);
 	mem_free(c);
 }
 
@@ -81,7 +81,7 @@ static struct nfs_client *find_key(const struct nfs *n, uint64_t key, bool confi
 {
 	struct nfs_client *c, *next;
 
-	HASH_ITER(hh, n->clients->by_id, c, next)
+	HASH_ITER(hh, n->v4.by_id, c, next)
 		if (c->key == key && c->confirmed == confirmed)
 			return c;
 	return NULL;
@@ -103,7 +103,7 @@ bool clients_evict(struct nfs *n, bool with_states)
 {
 	struct nfs_client *c, *next, *oldest = NULL;
 
-	HASH_ITER(hh, n->clients->by_id, c, next)
+	HASH_ITER(hh, n->v4.by_id, c, next)
 		if (c->presence == CLIENT_SILENT && with_states == (c->states != NULL) &&
 		    (!oldest || c->heard < oldest->heard))
 			oldest = c;
@@ -117,9 +117,9 @@ static bool make_room(struct nfs *n)
 {
 	struct nfs_client *c, *next;
 
-	if (HASH_COUNT(n->clients->by_id) < CLIENTS_MAX)
+	if (HASH_COUNT(n->v4.by_id) < CLIENTS_MAX)
 		return true;
-	HASH_ITER(hh, n->clients->by_id, c, next) {
+	HASH_ITER(hh, n->v4.by_id, c, next) {
 		if (!c->confirmed) {
 			client_end(n, c);
 			return true;
@@ -144,7 +144,7 @@ static struct nfs_client *client_new(struct compound *co, uint64_t key)
 	c->verifier = co->a.exchange_id.verifier;
 	c->who = hash64_seeded(co->a.exchange_id.owner.p, co->a.exchange_id.owner.len, c->verifier);
 	c->heard = n->env->now(n->env);
-	HASH_ADD(hh, n->clients->by_id, id, sizeof(c->id), c);
+	HASH_ADD(hh, n->v4.by_id, id, sizeof(c->id), c);
 	return c;
 }
 
@@ -248,7 +248,7 @@ static struct nfs_session *nfs_session_new(struct nfs *n, struct nfs_client *c)
 	s->next = c->sessions;
 	c->sessions = s;
 	c->sessions_n++;
-	HASH_ADD(hh, n->clients->sessions, id, sizeof(s->id), s);
+	HASH_ADD(hh, n->v4.sessions, id, sizeof(s->id), s);
 	return s;
 }
 
@@ -258,7 +258,7 @@ static void note_strays(const struct compound *co)
 	const struct nfs_client_addr *from = &co->call->from;
 	struct nfs_client *c, *next;
 
-	HASH_ITER(hh, co->n->clients->by_id, c, next)
+	HASH_ITER(hh, co->n->v4.by_id, c, next)
 		if (c->confirmed && memcmp(c->addr.ip, from->ip, sizeof(from->ip)) == 0 &&
 		    memcmp(c->to.ip, co->call->to.ip, sizeof(c->to.ip)) == 0)
 			c->strayed = true;
@@ -326,9 +326,9 @@ void op_backchannel_ctl(struct compound *co)
 
 /* --- leases that ended --- */
 
-static uint64_t *lapsed(const struct nfs *n, uint64_t key)
+static uint64_t *lapsed(struct nfs *n, uint64_t key)
 {
-	uint64_t *all = n->clients->lapsed;
+	uint64_t *all = n->v4.lapsed;
 
 	for (unsigned i = 0; i < LAPSED_MAX; i++)
 		if (all[i] == key)
@@ -336,7 +336,7 @@ static uint64_t *lapsed(const struct nfs *n, uint64_t key)
 	return NULL;
 }
 
-bool client_may_claim(const struct nfs *n, const struct nfs_client *c)
+bool client_may_claim(struct nfs *n, const struct nfs_client *c)
 {
 	return !c->complete && !lapsed(n, c->key);
 }
@@ -344,7 +344,7 @@ bool client_may_claim(const struct nfs *n, const struct nfs_client *c)
 /* Others may have had its locks since. It takes this for a new start of the server, and would claim them. */
 static void note_lapse(struct nfs *n, const struct nfs_client *c)
 {
-	struct clients *all = n->clients;
+	struct nfs_v4 *all = &n->v4;
 
 	if (c->states && !lapsed(n, c->key))
 		all->lapsed[all->lapsed_at++ % LAPSED_MAX] = c->key;
@@ -393,13 +393,13 @@ void op_reclaim_complete(struct compound *co)
 
 void clients_tick(struct nfs *n, nsec_t now)
 {
-	const nsec_t since = now - n->clients->looked;
-	const nsec_t slept = n->clients->looked && since > SLEPT ? since : 0;
+	const nsec_t since = now - n->v4.looked;
+	const nsec_t slept = n->v4.looked && since > SLEPT ? since : 0;
 	struct nfs_client *c, *next;
 
-	n->clients->looked = now;
-	n->clients->session_for = MAX(n->clients->session_for, session_valid_until(n->session) - now);
-	HASH_ITER(hh, n->clients->by_id, c, next) {
+	n->v4.looked = now;
+	n->v4.session_for = MAX(n->v4.session_for, session_valid_until(n->session) - now);
+	HASH_ITER(hh, n->v4.by_id, c, next) {
 		c->heard += slept;
 		if (c->presence != CLIENT_PRESENT || c->busy > 0 || now <= c->heard + LEASE)
 			continue;
@@ -414,17 +414,12 @@ void clients_tick(struct nfs *n, nsec_t now)
 	markers_tick(n);
 }
 
-struct clients *clients_new(void)
-{
-	return mem_new(sizeof(struct clients));
-}
-
 void clients_free(struct nfs *n)
 {
 	struct nfs_client *c, *next;
 	struct state *s;
 
-	HASH_ITER(hh, n->clients->by_id, c, next) {
+	HASH_ITER(hh, n->v4.by_id, c, next) {
 		DL_FOREACH(c->states, s) { /* locks and markers ended with the volume */
 			s->open = 0;
 			s->marker = NULL;
@@ -433,5 +428,4 @@ void clients_free(struct nfs *n)
 	}
 	courtesy_free(n);
 	markers_free(n);
-	mem_free(n->clients);
 }

@@ -1,7 +1,7 @@
 /* The life of a COMPOUND: one operation after the other, each answered before the next one is looked at, until
  * one fails.
  *
- *   decoded -> op_NAME() -> steps through the volume (serve_step()) -> compound_next(): encoded
+ *   decoded -> op_NAME() -> steps through the volume (v3_step()) -> compound_next(): encoded
  *
  * The answer is encoded as it grows; data that was read stays where the volume has put it. */
 #include "access-server/nfs/v4/compound.h"
@@ -9,16 +9,6 @@
 
 #define SPARE_BYTES 64 /* of the answer: for the operation that it has no room for */
 #define RESEND_WITHIN NSEC_SEC
-
-bool compound_by_writer(const struct compound *co)
-{
-	return co->by_writer;
-}
-
-struct nfs_call *compound_call(const struct compound *co)
-{
-	return co->call;
-}
 
 void compound_left(struct compound *co)
 {
@@ -31,7 +21,7 @@ void compound_finish(struct compound *co)
 {
 	struct nfs_call *c = co->call;
 
-	co->n->stats.under_way--;
+	co->n->v4.under_way--;
 	c->res.nfs4 = co->out;
 	c->done(c);
 	iobuf_put(co->bulk);
@@ -195,7 +185,7 @@ void compound_step_alone(struct compound *co, enum nfs3_proc like, void (*proc)(
 	step->resent = is_resent(co);
 	step->done = on_step;
 	step->res = (__typeof__(step->res)){0};
-	serve_step(co->n, co, step, co->opened, proc);
+	v3_step(co->n, step, &(struct step){co, co->call, {co->opened, co->by_writer, co->by_reader}}, proc);
 }
 
 void compound_step(struct compound *co, enum nfs3_proc like, void (*proc)(struct op *op),
@@ -215,11 +205,12 @@ void compound_begin(struct nfs *n, struct nfs_call *c)
 	struct compound *co;
 
 	c->status = RPC_SUCCESS;
+	n->v4.calls++;
 	if (c->rpc.proc == NFS4_PROC_NULL) {
-		n->stats.under_way--;
 		c->done(c);
 		return;
 	}
+	n->v4.under_way++;
 	co = mem_new(sizeof(*co));
 	co->n = n;
 	co->call = c;

@@ -1,15 +1,11 @@
-/* Version 4.1 and 4.2: shared by the files that answer the operations of a COMPOUND.
- *
- * An operation on files is carried out by the procedures of version 3, or by others like them: a step. So
- * rights, durability, verifiers and ghosts are the same whatever version a client speaks. */
+/* The inside of the room (v4.h): compounds, clients, sessions, and their opens and locks. */
 #pragma once
 
-#include "access-server/nfs/serve/serve.h"
+#include "access-server/nfs/shared.h"
 #include "access-server/nfs/wire/nfs4_attrs.h"
 
 #define LEASE_SEC 30
 #define CLIENTS_MAX 1024
-#define LAPSED_MAX 256
 #define SESSIONS_MAX 4    /* of a client, which uses one */
 #define SLOTS_MAX 64
 #define OPS_MAX 32        /* in a compound */
@@ -71,10 +67,6 @@ void compound_step(struct compound *co, enum nfs3_proc like, void (*proc)(struct
 /* The same for a step that needs no current file. */
 void compound_step_alone(struct compound *co, enum nfs3_proc like, void (*proc)(struct op *op),
                          void (*then)(struct compound *co, enum nfs4_status status));
-static inline struct compound *compound_of(struct op *op)
-{
-	return op->of;
-}
 /* For compound_step(): nothing else is to be done with its results. */
 #define STEP(co, name, then) compound_step(co, NFS3_PROC_##name, proc_##name, then)
 
@@ -124,24 +116,9 @@ struct nfs_client {
 	struct state *states;
 };
 
-struct clients {
-	struct nfs_client *by_id;
-	struct nfs_session *sessions;
-	struct state *states, *uses;   /* states.c */
-	uint64_t next_state;
-	unsigned denying;              /* how many opens deny something */
-	struct kept_file *asking;      /* courtesy.c: those that wait for the volume */
-	unsigned kept_locks;
-	struct marker *markers;
-	uint64_t lapsed[LAPSED_MAX];   /* keys of silent clients that ended with what they had open */
-	unsigned lapsed_at;
-	nsec_t looked;
-	nsec_t session_for;            /* the longest that this server's session was valid ahead */
-};
-
 struct nfs_client *client_find(const struct nfs *n, uint64_t id);
 /* Only a client that comes from another server, or from one that has started anew, may claim what it had. */
-bool client_may_claim(const struct nfs *n, const struct nfs_client *c);
+bool client_may_claim(struct nfs *n, const struct nfs_client *c);
 struct nfs_session *nfs_session_find(const struct nfs *n, const struct nfs4_session_id *id);
 struct nfs_client *nfs_session_client(const struct nfs *n, const struct nfs4_session_id *id); /* or NULL */
 void client_end(struct nfs *n, struct nfs_client *c); /* with all that it has */

@@ -65,7 +65,7 @@ struct kept_file {
 
 static void file_free(struct kept_file *f)
 {
-	f->n->clients->kept_locks -= f->locks;
+	f->n->v4.kept_locks -= f->locks;
 	mem_free(f->lock);
 	mem_free(f);
 }
@@ -75,7 +75,7 @@ static void on_done(struct vol_req *req)
 	struct kept_file *f = container_of(req, struct kept_file, req);
 	void (*then)(struct kept_file *f, int rc) = f->then;
 
-	DL_DELETE(f->n->clients->asking, f);
+	DL_DELETE(f->n->v4.asking, f);
 	f->then = NULL;
 	if (req->op == VOL_OPEN && req->rc == 0)
 		writers_adopt(f->n, &f->addr, f->ino, req->out_handle);
@@ -96,7 +96,7 @@ static void ask(struct kept_file *f, struct vol_req req, void (*then)(struct kep
 	f->req.done = on_done;
 	f->then = then;
 	f->since = f->n->env->now(f->n->env);
-	DL_APPEND(f->n->clients->asking, f);
+	DL_APPEND(f->n->v4.asking, f);
 	vol_submit(f->n->v, &f->req);
 }
 
@@ -123,12 +123,9 @@ static void resume(struct nfs *n, struct nfs_client *c)
 
 	c->presence = CLIENT_PRESENT;
 	c->heard = n->env->now(n->env);
-	DL_FOREACH_SAFE(n->ops, op, next) {
-		if (op->waits != proc_return || nfs_session_client(n, &op->of->a.sequence.session) != c)
-			continue;
-		op->waits = NULL;
-		serve_end(op, NFS3_OK);
-	}
+	DL_FOREACH_SAFE(n->serve.ops, op, next)
+		if (op->waits == proc_return && nfs_session_client(n, &op->of->a.sequence.session) == c)
+			serve_end(op, NFS3_OK);
 }
 
 static bool is_writers(const struct kept_file *f, const struct state *s)
@@ -162,9 +159,9 @@ static void restored(struct kept_file *f)
 			continue;
 		if (s->open)
 			state_unlock(n, f->ino, s->use.owner, false);
-		caller_loses(n, &f->addr, f->ino, LOSS_OF_WRITERS);
+		returning_note_loss(n, &f->addr, f->ino, LOSS_OF_WRITERS);
 		if (writers_era_after(n, &f->addr, f->ino, LOSS_OF_ALL) > s->era)
-			caller_loses(n, &f->addr, f->ino, LOSS_OF_ALL);
+			returning_note_loss(n, &f->addr, f->ino, LOSS_OF_ALL);
 	}
 	HASH_DEL(c->kept, f);
 	file_free(f);
@@ -330,7 +327,7 @@ static void proc_return(struct op *op)
 		}
 	}
 	if (c && c->presence == CLIENT_RETURNING)
-		op->waits = proc_return;
+		serve_park(op, proc_return);
 	else
 		serve_end(op, NFS3_OK);
 }
@@ -346,13 +343,13 @@ static void note_lock(void *ctx, struct vol_range r)
 {
 	struct kept_file *f = ctx;
 
-	if (f->n->clients->kept_locks == KEPT_LOCKS_MAX) {
+	if (f->n->v4.kept_locks == KEPT_LOCKS_MAX) {
 		f->unsure = true;
 		return;
 	}
 	f->lock = mem_resize(f->lock, f->locks + 1, sizeof(*f->lock));
 	f->lock[f->locks++] = (struct kept_lock){f->state_at, r};
-	f->n->clients->kept_locks++;
+	f->n->v4.kept_locks++;
 }
 
 /* The volume's handle may be closed now, so a dead client does not keep the space of a deleted file. */
@@ -470,7 +467,7 @@ void courtesy_tick(struct nfs *n, nsec_t now)
 {
 	struct kept_file *f;
 
-	DL_FOREACH(n->clients->asking, f) {
+	DL_FOREACH(n->v4.asking, f) {
 		if (!session_valid(n->session))
 			f->since = now;
 		if (now > f->since + LOOK_MAX && (f->req.op == VOL_GETATTR || f->req.op == VOL_OPEN))
@@ -482,6 +479,6 @@ void courtesy_free(struct nfs *n)
 {
 	struct kept_file *f, *next;
 
-	DL_FOREACH_SAFE(n->clients->asking, f, next)
+	DL_FOREACH_SAFE(n->v4.asking, f, next)
 		file_free(f);
 }

@@ -58,14 +58,14 @@ static void on_holder(struct op *op, int rc)
 
 static void ask_holder(struct op *op)
 {
-	serve_start(op, VOL_GETLK, op->ino, on_holder);
+	serve_start(op, VOL_GETLK, op->v3.ino, on_holder);
 	set_lock(op);
 	serve_submit(op);
 }
 
 static void proc_test(struct op *op)
 {
-	if (serve_file(op, &op->c->args.nfs3.getattr.file, &op->ino))
+	if (v3_file(op, &op->c->args.nfs3.getattr.file))
 		ask_holder(op);
 }
 
@@ -109,9 +109,9 @@ static void on_opened(struct op *op, int rc)
 		serve_answer(op, rc);
 		return;
 	}
-	op->of->era = op->era;
-	serve_start(op, VOL_SETLK, op->ino, on_lock);
-	op->req.handle = writers_find_to_lock(op->n, op->ino, op->of->by_writer);
+	op->of->era = op->v3.era;
+	serve_start(op, VOL_SETLK, op->v3.ino, on_lock);
+	op->req.handle = writers_find_to_lock(op->n, op->v3.ino, op->of->by_writer);
 	if (op->of->a.lock.reclaim && !PLANTED(NFS_BUG_UNASKED))
 		op->req.flags = VOL_F_CLAIM | (op->of->by_writer ? 0u : VOL_F_READ_ONLY);
 	set_lock(op);
@@ -121,15 +121,15 @@ static void on_opened(struct op *op, int rc)
 /* Through a handle of the volume, which tells when the file and its locks were lost. */
 static void proc_lock(struct op *op)
 {
-	if (serve_file(op, &op->c->args.nfs3.getattr.file, &op->ino))
-		writers_open_to_lock(op, op->ino, on_opened);
+	if (v3_file(op, &op->c->args.nfs3.getattr.file))
+		writers_open_to_lock(op, op->v3.ino, on_opened);
 }
 
 static enum nfs4_status judge(const struct compound *co, enum nfs4_status status)
 {
 	const struct nfs_client *c = client_find(co->n, co->client);
 	/* The dead server's session has ended by then. */
-	const nsec_t claim_for = MAX(CLAIM_FOR, 2 * co->n->clients->session_for);
+	const nsec_t claim_for = MAX(CLAIM_FOR, 2 * co->n->v4.session_for);
 
 	if (status != NFS4_OK || !co->denied)
 		return status;
@@ -216,8 +216,7 @@ static void proc_unlock(struct op *op)
 	const union nfs4_args *a = &op->of->a;
 	enum nfs4_status status;
 
-	op->ino = op->of->ino;
-	serve_start(op, VOL_SETLK, op->ino, serve_answer);
+	serve_start(op, VOL_SETLK, op->of->ino, serve_answer);
 	op->req.lock.owner = op->of->owner;
 	op->req.lock.type = F_UNLCK;
 	op->req.lock.start = a->locku.offset;

@@ -73,7 +73,7 @@ static void ask(struct marker *m, enum vol_op op, uint8_t type, bool claim)
 
 static void look_later(struct marker *m)
 {
-	const nsec_t all = (nsec_t)HASH_COUNT(m->n->clients->markers) * 2 * NSEC_SEC / ASKS_PER_TICK;
+	const nsec_t all = (nsec_t)HASH_COUNT(m->n->v4.markers) * 2 * NSEC_SEC / ASKS_PER_TICK;
 
 	m->due = now_of(m) + MAX(all, m->held == SHARED ? m->n->config.shared_for / 2 : LOOK_EVERY);
 }
@@ -122,7 +122,7 @@ static void advance(struct marker *m)
 		m->held = NONE;
 		ask(m, VOL_SETLK, NONE, m->away || m->leaves);
 	} else if (m->users == 0) {
-		HASH_DEL(m->n->clients->markers, m);
+		HASH_DEL(m->n->v4.markers, m);
 		mem_free(m);
 	} else if (m->away || !c || !may_ask(m)) {
 		return;
@@ -163,7 +163,7 @@ static void was_set(struct marker *m, int rc)
 static void proc_await(struct op *op)
 {
 	if (op->of->marker->awaited)
-		op->waits = proc_await;
+		serve_park(op, proc_await);
 	else
 		serve_end(op, NFS3_OK);
 }
@@ -173,12 +173,9 @@ static void wake(struct marker *m)
 	struct op *op, *next;
 
 	m->awaited = false;
-	DL_FOREACH_SAFE(m->n->ops, op, next) {
-		if (op->waits != proc_await || op->of->marker != m)
-			continue;
-		op->waits = NULL;
-		serve_end(op, NFS3_OK);
-	}
+	DL_FOREACH_SAFE(m->n->serve.ops, op, next)
+		if (op->waits == proc_await && op->of->marker == m)
+			serve_end(op, NFS3_OK);
 	courtesy_claimed(m->n, m->key.client, m->key.ino);
 }
 
@@ -216,7 +213,7 @@ struct marker *marker_get(struct compound *co, const struct nfs3_fh *fh, bool cl
 	if (!c || handle_read(co->n, fh, &key.ino, &era) != NFS3_OK)
 		return NULL;
 	key.era = era;
-	HASH_FIND(hh, co->n->clients->markers, &key, sizeof(key), m);
+	HASH_FIND(hh, co->n->v4.markers, &key, sizeof(key), m);
 	if (!m) {
 		m = mem_new(sizeof(*m));
 		m->key = key;
@@ -224,7 +221,7 @@ struct marker *marker_get(struct compound *co, const struct nfs3_fh *fh, bool cl
 		m->owner = client_lock_owner(c, hash64_seeded(&era, sizeof(era), c->id));
 		m->pid = (uint32_t)hash64_seeded(&era, sizeof(era), ~c->who) | LOCK_PID_CLAIMABLE;
 		m->held = m->verdict = NONE;
-		HASH_ADD(hh, co->n->clients->markers, key, sizeof(key), m);
+		HASH_ADD(hh, co->n->v4.markers, key, sizeof(key), m);
 	}
 	m->addr = co->call->from;
 	m->users++;
@@ -327,7 +324,7 @@ void markers_tick(struct nfs *n)
 	struct marker *m, *next;
 	unsigned asked = 0;
 
-	HASH_ITER(hh, n->clients->markers, m, next) {
+	HASH_ITER(hh, n->v4.markers, m, next) {
 		if (m->busy || m->users == 0)
 			continue;
 		advance(m);
@@ -340,8 +337,8 @@ void markers_free(struct nfs *n)
 {
 	struct marker *m, *next;
 
-	HASH_ITER(hh, n->clients->markers, m, next) {
-		HASH_DEL(n->clients->markers, m);
+	HASH_ITER(hh, n->v4.markers, m, next) {
+		HASH_DEL(n->v4.markers, m);
 		mem_free(m);
 	}
 }

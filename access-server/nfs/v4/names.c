@@ -211,7 +211,7 @@ bool compound_needs_attrs(const struct compound *co, struct span name)
 
 /* Where attributes are not known without asking a file's holder, the client asks for them when it wants
  * them. */
-bool compound_put_entry(struct op *op, uint64_t ino, uint64_t cookie, struct span name,
+bool compound_put_entry(struct op *op, struct xdr_out *list, uint64_t ino, uint64_t cookie, struct span name,
                         const struct vol_dirent_plus *plus)
 {
 	struct compound *co = op->of;
@@ -233,7 +233,7 @@ bool compound_put_entry(struct op *op, uint64_t ino, uint64_t cookie, struct spa
 	attrs.rdattr_error = a.mode || !needs_inode(co) ? NFS4_OK : NFS4_DELAY;
 	nfs4_put_attrs(&values, &attrs, &want, &e.attr);
 	CHECK(!values.bad);
-	return nfs4_put_entry(&op->entries, &e);
+	return nfs4_put_entry(list, &e);
 }
 
 static void listed(struct compound *co, enum nfs4_status status)

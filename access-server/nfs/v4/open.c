@@ -65,8 +65,8 @@ static void on_opened(struct op *op, int rc)
 
 static void proc_open_to_write(struct op *op)
 {
-	if (serve_file(op, &op->c->args.nfs3.getattr.file, &op->ino))
-		writers_open(op, op->ino, on_opened);
+	if (v3_file(op, &op->c->args.nfs3.getattr.file))
+		writers_open(op, op->v3.ino, on_opened);
 }
 
 static void opened(struct compound *co, enum nfs4_status status)

@@ -45,7 +45,7 @@ static void take(struct compound *co, struct nfs_client *c, struct slot *slot, u
 
 static void answer_again(struct compound *co, const struct slot *slot)
 {
-	co->n->stats.repeated++;
+	co->n->v4.repeated++;
 	co->out = xdr_out(slot->answer, slot->answer_bytes);
 	co->out.len = slot->answer_bytes;
 	compound_finish(co);

@@ -6,12 +6,12 @@
 
 static int may(struct op *op, unsigned right)
 {
-	int rc = writers_admit_again(op);
+	int rc = v3_still_admitted(op);
 
-	if (rc == 0 && !S_ISREG(op->attr.mode))
-		rc = S_ISDIR(op->attr.mode) ? -EISDIR : -EINVAL;
-	if (rc == 0 && !op->allowed && op->who.uid != op->attr.uid)
-		rc = rights_check(&op->who, &op->dir, right);
+	if (rc == 0 && !S_ISREG(op->v3.attr.mode))
+		rc = S_ISDIR(op->v3.attr.mode) ? -EISDIR : -EINVAL;
+	if (rc == 0 && !op->open.allows && op->who.uid != op->v3.attr.uid)
+		rc = rights_check(&op->who, &op->v3.dir, right);
 	return rc;
 }
 
@@ -21,11 +21,11 @@ static int may(struct op *op, unsigned right)
 static void on_sought(struct op *op, int rc)
 {
 	__typeof__(op->of->r.seek) *r = &op->of->r.seek;
-	const bool none = rc == -ENXIO && op->of->a.seek.offset < op->attr.size;
+	const bool none = rc == -ENXIO && op->of->a.seek.offset < op->v3.attr.size;
 	const bool hole = rc == 0 && !(op->req.flags & VOL_F_SEEK_DATA);
 
 	r->offset = op->req.out_len;
-	r->eof = none || (hole && r->offset == op->attr.size);
+	r->eof = none || (hole && r->offset == op->v3.attr.size);
 	serve_answer(op, none ? 0 : rc);
 }
 
@@ -37,7 +37,7 @@ static void seek_looked(struct op *op, int rc)
 		serve_answer(op, rc);
 		return;
 	}
-	serve_start(op, VOL_SEEK, op->ino, on_sought);
+	serve_start(op, VOL_SEEK, op->v3.ino, on_sought);
 	op->req.off = op->of->a.seek.offset;
 	op->req.flags = op->of->a.seek.what == 0 ? VOL_F_SEEK_DATA : 0;
 	serve_submit(op);
@@ -45,8 +45,7 @@ static void seek_looked(struct op *op, int rc)
 
 static void proc_seek(struct op *op)
 {
-	if (serve_file(op, &op->c->args.nfs3.getattr.file, &op->ino))
-		serve_look(op, op->ino, &op->attr, seek_looked);
+	v3_file_attrs(op, &op->c->args.nfs3.getattr.file, seek_looked);
 }
 
 void op_seek(struct compound *co)
@@ -71,10 +70,10 @@ static void on_changed(struct op *op, int rc)
 		serve_answer(op, rc);
 		return;
 	}
-	op->changed = true;
-	writers_wrote(op);
-	serve_start(op, VOL_FSYNC, op->ino, serve_answer);
-	op->req.handle = writers_find(op->n, op->ino);
+	serve_note_change(op);
+	writers_wrote(op->n, &op->c->from, op->v3.ino);
+	serve_start(op, VOL_FSYNC, op->v3.ino, serve_answer);
+	op->req.handle = writers_find(op->n, op->v3.ino);
 	op->req.flags = VOL_F_SYNC;
 	serve_submit(op);
 }
@@ -87,8 +86,8 @@ static void change_opened(struct op *op, int rc)
 		serve_answer(op, rc);
 		return;
 	}
-	serve_start(op, VOL_FALLOCATE, op->ino, on_changed);
-	op->req.handle = writers_find(op->n, op->ino);
+	serve_start(op, VOL_FALLOCATE, op->v3.ino, on_changed);
+	op->req.handle = writers_find(op->n, op->v3.ino);
 	op->req.off = op->of->a.allocate.offset; /* the arguments of both are the same */
 	op->req.len = op->of->a.allocate.length;
 	op->req.flags = (punch ? VOL_F_PUNCH | VOL_F_KEEP_SIZE : 0u) |
@@ -103,13 +102,12 @@ static void change_looked(struct op *op, int rc)
 	if (rc < 0)
 		serve_answer(op, rc);
 	else
-		writers_open(op, op->ino, change_opened);
+		writers_open(op, op->v3.ino, change_opened);
 }
 
 static void proc_change(struct op *op)
 {
-	if (serve_file(op, &op->c->args.nfs3.getattr.file, &op->ino))
-		serve_look(op, op->ino, &op->attr, change_looked);
+	v3_file_attrs(op, &op->c->args.nfs3.getattr.file, change_looked);
 }
 
 void op_allocate(struct compound *co)

@@ -38,7 +38,7 @@ struct state *state_number(const struct nfs *n, uint64_t number)
 {
 	struct state *s;
 
-	HASH_FIND(hh, n->clients->states, &number, sizeof(number), s);
+	HASH_FIND(hh, n->v4.states, &number, sizeof(number), s);
 	return s;
 }
 
@@ -180,7 +180,7 @@ static void open_loses_owner(struct nfs *n, struct state *open)
 
 static struct state *state_new(struct compound *co, const struct state_use *use, struct state *open)
 {
-	struct clients *all = co->n->clients;
+	struct nfs_v4 *all = &co->n->v4;
 	struct nfs_client *c = client_find(co->n, co->client);
 	struct state *s;
 
@@ -228,7 +228,7 @@ struct state *state_get(struct compound *co, const struct nfs3_fh *fh, struct sp
 	const struct state_use use = state_use(co, fh, owner, open != NULL);
 	struct state *s;
 
-	HASH_FIND(used, co->n->clients->uses, &use, sizeof(use), s);
+	HASH_FIND(used, co->n->v4.uses, &use, sizeof(use), s);
 	if (s)
 		return s;
 	s = state_new(co, &use, open);
@@ -242,7 +242,7 @@ struct state *state_known(const struct compound *co, const struct nfs3_fh *fh, s
 	const struct state_use use = state_use(co, fh, owner, false);
 	struct state *s;
 
-	HASH_FIND(used, co->n->clients->uses, &use, sizeof(use), s);
+	HASH_FIND(used, co->n->v4.uses, &use, sizeof(use), s);
 	return s;
 }
 
@@ -273,7 +273,7 @@ void state_unhold(struct nfs *n, struct state *s)
 
 void state_share(struct nfs *n, struct state *s, uint32_t access, uint32_t deny)
 {
-	n->clients->denying += (deny != 0) - (unsigned)(s->deny != 0);
+	n->v4.denying += (deny != 0) - (unsigned)(s->deny != 0);
 	s->access = (uint8_t)access;
 	s->deny = (uint8_t)deny;
 	s->seqid++;
@@ -293,14 +293,14 @@ void state_share(struct nfs *n, struct state *s, uint32_t access, uint32_t deny)
 
 void state_unlock(struct nfs *n, uint64_t ino, uint64_t owner, bool silent)
 {
-	struct vol_req *req = behind_new(n, VOL_SETLK, ino);
+	struct vol_req *req = background_new(n, VOL_SETLK, ino);
 
 	req->flags = silent ? VOL_F_CLAIM : 0;
 	req->lock.pid = LOCK_PID_CLAIMABLE;
 	req->lock.owner = owner;
 	req->lock.end = UINT64_MAX;
 	req->lock.type = F_UNLCK;
-	behind_submit(n, req);
+	background_submit(n, req);
 }
 
 static void drop(struct nfs *n, struct state *s)
@@ -309,17 +309,17 @@ static void drop(struct nfs *n, struct state *s)
 	struct state *open = state_number(n, s->open);
 
 	CHECK(!open || open->locks > 0);
-	CHECK(!s->deny || n->clients->denying > 0);
+	CHECK(!s->deny || n->v4.denying > 0);
 	if (open)
 		open_loses_owner(n, open);
 	if (s->open)
 		state_unlock(n, s->use.ino, s->use.owner, c->presence != CLIENT_PRESENT);
 	marker_put(s->marker, c->presence != CLIENT_PRESENT);
 	state_unhold(n, s);
-	n->clients->denying -= s->deny != 0;
+	n->v4.denying -= s->deny != 0;
 	DL_DELETE(c->states, s);
-	HASH_DELETE(used, n->clients->uses, s);
-	HASH_DEL(n->clients->states, s);
+	HASH_DELETE(used, n->v4.uses, s);
+	HASH_DEL(n->v4.states, s);
 	mem_free(s);
 }
 
@@ -415,7 +415,7 @@ static struct nfs_client *in_the_way(const struct nfs *n, uint64_t ino, const st
 	struct nfs_client *c = NULL;
 	struct state *s, *next;
 
-	HASH_ITER(hh, n->clients->states, s, next) {
+	HASH_ITER(hh, n->v4.states, s, next) {
 		if (s == own || s->use.ino != ino || s->open || !(s->deny & access || s->access & deny))
 			continue;
 		c = client_find(n, s->use.client);
@@ -430,7 +430,7 @@ enum nfs4_status share_check(struct nfs *n, uint64_t ino, const struct state *ow
 {
 	struct nfs_client *c;
 
-	if (!deny && n->clients->denying == 0)
+	if (!deny && n->v4.denying == 0)
 		return NFS4_OK;
 	while ((c = in_the_way(n, ino, own, access, deny)) && c->presence == CLIENT_SILENT)
 		client_end(n, c);

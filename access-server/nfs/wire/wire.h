@@ -1,16 +1,16 @@
-/* A call of an NFS client on its way through the server.
+/* The wire formats: ONC RPC over TCP, NFS 3, NFS 4.1 and 4.2, MOUNT, PORTMAP and NLM. Each protocol has a
+ * header in this folder with its arguments and results as structs, for servers and clients. Pure and stateless;
+ * calls no other room. Input is untrusted: a decoder checks every length.
  *
- * Who receives it (the listener, the simulator) decodes it with nfs_call_read() and hands it to
- * nfs_call(), which answers when it can, in any order, and holds up nobody meanwhile. What has an answer
- * by itself (a procedure that does not exist, malformed arguments, PORTMAP) never gets there. */
+ * struct nfs_call carries one call through the server. Its receiver (the listener, the simulator) decodes it
+ * with nfs_call_read(), passes it to nfs_call() (nfs.h), and encodes the reply with nfs_call_write(). The
+ * receiver itself answers unknown procedures, malformed arguments, PORTMAP and NLM. */
 #pragma once
 
 #include "access-server/nfs/wire/mount3.h"
 #include "access-server/nfs/wire/nfs4.h"
 #include "access-server/nfs/wire/record.h"
 #include "access-server/nfs/wire/rpc.h"
-
-struct nfs; /* the server with its volume, handles and writers */
 
 struct nfs_client_addr {
 	uint8_t ip[16];  /* the client's address; IPv4 as ::ffff:a.b.c.d */
@@ -61,16 +61,6 @@ static inline bool nfs_call_is_libnfs(const struct nfs_call *c)
 
 	return machine.len == 6 && memcmp(machine.p, "libnfs", 6) == 0;
 }
-
-/* Takes ownership of the call. */
-void nfs_call(struct nfs *n, struct nfs_call *c);
-/* The client has gone to another server, and asks there: what has not happened here must not any more. The call
- * is answered nevertheless. */
-void nfs_left(struct nfs *n, struct nfs_call *c);
-/* The client does not answer any more (liveness.h). When it comes back, to whatever server, it may find that
- * others have written its files. True: that is seen to. False: not yet, tell it again. */
-bool nfs_cut_off(struct nfs *n, const struct nfs_client_addr *client);
-void nfs_answers(struct nfs *n, const struct nfs_client_addr *client); /* it does again */
 
 /* Decodes c->record. RPC_SUCCESS: rpc and args are set, and the call can be given to nfs_call(). RPC_NO_CALL:
  * the connection has to be closed. Otherwise this is the answer, with the supported versions in *r. Not for

@@ -2,7 +2,7 @@
 
 #include <criterion/criterion.h>
 
-#include "access-server/nfs/serve/serve.h"
+#include "access-server/nfs/shared.h"
 
 struct nfs *server;
 uint8_t compounds_from = 1;

@@ -228,7 +228,7 @@ Test(nfs_courtesy, a_client_goes_on_with_its_locks)
 	}
 	cr_assert_eq(ON_FILE(TASK(close, .stateid = im.open))->status, NFS4_OK);
 	cr_assert_eq(held_here(), 0);
-	cr_assert_eq(server->clients->kept_locks, 0);
+	cr_assert_eq(server->v4.kept_locks, 0);
 }
 
 Test(nfs_courtesy, its_own_lock_owners_are_no_rivals)
@@ -410,7 +410,7 @@ Test(nfs_courtesy, a_writer_without_a_lock_claims_its_marker)
 	marker_passed_on = true;
 	cr_assert_eq(writes(open), NFS4_STALE);
 	cr_assert_eq(ON_FILE(TASK(close, .stateid = open))->status, NFS4_OK);
-	cr_assert(locks.n == 0 && !server->clients->markers);
+	cr_assert(locks.n == 0 && !server->v4.markers);
 }
 
 Test(nfs_courtesy, an_open_gets_its_marker_when_the_level_rises)
@@ -529,7 +529,7 @@ Test(nfs_courtesy, at_the_previous_level_it_cannot_claim)
 	lease_expires();
 	cr_assert_eq(moves_back(LEVEL_USES - 1)->status, NFS4_NO_GRACE);
 	cr_assert_eq(held_here(), 0);
-	cr_assert_eq(HASH_COUNT(server->clients->states), 0);
+	cr_assert_eq(HASH_COUNT(server->v4.states), 0);
 }
 
 static void reboots(void)
@@ -546,7 +546,7 @@ Test(nfs_courtesy, no_lock_stays_of_a_client_that_reboots_during_its_return)
 	go_on(10);
 	cr_assert_null(after_lock);
 	cr_assert_eq(held_here(), 0);
-	cr_assert_eq(server->clients->kept_locks, 0);
+	cr_assert_eq(server->v4.kept_locks, 0);
 }
 
 Test(nfs_courtesy, an_open_that_denies_others_gives_way)
@@ -558,7 +558,7 @@ Test(nfs_courtesy, an_open_that_denies_others_gives_way)
 	cr_assert_eq(open_file(BOTH, 0)->status, NFS4_SHARE_DENIED);
 	go_on(20);
 	cr_assert_eq(open_file(BOTH, 0)->status, NFS4_OK);
-	cr_assert_eq(HASH_COUNT(server->clients->by_id), 1);
+	cr_assert_eq(HASH_COUNT(server->v4.by_id), 1);
 }
 
 /* --- another user's reader with a lock, beside a writer --- */
@@ -713,20 +713,20 @@ Test(nfs_courtesy, the_client_that_is_silent_for_longest_makes_room)
 		struct nfs_client *c = mem_new(sizeof(*c));
 
 		*c = (struct nfs_client){.id = 2 * i, .confirmed = true, .heard = w.now};
-		HASH_ADD(hh, server->clients->by_id, id, sizeof(c->id), c);
+		HASH_ADD(hh, server->v4.by_id, id, sizeof(c->id), c);
 	}
 	compounds_from = 3;
 	client_up(1);
 	cr_assert_null(client_find(server, first));
 	cr_assert_not_null(client_find(server, second));
-	cr_assert_eq(server->clients->kept_locks, 2);
+	cr_assert_eq(server->v4.kept_locks, 2);
 }
 
 Test(nfs_courtesy, locks_that_there_is_no_room_for_are_lost)
 {
 	struct image im = qemu_opens("a", BOTH);
 
-	server->clients->kept_locks = KEPT_LOCKS_MAX - 1;
+	server->v4.kept_locks = KEPT_LOCKS_MAX - 1;
 	lease_expires();
 	has_lost(im);
 }

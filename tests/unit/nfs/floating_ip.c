@@ -6,7 +6,7 @@
 
 #include "tests/unit/names/world.h"
 
-static struct service *service;
+static struct floating_ip *service;
 static unsigned here, gone, told;
 static int refuse;
 static uint8_t connected[12] = {10, 1, 0, 7, 3, 200, 10, 1, 0, 8, 3, 201};
@@ -36,26 +36,26 @@ static struct span on_clients(void *ctx)
 static void go_on(nsec_t time)
 {
 	for (nsec_t until = w.now + time; w.now < until;) {
-		(void)service_tick(service, w.now);
+		(void)floating_ip_tick(service, w.now);
 		pass(20 * NSEC_MSEC);
 	}
 }
 
 static void setup(void)
 {
-	static const struct service_ops ops = {on_here, on_gone, on_clients};
+	static const struct floating_ip_ops ops = {on_here, on_gone, on_clients};
 
 	world_up();
 	here = gone = told = 0;
 	refuse = 0;
-	service = service_new(&w.env, w.volume, w.session, htobe32(0x0a010032), &ops, NULL);
+	service = floating_ip_new(&w.env, w.volume, w.session, htobe32(0x0a010032), &ops, NULL);
 	go_on(40 * NSEC_MSEC);
 }
 
 static void teardown(void)
 {
 	world_down();
-	service_free(service);
+	floating_ip_free(service);
 }
 
 TestSuite(nfs_service, .init = setup, .fini = teardown);
@@ -133,7 +133,7 @@ Test(nfs_service, the_list_is_read_again_with_each_lock)
 Test(nfs_service, a_server_that_ends_lets_the_next_one_have_it_at_once)
 {
 	take();
-	service_leave(service);
+	floating_ip_leave(service);
 	cr_assert_eq(gone, 1);
 	settle();
 	cr_assert_eq(find_asked(MSG_TYPE_op_lock)->m.op_lock.type, F_UNLCK);

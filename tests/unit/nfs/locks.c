@@ -112,7 +112,7 @@ Test(nfs_locks, who_is_in_the_way_is_told)
 	settle();
 	cr_assert_eq(s->status, NFS4_DENIED);
 	cr_assert_eq(result(s, 2).lock.denied.type, NFS4_LOCK_WRITE);
-	cr_assert_eq(HASH_COUNT(server->clients->states), 1, "nothing stays of the owner");
+	cr_assert_eq(HASH_COUNT(server->v4.states), 1, "nothing stays of the owner");
 }
 
 static struct sent *test_lock(enum status status, uint8_t type)

@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 #include <sys/stat.h>
 
-#include "access-server/nfs/serve/serve.h"
+#include "access-server/nfs/shared.h"
 #include "tests/unit/nfs/calls.h"
 #include "tests/unit/volume/world.h"
 
@@ -423,7 +423,7 @@ Test(nfs_data, a_file_that_was_written_is_forgotten)
 {
 	write_at(1, handle(), 0, NFS3_UNSTABLE);
 	for (uint64_t i = 0; i < 50000; i++)
-		seen_note(server, 1000 + i);
+		inode_lru_touch(server, 1000 + i);
 	cr_assert_eq(files_known(), 1);
 	go_on_served(302 * NSEC_SEC);
 	cr_assert_eq(writers_count(server), 0);

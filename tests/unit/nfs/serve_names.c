@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "access-server/nfs/serve/serve.h"
+#include "access-server/nfs/shared.h"
 #include "common/base/bytes.h"
 #include "tests/unit/names/world.h"
 #include "tests/unit/nfs/calls.h"

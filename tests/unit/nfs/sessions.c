@@ -200,7 +200,7 @@ Test(nfs_sessions, rights_are_those_of_the_open)
 
 static unsigned states(void)
 {
-	return HASH_COUNT(server->clients->states);
+	return HASH_COUNT(server->v4.states);
 }
 
 /* As Linux does: it asks for attributes first, and leaves that out only after ACCESS. */
@@ -309,12 +309,12 @@ Test(nfs_sessions, strangers_cannot_fill_the_server)
 		c = mem_new(sizeof(*c));
 		c->id = 2 * i;
 		c->heard = w.now;
-		HASH_ADD(hh, server->clients->by_id, id, sizeof(c->id), c);
+		HASH_ADD(hh, server->v4.by_id, id, sizeof(c->id), c);
 	}
 	compounds_from = 2;
 	client_up(3);
 	compounds_from = 1;
-	cr_assert_eq(HASH_COUNT(server->clients->by_id), CLIENTS_MAX);
+	cr_assert_eq(HASH_COUNT(server->v4.by_id), CLIENTS_MAX);
 }
 
 /* --- coming from another server --- */
