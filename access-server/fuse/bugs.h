@@ -14,7 +14,7 @@ enum fs_bug {
 	FS_BUG_PIECES,    /* the pieces of one append are written in the order of their arrival */
 	FS_BUG_UNDO,      /* undoing a failed write removes what others appended, too */
 	FS_BUG_EARLY,     /* direct reads see a direct write before the old pages are gone */
-	FS_REST_EARLY,    /* no bug, but rare: inodes rest as soon as they can (known_sys.c) */
+	FS_REST_EARLY,    /* no bug, but rare: inodes rest as soon as they can (known_inodes_sys.c) */
 	FS_FORGET_EARLY,  /* the same: the kernel may know a few thousand only (forget_sys.c) */
 	FS_BUG_TAILS,     /* the kernel's zeros behind its size replace what another site wrote there */
 };

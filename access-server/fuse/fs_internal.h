@@ -10,18 +10,18 @@
 #include <uthash.h>
 #include <utlist.h>
 
-#include "access-server/fuse/asker_sys.h"
 #include "access-server/fuse/background.h"
 #include "access-server/fuse/bugs.h"
+#include "access-server/fuse/evicted_inodes.h"
 #include "access-server/fuse/fs.h"
 #include "access-server/fuse/guard_sys.h"
 #include "access-server/fuse/kernel_names.h"
 #include "access-server/fuse/kernel_size.h"
 #include "access-server/fuse/mailbox_uv.h"
 #include "access-server/fuse/mount.h"
-#include "access-server/fuse/newest.h"
+#include "access-server/fuse/newest_attrs.h"
 #include "access-server/fuse/next_read.h"
-#include "access-server/fuse/resting.h"
+#include "access-server/fuse/stat_helper_sys.h"
 
 #define FS_THREADS_MAX 32
 #define FS_INVALIDATORS 8 /* threads of each kind */
@@ -104,14 +104,14 @@ struct known {
 	char *name;                  /* NULL: not looked up yet */
 	uint32_t mode;               /* only the file type is used */
 	bool deleted;                /* it has no name any more */
-	struct told_name *names;     /* unused_sys.c: names of an inode that is no directory */
+	struct told_name *names;     /* deleted_inodes_sys.c: names of an inode that is no directory */
 	struct kernel_size size;
 	unsigned changers;           /* calls that hold or await the inode's lock; the last caller */
 	pid_t changer;
-	pid_t reader;                /* looks_sys.c: asked for attributes last, to read */
+	pid_t reader;                /* remote_read_sys.c: asked for attributes last, to read */
 	struct newest newest;
 	uint64_t told_stamp;         /* the highest vol_req.stamp of the calls that were told attributes */
-	struct tails {               /* tails_sys.c */
+	struct tails {               /* page_tails_sys.c */
 		struct tail *list;
 		uint64_t shown;      /* the size that programs here know of, */
 		uint64_t shown_at;   /* ... since so many calls had arrived */
@@ -136,7 +136,7 @@ struct known {
 	bool appending;              /* a piece is under way */
 	unsigned leftovers;          /* how many invalidations of pages from an earlier lease are under way */
 	struct known *prev, *next;   /* in fs.awake */
-	bool used;                   /* since it was last looked at (known_sys.c) */
+	bool used;                   /* since it was last looked at (known_inodes_sys.c) */
 	UT_hash_handle hh;
 };
 
@@ -209,7 +209,7 @@ struct reading {
 /* size_uv.c */
 struct sizes {
 	struct askers askers;
-	struct taking {              /* taking_sys.c: what each asker has the kernel take; ino 0: nothing */
+	struct taking {              /* size_pending_sys.c: the size each asker passes on; ino 0: none */
 		uint64_t ino, size;
 		bool passed;         /* by a write here, which has ended */
 		nsec_t since;
@@ -264,7 +264,7 @@ struct fs {
 	unsigned unanswered;         /* how many writebacks the kernel still waits for */
 	unsigned dropping;           /* how many invalidations of pages are under way */
 	struct invalidation *recalls; /* those among them that a call may hold up */
-	struct look *looks;          /* looks_sys.c */
+	struct look *looks;          /* remote_read_sys.c */
 	struct bulk_read *bulk_reads; /* leaseless_sys.c */
 	struct sizes sizes;
 	unsigned appends_held;       /* how many pieces wait, in all of known.appends */
@@ -285,7 +285,7 @@ struct fs {
 
 /* What the volume has the kernel forget: front.h. */
 extern const struct front_ops fs_front_ops; /* invalidate_sys.c */
-int unused_forget(void *ctx, uint64_t ino); /* unused_sys.c */
+int unused_forget(void *ctx, uint64_t ino); /* deleted_inodes_sys.c */
 
 /* ops_*.c. These run on the thread that read the request. */
 void fs_fill_ops(struct fuse_lowlevel_ops *ops);
@@ -378,14 +378,14 @@ bool writeback_any(struct fs *fs, uint64_t ino); /* one is not done, or its erro
 void writeback_forget(struct fs *fs, uint64_t ino); /* the inode is forgotten, nobody can ask for the error */
 void writebacks_free(struct fs *fs);
 
-/* places_sys.c, on the loop. */
+/* moved_dirs_sys.c, on the loop. */
 bool place_left(struct call *c);    /* true if a LOOKUP found a moved directory: it will be answered later */
 void place_told(struct call *c);
 void place_moved(struct call *c);   /* after a RENAME by this machine */
 void place_listed(struct fs *fs, uint64_t dir, const char *name, uint64_t ino);
 nsec_t places_watch(struct fs *fs, nsec_t now);
 
-/* unused_sys.c, on the loop. */
+/* deleted_inodes_sys.c, on the loop. */
 /* The kernel was told of this name. */
 void names_told(struct fs *fs, uint64_t ino, uint64_t dir, struct span name);
 void names_free(struct known *k);
@@ -416,7 +416,7 @@ void size_unlocked(struct fs *fs, uint64_t ino);
 /* Has an asker take the inode's lock; tails_locked() follows, with `number`. False: there is no asker. */
 bool size_ask_lock(struct fs *fs, uint64_t ino, uint32_t number);
 
-/* tails_sys.c, on the loop. */
+/* page_tails_sys.c, on the loop. */
 void tails_begin(struct call *c);                /* it arrived */
 bool tails_hold(struct call *c);                 /* it is done; true: it will be answered later */
 void tails_read(struct call *c, struct known *k); /* a READ through the cache was answered */
@@ -431,7 +431,7 @@ void tails_locked(struct fs *fs, uint64_t ino, uint32_t number);
 void tails_dropped(struct known *k, const struct invalidation *in);
 void tails_free(struct known *k);
 
-/* looks_sys.c, on the loop. */
+/* remote_read_sys.c, on the loop. */
 void look_begins(struct call *c);                /* it arrived */
 bool look_is_late(struct call *c);               /* it is done: true, and it is done again, under the lease */
 void look_told(struct call *c);                  /* its attributes are about to be sent */
@@ -439,7 +439,7 @@ void look_answered(struct call *c);              /* a READ whose pages nobody ma
 void looks_free(struct fs *fs);
 nsec_t looks_watch(struct fs *fs, nsec_t now);
 
-/* leaseless_sys.c: the same for reads from a replica; called by looks_sys.c and pages_sys.c. */
+/* leaseless_sys.c: the same for reads from a replica; called by remote_read_sys.c and pages_sys.c. */
 void bulk_read_begins(struct call *c);
 bool bulk_read_is_late(struct call *c, const struct known *k);
 void bulk_read_told(struct call *c);
@@ -448,7 +448,7 @@ void bulk_reads_watch(struct fs *fs, nsec_t now);
 nsec_t bulk_reads_until(const struct fs *fs);
 void bulk_reads_free(struct fs *fs);
 
-/* taking_sys.c, on the loop. */
+/* size_pending_sys.c, on the loop. */
 void taking_begins(struct fs *fs, pid_t asker, uint64_t ino, uint64_t size);
 bool taking_size(struct fs *fs, uint64_t ino);   /* no asker may be told another size of it now */
 void taking_limits(struct call *c);              /* it is about to be answered */

@@ -1,7 +1,7 @@
 /* What a program reads next of a file, judged by its last two reads.
  *
  * Linux asks for a file's size before each read(2), without saying which bytes follow. If they are guessed
- * right, another site sends them along (looks_sys.c).
+ * right, another site sends them along (remote_read_sys.c).
  *
  * Pure. One for each inode that the kernel knows, owned by the loop. */
 #pragma once

@@ -4,8 +4,8 @@
  * has: everything beyond is end of file. Asynchronous reads and mappings do not even ask; their programs
  * call fstat(2) before. Now Linux ignores an answer if anything else touched the inode since the question
  * (attr_version in its fs/fuse), and does not say so. Therefore, if the kernel may have another size than the
- * answer, the answer has to wait. Meanwhile another process (asker_sys.c) asks for the size and checks that
- * the kernel has taken it. Then it does not matter any more whether the kernel ignores the answer.
+ * answer, the answer has to wait. Meanwhile another process (stat_helper_sys.c) asks for the size and checks
+ * that the kernel has taken it. Then it does not matter any more whether the kernel ignores the answer.
  *
  *   GETATTR answered -> size not certain -> an asker asks, and is told -> the kernel has it -> answers leave
  *                                                ^--- it has another one: something else was faster

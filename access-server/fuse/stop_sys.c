@@ -39,7 +39,7 @@ static void NORETURN quiesce_child(const char *path)
 		syncfs(fd);
 		close(fd);
 	}
-	/* An asker opens it for a moment now and then (asker_sys.c). */
+	/* An asker opens it for a moment now and then (stat_helper_sys.c). */
 	for (unsigned i = 0; i < UNMOUNT_TRIES; i++) {
 		if (umount2(path, 0) == 0)
 			_exit(0);

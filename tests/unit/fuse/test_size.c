@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "access-server/fuse/kernel_size.h"
-#include "access-server/fuse/newest.h"
+#include "access-server/fuse/newest_attrs.h"
 
 static struct kernel_size k;
 

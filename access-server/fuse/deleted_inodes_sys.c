@@ -33,7 +33,7 @@ void names_told(struct fs *fs, uint64_t ino, uint64_t dir, struct span name)
 	struct told_name *t, **at;
 	unsigned n = 0;
 
-	if (!k || !name.len || S_ISDIR(k->mode)) /* for directories see places_sys.c */
+	if (!k || !name.len || S_ISDIR(k->mode)) /* for directories see moved_dirs_sys.c */
 		return;
 	for (at = &k->names; *at && !is_name(*at, dir, name) && n < NAMES_MAX; at = &(*at)->next)
 		n++;

@@ -1,8 +1,8 @@
 /* What is known of each inode that the kernel remembers.
  *
  * The kernel may remember millions. Those that no call has asked for in a while rest: only their numbers and
- * names are kept (resting.h), and the volume forgets them as well (volume/evict.c). Which size the kernel has
- * for them is not known then, as for any file now and then (kernel_size.h). */
+ * names are kept (evicted_inodes.h), and the volume forgets them as well (volume/evict.c). Which size the
+ * kernel has for them is not known then, as for any file now and then (kernel_size.h). */
 #include "access-server/fuse/fs_internal.h"
 
 #include <string.h>

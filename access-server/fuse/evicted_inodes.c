@@ -1,4 +1,4 @@
-#include "access-server/fuse/resting.h"
+#include "access-server/fuse/evicted_inodes.h"
 
 #include <string.h>
 
