@@ -8,7 +8,8 @@
  * become untrue, because a file can come back. So the question includes the file's seal here: whoever
  * makes a replica here holds the file in an epoch that is sealed here first, and as long as it does the
  * catalog does not call the file gone from here. The answer counts only if no request for the file has
- * arrived since the question. If the file still has a replica here, single blocks may have left: tidy.c. */
+ * arrived since the question. If the file still has a replica here, single blocks may have left:
+ * collect_moved.c. */
 #include "core-server/replica/internal.h"
 
 static void delete_file(struct replica *r, struct file_state *f)

@@ -165,7 +165,7 @@ struct replica {
 
 	struct peer *peers;
 
-	struct {                  /* doubt.c */
+	struct {                  /* disk_rollback.c */
 		bool on;
 		file_id_t after;
 		bool book_due;      /* the walk has ended, */
@@ -184,7 +184,7 @@ struct replica {
 		file_id_t after;
 		nsec_t due;
 	} collect;
-	struct {                  /* tidy.c */
+	struct {                  /* collect_moved.c */
 		struct session_call call;
 		bool asking;
 		struct map *map[TIDY_MAPS];
@@ -315,7 +315,7 @@ void doubt_start(struct replica *r, uint64_t complete_from);
 void doubt_change_done(const struct change *c);
 void doubt_load(struct replica *r);
 
-/* --- check.c: requests come from untrusted bytes --- */
+/* --- validate.c: requests come from untrusted bytes --- */
 bool check_file(file_id_t file);
 bool check_block(uint64_t block, uint8_t shift);
 uint32_t block_bytes(uint64_t block, uint8_t shift);

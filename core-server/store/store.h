@@ -14,7 +14,7 @@
  *
  * Writes of one block are applied in the order submitted; a write's done() is called when it and
  * everything submitted before it for that block and file is durable. Changes of different files overtake
- * one another (room.c). Reads see durable data only.
+ * one another (throttle.c). Reads see durable data only.
  * A failed sync or journal write is final: the store answers ERR -EIO from then on (P1, A13). */
 #pragma once
 
@@ -34,7 +34,7 @@ struct store_config {
 	uint64_t index_bytes;       /* block records kept in memory; default 64 MiB */
 	uint32_t large_bytes;       /* writes from this size on go to new space; default 64 KiB */
 	uint32_t window_bytes;      /* of large reads on their way at once, and the measure for changes
-	                               (room.c); default 8 MiB */
+	                               (throttle.c); default 8 MiB */
 	uint32_t commit_tables;     /* page tables changed in one transaction of the index; default 512 */
 	uint32_t remove_commits;    /* after so many for deleted files a checkpoint leaves the rest of them to
 	                               the next one; default 128 */

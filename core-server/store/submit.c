@@ -1,6 +1,6 @@
 /* Order and admission of changes.
  *
- *   store.queue  all requests, in order within each file, until there is room (room.c, P8)
+ *   store.queue  all requests, in order within each file, until there is room (throttle.c, P8)
  *   file.waiting a file's requests, in order, until nothing before them must come first: a write waits
  *                while an earlier one of its block still merges old pages; FILE and DELETE wait
  *                until everything before them is in the journal's queue; what follows a DELETE

@@ -201,10 +201,10 @@ static void put_answer(const struct catalog *c, uint8_t *out, const struct inode
 }
 
 /* A core server may delete what it has of a file that is complete elsewhere: everything, if no replica of the
- * file belongs there, or single blocks (core-server/replica/tidy.c). It must not while somebody creates a
- * replica there. That happens in an epoch in which the file is sealed there, and ends with the lease of that
- * epoch. Where the newest map has the file, blocks from an earlier epoch are kept for the next holder to go
- * on with. */
+ * file belongs there, or single blocks (core-server/replica/collect_moved.c). It must not while somebody
+ * creates a replica there. That happens in an epoch in which the file is sealed there, and ends with the lease
+ * of that epoch. Where the newest map has the file, blocks from an earlier epoch are kept for the next holder
+ * to go on with. */
 bool placing_may_go(struct catalog *c, const uint8_t *asked, server_id_t asker, uint8_t *answer)
 {
 	const uint64_t seal = get_u64le(asked + 8), tidy = get_u64le(asked + 16);

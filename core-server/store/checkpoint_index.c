@@ -3,7 +3,7 @@
  *
  * A large deleted file has more page tables than may be removed before the journal is cut: writers need
  * it. The rest waits for the next checkpoint, and a record in the kv says what the journal said. */
-#include "core-server/store/moved.h"
+#include "core-server/store/checkpoint_index.h"
 
 #include "core-server/store/format.h"
 

@@ -1,4 +1,4 @@
-/* Which changes somebody waits for, and how much room the others leave them (room.c). */
+/* Which changes somebody waits for, and how much room the others leave them (throttle.c). */
 #pragma once
 
 #include "common/schedule/fair.h"
