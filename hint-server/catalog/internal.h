@@ -13,11 +13,11 @@
  *   t ino               stale map (stale.h)             l ino       locks
  *   h session ino       holds it exclusively            k session ino  has locks on it
  *   o ino               orphan; "n": never named        u ino       wants repair: unclean or stale
- *   e session           ended, still named by index h and by inodes it held (ending.c)
+ *   e session           ended, still named by index h and by inodes it held (expired_leases.c)
  *   a ino               its loss was accepted           b server    new disk: how far files are marked
- *   f session           ids that it may make files with (op_creates.c)
- *   g ino               locks of ended sessions that may be claimed (left.c)
- *   G ino               all locks of ended sessions, until somebody gets a conflicting one (left.c)
+ *   f session           ids that it may make files with (op_delegation.c)
+ *   g ino               locks of ended sessions that may be claimed (reclaimable_locks.c)
+ *   G ino               all locks of ended sessions, until somebody gets a conflicting one (the same file)
  *   j server identity   a directory that has the server's id, had it, or is refused (op_identity.c)
  *   T, T id             the present timeline, earlier ones (op_timeline.c)
  *
@@ -132,7 +132,7 @@ struct catalog {
 	struct map *old_map[3]; /* registry.c: versions looked at lately, decoded; NULL: none */
 	unsigned used_old_map; /* the last one used: it is not replaced */
 	struct {
-		uint64_t by, to;        /* maps compared last (placing.c) */
+		uint64_t by, to;        /* maps compared last (rebalance.c) */
 		uint64_t left, differs; /* bit per site: a server has left it; its servers or shares differ */
 	} compared;
 	uint64_t index;        /* of the entry being applied */
@@ -144,8 +144,8 @@ struct catalog {
 		uint64_t ino;         /* done up to this */
 	} swept;
 	bool refilling;        /* files of new disks still have to be marked stale */
-	bool accepts;          /* some file's loss was accepted; otherwise op_accept.c need not look */
-	struct given {         /* op_creates.c: ids not used yet, of all sessions, as in the records */
+	bool accepts;          /* some file's loss was accepted; otherwise op_accept_loss.c need not look */
+	struct given {         /* op_delegation.c: ids not used yet, of all sessions, as in the records */
 		session_id_t session;
 		uint64_t first, end;
 	} *given;
@@ -153,7 +153,7 @@ struct catalog {
 	bool given_known;
 	const struct catalog_watch *watch;
 	void *watch_ctx;
-	uint64_t parent_read; /* the directory that ahead.c read last */
+	uint64_t parent_read; /* the directory that prefetch.c read last */
 	uint8_t *scratch;
 	size_t scratch_bytes;
 };
@@ -261,7 +261,7 @@ int map_read(struct catalog *c);
  * NO_SPACE. */
 enum status map_enter(struct catalog *c, const struct server_record *s); /* op_drain.c */
 
-/* --- placing.c --- */
+/* --- rebalance.c --- */
 
 bool sites_distinct(const uint16_t sites[REPLICAS]);
 /* Bit per replica: those in the site of replica k, itself included. */
@@ -281,7 +281,7 @@ bool new_file_shift_ok(unsigned block_shift);
 bool symlink_ok(struct span target);
 void symlink_store(struct catalog *c, struct inode *i, struct span target);
 
-/* --- op_creates.c: ids given to a session for files that it makes by itself --- */
+/* --- op_delegation.c: ids given to a session for files that it makes by itself --- */
 
 struct ids {
 	uint64_t first, end; /* [first, end) are left */
@@ -295,13 +295,13 @@ unsigned ids_load(struct catalog *c, session_id_t s, struct ids out[IDS_RANGES_M
 void ids_drop(struct catalog *c, session_id_t s); /* the session has ended: it will create no more files */
 void ids_age(struct catalog *c);                  /* a core server has a new disk */
 
-/* --- op_accept.c --- */
+/* --- op_accept_loss.c --- */
 
 int accept_read(struct catalog *c);
 bool accept_asked(struct catalog *c, uint64_t ino);  /* ... and no recovery has done it yet */
 void accept_done(struct catalog *c, const struct inode *i); /* the file was given back clean */
 
-/* --- ending.c: the leases of ended sessions --- */
+/* --- expired_leases.c: the leases of ended sessions --- */
 
 int ending_read(struct catalog *c);
 /* The session has ended: its exclusive leases are lost from now on, whether the inodes say so yet or not. */
@@ -401,7 +401,7 @@ bool locks_passed_on(struct catalog *c, const struct msg_op_reclaim *op);
 void locks_drop_session(struct catalog *c, uint64_t ino, session_id_t s);
 void locks_drop_all(struct catalog *c, uint64_t ino);
 
-/* --- left.c: locks whose owners may claim them after the session has ended --- */
+/* --- reclaimable_locks.c: locks whose owners may claim them after the session has ended --- */
 
 struct lock_table;
 /* Of those held, the session's that may be claimed; pid != 0: only what `of` unlocks. */

@@ -1,8 +1,8 @@
 /* Markers: an NFS client has the file open for writing (trap A9). From LEVEL_USES on.
  *
  * A marker is kept as a claimable lock of the flavour LOCK_MARKER. So it ends with its session, is remembered,
- * and is passed on by the writes of others (left.c). It conflicts with nothing, and is no lock to anybody else.
- * Its range begins at 0, and ends at the index of the log entry that set it.
+ * and is passed on by the writes of others (reclaimable_locks.c). It conflicts with nothing, and is no lock to
+ * anybody else. Its range begins at 0, and ends at the index of the log entry that set it.
  *
  *   F_WRLCK  the client writes alone: it loses the file to who uses it while the client is away
  *   F_RDLCK  it shares the file with other writers: nothing is remembered, and no claim refused

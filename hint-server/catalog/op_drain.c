@@ -1,7 +1,7 @@
 /* Core servers enter the map and leave it: when they register, and at the operator's order.
  *
  * A drained server leaves the map at once, and nothing new is placed on it. Files that are placed by older
- * maps use it until their replicas have moved (placing.c), as long as it runs. It has sessions meanwhile
+ * maps use it until their replicas have moved (rebalance.c), as long as it runs. It has sessions meanwhile
  * and afterwards, and may come back. */
 #include "hint-server/catalog/internal.h"
 

@@ -21,7 +21,7 @@ static int replica_in(const uint16_t sites[REPLICAS], uint16_t site)
 	return -1;
 }
 
-/* A replica must not move to where it would have to leave again, except as a step on its way (placing.c). */
+/* A replica must not move to where it would have to leave again, except as a step on its way (rebalance.c). */
 static bool drained(const struct catalog *c, const struct map *to, uint16_t site)
 {
 	for (unsigned i = 0; i < to->servers; i++)

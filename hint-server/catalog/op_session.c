@@ -127,7 +127,8 @@ bool catalog_knows_disk(struct catalog *c, server_id_t id, uint64_t disk)
 
 	if (!server_load(c, id, &s))
 		return false;
-	/* At level 25 a disk that is condemned again and again drops out of the past ones (op_shown.c). */
+	/* At level 25 a disk that is condemned again and again drops out of the past ones
+	 * (op_disk_position.c). */
 	return s.disk == disk || among(s.past_disk, SERVER_PAST_DISKS, disk) ||
 	       (s.disk == 0 && s.flags & CATALOG_SERVER_REFUSED);
 }

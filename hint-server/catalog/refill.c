@@ -1,5 +1,5 @@
 /* A core server came back with a new disk (trap A8). Every older file with a replica in its site is stale
- * there as a whole, until a lease holder has refilled it. As in ending.c one record counts at once (the
+ * there as a whole, until a lease holder has refilled it. As in expired_leases.c one record counts at once (the
  * server answers UNKNOWN), and the inodes follow, a few with each entry.
  *
  * A file that is held, or has another replica stale, keeps a flag for the site meanwhile. The mark enters

@@ -112,7 +112,7 @@ static void map_write_count(struct catalog *c, uint64_t version, uint64_t files)
 }
 
 /* Keeps all versions from the oldest that places a file: files move from one version to the next in steps
- * that change one replica at most (placing.c), and need those in between. */
+ * that change one replica at most (rebalance.c), and need those in between. */
 static void map_forget_old(struct catalog *c)
 {
 	struct key oldest = key1('M', 0);

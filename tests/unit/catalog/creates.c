@@ -1,4 +1,4 @@
-/* Files that an access server made by itself, in directories that it has for itself (op_creates.c). */
+/* Files that an access server made by itself, in directories that it has for itself (op_delegation.c). */
 #include "tests/unit/catalog/world.h"
 
 #include "common/wire/new_file.h"
