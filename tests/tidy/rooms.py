@@ -7,7 +7,8 @@ usage: rooms.py ROOT BUILD [AREA...]                    check; an AREA is a fold
 
 An area's rooms.txt has these sections. A line is a name, then its job or reason; an indented line continues it.
 
-  [rooms]       Folders, from the bottom up. The files directly in the area's folder are the top room.
+  [rooms]       Folders, from the bottom up. The files directly in the area's folder are the top room;
+                list it as ./ if rooms above it call its entry points.
   [callbacks]   Functions that lower rooms may call.
   [requests]    Structs, or single fields (rpc.done), that carry the arguments and results of one request. The
                 caller fills them in and the callee answers, so they belong to whichever room has the request.
@@ -72,14 +73,14 @@ class Plan:
         self.errors = []
         self.read()
         folders = [os.path.normpath(f"{folder}/{name}") for name in self.entries["rooms"]]
-        self.rooms = [os.path.basename(f) for f in folders] + [TOP]
+        folders += [] if folder in folders else [folder]
+        self.rooms = [TOP if f == folder else os.path.basename(f) for f in folders]
         self.room_of = {}
         for room, path in zip(self.rooms, folders):
-            found = self.files(f"{path}/**")
+            found = self.files(path if room == TOP else f"{path}/**")
             self.room_of.update((read_source(root, p)[0], room) for p in found)
             if not found:
                 self.errors.append(f"{self.path}: {path} has no sources")
-        self.room_of.update((read_source(root, p)[0], TOP) for p in self.files(folder))
         known = {s.path for s in self.room_of}
         self.errors += [f"{p}: is in no room of {self.path}"
                         for p in self.files(f"{folder}/**") if p not in known]

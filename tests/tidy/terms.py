@@ -73,7 +73,7 @@ def missing_scenarios(root):
 def private_words(root):
     for pattern in "README.md", "docs/*.md", "*-server/*.8", "*-server/ctl/*.8":
         for path in sorted(glob.glob(pattern, root_dir=root)):
-            if path in ("docs/nfs.md", "docs/recipes.md"):
+            if path == "docs/recipes.md":
                 continue
             text = LITERAL.sub(lambda m: re.sub(r"[^\n]", "_", m.group()), read(root, path))
             for words, instead in STANDARD.items():
