@@ -228,6 +228,20 @@ void rlog_space(const struct rlog *l, uint64_t *used, uint64_t *total)
 	*total = l->slot.capacity;
 }
 
+unsigned rlog_entries_within(const struct rlog *l, uint64_t index, unsigned max, uint64_t bytes)
+{
+	uint64_t taken = 0;
+
+	for (unsigned n = 0; n < max && index - n > l->base_index; n++) {
+		const struct rlog_entry *e = rlog_get(l, index - n);
+
+		taken += e ? ALIGN_UP((uint64_t)RLOG_BATCH_HEAD + RLOG_ENTRY_HEAD + e->len, RLOG_PAGE) : 0;
+		if (taken > bytes)
+			return MAX(n, 1u);
+	}
+	return max;
+}
+
 /* --- writing one group --- */
 
 static void group_done(struct rlog *l);

@@ -84,3 +84,5 @@ bool rlog_installing(const struct rlog *l, uint64_t *index, uint64_t *term);
 
 /* Used and whole bytes of the file: past half, take a checkpoint and trim. */
 void rlog_space(const struct rlog *l, uint64_t *used, uint64_t *total);
+/* `max`, or fewer if so many entries, back from `index`, may take more than `bytes` of the file; not 0. */
+unsigned rlog_entries_within(const struct rlog *l, uint64_t index, unsigned max, uint64_t bytes);

@@ -113,6 +113,16 @@ nsec_t commit_due(const struct hint *h)
 
 /* --- trimming the log --- */
 
+/* Entries up to `index` that a half-full log keeps for voters that lag a little. If large ones filled the log,
+ * nothing could ever be appended again. */
+static unsigned trailing_min(const struct hint *h, uint64_t index)
+{
+	uint64_t used, total;
+
+	rlog_space(voter_log(h->voter), &used, &total);
+	return rlog_entries_within(voter_log(h->voter), index, TRAILING_MIN, total / 4);
+}
+
 static void checkpoint(struct hint *h, uint64_t index)
 {
 	uint64_t used, total, base = rlog_base(voter_log(h->voter));
@@ -124,7 +134,7 @@ static void checkpoint(struct hint *h, uint64_t index)
 		hint_wake(h, hint_now(h));
 	}
 	h->node.batch.checkpoint_at = index;
-	voter_checkpoint(h->voter, index, used >= total / 2 ? TRAILING_MIN : trailing);
+	voter_checkpoint(h->voter, index, used >= total / 2 ? trailing_min(h, index) : trailing);
 }
 
 /* A voter that receives a snapshot needs all entries behind that. Otherwise it would need another one after it,
@@ -137,12 +147,14 @@ static void keep_from(struct hint *h, uint64_t needed, bool half_full)
 		return;
 	commit(h);
 	if (!h->node.failed)
-		voter_release(h->voter, h->node.batch.applied_durable, TRAILING_MIN);
+		voter_release(h->voter, h->node.batch.applied_durable,
+		              trailing_min(h, h->node.batch.applied_durable));
 }
 
 /* Trims the log up to what the catalog has made durable. */
 void checkpoint_if_due(struct hint *h)
 {
+	const uint64_t applied = catalog_applied(h->catalog);
 	uint64_t used, total, needed = snapshots_need(h->snapshots);
 
 	if (h->node.copies.exporting)
@@ -154,8 +166,8 @@ void checkpoint_if_due(struct hint *h)
 		keep_from(h, needed, used >= total / 2);
 		return;
 	}
-	if (catalog_applied(h->catalog) < h->node.batch.checkpoint_at + h->config.snapshot_entries &&
-	    (used < total / 2 || catalog_applied(h->catalog) < h->node.batch.checkpoint_at + TRAILING_MIN))
+	if (applied < h->node.batch.checkpoint_at + h->config.snapshot_entries &&
+	    (used < total / 2 || applied < h->node.batch.checkpoint_at + trailing_min(h, applied)))
 		return;
 	commit(h);
 	if (h->node.failed || h->node.batch.applied_durable <= h->node.batch.checkpoint_at)
