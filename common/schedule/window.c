@@ -41,9 +41,11 @@
 #define SAMPLES_MIN 3
 #define DRAIN (120 * NSEC_MSEC) /* and two round trips. Clocks may differ by nearly as much */
 
+/* A mark goes first, or a connection that is busy from the start would take its own queue for distance. */
 void window_init(struct window *w)
 {
-	*w = (struct window){.bytes = BYTES_FIRST, .limit = BYTES_FIRST, .calm = CALM_MAX};
+	*w = (struct window){.bytes = BYTES_FIRST, .limit = BYTES_FIRST, .calm = CALM_MAX,
+	                     .drain.probe = true};
 }
 
 /* --- sending --- */
