@@ -37,7 +37,7 @@ static uint64_t flow_of(const struct msg *m)
 		return FLOW_NONE;
 	if (m->type == MSG_TYPE_read_reply)
 		return m->read_reply.file | FLOW_READS | (m->priority == PRIORITY_WAITED ? 0 : FLOW_BACKGROUND);
-	return FLOW_OTHER;
+	return FLOW_OTHER | (m->priority == PRIORITY_BACKGROUND ? FLOW_BACKGROUND : 0);
 }
 
 void outbox_init(struct outbox *o, server_id_t src, const struct levels *levels)

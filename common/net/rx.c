@@ -133,10 +133,12 @@ static int take_head(struct rx *rx)
 }
 
 /* Memory for a payload. Replies to this server's own requests may use the reserve: they free memory, and
- * other replies wait behind them on the same connection. */
+ * other replies wait behind them on the same connection. So may a chunk of the catalog: it is not kept, and
+ * votes wait behind it. */
 static struct iobuf *new_buffer(const struct rx *rx, unsigned type, uint32_t size)
 {
-	bool asked_for = type == MSG_TYPE_read_reply || type == MSG_TYPE_peer_attr_reply;
+	bool asked_for = type == MSG_TYPE_read_reply || type == MSG_TYPE_peer_attr_reply ||
+	                 type == MSG_TYPE_snapshot_chunk;
 
 	if (!asked_for && iobuf_used() + size > iobuf_budget() + (rx->lane_bytes ? all_lane_bytes : 0))
 		return NULL;

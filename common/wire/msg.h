@@ -274,7 +274,7 @@
  * to which it has no connection; 0: none. */
 #define MSG_TERM_CHECK(X) X(u64, term) X(u64, nonce) X(u64, commit) X(u8, room) X(u32, older_ms) X(u64, seed) \
 	X(u64, wall) X(span, addr) X(u8, over) X(u32, unreached, 26)
-#define MSG_SNAPSHOT_CHUNK(X) \
+#define MSG_SNAPSHOT_CHUNK(X) /* from LEVEL_PARTS on the chunk is the [payload], and `bytes` is empty */ \
 	X(u64, term) X(u64, index) X(u64, snapshot_term) X(u64, total) X(u64, off) X(span, bytes)
 #define MSG_SNAPSHOT_ACK(X) X(u64, term) X(u64, index) X(u64, off)
 

@@ -134,6 +134,8 @@ static bool begin(struct incoming *in, const struct msg *m)
 void incoming_chunk(struct incoming *in, const struct msg *m, bool wanted)
 {
 	const struct msg_snapshot_chunk *c = &m->snapshot_chunk;
+	const struct span bytes =
+	        m->level >= LEVEL_PARTS ? (struct span){slice_data(m->payload), m->payload.len} : c->bytes;
 
 	if (!wanted || !begin(in, m))
 		return;
@@ -143,11 +145,11 @@ void incoming_chunk(struct incoming *in, const struct msg *m, bool wanted)
 		in->tell = true; /* it has not heard how far this is */
 		return;
 	}
-	if (c->bytes.len > in->im.total - in->taken || c->bytes.len > BUFFER - in->next_len)
+	if (bytes.len == 0 || bytes.len > in->im.total - in->taken || bytes.len > BUFFER - in->next_len)
 		return;
-	memcpy(in->next + in->next_len, c->bytes.p, c->bytes.len);
-	in->next_len += c->bytes.len;
-	in->taken += c->bytes.len;
+	memcpy(in->next + in->next_len, bytes.p, bytes.len);
+	in->next_len += bytes.len;
+	in->taken += bytes.len;
 	write_next(in);
 }
 

@@ -5,7 +5,7 @@
 
 #define CHUNK (256u << 10)
 #define WINDOW_MIN (4 * CHUNK)
-/* The window follows the link: heartbeats wait behind what is on its way. */
+/* Unless the connection paces the chunks, the window follows the link: heartbeats wait behind all of it. */
 #define TAKES_MORE (50 * NSEC_MSEC)
 #define TAKES_LESS (100 * NSEC_MSEC)
 #define RESEND (500 * NSEC_MSEC)
@@ -45,7 +45,6 @@ struct snapshots {
 	bool loading;
 	nsec_t export_at;      /* no new attempt before this */
 	struct transfer transfer[VOTER_PEERS_MAX];
-	uint8_t chunk[CHUNK];
 };
 
 struct snapshots *snapshots_new(struct env *env, const struct snapshots_ops *ops, void *ctx)
@@ -98,15 +97,44 @@ static void load(struct snapshots *s, struct transfer *t, size_t len)
 		s->loading = false;
 }
 
+static bool paced(const struct snapshots *s)
+{
+	return s->env->levels.cluster >= LEVEL_PARTS;
+}
+
+/* As a payload the chunk waits for its turn on the connection, like the data of a repair. By its id the
+ * connection drops a repetition while the first still waits. The window bounds the memory. */
+static int send_chunk(struct snapshots *s, const struct transfer *t, uint32_t len)
+{
+	struct iobuf *buf = iobuf_new_reserve(len);
+	struct msg m = {.type = MSG_TYPE_snapshot_chunk, .dst = t->peer};
+	int rc = image_read(&s->out, t->sent, buf->data, len);
+
+	m.snapshot_chunk = (struct msg_snapshot_chunk){
+		.term = t->term, .index = s->out.index, .snapshot_term = s->out.term,
+		.total = s->out.total, .off = t->sent,
+	};
+	if (paced(s)) {
+		m.payload = (struct slice){buf, 0, len};
+		m.priority = PRIORITY_BACKGROUND;
+		m.id = (s->out.index << 40) + t->sent + 1;
+	} else {
+		m.snapshot_chunk.bytes = (struct span){buf->data, len};
+	}
+	if (rc == 0)
+		s->ops->send(s->ctx, &m);
+	iobuf_put(buf);
+	return rc;
+}
+
 static void send_window(struct snapshots *s, struct transfer *t)
 {
 	nsec_t now = s->env->now(s->env);
 
 	t->unread = false;
 	while (t->sent < s->out.total && t->sent < t->acked + t->window) {
-		size_t len = (size_t)MIN(CHUNK, s->out.total - t->sent);
-		struct msg m = {.type = MSG_TYPE_snapshot_chunk, .dst = t->peer};
-		int rc = image_read(&s->out, t->sent, s->chunk, len);
+		uint32_t len = (uint32_t)MIN(CHUNK, s->out.total - t->sent);
+		int rc = send_chunk(s, t, len);
 
 		if (rc == -EAGAIN) {
 			load(s, t, (size_t)MIN(t->window, s->out.total - t->sent));
@@ -116,11 +144,6 @@ static void send_window(struct snapshots *s, struct transfer *t)
 			t->peer = 0;
 			return;
 		}
-		m.snapshot_chunk = (struct msg_snapshot_chunk){
-			.term = t->term, .index = s->out.index, .snapshot_term = s->out.term,
-			.total = s->out.total, .off = t->sent, .bytes = {s->chunk, (uint32_t)len},
-		};
-		s->ops->send(s->ctx, &m);
 		t->sent += len;
 		if (!t->timed) {
 			t->timed = t->sent;
@@ -134,7 +157,7 @@ static void send_again(struct snapshots *s, struct transfer *t)
 {
 	t->sent = t->acked;
 	t->timed = 0;
-	t->window = WINDOW_MIN;
+	t->window = paced(s) ? SNAPSHOT_WINDOW_MAX : WINDOW_MIN;
 	send_window(s, t);
 }
 
@@ -261,7 +284,8 @@ void snapshots_ack(struct snapshots *s, const struct msg *m)
 	}
 	t->acked = a->off;
 	t->sent = MAX(t->sent, a->off);
-	fit_window(t, now);
+	if (!paced(s))
+		fit_window(t, now);
 	if (!delivered(s, t))
 		send_window(s, t);
 }

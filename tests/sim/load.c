@@ -10,6 +10,7 @@
 #define SOURCE_PAGES 512u
 #define READ_BYTES (1u << 20)
 #define THINK (50 * 1000) /* the kernel, between an answer and the next call */
+#define FILLER_VALUES 16u
 #define CALL_MAX (30 * NSEC_SEC)
 
 struct call {
@@ -33,6 +34,7 @@ struct load {
 	uint64_t lap_bytes;
 	nsec_t *commit;
 	unsigned commits;
+	unsigned fillers;     /* directories that fill the catalog */
 	struct call other;    /* for what the scenario itself asks */
 	struct call writer[];
 };
@@ -294,6 +296,40 @@ static void compare(struct load *l, struct node *reader)
 }
 
 /* After a violation the volume may still have its requests, so they stay. */
+static struct span filler_name(char name[32], unsigned n)
+{
+	return (struct span){(const uint8_t *)name, (uint32_t)snprintf(name, 32, "user.filler%u", n)};
+}
+
+/* Each MiB is a directory with extended attributes. */
+void load_fill_catalog(struct load *l, unsigned mib)
+{
+	char name[32];
+
+	while (mib-- > 0) {
+		struct vol_req req = {.op = VOL_CREATE, .ino = FILE_ROOT, .mode = S_IFDIR | 0755,
+		                      .name = filler_name(name, l->fillers++)};
+
+		req = (struct vol_req){.op = VOL_SETXATTR, .ino = run(l, l->n, req)->attr.ino,
+		                       .value = {l->source->data, (1u << 20) / FILLER_VALUES}};
+		for (unsigned i = 0; i < FILLER_VALUES; i++) {
+			req.name = filler_name(name, i);
+			run(l, l->n, req);
+		}
+	}
+}
+
+static void remove_fillers(struct load *l)
+{
+	struct vol_req req = {.op = VOL_RMDIR, .ino = FILE_ROOT};
+	char name[32];
+
+	while (l->fillers > 0) {
+		req.name = filler_name(name, --l->fillers);
+		run(l, l->n, req);
+	}
+}
+
 void load_end(struct load *l, struct node *reader)
 {
 	if (!l)
@@ -301,6 +337,7 @@ void load_end(struct load *l, struct node *reader)
 	load_stop(l);
 	close_at(l, l->n, l->handle);
 	compare(l, reader);
+	remove_fillers(l);
 	run(l, l->n, (struct vol_req){.op = VOL_UNLINK, .ino = FILE_ROOT, .name = name_of(l)});
 	if (world_of(l)->failed)
 		return;

@@ -28,6 +28,8 @@ uint64_t load_ino(const struct load *l);
 /* Each runs the world until it is done, and returns how long it took. The load goes on meanwhile. */
 nsec_t load_sync(struct load *l);
 nsec_t load_take_over(struct load *l, struct node *other); /* writes there once, and syncs */
+/* Makes the catalog larger by so many MiB, until load_end(). */
+void load_fill_catalog(struct load *l, unsigned mib);
 /* Ends the writes under way and syncs. Returns how long that took. */
 nsec_t load_stop(struct load *l);
 /* Reads the whole file at `reader`, compares it, removes it, and frees the load. `l` may be NULL. */

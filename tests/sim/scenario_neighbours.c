@@ -33,7 +33,7 @@ static struct node *host(struct cluster *c, unsigned site)
 	return cluster_find(c, cluster_access_id(site));
 }
 
-/* The files that every run has keep their small blocks. */
+/* The files that every run has keep their small blocks. Rate 0: the links are not limited yet. */
 static bool begin_with(struct cluster *c, uint64_t rate, uint8_t block_shift)
 {
 	if (!stage_start(c))
@@ -45,7 +45,8 @@ static bool begin_with(struct cluster *c, uint64_t rate, uint8_t block_shift)
 		stage_restart(c, cluster_access_id(site));
 	}
 	stage_wait(c, 2 * NSEC_SEC);
-	simlink_start(c, rate);
+	if (rate)
+		simlink_start(c, rate);
 	return !c->w.failed;
 }
 
@@ -270,4 +271,87 @@ void scenario_neighbour_refill(struct cluster *c)
 	load_end(old, host(c, 1));
 	load_end(guest, host(c, 1));
 	stage_end(c);
+}
+
+void shape_neighbour_catalog(struct shape *s)
+{
+	shape_neighbours(s);
+	s->catalog_room = 8 * MIB; /* as in the servers, so that the catalog grows quickly */
+}
+
+static struct hint_status status_of(const struct node *n)
+{
+	struct hint_status s;
+
+	hint_get_status(n->hint, &s);
+	return s;
+}
+
+/* Runs until the new hint server has the leader's catalog, and measures the guest from the first chunk on. */
+static void await_catalog(struct cluster *c, struct node *leader, struct node *fresh, struct load *guest,
+                          uint64_t least, unsigned mib)
+{
+	const struct stage_rule *chunks = stage_delay(c, MSG_TYPE_snapshot_chunk, leader->id, fresh->id, 0);
+	const struct hint_status before = status_of(leader);
+	nsec_t began = c->w.now, until = c->w.now + 30 * NSEC_SEC;
+
+	while (status_of(fresh).applied < before.applied && c->w.now < until && !c->w.failed) {
+		if (chunks->hits == 0) {
+			began = c->w.now;
+			load_lap(guest);
+		}
+		stage_wait(c, 10 * NSEC_MSEC);
+	}
+	stage_expect(c, chunks->hits > 0 && c->w.now < until, "the catalog is transferred");
+	stage_expect(c, status_of(leader).leader && status_of(leader).term == before.term, "no election");
+	expect_rate(c, (uint64_t)mib * MIB * NSEC_SEC / (uint64_t)MAX(c->w.now - began, 1), least,
+	            "the catalog's transfer");
+}
+
+/* A hint server has lost its directory. The guest is in the leader's site, and the third site is far away: so
+ * each commit needs the link that carries the catalog. */
+static void beside_catalog(struct cluster *c, uint64_t rate, unsigned mib, uint64_t least, nsec_t slack)
+{
+	struct node *leader = begin(c, 0) ? stage_leader(c) : NULL, *fresh;
+	struct load *guest;
+	unsigned far;
+	nsec_t alone;
+
+	stage_expect(c, leader, "a leader");
+	if (!leader)
+		return;
+	fresh = cluster_find(c, cluster_hint_id(leader->site % 3u + 1));
+	far = fresh->site % 3u + 1;
+	guest = load_start(host(c, leader->site), &guest_kind);
+	load_fill_catalog(guest, mib);
+	for (unsigned site = 1; site <= 3; site++)
+		if (site != far)
+			c->net.latency[site][far] = c->net.latency[far][site] = 50 * NSEC_MSEC;
+	simlink_start(c, rate);
+	stage_wait(c, NSEC_SEC);
+	load_lap(guest);
+	stage_wait(c, NSEC_SEC / 2);
+	alone = load_lap(guest).median;
+	if (c->w.failed)
+		return;
+	stage_crash(c, fresh->id, true);
+	node_wipe(fresh);
+	stage_restart(c, fresh->id);
+	fresh->kv.copy_takes = 5 * NSEC_MSEC; /* the link is the limit, not its disk */
+	await_catalog(c, leader, fresh, guest, least, mib);
+	expect_unharmed(c, guest, alone + slack, "the catalog's transfer");
+	load_end(guest, host(c, leader->site));
+	stage_end(c);
+}
+
+void scenario_neighbour_catalog(struct cluster *c)
+{
+	beside_catalog(c, THIN, 20, THIN * 4 / 5, 0);
+}
+
+/* The guest itself takes a fifth of this link. A connection keeps up to 32 KiB in flight so as not to starve
+ * (common/schedule/window.c), and that takes 26 ms here. */
+void scenario_neighbour_catalog_slow(struct cluster *c)
+{
+	beside_catalog(c, THIN / 10, 5, THIN / 10 * 3 / 5, 26 * NSEC_MSEC);
 }

@@ -309,3 +309,6 @@ void scenario_neighbour_thirty(struct cluster *c);
 void scenario_neighbour_own(struct cluster *c);
 void scenario_neighbour_dead_site(struct cluster *c);
 void scenario_neighbour_refill(struct cluster *c);
+void shape_neighbour_catalog(struct shape *s);
+void scenario_neighbour_catalog(struct cluster *c);
+void scenario_neighbour_catalog_slow(struct cluster *c);

@@ -248,6 +248,8 @@ bool relay_pass_on(struct hint *h, const struct msg *m)
 	} else {
 		return true;
 	}
+	if (m->type == MSG_TYPE_snapshot_chunk)
+		out.priority = PRIORITY_BACKGROUND; /* the wire does not carry that */
 	(void)h->env->send(h->env, &out);
 	return true;
 }

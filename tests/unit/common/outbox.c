@@ -236,6 +236,22 @@ Test(outbox, parts_cannot_use_up_the_receivers_memory)
 	cr_assert_eq(gots, 4);
 }
 
+Test(outbox, a_chunk_of_the_catalog_yields_needs_no_budget_and_is_queued_once)
+{
+	const uint64_t budget = iobuf_budget();
+
+	cr_assert_eq(send_as(MSG_TYPE_snapshot_chunk, 1, 0, MIB, PRIORITY_BACKGROUND), 0);
+	cr_assert_eq(send_as(MSG_TYPE_snapshot_chunk, 1, 0, MIB, PRIORITY_BACKGROUND), 0);
+	cr_assert_eq(send_as(MSG_TYPE_peer_attr_reply, 2, 0, 128 * KIB, PRIORITY_WAITED), 0);
+	until_empty();
+	cr_assert(gots == 2 && place_of(2) == 0);
+	iobuf_budget_set(1);
+	cr_assert_eq(send_as(MSG_TYPE_snapshot_chunk, 3, 0, MIB, PRIORITY_BACKGROUND), 0);
+	until_empty();
+	cr_assert_eq(place_of(3), 2);
+	iobuf_budget_set(budget);
+}
+
 static int after_parts(const struct msg_part *part, unsigned n)
 {
 	static const uint8_t zeros[64];

@@ -135,6 +135,7 @@ struct frame {
 	struct rig *rig;
 	server_id_t from, to;
 	size_t len;
+	uint32_t payload; /* so many bytes follow those `len` */
 	uint8_t bytes[];
 };
 
@@ -150,7 +151,9 @@ static void frame_fire(struct event *e)
 	struct frame *f = container_of(e, struct frame, e);
 	struct rig *g = f->rig;
 	struct msg m = {0};
-	int rc = msg_decode(f->bytes, f->bytes + WIRE_HEADER_BYTES, (struct slice){0}, &m);
+	struct iobuf buf = {.data = f->bytes + f->len, .size = f->payload, .refs = 1};
+	struct slice payload = {f->payload ? &buf : NULL, 0, f->payload};
+	int rc = msg_decode(f->bytes, f->bytes + WIRE_HEADER_BYTES, payload, &m);
 
 	cr_assert_eq(rc, 0, "frame of type %u", m.type);
 	m.via = f->from;
@@ -171,14 +174,17 @@ static void frame_fire(struct event *e)
 static void deliver(struct rig *g, server_id_t from, server_id_t to, const struct msg *m)
 {
 	size_t len = msg_head_bytes(m);
-	struct frame *f = mem_new(sizeof(*f) + len);
+	struct frame *f = mem_new(sizeof(*f) + len + m->payload.len);
 
 	f->e = (struct event){.fire = frame_fire, .drop = drop};
 	f->rig = g;
 	f->from = from;
 	f->to = to;
 	f->len = len;
+	f->payload = m->payload.len;
 	msg_encode(m, f->bytes);
+	if (f->payload)
+		memcpy(f->bytes + len, slice_data(m->payload), f->payload);
 	world_at(&g->w, g->w.now + g->delay + world_between(&g->w, STREAM_NET, 0, g->jitter), &f->e);
 }
 
