@@ -33,6 +33,7 @@ void file_destroy(struct file *f)
 	/* Leases in answers that are still on their way may have been recalled. With the file, the number of
 	 * its last recall is forgotten, so it is kept here for all unknown files. */
 	v->engine.recall_unknown = MAX(v->engine.recall_unknown, f->engine.others_seq);
+	woken_forget(f);
 	HASH_DEL(v->engine.files, f);
 	if (!f->engine.idle)
 		DL_DELETE2(v->engine.active, f, engine.active_prev, engine.active_next);

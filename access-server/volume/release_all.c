@@ -18,6 +18,7 @@ void vol_give_back(struct volume *v)
 		if (f->lease.mode == LEASE_EXCLUSIVE || (first && handles_write(f)))
 			lease_release(f, LEASE_NONE);
 	}
+	vol_step(v);
 }
 
 bool vol_gave_back(const struct volume *v)

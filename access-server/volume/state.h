@@ -54,6 +54,7 @@ struct volume {
 	struct vol_lease lease;
 
 	/* The rest belongs to the files at the top. */
+	bool stepping;              /* vol_step() is running */
 	nsec_t shared_until;        /* shared leases expire then, unless heartbeats put it off */
 	session_id_t valid_session; /* the last session in which a heartbeat was answered */
 	bool fence_told;            /* the kernel was told to drop all pages: the session may end */

@@ -1,4 +1,5 @@
-/* Which requests may run on a file, and what follows from each change of its state.
+/* The step of a file: all that follows from the changes which an event made to it (engine/wake.c). Each part
+ * of the step looks at the state and does what is due, so an extra step does no harm.
  *
  * In PHASE_IDLE and PHASE_ASK requests run as far as the lease allows, checked against the clock each time. In
  * every other phase they wait, with the exceptions in file_admits(). */
@@ -79,62 +80,39 @@ static bool run_one(struct file *f, struct vol_req *req)
 	return uses_admit(f, req, &taken) ? op_try(f, req) : taken;
 }
 
-static enum lease_mode lease_wanted(struct file *f)
+static void act_on(struct file *f, unsigned outcomes)
 {
-	enum lease_mode want = LEASE_NONE;
-
-	for (struct vol_req *req = f->engine.waiting; req; req = rs(req)->next) {
-		enum need need = f->inode.known ? op_need(f, req) : NEED_NOTHING;
-
-		if (need == NEED_EXCLUSIVE)
-			return LEASE_EXCLUSIVE;
-		if (need == NEED_SHARED)
-			want = LEASE_SHARED;
+	if (outcomes & OUTCOME_MAP) {
+		file_set_map(f, maps_get(f->v, f->inode.catalog.map));
+		resync_schedule(f, 0); /* it may be held for nothing else */
 	}
-	/* Far from the leader a shared lease may always have expired when it arrives. An exclusive one lasts
-	 * as long as the session. */
-	return want == LEASE_SHARED && (f->lease.lapses >= LAPSES_MAX || file_takes_over(f)) ? LEASE_EXCLUSIVE
-	                                                                               : want;
+	if (outcomes & OUTCOME_BLANK)
+		deleg_note_blank(f->v, f->ino);
+	lease_act_on(f, outcomes);
 }
 
-void file_run(struct file *f)
+static void file_step(struct file *f, unsigned outcomes)
 {
-	enum lease_mode want;
-
 	CHECK(!f->engine.idle);
-	if (f->lease.phase == PHASE_RECOVER && !f->recovery.run)
-		recovery_start(f); /* it was waiting for the map */
-	f->engine.run_again = true;
-	if (f->engine.in_run)
-		return;
-	f->engine.in_run = true;
-	while (f->engine.run_again) {
-		struct vol_req *batch = NULL, *req;
-
-		f->engine.run_again = false;
-		while ((req = req_pop(&f->engine.waiting)))
-			req_push(&batch, req);
-		while ((req = req_pop(&batch)))
-			if (!run_one(f, req))
-				req_push(&f->engine.waiting, req);
-	}
-	f->engine.in_run = false;
-	f->v->io.sync_check = true;
-	want = lease_wanted(f);
-	if (want > f->lease.mode && f->lease.phase == PHASE_IDLE) {
-		lease_ask(f, want);
-		recall_ask_timer(f); /* the shared lease may have been recalled already */
-	}
-	recall_start(f);
-}
-
-void file_progress(struct file *f)
-{
+	if (outcomes)
+		act_on(f, outcomes);
 	flush_check(f);
 	writer_ungate(f);
 	truncate_progress(f);
 	holder_attr_progress(f);
-	recall_step(f);
-	f->v->io.sync_check = true;
+	file_try_waiting(f, run_one);
+	lease_step(f);
 	file_put_if_unused(f);
+}
+
+void vol_step(struct volume *v)
+{
+	unsigned outcomes;
+	struct file *f;
+
+	CHECK(!v->stepping);
+	v->stepping = true;
+	while ((f = woken_next(v, &outcomes)))
+		file_step(f, outcomes);
+	v->stepping = false;
 }

@@ -6,6 +6,11 @@
 #define COOKIE_FRONTS                                                                                          \
 	((uint64_t)1 << 62) /* set in the cookies of invalidations that front_notify.c asked for */
 
+/* An entry point begins with vol_enter(), which reads the clock and drops expired shared leases. It ends with
+ * vol_step(), which runs the step of each file that was woken meanwhile. */
+void vol_enter(struct volume *v);
+void vol_step(struct volume *v);
+
 /* --- file.c --- */
 void file_destroy(struct file *f); /* frees it with everything it has; no request may wait for it */
 void reap(struct volume *v);       /* frees the files that file_put_if_unused() named */

@@ -23,9 +23,15 @@ static void on_push(struct volume *v, struct vol_timer *t UNUSED)
 	writer_push(v);
 }
 
-static void on_room(struct volume *v, struct vol_timer *t UNUSED)
+/* Each answer of the catalog is an event. */
+static void before_answer(void *ctx)
 {
-	buffer_retry(v);
+	vol_enter(ctx);
+}
+
+static void after_answer(void *ctx)
+{
+	vol_step(ctx);
 }
 
 struct volume *vol_new(struct env *env, struct session *session, const struct volume_config *c,
@@ -65,12 +71,12 @@ struct volume *vol_new(struct env *env, struct session *session, const struct vo
 		v->config.repair_every = 2 * NSEC_SEC;
 	/* Ids must differ from those of an earlier process, whose answers may still arrive. */
 	v->rpc.next_id = env->random(env) >> 1;
+	session_set_brackets(session, before_answer, after_answer, v);
 	names_init(v);
 	locks_init(v);
 	deleg_init(v);
 	v->blocks.pressure.fire = on_pressure;
 	v->blocks.push.fire = on_push;
-	v->blocks.room_timer.fire = on_room;
 	repair_poll_start(v);
 	follow_start(v);
 	return v;
@@ -80,6 +86,7 @@ void vol_free(struct volume *v)
 {
 	struct file *f, *next;
 
+	session_set_brackets(v->session, NULL, NULL, NULL);
 	move_stop(v);
 	if (v->repair.asking)
 		session_cancel(v->session, &v->repair.call);
@@ -142,7 +149,7 @@ void vol_enter(struct volume *v)
 
 /* --- requests --- */
 
-void vol_dispatch(struct volume *v, struct vol_req *req)
+static void vol_dispatch(struct volume *v, struct vol_req *req)
 {
 	struct file *f;
 
@@ -192,8 +199,7 @@ void vol_dispatch(struct volume *v, struct vol_req *req)
 		flush_submit(f, req);
 		return;
 	}
-	req_push(&f->engine.waiting, req);
-	file_run(f);
+	file_enqueue(f, req);
 }
 
 void vol_submit(struct volume *v, struct vol_req *req)
@@ -214,6 +220,7 @@ void vol_submit(struct volume *v, struct vol_req *req)
 		vol_dispatch(v, req);
 	else
 		req_push(&v->engine.fenced, req);
+	vol_step(v);
 }
 
 static void fenced_run(struct volume *v)
@@ -228,11 +235,10 @@ static void fenced_run(struct volume *v)
 	}
 }
 
-void vol_interrupt(struct volume *v, struct vol_req *req)
+static void interrupt(struct volume *v, struct vol_req *req)
 {
 	struct req_state *s = rs(req);
 
-	vol_enter(v);
 	if (s->list == &v->engine.done || s->list == &v->telling) {
 		/* The result is certain and need not wait for a valid session any more. */
 		s->flags |= REQ_INTERRUPTED;
@@ -259,6 +265,13 @@ void vol_interrupt(struct volume *v, struct vol_req *req)
 		locks_interrupt(v, req);
 }
 
+void vol_interrupt(struct volume *v, struct vol_req *req)
+{
+	vol_enter(v);
+	interrupt(v, req);
+	vol_step(v);
+}
+
 void vol_invalidated(struct volume *v, uint64_t cookie)
 {
 	vol_enter(v);
@@ -268,6 +281,7 @@ void vol_invalidated(struct volume *v, uint64_t cookie)
 		fronts_answered(v, cookie);
 	else
 		recall_invalidated(v, cookie);
+	vol_step(v);
 }
 
 /* --- messages --- */
@@ -278,12 +292,13 @@ void vol_forget(struct volume *v, struct front *front, uint64_t ino)
 
 	vol_enter(v);
 	f = file_find(v, ino);
-	if (!f)
-		return;
-	f->engine.known &= ~front->bit;
-	if (f->lease.orphan_of)
-		orphan_forgotten(f);
-	file_put_if_unused(f);
+	if (f) {
+		f->engine.known &= ~front->bit;
+		if (f->lease.orphan_of)
+			orphan_forgotten(f);
+		file_put_if_unused(f);
+	}
+	vol_step(v);
 }
 
 void vol_recv(struct volume *v, const struct msg *m)
@@ -329,6 +344,7 @@ void vol_recv(struct volume *v, const struct msg *m)
 	default:
 		break; /* a message for another part of the server */
 	}
+	vol_step(v);
 }
 
 void vol_peer_up(struct volume *v, server_id_t peer)
@@ -340,7 +356,7 @@ void vol_peer_up(struct volume *v, server_id_t peer)
 	rpcs_peer_up(v, peer);
 	writer_peer_up(v, peer);
 	repair_peer_up(v, peer);
-	buffer_retry(v);
+	vol_step(v);
 }
 
 void vol_peer_down(struct volume *v, server_id_t peer)
@@ -349,6 +365,17 @@ void vol_peer_down(struct volume *v, server_id_t peer)
 	peer_get(v, peer)->down = true;
 	peer_get(v, peer)->connected = false;
 	space_peer_down(v, peer);
+	vol_step(v);
+}
+
+bool vol_move(struct volume *v, uint64_t ino, uint16_t from, uint16_t to, uint64_t map)
+{
+	bool begun;
+
+	vol_enter(v);
+	begun = move_begin(v, ino, from, to, map);
+	vol_step(v);
+	return begun;
 }
 
 #define FENCE_WARNING (300 * NSEC_MSEC)
@@ -376,16 +403,19 @@ nsec_t vol_tick(struct volume *v, nsec_t now UNUSED)
 	vol_enter(v);
 	fenced_run(v);
 	fence = fence_at(v);
-	timers_run(v);
-	/* Writes that wait for room are not woken while their file's requests run, nor by writer_drop(). */
+	vol_step(v);
+	timers_run(v, vol_step);
 	if (v->blocks.crowded || v->blocks.unpromised)
-		buffer_retry(v);
+		buffer_retry(v, vol_step);
 	vol_sync_check(v);
 	deliver(v);
+	vol_step(v);
 	reap(v);
 	idle_files_tick(v);
 	blocks_evict(v);
 	lease_bound(v);
+	vol_step(v);
+	repair_tick(v);
 	/* Requests that wait for a valid session need no timer: a heartbeat's answer wakes them. */
 	if (more_to_deliver(v) || (v->engine.fenced && vol_session_valid(v)))
 		return v->now;
@@ -409,6 +439,7 @@ static void on_up(void *ctx, session_id_t given, session_id_t before, const stru
 		shared_void(v);
 		lease_session_ended(v, before);
 	}
+	vol_step(v);
 }
 
 static void on_shared_void(void *ctx)
@@ -417,6 +448,7 @@ static void on_shared_void(void *ctx)
 
 	vol_enter(v);
 	shared_void(v);
+	vol_step(v);
 }
 
 /* Counting takes a millisecond or more if very many files are held, which is too much for each heartbeat. */
@@ -451,6 +483,7 @@ static void on_recalls(void *ctx, struct span recalls)
 
 		recall_arrived(v, ino, what, to, cursor_u64(&c));
 	}
+	vol_step(v);
 }
 
 static void on_map_changed(void *ctx, uint64_t map)
@@ -459,6 +492,7 @@ static void on_map_changed(void *ctx, uint64_t map)
 
 	vol_enter(v);
 	maps_want_newest(v, map);
+	vol_step(v);
 }
 
 const struct session_ops vol_session_ops = {

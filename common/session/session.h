@@ -77,6 +77,8 @@ void session_call(struct session *s, struct session_call *c, const struct msg *r
  * is asked when a call is made, and by session_calls_go(). */
 void session_set_gate(struct session *s, bool (*may_go)(void *ctx, const struct msg *request), void *ctx);
 void session_calls_go(struct session *s);
+/* before() and after() are called around the done() of every call. Both may be NULL. */
+void session_set_brackets(struct session *s, void (*before)(void *ctx), void (*after)(void *ctx), void *ctx);
 /* Forgets a call: done() will not be called. The change may still happen. */
 void session_cancel(struct session *s, struct session_call *c);
 /* A message from the catalog's side: replies, heartbeat replies. True if it was for this module. */

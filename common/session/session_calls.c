@@ -321,6 +321,22 @@ void calls_session_ended(struct session *s)
 	memset(s->seq, 0, sizeof(s->seq));
 }
 
+void session_set_brackets(struct session *s, void (*before)(void *ctx), void (*after)(void *ctx), void *ctx)
+{
+	s->before_answer = before;
+	s->after_answer = after;
+	s->brackets_ctx = ctx;
+}
+
+static void answer(struct session *s, struct session_call *c, const struct msg *reply)
+{
+	if (s->before_answer)
+		s->before_answer(s->brackets_ctx);
+	c->done(c, reply);
+	if (s->after_answer)
+		s->after_answer(s->brackets_ctx);
+}
+
 /* done() may make and cancel calls: take one at a time, and no more than there were, since a refused caller
  * may try again at once. */
 void calls_finish(struct session *s)
@@ -340,7 +356,7 @@ void calls_finish(struct session *s)
 		DL_DELETE(s->finished, p);
 		c->backend[0] = NULL;
 		pending_free(p);
-		c->done(c, refused ? &busy : NULL);
+		answer(s, c, refused ? &busy : NULL);
 	}
 }
 
@@ -366,7 +382,7 @@ void calls_recv(struct session *s, const struct msg *m, bool *ended)
 	pending_free(p);
 	if (c) {
 		c->backend[0] = NULL;
-		c->done(c, m);
+		answer(s, c, m);
 	}
 }
 

@@ -88,6 +88,8 @@ struct session {
 	struct pending *held;
 	bool (*may_go)(void *ctx, const struct msg *request);
 	void *may_go_ctx;
+	void (*before_answer)(void *ctx), (*after_answer)(void *ctx);
+	void *brackets_ctx;
 	struct pending *waiting;   /* without those in `reclaims` */
 	struct pending *reclaims;
 	struct pending *finished;  /* done() is due */

@@ -183,8 +183,7 @@ static bool on_learn_list(struct rpc *rpc, const struct msg *m)
 	if (r.status == STATUS_OK) {
 		take_list(f, m->src, first, last, &r);
 		learn_end(l);
-		file_run(f);
-		file_progress(f); /* some may be waiting for the attribute record */
+		file_wake(f);
 		return true;
 	}
 	if (r.status == STATUS_UNKNOWN)

@@ -65,7 +65,7 @@ struct vol_blocks {
 	struct vol_req *given_room; /* the write whose turn it is */
 	struct vol_timer room_timer;
 	struct vol_req *unpromised; /* writes that wait until two replicas of each block have reserved space */
-	bool in_room;
+	bool retrying;              /* buffer_retry() is running */
 };
 
 /* --- placement.c: which core servers have a block --- */
@@ -115,7 +115,7 @@ struct block {
 };
 struct block *block_find(struct file *f, uint64_t no);
 struct block *block_get(struct file *f, uint64_t no); /* creates it if needed; requires the map */
-/* NULL: its version is being asked for, file_run() is called afterwards. */
+/* NULL: its version is being asked for, and the file is woken afterwards. */
 struct block *block_known(struct file *f, uint64_t no);
 /* Sets the version, unless it is known already. */
 void block_learnt(struct block *b, struct version version, uint32_t pages);
@@ -183,7 +183,8 @@ uint64_t block_cost(uint32_t off, uint32_t len);
 bool buffer_has_room(struct file *f, const struct vol_req *write);
 void buffer_wait(struct file *f, struct vol_req *write);
 bool space_wait(struct file *f, struct vol_req *write);
-void buffer_retry(struct volume *v);     /* space of either kind may have come free */
+/* For each tick: hands the writes that may fit now back to their files, one at a time. step() runs it. */
+void buffer_retry(struct volume *v, void (*step)(struct volume *v));
 void buffer_leave(struct file *f);       /* the lease ends: its writes wait for the next one */
 bool buffer_waits(const struct file *f); /* one of its writes waits for space of either kind */
 bool space_waits(const struct file *f);  /* ... for space on the replicas */

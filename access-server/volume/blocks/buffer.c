@@ -19,12 +19,12 @@
 bool space_wait(struct file *f, struct vol_req *req)
 {
 	req_push(&f->v->blocks.unpromised, req);
-	if (!f->v->blocks.in_room && !stale_empty(&f->blocks.stale))
+	if (!f->v->blocks.retrying && !stale_empty(&f->blocks.stale))
 		resync_schedule(f, PROMISES_TAKE);
 	return true;
 }
 
-static void space_retry(struct volume *v)
+static void space_retry(struct volume *v, void (*step)(struct volume *v))
 {
 	unsigned n = 0;
 
@@ -34,10 +34,9 @@ static void space_retry(struct volume *v)
 		n++;
 	while (n-- > 0 && v->blocks.unpromised) {
 		struct vol_req *req = req_pop(&v->blocks.unpromised);
-		struct file *f = rs(req)->f;
 
-		req_push_front(&f->engine.waiting, req);
-		file_run(f);
+		file_requeue(rs(req)->f, req);
+		step(v);
 	}
 	if (!v->blocks.unpromised)
 		space_none_waits(v);
@@ -52,7 +51,7 @@ static void space_leave(struct file *f)
 		if (rs(req)->f != f)
 			continue;
 		req_remove(req);
-		req_push(&f->engine.waiting, req);
+		file_enqueue(f, req);
 	}
 }
 
@@ -129,7 +128,6 @@ static void uncrowd(struct file *f)
 	f->blocks.crowded_prev = NULL;
 }
 
-/* A file whose requests are running is left to the next tick. */
 static struct file *next_file(struct volume *v)
 {
 	struct file *f, *next, *best = NULL;
@@ -137,31 +135,28 @@ static struct file *next_file(struct volume *v)
 	DL_FOREACH_SAFE2(v->blocks.crowded, f, next, blocks.crowded_next) {
 		if (!f->blocks.no_room)
 			uncrowd(f);
-		else if (!f->engine.in_run &&
-		         (!best || f->blocks.backlog.unsettled < best->blocks.backlog.unsettled) &&
+		else if ((!best || f->blocks.backlog.unsettled < best->blocks.backlog.unsettled) &&
 		         backlog_takes(f, f->blocks.no_room))
 			best = f;
 	}
 	return best && buffer_takes(best, best->blocks.no_room) ? best : NULL;
 }
 
-void buffer_retry(struct volume *v)
+void buffer_retry(struct volume *v, void (*step)(struct volume *v))
 {
 	struct file *f;
 
-	if (v->blocks.in_room)
-		return;
-	v->blocks.in_room = true;
-	space_retry(v);
+	v->blocks.retrying = true;
+	space_retry(v, step);
 	while ((f = next_file(v))) {
 		v->blocks.given_room = req_pop(&f->blocks.no_room);
-		req_push_front(&f->engine.waiting, v->blocks.given_room);
-		file_run(f);
+		file_requeue(f, v->blocks.given_room);
+		step(v);
 		if (!v->blocks.given_room)
 			break; /* it waits again: there is no memory for its copy */
 	}
 	v->blocks.given_room = NULL;
-	v->blocks.in_room = false;
+	v->blocks.retrying = false;
 }
 
 /* The lease is ending. Requests that wait for room or space now wait for the next lease. */
@@ -170,7 +165,7 @@ void buffer_leave(struct file *f)
 	struct vol_req *req;
 
 	while ((req = req_pop(&f->blocks.no_room)))
-		req_push(&f->engine.waiting, req);
+		file_enqueue(f, req);
 	uncrowd(f);
 	space_leave(f);
 }

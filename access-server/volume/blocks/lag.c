@@ -71,7 +71,7 @@ void resync_schedule(struct file *f, nsec_t after)
 void lag_note_blank(struct file *f, server_id_t server)
 {
 	lag_add_unsynced(f, server);
-	deleg_note_blank(f->v, f->ino);
+	file_report(f, OUTCOME_BLANK);
 	f->blocks.wants_repair = true;
 	if (f->lease.phase == PHASE_IDLE)
 		resync_schedule(f, NSEC_SEC);

@@ -341,7 +341,6 @@ void writer_ungate(struct file *f)
 	HASH_ITER(hh, f->blocks.table, b, next)
 		if (b->records)
 			block_send(b);
-	file_run(f); /* a truncate may wait for the gate */
 }
 
 /* --- flushed, settled, freed --- */
@@ -480,29 +479,18 @@ static bool settle(struct block *b)
 	return progress;
 }
 
-/* May free the block, and end the lease. */
 void block_settle(struct block *b)
 {
-	struct file *f = b->f;
-
-	if (!b->records || !settle(b))
-		return;
-	file_progress(f);
-	buffer_retry(f->v);
+	if (b->records && settle(b))
+		file_wake(b->f);
 }
 
 void file_settle(struct file *f)
 {
 	struct block *b, *next;
-	bool progress = false;
 
 	HASH_ITER(hh, f->blocks.table, b, next)
-		if (b->records && settle(b))
-			progress = true;
-	if (progress) {
-		file_progress(f);
-		buffer_retry(f->v);
-	}
+		block_settle(b);
 }
 
 /* The buffer is half full. Records that two replicas have are not kept for a third one that lags. A round over
@@ -528,8 +516,6 @@ void writer_pressure(struct volume *v)
 		timer_set(v, &v->blocks.pressure, v->now + 50 * NSEC_MSEC);
 }
 
-/* Requests that wait for room are not woken here, but in the next tick. One may be a write to this very file,
- * which must not get new records now. */
 void writer_drop(struct file *f)
 {
 	struct block *b, *next;

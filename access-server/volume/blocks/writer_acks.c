@@ -138,8 +138,8 @@ static bool on_refusal(struct block *b, unsigned i, const struct msg_write_reply
 		lag_note_blank(f, b->server[i]);
 		return true;
 	case STATUS_STALE:
-		file_deleted(f);
-		return f->lease.mode == LEASE_EXCLUSIVE;
+		file_report(f, OUTCOME_DELETED);
+		return true;
 	case STATUS_BAD_PAGE:
 		/* Part of a page with a wrong checksum was to be written. The replica needs the whole
 		 * block. */
@@ -209,11 +209,8 @@ void writer_recv(struct volume *v, const struct msg *m)
 	} else if (!on_refusal(b, i, r)) {
 		return;
 	}
-	if (hopeless(b)) {
-		f->blocks.unclean = true;
-		file_fail(f);
-		lease_release(f, LEASE_NONE);
-		return;
-	}
-	block_settle(b);
+	if (hopeless(b))
+		file_report(f, OUTCOME_UNWRITABLE);
+	else
+		block_settle(b);
 }

@@ -23,8 +23,8 @@ struct file_engine {
 	struct vol_req *waiting; /* requests that wait for a lease, a version or a truncate */
 	unsigned ops;            /* questions to other servers that are under way for the file */
 	bool served;             /* an operation has ended since the lease was granted */
-	bool in_run;             /* file_run() is running */
-	bool run_again;
+	struct file *woken_prev, *woken_next; /* in vol_engine.woken, if `woken_prev` is set */
+	unsigned outcomes;                    /* enum outcome: reported since the last step */
 
 	struct handle *handles;
 	int error;       /* kept for the next fsync: data was lost while nobody had the file open */
@@ -56,6 +56,7 @@ struct vol_engine {
 	struct file *files;
 	struct file *active;    /* files that may be in use (idle_files.c), */
 	uint64_t active_checks; /* ... and how many of them are to be checked */
+	struct file *woken;     /* files whose step is due (wake.c) */
 	struct file *reap;
 	struct vol_req *done;   /* completed, their answers are not delivered yet */
 	struct vol_req *fenced; /* requests that wait for a valid session */
@@ -117,6 +118,34 @@ void vol_complete(struct volume *v, struct vol_req *req, int rc);
 /* The file whose loss would make a successful answer wrong, if the session ends before it is delivered. */
 struct file *req_held_file(struct volume *v, const struct vol_req *req);
 
+/* --- wake.c ---
+ *
+ * No room runs another room's work on the spot. A room that changes a file wakes it, and the file's step runs
+ * once, when the event has been handled (step.c). The step completes flushes, tries waiting requests, and moves
+ * the lease on. */
+
+/* What a room has found out and a higher room has to act on. The step does that first, in this order. */
+enum outcome {
+	OUTCOME_MAP = 1 << 0,             /* the file's map has arrived */
+	OUTCOME_BLANK = 1 << 1,           /* a core server's disk is newer than the file */
+	OUTCOME_DELETED = 1 << 2,         /* a core server knows for certain that it was deleted */
+	OUTCOME_UNWRITABLE = 1 << 3,      /* one of its records can never be flushed */
+	OUTCOME_RECOVERED = 1 << 4,
+	OUTCOME_RECOVERY_FAILED = 1 << 5,
+	OUTCOME_RECOVER_AGAIN = 1 << 6,   /* servers are back that the recovery had to do without */
+	OUTCOME_IN_SYNC = 1 << 7,         /* no replica is stale any more */
+	OUTCOME_CLIENT_AWAY = 1 << 8,     /* the owner of a lock is not heard of */
+	OUTCOME_ACQUIRE = 1 << 9,         /* background work needs the exclusive lease, */
+	OUTCOME_RELEASE = 1 << 10,        /* ... or is done with it */
+	OUTCOME_DOWNGRADE = 1 << 11,      /* nobody writes the file: open handles keep a shared lease */
+};
+
+void file_wake(struct file *f);
+void file_report(struct file *f, enum outcome outcome); /* wakes it, too */
+/* Takes the file that was woken first, with its outcomes. NULL: there is none. */
+struct file *woken_next(struct volume *v, unsigned *out);
+void woken_forget(struct file *f); /* it is about to be freed */
+
 /* --- files.c, idle_files.c: the table of files --- */
 
 #define FILES_ACTIVE(v, f) DL_FOREACH2((v)->engine.active, f, engine.active_next) /* all but idle files */
@@ -125,8 +154,12 @@ struct file *file_find(struct volume *v, uint64_t ino);
 struct file *file_get(struct volume *v, uint64_t ino); /* creates it if it is unknown */
 void file_put_if_unused(struct file *f); /* frees it at the end of the entry point if nothing needs it */
 bool file_quiescent(const struct file *f); /* no request, record or change of the lease is under way */
-bool file_lease_good(struct file *f, enum lease_mode mode); /* the lease is held and has not expired */
-void file_requeue(struct file *f, struct vol_req *req);     /* the request starts again, before others */
+bool file_lease_good(const struct file *f, enum lease_mode mode); /* the lease is held and has not expired */
+/* The request waits for the file's next step: behind the others, or before them to start again. */
+void file_enqueue(struct file *f, struct vol_req *req);
+void file_requeue(struct file *f, struct vol_req *req);
+/* Calls run() once for each waiting request. If that returns false, the request goes on waiting. */
+void file_try_waiting(struct file *f, bool (*run)(struct file *f, struct vol_req *req));
 void file_waiting_fail(struct file *f); /* requests that wait on lost handles get -EIO */
 void file_activate(struct file *f);     /* the file is new, or was idle */
 void idle_files_tick(struct volume *v);
@@ -175,11 +208,3 @@ unsigned others_drop_entry(struct volume *v, const struct front *but, uint64_t d
 
 void cache_invalidate(struct file *f);   /* front ends drop its pages and attributes, if they have any */
 void cache_inval_forget(struct file *f); /* nobody waits for the end of the invalidation any more */
-
-/* --- callbacks: the file `rooms` says why --- */
-
-/* To be called first by every entry point: reads the clock, drops expired shared leases. */
-void vol_enter(struct volume *v);
-void vol_dispatch(struct volume *v, struct vol_req *req); /* also without a valid session */
-void file_run(struct file *f);      /* to be called after any change that waiting requests may need */
-void file_progress(struct file *f); /* records were flushed or settled, or an operation ended */

@@ -51,7 +51,7 @@ bool file_quiescent(const struct file *f)
 	       !f->io.asks_n;
 }
 
-bool file_lease_good(struct file *f, enum lease_mode mode)
+bool file_lease_good(const struct file *f, enum lease_mode mode)
 {
 	struct volume *v = f->v;
 
@@ -59,12 +59,14 @@ bool file_lease_good(struct file *f, enum lease_mode mode)
 		return false;
 	if (PLANTED(VOLUME_BUG_SERVES_LAPSED))
 		return true;
-	if (f->lease.mode == LEASE_EXCLUSIVE)
-		return session_valid(v->session);
-	if (session_shared_valid(v->session))
-		return true;
-	lease_drop_shared(f);
-	return false;
+	return f->lease.mode == LEASE_EXCLUSIVE ? session_valid(v->session) : session_shared_valid(v->session);
+}
+
+void file_enqueue(struct file *f, struct vol_req *req)
+{
+	rs(req)->f = f;
+	req_push(&f->engine.waiting, req);
+	file_wake(f);
 }
 
 void file_requeue(struct file *f, struct vol_req *req)
@@ -73,7 +75,18 @@ void file_requeue(struct file *f, struct vol_req *req)
 		vol_complete(f->v, req, -EINTR);
 	else
 		req_push_front(&f->engine.waiting, req);
-	f->engine.run_again = true;
+	file_wake(f);
+}
+
+void file_try_waiting(struct file *f, bool (*run)(struct file *f, struct vol_req *req))
+{
+	struct vol_req *batch = NULL, *req;
+
+	while ((req = req_pop(&f->engine.waiting)))
+		req_push(&batch, req);
+	while ((req = req_pop(&batch)))
+		if (!run(f, req))
+			req_push(&f->engine.waiting, req);
 }
 
 /* Ends requests that wait on lost handles. */

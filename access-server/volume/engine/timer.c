@@ -81,7 +81,7 @@ void timer_stop(struct volume *v, struct vol_timer *t)
 }
 
 /* A timer that sets itself to a past time runs again only in the next tick, so that each tick ends. */
-void timers_run(struct volume *v)
+void timers_run(struct volume *v, void (*after)(struct volume *v))
 {
 	unsigned most = v->engine.timers.n;
 
@@ -89,7 +89,9 @@ void timers_run(struct volume *v)
 		struct vol_timer *t = v->engine.timers.heap[0];
 
 		timer_stop(v, t);
-		t->fire(v, t);
+		if (t->fire)
+			t->fire(v, t);
+		after(v);
 	}
 }
 

@@ -149,16 +149,12 @@ void sync_submit(struct volume *v, struct vol_req *req)
 	sync_points(v, req);
 	rs(req)->n = deleg_changes(v);
 	req_push(&v->io.syncing, req);
-	v->io.sync_check = true;
 }
 
 void vol_sync_check(struct volume *v)
 {
 	struct vol_req *req, *next;
 
-	if (!v->io.sync_check)
-		return;
-	v->io.sync_check = false;
 	for (req = v->io.syncing; req; req = next) {
 		next = rs(req)->next;
 		if (!sync_done(v, req))

@@ -31,7 +31,6 @@ struct file_io {
 
 struct vol_io {
 	struct vol_req *syncing; /* SYNC requests */
-	bool sync_check;
 	struct remote_ask *remote;
 	uint64_t remote_bytes; /* asked of all holders since */
 	nsec_t remote_since;
@@ -44,12 +43,11 @@ struct vol_io {
 
 enum need { NEED_NOTHING, NEED_SHARED, NEED_EXCLUSIVE };
 enum need op_need(const struct file *f, const struct vol_req *req);
-/* True: the request is taken over or completed. False: it has to wait; something will call file_run(). */
+/* True: the request is taken over or completed. False: it has to wait; until something wakes the file. */
 bool op_try(struct file *f, struct vol_req *req);
 bool truncate_in_inval(const struct file *f, const struct vol_req *req);
 /* Asks the catalog for the inode, and calls then() if it is there. */
 void inode_ask(struct file *f, struct vol_req *req, void (*then)(struct file *f, struct vol_req *req));
-void link_attr(struct file *f, struct vol_req *req); /* completes a LINK that was made, with attributes */
 void close_submit(struct file *f, struct vol_req *req);
 void flush_submit(struct file *f, struct vol_req *req);
 

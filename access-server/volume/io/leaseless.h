@@ -44,7 +44,7 @@ struct leaseless_op {
 	unsigned pieces, left;
 };
 
-/* leaseless.c. Both free the operation; file_run() has to follow. */
+/* leaseless.c. Both free the operation. */
 void leaseless_read_done(struct leaseless_op *op);
 void leaseless_again(struct leaseless_op *op);
 

@@ -130,10 +130,8 @@ static void compare_ask(struct leaseless_piece *p)
 static void on_holder_unknown(struct volume *v UNUSED, struct vol_timer *t)
 {
 	struct leaseless_op *op = container_of(t, struct leaseless_piece, timer)->op;
-	struct file *f = op->f;
 
 	leaseless_again(op);
-	file_run(f);
 }
 
 /* Ends no operation itself: its callers may be in the middle of one. */
@@ -217,8 +215,6 @@ static bool on_read(struct rpc *rpc, const struct msg *m)
 		rpc_cancel(rpc);
 		ask_next(p);
 	}
-	if (f->engine.waiting)
-		file_run(f);
 	return true;
 }
 

@@ -196,16 +196,6 @@ bool getattr_try(struct file *f, struct vol_req *req)
 	return true;
 }
 
-/* Continues a LINK as a GETATTR, which may have to wait and ask again. Its step shows that the link was
- * made. */
-void link_attr(struct file *f, struct vol_req *req)
-{
-	rs(req)->f = f;
-	rs(req)->step = STEP_ASKED_FREE;
-	front_knows(f, req);
-	(void)getattr_try(f, req);
-}
-
 /* --- SETATTR: size first, then times under the lease, then what the catalog keeps --- */
 
 static void on_setattr(struct file *f, struct vol_req *req, const struct msg *m, uint64_t seq)

@@ -101,7 +101,7 @@ bool read_interrupt(struct file *f, struct vol_req *req)
 			op_free(op);
 			rs(req)->flags |= REQ_INTERRUPTED;
 			vol_complete(f->v, req, -EINTR);
-			recall_step(f);
+			file_wake(f);
 			return true;
 		}
 	return false;
@@ -125,7 +125,6 @@ static void op_finish(struct read_op *op)
 	if (!file_lease_good(f, LEASE_SHARED) || f->lease.epoch != op->epoch) {
 		op_free(op);
 		file_requeue(f, req);
-		file_run(f);
 		return;
 	}
 	end_at_size(op);
@@ -135,8 +134,7 @@ static void op_finish(struct read_op *op)
 	op_free(op);
 	f->engine.cached |= front_remembers(req);
 	vol_complete(f->v, req, 0);
-	recall_step(f);
-	file_put_if_unused(f);
+	file_wake(f);
 }
 
 static uint8_t *op_out(struct read_op *op)
@@ -416,8 +414,7 @@ static void op_fail(struct read_op *op)
 	}
 	op_free(op);
 	vol_complete(f->v, req, -EIO);
-	recall_step(f);
-	file_put_if_unused(f);
+	file_wake(f);
 }
 
 /* A page is bad on all replicas. Reads the pages one by one to find out which. If a wanted page is bad

@@ -16,7 +16,7 @@ struct asked_at {
 	uint64_t stamp; /* requests up to this vol_req.stamp had begun */
 	uint64_t seq;   /* vol_recall_seq() */
 };
-/* Gets the holder's answer, or NULL if the holder is not known any more. file_run() follows. */
+/* Gets the holder's answer, or NULL if the holder is not known any more. */
 typedef void remote_then(void *ctx, const struct msg *answer, struct asked_at at);
 /* Requires remote_known(). Never calls then() itself. */
 struct remote_ask *remote_question(struct file *f, const struct msg_peer_attr *q, remote_then *then, void *ctx);

@@ -82,8 +82,7 @@ static void end(struct remote_ask *a)
 	DL_DELETE(f->v->io.remote, a);
 	mem_free(a);
 	f->engine.ops--;
-	file_run(f);
-	file_put_if_unused(f);
+	file_wake(f);
 }
 
 /* Asks the leader instead. */

@@ -230,10 +230,8 @@ static void lend_read(struct file *f, const struct holder_ask *ask, const struct
 	                          .flags = VOL_F_LENT | (ask->what == PEER_SEEK_DATA ? VOL_F_SEEK_DATA : 0),
 	                          .len = ask->what == PEER_COMPARE ? q->len : MIN(q->len, LOOK_MAX),
 	                          .done = on_read};
-	rs(&l->req)->f = f;
 	DL_APPEND(f->v->io.lent, l);
-	req_push(&f->engine.waiting, &l->req);
-	file_run(f);
+	file_enqueue(f, &l->req);
 }
 
 void holder_file_free(struct file *f)
@@ -314,7 +312,7 @@ void holder_attr_arrived(struct volume *v, const struct msg *m)
 		return;
 	/* Who asks wants to open it, perhaps: with the lease gone all that follows is answered there. */
 	if (done_with(f)) {
-		lease_release(f, f->engine.handles ? LEASE_SHARED : LEASE_NONE);
+		file_report(f, OUTCOME_DOWNGRADE);
 		if (peer)
 			refuse(v, ino, ask); /* the leader answers once it is back */
 		return;

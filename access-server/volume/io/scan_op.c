@@ -26,9 +26,7 @@ static void op_run(struct scan_op *op)
 		scan_op_end(op);
 		file_requeue(f, req);
 	}
-	file_run(f);
-	recall_step(f);
-	file_put_if_unused(f);
+	file_wake(f);
 }
 
 static void on_scanned(struct scan *s)
@@ -79,7 +77,7 @@ bool scan_op_interrupt(struct file *f, struct vol_req *req)
 			scan_op_end(op);
 			rs(req)->flags |= REQ_INTERRUPTED;
 			vol_complete(f->v, req, -EINTR);
-			recall_step(f);
+			file_wake(f);
 			return true;
 		}
 	return false;

@@ -95,8 +95,7 @@ static bool on_sums(struct rpc *rpc, const struct msg *m)
 	op->at++;
 	if (!look_in(op, r->block, r->present))
 		look(op);
-	recall_step(f);
-	file_put_if_unused(f);
+	file_wake(f);
 	return true;
 }
 

@@ -46,7 +46,7 @@ static void cut(struct scan_op *op)
 	}
 	scan_op_end(op);
 	setattr_after_truncate(f, req, 0);
-	truncate_progress(f);
+	file_wake(f);
 }
 
 /* Others have appended since, or cut the file: an undo never makes it longer. */
@@ -98,7 +98,6 @@ void truncate_progress(struct file *f)
 		return;
 	f->inode.trim_from = UINT64_MAX;
 	attr_dirty(f, false);
-	file_run(f);
 }
 
 /* --- FALLOCATE --- */

@@ -35,7 +35,7 @@ static void on_lease_timer(struct volume *v UNUSED, struct vol_timer *t)
 
 	switch (f->lease.phase) {
 	case PHASE_IDLE:
-		file_run(f);
+		file_wake(f);
 		break;
 	case PHASE_RECLAIM:
 		if (!f->lease.call)
@@ -96,7 +96,6 @@ struct file *lease_call_end(struct session_call *c, uint64_t *seq)
 	struct lease_call *lc = container_of(c, struct lease_call, call);
 	struct file *f = lc->f;
 
-	vol_enter(lc->v);
 	if (seq)
 		*seq = lc->seq;
 	if (f)
@@ -203,8 +202,7 @@ static void on_lease(struct session_call *c, const struct msg *m)
 	}
 	if (r->granted == LEASE_SHARED && shared_is_void(f, r->grant, seq)) {
 		f->lease.lapses += shared_lapsed(f->v, seq);
-		file_run(f);
-		file_put_if_unused(f);
+		file_wake(f);
 		return;
 	}
 	stale_fini(&f->blocks.stale);
@@ -224,7 +222,7 @@ static void on_lease(struct session_call *c, const struct msg *m)
 		f->lease.granted_at = f->v->now;
 		if (f->lease.recalled)
 			timer_set(f->v, &f->lease.timer, f->v->now + NSEC_SEC);
-		recovery_start(f);
+		file_wake(f);
 		return;
 	}
 	if (!PLANTED(VOLUME_BUG_REPAIR_AHEAD) && stale_decode(&f->blocks.stale, r->stale.p, r->stale.len) < 0) {
@@ -236,8 +234,7 @@ static void on_lease(struct session_call *c, const struct msg *m)
 		block_known(f, BLOCK_ATTR); /* flushes will need it soon */
 	if (f->blocks.unclean)
 		lease_release(f, LEASE_NONE);
-	file_run(f);
-	file_put_if_unused(f);
+	file_wake(f);
 }
 
 /* True if a read should take an exclusive lease. Another site writes the file, and it is open for writing
@@ -346,8 +343,9 @@ void lease_drop_shared(struct file *f)
 	if (f->lease.phase == PHASE_INVAL && !PLANTED(VOLUME_BUG_RECALL_KEPT)) {
 		f->lease.phase = PHASE_IDLE;
 		f->lease.recalled = false;
-		timer_set(f->v, &f->lease.timer, f->v->now);
 	}
+	if (f->engine.waiting)
+		file_wake(f);
 }
 
 /* Nobody uses pages of a file that is not open, and the next open drops them. An ACL goes when the kernel looks

@@ -88,13 +88,16 @@ struct vol_lease {
 	unsigned next_loss;
 };
 
+/* --- lease_step.c --- */
+
+void lease_act_on(struct file *f, unsigned outcomes); /* enum outcome */
+void lease_step(struct file *f);                      /* after the waiting requests were tried */
+
 /* --- lease.c: acquiring and dropping --- */
 
 void lease_init(struct file *f);
 void lease_fini(struct file *f);
-void lease_ask(struct file *f, enum lease_mode mode);
 void lease_granted(struct file *f, enum lease_mode mode, bool fresh);
-bool file_takes_over(const struct file *f); /* a read takes the lease for the writes that will follow */
 bool lease_keeps_pages(const struct file *f, uint32_t grant); /* pages read under that lease are still valid */
 void lease_drop_shared(struct file *f); /* it has expired: drops what depends on it, also in the kernel */
 void file_expire(struct file *f);       /* its shared leases, on data and metadata, are over */
@@ -105,29 +108,20 @@ void lease_fencing(struct volume *v);   /* the session may end soon */
 /* False: the request has to wait. With *taken it is requeued later. */
 bool uses_admit(struct file *f, struct vol_req *req, bool *taken);
 void uses_granted(struct file *f, enum lease_mode mode, bool watched);
-void uses_forget(struct file *f); /* a client was away, or is from now on: the next use is announced again */
 
 /* --- recall.c, release_batch.c, stale_report.c --- */
 
 void recall_arrived(struct volume *v, uint64_t ino, unsigned what, unsigned to, uint64_t id);
 void recall_invalidated(struct volume *v, uint64_t cookie);
-/* Begins to release the lease, if a recall waits and its time has come. */
-void recall_start(struct file *f);
-void recall_step(struct file *f);
-void recall_ask_timer(struct file *f); /* the timer while a lease is being asked for */
 void lease_release(struct file *f, enum lease_mode to); /* without a recall */
-void recover_again(struct file *f);
-void recovery_failed(struct file *f); /* releases the lease, and the next holder recovers */
 void on_attr_timer(struct volume *v, struct vol_timer *t);
 void releases_fini(struct volume *v);
-void stale_report_clean(struct file *f); /* tells the catalog that nothing is stale any more */
 
 /* --- loss.c, reclaim.c --- */
 
 /* Another server took the file (`by`; 0: unknown). Unwritten data is gone and open handles fail. */
 void lease_lost(struct file *f, const char *why, server_id_t by);
 void lease_sealed(struct file *f, uint64_t seal); /* a core server has a seal above our epoch */
-void file_fail(struct file *f); /* drops unwritten data; open handles fail from now on */
 void lease_session_ended(struct volume *v, session_id_t old);
 
 /* --- held.c, trim_shared.c: not too many --- */
@@ -146,5 +140,3 @@ void spares_free(struct volume *v);
 void orphan_check_arrived(struct volume *v, const struct msg *m);
 void orphan_forgotten(struct file *f);
 void orphan_ask(struct file *f, struct vol_req *req); /* whether a file that is `gone` has a name again */
-/* The catalog said for certain that it was deleted; may free lease and blocks. */
-void file_deleted(struct file *f);

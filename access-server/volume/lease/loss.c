@@ -71,14 +71,14 @@ void lease_lost(struct file *f, const char *why, server_id_t by)
 	locks_lost(f);
 	lease_none(f);
 	cache_invalidate(f);
-	file_run(f);
+	file_wake(f);
 }
 
 void lease_sealed(struct file *f, uint64_t seal)
 {
 	f->lease.above = MAX(f->lease.above, seal);
 	if (f->lease.phase == PHASE_RECOVER) {
-		recovery_failed(f);
+		release_unrecovered(f);
 		return;
 	}
 	if (f->lease.mode == LEASE_EXCLUSIVE) {
@@ -89,7 +89,7 @@ void lease_sealed(struct file *f, uint64_t seal)
 	lease_drop_shared(f);
 	reads_abort(f);
 	scans_abort(f);
-	file_run(f);
+	file_wake(f);
 }
 
 uint64_t vol_losses(const struct volume *v)

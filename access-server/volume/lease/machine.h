@@ -4,6 +4,8 @@
 #include "access-server/volume/state.h"
 
 /* --- lease.c --- */
+bool file_takes_over(const struct file *f); /* a read takes the lease for the writes that will follow */
+void lease_ask(struct file *f, enum lease_mode mode);
 /* A file's one call to the catalog about its lease. */
 void lease_call(struct file *f, const struct msg *m, void (*done)(struct session_call *c, const struct msg *m));
 struct file *lease_call_end(struct session_call *c, uint64_t *seq);
@@ -14,6 +16,7 @@ void lease_none(struct file *f);  /* drops everything that depended on the lease
 void lease_drop(struct file *f);  /* the same, but a reclaim goes on */
 
 /* --- loss.c --- */
+void file_fail(struct file *f); /* drops unwritten data; open handles fail from now on */
 void lease_log_loss(struct file *f, const char *why, server_id_t by);
 void loss_note(struct file *f, const char *why, server_id_t by);
 
@@ -23,10 +26,17 @@ void lease_reclaim(struct file *f);
 bool reclaim_sealed(struct file *f);
 
 /* --- uses.c --- */
+void uses_forget(struct file *f); /* a client was away, or is from now on: the next use is announced again */
 bool uses_known(const struct volume *v);    /* the cluster's level has them */
 enum file_use uses_waiting(struct file *f); /* the strongest that a waiting request needs */
 
 /* --- recall.c, release.c --- */
+/* Begins to release the lease, if a recall waits and its time has come. */
+void recall_start(struct file *f);
+void recall_step(struct file *f);
+void recall_ask_timer(struct file *f); /* the timer while a lease is being asked for */
+void recover_again(struct file *f);
+void release_unrecovered(struct file *f); /* releases the lease, and the next holder recovers */
 void recall_timer(struct file *f);
 void release_step(struct file *f); /* in PHASE_SETTLE: sends the release once all is settled */
 /* The release was answered. `seq` is vol_recall_seq() when it was sent. */
@@ -43,3 +53,10 @@ void releases_leave(struct file *f); /* the file leaves PHASE_RELEASE */
 
 /* --- held.c --- */
 void file_not_releasing(struct file *f); /* the lease stays here after all */
+
+/* --- stale_report.c --- */
+void stale_report_clean(struct file *f); /* tells the catalog that nothing is stale any more */
+
+/* --- orphans.c --- */
+/* The catalog said for certain that it was deleted; may free lease and blocks. */
+void file_deleted(struct file *f);

@@ -57,7 +57,7 @@ static void drain_start(struct file *f)
 {
 	f->lease.phase = PHASE_DRAIN;
 	timer_set(f->v, &f->lease.timer, f->v->now + (f->engine.served ? DRAIN_FOR : DRAIN_FIRST_FOR));
-	recall_step(f);
+	file_wake(f);
 }
 
 /* The invalidation waits for pages that reads and writes keep locked. If these wait for something that only
@@ -100,7 +100,7 @@ void recall_start(struct file *f)
 {
 	struct volume *v = f->v;
 
-	if (!f->lease.recalled || f->lease.phase != PHASE_IDLE || f->engine.in_run)
+	if (!f->lease.recalled || f->lease.phase != PHASE_IDLE)
 		return;
 	if (f->lease.mode == LEASE_NONE || f->lease.recall_to >= f->lease.mode) {
 		ack(f);
@@ -162,7 +162,6 @@ void recall_invalidated(struct volume *v, uint64_t cookie)
 	}
 }
 
-/* To be called when something has ended that the recall may wait for. */
 void recall_step(struct file *f)
 {
 	struct volume *v = f->v;
@@ -177,7 +176,7 @@ void recall_step(struct file *f)
 			f->lease.mode = LEASE_NONE;
 			timer_stop(v, &f->lease.timer);
 			ack(f);
-			file_run(f);
+			file_wake(f);
 			return;
 		}
 		repair_stop(f);
@@ -199,7 +198,7 @@ void recall_timer(struct file *f)
 		    f->v->now < f->lease.granted_at + RECOVERY_DECIDED_MAY_TAKE)
 			timer_set(f->v, &f->lease.timer, f->lease.granted_at + RECOVERY_DECIDED_MAY_TAKE);
 		else
-			recovery_failed(f);
+			release_unrecovered(f);
 		return;
 	}
 	if (f->lease.phase == PHASE_INVAL) {
@@ -211,11 +210,11 @@ void recall_timer(struct file *f)
 		resync_schedule(f, 0);
 		file_settle(f);
 	}
-	recall_step(f);
+	file_wake(f);
 }
 
 /* The lease is given back. Nothing was served in this epoch, and the next holder recovers. */
-void recovery_failed(struct file *f)
+void release_unrecovered(struct file *f)
 {
 	recovery_abort(f);
 	f->blocks.unclean = f->lease.unserved = true;
@@ -223,7 +222,7 @@ void recovery_failed(struct file *f)
 	f->lease.recall_to = LEASE_NONE;
 	f->lease.mode = LEASE_EXCLUSIVE;
 	f->lease.phase = PHASE_SETTLE;
-	release_step(f);
+	file_wake(f);
 }
 
 void lease_release(struct file *f, enum lease_mode to)

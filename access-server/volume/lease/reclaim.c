@@ -114,7 +114,7 @@ static void ask_for_rest(struct file *f)
 		return;
 	}
 	lease_none(f);
-	file_run(f);
+	file_wake(f);
 }
 
 static void refused(struct file *f, const struct msg_r_lease *r)
@@ -183,7 +183,6 @@ static void on_reclaim(struct session_call *c, const struct msg *m)
 	f->names.in_doubt = false;
 	if (f->lease.role != RECLAIM_ANY)
 		uses_forget(f);
-	flush_check(f); /* some may only have been waiting until the file is in the catalog */
 	killpriv_unknown(f); /* while there was no session, others could change these */
 	HASH_ITER(hh, f->blocks.table, b, next)
 		if (b->records)
@@ -191,7 +190,7 @@ static void on_reclaim(struct session_call *c, const struct msg *m)
 	if (!stale_empty(&f->blocks.stale) || f->blocks.unsynced_n || f->repair.only)
 		resync_schedule(f, NSEC_SEC);
 	locks_reclaimed(f);
-	file_run(f);
+	file_wake(f);
 }
 
 void lease_reclaim(struct file *f)
@@ -227,7 +226,7 @@ static void file_session_ended(struct file *f, session_id_t old)
 	if (f->lease.phase == PHASE_RECOVER || f->lease.unserved) {
 		lease_none(f);
 		if (!ask)
-			file_run(f);
+			file_wake(f);
 	}
 	if (f->lease.mode != LEASE_EXCLUSIVE && !ask && f->lease.phase != PHASE_RECLAIM)
 		return; /* a question that is under way ends by itself */

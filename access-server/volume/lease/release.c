@@ -19,7 +19,7 @@ void lease_released(struct file *f, enum status status, uint64_t seq)
 		if (f->lease.mode != LEASE_NONE)
 			lease_lost(f, "taken by another before it was given back", 0);
 		else
-			file_run(f);
+			file_wake(f);
 		return;
 	}
 	kept = f->lease.release_to;
@@ -44,8 +44,7 @@ void lease_released(struct file *f, enum status status, uint64_t seq)
 	}
 	if (f->repair.background)
 		background_ended(f);
-	file_run(f);
-	file_put_if_unused(f);
+	file_wake(f);
 }
 
 static void on_release(struct session_call *c, const struct msg *m)

@@ -82,7 +82,6 @@ static void on_answer(struct session_call *c, const struct msg *m)
 	struct releases *r = container_of(c, struct releases, call);
 	enum status status;
 
-	vol_enter(r->v);
 	DL_DELETE(r->v->lease.sent, r);
 	for (unsigned i = 0; i < r->n; i++) {
 		struct file *f = r->file[i];

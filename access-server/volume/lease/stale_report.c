@@ -23,7 +23,7 @@ static void on_told(struct session_call *c, const struct msg *m)
 		lease_lost(f, "taken by another while it was held", 0);
 		return;
 	}
-	recall_step(f); /* a release may wait for this call */
+	file_wake(f); /* a release may wait for this call */
 }
 
 void stale_report_clean(struct file *f)

@@ -199,7 +199,7 @@ static void on_lock(struct lock_op *op)
 
 	if (op->lock.type == F_UNLCK) {
 		if (op->lock.wait == LOCK_CLAIMS && file_find(v, op->lock.ino))
-			uses_forget(file_find(v, op->lock.ino));
+			file_report(file_find(v, op->lock.ino), OUTCOME_CLIENT_AWAY);
 		op_end(op, 0);
 		return;
 	}
@@ -271,7 +271,6 @@ static void on_reply(struct session_call *call, const struct msg *m)
 	struct volume *v = op->v;
 	uint64_t ino = op->lock.ino;
 
-	vol_enter(v);
 	op->in_call = false;
 	answered(op, m);
 	send_queued(v, ino);

@@ -238,6 +238,15 @@ void names_create(struct volume *v, struct vol_req *req)
 
 /* --- link --- */
 
+/* Continues a LINK as a GETATTR, which may have to wait and ask again. Its step shows that the link was
+ * made. */
+static void link_attr(struct file *f, struct vol_req *req)
+{
+	rs(req)->step = 1;
+	front_knows(f, req);
+	file_enqueue(f, req);
+}
+
 static void on_link(struct name_op *op, const struct msg *m)
 {
 	const struct msg_r_inode *r = &m->r_inode;
@@ -490,5 +499,5 @@ void names_rename(struct volume *v, struct vol_req *req)
 		return;
 	}
 	op->sync = (struct vol_req){.op = VOL_FSYNC, .ino = op->moved, .done = on_synced};
-	vol_submit(v, &op->sync);
+	file_enqueue(file_get(v, op->moved), &op->sync);
 }

@@ -85,7 +85,6 @@ static void on_hold(struct session_call *call, const struct msg *m)
 	struct held_dir *d = held_find(v, h->ino);
 	bool ok = m && m->type == MSG_TYPE_r_hold && m->r_hold.status == STATUS_OK;
 
-	vol_enter(v);
 	DL_DELETE(deleg_of(v)->holds, h);
 	mem_free(h);
 	if (ok)

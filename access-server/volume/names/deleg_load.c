@@ -65,7 +65,6 @@ static void on_page(struct session_call *call, const struct msg *m)
 	struct held_dir *d = held_find(l->v, l->node->ino);
 	bool more;
 
-	vol_enter(l->v);
 	if (!m || m->type != MSG_TYPE_r_dirents || m->r_dirents.status != STATUS_OK || l->node->load != l) {
 		end(l);
 		return;

@@ -35,7 +35,7 @@ void peek_start(struct volume *v, uint64_t dir)
 	p->req = (struct vol_req){.op = VOL_READDIR, .ino = dir, .flags = VOL_F_PLUS, .len = LISTED_BYTES,
 	                          .done = on_listed};
 	DL_APPEND(deleg_of(v)->peeks, p);
-	vol_dispatch(v, &p->req);
+	names_submit(v, &p->req);
 }
 
 void peeks_free(struct volume *v)

@@ -151,7 +151,6 @@ static void on_answer(struct session_call *call, const struct msg *m)
 	struct cursor c = {0};
 	struct msg one;
 
-	vol_enter(v);
 	if (m && m->type == MSG_TYPE_r_bytes && m->r_bytes.status == STATUS_OK)
 		c = (struct cursor){m->r_bytes.bytes.p, m->r_bytes.bytes.len, false};
 	while (names_next_inode(&c, &one)) {

@@ -53,8 +53,7 @@ static void dir_entered(struct volume *v, struct held_dir *d)
 		d->entered_seq = ++v->engine.recall_seq;
 	if (!f)
 		return;
-	flush_check(f);
-	file_put_if_unused(f);
+	file_wake(f);
 }
 
 /* Answers to questions that were asked before are old. `counted`: by deleg_unentered(), as every change but
@@ -68,9 +67,8 @@ static void inode_entered(struct volume *v, uint64_t ino, bool counted)
 	if (f->names.unentered && (counted || PLANTED(VOLUME_BUG_CREATE_COUNTED))) {
 		f->names.unentered--;
 		f->engine.recall_seq = ++v->engine.recall_seq;
-		file_put_if_unused(f);
 	}
-	file_progress(f);
+	file_wake(f);
 }
 
 /* Wakes those who waited for this file, and for the directories if all is entered that was done in them. */
@@ -144,7 +142,6 @@ static void on_entered(struct session_call *call, const struct msg *m)
 	struct volume *v = c->v;
 	struct held_dir *d, *next;
 
-	vol_enter(v);
 	if (!m || m->type != MSG_TYPE_r_hold || m->r_hold.status != STATUS_OK) {
 		c->in_call = false;
 		c->sent = 0;
@@ -166,7 +163,6 @@ static void on_entered(struct session_call *call, const struct msg *m)
 	if (!c->queue)
 		c->all_wanted = false;
 	session_calls_go(v->session);
-	v->io.sync_check = true;
 	deleg_send(v);
 }
 

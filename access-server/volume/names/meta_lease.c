@@ -108,7 +108,7 @@ static struct file *take(struct volume *v, const struct msg_r_inode *r, bool lat
 		uses_granted(f, LEASE_SHARED, r->watched);
 		lease_granted(f, LEASE_SHARED, false);
 		if (f->engine.waiting) /* for the same lease, which the leader has refused for the moment */
-			timer_set(v, &f->lease.timer, v->now);
+			file_wake(f);
 	}
 	return f;
 }

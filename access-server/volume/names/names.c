@@ -136,7 +136,6 @@ static void on_reply(struct session_call *call, const struct msg *m)
 {
 	struct name_op *op = container_of(call, struct name_op, call);
 
-	vol_enter(op->v);
 	op->in_call = false;
 	if (op->change) {
 		end_change(op->dir);

@@ -115,7 +115,7 @@ static void ask(struct part *p)
 	memset(p->req.backend, 0, sizeof(p->req.backend));
 	p->req.rc = 0;
 	p->req.out = (struct slice){0};
-	vol_dispatch(p->v, &p->req);
+	names_submit(p->v, &p->req);
 }
 
 static void on_timer(struct volume *v UNUSED, struct vol_timer *t)

@@ -101,7 +101,7 @@ void copy_free(struct copy *c)
 	iobuf_put(c->data);
 	mem_free(c->page);
 	mem_free(c->fits);
-	repair_place_free(c->f->v);
+	c->f->v->recovery.copies_ended++;
 	mem_free(c);
 }
 

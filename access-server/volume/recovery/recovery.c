@@ -132,7 +132,7 @@ void rec_attr_wait(struct recovery *r)
 	        "file=%" PRIu64 ": its newest attribute record is unreadable where it is known: waiting "
 	        "for all servers that may have it", f->ino);
 	f->recovery.attr_wait_all = true;
-	recovery_failed(f);
+	recovery_fail(f);
 }
 
 bool rec_partial(struct recovery *r)
@@ -276,9 +276,10 @@ static void log_accepted(struct recovery *r)
 	f->recovery.accept = false;
 }
 
-static void take_over(struct recovery *r, const struct attr_record *a)
+struct recovery *recovery_adopt(struct file *f)
 {
-	struct file *f = r->f;
+	struct recovery *r = f->recovery.run;
+	const struct attr_record *a = &r->attr;
 	struct rec_block *rb, *next;
 
 	if (f->recovery.accept)
@@ -302,7 +303,15 @@ static void take_over(struct recovery *r, const struct attr_record *a)
 	f->inode.current.atime = a->atime;
 	f->inode.current.mtime = a->mtime;
 	f->inode.current.ctime = a->ctime;
-	lease_granted(f, LEASE_EXCLUSIVE, false);
+	return r;
+}
+
+void recovery_apply(struct recovery *r)
+{
+	struct file *f = r->f;
+	const struct attr_record *a = &r->attr;
+	struct rec_block *rb, *next;
+
 	HASH_ITER(hh, r->blocks, rb, next) {
 		if (rb->no != BLOCK_ATTR)
 			f->blocks.pages += rb->pages;
@@ -328,20 +337,9 @@ static void take_over(struct recovery *r, const struct attr_record *a)
 	if (r->attr_lost || r->attr_doubt)
 		attr_dirty(f, true);
 	f->v->stats.recoveries++;
-	if (f->blocks.unsynced_n || !stale_empty(&f->blocks.stale))
+	if (f->repair.only || f->blocks.unsynced_n || !stale_empty(&f->blocks.stale))
 		resync_schedule(f, f->repair.only ? 0 : NSEC_SEC);
-}
-
-static void finish(struct recovery *r)
-{
-	struct file *f = r->f;
-
-	take_over(r, &r->attr);
 	recovery_free(r);
-	truncate_progress(f);
-	if (f->repair.only)
-		resync_schedule(f, 0);
-	file_run(f);
 }
 
 static void attr_ask(struct recovery *r);
@@ -501,7 +499,7 @@ static void closed_look(struct recovery *r, bool patient)
 		rpc_cancel(r->server[k].rpc);
 		r->server[k].rpc = NULL;
 	}
-	finish(r);
+	file_report(r->f, OUTCOME_RECOVERED);
 }
 
 static bool on_closed(struct rpc *rpc, const struct msg *m)
@@ -596,10 +594,10 @@ static void rec_close(struct recovery *r)
 		attr_found(r, r->attr_at);
 	r->attr_search = false;
 	if (rec_list_rest(r, MIN(r->attr.size, r->attr.trim_from) / file_block_bytes(r->f)))
-		return; /* take_over() writes zeros there */
+		return; /* recovery_apply() writes zeros there */
 	if (rec_partial(r) && too_large(r, r->attr.size)) {
 		r->f->recovery.whole = true;
-		recovery_failed(r->f);
+		recovery_fail(r->f);
 		return;
 	}
 	r->phase = REC_CLOSE;
@@ -645,7 +643,7 @@ static void on_deadline(struct volume *v UNUSED, struct vol_timer *t)
 	if (r->phase == REC_GATHER)
 		rec_progress(r);
 	else
-		recovery_failed(r->f);
+		recovery_fail(r->f);
 }
 
 void recovery_start(struct file *f)
@@ -654,9 +652,8 @@ void recovery_start(struct file *f)
 	struct recovery *r;
 	server_id_t *id;
 
-	if (!f->blocks.map) { /* file_run() calls this again when the map is here */
-		return;
-	}
+	if (!f->blocks.map)
+		return; /* the file's step calls this again when the map is here */
 	CHECK(!f->recovery.run && !f->blocks.records);
 	f->recovery.refused_n = 0;
 	r = f->recovery.run = mem_new(sizeof(*r));
@@ -714,6 +711,12 @@ void recovery_abort(struct file *f)
 	f->recovery.run = NULL;
 	if (r)
 		recovery_free(r);
+}
+
+void recovery_fail(struct file *f)
+{
+	recovery_abort(f);
+	file_report(f, OUTCOME_RECOVERY_FAILED);
 }
 
 static bool is_refused(const struct file *f, uint64_t no)

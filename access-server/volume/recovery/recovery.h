@@ -21,11 +21,17 @@ struct file_recovery {
 struct vol_recovery {
 	unsigned copies;     /* block copies under way */
 	uint64_t copy_bytes; /* ... and the memory that they may need */
+	uint64_t copies_ended;
 	struct meter copied;
 	nsec_t copies_paid;  /* until then background copies have used up their rate */
 };
 
+/* Ends with OUTCOME_RECOVERED or OUTCOME_RECOVERY_FAILED. Does nothing while the file's map is missing. */
 void recovery_start(struct file *f);
+/* After OUTCOME_RECOVERED. The first sets size, times and stale replicas. Then the lease is granted, and the
+ * second hands over the versions, writes the zeros that are left to do, and frees the recovery. */
+struct recovery *recovery_adopt(struct file *f);
+void recovery_apply(struct recovery *r);
 void recovery_abort(struct file *f);
 /* True if too few of the block's servers took part in the recovery, so that it waits for another one. */
 bool recovery_block_waits(struct file *f, uint64_t no);

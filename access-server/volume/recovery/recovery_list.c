@@ -91,7 +91,7 @@ static void on_more(struct rec_server *s, const struct msg_list_reply *l)
 
 	if (l->status != STATUS_OK || s->n > 2 * ENTRIES_MAX ||
 	    (s->these_n && l->entries.len != these_asked(s) * LIST_ENTRY_BYTES)) {
-		recovery_failed(r->f);
+		recovery_fail(r->f);
 		return;
 	}
 	rec_progress(r);

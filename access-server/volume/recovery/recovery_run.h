@@ -120,4 +120,5 @@ bool rec_sites_sealed(struct recovery *r); /* for the planted bug of trap A3 */
 /* Ends this recovery; the next one waits for all servers that may have the record. */
 void rec_attr_wait(struct recovery *r);
 bool rec_pair(struct file *f, unsigned mask); /* true if two replicas in `mask` count together */
+void recovery_fail(struct file *f); /* ends the recovery; the lease is released, and the next holder recovers */
 void recovery_free(struct recovery *r);

@@ -17,7 +17,7 @@ struct file *background_add(struct volume *v, struct background *t, uint64_t ino
 	f->repair.background = t;
 	f->repair.only = true;
 	f->blocks.wants_repair = false;
-	lease_ask(f, LEASE_EXCLUSIVE);
+	file_report(f, OUTCOME_ACQUIRE);
 	return f;
 }
 

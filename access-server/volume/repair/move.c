@@ -33,7 +33,6 @@ static void on_moved(struct session_call *c, const struct msg *m)
 {
 	struct volume *v = container_of(c, struct volume, repair.move_call);
 
-	vol_enter(v);
 	v->repair.move_asking = false;
 	if (m && (m->r_status.status == STATUS_OK || m->r_status.status == STATUS_EXISTS))
 		moved(v);
@@ -83,7 +82,7 @@ bool move_go(struct file *f)
 		return true;
 	case FILL_READY:
 		f->v->stats.moves++;
-		lease_release(f, LEASE_NONE); /* this carries out the move */
+		file_report(f, OUTCOME_RELEASE); /* the release carries out the move */
 		return true;
 	case FILL_FAILED:
 		f->repair.to_move.wanted = false;
@@ -105,12 +104,10 @@ static void want(struct file *f, uint16_t from, uint16_t to, uint64_t map)
 	f->repair.to_move.map = map;
 }
 
-bool vol_move(struct volume *v, uint64_t ino, uint16_t from, uint16_t to, uint64_t map)
+bool move_begin(struct volume *v, uint64_t ino, uint16_t from, uint16_t to, uint64_t map)
 {
-	struct file *f;
+	struct file *f = file_find(v, ino);
 
-	vol_enter(v);
-	f = file_find(v, ino);
 	if (from == 0) /* nothing has to be copied: the catalog moves it by itself */
 		return ask(v, ino, from, to, map);
 	if (f && f->lease.mode == LEASE_EXCLUSIVE && !f->repair.only) {
@@ -130,14 +127,13 @@ static void on_found(struct session_call *c, const struct msg *m)
 {
 	struct volume *v = container_of(c, struct volume, repair.move_call);
 
-	vol_enter(v);
 	v->repair.move_asking = false;
 	if (!m || m->type != MSG_TYPE_r_bytes || m->r_bytes.status != STATUS_OK)
 		return;
 	for (uint32_t at = 0; at + Q_MOVE_BYTES <= m->r_bytes.bytes.len; at += Q_MOVE_BYTES) {
 		const uint8_t *p = m->r_bytes.bytes.p + at;
 
-		(void)vol_move(v, get_u64le(p), get_u16le(p + 8), get_u16le(p + 10), get_u64le(p + 12));
+		(void)move_begin(v, get_u64le(p), get_u16le(p + 8), get_u16le(p + 10), get_u64le(p + 12));
 	}
 }
 

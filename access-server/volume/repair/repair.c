@@ -57,6 +57,7 @@ struct repair {
 };
 
 static void repair_run(struct file *f);
+static void repair_place_free(struct volume *v);
 static bool may_run(struct file *f);
 static bool is_needed(struct file *f);
 
@@ -106,7 +107,8 @@ static void queue_leave(struct repair *r)
 	r->queued = false;
 }
 
-void repair_place_free(struct volume *v)
+/* A copy or a proof has ended, so another file may begin. */
+static void repair_place_free(struct volume *v)
 {
 	struct repair *r;
 	bool runs = false;
@@ -116,6 +118,12 @@ void repair_place_free(struct volume *v)
 		runs = may_run(r->f);
 		resync_schedule(r->f, 0);
 	}
+}
+
+void repair_tick(struct volume *v)
+{
+	for (; v->repair.copies_ended < v->recovery.copies_ended; v->repair.copies_ended++)
+		repair_place_free(v);
 }
 
 void repair_stop(struct file *f)
@@ -510,7 +518,7 @@ static bool on_prove_seal(struct rpc *rpc, const struct msg *m)
 	if (f->recovery.partial) {
 		prove_end(r);
 		f->blocks.unclean = true;
-		recover_again(f);
+		file_report(f, OUTCOME_RECOVER_AGAIN);
 		return true;
 	}
 	r->n_before = f->blocks.n;
@@ -644,12 +652,12 @@ static void end_repair(struct file *f)
 {
 	if (f->repair.repaired_at && f->v->now >= f->repair.repaired_at + GIVE_BACK_AFTER &&
 	    file_quiescent(f)) {
-		lease_release(f, f->engine.handles ? LEASE_SHARED : LEASE_NONE);
+		file_report(f, OUTCOME_DOWNGRADE);
 		return;
 	}
 	if (!f->repair.repaired_at && f->lease.stale_reported)
 		f->repair.repaired_at = f->v->now;
-	stale_report_clean(f);
+	file_report(f, OUTCOME_IN_SYNC);
 	if (f->repair.repaired_at)
 		resync_schedule(f, GIVE_BACK_AFTER);
 }
@@ -666,7 +674,7 @@ static void repair_run(struct file *f)
 		r->success_at = f->v->now;
 	}
 	if (hopeless(r)) {
-		lease_release(f, LEASE_NONE);
+		file_report(f, OUTCOME_RELEASE);
 		return;
 	}
 	bad_pages_take(f);
@@ -684,7 +692,7 @@ static void repair_run(struct file *f)
 	r->fill = 0; /* the missing blocks cannot be copied now, so the server is proven without them */
 	if (f->lease.recalled && f->lease.phase == PHASE_IDLE) { /* its turn is over */
 		repair_stop(f);
-		recall_start(f);
+		file_wake(f);
 		return;
 	}
 	if (move_go(f))
@@ -700,7 +708,7 @@ static void repair_run(struct file *f)
 	}
 	/* Held only for this: either all is repaired, or nothing more can be done now. */
 	if (f->repair.only)
-		lease_release(f, LEASE_NONE);
+		file_report(f, OUTCOME_RELEASE);
 }
 
 void repair_peer_up(struct volume *v, server_id_t peer UNUSED)

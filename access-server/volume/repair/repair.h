@@ -31,6 +31,7 @@ struct vol_repair {
 		unsigned n;
 	} repairs, moving;
 	struct repair *queue; /* files that wait until they may copy, or resync a server */
+	uint64_t copies_ended; /* vol_recovery.copies_ended at the last tick */
 	struct vol_timer poll;
 	struct session_call call;
 	bool asking;
@@ -54,7 +55,7 @@ void repair_soon(struct file *f); /* the lease was just granted */
 /* Until when repair goes on in spite of a recall; 0: it stops. */
 nsec_t repair_turn(const struct file *f);
 void repair_stop(struct file *f);
-void repair_place_free(struct volume *v); /* a copy or a resync has ended, so another file may begin */
+void repair_tick(struct volume *v); /* a waiting file begins for each copy that has ended */
 void repair_peer_up(struct volume *v, server_id_t peer);
 
 /* --- repair_poll.c, bad_pages.c, background.c: files that nobody uses --- */
@@ -68,6 +69,7 @@ void background_used(struct file *f);  /* a program here uses the file: its leas
 /* --- move.c, move_fill.c --- */
 
 void follow_start(struct volume *v);
+bool move_begin(struct volume *v, uint64_t ino, uint16_t from, uint16_t to, uint64_t map); /* vol_move() */
 void move_stop(struct volume *v);
 void fill_stop(struct file *f);
 void fill_note_write(struct file *f, uint64_t no);

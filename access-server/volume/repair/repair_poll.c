@@ -25,7 +25,6 @@ static void on_found(struct session_call *c, const struct msg *m)
 	static const struct msg_r_bytes none;
 	const struct msg_r_bytes *r = m && m->type == MSG_TYPE_r_bytes ? &m->r_bytes : &none;
 
-	vol_enter(v);
 	v->repair.asking = false;
 	timer_set(v, &v->repair.poll, v->now + v->config.repair_every);
 	v->repair.cursor = r->next;

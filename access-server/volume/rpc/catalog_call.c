@@ -18,15 +18,13 @@ static void on_reply(struct session_call *c, const struct msg *m)
 	struct vol_req *req = rc->req;
 	uint64_t seq = vol_answer_seq(rc->v, m, rc->seq);
 
-	vol_enter(rc->v);
 	DL_DELETE(rc->v->rpc.calls, rc);
 	if (req)
 		rs(req)->op = NULL;
 	f->engine.ops--;
 	rc->then(f, req, m, seq);
 	mem_free(rc);
-	file_run(f);
-	file_put_if_unused(f);
+	file_wake(f);
 }
 
 void req_call(struct file *f, struct vol_req *req, const struct msg *m,

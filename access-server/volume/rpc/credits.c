@@ -46,14 +46,7 @@ static bool on_space(struct rpc *rpc, const struct msg *m)
 	p->moves.known_until = v->now + REPORT_GOOD_FOR;
 	if (rpc->m.space.want > 0)
 		on_wanted(v, p, m->space_reply.granted);
-	buffer_retry(v);
 	return true;
-}
-
-/* Requests that wait for space try again, and ask for what they need. */
-static void on_ask_timer(struct volume *v, struct vol_timer *t UNUSED)
-{
-	buffer_retry(v);
 }
 
 static void on_compare(struct volume *v, struct vol_timer *t);
@@ -64,7 +57,6 @@ static void ask(struct volume *v, struct peer *p, uint64_t want)
 
 	if (want > 0)
 		p->asked_at = v->now;
-	p->ask_timer.fire = on_ask_timer;
 	p->compare_timer.fire = on_compare;
 	m.space = (struct msg_space){.want = want, .unused = p->granted, .paid = p->paid};
 	if (want + p->granted + p->paid > 0)
@@ -250,7 +242,6 @@ void space_given(struct volume *v, server_id_t server, uint64_t bytes)
 	p = peer_get(v, server);
 	p->granted += bytes;
 	p->no_space = false;
-	buffer_retry(v);
 }
 
 void space_none_waits(struct volume *v)

@@ -25,11 +25,8 @@ static void give_to_files(struct vol_map_entry *e)
 	struct file *f;
 
 	FILES_ACTIVE(e->v, f)
-		if (!f->blocks.map && f->inode.known && f->inode.catalog.map == e->version) {
-			file_set_map(f, e->map);
-			resync_schedule(f, 0); /* it may be held for nothing else */
-			file_run(f);
-		}
+		if (!f->blocks.map && f->inode.known && f->inode.catalog.map == e->version)
+			file_report(f, OUTCOME_MAP);
 }
 
 static bool take_map(struct vol_map_entry *e, const struct msg *m)
@@ -53,7 +50,6 @@ static void on_map(struct session_call *c, const struct msg *m)
 	struct vol_map_entry *e = container_of(c, struct vol_map_entry, call);
 	struct volume *v = e->v;
 
-	vol_enter(v);
 	e->asking = false;
 	if (!take_map(e, m)) {
 		/* Old ones are kept only while an inode names them: asked for again when one does. */

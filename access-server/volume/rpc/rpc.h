@@ -54,7 +54,7 @@ struct peer {
 		uint64_t spent;   /* by copies that this report may not include, of them ... */
 		uint64_t running; /* ... by those that have not ended */
 	} moves;
-	struct vol_timer ask_timer;
+	struct vol_timer ask_timer;     /* then writes that wait for space try again, and ask for it */
 	struct vol_timer compare_timer; /* tells the server how much promised space is still needed here */
 	unsigned proofs;       /* for how many files it is being proven (repair.c) */
 };

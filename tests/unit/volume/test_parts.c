@@ -42,6 +42,10 @@ static void fire(struct volume *v UNUSED, struct vol_timer *t)
 	fired[fires++] = (unsigned)(t - timer);
 }
 
+static void no_step(struct volume *v UNUSED)
+{
+}
+
 /* Whatever the order of setting, moving and stopping, timers fire by due time. */
 Test(timers, fire_in_order)
 {
@@ -60,7 +64,7 @@ Test(timers, fire_in_order)
 	for (unsigned i = 0; i < 64; i += 5)
 		timer_stop(v, &timer[i]);
 	v->now = NSEC_NEVER;
-	timers_run(v);
+	timers_run(v, no_step);
 	cr_assert_eq(fires, 64 - 13);
 	for (unsigned i = 1; i < fires; i++)
 		cr_assert_leq(timer[fired[i - 1]].due, timer[fired[i]].due);

@@ -1,0 +1,78 @@
+/* The lease's part of a file's step: acts on what lower rooms have reported, asks for the lease that waiting
+ * requests need, and moves a recall on. */
+#include "access-server/volume/lease/machine.h"
+
+/* Two replicas are ahead of this server, or none can take a record. */
+static void give_up_writing(struct file *f)
+{
+	f->blocks.unclean = true;
+	file_fail(f);
+	lease_release(f, LEASE_NONE);
+}
+
+static void recovered(struct file *f)
+{
+	struct recovery *r = recovery_adopt(f);
+
+	lease_granted(f, LEASE_EXCLUSIVE, false);
+	recovery_apply(r);
+}
+
+void lease_act_on(struct file *f, unsigned outcomes)
+{
+	if (outcomes & OUTCOME_DELETED)
+		file_deleted(f);
+	if (outcomes & OUTCOME_UNWRITABLE && f->lease.mode == LEASE_EXCLUSIVE)
+		give_up_writing(f);
+	if (outcomes & OUTCOME_RECOVERED && f->recovery.run)
+		recovered(f);
+	if (outcomes & OUTCOME_RECOVERY_FAILED && f->lease.phase == PHASE_RECOVER)
+		release_unrecovered(f);
+	if (outcomes & OUTCOME_RECOVER_AGAIN)
+		recover_again(f);
+	if (outcomes & OUTCOME_IN_SYNC && stale_empty(&f->blocks.stale))
+		stale_report_clean(f);
+	if (outcomes & OUTCOME_CLIENT_AWAY)
+		uses_forget(f);
+	if (outcomes & OUTCOME_ACQUIRE && f->lease.phase == PHASE_IDLE)
+		lease_ask(f, LEASE_EXCLUSIVE);
+	if (outcomes & OUTCOME_RELEASE)
+		lease_release(f, LEASE_NONE);
+	if (outcomes & OUTCOME_DOWNGRADE)
+		lease_release(f, f->engine.handles ? LEASE_SHARED : LEASE_NONE);
+}
+
+static enum lease_mode lease_wanted(struct file *f)
+{
+	enum lease_mode want = LEASE_NONE;
+
+	for (struct vol_req *req = f->engine.waiting; req; req = rs(req)->next) {
+		enum need need = f->inode.known ? op_need(f, req) : NEED_NOTHING;
+
+		if (need == NEED_EXCLUSIVE)
+			return LEASE_EXCLUSIVE;
+		if (need == NEED_SHARED)
+			want = LEASE_SHARED;
+	}
+	/* Far from the leader a shared lease may always have expired when it arrives. An exclusive one lasts
+	 * as long as the session. */
+	return want == LEASE_SHARED && (f->lease.lapses >= LAPSES_MAX || file_takes_over(f)) ? LEASE_EXCLUSIVE
+	                                                                               : want;
+}
+
+void lease_step(struct file *f)
+{
+	enum lease_mode want;
+
+	if (f->lease.phase == PHASE_RECOVER && !f->recovery.run)
+		recovery_start(f);
+	if (f->engine.waiting && !file_lease_good(f, LEASE_SHARED))
+		lease_drop_shared(f); /* it has run out since the event began */
+	want = lease_wanted(f);
+	if (want > f->lease.mode && f->lease.phase == PHASE_IDLE) {
+		lease_ask(f, want);
+		recall_ask_timer(f); /* the shared lease may have been recalled already */
+	}
+	recall_start(f);
+	recall_step(f);
+}
