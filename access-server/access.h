@@ -1,14 +1,14 @@
 /* The program distcloud-access: a volume behind a FUSE mount, on one libuv loop.
  *
- * access_uv.c    session, volume and mount, wired together
- * nfs_uv.c       the NFS server, if there is one
- * stop_uv.c      the end: dirty data, leases, mount, connections, in that order
- * peer_shutdown.c      whether core and hint servers that are told to end are needed here
- * admin.c        what `distcloud` may ask, answered in JSON
- * main_uv.c      its command line
+ * access_uv.c      session, volume and mount, wired together
+ * nfs_uv.c         the NFS server, if there is one (floating_ip_uv.c: its floating IP)
+ * stop_uv.c        the end: dirty data, leases, mount, connections, in that order
+ * peer_shutdown.c  whether core and hint servers that are told to end are needed here
+ * admin.c          what `distcloud` may ask, answered in JSON
+ * main_uv.c        its command line
  *
- * What all servers have in common is in common/server. The state directory is for the lock alone:
- * an access server remembers nothing. */
+ * What all servers have in common is in common/server. The state directory holds only the lock and the
+ * identity: an access server remembers nothing else. */
 #pragma once
 
 #include "access-server/fuse/fs.h"

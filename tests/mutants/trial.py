@@ -69,7 +69,7 @@ ROOMS = {
     "access-server/nfs": Room(
         "unit_nfs_xdr unit_nfs_rpc unit_nfs_record unit_nfs3 unit_nfs4 unit_nfs_mount unit_nfs_names "
         "unit_nfs_steps unit_nfs_opens unit_nfs_locks unit_nfs_moved unit_nfs_data unit_nfs_sessions "
-        "unit_nfs_service unit_nfs_away unit_nfs_listen", "--nfs"),
+        "unit_nfs_service unit_nfs_away unit_nfs_courtesy unit_nfs_listen", "--nfs"),
     "common/session": Room("unit_leave unit_session", ""),
     "common/topology": Room("unit_topology", ""),
     "common/net": Room("unit_net_frames unit_net_late unit_net", lab=("start",)),
@@ -87,16 +87,16 @@ ROOMS = {
 }
 # Lab tests that have what those of a file's room do not reach. They come first.
 LAB_OF_FILE = {f"access-server/{name}.c": tests for names, tests in {
-    "fuse/ops_sys fuse/ops_data_sys fuse/dirents_sys fuse/places_sys fuse/unused_sys": ("durable", "posix"),
+    "fuse/ops_sys fuse/ops_data_sys fuse/dirents_sys fuse/moved_dirs_sys fuse/deleted_inodes_sys": ("durable", "posix"),
     "fuse/reply_sys fuse/invalidate_sys": ("durable", "kernel_cache", "posix"),
     "fuse/writeback_sys": ("durable", "full_disk", "posix"),
     "fuse/stop_sys fuse/session_sys fuse/mount_sys stop_uv": ("durable", "restart", "signals"),
-    "fuse/known_sys fuse/forget_sys": ("known_files",),
+    "fuse/known_inodes_sys fuse/forget_sys": ("known_files",),
     "fuse/recalls_sys fuse/guard_sys fuse/pages_sys": ("kernel_locked",),
-    "fuse/size_uv fuse/asker_sys fuse/taking_sys": ("size_seen",),
+    "fuse/size_uv fuse/stat_helper_sys fuse/size_pending_sys": ("size_seen",),
     "fuse/call_sys fuse/caller_sys": ("signals",),
-    "fuse/looks_sys": ("hypervisor_calls",),
-    "service_uv": ("nfs_address 4.2",),
+    "fuse/remote_read_sys": ("hypervisor_calls",),
+    "floating_ip_uv": ("nfs_address 4.2",),
 }.items() for name in names.split()}
 SERVERS = ("distcloud", "distcloud-access", "distcloud-core", "distcloud-hint", "access_with_bugs")
 CLIENTS = ("kernel_io", "nfs_session", "distcloud-wan")
