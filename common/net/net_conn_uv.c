@@ -109,7 +109,7 @@ static void take_pong(struct conn *c, const struct msg *m)
 	nsec_t rtt = (nsec_t)age;
 
 	if (c->state == CONN_UP) {
-		outbox_answered(&c->out, m, clock_boottime(), clock_wall());
+		outbox_answered(&c->out, m, clock_boottime(), clock_wall(), stuck_resent(c));
 		conn_queued(c);
 	}
 	if (!p || age == 0 || age > (uint64_t)(60 * NSEC_SEC))

@@ -152,6 +152,7 @@ uint64_t conn_pending(const struct conn *c); /* bytes that the other end has not
 /* --- net_stuck_uv.c --- */
 MUST_CHECK int stuck_dial_small(struct conn *c, int family); /* before it is bound */
 bool stuck_is(const struct conn *c); /* What it sent last was repeated, and has not arrived yet. */
+uint64_t stuck_resent(const struct conn *c); /* about how many bytes TCP has retransmitted so far */
 
 /* --- net_peer_uv.c --- */
 struct peer *peer_find(const struct net *n, server_id_t id);

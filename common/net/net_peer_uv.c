@@ -357,8 +357,8 @@ static void set_active(struct peer *p, struct conn *c)
 	p->told = p->told_refused = false;
 	if (c->small && !n->config.quiet)
 		log_info("net.small", "server %u at %s gets small packets, since the connection before was "
-		         "stuck; if that repeats, a tunnel on the way loses large ones: correct its MTU",
-		         p->id, c->addr);
+		         "stuck: the link was down or lost many packets; if that repeats on a working link, "
+		         "a tunnel on the way loses large ones: correct its MTU", p->id, c->addr);
 }
 
 static bool dialed_by_lower(const struct conn *c)

@@ -248,9 +248,11 @@ void outbox_answer(struct outbox *o, const struct msg *ping, nsec_t now)
 	tx_add(&o->tx, &m);
 }
 
-void outbox_answered(struct outbox *o, const struct msg *pong, nsec_t now, uint64_t wall)
+void outbox_answered(struct outbox *o, const struct msg *pong, nsec_t now, uint64_t wall, uint64_t resent)
 {
-	window_answered(&o->window, &(struct window_answer){(nsec_t)pong->id, pong->pong.arrived, now, wall});
+	const struct window_answer answer = {(nsec_t)pong->id, pong->pong.arrived, now, wall, resent};
+
+	window_answered(&o->window, &answer);
 	pump(o, now);
 }
 

@@ -31,7 +31,8 @@ MUST_CHECK int outbox_send(struct outbox *o, const struct msg *m, uint64_t limit
 void outbox_hurry(struct outbox *o, file_id_t file, nsec_t now);
 void outbox_ping(struct outbox *o, nsec_t now);
 void outbox_answer(struct outbox *o, const struct msg *ping, nsec_t now);
-void outbox_answered(struct outbox *o, const struct msg *pong, nsec_t now, uint64_t wall);
+/* `resent`: the bytes that TCP has retransmitted on this connection so far. */
+void outbox_answered(struct outbox *o, const struct msg *pong, nsec_t now, uint64_t wall, uint64_t resent);
 /* Sends everything, whatever the window says: the connection is about to end. */
 void outbox_empty(struct outbox *o);
 

@@ -10,7 +10,10 @@
  *   Giving way to that would starve us. So at the start of each period of the wall clock all servers together
  *   let their queue run empty. Twice the delay that remains is tolerated for the period, and TCP's own
  *   congestion control decides. The drain also keeps our own queue from passing for distance.
- * - A delay that clearly does not yield when the window shrinks is tolerated without waiting for the drain. */
+ * - A delay that clearly does not yield when the window shrinks is tolerated without waiting for the drain.
+ * - Heavy loss means that the router's queue overflows, as when the link has just become slower. Its delay then
+ *   says too little, and rounds take too long: other connections lose their heartbeats again and again, and TCP
+ *   waits twice as long each time. So the window falls at once to what arrives, and tolerates no delay. */
 #include "common/schedule/window.h"
 
 #include <stdlib.h>
@@ -34,6 +37,8 @@
 #define FLOWS_MAX 64u
 #define FOREIGN_ROUNDS 8
 #define FOREIGN_MAX (500 * NSEC_MSEC)
+#define OVERFLOW_SHARE 8 /* one in so many bytes of a round was lost, ... */
+#define OVERFLOW_BYTES (8u << 10) /* ... and more than a few packets */
 #define CLOCK_BITS (((uint64_t)1 << 61) - 1) /* of the peer's: differences must not overflow */
 #define PERIOD (8 * NSEC_SEC)
 #define BASE_PERIOD (4 * PERIOD) /* the pings of an idle connection miss some drains */
@@ -89,7 +94,8 @@ nsec_t window_mark(struct window *w, nsec_t now)
 	w->drain.probe = false;
 	w->marked_at = MAX(now, w->marked_at + 1);
 	if (w->marks < WINDOW_MARKS) {
-		w->mark[(w->first + w->marks++) % WINDOW_MARKS] = (struct window_mark){w->marked_at, w->sent};
+		w->mark[(w->first + w->marks++) % WINDOW_MARKS] =
+		        (struct window_mark){w->marked_at, w->sent, w->sent - w->acked};
 		w->marked = w->sent;
 	}
 	return w->marked_at;
@@ -190,7 +196,29 @@ static void end_round(struct window *w)
 
 static void begin_round(struct window *w, nsec_t now)
 {
-	w->round = (struct window_round){.began = now, .peak = w->sent - w->acked};
+	w->round = (struct window_round){.began = now, .peak = w->sent - w->acked, .acked = w->acked,
+	                                 .resent = w->resent};
+}
+
+/* --- overflow --- */
+
+static bool overflows(const struct window *w)
+{
+	const struct window_round *r = &w->round;
+
+	return w->resent > r->resent + MAX((w->sent - r->acked) / OVERFLOW_SHARE, OVERFLOW_BYTES);
+}
+
+/* The link took `trip` for the bytes that were on their way before the mark. What the window has learned about
+ * the link so far is void. */
+static void brake(struct window *w, const struct window_mark *m, struct window_trip trip)
+{
+	uint64_t arrives = share(m->on_way, base_of(w).round + floor_of(w), trip.round);
+
+	w->bytes = w->largest = MAX(MIN(w->bytes, arrives), BYTES_MIN);
+	w->foreign = 0;
+	w->calm = w->yielding = 0;
+	w->drain = (struct window_drain){0};
 }
 
 /* --- periods --- */
@@ -260,13 +288,13 @@ static void measure(struct window *w, struct window_trip trip, nsec_t now)
 	w->base[0] = shorter(w->base[0], trip);
 }
 
-/* False if there is no such mark. */
-static bool acknowledge(struct window *w, nsec_t id)
+/* Returns the mark, or NULL if there is no such one. */
+static const struct window_mark *acknowledge(struct window *w, nsec_t id)
 {
-	bool found = false;
+	const struct window_mark *found = NULL;
 
 	for (; w->marks > 0 && w->mark[w->first].at <= id; w->marks--) {
-		found = w->mark[w->first].at == id;
+		found = w->mark[w->first].at == id ? &w->mark[w->first] : NULL;
 		w->acked = w->mark[w->first].sent;
 		w->first = (w->first + 1) % WINDOW_MARKS;
 	}
@@ -277,14 +305,18 @@ void window_answered(struct window *w, const struct window_answer *a)
 {
 	struct window_round *r = &w->round;
 	const uint64_t acked = w->acked;
+	const struct window_mark *mark = acknowledge(w, a->id);
 	struct window_trip trip;
 
-	if (!acknowledge(w, a->id) || a->arrived == 0)
+	if (!mark || a->arrived == 0)
 		return;
 	trip = (struct window_trip){MAX(a->now - a->id, 1), (nsec_t)(a->arrived & CLOCK_BITS) - a->id};
 	measure(w, trip, a->now);
 	if (a->wall / PERIOD != w->period)
 		begin_period(w, a->wall / PERIOD);
+	w->resent = a->resent;
+	if (overflows(w))
+		brake(w, mark, trip);
 	if (w->queues && (nsec_t)(a->wall % PERIOD) < DRAIN + 2 * MIN(w->rtt, FOREIGN_MAX)) {
 		drain(w, trip, w->acked == acked, a->now);
 		return;

@@ -21,10 +21,11 @@ struct window {                  /* read-only outside window.c */
 	uint64_t sent, marked, acked; /* bytes so far */
 	struct window_mark {
 		nsec_t at;
-		uint64_t sent;
+		uint64_t sent, on_way;
 	} mark[WINDOW_MARKS];        /* a ring of those that are not answered */
 	unsigned first, marks;
 	nsec_t marked_at;
+	uint64_t resent;             /* as of the last answer */
 	struct window_trip base[2];  /* the shortest since `base_since`, and for half a minute before */
 	nsec_t base_since;
 	nsec_t rtt;                  /* the shortest of the last round */
@@ -32,6 +33,7 @@ struct window {                  /* read-only outside window.c */
 		nsec_t began;            /* it ends when a later mark is answered */
 		struct window_trip least;
 		uint64_t peak;           /* bytes on their way */
+		uint64_t acked, resent;  /* when it began */
 		unsigned flows;          /* the most that window_sent() was told */
 		bool limited;            /* the window held something back */
 	} round;
@@ -68,5 +70,6 @@ struct window_answer {           /* the first two come from the peer, and may be
 	uint64_t arrived;            /* when the mark did, by the peer's clock; 0: it does not say */
 	nsec_t now;
 	uint64_t wall;               /* ns since 1970 */
+	uint64_t resent;             /* bytes that TCP has retransmitted so far */
 };
 void window_answered(struct window *w, const struct window_answer *a);

@@ -117,7 +117,7 @@ static void round_trip(void)
 	now += 10 * NSEC_MSEC;
 	pong.id = last_ping;
 	pong.pong.arrived = (uint64_t)now;
-	outbox_answered(&out, &pong, now, (uint64_t)now);
+	outbox_answered(&out, &pong, now, (uint64_t)now, 0);
 }
 
 static void until_empty(void)

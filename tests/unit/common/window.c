@@ -7,11 +7,12 @@
 
 #define MBIT (1000000u / 8)
 #define SENDERS_MAX 12
+#define PACKET 1400
 #define STEP (100 * 1000)
 
 struct sender {
 	struct window w;
-	uint64_t before;
+	uint64_t before, resent;
 	nsec_t clock;                 /* of its peer, less ours */
 	struct {
 		nsec_t id, arrives, answered;
@@ -26,6 +27,9 @@ static struct {
 	nsec_t back;                  /* a queue on the way back */
 	nsec_t jitter;                /* of answers */
 	nsec_t late;                  /* packets take up to so much longer, and hold up those behind them */
+	nsec_t depth;                 /* of the router's queue; 0: endless. TCP resends what does not fit */
+	nsec_t overflowed;            /* for so long in all */
+	unsigned loss_permille;       /* by chance */
 	nsec_t last_arrives;
 	int drift_ppm;
 	struct sender sender[SENDERS_MAX];
@@ -47,6 +51,11 @@ static void mark(struct sender *s, nsec_t arrives)
 	s->mark[i].answered = s->mark[i].arrives + net.rtt / 2 + net.back;
 }
 
+static bool overflows(void)
+{
+	return net.depth && net.free_at > net.now + net.depth;
+}
+
 static void turn(struct sender *s)
 {
 	for (; s->marks > 0 && s->mark[s->first].answered <= net.now; s->marks--) {
@@ -54,7 +63,7 @@ static void turn(struct sender *s)
 
 		at += s->clock + at / 1000000 * net.drift_ppm;
 		window_answered(&s->w, &(struct window_answer){s->mark[s->first].id, (uint64_t)at, net.now,
-		                                               (uint64_t)net.now});
+		                                               (uint64_t)net.now, s->resent});
 		s->first = (s->first + 1) % WINDOW_MARKS;
 	}
 	for (;;) {
@@ -65,6 +74,9 @@ static void turn(struct sender *s)
 		if (!window_admits(&s->w, false))
 			return;
 		window_sent(&s->w, bytes, 0);
+		for (uint32_t at = 0; at < bytes; at += PACKET)
+			if (overflows() || (net.loss_permille && random_chance(&net.random, net.loss_permille)))
+				s->resent += PACKET;
 		net.free_at = MAX(net.free_at, net.now + net.foreign) + (nsec_t)(bytes * NSEC_SEC / net.rate);
 	}
 }
@@ -101,6 +113,7 @@ static unsigned run(unsigned seconds)
 		for (unsigned i = 0; i < net.senders; i++)
 			turn(&net.sender[i]);
 		queued += MAX(net.free_at - net.now, 0);
+		net.overflowed += overflows() ? STEP : 0;
 	}
 	for (unsigned i = 0; i < net.senders; i++)
 		carried += net.sender[i].w.acked - net.sender[i].before;
@@ -223,6 +236,36 @@ Test(window, takes_jitter_for_no_queue)
 	}
 }
 
+/* TCP repeats a lost heartbeat after a quarter of a second, and next after three quarters. The queue must have
+ * room by then, and keep it, or the sender is declared silent. */
+Test(window, stops_overflowing_a_link_that_has_become_slower)
+{
+	for (unsigned i = 0; i < 16; i++) {
+		begin(100, 10, 1 + i % 4);
+		net.depth = 50 * NSEC_MSEC;
+		run(2 + i / 4 * 2);
+		net.rate /= 10;
+		net.overflowed = 0;
+		run(4);
+		cr_expect_leq(net.overflowed, 250 * NSEC_MSEC, "case %u: it overflows for %" PRId64 " ms", i,
+		              net.overflowed / NSEC_MSEC);
+		cr_expect_geq(run(2), 90);
+		net.rate *= 10;
+		run(2);
+		cr_expect_geq(run(2), 90);
+	}
+}
+
+Test(window, takes_random_loss_for_no_overflow)
+{
+	for (unsigned mbit = 10; mbit <= 1000; mbit *= 10) {
+		begin(mbit, 10, 2);
+		net.loss_permille = 30;
+		run(2);
+		cr_expect_geq(run(8), 93);
+	}
+}
+
 /* P9 */
 Test(window, takes_any_answer)
 {
@@ -237,7 +280,7 @@ Test(window, takes_any_answer)
 		window_sent(&w, window_admits(&w, false) ? w.limit : 0, 0);
 		id = random_chance(&net.random, 900) ? id : (nsec_t)odd[now / NSEC_MSEC % 5];
 		window_answered(&w, &(struct window_answer){id, odd[now / NSEC_MSEC / 7 % 5], now,
-		                                            (uint64_t)now});
+		                                            (uint64_t)now, odd[now / NSEC_SEC % 5]});
 		cr_assert(w.limit >= 1024 && w.limit <= 1u << 30);
 	}
 }
