@@ -3,6 +3,7 @@
 #include "common/net/outbox.h"
 
 #include "common/base/mem.h"
+#include "common/schedule/bugs.h"
 
 #define SMALL_BYTES (36u << 10) /* 32 KiB of data with its head */
 #define OVERTAKEN_MAX 4 /* with so many waited flows in the queue, small messages take their turn, too */
@@ -31,6 +32,8 @@ static uint64_t flow_of(const struct msg *m)
 {
 	file_id_t changed = msg_changed_file(m);
 
+	if (changed && PLANTED(SCHEDULE_BUG_ONE_QUEUE))
+		return FLOW_OTHER;
 	if (changed)
 		return changed;
 	if (m->payload.len == 0)
@@ -139,7 +142,7 @@ static void send_some(struct outbox *o, struct parcel *p, uint32_t chunk)
 {
 	if (p->lane != NO_LANE)
 		send_part(o, p, chunk);
-	else if (p->payload.len <= 2 * chunk)
+	else if (p->payload.len <= 2 * chunk || PLANTED(SCHEDULE_BUG_NO_PARTS))
 		send_whole(o, p);
 	else
 		send_part(o, take_lane(o, p), chunk);
@@ -147,7 +150,7 @@ static void send_some(struct outbox *o, struct parcel *p, uint32_t chunk)
 
 static bool is_urgent(enum priority priority, uint64_t bytes)
 {
-	return priority == PRIORITY_WAITED && bytes <= SMALL_BYTES;
+	return priority == PRIORITY_WAITED && bytes <= SMALL_BYTES && !PLANTED(SCHEDULE_BUG_NO_PRIORITY);
 }
 
 static void pump(struct outbox *o, nsec_t now)
@@ -195,7 +198,8 @@ static void enqueue(struct outbox *o, const struct msg *m, uint64_t flow, size_t
 	if (m->payload.len > 0)
 		p->payload = (struct slice){iobuf_get(m->payload.buf), m->payload.off, m->payload.len};
 	msg_encode(m, p->head);
-	fair_add(&o->queue, &p->item, flow, m->priority, head_bytes + m->payload.len);
+	fair_add(&o->queue, &p->item, flow, PLANTED(SCHEDULE_BUG_NO_PRIORITY) ? PRIORITY_WAITED : m->priority,
+	         head_bytes + m->payload.len);
 }
 
 /* True if a message whose flow has nothing queued need not be queued either. */

@@ -16,6 +16,8 @@
  *   waits twice as long each time. So the window falls at once to what arrives, and tolerates no delay. */
 #include "common/schedule/window.h"
 
+#include "common/schedule/bugs.h"
+
 #include <stdlib.h>
 
 #define BYTES_FIRST (64u << 10) /* at least, and for each FIRST_RTT of the round trip */
@@ -59,7 +61,7 @@ bool window_admits(struct window *w, bool urgent)
 {
 	uint64_t on_way = w->sent - w->acked;
 
-	if (on_way < w->limit)
+	if (on_way < w->limit || PLANTED(SCHEDULE_BUG_NO_WINDOW))
 		return true;
 	w->round.limited = true;
 	return urgent && on_way < w->limit + URGENT_BYTES;

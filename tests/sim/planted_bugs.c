@@ -2,6 +2,7 @@
 
 #include "access-server/nfs/bugs.h"
 #include "access-server/volume/bugs.h"
+#include "common/schedule/bugs.h"
 #include "core-server/replica/bugs.h"
 #include "core-server/store/bugs.h"
 #include "hint-server/catalog/bugs.h"
@@ -320,6 +321,18 @@ const struct planted_bug planted_bugs[] = {
          BUGS(STORE_BUG_SUMS_UNCHECKED), BY_SCENARIO("p7-write")},
         {"merge-blind", "P7: a part of a page is written into whatever the disk gives",
          BUGS(STORE_BUG_MERGE_BLIND), BY_SCENARIO("p7-merge")},
+        {"no-priority", "foreground work has no priority on a connection",
+         BUGS(SCHEDULE_BUG_NO_PRIORITY), BY_SCENARIO("neighbour-many")},
+        {"one-queue", "a connection sends the data of all files in the order of arrival",
+         BUGS(SCHEDULE_BUG_ONE_QUEUE), BY_SCENARIO("neighbour-copy")},
+        {"no-parts", "large payloads are sent whole",
+         BUGS(SCHEDULE_BUG_NO_PARTS), BY_SCENARIO("neighbour-copy")},
+        {"no-window", "a connection fills the router's queue",
+         BUGS(SCHEDULE_BUG_NO_WINDOW), BY_SCENARIO("neighbour-copy")},
+        {"no-backlog", "one file may fill the write buffer",
+         BUGS(SCHEDULE_BUG_NO_BACKLOG), BY_SCENARIO("neighbour-own")},
+        {"buffer-fifo", "a write waits for buffer space behind those of other files",
+         BUGS(SCHEDULE_BUG_BUFFER_FIFO), BY_SCENARIO("neighbour-copy")},
         {"buffer-unbounded", "P8: the write buffer has no limit",
          BUGS(VOLUME_BUG_UNBOUNDED), BY_SCENARIO("p8")},
         {"dormant-kept", "P3: shared leases of unused files do not expire",

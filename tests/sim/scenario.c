@@ -34,6 +34,7 @@ const struct scenario scenarios[] = {
          scenario_neighbour_copy_fast},
         {"neighbour-random", "... beside a random writer at depth 32", shape_neighbours,
          scenario_neighbour_random},
+        {"neighbour-many", "... beside two dozen copies", shape_neighbours, scenario_neighbour_many},
         {"neighbour-hosts", "... beside copies in two sites", shape_neighbours,
          scenario_neighbour_hosts},
         {"neighbour-refill", "... while its site gets new disks", shape_neighbours,

@@ -11,6 +11,7 @@
 #define THIN (100000000u / 8)
 #define THICK (1000000000u / 8)
 #define GUESTS 30
+#define COPIES 24
 #define MS(t) ((double)(t) / NSEC_MSEC)
 
 static const struct load_kind guest_kind = {PAGE_BYTES, 1, true, 1, 8 * MIB};
@@ -129,6 +130,30 @@ void scenario_neighbour_random(struct cluster *c)
 	beside(c, THIN, &random_kind, 2 * NSEC_SEC, "a random writer");
 }
 
+/* An equal share is not enough here: a commit would wait for a turn of every copy. */
+void scenario_neighbour_many(struct cluster *c)
+{
+	static const struct load_kind kind = {MIB / 16, 1, false, 0, MIB / 4};
+	struct load *guest, *copy[COPIES];
+	nsec_t alone;
+
+	c->shape.backlog_bytes = MIB / 8;
+	if (!begin(c, THIN))
+		return;
+	alone = begin_guest(c, &guest_kind, &guest);
+	for (unsigned i = 0; i < COPIES; i++)
+		copy[i] = load_start(host(c, 1), &kind);
+	load_lap(guest);
+	expect_rate(c, carried_for(c, 1, 2, NSEC_SEC / 2), THIN * 4 / 5, "the link");
+	expect_unharmed(c, guest, alone, "many copies");
+	for (unsigned i = 0; i < COPIES; i++)
+		load_stop(copy[i]);
+	for (unsigned i = 0; i < COPIES; i++)
+		load_end(copy[i], host(c, 2));
+	load_end(guest, host(c, 3));
+	stage_end(c);
+}
+
 /* Each site has one access server here. The copy of site 2 fills the link over which the guest's answers come,
  * and that of site 1 the one over which its writes go. */
 void scenario_neighbour_hosts(struct cluster *c)
@@ -192,6 +217,16 @@ static void expect_none_stale(struct cluster *c, struct node *n)
 	stage_expect(c, stats.stale_blocks == 0 && stats.repairs == 0, "no replica becomes stale");
 }
 
+static void expect_short_backlog(struct cluster *c, struct node *n)
+{
+	struct vol_stats stats;
+
+	vol_get_stats(n->volume, &stats);
+	if (stats.buffered_bytes > THIN)
+		world_fail(&c->w, "neighbours: one file has %" PRIu64 " bytes buffered, more than the link "
+		           "carries in a second", stats.buffered_bytes);
+}
+
 /* A guest copies inside its own disk. */
 void scenario_neighbour_own(struct cluster *c)
 {
@@ -200,7 +235,9 @@ void scenario_neighbour_own(struct cluster *c)
 	if (!begin(c, THIN))
 		return;
 	guest = load_start(host(c, 1), &copy_kind);
-	stage_wait(c, 3 * NSEC_SEC / 2);
+	stage_wait(c, NSEC_SEC / 10);
+	expect_short_backlog(c, host(c, 1));
+	stage_wait(c, 14 * NSEC_SEC / 10);
 	expect_quick(c, load_sync(guest), "an fsync during a copy");
 	expect_quick(c, load_take_over(guest, host(c, 2)), "a takeover during a copy");
 	expect_none_stale(c, host(c, 1));

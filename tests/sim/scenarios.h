@@ -304,6 +304,7 @@ void shape_neighbours(struct shape *s);
 void scenario_neighbour_copy(struct cluster *c);
 void scenario_neighbour_copy_fast(struct cluster *c);
 void scenario_neighbour_random(struct cluster *c);
+void scenario_neighbour_many(struct cluster *c);
 void scenario_neighbour_hosts(struct cluster *c);
 void scenario_neighbour_thirty(struct cluster *c);
 void scenario_neighbour_own(struct cluster *c);

@@ -6,6 +6,7 @@
  * A recall waits for the kernel, and the kernel for its writebacks. So these are not bound by their file's
  * backlog, and may exceed the buffer by a quarter. */
 #include "access-server/volume/blocks/writer.h"
+#include "common/schedule/bugs.h"
 
 #define LITTLE_SHARE 256 /* of the buffer */
 #define SOUGHT_FOR (2 * NSEC_SEC)
@@ -84,6 +85,9 @@ static bool backlog_takes(struct file *f, const struct vol_req *req)
 	                          .sought = f->io.sought_at && v->now < f->io.sought_at + SOUGHT_FOR};
 	nsec_t again;
 
+	if (PLANTED(SCHEDULE_BUG_BUFFER_FIFO) && v->blocks.crowded && v->blocks.crowded != f &&
+	    v->blocks.crowded->blocks.no_room)
+		return false;
 	if (f->blocks.backlog.unsettled + ask.bytes <= ask.least / 2 || !f->blocks.kept ||
 	    req->flags & VOL_F_WRITEBACK || PLANTED(VOLUME_BUG_UNBOUNDED))
 		return true;

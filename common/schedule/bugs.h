@@ -1,0 +1,14 @@
+/* Planted bugs of the scheduler. Each breaks one rule, and a scenario neighbour-* must find it. */
+#pragma once
+
+#include "common/base/planted.h"
+
+enum schedule_bug {
+	SCHEDULE_BUGS = PLANTED_SCHEDULE,
+	SCHEDULE_BUG_NO_PRIORITY, /* foreground work has no priority on a connection */
+	SCHEDULE_BUG_ONE_QUEUE,   /* a connection sends the data of all files in the order of arrival */
+	SCHEDULE_BUG_NO_PARTS,    /* large payloads are sent whole */
+	SCHEDULE_BUG_NO_WINDOW,   /* a connection fills the router's queue */
+	SCHEDULE_BUG_NO_BACKLOG,  /* one file may fill the write buffer */
+	SCHEDULE_BUG_BUFFER_FIFO, /* a write waits for buffer space behind those of other files */
+};
