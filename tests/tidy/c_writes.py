@@ -291,14 +291,15 @@ class Body:
     def changed_by_macro(self, i):
         """The head of a list or table, and the links in its element; the target of memset() and the like."""
         name, text = self.text[i], self.text
-        arguments = [first for first, _ in self.t.split(i + 2, self.t.partner[i + 1], ",")]
         listed = LIST_CHANGE.fullmatch(name)
+        ranges = list(self.t.split(i + 2, self.t.partner[i + 1], ","))
+        arguments, words = [first for first, _ in ranges], ["".join(text[first:end]) for first, end in ranges]
         if listed:
             head = arguments[0]
             links = ["next"] if name[0] == "L" else ["prev", "next"]
-            links = [text[a] for a in arguments[-len(links):]] if listed[1] else links
+            links = words[-len(links):] if listed[1] else links
         elif HASH_CHANGE.fullmatch(name):
-            head, links = (arguments[0], ["hh"]) if name == "HASH_DEL" else (arguments[1], [text[arguments[0]]])
+            head, links = (arguments[0], ["hh"]) if name == "HASH_DEL" else (arguments[1], words[:1])
         elif WRITE_FIRST.fullmatch(name):
             v, end = self.operand(arguments[0])
             if v.type and v.type.stars and not v.type.dims and not self.initialises(arguments[0], end):
@@ -308,8 +309,11 @@ class Body:
             return
         v = self.operand(head)[0]
         yield v
-        if v.type and v.type.struct:
-            yield from (self.member(Value(v.type), link, True) for link in links)
+        for link in links if v.type and v.type.struct else ():
+            element = self.pointee(Value(v.type))
+            for field in link.split("."):
+                element = self.member(element, field, False)
+            yield element
 
     def written_at(self, i, call):
         text = self.text

@@ -27,11 +27,12 @@ STATE = """#pragma once
 #include <utlist.h>
 struct timer { int due; void (*fire)(void); };
 struct job { int result; struct job *prev, *next; };
-struct low_state { int n, list[4]; int *array; struct timer timer; struct job *jobs; };
+struct low_state { int n, list[4]; int *array; struct timer timer; struct job *jobs; struct file *next; };
 struct file {
 	struct low_state low;
 	struct {
 		int n;
+		struct file *next;
 		struct timer timer;
 	} high;
 };
@@ -69,6 +70,7 @@ void low_reset(struct low_state *l)
 	l->n = l->list[0] = l->array[0] = 0;
 	l->timer.fire = 0;
 	DL_DELETE(l->jobs, l->jobs);
+	l->next = 0;
 	l->jobs->result = 0;
 	high_told();
 }
@@ -99,6 +101,7 @@ void high_try(struct file *f, struct job *j, int n)
 	outside_reads(&f->low.n);
 	memcpy(&n, f->low.list, sizeof(f->low.n));
 	j->result = 1;
+	LL_PREPEND2(g, f, high.next);
 	%s
 }
 """
@@ -126,6 +129,7 @@ WRITES = {
     "f->high.timer.due = 0;": "timer.due",
     "DL_APPEND(f->low.jobs, j);": "file.low.jobs",
     "DL_APPEND(j, j);": "job.next",
+    "LL_PREPEND2(g, f, low.next);": "file.low.next",
 }
 
 
@@ -163,7 +167,7 @@ class Rooms(unittest.TestCase):
         self.assertEqual(self.check(build=True), (0, "a/b: 3 rooms, 0 calls in breach, 0 fields in breach\n"))
 
     def test_finds_calls_upward(self):
-        self.finds(r"a/b/low/low.c:19: low calls high_work\(\) of high", low="high_work();", build=True)
+        self.finds(r"a/b/low/low.c:20: low calls high_work\(\) of high", low="high_work();", build=True)
         self.finds(r"low calls high_work\(\)", low="PASTE(work);", build=True)
         self.finds(r"low calls high_work\(\)", low="done = high_work;")
         self.finds(r"low calls high_inline\(\)", low="high_inline();", build=True)
@@ -184,7 +188,7 @@ class Rooms(unittest.TestCase):
         self.finds("writes job.result", plan=PLAN.split("[requests]")[0])
 
     def test_reports_a_write_that_it_cannot_follow(self):
-        self.finds("high.c:21: cannot tell which struct", high="(n ? f->low.timer : unknown()->high).n = 1;")
+        self.finds("high.c:22: cannot tell which struct", high="(n ? f->low.timer : unknown()->high).n = 1;")
 
     def test_unfinished_areas_may_not_get_worse(self):
         plan = PLAN + "[unfinished]\nfields 1\n"
@@ -193,7 +197,7 @@ class Rooms(unittest.TestCase):
 
     def test_lists_writers(self):
         out = self.check(high="f->low.n = 1;", words=["--writers", "file.low.n"])[1]
-        self.assertRegex(out, r"^! file.low.n +low: low.c:10; high: high.c:21\n$")
+        self.assertRegex(out, r"^! file.low.n +low: low.c:10; high: high.c:22\n")
 
 
 if __name__ == "__main__":
