@@ -1,18 +1,12 @@
 /* The kinds of requests to the catalog, as msg.h lists them.
  *
- * The enums have the numbers of enum msg_type. A switch over one of them without a default names every
- * request of that kind, or does not compile (-Wswitch-enum): no new request is forgotten there. */
+ * The enum has the numbers of enum msg_type. A switch over it without a default names every request, or does
+ * not compile (-Wswitch-enum): no new request is forgotten there. */
 #pragma once
 
 #include "common/wire/msg.h"
 
 #define NONE(name, number, fields, ...)
-
-enum catalog_change {
-#define M(name, number, fields, ...) CHANGE_##name = (number),
-	MSG_CHANGES(M, M)
-#undef M
-};
 
 /* What a server may send to the catalog's leader. */
 enum server_request {

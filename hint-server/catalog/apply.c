@@ -1,8 +1,6 @@
 /* Applying the log: batches, dispatch and exactly-once slots (RFC 8881, 2.10.6). */
 #include "hint-server/catalog/internal.h"
 
-#include "common/wire/catalog_requests.h"
-
 /* The handler of each op, and the type of its reply. */
 struct handler {
 	catalog_op *apply;
@@ -11,7 +9,7 @@ struct handler {
 };
 
 /* The slot remembers the refusal like any other answer: see refuse() in quorum/requests/requests.c. */
-static enum status op_refused(struct catalog *c, const struct msg *op, struct catalog_reply *reply)
+enum status op_refused(struct catalog *c, const struct msg *op, struct catalog_reply *reply)
 {
 	(void)c;
 	(void)reply;
@@ -19,67 +17,14 @@ static enum status op_refused(struct catalog *c, const struct msg *op, struct ca
 	                                           : (enum status)op->op_refused.refusal;
 }
 
+/* Zeros for a message that is no change. */
 static struct handler handler_of(const struct msg *op)
 {
-	switch ((enum catalog_change)op->type) {
-	case CHANGE_op_session:
-		return (struct handler){op_session, MSG_TYPE_r_session, false};
-	case CHANGE_op_session_end:
-		return (struct handler){op_session_end, MSG_TYPE_r_status, false};
-	case CHANGE_op_create:
-		return (struct handler){op_create, MSG_TYPE_r_inode, true};
-	case CHANGE_op_link:
-		return (struct handler){op_link, MSG_TYPE_r_inode, true};
-	case CHANGE_op_unlink:
-		return (struct handler){op_unlink, MSG_TYPE_r_inode, true};
-	case CHANGE_op_rename:
-		return (struct handler){op_rename, MSG_TYPE_r_inode, true};
-	case CHANGE_op_setattr:
-		return (struct handler){op_setattr, MSG_TYPE_r_inode, true};
-	case CHANGE_op_setxattr:
-		return (struct handler){op_setxattr, MSG_TYPE_r_status, true};
-	case CHANGE_op_lease:
-		return (struct handler){op_lease, MSG_TYPE_r_lease, true};
-	case CHANGE_op_release:
-		return (struct handler){op_release, MSG_TYPE_r_status, true};
-	case CHANGE_op_reclaim:
-		return (struct handler){op_reclaim, MSG_TYPE_r_lease, true};
-	case CHANGE_op_lock:
-		return (struct handler){op_lock, MSG_TYPE_r_status, true};
-	case CHANGE_op_orphan_gone:
-		return (struct handler){op_orphan_gone, MSG_TYPE_r_status, false};
-	case CHANGE_op_drain:
-		return (struct handler){op_drain, MSG_TYPE_r_status, false};
-	case CHANGE_op_shown:
-		return (struct handler){op_shown, MSG_TYPE_r_status, false};
-	case CHANGE_op_refused:
-		return (struct handler){op_refused, MSG_TYPE_r_status, true};
-	case CHANGE_op_move:
-		return (struct handler){op_move, MSG_TYPE_r_status, true};
-	case CHANGE_op_accept:
-		return (struct handler){op_accept, MSG_TYPE_r_status, false};
-	case CHANGE_op_balance:
-		return (struct handler){op_balance, MSG_TYPE_r_status, false};
-	case CHANGE_op_site:
-		return (struct handler){op_site, MSG_TYPE_r_status, false};
-	case CHANGE_op_hold:
-		return (struct handler){op_hold, MSG_TYPE_r_hold, true};
-	case CHANGE_op_creates:
-		return (struct handler){op_creates, MSG_TYPE_r_hold, true};
-	case CHANGE_op_releases:
-		return (struct handler){op_releases, MSG_TYPE_r_hold, true};
-	case CHANGE_op_forget:
-		return (struct handler){op_forget, MSG_TYPE_r_status, false};
-	case CHANGE_op_identity:
-		return (struct handler){op_identity, MSG_TYPE_r_status, false};
-	case CHANGE_op_use:
-		return (struct handler){op_use, MSG_TYPE_r_status, true};
-	case CHANGE_op_level:
-		return (struct handler){op_level, MSG_TYPE_r_status, false};
-	case CHANGE_op_timeline:
-		return (struct handler){op_timeline, MSG_TYPE_r_status, false};
-	}
-	return (struct handler){0};
+#define OP(name, reply, slot, ...) [MSG_TYPE_##name] = {name, MSG_TYPE_##reply, (slot) == SLOT},
+	static const struct handler handlers[MSG_TYPE_MAX] = {CATALOG_OPERATIONS(OP)};
+#undef OP
+
+	return handlers[op->type];
 }
 
 /* --- slots --- */

@@ -221,6 +221,17 @@ struct catalog_touch {
 unsigned catalog_touches(struct catalog *c, const struct msg *op,
                          struct catalog_touch out[CATALOG_TOUCH_MAX]);
 
+struct catalog_name {
+	uint64_t dir;
+	struct span name;
+};
+
+#define CATALOG_NAMES_MAX 2
+
+/* The directory entries that `op` adds, removes or replaces. Returns how many. */
+unsigned catalog_names(const struct msg *op, struct catalog_name out[CATALOG_NAMES_MAX]);
+bool catalog_grows(const struct msg *op); /* it makes the catalog larger */
+
 /* How far that has come; all 0 at first. */
 struct catalog_ahead {
 	uint32_t at;           /* bytes of the request's list, or of the listing that it asks for */

@@ -29,6 +29,7 @@
 #include "common/base/bytes.h"
 #include "hint-server/catalog/bugs.h"
 #include "hint-server/catalog/catalog.h"
+#include "hint-server/catalog/operations.h"
 
 #define FORMAT_VERSION 10 /* at WIRE_LEVEL_OLDEST; one more with each level, so that older programs refuse it */
 #define SERVER_PAST_BOOTS 8
@@ -334,10 +335,9 @@ void reply_refuse(struct catalog_reply *r, uint64_t ino, enum status status);
 typedef enum status catalog_op(struct catalog *c, const struct msg *op,
                                struct catalog_reply *reply);
 
-catalog_op op_session, op_session_end, op_create, op_link, op_unlink, op_rename, op_setattr,
-	op_setxattr, op_lease, op_release, op_reclaim, op_lock, op_orphan_gone, op_drain, op_shown,
-	op_move, op_accept, op_balance, op_site, op_hold, op_creates, op_releases, op_forget, op_identity,
-	op_level, op_timeline, op_use;
+#define OP(name, ...) catalog_op name;
+CATALOG_OPERATIONS(OP)
+#undef OP
 
 /* Ends a session that exists: leases become unclean, locks drop, slots go. */
 void session_end(struct catalog *c, const struct session_record *s);

@@ -1,10 +1,50 @@
 /* What a change touches: the leader recalls leases on that before it proposes the change, so that no cache
- * shows the old state once the change is acknowledged (A14). */
+ * shows the old state once the change is acknowledged (A14). Also the names that it changes, and whether the
+ * catalog grows: three columns of operations.h. */
 #include "hint-server/catalog/internal.h"
 
-#include "common/wire/catalog_requests.h"
-
 #include <sys/stat.h>
+
+/* --- growth --- */
+
+static bool always(const struct msg *m UNUSED)
+{
+	return true;
+}
+
+static bool sets_xattr(const struct msg *m)
+{
+	return m->op_setxattr.flags != XATTR_FLAG_REMOVE;
+}
+
+/* --- names --- */
+
+static unsigned create_names(const struct msg *m, struct catalog_name *out)
+{
+	out[0] = (struct catalog_name){m->op_create.dir, m->op_create.name};
+	return m->op_create.name.len > 0 ? 1 : 0;
+}
+
+static unsigned link_names(const struct msg *m, struct catalog_name *out)
+{
+	out[0] = (struct catalog_name){m->op_link.dir, m->op_link.name};
+	return 1;
+}
+
+static unsigned unlink_names(const struct msg *m, struct catalog_name *out)
+{
+	out[0] = (struct catalog_name){m->op_unlink.dir, m->op_unlink.name};
+	return 1;
+}
+
+static unsigned rename_names(const struct msg *m, struct catalog_name *out)
+{
+	out[0] = (struct catalog_name){m->op_rename.dir, m->op_rename.name};
+	out[1] = (struct catalog_name){m->op_rename.new_dir, m->op_rename.new_name};
+	return 2;
+}
+
+/* --- inodes --- */
 
 struct touches {
 	struct catalog *c;
@@ -67,8 +107,9 @@ static void touch_data(struct touches *t, uint64_t ino, unsigned what, session_i
 		touched->holder = i.holder;
 }
 
-static void touch_lease(struct touches *t, const struct msg_op_lease *op)
+static void touch_lease(struct touches *t, const struct msg *m)
 {
+	const struct msg_op_lease *op = &m->op_lease;
 	struct inode i;
 
 	if (!inode_load(t->c, op->ino, &i) || i.holder == op->session)
@@ -79,8 +120,9 @@ static void touch_lease(struct touches *t, const struct msg_op_lease *op)
 	touch_data(t, op->ino, RECALL_DATA, op->session);
 }
 
-static void touch_attr(struct touches *t, const struct msg_op_setattr *op)
+static void touch_attr(struct touches *t, const struct msg *m)
 {
+	const struct msg_op_setattr *op = &m->op_setattr;
 	struct inode i;
 
 	touch_links(t, op->ino);
@@ -91,8 +133,9 @@ static void touch_attr(struct touches *t, const struct msg_op_setattr *op)
 		touch(t, op->ino, RECALL_META);
 }
 
-static void touch_xattr(struct touches *t, const struct msg_op_setxattr *op)
+static void touch_xattr(struct touches *t, const struct msg *m)
 {
+	const struct msg_op_setxattr *op = &m->op_setxattr;
 	struct inode i;
 
 	if (inode_load(t->c, op->ino, &i) && xattr_gives_rights(op, &i))
@@ -101,66 +144,65 @@ static void touch_xattr(struct touches *t, const struct msg_op_setxattr *op)
 		touch(t, op->ino, RECALL_META);
 }
 
+static void touch_create(struct touches *t, const struct msg *m)
+{
+	if (m->op_create.name.len > 0)
+		touch(t, m->op_create.dir, RECALL_META);
+}
+
+static void touch_hold(struct touches *t, const struct msg *m)
+{
+	if (m->op_hold.ino)
+		touch(t, m->op_hold.ino, RECALL_META);
+}
+
+static void touch_link(struct touches *t, const struct msg *m)
+{
+	touch(t, m->op_link.dir, RECALL_META);
+	touch(t, m->op_link.ino, RECALL_META);
+	touch_links(t, m->op_link.ino);
+}
+
+static void touch_names(struct touches *t, const struct msg *m)
+{
+	struct catalog_name names[CATALOG_NAMES_MAX];
+
+	for (unsigned i = 0, n = catalog_names(m, names); i < n; i++)
+		touch_name(t, names[i].dir, names[i].name);
+}
+
+/* The old placement must not be used any more, not even by the asker. */
+static void touch_move(struct touches *t, const struct msg *m)
+{
+	touch_data(t, m->op_move.ino, RECALL_META | RECALL_DATA, 0);
+}
+
+/* --- the table --- */
+
+#define OP(name, reply, slot, grows, names, touches, ...) [MSG_TYPE_##name] = {grows, names, touches},
+static const struct {
+	bool (*grows)(const struct msg *m);
+	unsigned (*names)(const struct msg *m, struct catalog_name *out);
+	void (*touches)(struct touches *t, const struct msg *m);
+} effects[MSG_TYPE_MAX] = {CATALOG_OPERATIONS(OP)};
+#undef OP
+
+bool catalog_grows(const struct msg *op)
+{
+	return effects[op->type].grows && effects[op->type].grows(op);
+}
+
+unsigned catalog_names(const struct msg *op, struct catalog_name out[CATALOG_NAMES_MAX])
+{
+	return effects[op->type].names ? effects[op->type].names(op, out) : 0;
+}
+
 unsigned catalog_touches(struct catalog *c, const struct msg *op,
                          struct catalog_touch out[CATALOG_TOUCH_MAX])
 {
 	struct touches t = {c, op->request.session, out, 0};
 
-	switch ((enum catalog_change)op->type) {
-	case CHANGE_op_create:
-		if (op->op_create.name.len > 0)
-			touch(&t, op->op_create.dir, RECALL_META);
-		break;
-	case CHANGE_op_hold:
-		if (op->op_hold.ino)
-			touch(&t, op->op_hold.ino, RECALL_META);
-		break;
-	case CHANGE_op_link:
-		touch(&t, op->op_link.dir, RECALL_META);
-		touch(&t, op->op_link.ino, RECALL_META);
-		touch_links(&t, op->op_link.ino);
-		break;
-	case CHANGE_op_unlink:
-		touch_name(&t, op->op_unlink.dir, op->op_unlink.name);
-		break;
-	case CHANGE_op_rename:
-		touch_name(&t, op->op_rename.dir, op->op_rename.name);
-		touch_name(&t, op->op_rename.new_dir, op->op_rename.new_name);
-		break;
-	case CHANGE_op_setattr:
-		touch_attr(&t, &op->op_setattr);
-		break;
-	case CHANGE_op_setxattr:
-		touch_xattr(&t, &op->op_setxattr);
-		break;
-	case CHANGE_op_lease:
-		touch_lease(&t, &op->op_lease);
-		break;
-	case CHANGE_op_move:
-		/* The old placement must not be used any more, not even by the asker. */
-		touch_data(&t, op->op_move.ino, RECALL_META | RECALL_DATA, 0);
-		break;
-	/* These change nothing that a shared lease covers, or only what their sender holds exclusively. */
-	case CHANGE_op_session:
-	case CHANGE_op_session_end:
-	case CHANGE_op_release:
-	case CHANGE_op_releases:
-	case CHANGE_op_reclaim:
-	case CHANGE_op_creates:
-	case CHANGE_op_lock:
-	case CHANGE_op_use:
-	case CHANGE_op_orphan_gone:
-	case CHANGE_op_drain:
-	case CHANGE_op_shown:
-	case CHANGE_op_refused:
-	case CHANGE_op_accept:
-	case CHANGE_op_balance:
-	case CHANGE_op_site:
-	case CHANGE_op_forget:
-	case CHANGE_op_identity:
-	case CHANGE_op_level:
-	case CHANGE_op_timeline:
-		break;
-	}
+	if (effects[op->type].touches)
+		effects[op->type].touches(&t, op);
 	return t.n;
 }

@@ -9,8 +9,9 @@ dc_library(dc_quorum
 	leases/mmap_conflict.c leases/reap.c leases/trim.c
 	node/catalog_copy.c node/commit.c node/leader.c node/level.c node/node.c node/propose.c
 	node/relay.c node/reserve.c node/topology.c node/voters.c
-	requests/applied.c requests/changes.c requests/heartbeats.c requests/lease_read.c
-	requests/queries.c requests/register.c requests/requests.c requests/time_slice.c
+	requests/applied.c requests/changes.c requests/heartbeats.c requests/hooks.c
+	requests/lease_read.c requests/queries.c requests/register.c requests/requests.c
+	requests/time_slice.c
 	sessions/clock_skew.c sessions/data_space.c sessions/disk_positions.c sessions/duplicate_ids.c
 	sessions/evidence.c sessions/reclaim_grace.c sessions/sessions.c sessions/timeline.c
 	LIBS dc_raft dc_admin dc_catalog dc_topology dc_kv_mem dc_wire dc_base PkgConfig::JANSSON

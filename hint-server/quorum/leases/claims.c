@@ -19,38 +19,23 @@ static uint64_t name_hash(uint64_t dir, struct span name)
 
 static void find_names(struct claim *c)
 {
-	const struct msg *m = c->m;
+	struct catalog_name names[CATALOG_NAMES_MAX];
 
-	c->names = 0;
-	if (m->type == MSG_TYPE_op_create) {
-		if (m->op_create.name.len > 0)
-			c->name[c->names++] = name_hash(m->op_create.dir, m->op_create.name);
-	} else if (m->type == MSG_TYPE_op_link) {
-		c->name[c->names++] = name_hash(m->op_link.dir, m->op_link.name);
-	} else if (m->type == MSG_TYPE_op_unlink) {
-		c->name[c->names++] = name_hash(m->op_unlink.dir, m->op_unlink.name);
-	} else if (m->type == MSG_TYPE_op_rename) {
-		c->name[c->names++] = name_hash(m->op_rename.dir, m->op_rename.name);
-		c->name[c->names++] = name_hash(m->op_rename.new_dir, m->op_rename.new_name);
-	}
+	c->names = catalog_names(c->m, names);
+	for (unsigned i = 0; i < c->names; i++)
+		c->name[i] = name_hash(names[i].dir, names[i].name);
 }
 
 /* True for a directory that only gains or loses an entry: changes of other names in it can run at the same
  * time. */
 static bool is_parent(const struct msg *m, uint64_t ino)
 {
-	switch ((unsigned)m->type) {
-	case MSG_TYPE_op_create:
-		return ino == m->op_create.dir;
-	case MSG_TYPE_op_link:
-		return ino == m->op_link.dir;
-	case MSG_TYPE_op_unlink:
-		return ino == m->op_unlink.dir;
-	case MSG_TYPE_op_rename:
-		return ino == m->op_rename.dir || ino == m->op_rename.new_dir;
-	default:
-		return false;
-	}
+	struct catalog_name names[CATALOG_NAMES_MAX];
+
+	for (unsigned i = 0, n = catalog_names(m, names); i < n; i++)
+		if (names[i].dir == ino)
+			return true;
+	return false;
 }
 
 /* Forgets which inodes the request touches, claims included. */

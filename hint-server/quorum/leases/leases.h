@@ -12,7 +12,6 @@
 
 #define HOLDS_MAX 393216 /* of a session, two for a file. See trim.c; past 7/8 the oldest are recalled */
 #define RECALL_RECORD_BYTES 18
-#define NAMES_MAX 2
 #define MAPPED_MAX 64
 #define MAPPED_PATH_BYTES 256
 
@@ -43,7 +42,7 @@ struct claim {
 	unsigned touches, names;
 	struct catalog_touch touch[CATALOG_TOUCH_MAX];
 	struct ilease *touched[CATALOG_TOUCH_MAX];
-	uint64_t name[NAMES_MAX];       /* hashes of (directory, name) */
+	uint64_t name[CATALOG_NAMES_MAX]; /* hashes of (directory, name) */
 };
 
 /* A file that programs in several sites store into through mappings. */

@@ -242,7 +242,6 @@ bool reserve_busy(const struct hint *h);   /* the store is at work, and the end 
 void reserve_applied(struct hint *h);
 enum reserve reserve_of(const struct hint *h);
 bool reserve_full(const struct hint *h, const struct hint_voter *v);
-bool reserve_grows(const struct msg *op);                         /* the change makes the catalog grow */
 bool reserve_refuses(const struct hint *h, const struct msg *op); /* it has to be refused: NO_SPACE */
 bool reserve_waits(const struct hint *h, const struct msg *op);   /* it has to wait for a commit */
 

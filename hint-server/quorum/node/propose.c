@@ -21,7 +21,7 @@ static void queue(struct hint *h, struct proposal *p, const struct msg *op)
 	struct proposals *all = &h->leader->proposals;
 
 	CHECK(h->leader->elected);
-	p->grows = reserve_grows(op);
+	p->grows = catalog_grows(op);
 	all->growing_bytes += p->grows ? p->command.len : 0;
 	all->own += !p->by.request;
 	DL_APPEND(all->queued, p);

@@ -9,7 +9,6 @@
 #include "hint-server/quorum/state.h"
 
 #include "common/base/trace.h"
-#include "common/wire/catalog_requests.h"
 
 #define LOOK_EVERY NSEC_SEC
 #define GROWTH_PARTS 4
@@ -109,44 +108,6 @@ bool reserve_full(const struct hint *h, const struct hint_voter *v)
 	return v->self ? h->node.reserve.full : v->reserve != RESERVE_ENOUGH;
 }
 
-bool reserve_grows(const struct msg *op)
-{
-	switch ((enum catalog_change)op->type) {
-	case CHANGE_op_create:
-	case CHANGE_op_link:
-	case CHANGE_op_hold:
-	case CHANGE_op_creates:
-		return true;
-	case CHANGE_op_setxattr:
-		return op->op_setxattr.flags != XATTR_FLAG_REMOVE;
-	case CHANGE_op_session:
-	case CHANGE_op_session_end:
-	case CHANGE_op_unlink:
-	case CHANGE_op_rename:
-	case CHANGE_op_setattr:
-	case CHANGE_op_lease:
-	case CHANGE_op_release:
-	case CHANGE_op_releases:
-	case CHANGE_op_reclaim:
-	case CHANGE_op_lock:
-	case CHANGE_op_use:
-	case CHANGE_op_orphan_gone:
-	case CHANGE_op_drain:
-	case CHANGE_op_shown:
-	case CHANGE_op_refused:
-	case CHANGE_op_move:
-	case CHANGE_op_accept:
-	case CHANGE_op_balance:
-	case CHANGE_op_site:
-	case CHANGE_op_forget:
-	case CHANGE_op_identity:
-	case CHANGE_op_level:
-	case CHANGE_op_timeline:
-		break;
-	}
-	return false;
-}
-
 /* True if too few voters have room for the change, and not just because some are away. Files that exist
  * already, and are only entered now, are not refused: no more ids were given when room got short, and files
  * with earlier ids fit into the reserve. */
@@ -165,7 +126,7 @@ bool reserve_refuses(const struct hint *h, const struct msg *op)
 		else
 			fit += hint_hears(h, v);
 	}
-	return full > 0 && fit < votes / 2 + 1 && reserve_grows(op) && op->type != MSG_TYPE_op_creates;
+	return full > 0 && fit < votes / 2 + 1 && catalog_grows(op) && op->type != MSG_TYPE_op_creates;
 }
 
 /* It takes time to learn what other voters have applied. So changes that are proposed, not committed, and
@@ -174,5 +135,5 @@ bool reserve_waits(const struct hint *h, const struct msg *op)
 {
 	const uint64_t growing = h->leader->proposals.growing_bytes + h->node.batch.bytes;
 
-	return reserve_grows(op) && growing >= h->config.reserve_bytes / GROWTH_PARTS;
+	return catalog_grows(op) && growing >= h->config.reserve_bytes / GROWTH_PARTS;
 }

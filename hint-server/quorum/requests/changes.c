@@ -117,32 +117,6 @@ static bool servers_come(struct hint *h, const struct msg *op)
 	return true;
 }
 
-/* True for a move of a file whose holder is absent and may come back (reclaim_grace.c): it has to find the file
- * unchanged. */
-static bool moves_absent(struct hint *h, const struct request *r)
-{
-	struct catalog_inode i;
-	const struct sess *s;
-
-	if (r->m.type != MSG_TYPE_op_move || !catalog_inode(h->catalog, r->m.op_move.ino, &i) || !i.holder)
-		return false;
-	s = sess_find(h, i.holder);
-	return !s || s->ending || sess_lapsed(h, s);
-}
-
-/* True if others use the directory or wait for it: then nobody can have it for itself. */
-static bool holds_shared(struct hint *h, const struct request *r)
-{
-	session_id_t mine = r->m.request.session;
-	struct catalog_inode i;
-
-	if (r->m.type != MSG_TYPE_op_hold)
-		return false;
-	if (catalog_inode(h->catalog, r->m.op_hold.ino, &i) && i.holder && i.holder != mine)
-		return true;
-	return lease_others(h, r->m.op_hold.ino, mine);
-}
-
 void change_run(struct hint *h, struct request *r)
 {
 	struct catalog_inode inode;
@@ -165,7 +139,7 @@ void change_run(struct hint *h, struct request *r)
 	}
 	if (servers_come(h, &r->m) || reserve_waits(h, &r->m))
 		return;
-	if (moves_absent(h, r) || holds_shared(h, r)) {
+	if (hooks_of(&r->m)->busy && hooks_of(&r->m)->busy(h, &r->m)) {
 		refuse(h, r, STATUS_BUSY);
 		return;
 	}

@@ -33,8 +33,25 @@ bool request_confirmed(struct hint *h, struct request *r); /* joins a round if i
 void request_propose(struct hint *h, struct request *r);
 void request_finish(struct hint *h, struct request *r, struct msg *reply);
 void request_finish_status(struct hint *h, struct request *r, enum status status);
-/* Calls f() with an op_release for each file that `m` releases. */
-void each_release(struct hint *h, const struct msg *m, void (*f)(struct hint *h, const struct msg *m));
+
+/* --- hooks.c --- */
+
+/* The leader's own part in one operation of the catalog. A row of catalog/operations.h names the hooks that
+ * its operation needs; the others are NULL. Hooks run on the leader alone, so they never change the catalog. */
+struct op_hooks {
+	/* True if many others may wait for the request: it is accepted when all places are taken. */
+	bool (*urgent)(struct hint *h, const struct msg *m);
+	/* True if it has to be refused with BUSY now. */
+	bool (*busy)(struct hint *h, const struct msg *m);
+	/* A server's request goes to the log. */
+	void (*proposed)(struct hint *h, const struct msg *m);
+	/* The catalog has applied it, with any status. The reply is not sent yet. */
+	void (*applied)(struct hint *h, const struct msg *m, struct msg *reply);
+	/* After that, if it succeeded and its sender still has the session: leases that come with the reply. */
+	void (*grant)(struct hint *h, struct sess *s, const struct msg *m, struct msg *reply);
+};
+
+const struct op_hooks *hooks_of(const struct msg *m); /* all NULL for a message that is no change */
 
 /* --- changes.c --- */
 void change_run(struct hint *h, struct request *r);      /* proposes it, answers it, or leaves it waiting */

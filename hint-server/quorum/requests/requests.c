@@ -10,7 +10,6 @@
  * others may wait for still find a place. */
 #include "common/base/mem.h"
 #include "common/wire/catalog_requests.h"
-#include "common/wire/release.h"
 #include "hint-server/quorum/requests/private.h"
 
 #define COMMAND_BYTES_MAX (3u << 20)
@@ -122,24 +121,13 @@ static bool join_earlier(struct hint *h, const struct msg *m)
 	return false;
 }
 
-/* True if the session asks about a file that it holds, even if it does not know that it does. */
-static bool from_holder(struct hint *h, const struct msg *m)
-{
-	uint64_t ino = m->type == MSG_TYPE_op_lease ? m->op_lease.ino
-	             : m->type == MSG_TYPE_op_setattr ? m->op_setattr.ino : 0;
-	struct catalog_inode i;
-
-	return ino && catalog_inode(h->catalog, ino, &i) && i.holder == m->request.session;
-}
-
 /* Requests that many others may wait for are accepted even when others take all places. So are changes that
  * were made already: a sender that missed the answer may hold, without knowing it, what others wait for. */
 static bool others_wait_for(struct hint *h, const struct msg *m)
 {
-	return m->type == MSG_TYPE_op_session || m->type == MSG_TYPE_op_release ||
-	       m->type == MSG_TYPE_op_releases || m->type == MSG_TYPE_op_reclaim ||
-	       m->type == MSG_TYPE_op_use || m->type == MSG_TYPE_op_creates || m->type == MSG_TYPE_q_map ||
-	       from_holder(h, m) ||
+	const struct op_hooks *hooks = hooks_of(m);
+
+	return m->type == MSG_TYPE_q_map || (hooks->urgent && hooks->urgent(h, m)) ||
 	       (msg_is_change(m->type) && catalog_repeated(h->catalog, m, &h->requests.scratch));
 }
 
@@ -196,20 +184,10 @@ bool request_confirmed(struct hint *h, struct request *r)
 
 /* --- proposing --- */
 
-void each_release(struct hint *h, const struct msg *m, void (*f)(struct hint *h, const struct msg *m))
-{
-	struct cursor c = {m->op_releases.files.p, m->op_releases.files.len, false};
-	struct msg one;
-
-	if (m->type == MSG_TYPE_op_release)
-		f(h, m);
-	while (m->type == MSG_TYPE_op_releases && release_take(&c, m->op_releases.session, &one))
-		f(h, &one);
-}
-
 void request_propose(struct hint *h, struct request *r)
 {
-	each_release(h, &r->m, lease_release_proposed);
+	if (hooks_of(&r->m)->proposed)
+		hooks_of(&r->m)->proposed(h, &r->m);
 	DL_DELETE(h->leader->requests.waiting, r);
 	DL_APPEND(h->leader->requests.proposed, r);
 	r->proposed = true;
