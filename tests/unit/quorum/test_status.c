@@ -126,3 +126,33 @@ Test(status, shows_a_hint_server_where_it_is)
 	cr_expect_str_eq(json_string_value(json_object_get(vote, "addr")), "[fd00:7::7]:7200");
 	json_decref(status);
 }
+
+static bool counted_moves(unsigned i)
+{
+	json_t *status = hint_status_json(g.node[i].hint);
+	bool counted = json_is_true(json_object_get(json_object_get(status, "moves"), "counted"));
+
+	json_decref(status);
+	return counted;
+}
+
+Test(status, a_former_leader_does_not_report_what_it_counted_in_its_term)
+{
+	unsigned first;
+
+	rig_init(&g, 3, 1, 1);
+	for (unsigned i = 0; i < 3; i++)
+		rig_start(&g, i);
+	cr_assert(rig_until(&g, 10 * NSEC_SEC, rig_has_leader));
+	g.client[0].kind = SERVER_CORE; /* so that there is a map to count by */
+	g.client[0].total = (uint64_t)1 << 40;
+	rig_open(&g, 0);
+	first = (unsigned)rig_leader(&g);
+	rig_run(&g, NSEC_SEC);
+	cr_assert(counted_moves(first));
+	hint_stepdown(g.node[first].hint);
+	rig_run(&g, 2 * NSEC_SEC);
+	cr_assert_neq((unsigned)rig_leader(&g), first);
+	cr_assert(counted_moves((unsigned)rig_leader(&g)));
+	cr_assert_not(counted_moves(first));
+}
