@@ -105,7 +105,7 @@ bool vol_get_loss(struct volume *v, uint64_t ino, struct vol_loss *out)
 	for (unsigned i = 1; i <= LOSSES_MAX; i++) {
 		const struct vol_loss *l = &v->lease.loss[(v->lease.next_loss - i) % LOSSES_MAX];
 
-		if (l->ino != ino)
+		if (l->ino != ino || !l->why) /* unused entries have the inode 0 */
 			continue;
 		*out = *l;
 		if (f)
