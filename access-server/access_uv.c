@@ -37,12 +37,19 @@ static void on_log(void *ctx, const char *key, const char *text)
 	log_warn(key, "%s", text);
 }
 
+static void on_note(void *ctx, const char *key, const char *text)
+{
+	(void)ctx;
+	log_info(key, "%s", text);
+}
+
 static const struct volume_ops volume_ops = {
 	.rtt = on_rtt,
 	.position = on_position,
 	.on_its_way = on_its_way,
 	.expedite = on_expedite,
 	.log = on_log,
+	.note = on_note,
 };
 
 /* --- the session's events: the volume's, which exists only after the session --- */

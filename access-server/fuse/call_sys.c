@@ -2,6 +2,7 @@
 #include "access-server/fuse/fs_internal.h"
 
 #include "access-server/fuse/caller.h"
+#include "access-server/volume/wait.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 
@@ -64,6 +65,8 @@ bool fs_expects(const struct fs *fs, nsec_t now)
 void call_finish(struct call *c)
 {
 	c->replied = true;
+	if (c->fs->volume)
+		vol_unpark(c->fs->volume, &c->req);
 	unwatch(c);
 	size_changed(c);
 	c->fs->stats.in_flight--;
@@ -105,6 +108,8 @@ static void on_done(struct vol_req *req)
 	struct call *c = container_of(req, struct call, req);
 	bool held;
 
+	/* Whatever keeps the reply back from here on waits for the kernel, and may also free the call. */
+	vol_park(c->fs->volume, req, WAIT_INVALIDATION);
 	if (size_holds(c) || look_is_late(c))
 		return;
 	call_answered(c);
@@ -132,6 +137,7 @@ static bool has_caller(const struct call *c)
 void call_submit(struct call *c)
 {
 	c->submitted = true;
+	vol_unpark(c->fs->volume, &c->req);
 	vol_submit(c->fs->volume, &c->req);
 	if (c->ended && has_caller(c))
 		vol_interrupt(c->fs->volume, &c->req);
@@ -157,8 +163,9 @@ static void deliver_call(struct letter *letter)
 		writeback_begin(c);
 	append_undo(c);
 	if (writeback_holds(c) || append_holds(c))
-		return;
-	call_submit(c);
+		vol_park(c->fs->volume, &c->req, WAIT_ORDER);
+	else
+		call_submit(c);
 }
 
 /* True if a program waits for this call, and the call waits for writebacks. */
@@ -170,6 +177,7 @@ static bool is_held(const struct call *c)
 static void end_held(struct call *c)
 {
 	writeback_leave(c);
+	vol_unpark(c->fs->volume, &c->req);
 	c->req.rc = -EINTR;
 	on_done(&c->req);
 }

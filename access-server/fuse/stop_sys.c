@@ -141,6 +141,7 @@ void fs_stop(struct fs *fs, void (*done)(void *ctx), void *ctx)
 /* To be called when the volume has been freed, with the calls that it had. */
 void fs_free(struct fs *fs)
 {
+	fs->volume = NULL;
 	calls_abandon(fs);
 	if (fs->session) {
 		fuse_session_unmount(fs->session); /* It is unmounted already; this frees the name. */

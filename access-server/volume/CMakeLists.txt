@@ -22,5 +22,5 @@ dc_library(dc_volume
 	lease/reclaim.c lease/release.c lease/release_batch.c lease/stale_report.c lease/trim_shared.c
 	lease/uses.c
 	deliver.c evict.c evidence.c file.c front_notify.c inspect.c release_all.c rights.c step.c
-	unwritten.c volume.c
+	unwritten.c volume.c wait.c wait_log.c
 	LIBS dc_schedule dc_session dc_wire dc_topology dc_base)

@@ -1,6 +1,7 @@
 #include "access-server/volume/evidence.h"
 
 #include "access-server/volume/top.h"
+#include "access-server/volume/wait.h"
 
 #include <utlist.h>
 
@@ -13,10 +14,19 @@ void evidence_begin(struct volume *v, struct vol_req *req)
 {
 	struct req_state *s = rs(req);
 
-	/* Waiting for another program's lock is no fault. */
-	if (req->op == VOL_SETLK && req->flags & VOL_F_WAIT)
+	if (req->flags & VOL_F_STANDBY)
 		return;
 	s->since = v->now;
+	DL_APPEND2(v->timed, s, older, newer);
+}
+
+void vol_park(struct volume *v, struct vol_req *req, enum wait_reason reason)
+{
+	struct req_state *s = rs(req);
+
+	CHECK(!s->older && reason != WAIT_UNKNOWN);
+	s->parked = (uint8_t)reason;
+	s->since = v->env->now(v->env);
 	DL_APPEND2(v->timed, s, older, newer);
 }
 
@@ -26,16 +36,34 @@ void evidence_end(struct volume *v, struct vol_req *req)
 
 	if (!s->older)
 		return;
+	wait_log_ended(v, req);
 	DL_DELETE2(v->timed, s, older, newer);
 	s->older = NULL;
+	s->parked = 0;
+}
+
+void vol_unpark(struct volume *v, struct vol_req *req)
+{
+	if (rs(req)->parked)
+		evidence_end(v, req);
+}
+
+/* Waiting for another program's lock is no fault. */
+static bool may_wait(const struct vol_req *req)
+{
+	return req->op == VOL_SETLK && req->flags & VOL_F_WAIT;
 }
 
 void evidence_report(struct volume *v, struct msg_heartbeat *hb)
 {
-	if (v->timed) {
-		hb->wait_ms = (uint32_t)MIN((v->env->now(v->env) - v->timed->since) / NSEC_MSEC,
+	struct req_state *oldest = v->timed;
+
+	while (oldest && may_wait(req_of(oldest)))
+		oldest = oldest->newer;
+	if (oldest) {
+		hb->wait_ms = (uint32_t)MIN((v->env->now(v->env) - oldest->since) / NSEC_MSEC,
 		                            (nsec_t)UINT32_MAX);
-		hb->wait_ino = req_of(v->timed)->ino;
+		hb->wait_ino = req_of(oldest)->ino;
 	}
 	for (unsigned i = 0; v->rpc.newest && i < v->rpc.newest->servers; i++) {
 		const server_id_t id = v->rpc.newest->server[i].id;
@@ -50,7 +78,7 @@ void evidence_report(struct volume *v, struct msg_heartbeat *hb)
 nsec_t vol_waiting(struct volume *v, uint64_t ino)
 {
 	for (struct req_state *s = v->timed; s; s = s->newer)
-		if (req_of(s)->ino == ino)
+		if (req_of(s)->ino == ino && !may_wait(req_of(s)))
 			return v->env->now(v->env) - s->since;
 	return 0;
 }

@@ -60,6 +60,7 @@ struct volume {
 	bool fence_told;            /* the kernel was told to drop all pages: the session may end */
 	uint64_t stamps;            /* the last vol_req.stamp */
 	struct req_state *timed;    /* requests of programs that are not answered yet, oldest first */
+	struct wait_log *wait_log;  /* NULL: no request has waited long yet */
 	struct telling *tellings;   /* front_notify.c, */
 	struct vol_req *telling;    /* ... and their requests */
 	struct vol_req *too_late;   /* requests that came after vol_end_changes() */

@@ -29,3 +29,8 @@ void fronts_fini(struct volume *v);
 /* --- unwritten.c --- */
 /* For a request that came after vol_end_changes(). */
 bool unwritten_too_late(const struct volume *v, const struct vol_req *req);
+
+/* --- wait_log.c --- */
+void wait_log_tick(struct volume *v);
+void wait_log_ended(struct volume *v, struct vol_req *req); /* before it leaves volume.timed */
+void wait_log_free(struct volume *v);

@@ -105,6 +105,7 @@ void vol_free(struct volume *v)
 	remote_free(v);
 	holder_free(v);
 	spares_free(v);
+	wait_log_free(v);
 	timers_free(v);
 	mem_free(v);
 }
@@ -408,6 +409,7 @@ nsec_t vol_tick(struct volume *v, nsec_t now UNUSED)
 	if (v->blocks.crowded || v->blocks.unpromised)
 		buffer_retry(v, vol_step);
 	vol_sync_check(v);
+	wait_log_tick(v);
 	deliver(v);
 	vol_step(v);
 	reap(v);

@@ -47,6 +47,7 @@ struct volume_ops {
 	bool (*on_its_way)(void *ctx, server_id_t server, uint64_t ino, uint64_t position);
 	void (*expedite)(void *ctx, uint64_t ino);
 	void (*log)(void *ctx, const char *key, const char *text);
+	void (*note)(void *ctx, const char *key, const char *text); /* the same for what is no fault */
 };
 
 enum vol_op {
@@ -63,6 +64,7 @@ enum vol_flags {
 	VOL_F_WRITEBACK = 8,    /* WRITE: dirty pages of a mapping; carried out even during a recall */
 	VOL_F_EXCL = 16,        /* CREATE */
 	VOL_F_WAIT = 32,        /* SETLK */
+	VOL_F_STANDBY = 1 << 28, /* ... by this server, until another one fails: no program waits */
 	VOL_F_CLAIM = 524288,   /* SETLK: the owner had it at another server; -ESTALE: somebody else had it */
 	                        /* since. F_UNLCK: the owner is not heard of, and may claim it later */
 	VOL_F_FLOCK = 64,       /* SETLK, GETLK */

@@ -57,6 +57,7 @@ struct node {
 	struct nfs *nfs;           /* NULL: it serves none */
 	struct hint *hint;
 	unsigned maps_seen;        /* access: the maps its connections follow */
+	nsec_t waits_due;          /* access: when check_waits() looks again */
 	bool replaced;             /* its disk was wiped or rolled back: it may be refused */
 	nsec_t full_until;         /* others filled its disk until then; NSEC_NEVER: they still do */
 	bool rotted;               /* its last record may be gone, which is a step back */

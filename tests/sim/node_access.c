@@ -2,6 +2,7 @@
 
 #include "access-server/volume/volume.h"
 #include "common/base/mem.h"
+#include "tests/sim/check_waits.h"
 #include "tests/sim/client.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/simlink.h"
@@ -138,6 +139,7 @@ static const struct volume_ops volume_ops = {
         .on_its_way = on_its_way,
         .expedite = expedite,
         .log = on_log,
+        .note = on_log,
 };
 static const struct front_ops front_ops = {
         .invalidate = invalidate,
@@ -230,8 +232,10 @@ static void let_rest(struct node *n)
 nsec_t access_tick(struct node *n, nsec_t now)
 {
 	nsec_t a = session_tick(n->session, now), b = vol_tick(n->volume, now);
-	nsec_t nfs = n->nfs ? nfs_tick(n->nfs, now) : NSEC_NEVER;
+	nsec_t nfs;
 
+	check_waits(n, b <= now);
+	nfs = n->nfs ? nfs_tick(n->nfs, now) : NSEC_NEVER;
 	let_rest(n);
 	if (vol_maps(n->volume) != n->maps_seen) {
 		n->maps_seen = vol_maps(n->volume);

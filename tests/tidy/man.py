@@ -87,10 +87,22 @@ def check_keys(root):
             yield f"{PAGES['distcloud']}: does not tell of the key {name} of [{section}]"
 
 
+def check_wait_reasons(root):
+    page = PAGES["distcloud-access"]
+    with open(os.path.join(root, "access-server/volume/wait.c")) as f:
+        keys = set(re.findall(r'\[WAIT_\w+\] = \{\s*"(\w+)"', f.read()))
+    with open(os.path.join(root, page)) as f:
+        section = f.read().split(".Sh DIAGNOSTICS")[1].split("\n.Sh ")[0]
+    listed = {key for line in re.findall(r"^\.It Cm (.*)", section, re.M) for key in line.split(" , ")}
+    for key in sorted(keys ^ listed):
+        yield f"{page} and wait.c: only one of them has the reason {key}"
+
+
 def main():
     root, bindir = sys.argv[1], sys.argv[2]
     problems = [p for program, page in PAGES.items() for p in check(root, bindir, program, page)]
     problems += check_keys(root)
+    problems += check_wait_reasons(root)
     print("\n".join(problems) or "all programs and their pages agree")
     return 1 if problems else 0
 

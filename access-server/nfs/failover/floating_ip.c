@@ -46,7 +46,8 @@ static void set_lock(struct floating_ip *s, uint8_t type)
 {
 	s->locking = true;
 	s->lock = (struct vol_req){
-		.op = VOL_SETLK, .flags = VOL_F_WAIT, .ino = FILE_ROOT, .front = &s->front, .done = on_lock,
+		.op = VOL_SETLK, .flags = VOL_F_WAIT | VOL_F_STANDBY, .ino = FILE_ROOT,
+		.front = &s->front, .done = on_lock,
 		.lock = {.owner = LOCK_BASE | be32toh(s->ip), .start = LOCK_BASE | be32toh(s->ip),
 		         .end = LOCK_BASE | be32toh(s->ip), .type = type},
 	};

@@ -92,6 +92,8 @@ struct req_state {
 	uint32_t step;               /* for operations of several steps */
 	uint32_t flags;              /* enum req_flag */
 	uint32_t grant;              /* READ, WRITE: file_lease.grant when done */
+	uint8_t parked;              /* enum wait_reason while a front end has it (vol_park()); else 0 */
+	uint8_t episode;             /* belongs to wait_log.c */
 	void *op;                    /* belongs to whatever runs the request: a read, a scan, a call */
 	void *names[4];              /* for names/ and locks/ while they have the request */
 	struct req_state *older, *newer; /* in volume.timed, if `older` is set (evidence.c) */
@@ -100,6 +102,7 @@ struct req_state {
 enum req_flag {
 	REQ_INTERRUPTED = 1, /* the caller got a signal: ends where that is possible */
 	REQ_TOLD = 2,        /* the other front ends have dropped what it changed */
+	REQ_IN_CALL = 4,     /* req_state.op is a struct req_call */
 };
 static_assert(sizeof(struct req_state) <= sizeof(((struct vol_req *)0)->backend), "fits");
 static inline struct req_state *rs(struct vol_req *req)

@@ -128,6 +128,14 @@ static bool sync_done(struct volume *v, struct vol_req *req)
 	return deleg_written_back(v, rs(req)->n);
 }
 
+uint64_t sync_waits_for(const struct vol_req *req)
+{
+	const struct req_state *s = (const struct req_state *)(const void *)req->backend;
+	const struct sync_point *point = s->op;
+
+	return s->step > 0 ? point[s->step - 1].ino : 0;
+}
+
 /* The files that were created after the first `entered` ones are lost. */
 void sync_failed(struct volume *v, uint64_t entered)
 {

@@ -64,6 +64,7 @@ void truncate_progress(struct file *f);
 /* --- flush.c --- */
 
 void flush_check(struct file *f); /* completes the flushes that are durable now */
+uint64_t sync_waits_for(const struct vol_req *req); /* the inode that holds up a SYNC; 0: none */
 void sync_submit(struct volume *v, struct vol_req *req);
 void vol_sync_check(struct volume *v);
 /* Changes of names after the first `entered` ones are lost. */
@@ -77,6 +78,7 @@ bool remote_takes(const struct file *f, const struct vol_req *read); /* this rea
 bool remote_came_along(struct file *f, struct vol_req *read); /* answers it with what a GETATTR brought */
 void remote_ask(struct file *f, struct vol_req *req);         /* ends it, or has it start again */
 void remote_recv(struct volume *v, const struct msg *m);
+server_id_t remote_asked_of(const struct volume *v, const struct vol_req *req); /* the holder; 0: nobody */
 bool remote_interrupt(struct volume *v, struct vol_req *req);
 void remote_free(struct volume *v);
 /* READ and SEEK on the nearest replica. True: the request is taken over. */

@@ -264,6 +264,14 @@ void remote_recv(struct volume *v, const struct msg *m)
 	end(a);
 }
 
+server_id_t remote_asked_of(const struct volume *v, const struct vol_req *req)
+{
+	for (const struct remote_ask *a = v->io.remote; a; a = a->next)
+		if (a->req == req)
+			return a->holder;
+	return 0;
+}
+
 bool remote_interrupt(struct volume *v, struct vol_req *req)
 {
 	struct remote_ask *a;

@@ -26,6 +26,7 @@ struct lock_op {
 	struct vol_timer timer;
 	bool query, in_call, interrupted;
 	bool queued;              /* waits for another request of the same owner */
+	bool refused;             /* it has met another owner's lock, and asks until that is gone */
 	bool ready;               /* lock_ready came before the refusal */
 };
 

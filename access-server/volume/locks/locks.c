@@ -221,6 +221,7 @@ static void on_again(struct lock_op *op)
 		op_end(op, op->interrupted ? -EINTR : -EAGAIN);
 		return;
 	}
+	op->refused = true;
 	/* It became free before the refusal arrived, so this asks again at once. */
 	if (op->ready)
 		op_send(op);

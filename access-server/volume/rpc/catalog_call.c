@@ -11,6 +11,12 @@ struct req_call {
 	void (*then)(struct file *f, struct vol_req *req, const struct msg *m, uint64_t seq);
 };
 
+static void leave_call(struct vol_req *req)
+{
+	rs(req)->op = NULL;
+	rs(req)->flags &= ~(uint32_t)REQ_IN_CALL;
+}
+
 static void on_reply(struct session_call *c, const struct msg *m)
 {
 	struct req_call *rc = container_of(c, struct req_call, call);
@@ -20,7 +26,7 @@ static void on_reply(struct session_call *c, const struct msg *m)
 
 	DL_DELETE(rc->v->rpc.calls, rc);
 	if (req)
-		rs(req)->op = NULL;
+		leave_call(req);
 	f->engine.ops--;
 	rc->then(f, req, m, seq);
 	mem_free(rc);
@@ -39,6 +45,7 @@ void req_call(struct file *f, struct vol_req *req, const struct msg *m,
 	rc->then = then;
 	rc->call.done = on_reply;
 	rs(req)->op = rc;
+	rs(req)->flags |= REQ_IN_CALL;
 	f->engine.ops++;
 	DL_APPEND(f->v->rpc.calls, rc);
 	session_call(f->v->session, &rc->call, m);
@@ -52,7 +59,7 @@ bool req_call_interrupt(struct volume *v, struct vol_req *req)
 	DL_FOREACH(v->rpc.calls, rc)
 		if (rc->req == req) {
 			rc->req = NULL;
-			rs(req)->op = NULL;
+			leave_call(req);
 			rs(req)->flags |= REQ_INTERRUPTED;
 			vol_complete(v, req, -EINTR);
 			return true;

@@ -1,5 +1,6 @@
 /* Changes in a held directory, which reach the catalog after their answer: what has to wait for them. */
 #include "tests/unit/names/world.h"
+#include "tests/unit/volume/waits.h"
 
 #include <criterion/criterion.h>
 #include <sys/stat.h>
@@ -41,8 +42,8 @@ static void answer_map(void)
 	settle();
 }
 
-/* The directory is held, and the creation of the file "f" in it is on its way to the catalog. */
-static void create_ahead(void)
+/* After some new files the delegation of their directory is asked for. */
+static void ask_for_directory(void)
 {
 	static const char *const names[] = {"a", "b", "c", "d"};
 
@@ -54,6 +55,12 @@ static void create_ahead(void)
 		answer_inode(MSG_TYPE_op_create, STATUS_OK, 10 + i, S_IFIFO | 0644, true);
 	}
 	settle();
+}
+
+/* The directory is held, and the creation of the file "f" in it is on its way to the catalog. */
+static void create_ahead(void)
+{
+	ask_for_directory();
 	answer_hold(MSG_TYPE_op_hold, FILE_INO);
 	answer_map();
 	cr_assert_eq(create(DIR, "f", S_IFREG | 0755, VOL_F_EXCL)->attr.ino, FILE_INO);
@@ -205,4 +212,70 @@ Test(creates, the_next_fsync_reports_a_rename_that_ended_with_the_session)
 	answer_hold(MSG_TYPE_op_creates, 0);
 	lose_session_and_reclaim();
 	cr_assert_eq(synced(FILE_INO), -EIO);
+}
+
+/* --- named waits --- */
+
+Test(creates, an_unlink_waits_for_the_delegation)
+{
+	ask_for_directory();
+	waits_for(named(VOL_UNLINK, DIR, "a"), "delegation 18");
+}
+
+Test(creates, syncs_wait_for_the_writeback_of_names)
+{
+	static struct vol_req fsync = {.op = VOL_FSYNC, .ino = FILE_INO}, sync = {.op = VOL_SYNC};
+
+	create_ahead();
+	submit(&fsync);
+	submit(&sync);
+	waits_for(&fsync, "writeback 18");
+	waits_for(&sync, "writeback 18");
+}
+
+Test(creates, a_read_waits_for_the_map)
+{
+	static struct vol_req read = {.op = VOL_READ, .ino = 20, .len = 1};
+	struct msg lease = {.type = MSG_TYPE_r_lease,
+	                    .r_lease = {.ino = 20, .mode = S_IFREG, .block_shift = 22, .map = 1,
+	                                .site0 = 1, .site1 = 2, .site2 = 3, .granted = LEASE_EXCLUSIVE}};
+
+	waits_for(lookup(1, "old"), "catalog 18");
+	answer_inode(MSG_TYPE_q_lookup, STATUS_OK, 20, S_IFREG | 0644, true);
+	submit(&read);
+	waits_for(&read, "lease");
+	answer(find_asked(MSG_TYPE_op_lease), &lease);
+	settle();
+	waits_for(&read, "map 18");
+}
+
+/* The target's directory is not delegated, and the file has a size that no replica has yet. */
+Test(creates, a_rename_waits_for_the_flush_of_its_file)
+{
+	static struct vol_req grow = {.op = VOL_SETATTR, .ino = FILE_INO, .valid = VOL_ATTR_SIZE, .size = 1};
+
+	create_ahead();
+	answer_hold(MSG_TYPE_op_creates, 0);
+	submit(&grow);
+	lookup(2, "target");
+	answer_inode(MSG_TYPE_q_lookup, STATUS_OK, 20, S_IFREG | 0644, true);
+	waits_for(renamed(DIR, "f", 2, "target", 0), "flush 11:disconnected 31:disconnected 21:disconnected");
+}
+
+/* Nobody else could tell the path to a server that is cut off. */
+Test(creates, the_path_of_a_waiting_request_outlasts_the_session)
+{
+	static struct vol_req fsync = {.op = VOL_FSYNC, .ino = FILE_INO};
+	char path[WAIT_PATH_BYTES];
+	struct vol_req *other;
+
+	w.dir_size = 1;
+	create_ahead();
+	submit(&fsync);
+	w.mute = true;
+	pass(5 * NSEC_SEC);
+	other = lookup(1, "other");
+	waits_for(&fsync, "session");
+	cr_assert_str_eq(vol_wait_path(w.volume, &fsync, path), "/dir/f");
+	cr_assert_str_eq(vol_wait_path(w.volume, other, path), "/other");
 }

@@ -1,5 +1,6 @@
 /* Locks: asked of the catalog, remembered per handle, dropped by closing. */
 #include "tests/unit/names/world.h"
+#include "tests/unit/volume/waits.h"
 
 #include <criterion/criterion.h>
 #include <fcntl.h>
@@ -208,4 +209,28 @@ Test(locks, what_is_locked_piece_by_piece_is_one_lock)
 	held_set(&f, &l, 8);
 	cr_assert_eq(locks_encode(&f).len, 2 * 30, "closing a handle drops what was taken through it only");
 	locks_file_free(&f);
+}
+
+Test(locks, a_wait_for_a_lock_is_named_and_is_no_fault)
+{
+	struct vol_req *req = locked(VOL_SETLK, last_handle(), 100, F_WRLCK, 0, 9, VOL_F_WAIT);
+	struct msg_heartbeat hb = {0};
+
+	waits_for(req, "catalog 18");
+	answer_status(MSG_TYPE_op_lock, STATUS_AGAIN);
+	waits_for(req, "lock");
+	pass(5100 * NSEC_MSEC);
+	waits_for(req, "lock"); /* also while it asks again */
+	cr_assert(strstr(w.noted, "volume.lock_wait file=9 op=setlk reason=lock"), "%s", w.noted);
+	vol_session_ops.stats(w.volume, &hb);
+	cr_assert_eq(hb.wait_ms, 0);
+	cr_assert_eq(vol_waiting(w.volume, LOCKED_INO), 0);
+	answer_status(MSG_TYPE_op_lock, STATUS_OK);
+	settle();
+	cr_assert(strstr(w.noted, "volume.lock_wait_over file=9"), "%s", w.noted);
+}
+
+Test(locks, a_server_on_standby_is_no_waiting_program)
+{
+	waits_for(locked(VOL_SETLK, 0, 100, F_WRLCK, 0, 9, VOL_F_WAIT | VOL_F_STANDBY), "none");
 }

@@ -259,11 +259,17 @@ static void on_recalls(void *ctx, struct span recalls)
 	vol_session_ops.recalls(w.volume, recalls);
 }
 
+static void on_note(void *ctx, const char *key, const char *text)
+{
+	(void)ctx;
+	snprintf(w.noted, sizeof(w.noted), "%s %s", key, text);
+}
+
 void world_up(void)
 {
 	static const struct session_ops session_ops = {
 		.up = on_up, .shared_void = on_void, .recalls = on_recalls};
-	static const struct volume_ops volume_ops = {0};
+	static const struct volume_ops volume_ops = {.note = on_note};
 	static const struct front_ops front_ops = {
 		.invalidate = on_invalidate, .invalidate_entry = on_invalidate_entry,
 		.expire_entry = on_expire_entry, .uses_inodes = true};

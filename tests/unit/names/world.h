@@ -37,6 +37,7 @@ struct world {
 	unsigned n;
 	uint64_t cookie[64];     /* invalidations to confirm */
 	unsigned cookies;
+	char noted[800];         /* the last line of the log that is no fault */
 	char trace[16384];
 	size_t len;
 };

@@ -363,6 +363,8 @@ static int env_send(struct env *env UNUSED, const struct msg *m)
 {
 	struct msg reply = {.type = MSG_TYPE_space_reply, .id = m->id};
 
+	if (w.no_lease && (m->type == MSG_TYPE_op_lease || m->type == MSG_TYPE_op_reclaim))
+		return 0;
 	if (m->dst == SERVER_LEADER || m->dst == HINT) {
 		leader(m);
 		return 0;
@@ -576,9 +578,11 @@ static nsec_t on_rtt(void *ctx UNUSED, server_id_t server)
 	return w.rtt[server] ? w.rtt[server] : (nsec_t)(server / 10) * NSEC_MSEC;
 }
 
-static void on_log(void *ctx UNUSED, const char *key, const char *text UNUSED)
+static void on_log(void *ctx UNUSED, const char *key, const char *text)
 {
 	say("log %s", key);
+	snprintf(w.logged, sizeof(w.logged), "%s %s", key, text);
+	w.logs++;
 }
 
 /* The session is made first, so its context cannot be the volume. */

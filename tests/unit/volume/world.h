@@ -40,6 +40,7 @@ struct world {
 	uint32_t mode;           /* of it; 0: 0644 */
 	uint8_t block_shift;     /* of it; 0: 16 */
 	bool no_release;         /* op_release stays without answer */
+	bool no_lease;           /* so do op_lease and op_reclaim */
 	bool no_inode;           /* q_inode waits for inode_answered() */
 	unsigned busy;           /* so many q_inode are refused first */
 	struct msg inode_asked;
@@ -62,6 +63,8 @@ struct world {
 	uint64_t invalidated[2048]; /* cookies that the front end has not answered yet */
 	unsigned invalidateds;
 	bool dropping;           /* it takes its time */
+	unsigned logs;           /* lines of the log, */
+	char logged[800];        /* ... and the last one */
 	char trace[32768];
 	size_t len;
 };
