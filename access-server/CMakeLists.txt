@@ -3,7 +3,8 @@ foreach(dir volume fuse nfs)
 		add_subdirectory(${dir})
 	endif()
 endforeach()
-dc_library(dc_access access_uv.c nfs_uv.c floating_ip_uv.c stop_uv.c peer_shutdown.c admin.c memory_sys.c
+dc_library(dc_access access_uv.c nfs_uv.c floating_ip_uv.c stop_uv.c peer_shutdown.c admin.c admin_waits.c
+	memory_sys.c
 	LIBS dc_fuse dc_nfs dc_nfs_listen dc_volume dc_server)
 dc_executable(distcloud-access main_uv.c LIBS dc_access)
 dc_install(distcloud-access distcloud-access.8)

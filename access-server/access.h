@@ -5,6 +5,7 @@
  * stop_uv.c        the end: dirty data, leases, mount, connections, in that order
  * peer_shutdown.c  whether core and hint servers that are told to end are needed here
  * admin.c          what `distcloud` may ask, answered in JSON
+ * admin_waits.c    the requests that wait, for `distcloud why`
  * main_uv.c        its command line
  *
  * What all servers have in common is in common/server. The state directory holds only the lock and the
@@ -92,6 +93,9 @@ void access_free_nfs(struct access *a);
 void access_asked_by_leaver(struct access *a, const struct msg *m);
 
 /* --- admin.c --- */
-#define ACCESS_VERBS 3
+#define ACCESS_VERBS 4
 extern const struct admin_verb access_verbs[ACCESS_VERBS];
 void access_stats(struct server *s, json_t *o);
+
+/* --- admin_waits.c --- */
+json_t *access_run_waits(void *ctx, const json_t *args, enum status *status);

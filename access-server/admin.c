@@ -2,6 +2,7 @@
  *
  *   stats       counters: what every server has, and those of the volume and the mount
  *   file        {"ino": N}: the file as its holder has it now
+ *   waits       {"path", "ino": N or 0}: the requests that wait (admin_waits.c)
  *   invalidate  {"ino": N}: the kernel drops what it caches of the inode */
 #include "access-server/access.h"
 
@@ -134,5 +135,6 @@ static json_t *run_invalidate(void *ctx, const json_t *args, enum status *status
 const struct admin_verb access_verbs[ACCESS_VERBS] = {
 	{"stats", server_run_stats, 0},
 	{"file", run_file, 0},
+	{"waits", access_run_waits, 0},
 	{"invalidate", run_invalidate, 0},
 };

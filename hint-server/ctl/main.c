@@ -145,8 +145,9 @@ static const struct command commands[] = {
 	 "Says in sentences what keeps others from using a file, and what to do: core servers of its replicas\n"
 	 "that do not answer, replicas that lag, who holds it for writing and how long somebody else has been\n"
 	 "waiting, whose session ended while it was writing, and where open handles are lost, since when and\n"
-	 "to whom. Access servers remember the last 64 losses since their start. PATH as in file show. Exit\n"
-	 "code 1 if something is wrong with the file.\n"},
+	 "to whom. Access servers remember the last 64 losses since their start. It also says what each\n"
+	 "hanging request waits for, on which access server and since when; without a leader, those of this\n"
+	 "machine. PATH as in file show. Exit code 1 if something is wrong with the file.\n"},
 	{{"site", "list"}, 2, 0, run_sites,
 	 "usage: distcloud site list\n\n"
 	 "Lists the sites, their servers, how many of these are up, and their space.\n"},

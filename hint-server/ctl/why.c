@@ -1,12 +1,11 @@
 /* why: in sentences, what stands in the way of those who use a file, and what to do. */
-#include "hint-server/ctl/commands.h"
+#include "hint-server/ctl/why.h"
 
 #include "common/base/mem.h"
+#include "common/server/admin.h"
 
 #include <stdarg.h>
 #include <stdio.h>
-
-#define WAIT_TOLD_MS 3000
 
 struct verdict {
 	bool silent;      /* only the exit code is wanted */
@@ -233,6 +232,7 @@ static void ask_access_servers(struct ctl *c, const json_t *status, json_t *why)
 	json_array_foreach(json_object_get(status, "servers"), i, s) {
 		if (strcmp(ctl_text(s, "kind"), "access") != 0 || !is_up(s))
 			continue;
+		ask_connect(c->ask, (server_id_t)ctl_number(s, "id"), ctl_text(s, "addr")); /* for the waits */
 		answer = ctl_ask_server(c, s, "file", which);
 		if (json_object_get(answer, "lost"))
 			append_from(lost, json_incref(json_object_get(answer, "lost")), s);
@@ -300,11 +300,37 @@ static enum ctl_exit say(const json_t *why, bool silent)
 		say_lost(one, &v);
 	json_array_foreach(json_object_get(why, "waiting"), i, one)
 		say_waiting(one, &v);
+	if (!silent)
+		why_print_waits(why);
+	v.wrong += why_wrong_waits(why);
 	json_array_foreach(json_object_get(why, "problems"), i, one)
 		say_problem(one, &v);
 	if (v.wrong == 0)
 		tell(&v, "- nothing is wrong with it\n");
 	return v.wrong ? CTL_DEGRADED : CTL_OK;
+}
+
+/* The leader does not answer, or does not know the path. A request may wait all the same, such as the one that
+ * creates the file. */
+static void say_without_catalog(struct ctl *c, bool leader, const char *path, json_t *args)
+{
+	json_t *why = json_pack("{s:o}", "path", admin_path(path));
+	json_t *status = leader ? ctl_get_status(c) : NULL;
+	bool known;
+
+	if (leader)
+		why_ask_all(c, status, args, why);
+	else
+		why_ask_here(c, args, why);
+	known = json_array_size(json_object_get(why, leader ? "waits" : "asked")) > 0;
+	if (known && c->json) {
+		(void)ctl_print_json(why);
+	} else if (known) {
+		printf("%s:\n", ctl_shown(path));
+		why_print_waits(why);
+	}
+	json_decref(status);
+	json_decref(why);
 }
 
 enum ctl_exit ctl_why(struct ctl *c, const char *given)
@@ -320,11 +346,14 @@ enum ctl_exit ctl_why(struct ctl *c, const char *given)
 		json_t *status = ctl_get_status(c);
 
 		ask_access_servers(c, status, why);
+		why_ask_all(c, status, args, why);
 		add_problems(status, why);
 		json_decref(status);
 		code = say(why, c->json);
 		if (c->json && ctl_print_json(why) != CTL_OK)
 			code = CTL_FAILED;
+	} else {
+		say_without_catalog(c, rc == -EREMOTEIO, path, args);
 	}
 	json_decref(args);
 	json_decref(why);

@@ -19,7 +19,7 @@ void ask_connect(struct ask *a, server_id_t server, const char *addr)
 bool ask_connected(struct ask *a, server_id_t server)
 {
 	(void)a;
-	return server == 18;
+	return server == 18 || server == 19;
 }
 
 const char *ask_why(const struct ask *a)
@@ -73,6 +73,19 @@ Test(codes, why_tells_whether_something_is_wrong)
 	leader = "{\"path\": \"/f\", \"ino\": 2, \"unclean\": true}";
 	ends_with(CTL_DEGRADED, ctl_why, false);
 	leader = "{\"path\": \"/f\", \"ino\": 2, \"lost_two_disks\": true}";
+	ends_with(CTL_DEGRADED, ctl_why, false);
+}
+
+Test(codes, why_counts_a_long_wait_unless_it_is_for_a_lock)
+{
+	leader = "{\"path\": \"/f\", \"ino\": 2}";
+	access_server = "{\"waits\": [{\"reason\": \"catalog\", \"fault\": true, \"ms\": 1500}]}";
+	ends_with(CTL_OK, ctl_why, false);
+	access_server = "{\"waits\": [{\"reason\": \"catalog\", \"fault\": true, \"ms\": 9000}]}";
+	ends_with(CTL_DEGRADED, ctl_why, false);
+	access_server = "{\"waits\": [{\"reason\": \"lock\", \"fault\": false, \"ms\": 9000}]}";
+	ends_with(CTL_OK, ctl_why, false);
+	access_server = "{\"waiting_ms\": 9000}"; /* all that release 0.1.0 says */
 	ends_with(CTL_DEGRADED, ctl_why, false);
 }
 
