@@ -30,9 +30,7 @@ void file_destroy(struct file *f)
 	unreadable_forget(f);
 	mem_free(f->path);
 	v->engine.errors -= f->engine.error != 0;
-	/* Leases in answers that are still on their way may have been recalled. With the file, the number of
-	 * its last recall is forgotten, so it is kept here for all unknown files. */
-	v->engine.recall_unknown = MAX(v->engine.recall_unknown, f->engine.others_seq);
+	revoke_file_free(f);
 	woken_forget(f);
 	HASH_DEL(v->engine.files, f);
 	if (!f->engine.idle)

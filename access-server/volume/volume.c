@@ -104,7 +104,7 @@ void vol_free(struct volume *v)
 	req_calls_free(v);
 	remote_free(v);
 	holder_free(v);
-	spares_free(v);
+	revoke_free(v);
 	wait_log_free(v);
 	timers_free(v);
 	mem_free(v);
@@ -120,7 +120,7 @@ static void shared_void(struct volume *v)
 	if (PLANTED(VOLUME_BUG_SERVES_LAPSED))
 		return;
 	/* answers under way bring none */
-	v->engine.shared_void_seq = v->engine.recall_unknown = ++v->engine.recall_seq;
+	revoke_all_shared(v);
 	/* These answers wait for a valid session, and then their attributes are too old. */
 	for (struct vol_req *req = v->engine.done; req; req = rs(req)->next)
 		req->attr_valid = req->entry_valid = 0;
@@ -144,7 +144,7 @@ void vol_enter(struct volume *v)
 	/* Leases in answers to earlier questions do not count, because the leader may have forgotten them
 	 * while none were valid. */
 	if (!v->shared_until)
-		v->engine.shared_void_seq = v->engine.recall_unknown = ++v->engine.recall_seq;
+		revoke_all_shared(v);
 	v->shared_until = until;
 }
 

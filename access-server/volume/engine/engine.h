@@ -19,6 +19,29 @@
 
 struct file;
 
+/* A moment in the order of revocations. Only revoke.c compares tickets, or touches the three structs below. */
+typedef uint64_t ticket_t;
+
+struct revoke_mark {
+	ticket_t at;
+};
+
+struct file_revoked {
+	ticket_t last;      /* the last recall, or change by this server */
+	ticket_t recalled;  /* the last recall only */
+	ticket_t disowned;  /* this server last said that it does not use the file */
+	uint64_t recall_id; /* the highest number of a recall of its data: older leases are void */
+};
+
+struct vol_revoked {
+	ticket_t last;          /* counts revocations */
+	ticket_t any_file;      /* the last one that is not noted with its file */
+	ticket_t shared;        /* all shared leases last expired */
+	ticket_t unknown_lease; /* the last recall of an exclusive lease that this server did not know of */
+	uint64_t recall_id;     /* like file_revoked.recall_id, for all files that are not in memory */
+	struct trims *trims;    /* NULL: no lease was trimmed yet */
+};
+
 struct file_engine {
 	struct vol_req *waiting; /* requests that wait for a lease, a version or a truncate */
 	unsigned ops;            /* questions to other servers that are under way for the file */
@@ -39,14 +62,11 @@ struct file_engine {
 	unsigned inval_waiting; /* answers still to come */
 	UT_hash_handle hh_inval;
 
-	uint64_t recall_seq;  /* vol_recall_seq() of the last recall, or change by this server */
-	uint64_t others_seq;  /* the same of the last recall only */
-	uint64_t recalled_id; /* the highest number of a recall of its data: older leases are void */
-	uint64_t gone_seq;    /* vol_recall_seq() when this server last said that it does not use the file */
+	struct file_revoked revoked;
 
 	struct file *active_prev, *active_next; /* in vol_engine.active, unless it is */
 	bool idle;                              /* ... idle (idle_files.c), */
-	uint64_t idle_seq;                      /* ... since vol_recall_seq() was this */
+	ticket_t idle_ticket;                   /* ... since it took this ticket */
 	bool reap;                              /* in vol_engine.reap */
 	struct file *reap_next;
 };
@@ -67,11 +87,7 @@ struct vol_engine {
 	struct front *fronts;
 	struct file *invals; /* by file_engine.inval_cookie */
 	uint64_t next_cookie;
-
-	uint64_t recall_seq, recall_unknown;
-	uint64_t shared_void_seq; /* recall_seq when shared leases last expired */
-	uint64_t unknown_id;      /* like file_engine.recalled_id, for all files that are not in memory */
-	uint64_t taken_seq;       /* vol_recall_seq() when take_unknown() last asked for a lease */
+	struct vol_revoked revoked;
 };
 
 /* --- server.c: the program around the volume --- */
@@ -169,10 +185,32 @@ void idle_files_tick(struct volume *v);
 
 /* --- revoke.c: was a lease revoked while the reply that grants it was in flight? --- */
 
-uint64_t vol_recall_seq(struct volume *v);
-bool vol_recalled_since(struct volume *v, uint64_t ino, uint64_t seq);
-/* The `seq` to use for leases in the answer `m`, which a replaced leader may have sent. */
-uint64_t vol_answer_seq(const struct volume *v, const struct msg *m, uint64_t seq);
+/* 1. Take a ticket when sending a request. */
+ticket_t ticket_take(const struct volume *v);
+/* The ticket to use for leases in the reply `m`, which a replaced leader may have sent. */
+ticket_t ticket_of_reply(const struct volume *v, const struct msg *m, ticket_t ticket);
+
+/* 2. Note each event that outdates replies in flight. */
+/* A recall arrived. `f` is NULL if the file is not in memory. */
+void revoke_recalled(struct volume *v, struct file *f, unsigned what, uint64_t id);
+void revoke_changed(struct file *f);         /* this server changed the inode */
+void revoke_disowned(struct file *f);        /* it told the leader that it does not use the deleted file */
+void revoke_all_shared(struct volume *v);    /* the leader may have forgotten any shared lease */
+void revoke_unknown_lease(struct volume *v); /* the last recall was of an exclusive lease unknown here */
+/* The shared leases of these inodes were released voluntarily. Takes ownership of `inos`. */
+void revoke_trimmed(struct volume *v, uint64_t *inos, size_t n);
+struct revoke_mark revoke_mark(struct volume *v); /* an event that concerns whatever stores the mark */
+void revoke_file_free(struct file *f);
+void revoke_free(struct volume *v);
+
+/* 3. Check the ticket on reply. The first covers recalls, changes, trims and the expiry of shared leases. */
+bool revoked_since(struct volume *v, uint64_t ino, ticket_t ticket);
+bool revoked_disowned_since(const struct file *f, ticket_t ticket);
+bool revoked_all_shared_since(const struct volume *v, ticket_t ticket);
+bool revoked_unknown_lease_since(const struct volume *v, ticket_t ticket);
+bool revoked_mark_since(struct revoke_mark mark, ticket_t ticket);
+bool revoked_grant(const struct file *f, uint64_t grant); /* this very grant of a data lease was recalled */
+bool revoked_ever(const struct file *f);                  /* a recall came while the file was in memory */
 
 /* --- handle.c: open files --- */
 

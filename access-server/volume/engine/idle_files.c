@@ -18,7 +18,7 @@ void file_activate(struct file *f)
 
 	DL_APPEND2(v->engine.active, f, engine.active_prev, engine.active_next);
 	v->engine.active_checks += LOOKS_EACH;
-	if (f->engine.idle && v->engine.shared_void_seq > f->engine.idle_seq &&
+	if (f->engine.idle && revoked_all_shared_since(v, f->engine.idle_ticket) &&
 	    !PLANTED(VOLUME_BUG_DORMANT_KEPT))
 		file_expire(f);
 	f->engine.idle = false;
@@ -34,7 +34,7 @@ void idle_files_tick(struct volume *v)
 		v->engine.active_checks--;
 		DL_DELETE2(v->engine.active, f, engine.active_prev, engine.active_next);
 		f->engine.idle = file_may_idle(f);
-		f->engine.idle_seq = v->engine.recall_seq;
+		f->engine.idle_ticket = ticket_take(v);
 		if (!f->engine.idle)
 			DL_APPEND2(v->engine.active, f, engine.active_prev, engine.active_next);
 	}

@@ -32,7 +32,7 @@ bool leaseless_may(const struct file *f)
 	if (leaseless_runs(f) && f->io.leaseless->catches_up == f->lease.grant + 1)
 		return false;
 	/* After a recall the file is probably held, whatever the catalog said before. */
-	return remote_known(f) || file_held_remotely(f) || f->engine.others_seq;
+	return remote_known(f) || file_held_remotely(f) || revoked_ever(f);
 }
 
 bool leaseless_runs(const struct file *f)
@@ -101,7 +101,7 @@ void leaseless_heard(struct file *f, const struct msg *answer, struct asked_at a
 static bool undisturbed(struct file *f, struct asked_at at, uint32_t grant)
 {
 	return remote_known(f) && f->lease.phase == PHASE_IDLE && f->lease.grant == grant &&
-	       !vol_recalled_since(f->v, f->ino, at.seq);
+	       !revoked_since(f->v, f->ino, at.ticket);
 }
 
 static uint64_t read_end(const struct vol_req *req, uint64_t size)

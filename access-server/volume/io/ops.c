@@ -117,13 +117,13 @@ void file_complete_attr(struct file *f, struct vol_req *req, int rc)
 /* --- GETATTR --- */
 
 /* Takes over the answer about an inode, and calls the function kept in req_state.names[0]. */
-static void on_inode(struct file *f, struct vol_req *req, const struct msg *m, uint64_t seq)
+static void on_inode(struct file *f, struct vol_req *req, const struct msg *m, ticket_t ticket)
 {
 	void (*then)(struct file *f, struct vol_req *req);
 	int rc;
 
 	if (m && m->type == MSG_TYPE_r_inode && m->r_inode.status == STATUS_OK && m->r_inode.ino == f->ino)
-		file_take_inode(f->v, &m->r_inode, seq);
+		file_take_inode(f->v, &m->r_inode, ticket);
 	if (!req)
 		return;
 	/* Without an answer the attributes known here may be too old. */
@@ -198,13 +198,13 @@ bool getattr_try(struct file *f, struct vol_req *req)
 
 /* --- SETATTR: size first, then times under the lease, then what the catalog keeps --- */
 
-static void on_setattr(struct file *f, struct vol_req *req, const struct msg *m, uint64_t seq)
+static void on_setattr(struct file *f, struct vol_req *req, const struct msg *m, ticket_t ticket)
 {
 	int rc = m ? vol_status_errno(m->r_status.status) : -EIO;
 
 	killpriv_killed(f);
 	if (m && m->type == MSG_TYPE_r_inode && rc == 0)
-		file_take_change(f->v, &m->r_inode, seq);
+		file_take_change(f->v, &m->r_inode, ticket);
 	if (req && m && m->r_status.status == STATUS_BUSY)
 		file_requeue(f, req); /* somebody has just taken the file */
 	else if (req && rc == 0 && file_held_remotely(f))
@@ -227,7 +227,7 @@ static void setattr_catalog(struct file *f, struct vol_req *req, unsigned valid)
 	m.op_setattr.mtime = req->valid & VOL_ATTR_MTIME_NOW ? wall : req->mtime;
 	m.op_setattr.ctime = wall;
 	if (deleg_setattr(f, &m.op_setattr, &reply))
-		on_setattr(f, req, &reply, vol_recall_seq(f->v));
+		on_setattr(f, req, &reply, ticket_take(f->v));
 	else
 		req_call(f, req, &m, on_setattr);
 }

@@ -14,7 +14,7 @@
 /* When a question was sent. */
 struct asked_at {
 	uint64_t stamp; /* requests up to this vol_req.stamp had begun */
-	uint64_t seq;   /* vol_recall_seq() */
+	ticket_t ticket;
 };
 /* Gets the holder's answer, or NULL if the holder is not known any more. */
 typedef void remote_then(void *ctx, const struct msg *answer, struct asked_at at);

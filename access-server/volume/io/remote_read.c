@@ -118,7 +118,7 @@ struct remote_ask *remote_question(struct file *f, const struct msg_peer_attr *q
 	a->then = then;
 	a->ctx = ctx;
 	a->id = ++v->rpc.next_id;
-	a->at = (struct asked_at){v->stamps, vol_recall_seq(v)};
+	a->at = (struct asked_at){v->stamps, ticket_take(v)};
 	a->what = q->what;
 	a->holder = f->names.holder;
 	a->timer.fire = on_timer;
@@ -215,7 +215,7 @@ static void complete(struct remote_ask *a, struct slice data, uint32_t bytes)
 	if (bytes > 0) {
 		req->along.data = with_zeros(data, bytes);
 		req->along.size = f->inode.current.size;
-		req->along.seq = a->at.seq;
+		req->along.seq = a->at.ticket;
 	}
 	file_complete_attr(f, req, 0);
 }
@@ -227,7 +227,7 @@ bool remote_came_along(struct file *f, struct vol_req *read)
 	const uint64_t end = c->off + c->data.len, wants = MIN(read->off + read->len, c->size);
 
 	if (!c->data.buf || read->flags & VOL_F_KEPT || read->off < c->off || read->off >= end || wants > end ||
-	    !remote_known(f) || f->lease.phase != PHASE_IDLE || vol_recalled_since(f->v, f->ino, c->seq))
+	    !remote_known(f) || f->lease.phase != PHASE_IDLE || revoked_since(f->v, f->ino, c->seq))
 		return false;
 	count_read(f, read->len);
 	iobuf_get(c->data.buf);
@@ -246,7 +246,7 @@ void remote_recv(struct volume *v, const struct msg *m)
 		return;
 	/* If the lease on the catalog's attributes was recalled meanwhile, the answer is not enough. */
 	if (r->status != STATUS_OK || r->size > FILE_BYTES_MAX || !remote_known(f) ||
-	    f->names.holder != a->holder || vol_recalled_since(v, f->ino, a->at.seq) || !as_asked(a, m)) {
+	    f->names.holder != a->holder || revoked_since(v, f->ino, a->at.ticket) || !as_asked(a, m)) {
 		give_up(a);
 		return;
 	}

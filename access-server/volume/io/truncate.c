@@ -140,11 +140,11 @@ static void punch(struct scan_op *op)
 
 enum { STEP_ROOM_UNKNOWN, STEP_ROOM };
 
-static void on_room(struct file *f, struct vol_req *req, const struct msg *m, uint64_t seq)
+static void on_room(struct file *f, struct vol_req *req, const struct msg *m, ticket_t ticket)
 {
 	uint64_t stored = f->blocks.pages * PAGE_BYTES; /* some of that may be in the range already */
 
-	(void)seq;
+	(void)ticket;
 	if (!req)
 		return;
 	if (!m || m->type != MSG_TYPE_r_statfs || m->r_statfs.status != STATUS_OK ||

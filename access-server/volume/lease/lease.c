@@ -18,7 +18,7 @@ struct lease_call {
 	struct session_call call;
 	struct volume *v;
 	struct file *f; /* NULL if the file does not wait for it any more */
-	uint64_t seq;
+	ticket_t ticket;
 };
 
 void lease_call_abandon(struct file *f)
@@ -84,20 +84,20 @@ void lease_call(struct file *f, const struct msg *m, void (*done)(struct session
 	CHECK(!f->lease.call);
 	f->lease.call = lc;
 	lc->f = f;
-	lc->seq = vol_recall_seq(f->v);
+	lc->ticket = ticket_take(f->v);
 	lc->v = f->v;
 	lc->call.done = done;
 	session_call(f->v->session, &lc->call, m);
 }
 
 /* Returns the file of a finished call and frees the call. NULL if the file does not wait for it any more. */
-struct file *lease_call_end(struct session_call *c, uint64_t *seq)
+struct file *lease_call_end(struct session_call *c, ticket_t *ticket)
 {
 	struct lease_call *lc = container_of(c, struct lease_call, call);
 	struct file *f = lc->f;
 
-	if (seq)
-		*seq = lc->seq;
+	if (ticket)
+		*ticket = lc->ticket;
 	if (f)
 		f->lease.call = NULL;
 	mem_free(lc);
@@ -158,25 +158,25 @@ static void ask_failed(struct file *f, const struct msg *m)
 }
 
 /* True if shared leases have expired at any time since the question was sent. */
-static bool shared_lapsed(const struct volume *v, uint64_t seq)
+static bool shared_lapsed(const struct volume *v, ticket_t ticket)
 {
-	return v->engine.shared_void_seq > seq ||
+	return revoked_all_shared_since(v, ticket) ||
 	       !(session_shared_valid(v->session) || PLANTED(VOLUME_BUG_SERVES_LAPSED));
 }
 
 /* True if this grant was recalled before it arrived, or if shared leases have expired, so that the leader may
  * have forgotten it. Recalls of earlier grants do not count: otherwise each answer could arrive after the
  * recall of the previous one, for ever. */
-static bool shared_is_void(const struct file *f, uint64_t grant, uint64_t seq)
+static bool shared_is_void(const struct file *f, uint64_t grant, ticket_t ticket)
 {
 	const struct volume *v = f->v;
 
-	if (PLANTED(VOLUME_BUG_OLD_RECALLS) && vol_recalled_since(f->v, f->ino, seq))
+	if (PLANTED(VOLUME_BUG_OLD_RECALLS) && revoked_since(f->v, f->ino, ticket))
 		return true;
-	return grant < MAX(f->engine.recalled_id, v->engine.unknown_id) || shared_lapsed(v, seq);
+	return revoked_grant(f, grant) || shared_lapsed(v, ticket);
 }
 
-/* True if a replaced leader granted it: see vol_answer_seq(). */
+/* True if a replaced leader granted it: see ticket_of_reply(). */
 static bool by_replaced(const struct volume *v, uint64_t grant)
 {
 	return grant >> 32 < session_term(v->session) && !PLANTED(VOLUME_BUG_ANY_LEADER);
@@ -184,8 +184,8 @@ static bool by_replaced(const struct volume *v, uint64_t grant)
 
 static void on_lease(struct session_call *c, const struct msg *m)
 {
-	uint64_t seq;
-	struct file *f = lease_call_end(c, &seq);
+	ticket_t ticket;
+	struct file *f = lease_call_end(c, &ticket);
 	const struct msg_r_lease *r = m ? &m->r_lease : NULL;
 
 	if (!f)
@@ -200,8 +200,8 @@ static void on_lease(struct session_call *c, const struct msg *m)
 		ask_failed(f, m);
 		return;
 	}
-	if (r->granted == LEASE_SHARED && shared_is_void(f, r->grant, seq)) {
-		f->lease.lapses += shared_lapsed(f->v, seq);
+	if (r->granted == LEASE_SHARED && shared_is_void(f, r->grant, ticket)) {
+		f->lease.lapses += shared_lapsed(f->v, ticket);
 		file_wake(f);
 		return;
 	}

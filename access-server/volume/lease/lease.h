@@ -82,7 +82,6 @@ struct vol_lease {
 	unsigned held, releasing; /* how many, and how many of them are being released */
 	struct releases *unsent, *sent; /* release_batch.c */
 	struct vol_timer push;
-	struct spares *trimmed; /* trim_shared.c; NULL: none were released yet */
 	unsigned sessions_ended;
 	struct vol_loss loss[LOSSES_MAX];
 	unsigned next_loss;
@@ -132,8 +131,6 @@ void lease_bound(struct volume *v);       /* releases some if there are too many
 bool file_unused(const struct file *f);   /* nothing but what front ends know keeps it */
 bool file_may_idle(const struct file *f); /* unused, and nothing is under way or due for it */
 void spare_check_arrived(struct volume *v, const struct msg *m);
-bool spared_since(const struct volume *v, uint64_t ino, uint64_t seq); /* seq: a vol_recall_seq() */
-void spares_free(struct volume *v);
 
 /* --- orphans.c: deleted files --- */
 

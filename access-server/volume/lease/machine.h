@@ -8,7 +8,7 @@ bool file_takes_over(const struct file *f); /* a read takes the lease for the wr
 void lease_ask(struct file *f, enum lease_mode mode);
 /* A file's one call to the catalog about its lease. */
 void lease_call(struct file *f, const struct msg *m, void (*done)(struct session_call *c, const struct msg *m));
-struct file *lease_call_end(struct session_call *c, uint64_t *seq);
+struct file *lease_call_end(struct session_call *c, ticket_t *ticket);
 void lease_call_cancel(struct file *f);
 void lease_call_abandon(struct file *f);
 void lease_again(struct file *f); /* asks for the next epoch, to recover the file once more */
@@ -39,8 +39,8 @@ void recover_again(struct file *f);
 void release_unrecovered(struct file *f); /* releases the lease, and the next holder recovers */
 void recall_timer(struct file *f);
 void release_step(struct file *f); /* in PHASE_SETTLE: sends the release once all is settled */
-/* The release was answered. `seq` is vol_recall_seq() when it was sent. */
-void lease_released(struct file *f, enum status status, uint64_t seq);
+/* The release was answered. `ticket` was taken when it was sent. */
+void lease_released(struct file *f, enum status status, ticket_t ticket);
 /* How far the file's servers acknowledged writes to this server; to be freed by the caller. */
 struct span servers_shown(struct file *f);
 

@@ -23,7 +23,7 @@ static bool file_give_up_orphan(struct file *f)
 	if (f->engine.handles || f->engine.waiting || f->engine.ops || fronts_use(f))
 		return false;
 	f->lease.gone = true;
-	f->engine.gone_seq = ++f->v->engine.recall_seq;
+	revoke_disowned(f);
 	f->names.meta = false;
 	if (f->lease.mode == LEASE_EXCLUSIVE)
 		lease_release(f, LEASE_NONE);
@@ -94,7 +94,7 @@ void orphan_forgotten(struct file *f)
 /* The catalog's answer to orphan_ask(). */
 static void on_gone_asked(struct file *f, struct vol_req *req)
 {
-	bool since = rs(req)->n == f->engine.gone_seq;
+	bool since = !revoked_disowned_since(f, rs(req)->n);
 
 	rs(req)->n = 0;
 	if (since && !(f->inode.catalog.state & INODE_ORPHAN))
@@ -109,6 +109,6 @@ static void on_gone_asked(struct file *f, struct vol_req *req)
  * created without one. Only the catalog knows. */
 void orphan_ask(struct file *f, struct vol_req *req)
 {
-	rs(req)->n = f->engine.gone_seq;
+	rs(req)->n = ticket_take(f->v);
 	inode_ask(f, req, on_gone_asked);
 }

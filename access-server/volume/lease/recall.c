@@ -256,7 +256,7 @@ void recover_again(struct file *f)
  * map. Asking for a lease brings these. A shared one is enough, as the recall may be a late copy itself. */
 static void take_unknown(struct file *f)
 {
-	f->v->engine.taken_seq = f->v->engine.recall_seq;
+	revoke_unknown_lease(f->v);
 	lease_ask(f, LEASE_SHARED);
 	f->lease.recalled = f->lease.phase == PHASE_ASK;
 }
@@ -344,15 +344,7 @@ void recall_arrived(struct volume *v, uint64_t ino, unsigned what, unsigned to, 
 		deleg_recalled(v, ino);
 		return;
 	}
-	v->engine.recall_seq++;
-	if (f)
-		f->engine.recall_seq = f->engine.others_seq = v->engine.recall_seq;
-	else
-		v->engine.recall_unknown = v->engine.recall_seq;
-	if (what & RECALL_DATA && f)
-		f->engine.recalled_id = MAX(f->engine.recalled_id, id);
-	else if (what & RECALL_DATA)
-		v->engine.unknown_id = MAX(v->engine.unknown_id, id);
+	revoke_recalled(v, f, what, id);
 	if (!f && held)
 		f = file_get(v, ino);
 	if (what == RECALL_META)

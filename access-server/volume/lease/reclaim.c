@@ -144,8 +144,8 @@ bool reclaim_sealed(struct file *f)
 
 static void on_reclaim(struct session_call *c, const struct msg *m)
 {
-	uint64_t seq;
-	struct file *f = lease_call_end(c, &seq);
+	ticket_t ticket;
+	struct file *f = lease_call_end(c, &ticket);
 	struct block *b, *next;
 
 	if (!f || !m)
@@ -166,7 +166,7 @@ static void on_reclaim(struct session_call *c, const struct msg *m)
 	if (m->type == MSG_TYPE_r_lease && m->r_lease.status == STATUS_OK && f->lease.given == GIVEN_BACK) {
 		f->lease.release_to = LEASE_NONE;
 		killpriv_unknown(f);
-		lease_released(f, STATUS_OK, seq);
+		lease_released(f, STATUS_OK, ticket);
 		return;
 	}
 	if (m->type != MSG_TYPE_r_lease || m->r_lease.status != STATUS_OK ||

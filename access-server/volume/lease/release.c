@@ -3,7 +3,7 @@
 
 #include "common/wire/release.h"
 
-void lease_released(struct file *f, enum status status, uint64_t seq)
+void lease_released(struct file *f, enum status status, ticket_t ticket)
 {
 	enum lease_mode kept;
 	struct stale_map stale;
@@ -36,7 +36,7 @@ void lease_released(struct file *f, enum status status, uint64_t seq)
 	lease_none(f);
 	/* The remaining lease may have been recalled or expired before this answer came. */
 	if (kept == LEASE_SHARED && session_shared_valid(f->v->session) &&
-	    !vol_recalled_since(f->v, f->ino, seq)) {
+	    !revoked_since(f->v, f->ino, ticket)) {
 		f->blocks.stale = stale;
 		f->lease.mode = LEASE_SHARED;
 	} else {
@@ -49,11 +49,11 @@ void lease_released(struct file *f, enum status status, uint64_t seq)
 
 static void on_release(struct session_call *c, const struct msg *m)
 {
-	uint64_t seq;
-	struct file *f = lease_call_end(c, &seq);
+	ticket_t ticket;
+	struct file *f = lease_call_end(c, &ticket);
 
 	if (f && m) /* without a session op_reclaim finds out whether it was taken */
-		lease_released(f, (enum status)m->r_status.status, seq);
+		lease_released(f, (enum status)m->r_status.status, ticket);
 }
 
 /* Collects how far the file's servers acknowledged writes to this server. The catalog may not have heard it

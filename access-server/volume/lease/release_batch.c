@@ -19,7 +19,7 @@ struct releases {
 	bool sent;
 	struct session_call call;
 	struct volume *v;
-	uint64_t seq;
+	ticket_t ticket;
 	unsigned n;
 	struct file *file[FILES_MAX]; /* NULL: the file does not take part any more */
 	uint8_t bytes[FILES_MAX][RELEASE_BYTES];
@@ -94,7 +94,7 @@ static void on_answer(struct session_call *c, const struct msg *m)
 		releases_leave(f);
 		if (m &&
 		    (f->lease.phase == PHASE_RELEASE || (f->lease.phase == PHASE_IDLE && is_final(status))))
-			lease_released(f, status, r->seq); /* without an answer see op_reclaim */
+			lease_released(f, status, r->ticket); /* without an answer see op_reclaim */
 	}
 	mem_free(r);
 }
@@ -131,7 +131,7 @@ static void send(struct releases *r)
 	DL_APPEND(r->v->lease.sent, r);
 	m.op_releases.files = (struct span){r->bytes[0], n * RELEASE_BYTES};
 	m.op_releases.shown = shown(r->v);
-	r->seq = vol_recall_seq(r->v);
+	r->ticket = ticket_take(r->v);
 	r->call.done = on_answer;
 	session_call(r->v->session, &r->call, &m);
 	mem_free((void *)(uintptr_t)m.op_releases.shown.p);

@@ -6,58 +6,11 @@
  * expired, and the answer names them. All others stay.
  *
  * An answer of the catalog that is still under way may grant a lease that was just given up. So the last
- * answers are kept, and count as recalls (vol_recalled_since()). */
+ * answers are kept, and count as recalls (revoked_since()). */
 #include "access-server/volume/lease/machine.h"
 #include "access-server/volume/names/deleg.h"
 
-#include <stdlib.h>
-
-#define KEPT 128             /* far more than are sent in a round trip */
-#define UNUSED_FOR NSEC_SEC  /* a directory, after the last entry that was told has run out */
-
-struct spares {
-	struct spared {
-		uint64_t seq;        /* vol_recall_seq() */
-		uint64_t *inos;      /* ascending */
-		size_t n;
-	} last[KEPT];
-	uint64_t count;
-};
-
-static int compare(const void *a, const void *b)
-{
-	const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-	return (x > y) - (x < y);
-}
-
-/* Takes ownership of `inos`. */
-static void remember(struct volume *v, uint64_t *inos, size_t n)
-{
-	struct spared *oldest;
-
-	if (!v->lease.trimmed)
-		v->lease.trimmed = mem_new(sizeof(*v->lease.trimmed));
-	oldest = &v->lease.trimmed->last[v->lease.trimmed->count++ % KEPT];
-	v->engine.recall_unknown = MAX(v->engine.recall_unknown, oldest->seq);
-	mem_free(oldest->inos);
-	qsort(inos, n, sizeof(*inos), compare);
-	*oldest = (struct spared){++v->engine.recall_seq, inos, n};
-}
-
-bool spared_since(const struct volume *v, uint64_t ino, uint64_t seq)
-{
-	for (uint64_t back = 1; v->lease.trimmed && back <= MIN(v->lease.trimmed->count, (uint64_t)KEPT);
-	     back++) {
-		const struct spared *s = &v->lease.trimmed->last[(v->lease.trimmed->count - back) % KEPT];
-
-		if (s->seq <= seq)
-			break;
-		if (bsearch(&ino, s->inos, s->n, sizeof(ino), compare))
-			return true;
-	}
-	return false;
-}
+#define UNUSED_FOR NSEC_SEC /* a directory, after the last entry that was told has run out */
 
 static bool give_up(struct volume *v, uint64_t ino)
 {
@@ -98,17 +51,10 @@ void spare_check_arrived(struct volume *v, const struct msg *m)
 	answer.spare_answer.session = m->spare_check.session;
 	answer.spare_answer.inos = (struct span){bytes, 8 * n};
 	if (n > 0) {
-		remember(v, inos, n);
+		revoke_trimmed(v, inos, n);
 		vol_send(v, &answer);
 	} else {
 		mem_free(inos);
 	}
 	mem_free(bytes);
-}
-
-void spares_free(struct volume *v)
-{
-	for (unsigned i = 0; v->lease.trimmed && i < KEPT; i++)
-		mem_free(v->lease.trimmed->last[i].inos);
-	mem_free(v->lease.trimmed);
 }

@@ -49,7 +49,7 @@ void uses_forget(struct file *f)
 	f->lease.announced_era++;
 }
 
-static void on_announced(struct file *f, struct vol_req *req, const struct msg *m, uint64_t seq UNUSED)
+static void on_announced(struct file *f, struct vol_req *req, const struct msg *m, ticket_t ticket UNUSED)
 {
 	const enum status status = m ? (enum status)m->r_status.status : STATUS_NO_SESSION;
 

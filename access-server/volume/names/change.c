@@ -85,8 +85,8 @@ static void take_dir_attr(struct name_op *op, const struct msg_r_inode *r, bool 
 
 static struct file *take_created(struct name_op *op, const struct msg_r_inode *r)
 {
-	struct file *f = r->lease == LEASE_EXCLUSIVE ? file_created_with_lease(op->v, r, op->seq)
-	                                             : file_take_change(op->v, r, op->seq);
+	struct file *f = r->lease == LEASE_EXCLUSIVE ? file_created_with_lease(op->v, r, op->ticket)
+	                                             : file_take_change(op->v, r, op->ticket);
 
 	if (r->meta && f->names.meta)
 		node_begin_new(op->v, r->ino, S_ISDIR(r->mode), !(r->state & (INODE_ACL | INODE_DEFAULT_ACL)));
@@ -129,7 +129,7 @@ static int on_exists(struct name_op *op, const struct msg_r_inode *r)
 		return -ESTALE;
 	plain.meta = 0;
 	plain.lease = LEASE_NONE;
-	f = file_take_inode(op->v, &plain, op->seq);
+	f = file_take_inode(op->v, &plain, op->ticket);
 	front_knows(f, req);
 	handle_open(op->v, f, req);
 	names_fill_attr(req, f);
@@ -203,7 +203,7 @@ static void answer_here(struct volume *v, struct vol_req *req, const struct msg_
 
 	op->dir = node_pin(v, req->ino);
 	op->dir->changes++;
-	op->seq = vol_recall_seq(v);
+	op->ticket = ticket_take(v);
 	op->voids = names_of(v)->voids;
 	op->dir_changes = op->dir->changes;
 	if (req->op == VOL_RENAME && req->new_ino != req->ino) {
@@ -264,7 +264,7 @@ static void on_link(struct name_op *op, const struct msg *m)
 	leased = take_dir_lease(op, r);
 	i = set_entry(op, op->dir, op->name, r->ino, 0);
 	take_dir_attr(op, r, leased);
-	f = file_take_change(op->v, r, op->seq);
+	f = file_take_change(op->v, r, op->ticket);
 	if (req && file_held_remotely(f)) {
 		/* The catalog has an old size, and the kernel would cut the file to it. */
 		rs(req)->names[2] = op->req = NULL;
@@ -319,7 +319,7 @@ static void take_unlinked(struct name_op *op, const struct msg_r_inode *r)
 	struct file *f = file_find(op->v, r->ino);
 
 	if (f) {
-		file_take_change(op->v, r, op->seq);
+		file_take_change(op->v, r, op->ticket);
 		if (op->req && op->req->op == VOL_RENAME)
 			op->req->out_len = r->ino;
 		else if (op->req)

@@ -20,7 +20,7 @@ void deleg_note(struct volume *v, uint64_t dir);
 
 /* True if an answer to a question from then may have the directory's size and times from before its changes
  * here. */
-bool deleg_entered_since(struct volume *v, uint64_t dir, uint64_t seq);
+bool deleg_entered_since(struct volume *v, uint64_t dir, ticket_t ticket);
 
 #define HELD_IDLE (2 * NSEC_SEC) /* then it is given back */
 #define HELD_RUNS 64
@@ -58,7 +58,7 @@ struct held_dir {
 	unsigned files;   /* how many changes that concern it are not entered */
 	unsigned sending; /* ... and how many of those are in the message that is being encoded */
 	uint64_t changed; /* number of the last change of a name in it, and so of its size and times */
-	uint64_t entered_seq; /* vol_recall_seq() when that was entered */
+	struct revoke_mark entered; /* when that was entered */
 	nsec_t used;
 	uint32_t asks_before;  /* what was asked about until then is asked about again */
 	uint64_t homing;       /* the last change of those that make files be alone here, until it is entered */
@@ -161,7 +161,7 @@ void alone_look_ahead(struct volume *v, struct held_dir *d, struct item *from);
 void alone_look_listed(struct volume *v, struct held_dir *d); /* the same for the first that were listed */
 bool alone_is_asked(const struct held_dir *d, const struct item *i); /* the answer is on its way */
 /* The leader has said so in this answer, which led to `f`. */
-void alone_heard(struct volume *v, struct file *f, const struct msg_r_inode *r, uint64_t seq);
+void alone_heard(struct volume *v, struct file *f, const struct msg_r_inode *r, ticket_t ticket);
 bool alone(const struct file *f); /* nobody else knows its attributes, nor will soon */
 void alone_homed(struct volume *v, struct held_dir *d); /* a change there was entered */
 void alone_end(struct volume *v, struct held_dir *d);

@@ -19,7 +19,7 @@ struct alone_ask {
 	struct held_dir *dir;
 	uint32_t number;
 	bool listed;  /* about what was listed; entries do not have the number */
-	uint64_t seq; /* vol_recall_seq() when it was sent */
+	ticket_t ticket; /* taken when it was sent */
 	uint32_t n;
 	uint8_t inos[];
 };
@@ -133,12 +133,12 @@ void alone_homed(struct volume *v, struct held_dir *d)
 	alone_wake(v, d);
 }
 
-void alone_heard(struct volume *v, struct file *f, const struct msg_r_inode *r, uint64_t seq)
+void alone_heard(struct volume *v, struct file *f, const struct msg_r_inode *r, ticket_t ticket)
 {
 	struct held_dir *in = r->meta == META_ALONE ? held_find(v, r->parent) : NULL;
 
 	if (in && in->state == DIR_HELD && f->names.meta && !f->names.unentered &&
-	    !vol_recalled_since(v, f->ino, seq))
+	    !revoked_since(v, f->ino, ticket))
 		alone_add(in, f);
 }
 
@@ -147,16 +147,16 @@ static void on_answer(struct session_call *call, const struct msg *m)
 	struct alone_ask *a = container_of(call, struct alone_ask, call);
 	struct held_dir *d = a->dir;
 	struct volume *v = a->v;
-	uint64_t seq = vol_answer_seq(v, m, a->seq);
+	ticket_t ticket = ticket_of_reply(v, m, a->ticket);
 	struct cursor c = {0};
 	struct msg one;
 
 	if (m && m->type == MSG_TYPE_r_bytes && m->r_bytes.status == STATUS_OK)
 		c = (struct cursor){m->r_bytes.bytes.p, m->r_bytes.bytes.len, false};
 	while (names_next_inode(&c, &one)) {
-		struct file *f = file_take_inode(v, &one.r_inode, seq);
+		struct file *f = file_take_inode(v, &one.r_inode, ticket);
 
-		alone_heard(v, f, &one.r_inode, seq);
+		alone_heard(v, f, &one.r_inode, ticket);
 		if (!f->names.alone_in)
 			file_put_if_unused(f);
 	}
@@ -212,7 +212,7 @@ static void ask(struct volume *v, struct held_dir *d, const uint8_t *inos, uint3
 	d->ask->dir = d;
 	d->ask->listed = listed;
 	d->ask->number = ++deleg_of(v)->asks;
-	d->ask->seq = vol_recall_seq(v);
+	d->ask->ticket = ticket_take(v);
 	d->ask->call.done = on_answer;
 	m.q_inodes.inos = (struct span){inos, n * 8};
 	deleg_of(v)->ungated = true; /* these are all in the catalog */

@@ -26,11 +26,11 @@ bool file_unentered(const struct file *f)
 	return f->names.unentered || (d && d->changed > deleg_of(f->v)->entered);
 }
 
-bool deleg_entered_since(struct volume *v, uint64_t dir, uint64_t seq)
+bool deleg_entered_since(struct volume *v, uint64_t dir, ticket_t ticket)
 {
 	const struct held_dir *d = held_find(v, dir);
 
-	return d && d->entered_seq > seq;
+	return d && revoked_mark_since(d->entered, ticket);
 }
 
 void deleg_hurry(struct volume *v)
@@ -50,7 +50,7 @@ static void dir_entered(struct volume *v, struct held_dir *d)
 	if (d->files == 0)
 		d->wanted = false;
 	if (d->changed == deleg_of(v)->entered)
-		d->entered_seq = ++v->engine.recall_seq;
+		d->entered = revoke_mark(v);
 	if (!f)
 		return;
 	file_wake(f);
@@ -66,7 +66,7 @@ static void inode_entered(struct volume *v, uint64_t ino, bool counted)
 		return;
 	if (f->names.unentered && (counted || PLANTED(VOLUME_BUG_CREATE_COUNTED))) {
 		f->names.unentered--;
-		f->engine.recall_seq = ++v->engine.recall_seq;
+		revoke_changed(f);
 	}
 	file_wake(f);
 }

@@ -42,11 +42,11 @@ void killpriv_killed(struct file *f)
 	node_unpin(f->v, n);
 }
 
-static void on_stripped(struct file *f, struct vol_req *req, const struct msg *m, uint64_t seq)
+static void on_stripped(struct file *f, struct vol_req *req, const struct msg *m, ticket_t ticket)
 {
 	killpriv_killed(f);
 	if (m && m->type == MSG_TYPE_r_inode && m->r_inode.status == STATUS_OK)
-		file_take_change(f->v, &m->r_inode, seq);
+		file_take_change(f->v, &m->r_inode, ticket);
 	else
 		f->names.suid = f->names.caps = false; /* not ours to change, or gone: the change goes on */
 	if (!req)

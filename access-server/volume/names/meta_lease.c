@@ -113,32 +113,32 @@ static struct file *take(struct volume *v, const struct msg_r_inode *r, bool lat
 	return f;
 }
 
-struct file *file_take_inode(struct volume *v, const struct msg_r_inode *r, uint64_t seq)
+struct file *file_take_inode(struct volume *v, const struct msg_r_inode *r, ticket_t ticket)
 {
-	return take(v, r, vol_recalled_since(v, r->ino, seq) || deleg_entered_since(v, r->ino, seq), false);
+	return take(v, r, revoked_since(v, r->ino, ticket) || deleg_entered_since(v, r->ino, ticket), false);
 }
 
-struct file *file_take_change(struct volume *v, const struct msg_r_inode *r, uint64_t seq)
+struct file *file_take_change(struct volume *v, const struct msg_r_inode *r, ticket_t ticket)
 {
 	struct file *f = take(v, r, false, true);
 
-	if (vol_recalled_since(v, r->ino, seq))
+	if (revoked_since(v, r->ino, ticket))
 		f->names.meta = false;
-	f->engine.recall_seq = ++v->engine.recall_seq;
+	revoke_changed(f);
 	return f;
 }
 
-struct file *file_created_with_lease(struct volume *v, const struct msg_r_inode *r, uint64_t seq)
+struct file *file_created_with_lease(struct volume *v, const struct msg_r_inode *r, ticket_t ticket)
 {
 	struct msg_r_inode plain = *r;
 	struct file *f;
 
 	plain.lease = LEASE_NONE;
-	f = file_take_change(v, &plain, seq);
+	f = file_take_change(v, &plain, ticket);
 	/* If somebody wanted the file before this answer came, the lease may have been given back already
 	 * (recall.c). */
 	if (r->lease != LEASE_EXCLUSIVE || f->lease.mode != LEASE_NONE || f->lease.phase != PHASE_IDLE ||
-	    v->engine.taken_seq > seq)
+	    revoked_unknown_lease_since(v, ticket))
 		return f;
 	f->lease.epoch = r->epoch;
 	f->inode.reported = VERSION_NONE;

@@ -156,7 +156,8 @@ struct name_op {
 	bool in_call, interrupted, change;
 	uint64_t after;              /* CREATE: the new inode's number will be higher; otherwise 0 */
 	struct node *dir, *other;    /* pinned: the directory; `other`: the second one of a RENAME */
-	uint64_t seq, voids;         /* recall_seq and names.voids when the question was sent */
+	ticket_t ticket;             /* taken when the question was sent, */
+	uint64_t voids;              /* ... and names.voids then */
 	uint64_t dir_changes, other_changes;
 	uint64_t relisted;           /* READDIR: that of the directory */
 	unsigned again;              /* GETXATTR: how often it was asked to get an answer that can be cached */

@@ -99,7 +99,7 @@ bool op_fresh(const struct name_op *op, const struct node *n)
 	struct volume *v = op->v;
 	uint64_t changes = n == op->other ? op->other_changes : op->dir_changes;
 
-	return op->voids == names_of(v)->voids && !vol_recalled_since(v, n->ino, op->seq) &&
+	return op->voids == names_of(v)->voids && !revoked_since(v, n->ino, op->ticket) &&
 	       session_shared_valid(v->session) && n->changing == 0 && n->changes == changes;
 }
 
@@ -149,7 +149,7 @@ static void on_reply(struct session_call *call, const struct msg *m)
 		return;
 	}
 	if (!op->change)
-		op->seq = vol_answer_seq(op->v, m, op->seq);
+		op->ticket = ticket_of_reply(op->v, m, op->ticket);
 	if (m->r_status.status == STATUS_BUSY) {
 		if (!op->req || op->interrupted)
 			op_end(op, -EINTR);
@@ -164,7 +164,7 @@ void op_send(struct name_op *op)
 {
 	struct volume *v = op->v;
 
-	op->seq = vol_recall_seq(v);
+	op->ticket = ticket_take(v);
 	op->voids = names_of(v)->voids;
 	op->dir_changes = op->dir ? op->dir->changes : 0;
 	op->other_changes = op->other ? op->other->changes : 0;
@@ -236,7 +236,7 @@ void names_touch(struct volume *v, uint64_t ino)
 		return;
 	f->names.meta = false;
 	file_not_alone(f);
-	f->engine.recall_seq = ++v->engine.recall_seq;
+	revoke_changed(f);
 }
 
 void names_fill_attr(struct vol_req *req, struct file *f)

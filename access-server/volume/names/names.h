@@ -50,13 +50,13 @@ void names_file_free(struct file *f);                      /* the file is about 
 /* --- meta_lease.c: inodes in the catalog's answers --- */
 
 /* Takes over attributes from an answer of the catalog, and the leases that it grants (meta, or lease =
- * SHARED). `seq` is vol_recall_seq() when the question was sent: if the inode was recalled since, the leases
+ * SHARED). `ticket` was taken when the question was sent: if the inode was recalled since, the leases
  * do not count, because recalls can overtake answers. Returns the file. */
-struct file *file_take_inode(struct volume *v, const struct msg_r_inode *r, uint64_t seq);
+struct file *file_take_inode(struct volume *v, const struct msg_r_inode *r, ticket_t ticket);
 /* The same for the answer to a change by this server. Answers to older questions are ignored from then on. */
-struct file *file_take_change(struct volume *v, const struct msg_r_inode *r, uint64_t seq);
+struct file *file_take_change(struct volume *v, const struct msg_r_inode *r, ticket_t ticket);
 /* The same for the answer to a CREATE that asked for an exclusive lease. The file has no blocks yet. */
-struct file *file_created_with_lease(struct volume *v, const struct msg_r_inode *r, uint64_t seq);
+struct file *file_created_with_lease(struct volume *v, const struct msg_r_inode *r, ticket_t ticket);
 bool file_believed(const struct file *f); /* a front end may still cache its attributes, or a name of it */
 
 /* --- killpriv.c: setuid, setgid and capabilities --- */

@@ -30,7 +30,7 @@ static void on_lookup(struct name_op *op, const struct msg *m)
 	if (r->status == STATUS_NOT_FOUND || r->status == STATUS_OK)
 		i = cache_entry(op, r, r->status == STATUS_OK ? r->ino : 0);
 	if (r->status == STATUS_OK) {
-		f = file_take_inode(op->v, r, op->seq);
+		f = file_take_inode(op->v, r, op->ticket);
 		if (req) {
 			front_knows(f, req);
 			names_fill_attr(req, f);
@@ -86,7 +86,7 @@ static void on_self(struct name_op *op, const struct msg *m)
 	struct file *f;
 
 	if (m->type == MSG_TYPE_r_inode && r->status == STATUS_OK) {
-		f = file_take_inode(op->v, r, op->seq);
+		f = file_take_inode(op->v, r, op->ticket);
 		if (op->req) {
 			front_knows(f, op->req);
 			names_fill_attr(op->req, f);

@@ -111,7 +111,7 @@ static void take_inodes(struct name_op *op, struct span bytes)
 	struct msg one;
 
 	while (names_next_inode(&c, &one))
-		alone_heard(op->v, file_take_inode(op->v, &one.r_inode, op->seq), &one.r_inode, op->seq);
+		alone_heard(op->v, file_take_inode(op->v, &one.r_inode, op->ticket), &one.r_inode, op->ticket);
 }
 
 /* A front end gets attributes with entries that it may keep, statahead.c for the volume's own cache. */

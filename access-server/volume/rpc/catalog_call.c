@@ -7,8 +7,8 @@ struct req_call {
 	struct volume *v;
 	struct file *f;
 	struct vol_req *req;
-	uint64_t seq;
-	void (*then)(struct file *f, struct vol_req *req, const struct msg *m, uint64_t seq);
+	ticket_t ticket;
+	void (*then)(struct file *f, struct vol_req *req, const struct msg *m, ticket_t ticket);
 };
 
 static void leave_call(struct vol_req *req)
@@ -22,26 +22,26 @@ static void on_reply(struct session_call *c, const struct msg *m)
 	struct req_call *rc = container_of(c, struct req_call, call);
 	struct file *f = rc->f;
 	struct vol_req *req = rc->req;
-	uint64_t seq = vol_answer_seq(rc->v, m, rc->seq);
+	ticket_t ticket = ticket_of_reply(rc->v, m, rc->ticket);
 
 	DL_DELETE(rc->v->rpc.calls, rc);
 	if (req)
 		leave_call(req);
 	f->engine.ops--;
-	rc->then(f, req, m, seq);
+	rc->then(f, req, m, ticket);
 	mem_free(rc);
 	file_wake(f);
 }
 
 void req_call(struct file *f, struct vol_req *req, const struct msg *m,
-              void (*then)(struct file *f, struct vol_req *req, const struct msg *m, uint64_t seq))
+              void (*then)(struct file *f, struct vol_req *req, const struct msg *m, ticket_t ticket))
 {
 	struct req_call *rc = mem_new(sizeof(*rc));
 
 	rc->v = f->v;
 	rc->f = f;
 	rc->req = req;
-	rc->seq = vol_recall_seq(f->v);
+	rc->ticket = ticket_take(f->v);
 	rc->then = then;
 	rc->call.done = on_reply;
 	rs(req)->op = rc;

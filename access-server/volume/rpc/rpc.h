@@ -148,7 +148,7 @@ void maps_free(struct volume *v);
 /* Calls the catalog for a request. then() gets the answer, or NULL if the session has ended, and the request,
  * or NULL if it was interrupted. */
 void req_call(struct file *f, struct vol_req *req, const struct msg *m,
-              void (*then)(struct file *f, struct vol_req *req, const struct msg *m, uint64_t seq));
+              void (*then)(struct file *f, struct vol_req *req, const struct msg *m, ticket_t ticket));
 bool req_call_interrupt(struct volume *v, struct vol_req *req);
 void req_calls_free(struct volume *v);
 int vol_status_errno(unsigned status); /* enum status as 0 or a negative errno */
