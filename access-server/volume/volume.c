@@ -302,12 +302,18 @@ void vol_forget(struct volume *v, struct front *front, uint64_t ino)
 	vol_step(v);
 }
 
+static void end_if_sealed(struct sealed s)
+{
+	if (s.f)
+		lease_sealed(s.f, s.seal);
+}
+
 void vol_recv(struct volume *v, const struct msg *m)
 {
 	vol_enter(v);
 	switch ((int)m->type) {
 	case MSG_TYPE_write_reply:
-		writer_recv(v, m);
+		end_if_sealed(writer_recv(v, m));
 		break;
 	case MSG_TYPE_read_reply:
 	case MSG_TYPE_seal_reply:
@@ -315,7 +321,7 @@ void vol_recv(struct volume *v, const struct msg *m)
 	case MSG_TYPE_install_reply:
 	case MSG_TYPE_close_reply:
 	case MSG_TYPE_space_reply:
-		rpc_recv(v, m);
+		end_if_sealed(rpc_recv(v, m));
 		break;
 	case MSG_TYPE_recall:
 		recall_arrived(v, m->recall.ino, m->recall.what, m->recall.to, m->recall.id);

@@ -173,13 +173,9 @@ static bool on_learn_list(struct rpc *rpc, const struct msg *m)
 	struct msg_list_reply r = m->list_reply;
 	uint64_t first = rpc->m.list.first, last = rpc->m.list.last;
 
-	if (m->type != MSG_TYPE_list_reply || r.file != f->ino || r.status == STATUS_BUSY)
+	if (r.status == STATUS_BUSY)
 		return false;
 	peer_answered(f->v, m, r.status);
-	if (r.seal > f->lease.epoch) {
-		lease_sealed(f, r.seal);
-		return true;
-	}
 	if (r.status == STATUS_OK) {
 		take_list(f, m->src, first, last, &r);
 		learn_end(l);
@@ -224,13 +220,10 @@ static void learn_next(struct learn *l)
 	}
 	l->asking = order[i];
 	m.dst = server[l->asking];
-	m.list.file = f->ino;
-	m.list.map = file_placement(f, m.dst);
-	m.list.epoch = f->lease.epoch;
 	m.list.first = l->no;
 	m.list.last = l->no == BLOCK_ATTR ? BLOCK_ATTR : MIN(l->no + LEARN_AHEAD - 1, BLOCK_ATTR - 1);
 	m.list.max = LEARN_AHEAD;
-	l->rpc = rpc_start(f->v, &m, on_learn_list, l, 0);
+	l->rpc = file_rpc(f, &m, on_learn_list, l, 0);
 	timer_set(f->v, &l->timer, f->v->now + MAX(4 * peer_rtt(f->v, m.dst), 100 * NSEC_MSEC));
 }
 

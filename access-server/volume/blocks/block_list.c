@@ -19,13 +19,8 @@ static bool on_list(struct rpc *rpc, const struct msg *m)
 	struct listing *l = rpc->ctx;
 	const struct msg_list_reply *r = &m->list_reply;
 
-	if (m->type != MSG_TYPE_list_reply || r->file != l->f->ino ||
-	    (r->status != STATUS_OK && r->status != STATUS_UNKNOWN))
+	if (r->status != STATUS_OK && r->status != STATUS_UNKNOWN)
 		return false;
-	if (r->seal > l->f->lease.epoch) {
-		lease_sealed(l->f, r->seal);
-		return true;
-	}
 	l->rpc = NULL;
 	rpc_cancel(rpc);
 	for (uint32_t at = 0; at + LIST_ENTRY_BYTES <= r->entries.len; at += LIST_ENTRY_BYTES)
@@ -41,13 +36,10 @@ static void list_next(struct listing *l, uint64_t from)
 {
 	struct msg m = {.type = MSG_TYPE_list, .dst = l->server};
 
-	m.list.file = l->f->ino;
-	m.list.map = file_placement(l->f, m.dst);
-	m.list.epoch = l->f->lease.epoch;
 	m.list.first = from;
 	m.list.last = BLOCK_ATTR;
 	m.list.max = LIST_MAX;
-	l->rpc = rpc_start(l->f->v, &m, on_list, l, 0);
+	l->rpc = file_rpc(l->f, &m, on_list, l, 0);
 }
 
 void listing_start(struct listing *l, struct file *f, server_id_t server, void (*done)(struct listing *l),

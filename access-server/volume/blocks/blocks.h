@@ -5,7 +5,7 @@
  * replica is out of sync; repair/ mends that. */
 #pragma once
 
-#include "access-server/volume/engine/engine.h"
+#include "access-server/volume/rpc/rpc.h"
 #include "common/schedule/backlog.h"
 #include "common/wire/stale.h"
 
@@ -75,6 +75,10 @@ void file_set_map(struct file *f, struct map *map); /* of the version named ther
 bool file_place(struct file *f, uint64_t no, server_id_t out[REPLICAS]);
 /* placement_id() of the file's replica on that server. */
 uint64_t file_placement(const struct file *f, server_id_t s);
+/* Sends a READ, LIST, SEAL, INSTALL or CLOSE to m->dst under the file's lease, as rpc_start_leased() does.
+ * Fills in file, map, epoch and block size. The caller cancels the rpc when the lease ends. */
+struct rpc *file_rpc(struct file *f, const struct msg *m,
+                     bool (*done)(struct rpc *rpc, const struct msg *reply), void *ctx, unsigned tag);
 /* The replicas of a block that are not stale, nearest first. Returns how many. */
 unsigned replicas_by_nearness(struct file *f, uint64_t no, unsigned order[REPLICAS],
                               server_id_t server[REPLICAS]);
@@ -167,7 +171,7 @@ void writer_add(struct file *f, struct block *b, enum write_op op, uint32_t off,
 /* True if everything up to n is on two replicas that count together. */
 bool file_flushed(const struct file *f, uint64_t n);
 void file_hurry(struct file *f); /* somebody waits for all records that the file has now */
-void writer_recv(struct volume *v, const struct msg *m);
+MUST_CHECK struct sealed writer_recv(struct volume *v, const struct msg *m);
 void writer_peer_up(struct volume *v, server_id_t peer);
 void writer_drop(struct file *f);   /* drops all records, sent or not */
 void writer_ungate(struct file *f); /* a flush has ended: sends records that waited for it */

@@ -45,6 +45,12 @@ uint64_t file_placement(const struct file *f, server_id_t s)
 	return placement_id(f->inode.catalog.map, 0);
 }
 
+struct rpc *file_rpc(struct file *f, const struct msg *m,
+                     bool (*done)(struct rpc *rpc, const struct msg *reply), void *ctx, unsigned tag)
+{
+	return rpc_start_leased(f, file_placement(f, m->dst), m, done, ctx, tag);
+}
+
 /* Order in which replicas are asked: our own site first, then by round trip, servers that are down last. A
  * server in our site is asked first even if it is busy; if it does not answer soon, the next one is asked as
  * well. */

@@ -171,12 +171,6 @@ static bool on_list(struct rpc *rpc, const struct msg *m)
 	struct file *f = s->f;
 	const struct msg_list_reply *r = &m->list_reply;
 
-	if (m->type != MSG_TYPE_list_reply || r->file != f->ino)
-		return false;
-	if (r->seal > f->lease.epoch) {
-		lease_sealed(f, r->seal);
-		return true;
-	}
 	/* The server may have turned out not to count since it was asked. Then it is asked again. */
 	if (r->status != STATUS_OK || (lag_unsynced(f, ss->id) && !PLANTED(VOLUME_BUG_LIST_BEHIND)))
 		return false;
@@ -206,13 +200,10 @@ static void server_ask(struct scan_server *ss)
 	struct file *f = ss->s->f;
 	struct msg m = {.type = MSG_TYPE_list, .dst = ss->id};
 
-	m.list.file = f->ino;
-	m.list.map = file_placement(f, m.dst);
-	m.list.epoch = f->lease.epoch;
 	m.list.first = ss->from;
 	m.list.last = ss->s->last;
 	m.list.max = LIST_MAX;
-	ss->rpc = rpc_start(f->v, &m, on_list, ss, 0);
+	ss->rpc = file_rpc(f, &m, on_list, ss, 0);
 }
 
 /* True if no server has to be asked. */

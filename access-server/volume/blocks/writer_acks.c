@@ -116,12 +116,6 @@ static bool on_refusal(struct block *b, unsigned i, const struct msg_write_reply
 	struct file *f = b->f;
 
 	switch ((enum status)r->status) {
-	case STATUS_SEALED:
-		if (r->seal > f->lease.epoch) {
-			lease_sealed(f, r->seal);
-			return false;
-		}
-		return true;
 	case STATUS_GAP:
 		on_gap(b, i, r->asked, r->durable, peer_overtaken(peer_get(f->v, b->server[i]), r));
 		return true;
@@ -149,6 +143,7 @@ static bool on_refusal(struct block *b, unsigned i, const struct msg_write_reply
 		return true;
 	case STATUS_OK:
 	case STATUS_FENCED:
+	case STATUS_SEALED: /* but not above this epoch: writer_recv() has checked that */
 	case STATUS_WRONG_MAP:
 	case STATUS_BUSY:
 	case STATUS_NOT_LEADER:
@@ -183,23 +178,12 @@ static bool hopeless(const struct block *b)
 	return __builtin_popcount(b->ahead) >= 2 || b->stuck;
 }
 
-void writer_recv(struct volume *v, const struct msg *m)
+static void on_reply(struct block *b, unsigned i, const struct msg *m)
 {
 	const struct msg_write_reply *r = &m->write_reply;
-	struct file *f = file_find(v, r->file);
-	struct block *b;
-	unsigned i = 0;
+	struct file *f = b->f;
+	struct volume *v = f->v;
 
-	space_given(v, m->src, r->space);
-	b = f && f->lease.mode == LEASE_EXCLUSIVE ? block_find(f, r->block) : NULL;
-	while (b && i < REPLICAS && b->server[i] != m->src)
-		i++;
-	if (!b || i == REPLICAS || r->asked.epoch != f->lease.epoch)
-		return;
-	if (r->seal > f->lease.epoch) {
-		lease_sealed(f, r->seal);
-		return;
-	}
 	peer_answered(v, m, r->status);
 	if (r->status == STATUS_OK) {
 		peer_get(v, m->src)->heard = v->now;
@@ -213,4 +197,23 @@ void writer_recv(struct volume *v, const struct msg *m)
 		file_report(f, OUTCOME_UNWRITABLE);
 	else
 		block_settle(b);
+}
+
+struct sealed writer_recv(struct volume *v, const struct msg *m)
+{
+	const struct msg_write_reply *r = &m->write_reply;
+	struct file *f = file_find(v, r->file);
+	struct block *b;
+	unsigned i = 0;
+
+	space_given(v, m->src, r->space);
+	b = f && f->lease.mode == LEASE_EXCLUSIVE ? block_find(f, r->block) : NULL;
+	while (b && i < REPLICAS && b->server[i] != m->src)
+		i++;
+	if (!b || i == REPLICAS || r->asked.epoch != f->lease.epoch)
+		return (struct sealed){0};
+	if (r->seal > f->lease.epoch)
+		return (struct sealed){f, r->seal};
+	on_reply(b, i, m);
+	return (struct sealed){0};
 }

@@ -272,13 +272,7 @@ static bool on_read(struct rpc *rpc, const struct msg *m)
 	struct block *b = block_find(f, p->no);
 	unsigned i = rpc->tag;
 
-	if (m->type != MSG_TYPE_read_reply || r->file != f->ino || r->block != p->no)
-		return false;
 	peer_answered(v, m, r->status);
-	if (r->seal > f->lease.epoch && !PLANTED(VOLUME_BUG_SERVES_LAPSED)) {
-		lease_sealed(f, r->seal);
-		return true;
-	}
 	if (r->status == STATUS_OK && r->off == p->from && r->len == p->to - p->from &&
 	    !(b && version_cmp(r->version, b->freed) < 0)) {
 		if (read_reply_good(f, r, m->payload)) {
@@ -314,15 +308,11 @@ static void ask(struct read_piece *p, unsigned i)
 	p->last = i;
 	p->asked_at = f->v->now;
 	p->tried |= 1u << i;
-	m.read.file = f->ino;
-	m.read.map = file_placement(f, m.dst);
-	m.read.epoch = f->lease.epoch;
 	m.read.block = p->no;
-	m.read.block_shift = f->inode.catalog.block_shift;
 	m.read.off = p->from;
 	m.read.len = p->to - p->from;
 	m.read.min = b ? b->freed : VERSION_NONE;
-	p->rpc[i] = rpc_start(f->v, &m, on_read, p, i);
+	p->rpc[i] = file_rpc(f, &m, on_read, p, i);
 }
 
 static nsec_t hedge_after(struct volume *v, server_id_t s)

@@ -79,12 +79,6 @@ static bool on_sums(struct rpc *rpc, const struct msg *m)
 	struct block *b = block_find(f, r->block);
 	uint64_t bytes = file_block_bytes(f);
 
-	if (m->type != MSG_TYPE_read_reply || r->file != f->ino || r->block != rpc->m.read.block)
-		return false;
-	if (r->seal > f->lease.epoch) {
-		lease_sealed(f, r->seal);
-		return true;
-	}
 	op->rpc = NULL;
 	rpc_cancel(rpc);
 	if (r->status != STATUS_OK || r->len != bytes || (b && version_cmp(r->version, b->freed) < 0)) {
@@ -126,14 +120,10 @@ static void ask(struct scan_op *op, uint64_t no)
 	}
 	op->tried |= 1u << order[k];
 	m.dst = server[order[k]];
-	m.read.file = f->ino;
-	m.read.map = file_placement(f, m.dst);
-	m.read.epoch = f->lease.epoch;
 	m.read.block = no;
-	m.read.block_shift = f->inode.catalog.block_shift;
 	m.read.flags = READ_SUMS_ONLY;
 	m.read.len = (uint32_t)file_block_bytes(f);
-	op->rpc = rpc_start(f->v, &m, on_sums, op, 0);
+	op->rpc = file_rpc(f, &m, on_sums, op, 0);
 	timer_set(f->v, &op->timer, f->v->now + MAX(4 * peer_rtt(f->v, m.dst), 200 * NSEC_MSEC));
 }
 

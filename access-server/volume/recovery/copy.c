@@ -162,12 +162,6 @@ static bool on_installed(struct rpc *rpc, const struct msg *m)
 	const struct msg_write_reply *r = (const struct msg_write_reply *)&m->install_reply;
 	unsigned status = m->install_reply.status;
 
-	if (m->type != MSG_TYPE_install_reply || r->file != c->f->ino)
-		return false;
-	if (m->install_reply.seal > c->f->lease.epoch) {
-		lease_sealed(c->f, m->install_reply.seal);
-		return true;
-	}
 	if (status == STATUS_FENCED || status == STATUS_BUSY || status == STATUS_PENDING)
 		return false;
 	c->rpc = NULL;
@@ -220,11 +214,7 @@ void copy_install(struct copy *c)
 	struct msg m = {.type = MSG_TYPE_install, .dst = c->server[c->to], .priority = c->priority};
 
 	n = gather_pages(c, set, zero, lost, sums);
-	m.install.file = f->ino;
-	m.install.map = file_placement(f, m.dst);
-	m.install.epoch = f->lease.epoch;
 	m.install.block = c->no;
-	m.install.block_shift = f->inode.catalog.block_shift;
 	m.install.old = c->old;
 	m.install.old_closed = c->old_closed;
 	m.install.version = c->at;
@@ -235,7 +225,7 @@ void copy_install(struct copy *c)
 	m.install.sums = (struct span){sums, n * 8};
 	if (n > 0)
 		m.payload = (struct slice){c->data, 0, n * PAGE_BYTES};
-	c->rpc = rpc_start(f->v, &m, on_installed, c, 0);
+	c->rpc = file_rpc(f, &m, on_installed, c, 0);
 	mem_free(set);
 	mem_free(zero);
 	mem_free(lost);
@@ -252,15 +242,11 @@ void copy_read(struct copy *c, unsigned replica, unsigned flags, uint32_t first,
 
 	if (c->priority == PRIORITY_BACKGROUND && f->v->env->levels.cluster >= LEVEL_PARTS)
 		flags |= READ_BACKGROUND;
-	m.read.file = f->ino;
-	m.read.map = file_placement(f, m.dst);
-	m.read.epoch = f->lease.epoch;
 	m.read.block = c->no;
-	m.read.block_shift = f->inode.catalog.block_shift;
 	m.read.flags = (uint8_t)flags;
 	m.read.off = first * PAGE_BYTES;
 	m.read.len = pages * PAGE_BYTES;
-	c->rpc = rpc_start(f->v, &m, done, c, 0);
+	c->rpc = file_rpc(f, &m, done, c, 0);
 }
 
 /* Checks an answer. False: the caller returns *finished at once, since the answer does not help or the copy
@@ -271,15 +257,10 @@ bool copy_take(struct rpc *rpc, const struct msg *m, bool *finished)
 	const struct msg_read_reply *r = &m->read_reply;
 
 	*finished = false;
-	if (m->type != MSG_TYPE_read_reply || r->file != c->f->ino || r->block != c->no ||
-	    r->status == STATUS_BUSY)
+	if (r->status == STATUS_BUSY)
 		return false;
 	peer_answered(c->f->v, m, r->status);
 	*finished = true;
-	if (r->seal > c->f->lease.epoch) {
-		lease_sealed(c->f, r->seal);
-		return false;
-	}
 	c->rpc = NULL;
 	rpc_cancel(rpc);
 	return true;

@@ -206,15 +206,6 @@ static bool on_seal(struct rpc *rpc, const struct msg *m)
 	struct file *f = s->r->f;
 	const struct msg_seal_reply *r = &m->seal_reply;
 
-	if (m->type != MSG_TYPE_seal_reply || r->file != f->ino || r->epoch != f->lease.epoch)
-		return false;
-	if (r->seal > f->lease.epoch) {
-		vol_log(f->v, "volume.seal",
-			"file=%" PRIu64 " epoch=%" PRIu64 " server=%u is sealed at %" PRIu64,
-			f->ino, f->lease.epoch, m->src, r->seal);
-		lease_sealed(f, r->seal);
-		return true;
-	}
 	if (r->status != STATUS_OK)
 		return false;
 	s->rpc = NULL;
@@ -234,10 +225,7 @@ static void seal_send(struct rec_server *s)
 	struct file *f = s->r->f;
 	struct msg m = {.type = MSG_TYPE_seal, .dst = s->id};
 
-	m.seal.file = f->ino;
-	m.seal.map = file_placement(f, m.dst);
-	m.seal.epoch = f->lease.epoch;
-	s->rpc = rpc_start(f->v, &m, on_seal, s, 0);
+	s->rpc = file_rpc(f, &m, on_seal, s, 0);
 }
 
 /* --- ATTR, and the end --- */
@@ -401,13 +389,8 @@ static bool on_attr(struct rpc *rpc, const struct msg *m)
 	struct recovery *r = rpc->ctx;
 	struct file *f = r->f;
 	const struct msg_read_reply *reply = &m->read_reply;
-	if (m->type != MSG_TYPE_read_reply || reply->file != f->ino || reply->block != BLOCK_ATTR ||
-	    reply->status == STATUS_FENCED || reply->status == STATUS_BUSY)
+	if (reply->status == STATUS_FENCED || reply->status == STATUS_BUSY)
 		return false;
-	if (reply->seal > f->lease.epoch) {
-		lease_sealed(f, reply->seal);
-		return true;
-	}
 	r->attr_rpc = NULL;
 	rpc_cancel(rpc);
 	if (reply->status != STATUS_OK || m->payload.len != PAGE_BYTES ||
@@ -451,14 +434,10 @@ static void attr_ask(struct recovery *r)
 	}
 	r->attr_tried |= 1u << i;
 	m.dst = rb->server[i];
-	m.read.file = f->ino;
-	m.read.map = file_placement(f, m.dst);
-	m.read.epoch = f->lease.epoch;
 	m.read.block = BLOCK_ATTR;
-	m.read.block_shift = f->inode.catalog.block_shift;
 	m.read.len = PAGE_BYTES;
 	m.read.min = r->attr_lost ? VERSION_NONE : rb->winner.version;
-	r->attr_rpc = rpc_start(f->v, &m, on_attr, r, 0);
+	r->attr_rpc = file_rpc(f, &m, on_attr, r, 0);
 }
 
 /* --- CLOSE --- */
@@ -508,12 +487,6 @@ static bool on_closed(struct rpc *rpc, const struct msg *m)
 	struct recovery *r = s->r;
 	const struct msg_close_reply *reply = &m->close_reply;
 
-	if (m->type != MSG_TYPE_close_reply || reply->file != r->f->ino || reply->epoch != r->f->lease.epoch)
-		return false;
-	if (reply->seal > r->f->lease.epoch) {
-		lease_sealed(r->f, reply->seal);
-		return true;
-	}
 	if (reply->status != STATUS_OK)
 		return false;
 	s->rpc = NULL;
@@ -577,12 +550,9 @@ static void close_send(struct recovery *r, struct rec_server *s)
 				put_u64le(bytes + 8 * n++, rb->no);
 	n += waiting_blocks(r, s->id, &bytes, n);
 	qsort(bytes, n, 8, by_number);
-	m.close.file = f->ino;
-	m.close.map = file_placement(f, m.dst);
-	m.close.epoch = f->lease.epoch;
 	m.close.complete = s->state == REC_EMPTY;
 	m.close.exceptions = (struct span){bytes, n * 8};
-	s->rpc = rpc_start(f->v, &m, on_closed, s, 0);
+	s->rpc = file_rpc(f, &m, on_closed, s, 0);
 	mem_free(bytes);
 }
 

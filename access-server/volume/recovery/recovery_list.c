@@ -115,12 +115,6 @@ static bool on_list(struct rpc *rpc, const struct msg *m)
 	struct file *f = s->r->f;
 	const struct msg_list_reply *l = &m->list_reply;
 
-	if (m->type != MSG_TYPE_list_reply || l->file != f->ino)
-		return false;
-	if (l->seal > f->lease.epoch) {
-		lease_sealed(f, l->seal);
-		return true;
-	}
 	if (l->status != STATUS_OK && l->status != STATUS_UNKNOWN)
 		return false;
 	s->rpc = NULL;
@@ -155,9 +149,6 @@ static void ask(struct rec_server *s, uint64_t from)
 	struct file *f = s->r->f;
 	struct msg m = {.type = MSG_TYPE_list, .dst = s->id};
 
-	m.list.file = f->ino;
-	m.list.map = file_placement(f, m.dst);
-	m.list.epoch = f->lease.epoch;
 	m.list.first = from;
 	m.list.last = BLOCK_ATTR;
 	m.list.max = LIST_MAX;
@@ -166,7 +157,7 @@ static void ask(struct rec_server *s, uint64_t from)
 		m.list.what = LIST_THESE;
 		m.list.these = (struct span){s->these + 8 * (size_t)s->these_told, 8 * these_asked(s)};
 	}
-	s->rpc = rpc_start(f->v, &m, on_list, s, 0);
+	s->rpc = file_rpc(f, &m, on_list, s, 0);
 }
 
 void rec_list(struct rec_server *s)

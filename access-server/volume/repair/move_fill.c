@@ -179,13 +179,6 @@ static bool on_closed(struct rpc *rpc, const struct msg *m)
 	struct file *f = fill->f;
 	unsigned status = m->close_reply.status;
 
-	if (m->type != MSG_TYPE_close_reply || m->close_reply.file != f->ino ||
-	    m->close_reply.epoch != f->lease.epoch)
-		return false;
-	if (m->close_reply.seal > f->lease.epoch) {
-		lease_sealed(f, m->close_reply.seal);
-		return true;
-	}
 	if (status == STATUS_BUSY || status == STATUS_FENCED)
 		return false;
 	if (status != STATUS_OK) {
@@ -210,12 +203,9 @@ static void close_target(struct fill *fill)
 		if (stale_set(&target(fill)->lacks, fill->differs[i], fill->differs[i], 0) < 0)
 			CHECK(false); /* with one replica in the map this cannot fail */
 	}
-	m.close.file = f->ino;
-	m.close.map = file_placement(f, m.dst);
-	m.close.epoch = f->lease.epoch;
 	m.close.complete = 1;
 	m.close.exceptions = (struct span){bytes, fill->n * 8};
-	fill->rpc = rpc_start(f->v, &m, on_closed, fill, 0);
+	fill->rpc = file_rpc(f, &m, on_closed, fill, 0);
 	mem_free(bytes);
 }
 
@@ -435,13 +425,6 @@ static bool on_sealed(struct rpc *rpc, const struct msg *m)
 	struct file *f = fill->f;
 	struct target *t = target(fill);
 
-	if (m->type != MSG_TYPE_seal_reply || m->seal_reply.file != f->ino ||
-	    m->seal_reply.epoch != f->lease.epoch)
-		return false;
-	if (m->seal_reply.seal > f->lease.epoch) {
-		lease_sealed(f, m->seal_reply.seal);
-		return true;
-	}
 	if (m->seal_reply.status != STATUS_OK)
 		return false;
 	fill->rpc = NULL;
@@ -465,10 +448,7 @@ static void target_begin(struct fill *fill)
 	struct file *f = fill->f;
 	struct msg m = {.type = MSG_TYPE_seal, .dst = target(fill)->id};
 
-	m.seal.file = f->ino;
-	m.seal.map = file_placement(f, m.dst);
-	m.seal.epoch = f->lease.epoch;
-	fill->rpc = rpc_start(f->v, &m, on_sealed, fill, 0);
+	fill->rpc = file_rpc(f, &m, on_sealed, fill, 0);
 	space_move_prepare(f->v, m.dst);
 }
 

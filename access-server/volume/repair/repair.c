@@ -379,13 +379,6 @@ static bool on_proven(struct rpc *rpc, const struct msg *m)
 	struct block *b, *next;
 	server_id_t s = r->server;
 
-	if (m->type != MSG_TYPE_close_reply || m->close_reply.file != f->ino ||
-	    m->close_reply.epoch != f->lease.epoch)
-		return false;
-	if (m->close_reply.seal > f->lease.epoch) {
-		lease_sealed(f, m->close_reply.seal);
-		return true;
-	}
 	if (m->close_reply.status == STATUS_BUSY || m->close_reply.status == STATUS_FENCED)
 		return false;
 	r->rpc = NULL;
@@ -437,12 +430,9 @@ static void prove_close(struct repair *r)
 
 	for (unsigned i = 0; i < r->excepts; i++)
 		put_u64le(bytes + 8 * i, r->except[i]);
-	m.close.file = f->ino;
-	m.close.map = file_placement(f, m.dst);
-	m.close.epoch = f->lease.epoch;
 	m.close.complete = 1;
 	m.close.exceptions = (struct span){bytes, r->excepts * 8};
-	r->rpc = rpc_start(f->v, &m, on_proven, r, 0);
+	r->rpc = file_rpc(f, &m, on_proven, r, 0);
 	mem_free(bytes);
 }
 
@@ -502,13 +492,6 @@ static bool on_prove_seal(struct rpc *rpc, const struct msg *m)
 	struct repair *r = rpc->ctx;
 	struct file *f = r->f;
 
-	if (m->type != MSG_TYPE_seal_reply || m->seal_reply.file != f->ino ||
-	    m->seal_reply.epoch != f->lease.epoch)
-		return false;
-	if (m->seal_reply.seal > f->lease.epoch) {
-		lease_sealed(f, m->seal_reply.seal);
-		return true;
-	}
 	if (m->seal_reply.status != STATUS_OK)
 		return false;
 	r->rpc = NULL;
@@ -545,10 +528,7 @@ static void prove_some(struct repair *r)
 	}
 	peer_get(f->v, r->server)->proofs++;
 	m.dst = r->server;
-	m.seal.file = f->ino;
-	m.seal.map = file_placement(f, m.dst);
-	m.seal.epoch = f->lease.epoch;
-	r->rpc = rpc_start(f->v, &m, on_prove_seal, r, 0);
+	r->rpc = file_rpc(f, &m, on_prove_seal, r, 0);
 }
 
 /* True if the server that is being proven is down, and another one that needs it is up. */

@@ -230,6 +230,38 @@ struct rpc *rpc_start(struct volume *v, const struct msg *m,
 	return rpc;
 }
 
+#define ADDRESS(q) ((q).file = f->ino, (q).map = placement, (q).epoch = f->lease.epoch)
+
+struct rpc *rpc_start_leased(struct file *f, uint64_t placement, const struct msg *m,
+                             bool (*done)(struct rpc *rpc, const struct msg *reply), void *ctx, unsigned tag)
+{
+	struct msg full = *m;
+	struct rpc *rpc;
+
+	switch ((int)m->type) {
+	case MSG_TYPE_read:
+		ADDRESS(full.read);
+		full.read.block_shift = f->inode.catalog.block_shift;
+		break;
+	case MSG_TYPE_install:
+		ADDRESS(full.install);
+		full.install.block_shift = f->inode.catalog.block_shift;
+		break;
+	case MSG_TYPE_list:
+		ADDRESS(full.list);
+		break;
+	case MSG_TYPE_seal:
+		ADDRESS(full.seal);
+		break;
+	default:
+		CHECK(m->type == MSG_TYPE_close);
+		ADDRESS(full.close);
+	}
+	rpc = rpc_start(f->v, &full, done, ctx, tag);
+	rpc->f = f;
+	return rpc;
+}
+
 void rpc_cancel(struct rpc *rpc)
 {
 	if (!rpc)
@@ -241,23 +273,77 @@ void rpc_cancel(struct rpc *rpc)
 	mem_free(rpc);
 }
 
-bool rpc_recv(struct volume *v, const struct msg *m)
+/* What all replies to requests under a lease have. */
+struct reply_head {
+	bool fits; /* it is of the right type and about the right thing; otherwise the rest means nothing */
+	unsigned status;
+	uint64_t seal;
+};
+
+#define HEAD(request, r, same)                                                                                 \
+	((struct reply_head){rpc->m.type == (request) && (r).file == rpc->f->ino && (same), (r).status,        \
+	                     (r).seal})
+
+static struct reply_head head_of(const struct rpc *rpc, const struct msg *m)
 {
+	const uint64_t epoch = rpc->f->lease.epoch;
+
+	switch ((int)m->type) {
+	case MSG_TYPE_read_reply:
+		return HEAD(MSG_TYPE_read, m->read_reply, m->read_reply.block == rpc->m.read.block);
+	case MSG_TYPE_install_reply:
+		return HEAD(MSG_TYPE_install, m->install_reply, true);
+	case MSG_TYPE_list_reply:
+		return HEAD(MSG_TYPE_list, m->list_reply, true);
+	case MSG_TYPE_seal_reply:
+		return HEAD(MSG_TYPE_seal, m->seal_reply, m->seal_reply.epoch == epoch);
+	case MSG_TYPE_close_reply:
+		return HEAD(MSG_TYPE_close, m->close_reply, m->close_reply.epoch == epoch);
+	default:
+		return (struct reply_head){0};
+	}
+}
+
+/* False: done() must not see the reply. *out says whether that is because of a seal. */
+static bool reply_counts(const struct rpc *rpc, const struct msg *m, struct sealed *out)
+{
+	struct file *f = rpc->f;
+	const struct reply_head head = head_of(rpc, m);
+
+	if (!head.fits)
+		return false;
+	if (head.seal <= f->lease.epoch ||
+	    (m->type == MSG_TYPE_read_reply && PLANTED(VOLUME_BUG_SERVES_LAPSED)))
+		return true;
+	peer_answered(f->v, m, head.status);
+	if (m->type == MSG_TYPE_seal_reply)
+		vol_log(f->v, "volume.seal",
+		        "file=%" PRIu64 " epoch=%" PRIu64 " server=%u is sealed at %" PRIu64, f->ino,
+		        f->lease.epoch, m->src, head.seal);
+	*out = (struct sealed){f, head.seal};
+	return false;
+}
+
+/* After a higher seal the rpc stays: the room that started it still points to it, and cancels it when the lease
+ * ends. */
+struct sealed rpc_recv(struct volume *v, const struct msg *m)
+{
+	struct sealed sealed = {0};
 	struct rpc *rpc;
 	uint64_t id = m->id;
 
 	HASH_FIND(hh, v->rpc.rpcs, &id, sizeof(id), rpc);
 	if (!rpc || rpc->m.dst != m->src)
-		return false;
+		return sealed;
 	peer_get(v, m->src)->down = false;
 	peer_took(v, m->src, rpc->sent_at);
-	if (!rpc->done(rpc, m)) {
+	if ((rpc->f && !reply_counts(rpc, m, &sealed)) || !rpc->done(rpc, m)) {
 		rpc->sent_at = 0; /* the time of the next answer must not be measured from here */
-		return true;      /* the timer sends the request again */
+		return sealed;    /* the timer sends the request again */
 	}
 	HASH_FIND(hh, v->rpc.rpcs, &id, sizeof(id), rpc); /* done() may have cancelled and freed it */
 	rpc_cancel(rpc);
-	return true;
+	return sealed;
 }
 
 void rpcs_peer_up(struct volume *v, server_id_t peer)

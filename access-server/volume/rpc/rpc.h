@@ -87,6 +87,7 @@ struct rpc {
 	UT_hash_handle hh;
 	uint64_t id;
 	struct volume *v;
+	struct file *f;        /* it is made under the lease on this file; otherwise NULL */
 	struct msg m;          /* its spans point to `bytes` */
 	uint8_t *bytes;        /* copies of the spans */
 	nsec_t sent_at;        /* 0: it could not be sent yet */
@@ -104,8 +105,19 @@ struct rpc {
 /* Sends `m` to m->dst, again and again until done() returns true. Never calls done() itself. */
 struct rpc *rpc_start(struct volume *v, const struct msg *m,
                       bool (*done)(struct rpc *rpc, const struct msg *reply), void *ctx, unsigned tag);
+/* The same under the lease on `f`, for file_rpc(), which also knows the placement. done() gets only replies of
+ * the right type, about the same file and block, and without a seal above the lease's epoch. */
+struct rpc *rpc_start_leased(struct file *f, uint64_t placement, const struct msg *m,
+                             bool (*done)(struct rpc *rpc, const struct msg *reply), void *ctx, unsigned tag);
 void rpc_cancel(struct rpc *rpc); /* may be NULL */
-bool rpc_recv(struct volume *v, const struct msg *m); /* false: it answers no request */
+
+/* A core server is sealed above the epoch of the lease on `f`: another server has taken the file (trap A10c).
+ * The reply was not used. The receiver of this has to end the lease, and so the work that was done under it. */
+struct sealed {
+	struct file *f; /* NULL: no such seal */
+	uint64_t seal;
+};
+MUST_CHECK struct sealed rpc_recv(struct volume *v, const struct msg *m);
 void rpcs_peer_up(struct volume *v, server_id_t peer);
 
 /* --- credits.c: space that core servers have reserved --- */
