@@ -69,8 +69,7 @@ struct volume *vol_new(struct env *env, struct session *session, const struct vo
 		v->config.stale_after = config_defaults.stale_after;
 	if (v->config.repair_every == 0)
 		v->config.repair_every = 2 * NSEC_SEC;
-	/* Ids must differ from those of an earlier process, whose answers may still arrive. */
-	v->rpc.next_id = env->random(env) >> 1;
+	rpc_init(v);
 	session_set_brackets(session, before_answer, after_answer, v);
 	names_init(v);
 	locks_init(v);
@@ -357,10 +356,7 @@ void vol_recv(struct volume *v, const struct msg *m)
 void vol_peer_up(struct volume *v, server_id_t peer)
 {
 	vol_enter(v);
-	peer_get(v, peer)->reconnected = peer_get(v, peer)->down;
-	peer_get(v, peer)->down = false;
-	peer_get(v, peer)->connected = true;
-	rpcs_peer_up(v, peer);
+	peer_connected(v, peer);
 	writer_peer_up(v, peer);
 	repair_peer_up(v, peer);
 	vol_step(v);
@@ -369,9 +365,7 @@ void vol_peer_up(struct volume *v, server_id_t peer)
 void vol_peer_down(struct volume *v, server_id_t peer)
 {
 	vol_enter(v);
-	peer_get(v, peer)->down = true;
-	peer_get(v, peer)->connected = false;
-	space_peer_down(v, peer);
+	peer_disconnected(v, peer);
 	vol_step(v);
 }
 

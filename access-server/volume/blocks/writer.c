@@ -174,7 +174,7 @@ static int record_send(struct block *b, unsigned i, struct record *r)
 	struct file *f = b->f;
 	struct volume *v = f->v;
 	struct msg m = {
-	    .type = MSG_TYPE_write, .dst = b->server[i], .id = ++v->rpc.next_id, .payload = r->data};
+	    .type = MSG_TYPE_write, .dst = b->server[i], .id = rpc_new_id(v), .payload = r->data};
 	int rc;
 
 	m.priority = record_priority(r);

@@ -186,8 +186,7 @@ static void on_reply(struct block *b, unsigned i, const struct msg *m)
 
 	peer_answered(v, m, r->status);
 	if (r->status == STATUS_OK) {
-		peer_get(v, m->src)->heard = v->now;
-		peer_acknowledged(v, m->src, r);
+		peer_wrote(v, m->src, r);
 		on_durable(b, i, r->durable);
 		usage_reported(b, r->durable, r->pages);
 	} else if (!on_refusal(b, i, r)) {

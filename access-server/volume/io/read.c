@@ -250,18 +250,6 @@ static void piece_take(struct read_piece *p, const struct msg_read_reply *r, str
 
 /* --- asking replicas --- */
 
-static void note_latency(struct volume *v, const struct rpc *rpc)
-{
-	struct peer *peer = peer_get(v, rpc->m.dst);
-	nsec_t took = v->now - rpc->sent_at;
-
-	peer->owes_read = false;
-	peer->silent_since = v->now;
-	if (rpc->sent_at == 0)
-		return;
-	peer->latency = peer->latency ? (7 * peer->latency + took) / 8 : took;
-}
-
 /* An answer of replica rpc->tag. If it does not help another replica is asked. */
 static bool on_read(struct rpc *rpc, const struct msg *m)
 {
@@ -276,7 +264,7 @@ static bool on_read(struct rpc *rpc, const struct msg *m)
 	if (r->status == STATUS_OK && r->off == p->from && r->len == p->to - p->from &&
 	    !(b && version_cmp(r->version, b->freed) < 0)) {
 		if (read_reply_good(f, r, m->payload)) {
-			note_latency(v, rpc);
+			peer_read_answered(v, rpc);
 			piece_take(p, r, m->payload);
 			return true;
 		}
@@ -300,11 +288,8 @@ static void ask(struct read_piece *p, unsigned i)
 	struct file *f = p->op->f;
 	struct block *b = block_find(f, p->no);
 	struct msg m = {.type = MSG_TYPE_read, .dst = p->server[i]};
-	struct peer *peer = peer_get(f->v, m.dst);
 
-	if (!peer->owes_read)
-		peer->silent_since = f->v->now;
-	peer->owes_read = true;
+	peer_read_asked(f->v, m.dst);
 	p->last = i;
 	p->asked_at = f->v->now;
 	p->tried |= 1u << i;

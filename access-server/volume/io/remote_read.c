@@ -117,7 +117,7 @@ struct remote_ask *remote_question(struct file *f, const struct msg_peer_attr *q
 	a->f = f;
 	a->then = then;
 	a->ctx = ctx;
-	a->id = ++v->rpc.next_id;
+	a->id = rpc_new_id(v);
 	a->at = (struct asked_at){v->stamps, ticket_take(v)};
 	a->what = q->what;
 	a->holder = f->names.holder;

@@ -26,7 +26,6 @@
 #define COPIES_TAKE NSEC_SEC /* background copies under way, at the rate at which they end */
 #define BUSY_PAUSE (100 * NSEC_MSEC)
 #define AHEAD (20 * NSEC_MSEC) /* small copies may begin a little too early */
-#define FULL_FOR (2 * NSEC_SEC)
 
 uint32_t block_len(const struct file *f, uint64_t no)
 {
@@ -143,17 +142,6 @@ static bool source_has(const struct copy *c, uint32_t p)
 	return c->present[SOURCE][p / 8] >> p % 8 & 1;
 }
 
-bool copy_finds_room(struct volume *v, server_id_t server)
-{
-	struct peer *p = peer_get(v, server);
-
-	if (p->full_until > v->now)
-		return false;
-	if (p->full_until)
-		p->full_until = v->now + FULL_FOR;
-	return true;
-}
-
 /* --- the last step --- */
 
 static bool on_installed(struct rpc *rpc, const struct msg *m)
@@ -168,8 +156,7 @@ static bool on_installed(struct rpc *rpc, const struct msg *m)
 	rpc_cancel(rpc);
 	if (status == STATUS_OK)
 		peer_acknowledged(c->f->v, m->src, r);
-	if (status == STATUS_OK || status == STATUS_NO_SPACE)
-		peer_get(c->f->v, m->src)->full_until = status == STATUS_OK ? 0 : c->f->v->now + FULL_FOR;
+	space_copy_answered(c->f->v, m->src, status);
 	if (status == STATUS_OK)
 		copy_end(c, COPY_DONE);
 	else if (status == STATUS_AHEAD)

@@ -69,9 +69,6 @@ bool copy_has_place(const struct file *f, uint64_t no, enum priority priority);
  * more than `busy_copies` at once. */
 nsec_t copy_pause(const struct volume *v, unsigned busy_copies);
 void copy_pay(const struct copy *c); /* counts it against that rate */
-/* True if a block may be copied to that server. A full server refuses a copy only after all data was sent, so
- * for a while only one copy tries. */
-bool copy_finds_room(struct volume *v, server_id_t server);
 void copy_start(struct copy *c); /* f, no, from, to, done, and others as needed, have to be set */
 void copy_free(struct copy *c);
 void copy_note_lost(const struct copy *c); /* calls unreadable_add() for pages that were found nowhere */

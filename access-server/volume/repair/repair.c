@@ -273,7 +273,7 @@ static bool copy_one(struct repair *r, uint64_t no, unsigned to, enum priority p
 	if (peer_get(f->v, server[to])->down || recovery_block_waits(f, no) ||
 	    (lag_unsynced(f, server[to]) && server[to] != r->filled))
 		return false;
-	if (!f->repair.only && !copy_finds_room(f->v, server[to]))
+	if (!f->repair.only && !space_copy_may_try(f->v, server[to]))
 		return false;
 	c = mem_new(sizeof(*c));
 	c->f = f;

@@ -271,3 +271,22 @@ void space_peer_down(struct volume *v, server_id_t server)
 	p->asking = NULL;
 	timer_set(v, &p->ask_timer, v->now);
 }
+
+#define FULL_FOR (2 * NSEC_SEC)
+
+bool space_copy_may_try(struct volume *v, server_id_t server)
+{
+	struct peer *p = peer_get(v, server);
+
+	if (p->full_until > v->now)
+		return false;
+	if (p->full_until)
+		p->full_until = v->now + FULL_FOR;
+	return true;
+}
+
+void space_copy_answered(struct volume *v, server_id_t server, unsigned status)
+{
+	if (status == STATUS_OK || status == STATUS_NO_SPACE)
+		peer_get(v, server)->full_until = status == STATUS_OK ? 0 : v->now + FULL_FOR;
+}

@@ -42,6 +42,12 @@ void peer_acknowledged(struct volume *v, server_id_t id, const struct msg_write_
 	p->acked.journal = MAX(p->acked.journal, r->journal);
 }
 
+void peer_wrote(struct volume *v, server_id_t id, const struct msg_write_reply *r)
+{
+	peer_get(v, id)->heard = v->now;
+	peer_acknowledged(v, id, r);
+}
+
 bool peer_overtaken(const struct peer *p, const struct msg_write_reply *r)
 {
 	return r->boot == p->acked.boot && r->journal < p->acked.journal;
@@ -94,6 +100,27 @@ void peer_took(struct volume *v, server_id_t id, nsec_t sent_at)
 		p->lag = MIN(MAX(v->now - sent_at, p->lag - p->lag / 8), LAG_MAX);
 }
 
+void peer_read_asked(struct volume *v, server_id_t id)
+{
+	struct peer *peer = peer_get(v, id);
+
+	if (!peer->owes_read)
+		peer->silent_since = v->now;
+	peer->owes_read = true;
+}
+
+void peer_read_answered(struct volume *v, const struct rpc *rpc)
+{
+	struct peer *peer = peer_get(v, rpc->m.dst);
+	nsec_t took = v->now - rpc->sent_at;
+
+	peer->owes_read = false;
+	peer->silent_since = v->now;
+	if (rpc->sent_at == 0)
+		return;
+	peer->latency = peer->latency ? (7 * peer->latency + took) / 8 : took;
+}
+
 nsec_t peer_resend_after(struct volume *v, server_id_t id)
 {
 	return 2 * peer_rtt(v, id) + 200 * NSEC_MSEC + 2 * peer_get(v, id)->lag;
@@ -120,6 +147,17 @@ void peers_free(struct volume *v)
 }
 
 /* --- requests --- */
+
+/* Ids must differ from those of an earlier process, whose answers may still arrive. */
+void rpc_init(struct volume *v)
+{
+	v->rpc.next_id = v->env->random(v->env) >> 1;
+}
+
+uint64_t rpc_new_id(struct volume *v)
+{
+	return ++v->rpc.next_id;
+}
 
 #define RPC_SPANS_MAX 4
 
@@ -219,7 +257,7 @@ struct rpc *rpc_start(struct volume *v, const struct msg *m,
 
 	rpc_copy(rpc, m);
 	rpc->v = v;
-	rpc->id = rpc->m.id = ++v->rpc.next_id;
+	rpc->id = rpc->m.id = rpc_new_id(v);
 	rpc->done = done;
 	rpc->ctx = ctx;
 	rpc->tag = tag;
@@ -346,13 +384,26 @@ struct sealed rpc_recv(struct volume *v, const struct msg *m)
 	return sealed;
 }
 
-void rpcs_peer_up(struct volume *v, server_id_t peer)
+void peer_connected(struct volume *v, server_id_t peer)
 {
+	struct peer *p = peer_get(v, peer);
 	struct rpc *rpc, *next;
 
+	p->reconnected = p->down;
+	p->down = false;
+	p->connected = true;
 	HASH_ITER(hh, v->rpc.rpcs, rpc, next)
-		if (rpc->m.dst == peer && (rpc->refused || peer_get(v, peer)->reconnected)) {
+		if (rpc->m.dst == peer && (rpc->refused || p->reconnected)) {
 			rpc->wait = peer_resend_after(v, peer);
 			rpc_send(rpc);
 		}
+}
+
+void peer_disconnected(struct volume *v, server_id_t peer)
+{
+	struct peer *p = peer_get(v, peer);
+
+	p->down = true;
+	p->connected = false;
+	space_peer_down(v, peer);
 }

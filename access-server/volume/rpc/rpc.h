@@ -63,6 +63,7 @@ struct peer *peer_get(struct volume *v, server_id_t id);
 /* Notes from an answer how the server is doing. */
 void peer_answered(struct volume *v, const struct msg *m, unsigned status);
 void peer_acknowledged(struct volume *v, server_id_t id, const struct msg_write_reply *r);
+void peer_wrote(struct volume *v, server_id_t id, const struct msg_write_reply *r); /* the same for a WRITE */
 /* True if a later answer of the same process was here first. */
 bool peer_overtaken(const struct peer *p, const struct msg_write_reply *r);
 /* Appends the positions it acknowledged, encoded for op_release. Returns the end. */
@@ -76,6 +77,9 @@ uint64_t peer_sent(struct volume *v, server_id_t id);
 bool peer_on_its_way(struct volume *v, server_id_t id, uint64_t ino, uint64_t end);
 /* The server has answered a message that was sent then; 0: never sent. */
 void peer_took(struct volume *v, server_id_t id, nsec_t sent_at);
+/* A program's read was sent, or answered with good data. Reads are hedged by the times between the two. */
+void peer_read_asked(struct volume *v, server_id_t id);
+void peer_read_answered(struct volume *v, const struct rpc *rpc);
 /* How long to wait for an answer before a message is sent again: 2 round trips + 200 ms, and at least twice
  * the time that its answers take. On a slow link, repeated messages queue behind the first ones and slow
  * everything down. */
@@ -102,6 +106,8 @@ struct rpc {
 	unsigned tag;
 };
 
+void rpc_init(struct volume *v);
+uint64_t rpc_new_id(struct volume *v); /* for any message that expects a reply */
 /* Sends `m` to m->dst, again and again until done() returns true. Never calls done() itself. */
 struct rpc *rpc_start(struct volume *v, const struct msg *m,
                       bool (*done)(struct rpc *rpc, const struct msg *reply), void *ctx, unsigned tag);
@@ -118,13 +124,18 @@ struct sealed {
 	uint64_t seal;
 };
 MUST_CHECK struct sealed rpc_recv(struct volume *v, const struct msg *m);
-void rpcs_peer_up(struct volume *v, server_id_t peer);
+void peer_connected(struct volume *v, server_id_t peer); /* or able to send again; repeats what may be lost */
+void peer_disconnected(struct volume *v, server_id_t peer);
 
 /* --- credits.c: space that core servers have reserved --- */
 
 void space_want(struct volume *v, struct peer *p, uint64_t need);
 /* True if so much can move there. False also while the server is being asked: look again later. */
 bool space_left(struct volume *v, server_id_t server, uint64_t bytes);
+/* True if a block may be copied to that server. A full server refuses a copy only after all data was sent, so
+ * for a while only one copy tries. */
+bool space_copy_may_try(struct volume *v, server_id_t server);
+void space_copy_answered(struct volume *v, server_id_t server, unsigned status); /* the reply to INSTALL */
 void space_move_prepare(struct volume *v, server_id_t server); /* a move is about to copy to it */
 /* May a move copy `bytes` to the server? 1: yes; 0: not known yet, ask again soon; -ENOSPC. */
 int space_move_check(struct volume *v, server_id_t server, uint64_t bytes);
