@@ -28,10 +28,9 @@ bool vol_rest(struct volume *v, struct front *front, uint64_t ino)
 	/* The log names files that lose data by their paths (unwritten.c). */
 	if (!file_regular(f) && node_find(v, ino))
 		return false;
-	if (f->engine.acl_cached || (f->engine.cache_suspect && !f->engine.inval_cookie)) {
-		f->engine.acl_cached = false;
-		f->engine.cached = true;
-	}
+	if (f->engine.acl_cached || (f->engine.cache_suspect && !f->engine.inval_cookie))
+		cache_invalidate_anyway(f);
+	cache_acl_given(f, false);
 	lease_drop_shared(f);
 	cache_invalidate(f);
 	if (f->engine.inval_cookie || f->engine.cache_suspect)

@@ -128,8 +128,7 @@ static void telling_ends(struct telling *t)
 	DL_DELETE(v->tellings, t);
 	mem_free(t);
 	rs(req)->flags |= REQ_TOLD;
-	req_remove(req);
-	req_push(&v->engine.done, req);
+	req_deliver_again(v, req);
 }
 
 static void on_timer(struct volume *v, struct vol_timer *timer)
@@ -146,7 +145,7 @@ static bool is_about_data(const struct vol_req *req)
 
 bool fronts_must_hear(struct volume *v, struct vol_req *req)
 {
-	struct telling now = {.v = v, .req = req, .cookie = COOKIE_FRONTS | ++v->engine.next_cookie,
+	struct telling now = {.v = v, .req = req, .cookie = COOKIE_FRONTS | fronts_cookie(v),
 	                      .timer.fire = on_timer}, *t;
 
 	if (req->rc < 0 || rs(req)->flags & REQ_TOLD || !others_remember(v, req->front))

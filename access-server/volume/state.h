@@ -1,7 +1,7 @@
 /* The state of the volume and of a file, in one part for each room. access-server/README.md lists the rooms.
  *
  * Any room may read any part. Only the room that declares a part writes it, and a room calls only rooms below
- * it. The file `rooms` has their order and the few callbacks; tests/tidy/rooms.py checks both rules.
+ * it. rooms.txt has their order and the few callbacks; tests/tidy/rooms.py checks both rules.
  *
  * Two more rules hold everywhere: an answer leaves only through vol_complete(), and whatever is true only under
  * a lease is checked where it is used. */

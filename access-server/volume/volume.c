@@ -13,16 +13,6 @@
 
 /* --- life --- */
 
-static void on_pressure(struct volume *v, struct vol_timer *t UNUSED)
-{
-	writer_pressure(v);
-}
-
-static void on_push(struct volume *v, struct vol_timer *t UNUSED)
-{
-	writer_push(v);
-}
-
 /* Each answer of the catalog is an event. */
 static void before_answer(void *ctx)
 {
@@ -74,10 +64,8 @@ struct volume *vol_new(struct env *env, struct session *session, const struct vo
 	names_init(v);
 	locks_init(v);
 	deleg_init(v);
-	v->blocks.pressure.fire = on_pressure;
-	v->blocks.push.fire = on_push;
-	repair_poll_start(v);
-	follow_start(v);
+	blocks_init(v);
+	repair_init(v);
 	return v;
 }
 
@@ -86,11 +74,9 @@ void vol_free(struct volume *v)
 	struct file *f, *next;
 
 	session_set_brackets(v->session, NULL, NULL, NULL);
-	move_stop(v);
-	if (v->repair.asking)
-		session_cancel(v->session, &v->repair.call);
+	repair_fini(v);
 	HASH_ITER(hh, v->engine.files, f, next)
-		f->names.holder = 0; /* nobody is asked anything any more */
+		holder_forget(f); /* nobody is asked anything any more */
 	HASH_ITER(hh, v->engine.files, f, next)
 		file_destroy(f);
 	fronts_fini(v);
@@ -219,20 +205,8 @@ void vol_submit(struct volume *v, struct vol_req *req)
 	else if (req->op == VOL_CLOSE || vol_session_valid(v))
 		vol_dispatch(v, req);
 	else
-		req_push(&v->engine.fenced, req);
+		req_defer(v, req);
 	vol_step(v);
-}
-
-static void fenced_run(struct volume *v)
-{
-	struct vol_req *last = v->engine.fenced ? rs(v->engine.fenced)->prev : NULL;
-	struct vol_req *req;
-
-	while (last && vol_session_valid(v) && (req = req_pop(&v->engine.fenced))) {
-		vol_dispatch(v, req);
-		if (req == last)
-			break;
-	}
 }
 
 static void interrupt(struct volume *v, struct vol_req *req)
@@ -293,7 +267,7 @@ void vol_forget(struct volume *v, struct front *front, uint64_t ino)
 	vol_enter(v);
 	f = file_find(v, ino);
 	if (f) {
-		f->engine.known &= ~front->bit;
+		front_forgets(f, front);
 		if (f->lease.orphan_of)
 			orphan_forgotten(f);
 		file_put_if_unused(f);
@@ -394,6 +368,7 @@ static nsec_t fence_at(struct volume *v)
 	}
 	if (!v->fence_told)
 		lease_fencing(v);
+	v->fence_told = true;
 	return NSEC_NEVER;
 }
 
@@ -402,7 +377,7 @@ nsec_t vol_tick(struct volume *v, nsec_t now UNUSED)
 	nsec_t fence;
 
 	vol_enter(v);
-	fenced_run(v);
+	deferred_run(v, vol_dispatch);
 	fence = fence_at(v);
 	vol_step(v);
 	timers_run(v, vol_step);
@@ -413,7 +388,7 @@ nsec_t vol_tick(struct volume *v, nsec_t now UNUSED)
 	deliver(v);
 	vol_step(v);
 	reap(v);
-	idle_files_tick(v);
+	idle_files_tick(v, file_may_idle);
 	blocks_evict(v);
 	lease_bound(v);
 	vol_step(v);

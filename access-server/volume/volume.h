@@ -187,6 +187,8 @@ void vol_recv(struct volume *v, const struct msg *m);
 void vol_peer_up(struct volume *v, server_id_t peer);    /* connected, or able to send again after -EAGAIN */
 void vol_peer_down(struct volume *v, server_id_t peer);
 nsec_t vol_tick(struct volume *v, nsec_t now);
+/* For tests, after vol_tick(): checks the invariants of the files that are in use (check.c). */
+void vol_check(const struct volume *v);
 
 /* The session module calls these, with the volume as ctx. */
 extern const struct session_ops vol_session_ops;

@@ -236,6 +236,7 @@ nsec_t access_tick(struct node *n, nsec_t now)
 
 	check_waits(n, b <= now);
 	nfs = n->nfs ? nfs_tick(n->nfs, now) : NSEC_NEVER;
+	vol_check(n->volume);
 	let_rest(n);
 	if (vol_maps(n->volume) != n->maps_seen) {
 		n->maps_seen = vol_maps(n->volume);

@@ -33,7 +33,6 @@ struct file_blocks {
 	unsigned records;
 	struct backlog backlog;   /* what they are charged */
 	uint32_t acked;           /* acknowledgements of replicas so far */
-	bool unowed;              /* records that are added now are not record.owed */
 	struct vol_req *no_room;  /* writes that wait for buffer space (buffer.c) */
 	struct file *crowded_prev, *crowded_next; /* in vol_blocks.crowded, if `crowded_prev` is set */
 
@@ -41,7 +40,6 @@ struct file_blocks {
 	server_id_t *unsynced; /* servers that are out of sync as a whole: blank, or not sealed */
 	unsigned unsynced_n;
 	bool unclean;          /* the next holder has to recover the file */
-	bool wants_repair;     /* somebody who reads the file noticed that it needs repair */
 	struct vol_timer resync_timer;
 	struct unreadable_page {
 		uint64_t no;
@@ -67,6 +65,17 @@ struct vol_blocks {
 	struct vol_req *unpromised; /* writes that wait until two replicas of each block have reserved space */
 	bool retrying;              /* buffer_retry() is running */
 };
+
+/* --- blocks.c --- */
+
+void blocks_init(struct volume *v);
+/* on_resync() is called at the time given to resync_schedule(). */
+void blocks_file_init(struct file *f, void (*on_resync)(struct volume *v, struct vol_timer *t));
+void blocks_file_free(struct file *f);
+void blocks_lease_begins(struct file *f);
+void blocks_all_known(struct file *f);  /* blocks that are not in the table were never written */
+void blocks_moved(struct file *f);      /* the replicas are on other servers now */
+void blocks_lease_ends(struct file *f); /* all records are settled, or were dropped */
 
 /* --- placement.c: which core servers have a block --- */
 
@@ -101,7 +110,6 @@ struct block {
 	uint64_t sent[REPLICAS];        /* number of the newest record sent to each replica */
 	nsec_t sent_at[REPLICAS];
 	uint64_t end[REPLICAS];         /* peer_sent() after that */
-	uint32_t paid[REPLICAS];        /* space used for the record that is about to be added */
 	nsec_t wait[REPLICAS];          /* how long until unacknowledged records are sent again */
 	uint8_t probing;                /* bits: only the oldest record was sent again; others follow */
 	uint8_t want_stale;             /* bits: cannot catch up (missing records, or its disk) */
@@ -123,7 +131,6 @@ struct block *block_get(struct file *f, uint64_t no); /* creates it if needed; r
 struct block *block_known(struct file *f, uint64_t no);
 /* Sets the version, unless it is known already. */
 void block_learnt(struct block *b, struct version version, uint32_t pages);
-void blocks_drop(struct file *f);
 void blocks_evict(struct volume *v);
 void learns_cancel(struct file *f);
 
@@ -135,11 +142,22 @@ uint8_t stale_mask(struct file *f, uint64_t no, const server_id_t server[REPLICA
 bool lag_unsynced(const struct file *f, server_id_t s);
 void lag_add_unsynced(struct file *f, server_id_t s);
 void lag_remove_unsynced(struct file *f, server_id_t s);
-void lag_unsynced_to_stale(struct file *f); /* for a release, which has no list of servers */
+/* False: another replica of the block is stale, and two may never be. */
+bool lag_mark_stale(struct file *f, uint64_t no, unsigned i);
+void lag_resynced(struct file *f, uint64_t no, unsigned i, struct version at); /* by a copy of that version */
+void lag_set_bad(struct block *b, unsigned i, bool bad); /* whether its next copy has to be a whole one */
+void lag_set_unclean(struct file *f, bool unclean);
+/* The stale map travels with the lease. In it, a server that is out of sync is a run over all blocks. */
+void lag_reset(struct file *f);                     /* nothing is stale, and the file is clean */
+void lag_decode(struct file *f, struct span stale); /* from a grant */
+void lag_spread_runs(struct file *f);               /* such runs become servers again */
+void lag_prepare_release(struct file *f);
+void lag_keep(struct file *f, const struct stale_map *stale); /* a shared lease remains after the release */
 void lag_note_blank(struct file *f, server_id_t server);
 void lag_note_bad(struct file *f, uint64_t no, server_id_t server, uint32_t page); /* or PAGE_UNKNOWN */
 /* Repair examines the file after that time at the latest, if it is held exclusively. */
 void resync_schedule(struct file *f, nsec_t after);
+void resync_cancel(struct file *f);
 
 /* --- writer.c, writer_acks.c, coalesce.c: records --- */
 
@@ -163,11 +181,22 @@ struct record {
 	uint8_t sent;                   /* bits: replicas it was sent to; then it does not change any more */
 	struct version floor[REPLICAS]; /* the version that each replica had when it was first sent */
 	nsec_t flushed_at;
+	void (*on_flushed)(struct file *f, struct slice data);
 };
-/* Adds a record; takes ownership of the reference in `data`. The version of the block must be known. Small
- * records are sent within 4 ms, or by the next file_hurry(). */
-void writer_add(struct file *f, struct block *b, enum write_op op, uint32_t off, uint32_t len,
-                struct slice data, uint64_t gate);
+struct new_record {
+	enum write_op op;
+	uint32_t off, len;
+	struct slice data; /* the reference becomes the record's */
+	uint64_t gate;
+	bool unowed;       /* no program is told that it is written before it is flushed */
+	bool reserved;     /* it uses up space that the replicas have reserved */
+	void (*on_flushed)(struct file *f, struct slice data); /* may be NULL */
+};
+/* The version of the block must be known. Small records are sent within 4 ms, or by the next file_hurry(). */
+void writer_add(struct block *b, const struct new_record *w);
+void writer_set_gate(struct file *f);    /* at the newest record */
+void writer_skip_number(struct file *f); /* the next record does not follow the newest one directly */
+void writer_flush_asked(struct file *f, uint64_t n);
 /* True if everything up to n is on two replicas that count together. */
 bool file_flushed(const struct file *f, uint64_t n);
 void file_hurry(struct file *f); /* somebody waits for all records that the file has now */
@@ -175,8 +204,6 @@ MUST_CHECK struct sealed writer_recv(struct volume *v, const struct msg *m);
 void writer_peer_up(struct volume *v, server_id_t peer);
 void writer_drop(struct file *f);   /* drops all records, sent or not */
 void writer_ungate(struct file *f); /* a flush has ended: sends records that waited for it */
-void writer_pressure(struct volume *v);
-void writer_push(struct volume *v); /* sends all records that are being coalesced */
 void block_send(struct block *b);
 void block_settle(struct block *b);
 void file_settle(struct file *f); /* all blocks with records */
@@ -189,12 +216,12 @@ void buffer_wait(struct file *f, struct vol_req *write);
 bool space_wait(struct file *f, struct vol_req *write);
 /* For each tick: hands the writes that may fit now back to their files, one at a time. step() runs it. */
 void buffer_retry(struct volume *v, void (*step)(struct volume *v));
-void buffer_leave(struct file *f);       /* the lease ends: its writes wait for the next one */
 bool buffer_waits(const struct file *f); /* one of its writes waits for space of either kind */
 bool space_waits(const struct file *f);  /* ... for space on the replicas */
 
 /* --- usage.c --- */
 
+void usage_set(struct file *f, uint64_t pages); /* of the whole file */
 /* A replica has reported the number of pages. */
 void usage_reported(struct block *b, struct version at, uint32_t pages);
 

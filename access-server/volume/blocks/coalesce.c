@@ -15,6 +15,11 @@ static bool flush_expected(const struct file *f)
 	return f->blocks.flush_asked && f->blocks.n - f->blocks.flush_asked <= EAGER_RECORDS;
 }
 
+void writer_flush_asked(struct file *f, uint64_t n)
+{
+	f->blocks.flush_asked = n;
+}
+
 enum priority record_priority(const struct record *r)
 {
 	const struct file *f = r->b->f;

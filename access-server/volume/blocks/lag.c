@@ -45,7 +45,7 @@ uint8_t block_stale(struct file *f, const struct block *b)
 
 /* Turns servers that count for nothing into stale bits of their site. If another replica is stale there too,
  * the file stays unclean, and the next holder recovers it. */
-void lag_unsynced_to_stale(struct file *f)
+static void unsynced_to_stale(struct file *f)
 {
 	if (f->blocks.unsynced_n && !f->blocks.map) { /* without the map it is not known where they are */
 		f->blocks.unclean = true;
@@ -60,21 +60,103 @@ void lag_unsynced_to_stale(struct file *f)
 	}
 }
 
+/* Repair splits runs of stale blocks, and a release has room for so many runs. If they do not fit, the next
+ * holder has to find out. */
+void lag_prepare_release(struct file *f)
+{
+	unsynced_to_stale(f);
+	if (!f->blocks.unclean && !stale_coarsen(&f->blocks.stale, STALE_RUNS_MAX))
+		f->blocks.unclean = true;
+}
+
+/* If every possible block is stale, a server of that site did not count when the file was given back. Then
+ * all servers of the site are proven again. */
+void lag_spread_runs(struct file *f)
+{
+	struct stale_run run;
+	server_id_t *id;
+	unsigned i, n;
+
+	if (!stale_next(&f->blocks.stale, 0, &run) || run.first != 0 || run.last != BLOCK_ATTR)
+		return;
+	i = (unsigned)__builtin_ctz(run.mask);
+	id = mem_new_array(f->blocks.map->servers, sizeof(*id));
+	n = file_servers(f, id, f->blocks.map->servers, (int)i);
+	stale_clear(&f->blocks.stale, 0, BLOCK_ATTR, i);
+	while (n-- > 0)
+		lag_add_unsynced(f, id[n]);
+	mem_free(id);
+}
+
+void lag_reset(struct file *f)
+{
+	stale_fini(&f->blocks.stale);
+	stale_init(&f->blocks.stale);
+	f->blocks.unclean = false;
+}
+
+void lag_decode(struct file *f, struct span stale)
+{
+	if (PLANTED(VOLUME_BUG_REPAIR_AHEAD) || stale_decode(&f->blocks.stale, stale.p, stale.len) == 0)
+		return;
+	vol_log(f->v, "volume.stale_map", "file=%" PRIu64 " stale map unreadable: recovering", f->ino);
+	f->blocks.unclean = true;
+}
+
+void lag_keep(struct file *f, const struct stale_map *stale)
+{
+	stale_fini(&f->blocks.stale);
+	stale_copy(&f->blocks.stale, stale);
+}
+
+void lag_set_unclean(struct file *f, bool unclean)
+{
+	f->blocks.unclean = unclean;
+}
+
+bool lag_mark_stale(struct file *f, uint64_t no, unsigned i)
+{
+	return stale_get(&f->blocks.stale, no) >> i & 1 || stale_set(&f->blocks.stale, no, no, i) == 0;
+}
+
+void lag_resynced(struct file *f, uint64_t no, unsigned i, struct version at)
+{
+	struct block *b = block_find(f, no);
+	const uint8_t others = (uint8_t)~(1u << i);
+
+	stale_clear(&f->blocks.stale, no, no, i);
+	if (!b)
+		return;
+	b->durable[i] = at;
+	b->sent[i] = at.epoch == f->lease.epoch ? at.n : 0;
+	b->sent_at[i] = f->v->now;
+	b->want_stale &= others;
+	b->ahead &= others;
+	b->no_space &= others;
+	b->only_bad &= others;
+}
+
+void lag_set_bad(struct block *b, unsigned i, bool bad)
+{
+	b->bad = (uint8_t)(bad ? b->bad | 1u << i : b->bad & ~(1u << i));
+}
+
+void resync_cancel(struct file *f)
+{
+	timer_stop(f->v, &f->blocks.resync_timer);
+}
+
 void resync_schedule(struct file *f, nsec_t after)
 {
 	if (f->lease.mode == LEASE_EXCLUSIVE)
 		timer_set_sooner(f->v, &f->blocks.resync_timer, f->v->now + after);
 }
 
-/* The server does not have all of the file, for example because its disk is new. The next exclusive holder
- * repairs that, or the background repair does. */
+/* The server does not have all of the file, for example because its disk is new. */
 void lag_note_blank(struct file *f, server_id_t server)
 {
 	lag_add_unsynced(f, server);
 	file_report(f, OUTCOME_BLANK);
-	f->blocks.wants_repair = true;
-	if (f->lease.phase == PHASE_IDLE)
-		resync_schedule(f, NSEC_SEC);
 }
 
 /* A page on that server has a wrong checksum. The replica is stale until the whole block was copied. Under a

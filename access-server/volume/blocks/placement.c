@@ -23,8 +23,7 @@ void file_set_placement(struct file *f)
 	f->blocks.moved[0] = f->inode.catalog.moved0;
 	f->blocks.moved[1] = f->inode.catalog.moved1;
 	f->blocks.moved[2] = f->inode.catalog.moved2;
-	if (file_regular(f))
-		file_set_map(f, maps_get(f->v, f->inode.catalog.map));
+	file_set_map(f, file_regular(f) ? maps_get(f->v, f->inode.catalog.map) : NULL);
 }
 
 bool file_place(struct file *f, uint64_t no, server_id_t out[REPLICAS])

@@ -53,3 +53,8 @@ void usage_reported(struct block *b, struct version at, uint32_t pages)
 			pages = after(b, pages, (enum write_op)r->op, r->off, r->len);
 	set(b, pages);
 }
+
+void usage_set(struct file *f, uint64_t pages)
+{
+	f->blocks.pages = pages;
+}

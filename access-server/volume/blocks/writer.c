@@ -67,12 +67,14 @@ static void record_sums(struct record *r)
 	}
 }
 
-static void pay(struct record *r)
+static void pay(struct record *r, const struct new_record *w)
 {
-	for (unsigned i = 0; i < REPLICAS; i++) {
-		r->paid[i] += r->b->paid[i];
-		r->b->paid[i] = 0;
-	}
+	const struct block *b = r->b;
+	const uint8_t stale = block_stale(b->f, b);
+
+	for (unsigned i = 0; w->reserved && i < REPLICAS; i++)
+		if (!(stale >> i & 1))
+			r->paid[i] += (uint32_t)space_use(b->f->v, b->server[i], block_cost(w->off, w->len));
 }
 
 /* Adds the write to the newest record of the block, if that was not sent to any replica yet. */
@@ -113,9 +115,10 @@ static void block_make_dirty(struct block *b)
 		b->wait[i] = peer_resend_after(v, b->server[i]);
 }
 
-void writer_add(struct file *f, struct block *b, enum write_op op, uint32_t off, uint32_t len,
-                struct slice data, uint64_t gate)
+void writer_add(struct block *b, const struct new_record *w)
 {
+	const uint32_t off = w->off, len = w->len;
+	struct file *f = b->f;
 	struct volume *v = f->v;
 	struct record *r;
 
@@ -123,30 +126,31 @@ void writer_add(struct file *f, struct block *b, enum write_op op, uint32_t off,
 	CHECK(f->lease.mode == LEASE_EXCLUSIVE);
 	CHECK(f->lease.phase != PHASE_RELEASE); /* that has told size and times already */
 	CHECK(len <= file_block_bytes(f) && off <= file_block_bytes(f) - len);
-	usage_written(b, op, off, len);
+	usage_written(b, w->op, off, len);
 	if (f->blocks.unreadable_n)
 		unreadable_written(f, b->no, off, len);
-	if (op == WRITE_DATA && merge(b, off, len, data)) {
-		b->records->prev->owed |= !f->blocks.unowed;
-		pay(b->records->prev);
+	if (w->op == WRITE_DATA && merge(b, off, len, w->data)) {
+		b->records->prev->owed |= !w->unowed;
+		pay(b->records->prev, w);
 		block_coalesce(b, b->records->prev, len);
 		return;
 	}
 	r = mem_new(sizeof(*r));
 	r->b = b;
 	r->n = ++f->blocks.n;
-	r->gate = gate;
-	r->owed = !f->blocks.unowed;
+	r->gate = w->gate;
+	r->on_flushed = w->on_flushed;
+	r->owed = !w->unowed;
 	r->before = b->version;
 	r->version = b->version = (struct version){f->lease.epoch, r->n};
 	fill_note_write(f, b->no);
-	r->op = (uint8_t)op;
+	r->op = (uint8_t)w->op;
 	r->off = off;
 	r->len = len;
-	r->data = data;
-	charge_to(r, charge(data));
+	r->data = w->data;
+	charge_to(r, charge(w->data));
 	record_sums(r);
-	pay(r);
+	pay(r, w);
 	if (!b->records)
 		block_make_dirty(b);
 	DL_APPEND(b->records, r);
@@ -156,6 +160,16 @@ void writer_add(struct file *f, struct block *b, enum write_op op, uint32_t off,
 	block_coalesce(b, r, len);
 	if (v->blocks.buffered > v->config.buffer_bytes / 2)
 		timer_set_sooner(v, &v->blocks.pressure, v->now + 20 * NSEC_MSEC);
+}
+
+void writer_set_gate(struct file *f)
+{
+	f->blocks.gate = f->blocks.n;
+}
+
+void writer_skip_number(struct file *f)
+{
+	f->blocks.n++;
 }
 
 /* --- sending --- */
@@ -457,8 +471,8 @@ static bool settle(struct block *b)
 		r->flushed = true;
 		r->flushed_at = f->v->now;
 		backlog_flushed(&f->blocks.backlog, r->charged, f->v->now);
-		if (b->no == BLOCK_ATTR)
-			attr_record_flushed(f, r->data);
+		if (r->on_flushed)
+			r->on_flushed(f, r->data);
 		DL_DELETE2(f->blocks.unflushed, r, uprev, unext);
 		progress = true;
 	}

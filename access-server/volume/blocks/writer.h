@@ -6,17 +6,23 @@
 /* --- block.c --- */
 void block_clean(struct block *b); /* it has no records any more: moves it to clean_lru */
 void block_drop(struct block *b);
+void blocks_drop(struct file *f);
+
+/* --- buffer.c --- */
+void buffer_leave(struct file *f); /* the lease ends: its writes wait for the next one */
 
 /* --- writer.c --- */
 void block_send_to(struct block *b, unsigned i); /* what replica i was not sent yet */
 void block_resend(struct block *b, unsigned i);  /* everything that it did not acknowledge */
 void block_timer(struct block *b);
+void writer_pressure(struct volume *v);
 
 /* --- coalesce.c --- */
 #define COALESCE_RECORD (64u << 10) /* records of this size are sent at once */
 /* `len` bytes were added to record r. */
 void block_coalesce(struct block *b, const struct record *r, uint32_t len);
 void block_coalesced(struct block *b); /* none of its records waits any more */
+void writer_push(struct volume *v);    /* sends all records that are being coalesced */
 enum priority record_priority(const struct record *r);
 
 /* --- usage.c --- */

@@ -45,7 +45,7 @@ struct vol_revoked {
 struct file_engine {
 	struct vol_req *waiting; /* requests that wait for a lease, a version or a truncate */
 	unsigned ops;            /* questions to other servers that are under way for the file */
-	bool served;             /* an operation has ended since the lease was granted */
+	uint32_t served_grant;   /* file_lease.grant when an operation last ended well */
 	struct file *woken_prev, *woken_next; /* in vol_engine.woken, if `woken_prev` is set */
 	unsigned outcomes;                    /* enum outcome: reported since the last step */
 
@@ -134,6 +134,10 @@ struct vol_req *req_pop(struct vol_req **list);
 /* Ends a request. Its answer is delivered by the next vol_tick(), or when there is a valid session if it
  * needs one. The caller fills in the attributes. */
 void vol_complete(struct volume *v, struct vol_req *req, int rc);
+void req_deliver_again(struct volume *v, struct vol_req *req); /* a completed one that was held back */
+/* The request starts again in the next tick with a valid session, which hands it to dispatch(). */
+void req_defer(struct volume *v, struct vol_req *req);
+void deferred_run(struct volume *v, void (*dispatch)(struct volume *v, struct vol_req *req));
 /* The file whose loss would make a successful answer wrong, if the session ends before it is delivered. */
 struct file *req_held_file(struct volume *v, const struct vol_req *req);
 
@@ -172,6 +176,10 @@ void woken_forget(struct file *f); /* it is about to be freed */
 struct file *file_find(struct volume *v, uint64_t ino);
 struct file *file_get(struct volume *v, uint64_t ino); /* creates it if it is unknown */
 void file_put_if_unused(struct file *f); /* frees it at the end of the entry point if nothing needs it */
+struct file *reap_next(struct volume *v); /* takes one of those; NULL: there is none */
+void file_free(struct file *f);           /* the last step of file_destroy() */
+void file_op_begins(struct file *f);      /* the file stays, and is not quiescent, until */
+void file_op_ends(struct file *f);
 bool file_quiescent(const struct file *f); /* no request, record or change of the lease is under way */
 bool file_lease_good(const struct file *f, enum lease_mode mode); /* the lease is held and has not expired */
 /* The request waits for the file's next step: behind the others, or before them to start again. */
@@ -180,8 +188,9 @@ void file_requeue(struct file *f, struct vol_req *req);
 /* Calls run() once for each waiting request. If that returns false, the request goes on waiting. */
 void file_try_waiting(struct file *f, bool (*run)(struct file *f, struct vol_req *req));
 void file_waiting_fail(struct file *f); /* requests that wait on lost handles get -EIO */
-void file_activate(struct file *f);     /* the file is new, or was idle */
-void idle_files_tick(struct volume *v);
+void file_waiting_end(struct file *f, int rc); /* all get that error */
+void file_activate(struct file *f);            /* the file is new, or was idle */
+void idle_files_tick(struct volume *v, bool (*may_idle)(const struct file *f));
 
 /* --- revoke.c: was a lease revoked while the reply that grants it was in flight? --- */
 
@@ -227,11 +236,18 @@ void handle_open(struct volume *v, struct file *f, struct vol_req *req); /* sets
 bool handles_write(const struct file *f); /* true if one of them allows writing and is not lost */
 struct handle *handle_find(struct volume *v, uint64_t id); /* NULL: no such handle */
 void handle_close(struct volume *v, struct handle *h);
+void handle_lose(struct handle *h);
+void handles_fail_syncs(struct file *f);
+void file_count_loss(struct file *f); /* answers that are not delivered yet become -EIO */
+void file_keep_error(struct file *f); /* the next fsync gives -EIO, */
+int file_take_error(struct file *f);  /* ... once */
 
 /* --- front.c: the front ends --- */
 
 bool front_remembers(const struct vol_req *req); /* the request's front end caches the answer */
 void front_knows(struct file *f, const struct vol_req *req); /* the inode, until vol_forget() */
+void front_forgets(struct file *f, const struct front *front);
+uint64_t fronts_cookie(struct volume *v);                    /* a new one */
 struct file *fronts_find(struct volume *v, uint64_t ino);    /* as file_find(), but also if it was evicted */
 bool fronts_use_inode(const struct file *f);     /* one that knows it uses inodes without handles */
 bool fronts_forget_unused(const struct file *f); /* one that knows it can be asked to forget it, as by: */
@@ -247,5 +263,17 @@ unsigned others_drop_entry(struct volume *v, const struct front *but, uint64_t d
 
 /* --- front_cache.c: what front ends cache of a file --- */
 
-void cache_invalidate(struct file *f);   /* front ends drop its pages and attributes, if they have any */
+void cache_filled(struct file *f, const struct vol_req *req); /* the answer to `req` brings data or a size */
+void cache_attr_given(struct file *f, nsec_t valid);
+void cache_acl_given(struct file *f, bool cached);
+void cache_distrust(struct file *f); /* old pages may be left: the next open drops them */
+void cache_opened(struct file *f, const struct vol_req *req);
+void cache_invalidate(struct file *f);        /* front ends drop its pages and attributes, if they got any */
+void cache_invalidate_anyway(struct file *f); /* ... or without that condition */
+/* A front end has answered. Returns the file if that ends its invalidation. */
+struct file *cache_invalidated(struct volume *v, uint64_t cookie);
 void cache_inval_forget(struct file *f); /* nobody waits for the end of the invalidation any more */
+
+/* --- from the top: rooms.txt says why --- */
+
+void file_init(struct file *f); /* each room sets up its part of a new file */

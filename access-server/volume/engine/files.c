@@ -23,15 +23,27 @@ struct file *file_get(struct volume *v, uint64_t ino)
 	f = mem_new(sizeof(*f));
 	f->v = v;
 	f->ino = ino;
-	f->inode.trim_from = UINT64_MAX;
-	f->inode.timer.fire = on_attr_timer;
-	lease_init(f);
-	repair_init(f);
-	stale_init(&f->blocks.stale);
+	file_init(f);
 	HASH_ADD(hh, v->engine.files, ino, sizeof(ino), f);
 	table_grow_early(&f->hh);
 	file_activate(f);
 	return f;
+}
+
+void file_free(struct file *f)
+{
+	struct volume *v = f->v;
+
+	while (f->engine.handles)
+		handle_close(v, f->engine.handles);
+	cache_inval_forget(f);
+	v->engine.errors -= f->engine.error != 0;
+	revoke_file_free(f);
+	woken_forget(f);
+	HASH_DEL(v->engine.files, f);
+	if (!f->engine.idle)
+		DL_DELETE2(v->engine.active, f, engine.active_prev, engine.active_next);
+	mem_free(f);
 }
 
 /* The file is freed at the end of the entry point, because callers may still use it. */
@@ -42,6 +54,28 @@ void file_put_if_unused(struct file *f)
 	f->engine.reap = true;
 	f->engine.reap_next = f->v->engine.reap;
 	f->v->engine.reap = f;
+}
+
+struct file *reap_next(struct volume *v)
+{
+	struct file *f = v->engine.reap;
+
+	if (f) {
+		v->engine.reap = f->engine.reap_next;
+		f->engine.reap = false;
+	}
+	return f;
+}
+
+void file_op_begins(struct file *f)
+{
+	f->engine.ops++;
+}
+
+void file_op_ends(struct file *f)
+{
+	CHECK(f->engine.ops > 0);
+	f->engine.ops--;
 }
 
 bool file_quiescent(const struct file *f)
@@ -103,4 +137,12 @@ void file_waiting_fail(struct file *f)
 			vol_complete(f->v, req, -EIO);
 		}
 	}
+}
+
+void file_waiting_end(struct file *f, int rc)
+{
+	struct vol_req *req;
+
+	while ((req = req_pop(&f->engine.waiting)))
+		vol_complete(f->v, req, rc);
 }

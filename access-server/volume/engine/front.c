@@ -24,6 +24,16 @@ void front_knows(struct file *f, const struct vol_req *req)
 		f->engine.known |= req->front->bit;
 }
 
+void front_forgets(struct file *f, const struct front *front)
+{
+	f->engine.known &= ~front->bit;
+}
+
+uint64_t fronts_cookie(struct volume *v)
+{
+	return ++v->engine.next_cookie;
+}
+
 struct file *fronts_find(struct volume *v, uint64_t ino)
 {
 	struct file *f = file_find(v, ino);

@@ -1,4 +1,4 @@
-/* Open files. */
+/* Open files, and how they learn that data was lost (trap A9). */
 #include "access-server/volume/state.h"
 
 void handle_open(struct volume *v, struct file *f, struct vol_req *req)
@@ -37,6 +37,41 @@ void handle_close(struct volume *v, struct handle *h)
 	DL_DELETE(h->f->engine.handles, h);
 	HASH_DEL(v->engine.handles, h);
 	mem_free(h);
+}
+
+void handle_lose(struct handle *h)
+{
+	h->f->v->stats.lost_handles += !h->lost;
+	h->lost = true;
+}
+
+void handles_fail_syncs(struct file *f)
+{
+	struct handle *h;
+
+	DL_FOREACH(f->engine.handles, h)
+		h->sync_fails = true;
+}
+
+void file_count_loss(struct file *f)
+{
+	f->engine.losses++;
+	f->v->engine.losses++;
+}
+
+void file_keep_error(struct file *f)
+{
+	f->v->engine.errors += f->engine.error == 0;
+	f->engine.error = -EIO;
+}
+
+int file_take_error(struct file *f)
+{
+	int error = f->engine.error;
+
+	f->v->engine.errors -= error != 0;
+	f->engine.error = 0;
+	return error;
 }
 
 bool vol_handle_lost(struct volume *v, uint64_t handle)

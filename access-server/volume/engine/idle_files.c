@@ -24,7 +24,7 @@ void file_activate(struct file *f)
 	f->engine.idle = false;
 }
 
-void idle_files_tick(struct volume *v)
+void idle_files_tick(struct volume *v, bool (*may_idle)(const struct file *f))
 {
 	v->engine.active_checks++;
 	for (unsigned n = 0; v->engine.active && v->engine.active_checks > 0 && n < LOOKS_MAX; n++) {
@@ -33,7 +33,7 @@ void idle_files_tick(struct volume *v)
 		CHECK(!f->engine.idle);
 		v->engine.active_checks--;
 		DL_DELETE2(v->engine.active, f, engine.active_prev, engine.active_next);
-		f->engine.idle = file_may_idle(f);
+		f->engine.idle = may_idle(f);
 		f->engine.idle_ticket = ticket_take(v);
 		if (!f->engine.idle)
 			DL_APPEND2(v->engine.active, f, engine.active_prev, engine.active_next);

@@ -113,13 +113,33 @@ void vol_complete(struct volume *v, struct vol_req *req, int rc)
 	req->rc = rc;
 	if (f && (req->op == VOL_READ || req->op == VOL_WRITE))
 		rs(req)->grant = f->lease.grant;
-	if (f && rc == 0) {
-		f->engine.served = true;
-		if (f->repair.background && op_need(f, req) != NEED_NOTHING)
-			background_used(f);
-	}
+	if (f && rc == 0)
+		f->engine.served_grant = f->lease.grant;
 	f = req_held_file(v, req);
 	if (f)
 		rs(req)->n = f->engine.losses;
 	req_push(&v->engine.done, req);
+}
+
+void req_deliver_again(struct volume *v, struct vol_req *req)
+{
+	req_remove(req);
+	req_push(&v->engine.done, req);
+}
+
+void req_defer(struct volume *v, struct vol_req *req)
+{
+	req_push(&v->engine.fenced, req);
+}
+
+void deferred_run(struct volume *v, void (*dispatch)(struct volume *v, struct vol_req *req))
+{
+	struct vol_req *last = v->engine.fenced ? rs(v->engine.fenced)->prev : NULL;
+	struct vol_req *req;
+
+	while (last && vol_session_valid(v) && (req = req_pop(&v->engine.fenced))) {
+		dispatch(v, req);
+		if (req == last)
+			break;
+	}
 }

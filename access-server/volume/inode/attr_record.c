@@ -6,7 +6,7 @@
  *
  * It is written beside the data at a flush that must carry it, and within a second of a change
  * otherwise. */
-#include "access-server/volume/state.h"
+#include "access-server/volume/inode/copies.h"
 
 #define MAGIC 0x72746164u /* "datr" */
 
@@ -61,12 +61,25 @@ static void take_flushed(struct file *f)
 	}
 }
 
-void attr_times_recorded(struct file *f, struct times t, bool durable)
+static void attr_times_recorded(struct file *f, struct times t, bool durable)
 {
 	take_flushed(f);
 	f->inode.durable.next = durable || !f->inode.durable.next_n ? t : earlier(f->inode.durable.next, t);
 	f->inode.durable.times = durable ? t : earlier(f->inode.durable.times, t);
 	f->inode.durable.next_n = durable ? 0 : f->blocks.n;
+}
+
+void durable_times_current(struct file *f)
+{
+	const struct times t = {(int64_t)f->inode.current.mtime, (int64_t)f->inode.current.ctime};
+
+	f->inode.durable.times_ahead = false;
+	attr_times_recorded(f, t, true);
+}
+
+void durable_times_unknown(struct file *f)
+{
+	attr_times_recorded(f, (struct times){INT64_MIN, INT64_MIN}, true);
 }
 
 bool attr_safe(struct file *f)
@@ -78,7 +91,15 @@ bool attr_safe(struct file *f)
 	        PLANTED(VOLUME_BUG_TIMES_BACK));
 }
 
-static bool record(struct file *f, int64_t ahead)
+static void on_flushed(struct file *f, struct slice record)
+{
+	struct attr_record a;
+
+	if (attr_record_decode(slice_data(record), record.len, &a) == 0)
+		f->inode.durable.size = a.size;
+}
+
+static bool record(struct file *f, int64_t ahead, bool unowed)
 {
 	struct attr_record a = {f->inode.current.size,
 	                        f->inode.current.atime,
@@ -86,9 +107,9 @@ static bool record(struct file *f, int64_t ahead)
 	                        f->inode.current.ctime + (uint64_t)ahead,
 	                        f->inode.trim_from,
 	                        f->inode.trim_at};
-	const bool firm = f->inode.size_dirty || f->inode.times_set, unowed = f->blocks.unowed;
+	const bool firm = f->inode.size_dirty || f->inode.times_set;
+	struct new_record w = {.op = WRITE_DATA, .len = PAGE_BYTES, .on_flushed = on_flushed};
 	struct block *b;
-	struct iobuf *page;
 
 	CHECK(f->lease.phase != PHASE_RELEASE);
 	if (!f->blocks.map || f->lease.mode != LEASE_EXCLUSIVE)
@@ -100,13 +121,13 @@ static bool record(struct file *f, int64_t ahead)
 	b = block_known(f, BLOCK_ATTR);
 	if (!b)
 		return false;
-	page = iobuf_new_reserve(PAGE_BYTES);
-	attr_record_encode(&a, page->data);
+	w.data = (struct slice){iobuf_new_reserve(PAGE_BYTES), 0, PAGE_BYTES};
+	w.gate = f->blocks.gate;
+	w.unowed = unowed || !firm;
+	attr_record_encode(&a, w.data.buf->data);
 	f->inode.size_dirty = f->inode.times_dirty = f->inode.times_set = false;
 	timer_stop(f->v, &f->inode.timer);
-	f->blocks.unowed |= !firm;
-	writer_add(f, b, WRITE_DATA, 0, PAGE_BYTES, (struct slice){page, 0, PAGE_BYTES}, f->blocks.gate);
-	f->blocks.unowed = unowed;
+	writer_add(b, &w);
 	attr_times_recorded(f, (struct times){(int64_t)a.mtime, (int64_t)a.ctime}, false);
 	if (firm)
 		f->inode.durable.firm_n = f->blocks.n;
@@ -118,21 +139,19 @@ static bool record(struct file *f, int64_t ahead)
 
 bool attr_write(struct file *f)
 {
-	return record(f, 0);
+	return record(f, 0, false);
+}
+
+bool attr_write_with(struct file *f, bool unowed)
+{
+	return record(f, 0, unowed);
 }
 
 bool attr_write_ahead(struct file *f)
 {
 	const bool written = f->inode.size_dirty || f->inode.times_dirty;
+	const bool ahead =
+		written && !f->inode.times_set && handles_write(f) && !PLANTED(VOLUME_BUG_TIMES_BACK);
 
-	return record(f, written && !f->inode.times_set && handles_write(f) && !PLANTED(VOLUME_BUG_TIMES_BACK) ?
-	                 VOL_TIMES_AHEAD : 0);
-}
-
-void attr_record_flushed(struct file *f, struct slice record)
-{
-	struct attr_record a;
-
-	if (attr_record_decode(slice_data(record), record.len, &a) == 0)
-		f->inode.durable.size = a.size;
+	return record(f, ahead ? VOL_TIMES_AHEAD : 0, false);
 }

@@ -37,8 +37,7 @@ nsec_t file_attr_valid(struct file *f, const struct vol_req *req)
 	if (!front_remembers(req) || !file_attr_stays(f))
 		return 0;
 	left = MAX(MIN(left, ATTR_VALID_MAX), 0);
-	f->engine.cached = true;
-	f->engine.attr_until = MAX(f->engine.attr_until, f->v->now + left);
+	cache_attr_given(f, left);
 	return left;
 }
 
@@ -53,7 +52,8 @@ void attr_dirty(struct file *f, bool size)
 	f->inode.times_dirty = true;
 	/* If the catalog was told size and times under the present number, a late message must count as older
 	 * than this change. So the number grows even without a record. */
-	f->blocks.n += f->inode.n_reported && !PLANTED(VOLUME_BUG_TOLD_TWICE);
+	if (f->inode.n_reported && !PLANTED(VOLUME_BUG_TOLD_TWICE))
+		writer_skip_number(f);
 	f->inode.n_reported = f->inode.reporting = false;
 	timer_set_sooner(f->v, &f->inode.timer, (f->v->now + LAZY) / LAZY_STEP * LAZY_STEP);
 }
@@ -63,14 +63,31 @@ void attr_dirty(struct file *f, bool size)
 /* mtime grows with every change, even within one tick of the clock, or if another site's clock is ahead: by
  * this the kernels of other sites notice that their pages are old. But an mtime that was set far into the
  * future, or before 1970 (negative), is replaced by the present time. */
-void attr_now(struct file *f, bool modified)
+void attr_touch(struct file *f)
 {
 	uint64_t wall = f->v->env->wall(f->v->env);
 
-	if (!modified)
-		return;
 	f->inode.current.mtime =
 	    f->inode.current.mtime + 1 - wall < (uint64_t)CLOCKS_APART ? f->inode.current.mtime + 1 : wall;
 	f->inode.current.ctime = MAX(wall, f->inode.current.ctime + 1);
+	attr_dirty(f, false);
+}
+
+void attr_resize(struct file *f, uint64_t size)
+{
+	f->inode.current.size = size;
+	attr_dirty(f, true);
+}
+
+void attr_set_times(struct file *f, const struct vol_req *req)
+{
+	uint64_t wall = f->v->env->wall(f->v->env);
+
+	if (req->valid & (SETATTR_ATIME | VOL_ATTR_ATIME_NOW))
+		f->inode.current.atime = req->valid & VOL_ATTR_ATIME_NOW ? wall : req->atime;
+	if (req->valid & (SETATTR_MTIME | VOL_ATTR_MTIME_NOW))
+		f->inode.current.mtime = req->valid & VOL_ATTR_MTIME_NOW ? wall : req->mtime;
+	f->inode.current.ctime = MAX(wall, f->inode.current.ctime + 1);
+	f->inode.times_set = true;
 	attr_dirty(f, false);
 }

@@ -47,6 +47,29 @@ struct file_inode {
 	uint64_t trim_n;    /* it is done when everything up to this is flushed */
 };
 
+struct attr_record {
+	uint64_t size, atime, mtime, ctime, trim_from;
+	struct version trim_at;
+};
+
+/* --- inode.c: where the attributes come from --- */
+
+/* on_timer() is called when size or times have been dirty for a second. */
+void inode_init(struct file *f, void (*on_timer)(struct volume *v, struct vol_timer *t));
+/* From an answer of the catalog. Without `sizes`, size and times in it are old. */
+void inode_from_catalog(struct file *f, const struct msg_r_inode *r, bool sizes);
+void inode_granted(struct file *f, const struct msg_r_lease *r);
+void inode_created(struct file *f, uint64_t size);
+/* What a change of names does to them, here or in the catalog. ctime 0: it stays. */
+void inode_dir_changed(struct file *f, uint64_t size, uint64_t mtime, uint64_t ctime);
+void inode_links_changed(struct file *f, uint32_t nlink, uint64_t ctime);
+void inode_unlink_undone(struct file *f);
+void inode_from_holder(struct file *f, const struct msg_peer_attr_reply *r);
+void inode_recovered(struct file *f, const struct attr_record *a);
+void inode_lease_begins(struct file *f); /* the current size and times are durable */
+void inode_drop_changes(struct file *f); /* they will never be */
+void inode_lease_ends(struct file *f);
+
 /* --- attrs.c --- */
 
 /* The present attributes: those of the catalog, with size and times as they are here if the file is held. */
@@ -55,27 +78,39 @@ bool file_attr_cached(struct file *f); /* file_fill_attr() is right without aski
 bool file_attr_stays(struct file *f);  /* ... and the lease is not being given up: others may cache it */
 /* How long the request's front end may cache them, from now; >= 0. */
 nsec_t file_attr_valid(struct file *f, const struct vol_req *req);
-void attr_dirty(struct file *f, bool size);
-void attr_now(struct file *f, bool modified); /* sets mtime and ctime after a change of data */
+void attr_dirty(struct file *f, bool size); /* they have to be recorded again */
+void attr_touch(struct file *f);            /* sets mtime and ctime after a change of data */
+void attr_resize(struct file *f, uint64_t size);
+void attr_set_times(struct file *f, const struct vol_req *setattr);
+
+/* --- trim.c: the pending truncate --- */
+
+void trim_begin(struct file *f);  /* at the current size: writes the attribute record, which gates the zeros */
+void trim_zeroed(struct file *f); /* all zeros have their records */
+void trim_resume(struct file *f, const struct attr_record *a); /* a recovery has written them again */
+void trim_progress(struct file *f);
 
 /* --- attr_record.c: size and times on the replicas --- */
 
-struct attr_record {
-	uint64_t size, atime, mtime, ctime, trim_from;
-	struct version trim_at;
-};
 #define ATTR_RECORD_BYTES 60
 void attr_record_encode(const struct attr_record *a, uint8_t page[PAGE_BYTES]);
 MUST_CHECK int attr_record_decode(const uint8_t *p, size_t len, struct attr_record *out);
 /* False: not possible yet, for example because the version of its block is unknown. */
 bool attr_write(struct file *f);
-bool attr_write_ahead(struct file *f); /* the same if no program waits for it */
-bool attr_safe(struct file *f);        /* size and times would not go back if this server died now */
-void attr_times_recorded(struct file *f, struct times t, bool durable);
-void attr_record_flushed(struct file *f, struct slice record); /* two sites have the record */
+bool attr_write_with(struct file *f, bool unowed); /* the same for a durable write: see new_record.unowed */
+bool attr_write_ahead(struct file *f);             /* the same if no program waits for it */
+bool attr_safe(struct file *f); /* size and times would not go back if this server died now */
 
 /* --- report.c: size and times in the catalog --- */
 
+enum report { REPORT_CURRENT, REPORT_UNCHANGED }; /* the latter repeats what the catalog has */
 /* True if a report is enough for size and times, so that no attribute record is needed. */
 bool report_suffices(const struct file *f);
-void report_fill(const struct file *f, struct msg_op_release *m); /* what comes from the file */
+void report_fill(const struct file *f, enum report what, struct msg_op_release *m); /* builds every report */
+/* One that keeps the lease: it is sent, perhaps accepted, and then over. */
+void report_sent(struct file *f);
+void report_accepted(struct file *f, const struct msg_op_release *m);
+void report_over(struct file *f);
+/* One with a release: it was answered, or a reclaim shows that the catalog has taken it. */
+void report_released(struct file *f);
+void report_was_taken(struct file *f);

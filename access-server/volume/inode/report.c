@@ -1,5 +1,5 @@
 /* Reports of size and times to the catalog, with a release or without one. */
-#include "access-server/volume/state.h"
+#include "access-server/volume/inode/copies.h"
 
 bool report_suffices(const struct file *f)
 {
@@ -7,15 +7,75 @@ bool report_suffices(const struct file *f)
 	       f->inode.trim_from == UINT64_MAX;
 }
 
-void report_fill(const struct file *f, struct msg_op_release *m)
+void report_fill(const struct file *f, enum report what, struct msg_op_release *m)
 {
+	const struct msg_r_inode *c = &f->inode.catalog;
+	const struct sizes old = {c->size, c->atime, c->mtime, c->ctime};
+	const bool current = what == REPORT_CURRENT;
+	const struct sizes *s = current ? &f->inode.current : &old;
+
 	m->ino = f->ino;
 	m->epoch = f->lease.epoch;
 	m->clean = !f->blocks.unclean;
-	m->size = f->inode.current.size;
-	m->pages = f->blocks.pages;
-	m->atime = f->inode.current.atime;
-	m->mtime = f->inode.current.mtime;
-	m->ctime = f->inode.current.ctime;
-	m->told = report_suffices(f) ? (struct version){f->lease.epoch, f->blocks.n} : f->inode.reported;
+	m->size = s->size;
+	m->pages = current ? f->blocks.pages : c->pages;
+	m->atime = s->atime;
+	m->mtime = s->mtime;
+	m->ctime = s->ctime;
+	m->told = current && report_suffices(f) ? (struct version){f->lease.epoch, f->blocks.n}
+	                                        : f->inode.reported;
+}
+
+void catalog_takes(struct file *f, const struct sizes *s, uint64_t pages)
+{
+	struct msg_r_inode *c = &f->inode.catalog;
+
+	c->size = s->size;
+	c->pages = pages;
+	c->atime = s->atime;
+	c->mtime = s->mtime;
+	c->ctime = MAX(c->ctime, s->ctime);
+}
+
+/* --- without a release --- */
+
+void report_sent(struct file *f)
+{
+	durable_times_unknown(f); /* until the answer */
+	f->inode.reporting = f->inode.n_reported = true;
+}
+
+void report_over(struct file *f)
+{
+	f->inode.reporting = false;
+}
+
+/* Changes since the report was sent still have to be written. */
+void report_accepted(struct file *f, const struct msg_op_release *m)
+{
+	const struct sizes s = {m->size, m->atime, m->mtime, m->ctime};
+
+	f->inode.reported = m->told;
+	f->inode.durable.size = m->size;
+	catalog_takes(f, &s, m->pages);
+	if (!f->inode.reporting)
+		return;
+	f->inode.size_dirty = f->inode.times_dirty = f->inode.times_set = false;
+	durable_times_current(f);
+	timer_stop(f->v, &f->inode.timer);
+}
+
+/* --- with a release --- */
+
+void report_released(struct file *f)
+{
+	const unsigned others = f->inode.catalog.state & ~(unsigned)(INODE_HELD | INODE_STALE | INODE_CLEAN);
+
+	f->inode.catalog.state = (uint8_t)(others | (f->blocks.unclean ? 0u : INODE_CLEAN));
+	catalog_takes(f, &f->inode.current, f->blocks.pages);
+}
+
+void report_was_taken(struct file *f)
+{
+	f->inode.size_dirty = f->inode.times_set = false;
 }

@@ -1,4 +1,4 @@
-/* CLOSE and FLUSH, which close(2) sends. */
+/* CLOSE and FLUSH, which close(2) sends, and the end of a file. */
 #include "access-server/volume/io/ops.h"
 
 void close_submit(struct file *f, struct vol_req *req)
@@ -21,4 +21,12 @@ void flush_submit(struct file *f, struct vol_req *req)
 	if (locks_flush(f->v, req, f))
 		return;
 	vol_complete(f->v, req, h && h->lost ? -EIO : 0);
+}
+
+void io_file_free(struct file *f)
+{
+	holder_file_free(f);
+	leaseless_file_free(f);
+	reads_abort(f);
+	scans_abort(f);
 }

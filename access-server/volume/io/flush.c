@@ -16,7 +16,7 @@ void flush_wait(struct file *f, struct vol_req *req, uint64_t n)
 {
 	CHECK(n <= f->blocks.n);
 	rs(req)->n = n;
-	f->blocks.flush_asked = n;
+	writer_flush_asked(f, n);
 	if (durable(f, n)) {
 		f->io.synced_at = f->v->now;
 		vol_complete(f->v, req, 0);
@@ -41,6 +41,32 @@ void flush_check(struct file *f)
 	}
 }
 
+void flush_fail(struct file *f)
+{
+	struct vol_req *req;
+
+	while ((req = req_pop(&f->io.flushing)))
+		vol_complete(f->v, req, -EIO);
+}
+
+void flush_change_lost(struct file *f)
+{
+	if (!f->io.flushing)
+		file_keep_error(f);
+	flush_fail(f);
+	file_put_if_unused(f);
+}
+
+void flush_repeat(struct file *f)
+{
+	while (f->io.flushing) {
+		struct vol_req *last = rs(f->io.flushing)->prev;
+
+		req_remove(last);
+		file_requeue(f, last);
+	}
+}
+
 bool fsync_try(struct file *f, struct vol_req *req)
 {
 	bool attr = f->inode.size_dirty || (f->inode.times_dirty && !(req->flags & VOL_F_DSYNC));
@@ -52,9 +78,7 @@ bool fsync_try(struct file *f, struct vol_req *req)
 		return true;
 	}
 	if (f->engine.error) {
-		vol_complete(f->v, req, f->engine.error);
-		f->engine.error = 0;
-		f->v->engine.errors--;
+		vol_complete(f->v, req, file_take_error(f));
 		return true;
 	}
 	if (attr && f->lease.mode == LEASE_EXCLUSIVE && (f->lease.phase == PHASE_RELEASE || !attr_write(f)))

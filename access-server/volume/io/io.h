@@ -50,8 +50,9 @@ bool truncate_in_inval(const struct file *f, const struct vol_req *req);
 void inode_ask(struct file *f, struct vol_req *req, void (*then)(struct file *f, struct vol_req *req));
 void close_submit(struct file *f, struct vol_req *req);
 void flush_submit(struct file *f, struct vol_req *req);
+void io_file_free(struct file *f);
 
-/* --- read.c, scan_op.c, write.c, truncate.c --- */
+/* --- read.c, scan_op.c, write.c --- */
 
 void reads_abort(struct file *f);                     /* the requests wait again */
 bool reads_since(const struct file *f, nsec_t since); /* a read has been under way since then */
@@ -59,12 +60,16 @@ bool read_interrupt(struct file *f, struct vol_req *req);
 void scans_abort(struct file *f);
 bool scan_op_interrupt(struct file *f, struct vol_req *req);
 void write_ahead(struct file *f); /* asks for space while the lease is being asked for */
-void truncate_progress(struct file *f);
 
 /* --- flush.c --- */
 
 void flush_check(struct file *f); /* completes the flushes that are durable now */
 uint64_t sync_waits_for(const struct vol_req *req); /* the inode that holds up a SYNC; 0: none */
+void flush_fail(struct file *f);  /* all that wait get -EIO */
+/* Durable writes and syncs that were not answered begin again, before all that came later. */
+void flush_repeat(struct file *f);
+/* A change of the file or directory may be lost. The fsyncs that wait report that, or else the next one. */
+void flush_change_lost(struct file *f);
 void sync_submit(struct volume *v, struct vol_req *req);
 void vol_sync_check(struct volume *v);
 /* Changes of names after the first `entered` ones are lost. */
@@ -72,8 +77,6 @@ void sync_failed(struct volume *v, uint64_t entered);
 
 /* --- remote_read.c, leaseless.c: another access server holds the file --- */
 
-/* True if the holder is known, and so are all attributes that the catalog keeps. */
-bool remote_known(const struct file *f);
 bool remote_takes(const struct file *f, const struct vol_req *read); /* this read goes through the holder */
 bool remote_came_along(struct file *f, struct vol_req *read); /* answers it with what a GETATTR brought */
 void remote_ask(struct file *f, struct vol_req *req);         /* ends it, or has it start again */
@@ -85,14 +88,12 @@ void remote_free(struct volume *v);
 bool leaseless_try(struct file *f, struct vol_req *req);
 nsec_t leaseless_keeps(const struct file *f); /* until then a recall waits */
 bool leaseless_interrupt(struct file *f, struct vol_req *req);
-void leaseless_file_free(struct file *f);
 
 /* --- remote_serve.c: what others ask about files held here --- */
 
 void holder_attr_arrived(struct volume *v, const struct msg *m);
 void holder_attr_refuse(struct file *f); /* the lease is gone: other access servers that asked are told so */
 void holder_attr_progress(struct file *f);
-void holder_file_free(struct file *f);
 void holder_free(struct volume *v);
 
 /* --- mmap_conflict.c: programs that share memory through a file --- */

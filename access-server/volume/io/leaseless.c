@@ -32,7 +32,7 @@ bool leaseless_may(const struct file *f)
 	if (leaseless_runs(f) && f->io.leaseless->catches_up == f->lease.grant + 1)
 		return false;
 	/* After a recall the file is probably held, whatever the catalog said before. */
-	return remote_known(f) || file_held_remotely(f) || revoked_ever(f);
+	return holder_known(f) || file_held_remotely(f) || revoked_ever(f);
 }
 
 bool leaseless_runs(const struct file *f)
@@ -100,7 +100,7 @@ void leaseless_heard(struct file *f, const struct msg *answer, struct asked_at a
 /* True if neither a lease nor a change came between the question and now. */
 static bool undisturbed(struct file *f, struct asked_at at, uint32_t grant)
 {
-	return remote_known(f) && f->lease.phase == PHASE_IDLE && f->lease.grant == grant &&
+	return holder_known(f) && f->lease.phase == PHASE_IDLE && f->lease.grant == grant &&
 	       !revoked_since(f->v, f->ino, at.ticket);
 }
 
@@ -132,7 +132,7 @@ static struct leaseless_op *op_new(struct file *f, struct vol_req *req)
 	op->req = req;
 	op->grant = f->lease.grant;
 	DL_APPEND(f->io.leaseless->ops, op);
-	f->engine.ops++;
+	file_op_begins(f);
 	return op;
 }
 
@@ -145,7 +145,7 @@ static void op_free(struct leaseless_op *op)
 	iobuf_put(op->out.buf);
 	DL_DELETE(f->io.leaseless->ops, op);
 	mem_free(op);
-	f->engine.ops--;
+	file_op_ends(f);
 }
 
 static void op_end(struct leaseless_op *op, int rc)
@@ -294,7 +294,7 @@ bool leaseless_try(struct file *f, struct vol_req *req)
 	if ((!reads && req->op != VOL_SEEK) || req->flags & (VOL_F_KEPT | VOL_F_BY_WRITER) ||
 	    rs(req)->step >= TRIES_MAX || !leaseless_may(f))
 		return false;
-	if (!remote_known(f))
+	if (!holder_known(f))
 		inode_ask(f, req, on_leader_asked);
 	else if (reads)
 		read_start(op_new(f, req));

@@ -142,7 +142,7 @@ static void compare_next(struct volume *v)
 
 		DL_DELETE(v->io.to_compare, p);
 		p->waits = false;
-		if (remote_known(p->op->f)) {
+		if (holder_known(p->op->f)) {
 			compare_ask(p);
 		} else {
 			p->timer.fire = on_holder_unknown;

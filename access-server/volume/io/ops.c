@@ -61,8 +61,6 @@ enum need op_need(const struct file *f, const struct vol_req *req)
 
 bool op_try(struct file *f, struct vol_req *req)
 {
-	if (f->lease.mode == LEASE_EXCLUSIVE)
-		file_touch(f);
 	switch (req->op) {
 	case VOL_GETATTR:
 	case VOL_LINK: return getattr_try(f, req);
@@ -187,7 +185,7 @@ bool getattr_try(struct file *f, struct vol_req *req)
 		rs(req)->step = STEP_LEASE;
 		return false;
 	}
-	if (remote_known(f)) {
+	if (holder_known(f)) {
 		remote_ask(f, req);
 		return true;
 	}
@@ -232,19 +230,6 @@ static void setattr_catalog(struct file *f, struct vol_req *req, unsigned valid)
 		req_call(f, req, &m, on_setattr);
 }
 
-static void setattr_times(struct file *f, struct vol_req *req)
-{
-	uint64_t wall = f->v->env->wall(f->v->env);
-
-	if (req->valid & (SETATTR_ATIME | VOL_ATTR_ATIME_NOW))
-		f->inode.current.atime = req->valid & VOL_ATTR_ATIME_NOW ? wall : req->atime;
-	if (req->valid & (SETATTR_MTIME | VOL_ATTR_MTIME_NOW))
-		f->inode.current.mtime = req->valid & VOL_ATTR_MTIME_NOW ? wall : req->mtime;
-	f->inode.current.ctime = MAX(wall, f->inode.current.ctime + 1);
-	f->inode.times_set = true;
-	attr_dirty(f, false);
-}
-
 bool setattr_try(struct file *f, struct vol_req *req)
 {
 	struct req_state *s = rs(req);
@@ -261,7 +246,7 @@ bool setattr_try(struct file *f, struct vol_req *req)
 	}
 	if (s->step <= STEP_TIMES && (req->valid & SETATTR_TIMES)) {
 		if (file_regular(f))
-			setattr_times(f, req);
+			attr_set_times(f, req);
 		else
 			catalog |= (req->valid & (SETATTR_ATIME | VOL_ATTR_ATIME_NOW) ? SETATTR_ATIME : 0u) |
 			           (req->valid & (SETATTR_MTIME | VOL_ATTR_MTIME_NOW) ? SETATTR_MTIME : 0u);
@@ -320,9 +305,7 @@ bool open_try(struct file *f, struct vol_req *req)
 		vol_complete(f->v, req, -ENFILE);
 		return true;
 	}
-	/* an open that does not keep the kernel's pages drops them; that of another front end does not */
-	if (!f->engine.inval_cookie && front_remembers(req))
-		f->engine.cache_suspect = false;
+	cache_opened(f, req);
 	req->keep_cache = keep;
 	handle_open(f->v, f, req);
 	vol_complete(f->v, req, 0);

@@ -18,6 +18,8 @@ void setattr_after_truncate(struct file *f, struct vol_req *req, int rc);
 void file_complete_attr(struct file *f, struct vol_req *req, int rc); /* completes it with attributes */
 void flush_wait(struct file *f, struct vol_req *req, uint64_t n);
 void mapped_written(struct file *f);
+void holder_file_free(struct file *f);
+void leaseless_file_free(struct file *f);
 
 /* An operation that begins with a scan. run() is called with the result, if the lease is still the same. It
  * ends the operation with scan_op_end(). */

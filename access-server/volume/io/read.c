@@ -132,7 +132,7 @@ static void op_finish(struct read_op *op)
 	req->out_len = op->len;
 	op->out = (struct slice){0};
 	op_free(op);
-	f->engine.cached |= front_remembers(req);
+	cache_filled(f, req);
 	vol_complete(f->v, req, 0);
 	file_wake(f);
 }
@@ -517,7 +517,7 @@ bool read_try(struct file *f, struct vol_req *req)
 	unsigned pieces, i;
 
 	if (req->off >= f->inode.current.size || req->len == 0) {
-		f->engine.cached |= front_remembers(req);
+		cache_filled(f, req);
 		vol_complete(f->v, req, 0);
 		return true;
 	}

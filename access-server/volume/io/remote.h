@@ -18,7 +18,7 @@ struct asked_at {
 };
 /* Gets the holder's answer, or NULL if the holder is not known any more. */
 typedef void remote_then(void *ctx, const struct msg *answer, struct asked_at at);
-/* Requires remote_known(). Never calls then() itself. */
+/* Requires holder_known(). Never calls then() itself. */
 struct remote_ask *remote_question(struct file *f, const struct msg_peer_attr *q, remote_then *then, void *ctx);
 bool remote_may_read(const struct file *f); /* the next read need not take the lease */
 void remote_cancel(struct remote_ask *a); /* may be NULL */

@@ -31,19 +31,13 @@ struct remote_ask {
 	struct vol_timer timer;
 };
 
-bool remote_known(const struct file *f)
-{
-	return f->names.meta && f->names.holder && f->lease.mode == LEASE_NONE &&
-	       session_shared_valid(f->v->session);
-}
-
 bool remote_may_read(const struct file *f)
 {
 	const struct volume *v = f->v;
 	const uint32_t most = v->config.look_bytes ? v->config.look_bytes : LOOKS_BYTES;
 	bool again = v->now >= f->io.remote_since + LOOKS_FOR, all = v->now >= v->io.remote_since + LOOKS_FOR;
 
-	return remote_known(f) && f->io.holder_writes && f->lease.phase == PHASE_IDLE && !handles_write(f) &&
+	return holder_known(f) && f->io.holder_writes && f->lease.phase == PHASE_IDLE && !handles_write(f) &&
 	       !leaseless_runs(f) && (again || f->io.remote_bytes < most) &&
 	       (all || v->io.remote_bytes < LOOKS_ALL);
 }
@@ -81,7 +75,7 @@ static void end(struct remote_ask *a)
 	timer_stop(f->v, &a->timer);
 	DL_DELETE(f->v->io.remote, a);
 	mem_free(a);
-	f->engine.ops--;
+	file_op_ends(f);
 	file_wake(f);
 }
 
@@ -92,8 +86,8 @@ static void give_up(struct remote_ask *a)
 
 	if (f->names.holder)
 		/* otherwise an answer of the leader that grants no lease would be ignored */
-		f->names.meta = false;
-	f->names.holder = 0;
+		meta_lease_drop(f);
+	holder_forget(f);
 	if (a->req && a->req->op == VOL_READ)
 		leaseless_declined(f);
 	if (a->req)
@@ -123,7 +117,7 @@ struct remote_ask *remote_question(struct file *f, const struct msg_peer_attr *q
 	a->holder = f->names.holder;
 	a->timer.fire = on_timer;
 	DL_APPEND(v->io.remote, a);
-	f->engine.ops++;
+	file_op_begins(f);
 	timer_set(v, &a->timer, v->now + ANSWER_WITHIN);
 	m.peer_attr = *q;
 	m.peer_attr.ino = f->ino;
@@ -227,7 +221,7 @@ bool remote_came_along(struct file *f, struct vol_req *read)
 	const uint64_t end = c->off + c->data.len, wants = MIN(read->off + read->len, c->size);
 
 	if (!c->data.buf || read->flags & VOL_F_KEPT || read->off < c->off || read->off >= end || wants > end ||
-	    !remote_known(f) || f->lease.phase != PHASE_IDLE || revoked_since(f->v, f->ino, c->seq))
+	    !holder_known(f) || f->lease.phase != PHASE_IDLE || revoked_since(f->v, f->ino, c->seq))
 		return false;
 	count_read(f, read->len);
 	iobuf_get(c->data.buf);
@@ -245,16 +239,12 @@ void remote_recv(struct volume *v, const struct msg *m)
 	if (!a)
 		return;
 	/* If the lease on the catalog's attributes was recalled meanwhile, the answer is not enough. */
-	if (r->status != STATUS_OK || r->size > FILE_BYTES_MAX || !remote_known(f) ||
+	if (r->status != STATUS_OK || r->size > FILE_BYTES_MAX || !holder_known(f) ||
 	    f->names.holder != a->holder || revoked_since(v, f->ino, a->at.ticket) || !as_asked(a, m)) {
 		give_up(a);
 		return;
 	}
-	f->inode.current.size = f->inode.catalog.size = r->size;
-	f->blocks.pages = f->inode.catalog.pages = r->pages;
-	f->inode.current.atime = f->inode.catalog.atime = r->atime;
-	f->inode.current.mtime = f->inode.catalog.mtime = r->mtime;
-	f->inode.current.ctime = f->inode.catalog.ctime = MAX(f->inode.catalog.ctime, r->ctime);
+	inode_from_holder(f, r);
 	f->io.holder_writes = r->writes;
 	leaseless_heard(f, m, a->at);
 	if (a->req)

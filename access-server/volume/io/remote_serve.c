@@ -238,6 +238,7 @@ void holder_file_free(struct file *f)
 {
 	for (unsigned i = 0; i < f->io.asks_n; i++)
 		iobuf_put(f->io.asks[i].data.buf);
+	mem_free(f->io.asks);
 }
 
 void holder_free(struct volume *v)

@@ -147,7 +147,6 @@ static void look(struct scan_op *op)
 	while (op->pos < f->inode.current.size) {
 		struct scan *s = op->scan;
 		uint64_t no = op->pos / bytes;
-		struct scan_entry *e;
 
 		if (no > s->last && lent && !want && no - op->req->off / bytes >= LENT_BLOCKS) {
 			finish(op, -EAGAIN, op->pos);
@@ -159,7 +158,8 @@ static void look(struct scan_op *op)
 		}
 		while (op->at < s->n && s->entry[op->at].no < no)
 			op->at++;
-		e = op->at < s->n ? &s->entry[op->at] : NULL;
+		const struct scan_entry *e = op->at < s->n ? &s->entry[op->at] : NULL;
+
 		if (e && e->no == no && lent) {
 			if ((e->pages > 0) == want) {
 				finish(op, 0, op->pos);

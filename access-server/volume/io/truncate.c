@@ -12,10 +12,11 @@ static void zero_part(struct file *f, const struct scan_entry *e, uint64_t off, 
 	uint64_t bytes = file_block_bytes(f), start = e->no * bytes;
 	uint64_t from = MAX(off, start), to = MIN(end, start + bytes);
 	struct block *b = scan_block(f, e);
+	const struct new_record zeros = {
+	        .op = WRITE_ZERO, .off = (uint32_t)(from - start), .len = (uint32_t)(to - from), .gate = gate};
 
 	if (from < to && !(e->holes && !b->records))
-		writer_add(f, b, WRITE_ZERO, (uint32_t)(from - start), (uint32_t)(to - from),
-			   (struct slice){0}, gate);
+		writer_add(b, &zeros);
 }
 
 static void cut(struct scan_op *op)
@@ -31,17 +32,13 @@ static void cut(struct scan_op *op)
 		file_requeue(f, req); /* another truncate was faster */
 		return;
 	}
-	f->inode.current.size = size;
-	attr_now(f, true);
-	attr_dirty(f, true);
+	attr_resize(f, size);
+	attr_touch(f);
 	if (s->n > 0 && !PLANTED(VOLUME_BUG_NO_TRIM)) {
-		f->inode.trim_from = size;
-		f->inode.trim_at = (struct version){f->lease.epoch, f->blocks.n + 1};
-		CHECK(attr_write(f));
-		f->blocks.gate = f->blocks.n;
+		trim_begin(f);
 		for (unsigned i = 0; i < s->n; i++)
 			zero_part(f, &s->entry[i], size, (s->entry[i].no + 1) * bytes, f->blocks.gate);
-		f->inode.trim_n = f->blocks.n;
+		trim_zeroed(f);
 		file_hurry(f);
 	}
 	scan_op_end(op);
@@ -69,7 +66,7 @@ bool truncate_try(struct file *f, struct vol_req *req)
 	if (f->inode.trim_from != UINT64_MAX || f->blocks.gate || f->recovery.partial ||
 	    !block_known(f, BLOCK_ATTR))
 		return false;
-	f->engine.cached |= front_remembers(req);
+	cache_filled(f, req);
 	req->size_before = f->inode.current.size;
 	if (undo_is_late(f, req)) {
 		setattr_after_truncate(f, req, 0);
@@ -80,24 +77,11 @@ bool truncate_try(struct file *f, struct vol_req *req)
 		scan_op_start(f, req, size / bytes, FILE_BYTES_MAX / bytes - 1, cut);
 		return true;
 	}
-	if (size > f->inode.current.size) {
-		f->inode.current.size = size;
-		attr_dirty(f, true);
-	}
-	attr_now(f, true);
+	if (size > f->inode.current.size)
+		attr_resize(f, size);
+	attr_touch(f);
 	setattr_after_truncate(f, req, 0);
 	return true;
-}
-
-/* The trim is done, and the next attribute record will say so. Until then the old record does no harm: all
- * blocks that it would trim have newer versions. */
-void truncate_progress(struct file *f)
-{
-	if (f->inode.trim_from == UINT64_MAX || f->recovery.partial || f->lease.mode != LEASE_EXCLUSIVE ||
-	    f->inode.trim_n == TRIM_DROPPED || !file_flushed(f, f->inode.trim_n))
-		return;
-	f->inode.trim_from = UINT64_MAX;
-	attr_dirty(f, false);
 }
 
 /* --- FALLOCATE --- */
@@ -114,12 +98,10 @@ static void grow(struct file *f, struct vol_req *req)
 	uint64_t end = range_end(req);
 
 	req->size_before = f->inode.current.size;
-	if (!(req->flags & VOL_F_KEEP_SIZE) && !(req->flags & VOL_F_PUNCH) && end > f->inode.current.size) {
-		f->inode.current.size = end;
-		attr_dirty(f, true);
-	}
-	attr_now(f, true);
-	f->engine.cached |= front_remembers(req);
+	if (!(req->flags & VOL_F_KEEP_SIZE) && !(req->flags & VOL_F_PUNCH) && end > f->inode.current.size)
+		attr_resize(f, end);
+	attr_touch(f);
+	cache_filled(f, req);
 	vol_complete(f->v, req, 0);
 }
 

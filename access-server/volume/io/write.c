@@ -73,33 +73,26 @@ void write_ahead(struct file *f)
 	}
 }
 
-static void write_pieces(struct file *f, struct slice data, uint64_t off, uint64_t end)
+static void write_pieces(struct file *f, struct slice data, uint64_t off, uint64_t end, bool unowed)
 {
 	uint64_t bytes = file_block_bytes(f);
 
 	for (uint64_t no = off / bytes; no * bytes < end; no++) {
 		struct piece p = piece_of(f, no, off, end);
-		struct block *b = block_find(f, no);
-		uint8_t stale = block_stale(f, b);
+		struct new_record w = {
+			.op = WRITE_DATA, .off = p.off, .len = p.len, .unowed = unowed, .reserved = true};
 
-		for (unsigned i = 0; i < REPLICAS; i++)
-			if (!(stale >> i & 1))
-				b->paid[i] = (uint32_t)space_use(f->v, b->server[i],
-				                                 block_cost(p.off, p.len));
-		writer_add(f, b, WRITE_DATA, p.off, p.len,
-			   (struct slice){iobuf_get(data.buf),
-					  data.off + (uint32_t)(no * bytes + p.off - off), p.len},
-			   0);
+		w.data = (struct slice){iobuf_get(data.buf), data.off + (uint32_t)(no * bytes + p.off - off),
+		                        p.len};
+		writer_add(block_find(f, no), &w);
 	}
 }
 
 /* A durable write sends the attribute record at the same time, so that both take one round trip. */
 static void write_done(struct file *f, struct vol_req *req, bool unowed)
 {
-	f->blocks.unowed = unowed;
 	if (f->inode.size_dirty || ((req->flags & VOL_F_SYNC) && f->inode.times_dirty))
-		attr_write(f);
-	f->blocks.unowed = false;
+		attr_write_with(f, unowed);
 	flush_wait(f, req, f->blocks.n);
 }
 
@@ -125,7 +118,7 @@ bool write_try(struct file *f, struct vol_req *req)
 	struct volume *v = f->v;
 	bool append = req->flags & VOL_F_APPEND && !PLANTED(VOLUME_BUG_APPEND_EARLY);
 	uint64_t off = append ? f->inode.current.size : req->off, end;
-	bool durable = (req->flags & (VOL_F_DSYNC | VOL_F_SYNC)) != 0, room = false, attr_unowed;
+	bool durable = (req->flags & (VOL_F_DSYNC | VOL_F_SYNC)) != 0, room = false, unowed, attr_unowed;
 	struct slice data;
 	int rc;
 
@@ -163,21 +156,18 @@ bool write_try(struct file *f, struct vol_req *req)
 		return true;
 	}
 	/* Nobody is told of a durable write before it is flushed, and it can be done again (reclaim.c). */
-	f->blocks.unowed = durable && !append;
-	attr_unowed = f->blocks.unowed && !f->inode.size_dirty && !f->inode.times_set;
-	write_pieces(f, data, off, end);
-	f->blocks.unowed = false;
+	unowed = durable && !append;
+	attr_unowed = unowed && !f->inode.size_dirty && !f->inode.times_set;
+	write_pieces(f, data, off, end, unowed);
 	iobuf_put(data.buf);
-	attr_now(f, true);
-	if (end > f->inode.current.size) {
-		f->inode.current.size = end;
-		attr_dirty(f, true);
-	}
+	attr_touch(f);
+	if (end > f->inode.current.size)
+		attr_resize(f, end);
 	v->stats.writes++;
 	f->io.written_at = v->now;
 	if (req->flags & VOL_F_WRITEBACK)
 		mapped_written(f);
-	f->engine.cached |= front_remembers(req);
+	cache_filled(f, req);
 	req->out_off = off;
 	req->out_len = req->data.len;
 	if (durable)

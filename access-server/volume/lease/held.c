@@ -69,6 +69,6 @@ bool file_may_idle(const struct file *f)
 		return false;
 	if (f->lease.timer.slot || f->inode.timer.slot || f->blocks.resync_timer.slot)
 		return false;
-	return !(f->blocks.wants_repair && f->blocks.unsynced_n) &&
+	return !(f->repair.wanted && f->blocks.unsynced_n) &&
 	       (f->blocks.map || !f->inode.known || !file_regular(f));
 }

@@ -1,8 +1,5 @@
-/* The lease on a file's data: asked for at the first operation, kept while nobody wants it.
- *
- *   IDLE --lease_ask--> ASK --r_lease--> IDLE (lease held) or RECOVER (recovery.c) --> IDLE
- *   IDLE --recall--> INVAL --> DRAIN --> SETTLE --> RELEASE --> IDLE            (recall.c)
- *   any, exclusive --session ended--> RECLAIM --r_lease--> IDLE, or LOST       (reclaim.c)
+/* The lease on a file's data: asked for at the first operation, kept while nobody wants it. phase.c has
+ * the states.
  *
  * Invariants (P2, P3, traps A9, A10):
  * - records exist only under an exclusive lease; lease_none() finds none, or they were dropped by
@@ -74,7 +71,7 @@ void lease_fini(struct file *f)
 {
 	lease_call_cancel(f);
 	timer_stop(f->v, &f->lease.timer);
-	cache_inval_forget(f);
+	file_lru_remove(f);
 }
 
 void lease_call(struct file *f, const struct msg *m, void (*done)(struct session_call *c, const struct msg *m))
@@ -116,43 +113,55 @@ static void placement_new(struct file *f, const struct msg_r_lease *r)
 		return;
 	reads_abort(f);
 	scans_abort(f);
-	learns_cancel(f);
-	f->blocks.unsynced_n = 0;
+	blocks_moved(f);
 }
 
-static void take_attr(struct file *f, const struct msg_r_lease *r)
+static void take_grant(struct file *f, const struct msg_r_lease *r)
 {
+	lag_reset(f);
 	placement_new(f, r);
-#define X(kind, name, ...) f->inode.catalog.name = r->name;
-	INODE_FIELDS(X)
-#undef X
-	f->inode.known = true;
+	inode_granted(f, r);
 	killpriv_known(f);
-	f->inode.current.size = r->size;
-	f->blocks.pages = r->pages;
-	f->inode.current.atime = r->atime;
-	f->inode.current.mtime = r->mtime;
-	f->inode.current.ctime = r->ctime;
 	f->lease.epoch = r->epoch;
-	f->inode.reported = r->told;
 	if (f->lease.epoch > f->lease.above)
 		f->lease.above = 0;
 	f->lease.again = false;
-	f->blocks.map = NULL;
-	file_set_placement(f);
+	f->lease.stale_reported = r->stale.len > 0;
+	uses_granted(f, (enum lease_mode)r->granted, r->watched);
+}
+
+static void begin_recovery(struct file *f, const struct msg_r_lease *r)
+{
+	lag_set_unclean(f, true);
+	recovery_ordered(f, r->recover == RECOVER_ACCEPT);
+	lease_move(f, PHASE_RECOVER, LEASE_NONE);
+	f->lease.asked = r->granted;
+	f->lease.granted_at = f->v->now;
+	if (f->lease.recalled)
+		timer_set(f->v, &f->lease.timer, f->v->now + NSEC_SEC);
+}
+
+static void begin_serving(struct file *f, const struct msg_r_lease *r)
+{
+	unreadable_forget(f);
+	lag_decode(f, r->stale);
+	lease_granted(f, (enum lease_mode)r->granted);
+	if (f->lease.mode == LEASE_EXCLUSIVE && f->blocks.map && !f->repair.only)
+		block_known(f, BLOCK_ATTR); /* flushes will need it soon */
+	if (f->blocks.unclean)
+		lease_release(f, LEASE_NONE);
 }
 
 static void ask_failed(struct file *f, const struct msg *m)
 {
 	int rc = m ? vol_status_errno(m->r_status.status) : -EAGAIN;
-	struct vol_req *req;
 
+	lease_set_phase(f, PHASE_IDLE);
 	if (rc != -ENOENT && rc != -ESTALE) {
 		timer_set(f->v, &f->lease.timer, f->v->now + ASK_AGAIN);
 	} else {
-		f->repair.only = false;
-		while ((req = req_pop(&f->engine.waiting)))
-			vol_complete(f->v, req, -ESTALE);
+		background_goes_on(f, false);
+		file_waiting_end(f, -ESTALE);
 	}
 	file_put_if_unused(f);
 }
@@ -190,7 +199,6 @@ static void on_lease(struct session_call *c, const struct msg *m)
 
 	if (!f)
 		return;
-	f->lease.phase = PHASE_IDLE;
 	if (!r || m->type != MSG_TYPE_r_lease || r->status != STATUS_OK ||
 	    r->granted == LEASE_NONE || r->ino != f->ino) {
 		ask_failed(f, m);
@@ -202,39 +210,36 @@ static void on_lease(struct session_call *c, const struct msg *m)
 	}
 	if (r->granted == LEASE_SHARED && shared_is_void(f, r->grant, ticket)) {
 		f->lease.lapses += shared_lapsed(f->v, ticket);
+		lease_set_phase(f, PHASE_IDLE);
 		file_wake(f);
 		return;
 	}
-	stale_fini(&f->blocks.stale);
-	stale_init(&f->blocks.stale);
-	if (f->lease.mode == LEASE_SHARED)
-		f->lease.mode = LEASE_NONE;
-	take_attr(f, r);
-	uses_granted(f, (enum lease_mode)r->granted, r->watched);
-	f->lease.stale_reported = r->stale.len > 0;
-	if (!r->recover)
-		unreadable_forget(f);
-	f->blocks.unclean = r->recover != RECOVER_NONE;
-	f->recovery.accept = r->recover == RECOVER_ACCEPT;
-	if (r->recover) {
-		f->lease.asked = r->granted;
-		f->lease.phase = PHASE_RECOVER;
-		f->lease.granted_at = f->v->now;
-		if (f->lease.recalled)
-			timer_set(f->v, &f->lease.timer, f->v->now + NSEC_SEC);
-		file_wake(f);
-		return;
-	}
-	if (!PLANTED(VOLUME_BUG_REPAIR_AHEAD) && stale_decode(&f->blocks.stale, r->stale.p, r->stale.len) < 0) {
-		vol_log(f->v, "volume.stale_map", "file=%" PRIu64 " stale map unreadable: recovering", f->ino);
-		f->blocks.unclean = true;
-	}
-	lease_granted(f, (enum lease_mode)r->granted, false);
-	if (f->lease.mode == LEASE_EXCLUSIVE && f->blocks.map && !f->repair.only)
-		block_known(f, BLOCK_ATTR); /* flushes will need it soon */
-	if (f->blocks.unclean)
-		lease_release(f, LEASE_NONE);
+	lease_move(f, PHASE_ASK, LEASE_NONE); /* a shared lease makes way for the new one */
+	take_grant(f, r);
+	if (r->recover)
+		begin_recovery(f, r);
+	else
+		begin_serving(f, r);
 	file_wake(f);
+}
+
+void lease_came_along(struct file *f, const struct msg_r_inode *r)
+{
+	if (f->lease.mode != LEASE_NONE || f->lease.phase != PHASE_IDLE)
+		return;
+	if (r->lease == LEASE_EXCLUSIVE) {
+		f->lease.epoch = r->epoch;
+		f->lease.announced = USE_WRITE;
+		inode_created(f, r->size);
+		lease_granted(f, LEASE_EXCLUSIVE);
+		blocks_all_known(f);
+	} else if (file_regular(f) && (r->state & (INODE_STALE | INODE_HELD | INODE_CLEAN)) == INODE_CLEAN) {
+		f->lease.epoch = r->epoch;
+		uses_granted(f, LEASE_SHARED, r->watched);
+		lease_granted(f, LEASE_SHARED);
+		if (f->engine.waiting) /* for the same lease, which the leader has refused for the moment */
+			file_wake(f);
+	}
 }
 
 /* True if a read should take an exclusive lease. Another site writes the file, and it is open for writing
@@ -254,7 +259,7 @@ void lease_ask(struct file *f, enum lease_mode mode)
 		return; /* the leader refused a moment ago */
 	if (f->lease.again)
 		mode = LEASE_EXCLUSIVE; /* blocks that were decided in this epoch must not be decided again */
-	f->lease.phase = PHASE_ASK;
+	lease_set_phase(f, PHASE_ASK);
 	f->lease.asked = mode;
 	f->lease.asked_at = f->v->now;
 	if (mode == LEASE_EXCLUSIVE)
@@ -275,7 +280,7 @@ void lease_again(struct file *f)
 	uint64_t epoch = f->lease.epoch;
 
 	lease_none(f);
-	f->repair.only = f->repair.background != NULL;
+	background_goes_on(f, true);
 	f->lease.above = MAX(f->lease.above, epoch + 1);
 	lease_ask(f, LEASE_EXCLUSIVE);
 }
@@ -290,30 +295,21 @@ static nsec_t turn(const struct file *f)
 	return f->lease.asked == LEASE_EXCLUSIVE ? MIN(2 * (f->v->now - since), TURN_MAX) : 0;
 }
 
-/* `fresh`: the file was just created, so it has no blocks yet. */
-void lease_granted(struct file *f, enum lease_mode mode, bool fresh)
+void lease_granted(struct file *f, enum lease_mode mode)
 {
-	CHECK(!f->blocks.records && !f->blocks.table);
 	CHECK(f->lease.mode == LEASE_NONE && mode != LEASE_NONE);
 	CHECK(!f->recovery.run);
 	CHECK(!f->engine.idle);
-	f->lease.phase = PHASE_IDLE;
-	f->lease.mode = mode;
+	lease_move(f, PHASE_IDLE, mode);
 	f->lease.grant++;
-	f->names.holder = 0;
+	holder_forget(f);
 	f->lease.granted_at = f->v->now;
 	f->lease.hold_until = f->v->now + turn(f);
-	f->engine.served = false;
+	f->lease.yields = false;
 	/* then a shared one is tried */
 	f->lease.lapses = mode == LEASE_SHARED ? 0 : MIN(f->lease.lapses, LAPSES_MAX - 1);
-	f->blocks.n = f->blocks.flush_asked = f->blocks.hurried = 0;
-	f->inode.durable.size = f->inode.current.size;
-	f->inode.durable.firm_n = 0;
-	f->inode.durable.times_ahead = false;
-	attr_times_recorded(f, (struct times){(int64_t)f->inode.current.mtime, (int64_t)f->inode.current.ctime},
-	                    true);
-	f->inode.n_reported = false;
-	f->blocks.all_known = fresh;
+	blocks_lease_begins(f);
+	inode_lease_begins(f);
 	timer_stop(f->v, &f->lease.timer);
 	if (mode != LEASE_EXCLUSIVE)
 		return;
@@ -336,14 +332,14 @@ void lease_drop_shared(struct file *f)
 {
 	if (f->lease.mode != LEASE_SHARED)
 		return;
-	f->lease.mode = LEASE_NONE;
-	cache_invalidate(f);
 	/* This ends a recall of the lease. The invalidation may wait for a page that a read keeps locked, and
 	 * that read now waits for another lease, which could not be asked for while the recall went on. */
 	if (f->lease.phase == PHASE_INVAL && !PLANTED(VOLUME_BUG_RECALL_KEPT)) {
-		f->lease.phase = PHASE_IDLE;
+		lease_set_phase(f, PHASE_IDLE);
 		f->lease.recalled = false;
 	}
+	lease_move(f, f->lease.phase, LEASE_NONE);
+	cache_invalidate(f);
 	if (f->engine.waiting)
 		file_wake(f);
 }
@@ -356,56 +352,40 @@ void file_expire(struct file *f)
 	    (f->engine.handles || f->lease.phase != PHASE_IDLE || f->engine.inval_cookie)) {
 		lease_drop_shared(f);
 	} else if (f->lease.mode == LEASE_SHARED) {
-		f->lease.mode = LEASE_NONE;
-		f->engine.cache_suspect |= f->engine.cached;
+		lease_move(f, PHASE_IDLE, LEASE_NONE);
+		if (f->engine.cached)
+			cache_distrust(f);
 	}
-	f->names.meta = false;
-	f->names.attr_old = true;
+	meta_lease_expired(f);
 	if (f->engine.acl_cached && f->engine.handles)
 		fronts_invalidate(f->v, f->ino, VOL_ATTRIBUTES_ONLY, 0);
-	f->engine.acl_cached = false;
+	cache_acl_given(f, false);
 }
 
+/* Each room resets what it keeps for one lease. */
 void lease_drop(struct file *f)
 {
-	struct volume *v = f->v;
-
-	CHECK(!f->blocks.records);
 	lease_call_abandon(f);
-	if (f->lease.phase != PHASE_RECLAIM)
-		f->lease.phase = PHASE_IDLE;
-	f->lease.mode = LEASE_NONE;
-	recovery_abort(f);
-	repair_stop(f);
-	fill_stop(f);
-	learns_cancel(f);
+	lease_move(f, f->lease.phase == PHASE_RECLAIM ? PHASE_RECLAIM : PHASE_IDLE, LEASE_NONE);
+	recovery_lease_ends(f);
+	repair_lease_ends(f);
 	scans_abort(f);
 	reads_abort(f);
-	buffer_leave(f);
-	blocks_drop(f);
-	file_lru_remove(f);
-	stale_fini(&f->blocks.stale);
-	stale_init(&f->blocks.stale);
-	f->lease.stale_reported = false;
-	f->repair.repaired_at = 0;
-	f->blocks.unsynced_n = 0;
-	f->inode.size_dirty = f->inode.times_dirty = f->inode.times_set = false;
-	f->inode.trim_from = UINT64_MAX;
-	f->inode.trim_n = f->blocks.gate = 0;
-	f->lease.recalled = f->repair.only = f->recovery.partial = false;
-	f->blocks.unclean = f->lease.unserved = f->repair.to_move.wanted = f->names.in_doubt = false;
+	blocks_lease_ends(f);
+	inode_lease_ends(f);
+	deleg_doubt_ends(f);
 	holder_attr_refuse(f);
-	f->blocks.n = f->blocks.flush_asked = f->blocks.hurried = 0;
-	timer_stop(v, &f->lease.timer);
-	timer_stop(v, &f->inode.timer);
-	flush_check(f);
+	file_lru_remove(f);
+	f->lease.stale_reported = f->lease.recalled = f->lease.unserved = false;
+	timer_stop(f->v, &f->lease.timer);
+	flush_check(f); /* at once: the next lease numbers its records anew */
 }
 
 void lease_none(struct file *f)
 {
 	bool reclaiming = f->lease.phase == PHASE_RECLAIM && !PLANTED(VOLUME_BUG_QUEUE_KEPT);
 
-	f->lease.phase = PHASE_IDLE;
+	lease_set_phase(f, PHASE_IDLE);
 	lease_drop(f);
 	if (reclaiming) /* the reclaim has ended: a core server showed a higher seal before the answer came */
 		locks_reclaimed(f);
@@ -421,7 +401,6 @@ void lease_fencing(struct volume *v)
 {
 	struct file *f;
 
-	v->fence_told = true;
 	FILES_ACTIVE(v, f)
 		if (f->lease.phase == PHASE_IDLE && file_regular(f))
 			cache_invalidate(f);

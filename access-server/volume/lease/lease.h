@@ -5,6 +5,7 @@
 #pragma once
 
 #include "access-server/volume/engine/engine.h"
+#include "access-server/volume/io/io.h"
 
 #define LAPSES_MAX 4  /* after so many file_lease.lapses an exclusive lease is asked for, even to read */
 #define LOSSES_MAX 64 /* how many losses are remembered */
@@ -50,6 +51,7 @@ struct file_lease {
 
 	/* Recall and release. */
 	bool recalled;     /* a recall waits, or is under way */
+	bool yields;       /* this server wants to release it: there is no minimum hold time */
 	bool recall_held;  /* the recall means the exclusive lease, not a shared one */
 	enum lease_mode recall_to, release_to;
 	uint64_t recall_id;
@@ -90,13 +92,17 @@ struct vol_lease {
 /* --- lease_step.c --- */
 
 void lease_act_on(struct file *f, unsigned outcomes); /* enum outcome */
+/* True if the request may run now. In PHASE_IDLE and PHASE_ASK that depends on the lease, checked against the
+ * clock each time. In every other phase requests wait, with a few exceptions. */
+bool lease_admits(struct file *f, const struct vol_req *req, enum need need);
 void lease_step(struct file *f);                      /* after the waiting requests were tried */
 
 /* --- lease.c: acquiring and dropping --- */
 
 void lease_init(struct file *f);
 void lease_fini(struct file *f);
-void lease_granted(struct file *f, enum lease_mode mode, bool fresh);
+/* An answer about the inode grants r->lease: a shared one, or the exclusive one of a new file. */
+void lease_came_along(struct file *f, const struct msg_r_inode *r);
 bool lease_keeps_pages(const struct file *f, uint32_t grant); /* pages read under that lease are still valid */
 void lease_drop_shared(struct file *f); /* it has expired: drops what depends on it, also in the kernel */
 void file_expire(struct file *f);       /* its shared leases, on data and metadata, are over */
@@ -106,14 +112,14 @@ void lease_fencing(struct volume *v);   /* the session may end soon */
 
 /* False: the request has to wait. With *taken it is requeued later. */
 bool uses_admit(struct file *f, struct vol_req *req, bool *taken);
-void uses_granted(struct file *f, enum lease_mode mode, bool watched);
 
 /* --- recall.c, release_batch.c, stale_report.c --- */
 
 void recall_arrived(struct volume *v, uint64_t ino, unsigned what, unsigned to, uint64_t id);
 void recall_invalidated(struct volume *v, uint64_t cookie);
 void lease_release(struct file *f, enum lease_mode to); /* without a recall */
-void on_attr_timer(struct volume *v, struct vol_timer *t);
+/* Size and times have been dirty for a while: reports them, or writes an attribute record. */
+void releases_on_attr_timer(struct volume *v, struct vol_timer *t);
 void releases_fini(struct volume *v);
 
 /* --- loss.c, reclaim.c --- */
@@ -126,7 +132,6 @@ void lease_session_ended(struct volume *v, session_id_t old);
 /* --- held.c, trim_shared.c: not too many --- */
 
 void file_touch(struct file *f); /* its exclusive lease was used */
-void file_lru_remove(struct file *f);
 void lease_bound(struct volume *v);       /* releases some if there are too many */
 bool file_unused(const struct file *f);   /* nothing but what front ends know keeps it */
 bool file_may_idle(const struct file *f); /* unused, and nothing is under way or due for it */

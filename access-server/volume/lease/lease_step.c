@@ -5,7 +5,7 @@
 /* Two replicas are ahead of this server, or none can take a record. */
 static void give_up_writing(struct file *f)
 {
-	f->blocks.unclean = true;
+	lag_set_unclean(f, true);
 	file_fail(f);
 	lease_release(f, LEASE_NONE);
 }
@@ -14,7 +14,7 @@ static void recovered(struct file *f)
 {
 	struct recovery *r = recovery_adopt(f);
 
-	lease_granted(f, LEASE_EXCLUSIVE, false);
+	lease_granted(f, LEASE_EXCLUSIVE);
 	recovery_apply(r);
 }
 
@@ -40,6 +40,35 @@ void lease_act_on(struct file *f, unsigned outcomes)
 		lease_release(f, LEASE_NONE);
 	if (outcomes & OUTCOME_DOWNGRADE)
 		lease_release(f, f->engine.handles ? LEASE_SHARED : LEASE_NONE);
+}
+
+bool lease_admits(struct file *f, const struct vol_req *req, enum need need)
+{
+	switch (f->lease.phase) {
+	case PHASE_IDLE:
+	case PHASE_ASK:
+		break;
+	case PHASE_INVAL:
+		/* The invalidation waits for pages that requests keep locked, so reads and writes go on.
+		 * Attributes wait: this makes read(2) wait before it locks pages. */
+		if (need == NEED_NOTHING)
+			return req->op == VOL_FSYNC || req->op == VOL_OPEN || truncate_in_inval(f, req);
+		f->lease.inval_dirty = true;
+		break;
+	case PHASE_DRAIN:
+	case PHASE_SETTLE:
+	case PHASE_RELEASE:
+		return need == NEED_NOTHING && (req->op == VOL_FSYNC || req->op == VOL_OPEN);
+	case PHASE_RECOVER:
+		return need == NEED_NOTHING && req->op == VOL_OPEN;
+	case PHASE_RECLAIM:
+		return false; /* a handle that is opened now could be lost together with the others */
+	}
+	if (need == NEED_NOTHING)
+		return true;
+	if (!f->blocks.map)
+		return false;
+	return file_lease_good(f, need == NEED_SHARED ? LEASE_SHARED : LEASE_EXCLUSIVE);
 }
 
 static enum lease_mode lease_wanted(struct file *f)

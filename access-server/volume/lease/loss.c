@@ -19,30 +19,21 @@ void file_fail(struct file *f)
 	bool dropped = f->blocks.records > 0 || f->inode.size_dirty || f->names.in_doubt;
 	bool held = f->lease.mode == LEASE_EXCLUSIVE || locks_held(f);
 	struct handle *h;
-	struct vol_req *req;
 
-	f->inode.size_dirty = f->inode.times_dirty = false;
+	inode_drop_changes(f);
 	holder_attr_refuse(f); /* what they wait for is not going to be durable */
 	writer_drop(f);
-	f->inode.trim_n = TRIM_DROPPED;
 	if (!PLANTED(VOLUME_BUG_RETRY_FLUSH)) {
-		f->engine.losses++;
-		v->engine.losses++;
-		DL_FOREACH(f->engine.handles, h) {
-			h->sync_fails |= held && uses_known(v);
-			if (h->lost ||
-			    (h->read_only && (uses_known(v) ? !locks_held_through(f, h->id) : !held)))
-				continue;
-			v->stats.lost_handles++;
-			h->lost = true;
-		}
-		if (dropped && !f->engine.handles && !f->repair.background) {
-			v->engine.errors += f->engine.error == 0;
-			f->engine.error = -EIO;
-		}
+		file_count_loss(f);
+		if (held && uses_known(v))
+			handles_fail_syncs(f);
+		DL_FOREACH(f->engine.handles, h)
+			if (!h->read_only || (uses_known(v) ? locks_held_through(f, h->id) : held))
+				handle_lose(h);
+		if (dropped && !f->engine.handles && !f->repair.background)
+			file_keep_error(f);
 	}
-	while ((req = req_pop(&f->io.flushing)))
-		vol_complete(v, req, -EIO);
+	flush_fail(f);
 	file_waiting_fail(f);
 }
 

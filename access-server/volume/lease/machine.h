@@ -3,6 +3,10 @@
 
 #include "access-server/volume/state.h"
 
+/* --- phase.c --- */
+void lease_move(struct file *f, enum file_phase phase, enum lease_mode mode); /* an illegal move is a bug */
+void lease_set_phase(struct file *f, enum file_phase phase);                  /* the mode stays */
+
 /* --- lease.c --- */
 bool file_takes_over(const struct file *f); /* a read takes the lease for the writes that will follow */
 void lease_ask(struct file *f, enum lease_mode mode);
@@ -11,6 +15,7 @@ void lease_call(struct file *f, const struct msg *m, void (*done)(struct session
 struct file *lease_call_end(struct session_call *c, ticket_t *ticket);
 void lease_call_cancel(struct file *f);
 void lease_call_abandon(struct file *f);
+void lease_granted(struct file *f, enum lease_mode mode);
 void lease_again(struct file *f); /* asks for the next epoch, to recover the file once more */
 void lease_none(struct file *f);  /* drops everything that depended on the lease */
 void lease_drop(struct file *f);  /* the same, but a reclaim goes on */
@@ -27,6 +32,7 @@ bool reclaim_sealed(struct file *f);
 
 /* --- uses.c --- */
 void uses_forget(struct file *f); /* a client was away, or is from now on: the next use is announced again */
+void uses_granted(struct file *f, enum lease_mode mode, bool watched);
 bool uses_known(const struct volume *v);    /* the cluster's level has them */
 enum file_use uses_waiting(struct file *f); /* the strongest that a waiting request needs */
 
@@ -52,6 +58,7 @@ void releases_hurry(struct file *f); /* sends the message at once, because someb
 void releases_leave(struct file *f); /* the file leaves PHASE_RELEASE */
 
 /* --- held.c --- */
+void file_lru_remove(struct file *f);
 void file_not_releasing(struct file *f); /* the lease stays here after all */
 
 /* --- stale_report.c --- */

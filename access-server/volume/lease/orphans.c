@@ -24,7 +24,7 @@ static bool file_give_up_orphan(struct file *f)
 		return false;
 	f->lease.gone = true;
 	revoke_disowned(f);
-	f->names.meta = false;
+	meta_lease_drop(f);
 	if (f->lease.mode == LEASE_EXCLUSIVE)
 		lease_release(f, LEASE_NONE);
 	file_put_if_unused(f);

@@ -27,6 +27,12 @@
 #define INVAL_HELD_FOR (ATTR_VALID_MAX + 50 * NSEC_MSEC) /* the kernel rounds times to jiffies */
 #define HELD_LOOK (50 * NSEC_MSEC)
 
+/* True if the lease has served an operation, or does not have to. */
+static bool served(const struct file *f)
+{
+	return f->engine.served_grant == f->lease.grant || f->lease.yields;
+}
+
 static void ack(struct file *f)
 {
 	vol_send_recall_ack(f->v, f->ino, RECALL_DATA, f->lease.recall_to, f->lease.recall_id);
@@ -38,25 +44,24 @@ static void ack(struct file *f)
 static void ack_while_asking(struct file *f)
 {
 	if (f->lease.recall_to == LEASE_NONE)
-		f->lease.mode = LEASE_NONE;
+		lease_move(f, PHASE_ASK, LEASE_NONE);
 	ack(f);
 	f->lease.recalled = f->lease.recall_held && f->lease.asked == LEASE_EXCLUSIVE;
 }
 
 static void inval_start(struct file *f)
 {
-	f->lease.phase = PHASE_INVAL;
+	lease_set_phase(f, PHASE_INVAL);
 	f->lease.inval_dirty = false;
-	f->engine.cached = true;
-	cache_invalidate(f);
+	cache_invalidate_anyway(f);
 	if (f->lease.mode == LEASE_EXCLUSIVE)
 		timer_set(f->v, &f->lease.timer, f->v->now + INVAL_HELD_FOR);
 }
 
 static void drain_start(struct file *f)
 {
-	f->lease.phase = PHASE_DRAIN;
-	timer_set(f->v, &f->lease.timer, f->v->now + (f->engine.served ? DRAIN_FOR : DRAIN_FIRST_FOR));
+	lease_set_phase(f, PHASE_DRAIN);
+	timer_set(f->v, &f->lease.timer, f->v->now + (served(f) ? DRAIN_FOR : DRAIN_FIRST_FOR));
 	file_wake(f);
 }
 
@@ -110,7 +115,7 @@ void recall_start(struct file *f)
 		timer_set_sooner(v, &f->lease.timer, repair_turn(f));
 		return;
 	}
-	if (!f->engine.served && !f->repair.only && v->now < f->lease.granted_at + least(f)) {
+	if (!served(f) && !f->repair.only && v->now < f->lease.granted_at + least(f)) {
 		timer_set_sooner(v, &f->lease.timer, f->lease.granted_at + least(f));
 		return;
 	}
@@ -137,27 +142,26 @@ void recall_start(struct file *f)
 
 void recall_invalidated(struct volume *v, uint64_t cookie)
 {
-	struct file *f;
+	struct file *f = cache_invalidated(v, cookie);
 
-	HASH_FIND(engine.hh_inval, v->engine.invals, &cookie, sizeof(cookie), f);
-	if (!f || --f->engine.inval_waiting > 0)
+	if (!f)
 		return;
-	cache_inval_forget(f);
-	f->engine.cache_suspect = false;
 	if (f->lease.phase == PHASE_ASK && f->lease.recalled && f->lease.mode == LEASE_SHARED) {
 		/* Reads have put new pages into the cache meanwhile. */
 		if (f->engine.cached && ++f->lease.inval_rounds < INVAL_ROUNDS) {
 			cache_invalidate(f);
 			return;
 		}
-		f->engine.cache_suspect = f->engine.cached;
+		if (f->engine.cached)
+			cache_distrust(f);
 		ack_while_asking(f);
 	} else if (f->lease.phase == PHASE_INVAL && f->lease.inval_dirty &&
 	           ++f->lease.inval_rounds < INVAL_ROUNDS) {
 		inval_start(f);
 	} else if (f->lease.phase == PHASE_INVAL) {
 		/* There were new pages each time. The next open drops them. */
-		f->engine.cache_suspect = f->lease.inval_dirty;
+		if (f->lease.inval_dirty)
+			cache_distrust(f);
 		drain_start(f);
 	}
 }
@@ -172,15 +176,14 @@ void recall_step(struct file *f)
 		reads_abort(f);
 		scans_abort(f);
 		if (f->lease.mode != LEASE_EXCLUSIVE) {
-			f->lease.phase = PHASE_IDLE;
-			f->lease.mode = LEASE_NONE;
+			lease_move(f, PHASE_IDLE, LEASE_NONE);
 			timer_stop(v, &f->lease.timer);
 			ack(f);
 			file_wake(f);
 			return;
 		}
 		repair_stop(f);
-		f->lease.phase = PHASE_SETTLE;
+		lease_set_phase(f, PHASE_SETTLE);
 		resync_schedule(f, 0); /* it runs only if the flush needs it */
 		f->lease.settle_since = v->now;
 		timer_set(v, &f->lease.timer, v->now + SETTLE_FIRST_LOOK);
@@ -217,11 +220,10 @@ void recall_timer(struct file *f)
 void release_unrecovered(struct file *f)
 {
 	recovery_abort(f);
-	f->blocks.unclean = f->lease.unserved = true;
-	f->lease.recalled = true;
+	lag_set_unclean(f, true);
+	f->lease.recalled = f->lease.unserved = true;
 	f->lease.recall_to = LEASE_NONE;
-	f->lease.mode = LEASE_EXCLUSIVE;
-	f->lease.phase = PHASE_SETTLE;
+	lease_move(f, PHASE_SETTLE, LEASE_EXCLUSIVE);
 	file_wake(f);
 }
 
@@ -229,7 +231,7 @@ void lease_release(struct file *f, enum lease_mode to)
 {
 	if (f->lease.phase != PHASE_IDLE || f->lease.mode == LEASE_NONE || f->lease.recalled)
 		return;
-	f->lease.recalled = f->engine.served = true;
+	f->lease.recalled = f->lease.yields = true;
 	f->lease.recalled_at = f->v->now;
 	f->lease.recall_to = to;
 	f->lease.recall_id = 0;

@@ -46,18 +46,14 @@ static bool owes(const struct file *f)
 /* The handles open for writing, and with `lockers` those that hold a lock. */
 static void lose(struct file *f, bool lockers, const char *why, server_id_t by)
 {
-	struct volume *v = f->v;
 	struct handle *h;
 
 	lease_log_loss(f, why, by);
-	f->engine.losses++;
-	v->engine.losses++;
-	DL_FOREACH(f->engine.handles, h) {
-		if (h->lost || PLANTED(VOLUME_BUG_RETRY_FLUSH))
-			continue;
-		h->lost = !h->read_only || (lockers && locks_held_through(f, h->id));
-		v->stats.lost_handles += h->lost;
-	}
+	file_count_loss(f);
+	DL_FOREACH(f->engine.handles, h)
+		if ((!h->read_only || (lockers && locks_held_through(f, h->id))) &&
+		    !PLANTED(VOLUME_BUG_RETRY_FLUSH))
+			handle_lose(h);
 	file_waiting_fail(f);
 	if (lockers)
 		locks_lost(f);
@@ -68,29 +64,12 @@ static void lose(struct file *f, bool lockers, const char *why, server_id_t by)
 /* Readers go on, but no fsync may hide the loss (trap A9a). */
 static void lose_buffer(struct file *f, const char *why, server_id_t by)
 {
-	struct vol_req *req;
-	struct handle *h;
-
-	while ((req = req_pop(&f->io.flushing)))
-		vol_complete(f->v, req, -EIO);
-	DL_FOREACH(f->engine.handles, h)
-		h->sync_fails = !PLANTED(VOLUME_BUG_RETRY_FLUSH);
-	if (!f->engine.handles && !f->repair.background) {
-		f->v->engine.errors += f->engine.error == 0;
-		f->engine.error = -EIO;
-	}
+	flush_fail(f);
+	if (!PLANTED(VOLUME_BUG_RETRY_FLUSH))
+		handles_fail_syncs(f);
+	if (!f->engine.handles && !f->repair.background)
+		file_keep_error(f);
 	lose(f, false, why, by);
-}
-
-/* Durable writes and syncs that were not answered begin again, before all that came later. */
-static void repeat_flushes(struct file *f)
-{
-	while (f->io.flushing) {
-		struct vol_req *last = rs(f->io.flushing)->prev;
-
-		req_remove(last);
-		req_push_front(&f->engine.waiting, last);
-	}
 }
 
 /* The epoch is over. The next lease has what a recovery found. */
@@ -98,7 +77,7 @@ static void end_epoch(struct file *f, const char *why, server_id_t by)
 {
 	if (owes(f) && !PLANTED(VOLUME_BUG_OWED_DROPPED))
 		lose_buffer(f, why, by);
-	repeat_flushes(f);
+	flush_repeat(f);
 	holder_attr_refuse(f);
 	writer_drop(f);
 	lease_drop(f);
@@ -121,7 +100,7 @@ static void refused(struct file *f, const struct msg_r_lease *r)
 {
 	if (f->lease.mode == LEASE_EXCLUSIVE && r->told.epoch == f->lease.epoch && r->told.n >= f->blocks.n &&
 	    f->lease.given == GIVEN_PERHAPS)
-		f->inode.size_dirty = f->inode.times_set = false; /* the release was taken */
+		report_was_taken(f);
 	if (f->lease.mode == LEASE_EXCLUSIVE)
 		end_epoch(f, TAKEN, r->taken_by);
 	else
@@ -174,13 +153,13 @@ static void on_reclaim(struct session_call *c, const struct msg *m)
 	     (m->r_lease.epoch != f->lease.epoch || m->r_lease.granted != LEASE_EXCLUSIVE))) {
 		if (m->type == MSG_TYPE_r_lease && m->r_lease.told.epoch == f->lease.epoch &&
 		    m->r_lease.told.n >= f->blocks.n)
-			f->inode.size_dirty = false; /* the release was taken, so nothing is lost */
+			report_was_taken(f); /* so nothing is lost */
 		lease_lost(f, TAKEN, m->type == MSG_TYPE_r_lease ? m->r_lease.taken_by : 0);
 		locks_reclaimed(f);
 		return;
 	}
-	f->lease.phase = PHASE_IDLE;
-	f->names.in_doubt = false;
+	lease_set_phase(f, PHASE_IDLE);
+	deleg_doubt_ends(f);
 	if (f->lease.role != RECLAIM_ANY)
 		uses_forget(f);
 	killpriv_unknown(f); /* while there was no session, others could change these */
@@ -237,7 +216,7 @@ static void file_session_ended(struct file *f, session_id_t old)
 		f->lease.reclaim_session = old;
 		f->lease.given = f->lease.phase == PHASE_RELEASE ? GIVEN_PERHAPS : GIVEN_NOT;
 	}
-	f->lease.phase = PHASE_RECLAIM;
+	lease_set_phase(f, PHASE_RECLAIM);
 	f->lease.recalled = false;
 	file_not_releasing(f);
 	timer_stop(f->v, &f->lease.timer);

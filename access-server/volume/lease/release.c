@@ -9,7 +9,7 @@ void lease_released(struct file *f, enum status status, ticket_t ticket)
 	struct stale_map stale;
 
 	if (status == STATUS_BUSY || status == STATUS_NOT_LEADER) {
-		f->lease.phase = PHASE_SETTLE;
+		lease_set_phase(f, PHASE_SETTLE);
 		timer_set(f->v, &f->lease.timer, f->v->now + 50 * NSEC_MSEC);
 		return;
 	}
@@ -23,25 +23,16 @@ void lease_released(struct file *f, enum status status, ticket_t ticket)
 		return;
 	}
 	kept = f->lease.release_to;
-	stale = f->blocks.stale;
-	stale_init(&f->blocks.stale);
-	f->inode.catalog.state =
-	    (uint8_t)((f->inode.catalog.state & ~(INODE_HELD | INODE_STALE | INODE_CLEAN)) |
-	              (f->blocks.unclean ? 0 : INODE_CLEAN));
-	f->inode.catalog.size = f->inode.current.size;
-	f->inode.catalog.pages = f->blocks.pages;
-	f->inode.catalog.atime = f->inode.current.atime;
-	f->inode.catalog.mtime = f->inode.current.mtime;
-	f->inode.catalog.ctime = MAX(f->inode.current.ctime, f->inode.catalog.ctime);
+	stale_copy(&stale, &f->blocks.stale);
+	report_released(f);
 	lease_none(f);
 	/* The remaining lease may have been recalled or expired before this answer came. */
 	if (kept == LEASE_SHARED && session_shared_valid(f->v->session) &&
 	    !revoked_since(f->v, f->ino, ticket)) {
-		f->blocks.stale = stale;
-		f->lease.mode = LEASE_SHARED;
-	} else {
-		stale_fini(&stale);
+		lag_keep(f, &stale);
+		lease_move(f, PHASE_IDLE, LEASE_SHARED);
 	}
+	stale_fini(&stale);
 	if (f->repair.background)
 		background_ended(f);
 	file_wake(f);
@@ -79,11 +70,7 @@ static void release_send(struct file *f)
 	uint8_t *bytes;
 
 	releases_leave(f);
-	lag_unsynced_to_stale(f);
-	/* Repair splits runs of stale blocks, and a release has room for so many runs. If they do not fit,
-	 * the next holder has to find out. */
-	if (!f->blocks.unclean && !stale_coarsen(&f->blocks.stale, STALE_RUNS_MAX))
-		f->blocks.unclean = true;
+	lag_prepare_release(f);
 	if (!report_suffices(f) && (f->inode.size_dirty || f->inode.times_dirty)) {
 		release_step(f);
 		return;
@@ -93,14 +80,14 @@ static void release_send(struct file *f)
 		f->lease.recall_to = LEASE_NONE;
 	CHECK(f->lease.mode == LEASE_EXCLUSIVE);
 	CHECK(!f->blocks.records); /* all replicas have everything, or are marked (trap A5) */
-	f->lease.phase = PHASE_RELEASE;
+	lease_set_phase(f, PHASE_RELEASE);
 	f->lease.release_to = f->lease.recall_to;
 	len = stale_encoded_bytes(&stale);
 	bytes = mem_new(len ? len : 1);
 	stale_encode(&stale, bytes);
 	stale_fini(&stale);
 	m.op_release.to = (uint8_t)f->lease.recall_to;
-	report_fill(f, &m.op_release);
+	report_fill(f, REPORT_CURRENT, &m.op_release);
 	m.op_release.stale = (struct span){bytes, (uint32_t)len};
 	timer_stop(f->v, &f->lease.timer);
 	if (!f->lease.recall_id && release_is_plain(&m.op_release) && !deleg_find_new(f->v, f->ino)) {

@@ -30,29 +30,16 @@ void releases_leave(struct file *f)
 	if (f->lease.batch)
 		f->lease.batch->file[f->lease.batch_at] = NULL;
 	f->lease.batch = NULL;
-	f->inode.reporting = false;
+	report_over(f);
 }
 
-/* The catalog knows the size and times in `bytes` now. Changes since then still have to be written. */
-static void told(struct file *f, const uint8_t bytes[RELEASE_BYTES])
+static void accepted(struct file *f, const uint8_t bytes[RELEASE_BYTES])
 {
 	struct cursor c = {bytes, RELEASE_BYTES, false};
 	struct msg m;
 
 	CHECK(release_take(&c, 0, &m));
-	f->inode.reported = m.op_release.told;
-	f->inode.durable.size = m.op_release.size;
-	f->inode.catalog.size = m.op_release.size;
-	f->inode.catalog.pages = m.op_release.pages;
-	f->inode.catalog.atime = m.op_release.atime;
-	f->inode.catalog.mtime = m.op_release.mtime;
-	f->inode.catalog.ctime = MAX(f->inode.catalog.ctime, m.op_release.ctime);
-	if (!f->inode.reporting)
-		return;
-	f->inode.size_dirty = f->inode.times_dirty = f->inode.times_set = f->inode.durable.times_ahead = false;
-	attr_times_recorded(f, (struct times){(int64_t)f->inode.current.mtime, (int64_t)f->inode.current.ctime},
-	                    true);
-	timer_stop(f->v, &f->inode.timer);
+	report_accepted(f, &m.op_release);
 }
 
 static enum status status_of(const struct msg *m, uint64_t ino)
@@ -90,7 +77,7 @@ static void on_answer(struct session_call *c, const struct msg *m)
 			continue;
 		status = m ? status_of(m, f->ino) : STATUS_NO_SESSION;
 		if (f->lease.phase == PHASE_IDLE && status == STATUS_OK)
-			told(f, r->bytes[i]);
+			accepted(f, r->bytes[i]);
 		releases_leave(f);
 		if (m &&
 		    (f->lease.phase == PHASE_RELEASE || (f->lease.phase == PHASE_IDLE && is_final(status))))
@@ -195,23 +182,20 @@ bool releases_tell(struct file *f)
 	    f->lease.stale_reported || f->blocks.unsynced_n || deleg_find_new(f->v, f->ino) ||
 	    !vol_session_valid(f->v))
 		return false;
-	report_fill(f, &m);
-	attr_times_recorded(f, (struct times){INT64_MIN, INT64_MIN}, true); /* unknown until the answer */
+	report_fill(f, REPORT_CURRENT, &m);
 	add(f, &m, GATHER);
-	f->inode.reporting = f->inode.n_reported = true;
+	report_sent(f);
 	return true;
 }
 
-void on_attr_timer(struct volume *v, struct vol_timer *t)
+void releases_on_attr_timer(struct volume *v, struct vol_timer *t)
 {
 	struct file *f = container_of(t, struct file, inode.timer);
 
 	if (f->lease.mode != LEASE_EXCLUSIVE ||
 	    !(f->inode.size_dirty || f->inode.times_dirty || f->inode.durable.times_ahead))
 		return;
-	if (f->lease.phase != PHASE_IDLE || releases_tell(f))
-		timer_set(v, t, v->now + TOLD_WITHIN);
-	else if (!attr_write_ahead(f))
+	if (f->lease.phase != PHASE_IDLE || releases_tell(f) || !attr_write_ahead(f))
 		timer_set(v, t, v->now + TOLD_WITHIN);
 }
 

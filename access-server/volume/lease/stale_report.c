@@ -34,17 +34,8 @@ void stale_report_clean(struct file *f)
 	if (!f->lease.stale_reported || f->lease.call || f->blocks.unclean || f->lease.phase != PHASE_IDLE ||
 	    !vol_session_valid(f->v))
 		return;
-	m.op_release.ino = f->ino;
-	m.op_release.epoch = f->lease.epoch;
 	m.op_release.to = LEASE_EXCLUSIVE;
-	m.op_release.clean = 1;
-	/* The size and times that the catalog has already. The present ones may not be durable yet. */
-	m.op_release.size = f->inode.catalog.size;
-	m.op_release.pages = f->inode.catalog.pages;
-	m.op_release.atime = f->inode.catalog.atime;
-	m.op_release.mtime = f->inode.catalog.mtime;
-	m.op_release.ctime = f->inode.catalog.ctime;
-	m.op_release.told = f->inode.reported;
+	report_fill(f, REPORT_UNCHANGED, &m.op_release); /* the current size may not be durable yet */
 	/* What was repaired is good only as long as no disk forgets it. */
 	if (!PLANTED(VOLUME_BUG_ACKS_FORGOTTEN))
 		m.op_release.shown = servers_shown(f);

@@ -182,7 +182,7 @@ static void session_ended(struct lock_op *op)
 	if (!req)
 		return;
 	rs(req)->names[1] = NULL;
-	req_push(&v->engine.fenced, req);
+	req_defer(v, req);
 }
 
 static bool handle_is_lost(struct volume *v, const struct vol_req *req)

@@ -74,10 +74,8 @@ static void take_dir_attr(struct name_op *op, const struct msg_r_inode *r, bool 
 	touch_dirs(op);
 	if (!leased || !f || !f->inode.known || f->names.attr_old)
 		return;
-	f->inode.catalog.nlink = r->dir_nlink;
-	f->inode.current.size = f->inode.catalog.size = r->dir_size;
-	f->inode.current.mtime = f->inode.catalog.mtime = r->dir_mtime;
-	f->inode.current.ctime = f->inode.catalog.ctime = r->dir_ctime;
+	inode_links_changed(f, r->dir_nlink, 0);
+	inode_dir_changed(f, r->dir_size, r->dir_mtime, r->dir_ctime);
 	f->names.meta = true;
 }
 

@@ -184,22 +184,12 @@ bool deleg_try(struct volume *v, struct vol_req *req)
 
 /* --- life --- */
 
-/* A change of the file or directory may be lost. The fsyncs that wait for it report that, or else the next
- * one. */
 static void change_lost(struct volume *v, uint64_t ino)
 {
 	struct file *f = file_find(v, ino);
-	struct vol_req *req;
 
-	if (!f)
-		return;
-	if (!f->io.flushing) {
-		v->engine.errors += f->engine.error == 0;
-		f->engine.error = -EIO;
-	}
-	while ((req = req_pop(&f->io.flushing)))
-		vol_complete(v, req, -EIO);
-	file_put_if_unused(f);
+	if (f)
+		flush_change_lost(f);
 }
 
 /* Whether a new file was entered in time is for the catalog to tell (op_reclaim). */
@@ -221,6 +211,11 @@ static void unmake(struct volume *v, const struct made *m)
 		f->names.in_doubt = true;
 	else
 		names_touch(v, m->ino);
+}
+
+void deleg_doubt_ends(struct file *f)
+{
+	f->names.in_doubt = false;
 }
 
 void deleg_lost(struct volume *v)

@@ -119,9 +119,7 @@ static void set_dir(struct volume *v, uint64_t ino, int entries, uint64_t now)
 {
 	struct file *dir = file_find(v, ino);
 
-	dir->inode.current.size = dir->inode.catalog.size += (uint64_t)(int64_t)entries;
-	dir->inode.current.mtime = dir->inode.catalog.mtime = now;
-	dir->inode.current.ctime = dir->inode.catalog.ctime = now;
+	inode_dir_changed(dir, dir->inode.catalog.size + (uint64_t)(int64_t)entries, now, now);
 	dir->names.meta = true;
 }
 
@@ -138,7 +136,7 @@ static void rename_here(struct volume *v, struct vol_req *req, struct held_dir *
 	names_renamed(v, req, &r);
 	set_dir(v, from, -1, now);
 	set_dir(v, to->ino, !over, now);
-	f->inode.catalog.ctime = MAX(now, f->inode.catalog.ctime);
+	inode_links_changed(f, f->inode.catalog.nlink, now);
 	f->names.meta = true;
 	alone_add(to, f);
 }
@@ -204,7 +202,8 @@ void deleg_unmove(struct volume *v, const struct made *m)
 
 	if (f) {
 		f->names.unentered = 0;
-		f->inode.catalog.nlink -= m->f.what == FILE_LINKED && f->inode.catalog.nlink > 1;
+		if (m->f.what == FILE_LINKED && f->inode.catalog.nlink > 1)
+			inode_links_changed(f, f->inode.catalog.nlink - 1, 0);
 		names_touch(v, m->ino);
 		file_put_if_unused(f);
 	}

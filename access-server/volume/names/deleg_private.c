@@ -56,7 +56,7 @@ void alone_wake(struct volume *v, struct held_dir *d)
 	struct vol_req *req;
 
 	while ((req = req_pop(&d->asking)))
-		req_push(&v->engine.fenced, req);
+		req_defer(v, req);
 }
 
 bool alone_waits(struct held_dir *d, struct vol_req *req)

@@ -113,8 +113,7 @@ void deleg_unremove(struct volume *v, uint64_t ino)
 		return;
 	f->names.unentered = 0;
 	f->names.unlinked_at = 0;
-	f->inode.catalog.nlink = S_ISDIR(f->inode.catalog.mode) ? 2 : f->inode.catalog.nlink + 1;
-	f->inode.catalog.state &= (uint8_t)~INODE_ORPHAN;
+	inode_unlink_undone(f);
 	names_touch(v, ino);
 	file_put_if_unused(f);
 }

@@ -15,53 +15,6 @@ static bool same_kind(const struct file *f, const struct msg_r_inode *r)
 	return false;
 }
 
-/* True if `r` has an older placement than `known`. */
-static bool placed_before(const struct msg_r_inode *r, const struct msg_r_inode *known)
-{
-	uint32_t moves = MAX(r->moved0, MAX(r->moved1, r->moved2));
-
-	return moves < MAX(known->moved0, MAX(known->moved1, known->moved2)) || r->map < known->map;
-}
-
-/* True if the known placement is kept: while there is a lease, or an operation that began under one, and if
- * the answer is older than what is known. Answers can overtake each other, and an older one counts fewer
- * moves (trap A4). */
-static bool placement_stays(const struct file *f, const struct msg_r_inode *r)
-{
-	if (!f->inode.known)
-		return false;
-	return f->lease.mode != LEASE_NONE || (f->lease.phase != PHASE_IDLE && f->lease.phase != PHASE_ASK) ||
-	       f->io.reads || f->blocks.scans || f->io.scan_ops || placed_before(r, &f->inode.catalog);
-}
-
-/* `sizes`: size and times in `r` are up to date. Otherwise the old ones stay, and the kernel is told these
- * again: with a smaller size it would drop pages. */
-static void take_attr(struct file *f, const struct msg_r_inode *r, bool sizes)
-{
-	struct msg_r_inode old = f->inode.catalog;
-	bool stays = placement_stays(f, r);
-
-	f->inode.catalog = *r;
-	if (!sizes && f->inode.known) {
-		f->inode.catalog.size = old.size;
-		f->inode.catalog.pages = old.pages;
-		f->inode.catalog.atime = old.atime;
-		f->inode.catalog.mtime = old.mtime;
-		f->inode.catalog.ctime = MAX(old.ctime, r->ctime);
-	}
-	if (stays) {
-		f->inode.catalog.map = old.map;
-		f->inode.catalog.site0 = old.site0;
-		f->inode.catalog.site1 = old.site1;
-		f->inode.catalog.site2 = old.site2;
-		f->inode.catalog.moved0 = old.moved0;
-		f->inode.catalog.moved1 = old.moved1;
-		f->inode.catalog.moved2 = old.moved2;
-	}
-	f->inode.known = true;
-	f->names.attr_old = false;
-}
-
 /* `change`: `r` answers a change by this server, which is made even while it holds a lease. `late`: the inode
  * was recalled after the question. */
 static struct file *take(struct volume *v, const struct msg_r_inode *r, bool late, bool change)
@@ -80,21 +33,12 @@ static struct file *take(struct volume *v, const struct msg_r_inode *r, bool lat
 		return f;
 	if (!same_kind(f, r))
 		return f;
-	take_attr(f, r, r->meta != META_SIZE_AFAR);
+	inode_from_catalog(f, r, r->meta != META_SIZE_AFAR);
+	f->names.attr_old = false;
 	if (change)
 		killpriv_known(f);
 	else
 		killpriv_heard(f);
-	/* Nobody else changes size and times under a lease. A recovery needs those that came with the
-	 * lease. */
-	if (f->lease.mode == LEASE_NONE && f->lease.phase != PHASE_RELEASE && f->lease.phase != PHASE_RECOVER) {
-		f->inode.current.size = f->inode.catalog.size;
-		f->blocks.pages = f->inode.catalog.pages;
-		f->inode.current.atime = f->inode.catalog.atime;
-		f->inode.current.mtime = f->inode.catalog.mtime;
-		f->inode.current.ctime = f->inode.catalog.ctime;
-	}
-	file_set_placement(f);
 	/* Without a valid session the leader may forget what it granted without a recall. */
 	if (late || !leases)
 		return f;
@@ -102,14 +46,8 @@ static struct file *take(struct volume *v, const struct msg_r_inode *r, bool lat
 		f->names.meta = true;
 		f->names.holder = r->holder;
 	}
-	if (r->lease == LEASE_SHARED && f->lease.mode == LEASE_NONE && f->lease.phase == PHASE_IDLE &&
-	    file_regular(f) && !(r->state & (INODE_STALE | INODE_HELD)) && (r->state & INODE_CLEAN)) {
-		f->lease.epoch = r->epoch;
-		uses_granted(f, LEASE_SHARED, r->watched);
-		lease_granted(f, LEASE_SHARED, false);
-		if (f->engine.waiting) /* for the same lease, which the leader has refused for the moment */
-			file_wake(f);
-	}
+	if (r->lease == LEASE_SHARED)
+		lease_came_along(f, r);
 	return f;
 }
 
@@ -137,15 +75,8 @@ struct file *file_created_with_lease(struct volume *v, const struct msg_r_inode 
 	f = file_take_change(v, &plain, ticket);
 	/* If somebody wanted the file before this answer came, the lease may have been given back already
 	 * (recall.c). */
-	if (r->lease != LEASE_EXCLUSIVE || f->lease.mode != LEASE_NONE || f->lease.phase != PHASE_IDLE ||
-	    revoked_unknown_lease_since(v, ticket))
-		return f;
-	f->lease.epoch = r->epoch;
-	f->inode.reported = VERSION_NONE;
-	f->inode.current.size = r->size;
-	f->blocks.pages = 0;
-	f->lease.announced = USE_WRITE;
-	lease_granted(f, LEASE_EXCLUSIVE, true);
+	if (r->lease == LEASE_EXCLUSIVE && !revoked_unknown_lease_since(v, ticket))
+		lease_came_along(f, r);
 	return f;
 }
 
@@ -159,4 +90,26 @@ bool file_believed(const struct file *f)
 		if (f->v->now < i->believed_until + RUN_OUT)
 			return true;
 	return false;
+}
+
+void meta_lease_drop(struct file *f)
+{
+	f->names.meta = false;
+}
+
+void meta_lease_expired(struct file *f)
+{
+	f->names.meta = false;
+	f->names.attr_old = true;
+}
+
+bool holder_known(const struct file *f)
+{
+	return f->names.meta && f->names.holder && f->lease.mode == LEASE_NONE &&
+	       session_shared_valid(f->v->session);
+}
+
+void holder_forget(struct file *f)
+{
+	f->names.holder = 0;
 }

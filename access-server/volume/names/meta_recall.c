@@ -90,7 +90,7 @@ static void tell_kernel(struct names_recall *r)
 	if (!f || believed(f)) {
 		r->waiting += fronts_invalidate(v, r->ino, VOL_ATTRIBUTES_ONLY, r->cookie);
 		if (f)
-			f->engine.acl_cached = false;
+			cache_acl_given(f, false);
 	}
 	while (at < r->names_bytes) {
 		uint64_t dir = get_u64le(r->names + at);
@@ -133,7 +133,7 @@ static struct names_recall *recall_new(struct volume *v, uint64_t ino)
 
 	r->v = v;
 	r->ino = ino;
-	r->cookie = COOKIE_NAMES | ++v->engine.next_cookie;
+	r->cookie = COOKIE_NAMES | fronts_cookie(v);
 	r->timer.fire = on_timer;
 	DL_APPEND(names_of(v)->recalls, r);
 	return r;

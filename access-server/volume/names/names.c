@@ -129,7 +129,7 @@ static void session_ended(struct name_op *op)
 	}
 	rs(req)->names[2] = NULL;
 	op_free(op);
-	req_push(&v->engine.fenced, req);
+	req_defer(v, req);
 }
 
 static void on_reply(struct session_call *call, const struct msg *m)

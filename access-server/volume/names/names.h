@@ -57,6 +57,11 @@ struct file *file_take_inode(struct volume *v, const struct msg_r_inode *r, tick
 struct file *file_take_change(struct volume *v, const struct msg_r_inode *r, ticket_t ticket);
 /* The same for the answer to a CREATE that asked for an exclusive lease. The file has no blocks yet. */
 struct file *file_created_with_lease(struct volume *v, const struct msg_r_inode *r, ticket_t ticket);
+void meta_lease_drop(struct file *f);
+void meta_lease_expired(struct file *f); /* others may change mode, owner and ACLs from now on */
+/* True if the holder elsewhere is known, and so are all attributes that the catalog keeps. */
+bool holder_known(const struct file *f);
+void holder_forget(struct file *f);
 bool file_believed(const struct file *f); /* a front end may still cache its attributes, or a name of it */
 
 /* --- killpriv.c: setuid, setgid and capabilities --- */
@@ -77,6 +82,7 @@ bool deleg_setattr(struct file *f, const struct msg_op_setattr *s, struct msg *r
 void deleg_recalled(struct volume *v, uint64_t dir); /* another server reads the directory, or changes it */
 void deleg_note_blank(struct volume *v, uint64_t ino); /* a core server's disk is newer than this number */
 void deleg_lost(struct volume *v); /* the session has ended: what was not written back is lost */
+void deleg_doubt_ends(struct file *f); /* the file was reclaimed, or is given up */
 void deleg_release_all(struct volume *v); /* the server is about to exit */
 bool deleg_all_released(const struct volume *v);
 void file_not_alone(struct file *f); /* other servers may cache it */

@@ -49,7 +49,7 @@ static bool lookup_cached(struct volume *v, struct vol_req *req)
 	if (!i || i->unknown || !node_usable(v, i->node))
 		return false;
 	f = i->ino ? file_find(v, i->ino) : NULL;
-	if (i->ino && (!f || !(file_attr_cached(f) || remote_known(f))))
+	if (i->ino && (!f || !(file_attr_cached(f) || holder_known(f))))
 		return false;
 	item_use(v, i);
 	if (f) {

@@ -125,7 +125,7 @@ static bool answer_no_acl(struct volume *v, struct vol_req *req)
 
 	if (!f)
 		return false;
-	f->engine.acl_cached = true;
+	cache_acl_given(f, true);
 	if (!f->inode.known || !f->names.meta || !session_shared_valid(v->session) ||
 	    f->inode.catalog.state & state)
 		return false;

@@ -235,6 +235,7 @@ static void zero_block(struct file *f, const struct rec_block *rb, const struct 
 {
 	uint64_t bytes = file_block_bytes(f), start = rb->no * bytes, from = start + bytes;
 	struct block *b = block_find(f, rb->no);
+	struct new_record zeros = {.op = WRITE_ZERO};
 
 	if (a->trim_from < from && version_cmp(rb->winner.version, a->trim_at) < 0)
 		from = MAX(a->trim_from, start);
@@ -242,9 +243,10 @@ static void zero_block(struct file *f, const struct rec_block *rb, const struct 
 		from = MAX(f->inode.current.size, start);
 	if (from % PAGE_BYTES && unreadable_has(f, rb->no, (uint32_t)(from - start) / PAGE_BYTES))
 		from = ALIGN_UP(from, PAGE_BYTES); /* it cannot be written in part */
+	zeros.off = (uint32_t)(from - start);
+	zeros.len = (uint32_t)(start + bytes - from);
 	if (from < start + bytes && b)
-		writer_add(f, b, WRITE_ZERO, (uint32_t)(from - start),
-			   (uint32_t)(start + bytes - from), (struct slice){0}, 0);
+		writer_add(b, &zeros);
 }
 
 static void log_accepted(struct recovery *r)
@@ -267,7 +269,6 @@ static void log_accepted(struct recovery *r)
 struct recovery *recovery_adopt(struct file *f)
 {
 	struct recovery *r = f->recovery.run;
-	const struct attr_record *a = &r->attr;
 	struct rec_block *rb, *next;
 
 	if (f->recovery.accept)
@@ -279,18 +280,13 @@ struct recovery *recovery_adopt(struct file *f)
 	HASH_ITER(hh, r->blocks, rb, next)
 		for (unsigned i = 0; !rb->waits && i < REPLICAS; i++)
 			if (!(rb->good >> i & 1) && !lag_unsynced(f, rb->server[i]) &&
-			    stale_set(&f->blocks.stale, rb->no, rb->no, i) < 0)
+			    !lag_mark_stale(f, rb->no, i))
 				lag_add_unsynced(f, rb->server[i]);
 	f->recovery.run = NULL;
 	f->recovery.whole = f->recovery.attr_wait_all = false;
-	f->blocks.unclean = f->recovery.partial =
-		f->recovery.refused_n > 0 ||
-		(some_wait(r, true) && !rec_sites_sealed(r));
-	f->inode.current.size = a->size;
-	f->blocks.pages = rec_left_pages(r);
-	f->inode.current.atime = a->atime;
-	f->inode.current.mtime = a->mtime;
-	f->inode.current.ctime = a->ctime;
+	f->recovery.partial = f->recovery.refused_n > 0 || (some_wait(r, true) && !rec_sites_sealed(r));
+	lag_set_unclean(f, f->recovery.partial);
+	inode_recovered(f, &r->attr);
 	return r;
 }
 
@@ -298,15 +294,18 @@ void recovery_apply(struct recovery *r)
 {
 	struct file *f = r->f;
 	const struct attr_record *a = &r->attr;
+	uint64_t pages = rec_left_pages(r);
 	struct rec_block *rb, *next;
 
 	HASH_ITER(hh, r->blocks, rb, next) {
 		if (rb->no != BLOCK_ATTR)
-			f->blocks.pages += rb->pages;
+			pages += rb->pages;
 		if (!rb->waits)
 			block_learnt(block_get(f, rb->no), rb->winner.version, rb->pages);
 	}
-	f->blocks.all_known = !f->recovery.partial && !rec_left(r, 0);
+	usage_set(f, pages);
+	if (!f->recovery.partial && !rec_left(r, 0))
+		blocks_all_known(f);
 	HASH_ITER(hh, r->blocks, rb, next)
 	if (!rb->waits && rb->no != BLOCK_ATTR && !rb->holes &&
 	    !version_eq(rb->winner.version, VERSION_NONE))
@@ -315,13 +314,10 @@ void recovery_apply(struct recovery *r)
 	 * size is still there. So no record with a larger size is sent before these zeros are flushed. The
 	 * price: the first fsync of a file that grows right after a recovery takes one more round trip. */
 	if (!PLANTED(VOLUME_BUG_TAIL_LATE))
-		f->blocks.gate = f->blocks.n;
+		writer_set_gate(f);
 	/* While blocks wait the trim stays pending: the recovery that decides them needs it. */
-	if (a->trim_from != UINT64_MAX) {
-		f->inode.trim_from = a->trim_from;
-		f->inode.trim_at = a->trim_at;
-		f->inode.trim_n = f->blocks.n;
-	}
+	if (a->trim_from != UINT64_MAX)
+		trim_resume(f, a);
 	if (r->attr_lost || r->attr_doubt)
 		attr_dirty(f, true);
 	f->v->stats.recoveries++;
@@ -681,6 +677,23 @@ void recovery_abort(struct file *f)
 	f->recovery.run = NULL;
 	if (r)
 		recovery_free(r);
+}
+
+void recovery_ordered(struct file *f, bool accept_loss)
+{
+	f->recovery.accept = accept_loss;
+}
+
+void recovery_lease_ends(struct file *f)
+{
+	recovery_abort(f);
+	f->recovery.partial = false;
+}
+
+void recovery_file_free(struct file *f)
+{
+	recovery_abort(f);
+	mem_free(f->recovery.refused);
 }
 
 void recovery_fail(struct file *f)

@@ -26,6 +26,7 @@ struct vol_recovery {
 	nsec_t copies_paid;  /* until then background copies have used up their rate */
 };
 
+void recovery_ordered(struct file *f, bool accept_loss); /* by a grant */
 /* Ends with OUTCOME_RECOVERED or OUTCOME_RECOVERY_FAILED. Does nothing while the file's map is missing. */
 void recovery_start(struct file *f);
 /* After OUTCOME_RECOVERED. The first sets size, times and stale replicas. Then the lease is granted, and the
@@ -33,6 +34,8 @@ void recovery_start(struct file *f);
 struct recovery *recovery_adopt(struct file *f);
 void recovery_apply(struct recovery *r);
 void recovery_abort(struct file *f);
+void recovery_lease_ends(struct file *f);
+void recovery_file_free(struct file *f);
 /* True if too few of the block's servers took part in the recovery, so that it waits for another one. */
 bool recovery_block_waits(struct file *f, uint64_t no);
 /* True if a block in [off, end) cannot be read at present: its newest version is on one server only, with a

@@ -16,7 +16,7 @@ struct file *background_add(struct volume *v, struct background *t, uint64_t ino
 	t->file[t->n++] = f;
 	f->repair.background = t;
 	f->repair.only = true;
-	f->blocks.wants_repair = false;
+	f->repair.wanted = false;
 	file_report(f, OUTCOME_ACQUIRE);
 	return f;
 }
@@ -49,6 +49,11 @@ static void drop_file(struct file *f)
 	while (f->repair.background->file[i] != f)
 		i++;
 	drop(f->repair.background, i);
+}
+
+void background_goes_on(struct file *f, bool goes_on)
+{
+	f->repair.only = goes_on && f->repair.background;
 }
 
 void background_used(struct file *f)

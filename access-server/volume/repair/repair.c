@@ -61,14 +61,9 @@ static void repair_place_free(struct volume *v);
 static bool may_run(struct file *f);
 static bool is_needed(struct file *f);
 
-static void on_repair_timer(struct volume *v UNUSED, struct vol_timer *t)
+void repair_on_timer(struct volume *v UNUSED, struct vol_timer *t)
 {
 	repair_run(container_of(t, struct file, blocks.resync_timer));
-}
-
-void repair_init(struct file *f)
-{
-	f->blocks.resync_timer.fire = on_repair_timer;
 }
 
 static void prove_end(struct repair *r)
@@ -130,7 +125,7 @@ void repair_stop(struct file *f)
 {
 	struct repair *r = f->repair.run;
 
-	timer_stop(f->v, &f->blocks.resync_timer);
+	resync_cancel(f);
 	fill_pause(f);
 	if (!r)
 		return;
@@ -144,6 +139,14 @@ void repair_stop(struct file *f)
 		copy_free(c);
 	}
 	mem_free(r);
+}
+
+void repair_lease_ends(struct file *f)
+{
+	repair_stop(f);
+	fill_stop(f);
+	f->repair.repaired_at = 0;
+	f->repair.only = f->repair.to_move.wanted = false;
 }
 
 void repair_succeeded(struct file *f)
@@ -162,26 +165,16 @@ static bool copied(struct copy *c)
 {
 	struct file *f = c->f;
 	struct block *b = block_find(f, c->no);
-	uint8_t bit = (uint8_t)(1u << c->to);
 
 	/* A server that does not count is not sent any records. So after a write the block has to be copied
 	 * again. */
 	if (b && lag_unsynced(f, c->server[c->to]) && version_cmp(c->at, b->version) < 0)
 		return false;
-	stale_clear(&f->blocks.stale, c->no, c->no, c->to);
+	lag_resynced(f, c->no, c->to, c->at);
 	f->v->stats.repairs++;
 	repair_succeeded(f);
 	if (f->repair.run->filled == c->server[c->to] && f->repair.run->fill > 0)
 		f->repair.run->fill--;
-	if (!b)
-		return true;
-	b->durable[c->to] = c->at;
-	b->sent[c->to] = c->at.epoch == f->lease.epoch ? c->at.n : 0;
-	b->sent_at[c->to] = f->v->now;
-	b->want_stale &= (uint8_t)~bit;
-	b->ahead &= (uint8_t)~bit;
-	b->no_space &= (uint8_t)~bit;
-	b->only_bad &= (uint8_t)~bit;
 	return true;
 }
 
@@ -229,7 +222,7 @@ static void on_copied(struct copy *c, enum copy_result result)
 	if (result == COPY_DONE) {
 		done = copied(c);
 	} else if (result == COPY_AHEAD) {
-		f->blocks.unclean = true; /* the next holder recovers the file, and decides by rank */
+		lag_set_unclean(f, true); /* the next holder recovers the file, and decides by rank */
 	}
 	if (result != COPY_DONE) {
 		avoid_source(r, c);
@@ -242,7 +235,7 @@ static void on_copied(struct copy *c, enum copy_result result)
 	if (b && !done)
 		b->copy_after = f->v->now + RETRY;
 	if (b && again)
-		b->bad |= (uint8_t)(1u << to);
+		lag_set_bad(b, to, true);
 	if (b && b->records) {
 		block_send(b);
 		block_settle(b);
@@ -283,7 +276,7 @@ static bool copy_one(struct repair *r, uint64_t no, unsigned to, enum priority p
 	c->priority = priority;
 	c->whole = b && (b->bad >> to & 1);
 	if (c->whole)
-		b->bad &= (uint8_t)~(1u << to);
+		lag_set_bad(b, to, false);
 	c->spare = (uint8_t)(((1u << REPLICAS) - 1) & ~(1u << c->from | 1u << to));
 	c->may_lose = true;
 	c->done = on_copied;
@@ -389,8 +382,7 @@ static bool on_proven(struct rpc *rpc, const struct msg *m)
 	HASH_ITER(hh, f->blocks.table, b, next)
 		for (unsigned i = 0; i < REPLICAS; i++)
 			if (b->server[i] == s && b->version.epoch == f->lease.epoch &&
-			    b->version.n > r->n_before && !(stale_get(&f->blocks.stale, b->no) >> i & 1) &&
-			    stale_set(&f->blocks.stale, b->no, b->no, i) < 0)
+			    b->version.n > r->n_before && !lag_mark_stale(f, b->no, i))
 				goto out_again;
 	lag_remove_unsynced(f, s);
 	prove_end(r);
@@ -414,7 +406,7 @@ static bool except(struct repair *r, uint64_t no)
 	for (unsigned i = 0; i < REPLICAS; i++) {
 		if (server[i] != r->server)
 			continue;
-		if (!(stale_get(&f->blocks.stale, no) >> i & 1) && stale_set(&f->blocks.stale, no, no, i) < 0)
+		if (!lag_mark_stale(f, no, i))
 			return false;
 		r->except = mem_resize(r->except, r->excepts + 1, sizeof(*r->except));
 		r->except[r->excepts++] = no;
@@ -500,7 +492,7 @@ static bool on_prove_seal(struct rpc *rpc, const struct msg *m)
 	 * with it. */
 	if (f->recovery.partial) {
 		prove_end(r);
-		f->blocks.unclean = true;
+		lag_set_unclean(f, true);
 		file_report(f, OUTCOME_RECOVER_AGAIN);
 		return true;
 	}
@@ -543,25 +535,6 @@ static bool proves_absent(const struct repair *r)
 }
 
 /* --- one look --- */
-
-/* If every possible block is stale, a server of that site did not count when the file was given back. Then
- * all servers of the site are proven again. */
-static void spread_runs(struct file *f)
-{
-	struct stale_run run;
-	server_id_t *id;
-	unsigned i, n;
-
-	if (!stale_next(&f->blocks.stale, 0, &run) || run.first != 0 || run.last != BLOCK_ATTR)
-		return;
-	i = (unsigned)__builtin_ctz(run.mask);
-	id = mem_new_array(f->blocks.map->servers, sizeof(*id));
-	n = file_servers(f, id, f->blocks.map->servers, (int)i);
-	stale_clear(&f->blocks.stale, 0, BLOCK_ATTR, i);
-	while (n-- > 0)
-		lag_add_unsynced(f, id[n]);
-	mem_free(id);
-}
 
 /* True if a flush may depend on repair: a record cannot reach two replicas that count, or one of the last two
  * is silent. */
@@ -658,7 +631,7 @@ static void repair_run(struct file *f)
 		return;
 	}
 	bad_pages_take(f);
-	spread_runs(f);
+	lag_spread_runs(f);
 	if (proves_absent(r))
 		prove_end(r);
 	if (f->blocks.unsynced_n && !r->server)
@@ -689,6 +662,14 @@ static void repair_run(struct file *f)
 	/* Held only for this: either all is repaired, or nothing more can be done now. */
 	if (f->repair.only)
 		file_report(f, OUTCOME_RELEASE);
+}
+
+/* The next exclusive holder repairs it, or the background repair does. */
+void repair_note_blank(struct file *f)
+{
+	f->repair.wanted = true;
+	if (f->lease.phase == PHASE_IDLE)
+		resync_schedule(f, NSEC_SEC);
 }
 
 void repair_peer_up(struct volume *v, server_id_t peer UNUSED)

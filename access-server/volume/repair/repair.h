@@ -14,6 +14,7 @@
 struct file_repair {
 	struct repair *run;
 	nsec_t repaired_at;            /* under this lease, to the end; 0: nothing was */
+	bool wanted;                   /* a reader has noticed that the file needs repair */
 	bool only;                     /* the file is held for background work and nothing else */
 	struct background *background; /* vol_repair.repairs or .moving, or NULL */
 	struct {
@@ -50,28 +51,29 @@ struct vol_repair {
 
 /* --- repair.c --- */
 
-void repair_init(struct file *f);
+void repair_on_timer(struct volume *v, struct vol_timer *t); /* of resync_schedule() */
+void repair_note_blank(struct file *f);                      /* after OUTCOME_BLANK */
 void repair_soon(struct file *f); /* the lease was just granted */
 /* Until when repair goes on in spite of a recall; 0: it stops. */
 nsec_t repair_turn(const struct file *f);
 void repair_stop(struct file *f);
+void repair_lease_ends(struct file *f); /* also ends a move */
 void repair_tick(struct volume *v); /* a waiting file begins for each copy that has ended */
 void repair_peer_up(struct volume *v, server_id_t peer);
 
 /* --- repair_poll.c, bad_pages.c, background.c: files that nobody uses --- */
 
-void repair_poll_start(struct volume *v);
+void repair_init(struct volume *v);
+void repair_fini(struct volume *v);
 void bad_page_reported(struct volume *v, const struct msg *m); /* by a core server */
 bool bad_pages_pending(const struct file *f);
+void background_goes_on(struct file *f, bool goes_on); /* under the next lease, or not: it was refused */
 void background_ended(struct file *f); /* its lease was released */
 void background_used(struct file *f);  /* a program here uses the file: its lease becomes an ordinary one */
 
 /* --- move.c, move_fill.c --- */
 
-void follow_start(struct volume *v);
 bool move_begin(struct volume *v, uint64_t ino, uint16_t from, uint16_t to, uint64_t map); /* vol_move() */
-void move_stop(struct volume *v);
-void fill_stop(struct file *f);
 void fill_note_write(struct file *f, uint64_t no);
 /* Makes the release carry out the move. `stale` is a copy of the stale map, and becomes what is stale after
  * the move. False: there is nothing to move. */

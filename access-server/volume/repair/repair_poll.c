@@ -56,7 +56,7 @@ static void take_wanted(struct volume *v)
 	struct file *f;
 
 	FILES_ACTIVE(v, f)
-		if (f->blocks.wants_repair && f->blocks.unsynced_n && places(v) > 0)
+		if (f->repair.wanted && f->blocks.unsynced_n && places(v) > 0)
 			(void)background_add(v, &v->repair.repairs, f->ino);
 }
 
@@ -85,8 +85,16 @@ static void on_poll(struct volume *v, struct vol_timer *t)
 		ask(v);
 }
 
-void repair_poll_start(struct volume *v)
+void repair_init(struct volume *v)
 {
 	v->repair.poll.fire = on_poll;
 	timer_set(v, &v->repair.poll, v->now + v->config.repair_every);
+	follow_start(v);
+}
+
+void repair_fini(struct volume *v)
+{
+	move_stop(v);
+	if (v->repair.asking)
+		session_cancel(v->session, &v->repair.call);
 }

@@ -17,6 +17,8 @@ struct file *background_add(struct volume *v, struct background *t, uint64_t ino
 void background_drop_refused(struct background *t); /* drops files whose lease was refused */
 
 /* --- move.c --- */
+void follow_start(struct volume *v);
+void move_stop(struct volume *v);
 void move_poll(struct volume *v);  /* asks which files are to be moved, and begins */
 void move_ended(struct volume *v); /* a file that was held to be moved was released */
 /* Goes on with a wanted move of a file that is held and repaired as far as possible. False: no move is
@@ -31,3 +33,4 @@ bool fill_ready(const struct file *f);
 /* True if a replica that does not leave is out of sync. That is repaired first. */
 bool fill_others_lag(const struct file *f);
 void fill_pause(struct file *f); /* stops it; if it is ready, writes are still noted */
+void fill_stop(struct file *f);

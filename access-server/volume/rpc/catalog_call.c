@@ -27,7 +27,7 @@ static void on_reply(struct session_call *c, const struct msg *m)
 	DL_DELETE(rc->v->rpc.calls, rc);
 	if (req)
 		leave_call(req);
-	f->engine.ops--;
+	file_op_ends(f);
 	rc->then(f, req, m, ticket);
 	mem_free(rc);
 	file_wake(f);
@@ -46,7 +46,7 @@ void req_call(struct file *f, struct vol_req *req, const struct msg *m,
 	rc->call.done = on_reply;
 	rs(req)->op = rc;
 	rs(req)->flags |= REQ_IN_CALL;
-	f->engine.ops++;
+	file_op_begins(f);
 	DL_APPEND(f->v->rpc.calls, rc);
 	session_call(f->v->session, &rc->call, m);
 }

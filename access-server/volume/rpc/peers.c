@@ -268,7 +268,7 @@ struct rpc *rpc_start(struct volume *v, const struct msg *m,
 	return rpc;
 }
 
-#define ADDRESS(q) ((q).file = f->ino, (q).map = placement, (q).epoch = f->lease.epoch)
+#define ADDRESS(q) (full.q.file = f->ino, full.q.map = placement, full.q.epoch = f->lease.epoch)
 
 struct rpc *rpc_start_leased(struct file *f, uint64_t placement, const struct msg *m,
                              bool (*done)(struct rpc *rpc, const struct msg *reply), void *ctx, unsigned tag)
@@ -278,22 +278,22 @@ struct rpc *rpc_start_leased(struct file *f, uint64_t placement, const struct ms
 
 	switch ((int)m->type) {
 	case MSG_TYPE_read:
-		ADDRESS(full.read);
+		ADDRESS(read);
 		full.read.block_shift = f->inode.catalog.block_shift;
 		break;
 	case MSG_TYPE_install:
-		ADDRESS(full.install);
+		ADDRESS(install);
 		full.install.block_shift = f->inode.catalog.block_shift;
 		break;
 	case MSG_TYPE_list:
-		ADDRESS(full.list);
+		ADDRESS(list);
 		break;
 	case MSG_TYPE_seal:
-		ADDRESS(full.seal);
+		ADDRESS(seal);
 		break;
 	default:
 		CHECK(m->type == MSG_TYPE_close);
-		ADDRESS(full.close);
+		ADDRESS(close);
 	}
 	rpc = rpc_start(f->v, &full, done, ctx, tag);
 	rpc->f = f;

@@ -1,0 +1,61 @@
+/* The room's part of the volume and of a file: set-up, and what begins and ends with a lease. */
+#include "access-server/volume/blocks/writer.h"
+
+static void on_pressure(struct volume *v, struct vol_timer *t UNUSED)
+{
+	writer_pressure(v);
+}
+
+static void on_push(struct volume *v, struct vol_timer *t UNUSED)
+{
+	writer_push(v);
+}
+
+void blocks_init(struct volume *v)
+{
+	v->blocks.pressure.fire = on_pressure;
+	v->blocks.push.fire = on_push;
+}
+
+void blocks_file_init(struct file *f, void (*on_resync)(struct volume *v, struct vol_timer *t))
+{
+	f->blocks.resync_timer.fire = on_resync;
+	stale_init(&f->blocks.stale);
+}
+
+void blocks_file_free(struct file *f)
+{
+	writer_drop(f);
+	blocks_lease_ends(f);
+	stale_fini(&f->blocks.stale);
+	mem_free(f->blocks.unsynced);
+	unreadable_forget(f);
+}
+
+void blocks_lease_begins(struct file *f)
+{
+	CHECK(!f->blocks.records && !f->blocks.table);
+	f->blocks.n = f->blocks.flush_asked = f->blocks.hurried = 0;
+}
+
+void blocks_all_known(struct file *f)
+{
+	f->blocks.all_known = true;
+}
+
+void blocks_moved(struct file *f)
+{
+	learns_cancel(f);
+	f->blocks.unsynced_n = 0;
+}
+
+void blocks_lease_ends(struct file *f)
+{
+	CHECK(!f->blocks.records);
+	learns_cancel(f);
+	buffer_leave(f);
+	blocks_drop(f);
+	lag_reset(f);
+	f->blocks.unsynced_n = 0;
+	f->blocks.n = f->blocks.flush_asked = f->blocks.hurried = f->blocks.gate = 0;
+}
