@@ -275,7 +275,10 @@ static enum wait_reason in_phase(struct file *f, const struct vol_req *req, stru
 
 	switch (f->lease.phase) {
 	case PHASE_IDLE:
+		break;
 	case PHASE_ASK:
+		if (f->lease.again) /* all that waited during the recall goes on waiting for the next epoch */
+			return for_leader(f->v, WAIT_CATALOG, c);
 		break;
 	case PHASE_INVAL:
 		if (need == NEED_NOTHING ? req->op != VOL_FSYNC
