@@ -104,8 +104,7 @@ static void shared_void(struct volume *v)
 	v->shared_until = 0;
 	if (PLANTED(VOLUME_BUG_SERVES_LAPSED))
 		return;
-	/* answers under way bring none */
-	revoke_all_shared(v);
+	revoke_all_shared(v); /* answers under way bring none */
 	/* These answers wait for a valid session, and then their attributes are too old. */
 	for (struct vol_req *req = v->engine.done; req; req = rs(req)->next)
 		req->attr_valid = req->entry_valid = 0;
@@ -258,8 +257,6 @@ void vol_invalidated(struct volume *v, uint64_t cookie)
 	vol_step(v);
 }
 
-/* --- messages --- */
-
 void vol_forget(struct volume *v, struct front *front, uint64_t ino)
 {
 	struct file *f;
@@ -274,6 +271,8 @@ void vol_forget(struct volume *v, struct front *front, uint64_t ino)
 	}
 	vol_step(v);
 }
+
+/* --- messages --- */
 
 static void end_if_sealed(struct sealed s)
 {
@@ -372,12 +371,18 @@ static nsec_t fence_at(struct volume *v)
 	return NSEC_NEVER;
 }
 
+static void dispatch_deferred(struct volume *v, struct vol_req *req)
+{
+	vol_dispatch(v, req);
+	vol_step(v);
+}
+
 nsec_t vol_tick(struct volume *v, nsec_t now UNUSED)
 {
 	nsec_t fence;
 
 	vol_enter(v);
-	deferred_run(v, vol_dispatch);
+	deferred_run(v, dispatch_deferred);
 	fence = fence_at(v);
 	vol_step(v);
 	timers_run(v, vol_step);

@@ -1,12 +1,12 @@
 /* Files that nothing uses. Most files in memory are such, and no work goes over all of them.
  *
- *   in vol_engine.active --found quiet by idle_files_tick()--> dormant --file_find()--> in vol_engine.active
+ *   in vol_engine.active --idle_files_tick()--> idle --file_find()--> in vol_engine.active
  *
  * Whatever concerns all files, such as the end of a session, goes over vol_engine.active only. So it costs the
- * same however many files are known. The one event that concerns dormant files too is the expiry of all shared
- * leases, and they catch up on it when they are woken.
+ * same however many files are known. The one event that concerns idle files too is the expiry of all shared
+ * leases, and they catch up on it when they become active.
  *
- * Invariant: nothing that could use a dormant file points to it. The way to it is file_find(). */
+ * Invariant: nothing that could use a idle file points to it. The way to it is file_find(). */
 #include "access-server/volume/state.h"
 
 #define LOOKS_EACH 2   /* for each file that is woken, so that the list shrinks to those that are in use */

@@ -162,6 +162,7 @@ static void ask_failed(struct file *f, const struct msg *m)
 	} else {
 		background_goes_on(f, false);
 		file_waiting_end(f, -ESTALE);
+		file_wake(f); /* a recall may have come meanwhile */
 	}
 	file_put_if_unused(f);
 }
@@ -306,7 +307,7 @@ void lease_granted(struct file *f, enum lease_mode mode)
 	f->lease.granted_at = f->v->now;
 	f->lease.hold_until = f->v->now + turn(f);
 	f->lease.yields = false;
-	/* then a shared one is tried */
+	/* After an exclusive lease, a shared one is tried again. */
 	f->lease.lapses = mode == LEASE_SHARED ? 0 : MIN(f->lease.lapses, LAPSES_MAX - 1);
 	blocks_lease_begins(f);
 	inode_lease_begins(f);
@@ -396,7 +397,7 @@ void lease_none(struct file *f)
 
 /* No heartbeat was answered for a long time, and the session may end soon. The kernel has to drop all pages
  * now: requests are still served, so none of them keeps a page locked for long (trap A11). Cached attributes
- * expire by themselves, and pages of dormant files go when they are opened. */
+ * expire by themselves, and pages of idle files go when they are opened. */
 void lease_fencing(struct volume *v)
 {
 	struct file *f;
