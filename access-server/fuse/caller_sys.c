@@ -1,4 +1,4 @@
-/* Reads from /proc whether a signal is about to end a thread, and what the thread may do. */
+/* Reads from /proc whether a signal is about to end a thread, what the thread may do, and whether it runs. */
 #include "access-server/fuse/caller.h"
 
 #include <inttypes.h>
@@ -61,4 +61,33 @@ bool caller_dying(pid_t thread)
 	}
 	fclose(f);
 	return (pending & ~safe) != 0;
+}
+
+bool caller_runnable(pid_t thread)
+{
+	FILE *f = open_status(thread);
+	char line[256], state = 0;
+
+	if (!f)
+		return false;
+	while (fgets(line, sizeof(line), f) && sscanf(line, "State: %c", &state) != 1)
+		continue;
+	fclose(f);
+	return state == 'R';
+}
+
+nsec_t caller_cpu_time(pid_t thread)
+{
+	char path[64];
+	nsec_t used = 0;
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/%d/schedstat", (int)thread);
+	f = fopen(path, "re");
+	if (!f)
+		return 0;
+	if (fscanf(f, "%" SCNd64, &used) != 1)
+		used = 0;
+	fclose(f);
+	return used;
 }

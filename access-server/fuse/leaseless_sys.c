@@ -14,11 +14,13 @@
  * if its thread has just asked for the size to read, and has gone on reading without a lease since. */
 #include "access-server/fuse/fs_internal.h"
 
+#include "access-server/fuse/caller.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 
 #define WAKES_WITHIN (3 * NSEC_MSEC)  /* doubles with each pause */
 #define PAUSES_MAX 4                  /* who then wants pages again does not copy them: it maps them */
+#define COPIES_IN (100 * NSEC_MSEC)   /* ... unless it has had less processor time than this since */
 #define KEPT_MAX (50 * NSEC_MSEC)     /* pages, and versions that came with attributes */
 #define GOES_ON_WITHIN (250 * NSEC_MSEC)
 #define SLOW (500 * NSEC_MSEC)        /* attributes wait for a second at most */
@@ -34,6 +36,7 @@ struct bulk_read {
 	bool returned;     /* the thread has made another call */
 	unsigned reads;    /* under way; each counts in known.leftovers */
 	unsigned pauses;
+	nsec_t cpu_before; /* its processor time after the last of these; 0: not read yet */
 	uint64_t from, to; /* pages to be dropped; they count once */
 	nsec_t cached_at;  /* the oldest of them */
 };
@@ -72,6 +75,7 @@ void bulk_read_told(struct call *c)
 	r->over = !c->req.looked;
 	r->returned = false;
 	r->pauses = 0;
+	r->cpu_before = 0;
 }
 
 void bulk_read_begins(struct call *c)
@@ -164,6 +168,16 @@ nsec_t bulk_reads_until(const struct fs *fs)
 	return until;
 }
 
+/* On a busy host a thread pauses in the middle of a read(2), because it gets no processor. */
+static bool is_starved(struct bulk_read *r)
+{
+	const nsec_t used = caller_cpu_time(r->thread);
+
+	if (!r->cpu_before)
+		r->cpu_before = used;
+	return used && used < r->cpu_before + COPIES_IN && caller_runnable(r->thread);
+}
+
 void bulk_reads_watch(struct fs *fs, nsec_t now)
 {
 	struct bulk_read *r, *next;
@@ -176,7 +190,7 @@ void bulk_reads_watch(struct fs *fs, nsec_t now)
 			mem_free(r);
 			continue;
 		}
-		r->over |= r->reads == 0 && r->pauses == PAUSES_MAX;
+		r->over |= r->reads == 0 && r->pauses == PAUSES_MAX && !is_starved(r);
 		r->pauses += r->reads == 0 && r->pauses < PAUSES_MAX;
 		drop(fs, r);
 	}
