@@ -445,6 +445,7 @@ void conn_tick(struct conn *c, nsec_t now)
 		conn_close(c);
 		return;
 	}
+	conn_pace(c, now);
 	if (now + NET_TICK / 2 >= next_ping(c)) {
 		c->pinged = now;
 		outbox_ping(&c->out, clock_boottime());

@@ -6,6 +6,7 @@
 
 #include "common/net/net.h"
 #include "common/net/outbox.h"
+#include "common/net/pace_sys.h"
 #include "common/net/rx.h"
 
 #include <uthash.h>
@@ -51,6 +52,7 @@ struct conn {
 	uint8_t knows;      /* the newest level that the peer speaks */
 	struct rx rx;
 	struct outbox out;
+	struct pace pace;
 	nsec_t since;       /* when the state began */
 	nsec_t dial_for;    /* dialing ends after so long, and starts again */
 	nsec_t heard, pinged, answered; /* answered: the peer's ping */
@@ -147,6 +149,7 @@ void conn_queue(struct conn *c, const struct msg *m); /* at once, however much w
 void conn_queued(struct conn *c);                      /* its outbox may have sent something */
 void conn_will_flush(struct conn *c);                  /* before the loop waits; also ends a retired one */
 void conn_flush_dirty(struct net *n);
+void conn_pace(struct conn *c, nsec_t now);
 uint64_t conn_pending(const struct conn *c); /* bytes that the other end has not acknowledged */
 
 /* --- net_stuck_uv.c --- */

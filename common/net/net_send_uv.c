@@ -13,6 +13,8 @@
 #define PIECES_MAX 64
 /* With so much queued, it is sent before the end of the round. */
 #define FLUSH_BYTES (256u << 10)
+/* With less on its way, a connection overflows no router. */
+#define BUSY_BYTES (16u << 10)
 
 void conn_will_flush(struct conn *c)
 {
@@ -175,6 +177,14 @@ int conn_send(struct conn *c, const struct msg *m)
 	c->net->stats.frames_out++;
 	conn_queued(c);
 	return 0;
+}
+
+void conn_pace(struct conn *c, nsec_t now)
+{
+	int fd;
+
+	if (uv_fileno((const uv_handle_t *)&c->tcp, &fd) == 0)
+		pace_socket(&c->pace, fd, c->out.window.sent - c->out.window.acked >= BUSY_BYTES, now);
 }
 
 uint64_t conn_pending(const struct conn *c)
