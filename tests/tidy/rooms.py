@@ -2,7 +2,6 @@
 """Rooms call only rooms below them, and no two rooms write the same field. Prints each breach; exits 1 if any.
 
 usage: rooms.py ROOT BUILD [AREA...]                    check; an AREA is a folder with a rooms.txt, default all
-       rooms.py ROOT BUILD [AREA...] --all              also print the breaches that [unfinished] allows
        rooms.py ROOT BUILD [AREA...] --writers [FIELD]  who writes each field, or those that begin with FIELD
 
 An area's rooms.txt has these sections. A line is a name, then its job or reason; an indented line continues it.
@@ -13,7 +12,6 @@ An area's rooms.txt has these sections. A line is a name, then its job or reason
   [requests]    Structs, or single fields (rpc.done), that carry the arguments and results of one request. The
                 caller fills them in and the callee answers, so they belong to whichever room has the request.
                 State that outlives a request does not belong here.
-  [unfinished]  "calls N" and "fields N": so many breaches remain from before the rooms. The numbers only fall.
 
 An entry of [callbacks] or [requests] that nothing needs is a breach, too.
 
@@ -47,7 +45,7 @@ from collections import defaultdict, namedtuple
 from c_writes import Area, Body, Source
 
 TOP = "top"
-SECTIONS = ("rooms", "callbacks", "requests", "unfinished")
+SECTIONS = ("rooms", "callbacks", "requests")
 NAME = re.compile(r"(?<![\w.>])[A-Za-z_]\w*")
 CALLED = re.compile(r"(?<![\w.>])\w+(?=\()")
 PASSED = re.compile(r"(?<=[ (])\w+_\w+(?=[,;)])")
@@ -290,15 +288,11 @@ def print_writers(plan, prefix):
         print(mark, field_names(field)[-1].ljust(36), "; ".join(lists))
 
 
-def check(plan, objects, show_all):
+def check(plan, objects):
     failed, summary = list(plan.errors), []
     for kind, (breaches, errors) in ("calls", check_calls(plan, objects)), ("fields", check_writes(plan)):
-        allowed = int(plan.entries["unfinished"].get(kind, (0, "0"))[1])
-        lines = [line for name in sorted(breaches) for line in breaches[name]]
-        failed += errors + (lines if len(breaches) > allowed else [])
-        if show_all and len(breaches) <= allowed:
-            print(*lines, sep="\n")
-        summary.append(f"{len(breaches)} {kind} in breach" + (f" ({allowed} allowed)" if allowed else ""))
+        failed += errors + [line for name in sorted(breaches) for line in breaches[name]]
+        summary.append(f"{len(breaches)} {kind} in breach")
     unbuilt = sum(s.path not in objects for s in plan.names)
     summary += [f"{unbuilt} files are not built, so their calls were read from the text"] if unbuilt else []
     print(*failed, f"{plan.folder}: {len(plan.rooms)} rooms, {', '.join(summary)}", sep="\n")
@@ -311,7 +305,6 @@ def main(words):
     parser.add_argument("root")
     parser.add_argument("build")
     parser.add_argument("areas", nargs="*")
-    parser.add_argument("--all", action="store_true")
     parser.add_argument("--writers", nargs="?", const="", help="! marks a breach, r a field of a request")
     args = parser.parse_args(words)
     root = os.path.realpath(args.root)
@@ -322,7 +315,7 @@ def main(words):
             print_writers(plan, args.writers)
         return 0
     objects = objects_of(root, args.build)
-    return 0 if all([check(plan, objects, args.all) for plan in plans]) and plans else 1
+    return 0 if all([check(plan, objects) for plan in plans]) and plans else 1
 
 
 if __name__ == "__main__":

@@ -190,11 +190,6 @@ class Rooms(unittest.TestCase):
     def test_reports_a_write_that_it_cannot_follow(self):
         self.finds("high.c:22: cannot tell which struct", high="(n ? f->low.timer : unknown()->high).n = 1;")
 
-    def test_unfinished_areas_may_not_get_worse(self):
-        plan = PLAN + "[unfinished]\nfields 1\n"
-        self.assertEqual(self.check(plan=plan, high="f->low.n = 1;")[0], 0)
-        self.finds("file.low.list", plan=plan, high="f->low.n = f->low.list[0] = 1;")
-
     def test_lists_writers(self):
         out = self.check(high="f->low.n = 1;", words=["--writers", "file.low.n"])[1]
         self.assertRegex(out, r"^! file.low.n +low: low.c:10; high: high.c:22\n")
