@@ -44,7 +44,7 @@ static void ack(struct file *f)
 static void ack_while_asking(struct file *f)
 {
 	if (f->lease.recall_to == LEASE_NONE)
-		lease_move(f, PHASE_ASK, LEASE_NONE);
+		lease_move(f, f->lease.phase, LEASE_NONE); /* PHASE_IDLE in the pause after a refusal */
 	ack(f);
 	f->lease.recalled = f->lease.recall_held && f->lease.asked == LEASE_EXCLUSIVE;
 }

@@ -617,6 +617,29 @@ Test(volume_handover, a_seek_that_was_interrupted_is_over)
 	cr_assert_eq(rc_of(seek), -EINTR);
 }
 
+/* The leader refuses the exclusive lease for the moment, and recalls the shared one before the next try. */
+Test(volume_handover, a_recall_between_two_requests_for_a_lease)
+{
+	struct vol_req *first, *second;
+	uint64_t h;
+
+	w.asker = &w.plain;
+	w.size = 4096;
+	h = opened();
+	w.quiet = true;
+	reads(h, 0, 4096);
+	w.quiet = false;
+	w.busy_leases = 1;
+	first = writes(h, 0, 4096, 1, 0);
+	recall(LEASE_NONE, 4);
+	settle();
+	second = writes(h, 4096, 4096, 2, 0);
+	pass(NSEC_SEC);
+	cr_assert(strstr(w.trace, "recall_ack id=4\n"), "%s", w.trace);
+	cr_assert_eq(rc_of(first), 0, "%s", w.trace);
+	cr_assert_eq(rc_of(second), 0, "%s", w.trace);
+}
+
 static void all_answer_for(unsigned seconds)
 {
 	while (seconds-- > 0) {

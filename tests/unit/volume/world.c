@@ -162,6 +162,8 @@ static void leader_lease(const struct msg *m, struct msg *reply)
 		r->stale = granted_stale();
 	if (w.lost && m->type == MSG_TYPE_op_reclaim)
 		r->status = STATUS_LOST;
+	if (m->type == MSG_TYPE_op_lease && w.busy_leases && w.busy_leases--)
+		*reply = (struct msg){.type = MSG_TYPE_r_status, .id = m->id, .r_status.status = STATUS_BUSY};
 }
 
 static void leader_setattr(const struct msg *m, struct msg *reply)

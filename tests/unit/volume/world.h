@@ -43,6 +43,7 @@ struct world {
 	bool no_lease;           /* so do op_lease and op_reclaim */
 	bool no_inode;           /* q_inode waits for inode_answered() */
 	unsigned busy;           /* so many q_inode are refused first */
+	unsigned busy_leases;    /* ... and so many op_lease */
 	struct msg inode_asked;
 	uint64_t reclaimed;      /* the epoch that op_reclaim named last */
 	struct version told;     /* what op_release said last */
