@@ -84,41 +84,18 @@ static bool must_wait(struct writeback *w, const struct call *c)
 
 	if (!w->pending)
 		return false;
-	switch (c->req.op) {
+	switch ((int)c->req.op) {
 	case VOL_READ:
 	case VOL_WRITE:
 		return overtakes(w, c);
-	case VOL_FSYNC:
-	case VOL_FLUSH:
-	case VOL_CLOSE:
-	case VOL_SEEK:
-		return any_older(w, c);
-	case VOL_FALLOCATE:
-		return true;
 	case VOL_OPEN:
 		return (c->req.flags & VOL_F_TRUNC) != 0;
 	case VOL_SETATTR: /* The size, and times that a late write would change again. */
 		return c->req.valid & VOL_ATTR_SIZE || (c->req.valid & ~in_catalog && any_older(w, c));
-	case VOL_LOOKUP:
-	case VOL_GETATTR:
-	case VOL_READLINK:
-	case VOL_CREATE:
-	case VOL_LINK:
-	case VOL_UNLINK:
-	case VOL_RMDIR:
-	case VOL_RENAME:
-	case VOL_READDIR:
-	case VOL_STATFS:
-	case VOL_GETXATTR:
-	case VOL_LISTXATTR:
-	case VOL_SETXATTR:
-	case VOL_REMOVEXATTR:
-	case VOL_GETLK:
-	case VOL_SETLK:
-	case VOL_SYNC:
-		break;
+	default:
+		return vol_op_has(c->req.op, TRAIT_CHANGES_DATA) ||
+		       (vol_op_has(c->req.op, TRAIT_READS_DATA | TRAIT_AFTER_WRITES) && any_older(w, c));
 	}
-	return false;
 }
 
 static void answer(struct call *c)

@@ -1,6 +1,6 @@
 dc_library(dc_volume
 	engine/files.c engine/front.c engine/front_cache.c engine/handle.c engine/idle_files.c
-	engine/request.c engine/revoke.c engine/server.c engine/timer.c engine/wake.c
+	engine/operations.c engine/request.c engine/revoke.c engine/server.c engine/timer.c engine/wake.c
 	rpc/catalog_call.c rpc/credits.c rpc/maps.c rpc/peers.c
 	blocks/block.c blocks/block_list.c blocks/blocks.c blocks/buffer.c blocks/coalesce.c blocks/lag.c
 	blocks/placement.c blocks/read_reply.c blocks/scan.c blocks/unreadable.c blocks/usage.c

@@ -76,21 +76,14 @@ static unsigned tell_others(struct telling *t)
 {
 	const struct vol_req *req = t->req;
 
-	switch (req->op) {
+	switch ((int)req->op) {
 	case VOL_WRITE:
 		return changed_data(t, req->ino, req->out_off, req->out_len);
-	case VOL_FALLOCATE:
-		return changed_data(t, req->ino, req->off, 0);
 	case VOL_SETATTR:
 		return req->valid & VOL_ATTR_SIZE ? changed_data(t, req->ino, 0, 0)
 		                                  : changed_rights(t, req->ino);
 	case VOL_OPEN:
 		return req->flags & VOL_F_TRUNC ? changed_data(t, req->ino, 0, 0) : 0;
-	case VOL_SETXATTR:
-	case VOL_REMOVEXATTR:
-		return changed_attr(t, req->ino);
-	case VOL_CREATE:
-		return changed_name(t, req->ino, req->name);
 	case VOL_LINK:
 		return changed_name(t, req->ino, req->name) + changed_attr(t, req->new_ino);
 	case VOL_UNLINK:
@@ -99,24 +92,14 @@ static unsigned tell_others(struct telling *t)
 	case VOL_RENAME:
 		return changed_name(t, req->ino, req->name) + changed_name(t, req->new_ino, req->new_name) +
 		       changed_attr(t, req->attr.ino) + changed_attr(t, req->out_len);
-	case VOL_LOOKUP:
-	case VOL_GETATTR:
-	case VOL_READLINK:
-	case VOL_CLOSE:
-	case VOL_READ:
-	case VOL_FSYNC:
-	case VOL_FLUSH:
-	case VOL_READDIR:
-	case VOL_STATFS:
-	case VOL_GETXATTR:
-	case VOL_LISTXATTR:
-	case VOL_GETLK:
-	case VOL_SETLK:
-	case VOL_SEEK:
-	case VOL_SYNC:
+	default:
 		break;
 	}
-	return 0;
+	if (vol_op_has(req->op, TRAIT_CHANGES_DATA))
+		return changed_data(t, req->ino, req->off, 0);
+	if (vol_op_has(req->op, TRAIT_CHANGES_NAME))
+		return changed_name(t, req->ino, req->name);
+	return vol_op_has(req->op, TRAIT_CHANGES_ATTR) ? changed_attr(t, req->ino) : 0;
 }
 
 static void telling_ends(struct telling *t)
@@ -139,7 +122,7 @@ static void on_timer(struct volume *v, struct vol_timer *timer)
 
 static bool is_about_data(const struct vol_req *req)
 {
-	return req->op == VOL_WRITE || req->op == VOL_FALLOCATE || req->op == VOL_OPEN ||
+	return vol_op_has(req->op, TRAIT_CHANGES_DATA) || req->op == VOL_OPEN ||
 	       (req->op == VOL_SETATTR && req->valid & VOL_ATTR_SIZE);
 }
 

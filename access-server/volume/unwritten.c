@@ -161,40 +161,14 @@ void vol_each_held(struct volume *v, bool (*f)(void *ctx, uint64_t ino, const ch
 
 bool unwritten_too_late(const struct volume *v, const struct vol_req *req)
 {
-	switch (req->op) {
-	case VOL_WRITE:
+	if (req->op == VOL_WRITE)
 		return !(req->flags & VOL_F_WRITEBACK);
-	case VOL_OPEN:
+	if (req->op == VOL_OPEN)
 		return (req->flags & VOL_F_TRUNC) != 0;
-	case VOL_CREATE:
-	case VOL_SETATTR:
-	case VOL_FALLOCATE:
-		return true;
-	case VOL_FSYNC: /* or a program that keeps calling msync(2) would take its file back each time */
+	if (req->op ==
+	    VOL_FSYNC) /* or a program that keeps calling msync(2) would take its file back each time */
 		return v->giving_back;
-	case VOL_LOOKUP:
-	case VOL_GETATTR:
-	case VOL_READLINK:
-	case VOL_LINK:
-	case VOL_UNLINK:
-	case VOL_RMDIR:
-	case VOL_RENAME:
-	case VOL_CLOSE:
-	case VOL_READ:
-	case VOL_FLUSH:
-	case VOL_READDIR:
-	case VOL_STATFS:
-	case VOL_GETXATTR:
-	case VOL_LISTXATTR:
-	case VOL_SETXATTR:
-	case VOL_REMOVEXATTR:
-	case VOL_GETLK:
-	case VOL_SETLK:
-	case VOL_SEEK:
-	case VOL_SYNC:
-		break;
-	}
-	return false;
+	return req->op == VOL_CREATE || req->op == VOL_SETATTR || vol_op_has(req->op, TRAIT_CHANGES_DATA);
 }
 
 void vol_end_changes(struct volume *v)

@@ -134,57 +134,34 @@ void vol_enter(struct volume *v)
 
 /* --- requests --- */
 
-static void vol_dispatch(struct volume *v, struct vol_req *req)
+static struct file *file_of(struct volume *v, struct vol_req *req)
 {
-	struct file *f;
+	struct file *f = file_get(v, req->ino);
 
-	switch (req->op) {
-	case VOL_LOOKUP:
-	case VOL_READLINK:
-	case VOL_CREATE:
-	case VOL_LINK:
-	case VOL_UNLINK:
-	case VOL_RMDIR:
-	case VOL_RENAME:
-	case VOL_READDIR:
-	case VOL_STATFS:
-	case VOL_GETXATTR:
-	case VOL_LISTXATTR:
-	case VOL_SETXATTR:
-	case VOL_REMOVEXATTR:
-		names_submit(v, req);
-		return;
-	case VOL_GETLK:
-	case VOL_SETLK:
-		locks_submit(v, req);
-		return;
-	case VOL_SYNC:
-		sync_submit(v, req);
-		return;
-	case VOL_GETATTR:
-	case VOL_SETATTR:
-	case VOL_OPEN:
-	case VOL_CLOSE:
-	case VOL_READ:
-	case VOL_WRITE:
-	case VOL_FSYNC:
-	case VOL_FLUSH:
-	case VOL_FALLOCATE:
-	case VOL_SEEK:
-		break;
-	}
-	f = file_get(v, req->ino);
 	rs(req)->f = f;
 	front_knows(f, req);
-	if (req->op == VOL_CLOSE) {
-		close_submit(f, req);
-		return;
+	return f;
+}
+
+static void vol_dispatch(struct volume *v, struct vol_req *req)
+{
+	switch (vol_op_route(req->op)) {
+	case ROUTE_FILE:
+		file_enqueue(file_of(v, req), req);
+		break;
+	case ROUTE_NAMES:
+		names_submit(v, req);
+		break;
+	case ROUTE_LOCKS:
+		locks_submit(v, req);
+		break;
+	case ROUTE_HANDLE:
+		(req->op == VOL_CLOSE ? close_submit : flush_submit)(file_of(v, req), req);
+		break;
+	case ROUTE_SYNC:
+		sync_submit(v, req);
+		break;
 	}
-	if (req->op == VOL_FLUSH) {
-		flush_submit(f, req);
-		return;
-	}
-	file_enqueue(f, req);
 }
 
 void vol_submit(struct volume *v, struct vol_req *req)

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "access-server/volume/front.h"
+#include "access-server/volume/operations.h"
 #include "common/base/env.h"
 #include "common/session/session.h"
 #include "common/topology/map.h"
@@ -48,13 +49,6 @@ struct volume_ops {
 	void (*expedite)(void *ctx, uint64_t ino);
 	void (*log)(void *ctx, const char *key, const char *text);
 	void (*note)(void *ctx, const char *key, const char *text); /* the same for what is no fault */
-};
-
-enum vol_op {
-	VOL_LOOKUP, VOL_GETATTR, VOL_SETATTR, VOL_READLINK, VOL_CREATE, VOL_LINK, VOL_UNLINK,
-	VOL_RMDIR, VOL_RENAME, VOL_OPEN, VOL_CLOSE, VOL_READ, VOL_WRITE, VOL_FSYNC, VOL_FLUSH,
-	VOL_READDIR, VOL_STATFS, VOL_GETXATTR, VOL_LISTXATTR, VOL_SETXATTR, VOL_REMOVEXATTR,
-	VOL_GETLK, VOL_SETLK, VOL_FALLOCATE, VOL_SEEK, VOL_SYNC,
 };
 
 enum vol_flags {

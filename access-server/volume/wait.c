@@ -66,39 +66,6 @@ const struct wait_name *vol_wait_name(enum wait_reason reason)
 	return &names[reason];
 }
 
-const char *vol_op_name(enum vol_op op)
-{
-	switch (op) {
-	case VOL_LOOKUP: return "lookup";
-	case VOL_GETATTR: return "getattr";
-	case VOL_SETATTR: return "setattr";
-	case VOL_READLINK: return "readlink";
-	case VOL_CREATE: return "create";
-	case VOL_LINK: return "link";
-	case VOL_UNLINK: return "unlink";
-	case VOL_RMDIR: return "rmdir";
-	case VOL_RENAME: return "rename";
-	case VOL_OPEN: return "open";
-	case VOL_CLOSE: return "release";
-	case VOL_READ: return "read";
-	case VOL_WRITE: return "write";
-	case VOL_FSYNC: return "fsync";
-	case VOL_FLUSH: return "close";
-	case VOL_READDIR: return "readdir";
-	case VOL_STATFS: return "statfs";
-	case VOL_GETXATTR: return "getxattr";
-	case VOL_LISTXATTR: return "listxattr";
-	case VOL_SETXATTR: return "setxattr";
-	case VOL_REMOVEXATTR: return "removexattr";
-	case VOL_GETLK: return "getlk";
-	case VOL_SETLK: return "setlk";
-	case VOL_FALLOCATE: return "fallocate";
-	case VOL_SEEK: return "seek";
-	case VOL_SYNC: return "sync";
-	}
-	return "?";
-}
-
 static const struct req_state *state_of(const struct vol_req *req)
 {
 	return (const struct req_state *)(const void *)req->backend;

@@ -26,7 +26,6 @@ struct wait_name {
 	const char *remedy;
 };
 const struct wait_name *vol_wait_name(enum wait_reason reason);
-const char *vol_op_name(enum vol_op op);
 
 #define WAIT_CULPRITS_MAX 8
 #define WAIT_PATH_BYTES 4096

@@ -179,37 +179,7 @@ struct op *serve_new(struct nfs *n, struct nfs_call *c, const struct step *step,
 /* It did nothing, or may be done again. */
 static bool may_be_cut_short(const struct op *op)
 {
-	switch (op->req.op) {
-	case VOL_CREATE:
-	case VOL_LINK:
-	case VOL_UNLINK:
-	case VOL_RMDIR:
-	case VOL_RENAME:
-	case VOL_CLOSE:
-	case VOL_SETATTR:
-		return false;
-	case VOL_LOOKUP:
-	case VOL_GETATTR:
-	case VOL_READLINK:
-	case VOL_OPEN:
-	case VOL_READ:
-	case VOL_WRITE:
-	case VOL_FSYNC:
-	case VOL_FLUSH:
-	case VOL_READDIR:
-	case VOL_STATFS:
-	case VOL_GETXATTR:
-	case VOL_LISTXATTR:
-	case VOL_SETXATTR:
-	case VOL_REMOVEXATTR:
-	case VOL_GETLK:
-	case VOL_SETLK:
-	case VOL_FALLOCATE:
-	case VOL_SEEK:
-	case VOL_SYNC:
-		break;
-	}
-	return !op->changed;
+	return !vol_op_has(op->req.op, TRAIT_ONCE) && !op->changed;
 }
 
 static void cut_short(struct nfs *n, nsec_t before, bool failed)

@@ -64,45 +64,13 @@ struct vol_req *req_pop(struct vol_req **list)
 
 struct file *req_held_file(struct volume *v, const struct vol_req *req)
 {
-	unsigned in_catalog = SETATTR_MODE | SETATTR_UID | SETATTR_GID;
-	bool held = false;
+	const unsigned in_catalog = SETATTR_MODE | SETATTR_UID | SETATTR_GID;
+	const bool held = vol_op_has(req->op, TRAIT_CHANGES_DATA) || req->op == VOL_SETLK ||
+	                  (req->op == VOL_SETATTR && req->valid & ~in_catalog) ||
+	                  (req->op == VOL_OPEN && req->flags & VOL_F_TRUNC);
 
-	switch (req->op) {
-	case VOL_SETLK:
-	case VOL_WRITE:
-	case VOL_FALLOCATE:
-		held = true;
-		break;
-	case VOL_CREATE: /* it may not be in the catalog yet */
+	if (req->op == VOL_CREATE) /* it may not be in the catalog yet */
 		return req->rc == 0 && req->out_handle ? file_find(v, req->attr.ino) : NULL;
-	case VOL_SETATTR:
-		held = (req->valid & ~in_catalog) != 0;
-		break;
-	case VOL_OPEN:
-		held = (req->flags & VOL_F_TRUNC) != 0;
-		break;
-	case VOL_LOOKUP:
-	case VOL_GETATTR:
-	case VOL_READLINK:
-	case VOL_LINK:
-	case VOL_UNLINK:
-	case VOL_RMDIR:
-	case VOL_RENAME:
-	case VOL_CLOSE:
-	case VOL_READ:
-	case VOL_FSYNC:
-	case VOL_FLUSH:
-	case VOL_READDIR:
-	case VOL_STATFS:
-	case VOL_GETXATTR:
-	case VOL_LISTXATTR:
-	case VOL_SETXATTR:
-	case VOL_REMOVEXATTR:
-	case VOL_GETLK:
-	case VOL_SEEK:
-	case VOL_SYNC:
-		break;
-	}
 	return held && req->rc == 0 ? file_find(v, req->ino) : NULL;
 }
 

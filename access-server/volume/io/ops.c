@@ -16,7 +16,7 @@ enum need op_need(const struct file *f, const struct vol_req *req)
 {
 	unsigned step = rs((struct vol_req *)(uintptr_t)req)->step;
 
-	switch (req->op) {
+	switch ((int)req->op) {
 	case VOL_GETATTR:
 	case VOL_LINK:
 		return step == STEP_LEASE ? NEED_SHARED : NEED_NOTHING;
@@ -30,69 +30,30 @@ enum need op_need(const struct file *f, const struct vol_req *req)
 		return step <= STEP_TIMES && (req->valid & SETATTR_TIMES) ? NEED_EXCLUSIVE : NEED_NOTHING;
 	case VOL_OPEN:
 		return (req->flags & VOL_F_TRUNC) && file_regular(f) ? NEED_EXCLUSIVE : NEED_NOTHING;
-	case VOL_WRITE:
-	case VOL_FALLOCATE:
-		return NEED_EXCLUSIVE;
-	case VOL_READ:
-	case VOL_SEEK:
-		return NEED_SHARED;
-	case VOL_LOOKUP:
-	case VOL_READLINK:
-	case VOL_CREATE:
-	case VOL_UNLINK:
-	case VOL_RMDIR:
-	case VOL_RENAME:
-	case VOL_CLOSE:
-	case VOL_FSYNC:
-	case VOL_FLUSH:
-	case VOL_READDIR:
-	case VOL_STATFS:
-	case VOL_GETXATTR:
-	case VOL_LISTXATTR:
-	case VOL_SETXATTR:
-	case VOL_REMOVEXATTR:
-	case VOL_GETLK:
-	case VOL_SETLK:
-	case VOL_SYNC:
-		break;
+	default:
+		if (vol_op_has(req->op, TRAIT_CHANGES_DATA))
+			return NEED_EXCLUSIVE;
+		return vol_op_has(req->op, TRAIT_READS_DATA) ? NEED_SHARED : NEED_NOTHING;
 	}
-	return NEED_NOTHING;
 }
+
+/* One for each operation with ROUTE_FILE. A LINK ends here, to get its attributes. */
+static bool (*const tries[])(struct file *f, struct vol_req *req) = {
+        [VOL_GETATTR] = getattr_try,
+        [VOL_LINK] = getattr_try,
+        [VOL_SETATTR] = setattr_try,
+        [VOL_OPEN] = open_try,
+        [VOL_READ] = read_try,
+        [VOL_WRITE] = write_try,
+        [VOL_FSYNC] = fsync_try,
+        [VOL_FALLOCATE] = fallocate_try,
+        [VOL_SEEK] = seek_try,
+};
 
 bool op_try(struct file *f, struct vol_req *req)
 {
-	switch (req->op) {
-	case VOL_GETATTR:
-	case VOL_LINK: return getattr_try(f, req);
-	case VOL_SETATTR: return setattr_try(f, req);
-	case VOL_OPEN: return open_try(f, req);
-	case VOL_READ: return read_try(f, req);
-	case VOL_WRITE: return write_try(f, req);
-	case VOL_FSYNC: return fsync_try(f, req);
-	case VOL_FALLOCATE: return fallocate_try(f, req);
-	case VOL_SEEK: return seek_try(f, req);
-	/* vol_dispatch() sends these elsewhere. */
-	case VOL_LOOKUP:
-	case VOL_READLINK:
-	case VOL_CREATE:
-	case VOL_UNLINK:
-	case VOL_RMDIR:
-	case VOL_RENAME:
-	case VOL_CLOSE:
-	case VOL_FLUSH:
-	case VOL_READDIR:
-	case VOL_STATFS:
-	case VOL_GETXATTR:
-	case VOL_LISTXATTR:
-	case VOL_SETXATTR:
-	case VOL_REMOVEXATTR:
-	case VOL_GETLK:
-	case VOL_SETLK:
-	case VOL_SYNC:
-		break;
-	}
-	vol_complete(f->v, req, -EINVAL);
-	return true;
+	CHECK(req->op < ARRAY_LEN(tries) && tries[req->op]);
+	return tries[req->op](f, req);
 }
 
 /* A truncate is answered before the invalidation has ended: until then Linux writes no dirty pages of

@@ -316,62 +316,28 @@ bool names_may_be_ours(struct volume *v, uint64_t ino)
 	return false;
 }
 
+/* One for each operation with ROUTE_NAMES. */
+static void (*const submits[])(struct volume *v, struct vol_req *req) = {
+        [VOL_LOOKUP] = names_lookup,
+        [VOL_READLINK] = names_readlink,
+        [VOL_CREATE] = names_create,
+        [VOL_LINK] = names_link,
+        [VOL_UNLINK] = names_unlink,
+        [VOL_RMDIR] = names_unlink,
+        [VOL_RENAME] = names_rename,
+        [VOL_READDIR] = names_readdir,
+        [VOL_STATFS] = names_statfs,
+        [VOL_GETXATTR] = names_getxattr,
+        [VOL_LISTXATTR] = names_listxattr,
+        [VOL_SETXATTR] = names_setxattr,
+        [VOL_REMOVEXATTR] = names_setxattr,
+};
+
 void names_submit(struct volume *v, struct vol_req *req)
 {
-	if (req->name.len > NAME_BYTES_MAX || req->new_name.len > NAME_BYTES_MAX) {
+	CHECK(req->op < ARRAY_LEN(submits) && submits[req->op]);
+	if (req->name.len > NAME_BYTES_MAX || req->new_name.len > NAME_BYTES_MAX)
 		vol_complete(v, req, -ENAMETOOLONG);
-		return;
-	}
-	switch (req->op) {
-	case VOL_LOOKUP:
-		names_lookup(v, req);
-		return;
-	case VOL_READLINK:
-		names_readlink(v, req);
-		return;
-	case VOL_CREATE:
-		names_create(v, req);
-		return;
-	case VOL_LINK:
-		names_link(v, req);
-		return;
-	case VOL_UNLINK:
-	case VOL_RMDIR:
-		names_unlink(v, req);
-		return;
-	case VOL_RENAME:
-		names_rename(v, req);
-		return;
-	case VOL_READDIR:
-		names_readdir(v, req);
-		return;
-	case VOL_STATFS:
-		names_statfs(v, req);
-		return;
-	case VOL_GETXATTR:
-		names_getxattr(v, req);
-		return;
-	case VOL_LISTXATTR:
-		names_listxattr(v, req);
-		return;
-	case VOL_SETXATTR:
-	case VOL_REMOVEXATTR:
-		names_setxattr(v, req);
-		return;
-	case VOL_GETATTR:
-	case VOL_SETATTR:
-	case VOL_OPEN:
-	case VOL_CLOSE:
-	case VOL_READ:
-	case VOL_WRITE:
-	case VOL_FSYNC:
-	case VOL_FLUSH:
-	case VOL_GETLK:
-	case VOL_SETLK:
-	case VOL_FALLOCATE:
-	case VOL_SEEK:
-	case VOL_SYNC:
-		break;
-	}
-	vol_complete(v, req, -ENOSYS);
+	else
+		submits[req->op](v, req);
 }
