@@ -2,6 +2,14 @@
  * of the step looks at the state and does what is due, so an extra step does no harm. */
 #include "access-server/volume/top.h"
 
+static bool deferred_without_session(struct volume *v, struct vol_req *req)
+{
+	if (vol_session_valid(v))
+		return false;
+	req_defer(v, req);
+	return true;
+}
+
 /* Tries to run a waiting request. Returns false if it has to wait longer. */
 static bool run_one(struct file *f, struct vol_req *req)
 {
@@ -13,10 +21,8 @@ static bool run_one(struct file *f, struct vol_req *req)
 		vol_complete(v, req, -ESTALE); /* who asked for it asks the leader now */
 		return true;
 	}
-	if (!vol_session_valid(v)) {
-		req_defer(v, req);
+	if (deferred_without_session(v, req))
 		return true;
-	}
 	if (req->handle) {
 		struct handle *h = handle_find(v, req->handle);
 
@@ -44,7 +50,7 @@ static bool run_one(struct file *f, struct vol_req *req)
 	if (PLANTED(VOLUME_BUG_APPEND_EARLY) && (req->flags & VOL_F_APPEND) && !rs(req)->step++)
 		req->off = f->inode.current.size;
 	if (!lease_admits(f, req, need))
-		return false;
+		return deferred_without_session(v, req); /* it may have expired since the check above */
 	if (!uses_admit(f, req, &taken))
 		return taken;
 	if (f->lease.mode == LEASE_EXCLUSIVE)
