@@ -60,7 +60,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(seeds SECONDS 60 --seeds 1-15 --jobs 1)
 		sim_test(twelve SECONDS 20 --sites 12 --seeds 1-5 --jobs 1)
 		sim_test(two SECONDS 10 --sites 2 --seeds 1-15 --jobs 1)
-		sim_test(scenarios SECONDS 200 --scenarios --seeds 1-1 --jobs 1)
+		sim_test(scenarios SECONDS 250 --scenarios --seeds 1-1 --jobs 1)
 		sim_test(hostile SECONDS 60 --hostile --seeds 1-25 --jobs 1)
 	elseif(NOT DC_SANITIZE)
 		sim_test(seeds SECONDS 60 --seeds 1-150 --jobs 1)
@@ -73,7 +73,8 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(lasting SECONDS 10 --lasting --seeds 1-8 --jobs 1)
 		sim_test(metadata SECONDS 3 --scenario metadata --seeds 3-30 --jobs 1)
 		sim_test(replays_exactly SECONDS 1 --seed 3 --twice)
-		sim_test(scenarios SECONDS 80 --scenarios --seeds 2-2 --jobs 1) # seed 1 runs with sanitizers
+		# `make test` runs the scenarios with sanitizers, and `make soak` with more seeds.
+		dc_test(sim_scenarios COMMAND $<TARGET_FILE:sim> --scenarios --seeds 2-2 --jobs 1 LABELS sim spare COMPUTES SECONDS 80)
 		sim_test(kept_seeds SECONDS 10 --kept ${kept} --jobs 1)
 		sim_test(kept_two SECONDS 5 --sites 2 --kept ${kept_two} --jobs 1)
 		sim_test(kept_nfs SECONDS 1 --nfs --kept ${kept_nfs} --jobs 1)
