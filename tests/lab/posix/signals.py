@@ -151,12 +151,15 @@ def killed_while_fenced(cluster):
         target=sync_fenced, args=(f"{cluster.mount(cluster.sites[2])}/mapped", loaded, cut, result))
     syncs.start()
     wait_for("a page of a mapping", loaded.is_set, 20)
-    hints = cluster.of("hint")[1:]
-    for s in hints:
+    hints, leader = cluster.of("hint")[1:], wait_for("a leader", cluster.leader, 10)
+    # The leader goes last. An election in between would end the shared lease, and the page with it.
+    for s in sorted(hints, key=lambda s: s is leader):
         s.kill()
     cut.set()
     time.sleep(7)  # longer than a session is good: everything waits now
-    wait_for("an error where on_fence = error", lambda: not result.empty(), 10)
+    wait_for("an error where on_fence = error", lambda: not result.empty() or syncs.exitcode, 10)
+    if result.empty():
+        raise Failure(f"the program with the mapping ended with {syncs.exitcode}")
     if (said := result.get()) != "EIO":
         raise Failure(f"fsync without a session, with on_fence = error, fails with {said}, not EIO")
     for name in ("ends", "killed", "handles"):
