@@ -4,7 +4,7 @@ foreach(dir volume fuse nfs)
 	endif()
 endforeach()
 dc_library(dc_access access_uv.c nfs_uv.c floating_ip_uv.c stop_uv.c peer_shutdown.c admin.c admin_waits.c
-	memory_sys.c
+	memory_sys.c report.c machine_sys.c
 	LIBS dc_fuse dc_nfs dc_nfs_listen dc_volume dc_server)
 dc_executable(distcloud-access main_uv.c LIBS dc_access)
 dc_install(distcloud-access distcloud-access.8)

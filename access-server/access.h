@@ -6,6 +6,7 @@
  * peer_shutdown.c  whether core and hint servers that are told to end are needed here
  * admin.c          what `distcloud` may ask, answered in JSON
  * admin_waits.c    the requests that wait, for `distcloud why`
+ * report.c         its reports to the hint servers (machine_sys.c: of the machine and its guests)
  * main_uv.c        its command line
  *
  * What all servers have in common is in common/server. The state directory holds only the lock and the
@@ -99,3 +100,7 @@ void access_stats(struct server *s, json_t *o);
 
 /* --- admin_waits.c --- */
 json_t *access_run_waits(void *ctx, const json_t *args, enum status *status);
+
+/* --- report.c --- */
+void access_report(struct server *s, struct server_report *r);
+bool access_report_host(struct server *s, unsigned index, struct host_report *r);

@@ -8,6 +8,9 @@
  *                 counts some, and "next" is the one to go on from */
 #include "core-server/core.h"
 
+#include "common/base/clock.h"
+#include "common/disk/disk_uring.h"
+
 #define BAD_SHOWN_MAX 64
 #define FILE_COUNT_MAX 4096 /* takes some milliseconds, in which nothing else is served */
 
@@ -76,6 +79,24 @@ void core_stats(struct server *s, json_t *o)
 	admin_put(o, "start", store_start_counter(c->store));
 	admin_put(o, "journal", store_journal_position(c->store));
 	admin_put(o, "damaged_blocks", store_damaged(c->store));
+}
+
+void core_report(struct server *s, struct server_report *r)
+{
+	struct core *c = (struct core *)s;
+	struct figures *f = &r->figures;
+	struct replica_stats stats;
+	struct store_space space;
+
+	replica_get_stats(c->replica, &stats);
+	store_get_space(c->store, &space);
+	f->io = *disk_uring_meter(c->disk);
+	f->disk_oldest_ms = (uint64_t)(disk_oldest(c->disk, clock_boottime()) / NSEC_MSEC);
+	f->space_bytes = space.total;
+	f->free_bytes = space.free + space.coming;
+	f->bad_pages = replica_get_bad(c->replica, NULL, 0);
+	f->replica_reads = stats.reads;
+	f->replica_writes = stats.writes;
 }
 
 static json_t *file_json(struct core *c, const json_t *args)

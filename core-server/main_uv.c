@@ -27,6 +27,7 @@ static const struct server_ops ops = {
 	.verbs = core_verbs,
 	.n_verbs = CORE_VERBS,
 	.stats = core_stats,
+	.report = core_report,
 	.format = core_format,
 	.start = core_start,
 	.tick = core_tick,

@@ -1,6 +1,7 @@
 /* The program distcloud-hint: one hint server's core on a libuv loop.
  *
  * hint_uv.c     disk, key-value store, connections and the core, wired together
+ * incidents_uv.c  the file of the monitor's journal
  * main_uv.c     what it is called with
  *
  * What all servers have in common is in common/server. */
@@ -9,6 +10,8 @@
 #include "common/disk/disk_uring_uv.h"
 #include "common/kv/kv_worker_uv.h"
 #include "common/server/server_uv.h"
+#include "hint-server/incidents_uv.h"
+#include "hint-server/monitor/monitor.h"
 #include "hint-server/quorum/hint.h"
 
 struct hint_server {
@@ -18,6 +21,8 @@ struct hint_server {
 	struct disk *disk;
 	struct disk_uring_uv disk_loop;
 	struct hint *hint;
+	struct monitor *monitor;
+	struct incidents_file incidents;
 	struct hint_status said;  /* the last status that was logged */
 	bool disk_in_loop, net_gone, disk_stopping;
 };
@@ -26,6 +31,9 @@ MUST_CHECK int hint_server_format(struct server *s, char *why, size_t why_size);
 MUST_CHECK int hint_server_start(struct server *s, char *why, size_t why_size);
 nsec_t hint_server_tick(struct server *s, nsec_t now);
 void hint_server_stats(struct server *s, json_t *o);
+void hint_server_report(struct server *s, struct server_report *r);
+json_t *hint_server_run_overview(void *ctx, const json_t *args, enum status *status);
+json_t *hint_server_run_incidents(void *ctx, const json_t *args, enum status *status);
 bool hint_server_retire(struct server *s);
 void hint_server_stop(struct server *s);
 void hint_server_close(struct server *s);

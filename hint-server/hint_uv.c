@@ -8,12 +8,19 @@
 #include "common/server/heap_sys.h"
 #include "hint-server/raft/log.h"
 
+#define ROWS_MAX 100
+#define INCIDENTS_AT_ONCE 200
 
 /* --- connections --- */
 
 void hint_server_recv(struct server *s, const struct msg *m)
 {
-	hint_recv(((struct hint_server *)s)->hint, m);
+	struct hint_server *h = (struct hint_server *)s;
+
+	if (m->type == MSG_TYPE_report)
+		monitor_recv(h->monitor, m);
+	else
+		hint_recv(h->hint, m);
 }
 
 void hint_server_peer_up(struct server *s, server_id_t peer)
@@ -191,6 +198,8 @@ int hint_server_start(struct server *s, char *why, size_t why_size)
 		return rc;
 	}
 	tell_times(h);
+	incidents_open(&h->incidents, &s->loop, s->dir.path);
+	h->monitor = monitor_new(&s->env, h->hint, &config, &s->reporter, &h->incidents.journal);
 	rc = server_start_net(s, why, why_size);
 	if (rc)
 		return rc;
@@ -216,6 +225,37 @@ void hint_server_stats(struct server *s, json_t *o)
 	json_object_set_new(o, "vote", v);
 }
 
+/* --- the monitor --- */
+
+void hint_server_report(struct server *s, struct server_report *r)
+{
+	struct hint_server *h = (struct hint_server *)s;
+
+	r->figures.io = *disk_uring_meter(h->disk);
+	monitor_report(h->monitor, r);
+}
+
+/* {"rows"} -> view_json() */
+json_t *hint_server_run_overview(void *ctx, const json_t *args, enum status *status UNUSED)
+{
+	const uint64_t rows = (uint64_t)json_integer_value(json_object_get(args, "rows"));
+	struct view *v = monitor_view(((struct hint_server *)ctx)->monitor);
+	json_t *o = view_json(v, (unsigned)MIN(rows, (uint64_t)ROWS_MAX));
+
+	view_free(v);
+	return o;
+}
+
+/* {"since_ms", "before_ms"} -> monitor_incidents_json() */
+json_t *hint_server_run_incidents(void *ctx, const json_t *args, enum status *status UNUSED)
+{
+	const json_t *before = json_object_get(args, "before_ms");
+
+	return monitor_incidents_json(((struct hint_server *)ctx)->monitor,
+	                              json_integer_value(json_object_get(args, "since_ms")),
+	                              before ? json_integer_value(before) : INT64_MAX, INCIDENTS_AT_ONCE);
+}
+
 /* --- the end --- */
 
 static void on_disk_stopped(void *ctx)
@@ -229,6 +269,8 @@ static void end_when_idle(struct hint_server *h)
 	if (h->disk_stopping || !h->net_gone || (h->hint && hint_disk_busy(h->hint)))
 		return;
 	h->disk_stopping = true;
+	monitor_free(h->monitor);
+	h->monitor = NULL;
 	hint_free(h->hint);
 	h->hint = NULL;
 	kv_worker_stop(&h->kv_worker);
@@ -258,6 +300,7 @@ void hint_server_close(struct server *s)
 {
 	struct hint_server *h = (struct hint_server *)s;
 
+	incidents_close(&h->incidents);
 	if (h->disk)
 		disk_uring_close(h->disk);
 	if (h->kv)
@@ -312,5 +355,5 @@ nsec_t hint_server_tick(struct server *s, nsec_t now)
 		return now;
 	}
 	say_role(h);
-	return due;
+	return MIN(due, monitor_tick(h->monitor, now));
 }

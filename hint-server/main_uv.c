@@ -18,7 +18,11 @@ static const char usage[] =
 	"asked or formatted, 1 failed, 2 wrong usage or configuration.\n";
 
 /* All other questions are for the core: the leader's. */
-static const struct admin_verb verbs[] = {{"stats", server_run_stats, 0}};
+static const struct admin_verb verbs[] = {
+	{"stats", server_run_stats, 0},
+	{"overview", hint_server_run_overview, LEVEL_REPORTS},
+	{"incidents", hint_server_run_incidents, LEVEL_REPORTS},
+};
 
 static const struct server_ops ops = {
 	.program = "distcloud-hint",
@@ -28,6 +32,7 @@ static const struct server_ops ops = {
 	.verbs = verbs,
 	.n_verbs = ARRAY_LEN(verbs),
 	.stats = hint_server_stats,
+	.report = hint_server_report,
 	.format = hint_server_format,
 	.start = hint_server_start,
 	.tick = hint_server_tick,

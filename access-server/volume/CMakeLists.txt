@@ -21,6 +21,6 @@ dc_library(dc_volume
 	lease/held.c lease/lease.c lease/lease_step.c lease/loss.c lease/orphans.c lease/phase.c
 	lease/recall.c lease/reclaim.c lease/release.c lease/release_batch.c lease/stale_report.c
 	lease/trim_shared.c lease/uses.c
-	check.c deliver.c evict.c evidence.c file.c front_notify.c inspect.c release_all.c rights.c step.c
-	unwritten.c volume.c wait.c wait_log.c
-	LIBS dc_schedule dc_session dc_wire dc_topology dc_base)
+	check.c deliver.c evict.c evidence.c file.c front_notify.c inspect.c meter.c meter_images.c
+	release_all.c rights.c step.c unwritten.c volume.c wait.c wait_log.c
+	LIBS dc_stats dc_schedule dc_session dc_wire dc_topology dc_base)

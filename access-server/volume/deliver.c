@@ -31,6 +31,7 @@ static void deliver_one(struct volume *v, struct vol_req *req)
 	req->entry_valid = MAX(MIN(req->entry_valid, left), 0);
 	if (req->op == VOL_READ || req->op == VOL_WRITE)
 		req->leaving = !lease_keeps_pages(file_find(v, req->ino), rs(req)->grant);
+	meter_answered(v, req);
 	evidence_end(v, req);
 	req->done(req);
 }

@@ -13,6 +13,7 @@
 #include "access-server/volume/io/io.h"
 #include "access-server/volume/lease/lease.h"
 #include "access-server/volume/locks/locks.h"
+#include "access-server/volume/meter.h"
 #include "access-server/volume/names/names.h"
 #include "access-server/volume/recovery/recovery.h"
 #include "access-server/volume/repair/repair.h"
@@ -67,6 +68,7 @@ struct volume {
 	bool ending, giving_back;   /* since vol_end_changes(), and vol_give_back() */
 	uint64_t stale_blocks;      /* the number in heartbeats, */
 	nsec_t stale_counted_until; /* ... and until when it is not counted again */
+	struct vol_meter meter;
 };
 
 static inline bool file_regular(const struct file *f)

@@ -91,6 +91,7 @@ void vol_free(struct volume *v)
 	holder_free(v);
 	revoke_free(v);
 	wait_log_free(v);
+	images_free(v);
 	timers_free(v);
 	mem_free(v);
 }
@@ -367,6 +368,7 @@ nsec_t vol_tick(struct volume *v, nsec_t now UNUSED)
 		buffer_retry(v, vol_step);
 	vol_sync_check(v);
 	wait_log_tick(v);
+	meter_tick(v);
 	deliver(v);
 	vol_step(v);
 	reap(v);

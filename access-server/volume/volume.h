@@ -102,6 +102,7 @@ struct vol_req {
 	enum vol_op op;
 	unsigned flags;
 	struct front *front;     /* whose it is; NULL: of none, nothing of the answer is remembered */
+	const uint8_t *client;   /* for statistics: the 16 address bytes of an NFS client; NULL: local */
 	uint64_t ino;            /* the file, or the directory of `name` */
 	uint64_t handle;         /* of the open file; 0: none (e.g. truncate by path) */
 	struct span name;        /* LOOKUP CREATE LINK UNLINK RMDIR RENAME *XATTR; CREATE of a file: */

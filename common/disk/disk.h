@@ -38,7 +38,7 @@ struct disk_req {
 	int result;
 	uint8_t era;            /* of struct disk */
 	void *owner;            /* the caller's own */
-	void *backend[8];       /* the backend's own */
+	void *backend[9];       /* the backend's own */
 };
 
 struct disk_range {

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "common/disk/disk.h"
+#include "common/stats/histogram.h"
 
 #define DISK_URING_DEPTH_MAX 1024 /* requests in the kernel; more wait in a list */
 
@@ -19,6 +20,7 @@ void disk_uring_close(struct disk *d);
 MUST_CHECK int disk_uring_fill(struct disk *d, const char *name, uint64_t bytes);
 bool disk_uring_has(struct disk *d, const char *name); /* there is a file called that */
 int disk_uring_fd(const struct disk *d); /* readable when completions wait */
+const struct io_meter *disk_uring_meter(struct disk *d); /* reads, writes and syncs that have completed */
 /* Calls done() for what is complete. */
 void disk_uring_poll(struct disk *d);
 /* Calls done() for NOPs, and submits the rest to the kernel. */

@@ -55,6 +55,7 @@ struct disk_uring {
 	nsec_t free_again;
 	struct probe any, durable;
 	struct blocks_job job;
+	struct io_meter meter;
 };
 
 struct disk_file {
@@ -72,6 +73,7 @@ struct pending {
 	void *many;
 	uint64_t moved;            /* bytes read or written so far */
 	nsec_t busy_since;         /* 0: the device is not busy */
+	nsec_t submitted;
 };
 _Static_assert(sizeof(struct pending) <= sizeof(((struct disk_req *)0)->backend), "too large");
 
@@ -363,6 +365,7 @@ static void uring_submit(struct disk *base, struct disk_req *r)
 
 	pending(r)->moved = 0;
 	pending(r)->busy_since = 0;
+	pending(r)->submitted = r->op == DISK_NOP ? 0 : clock_boottime();
 	if (r->op == DISK_NOP)
 		list_push(&d->nops, r);
 	else
@@ -492,8 +495,19 @@ static bool reap(struct disk_uring *d, bool tell)
 		return true;
 	}
 	r->result = result_of(r, res);
+	if (r->op == DISK_READ || r->op == DISK_WRITE || r->op == DISK_SYNC)
+		io_meter_add(&d->meter,
+		             r->op == DISK_READ    ? IO_READ
+		             : r->op == DISK_WRITE ? IO_WRITE
+		                                   : IO_FLUSH,
+		             r->op == DISK_SYNC ? 0 : r->len, clock_boottime() - pending(r)->submitted);
 	disk_complete(&d->base, r);
 	return true;
+}
+
+const struct io_meter *disk_uring_meter(struct disk *base)
+{
+	return &self(base)->meter;
 }
 
 void disk_uring_poll(struct disk *base)

@@ -90,3 +90,6 @@ struct net_stats {
 	uint64_t crowded_out; /* connections closed because there were too many */
 };
 void net_get_stats(const struct net *n, struct net_stats *out);
+struct report_link;
+/* Round trip, bytes sent and broken connections of each peer that is a server; returns how many. */
+unsigned net_get_links(struct net *n, struct report_link *out, unsigned max);

@@ -414,6 +414,20 @@ static nsec_t next_ping(const struct conn *c)
 	       (config->server > c->peer ? config->idle_ping / 2 : 0);
 }
 
+#define GAP (700 * NSEC_MSEC) /* longer than a ping's interval and its first retransmission */
+
+/* For statistics: an outage that the connection survives, such as a change of route. */
+static void count_gap(struct conn *c, nsec_t now)
+{
+	struct peer *p;
+
+	if (c->starved || c->rests || now - c->heard < GAP || c->gap_counted == c->heard)
+		return;
+	c->gap_counted = c->heard;
+	if ((p = peer_find(c->net, c->peer)))
+		p->breaks++;
+}
+
 void conn_tick(struct conn *c, nsec_t now)
 {
 	const struct net_config *config = &c->net->config;
@@ -438,6 +452,7 @@ void conn_tick(struct conn *c, nsec_t now)
 		conn_close(c);
 		return;
 	}
+	count_gap(c, now);
 	if (!c->starved && !c->rests && now - c->heard > config->dead_after) {
 		if (!config->quiet)
 			log_info("net.silent", "server %u at %s is silent: disconnected", c->peer, c->addr);

@@ -46,6 +46,7 @@ struct conn {
 	int broken;         /* an error to act on outside of net_send() */
 	size_t write_bytes;
 	uint64_t base;      /* net->queued when it became active; positions in its stream count from there */
+	uint64_t sent_bytes; /* since they were last added to the peer's */
 	uint64_t counted;   /* of out.tx.added, in net->queued */
 	server_id_t peer;   /* dialed: expected; accepted: 0 until greeted */
 	uint64_t boot, identity;
@@ -55,6 +56,7 @@ struct conn {
 	struct pace pace;
 	nsec_t since;       /* when the state began */
 	nsec_t dial_for;    /* dialing ends after so long, and starts again */
+	nsec_t gap_counted; /* `heard` when a long silence was last counted in the peer's breaks */
 	nsec_t heard, pinged, answered; /* answered: the peer's ping */
 	char addr[NET_ADDR_MAX];
 	struct conn *prev, *next;             /* net->conns */
@@ -72,6 +74,7 @@ struct peer {
 	nsec_t next_dial, backoff;
 	struct conn *active, *dialing;
 	nsec_t rtt;
+	uint64_t sent_bytes, breaks;
 	UT_hash_handle hh;
 };
 

@@ -430,6 +430,7 @@ void peer_lost(struct conn *c)
 		p->small = !c->small;
 	if (was_active) {
 		n->stats.reconnects += p->dial;
+		p->breaks++;
 		p->next_dial = clock_boottime() + BACKOFF_MIN;
 		if (!n->stopping)
 			net_hurry(n);

@@ -59,6 +59,7 @@ static void sent(struct conn *c, size_t bytes)
 {
 	tx_consume(&c->out.tx, bytes);
 	c->net->stats.bytes_out += bytes;
+	c->sent_bytes += bytes;
 }
 
 /* Writes as much as the kernel takes; an error is kept in c->broken. */

@@ -3,6 +3,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
+#include "common/stats/report.h"
 
 #include <signal.h>
 #include <stdlib.h>
@@ -294,6 +295,23 @@ nsec_t net_rtt(const struct net *n, server_id_t peer)
 	struct peer *p = peer_find(n, peer);
 
 	return p ? p->rtt : 0;
+}
+
+unsigned net_get_links(struct net *n, struct report_link *out, unsigned max)
+{
+	unsigned found = 0;
+
+	for (struct peer *p = n->peers; p && found < max; p = p->hh.next) {
+		if (p->kind == SERVER_ADMIN)
+			continue;
+		if (p->active) {
+			p->sent_bytes += p->active->sent_bytes;
+			p->active->sent_bytes = 0;
+		}
+		out[found++] = (struct report_link){p->id, p->active ? (uint64_t)p->rtt : 0, p->sent_bytes,
+		                                    p->dial ? p->breaks : 0};
+	}
+	return found;
 }
 
 void net_expedite(struct net *n, file_id_t file)

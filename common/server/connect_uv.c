@@ -148,7 +148,7 @@ static void on_recv(void *ctx, const struct msg *m)
 		s->ops->recv(s, m);
 		return;
 	}
-	if (m->dst != s->config.id)
+	if (m->dst != s->config.id || m->type == MSG_TYPE_report)
 		return;
 	if (m->type == MSG_TYPE_r_session && m->r_session.status != STATUS_OK && !only_told_its_start(s, m)) {
 		say_refused(s, (enum status)m->r_session.status);

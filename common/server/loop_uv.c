@@ -71,6 +71,7 @@ static void on_prepare(uv_prepare_t *p)
 	nsec_t now = clock_boottime(), due = s->ops->tick(s, now);
 
 	due = MIN(due, server_leave_tick(s, now));
+	due = MIN(due, server_report_tick(s, now));
 	say_level(s);
 	if (s->id_taken)
 		server_stop(s, EXIT_USAGE);
@@ -117,6 +118,7 @@ int server_run(struct server *s)
 	server_env_init(s);
 	uv_loop_init(&s->loop);
 	s->started = clock_boottime();
+	server_report_init(s);
 	uv_timer_init(&s->loop, &s->tick);
 	uv_prepare_init(&s->loop, &s->prepare);
 	uv_prepare_init(&s->loop, &s->last);

@@ -7,6 +7,7 @@
  * state_dir_sys.c  the directory: made, locked, identified
  * admin.c          what `distcloud` may ask, answered in JSON
  * stats_uv.c       counters that all servers have
+ * report_uv.c      ... and their part of the reports to the hint servers
  * turns_sys.c      how long the loop is busy at a time
  * polling_uv.c     the loop polls for a moment before it sleeps
  * service_sys.c    words to systemd: ready, stopping
@@ -29,6 +30,7 @@
 #include "common/server/state_dir.h"
 #include "common/session/leave.h"
 #include "common/session/session.h"
+#include "common/stats/reporter.h"
 
 #define WHY_BYTES 512
 
@@ -47,6 +49,9 @@ struct server_ops {
 
 	/* Adds the server's own counters to what `distcloud server show` prints. */
 	void (*stats)(struct server *s, json_t *o);
+	/* Add them to its report, and describe a hypervisor, as in reporter_ops. Both may be NULL. */
+	void (*report)(struct server *s, struct server_report *r);
+	bool (*report_host)(struct server *s, unsigned index, struct host_report *r);
 
 	/* --format, the directory being held. NULL: there is no such option. 0, or a negative errno
 	 * with a sentence in `why`. */
@@ -86,6 +91,7 @@ struct loop_stats {
 	uint64_t over_1ms, over_10ms, over_100ms;
 	nsec_t longest, longest_own;     /* own: without the time that other programs had the processor */
 	struct loop_time known;
+	struct histogram busy;
 };
 
 struct server {
@@ -117,6 +123,9 @@ struct server {
 	bool net_stopping;
 	void (*net_gone)(struct server *s);
 	struct loop_stats loop_stats;
+	struct reporter reporter;
+	bool session_was_valid;          /* at the last tick */
+	uint64_t fencings;               /* how often that has ended */
 	struct polling polling;
 	bool spare;                      /* the machine has a processor to spare for that */
 	nsec_t spare_known_until;
@@ -151,6 +160,10 @@ void server_poll(struct server *s);
 /* --- stats_uv.c --- */
 /* The verb "stats"; ctx is the server. */
 json_t *server_run_stats(void *ctx, const json_t *args, enum status *status);
+
+/* --- report_uv.c --- */
+void server_report_init(struct server *s);
+nsec_t server_report_tick(struct server *s, nsec_t now);
 
 /* --- connect_uv.c --- */
 void server_env_init(struct server *s);                        /* from server_run() */

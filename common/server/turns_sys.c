@@ -46,6 +46,7 @@ static nsec_t own_part(const struct loop_stats *l, const struct loop_time *now, 
 
 static void count(struct loop_stats *l, nsec_t busy, nsec_t own)
 {
+	histogram_add(&l->busy, busy);
 	if (busy < NSEC_MSEC)
 		return;
 	l->over_1ms++;

@@ -83,6 +83,7 @@
 	/* --- admin: a verb and JSON both ways --- */ \
 	M(admin, 30, MSG_ADMIN) \
 	M(admin_reply, 31, MSG_ADMIN_REPLY) \
+	M(report, 32, MSG_REPORT, 26) /* to hint servers, unasked and unanswered */ \
 	/* --- sessions --- */ \
 	M(heartbeat, 40, MSG_HEARTBEAT) \
 	M(heartbeat_reply, 41, MSG_HEARTBEAT_REPLY) \
@@ -249,6 +250,7 @@
 
 #define MSG_ADMIN(X) X(span, verb) X(span, json)
 #define MSG_ADMIN_REPLY(X) X(u16, status) X(span, json)
+#define MSG_REPORT(X) X(u8, what) X(span, bytes) /* what: enum report_what (common/stats/report.h) */
 
 /* start, journal (core): start counter, durable journal position. wall: the time there, for status.
  * For health: disk_ms, the age of its oldest disk operation; wait_ms, of its oldest request, which is about

@@ -184,8 +184,9 @@ bool catalog_move_next(struct catalog *c, uint64_t *ino, unsigned max, struct ca
 struct catalog_crowded {
 	uint64_t files, first; /* first: an inode of them */
 	bool more;             /* there may be more, behind the inodes that were looked at */
+	uint64_t last;         /* of those */
 };
-void catalog_count_crowded(struct catalog *c, unsigned inodes_max, struct catalog_crowded *out);
+void catalog_count_crowded(struct catalog *c, uint64_t after, unsigned inodes_max, struct catalog_crowded *out);
 
 enum balance_word {
 	BALANCE_STOP,  /* not by this map or by later ones, until the operator says otherwise */

@@ -234,9 +234,9 @@ bool placing_may_go(struct catalog *c, const uint8_t *asked, server_id_t asker, 
 
 /* Ids and placement are given together, a cluster never falls below three sites again, and such a file never
  * changes its sites. So all of them come before the first file that has three sites. */
-void catalog_count_crowded(struct catalog *c, unsigned inodes_max, struct catalog_crowded *out)
+void catalog_count_crowded(struct catalog *c, uint64_t after, unsigned inodes_max, struct catalog_crowded *out)
 {
-	uint64_t ino = 0;
+	uint64_t ino = after;
 	struct inode i;
 
 	*out = (struct catalog_crowded){0};
@@ -244,6 +244,7 @@ void catalog_count_crowded(struct catalog *c, unsigned inodes_max, struct catalo
 		out->more = inodes_max-- == 0;
 		if (out->more)
 			return;
+		out->last = ino;
 		if (!inode_load(c, ino, &i) || !inode_is(&i, S_IFREG))
 			continue;
 		if (sites_distinct((uint16_t[]){i.site0, i.site1, i.site2}))

@@ -20,6 +20,7 @@ struct ctl {
 	bool json;
 	bool accept_loss;    /* file recover */
 	bool finish;         /* upgrade */
+	const char *since;   /* incidents; NULL: all */
 };
 
 enum ctl_exit ctl_status(struct ctl *c);
@@ -61,6 +62,11 @@ enum ctl_exit ctl_rebalance(struct ctl *c, bool start);
 enum ctl_exit ctl_rebalance_status(struct ctl *c);
 /* Prints how many files still have to move; always: also if there are none. */
 void ctl_print_moves(const json_t *moves, bool always);
+enum ctl_exit ctl_top(struct ctl *c, const char *unused); /* on a terminal it goes on until it is interrupted */
+void ctl_add_overview(struct ctl *c, json_t *status);     /* "io" and warnings, if there are statistics */
+void ctl_print_io(const json_t *with_io);
+enum ctl_exit ctl_incidents(struct ctl *c, const char *unused);
+bool ctl_parse_since(const char *text, int64_t now_ms, int64_t *since_ms);
 enum ctl_exit ctl_scrub(struct ctl *c);
 enum ctl_exit ctl_scrub_status(struct ctl *c);
 /* Prints what the configuration in `path` says; CTL_DEGRADED if something in it is probably a mistake. */
@@ -74,6 +80,8 @@ enum ctl_exit ctl_drill(char **argv);
 /* Asks the catalog's leader through the first hint server that answers, until c->timeout is over;
  * says why it has none on standard error. -EREMOTEIO: the leader refused, *reply says why. */
 MUST_CHECK int ctl_ask_leader(struct ctl *c, const char *verb, json_t *args, json_t **reply);
+/* The answer of a hint server that hears a leader, or else of any; NULL, with a message, if there is none. */
+json_t *ctl_ask_monitor(struct ctl *c, const char *verb, json_t *args);
 /* The answer of one server, by its entry in the status; NULL: none. */
 json_t *ctl_ask_server(struct ctl *c, const json_t *server, const char *verb, json_t *args);
 /* Calls each(server, its answer or NULL) for every server of this kind in the status' list; kind NULL: any. */

@@ -126,6 +126,41 @@ int ctl_ask_leader(struct ctl *c, const char *verb, json_t *args, json_t **reply
 	return -ETIMEDOUT;
 }
 
+json_t *ctl_ask_monitor(struct ctl *c, const char *verb, json_t *args)
+{
+	const nsec_t connected_by = clock_boottime() + MIN(c->timeout, CONNECTED_WITHIN);
+	const unsigned n = c->config->hints;
+	json_t *best = NULL, *refusal = NULL;
+	unsigned first;
+
+	for (unsigned k = 0; k < n; k++)
+		ask_connect(c->ask, c->config->hint[k].id, c->config->hint[k].addr);
+	first = next_of(c, 0, connected_by);
+	for (unsigned k = 0; k < n && !json_is_true(json_object_get(best, "led")); k++) {
+		const struct config_hint *h = &c->config->hint[(first + k) % n];
+		json_t *reply = NULL, **keep = NULL;
+		const int rc =
+			ask(c->ask, h->id, h->addr, h->id, verb, args, MIN(c->timeout, ANSWER_WITHIN), &reply);
+
+		ctl_escape_answer(c, reply);
+		if (rc == 0 && (!best || json_is_true(json_object_get(reply, "led"))))
+			keep = &best;
+		else if (rc == -EREMOTEIO)
+			keep = &refusal;
+		json_decref(keep ? *keep : reply);
+		if (keep)
+			*keep = reply;
+	}
+	explain_unknown_verb(refusal);
+	if (!best && refusal)
+		fprintf(stderr, "distcloud: %s\n", ctl_text(refusal, "error"));
+	else if (!best)
+		fprintf(stderr, "distcloud: no hint server of %s answers; distcloud status says more\n",
+		        c->config_path);
+	json_decref(refusal);
+	return best;
+}
+
 json_t *ctl_get_status(struct ctl *c)
 {
 	json_t *status = NULL;

@@ -14,6 +14,8 @@ static const char usage_text[] =
 	"\n"
 	"commands (distcloud COMMAND --help says more):\n"
 	"  status             the cluster: votes, leader, files, sites, servers, space\n"
+	"  top                the busiest images, hypervisors and servers, refreshed\n"
+	"  incidents          stalls and outages, with their causes; --since TIME for the recent ones\n"
 	"  file show PATH     one file: size, home, replica sites, lease, blocks per server, stale blocks\n"
 	"  file recover PATH  what is left of a file that lost two replicas; --accept-loss recovers that\n"
 	"  why PATH           what keeps a file from being used, and what to do\n"
@@ -127,6 +129,16 @@ static const struct command commands[] = {
 	 "term, map and incarnation; the votes, and how many more may fail; files by state, and the first\n"
 	 "that are stale (a replica is behind) or have to be recovered (their writer died), with the epoch of\n"
 	 "their lease; sites and servers with their space. Exit code 1 unless it is healthy.\n"},
+	{{"top", NULL}, 1, 0, ctl_top,
+	 "usage: distcloud top\n\n"
+	 "Shows the busiest images, hypervisors and servers: bytes and operations a second, and the mean\n"
+	 "latency of reads, writes and flushes. On a terminal it refreshes every 2 s until Ctrl-C; otherwise,\n"
+	 "and with --json, it prints once. It needs no leader.\n"},
+	{{"incidents", NULL}, 1, 0, ctl_incidents,
+	 "usage: distcloud incidents [--since TIME]\n\n"
+	 "Lists stalls and outages, the oldest first, each with its local times, its cause, the files that\n"
+	 "waited longest, and whether anything was lost. TIME is an age such as 30min, 12h or 7d, or a local\n"
+	 "time such as 22:00, 2030-01-31 or \"2030-01-31 22:00\". It needs no leader.\n"},
 	{{"file", "show"}, 2, 1, ctl_file_show,
 	 "usage: distcloud file show PATH\n\n"
 	 "Shows one file: size, home, replica sites, lease holder and epoch, stale blocks, blocks per core\n"
@@ -326,7 +338,7 @@ static bool parse_options(int argc, char **argv, struct ctl *c, bool *help, enum
 		{"config", required_argument, NULL, 'c'}, {"json", no_argument, NULL, 'j'},
 		{"timeout", required_argument, NULL, 't'}, {"help", no_argument, NULL, 'h'},
 		{"version", no_argument, NULL, 'V'}, {"accept-loss", no_argument, NULL, 'A'},
-		{"finish", no_argument, NULL, 'F'}, {0},
+		{"finish", no_argument, NULL, 'F'}, {"since", required_argument, NULL, 'S'}, {0},
 	};
 	int option;
 
@@ -350,6 +362,9 @@ static bool parse_options(int argc, char **argv, struct ctl *c, bool *help, enum
 			break;
 		case 'F':
 			c->finish = true;
+			break;
+		case 'S':
+			c->since = optarg;
 			break;
 		case 'h':
 			*help = true;
@@ -401,6 +416,8 @@ int main(int argc, char **argv)
 		return (int)usage_error("--accept-loss is for file recover", command);
 	if (c.finish && command->run != run_upgrade)
 		return (int)usage_error("--finish is for upgrade", command);
+	if (c.since && command->run != ctl_incidents)
+		return (int)usage_error("--since is for incidents", command);
 	if (local)
 		return (int)command->run(&c, argv[command->words]);
 	return (int)run(command, &c, argv[command->words]);

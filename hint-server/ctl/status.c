@@ -271,6 +271,8 @@ static void print_status(const json_t *status)
 	if (catalog)
 		printf("catalog:  %s of %s\n", ctl_size_text(ctl_number(catalog, "used")),
 		       ctl_size_text(ctl_number(catalog, "total")));
+	if (json_object_get(status, "io"))
+		ctl_print_io(status);
 	print_attention(files);
 	ctl_print_moves(json_object_get(status, "moves"), false);
 	print_bad_pages(json_object_get(status, "bad_pages"));
@@ -299,6 +301,7 @@ enum ctl_exit ctl_status(struct ctl *c)
 	healthy = strcmp(ctl_text(status, "health"), "healthy") == 0;
 	ctl_add_bad_pages(c, status);
 	ctl_add_releases(c, status);
+	ctl_add_overview(c, status);
 	warn_of_unreached_hints(status);
 	if (c->json)
 		code = ctl_print_json(status);

@@ -81,6 +81,9 @@ struct hint_status {
 	bool failed;                   /* its disk is out of service */
 	bool full;                     /* no room for the catalog to grow */
 	bool unproven;                 /* its directory is new, so it does not vote yet (rejoin.h) */
+	uint64_t sessions_expired;     /* by this process, */
+	server_id_t expired_server;    /* ... and whose the last one was */
+	uint64_t handed_over_term;     /* the last term in which it passed its leadership on by choice */
 };
 void hint_get_status(const struct hint *h, struct hint_status *out);
 /* T and R as fixed when this cluster was formatted. */
@@ -121,6 +124,10 @@ void hint_stepdown(struct hint *h);         /* hands leadership to another voter
  *            "counted": false as long as these are not known}; absent if there are none}
  * Also "problems" and "notices"; healthy: there is no problem (health.h). */
 json_t *hint_status_json(struct hint *h);
+/* The same, cheap enough for every second: it looks at a few hundred files at most, and finds no paths for
+ * them. "files" has "partial": true if hint_status_json() might name a problem that this does not.
+ * NULL unless this server leads and knows the state of all sessions. */
+json_t *hint_brief_json(struct hint *h);
 /* `file show`; NULL: no such file. {"ino", "type", "size", "state": [text], "block_bytes",
  *  "map", "home": site name, "sites": [names], "holder": server id or 0, "epoch", "stale_runs":
  *  [{"first", "last", "site"}]}; size as the catalog knows it: of a file that is held, as of when its lease

@@ -329,8 +329,17 @@ void voter_hand_over(struct voter *v, server_id_t to)
 	struct raft_event e = {.type = RAFT_TRANSFER};
 
 	e.transfer.server_id = to;
-	if (voter_leads(v) && voter_step(v, &e))
+	if (!voter_leads(v))
+		return;
+	if (voter_step(v, &e))
 		TRACE("voter.stepdown nobody to take over", 0, 0, 0, 0);
+	else
+		v->handed_over_term = voter_term(v);
+}
+
+uint64_t voter_handed_over_term(const struct voter *v)
+{
+	return v->handed_over_term;
 }
 
 /* --- state --- */

@@ -73,6 +73,7 @@ void voter_leader_gone(struct voter *v);
  * sent again. */
 void voter_choke(struct voter *v, bool choked);
 void voter_hand_over(struct voter *v, server_id_t to);
+uint64_t voter_handed_over_term(const struct voter *v);  /* the last in which that was begun; 0: none */
 void voter_stepdown(struct voter *v);                    /* hands leadership to another voter */
 void voter_resign(struct voter *v);                      /* gives it up, whoever takes it */
 

@@ -21,6 +21,7 @@ struct outgoing {
 };
 
 struct voter {
+	uint64_t handed_over_term;
 	struct env *env;
 	struct voter_config config;
 	const struct voter_ops *ops;

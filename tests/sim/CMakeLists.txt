@@ -41,8 +41,9 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		scenario_servers.c scenario_handles.c scenario_space.c scenario_catalog.c scenario_hand_over.c scenario_repair.c scenario_creates.c scenario_removes.c scenario_links.c scenario_lists.c scenario_unused.c
 		scenario_lagging.c scenario_healing.c scenario_promises.c scenario_told.c scenario_waiting.c scenario_moves.c scenario_distance.c scenario_backup.c scenario_grown.c mover.c
 		scenario_timelines.c scenario_upgrade.c upgrader.c scenario_returns.c scenario_health.c lasting.c
+		node_report.c scenario_reports.c
 		scenario_snapshot.c scenario_ended.c scenario_registering.c scenario_checks.c planted_bugs.c jobs_sys.c sim_main.c ${SIM_OBJECTS}
-		LIBS dc_net_core dc_schedule dc_nfs_wire dc_sim_check dc_sim_disk dc_store dc_quorum dc_catalog dc_topology dc_wire dc_kv_mem
+		LIBS dc_net_core dc_schedule dc_nfs_wire dc_sim_check dc_sim_disk dc_store dc_monitor dc_stats dc_quorum dc_catalog dc_topology dc_wire dc_kv_mem
 		dc_base PkgConfig::XXHASH)
 
 	# sim_test(name SECONDS n words...): the simulator with these words. Each run is a process of its own: with

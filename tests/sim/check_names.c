@@ -3,7 +3,7 @@
 #include "common/base/mem.h"
 
 #define SLOTS_MAX 64
-#define MOUNTS_MAX 64
+#define MOUNTS_MAX 128 /* a bit of `loose` for each */
 #define STATES_MAX 8192
 #define SOFTS_MAX 64
 #define LISTS_MAX 8 /* at the same time */
@@ -45,7 +45,7 @@ struct check {
 	bool gave_up;
 	uint32_t at;             /* event */
 	uint32_t *returned;      /* by op: at that event */
-	uint64_t loose;          /* mounts, a bit each */
+	unsigned __int128 loose; /* mounts, a bit each */
 };
 
 /* --- changes that may be taken back --- */
@@ -310,7 +310,7 @@ static void firm(struct check *c, uint32_t mount)
 			emit(c, &c->next, &s);
 		}
 	}
-	c->loose &= ~(1ULL << mount);
+	c->loose &= ~((unsigned __int128)1 << mount);
 }
 
 static void swap(struct check *c)
@@ -419,7 +419,7 @@ static void step(struct check *c, const struct name_event *e)
 		break;
 	case NAME_LOOSE:
 		CHECK(e->op < MOUNTS_MAX);
-		c->loose |= 1ULL << e->op;
+		c->loose |= (unsigned __int128)1 << e->op;
 		break;
 	case NAME_FIRM:
 		firm(c, e->op);

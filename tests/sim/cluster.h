@@ -61,6 +61,7 @@ struct shape {
 	unsigned hold_after;        /* files made in a row until a directory is wanted alone; 0: as always */
 	unsigned load_max;          /* names of it that are fetched at a time; 0: as always */
 	nsec_t hold_rest;           /* and when again; 0: as always */
+	bool reports;               /* servers report to the hint servers, which have monitors */
 	bool old_programs;          /* all servers begin with the previous release */
 	bool upgrade;               /* catalogs begin at the oldest level, and an operator raises it */
 	unsigned drift_ppm;         /* clock rates differ by up to this */

@@ -225,12 +225,14 @@ void node_start(struct node *n)
 	}
 	if (!n->alive)
 		return;
+	reports_start(n);
 	simnet_update(&n->c->net);
 	node_after(n);
 }
 
 static void stop(struct node *n)
 {
+	reports_stop(n);
 	switch (n->kind) {
 	case SERVER_CORE:
 		core_stop(n);
@@ -362,10 +364,8 @@ static void tick(struct node *n, struct node_event *ev)
 		n->tick_at = NSEC_NEVER; /* node_after() follows */
 }
 
-static nsec_t call_tick(struct node *n)
+static nsec_t tick_cores(struct node *n, nsec_t now)
 {
-	nsec_t now = node_clock(n);
-
 	switch (n->kind) {
 	case SERVER_CORE:
 		return core_tick(n, now);
@@ -377,6 +377,13 @@ static nsec_t call_tick(struct node *n)
 		break;
 	}
 	return NSEC_NEVER;
+}
+
+static nsec_t call_tick(struct node *n)
+{
+	const nsec_t now = node_clock(n), due = tick_cores(n, now);
+
+	return MIN(due, reports_tick(n, now));
 }
 
 static void limit_ticks(struct node *n)
@@ -454,6 +461,8 @@ void node_after(struct node *n)
 
 void node_recv(struct node *n, const struct msg *m)
 {
+	if (reports_recv(n, m))
+		return;
 	switch (n->kind) {
 	case SERVER_CORE:
 		core_recv(n, m);

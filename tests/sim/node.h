@@ -7,6 +7,7 @@
 #include "access-server/volume/front.h"
 #include "common/base/env.h"
 #include "common/session/session.h"
+#include "common/stats/reporter.h"
 #include "common/wire/msg.h"
 #include "tests/sim/sim_kv.h"
 #include "tests/sim/world.h"
@@ -18,8 +19,9 @@ struct store;
 struct replica;
 struct volume;
 struct hint;
+struct hint_config;
 
-#define NODES_MAX 52
+#define NODES_MAX 108
 #define ACCESS_BUFFER_BYTES(shape) ((shape).full_size ? 256u << 20 : 4u << 20) /* its write buffer */
 
 struct node {
@@ -56,6 +58,10 @@ struct node {
 	struct front front;
 	struct nfs *nfs;           /* NULL: it serves none */
 	struct hint *hint;
+	struct reporter reporter;  /* these three: only with shape.reports */
+	struct monitor *monitor;
+	struct journal *journal;
+	uint64_t ran_until_ms;     /* hint: when its last process ended, since 1970 */
 	unsigned maps_seen;        /* access: the maps its connections follow */
 	nsec_t waits_due;          /* access: when check_waits() looks again */
 	bool replaced;             /* its disk was wiped or rolled back: it may be refused */
@@ -119,6 +125,11 @@ void core_fill(struct node *n, uint64_t left);
 void hint_fill(struct node *n, uint64_t left); /* UINT64_MAX: not any more */
 void core_unfill(struct node *n);
 bool hint_disk_failed(const struct node *n);
+void reports_start(struct node *n);
+void reports_stop(struct node *n);
+bool reports_recv(struct node *n, const struct msg *m); /* true: the monitor has taken it */
+nsec_t reports_tick(struct node *n, nsec_t now);
+void hint_configure(struct node *n, struct hint_config *out);
 void hint_start(struct node *n);
 void hint_stop(struct node *n);
 nsec_t hint_node_tick(struct node *n, nsec_t now);

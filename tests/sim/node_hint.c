@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-static void configure(struct node *n, struct hint_config *out)
+void hint_configure(struct node *n, struct hint_config *out)
 {
 	struct cluster *c = n->c;
 
@@ -41,7 +41,7 @@ void hint_start(struct node *n)
 	const char *why = "";
 	int rc;
 
-	configure(n, &config);
+	hint_configure(n, &config);
 	if (n->blank) {
 		rc = hint_format(n->disk, n->kv.kv, &config);
 		CHECK(rc == 0);

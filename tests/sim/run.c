@@ -77,6 +77,7 @@ void run_shape(struct shape *s, const struct run_options *o)
 	        .load_max = o->seed % 8 == 3 ? 2 : 0,
 	        .hold_rest = o->seed % 4 ? NSEC_MSEC : 0,
 	        .rests = o->seed % 5 == 3,
+	        .reports = !o->scenario && o->seed % 17 == 8,
 	        .nfs = o->nfs,
 	        .turn = o->nfs && o->seed % 2 ? NSEC_SEC : 0,
 	        .drift_ppm = random_chance(&r, 500) ? 20000 : 0,

@@ -1,5 +1,5 @@
 # Unit tests mirror the source tree, one folder per part.
-foreach(dir common store replica catalog quorum raft ctl volume names fuse nfs)
+foreach(dir common store replica catalog quorum monitor raft ctl volume names fuse nfs)
 	if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${dir}/CMakeLists.txt)
 		add_subdirectory(${dir})
 	endif()

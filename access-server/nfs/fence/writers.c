@@ -16,6 +16,7 @@
  * This is remembered here only. What other access servers know of a ghost is in returning.c, and of its locks
  * in locks.c. */
 #include "access-server/nfs/shared.h"
+#include "access-server/volume/meter.h"
 
 #define WRITTEN_MAX 65536
 #define IDLE_FOR (300 * NSEC_SEC)
@@ -215,6 +216,7 @@ void writers_refuse(struct nfs *n, const struct nfs_client_addr *client, uint64_
 		note_lost(n, w);
 		era = era ? era : new_era(n, r);
 		refuse(n, r, era, loss);
+		vol_note_fenced(n->v, ino);
 	}
 	r->era_told = MAX(r->era_told, era);
 	if (loss_at_level(n->env->levels.cluster, loss) == LOSS_OF_ALL) {

@@ -45,3 +45,5 @@ void nfs_listen_stop(struct nfs_listen *l, void (*done)(void *ctx), void *ctx);
  * as on the wire. How many, at most `max`. */
 unsigned nfs_listen_clients(const struct nfs_listen *l, uint32_t own, uint8_t *out, unsigned max);
 void nfs_listen_get_stats(const struct nfs_listen *l, struct nfs_listen_stats *out);
+/* True if a client with these 16 address bytes is connected, and its machine answers. */
+bool nfs_listen_has_client(const struct nfs_listen *l, const uint8_t *ip);

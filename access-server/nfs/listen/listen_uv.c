@@ -371,3 +371,11 @@ void nfs_listen_get_stats(const struct nfs_listen *l, struct nfs_listen_stats *o
 {
 	*out = l->stats;
 }
+
+bool nfs_listen_has_client(const struct nfs_listen *l, const uint8_t *ip)
+{
+	for (const struct nfs_conn *c = l->conns; c; c = c->next)
+		if (!c->closing && !c->missed && memcmp(c->from.ip, ip, sizeof(c->from.ip)) == 0)
+			return true;
+	return false;
+}

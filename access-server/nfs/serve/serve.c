@@ -103,8 +103,11 @@ struct vol_req serve_request(struct nfs *n, enum vol_op what, uint64_t ino, void
 
 void serve_start(struct op *op, enum vol_op what, uint64_t ino, void (*then)(struct op *op, int rc))
 {
+	const uint8_t *client = op->origin->from.ip;
+
 	free_out(&op->req);
 	op->req = serve_request(op->n, what, ino, on_done);
+	op->req.client = client;
 	op->then = then;
 }
 

@@ -10,6 +10,8 @@
 struct admin_term {
 	struct order *orders;           /* waiting to be applied */
 	struct order *current;          /* the one whose message is being read */
+	uint64_t uncrowded_to;          /* brief judgements found no crowded file up to this inode, */
+	unsigned uncrowded;             /* ... among so many */
 };
 
 /* --- admin.c --- */

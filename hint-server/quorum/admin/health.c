@@ -247,7 +247,7 @@ static char *sum_up(const json_t *problems)
 	return text ? text : mem_printf("healthy");
 }
 
-void health_judge(struct hint *h, json_t *status)
+void health_judge(struct hint *h, json_t *status, unsigned files_max)
 {
 	json_t *problems = json_array();
 	char *text;
@@ -256,7 +256,7 @@ void health_judge(struct hint *h, json_t *status)
 	if (h->started) {
 		judge_refused(h, problems);
 		judge_servers(h, problems);
-		health_judge_data(h, json_object_get(status, "files"), problems);
+		health_judge_data(h, json_object_get(status, "files"), problems, files_max);
 	}
 	text = sum_up(problems);
 	admin_put_text(status, "health", text);

@@ -6,6 +6,8 @@
 
 #include "hint-server/quorum/hint.h"
 
+#define FILES_COUNTED_MAX 20000u /* at 2 us each, while others wait */
+
 /* What a problem endangers. `distcloud server ok-to-stop` goes by it. */
 enum health_about {
 	ABOUT_VOTES,     /* the vote of that hint server does not count */
@@ -25,10 +27,11 @@ struct problem {
 
 /* Appends {"text", "remedy", "about", "server", "peer", "ino"} to the list. The text names the culprit. */
 void health_add(json_t *problems, const struct problem *p, const char *fmt, ...) PRINTF(3, 4);
-/* Adds "health", "problems" and "notices" to a status that has its "files". */
-void health_judge(struct hint *h, json_t *status);
+/* Adds "health", "problems" and "notices" to a status that has its "files". Looks at so many inodes.
+ * With fewer than FILES_COUNTED_MAX it sets "partial" in "files" while it may have missed a problem. */
+void health_judge(struct hint *h, json_t *status, unsigned files_max);
 
 /* --- health_data.c --- */
 /* Space, sites and files; adds "crowded" to the status' "files". */
-void health_judge_data(struct hint *h, json_t *files, json_t *problems);
+void health_judge_data(struct hint *h, json_t *files, json_t *problems, unsigned files_max);
 bool health_serves(const char *state); /* of hint_server_state() */

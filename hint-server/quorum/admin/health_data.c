@@ -5,7 +5,6 @@
 #include "hint-server/quorum/admin/private.h"
 
 #define ATTENTION_PART 20 /* "nearly full" means less than one part in so many left */
-#define CROWDED_INODES_MAX 20000u
 
 bool health_serves(const char *state)
 {
@@ -105,7 +104,21 @@ static void judge_files(const json_t *files, json_t *list)
 		health_add(list, &p, "%lld files lost two of their three disks (distcloud file recover)", lost);
 }
 
-static void judge_placement(struct hint *h, json_t *files, json_t *list)
+/* Each call goes on where the last found nothing, until they have looked as far as `status` does. */
+static void count_crowded_briefly(struct hint *h, json_t *files, unsigned files_max,
+                                  struct catalog_crowded *out)
+{
+	struct admin_term *t = &h->leader->admin;
+
+	catalog_count_crowded(h->catalog, t->uncrowded_to, files_max, out);
+	if (out->files || !out->more || t->uncrowded + files_max >= FILES_COUNTED_MAX)
+		return;
+	t->uncrowded_to = out->last;
+	t->uncrowded += files_max;
+	admin_put_bool(files, "partial", true);
+}
+
+static void judge_placement(struct hint *h, json_t *files, json_t *list, unsigned files_max)
 {
 	const struct map *map = catalog_map(h->catalog);
 	struct problem p = {ABOUT_PLACEMENT, .remedy = "format and start more core servers"};
@@ -114,8 +127,10 @@ static void judge_placement(struct hint *h, json_t *files, json_t *list)
 	if (map->servers < REPLICAS)
 		health_add(list, &p, "no file can be stored: a file needs %u core servers, and there are %u",
 		           REPLICAS, map->servers);
-	if (sites_with_cores(map) >= REPLICAS)
-		catalog_count_crowded(h->catalog, CROWDED_INODES_MAX, &crowded);
+	if (sites_with_cores(map) >= REPLICAS && files_max < FILES_COUNTED_MAX)
+		count_crowded_briefly(h, files, files_max, &crowded);
+	else if (sites_with_cores(map) >= REPLICAS)
+		catalog_count_crowded(h->catalog, 0, files_max, &crowded);
 	admin_put(files, "crowded", crowded.files);
 	p.ino = crowded.first;
 	p.remedy = "they were made before the third site had a core server: copy each and rename the copy "
@@ -127,11 +142,11 @@ static void judge_placement(struct hint *h, json_t *files, json_t *list)
 		           crowded.more ? "at least " : "", crowded.files);
 }
 
-void health_judge_data(struct hint *h, json_t *files, json_t *problems)
+void health_judge_data(struct hint *h, json_t *files, json_t *problems, unsigned files_max)
 {
 	judge_repairs(h, problems);
 	judge_space(h, problems);
 	judge_sites(h, problems);
 	judge_files(files, problems);
-	judge_placement(h, files, problems);
+	judge_placement(h, files, problems, files_max);
 }

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#define FILES_COUNTED_MAX 20000u      /* at 2 us each, while others wait */
+#define FILES_COUNTED_BRIEFLY 256u
 #define ENTRIES_LOOKED_AT 20000u
 #define FILES_NAMED_MAX 20u
 #define PATH_SHOWN_BYTES 4096
@@ -35,6 +35,9 @@ void hint_get_status(const struct hint *h, struct hint_status *out)
 	out->unproven = !voter_may_vote(h->voter);
 	out->leader_id = voter_leader(h->voter);
 	out->term = voter_term(h->voter);
+	out->sessions_expired = h->sessions.expired;
+	out->expired_server = h->sessions.expired_server;
+	out->handed_over_term = voter_handed_over_term(h->voter);
 	out->commit = voter_commit(h->voter);
 	out->stored = voter_applicable(h->voter);
 	out->applied = catalog_applied(h->catalog);
@@ -276,7 +279,7 @@ static void name_file(struct hint *h, json_t *list, const struct catalog_inode *
 	(void)json_array_append_new(list, o);
 }
 
-static void add_files(struct hint *h, json_t *root)
+static void add_files(struct hint *h, json_t *root, unsigned files_max)
 {
 	json_t *o = json_object(), *named = json_array();
 	struct catalog_stats st;
@@ -286,7 +289,7 @@ static void add_files(struct hint *h, json_t *root)
 	unsigned n = 0, entries = ENTRIES_LOOKED_AT;
 
 	catalog_get_stats(h->catalog, &st);
-	while (n++ < FILES_COUNTED_MAX && catalog_repair_next(h->catalog, ino, &ino)) {
+	while (n++ < files_max && catalog_repair_next(h->catalog, ino, &ino)) {
 		bool lost_two;
 
 		if (!catalog_inode(h->catalog, ino, &i))
@@ -295,12 +298,14 @@ static void add_files(struct hint *h, json_t *root)
 		stale += (i.fields.state & INODE_STALE) != 0;
 		unclean += i.unclean;
 		lost += lost_two;
-		if (i.unclean || (i.fields.state & INODE_STALE) || lost_two)
+		if (files_max == FILES_COUNTED_MAX && (i.unclean || (i.fields.state & INODE_STALE) || lost_two))
 			name_file(h, named, &i, lost_two, &entries);
 	}
+	if (files_max < FILES_COUNTED_MAX && n > files_max)
+		admin_put_bool(o, "partial", true);
 	n = 0;
 	while (catalog_session_next(h->catalog, s.id, &s))
-		for (ino = 0; n < FILES_COUNTED_MAX && catalog_lease_next(h->catalog, s.id, ino, &ino); n++)
+		for (ino = 0; n < files_max && catalog_lease_next(h->catalog, s.id, ino, &ino); n++)
 			held++;
 	admin_put(o, "total", st.files);
 	admin_put(o, "stale", stale);
@@ -340,7 +345,7 @@ static void add_moves(const struct hint *h, json_t *root)
 	(void)json_object_set_new(root, "moves", o);
 }
 
-json_t *hint_status_json(struct hint *h)
+static json_t *status_json(struct hint *h, unsigned files_max)
 {
 	json_t *root = json_object(), *warnings = json_array();
 
@@ -361,10 +366,22 @@ json_t *hint_status_json(struct hint *h)
 		duplicates_warn(h, root, warnings);
 		level_add_status(h, root, warnings);
 		mmap_conflict_warn(h, warnings);
-		add_files(h, root);
+		add_files(h, root, files_max);
 		add_moves(h, root);
 	}
-	health_judge(h, root);
+	health_judge(h, root, files_max);
 	(void)json_object_set_new(root, "warnings", warnings);
 	return root;
+}
+
+json_t *hint_status_json(struct hint *h)
+{
+	return status_json(h, FILES_COUNTED_MAX);
+}
+
+json_t *hint_brief_json(struct hint *h)
+{
+	if (!h->leader->ready || h->node.failed || !evidence_complete(h))
+		return NULL;
+	return status_json(h, FILES_COUNTED_BRIEFLY);
 }

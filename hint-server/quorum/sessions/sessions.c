@@ -55,6 +55,10 @@ void sess_end(struct hint *h, struct sess *s)
 	if (s->ending)
 		return;
 	s->ending = true;
+	if (sess_lapsed(h, s)) {
+		h->sessions.expired++;
+		h->sessions.expired_server = s->server;
+	}
 	TRACE("session.end id server", s->id, s->server, 0, 0);
 	op.op_session_end.slot = 0xffff;
 	op.op_session_end.ended = s->id;

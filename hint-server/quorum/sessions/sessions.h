@@ -57,6 +57,8 @@ struct timeline {
 };
 
 struct sessions_state {
+	uint64_t expired;               /* sessions that this server has expired as the leader, */
+	server_id_t expired_server;     /* ... and whose the last one was */
 	struct duplicate duplicates[DUPLICATES_MAX];
 	struct timeline timeline;
 };

@@ -218,6 +218,9 @@ def rolling(cluster):
     order = [s.kind for s in follow(cluster, load)]
     expect(order == ["hint"] * 3 + ["core"] * len(cluster.of("core")) + ["access"] * 3, f"restarted: {order}")
     expect("the upgrade is not finished" in cluster.distcloud("status", well=(0, 1)), "status is silent")
+    for command in ("top", "incidents"):
+        said = cluster.distcloud(command, well=(2,))
+        expect("finish the upgrade" in said, said)
 
     back = cluster.servers if RELEASE else cluster.of(site=wait_for("a leader", cluster.leader).site)
     go_back(cluster, load, back)
@@ -233,6 +236,8 @@ def rolling(cluster):
         wait_for(f"{server} to learn the level", lambda: json.loads(
             cluster.distcloud("--json", "server", "show", str(server.id)))["level"] == NEW_LEVEL)
     expect(safe_plan(cluster)["next"] == "none", "something is left to do")
+    wait_for("top to hear all servers", lambda: sum(s["up"] for s in json.loads(
+        cluster.distcloud("--json", "top"))["servers"]) == len(cluster.servers))
     cluster.wait_healthy()
     leader_hands_over(cluster)
     cluster.wait_healthy()

@@ -1,0 +1,34 @@
+/* The access server's part of its reports to the hint servers (common/stats/report.h). */
+#include "access-server/access.h"
+
+#include <arpa/inet.h>
+#include <stdio.h>
+
+#include "access-server/machine_sys.h"
+#include "access-server/volume/meter.h"
+
+void access_report(struct server *s, struct server_report *r)
+{
+	vol_report(((struct access *)s)->volume, r);
+}
+
+bool access_report_host(struct server *s, unsigned index, struct host_report *r)
+{
+	struct access *a = (struct access *)s;
+	struct in6_addr ip;
+
+	if (!vol_report_host(a->volume, index, r))
+		return false;
+	memcpy(&ip, r->client, sizeof(ip));
+	r->alive = !r->nfs || IN6_IS_ADDR_UNSPECIFIED(&ip) ||
+	           (a->nfs_listen && nfs_listen_has_client(a->nfs_listen, r->client));
+	if (!r->nfs)
+		machine_report(r);
+	else if (IN6_IS_ADDR_UNSPECIFIED(&ip))
+		snprintf(r->name, sizeof(r->name), "other clients");
+	else if (IN6_IS_ADDR_V4MAPPED(&ip))
+		(void)inet_ntop(AF_INET, r->client + 12, r->name, sizeof(r->name));
+	else
+		(void)inet_ntop(AF_INET6, r->client, r->name, sizeof(r->name));
+	return true;
+}

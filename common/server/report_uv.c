@@ -1,0 +1,81 @@
+/* The part of a server's report that all kinds have: process, event loop, connections, session. */
+#include "common/server/server_uv.h"
+
+#include <stdio.h>
+
+#include "common/base/program.h"
+#include "common/base/text.h"
+
+static void fill_process(struct figures *f)
+{
+	uv_rusage_t usage;
+	size_t resident;
+
+	if (uv_resident_set_memory(&resident) == 0)
+		f->memory_bytes = resident;
+	if (uv_getrusage(&usage) == 0)
+		f->cpu_ns = (uint64_t)((usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) * NSEC_SEC +
+		                       (usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) * 1000);
+}
+
+static void fill_server(void *ctx, struct server_report *r)
+{
+	struct server *s = ctx;
+	struct figures *f = &r->figures;
+	struct net_stats net;
+
+	if (s->config.own_site)
+		text_escape(f->site, sizeof(f->site), config_site_name(&s->config, s->config.own_site));
+	snprintf(f->version, sizeof(f->version), "%s", this_release.version);
+	f->kind = s->config.kind;
+	f->boot = s->boot;
+	f->loop = s->loop_stats.busy;
+	f->fenced = s->fencings > 0 && !s->session_was_valid;
+	f->fencings = s->fencings;
+	fill_process(f);
+	net_get_stats(s->net, &net);
+	f->sent_bytes = net.bytes_out;
+	f->received_bytes = net.bytes_in;
+	r->links = net_get_links(s->net, r->link, REPORT_LINKS_MAX);
+	if (s->ops->report)
+		s->ops->report(s, r);
+}
+
+static bool fill_host(void *ctx, unsigned index, struct host_report *r)
+{
+	struct server *s = ctx;
+
+	return s->ops->report_host(s, index, r);
+}
+
+static void to_self(void *ctx, const struct msg *m)
+{
+	struct server *s = ctx;
+
+	s->ops->recv(s, m);
+}
+
+void server_report_init(struct server *s)
+{
+	static const struct reporter_ops with_hosts = {fill_server, fill_host, to_self};
+	static const struct reporter_ops without = {fill_server, NULL, to_self};
+
+	_Static_assert(CONFIG_HINTS_MAX <= REPORTER_HINTS_MAX, "all hint servers fit");
+	s->reporter = (struct reporter){.env = &s->env, .ops = s->ops->report_host ? &with_hosts : &without,
+	                                .ctx = s, .self = s->config.id, .hints = s->config.hints,
+	                                .started = s->started};
+	for (unsigned i = 0; i < s->config.hints; i++)
+		s->reporter.hint[i] = s->config.hint[i].id;
+}
+
+nsec_t server_report_tick(struct server *s, nsec_t now)
+{
+	bool valid;
+
+	if (!s->net || s->stopping)
+		return NSEC_NEVER;
+	valid = s->session && session_valid_until(s->session) > now;
+	s->fencings += s->session_was_valid && !valid;
+	s->session_was_valid = valid;
+	return reporter_tick(&s->reporter, now);
+}

@@ -1,0 +1,104 @@
+#include "common/stats/report.h"
+
+#include <stdio.h>
+
+#include "common/base/mem.h"
+#include "common/base/text.h"
+
+static void code_histogram(struct coder *c, struct histogram *h)
+{
+	for (unsigned i = 0; i < HISTOGRAM_BUCKETS; i++)
+		code_number(c, &h->bucket[i]);
+	code_number(c, &h->ns);
+}
+
+static void code_sums(struct coder *c, struct io_sums *s)
+{
+	for (unsigned k = 0; k < IO_KINDS; k++) {
+		code_number(c, &s->ops[k]);
+		code_number(c, &s->bytes[k]);
+		code_number(c, &s->ns[k]);
+	}
+}
+
+static void code_figures(struct coder *c, struct figures *f)
+{
+	CODE_TEXT(c, f->site);
+	CODE_TEXT(c, f->version);
+	code_count(c, &f->kind, SERVER_HINT);
+	code_ms(c, &f->up_ms);
+	code_ms(c, &f->wall_ms);
+#define X(name) code_number(c, &f->name);
+	FIGURES(X)
+#undef X
+	code_histogram(c, &f->loop);
+	for (unsigned k = 0; k < IO_KINDS; k++) {
+		code_histogram(c, &f->io.latency[k]);
+		code_number(c, &f->io.bytes[k]);
+	}
+	code_count(c, &f->reasons, REPORT_REASONS_MAX);
+	for (unsigned i = 0; i < f->reasons; i++) {
+		CODE_TEXT(c, f->reason[i].key);
+		code_number(c, &f->reason[i].ns);
+	}
+}
+
+void code_server_report(struct coder *c, struct server_report *r)
+{
+	code_figures(c, &r->figures);
+	code_count(c, &r->links, REPORT_LINKS_MAX);
+	for (struct report_link *l = r->link; l < r->link + r->links; l++) {
+		code_id(c, &l->peer);
+		code_number(c, &l->rtt_ns);
+		code_number(c, &l->sent_bytes);
+		code_number(c, &l->breaks);
+	}
+	code_count(c, &r->stalls, REPORT_STALLS_MAX);
+	for (struct report_stall *s = r->stall; s < r->stall + r->stalls; s++) {
+		code_number(c, &s->ino);
+		CODE_TEXT(c, s->path);
+		code_ms(c, &s->ago_ms);
+		code_ms(c, &s->waited_ms);
+		code_flag(c, &s->fenced);
+		code_id(c, &s->culprit);
+		CODE_TEXT(c, s->reason);
+	}
+}
+
+void code_host_report(struct coder *c, struct host_report *r)
+{
+	CODE_TEXT(c, r->name);
+	code_flag(c, &r->nfs);
+	code_flag(c, &r->alive);
+	code_number(c, &r->load_milli);
+	code_number(c, &r->memory_bytes);
+	code_number(c, &r->available_bytes);
+	code_sums(c, &r->rate);
+	code_sums(c, &r->rest);
+	code_count(c, &r->guests, REPORT_GUESTS_MAX);
+	for (unsigned i = 0; i < r->guests; i++)
+		CODE_TEXT(c, r->guest[i]);
+	code_count(c, &r->images, REPORT_IMAGES_MAX);
+	for (struct report_image *i = r->image; i < r->image + r->images; i++) {
+		code_number(c, &i->ino);
+		CODE_TEXT(c, i->path);
+		code_sums(c, &i->total);
+		code_sums(c, &i->rate);
+	}
+}
+
+void report_path(char out[REPORT_PATH_BYTES], const char *path, uint64_t ino)
+{
+	const size_t size = TEXT_ESCAPED_BYTES(strlen(path));
+	char *text = text_escape(mem_new(size), size, path);
+	const size_t len = strlen(text);
+	size_t cut = len < REPORT_PATH_BYTES ? 0 : len - (REPORT_PATH_BYTES - sizeof("..."));
+
+	while (((uint8_t)text[cut] & 0xc0) == 0x80)
+		cut++;
+	if (len == 0)
+		snprintf(out, REPORT_PATH_BYTES, "inode %" PRIu64, ino);
+	else
+		snprintf(out, REPORT_PATH_BYTES, "%s%s", cut ? "..." : "", text + cut);
+	mem_free(text);
+}

@@ -1,0 +1,115 @@
+/* What servers tell the hint servers about themselves, in MSG_REPORT. Pure.
+ *
+ * Reports are statistics: no protocol decides anything by them, nobody answers them, and a lost one does no
+ * harm. Counters count from the start of the process. Every list has a fixed limit. */
+#pragma once
+
+#include "common/stats/coder.h"
+#include "common/stats/histogram.h"
+
+#define LEVEL_REPORTS 26 /* from this level on servers send them */
+
+enum report_what {
+	REPORT_SERVER = 1,   /* struct server_report, every second */
+	REPORT_HOST = 2,     /* struct host_report, of access servers, every other second */
+	REPORT_CLUSTER = 3,  /* between hint servers: hint-server/monitor/summary.h */
+	REPORT_INCIDENT = 4, /* between hint servers: hint-server/monitor/journal.h */
+};
+
+#define REPORT_PATH_BYTES 160
+#define REPORT_SITE_BYTES 128 /* a site's name, escaped */
+#define REPORT_REASONS_MAX 32
+#define REPORT_LINKS_MAX 256
+#define REPORT_STALLS_MAX 32
+#define REPORT_IMAGES_MAX 100
+#define REPORT_GUESTS_MAX 200
+#define REPORT_HOSTS_MAX 128  /* of one access server */
+
+/* The plain numbers of a server. Those of another kind of server are 0. */
+#define FIGURES(X) \
+	X(boot)              /* random, drawn at process start */ \
+	X(memory_bytes) X(cpu_ns) X(sent_bytes) X(received_bytes) \
+	X(fenced)            /* 1: it had a valid session, and has none now */ \
+	X(fencings)          /* how often that began */ \
+	X(disk_oldest_ms)    /* core */ \
+	X(space_bytes) X(free_bytes) X(bad_pages) X(replica_reads) X(replica_writes) \
+	X(buffered_bytes)    /* access */ \
+	X(stale_blocks) X(lost_pages) \
+	X(losses)            /* how often unflushed data may have been dropped */ \
+	X(files_fenced)      /* files that the server or one of its NFS clients lost to another one */ \
+	X(term)              /* hint */ \
+	X(leader) X(sessions_expired) \
+	X(expired_server)    /* whose session was the last of those */ \
+	X(handed_over_term)  /* the last term in which it passed its leadership on by choice */ \
+	X(ran_until_ms)      /* since 1970: when its previous process last ran; 0: unknown */ \
+	X(http_failed)       /* 1: it is to serve HTTP, and cannot */ \
+	X(incidents_failed)  /* 1: it cannot write its file of incidents */
+
+struct figures {
+	char site[REPORT_SITE_BYTES];
+	char version[32];
+	unsigned kind;                 /* enum server_kind */
+	int64_t up_ms, wall_ms;
+#define X(name) uint64_t name;
+	FIGURES(X)
+#undef X
+	struct histogram loop;         /* iterations of the event loop */
+	struct io_meter io;            /* access: requests of programs; core and hint: of the disk */
+	unsigned reasons;
+	struct {
+		char key[16];          /* of access-server/volume/wait.h */
+		uint64_t ns;           /* that requests have waited for it */
+	} reason[REPORT_REASONS_MAX];
+};
+
+struct report_link {
+	server_id_t peer;
+	uint64_t rtt_ns;               /* 0: unknown, or not connected */
+	uint64_t sent_bytes;
+	uint64_t breaks;               /* a connection that this server dials ended, or was silent for 0.7 s */
+};
+
+/* A file whose request waited long, or that was lost. It is repeated for some seconds. */
+struct report_stall {
+	uint64_t ino;
+	char path[REPORT_PATH_BYTES];
+	int64_t ago_ms, waited_ms;     /* it began so long before the report, and has lasted so long */
+	bool fenced;                   /* no wait: the file was lost */
+	server_id_t culprit;           /* the first server that it waited for, or that took the file; 0: none */
+	char reason[96];               /* completes "waited for"; "": unknown */
+};
+
+struct server_report {
+	struct figures figures;
+	unsigned links, stalls;
+	struct report_link link[REPORT_LINKS_MAX];
+	struct report_stall stall[REPORT_STALLS_MAX];
+};
+
+struct report_image {
+	uint64_t ino;
+	char path[REPORT_PATH_BYTES];
+	struct io_sums total;          /* since it became one of the busiest */
+	struct io_sums rate;
+};
+
+/* A hypervisor: the machine of an access server, or one of its NFS clients. */
+struct host_report {
+	char name[72];                 /* the host name, or the client's address */
+	bool nfs;
+	uint8_t client[16];            /* not on the wire: that address, as in struct vol_req */
+	bool alive;
+	uint64_t load_milli, memory_bytes, available_bytes; /* not of NFS clients, nor are the guests */
+	struct io_sums rate;           /* of all images */
+	struct io_sums rest;           /* total of all I/O that no listed image has counted */
+	unsigned guests, images;
+	char guest[REPORT_GUESTS_MAX][64];
+	struct report_image image[REPORT_IMAGES_MAX]; /* the busiest first */
+};
+
+/* To read one, pass it zeroed, and ask cursor_done(&c->in) afterwards. */
+void code_server_report(struct coder *c, struct server_report *r);
+void code_host_report(struct coder *c, struct host_report *r);
+
+/* Escapes a path, and cuts off its beginning if it is too long. An empty one becomes "inode N". */
+void report_path(char out[REPORT_PATH_BYTES], const char *path, uint64_t ino);

@@ -1,0 +1,25 @@
+/* Gathers the reports of all servers (common/stats/report.h), and notices incidents. Pure. One owner loop.
+ *
+ * Every hint server has a monitor of its own beside its quorum. The monitor only reads from that, and nothing
+ * waits for it. Its memory depends on the number of servers and hypervisors, never on that of files. */
+#pragma once
+
+#include "common/stats/reporter.h"
+#include "hint-server/monitor/view.h"
+#include "hint-server/quorum/hint.h"
+
+struct monitor;
+
+/* `reporter` is the server's own: it names the hint servers, and sends to them. `journal` is the caller's. */
+struct monitor *monitor_new(struct env *env, struct hint *h, const struct hint_config *c,
+                            const struct reporter *reporter, struct journal *journal);
+void monitor_free(struct monitor *m);
+
+void monitor_recv(struct monitor *m, const struct msg *report); /* any bytes; drops what is malformed */
+nsec_t monitor_tick(struct monitor *m, nsec_t now);
+void monitor_report(const struct monitor *m, struct server_report *r); /* adds the figures of a hint server */
+
+struct view *monitor_view(const struct monitor *m); /* view_free() it */
+/* {"server", "led": it hears a leader, "incidents": those that ended at `since_ms` or later and began before
+ * `before_ms`, the newest first and `max` at most, "more": there are older ones} */
+json_t *monitor_incidents_json(const struct monitor *m, int64_t since_ms, int64_t before_ms, unsigned max);

@@ -1,0 +1,343 @@
+/* An episode in plain words: the cause, what followed from it, and what was lost. */
+#include "hint-server/monitor/state.h"
+
+#include <ctype.h>
+#include <stdio.h>
+
+#include "common/base/text.h"
+
+#define NAMED_MAX 3
+#define VERDICT_BYTES 200 /* are kept free for what was lost */
+
+struct words {
+	const struct monitor *m;
+	const struct episode *e;
+	char text[4096];
+	size_t len;
+	uint64_t sites; /* that were named */
+};
+
+static PRINTF(2, 3) void say(struct words *w, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(w->text + w->len, sizeof(w->text) - w->len, fmt, ap);
+	va_end(ap);
+	w->len += strlen(w->text + w->len);
+}
+
+static void say_site(struct words *w, unsigned site)
+{
+	say(w, "%s", site == NO_SITE ? "no site" : w->m->site[site]);
+	if (site != NO_SITE)
+		w->sites |= (uint64_t)1 << site;
+}
+
+static void say_server(struct words *w, server_id_t id)
+{
+	const struct member *s = member_find(w->m, id);
+	const size_t at = w->len;
+
+	say(w, "%s%sserver %" PRIu32, s ? view_kind(s->shown.kind) : "", s ? " " : "", id);
+	if (at == 0 || (at >= 2 && w->text[at - 2] == '.'))
+		w->text[at] = (char)toupper(w->text[at]);
+	if (s && s->shown.site != NO_SITE) {
+		say(w, " in ");
+		say_site(w, s->shown.site);
+	}
+}
+
+/* Before item `i` of a list of `n`. False: the list has been ended with their number instead. */
+static bool say_joint(struct words *w, unsigned i, unsigned n)
+{
+	if (i == NAMED_MAX && n > NAMED_MAX + 1)
+		say(w, " and %u more", n - i);
+	if (i >= NAMED_MAX && n > NAMED_MAX + 1)
+		return false;
+	say(w, "%s", i == 0 ? "" : i == n - 1 ? " and " : ", ");
+	return true;
+}
+
+static void say_sites(struct words *w, uint64_t sites)
+{
+	for (unsigned site = 0, i = 0; site < SITES_MAX; site++)
+		if (sites >> site & 1 && say_joint(w, i++, (unsigned)__builtin_popcountll(sites)))
+			say_site(w, site);
+	w->sites |= sites;
+}
+
+static bool in_sites(const struct member *s, uint64_t sites)
+{
+	return s->shown.site != NO_SITE && sites >> s->shown.site & 1;
+}
+
+typedef bool member_test(const struct monitor *m, const struct member *s);
+
+/* Names the servers outside `but` for which the test holds, and ends the sentence. Returns how many. */
+static unsigned say_servers(struct words *w, member_test *test, uint64_t but, const char *one, const char *many)
+{
+	unsigned n = 0, i = 0;
+
+	FOR_EACH_MEMBER(w->m, s)
+		n += test(w->m, s) && !in_sites(s, but);
+	FOR_EACH_MEMBER(w->m, s)
+		if (test(w->m, s) && !in_sites(s, but) && say_joint(w, i++, n))
+			say_server(w, s->shown.id);
+	if (n)
+		say(w, " %s. ", n == 1 || !many ? one : many);
+	return n;
+}
+
+static void say_time(struct words *w, int64_t ms)
+{
+	if (ms < 120000)
+		say(w, "%.*f s", ms < 10000, (double)ms / 1000);
+	else
+		say(w, "%" PRId64 " min", ms / 60000);
+}
+
+/* --- the cause --- */
+
+#define MEMBER_TEST(name, condition) \
+	static bool name(const struct monitor *m UNUSED, const struct member *s) { return condition; }
+MEMBER_TEST(only_silent, s->part.silent && !s->part.restarted)
+MEMBER_TEST(restarted, s->part.restarted)
+MEMBER_TEST(still_away, s->part.silent && !member_heard(m, s))
+MEMBER_TEST(fenced, s->part.fenced && !s->part.silent)
+MEMBER_TEST(expired, s->part.expired && !s->part.silent && !s->part.restarted && !s->part.fenced)
+MEMBER_TEST(disk_slow, s->part.disk_ms > 0)
+MEMBER_TEST(writer_gone, s->shown.kind == SERVER_ACCESS && (s->part.restarted || still_away(m, s)))
+
+/* The sites for all of whose servers the test holds. */
+static uint64_t whole_sites(const struct monitor *m, member_test *test)
+{
+	uint64_t some = 0, not_all = 0;
+
+	FOR_EACH_MEMBER(m, s) {
+		if (s->shown.site == NO_SITE || !s->heard || s->given_up || s->shown.drained)
+			continue;
+		*(test(m, s) ? &some : &not_all) |= (uint64_t)1 << s->shown.site;
+	}
+	return some & ~not_all;
+}
+
+static bool was_silent(const struct monitor *m UNUSED, const struct member *s)
+{
+	return s->part.silent;
+}
+
+/* Names the servers that all broken connections have in common, or else the site that most of them have. */
+static void say_broken(struct words *w)
+{
+	const uint64_t *broken = w->e->broken;
+	const server_id_t *common = w->e->common;
+	unsigned most = 0;
+	uint64_t others;
+
+	if (!w->e->breaks)
+		return;
+	for (unsigned i = 1; i < SITES_MAX; i++)
+		if (__builtin_popcountll(broken[i]) > __builtin_popcountll(broken[most]))
+			most = i;
+	others = broken[most] & ~((uint64_t)1 << most);
+	say(w, "Connections ");
+	if (common[0] && common[1]) {
+		say(w, "between ");
+		say_server(w, common[1]);
+		say(w, " and ");
+		say_server(w, common[0]);
+	} else if (common[0] || common[1]) {
+		say(w, "of ");
+		say_server(w, common[0] | common[1]);
+	} else {
+		say(w, others ? "between " : "within ");
+		say_site(w, broken[most] ? most : NO_SITE);
+		say(w, "%s", !others ? "" : others & (others - 1) ? " and each of " : " and ");
+		say_sites(w, others);
+	}
+	say(w, " were interrupted. ");
+}
+
+static void say_cause(struct words *w)
+{
+	const uint64_t own = w->m->own_site == NO_SITE ? 0 : (uint64_t)1 << w->m->own_site;
+	const uint64_t silent = w->e->cut_off ? ~own : whole_sites(w->m, was_silent);
+
+	if (w->e->hints_down)
+		say(w, "%s hint servers were down. ", w->e->all_hints_down ? "All" : "Most");
+	if (w->e->cut_off) {
+		say_site(w, w->m->own_site);
+		say(w, " was cut off from the other sites. ");
+	} else if (silent) {
+		say_sites(w, silent);
+		say(w, " did not answer. ");
+	}
+	say_servers(w, only_silent, silent, "did not answer", NULL);
+	say_servers(w, restarted, 0, "restarted", NULL);
+	if (w->len == 0)
+		say_broken(w);
+	say_servers(w, disk_slow, 0, "had a disk that did not answer", "had disks that did not answer");
+	say_servers(w, fenced, w->e->cut_off ? own : 0, "was fenced, since no leader answered it",
+	            "were fenced, since no leader answered them");
+	say_servers(w, expired, 0, "had its session expired", "had their sessions expired");
+}
+
+/* --- what followed --- */
+
+static const struct episode_file *longest(const struct episode *e, bool lost, uint64_t taken, unsigned *n)
+{
+	const struct episode_file *found = NULL;
+
+	*n = 0;
+	for (unsigned i = 0; i < e->files; i++) {
+		if (e->file[i].stall.fenced != lost || taken >> i & 1)
+			continue;
+		++*n;
+		if (!found || e->file[i].stall.waited_ms > found->stall.waited_ms)
+			found = &e->file[i];
+	}
+	return found;
+}
+
+static void say_files(struct words *w, unsigned n)
+{
+	say(w, "%s%u image%s", w->e->more_files ? "At least " : "", n, n == 1 ? "" : "s");
+}
+
+static void say_waits(struct words *w)
+{
+	const bool no_cause = w->len == 0;
+	unsigned n;
+	const struct episode_file *f = longest(w->e, false, 0, &n);
+
+	if (!f)
+		return;
+	say_files(w, n);
+	say(w, " waited %s", n > 1 ? "up to " : "");
+	say_time(w, f->stall.waited_ms);
+	say(w, n > 1 ? ", the longest on " : " on ");
+	say_server(w, f->server);
+	if (no_cause && f->stall.reason[0])
+		say(w, ", for %s", f->stall.reason);
+	if (no_cause && f->stall.culprit) {
+		say(w, ": ");
+		say_server(w, f->stall.culprit);
+	}
+	say(w, ". ");
+}
+
+static void say_effects(struct words *w, bool over)
+{
+	const uint64_t away = over ? whole_sites(w->m, still_away) : 0;
+	unsigned n;
+	const struct episode_file *lost = longest(w->e, true, 0, &n);
+
+	if (w->e->old_leader && w->e->old_leader != w->e->new_leader) {
+		say_server(w, w->e->new_leader);
+		say(w, " took over as the leader from %" PRIu32 ". ", w->e->old_leader);
+	} else if (w->e->old_leader) {
+		say(w, "The leader had to be elected again. ");
+	}
+	say_waits(w);
+	if (lost) {
+		say_files(w, n);
+		say(w, " in use on ");
+		say_server(w, lost->server);
+		say(w, " %s taken over elsewhere, and fenced there. ", n == 1 ? "was" : "were");
+	}
+	if (away) {
+		say_sites(w, away);
+		say(w, " had not come back by the end. ");
+	}
+	if (over)
+		say_servers(w, still_away, away, "had not come back by the end", NULL);
+}
+
+/* --- what was lost --- */
+
+/* Only access servers know of unflushed data, so each has to have been heard throughout or since. */
+static bool knows_all(const struct monitor *m)
+{
+	uint64_t core_sites = 0;
+
+	if (!monitor_led(m) || m->awake_since > m->episode.began || m->episode.files == EPISODE_FILES_MAX)
+		return false;
+	if (m->summary.partial) /* among so many stale files a lost one may have been missed */
+		return false;
+	FOR_EACH_MEMBER(m, s) {
+		const bool has_more_to_tell = member_heard(m, s) ? s->shown.figures.fenced : !s->leader_misses;
+
+		if (s->shown.kind == SERVER_ACCESS && has_more_to_tell)
+			return false;
+		if (s->shown.kind == SERVER_CORE && s->part.restarted && s->shown.site != NO_SITE)
+			core_sites |= (uint64_t)1 << s->shown.site;
+	}
+	/* A core server may have come back with an empty disk. */
+	return monitor_replicas_left(m) >= 2 && (__builtin_popcountll(core_sites) < 2 || !m->summary.problems);
+}
+
+static enum loss_verdict say_loss(struct words *w)
+{
+	unsigned fenced_files;
+
+	(void)longest(w->e, true, 0, &fenced_files);
+	if (w->e->lost_pages || w->m->summary.files_lost) {
+		say(w, "Stored data is damaged or missing: see distcloud status.");
+		return LOSS_SOME;
+	}
+	if (w->e->dropped || fenced_files) {
+		say(w, "Writes that were not flushed may be lost.");
+		return LOSS_SOME;
+	}
+	FOR_EACH_MEMBER(w->m, s) {
+		if (writer_gone(w->m, s)) {
+			say(w, "Whether writes that were not flushed are lost is not known.");
+			return LOSS_UNKNOWN;
+		}
+	}
+	if (!knows_all(w->m))
+		return LOSS_UNKNOWN;
+	say(w, "Nothing was lost.");
+	return LOSS_NONE;
+}
+
+/* --- the record --- */
+
+static void list_files(const struct episode *e, struct incident *out)
+{
+	uint64_t taken = 0;
+	unsigned n;
+
+	static_assert(EPISODE_FILES_MAX <= 64, "a bit for each");
+	while (out->files < INCIDENT_FILES_MAX) {
+		const struct episode_file *f = longest(e, true, taken, &n);
+
+		if (!f && !(f = longest(e, false, taken, &n)))
+			return;
+		for (unsigned i = 0; i < MIN(e->files, (unsigned)EPISODE_FILES_MAX); i++)
+			taken |= (uint64_t)(e->file[i].stall.ino == f->stall.ino) << i;
+		memcpy(out->file[out->files++], f->stall.path, sizeof(f->stall.path));
+	}
+}
+
+void sentence_write(const struct monitor *m, bool over, struct incident *out)
+{
+	struct words w = {.m = m, .e = &m->episode};
+
+	say_cause(&w);
+	say_effects(&w, over);
+	if (w.len > sizeof(out->text) - VERDICT_BYTES) {
+		for (w.len = sizeof(out->text) - VERDICT_BYTES; w.len > 0 && w.text[w.len] != ' ';)
+			w.len--;
+		say(&w, " ... ");
+	}
+	if (over)
+		out->loss = say_loss(&w);
+	w.len -= w.len > 0 && w.text[w.len - 1] == ' ';
+	text_escape_bytes(out->text, sizeof(out->text), w.text, w.len);
+	for (unsigned i = 0; i < m->sites && out->sites < INCIDENT_SITES_MAX; i++)
+		if (w.sites >> i & 1)
+			memcpy(out->site[out->sites++], m->site[i], sizeof(m->site[i]));
+	list_files(&m->episode, out);
+}

@@ -1,0 +1,152 @@
+/* Inside of the monitor. monitor.c gathers, and writes everything but the parts of paths.c, links.c and
+ * episode.c. That notices incidents, sentence.c words them, and view.c makes copies.
+ * Times are ms on the server's own clock. */
+#pragma once
+
+#include <uthash.h>
+
+#include "hint-server/monitor/monitor.h"
+
+#define SILENT_MS 2500 /* without a report */
+#define RATE_REPORTS 3 /* rates are those of so many seconds */
+#define EPISODE_FILES_MAX 64
+#define PATHS_KNOWN 4093
+
+struct host {
+	int64_t heard;
+	struct host_report *report;
+};
+
+/* What happened to a server in the open episode. */
+struct part {
+	bool silent, restarted, fenced, expired;
+	int64_t disk_ms;       /* its disk did not answer for so long */
+};
+
+struct member {
+	UT_hash_handle hh;
+	struct view_server shown;
+	int64_t heard;         /* 0: never */
+	int64_t listed;        /* when the leader last named it */
+	bool leader_misses;    /* ... and not as up */
+	int64_t clock_ms;      /* ahead of this server's */
+	unsigned samples;
+	struct {
+		int64_t up_ms;
+		struct io_sums io;
+	} sample[RATE_REPORTS];
+	unsigned links, hosts;
+	struct report_link *link;
+	struct host host[REPORT_HOSTS_MAX];
+
+	/* episode.c */
+	struct part part;
+	bool given_up;         /* an episode has ended without its return */
+};
+
+/* An incident that is not over yet. Everything that happens until the cluster is calm again belongs to it. */
+struct episode {
+	bool open;
+	int64_t opened;        /* when it was noticed */
+	int64_t began, ended;  /* of the first and the last trouble */
+	int64_t news;          /* when something last happened that had not been going on */
+	bool cut_off;
+	bool hints_down, all_hints_down;    /* none of those that are heard ran; all are heard */
+	bool dropped, lost_pages;
+	server_id_t old_leader, new_leader; /* of an unplanned change */
+	uint64_t broken[SITES_MAX];         /* bit b of [a]: a connection between these sites broke */
+	bool breaks;
+	server_id_t common[2];              /* the servers that all of those have in common, or 0 */
+	unsigned files;
+	bool more_files;
+	struct episode_file {
+		server_id_t server;
+		struct report_stall stall;
+	} file[EPISODE_FILES_MAX];
+};
+
+struct site_link {
+	uint64_t rtt_ns;       /* the median of the connections; 0: there is none */
+	uint64_t least_ns[2];  /* of the last period and of this one; 0: unknown */
+	int64_t slow_since;    /* 0: it is not */
+};
+
+struct monitor {
+	struct env *env;
+	struct hint *hint;
+	const struct reporter *reporter;
+	struct journal *journal;
+	server_id_t self;
+	int64_t now, ticked, summarised;
+	int64_t awake_since;   /* it has neither started nor stood still since */
+	bool reports;          /* the cluster's level has them */
+	unsigned sites, own_site;
+	char site[SITES_MAX][REPORT_SITE_BYTES];
+	struct member *members; /* ascending by id */
+	unsigned hosts;
+	struct {
+		uint64_t sent_bytes, before[RATE_REPORTS];
+	} traffic[SITES_MAX][SITES_MAX];
+	int64_t traffic_at[RATE_REPORTS];
+	struct summary summary;
+	int64_t summary_heard;
+	server_id_t leader;    /* the last that was known, and its term */
+	uint64_t term, leader_changes;
+
+	struct {               /* paths.c */
+		int64_t searched;
+		struct known_path {
+			uint64_t ino;
+			int64_t at;
+			char path[REPORT_PATH_BYTES]; /* "": none was found */
+		} known[PATHS_KNOWN];
+	} paths;
+
+	struct {               /* links.c */
+		int64_t period;
+		struct site_link between[SITES_MAX][SITES_MAX];
+	} links;
+
+	/* episode.c */
+	struct episode episode;
+	int64_t first_led;     /* when it first had a leader's summary; 0: not yet */
+	bool start_judged;     /* whether an outage of the hint servers came before it */
+	int64_t closed;        /* what ended before has its record */
+	struct leader_change {
+		int64_t at;    /* 0: none waits to be judged */
+		uint64_t term;
+		server_id_t from, to;
+	} change;
+};
+
+#define FOR_EACH_MEMBER(m, s) for (struct member *s = (m)->members; s; s = s->hh.next)
+
+/* --- monitor.c --- */
+struct member *member_find(const struct monitor *m, uint64_t id);
+bool member_heard(const struct monitor *m, const struct member *s);
+bool monitor_led(const struct monitor *m);     /* the summary is up to date */
+bool monitor_cut_off(const struct monitor *m); /* it hears no other site, and no majority of the voters */
+unsigned monitor_replicas_left(const struct monitor *m);
+int64_t monitor_clock_ms(const struct monitor *m); /* how far most clocks are ahead of this server's */
+int64_t monitor_wall_ms(const struct monitor *m);  /* the time by those */
+
+/* --- episode.c --- */
+void episode_init(struct monitor *m);
+/* Before the report replaces the member's figures and links. */
+void episode_report(struct monitor *m, struct member *s, const struct server_report *r);
+void episode_leader(struct monitor *m, server_id_t leader); /* before it replaces m->leader */
+void episode_tick(struct monitor *m);
+/* The open episode as a record. False: there is none, or the journal has it already. */
+bool episode_ongoing(const struct monitor *m, struct incident *out);
+
+/* --- links.c --- */
+void links_tick(struct monitor *m);
+uint64_t link_usual_ns(const struct site_link *l);
+bool link_is_slow(const struct monitor *m, const struct site_link *l); /* and has been for a while */
+
+/* --- paths.c --- */
+void paths_complete(struct monitor *m, uint64_t ino, char path[REPORT_PATH_BYTES]); /* replaces "inode N" */
+
+/* --- sentence.c --- */
+/* Fills in text, sites, files and loss. `over`: the episode ends with this record. */
+void sentence_write(const struct monitor *m, bool over, struct incident *out);

@@ -1,0 +1,207 @@
+/* Makes a view from the monitor's state. */
+#include "hint-server/monitor/state.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/mem.h"
+#include "common/base/text.h"
+#include "common/server/admin.h"
+
+#define STARTING_MS 5000
+
+const char *view_kind(unsigned kind)
+{
+	return kind == SERVER_CORE ? "core" : kind == SERVER_ACCESS ? "access" : "hint";
+}
+
+static void copy_host(struct view *v, const struct view_server *server, const struct host_report *from)
+{
+	struct host_report *r = mem_dup(from, host_report_bytes(from));
+
+	v->host[v->hosts++] = (struct view_host){server->id, server->site, r};
+	if (server->heard)
+		return;
+	r->alive = false;
+	r->rate = (struct io_sums){0};
+	r->images = 0;
+}
+
+static void copy_servers(const struct monitor *m, struct view *v)
+{
+	const int64_t usual = monitor_clock_ms(m);
+
+	v->server = mem_new_array(HASH_COUNT(m->members) + 1, sizeof(*v->server));
+	v->host = mem_new_array(m->hosts + 1, sizeof(*v->host));
+	FOR_EACH_MEMBER(m, s) {
+		struct view_server *out = &v->server[v->servers++];
+
+		*out = s->shown;
+		out->heard = member_heard(m, s);
+		out->clock_ms = s->clock_ms - usual;
+		if (!out->heard)
+			out->rate = (struct io_sums){0};
+		if (out->kind == SERVER_ACCESS)
+			io_sums_add(&v->rate, &out->rate);
+		for (unsigned i = 0; i < s->hosts; i++)
+			copy_host(v, out, s->host[i].report);
+	}
+}
+
+static void copy_links(const struct monitor *m, struct view *v)
+{
+	const unsigned pairs = m->sites * m->sites;
+	const uint64_t ms = (uint64_t)(m->traffic_at[RATE_REPORTS - 1] - m->traffic_at[0]);
+
+	v->link = mem_new_array(pairs + 1, sizeof(*v->link));
+	for (unsigned i = 0; i < pairs; i++) {
+		const unsigned a = i / m->sites, b = i % m->sites;
+		const uint64_t *before = m->traffic[a][b].before;
+
+		v->link[i] = (struct view_link){m->links.between[a][b].rtt_ns, m->traffic[a][b].sent_bytes,
+		                                ms ? (before[RATE_REPORTS - 1] - before[0]) * 1000 / ms : 0};
+	}
+}
+
+static PRINTF(2, 3) void warn(struct view *v, const char *fmt, ...)
+{
+	va_list ap;
+
+	if (v->warnings == VIEW_WARNINGS_MAX)
+		return;
+	va_start(ap, fmt);
+	vsnprintf(v->warning[v->warnings++], sizeof(v->warning[0]), fmt, ap);
+	va_end(ap);
+}
+
+static void add_warnings(const struct monitor *m, struct view *v)
+{
+	for (const struct view_server *s = v->server; s < v->server + v->servers; s++) {
+		if (s->heard && s->figures.http_failed)
+			warn(v, "hint server %u cannot serve HTTP: see its log, correct http = and restart it",
+			     s->id);
+		if (s->heard && s->figures.incidents_failed)
+			warn(v, "hint server %u cannot write its file of incidents: check its disk", s->id);
+	}
+	for (unsigned a = 0; a < m->sites; a++) {
+		for (unsigned b = a + 1; b < m->sites; b++) {
+			const struct site_link *l = &m->links.between[a][b];
+
+			if (link_is_slow(m, l))
+				warn(v, "the link between %s and %s is slow, with a round trip of %.0f ms "
+				     "instead of %.1f ms: look for a detour or for other load on it",
+				     m->site[a], m->site[b], (double)l->rtt_ns / 1e6,
+				     (double)link_usual_ns(l) / 1e6);
+		}
+	}
+}
+
+/* The first site of which no server answers, and that has one that should; NO_SITE: there is none. */
+static unsigned silent_site(const struct view *v)
+{
+	for (unsigned site = 0; site < v->sites; site++) {
+		unsigned servers = 0, heard = 0;
+
+		for (const struct view_server *s = v->server; s < v->server + v->servers; s++) {
+			servers += s->site == site && !s->drained;
+			heard += s->site == site && s->heard;
+		}
+		if (servers > 0 && heard == 0)
+			return site;
+	}
+	return NO_SITE;
+}
+
+static void judge(const struct monitor *m, struct view *v, char *text, size_t size)
+{
+	const unsigned silent = silent_site(v);
+
+	if (m->env->levels.cluster < LEVEL_REPORTS) {
+		v->state = VIEW_OLD_LEVEL;
+		snprintf(text, size,
+		         "There are no statistics before the cluster is at level %u: finish the upgrade "
+		         "(distcloud upgrade), or start all hint servers of a new cluster.", LEVEL_REPORTS);
+	} else if (!v->led && m->now - m->awake_since < STARTING_MS) {
+		v->state = VIEW_STARTING;
+		snprintf(text, size, "This hint server has just started, and waits for the others' reports.");
+	} else if (!v->led && monitor_cut_off(m)) {
+		v->state = VIEW_CUT_OFF;
+		snprintf(text, size, "This site, %s, is cut off from the other sites, so its programs wait: "
+		         "check the network between the sites.", view_site(v, v->own_site));
+	} else if (!v->led) {
+		v->state = VIEW_NO_LEADER;
+		snprintf(text, size,
+		         "No leader is heard here, so programs may wait: start the missing hint servers, "
+		         "or repair the network between them.");
+	} else if (v->summary.listed == 0 && v->summary.partial) {
+		v->state = VIEW_CHECKING;
+		snprintf(text, size, "No problem is known so far, but the leader is still checking the files.");
+	} else if (v->summary.listed == 0) {
+		v->state = VIEW_WELL;
+		snprintf(text, size, "All is well.");
+	} else if (silent != NO_SITE) {
+		v->state = VIEW_PROBLEM;
+		snprintf(text, size, "The site %s does not answer: check its power and its network.",
+		         v->site[silent]);
+	} else {
+		v->state = VIEW_PROBLEM;
+		snprintf(text, size, "Needs attention: %s; %s.", v->summary.problem[0].text,
+		         v->summary.problem[0].remedy);
+	}
+}
+
+struct view *monitor_view(const struct monitor *m)
+{
+	const struct incident *list[JOURNAL_SLOTS];
+	const unsigned listed = journal_list(m->journal, 0, list);
+	struct view *v = mem_new(sizeof(*v));
+
+	v->self = m->self;
+	v->own_site = m->own_site;
+	v->wall_ms = (int64_t)(m->env->wall(m->env) / NSEC_MSEC);
+	v->made = m->env->now(m->env);
+	v->led = monitor_led(m);
+	v->summary = m->summary;
+	v->replicas_left = monitor_replicas_left(m);
+	v->leader_changes = m->leader_changes;
+	v->sites = m->sites;
+	memcpy(v->site, m->site, sizeof(v->site));
+	copy_servers(m, v);
+	copy_links(m, v);
+	add_warnings(m, v);
+	judge(m, v, v->sentence, sizeof(v->sentence));
+	v->incidents = episode_ongoing(m, &v->incident[0]);
+	for (unsigned i = 0; i < listed && v->incidents < VIEW_INCIDENTS_MAX; i++)
+		v->incident[v->incidents++] = *list[i];
+	return v;
+}
+
+void view_free(struct view *v)
+{
+	for (unsigned i = 0; i < v->hosts; i++)
+		mem_free(v->host[i].report);
+	mem_free(v->host);
+	mem_free(v->server);
+	mem_free(v->link);
+	mem_free(v);
+}
+
+json_t *monitor_incidents_json(const struct monitor *m, int64_t since_ms, int64_t before_ms, unsigned max)
+{
+	const struct incident *list[JOURNAL_SLOTS];
+	const unsigned listed = journal_list(m->journal, since_ms, list);
+	json_t *o = json_object(), *incidents = json_array();
+	struct incident ongoing;
+	unsigned i = 0;
+
+	if (before_ms == INT64_MAX && episode_ongoing(m, &ongoing))
+		json_array_append_new(incidents, incident_json(&ongoing));
+	for (; i < listed && json_array_size(incidents) < max; i++)
+		if (list[i]->began_ms < before_ms)
+			json_array_append_new(incidents, incident_json(list[i]));
+	admin_put(o, "server", m->self);
+	admin_put_bool(o, "led", monitor_led(m));
+	admin_put_bool(o, "more", i < listed);
+	json_object_set_new(o, "incidents", incidents);
+	return o;
+}

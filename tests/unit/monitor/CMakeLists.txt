@@ -1,0 +1,2 @@
+dc_unit_test(test_monitor test_journal.c test_text.c ${CMAKE_SOURCE_DIR}/access-server/machine_sys.c
+	LIBS dc_monitor)
