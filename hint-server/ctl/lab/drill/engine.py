@@ -202,6 +202,8 @@ class Engine:
             self.beside.pop().join(END_SECONDS)
         last = max((end for _, end in rnd.events.values()), default=rnd.end)
         rnd.healthy = self.wait_healthy(last)
+        if any(e.words.startswith("incident ") for e in drill.expectations):
+            rnd.incidents = evidence.incidents(self.cluster, time.monotonic() - rnd.first_event)
         for name, (began, log, _) in rnd.collected.items():
             self.end(f"{name}-{number}")
             ops = oplog.read(log)

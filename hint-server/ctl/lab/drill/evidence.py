@@ -24,6 +24,14 @@ def why(cluster, path):
         return [str(e)]
 
 
+def incidents(cluster, seconds):
+    """The sentences of those that went on in the last seconds."""
+    try:
+        return [i["text"] for i in json.loads(cluster.distcloud("--json", "incidents", "--since", f"{int(seconds) + 1}s"))]
+    except (Failure, ValueError, subprocess.SubprocessError):
+        return []
+
+
 def of(cluster, path):
     """Lines about what stands in the way of who uses the file."""
     return [*mounts(cluster), *why(cluster, path)]

@@ -204,6 +204,17 @@ def parse_healthy(words, drill):
     return look, ""
 
 
+def parse_incident(words, _drill):
+    if len(words) < 2 or words[0] != "says":
+        raise ValueError
+    cause = " ".join(words[1:])
+
+    def look(_story, rnd):
+        found = [text for text in rnd.incidents if cause in text]
+        return bool(found), " ".join(found or rnd.incidents) or "there is none"
+    return look, ""
+
+
 register("gap", """
 gap WORKER under TIME [in EVENT|after EVENT]  the longest time between two completed operations
 """, parse_gap)
@@ -238,3 +249,6 @@ path SITE to SITE over ROUTER,... within TIME in EVENT  the packets' way
 register("healthy", """
 healthy within TIME  after the round, as status says
 """, parse_healthy)
+register("incident", """
+incident says WORDS  distcloud incidents has one of this round with these words
+""", parse_incident)

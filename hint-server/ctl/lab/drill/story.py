@@ -22,6 +22,7 @@ class Round:
                                                     # its time for either
     collected: dict = field(default_factory=dict)   # collector: (when it began, its log)
     healthy: float = math.inf                       # seconds from its end until status said so
+    incidents: list = field(default_factory=list)   # the cluster's sentences about it
 
     @property
     def first_event(self):
