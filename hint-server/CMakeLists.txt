@@ -1,8 +1,8 @@
-foreach(dir catalog raft quorum monitor ctl)
+foreach(dir catalog raft quorum monitor web ctl)
 	if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${dir}/CMakeLists.txt)
 		add_subdirectory(${dir})
 	endif()
 endforeach()
 dc_executable(distcloud-hint main_uv.c hint_uv.c incidents_uv.c
-	LIBS dc_monitor dc_quorum dc_server dc_disk_uring dc_kv_lmdb dc_kv_worker)
+	LIBS dc_web dc_monitor dc_quorum dc_server dc_disk_uring dc_kv_lmdb dc_kv_worker)
 dc_install(distcloud-hint distcloud-hint.8)

@@ -13,6 +13,7 @@
 #include "hint-server/incidents_uv.h"
 #include "hint-server/monitor/monitor.h"
 #include "hint-server/quorum/hint.h"
+#include "hint-server/web/web.h"
 
 struct hint_server {
 	struct server server;     /* first: server_uv.h */
@@ -23,6 +24,8 @@ struct hint_server {
 	struct hint *hint;
 	struct monitor *monitor;
 	struct incidents_file incidents;
+	struct web *web;          /* NULL: it serves no HTTP */
+	nsec_t publish_at;
 	struct hint_status said;  /* the last status that was logged */
 	bool disk_in_loop, net_gone, disk_stopping;
 };

@@ -166,6 +166,18 @@ static void tell_times(const struct hint_server *h)
 		         session / NSEC_MSEC, shared / NSEC_MSEC);
 }
 
+/* The cluster needs its vote more than its page, so the server goes on without. */
+static void start_web(struct hint_server *h)
+{
+	char why[WHY_BYTES];
+
+	h->web = web_start(&h->server.config, h->server.dir.path, why, sizeof(why));
+	if (h->web)
+		log_info("http.up", "serving http://%s/ and /metrics", h->server.config.http);
+	else
+		log_error("http.deaf", "%s; correct http = and restart this server", why);
+}
+
 int hint_server_start(struct server *s, char *why, size_t why_size)
 {
 	struct hint_server *h = (struct hint_server *)s;
@@ -203,6 +215,8 @@ int hint_server_start(struct server *s, char *why, size_t why_size)
 	rc = server_start_net(s, why, why_size);
 	if (rc)
 		return rc;
+	if (s->config.http[0])
+		start_web(h);
 	log_info("hint.up", "%s %s, %s", server_listening(s), s->config.listen, s->dir.path);
 	service_tell("READY=1");
 	return 0;
@@ -232,6 +246,9 @@ void hint_server_report(struct server *s, struct server_report *r)
 	struct hint_server *h = (struct hint_server *)s;
 
 	r->figures.io = *disk_uring_meter(h->disk);
+	r->figures.ran_until_ms = h->incidents.ran_until_ms;
+	r->figures.incidents_failed = h->incidents.failing;
+	r->figures.http_failed = s->config.http[0] && !h->web;
 	monitor_report(h->monitor, r);
 }
 
@@ -300,6 +317,7 @@ void hint_server_close(struct server *s)
 {
 	struct hint_server *h = (struct hint_server *)s;
 
+	web_stop(h->web);
 	incidents_close(&h->incidents);
 	if (h->disk)
 		disk_uring_close(h->disk);
@@ -337,6 +355,17 @@ static void say_role(struct hint_server *h)
 	h->said = now;
 }
 
+static nsec_t publish(struct hint_server *h, nsec_t now)
+{
+	if (!h->web)
+		return NSEC_NEVER;
+	if (now >= h->publish_at) {
+		web_publish(h->web, monitor_view(h->monitor));
+		h->publish_at = now + REPORT_EVERY;
+	}
+	return h->publish_at;
+}
+
 nsec_t hint_server_tick(struct server *s, nsec_t now)
 {
 	struct hint_server *h = (struct hint_server *)s;
@@ -355,5 +384,8 @@ nsec_t hint_server_tick(struct server *s, nsec_t now)
 		return now;
 	}
 	say_role(h);
-	return MIN(due, monitor_tick(h->monitor, now));
+	if (s->env.levels.cluster >= LEVEL_REPORTS)
+		incidents_touch(&h->incidents, now);
+	due = MIN(due, monitor_tick(h->monitor, now));
+	return MIN(due, publish(h, now));
 }

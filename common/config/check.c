@@ -67,6 +67,28 @@ static void check_nfs(struct parser *p)
 		       "nfs_clients = 10.1.0.0/16");
 }
 
+static bool is_loopback(const char *address)
+{
+	const struct map_site loopback = {
+		.id = 1, .prefixes = 2, .prefix = {{4, 8, {127}}, {6, 128, {[15] = 1}}}};
+
+	return map_site_of(&loopback, 1, address) != 0;
+}
+
+static void check_http(struct parser *p)
+{
+	const struct config *c = p->c;
+
+	if (c->http_clients > 0 && !c->http[0])
+		config_wrong(p, "http_clients is given without http: add http = ADDRESS:PORT, or take it out");
+	if (c->http[0] && c->http_clients == 0 && !is_loopback(c->http))
+		config_wrong(p, "http = %s needs http_clients, since the page shows file names without a "
+		             "password: add the networks that may read it, such as http_clients = 10.1.0.0/16",
+		             c->http);
+	if (c->http[0] && strcmp(c->http, c->listen) == 0)
+		config_wrong(p, "http and listen are both %s: give http a port of its own", c->http);
+}
+
 int config_check_memory(struct parser *p)
 {
 	if (p->c->kind == SERVER_ACCESS && p->c->memory < ACCESS_MEMORY_LEAST)
@@ -173,6 +195,8 @@ static void check_server(struct parser *p)
 		check_mount(p);
 		check_nfs(p);
 	}
+	if (c->kind == SERVER_HINT)
+		check_http(p);
 	config_check_limits(p);
 }
 

@@ -43,7 +43,7 @@
 #define CONFIG_WRONGS_MAX 16
 #define CONFIG_HERE_MAX 32
 #define CONFIG_NAME_MAX 16
-#define CONFIG_NFS_CLIENTS_MAX 64
+#define CONFIG_NFS_CLIENTS_MAX 64 /* also of http_clients */
 
 struct config_hint {
 	server_id_t id;
@@ -96,6 +96,9 @@ struct config {
 	struct prefix nfs_address;  /* with its host part; family 0: none */
 	unsigned nfs_clients;
 	struct prefix nfs_client[CONFIG_NFS_CLIENTS_MAX];
+	char http[ADDR_TEXT_MAX];   /* "": it serves none */
+	unsigned http_clients;
+	struct prefix http_client[CONFIG_NFS_CLIENTS_MAX];
 	uint16_t own_site; /* by the address it listens on */
 	enum log_level log;
 	uint8_t block_shift;

@@ -58,6 +58,8 @@
 	VALUE(follow_writer, DURATION, ACCESS, 2 * CONFIG_min, .never = true) \
 	VALUE(move_rate, SIZE, ACCESS, 0) /* bytes a second for background copies; 0: no limit */ \
 	/* --- hint servers --- */ \
+	OWN(SERVER, http, HINT, config_take_http) \
+	OWN(SERVER, http_clients, HINT, config_take_http_clients) \
 	/* A heartbeat goes out every 200 ms: shorter leases would expire between two. */ \
 	VALUE(shared, DURATION, HINT, 800 * CONFIG_ms, .least = 500 * CONFIG_ms) \
 	VALUE(session, DURATION, HINT, 5 * CONFIG_s, .check = config_check_session) \

@@ -61,26 +61,37 @@ int config_take_mount_type(struct parser *p, const char *value)
 	                      " for libvirt before 11", value);
 }
 
-int config_take_nfs_clients(struct parser *p, const char *value)
+static int take_clients(struct parser *p, const char *key, const char *value, struct prefix *client,
+                        unsigned *n)
 {
-	struct config *c = p->c;
 	char text[CONFIG_NFS_CLIENTS_MAX * PREFIX_TEXT_MAX], *rest = text, *one;
 
 	if (!config_copy(text, sizeof(text), value))
-		return config_wrong(p, "nfs_clients: empty or too long");
-	for (c->nfs_clients = 0; (one = strtok_r(rest, " ,", &rest)); c->nfs_clients++) {
-		if (c->nfs_clients == CONFIG_NFS_CLIENTS_MAX)
-			return config_wrong(p,
-			                    "nfs_clients has more than %d networks: put some of them together",
+		return config_wrong(p, "%s: empty or too long", key);
+	for (*n = 0; (one = strtok_r(rest, " ,", &rest)); ++*n) {
+		if (*n == CONFIG_NFS_CLIENTS_MAX)
+			return config_wrong(p, "%s has more than %d networks: put some of them together", key,
 			                    CONFIG_NFS_CLIENTS_MAX);
-		if (prefix_parse(one, &c->nfs_client[c->nfs_clients]) < 0)
-			return config_wrong(
-			    p,
-			    "nfs_clients \"%s\": use a network such as 10.1.0.0/16 or fd00:1::/32, "
-			    "or 10.1.0.7/32 for one address",
-			    one);
+		if (prefix_parse(one, &client[*n]) < 0)
+			return config_wrong(p, "%s \"%s\": use a network such as 10.1.0.0/16 or fd00:1::/32, "
+			                    "or 10.1.0.7/32 for one address", key, one);
 	}
 	return 1;
+}
+
+int config_take_nfs_clients(struct parser *p, const char *value)
+{
+	return take_clients(p, "nfs_clients", value, p->c->nfs_client, &p->c->nfs_clients);
+}
+
+int config_take_http_clients(struct parser *p, const char *value)
+{
+	return take_clients(p, "http_clients", value, p->c->http_client, &p->c->http_clients);
+}
+
+int config_take_http(struct parser *p, const char *value)
+{
+	return config_take_address(p, "http", value, p->c->http);
 }
 
 int config_take_nfs_address(struct parser *p, const char *value)

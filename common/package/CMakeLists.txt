@@ -41,8 +41,10 @@ Machines in several sites share one datastore for virtual machines: a POSIX
 filesystem that every site mounts, whose blocks have three replicas in three
 sites, and which goes on when a site dies.")
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
+# The history and the charts of a hint server's page. Everything else works without them.
+set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "librrd8t64 | librrd8, libjs-dygraphs")
 # The drills' own networks and workloads need more than the servers do.
-set(CPACK_DEBIAN_PACKAGE_SUGGESTS "python3, iproute2, iputils-ping, procps, bird2, e2fsprogs, openssh-client")
+set(CPACK_DEBIAN_PACKAGE_SUGGESTS "python3, iproute2, iputils-ping, procps, bird2, e2fsprogs, openssh-client, prometheus")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${CMAKE_CURRENT_SOURCE_DIR}/postinst ${CMAKE_CURRENT_SOURCE_DIR}/prerm
 	${CMAKE_CURRENT_BINARY_DIR}/postrm ${CMAKE_CURRENT_BINARY_DIR}/conffiles)

@@ -2,7 +2,7 @@
 """The real servers, built with ThreadSanitizer, under load: no data race.
 
 All at once for SECONDS (default 10): what two_sites does with two and three mounts, writers that fsync
-each record, stores through a mapping, directories listed while they change; a core server is killed
+each record, stores through a mapping, directories listed while they change, readers of HTTP; a core server is killed
 and started again meanwhile. Then everything is compared and stopped. What the sanitizer reports goes
 to the servers' logs: one report fails.
 
@@ -17,6 +17,7 @@ import time
 import lab_paths  # noqa: F401
 import two_sites
 from cluster import Cluster, Failure, PROGRAM, main_guard
+from watching import host, request, serve_http
 from workload import PAGE, Writer, check, map_file, parse, record
 
 SECONDS = float(os.environ.get("SECONDS", "10"))
@@ -92,6 +93,17 @@ def syncs(cluster, seconds):
     print(f"syncs: {[w.count() for w in writers]} records", flush=True)
 
 
+def pages(cluster, seconds):
+    def reader(hint):
+        def step():
+            for path in ("/metrics", "/overview.json", "/history.json"):
+                if request(host(hint), path)[0] not in (200, 503):
+                    raise Failure(f"{hint} does not serve {path}")
+            time.sleep(0.3)
+        return two_sites.Worker(step)
+    two_sites.run_workers("pages", [reader(hint) for hint in cluster.of("hint")], seconds)
+
+
 def kill_and_restart(cluster, seconds):
     server = cluster.of("core", cluster.sites[1])[0]
     time.sleep(seconds / 3)
@@ -101,7 +113,7 @@ def kill_and_restart(cluster, seconds):
 
 
 PARTS = [two_sites.appends, two_sites.overwrites, two_sites.readers, two_sites.names,
-         mappings, listings, syncs, kill_and_restart]
+         mappings, listings, syncs, pages, kill_and_restart]
 
 
 def run_parts(cluster, seconds):
@@ -140,6 +152,7 @@ def check_logs(cluster):
 
 def test(cluster):
     require_sanitizer(cluster)
+    serve_http(cluster)
     cluster.start(START)
     cluster.wait_healthy()
     try:

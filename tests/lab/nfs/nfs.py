@@ -18,6 +18,7 @@ import lab_paths  # noqa: F401
 import nfs_client
 from cluster import Cluster, Failure, wait_for
 from nfs_in_guest import RECORD, RECORDS
+from watching import scrape, serve_http, total
 
 ADDRESS = {"hiroshima": "10.99.0.1", "kanazawa": "10.99.0.11"}
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -82,11 +83,21 @@ def check(mount, clients):
                 raise Failure("what the client had not committed when its server died did not come again")
 
 
+def is_a_hypervisor(hint):
+    """The guest is one. Its writes come from the address of lead() by now."""
+    samples = scrape(hint)
+    clients = {labels["hypervisor"] for _, labels, _ in samples if labels.get("protocol") == "nfs"}
+    return nfs_client.GUEST in clients and any(
+        total(samples, "hypervisor_up", hypervisor=client) and
+        total(samples, "image_bytes_total", hypervisor=client, op="write", image="/records0") for client in clients)
+
+
 def test(cluster):
     first, second = (ADDRESS[s] for s in cluster.sites[:2])
     versions = sys.argv[3:] or ["default", "3"]
     clients = sorted(set(versions))
     nfs_client.network(ADDRESS.values())
+    serve_http(cluster)
     cluster.start()
     shared = os.path.join(cluster.root, "shared")
     os.makedirs(shared)
@@ -102,6 +113,7 @@ def test(cluster):
         wait_for("the guest to go on", lambda: has_written(RECORDS - 50), 120)
         if not guest.ended():
             look_at_locks(cluster.mount(cluster.sites[2]), clients)
+            wait_for("the guest to be a hypervisor", lambda: is_a_hypervisor(cluster.of("hint")[0]), 30, 0.3)
         with open(f"{shared}/looked", "w"):
             pass
         print(guest.wait())

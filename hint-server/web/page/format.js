@@ -1,0 +1,44 @@
+// Numbers as text, and elements. Names only ever become text nodes, never markup.
+
+function digits(x) {
+  return String(Number(x.toPrecision(x < 1000 ? 3 : 4)));
+}
+
+export function bytes(n) {
+  const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
+  let i = 0;
+  for (; n >= 1024 && i < units.length - 1; i++) n /= 1024;
+  return `${digits(n)} ${units[i]}`;
+}
+
+export const rate = (n) => `${bytes(n)}/s`;
+export const duration = (s) => (s >= 1 ? `${digits(s)} s` : `${digits(Number((s * 1000).toFixed(2)))} ms`);
+export const latency = (io) => (io.ops ? duration(io.latency_us / 1e6) : "–");
+export const plural = (n, word) => `${n} ${word}${n === 1 ? "" : "s"}`;
+
+function fill(node, attributes, children) {
+  for (const [key, value] of Object.entries(attributes)) node.setAttribute(key, value);
+  node.append(...children);
+  return node;
+}
+
+export const html = (tag, attributes, ...children) => fill(document.createElement(tag), attributes, children);
+export const svg = (tag, attributes, ...children) =>
+  fill(document.createElementNS("http://www.w3.org/2000/svg", tag), attributes, children);
+
+// Leaves the element alone if nothing has changed, so that selected text stays selected.
+export function show(id, ...children) {
+  const old = document.getElementById(id), fresh = fill(old.cloneNode(false), {}, children);
+  if (!fresh.isEqualNode(old)) old.replaceChildren(...fresh.childNodes);
+}
+
+export function table(id, head, rows, empty) {
+  const row = (tag, cells) => html("tr", {}, ...cells.map((cell) => html(tag, {}, ...[cell].flat())));
+  show(id, ...(rows.length ? [row("th", head), ...rows.map((cells) => row("td", cells))] : [row("td", [empty])]));
+}
+
+export async function ask(url) {
+  const answer = await fetch(url, { signal: AbortSignal.timeout(5000) });
+  if (!answer.ok) throw new Error(`${url}: ${answer.status}`);
+  return answer.json();
+}

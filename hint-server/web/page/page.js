@@ -1,0 +1,60 @@
+// Asks the hint server every other second, and shows what it says.
+import { showHistory, showNow } from "./charts.js";
+import { ask, html, latency, rate, show, table } from "./format.js";
+import { showSites } from "./sites.js";
+
+const EVERY_MS = 2000, INCIDENTS_SHOWN = 8;
+
+function showVerdict(state, sentence, details) {
+  document.getElementById("verdict").dataset.state = state;
+  document.body.classList.toggle("stale", state === "unreachable");
+  document.body.classList.toggle("empty", state === "old_level");
+  document.title = state === "well" ? "distcloud" : "(!) distcloud";
+  show("mark", state === "well" ? "✓" : "!");
+  show("sentence", sentence);
+  show("problems", ...details.map((words) => html("li", {}, words)));
+}
+
+function details(view) {
+  if (!view.led) return [];
+  const more = view.problem_count - view.problems.length;
+  return [
+    ...view.problems.map((p) => `${p.text}: ${p.remedy}`).filter((_, i) => !view.sentence.includes(view.problems[i].text)),
+    ...(more > 0 ? [`and ${more} more, which distcloud status lists`] : []),
+    ...[...view.warnings, ...view.monitor_warnings].map((words) => `warning: ${words}`),
+  ];
+}
+
+function showImages(images) {
+  table("images", ["image", "read", "written", "requests", "flush"], images.map(({ path, hypervisor, site, io }) => [
+    [path, html("small", {}, `${hypervisor} in ${site}`)], rate(io.read.bytes), rate(io.write.bytes),
+    `${io.read.ops + io.write.ops + io.flush.ops}/s`, latency(io.flush),
+  ]), "No file is being read or written.");
+}
+
+function showIncidents(incidents) {
+  const time = (ms) => new Date(ms).toLocaleTimeString([], { hourCycle: "h23" });
+  const day = (ms) => new Date(ms).toLocaleDateString([], { dateStyle: "medium" });
+  const items = incidents.slice(0, INCIDENTS_SHOWN).map((i) => html("li", {},
+    html("b", {}, `${day(i.began_ms)}, ${time(i.began_ms)} to ${i.ended_ms ? time(i.ended_ms) : "now"}: `),
+    i.text, html("small", {}, i.files.join(", "))));
+  show("incidents", ...(items.length ? items : [html("li", {}, "There have been none.")]));
+}
+
+async function update() {
+  const view = await ask("overview.json").catch(() => null);
+  setTimeout(update, EVERY_MS);
+  if (!view) {
+    showVerdict("unreachable", "This hint server does not answer, so the figures below are old: open the page of another one.", []);
+    return;
+  }
+  show("source", `This is what hint server ${view.server} in ${view.site} sees.`);
+  showVerdict(view.state, view.sentence, details(view));
+  showSites(view);
+  showNow(view.io);
+  showImages(view.images);
+  showIncidents(view.incidents);
+  await showHistory();
+}
+
+update();
