@@ -11,6 +11,7 @@
  *   let their queue run empty. Twice the delay that remains is tolerated for the period, and TCP's own
  *   congestion control decides. The drain also keeps our own queue from passing for distance.
  * - A delay that clearly does not yield when the window shrinks is tolerated without waiting for the drain.
+ *   On a slow link the smallest windows make such a delay themselves. It then grows with them, which ends that.
  * - Heavy loss means that the router's queue overflows, as when the link has just become slower. Its delay then
  *   says too little, and rounds take too long: other connections lose their heartbeats again and again, and TCP
  *   waits twice as long each time. So the window falls at once to what arrives, and tolerates no delay. */
@@ -24,7 +25,7 @@
 #define FIRST_RTT (10 * NSEC_MSEC)
 #define BYTES_FIRST_NEAR (1u << 20)
 #define NEAR NSEC_MSEC
-#define BYTES_MIN (8u << 10)
+#define BYTES_MIN (2u << 10) /* the router of a slow link queues only a few packets */
 #define STARVED_BYTES (32u << 10)
 #define STARVED_DELAY (4 * NSEC_MSEC)
 #define BYTES_MAX (256u << 20)
@@ -38,6 +39,7 @@
 #define CALM_MAX 16
 #define FLOWS_MAX 64u
 #define FOREIGN_ROUNDS 8
+#define FOREIGN_ROUNDS_SLOW 32
 #define FOREIGN_MAX (500 * NSEC_MSEC)
 #define OVERFLOW_SHARE 8 /* one in so many bytes of a round was lost, ... */
 #define OVERFLOW_BYTES (8u << 10) /* ... and more than a few packets */
@@ -73,6 +75,8 @@ uint32_t window_chunk(const struct window *w)
 	nsec_t rtt = MAX(w->rtt, 2 * CHUNK_TIME);
 	uint64_t bytes = w->limit * CHUNK_TIME / (uint64_t)rtt;
 
+	if (w->limit < 2 * CHUNK_MIN)
+		return (uint32_t)w->limit / 2;
 	return (uint32_t)MIN(MAX(ALIGN_DOWN(bytes, CHUNK_MIN), CHUNK_MIN), CHUNK_MAX);
 }
 
@@ -161,6 +165,17 @@ static void tolerate(struct window *w, nsec_t delay)
 	w->calm = MAX(w->calm, CALM_MAX / 2u);
 }
 
+/* The delay has outgrown what was tolerated, although the window is still small: the link is slow, and the
+ * queue our own. That may be wrong, so the question is asked again, after more rounds. */
+static void take_back(struct window *w)
+{
+	w->foreign = 0;
+	w->raised = false;
+	w->calm = w->yielding = 0;
+	w->largest = w->bytes;
+	w->slow = true;
+}
+
 /* `shrank`: much more than it grew. Our own queue would have become shorter by that. */
 static void watch_foreign(struct window *w, bool shrank, nsec_t delay)
 {
@@ -171,7 +186,7 @@ static void watch_foreign(struct window *w, bool shrank, nsec_t delay)
 	} else if (w->yielding == 0 || (!tiny && delay < w->yielded_at / 8 * 7)) {
 		w->yielding = 1;
 		w->yielded_at = delay;
-	} else if (++w->yielding < FOREIGN_ROUNDS) {
+	} else if (++w->yielding < (w->slow && tiny ? FOREIGN_ROUNDS_SLOW : FOREIGN_ROUNDS)) {
 		w->yielded_at = MAX(w->yielded_at, delay);
 	} else {
 		tolerate(w, delay);
@@ -193,7 +208,11 @@ static void end_round(struct window *w)
 	w->rtt = r->least.round;
 	w->queues = busy && (delay > floor / 2 || w->foreign);
 	w->largest = MAX(w->largest, w->bytes);
-	watch_foreign(w, down > 2 * up, delay);
+	w->slow = w->slow && w->bytes < STARVED_BYTES;
+	if (w->foreign && down && w->bytes < STARVED_BYTES)
+		take_back(w);
+	else
+		watch_foreign(w, down > 2 * up, delay);
 }
 
 static void begin_round(struct window *w, nsec_t now)

@@ -44,6 +44,7 @@ struct window {                  /* read-only outside window.c */
 	nsec_t foreign;              /* delay that is tolerated since it is not ours, ... */
 	uint64_t period;             /* ... during this period of the wall clock */
 	bool raised;                 /* `foreign` was, since the drain */
+	bool slow;                   /* it was taken back, and the window has stayed small */
 	uint64_t periods;            /* that it has seen */
 	uint64_t largest;            /* size in this period */
 	struct window_drain {        /* the one that is under way */

@@ -256,6 +256,17 @@ Test(window, stops_overflowing_a_link_that_has_become_slower)
 	}
 }
 
+/* The queue of such a link holds eight packets, and a site has two core servers that take a copy. */
+Test(window, does_not_overflow_a_link_of_two_megabits)
+{
+	begin(2, 10, 2);
+	net.depth = 50 * NSEC_MSEC;
+	run(2);
+	net.overflowed = 0;
+	expect_full_and_short(40, 20 * NSEC_MSEC);
+	cr_expect_leq(net.overflowed, NSEC_SEC, "it overflows for %" PRId64 " ms", net.overflowed / NSEC_MSEC);
+}
+
 Test(window, takes_random_loss_for_no_overflow)
 {
 	for (unsigned mbit = 10; mbit <= 1000; mbit *= 10) {
