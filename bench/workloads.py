@@ -8,6 +8,29 @@ import time
 
 from cluster import Failure
 
+FIO = [
+    ("sequential write 4 MiB, MiB/s", "MiB/s", ["--rw=write", "--bs=4M", "--end_fsync=1"]),
+    ("sequential read 4 MiB, cold, MiB/s", "MiB/s", ["--rw=read", "--bs=4M", "--invalidate=1"]),
+    ("sequential overwrite 1 MiB, O_DIRECT, depth 16, MiB/s", "MiB/s",
+     ["--rw=write", "--bs=1M", "--direct=1", "--iodepth=16", "--ioengine=libaio", "--end_fsync=1"]),
+    ("4 KiB random write, O_DIRECT, depth 1, /s", "iops",
+     ["--rw=randwrite", "--bs=4k", "--direct=1", "--time_based", "--end_fsync=1"]),
+    ("4 KiB random write, O_DIRECT, depth 32, /s", "iops",
+     ["--rw=randwrite", "--bs=4k", "--direct=1", "--iodepth=32", "--ioengine=libaio", "--time_based",
+      "--end_fsync=1"]),
+    ("4 KiB random read, O_DIRECT, depth 1, /s", "iops",
+     ["--rw=randread", "--bs=4k", "--direct=1", "--time_based"]),
+    ("4 KiB random read, O_DIRECT, depth 32, /s", "iops",
+     ["--rw=randread", "--bs=4k", "--direct=1", "--iodepth=32", "--ioengine=libaio", "--time_based"]),
+    ("4 KiB, 70 % random reads, 30 % writes, O_DIRECT, depth 1, /s", "iops",
+     ["--rw=randrw", "--rwmixread=70", "--bs=4k", "--direct=1", "--ioengine=libaio", "--time_based"]),
+    ("4 KiB, 70 % random reads, 30 % writes, O_DIRECT, depth 32, /s", "iops",
+     ["--rw=randrw", "--rwmixread=70", "--bs=4k", "--direct=1", "--iodepth=32", "--ioengine=libaio",
+      "--time_based"]),
+    ("4 KiB write + fdatasync, /s", "iops",
+     ["--rw=randwrite", "--bs=4k", "--fdatasync=1", "--time_based"]),
+]
+
 
 def drop_caches():
     os.sync()
