@@ -9,6 +9,10 @@ struct jobs_options {
 	unsigned jobs;            /* children at once */
 	unsigned soak_seconds;    /* go on from `first` until then, 0: until `last` */
 	struct run_options run;   /* seed and tracing are set by jobs */
+	/* If given, each of these runs with all the seeds, and has a result of its own. They share children:
+	 * a new process spends half its time on page faults. Not with soak_seconds or verbose. */
+	const char *const *scenarios;
+	unsigned scenarios_n;
 	bool verbose;             /* replay the first failure */
 	bool quiet;               /* no line per failing seed */
 	bool stop_at_failure;     /* begin nothing more after it */

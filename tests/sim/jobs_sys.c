@@ -13,27 +13,38 @@
 #include "common/base/hash.h"
 #include "common/base/mem.h"
 
-/* What a child says of one seed. */
+/* What a child says of one job. A job is a seed, or with several scenarios a seed of one of them. */
 struct verdict {
-	uint64_t seed;
+	uint64_t job;
 	struct run_result r;
 };
 
 struct child {
 	pid_t pid;         /* 0: none */
 	int fd;
-	uint64_t at, last; /* the seed it is at; the last it was given */
+	uint64_t at, last; /* the job it is at; the last it was given */
 };
 
 struct pool {
 	const struct jobs_options *o;
-	struct jobs_result *out;
+	struct jobs_result *out; /* one for each scenario */
 	struct child child[JOBS_MAX];
-	uint64_t next;     /* seed nobody was given yet */
+	uint64_t next;     /* job nobody was given yet */
+	uint64_t last;
 	time_t end;
 };
 
 #define BATCH 100
+
+static uint64_t scenario_of(const struct pool *p, uint64_t job)
+{
+	return p->o->scenarios_n ? (job - p->o->first) / (p->o->last - p->o->first + 1) : 0;
+}
+
+static uint64_t seed_of(const struct pool *p, uint64_t job)
+{
+	return job - scenario_of(p, job) * (p->o->last - p->o->first + 1);
+}
 
 static void silence(void)
 {
@@ -50,10 +61,12 @@ static NORETURN void work(const struct pool *p, uint64_t first, uint64_t last, i
 	/* Runs free what they took: memory stays in the process instead of going back and forth. */
 	mallopt(M_MMAP_THRESHOLD, 1 << 26);
 	mallopt(M_TRIM_THRESHOLD, 1 << 29);
-	for (uint64_t seed = first; seed <= last; seed++) {
+	for (uint64_t job = first; job <= last; job++) {
 		memset(&v, 0, sizeof(v));
-		v.seed = seed;
-		o.seed = seed;
+		v.job = job;
+		o.seed = seed_of(p, job);
+		if (p->o->scenarios_n)
+			o.scenario = p->o->scenarios[scenario_of(p, job)];
 		o.tracing = TRACING_OFF;
 		run(&o, &v.r);
 		if (write(fd, &v, sizeof(v)) != sizeof(v))
@@ -90,7 +103,7 @@ static bool more(const struct pool *p)
 {
 	if (p->o->stop_at_failure && p->out->failed)
 		return false;
-	return p->end ? time(NULL) < p->end : p->next <= p->o->last;
+	return p->end ? time(NULL) < p->end : p->next <= p->last;
 }
 
 static void feed(struct pool *p, struct child *ch)
@@ -98,23 +111,29 @@ static void feed(struct pool *p, struct child *ch)
 	uint64_t last = p->next + (p->o->stop_at_failure ? 1 : BATCH) - 1;
 
 	if (!p->end)
-		last = MIN(last, p->o->last);
+		last = MIN(last, p->last);
 	start(p, ch, p->next, last);
 	p->next = last + 1;
 }
 
-static void count(struct pool *p, uint64_t seed, bool failed, const char *why)
+static void count(struct pool *p, uint64_t job, bool failed, const char *why)
 {
+	struct jobs_result *out = &p->out[scenario_of(p, job)];
+	const uint64_t seed = seed_of(p, job);
+
 	if (!failed) {
-		p->out->passed++;
+		out->passed++;
 		return;
 	}
-	if (p->out->failed++ == 0 || seed < p->out->first_failed) {
-		p->out->first_failed = seed;
-		snprintf(p->out->why, sizeof(p->out->why), "%s", why);
+	if (out->failed++ == 0 || seed < out->first_failed) {
+		out->first_failed = seed;
+		snprintf(out->why, sizeof(out->why), "%s", why);
 	}
-	if (p->out->failed <= JOBS_FAILED_MAX && !p->o->quiet)
-		printf("seed %" PRIu64 ": %s\n", seed, why);
+	if (out->failed > JOBS_FAILED_MAX || p->o->quiet)
+		return;
+	if (p->o->scenarios_n)
+		printf("%s, ", p->o->scenarios[scenario_of(p, job)]);
+	printf("seed %" PRIu64 ": %s\n", seed, why);
 }
 
 /* True while the child lives. */
@@ -124,14 +143,16 @@ static bool hear(struct pool *p, struct child *ch)
 	ssize_t n = read(ch->fd, &v, sizeof(v));
 
 	if (n == sizeof(v)) {
-		count(p, v.seed, v.r.failed, v.r.failure);
-		p->out->hash += hash64_seeded(&v.r.hash, sizeof(v.r.hash), v.seed);
-		p->out->ops += v.r.ops;
-		p->out->leaseless += v.r.leaseless;
-		p->out->compared += v.r.compared;
-		p->out->events += v.r.events;
-		p->out->virtual_time += v.r.virtual_time;
-		ch->at = v.seed + 1;
+		struct jobs_result *out = &p->out[scenario_of(p, v.job)];
+
+		count(p, v.job, v.r.failed, v.r.failure);
+		out->hash += hash64_seeded(&v.r.hash, sizeof(v.r.hash), seed_of(p, v.job));
+		out->ops += v.r.ops;
+		out->leaseless += v.r.leaseless;
+		out->compared += v.r.compared;
+		out->events += v.r.events;
+		out->virtual_time += v.r.virtual_time;
+		ch->at = v.job + 1;
 		return true;
 	}
 	close(ch->fd);
@@ -207,13 +228,16 @@ uint64_t jobs_new_seed(void)
 
 void jobs_run(const struct jobs_options *o, struct jobs_result *out)
 {
+	const unsigned results = MAX(o->scenarios_n, 1u);
 	struct pool *p = mem_new(sizeof(*p));
 
 	CHECK(o->jobs > 0 && o->jobs <= JOBS_MAX);
-	*out = (struct jobs_result){0};
+	CHECK(!o->scenarios_n || (!o->soak_seconds && !o->verbose));
+	memset(out, 0, results * sizeof(*out));
 	p->o = o;
 	p->out = out;
 	p->next = o->first;
+	p->last = o->last + (results - 1) * (o->last - o->first + 1);
 	p->end = o->soak_seconds ? time(NULL) + o->soak_seconds : 0;
 	loop(p);
 	if (out->failed && o->verbose && !o->quiet)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/mem.h"
 #include "common/base/planted.h"
 #include "common/base/trace.h"
 #include "tests/sim/jobs.h"
@@ -251,21 +252,27 @@ static int soak(struct command *cmd)
 
 static int run_scenarios(const struct jobs_options *given)
 {
+	const char **names = mem_new(scenarios_n * sizeof(*names));
+	struct jobs_result *r = mem_new(scenarios_n * sizeof(*r));
+	struct jobs_options o = *given;
 	uint64_t hash = 0;
 	unsigned failed = 0;
 
+	for (unsigned i = 0; i < scenarios_n; i++)
+		names[i] = scenarios[i].name;
+	o.scenarios = names;
+	o.scenarios_n = scenarios_n;
+	o.soak_seconds = 0;
+	o.verbose = false;
+	jobs_run(&o, r);
 	for (unsigned i = 0; i < scenarios_n; i++) {
-		struct jobs_options o = *given;
-		struct jobs_result r;
-
-		o.run.scenario = scenarios[i].name;
-		o.verbose = false;
-		jobs_run(&o, &r);
-		printf("%-22s %" PRIu64 " passed, %" PRIu64 " failed, hash %016" PRIx64 "\n", scenarios[i].name,
-		       r.passed, r.failed, r.hash);
-		failed += r.failed != 0;
-		hash += r.hash;
+		printf("%-22s %" PRIu64 " passed, %" PRIu64 " failed, hash %016" PRIx64 "\n", names[i],
+		       r[i].passed, r[i].failed, r[i].hash);
+		failed += r[i].failed != 0;
+		hash += r[i].hash;
 	}
+	mem_free(r);
+	mem_free(names);
 	printf("%u scenarios, %u failed, hash %016" PRIx64 "\n", scenarios_n, failed, hash);
 	return failed != 0;
 }
