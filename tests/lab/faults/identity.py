@@ -92,7 +92,7 @@ def test_copies(cluster, copies, clone):
     if "may come again" not in said:
         raise Failure(f"server forget says {said}")
     access.start()
-    wait_for("the copy to take the place", lambda: os.path.ismount(access.mount) and
+    wait_for("the copy to take the place", lambda: os.path.ismount(access.mount) and access.log() and
              "session.refused" not in access.log().splitlines()[-1] and os.path.exists(f"{access.mount}/kept"), 30)
     access.server.start()
     if access.server.process.wait(30) != 2:
