@@ -20,5 +20,6 @@ dc_thread_test(kv_worker LIBS dc_kv_worker dc_kv_lmdb)
 if(DC_SANITIZE STREQUAL "thread")
 	dc_test(servers COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/tests/lab/faults/threads.py
 		${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${CMAKE_BINARY_DIR}/lab/threads LABELS thread
-		SECONDS 60 LIMIT 990 ENVIRONMENT LAB_SECONDS=900)
+		SECONDS 60 LIMIT 990 ENVIRONMENT LAB_SECONDS=900
+		TSAN_OPTIONS=suppressions=${CMAKE_CURRENT_SOURCE_DIR}/suppressions.txt)
 endif()
