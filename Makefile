@@ -5,8 +5,8 @@ TSAN ?= build/tsan
 ALL := build/suite
 CMAKE_FLAGS ?= -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo
 JOBS ?= $(shell nproc)
-# Tests that run at the same time: most of them wait. Each one's cluster takes about 3 GiB of disk.
-AT_ONCE ?= $(shell df -P -B3G . | awk -v most=$$((3 * $(JOBS))) 'NR == 2 { n = $$4 - 1; print (n > most ? most : n < 1 ? 1 : n) }')
+# Tests that run at the same time: most of them wait. Each one's cluster takes about 5 GiB of disk.
+AT_ONCE ?= $(shell df -P -B5G . | awk -v most=$$((3 * $(JOBS))) 'NR == 2 { n = $$4 - 1; print (n > most ? most : n < 1 ? 1 : n) }')
 # Programs as root: mounting needs it.
 SUDO := $(shell [ "$$(id -u)" = 0 ] || echo sudo)
 
