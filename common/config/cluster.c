@@ -54,19 +54,20 @@ int config_take_site_id(struct parser *p, const char *value)
 int config_take_address(struct parser *p, const char *key, const char *value, char *out)
 {
 	char host[ADDR_TEXT_MAX];
+	const unsigned example = strcmp(key, "http") == 0 ? 7280 : 7100;
 	uint16_t port;
 
 	if (config_split_address(value, host, sizeof(host), &port) < 0 ||
 	    !config_copy(out, ADDR_TEXT_MAX, value))
-		return config_wrong(p, "%s \"%s\": use ADDRESS:PORT, such as 127.1.0.1:7100", key,
-		                    value);
+		return config_wrong(p, "%s \"%s\": use ADDRESS:PORT, such as 127.1.0.1:%u", key,
+		                    value, example);
 	if (!config_is_ip(value) && p->section == SECTION_HINT)
 		config_doubt(p, "%s \"%s\" of hint %u leads nowhere: use its IP address, such as "
 		             "127.1.0.1:7100 or [fd00::1]:7100; names are not looked up", key, value,
 		             p->hint->id);
 	else if (!config_is_ip(value))
-		return config_wrong(p, "%s \"%s\": use an IP address, such as 127.1.0.1:7100 or "
-		                    "[fd00::1]:7100; names are not looked up", key, value);
+		return config_wrong(p, "%s \"%s\": use an IP address, such as 127.1.0.1:%u or "
+		                    "[fd00::1]:%u; names are not looked up", key, value, example, example);
 	return 1;
 }
 

@@ -12,7 +12,7 @@ static bool parse_age(const char *text, int64_t *ms)
 	static const struct {
 		const char *name;
 		int64_t seconds;
-	} units[] = {{"s", 1}, {"min", 60}, {"h", 3600}, {"d", 86400}};
+	} units[] = {{"s", 1}, {"m", 60}, {"min", 60}, {"h", 3600}, {"d", 86400}, {"w", 7 * 86400}};
 	char *end;
 	const unsigned long n = strtoul(text, &end, 10);
 
@@ -21,6 +21,40 @@ static bool parse_age(const char *text, int64_t *ms)
 			*ms = (int64_t)n * units[i].seconds * 1000;
 			return true;
 		}
+	}
+	return false;
+}
+
+static bool parse_day(const char *text, time_t now, int64_t *since_ms)
+{
+	const bool yesterday = strcmp(text, "yesterday") == 0;
+	struct tm t;
+
+	if ((!yesterday && strcmp(text, "today") != 0) || !localtime_r(&now, &t))
+		return false;
+	t = (struct tm){.tm_year = t.tm_year, .tm_mon = t.tm_mon, .tm_mday = t.tm_mday - yesterday,
+	                .tm_isdst = -1};
+	*since_ms = (int64_t)mktime(&t) * 1000;
+	return true;
+}
+
+/* ISO 8601 with Z or an offset. */
+static bool parse_zoned(const char *text, int64_t *since_ms)
+{
+	static const char *const forms[] = {"%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M:%S", "%Y-%m-%dT%H:%M",
+	                                    "%Y-%m-%d %H:%M"};
+
+	for (unsigned i = 0; i < ARRAY_LEN(forms); i++) {
+		struct tm given = {0}, t;
+		const char *end = strptime(text, forms[i], &given);
+
+		if (end && *end == '.')
+			end += 1 + strspn(end + 1, "0123456789");
+		if (!end || !(end = strptime(end, "%z", &given)) || *end)
+			continue;
+		t = given;
+		*since_ms = ((int64_t)timegm(&t) - given.tm_gmtoff) * 1000;
+		return t.tm_mday == given.tm_mday;
 	}
 	return false;
 }
@@ -36,6 +70,8 @@ bool ctl_parse_since(const char *text, int64_t now_ms, int64_t *since_ms)
 		*since_ms = now_ms - age;
 		return true;
 	}
+	if (parse_day(text, now, since_ms) || parse_zoned(text, since_ms))
+		return true;
 	for (unsigned i = 0; i < ARRAY_LEN(forms); i++) {
 		struct tm given, t;
 		const char *end;
@@ -110,8 +146,8 @@ enum ctl_exit ctl_incidents(struct ctl *c, const char *unused UNUSED)
 
 	if (c->since && !ctl_parse_since(c->since, (int64_t)(clock_wall() / NSEC_MSEC), &since_ms)) {
 		fprintf(stderr,
-		        "distcloud: --since %s: use an age such as 30min, 12h or 7d, or a local time such as "
-		        "22:00, 2030-01-31 or \"2030-01-31 22:00\"\n",
+		        "distcloud: --since %s: use an age such as 30m, 12h, 7d or 1w, today, yesterday, or a "
+		        "time such as 22:00, 2030-01-31, \"2030-01-31 22:00\" or 2030-01-31T13:00Z\n",
 		        ctl_shown(c->since));
 		return CTL_USAGE;
 	}

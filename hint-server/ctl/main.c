@@ -132,13 +132,14 @@ static const struct command commands[] = {
 	{{"top", NULL}, 1, 0, ctl_top,
 	 "usage: distcloud top\n\n"
 	 "Shows the busiest images, hypervisors and servers: bytes and operations a second, and the mean\n"
-	 "latency of reads, writes and flushes. On a terminal it refreshes every 2 s until Ctrl-C; otherwise,\n"
-	 "and with --json, it prints once. It needs no leader.\n"},
+	 "latency of reads, writes and flushes. On a terminal it refreshes every 2 s until q or Ctrl-C;\n"
+	 "otherwise, and with --json, it prints once. It needs no leader.\n"},
 	{{"incidents", NULL}, 1, 0, ctl_incidents,
 	 "usage: distcloud incidents [--since TIME]\n\n"
 	 "Lists stalls and outages, the oldest first, each with its local times, its cause, the files that\n"
-	 "waited longest, and whether anything was lost. TIME is an age such as 30min, 12h or 7d, or a local\n"
-	 "time such as 22:00, 2030-01-31 or \"2030-01-31 22:00\". It needs no leader.\n"},
+	 "waited longest, and whether anything was lost. TIME is an age such as 30m, 12h, 7d or 1w, today,\n"
+	 "yesterday, a local time such as 22:00, 2030-01-31 or \"2030-01-31 22:00\", or one with Z or an\n"
+	 "offset, such as 2030-01-31T22:00+09:00. It needs no leader.\n"},
 	{{"file", "show"}, 2, 1, ctl_file_show,
 	 "usage: distcloud file show PATH\n\n"
 	 "Shows one file: size, home, replica sites, lease holder and epoch, stale blocks, blocks per core\n"

@@ -3,7 +3,6 @@
  * away, does not keep it open for ever. */
 #include "hint-server/monitor/state.h"
 
-#define LONG_WAIT_MS 1000
 #define CALM_MS 5000          /* by then a server that is back has reported what it lost */
 #define NO_NEWS_MS 600000
 #define LONGEST_MS 3600000
@@ -32,8 +31,15 @@ static void trouble(struct monitor *m, int64_t began, int64_t ended, bool news)
 
 /* --- reports --- */
 
-static void note_file(struct episode *e, server_id_t server, const struct report_stall *stall)
+static void note_silence(const struct monitor *m, struct member *s)
 {
+	s->part.silent = true;
+	s->part.silent_ms = MAX(s->part.silent_ms, m->now - s->heard);
+}
+
+static void note_file(struct monitor *m, server_id_t server, const struct report_stall *stall)
+{
+	struct episode *e = &m->episode;
 	struct episode_file *f = e->file, *least = e->file;
 
 	for (; f < e->file + e->files; f++) {
@@ -49,7 +55,7 @@ static void note_file(struct episode *e, server_id_t server, const struct report
 		e->files++;
 	}
 	if (stall->fenced || (!f->stall.fenced && stall->waited_ms >= f->stall.waited_ms))
-		*f = (struct episode_file){server, *stall};
+		*f = (struct episode_file){server, *stall, paths_is_directory(m, stall->ino)};
 }
 
 static void note_stalls(struct monitor *m, const struct member *s, const struct server_report *r)
@@ -64,7 +70,7 @@ static void note_stalls(struct monitor *m, const struct member *s, const struct 
 		if (stall->fenced || stall->waited_ms > LONG_WAIT_MS)
 			trouble(m, began, ended, began > m->closed);
 		if (e->open && ended >= e->began && began <= e->ended)
-			note_file(e, s->shown.id, stall);
+			note_file(m, s->shown.id, stall);
 	}
 	e->more_files |= e->open && r->stalls == REPORT_STALLS_MAX;
 }
@@ -143,7 +149,8 @@ void episode_report(struct monitor *m, struct member *s, const struct server_rep
 	if (is_watched(s) && (restarted || !member_heard(m, s))) {
 		trouble(m, s->heard, m->now, true);
 		s->part.restarted |= restarted;
-		s->part.silent |= !member_heard(m, s);
+		if (!member_heard(m, s))
+			note_silence(m, s);
 	}
 	s->given_up = false;
 	if (s->heard)
@@ -252,7 +259,7 @@ void episode_tick(struct monitor *m)
 		if (!is_watched(s) || member_heard(m, s))
 			continue;
 		trouble(m, s->heard, m->now, !s->part.silent);
-		s->part.silent = true;
+		note_silence(m, s);
 	}
 	if (m->change.at && m->now - m->change.at >= PLANNED_WITHIN_MS)
 		judge_change(m);

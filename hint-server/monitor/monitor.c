@@ -151,8 +151,18 @@ bool monitor_cut_off(const struct monitor *m)
 	return elsewhere > 0 && heard <= votes / 2 && m->now - m->awake_since >= SILENT_MS;
 }
 
+bool member_core_down(const struct monitor *m, const struct member *s)
+{
+	const struct figures *f = &s->shown.figures;
+
+	if (s->shown.kind != SERVER_CORE || s->shown.drained)
+		return false;
+	return member_heard(m, s) ? f->fenced || f->disk_oldest_ms >= DISK_HANGS_AFTER / NSEC_MSEC
+	                          : s->leader_misses || !monitor_led(m);
+}
+
 /* With three sites or more a block has one replica in a site, with two up to two, and with one all three. */
-unsigned monitor_replicas_left(const struct monitor *m)
+unsigned monitor_replicas_down(const struct monitor *m)
 {
 	unsigned cores[SITES_MAX + 1] = {0}, down[SITES_MAX + 1] = {0}, sites = 0, lost = 0;
 
@@ -160,15 +170,18 @@ unsigned monitor_replicas_left(const struct monitor *m)
 		if (s->shown.kind != SERVER_CORE || s->shown.drained)
 			continue;
 		sites += cores[s->shown.site]++ == 0;
-		down[s->shown.site] += member_heard(m, s)
-		                               ? s->shown.figures.fenced || s->shown.figures.disk_oldest_ms >=
-		                                                                    DISK_HANGS_AFTER / NSEC_MSEC
-		                               : s->leader_misses || !monitor_led(m);
+		down[s->shown.site] += member_core_down(m, s);
 	}
 	for (unsigned i = 0; i <= SITES_MAX; i++)
 		lost += MIN(down[i], sites >= REPLICAS ? 1 : REPLICAS + 1 - sites);
-	lost = MAX(lost, m->summary.files_lost ? 2u : m->summary.files_stale ? 1u : 0u);
-	return REPLICAS - MIN(lost, (unsigned)REPLICAS);
+	return MIN(lost, (unsigned)REPLICAS);
+}
+
+unsigned monitor_replicas_left(const struct monitor *m)
+{
+	const unsigned behind = m->summary.files_lost ? 2 : m->summary.files_stale ? 1 : 0;
+
+	return REPLICAS - MAX(monitor_replicas_down(m), behind);
 }
 
 static int ascending(const void *a, const void *b)
@@ -229,6 +242,14 @@ static void take_links(struct monitor *m, struct member *s, const struct server_
 	s->links = r->links;
 }
 
+static bool has_long_wait(const struct server_report *r)
+{
+	for (const struct report_stall *s = r->stall; s < r->stall + r->stalls; s++)
+		if (s->waited_ms > LONG_WAIT_MS && s->ago_ms - s->waited_ms < LONG_WAIT_MS)
+			return true;
+	return false;
+}
+
 static void take_server(struct monitor *m, server_id_t id, const struct server_report *r)
 {
 	const struct figures *f = &r->figures;
@@ -250,6 +271,7 @@ static void take_server(struct monitor *m, server_id_t id, const struct server_r
 	take_links(m, s, r);
 	s->shown.kind = f->kind;
 	s->shown.figures = *f;
+	s->waits = has_long_wait(r);
 	s->heard = m->now;
 	s->clock_ms = f->wall_ms - (int64_t)(m->env->wall(m->env) / NSEC_MSEC);
 }

@@ -184,6 +184,7 @@ json_t *view_json(const struct view *v, unsigned rows)
 	admin_put_text(o, "state", states[v->state]);
 	admin_put_text(o, "sentence", v->sentence);
 	admin_put_bool(o, "led", v->led);
+	admin_put_bool(o, "waiting", v->waiting);
 	json_object_set_new(o, "io", io_json(&v->rate));
 	if (v->led)
 		add_summary(&v->summary, o);

@@ -2,6 +2,8 @@
  * bounded in length and frequency, and its result is remembered, also if it found nothing. */
 #include "hint-server/monitor/state.h"
 
+#include <sys/stat.h>
+
 #include "hint-server/catalog/path.h"
 
 #define SEARCH_EVERY_MS 200
@@ -23,6 +25,18 @@ static void search(struct monitor *m, struct known_path *k, uint64_t ino)
 	*k = (struct known_path){.ino = ino, .at = m->now};
 	if (catalog_path_of(hint_catalog(m->hint), ino, path, sizeof(path), &entries) == 0)
 		report_path(k->path, path, ino);
+}
+
+bool paths_is_directory(const struct monitor *m, uint64_t ino)
+{
+	struct catalog_inode inode;
+	struct hint_status status;
+
+	hint_get_status(m->hint, &status);
+	if (ino == FILE_ROOT)
+		return true;
+	return !status.failed && status.applied > 0 && catalog_inode(hint_catalog(m->hint), ino, &inode) &&
+	       S_ISDIR(inode.fields.mode);
 }
 
 void paths_complete(struct monitor *m, uint64_t ino, char path[REPORT_PATH_BYTES])

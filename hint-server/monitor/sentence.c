@@ -74,8 +74,8 @@ static bool in_sites(const struct member *s, uint64_t sites)
 
 typedef bool member_test(const struct monitor *m, const struct member *s);
 
-/* Names the servers outside `but` for which the test holds, and ends the sentence. Returns how many. */
-static unsigned say_servers(struct words *w, member_test *test, uint64_t but, const char *one, const char *many)
+/* Names the servers outside `but` for which the test holds. Returns how many. */
+static unsigned say_names(struct words *w, member_test *test, uint64_t but)
 {
 	unsigned n = 0, i = 0;
 
@@ -84,6 +84,14 @@ static unsigned say_servers(struct words *w, member_test *test, uint64_t but, co
 	FOR_EACH_MEMBER(w->m, s)
 		if (test(w->m, s) && !in_sites(s, but) && say_joint(w, i++, n))
 			say_server(w, s->shown.id);
+	return n;
+}
+
+/* The same as a whole sentence. */
+static unsigned say_servers(struct words *w, member_test *test, uint64_t but, const char *one, const char *many)
+{
+	const unsigned n = say_names(w, test, but);
+
 	if (n)
 		say(w, " %s. ", n == 1 || !many ? one : many);
 	return n;
@@ -97,17 +105,33 @@ static void say_time(struct words *w, int64_t ms)
 		say(w, "%" PRId64 " min", ms / 60000);
 }
 
+/* The longest silence of the `n` servers outside `but` for which the test holds. */
+static void say_silence(struct words *w, member_test *test, uint64_t but, unsigned n)
+{
+	int64_t ms = 0;
+
+	FOR_EACH_MEMBER(w->m, s)
+		if (test(w->m, s) && !in_sites(s, but))
+			ms = MAX(ms, s->part.silent_ms);
+	say(w, "did not answer for %s", n > 1 ? "up to " : "");
+	say_time(w, ms);
+}
+
 /* --- the cause --- */
 
 #define MEMBER_TEST(name, condition) \
 	static bool name(const struct monitor *m UNUSED, const struct member *s) { return condition; }
 MEMBER_TEST(only_silent, s->part.silent && !s->part.restarted)
-MEMBER_TEST(restarted, s->part.restarted)
+MEMBER_TEST(only_restarted, s->part.restarted && !s->part.silent)
+MEMBER_TEST(restarted_late, s->part.restarted && s->part.silent)
 MEMBER_TEST(still_away, s->part.silent && !member_heard(m, s))
 MEMBER_TEST(fenced, s->part.fenced && !s->part.silent)
 MEMBER_TEST(expired, s->part.expired && !s->part.silent && !s->part.restarted && !s->part.fenced)
 MEMBER_TEST(disk_slow, s->part.disk_ms > 0)
-MEMBER_TEST(writer_gone, s->shown.kind == SERVER_ACCESS && (s->part.restarted || still_away(m, s)))
+MEMBER_TEST(started_unseen, m->episode.hints_down && s->heard &&
+                            s->heard - s->shown.figures.up_ms > m->episode.began)
+MEMBER_TEST(writer_gone, s->shown.kind == SERVER_ACCESS &&
+                         (s->part.restarted || started_unseen(m, s) || still_away(m, s)))
 
 /* The sites for all of whose servers the test holds. */
 static uint64_t whole_sites(const struct monitor *m, member_test *test)
@@ -163,6 +187,7 @@ static void say_cause(struct words *w)
 {
 	const uint64_t own = w->m->own_site == NO_SITE ? 0 : (uint64_t)1 << w->m->own_site;
 	const uint64_t silent = w->e->cut_off ? ~own : whole_sites(w->m, was_silent);
+	unsigned late;
 
 	if (w->e->hints_down)
 		say(w, "%s hint servers were down. ", w->e->all_hints_down ? "All" : "Most");
@@ -174,7 +199,12 @@ static void say_cause(struct words *w)
 		say(w, " did not answer. ");
 	}
 	say_servers(w, only_silent, silent, "did not answer", NULL);
-	say_servers(w, restarted, 0, "restarted", NULL);
+	if ((late = say_servers(w, restarted_late, 0, "restarted", NULL))) {
+		say(w, late == 1 ? "It " : "They ");
+		say_silence(w, restarted_late, 0, late);
+		say(w, ". ");
+	}
+	say_servers(w, only_restarted, 0, "restarted", NULL);
 	if (w->len == 0)
 		say_broken(w);
 	say_servers(w, disk_slow, 0, "had a disk that did not answer", "had disks that did not answer");
@@ -200,9 +230,52 @@ static const struct episode_file *longest(const struct episode *e, bool lost, ui
 	return found;
 }
 
-static void say_files(struct words *w, unsigned n)
+static void say_files(struct words *w, bool lost, unsigned n)
 {
-	say(w, "%s%u image%s", w->e->more_files ? "At least " : "", n, n == 1 ? "" : "s");
+	unsigned directories = 0;
+
+	for (const struct episode_file *f = w->e->file; f < w->e->file + w->e->files; f++)
+		directories += f->stall.fenced == lost && f->directory;
+	say(w, "%s", w->e->more_files ? "At least " : "");
+	if (n > directories)
+		say(w, "%u image%s%s", n - directories, n - directories == 1 ? "" : "s",
+		    directories ? " and " : "");
+	if (directories)
+		say(w, "%u director%s", directories, directories == 1 ? "y" : "ies");
+}
+
+/* An access server times a request from when it takes it, so one that stands still misses the wait. One that
+ * has reported a wait as long as its silence has missed nothing. */
+static bool hides_waits(const struct monitor *m, const struct member *s)
+{
+	const struct episode *e = &m->episode;
+
+	for (const struct episode_file *f = e->file; f < e->file + e->files; f++)
+		if (f->server == s->shown.id && f->stall.waited_ms > LONG_WAIT_MS &&
+		    f->stall.waited_ms + SILENT_MS >= s->part.silent_ms)
+			return false;
+	return s->shown.kind == SERVER_ACCESS && s->part.silent && !e->cut_off;
+}
+
+static bool any_member(const struct monitor *m, member_test *test)
+{
+	FOR_EACH_MEMBER(m, s)
+		if (test(m, s))
+			return true;
+	return false;
+}
+
+static void say_hidden_waits(struct words *w)
+{
+	unsigned n;
+
+	if (!any_member(w->m, hides_waits))
+		return;
+	say(w, "Programs on ");
+	n = say_names(w, hides_waits, 0);
+	say(w, ", which ");
+	say_silence(w, hides_waits, 0, n);
+	say(w, ", may have waited all that time. ");
 }
 
 static void say_waits(struct words *w)
@@ -210,12 +283,15 @@ static void say_waits(struct words *w)
 	const bool no_cause = w->len == 0;
 	unsigned n;
 	const struct episode_file *f = longest(w->e, false, 0, &n);
+	const struct member *on;
 
 	if (!f)
 		return;
-	say_files(w, n);
+	on = member_find(w->m, f->server);
+	say_files(w, false, n);
 	say(w, " waited %s", n > 1 ? "up to " : "");
 	say_time(w, f->stall.waited_ms);
+	say(w, "%s", on && hides_waits(w->m, on) ? " or more" : "");
 	say(w, n > 1 ? ", the longest on " : " on ");
 	say_server(w, f->server);
 	if (no_cause && f->stall.reason[0])
@@ -241,11 +317,12 @@ static void say_effects(struct words *w, bool over)
 	}
 	say_waits(w);
 	if (lost) {
-		say_files(w, n);
+		say_files(w, true, n);
 		say(w, " in use on ");
 		say_server(w, lost->server);
 		say(w, " %s taken over elsewhere, and fenced there. ", n == 1 ? "was" : "were");
 	}
+	say_hidden_waits(w);
 	if (away) {
 		say_sites(w, away);
 		say(w, " had not come back by the end. ");
@@ -290,14 +367,14 @@ static enum loss_verdict say_loss(struct words *w)
 		say(w, "Writes that were not flushed may be lost.");
 		return LOSS_SOME;
 	}
-	FOR_EACH_MEMBER(w->m, s) {
-		if (writer_gone(w->m, s)) {
-			say(w, "Whether writes that were not flushed are lost is not known.");
-			return LOSS_UNKNOWN;
-		}
-	}
-	if (!knows_all(w->m))
+	if (any_member(w->m, writer_gone)) {
+		say(w, "Whether writes that were not flushed are lost is not known.");
 		return LOSS_UNKNOWN;
+	}
+	if (!knows_all(w->m)) {
+		say(w, "Whether anything was lost is not known.");
+		return LOSS_UNKNOWN;
+	}
 	say(w, "Nothing was lost.");
 	return LOSS_NONE;
 }
@@ -334,6 +411,8 @@ void sentence_write(const struct monitor *m, bool over, struct incident *out)
 	}
 	if (over)
 		out->loss = say_loss(&w);
+	else
+		say(&w, "Whether anything was lost is not known yet.");
 	w.len -= w.len > 0 && w.text[w.len - 1] == ' ';
 	text_escape_bytes(out->text, sizeof(out->text), w.text, w.len);
 	for (unsigned i = 0; i < m->sites && out->sites < INCIDENT_SITES_MAX; i++)

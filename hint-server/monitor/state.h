@@ -8,6 +8,7 @@
 #include "hint-server/monitor/monitor.h"
 
 #define SILENT_MS 2500 /* without a report */
+#define LONG_WAIT_MS 1000
 #define RATE_REPORTS 3 /* rates are those of so many seconds */
 #define EPISODE_FILES_MAX 64
 #define PATHS_KNOWN 4093
@@ -20,6 +21,7 @@ struct host {
 /* What happened to a server in the open episode. */
 struct part {
 	bool silent, restarted, fenced, expired;
+	int64_t silent_ms;     /* its longest silence */
 	int64_t disk_ms;       /* its disk did not answer for so long */
 };
 
@@ -29,6 +31,7 @@ struct member {
 	int64_t heard;         /* 0: never */
 	int64_t listed;        /* when the leader last named it */
 	bool leader_misses;    /* ... and not as up */
+	bool waits;            /* its last report had a long wait that goes on */
 	int64_t clock_ms;      /* ahead of this server's */
 	unsigned samples;
 	struct {
@@ -62,6 +65,7 @@ struct episode {
 	struct episode_file {
 		server_id_t server;
 		struct report_stall stall;
+		bool directory;
 	} file[EPISODE_FILES_MAX];
 };
 
@@ -126,6 +130,8 @@ struct member *member_find(const struct monitor *m, uint64_t id);
 bool member_heard(const struct monitor *m, const struct member *s);
 bool monitor_led(const struct monitor *m);     /* the summary is up to date */
 bool monitor_cut_off(const struct monitor *m); /* it hears no other site, and no majority of the voters */
+bool member_core_down(const struct monitor *m, const struct member *s); /* a core server that does not serve */
+unsigned monitor_replicas_down(const struct monitor *m); /* on those, of the block that is worst off */
 unsigned monitor_replicas_left(const struct monitor *m);
 int64_t monitor_clock_ms(const struct monitor *m); /* how far most clocks are ahead of this server's */
 int64_t monitor_wall_ms(const struct monitor *m);  /* the time by those */
@@ -146,6 +152,7 @@ bool link_is_slow(const struct monitor *m, const struct site_link *l); /* and ha
 
 /* --- paths.c --- */
 void paths_complete(struct monitor *m, uint64_t ino, char path[REPORT_PATH_BYTES]); /* replaces "inode N" */
+bool paths_is_directory(const struct monitor *m, uint64_t ino);
 
 /* --- sentence.c --- */
 /* Fills in text, sites, files and loss. `over`: the episode ends with this record. */

@@ -1,5 +1,7 @@
 #include "hint-server/monitor/summary.h"
 
+#include <stdio.h>
+
 #include "common/base/mem.h"
 #include "common/base/text.h"
 
@@ -40,6 +42,49 @@ static const char *text(const json_t *o, const char *key)
 	return s ? s : "";
 }
 
+static bool ends_with(const char *whole, const char *end)
+{
+	return strlen(whole) >= strlen(end) && strcmp(whole + strlen(whole) - strlen(end), end) == 0;
+}
+
+static const char *site_of(const json_t *status, uint64_t id)
+{
+	const json_t *server;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "servers"), i, server)
+		if (number(server, "id") == id && strcmp(text(server, "site"), "?") != 0)
+			return text(server, "site");
+	return "";
+}
+
+/* `status` has a table of servers beside its problems, and scripts know its words. Here a problem stands alone,
+ * so it gets the server's site, plain words for its state, and its id in the command. */
+static void add_problem(struct summary *s, const json_t *status, const json_t *problem)
+{
+	const uint64_t id = number(problem, "server");
+	const char *said = text(problem, "text"), *remedy = text(problem, "remedy"), *rest;
+	const char *site = site_of(status, id);
+	char name[32], words[1024];
+
+	snprintf(name, sizeof(name), "server %" PRIu64 " ", id);
+	rest = strstr(said, name);
+	if (rest && *site) {
+		const bool silent = ends_with(said, " is lapsed") || ends_with(said, " is ended");
+
+		rest += strlen(name);
+		snprintf(words, sizeof(words), "%.*sin %s %s", (int)(rest - said), said, site,
+		         silent ? "does not answer" : rest);
+		said = words;
+	}
+	text_escape(s->problem[s->listed].text, sizeof(s->problem[0].text), said);
+	if (ends_with(remedy, "server drain") || ends_with(remedy, "server forget")) {
+		snprintf(words, sizeof(words), "%s %" PRIu64, remedy, id);
+		remedy = words;
+	}
+	text_escape(s->problem[s->listed++].remedy, sizeof(s->problem[0].remedy), remedy);
+}
+
 static void fill_summary(struct summary *s, const json_t *status)
 {
 	const json_t *files = json_object_get(status, "files"), *catalog = json_object_get(status, "catalog");
@@ -55,10 +100,8 @@ static void fill_summary(struct summary *s, const json_t *status)
 		.partial = json_is_true(json_object_get(files, "partial")),
 		.catalog_used = number(catalog, "used"), .catalog_bytes = number(catalog, "total"),
 	};
-	for (; s->listed < SUMMARY_PROBLEMS_MAX && (one = json_array_get(problems, s->listed)); s->listed++) {
-		text_escape(s->problem[s->listed].text, sizeof(s->problem[0].text), text(one, "text"));
-		text_escape(s->problem[s->listed].remedy, sizeof(s->problem[0].remedy), text(one, "remedy"));
-	}
+	while (s->listed < SUMMARY_PROBLEMS_MAX && (one = json_array_get(problems, s->listed)))
+		add_problem(s, status, one);
 	for (; s->warnings < SUMMARY_WARNINGS_MAX && (one = json_array_get(warnings, s->warnings));
 	     s->warnings++)
 		text_escape(s->warning[s->warnings], sizeof(s->warning[0]), json_string_value(one));

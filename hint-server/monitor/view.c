@@ -9,6 +9,7 @@
 #include "common/server/admin.h"
 
 #define STARTING_MS 5000
+#define NAMED_MAX 3
 
 const char *view_kind(unsigned kind)
 {
@@ -38,6 +39,7 @@ static void copy_servers(const struct monitor *m, struct view *v)
 
 		*out = s->shown;
 		out->heard = member_heard(m, s);
+		v->waiting |= out->heard && s->waits;
 		out->clock_ms = s->clock_ms - usual;
 		if (!out->heard)
 			out->rate = (struct io_sums){0};
@@ -112,10 +114,58 @@ static unsigned silent_site(const struct view *v)
 	return NO_SITE;
 }
 
-static void judge(const struct monitor *m, struct view *v, char *text, size_t size)
+static PRINTF(2, 3) void add(struct view *v, const char *fmt, ...)
+{
+	const size_t len = strlen(v->sentence);
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(v->sentence + len, sizeof(v->sentence) - len, fmt, ap);
+	va_end(ap);
+}
+
+/* With more sites than replicas it is not known here whether any block is on two of the missing servers. */
+static void say_too_few_copies(const struct monitor *m, struct view *v)
+{
+	unsigned n = 0, i = 0;
+	bool silent = true;
+
+	FOR_EACH_MEMBER(m, s) {
+		n += member_core_down(m, s);
+		silent &= !member_core_down(m, s) || !member_heard(m, s);
+	}
+	add(v, "%s, and some data %s %s reachable copy: bring back ",
+	    v->waiting ? "Programs wait" : "Programs may wait", v->sites > REPLICAS ? "may have" : "has",
+	    v->replicas_left ? "only one" : "no");
+	FOR_EACH_MEMBER(m, s) {
+		if (!member_core_down(m, s) || i++ >= NAMED_MAX)
+			continue;
+		add(v, "%score server %u%s%s", i == 1 ? "" : i == n ? " and " : ", ", s->shown.id,
+		    s->shown.site == NO_SITE ? "" : " in ", view_site(v, s->shown.site));
+	}
+	if (n > NAMED_MAX)
+		add(v, " and %u more", n - NAMED_MAX);
+	add(v, "%s. Format none of them.", silent ? ", which do not answer" : "");
+}
+
+/* The worst comes first. */
+static void say_problem(const struct monitor *m, struct view *v)
 {
 	const unsigned silent = silent_site(v);
+	const char *waiting = v->waiting ? "Programs wait. " : "";
 
+	if (monitor_replicas_down(m) >= REPLICAS - 1)
+		say_too_few_copies(m, v);
+	else if (silent != NO_SITE)
+		add(v, "%sThe site %s does not answer: check its power and its network.", waiting,
+		    v->site[silent]);
+	else
+		add(v, "%sNeeds attention: %s; %s.", waiting, v->summary.problem[0].text,
+		    v->summary.problem[0].remedy);
+}
+
+static void judge(const struct monitor *m, struct view *v, char *text, size_t size)
+{
 	if (m->env->levels.cluster < LEVEL_REPORTS) {
 		v->state = VIEW_OLD_LEVEL;
 		snprintf(text, size,
@@ -139,14 +189,9 @@ static void judge(const struct monitor *m, struct view *v, char *text, size_t si
 	} else if (v->summary.listed == 0) {
 		v->state = VIEW_WELL;
 		snprintf(text, size, "All is well.");
-	} else if (silent != NO_SITE) {
-		v->state = VIEW_PROBLEM;
-		snprintf(text, size, "The site %s does not answer: check its power and its network.",
-		         v->site[silent]);
 	} else {
 		v->state = VIEW_PROBLEM;
-		snprintf(text, size, "Needs attention: %s; %s.", v->summary.problem[0].text,
-		         v->summary.problem[0].remedy);
+		say_problem(m, v);
 	}
 }
 

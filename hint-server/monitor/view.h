@@ -50,6 +50,7 @@ struct view {
 	char sentence[640];    /* all is well, or what is wrong and what to do */
 	unsigned warnings;     /* of the monitor itself; the leader's are in `summary` */
 	char warning[VIEW_WARNINGS_MAX][2 * REPORT_SITE_BYTES + 200];
+	bool waiting;          /* a program has been waiting for more than a second */
 	bool led;              /* `summary` is up to date */
 	struct summary summary;
 	unsigned replicas_left; /* reachable ones of the block that is worst off, by where servers are down */

@@ -137,6 +137,9 @@ static bool open_file(struct history *h, time_t now)
 
 	if ((h->loaded && access(h->path, F_OK) == 0) || load_copy(h))
 		return true;
+	if (access(h->path, F_OK) == 0 && !h->failing)
+		log_warn("history.damaged", "%s cannot be read, so the history begins anew (%s)", h->path,
+		         *h->error() ? h->error() : "it is empty or unreadable");
 	h->clear_error();
 	return h->create(h->path, STEP, now - STEP, ARRAY_LEN(layout), layout) == 0 && load_copy(h);
 }

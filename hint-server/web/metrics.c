@@ -151,7 +151,8 @@ static const struct figure {
 	FIGURE("repair_stale_blocks", stale_blocks, ACCESS, 1, "Blocks of held files with a stale replica."),
 	FIGURE("lost_pages_total", lost_pages, ACCESS, 1, "Pages that no replica could read."),
 	FIGURE("files_fenced_total", files_fenced, ACCESS, 1, "Files in use that another host took over."),
-	FIGURE("sessions_expired_total", sessions_expired, HINT, 1, "Sessions that it expired as the leader."),
+	FIGURE("sessions_expired_total", sessions_expired, HINT, 1,
+	       "Silent servers' sessions that it ended as the leader, because another needed what they held."),
 };
 
 static double value_of(const struct figure *f, const struct figures *of)

@@ -62,7 +62,9 @@ groups:
 
       - alert: DistcloudSpaceRunsOut
         expr: |
-          max without (instance) (predict_linear(distcloud_space_free_bytes[1d], 7 * 86400)) < 0
+          max without (instance) (
+            predict_linear(distcloud_space_free_bytes[1d], 7 * 86400)
+            and last_over_time(distcloud_space_free_bytes[12h] offset 12h)) < 0
           or max without (instance) (distcloud_space_free_bytes / distcloud_space_size_bytes) < 0.05
         for: 1h
         labels: {severity: warning}

@@ -19,6 +19,7 @@ const struct scenario scenarios[] = {
          scenario_reports_calm},
         {"reports-incidents", "each outage leaves one record, with its cause and its losses", shape_reports,
          scenario_reports_incidents},
+        {"reports-wording", "headline and records understate nothing", shape_reports, scenario_reports_wording},
         {"reports-hints-down", "an outage of all hint servers leaves a record", shape_reports,
          scenario_reports_hints_down},
         {"reports-slow-link", "a round trip becomes long", shape_reports, scenario_reports_slow_link},

@@ -93,6 +93,8 @@ static void expect_incidents(struct cluster *c, unsigned n, const char *words, e
 			world_fail(&c->w, "hint server %u has \"%s\" by %u, not \"%s\" with the verdict %d",
 			           h->id, list[0]->text, list[0]->author, words, loss);
 	}
+	if (first && loss == LOSS_UNKNOWN)
+		stage_expect(c, strstr(first->text, "lost is not known."), "it says that the loss is unknown");
 	if (first)
 		world_trace(&c->w, "incident: %s", first->text);
 }
@@ -153,6 +155,70 @@ static void outage(struct cluster *c, struct client *a, server_id_t id)
 	work(c, a, 4 * NSEC_SEC);
 	stage_restart(c, id);
 	work(c, a, SETTLED);
+}
+
+static void expect_headline(struct cluster *c, const char *words)
+{
+	struct view *v = monitor_view(cluster_find(c, cluster_hint_id(1))->monitor);
+
+	if (strcmp(v->sentence, words) != 0)
+		world_fail(&c->w, "the headline is \"%s\", not \"%s\"", v->sentence, words);
+	view_free(v);
+}
+
+/* One dead core server is harmless, and two stop the writes. */
+static void two_cores_die(struct cluster *c, struct client *a, unsigned incidents)
+{
+	stage_crash(c, cluster_core_id(2, 0), false);
+	work(c, a, 8 * NSEC_SEC);
+	expect_headline(c, "Needs attention: core server 211 in site2 does not answer; start it, or mend its "
+	                   "network; if it is gone for good: distcloud server drain 211.");
+	stage_crash(c, cluster_core_id(3, 0), false);
+	work(c, a, 8 * NSEC_SEC);
+	expect_headline(c, "Programs wait, and some data has only one reachable copy: bring back core server "
+	                   "211 in site2 and core server 311 in site3, which do not answer. Format none of "
+	                   "them.");
+	stage_restart(c, cluster_core_id(2, 0));
+	stage_restart(c, cluster_core_id(3, 0));
+	work(c, a, 2 * SETTLED);
+	expect_incidents(c, incidents + 1, "in site3 restarted. They did not answer for up to 1", LOSS_NONE);
+}
+
+static void directory_waits(struct cluster *c, struct client *a, unsigned incidents)
+{
+	uint64_t dir;
+
+	stage_expect(c, stage_finish(a, STAGE_OP_MAX) == 0 && stage_call(a, VOL_CREATE, FILE_ROOT, "d") == 0,
+	             "a directory is made");
+	dir = a->req.attr.ino;
+	stage_wait(c, SETTLED);
+	for (unsigned site = 1; site <= 3; site++)
+		(void)stage_delay(c, MSG_TYPE_op_create, cluster_access_id(2), cluster_hint_id(site),
+		                  2 * NSEC_SEC);
+	stage_expect(c, stage_call(stage_client(c, 2), VOL_CREATE, dir, "d") == 0, "and one in it");
+	stage_lift(c);
+	stage_wait(c, SETTLED);
+	expect_incidents(c, incidents + 1, "1 directory waited", LOSS_NONE);
+}
+
+static void access_server_stands_still(struct cluster *c, unsigned incidents)
+{
+	node_pause(cluster_find(c, cluster_access_id(2)), c->w.now + 16 * NSEC_SEC);
+	stage_wait(c, 16 * NSEC_SEC + 2 * SETTLED);
+	expect_incidents(c, incidents + 1, "Programs on access server 251 in site2, which did not answer for 1",
+	                 LOSS_NONE);
+}
+
+void scenario_reports_wording(struct cluster *c)
+{
+	struct client *a = begin(c);
+
+	if (!a)
+		return;
+	two_cores_die(c, a, 0);
+	directory_waits(c, a, 1);
+	access_server_stands_still(c, 2);
+	stage_end(c);
 }
 
 void scenario_reports_incidents(struct cluster *c)

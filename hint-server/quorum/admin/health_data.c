@@ -23,7 +23,8 @@ static void judge_repairs(struct hint *h, json_t *list)
 		stale += sess ? sess->stats.stale_blocks : 0;
 	}
 	if (stale)
-		health_add(list, &p, "%" PRIu64 " blocks wait for repair", stale);
+		health_add(list, &p, "%" PRIu64 " %s for repair", stale,
+		           stale == 1 ? "block waits" : "blocks wait");
 	p.remedy = "wait";
 	if (catalog_refilling(h->catalog))
 		health_add(list, &p, "the files of a new disk are being looked up");

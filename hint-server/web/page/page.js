@@ -25,11 +25,11 @@ function details(view) {
   ];
 }
 
-function showImages(images) {
+function showImages({ images, waiting }) {
   table("images", ["image", "read", "written", "requests", "flush"], images.map(({ path, hypervisor, site, io }) => [
     [path, html("small", {}, `${hypervisor} in ${site}`)], rate(io.read.bytes), rate(io.write.bytes),
     `${io.read.ops + io.write.ops + io.flush.ops}/s`, latency(io.flush),
-  ]), "No file is being read or written.");
+  ]), waiting ? "Programs wait, and no read or write completes." : "No file is being read or written.");
 }
 
 function showIncidents(incidents) {
@@ -52,7 +52,7 @@ async function update() {
   showVerdict(view.state, view.sentence, details(view));
   showSites(view);
   showNow(view.io);
-  showImages(view.images);
+  showImages(view);
   showIncidents(view.incidents);
   await showHistory();
 }

@@ -25,7 +25,8 @@ from cluster import Cluster, main_guard, run, wait_for
 from health import own_disk
 from watching import PORT, WEB, Writer, expect, host, need, request, serve_http
 
-FASTER = {r"for: \w+": "for: 4s", r"\[5m\]": "[8s]", r"\[1d\], 7 \* 86400": "[15s], 7 * 15"}
+FASTER = {r"for: \w+": "for: 4s", r"\[5m\]": "[8s]", r"\[1d\], 7 \* 86400": "[15s], 7 * 15",
+          r"\[12h\] offset 12h": "[8s] offset 7s"}
 PROMETHEUS_PORT = 9090
 CALM_SECONDS = 30
 HISTORY_STEPS_SECONDS = 15      # in which the history has to be written several times

@@ -16,6 +16,7 @@ import signal
 import socket
 import subprocess
 import sys
+import termios
 import time
 
 import lab_paths  # noqa: F401
@@ -26,6 +27,7 @@ from watching import PORT, WEB, expect, host, need, request, scrape, serve_http,
 ODD = b'a"\\\n\x1b[2J\xff<b>'
 SHOWN = '/a"\\\\n\\x1b[2J\\xff<b>'
 MIB = 1 << 20
+WIDE = "\u5e83"     # takes two columns
 
 
 def configuration(cluster):
@@ -34,7 +36,7 @@ def configuration(cluster):
         good = re.sub(r"(?m)^http.*\n", "", f.read())
     for keys, code, words in (("http = 192.0.2.1:80", 2, "needs http_clients"), ("http = 0.0.0.0:80", 2, "needs http_clients"),
                               ("http = 192.0.2.1:80\nhttp_clients = 192.0.2.0/24", 0, ""), ("http = [::1]:80", 0, ""),
-                              ("http_clients = 192.0.2.0/24", 2, "add http ="), ("http = 80", 2, "ADDRESS:PORT")):
+                              ("http_clients = 192.0.2.0/24", 2, "add http ="), ("http = 80", 2, "ADDRESS:PORT, such as 127.1.0.1:7280")):
         with open(hint.base + "-other.conf", "w") as f:
             f.write(good + keys + "\n")
         said = run([os.path.join(cluster.bindir, "distcloud"), "check", f.name], well=(code,))
@@ -69,23 +71,64 @@ def figures(cluster):
         expect(not missing, f"{name} uses {missing}")
 
 
+def queries(cluster):
+    """The dashboard in a partition, and the trend of a disk that fills, on made-up series."""
+    def series(name, values, **labels):
+        return {"series": f"distcloud_{name}{{" + ",".join(f'{k}="{v}"' for k, v in {"job": "j", **labels}.items()) + "}",
+                "values": values}
+    with open(f"{WEB}/grafana-dashboard.json") as f:
+        unheard, = (p["targets"][0]["expr"] for p in json.load(f)["panels"] if p["title"] == "Servers not heard")
+    # All is well, then site 3 is cut off, then each site is alone.
+    partition = [series("has_leader", f"1 {int(i != 3)} 0", instance=i) for i in (1, 2, 3)] + \
+        [series("server_up", f"1 {int((i == 3) == (s == 3))} {int(i == s)}", instance=i, server=s)
+         for i in (1, 2, 3) for s in (1, 2, 3)]
+    tests = [{"interval": "10m", "input_series": given, "promql_expr_test": [
+        {"expr": expr, "eval_time": at, "exp_samples": [{"labels": "{}", "value": n}]} for at, n in expected.items()]}
+        for given, expr, expected in (
+            (partition, unheard.replace("$job", "j"), {"0m": 0, "10m": 1, "20m": 2}),
+            ([series("space_free_bytes", "5000-10x80", instance=1)], "count(ALERTS) or vector(0)", {"2h": 0, "13h": 1}))]
+    with open(f"{cluster.root}/queries.yml", "w") as f:
+        json.dump({"rule_files": [f"{WEB}/prometheus-rules.yml"], "evaluation_interval": "5m", "tests": tests}, f)
+    run(["promtool", "test", "rules", f.name])
+
+
+def on_a_terminal(cluster, columns, lines, screens, end):
+    """The first screen of top, and its exit code. It leaves the terminal as it was."""
+    ours, its = pty.openpty()
+    termios.tcsetwinsize(its, (lines, columns))
+    usual, shown = termios.tcgetattr(its), bytearray()
+    top = subprocess.Popen(cluster.distcloud_argv("top"), stdin=its, stdout=its)
+
+    def refreshed():
+        shown.extend(os.read(ours, 65536) if select.select([ours], [], [], 0)[0] else b"")
+        return shown.count(b"\x1b[2J") >= screens and shown.endswith(b"\n") and termios.tcgetattr(its) != usual
+    try:
+        wait_for("top to refresh on a terminal", refreshed)
+        os.write(ours, end) if end == b"q" else top.send_signal(end)
+        code = top.wait(30)
+    finally:
+        top.kill()
+    expect(termios.tcgetattr(its) == usual, f"after {end} the terminal is not as it was")
+    screen = shown.split(b"\x1b[2J")[1].removesuffix(b"\x1b[H").decode()
+    print(screen, flush=True)
+    rows = screen.split("\r\n")
+    expect(len(rows) <= lines and all(len(row) + row.count(WIDE) <= columns for row in rows), "it does not fit")
+    return screen, code
+
+
 def commands(cluster):
+    long = workload.Writer(2, f"{cluster.mount('kanazawa')}/{WIDE * 40}.raw")
+    long.start()
     writer = workload.Writer(1, os.fsencode(cluster.mount("kanazawa")) + b"/" + ODD)
     writer.start()
     wait_for("status to show flushes", lambda: re.search(r"I/O: .* flushes/s, [\d.]+ ms each", cluster.distcloud("status", well=(0, 1))))
-    said = wait_for("top to show the image", lambda: (s := cluster.distcloud("top")) and SHOWN in s and s)
+    said = wait_for("top to show the image", lambda: (s := cluster.distcloud("top")) and SHOWN in s and WIDE in s and s)
     expect(all(line.isprintable() for line in said.split("\n")) and "core 21 in kanazawa" in said, said)
-    expect(json.loads(cluster.distcloud("--json", "top"))["images"][0]["path"] == SHOWN, "top --json has another path")
-    ours, its = pty.openpty()
-    top, screens = subprocess.Popen(cluster.distcloud_argv("top"), stdout=its), bytearray()
-
-    def refreshed():
-        screens.extend(os.read(ours, 65536) if select.select([ours], [], [], 0)[0] else b"")
-        return screens.count(b"\x1b[2J") >= 2
-    try:
-        wait_for("top to refresh on a terminal", refreshed)
-    finally:
-        top.kill()
+    expect(SHOWN in [i["path"] for i in json.loads(cluster.distcloud("--json", "top"))["images"]], "top --json has another path")
+    screen, code = on_a_terminal(cluster, 80, 24, 2, b"q")
+    expect(code == 0 and f"{WIDE}.raw on " in screen, f"top lacks the end of the long name, or q ends it with {code}")
+    expect(on_a_terminal(cluster, 40, 8, 1, signal.SIGTERM)[1] == -signal.SIGTERM, "top ignores a signal")
+    expect(long.stop() and not long.error, f"the writer: {long.error}")
     expect(writer.stop() and not writer.error, f"the writer: {writer.error}")
 
 
@@ -126,7 +169,7 @@ def test(cluster):
         cluster.start()
         cluster.wait_healthy()
         taken.close()
-        for part in (configuration, figures, commands, limits):
+        for part in (configuration, figures, queries, commands, limits):
             part(cluster)
             print(part.__name__, flush=True)
     finally:

@@ -88,6 +88,8 @@ def restart(cluster, browser, hint):
     """Of all servers, so that only files can remember."""
     before = history(hint)[0]
     cluster.kill_all()
+    damaged = cluster.of("hint")[0]
+    os.truncate(f"{damaged.directory}/history.rrd", 100)
     shows(browser, "#sentence", "This hint server does not answer")
     hint.start()
     wait_for("the old history", lambda: before in history(hint))
@@ -97,6 +99,8 @@ def restart(cluster, browser, hint):
         if server is not hint:
             server.start()
     shows(browser, "#incidents li", " hint servers were down.")
+    shows(browser, "#incidents li", "Whether writes that were not flushed are lost is not known.")
+    wait_for("the log to name the damaged history", lambda: "history.damaged" in damaged.log_tail(1000))
 
 
 def test(cluster):

@@ -25,6 +25,15 @@ Test(since, is_an_age_or_a_local_time)
 	cr_assert_eq(hours_ago("22:00"), 11);
 	cr_assert_eq(hours_ago("2030-01-31"), 33);
 	cr_assert_eq(hours_ago("2030-01-31 22:00"), 11);
+	cr_assert_eq(hours_ago("120m"), 2);
+	cr_assert_eq(hours_ago("1w"), 168);
+	cr_assert_eq(hours_ago("today"), 9);
+	cr_assert_eq(hours_ago("yesterday"), 33);
+	cr_assert_eq(hours_ago("2030-01-31T22:00Z"), 2);
+	cr_assert_eq(hours_ago("2030-01-31T22:00:00.000Z"), 2);
+	cr_assert_eq(hours_ago("2030-01-31T22:00:00+09:00"), 11);
+	cr_assert_eq(hours_ago("2030-01-31 15:30-0530"), 3);
+	cr_assert_eq(hours_ago("2029-02-30T00:00Z"), -1);
 	for (const char *const *bad = (const char *[]){"", "7", "-1h", "soon", "25:00", "2029-02-30", NULL};
 	     *bad; bad++)
 		cr_assert_eq(hours_ago(*bad), -1, "%s", *bad);
