@@ -9,6 +9,7 @@ import lab_paths  # noqa: F401
 from cluster import Failure
 
 GROUPS = pathlib.Path("/sys/fs/cgroup")
+BYTES_PER_WRITE = 16 << 10      # on average: large writes meet a limit too
 
 
 def disk_of(directory: str) -> str:
@@ -32,17 +33,20 @@ def limited(directory: str, iops: int) -> Iterator[None]:
     if not iops:
         yield
         return
-    disk = disk_of(directory)
+    disk, rate = disk_of(directory), iops * BYTES_PER_WRITE
     if (GROUPS / "blkio").is_dir():
-        root, before, key, rule = GROUPS / "blkio", own_group("blkio"), "blkio.throttle.write_iops_device", f"{disk} {iops}"
+        root, before = GROUPS / "blkio", own_group("blkio")
+        rules = {"blkio.throttle.write_iops_device": f"{disk} {iops}", "blkio.throttle.write_bps_device": f"{disk} {rate}"}
     else:
-        root, before, key, rule = GROUPS, own_group(""), "io.max", f"{disk} wiops={iops}"
+        root, before = GROUPS, own_group("")
+        rules = {"io.max": f"{disk} wiops={iops} wbps={rate}"}
     group = root / f"distcloud-bench-{os.getpid()}"
     with contextlib.ExitStack() as stack:
         try:
             group.mkdir()
             stack.callback(group.rmdir)
-            (group / key).write_text(rule)
+            for key, rule in rules.items():
+                (group / key).write_text(rule)
             (group / "cgroup.procs").write_text("0")
         except OSError as e:
             raise Failure(f"cannot limit the disk by a control group ({e}): DISK_IOPS=0 measures without") from e
