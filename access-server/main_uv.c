@@ -1,7 +1,9 @@
 /* distcloud-access: its command line. */
+#include <string.h>
 #include <sys/prctl.h>
 
 #include "access-server/access.h"
+#include "access-server/fuse/notifier_sys.h"
 
 static const char usage[] =
 	"usage: distcloud-access [--config FILE] [--name NAME]\n"
@@ -46,5 +48,7 @@ int main(int argc, char **argv)
 	 * needs memory. Threads inherit this. Without CAP_SYS_RESOURCE it is refused, and the server runs all
 	 * the same. */
 	(void)prctl(PR_SET_IO_FLUSHER, 1, 0, 0, 0);
+	if (argc == 1 && strcmp(argv[0], NOTIFIER_NAME) == 0)
+		notifier_main();
 	return server_main(&access.server, &ops, argc, argv);
 }

@@ -21,6 +21,7 @@
 #include "access-server/fuse/mount.h"
 #include "access-server/fuse/newest_attrs.h"
 #include "access-server/fuse/next_read.h"
+#include "access-server/fuse/notifier_sys.h"
 #include "access-server/fuse/stat_helper_sys.h"
 
 #define FS_THREADS_MAX 32
@@ -179,6 +180,7 @@ struct invalidator {
 	struct cds_wfcq_head head;
 	struct cds_wfcq_tail tail;
 	sem_t count;
+	int line;                    /* to the notifier */
 	unsigned given;              /* how many invalidations it has; used by the loop only */
 	struct fs *fs;
 };
@@ -244,6 +246,7 @@ struct fs {
 	unsigned threads_started;    /* used by the loop only */
 	unsigned threads_waiting;    /* how many wait for buffer memory; atomic */
 	struct invalidator invalidator[INVALIDATE_KINDS * FS_INVALIDATORS];
+	struct notifier notifier;
 	bool mounted, stopping;
 	bool cut_off;                /* the mount was still in use when it was stopped */
 	struct letter gone;          /* posted by the last serving thread when it ends */
@@ -496,3 +499,4 @@ struct invalidation *forget_then(struct fs *fs, uint64_t dir, const char *name, 
 void drop_attributes(struct fs *fs, uint64_t ino);
 MUST_CHECK int invalidators_start(struct fs *fs);
 void invalidators_stop(struct fs *fs);
+int invalidator_line(void); /* of the calling thread; -1: it is no invalidator */

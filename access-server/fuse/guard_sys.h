@@ -1,8 +1,8 @@
 /* Ends the connection with the kernel when the server has been killed.
  *
- * A thread that drops pages waits in the kernel for pages that a request keeps locked, and no signal ends
- * that. If the server is killed at that moment, the thread stays, and with it the connection, which the
- * request waits for. Neither the process nor anybody who uses the mount would ever end. So another
+ * The notifier waits in the kernel for pages that a request keeps locked, and no signal ends that. If the
+ * server is killed at that moment, the notifier stays, and with it the connection, which the request waits
+ * for. Neither the notifier nor anybody who uses the mount would ever end. So another
  * process, which has nothing of the server open, waits for the server's end and tells the kernel to give
  * the connection up. */
 #pragma once

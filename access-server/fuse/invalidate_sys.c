@@ -1,4 +1,4 @@
-/* Threads that make the kernel drop cached pages, attributes and names.
+/* Threads that make the kernel drop cached pages, attributes and names, through the notifier (notifier_sys.h).
  *
  * An invalidation waits for locked pages. So these threads serve no requests (trap A11), and each invalidation
  * goes to the least busy one. Different kinds have threads of their own, so that none waits behind another:
@@ -12,12 +12,20 @@
 #include "access-server/fuse/fs_internal.h"
 
 #include <time.h>
+#include <unistd.h>
 
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 
 #define INTRODUCED_WITHIN (550 * NSEC_MSEC) /* the kernel uses what it was told no longer than that */
 #define AGAIN_AFTER (NSEC_MSEC / 2)
+
+static _Thread_local int own_line = -1;
+
+int invalidator_line(void)
+{
+	return own_line;
+}
 
 static void post(struct invalidator *v, struct invalidation *in)
 {
@@ -144,6 +152,7 @@ static void *run(void *arg)
 	struct invalidator *v = arg;
 
 	pthread_setname_np(pthread_self(), "invalidate");
+	own_line = v->line;
 	for (;;) {
 		struct invalidation *in = next(v);
 
@@ -320,18 +329,19 @@ const struct front_ops fs_front_ops = {
 
 int invalidators_start(struct fs *fs)
 {
-	for (unsigned i = 0; i < INVALIDATE_KINDS * FS_INVALIDATORS; i++) {
+	int line[INVALIDATE_KINDS * FS_INVALIDATORS];
+	int rc = notifier_start(&fs->notifier, fuse_session_fd(fs->session), line, ARRAY_LEN(line));
+
+	for (unsigned i = 0; rc == 0 && i < ARRAY_LEN(line); i++) {
 		struct invalidator *v = &fs->invalidator[i];
-		int rc;
 
 		v->fs = fs;
+		v->line = line[i];
 		cds_wfcq_init(&v->head, &v->tail);
 		CHECK(sem_init(&v->count, 0, 0) == 0);
-		rc = pthread_create(&v->thread, NULL, run, v);
-		if (rc)
-			return -rc;
+		rc = -pthread_create(&v->thread, NULL, run, v);
 	}
-	return 0;
+	return rc;
 }
 
 /* To be called after the connection has ended: no invalidation can wait any more. */
@@ -346,5 +356,7 @@ void invalidators_stop(struct fs *fs)
 	for (unsigned i = 0; i < INVALIDATE_KINDS * FS_INVALIDATORS; i++) {
 		pthread_join(fs->invalidator[i].thread, NULL);
 		sem_destroy(&fs->invalidator[i].count);
+		close(fs->invalidator[i].line);
 	}
+	notifier_stop(&fs->notifier);
 }

@@ -91,7 +91,7 @@ static ssize_t io_writev(int fd, struct iovec *iov, int n, void *ctx)
 
 	if (in && in->opcode == FUSE_INIT && out->unique == in->unique)
 		add_flags(ctx, iov, n);
-	return writev(fd, iov, n);
+	return invalidator_line() < 0 ? writev(fd, iov, n) : notifier_write(invalidator_line(), iov, n);
 }
 
 static ssize_t io_read(int fd, void *buf, size_t len, void *ctx)

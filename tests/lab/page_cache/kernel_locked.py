@@ -5,7 +5,8 @@ Programs in three sites take turns at one file: they write parts of pages that n
 has dirty pages, and read what was just stored to a mapping. No turn waits until the leader has lost patience with a
 site, which takes 1.5 s for a lease to read, and its session for one to write.
 
-Then a server is killed while the kernel waits for such a page: it ends all the same, and starts again.
+Then a server is killed while the kernel waits for such a page, and one aborts, as after a failed CHECK. Each ends all the
+same, and starts again.
 
 usage: kernel_locked.py BINDIR DIRECTORY
 """
@@ -82,9 +83,9 @@ def begin(what, path, *args):
     return pid
 
 
-def killed(cluster):
+def killed(cluster, how):
     """No core server answers: a read keeps its page locked, and another site wants the file."""
-    here, there = (f"{cluster.mount(site)}/killed" for site in cluster.sites[:2])
+    here, there = (f"{cluster.mount(site)}/killed-{how.name}" for site in cluster.sites[:2])
     with open(there, "wb") as f:
         f.write(bytes(PAGE))
         os.fsync(f.fileno())
@@ -97,7 +98,8 @@ def killed(cluster):
         time.sleep(0.3)
         waiting.append(begin(os.pwrite, there, b"new", 0))
         time.sleep(0.3)
-        server.kill()
+        server.signal(how)
+        server.wait_gone(10)
     finally:
         for s in cluster.of("core"):
             s.signal(signal.SIGCONT)
@@ -106,7 +108,7 @@ def killed(cluster):
             os.waitpid(pid, 0)
     server.start()
     cluster.wait_mounted(30, cluster.sites[:1])
-    print("a server that was killed while pages were dropped has ended", flush=True)
+    print(f"a server that got {how.name} while pages were dropped has ended", flush=True)
 
 
 def test(cluster):
@@ -116,7 +118,8 @@ def test(cluster):
         f.write(bytes(PAGE * PAGES))
     together(cluster, "parts of pages", write_parts)
     together(cluster, "cuts and mappings", cut, store)
-    killed(cluster)
+    killed(cluster, signal.SIGKILL)
+    killed(cluster, signal.SIGABRT)
 
 
 if __name__ == "__main__":
