@@ -67,6 +67,14 @@ enum volume_bug {
 	VOLUME_BUG_NAMES_KEPT,       /* P3: ... or those of unused directories */
 	VOLUME_BUG_OWED_DROPPED,     /* A9: a client goes on although its buffer was dropped */
 	VOLUME_BUG_SPARED_KEPT,      /* P3: a lease is used after the leader was told that it is not */
+	VOLUME_BUG_OLD_EPOCH,        /* A17a: a successor goes on in the epoch of its predecessor */
+	VOLUME_BUG_REPLAYS_TAKEN,    /* A17b: ... or replays in a new session without a reclaim */
+	VOLUME_BUG_LEAVES_EARLY,     /* A17c: an entry leaves the ledger before its size is recorded */
+	VOLUME_BUG_LEAVES_UNORDERED, /* A17c: ... or before an older one */
+	VOLUME_BUG_RUNS_TWICE,       /* A17d: a request runs again that was carried out */
+	VOLUME_BUG_RENAMES_FIRST,    /* A17f: an inherited rename is entered before its file's data is safe */
+	VOLUME_BUG_IDS_EARLY, /* A17g: inherited inode numbers are given up before their files are entered */
+	VOLUME_POISON,               /* for the test of crash loops: a write of "poison" fails a CHECK */
 };
 
 /* Reads without a lease. */

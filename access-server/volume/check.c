@@ -13,6 +13,7 @@ static void check_without_exclusive(const struct file *f)
 	CHECK(!f->repair.run && !f->repair.fill);
 	CHECK(!f->io.asks_n);
 	CHECK(!f->lease.in_lru && !f->lease.unserved);
+	CHECK(!f->lease.replay && (!f->ledger.entries || f->ledger.inherited));
 }
 
 static void check_records(const struct file *f)
@@ -39,7 +40,7 @@ static void check_nothing_due(const struct file *f)
 	      !deleg_written_back(f->v, deleg_changes(f->v)));
 	CHECK(l->phase != PHASE_IDLE || !l->recalled || l->timer.slot);
 	CHECK(l->phase != PHASE_IDLE || l->mode != LEASE_NONE || !f->engine.waiting || l->timer.slot ||
-	      l->announcing);
+	      f->ledger.inherited || l->announcing);
 	CHECK(l->phase != PHASE_ASK || l->call);
 	CHECK(l->phase != PHASE_RECOVER || f->recovery.run || !f->blocks.map);
 	CHECK(l->phase != PHASE_DRAIN || l->timer.slot);
@@ -54,6 +55,8 @@ static void file_check(const struct file *f)
 		CHECK(f->lease.in_lru || f->lease.unserved);
 	else
 		check_without_exclusive(f);
+	CHECK(!f->ledger.unapplied || f->ledger.inherited);
+	CHECK(!f->v->config.ledger || f->ledger.row || f->lease.mode != LEASE_EXCLUSIVE);
 	check_records(f);
 	check_nothing_due(f);
 }

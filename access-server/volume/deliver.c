@@ -14,6 +14,15 @@ static bool may_deliver(struct volume *v, struct vol_req *req)
 	return vol_session_valid(v) && !(f && f->lease.phase == PHASE_RECLAIM);
 }
 
+/* A request that fails has no handle. */
+static void close_unused(struct volume *v, const struct vol_req *req)
+{
+	struct handle *h = handle_find(v, req->out_handle);
+
+	if (h)
+		handle_close(v, h);
+}
+
 static void deliver_one(struct volume *v, struct vol_req *req)
 {
 	struct file *f = req_held_file(v, req);
@@ -21,9 +30,10 @@ static void deliver_one(struct volume *v, struct vol_req *req)
 
 	if (f && f->engine.losses != rs(req)->n) {
 		req->rc = -EIO;
-		if (req->op == VOL_OPEN || req->op == VOL_CREATE)
-			handle_close(v, handle_find(v, req->out_handle));
+		result_note(v, req, req->rc);
 	}
+	if (req->rc < 0 && (req->op == VOL_OPEN || req->op == VOL_CREATE) && (f || req->flags & VOL_F_AGAIN))
+		close_unused(v, req);
 	if (fronts_must_hear(v, req))
 		return;
 	req_remove(req);
@@ -33,6 +43,7 @@ static void deliver_one(struct volume *v, struct vol_req *req)
 		req->leaving = !lease_keeps_pages(file_find(v, req->ino), rs(req)->grant);
 	meter_answered(v, req);
 	evidence_end(v, req);
+	session_commit(v->session);
 	req->done(req);
 }
 

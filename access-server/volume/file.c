@@ -16,6 +16,7 @@ void file_destroy(struct file *f)
 	lease_fini(f);
 	blocks_file_free(f);
 	inode_lease_ends(f);
+	file_ledger_free(f);
 	names_file_free(f);
 	file_not_alone(f);
 	locks_file_free(f);

@@ -62,7 +62,9 @@ void vol_get_stats(const struct volume *v, struct vol_stats *out)
 	*out = v->stats;
 	out->files = HASH_COUNT(v->engine.files);
 	out->buffered_bytes = v->blocks.buffered;
-	out->held = v->lease.held;
+	out->held = v->lease.held + v->ledger.inherited_n;
+	for (f = v->ledger.wanted; f; f = f->ledger.next)
+		out->buffered_bytes += f->ledger.bytes;
 	out->stale_blocks = 0;
 	for (f = v->lease.held_lru; f; f = f->lease.lru_next) {
 		if (!stale_empty(&f->blocks.stale) && f->inode.known)

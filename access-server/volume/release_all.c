@@ -25,7 +25,7 @@ bool vol_gave_back(const struct volume *v)
 {
 	const struct file *f;
 
-	if (!deleg_all_released(v))
+	if (!deleg_all_released(v) || v->ledger.inherited_n > 0)
 		return false;
 	FILES_ACTIVE(v, f) {
 		if (f->lease.mode == LEASE_EXCLUSIVE || f->lease.phase == PHASE_RELEASE ||

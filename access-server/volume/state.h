@@ -12,6 +12,7 @@
 #include "access-server/volume/inode/inode.h"
 #include "access-server/volume/io/io.h"
 #include "access-server/volume/lease/lease.h"
+#include "access-server/volume/ledger/ledger.h"
 #include "access-server/volume/locks/locks.h"
 #include "access-server/volume/meter.h"
 #include "access-server/volume/names/names.h"
@@ -26,6 +27,7 @@ struct file {
 	uint64_t ino;
 	struct file_engine engine;
 	struct file_blocks blocks;
+	struct file_ledger ledger;
 	struct file_inode inode;
 	struct file_locks locks;
 	struct file_names names;
@@ -47,6 +49,7 @@ struct volume {
 	struct vol_engine engine;
 	struct vol_rpc rpc;
 	struct vol_blocks blocks;
+	struct vol_ledger ledger;
 	struct vol_locks locks;
 	struct vol_names names;
 	struct vol_recovery recovery;
@@ -69,6 +72,15 @@ struct volume {
 	uint64_t stale_blocks;      /* the number in heartbeats, */
 	nsec_t stale_counted_until; /* ... and until when it is not counted again */
 	struct vol_meter meter;
+	struct vol_inherit {        /* inherit.c */
+		bool successor;
+		bool submitted;         /* vol_inherited() was called */
+		nsec_t believed_until;  /* the kernel may use what the predecessor told it */
+		uint64_t last_cookie;   /* of the invalidations at the start */
+		struct inherited_call *calls;
+		unsigned releases, reclaims; /* how many of these are such */
+		struct vol_req *waiting;
+	} inherit;
 };
 
 static inline bool file_regular(const struct file *f)
@@ -85,5 +97,6 @@ static inline uint64_t file_block_bytes(const struct file *f)
  * times. */
 static inline bool file_held_remotely(const struct file *f)
 {
-	return file_regular(f) && f->lease.mode == LEASE_NONE && f->inode.catalog.state & INODE_HELD;
+	return file_regular(f) && f->lease.mode == LEASE_NONE && f->inode.catalog.state & INODE_HELD &&
+	       !f->ledger.inherited;
 }

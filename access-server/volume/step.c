@@ -10,6 +10,17 @@ static bool deferred_without_session(struct volume *v, struct vol_req *req)
 	return true;
 }
 
+/* If the server crashes in there, its successor knows whose entry it was. */
+static bool replay_try(struct file *f, struct vol_req *req)
+{
+	bool taken;
+
+	ledger_mark_replay(f->v, f->ino);
+	taken = op_try(f, req);
+	ledger_mark_replay(f->v, 0);
+	return taken;
+}
+
 /* Tries to run a waiting request. Returns false if it has to wait longer. */
 static bool run_one(struct file *f, struct vol_req *req)
 {
@@ -34,6 +45,10 @@ static bool run_one(struct file *f, struct vol_req *req)
 		orphan_ask(f, req);
 		return true;
 	}
+	if (f->ledger.inherited && !(req->flags & VOL_F_REPLAY))
+		return false;
+	if (again_takes(req))
+		return again_try(f, req);
 	if (!f->inode.known && req->op != VOL_GETATTR) {
 		inode_ask(f, req, file_requeue);
 		return true;
@@ -57,7 +72,7 @@ static bool run_one(struct file *f, struct vol_req *req)
 		file_touch(f);
 	if (f->repair.background && need != NEED_NOTHING)
 		background_used(f);
-	return op_try(f, req);
+	return req->flags & VOL_F_REPLAY ? replay_try(f, req) : op_try(f, req);
 }
 
 static void act_on(struct file *f, unsigned outcomes)
@@ -78,6 +93,9 @@ static void file_step(struct file *f, unsigned outcomes)
 	CHECK(!f->engine.idle);
 	if (outcomes)
 		act_on(f, outcomes);
+	entries_leave(f);
+	if (f->io.asks_n > 0) /* other sites are about to be told */
+		session_commit(f->v->session);
 	flush_check(f);
 	writer_ungate(f);
 	trim_progress(f);
@@ -94,7 +112,9 @@ void vol_step(struct volume *v)
 
 	CHECK(!v->stepping);
 	v->stepping = true;
+	session_commit(v->session); /* a new epoch, before its seals are sent */
 	while ((f = woken_next(v, &outcomes)))
 		file_step(f, outcomes);
+	session_commit(v->session);
 	v->stepping = false;
 }

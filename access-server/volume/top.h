@@ -10,6 +10,7 @@
  * vol_step(), which runs the step of each file that was woken meanwhile. */
 void vol_enter(struct volume *v);
 void vol_step(struct volume *v);
+void vol_shared_void(struct volume *v); /* all shared leases are over */
 
 /* --- file.c --- */
 void file_destroy(struct file *f); /* frees it with everything it has; no request may wait for it */
@@ -25,6 +26,15 @@ bool more_to_deliver(struct volume *v);
 bool fronts_must_hear(struct volume *v, struct vol_req *req);
 void fronts_answered(struct volume *v, uint64_t cookie); /* cookie has COOKIE_FRONTS */
 void fronts_fini(struct volume *v);
+
+/* --- inherit.c: only for a successor --- */
+
+bool inherit_claims(struct volume *v, struct vol_req *req); /* with VOL_F_AGAIN; true: it is under way again */
+bool inherit_takes(struct volume *v, struct vol_req *req);  /* true: it waits, or is answered from its result */
+void inherit_tick(struct volume *v);
+bool inherit_defers_recall(struct volume *v, uint64_t ino, unsigned what);
+bool inherit_defers_orphans(struct volume *v);
+void inherit_fini(struct volume *v);
 
 /* --- unwritten.c --- */
 /* For a request that came after vol_end_changes(). */

@@ -62,7 +62,7 @@ bool vol_has_unwritten(struct volume *v)
 
 	while (f && !lacks(v, f))
 		f = f->lease.lru_next;
-	return f || !deleg_written_back(v, deleg_changes(v));
+	return f || v->ledger.bytes > 0 || v->names.inherited || !deleg_written_back(v, deleg_changes(v));
 }
 
 void vol_note_paths(struct volume *v)
@@ -140,6 +140,15 @@ uint64_t vol_each_unwritten(struct volume *v,
 
 		if (lacks(v, file))
 			f(ctx, file->ino, file->path ? file->path : "", bytes);
+		sum += bytes;
+	}
+	for (file = v->ledger.wanted; file; file = file->ledger.next) {
+		uint64_t bytes = 0;
+
+		for (const struct entry *e = file->ledger.unapplied; e; e = e->next)
+			bytes += e->row->kind == ENTRY_WRITE ? e->row->len : 0;
+		if (file->ledger.unapplied)
+			f(ctx, file->ino, "", bytes);
 		sum += bytes;
 	}
 	return sum;

@@ -60,6 +60,7 @@ struct volume *vol_new(struct env *env, struct session *session, const struct vo
 	if (v->config.repair_every == 0)
 		v->config.repair_every = 2 * NSEC_SEC;
 	rpc_init(v);
+	ledger_room_init(v);
 	session_set_brackets(session, before_answer, after_answer, v);
 	names_init(v);
 	locks_init(v);
@@ -80,6 +81,7 @@ void vol_free(struct volume *v)
 	HASH_ITER(hh, v->engine.files, f, next)
 		file_destroy(f);
 	fronts_fini(v);
+	inherit_fini(v);
 	deleg_fini(v);
 	releases_fini(v);
 	names_fini(v);
@@ -98,7 +100,7 @@ void vol_free(struct volume *v)
 
 /* Attributes and names in the kernel expire by themselves: they were never valid for longer than the shared
  * leases. */
-static void shared_void(struct volume *v)
+void vol_shared_void(struct volume *v)
 {
 	struct file *f;
 
@@ -122,7 +124,7 @@ void vol_enter(struct volume *v)
 	/* An expired shared lease is lost for good, even if heartbeats go on: the leader may have let
 	 * somebody write meanwhile. */
 	if (v->shared_until && v->now >= v->shared_until)
-		shared_void(v);
+		vol_shared_void(v);
 	until = session_shared_until(v->session);
 	if (until <= v->now)
 		return;
@@ -146,6 +148,8 @@ static struct file *file_of(struct volume *v, struct vol_req *req)
 
 static void vol_dispatch(struct volume *v, struct vol_req *req)
 {
+	if (v->inherit.successor && inherit_takes(v, req))
+		return;
 	switch (vol_op_route(req->op)) {
 	case ROUTE_FILE:
 		file_enqueue(file_of(v, req), req);
@@ -177,7 +181,9 @@ void vol_submit(struct volume *v, struct vol_req *req)
 	req->stamp = ++v->stamps;
 	req->as_of = 0;
 	evidence_begin(v, req);
-	if (v->ending && unwritten_too_late(v, req))
+	if (req->flags & VOL_F_AGAIN && inherit_claims(v, req))
+		rs(req)->f = NULL; /* it belongs to the locks */
+	else if (v->ending && unwritten_too_late(v, req))
 		req_push(&v->too_late, req);
 	else if (req->op == VOL_CLOSE || vol_session_valid(v))
 		vol_dispatch(v, req);
@@ -252,6 +258,14 @@ void vol_forget(struct volume *v, struct front *front, uint64_t ino)
 
 /* --- messages --- */
 
+static void recall(struct volume *v, uint64_t ino, unsigned what, unsigned to, uint64_t id)
+{
+	if (!inherit_defers_recall(v, ino, what))
+		recall_arrived(v, ino, what, to, id);
+	else if (what & RECALL_HELD && v->now < v->inherit.believed_until) /* or its session could end */
+		vol_send_recall_ack(v, ino, RECALL_DATA | RECALL_HELD, to, id);
+}
+
 static void end_if_sealed(struct sealed s)
 {
 	if (s.f)
@@ -274,7 +288,7 @@ void vol_recv(struct volume *v, const struct msg *m)
 		end_if_sealed(rpc_recv(v, m));
 		break;
 	case MSG_TYPE_recall:
-		recall_arrived(v, m->recall.ino, m->recall.what, m->recall.to, m->recall.id);
+		recall(v, m->recall.ino, m->recall.what, m->recall.to, m->recall.id);
 		break;
 	case MSG_TYPE_holder_attr:
 	case MSG_TYPE_peer_attr:
@@ -287,10 +301,12 @@ void vol_recv(struct volume *v, const struct msg *m)
 		remote_recv(v, m);
 		break;
 	case MSG_TYPE_orphan_check:
-		orphan_check_arrived(v, m);
+		if (!inherit_defers_orphans(v))
+			orphan_check_arrived(v, m);
 		break;
 	case MSG_TYPE_spare_check:
-		spare_check_arrived(v, m);
+		if (v->now >= v->inherit.believed_until)
+			spare_check_arrived(v, m);
 		break;
 	case MSG_TYPE_lock_ready:
 		locks_ready(v, &m->lock_ready);
@@ -357,12 +373,15 @@ static void dispatch_deferred(struct volume *v, struct vol_req *req)
 
 nsec_t vol_tick(struct volume *v, nsec_t now UNUSED)
 {
+	struct file *f;
 	nsec_t fence;
 
 	vol_enter(v);
 	deferred_run(v, dispatch_deferred);
 	fence = fence_at(v);
 	vol_step(v);
+	while ((f = entries_pressing(v)))
+		attr_hurry(f);
 	timers_run(v, vol_step);
 	if (v->blocks.crowded || v->blocks.unpromised)
 		buffer_retry(v, vol_step);
@@ -375,10 +394,13 @@ nsec_t vol_tick(struct volume *v, nsec_t now UNUSED)
 	idle_files_tick(v, file_may_idle);
 	blocks_evict(v);
 	lease_bound(v);
+	if (v->inherit.successor)
+		inherit_tick(v);
 	vol_step(v);
 	repair_tick(v);
+	session_commit(v->session);
 	/* Requests that wait for a valid session need no timer: a heartbeat's answer wakes them. */
-	if (more_to_deliver(v) || (v->engine.fenced && vol_session_valid(v)))
+	if (more_to_deliver(v) || (v->engine.fenced && vol_session_valid(v)) || entries_press(v))
 		return v->now;
 	return MIN(MIN(timers_due(v), fence), v->shared_until ? v->shared_until : NSEC_NEVER);
 }
@@ -397,7 +419,7 @@ static void on_up(void *ctx, session_id_t given, session_id_t before, const stru
 	v->valid_session = given;
 	if (before && before != given) {
 		deleg_lost(v);
-		shared_void(v);
+		vol_shared_void(v);
 		lease_session_ended(v, before);
 	}
 	vol_step(v);
@@ -408,7 +430,7 @@ static void on_shared_void(void *ctx)
 	struct volume *v = ctx;
 
 	vol_enter(v);
-	shared_void(v);
+	vol_shared_void(v);
 	vol_step(v);
 }
 
@@ -442,7 +464,7 @@ static void on_recalls(void *ctx, struct span recalls)
 		uint64_t ino = cursor_u64(&c);
 		uint8_t what = cursor_u8(&c), to = cursor_u8(&c);
 
-		recall_arrived(v, ino, what, to, cursor_u64(&c));
+		recall(v, ino, what, to, cursor_u64(&c));
 	}
 	vol_step(v);
 }

@@ -15,6 +15,7 @@
 #include "common/wire/msg.h"
 
 struct volume;
+struct result;
 
 struct volume_config {
 	server_id_t server;
@@ -37,6 +38,7 @@ struct volume_config {
 	unsigned turn_items;             /* cached names that are freed without a pause; default 4096 */
 	uint32_t dirents_bytes;          /* of a directory are asked for at once; default 256 KiB */
 	uint32_t look_bytes;             /* of a file are read through its holder a second; default 2 MiB */
+	struct ledger *ledger;           /* the one of the session; NULL: nothing outlives the process */
 };
 
 /* What the volume wants from the program around it. */
@@ -77,6 +79,8 @@ enum vol_flags {
 	VOL_F_KEPT = 262144,    /* READ: what asked for it uses the answer without asking again, as a mapping */
 	VOL_F_LENT = 131072,    /* READ, SEEK by the volume itself: for another site, under the lease here */
 	VOL_F_UNDO = 65536,     /* SETATTR size: removes what a failed write has left, up to `len` at most */
+	VOL_F_AGAIN = 1 << 29,  /* a predecessor had it under this `id`, and may have carried it out */
+	VOL_F_REPLAY = 1 << 30, /* by the volume itself: an entry of the ledger */
 };
 
 #define VOL_XATTR_KILL_SGID 8 /* as in op_setxattr */
@@ -101,6 +105,7 @@ enum vol_attr_valid { /* SETATTR; the first six are enum setattr_valid */
 struct vol_req {
 	enum vol_op op;
 	unsigned flags;
+	uint64_t id;             /* not 0: it outlives the process, and so does a handle that it opens */
 	struct front *front;     /* whose it is; NULL: of none, nothing of the answer is remembered */
 	const uint8_t *client;   /* for statistics: the 16 address bytes of an NFS client; NULL: local */
 	uint64_t ino;            /* the file, or the directory of `name` */
@@ -153,6 +158,7 @@ struct vol_req {
 	                         /* it has of the file: that is still good */
 	struct slice out;        /* READ data, READLINK, xattrs, dirents: one reference is the caller's */
 	struct msg_r_statfs statfs;
+	struct result *result;   /* for the volume, until vol_answered() */
 	void *backend[15];       /* for the volume */
 };
 
@@ -175,6 +181,19 @@ void vol_submit(struct volume *v, struct vol_req *req); /* never calls done() it
  * session, lock or lease) it ends with -EINTR. */
 void vol_interrupt(struct volume *v, struct vol_req *req);
 bool vol_waits_for_room(const struct vol_req *req); /* a submitted write does, in the write buffer */
+
+/* For a request with an id, after done(): its answer has been given, so no successor will get it again. */
+void vol_answered(struct volume *v, struct vol_req *req);
+
+/* --- for a successor, right after vol_new() --- */
+
+/* Goes on from the ledger. `front` has the handles, or is NULL. With `blame` the entries of a file are dropped
+ * if the predecessor died while it replayed one; then it returns true. */
+bool vol_inherit(struct volume *v, struct front *front, nsec_t died_at, bool blame);
+void vol_inherited(struct volume *v); /* all requests of the predecessor were submitted again */
+/* That one will be submitted again, perhaps only after vol_inherited(). True if it was carried out. */
+bool vol_expect(struct volume *v, uint64_t id);
+void vol_lose_writers(struct volume *v, uint64_t ino); /* the front end has dropped a write: its handles fail */
 
 /* Messages for the volume: answers of core servers, recalls and others. Answers to session requests go to the
  * session. */

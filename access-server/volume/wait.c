@@ -58,6 +58,8 @@ static const struct wait_name names[WAIT_REASONS] = {
 	[WAIT_SCAN] = {"scan", SERVER_CORE, "the replicas to list the file's blocks", CHECK_CORES},
 	[WAIT_ORDER] = {"order", 0, "an earlier append, or the writeback of mapped pages",
 	                "see what the earlier write to this file waits for"},
+	[WAIT_RESTART] = {"restart", 0, "the access server to complete what was under way before its restart",
+	                  "wait; if it lasts, see what distcloud status says of the core and hint servers"},
 };
 
 const struct wait_name *vol_wait_name(enum wait_reason reason)
@@ -293,7 +295,9 @@ static bool needs_missing_servers(struct file *f, const struct vol_req *req)
 /* As run_one() and the operations that it tries. */
 static enum wait_reason not_admitted(struct file *f, const struct vol_req *req, struct wait_culprits *c)
 {
-	const enum wait_reason phase = in_phase(f, req, c);
+	const bool resumes =
+		f->ledger.inherited && (f->lease.phase == PHASE_IDLE || f->lease.phase == PHASE_ASK);
+	const enum wait_reason phase = resumes ? WAIT_RESTART : in_phase(f, req, c);
 
 	if (phase != WAIT_UNKNOWN)
 		return phase;
@@ -430,6 +434,8 @@ enum wait_reason vol_wait_reason(struct volume *v, const struct vol_req *given, 
 		return WAIT_SESSION;
 	if (s->list == &v->engine.fenced)
 		return WAIT_LOOP;
+	if (s->list == &v->inherit.waiting)
+		return WAIT_RESTART;
 	if (s->list == &v->engine.done)
 		return for_delivery(v, req, c);
 	if (s->list == &v->telling)

@@ -1,4 +1,4 @@
-#include "common/base/iobuf.h"
+#include "common/base/iobuf_shared.h"
 
 #include "common/base/mem.h"
 
@@ -147,6 +147,11 @@ static bool big_keep(unsigned c, struct iobuf *b)
 	return room;
 }
 
+void iobuf_count(uint32_t bytes)
+{
+	__atomic_add_fetch(&used, bytes, __ATOMIC_RELAXED);
+}
+
 static struct iobuf *allocate(uint32_t size)
 {
 	unsigned c = class_of(size);
@@ -166,7 +171,7 @@ static struct iobuf *allocate(uint32_t size)
 	b->next = NULL;
 	b->size = room;
 	b->refs = 1;
-	__atomic_add_fetch(&used, room, __ATOMIC_RELAXED);
+	iobuf_count(room);
 	return b;
 }
 
@@ -199,7 +204,9 @@ void iobuf_put(struct iobuf *b)
 		return;
 	__atomic_sub_fetch(&used, b->size, __ATOMIC_RELAXED);
 	c = class_of(b->size);
-	if (c < CLASS_BIG && small[c].n < SMALL_KEEP)
+	if (iobuf_place(b))
+		iobuf_shared_free(b);
+	else if (c < CLASS_BIG && small[c].n < SMALL_KEEP)
 		small[c].item[small[c].n++] = b;
 	else if (c < CLASS_BIG || c == CLASSES || !big_keep(c, b))
 		release(b);

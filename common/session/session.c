@@ -45,6 +45,8 @@ struct session *session_new(struct env *env, const struct session_config *c,
 	/* Random, so that no answer to an earlier process fits. */
 	s->next_id = env->random(env) | 1;
 	s->patient_until = now_of(s) + FIRST_ANSWER_WITHIN;
+	if (c->ledger)
+		session_inherit(s);
 	return s;
 }
 
@@ -167,6 +169,8 @@ static void open_new(struct session *s, nsec_t now)
 	s->open_seq++;
 	s->open_id = s->next_id++;
 	s->stats.opened++;
+	session_keep(s);
+	session_commit(s);
 	beat(s, now);
 }
 
@@ -235,6 +239,7 @@ nsec_t session_tick(struct session *s, nsec_t now)
 	calls_resend_due(s, now);
 	calls_pump(s);
 	calls_finish(s);
+	session_commit(s);
 	check(s);
 	return due(s);
 }
@@ -296,6 +301,7 @@ static void end_session(struct session *s)
 	s->shared_until = 0;
 	memset(s->nonce, 0, sizeof(s->nonce));
 	s->stats.ended++;
+	session_keep(s);
 	calls_session_ended(s);
 	notice_lapse(s, now);
 	calls_finish(s);
@@ -333,6 +339,7 @@ static void recv_opened(struct session *s, const struct msg *m)
 	s->given = *r;
 	s->open_id = 0;
 	s->unanswered = 0;
+	session_keep(s);
 	beat(s, now_of(s));
 }
 
@@ -374,6 +381,7 @@ static void tell(struct session *s, const struct msg_heartbeat_reply *r)
 	if (!s->up_told && now < s->valid_until) {
 		s->up_told = true;
 		s->before = id;
+		session_keep(s); /* in one commit with what the owner does about it */
 		if (s->ops.up)
 			s->ops.up(s->ctx, id, before, &s->given);
 	}
@@ -426,6 +434,7 @@ static void recv_heartbeat_reply(struct session *s, const struct msg *m)
 		calls_resend_all(s);
 	extend(s, r, m->src, n.sent);
 	tell(s, r);
+	session_keep(s);
 }
 
 bool session_recv(struct session *s, const struct msg *m)
@@ -449,6 +458,7 @@ bool session_recv(struct session *s, const struct msg *m)
 		return false;
 	}
 	calls_pump(s);
+	session_commit(s);
 	check(s);
 	return true;
 }

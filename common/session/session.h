@@ -17,6 +17,7 @@
 #define SESSION_WAITING_MAX 65536
 
 struct session;
+struct ledger;
 
 /* The newest that answered heartbeats have shown of the catalog (trap A16). Zeros: nothing. */
 struct catalog_seen {
@@ -38,6 +39,7 @@ struct session_config {
 	unsigned hints;              /* hint servers, nearest first */
 	server_id_t hint[SESSION_HINTS_MAX];
 	nsec_t heartbeat;            /* default 200 ms */
+	struct ledger *ledger;       /* access: the session outlives the process in it; may be NULL */
 };
 
 /* All may be NULL. They are called from session_recv(), session_tick(), session_hint_down()
@@ -62,6 +64,7 @@ struct session_ops {
  * retried (trap B5). */
 struct session_call {
 	void (*done)(struct session_call *c, const struct msg *reply);
+	uint64_t tag; /* of a change: by it a successor knows whose the change was */
 	void *backend[8];
 };
 
@@ -81,6 +84,16 @@ void session_calls_go(struct session *s);
 void session_set_brackets(struct session *s, void (*before)(void *ctx), void (*after)(void *ctx), void *ctx);
 /* Forgets a call: done() will not be called. The change may still happen. */
 void session_cancel(struct session *s, struct session_call *c);
+/* With a ledger, changes are sent only by this call, which commits first. The module calls it itself at the end
+ * of its own entry points. */
+void session_commit(struct session *s);
+uint64_t session_inherited_boot(const struct ledger *l); /* 0: no predecessor had a session */
+/* The changes that the predecessor had under way. Each keeps its slot, and session_resume() makes it the call
+ * `c`. session_inherited_call() gives NULL from then on; what it gave stays until done() is called. */
+unsigned session_inherited_calls(const struct session *s);
+const struct msg *session_inherited_call(const struct session *s, unsigned i, uint64_t *tag);
+void session_resume(struct session *s, unsigned i, struct session_call *c);
+
 /* A message from the catalog's side: replies, heartbeat replies. True if it was for this module. */
 bool session_recv(struct session *s, const struct msg *m);
 void session_hint_down(struct session *s, server_id_t hint); /* the connection broke */

@@ -38,8 +38,9 @@ static struct pending *pending_new(struct session_call *c, const struct msg *req
 	return p;
 }
 
-static void pending_free(struct pending *p)
+static void pending_free(struct session *s, struct pending *p)
 {
+	ledger_drop(s->config.ledger, p->row);
 	mem_free(p->bytes);
 	mem_free(p);
 }
@@ -47,7 +48,8 @@ static void pending_free(struct pending *p)
 static void send_pending(struct session *s, struct pending *p, nsec_t now)
 {
 	/* If this fails the resend makes up for it. */
-	(void)session_send(s, &p->request, s->hint);
+	if (!p->uncommitted)
+		(void)session_send(s, &p->request, s->hint);
 	p->resend = now + RESEND;
 }
 
@@ -83,6 +85,15 @@ static bool has_slot(const struct session *s, const struct pending *p)
 	       (gives_back(&p->request) || s->slots_used - s->slots_back < SESSION_SLOTS - SESSION_SLOTS_KEPT);
 }
 
+void calls_occupy(struct session *s, struct pending *p)
+{
+	CHECK(OP(&p->request).slot < SESSION_SLOTS && !s->slot[OP(&p->request).slot]);
+	s->slot[OP(&p->request).slot] = p;
+	s->slots_used++;
+	s->slots_back += gives_back(&p->request);
+	s->slots_reclaim += is_reclaim(p);
+}
+
 static bool take_slot(struct session *s, struct pending *p)
 {
 	if (!has_slot(s, p))
@@ -97,12 +108,9 @@ static bool take_slot(struct session *s, struct pending *p)
 	for (unsigned i = 0; i < SESSION_SLOTS; i++) {
 		if (s->slot[i])
 			continue;
-		s->slot[i] = p;
-		s->slots_used++;
-		s->slots_back += gives_back(&p->request);
-		s->slots_reclaim += is_reclaim(p);
 		OP(&p->request).slot = (uint16_t)i;
 		OP(&p->request).seq = ++s->seq[i];
+		calls_occupy(s, p);
 		return true;
 	}
 	CHECK(!"a slot is free");
@@ -131,24 +139,54 @@ static bool caller_knows(const struct session *s)
 	return s->up_told || !s->before || s->before == s->id;
 }
 
-/* True if it went out. */
-static bool start(struct session *s, struct pending *p, nsec_t now)
+void calls_send(struct session *s, struct pending *p, nsec_t now)
 {
-	if (!s->id || !caller_knows(s) || !take_slot(s, p))
-		return false;
-	OP(&p->request).session = s->id;
 	p->request.dst = SERVER_LEADER;
 	p->request.id = s->next_id++;
 	p->place = PENDING_SENT;
 	HASH_ADD(hh, s->by_id, request.id, sizeof(p->request.id), p);
 	DL_APPEND(s->sent, p);
 	send_pending(s, p, now);
+}
+
+/* True if it went out. */
+static bool start(struct session *s, struct pending *p, nsec_t now)
+{
+	if (!s->id || !caller_knows(s) || !take_slot(s, p))
+		return false;
+	OP(&p->request).session = s->id;
+	if (s->config.ledger && is_change(p)) {
+		call_keep(s, p);
+		p->uncommitted = true;
+		s->uncommitted++;
+	}
+	calls_send(s, p, now);
 	return true;
+}
+
+void session_commit(struct session *s)
+{
+	struct pending *p = s->sent;
+
+	if (!s->config.ledger)
+		return;
+	ledger_commit(s->config.ledger);
+	for (unsigned found = 0; found < s->uncommitted; found += p->uncommitted)
+		p = p->prev;
+	for (; s->uncommitted > 0; p = p->next) {
+		if (!p->uncommitted)
+			continue;
+		p->uncommitted = false;
+		s->uncommitted--;
+		(void)session_send(s, &p->request, s->hint);
+	}
 }
 
 static void unlink_sent(struct session *s, struct pending *p)
 {
 	CHECK(p->place == PENDING_SENT);
+	s->uncommitted -= p->uncommitted;
+	p->uncommitted = false;
 	HASH_DELETE(hh, s->by_id, p);
 	DL_DELETE(s->sent, p);
 	leave_slot(s, p);
@@ -198,8 +236,10 @@ void session_cancel(struct session *s, struct session_call *c)
 	case PENDING_REFUSED:
 		DL_DELETE(s->finished, p);
 		break;
+	case PENDING_INHERITED:
+		CHECK(!"it has a call");
 	}
-	pending_free(p);
+	pending_free(s, p);
 }
 
 void session_call(struct session *s, struct session_call *c, const struct msg *request)
@@ -298,7 +338,7 @@ void calls_session_ended(struct session *s)
 	DL_FOREACH_SAFE(s->sent, p, next) {
 		unlink_sent(s, p);
 		if (!p->call) {
-			pending_free(p);
+			pending_free(s, p);
 			continue;
 		}
 		p->place = PENDING_ENDED;
@@ -317,6 +357,9 @@ void calls_session_ended(struct session *s)
 		p->place = PENDING_ENDED;
 		DL_APPEND(s->finished, p);
 	}
+	for (unsigned i = 0; i < SESSION_SLOTS; i++)
+		if (s->slot[i]) /* inherited, and not resumed yet */
+			leave_slot(s, s->slot[i]);
 	CHECK(s->slots_used == 0 && s->queries == 0 && s->stats.waiting == 0);
 	memset(s->seq, 0, sizeof(s->seq));
 }
@@ -355,7 +398,7 @@ void calls_finish(struct session *s)
 		refused = p->place == PENDING_REFUSED;
 		DL_DELETE(s->finished, p);
 		c->backend[0] = NULL;
-		pending_free(p);
+		pending_free(s, p);
 		answer(s, c, refused ? &busy : NULL);
 	}
 }
@@ -379,7 +422,7 @@ void calls_recv(struct session *s, const struct msg *m, bool *ended)
 	}
 	unlink_sent(s, p);
 	c = p->call;
-	pending_free(p);
+	pending_free(s, p);
 	if (c) {
 		c->backend[0] = NULL;
 		answer(s, c, m);
@@ -392,19 +435,23 @@ void calls_free(struct session *s)
 
 	DL_FOREACH_SAFE(s->sent, p, next) {
 		unlink_sent(s, p);
-		pending_free(p);
+		pending_free(s, p);
 	}
 	DL_CONCAT(s->waiting, s->reclaims);
 	DL_FOREACH_SAFE(s->waiting, p, next) {
 		DL_DELETE(s->waiting, p);
-		pending_free(p);
+		pending_free(s, p);
 	}
 	DL_FOREACH_SAFE(s->held, p, next) {
 		DL_DELETE(s->held, p);
-		pending_free(p);
+		pending_free(s, p);
 	}
 	DL_FOREACH_SAFE(s->finished, p, next) {
 		DL_DELETE(s->finished, p);
-		pending_free(p);
+		pending_free(s, p);
 	}
+	for (unsigned i = 0; i < s->inherited_n; i++)
+		if (s->inherited[i])
+			pending_free(s, s->inherited[i]);
+	mem_free(s->inherited);
 }

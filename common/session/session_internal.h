@@ -1,7 +1,8 @@
 /* Inside of the session client: session.c owns standing and time, session_calls.c the calls,
- * session_seen.c which catalog it may be. */
+ * session_seen.c which catalog it may be, session_ledger.c what outlives the process. */
 #pragma once
 
+#include "common/ledger/ledger.h"
 #include "common/session/session.h"
 
 #include <uthash.h>
@@ -30,6 +31,7 @@ enum pending_place {
 	PENDING_SENT,
 	PENDING_ENDED,    /* its session ended: done(NULL) is due */
 	PENDING_REFUSED,  /* too many waiting: done(BUSY) is due */
+	PENDING_INHERITED, /* a predecessor's, before session_resume() */
 };
 
 /* A call's copy of its request. */
@@ -38,6 +40,8 @@ struct pending {
 	struct msg request;        /* spans point into `bytes` */
 	uint8_t *bytes;
 	enum pending_place place;
+	struct row_call *row;      /* NULL: it is not in the ledger */
+	bool uncommitted;          /* its row is, so it may not be sent yet */
 	nsec_t resend;
 	struct pending *prev, *next;
 	UT_hash_handle hh;         /* by request.id, while sent */
@@ -93,6 +97,11 @@ struct session {
 	struct pending *waiting;   /* without those in `reclaims` */
 	struct pending *reclaims;
 	struct pending *finished;  /* done() is due */
+
+	struct row_session *row;   /* NULL: there is no ledger */
+	unsigned uncommitted;      /* such calls in `sent` */
+	struct pending **inherited;
+	unsigned inherited_n;
 	struct session_stats stats;
 };
 
@@ -115,3 +124,9 @@ nsec_t calls_due(const struct session *s);
 /* *ended: the catalog says the session is no more. */
 void calls_recv(struct session *s, const struct msg *m, bool *ended);
 void calls_free(struct session *s);
+void calls_occupy(struct session *s, struct pending *p); /* the slot that its request names */
+void calls_send(struct session *s, struct pending *p, nsec_t now); /* one that has its slot */
+
+void session_inherit(struct session *s);
+void session_keep(struct session *s); /* its standing has changed */
+void call_keep(struct session *s, struct pending *p);

@@ -32,9 +32,9 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 	sim_isolate(dc_volume vol_)
 	sim_isolate(dc_nfs nfs_)
 	dc_executable(sim
-		world.c simnet.c simlink.c load.c scenario_neighbours.c hostile.c node.c node_hint.c node_core.c node_access.c cluster.c
+		world.c simnet.c simlink.c load.c scenario_neighbours.c hostile.c node.c node_hint.c node_core.c node_access.c keeper.c cluster.c
 		client.c client_io.c client_kinds.c client_names.c client_lists.c client_nfs.c client_nfs3.c client_nfs4.c client_nfs4_answers.c content.c history_check.c
-		client_tree.c scenario_metadata.c
+		client_tree.c scenario_metadata.c scenario_restart.c
 		${CMAKE_SOURCE_DIR}/access-server/volume/rights.c
 		check_wire.c check_waits.c check_level.c check_health.c check_fence.c check_refused.c check_returns.c check_replicas.c check_space.c check_catalogs.c check_deleted.c
 		faults.c faults_disk.c faults_clients.c run.c stage.c scenario.c scenario_recovery.c scenario_sessions.c scenario_data.c
@@ -43,7 +43,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		scenario_timelines.c scenario_upgrade.c upgrader.c scenario_returns.c scenario_health.c lasting.c
 		node_report.c scenario_reports.c
 		scenario_snapshot.c scenario_ended.c scenario_registering.c scenario_checks.c planted_bugs.c jobs_sys.c sim_main.c ${SIM_OBJECTS}
-		LIBS dc_net_core dc_schedule dc_nfs_wire dc_sim_check dc_sim_disk dc_store dc_monitor dc_stats dc_quorum dc_catalog dc_topology dc_wire dc_kv_mem
+		LIBS dc_ledger dc_net_core dc_schedule dc_nfs_wire dc_sim_check dc_sim_disk dc_store dc_monitor dc_stats dc_quorum dc_catalog dc_topology dc_wire dc_kv_mem
 		dc_base PkgConfig::XXHASH)
 
 	# sim_test(name SECONDS n words...): the simulator with these words. Each run is a process of its own: with
@@ -70,6 +70,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(hostile SECONDS 30 --hostile --seeds 1-150 --jobs 1)
 		sim_test(nfs SECONDS 20 --nfs --seeds 1-80 --jobs 1)
 		sim_test(backups SECONDS 3 --backups --seeds 1-15 --jobs 1)
+		sim_test(restarts SECONDS 8 --restarts --seeds 1-40 --jobs 1)
 		sim_test(upgrade SECONDS 10 --upgrade --seeds 1-21 --jobs 1)
 		sim_test(lasting SECONDS 10 --lasting --seeds 1-8 --jobs 1)
 		sim_test(metadata SECONDS 3 --scenario metadata --seeds 3-30 --jobs 1)

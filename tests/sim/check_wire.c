@@ -19,6 +19,7 @@ struct wire_seal {
 struct wire_grant {
 	struct wire_key key;
 	server_id_t server;
+	session_id_t session;
 	UT_hash_handle hh;
 };
 
@@ -36,7 +37,7 @@ static struct wire_seal *seal_of(struct check_wire *w, uint64_t file, server_id_
 	return s;
 }
 
-static void granted(struct cluster *c, uint64_t ino, uint64_t epoch, server_id_t server)
+static void granted(struct cluster *c, uint64_t ino, uint64_t epoch, server_id_t server, session_id_t session)
 {
 	struct wire_key key = {ino, epoch};
 	struct wire_grant *g;
@@ -48,9 +49,24 @@ static void granted(struct cluster *c, uint64_t ino, uint64_t epoch, server_id_t
 		g->server = server;
 		HASH_ADD(hh, c->wire.grants, key, sizeof(key), g);
 	}
+	g->session = MAX(g->session, session);
 	if (g->server != server)
 		world_fail(&c->w, "P2: epoch %" PRIu64 " of file %" PRIu64 " granted to %u and %u",
 		           epoch, ino, g->server, server);
+}
+
+/* True if the holder recovers its own file after a restart. That may take nothing back. It has had
+ * the last epoch in the same session, by a grant or by a reclaim. */
+static bool resumes(struct cluster *c, const struct msg *m)
+{
+	struct wire_key key = {m->r_lease.ino, m->r_lease.epoch - 1};
+	struct wire_grant *between, *before;
+
+	HASH_FIND(hh, c->wire.grants, &key, sizeof(key), between);
+	key.with--;
+	HASH_FIND(hh, c->wire.grants, &key, sizeof(key), before);
+	return cluster_find(c, m->dst)->keeper.successors > 0 && !between && before &&
+	       before->server == m->dst && before->session == m->r_lease.session;
 }
 
 static void on_lease(struct cluster *c, const struct msg *m)
@@ -59,8 +75,8 @@ static void on_lease(struct cluster *c, const struct msg *m)
 
 	if (r->status != STATUS_OK || r->granted != LEASE_EXCLUSIVE)
 		return;
-	granted(c, r->ino, r->epoch, m->dst);
-	if (r->recover)
+	granted(c, r->ino, r->epoch, m->dst, r->session);
+	if (r->recover && !resumes(c, m))
 		history_takeover(&c->hist, r->ino, r->epoch);
 }
 

@@ -51,6 +51,7 @@ struct shape {
 	unsigned repairs_max;       /* of files in the background at once, by a mount; 0: as many as always */
 	unsigned exceptions_max;    /* of a CLOSE; 0: as many as always */
 	bool rests;                 /* mounts forget inodes while the kernel knows them: vol_rest() */
+	bool restarts;              /* access servers are killed while their keepers live */
 	bool nfs;                   /* some clients use it */
 	bool lists;                 /* directories are listed, in small pages */
 	bool long_names;            /* few fit into a page */

@@ -193,6 +193,24 @@ static void packets(struct faults *f)
 	            p->corrupt_permille, p->fifo ? ", in order" : "");
 }
 
+/* --- restarts: beside all other faults, and in runs without any --- */
+
+static void kill_kept(struct faults *f, unsigned a, unsigned b)
+{
+	struct node *n = cluster_find(f->c, cluster_access_id(1 + (unsigned)draw(f, f->c->shape.sites)));
+
+	(void)a;
+	(void)b;
+	faults_later(f, world_between(&f->c->w, STREAM_FAULT, NSEC_MSEC, 800 * NSEC_MSEC), kill_kept, 0, 0);
+	if (!n->alive || n->paused_until > f->c->w.now || n->helds)
+		return;
+	n->keeper.gap = world_between(&f->c->w, STREAM_FAULT, 0, 50 * NSEC_MSEC);
+	n->keeper.kill_next = draw(f, 4) ? 0 : 1 + (unsigned)draw(f, 60);
+	n->keeper.kill_in = (unsigned)draw(f, 40);
+	if (n->keeper.kill_in == 0)
+		keeper_kill(n);
+}
+
 /* --- the schedule --- */
 
 static void act(struct faults *f, enum fault_class class)
@@ -276,6 +294,8 @@ void faults_start(struct faults *f, struct cluster *c, unsigned classes)
 	faults_later(f, 0, next, 0, 0);
 	if (c->shape.nfs && classes)
 		faults_later(f, 0, faults_cut_clients, 0, 0);
+	if (c->shape.restarts)
+		faults_later(f, 0, kill_kept, 0, 0);
 	if (c->shape.lone_writers)
 		faults_later(f, 0, lone_writer, 0, 0);
 }
@@ -290,6 +310,7 @@ void faults_heal(struct faults *f)
 		struct node *n = &c->node[i];
 
 		faults_heal_disk(n);
+		n->keeper.kill_in = n->keeper.kill_next = 0;
 		node_resume(n);
 		node_set_clock_rate(n, 0);
 		if (!n->alive)

@@ -185,7 +185,7 @@ struct load *load_start(struct node *n, const struct load_kind *kind)
 	l->kind = *kind;
 	snprintf(l->name, sizeof(l->name), "load-%" PRIx64, random_u64(r));
 	l->model = mem_new_array(kind->file_bytes / PAGE_BYTES, sizeof(*l->model));
-	l->source = iobuf_new_reserve(SOURCE_PAGES * PAGE_BYTES);
+	l->source = iobuf_new_shared_reserve(SOURCE_PAGES * PAGE_BYTES);
 	for (uint32_t i = 0; i < SOURCE_PAGES * PAGE_BYTES; i += 8)
 		memcpy(l->source->data + i, &(uint64_t){random_u64(r)}, 8);
 	made = run(l, n, (struct vol_req){.op = VOL_CREATE, .ino = FILE_ROOT, .name = name_of(l),

@@ -44,7 +44,7 @@ static int env_send(struct env *env, const struct msg *m)
 {
 	struct node *n = container_of(env, struct node, env);
 
-	return simnet_send(&n->c->net, n, m);
+	return n->keeper.left ? 0 : simnet_send(&n->c->net, n, m);
 }
 
 static uint64_t env_random(struct env *env)
@@ -441,7 +441,10 @@ void node_after(struct node *n)
 	nsec_t due, at;
 
 	limit_ticks(n);
-	due = call_tick(n);
+	do {
+		keeper_after(n);
+		due = call_tick(n);
+	} while (n->keeper.left);
 	check_catalog_accepted(n);
 	if (n->disk && node_disk_failed(n))
 		node_restart_soon(n);

@@ -11,6 +11,7 @@
 #include "common/wire/msg.h"
 #include "tests/sim/sim_kv.h"
 #include "tests/sim/world.h"
+#include "tests/sim/keeper.h"
 
 struct cluster;
 struct disk;
@@ -56,6 +57,7 @@ struct node {
 	struct session *session;
 	struct volume *volume;
 	struct front front;
+	struct keeper keeper;
 	struct nfs *nfs;           /* NULL: it serves none */
 	struct hint *hint;
 	struct reporter reporter;  /* these three: only with shape.reports */
@@ -135,6 +137,8 @@ void hint_stop(struct node *n);
 nsec_t hint_node_tick(struct node *n, nsec_t now);
 void access_start(struct node *n);
 void access_stop(struct node *n);
+void access_begin(struct node *n); /* of these two, only what concerns the process */
+void access_end(struct node *n);
 void access_recv(struct node *n, const struct msg *m);
 void access_peer(struct node *n, server_id_t peer, bool up);
 nsec_t access_tick(struct node *n, nsec_t now);

@@ -47,6 +47,7 @@ static const struct session_ops session_ops = {
 struct invalidated {
 	struct node_event ev;
 	uint64_t ino, cookie;
+	uint32_t process;
 	bool pages;
 };
 
@@ -69,6 +70,8 @@ static void run_invalidated(struct node *n, struct node_event *ev)
 	const struct invalidated *i = (struct invalidated *)ev;
 
 	client_lists_forget(n->c, n, i->ino);
+	if (i->process != n->keeper.process)
+		return;
 	if (i->pages && page_locked(n, i->ino))
 		invalidate(n, i->ino, 0, 0, i->cookie);
 	else
@@ -84,6 +87,7 @@ static void invalidate(void *ctx, uint64_t ino, uint64_t off, uint64_t len, uint
 	i->ino = ino;
 	i->pages = off != VOL_ATTRIBUTES_ONLY;
 	i->cookie = cookie;
+	i->process = n->keeper.process;
 	i->ev.run = run_invalidated;
 	node_event_at(n, n->c->w.now + world_between(&n->c->w, STREAM_CLIENT, 1000, NSEC_MSEC), &i->ev);
 }
@@ -108,7 +112,7 @@ static void on_log(void *ctx, const char *key, const char *text)
 	uint64_t ino;
 
 	world_trace(&n->c->w, "%u log %s: %s", n->id, key, text);
-	if (strcmp(key, "volume.lost") == 0 && sscanf(text, "file=%" SCNu64, &ino) == 1)
+	if (strcmp(key, "volume.lost") == 0 && !n->keeper.left && sscanf(text, "file=%" SCNu64, &ino) == 1)
 		history_loss(&n->c->hist, n->index << 16 | n->life, ino);
 }
 
@@ -147,7 +151,7 @@ static const struct front_ops front_ops = {
         .expire_entry = invalidate_entry,
 };
 
-void access_start(struct node *n)
+void access_begin(struct node *n)
 {
 	const struct nfs_config nfs = {.cluster = CLUSTER_ID, .clients = "",
 	                               .shared_for = n->c->shape.turn / 4};
@@ -170,27 +174,34 @@ void access_start(struct node *n)
 	        .load_max = n->c->shape.load_max,
 	        .hold_rest = n->c->shape.hold_rest,
 	        .look_bytes = n->c->shape.look_bytes,
+	        .ledger = n->keeper.ledger,
 	};
 
 	node_session_config(n, &session);
+	session.ledger = n->keeper.ledger;
 	n->session = session_new(&n->env, &session, &session_ops, n);
 	n->volume = vol_new(&n->env, n->session, &volume, &volume_ops, n);
 	n->front = (struct front){.ops = &front_ops, .ctx = n};
 	vol_front_add(n->volume, &n->front);
 	if (n->c->shape.nfs)
 		n->nfs = nfs_new(&n->env, n->volume, n->session, &nfs);
+}
+
+void access_start(struct node *n)
+{
+	keeper_start(n);
+	access_begin(n);
 	n->serving = true;
 	clients_start(n->c, n);
 }
 
-void access_stop(struct node *n)
+void access_end(struct node *n)
 {
 	struct vol_stats stats;
 
 	vol_get_stats(n->volume, &stats);
 	n->c->leaseless += stats.leaseless;
 	n->c->compared += stats.compared;
-	clients_die(n->c, n);
 	vol_free(n->volume);
 	if (n->nfs)
 		nfs_free(n->nfs);
@@ -198,6 +209,13 @@ void access_stop(struct node *n)
 	session_free(n->session);
 	n->volume = NULL;
 	n->session = NULL;
+}
+
+void access_stop(struct node *n)
+{
+	clients_die(n->c, n);
+	access_end(n);
+	keeper_stop(n);
 }
 
 void access_recv(struct node *n, const struct msg *m)
@@ -212,6 +230,8 @@ void access_peer(struct node *n, server_id_t peer, bool up)
 
 	if (p->kind == SERVER_HINT && !up)
 		session_hint_down(n->session, peer);
+	if (p->kind == SERVER_HINT && up && n->keeper.successors > 0)
+		session_hint_up(n->session, peer);
 	if (up)
 		vol_peer_up(n->volume, peer);
 	else

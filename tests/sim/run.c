@@ -84,6 +84,7 @@ void run_shape(struct shape *s, const struct run_options *o)
 	        .wan_ms_max = 1 + (unsigned)random_below(&r, 50),
 	};
 	s->long_names &= s->lists;
+	s->restarts = !o->scenario && !o->nfs && (o->restarts || (o->seed > 1000 && o->seed % 3 == 1));
 	s->upgrade = o->upgrade;
 	s->old_programs = !o->hostile && (o->upgrade ? o->seed % 7 != 0 : o->seed % 11 % 3 == 2);
 	if (s->upgrade && !o->until)

@@ -10,6 +10,7 @@ struct run_options {
 	const char *scenario;        /* NULL: random faults */
 	bool nfs;                    /* every other client of data by NFS */
 	bool lists;                  /* every run lists directories */
+	bool restarts;               /* in every run access servers are killed while their keepers live */
 	bool backups;                /* every run has a site that reads without leases */
 	bool upgrade;                /* servers are upgraded, and the level is raised, under the faults */
 	bool lasting;                /* faults that last, and what status says of them (lasting.h) */

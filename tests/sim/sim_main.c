@@ -24,6 +24,7 @@ static const char usage[] =
         "  --bug NAME    plants a bug (see --list): a run is then expected to fail\n"
         "  --nfs         every other client of data reaches its server by NFS\n"
         "  --lists       every run lists directories, not only three in ten\n"
+        "  --restarts    access servers are killed and go on, as in every third run above seed 1000\n"
         "  --backups     every run has a site that reads without leases, not only one in ten\n"
         "  --upgrade     servers get the new release one by one, and the level is raised\n"
         "  --lasting     one or two faults that last; what status says is checked all the time\n"
@@ -89,7 +90,7 @@ static void parse_seeds(struct command *cmd, const char *text)
 
 enum { OPT_SEED = 1, OPT_SEEDS, OPT_SOAK, OPT_SCENARIO, OPT_SITES, OPT_UNTIL, OPT_BUG, OPT_TRACE,
        OPT_JOBS, OPT_LIST, OPT_BUGS, OPT_TWICE, OPT_SCENARIOS, OPT_KEPT, OPT_HOSTILE, OPT_NFS,
-       OPT_LISTS, OPT_BACKUPS, OPT_UPGRADE, OPT_LASTING, OPT_HELP };
+       OPT_LISTS, OPT_RESTARTS, OPT_BACKUPS, OPT_UPGRADE, OPT_LASTING, OPT_HELP };
 
 static const struct option options[] = {
         {"seed", required_argument, NULL, OPT_SEED},
@@ -109,6 +110,7 @@ static const struct option options[] = {
         {"hostile", no_argument, NULL, OPT_HOSTILE},
         {"nfs", no_argument, NULL, OPT_NFS},
         {"lists", no_argument, NULL, OPT_LISTS},
+        {"restarts", no_argument, NULL, OPT_RESTARTS},
         {"backups", no_argument, NULL, OPT_BACKUPS},
         {"upgrade", no_argument, NULL, OPT_UPGRADE},
         {"lasting", no_argument, NULL, OPT_LASTING},
@@ -141,6 +143,9 @@ static void parse_one(struct command *cmd, int opt)
 		break;
 	case OPT_NFS:
 		r->nfs = true;
+		break;
+	case OPT_RESTARTS:
+		r->restarts = true;
 		break;
 	case OPT_LISTS:
 		r->lists = true;

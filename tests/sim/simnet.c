@@ -329,6 +329,12 @@ static void schedule_change(struct simnet *s, unsigned a, unsigned b, nsec_t del
 	world_at(&s->c->w, s->c->w.now + delay, &v->e);
 }
 
+static nsec_t connecting(struct simnet *s)
+{
+	return s->connect_takes ? s->connect_takes
+	                        : world_between(&s->c->w, STREAM_NET, 2 * NSEC_MSEC, 100 * NSEC_MSEC);
+}
+
 void simnet_update(struct simnet *s)
 {
 	for (unsigned a = 0; a < s->c->nodes; a++) {
@@ -337,8 +343,7 @@ void simnet_update(struct simnet *s)
 
 			if (s->pair[a][b].up == up && s->pair[b][a].up == up)
 				continue;
-			schedule_change(s, a, b, up ? world_between(&s->c->w, STREAM_NET, 2 * NSEC_MSEC,
-			                100 * NSEC_MSEC) : world_between(&s->c->w, STREAM_NET,
+			schedule_change(s, a, b, up ? connecting(s) : world_between(&s->c->w, STREAM_NET,
 			                600 * NSEC_MSEC, 1100 * NSEC_MSEC));
 		}
 	}
@@ -359,6 +364,19 @@ void simnet_node_died(struct simnet *s, struct node *n)
 			schedule_change(s, a, b, world_between(&s->c->w, STREAM_NET, 0, 20 * NSEC_MSEC));
 	}
 	simnet_update(s);
+}
+
+void simnet_node_replaced(struct simnet *s, struct node *n, nsec_t gap)
+{
+	for (unsigned i = 0; i < s->c->nodes; i++) {
+		if (i == n->index)
+			continue;
+		s->pair[n->index][i].up = false;
+		s->pair[n->index][i].clogged = false;
+		set_view(s, i, n->index, false);
+		if (s->c->node[i].kind == SERVER_HINT)
+			schedule_change(s, MIN(i, n->index), MAX(i, n->index), gap + connecting(s));
+	}
 }
 
 void simnet_cut(struct simnet *s, unsigned from, unsigned to, bool cut)

@@ -45,6 +45,7 @@ struct simnet_pair {
 struct simnet {
 	struct cluster *c;
 	struct simnet_faults faults;
+	nsec_t connect_takes; /* 0: any time up to 100 ms */
 	nsec_t latency[65][65];              /* by site */
 	struct simnet_pair pair[NODES_MAX][NODES_MAX];
 	struct simnet_hook hook[SIMNET_HOOKS_MAX];
@@ -64,6 +65,8 @@ void simnet_arrived(struct simnet *s, const struct node *from, struct node *n, s
 void simnet_update(struct simnet *s);
 /* The node died: peers notice at once (reset) or by missing pings. */
 void simnet_node_died(struct simnet *s, struct node *n);
+/* Its connections are reset, and a new process dials after `gap`. */
+void simnet_node_replaced(struct simnet *s, struct node *n, nsec_t gap);
 void simnet_cut(struct simnet *s, unsigned from, unsigned to, bool cut); /* one way */
 void simnet_cut_site(struct simnet *s, uint16_t site, bool cut);         /* both ways, all others */
 void simnet_heal(struct simnet *s);

@@ -1,6 +1,7 @@
 #include "access-server/nfs/wire/record.h"
 
 #include "access-server/nfs/wire/rpc.h"
+#include "common/base/iobuf_shared.h"
 #include "common/base/mem.h"
 
 /* with so much bulk data to come, it is read directly into its buffer */
@@ -97,7 +98,7 @@ static int look(struct record_rx *rx)
 	CHECK(at <= r->head_bytes);
 	if (len > rx->limits.bulk_bytes)
 		return ERR_CORRUPT;
-	r->bulk.buf = iobuf_new(len);
+	r->bulk.buf = iobuf_new_shared(len);
 	if (!r->bulk.buf) {
 		rx->looked = false;
 		return -ENOMEM;

@@ -69,13 +69,15 @@ bool space_waits(const struct file *f)
 static bool buffer_takes(const struct file *f, const struct vol_req *req)
 {
 	const struct volume *v = f->v;
+	/* Entries share their data with records, but may stay longer. A replay has its entry already. */
+	const uint64_t used = MAX(v->blocks.buffered, req->flags & VOL_F_REPLAY ? 0 : v->ledger.bytes);
 	uint64_t limit = PLANTED(VOLUME_BUG_UNBOUNDED) ? UINT64_MAX / 2 : v->config.buffer_bytes;
 
 	if (req->flags & VOL_F_WRITEBACK)
 		limit += limit / 4;
-	else if (f->blocks.backlog.unsettled + req->data.len > limit / LITTLE_SHARE)
+	else if (MAX(f->blocks.backlog.unsettled, f->ledger.bytes) + req->data.len > limit / LITTLE_SHARE)
 		limit -= limit / 8;
-	return v->blocks.buffered == 0 || v->blocks.buffered + req->data.len <= limit;
+	return used == 0 || used + req->data.len <= limit;
 }
 
 static bool backlog_takes(struct file *f, const struct vol_req *req)

@@ -13,6 +13,7 @@
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"
+#include "common/ledger/ledger.h"
 
 #define ATTR_VALID_MAX (500 * NSEC_MSEC)
 #define ERRORS_MAX 1024 /* files that are kept only to report an error */
@@ -51,6 +52,7 @@ struct file_engine {
 
 	struct handle *handles;
 	int error;       /* kept for the next fsync: data was lost while nobody had the file open */
+	struct row_error *error_row;
 	uint64_t losses; /* how often acknowledged data may have been lost */
 
 	unsigned known;         /* to these front ends, by front.bit */
@@ -82,6 +84,7 @@ struct vol_engine {
 	struct vol_req *fenced; /* requests that wait for a valid session */
 	struct handle *handles;
 	uint64_t next_handle;
+	struct result *results;
 	unsigned errors; /* files with an error that was not reported yet */
 	uint64_t losses; /* of all files */
 	struct front *fronts;
@@ -119,6 +122,7 @@ enum req_flag {
 	REQ_INTERRUPTED = 1, /* the caller got a signal: ends where that is possible */
 	REQ_TOLD = 2,        /* the other front ends have dropped what it changed */
 	REQ_IN_CALL = 4,     /* req_state.op is a struct req_call */
+	REQ_ENDED = 8,       /* one with VOL_F_REPLAY, which is delivered to nobody, is complete */
 };
 static_assert(sizeof(struct req_state) <= sizeof(((struct vol_req *)0)->backend), "fits");
 static inline struct req_state *rs(struct vol_req *req)
@@ -140,6 +144,27 @@ void req_defer(struct volume *v, struct vol_req *req);
 void deferred_run(struct volume *v, void (*dispatch)(struct volume *v, struct vol_req *req));
 /* The file whose loss would make a successful answer wrong, if the session ends before it is delivered. */
 struct file *req_held_file(struct volume *v, const struct vol_req *req);
+
+/* --- results.c: what requests have done that must not run twice --- */
+
+struct result {
+	struct result *prev, *next;
+	uint64_t request;
+	struct row_result *row; /* NULL: it has to run again */
+	bool claimed;           /* its request is here */
+};
+
+void result_note(struct volume *v, struct vol_req *req, int rc); /* from its outputs */
+void result_note_cut(struct volume *v, struct vol_req *req);     /* only the change of size is done */
+void result_void(struct volume *v, uint64_t request);            /* its effect was dropped */
+struct result *result_find(struct volume *v, uint64_t request);
+struct result *result_new(struct volume *v, uint64_t request, struct row_result *row);
+void result_set(struct volume *v, struct result *r, const struct row_result *row);
+bool result_expect(struct volume *v, uint64_t request); /* it is kept for that request; false: there is none */
+void result_claim(struct volume *v, struct vol_req *req);
+const struct row_result *result_before(const struct vol_req *req); /* NULL: no predecessor has carried it out */
+void result_free(struct volume *v, struct result *r);
+void results_free_unclaimed(struct volume *v);
 
 /* --- wake.c ---
  *
@@ -231,12 +256,14 @@ struct handle {
 	bool lost; /* every call through it gives -EIO */
 	bool read_only;
 	bool sync_fails; /* it only reads, and goes on; but data was dropped while it was open */
+	struct row_handle *row; /* NULL: it ends with the process */
 };
 void handle_open(struct volume *v, struct file *f, struct vol_req *req); /* sets req->out_handle */
 bool handles_write(const struct file *f); /* true if one of them allows writing and is not lost */
 struct handle *handle_find(struct volume *v, uint64_t id); /* NULL: no such handle */
 void handle_close(struct volume *v, struct handle *h);
 void handle_lose(struct handle *h);
+void handles_inherit(struct volume *v); /* with the errors that files keep */
 void handles_fail_syncs(struct file *f);
 void file_count_loss(struct file *f); /* answers that are not delivered yet become -EIO */
 void file_keep_error(struct file *f); /* the next fsync gives -EIO, */
@@ -267,6 +294,7 @@ void cache_filled(struct file *f, const struct vol_req *req); /* the answer to `
 void cache_attr_given(struct file *f, nsec_t valid);
 void cache_acl_given(struct file *f, bool cached);
 void cache_distrust(struct file *f); /* old pages may be left: the next open drops them */
+void cache_new_file(struct file *f); /* it was created just now, so there are none */
 void cache_opened(struct file *f, const struct vol_req *req);
 void cache_invalidate(struct file *f);        /* front ends drop its pages and attributes, if they got any */
 void cache_invalidate_anyway(struct file *f); /* ... or without that condition */

@@ -23,6 +23,7 @@ struct file *file_get(struct volume *v, uint64_t ino)
 	f = mem_new(sizeof(*f));
 	f->v = v;
 	f->ino = ino;
+	f->engine.cache_suspect = v->inherit.successor; /* the kernel may have pages from a predecessor */
 	file_init(f);
 	HASH_ADD(hh, v->engine.files, ino, sizeof(ino), f);
 	table_grow_early(&f->hh);
@@ -37,7 +38,7 @@ void file_free(struct file *f)
 	while (f->engine.handles)
 		handle_close(v, f->engine.handles);
 	cache_inval_forget(f);
-	v->engine.errors -= f->engine.error != 0;
+	(void)file_take_error(f);
 	revoke_file_free(f);
 	woken_forget(f);
 	HASH_DEL(v->engine.files, f);
@@ -82,7 +83,7 @@ bool file_quiescent(const struct file *f)
 {
 	return !f->engine.waiting && !f->io.flushing && !f->engine.ops && !f->io.reads && !f->blocks.scans &&
 	       !f->io.scan_ops && !f->blocks.records && f->lease.phase == PHASE_IDLE && !f->recovery.run &&
-	       !f->io.asks_n;
+	       !f->io.asks_n && !f->ledger.inherited;
 }
 
 bool file_lease_good(const struct file *f, enum lease_mode mode)

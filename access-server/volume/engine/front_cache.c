@@ -22,6 +22,12 @@ void cache_distrust(struct file *f)
 	f->engine.cache_suspect = true;
 }
 
+void cache_new_file(struct file *f)
+{
+	if (f->v->inherit.successor && !f->engine.inval_cookie)
+		f->engine.cache_suspect = false;
+}
+
 /* An open that does not keep the kernel's pages drops them; that of another front end does not. */
 void cache_opened(struct file *f, const struct vol_req *req)
 {

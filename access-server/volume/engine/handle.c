@@ -1,15 +1,55 @@
 /* Open files, and how they learn that data was lost (trap A9). */
 #include "access-server/volume/state.h"
 
-void handle_open(struct volume *v, struct file *f, struct vol_req *req)
+static void keep(struct handle *h)
+{
+	const struct row_handle row = {h->id, h->f->ino, h->read_only, h->lost, h->sync_fails, 0};
+
+	h->row = ledger_replace(h->f->v->config.ledger, h->row, ROW_HANDLE, &row, sizeof(row));
+}
+
+static struct handle *handle_new(struct file *f, uint64_t id, bool read_only)
 {
 	struct handle *h = mem_new(sizeof(*h));
 
-	h->id = ++v->engine.next_handle;
+	h->id = id;
 	h->f = f;
-	h->read_only = req->flags & VOL_F_READ_ONLY;
-	HASH_ADD(hh, v->engine.handles, id, sizeof(h->id), h);
+	h->read_only = read_only;
+	HASH_ADD(hh, f->v->engine.handles, id, sizeof(h->id), h);
 	DL_APPEND(f->engine.handles, h);
+	return h;
+}
+
+void handles_inherit(struct volume *v)
+{
+	const struct ledger_rows handles = ledger_inherited(v->config.ledger, ROW_HANDLE);
+	const struct ledger_rows errors = ledger_inherited(v->config.ledger, ROW_ERROR);
+
+	v->engine.next_handle = v->ledger.row->last_handle;
+	for (size_t i = 0; i < handles.n; i++) {
+		struct row_handle *row = handles.row[i];
+		struct handle *h = handle_new(file_get(v, row->ino), row->id, row->read_only);
+
+		h->lost = row->lost;
+		h->sync_fails = row->sync_fails;
+		h->row = row;
+	}
+	for (size_t i = 0; i < errors.n; i++) {
+		struct file *f = file_get(v, ((struct row_error *)errors.row[i])->ino);
+
+		f->engine.error_row = errors.row[i];
+		file_keep_error(f);
+	}
+}
+
+void handle_open(struct volume *v, struct file *f, struct vol_req *req)
+{
+	struct handle *h = handle_new(f, ++v->engine.next_handle, req->flags & VOL_F_READ_ONLY);
+
+	if (req->id && v->config.ledger) {
+		ledger_store(v->config.ledger, &v->ledger.row->last_handle, h->id);
+		keep(h);
+	}
 	front_knows(f, req);
 	req->out_handle = h->id;
 }
@@ -36,6 +76,7 @@ void handle_close(struct volume *v, struct handle *h)
 {
 	DL_DELETE(h->f->engine.handles, h);
 	HASH_DEL(v->engine.handles, h);
+	ledger_drop(v->config.ledger, h->row);
 	mem_free(h);
 }
 
@@ -43,14 +84,19 @@ void handle_lose(struct handle *h)
 {
 	h->f->v->stats.lost_handles += !h->lost;
 	h->lost = true;
+	if (h->row)
+		keep(h);
 }
 
 void handles_fail_syncs(struct file *f)
 {
 	struct handle *h;
 
-	DL_FOREACH(f->engine.handles, h)
+	DL_FOREACH(f->engine.handles, h) {
 		h->sync_fails = true;
+		if (h->row)
+			keep(h);
+	}
 }
 
 void file_count_loss(struct file *f)
@@ -61,8 +107,13 @@ void file_count_loss(struct file *f)
 
 void file_keep_error(struct file *f)
 {
+	const struct row_error row = {.ino = f->ino, .rc = -EIO};
+	struct ledger *l = f->v->config.ledger;
+
 	f->v->engine.errors += f->engine.error == 0;
-	f->engine.error = -EIO;
+	f->engine.error = row.rc;
+	if (l)
+		f->engine.error_row = ledger_replace(l, f->engine.error_row, ROW_ERROR, &row, sizeof(row));
 }
 
 int file_take_error(struct file *f)
@@ -71,6 +122,8 @@ int file_take_error(struct file *f)
 
 	f->v->engine.errors -= error != 0;
 	f->engine.error = 0;
+	ledger_drop(f->v->config.ledger, f->engine.error_row);
+	f->engine.error_row = NULL;
 	return error;
 }
 
@@ -96,4 +149,14 @@ void vol_handle_set_writes(struct volume *v, uint64_t handle, bool writes)
 		return;
 	h->read_only = !writes;
 	h->sync_fails &= !writes; /* as if it was opened now */
+}
+
+void vol_lose_writers(struct volume *v, uint64_t ino)
+{
+	struct file *f = file_find(v, ino);
+
+	for (struct handle *h = f ? f->engine.handles : NULL; h; h = h->next)
+		if (!h->read_only)
+			handle_lose(h);
+	session_commit(v->session);
 }

@@ -79,6 +79,12 @@ void vol_complete(struct volume *v, struct vol_req *req, int rc)
 	struct file *f = rs(req)->f;
 
 	req->rc = rc;
+	if (req->flags & VOL_F_REPLAY) {
+		rs(req)->flags |= REQ_ENDED;
+		file_wake(f);
+		return;
+	}
+	result_note(v, req, rc);
 	if (f && (req->op == VOL_READ || req->op == VOL_WRITE))
 		rs(req)->grant = f->lease.grant;
 	if (f && rc == 0)

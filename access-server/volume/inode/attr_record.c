@@ -131,6 +131,7 @@ static bool record(struct file *f, int64_t ahead, bool unowed)
 	attr_times_recorded(f, (struct times){(int64_t)a.mtime, (int64_t)a.ctime}, false);
 	if (firm)
 		f->inode.durable.firm_n = f->blocks.n;
+	entries_sized(f);
 	f->inode.durable.times_ahead = ahead != 0;
 	if (ahead)
 		timer_set(f->v, &f->inode.timer, f->v->now + VOL_TIMES_AHEAD);

@@ -3,7 +3,17 @@
 
 void file_fill_attr(struct file *f, struct msg_r_inode *out)
 {
+	const struct row_file *shown = f->ledger.inherited && f->ledger.row->sized ? f->ledger.row : NULL;
+
 	*out = f->inode.catalog;
+	if (shown) { /* the catalog's are old, and a replay goes through earlier ones */
+		out->size = shown->size;
+		out->pages = shown->pages;
+		out->atime = shown->atime;
+		out->mtime = shown->mtime;
+		out->ctime = MAX(shown->ctime, out->ctime);
+		return;
+	}
 	if (f->lease.mode == LEASE_NONE || !file_regular(f))
 		return;
 	out->size = f->inode.current.size;
@@ -17,7 +27,7 @@ bool file_attr_cached(struct file *f)
 {
 	if (f->names.statahead && f->inode.known && PLANTED(VOLUME_BUG_AHEAD_KEPT))
 		return true;
-	if (!f->inode.known || !f->names.meta)
+	if (!f->inode.known || !f->names.meta || f->ledger.inherited)
 		return false;
 	if (!PLANTED(VOLUME_BUG_SERVES_LAPSED) && !session_shared_valid(f->v->session))
 		return false;
@@ -55,6 +65,7 @@ void attr_dirty(struct file *f, bool size)
 	if (f->inode.n_reported && !PLANTED(VOLUME_BUG_TOLD_TWICE))
 		writer_skip_number(f);
 	f->inode.n_reported = f->inode.reporting = false;
+	file_keep_sizes(f);
 	timer_set_sooner(f->v, &f->inode.timer, (f->v->now + LAZY) / LAZY_STEP * LAZY_STEP);
 }
 
@@ -90,4 +101,21 @@ void attr_set_times(struct file *f, const struct vol_req *req)
 	f->inode.current.ctime = MAX(wall, f->inode.current.ctime + 1);
 	f->inode.times_set = true;
 	attr_dirty(f, false);
+}
+
+/* A recovery finds times that are a little early or late, and a replay sets them anew. */
+void attr_restore_times(struct file *f, const struct sizes *s, bool set)
+{
+	struct sizes *now = &f->inode.current;
+
+	if (now->atime == s->atime && now->mtime == s->mtime && now->ctime == s->ctime)
+		return;
+	*now = (struct sizes){now->size, s->atime, s->mtime, s->ctime};
+	f->inode.times_set |= set;
+	attr_dirty(f, false);
+}
+
+void attr_hurry(struct file *f)
+{
+	timer_set_sooner(f->v, &f->inode.timer, f->v->now);
 }

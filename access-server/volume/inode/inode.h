@@ -82,6 +82,9 @@ void attr_dirty(struct file *f, bool size); /* they have to be recorded again */
 void attr_touch(struct file *f);            /* sets mtime and ctime after a change of data */
 void attr_resize(struct file *f, uint64_t size);
 void attr_set_times(struct file *f, const struct vol_req *setattr);
+/* To those that a predecessor has shown. `set`: by utimensat(2) or the like, and not recorded. */
+void attr_restore_times(struct file *f, const struct sizes *s, bool set);
+void attr_hurry(struct file *f); /* they are recorded or reported now, not within a second */
 
 /* --- trim.c: the pending truncate --- */
 

@@ -62,6 +62,7 @@ void report_accepted(struct file *f, const struct msg_op_release *m)
 		return;
 	f->inode.size_dirty = f->inode.times_dirty = f->inode.times_set = false;
 	durable_times_current(f);
+	entries_sized(f);
 	timer_stop(f->v, &f->inode.timer);
 }
 

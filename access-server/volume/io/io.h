@@ -52,6 +52,12 @@ void close_submit(struct file *f, struct vol_req *req);
 void flush_submit(struct file *f, struct vol_req *req);
 void io_file_free(struct file *f);
 
+/* --- again.c: requests with a result_before() --- */
+
+void again_submit(struct volume *v, struct vol_req *req);
+bool again_takes(const struct vol_req *req); /* again_try() is its op_try(), and it needs no lease */
+bool again_try(struct file *f, struct vol_req *req);
+
 /* --- read.c, scan_op.c, write.c --- */
 
 void reads_abort(struct file *f);                     /* the requests wait again */

@@ -18,6 +18,7 @@ enum need op_need(const struct file *f, const struct vol_req *req)
 
 	switch ((int)req->op) {
 	case VOL_GETATTR:
+	case VOL_CREATE:
 	case VOL_LINK:
 		return step == STEP_LEASE ? NEED_SHARED : NEED_NOTHING;
 	case VOL_SETATTR:
@@ -37,10 +38,12 @@ enum need op_need(const struct file *f, const struct vol_req *req)
 	}
 }
 
-/* One for each operation with ROUTE_FILE. A LINK ends here, to get its attributes. */
+/* One for each operation with ROUTE_FILE. A LINK ends here, to get its attributes, and so does the
+ * CREATE of a predecessor. */
 static bool (*const tries[])(struct file *f, struct vol_req *req) = {
         [VOL_GETATTR] = getattr_try,
         [VOL_LINK] = getattr_try,
+	[VOL_CREATE] = getattr_try,
         [VOL_SETATTR] = setattr_try,
         [VOL_OPEN] = open_try,
         [VOL_READ] = read_try,
@@ -157,6 +160,18 @@ bool getattr_try(struct file *f, struct vol_req *req)
 
 /* --- SETATTR: size first, then times under the lease, then what the catalog keeps --- */
 
+/* Only the attributes for the answer are missing. */
+static void setattr_done(struct file *f, struct vol_req *req)
+{
+	result_note(f->v, req, 0);
+	(void)getattr_try(f, req);
+}
+
+void setattr_goes_on(struct vol_req *req, bool only_cut)
+{
+	rs(req)->step = MAX(rs(req)->step, (uint32_t)(only_cut ? STEP_TIMES : STEP_ASKED_FREE));
+}
+
 static void on_setattr(struct file *f, struct vol_req *req, const struct msg *m, ticket_t ticket)
 {
 	int rc = m ? vol_status_errno(m->r_status.status) : -EIO;
@@ -167,7 +182,7 @@ static void on_setattr(struct file *f, struct vol_req *req, const struct msg *m,
 	if (req && m && m->r_status.status == STATUS_BUSY)
 		file_requeue(f, req); /* somebody has just taken the file */
 	else if (req && rc == 0 && file_held_remotely(f))
-		(void)getattr_try(f, req);
+		setattr_done(f, req);
 	else if (req)
 		file_complete_attr(f, req, rc);
 }
@@ -218,17 +233,18 @@ bool setattr_try(struct file *f, struct vol_req *req)
 	if (catalog)
 		setattr_catalog(f, req, catalog);
 	else
-		getattr_try(f, req);
+		setattr_done(f, req);
 	return true;
 }
 
 /* The file was cut, or that failed. Does the rest of a SETATTR or OPEN. */
 void setattr_after_truncate(struct file *f, struct vol_req *req, int rc)
 {
-	if (rc < 0) {
+	if (rc < 0 || req->flags & VOL_F_REPLAY) {
 		vol_complete(f->v, req, rc);
 		return;
 	}
+	result_note_cut(f->v, req);
 	if (req->op == VOL_OPEN) {
 		handle_open(f->v, f, req);
 		vol_complete(f->v, req, 0);

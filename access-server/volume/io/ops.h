@@ -15,6 +15,7 @@ bool fallocate_try(struct file *f, struct vol_req *req);
 bool seek_try(struct file *f, struct vol_req *req);
 
 void setattr_after_truncate(struct file *f, struct vol_req *req, int rc);
+void setattr_goes_on(struct vol_req *req, bool only_cut); /* behind what a predecessor has done of it */
 void file_complete_attr(struct file *f, struct vol_req *req, int rc); /* completes it with attributes */
 void flush_wait(struct file *f, struct vol_req *req, uint64_t n);
 void mapped_written(struct file *f);

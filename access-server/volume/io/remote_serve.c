@@ -301,10 +301,12 @@ void holder_attr_arrived(struct volume *v, const struct msg *m)
 	                               .what = q.what, .off = q.off, .along = q.along};
 	struct file *f = file_find(v, ino);
 	/* Not known yet, or on its way back after a recovery that failed; the leader asks again. */
-	bool unsure = f && (f->lease.phase == PHASE_ASK || f->lease.phase == PHASE_RECOVER ||
-	                    f->lease.phase == PHASE_RECLAIM ||
+	bool unsure = f && (f->ledger.inherited || f->lease.phase == PHASE_ASK ||
+	                    f->lease.phase == PHASE_RECOVER || f->lease.phase == PHASE_RECLAIM ||
 	                    (f->lease.unserved && !PLANTED(VOLUME_BUG_TOLD_UNRECOVERED)));
 
+	if (f)
+		file_want(f);
 	if (!well_formed(&q) || (unsure ? peer : !f || f->lease.mode != LEASE_EXCLUSIVE)) {
 		refuse(v, ino, ask);
 		return;

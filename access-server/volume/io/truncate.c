@@ -19,6 +19,12 @@ static void zero_part(struct file *f, const struct scan_entry *e, uint64_t off, 
 		writer_add(b, &zeros);
 }
 
+static void resize_begins(struct file *f, struct vol_req *req, uint64_t size)
+{
+	entry_new(f, req, (struct row_entry){.kind = ENTRY_RESIZE, .off = size, .owed = true},
+	          (struct slice){0});
+}
+
 static void cut(struct scan_op *op)
 {
 	struct file *f = op->f;
@@ -32,6 +38,7 @@ static void cut(struct scan_op *op)
 		file_requeue(f, req); /* another truncate was faster */
 		return;
 	}
+	resize_begins(f, req, size);
 	attr_resize(f, size);
 	attr_touch(f);
 	if (s->n > 0 && !PLANTED(VOLUME_BUG_NO_TRIM)) {
@@ -41,6 +48,7 @@ static void cut(struct scan_op *op)
 		trim_zeroed(f);
 		file_hurry(f);
 	}
+	entry_applied(f);
 	scan_op_end(op);
 	setattr_after_truncate(f, req, 0);
 	file_wake(f);
@@ -77,9 +85,12 @@ bool truncate_try(struct file *f, struct vol_req *req)
 		scan_op_start(f, req, size / bytes, FILE_BYTES_MAX / bytes - 1, cut);
 		return true;
 	}
-	if (size > f->inode.current.size)
+	if (size > f->inode.current.size) {
+		resize_begins(f, req, size);
 		attr_resize(f, size);
+	}
 	attr_touch(f);
+	entry_applied(f);
 	setattr_after_truncate(f, req, 0);
 	return true;
 }
@@ -93,27 +104,32 @@ static uint64_t range_end(const struct vol_req *req)
 	return __builtin_add_overflow(req->off, req->len, &end) ? UINT64_MAX : end;
 }
 
-static void grow(struct file *f, struct vol_req *req)
+/* `zeroed`: the blocks in its range; NULL if none is to be zeroed. */
+static void allocate(struct file *f, struct vol_req *req, const struct scan *zeroed)
 {
-	uint64_t end = range_end(req);
+	const uint64_t end = range_end(req);
+	const bool grows = !(req->flags & (VOL_F_KEEP_SIZE | VOL_F_PUNCH)) && end > f->inode.current.size;
+	const enum entry_kind kind = !zeroed ? ENTRY_GROW : grows ? ENTRY_ZERO_AND_GROW : ENTRY_ZERO;
 
 	req->size_before = f->inode.current.size;
-	if (!(req->flags & VOL_F_KEEP_SIZE) && !(req->flags & VOL_F_PUNCH) && end > f->inode.current.size)
+	if (zeroed || grows)
+		entry_new(f, req,
+		          (struct row_entry){.kind = kind, .off = req->off, .len = req->len, .owed = true},
+		          (struct slice){0});
+	for (unsigned i = 0; zeroed && i < zeroed->n; i++)
+		zero_part(f, &zeroed->entry[i], req->off, end, 0);
+	if (grows)
 		attr_resize(f, end);
 	attr_touch(f);
+	entry_applied(f);
 	cache_filled(f, req);
 	vol_complete(f->v, req, 0);
 }
 
 static void punch(struct scan_op *op)
 {
-	struct file *f = op->f;
-	struct vol_req *req = op->req;
-
-	for (unsigned i = 0; i < op->scan->n; i++)
-		zero_part(f, &op->scan->entry[i], req->off, range_end(req), 0);
+	allocate(op->f, op->req, op->scan);
 	scan_op_end(op);
-	grow(f, req);
 }
 
 /* Space that is allocated in so large pieces must be there now. It is not kept for the file (no replica has
@@ -142,7 +158,7 @@ static bool asks_for_room(struct file *f, struct vol_req *req)
 {
 	struct msg m = {.type = MSG_TYPE_q_statfs};
 
-	if (req->flags & (VOL_F_PUNCH | VOL_F_ZERO_RANGE) || req->len < ALLOCATE_ASKS_BYTES ||
+	if (req->flags & (VOL_F_PUNCH | VOL_F_ZERO_RANGE | VOL_F_REPLAY) || req->len < ALLOCATE_ASKS_BYTES ||
 	    rs(req)->step == STEP_ROOM)
 		return false;
 	req_call(f, req, &m, on_room);
@@ -165,6 +181,6 @@ bool fallocate_try(struct file *f, struct vol_req *req)
 	if ((req->flags & (VOL_F_PUNCH | VOL_F_ZERO_RANGE)) && req->off < f->inode.current.size)
 		scan_op_start(f, req, req->off / bytes, (MIN(end, f->inode.current.size) - 1) / bytes, punch);
 	else
-		grow(f, req);
+		allocate(f, req, NULL);
 	return true;
 }

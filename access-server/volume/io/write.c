@@ -39,8 +39,10 @@ static int space_ready(struct file *f, uint64_t off, uint64_t end)
 	return all;
 }
 
-/* 1: all blocks of [off, end) are known, and *room says if there is space. 0: not yet. */
-static int blocks_ready(struct file *f, uint64_t off, uint64_t end, bool *room)
+/* 1: all blocks of [off, end) are known, and *room says if there is space. 0: not yet. A replay was accepted
+ * long ago and cannot be refused: its records wait for space, as do those whose promise a core server has
+ * lost. */
+static int blocks_ready(struct file *f, const struct vol_req *req, uint64_t off, uint64_t end, bool *room)
 {
 	uint64_t bytes = file_block_bytes(f);
 	bool known = true;
@@ -52,7 +54,7 @@ static int blocks_ready(struct file *f, uint64_t off, uint64_t end, bool *room)
 	}
 	if (!known)
 		return 0;
-	rc = space_ready(f, off, end);
+	rc = req->flags & VOL_F_REPLAY ? 1 : space_ready(f, off, end);
 	*room = rc > 0;
 	return rc < 0 ? rc : 1;
 }
@@ -96,16 +98,18 @@ static void write_done(struct file *f, struct vol_req *req, bool unowed)
 	flush_wait(f, req, f->blocks.n);
 }
 
-/* Takes a reference to the data, or copies a small write out of a large buffer, so that this gets free. */
-static bool own_data(struct slice in, struct slice *out)
+/* Takes a reference to the data, or copies a small write out of a large buffer, so that this gets free. Data
+ * for an entry is also copied if it would not outlive the process. */
+static bool own_data(const struct volume *v, struct slice in, struct slice *out)
 {
+	const bool lasts = !v->config.ledger || in.len <= ENTRY_INLINE_MAX || iobuf_place(in.buf);
 	struct iobuf *copy;
 
-	if (in.len >= in.buf->size / 4 || in.buf->size <= PAGE_BYTES) {
+	if (lasts && (in.len >= in.buf->size / 4 || in.buf->size <= PAGE_BYTES)) {
 		*out = (struct slice){iobuf_get(in.buf), in.off, in.len};
 		return true;
 	}
-	copy = iobuf_new(in.len);
+	copy = iobuf_new_shared(in.len);
 	if (!copy)
 		return false;
 	memcpy(copy->data, slice_data(in), in.len);
@@ -113,12 +117,41 @@ static bool own_data(struct slice in, struct slice *out)
 	return true;
 }
 
+/* Takes the reference of `data`. */
+static void write_now(struct file *f, struct vol_req *req, struct slice data, uint64_t off, bool unowed)
+{
+	const bool attr_unowed = unowed && !f->inode.size_dirty && !f->inode.times_set;
+	const uint64_t end = off + data.len;
+	struct volume *v = f->v;
+
+	req->out_off = off;
+	req->out_len = data.len;
+	entry_new(f, req, (struct row_entry){.kind = ENTRY_WRITE, .off = off, .len = data.len, .owed = !unowed},
+	          data);
+	CHECK(!PLANTED(VOLUME_POISON) || data.len != 6 || memcmp(slice_data(data), "poison", 6) != 0);
+	write_pieces(f, data, off, end, unowed);
+	iobuf_put(data.buf);
+	attr_touch(f);
+	if (end > f->inode.current.size)
+		attr_resize(f, end);
+	entry_applied(f);
+	v->stats.writes++;
+	f->io.written_at = v->now;
+	if (req->flags & VOL_F_WRITEBACK)
+		mapped_written(f);
+	cache_filled(f, req);
+	if (req->flags & (VOL_F_DSYNC | VOL_F_SYNC))
+		write_done(f, req, attr_unowed);
+	else
+		vol_complete(v, req, 0);
+}
+
 bool write_try(struct file *f, struct vol_req *req)
 {
 	struct volume *v = f->v;
 	bool append = req->flags & VOL_F_APPEND && !PLANTED(VOLUME_BUG_APPEND_EARLY);
 	uint64_t off = append ? f->inode.current.size : req->off, end;
-	bool durable = (req->flags & (VOL_F_DSYNC | VOL_F_SYNC)) != 0, room = false, unowed, attr_unowed;
+	bool durable = (req->flags & (VOL_F_DSYNC | VOL_F_SYNC)) != 0, room = false;
 	struct slice data;
 	int rc;
 
@@ -140,7 +173,7 @@ bool write_try(struct file *f, struct vol_req *req)
 	}
 	if (f->recovery.partial && end > f->inode.current.size)
 		return false;
-	rc = blocks_ready(f, off, end, &room);
+	rc = blocks_ready(f, req, off, end, &room);
 	if (rc < 0) {
 		vol_complete(v, req, rc);
 		return true;
@@ -151,28 +184,11 @@ bool write_try(struct file *f, struct vol_req *req)
 		return false;
 	if (!room)
 		return space_wait(f, req);
-	if (!buffer_has_room(f, req) || !own_data(req->data, &data)) {
+	if (!buffer_has_room(f, req) || !own_data(v, req->data, &data)) {
 		buffer_wait(f, req);
 		return true;
 	}
 	/* Nobody is told of a durable write before it is flushed, and it can be done again (reclaim.c). */
-	unowed = durable && !append;
-	attr_unowed = unowed && !f->inode.size_dirty && !f->inode.times_set;
-	write_pieces(f, data, off, end, unowed);
-	iobuf_put(data.buf);
-	attr_touch(f);
-	if (end > f->inode.current.size)
-		attr_resize(f, end);
-	v->stats.writes++;
-	f->io.written_at = v->now;
-	if (req->flags & VOL_F_WRITEBACK)
-		mapped_written(f);
-	cache_filled(f, req);
-	req->out_off = off;
-	req->out_len = req->data.len;
-	if (durable)
-		write_done(f, req, attr_unowed);
-	else
-		vol_complete(v, req, 0);
+	write_now(f, req, data, off, durable && !append);
 	return true;
 }

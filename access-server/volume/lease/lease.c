@@ -69,6 +69,7 @@ void lease_call_cancel(struct file *f)
 
 void lease_fini(struct file *f)
 {
+	replay_stop(f);
 	lease_call_cancel(f);
 	timer_stop(f->v, &f->lease.timer);
 	file_lru_remove(f);
@@ -159,7 +160,11 @@ static void ask_failed(struct file *f, const struct msg *m)
 	lease_set_phase(f, PHASE_IDLE);
 	if (rc != -ENOENT && rc != -ESTALE) {
 		timer_set(f->v, &f->lease.timer, f->v->now + ASK_AGAIN);
+	} else if (file_inherited_owes(f) && (f->engine.handles || f->names.inherited_lost)) { /* not deleted */
+		lease_lost(f, "the catalog does not know the file", 0);
 	} else {
+		if (f->ledger.inherited)
+			lease_none(f);
 		background_goes_on(f, false);
 		file_waiting_end(f, -ESTALE);
 		file_wake(f); /* a recall may have come meanwhile */
@@ -226,9 +231,10 @@ static void on_lease(struct session_call *c, const struct msg *m)
 
 void lease_came_along(struct file *f, const struct msg_r_inode *r)
 {
-	if (f->lease.mode != LEASE_NONE || f->lease.phase != PHASE_IDLE)
+	if (f->lease.mode != LEASE_NONE || f->lease.phase != PHASE_IDLE || f->ledger.inherited)
 		return;
 	if (r->lease == LEASE_EXCLUSIVE) {
+		cache_new_file(f);
 		f->lease.epoch = r->epoch;
 		f->lease.announced = USE_WRITE;
 		inode_created(f, r->size);
@@ -258,6 +264,12 @@ void lease_ask(struct file *f, enum lease_mode mode)
 
 	if (f->lease.timer.slot && f->lease.timer.due > f->v->now)
 		return; /* the leader refused a moment ago */
+	if (f->ledger.inherited && !resume_may_ask(f))
+		return;
+	if (f->ledger.inherited) { /* without `above` the holder gets its old epoch, and no recovery */
+		mode = LEASE_EXCLUSIVE;
+		f->lease.above = MAX(f->lease.above, f->lease.epoch + !PLANTED(VOLUME_BUG_OLD_EPOCH));
+	}
 	if (f->lease.again)
 		mode = LEASE_EXCLUSIVE; /* blocks that were decided in this epoch must not be decided again */
 	lease_set_phase(f, PHASE_ASK);
@@ -266,6 +278,10 @@ void lease_ask(struct file *f, enum lease_mode mode)
 	if (mode == LEASE_EXCLUSIVE)
 		write_ahead(f);
 	f->lease.asked_use = uses_waiting(f);
+	if (f->ledger.inherited)
+		f->lease.asked_use = f->ledger.entries ? USE_WRITE
+		                                       : (enum file_use)MIN((uint16_t)f->lease.asked_use,
+		                                                            f->ledger.row->use);
 	m.op_lease.ino = f->ino;
 	m.op_lease.use = (uint8_t)f->lease.asked_use;
 	m.op_lease.mode = (uint8_t)mode;
@@ -280,9 +296,9 @@ void lease_again(struct file *f)
 {
 	uint64_t epoch = f->lease.epoch;
 
-	lease_none(f);
-	background_goes_on(f, true);
 	f->lease.above = MAX(f->lease.above, epoch + 1);
+	lease_rewind(f);
+	background_goes_on(f, true);
 	lease_ask(f, LEASE_EXCLUSIVE);
 }
 
@@ -364,7 +380,7 @@ void file_expire(struct file *f)
 }
 
 /* Each room resets what it keeps for one lease. */
-void lease_drop(struct file *f)
+static void drop(struct file *f)
 {
 	lease_call_abandon(f);
 	lease_move(f, f->lease.phase == PHASE_RECLAIM ? PHASE_RECLAIM : PHASE_IDLE, LEASE_NONE);
@@ -380,6 +396,27 @@ void lease_drop(struct file *f)
 	f->lease.stale_reported = f->lease.recalled = f->lease.unserved = false;
 	timer_stop(f->v, &f->lease.timer);
 	flush_check(f); /* at once: the next lease numbers its records anew */
+}
+
+/* Entries that are left have only waited for the release. Those that are lost were dropped before. */
+void lease_drop(struct file *f)
+{
+	replay_stop(f);
+	entries_drop(f, false);
+	file_inherited_no_more(f);
+	drop(f);
+}
+
+void lease_rewind(struct file *f)
+{
+	if (!f->ledger.inherited) {
+		lease_none(f);
+		return;
+	}
+	replay_stop(f);
+	entries_rewind(f);
+	lease_set_phase(f, PHASE_IDLE);
+	drop(f);
 }
 
 void lease_none(struct file *f)

@@ -71,6 +71,10 @@ struct file_lease {
 	enum reclaim_role role;   /* what was asked */
 	unsigned ended;           /* vol_lease.sessions_ended when this file was last handled for it */
 
+	/* While it is inherited (resume.c). */
+	struct replay *replay;
+	bool next_tried;          /* the reclaim is for the epoch that a predecessor may have asked for */
+
 	struct file *lru_prev, *lru_next; /* in vol_lease.held_lru */
 	bool in_lru;
 	bool releasing; /* being released because there are too many (lease_bound()) */
@@ -120,6 +124,7 @@ void recall_invalidated(struct volume *v, uint64_t cookie);
 void lease_release(struct file *f, enum lease_mode to); /* without a recall */
 /* Size and times have been dirty for a while: reports them, or writes an attribute record. */
 void releases_on_attr_timer(struct volume *v, struct vol_timer *t);
+enum status releases_status(const struct msg *reply, uint64_t ino); /* of one file in op_releases */
 void releases_fini(struct volume *v);
 
 /* --- loss.c, reclaim.c --- */
@@ -128,6 +133,15 @@ void releases_fini(struct volume *v);
 void lease_lost(struct file *f, const char *why, server_id_t by);
 void lease_sealed(struct file *f, uint64_t seal); /* a core server has a seal above our epoch */
 void lease_session_ended(struct volume *v, session_id_t old);
+
+/* --- resume.c: files that a predecessor held --- */
+
+void resume_inherit(struct file *f, struct row_file *row);
+bool resume_must_keep(const struct file *f); /* it has changes to replay, and is not given back before that */
+void resume_granted(struct file *f); /* the predecessor has not seen the answer with its exclusive lease */
+void resume_released(struct file *f, uint64_t epoch, enum status status); /* by the predecessor */
+void resume_give_up(struct file *f, const char *why);                     /* drops these changes */
+void resume_tick(struct volume *v);
 
 /* --- held.c, trim_shared.c: not too many --- */
 

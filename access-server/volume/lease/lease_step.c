@@ -16,6 +16,8 @@ static void recovered(struct file *f)
 
 	lease_granted(f, LEASE_EXCLUSIVE);
 	recovery_apply(r);
+	if (f->ledger.inherited)
+		replay_prepare(f);
 }
 
 void lease_act_on(struct file *f, unsigned outcomes)
@@ -97,6 +99,8 @@ void lease_step(struct file *f)
 		recovery_start(f);
 	if (f->engine.waiting && !file_lease_good(f, LEASE_SHARED))
 		lease_drop_shared(f); /* it has run out since the event began */
+	if (f->ledger.inherited)
+		resume_step(f);
 	want = lease_wanted(f);
 	if (want > f->lease.mode && f->lease.phase == PHASE_IDLE) {
 		lease_ask(f, want);

@@ -16,11 +16,17 @@ void loss_note(struct file *f, const char *why, server_id_t by)
 void file_fail(struct file *f)
 {
 	struct volume *v = f->v;
-	bool dropped = f->blocks.records > 0 || f->inode.size_dirty || f->names.in_doubt;
-	bool held = f->lease.mode == LEASE_EXCLUSIVE || locks_held(f);
+	bool dropped = f->blocks.records > 0 || f->inode.size_dirty || f->names.in_doubt ||
+	               file_inherited_owes(f);
+	bool held = f->lease.mode == LEASE_EXCLUSIVE || f->ledger.inherited || locks_held(f);
 	struct handle *h;
 
 	inode_drop_changes(f);
+	replay_stop(f);
+	entries_drop(f, true);
+	file_sizes_lost(f);
+	if (f->lease.mode == LEASE_EXCLUSIVE && !f->lease.unserved)
+		file_inherited_no_more(f);
 	holder_attr_refuse(f); /* what they wait for is not going to be durable */
 	writer_drop(f);
 	if (!PLANTED(VOLUME_BUG_RETRY_FLUSH)) {

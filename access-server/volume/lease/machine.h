@@ -19,6 +19,7 @@ void lease_granted(struct file *f, enum lease_mode mode);
 void lease_again(struct file *f); /* asks for the next epoch, to recover the file once more */
 void lease_none(struct file *f);  /* drops everything that depended on the lease */
 void lease_drop(struct file *f);  /* the same, but a reclaim goes on */
+void lease_rewind(struct file *f); /* as lease_none(), but an inherited file stays so, with its entries */
 
 /* --- loss.c --- */
 void file_fail(struct file *f); /* drops unwritten data; open handles fail from now on */
@@ -29,6 +30,13 @@ void loss_note(struct file *f, const char *why, server_id_t by);
 void lease_reclaim(struct file *f);
 /* A core server has a higher seal. False: the end of a session does not explain that. */
 bool reclaim_sealed(struct file *f);
+
+/* --- resume.c --- */
+
+bool resume_may_ask(const struct file *f);
+void resume_step(struct file *f);
+void replay_prepare(struct file *f); /* it was recovered just now */
+void replay_stop(struct file *f);
 
 /* --- uses.c --- */
 void uses_forget(struct file *f); /* a client was away, or is from now on: the next use is announced again */

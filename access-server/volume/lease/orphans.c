@@ -20,7 +20,7 @@ static bool fronts_use(const struct file *f)
  * back normally. Nothing is dropped until it is certain that the file was deleted. */
 static bool file_give_up_orphan(struct file *f)
 {
-	if (f->engine.handles || f->engine.waiting || f->engine.ops || fronts_use(f))
+	if (f->engine.handles || f->engine.waiting || f->engine.ops || f->ledger.inherited || fronts_use(f))
 		return false;
 	f->lease.gone = true;
 	revoke_disowned(f);

@@ -37,6 +37,7 @@ void lease_move(struct file *f, enum file_phase phase, enum lease_mode mode)
 	CHECK(is_legal(f->lease.phase, phase, mode) || PLANTED(VOLUME_BUG_RECALL_KEPT));
 	f->lease.phase = phase;
 	f->lease.mode = mode;
+	file_keep(f);
 }
 
 void lease_set_phase(struct file *f, enum file_phase phase)

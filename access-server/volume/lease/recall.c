@@ -229,7 +229,8 @@ void release_unrecovered(struct file *f)
 
 void lease_release(struct file *f, enum lease_mode to)
 {
-	if (f->lease.phase != PHASE_IDLE || f->lease.mode == LEASE_NONE || f->lease.recalled)
+	if (f->lease.phase != PHASE_IDLE || f->lease.mode == LEASE_NONE || f->lease.recalled ||
+	    (f->ledger.inherited && !f->lease.again))
 		return;
 	f->lease.recalled = f->lease.yields = true;
 	f->lease.recalled_at = f->v->now;

@@ -15,6 +15,12 @@
 
 /* --- what a refusal costs --- */
 
+/* True if the catalog had this server as the holder, in f->lease.epoch. */
+static bool has_epoch(const struct file *f)
+{
+	return f->lease.mode == LEASE_EXCLUSIVE || f->ledger.inherited;
+}
+
 static bool has_mapped_pages(const struct file *f, struct vol_req *list)
 {
 	for (struct vol_req *req = list; req; req = rs(req)->next)
@@ -36,7 +42,7 @@ static bool owes(const struct file *f)
 	for (struct vol_req *req = f->io.flushing; req; req = rs(req)->next)
 		if (req->op == VOL_WRITE && req->flags & VOL_F_APPEND)
 			return true; /* it cannot be done again */
-	if (f->inode.size_dirty || f->inode.times_set || f->names.in_doubt ||
+	if (f->inode.size_dirty || f->inode.times_set || f->names.in_doubt || file_inherited_owes(f) ||
 	    (f->engine.inval_cookie && f->io.mapped_grant == f->lease.grant))
 		return true;
 	return has_mapped_pages(f, f->engine.waiting) || has_mapped_pages(f, v->engine.fenced) ||
@@ -79,6 +85,8 @@ static void end_epoch(struct file *f, const char *why, server_id_t by)
 		lose_buffer(f, why, by);
 	flush_repeat(f);
 	holder_attr_refuse(f);
+	replay_stop(f);
+	entries_drop(f, true);
 	writer_drop(f);
 	lease_drop(f);
 	cache_invalidate(f);
@@ -96,12 +104,28 @@ static void ask_for_rest(struct file *f)
 	file_wake(f);
 }
 
+/* If the catalog has taken the release with the newest size, nothing is lost. */
+static void see_release(struct file *f, const struct msg_r_lease *r)
+{
+	const bool predecessors = f->ledger.inherited && f->lease.mode == LEASE_NONE;
+
+	if (r->told.epoch != f->lease.epoch ||
+	    r->told.n < (predecessors ? f->ledger.row->released_n : f->blocks.n))
+		return;
+	if (predecessors && !f->ledger.row->releasing)
+		return;
+	report_was_taken(f);
+	if (predecessors || (!f->ledger.inherited && !f->blocks.unflushed)) {
+		entries_drop(f, false);
+		file_sizes_lost(f);
+	}
+}
+
 static void refused(struct file *f, const struct msg_r_lease *r)
 {
-	if (f->lease.mode == LEASE_EXCLUSIVE && r->told.epoch == f->lease.epoch && r->told.n >= f->blocks.n &&
-	    f->lease.given == GIVEN_PERHAPS)
-		report_was_taken(f);
-	if (f->lease.mode == LEASE_EXCLUSIVE)
+	if (has_epoch(f) && f->lease.given == GIVEN_PERHAPS)
+		see_release(f, r);
+	if (has_epoch(f))
 		end_epoch(f, TAKEN, r->taken_by);
 	else
 		lose(f, f->lease.role == RECLAIM_READER, TAKEN, r->taken_by);
@@ -121,6 +145,19 @@ bool reclaim_sealed(struct file *f)
 
 /* --- asking --- */
 
+/* The answer to a successor's op_lease may have been lost with the session. The catalog grants this reclaim
+ * only if this server was the holder until then. */
+static bool tries_next_epoch(struct file *f)
+{
+	if (!f->ledger.inherited || f->lease.mode != LEASE_NONE || f->lease.given != GIVEN_NOT ||
+	    f->lease.next_tried)
+		return false;
+	f->lease.next_tried = true;
+	f->lease.epoch += 2;
+	lease_reclaim(f);
+	return true;
+}
+
 static void on_reclaim(struct session_call *c, const struct msg *m)
 {
 	ticket_t ticket;
@@ -133,6 +170,8 @@ static void on_reclaim(struct session_call *c, const struct msg *m)
 		timer_set(f->v, &f->lease.timer, f->v->now + ASK_AGAIN);
 		return;
 	}
+	if (m->r_status.status == STATUS_LOST && tries_next_epoch(f))
+		return;
 	if (m->type == MSG_TYPE_r_lease && m->r_lease.status == STATUS_LOST && f->lease.role != RECLAIM_ANY) {
 		refused(f, &m->r_lease);
 		return;
@@ -149,16 +188,16 @@ static void on_reclaim(struct session_call *c, const struct msg *m)
 		return;
 	}
 	if (m->type != MSG_TYPE_r_lease || m->r_lease.status != STATUS_OK ||
-	    (f->lease.mode == LEASE_EXCLUSIVE &&
+	    (has_epoch(f) &&
 	     (m->r_lease.epoch != f->lease.epoch || m->r_lease.granted != LEASE_EXCLUSIVE))) {
-		if (m->type == MSG_TYPE_r_lease && m->r_lease.told.epoch == f->lease.epoch &&
-		    m->r_lease.told.n >= f->blocks.n)
-			report_was_taken(f); /* so nothing is lost */
+		if (m->type == MSG_TYPE_r_lease)
+			see_release(f, &m->r_lease);
 		lease_lost(f, TAKEN, m->type == MSG_TYPE_r_lease ? m->r_lease.taken_by : 0);
 		locks_reclaimed(f);
 		return;
 	}
 	lease_set_phase(f, PHASE_IDLE);
+	f->lease.next_tried = false;
 	deleg_doubt_ends(f);
 	if (f->lease.role != RECLAIM_ANY)
 		uses_forget(f);
@@ -176,12 +215,16 @@ void lease_reclaim(struct file *f)
 {
 	struct msg m = {.type = MSG_TYPE_op_reclaim};
 
+	/* The predecessor's could arrive later, and undo what follows this one. */
+	if (f->v->inherit.reclaims > 0) {
+		timer_set(f->v, &f->lease.timer, f->v->now + ASK_AGAIN);
+		return;
+	}
 	m.op_reclaim.ino = f->ino;
 	/* The lease may have been given back before the session ended, while locks remain: then only these
 	 * are reclaimed. If the answer to the release is missing, the lease is tried first, as the release
 	 * may not have been taken. */
-	m.op_reclaim.epoch =
-	    f->lease.mode == LEASE_EXCLUSIVE && f->lease.given != GIVEN_BACK ? f->lease.epoch : 0;
+	m.op_reclaim.epoch = has_epoch(f) && f->lease.given != GIVEN_BACK ? f->lease.epoch : 0;
 	if (!uses_known(f->v) || f->lease.given == GIVEN_BACK)
 		f->lease.role = RECLAIM_ANY;
 	else
@@ -203,18 +246,23 @@ static void file_session_ended(struct file *f, session_id_t old)
 	/* The file was not fully recovered, so nothing was served in this epoch. The next lease recovers
 	 * it. */
 	if (f->lease.phase == PHASE_RECOVER || f->lease.unserved) {
-		lease_none(f);
+		lease_rewind(f);
 		if (!ask)
 			file_wake(f);
 	}
-	if (f->lease.mode != LEASE_EXCLUSIVE && !ask && f->lease.phase != PHASE_RECLAIM)
+	if (f->ledger.inherited && PLANTED(VOLUME_BUG_REPLAYS_TAKEN))
+		return;
+	if (!has_epoch(f) && !ask && f->lease.phase != PHASE_RECLAIM)
 		return; /* a question that is under way ends by itself */
 	if (PLANTED(VOLUME_BUG_LATE_RELEASE))
 		lease_call_abandon(f);
 	lease_call_cancel(f); /* a release that arrives after the reclaim would give back what was reclaimed */
 	if (f->lease.phase != PHASE_RECLAIM) {
 		f->lease.reclaim_session = old;
-		f->lease.given = f->lease.phase == PHASE_RELEASE ? GIVEN_PERHAPS : GIVEN_NOT;
+		f->lease.given =
+			f->lease.phase == PHASE_RELEASE || (f->ledger.inherited && f->ledger.row->releasing)
+				? GIVEN_PERHAPS
+				: GIVEN_NOT;
 	}
 	lease_set_phase(f, PHASE_RECLAIM);
 	f->lease.recalled = false;
@@ -229,6 +277,7 @@ void lease_session_ended(struct volume *v, session_id_t old)
 
 	/* Reclaims are sent in this order. Files that are open here come first. */
 	v->lease.sessions_ended++;
+	locks_session_ended(v);
 	for (unsigned all = 0; all < 2; all++) {
 		FILES_ACTIVE(v, f) {
 			if ((!all && !f->engine.handles) || f->lease.ended == v->lease.sessions_ended)

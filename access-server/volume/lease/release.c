@@ -112,7 +112,7 @@ void release_step(struct file *f)
 	if (f->blocks.records ||
 	    (f->inode.trim_from != UINT64_MAX && !f->recovery.partial && f->inode.trim_n != TRIM_DROPPED))
 		return;
-	if (f->lease.again)
+	if (f->lease.again || resume_must_keep(f))
 		lease_again(f);
 	else
 		release_send(f);

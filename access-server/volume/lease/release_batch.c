@@ -42,7 +42,7 @@ static void accepted(struct file *f, const uint8_t bytes[RELEASE_BYTES])
 	report_accepted(f, &m.op_release);
 }
 
-static enum status status_of(const struct msg *m, uint64_t ino)
+enum status releases_status(const struct msg *m, uint64_t ino)
 {
 	struct cursor c = {m->r_hold.refused.p, m->r_hold.refused.len, false};
 
@@ -75,7 +75,7 @@ static void on_answer(struct session_call *c, const struct msg *m)
 
 		if (!f)
 			continue;
-		status = m ? status_of(m, f->ino) : STATUS_NO_SESSION;
+		status = m ? releases_status(m, f->ino) : STATUS_NO_SESSION;
 		if (f->lease.phase == PHASE_IDLE && status == STATUS_OK)
 			accepted(f, r->bytes[i]);
 		releases_leave(f);

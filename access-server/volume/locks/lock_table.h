@@ -3,16 +3,20 @@
 
 #include "access-server/volume/state.h"
 
+#define HANDLE_UNCLAIMED UINT64_MAX /* in held_lock.handle: see locks_inherit.c */
+
 struct held_lock {
 	struct held_lock *prev, *next;
 	uint64_t owner, start, end; /* inclusive */
 	uint64_t handle;            /* through which it was taken */
 	uint32_t pid;
 	uint8_t type, flavour;
+	struct row_lock *row;
 };
 
 /* Of a file: in file_locks.held. */
 struct held_locks {
+	struct file *f;
 	struct held_lock *list;
 	uint8_t *encoded;
 };
@@ -28,10 +32,15 @@ struct lock_op {
 	bool queued;              /* waits for another request of the same owner */
 	bool refused;             /* it has met another owner's lock, and asks until that is gone */
 	bool ready;               /* lock_ready came before the refusal */
+	struct row_lock_change *row;
+	bool unclaimed;           /* a predecessor's, for a front end whose requests have ended with that */
+	unsigned inherited; /* until locks_resume(): its session_inherited_call() + 2, or 1 if it has none */
 };
 
 struct lock_table {
 	struct lock_op *ops;
+	struct vol_timer unclaimed;
+	struct heir *heirs;
 };
 
 static inline struct lock_table *table_of(struct volume *v)
@@ -47,3 +56,12 @@ bool held_overlaps(const struct file *f, const struct msg_op_lock *l);
 /* Removes one lock of the handle from the list. False: there are no more. */
 bool held_take(struct file *f, uint64_t handle, struct msg_op_lock *out);
 bool held_take_any(struct file *f, struct msg_op_lock *out);
+void unlock_claimable(struct volume *v, const struct msg_op_lock *lock); /* in the background */
+
+/* locks_inherit.c */
+struct msg_op_lock lock_of_row(const struct row_lock *r);
+void lock_op_inherit(struct volume *v, struct row_lock_change *row);
+void held_unclaimed(struct file *f, const struct msg_op_lock *l);
+uint64_t heir_owner(const struct volume *v, uint64_t ino, uint64_t owner); /* as the catalog knows it */
+void heir_translate(struct file *f, struct msg_op_lock *l);
+void heirs_free(struct volume *v);

@@ -26,6 +26,7 @@ static void op_free(struct lock_op *op)
 {
 	timer_stop(op->v, &op->timer);
 	DL_DELETE(table_of(op->v)->ops, op);
+	ledger_drop(op->v->config.ledger, op->row);
 	mem_free(op);
 }
 
@@ -38,6 +39,7 @@ void locks_fini(struct volume *v)
 			session_cancel(v->session, &op->call);
 		op_free(op);
 	}
+	heirs_free(v);
 	mem_free(v->locks.table);
 	v->locks.table = NULL;
 }
@@ -104,10 +106,27 @@ static bool must_queue(const struct lock_op *op)
 	return false;
 }
 
+/* From its first attempt on: an unlock that only waits here has left the held locks already. */
+static void op_keep(struct lock_op *op)
+{
+	const struct msg_op_lock *l = &op->lock;
+	struct ledger *ledger = op->v->config.ledger;
+	struct row_lock_change row = {.lock = {l->ino, l->owner, l->start, l->end, 0, l->pid, l->type,
+	                                       l->flavour, l->wait, l->reader}};
+
+	if (!ledger || op->query || op->row)
+		return;
+	row.tag = op->call.tag = ledger_number(ledger);
+	row.request = op->req ? op->req->id : 0;
+	row.lock.handle = op->req ? op->req->handle : 0;
+	op->row = ledger_replace(ledger, NULL, ROW_LOCK_CHANGE, &row, sizeof(row));
+}
+
 static void op_send(struct lock_op *op)
 {
 	struct msg m = {.type = op->query ? MSG_TYPE_q_getlk : MSG_TYPE_op_lock};
 
+	op_keep(op);
 	op->queued = must_queue(op);
 	if (op->queued)
 		return;
@@ -128,14 +147,24 @@ static void send_queued(struct volume *v, uint64_t ino)
 }
 
 /* Unlocks in the background what a closed handle had locked, or what nobody waits for any more. */
-static void unlock_behind(struct volume *v, const struct msg_op_lock *lock)
+static void unlock(struct volume *v, const struct msg_op_lock *lock, uint8_t wait)
 {
 	struct lock_op *op = op_new(v, NULL, lock->ino);
 
 	op->lock = *lock;
 	op->lock.type = F_UNLCK;
-	op->lock.wait = 0;
+	op->lock.wait = wait;
 	op_send(op);
+}
+
+static void unlock_behind(struct volume *v, const struct msg_op_lock *lock)
+{
+	unlock(v, lock, 0);
+}
+
+void unlock_claimable(struct volume *v, const struct msg_op_lock *lock)
+{
+	unlock(v, lock, LOCK_CLAIMS);
 }
 
 static void on_timer(struct volume *v, struct vol_timer *t)
@@ -200,6 +229,11 @@ static void on_lock(struct lock_op *op)
 	if (op->lock.type == F_UNLCK) {
 		if (op->lock.wait == LOCK_CLAIMS && file_find(v, op->lock.ino))
 			file_report(file_find(v, op->lock.ino), OUTCOME_CLIENT_AWAY);
+		op_end(op, 0);
+		return;
+	}
+	if (op->unclaimed) {
+		held_unclaimed(file_get(v, op->lock.ino), &op->lock);
 		op_end(op, 0);
 		return;
 	}
@@ -327,6 +361,7 @@ void locks_submit(struct volume *v, struct vol_req *req)
 	struct file *f = file_get(v, req->ino);
 	struct lock_op *op;
 
+	heir_translate(f, &l);
 	if (handle_is_lost(v, req)) {
 		/* After a failed write the lease is still there, and so are the locks. */
 		if (req->op == VOL_SETLK && l.type == F_UNLCK && held_overlaps(f, &l)) {
@@ -413,4 +448,59 @@ void locks_of_writers_lost(struct file *f)
 void locks_reclaimed(struct file *f)
 {
 	send_queued(f->v, f->ino);
+}
+
+/* --- a predecessor's changes: each is under way from the start, so that later ones queue behind it --- */
+
+void lock_op_inherit(struct volume *v, struct row_lock_change *row)
+{
+	unsigned inherited = 1;
+	struct lock_op *op;
+	uint64_t tag;
+
+	for (unsigned i = 0; i < session_inherited_calls(v->session); i++)
+		if (session_inherited_call(v->session, i, &tag)->type == MSG_TYPE_op_lock && tag == row->tag)
+			inherited = i + 2;
+	/* It has had no effect, and its request runs again. */
+	if (inherited == 1 && row->lock.type != F_UNLCK) {
+		ledger_drop(v->config.ledger, row);
+		return;
+	}
+	op = op_new(v, NULL, row->lock.ino);
+	op->lock = lock_of_row(&row->lock);
+	op->row = row;
+	op->call.tag = row->tag;
+	op->inherited = inherited;
+	op->in_call = true;
+	op->unclaimed = !row->request;
+}
+
+bool locks_claim(struct volume *v, struct vol_req *req)
+{
+	struct lock_op *op;
+
+	DL_FOREACH(table_of(v)->ops, op) {
+		if (!op->inherited || op->row->request != req->id)
+			continue;
+		op->req = req;
+		rs(req)->names[1] = op;
+		return true;
+	}
+	return false;
+}
+
+void locks_resume(struct volume *v)
+{
+	struct lock_op *op;
+
+	DL_FOREACH(table_of(v)->ops, op) {
+		if (op->inherited > 1)
+			session_resume(v->session, op->inherited - 2, &op->call);
+		op->queued |= op->inherited == 1;
+		op->in_call &= op->inherited != 1;
+		op->inherited = 0;
+	}
+	DL_FOREACH(table_of(v)->ops, op)
+		if (op->queued)
+			op_send(op);
 }

@@ -33,3 +33,10 @@ struct span locks_encode(struct file *f);
 void locks_lost(struct file *f);            /* another server took the file: all locks are gone */
 void locks_of_writers_lost(struct file *f); /* only those of handles that are lost */
 void locks_reclaimed(struct file *f);       /* op_reclaim was answered: sends the requests that waited for it */
+void locks_session_ended(struct volume *v);
+
+/* --- for a successor --- */
+
+void locks_inherit(struct volume *v); /* after the handles */
+bool locks_claim(struct volume *v, struct vol_req *req); /* true: its change is under way, and completes it */
+void locks_resume(struct volume *v);  /* all requests are here: sends these changes again */

@@ -34,8 +34,25 @@ bool held_overlaps(const struct file *f, const struct msg_op_lock *l)
 
 static void drop(struct held_locks *all, struct held_lock *h)
 {
+	ledger_drop(all->f->v->config.ledger, h->row);
 	DL_DELETE(all->list, h);
 	mem_free(h);
+}
+
+static void keep(const struct held_locks *all, struct held_lock *h)
+{
+	const struct row_lock row = {.ino = all->f->ino,
+	                             .owner = h->owner,
+	                             .start = h->start,
+	                             .end = h->end,
+	                             .handle = h->handle,
+	                             .pid = h->pid,
+	                             .type = h->type,
+	                             .flavour = h->flavour};
+	struct ledger *l = all->f->v->config.ledger;
+
+	if (l)
+		h->row = ledger_replace(l, h->row, ROW_LOCK, &row, sizeof(row));
 }
 
 /* Removes [start, end] from `h`, which may leave two pieces. */
@@ -47,13 +64,18 @@ static void cut(struct held_locks *all, struct held_lock *h, uint64_t start, uin
 		rest = mem_dup(h, sizeof(*h));
 		rest->start = end + 1;
 		DL_APPEND(all->list, rest);
+		rest->row = NULL;
+		keep(all, rest);
+	}
+	if (h->start >= start && h->end <= end) {
+		drop(all, h);
+		return;
 	}
 	if (h->start < start)
 		h->end = start - 1;
-	else if (h->end > end)
-		h->start = end + 1;
 	else
-		drop(all, h);
+		h->start = end + 1;
+	keep(all, h);
 }
 
 void held_clear(struct file *f, const struct msg_op_lock *l)
@@ -87,6 +109,7 @@ void held_set(struct file *f, const struct msg_op_lock *l, uint64_t handle)
 	if (!f->locks.held)
 		f->locks.held = mem_new(sizeof(struct held_locks));
 	all = f->locks.held;
+	all->f = f;
 	DL_FOREACH_SAFE(all->list, h, next) {
 		if (!continues(h, l, handle))
 			continue;
@@ -103,6 +126,7 @@ void held_set(struct file *f, const struct msg_op_lock *l, uint64_t handle)
 	h->type = l->type;
 	h->flavour = l->flavour;
 	DL_APPEND(all->list, h);
+	keep(all, h);
 }
 
 static void take(struct file *f, struct held_lock *h, struct msg_op_lock *out)
@@ -153,7 +177,7 @@ void vol_each_lock(struct volume *v, uint64_t ino, uint64_t owner, void (*f)(voi
 	struct held_lock *h, *list = file ? list_of(file) : NULL;
 
 	DL_FOREACH(list, h) {
-		if (h->owner == owner && h->flavour == LOCK_POSIX)
+		if (h->owner == heir_owner(v, ino, owner) && h->flavour == LOCK_POSIX)
 			f(ctx, (struct vol_range){h->start, h->end, h->type});
 	}
 }

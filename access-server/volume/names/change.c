@@ -266,6 +266,7 @@ static void on_link(struct name_op *op, const struct msg *m)
 	if (req && file_held_remotely(f)) {
 		/* The catalog has an old size, and the kernel would cut the file to it. */
 		rs(req)->names[2] = op->req = NULL;
+		result_note(op->v, req, 0);
 		link_attr(f, req);
 	} else if (req) {
 		front_knows(f, req);
@@ -466,7 +467,7 @@ static bool wants_flush(struct name_op *op)
 	struct file *f = op->moved ? file_find(op->v, op->moved) : NULL;
 	uint64_t target = cached_ino(op->v, op->ask.op_rename.new_dir, op->new_name);
 
-	return f && target && (f->blocks.unflushed || f->inode.size_dirty);
+	return f && target && (f->blocks.unflushed || f->inode.size_dirty || f->ledger.entries);
 }
 
 void names_renamed(struct volume *v, struct vol_req *req, const struct msg_r_inode *r)

@@ -106,6 +106,18 @@ static void concerns(struct volume *v, struct made *m, struct held_dir *d)
 	d->used = v->now;
 }
 
+void deleg_keep(struct volume *v, struct made *m)
+{
+	const struct row_name head = {m->over, m->data_n};
+	struct ledger *l = v->config.ledger;
+
+	if (!l)
+		return;
+	ledger_drop(l, m->row);
+	m->row = ledger_put(l, ROW_NAME, &head, sizeof(head), sizeof(head) + new_file_bytes(&m->f));
+	(void)new_file_put(&m->f, m->row->change);
+}
+
 struct made *deleg_remember(struct volume *v, const struct new_file *f, struct held_dir *d,
                               struct held_dir *const also[MADE_DIRS - 1])
 {
@@ -119,6 +131,7 @@ struct made *deleg_remember(struct volume *v, const struct new_file *f, struct h
 	DL_APPEND(deleg_of(v)->queue, m);
 	m->number = ++deleg_of(v)->made;
 	m->since = v->now;
+	deleg_keep(v, m);
 	if (new_file_made(f) || (f->what != FILE_SET && f->what != FILE_HOMED))
 		d->changed = m->number;
 	concerns(v, m, d);
@@ -139,6 +152,7 @@ void deleg_forget(struct volume *v, struct made *m)
 	if (new_file_made(&m->f))
 		HASH_DEL(deleg_of(v)->by_ino, m);
 	DL_DELETE(deleg_of(v)->queue, m);
+	ledger_drop(v->config.ledger, m->row);
 	mem_free(m);
 }
 
@@ -225,6 +239,7 @@ void deleg_lost(struct volume *v)
 	struct held_dir *d, *next;
 	struct made *m, *after;
 
+	inherited_names_lost(v);
 	if (lost > 0)
 		sync_failed(v, c->entered);
 	DL_FOREACH_SAFE(c->queue, m, after) {
@@ -260,7 +275,7 @@ bool deleg_all_released(const struct volume *v)
 {
 	const struct deleg *c = v->names.deleg;
 
-	return !c->dirs && !c->queue;
+	return !c->dirs && !c->queue && !v->names.inherited;
 }
 
 void deleg_init(struct volume *v)
@@ -278,6 +293,7 @@ void deleg_fini(struct volume *v)
 	struct hold_call *h, *next;
 
 	session_set_gate(v->session, NULL, NULL);
+	inherited_names_free(v);
 	loads_free(v);
 	peeks_free(v);
 	if (c->in_call)

@@ -40,6 +40,7 @@ struct made { /* a change of a name that the catalog does not know yet */
 	uint64_t data_n, data_epoch; /* FILE_MOVED: not entered before the file's data is safe up to there */
 	/* Those that are not given back before. The first one has the name; then NULL for none. */
 	struct held_dir *dir[MADE_DIRS];
+	struct row_name *row;
 	struct new_file f;
 	uint8_t text[];
 };
@@ -50,6 +51,7 @@ struct held_dir {
 	UT_hash_handle hh;
 	uint64_t ino;
 	enum held_state state;
+	struct row_directory *row;
 	bool recalled;
 	bool peeks;       /* it is listed as soon as it is held */
 	bool wanted;      /* somebody waits until all files in it are entered */
@@ -144,6 +146,7 @@ struct made *deleg_remember(struct volume *v, const struct new_file *f, struct h
 /* For an inode that was known before. */
 void deleg_unentered(struct made *m, struct file *f);
 void deleg_forget(struct volume *v, struct made *m);
+void deleg_keep(struct volume *v, struct made *m); /* in the ledger, as it is now; it has to be the newest */
 
 /* deleg_remove.c */
 bool names_ours(const struct file *f); /* they can be changed without asking */
@@ -191,3 +194,7 @@ void held_free(struct volume *v, struct held_dir *d);
 bool ids_left(struct volume *v);       /* creates.ids.first is there and may be used */
 void hold_begin(struct volume *v, uint64_t dir);
 void deleg_idle(struct volume *v, struct vol_timer *t);
+
+/* deleg_inherit.c */
+void inherited_names_lost(struct volume *v); /* the session has ended */
+void inherited_names_free(struct volume *v);

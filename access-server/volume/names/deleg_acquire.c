@@ -23,14 +23,33 @@ struct held_dir *held_new(struct volume *v, uint64_t ino, enum held_state state)
 	d->used = v->now;
 	d->asks_before = deleg_of(v)->asks;
 	HASH_ADD(hh, deleg_of(v)->dirs, ino, sizeof(ino), d);
+	if (v->config.ledger)
+		d->row = ledger_replace(v->config.ledger, NULL, ROW_DIRECTORY, &ino, sizeof(*d->row));
 	return d;
 }
 
 void held_free(struct volume *v, struct held_dir *d)
 {
 	HASH_DEL(deleg_of(v)->dirs, d);
+	ledger_drop(v->config.ledger, d->row);
 	alone_end(v, d);
 	mem_free(d);
+}
+
+static void ids_keep(struct volume *v, uint64_t end)
+{
+	if (v->config.ledger && end > v->ledger.row->ids_end)
+		ledger_store(v->config.ledger, &v->ledger.row->ids_end, end);
+}
+
+/* The catalog gives no more while it believes that enough are left. */
+void deleg_ids_unusable(struct volume *v, uint64_t end)
+{
+	struct deleg *c = deleg_of(v);
+
+	ids_keep(v, end);
+	if (end > MAX(c->ids.end, c->more.end))
+		c->ids = c->more = (struct ids){end, end, 0};
 }
 
 static void ids_take(struct volume *v, const struct msg_r_hold *r)
@@ -44,6 +63,7 @@ static void ids_take(struct volume *v, const struct msg_r_hold *r)
 	if (c->more.first < c->more.end)
 		c->ids = c->more;
 	c->more = (struct ids){r->first, r->end, r->map};
+	ids_keep(v, r->end);
 	maps_want_newest(v, r->map);
 }
 

@@ -95,6 +95,8 @@ bool deleg_link(struct volume *v, struct vol_req *req)
 static bool secure_data(struct file *f, uint64_t *n)
 {
 	*n = 0;
+	if (f->ledger.inherited)
+		return false;
 	if (f->engine.error || f->inode.current.size > DATA_BYTES_MAX)
 		return !f->engine.error && !f->blocks.unflushed && !f->inode.size_dirty;
 	if (!f->blocks.unflushed && !f->inode.size_dirty)
@@ -161,6 +163,7 @@ static void rename_now(struct volume *v, struct vol_req *req, struct held_dir *d
 		if (over->inode.catalog.nlink == 1)
 			file_not_alone(over);
 	}
+	deleg_keep(v, m);
 	rename_here(v, req, to, f, over, now);
 	deleg_send(v);
 }

@@ -23,7 +23,7 @@ bool file_unentered(const struct file *f)
 	const struct held_dir *d =
 	    f->inode.known && S_ISDIR(f->inode.catalog.mode) ? held_find(f->v, f->ino) : NULL;
 
-	return f->names.unentered || (d && d->changed > deleg_of(f->v)->entered);
+	return f->names.unentered || f->names.inherited || (d && d->changed > deleg_of(f->v)->entered);
 }
 
 bool deleg_entered_since(struct volume *v, uint64_t dir, ticket_t ticket)

@@ -61,7 +61,7 @@ bool killpriv_strip(struct file *f, struct vol_req *req)
 	uint32_t kill = (f->names.suid && req->flags & VOL_F_KILL_SUID ? SETATTR_KILL_SUID : 0u) |
 	                (f->names.caps ? SETATTR_KILL_CAPS : 0u);
 
-	if (!kill)
+	if (!kill || req->flags & VOL_F_REPLAY) /* they may have been set after it */
 		return false;
 	m.op_setattr.ino = f->ino;
 	m.op_setattr.valid = kill | SETATTR_CTIME;

@@ -176,6 +176,7 @@ void op_send(struct name_op *op)
 	}
 	op->in_call = true;
 	op->call.done = on_reply;
+	op->call.tag = op->req ? op->req->id : 0;
 	session_call(v->session, &op->call, &op->ask);
 }
 

@@ -22,6 +22,9 @@ struct file_names {
 	unsigned unentered;      /* changes of its names that are not written back yet, */
 	uint64_t unentered_last; /* ... and the number of the last one */
 	bool in_doubt;           /* created in a session that ended, perhaps not in the catalog */
+	unsigned inherited;      /* a predecessor's changes that concern it and are not entered, */
+	bool inherited_new;      /* ... among them its creation */
+	bool inherited_lost;     /* ... which the catalog has not accepted */
 	struct held_dir *alone_in; /* no other server caches it before that delegation ends (deleg_private.c) */
 	struct file *alone_prev, *alone_next;
 };
@@ -29,6 +32,7 @@ struct file_names {
 struct vol_names {
 	struct names *cache;
 	struct deleg *deleg;
+	struct inherited_names *inherited; /* NULL: all that a predecessor has changed is entered */
 	uint64_t newest_ino; /* the highest number of an inode that the catalog has named */
 };
 
@@ -96,3 +100,9 @@ bool deleg_in_catalog(struct volume *v, uint64_t ino);
 /* For SYNC: how many changes were made so far, and whether the first `changes` are all written back. */
 uint64_t deleg_changes(struct volume *v);
 bool deleg_written_back(struct volume *v, uint64_t changes);
+
+/* --- deleg_inherit.c: for a successor --- */
+
+void deleg_inherit(struct volume *v, const struct msg_op_creates *sent); /* the predecessor's, or NULL, */
+void deleg_inherited_answer(struct volume *v, const struct msg *m);      /* ... and the answer to that */
+void deleg_ids_unusable(struct volume *v, uint64_t end); /* the catalog has given numbers up to there */

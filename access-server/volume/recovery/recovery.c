@@ -206,6 +206,8 @@ static bool on_seal(struct rpc *rpc, const struct msg *m)
 	struct file *f = s->r->f;
 	const struct msg_seal_reply *r = &m->seal_reply;
 
+	if (r->status == STATUS_STALE && f->ledger.inherited) /* the predecessor has let it be deleted */
+		file_report(f, OUTCOME_DELETED);
 	if (r->status != STATUS_OK)
 		return false;
 	s->rpc = NULL;

@@ -8,8 +8,8 @@ struct file *background_add(struct volume *v, struct background *t, uint64_t ino
 	struct file *f = file_find(v, ino);
 
 	if (t->n == ARRAY_LEN(t->file) ||
-	    (f && (f->lease.phase != PHASE_IDLE || f->lease.mode == LEASE_EXCLUSIVE || f->engine.waiting ||
-	           f->repair.background)))
+	    (f && (f->lease.phase != PHASE_IDLE || f->lease.mode == LEASE_EXCLUSIVE || f->ledger.inherited ||
+	           f->engine.waiting || f->repair.background)))
 		return NULL;
 	if (!f)
 		f = file_get(v, ino);

@@ -110,7 +110,7 @@ bool move_begin(struct volume *v, uint64_t ino, uint16_t from, uint16_t to, uint
 
 	if (from == 0) /* nothing has to be copied: the catalog moves it by itself */
 		return ask(v, ino, from, to, map);
-	if (f && f->lease.mode == LEASE_EXCLUSIVE && !f->repair.only) {
+	if (f && f->lease.mode == LEASE_EXCLUSIVE && !f->repair.only && !f->ledger.inherited) {
 		want(f, from, to, map); /* the move is made while the file is in use */
 		resync_schedule(f, 0);
 		return true;

@@ -1,6 +1,8 @@
 /* Calls to the catalog on behalf of requests (struct req_call), and enum status as errno. */
 #include "access-server/volume/state.h"
 
+#define KILLS (SETATTR_CTIME | SETATTR_KILL_SUID | SETATTR_KILL_CAPS) /* these alone only precede a request */
+
 struct req_call {
 	struct session_call call;
 	struct req_call *prev, *next;
@@ -44,6 +46,8 @@ void req_call(struct file *f, struct vol_req *req, const struct msg *m,
 	rc->ticket = ticket_take(f->v);
 	rc->then = then;
 	rc->call.done = on_reply;
+	if (m->type == MSG_TYPE_op_setattr && m->op_setattr.valid & ~(uint32_t)KILLS)
+		rc->call.tag = req->id;
 	rs(req)->op = rc;
 	rs(req)->flags |= REQ_IN_CALL;
 	file_op_begins(f);

@@ -167,10 +167,12 @@ Test(locks, getlk_tells_who_holds_it)
 	cr_assert_eq(r->lock.pid, 99);
 }
 
+static struct volume without_ledger;
+
 /* fcntl(2): a lock in the middle of another of the same owner splits it. */
 Test(locks, a_lock_in_the_middle_splits_what_the_owner_held)
 {
-	struct file f = {0};
+	struct file f = {.v = &without_ledger};
 	struct msg_op_lock l = {.owner = 1, .start = 0, .end = 99, .type = F_WRLCK}, out;
 	struct span s;
 
@@ -198,7 +200,7 @@ Test(locks, a_lock_in_the_middle_splits_what_the_owner_held)
 Test(locks, what_is_locked_piece_by_piece_is_one_lock)
 {
 	struct msg_op_lock l = {.owner = 1, .type = F_WRLCK};
-	struct file f = {0};
+	struct file f = {.v = &without_ledger};
 
 	for (uint64_t i = 0; i < 2000; i++) {
 		l.start = l.end = i % 2 ? 1000 + i / 2 : 999 - i / 2;
