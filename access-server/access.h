@@ -1,6 +1,7 @@
 /* The program distcloud-access: a volume behind a FUSE mount, on one libuv loop.
  *
  * access_uv.c      session, volume and mount, wired together
+ * kept_uv.c        what it gets from its keeper and predecessor, and leaves to its successor
  * nfs_uv.c         the NFS server, if there is one (floating_ip_uv.c: its floating IP)
  * stop_uv.c        the end: dirty data, leases, mount, connections, in that order
  * peer_shutdown.c  whether core and hint servers that are told to end are needed here
@@ -14,6 +15,8 @@
 #pragma once
 
 #include "access-server/fuse/fs.h"
+#include "access-server/keeper/keeper.h"
+#include "access-server/keeper/memory.h"
 #include "access-server/nfs/listen/listen.h"
 #include "access-server/nfs/nfs.h"
 #include "access-server/volume/volume.h"
@@ -36,9 +39,20 @@ struct leaver {                     /* a server that was told to end, and asks w
 	bool gone;                  /* counted as ended, by peer_shutdown.c */
 };
 
+struct access_kept {
+	int socket;                 /* to the keeper; -1: there is none */
+	struct keeper_word word;    /* its first */
+	int fd[KEPT_KINDS];
+	bool successor;
+	struct kept_memory memory;
+	uv_poll_t poll;
+	bool listens;
+};
+
 struct access {
 	struct server server;       /* the first member, see server_uv.h */
 	struct volume *volume;
+	struct access_kept kept;
 	struct fs *fs;              /* NULL: no mount */
 	struct nfs *nfs;            /* NULL: no NFS server */
 	struct nfs_listen *nfs_listen; /* NULL once its ports are closed */
@@ -69,6 +83,16 @@ nsec_t access_tick(struct server *s, nsec_t now);
 void access_recv(struct server *s, const struct msg *m);
 void access_peer_up(struct server *s, server_id_t peer);
 void access_peer_down(struct server *s, server_id_t peer);
+
+/* --- kept_uv.c, in the order of their use --- */
+
+void access_meet_keeper(struct access *a, int socket); /* -1: there is none */
+int access_configured(struct server *s);
+MUST_CHECK int access_open_memory(struct access *a, char *why, size_t why_size);
+void access_tell_ready(struct access *a);
+void access_inherit(struct access *a); /* only a successor */
+void access_tell_level(struct access *a);
+void access_leave_keeper(struct access *a);
 
 /* --- floating_ip_uv.c --- */
 MUST_CHECK int access_start_service(struct access *a); /* behind the NFS server's start */

@@ -3,6 +3,7 @@
 #include "access-server/access.h"
 #include "access-server/fuse/bugs.h"
 #include "access-server/memory_sys.h"
+#include "access-server/volume/bugs.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -172,6 +173,7 @@ static void start_volume(struct access *a)
 		.stale_after = a->server.config.stale_after,
 		.follow_writer = follow_writer == NSEC_NEVER ? 0 : follow_writer,
 		.copy_rate = a->server.config.move_rate,
+		.ledger = a->server.ledger,
 	};
 
 	a->volume = vol_new(&a->server.env, a->server.session, &config, &volume_ops, a);
@@ -215,6 +217,8 @@ nsec_t access_tick(struct server *s, nsec_t now)
 		due = MIN(due, access_tick_service(a, now));
 		due = MIN(due, vol_tick(a->volume, now));
 		due = MIN(due, a->fs ? fs_looks_until(a->fs) : NSEC_NEVER); /* answers to READ begin them */
+		due = MIN(due, iobuf_shared_tick(now));
+		access_tell_level(a);
 		connect_maps(a);
 	}
 	s->expects = a->phase == STOP_NOT && a->fs && fs_expects(a->fs, now);
@@ -243,6 +247,8 @@ static void plant_bugs(void)
 		if (bits & 1)
 			plant(bug);
 	}
+	if (PLANTED(FS_POISON))
+		plant(VOLUME_POISON);
 #endif
 }
 
@@ -270,7 +276,10 @@ static int start_mount(struct access *a, char *why, size_t why_size)
 	const struct config *given = &a->server.config;
 	struct fs_config config = {.mount = given->mount, .source = given->name,
 	                           .as_glusterfs = given->mount_as_glusterfs,
-	                           .options = given->mount_options};
+	                           .options = given->mount_options,
+	                           .memory = a->kept.memory.mount, .ledger = a->server.ledger,
+	                           .device = a->kept.fd[KEPT_DEVICE], .abort_file = a->kept.fd[KEPT_ABORT],
+	                           .kept = a->kept.socket >= 0};
 	const char *what = "the event loop takes no more handles";
 	int rc = fs_new(&a->fs, &a->server.loop, &config, &ops, a);
 
@@ -284,13 +293,16 @@ static int start_mount(struct access *a, char *why, size_t why_size)
 	return rc;
 }
 
-int access_start(struct server *s, char *why, size_t why_size)
+/* All that can fail. Nothing is sent or served yet. */
+static int prepare(struct access *a, char *why, size_t why_size)
 {
-	struct access *a = (struct access *)s;
+	struct server *s = &a->server;
 	int rc;
 
 	memory_divide(&s->config);
-	rc = server_start_net(s, why, why_size);
+	rc = access_open_memory(a, why, why_size);
+	if (rc == 0)
+		rc = server_start_net(s, why, why_size);
 	if (rc < 0)
 		return rc;
 	server_start_session(s, 0, 0, &session_ops, a);
@@ -299,10 +311,27 @@ int access_start(struct server *s, char *why, size_t why_size)
 		rc = start_mount(a, why, why_size);
 	if (rc == 0 && s->config.nfs)
 		rc = access_start_nfs(a, why, why_size);
+	return rc;
+}
+
+int access_start(struct server *s, char *why, size_t why_size)
+{
+	struct access *a = (struct access *)s;
+	const int rc = prepare(a, why, why_size);
+
+	if (rc < 0 && a->kept.successor) { /* an orderly stop would end the mount */
+		log_error("server.start", "%s", why);
+		exit(EXIT_FAILED);
+	}
+	if (rc == 0)
+		access_tell_ready(a);
+	if (a->kept.successor)
+		access_inherit(a);
+	if (a->fs && fs_mounted(a->fs))
+		fs_serve(a->fs, a->kept.word.flags & KEEPER_CAREFUL);
 	if (rc < 0)
 		return rc;
 	log_info("access.up", "%s %s, %s%s", server_listening(s), s->config.listen,
 	         s->config.mount[0] ? "mounted on " : "not mounted", s->config.mount);
-	service_tell("READY=1");
 	return 0;
 }

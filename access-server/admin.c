@@ -64,6 +64,18 @@ static json_t *nfs_json(struct access *a)
 	return o;
 }
 
+static json_t *keeper_json(const struct keeper_word *w)
+{
+	json_t *o = json_object();
+
+	admin_put(o, "restarts", w->restarts);
+	admin_put(o, "crashes", w->crashes);
+	if (w->crashed_at)
+		admin_put(o, "crashed_ms_ago", (uint64_t)((clock_boottime() - w->crashed_at) / NSEC_MSEC));
+	admin_put_bool(o, "runs_previous", w->flags & KEEPER_REFUSED);
+	return o;
+}
+
 void access_stats(struct server *s, json_t *o)
 {
 	struct access *a = (struct access *)s;
@@ -74,6 +86,8 @@ void access_stats(struct server *s, json_t *o)
 		json_object_set_new(o, "mount", mount_json(a));
 	if (a->nfs)
 		json_object_set_new(o, "nfs", nfs_json(a));
+	if (a->kept.socket >= 0)
+		json_object_set_new(o, "keeper", keeper_json(&a->kept.word));
 	admin_put(o, "map", map ? map->version : 0);
 }
 

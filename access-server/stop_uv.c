@@ -98,6 +98,9 @@ void access_end(struct access *a)
 		session_free(s->session);
 	if (a->fs)
 		fs_free(a->fs);
+	if (s->ledger)
+		ledger_close(s->ledger);
+	access_leave_keeper(a);
 	server_end(s);
 }
 

@@ -80,6 +80,33 @@ static void note_piece(struct known *k, const struct vol_req *r)
 		p->written_to = MAX(p->written_to, r->out_off + r->out_len);
 }
 
+/* Only the last one outlives the server: the kernel's cut follows the answer at once. */
+static void keep_undo(struct fs *fs, const struct known *k)
+{
+	const struct row_undo row = {k->ino, k->undo, k->undo_size, k->size.size,
+	                             k->pieces.handle == k->undo ? k->pieces.written_to : 0};
+
+	fs->inherited.undo = ledger_replace(fs->config.ledger, fs->inherited.undo, ROW_UNDO, &row, sizeof(row));
+	fs->inherited.undo_until = k->undo_until;
+	ledger_commit(fs->config.ledger);
+}
+
+void appends_inherit(struct fs *fs)
+{
+	const struct ledger_rows rows = ledger_inherited(fs->config.ledger, ROW_UNDO);
+	struct row_undo *row = fs->inherited.undo = rows.n ? rows.row[0] : NULL;
+	struct known *k = row ? known_find(fs, row->ino) : NULL;
+
+	fs->inherited.undo_until = clock_boottime() + UNDONE_WITHIN;
+	if (!k)
+		return;
+	k->undo = k->pieces.handle = row->handle;
+	k->undo_size = row->size;
+	k->size.size = row->kernel_size;
+	k->pieces.written_to = row->written_to;
+	k->undo_until = fs->inherited.undo_until;
+}
+
 /* The kernel is to have the true size before it cuts the file to what it has. This call has the lock that an
  * asker would wait for. */
 static bool expect_undo(struct call *c, struct known *k)
@@ -94,6 +121,7 @@ static bool expect_undo(struct call *c, struct known *k)
 	k->undo = c->req.handle;
 	k->undo_size = attr.size;
 	k->undo_until = clock_boottime() + UNDONE_WITHIN;
+	keep_undo(fs, k);
 	kernel_size_awake(&k->size, k->size.callers);
 	if (!size_awaits(c, &attr))
 		return false;
@@ -141,6 +169,10 @@ nsec_t appends_watch(struct fs *fs, nsec_t now)
 {
 	struct known *k, *next;
 
+	if (fs->inherited.undo && now >= fs->inherited.undo_until) {
+		ledger_drop(fs->config.ledger, fs->inherited.undo);
+		fs->inherited.undo = NULL;
+	}
 	if (!fs->appends_held)
 		return NSEC_NEVER;
 	if (now < fs->appends_until)

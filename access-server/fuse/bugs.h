@@ -17,4 +17,6 @@ enum fs_bug {
 	FS_REST_EARLY,    /* no bug, but rare: inodes rest as soon as they can (known_inodes_sys.c) */
 	FS_FORGET_EARLY,  /* the same: the kernel may know a few thousand only (forget_sys.c) */
 	FS_BUG_TAILS,     /* the kernel's zeros behind its size replace what another site wrote there */
+	FS_BUG_ANSWERED_DONE, /* A17e: a successor drops a writeback that was answered and not carried out */
+	FS_POISON, /* for the test of crash loops: a lookup of "poison" fails a CHECK; also VOLUME_POISON */
 };

@@ -65,8 +65,12 @@ bool fs_expects(const struct fs *fs, nsec_t now)
 void call_finish(struct call *c)
 {
 	c->replied = true;
-	if (c->fs->volume)
+	if (c->saved) /* first, or a successor would run it again without its result */
+		saved_free(c->fs, c->saved);
+	if (c->fs->volume) {
 		vol_unpark(c->fs->volume, &c->req);
+		vol_answered(c->fs->volume, &c->req);
+	}
 	unwatch(c);
 	size_changed(c);
 	c->fs->stats.in_flight--;
@@ -153,6 +157,7 @@ static void deliver_call(struct letter *letter)
 		read_begins(&c->fs->reading, c->req.len);
 	DL_APPEND(c->fs->calls, c);
 	c->req.done = on_done;
+	CHECK(!PLANTED(FS_POISON) || c->req.name.len != 6 || memcmp(c->req.name.p, "poison", 6) != 0);
 	if (size_asked(c))
 		return;
 	size_changer(c);
@@ -227,6 +232,7 @@ nsec_t fs_watch(struct fs *fs, nsec_t now)
 
 	due = MIN(due, MIN(background_watch(fs, now), MIN(appends_watch(fs, now), recalls_watch(fs, now))));
 	due = MIN(due, MIN(looks_watch(fs, now), MIN(known_watch(fs, now), forget_watch(fs, now))));
+	due = MIN(due, inherit_watch(fs, now));
 	if (!fs->watched)
 		return due;
 	if (now < fs->watch_at)
@@ -279,6 +285,7 @@ void fs_post(struct fs *fs, struct letter *letter, void (*deliver)(struct letter
 
 void call_post(struct call *c, void (*reply)(struct call *c))
 {
+	fs_raw_take(c);
 	c->reply = reply;
 	fuse_req_interrupt_func(c->fuse, on_interrupt, c);
 	fs_post(c->fs, &c->letter, deliver_call);

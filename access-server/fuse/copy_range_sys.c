@@ -38,6 +38,9 @@ static void write_part(struct call *read, const struct destination *to)
 	/* The kernel neither syncs a copy, nor says whether the caller may keep setuid. */
 	c->req.flags = (fh_syncs(to->fh) ? VOL_F_DSYNC | VOL_F_SYNC : 0) |
 	               (fuse_req_ctx(c->fuse)->uid ? VOL_F_KILL_SUID : 0);
+	c->req.id = read->req.id;
+	c->saved = read->saved;
+	read->saved = NULL;
 	call_continue(c, reply_write);
 }
 
@@ -56,6 +59,26 @@ static void on_read(struct call *c)
 		write_part(c, &to);
 }
 
+/* No byte at all would mean the end of the source. */
+static void on_written_before(struct call *c)
+{
+	if (c->req.rc == 0 && c->req.out_len == 0)
+		c->req.rc = -EIO;
+	reply_write(c);
+}
+
+/* A predecessor has done the write, so only its answer is missing. */
+static void answer_again(fuse_req_t fuse, const struct destination *to, size_t len)
+{
+	struct call *c = call_new(fuse, VOL_WRITE, to->ino, 0);
+
+	c->req.handle = fh_handle(to->fh);
+	c->req.off = to->off;
+	c->req.len = MIN(len, (size_t)PART_BYTES);
+	c->req.flags = fh_syncs(to->fh) ? VOL_F_DSYNC | VOL_F_SYNC : 0;
+	call_post(c, on_written_before);
+}
+
 void op_copy_file_range(fuse_req_t fuse, fuse_ino_t ino, off_t off, struct fuse_file_info *fi,
                         fuse_ino_t to_ino, off_t to_off, struct fuse_file_info *to_fi, size_t len,
                         int flags UNUSED)
@@ -66,6 +89,10 @@ void op_copy_file_range(fuse_req_t fuse, fuse_ino_t ino, off_t off, struct fuse_
 
 	if (to.off % fs->page_bytes != 0) {
 		fuse_reply_err(fuse, EOPNOTSUPP);
+		return;
+	}
+	if (fs_raw_again() && vol_expect(fs->volume, fs_raw_saved()->unique)) {
+		answer_again(fuse, &to, len);
 		return;
 	}
 	c = call_new(fuse, VOL_READ, ino, sizeof(to));

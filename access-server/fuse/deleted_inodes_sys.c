@@ -125,6 +125,7 @@ int unused_forget(void *ctx, uint64_t ino)
 
 	if (!k || !fs->mounted)
 		return 0;
+	fs->inherited.remount_due |= k->adopted && !S_ISDIR(k->mode); /* its names are not known */
 	k->deleted = true;
 	if (S_ISDIR(k->mode))
 		return forget_directory(fs, k);

@@ -21,6 +21,8 @@
 #define TURN 2048     /* inodes at a time, */
 #define TURN_MIN 256  /* ... or so many if the loop has worked for long */
 #define TURN_EARLY 2
+/* a remount for deleted inodes that a predecessor knew; they may be in use */
+#define ADOPTED_EVERY (300 * NSEC_SEC)
 
 struct forgotten {
 	struct letter letter;
@@ -68,16 +70,20 @@ void forget_post(struct fs *fs, const struct fuse_forget_data *items, size_t n)
 }
 
 /* Inodes in use stay. If they are very many, the next try waits for a quarter of the limit more. */
-static void bound(struct fs *fs)
+static void bound(struct fs *fs, nsec_t now)
 {
 	const uint64_t most = PLANTED(FS_FORGET_EARLY) ? KNOWN_MAX_EARLY : KNOWN_MAX;
 	const uint64_t known = fs->stats.inodes_known;
 	const dev_t device = makedev(fs->connection.major, fs->connection.minor);
 	const struct asked a = {.what = ASK_FORGET, .size = device};
+	const bool orphan = fs->inherited.remount_due && now >= fs->inherited.remount_at;
 
 	fs->forget_above = MAX(most, MIN(fs->forget_above, known + most / 4));
-	if (known <= fs->forget_above || fs->remounting || fs->stopping || fs->sizes.askers.ask < 0)
+	if ((known <= fs->forget_above && !orphan) || fs->remounting || fs->stopping ||
+	    fs->sizes.askers.ask < 0)
 		return;
+	fs->inherited.remount_due = false;
+	fs->inherited.remount_at = now + ADOPTED_EVERY;
 	fs->forget_above = known + most / 4;
 	fs->remounting = send(fs->sizes.askers.ask, &a, sizeof(a), MSG_DONTWAIT | MSG_NOSIGNAL) == sizeof(a);
 }
@@ -101,7 +107,7 @@ nsec_t forget_watch(struct fs *fs, nsec_t now)
 		DL_DELETE(fs->forgotten, f);
 		mem_free(f);
 	}
-	bound(fs);
+	bound(fs, now);
 	return f ? now : NSEC_NEVER;
 }
 

@@ -19,6 +19,10 @@ struct fs_config {
 	unsigned threads;         /* how many read requests; default 4 */
 	unsigned readahead_kib;   /* default 4096 */
 	bool debug;               /* libfuse prints every request */
+	void *memory;             /* a struct saved_mount: zeroed, or as a predecessor left it */
+	struct ledger *ledger;
+	int device, abort_file;   /* of the predecessor's mount, which goes on; -1: there is none */
+	bool kept;                /* a keeper holds the connection, and guards it */
 };
 
 struct fs_ops {
@@ -29,9 +33,16 @@ struct fs_ops {
 /* Prepares everything but the mount. All functions are to be called on `loop`. */
 MUST_CHECK int fs_new(struct fs **out, uv_loop_t *loop, const struct fs_config *c,
                       const struct fs_ops *ops, void *ctx);
-/* Mounts and begins to serve `v`. A stale mount of a dead process is removed first. On failure *why is a
+/* Mounts for `v`. A stale mount of a dead process is removed first. On failure *why is a
  * sentence about the reason; -ENODEV: no /dev/fuse; -EBUSY, -ENOENT, -EPERM ... */
 MUST_CHECK int fs_start(struct fs *fs, struct volume *v, const char **why);
+void fs_descriptors(const struct fs *fs, int *device, int *abort_file); /* for the keeper; -1: there is none */
+struct front *fs_front(struct fs *fs);
+/* For a successor, after vol_inherit(). With `blame` the request at which a careful predecessor died gets EIO;
+ * then it returns true. */
+bool fs_inherit(struct fs *fs, bool blame);
+/* Begins to serve: first what a predecessor has left, one request at a time if `careful`. */
+void fs_serve(struct fs *fs, bool careful);
 
 /* The kernel drops its pages of the inode, and its attributes. */
 void fs_invalidate(struct fs *fs, uint64_t ino);

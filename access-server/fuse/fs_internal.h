@@ -22,6 +22,7 @@
 #include "access-server/fuse/newest_attrs.h"
 #include "access-server/fuse/next_read.h"
 #include "access-server/fuse/notifier_sys.h"
+#include "access-server/fuse/serving.h"
 #include "access-server/fuse/stat_helper_sys.h"
 
 #define FS_THREADS_MAX 32
@@ -40,6 +41,7 @@ struct call {
 	bool failed;                 /* fs_fail_waiting() ended it, not a signal */
 	struct fs *fs;
 	fuse_req_t fuse;             /* NULL: nobody waits for an answer */
+	struct saved *saved;         /* NULL: no successor would run it */
 	struct letter letter;        /* the request on its way to the loop */
 	struct letter interrupt;     /* FUSE_INTERRUPT on its way to the loop */
 	bool interrupt_posted;       /* guarded by libfuse's lock of the request; then the call is kept until */
@@ -105,6 +107,7 @@ struct known {
 	char *name;                  /* NULL: not looked up yet */
 	uint32_t mode;               /* only the file type is used */
 	bool deleted;                /* it has no name any more */
+	bool adopted; /* a predecessor told the kernel of it: `lookups` and names are not complete */
 	struct told_name *names;     /* deleted_inodes_sys.c: names of an inode that is no directory */
 	struct kernel_size size;
 	unsigned changers;           /* calls that hold or await the inode's lock; the last caller */
@@ -185,22 +188,6 @@ struct invalidator {
 	struct fs *fs;
 };
 
-/* serving_uv.c */
-struct serving {
-	uv_poll_t poll;
-	bool open;
-	pthread_mutex_t lock;
-	pthread_cond_t turned;
-	bool by_loop;                /* only the loop changes it, with the lock held */
-	bool ready;                  /* FUSE_INIT is answered; atomic */
-	bool large;                  /* a thread has read a large write; atomic */
-	bool several;                /* the last look found several, or took only one and looked no further */
-	bool no_memory;              /* the loop read a write for which only the reserve had memory */
-	nsec_t now, until;           /* threads read requests until then */
-	struct fuse_buf buf;         /* the loop's buffer */
-	void (*closed)(struct fs *fs);
-};
-
 /* call_sys.c: whether a program reads one small piece after the other. */
 struct reading {
 	unsigned calls;              /* READs under way */
@@ -240,6 +227,8 @@ struct fs {
 	pid_t guard;
 	struct mailbox mailbox;
 	struct serving serving;
+	struct saving saving;
+	struct inherited inherited;
 	struct background background;
 	pthread_t thread[FS_THREADS_MAX];
 	unsigned threads;            /* how many there are to be; constant while any is running */
@@ -301,26 +290,10 @@ const struct fuse_in_header *fs_raw_request(void);
 bool fs_raw_nameless(void); /* a FUSE_CREATE that was a FUSE_TMPFILE */
 bool fs_raw_kill_sgid(void); /* a FUSE_SETXATTR that changes an ACL and has to clear setgid */
 
-/* session_sys.c: processes a request that was read into `buf`, on the thread that read it. */
-void fs_process(struct fs *fs, const struct fuse_buf *buf);
 
 /* stop_sys.c: to be called when the threads have ended. */
 void fs_close(struct fs *fs);
-
-/* serving_uv.c. On the loop: */
-void serving_init(struct fs *fs);
-MUST_CHECK int serving_start(struct fs *fs);       /* once it is mounted */
-nsec_t serving_tick(struct fs *fs, nsec_t now);
-/* Makes threads read again; they also notice the end of the session. */
-void serving_stop(struct fs *fs);
-void serving_close(struct fs *fs, void (*closed)(struct fs *fs));
-void serving_free(struct fs *fs);
-/* On any thread: */
-/* True if the loop reads requests, and this is called from one of them. */
-bool serving_on_loop(void);
-void serving_park(struct fs *fs);                  /* waits until threads are to read requests */
-/* Tells the loop the size of a request that a thread has read. */
-void serving_saw(struct fs *fs, size_t bytes);
+bool fs_is_there(const struct fs *fs); /* this very mount is at its path */
 
 struct call *call_new(fuse_req_t fuse, enum vol_op op, uint64_t ino, size_t text_bytes);
 void call_post(struct call *c, void (*reply)(struct call *c));

@@ -21,7 +21,7 @@ static void NORETURN watch(int abort_file, pid_t server)
 	prctl(PR_SET_NAME, "distcloud-guard");
 	dup2(abort_file, 0);
 	close_range(1, ~0u, 0); /* above all the FUSE connection */
-	if (getppid() == server)
+	while (getppid() == server)
 		sigwait(&end, &signum);
 	_exit(write(0, "1", 1) == 1 ? 0 : 1);
 }

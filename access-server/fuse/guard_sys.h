@@ -1,4 +1,4 @@
-/* Ends the connection with the kernel when the server has been killed.
+/* Ends the connection with the kernel when the keeper has been killed, or a server that has none.
  *
  * The notifier waits in the kernel for pages that a request keeps locked, and no signal ends that. If the
  * server is killed at that moment, the notifier stays, and with it the connection, which the request waits
@@ -11,7 +11,7 @@
 
 #include "common/base/base.h"
 
-/* To be called by the thread that lives as long as the server. Returns the process id, a negative errno, or 0
+/* To be called by the thread that lives as long as that process. Returns the process id, a negative errno, or 0
  * without an `abort_file` (mount.h), which takes root. */
 pid_t guard_start(int abort_file);
 void guard_stop(pid_t guard);

@@ -287,6 +287,10 @@ static void on_invalidate(void *ctx, uint64_t ino, uint64_t off, uint64_t len, u
 	struct known *k = off != VOL_ATTRIBUTES_ONLY ? known_find(fs, ino) : NULL;
 
 	*in = (struct invalidation){.fs = fs, .ino = ino, .off = off, .len = len, .cookie = cookie};
+	if (k && fs->inherited.dropping) { /* the predecessor may have been about to drop some of these pages */
+		in->leftover = true;
+		k->leftovers++;
+	}
 	give(fs, INVALIDATE_RECALLED, in);
 	if (k && cookie)
 		recall_begins(fs, k, in);

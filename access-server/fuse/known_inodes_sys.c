@@ -2,12 +2,16 @@
  *
  * The kernel may remember millions. Those that no call has asked for in a while rest: only their numbers and
  * names are kept (evicted_inodes.h), and the volume forgets them as well (volume/evict.c). Which size the
- * kernel has for them is not known then, as for any file now and then (kernel_size.h). */
+ * kernel has for them is not known then, as for any file now and then (kernel_size.h).
+ *
+ * A successor knows none of the inodes that its predecessors told the kernel of. So it asks the kernel about
+ * each that it does not know, and *adopts* it. */
 #include "access-server/fuse/fs_internal.h"
 
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"
 
@@ -18,6 +22,7 @@
 #define PAUSE (10 * NSEC_MSEC) /* ... and what comes between two, */
 #define LONG_PAUSE NSEC_SEC   /* ... or if hardly any could be let go */
 #define HURRY 2048            /* so many beyond AWAKE_MAX halve the pause */
+#define ADOPTED 1             /* in rested.type */
 
 static struct known *known_new(struct fs *fs, uint64_t ino, uint32_t mode)
 {
@@ -49,10 +54,32 @@ static struct known *wake(struct fs *fs, uint64_t ino)
 
 	if (!r)
 		return NULL;
-	k = known_new(fs, ino, r->type);
+	k = known_new(fs, ino, r->type & S_IFMT);
 	k->lookups = r->lookups;
+	k->adopted = r->type & ADOPTED;
 	names_woken(k, r);
 	mem_free(r);
+	return k;
+}
+
+/* Dropping its attributes fails if the kernel does not have it. The root is never counted. */
+static bool kernel_has(struct fs *fs, uint64_t ino)
+{
+	return fs->inherited.successor && fs->mounted && ino > FUSE_ROOT_ID &&
+	       fuse_lowlevel_notify_inval_inode(fs->session, ino, -1, 0) == 0;
+}
+
+/* Its type comes with the next attributes. It may have pages, and any size. */
+static struct known *adopt(struct fs *fs, uint64_t ino)
+{
+	struct known *k = kernel_has(fs, ino) ? known_new(fs, ino, 0) : NULL;
+
+	if (!k)
+		return NULL;
+	k->adopted = true;
+	k->lookups = 1;
+	k->cached_at = clock_boottime();
+	fs->stats.inodes_known++;
 	return k;
 }
 
@@ -63,6 +90,8 @@ struct known *known_find(struct fs *fs, uint64_t ino)
 	HASH_FIND(hh, fs->known, &ino, sizeof(ino), k);
 	if (!k)
 		k = wake(fs, ino);
+	if (!k)
+		k = adopt(fs, ino);
 	if (k)
 		k->used = true;
 	return k;
@@ -74,7 +103,7 @@ bool known_has(void *ctx, uint64_t ino)
 	struct known *k;
 
 	HASH_FIND(hh, fs->known, &ino, sizeof(ino), k);
-	return k || resting_has(&fs->resting, ino);
+	return k || resting_has(&fs->resting, ino) || adopt(fs, ino);
 }
 
 void known_add(struct call *c, struct msg_r_inode *a)
@@ -95,9 +124,15 @@ void known_forget(struct fs *fs, uint64_t ino, uint64_t lookups)
 {
 	struct known *k = known_find(fs, ino);
 
+	if (!k && fs->inherited.successor) { /* the volume may have it from the ledger */
+		writeback_forget(fs, ino);
+		vol_forget(fs->volume, &fs->front, ino);
+	}
 	if (!k)
 		return;
 	k->lookups -= MIN(lookups, k->lookups);
+	if (!k->lookups && k->adopted && kernel_has(fs, ino))
+		k->lookups = 1;
 	if (k->lookups)
 		return;
 	free_known(fs, k);
@@ -137,7 +172,7 @@ static bool let_rest(struct fs *fs, struct known *k)
 	r = names_rest(k);
 	r->ino = k->ino;
 	r->lookups = (uint32_t)k->lookups;
-	r->type = k->mode & S_IFMT;
+	r->type = (k->mode & S_IFMT) | (k->adopted ? ADOPTED : 0);
 	free_known(fs, k);
 	for (const uint8_t *p = r->names; p < r->names + r->names_bytes; p += REST_NAME_BYTES(p[8]))
 		vol_rest_name(fs->volume, get_u64le(p), (struct span){p + 9, p[8]});

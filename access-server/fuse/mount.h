@@ -16,6 +16,8 @@ MUST_CHECK int mount_find(const char *path, struct mount_id *out);
 bool mount_lives(const char *path);
 /* Detaches the mounts that a killed process left at `path`. Returns how many, or a negative errno. */
 MUST_CHECK int mount_clean(const char *path);
+/* By fusermount3(1). libfuse does that only for a mount that this very process has made. */
+void mount_detach_as_user(char *path);
 /* Returns how many files are in the directory, and the name of one: a mount would hide them. */
 unsigned mount_would_hide(const char *path, char *one, size_t size);
 /* Sets how much the kernel reads ahead. FUSE itself allows no more than 128 KiB. */

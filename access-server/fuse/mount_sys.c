@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <signal.h>
+#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mount.h>
@@ -139,6 +140,15 @@ int mount_clean(const char *path)
 		n++;
 	}
 	return n;
+}
+
+void mount_detach_as_user(char *path)
+{
+	char *argv[] = {"fusermount3", "-u", "-q", "-z", "--", path, NULL};
+	pid_t pid;
+
+	if (posix_spawnp(&pid, argv[0], NULL, NULL, argv, environ) == 0)
+		waitpid(pid, NULL, 0);
 }
 
 unsigned mount_would_hide(const char *path, char *one, size_t size)

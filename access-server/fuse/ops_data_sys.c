@@ -41,35 +41,8 @@ static void op_read(fuse_req_t fuse, fuse_ino_t ino, size_t size, off_t off,
 	call_post(c, reply_read);
 }
 
-/* Memory for a write. If the budget is used up this thread waits (P8) until the volume has written something;
- * if this is the loop, it lets threads read instead. But the last thread that is awake takes memory from the
- * reserve, since interrupts must still be read: otherwise nobody could kill a program that waits for a fenced
- * volume. While the server stops all threads do so, because no memory gets free any more. */
-static struct iobuf *write_buffer(struct fs *fs, uint32_t bytes)
-{
-	const struct timespec pause = {.tv_nsec = 2 * 1000 * 1000};
-	struct iobuf *b = iobuf_new(bytes);
-
-	if (!b && serving_on_loop()) {
-		fs->serving.no_memory = true;
-		return iobuf_new_reserve(bytes);
-	}
-	while (!b) {
-		unsigned before = __atomic_fetch_add(&fs->threads_waiting, 1, __ATOMIC_RELAXED);
-
-		if (before + 1 >= fs->threads || fuse_session_exited(fs->session))
-			b = iobuf_new_reserve(bytes);
-		else
-			nanosleep(&pause, NULL);
-		__atomic_fetch_sub(&fs->threads_waiting, 1, __ATOMIC_RELAXED);
-		if (!b)
-			b = iobuf_new(bytes);
-	}
-	return b;
-}
-
-/* The data is copied before anything else: a page spliced or mapped may change later (trap B8). */
-static void op_write(fuse_req_t fuse, fuse_ino_t ino, const char *data, size_t size, off_t off,
+/* The data was copied when the request was saved. */
+static void op_write(fuse_req_t fuse, fuse_ino_t ino, const char *data UNUSED, size_t size, off_t off,
                      struct fuse_file_info *fi)
 {
 	const struct fuse_write_in *raw = (const void *)(fs_raw_request() + 1);
@@ -80,10 +53,8 @@ static void op_write(fuse_req_t fuse, fuse_ino_t ino, const char *data, size_t s
 	r->handle = fh_handle(fi->fh);
 	r->off = (uint64_t)off;
 	r->len = size;
-	if (size) {
-		r->data = (struct slice){write_buffer(c->fs, (uint32_t)size), 0, (uint32_t)size};
-		memcpy(r->data.buf->data, data, size);
-	}
+	if (size)
+		r->data = (struct slice){iobuf_get(iobuf_at(fs_raw_saved()->place)), 0, (uint32_t)size};
 	if (fi->writepage)
 		r->flags = VOL_F_WRITEBACK;
 	else

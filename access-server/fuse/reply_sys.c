@@ -178,8 +178,10 @@ void reply_open(struct call *c)
 		return;
 	fill_open(c);
 	k = c->req.flags & VOL_F_TRUNC ? known_find(c->fs, c->req.ino) : NULL;
-	if (k)
+	if (k) {
+		k->mode = S_IFREG; /* it may be adopted */
 		set_size(c, k, 0);
+	}
 	if (fuse_reply_open(c->fuse, &c->fi) == -ENOENT)
 		call_close_handle(c->fs, c->req.ino, c->req.out_handle);
 }

@@ -13,6 +13,7 @@
 #include <fcntl.h>
 
 #include "common/base/clock.h"
+#include "common/base/mem.h"
 
 #define THREADS_FOR (200 * NSEC_MSEC)
 #define REQUESTS_MAX 64 /* in one turn of the loop */
@@ -22,6 +23,18 @@ static _Thread_local bool on_loop;
 bool serving_on_loop(void)
 {
 	return on_loop;
+}
+
+void serving_enter(bool loop)
+{
+	on_loop = loop;
+}
+
+void serving_run_here(struct fs *fs, const struct fuse_buf *buf, struct saved *slot)
+{
+	on_loop = true;
+	fs_process(fs, buf, slot, true);
+	on_loop = false;
 }
 
 static bool set_nonblocking(struct fs *fs, bool on)
@@ -59,8 +72,11 @@ static void to_threads(struct fs *fs)
 static bool read_one(struct fs *fs)
 {
 	struct serving *s = &fs->serving;
-	int n = fuse_session_receive_buf(fs->session, &s->buf);
+	int n;
 
+	on_loop = true;
+	n = saved_serve_one(fs, 0);
+	on_loop = false;
 	if (n == -EINTR)
 		return true;
 	if (n == -EAGAIN)
@@ -70,10 +86,7 @@ static bool read_one(struct fs *fs)
 		to_threads(fs);
 		return false;
 	}
-	on_loop = true;
-	fs_process(fs, &s->buf);
-	on_loop = false;
-	if (s->buf.size > FS_LARGE_BYTES || s->no_memory) {
+	if ((unsigned)n > FS_LARGE_BYTES || s->no_memory) {
 		s->no_memory = false;
 		to_threads(fs);
 		return false;
@@ -120,7 +133,7 @@ nsec_t serving_tick(struct fs *fs, nsec_t now)
 	struct serving *s = &fs->serving;
 
 	s->now = now;
-	if (!s->open || s->by_loop || fuse_session_exited(fs->session))
+	if (!s->open || s->by_loop || !fs->threads || fuse_session_exited(fs->session))
 		return NSEC_NEVER;
 	if (now < s->until)
 		return s->until;
@@ -175,12 +188,15 @@ void serving_close(struct fs *fs, void (*closed)(struct fs *fs))
 void serving_init(struct fs *fs)
 {
 	pthread_mutex_init(&fs->serving.lock, NULL);
+	pthread_mutex_init(&fs->saving.lock, NULL);
 	pthread_cond_init(&fs->serving.turned, NULL);
 }
 
 void serving_free(struct fs *fs)
 {
-	free(fs->serving.buf.mem);
+	mem_free(fs->saving.free);
+	mem_free(fs->inherited.request);
+	pthread_mutex_destroy(&fs->saving.lock);
 	pthread_cond_destroy(&fs->serving.turned);
 	pthread_mutex_destroy(&fs->serving.lock);
 }

@@ -24,11 +24,31 @@
 	(FUSE_PARALLEL_DIROPS | FUSE_HANDLE_KILLPRIV_V2 | FUSE_SETXATTR_EXT | FUSE_INIT_ALLOW_MMAP)
 
 static _Thread_local const struct fuse_in_header *raw_request;
-static _Thread_local bool raw_nameless, raw_kill_sgid;
+static _Thread_local struct saved *raw_saved;
+static _Thread_local bool raw_nameless, raw_kill_sgid, raw_again;
 
 const struct fuse_in_header *fs_raw_request(void)
 {
 	return raw_request;
+}
+
+struct saved *fs_raw_saved(void)
+{
+	return raw_saved;
+}
+
+bool fs_raw_again(void)
+{
+	return raw_again;
+}
+
+void fs_raw_take(struct call *c)
+{
+	c->saved = raw_saved;
+	c->req.id = raw_saved->unique;
+	/* a copy has one id for two calls */
+	c->req.flags |= raw_again && c->req.op != VOL_READ ? VOL_F_AGAIN : 0;
+	raw_saved = NULL;
 }
 
 bool fs_raw_nameless(void)
@@ -97,7 +117,7 @@ static ssize_t io_writev(int fd, struct iovec *iov, int n, void *ctx)
 static ssize_t io_read(int fd, void *buf, size_t len, void *ctx)
 {
 	(void)ctx;
-	return read(fd, buf, len);
+	return read(fd, buf, MIN(len, (size_t)SAVED_READER_BYTES));
 }
 
 static void op_init(void *ctx, struct fuse_conn_info *conn)
@@ -133,11 +153,17 @@ static void threads_end(struct fs *fs, unsigned n)
 		mailbox_post(&fs->mailbox, &fs->gone, deliver_gone);
 }
 
-void fs_process(struct fs *fs, const struct fuse_buf *buf)
+void fs_process(struct fs *fs, const struct fuse_buf *buf, struct saved *slot, bool again)
 {
+	if (!serving_on_loop())
+		serving_saw(fs, buf->size);
+	raw_saved = slot;
+	raw_again = again;
 	translate(fs, buf->mem);
 	raw_request = buf->mem;
 	fuse_session_process_buf(fs->session, buf);
+	if (raw_saved) /* it was answered without a call */
+		saved_free(fs, raw_saved);
 	if (raw_request->opcode == FUSE_INIT) { /* the answer has just set the kernel's own limit */
 		mount_set_readahead(&fs->connection, fs->config.readahead_kib);
 		__atomic_store_n(&fs->serving.ready, true, __ATOMIC_RELEASE);
@@ -148,24 +174,22 @@ void fs_process(struct fs *fs, const struct fuse_buf *buf)
 static void *serve(void *arg)
 {
 	struct fs *fs = arg;
-	struct fuse_buf buf = {0};
+	const unsigned reader = __atomic_add_fetch(&fs->saving.readers, 1, __ATOMIC_RELAXED);
 
 	pthread_setname_np(pthread_self(), "fuse");
+	saved_prepare(fs, reader);
 	for (;;) {
 		int n;
 
 		serving_park(fs);
 		if (fuse_session_exited(fs->session))
 			break;
-		n = fuse_session_receive_buf(fs->session, &buf);
+		n = saved_serve_one(fs, reader);
 		if (n == -EINTR || n == -EAGAIN)
 			continue;
 		if (n <= 0)
 			break;
-		serving_saw(fs, buf.size);
-		fs_process(fs, &buf);
 	}
-	free(buf.mem);
 	fuse_session_exit(fs->session);
 	threads_end(fs, 1);
 	return NULL;
@@ -194,6 +218,8 @@ int fs_new(struct fs **out, uv_loop_t *loop, const struct fs_config *c, const st
 	int rc;
 
 	fs->config = *c;
+	fs->saving.memory = c->memory;
+	fs->inherited.successor = c->device >= 0;
 	fs->loop = loop;
 	fs->ops = ops;
 	fs->ctx = ctx;
@@ -315,25 +341,52 @@ static int prepare_mount_point(struct fs *fs, const char **why)
 	return 0;
 }
 
-static int start_threads(struct fs *fs)
+void fs_start_threads(struct fs *fs)
 {
+	saved_prepare(fs, 0);
 	fs->threads = fs->config.threads; /* set first, because the threads read it */
-	for (; fs->threads_started < fs->threads; fs->threads_started++) {
-		int rc = pthread_create(&fs->thread[fs->threads_started], NULL, serve, fs);
+	for (; fs->threads_started < fs->threads; fs->threads_started++)
+		CHECK(pthread_create(&fs->thread[fs->threads_started], NULL, serve, fs) == 0);
+}
 
-		if (rc == 0)
-			continue;
-		threads_end(fs, fs->threads - fs->threads_started);
-		return -rc;
-	}
-	return 0;
+static int mount_new(struct fs *fs, const char **why)
+{
+	int rc;
+
+	*why = "mounting failed: is /dev/fuse there, and are you root or in group fuse?";
+	if (fuse_session_mount(fs->session, fs->path) != 0)
+		return errno ? -errno : -EIO;
+	fs->mounted = true;
+	*why = "out of threads or memory";
+	rc = mount_find(fs->path, &fs->connection);
+	if (rc < 0)
+		return rc;
+	memcpy(fs->saving.memory->path, fs->path, sizeof(fs->path));
+	fs->saving.memory->connection = fs->connection;
+	background_open(fs);
+	fs->abort_file = mount_control(&fs->connection, "abort");
+	fs->guard = fs->config.kept ? 0 : guard_start(fs->abort_file);
+	return MIN(fs->guard, 0);
+}
+
+/* Nothing here may touch the mount: nobody would answer. */
+static void mount_inherited(struct fs *fs)
+{
+	memcpy(fs->path, fs->saving.memory->path, sizeof(fs->path));
+	fs->connection = fs->saving.memory->connection;
+	fs->abort_file = fs->config.abort_file;
+	fs->mounted = true;
+	if (fs_is_there(fs))
+		background_open(fs);
+	fs->background.told = 0; /* the predecessor may have raised the limit */
 }
 
 static const struct fuse_custom_io custom_io = {.read = io_read, .writev = io_writev};
 
 int fs_start(struct fs *fs, struct volume *v, const char **why)
 {
-	int rc = prepare_mount_point(fs, why);
+	const bool successor = fs->inherited.successor;
+	int rc = successor ? 0 : prepare_mount_point(fs, why);
 
 	if (rc < 0)
 		return rc;
@@ -345,29 +398,44 @@ int fs_start(struct fs *fs, struct volume *v, const char **why)
 	*why = "libfuse refuses its options";
 	if (!fs->session)
 		return -EINVAL;
-	*why = "mounting failed: is /dev/fuse there, and are you root or in group fuse?";
-	if (fuse_session_mount(fs->session, fs->path) != 0)
-		return errno ? -errno : -EIO;
-	fs->mounted = true;
-	rc = mount_find(fs->path, &fs->connection);
-	if (rc == 0) {
-		background_open(fs);
-		fs->abort_file = mount_control(&fs->connection, "abort");
-		fs->guard = guard_start(fs->abort_file);
-		rc = MIN(fs->guard, 0);
-	}
 	*why = "out of threads or memory";
+	if (successor)
+		mount_inherited(fs);
+	else
+		rc = mount_new(fs, why);
 	if (rc == 0)
-		rc = fuse_session_custom_io(fs->session, &custom_io, fuse_session_fd(fs->session));
+		rc = fuse_session_custom_io(fs->session, &custom_io,
+		                            successor ? fs->config.device : fuse_session_fd(fs->session));
 	if (rc == 0)
 		rc = size_start(fs);
 	if (rc == 0)
 		rc = invalidators_start(fs);
 	if (rc == 0)
 		rc = serving_start(fs);
-	if (rc == 0)
-		rc = start_threads(fs);
-	if (rc < 0)
+	if (rc == 0 && successor)
+		inherit_prepare(fs);
+	if (rc < 0 && fs->mounted && !successor) {
 		umount2(fs->path, MNT_FORCE | MNT_DETACH);
+		fs->mounted = false;
+	}
 	return rc;
+}
+
+void fs_serve(struct fs *fs, bool careful)
+{
+	if (fs->inherited.successor)
+		inherit_begin(fs, careful);
+	else
+		fs_start_threads(fs);
+}
+
+void fs_descriptors(const struct fs *fs, int *device, int *abort_file)
+{
+	*device = fuse_session_fd(fs->session);
+	*abort_file = MAX(fs->abort_file, -1);
+}
+
+struct front *fs_front(struct fs *fs)
+{
+	return &fs->front;
 }

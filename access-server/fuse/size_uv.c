@@ -281,6 +281,8 @@ void size_told(struct call *c, struct msg_r_inode *a)
 
 	if (a->ino == ROOT)
 		fs->sizes.root = *a;
+	if (k && !k->mode)
+		k->mode = a->mode;
 	if (k && S_ISREG(a->mode)) {
 		newest_tell(&k->newest, c->number, fs->stats.calls, a);
 		k->told_stamp = MAX(k->told_stamp, c->req.stamp);

@@ -111,7 +111,7 @@ void fs_kick(struct fs *fs)
 }
 
 /* The path is not enough: another server may have been mounted there since. */
-static bool is_there(const struct fs *fs)
+bool fs_is_there(const struct fs *fs)
 {
 	struct mount_id id;
 
@@ -128,7 +128,7 @@ void fs_stop(struct fs *fs, void (*done)(void *ctx), void *ctx)
 	/* Those who wait for the connection get ENOTCONN, the serving threads ENODEV. */
 	if (fs->session)
 		fuse_session_exit(fs->session);
-	if (is_there(fs))
+	if (fs_is_there(fs))
 		umount2(fs->path, MNT_FORCE | MNT_DETACH);
 	if (!fs->threads || fs->gone_seen) {
 		fs_close(fs);
@@ -143,6 +143,8 @@ void fs_free(struct fs *fs)
 {
 	fs->volume = NULL;
 	calls_abandon(fs);
+	if (fs->inherited.successor && geteuid() != 0 && fs_is_there(fs))
+		mount_detach_as_user(fs->path);
 	if (fs->session) {
 		fuse_session_unmount(fs->session); /* It is unmounted already; this frees the name. */
 		fuse_session_destroy(fs->session);
@@ -169,7 +171,7 @@ void fs_abort(struct fs *fs)
 	if (!fs->mounted)
 		return;
 	/* MNT_FORCE aborts the connection even if the mount is busy and stays. */
-	if (!is_there(fs) || umount2(fs->path, MNT_FORCE) < 0)
+	if (!fs_is_there(fs) || umount2(fs->path, MNT_FORCE) < 0)
 		mount_abort(fs->abort_file);
 }
 

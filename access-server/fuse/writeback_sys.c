@@ -30,6 +30,7 @@ struct writeback {
 	struct call *begun[PLACES];  /* the same ones, by their offset: place_of() */
 	int error;                   /* reported by the next fsync, */
 	bool told;                   /* ... and by one close before it, which sets this */
+	struct row_error *row;       /* both, for a successor */
 	struct call *waiting;
 };
 
@@ -39,6 +40,45 @@ static struct writeback *find(struct fs *fs, uint64_t ino)
 
 	HASH_FIND(hh, fs->writebacks, &ino, sizeof(ino), w);
 	return w;
+}
+
+static struct writeback *get(struct fs *fs, uint64_t ino)
+{
+	struct writeback *w = find(fs, ino);
+
+	if (!w) {
+		w = mem_new(sizeof(*w));
+		w->ino = ino;
+		HASH_ADD(hh, fs->writebacks, ino, sizeof(w->ino), w);
+	}
+	return w;
+}
+
+/* An error that was reported stays in the ledger until the next commit, which is after the answer. */
+static void keep_error(struct fs *fs, struct writeback *w)
+{
+	const struct row_error row = {w->ino, w->error, w->told};
+
+	if (!w->error) {
+		ledger_drop(fs->config.ledger, w->row);
+		w->row = NULL;
+		return;
+	}
+	w->row = ledger_replace(fs->config.ledger, w->row, ROW_WRITEBACK_ERROR, &row, sizeof(row));
+}
+
+void writebacks_inherit(struct fs *fs)
+{
+	const struct ledger_rows rows = ledger_inherited(fs->config.ledger, ROW_WRITEBACK_ERROR);
+
+	for (size_t i = 0; i < rows.n; i++) {
+		struct row_error *row = rows.row[i];
+		struct writeback *w = get(fs, row->ino);
+
+		w->error = row->rc;
+		w->told = row->told;
+		w->row = row;
+	}
 }
 
 static void free_if_unused(struct fs *fs, struct writeback *w)
@@ -132,6 +172,8 @@ static void on_written(struct call *c)
 	if (c->req.rc && known_find(fs, c->req.ino)) {
 		w->error = c->req.rc;
 		w->told = false;
+		keep_error(fs, w);
+		ledger_commit(fs->config.ledger);
 	}
 	DL_FOREACH_SAFE2(w->waiting, next, after, wait_next) {
 		if (must_wait(w, next))
@@ -146,13 +188,8 @@ static void on_written(struct call *c)
 void writeback_begin(struct call *c)
 {
 	struct fs *fs = c->fs;
-	struct writeback *w = find(fs, c->req.ino);
+	struct writeback *w = get(fs, c->req.ino);
 
-	if (!w) {
-		w = mem_new(sizeof(*w));
-		w->ino = c->req.ino;
-		HASH_ADD(hh, fs->writebacks, ino, sizeof(w->ino), w);
-	}
 	w->pending++;
 	DL_APPEND2(*place_of(w, c->req.off), c, begun_prev, begun_next);
 	c->reply = on_written;
@@ -189,6 +226,7 @@ int writeback_error(struct fs *fs, uint64_t ino, bool sync)
 		return 0;
 	error = w->error;
 	w->told = true;
+	keep_error(fs, w);
 	if (sync)
 		writeback_forget(fs, ino);
 	return error;
@@ -206,6 +244,7 @@ void writeback_forget(struct fs *fs, uint64_t ino)
 	if (!w)
 		return;
 	w->error = 0;
+	keep_error(fs, w);
 	free_if_unused(fs, w);
 }
 

@@ -337,6 +337,7 @@ void server_start_session(struct server *s, uint64_t opened, uint64_t journal, c
 		.opened = opened,
 		.journal = journal,
 		.seen = s->seen,
+		.ledger = s->ledger,
 		.hints = s->config.hints,
 	};
 

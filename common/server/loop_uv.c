@@ -17,6 +17,10 @@ static void on_signal(uv_signal_t *handle, int signum)
 		log_trace();
 		return;
 	}
+	if (s->signal_relayed) {
+		s->signal_relayed = false;
+		return;
+	}
 	if (s->stopping) {
 		if (s->ops->stop_now)
 			s->ops->stop_now(s);
@@ -27,6 +31,17 @@ static void on_signal(uv_signal_t *handle, int signum)
 		server_stop(s, EXIT_STOPPED);
 	else
 		server_leave(s);
+}
+
+void server_stop_relayed(struct server *s, bool second)
+{
+	if (!s->stopping) {
+		log_info("server.stop", "stopping on a signal");
+		s->signal_relayed = true;
+		server_stop(s, EXIT_STOPPED);
+	}
+	if (second && s->ops->stop_now)
+		s->ops->stop_now(s);
 }
 
 static void catch_signals(struct server *s)

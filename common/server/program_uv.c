@@ -78,11 +78,14 @@ static int load_config(struct server *s, const struct options *o, char file[CONF
                        size_t why_size)
 {
 	const char *given = o->config ? o->config : MACHINE_FILE;
+	char copy[32];
 
 	if (o->name)
 		config_find_file(given, o->name, file);
 	s->config_path = o->name ? file : given;
-	return config_load_server(&s->config, s->config_path, o->name, s->ops->kind, why, why_size);
+	snprintf(copy, sizeof(copy), "/proc/self/fd/%d", s->config_copy);
+	return config_load_server(&s->config, s->config_copy ? copy : s->config_path, o->name, s->ops->kind,
+	                          why, why_size);
 }
 
 static void say_doubts(const struct config *c)
@@ -148,6 +151,9 @@ int server_main(struct server *s, const struct server_ops *ops, int argc, char *
 		return fail(s, EXIT_USAGE, why);
 	snprintf(name, sizeof(name), "%s %" PRIu32, config_kind_name(ops->kind), s->config.id);
 	log_init(name, s->config.log);
+	status = ops->configured ? ops->configured(s) : -1;
+	if (status >= 0)
+		return status;
 	raise_files_limit();
 	iobuf_budget_set(s->config.memory);
 	if (uv_random(NULL, NULL, &s->boot, sizeof(s->boot), 0, NULL) < 0)

@@ -28,7 +28,7 @@ static void fill_server(void *ctx, struct server_report *r)
 		text_escape(f->site, sizeof(f->site), config_site_name(&s->config, s->config.own_site));
 	snprintf(f->version, sizeof(f->version), "%s", this_release.version);
 	f->kind = s->config.kind;
-	f->boot = s->boot;
+	f->boot = s->boot + (uint64_t)s->started; /* a successor has the same boot, and new counters */
 	f->loop = s->loop_stats.busy;
 	f->fenced = s->fencings > 0 && !s->session_was_valid;
 	f->fencings = s->fencings;

@@ -56,6 +56,9 @@ struct server_ops {
 	/* --format, the directory being held. NULL: there is no such option. 0, or a negative errno
 	 * with a sentence in `why`. */
 	int (*format)(struct server *s, char *why, size_t why_size);
+	/* The configuration is read, and nothing is touched yet. -1: go on; otherwise the exit status. May be
+	 * NULL. */
+	int (*configured)(struct server *s);
 	/* Returns as format(). A server that fails to start is stopped and closed, too. */
 	int (*start)(struct server *s, char *why, size_t why_size);
 	/* The work of a batch of events. Returns when it wants to be called again at the latest. */
@@ -99,11 +102,13 @@ struct server {
 	const struct server_ops *ops;
 	struct config config;
 	const char *config_path;
+	int config_copy;                 /* a descriptor that is read instead of that file; 0: none */
 	struct state_dir dir;
 	struct random random;
 	uint64_t boot;                   /* random, drawn at process start */
 	uint64_t identity;               /* of its directory, or its disk: before server_start_net() */
 	struct catalog_seen seen;        /* by earlier processes: before server_start_session() */
+	struct ledger *ledger;           /* the same; NULL: the session ends with the process */
 	uv_loop_t loop;
 	struct net *net;                 /* NULL once it is gone */
 	struct session *session;         /* NULL: hint servers have none */
@@ -114,6 +119,7 @@ struct server {
 
 	/* private */
 	struct leave leave;
+	bool signal_relayed;             /* see server_stop_relayed() */
 	bool said_needed;
 	uint8_t level_said;              /* the last level of the cluster that was logged */
 	nsec_t in_use_since;             /* since when hint servers refuse it because of its id; 0: not */
@@ -142,6 +148,8 @@ int server_main(struct server *s, const struct server_ops *ops, int argc, char *
 /* --- loop_uv.c --- */
 int server_run(struct server *s);                              /* from server_main() */
 void server_stop(struct server *s, enum exit_status status);   /* the first call counts */
+/* As a first or second signal, which another process got. This one may get the same signal, too. */
+void server_stop_relayed(struct server *s, bool second);
 void server_wake(struct server *s);                            /* a tick soon */
 void server_end(struct server *s);                             /* closes the loop's own handles */
 

@@ -5,5 +5,6 @@
 
 /* "READY=1": services that come after this one may start. "STOPPING=1". Does nothing without NOTIFY_SOCKET. */
 void service_tell(const char *state);
+void service_store(const char *state, int fd); /* the same, with a descriptor */
 /* The program's file was replaced since it started: a restart would run another version. */
 bool service_is_old(void);

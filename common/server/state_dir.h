@@ -15,12 +15,13 @@ struct state_dir {
 	char path[CONFIG_PATH_MAX];
 	char below[CONFIG_PATH_MAX + 32];
 	int lock_fd;                     /* -1: not held */
+	int inherited_lock;              /* given: the lock of a predecessor, which is still held; 0: none */
 	uint64_t identity;               /* never 0 */
 };
 
 /* Takes c->directory. `below` NULL: the server keeps only the two small files, and the directory is made if
  * it is missing. Otherwise only `format` makes it, and refuses one that has other files. 0, or a negative
- * errno with a sentence in `why`; nothing is held then. */
+ * errno with a sentence in `why`; nothing is held then. Of `d` only inherited_lock has to be set. */
 MUST_CHECK int state_dir_take(struct state_dir *d, const struct config *c, const char *below,
                               bool format, char *why, size_t why_size);
 void state_dir_leave(struct state_dir *d);

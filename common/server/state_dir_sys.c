@@ -84,6 +84,10 @@ static int take_lock(struct state_dir *d, char *why, size_t why_size)
 	char path[sizeof(d->below)];
 	int rc;
 
+	if (d->inherited_lock) {
+		d->lock_fd = d->inherited_lock;
+		return 0;
+	}
 	snprintf(path, sizeof(path), "%s/lock", d->path);
 	d->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0640);
 	if (d->lock_fd < 0) {

@@ -71,7 +71,7 @@ void ctl_ask_all(struct ctl *c, const json_t *servers, const char *kind, const c
 static void add_release(struct ctl *c, const json_t *server, json_t *answer, void *ctx)
 {
 	static const char *const keys[] = {"version", "commit", "level_known", "old_program", "up_seconds",
-	                                   "unreached_hints"};
+	                                   "unreached_hints", "keeper"};
 	json_t *status = ctx, *s;
 	size_t i;
 

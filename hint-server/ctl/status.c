@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#define CRASH_SHOWN_MINUTES (24 * 60)
+
 #define BAD_PAGES_SHOWN 20
 #define CONNECTED_SECONDS 5 /* after a start, servers have found each other by then */
 
@@ -176,6 +178,29 @@ static void print_old_programs(const json_t *status)
 		puts("\nnotice:   distcloud upgrade says which one to restart next");
 }
 
+/* Programs on its mount have not noticed, so nobody else would tell. */
+static void warn_of_keepers(json_t *status)
+{
+	json_t *warnings = json_object_get(status, "warnings"), *s;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "servers"), i, s) {
+		const json_t *keeper = json_object_get(s, "keeper");
+		const uint64_t id = ctl_number(s, "id"), minutes = ctl_number(keeper, "crashed_ms_ago") / 60000;
+
+		if (json_is_true(json_object_get(keeper, "runs_previous")))
+			json_array_append_new(warnings, json_sprintf(
+				"access server %" PRIu64 " runs its previous program, because the new one has "
+				"failed: see its log", id));
+		if (ctl_number(keeper, "crashes") > 0 && minutes < CRASH_SHOWN_MINUTES)
+			json_array_append_new(warnings,
+			                      json_sprintf("access server %" PRIu64 " has crashed %" PRIu64
+			                                   " min ago, and its mount went on "
+			                                   "(crashes so far: %" PRIu64 "): see its log",
+			                                   id, minutes, ctl_number(keeper, "crashes")));
+	}
+}
+
 /* Each release once, with the number of its servers if there are several. */
 static void print_releases(const json_t *status)
 {
@@ -303,6 +328,7 @@ enum ctl_exit ctl_status(struct ctl *c)
 	ctl_add_releases(c, status);
 	ctl_add_overview(c, status);
 	warn_of_unreached_hints(status);
+	warn_of_keepers(status);
 	if (c->json)
 		code = ctl_print_json(status);
 	else

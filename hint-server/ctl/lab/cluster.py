@@ -9,6 +9,7 @@ ordinary processes with config files a person would write, all below one directo
     DIR/<site>/mnt             the datastore, mounted by the site's access server
 """
 
+import contextlib
 import json
 import os
 import shutil
@@ -50,7 +51,22 @@ def wait_for(what, condition, seconds=30.0, every=0.05):
         end += max(now - slept - every, (now - began) * others)
 
 
+def name_of(pid):
+    with contextlib.suppress(OSError), open(f"/proc/{pid}/comm") as f:
+        return f.read().strip()
+    return None
+
+
+def has_ended(pid):
+    """With all its threads, so that its ports and locks are free."""
+    with contextlib.suppress(OSError), open(f"/proc/{pid}/stat") as f:
+        return f.read().rpartition(")")[2].split()[0] in "ZX" and len(os.listdir(f"/proc/{pid}/task")) < 2
+    return True
+
+
 class Server:
+    dying = 0   # the process that served when its keeper was killed
+
     def __init__(self, cluster, site, kind, number):
         self.cluster, self.site, self.kind, self.number = cluster, site, kind, number
         index = SITES.index(site) + 1
@@ -120,7 +136,16 @@ class Server:
                               ) from None
 
     def pid(self):
-        """Its process, also when another run of this module started it; 0 if it is not there."""
+        """The process that serves; 0 if it is not there. That of an access server is a child of its keeper."""
+        main = self.main_pid()
+        if name_of(main) != "distcloud-keep":
+            return main
+        with contextlib.suppress(OSError), open(f"/proc/{main}/task/{main}/children") as f:
+            return next((int(p) for p in f.read().split() if name_of(p) == "distcloud-acces"), 0)
+        return 0
+
+    def main_pid(self):
+        """The process that was started, also by another run of this module; 0 if it is not there."""
         try:
             with open(self.base + ".pid") as f:
                 pid = int(f.read())
@@ -143,7 +168,7 @@ class Server:
     def running(self):
         if self.process is not None:
             return self.process.poll() is None
-        return self.pid() != 0
+        return self.main_pid() != 0
 
     def ending(self):
         """Told to end, and not there yet: an access server gives back what it holds first."""
@@ -154,7 +179,12 @@ class Server:
         return log.rfind(" server.stop: ") > max(log.rfind(f" {self.kind}.up: "), log.rfind(" server.ended: "))
 
     def signal(self, sig):
-        pid = self.process.pid if self.process is not None else self.pid()
+        """A keeper passes on what it can catch, and takes its server along if it is killed."""
+        pid = self.process.pid if self.process is not None else self.main_pid()
+        if sig in (signal.SIGSTOP, signal.SIGCONT, signal.SIGABRT):
+            pid = self.pid() or pid
+        elif sig == signal.SIGKILL and self.kind == "access":
+            self.dying = self.pid() or self.dying
         if pid:
             try:
                 os.kill(pid, sig)
@@ -162,8 +192,8 @@ class Server:
                 pass
 
     def wait_gone(self, seconds=20):
-        wait_for(f"{self} to end", lambda: not self.running(), seconds)
-        self.process = None
+        wait_for(f"{self} to end", lambda: not self.running() and has_ended(self.dying), seconds)
+        self.process, self.dying = None, 0
 
     def kill(self):
         """As a power cut of this one server: no warning, at once."""

@@ -177,7 +177,7 @@ def describe(n, cluster, root):
         pid = f"$(cat {s.base}.pid)"
         lines += [f"[server {s.site}/{s.name}]", f"id = {s.id}", f"kill = kill -s KILL {pid}",
                   f"disk slow = touch {root}/worn", f"disk slow undo = rm -f {root}/worn",
-                  f"pause = kill -s STOP {pid}", f"resume = kill -s CONT {pid}",
+                  f"pause = kill -s STOP -- -{pid}", f"resume = kill -s CONT -- -{pid}",
                   f"start = setsid {s.program()} --config {s.config} >>{s.base}.log 2>&1 & "
                   f"echo $! >{s.base}.pid"]
     with open(os.path.join(keys_at, "known_hosts"), "w") as f:

@@ -6,7 +6,7 @@ has dirty pages, and read what was just stored to a mapping. No turn waits until
 site, which takes 1.5 s for a lease to read, and its session for one to write.
 
 Then a server is killed while the kernel waits for such a page, and one aborts, as after a failed CHECK. Each ends all the
-same, and starts again.
+same. The first is killed with its keeper and starts again; the second gets a successor.
 
 usage: kernel_locked.py BINDIR DIRECTORY
 """
@@ -18,6 +18,7 @@ import sys
 import time
 
 import lab_paths  # noqa: F401
+import successors
 from cluster import Cluster, Failure, main_guard
 
 PAGE, PAGES, TURNS = 4096, 256, 40
@@ -98,15 +99,18 @@ def killed(cluster, how):
         time.sleep(0.3)
         waiting.append(begin(os.pwrite, there, b"new", 0))
         time.sleep(0.3)
-        server.signal(how)
-        server.wait_gone(10)
+        if how == signal.SIGKILL:
+            server.kill()
+        else:
+            successors.kill(server, how)
     finally:
         for s in cluster.of("core"):
             s.signal(signal.SIGCONT)
         for pid in waiting:
             os.kill(pid, signal.SIGKILL)
             os.waitpid(pid, 0)
-    server.start()
+    if not server.running():
+        server.start()
     cluster.wait_mounted(30, cluster.sites[:1])
     print(f"a server that got {how.name} while pages were dropped has ended", flush=True)
 

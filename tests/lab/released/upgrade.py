@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """A cluster of the previous release is upgraded server by server, as `distcloud upgrade` says, while a writer in
 each site syncs continuously. It goes back once, is upgraded again and finished. No writer meets an error and
-nothing is lost; a writer whose own access server is replaced opens its file again.
+nothing is lost. Only a writer whose access server has no keeper, or goes back to a release without, opens its
+file again.
 
 usage: upgrade.py BINDIR DIRECTORY             # the previous release is BINDIR/oldest-level
        upgrade.py BINDIR DIRECTORY 8171c3a     # its real programs; all servers go back, and no commit may take
@@ -16,6 +17,7 @@ import subprocess
 import sys
 
 import lab_paths
+import successors
 import workload
 from cluster import PROGRAM, Cluster, Failure, main_guard, run, wait_for
 from pauses import Pauses
@@ -86,6 +88,11 @@ class Load:
 
 
 def restart(cluster, load, server):
+    if server.kind == "access" and not RELEASE:
+        said = successors.reload(server)
+        expect(not said, said)
+        load.goes_on()
+        return
     if server.kind == "access":
         load.stop(server.site)
     server.stop()
@@ -172,6 +179,11 @@ def old_servers_are_refused(cluster, load):
            "a second core server may be stopped")
     install(core, "new")
     restart(cluster, load, core)
+    access = cluster.of("access")[0]
+    install(access, "old")
+    expect("the previous one goes on" in successors.reload(access), "an old program has replaced an access server")
+    install(access, "new")
+    load.goes_on()
     hint.stop()
     install(hint, "old")
     said = run([hint.program(), "--config", hint.config], well=(1,), timeout=60)

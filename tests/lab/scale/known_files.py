@@ -26,7 +26,7 @@ KNOWN_MAX = 4000                        # with the latter
 
 def memory(server):
     with open(f"/proc/{server.pid()}/status") as f:
-        return next(int(line.split()[1]) * 1024 for line in f if line.startswith("RssAnon"))
+        return sum(int(line.split()[1]) * 1024 for line in f if line.startswith(("RssAnon", "RssShmem")))
 
 
 def make(directory, files):

@@ -35,7 +35,7 @@ def memory(server):
     """Peak of the process' own memory, in MiB: without what it maps of files, which the kernel may drop."""
     with open(f"/proc/{server.pid()}/status") as f:
         kib = {line.split(":")[0]: int(line.split()[1]) for line in f if line.startswith(("Rss", "VmHWM"))}
-    return kib["RssAnon"] / 1024, kib["VmHWM"] / 1024
+    return (kib["RssAnon"] + kib["RssShmem"]) / 1024, kib["VmHWM"] / 1024
 
 
 class Load(threading.Thread):

@@ -82,7 +82,7 @@ Test(state_dir, of_a_server_that_keeps_nothing_is_made_when_it_starts)
 
 Test(state_dir, belongs_to_one_process)
 {
-	struct state_dir second;
+	struct state_dir second = {0};
 
 	cr_assert_eq(take(true), 0, "%s", why);
 	cr_assert_eq(state_dir_take(&second, &config, "index", false, why, sizeof(why)), -EWOULDBLOCK);

@@ -1,0 +1,145 @@
+/* Reads the kernel's requests, and saves them (saved.h). On any thread. */
+#include "access-server/fuse/fs_internal.h"
+
+#include <sys/mman.h>
+#include <time.h>
+
+#include "common/base/mem.h"
+
+#define WRITE_HEAD_BYTES (sizeof(struct fuse_in_header) + sizeof(struct fuse_write_in))
+
+static_assert(SAVED_READERS == FS_THREADS_MAX + 1 && sizeof(struct saved) == 256, "LEDGER_FORMAT");
+
+static void store(uint64_t *field, uint64_t value)
+{
+	__atomic_store_n(field, value, __ATOMIC_RELEASE);
+	__atomic_signal_fence(__ATOMIC_SEQ_CST);
+}
+
+/* --- slots --- */
+
+static struct saved *slot_take(struct saving *s)
+{
+	struct saved *slot;
+
+	pthread_mutex_lock(&s->lock);
+	if (s->free_n > 0) {
+		slot = &s->memory->slot[s->free[--s->free_n]];
+	} else {
+		CHECK(s->memory->slots < SAVED_MAX);
+		slot = &s->memory->slot[s->memory->slots++];
+	}
+	pthread_mutex_unlock(&s->lock);
+	return slot;
+}
+
+void saved_list_free(struct fs *fs, struct saved *slot)
+{
+	struct saving *s = &fs->saving;
+
+	pthread_mutex_lock(&s->lock);
+	if (s->free_n == s->free_capacity) {
+		s->free_capacity = MAX(2 * s->free_capacity, 256u);
+		s->free = mem_resize(s->free, s->free_capacity, sizeof(*s->free));
+	}
+	s->free[s->free_n++] = (uint32_t)(slot - s->memory->slot);
+	pthread_mutex_unlock(&s->lock);
+}
+
+void saved_free(struct fs *fs, struct saved *slot)
+{
+	if (slot->unique == __atomic_load_n(&fs->saving.memory->marked, __ATOMIC_RELAXED))
+		store(&fs->saving.memory->marked, 0);
+	store(&slot->unique, 0);
+	if (slot->place)
+		iobuf_put(iobuf_at(slot->place));
+	saved_list_free(fs, slot);
+}
+
+/* Memory for a write. If the budget is used up this thread waits (P8) until the volume has written something;
+ * if this is the loop, it lets threads read instead. But the last thread that is awake takes memory from the
+ * reserve, since interrupts must still be read: otherwise nobody could kill a program that waits for a fenced
+ * volume. While the server stops all threads do so, because no memory gets free any more. */
+static struct iobuf *write_buffer(struct fs *fs, uint32_t bytes)
+{
+	const struct timespec pause = {.tv_nsec = 2 * 1000 * 1000};
+	struct iobuf *b = iobuf_new_shared(bytes);
+
+	if (!b && serving_on_loop()) {
+		fs->serving.no_memory = true;
+		return iobuf_new_shared_reserve(bytes);
+	}
+	while (!b) {
+		unsigned before = __atomic_fetch_add(&fs->threads_waiting, 1, __ATOMIC_RELAXED);
+
+		if (before + 1 >= fs->threads || fuse_session_exited(fs->session))
+			b = iobuf_new_shared_reserve(bytes);
+		else
+			nanosleep(&pause, NULL);
+		__atomic_fetch_sub(&fs->threads_waiting, 1, __ATOMIC_RELAXED);
+		if (!b)
+			b = iobuf_new_shared(bytes);
+	}
+	return b;
+}
+
+/* The data of a write is copied here, and nowhere else (trap B8). */
+struct saved *saved_put(struct fs *fs, const struct fuse_in_header *in)
+{
+	const bool write = in->opcode == FUSE_WRITE;
+	const uint32_t head_len =
+		write ? WRITE_HEAD_BYTES : (uint32_t)MIN(in->len, sizeof(((struct saved *)0)->head));
+	struct iobuf *rest = NULL;
+	struct saved *slot;
+
+	if (in->opcode == FUSE_INIT) {
+		memcpy(fs->saving.memory->init, in, MIN(in->len, sizeof(fs->saving.memory->init)));
+		store(&fs->saving.memory->init_len, MIN(in->len, sizeof(fs->saving.memory->init)));
+	}
+	if (in->opcode == FUSE_INIT || in->opcode == FUSE_FORGET || in->opcode == FUSE_BATCH_FORGET ||
+	    in->opcode == FUSE_INTERRUPT)
+		return NULL;
+	if (in->len > head_len) {
+		rest = write ? write_buffer(fs, in->len - head_len)
+		             : iobuf_new_shared_reserve(in->len - head_len);
+		memcpy(rest->data, (const uint8_t *)in + head_len, in->len - head_len);
+	}
+	slot = slot_take(&fs->saving);
+	slot->place = rest ? iobuf_place(rest) : 0;
+	slot->len = in->len;
+	slot->head_len = head_len;
+	memcpy(slot->head, in, head_len);
+	store(&slot->unique, in->unique);
+	return slot;
+}
+
+/* --- reading --- */
+
+/* If a process is killed while the kernel copies a request into a page that is not mapped, the request
+ * fails. */
+void saved_prepare(struct fs *fs, unsigned reader)
+{
+	uint8_t *buffer = fs->saving.memory->buffer[reader];
+
+	(void)mlock(buffer, SAVED_READER_BYTES);
+	memset(buffer, 0, SAVED_READER_BYTES);
+}
+
+int saved_serve_one(struct fs *fs, unsigned reader)
+{
+	struct saved_mount *m = fs->saving.memory;
+	struct fuse_buf buf = {.mem = m->buffer[reader]};
+	struct fuse_in_header *in = buf.mem;
+	struct saved *slot = NULL;
+	int n;
+
+	store(&in->unique, 0);
+	store(&m->reading[reader], true);
+	n = fuse_session_receive_buf(fs->session, &buf);
+	if (n > 0)
+		slot = saved_put(fs, in);
+	store(&m->reading[reader], false);
+	if (n > 0)
+		fs_process(fs, &buf, slot, false);
+	return n;
+}

@@ -1,0 +1,158 @@
+/* The server's side of the keeper (keeper/keeper.h): what it is given, what it has kept, and the keeper's
+ * words. */
+#include "access-server/access.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/sendfile.h>
+#include <unistd.h>
+
+#include "common/base/log.h"
+#include "common/base/program.h"
+
+#define CONFIG_BYTES_MAX (2u << 20)
+
+void access_meet_keeper(struct access *a, int socket)
+{
+	struct access_kept *k = &a->kept;
+
+	k->socket = socket;
+	memset(k->fd, -1, sizeof(k->fd));
+	if (socket < 0)
+		return;
+	CHECK(fcntl(socket, F_SETFD, FD_CLOEXEC) == 0 && keeper_hear(socket, &k->word, k->fd));
+	k->successor = k->fd[KEPT_MEMORY] >= 0;
+	a->server.config_copy = MAX(k->fd[KEPT_CONFIG], 0);
+	a->server.dir.inherited_lock = MAX(k->fd[KEPT_LOCK], 0);
+}
+
+/* After a crash the file may be in the middle of an edit, or meant for the next program. */
+static int copy_config(const char *path)
+{
+	const int from = open(path, O_RDONLY | O_CLOEXEC);
+	int to = memfd_create("distcloud-config", MFD_CLOEXEC);
+
+	if (to >= 0 && (from < 0 || sendfile(to, from, NULL, CONFIG_BYTES_MAX) <= 0)) {
+		close(to);
+		to = -1;
+	}
+	if (from >= 0)
+		close(from);
+	return to;
+}
+
+int access_configured(struct server *s)
+{
+	struct access_kept *k = &((struct access *)s)->kept;
+	const char *refusal = k->successor ? kept_memory_refuses(k->fd[KEPT_MEMORY], &s->config) : NULL;
+
+	if (k->word.level > this_release.level) {
+		log_error("keeper.refused", "this program is older than the cluster, which cannot go back");
+		return EXIT_FAILED;
+	}
+	if (refusal) {
+		log_warn("keeper.remount",
+		         "the mount cannot be taken over: %s; move the guests, then stop and start this server",
+		         refusal);
+		return KEEPER_EXIT_REMOUNT;
+	}
+	if (k->word.says == KEEPER_CHECK)
+		return EXIT_STOPPED;
+	if (k->socket >= 0 && k->fd[KEPT_CONFIG] < 0)
+		k->fd[KEPT_CONFIG] = copy_config(s->config_path);
+	return -1;
+}
+
+int access_open_memory(struct access *a, char *why, size_t why_size)
+{
+	struct access_kept *k = &a->kept;
+	int rc;
+
+	k->memory.fd = k->fd[KEPT_MEMORY];
+	rc = kept_memory_open(&k->memory, &a->server.config, why, why_size);
+	if (rc < 0)
+		return rc;
+	k->fd[KEPT_MEMORY] = k->memory.fd;
+	a->server.ledger = k->memory.ledger;
+	if (session_inherited_boot(k->memory.ledger))
+		a->server.boot = session_inherited_boot(k->memory.ledger);
+	return 0;
+}
+
+static void on_word(uv_poll_t *poll, int status UNUSED, int events UNUSED)
+{
+	struct access *a = container_of(container_of(poll, struct access_kept, poll), struct access, kept);
+	struct keeper_word word;
+	int fd[KEPT_KINDS];
+
+	if (!keeper_hear(a->kept.socket, &word, fd)) {
+		uv_poll_stop(poll); /* the keeper's death kills this process */
+		return;
+	}
+	kept_close(fd);
+	if (word.says == KEEPER_STOP || word.says == KEEPER_STOP_NOW)
+		server_stop_relayed(&a->server, word.says == KEEPER_STOP_NOW);
+}
+
+static void say(struct access *a, enum keeper_says what, const int fd[KEPT_KINDS])
+{
+	const struct levels levels = a->server.env.levels;
+	const struct keeper_word word = {.says = what,
+	                                 .server = a->server.config.id,
+	                                 .level = levels.cluster,
+	                                 .level_known = levels.known};
+
+	CHECK(keeper_say(a->kept.socket, word, fd) == 0);
+}
+
+void access_tell_ready(struct access *a)
+{
+	struct access_kept *k = &a->kept;
+	int fd[KEPT_KINDS];
+
+	if (k->socket < 0) {
+		service_tell("READY=1");
+		return;
+	}
+	memcpy(fd, k->fd, sizeof(fd));
+	fd[KEPT_LOCK] = a->server.dir.lock_fd;
+	if (a->fs)
+		fs_descriptors(a->fs, &fd[KEPT_DEVICE], &fd[KEPT_ABORT]);
+	say(a, SERVER_READY, fd);
+	CHECK(uv_poll_init(&a->server.loop, &k->poll, k->socket) == 0);
+	CHECK(uv_poll_start(&k->poll, UV_READABLE, on_word) == 0);
+	k->listens = true;
+}
+
+void access_inherit(struct access *a)
+{
+	const struct keeper_word *w = &a->kept.word;
+	const bool blame = w->flags & KEEPER_BLAME;
+	bool blamed = vol_inherit(a->volume, a->fs ? fs_front(a->fs) : NULL, w->died_at, blame);
+
+	if (a->fs)
+		blamed |= fs_inherit(a->fs, blame && !blamed);
+	iobuf_adopted();
+	if (blamed)
+		say(a, SERVER_BLAMED, NULL);
+	if (!a->fs)
+		vol_inherited(a->volume);
+}
+
+void access_tell_level(struct access *a)
+{
+	if (!a->kept.listens || a->kept.word.level >= a->server.env.levels.cluster)
+		return;
+	a->kept.word.level = a->server.env.levels.cluster;
+	say(a, SERVER_LEVEL, NULL);
+}
+
+void access_leave_keeper(struct access *a)
+{
+	if (a->kept.listens)
+		uv_close((uv_handle_t *)&a->kept.poll, NULL);
+	a->kept.listens = false;
+}

@@ -1,0 +1,146 @@
+#!/usr/bin/env python3
+"""What the keeper does when restarts go wrong: a new program or configuration that does not start, a program that crashes
+again and again, and requests that crash every server. A bystander writes all the time and meets no error.
+
+Also: a page that the kernel has written back is not lost, which it is with a planted bug; and the mount ends with a stop,
+or with the keeper.
+
+usage: crash_loop.py BINDIR DIRECTORY
+"""
+
+import errno
+import mmap
+import os
+import signal
+import sys
+import time
+
+import lab_paths  # noqa: F401
+import workload
+from cluster import Cluster, Failure, main_guard, wait_for
+from posix_calls import expect, fails, read, write, write_back
+from successors import install, kill, log_of, reload, stats
+
+ANSWERED_DONE, POISON = 1 << 11, 1 << 12    # fuse/bugs.h
+PAGE = 4096
+
+
+def says(what, text, *words):
+    if not all(word in text for word in words):
+        raise Failure(f"{what} lacks one of {words}:\n{text}")
+
+
+def start_with(server, bugs):
+    os.environ["DISTCLOUD_FS_BUGS"] = str(bugs)
+    server.stop()
+    if server.cluster.is_listed(server.site):
+        raise Failure("a stop has left the mount")
+    install(server, f"{server.cluster.bindir}/access_with_bugs")
+    server.start()
+    server.cluster.wait_mounted(sites=[server.site])
+
+
+def edit(server, old, new):
+    with open(server.config) as f:
+        text = f.read()
+    write(server.config, text.replace(old, new).encode())
+
+
+def bad_configuration(server):
+    edit(server, "[server]", "[server]\nnonsense = 1")
+    says("--reload", reload(server), "the previous one goes on")
+    kill(server)    # a successor does not read the file
+    os.listdir(server.mount)
+    edit(server, "nonsense = 1", "mount_options = noexec")
+    says("--reload", reload(server), "needs a new mount")
+    server.write_config()
+    expect("a reload", reload(server), "")
+
+
+def bad_programs(server):
+    good = f"{server.cluster.bindir}/access_with_bugs"
+    install(server, "/bin/false")
+    says("--reload", reload(server), "the previous one goes on")
+    install(server, "/bin/true")    # it passes the check, so the server is killed for it
+    says("--reload", reload(server), "the previous one goes on")
+    says("status", server.cluster.distcloud("status", well=(0, 1)), f"access server {server.id} runs its previous program")
+    install(server, good)
+    expect("a reload", reload(server), "")
+    expect("it runs the previous program", stats(server)["keeper"]["runs_previous"], False)
+    for _ in range(2):
+        kill(server, signal.SIGSEGV)
+        os.listdir(server.mount)
+    says("the log", log_of(server), "keeper.previous: the new program crashes again and again")
+
+
+def poisoned_lookup(server):
+    fails(errno.EIO, "a lookup that crashes the server", os.stat, f"{server.mount}/poison")
+    says("the log", log_of(server), "mount.poison: request", f"of process {os.getpid()}")
+    says("status", server.cluster.distcloud("status", well=(0, 1)), f"access server {server.id} has crashed")
+
+
+def poisoned_write(server):
+    path = f"{server.mount}/written"
+    write(path, b"before")
+    fd = os.open(path, os.O_RDWR)
+    os.fsync(fd)
+    fails(errno.EIO, "a write that crashes the server", os.pwrite, fd, b"poison", 0)
+    fails(errno.EIO, "an fsync of its handle", os.fsync, fd)
+    says("the log", log_of(server), f"volume.dropped: file={os.stat(path).st_ino}")
+    try:
+        os.close(fd)
+    except OSError:
+        pass
+    expect("the file, opened again", read(path), b"before")
+
+
+def written_back(server, other, name):
+    """The page is answered and waits for the lease when the server is killed. Returns what another site reads."""
+    write(f"{other.mount}/{name}", bytes(PAGE))
+    with open(f"{server.mount}/{name}", "r+b") as f, mmap.mmap(f.fileno(), PAGE) as view:
+        read(f"{other.mount}/{name}")
+        expect("the page", view[:3], bytes(3))
+        for hint in server.cluster.of("hint"):
+            hint.signal(signal.SIGSTOP)
+        view[:3] = b"new"
+        write_back(f.fileno(), 0, PAGE)
+        time.sleep(0.1)
+        kill(server)
+        for hint in server.cluster.of("hint"):
+            hint.signal(signal.SIGCONT)
+        os.fsync(f.fileno())
+    return read(f"{other.mount}/{name}")[:3]
+
+
+def keeper_killed(server):
+    fd = os.open(f"{server.mount}/written", os.O_RDWR)
+    server.kill()
+    try:
+        os.fsync(fd)
+    except OSError:
+        return
+    raise Failure("a handle has outlived the keeper")
+
+
+def test(cluster):
+    cluster.start()
+    cluster.wait_healthy()
+    server, other = cluster.of("access")[:2]
+    start_with(server, POISON)
+    bystander = workload.Writer(1, f"{server.mount}/bystander")
+    bystander.start()
+    for case in (bad_configuration, bad_programs, poisoned_lookup, poisoned_write):
+        case(server)
+        count = bystander.count()
+        wait_for(f"the bystander after {case.__name__}", lambda: bystander.count() > count + 3 or bystander.error)
+        expect(f"the bystander's error after {case.__name__}", bystander.error, None)
+    bystander.stop()
+    expect("the bystander's problems", workload.check(f"{other.mount}/bystander", bystander), [])
+    expect("a page that was written back", written_back(server, other, "page"), b"new")
+    start_with(server, ANSWERED_DONE)
+    expect("the same with the planted bug", written_back(server, other, "lost"), bytes(3))
+    keeper_killed(server)
+
+
+if __name__ == "__main__":
+    sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], cores=1)))
