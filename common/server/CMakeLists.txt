@@ -10,12 +10,14 @@ if(NOT DC_SANITIZE) # the sanitizers have their own allocator
 endif()
 set(DC_UNIT_ORDER "# The access server writes to the others while it stops: they end after it.
 Before=distcloud@access.service")
+set(DC_UNIT_RELOAD "")
 configure_file(distcloud@.service.in distcloud@.service @ONLY)
 set(DC_UNIT_ORDER "# Virtual machines, users' sessions and what else needs the mount come after it, and end before it.
 Before=remote-fs.target
 # systemd takes a fuse.glusterfs for one of its own and unmounts it at shutdown: not before this server has ended.
 # Another mount point than /datastore has another name here: systemctl edit adds it.
 After=datastore.mount")
+set(DC_UNIT_RELOAD "ExecReload=/bin/sh -c 'exec ${CMAKE_INSTALL_FULL_SBINDIR}/distcloud-access --reload $$MAINPID'")
 configure_file(distcloud@.service.in distcloud@access.service @ONLY)
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/distcloud@.service ${CMAKE_CURRENT_BINARY_DIR}/distcloud@access.service
 	DESTINATION lib/systemd/system)

@@ -36,7 +36,7 @@ static bool is_old(const json_t *server, unsigned newest)
 }
 
 /* The leader comes last among hint servers, so that leadership moves once, and to the new release. Access
- * servers come last of all, since each of them means moving guests. */
+ * servers come last of all, since one without a keeper means moving guests. */
 static unsigned rank(const json_t *status, const json_t *server)
 {
 	const char *kind = ctl_text(server, "kind");
@@ -77,6 +77,11 @@ static void judge(const json_t *status, struct plan *p)
 	if (p->action == ACTION_RESTART && started) {
 		p->why = mem_printf("%s server %" PRIu64 " has only just started", ctl_text(started, "kind"),
 		                    ctl_number(started, "id"));
+	} else if (p->action == ACTION_RESTART && json_object_get(p->server, "keeper")) {
+		p->safe = true;
+		p->why = mem_printf(
+			"systemctl restart keeps its mount: programs and NFS clients only pause, and no "
+			"virtual machine has to move");
 	} else if (p->action == ACTION_RESTART) {
 		p->safe = ctl_may_stop(status, p->server, &p->why);
 	} else if (p->action == ACTION_FINISH && unknown) {

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """The services of the package in a virtual machine with systemd: the datastore is there before a service that needs it
 starts, and stays until that service has ended. What the service wrote last, unsynced, is there after the next boot.
-The journal has the servers' names and priorities, and needrestart restarts none of them.
+The journal has the servers' names and priorities, and needrestart restarts none of them. A program keeps its open
+file, lock and unsynced data through restart, reload, a kill and a broken upgrade of the access server; a stop unmounts.
 
 usage: boot.py BINDIR DIRECTORY [SUITE]         exit status 77: this machine has no QEMU or no debootstrap
 
@@ -85,8 +86,34 @@ for program in /usr/sbin/distcloud-core /usr/sbin/distcloud-hint /usr/sbin/distc
 done
 needrestart -l -r a >/dev/console 2>&1
 [ "$idle" = "$(started idle)" ] || [ "$servers" != "$(started 'distcloud@*')" ] || say "needrestart leaves the servers alone"
+
+access=distcloud@access program=/usr/sbin/distcloud-access
+serving() { for p in $(cat /sys/fs/cgroup/system.slice/*/$access.service/cgroup.procs); do grep -q acces /proc/$p/comm && echo $p; done; }
+put() { cp $1 $program.new && mv $program.new $program; }
+kill_server() { kill -9 $(serving); }
+broken_restart() { put /bin/false; systemctl restart $access; }
+broken_reload() { ! systemctl reload $access; }
+repaired_reload() { put /var/lib/good; systemctl reload $access && cmp /proc/$(serving)/exe $program; }
+outlives() {
+	echo "$*" | tee -a /var/lib/kept >&7
+	before=$(serving)
+	"$@" && echo after | tee -a /var/lib/kept >&7 && cmp /datastore/kept /var/lib/kept && ! flock -n /datastore/kept true &&
+		{ [ $1 = broken_reload ] || [ "$before" != "$(serving)" ]; } && say "a program outlives $*" ||
+		journalctl -q -n 30 -u $access >/dev/console
+}
+cp $program /var/lib/good
+exec 7>/datastore/kept
+flock 7
+outlives systemctl restart $access
+outlives systemctl reload $access
+for step in kill_server broken_restart broken_reload repaired_reload; do outlives $step; done
+exec 7>&-
+systemctl stop $access
+findmnt /datastore >/dev/null || { systemctl start $access && cmp /datastore/kept /var/lib/kept && say "a stop unmounts"; }
 """
-LOOKED = ["the journal has names and priorities", "needrestart leaves the servers alone"]
+LOOKED = ["the journal has names and priorities", "needrestart leaves the servers alone", "a stop unmounts",
+          *(f"a program outlives {what}" for what in ("systemctl restart distcloud@access", "systemctl reload distcloud@access",
+                                                      "kill_server", "broken_restart", "broken_reload", "repaired_reload"))]
 POWER_OFF = """[Unit]
 After=multi-user.target
 [Service]
