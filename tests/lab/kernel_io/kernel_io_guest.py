@@ -4,6 +4,7 @@ machine, the other servers here. Debian 12 has the kernels of both releases as p
 
 usage: kernel_io_guest.py BINDIR DIRECTORY 6.1|6.12 [OPTION OF kernel_io...]
 SECONDS (default 60) how long, SEED (default 1) where to begin. DISTCLOUD_FS_BUGS plants faults (kernel_io_planted.py).
+RESTARTS: seconds between two kills of an access server, whose keeper lives; default: none.
 """
 
 import glob
@@ -21,6 +22,7 @@ from cluster import Cluster, Failure, main_guard, run
 SECONDS = int(os.environ.get("SECONDS", "60"))
 SEED = os.environ.get("SEED", "1")
 BUGS = os.environ.get("DISTCLOUD_FS_BUGS")
+RESTARTS = os.environ.get("RESTARTS")
 BINDIR, DIRECTORY, VERSION, *OPTIONS = sys.argv[1:]
 KERNELS = {"6.1": "linux-image-cloud-amd64", "6.12": "linux-image-6.12-cloud-amd64"}
 PF_MEMALLOC_NOIO = 0x80000
@@ -44,6 +46,10 @@ while read -r line; do
 	echo "done $?"
 done
 """
+
+
+SERVING = "serving() { for p in $(cat /proc/$1/task/$1/children); do grep -q acces /proc/$p/comm && echo $p; done; }"
+KILLER = "(while :; do for k in $keepers; do sleep {}; kill -9 $(serving $k); done; done) & true"
 
 
 class Spread(Cluster):
@@ -84,12 +90,16 @@ def boot(cluster, programs):
 def mount_all(cluster, guest):
     for s in cluster.of("access"):
         guest.command(f"{shlex.join(add_address(s, 'eth0'))} && mkdir -p {shlex.join([s.directory, s.mount])}")
-        guest.command(f"DISTCLOUD_FS_BUGS={BUGS or 0} {shlex.join([s.program(), '--config', s.config])} 2>>/tmp/log & true")
+        guest.command(f"DISTCLOUD_FS_BUGS={BUGS or 0} {shlex.join([s.program(), '--config', s.config])} 2>>/tmp/log & "
+                      'keepers="$keepers $!"')
     for s in cluster.of("access"):
         guest.command(f"until grep -qF {shlex.quote(s.mount)} /proc/mounts; do sleep 1; done; ls {shlex.quote(s.mount)}",
                       SLOW_SECONDS)
     # Here the server has all capabilities, so PR_SET_IO_FLUSHER must have worked.
-    guest.command(f"[ $(($(cut -d ' ' -f 9 /proc/$!/stat) & {PF_MEMALLOC_NOIO})) != 0 ]")
+    guest.command(SERVING)
+    guest.command(f"[ $(($(cut -d ' ' -f 9 /proc/$(serving $!)/stat) & {PF_MEMALLOC_NOIO})) != 0 ]")
+    if RESTARTS:
+        guest.command(KILLER.format(RESTARTS))
 
 
 def test(cluster):
@@ -114,6 +124,7 @@ def test(cluster):
         if guest.expect("done ", SECONDS + SLOW_SECONDS) != "done 0":
             guest.command("tail -n 20 /tmp/log")
             raise Failure("programs saw what cannot be: see above")
+        guest.command("echo restarts: $(grep -c keeper.crash /tmp/log); ! grep -E 'CHECK|signal 11' /tmp/log")
     finally:
         guest.kill()
 
