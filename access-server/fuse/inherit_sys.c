@@ -41,13 +41,11 @@ static bool kernel_waits(struct fs *fs, uint64_t unique)
 	return rc == 0 || rc == -EINVAL;
 }
 
-/* It is answered once it is copied, so the kernel's word says nothing about it. */
 static bool is_writeback(const struct saved *slot)
 {
 	const struct fuse_write_in *w = (const void *)(header_of(slot) + 1);
 
-	return header_of(slot)->opcode == FUSE_WRITE && w->write_flags & FUSE_WRITE_CACHE &&
-	       !PLANTED(FS_BUG_ANSWERED_DONE);
+	return header_of(slot)->opcode == FUSE_WRITE && w->write_flags & FUSE_WRITE_CACHE;
 }
 
 /* --- finding them --- */
@@ -66,7 +64,7 @@ static void take_slots(struct fs *fs)
 
 	in->request = mem_new_array(m->slots + SAVED_READERS, sizeof(struct saved *));
 	for (struct saved *slot = m->slot; slot < m->slot + m->slots; slot++) {
-		if (!slot->unique || !(kernel_waits(fs, slot->unique) || is_writeback(slot))) {
+		if (!slot->unique || !saved_runs_again(kernel_waits(fs, slot->unique), is_writeback(slot))) {
 			slot->unique = 0;
 			saved_list_free(fs, slot);
 			continue;

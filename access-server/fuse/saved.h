@@ -9,6 +9,7 @@
 
 #include <stdint.h>
 
+#include "access-server/fuse/bugs.h"
 #include "access-server/fuse/mount.h"
 
 #define SAVED_READERS 33                    /* the threads, and the loop */
@@ -33,3 +34,10 @@ struct saved_mount {
 	uint64_t slots;                  /* how many were ever used */
 	struct saved slot[SAVED_MAX];
 };
+
+/* Whether a successor runs a saved request. A writeback of mapped pages is answered once it is copied, so the
+ * kernel's word says nothing about it. */
+static inline bool saved_runs_again(bool kernel_waits, bool writeback)
+{
+	return kernel_waits || (writeback && !PLANTED(FS_BUG_ANSWERED_DONE));
+}

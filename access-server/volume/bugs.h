@@ -74,6 +74,7 @@ enum volume_bug {
 	VOLUME_BUG_RUNS_TWICE,       /* A17d: a request runs again that was carried out */
 	VOLUME_BUG_RENAMES_FIRST,    /* A17f: an inherited rename is entered before its file's data is safe */
 	VOLUME_BUG_IDS_EARLY, /* A17g: inherited inode numbers are given up before their files are entered */
+	VOLUME_BUG_GRANT_FORGOTTEN,  /* P8: a lease that the predecessor had asked for is ignored */
 	VOLUME_POISON,               /* for the test of crash loops: a write of "poison" fails a CHECK */
 };
 

@@ -41,6 +41,7 @@ struct client {
 	bool locked, has_locked;      /* now; asked for it at any time */
 	bool read_only;               /* how it opens files */
 	bool asks;                    /* for the size, before each read */
+	bool maps;                    /* its unsynced writes are writebacks of mapped pages */
 	bool naming;                  /* an operation on a name is under way */
 	uint64_t name_begun;          /* events of names before it */
 	unsigned linking;             /* the name that a new file gets */

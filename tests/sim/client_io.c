@@ -227,7 +227,7 @@ uint64_t client_write(struct client *cl, uint32_t file, uint32_t unit, uint32_t 
 	uint64_t value = ++cl->c->last_value;
 
 	req->off = (uint64_t)unit * unit_bytes(cl);
-	req->flags = sync ? VOL_F_DSYNC : 0;
+	req->flags = sync ? VOL_F_DSYNC : cl->maps ? VOL_F_WRITEBACK : 0;
 	fill(cl, req->off, units * unit_bytes(cl), value);
 	cl->next = after;
 	world_trace(&cl->c->w, "client %u writes %" PRIu64 " to units %u+%u of file %u%s", cl->id, value,

@@ -2,6 +2,7 @@
 
 #include <sys/mman.h>
 
+#include "access-server/fuse/saved.h"
 #include "tests/sim/client.h"
 
 #define LEDGER_BYTES ((size_t)1 << 30)
@@ -63,7 +64,13 @@ void keeper_kill(struct node *n)
 static void submit_again(struct client *cl)
 {
 	struct vol_req *req = &cl->req;
+	const bool writeback = req->flags & VOL_F_WRITEBACK;
 
+	if (!saved_runs_again(!writeback, writeback)) { /* its program was told long ago that it is done */
+		*req = (struct vol_req){.op = req->op, .ino = req->ino, .out_len = req->len, .done = req->done};
+		req->done(req);
+		return;
+	}
 	iobuf_put(req->out.buf);
 	if (req->op == VOL_GETATTR)
 		iobuf_put(req->along.data.buf);

@@ -1,5 +1,6 @@
 /* The simulator must be able to fail: each of these breaks one rule in a core, and must be found. */
 
+#include "access-server/fuse/bugs.h"
 #include "access-server/nfs/bugs.h"
 #include "access-server/volume/bugs.h"
 #include "common/schedule/bugs.h"
@@ -353,6 +354,10 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_LEAVES_UNORDERED), BY_SCENARIO("a17-order")},
         {"runs-twice", "A17d: a request that was carried out runs again",
          BUGS(VOLUME_BUG_RUNS_TWICE), BY_SCENARIO("a17-appends")},
+        {"answered-done", "A17e: a writeback that was answered is not run again",
+         BUGS(FS_BUG_ANSWERED_DONE), BY_SCENARIO("a17-mapped")},
+        {"grant-forgotten", "P8: a successor ignores a lease that its predecessor had asked for",
+         BUGS(VOLUME_BUG_GRANT_FORGOTTEN), BY_SCENARIO("p8-heal-killed")},
         {"renames-first", "A17f: an inherited rename does not wait for its data",
          BUGS(VOLUME_BUG_RENAMES_FIRST), BY_SCENARIO("a17-replaced")},
         {"ids-early", "A17g: inode numbers are given up before their files are entered",

@@ -131,6 +131,27 @@ void scenario_heal_used(struct cluster *c)
 	stage_end(c);
 }
 
+/* The leases for the repair are granted, and only successors hear of them. Nobody else repairs a held file. */
+void scenario_heal_killed(struct cluster *c)
+{
+	const struct stage_rule *grants;
+	struct client *a;
+
+	if (!begin(c, &a))
+		return;
+	give_back_all(a);
+	grants = stage_drop(c, MSG_TYPE_r_lease, 0, 0);
+	simnet_cut_site(&c->net, 3, false);
+	for (unsigned i = 0; i < 500 && !grants->hits; i++)
+		stage_wait(c, 10 * NSEC_MSEC);
+	stage_expect(c, grants->hits > 0, "a grant is lost");
+	for (unsigned site = 1; site <= c->shape.sites; site++)
+		keeper_kill(cluster_find(c, cluster_access_id(site)));
+	stage_lift(c);
+	heals(c, c->w.now);
+	stage_end(c);
+}
+
 /* All mounts die while they repair them. What each had under repair is recovered once it is back. */
 void scenario_heal_dies(struct cluster *c)
 {

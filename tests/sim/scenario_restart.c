@@ -43,6 +43,14 @@ static bool round_writes(struct client *a, struct client *b)
 	       stage_write(a, 1, 14, 1, false) == 0 && stage_read(b, 1, 14, 3) == 0;
 }
 
+/* The pages are dirtied under a shared lease, and their writeback waits for the exclusive one. */
+static bool round_mapped(struct client *a, struct client *b)
+{
+	a->maps = true;
+	return stage_write(b, 1, 14, 3, true) == 0 && stage_read(a, 1, 14, 3) == 0 &&
+	       stage_write(a, 1, 15, 2, false) == 0 && stage_sync(a, 1) == 0 && stage_read(b, 1, 14, 3) == 0;
+}
+
 static bool round_appends(struct client *a, struct client *b)
 {
 	uint64_t end;
@@ -115,6 +123,11 @@ static void sweep(struct cluster *c, bool (*round)(struct client *a, struct clie
 void scenario_a17_writes(struct cluster *c)
 {
 	sweep(c, round_writes);
+}
+
+void scenario_a17_mapped(struct cluster *c)
+{
+	sweep(c, round_mapped);
 }
 
 void scenario_a17_appends(struct cluster *c)
