@@ -1,7 +1,10 @@
-/* Reads the kernel's requests, and saves them (saved.h). On any thread. */
+/* Reads the kernel's requests, saves them (saved.h) and answers them, so that a kill at any instant fails none.
+ * On any thread. */
 #include "access-server/fuse/fs_internal.h"
 
+#include <errno.h>
 #include <sys/mman.h>
+#include <sys/uio.h>
 #include <time.h>
 
 #include "common/base/mem.h"
@@ -142,4 +145,32 @@ int saved_serve_one(struct fs *fs, unsigned reader)
 	if (n > 0)
 		fs_process(fs, &buf, slot, false);
 	return n;
+}
+
+/* --- answering --- */
+
+/* The same holds while the kernel copies an answer, and the out-of-memory killer unmaps private pages even
+ * before their process has ended. So all behind the header is sent from shared ones. */
+ssize_t saved_answer(int device, const struct iovec *iov, int n)
+{
+	struct iovec parts[2] = {iov[0]};
+	struct iobuf *copy;
+	size_t bytes = 0;
+	ssize_t sent;
+	int error;
+
+	if (n == 1 || (n == 2 && iobuf_is_shared(iov[1].iov_base)))
+		return writev(device, iov, n);
+	for (int i = 1; i < n; i++)
+		bytes += iov[i].iov_len;
+	copy = iobuf_new_shared_reserve((uint32_t)bytes);
+	parts[1].iov_base = copy->data;
+	for (int i = 1; i < n; parts[1].iov_len += iov[i++].iov_len)
+		if (iov[i].iov_len > 0)
+			memcpy(copy->data + parts[1].iov_len, iov[i].iov_base, iov[i].iov_len);
+	sent = writev(device, parts, 2);
+	error = errno;
+	iobuf_put(copy);
+	errno = error;
+	return sent;
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <pthread.h>
+#include <sys/uio.h>
 
 #include "access-server/fuse/fs.h"
 #include "access-server/fuse/saved.h"
@@ -75,6 +76,7 @@ void fs_raw_take(struct call *c);
 void fs_start_threads(struct fs *fs);
 
 /* saved_sys.c. Reader 0 is the loop. */
+ssize_t saved_answer(int device, const struct iovec *iov, int n); /* as writev(2) */
 void saved_prepare(struct fs *fs, unsigned reader);
 int saved_serve_one(struct fs *fs, unsigned reader); /* returns as fuse_session_receive_buf() */
 struct saved *saved_put(struct fs *fs, const struct fuse_in_header *in); /* NULL: no call will answer it */

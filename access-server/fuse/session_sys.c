@@ -111,6 +111,8 @@ static ssize_t io_writev(int fd, struct iovec *iov, int n, void *ctx)
 
 	if (in && in->opcode == FUSE_INIT && out->unique == in->unique)
 		add_flags(ctx, iov, n);
+	else if (out->unique)
+		return saved_answer(fd, iov, n);
 	return invalidator_line() < 0 ? writev(fd, iov, n) : notifier_write(invalidator_line(), iov, n);
 }
 

@@ -17,6 +17,10 @@ void iobuf_share(void *region, uint64_t part_bytes);
 /* As iobuf_new() and iobuf_new_reserve(), which they are without a region or above IOBUF_SHARED_MAX. */
 struct iobuf *iobuf_new_shared(uint32_t size);
 struct iobuf *iobuf_new_shared_reserve(uint32_t size);
+/* As iobuf_new_reserve(), for data that may be sent to the kernel. A large one is shared, which saves a copy
+ * there (access-server/fuse/saved_sys.c). */
+struct iobuf *iobuf_new_answer(uint32_t size);
+bool iobuf_is_shared(const void *data);
 uint64_t iobuf_place(const struct iobuf *b); /* 0: it is not in the region */
 struct iobuf *iobuf_at(uint64_t place);      /* one that is in use */
 /* Takes a reference to the buffer of a predecessor. A new process allocates none before iobuf_adopted(). */

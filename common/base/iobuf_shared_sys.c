@@ -6,6 +6,7 @@
 #include <sys/mman.h>
 
 #define SHIFT_MIN 12
+#define ANSWER_SHARED_FROM (32u << 10)
 #define LOOK_EVERY NSEC_SEC
 #define COOLED_AT_ONCE (4u << 20) /* takes about a millisecond */
 
@@ -104,11 +105,19 @@ struct iobuf *iobuf_new_shared(uint32_t size)
 	return iobuf_used() + size > iobuf_budget() ? NULL : iobuf_new_shared_reserve(size);
 }
 
+struct iobuf *iobuf_new_answer(uint32_t size)
+{
+	return size < ANSWER_SHARED_FROM ? iobuf_new_reserve(size) : iobuf_new_shared_reserve(size);
+}
+
+bool iobuf_is_shared(const void *data)
+{
+	return (uintptr_t)data - (uintptr_t)shared.memory < IOBUF_SHARED_SIZES * shared.part_bytes;
+}
+
 uint64_t iobuf_place(const struct iobuf *b)
 {
-	const uint64_t at = (uintptr_t)b->data - (uintptr_t)shared.memory;
-
-	return at < IOBUF_SHARED_SIZES * shared.part_bytes ? at + 1 : 0;
+	return iobuf_is_shared(b->data) ? (uint64_t)(b->data - shared.memory) + 1 : 0;
 }
 
 static struct part *part_of(uint64_t place)

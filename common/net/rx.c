@@ -1,5 +1,6 @@
 #include "common/net/rx.h"
 
+#include "common/base/iobuf_shared.h"
 #include "common/base/mem.h"
 
 #define BUF_BYTES (64u << 10)
@@ -142,7 +143,7 @@ static struct iobuf *new_buffer(const struct rx *rx, unsigned type, uint32_t siz
 
 	if (!asked_for && iobuf_used() + size > iobuf_budget() + (rx->lane_bytes ? all_lane_bytes : 0))
 		return NULL;
-	return iobuf_new_reserve(size);
+	return type == MSG_TYPE_read_reply ? iobuf_new_answer(size) : iobuf_new_reserve(size);
 }
 
 static int lane_begin(struct rx *rx, struct rx_lane *lane, const struct msg_part *part)

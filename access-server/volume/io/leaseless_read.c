@@ -33,7 +33,7 @@ static uint8_t *out_at(struct leaseless_op *op, uint64_t off)
 	const uint32_t len = (uint32_t)(ALIGN_UP(op->end, PAGE_BYTES) - op->start);
 
 	if (!op->out.buf) {
-		op->out = (struct slice){iobuf_new_reserve(len), 0, len};
+		op->out = (struct slice){iobuf_new_answer(len), 0, len};
 		memset(op->out.buf->data, 0, len);
 	}
 	return op->out.buf->data + (off - op->start);

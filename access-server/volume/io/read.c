@@ -140,7 +140,7 @@ static void op_finish(struct read_op *op)
 static uint8_t *op_out(struct read_op *op)
 {
 	if (!op->out.buf) {
-		op->out = (struct slice){iobuf_new_reserve(op->len), 0, op->len};
+		op->out = (struct slice){iobuf_new_answer(op->len), 0, op->len};
 		memset(op->out.buf->data, 0, op->len);
 	}
 	return op->out.buf->data;

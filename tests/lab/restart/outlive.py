@@ -2,9 +2,9 @@
 """Programs outlive their access server (P10). It is reloaded, killed and aborted at random moments: first in one site,
 then in two at once. No program meets an error, and each finds all its writes afterwards (outlive_programs.py).
 
-usage: outlive.py BINDIR DIRECTORY [partition] [PROGRAM...]
+usage: outlive.py BINDIR DIRECTORY [partition | memory] [PROGRAM...]
 KILLS (default 20) how often, SEED (default 1). With `partition` the link between the two sites, or all links of the third
-one, are cut for half of the time.
+one, are cut for half of the time. With `memory` the server is killed for lack of memory, while it mostly answers reads.
 """
 
 import faulthandler
@@ -19,11 +19,12 @@ import traceback
 import lab_paths  # noqa: F401
 import outlive_programs
 from cluster import Cluster, Failure, main_guard, run, wait_for
-from successors import Killer, together
+from successors import FOR_MEMORY, WAYS, Killer, together
 
 KILLS, SEED = int(os.environ.get("KILLS", "20")), int(os.environ.get("SEED", "1"))
 WORDS = set(sys.argv[3:])
-CHOSEN = WORDS - {"partition"}
+CHOSEN = WORDS - {"partition", "memory"}
+MEMORY = "memory" in WORDS
 KILLS_PER_CUT = 10
 
 
@@ -31,7 +32,8 @@ class Programs:
     def __init__(self, cluster, local):
         self.shared, self.running = memoryview(mmap.mmap(-1, 4096)).cast("Q"), {}
         mounts = [cluster.mount(site) for site in cluster.sites]
-        for site, programs in enumerate((outlive_programs.FIRST_SITE, outlive_programs.SECOND_SITE)):
+        first = outlive_programs.MOSTLY_READING if MEMORY else outlive_programs.FIRST_SITE
+        for site, programs in enumerate((first, outlive_programs.SECOND_SITE)):
             for program in (p for p in programs if not CHOSEN or p.__name__ in CHOSEN):
                 place = len(self.running) + 1
                 self.start(program, outlive_programs.Stage(f"{program.__name__}-{site + 1}", mounts[site], mounts[1 - site],
@@ -90,7 +92,8 @@ def cut(cluster, number):
 
 
 def disturb(cluster, programs):
-    killers, pause = [Killer(s, SEED) for s in cluster.of("access")[:2]], random.Random(SEED)
+    killers = [Killer(s, SEED, FOR_MEMORY if MEMORY else WAYS) for s in cluster.of("access")[:2]]
+    pause = random.Random(SEED)
     for n in range(KILLS):
         if n % KILLS_PER_CUT == 0:
             programs.go_on()

@@ -90,6 +90,21 @@ def image(stage):
     same("the image", read(there), model)
 
 
+def reads(stage, length=1 << 20):
+    """Keeps the kernel copying answers."""
+    here, model = stage.paths()[0], stage.random.randbytes(8 << 20)
+    write(here, model)
+    fd, buffer = os.open(here, os.O_RDONLY | os.O_DIRECT), mmap.mmap(-1, length)
+    for n in stage.turns(0):
+        at = n * length % len(model)
+        os.preadv(fd, [buffer], at)
+        same(f"a read at {at}", buffer[:], model[at:at + length])
+
+
+def small_reads(stage):
+    reads(stage, 4 * PAGE)
+
+
 def mapping(stage):
     """Another site's reads have the kernel write its pages."""
     here, there = stage.paths()
@@ -209,4 +224,5 @@ def database_wal(stage):
 
 FIRST_SITE = (calls, calls_alone, metadata, image, mapping, appends, deleted, renames, held_locks, counter, database,
               database_wal)
+MOSTLY_READING = (reads, small_reads, image, mapping, held_locks, counter, database)
 SECOND_SITE = (image, renames, held_locks, counter, database)

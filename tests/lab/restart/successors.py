@@ -9,9 +9,11 @@ import subprocess
 import threading
 import time
 
+import out_of_memory
 from cluster import Failure, wait_for
 
 WAYS = ("reload", "kill", "kill", "abort", "twice")
+FOR_MEMORY = (out_of_memory.by_kernel, out_of_memory.by_daemon)
 
 
 def log_of(server):
@@ -42,9 +44,13 @@ def reload(server):
 
 
 def kill(server, number=signal.SIGKILL):
+    end(server, lambda pid: os.kill(pid, number))
+
+
+def end(server, how):
     """Returns as soon as the successor's process is there."""
     old = wait_for(f"a process of {server}", server.pid, 30, 0.002)
-    os.kill(old, number)
+    how(old)
     wait_for(f"a successor of {server}", lambda: server.pid() not in (0, old) or not server.running(), 30, 0.002)
     if not server.running():
         raise Failure(f"the keeper of {server} has ended")
@@ -53,12 +59,15 @@ def kill(server, number=signal.SIGKILL):
 class Killer:
     """Replaces a server in every way. An abort is rare: two of them within 10 s would be a crash loop."""
 
-    def __init__(self, server, seed):
+    def __init__(self, server, seed, ways=WAYS):
+        self.ways = ways
         self.server, self.random, self.aborted, self.count = server, random.Random(f"{seed} {server}"), -60.0, 0
 
     def once(self):
-        way = self.random.choice(WAYS)
-        if way == "reload":
+        way = self.random.choice(self.ways)
+        if way in FOR_MEMORY:
+            end(self.server, way)
+        elif way == "reload":
             wait_for(f"a reload of {self.server}", self.reloaded, 30)
         elif way == "abort" and time.monotonic() > self.aborted + 15:
             kill(self.server, signal.SIGABRT)
