@@ -47,6 +47,7 @@ struct access_kept {
 	struct kept_memory memory;
 	uv_poll_t poll;
 	bool listens;
+	enum keeper_says touch;     /* as it was last told */
 };
 
 struct access {
@@ -91,7 +92,7 @@ int access_configured(struct server *s);
 MUST_CHECK int access_open_memory(struct access *a, char *why, size_t why_size);
 void access_tell_ready(struct access *a);
 void access_inherit(struct access *a); /* only a successor */
-void access_tell_level(struct access *a);
+void access_tell_standing(struct access *a, nsec_t now); /* the cluster's level, and whether it is reached */
 void access_leave_keeper(struct access *a);
 
 /* --- floating_ip_uv.c --- */

@@ -218,7 +218,7 @@ nsec_t access_tick(struct server *s, nsec_t now)
 		due = MIN(due, vol_tick(a->volume, now));
 		due = MIN(due, a->fs ? fs_looks_until(a->fs) : NSEC_NEVER); /* answers to READ begin them */
 		due = MIN(due, iobuf_shared_tick(now));
-		access_tell_level(a);
+		access_tell_standing(a, now);
 		connect_maps(a);
 	}
 	s->expects = a->phase == STOP_NOT && a->fs && fs_expects(a->fs, now);

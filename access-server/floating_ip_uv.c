@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 
 #include "access-server/nfs/failover/failover.h"
+#include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 
@@ -107,8 +108,13 @@ nsec_t access_tick_service(struct access *a, nsec_t now)
 
 void access_leave_service(struct access *a)
 {
-	if (a->service)
-		floating_ip_leave(a->service->service);
+	struct access_service *s = a->service;
+
+	if (!s)
+		return;
+	if (a->kept.successor && clock_boottime() < a->kept.word.died_at + LIFE_SEC * NSEC_SEC)
+		address_remove(s->ip, s->bits); /* the predecessor's, if this one has not claimed it yet */
+	floating_ip_leave(s->service);
 }
 
 void access_free_service(struct access *a)

@@ -95,6 +95,8 @@ static void on_word(uv_poll_t *poll, int status UNUSED, int events UNUSED)
 	kept_close(fd);
 	if (word.says == KEEPER_STOP || word.says == KEEPER_STOP_NOW)
 		server_stop_relayed(&a->server, word.says == KEEPER_STOP_NOW);
+	else if (word.says == KEEPER_REFUSES)
+		a->kept.word.flags |= KEEPER_REFUSED;
 }
 
 static void say(struct access *a, enum keeper_says what, const int fd[KEPT_KINDS])
@@ -142,12 +144,22 @@ void access_inherit(struct access *a)
 		vol_inherited(a->volume);
 }
 
-void access_tell_level(struct access *a)
+void access_tell_standing(struct access *a, nsec_t now)
 {
-	if (!a->kept.listens || a->kept.word.level >= a->server.env.levels.cluster)
+	const enum keeper_says touch =
+		now < session_valid_until(a->server.session) ? SERVER_IN_TOUCH : SERVER_CUT_OFF;
+	struct access_kept *k = &a->kept;
+
+	if (!k->listens)
 		return;
-	a->kept.word.level = a->server.env.levels.cluster;
-	say(a, SERVER_LEVEL, NULL);
+	if (k->word.level < a->server.env.levels.cluster) {
+		k->word.level = a->server.env.levels.cluster;
+		say(a, SERVER_LEVEL, NULL);
+	}
+	if (k->touch != touch) {
+		k->touch = touch;
+		say(a, touch, NULL);
+	}
 }
 
 void access_leave_keeper(struct access *a)

@@ -94,7 +94,7 @@ static NORETURN void run(const struct keeper *k, int program, int socket, char *
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
 	fexecve(program, k->argv, environment);
-	_exit(127);
+	_exit(CHILD_NOT_EXECUTED);
 }
 
 void child_start(struct keeper *k, struct child *c, const struct build *v, struct keeper_word word)

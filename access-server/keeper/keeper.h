@@ -31,6 +31,9 @@ enum keeper_says {
 	SERVER_BLAMED,    /* it has dropped what made its predecessor crash */
 	KEEPER_HANDS_OVER,
 	SERVER_LEVEL,     /* the cluster's has risen */
+	SERVER_IN_TOUCH,  /* its session is valid. One of these two follows SERVER_READY, and each change */
+	SERVER_CUT_OFF,
+	KEEPER_REFUSES,   /* a new program or configuration has failed the check */
 };
 
 #define KEEPER_EXIT_REMOUNT 3 /* the program is sound, but cannot go on with this mount */
@@ -39,6 +42,7 @@ enum keeper_flag {
 	KEEPER_CAREFUL = 1, /* crashes repeat: inherited requests run one at a time */
 	KEEPER_BLAME = 2,   /* the predecessor was careful, and has crashed */
 	KEEPER_REFUSED = 4, /* this is the previous program, because the new one has failed */
+	KEEPER_IN_TOUCH = 8, /* the last word of a server was SERVER_IN_TOUCH */
 };
 
 struct keeper_word {

@@ -1,7 +1,8 @@
 /* What the keeper does when a signal comes, or a child ends.
  *
  *   SIGHUP            the installed program checks the configuration; then the server is killed, and it follows
- *   a start fails     the previous program and configuration go on
+ *   a start fails     the previous program and configuration go on; also if the new server does not reach the
+ *                     cluster, which the previous one did
  *   the server dies   the same program follows, with the configuration that it had
  *   it faults twice   within 10 s: a new program gives way to the previous one. Otherwise the next server is
  *                     careful, and the one after that drops what the careful one was working on
@@ -26,7 +27,8 @@
 
 #define FAULTS_WITHIN (10 * NSEC_SEC)
 #define NEW_FOR (600 * NSEC_SEC)     /* so long a program is suspected, and not the requests */
-#define STARTS_WITHIN (20 * NSEC_SEC)
+#define STARTS_WITHIN (10 * NSEC_SEC)
+#define REACHES_WITHIN (10 * NSEC_SEC)
 #define SHORT_LIFE (2 * NSEC_SEC)
 #define SHORT_LIVES_MAX 8
 #define FAILED_STARTS_MAX 8
@@ -52,6 +54,13 @@ static void tell_stop(const struct keeper *k)
 		(void)!keeper_say(k->server.socket, word, NULL); /* if it is dying, the next one is told */
 }
 
+static void tell_refused(struct keeper *k)
+{
+	k->word.flags |= KEEPER_REFUSED;
+	if (k->server.socket >= 0)
+		(void)!keeper_say(k->server.socket, (struct keeper_word){.says = KEEPER_REFUSES}, NULL);
+}
+
 static void stop(struct keeper *k)
 {
 	service_tell("STOPPING=1");
@@ -59,9 +68,13 @@ static void stop(struct keeper *k)
 	tell_stop(k);
 }
 
-static const char *how(int status, char text[48])
+static const char *how(const struct child *c, int status, char text[48])
 {
-	if (WIFEXITED(status))
+	if (c->late)
+		snprintf(text, 48, "killed, since it hung for %d s", (int)(STARTS_WITHIN / NSEC_SEC));
+	else if (status == W_EXITCODE(CHILD_NOT_EXECUTED, 0))
+		snprintf(text, 48, "missing, not executable, or a script");
+	else if (WIFEXITED(status))
 		snprintf(text, 48, "exit status %d", WEXITSTATUS(status));
 	else
 		snprintf(text, 48, "signal %d, %s", WTERMSIG(status), strsignal(WTERMSIG(status)));
@@ -92,6 +105,7 @@ static void go_back(struct keeper *k, const char *why)
 		k->replacing = false;
 		return;
 	}
+	k->on_trial = false;
 	build_close(&k->good);
 	k->good = k->previous;
 	k->previous = NO_BUILD;
@@ -99,11 +113,11 @@ static void go_back(struct keeper *k, const char *why)
 
 static void start_failed(struct keeper *k, int status)
 {
-	const bool killed = WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL && /* by somebody else */
-	                    clock_boottime() < k->server.since + STARTS_WITHIN;
+	const bool killed = WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL && !k->server.late;
 	char text[48];
 
-	log_error("keeper.start", "the next server has ended before it served (%s)", how(status, text));
+	log_error("keeper.start", "the next server has ended before it served (%s)",
+	          how(&k->server, status, text));
 	k->start_at = clock_boottime() + (k->replacing && !killed ? 0 : PAUSE << k->failed_starts);
 	if (killed)
 		return;
@@ -128,7 +142,7 @@ static void crashed(struct keeper *k, int status, nsec_t now)
 	char text[48];
 
 	log_error("keeper.crash", "the server has died (%s): the next one goes on with its mount",
-	          how(status, text));
+	          how(&k->server, status, text));
 	k->word.crashes++;
 	k->word.crashed_at = now;
 	k->start_at = now + (brief ? PAUSE : 0);
@@ -147,9 +161,10 @@ static void crashed(struct keeper *k, int status, nsec_t now)
 static void server_ended(struct keeper *k, int status)
 {
 	const nsec_t now = clock_boottime();
-	const bool ready = k->server.ready;
+	const bool ready = k->server.ready, planned = k->replacing || k->going_back;
 
 	child_gone(&k->server);
+	k->going_back = false;
 	if (!keeps(k) || (ready && WIFEXITED(status))) {
 		guard_stop(k->guard);
 		end_as(status);
@@ -166,7 +181,7 @@ static void server_ended(struct keeper *k, int status)
 		systemd_hand_over(k);
 		end_as(0);
 	}
-	if (!k->replacing)
+	if (!planned)
 		crashed(k, status, now);
 }
 
@@ -209,10 +224,12 @@ static void checked(struct keeper *k, int status)
 
 	child_gone(&k->check);
 	k->next_broken = status != 0;
-	if (status != 0 && !remount)
+	if (status != 0 && !remount) {
 		log_error("keeper.refused",
-		          "%s does not start with this configuration (%s): the running program goes on",
-		          k->path, how(status, text));
+		          "%s does not start (%s), or not with this configuration: the running program goes on",
+		          k->path, how(&k->check, status, text));
+		tell_refused(k);
+	}
 	if (k->handing_over && remount) {
 		log_warn("keeper.remount", "this restart ends the mount: programs there will get errors");
 		stop(k);
@@ -238,7 +255,8 @@ static void reload(struct keeper *k, pid_t asker)
 	const pid_t other = k->asker;
 
 	k->asker = asker;
-	if (k->stops > 0 || k->check.pid || k->replacing || k->handing_over || !keeps(k)) {
+	if (k->stops > 0 || k->check.pid || k->replacing || k->handing_over || k->on_trial || k->going_back ||
+	    !keeps(k)) {
 		answer(k, RELOAD_BUSY);
 		k->asker = other;
 		return;
@@ -268,6 +286,15 @@ static void on_level(struct keeper *k, uint32_t level)
 		build_close(&k->previous);
 }
 
+static void on_touch(struct keeper *k, bool in_touch)
+{
+	k->word.flags = (k->word.flags & ~(unsigned)KEEPER_IN_TOUCH) | (in_touch ? KEEPER_IN_TOUCH : 0u);
+	if (in_touch && k->on_trial) {
+		k->on_trial = false;
+		answer(k, RELOAD_DONE);
+	}
+}
+
 static void on_ready(struct keeper *k, const struct keeper_word *word, int fd[KEPT_KINDS])
 {
 	char name[32];
@@ -278,11 +305,14 @@ static void on_ready(struct keeper *k, const struct keeper_word *word, int fd[KE
 		k->good = k->next;
 		k->next = NO_BUILD;
 		k->replaced_at = clock_boottime();
+		k->faulted_at = 0;
+		k->on_trial = k->word.flags & KEEPER_IN_TOUCH;
 		k->word.flags &= ~(unsigned)KEEPER_REFUSED;
 	}
 	k->good.level = k->word.level_known = word->level_known;
 	on_level(k, word->level);
-	answer(k, k->replacing ? RELOAD_DONE : RELOAD_FAILED);
+	if (!k->on_trial)
+		answer(k, k->replacing ? RELOAD_DONE : RELOAD_FAILED);
 	if (k->good.config < 0) {
 		k->good.config = fd[KEPT_CONFIG];
 		fd[KEPT_CONFIG] = -1;
@@ -321,6 +351,8 @@ static void hear_server(struct keeper *k)
 			k->short_lives = 0;
 		} else if (word.says == SERVER_LEVEL) {
 			on_level(k, word.level);
+		} else if (word.says == SERVER_IN_TOUCH || word.says == SERVER_CUT_OFF) {
+			on_touch(k, word.says == SERVER_IN_TOUCH);
 		}
 		kept_close(fd);
 	}
@@ -353,13 +385,32 @@ static void on_signal(struct keeper *k, const struct signalfd_siginfo *s)
 }
 
 /* Returns when to look again. The first server may take any time, as nobody waits for its mount yet. */
-static nsec_t end_if_late(const struct keeper *k, const struct child *c, nsec_t now)
+static nsec_t end_if_late(const struct keeper *k, struct child *c, nsec_t now)
 {
 	if (!c->pid || c->ready || !keeps(k))
 		return NSEC_NEVER;
 	if (now < c->since + STARTS_WITHIN)
 		return c->since + STARTS_WITHIN;
+	c->late = true;
 	kill(c->pid, SIGKILL);
+	return NSEC_NEVER;
+}
+
+/* The same. One wrong address would otherwise stop all programs on the mount. */
+static nsec_t end_trial(struct keeper *k, nsec_t now)
+{
+	if (!k->on_trial || !k->server.pid || !k->server.ready || k->stops > 0 || k->handing_over)
+		return NSEC_NEVER;
+	if (now < k->server.since + REACHES_WITHIN)
+		return k->server.since + REACHES_WITHIN;
+	if (k->previous.program < 0) {
+		k->on_trial = false;
+		answer(k, RELOAD_DONE);
+		return NSEC_NEVER;
+	}
+	go_back(k, "the new server does not reach the cluster");
+	k->going_back = true;
+	kill(k->server.pid, SIGKILL);
 	return NSEC_NEVER;
 }
 
@@ -367,7 +418,8 @@ static void turn(struct keeper *k)
 {
 	const nsec_t now = clock_boottime();
 	const nsec_t late = MIN(end_if_late(k, &k->server, now), end_if_late(k, &k->check, now));
-	const nsec_t due = MIN(late, k->start_at ? k->start_at : NSEC_NEVER);
+	const nsec_t tried = end_trial(k, now);
+	const nsec_t due = MIN(MIN(late, tried), k->start_at ? k->start_at : NSEC_NEVER);
 	struct pollfd p[] = {{.fd = k->signals, .events = POLLIN}, {.fd = k->server.socket, .events = POLLIN}};
 	struct signalfd_siginfo s;
 

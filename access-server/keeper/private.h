@@ -24,6 +24,7 @@ struct child {
 	int socket;  /* -1: it is closed */
 	nsec_t since;
 	bool ready, careful;
+	bool late;   /* the keeper has killed it for that */
 };
 
 struct keeper {
@@ -42,6 +43,8 @@ struct keeper {
 	struct child server, check;
 	bool replacing;          /* the server was killed for `next` */
 	bool handing_over;       /* ... or for the next keeper */
+	bool going_back;         /* ... or for `previous` */
+	bool on_trial;           /* `good` has not reached the cluster yet, and `previous` had */
 	bool next_broken;
 	pid_t asker;             /* waits for the end of the reload; 0: nobody */
 	unsigned stops;          /* signals that said so */
@@ -52,6 +55,7 @@ struct keeper {
 };
 
 /* child_sys.c */
+#define CHILD_NOT_EXECUTED 127 /* an exit status */
 void children_prepare(struct keeper *k); /* signals, the program's path, the out-of-memory killer */
 /* c->pid is 0 if the system has no process for it. */
 void child_start(struct keeper *k, struct child *c, const struct build *v, struct keeper_word word);

@@ -190,8 +190,8 @@ static void warn_of_keepers(json_t *status)
 
 		if (json_is_true(json_object_get(keeper, "runs_previous")))
 			json_array_append_new(warnings, json_sprintf(
-				"access server %" PRIu64 " runs its previous program, because the new one has "
-				"failed: see its log", id));
+				"access server %" PRIu64 " runs its previous program and configuration, "
+				"because the new ones have failed: see its log", id));
 		if (ctl_number(keeper, "crashes") > 0 && minutes < CRASH_SHOWN_MINUTES)
 			json_array_append_new(warnings,
 			                      json_sprintf("access server %" PRIu64 " has crashed %" PRIu64

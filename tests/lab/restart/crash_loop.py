@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What the keeper does when restarts go wrong: a new program or configuration that does not start, a program that crashes
+"""What the keeper does when restarts go wrong: a new program or configuration that does not work, a program that crashes
 again and again, and requests that crash every server. A bystander writes all the time and meets no error.
 
 Also: a page that the kernel has written back is not lost, which it is with a planted bug; and the mount ends with a stop,
@@ -55,12 +55,19 @@ def bad_configuration(server):
     says("--reload", reload(server), "needs a new mount")
     server.write_config()
     expect("a reload", reload(server), "")
+    edit(server, ":7200", ":7201")
+    says("--reload", reload(server), "the previous one goes on")
+    says("the log", log_of(server), "keeper.previous: the new server does not reach the cluster")
+    os.listdir(server.mount)
+    server.write_config()
+    expect("a reload", reload(server), "")
 
 
 def bad_programs(server):
     good = f"{server.cluster.bindir}/access_with_bugs"
     install(server, "/bin/false")
     says("--reload", reload(server), "the previous one goes on")
+    wait_for("the refusal in status", lambda: stats(server)["keeper"]["runs_previous"])
     install(server, "/bin/true")    # it passes the check, so the server is killed for it
     says("--reload", reload(server), "the previous one goes on")
     says("status", server.cluster.distcloud("status", well=(0, 1)), f"access server {server.id} runs its previous program")
@@ -118,6 +125,7 @@ def keeper_killed(server):
     try:
         os.fsync(fd)
     except OSError:
+        wait_for("the guard's line", lambda: "main process has died" in log_of(server))
         return
     raise Failure("a handle has outlived the keeper")
 

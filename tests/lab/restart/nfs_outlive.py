@@ -66,6 +66,10 @@ def disturb(cluster, shared, guest, locks):
     wait_for("the client to release its lock", lambda: gets_lock(fd), 15)
     write(f"{shared}/close", b"")
     guest.wait()
+    successors.kill(server)
+    server.stop()
+    if f"{nfs_address.ADDRESS}/32" in cluster.machines[server].addresses():
+        raise Failure("a stop right after a restart has left the floating IP")
 
 
 def test(cluster):
