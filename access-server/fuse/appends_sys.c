@@ -119,6 +119,7 @@ static bool expect_undo(struct call *c, struct known *k)
 	if (c->cached || within || !vol_get_attr(c->fs->volume, c->req.ino, &attr))
 		return false;
 	k->undo = c->req.handle;
+	k->undo_thread = c->thread;
 	k->undo_size = attr.size;
 	k->undo_until = clock_boottime() + UNDONE_WITHIN;
 	keep_undo(fs, k);
@@ -151,16 +152,22 @@ static bool is_kernels_size(const struct known *k, uint64_t size)
 	return size == k->undo_size || size == k->size.size;
 }
 
+/* The kernel does not cut after every failed write. If it does, that is the thread's next call but for more
+ * pieces, and no other truncate comes before. */
 void append_undo(struct call *c)
 {
 	struct vol_req *r = &c->req;
-	bool cuts = r->op == VOL_SETATTR && r->valid == VOL_ATTR_SIZE && r->handle;
-	struct known *k = cuts ? known_find(c->fs, r->ino) : NULL;
+	const bool cuts = r->op == VOL_SETATTR && r->valid & VOL_ATTR_SIZE;
+	const bool matters = cuts || (c->fs->inherited.undo && r->op != VOL_WRITE);
+	struct known *k = matters ? known_find(c->fs, r->ino) : NULL;
+	const uint64_t handle = k ? k->undo : 0;
 
-	if (!k || PLANTED(FS_BUG_UNDO) || k->undo != r->handle || !is_kernels_size(k, r->size) ||
-	    clock_boottime() >= k->undo_until)
+	if (!handle || !(cuts || (c->thread && c->thread == k->undo_thread)))
 		return;
 	k->undo = 0;
+	if (!cuts || r->valid != VOL_ATTR_SIZE || r->handle != handle || !is_kernels_size(k, r->size) ||
+	    clock_boottime() >= k->undo_until || PLANTED(FS_BUG_UNDO))
+		return;
 	r->flags |= VOL_F_UNDO;
 	r->len = k->pieces.handle == r->handle ? k->pieces.written_to : 0;
 }

@@ -134,7 +134,8 @@ struct known {
 		uint64_t written_to; /* by those that did not fail, where they went; 0: none */
 	} pieces;
 	uint64_t undo, undo_size;    /* handle of a failed write, and the size that the kernel will cut to */
-	nsec_t undo_until;           /* until when such a cut is expected */
+	nsec_t undo_until;           /* until when such a cut is expected, */
+	pid_t undo_thread;           /* ... and from whom; 0: not known */
 	struct call *appends;        /* pieces that wait for the one before them */
 	uint64_t append_next;        /* where the last submitted piece ends */
 	bool appending;              /* a piece is under way */
@@ -449,7 +450,7 @@ nsec_t recalls_watch(struct fs *fs, nsec_t now);
 /* True if an earlier piece is missing: it will be submitted later. */
 bool append_holds(struct call *c);
 bool append_written(struct call *c);             /* a WRITE is done; true: it will be answered later */
-/* A SETATTR arrived, perhaps the kernel's way to undo a failed write. */
+/* A call arrived, perhaps the kernel's way to undo a failed write. */
 void append_undo(struct call *c);
 nsec_t appends_watch(struct fs *fs, nsec_t now);
 

@@ -34,6 +34,19 @@ def largest_file(a, b):
         expect("cut to nothing", (os.fstat(fa).st_size, os.pread(fa, 4, LARGEST - 4)), (0, b""))
 
 
+def truncate_after_failed_write(a, b):
+    """It looks like the kernel's own cut after such a write, which must spare what another site has appended."""
+    with Opened(f"{a}/f", os.O_RDWR | os.O_CREAT | os.O_DIRECT) as fa, Opened(f"{b}/f", os.O_RDWR) as fb:
+        page = mmap.mmap(-1, PAGE)
+        for between in (lambda: os.preadv(fa, [page], 0), lambda: os.ftruncate(fa, PAGE + 1) or os.ftruncate(fa, PAGE)):
+            os.pwrite(fa, page, 0)
+            fails(errno.EFBIG, "a write behind the largest size", os.pwrite, fa, page, LARGEST)
+            between()
+            os.pwrite(fb, b"more", PAGE)
+            os.ftruncate(fa, PAGE)
+            expect("the size after the truncate", os.fstat(fb).st_size, PAGE)
+
+
 def limit_fsize(a, b):
     """RLIMIT_FSIZE: up to the limit is written, at it EFBIG and SIGXFSZ, growing fails as well."""
     write(f"{a}/f", b"")
@@ -168,4 +181,4 @@ def mmap_private(a, b):
     expect("bytes elsewhere", read(f"{b}/f"), pattern(2 * PAGE))
 
 
-CALLS = [largest_file, limit_fsize, arguments, copies, copies_beside_stores, mmap_end, mmap_private]
+CALLS = [largest_file, truncate_after_failed_write, limit_fsize, arguments, copies, copies_beside_stores, mmap_end, mmap_private]
