@@ -12,9 +12,10 @@ dc_library(dc_volume
 	names/deleg_prefetch.c names/deleg_private.c names/deleg_remove.c names/deleg_setattr.c
 	names/deleg_writeback.c names/dirents.c names/killpriv.c names/meta_lease.c names/meta_recall.c
 	names/name_cache.c names/names.c names/query.c names/readdirplus.c names/statahead.c names/xattr.c
+	quorums/ask.c quorums/narrow.c quorums/quorums.c
 	recovery/copy.c recovery/copy_salvage.c recovery/recovery.c recovery/recovery_decide.c
-	recovery/recovery_list.c
-	repair/background.c repair/bad_pages.c repair/move.c repair/move_fill.c repair/repair.c
+	recovery/recovery_list.c recovery/recovery_quorums.c
+	repair/background.c repair/bad_pages.c repair/move.c repair/move_fill.c repair/move_plan.c repair/repair.c
 	repair/repair_poll.c
 	io/again.c io/close.c io/flush.c io/leaseless.c io/leaseless_read.c io/mmap_conflict.c io/ops.c io/read.c
 	io/remote_read.c io/remote_serve.c io/remote_serve_data.c io/scan_op.c io/seek.c io/truncate.c

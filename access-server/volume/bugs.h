@@ -11,6 +11,15 @@ enum volume_bug {
 	VOLUME_BUG_NO_TRIM,          /* A7: truncate cuts only the size */
 	VOLUME_BUG_RETRY_FLUSH,      /* A9a: a failed flush is forgotten */
 	VOLUME_BUG_SAME_SITE,        /* A12: two replicas in one site count */
+	VOLUME_BUG_CONTAINS_MEETS,   /* R1: slots that contain a quorum may decide a recovery */
+	VOLUME_BUG_COUNTS_EARLY,     /* R2: a quorum counts before the catalog lists it */
+	VOLUME_BUG_USUAL_LIST,       /* R3: a grant's list of quorums is not read */
+	VOLUME_BUG_REMOVES_EARLY,    /* R4: a quorum is removed while replicas still lag */
+	VOLUME_BUG_COUNTS_IN_DOUBT,  /* R5: a quorum counts whose answer was lost with the session */
+	VOLUME_BUG_DEAD_QUORUMS,     /* R6: quorums with dead slots stay listed */
+	VOLUME_BUG_ALONE_UNFLUSHED,  /* R7: what one slot alone has is taken for unflushed */
+	VOLUME_BUG_BLANK_MEETS,      /* R8: a blank slot meets a quorum */
+	VOLUME_BUG_PROVEN_UNLISTED,  /* R8: a new disk counts before the replicas that it needs are listed */
 	VOLUME_BUG_NO_CLOSE,         /* A1: recovery does not close */
 	VOLUME_BUG_REPAIR_AHEAD,     /* A5: "repairs" a replica that is ahead */
 	VOLUME_BUG_SERVES_LAPSED,    /* A10: serves without a valid session */

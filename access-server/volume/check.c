@@ -10,6 +10,7 @@ static void check_without_exclusive(const struct file *f)
 	CHECK(!f->inode.size_dirty && !f->inode.times_dirty && !f->inode.times_set);
 	CHECK(f->inode.trim_from == UINT64_MAX);
 	CHECK(!f->recovery.partial);
+	CHECK(!f->quorums.granted || f->lease.phase == PHASE_RECOVER);
 	CHECK(!f->repair.run && !f->repair.fill);
 	CHECK(!f->io.asks_n);
 	CHECK(!f->lease.in_lru && !f->lease.unserved);

@@ -5,6 +5,7 @@ void file_init(struct file *f)
 {
 	blocks_file_init(f, repair_on_timer);
 	inode_init(f, releases_on_attr_timer);
+	quorums_file_init(f);
 	lease_init(f);
 }
 
@@ -14,6 +15,7 @@ void file_destroy(struct file *f)
 	recovery_file_free(f);
 	repair_lease_ends(f);
 	lease_fini(f);
+	quorums_lease_ends(f);
 	blocks_file_free(f);
 	inode_lease_ends(f);
 	file_ledger_free(f);

@@ -16,6 +16,7 @@
 #include "access-server/volume/locks/locks.h"
 #include "access-server/volume/meter.h"
 #include "access-server/volume/names/names.h"
+#include "access-server/volume/quorums/quorums.h"
 #include "access-server/volume/recovery/recovery.h"
 #include "access-server/volume/repair/repair.h"
 #include "access-server/volume/rpc/rpc.h"
@@ -31,6 +32,7 @@ struct file {
 	struct file_inode inode;
 	struct file_locks locks;
 	struct file_names names;
+	struct file_quorums quorums;
 	struct file_recovery recovery;
 	struct file_repair repair;
 	struct file_io io;
@@ -52,6 +54,7 @@ struct volume {
 	struct vol_ledger ledger;
 	struct vol_locks locks;
 	struct vol_names names;
+	struct vol_quorums quorums;
 	struct vol_recovery recovery;
 	struct vol_repair repair;
 	struct vol_io io;
@@ -99,4 +102,41 @@ static inline bool file_held_remotely(const struct file *f)
 {
 	return file_regular(f) && f->lease.mode == LEASE_NONE && f->inode.catalog.state & INODE_HELD &&
 	       !f->ledger.inherited;
+}
+
+static inline struct map_layout file_layout(const struct file *f)
+{
+	const uint16_t *site = f->blocks.site;
+
+	return (struct map_layout){f->blocks.map, site};
+}
+
+static inline unsigned file_slots(const struct file *f)
+{
+	return slots_used(f->blocks.site);
+}
+
+/* The file's list of quorums, as the catalog gave it last. */
+static inline slot_sets_t file_list(const struct file *f)
+{
+	return f->quorums.list ? f->quorums.list : f->blocks.usual;
+}
+
+/* The quorums that every later recovery has to meet: without those that are being removed. */
+static inline slot_sets_t file_listed(const struct file *f)
+{
+	return file_list(f) & (slot_sets_t)~f->quorums.retired;
+}
+
+/* The quorums that confirm flushes. */
+static inline slot_sets_t file_counted(const struct file *f)
+{
+	return file_listed(f) & (f->blocks.usual | f->quorums.granted);
+}
+
+/* False for a file whose list is any two of three sites, and stays so. */
+static inline bool file_list_varies(const struct file *f)
+{
+	return f->v->env->levels.cluster >= LEVEL_QUORUMS &&
+	       (f->quorums.list || !sites_distinct(f->blocks.site));
 }

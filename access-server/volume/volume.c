@@ -84,6 +84,7 @@ void vol_free(struct volume *v)
 	inherit_fini(v);
 	deleg_fini(v);
 	releases_fini(v);
+	quorums_fini(v);
 	names_fini(v);
 	locks_fini(v);
 	peers_free(v);

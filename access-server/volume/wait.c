@@ -106,6 +106,8 @@ static void blame_core(struct wait_culprits *c, struct volume *v, server_id_t id
 {
 	const struct peer *p = c ? peer_peek(v, id) : NULL;
 
+	if (!id) /* an empty slot */
+		return;
 	if (!p || !p->connected)
 		blame(c, id, "disconnected");
 	else
@@ -292,6 +294,12 @@ static bool needs_missing_servers(struct file *f, const struct vol_req *req)
 	return false;
 }
 
+/* All replicas have the oldest record, but the leader has yet to list a quorum among them. */
+static bool awaits_list(struct file *f)
+{
+	return f->blocks.unflushed && file_list_varies(f) && record_slots(f->blocks.unflushed) == file_slots(f);
+}
+
 /* As run_one() and the operations that it tries. */
 static enum wait_reason not_admitted(struct file *f, const struct vol_req *req, struct wait_culprits *c)
 {
@@ -307,6 +315,8 @@ static enum wait_reason not_admitted(struct file *f, const struct vol_req *req, 
 		return for_leader(f->v, WAIT_CATALOG, c);
 	if ((req->op == VOL_SETATTR || req->op == VOL_OPEN) &&
 	    (f->inode.trim_from != UINT64_MAX || f->blocks.gate)) {
+		if (awaits_list(f))
+			return for_leader(f->v, WAIT_CATALOG, c);
 		blame_record(c, f->blocks.unflushed);
 		return WAIT_TRUNCATE;
 	}
@@ -320,6 +330,8 @@ static enum wait_reason not_flushed(struct file *f, uint64_t n, struct wait_culp
 		return WAIT_UNKNOWN;
 	if (f->lease.phase == PHASE_RECLAIM)
 		return for_leader(f->v, WAIT_RECLAIM, c);
+	if (awaits_list(f))
+		return for_leader(f->v, WAIT_CATALOG, c);
 	blame_record(c, f->blocks.unflushed);
 	return WAIT_FLUSH;
 }

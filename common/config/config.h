@@ -80,6 +80,7 @@ struct config {
 
 	/* [machine] */
 	char address[ADDR_TEXT_MAX]; /* without port */
+	char machine[MACHINE_NAME_MAX]; /* its name, also from [server]; "": the host name */
 	unsigned servers;
 	struct config_here here[CONFIG_HERE_MAX];
 

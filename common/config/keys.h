@@ -29,6 +29,7 @@
 	OWN(SITE, prefixes, ANY, config_take_prefixes) \
 	OWN(HINT, address, ANY, config_take_hint_address) \
 	OWN(HINT, vote, ANY, config_take_vote) \
+	OWN(MACHINE, name, ANY, config_take_machine_name) \
 	OWN(MACHINE, address, ANY, config_take_machine_address) /* its other lines name servers: machine.c */ \
 	/* --- all servers --- */ \
 	OWN(SERVER, id, ANY, config_take_server_id, .from_machine = true) \
@@ -39,6 +40,7 @@
 	/* access: limit of the whole process; core, hint: budget of bulk buffers */ \
 	VALUE(memory, SIZE, ANY, 512 * CONFIG_MiB, .check = config_check_memory) \
 	/* --- core servers --- */ \
+	OWN(SERVER, machine, CORE, config_take_machine_name) \
 	VALUE(capacity, SIZE, CORE, 0) /* 0: the size of the file system */ \
 	VALUE(journal, SIZE, CORE, 256 * CONFIG_MiB) \
 	VALUE(cache, SIZE, CORE, 128 * CONFIG_MiB, .check = config_check_cache) \

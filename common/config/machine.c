@@ -48,6 +48,18 @@ int config_take_machine_address(struct parser *p, const char *value)
 	return config_wrong(p, "address \"%s\": use the IP address of this machine, without a port", value);
 }
 
+int config_take_machine_name(struct parser *p, const char *value)
+{
+	bool plain = value[0] != '\0';
+
+	for (const char *c = value; *c; c++)
+		plain = plain && *c > ' ' && *c <= '~';
+	if (plain && config_copy(p->c->machine, MACHINE_NAME_MAX, value))
+		return 1;
+	return config_wrong(p, "a machine's name has 1 to %d letters, digits or signs, without spaces",
+	                    MACHINE_NAME_MAX - 1);
+}
+
 /* Two lines that contradict each other. */
 static int check_lines(struct parser *p, const struct config_here *a, const struct config_here *b)
 {

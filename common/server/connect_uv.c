@@ -325,6 +325,17 @@ const char *server_listening(const struct server *s)
 	return net_listens(s->net) ? "listening on" : "waiting for";
 }
 
+/* Without any name the server counts as a machine of its own. */
+static void name_machine(const struct config *c, char out[MACHINE_NAME_MAX])
+{
+	size_t len = MACHINE_NAME_MAX;
+
+	if (c->machine[0])
+		memcpy(out, c->machine, MACHINE_NAME_MAX);
+	else if (uv_os_gethostname(out, &len) < 0)
+		out[0] = '\0';
+}
+
 void server_start_session(struct server *s, uint64_t opened, uint64_t journal, const struct session_ops *ops,
                           void *ctx)
 {
@@ -347,6 +358,8 @@ void server_start_session(struct server *s, uint64_t opened, uint64_t journal, c
 	if (s->config.own_site != 0)
 		snprintf(config.site, sizeof(config.site), "%s",
 		         config_site_name(&s->config, s->config.own_site));
+	if (s->config.kind == SERVER_CORE)
+		name_machine(&s->config, config.machine);
 	config_hints_by_distance(&s->config, s->config.own_site, order);
 	for (unsigned i = 0; i < s->config.hints; i++)
 		config.hint[i] = s->config.hint[order[i]].id;

@@ -42,6 +42,7 @@ static json_t *session_json(const struct session *session)
 	session_get_stats(session, &s);
 	admin_put(o, "id", session_id(session));
 	admin_put_bool(o, "valid", session_valid(session));
+	admin_put_bool(o, "outvoted", session_outvoted(session));
 	admin_put(o, "heartbeats", s.heartbeats);
 	admin_put(o, "answered", s.answered);
 	admin_put(o, "senseless", s.senseless);

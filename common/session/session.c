@@ -12,6 +12,7 @@
 
 #include "common/base/mem.h"
 #include "common/base/trace.h"
+#include "common/topology/quorums.h"
 
 #define HEARTBEAT_DEFAULT (200 * NSEC_MSEC)
 #define OPEN_RESEND (300 * NSEC_MSEC)
@@ -108,6 +109,7 @@ static int send_open(struct session *s)
 			.applied = hb.applied,
 			.addr = {(const uint8_t *)c->addr, (uint32_t)strlen(c->addr)},
 			.site = {(const uint8_t *)c->site, (uint32_t)strlen(c->site)},
+			.machine = {(const uint8_t *)c->machine, (uint32_t)strlen(c->machine)},
 		},
 	};
 
@@ -391,6 +393,37 @@ static void tell(struct session *s, const struct msg_heartbeat_reply *r)
 		s->ops.map_changed(s->ctx, r->map);
 }
 
+static void on_named(struct session_call *c, const struct msg *m)
+{
+	struct session *s = container_of(c, struct session, naming);
+
+	s->naming.done = NULL;
+	s->given.named = m && m->r_status.status != STATUS_BUSY && m->r_status.status != STATUS_NOT_LEADER;
+}
+
+/* The session was opened at a level that knows no machines. */
+static void name_machine(struct session *s)
+{
+	const char *name = s->config.machine;
+	struct msg m = {.type = MSG_TYPE_op_machine};
+
+	if (!name[0] || s->given.named || s->naming.done || s->env->levels.cluster < LEVEL_QUORUMS)
+		return;
+	m.op_machine.machine = (struct span){(const uint8_t *)name, (uint32_t)strlen(name)};
+	s->naming.done = on_named;
+	session_call(s, &s->naming, &m);
+}
+
+/* Answers can overtake each other. */
+static void note_verdict(struct session *s, const struct msg_heartbeat_reply *r, const struct session_nonce *n)
+{
+	s->policy = MAX(s->policy, r->policy);
+	if (n->sent < s->outvoted_at)
+		return;
+	s->outvoted = r->status == STATUS_FENCED;
+	s->outvoted_at = n->sent;
+}
+
 static void recv_heartbeat_reply(struct session *s, const struct msg *m)
 {
 	const struct msg_heartbeat_reply *r = &m->heartbeat_reply;
@@ -418,8 +451,13 @@ static void recv_heartbeat_reply(struct session *s, const struct msg *m)
 		end_session(s);
 		return;
 	}
+	if (r->status == STATUS_FENCED && r->term >= s->term) {
+		note_verdict(s, r, &n);
+		s->unanswered = n.hint == s->hint ? 0 : s->unanswered;
+	}
 	if (r->status != STATUS_OK || r->term < s->term)
 		return;
+	note_verdict(s, r, &n);
 	seen_accept(s, r);
 	s->stats.answered++;
 	s->leaderless = 0;
@@ -434,6 +472,7 @@ static void recv_heartbeat_reply(struct session *s, const struct msg *m)
 		calls_resend_all(s);
 	extend(s, r, m->src, n.sent);
 	tell(s, r);
+	name_machine(s);
 	session_keep(s);
 }
 
@@ -498,6 +537,16 @@ uint64_t session_term(const struct session *s)
 server_id_t session_leader(const struct session *s)
 {
 	return s->leader;
+}
+
+bool session_outvoted(const struct session *s)
+{
+	return s->outvoted;
+}
+
+uint32_t session_policy(const struct session *s)
+{
+	return s->policy;
 }
 
 server_id_t session_via(const struct session *s)

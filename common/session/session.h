@@ -7,6 +7,7 @@
 #pragma once
 
 #include "common/base/env.h"
+#include "common/topology/map.h"
 #include "common/wire/msg.h"
 
 #define SESSION_SLOTS 256
@@ -36,6 +37,7 @@ struct session_config {
 	struct catalog_seen seen;    /* core: by earlier processes on that disk */
 	char addr[64];               /* where peers reach this server; "" for access servers */
 	char site[32];               /* name of its site; "" if none */
+	char machine[MACHINE_NAME_MAX]; /* core: name of its machine; "" if none */
 	unsigned hints;              /* hint servers, nearest first */
 	server_id_t hint[SESSION_HINTS_MAX];
 	nsec_t heartbeat;            /* default 200 ms */
@@ -108,6 +110,10 @@ bool session_shared_valid(const struct session *s);
 nsec_t session_shared_until(const struct session *s);
 uint64_t session_term(const struct session *s);          /* of the last answered heartbeat */
 server_id_t session_leader(const struct session *s);     /* who answered it */
+/* True while the link between two sites is cut, and the verdict is for the other one. The session then runs
+ * out. */
+bool session_outvoted(const struct session *s);
+uint32_t session_policy(const struct session *s); /* the highest catalog_policy.number that it has heard of */
 struct catalog_seen session_seen(const struct session *s);
 /* OK, or why the server is fenced until the right catalog is back: OTHER_CATALOG, OLDER_CATALOG. */
 enum status session_refusal(const struct session *s);

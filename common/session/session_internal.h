@@ -62,6 +62,11 @@ struct session {
 	server_id_t leader;   /* of that term */
 	bool up_told, shared_told; /* what the owner heard last: session valid, shared leases valid */
 
+	bool outvoted;
+	nsec_t outvoted_at; /* when the heartbeat was sent whose answer said so, or not */
+	uint32_t policy;
+	struct session_call naming; /* op_machine; under way if done is set */
+
 	struct catalog_seen seen;
 	enum status refusal;
 	bool silent;          /* refused, and sends nothing */

@@ -2,8 +2,8 @@
  *
  * A map version lists the sites and core servers that count for the files placed by it. Replica i
  * of a block lives in the inode's replica site i, on the core server with the lowest rendezvous
- * cost for (file, block) there; where a site stands for several replicas (fewer than three sites),
- * the second takes the second lowest, and so on: always three different servers.
+ * cost for (file, block) there. A site that has several replicas takes its best servers, on as many
+ * machines as it has. With fewer than three core servers the last replica sites are 0: those slots are empty.
  * Rendezvous hashing: Thaler & Ravishankar 1998; weights: -ln(h) / w, Schindelhauer & Schomaker 2005. */
 #pragma once
 
@@ -12,6 +12,7 @@
 #define ADDR_TEXT_MAX 64 /* "address:port", IPv6 in brackets */
 #define SITE_PREFIXES_MAX 8
 #define PREFIX_TEXT_MAX 64
+#define MACHINE_NAME_MAX 65 /* a host name, and NUL */
 
 struct prefix {
 	uint8_t family; /* 4 or 6 */
@@ -31,6 +32,7 @@ struct map_server {
 	uint16_t site;
 	uint32_t weight; /* capacity in GiB, at least 1 */
 	char addr[ADDR_TEXT_MAX];
+	char machine[MACHINE_NAME_MAX]; /* "": unknown, so it counts as a machine of its own */
 };
 
 struct map {
@@ -60,10 +62,13 @@ bool prefix_holds(const struct prefix *p, uint8_t family, const uint8_t addr[16]
 uint16_t map_site_of(const struct map_site *sites, unsigned n, const char *addr);
 
 /* Chooses the replica sites of a new file: home first when it has core servers, then weighted
- * rendezvous over the other sites. -ENOSPC when the map has fewer than three core servers. */
+ * rendezvous over the other sites. -ENOSPC when the map has no core server. */
 MUST_CHECK int map_choose_sites(const struct map *m, file_id_t file, uint16_t home, uint16_t out[REPLICAS]);
 
-/* The three servers of a block. -ENOENT when the map cannot provide them. */
+/* The replica sites by this map of a file that has `now`: as safe as a new file's, with few changes. They
+ * are `now` if that is as safe, and all 0 if the map has no core server. */
+void map_fit_sites(const struct map *m, file_id_t file, const uint16_t now[REPLICAS], uint16_t out[REPLICAS]);
+/* The servers of a block; 0 for an empty slot. -ENOENT when the map cannot provide them. */
 MUST_CHECK int map_place(const struct map *m, const uint16_t sites[REPLICAS], file_id_t file,
                          uint64_t block, server_id_t out[REPLICAS]);
 
@@ -92,6 +97,29 @@ static inline bool placement_later(uint64_t id, uint64_t next)
 	return next != id && (uint32_t)next >= (uint32_t)id && placement_moved(next) >= placement_moved(id);
 }
 
-/* True if replicas i and j suffice for promise P1: different sites, or different hosts where all
- * three replica sites are the same one. */
-bool map_pair_counts(const uint16_t sites[REPLICAS], unsigned i, unsigned j);
+/* --- shape.c: what a map offers --- */
+
+/* On how many sites, machines and disks a block of a new file lies: three at most. */
+struct map_safety {
+	unsigned sites, machines, copies;
+};
+
+struct map_safety map_safety(const struct map *m);
+unsigned map_site_servers(const struct map *m, uint16_t site);
+bool map_same_machine(const struct map_server *a, const struct map_server *b);
+/* A server of each machine of the site, in the order of their names. Returns how many: three at most. */
+unsigned map_site_machines(const struct map *m, uint16_t site, const struct map_server *out[REPLICAS]);
+/* How many core servers of the site are in both maps, on different machines. */
+unsigned map_site_renamed(const struct map *a, const struct map *b, uint16_t site);
+
+/* A map and replica sites: where the blocks of a file lie. */
+struct map_layout {
+	const struct map *map;
+	const uint16_t *site;
+};
+
+/* So many servers of every block are the same in both layouts, at least. */
+unsigned map_layouts_share(struct map_layout a, struct map_layout b);
+/* True if this server of b's map may have a block by `b` that it does not have by `a`. */
+bool map_layout_brings(struct map_layout a, struct map_layout b, const struct map_server *s);
+bool map_layout_uses(struct map_layout a, server_id_t id); /* the server may have blocks of the file */

@@ -1,9 +1,17 @@
 /* Encoded map: u64 version, u16 sites, u16 servers; per site u16 id, u8 name length, name, u8
  * prefixes, each u8 family, u8 bits, 16 bytes; per server u32 id, u16 site, u32 weight, u8 address
- * length, address. */
+ * length, address. If any server has a machine, each has one at the end: u8 length, name. */
 #include "common/topology/map.h"
 
 #include "common/base/bytes.h"
+
+static bool has_machines(const struct map *m)
+{
+	for (unsigned i = 0; i < m->servers; i++)
+		if (m->server[i].machine[0])
+			return true;
+	return false;
+}
 
 size_t map_encoded_bytes(const struct map *m)
 {
@@ -12,8 +20,8 @@ size_t map_encoded_bytes(const struct map *m)
 	for (unsigned i = 0; i < m->sites; i++)
 		bytes += 4 + strlen(m->site[i].name) + m->site[i].prefixes * (size_t)18;
 	for (unsigned i = 0; i < m->servers; i++)
-		bytes += 11 + strlen(m->server[i].addr);
-	return bytes;
+		bytes += 11 + strlen(m->server[i].addr) + strlen(m->server[i].machine);
+	return bytes + (has_machines(m) ? m->servers : 0);
 }
 
 static uint8_t *put_text(uint8_t *p, const char *text)
@@ -52,6 +60,10 @@ void map_encode(const struct map *m, uint8_t *p)
 		put_u32le(p + 6, m->server[i].weight);
 		p = put_text(p + 10, m->server[i].addr);
 	}
+	if (!has_machines(m))
+		return;
+	for (unsigned i = 0; i < m->servers; i++)
+		p = put_text(p, m->server[i].machine);
 }
 
 static void take_text(struct cursor *c, char *out, size_t size)
@@ -102,6 +114,14 @@ static void take_server(struct cursor *c, struct map *m, unsigned i)
 		c->bad = true;
 }
 
+static void take_machines(struct cursor *c, struct map *m)
+{
+	for (unsigned i = 0; i < m->servers && !c->bad; i++)
+		take_text(c, m->server[i].machine, sizeof(m->server[i].machine));
+	if (!has_machines(m))
+		c->bad = true;
+}
+
 int map_decode(const uint8_t *p, size_t len, struct map **out)
 {
 	struct cursor c = {p, len, false};
@@ -119,6 +139,8 @@ int map_decode(const uint8_t *p, size_t len, struct map **out)
 		take_site(&c, &m->site[i]);
 	for (unsigned i = 0; i < servers && !c.bad; i++)
 		take_server(&c, m, i);
+	if (c.left > 0)
+		take_machines(&c, m);
 	if (!cursor_done(&c)) {
 		map_free(m);
 		return ERR_CORRUPT;

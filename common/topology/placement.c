@@ -1,4 +1,4 @@
-#include "common/topology/map.h"
+#include "common/topology/quorums.h"
 
 #include "common/base/bytes.h"
 
@@ -48,15 +48,6 @@ static uint32_t site_weight(const struct map *m, uint16_t site)
 	return (uint32_t)MIN(sum, (uint64_t)UINT32_MAX);
 }
 
-static unsigned site_servers(const struct map *m, uint16_t site)
-{
-	unsigned n = 0;
-
-	for (unsigned i = 0; i < m->servers; i++)
-		n += m->server[i].site == site;
-	return n;
-}
-
 uint16_t map_best_site(const struct map *m, file_id_t file, const uint16_t *but, unsigned n)
 {
 	uint64_t best_cost = UINT64_MAX;
@@ -94,101 +85,140 @@ unsigned map_site_changes(const struct map *a, const struct map *b, uint16_t sit
 		both += t && t->site == site;
 		n += !t || t->site != site || t->weight != s->weight;
 	}
-	return n + site_servers(b, site) - both;
+	return n + map_site_servers(b, site) - both;
 }
 
-/* Fewer than three sites have servers: repeats sites, as far as each has servers left. */
-static int repeat_sites(const struct map *m, uint16_t out[REPLICAS], unsigned n)
+/* --- the sites of a file --- */
+
+/* 2: the site has a machine without a replica of the block. 1: only a disk. 0: neither. */
+static unsigned spare_in(const struct map *m, const uint16_t sites[REPLICAS], uint16_t site)
 {
-	unsigned distinct = n;
+	const unsigned used = slots_count(slots_in_site(sites, site));
+	const struct map_server *machine[REPLICAS];
 
-	while (n < REPLICAS) {
-		unsigned before = n;
+	return used < map_site_machines(m, site, machine) ? 2 : used < map_site_servers(m, site);
+}
 
-		for (unsigned j = 0; j < distinct && n < REPLICAS; j++) {
-			unsigned used = 0;
+/* Fewer than three sites have servers: the one that gets another replica; 0: none has a disk left. */
+static uint16_t repeat_site(const struct map *m, const uint16_t now[REPLICAS], const uint16_t out[REPLICAS])
+{
+	unsigned best_score = 0;
+	uint16_t best = 0;
 
-			for (unsigned k = 0; k < n; k++)
-				used += out[k] == out[j];
-			if (used < site_servers(m, out[j]))
-				out[n++] = out[j];
+	for (unsigned k = 0; k < REPLICAS && out[k]; k++) {
+		const unsigned spare = spare_in(m, out, out[k]);
+		const unsigned score = 2 * spare + (slots_count(slots_in_site(now, out[k])) > 1);
+
+		if (spare && score > best_score) {
+			best_score = score;
+			best = out[k];
 		}
-		if (n == before)
-			return -ENOSPC;
 	}
-	return 0;
+	return best;
+}
+
+static bool same_sites(const uint16_t a[REPLICAS], const uint16_t b[REPLICAS])
+{
+	for (unsigned k = 0; k < REPLICAS; k++)
+		if (slots_count(slots_in_site(a, a[k])) != slots_count(slots_in_site(b, a[k])))
+			return false;
+	return true;
+}
+
+void map_fit_sites(const struct map *m, file_id_t file, const uint16_t now[REPLICAS], uint16_t out[REPLICAS])
+{
+	unsigned n = 0;
+
+	memset(out, 0, sizeof(uint16_t[REPLICAS]));
+	for (unsigned k = 0; k < REPLICAS; k++)
+		if (now[k] && !slots_in_site(out, now[k]) && site_weight(m, now[k]) > 0)
+			out[n++] = now[k];
+	while (n < REPLICAS && (out[n] = map_best_site(m, file, out, n)) != 0)
+		n++;
+	while (n < REPLICAS && (out[n] = repeat_site(m, now, out)) != 0)
+		n++;
+	if (same_sites(now, out))
+		memcpy(out, now, sizeof(uint16_t[REPLICAS]));
 }
 
 int map_choose_sites(const struct map *m, file_id_t file, uint16_t home, uint16_t out[REPLICAS])
 {
-	unsigned n = 0;
-
-	if (home != 0 && site_weight(m, home) > 0)
-		out[n++] = home;
-	while (n < REPLICAS) {
-		uint16_t site = map_best_site(m, file, out, n);
-
-		if (site == 0)
-			break;
-		out[n++] = site;
-	}
-	if (n == 0)
-		return -ENOSPC;
-	return repeat_sites(m, out, n);
+	map_fit_sites(m, file, (uint16_t[REPLICAS]){home}, out);
+	return out[0] ? 0 : -ENOSPC;
 }
 
-/* The server of `site` with the lowest cost above (limit, limit_id), in that order. */
-static const struct map_server *next_best(const struct map *m, uint16_t site, file_id_t file,
-                                          uint64_t block, uint64_t *limit, server_id_t *limit_id)
+/* --- the servers of a block --- */
+
+/* The best server of the site beside the `n` chosen ones, on another machine if there is one. */
+static const struct map_server *next_best(const struct map *m, uint16_t site, file_id_t file, uint64_t block,
+                                          const struct map_server *const *chosen, unsigned n)
 {
 	const struct map_server *best = NULL;
 	uint64_t best_cost = UINT64_MAX;
+	bool best_shares = true;
 
-	for (unsigned i = 0; i < m->servers; i++) {
-		const struct map_server *s = &m->server[i];
+	for (const struct map_server *s = m->server; s < m->server + m->servers; s++) {
+		bool taken = s->site != site, shares = false;
 
-		if (s->site != site)
+		for (unsigned k = 0; k < n && !taken; k++) {
+			taken = s == chosen[k];
+			shares = shares || map_same_machine(s, chosen[k]);
+		}
+		if (taken || shares > best_shares)
 			continue;
+
 		uint64_t c = cost(s->id, s->weight, file, block);
 
-		if (c < *limit || (c == *limit && s->id <= *limit_id))
-			continue;
-		if (!best || c < best_cost) {
+		if (!best || shares < best_shares || c < best_cost) {
 			best = s;
 			best_cost = c;
+			best_shares = shares;
 		}
 	}
-	if (best) {
-		*limit = best_cost;
-		*limit_id = best->id;
-	}
 	return best;
+}
+
+/* Quorums name slots, so in a site with two machines the slots of all blocks lie alike: two are in the order of
+ * the machines' names, and of three the first and the last share a machine. The only two servers of a single
+ * machine are in the order of their ids. */
+static void order_by_machine(const struct map *m, const struct map_server **chosen, unsigned n)
+{
+	const struct map_server *machine[REPLICAS], *first = chosen[0];
+	const unsigned machines = n > 1 ? map_site_machines(m, first->site, machine) : 0;
+	bool swap = false;
+
+	if (machines == 2 && n == 2)
+		swap = machine[0]->machine[0] && !map_same_machine(first, machine[0]);
+	else if (machines == 2)
+		swap = !map_same_machine(first, chosen[2]);
+	else if (machines == 1 && map_site_servers(m, first->site) == 2)
+		swap = first != machine[0];
+	if (swap) {
+		chosen[0] = chosen[1];
+		chosen[1] = first;
+	}
 }
 
 int map_place(const struct map *m, const uint16_t sites[REPLICAS], file_id_t file, uint64_t block,
               server_id_t out[REPLICAS])
 {
+	memset(out, 0, sizeof(server_id_t[REPLICAS]));
 	for (unsigned i = 0; i < REPLICAS; i++) {
-		uint64_t limit = 0;
-		server_id_t limit_id = 0;
-		const struct map_server *s = NULL;
+		const unsigned slots = slots_in_site(sites, sites[i]);
+		const struct map_server *chosen[REPLICAS] = {0};
+		unsigned n;
 
-		/* The r-th replica in a site goes to the r-th best server. */
-		for (unsigned j = 0; j <= i; j++) {
-			if (sites[j] != sites[i])
-				continue;
-			s = next_best(m, sites[i], file, block, &limit, &limit_id);
-			if (!s)
+		if (!sites[i] || out[i])
+			continue;
+		for (n = 0; n < slots_count(slots); n++) {
+			chosen[n] = next_best(m, sites[i], file, block, chosen, n);
+			if (!chosen[n])
 				return -ENOENT;
 		}
-		out[i] = s->id;
+		order_by_machine(m, chosen, n);
+		for (unsigned k = REPLICAS; k-- > i;)
+			if (slots >> k & 1)
+				out[k] = chosen[--n]->id;
 	}
-	return 0;
-}
-
-bool map_pair_counts(const uint16_t sites[REPLICAS], unsigned i, unsigned j)
-{
-	bool one_site = sites[0] == sites[1] && sites[1] == sites[2];
-
-	return i != j && (one_site || sites[i] != sites[j]);
+	return out[0] ? 0 : -ENOENT;
 }

@@ -93,6 +93,7 @@
 	M(term_check_reply, 52, MSG_TERM_CHECK) \
 	M(snapshot_chunk, 53, MSG_SNAPSHOT_CHUNK) \
 	M(snapshot_ack, 54, MSG_SNAPSHOT_ACK) \
+	M(link_check, 55, MSG_LINK_CHECK, 26) /* unanswered */ \
 	/* --- leader to access server, unasked; answered by the message named --- */ \
 	M(recall, 60, MSG_RECALL) /* recall_ack; an exclusive lease by op_release */ \
 	M(recall_ack, 61, MSG_RECALL) \
@@ -166,6 +167,10 @@
 	L(op_identity, 124, MSG_OP_IDENTITY) /* whose a server's id is */ \
 	L(op_level, 125, MSG_OP_LEVEL, 26) /* raises the cluster's level */ \
 	M(op_use, 126, MSG_OP_USE, 26) /* -> r_status: a use that the lease was not asked for */ \
+	M(op_quorums, 145, MSG_OP_QUORUMS, 26) /* -> r_hold: other lists of quorums for held files */ \
+	M(op_machine, 146, MSG_OP_MACHINE, 26) /* -> r_status: of a core server that registered without */ \
+	L(op_policy, 147, MSG_OP_POLICY, 26)   /* whether one of two sites may go on alone */ \
+	L(op_side, 148, MSG_OP_SIDE, 26)       /* which one does, while the link between them is cut */ \
 	L(op_timeline, 129, MSG_OP_TIMELINE, 26) /* begins one, after all hint servers have started */
 
 #define MSG_NONE(X)
@@ -263,10 +268,11 @@
 	X(u32, unreached, 26) X(u16, unreached_n, 26)
 /* OK, NO_SESSION, OTHER_CATALOG, OLDER_CATALOG: sent after a majority confirmed the term in a round begun after
  * the heartbeat arrived. shared_ms: how long shared leases are good after the heartbeat was sent; those
- * of an older term are void. NOT_LEADER: it is passed on should there be a leader soon. */
+ * of an older term are void. NOT_LEADER: it is passed on should there be a leader soon. FENCED: the verdict is
+ * for the other site, and nothing is renewed. policy: catalog_policy.number. */
 #define MSG_HEARTBEAT_REPLY(X) \
 	X(u16, status) X(u64, session) X(u64, nonce) X(u64, term) X(u32, session_ms) X(u32, shared_ms) \
-	X(u64, map) X(span, recalls) STATE_FIELDS(X)
+	X(u64, map) X(span, recalls) STATE_FIELDS(X) X(u32, policy, 26)
 
 #define MSG_RAFT(X) X(span, bytes)
 /* In answers room: whether the catalog there can grow (quorum/node/reserve.c); commit: how far the log is
@@ -279,6 +285,7 @@
 #define MSG_SNAPSHOT_CHUNK(X) /* from LEVEL_PARTS on the chunk is the [payload], and `bytes` is empty */ \
 	X(u64, term) X(u64, index) X(u64, snapshot_term) X(u64, total) X(u64, off) X(span, bytes)
 #define MSG_SNAPSHOT_ACK(X) X(u64, term) X(u64, index) X(u64, off)
+#define MSG_LINK_CHECK(X) X(u64, deaf) X(u64, steady) X(u8, young) /* see quorum/node/site_links.c */
 
 /* what: enum recall_what. to: enum lease_mode. id tells recalls of one file apart. */
 #define MSG_RECALL(X) X(u64, ino) X(u8, what) X(u8, to) X(u64, id)
@@ -316,7 +323,7 @@
  * processes opened it, this one included; start is the same once the disk was registered, 1 before. */
 #define MSG_OP_SESSION(X) \
 	OP_FIELDS(X) X(u32, server) X(u8, kind) X(u64, boot) X(u64, disk) X(u64, opened) X(u64, start) \
-	X(u64, journal) X(u64, total) X(span, addr) X(span, site) STATE_FIELDS(X)
+	X(u64, journal) X(u64, total) X(span, addr) X(span, site) STATE_FIELDS(X) X(span, machine, 26)
 #define MSG_OP_SESSION_END(X) OP_FIELDS(X) X(u64, ended)
 /* lease: enum lease_mode wanted on the new file. value: a symlink's target. Without a name: a file that
  * goes when its creator closes it, unless op_link gave it one. umask: void under a default ACL. */
@@ -358,7 +365,11 @@
 #define MSG_LOCK(X) \
 	OP_FIELDS(X) X(u64, ino) X(u64, owner) X(u64, start) X(u64, end) X(u32, pid) X(u8, type) \
 	X(u8, flavour) X(u8, wait) X(u8, reader, 26)
-#define MSG_OP_DRAIN(X) OP_FIELDS(X) X(u32, server) X(u8, drain) /* 0: it comes back */
+#define MSG_OP_DRAIN(X) OP_FIELDS(X) X(u32, server) X(u8, drain) X(u8, confirmed, 26) /* drain 0: undo */
+#define MSG_OP_QUORUMS(X) OP_FIELDS(X) X(span, files) /* quorum_change.h; r_hold.first: the policy's number */
+#define MSG_OP_MACHINE(X) OP_FIELDS(X) X(span, machine)
+#define MSG_OP_POLICY(X) OP_FIELDS(X) X(u8, go_on) X(u16, prefer) /* as in struct catalog_policy */
+#define MSG_OP_SIDE(X) OP_FIELDS(X) X(u16, site) /* 0: the verdict is lifted */
 #define MSG_OP_BALANCE(X) OP_FIELDS(X) X(u64, map) X(u8, what) /* enum balance_word (catalog.h) */
 #define MSG_OP_SITE(X) OP_FIELDS(X) X(span, map) /* of the one site, without servers */
 #define MSG_OP_FORGET(X) OP_FIELDS(X) X(u32, server)
@@ -397,14 +408,14 @@
  * without a disk of its own asks again with a higher one. */
 #define MSG_R_SESSION(X) \
 	REPLY_FIELDS(X) X(u64, given) X(u32, session_ms) X(u32, margin_ms) X(u64, map) \
-	X(u64, files_complete_from) X(u64, start)
+	X(u64, files_complete_from) X(u64, start) X(u8, named, 26) /* the catalog took the machine's name */
 /* recover (enum lease_recover), not 0: this is a recovery, with the new epoch; the holder must seal and
  * compare before it serves. Otherwise stale says what lags (stale.h), and size and times are the truth. */
 /* grant: of a shared one; from the leader's term << 32 on, and the ids of recalls count with it: a lower one is
  * older. taken_by: with LOST, the server that was granted something of the file last. told: see op_release. */
 #define MSG_R_LEASE(X) \
 	REPLY_FIELDS(X) X(u8, granted) X(u8, recover) X(u64, grant) X(u32, taken_by) X(ver, told) \
-	INODE_FIELDS(X) X(span, stale)
+	INODE_FIELDS(X) X(span, stale) X(u16, quorums, 26) /* the file's list; 0: the usual one */
 #define MSG_R_LOCK(X) REPLY_FIELDS(X) X(u64, start) X(u64, end) X(u32, pid) X(u8, type)
 #define MSG_R_STATFS(X) REPLY_FIELDS(X) X(u64, total) X(u64, free) X(u64, files)
 /* [first, end): more ids for the session's new files, to be used in order, placed by `map`. meta = 1: with the

@@ -13,7 +13,7 @@ static bool shift_ok(unsigned shift)
 #define FIELDS_OK(r) \
 	((r)->size <= FILE_BYTES_MAX && \
 	 (!is_file((r)->mode) || \
-	  (shift_ok((r)->block_shift) && (r)->map && (r)->site0 && (r)->site1 && (r)->site2)))
+	  (shift_ok((r)->block_shift) && (r)->map && (r)->site0 && ((r)->site1 || !(r)->site2))))
 
 bool msg_inode_ok(const struct msg_r_inode *r)
 {

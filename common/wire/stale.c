@@ -3,6 +3,9 @@
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
 
+#define SERVER_RUN 0x80
+#define ONE_BIT (slot_set(1) | slot_set(2) | slot_set(4))
+
 void stale_init(struct stale_map *s)
 {
 	*s = (struct stale_map){0};
@@ -11,6 +14,7 @@ void stale_init(struct stale_map *s)
 void stale_fini(struct stale_map *s)
 {
 	mem_free(s->runs);
+	mem_free(s->servers);
 	stale_init(s);
 }
 
@@ -19,6 +23,7 @@ void stale_copy(struct stale_map *to, const struct stale_map *from)
 	*to = *from;
 	to->capacity = from->n;
 	to->runs = from->n ? mem_dup(from->runs, from->n * sizeof(*from->runs)) : NULL;
+	to->servers = from->servers_n ? mem_dup(from->servers, from->servers_n * sizeof(*from->servers)) : NULL;
 }
 
 /* Index of the first run that ends at or after `block`; s->n if none. */
@@ -118,32 +123,92 @@ bool stale_coarsen(struct stale_map *s, unsigned max)
 	return s->n <= max;
 }
 
-int stale_set(struct stale_map *s, uint64_t first, uint64_t last, unsigned replica)
+/* Sets the bit in all runs of [first, last], and fills the gaps between them. No run crosses its ends. */
+static void mark(struct stale_map *s, uint64_t first, uint64_t last, uint8_t bit)
 {
-	uint8_t bit = (uint8_t)(1u << replica);
-	uint64_t at = first;
-	struct stale_run run;
+	for (unsigned i = find(s, first);; i++) {
+		if (i == s->n || s->runs[i].first > first) {
+			const uint64_t end = i == s->n ? last : MIN(last, s->runs[i].first - 1);
 
-	CHECK(first <= last);
-	CHECK(replica < REPLICAS);
-	for (unsigned i = find(s, first); i < s->n && s->runs[i].first <= last; i++)
-		if (s->runs[i].mask & ~bit)
-			return -EBUSY;
-	if (s->n + 3 > STALE_RUNS_MAX && !stale_coarsen(s, STALE_RUNS_MAX / 2))
-		return -EBUSY;
+			insert(s, i, (struct stale_run){first, end, 0});
+		}
+		s->runs[i].mask |= bit;
+		if (s->runs[i].last == last)
+			return;
+		first = s->runs[i].last + 1;
+	}
+}
 
-	/* Every run inside is already ours: replace them by one. */
-	split(s, first);
-	if (last < UINT64_MAX)
-		split(s, last + 1);
-	run = (struct stale_run){first, last, bit};
-	unsigned i = find(s, at);
+/* Makes one run of all that lie in [first, last]. */
+static void replace(struct stale_map *s, uint64_t first, uint64_t last, uint8_t bit)
+{
+	const unsigned i = find(s, first);
 
 	while (i < s->n && s->runs[i].first <= last)
 		erase(s, i);
-	insert(s, i, run);
+	insert(s, i, (struct stale_run){first, last, bit});
+}
+
+int stale_add(struct stale_map *s, uint64_t first, uint64_t last, unsigned replica, slot_sets_t allowed)
+{
+	const uint8_t bit = (uint8_t)(1u << replica);
+
+	CHECK(first <= last);
+	CHECK(replica < REPLICAS);
+	FOR_EACH_SLOT_SET(mask, stale_masks(s, first, last))
+		if (!(allowed >> (mask | bit) & 1))
+			return -EBUSY;
+	if (s->n + 3 > STALE_RUNS_MAX && !stale_coarsen(s, STALE_RUNS_MAX / 2))
+		return -EBUSY;
+	split(s, first);
+	if (last < UINT64_MAX)
+		split(s, last + 1);
+	if (stale_masks(s, first, last) & ~(slot_set(0) | slot_set(bit)))
+		mark(s, first, last, bit);
+	else
+		replace(s, first, last, bit);
 	tidy(s, first, last < UINT64_MAX ? last + 1 : last);
 	return 0;
+}
+
+int stale_set(struct stale_map *s, uint64_t first, uint64_t last, unsigned replica)
+{
+	return stale_add(s, first, last, replica, ONE_BIT);
+}
+
+slot_sets_t stale_masks(const struct stale_map *s, uint64_t first, uint64_t last)
+{
+	slot_sets_t masks = slot_set(0);
+
+	for (unsigned i = find(s, first); i < s->n && s->runs[i].first <= last; i++)
+		masks |= slot_set(s->runs[i].mask);
+	return masks;
+}
+
+bool stale_has_server(const struct stale_map *s, server_id_t id)
+{
+	for (unsigned i = 0; i < s->servers_n; i++)
+		if (s->servers[i] == id)
+			return true;
+	return false;
+}
+
+void stale_add_server(struct stale_map *s, server_id_t id)
+{
+	if (stale_has_server(s, id))
+		return;
+	s->servers = mem_resize(s->servers, s->servers_n + 1, sizeof(*s->servers));
+	s->servers[s->servers_n++] = id;
+}
+
+void stale_clear_servers(struct stale_map *s)
+{
+	s->servers_n = 0;
+}
+
+bool stale_is_plain(const struct stale_map *s)
+{
+	return s->servers_n == 0 && !(stale_masks(s, 0, BLOCK_ATTR) & ~(ONE_BIT | slot_set(0)));
 }
 
 void stale_clear(struct stale_map *s, uint64_t first, uint64_t last, unsigned replica)
@@ -173,7 +238,7 @@ bool stale_next(const struct stale_map *s, uint64_t from, struct stale_run *out)
 
 bool stale_empty(const struct stale_map *s)
 {
-	return s->n == 0;
+	return s->n == 0 && s->servers_n == 0;
 }
 
 bool stale_whole(const struct stale_map *s, unsigned i)
@@ -206,40 +271,51 @@ uint64_t stale_count(const struct stale_map *s, uint64_t blocks)
 
 size_t stale_encoded_bytes(const struct stale_map *s)
 {
-	return (size_t)s->n * STALE_RUN_BYTES;
+	return ((size_t)s->servers_n + s->n) * STALE_RUN_BYTES;
+}
+
+static uint8_t *put_run(uint8_t *out, struct stale_run run)
+{
+	put_u64le(out, run.first);
+	put_u64le(out + 8, run.last);
+	out[16] = run.mask;
+	return out + STALE_RUN_BYTES;
 }
 
 void stale_encode(const struct stale_map *s, uint8_t *out)
 {
-	for (unsigned i = 0; i < s->n; i++, out += STALE_RUN_BYTES) {
-		put_u64le(out, s->runs[i].first);
-		put_u64le(out + 8, s->runs[i].last);
-		out[16] = s->runs[i].mask;
-	}
+	for (unsigned i = 0; i < s->servers_n; i++)
+		out = put_run(out, (struct stale_run){s->servers[i], 0, SERVER_RUN});
+	for (unsigned i = 0; i < s->n; i++)
+		out = put_run(out, s->runs[i]);
 }
 
-static bool valid(const struct stale_run *run, const struct stale_run *before)
+static bool take_run(struct stale_map *s, struct stale_run run)
 {
-	bool one = run->mask == 1 || run->mask == 2 || run->mask == 4;
-
-	return one && run->first <= run->last && (!before || before->last < run->first);
+	if (run.mask == SERVER_RUN) {
+		if (s->n > 0 || s->servers_n == SERVERS_MAX || run.first == 0 || run.first >= SERVER_LEADER ||
+		    run.last != 0 || stale_has_server(s, (server_id_t)run.first))
+			return false;
+		stale_add_server(s, (server_id_t)run.first);
+		return true;
+	}
+	if (run.mask == 0 || run.mask >= SLOTS_ALL || run.first > run.last || s->n == STALE_RUNS_MAX ||
+	    (s->n > 0 && s->runs[s->n - 1].last >= run.first))
+		return false;
+	insert(s, s->n, run);
+	return true;
 }
 
 int stale_decode(struct stale_map *s, const uint8_t *p, size_t len)
 {
-	size_t n = len / STALE_RUN_BYTES;
-
-	if (len % STALE_RUN_BYTES != 0 || n > STALE_RUNS_MAX)
+	if (len % STALE_RUN_BYTES != 0)
 		return ERR_CORRUPT;
-	s->n = 0;
-	for (size_t i = 0; i < n; i++, p += STALE_RUN_BYTES) {
-		struct stale_run run = {get_u64le(p), get_u64le(p + 8), p[16]};
-
-		if (!valid(&run, s->n > 0 ? &s->runs[s->n - 1] : NULL)) {
-			s->n = 0;
+	s->n = s->servers_n = 0;
+	for (size_t i = 0; i < len / STALE_RUN_BYTES; i++, p += STALE_RUN_BYTES) {
+		if (!take_run(s, (struct stale_run){get_u64le(p), get_u64le(p + 8), p[16]})) {
+			s->n = s->servers_n = 0;
 			return ERR_CORRUPT;
 		}
-		insert(s, s->n, run);
 	}
 	return 0;
 }

@@ -1,10 +1,13 @@
 /* The stale map of a file: which replicas may be behind, as runs of blocks. Pure.
  *
- * Bit i of a block's mask stands for replica i (inode's replica site i). At least two replicas of a
- * block are always clear: stale_set() refuses to mark a second one. */
+ * Bit i of a block's mask stands for replica i (inode's replica site i). Which masks a block may have
+ * depends on the file's quorums: with three sites it is one bit at most, and stale_set() refuses a second one.
+ *
+ * With fewer sites the slot of a server differs from block to block. So from LEVEL_QUORUMS on the map of such a
+ * file also names servers that are out of sync as a whole. They are encoded first, as runs with mask 0x80. */
 #pragma once
 
-#include "common/base/types.h"
+#include "common/topology/quorums.h"
 
 struct stale_run {
 	uint64_t first;
@@ -16,6 +19,8 @@ struct stale_map {
 	struct stale_run *runs; /* ascending, disjoint, neighbours with equal masks merged */
 	unsigned n;
 	unsigned capacity;
+	server_id_t *servers;
+	unsigned servers_n;
 };
 
 #define STALE_RUNS_MAX 65536
@@ -28,6 +33,13 @@ uint8_t stale_get(const struct stale_map *s, uint64_t block);
 /* Marks replica `i` stale in [first, last]. A full map is coarsened, which marks more. -EBUSY: another
  * replica is stale somewhere in there, or nothing could be joined; the caller must keep its data (P8). */
 MUST_CHECK int stale_set(struct stale_map *s, uint64_t first, uint64_t last, unsigned i);
+/* The same, where blocks may have any of the masks in `allowed`. */
+MUST_CHECK int stale_add(struct stale_map *s, uint64_t first, uint64_t last, unsigned i, slot_sets_t allowed);
+slot_sets_t stale_masks(const struct stale_map *s, uint64_t first, uint64_t last); /* of those blocks, and 0 */
+void stale_add_server(struct stale_map *s, server_id_t id);
+bool stale_has_server(const struct stale_map *s, server_id_t id);
+void stale_clear_servers(struct stale_map *s);
+bool stale_is_plain(const struct stale_map *s); /* no servers, one bit a block: all that level 25 knows */
 void stale_clear(struct stale_map *s, uint64_t first, uint64_t last, unsigned i);
 /* Joins neighbours of one replica over the smallest gaps, whose blocks become stale as well, until
  * there are at most `max` runs. False: between runs of different replicas nothing can be joined. */
@@ -41,5 +53,5 @@ uint64_t stale_count(const struct stale_map *s, uint64_t blocks);
 
 size_t stale_encoded_bytes(const struct stale_map *s);
 void stale_encode(const struct stale_map *s, uint8_t *out);
-/* Replaces the content. ERR_CORRUPT: unsorted, empty mask, or two stale replicas in a block. */
+/* Replaces the content. ERR_CORRUPT: unsorted, empty mask, or a block without a replica. */
 MUST_CHECK int stale_decode(struct stale_map *s, const uint8_t *p, size_t len);

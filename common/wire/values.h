@@ -92,6 +92,7 @@ enum peer_what {
 
 #define Q_MOVE_BYTES 20  /* of the answer, for each file: u64 id, u16 from, u16 to, u64 map as in op_release */
 #define Q_MOVE_MAX 64
+#define SITE_FITTED 0xffff /* as from and to, from LEVEL_QUORUMS on: the file gets the shape of that map */
 #define REFUSED_FILE_BYTES 10 /* u64 ino, u16 status */
 #define OP_SHOWN_BYTES 28 /* of one server in op_shown and op_release */
 #define Q_INODES_MAX 1024 /* asked for at once */

@@ -21,4 +21,5 @@ enum catalog_bug {
 	CATALOG_BUG_LOOKS_FENCE,      /* A9: a look counts as a write */
 	CATALOG_BUG_READERS_FENCED,   /* A9: a client that only reads is judged like a writer */
 	CATALOG_BUG_IDS_GONE,         /* A15: a file on its way to the catalog counts as deleted */
+	CATALOG_BUG_VERDICT_IGNORED,  /* R9: a quorum of the site that lost is listed */
 };

@@ -11,7 +11,7 @@
 #pragma once
 
 #include "common/kv/kv.h"
-#include "common/topology/map.h"
+#include "common/topology/quorums.h"
 #include "common/wire/msg.h"
 #include "common/wire/stale.h"
 
@@ -108,8 +108,8 @@ void catalog_abort(struct catalog *c);
  * Exactly once: op.session's slot remembers seq and reply; the same seq again gives the same reply
  * and changes nothing, an older one INVALID; op_refused
  * gives a request its refusal as the reply. op_session, op_session_end, op_orphan_gone, op_drain, op_balance,
- * op_site, op_forget, op_identity, op_level, op_timeline and op_shown use no slot (session 0, slot 0xffff);
- * they are idempotent by themselves.
+ * op_site, op_forget, op_identity, op_level, op_timeline, op_policy, op_side and op_shown use no slot
+ * (session 0, slot 0xffff); they are idempotent by themselves.
  *
  * Statuses of note, beyond the obvious:
  *   op_lease      BUSY: another session holds it exclusively (recall first). A request for SHARED
@@ -138,8 +138,12 @@ void catalog_abort(struct catalog *c);
  *                 shows less than is remembered of it (A8): only a new disk may come back; or its identity was
  *                 replaced or refused. NOT_FOUND: a core
  *                 server in no site that is known (op_site).
- *   op_drain      EXISTS: it is so. NO_SPACE: without the server there would be too few of them or of sites
- *                 for three replicas; or the map is full. NOT_FOUND: no core server is called that.
+ *   op_drain      EXISTS: it is so. NO_SPACE: it is the last server, or files would become less safe and
+ *                 that is not confirmed; or the map is full.
+ *                 NOT_FOUND: no core server is called that.
+ *   op_quorums    OK also when some of the files are refused: r_hold names them. LOST: not the holder in that
+ *                 epoch. BUSY: it may not go on alone.
+ *   op_policy, op_side  EXISTS: it is so. INVALID: no such site, or no site may go on alone.
  *   op_identity   EXISTS: what it says of the identity, or another last word on it, is known.
  *   op_level      EXISTS: the cluster has that level, or a higher one.
  *   op_forget     EXISTS: it is so. BUSY: it has a session. NOT_FOUND: no server is called that.
@@ -152,7 +156,7 @@ MUST_CHECK int catalog_apply(struct catalog *c, uint64_t index, const struct msg
 bool catalog_repeated(struct catalog *c, const struct msg *op, struct catalog_reply *reply);
 
 /* Answers a q_* from the state as it is. meta, lease (r_inode, r_bytes), total and free (r_statfs:
- * total is the sum last registered / REPLICAS, free 0) are for the caller to refine. q_lookup knows
+ * total is the sum last registered / copies, free 0) are for the caller to refine. q_lookup knows
  * "." and "..", q_readdir lists them first. */
 MUST_CHECK int catalog_query(struct catalog *c, const struct msg *q, struct catalog_reply *reply);
 
@@ -164,6 +168,7 @@ struct catalog_move {
 	uint16_t from, to;
 	uint64_t map;
 	bool spread;           /* no server has to be left: it is only to spread the load */
+	bool grows;            /* no server has to be left, but the file becomes safer: that does not wait */
 	bool nameless;         /* it does not move, and needs the server until it is closed or gets a name */
 	uint64_t pages;        /* of the file */
 };
@@ -175,9 +180,10 @@ bool catalog_move_wanted(struct catalog *c, uint64_t ino, struct catalog_move *o
 bool catalog_move_elsewhere(struct catalog *c, struct catalog_move *move, const uint16_t *but, unsigned n);
 /* False: the newest map places all files, so none should be moved. */
 bool catalog_has_old_maps(struct catalog *c);
+bool catalog_may_grow(struct catalog *c); /* the oldest map that places files is less safe than the newest */
 /* Looks at up to `max` inodes above *ino for one that should be moved. False: there is none among them; *ino
- * is 0 then if these were the last. Of the step only `spread`, `nameless`, `pages` and `map` (not 0 if a
- * step is possible) are set. */
+ * is 0 then if these were the last. Of the step only `spread`, `grows`, `nameless`, `pages` and `map` (not 0 if
+ * a step is possible) are set. */
 bool catalog_move_next(struct catalog *c, uint64_t *ino, unsigned max, struct catalog_move *out);
 
 /* Files with several replicas in one site. */
@@ -202,10 +208,32 @@ enum catalog_balance catalog_balance(const struct catalog *c);
 enum status catalog_can_add_site(const struct catalog *c, const struct map_site *site);
 /* As op_forget would answer. */
 enum status catalog_can_forget(struct catalog *c, server_id_t server);
+enum drain_word {
+	DRAIN_UNDO,
+	DRAIN_SAFE,      /* only if files stay as safe as they are */
+	DRAIN_CONFIRMED, /* from LEVEL_QUORUMS on: also if they become less safe */
+};
+
+/* What the map offers without one core server, or with server 0 without all of a site. */
+struct map_safety catalog_safety_without(const struct catalog *c, server_id_t server, uint16_t site);
 /* As op_drain would answer. */
-enum status catalog_can_drain(struct catalog *c, server_id_t server, bool drain);
+enum status catalog_can_drain(struct catalog *c, server_id_t server, enum drain_word word);
 /* The same of all core servers of the site together; NOT_FOUND: it has none. */
-enum status catalog_can_drain_site(struct catalog *c, uint16_t site, bool drain);
+enum status catalog_can_drain_site(struct catalog *c, uint16_t site, enum drain_word word);
+
+/* --- two sites, and one that goes on alone (op_policy.c, op_quorums.c) --- */
+
+struct catalog_policy {
+	bool go_on;       /* with exactly two data sites, one may confirm flushes while the other is away */
+	uint16_t prefer;  /* the site that wins if nothing else decides; 0: the first */
+	uint16_t verdict; /* the site that goes on while the link is cut; 0: none is in force */
+	uint32_t number;  /* rises whenever holders have to ask again before they go on alone */
+};
+
+struct catalog_policy catalog_policy(const struct catalog *c);
+/* False unless exactly two sites have core servers. */
+bool catalog_two_sites(const struct catalog *c, uint16_t out[2]);
+uint64_t catalog_files_alone(struct catalog *c, uint16_t site); /* whose list has a quorum within that site */
 
 /* --- what a change touches: for recalls before it is proposed --- */
 
@@ -273,6 +301,7 @@ struct catalog_server {
 	uint8_t flags;
 	uint16_t site;                  /* 0: none known */
 	char addr[ADDR_TEXT_MAX];
+	char machine[MACHINE_NAME_MAX]; /* core; "": unknown */
 	uint64_t boot, start, journal;  /* as last registered, or shown in heartbeats since (op_shown) */
 	uint64_t disk;
 	uint64_t total;
@@ -314,7 +343,19 @@ struct catalog_inode {
 	bool recovering;             /* the present holder's grant was a recovery */
 	server_id_t taken_by;        /* the server that was last granted a lease or a lock; 0: none yet */
 	uint8_t refill;              /* bits: replicas on new disks, not marked stale yet */
+	slot_sets_t quorums;         /* its list; 0: the usual one */
 };
+
+/* Where a regular file lies, and its list. The map is valid until the next call to the catalog. */
+struct catalog_layout {
+	const struct map *map;
+	uint16_t site[REPLICAS];
+	slot_sets_t quorums;
+};
+
+bool catalog_layout(struct catalog *c, const struct catalog_inode *i, struct catalog_layout *out);
+/* True if the stale map names the server, and it got a new disk after the file was made. */
+bool catalog_is_blank(struct catalog *c, uint64_t ino, const struct stale_map *stale, server_id_t id);
 
 bool catalog_inode(struct catalog *c, uint64_t ino, struct catalog_inode *out);
 /* True if the operator has accepted that some of the file is lost. *epoch: since when it is recovered that
@@ -357,6 +398,7 @@ bool catalog_refilling(const struct catalog *c);
 /* The newest map (version 0, sites only, before the first core server). Valid until the next
  * apply that changes the map (watch) or reload. */
 const struct map *catalog_map(const struct catalog *c);
+unsigned catalog_copies(const struct catalog *c); /* of a new file, for figures of space: at least 1 */
 /* Any version still in use; map_free() it. -ENOENT. */
 MUST_CHECK int catalog_map_get(struct catalog *c, uint64_t version, struct map **out);
 

@@ -30,6 +30,7 @@ struct checker {
 /* Counts as the scans find them. */
 struct totals {
 	uint64_t entries, cookies, holders, orphans, stale, listed, symlinks, locked, sessions;
+	uint64_t lists, alone[SITES_MAX + 1];
 };
 
 static void PRINTF(2, 3) fail(struct checker *k, const char *fmt, ...)
@@ -230,6 +231,20 @@ static void check_stale(struct checker *k, const struct inode *i)
 	stale_fini(&s);
 }
 
+/* Repair has to find every file that has a list. */
+static void check_quorums(struct checker *k, const struct inode *i, struct totals *t)
+{
+	const slot_sets_t list = quorums_load(k->c, i);
+
+	if (!list)
+		return;
+	t->lists++;
+	EXPECT(k, i->holder || i->flags & (INO_UNCLEAN | INO_STALE), "file %" PRIu64 ": a list, nothing lags",
+	       i->ino);
+	for (uint16_t site = 1; site <= SITES_MAX; site++)
+		t->alone[site] += quorums_depend_on(list, INODE_SITES(i), site);
+}
+
 static void check_lease(struct checker *k, const struct inode *i)
 {
 	struct session_record s;
@@ -303,6 +318,7 @@ static void check_inodes(struct checker *k, struct totals *t)
 		t->holders += s->i.holder != 0;
 		t->orphans += s->i.nlink == 0;
 		t->stale += (s->i.flags & INO_STALE) != 0;
+		check_quorums(k, &s->i, t);
 		t->listed += (s->i.flags & INO_LISTED) != 0;
 		t->symlinks += inode_is(&s->i, S_IFLNK);
 		files += inode_is(&s->i, S_IFREG);
@@ -312,6 +328,10 @@ static void check_inodes(struct checker *k, struct totals *t)
 	EXPECT(k, k->c->meta.repairs == t->listed && count(k, 'u') == t->listed, "repairs");
 	EXPECT(k, count_leases(k) == t->holders, "leases");
 	EXPECT(k, count(k, 't') == t->stale, "stale maps");
+	EXPECT(k, count(k, 'q') == t->lists, "lists of quorums");
+	for (uint16_t site = 1; site <= SITES_MAX; site++)
+		EXPECT(k, catalog_files_alone(k->c, site) == t->alone[site], "files that depend on site %u",
+		       site);
 	EXPECT(k, count(k, 'y') == t->symlinks, "symlinks");
 }
 

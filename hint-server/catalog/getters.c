@@ -49,6 +49,8 @@ bool catalog_server(struct catalog *c, server_id_t id, struct catalog_server *ou
 	for (unsigned i = 0; i < CATALOG_ENDED_MAX; i++)
 		out->ended[i] = s.ended[i].id;
 	memcpy(out->addr, s.addr, sizeof(out->addr));
+	if (s.kind == SERVER_CORE)
+		machine_load(c, id, out->machine);
 	if (map_find_server(c->map, id))
 		out->flags |= CATALOG_SERVER_MAPPED;
 	return true;
@@ -85,6 +87,7 @@ bool catalog_inode(struct catalog *c, uint64_t ino, struct catalog_inode *out)
 		.recovering = i.flags & INO_RECOVER,
 		.taken_by = i.taken_by,
 		.refill = (uint8_t)((i.flags & INO_REFILL) / INO_REFILL_0),
+		.quorums = quorums_load(c, &i),
 	};
 	answer_inode(&out->fields, &i);
 	return true;

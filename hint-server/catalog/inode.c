@@ -200,6 +200,7 @@ void inode_remove(struct catalog *c, struct inode *i)
 	k = key1('a', i->ino);
 	db_del(c, &k);
 	set_repair(c, i, false);
+	quorums_store(c, i, 0);
 	remove_xattrs(c, i->ino);
 	locks_drop_all(c, i->ino);
 	if (inode_is(i, S_IFREG)) {

@@ -20,6 +20,10 @@
  *   G ino               all locks of ended sessions, until somebody gets a conflicting one (the same file)
  *   j server identity   a directory that has the server's id, had it, or is refused (op_identity.c)
  *   T, T id             the present timeline, earlier ones (op_timeline.c)
+ *   q ino               its list of quorums, unless that is the usual one (op_quorums.c)
+ *   Q site              how many of these lists have a quorum within the site
+ *   P 0                 the policy and the verdict (op_policy.c)
+ *   N server            the machine of a core server
  *
  * Errors of the kv stick in catalog.rc, and reads then find nothing: handlers stay straight-line
  * code, and catalog_apply() fails as a whole. Handlers check first and change afterwards, so a
@@ -115,6 +119,7 @@ enum inode_flag { /* of struct inode */
 	INO_CAPS = 128,    /* has security.capability */
 	INO_ACL = 256,
 	INO_DEFAULT_ACL = 512,
+	INO_QUORUMS = 1024, /* has a list of quorums */
 };
 
 struct entry {
@@ -135,6 +140,8 @@ struct catalog {
 	struct {
 		uint64_t by, to;        /* maps compared last (rebalance.c) */
 		uint64_t left, differs; /* bit per site: a server has left it; its servers or shares differ */
+		uint64_t renamed;       /* ... a server of it is on another machine */
+		struct map_safety had, has;
 	} compared;
 	uint64_t index;        /* of the entry being applied */
 	struct session_record session; /* of the op being applied */
@@ -144,6 +151,7 @@ struct catalog {
 		session_id_t session; /* the one being tidied: */
 		uint64_t ino;         /* done up to this */
 	} swept;
+	struct catalog_policy policy;
 	bool refilling;        /* files of new disks still have to be marked stale */
 	bool accepts;          /* some file's loss was accepted; otherwise op_accept_loss.c need not look */
 	struct given {         /* op_delegation.c: ids not used yet, of all sessions, as in the records */
@@ -250,6 +258,8 @@ bool server_load(struct catalog *c, server_id_t id, struct server_record *out);
 void server_store(struct catalog *c, const struct server_record *s);
 bool session_load(struct catalog *c, session_id_t id, struct session_record *out);
 void session_store(struct catalog *c, const struct session_record *s);
+void machine_load(struct catalog *c, server_id_t id, char out[MACHINE_NAME_MAX]);
+bool machine_store(struct catalog *c, server_id_t id, struct span name); /* false: that is no name */
 void map_count(struct catalog *c, uint64_t version, int files); /* one more or one less file is placed by it */
 /* Takes over `next`; the one before stays while files name it or an older one. */
 void map_publish(struct catalog *c, struct map *next);
@@ -264,18 +274,31 @@ enum status map_enter(struct catalog *c, const struct server_record *s); /* op_d
 
 /* --- rebalance.c --- */
 
-bool sites_distinct(const uint16_t sites[REPLICAS]);
-/* Bit per replica: those in the site of replica k, itself included. */
-unsigned placing_in_site(const uint16_t sites[REPLICAS], unsigned k);
+#define INODE_SITES(i) ((const uint16_t[REPLICAS]){(i)->site0, (i)->site1, (i)->site2})
+
+void inode_set_map(struct catalog *c, struct inode *i, uint64_t version); /* op_move.c */
+/* For a release with SITE_FITTED. The caller stores the inode (op_reshape.c). */
+void reshape_released(struct catalog *c, struct inode *i, const struct msg_op_release *op);
 /* Moves the replica as the release says, if that is possible. The caller stores the inode (op_move.c). */
 void move_released(struct catalog *c, struct inode *i, const struct msg_op_release *op);
 /* True if the core server that asks may delete some of an existing file: question and answer of q_files. */
 bool placing_may_go(struct catalog *c, const uint8_t *asked, server_id_t asker, uint8_t *answer);
 
+/* --- op_quorums.c, op_policy.c --- */
+
+slot_sets_t quorums_load(struct catalog *c, const struct inode *i); /* 0: the usual list */
+void quorums_store(struct catalog *c, struct inode *i, slot_sets_t list); /* the caller stores the inode */
+/* The sets of slots that are up to date in some block, by the stale map. */
+slot_sets_t quorums_in_sync(struct catalog *c, const struct inode *i, const struct map *map);
+void quorums_released(struct catalog *c, struct inode *i); /* cleanly */
+int policy_read(struct catalog *c);
+void policy_begin(struct catalog *c);       /* of a new cluster */
+void policy_map_changed(struct catalog *c, const struct map *before);
+
 /* --- op_create.c --- */
 
 /* Placement of a new file, and with `holder` the lease that saves the creator a round trip. False: the map has
- * no three core servers. */
+ * too few core servers. */
 bool new_file_place(struct catalog *c, struct inode *i, const struct map *map, uint16_t home,
                     uint8_t block_shift, session_id_t holder);
 bool new_file_shift_ok(unsigned block_shift);
@@ -320,6 +343,9 @@ void refill_sweep(struct catalog *c);
 /* Moves the flags for new disks into the stale map, as far as it has room: nobody holds the file. */
 void refill_apply(struct catalog *c, struct inode *i);
 void refill_keep(struct catalog *c, struct inode *i); /* for a holder who does not know of the new disk */
+/* Before a holder's stale map replaces the stored one: adds the servers with new disks that only this one
+ * has. */
+void refill_carry(struct catalog *c, const struct inode *i, struct stale_map *to);
 bool ending_has(const struct catalog *c, session_id_t s);
 
 /* --- reply.c --- */

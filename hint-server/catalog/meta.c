@@ -122,6 +122,8 @@ static int format_fill(struct catalog *c, const struct catalog_seed *seed)
 	};
 	map_publish(c, map);
 	format_root(c);
+	if (catalog_level(c) >= LEVEL_QUORUMS)
+		policy_begin(c);
 	meta_changed(c);
 	return meta_flush(c);
 }
@@ -190,6 +192,8 @@ int catalog_reload(struct catalog *c)
 		rc = ending_read(c);
 	if (rc == 0)
 		rc = refill_read(c);
+	if (rc == 0)
+		rc = policy_read(c);
 	return rc < 0 ? rc : accept_read(c);
 }
 

@@ -55,7 +55,7 @@ bool new_file_place(struct catalog *c, struct inode *i, const struct map *map, u
 {
 	uint16_t sites[REPLICAS];
 
-	if (map_choose_sites(map, i->ino, home, sites) < 0)
+	if (map_choose_sites(map, i->ino, home, sites) < 0 || (!sites[2] && catalog_level(c) < LEVEL_QUORUMS))
 		return false;
 	i->site0 = sites[0];
 	i->site1 = sites[1];

@@ -24,13 +24,15 @@ enum status map_enter(struct catalog *c, const struct server_record *s)
 {
 	const struct map_server *old = map_find_server(c->map, s->id);
 	uint32_t weight = weight_of(s->total);
+	char machine[MACHINE_NAME_MAX];
 	struct map *next;
 	unsigned at = 0;
 
+	machine_load(c, s->id, machine);
 	if (s->flags & CATALOG_SERVER_DRAINED)
 		return STATUS_OK;
 	if (old && old->site == s->site && strcmp(old->addr, s->addr) == 0 &&
-	    same_weight(weight, old->weight))
+	    same_weight(weight, old->weight) && strcmp(old->machine, machine) == 0)
 		return STATUS_OK;
 	if (!old && c->map->servers == SERVERS_MAX)
 		return STATUS_NO_SPACE;
@@ -44,8 +46,29 @@ enum status map_enter(struct catalog *c, const struct server_record *s)
 	}
 	next->server[at] = (struct map_server){.id = s->id, .site = s->site, .weight = weight};
 	memcpy(next->server[at].addr, s->addr, sizeof(s->addr));
+	memcpy(next->server[at].machine, machine, sizeof(machine));
 	next->version++;
 	map_publish(c, next);
+	return STATUS_OK;
+}
+
+enum status op_machine(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
+{
+	const struct map_server *at = map_find_server(c->map, c->session.server);
+	const bool balances = c->meta.balance == c->meta.map;
+	struct map *next;
+
+	(void)reply;
+	if (c->session.kind != SERVER_CORE || !machine_store(c, c->session.server, m->op_machine.machine))
+		return STATUS_INVALID;
+	if (!at)
+		return STATUS_OK;
+	next = map_copy(c->map, c->map->servers);
+	machine_load(c, at->id, next->server[at - c->map->server].machine);
+	next->version++;
+	map_publish(c, next);
+	if (balances) /* no share has changed, so spreading need not wait again */
+		c->meta.balance = c->meta.map;
 	return STATUS_OK;
 }
 
@@ -65,10 +88,10 @@ static unsigned sites_with_servers(const struct map *m, server_id_t without, uin
 	return n;
 }
 
-/* True if the remaining servers can keep three replicas in as many sites as before. If there are two sites,
- * one of them has two replicas of a file. With a single server left there, these could not move, now or by
- * any later map. */
-static bool can_leave(const struct map *m, server_id_t id, uint16_t site)
+/* Below LEVEL_QUORUMS: true if the remaining servers can keep three replicas in as many sites as before. If
+ * there are two sites, one of them has two replicas of a file. With a single server left there, these could not
+ * move, now or by any later map. */
+static bool keeps_three(const struct map *m, server_id_t id, uint16_t site)
 {
 	const struct map_server *leaving = map_find_server(m, id);
 	unsigned before = sites_with_servers(m, 0, 0), left = 0, beside = 0;
@@ -84,6 +107,33 @@ static bool can_leave(const struct map *m, server_id_t id, uint16_t site)
 	return left >= REPLICAS && sites_with_servers(m, id, site) >= MIN(before, (unsigned)REPLICAS);
 }
 
+struct map_safety catalog_safety_without(const struct catalog *c, server_id_t server, uint16_t site)
+{
+	struct map *m = map_copy(c->map, 0);
+	struct map_safety left;
+
+	m->servers = 0;
+	for (const struct map_server *s = c->map->server; s < c->map->server + c->map->servers; s++)
+		if (s->id != server && s->site != site)
+			m->server[m->servers++] = *s;
+	left = map_safety(m);
+	map_free(m);
+	return left;
+}
+
+static bool can_leave(const struct catalog *c, server_id_t server, uint16_t site, enum drain_word word)
+{
+	struct map_safety now, then;
+
+	if (catalog_level(c) < LEVEL_QUORUMS)
+		return keeps_three(c->map, server, site);
+	now = map_safety(c->map);
+	then = catalog_safety_without(c, server, site);
+	if (word == DRAIN_CONFIRMED)
+		return then.copies > 0;
+	return then.sites == now.sites && then.machines == now.machines && then.copies == now.copies;
+}
+
 static void leave_map(struct catalog *c, const struct map_server *s)
 {
 	size_t at = (size_t)(s - c->map->server);
@@ -95,21 +145,23 @@ static void leave_map(struct catalog *c, const struct map_server *s)
 	map_publish(c, next);
 }
 
-enum status catalog_can_drain(struct catalog *c, server_id_t server, bool drain)
+enum status catalog_can_drain(struct catalog *c, server_id_t server, enum drain_word word)
 {
+	const bool drain = word != DRAIN_UNDO;
 	struct server_record s;
 
 	if (!server_load(c, server, &s) || s.kind != SERVER_CORE)
 		return STATUS_NOT_FOUND;
 	if (drain == !!(s.flags & CATALOG_SERVER_DRAINED))
 		return STATUS_EXISTS;
-	if (drain && map_find_server(c->map, server) && !can_leave(c->map, server, 0))
+	if (drain && map_find_server(c->map, server) && !can_leave(c, server, 0, word))
 		return STATUS_NO_SPACE;
 	return STATUS_OK;
 }
 
-enum status catalog_can_drain_site(struct catalog *c, uint16_t site, bool drain)
+enum status catalog_can_drain_site(struct catalog *c, uint16_t site, enum drain_word word)
 {
+	const bool drain = word != DRAIN_UNDO;
 	struct catalog_server s = {0};
 	unsigned known = 0, others = 0;
 
@@ -123,14 +175,15 @@ enum status catalog_can_drain_site(struct catalog *c, uint16_t site, bool drain)
 		return STATUS_NOT_FOUND;
 	if (others == 0)
 		return STATUS_EXISTS;
-	return drain && !can_leave(c->map, 0, site) ? STATUS_NO_SPACE : STATUS_OK;
+	return drain && !can_leave(c, 0, site, word) ? STATUS_NO_SPACE : STATUS_OK;
 }
 
 enum status op_drain(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
 {
 	const struct msg_op_drain *op = &m->op_drain;
 	const struct map_server *at = map_find_server(c->map, op->server);
-	enum status status = catalog_can_drain(c, op->server, op->drain);
+	const enum drain_word word = !op->drain ? DRAIN_UNDO : op->confirmed ? DRAIN_CONFIRMED : DRAIN_SAFE;
+	enum status status = catalog_can_drain(c, op->server, word);
 	struct server_record s;
 
 	(void)reply;

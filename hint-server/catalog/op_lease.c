@@ -27,6 +27,7 @@ static enum status grant_reply(struct catalog *c, const struct inode *i, enum le
 
 	reply_lease(r, i);
 	r->granted = (uint8_t)mode;
+	r->quorums = quorums_load(c, i);
 	if (mode == LEASE_EXCLUSIVE && i->flags & INO_RECOVER)
 		r->recover = accept_asked(c, i->ino) ? RECOVER_ACCEPT : RECOVER;
 	if (mode != LEASE_NONE && i->flags & INO_STALE)
@@ -102,6 +103,24 @@ static void take_attributes(struct inode *i, const struct msg_op_release *op)
 	i->ctime = MAX(i->ctime, op->ctime);
 }
 
+static void end_hold(struct catalog *c, struct inode *i, const struct msg_op_release *op)
+{
+	const bool moves = op->map && op->clean && op->to == LEASE_NONE;
+
+	if (!op->clean)
+		i->flags |= INO_UNCLEAN;
+	i->flags &= (uint16_t)~INO_RECOVER;
+	inode_set_holder(c, i, 0);
+	if (moves && op->from == SITE_FITTED && catalog_level(c) >= LEVEL_QUORUMS) {
+		reshape_released(c, i, op);
+	} else if (op->clean) {
+		quorums_released(c, i);
+		if (moves)
+			move_released(c, i, op);
+	}
+	refill_apply(c, i);
+}
+
 enum status op_release(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
 {
 	const struct msg_op_release *op = &m->op_release;
@@ -116,7 +135,8 @@ enum status op_release(struct catalog *c, const struct msg *m, struct catalog_re
 	if (i.holder != op->session || i.epoch != op->epoch)
 		return STATUS_LOST;
 	stale_init(&stale);
-	if (op->stale.len > 0 && stale_decode(&stale, op->stale.p, op->stale.len) < 0) {
+	if (op->stale.len > 0 && (stale_decode(&stale, op->stale.p, op->stale.len) < 0 ||
+	                          (catalog_level(c) < LEVEL_QUORUMS && !stale_is_plain(&stale)))) {
 		stale_fini(&stale);
 		return STATUS_INVALID;
 	}
@@ -126,6 +146,7 @@ enum status op_release(struct catalog *c, const struct msg *m, struct catalog_re
 	}
 	if (!op->clean)
 		refill_keep(c, &i); /* the holder knew less about new disks than the catalog does */
+	refill_carry(c, &i, &stale);
 	inode_set_stale(c, &i, &stale);
 	stale_fini(&stale);
 	take_attributes(&i, op);
@@ -133,15 +154,8 @@ enum status op_release(struct catalog *c, const struct msg *m, struct catalog_re
 		i.flags &= (uint16_t)~(INO_UNCLEAN | INO_RECOVER);
 		accept_done(c, &i);
 	}
-	if (op->to != LEASE_EXCLUSIVE) {
-		if (!op->clean)
-			i.flags |= INO_UNCLEAN;
-		i.flags &= (uint16_t)~INO_RECOVER;
-		inode_set_holder(c, &i, 0);
-		if (op->map && op->clean && op->to == LEASE_NONE)
-			move_released(c, &i, op);
-		refill_apply(c, &i);
-	}
+	if (op->to != LEASE_EXCLUSIVE)
+		end_hold(c, &i, op);
 	inode_store(c, &i);
 	return STATUS_OK;
 }

@@ -29,5 +29,7 @@ enum status op_level(struct catalog *c, const struct msg *m, struct catalog_repl
 	c->meta.format = level_format(m->op_level.level);
 	meta_changed(c);
 	(void)timeline_begin(c, m->op_level.timeline);
+	if (catalog_is_unused(c))
+		policy_begin(c);
 	return STATUS_OK;
 }

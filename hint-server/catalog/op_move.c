@@ -38,11 +38,11 @@ static bool can_place(struct catalog *c, const struct inode *i, const struct map
 	const struct map *by = map_cached(c, i->map);
 	server_id_t server[REPLICAS];
 
-	if (!by)
-		return false;
+	if (!by || i->flags & INO_QUORUMS || (catalog_level(c) >= LEVEL_QUORUMS && !sites_distinct(sites)))
+		return false; /* op_reshape.c */
 	for (int j = 0; j < REPLICAS; j++) {
 		unsigned changes = map_site_changes(by, to, sites[j]);
-		bool shared = (placing_in_site(sites, (unsigned)j) & ~(1u << j)) != 0;
+		bool shared = (slots_in_site(sites, sites[j]) & ~(1u << j)) != 0;
 
 		if (changes > 0 && (k < 0 || sites[j] != sites[k] || (shared && changes > 1)))
 			return false;
@@ -60,7 +60,7 @@ static bool others_lag(struct catalog *c, const struct inode *i, int k)
 	struct stale_map stale;
 	struct stale_run run;
 	const uint16_t sites[REPLICAS] = {i->site0, i->site1, i->site2};
-	const unsigned here = placing_in_site(sites, (unsigned)k);
+	const unsigned here = slots_in_site(sites, sites[k]);
 	const unsigned refilled = here == 1u << k ? (unsigned)INO_REFILL_0 << k : 0;
 	bool lag = catalog_refilling(c) || i->flags & INO_REFILL & ~refilled;
 
@@ -75,7 +75,7 @@ static bool others_lag(struct catalog *c, const struct inode *i, int k)
 	return lag;
 }
 
-static void set_map(struct catalog *c, struct inode *i, uint64_t version)
+void inode_set_map(struct catalog *c, struct inode *i, uint64_t version)
 {
 	if (version == i->map)
 		return;
@@ -107,7 +107,7 @@ static enum status change_map(struct catalog *c, struct inode *i, const struct m
 		return STATUS_INVALID;
 	if (i->holder != 0 || i->flags & (INO_UNCLEAN | INO_RECOVER))
 		return STATUS_BUSY;
-	set_map(c, i, map->version);
+	inode_set_map(c, i, map->version);
 	inode_store(c, i);
 	return STATUS_OK;
 }
@@ -171,7 +171,7 @@ void move_released(struct catalog *c, struct inode *i, const struct msg_op_relea
 		*(k == 0 ? &i->moved0 : k == 1 ? &i->moved1 : &i->moved2) = last + 1;
 		i->flags &= (uint16_t)~(INO_REFILL_0 << k); /* the flag was about a disk that it has left */
 	}
-	set_map(c, i, map->version);
+	inode_set_map(c, i, map->version);
 	if (PLANTED(CATALOG_BUG_MOVE_UNMARKED)) {
 		stale_init(&none);
 		inode_set_stale(c, i, &none);

@@ -280,8 +280,10 @@ enum status op_session(struct catalog *c, const struct msg *m, struct catalog_re
 	/* The same boot means a request that was sent twice. Another one means that the old process is gone. */
 	repeated = live && old.boot == op->boot;
 	status = recognise(c, op, &s, addr);
-	if (status == STATUS_OK && op->kind == SERVER_CORE)
+	if (status == STATUS_OK && op->kind == SERVER_CORE) {
+		r->named = machine_store(c, s.id, op->machine);
 		status = map_enter(c, &s);
+	}
 	if (status == STATUS_NO_SESSION)
 		r->start = s.start;
 	if (status != STATUS_OK)

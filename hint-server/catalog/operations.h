@@ -44,7 +44,7 @@ enum operation_slot { NO_SLOT, SLOT };
 	   .urgent = always, .applied = look_for_moves, .grant = grant_new) \
 	/* --- leases and locks --- */ \
 	OP(op_lease,       r_lease,   SLOT,    NULL,       NULL,         touch_lease,  NULL, \
-	   .urgent = lease_by_holder) \
+	   .urgent = lease_by_holder, .busy = lease_by_loser) \
 	OP(op_release,     r_status,  SLOT,    NULL,       NULL,         NULL,         NULL, \
 	   .urgent = always, .proposed = lease_release_proposed, .applied = release_applied, \
 	   .grant = grant_kept) \
@@ -59,6 +59,11 @@ enum operation_slot { NO_SLOT, SLOT };
 	/* --- placement --- */ \
 	OP(op_move,        r_status,  SLOT,    NULL,       NULL,         touch_move,   NULL, \
 	   .busy = moves_absent, .applied = move_applied) \
+	OP(op_quorums,     r_hold,    SLOT,    NULL,       NULL,         NULL,         NULL, \
+	   .urgent = always, .judge = alone_judge) \
+	OP(op_machine,     r_status,  SLOT,    NULL,       NULL,         NULL,         NULL) \
+	OP(op_policy,      r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
+	OP(op_side,        r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_accept,      r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_drain,       r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_balance,     r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \

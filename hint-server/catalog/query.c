@@ -295,7 +295,7 @@ static enum status q_statfs(struct catalog *c, const struct msg *q, struct catal
 	while (catalog_server_next(c, s.id, &s))
 		if (s.flags & CATALOG_SERVER_MAPPED)
 			total += s.total;
-	reply->m.r_statfs.total = total / REPLICAS;
+	reply->m.r_statfs.total = total / catalog_copies(c);
 	reply->m.r_statfs.files = c->meta.inodes;
 	return STATUS_OK;
 }

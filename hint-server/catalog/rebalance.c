@@ -5,7 +5,10 @@
  * elsewhere, on another server of its site or in another site. Such a step is one op_move. All maps in
  * between are kept, and from one to the next a single server enters, leaves or changes, so there is always
  * a step. If a site stands for several replicas of a block, its best server has the first, its second best
- * the second, and so on: a step is then one such change, by which at most one of them moves. */
+ * the second, and so on: a step is then one such change, by which at most one of them moves.
+ *
+ * From LEVEL_QUORUMS on that holds only for files that have three sites before and after the step. All others
+ * take the shape of the later map (op_reshape.c), which may have more or fewer replicas. */
 #include "hint-server/catalog/internal.h"
 
 #include <sys/stat.h>
@@ -19,20 +22,6 @@ static struct sites sites_of(const struct inode *i)
 	return (struct sites){{i->site0, i->site1, i->site2}};
 }
 
-unsigned placing_in_site(const uint16_t sites[REPLICAS], unsigned k)
-{
-	unsigned here = 0;
-
-	for (unsigned j = 0; j < REPLICAS; j++)
-		here |= (unsigned)(sites[j] == sites[k]) << j;
-	return here;
-}
-
-bool sites_distinct(const uint16_t sites[REPLICAS])
-{
-	return sites[0] != sites[1] && sites[0] != sites[2] && sites[1] != sites[2];
-}
-
 /* Compares each site in the map `by` with the newest. Files with the same old map often come in a row. */
 static void compare(struct catalog *c, const struct map *by)
 {
@@ -40,18 +29,29 @@ static void compare(struct catalog *c, const struct map *by)
 		return;
 	c->compared.by = by->version;
 	c->compared.to = c->meta.map;
-	c->compared.left = c->compared.differs = 0;
+	c->compared.left = c->compared.differs = c->compared.renamed = 0;
+	c->compared.had = map_safety(by);
+	c->compared.has = map_safety(c->map);
 	for (unsigned k = 0; k < by->servers; k++)
 		if (!map_find_server(c->map, by->server[k].id))
 			c->compared.left |= (uint64_t)1 << (by->server[k].site - 1);
-	for (unsigned k = 0; k < c->map->sites; k++)
-		if (map_site_changes(by, c->map, c->map->site[k].id) > 0)
-			c->compared.differs |= (uint64_t)1 << (c->map->site[k].id - 1);
+	for (unsigned k = 0; k < c->map->sites; k++) {
+		const uint16_t site = c->map->site[k].id;
+
+		c->compared.differs |= (uint64_t)(map_site_changes(by, c->map, site) > 0) << (site - 1);
+		c->compared.renamed |= (uint64_t)(map_site_renamed(by, c->map, site) > 0) << (site - 1);
+	}
 }
 
-static uint64_t bits_of(const struct sites *s)
+/* The sites that have at least so many replicas. */
+static uint64_t bits_of(const struct sites *s, unsigned replicas)
 {
-	return (uint64_t)1 << (s->at[0] - 1) | (uint64_t)1 << (s->at[1] - 1) | (uint64_t)1 << (s->at[2] - 1);
+	uint64_t bits = 0;
+
+	for (unsigned k = 0; k < REPLICAS && s->at[k]; k++)
+		if (slots_count(slots_in_site(s->at, s->at[k])) >= replicas)
+			bits |= (uint64_t)1 << (s->at[k] - 1);
+	return bits;
 }
 
 /* How many replicas of a block may be elsewhere by `to`; *which: the last of them. */
@@ -61,7 +61,8 @@ static unsigned differing(const struct map *by, const struct map *to, const stru
 	unsigned n = 0;
 
 	for (unsigned k = 0; k < REPLICAS; k++) {
-		unsigned changes = map_site_changes(by, to, sites->at[k]), here = placing_in_site(sites->at, k);
+		unsigned changes = map_site_changes(by, to, sites->at[k]);
+		unsigned here = slots_in_site(sites->at, sites->at[k]);
 
 		if (changes == 0 || (here & ((1u << k) - 1)))
 			continue; /* that site has been counted */
@@ -71,14 +72,6 @@ static unsigned differing(const struct map *by, const struct map *to, const stru
 	return n;
 }
 
-static bool has_servers(const struct map *m, uint16_t site)
-{
-	for (unsigned k = 0; k < m->servers; k++)
-		if (m->server[k].site == site)
-			return true;
-	return false;
-}
-
 /* Finds the site for replica k by `to`. False: there is none. */
 static bool find_site(const struct map *to, const struct inode *i, const struct sites *sites, unsigned k,
                       struct catalog_move *out)
@@ -86,31 +79,88 @@ static bool find_site(const struct map *to, const struct inode *i, const struct 
 	server_id_t server[REPLICAS];
 
 	out->from = out->to = sites->at[k];
-	if (!has_servers(to, sites->at[k]) && sites_distinct(sites->at))
+	if (map_site_servers(to, sites->at[k]) == 0 && sites_distinct(sites->at))
 		out->to = map_best_site(to, i->ino, sites->at, REPLICAS);
 	return out->to != out->from ? out->to != 0 : map_place(to, sites->at, i->ino, 0, server) == 0;
 }
 
-/* Finds the longest step that is possible. */
+/* Blocks that are written during a step are at first only on the servers that stay. */
+enum step_worth {
+	STEP_NONE,
+	STEP_ALL_NEW,    /* no server stays: it succeeds only while the file is not written */
+	STEP_BY_DRAINED, /* it needs a drained server, which may be dead */
+	STEP_SOME_STAY,
+	STEP_ONE_NEW,
+};
+
+static enum step_worth judge_reshape(const struct catalog *c, const struct inode *i, const struct map *by,
+                                     const struct map *to)
+{
+	uint16_t site[REPLICAS];
+	const struct map_layout now = {by, INODE_SITES(i)}, then = {to, site};
+	bool drained = false;
+	unsigned stay;
+
+	map_fit_sites(to, i->ino, now.site, site);
+	for (const struct map_server *s = to->server; s < to->server + to->servers; s++) {
+		if (!map_layout_uses(then, s->id))
+			continue;
+		if (map_layout_uses(now, s->id) && map_find_server(by, s->id)->site != s->site)
+			return STEP_NONE; /* it cannot have the replicas of two sites at once */
+		drained |= !map_find_server(c->map, s->id);
+	}
+	stay = map_layouts_share(now, then);
+	if (stay == 0 || drained)
+		return stay == 0 ? STEP_ALL_NEW : STEP_BY_DRAINED;
+	if (stay + 1 >= MIN(slots_count(slots_used(now.site)), slots_count(slots_used(site))))
+		return STEP_ONE_NEW;
+	return STEP_SOME_STAY;
+}
+
+/* Finds the longest of the best steps that are possible. */
 static bool find_step(struct catalog *c, const struct inode *i, struct catalog_move *out)
 {
 	const struct sites sites = sites_of(i);
+	enum step_worth best = STEP_NONE, worth;
 	const struct map *by, *to;
 
-	for (uint64_t version = c->meta.map; version > i->map; version--) {
+	for (uint64_t version = c->meta.map; version > i->map && best != STEP_ONE_NEW; version--) {
+		struct catalog_move step = {.ino = i->ino, .map = version};
 		unsigned k = 0, n;
 
 		by = map_cached(c, i->map);
 		to = map_cached(c, version);
 		if (!by || !to)
 			continue;
-		n = differing(by, to, &sites, &k);
-		if (n > 1)
+		if (catalog_level(c) >= LEVEL_QUORUMS &&
+		    (!sites_distinct(sites.at) || map_safety(to).sites < REPLICAS)) {
+			step.from = step.to = SITE_FITTED;
+			worth = judge_reshape(c, i, by, to);
+		} else if ((n = differing(by, to, &sites, &k)) > 1) {
 			continue;
-		*out = (struct catalog_move){.ino = i->ino, .map = version};
-		return n == 0 || find_site(to, i, &sites, k, out);
+		} else if (n == 0 || find_site(to, i, &sites, k, &step)) {
+			worth = best == STEP_NONE || best == STEP_ALL_NEW ? STEP_ONE_NEW : STEP_NONE;
+		} else {
+			break;
+		}
+		if (worth > best) {
+			best = worth;
+			*out = step;
+		}
 	}
-	return false;
+	return best != STEP_NONE;
+}
+
+/* True if the newest map has the file on more sites, machines or disks. Names of machines that are new may have
+ * the same effect. */
+static bool grows(const struct catalog *c, const struct sites *sites)
+{
+	const struct map_safety had = c->compared.had, has = c->compared.has;
+
+	if (catalog_level(c) < LEVEL_QUORUMS || sites_distinct(sites->at))
+		return false;
+	return has.sites > sites_count(sites->at) || has.copies > slots_count(slots_used(sites->at)) ||
+	       has.machines > had.machines || c->compared.renamed & bits_of(sites, 2);
 }
 
 static bool wanted(struct catalog *c, uint64_t ino, struct catalog_move *out, struct inode *i)
@@ -126,8 +176,25 @@ static bool wanted(struct catalog *c, uint64_t ino, struct catalog_move *out, st
 
 	compare(c, by);
 	*out = (struct catalog_move){.ino = ino, .nameless = i->nlink == 0, .pages = i->pages};
-	out->spread = !(c->compared.left & bits_of(&sites));
-	return !out->spread || (!out->nameless && c->compared.differs & bits_of(&sites));
+	if (c->compared.left & bits_of(&sites, 1))
+		return true;
+	out->grows = grows(c, &sites);
+	out->spread = !out->grows;
+	return !out->nameless && (out->grows || c->compared.differs & bits_of(&sites, 1));
+}
+
+bool catalog_may_grow(struct catalog *c)
+{
+	const struct map *oldest;
+	uint64_t version;
+
+	if (catalog_level(c) < LEVEL_QUORUMS || !db_next(c, 'n', 0, &version) ||
+	    !(oldest = map_cached(c, version)))
+		return false;
+	compare(c, oldest);
+	return c->compared.has.sites > c->compared.had.sites ||
+	       c->compared.has.copies > c->compared.had.copies ||
+	       c->compared.has.machines > c->compared.had.machines;
 }
 
 bool catalog_move_wanted(struct catalog *c, uint64_t ino, struct catalog_move *out)
@@ -232,8 +299,9 @@ bool placing_may_go(struct catalog *c, const uint8_t *asked, server_id_t asker, 
 	return tidy != i.map;
 }
 
-/* Ids and placement are given together, a cluster never falls below three sites again, and such a file never
- * changes its sites. So all of them come before the first file that has three sites. */
+/* Below LEVEL_QUORUMS only. Ids and placement are given together, a cluster never falls below three sites
+ * again, and such a file never changes its sites. So all of them come before the first file that has three
+ * sites. */
 void catalog_count_crowded(struct catalog *c, uint64_t after, unsigned inodes_max, struct catalog_crowded *out)
 {
 	uint64_t ino = after;

@@ -4,7 +4,10 @@
  *
  * A file that is held, or has another replica stale, keeps a flag for the site meanwhile. The mark enters
  * the stale map when the file is given back. The site's other core servers are compared as well, since the
- * catalog does not know which blocks were on the lost disk. */
+ * catalog does not know which blocks were on the lost disk.
+ *
+ * With fewer than three sites that could leave a block without a replica that counts. So the stale map of such
+ * a file names the server itself. */
 #include "hint-server/catalog/internal.h"
 
 #include <sys/stat.h>
@@ -38,6 +41,43 @@ bool catalog_refilling(const struct catalog *c)
 	return c->refilling;
 }
 
+static bool names_servers(const struct catalog *c, const struct inode *i)
+{
+	return catalog_level(c) >= LEVEL_QUORUMS && !sites_distinct(INODE_SITES(i));
+}
+
+static bool is_newer(struct catalog *c, server_id_t id, uint64_t ino)
+{
+	struct server_record s;
+
+	return server_load(c, id, &s) && s.flags & CATALOG_SERVER_BLANK && s.complete_from >= ino;
+}
+
+bool catalog_is_blank(struct catalog *c, uint64_t ino, const struct stale_map *stale, server_id_t id)
+{
+	return stale_has_server(stale, id) && is_newer(c, id, ino);
+}
+
+/* A flag without a named server is from an older level, or from the creation of the file: any new disk of its
+ * site may be meant. If a block is left without a replica, a recovery has to see what there is. */
+static void apply_to_servers(struct catalog *c, struct inode *i, struct stale_map *stale)
+{
+	const struct map *map = map_cached(c, i->map);
+	unsigned flagged = (i->flags & INO_REFILL) / INO_REFILL_0;
+
+	for (unsigned k = 0; map && k < map->servers; k++)
+		if (catalog_is_blank(c, i->ino, stale, map->server[k].id))
+			flagged &= ~slots_in_site(INODE_SITES(i), map->server[k].site);
+	for (unsigned k = 0; map && k < map->servers; k++)
+		if (flagged & slots_in_site(INODE_SITES(i), map->server[k].site) &&
+		    is_newer(c, map->server[k].id, i->ino))
+			stale_add_server(stale, map->server[k].id);
+	i->flags &= (uint16_t)~INO_REFILL;
+	inode_set_stale(c, i, stale);
+	if (map && quorums_in_sync(c, i, map) & slot_set(0))
+		i->flags |= INO_UNCLEAN;
+}
+
 void refill_apply(struct catalog *c, struct inode *i)
 {
 	struct stale_map stale;
@@ -46,10 +86,33 @@ void refill_apply(struct catalog *c, struct inode *i)
 		return;
 	stale_init(&stale);
 	(void)catalog_stale(c, i->ino, &stale);
-	for (unsigned k = 0; k < REPLICAS; k++)
-		if (i->flags & INO_REFILL_0 << k && stale_set(&stale, 0, BLOCK_ATTR, k) == 0)
-			i->flags &= (uint16_t)~(INO_REFILL_0 << k);
-	inode_set_stale(c, i, &stale);
+	if (names_servers(c, i)) {
+		apply_to_servers(c, i, &stale);
+	} else {
+		for (unsigned k = 0; k < REPLICAS; k++)
+			if (i->flags & INO_REFILL_0 << k && stale_set(&stale, 0, BLOCK_ATTR, k) == 0)
+				i->flags &= (uint16_t)~(INO_REFILL_0 << k);
+		inode_set_stale(c, i, &stale);
+	}
+	stale_fini(&stale);
+}
+
+static void flag_site(struct inode *i, uint16_t site)
+{
+	i->flags |= (uint16_t)(slots_in_site(INODE_SITES(i), site) * INO_REFILL_0);
+}
+
+void refill_carry(struct catalog *c, const struct inode *i, struct stale_map *to)
+{
+	struct stale_map stale;
+
+	if (!(i->flags & INO_REFILL) || !names_servers(c, i))
+		return;
+	stale_init(&stale);
+	(void)catalog_stale(c, i->ino, &stale);
+	for (unsigned k = 0; k < stale.servers_n; k++)
+		if (is_newer(c, stale.servers[k], i->ino))
+			stale_add_server(to, stale.servers[k]);
 	stale_fini(&stale);
 }
 
@@ -57,6 +120,7 @@ void refill_apply(struct catalog *c, struct inode *i)
  * reclaims it, that one will give back a stale map of its own: so keep the mark as a flag. */
 void refill_keep(struct catalog *c, struct inode *i)
 {
+	struct server_record s;
 	struct stale_map stale;
 
 	stale_init(&stale);
@@ -64,20 +128,37 @@ void refill_keep(struct catalog *c, struct inode *i)
 	for (unsigned k = 0; k < REPLICAS; k++)
 		if (stale_whole(&stale, k))
 			i->flags |= (uint8_t)(INO_REFILL_0 << k);
+	for (unsigned k = 0; k < stale.servers_n; k++)
+		if (is_newer(c, stale.servers[k], i->ino) && server_load(c, stale.servers[k], &s))
+			flag_site(i, s.site);
 	stale_fini(&stale);
 }
 
-static void mark(struct catalog *c, uint64_t ino, uint16_t site)
+static void name_server(struct catalog *c, struct inode *i, server_id_t id)
+{
+	const struct map *map = map_cached(c, i->map);
+	struct stale_map stale;
+
+	if (!map || !map_layout_uses((struct map_layout){map, INODE_SITES(i)}, id))
+		return;
+	flag_site(i, map_find_server(map, id)->site);
+	stale_init(&stale);
+	(void)catalog_stale(c, i->ino, &stale);
+	stale_add_server(&stale, id);
+	inode_set_stale(c, i, &stale);
+	stale_fini(&stale);
+}
+
+static void mark(struct catalog *c, uint64_t ino, const struct server_record *s)
 {
 	struct inode i;
 
 	if (!inode_load(c, ino, &i) || !inode_is(&i, S_IFREG) || (i.nlink == 0 && !inode_nameless(c, &i)))
 		return;
-	const uint16_t sites[REPLICAS] = {i.site0, i.site1, i.site2};
-
-	for (unsigned k = 0; k < REPLICAS; k++)
-		if (sites[k] == site)
-			i.flags |= (uint8_t)(INO_REFILL_0 << k);
+	if (names_servers(c, &i))
+		name_server(c, &i, s->id);
+	else
+		flag_site(&i, s->site);
 	if (i.holder == 0)
 		refill_apply(c, &i);
 	inode_store(c, &i);
@@ -101,7 +182,7 @@ static bool sweep_server(struct catalog *c, server_id_t id, uint32_t max)
 			db_del(c, &k);
 			return true;
 		}
-		mark(c, ino, s.site);
+		mark(c, ino, &s);
 	}
 	write_cursor(c, id, ino);
 	return false;

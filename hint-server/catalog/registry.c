@@ -75,6 +75,26 @@ void server_store(struct catalog *c, const struct server_record *s)
 	db_put(c, &k, bytes, (size_t)(end - bytes) + len);
 }
 
+void machine_load(struct catalog *c, server_id_t id, char out[MACHINE_NAME_MAX])
+{
+	const struct key k = key1('N', id);
+	struct kv_span v;
+
+	memset(out, 0, MACHINE_NAME_MAX);
+	if (db_get(c, &k, &v))
+		memcpy(out, v.p, MIN(v.len, (size_t)MACHINE_NAME_MAX - 1));
+}
+
+bool machine_store(struct catalog *c, server_id_t id, struct span name)
+{
+	const struct key k = key1('N', id);
+
+	if (name.len == 0 || name.len >= MACHINE_NAME_MAX || memchr(name.p, 0, name.len))
+		return false;
+	db_put(c, &k, name.p, name.len);
+	return true;
+}
+
 /* --- maps --- */
 
 static void map_write(struct catalog *c, const struct map *m)
@@ -165,13 +185,16 @@ void map_count(struct catalog *c, uint64_t version, int files)
 
 void map_publish(struct catalog *c, struct map *next)
 {
-	if (c->map) {
-		CHECK(next->version > c->map->version);
-		map_write_count(c, c->map->version, c->meta.map_files);
-		map_free(c->map);
+	struct map *before = c->map;
+
+	c->map = next;
+	if (before) {
+		CHECK(next->version > before->version);
+		map_write_count(c, before->version, c->meta.map_files);
+		policy_map_changed(c, before);
+		map_free(before);
 	}
 	map_write(c, next);
-	c->map = next;
 	c->meta.map = next->version;
 	c->meta.map_files = 0;
 	map_forget_old(c);
@@ -234,4 +257,9 @@ int map_read(struct catalog *c)
 const struct map *catalog_map(const struct catalog *c)
 {
 	return c->map;
+}
+
+unsigned catalog_copies(const struct catalog *c)
+{
+	return catalog_level(c) < LEVEL_QUORUMS ? REPLICAS : MAX(MIN(c->map->servers, (unsigned)REPLICAS), 1u);
 }

@@ -19,6 +19,8 @@ struct ctl {
 	nsec_t timeout;      /* how long to look for a leader */
 	bool json;
 	bool accept_loss;    /* file recover */
+	bool less_safety;    /* server drain, site remove */
+	const char *alone, *prefer; /* policy set; NULL: as it is */
 	bool finish;         /* upgrade */
 	const char *since;   /* incidents; NULL: all */
 };
@@ -60,6 +62,10 @@ enum ctl_exit ctl_site_restore(struct ctl *c, const char *name);
 /* Starts or stops moving files to core servers that were added. */
 enum ctl_exit ctl_rebalance(struct ctl *c, bool start);
 enum ctl_exit ctl_rebalance_status(struct ctl *c);
+enum ctl_exit ctl_policy_show(struct ctl *c, const char *none);
+enum ctl_exit ctl_policy_set(struct ctl *c, const char *none);
+void ctl_warn_of_two_sites(void); /* for commands that may lead to a cluster with exactly two data sites */
+enum ctl_exit ctl_quorate(struct ctl *c, const char *none);
 /* Prints how many files still have to move; always: also if there are none. */
 void ctl_print_moves(const json_t *moves, bool always);
 enum ctl_exit ctl_top(struct ctl *c, const char *unused); /* on a terminal it goes on until it is interrupted */

@@ -4,7 +4,7 @@ _distcloud() {
 
 	for ((i = 1; i < COMP_CWORD; i++)); do
 		case ${COMP_WORDS[i]} in
-		-c | --config | -t | --timeout | --since) ((i++)) ;; # with its argument
+		-c | --config | -t | --timeout | --since | --alone | --prefer) ((i++)) ;; # with its argument
 		-*) ;;
 		*) command+="${COMP_WORDS[i]} " ;;
 		esac

@@ -17,6 +17,8 @@ static void say_changed(const char *what, const json_t *reply, const char *done)
 		printf("%s: nothing to do, it is so already\n", what);
 	else if (!json_is_true(json_object_get(reply, "missed")))
 		printf("%s: %s\n", what, done);
+	if (*ctl_text(reply, "costs"))
+		printf("%s: accepted: %s\n", what, ctl_text(reply, "costs"));
 	if (json_is_true(json_object_get(reply, "pardoned")))
 		printf("%s: %s\n", what, pardoned);
 }
@@ -45,6 +47,7 @@ static enum ctl_exit order(struct ctl *c, const char *verb, const char *what, js
 static enum ctl_exit drain(struct ctl *c, const char *what, json_t *args, bool away)
 {
 	(void)json_object_set_new(args, "drain", json_boolean(away));
+	(void)json_object_set_new(args, "confirm", json_boolean(c->less_safety));
 	return order(c, "drain", what, args, away ? drained : undrained);
 }
 

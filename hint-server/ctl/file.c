@@ -81,6 +81,8 @@ static void print_data(const json_t *file)
 	printf("home:           %s%s\n", ctl_text(file, "home"),
 	       json_is_true(json_object_get(file, "moving")) ? ", a replica is moving" : "");
 	print_list("replica sites:", json_object_get(file, "sites"));
+	if (json_array_size(json_object_get(file, "alone")) > 0)
+		print_list("written alone:", json_object_get(file, "alone"));
 	if (ctl_number(file, "holder"))
 		printf("lease:          exclusive, access server %" PRIu64 ", epoch %" PRIu64 "\n",
 		       ctl_number(file, "holder"), ctl_number(file, "epoch"));

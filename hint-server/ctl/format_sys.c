@@ -136,6 +136,16 @@ static enum ctl_exit format_machine(const char *path, const struct config *machi
 	return n ? CTL_OK : CTL_FAILED;
 }
 
+/* A third site may be a witness: no file says which sites have core servers. */
+static bool may_have_two_sites(const struct config *c)
+{
+	bool hint = c->kind == SERVER_HINT;
+
+	for (unsigned i = 0; i < c->servers; i++)
+		hint |= c->here[i].kind == SERVER_HINT;
+	return hint && (c->sites == 2 || c->sites == 3);
+}
+
 enum ctl_exit ctl_format(const char *path, const char *server)
 {
 	static struct config machine;
@@ -161,10 +171,14 @@ enum ctl_exit ctl_format(const char *path, const char *server)
 		fprintf(stderr, "distcloud: %s\n", why);
 		return CTL_FAILED;
 	}
-	if (machine.kind != 0)
-		return format_one(path, NULL);
-	if (machine.servers > 0)
-		return format_machine(path, &machine);
+	if (machine.kind != 0 || machine.servers > 0) {
+		const enum ctl_exit code = machine.kind != 0 ? format_one(path, NULL)
+		                                             : format_machine(path, &machine);
+
+		if (code == CTL_OK && may_have_two_sites(&machine))
+			ctl_warn_of_two_sites();
+		return code;
+	}
 	fprintf(stderr,
 	        "distcloud: %s: has no [machine] section, and no [server] section: say in [machine] which "
 	        "servers run here, or name the file of the server whose directory is to be made\n",

@@ -17,7 +17,7 @@ static const char usage_text[] =
 	"  top                the busiest images, hypervisors and servers, refreshed\n"
 	"  incidents          stalls and outages, with their causes; --since TIME for the recent ones\n"
 	"  file show PATH     one file: size, home, replica sites, lease, blocks per server, stale blocks\n"
-	"  file recover PATH  what is left of a file that lost two replicas; --accept-loss recovers that\n"
+	"  file recover PATH  what is left of a file that lost its replicas; --accept-loss recovers that\n"
 	"  why PATH           what keeps a file from being used, and what to do\n"
 	"  site list          sites and their space\n"
 	"  site add NAME      add a site, as the configuration describes it\n"
@@ -28,6 +28,8 @@ static const char usage_text[] =
 	"  server ok-to-stop ID  whether that server can be stopped now without harm\n"
 	"  server drain ID    move all replicas off a core server (undone by: server undrain ID)\n"
 	"  server forget ID   stop listing a server that was taken away for good\n"
+	"  policy show        whether one of two data sites goes on alone; policy set changes that\n"
+	"  quorate            whether this machine's side serves, by exit code and at once\n"
 	"  rebalance status   how many files still move to new core servers, and how long that takes\n"
 	"  rebalance start    start moving them now, not 10 minutes after the last one was added\n"
 	"  rebalance stop     leave them where they are, until rebalance start\n"
@@ -152,7 +154,8 @@ static const struct command commands[] = {
 	 "files; this says what is left and what may be missing. With --accept-loss the file is recovered\n"
 	 "from what is left, once the core servers of one more replica run again, on new disks. Data that\n"
 	 "only the lost replicas had is gone then, even if they come back. Exit code 1 if --accept-loss is\n"
-	 "needed, 2 if it was refused.\n"},
+	 "needed, 2 if it was refused. With two sites the same holds for a file that was written in one site\n"
+	 "alone, if that site is lost; the other site can then go on alone, by policy or after a drain.\n"},
 	{{"why", NULL}, 1, 1, ctl_why,
 	 "usage: distcloud why PATH\n\n"
 	 "Says in sentences what keeps others from using a file, and what to do: core servers of its replicas\n"
@@ -178,12 +181,13 @@ static const struct command commands[] = {
 	 "it is safe now; exit code 1 if it is not. It restarts nothing. --finish raises the level once every\n"
 	 "server runs the new release; no server can go back afterwards. See upgrade.md in the manual.\n"},
 	{{"server", "drain"}, 2, 1, ctl_server_drain,
-	 "usage: distcloud server drain ID\n\n"
+	 "usage: distcloud server drain [--accept-less-safety] ID\n\n"
 	 "Takes a core server out of use while clients go on. New files are placed elsewhere. Its replicas\n"
 	 "move in the background, to other core servers of its site or, if there are none, to other sites.\n"
 	 "Once server list calls it drained it can be stopped and taken away. It may be dead already: its\n"
-	 "replicas are then made from the others. Refused if too few core servers or sites would be left for\n"
-	 "three replicas, or if it runs and its replicas cannot fit on the others.\n"},
+	 "replicas are then made from the others. Refused if it runs and its replicas cannot fit on the\n"
+	 "others. If files would lie on fewer sites, machines or disks, it says what that costs, and needs\n"
+	 "--accept-less-safety.\n"},
 	{{"server", "undrain"}, 2, 1, ctl_server_undrain,
 	 "usage: distcloud server undrain ID\n\n"
 	 "Undoes server drain: the core server gets replicas of new files again, and keeps those that have\n"
@@ -212,12 +216,26 @@ static const struct command commands[] = {
 	 "with a new directory has to be formatted with the same, even if sites were added or got other\n"
 	 "prefixes since. It is started with the present configuration.\n"},
 	{{"site", "remove"}, 2, 1, ctl_site_remove,
-	 "usage: distcloud site remove NAME\n\n"
+	 "usage: distcloud site remove [--accept-less-safety] NAME\n\n"
 	 "Drains all core servers of a site, as server drain does with one. Its access servers go on working,\n"
 	 "with data from other sites, and its hint servers keep their votes. Once server list calls all its\n"
 	 "core servers drained, the site can be switched off, if the votes elsewhere are a majority.\n"},
 	{{"site", "restore"}, 2, 1, ctl_site_restore,
 	 "usage: distcloud site restore NAME\n\nUndoes site remove.\n"},
+	{{"policy", "show"}, 2, 0, ctl_policy_show,
+	 "usage: distcloud policy show\n\n"
+	 "Says what happens when one of exactly two data sites is away.\n"},
+	{{"policy", "set"}, 2, 0, ctl_policy_set,
+	 "usage: distcloud policy set [--alone go-on|wait] [--prefer SITE]\n\n"
+	 "For a cluster with exactly two data sites. With go-on, one site confirms writes alone while the\n"
+	 "other is away; those writes would be lost with it. With wait, fsync waits for both. If only the\n"
+	 "link between the two is cut, the site goes on that files depend on already, or else the leader's,\n"
+	 "or else the preferred one.\n"},
+	{{"quorate", NULL}, 1, 0, ctl_quorate,
+	 "usage: distcloud quorate\n\n"
+	 "Says within 100 ms whether this machine's side serves, for corosync, keepalived or Pacemaker. It\n"
+	 "asks only this machine's core and access servers. Exit code 0: it serves; 1: it does not, or none\n"
+	 "of them answers; 2: the configuration has none.\n"},
 	{{"rebalance", "status"}, 2, 0, run_rebalance_status,
 	 "usage: distcloud rebalance status\n\n"
 	 "Says how many files still have to move to other core servers of their sites, because some were\n"
@@ -339,7 +357,9 @@ static bool parse_options(int argc, char **argv, struct ctl *c, bool *help, enum
 		{"config", required_argument, NULL, 'c'}, {"json", no_argument, NULL, 'j'},
 		{"timeout", required_argument, NULL, 't'}, {"help", no_argument, NULL, 'h'},
 		{"version", no_argument, NULL, 'V'}, {"accept-loss", no_argument, NULL, 'A'},
-		{"finish", no_argument, NULL, 'F'}, {"since", required_argument, NULL, 'S'}, {0},
+		{"finish", no_argument, NULL, 'F'}, {"since", required_argument, NULL, 'S'},
+		{"alone", required_argument, NULL, 'O'}, {"prefer", required_argument, NULL, 'P'},
+		{"accept-less-safety", no_argument, NULL, 'L'}, {0},
 	};
 	int option;
 
@@ -360,6 +380,15 @@ static bool parse_options(int argc, char **argv, struct ctl *c, bool *help, enum
 			return false;
 		case 'A':
 			c->accept_loss = true;
+			break;
+		case 'L':
+			c->less_safety = true;
+			break;
+		case 'O':
+			c->alone = optarg;
+			break;
+		case 'P':
+			c->prefer = optarg;
 			break;
 		case 'F':
 			c->finish = true;
@@ -415,6 +444,10 @@ int main(int argc, char **argv)
 		                        "an argument is missing" : "an argument too many", command);
 	if (c.accept_loss && command->run != ctl_file_recover)
 		return (int)usage_error("--accept-loss is for file recover", command);
+	if (c.less_safety && command->run != ctl_server_drain && command->run != ctl_site_remove)
+		return (int)usage_error("--accept-less-safety is for server drain and site remove", command);
+	if ((c.alone || c.prefer) && command->run != ctl_policy_set)
+		return (int)usage_error("--alone and --prefer are for policy set", command);
 	if (c.finish && command->run != run_upgrade)
 		return (int)usage_error("--finish is for upgrade", command);
 	if (c.since && command->run != ctl_incidents)

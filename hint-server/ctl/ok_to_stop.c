@@ -72,6 +72,8 @@ static unsigned count_sites(const json_t *servers)
 static bool core_may_stop(const json_t *status, const json_t *problems, const json_t *server, char **why)
 {
 	const char *other = find(problems, "data", ctl_number(server, "id"), false);
+	const unsigned sites = count_sites(json_object_get(status, "servers"));
+	const json_t *safety = json_object_get(status, "safety");
 
 	if (strcmp(ctl_text(server, "state"), "drained") == 0) {
 		*why = mem_printf("it is drained");
@@ -81,7 +83,14 @@ static bool core_may_stop(const json_t *status, const json_t *problems, const js
 		*why = mem_printf("some data might be left with one copy or none: %s", other);
 		return false;
 	}
-	if (count_sites(json_object_get(status, "servers")) == 2)
+	if (ctl_number(safety, "copies") == 1)
+		*why = mem_printf("it has the only copy: all reads and writes wait until it is back");
+	else if (sites == 2 && strcmp(ctl_text(json_object_get(safety, "policy"), "alone"), "go-on") == 0)
+		*why = mem_printf("the other site goes on alone where it has to: writes made until this server "
+		                  "is back would be lost with that site");
+	else if (sites == 1 && (ctl_number(safety, "copies") == 2 || ctl_number(safety, "machines") == 2))
+		*why = mem_printf("every block has another replica, but fsync may wait until it is back");
+	else if (sites == 2)
 		*why = mem_printf("with two sites a flush needs both: for files whose only replica in %s is "
 		                  "on this server, fsync waits until it is back",
 		                  ctl_text(server, "site"));
@@ -97,8 +106,15 @@ static bool core_may_stop(const json_t *status, const json_t *problems, const js
 bool ctl_may_stop(const json_t *status, const json_t *server, char **why)
 {
 	const json_t *problems = json_object_get(status, "problems");
+	const char *site = ctl_text(server, "site");
+	const uint64_t alone = ctl_number(json_object_get(json_object_get(status, "safety"), "alone"), site);
 	bool ok = true;
 
+	if (alone > 0 && strcmp(ctl_text(server, "state"), "drained") != 0) {
+		*why = mem_printf("%" PRIu64 " %s on %s alone", alone,
+		                  alone == 1 ? "file depends" : "files depend", site);
+		return false;
+	}
 	if (is_kind(server, "hint"))
 		ok = hint_may_stop(status, problems, ctl_number(server, "id"), why);
 	else if (is_kind(server, "core"))

@@ -49,6 +49,7 @@ void ctl_print_moves(const json_t *moves, bool always)
 {
 	uint64_t files = ctl_number(moves, "files_left"), stuck = ctl_number(moves, "files_stuck");
 	uint64_t spread = ctl_number(moves, "files_to_spread"), nameless = ctl_number(moves, "files_nameless");
+	uint64_t grow = ctl_number(moves, "files_to_grow");
 
 	if (!json_is_true(json_object_get(moves, "counted"))) {
 		puts("moves:    files that have to move to other core servers are being counted");
@@ -62,11 +63,13 @@ void ctl_print_moves(const json_t *moves, bool always)
 	if (nameless)
 		printf("moves:    %" PRIu64 " of them are deleted but open, and do not move; end the programs "
 		       "that have them (lsof +L1)\n", nameless);
+	if (grow)
+		printf("moves:    %" PRIu64 " files get copies on further sites, machines or disks\n", grow);
 	if (spread)
 		print_spread(moves);
-	if (files > nameless || (spread && strcmp(ctl_text(moves, "rebalance"), "on") == 0))
+	if (files > nameless || grow || (spread && strcmp(ctl_text(moves, "rebalance"), "on") == 0))
 		print_speed(moves);
-	if (always && !files && !spread)
+	if (always && !files && !spread && !grow)
 		printf("moves:    all files lie where they belong%s\n",
 		       strcmp(ctl_text(moves, "rebalance"), "off") == 0
 		               ? "; rebalancing is stopped, distcloud rebalance start allows it again" : "");

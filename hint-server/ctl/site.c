@@ -50,6 +50,8 @@ enum ctl_exit ctl_site_add(struct ctl *c, const char *name)
 	} else if (json_is_true(json_object_get(reply, "changed"))) {
 		printf("site %s: added; servers there can be started, with a configuration that has its "
 		       "section\n", name);
+		if (c->config->sites <= REPLICAS)
+			ctl_warn_of_two_sites();
 	} else {
 		printf("site %s: it is there already\n", name);
 	}

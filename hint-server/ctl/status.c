@@ -298,6 +298,8 @@ static void print_status(const json_t *status)
 		       ctl_size_text(ctl_number(catalog, "total")));
 	if (json_object_get(status, "io"))
 		ctl_print_io(status);
+	if (json_object_get(status, "safety"))
+		printf("safety:   %s\n", ctl_text(json_object_get(status, "safety"), "text"));
 	print_attention(files);
 	ctl_print_moves(json_object_get(status, "moves"), false);
 	print_bad_pages(json_object_get(status, "bad_pages"));

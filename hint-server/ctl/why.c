@@ -84,17 +84,26 @@ static void say_replicas(const json_t *why, struct verdict *v)
 	}
 	if (json_is_true(json_object_get(why, "lost_two_disks"))) {
 		v->wrong++;
-		tell(v, "- two of its three disks are lost: distcloud file recover says what is left\n");
+		tell(v, "- %s lost: distcloud file recover says what is left\n",
+		     json_array_size(list) == REPLICAS ? "two of its three disks are"
+		                                       : "a disk that it needs is");
 		return;
 	}
 	if (json_is_true(json_object_get(why, "crowded"))) {
 		v->wrong++;
-		tell(v, "- it has two replicas in one site, although there are three sites: copy it, and "
-		        "rename the copy over it\n");
+		tell(v, "- it has two replicas in one site, although there are three sites: it moves by "
+		        "itself, once any upgrade is finished\n");
+	}
+	json_array_foreach(json_object_get(why, "alone"), i, r) {
+		v->wrong++;
+		tell(v, "- it was written in %s alone, and needs that site until the other has caught up\n",
+		     json_string_value(r));
 	}
 	if (json_array_size(list) == 0 || good == json_array_size(list))
 		return;
-	if (good < 2)
+	if (good > 0 && several_sites && json_is_true(json_object_get(why, "goes_on")))
+		tell(v, "- its replicas in %s can be reached: by policy, one site goes on alone\n", reached);
+	else if (good < 2)
 		tell(v, "- fewer than two of its replicas are whole and can be reached: parts of it cannot be "
 		     "written or recovered until there are two\n");
 	else if (several_sites && !reached_several)

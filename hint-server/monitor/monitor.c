@@ -161,6 +161,11 @@ bool member_core_down(const struct monitor *m, const struct member *s)
 	                          : s->leader_misses || !monitor_led(m);
 }
 
+unsigned monitor_copies(const struct monitor *m)
+{
+	return m->summary.copies ? (unsigned)MIN(m->summary.copies, (uint64_t)REPLICAS) : REPLICAS;
+}
+
 /* With three sites or more a block has one replica in a site, with two up to two, and with one all three. */
 unsigned monitor_replicas_down(const struct monitor *m)
 {
@@ -180,8 +185,9 @@ unsigned monitor_replicas_down(const struct monitor *m)
 unsigned monitor_replicas_left(const struct monitor *m)
 {
 	const unsigned behind = m->summary.files_lost ? 2 : m->summary.files_stale ? 1 : 0;
+	const unsigned copies = monitor_copies(m);
 
-	return REPLICAS - MAX(monitor_replicas_down(m), behind);
+	return copies - MIN(copies, MAX(monitor_replicas_down(m), behind));
 }
 
 static int ascending(const void *a, const void *b)

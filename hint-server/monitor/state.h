@@ -131,6 +131,7 @@ bool member_heard(const struct monitor *m, const struct member *s);
 bool monitor_led(const struct monitor *m);     /* the summary is up to date */
 bool monitor_cut_off(const struct monitor *m); /* it hears no other site, and no majority of the voters */
 bool member_core_down(const struct monitor *m, const struct member *s); /* a core server that does not serve */
+unsigned monitor_copies(const struct monitor *m); /* of a new file */
 unsigned monitor_replicas_down(const struct monitor *m); /* on those, of the block that is worst off */
 unsigned monitor_replicas_left(const struct monitor *m);
 int64_t monitor_clock_ms(const struct monitor *m); /* how far most clocks are ahead of this server's */

@@ -10,6 +10,7 @@ static void code_summary(struct coder *c, struct summary *s)
 #define X(name) code_number(c, &s->name);
 	SUMMARY_NUMBERS(X)
 #undef X
+	CODE_TEXT(c, s->safety);
 	code_count(c, &s->listed, SUMMARY_PROBLEMS_MAX);
 	for (unsigned i = 0; i < s->listed; i++) {
 		CODE_TEXT(c, s->problem[i].text);
@@ -90,6 +91,7 @@ static void fill_summary(struct summary *s, const json_t *status)
 	const json_t *files = json_object_get(status, "files"), *catalog = json_object_get(status, "catalog");
 	const json_t *problems = json_object_get(status, "problems"), *one;
 	const json_t *warnings = json_object_get(status, "warnings");
+	const json_t *safety = json_object_get(status, "safety");
 
 	*s = (struct summary){
 		.leader = number(status, "leader"), .term = number(status, "term"),
@@ -97,9 +99,13 @@ static void fill_summary(struct summary *s, const json_t *status)
 		.files = number(files, "total"), .files_stale = number(files, "stale"),
 		.files_unclean = number(files, "unclean"), .files_lost = number(files, "lost"),
 		.files_to_move = number(json_object_get(status, "moves"), "files_left"),
+		.files_alone = number(files, "alone"), .files_growing = number(files, "growing"),
+		.copies = number(safety, "copies"),
+		.verdict = *text(json_object_get(safety, "policy"), "verdict") != '\0',
 		.partial = json_is_true(json_object_get(files, "partial")),
 		.catalog_used = number(catalog, "used"), .catalog_bytes = number(catalog, "total"),
 	};
+	text_escape(s->safety, sizeof(s->safety), text(safety, "text"));
 	while (s->listed < SUMMARY_PROBLEMS_MAX && (one = json_array_get(problems, s->listed)))
 		add_problem(s, status, one);
 	for (; s->warnings < SUMMARY_WARNINGS_MAX && (one = json_array_get(warnings, s->warnings));

@@ -12,6 +12,7 @@
 #define SUMMARY_NUMBERS(X) \
 	X(leader) X(term) X(margin) X(problems) \
 	X(files) X(files_stale) X(files_unclean) X(files_lost) X(files_to_move) \
+	X(files_alone) X(files_growing) X(copies) X(verdict) /* 1: one is in force */ \
 	X(partial) /* 1: files that were not looked at may have further problems */ \
 	X(catalog_used) X(catalog_bytes)
 
@@ -19,6 +20,7 @@ struct summary {
 #define X(name) uint64_t name;
 	SUMMARY_NUMBERS(X)
 #undef X
+	char safety[400]; /* what the next failure would cost */
 	unsigned listed, warnings;
 	struct {
 		char text[256], remedy[160];

@@ -154,7 +154,9 @@ static void say_problem(const struct monitor *m, struct view *v)
 	const unsigned silent = silent_site(v);
 	const char *waiting = v->waiting ? "Programs wait. " : "";
 
-	if (monitor_replicas_down(m) >= REPLICAS - 1)
+	if (m->summary.files_alone && monitor_replicas_down(m) < monitor_copies(m))
+		add(v, "%sNeeds attention: %s.", waiting, m->summary.safety);
+	else if (monitor_replicas_down(m) >= MAX(monitor_copies(m) - 1, 1u))
 		say_too_few_copies(m, v);
 	else if (silent != NO_SITE)
 		add(v, "%sThe site %s does not answer: check its power and its network.", waiting,

@@ -50,4 +50,5 @@ enum hint_bug {
 	HINT_BUG_ANSWERS_UNJUDGED,    /* A16: a copy answers calls before it has refused the caller */
 	HINT_BUG_REFUSES_UNCONFIRMED, /* A16: a leader that was replaced refuses servers */
 	HINT_BUG_FIRST_ANYWHERE,      /* P6: the first files are placed before all sites have come */
+	HINT_BUG_BOTH_ROOMS,          /* R9: under a verdict, each site may do without the other */
 };

@@ -198,6 +198,7 @@ nsec_t hint_tick(struct hint *h, nsec_t now)
 	voters_tick(h, now);
 	next = MIN(next, copies_tick(h, now));
 	next = MIN(next, relay_tick(h, now));
+	next = MIN(next, link_checks_tick(h, now));
 	if (h->leader->elected)
 		leader_transfer_if_full(h);
 	next = MIN(next, reserve_tick(h, now));

@@ -11,6 +11,7 @@
 #include "common/kv/kv.h"
 #include "common/topology/map.h"
 #include "common/wire/msg.h"
+#include "hint-server/catalog/catalog.h"
 
 #define HINT_VOTERS_MAX 15
 
@@ -95,8 +96,10 @@ bool hint_disk_busy(const struct hint *h);
 struct catalog *hint_catalog(struct hint *h);
 /* On the leader: takes the core server out of the map, and has its replicas moved elsewhere; or the reverse.
  * Done a moment after OK. NOT_LEADER, and what op_drain answers (catalog.h). */
-MUST_CHECK enum status hint_drain(struct hint *h, server_id_t server, bool drain);
-MUST_CHECK enum status hint_drain_site(struct hint *h, uint16_t site, bool drain);
+MUST_CHECK enum status hint_drain(struct hint *h, server_id_t server, enum drain_word word);
+MUST_CHECK enum status hint_drain_site(struct hint *h, uint16_t site, enum drain_word word);
+/* As in struct catalog_policy. NOT_LEADER, EXISTS. */
+MUST_CHECK enum status hint_set_policy(struct hint *h, bool go_on, uint16_t prefer);
 /* Starts or stops moving files to core servers that were added or have grown. EXISTS, NOT_LEADER. */
 MUST_CHECK enum status hint_rebalance(struct hint *h, bool start);
 /* Forgets an access server that was taken away, or a core server that is drained, until it comes back. BUSY:

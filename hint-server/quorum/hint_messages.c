@@ -105,6 +105,9 @@ void hint_dispatch(struct hint *h, const struct msg *m)
 	if (m->type >= MSG_TYPE_raft && m->type <= MSG_TYPE_snapshot_ack) {
 		if (m->dst == h->config.server && voters_find(h, m->src))
 			recv_from_voter(h, m);
+	} else if (m->type == MSG_TYPE_link_check) {
+		if (voters_find(h, m->src))
+			link_checks_recv(h, m);
 	} else if (m->type == MSG_TYPE_admin) {
 		admin_recv(h, m);
 	} else {

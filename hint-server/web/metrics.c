@@ -260,6 +260,11 @@ static void put_cluster(struct out *o)
 	single(o, "problems", s->problems, "Problems that distcloud status names.");
 	single(o, "replicas_reachable", v->replicas_left,
 	       "Reachable replicas of the blocks that are worst off.");
+	single(o, "replicas_wanted", s->copies, "Replicas that a new file gets.");
+	single(o, "files_alone", s->files_alone, "Files with confirmed writes that only one site has.");
+	single(o, "files_growing", s->files_growing, "Files that are not yet as safe as new files.");
+	single(o, "link_verdict", s->verdict,
+	       "1 while one of two sites is stopped because their link was cut.");
 	single(o, "files", s->files, "Files in the datastore.");
 	single(o, "repair_stale_files", s->files_stale, "Files with a stale replica, counted up to 256.");
 	single(o, "repair_unclean_files", s->files_unclean, "Files that await recovery, counted up to 256.");

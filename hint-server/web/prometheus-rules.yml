@@ -15,7 +15,8 @@ groups:
       - alert: DistcloudOneFailureFromStall
         expr: |
           (max without (instance) (distcloud_votes_spare) == 0 and max without (instance) (distcloud_votes) > 1)
-          or max without (instance) (distcloud_replicas_reachable) == 2
+          or (max without (instance) (distcloud_replicas_reachable) == 2
+              unless max without (instance) (distcloud_replicas_wanted) == 2)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -23,12 +24,22 @@ groups:
           description: Stop no other server. distcloud status names the server that is missing.
 
       - alert: DistcloudSingleCopy
-        expr: max without (instance) (distcloud_replicas_reachable) < 2
+        expr: |
+          max without (instance) (distcloud_replicas_reachable) < 2
+          unless max without (instance) (distcloud_replicas_reachable == distcloud_replicas_wanted)
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: Some data has at most one reachable copy, and cannot be flushed.
           description: Bring back the core servers that distcloud status names. Format none of them.
+
+      - alert: DistcloudOneSiteAlone
+        expr: max without (instance) (distcloud_files_alone) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Some confirmed writes are in one site only.
+          description: Bring back the site or the core server that distcloud status names. Stop nothing in the other site.
 
       - alert: DistcloudVoteLags
         expr: max without (instance) (distcloud_vote_lags) == 1

@@ -12,9 +12,10 @@ static void use(const struct map *m)
 		if (map_choose_sites(m, file, 1, sites) < 0)
 			continue;
 		CHECK(map_place(m, sites, file, 7, at) == 0);
-		CHECK(at[0] != at[1] && at[1] != at[2] && at[0] != at[2]);
-		for (unsigned i = 0; i < REPLICAS; i++)
-			CHECK(map_find_server(m, at[i]) != NULL);
+		for (unsigned i = 0; i < REPLICAS; i++) {
+			CHECK(sites[i] ? map_find_server(m, at[i]) != NULL : at[i] == 0);
+			CHECK(at[i] == 0 || at[i] != at[(i + 1) % REPLICAS]);
+		}
 	}
 	map_site_of(m->site, m->sites, "127.1.0.1");
 }

@@ -1,4 +1,4 @@
-/* The stale map: what decodes keeps two replicas of every block clear, and encodes to the same. */
+/* The stale map: what decodes keeps a replica of every block clear, and encodes to the same. */
 #include "common/base/mem.h"
 #include "common/wire/stale.h"
 #include "tests/fuzz/fuzz.h"
@@ -10,7 +10,7 @@ static void check(const struct stale_map *s)
 
 	while (stale_next(s, from, &r)) {
 		CHECK(r.first >= from && r.last >= r.first);
-		CHECK(r.mask == 1 || r.mask == 2 || r.mask == 4);
+		CHECK(r.mask > 0 && r.mask < SLOTS_ALL);
 		CHECK(stale_get(s, r.first) == r.mask && stale_get(s, r.last) == r.mask);
 		if (r.last == UINT64_MAX)
 			return;

@@ -34,7 +34,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 	dc_executable(sim
 		world.c simnet.c simlink.c load.c scenario_neighbours.c hostile.c node.c node_hint.c node_core.c node_access.c keeper.c cluster.c
 		client.c client_io.c client_kinds.c client_names.c client_lists.c client_nfs.c client_nfs3.c client_nfs4.c client_nfs4_answers.c content.c history_check.c
-		client_tree.c scenario_metadata.c scenario_restart.c
+		shapes.c scenario_quorums.c scenario_rooms.c client_tree.c scenario_metadata.c scenario_restart.c
 		${CMAKE_SOURCE_DIR}/access-server/volume/rights.c
 		check_wire.c check_waits.c check_level.c check_health.c check_fence.c check_refused.c check_returns.c check_replicas.c check_space.c check_catalogs.c check_deleted.c
 		faults.c faults_disk.c faults_clients.c run.c stage.c scenario.c scenario_recovery.c scenario_sessions.c scenario_data.c
@@ -70,7 +70,8 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(hostile SECONDS 30 --hostile --seeds 1-150 --jobs 1)
 		sim_test(nfs SECONDS 20 --nfs --seeds 1-80 --jobs 1)
 		sim_test(backups SECONDS 3 --backups --seeds 1-15 --jobs 1)
-		sim_test(restarts SECONDS 8 --restarts --seeds 1-40 --jobs 1)
+		sim_test(shapes SECONDS 10 --shapes --seeds 1-60 --jobs 1)
+    sim_test(restarts SECONDS 8 --restarts --seeds 1-40 --jobs 1)
 		sim_test(upgrade SECONDS 10 --upgrade --seeds 1-21 --jobs 1)
 		sim_test(lasting SECONDS 10 --lasting --seeds 1-8 --jobs 1)
 		sim_test(metadata SECONDS 3 --scenario metadata --seeds 3-30 --jobs 1)

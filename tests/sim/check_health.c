@@ -54,7 +54,7 @@ static bool find(struct cluster *c, struct catalog *catalog, unsigned file, unsi
 	for (unsigned k = 0; k < REPLICAS; k++) {
 		struct store_block b = {0};
 
-		r->at[k] = cluster_find(c, id[k]);
+		r->at[k] = cluster_find(c, id[k] ? id[k] : id[0]);
 		if (!r->at[k]->serving || !store_get_block(r->at[k]->store, ino, block, &b))
 			b = (struct store_block){0};
 		r->version[k] = b.version;

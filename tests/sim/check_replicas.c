@@ -9,6 +9,7 @@
 #include "hint-server/catalog/catalog.h"
 #include "hint-server/quorum/hint.h"
 #include "tests/sim/mover.h"
+#include "tests/sim/shapes.h"
 #include "tests/sim/stage.h"
 
 #define BLOCKS ((FILE_BYTES >> FILE_BLOCK_SHIFT) + 1) /* with the attribute record */
@@ -53,7 +54,7 @@ static bool find_replicas(struct cluster *c, unsigned file, uint64_t block, stru
 	if (rc < 0)
 		return false;
 	for (unsigned i = 0; i < REPLICAS; i++) {
-		out[i] = cluster_find(c, id[i]);
+		out[i] = cluster_find(c, id[i] ? id[i] : id[0]); /* the first stands in for an empty slot */
 		if (!out[i] || !out[i]->serving)
 			return false;
 	}
@@ -91,7 +92,7 @@ bool replicas_settled(struct cluster *c)
 {
 	char text[300];
 
-	if (!is_known(c) || !mover_look(c) || mover_left(c))
+	if (!is_known(c) || !mover_look(c) || mover_left(c) || !shapes_settled(c, text, sizeof(text)))
 		return false;
 	for (unsigned f = 0; f < c->hist.files; f++) {
 		for (unsigned b = 0; b < BLOCKS && !c->hist.file[f].gone; b++) {
@@ -105,6 +106,8 @@ bool replicas_settled(struct cluster *c)
 void replicas_differ(struct cluster *c, char *out, size_t size)
 {
 	out[0] = 0;
+	if (is_known(c))
+		(void)shapes_settled(c, out, size);
 	if (mover_left(c))
 		snprintf(out, size, "inode %" PRIu64 " has to leave a drained core server", mover_left(c));
 	for (unsigned f = 0; f < c->hist.files; f++) {

@@ -55,7 +55,7 @@ void check_space(const struct client *cl)
 		return;
 	}
 	/* Of two sites both are needed. */
-	if (full_sites(cl, &h->file[cl->file]) < MIN(2u, cl->c->shape.sites - 1))
+	if (full_sites(cl, &h->file[cl->file]) < (cl->c->shape.small ? 1 : MIN(2u, cl->c->shape.sites - 1)))
 		world_fail(&cl->c->w, "P8: client %u on %u: a write to file %u fails with ENOSPC and two"
 		           " of its replicas have space", cl->id, cl->n->id, cl->file);
 }

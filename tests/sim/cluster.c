@@ -71,7 +71,8 @@ static void init_nodes(struct cluster *c)
 			struct node *n = &c->node[c->nodes];
 
 			node_init(n, c, cluster_core_id(s, i), SERVER_CORE, (uint16_t)s);
-			n->later = c->shape.added && i > 0 && i == c->shape.cores_per_site - 1;
+			n->later = c->shape.small ? i >= c->shape.cores[s - 1]
+			                          : c->shape.added && i > 0 && i == c->shape.cores_per_site - 1;
 		}
 		node_init(&c->node[c->nodes], c, cluster_access_id(s), SERVER_ACCESS, (uint16_t)s);
 	}

@@ -13,6 +13,7 @@
 struct client;
 
 #define CLUSTER_ID 0xd157c10dULL
+#define SMALL_SITES 3
 #define CLIENTS_MAX 512 /* of all lives of all mounts */
 #define CLIENTS_LAST 40 /* of these are kept for when all is well again: three for each site */
 
@@ -21,6 +22,10 @@ struct shape {
 	uint64_t seed;
 	unsigned sites;             /* 3 to 12 */
 	unsigned cores_per_site;
+	bool small;                  /* three sites have votes, and fewer may have core servers (shapes.h): */
+	unsigned cores[SMALL_SITES]; /* ... so many at first, */
+	unsigned machines[SMALL_SITES]; /* ... on so many machines */
+	bool go_on;                  /* one of two data sites goes on alone */
 	unsigned hints;             /* voters; one per site, as many sites as that */
 	unsigned clients;           /* per access server, of each kind below */
 	bool names, appends, locks; /* run these kinds of clients too */

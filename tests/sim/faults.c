@@ -1,6 +1,7 @@
 #include "tests/sim/faults_internal.h"
 
 #include "common/base/mem.h"
+#include "tests/sim/shapes.h"
 
 struct fault_event {
 	struct event e;    /* first */
@@ -69,10 +70,22 @@ static void site_back(struct faults *f, unsigned site, unsigned b)
 	simnet_cut_site(&f->c->net, (uint16_t)site, false);
 }
 
+static void link_back(struct faults *f, unsigned a, unsigned b)
+{
+	shapes_cut_link(f->c, a, b, false);
+}
+
 static void break_site(struct faults *f)
 {
 	uint16_t site = (uint16_t)(1 + draw(f, f->c->shape.sites));
 
+	if (f->c->shape.small && draw(f, 2)) {
+		const unsigned other = site == 1 ? 2 : 1;
+
+		shapes_cut_link(f->c, site, other, true);
+		faults_later(f, NSEC_SEC + draw_length(f), link_back, site, other);
+		return;
+	}
 	if (draw(f, 2)) {
 		power_cut(f, site, draw_length(f));
 		return;
@@ -287,7 +300,7 @@ unsigned faults_draw(struct cluster *c, unsigned allowed)
 void faults_start(struct faults *f, struct cluster *c, unsigned classes)
 {
 	*f = (struct faults){.c = c, .classes = classes};
-	f->site = (uint16_t)(1 + draw(f, c->shape.sites));
+	f->site = (uint16_t)(1 + draw(f, !c->shape.small ? c->shape.sites : c->shape.cores[1] ? 2 : 1));
 	world_trace(&c->w, "faults %x, disks of site %u", classes, f->site);
 	if (classes & FAULT_FULL)
 		faults_fill(f); /* while the stores are small */

@@ -96,10 +96,14 @@ void faults_slow(struct faults *f)
 	faults_later(f, length, faults_mend, a, b);
 }
 
-/* A core server in the site whose disks may lie. */
+/* A core server in the site whose disks may lie. In a small cluster it is always the same one. */
 static struct node *draw_core(struct faults *f)
 {
-	return cluster_find(f->c, cluster_core_id(f->site, (unsigned)draw(f, f->c->shape.cores_per_site)));
+	const struct shape *s = &f->c->shape;
+
+	return cluster_find(f->c,
+	                    cluster_core_id(f->site, s->small ? (unsigned)(s->seed % s->cores[f->site - 1])
+	                                                            : (unsigned)draw(f, s->cores_per_site)));
 }
 
 void faults_rot(struct faults *f)

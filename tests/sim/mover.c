@@ -4,6 +4,7 @@
 #include "common/base/mem.h"
 #include "hint-server/catalog/catalog.h"
 #include "hint-server/quorum/hint.h"
+#include "tests/sim/shapes.h"
 #include "tests/sim/stage.h"
 
 #define PAUSE_MAX (600 * NSEC_MSEC)
@@ -123,7 +124,8 @@ uint64_t mover_left(struct cluster *c)
 	struct catalog_move m;
 	uint64_t ino = 0;
 
-	while (leader && c->shape.moves && catalog_move_next(hint_catalog(leader->hint), &ino, UINT32_MAX, &m))
+	while (leader && (c->shape.moves || c->shape.small) &&
+	       catalog_move_next(hint_catalog(leader->hint), &ino, UINT32_MAX, &m))
 		if (m.map != 0)
 			return ino;
 	return 0;
@@ -149,6 +151,8 @@ static void fire(struct event *e)
 	mem_free(e);
 	if (c->quiet)
 		go_on(c);
+	else if (c->shape.small)
+		shapes_change(c);
 	else if (draw(c, 4) == 0)
 		drain_one(c);
 	else if (c->shape.added && draw(c, 4) == 0)

@@ -534,5 +534,10 @@ void node_session_config(struct node *n, struct session_config *out)
 		memcpy(out->addr, n->addr, sizeof(out->addr));
 	else
 		out->disk = n->id; /* the identity of its directory, which outlives it */
+	if (n->kind == SERVER_ACCESS)
+		memcpy(out->site, n->c->site[n->site - 1].name, sizeof(out->site));
+	else if (n->c->shape.small)
+		snprintf(out->machine, sizeof(out->machine), "machine%u",
+		         (n->id - cluster_core_id(n->site, 0)) % n->c->shape.machines[n->site - 1]);
 	order_hints(n, out);
 }

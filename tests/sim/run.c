@@ -13,6 +13,7 @@
 #include "tests/sim/lasting.h"
 #include "tests/sim/mover.h"
 #include "tests/sim/scenario.h"
+#include "tests/sim/shapes.h"
 #include "tests/sim/upgrader.h"
 
 #define START_MAX (20 * NSEC_SEC)
@@ -105,6 +106,7 @@ void run_shape(struct shape *s, const struct run_options *o)
 	s->added = s->moves && o->seed % 2;
 	s->rebalance_after = s->moves ? NSEC_SEC : 0;
 	shape_backups(s, o);
+	shapes_draw(s, o);
 	if (o->lasting) { /* nothing else keeps a client waiting, and status has all its evidence */
 		s->old_programs = s->moves = s->added = s->lone_writers = false;
 		s->disk_left = s->full_sites = s->requests_max = 0;
@@ -149,7 +151,7 @@ static bool made(struct cluster *c)
 bool run_until_made(struct cluster *c)
 {
 	cluster_start(c);
-	if (!cluster_wait(c, START_MAX, all_serving)) {
+	if (!cluster_wait(c, START_MAX, all_serving) || !cluster_wait(c, START_MAX, shapes_set_policy)) {
 		world_fail(&c->w, "liveness: the cluster does not come up");
 		return false;
 	}
@@ -254,10 +256,12 @@ static void start_clients(struct cluster *c)
 	}
 }
 
-/* With two sites a lost disk may be the only one in its site: unclean files wait for it for ever. */
+/* Where a lost disk may have had the only copy of a flush, unclean files would wait for it for ever. */
 static unsigned allowed(const struct cluster *c)
 {
-	return c->shape.sites > 2 ? FAULT_ALL : FAULT_ALL & ~(FAULT_WIPE | FAULT_ROLLBACK | FAULT_ROT);
+	const bool survives = c->shape.small ? shapes_survive_disk(&c->shape) : c->shape.sites > 2;
+
+	return survives ? FAULT_ALL : FAULT_ALL & ~(FAULT_WIPE | FAULT_ROLLBACK | FAULT_ROT);
 }
 
 static void random_run(struct cluster *c)

@@ -12,6 +12,7 @@ struct run_options {
 	bool lists;                  /* every run lists directories */
 	bool restarts;               /* in every run access servers are killed while their keepers live */
 	bool backups;                /* every run has a site that reads without leases */
+	bool shapes;            /* every run has a small cluster (shapes.h) */
 	bool upgrade;                /* servers are upgraded, and the level is raised, under the faults */
 	bool lasting;                /* faults that last, and what status says of them (lasting.h) */
 	bool hostile;                /* mad peers instead (hostile.h); only crashes fail */

@@ -127,6 +127,7 @@ void scenario_health_grown(struct cluster *c)
 	for (unsigned i = 0; i < c->nodes; i++)
 		c->node[i].later = c->node[i].kind == SERVER_CORE;
 	cluster_start(c);
+	stage_heed_rules(c);
 	for (unsigned site = 1; site <= 3; site++) {
 		for (unsigned i = 0; i < 2; i++) {
 			cluster_find(c, cluster_core_id(site, i))->later = false;
@@ -134,7 +135,7 @@ void scenario_health_grown(struct cluster *c)
 		}
 		stage_wait(c, 5 * NSEC_SEC);
 		if (site == 1)
-			expect_problem(c, "a file needs 3 core servers, and there are %u", 2);
+			stage_expect(c, !*health_problem(c, ""), "two core servers can store files");
 		if (site != 2)
 			continue;
 		maker = client_new(c, cluster_find(c, cluster_access_id(1)), CLIENT_MAKER);
@@ -142,9 +143,11 @@ void scenario_health_grown(struct cluster *c)
 		stage_wait(c, 15 * NSEC_SEC);
 		stage_expect(c, maker->finished && !*health_problem(c, ""),
 		             "two sites have all that they allow");
+		for (unsigned i = 0; i < 2; i++) /* or the files would grow at once */
+			stage_drop(c, MSG_TYPE_seal, 0, cluster_core_id(3, i));
 	}
 	lasting_watch(c, NSEC_SEC, EVERY);
-	snprintf(words, sizeof(words), "%u files have two replicas in one site", c->hist.files);
+	snprintf(words, sizeof(words), "%u files are not yet as safe as new files", c->hist.files);
 	stage_expect(c, *health_problem(c, words), words);
 	stage_end(c);
 }

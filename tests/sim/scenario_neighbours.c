@@ -122,7 +122,7 @@ void scenario_neighbour_copy(struct cluster *c)
 
 void scenario_neighbour_copy_fast(struct cluster *c)
 {
-	beside(c, THICK, &copy_kind, 3 * NSEC_SEC / 2, "a copy at 1 Gbit/s");
+	beside(c, THICK, &copy_kind, 3 * NSEC_SEC, "a copy at 1 Gbit/s");
 }
 
 void scenario_neighbour_random(struct cluster *c)
@@ -167,7 +167,7 @@ void scenario_neighbour_hosts(struct cluster *c)
 	far = load_start(host(c, 2), &copy_kind);
 	near = load_start(host(c, 1), &copy_kind);
 	stage_wait(c, NSEC_SEC);
-	expect_rate(c, carried_for(c, 2, 1, 2 * NSEC_SEC), THIN * 2 / 3, "a link with copies both ways");
+	expect_rate(c, carried_for(c, 2, 1, 4 * NSEC_SEC), THIN * 2 / 3, "a link with copies both ways");
 	expect_unharmed(c, guest, alone, "copies both ways");
 	load_end(near, host(c, 3));
 	load_end(far, host(c, 3));

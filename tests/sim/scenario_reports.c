@@ -328,6 +328,7 @@ void scenario_reports_crowded(struct cluster *c)
 
 	late[0]->later = late[1]->later = true;
 	cluster_start(c);
+	stage_heed_rules(c);
 	stage_wait(c, 30 * NSEC_SEC);
 	a = stage_client(c, 1);
 	for (unsigned i = 0; i < 600 && !c->w.failed; i++) {
@@ -339,6 +340,7 @@ void scenario_reports_crowded(struct cluster *c)
 	stage_expect(c, stage_make_other(a, 1) == 0, "a file is made");
 	stage_wait(c, 10 * NSEC_SEC);
 	for (unsigned i = 0; i < ARRAY_LEN(late); i++) {
+		stage_drop(c, MSG_TYPE_seal, 0, late[i]->id); /* or the file would grow at once */
 		late[i]->later = false;
 		node_start(late[i]);
 	}
@@ -347,7 +349,7 @@ void scenario_reports_crowded(struct cluster *c)
 		struct view *v = monitor_view(cluster_find(c, cluster_hint_id(1))->monitor);
 
 		stage_expect(c, v->state != VIEW_WELL, "the page does not say that all is well");
-		named |= strstr(v->sentence, "1 files have two replicas in one site") != NULL;
+		named |= strstr(v->sentence, "1 file is not yet as safe as new files") != NULL;
 		view_free(v);
 		stage_wait(c, 500 * NSEC_MSEC);
 	}

@@ -343,3 +343,28 @@ void scenario_a17_replaced(struct cluster *c);
 void scenario_a17_turns(struct cluster *c);
 void scenario_p10_near(struct cluster *c);
 void scenario_p10_far(struct cluster *c);
+
+/* scenario_rooms.c: sites 1 and 2 have the core servers, site 3 is the witness */
+void shape_rooms(struct shape *s);       /* 1+1 */
+void shape_rooms_three(struct shape *s); /* 2+1, on three machines */
+void shape_two_disks(struct shape *s);   /* one site */
+void rooms_lose_data(struct cluster *c, unsigned site); /* the site's core and access servers lose power */
+void rooms_expect_waits(struct client *cl, uint32_t file, uint32_t unit); /* a read, which stays under way */
+void scenario_p6_rooms(struct cluster *c);
+void scenario_rooms_in_turn(struct cluster *c);
+void scenario_rooms_wait(struct cluster *c);
+void scenario_rooms_calm(struct cluster *c);
+void scenario_drain_dead(struct cluster *c);
+
+/* scenario_quorums.c */
+void shape_r7(struct shape *s);
+void scenario_r1(struct cluster *c);
+void scenario_r2(struct cluster *c);
+void scenario_r3(struct cluster *c);
+void scenario_r4(struct cluster *c);
+void scenario_r5(struct cluster *c);
+void scenario_r6(struct cluster *c);
+void scenario_r7(struct cluster *c);
+void scenario_r8(struct cluster *c);
+void scenario_r8_proven(struct cluster *c);
+void scenario_r9(struct cluster *c);

@@ -25,6 +25,7 @@ static const char usage[] =
         "  --nfs         every other client of data reaches its server by NFS\n"
         "  --lists       every run lists directories, not only three in ten\n"
         "  --restarts    access servers are killed and go on, as in every third run above seed 1000\n"
+        "  --shapes      every run has a small cluster: one or two sites with core servers\n"
         "  --backups     every run has a site that reads without leases, not only one in ten\n"
         "  --upgrade     servers get the new release one by one, and the level is raised\n"
         "  --lasting     one or two faults that last; what status says is checked all the time\n"
@@ -90,7 +91,8 @@ static void parse_seeds(struct command *cmd, const char *text)
 
 enum { OPT_SEED = 1, OPT_SEEDS, OPT_SOAK, OPT_SCENARIO, OPT_SITES, OPT_UNTIL, OPT_BUG, OPT_TRACE,
        OPT_JOBS, OPT_LIST, OPT_BUGS, OPT_TWICE, OPT_SCENARIOS, OPT_KEPT, OPT_HOSTILE, OPT_NFS,
-       OPT_LISTS, OPT_RESTARTS, OPT_BACKUPS, OPT_UPGRADE, OPT_LASTING, OPT_HELP };
+       OPT_LISTS, OPT_RESTARTS, OPT_BACKUPS,
+	OPT_SHAPES, OPT_UPGRADE, OPT_LASTING, OPT_HELP };
 
 static const struct option options[] = {
         {"seed", required_argument, NULL, OPT_SEED},
@@ -112,6 +114,7 @@ static const struct option options[] = {
         {"lists", no_argument, NULL, OPT_LISTS},
         {"restarts", no_argument, NULL, OPT_RESTARTS},
         {"backups", no_argument, NULL, OPT_BACKUPS},
+        {"shapes", no_argument, NULL, OPT_SHAPES},
         {"upgrade", no_argument, NULL, OPT_UPGRADE},
         {"lasting", no_argument, NULL, OPT_LASTING},
         {"help", no_argument, NULL, OPT_HELP},
@@ -149,6 +152,9 @@ static void parse_one(struct command *cmd, int opt)
 		break;
 	case OPT_LISTS:
 		r->lists = true;
+		break;
+	case OPT_SHAPES:
+		r->shapes = true;
 		break;
 	case OPT_BACKUPS:
 		r->backups = true;

@@ -40,13 +40,18 @@ static enum simnet_verdict judge(void *ctx, struct node *from, struct node *to, 
 	return verdict;
 }
 
-bool stage_start(struct cluster *c)
+void stage_heed_rules(struct cluster *c)
 {
 	n_rules = 0;
+	simnet_add_hook(&c->net, &(struct simnet_hook){judge, NULL});
+}
+
+bool stage_start(struct cluster *c)
+{
 	if (!run_until_made(c))
 		return false;
 	c->calm = false;
-	simnet_add_hook(&c->net, &(struct simnet_hook){judge, NULL});
+	stage_heed_rules(c);
 	return true;
 }
 

@@ -20,6 +20,7 @@ struct stage_rule {
 
 /* Starts the cluster, makes the files; false after a violation. */
 bool stage_start(struct cluster *c);
+void stage_heed_rules(struct cluster *c); /* for a scenario that starts its cluster itself */
 /* The same; the server that leads the catalog, NULL after a violation. */
 struct node *stage_start_led(struct cluster *c);
 /* Heals everything, then the checks that every run ends with. */

@@ -1,6 +1,6 @@
 /* Blocks: the write buffer, and which replica has which version of each block.
  *
- * A write becomes a record, which is *flushed* when two replicas that count together have it, and *settled*
+ * A write becomes a record, which is *flushed* when a quorum of replicas has it, and *settled*
  * when all have it that are not stale. Records exist only under an exclusive lease. This room notes that a
  * replica is out of sync; repair/ mends that. */
 #pragma once
@@ -14,7 +14,8 @@
 #define PAGE_UNKNOWN UINT32_MAX
 
 struct file_blocks {
-	uint16_t site[REPLICAS];
+	uint16_t site[REPLICAS];  /* 0: the slot is empty */
+	slot_sets_t usual;        /* its quorums while all is well; 0: the map is not here */
 	uint32_t moved[REPLICAS]; /* number of the move that brought the replica to its site; 0: none */
 	struct map *map;          /* belongs to maps.c; NULL: not fetched yet */
 
@@ -28,7 +29,7 @@ struct file_blocks {
 	uint64_t flush_asked;     /* the last record for which a flush was asked; 0: none */
 	uint64_t hurried;         /* the last record that anybody has waited for */
 	uint64_t gate;            /* records wait until all up to this are flushed (truncate.c), or 0 */
-	struct record *unflushed; /* records not yet on two replicas that count together, by number */
+	struct record *unflushed; /* records not yet on a quorum, by number */
 	struct record *kept;      /* records not yet on all replicas that are not stale, by number */
 	unsigned records;
 	struct backlog backlog;   /* what they are charged */
@@ -136,21 +137,26 @@ void learns_cancel(struct file *f);
 
 /* --- lag.c: replicas that are out of sync --- */
 
-/* Bits: the replicas of the block that count for nothing. */
+/* Bits: the slots of the block that count for nothing, empty ones included. */
 uint8_t block_stale(struct file *f, const struct block *b);
 uint8_t stale_mask(struct file *f, uint64_t no, const server_id_t server[REPLICAS]);
 bool lag_unsynced(const struct file *f, server_id_t s);
 void lag_add_unsynced(struct file *f, server_id_t s);
 void lag_remove_unsynced(struct file *f, server_id_t s);
-/* False: another replica of the block is stale, and two may never be. */
+slot_sets_t lag_synced(const struct file *f); /* what a block may have on servers that are not out of sync */
+/* True if in every block the replicas that are in sync contain a quorum of this list. */
+bool lag_leaves(const struct file *f, slot_sets_t list);
+/* False: too few replicas would be left. More than one may be stale only beside a listed quorum. */
 bool lag_mark_stale(struct file *f, uint64_t no, unsigned i);
 void lag_resynced(struct file *f, uint64_t no, unsigned i, struct version at); /* by a copy of that version */
 void lag_set_bad(struct block *b, unsigned i, bool bad); /* whether its next copy has to be a whole one */
 void lag_set_unclean(struct file *f, bool unclean);
-/* The stale map travels with the lease. In it, a server that is out of sync is a run over all blocks. */
+/* The stale map travels with the lease. In it, a server that is out of sync is a run over all blocks,
+ * or is named (stale.h). */
 void lag_reset(struct file *f);                     /* nothing is stale, and the file is clean */
 void lag_decode(struct file *f, struct span stale); /* from a grant */
-void lag_spread_runs(struct file *f);               /* such runs become servers again */
+/* Such runs become servers again. False: no replica is left, and only a recovery can tell which are good. */
+bool lag_spread_runs(struct file *f);
 void lag_prepare_release(struct file *f);
 void lag_keep(struct file *f, const struct stale_map *stale); /* a shared lease remains after the release */
 void lag_note_blank(struct file *f, server_id_t server);
@@ -197,7 +203,9 @@ void writer_add(struct block *b, const struct new_record *w);
 void writer_set_gate(struct file *f);    /* at the newest record */
 void writer_skip_number(struct file *f); /* the next record does not follow the newest one directly */
 void writer_flush_asked(struct file *f, uint64_t n);
-/* True if everything up to n is on two replicas that count together. */
+/* The slots that count and have acknowledged the record. */
+unsigned record_slots(const struct record *r);
+/* True if everything up to n is on a quorum. */
 bool file_flushed(const struct file *f, uint64_t n);
 void file_hurry(struct file *f); /* somebody waits for all records that the file has now */
 MUST_CHECK struct sealed writer_recv(struct volume *v, const struct msg *m);
@@ -217,6 +225,7 @@ bool space_wait(struct file *f, struct vol_req *write);
 /* For each tick: hands the writes that may fit now back to their files, one at a time. step() runs it. */
 void buffer_retry(struct volume *v, void (*step)(struct volume *v));
 bool buffer_waits(const struct file *f); /* one of its writes waits for space of either kind */
+const struct vol_req *space_waiter(const struct file *f); /* the first write that waits for the replicas */
 bool space_waits(const struct file *f);  /* ... for space on the replicas */
 
 /* --- usage.c --- */
@@ -264,6 +273,7 @@ struct scan {
 	unsigned n, capacity;
 	unsigned servers;
 	struct scan_server *server;
+	slot_sets_t masks; /* the stale masks that the range had when servers answered */
 	struct vol_timer timer;
 	bool finished;
 	void (*done)(struct scan *s);

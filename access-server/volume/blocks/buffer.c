@@ -56,12 +56,18 @@ static void space_leave(struct file *f)
 	}
 }
 
+const struct vol_req *space_waiter(const struct file *f)
+{
+	struct vol_req *req = f->v->blocks.unpromised;
+
+	while (req && rs(req)->f != f)
+		req = rs(req)->next;
+	return req;
+}
+
 bool space_waits(const struct file *f)
 {
-	for (struct vol_req *req = f->v->blocks.unpromised; req; req = rs(req)->next)
-		if (rs(req)->f == f)
-			return true;
-	return false;
+	return space_waiter(f) != NULL;
 }
 
 /* --- space in the buffer --- */
@@ -93,7 +99,7 @@ static bool backlog_takes(struct file *f, const struct vol_req *req)
 	if (f->blocks.backlog.unsettled + ask.bytes <= ask.least / 2 || !f->blocks.kept ||
 	    req->flags & VOL_F_WRITEBACK || PLANTED(VOLUME_BUG_UNBOUNDED))
 		return true;
-	for (unsigned i = 0; i < REPLICAS; i++) {
+	for (unsigned i = 0; i < REPLICAS && f->blocks.site[i]; i++) {
 		ask.rtt = MAX(ask.rtt, peer_rtt(v, f->blocks.kept->b->server[i]));
 		ask.replica_down |= peer_unwell(v, f->blocks.kept->b->server[i]);
 	}

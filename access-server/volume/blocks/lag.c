@@ -7,13 +7,14 @@ bool lag_unsynced(const struct file *f, server_id_t s)
 	for (unsigned i = 0; i < f->blocks.unsynced_n; i++)
 		if (f->blocks.unsynced[i] == s)
 			return true;
-	return false;
+	return stale_has_server(&f->blocks.stale, s);
 }
 
 void lag_add_unsynced(struct file *f, server_id_t s)
 {
-	if (lag_unsynced(f, s))
-		return;
+	for (unsigned i = 0; i < f->blocks.unsynced_n; i++)
+		if (f->blocks.unsynced[i] == s)
+			return;
 	f->blocks.unsynced =
 	    mem_resize(f->blocks.unsynced, f->blocks.unsynced_n + 1, sizeof(*f->blocks.unsynced));
 	f->blocks.unsynced[f->blocks.unsynced_n++] = s;
@@ -30,9 +31,9 @@ void lag_remove_unsynced(struct file *f, server_id_t s)
 
 uint8_t stale_mask(struct file *f, uint64_t no, const server_id_t server[REPLICAS])
 {
-	uint8_t mask = stale_get(&f->blocks.stale, no);
+	uint8_t mask = (uint8_t)(stale_get(&f->blocks.stale, no) | slots_in_site(f->blocks.site, 0));
 
-	for (unsigned i = 0; f->blocks.unsynced_n && i < REPLICAS; i++)
+	for (unsigned i = 0; (f->blocks.unsynced_n || f->blocks.stale.servers_n) && i < REPLICAS; i++)
 		if (lag_unsynced(f, server[i]))
 			mask |= (uint8_t)(1u << i);
 	return mask;
@@ -43,10 +44,44 @@ uint8_t block_stale(struct file *f, const struct block *b)
 	return stale_mask(f, b->no, b->server);
 }
 
-/* Turns servers that count for nothing into stale bits of their site. If another replica is stale there too,
- * the file stays unclean, and the next holder recovers it. */
+static bool is_unsynced(const void *f, server_id_t s)
+{
+	return lag_unsynced(f, s);
+}
+
+slot_sets_t lag_synced(const struct file *f)
+{
+	return slots_left(file_layout(f), is_unsynced, f);
+}
+
+bool lag_leaves(const struct file *f, slot_sets_t list)
+{
+	return slot_sets_contain(slot_sets_without(lag_synced(f), stale_masks(&f->blocks.stale, 0, BLOCK_ATTR)),
+	                         list);
+}
+
+static bool leaves_replica(const struct file *f)
+{
+	return lag_leaves(f, slot_subsets(SLOTS_ALL));
+}
+
+static int mark(struct file *f, uint64_t first, uint64_t last, unsigned i)
+{
+	slot_sets_t allowed = 0;
+
+	FOR_EACH_SLOT_SET(mask, slot_subsets(file_slots(f)))
+		if (mask != file_slots(f) &&
+		    (slots_count(mask) == 1 || slots_contain(file_slots(f) & ~mask, file_listed(f))))
+			allowed |= slot_set(mask);
+	return stale_add(&f->blocks.stale, first, last, i, allowed);
+}
+
+/* Turns servers that count for nothing into stale bits of their site, or names them. If too few replicas are
+ * left, the file stays unclean, and the next holder recovers it. */
 static void unsynced_to_stale(struct file *f)
 {
+	const bool named = file_list_varies(f) && !sites_distinct(f->blocks.site);
+
 	if (f->blocks.unsynced_n && !f->blocks.map) { /* without the map it is not known where they are */
 		f->blocks.unclean = true;
 		return;
@@ -54,10 +89,14 @@ static void unsynced_to_stale(struct file *f)
 	for (unsigned k = 0; k < f->blocks.unsynced_n; k++) {
 		const struct map_server *s = map_find_server(f->blocks.map, f->blocks.unsynced[k]);
 
-		for (unsigned i = 0; s && i < REPLICAS; i++)
-			if (f->blocks.site[i] == s->site && stale_set(&f->blocks.stale, 0, BLOCK_ATTR, i) < 0)
+		if (s && named)
+			stale_add_server(&f->blocks.stale, s->id);
+		for (unsigned i = 0; s && !named && i < REPLICAS; i++)
+			if (f->blocks.site[i] == s->site && mark(f, 0, BLOCK_ATTR, i) < 0)
 				f->blocks.unclean = true;
 	}
+	if (named && f->blocks.unsynced_n && !leaves_replica(f))
+		f->blocks.unclean = true;
 }
 
 /* Repair splits runs of stale blocks, and a release has room for so many runs. If they do not fit, the next
@@ -71,21 +110,24 @@ void lag_prepare_release(struct file *f)
 
 /* If every possible block is stale, a server of that site did not count when the file was given back. Then
  * all servers of the site are proven again. */
-void lag_spread_runs(struct file *f)
+bool lag_spread_runs(struct file *f)
 {
-	struct stale_run run;
-	server_id_t *id;
-	unsigned i, n;
+	const struct map *map = f->blocks.map;
+	bool any = false;
 
-	if (!stale_next(&f->blocks.stale, 0, &run) || run.first != 0 || run.last != BLOCK_ATTR)
-		return;
-	i = (unsigned)__builtin_ctz(run.mask);
-	id = mem_new_array(f->blocks.map->servers, sizeof(*id));
-	n = file_servers(f, id, f->blocks.map->servers, (int)i);
-	stale_clear(&f->blocks.stale, 0, BLOCK_ATTR, i);
-	while (n-- > 0)
-		lag_add_unsynced(f, id[n]);
-	mem_free(id);
+	for (unsigned k = 0; k < f->blocks.stale.servers_n; k++)
+		lag_add_unsynced(f, f->blocks.stale.servers[k]);
+	stale_clear_servers(&f->blocks.stale);
+	for (unsigned i = 0; i < REPLICAS; i++) {
+		if (!stale_whole(&f->blocks.stale, i))
+			continue;
+		any = true;
+		stale_clear(&f->blocks.stale, 0, BLOCK_ATTR, i);
+		for (unsigned k = map->servers; k-- > 0;)
+			if (map->server[k].site == f->blocks.site[i])
+				lag_add_unsynced(f, map->server[k].id);
+	}
+	return !any || !file_list_varies(f) || leaves_replica(f);
 }
 
 void lag_reset(struct file *f)
@@ -116,7 +158,7 @@ void lag_set_unclean(struct file *f, bool unclean)
 
 bool lag_mark_stale(struct file *f, uint64_t no, unsigned i)
 {
-	return stale_get(&f->blocks.stale, no) >> i & 1 || stale_set(&f->blocks.stale, no, no, i) == 0;
+	return stale_get(&f->blocks.stale, no) >> i & 1 || mark(f, no, no, i) == 0;
 }
 
 void lag_resynced(struct file *f, uint64_t no, unsigned i, struct version at)
@@ -174,7 +216,8 @@ void lag_note_bad(struct file *f, uint64_t no, server_id_t server, uint32_t page
 	b = block_get(f, no);
 	for (unsigned i = 0; i < REPLICAS; i++) {
 		stale = block_stale(f, b) >> i & 1;
-		if (b->server[i] != server || stale_set(&f->blocks.stale, no, no, i) < 0)
+		if (b->server[i] != server || (!stale && (block_stale(f, b) | 1u << i) == SLOTS_ALL) ||
+		    mark(f, no, no, i) < 0)
 			continue;
 		b->bad |= (uint8_t)(1u << i);
 		b->only_bad |= (uint8_t)(stale ? 0 : 1u << i);

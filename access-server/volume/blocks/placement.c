@@ -13,6 +13,7 @@ void file_set_map(struct file *f, struct map *map)
 		map = NULL;
 	}
 	f->blocks.map = map;
+	f->blocks.usual = map ? quorums_usual(file_layout(f)) : 0;
 }
 
 void file_set_placement(struct file *f)
@@ -52,8 +53,8 @@ struct rpc *file_rpc(struct file *f, const struct msg *m,
 
 /* Order in which replicas are asked: our own site first, then by round trip, servers that are down last. A
  * server in our site is asked first even if it is busy; if it does not answer soon, the next one is asked as
- * well. */
-static nsec_t distance(struct file *f, unsigned i, server_id_t s)
+ * well. Several in our site take turns from block to block. */
+static nsec_t distance(struct file *f, uint64_t no, unsigned i, server_id_t s)
 {
 	struct volume *v = f->v;
 	nsec_t rtt = peer_rtt(v, s);
@@ -61,7 +62,7 @@ static nsec_t distance(struct file *f, unsigned i, server_id_t s)
 	if (peer_unwell(v, s))
 		return NSEC_NEVER;
 	if (f->blocks.site[i] == v->config.site)
-		return 0;
+		return file_list_varies(f) ? (nsec_t)((no % REPLICAS + i) % REPLICAS) : 0;
 	return rtt ? rtt : NSEC_SEC;
 }
 
@@ -79,8 +80,8 @@ unsigned replicas_by_nearness(struct file *f, uint64_t no, unsigned order[REPLIC
 
 		if (mask >> i & 1)
 			continue;
-		while (at > 0 && distance(f, order[at - 1], server[order[at - 1]]) >
-				     distance(f, i, server[i])) {
+		while (at > 0 && distance(f, no, order[at - 1], server[order[at - 1]]) >
+				     distance(f, no, i, server[i])) {
 			order[at] = order[at - 1];
 			at--;
 		}

@@ -1,7 +1,7 @@
-/* Which blocks of [first, last] exist, and in which version. All servers of the file's three sites are
+/* Which blocks of [first, last] exist, and in which version. All servers of the file's sites are
  * asked. The scan ends as soon as a clean replica has spoken for each block of the range: either one site
- * without a stale bit there, all of whose servers answered, or two such sites in which no block is stale
- * in both. Nothing is inferred from a server that did not answer. */
+ * without a stale bit there, all of whose servers answered, or so many servers that no block is stale on all
+ * of them. Nothing is inferred from a server that did not answer. */
 #include <stdlib.h>
 
 #include "access-server/volume/blocks/writer.h"
@@ -107,10 +107,18 @@ static bool site_clean(struct scan *s, unsigned i)
 	return true;
 }
 
+static bool is_missing(const void *scan, server_id_t id)
+{
+	const struct scan *s = scan;
+
+	for (unsigned k = 0; k < s->servers; k++)
+		if (s->server[k].id == id)
+			return !s->server[k].answered;
+	return true;
+}
+
 static bool enough(struct scan *s)
 {
-	unsigned full = 0;
-
 	for (unsigned i = 0; i < REPLICAS; i++) {
 		bool all = true, any = false, lagged = false;
 
@@ -120,15 +128,12 @@ static bool enough(struct scan *s)
 				all = all && s->server[k].answered;
 				lagged = lagged || (s->server[k].lagged >> i & 1);
 			}
-		if (!any || !all)
-			continue;
-		full++;
 		/* If the site had a stale bit when it answered, the answer is incomplete, even if the bit was
 		 * cleared since. */
-		if (!lagged && site_clean(s, i))
+		if (any && all && !lagged && site_clean(s, i))
 			return true;
 	}
-	return full >= 2;
+	return !(slot_sets_without(slots_left(file_layout(s->f), is_missing, s), s->masks) & slot_set(0));
 }
 
 static void quiet(struct scan *s)
@@ -177,6 +182,7 @@ static bool on_list(struct rpc *rpc, const struct msg *m)
 	ss->rpc = NULL;
 	rpc_cancel(rpc);
 	take_entries(ss, r);
+	s->masks |= stale_masks(&f->blocks.stale, s->first, s->last);
 	for (unsigned i = 0; i < REPLICAS; i++)
 		if ((ss->sites >> i & 1) && !site_clean(s, i))
 			ss->lagged |= 1u << i;

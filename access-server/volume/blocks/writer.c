@@ -1,4 +1,4 @@
-/* Records: numbered writes on their way to three replicas.
+/* Records: numbered writes on their way to the replicas.
  *
  * Invariants (traps A5, A6, A12, B7):
  * - bytes and number of a record are fixed before its first send to anybody; only records that
@@ -6,10 +6,10 @@
  * - a replica gets the records of a block in order; each names its predecessor;
  * - `durable[i]` is what replica i itself acknowledged; a replica with a stale bit counts for
  *   nothing, whatever it acknowledges;
- * - a record is *flushed* when two replicas that count together (map_pair_counts) have it, *settled*
+ * - a record is *flushed* when the replicas that have it contain a quorum (file_counted()), *settled*
  *   when every replica without a stale bit has it; records are freed, in order, when settled;
- * - a stale bit is set only for a block whose oldest record is flushed by the other two, and
- *   stale_set() refuses a second one: then the data stays, and callers wait for room. */
+ * - a stale bit is set only for a block whose oldest record is flushed, and whose other replicas contain
+ *   a quorum: otherwise the data stays, and callers wait for room. */
 #include "access-server/volume/blocks/writer.h"
 
 #define RECORD_OVERHEAD 256
@@ -111,7 +111,7 @@ static void block_make_dirty(struct block *b)
 	v->blocks.clean_n--;
 	DL_APPEND(v->blocks.dirty, b);
 	v->blocks.dirty_n++;
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < REPLICAS && b->server[i]; i++)
 		b->wait[i] = peer_resend_after(v, b->server[i]);
 }
 
@@ -367,23 +367,30 @@ static bool all_have(struct block *b, const struct record *r, uint8_t stale)
 	return true;
 }
 
-static bool pair_has(struct block *b, const struct record *r, uint8_t stale)
+static unsigned slots_with(const struct record *r, uint8_t stale)
 {
-	struct file *f = b->f;
+	unsigned slots = 0;
+
+	for (unsigned i = 0; i < REPLICAS; i++)
+		slots |= (unsigned)acked(r->b, i, r) << i;
+	return slots & ~(unsigned)stale;
+}
+
+unsigned record_slots(const struct record *r)
+{
+	return slots_with(r, block_stale(r->b->f, r->b));
+}
+
+static bool quorum_has(struct block *b, const struct record *r, uint8_t stale)
+{
+	const unsigned slots = slots_with(r, stale);
 
 	if (PLANTED(VOLUME_BUG_FLUSH_ALL) && !all_have(b, r, stale))
 		return false;
-	for (unsigned i = 0; i < REPLICAS; i++) {
-		if ((stale >> i & 1) || !acked(b, i, r))
-			continue;
-		if (PLANTED(VOLUME_BUG_FLUSH_ONE))
-			return true;
-		for (unsigned j = i + 1; j < REPLICAS; j++)
-			if (!(stale >> j & 1) && acked(b, j, r) &&
-			    (map_pair_counts(f->blocks.site, i, j) || PLANTED(VOLUME_BUG_SAME_SITE)))
-				return true;
-	}
-	return false;
+	if ((slots && PLANTED(VOLUME_BUG_FLUSH_ONE)) ||
+	    (slots_count(slots) > 1 && PLANTED(VOLUME_BUG_SAME_SITE)))
+		return true;
+	return slots_contain(slots, file_counted(b->f));
 }
 
 /* Somebody else wants the file. A replica with which the writer has kept pace gets the time for its backlog, as
@@ -421,7 +428,8 @@ static uint8_t mark_laggards(struct block *b, uint8_t stale)
 	for (unsigned i = 0; i < REPLICAS; i++) {
 		if ((stale >> i & 1) || acked(b, i, b->records) || !give_up_on(b, i))
 			continue;
-		if (stale || stale_set(&f->blocks.stale, b->no, b->no, i) < 0)
+		if ((!slots_contain(~(stale | 1u << i), file_counted(f)) && !PLANTED(VOLUME_BUG_SAME_SITE)) ||
+		    !lag_mark_stale(f, b->no, i))
 			continue;
 		stale |= (uint8_t)(1u << i);
 		resync_schedule(f, NSEC_SEC);
@@ -467,7 +475,7 @@ static bool settle(struct block *b)
 	struct record *r;
 	bool progress = false;
 
-	for (r = first_unflushed(b); r && pair_has(b, r, stale); r = r->next) {
+	for (r = first_unflushed(b); r && quorum_has(b, r, stale); r = r->next) {
 		r->flushed = true;
 		r->flushed_at = f->v->now;
 		backlog_flushed(&f->blocks.backlog, r->charged, f->v->now);
@@ -481,7 +489,7 @@ static bool settle(struct block *b)
 	while ((r = b->records) && r->flushed && !b->retain && all_have(b, r, stale)) {
 		b->freed = r->version;
 		backlog_settled(&f->blocks.backlog, r->charged, f->v->now);
-		if (!stale)
+		if (!(stale & file_slots(f)))
 			backlog_all_answered(&f->blocks.backlog, f->v->config.backlog_bytes);
 		record_free(r);
 		progress = true;

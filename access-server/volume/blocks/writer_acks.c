@@ -138,7 +138,7 @@ static bool on_refusal(struct block *b, unsigned i, const struct msg_write_reply
 		/* Part of a page with a wrong checksum was to be written. The replica needs the whole
 		 * block. */
 		b->want_stale |= (uint8_t)(1u << i);
-		b->stuck = b->stuck || on_lost_page(b, r->asked);
+		b->stuck = b->stuck || file_slots(f) == 1 || on_lost_page(b, r->asked);
 		lag_note_bad(f, b->no, b->server[i], PAGE_UNKNOWN);
 		return true;
 	case STATUS_OK:
@@ -175,7 +175,11 @@ static bool on_refusal(struct block *b, unsigned i, const struct msg_write_reply
 
 static bool hopeless(const struct block *b)
 {
-	return __builtin_popcount(b->ahead) >= 2 || b->stuck;
+	const struct file *f = b->f;
+
+	if (!file_list_varies(f))
+		return slots_count(b->ahead) >= 2 || b->stuck;
+	return !slots_contain(~(unsigned)b->ahead, f->blocks.usual | file_counted(f)) || b->stuck;
 }
 
 static void on_reply(struct block *b, unsigned i, const struct msg *m)

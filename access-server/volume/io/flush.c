@@ -1,7 +1,7 @@
 /* FSYNC, SYNC, and all others that wait until what was written is durable (promise P1).
  *
  * A flush point is a number n of the file. It is passed when file_blocks.unflushed has nothing up to n: every
- * record up to it is on two replicas that count together. A flush that can no longer succeed has lost its
+ * record up to it is on a quorum of replicas. A flush that can no longer succeed has lost its
  * handles: file_fail() answers EIO, now and to every later call (trap A9a). */
 #include "access-server/volume/io/ops.h"
 

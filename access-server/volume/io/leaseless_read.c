@@ -270,7 +270,7 @@ static void piece_start(struct leaseless_piece *p, const struct versions *versio
 		one_less(p->op);
 		return;
 	}
-	p->asked = PLANTED(LEASELESS_BUG_STALE) ? 0 : p->block.stale;
+	p->asked = (PLANTED(LEASELESS_BUG_STALE) ? 0 : p->block.stale) | slots_in_site(f->blocks.site, 0);
 	if (!file_place(f, p->no, p->server))
 		p->asked = (1u << REPLICAS) - 1; /* the map is still being fetched */
 	p->timer.fire = on_silence;

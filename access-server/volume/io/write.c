@@ -1,5 +1,5 @@
 /* WRITE: a request becomes records as soon as everything for it is there at once: the versions of
- * its blocks, promised space on two replicas of each (trap B7), and room in the buffer (buffer.c). Until
+ * its blocks, promised space on a quorum of each (trap B7), and room in the buffer (buffer.c). Until
  * then it waits and keeps no state, so a recall finds nothing half done. */
 #include "access-server/volume/io/ops.h"
 
@@ -29,7 +29,7 @@ static int space_ready(struct file *f, uint64_t off, uint64_t end)
 		struct block *b = block_find(f, no);
 		uint8_t stale = block_stale(f, b);
 
-		rc = space_check(f->v, b->server, stale, block_cost(p.off, p.len));
+		rc = space_check(f, b->server, stale, block_cost(p.off, p.len));
 		all = MIN(all, rc);
 		if ((no + 1) * bytes < end)
 			space_claim(f->v, b->server, stale, block_cost(p.off, p.len));
@@ -69,7 +69,7 @@ void write_ahead(struct file *f)
 	for (struct vol_req *req = f->engine.waiting; req; req = rs(req)->next) {
 		if (req->op != VOL_WRITE || !file_place(f, req->off / file_block_bytes(f), server))
 			continue;
-		for (unsigned i = 0; i < REPLICAS; i++)
+		for (unsigned i = 0; i < REPLICAS && server[i]; i++)
 			space_want(f->v, peer_get(f->v, server[i]), 0);
 		return;
 	}

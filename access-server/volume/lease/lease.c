@@ -122,6 +122,8 @@ static void take_grant(struct file *f, const struct msg_r_lease *r)
 	lag_reset(f);
 	placement_new(f, r);
 	inode_granted(f, r);
+	quorums_lease_ends(f);
+	quorums_from_catalog(f, r->granted == LEASE_EXCLUSIVE ? r->quorums : 0);
 	killpriv_known(f);
 	f->lease.epoch = r->epoch;
 	if (f->lease.epoch > f->lease.above)
@@ -386,6 +388,7 @@ static void drop(struct file *f)
 	lease_move(f, f->lease.phase == PHASE_RECLAIM ? PHASE_RECLAIM : PHASE_IDLE, LEASE_NONE);
 	recovery_lease_ends(f);
 	repair_lease_ends(f);
+	quorums_lease_ends(f);
 	scans_abort(f);
 	reads_abort(f);
 	blocks_lease_ends(f);

@@ -72,7 +72,8 @@ static void drain_start(struct file *f)
  * page can reach other sites later. */
 static void inval_held(struct file *f)
 {
-	bool needs_repair = f->blocks.no_room && f->blocks.unflushed && block_stale(f, f->blocks.unflushed->b);
+	bool needs_repair = f->blocks.no_room && f->blocks.unflushed &&
+	                    block_stale(f, f->blocks.unflushed->b) & file_slots(f);
 	bool held = (f->recovery.partial && f->engine.waiting) || space_waits(f) || needs_repair ||
 	            reads_since(f, f->v->now - INVAL_HELD_FOR);
 

@@ -198,6 +198,10 @@ static void on_reclaim(struct session_call *c, const struct msg *m)
 	}
 	lease_set_phase(f, PHASE_IDLE);
 	f->lease.next_tried = false;
+	if (f->lease.mode == LEASE_EXCLUSIVE) {
+		quorums_from_catalog(f, m->r_lease.quorums);
+		file_settle(f);
+	}
 	deleg_doubt_ends(f);
 	if (f->lease.role != RECLAIM_ANY)
 		uses_forget(f);

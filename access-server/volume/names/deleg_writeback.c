@@ -407,6 +407,8 @@ bool deleg_may_go(void *ctx, const struct msg *m)
 	case REQUEST_op_hold:
 	case REQUEST_op_creates:
 	case REQUEST_op_releases:
+	case REQUEST_op_quorums:
+	case REQUEST_op_machine:
 		break;
 	}
 	return true;

@@ -1,10 +1,10 @@
 /* Recovery: the last holder ended uncleanly, and this grant has a new epoch E (traps A1, A2, A3, A7).
  *
- *   GATHER  SEAL(E) to every core server of the file's three sites, LIST from each that is sealed and
- *           complete. A server counts only then. When no block can lack two of its three, a last
+ *   GATHER  SEAL(E) to every core server of the file's sites, LIST from each that is sealed and
+ *           complete. A server counts only then. When every block can be decided, a last
  *           server gets 150 ms; when some do, the others go on without them after 300 ms.
- *   COPY    per block the highest rank among the servers that count; if only one has it (or the ones
- *           that have it do not count together), it is copied whole to another   (recovery_decide.c)
+ *   COPY    per block the highest rank among the servers that count; if those that have it
+ *           contain no quorum, it is copied whole to another (recovery_decide.c)
  *   ATTR    the attribute record: size, times, the pending trim
  *   CLOSE   `closed` = E durable on them, except for blocks on which a server is not proven equal, and
  *           for every block below the size that waits, with a record or without
@@ -13,15 +13,15 @@
  * - seals count per block, never per site;
  * - a winner, once decided in this epoch, is never decided again: if the servers it was decided with
  *   go away before it is closed, the lease is given back unclean and another epoch recovers;
- * - nothing is served before its block is closed on two replicas that count together;
- * - every replica outside the pair is stale (a bit, or its server is in file_blocks.unsynced) until compared;
+ * - nothing is served before its block is closed on a listed quorum (recovery_quorums.c);
+ * - every other replica is stale (a bit, or its server is in file_blocks.unsynced) until compared;
  * - a server without the file (a new disk) counts for nothing, unless the operator accepted what is lost
  *   (file_recovery.accept): then it counts as one that never had a block of which it has no record, once some
  *   site has
  *   all its servers here with what they had, and the others had time to come; it gets a copy of every block
  *   before that is served, so that from then on all is as ever;
- * - a block with fewer than two known replicas waits, and while there is one the file is unclean and
- *   does not grow. Above the size there is nothing flushed to wait for: the record has two replicas.
+ * - a block with too few known replicas waits, and while there is one the file is unclean and
+ *   does not grow. Above the size there is nothing flushed to wait for: the record was decided.
  *   Blocks that wait are named one by one, so a file of very many blocks waits as a whole. */
 #include <stdlib.h>
 
@@ -40,45 +40,12 @@ struct rec_server *rec_server(struct recovery *r, server_id_t id)
 	return NULL;
 }
 
-bool rec_pair(struct file *f, unsigned mask)
-{
-	for (unsigned i = 0; i < REPLICAS; i++)
-		for (unsigned j = i + 1; j < REPLICAS; j++)
-			if ((mask >> i & 1) && (mask >> j & 1) &&
-			    (map_pair_counts(f->blocks.site, i, j) || PLANTED(VOLUME_BUG_SAME_SITE)))
-				return true;
-	return false;
-}
-
 void rec_progress(struct recovery *r)
 {
 	timer_set(r->f->v, &r->deadline, r->f->v->now + NO_PROGRESS);
 }
 
 /* --- GATHER --- */
-
-static bool counts(const struct rec_server *s)
-{
-	return rec_open(s) || s->state == REC_CLOSED;
-}
-
-/* True if some blocks might have no two counting (or closed) replicas that count together. A single missing
- * server has only one replica of each block, even if its site has two. */
-static bool some_wait(struct recovery *r, bool closed)
-{
-	unsigned sites = 0, missing = 0;
-
-	for (unsigned k = 0; k < r->servers; k++)
-		if (closed ? r->server[k].state != REC_CLOSED : !counts(&r->server[k])) {
-			sites |= r->server[k].sites;
-			missing++;
-		}
-	if (missing == 1)
-		sites &= ~(sites - 1);
-	if (missing <= 1 && PLANTED(VOLUME_BUG_ONE_MISSING))
-		return false;
-	return !rec_pair(r->f, ((1u << REPLICAS) - 1) & ~sites);
-}
 
 /* Planted bug: one answer from each of two sites is taken for a majority of every block. */
 bool rec_sites_sealed(struct recovery *r)
@@ -88,12 +55,12 @@ bool rec_sites_sealed(struct recovery *r)
 	if (!PLANTED(VOLUME_BUG_SEAL_SITES))
 		return false;
 	for (unsigned k = 0; k < r->servers; k++)
-		if (counts(&r->server[k]))
+		if (rec_counts(&r->server[k]))
 			sites |= r->server[k].sites;
 	return __builtin_popcount(sites) >= 2;
 }
 
-static bool attr_has_two(struct recovery *r)
+static bool attr_is_decided(struct recovery *r)
 {
 	server_id_t server[REPLICAS];
 	unsigned mask = 0;
@@ -103,10 +70,10 @@ static bool attr_has_two(struct recovery *r)
 	for (unsigned i = 0; i < REPLICAS; i++) {
 		struct rec_server *s = rec_server(r, server[i]);
 
-		if (s && counts(s))
+		if (s && rec_counts(s))
 			mask |= 1u << i;
 	}
-	return rec_pair(r->f, mask);
+	return rec_decides(r->f, mask);
 }
 
 static bool attr_all_told(struct recovery *r)
@@ -118,7 +85,7 @@ static bool attr_all_told(struct recovery *r)
 	for (unsigned i = 0; i < REPLICAS; i++) {
 		struct rec_server *s = rec_server(r, server[i]);
 
-		if (s && !counts(s) && s->state != REC_BLANK)
+		if (s && !rec_counts(s) && s->state != REC_BLANK)
 			return false;
 	}
 	return true;
@@ -137,7 +104,7 @@ void rec_attr_wait(struct recovery *r)
 
 bool rec_partial(struct recovery *r)
 {
-	return some_wait(r, false) && !rec_sites_sealed(r);
+	return rec_some_wait(r, false) && !rec_sites_sealed(r);
 }
 
 /* True if the file has too many blocks to recover without the missing servers. A CLOSE has to name every
@@ -151,7 +118,7 @@ static bool too_large(struct recovery *r, uint64_t size)
 		const struct rec_server *s = &r->server[k];
 
 		blocks = MAX(blocks, s->left);
-		for (unsigned i = s->n; i > 0 && counts(s); i--)
+		for (unsigned i = s->n; i > 0 && rec_counts(s); i--)
 			if (s->entry[i - 1].no != BLOCK_ATTR) {
 				blocks = MAX(blocks, s->entry[i - 1].no + 1);
 				break;
@@ -163,12 +130,12 @@ static bool too_large(struct recovery *r, uint64_t size)
 /* True if all servers of one replica are here and complete, so that there is a copy of every block. */
 static bool one_is_left(const struct recovery *r)
 {
-	for (unsigned i = 0; i < REPLICAS; i++) {
+	for (unsigned i = 0; i < REPLICAS && r->f->blocks.site[i]; i++) {
 		bool whole = true;
 
 		for (unsigned k = 0; k < r->servers; k++)
 			if (r->server[k].sites >> i & 1)
-				whole = whole && counts(&r->server[k]) && r->server[k].complete;
+				whole = whole && rec_counts(&r->server[k]) && r->server[k].complete;
 		if (whole)
 			return true;
 	}
@@ -183,8 +150,13 @@ void rec_consider(struct recovery *r)
 	if (r->phase != REC_GATHER)
 		return;
 	for (unsigned k = 0; k < r->servers; k++)
-		all = all && (counts(&r->server[k]) || r->server[k].state == REC_BLANK);
-	if ((!attr_has_two(r) && !rec_sites_sealed(r)) || (r->f->recovery.attr_wait_all && !attr_all_told(r)))
+		all = all && (rec_counts(&r->server[k]) || r->server[k].state == REC_BLANK);
+	if (rec_widens(r)) {
+		timer_stop(v, &r->patience);
+		return;
+	}
+	if ((!attr_is_decided(r) && !rec_sites_sealed(r)) ||
+	    (r->f->recovery.attr_wait_all && !attr_all_told(r)))
 		return;
 	if (r->f->recovery.accept && !one_is_left(r) && !PLANTED(VOLUME_BUG_ACCEPT_EMPTY))
 		return;
@@ -193,7 +165,7 @@ void rec_consider(struct recovery *r)
 	} else if (all) {
 		timer_stop(v, &r->patience);
 		rec_decide(r);
-	} else if (!some_wait(r, false)) {
+	} else if (!rec_some_wait(r, false)) {
 		timer_set_sooner(v, &r->patience, v->now + PATIENCE);
 	} else if (!r->patience.slot && !r->f->recovery.whole && !too_large(r, 0)) {
 		timer_set(v, &r->patience, v->now + PATIENCE_PARTIAL);
@@ -213,6 +185,8 @@ static bool on_seal(struct rpc *rpc, const struct msg *m)
 	s->rpc = NULL;
 	rpc_cancel(rpc);
 	s->complete = r->complete;
+	if (PLANTED(VOLUME_BUG_BLANK_MEETS))
+		f->recovery.accept |= !r->complete;
 	if (r->complete || f->recovery.accept) {
 		rec_list(s);
 		return true;
@@ -280,13 +254,13 @@ struct recovery *recovery_adopt(struct file *f)
 		if (r->server[k].state != REC_CLOSED)
 			lag_add_unsynced(f, r->server[k].id);
 	HASH_ITER(hh, r->blocks, rb, next)
-		for (unsigned i = 0; !rb->waits && i < REPLICAS; i++)
+		for (unsigned i = 0; !rb->waits && i < REPLICAS && rb->server[i]; i++)
 			if (!(rb->good >> i & 1) && !lag_unsynced(f, rb->server[i]) &&
 			    !lag_mark_stale(f, rb->no, i))
 				lag_add_unsynced(f, rb->server[i]);
 	f->recovery.run = NULL;
 	f->recovery.whole = f->recovery.attr_wait_all = false;
-	f->recovery.partial = f->recovery.refused_n > 0 || (some_wait(r, true) && !rec_sites_sealed(r));
+	f->recovery.partial = f->recovery.refused_n > 0 || (rec_some_wait(r, true) && !rec_sites_sealed(r));
 	lag_set_unclean(f, f->recovery.partial);
 	inode_recovered(f, &r->attr);
 	return r;
@@ -419,7 +393,7 @@ static void attr_ask(struct recovery *r)
 	}
 	/* Older records are only used if the newest one cannot be read anywhere. */
 	r->attr_lost = (rb->good & ~r->attr_tried) == 0;
-	if (r->attr_lost && !f->recovery.attr_wait_all && rb->known != (1u << REPLICAS) - 1) {
+	if (r->attr_lost && !f->recovery.attr_wait_all && rb->known != file_slots(f)) {
 		rec_attr_wait(r);
 		return;
 	}
@@ -440,13 +414,13 @@ static void attr_ask(struct recovery *r)
 
 /* --- CLOSE --- */
 
-/* True if every decided block is closed on two replicas that count together. This must also hold for blocks
+/* True if every decided block is closed on a quorum. This must also hold for blocks
  * without a record, so servers that have not answered may only be in one site. */
 static bool closed_enough(struct recovery *r)
 {
 	struct rec_block *rb, *next;
 
-	if (some_wait(r, true))
+	if (rec_some_wait(r, true))
 		return false;
 	HASH_ITER(hh, r->blocks, rb, next) {
 		unsigned mask = 0;
@@ -457,7 +431,7 @@ static bool closed_enough(struct recovery *r)
 			if ((rb->good >> i & 1) && s && s->state == REC_CLOSED)
 				mask |= 1u << i;
 		}
-		if (!rb->waits && !rec_pair(r->f, mask))
+		if (!rb->waits && !rec_holds(r->f, mask))
 			return false;
 	}
 	return true;
@@ -523,10 +497,10 @@ static uint32_t waiting_blocks(struct recovery *r, server_id_t id, uint8_t **byt
 		for (unsigned i = 0; i < REPLICAS; i++) {
 			struct rec_server *s = rec_server(r, server[i]);
 
-			known |= s && counts(s) ? 1u << i : 0;
+			known |= s && rec_counts(s) ? 1u << i : 0;
 			mine |= server[i] == id;
 		}
-		if (!mine || rec_pair(f, known))
+		if (!mine || rec_decides(f, known))
 			continue;
 		*bytes = mem_resize(*bytes, n + added + 1, 8);
 		put_u64le(*bytes + 8 * (n + added++), no);
@@ -624,6 +598,8 @@ void recovery_start(struct file *f)
 		return; /* the file's step calls this again when the map is here */
 	CHECK(!f->recovery.run && !f->blocks.records);
 	f->recovery.refused_n = 0;
+	f->recovery.closes = file_list(f);
+	f->recovery.meets = f->recovery.accept ? 0 : file_list(f);
 	r = f->recovery.run = mem_new(sizeof(*r));
 	r->f = f;
 	r->patience.fire = on_patience;
@@ -652,6 +628,7 @@ void recovery_free(struct recovery *r)
 	timer_stop(r->f->v, &r->patience);
 	timer_stop(r->f->v, &r->deadline);
 	timer_stop(r->f->v, &r->turn);
+	timer_stop(r->f->v, &r->widen);
 	rpc_cancel(r->attr_rpc);
 	while (r->copies) {
 		struct copy *c = r->copies;
@@ -712,7 +689,7 @@ static bool is_refused(const struct file *f, uint64_t no)
 	return false;
 }
 
-/* True if fewer than two of the block's servers took part in recovery, so that it waits for another one. */
+/* True if too few of the block's servers took part in recovery, so that it waits for another one. */
 bool recovery_block_waits(struct file *f, uint64_t no)
 {
 	server_id_t server[REPLICAS];
@@ -720,10 +697,10 @@ bool recovery_block_waits(struct file *f, uint64_t no)
 
 	if (!f->recovery.partial || !file_place(f, no, server))
 		return false;
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < REPLICAS && server[i]; i++)
 		if (!lag_unsynced(f, server[i]))
 			mask |= 1u << i;
-	return !rec_pair(f, mask) || is_refused(f, no);
+	return !rec_decides(f, mask) || is_refused(f, no);
 }
 
 bool recovery_refuses(const struct file *f, uint64_t off, uint64_t end)

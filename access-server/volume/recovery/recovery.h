@@ -10,6 +10,8 @@
 
 struct file_recovery {
 	struct recovery *run; /* NULL: none is running */
+	slot_sets_t meets;    /* the list that came with the grant: it decides with slots that meet this, */
+	slot_sets_t closes;   /* ... and contain one of these quorums */
 	bool partial;         /* some blocks wait for servers that were missing */
 	uint64_t *refused;    /* blocks whose newest version is on one server only, and unreadable */
 	unsigned refused_n;

@@ -1,5 +1,5 @@
 /* Recovery, the decision: for each block the highest rank (closed, epoch, n) among the servers that
- * count, and a second replica for it where there is none (trap A1). */
+ * count, and a quorum for it where there is none (trap A1). */
 #include "access-server/volume/recovery/recovery_run.h"
 
 #define COPYING_MAX 8
@@ -50,7 +50,7 @@ static void judge(struct recovery *r, struct rec_block *rb)
 		}
 		first = false;
 	}
-	rb->waits = !rec_pair(r->f, rb->known);
+	rb->waits = !rec_decides(r->f, rb->known);
 	if (rb->waits && rec_sites_sealed(r))
 		rb->waits = false;
 	/* Replicas with the same version have the same bytes, since these are fixed before a record is
@@ -60,19 +60,23 @@ static void judge(struct recovery *r, struct rec_block *rb)
 			rb->good |= 1u << i;
 }
 
-#define ALL_REPLICAS ((1u << REPLICAS) - 1)
+/* True if these slots alone may have confirmed a flush (trap R7). */
+static bool may_have_flushed(const struct recovery *r, unsigned slots)
+{
+	return slots_contain(slots, r->f->recovery.meets) && !PLANTED(VOLUME_BUG_ALONE_UNFLUSHED);
+}
 
-/* For a winner that only one server has, with a page that it cannot read. If both others count, this version
- * was never flushed and never served after a recovery, and may be dropped like any unsynced write. If one is
- * missing nobody can tell, and the block waits until all three are here. But the attribute record cannot wait
- * for a server that will never have it again, because its disk is new. */
+/* For a winner that only one server has, with a page that it cannot read. If all others count and it is no
+ * quorum, this version was never flushed and never served after a recovery, and may be dropped like any
+ * unsynced write. If one is missing nobody can tell, and the block waits until all three are here. But the
+ * attribute record cannot wait for a server that will never have it again, because its disk is new. */
 static bool passed_over(struct recovery *r, struct rec_block *rb, unsigned from)
 {
-	bool tells = rb->known == ALL_REPLICAS || (rb->no == BLOCK_ATTR && r->f->recovery.attr_wait_all);
+	bool tells = rb->known == file_slots(r->f) || (rb->no == BLOCK_ATTR && r->f->recovery.attr_wait_all);
 
-	if (!tells || rb->good != 1u << from)
+	if (!tells || rb->good != 1u << from || may_have_flushed(r, rb->good))
 		return false;
-	r->attr_doubt = r->attr_doubt || rb->known != ALL_REPLICAS;
+	r->attr_doubt = r->attr_doubt || rb->known != file_slots(r->f);
 	rb->unreadable |= 1u << from;
 	judge(r, rb);
 	return true;
@@ -82,7 +86,7 @@ static bool passed_over(struct recovery *r, struct rec_block *rb, unsigned from)
  * three servers. The rest of the file can be used. */
 static bool refused(struct recovery *r, struct rec_block *rb)
 {
-	if (rb->no == BLOCK_ATTR || rb->known == ALL_REPLICAS || r->f->recovery.refused_n == REFUSED_MAX)
+	if (rb->no == BLOCK_ATTR || rb->known == file_slots(r->f) || r->f->recovery.refused_n == REFUSED_MAX)
 		return false;
 	rb->waits = true;
 	recovery_refuse(r->f, rb->no);
@@ -106,20 +110,21 @@ static bool copy_missing(struct recovery *r, const struct rec_block *rb)
 {
 	if (rb->waits)
 		return false;
-	return (rb->must & ~rb->good) || (!rec_pair(r->f, rb->good) && rec_pair(r->f, rb->known));
+	return (rb->must & ~rb->good) || (!rec_holds(r->f, rb->good) && rec_holds(r->f, rb->known));
 }
 
+/* A slot that completes a quorum, or else any of a quorum that is here. */
 static unsigned target(struct recovery *r, const struct rec_block *rb)
 {
-	unsigned to = 0;
+	const unsigned lacking = rb->known & ~rb->good;
 
 	if (rb->must & ~rb->good)
 		return (unsigned)__builtin_ctz(rb->must & ~rb->good);
-	while (to < REPLICAS && (!(rb->known >> to & 1) || (rb->good >> to & 1) ||
-	                         !rec_pair(r->f, rb->good | 1u << to)))
-		to++;
-	CHECK(to < REPLICAS);
-	return to;
+	for (unsigned to = 0; to < REPLICAS; to++)
+		if ((lacking >> to & 1) && rec_holds(r->f, rb->good | 1u << to))
+			return to;
+	CHECK(lacking);
+	return (unsigned)__builtin_ctz(lacking);
 }
 
 /* Uses another replica with the winner as the source, if there is one. */
@@ -179,11 +184,11 @@ static void copy_block(struct recovery *r, struct rec_block *rb)
 	c->from = rb->source;
 	c->to = target(r, rb);
 	CHECK(c->from != c->to && (rb->good >> c->from & 1));
-	/* If two replicas have this version it may have been flushed, so older data is obsolete, and an
-	 * unreadable page may be lost. If only one has it, it may be an unsynced write: then old pages are
-	 * kept as long as that is uncertain. */
-	c->spare = (uint8_t)(ALL_REPLICAS & ~(1u << c->from | 1u << c->to));
-	c->may_lose = (rb->good & (rb->good - 1)) != 0;
+	/* If two replicas or a quorum have this version it may have been flushed, so older data is obsolete,
+	 * and an unreadable page may be lost. If only one has it, it may be an unsynced write: then old pages
+	 * are kept as long as that is uncertain. */
+	c->spare = (uint8_t)(file_slots(r->f) & ~(1u << c->from | 1u << c->to));
+	c->may_lose = slots_count(rb->good) > 1 || may_have_flushed(r, rb->good);
 	c->closed = PLANTED(VOLUME_BUG_NO_CLOSE) ? 0 : r->f->lease.epoch;
 	c->done = on_copied;
 	c->ctx = r;

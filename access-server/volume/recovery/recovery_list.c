@@ -202,6 +202,8 @@ static bool left_pages(const struct recovery *r, unsigned replica, uint64_t *pag
 	unsigned replicas = 1; /* of each block in this site */
 
 	*pages = 0;
+	if (!r->f->blocks.site[replica])
+		return false;
 	for (unsigned k = 0; k < r->servers; k++) {
 		const struct rec_server *s = &r->server[k];
 

@@ -75,6 +75,8 @@ struct recovery {
 	struct copy *copies;
 	unsigned copying;
 	struct vol_timer patience;  /* ends the waiting for servers that may still answer */
+	struct vol_timer widen;     /* looks again whether the servers that are here need another quorum, */
+	nsec_t widen_at;            /* ... which is asked for from then on */
 	struct vol_timer deadline;  /* without progress until then another epoch has to begin */
 	struct attr_record attr;
 	struct rpc *attr_rpc;
@@ -91,6 +93,20 @@ static inline bool rec_open(const struct rec_server *s)
 {
 	return s->state == REC_READY || s->state == REC_EMPTY;
 }
+
+static inline bool rec_counts(const struct rec_server *s)
+{
+	return rec_open(s) || s->state == REC_CLOSED;
+}
+
+/* --- recovery_quorums.c --- */
+
+bool rec_holds(const struct file *f, unsigned slots);   /* a block may be closed on these */
+bool rec_decides(const struct file *f, unsigned slots); /* ... and they also have all that was flushed */
+/* True if some blocks might not be decided by the servers that count, or by those that are closed. */
+bool rec_some_wait(struct recovery *r, bool closed);
+/* Before the decision. True while it has to wait for another quorum; rec_consider() is called again. */
+bool rec_widens(struct recovery *r);
 
 /* --- recovery_list.c --- */
 void rec_list(struct rec_server *s);   /* calls rec_consider() when the server has told its blocks */
@@ -113,12 +129,12 @@ struct rec_server *rec_server(struct recovery *r, server_id_t id);
 void rec_decide(struct recovery *r);   /* takes over the lists, decides the blocks, and starts copying */
 void rec_decide_more(struct recovery *r); /* the same for blocks that were listed since */
 void rec_copy_some(struct recovery *r);
-/* Every block is on two replicas that count together: begins the next phase. */
+/* Every block is on a quorum: begins the next phase. */
 void rec_copied(struct recovery *r);
 void rec_progress(struct recovery *r); /* puts off the deadline */
 bool rec_sites_sealed(struct recovery *r); /* for the planted bug of trap A3 */
 /* Ends this recovery; the next one waits for all servers that may have the record. */
 void rec_attr_wait(struct recovery *r);
-bool rec_pair(struct file *f, unsigned mask); /* true if two replicas in `mask` count together */
+
 void recovery_fail(struct file *f); /* ends the recovery; the lease is released, and the next holder recovers */
 void recovery_free(struct recovery *r);

@@ -68,7 +68,7 @@ static bool has_replica(const struct file *f, uint16_t site)
 bool move_go(struct file *f)
 {
 	if (!f->repair.to_move.wanted || f->lease.phase != PHASE_IDLE || f->lease.recalled ||
-	    fill_others_lag(f))
+	    move_others_lag(f))
 		return false;
 	if (f->blocks.site[0] == f->repair.to_move.from && f->repair.to_move.to != f->repair.to_move.from &&
 	    has_replica(f, f->repair.to_move.to)) {
@@ -192,8 +192,7 @@ static bool can_follow(struct file *f)
 	uint16_t here = f->v->config.site, sites[REPLICAS] = {here, f->blocks.site[1], f->blocks.site[2]};
 	server_id_t server[REPLICAS];
 
-	if (f->blocks.site[0] == f->blocks.site[1] || f->blocks.site[0] == f->blocks.site[2] ||
-	    f->blocks.site[1] == f->blocks.site[2])
+	if (!sites_distinct(f->blocks.site))
 		return false;
 	for (unsigned i = 1; i < REPLICAS; i++)
 		if (f->blocks.site[i] == here)

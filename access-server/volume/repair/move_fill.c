@@ -1,4 +1,4 @@
-/* Makes a replica that is about to move whole at its new place, beside the three that count. Then the
+/* Makes a replica that is about to move whole at its new place, beside those that count. Then the
  * release of the lease moves it (hint-server/catalog/op_move.c).
  *
  * The holder of the exclusive lease does this, while no replica of the file lags except the one that
@@ -30,16 +30,14 @@
 
 struct target {
 	server_id_t id;
+	uint16_t site;
 	bool listed;              /* from now on its missing blocks are noted in `lacks` */
 	struct stale_map lacks;   /* only bit 0 is used */
 };
 
 struct fill {
 	struct file *f;
-	const struct map *map;    /* the map by which the replica will be placed */
-	unsigned k;               /* number of the replica that moves */
-	uint16_t site[REPLICAS];  /* the file's sites after the move */
-	bool shared;              /* several replicas are in one site */
+	struct move_plan plan;
 	struct target *target;
 	unsigned targets, at;     /* `at` is the one that is being filled */
 	unsigned pass, failures;
@@ -67,14 +65,16 @@ bool fill_placement(const struct file *f, server_id_t s, uint64_t *id)
 {
 	uint32_t last = MAX(f->blocks.moved[0], MAX(f->blocks.moved[1], f->blocks.moved[2]));
 	const struct fill *fill = f->repair.fill;
-	bool stays = f->repair.to_move.from == f->repair.to_move.to;
 
 	for (unsigned i = 0; fill && i < fill->targets; i++) {
+		const unsigned beside = slots_in_site(f->blocks.site, fill->target[i].site);
+
 		if (fill->target[i].id != s)
 			continue;
-		if (stays && PLANTED(VOLUME_BUG_JOINS_UNMOVED) && !map_find_server(f->blocks.map, s))
+		if (beside && PLANTED(VOLUME_BUG_JOINS_UNMOVED) && !map_find_server(f->blocks.map, s))
 			return false;
-		*id = placement_id(f->inode.catalog.map, stays ? f->blocks.moved[fill->k] : last + 1);
+		*id = placement_id(f->inode.catalog.map,
+		                   beside ? f->blocks.moved[__builtin_ctz(beside)] : last + 1);
 		return true;
 	}
 	return false;
@@ -126,42 +126,6 @@ void fill_pause(struct file *f)
 {
 	if (!fill_ready(f))
 		fill_stop(f);
-}
-
-static const struct map *map_wanted(const struct file *f)
-{
-	return f->repair.fill
-	           ? f->repair.fill->map
-	           : maps_get(f->v, f->repair.to_move.map ? f->repair.to_move.map : f->inode.catalog.map);
-}
-
-bool fill_others_lag(const struct file *f)
-{
-	const uint16_t from = f->repair.to_move.from, to = f->repair.to_move.to;
-	bool shared = f->blocks.site[0] == f->blocks.site[1] || f->blocks.site[0] == f->blocks.site[2] ||
-	              f->blocks.site[1] == f->blocks.site[2];
-	const struct map *map;
-	struct stale_run run;
-
-	if (stale_empty(&f->blocks.stale) && !f->blocks.unsynced_n)
-		return false;
-	map = map_wanted(f);
-	if (shared || !map ||
-	    (from != to && (f->blocks.site[0] == to || f->blocks.site[1] == to || f->blocks.site[2] == to)))
-		return true;
-	for (unsigned k = 0; k < f->blocks.unsynced_n; k++) {
-		const struct map_server *s = map_find_server(f->blocks.map, f->blocks.unsynced[k]);
-
-		if (!s || s->site != from || (from == to && map_find_server(map, s->id)))
-			return true;
-	}
-	for (uint64_t at = 0; stale_next(&f->blocks.stale, at, &run); at = run.last + 1) {
-		if (f->blocks.site[__builtin_ctz(run.mask)] != from)
-			return true;
-		if (run.last == BLOCK_ATTR)
-			break;
-	}
-	return false;
 }
 
 /* --- the end of a target: it is complete but for what it lacks --- */
@@ -221,16 +185,17 @@ static unsigned find_server(const server_id_t server[REPLICAS], server_id_t id)
 }
 
 /* True if the block is missing on server `to` and belongs there after the move. Sets *leaves to the replica
- * that `to` takes over. */
+ * that `to` takes over, or to an empty slot. */
 static bool comes(const struct fill *fill, uint64_t no, server_id_t to, unsigned *leaves)
 {
 	server_id_t then[REPLICAS], now[REPLICAS];
 
-	if (map_place(fill->map, fill->site, fill->f->ino, no, then) < 0 || !file_place(fill->f, no, now) ||
+	if (map_place(fill->plan.map, fill->plan.site, fill->f->ino, no, then) < 0 ||
+	    !file_place(fill->f, no, now) ||
 	    find_server(then, to) == REPLICAS || find_server(now, to) < REPLICAS)
 		return false;
 	for (unsigned i = 0; i < REPLICAS; i++)
-		if (find_server(then, now[i]) == REPLICAS)
+		if (!now[i] || find_server(then, now[i]) == REPLICAS)
 			*leaves = i;
 	return true;
 }
@@ -277,8 +242,12 @@ static bool copy_one(struct fill *fill, uint64_t no)
 		return false;
 	while (i < n && order[i] == leaves)
 		i++;
-	if (i == n)
+	if (n == 0 || (i == n && !fill->plan.fitted))
 		return false;
+	if (i == n) { /* the one that leaves is the only source */
+		i = 0;
+		leaves = (leaves + 1) % REPLICAS;
+	}
 	c = mem_new(sizeof(*c));
 	c->f = f;
 	c->no = no;
@@ -287,7 +256,7 @@ static bool copy_one(struct fill *fill, uint64_t no)
 	c->priority = PRIORITY_BACKGROUND;
 	c->into = target(fill)->id;
 	c->closed = f->lease.epoch;
-	c->spare = (uint8_t)(((1u << REPLICAS) - 1) & ~(1u << c->from | 1u << c->to));
+	c->spare = (uint8_t)(file_slots(f) & ~(1u << c->from | 1u << c->to));
 	c->done = on_copied;
 	DL_APPEND(fill->copies, c);
 	fill->running++;
@@ -410,13 +379,11 @@ static void on_listed(struct listing *l)
 		compare(fill);
 }
 
-/* True if the server already has some blocks of this replica. */
+/* True if the server already has some blocks of the file. */
 static bool serves_already(struct fill *fill)
 {
-	const struct file *f = fill->f;
-
-	return f->repair.to_move.from == f->repair.to_move.to &&
-	       map_find_server(f->blocks.map, target(fill)->id);
+	return slots_in_site(fill->f->blocks.site, target(fill)->site) &&
+	       map_find_server(fill->f->blocks.map, target(fill)->id);
 }
 
 static bool on_sealed(struct rpc *rpc, const struct msg *m)
@@ -454,29 +421,19 @@ static void target_begin(struct fill *fill)
 
 /* --- */
 
-static struct fill *begin(struct file *f, struct map *map)
+static struct fill *begin(struct file *f, const struct move_plan *plan)
 {
+	const struct map *map = plan->map;
 	struct fill *fill = mem_new(sizeof(*fill));
 
 	fill->f = f;
-	fill->map = map;
-	memcpy(fill->site, f->blocks.site, sizeof(fill->site));
-	while (fill->k < REPLICAS && f->blocks.site[fill->k] != f->repair.to_move.from)
-		fill->k++;
-	if (fill->k < REPLICAS)
-		fill->site[fill->k] = f->repair.to_move.to;
-	fill->shared = fill->site[0] == fill->site[1] || fill->site[0] == fill->site[2] ||
-	               fill->site[1] == fill->site[2];
-	/* Two replicas of a block cannot be on one server. */
-	if (fill->k == REPLICAS || (fill->shared && f->repair.to_move.from != f->repair.to_move.to)) {
-		mem_free(fill);
-		return NULL;
-	}
+	fill->plan = *plan;
 	fill->target = mem_new_array(map->servers, sizeof(*fill->target));
 	for (unsigned i = 0; i < map->servers; i++) {
-		if (map->server[i].site != f->repair.to_move.to)
+		if (!move_fills(f, plan, &map->server[i]))
 			continue;
-		fill->target[fill->targets].id = map->server[i].id;
+		fill->target[fill->targets] = (struct target){.id = map->server[i].id,
+		                                              .site = map->server[i].site};
 		stale_init(&fill->target[fill->targets++].lacks);
 	}
 	return fill;
@@ -485,15 +442,14 @@ static struct fill *begin(struct file *f, struct map *map)
 enum fill_state fill_run(struct file *f)
 {
 	struct fill *fill = f->repair.fill;
-	struct map *map;
+	struct move_plan plan;
 
 	if (!fill) {
-		map = maps_get(f->v, f->repair.to_move.map ? f->repair.to_move.map : f->inode.catalog.map);
-		if (!map)
-			return FILL_RUNS; /* the map is being fetched */
-		fill = f->repair.fill = begin(f, map);
-		if (!fill || fill->targets == 0)
+		if (!move_plan(f, &plan))
+			return FILL_RUNS;
+		if (plan.k == REPLICAS)
 			return FILL_FAILED;
+		fill = f->repair.fill = begin(f, &plan);
 	}
 	if (fill->failures >= FAILURES_MAX)
 		return FILL_FAILED;
@@ -507,20 +463,23 @@ enum fill_state fill_run(struct file *f)
 }
 
 /* If several replicas are in one site, their numbers on the new server differ from block to block. False:
- * there are too many blocks to list. */
+ * there are too many blocks to list, or no replica of one would be up to date. */
 static bool lacks_one_by_one(const struct file *f, const struct stale_run *run, server_id_t id,
                              struct stale_map *stale)
 {
 	const struct fill *fill = f->repair.fill;
+	const unsigned slots = slots_used(fill->plan.site);
+	const slot_sets_t allowed = slot_subsets(slots) & (slot_sets_t)~slot_set(slots);
 	server_id_t server[REPLICAS];
 
 	if (run->last - run->first > LACKS_MAX)
 		return false;
 	for (uint64_t no = run->first;; no++) {
-		bool placed = map_place(fill->map, fill->site, f->ino, no, server) == 0;
+		bool placed = map_place(fill->plan.map, fill->plan.site, f->ino, no, server) == 0;
 		unsigned i = placed ? find_server(server, id) : REPLICAS;
 
-		if (i < REPLICAS && stale_set(stale, no, no, i) < 0)
+		if (i < REPLICAS && (fill->plan.fitted ? stale_add(stale, no, no, i, allowed)
+		                                       : stale_set(stale, no, no, i)) < 0)
 			return false;
 		if (no == run->last)
 			return true;
@@ -533,9 +492,9 @@ static bool lacks(const struct file *f, const struct target *t, struct stale_map
 	bool told = true;
 
 	for (uint64_t at = 0; told && stale_next(&t->lacks, at, &run); at = run.last + 1) {
-		if (f->repair.fill->shared)
+		if (f->repair.fill->plan.shared)
 			told = lacks_one_by_one(f, &run, t->id, stale);
-		else if (stale_set(stale, run.first, run.last, f->repair.fill->k) < 0)
+		else if (stale_set(stale, run.first, run.last, f->repair.fill->plan.k) < 0)
 			CHECK(false); /* cannot fail, since no other replica is stale */
 		if (run.last == BLOCK_ATTR)
 			break;
@@ -548,20 +507,22 @@ bool fill_release(const struct file *f, struct msg_op_release *m, struct stale_m
 {
 	const struct fill *fill = f->repair.fill;
 
-	if (!fill_ready(f) || f->blocks.unclean || fill_others_lag(f))
+	if (!fill_ready(f) || f->blocks.unclean || move_others_lag(f))
 		return false;
-	/* A new site begins without the gaps that the replica had in the old one. */
-	if (f->repair.to_move.from != f->repair.to_move.to)
-		stale_clear(stale, 0, BLOCK_ATTR, fill->k);
+	/* A new place begins without the gaps that replicas had at the old one. */
+	if (fill->plan.fitted)
+		stale_fini(stale);
+	else if (f->repair.to_move.from != f->repair.to_move.to)
+		stale_clear(stale, 0, BLOCK_ATTR, fill->plan.k);
 	for (unsigned i = 0; i < fill->targets; i++) {
 		if (lacks(f, &fill->target[i], stale))
 			continue;
 		stale_fini(stale); /* too many gaps: nothing moves this time */
-		stale_init(stale);
+		stale_copy(stale, &f->blocks.stale);
 		return false;
 	}
 	m->from = f->repair.to_move.from;
 	m->move_to = f->repair.to_move.to;
-	m->map = fill->map->version;
+	m->map = fill->plan.map->version;
 	return true;
 }

@@ -52,6 +52,7 @@ struct repair {
 	struct rpc *rpc;
 	uint64_t *except;
 	unsigned excepts;
+	slot_sets_t needs;   /* what has these blocks, where that contains no listed quorum */
 	server_id_t filled;      /* a server that gets `fill` more blocks before it is proven; 0: none */
 	unsigned fill;
 };
@@ -81,7 +82,7 @@ static void prove_end(struct repair *r)
 	r->listed = false;
 	mem_free(r->except);
 	r->except = NULL;
-	r->excepts = 0;
+	r->excepts = r->needs = 0;
 	r->server = 0;
 }
 
@@ -277,13 +278,22 @@ static bool copy_one(struct repair *r, uint64_t no, unsigned to, enum priority p
 	c->whole = b && (b->bad >> to & 1);
 	if (c->whole)
 		lag_set_bad(b, to, false);
-	c->spare = (uint8_t)(((1u << REPLICAS) - 1) & ~(1u << c->from | 1u << to));
+	c->spare = (uint8_t)(file_slots(f) & ~(1u << c->from | 1u << to));
 	c->may_lose = true;
 	c->done = on_copied;
 	DL_APPEND(r->copies, c);
 	r->n++;
 	copy_start(c);
 	return true;
+}
+
+/* To one of the stale replicas in `mask`. */
+static bool copy_any(struct repair *r, uint64_t no, unsigned mask, enum priority priority)
+{
+	for (unsigned to = 0; to < REPLICAS; to++)
+		if ((mask >> to & 1) && copy_one(r, no, to, priority))
+			return true;
+	return false;
 }
 
 static void copy_first(struct repair *r, uint64_t no)
@@ -293,7 +303,7 @@ static void copy_first(struct repair *r, uint64_t no)
 
 	if (mask && r->n < COPIES_FILE && copy_has_place(r->f, no, PRIORITY_WAITED) &&
 	    !(b && r->f->v->now < b->copy_after))
-		copy_one(r, no, (unsigned)__builtin_ctz(mask), PRIORITY_WAITED);
+		copy_any(r, no, mask, PRIORITY_WAITED);
 }
 
 /* Copies the blocks that somebody waits for: a flush may need a second replica of new data, and a write may
@@ -331,7 +341,7 @@ static bool copy_next(struct repair *r)
 		}
 		if (!copy_has_place(f, run.first, priority))
 			return false;
-		if (copy_one(r, run.first, (unsigned)__builtin_ctz(run.mask), priority))
+		if (copy_any(r, run.first, run.mask, priority))
 			r->rounds = 0;
 		r->at = run.first + 1;
 		r->rounds += run.first == BLOCK_ATTR;
@@ -395,6 +405,15 @@ out_again:
 	return true;
 }
 
+/* A server that counts takes part in recoveries, although it lacks its exceptions. So each recovery has to meet
+ * the replicas that have them (trap R8). */
+static void note_needs(struct repair *r, unsigned slots)
+{
+	if (file_list_varies(r->f) && slots && !slots_contain(slots, file_listed(r->f)) &&
+	    !PLANTED(VOLUME_BUG_PROVEN_UNLISTED))
+		r->needs |= slot_set(slots);
+}
+
 /* Adds a block to the exceptions. False: another replica of it is stale too, and has to be copied first. */
 static bool except(struct repair *r, uint64_t no)
 {
@@ -410,6 +429,7 @@ static bool except(struct repair *r, uint64_t no)
 			return false;
 		r->except = mem_resize(r->except, r->excepts + 1, sizeof(*r->except));
 		r->except[r->excepts++] = no;
+		note_needs(r, SLOTS_ALL & ~(unsigned)stale_mask(f, no, server));
 	}
 	return true;
 }
@@ -450,6 +470,12 @@ static void prove_compare(struct repair *r)
 		j += j < l->n && l->list[j].no == no;
 		i++;
 	}
+	if (ok && r->needs) {
+		quorums_add(r->f, r->needs, 0);
+		prove_end(r);
+		resync_schedule(r->f, RETRY);
+		return;
+	}
 	if (ok && r->excepts <= max) {
 		prove_close(r);
 		return;
@@ -484,6 +510,8 @@ static bool on_prove_seal(struct rpc *rpc, const struct msg *m)
 	struct repair *r = rpc->ctx;
 	struct file *f = r->f;
 
+	if (m->seal_reply.status == STATUS_STALE && file_list_varies(f)) /* records may wait for it */
+		file_report(f, OUTCOME_DELETED);
 	if (m->seal_reply.status != STATUS_OK)
 		return false;
 	r->rpc = NULL;
@@ -536,16 +564,18 @@ static bool proves_absent(const struct repair *r)
 
 /* --- one look --- */
 
-/* True if a flush may depend on repair: a record cannot reach two replicas that count, or one of the last two
- * is silent. */
+/* True if a flush may depend on repair: a record cannot reach a quorum, or one of the replicas that are left is
+ * silent. */
 static bool flush_needs_repair(struct file *f)
 {
-	int enough = f->v->now >= f->lease.settle_since + SETTLE_SILENT ? 1 : 2;
-	struct record *r;
+	const bool silent = f->v->now >= f->lease.settle_since + SETTLE_SILENT;
 
-	for (r = f->blocks.unflushed; r; r = r->unext)
-		if (__builtin_popcount(block_stale(f, r->b)) >= enough)
+	for (struct record *r = f->blocks.unflushed; r; r = r->unext) {
+		const unsigned stale = block_stale(f, r->b) & file_slots(f);
+
+		if (stale && (silent || !slots_contain(~stale, file_counted(f))))
 			return true;
+	}
 	return false;
 }
 
@@ -631,7 +661,11 @@ static void repair_run(struct file *f)
 		return;
 	}
 	bad_pages_take(f);
-	lag_spread_runs(f);
+	if (!lag_spread_runs(f)) {
+		lag_set_unclean(f, true);
+		file_report(f, OUTCOME_RECOVER_AGAIN);
+		return;
+	}
 	if (proves_absent(r))
 		prove_end(r);
 	if (f->blocks.unsynced_n && !r->server)

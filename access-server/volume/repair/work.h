@@ -25,12 +25,28 @@ void move_ended(struct volume *v); /* a file that was held to be moved was relea
  * wanted, or a replica is still out of sync. */
 bool move_go(struct file *f);
 
+/* --- move_plan.c --- */
+
+/* Where the file lies after the move that is wanted. */
+struct move_plan {
+	const struct map *map;
+	uint16_t site[REPLICAS];
+	unsigned k;   /* number of the replica that moves, unless the file is fitted */
+	bool fitted;  /* to the shape of the map (SITE_FITTED) */
+	bool shared;  /* the number of the replica on a new server differs from block to block */
+};
+
+/* False: the map is being fetched. plan.k = REPLICAS: such a move is not possible. */
+bool move_plan(const struct file *f, struct move_plan *out);
+bool move_fills(const struct file *f, const struct move_plan *p, const struct map_server *s); /* with blocks */
+/* True if a replica that does not leave is out of sync. That is repaired first. */
+bool move_others_lag(const struct file *f);
+
 /* --- move_fill.c --- */
 enum fill_state { FILL_RUNS, FILL_READY, FILL_FAILED };
 /* continues; calls resync_schedule() when it has to be called again */
 enum fill_state fill_run(struct file *f);
 bool fill_ready(const struct file *f);
-/* True if a replica that does not leave is out of sync. That is repaired first. */
-bool fill_others_lag(const struct file *f);
+
 void fill_pause(struct file *f); /* stops it; if it is ready, writes are still noted */
 void fill_stop(struct file *f);

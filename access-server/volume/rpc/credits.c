@@ -1,5 +1,5 @@
-/* Space promised in advance (trap B7): a write is acknowledged only when two replicas of each of its blocks
- * have promised the space. So ENOSPC comes from write(2) and not later. A promise belongs to a connection:
+/* Space promised in advance (trap B7): a write is acknowledged only when a quorum of each of its blocks
+ * has promised the space. So ENOSPC comes from write(2) and not later. A promise belongs to a connection:
  * when that breaks, both sides forget what was not used.
  *
  * A write uses up promised space here until its record is freed, even if the server never got the write. So
@@ -144,22 +144,22 @@ void space_move_end(struct volume *v, server_id_t server, uint64_t bytes)
 	p->moves.running -= bytes;
 }
 
-/* How many stale replicas cannot be repaired because their servers are full. Servers that are down, or only
+/* The stale replicas that cannot be repaired because their servers are full. Servers that are down, or only
  * lag, are waited for. */
 static unsigned stale_and_full(struct volume *v, const server_id_t server[REPLICAS], uint8_t stale,
                                uint64_t bytes)
 {
-	unsigned n = 0;
+	unsigned slots = 0;
 
-	for (unsigned i = 0; i < REPLICAS; i++) {
+	for (unsigned i = 0; i < REPLICAS && server[i]; i++) {
 		struct peer *p = stale >> i & 1 ? peer_get(v, server[i]) : NULL;
 
 		if (!p)
 			continue;
 		space_want(v, p, bytes);
-		n += p->granted < bytes && p->no_space && !p->asking;
+		slots |= (unsigned)(p->granted < bytes && p->no_space && !p->asking) << i;
 	}
-	return n;
+	return slots;
 }
 
 void space_claim(struct volume *v, const server_id_t server[REPLICAS], uint8_t stale, uint64_t bytes)
@@ -171,17 +171,20 @@ void space_claim(struct volume *v, const server_id_t server[REPLICAS], uint8_t s
 
 void space_unclaim(struct volume *v, const server_id_t server[REPLICAS])
 {
-	for (unsigned i = 0; i < REPLICAS; i++)
+	for (unsigned i = 0; i < REPLICAS && server[i]; i++)
 		peer_get(v, server[i])->claimed = 0;
 }
 
-int space_check(struct volume *v, const server_id_t server[REPLICAS], uint8_t stale, uint64_t bytes)
+int space_check(const struct file *f, const server_id_t server[REPLICAS], uint8_t stale, uint64_t bytes)
 {
-	unsigned enough = 0, refusing = 0;
+	struct volume *v = f->v;
+	const bool varies = file_list_varies(f);
+	const slot_sets_t counted = varies ? file_counted(f) : slot_set(3) | slot_set(5) | slot_set(6);
+	unsigned enough = 0, full = 0;
 
 	if (PLANTED(VOLUME_BUG_NO_GRANTS))
 		return 1;
-	for (unsigned i = 0; i < REPLICAS; i++) {
+	for (unsigned i = 0; i < REPLICAS && server[i]; i++) {
 		struct peer *p = peer_get(v, server[i]);
 		uint64_t need = bytes + p->claimed;
 
@@ -190,17 +193,17 @@ int space_check(struct volume *v, const server_id_t server[REPLICAS], uint8_t st
 		if (p->granted < need + v->config.journal_slack_bytes / 2)
 			space_want(v, p, need);
 		if (p->granted >= need)
-			enough++;
+			enough |= 1u << i;
 		else if (p->no_space && !p->asking) /* if its refusal is old it is being asked again */
-			refusing++;
+			full |= 1u << i;
 	}
-	if (refusing && PLANTED(VOLUME_BUG_ONE_FULL))
+	if (full && PLANTED(VOLUME_BUG_ONE_FULL))
 		return -ENOSPC;
-	if (enough >= 2)
+	if (slots_contain(enough, counted))
 		return 1;
-	if (refusing == 1)
-		refusing += stale_and_full(v, server, stale, bytes);
-	return refusing >= 2 ? -ENOSPC : 0;
+	if (varies || slots_count(full) == 1)
+		full |= stale_and_full(v, server, stale, bytes);
+	return slots_contain(~full, varies ? counted | f->blocks.usual : counted) ? 0 : -ENOSPC;
 }
 
 uint64_t space_use(struct volume *v, server_id_t server, uint64_t bytes)

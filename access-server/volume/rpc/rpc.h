@@ -143,9 +143,9 @@ int space_move_check(struct volume *v, server_id_t server, uint64_t bytes);
 bool space_move_defer(struct volume *v, server_id_t server, uint64_t bytes);
 void space_move_begin(struct volume *v, server_id_t server, uint64_t bytes);
 void space_move_end(struct volume *v, server_id_t server, uint64_t bytes);
-/* Have two of the three servers promised space for `bytes`, not counting stale ones? 1: yes; 0: not yet;
- * -ENOSPC. */
-int space_check(struct volume *v, const server_id_t server[REPLICAS], uint8_t stale, uint64_t bytes);
+/* Has a quorum of the file promised space for `bytes`, not counting stale replicas? Below LEVEL_QUORUMS any two
+ * servers do. 1: yes; 0: not yet; -ENOSPC. */
+int space_check(const struct file *f, const server_id_t server[REPLICAS], uint8_t stale, uint64_t bytes);
 /* Reserves promised space for one block of a write, so that its other blocks do not count on it too. To be
  * undone by space_unclaim(). */
 void space_claim(struct volume *v, const server_id_t server[REPLICAS], uint8_t stale, uint64_t bytes);

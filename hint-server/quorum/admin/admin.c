@@ -18,8 +18,8 @@ struct order {
 	enum status refused;            /* the status of one that was refused; else OK */
 };
 
-static const char too_little_left[] = "too little would be left: files have three replicas, in three sites "
-                                      "where there are as many, else two in one site; add core servers first";
+static const char too_little_left[] = "too little would be left: files would have no core server, or become "
+                                      "less safe before the upgrade is finished; add core servers first";
 static const char no_such_path[] = "no such file or directory in the datastore; a path counts from its root, "
                                    "such as /dir/file, or lies in one of its mounts";
 
@@ -126,16 +126,6 @@ static json_t *run_stepdown(void *ctx, const json_t *args, enum status *status)
 	return json_object();
 }
 
-static uint16_t site_called(const struct hint *h, const char *name)
-{
-	const struct map *m = catalog_map(h->catalog);
-
-	for (unsigned i = 0; name && i < m->sites; i++)
-		if (strcmp(m->site[i].name, name) == 0)
-			return m->site[i].id;
-	return 0;
-}
-
 static json_t *drain_refused(enum status *status, enum status s, bool site)
 {
 	if (s == STATUS_NOT_FOUND)
@@ -146,27 +136,45 @@ static json_t *drain_refused(enum status *status, enum status s, bool site)
 	return admin_refuse(status, s, "this hint server does not lead");
 }
 
-/* {"server": id} or {"site": name}, {"drain": bool} -> {"changed": false if it is so already} */
+static json_t *refuse_with(enum status *status, enum status s, char *text)
+{
+	json_t *o = admin_refuse(status, s, text);
+
+	mem_free(text);
+	return o;
+}
+
+/* {"server": id} or {"site": name}, {"drain": bool, "confirm": bool} -> {"changed": false if it is so already,
+ * "costs": what was confirmed} */
 static json_t *run_drain(void *ctx, const json_t *args, enum status *status)
 {
 	struct hint *h = ctx;
 	const char *name = json_string_value(json_object_get(args, "site"));
-	server_id_t server = (server_id_t)json_integer_value(json_object_get(args, "server"));
-	bool drain = json_is_true(json_object_get(args, "drain"));
-	char *too_much = drain ? drain_does_not_fit(h, name ? 0 : server, site_called(h, name)) : NULL;
+	const uint16_t site = hint_site_called(h, name);
+	const server_id_t server = name ? 0 : (server_id_t)json_integer_value(json_object_get(args, "server"));
+	const bool drain = json_is_true(json_object_get(args, "drain"));
+	char *text = drain ? drain_does_not_fit(h, server, site) : NULL;
+	enum drain_word word;
 	enum status s;
 	json_t *o;
 
-	if (too_much) {
-		o = admin_refuse(status, STATUS_NO_SPACE, too_much);
-		mem_free(too_much);
+	if (text)
+		return refuse_with(status, STATUS_NO_SPACE, text);
+	text = drain ? safety_drain_costs(h, server, site) : NULL;
+	word = !drain ? DRAIN_UNDO : text ? DRAIN_CONFIRMED : DRAIN_SAFE;
+	if (text && !json_is_true(json_object_get(args, "confirm"))) {
+		o = refuse_with(status, STATUS_NO_SPACE, mem_printf("too little would be left: %s. Add core "
+		                "servers first, or repeat the command with --accept-less-safety", text));
+		mem_free(text);
 		return o;
 	}
-	s = name ? hint_drain_site(h, site_called(h, name), drain) : hint_drain(h, server, drain);
-	if (s != STATUS_OK && s != STATUS_EXISTS)
-		return drain_refused(status, s, name != NULL);
-	o = json_object();
-	admin_put_bool(o, "changed", s == STATUS_OK);
+	s = name ? hint_drain_site(h, site, word) : hint_drain(h, server, word);
+	o = s == STATUS_OK || s == STATUS_EXISTS ? json_object() : drain_refused(status, s, name != NULL);
+	if (s == STATUS_OK || s == STATUS_EXISTS) {
+		admin_put_bool(o, "changed", s == STATUS_OK);
+		admin_put_text(o, "costs", text ? text : "");
+	}
+	mem_free(text);
 	return o;
 }
 
@@ -226,6 +234,7 @@ static const struct admin_verb verbs[] = {
 	{"formatted", hint_formatted_json, 0},
 	{"forget", run_forget, 0},
 	{"rebalance", run_rebalance, 0},
+	{"policy", policy_run, LEVEL_QUORUMS},
 	{"why", run_why, 0},
 	{"rival", run_rival, 0},
 	{"recover", run_recover, 0},

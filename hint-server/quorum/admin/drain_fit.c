@@ -155,6 +155,17 @@ static bool any_heard(struct hint *h, const struct estimate *e)
 	return false;
 }
 
+/* True if files may get fewer replicas, or have two in another site than now: how much moves is not known. */
+static bool changes_shape(struct hint *h, server_id_t server, uint16_t site)
+{
+	const struct map *map = catalog_map(h->catalog);
+	const unsigned sites = catalog_safety_without(h->catalog, server, site).sites;
+
+	return sites < REPLICAS &&
+	       (!server ||
+	        map_site_servers(map, map_find_server(map, server)->site) - 1 < REPLICAS + 1 - sites);
+}
+
 char *drain_does_not_fit(struct hint *h, server_id_t server, uint16_t site)
 {
 	struct estimate e = {.h = h, .server = server, .site = site};
@@ -162,8 +173,9 @@ char *drain_does_not_fit(struct hint *h, server_id_t server, uint16_t site)
 
 	if (!h->leader->elected || !h->leader->ready || !any_heard(h, &e))
 		return NULL;
-	if ((server ? catalog_can_drain(h->catalog, server, true)
-	            : catalog_can_drain_site(h->catalog, site, true)) != STATUS_OK)
+	if ((server ? catalog_can_drain(h->catalog, server, DRAIN_CONFIRMED)
+	            : catalog_can_drain_site(h->catalog, site, DRAIN_CONFIRMED)) != STATUS_OK ||
+	    changes_shape(h, server, site))
 		return NULL;
 	count_data(&e);
 	count_space(&e);

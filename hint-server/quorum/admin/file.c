@@ -31,7 +31,7 @@ static void add_state(json_t *root, const struct catalog_inode *i)
 static void add_stale_runs(struct hint *h, json_t *root, const struct catalog_inode *i)
 {
 	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
-	json_t *list = json_array();
+	json_t *list = json_array(), *servers = json_array();
 	struct stale_map stale;
 	struct stale_run run;
 
@@ -51,8 +51,33 @@ static void add_stale_runs(struct hint *h, json_t *root, const struct catalog_in
 			(void)json_array_append_new(list, o);
 		}
 	}
+	for (unsigned k = 0; k < stale.servers_n; k++)
+		(void)json_array_append_new(servers, json_integer(stale.servers[k]));
 	stale_fini(&stale);
 	(void)json_object_set_new(root, "stale_runs", list);
+	(void)json_object_set_new(root, "stale_servers", servers);
+}
+
+void file_add_quorums(struct hint *h, json_t *root, const struct catalog_inode *i)
+{
+	json_t *list = json_array(), *alone = json_array();
+	struct catalog_layout file = {0};
+
+	(void)catalog_layout(h->catalog, i, &file);
+	FOR_EACH_SLOT_SET(slots, file.quorums) {
+		json_t *quorum = json_array();
+
+		for (unsigned k = 0; k < REPLICAS; k++)
+			if (slots >> k & 1)
+				(void)json_array_append_new(quorum, json_integer(k));
+		(void)json_array_append_new(list, quorum);
+	}
+	for (unsigned k = 0; k < REPLICAS; k++)
+		if (slots_first_in_site(file.site, k) &&
+		    quorums_depend_on(file.quorums, file.site, file.site[k]))
+			(void)json_array_append_new(alone, json_string(hint_site_name(h, file.site[k])));
+	(void)json_object_set_new(root, "quorums", list);
+	(void)json_object_set_new(root, "alone", alone);
 }
 
 /* True if the replica that moved here last is still incomplete. */
@@ -79,7 +104,7 @@ static void add_data(struct hint *h, json_t *root, const struct catalog_inode *i
 	json_t *sites = json_array();
 	uint64_t accepted;
 
-	for (unsigned k = 0; k < REPLICAS; k++)
+	for (unsigned k = 0; k < REPLICAS && site[k]; k++)
 		(void)json_array_append_new(sites, json_string(hint_site_name(h, site[k])));
 	(void)json_object_set_new(root, "sites", sites);
 	admin_put_text(root, "home", hint_site_name(h, site[0]));
@@ -92,6 +117,7 @@ static void add_data(struct hint *h, json_t *root, const struct catalog_inode *i
 		(void)catalog_session(h->catalog, i->holder, &s);
 	admin_put(root, "holder", s.server);
 	add_stale_runs(h, root, i);
+	file_add_quorums(h, root, i);
 	admin_put_bool(root, "moving", is_moving(h, i));
 }
 

@@ -31,6 +31,7 @@ void health_add(json_t *problems, const struct problem *p, const char *fmt, ...)
 	admin_put(o, "server", p->server);
 	admin_put(o, "peer", p->peer);
 	admin_put(o, "ino", p->ino);
+	admin_put_text(o, "site", p->site ? p->site : "");
 	(void)json_array_append_new(problems, o);
 }
 
@@ -225,9 +226,6 @@ static json_t *notices(const struct hint *h)
 	if (catalog_level(h->catalog) < 26)
 		json_array_append_new(list, json_string("until the upgrade is finished, servers do not report "
 		                                        "hanging disks, blocked links or long waits"));
-	if (sites_with_cores(catalog_map(h->catalog)) == 1)
-		json_array_append_new(list, json_string("all core servers are in one site: both copies of a "
-		                                        "flush may be on one machine"));
 	return list;
 }
 
@@ -249,7 +247,7 @@ static char *sum_up(const json_t *problems)
 
 void health_judge(struct hint *h, json_t *status, unsigned files_max)
 {
-	json_t *problems = json_array();
+	json_t *problems = json_array(), *noticed = notices(h);
 	char *text;
 
 	judge_voters(h, problems);
@@ -257,10 +255,11 @@ void health_judge(struct hint *h, json_t *status, unsigned files_max)
 		judge_refused(h, problems);
 		judge_servers(h, problems);
 		health_judge_data(h, json_object_get(status, "files"), problems, files_max);
+		safety_judge(h, status, problems, noticed);
 	}
 	text = sum_up(problems);
 	admin_put_text(status, "health", text);
 	mem_free(text);
 	(void)json_object_set_new(status, "problems", problems);
-	(void)json_object_set_new(status, "notices", notices(h));
+	(void)json_object_set_new(status, "notices", noticed);
 }

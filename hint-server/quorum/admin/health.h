@@ -22,10 +22,12 @@ struct problem {
 	server_id_t server;  /* the culprit; 0: no single one */
 	server_id_t peer;    /* a second one that is involved; 0: none */
 	uint64_t ino;        /* a file that is concerned; 0: none in particular */
+	const char *site;    /* files depend on this one alone; NULL: it is not about that */
 	const char *remedy;
 };
 
-/* Appends {"text", "remedy", "about", "server", "peer", "ino"} to the list. The text names the culprit. */
+/* Appends {"text", "remedy", "about", "server", "peer", "ino", "site"} to the list. The text names the
+ * culprit. */
 void health_add(json_t *problems, const struct problem *p, const char *fmt, ...) PRINTF(3, 4);
 /* Adds "health", "problems" and "notices" to a status that has its "files". Looks at so many inodes.
  * With fewer than FILES_COUNTED_MAX it sets "partial" in "files" while it may have missed a problem. */

@@ -82,12 +82,14 @@ static void judge_sites(struct hint *h, json_t *list)
 	}
 	if (n >= 2)
 		health_add(list, &p, "files with two replicas in %s wait", names);
+	else if (n == 1 && sites_with_cores(map) == 2 && catalog_policy(h->catalog).go_on)
+		health_add(list, &p, "%s does not serve: new writes have no second site", names);
 	else if (n == 1 && sites_with_cores(map) == 2)
 		health_add(list, &p, "every fsync waits for %s, since a flush needs two sites", names);
 	mem_free(names);
 }
 
-static void judge_files(const json_t *files, json_t *list)
+static void judge_files(const json_t *files, json_t *list, bool three)
 {
 	const long long stale = json_integer_value(json_object_get(files, "stale"));
 	const long long unclean = json_integer_value(json_object_get(files, "unclean"));
@@ -102,7 +104,8 @@ static void judge_files(const json_t *files, json_t *list)
 	p.remedy = "bring a lost disk back; if that is impossible, distcloud file recover PATH says what is "
 	           "left";
 	if (lost)
-		health_add(list, &p, "%lld files lost two of their three disks (distcloud file recover)", lost);
+		health_add(list, &p, "%lld files lost %s (distcloud file recover)", lost,
+		           three ? "two of their three disks" : "the disks that had their newest data");
 }
 
 /* Each call goes on where the last found nothing, until they have looked as far as `status` does. */
@@ -125,6 +128,13 @@ static void judge_placement(struct hint *h, json_t *files, json_t *list, unsigne
 	struct problem p = {ABOUT_PLACEMENT, .remedy = "format and start more core servers"};
 	struct catalog_crowded crowded = {0};
 
+	if (catalog_level(h->catalog) >= LEVEL_QUORUMS) { /* safety.c */
+		admin_put(files, "crowded",
+		          sites_with_cores(map) >= REPLICAS ? h->leader->jobs.moves.left.grow : 0);
+		if (map->servers == 0)
+			health_add(list, &p, "no file can be stored: there is no core server");
+		return;
+	}
 	if (map->servers < REPLICAS)
 		health_add(list, &p, "no file can be stored: a file needs %u core servers, and there are %u",
 		           REPLICAS, map->servers);
@@ -134,8 +144,8 @@ static void judge_placement(struct hint *h, json_t *files, json_t *list, unsigne
 		catalog_count_crowded(h->catalog, 0, files_max, &crowded);
 	admin_put(files, "crowded", crowded.files);
 	p.ino = crowded.first;
-	p.remedy = "they were made before the third site had a core server: copy each and rename the copy "
-	           "over it";
+	p.remedy = "they were made before the third site had a core server: they move by themselves once "
+	           "the upgrade is finished";
 	if (crowded.files)
 		health_add(list, &p,
 		           "%s%" PRIu64 " files have two replicas in one site, although there are three "
@@ -148,6 +158,6 @@ void health_judge_data(struct hint *h, json_t *files, json_t *problems, unsigned
 	judge_repairs(h, problems);
 	judge_space(h, problems);
 	judge_sites(h, problems);
-	judge_files(files, problems);
+	judge_files(files, problems, sites_with_cores(catalog_map(h->catalog)) >= REPLICAS);
 	judge_placement(h, files, problems, files_max);
 }

@@ -19,9 +19,30 @@ json_t *hint_formatted_json(void *hint, const json_t *args, enum status *status)
  * for another reason. */
 char *drain_does_not_fit(struct hint *h, server_id_t server, uint16_t site);
 
+/* --- file.c --- */
+
+/* Adds "quorums", each as the numbers of its replicas, and "alone": the sites that the file depends on
+ * alone. */
+void file_add_quorums(struct hint *h, json_t *root, const struct catalog_inode *i);
+
+/* --- policy.c --- */
+
+uint16_t hint_site_called(const struct hint *h, const char *name); /* 0: none is */
+/* The verb "policy": {"alone": "go-on"|"wait", "prefer": name}, both optional -> policy_json(), "changed". */
+json_t *policy_run(void *ctx, const json_t *args, enum status *status);
+json_t *policy_json(struct hint *h);
+
+/* --- safety.c --- */
+
+/* Adds "safety" to a status that has its "files", and what it finds to the two lists. */
+void safety_judge(struct hint *h, json_t *status, json_t *problems, json_t *notices);
+/* For one core server, or with server 0 for all of a site: what the operator has to confirm, to be given to
+ * mem_free(). NULL: nothing. */
+char *safety_drain_costs(struct hint *h, server_id_t server, uint16_t site);
+
 /* --- recover.c --- */
-/* True if two of its replicas are on new disks, so that what is left may be incomplete. */
-bool hint_lost_two(struct hint *h, const struct catalog_inode *i);
+/* True if too many of its replicas are on new disks, so that what is left may be incomplete. */
+bool hint_file_lost(struct hint *h, const struct catalog_inode *i);
 
 /* --- status.c --- */
 const char *hint_server_state(const struct hint *h, const struct catalog_server *s);

@@ -1,4 +1,4 @@
-/* A file that lost two of its three replicas (distcloud file recover): what is left of it, what may be
+/* A file that lost too many replicas (distcloud file recover): what is left of it, what may be
  * missing, and the operator's consent to that (catalog/op_accept_loss.c). */
 #include "common/server/admin.h"
 #include "hint-server/quorum/admin/private.h"
@@ -11,6 +11,27 @@ enum left {
 	LEFT_AWAY,  /* some cannot be reached */
 };
 static const char *const left_names[] = {"whole", "new disk", "out of reach"};
+
+struct new_disks {
+	struct hint *h;
+	uint64_t ino;
+	const struct stale_map *stale;
+};
+
+static bool is_blank(const void *ctx, server_id_t id)
+{
+	const struct new_disks *d = ctx;
+
+	return catalog_is_blank(d->h->catalog, d->ino, d->stale, id);
+}
+
+/* The sets of slots that blocks have on disks that are not new, where the stale map names servers. */
+static slot_sets_t on_old_disks(struct hint *h, const struct catalog_layout *file, uint64_t ino,
+                                const struct stale_map *stale)
+{
+	return slots_left((struct map_layout){file->map, file->site}, is_blank,
+	                  &(struct new_disks){h, ino, stale});
+}
 
 static unsigned empty_replicas(const struct catalog_inode *i, const struct stale_map *stale)
 {
@@ -51,19 +72,24 @@ static bool needs_two(struct hint *h, const struct catalog_inode *i, const struc
 	return i->unclean || i->recovering || holder_gone(h, i) || next_older(stale, whole, &at, &run);
 }
 
-bool hint_lost_two(struct hint *h, const struct catalog_inode *i)
+bool hint_file_lost(struct hint *h, const struct catalog_inode *i)
 {
+	struct catalog_layout file;
 	struct stale_map stale;
 	unsigned empty;
 	bool lost;
 
-	/* a stale map marks at most one replica of a block, so without another mark there is nothing to find */
-	if (i->refill == 0)
+	/* without a flag, a clean file has a replica of every block that is not marked */
+	if (i->refill == 0 && !i->unclean && !i->recovering)
 		return false;
 	stale_init(&stale);
 	(void)catalog_stale(h->catalog, i->fields.ino, &stale);
 	empty = empty_replicas(i, &stale);
-	lost = __builtin_popcount(empty) >= 2 && needs_two(h, i, &stale, ~empty & ((1u << REPLICAS) - 1));
+	if (stale.servers_n > 0 && catalog_layout(h->catalog, i, &file))
+		lost = (i->unclean || i->recovering) &&
+		       !slot_sets_meet(on_old_disks(h, &file, i->fields.ino, &stale), file.quorums);
+	else
+		lost = slots_count(empty) >= 2 && needs_two(h, i, &stale, ~empty & SLOTS_ALL);
 	stale_fini(&stale);
 	return lost;
 }
@@ -127,6 +153,31 @@ static const char *refusal(const unsigned n[3], bool two)
 	return NULL;
 }
 
+static bool is_gone(const void *ctx, server_id_t id)
+{
+	const struct new_disks *d = ctx;
+	const struct sess *s = sessions_of_server(d->h, id);
+
+	return !s || sess_lapsed(d->h, s) || is_blank(ctx, id);
+}
+
+/* The same for a file whose quorums vary. What is left of it can go on alone, or get a new disk beside it. */
+static const char *refusal_by_list(struct hint *h, const struct catalog_inode *i, const struct stale_map *stale)
+{
+	struct catalog_layout file;
+	slot_sets_t left;
+
+	if (!catalog_layout(h->catalog, i, &file))
+		return "the map that it is placed by is unknown";
+	left = slots_left((struct map_layout){file.map, file.site}, is_gone,
+	                  &(struct new_disks){h, i->fields.ino, stale});
+	if (left & slot_set(0))
+		return refusal((unsigned[3]){0}, true);
+	if (slot_sets_meet(left, file.quorums))
+		return "what is in reach of it has every confirmed write: nothing of it is lost";
+	return NULL;
+}
+
 static const char *report(struct hint *h, json_t *o, const struct catalog_inode *i)
 {
 	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
@@ -134,7 +185,7 @@ static const char *report(struct hint *h, json_t *o, const struct catalog_inode 
 	unsigned empty, whole = 0, n[3] = {0};
 	struct stale_map stale;
 	struct map *map;
-	bool two;
+	const char *why;
 
 	(void)json_object_set_new(o, "replicas", list);
 	if (catalog_map_get(h->catalog, i->fields.map, &map) < 0)
@@ -142,7 +193,10 @@ static const char *report(struct hint *h, json_t *o, const struct catalog_inode 
 	stale_init(&stale);
 	(void)catalog_stale(h->catalog, i->fields.ino, &stale);
 	empty = empty_replicas(i, &stale);
-	for (unsigned k = 0; k < REPLICAS; k++) {
+	for (unsigned k = 0; k < map->servers; k++)
+		if (catalog_is_blank(h->catalog, i->fields.ino, &stale, map->server[k].id))
+			empty |= slots_in_site(site, map->server[k].site);
+	for (unsigned k = 0; k < REPLICAS && site[k]; k++) {
 		enum left left = judge(h, map, site[k], empty >> k & 1);
 		json_t *r = json_object();
 
@@ -155,9 +209,12 @@ static const char *report(struct hint *h, json_t *o, const struct catalog_inode 
 	}
 	map_free(map);
 	add_older(o, &stale, whole);
-	two = needs_two(h, i, &stale, whole);
+	if (catalog_level(h->catalog) >= LEVEL_QUORUMS && (i->quorums || !sites_distinct(site)))
+		why = refusal_by_list(h, i, &stale);
+	else
+		why = refusal(n, needs_two(h, i, &stale, whole));
 	stale_fini(&stale);
-	return refusal(n, two);
+	return why;
 }
 
 json_t *hint_recover_json(struct hint *h, uint64_t ino, bool accept, const char **why)

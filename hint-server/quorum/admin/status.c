@@ -154,6 +154,7 @@ static json_t *server_json(const struct hint *h, const struct catalog_server *s)
 	admin_put_text(o, "kind", s->kind == SERVER_CORE ? "core" : "access");
 	admin_put_text(o, "site", hint_site_name(h, s->site));
 	admin_put_text(o, "addr", s->addr);
+	admin_put_text(o, "machine", s->machine);
 	admin_put_text(o, "state", hint_server_state(h, s));
 	admin_put(o, "session", s->session);
 	admin_put(o, "total", sess ? sess->stats.total : 0);
@@ -205,15 +206,19 @@ static void add_servers(struct hint *h, json_t *root)
 	(void)json_object_set_new(root, "servers", list);
 }
 
-/* A file has replicas in three sites only if three had core servers when it was created. */
+/* Below LEVEL_QUORUMS a file has replicas in three sites only if three had core servers when it was created.
+ * From then on a site that has only a vote is a witness. */
 static void warn_of_few_sites(const struct hint *h, json_t *warnings)
 {
 	const struct map *map = catalog_map(h->catalog);
 	const unsigned have = sites_with_cores(map);
 
-	if (have < MIN(map->sites, REPLICAS))
+	if (catalog_level(h->catalog) < LEVEL_QUORUMS && have < MIN(map->sites, REPLICAS))
 		warn(warnings, mem_printf("%u of %u sites have core servers: new files get several replicas in "
 		                          "one site, and keep them there", have, map->sites));
+	else if (have < MIN(map->sites, 2u))
+		warn(warnings, mem_printf("%u of %u sites have core servers: files get their copies in the "
+		                          "others as soon as those have one", have, map->sites));
 }
 
 /* Warns before writers get errors. */
@@ -290,16 +295,16 @@ static void add_files(struct hint *h, json_t *root, unsigned files_max)
 
 	catalog_get_stats(h->catalog, &st);
 	while (n++ < files_max && catalog_repair_next(h->catalog, ino, &ino)) {
-		bool lost_two;
+		bool is_lost;
 
 		if (!catalog_inode(h->catalog, ino, &i))
 			continue;
-		lost_two = hint_lost_two(h, &i);
+		is_lost = hint_file_lost(h, &i);
 		stale += (i.fields.state & INODE_STALE) != 0;
 		unclean += i.unclean;
-		lost += lost_two;
-		if (files_max == FILES_COUNTED_MAX && (i.unclean || (i.fields.state & INODE_STALE) || lost_two))
-			name_file(h, named, &i, lost_two, &entries);
+		lost += is_lost;
+		if (files_max == FILES_COUNTED_MAX && (i.unclean || (i.fields.state & INODE_STALE) || is_lost))
+			name_file(h, named, &i, is_lost, &entries);
 	}
 	if (files_max < FILES_COUNTED_MAX && n > files_max)
 		admin_put_bool(o, "partial", true);
@@ -334,6 +339,7 @@ static void add_moves(const struct hint *h, json_t *root)
 	admin_put(o, "files_stuck", m->left.stuck);
 	admin_put(o, "files_nameless", m->left.nameless);
 	admin_put(o, "files_to_spread", m->left.spread);
+	admin_put(o, "files_to_grow", m->left.grow);
 	admin_put(o, "bytes", m->left.pages * PAGE_BYTES);
 	admin_put(o, "bytes_a_second", m->speed * PAGE_BYTES);
 	admin_put_text(o, "rebalance", words[now]);

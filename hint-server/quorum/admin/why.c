@@ -45,14 +45,17 @@ static void add_replicas(struct hint *h, json_t *o, const struct catalog_inode *
 	stale_init(&stale);
 	(void)catalog_stale(h->catalog, i->fields.ino, &stale);
 	if (catalog_map_get(h->catalog, i->fields.map, &map) == 0) {
-		for (unsigned k = 0; k < REPLICAS; k++)
+		for (unsigned k = 0; k < REPLICAS && site[k]; k++)
 			(void)json_array_append_new(list, replica_json(h, map, &stale, k, site[k]));
 		map_free(map);
 	}
 	stale_fini(&stale);
 	(void)json_object_set_new(o, "replicas", list);
-	admin_put_bool(o, "crowded", sites_with_cores(catalog_map(h->catalog)) >= REPLICAS &&
-	                             (site[0] == site[1] || site[0] == site[2] || site[1] == site[2]));
+	file_add_quorums(h, o, i);
+	admin_put_bool(o, "goes_on",
+	               catalog_policy(h->catalog).go_on && sites_with_cores(catalog_map(h->catalog)) == 2);
+	admin_put_bool(o, "crowded",
+	               sites_with_cores(catalog_map(h->catalog)) >= REPLICAS && !sites_distinct(site));
 }
 
 /* --- who has it, or had it --- */
@@ -137,7 +140,7 @@ json_t *hint_why_json(struct hint *h, uint64_t ino)
 	admin_put(o, "ino", ino);
 	admin_put(o, "epoch", i.fields.epoch);
 	admin_put_bool(o, "unclean", i.unclean);
-	admin_put_bool(o, "lost_two_disks", hint_lost_two(h, &i));
+	admin_put_bool(o, "lost_two_disks", hint_file_lost(h, &i));
 	if (i.fields.site0 != 0)
 		add_replicas(h, o, &i);
 	add_lease(h, o, &i);

@@ -39,6 +39,7 @@ struct moves {
 		uint64_t files;         /* that have to leave a core server; among them */
 		uint64_t stuck;         /* ... with nowhere to go */
 		uint64_t nameless;      /* ... that do not move, and are waited for */
+		uint64_t grow;          /* that are not as safe as new files yet */
 		uint64_t spread;        /* that only move to spread the load */
 		uint64_t pages;         /* of all of them */
 	} found, left;                  /* by the present walk; by the last complete one */
@@ -85,6 +86,11 @@ struct stalled_log {
 	nsec_t since;                   /* ... at this time, when this server's disk did not have it yet */
 };
 
+struct verdict {
+	nsec_t bad_at;     /* when the link between the sites was last not known to be good */
+	nsec_t not_before; /* of the next proposal */
+};
+
 struct jobs_state {
 	struct {
 		nsec_t until;           /* it stops then, whoever leads; 0: it was not told to stop */
@@ -99,6 +105,7 @@ struct jobs_term {
 	struct removed_files removed;
 	struct placement placement;
 	struct stalled_log stalled;
+	struct verdict verdict;
 };
 
 /* --- jobs.c --- */
@@ -137,8 +144,9 @@ bool leader_transfer_possible(const struct hint *h);         /* a connected vote
 void leader_transfer_if_full(struct hint *h);                /* if a commit here has found no space */
 nsec_t stalled_log_tick(struct hint *h, nsec_t now);         /* watches the leader's disk */
 
-/* --- leader_placement.c, retire.c --- */
+/* --- leader_placement.c, retire.c, verdict.c --- */
 void placement_begin(struct hint *h);
 void placement_count(struct hint *h, const struct msg *m);   /* a request of a session */
 nsec_t placement_tick(struct hint *h, nsec_t now);
 nsec_t retire_tick(struct hint *h, nsec_t now);              /* on a leader that was told to stop */
+void verdict_tick(struct hint *h, nsec_t now);               /* needs no timer: it follows link_checks_tick() */

@@ -1,6 +1,7 @@
 /* Files that must move to other core servers: who moves them, how many are left, and when that may begin.
  *
- * Files leave drained core servers at once, since that was an operator's order. Files that are only spread
+ * Files leave drained core servers at once, since that was an operator's order, and files become
+ * safer at once where the map has more sites, machines or disks for them. Files that are only spread
  * over new or larger core servers wait until the map has been the same for `rebalance_after`, or for the
  * operator's order (catalog/op_balance.c), and come after the others.
  *
@@ -55,7 +56,7 @@ void moves_placed(struct hint *h, uint64_t map)
 
 static bool among(uint64_t sites, uint16_t site)
 {
-	return site && sites >> (site - 1) & 1;
+	return site && site <= SITES_MAX && sites >> (site - 1) & 1;
 }
 
 /* False if the replica has to go to a site that is full, and no other site will do. Within a site one full
@@ -95,7 +96,7 @@ static void walk_end(struct hint *h, nsec_t now)
 	m->left = m->found;
 	m->counted = m->map;
 	m->due = now + MAX(WALK_PAUSE, PAUSE_RATIO * (now - m->began));
-	m->filler = m->left.files > 0 || m->left.spread > 0;
+	m->filler = m->left.files > 0 || m->left.grow > 0 || m->left.spread > 0;
 	if (m->found.files == 0)
 		m->map_left = m->map;
 }
@@ -114,7 +115,7 @@ static void take(struct hint *h, struct full_sites full, const struct catalog_mo
 
 static bool stuck(struct hint *h, struct full_sites full, const struct catalog_move *move)
 {
-	if (move->nameless || move->spread)
+	if (move->nameless || move->spread || move->grows)
 		return false;
 	if (move->map == 0)
 		return true;
@@ -127,7 +128,8 @@ static void count(struct hint *h, struct full_sites full, const struct catalog_m
 
 	if (move->nameless && PLANTED(HINT_BUG_NAMELESS_LEFT))
 		return;
-	c->files += !move->spread;
+	c->files += !move->spread && !move->grows;
+	c->grow += move->grows;
 	c->spread += move->spread;
 	c->stuck += stuck(h, full, move);
 	c->nameless += move->nameless;
@@ -204,7 +206,7 @@ nsec_t moves_tick(struct hint *h, nsec_t now)
 {
 	struct moves *m = &h->leader->jobs.moves;
 	const uint64_t map = catalog_map(h->catalog)->version;
-	bool more = m->left.files > 0 || (m->left.spread > 0 && spreads(h));
+	bool more = m->left.files > 0 || m->left.grow > 0 || (m->left.spread > 0 && spreads(h));
 	nsec_t begins;
 
 	if (!h->leader->ready)
@@ -253,6 +255,16 @@ static bool site_up(const struct hint *h, uint16_t site)
 	return true;
 }
 
+/* All servers of the sites that it will have must be well: those that are not drained have its data or get
+ * it. */
+static bool can_fit(struct hint *h, const struct catalog_inode *i, const uint16_t now[REPLICAS])
+{
+	uint16_t site[REPLICAS];
+
+	map_fit_sites(catalog_map(h->catalog), i->fields.ino, now, site);
+	return site_up(h, site[0]) && site_up(h, site[1]) && site_up(h, site[2]);
+}
+
 /* Two replicas stay and must be complete, since the new one is filled from them; and its site must be well. */
 static bool can_go(struct hint *h, struct full_sites full, const struct catalog_inode *i,
                    struct catalog_move *move)
@@ -263,6 +275,8 @@ static bool can_go(struct hint *h, struct full_sites full, const struct catalog_
 
 	if (i->unclean || i->refill)
 		return false;
+	if (move->from == SITE_FITTED)
+		return can_fit(h, i, site);
 	for (unsigned k = 0; k < REPLICAS; k++)
 		if (site[k] != move->from && !site_up(h, site[k]))
 			return false;
@@ -301,7 +315,7 @@ static bool find(struct hint *h, struct full_sites full, session_id_t asker, str
 	struct catalog_inode i;
 	uint64_t by = 0;
 
-	for (unsigned k = 0; k < m->n && (!best || (out->spread && m->left.files > 0));) {
+	for (unsigned k = 0; k < m->n && (!best || (out->spread && m->left.files + m->left.grow > 0));) {
 		struct move_to_do *t = &m->list[k];
 
 		if (catalog_inode(h->catalog, t->ino, &i) && i.fields.map == t->by && now < t->given) {

@@ -119,6 +119,39 @@ static unsigned sites_alive(struct hint *h, const struct msg_r_inode *i)
 	return alive;
 }
 
+static bool is_down(const void *hint, server_id_t id)
+{
+	const struct sess *s = sessions_of_server(hint, id);
+
+	return !s || sess_lapsed(hint, s);
+}
+
+static bool is_down_for_now(const void *hint, server_id_t id)
+{
+	const struct hint *h = hint;
+
+	return is_down(h, id) && map_find_server(catalog_map(h->catalog), id);
+}
+
+/* For a file whose quorums vary. A recovery in the background lets it depend on fewer servers only if
+ * the others are drained. */
+static bool servers_suffice(struct hint *h, const struct catalog_inode *i)
+{
+	struct catalog_layout file;
+	struct map_layout l;
+	uint64_t epoch;
+
+	if (!catalog_layout(h->catalog, i, &file))
+		return false;
+	l = (struct map_layout){file.map, file.site};
+	if (!i->unclean && !i->holder)
+		return slots_left(l, is_down, h) == slot_set(slots_used(file.site));
+	if (catalog_accepted(h->catalog, i->fields.ino, &epoch) && epoch == 0)
+		return true;
+	return slot_sets_meet(slots_left(l, is_down, h), file.quorums) &&
+	       slot_sets_contain(slots_left(l, is_down_for_now, h), file.quorums | quorums_usual(l));
+}
+
 /* True if the asker could repair the file now. */
 static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 {
@@ -135,6 +168,9 @@ static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 	if ((c.unclean && c.lost_by && !reclaim_grace_over(h, c.lost_by)) ||
 	    (s && sess_lapsed(h, s) && !reclaim_grace_over(h, c.holder)))
 		return false;
+	if (catalog_level(h->catalog) >= LEVEL_QUORUMS &&
+	    (c.quorums || !sites_distinct((uint16_t[]){c.fields.site0, c.fields.site1, c.fields.site2})))
+		return servers_suffice(h, &c);
 	return sites_alive(h, &c.fields) >= (c.unclean || c.holder ? REPLICAS - 1 : REPLICAS);
 }
 

@@ -109,6 +109,19 @@ struct copies {
 	} install;
 };
 
+/* What the hint servers hear of each other, by site. Sets of sites are bits (id - 1). */
+struct site_links {
+	nsec_t due;     /* of the next check; 0: none are sent */
+	unsigned sent;  /* checks since this server started or woke */
+	struct site_link { /* by row of the voter table */
+		server_id_t id;
+		unsigned missed; /* checks sent since one came from it */
+		unsigned doubt;  /* checks to go until it is heard steadily */
+		nsec_t told_at;
+		uint64_t deaf, steady; /* as it told */
+	} of[HINT_VOTERS_MAX];
+};
+
 /* The waiting requests that have to be retried. */
 enum retry {
 	RETRY_NONE,
@@ -125,6 +138,7 @@ struct node_state {
 	uint64_t last_id;               /* of recalls, shared grants and questions: rises over all terms */
 	struct voters voters;
 	struct relay relay;
+	struct site_links links;
 	struct batch batch;
 	struct reservation reserve;
 	struct copies copies;
@@ -200,6 +214,15 @@ uint16_t hint_voter_site(const struct hint *h, const struct hint_voter *v); /* b
 const char *hint_site_name(const struct hint *h, uint16_t id);
 unsigned sites_with_cores(const struct map *m);
 uint64_t hint_seed_hash(const struct catalog_seed *s);
+
+/* --- site_links.c: only while one of two data sites may go on alone --- */
+
+nsec_t link_checks_tick(struct hint *h, nsec_t now);
+void link_checks_recv(struct hint *h, const struct msg *m);
+bool links_deaf(const struct hint *h, uint16_t site);     /* this server hears no hint server there */
+bool links_in_doubt(const struct hint *h, uint16_t site); /* only others hear it steadily */
+bool links_cut(const struct hint *h, const uint16_t site[2]);  /* both live, and one does not hear the other */
+bool links_good(const struct hint *h, const uint16_t site[2]); /* each hears the other */
 
 /* --- relay.c --- */
 void relay_send(struct hint *h, const struct msg *m);   /* to m->dst by the best known way */

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #define SERVERS_WITHIN (10 * NSEC_SEC)
+#define DISKS_WITHIN   (2 * NSEC_SEC)
 #define SITES_WITHIN (600 * NSEC_SEC)
 
 /* --- the shared lease that needs no log entry --- */
@@ -91,26 +92,28 @@ static int check_session(struct hint *h, struct request *r)
 	return sess_find(h, c.id)->ending || timeline_holds_back(h, c.id) ? -EAGAIN : 0;
 }
 
-/* True if the file had better wait for more core servers. It gets three replicas, in three sites if possible,
- * and keeps the sites it is created with. Right after an election or a registration others may be about to
- * come: the cluster has just been started, and for the first time if it has no files yet. If the file could
- * not be stored at all, a configured site without core servers is waited for much longer. */
+/* True if the file had better wait for more core servers, so that it is as safe from the start as the
+ * configured sites allow. Right after an election or a registration others may be about to come: the cluster
+ * has just been started, and for the first time if it has no files yet. If the file could not be stored at all,
+ * a configured site without core servers is waited for much longer. */
 static bool servers_come(struct hint *h, const struct msg *op)
 {
 	const struct map *m = catalog_map(h->catalog);
+	const bool storable = m->servers >= (catalog_level(h->catalog) >= LEVEL_QUORUMS ? 1 : REPLICAS);
 	nsec_t until = MAX(h->leader->since, h->leader->jobs.moves.map_since);
 	struct catalog_stats have;
-	bool site_missing;
 
 	if (op->type != MSG_TYPE_op_create || !S_ISREG(op->op_create.mode))
 		return false;
 	catalog_get_stats(h->catalog, &have);
-	if (m->servers >= REPLICAS && (have.files || PLANTED(HINT_BUG_FIRST_ANYWHERE)))
+	if (storable && (have.files || PLANTED(HINT_BUG_FIRST_ANYWHERE)))
 		return false;
-	site_missing = sites_with_cores(m) < MIN(REPLICAS, m->sites);
-	if (m->servers >= REPLICAS && !site_missing)
+	if (sites_with_cores(m) < MIN((unsigned)REPLICAS, m->sites))
+		until += storable ? SERVERS_WITHIN : SITES_WITHIN;
+	else if (m->servers < REPLICAS)
+		until += storable ? DISKS_WITHIN : SERVERS_WITHIN;
+	else
 		return false;
-	until += m->servers < REPLICAS && site_missing ? SITES_WITHIN : SERVERS_WITHIN;
 	if (hint_now(h) >= until)
 		return false;
 	hint_wake(h, until);
@@ -158,5 +161,7 @@ void change_run(struct hint *h, struct request *r)
 		request_finish_status(h, r, STATUS_BUSY);
 		return;
 	}
+	if (hooks_of(&r->m)->judge)
+		hooks_of(&r->m)->judge(h, &r->m);
 	request_propose(h, r);
 }

@@ -26,6 +26,7 @@ static void answer(struct hint *h, const struct queued_beat *b, enum status stat
 	r->nonce = b->beat.hb.nonce;
 	r->term = h->leader->term;
 	r->map = catalog_map(h->catalog)->version;
+	r->policy = status == STATUS_OK || status == STATUS_FENCED ? catalog_policy(h->catalog).number : 0;
 	if (s) {
 		unsigned n = lease_recalls(h, s, recalls, HEARTBEAT_RECALLS_MAX);
 		nsec_t promise = lease_drain_promise(h, b->beat.arrived);
@@ -72,6 +73,10 @@ static bool judge(struct hint *h, const struct queued_beat *b)
 	sess_heard(h, s, &b->beat);
 	if (s->ending || ignores_recall(h, s))
 		return true;
+	if (evidence_outvoted(h, s->server)) {
+		answer(h, b, STATUS_FENCED, NULL);
+		return true;
+	}
 	if (s->kind == SERVER_CORE && !positions_note(h, &c, &b->beat))
 		return false;
 	if (sess_lapsed(h, s)) { /* revived */

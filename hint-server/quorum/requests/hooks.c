@@ -46,6 +46,12 @@ static bool moves_absent(struct hint *h, const struct msg *m)
 	return !s || s->ending || sess_lapsed(h, s);
 }
 
+/* A site that has lost the verdict could only take files from the one that goes on. */
+static bool lease_by_loser(struct hint *h, const struct msg *m)
+{
+	return evidence_outvoted(h, m->src) && !lease_by_holder(h, m);
+}
+
 /* True if others use the directory or wait for it: then nobody can have it for itself. */
 static bool holds_shared(struct hint *h, const struct msg *m)
 {

@@ -43,6 +43,8 @@ struct op_hooks {
 	bool (*urgent)(struct hint *h, const struct msg *m);
 	/* True if it has to be refused with BUSY now. */
 	bool (*busy)(struct hint *h, const struct msg *m);
+	/* It is about to go to the log, and the leader writes its own findings into the request's spans. */
+	void (*judge)(struct hint *h, const struct msg *m);
 	/* A server's request goes to the log. */
 	void (*proposed)(struct hint *h, const struct msg *m);
 	/* The catalog has applied it, with any status. The reply is not sent yet. */
@@ -52,6 +54,10 @@ struct op_hooks {
 };
 
 const struct op_hooks *hooks_of(const struct msg *m); /* all NULL for a message that is no change */
+
+/* --- alone.c --- */
+
+void alone_judge(struct hint *h, const struct msg *m); /* op_quorums */
 
 /* --- changes.c --- */
 void change_run(struct hint *h, struct request *r);      /* proposes it, answers it, or leaves it waiting */

@@ -93,7 +93,8 @@ int registration_check(struct hint *h, struct request *r)
 	rc = check_catalog(h, r);
 	if (rc)
 		return rc;
-	if (said_before(h, op) || other_disk_serves(h, op))
+	if (said_before(h, op) || other_disk_serves(h, op) ||
+	    (op->kind == SERVER_ACCESS && evidence_outvoted(h, op->server))) /* it would reclaim its files */
 		return STATUS_BUSY;
 	if (ends_lapsed(h, op))
 		return -EAGAIN;

@@ -42,7 +42,7 @@ bool space_told(struct hint *h, struct msg_r_statfs *r)
 		hint_wake(h, sum.awaited);
 		return false;
 	}
-	r->total = sum.total / REPLICAS;
+	r->total = sum.total / catalog_copies(h->catalog);
 	if (sum.heard)
 		r->free = (uint64_t)((double)sum.free / (double)sum.heard * (double)r->total);
 	return true;

@@ -21,3 +21,34 @@ bool evidence_complete(const struct hint *h)
 			return false;
 	return true;
 }
+
+bool evidence_silent(const struct hint *h, const struct map_server *core, nsec_t lasting)
+{
+	const struct sess *s = sessions_of_server(h, core->id);
+
+	if (!s || s->stats.disk_ms * NSEC_MSEC >= MAX(DISK_HANGS_AFTER, lasting))
+		return true;
+	/* A new leader need not wait for a site that it did not hear as a follower either. */
+	if (!s->heard_at && links_deaf(h, core->site) && !links_in_doubt(h, core->site))
+		return true;
+	return hint_now(h) - MAX(s->heard_at, s->since) >= lasting;
+}
+
+bool evidence_site_silent(const struct hint *h, uint16_t site, nsec_t lasting)
+{
+	const struct map *map = catalog_map(h->catalog);
+
+	for (unsigned i = 0; i < map->servers; i++)
+		if (map->server[i].site == site && !evidence_silent(h, &map->server[i], lasting))
+			return false;
+	return true;
+}
+
+bool evidence_outvoted(struct hint *h, server_id_t server)
+{
+	const uint16_t verdict = catalog_policy(h->catalog).verdict;
+	struct catalog_server s;
+
+	return verdict && catalog_server(h->catalog, server, &s) && s.site != verdict &&
+	       map_site_servers(catalog_map(h->catalog), s.site) > 0;
+}

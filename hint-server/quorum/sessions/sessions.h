@@ -7,6 +7,7 @@
 
 #include "hint-server/quorum/node/node.h"
 
+#define SILENT_AFTER (500 * NSEC_MSEC) /* more than two heartbeats */
 #define DUPLICATES_MAX 8
 #define TIMELINE_REFUSED_MAX 64
 
@@ -137,6 +138,11 @@ void reclaim_grace_drop(struct hint *h);
 bool evidence_alive(const struct hint *h, const struct sess *s);
 /* False while a new leader has not had the time to hear every session. */
 bool evidence_complete(const struct hint *h);
+/* True if the core server has been of no use for so long: it is not heard, or its disk hangs. */
+bool evidence_silent(const struct hint *h, const struct map_server *core, nsec_t lasting);
+bool evidence_site_silent(const struct hint *h, uint16_t site, nsec_t lasting); /* all its core servers are */
+/* True if the verdict is for the other data site than this server's. */
+bool evidence_outvoted(struct hint *h, server_id_t server);
 
 /* --- clock_skew.c --- */
 /* On the leader: a sentence that names servers with wrong clocks, or NULL. mem_free() it. */

@@ -90,10 +90,10 @@ Test(config_machine, names_every_mistake)
 		const char *text, *why;
 	} wrong[] = {
 		{"disk = 1\n",
-		 "x.conf:13: unknown key \"disk\" in [machine]; it has address, and this machine's "
+		 "x.conf:13: unknown key \"disk\" in [machine]; it has name and address, and this machine's "
 		 "servers: hint, core, access, or with a number, such as core2"},
 		{"core0 = 1\n",
-		 "x.conf:13: unknown key \"core0\" in [machine]; it has address, and this machine's "
+		 "x.conf:13: unknown key \"core0\" in [machine]; it has name and address, and this machine's "
 		 "servers: hint, core, access, or with a number, such as core2"},
 		{"core = /srv\n",
 		 "x.conf:13: core \"/srv\": write its id and then its directory, such as 11 /srv/disk1"},

@@ -67,6 +67,27 @@ Test(stale, a_full_map_is_coarsened)
 	stale_fini(&s);
 }
 
+Test(stale, marks_two_replicas_where_the_third_is_a_quorum_and_names_servers)
+{
+	const slot_sets_t allowed = slot_set(1) | slot_set(2) | slot_set(4) | slot_set(5);
+	uint8_t bytes[4 * STALE_RUN_BYTES];
+	struct stale_map s, again;
+
+	stale_init(&s);
+	stale_init(&again);
+	cr_assert_eq(stale_add(&s, 10, 20, 0, allowed), 0);
+	cr_assert_eq(stale_add(&s, 15, 30, 1, allowed), -EBUSY);
+	cr_assert_eq(stale_add(&s, 15, 30, 2, allowed), 0);
+	stale_add_server(&s, 111);
+	cr_assert_eq(stale_encoded_bytes(&s), sizeof(bytes));
+	stale_encode(&s, bytes);
+	cr_assert_eq(stale_decode(&again, bytes, sizeof(bytes)), 0);
+	cr_assert(stale_get(&again, 14) == 1 && stale_get(&again, 15) == 5 && stale_get(&again, 21) == 4);
+	cr_assert(stale_has_server(&again, 111) && !stale_is_plain(&again));
+	stale_fini(&s);
+	stale_fini(&again);
+}
+
 Test(stale, joins_the_smallest_gaps_and_never_two_replicas)
 {
 	struct stale_map s;
@@ -150,8 +171,8 @@ Test(stale, refuses_malformed_bytes)
 	stale_init(&s);
 	cr_assert_eq(stale_decode(&s, bytes, 5), ERR_CORRUPT);
 	cr_assert_eq(stale_decode(&s, bytes, STALE_RUN_BYTES), ERR_CORRUPT, "empty mask");
-	bytes[16] = 3;
-	cr_assert_eq(stale_decode(&s, bytes, STALE_RUN_BYTES), ERR_CORRUPT, "two replicas");
+	bytes[16] = 7;
+	cr_assert_eq(stale_decode(&s, bytes, STALE_RUN_BYTES), ERR_CORRUPT, "all replicas");
 	bytes[16] = 1;
 	bytes[33] = 1;
 	cr_assert_eq(stale_decode(&s, bytes, sizeof(bytes)), ERR_CORRUPT, "overlapping");

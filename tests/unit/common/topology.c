@@ -1,4 +1,4 @@
-#include "common/topology/map.h"
+#include "common/topology/quorums.h"
 
 #include "common/base/mem.h"
 
@@ -94,6 +94,10 @@ Test(placement, uses_distinct_hosts_when_sites_are_few)
 	cr_assert_eq(map_choose_sites(one, 5, 1, sites), 0);
 	cr_assert_eq(map_place(one, sites, 5, 0, at), 0);
 	cr_assert(at[0] != at[1] && at[1] != at[2] && at[0] != at[2]);
+	cr_assert_eq(map_choose_sites(small, 5, 1, sites), 0);
+	cr_assert_eq(map_place(small, sites, 5, 0, at), 0);
+	cr_assert(at[0] && at[1] && at[0] != at[1] && !at[2] && !sites[2]);
+	small->servers = 0;
 	cr_assert_eq(map_choose_sites(small, 5, 1, sites), -ENOSPC);
 	map_free(two);
 	map_free(one);
@@ -105,11 +109,81 @@ Test(placement, counts_pairs_across_sites)
 {
 	const uint16_t three[] = {1, 2, 3}, two[] = {1, 2, 1}, one[] = {1, 1, 1};
 
-	cr_assert(map_pair_counts(three, 0, 2));
-	cr_assert_not(map_pair_counts(two, 0, 2));
-	cr_assert(map_pair_counts(two, 0, 1));
-	cr_assert(map_pair_counts(one, 0, 2));
-	cr_assert_not(map_pair_counts(one, 1, 1));
+	const uint16_t single[] = {1, 0, 0};
+	const slot_sets_t pairs = slot_set(3) | slot_set(5) | slot_set(6);
+	struct map *m = make(3, 3);
+
+	cr_assert_eq(quorums_usual((struct map_layout){m, three}), pairs);
+	cr_assert_eq(quorums_usual((struct map_layout){m, two}), slot_set(3) | slot_set(6));
+	cr_assert_eq(quorums_usual((struct map_layout){m, one}), pairs);
+	cr_assert_eq(quorums_usual((struct map_layout){m, single}), slot_set(1));
+	map_free(m);
+}
+
+/* Trap R1. */
+Test(quorums, containing_is_not_meeting)
+{
+	const slot_sets_t usual = slot_set(3) | slot_set(6), alone = usual | slot_set(5);
+
+	cr_assert(slots_meet(2, usual) && !slots_contain(2, usual));
+	cr_assert(slots_contain(5, alone) && !slots_meet(2, alone));
+	cr_assert(slots_contain(2, slot_set(2) | slot_set(5)) && !slots_meet(2, slot_set(2) | slot_set(5)));
+}
+
+static bool in_mask(const void *mask, server_id_t id)
+{
+	return *(const unsigned *)mask >> (id - 11) & 1;
+}
+
+/* Trap R6: the list speaks of slots, so it must hold for every block whichever machine is away. */
+Test(quorums, no_block_has_a_quorum_on_one_machine_of_several)
+{
+	for (unsigned machines = 2; machines <= 5; machines++) {
+		struct map *m = make(1, 5);
+		uint16_t sites[REPLICAS];
+		server_id_t at[REPLICAS];
+
+		for (unsigned i = 0; i < m->servers; i++)
+			snprintf(m->server[i].machine, MACHINE_NAME_MAX, "m%u", i % machines);
+		cr_assert_eq(map_choose_sites(m, 5, 1, sites), 0);
+		for (uint64_t no = 0; no < 200; no++) {
+			cr_assert_eq(map_place(m, sites, 5, no, at), 0);
+			for (unsigned machine = 0; machine < machines; machine++) {
+				unsigned slots = 0;
+
+				for (unsigned k = 0; k < REPLICAS; k++)
+					slots |= (unsigned)((at[k] - 11) % machines == machine) << k;
+				cr_assert_not(slots_contain(slots,
+				                            quorums_usual((struct map_layout){m, sites})));
+			}
+		}
+		map_free(m);
+	}
+}
+
+Test(quorums, slots_left_foresees_every_block)
+{
+	for (unsigned shape = 0; shape < 4 * 4 * 16; shape++) {
+		const unsigned servers = 1 + shape % 4, machines = 1 + shape / 4 % 4, away = shape / 16;
+		struct map *m = make(1, servers);
+		uint16_t sites[REPLICAS];
+		server_id_t at[REPLICAS];
+		slot_sets_t left;
+
+		for (unsigned i = 0; i < servers; i++)
+			snprintf(m->server[i].machine, MACHINE_NAME_MAX, "m%u", i % machines);
+		cr_assert_eq(map_choose_sites(m, 5, 1, sites), 0);
+		left = slots_left((struct map_layout){m, sites}, in_mask, &away);
+		for (uint64_t no = 0; no < 100; no++) {
+			unsigned slots = 0;
+
+			cr_assert_eq(map_place(m, sites, 5, no, at), 0);
+			for (unsigned k = 0; k < REPLICAS; k++)
+				slots |= (unsigned)(at[k] && !in_mask(&away, at[k])) << k;
+			cr_assert(left & (slot_subsets(slots) | slot_set(0)), "shape %u", shape);
+		}
+		map_free(m);
+	}
 }
 
 Test(prefix, decides_the_site_of_an_address)

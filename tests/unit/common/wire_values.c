@@ -49,7 +49,11 @@ Test(reply, a_lease_that_no_catalog_gives_is_refused)
 	REFUSED(map, 0);
 	REFUSED(site0, 0);
 	REFUSED(site1, 0);
-	REFUSED(site2, 0);
+	m = lease();
+	m.r_lease.site2 = 0;
+	cr_assert(msg_reply_ok(&m), "two copies");
+	m.r_lease.site1 = 0;
+	cr_assert(msg_reply_ok(&m), "one copy");
 }
 
 Test(reply, only_files_have_blocks_and_sites)

@@ -1,0 +1,104 @@
+/* Recovery, the quorums: which servers are enough (traps R1, R3, R8).
+ *
+ * A block is decided by slots that meet every quorum in the list of the grant, and served when it is closed on
+ * a listed one. With three sites both mean any two. With fewer, the servers that are here may meet the list and
+ * contain none of it. Then one is added: for flushes too if the others are away and the leader agrees, or only
+ * to be met by later recoveries if the others are here with new disks.
+ *
+ * While some blocks wait, no missing server can be resynced. So a partial recovery closes only on quorums that
+ * confirm flushes: writes to its blocks could never end otherwise. */
+#include "access-server/volume/recovery/recovery_run.h"
+
+#define WIDEN_LOOK (20 * NSEC_MSEC)
+
+bool rec_holds(const struct file *f, unsigned slots)
+{
+	return slots_contain(slots, f->recovery.closes) ||
+	       (slots_count(slots) > 1 && PLANTED(VOLUME_BUG_SAME_SITE));
+}
+
+bool rec_decides(const struct file *f, unsigned slots)
+{
+	return rec_holds(f, slots) && (slots_meet(slots, f->recovery.meets) || PLANTED(VOLUME_BUG_SAME_SITE) ||
+	                               PLANTED(VOLUME_BUG_CONTAINS_MEETS));
+}
+
+static const struct rec_server *find(const void *r, server_id_t id)
+{
+	return rec_server((struct recovery *)(uintptr_t)r, id);
+}
+
+static bool does_not_count(const void *r, server_id_t id)
+{
+	return !rec_counts(find(r, id));
+}
+
+static bool is_not_closed(const void *r, server_id_t id)
+{
+	return find(r, id)->state != REC_CLOSED;
+}
+
+static bool is_silent(const void *r, server_id_t id)
+{
+	return does_not_count(r, id) && find(r, id)->state != REC_BLANK;
+}
+
+bool rec_some_wait(struct recovery *r, bool closed)
+{
+	bool (*missing)(const void *r, server_id_t id) = closed ? is_not_closed : does_not_count;
+	unsigned n = 0;
+
+	for (unsigned k = 0; k < r->servers; k++)
+		n += missing(r, r->server[k].id);
+	if (n <= 1 && PLANTED(VOLUME_BUG_ONE_MISSING))
+		return false;
+	FOR_EACH_SLOT_SET(slots, slots_left(file_layout(r->f), missing, r))
+		if (!rec_decides(r->f, slots))
+			return true;
+	return false;
+}
+
+static void on_widen(struct volume *v UNUSED, struct vol_timer *t)
+{
+	rec_consider(container_of(t, struct recovery, widen));
+}
+
+static bool all_silent_are_absent(struct recovery *r)
+{
+	for (unsigned k = 0; k < r->servers; k++)
+		if (is_silent(r, r->server[k].id) && !quorums_absent(r->f->v, r->server[k].id))
+			return false;
+	return true;
+}
+
+bool rec_widens(struct recovery *r)
+{
+	struct file *f = r->f;
+	slot_sets_t here, have, lacking, silent;
+	bool all_meet;
+
+	f->recovery.closes = file_listed(f);
+	if (!file_list_varies(f) || !rec_some_wait(r, false))
+		return false;
+	f->recovery.closes = file_counted(f);
+	here = slots_left(file_layout(f), does_not_count, r);
+	all_meet = slot_sets_meet(here, f->recovery.meets);
+	have = all_meet ? file_listed(f) : file_counted(f);
+	lacking = slot_sets_lacking(here, f->recovery.meets, have);
+	if (!lacking)
+		return false;
+	if (!r->widen_at)
+		r->widen_at = f->v->now + QUORUMS_STALL;
+	r->widen.fire = on_widen;
+	timer_set_sooner(f->v, &r->widen, f->v->now + WIDEN_LOOK);
+	if (f->v->now < r->widen_at && !all_silent_are_absent(r))
+		return true;
+	silent = slot_sets_lacking(slots_left(file_layout(f), is_silent, r), f->recovery.meets, have);
+	if (silent)
+		quorums_add_within(f, silent);
+	else if (all_meet)
+		quorums_add(f, lacking, 0);
+	else
+		return false;
+	return !f->quorums.refused_since; /* then the blocks that can do without go on */
+}

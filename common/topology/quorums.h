@@ -1,0 +1,93 @@
+/* Quorums: the sets of a file's replicas that may confirm a flush (docs/design.md). Pure.
+ *
+ * A file has up to three *slots*, each in a site. A set of slots is a mask. A family of such sets has one bit
+ * for each mask, which leaves space for a fourth slot. The file's *list* of quorums is such a family.
+ *
+ * Two predicates serve two purposes (trap R1). A flush needs slots that *contain* a listed quorum. A recovery
+ * needs slots that *meet* every listed quorum. */
+#pragma once
+
+#include "common/topology/map.h"
+
+#define LEVEL_QUORUMS 26 /* from this level on: machines, fewer than three copies, lists that change */
+
+typedef uint16_t slot_sets_t;
+
+#define SLOTS_ALL ((1u << REPLICAS) - 1)
+#define FOR_EACH_SLOT_SET(slots, family) \
+	for (unsigned slots = 0; slots <= SLOTS_ALL; slots++) \
+		if ((family) >> slots & 1)
+
+static inline slot_sets_t slot_set(unsigned slots)
+{
+	return (slot_sets_t)(1u << slots);
+}
+
+/* All sets that are not empty and lie within `slots`. */
+static inline slot_sets_t slot_subsets(unsigned slots)
+{
+	slot_sets_t family = 0;
+
+	for (unsigned part = slots; part; part = (part - 1) & slots)
+		family |= slot_set(part);
+	return family;
+}
+
+static inline bool slots_contain(unsigned slots, slot_sets_t list)
+{
+	return (list & slot_subsets(slots & SLOTS_ALL)) != 0;
+}
+
+static inline bool slots_meet(unsigned slots, slot_sets_t list)
+{
+	return !slots_contain(~slots, list);
+}
+
+/* Site 0: the empty slots. */
+static inline unsigned slots_in_site(const uint16_t sites[REPLICAS], uint16_t site)
+{
+	unsigned slots = 0;
+
+	for (unsigned k = 0; k < REPLICAS; k++)
+		slots |= (unsigned)(sites[k] == site) << k;
+	return slots;
+}
+
+static inline bool slots_first_in_site(const uint16_t sites[REPLICAS], unsigned k)
+{
+	return sites[k] != 0 && !(slots_in_site(sites, sites[k]) & ((1u << k) - 1));
+}
+
+static inline unsigned slots_used(const uint16_t sites[REPLICAS])
+{
+	return SLOTS_ALL & ~slots_in_site(sites, 0);
+}
+
+static inline unsigned slots_count(unsigned slots)
+{
+	return (unsigned)__builtin_popcount(slots);
+}
+
+/* True for three replicas in three sites. */
+static inline bool sites_distinct(const uint16_t sites[REPLICAS])
+{
+	return sites[2] != 0 && sites[0] != sites[1] && sites[0] != sites[2] && sites[1] != sites[2];
+}
+
+unsigned sites_count(const uint16_t sites[REPLICAS]); /* different ones */
+
+/* The list of a file for which none is stored (P1, trap A12): the pairs in different sites. In a single site
+ * they are those on different machines, or all if it has one machine. A single copy is its own quorum. */
+slot_sets_t quorums_usual(struct map_layout l);
+/* True if the file has several sites, and a listed quorum lies within this one. */
+bool quorums_depend_on(slot_sets_t list, const uint16_t sites[REPLICAS], uint16_t site);
+
+/* The sets of slots that a block may be left with while the servers are away for which missing() is true.
+ * It errs towards fewer slots. */
+slot_sets_t slots_left(struct map_layout l, bool (*missing)(const void *ctx, server_id_t id), const void *ctx);
+slot_sets_t slot_sets_without(slot_sets_t family, slot_sets_t taken); /* all differences */
+bool slot_sets_contain(slot_sets_t family, slot_sets_t list);         /* slots_contain() holds for each */
+bool slot_sets_meet(slot_sets_t family, slot_sets_t list);
+
+/* The sets that meet `old`, but contain no quorum of `list`. */
+slot_sets_t slot_sets_lacking(slot_sets_t family, slot_sets_t old, slot_sets_t list);

@@ -1,0 +1,128 @@
+/* What a map offers: sites, machines and disks. And how much two layouts of a file have in common. */
+#include "common/topology/quorums.h"
+
+unsigned map_site_servers(const struct map *m, uint16_t site)
+{
+	unsigned n = 0;
+
+	for (unsigned i = 0; i < m->servers; i++)
+		n += m->server[i].site == site;
+	return n;
+}
+
+bool map_same_machine(const struct map_server *a, const struct map_server *b)
+{
+	return a->id == b->id || (a->site == b->site && a->machine[0] && strcmp(a->machine, b->machine) == 0);
+}
+
+unsigned map_site_machines(const struct map *m, uint16_t site, const struct map_server *out[REPLICAS])
+{
+	unsigned n = 0;
+
+	for (const struct map_server *s = m->server; s < m->server + m->servers && n < REPLICAS; s++) {
+		unsigned k = 0;
+
+		while (k < n && !map_same_machine(s, out[k]))
+			k++;
+		if (s->site != site || k < n)
+			continue;
+		for (k = n++; k > 0 && strcmp(out[k - 1]->machine, s->machine) > 0; k--)
+			out[k] = out[k - 1];
+		out[k] = s;
+	}
+	return n;
+}
+
+struct map_safety map_safety(const struct map *m)
+{
+	struct map_safety n = {.copies = MIN(m->servers, (unsigned)REPLICAS)};
+	const struct map_server *machine[REPLICAS];
+
+	for (unsigned i = 0; i < m->sites && n.sites < REPLICAS; i++) {
+		const unsigned machines = map_site_machines(m, m->site[i].id, machine);
+
+		n.sites += machines > 0;
+		n.machines = MIN(n.machines + machines, (unsigned)REPLICAS);
+	}
+	return n;
+}
+
+/* --- two layouts --- */
+
+static const struct map_server *in_both(const struct map_server *s, const struct map *other, uint16_t site)
+{
+	const struct map_server *t = s->site == site ? map_find_server(other, s->id) : NULL;
+
+	return t && t->site == site ? t : NULL;
+}
+
+unsigned map_site_renamed(const struct map *a, const struct map *b, uint16_t site)
+{
+	unsigned n = 0;
+
+	for (const struct map_server *s = a->server; s < a->server + a->servers; s++) {
+		const struct map_server *t = in_both(s, b, site);
+
+		n += t && strcmp(s->machine, t->machine) != 0;
+	}
+	return n;
+}
+
+static unsigned replicas_in(struct map_layout l, uint16_t site)
+{
+	return slots_count(slots_in_site(l.site, site));
+}
+
+/* Each of these replaces at most one of the site's servers of a block. Its best server does not depend on
+ * machines. */
+static unsigned changes(struct map_layout a, struct map_layout b, uint16_t site)
+{
+	const bool several = MIN(replicas_in(a, site), replicas_in(b, site)) > 1;
+
+	return map_site_changes(a.map, b.map, site) + (several ? map_site_renamed(a.map, b.map, site) : 0);
+}
+
+static unsigned less(unsigned a, unsigned b)
+{
+	return a - MIN(a, b);
+}
+
+/* A site with fewer replicas takes the first of the same servers. And of the servers that are in both maps, a
+ * block leaves out no more than the site has to spare. */
+static unsigned site_shares(struct map_layout a, struct map_layout b, uint16_t site)
+{
+	const unsigned in_a = replicas_in(a, site), in_b = replicas_in(b, site);
+	const unsigned spare = less(map_site_servers(a.map, site), in_a) +
+	                       less(map_site_servers(b.map, site), in_b);
+	unsigned both = 0;
+
+	for (unsigned i = 0; i < a.map->servers; i++)
+		both += in_both(&a.map->server[i], b.map, site) != NULL;
+	return MAX(less(MIN(in_a, in_b), changes(a, b, site)), less(both, spare));
+}
+
+unsigned map_layouts_share(struct map_layout a, struct map_layout b)
+{
+	unsigned n = 0;
+
+	for (unsigned k = 0; k < REPLICAS; k++)
+		if (slots_first_in_site(a.site, k))
+			n += site_shares(a, b, a.site[k]);
+	return n;
+}
+
+bool map_layout_brings(struct map_layout a, struct map_layout b, const struct map_server *s)
+{
+	const unsigned in_a = replicas_in(a, s->site), in_b = replicas_in(b, s->site);
+
+	if (in_b == 0 || (in_both(s, a.map, s->site) && in_a == map_site_servers(a.map, s->site)))
+		return false;
+	return in_b > in_a || changes(a, b, s->site) > 0;
+}
+
+bool map_layout_uses(struct map_layout a, server_id_t id)
+{
+	const struct map_server *s = map_find_server(a.map, id);
+
+	return s && slots_in_site(a.site, s->site);
+}

@@ -1,0 +1,118 @@
+/* What happens when one of exactly two data sites is away: the administrator's policy, and the leader's verdict
+ * while only the link between the two is cut (trap R9). Neither is needed for safety. They decide which quorums
+ * op_quorums.c lists for flushes.
+ *
+ * The record: u8 go_on, u16 prefer, u16 verdict, u32 number. A cluster from before LEVEL_QUORUMS has none, and
+ * waits. */
+#include "hint-server/catalog/internal.h"
+
+#define POLICY_BYTES 9
+
+int policy_read(struct catalog *c)
+{
+	const struct key k = key1('P', 0);
+	const uint8_t *p;
+	struct kv_span v;
+
+	c->policy = (struct catalog_policy){0};
+	if (!db_get(c, &k, &v))
+		return c->rc;
+	if (v.len != POLICY_BYTES)
+		return ERR_CORRUPT;
+	p = v.p;
+	c->policy = (struct catalog_policy){p[0] != 0, get_u16le(p + 1), get_u16le(p + 3), get_u32le(p + 5)};
+	return 0;
+}
+
+static void policy_changed(struct catalog *c)
+{
+	const struct key k = key1('P', 0);
+	uint8_t bytes[POLICY_BYTES] = {c->policy.go_on};
+
+	put_u16le(bytes + 1, c->policy.prefer);
+	put_u16le(bytes + 3, c->policy.verdict);
+	put_u32le(bytes + 5, ++c->policy.number);
+	db_put(c, &k, bytes, sizeof(bytes));
+}
+
+void policy_begin(struct catalog *c)
+{
+	c->policy.go_on = true;
+	policy_changed(c);
+}
+
+struct catalog_policy catalog_policy(const struct catalog *c)
+{
+	return c->policy;
+}
+
+static bool two_sites(const struct map *m, uint16_t out[2])
+{
+	out[0] = out[1] = 0;
+	for (unsigned i = 0; i < m->servers; i++) {
+		const uint16_t site = m->server[i].site;
+
+		if (site == out[0] || site == out[1])
+			continue;
+		if (out[1])
+			return false;
+		out[1] = out[0] && site > out[0] ? site : out[0];
+		out[0] = out[1] == site ? out[0] : site;
+	}
+	return out[1] != 0;
+}
+
+bool catalog_two_sites(const struct catalog *c, uint16_t out[2])
+{
+	return two_sites(c->map, out);
+}
+
+void policy_map_changed(struct catalog *c, const struct map *before)
+{
+	uint16_t had[2], has[2];
+
+	if (!c->policy.go_on || !two_sites(before, had) || two_sites(c->map, has))
+		return;
+	c->policy.verdict = 0;
+	policy_changed(c);
+}
+
+static bool is_site(const struct map *m, uint16_t site)
+{
+	for (unsigned i = 0; i < m->sites; i++)
+		if (m->site[i].id == site)
+			return true;
+	return false;
+}
+
+enum status op_policy(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
+{
+	const struct msg_op_policy *op = &m->op_policy;
+
+	(void)reply;
+	if (op->go_on > 1 || (op->prefer && !is_site(c->map, op->prefer)))
+		return STATUS_INVALID;
+	if (op->go_on == c->policy.go_on && op->prefer == c->policy.prefer)
+		return STATUS_EXISTS;
+	c->policy.go_on = op->go_on;
+	c->policy.prefer = op->prefer;
+	if (!op->go_on)
+		c->policy.verdict = 0;
+	policy_changed(c);
+	return STATUS_OK;
+}
+
+enum status op_side(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
+{
+	const uint16_t site = m->op_side.site;
+	uint16_t two[2];
+
+	(void)reply;
+	if (site == c->policy.verdict)
+		return STATUS_EXISTS;
+	if (site && (!c->policy.go_on || !catalog_two_sites(c, two) || (site != two[0] && site != two[1])))
+		return STATUS_INVALID;
+	c->policy.verdict = site;
+	policy_changed(c);
+	return STATUS_OK;
+}

@@ -1,0 +1,168 @@
+/* A file's list of quorums (common/topology/quorums.h), where it is not the usual one.
+ *
+ * Only the holder changes the list, in its epoch. So the list in a grant has every quorum that could still
+ * confirm a write of an earlier holder (trap R3). That a quorum may go is the holder's to know (trap R4),
+ * except after a clean release: then the stale map tells.
+ *
+ * Listing a quorum only makes recoveries need more, so it is never refused. What is judged is the holder's wish
+ * to confirm flushes by it. */
+#include "hint-server/catalog/internal.h"
+
+#include "common/wire/quorum_change.h"
+
+#include <sys/stat.h>
+
+slot_sets_t quorums_load(struct catalog *c, const struct inode *i)
+{
+	const struct key k = key1('q', i->ino);
+	struct kv_span v;
+
+	if (!(i->flags & INO_QUORUMS))
+		return 0;
+	if (!db_get(c, &k, &v) || v.len != 2) {
+		db_corrupt(c);
+		return 0;
+	}
+	return get_u16le(v.p);
+}
+
+uint64_t catalog_files_alone(struct catalog *c, uint16_t site)
+{
+	const struct key k = key1('Q', site);
+	struct kv_span v;
+
+	return db_get(c, &k, &v) && v.len == 8 ? get_u64le(v.p) : 0;
+}
+
+static void count_alone(struct catalog *c, uint16_t site, int files)
+{
+	const uint64_t n = catalog_files_alone(c, site) + (uint64_t)(int64_t)files;
+	const struct key k = key1('Q', site);
+	uint8_t bytes[8];
+
+	put_u64le(bytes, n);
+	if (n)
+		db_put(c, &k, bytes, sizeof(bytes));
+	else
+		db_del(c, &k);
+}
+
+void quorums_store(struct catalog *c, struct inode *i, slot_sets_t list)
+{
+	const uint16_t *sites = INODE_SITES(i);
+	const slot_sets_t before = quorums_load(c, i);
+	const struct key k = key1('q', i->ino);
+	uint8_t bytes[2];
+
+	if (list == before)
+		return;
+	for (unsigned s = 0; s < REPLICAS; s++) {
+		const int more = quorums_depend_on(list, sites, sites[s]) -
+		                 quorums_depend_on(before, sites, sites[s]);
+
+		if (more && slots_first_in_site(sites, s))
+			count_alone(c, sites[s], more);
+	}
+	put_u16le(bytes, list);
+	if (list)
+		db_put(c, &k, bytes, sizeof(bytes));
+	else
+		db_del(c, &k);
+	i->flags = (uint16_t)(list ? i->flags | INO_QUORUMS : i->flags & ~INO_QUORUMS);
+}
+
+bool catalog_layout(struct catalog *c, const struct catalog_inode *i, struct catalog_layout *out)
+{
+	memcpy(out->site, INODE_SITES(&i->fields), sizeof(out->site));
+	out->map = S_ISREG(i->fields.mode) ? map_cached(c, i->fields.map) : NULL;
+	if (out->map)
+		out->quorums = i->quorums ? i->quorums
+		                          : quorums_usual((struct map_layout){out->map, out->site});
+	return out->map != NULL;
+}
+
+/* --- after a release --- */
+
+static bool is_named(const void *stale, server_id_t id)
+{
+	return stale_has_server(stale, id);
+}
+
+slot_sets_t quorums_in_sync(struct catalog *c, const struct inode *i, const struct map *map)
+{
+	struct stale_map stale;
+	slot_sets_t left;
+
+	stale_init(&stale);
+	(void)catalog_stale(c, i->ino, &stale);
+	left = slots_left((struct map_layout){map, INODE_SITES(i)}, is_named, &stale);
+	left = slot_sets_without(left, stale_masks(&stale, 0, BLOCK_ATTR));
+	stale_fini(&stale);
+	return left;
+}
+
+void quorums_released(struct catalog *c, struct inode *i)
+{
+	const struct map *map = i->flags & INO_QUORUMS ? map_cached(c, i->map) : NULL;
+
+	if (map && slot_sets_contain(quorums_in_sync(c, i, map),
+	                             quorums_usual((struct map_layout){map, INODE_SITES(i)})))
+		quorums_store(c, i, 0);
+}
+
+/* --- the holder's changes --- */
+
+/* The leader has seen that the other slots are away. What may have changed since is checked here. */
+static bool may_go_alone(struct catalog *c, const struct inode *i, const struct quorum_change *q)
+{
+	const uint16_t *sites = INODE_SITES(i);
+	const uint16_t site = sites[__builtin_ctz(q->alone)];
+
+	if (q->denied ||
+	    (c->policy.verdict && c->policy.verdict != site && !PLANTED(CATALOG_BUG_VERDICT_IGNORED)))
+		return false;
+	/* The file would need both sites for its next recovery. */
+	for (unsigned k = 0; k < REPLICAS; k++)
+		if (sites[k] != site && quorums_depend_on(quorums_load(c, i), sites, sites[k]) &&
+		    !accept_asked(c, i->ino))
+			return false;
+	return true;
+}
+
+static enum status change_list(struct catalog *c, const struct quorum_change *q)
+{
+	const struct map *map;
+	struct inode i;
+
+	if (!inode_load(c, q->ino, &i))
+		return STATUS_STALE;
+	if (i.holder != c->session.id || i.epoch != q->epoch)
+		return STATUS_LOST;
+	map = inode_is(&i, S_IFREG) ? map_cached(c, i.map) : NULL;
+	if (!map || !q->list || q->list & ~slot_subsets(slots_used(INODE_SITES(&i))) || q->alone > SLOTS_ALL ||
+	    (q->alone && !(q->list & slot_set(q->alone))))
+		return STATUS_INVALID;
+	if (q->alone && !may_go_alone(c, &i, q))
+		return STATUS_BUSY;
+	quorums_store(c, &i, q->list == quorums_usual((struct map_layout){map, INODE_SITES(&i)}) ? 0 : q->list);
+	inode_store(c, &i);
+	return STATUS_OK;
+}
+
+enum status op_quorums(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
+{
+	const struct span files = m->op_quorums.files;
+
+	if (files.len % QUORUM_CHANGE_BYTES != 0 || files.len > QUORUM_CHANGES_MAX * QUORUM_CHANGE_BYTES)
+		return STATUS_INVALID;
+	(void)reply_bytes(reply, files.len + 1); /* reserves enough: a change is longer than its refusal */
+	for (uint32_t at = 0; at < files.len; at += QUORUM_CHANGE_BYTES) {
+		const struct quorum_change q = quorum_change_get(files.p + at);
+		const enum status status = change_list(c, &q);
+
+		if (status != STATUS_OK)
+			reply_refuse(reply, q.ino, status);
+	}
+	reply->m.r_hold.first = c->policy.number;
+	return STATUS_OK;
+}

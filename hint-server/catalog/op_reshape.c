@@ -1,0 +1,67 @@
+/* Gives a file the shape of a later map: more or fewer replicas, sites or machines (trap A4). This is how all
+ * files move that do not have three sites before and after.
+ *
+ * As in op_move.c, the holder has filled the new places and its release is the move. The stale map in it is
+ * that of the new places, and names the blocks that were written in the last moments. Where the replicas that
+ * have such a block contain no usual quorum, they are listed as one: a recovery has to meet them. */
+#include "hint-server/catalog/internal.h"
+
+#include <sys/stat.h>
+
+/* A site that stays keeps the number of its move, and a new one gets the next. Only the first slot of a site
+ * counts. The others keep the highest number, so that none is used twice. */
+static void set_sites(struct inode *i, const uint16_t site[REPLICAS], uint32_t last)
+{
+	const uint32_t before[REPLICAS] = {i->moved0, i->moved1, i->moved2};
+	uint32_t moved[REPLICAS];
+
+	for (unsigned k = 0; k < REPLICAS; k++) {
+		const unsigned had = slots_in_site(INODE_SITES(i), site[k]);
+
+		if (!slots_first_in_site(site, k))
+			moved[k] = last;
+		else
+			moved[k] = had ? before[__builtin_ctz(had)] : last + 1;
+	}
+	i->site0 = site[0];
+	i->site1 = site[1];
+	i->site2 = site[2];
+	i->moved0 = moved[0];
+	i->moved1 = moved[1];
+	i->moved2 = moved[2];
+}
+
+static bool reshape(struct catalog *c, struct inode *i, const struct map *map)
+{
+	const uint32_t last = MAX(i->moved0, MAX(i->moved1, i->moved2));
+	uint16_t site[REPLICAS];
+	struct inode next = *i;
+	slot_sets_t usual, list, in_sync;
+
+	if (map->version <= i->map || map->servers == 0 || last == UINT32_MAX || i->nlink == 0 ||
+	    catalog_refilling(c) || i->flags & INO_REFILL)
+		return false;
+	map_fit_sites(map, i->ino, INODE_SITES(i), site);
+	set_sites(&next, site, last);
+	in_sync = quorums_in_sync(c, &next, map);
+	if (in_sync & slot_set(0))
+		return false;
+	list = usual = quorums_usual((struct map_layout){map, site});
+	FOR_EACH_SLOT_SET(slots, in_sync)
+		if (!slots_contain(slots, usual))
+			list |= slot_set(slots);
+	quorums_store(c, i, 0);
+	set_sites(i, site, last);
+	quorums_store(c, i, list == usual ? 0 : list);
+	inode_set_map(c, i, map->version);
+	return true;
+}
+
+void reshape_released(struct catalog *c, struct inode *i, const struct msg_op_release *op)
+{
+	const struct map *map = inode_is(i, S_IFREG) ? map_cached(c, op->map) : NULL;
+
+	/* The release does not say what lags where the file stays: a recovery has to find out. */
+	if (inode_is(i, S_IFREG) && (!map || !reshape(c, i, map)))
+		i->flags |= INO_UNCLEAN;
+}

@@ -1,0 +1,69 @@
+/* The operator's choice of what happens when one of two data sites is away (catalog/op_policy.c). */
+#include "common/server/admin.h"
+#include "hint-server/quorum/admin/private.h"
+
+uint16_t hint_site_called(const struct hint *h, const char *name)
+{
+	const struct map *m = catalog_map(h->catalog);
+
+	for (unsigned i = 0; name && i < m->sites; i++)
+		if (strcmp(m->site[i].name, name) == 0)
+			return m->site[i].id;
+	return 0;
+}
+
+enum status hint_set_policy(struct hint *h, bool go_on, uint16_t prefer)
+{
+	const struct catalog_policy now = catalog_policy(h->catalog);
+	const struct msg op = {.type = MSG_TYPE_op_policy,
+	                       .op_policy = {.slot = 0xffff, .go_on = go_on, .prefer = prefer}};
+
+	if (!h->leader->elected || !h->leader->ready)
+		return STATUS_NOT_LEADER;
+	if (now.go_on == go_on && now.prefer == prefer)
+		return STATUS_EXISTS;
+	order_propose(h, &op);
+	return STATUS_OK;
+}
+
+static json_t *to_json(struct hint *h, struct catalog_policy policy)
+{
+	uint16_t two[2];
+	const bool applies = catalog_two_sites(h->catalog, two);
+	json_t *o = json_object();
+
+	admin_put_text(o, "alone", policy.go_on ? "go-on" : "wait");
+	admin_put_text(o, "prefer", hint_site_name(h, applies ? two[policy.prefer == two[1]] : policy.prefer));
+	admin_put_text(o, "verdict", hint_site_name(h, policy.verdict));
+	admin_put_bool(o, "applies", applies);
+	return o;
+}
+
+json_t *policy_json(struct hint *h)
+{
+	return to_json(h, catalog_policy(h->catalog));
+}
+
+json_t *policy_run(void *ctx, const json_t *args, enum status *status)
+{
+	struct hint *h = ctx;
+	const char *alone = json_string_value(json_object_get(args, "alone"));
+	const char *prefer = json_string_value(json_object_get(args, "prefer"));
+	struct catalog_policy policy = catalog_policy(h->catalog);
+	enum status s;
+	json_t *o;
+
+	if (alone && strcmp(alone, "go-on") != 0 && strcmp(alone, "wait") != 0)
+		return admin_refuse(status, STATUS_INVALID, "--alone is go-on or wait");
+	if (prefer && !hint_site_called(h, prefer))
+		return admin_refuse(status, STATUS_NOT_FOUND, "no site has that name; see distcloud site list");
+	policy.go_on = alone ? strcmp(alone, "go-on") == 0 : policy.go_on;
+	policy.prefer = prefer ? hint_site_called(h, prefer) : policy.prefer;
+	policy.verdict = policy.go_on ? policy.verdict : 0;
+	s = hint_set_policy(h, policy.go_on, policy.prefer);
+	if (s == STATUS_NOT_LEADER)
+		return admin_refuse(status, s, "this hint server does not lead");
+	o = to_json(h, policy);
+	admin_put_bool(o, "changed", s == STATUS_OK);
+	return o;
+}

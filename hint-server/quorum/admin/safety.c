@@ -1,0 +1,193 @@
+/* What the cluster's shape is worth, in words: what the next failure would cost, which files depend on one
+ * site, and which are not yet as safe as new ones. */
+#include "common/base/mem.h"
+#include "common/server/admin.h"
+#include "hint-server/quorum/admin/health.h"
+#include "hint-server/quorum/admin/private.h"
+
+static const char *describe(struct map_safety n, bool go_on)
+{
+	if (n.copies <= 1)
+		return n.copies ? "one copy: if this disk fails, everything is lost"
+		                : "no copy: there is no core server";
+	if (n.sites == REPLICAS)
+		return "three copies in three sites: if one site fails, nothing is lost and the others go on";
+	if (n.sites == 2 && go_on)
+		return "copies in two sites: if one fails, the other goes on alone; writes made while a site "
+		       "is away would be lost with the other site";
+	if (n.sites == 2)
+		return "copies in two sites: if one fails, nothing is lost, and fsync waits until it is back";
+	if (n.machines == 1)
+		return n.copies == 2 ? "two copies on one machine: if a disk fails, fsync waits; if this "
+		                       "machine is lost, everything is lost"
+		                     : "three copies on one machine: one disk may fail; if this machine is "
+		                       "lost, everything is lost";
+	if (n.machines == 2)
+		return "copies on two machines in one site: if one fails, nothing is lost, and fsync waits "
+		       "until it is back; if the site is lost, everything is lost";
+	return "three copies on three machines in one site: one machine may fail; if the site is lost, "
+	       "everything is lost";
+}
+
+/* Below LEVEL_QUORUMS the map knows no machines, and a file has three copies or none. */
+static const char *describe_now(struct hint *h, struct map_safety n)
+{
+	if (catalog_level(h->catalog) < LEVEL_QUORUMS && n.copies < REPLICAS)
+		return "no file can be stored until there are three core servers, or the upgrade is finished";
+	if (catalog_level(h->catalog) < LEVEL_QUORUMS && n.sites == 1)
+		return "all core servers are in one site: both copies of a flush may be on one machine";
+	return describe(n, catalog_policy(h->catalog).go_on);
+}
+
+char *safety_drain_costs(struct hint *h, server_id_t server, uint16_t site)
+{
+	const struct map *map = catalog_map(h->catalog);
+	const struct map_server *one = map_find_server(map, server);
+	const struct map_safety now = map_safety(map), then = catalog_safety_without(h->catalog, server, site);
+	const bool go_on = catalog_policy(h->catalog).go_on;
+
+	if (!h->leader->ready || catalog_level(h->catalog) < LEVEL_QUORUMS || then.copies == 0)
+		return NULL;
+	if (then.sites < now.sites || then.machines < now.machines || then.copies < now.copies)
+		return mem_printf("files would have %s", describe(then, go_on));
+	if (one && (now.sites == 2 ? !go_on : now.sites == 1 && now.machines == 2) &&
+	    evidence_silent(h, one, SILENT_AFTER))
+		return mem_printf("core server %u does not answer, so until its files have moved, their "
+		                  "flushes would be confirmed on one %s", server,
+		                  now.sites == 2 ? "site" : "machine");
+	return NULL;
+}
+
+/* --- one site alone --- */
+
+static const char *files_were(uint64_t n)
+{
+	return n == 1 ? "file was" : "files were";
+}
+
+static bool is_away(struct hint *h, uint16_t site)
+{
+	const uint16_t verdict = catalog_policy(h->catalog).verdict;
+
+	return h->leader->elected &&
+	       ((verdict && verdict != site) || evidence_site_silent(h, site, 2 * SILENT_AFTER));
+}
+
+/* `other`: the second data site, if there are two. */
+static void judge_alone(struct hint *h, uint16_t site, uint16_t other, uint64_t n, json_t *problems)
+{
+	struct problem p = {ABOUT_DATA, .site = hint_site_name(h, site)};
+
+	if (is_away(h, site)) {
+		p.remedy = "bring its core servers back; if they are lost for good, distcloud file recover "
+		           "PATH says what is left";
+		health_add(problems, &p, "%s has to come back: %" PRIu64 " %s written there alone", p.site, n,
+		           files_were(n));
+	} else if (other && is_away(h, other)) {
+		p.remedy = "bring the other site back: until then these writes would be lost with this one";
+		health_add(problems, &p, "%s is away: %" PRIu64 " %s written in %s alone",
+		           hint_site_name(h, other), n, files_were(n), p.site);
+	} else {
+		p.remedy = "mend the other problems and wait for the repair: until then these writes would be "
+		           "lost with this site";
+		health_add(problems, &p, "%" PRIu64 " %s written in %s alone", n, files_were(n), p.site);
+	}
+}
+
+static uint64_t judge_sites_alone(struct hint *h, json_t *safety, json_t *problems)
+{
+	const struct map *map = catalog_map(h->catalog);
+	json_t *by_site = json_object();
+	uint16_t two[2];
+	const bool are_two = catalog_two_sites(h->catalog, two);
+	uint64_t all = 0;
+
+	for (unsigned i = 0; i < map->sites; i++) {
+		const uint16_t site = map->site[i].id;
+		const uint64_t n = catalog_files_alone(h->catalog, site);
+
+		if (n == 0)
+			continue;
+		admin_put(by_site, map->site[i].name, n);
+		judge_alone(h, site, are_two ? two[two[0] == site] : 0, n, problems);
+		all += n;
+	}
+	(void)json_object_set_new(safety, "alone", by_site);
+	return all;
+}
+
+static void judge_verdict(struct hint *h, json_t *problems)
+{
+	const uint16_t verdict = catalog_policy(h->catalog).verdict;
+	const struct problem p = {ABOUT_DATA, .remedy = "mend the link, and start any hint server that is "
+	                                                "down: the other site returns 10 s later"};
+	uint16_t two[2];
+
+	if (verdict && catalog_two_sites(h->catalog, two))
+		health_add(problems, &p, "the link between %s and %s was cut: %s goes on",
+		           hint_site_name(h, two[0]), hint_site_name(h, two[1]), hint_site_name(h, verdict));
+}
+
+/* --- the sum --- */
+
+static void judge_growth(struct hint *h, json_t *files, json_t *problems)
+{
+	const struct problem p = {ABOUT_PLACEMENT, .remedy = "wait; they get their copies through the access "
+	                                                     "servers, once all core servers are up and have "
+	                                                     "space"};
+	const struct moves *m = &h->leader->jobs.moves;
+
+	admin_put(files, "growing", m->left.grow);
+	if (m->left.grow)
+		health_add(problems, &p, "%" PRIu64 " %s not yet as safe as new files", m->left.grow,
+		           m->left.grow == 1 ? "file is" : "files are");
+	else if (h->leader->elected && m->counted != catalog_map(h->catalog)->version &&
+	         catalog_may_grow(h->catalog))
+		health_add(problems, &p, "the files that are not yet as safe as new files are being counted");
+}
+
+/* What the next failure costs is less than the shape promises while anything is amiss with the data. */
+static char *sum_up(struct hint *h, struct map_safety n, const json_t *problems)
+{
+	const char *shape = describe_now(h, n), *first = NULL;
+	unsigned votes = 0;
+	json_t *p;
+	size_t i;
+
+	json_array_foreach(problems, i, p) {
+		const char *about = json_string_value(json_object_get(p, "about"));
+
+		if (json_string_length(json_object_get(p, "site")) > 0)
+			return mem_printf("%s; if %s is lost now, those writes are lost",
+			                  json_string_value(json_object_get(p, "text")),
+			                  json_string_value(json_object_get(p, "site")));
+		if (!first && (strcmp(about, "data") == 0 || strcmp(about, "placement") == 0))
+			first = json_string_value(json_object_get(p, "text"));
+	}
+	FOR_EACH_VOTER(h, v)
+		votes += v->vote;
+	return mem_printf("%s%s%s%s", shape, first ? ". At present it is less: " : "", first ? first : "",
+	                  votes == 1 ? ". One machine has the only vote: while it is down nothing is served, "
+	                               "and with its catalog all names are lost" : "");
+}
+
+void safety_judge(struct hint *h, json_t *status, json_t *problems, json_t *notices)
+{
+	const struct map_safety n = map_safety(catalog_map(h->catalog));
+	json_t *files = json_object_get(status, "files"), *o = json_object();
+	char *text;
+
+	admin_put(files, "alone", judge_sites_alone(h, o, problems));
+	judge_verdict(h, problems);
+	judge_growth(h, files, problems);
+	if (n.sites == 1 || n.sites == 2)
+		(void)json_array_append_new(notices, json_string(describe_now(h, n)));
+	text = sum_up(h, n, problems);
+	admin_put_text(o, "text", text);
+	mem_free(text);
+	admin_put(o, "copies", n.copies);
+	admin_put(o, "machines", n.machines);
+	admin_put(o, "sites", n.sites);
+	(void)json_object_set_new(o, "policy", policy_json(h));
+	(void)json_object_set_new(status, "safety", o);
+}
