@@ -93,6 +93,17 @@ def parse_still(words, drill):
     return look, name
 
 
+def parse_one_of(words, drill):
+    if len(words) != 7 or words[0] != "of":
+        raise ValueError
+    looks = [parse_still([name, *words[3:]], drill) for name in words[1:3]]
+
+    def look(story, rnd):
+        seen = [(name, *still(story, rnd)) for still, name in looks]
+        return sum(still for _, still, _ in seen) == 1, ", ".join(f"{name}: {said}" for name, _, said in seen)
+    return look, ""
+
+
 def first_after(which, preposition):
     """The parser of: how long after an event's begin (which: 0) or end (1) the first operation completes."""
     def parser(words, drill):
@@ -221,6 +232,9 @@ gap WORKER under TIME [in EVENT|after EVENT]  the longest time between two compl
 register("still", """
 still WORKER after TIME in EVENT  nothing is acknowledged from so long after its begin on
 """, parse_still)
+register("one", """
+one of WORKER WORKER after TIME in EVENT  from so long after its begin on, exactly one of the two is served
+""", parse_one_of)
 register("again", """
 again WORKER within TIME after EVENT  the first operation that completes after its end
 """, first_after(1, "after"))
