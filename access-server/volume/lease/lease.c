@@ -243,6 +243,7 @@ void lease_came_along(struct file *f, const struct msg_r_inode *r)
 		lease_granted(f, LEASE_EXCLUSIVE);
 		blocks_all_known(f);
 	} else if (file_regular(f) && (r->state & (INODE_STALE | INODE_HELD | INODE_CLEAN)) == INODE_CLEAN) {
+		lag_reset(f); /* of an earlier lease: it may mark the only replica that a move has left */
 		f->lease.epoch = r->epoch;
 		uses_granted(f, LEASE_SHARED, r->watched);
 		lease_granted(f, LEASE_SHARED);
