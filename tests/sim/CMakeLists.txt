@@ -71,7 +71,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(nfs SECONDS 20 --nfs --seeds 1-80 --jobs 1)
 		sim_test(backups SECONDS 3 --backups --seeds 1-15 --jobs 1)
 		sim_test(shapes SECONDS 10 --shapes --seeds 1-60 --jobs 1)
-    sim_test(restarts SECONDS 8 --restarts --seeds 1-40 --jobs 1)
+		sim_test(restarts SECONDS 8 --restarts --seeds 1-40 --jobs 1)
 		sim_test(upgrade SECONDS 10 --upgrade --seeds 1-21 --jobs 1)
 		sim_test(lasting SECONDS 10 --lasting --seeds 1-8 --jobs 1)
 		sim_test(metadata SECONDS 3 --scenario metadata --seeds 3-30 --jobs 1)

@@ -344,6 +344,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_SPARED_KEPT), BY_SCENARIO("p3-spared")},
         {"spared-anew", "P3: a late word of that ends a lease that was granted again",
          BUGS(HINT_BUG_SPARED_ANEW), BY_SCENARIO("p3-spared")},
+        {"revoked-waits", "what was confirmed alone waits for the dead room once that is forbidden",
+         BUGS(VOLUME_BUG_REVOKED_WAITS), BY_SCENARIO("rooms-revoked")},
         {"old-epoch", "A17a: a successor goes on in the old epoch",
          BUGS(VOLUME_BUG_OLD_EPOCH), BY_SCENARIO("a17-writes")},
         {"replays-taken", "A17b: it replays over what another site wrote",

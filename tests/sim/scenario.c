@@ -191,6 +191,8 @@ const struct scenario scenarios[] = {
         {"rooms-wait", "no room goes on alone unless the policy says so, and never with three sites",
          shape_rooms, scenario_rooms_wait},
         {"rooms-calm", "restarts, pauses and slow disks are no cut link", shape_rooms, scenario_rooms_calm},
+        {"rooms-revoked", "what a room has confirmed alone stays usable when it may no longer do so",
+         shape_rooms, scenario_rooms_revoked},
         {"drain-dead", "one of two disks dies under a writer, and is drained", shape_two_disks,
          scenario_drain_dead},
         {"a13", "power cuts everywhere during large overwrites", shape_three_sites, scenario_a13},

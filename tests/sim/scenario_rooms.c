@@ -202,6 +202,34 @@ void scenario_rooms_wait(struct cluster *c)
 	stage_end(c);
 }
 
+/* A write that was confirmed alone still waits for the dead room's replica when the right to go on alone ends:
+ * by the policy, or because that room is removed. */
+void scenario_rooms_revoked(struct cluster *c)
+{
+	struct client *a, *b;
+	struct node *leader;
+	nsec_t until;
+
+	if (!stage_begin(c, 2, &a, 3, &b))
+		return;
+	rooms_lose_data(c, 1);
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "room 2 goes on alone");
+	stage_expect(c, stage_write(a, 1, FILE_BYTES / PAGE_BYTES - 1, 1, true) == 0, "in another block too");
+	leader = stage_leader(c);
+	stage_expect(c, leader && (c->shape.seed % 2 ? hint_drain_site(leader->hint, 1, DRAIN_CONFIRMED)
+	                                             : hint_set_policy(leader->hint, false, 0)) == STATUS_OK,
+	             "the operator's order");
+	if (c->w.failed)
+		return;
+	node_after(leader);
+	stage_wait(c, NSEC_SEC / 2);
+	until = c->w.now + WAIT_MAX;
+	stage_expect(c, stage_read(b, 1, 0, 1) == 0 && c->w.now < until, "P6: another server reads the file");
+	if (c->shape.seed % 2)
+		stage_expect(c, stage_write(b, 1, 0, 1, true) == 0, "and writes it");
+	stage_end(c);
+}
+
 static void expect_calm(struct cluster *c, nsec_t lasting)
 {
 	for (const nsec_t until = c->w.now + lasting; c->w.now < until && !c->w.failed;) {

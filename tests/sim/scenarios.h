@@ -352,6 +352,7 @@ void rooms_lose_data(struct cluster *c, unsigned site); /* the site's core and a
 void rooms_expect_waits(struct client *cl, uint32_t file, uint32_t unit); /* a read, which stays under way */
 void scenario_p6_rooms(struct cluster *c);
 void scenario_rooms_in_turn(struct cluster *c);
+void scenario_rooms_revoked(struct cluster *c);
 void scenario_rooms_wait(struct cluster *c);
 void scenario_rooms_calm(struct cluster *c);
 void scenario_drain_dead(struct cluster *c);

@@ -421,6 +421,18 @@ static bool give_up_on(struct block *b, unsigned i)
 	return v->now >= since + v->config.stale_after;
 }
 
+/* The oldest record may have been flushed by a quorum that is still listed, but confirms nothing more. It must
+ * not wait for a dead replica then, or the file could never be given back. */
+static bool can_spare(struct block *b, unsigned i, uint8_t stale)
+{
+	const unsigned have = slots_with(b->records, stale);
+
+	if (slots_contain(~(stale | 1u << i), file_counted(b->f)) || PLANTED(VOLUME_BUG_SAME_SITE))
+		return true;
+	return !slots_contain(have, file_counted(b->f)) && slots_contain(have, file_listed(b->f)) &&
+	       !PLANTED(VOLUME_BUG_REVOKED_WAITS);
+}
+
 static uint8_t mark_laggards(struct block *b, uint8_t stale)
 {
 	struct file *f = b->f;
@@ -428,8 +440,7 @@ static uint8_t mark_laggards(struct block *b, uint8_t stale)
 	for (unsigned i = 0; i < REPLICAS; i++) {
 		if ((stale >> i & 1) || acked(b, i, b->records) || !give_up_on(b, i))
 			continue;
-		if ((!slots_contain(~(stale | 1u << i), file_counted(f)) && !PLANTED(VOLUME_BUG_SAME_SITE)) ||
-		    !lag_mark_stale(f, b->no, i))
+		if (!can_spare(b, i, stale) || !lag_mark_stale(f, b->no, i))
 			continue;
 		stale |= (uint8_t)(1u << i);
 		resync_schedule(f, NSEC_SEC);

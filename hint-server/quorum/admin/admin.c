@@ -18,8 +18,9 @@ struct order {
 	enum status refused;            /* the status of one that was refused; else OK */
 };
 
-static const char too_little_left[] = "too little would be left: files would have no core server, or become "
-                                      "less safe before the upgrade is finished; add core servers first";
+static const char too_little_left[] = "too little would be left: the last core server cannot be drained, "
+                                      "and during an upgrade files must not become less safe; add core "
+                                      "servers first";
 static const char no_such_path[] = "no such file or directory in the datastore; a path counts from its root, "
                                    "such as /dir/file, or lies in one of its mounts";
 

@@ -50,6 +50,7 @@ json_t *policy_run(void *ctx, const json_t *args, enum status *status)
 	const char *alone = json_string_value(json_object_get(args, "alone"));
 	const char *prefer = json_string_value(json_object_get(args, "prefer"));
 	struct catalog_policy policy = catalog_policy(h->catalog);
+	uint16_t two[2];
 	enum status s;
 	json_t *o;
 
@@ -57,6 +58,10 @@ json_t *policy_run(void *ctx, const json_t *args, enum status *status)
 		return admin_refuse(status, STATUS_INVALID, "--alone is go-on or wait");
 	if (prefer && !hint_site_called(h, prefer))
 		return admin_refuse(status, STATUS_NOT_FOUND, "no site has that name; see distcloud site list");
+	if (prefer && catalog_two_sites(h->catalog, two) && hint_site_called(h, prefer) != two[0] &&
+	    hint_site_called(h, prefer) != two[1])
+		return admin_refuse(status, STATUS_INVALID,
+		                    "that site has no core server and cannot go on; name one of the two rooms");
 	policy.go_on = alone ? strcmp(alone, "go-on") == 0 : policy.go_on;
 	policy.prefer = prefer ? hint_site_called(h, prefer) : policy.prefer;
 	policy.verdict = policy.go_on ? policy.verdict : 0;

@@ -116,6 +116,7 @@ static uint64_t judge_sites_alone(struct hint *h, json_t *safety, json_t *proble
 	return all;
 }
 
+/* It comes first, since it is the cause of most other problems. */
 static void judge_verdict(struct hint *h, json_t *problems)
 {
 	const uint16_t verdict = catalog_policy(h->catalog).verdict;
@@ -123,9 +124,12 @@ static void judge_verdict(struct hint *h, json_t *problems)
 	                                                "down: the other site returns 10 s later"};
 	uint16_t two[2];
 
-	if (verdict && catalog_two_sites(h->catalog, two))
-		health_add(problems, &p, "the link between %s and %s was cut: %s goes on",
-		           hint_site_name(h, two[0]), hint_site_name(h, two[1]), hint_site_name(h, verdict));
+	if (!verdict || !catalog_two_sites(h->catalog, two))
+		return;
+	health_add(problems, &p, "the link between %s and %s was cut: %s goes on", hint_site_name(h, two[0]),
+	           hint_site_name(h, two[1]), hint_site_name(h, verdict));
+	(void)json_array_insert(problems, 0, json_array_get(problems, json_array_size(problems) - 1));
+	(void)json_array_remove(problems, json_array_size(problems) - 1);
 }
 
 /* --- the sum --- */
