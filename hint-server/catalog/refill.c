@@ -63,7 +63,7 @@ bool catalog_is_blank(struct catalog *c, uint64_t ino, const struct stale_map *s
 static void apply_to_servers(struct catalog *c, struct inode *i, struct stale_map *stale)
 {
 	const struct map *map = map_cached(c, i->map);
-	unsigned flagged = (i->flags & INO_REFILL) / INO_REFILL_0;
+	unsigned flagged = (unsigned)(i->flags & INO_REFILL) / INO_REFILL_0;
 
 	for (unsigned k = 0; map && k < map->servers; k++)
 		if (catalog_is_blank(c, i->ino, stale, map->server[k].id))

@@ -91,6 +91,7 @@ struct cluster {
 	unsigned clients;
 	uint64_t last_value;        /* writes are numbered */
 	bool quiet;                 /* clients begin nothing new */
+	bool disks_healed;          /* servers that are added from now on have space */
 	bool calm;                  /* no fault in this run: clients may meet no error */
 	bool wrong_catalog;         /* a scenario has replaced the directories of all hint servers */
 	uint64_t dir;               /* inode of the names' directory */

@@ -318,6 +318,7 @@ void faults_heal(struct faults *f)
 	struct cluster *c = f->c;
 
 	f->stopped = true;
+	c->disks_healed = true;
 	world_trace(&c->w, "all is well again");
 	for (unsigned i = 0; i < c->nodes; i++) {
 		struct node *n = &c->node[i];

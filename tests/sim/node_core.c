@@ -109,7 +109,7 @@ void core_start(struct node *n)
 		rc = store_format(n->disk, n->kv.kv, CLUSTER_ID, n->id, &config);
 		CHECK(rc == 0);
 		n->blank = false;
-		if (n->life == 1 && n->c->shape.full_sites >> n->site & 1)
+		if (n->life == 1 && !n->c->disks_healed && n->c->shape.full_sites >> n->site & 1)
 			core_fill(n, n->c->shape.disk_left);
 		check_wire_forget(&n->c->wire, n->id);
 	}
@@ -161,7 +161,7 @@ nsec_t core_tick(struct node *n, nsec_t now)
 
 bool core_disk_failed(const struct node *n)
 {
-	return n->serving && replica_disk_failed(n->replica);
+	return n->serving && (replica_disk_failed(n->replica) || store_failed(n->store));
 }
 
 void core_fill(struct node *n, uint64_t left)

@@ -181,6 +181,8 @@ const struct scenario scenarios[] = {
         {"r5", "the answer to op_quorums is lost with the session", shape_rooms, scenario_r5},
         {"r6", "one server is left of three, and its holder restarts", shape_rooms_three, scenario_r6},
         {"r7", "a bad page in what one room confirmed alone", shape_r7, scenario_r7},
+        {"r7-unflushed", "... and in what one room has, but never confirmed", shape_rooms,
+         scenario_r7_unflushed},
         {"r8", "the only replica of a quorum comes back blank", shape_rooms, scenario_r8},
         {"r8-proven", "a new disk counts before it is filled, and the other room burns", shape_rooms,
          scenario_r8_proven},

@@ -154,6 +154,34 @@ void scenario_r7(struct cluster *c)
 	stage_expect(c, stage_read(b, 1, last, 1) == -EIO, "P1: a confirmed page is lost, not rolled back");
 }
 
+/* The other room alone is no quorum, so the replica with the bad page has to take its version. */
+void scenario_r7_unflushed(struct cluster *c)
+{
+	struct client *a, *b;
+	uint64_t flushed;
+
+	if (!stage_begin(c, 1, &a, 2, &b))
+		return;
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "a write to both rooms");
+	flushed = c->last_value;
+	stage_drop(c, MSG_TYPE_write, cluster_access_id(1), CORE_2);
+	stage_expect(c, stage_write(a, 1, 0, BLOCK_UNITS, false) == 0, "one that reaches only room 1");
+	stage_wait(c, 100 * NSEC_MSEC);
+	for (unsigned site = 1; site <= SMALL_SITES; site++)
+		stage_crash(c, cluster_access_id(site), true);
+	stage_lift(c);
+	stage_wait(c, 40 * NSEC_SEC); /* until a checkpoint has it in the data file */
+	stage_crash(c, CORE_1, false);
+	stage_rot(c, CORE_1, 1, 0);
+	stage_restart(c, CORE_1);
+	stage_wait(c, 2 * NSEC_SEC);
+	stage_restart(c, cluster_access_id(2));
+	b = stage_client(c, 2);
+	stage_expect(c, stage_open(b, 1) == 0 && stage_read(b, 1, 0, 1) == 0 && stage_value(b) == flushed,
+	             "P1: what both rooms had is served");
+	stage_end(c);
+}
+
 /* Only the operator could go on from here. */
 void scenario_r8(struct cluster *c)
 {

@@ -366,6 +366,7 @@ void scenario_r4(struct cluster *c);
 void scenario_r5(struct cluster *c);
 void scenario_r6(struct cluster *c);
 void scenario_r7(struct cluster *c);
+void scenario_r7_unflushed(struct cluster *c);
 void scenario_r8(struct cluster *c);
 void scenario_r8_proven(struct cluster *c);
 void scenario_r9(struct cluster *c);

@@ -28,6 +28,13 @@ static struct rec_entry entry_at(const struct rec_server *s, uint64_t no)
 	return e ? *e : (struct rec_entry){no, {s->closed, VERSION_NONE}, true, 0};
 }
 
+/* A replica whose own version was passed over can still take the winner. With fewer than three sites the others
+ * may contain no quorum without it. */
+static unsigned takers(const struct recovery *r, const struct rec_block *rb)
+{
+	return rb->known | (file_list_varies(r->f) ? rb->unreadable : 0);
+}
+
 static void judge(struct recovery *r, struct rec_block *rb)
 {
 	struct rec_entry entry[REPLICAS] = {0};
@@ -50,7 +57,7 @@ static void judge(struct recovery *r, struct rec_block *rb)
 		}
 		first = false;
 	}
-	rb->waits = !rec_decides(r->f, rb->known);
+	rb->waits = !rec_decides(r->f, takers(r, rb));
 	if (rb->waits && rec_sites_sealed(r))
 		rb->waits = false;
 	/* Replicas with the same version have the same bytes, since these are fixed before a record is
@@ -110,13 +117,13 @@ static bool copy_missing(struct recovery *r, const struct rec_block *rb)
 {
 	if (rb->waits)
 		return false;
-	return (rb->must & ~rb->good) || (!rec_holds(r->f, rb->good) && rec_holds(r->f, rb->known));
+	return (rb->must & ~rb->good) || (!rec_holds(r->f, rb->good) && rec_holds(r->f, takers(r, rb)));
 }
 
 /* A slot that completes a quorum, or else any of a quorum that is here. */
 static unsigned target(struct recovery *r, const struct rec_block *rb)
 {
-	const unsigned lacking = rb->known & ~rb->good;
+	const unsigned lacking = takers(r, rb) & ~rb->good;
 
 	if (rb->must & ~rb->good)
 		return (unsigned)__builtin_ctz(rb->must & ~rb->good);

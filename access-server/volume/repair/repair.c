@@ -397,6 +397,8 @@ static bool on_proven(struct rpc *rpc, const struct msg *m)
 	lag_remove_unsynced(f, s);
 	prove_end(r);
 	resync_schedule(f, 0);
+	if (file_list_varies(f)) /* records that it got by a copy may have waited only for this */
+		file_settle(f);
 	return true;
 
 out_again:
