@@ -56,7 +56,7 @@ static void granted(struct cluster *c, uint64_t ino, uint64_t epoch, server_id_t
 }
 
 /* True if the holder recovers its own file after a restart. That may take nothing back. It has had
- * the last epoch in the same session, by a grant or by a reclaim. */
+ * the last epoch in the same session, by a grant or by a reclaim, or the first one by making the file. */
 static bool resumes(struct cluster *c, const struct msg *m)
 {
 	struct wire_key key = {m->r_lease.ino, m->r_lease.epoch - 1};
@@ -65,8 +65,9 @@ static bool resumes(struct cluster *c, const struct msg *m)
 	HASH_FIND(hh, c->wire.grants, &key, sizeof(key), between);
 	key.with--;
 	HASH_FIND(hh, c->wire.grants, &key, sizeof(key), before);
-	return cluster_find(c, m->dst)->keeper.successors > 0 && !between && before &&
-	       before->server == m->dst && before->session == m->r_lease.session;
+	if (cluster_find(c, m->dst)->keeper.successors == 0 || between)
+		return false;
+	return before ? before->server == m->dst && before->session == m->r_lease.session : key.with == 1;
 }
 
 static void on_lease(struct cluster *c, const struct msg *m)
