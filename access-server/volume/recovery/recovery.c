@@ -361,7 +361,10 @@ static bool on_attr(struct rpc *rpc, const struct msg *m)
 	struct recovery *r = rpc->ctx;
 	struct file *f = r->f;
 	const struct msg_read_reply *reply = &m->read_reply;
-	if (reply->status == STATUS_FENCED || reply->status == STATUS_BUSY)
+
+	/* A server whose store has failed starts again, and may have the only copy. */
+	if (reply->status == STATUS_FENCED || reply->status == STATUS_BUSY ||
+	    (reply->status == STATUS_DISK && file_list_varies(f)))
 		return false;
 	r->attr_rpc = NULL;
 	rpc_cancel(rpc);
