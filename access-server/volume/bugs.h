@@ -20,7 +20,7 @@ enum volume_bug {
 	VOLUME_BUG_ALONE_UNFLUSHED,  /* R7: what one slot alone has is taken for unflushed */
 	VOLUME_BUG_BLANK_MEETS,      /* R8: a blank slot meets a quorum */
 	VOLUME_BUG_PROVEN_UNLISTED,  /* R8: a new disk counts before the replicas that it needs are listed */
-	VOLUME_BUG_REVOKED_WAITS,    /* what was confirmed alone waits for the dead room once that is forbidden */
+	VOLUME_BUG_REVOKED_WAITS,    /* a write confirmed alone waits for the dead room after a policy change */
 	VOLUME_BUG_NO_CLOSE,         /* A1: recovery does not close */
 	VOLUME_BUG_REPAIR_AHEAD,     /* A5: "repairs" a replica that is ahead */
 	VOLUME_BUG_SERVES_LAPSED,    /* A10: serves without a valid session */

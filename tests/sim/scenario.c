@@ -430,7 +430,7 @@ const struct scenario scenarios[] = {
         {"a17-turns", "for which the file has to be entered first", shape_creates, scenario_a17_turns},
         {"p10-near", "the pause of 50 writers at a restart, 10 ms apart", shape_pause, scenario_p10_near},
         {"p10-far", "and 100 ms apart", shape_pause, scenario_p10_far},
-        {"late-site", "a create waits for the third core server of a new cluster", shape_late_site,
+        {"late-site", "the third core server of a new cluster comes late", shape_late_site,
          scenario_late_site},
         {"p6-first", "the first files of a new cluster outlive any site", shape_new, scenario_p6_first},
 };

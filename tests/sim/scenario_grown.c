@@ -350,7 +350,8 @@ void scenario_late_site(struct cluster *c)
 	c->calm = true;
 	client_wake(maker, 0);
 	stage_wait(c, 30 * NSEC_SEC);
-	stage_expect(c, maker->busy, "the first create waits");
+	stage_expect(c, maker->busy == c->shape.old_programs,
+	             "the first create waits only at a level that needs three core servers");
 	late->later = false;
 	node_start(late);
 	stage_wait(c, 10 * NSEC_SEC);
