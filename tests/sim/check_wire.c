@@ -60,14 +60,17 @@ static void granted(struct cluster *c, uint64_t ino, uint64_t epoch, server_id_t
 static bool resumes(struct cluster *c, const struct msg *m)
 {
 	struct wire_key key = {m->r_lease.ino, m->r_lease.epoch - 1};
+	const struct node *n = cluster_find(c, m->dst);
 	struct wire_grant *between, *before;
 
 	HASH_FIND(hh, c->wire.grants, &key, sizeof(key), between);
 	key.with--;
 	HASH_FIND(hh, c->wire.grants, &key, sizeof(key), before);
-	if (cluster_find(c, m->dst)->keeper.successors == 0 || between)
+	if (n->keeper.successors == 0 || between)
 		return false;
-	return before ? before->server == m->dst && before->session == m->r_lease.session : key.with == 1;
+	if (!before) /* the first files are made in site 1, before any fault */
+		return key.with == 1 && n->id == cluster_access_id(1) && n->life == 1;
+	return before->server == m->dst && before->session == m->r_lease.session;
 }
 
 static void on_lease(struct cluster *c, const struct msg *m)
