@@ -32,6 +32,7 @@ pkg_check_modules(INIH REQUIRED IMPORTED_TARGET inih)
 pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
 pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd)
 pkg_check_modules(RRD REQUIRED librrd) # its header only: hint-server/web/history_sys.c
+pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl>=3.0)
 pkg_check_modules(LMDB REQUIRED IMPORTED_TARGET lmdb)
 # Not Debian 12's own 0.15, which loses committed entries: hint-server/raft/voter_start.c.
 pkg_check_modules(RAFT REQUIRED IMPORTED_TARGET raft>=0.22)

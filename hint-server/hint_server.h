@@ -1,6 +1,7 @@
 /* The program distcloud-hint: one hint server's core on a libuv loop.
  *
  * hint_uv.c     disk, key-value store, connections and the core, wired together
+ * authority_uv.c  the cluster's CA
  * incidents_uv.c  the file of the monitor's journal
  * main_uv.c     what it is called with
  *
@@ -10,6 +11,7 @@
 #include "common/disk/disk_uring_uv.h"
 #include "common/kv/kv_worker_uv.h"
 #include "common/server/server_uv.h"
+#include "hint-server/authority_uv.h"
 #include "hint-server/incidents_uv.h"
 #include "hint-server/monitor/monitor.h"
 #include "hint-server/quorum/hint.h"
@@ -24,6 +26,7 @@ struct hint_server {
 	struct hint *hint;
 	struct monitor *monitor;
 	struct incidents_file incidents;
+	struct authority authority;
 	struct web *web;          /* NULL: it serves no HTTP */
 	nsec_t publish_at;
 	struct hint_status said;  /* the last status that was logged */

@@ -19,12 +19,15 @@ void hint_server_recv(struct server *s, const struct msg *m)
 
 	if (m->type == MSG_TYPE_report)
 		monitor_recv(h->monitor, m);
+	else if (m->type == MSG_TYPE_enrol)
+		authority_enrol(h, m);
 	else
 		hint_recv(h->hint, m);
 }
 
 void hint_server_peer_up(struct server *s, server_id_t peer)
 {
+	authority_peer_up((struct hint_server *)s, peer);
 	hint_peer_up(((struct hint_server *)s)->hint, peer);
 }
 
@@ -376,6 +379,7 @@ nsec_t hint_server_tick(struct server *s, nsec_t now)
 		end_when_idle(h);
 		return NSEC_NEVER;
 	}
+	authority_tick(h, now);
 	due = hint_tick(h->hint, now);
 	hint_get_status(h->hint, &status);
 	if (status.failed) {

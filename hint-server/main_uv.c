@@ -21,6 +21,8 @@ static const char usage[] =
 static const struct admin_verb verbs[] = {
 	{"stats", server_run_stats, 0},
 	{"overview", hint_server_run_overview, LEVEL_REPORTS},
+	{"ca-new", authority_run_new, LEVEL_TLS},
+	{"ca-sign", authority_run_sign, LEVEL_TLS},
 	{"incidents", hint_server_run_incidents, LEVEL_REPORTS},
 };
 

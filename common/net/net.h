@@ -1,9 +1,9 @@
 /* Connections between servers on libuv: framing, back-pressure, reconnection, keep-alive.
  *
  * One struct net per loop and process. Peers are known by server id; a frame for a peer goes over
- * the connection to it, whoever opened that. TLS fits underneath later: net_internal.h says which
- * files touch the stream. Frames that fail their checks end the connection, counted and logged; nothing a peer
- * sends can crash the process (P9). */
+ * the connection to it, whoever opened that. With net_set_keys() connections use TLS: a greeting has to
+ * agree with the peer's certificate, and each frame with senders.h. Frames that fail their checks end the
+ * connection, counted and logged; nothing a peer sends can crash the process (P9). */
 #pragma once
 
 #include <uv.h>
@@ -12,6 +12,8 @@
 #include "common/wire/msg.h"
 
 struct net;
+struct keyring;
+struct tls_name;
 
 struct net_config {
 	server_id_t server;
@@ -27,6 +29,11 @@ struct net_config {
 	nsec_t dead_after;         /* default 1 s */
 	bool quiet;                /* a command's net: connections are not logged */
 	const char *config_path;   /* named when a peer refuses this server; may be NULL */
+	uint64_t rekey_bytes;      /* a connection changes its key after so many; default 64 GiB */
+	/* Of a stranger, else NULL: the fingerprint of the CA. It sends `join` with these bytes to the hint
+	 * server that it dials, gets the join_reply in recv(), and dials again. Both stay the caller's. */
+	const uint8_t *join_ca;
+	struct span join;
 };
 
 struct net_ops { /* all may be NULL */
@@ -52,6 +59,9 @@ struct net_ops { /* all may be NULL */
 	void (*in_use)(void *ctx, const char *why);
 	/* The address that net_listen() waited for is there now, but cannot be used: -EADDRINUSE ... */
 	void (*deaf)(void *ctx, int rc);
+	/* The one message of a peer without a certificate, over TLS and of 4 KiB at most. *reply is zero.
+	 * Its bytes are copied right after the call. NULL: strangers are refused. */
+	void (*stranger)(void *ctx, const char *addr, const struct msg_join *m, struct msg_join_reply *reply);
 };
 
 /* Ignores SIGPIPE. */
@@ -71,7 +81,20 @@ void net_disconnect(struct net *n, server_id_t peer); /* without peer_down */
 bool net_is_up(const struct net *n, server_id_t peer);
 /* The connected servers of that kind; returns how many, at most `max`. */
 unsigned net_peers_up(const struct net *n, enum server_kind kind, server_id_t *out, unsigned max);
+enum server_kind net_peer_kind(const struct net *n, server_id_t peer); /* 0: it is not connected */
 const char *net_addr(const struct net *n, server_id_t peer); /* of the other end; "?" */
+
+/* Copies the trust and the certificate; any time. Connections that these forbid are closed within 25 ms, and
+ * those that could be better are replaced without peer_down(). -EIO: OpenSSL does not take the certificate. */
+MUST_CHECK int net_set_keys(struct net *n, const struct keyring *k);
+/* What the peer has proven to this server's present keys; NULL: nothing. Valid until the loop goes on. */
+const struct tls_name *net_peer_cert(const struct net *n, server_id_t peer);
+struct net_secured { /* connections with servers */
+	unsigned clear, encrypted;
+	unsigned outdated; /* of the encrypted ones: with an earlier certificate of this server */
+	uint64_t rekeyed;
+};
+void net_get_secured(const struct net *n, struct net_secured *out);
 
 /* As env->send: m->via or m->dst names the neighbour. m->src is filled in when 0, and the level. Messages may
  * overtake file data, and that of one file may overtake that of another (outbox.h). */

@@ -4,9 +4,11 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
+#include "common/wire/senders.h"
 
 #include <utlist.h>
 
+#define WIRE_FIRST_BYTE 0x44 /* of a frame's magic */
 #define RTT_SHIFT 3 /* as TCP's smoothed round-trip time (RFC 6298) */
 
 static uv_stream_t *stream_of(struct conn *c)
@@ -48,6 +50,7 @@ static void on_closed(uv_handle_t *h)
 	DL_DELETE(n->conns, c);
 	n->conns_n--;
 	n->accepted_n -= !c->dialed;
+	secure_fini(c);
 	rx_fini(&c->rx);
 	outbox_fini(&c->out);
 	mem_free(c);
@@ -60,6 +63,7 @@ void conn_close(struct conn *c)
 
 	CHECK(c->state != CONN_CLOSING);
 	c->stuck |= c->state == CONN_UP && stuck_is(c);
+	c->ungreeted = c->state == CONN_GREETING;
 	set_state(c, CONN_CLOSING);
 	if (c->dirty)
 		DL_DELETE2(n->dirty, c, dirty_prev, dirty_next);
@@ -84,8 +88,10 @@ static struct msg bare(const struct conn *c, enum msg_type type)
 static void greet(struct conn *c, enum msg_type type)
 {
 	const struct net_config *own = &c->net->config;
+	const struct peer *p = c->dialed ? peer_find(c->net, c->peer) : NULL;
 	struct msg m = bare(c, type);
 
+	m.id = p && p->active && p->active->dialed ? HELLO_REPLACES : 0;
 	m.cluster_level = own->levels->cluster;
 	m.hello = (struct msg_hello){ /* hello_ok has the same fields */
 		.server = own->server,
@@ -98,6 +104,23 @@ static void greet(struct conn *c, enum msg_type type)
 	};
 	static_assert(sizeof(struct msg_hello) == sizeof(struct msg_hello_ok), "one layout");
 	conn_queue(c, &m);
+}
+
+void conn_introduce(struct conn *c)
+{
+	struct msg m = bare(c, MSG_TYPE_join);
+	char why[NET_REASON_BYTES];
+
+	if (c->tls.link && keys_dialed_objection(c, why, sizeof(why))) {
+		peer_insecure(c, why);
+	} else if (c->net->config.join_ca) {
+		m.level = LEVEL_TLS;
+		m.join.bytes = c->net->config.join;
+		conn_queue(c, &m);
+		rx_set_limits(&c->rx, WIRE_BODY_BYTES_MAX, 0);
+	} else {
+		greet(c, MSG_TYPE_hello);
+	}
 }
 
 /* A pong repeats the ping's id, which is the time it was sent. A slow one mostly means a busy server, not a
@@ -127,8 +150,32 @@ static void bad_frame(struct conn *c, const char *why)
 	conn_close(c);
 }
 
+/* True if this is the one message that a peer without a certificate may send, and somebody takes it. */
+static bool answer_stranger(struct conn *c, const struct msg *m)
+{
+	struct net *n = c->net;
+	struct msg reply = bare(c, MSG_TYPE_join_reply);
+
+	if (!c->tls.link || keys_of_peer(c) || !n->ops.stranger || msg_forbidden(m, m->src, 0))
+		return false;
+	reply.level = LEVEL_TLS;
+	n->ops.stranger(n->ctx, c->addr, &m->join, &reply.join_reply);
+	conn_queue(c, &reply);
+	set_state(c, CONN_REFUSED);
+	return true;
+}
+
 static void handle_greeting(struct conn *c, const struct msg *m)
 {
+	struct net *n = c->net;
+
+	if (answer_stranger(c, m))
+		return;
+	if (n->config.join_ca && m->type == MSG_TYPE_join_reply) {
+		conn_close(c);
+		n->ops.recv(n->ctx, m);
+		return;
+	}
 	if (c->dialed && m->type == MSG_TYPE_hello_no) {
 		peer_refuses(c, m);
 		return;
@@ -142,6 +189,21 @@ static void handle_greeting(struct conn *c, const struct msg *m)
 	rx_set_limits(&c->rx, WIRE_BODY_BYTES_MAX, WIRE_PAYLOAD_BYTES_MAX);
 }
 
+/* Without a certificate nothing is known of a peer, so rules would protect nothing. */
+static bool is_forbidden(struct conn *c, const struct msg *m)
+{
+	const struct tls_name *name = keys_of_peer(c);
+	const char *why = name ? msg_forbidden(m, c->peer, name->kind) : NULL;
+
+	if (!why)
+		return false;
+	c->net->stats.bad_frames++;
+	log_warn("net.forbidden", "connection with %s %u at %s closed: it has sent %s, but %s",
+	         tls_kind_name(name->kind), name->id, c->addr, msg_type_name(m->type), why);
+	conn_close(c);
+	return true;
+}
+
 static void handle(struct conn *c, struct msg *m)
 {
 	struct net *n = c->net;
@@ -149,6 +211,8 @@ static void handle(struct conn *c, struct msg *m)
 	n->stats.frames_in++;
 	if (c->state == CONN_GREETING) {
 		handle_greeting(c, m);
+	} else if (is_forbidden(c, m)) {
+		return;
 	} else if (m->type == MSG_TYPE_ping) {
 		/* A peer that sends pings without reading gets no more answers than others. */
 		if (!c->shut && c->out.tx.bytes <= n->config.queue_bytes_max) {
@@ -162,6 +226,8 @@ static void handle(struct conn *c, struct msg *m)
 		bad_frame(c, "a second greeting");
 	} else if (m->level > n->config.levels->known) {
 		bad_frame(c, "it speaks a later release's level");
+	} else if (m->type == MSG_TYPE_redial) {
+		keys_peer_changed(c);
 	} else {
 		m->via = c->peer;
 		if (n->ops.recv)
@@ -178,7 +244,9 @@ static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *buf)
 
 	clock_awake();
 	(void)suggested;
-	if (c->state != CONN_REFUSED)
+	if (c->state != CONN_REFUSED && c->tls.link)
+		tls_space(c->tls.link, &p, &len);
+	else if (c->state != CONN_REFUSED)
 		rx_space(&c->rx, &p, &len);
 	*buf = uv_buf_init((char *)p, (unsigned)len);
 }
@@ -198,14 +266,30 @@ static void rest(struct conn *c)
 	net_keep_awake(c->net);
 }
 
+/* True if it is worth looking for a frame again. No event comes for what waits in the link. */
+static bool decrypt(struct conn *c)
+{
+	const int rc = c->tls.link ? secure_pull(c) : 0;
+
+	if (rc == -EBUSY)
+		rest(c);
+	else if (rc < 0 && c->state == CONN_GREETING)
+		peer_insecure(c, tls_why(c->tls.link));
+	else if (rc < 0)
+		bad_frame(c, tls_why(c->tls.link));
+	return rc > 0;
+}
+
 /* Hands over the complete frames: all, or those that there is time for. */
 static void drain(struct conn *c)
 {
 	struct msg m;
 	int rc;
 
-	while (c->state < CONN_REFUSED && (rc = rx_next(&c->rx, &m)) != 0) {
-		if (rc == 1) {
+	while (c->state < CONN_REFUSED && ((rc = rx_next(&c->rx, &m)) != 0 || decrypt(c))) {
+		if (rc == 0) {
+			continue;
+		} else if (rc == 1) {
 			handle(c, &m);
 			if (c->state < CONN_REFUSED && clock_turn_over())
 				return rest(c);
@@ -219,14 +303,36 @@ static void drain(struct conn *c)
 	}
 }
 
+/* False: the connection is refused or closed. */
+static bool take_bytes(struct conn *c, const uint8_t *p, size_t len)
+{
+	const bool first = !c->spoken;
+
+	c->spoken = true;
+	if (first && !c->dialed && p[0] == TLS_FIRST_BYTE)
+		return secure_accept(c, p, len);
+	if (first && c->tls.link && p[0] == WIRE_FIRST_BYTE) {
+		peer_insecure(c, "it answers in the clear, so it has no certificate");
+		return false;
+	}
+	if (c->tls.link)
+		tls_filled(c->tls.link, len);
+	else
+		rx_filled(&c->rx, len);
+	return true;
+}
+
 static void on_read(uv_stream_t *stream, ssize_t nread, const uv_buf_t *buf)
 {
 	struct conn *c = container_of(stream, struct conn, tcp);
 	struct net *n = c->net;
 
-	(void)buf;
 	if (nread == 0 || c->state == CONN_CLOSING)
 		return;
+	if (nread == UV_EOF && c->state == CONN_RETIRED && conn_unwritten(c) > 0) {
+		c->ended = true;
+		return;
+	}
 	if (nread < 0) {
 		if (c->state == CONN_GREETING && c->dialed)
 			peer_unreachable(c, "it closed the connection without greeting");
@@ -237,8 +343,8 @@ static void on_read(uv_stream_t *stream, ssize_t nread, const uv_buf_t *buf)
 	if (c->state == CONN_REFUSED)
 		return;
 	c->heard = clock_boottime();
-	rx_filled(&c->rx, (size_t)nread);
-	drain(c);
+	if (take_bytes(c, (const uint8_t *)buf->base, (size_t)nread))
+		drain(c);
 }
 
 /* It has stopped reading before its last frame. */
@@ -274,6 +380,7 @@ void conn_go_on(struct net *n)
 	if (n->resting_n == 0)
 		return;
 	clock_awake();
+	n->keys.steps = 0;
 	DL_FOREACH_SAFE(n->conns, c, next) {
 		if (!c->rests)
 			continue;
@@ -337,7 +444,10 @@ static void on_connect(uv_connect_t *req, int status)
 	if (status == 0)
 		status = open_stream(c);
 	if (status == 0) {
-		greet(c, MSG_TYPE_hello);
+		if (c->tls.link)
+			drain(c); /* begins the handshake */
+		else
+			conn_introduce(c);
 		return;
 	}
 	peer_unreachable(c, uv_strerror(status));
@@ -359,6 +469,8 @@ void conn_set_up(struct conn *c)
 {
 	set_state(c, CONN_UP);
 	c->out.dst = c->peer;
+	if (!c->dialed && c->tls.link)
+		knocks_refund(&c->net->keys.knocks, c->tls.account);
 	if (!c->dialed)
 		greet(c, MSG_TYPE_hello_ok);
 	c->pinged = c->answered = 0;
@@ -386,6 +498,12 @@ void conn_refuse(struct conn *c, unsigned level, enum hello_no_reason reason, co
 	};
 	conn_queue(c, &m);
 	set_state(c, CONN_REFUSED);
+}
+
+void conn_give_up(struct conn *c)
+{
+	set_state(c, CONN_REFUSED);
+	conn_will_flush(c);
 }
 
 bool conn_is_stranger(const struct conn *c)
@@ -432,6 +550,8 @@ void conn_tick(struct conn *c, nsec_t now)
 {
 	const struct net_config *config = &c->net->config;
 
+	if (!keys_tick(c, now))
+		return;
 	switch (c->state) {
 	case CONN_CLOSING:
 		return;
@@ -443,6 +563,8 @@ void conn_tick(struct conn *c, nsec_t now)
 			return;
 		if (c->dialed && c->state < CONN_UP)
 			peer_unreachable(c, "it does not answer");
+		/* A handshake has packets that a tunnel may lose. */
+		c->stuck = c->dialed && c->state == CONN_GREETING && c->tls.link;
 		conn_close(c);
 		return;
 	case CONN_UP:

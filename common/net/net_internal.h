@@ -1,13 +1,15 @@
 /* Inside of net: net_uv.c owns struct net and its timers, net_listen_uv.c takes connections in,
  * net_peer_uv.c says which connection stands for a peer, net_conn_uv.c is one connection and
- * net_send_uv.c what it sends: these two alone touch its stream, so TLS goes in there. net_stuck_uv.c gets
- * through where large packets are lost. */
+ * net_send_uv.c what it sends: these two alone touch its stream. net_tls_uv.c encrypts for them, and
+ * net_keys_uv.c says what certificates permit. net_stuck_uv.c gets through where large packets are lost. */
 #pragma once
 
+#include "common/net/knocks.h"
 #include "common/net/net.h"
 #include "common/net/outbox.h"
 #include "common/net/pace_sys.h"
 #include "common/net/rx.h"
+#include "common/tls/link.h"
 
 #include <uthash.h>
 
@@ -15,16 +17,29 @@
 #define NET_STRANGERS_MAX 256 /* of them, not greeted yet, or refused and not gone yet */
 #define NET_PEERS_MAX 4096
 #define NET_ADDR_MAX 64
+#define NET_REASON_BYTES 512
+#define HELLO_REPLACES 1 /* a greeting's id: the dialer's present connection works, and is to retire */
 
 struct conn;
 
 enum conn_state {
 	CONN_DIALING,   /* uv_tcp_connect() is under way */
-	CONN_GREETING,  /* waits for hello (accepted) or hello_ok (dialed) */
+	CONN_GREETING,  /* waits for the handshake of TLS, and for hello (accepted) or hello_ok (dialed) */
 	CONN_UP,        /* this is the peer's active connection */
 	CONN_RETIRED,   /* replaced by another one: sends what it has, reads to the end */
 	CONN_REFUSED,   /* sends what it has, whatever arrives is dropped */
 	CONN_CLOSING,   /* uv_close() is under way: nothing may be called on it any more */
+};
+
+struct conn_tls {
+	struct tls_link *link;  /* NULL: the connection is in the clear */
+	struct tx wire;         /* encrypted, and not sent yet */
+	bool shaken;            /* the handshake is over */
+	bool peer_changed;      /* the peer has another certificate by now */
+	unsigned account;       /* in net_keys.knocks */
+	uint64_t keys;          /* net_keys.changes when the link was made, ... */
+	uint64_t asked_for;     /* ... and when the peer was last asked to dial again */
+	nsec_t outdated_since;
 };
 
 struct conn {
@@ -39,6 +54,10 @@ struct conn {
 	bool stuck;         /* it ended because something did not get through */
 	bool writing;       /* `write` is under way, of `write_bytes` */
 	bool shut;
+	bool spoken;        /* a byte has arrived */
+	bool ungreeted;     /* it ended before the greeting did */
+	bool lingers;       /* retired, and shut only after the dialer, which has to switch first */
+	bool ended;         /* retired, and the other end has shut it */
 	bool dirty;         /* in net->dirty */
 	bool starved;       /* not reading: no memory for a payload */
 	bool rests;         /* not reading: the rest of what has arrived is for the next turn of the loop */
@@ -51,6 +70,8 @@ struct conn {
 	server_id_t peer;   /* dialed: expected; accepted: 0 until greeted */
 	uint64_t boot, identity;
 	uint8_t knows;      /* the newest level that the peer speaks */
+	uint64_t arrived;   /* of out.tx.added, known to be acknowledged */
+	struct conn_tls tls;
 	struct rx rx;
 	struct outbox out;
 	struct pace pace;
@@ -70,6 +91,7 @@ struct peer {
 	bool told;          /* a failed connection was logged */
 	bool told_refused;  /* ... and its refusal */
 	bool small;         /* how it is dialed next */
+	bool clear;         /* ... and without TLS, unless that is demanded */
 	char addr[NET_ADDR_MAX];
 	nsec_t next_dial, backoff;
 	struct conn *active, *dialing;
@@ -86,6 +108,15 @@ struct listener {
 	bool waits;         /* this machine does not have the address yet */
 	nsec_t next_try, next_word;
 	struct listener *next;
+};
+
+struct net_keys {
+	struct trust trust;
+	struct tls_cert cert;
+	struct tls_context *context; /* NULL: it has no certificate */
+	uint64_t changes;            /* of these two */
+	unsigned steps;              /* of handshakes, in this turn of the loop */
+	struct knocks knocks;
 };
 
 struct net {
@@ -111,6 +142,7 @@ struct net {
 	unsigned conns_n, starved_n, resting_n, accepted_n, conns_max;
 	struct conn *dirty;
 	struct peer *peers;
+	struct net_keys keys;
 	struct net_stats stats;
 	uint64_t queued;        /* bytes, on all connections ever */
 };
@@ -133,12 +165,14 @@ void listen_stop(struct net *n);
 
 /* --- net_conn_uv.c --- */
 struct conn *conn_new(struct net *n, bool dialed);
-MUST_CHECK int conn_dial(struct conn *c, const struct sockaddr_storage *to);
+MUST_CHECK int conn_dial(struct conn *c, const struct sockaddr_storage *to); /* with TLS after secure_begin() */
 MUST_CHECK int conn_accept(struct conn *c, uv_stream_t *listener);
+void conn_introduce(struct conn *c); /* a dialed one is ready for its first frame */
 void conn_set_up(struct conn *c);
 void conn_retire(struct conn *c);
 /* Says why in a hello_no with this level in its header, and ends it. */
 void conn_refuse(struct conn *c, unsigned level, enum hello_no_reason reason, const char *why);
+void conn_give_up(struct conn *c); /* the same without a frame */
 bool conn_is_stranger(const struct conn *c);
 /* Ends it at once. The peer's owner learns of it through peer_lost(). */
 void conn_close(struct conn *c);
@@ -153,7 +187,29 @@ void conn_queued(struct conn *c);                      /* its outbox may have se
 void conn_will_flush(struct conn *c);                  /* before the loop waits; also ends a retired one */
 void conn_flush_dirty(struct net *n);
 void conn_pace(struct conn *c, nsec_t now);
-uint64_t conn_pending(const struct conn *c); /* bytes that the other end has not acknowledged */
+void conn_flush(struct conn *c);                       /* now, as far as the kernel takes it */
+uint64_t conn_unwritten(const struct conn *c);         /* bytes that the kernel has not taken yet */
+uint64_t conn_arrived(struct conn *c); /* of out.tx.added, what the other end has acknowledged; never falls */
+
+/* --- net_tls_uv.c --- */
+void secure_begin(struct conn *c);
+void secure_fini(struct conn *c);
+/* The first bytes of an accepted connection begin a handshake. False: it is refused or closed. */
+bool secure_accept(struct conn *c, const uint8_t *first, size_t len);
+/* Goes on with the handshake, or decrypts into c->rx. 1: there is progress; 0: more has to arrive; -EBUSY: in
+ * the next turn of the loop; -EPROTO. */
+MUST_CHECK int secure_pull(struct conn *c);
+MUST_CHECK int secure_push(struct conn *c); /* encrypts the next frames into c->tls.wire; -EPROTO */
+
+/* --- net_keys_uv.c --- */
+bool keys_demanded(const struct net *n);
+const struct tls_name *keys_of_peer(const struct conn *c); /* NULL: it has shown no certificate */
+/* True, with a sentence, unless the peer may be what it claims. */
+bool keys_objection(const struct conn *c, server_id_t id, enum server_kind kind, char *why, size_t size);
+bool keys_dialed_objection(const struct conn *c, char *why, size_t size); /* before it is told anything */
+bool keys_outdated(const struct conn *c);
+void keys_peer_changed(struct conn *c);     /* redial has arrived */
+bool keys_tick(struct conn *c, nsec_t now); /* false: it is closed */
 
 /* --- net_stuck_uv.c --- */
 MUST_CHECK int stuck_dial_small(struct conn *c, int family); /* before it is bound */
@@ -169,6 +225,8 @@ bool peer_greeted(struct conn *c, const struct msg *m);
 void peer_speaks_other_version(struct conn *c, unsigned version);
 /* hello_no arrived on a dialed connection: ends it. */
 void peer_refuses(struct conn *c, const struct msg *m);
+/* The handshake has failed, or shows the wrong server: ends the connection. */
+void peer_insecure(struct conn *c, const char *why);
 /* Logs, once, that a dialed peer cannot be reached. */
 void peer_unreachable(struct conn *c, const char *why);
 /* `c` closes. */

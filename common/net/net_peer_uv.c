@@ -3,7 +3,8 @@
  * Both servers of a pair may dial. Of two connections of the same two processes the one dialed by
  * the server with the lower id stays; both sides see both, so both choose the same. The other one
  * retires: it sends what it has and is read to its end, nothing is lost. A connection of a new
- * process (`boot`) or a second one dialed by the same side replaces the old one, which is dead. */
+ * process (`boot`) or a second one dialed by the same side replaces the old one, which is dead,
+ * unless its greeting says that it comes for the sake of a certificate: then the old one retires, too. */
 #include "common/net/net_internal.h"
 
 #include "common/base/clock.h"
@@ -62,7 +63,7 @@ void peer_unreachable(struct conn *c, const char *why)
 {
 	struct peer *p = peer_find(c->net, c->peer);
 
-	if (!p || p->told)
+	if (!p || p->told || p->active)
 		return;
 	p->told = true;
 	if (!c->net->config.quiet)
@@ -84,6 +85,8 @@ static void dial(struct net *n, struct peer *p, nsec_t now)
 	snprintf(c->addr, sizeof(c->addr), "%s", p->addr);
 	c->dial_for = p->backoff * DIAL_FOR;
 	p->dialing = c;
+	if (n->keys.context && (keys_demanded(n) || p->active || !p->clear))
+		secure_begin(c);
 	rc = conn_dial(c, &to);
 	if (rc < 0) {
 		peer_unreachable(c, uv_strerror(rc));
@@ -91,12 +94,17 @@ static void dial(struct net *n, struct peer *p, nsec_t now)
 	}
 }
 
+static bool needs_connection(const struct peer *p)
+{
+	return !p->active || (p->active->dialed && keys_outdated(p->active));
+}
+
 void peer_tick(struct net *n, nsec_t now)
 {
 	struct peer *p, *next;
 
 	HASH_ITER(hh, n->peers, p, next) {
-		if (p->dial && !p->active && !p->dialing && now >= p->next_dial)
+		if (p->dial && !p->dialing && now >= p->next_dial && needs_connection(p))
 			dial(n, p, now);
 	}
 }
@@ -153,7 +161,7 @@ void net_disconnect(struct net *n, server_id_t peer)
 
 /* A live process is heard at least once in so many ping intervals. */
 #define PINGS_MISSED 2
-#define REASON_BYTES 512
+#define REASON_BYTES NET_REASON_BYTES
 
 /* True if another live process has this id. A process that was killed and started again finds the old
  * connection closed, or silent very soon. If it is known which directory has the id, a short silence proves
@@ -216,6 +224,9 @@ static bool objection(const struct conn *c, const struct msg *m, enum hello_no_r
 	const struct net *n = c->net;
 	const char *text;
 
+	*reason = HELLO_NO_OTHER;
+	if (keys_objection(c, h->server, (enum server_kind)h->kind, why, REASON_BYTES))
+		return true;
 	if (h->cluster != n->config.cluster) {
 		*reason = HELLO_NO_CLUSTER;
 		snprintf(why, REASON_BYTES, "it belongs to cluster %" PRIu64 ", the other side to cluster %"
@@ -228,7 +239,6 @@ static bool objection(const struct conn *c, const struct msg *m, enum hello_no_r
 		         "version %u", h->wire_version, WIRE_LEVEL_OLDEST);
 		return true;
 	}
-	*reason = HELLO_NO_OTHER;
 	if (too_old(n, m, why))
 		return true;
 	text = id_objection(c, h);
@@ -285,6 +295,35 @@ void peer_speaks_other_version(struct conn *c, unsigned version)
 		n->ops.refused(n->ctx, id, why);
 }
 
+/* True if a dial that has failed is no news: the old connection works, or the next dial is in the clear. */
+static bool has_other_way(const struct conn *c)
+{
+	const struct peer *p = peer_find(c->net, c->peer);
+
+	return c->tls.link && (!keys_demanded(c->net) || (p && p->active));
+}
+
+void peer_insecure(struct conn *c, const char *why)
+{
+	struct net *n = c->net;
+	const server_id_t id = c->peer;
+
+	if (!c->dialed) {
+		n->stats.refused++;
+		log_warn("net.stranger", "connection from %s closed: %s", c->addr, why);
+		conn_give_up(c); /* the alert tells it why */
+		return;
+	}
+	conn_flush(c);
+	if (has_other_way(c)) {
+		conn_close(c);
+		return;
+	}
+	refuse(c, id, WIRE_LEVEL_OLDEST, HELLO_NO_OTHER, why);
+	if (n->ops.refused)
+		n->ops.refused(n->ctx, id, why);
+}
+
 /* --- being refused --- */
 
 /* Text from a stranger, made fit for the log. */
@@ -326,9 +365,15 @@ void peer_refuses(struct conn *c, const struct msg *m)
 	struct net *n = c->net;
 	server_id_t id = c->peer;
 	struct peer *p = peer_find(n, id);
-	const unsigned reason = m->hello_no.reason;
+	const struct tls_name *name = keys_of_peer(c);
+	/* This ends the process, so with certificates only a hint server is believed. */
+	const bool taken = m->hello_no.reason == HELLO_NO_IN_USE && (!name || name->kind == SERVER_HINT);
 	char why[REASON_BYTES];
 
+	if (!taken && has_other_way(c)) {
+		conn_close(c);
+		return;
+	}
 	reason_text(n, &m->hello_no, why);
 	if (p && !p->told_refused && !n->config.quiet)
 		log_warn("net.refused_by", "server %u at %s refuses this server: %s; trying again", id, c->addr,
@@ -336,7 +381,7 @@ void peer_refuses(struct conn *c, const struct msg *m)
 	if (p)
 		p->told = p->told_refused = true;
 	conn_close(c);
-	if (reason == HELLO_NO_IN_USE && n->ops.in_use)
+	if (taken && n->ops.in_use)
 		n->ops.in_use(n->ctx, why);
 	if (n->ops.refused)
 		n->ops.refused(n->ctx, id, why);
@@ -351,6 +396,7 @@ static void set_active(struct peer *p, struct conn *c)
 	p->active = c;
 	c->base = n->queued;
 	p->backoff = 0;
+	p->clear = false;
 	conn_set_up(c);
 	if (p->told && !n->config.quiet)
 		log_info("net.reached", "server %u at %s is connected again", p->id, c->addr);
@@ -366,6 +412,17 @@ static bool dialed_by_lower(const struct conn *c)
 	server_id_t own = c->net->config.server;
 
 	return (c->dialed ? own : c->peer) == MIN(own, c->peer);
+}
+
+/* The peer stays up: only the way changes. */
+static bool take_over(struct peer *p, struct conn *c, struct conn *old)
+{
+	set_active(p, c);
+	old->lingers = !c->dialed && !old->dialed;
+	conn_retire(old);
+	if (old->full) /* its sender waits to hear that it is drained */
+		net_tell_up(c->net, c->peer);
+	return c->state == CONN_UP;
 }
 
 bool peer_greeted(struct conn *c, const struct msg *m)
@@ -397,11 +454,10 @@ bool peer_greeted(struct conn *c, const struct msg *m)
 			conn_retire(c);
 			return true;
 		}
-		/* The peer stays up: only the way changes. */
-		set_active(p, c);
-		conn_retire(old);
-		return true;
+		return take_over(p, c, old);
 	}
+	if (old && old->boot == c->boot && (c->dialed || m->id == HELLO_REPLACES))
+		return take_over(p, c, old);
 	set_active(p, c);
 	if (old) {
 		n->stats.reconnects++;
@@ -426,6 +482,8 @@ void peer_lost(struct conn *c)
 		p->active = NULL;
 	if (p->dialing == c)
 		p->dialing = NULL;
+	if (c->dialed && c->ungreeted && !p->active)
+		p->clear = c->tls.link != NULL;
 	if (c->stuck)
 		p->small = !c->small;
 	if (was_active) {

@@ -1,6 +1,6 @@
 /* Sending over one connection: frames leave the outbox through its `tx`; the loop's prepare callback
  * writes what a round of callbacks has queued with one writev, and hands the kernel's refusal to uv_write(),
- * one at a time. */
+ * one at a time. With TLS they are encrypted just before that. */
 #include "common/net/net_internal.h"
 
 #include "common/base/clock.h"
@@ -27,15 +27,26 @@ void conn_will_flush(struct conn *c)
 	net_keep_awake(n);
 }
 
+/* What goes to the socket. */
+static struct tx *wire_of(struct conn *c)
+{
+	return c->tls.link ? &c->tls.wire : &c->out.tx;
+}
+
+uint64_t conn_unwritten(const struct conn *c)
+{
+	return c->out.tx.bytes + c->tls.wire.bytes;
+}
+
 static void on_written(uv_write_t *req, int status);
 
 static unsigned get_bufs(struct conn *c, uv_buf_t bufs[PIECES_MAX], size_t *total)
 {
-	unsigned n = tx_seal(&c->out.tx, PIECES_MAX);
+	unsigned n = tx_seal(wire_of(c), PIECES_MAX);
 
 	*total = 0;
 	for (unsigned i = 0; i < n; i++) {
-		const struct tx_piece *piece = tx_piece(&c->out.tx, i);
+		const struct tx_piece *piece = tx_piece(wire_of(c), i);
 
 		bufs[i] = uv_buf_init((char *)(uintptr_t)piece->p, (unsigned)piece->len);
 		*total += piece->len;
@@ -57,17 +68,24 @@ static void queue_write(struct conn *c)
 
 static void sent(struct conn *c, size_t bytes)
 {
-	tx_consume(&c->out.tx, bytes);
+	tx_consume(wire_of(c), bytes);
 	c->net->stats.bytes_out += bytes;
 	c->sent_bytes += bytes;
 }
 
-/* Writes as much as the kernel takes; an error is kept in c->broken. */
-static void flush(struct conn *c)
+static bool has_bytes(struct conn *c)
+{
+	if (c->tls.link)
+		c->broken = secure_push(c);
+	return !c->broken && wire_of(c)->bytes > 0;
+}
+
+/* An error is kept in c->broken. */
+void conn_flush(struct conn *c)
 {
 	uv_buf_t bufs[PIECES_MAX];
 
-	while (!c->writing && !c->broken && c->out.tx.bytes > 0) {
+	while (!c->writing && !c->broken && has_bytes(c)) {
 		size_t total;
 		unsigned n = get_bufs(c, bufs, &total);
 		int rc = uv_try_write((uv_stream_t *)&c->tcp, bufs, n);
@@ -101,7 +119,12 @@ static void after_flush(struct conn *c)
 		conn_close(c);
 		return;
 	}
-	if ((c->state == CONN_RETIRED || c->state == CONN_REFUSED) && c->out.tx.bytes == 0 && !c->shut) {
+	if (c->ended && conn_unwritten(c) == 0) {
+		conn_close(c);
+		return;
+	}
+	if ((c->state == CONN_RETIRED || c->state == CONN_REFUSED) && conn_unwritten(c) == 0 && !c->shut &&
+	    !c->lingers) {
 		c->shut = true;
 		if (uv_shutdown(&c->shutdown, (uv_stream_t *)&c->tcp, on_shut) < 0)
 			conn_close(c);
@@ -125,7 +148,7 @@ static void on_written(uv_write_t *req, int status)
 		c->broken = status;
 	else
 		sent(c, c->write_bytes);
-	flush(c);
+	conn_flush(c);
 	after_flush(c);
 }
 
@@ -140,7 +163,7 @@ void conn_flush_dirty(struct net *n)
 		c = n->dirty;
 		DL_DELETE2(n->dirty, c, dirty_prev, dirty_next);
 		c->dirty = false;
-		flush(c);
+		conn_flush(c);
 		after_flush(c);
 		if (n->stopping)
 			return;
@@ -155,7 +178,7 @@ void conn_queued(struct conn *c)
 	c->counted = c->out.tx.added;
 	conn_will_flush(c);
 	if (c->out.tx.bytes >= FLUSH_BYTES)
-		flush(c);
+		conn_flush(c);
 }
 
 void conn_queue(struct conn *c, const struct msg *m)
@@ -188,11 +211,14 @@ void conn_pace(struct conn *c, nsec_t now)
 		pace_socket(&c->pace, fd, c->out.window.sent - c->out.window.acked >= BUSY_BYTES, now);
 }
 
-uint64_t conn_pending(const struct conn *c)
+/* Encrypted bytes are a little more than their plain ones, so with TLS this may lag. */
+uint64_t conn_arrived(struct conn *c)
 {
+	const uint64_t added = c->out.tx.added;
 	int fd, unacked = 0;
 
 	if (uv_fileno((const uv_handle_t *)&c->tcp, &fd) < 0 || ioctl(fd, SIOCOUTQ, &unacked) < 0)
 		unacked = 0;
-	return c->out.tx.bytes + (uint64_t)unacked;
+	c->arrived = MAX(c->arrived, added - MIN(added, conn_unwritten(c) + (uint64_t)unacked));
+	return c->arrived;
 }

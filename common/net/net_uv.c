@@ -13,6 +13,7 @@
 #define QUEUE_BYTES_DEFAULT ((uint64_t)64 << 20)
 #define IDLE_PING_DEFAULT (200 * NSEC_MSEC)
 #define DEAD_AFTER_DEFAULT NSEC_SEC
+#define REKEY_BYTES_DEFAULT ((uint64_t)64 << 30) /* AES-GCM is good for 360 GiB (RFC 8446, 5.5) */
 #define TICK_QUIET (100 * NSEC_MSEC) /* while all peers are connected and heard */
 
 /* --- addresses --- */
@@ -140,6 +141,8 @@ static void on_prepare(uv_prepare_t *prepare)
 	if (n->starved_n > 0)
 		conn_retry_starved(n);
 	conn_flush_dirty(n);
+	if (!n->resting_n) /* otherwise those that rest come first: conn_go_on() */
+		n->keys.steps = 0;
 	if (!n->dirty && !n->resting_n && n->idle_on) {
 		uv_idle_stop(&n->idle);
 		n->idle_on = false;
@@ -189,10 +192,17 @@ int net_new(struct net **out, uv_loop_t *loop, const struct net_config *c,
 		n->config.idle_ping = IDLE_PING_DEFAULT;
 	if (!n->config.dead_after)
 		n->config.dead_after = DEAD_AFTER_DEFAULT;
+	if (!n->config.rekey_bytes)
+		n->config.rekey_bytes = REKEY_BYTES_DEFAULT;
 	if (c->bind_addr && parse_bind(c->bind_addr, &n->bind_addr) < 0) {
 		mem_free(n);
 		return -EINVAL;
 	}
+	if (c->join_ca && !(n->keys.context = tls_context_of_stranger(c->join_ca))) {
+		mem_free(n);
+		return -EIO;
+	}
+	n->keys.knocks.seed = uv_hrtime();
 	n->binds = c->bind_addr != NULL;
 	if (c->config_path)
 		snprintf(n->config_path, sizeof(n->config_path), "%s", c->config_path);
@@ -214,6 +224,7 @@ void net_handle_closed(struct net *n)
 		return;
 	n->stopped(n->ctx);
 	peer_free_all(n);
+	tls_context_free(n->keys.context);
 	mem_free(n);
 }
 
@@ -283,6 +294,13 @@ unsigned net_peers_up(const struct net *n, enum server_kind kind, server_id_t *o
 	return found;
 }
 
+enum server_kind net_peer_kind(const struct net *n, server_id_t peer)
+{
+	const struct peer *p = peer_find(n, peer);
+
+	return p && p->active ? (enum server_kind)p->kind : 0;
+}
+
 const char *net_addr(const struct net *n, server_id_t peer)
 {
 	struct peer *p = peer_find(n, peer);
@@ -336,12 +354,12 @@ uint64_t net_position(const struct net *n, server_id_t peer)
 bool net_on_its_way(const struct net *n, server_id_t peer, file_id_t file, uint64_t position)
 {
 	const struct peer *p = peer_find(n, peer);
-	const struct conn *c = p ? p->active : NULL;
+	struct conn *c = p ? p->active : NULL;
 
 	if (!c || position <= c->base)
 		return false;
 	position -= c->base;
-	return outbox_waits_since(&c->out, file) <= position || c->out.tx.added - conn_pending(c) < position;
+	return outbox_waits_since(&c->out, file) <= position || conn_arrived(c) < position;
 }
 
 void net_get_stats(const struct net *n, struct net_stats *out)

@@ -77,6 +77,33 @@ void admin_put_text(json_t *o, const char *key, const char *text)
 	json_object_set_new(o, key, admin_text(text));
 }
 
+static const char hex_digits[] = "0123456789abcdef";
+
+void admin_put_hex(json_t *o, const char *key, const uint8_t *p, size_t len)
+{
+	char *text = mem_new(2 * len + 1);
+
+	for (size_t i = 0; i < len; i++) {
+		text[2 * i] = hex_digits[p[i] >> 4];
+		text[2 * i + 1] = hex_digits[p[i] & 15];
+	}
+	admin_put_text(o, key, text);
+	mem_free(text);
+}
+
+struct span admin_get_hex(const json_t *o, const char *key, uint8_t *buffer, size_t size)
+{
+	const char *text = json_string_value(json_object_get(o, key));
+	const size_t digits = text ? strspn(text, hex_digits) : 0;
+
+	if (!text || text[digits] || digits % 2 || digits / 2 > size)
+		return (struct span){0};
+	for (size_t i = 0; i < digits / 2; i++)
+		buffer[i] = (uint8_t)((strchr(hex_digits, text[2 * i]) - hex_digits) << 4 |
+		                      (strchr(hex_digits, text[2 * i + 1]) - hex_digits));
+	return (struct span){buffer, (uint32_t)(digits / 2)};
+}
+
 void admin_put_bool(json_t *o, const char *key, bool yes)
 {
 	json_object_set_new(o, key, json_boolean(yes));

@@ -33,4 +33,7 @@ json_t *admin_path(const char *path); /* a new string; escaped (text.h) if the p
 void admin_put_path(json_t *args, const char *path);
 const char *admin_get_path(const json_t *args, char *buffer, size_t size); /* NULL: there is none */
 void admin_put_text(json_t *o, const char *key, const char *text);
+void admin_put_hex(json_t *o, const char *key, const uint8_t *p, size_t len);
+/* Its bytes, in `buffer`; none if it is absent, not hexadecimal, or longer than `size`. */
+struct span admin_get_hex(const json_t *o, const char *key, uint8_t *buffer, size_t size);
 void admin_put_bool(json_t *o, const char *key, bool yes);

@@ -134,7 +134,7 @@ static void on_recv(void *ctx, const struct msg *m)
 {
 	struct server *s = ctx;
 
-	if (s->net_stopping)
+	if (s->net_stopping || server_keys_recv(s, m))
 		return;
 	if (is_question(s, m)) {
 		answer_admin(s, m);
@@ -304,6 +304,8 @@ int server_start_net(struct server *s, char *why, size_t why_size)
 
 	if (rc == 0)
 		rc = net_new(&s->net, &s->loop, &config, &ops, s);
+	if (rc == 0 && server_keys_open(s, why, why_size) < 0)
+		return -EINVAL;
 	if (rc == 0)
 		rc = net_listen(s->net, s->config.listen);
 	if (rc < 0) {

@@ -87,6 +87,7 @@ static void on_prepare(uv_prepare_t *p)
 
 	due = MIN(due, server_leave_tick(s, now));
 	due = MIN(due, server_report_tick(s, now));
+	due = MIN(due, server_keys_tick(s, now));
 	say_level(s);
 	if (s->id_taken)
 		server_stop(s, EXIT_USAGE);
@@ -151,6 +152,7 @@ int server_run(struct server *s)
 	CHECK(uv_loop_close(&s->loop) == 0);
 	if (s->ops->close)
 		s->ops->close(s);
+	server_keys_close(s);
 	leave_fini(&s->leave);
 	/* Stopping may take long and log a lot: this says that the end was intended. */
 	log_info("server.ended", "exit status %d, %" PRId64 " ms after it began to stop", (int)s->status,

@@ -4,6 +4,7 @@
  * loop_uv.c        start, signals, ticks, end
  * leave_uv.c       told to end, and needed still
  * connect_uv.c     the world for the protocol cores, connections, session
+ * keys_uv.c        its certificate and the cluster's trust: loaded, asked for, stored
  * state_dir_sys.c  the directory: made, locked, identified
  * admin.c          what `distcloud` may ask, answered in JSON
  * stats_uv.c       counters that all servers have
@@ -38,6 +39,9 @@
 enum exit_status { EXIT_STOPPED = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 
 struct server;
+struct server_keys;
+struct tls_key;
+struct trust;
 
 struct server_ops {
 	const char *program;             /* "distcloud-core" */
@@ -118,6 +122,7 @@ struct server {
 	bool expects;                    /* set by tick(): an event is about to come, so the loop may poll */
 
 	/* private */
+	struct server_keys *keys;        /* from server_start_net() on */
 	struct leave leave;
 	bool signal_relayed;             /* see server_stop_relayed() */
 	bool said_needed;
@@ -172,6 +177,18 @@ json_t *server_run_stats(void *ctx, const json_t *args, enum status *status);
 /* --- report_uv.c --- */
 void server_report_init(struct server *s);
 nsec_t server_report_tick(struct server *s, nsec_t now);
+
+/* --- keys_uv.c --- */
+MUST_CHECK int server_keys_open(struct server *s, char *why, size_t why_size); /* from server_start_net() */
+void server_keys_close(struct server *s);                      /* the loop has ended */
+bool server_keys_recv(struct server *s, const struct msg *m);  /* false: it is not for this part */
+nsec_t server_keys_tick(struct server *s, nsec_t now);
+json_t *server_keys_json(const struct server *s);
+/* For hint servers. What is set here is stored in the background; server_keyring() has it at once. */
+const struct keyring *server_keyring(const struct server *s);
+bool server_keys_stored(const struct server *s);
+void server_set_trust(struct server *s, const struct trust *t); /* if its version is higher */
+void server_set_ca_key(struct server *s, const struct tls_key *key); /* NULL: it is deleted */
 
 /* --- connect_uv.c --- */
 void server_env_init(struct server *s);                        /* from server_run() */

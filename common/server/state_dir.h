@@ -3,6 +3,7 @@
  *   DIR/lock       held with flock() while the server runs
  *   DIR/identity   which server the directory belongs to, and a random number by which it is told from others;
  *                  written when it is first used
+ *   DIR/tls/       its key and certificate, once the cluster has a CA (common/tls/keyring.h)
  *   DIR/BELOW/     where the server keeps its key-value store, if it has one
  *
  * Two processes under one server id would end each other's session; a server on the directory of

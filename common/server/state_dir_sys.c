@@ -1,5 +1,7 @@
 #include "common/server/state_dir.h"
 
+#include "common/tls/keyring.h"
+
 #include <dirent.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -46,12 +48,13 @@ static int find_dir(const char *path, bool make, char *why, size_t why_size)
 	return rc;
 }
 
-/* Left by an earlier, interrupted run, made by the file system, or hidden. */
+/* Left by an earlier, interrupted run, made by the file system, hidden, or its certificate. */
 static bool is_ours(const struct state_dir *d, const char *name)
 {
 	size_t len = strlen(d->path);
 
 	return name[0] == '.' || strcmp(name, "lost+found") == 0 || strcmp(name, "lock") == 0 ||
+	       strcmp(name, KEYRING_BELOW) == 0 ||
 	       (strlen(d->below) > len && strcmp(name, d->below + len + 1) == 0);
 }
 

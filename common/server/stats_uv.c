@@ -102,6 +102,7 @@ json_t *server_run_stats(void *ctx, const json_t *args, enum status *status)
 	json_object_set_new(o, "buffers", buffers);
 	json_object_set_new(o, "loop", loop_json(&s->loop_stats));
 	json_object_set_new(o, "net", net_json(s->net));
+	json_object_set_new(o, "tls", server_keys_json(s));
 	json_object_set_new(o, "log", log_json());
 	if (s->session)
 		json_object_set_new(o, "session", session_json(s->session));

@@ -17,6 +17,7 @@
 #include "common/base/types.h"
 #include "common/schedule/priority.h"
 #include "common/wire/level.h"
+#include "common/wire/msg_tls.h"
 #include "common/wire/status.h"
 #include "common/wire/values.h"
 
@@ -108,6 +109,7 @@
 	M(mapped_elsewhere, 70, MSG_MAPPED_ELSEWHERE) /* and so does a program on another server */ \
 	M(spare_check, 71, MSG_INOS) /* are the shared leases on these needed? SPARE_CHECK_MAX at most */ \
 	M(spare_answer, 72, MSG_INOS) /* those that were given up */ \
+	MSG_TLS(M) \
 	MSG_QUERIES(M) \
 	MSG_CHANGES(M, M) \
 	/* --- catalog: replies --- */ \
@@ -164,6 +166,7 @@
 	M(op_releases, 121, MSG_OP_RELEASES) /* -> r_hold: many releases that nobody waits for */ \
 	L(op_site, 122, MSG_OP_SITE) /* a site that the cluster was not formatted with */ \
 	L(op_forget, 123, MSG_OP_FORGET) /* an access server is not to come back */ \
+	MSG_TLS_CHANGES(L) \
 	L(op_identity, 124, MSG_OP_IDENTITY) /* whose a server's id is */ \
 	L(op_level, 125, MSG_OP_LEVEL, 26) /* raises the cluster's level */ \
 	M(op_use, 126, MSG_OP_USE, 26) /* -> r_status: a use that the lease was not asked for */ \

@@ -6,11 +6,15 @@
 #include <jansson.h>
 
 struct ask;
+struct keyring;
 
 /* config_path is named when a server refuses the cluster. */
 MUST_CHECK int ask_new(struct ask **out, uint64_t cluster, const char *config_path,
                        const char *bind_addr);
 void ask_free(struct ask *a);
+/* Connects with these keys from now on. *ring stays the caller's, and gets a newer trust when a hint server
+ * sends one. That is stored in `dir`, unless it is NULL. */
+void ask_use_keys(struct ask *a, struct keyring *ring, const char *dir);
 
 /* Sends `verb` with `args` (may be NULL; stays the caller's) to server `dst` over the server `via`
  * at `addr`. 0 and a new reference in *reply; within `timeout` -EHOSTUNREACH: no connection,

@@ -1,5 +1,5 @@
 /* Questions to servers themselves, not to the leader. */
-#include "hint-server/ctl/commands.h"
+#include "hint-server/ctl/cert.h"
 
 #include "common/base/clock.h"
 #include "common/wire/level.h"
@@ -8,6 +8,7 @@
 
 #define ANSWERS_WITHIN (2 * NSEC_SEC)
 #define CONNECTED_WITHIN (500 * NSEC_MSEC)
+#define CONNECTED_WITHIN_TLS (750 * NSEC_MSEC) /* three round trips instead of two */
 #define PAUSE (10 * NSEC_MSEC)
 
 json_t *ctl_ask_server(struct ctl *c, const json_t *server, const char *verb, json_t *args)
@@ -33,7 +34,8 @@ static bool is_of(const json_t *server, const char *kind)
  * session may answer all the same. */
 static void connect_all(struct ctl *c, const json_t *servers, const char *kind)
 {
-	nsec_t until = clock_boottime() + CONNECTED_WITHIN;
+	const bool tls = c->keys && c->keys->ring.cert.len > 0;
+	nsec_t until = clock_boottime() + (tls ? CONNECTED_WITHIN_TLS : CONNECTED_WITHIN);
 	bool waits = true;
 	json_t *s;
 	size_t i;
@@ -71,7 +73,7 @@ void ctl_ask_all(struct ctl *c, const json_t *servers, const char *kind, const c
 static void add_release(struct ctl *c, const json_t *server, json_t *answer, void *ctx)
 {
 	static const char *const keys[] = {"version", "commit", "level_known", "old_program", "up_seconds",
-	                                   "unreached_hints", "keeper"};
+	                                   "unreached_hints", "keeper", "tls"};
 	json_t *status = ctx, *s;
 	size_t i;
 

@@ -3,19 +3,20 @@
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/net/net.h"
+#include "common/tls/keyring.h"
+#include "common/wire/senders.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
-
-/* Administrators' ids are drawn from the upper half, away from any configured server's. */
-#define ADMIN_ID_FIRST 0x80000000u
 
 struct ask {
 	uv_loop_t loop;
 	struct net *net;
 	uv_timer_t timer;
 	bool stopped;
+	struct keyring *ring;
+	const char *ring_dir;
 	/* those to stay connected to */
 	unsigned kept;
 	struct kept {
@@ -37,10 +38,33 @@ static void send_request(struct ask *a)
 	a->sent = net_send(a->net, &a->request) == 0;
 }
 
+static void set_keys(struct ask *a)
+{
+	if (net_set_keys(a->net, a->ring) < 0)
+		fputs("distcloud: OpenSSL does not take this command's certificate\n", stderr);
+}
+
+/* So the command, too, remembers that TLS is demanded, and what is revoked. */
+static void take_trust(struct ask *a, const struct msg *m)
+{
+	struct trust *t = mem_new(sizeof(*t));
+	char why[256];
+
+	if (trust_decode(m->trust.bytes, t) == 0 && tls_cert_eq(&t->ca, &a->ring->trust.ca) &&
+	    keyring_adopt(a->ring, t)) {
+		set_keys(a);
+		if (a->ring_dir) /* it may be read-only: then the next command learns it anew */
+			(void)!keyring_save(a->ring, KEYRING_TRUST, a->ring_dir, why, sizeof(why));
+	}
+	mem_free(t);
+}
+
 static void on_recv(void *ctx, const struct msg *m)
 {
 	struct ask *a = ctx;
 
+	if (m->type == MSG_TYPE_trust && net_peer_cert(a->net, m->via))
+		take_trust(a, m);
 	if (m->type != MSG_TYPE_admin_reply || m->id != a->id || a->answered)
 		return;
 	a->answered = true;
@@ -64,6 +88,16 @@ void ask_connect(struct ask *a, server_id_t server, const char *addr)
 	a->keep = mem_resize(a->keep, a->kept + 1, sizeof(*a->keep));
 	a->keep[a->kept++] = (struct kept){.id = server};
 	net_connect(a->net, server, addr);
+}
+
+/* Connections that were made with other keys are dropped: the next question may revoke those. */
+void ask_use_keys(struct ask *a, struct keyring *ring, const char *dir)
+{
+	a->ring = ring;
+	a->ring_dir = dir;
+	set_keys(a);
+	while (a->kept > 0)
+		net_disconnect(a->net, a->keep[--a->kept].id);
 }
 
 bool ask_connected(struct ask *a, server_id_t server)

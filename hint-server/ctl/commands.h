@@ -16,6 +16,7 @@ struct ctl {
 	const struct config *config;
 	const char *config_path;
 	struct ask *ask;
+	struct ctl_keys *keys; /* cert.h; NULL: the command asks no server */
 	nsec_t timeout;      /* how long to look for a leader */
 	bool json;
 	bool accept_loss;    /* file recover */

@@ -1,4 +1,4 @@
-#include "hint-server/ctl/commands.h"
+#include "hint-server/ctl/cert.h"
 
 #include "common/base/clock.h"
 
@@ -52,7 +52,10 @@ static void say_nobody(const struct ctl *c, const struct outcome *outcome)
 	for (unsigned i = 0; i < config->hints; i++)
 		fprintf(stderr, "  hint server %" PRIu32 " at %s: %s\n", config->hint[i].id,
 		        config->hint[i].addr, verdict(&outcome[i]));
-	if (all_refuse(outcome, config->hints) && strstr(outcome[0].refused, "upgrade"))
+	if (c->keys && c->keys->unread[0])
+		fprintf(stderr, "this command has no certificate: %s\n", c->keys->unread);
+	if (all_refuse(outcome, config->hints) &&
+	    (strstr(outcome[0].refused, "upgrade") || strstr(outcome[0].refused, "certificate")))
 		return; /* they run, and have said what to do */
 	fprintf(stderr, "%u of %u votes must run and reach each other; start the missing servers, their "
 	        "logs say more. One with a new directory votes only once it has met all others, or a leader: "

@@ -1,6 +1,7 @@
 /* `distcloud`: the administrator's command. */
-#include "hint-server/ctl/commands.h"
+#include "hint-server/ctl/cert.h"
 
+#include "common/base/mem.h"
 #include "common/base/program.h"
 
 #include <getopt.h>
@@ -36,6 +37,12 @@ static const char usage_text[] =
 	"  scrub              verify every stored page on every core server, in the background\n"
 	"  scrub status       how far that is, what it found and what waits for repair\n"
 	"  upgrade            who runs which release, and what to restart next; --finish ends the upgrade\n"
+	"  cert show          whether TLS is used, and every certificate\n"
+	"  cert offer         turn TLS on while everything runs: make a CA, and certificates for all\n"
+	"  cert demand        refuse whoever has no certificate (a step back: cert withdraw)\n"
+	"  cert issue SERVER  a certificate for a new server of this machine; admin: for this command\n"
+	"  cert renew ID      replace a server's key and certificate; also all, or admin\n"
+	"  cert revoke ID     shut a server or an administrator out\n"
 	"  drill ...          rehearse disasters with real servers in networks of their own\n"
 	"  check [CONFIG]     what a configuration file says, and everything that is wrong with it\n"
 	"  format [SERVER]    make the directories of this machine's new servers, or of one (also: init)\n"
@@ -257,6 +264,43 @@ static const struct command commands[] = {
 	 "usage: distcloud scrub status\n\n"
 	 "Shows how far the scrub is on each core server, how many bad pages it found, how many were\n"
 	 "repaired and how many wait. Exit code 1 if pages wait or a server did not answer.\n"},
+	{{"cert", NULL}, 1, 0, ctl_cert_show, "usage: distcloud cert\n\nThe same as distcloud cert show.\n"},
+	{{"cert", "show"}, 2, 0, ctl_cert_show,
+	 "usage: distcloud cert show\n\n"
+	 "Says whether TLS is off, offered or demanded. Lists the certificates of servers and administrators,\n"
+	 "and how many connections of each server are encrypted. See security.md in the manual.\n"},
+	{{"cert", "offer"}, 2, 0, ctl_cert_offer,
+	 "usage: distcloud cert offer\n\n"
+	 "Makes the cluster's CA. Every server gets a certificate and changes to TLS, without a stop. So does\n"
+	 "this command: repeat it on each machine where you use distcloud. Anybody may still connect, and get\n"
+	 "a certificate, until distcloud cert demand.\n"},
+	{{"cert", "demand"}, 2, 0, ctl_cert_demand,
+	 "usage: distcloud cert demand\n\n"
+	 "Refuses whoever has no valid certificate from now on. Look at distcloud cert show first, and revoke\n"
+	 "what you do not know. It is refused while a server of the cluster would be shut out.\n"},
+	{{"cert", "withdraw"}, 2, 0, ctl_cert_withdraw,
+	 "usage: distcloud cert withdraw\n\n"
+	 "Goes one step back, without a stop. If TLS is demanded, it is only offered then. If it is offered,\n"
+	 "the CA and all certificates are deleted, and the next distcloud cert offer makes new ones.\n"},
+	{{"cert", "issue"}, 2, 1, ctl_cert_issue,
+	 "usage: distcloud cert issue SERVER | admin\n\n"
+	 "Makes a key and a certificate for a server of this machine that is new, has a new directory or was\n"
+	 "revoked. Its earlier certificates are revoked. SERVER is its id, a name such as core2, or its\n"
+	 "configuration file. Run it after format, and start or restart the server.\n"
+	 "\n"
+	 "With admin they are for this command, and lie in admin-CLUSTER beside the configuration file. On a\n"
+	 "machine with a vote, root can always do that. Elsewhere, copy that directory from another machine\n"
+	 "first.\n"},
+	{{"cert", "renew"}, 2, 1, ctl_cert_renew,
+	 "usage: distcloud cert renew ID | all | admin\n\n"
+	 "Gives a server, all servers, or this command a new key and certificate, and revokes the old one.\n"
+	 "Nothing stops. A server that is away renews when it is back. Certificates do not expire, so this is\n"
+	 "never urgent. If a key is stolen, revoke it instead.\n"},
+	{{"cert", "revoke"}, 2, 1, ctl_cert_revoke,
+	 "usage: distcloud cert revoke ID\n\n"
+	 "Revokes all certificates of a server or an administrator. Its connections are closed, and its\n"
+	 "session ends. Refused for a hint server without which there would be no majority. Only distcloud\n"
+	 "cert issue lets it in again.\n"},
 	{{"check", NULL}, 1, 1, run_check,
 	 "usage: distcloud check [CONFIG]\n\n"
 	 "Prints what the configuration file of a machine, of a server or of the cluster says, and everything\n"
@@ -345,8 +389,10 @@ static enum ctl_exit run(const struct command *command, struct ctl *c, const cha
 		fprintf(stderr, "distcloud: cannot start: %s\n", err_text(rc));
 		return CTL_FAILED;
 	}
+	ctl_load_keys(c);
 	code = command->run(c, argument);
 	ask_free(c->ask);
+	mem_free(c->keys);
 	return code;
 }
 

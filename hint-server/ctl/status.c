@@ -1,5 +1,5 @@
 /* status, site list, server list. */
-#include "hint-server/ctl/commands.h"
+#include "hint-server/ctl/cert.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -328,6 +328,7 @@ enum ctl_exit ctl_status(struct ctl *c)
 	healthy = strcmp(ctl_text(status, "health"), "healthy") == 0;
 	ctl_add_bad_pages(c, status);
 	ctl_add_releases(c, status);
+	ctl_add_tls(c, status);
 	ctl_add_overview(c, status);
 	warn_of_unreached_hints(status);
 	warn_of_keepers(status);

@@ -17,6 +17,7 @@
 
 struct hint;
 struct catalog;
+struct trust;
 
 struct hint_config {
 	server_id_t server;
@@ -62,6 +63,13 @@ void hint_peer_down(struct hint *h, server_id_t peer);
  * (duplicate_ids.c). If not GOOD, *why is a sentence; LATER: not decided yet, it may ask again. */
 enum hint_greeting { HINT_GREETING_GOOD, HINT_GREETING_LATER, HINT_GREETING_REFUSED };
 enum hint_greeting hint_greeting(struct hint *h, const struct msg_hello *hello, char *why, size_t size);
+/* Certificates (admin/enrol.c): the program has the keys, and signs what the catalog records. */
+struct catalog *hint_certs(struct hint *h); /* the catalog; NULL: it is not open yet, or its level is too low */
+bool hint_has_vote(const struct hint *h, server_id_t id);
+/* These act only on the leader. proven: the generation of the certificate that *m came with; 0: none. */
+void hint_enrol(struct hint *h, const struct msg *m, uint32_t proven);
+void hint_found_trust(struct hint *h, const struct trust *t); /* enters it into a catalog that never had one */
+void hint_end_revoked(struct hint *h); /* ends the sessions of revoked servers, once they have lapsed */
 /* True if this directory has the server's id. */
 bool hint_owns(struct hint *h, server_id_t server, uint64_t identity);
 /* A process was refused, since another one with its id is connected. */

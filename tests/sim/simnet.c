@@ -2,6 +2,7 @@
 
 #include "common/base/hash.h"
 #include "common/base/mem.h"
+#include "common/wire/senders.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/simlink.h"
 
@@ -204,6 +205,8 @@ int simnet_send(struct simnet *s, struct node *from, const struct msg *given)
 	if (m.src == 0)
 		m.src = from->id;
 	levels_stamp(&from->env.levels, from->id, &m);
+	/* With TLS that would end the connection. Hint servers relay hostile messages, too. */
+	CHECK(s->hostile.sent > 0 || !msg_forbidden(&m, from->id, from->kind));
 	if (!to || to == from || !s->pair[from->index][to->index].up)
 		return -ENOTCONN;
 	p = &s->pair[from->index][to->index];

@@ -7,6 +7,8 @@ ordinary processes with config files a person would write, all below one directo
     DIR/<site>/<server>/       its disk
     DIR/<site>/<server>.log    its log; .pid its process
     DIR/<site>/mnt             the datastore, mounted by the site's access server
+
+With LAB_TLS=yes in the environment, a new cluster demands TLS as soon as it runs.
 """
 
 import contextlib
@@ -315,6 +317,8 @@ class Cluster:
         self.wait_mounted(seconds)
         if new:
             wait_for("all core servers to register", self.knows_cores, seconds)
+        if new and os.environ.get("LAB_TLS") == "yes":
+            self.demand_tls()
 
     def knows_cores(self):
         """Status cannot miss a server of which it has never heard."""
@@ -394,6 +398,10 @@ class Cluster:
 
     def distcloud(self, *args, well=(0,)):
         return run(self.distcloud_argv(*args), well, timeout=30)
+
+    def demand_tls(self) -> None:
+        self.distcloud("cert", "offer")
+        self.distcloud("cert", "demand")
 
     def status(self):
         return json.loads(self.distcloud("status", "--json", well=(0, 1)))

@@ -238,6 +238,11 @@ static const struct admin_verb verbs[] = {
 	{"policy", policy_run, LEVEL_QUORUMS},
 	{"why", run_why, 0},
 	{"rival", run_rival, 0},
+	{"certs", certs_run_list, LEVEL_TLS},
+	{"cert-mode", certs_run_mode, LEVEL_TLS},
+	{"cert-issue", certs_run_issue, LEVEL_TLS},
+	{"cert-renew", certs_run_renew, LEVEL_TLS},
+	{"cert-revoke", certs_run_revoke, LEVEL_TLS},
 	{"recover", run_recover, 0},
 	{"upgrade-finish", level_run_finish, 0},
 };

@@ -13,6 +13,13 @@ json_t *hint_add_site_json(struct hint *h, const json_t *args, enum status *stat
  * sites that were added may be among them}. */
 json_t *hint_formatted_json(void *hint, const json_t *args, enum status *status);
 
+/* --- certs.c: the verbs "certs", "cert-mode" and so on --- */
+json_t *certs_run_list(void *ctx, const json_t *args, enum status *status);
+json_t *certs_run_mode(void *ctx, const json_t *args, enum status *status);
+json_t *certs_run_issue(void *ctx, const json_t *args, enum status *status);
+json_t *certs_run_renew(void *ctx, const json_t *args, enum status *status);
+json_t *certs_run_revoke(void *ctx, const json_t *args, enum status *status);
+
 /* --- drain_fit.c --- */
 /* For one core server, or with server 0 for all of a site. Returns a sentence with the figures, to be given
  * to mem_free(), if their replicas cannot fit on those that stay. NULL: they may fit, or the drain is refused
@@ -39,6 +46,9 @@ void safety_judge(struct hint *h, json_t *status, json_t *problems, json_t *noti
 /* For one core server, or with server 0 for all of a site: what the operator has to confirm, to be given to
  * mem_free(). NULL: nothing. */
 char *safety_drain_costs(struct hint *h, server_id_t server, uint16_t site);
+
+/* --- enrol.c --- */
+bool certs_leads(struct hint *h); /* it leads, and may propose changes of certificates */
 
 /* --- recover.c --- */
 /* True if too many of its replicas are on new disks, so that what is left may be incomplete. */

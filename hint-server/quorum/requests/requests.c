@@ -108,8 +108,9 @@ static bool join_earlier(struct hint *h, const struct msg *m)
 	HASH_FIND(hh_slot, h->leader->requests.by_slot, &key, sizeof(key), old);
 	if (!old)
 		return false;
+	if (old->m.src != m->src)
+		return true; /* it names another server's session, and must not get that one's answer */
 	if (old->m.request.seq == m->request.seq) {
-		old->m.src = m->src;
 		old->m.via = m->via;
 		old->m.id = m->id;
 		return true;

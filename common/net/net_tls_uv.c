@@ -1,0 +1,143 @@
+/* TLS between a connection's frames and its socket. One port serves both kinds: the first byte tells.
+ *
+ *   in:   socket -> the link's buffer -> rx, as far as rx needs bytes. What is left waits in the link
+ *   out:  outbox -> its tx -> a few records in `wire` -> socket. The rest of the queue stays plain */
+#include "common/net/net_internal.h"
+
+#include "common/base/clock.h"
+#include "common/base/log.h"
+
+#define AHEAD_BYTES (128u << 10) /* encrypted before the socket takes them */
+/* Of accepted connections in one turn of the loop: 256 of them at once would take as long as `dead_after`. */
+#define HANDSHAKE_STEPS 2
+
+/* --- the handshake --- */
+
+static void on_output(void *ctx, const uint8_t *p, size_t len)
+{
+	struct conn *c = ctx;
+
+	tx_add_bytes(&c->tls.wire, p, len);
+	conn_will_flush(c);
+}
+
+void secure_begin(struct conn *c)
+{
+	tx_init(&c->tls.wire);
+	c->tls.keys = c->net->keys.changes;
+	c->tls.link = tls_link_new(c->net->keys.context, c->dialed, on_output, c);
+}
+
+void secure_fini(struct conn *c)
+{
+	if (!c->tls.link)
+		return;
+	tls_link_free(c->tls.link);
+	tx_fini(&c->tls.wire);
+}
+
+static unsigned account_of(const struct conn *c)
+{
+	struct sockaddr_storage sa = {0};
+	const struct in6_addr *six = &((const struct sockaddr_in6 *)&sa)->sin6_addr;
+	struct span address = {(const uint8_t *)&((const struct sockaddr_in *)&sa)->sin_addr, 4};
+	int len = sizeof(sa);
+
+	if (uv_tcp_getpeername(&c->tcp, (struct sockaddr *)&sa, &len) == 0 && sa.ss_family == AF_INET6)
+		address = IN6_IS_ADDR_V4MAPPED(six) ? (struct span){six->s6_addr + 12, 4}
+		                                    : (struct span){six->s6_addr, 8};
+	return knocks_account(&c->net->keys.knocks, address);
+}
+
+bool secure_accept(struct conn *c, const uint8_t *first, size_t len)
+{
+	struct net *n = c->net;
+	size_t space;
+	uint8_t *to;
+
+	if (!n->keys.context) {
+		conn_refuse(c, WIRE_LEVEL_OLDEST, HELLO_NO_OTHER, "this server has no certificate");
+		return false;
+	}
+	c->tls.account = account_of(c);
+	if (!knocks_charge(&n->keys.knocks, c->tls.account, clock_boottime())) {
+		n->stats.crowded_out++;
+		log_warn("net.too_often", "connection from %s closed: too many handshakes of that address have "
+		         "failed", c->addr);
+		conn_close(c);
+		return false;
+	}
+	secure_begin(c);
+	tls_space(c->tls.link, &to, &space);
+	CHECK(len <= space); /* rx has a small buffer before the greeting */
+	memcpy(to, first, len);
+	tls_filled(c->tls.link, len);
+	return true;
+}
+
+static int shake(struct conn *c)
+{
+	struct net *n = c->net;
+	int rc;
+
+	if (!c->dialed && n->keys.steps++ >= HANDSHAKE_STEPS)
+		return -EBUSY;
+	rc = tls_handshake(c->tls.link);
+	if (rc != 1)
+		return rc;
+	c->tls.shaken = true;
+	if (c->dialed)
+		conn_introduce(c);
+	return 1;
+}
+
+/* --- bytes --- */
+
+int secure_pull(struct conn *c)
+{
+	size_t len;
+	uint8_t *p;
+	int got;
+
+	if (!c->tls.shaken)
+		return shake(c);
+	rx_space(&c->rx, &p, &len);
+	got = tls_read(c->tls.link, p, len);
+	if (got > 0)
+		rx_filled(&c->rx, (size_t)got);
+	return MIN(got, 1);
+}
+
+/* Small pieces share a record. */
+static int encrypt_record(struct conn *c)
+{
+	const uint64_t rekey_bytes = c->net->config.rekey_bytes;
+	struct tx *plain = &c->out.tx;
+	const size_t len = (size_t)MIN(plain->bytes, (uint64_t)TLS_RECORD_BYTES);
+	uint8_t gathered[TLS_RECORD_BYTES];
+	const uint8_t *p = tx_piece(plain, 0)->p;
+	int rc;
+
+	if (tx_piece(plain, 0)->len < len) {
+		for (size_t at = 0, i = 0; at < len; i++) {
+			const struct tx_piece *piece = tx_piece(plain, (unsigned)i);
+			const size_t n = MIN(piece->len, len - at);
+
+			memcpy(gathered + at, piece->p, n);
+			at += n;
+		}
+		p = gathered;
+	}
+	rc = tls_write(c->tls.link, p, len, rekey_bytes);
+	tx_consume(plain, len);
+	return rc;
+}
+
+int secure_push(struct conn *c)
+{
+	int rc = 0;
+
+	while (rc == 0 && c->tls.shaken && c->out.tx.bytes > 0 && c->tls.wire.bytes < AHEAD_BYTES)
+		rc = encrypt_record(c);
+	return rc;
+}

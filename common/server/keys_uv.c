@@ -1,0 +1,317 @@
+/* A server's certificate and the cluster's trust: loaded from its directory, asked for, and stored.
+ *
+ * While the cluster has a CA, the server tells every hint server once a second what it has and wants. The
+ * leader records a wanted key, and any hint server with the CA's key then answers with the certificate. Nobody
+ * remembers a question, so whatever is lost or killed is simply repeated, if need be with another key.
+ *
+ * A trust counts at once. A certificate is used only once it is stored: using it revokes the one before. Files
+ * are written by another thread, since the disk may be busy or hang. */
+#include "common/server/server_uv.h"
+
+#include <stdio.h>
+
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/tls/keyring.h"
+
+#define ASK_SOON (50 * NSEC_MSEC) /* after a change; then half as often each time */
+#define ASK_EVERY NSEC_SEC
+
+struct server_keys {
+	struct server *server;
+	char dir[CONFIG_PATH_MAX + 8];
+	char machine[TLS_MACHINE_BYTES];
+	struct keyring ring;     /* in use */
+	bool wants;              /* a certificate for `next_key`, ... */
+	struct tls_key next_key;
+	struct tls_cert next;    /* ... which has come, and is not stored yet */
+	nsec_t ask_at, ask_after;
+
+	unsigned unstored;       /* parts of `ring` */
+	uint64_t stored_version;
+	nsec_t store_at;         /* after a failure */
+	char failure[WHY_BYTES]; /* "": the last attempt went well */
+	struct {                 /* the other thread's while `parts` is not 0 */
+		uv_work_t work;
+		unsigned parts;
+		struct keyring ring;
+		int rc;
+		char why[WHY_BYTES];
+	} job;
+};
+
+static void changed(struct server_keys *k)
+{
+	struct server *s = k->server;
+
+	if (s->net && !s->net_stopping && net_set_keys(s->net, &k->ring) < 0)
+		log_error("tls.failed", "OpenSSL does not take the certificate in %s", k->dir);
+	k->ask_at = 0;
+	k->ask_after = ASK_SOON;
+	server_wake(s);
+}
+
+/* --- storing --- */
+
+static void store(uv_work_t *work)
+{
+	struct server_keys *k = container_of(work, struct server_keys, job.work);
+
+	k->job.rc = keyring_save(&k->job.ring, k->job.parts, k->dir, k->job.why, sizeof(k->job.why));
+}
+
+static void use_next(struct server_keys *k)
+{
+	if (keyring_set_cert(&k->ring, &k->next, &k->next_key) == 0)
+		log_info("tls.certificate", "has certificate %" PRIu32 " now", k->ring.name.generation);
+	k->next.len = 0;
+	k->wants = false;
+}
+
+static void on_stored(uv_work_t *work, int status UNUSED)
+{
+	struct server_keys *k = container_of(work, struct server_keys, job.work);
+	const unsigned parts = k->job.parts;
+
+	clock_awake();
+	k->job.parts = 0;
+	if (k->job.rc < 0) {
+		if (!k->failure[0])
+			log_error("tls.store", "%s; trying again", k->job.why);
+		memcpy(k->failure, k->job.why, sizeof(k->failure));
+		k->unstored |= parts;
+		k->store_at = clock_boottime() + ASK_EVERY;
+		return;
+	}
+	k->failure[0] = '\0';
+	k->stored_version = k->job.ring.trust.version;
+	if (k->next.len > 0 && tls_cert_eq(&k->next, &k->job.ring.cert))
+		use_next(k);
+	changed(k);
+}
+
+static nsec_t store_tick(struct server_keys *k, nsec_t now)
+{
+	if (!k->unstored || k->job.parts)
+		return NSEC_NEVER;
+	if (now < k->store_at)
+		return k->store_at;
+	k->job.parts = k->unstored;
+	k->unstored = 0;
+	k->job.ring = k->ring;
+	if (k->next.len > 0)
+		CHECK(keyring_set_cert(&k->job.ring, &k->next, &k->next_key) == 0); /* as in take_cert() */
+	CHECK(uv_queue_work(&k->server->loop, &k->job.work, store, on_stored) == 0);
+	return NSEC_NEVER;
+}
+
+bool server_keys_stored(const struct server *s)
+{
+	return !s->keys->unstored && !s->keys->job.parts;
+}
+
+/* --- what hint servers say --- */
+
+const struct keyring *server_keyring(const struct server *s)
+{
+	return &s->keys->ring;
+}
+
+void server_set_trust(struct server *s, const struct trust *t)
+{
+	struct server_keys *k = s->keys;
+	const bool other_ca = !tls_cert_eq(&t->ca, &k->ring.trust.ca);
+
+	if (t->version <= k->ring.trust.version)
+		return;
+	if (t->mode != k->ring.trust.mode)
+		log_info("tls.mode", "TLS is %s", tls_mode_name(t->mode));
+	k->unstored |= keyring_adopt(&k->ring, t);
+	if (other_ca) {
+		k->unstored |= KEYRING_CERT;
+		k->next.len = 0;
+		k->wants = false;
+	}
+	changed(k);
+}
+
+void server_set_ca_key(struct server *s, const struct tls_key *key)
+{
+	struct server_keys *k = s->keys;
+
+	k->ring.has_ca_key = key != NULL;
+	k->ring.ca_key = key ? *key : (struct tls_key){0};
+	k->unstored |= KEYRING_CA_KEY;
+	changed(k);
+}
+
+static void take_trust(struct server *s, struct span bytes)
+{
+	struct trust *t = mem_new(sizeof(*t));
+
+	if (trust_decode(bytes, t) == 0)
+		server_set_trust(s, t);
+	mem_free(t);
+}
+
+static bool is_own(const struct server *s, const struct tls_name *name)
+{
+	return name->cluster == s->config.cluster && name->id == s->config.id && name->kind == s->config.kind;
+}
+
+static void take_cert(struct server_keys *k, struct span der)
+{
+	struct tls_name name;
+	struct tls_cert cert;
+
+	if (!k->wants || k->next.len > 0 || !tls_cert_set(&cert, der) ||
+	    tls_cert_read(&cert, &k->ring.trust.ca, &name) < 0 || !is_own(k->server, &name) ||
+	    memcmp(name.key, k->next_key.public, TLS_KEY_BYTES) != 0)
+		return;
+	k->next = cert;
+	k->unstored |= KEYRING_CERT;
+}
+
+static void want(struct server_keys *k)
+{
+	if (k->wants)
+		return;
+	k->wants = tls_key_new(&k->next_key) == 0;
+	if (!k->wants) {
+		log_error("tls.failed", "OpenSSL makes no key");
+		return;
+	}
+	k->ask_at = 0;
+	k->ask_after = ASK_SOON;
+}
+
+static void take_reply(struct server *s, const struct msg_enrol_reply *r)
+{
+	struct server_keys *k = s->keys;
+	struct tls_key key;
+
+	if (r->cert.len > 0)
+		take_cert(k, r->cert);
+	if (r->renew && r->generation == k->ring.name.generation)
+		want(k);
+	if (s->config.kind == SERVER_HINT && !k->ring.has_ca_key && tls_key_of_secret(r->ca_key, &key) == 0 &&
+	    tls_cert_has_key(&k->ring.trust.ca, &key)) {
+		log_info("tls.ca_key", "has the CA's key now");
+		server_set_ca_key(s, &key);
+	}
+}
+
+bool server_keys_recv(struct server *s, const struct msg *m)
+{
+	if (m->type != MSG_TYPE_trust && m->type != MSG_TYPE_enrol_reply)
+		return false;
+	if (m->src != m->via || (m->src != s->config.id && net_peer_kind(s->net, m->via) != SERVER_HINT))
+		return true;
+	if (m->type == MSG_TYPE_trust)
+		take_trust(s, m->trust.bytes);
+	else
+		take_reply(s, &m->enrol_reply);
+	return true;
+}
+
+/* --- asking --- */
+
+static void ask(struct server *s)
+{
+	const struct server_keys *k = s->keys;
+	struct msg m = {.type = MSG_TYPE_enrol, .src = s->config.id};
+	server_id_t hint[CONFIG_HINTS_MAX];
+	const unsigned hints = net_peers_up(s->net, SERVER_HINT, hint, ARRAY_LEN(hint));
+	struct net_secured secured;
+
+	net_get_secured(s->net, &secured);
+	m.enrol = (struct msg_enrol){
+		.trust = k->ring.trust.version,
+		.kind = (uint8_t)s->config.kind,
+		.generation = k->ring.name.generation,
+		.flags = (uint8_t)((k->wants ? ENROL_WANTS : 0) | (secured.outdated ? 0 : ENROL_SETTLED) |
+		                   (k->ring.has_ca_key && server_keys_stored(s) ? ENROL_HAS_CA_KEY : 0)),
+		.key = {k->wants ? k->next_key.public : k->ring.key.public, TLS_KEY_BYTES},
+		.machine = {(const uint8_t *)k->machine, (uint32_t)strlen(k->machine)},
+	};
+	for (unsigned i = 0; i < hints; i++) {
+		m.dst = hint[i];
+		(void)s->env.send(&s->env, &m); /* it is repeated */
+	}
+	m.dst = m.via = s->config.id;
+	if (s->config.kind == SERVER_HINT)
+		s->ops->recv(s, &m);
+}
+
+nsec_t server_keys_tick(struct server *s, nsec_t now)
+{
+	struct server_keys *k = s->keys;
+
+	if (!k || s->stopping)
+		return NSEC_NEVER;
+	if (k->ring.trust.mode == TLS_OFF || s->env.levels.cluster < LEVEL_TLS)
+		return store_tick(k, now);
+	if (now >= k->ask_at) {
+		if (!keyring_has_valid_cert(&k->ring))
+			want(k);
+		k->ask_at = now + k->ask_after;
+		k->ask_after = MIN(2 * k->ask_after, ASK_EVERY);
+		ask(s);
+	}
+	return MIN(store_tick(k, now), k->ask_at);
+}
+
+/* --- life --- */
+
+int server_keys_open(struct server *s, char *why, size_t why_size)
+{
+	struct server_keys *k = mem_new(sizeof(*k));
+	const struct tls_name *name = &k->ring.name;
+	char what[WHY_BYTES];
+	int rc;
+
+	s->keys = k;
+	k->server = s;
+	k->ask_after = ASK_SOON;
+	snprintf(k->dir, sizeof(k->dir), "%s/" KEYRING_BELOW, s->config.directory);
+	keyring_machine(k->machine);
+	rc = keyring_load(&k->ring, k->dir, what, sizeof(what));
+	k->stored_version = k->ring.trust.version;
+	if (rc == 0 && k->ring.cert.len > 0 && !is_own(s, name)) {
+		snprintf(what, sizeof(what), "%.300s has the certificate of %s %" PRIu32 " of cluster %" PRIu64,
+		         k->dir, tls_kind_name(name->kind), name->id, name->cluster);
+		rc = -EINVAL;
+	}
+	if (rc == 0 && (rc = net_set_keys(s->net, &k->ring)) < 0)
+		snprintf(what, sizeof(what), "OpenSSL does not take the certificate in %.300s", k->dir);
+	if (rc < 0)
+		snprintf(why, why_size, "%.400s; distcloud cert issue %" PRIu32 " makes these files anew", what,
+		         s->config.id);
+	return rc;
+}
+
+void server_keys_close(struct server *s)
+{
+	mem_free(s->keys);
+	s->keys = NULL;
+}
+
+json_t *server_keys_json(const struct server *s)
+{
+	const struct server_keys *k = s->keys;
+	struct net_secured secured;
+	json_t *o = json_object();
+
+	net_get_secured(s->net, &secured);
+	admin_put_text(o, "mode", tls_mode_name(k->ring.trust.mode));
+	admin_put(o, "stored_version", k->stored_version);
+	admin_put(o, "generation", keyring_has_valid_cert(&k->ring) ? k->ring.name.generation : 0);
+	admin_put_bool(o, "ca_key", k->ring.has_ca_key && k->ring.trust.mode != TLS_OFF);
+	admin_put(o, "encrypted", secured.encrypted);
+	admin_put(o, "clear", secured.clear);
+	admin_put(o, "outdated", secured.outdated);
+	if (k->failure[0])
+		admin_put_text(o, "failure", k->failure);
+	return o;
+}

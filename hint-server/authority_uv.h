@@ -1,0 +1,26 @@
+/* The cluster's CA, on every hint server: it passes the catalog's trust on, and signs what the catalog records.
+ *
+ * The CA's key is a file of each voter, and never in the catalog, which is copied to all hint servers. A voter
+ * that lacks it gets it from another hint server, over TLS. One that has lost its vote deletes it once the
+ * leader has it. So the key follows the votes, and nobody has to hand it over. */
+#pragma once
+
+#include "common/server/admin.h"
+
+struct hint_server;
+
+struct authority {
+	uint64_t applied; /* the catalog's index when its trust was last looked at */
+	uint64_t sent;    /* the version of the trust that all neighbours were sent */
+	nsec_t tidy_at;
+};
+
+void authority_enrol(struct hint_server *h, const struct msg *m);
+void authority_peer_up(struct hint_server *h, server_id_t peer);
+void authority_tick(struct hint_server *h, nsec_t now); /* needs no timer: the loop is never idle for long */
+
+/* Verbs; ctx is the hint server. Bytes are hexadecimal, and {"again": true} means: not yet.
+ * "ca-new" -> {"ca"}: a CA that the cluster can be offered. Its key is stored here.
+ * "ca-sign" {"id", "key"} -> {"cert", "trust"}, if the catalog has that key for the id. */
+json_t *authority_run_new(void *ctx, const json_t *args, enum status *status);
+json_t *authority_run_sign(void *ctx, const json_t *args, enum status *status);

@@ -1,0 +1,370 @@
+/* Connections with TLS: who gets in, what each may send, and the change of certificates under load. */
+#include "tests/unit/common/net_rig.h"
+
+#include "common/net/knocks.h"
+#include "common/tls/keyring.h"
+#include "common/tls/link.h"
+#include "common/wire/senders.h"
+
+#include <sys/socket.h>
+
+#define ACCESS 1
+#define CORE 2
+#define YEAR ((uint64_t)365 * 24 * 3600)
+
+static struct keyring ca, keys_a, keys_b;
+static struct levels levels = {WIRE_LEVEL, WIRE_LEVEL};
+static uint64_t issued;
+
+static void found(struct keyring *k, enum tls_mode mode)
+{
+	cr_assert_eq(keyring_found(k, CLUSTER, mode, issued), 0);
+}
+
+static void issue(struct keyring *k, server_id_t id, enum server_kind kind, uint32_t generation)
+{
+	const struct tls_name name = {.cluster = CLUSTER, .id = id, .kind = kind, .generation = generation};
+
+	cr_assert_eq(keyring_issue(&ca, name, issued, k), 0);
+}
+
+static void use(struct node *n, const struct keyring *k)
+{
+	cr_assert_eq(net_set_keys(n->net, k), 0);
+}
+
+static void start_kind(struct node *n, server_id_t id, enum server_kind kind)
+{
+	struct net_config config = config_of(id);
+
+	config.kind = kind;
+	config.levels = &levels;
+	config.rekey_bytes = 1u << 20;
+	start_with(n, &config);
+}
+
+/* a is an access server and b a core server; their keys are made, and not in use yet. */
+static void start_both(enum tls_mode mode)
+{
+	found(&ca, mode);
+	issue(&keys_a, ACCESS, SERVER_ACCESS, 1);
+	issue(&keys_b, CORE, SERVER_CORE, 1);
+	start_kind(&a, ACCESS, SERVER_ACCESS);
+	start_kind(&b, CORE, SERVER_CORE);
+}
+
+static void join_both(void)
+{
+	start_both(TLS_DEMANDED);
+	use(&a, &keys_a);
+	use(&b, &keys_b);
+	join(&a, &b);
+}
+
+static struct net_secured secured(struct node *n)
+{
+	struct net_secured s;
+
+	net_get_secured(n->net, &s);
+	return s;
+}
+
+static void revoke_below(struct keyring *k, server_id_t id, uint32_t generation)
+{
+	k->trust.floors = 1;
+	k->trust.floor[0] = (struct trust_floor){id, generation};
+}
+
+static void is_refused(const char *words)
+{
+	a.refused[0] = '\0';
+	net_connect(a.net, b.id, b.addr);
+	RUN_UNTIL(a.refused[0]);
+	net_disconnect(a.net, b.id);
+	cr_assert(strstr(a.refused, words), "%s", a.refused);
+	cr_assert_eq(a.ups + b.ups + a.received + b.received, 0);
+}
+
+Test(net, tls_carries_frames_of_all_sizes_across_changes_of_its_key)
+{
+	static const uint32_t sizes[] = {0, 1, 1025, 16384 - 48, 16384, 70000, 1u << 20, 0, 4096};
+	uint64_t bytes = 0;
+
+	join_both();
+	for (unsigned i = 0; i < 90; i++) {
+		cr_assert_eq(send_to(&a, &b, i + 1, sizes[i % ARRAY_LEN(sizes)]), 0);
+		bytes += sizes[i % ARRAY_LEN(sizes)];
+	}
+	RUN_UNTIL(b.received == 90);
+	cr_assert(b.payload_bytes == bytes && b.bad_payloads == 0 && b.downs == 0);
+	cr_assert_geq(secured(&a).rekeyed, 10);
+	cr_assert(secured(&b).encrypted == 1 && secured(&b).clear == 0);
+	cr_assert_eq(net_peer_cert(b.net, ACCESS)->kind, SERVER_ACCESS);
+}
+
+/* All frames arrive by one read, and nothing more comes to wake the receiver. */
+Test(net, tls_frames_that_wait_in_the_link_are_not_forgotten)
+{
+	struct net_config config = config_of(ACCESS);
+
+	config.kind = SERVER_ACCESS;
+	config.idle_ping = config.dead_after = 60 * NSEC_SEC;
+	found(&ca, TLS_DEMANDED);
+	issue(&keys_a, ACCESS, SERVER_ACCESS, 1);
+	issue(&keys_b, CORE, SERVER_CORE, 1);
+	start_with(&a, &config);
+	config.server = CORE;
+	config.kind = SERVER_CORE;
+	start_with(&b, &config);
+	use(&a, &keys_a);
+	use(&b, &keys_b);
+	join(&a, &b);
+	b.works = CLOCK_TURN / 2;
+	for (unsigned i = 0; i < 12; i++)
+		cr_assert_eq(send_to(&a, &b, i + 1, 8000), 0);
+	RUN_UNTIL(b.received == 12);
+	cr_assert(b.in_order && b.bad_payloads == 0);
+}
+
+Test(net, tls_dates_decide_nothing)
+{
+	issued = 500 * YEAR;
+	join_both();
+}
+
+Test(net, tls_refuses_whoever_cannot_prove_its_claim)
+{
+	static struct keyring other;
+
+	start_both(TLS_DEMANDED);
+	use(&b, &keys_b);
+	is_refused("has no certificate");
+
+	issue(&keys_a, 7, SERVER_ACCESS, 1);
+	use(&a, &keys_a);
+	is_refused("has the certificate of access 7");
+	issue(&keys_a, ACCESS, SERVER_CORE, 1);
+	use(&a, &keys_a);
+	is_refused("has the certificate of core 1");
+
+	issue(&keys_a, ACCESS, SERVER_ACCESS, 1);
+	revoke_below(&keys_b, ACCESS, 2);
+	use(&a, &keys_a);
+	use(&b, &keys_b);
+	is_refused("is revoked");
+
+	/* It believes this cluster's CA, so that it is b that has to refuse. */
+	other = ca;
+	found(&ca, TLS_DEMANDED);
+	issue(&keys_a, ACCESS, SERVER_ACCESS, 2);
+	keys_a.trust = other.trust;
+	use(&a, &keys_a);
+	is_refused("TLS: ");
+	cr_assert_geq(stats_of(&b).refused, 5);
+}
+
+Test(net, tls_tells_nothing_to_the_wrong_server)
+{
+	start_both(TLS_DEMANDED);
+	use(&a, &keys_a);
+	is_refused("it has no certificate");
+	issue(&keys_b, 7, SERVER_CORE, 1);
+	use(&b, &keys_b);
+	is_refused("has the certificate of core 7");
+	issue(&keys_b, CORE, SERVER_CORE, 1);
+	revoke_below(&keys_a, CORE, 2);
+	use(&a, &keys_a);
+	use(&b, &keys_b);
+	is_refused("is revoked");
+	found(&ca, TLS_DEMANDED);
+	issue(&keys_b, CORE, SERVER_CORE, 2);
+	use(&b, &keys_b);
+	is_refused("not from this cluster's CA");
+	cr_assert_eq(stats_of(&b).frames_in, 0);
+}
+
+Test(net, tls_a_revocation_closes_the_connection)
+{
+	join_both();
+	revoke_below(&keys_b, ACCESS, 2);
+	use(&b, &keys_b);
+	RUN_UNTIL(b.downs == 1 && a.refused[0]);
+	cr_assert_eq(b.ups, 1);
+}
+
+Test(net, tls_demanding_it_closes_connections_in_the_clear)
+{
+	start_both(TLS_DEMANDED);
+	join(&a, &b);
+	use(&b, &keys_b);
+	RUN_UNTIL(b.downs == 1 && a.refused[0]);
+	cr_assert_eq(b.ups, 1);
+}
+
+Test(net, tls_a_forbidden_frame_ends_the_connection)
+{
+	const struct msg seal = {.type = MSG_TYPE_seal, .dst = ACCESS};
+	const struct msg relayed = {.type = MSG_TYPE_seal, .src = 7, .dst = CORE};
+
+	join_both();
+	cr_assert_eq(net_send(b.net, &seal), 0);
+	RUN_UNTIL(a.downs == 1 && a.ups == 2 && b.ups == 2);
+	cr_assert_eq(net_send(a.net, &relayed), 0);
+	RUN_UNTIL(b.downs == 2);
+	cr_assert_eq(a.received + b.received, 0);
+}
+
+Test(net, tls_only_offered_falls_back_to_the_clear)
+{
+	start_both(TLS_OFFERED);
+	use(&a, &keys_a);
+	join(&a, &b);
+	cr_assert(secured(&a).clear == 1 && !a.refused[0]);
+}
+
+/* Sends all the time, until one connection is left, on which a has shown that generation. */
+static void send_until(uint32_t of_a, uint32_t of_b, unsigned *sent)
+{
+	const nsec_t give_up = clock_boottime() + 8 * NSEC_SEC; /* before outdated ones are simply closed */
+
+	for (;; uv_run(&loop, UV_RUN_ONCE)) {
+		const struct tls_name *at_b = net_peer_cert(b.net, ACCESS), *at_a = net_peer_cert(a.net, CORE);
+		const struct net_secured s = secured(&b);
+
+		if ((at_b ? at_b->generation : 0) == of_a && (at_a ? at_a->generation : 0) == of_b &&
+		    s.clear + s.encrypted == 1 && s.clear == !of_a)
+			return;
+		cr_assert_lt(clock_boottime(), give_up);
+		while (*sent < b.received + 40)
+			cr_assert_eq(send_to(&a, &b, ++*sent, 200000), 0);
+	}
+}
+
+Test(net, tls_comes_changes_and_goes_without_a_lost_frame)
+{
+	static const struct keyring none;
+	unsigned sent = 0;
+
+	start_both(TLS_OFFERED);
+	join(&a, &b);
+	use(&a, &keys_a);
+	RUN_UNTIL(stats_of(&b).frames_out > 3);
+	use(&b, &keys_b);
+	send_until(1, 1, &sent);
+	issue(&keys_b, CORE, SERVER_CORE, 2);
+	use(&b, &keys_b);
+	send_until(1, 2, &sent);
+	issue(&keys_a, ACCESS, SERVER_ACCESS, 2);
+	use(&a, &keys_a);
+	send_until(2, 2, &sent);
+	use(&a, &none);
+	use(&b, &none);
+	send_until(0, 0, &sent);
+	RUN_UNTIL(b.received == sent);
+	cr_assert_eq(a.downs + b.downs + b.bad_payloads, 0);
+}
+
+/* --- strangers --- */
+
+static unsigned questions;
+static uint16_t answered;
+
+static void on_stranger(void *ctx UNUSED, const char *addr UNUSED, const struct msg_join *m,
+                        struct msg_join_reply *reply)
+{
+	questions++;
+	reply->status = (uint16_t)m->bytes.len;
+}
+
+static void on_answer(void *ctx UNUSED, const struct msg *m)
+{
+	cr_assert_eq(m->type, MSG_TYPE_join_reply);
+	answered = m->join_reply.status;
+}
+
+Test(net, tls_a_stranger_may_ask_to_join_the_cluster_that_it_means)
+{
+	uint8_t fingerprint[TLS_FINGERPRINT_BYTES], wrong[TLS_FINGERPRINT_BYTES] = {0};
+	struct net_config config = config_of(CORE);
+	struct net_ops ops = node_ops;
+
+	found(&ca, TLS_DEMANDED);
+	tls_fingerprint(&ca.trust.ca, fingerprint);
+	issue(&keys_b, CORE, SERVER_HINT, 1);
+	config.kind = SERVER_HINT;
+	ops.stranger = on_stranger;
+	start_as(&b, &config, &ops);
+	use(&b, &keys_b);
+
+	config = config_of(ACCESS);
+	config.join = (struct span){(const uint8_t *)"token", 5};
+	config.join_ca = wrong;
+	ops = node_ops;
+	ops.recv = on_answer;
+	start_as(&a, &config, &ops);
+	is_refused("not from this cluster's CA");
+	cr_assert_eq(questions, 0);
+	stop(&a);
+	config.join_ca = fingerprint;
+	start_as(&a, &config, &ops);
+	net_connect(a.net, b.id, b.addr);
+	RUN_UNTIL(answered == 5);
+	cr_assert_eq(a.ups + b.ups + b.received, 0);
+}
+
+Test(net, tls_failed_handshakes_of_one_address_are_limited)
+{
+	static const uint8_t garbage[] = {TLS_FIRST_BYTE, 3, 1, 0, 4, 9, 0, 0, 0};
+	int fd[3 * KNOCKS_BURST];
+
+	start_both(TLS_DEMANDED);
+	use(&b, &keys_b);
+	for (unsigned i = 0; i < ARRAY_LEN(fd); i++) {
+		fd[i] = raw_connect(b.addr);
+		cr_assert_eq(write(fd[i], garbage, sizeof(garbage)), (ssize_t)sizeof(garbage));
+	}
+	while (stats_of(&b).refused + stats_of(&b).crowded_out < ARRAY_LEN(fd)) {
+		const uint64_t before = stats_of(&b).refused;
+
+		uv_run(&loop, UV_RUN_ONCE);
+		cr_assert_leq(stats_of(&b).refused, before + 4, "handshakes in one turn");
+	}
+	cr_assert_gt(stats_of(&b).crowded_out, 0);
+	for (unsigned i = 0; i < ARRAY_LEN(fd); i++)
+		close(fd[i]);
+}
+
+Test(net, tls_good_handshakes_are_not_limited)
+{
+	join_both();
+	for (unsigned i = 0; i < 2 * KNOCKS_BURST; i++) {
+		net_disconnect(a.net, b.id);
+		RUN_UNTIL(!net_is_up(b.net, a.id));
+		join(&a, &b);
+	}
+	cr_assert_eq(stats_of(&b).crowded_out, 0);
+}
+
+Test(senders, certificates_decide_what_may_be_sent)
+{
+	const struct span rival = {(const uint8_t *)"rival", 5}, drain = {(const uint8_t *)"drain", 5};
+
+#define MAY(kind, ...) !msg_forbidden(&(struct msg){.src = 5, __VA_ARGS__}, 5, kind)
+	cr_assert(MAY(SERVER_ACCESS, .type = MSG_TYPE_op_unlink) &&
+	          !MAY(SERVER_CORE, .type = MSG_TYPE_op_unlink));
+	cr_assert(MAY(SERVER_HINT, .type = MSG_TYPE_raft) && !MAY(SERVER_ACCESS, .type = MSG_TYPE_raft));
+	cr_assert(!MAY(SERVER_ADMIN, .type = MSG_TYPE_read) && !MAY(SERVER_ACCESS, .type = MSG_TYPE_op_drain));
+	cr_assert(MAY(SERVER_ADMIN, .type = MSG_TYPE_admin, .admin.verb = drain));
+	cr_assert(!MAY(SERVER_HINT, .type = MSG_TYPE_admin, .admin.verb = drain));
+	cr_assert(MAY(SERVER_HINT, .type = MSG_TYPE_admin, .admin.verb = rival));
+	cr_assert(!MAY(SERVER_CORE, .type = MSG_TYPE_admin, .admin.verb = rival));
+	cr_assert(MAY(SERVER_CORE, .type = MSG_TYPE_op_session,
+	              .op_session = {.server = 5, .kind = SERVER_CORE}));
+	cr_assert(!MAY(SERVER_CORE, .type = MSG_TYPE_op_session,
+	               .op_session = {.server = 6, .kind = SERVER_CORE}));
+	cr_assert(!MAY(SERVER_CORE, .type = MSG_TYPE_op_session,
+	               .op_session = {.server = 5, .kind = SERVER_ACCESS}));
+	for (unsigned type = 0; type < MSG_TYPE_MAX; type++)
+		cr_assert_eq(MAY(0, .type = type), type == MSG_TYPE_join);
+#undef MAY
+}
