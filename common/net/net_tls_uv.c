@@ -86,6 +86,8 @@ static int shake(struct conn *c)
 	if (rc != 1)
 		return rc;
 	c->tls.shaken = true;
+	if (tls_peer(c->tls.link))
+		tx_set_chunk_bytes(&c->tls.wire, AHEAD_BYTES + 2 * TLS_RECORD_BYTES);
 	if (c->dialed)
 		conn_introduce(c);
 	return 1;

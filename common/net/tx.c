@@ -15,15 +15,22 @@ struct tx_chunk {
 
 void tx_init(struct tx *tx)
 {
-	*tx = (struct tx){.cap = RING_MIN};
+	*tx = (struct tx){.cap = RING_MIN, .chunk_bytes = CHUNK_BYTES};
 	tx->ring = mem_new_array(tx->cap, sizeof(*tx->ring));
+}
+
+void tx_set_chunk_bytes(struct tx *tx, size_t bytes)
+{
+	mem_free(tx->spare);
+	tx->spare = NULL;
+	tx->chunk_bytes = bytes;
 }
 
 static void chunk_put(struct tx *tx, struct tx_chunk *c)
 {
 	if (!c || --c->refs > 0)
 		return;
-	if (c->cap == CHUNK_BYTES && !tx->spare)
+	if (c->cap == tx->chunk_bytes && !tx->spare)
 		tx->spare = c;
 	else
 		mem_free(c);
@@ -81,7 +88,7 @@ static struct tx_piece *add_piece(struct tx *tx, const uint8_t *p, size_t len)
 
 static void new_chunk(struct tx *tx, size_t cap)
 {
-	struct tx_chunk *c = cap == CHUNK_BYTES ? tx->spare : NULL;
+	struct tx_chunk *c = cap == tx->chunk_bytes ? tx->spare : NULL;
 
 	if (c)
 		tx->spare = NULL;
@@ -101,7 +108,7 @@ static uint8_t *extend(struct tx *tx, size_t len)
 	uint8_t *p;
 
 	if (!tx->chunk || tx->chunk->cap - tx->chunk->used < len)
-		new_chunk(tx, MAX(len, CHUNK_BYTES));
+		new_chunk(tx, MAX(len, tx->chunk_bytes));
 	p = tx->chunk->data + tx->chunk->used;
 	tx->chunk->used += len;
 	tx->bytes += len;

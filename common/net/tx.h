@@ -21,12 +21,14 @@ struct tx {
 	unsigned sealed;           /* of the first ones */
 	struct tx_chunk *chunk;    /* where the next head goes */
 	struct tx_chunk *spare;
+	size_t chunk_bytes;
 	uint64_t bytes;            /* not sent yet */
 	uint64_t added;            /* bytes so far */
 };
 
 void tx_init(struct tx *tx);
 void tx_fini(struct tx *tx);
+void tx_set_chunk_bytes(struct tx *tx, size_t bytes); /* so many copied bytes need no new memory */
 void tx_add(struct tx *tx, const struct msg *m);
 void tx_add_bytes(struct tx *tx, const uint8_t *p, size_t len); /* copies them */
 void tx_add_slice(struct tx *tx, struct slice s);               /* takes a reference of its own */

@@ -126,6 +126,40 @@ Test(net, tls_frames_that_wait_in_the_link_are_not_forgotten)
 	cr_assert(b.in_order && b.bad_payloads == 0);
 }
 
+static void to_other(void *ctx, const uint8_t *p, size_t len)
+{
+	struct tls_link *other = *(struct tls_link **)ctx;
+	size_t space;
+	uint8_t *to;
+
+	tls_space(other, &to, &space);
+	cr_assert_geq(space, len);
+	memcpy(to, p, len);
+	tls_filled(other, len);
+}
+
+Test(tls_link, the_rest_of_a_record_is_read_without_new_bytes)
+{
+	struct tls_link *dialer, *dialed;
+	struct tls_context *context;
+	uint8_t got[4];
+
+	found(&ca, TLS_DEMANDED);
+	issue(&keys_a, ACCESS, SERVER_ACCESS, 1);
+	context = tls_context_new(&ca.trust.ca, &keys_a.cert, &keys_a.key);
+	dialer = tls_link_new(context, true, to_other, &dialed);
+	dialed = tls_link_new(context, false, to_other, &dialer);
+	tls_context_free(context);
+	cr_assert(tls_handshake(dialer) == 0 && tls_handshake(dialed) == 0);
+	cr_assert(tls_handshake(dialer) == 1 && tls_handshake(dialed) == 1);
+	cr_assert_eq(tls_write(dialer, (const uint8_t *)"abcdef", 6, UINT64_MAX), 0);
+	cr_assert_eq(tls_read(dialed, got, sizeof(got)), 4);
+	cr_assert_eq(tls_read(dialed, got, sizeof(got)), 2);
+	cr_assert_eq(tls_read(dialed, got, sizeof(got)), 0);
+	tls_link_free(dialer);
+	tls_link_free(dialed);
+}
+
 Test(net, tls_dates_decide_nothing)
 {
 	issued = 500 * YEAR;
