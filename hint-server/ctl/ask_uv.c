@@ -65,7 +65,7 @@ static void on_recv(void *ctx, const struct msg *m)
 
 	if (m->type == MSG_TYPE_trust && net_peer_cert(a->net, m->via))
 		take_trust(a, m);
-	if (m->type != MSG_TYPE_admin_reply || m->id != a->id || a->answered)
+	if (m->type != MSG_TYPE_admin_reply || m->id != a->id || m->via != a->request.via || a->answered)
 		return;
 	a->answered = true;
 	a->status = (enum status)m->admin_reply.status;
