@@ -45,14 +45,12 @@ static bool is_there(const struct access *a, server_id_t id)
 
 static bool majority_is_there(const struct access *a)
 {
-	const struct config *c = &a->server.config;
-	unsigned votes = 0, there = 0;
+	const struct hint_list *hints = &a->server.hints.list;
+	unsigned there = 0;
 
-	for (unsigned i = 0; i < c->hints; i++) {
-		votes += c->hint[i].vote;
-		there += c->hint[i].vote && is_there(a, c->hint[i].id);
-	}
-	return there > votes / 2;
+	FOR_EACH_HINT(hints, e)
+		there += e->vote && is_there(a, e->id);
+	return there > hint_list_votes(hints) / 2;
 }
 
 /* True if every block has two replicas: at most one site lacks core servers. With fewer than three sites one

@@ -29,6 +29,7 @@ struct hint_server {
 	struct authority authority;
 	struct web *web;          /* NULL: it serves no HTTP */
 	nsec_t publish_at;
+	unsigned hints_serial;
 	struct hint_status said;  /* the last status that was logged */
 	bool disk_in_loop, net_gone, disk_stopping;
 };

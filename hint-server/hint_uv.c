@@ -348,7 +348,7 @@ static void say_role(struct hint_server *h)
 		log_info("hint.new", "its directory is new: it does not vote before it has met all others in a "
 		         "new cluster, or a leader has brought it up to date");
 	else if (!now.unproven && h->said.unproven)
-		log_info("hint.votes", "it is up to date, and votes");
+		log_info("hint.votes", "it is up to date, and may vote");
 	if (now.full && !h->said.full)
 		log_warn("hint.full", "no room for the catalog to grow: the file system of %s is full; if "
 		         "that is so on a majority of hint servers, changes that need space are refused",
@@ -373,6 +373,7 @@ nsec_t hint_server_tick(struct server *s, nsec_t now)
 {
 	struct hint_server *h = (struct hint_server *)s;
 	struct hint_status status;
+	struct hint_list hints;
 	nsec_t due;
 
 	if (s->stopping) {
@@ -388,6 +389,8 @@ nsec_t hint_server_tick(struct server *s, nsec_t now)
 		return now;
 	}
 	say_role(h);
+	if (hint_servers_since(h->hint, &h->hints_serial, &hints))
+		server_hints_learn(s, &hints);
 	if (s->env.levels.cluster >= LEVEL_REPORTS)
 		incidents_touch(&h->incidents, now);
 	due = MIN(due, monitor_tick(h->monitor, now));

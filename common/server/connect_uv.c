@@ -168,14 +168,6 @@ static void on_recv(void *ctx, const struct msg *m)
 
 /* --- connections --- */
 
-const struct config_hint *server_hint(const struct server *s, server_id_t id)
-{
-	for (unsigned i = 0; i < s->config.hints; i++)
-		if (s->config.hint[i].id == id)
-			return &s->config.hint[i];
-	return NULL;
-}
-
 static void on_peer_up(void *ctx, server_id_t peer)
 {
 	struct server *s = ctx;
@@ -243,13 +235,14 @@ static void on_in_use(void *ctx, const char *why)
 	server_wake(s);
 }
 
-/* Only the hint servers of the configuration may speak for the catalog. */
+/* Only known hint servers may speak for the catalog. Another hint server may not know a new one yet. */
 static const char *on_greeting(void *ctx, const struct msg_hello *h, enum hello_no_reason *reason)
 {
 	struct server *s = ctx;
 	bool hint = server_hint(s, h->server) != NULL;
 
-	if (h->kind == SERVER_HINT && !hint)
+	if (h->kind == SERVER_HINT && !hint &&
+	    (s->config.kind != SERVER_HINT || s->env.levels.cluster < LEVEL_VOTES))
 		return "it says that it is a hint server, and the configuration here names none with its id";
 	if (h->kind != SERVER_HINT && hint)
 		return "its server id is that of a hint server: give each server an id of its own";
@@ -299,7 +292,6 @@ int server_start_net(struct server *s, char *why, size_t why_size)
 		.bind_addr = host,
 		.config_path = s->config_path,
 	};
-	unsigned order[CONFIG_HINTS_MAX];
 	int rc = config_split_address(s->config.listen, host, sizeof(host), &port);
 
 	if (rc == 0)
@@ -312,13 +304,7 @@ int server_start_net(struct server *s, char *why, size_t why_size)
 		say_deaf(s, rc, why, why_size);
 		return rc;
 	}
-	config_hints_by_distance(&s->config, s->config.own_site, order);
-	for (unsigned i = 0; i < s->config.hints; i++) {
-		const struct config_hint *h = &s->config.hint[order[i]];
-
-		if (h->id != s->config.id)
-			net_connect(s->net, h->id, h->addr);
-	}
+	server_hints_start(s);
 	return 0;
 }
 
@@ -341,7 +327,6 @@ static void name_machine(const struct config *c, char out[MACHINE_NAME_MAX])
 void server_start_session(struct server *s, uint64_t opened, uint64_t journal, const struct session_ops *ops,
                           void *ctx)
 {
-	unsigned order[CONFIG_HINTS_MAX];
 	struct session_config config = {
 		.server = s->config.id,
 		.kind = s->config.kind,
@@ -351,10 +336,10 @@ void server_start_session(struct server *s, uint64_t opened, uint64_t journal, c
 		.journal = journal,
 		.seen = s->seen,
 		.ledger = s->ledger,
-		.hints = s->config.hints,
+		.hints = s->hints.list.n,
 	};
 
-	_Static_assert(CONFIG_HINTS_MAX <= SESSION_HINTS_MAX, "all hint servers fit");
+	_Static_assert(HINT_LIST_MAX <= SESSION_HINTS_MAX, "all hint servers fit");
 	_Static_assert(sizeof(config.addr) >= ADDR_TEXT_MAX, "the address fits");
 	memcpy(config.addr, s->config.listen, ADDR_TEXT_MAX);
 	if (s->config.own_site != 0)
@@ -362,9 +347,8 @@ void server_start_session(struct server *s, uint64_t opened, uint64_t journal, c
 		         config_site_name(&s->config, s->config.own_site));
 	if (s->config.kind == SERVER_CORE)
 		name_machine(&s->config, config.machine);
-	config_hints_by_distance(&s->config, s->config.own_site, order);
-	for (unsigned i = 0; i < s->config.hints; i++)
-		config.hint[i] = s->config.hint[order[i]].id;
+	for (unsigned i = 0; i < config.hints; i++)
+		config.hint[i] = s->hints.list.entry[i].id;
 	s->session = session_new(&s->env, &config, ops, ctx);
 }
 

@@ -83,8 +83,10 @@ static void say_level(struct server *s)
 static void on_prepare(uv_prepare_t *p)
 {
 	struct server *s = container_of(p, struct server, prepare);
-	nsec_t now = clock_boottime(), due = s->ops->tick(s, now);
+	nsec_t now = clock_boottime(), due = server_hints_tick(s, now);
+	const nsec_t own = s->ops->tick(s, now);
 
+	due = MIN(due, own);
 	due = MIN(due, server_leave_tick(s, now));
 	due = MIN(due, server_report_tick(s, now));
 	due = MIN(due, server_keys_tick(s, now));

@@ -60,12 +60,8 @@ void server_report_init(struct server *s)
 	static const struct reporter_ops with_hosts = {fill_server, fill_host, to_self};
 	static const struct reporter_ops without = {fill_server, NULL, to_self};
 
-	_Static_assert(CONFIG_HINTS_MAX <= REPORTER_HINTS_MAX, "all hint servers fit");
 	s->reporter = (struct reporter){.env = &s->env, .ops = s->ops->report_host ? &with_hosts : &without,
-	                                .ctx = s, .self = s->config.id, .hints = s->config.hints,
-	                                .started = s->started};
-	for (unsigned i = 0; i < s->config.hints; i++)
-		s->reporter.hint[i] = s->config.hint[i].id;
+	                                .ctx = s, .self = s->config.id, .started = s->started};
 }
 
 nsec_t server_report_tick(struct server *s, nsec_t now)

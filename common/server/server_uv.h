@@ -5,6 +5,7 @@
  * leave_uv.c       told to end, and needed still
  * connect_uv.c     the world for the protocol cores, connections, session
  * keys_uv.c        its certificate and the cluster's trust: loaded, asked for, stored
+ * hints_uv.c       which hint servers it connects to
  * state_dir_sys.c  the directory: made, locked, identified
  * admin.c          what `distcloud` may ask, answered in JSON
  * stats_uv.c       counters that all servers have
@@ -32,6 +33,7 @@
 #include "common/session/leave.h"
 #include "common/session/session.h"
 #include "common/stats/reporter.h"
+#include "common/topology/hint_list.h"
 
 #define WHY_BYTES 512
 
@@ -101,6 +103,18 @@ struct loop_stats {
 	struct histogram busy;
 };
 
+struct server_hints {
+	struct hint_list list;           /* those that it connects to, nearest first */
+	struct hint_list learned;        /* the last that the cluster has told */
+	bool confirmed;                  /* ... to this process */
+	nsec_t dial_at;
+	bool by_configuration;           /* which of two addresses was dialed last */
+	struct hint_list saving;
+	bool busy, unsaved;
+	int rc;
+	uv_work_t work;
+};
+
 struct server {
 	struct env env;                  /* first: cores get this pointer */
 	const struct server_ops *ops;
@@ -116,6 +130,7 @@ struct server {
 	uv_loop_t loop;
 	struct net *net;                 /* NULL once it is gone */
 	struct session *session;         /* NULL: hint servers have none */
+	struct server_hints hints;
 	bool stopping;
 	nsec_t stopping_since;
 	enum exit_status status;
@@ -190,6 +205,12 @@ bool server_keys_stored(const struct server *s);
 void server_set_trust(struct server *s, const struct trust *t); /* if its version is higher */
 void server_set_ca_key(struct server *s, const struct tls_key *key); /* NULL: it is deleted */
 
+/* --- hints_uv.c --- */
+void server_hints_start(struct server *s);                     /* from server_start_net() */
+const struct hint_entry *server_hint(const struct server *s, server_id_t id); /* NULL: none */
+void server_hints_learn(struct server *s, const struct hint_list *list); /* for a server without a session */
+nsec_t server_hints_tick(struct server *s, nsec_t now);
+
 /* --- connect_uv.c --- */
 void server_env_init(struct server *s);                        /* from server_run() */
 /* Listens, and connects to the hint servers. An address that this machine has not got yet is waited for
@@ -199,7 +220,6 @@ const char *server_listening(const struct server *s);          /* "listening on"
 /* How often its disk was opened with this time, and how far its journal went then: of a core server, else 0. */
 void server_start_session(struct server *s, uint64_t opened, uint64_t journal, const struct session_ops *ops,
                           void *ctx);
-const struct config_hint *server_hint(const struct server *s, server_id_t id); /* NULL: none */
 /* Nothing is received or sent from now on; done() when the connections are closed, at once if there
  * are none. */
 void server_stop_net(struct server *s, void (*done)(struct server *s));

@@ -4,6 +4,7 @@
  *   DIR/identity   which server the directory belongs to, and a random number by which it is told from others;
  *                  written when it is first used
  *   DIR/tls/       its key and certificate, once the cluster has a CA (common/tls/keyring.h)
+ *   DIR/hints      the hint servers as last learned (common/topology/hint_list.h), then the XXH3 of that
  *   DIR/BELOW/     where the server keeps its key-value store, if it has one
  *
  * Two processes under one server id would end each other's session; a server on the directory of
@@ -20,11 +21,15 @@ struct state_dir {
 	uint64_t identity;               /* never 0 */
 };
 
-/* Takes c->directory. `below` NULL: the server keeps only the two small files, and the directory is made if
+/* Takes c->directory. `below` NULL: the server keeps only the small files, and the directory is made if
  * it is missing. Otherwise only `format` makes it, and refuses one that has other files. 0, or a negative
  * errno with a sentence in `why`; nothing is held then. Of `d` only inherited_lock has to be set. */
 MUST_CHECK int state_dir_take(struct state_dir *d, const struct config *c, const char *below,
                               bool format, char *why, size_t why_size);
 void state_dir_leave(struct state_dir *d);
+struct hint_list;
+/* -ENOENT, ERR_CORRUPT ...; the list is empty then. Neither needs the directory to be held. */
+MUST_CHECK int state_dir_read_hints(const char *dir, struct hint_list *out);
+MUST_CHECK int state_dir_write_hints(const char *dir, const struct hint_list *list);
 /* Size of the file system it is on. */
 MUST_CHECK int state_dir_fs_bytes(const struct state_dir *d, uint64_t *out);

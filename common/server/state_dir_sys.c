@@ -1,6 +1,9 @@
 #include "common/server/state_dir.h"
 
+#include "common/base/bytes.h"
+#include "common/base/hash.h"
 #include "common/tls/keyring.h"
+#include "common/topology/hint_list.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -13,6 +16,7 @@
 #include <unistd.h>
 
 #define IDENTITY_BYTES 128
+#define PATH_BYTES (CONFIG_PATH_MAX + 32)
 
 /* As mkdir -p. */
 static int make_dirs(const char *path)
@@ -111,15 +115,15 @@ static int take_lock(struct state_dir *d, char *why, size_t why_size)
 	return rc;
 }
 
-static int write_synced(const char *path, const char *text)
+static int write_synced(const char *path, const void *bytes, size_t len)
 {
 	int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640), rc = 0;
 	ssize_t n;
 
 	if (fd < 0)
 		return -errno;
-	n = write(fd, text, strlen(text));
-	if (n != (ssize_t)strlen(text))
+	n = write(fd, bytes, len);
+	if (n != (ssize_t)len)
 		rc = n < 0 ? -errno : -ENOSPC;
 	if (rc == 0 && fsync(fd) < 0)
 		rc = -errno;
@@ -140,16 +144,17 @@ static int sync_dir(const char *path)
 }
 
 /* Whole or not at all: written aside, then renamed. */
-static int write_identity(const struct state_dir *d, const char *path, const char *text)
+static int write_whole(const char *dir, const char *name, const void *bytes, size_t len)
 {
-	char aside[sizeof(d->below)];
+	char path[PATH_BYTES], aside[PATH_BYTES];
 	int rc;
 
-	snprintf(aside, sizeof(aside), "%s/identity.new", d->path);
-	rc = write_synced(aside, text);
+	snprintf(path, sizeof(path), "%s/%s", dir, name);
+	snprintf(aside, sizeof(aside), "%s/%s.new", dir, name);
+	rc = write_synced(aside, bytes, len);
 	if (rc == 0 && rename(aside, path) < 0)
 		rc = -errno;
-	return rc == 0 ? sync_dir(d->path) : rc;
+	return rc == 0 ? sync_dir(dir) : rc;
 }
 
 /* Length of the text in buf, which gets a NUL behind it; a negative errno. */
@@ -188,7 +193,7 @@ static int draw_identity(struct state_dir *d, const char *path, const char *mine
 			rc = -errno;
 	snprintf(text, sizeof(text), "%sidentity %016" PRIx64 "\n", mine, d->identity);
 	if (rc == 0)
-		rc = write_identity(d, path, text);
+		rc = write_whole(d->path, "identity", text, strlen(text));
 	if (rc < 0)
 		snprintf(why, why_size, "cannot write %s: %s", path, err_text(rc));
 	return rc;
@@ -248,6 +253,38 @@ void state_dir_leave(struct state_dir *d)
 	if (d->lock_fd >= 0)
 		close(d->lock_fd);
 	d->lock_fd = -1;
+}
+
+int state_dir_read_hints(const char *dir, struct hint_list *out)
+{
+	uint8_t bytes[HINT_LIST_BYTES_MAX + 8];
+	char path[PATH_BYTES];
+	int fd, n;
+
+	*out = (struct hint_list){0};
+	snprintf(path, sizeof(path), "%s/hints", dir);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return -errno;
+	n = (int)read(fd, bytes, sizeof(bytes));
+	n = n < 0 ? -errno : n;
+	close(fd);
+	if (n < 0)
+		return n;
+	if (n >= 8 && get_u64le(bytes + n - 8) == hash64(bytes, (size_t)n - 8) &&
+	    hint_list_decode((struct span){bytes, (uint32_t)n - 8}, out) == 0)
+		return 0;
+	*out = (struct hint_list){0};
+	return ERR_CORRUPT;
+}
+
+int state_dir_write_hints(const char *dir, const struct hint_list *list)
+{
+	uint8_t bytes[HINT_LIST_BYTES_MAX + 8];
+	const size_t len = hint_list_encode(list, bytes);
+
+	put_u64le(bytes + len, hash64(bytes, len));
+	return write_whole(dir, "hints", bytes, len + 8);
 }
 
 int state_dir_fs_bytes(const struct state_dir *d, uint64_t *out)

@@ -74,9 +74,9 @@ static json_t *unreached_hints(const struct server *s)
 {
 	json_t *list = json_array();
 
-	for (unsigned i = 0; i < s->config.hints; i++)
-		if (s->config.hint[i].id != s->config.id && !net_is_up(s->net, s->config.hint[i].id))
-			json_array_append_new(list, json_integer(s->config.hint[i].id));
+	FOR_EACH_HINT(&s->hints.list, e)
+		if (e->id != s->config.id && !net_is_up(s->net, e->id))
+			json_array_append_new(list, json_integer(e->id));
 	return list;
 }
 

@@ -79,6 +79,7 @@ static struct msg_heartbeat get_stats(struct session *s)
 	hb.applied = s->seen.applied;
 	hb.kind = (uint8_t)s->config.kind;
 	hb.wall = s->env->wall(s->env);
+	hb.hints = hint_list_tag(&s->told);
 	return hb;
 }
 
@@ -124,8 +125,8 @@ static int send_heartbeat(struct session *s, unsigned hint, bool probe)
 
 	m.id = m.heartbeat.nonce = s->next_id++;
 	s->map_said = m.heartbeat.map;
-	*n = (struct session_nonce){m.heartbeat.nonce, now_of(s), hint, probe, s->seen.applied != 0,
-	                            s->seen.term};
+	*n = (struct session_nonce){m.heartbeat.nonce, now_of(s), s->config.hint[hint], probe,
+	                            s->seen.applied != 0, s->seen.term};
 	s->stats.heartbeats++;
 	if (hint == s->hint)
 		s->unanswered++;
@@ -263,14 +264,42 @@ void session_hint_down(struct session *s, server_id_t hint)
 		calls_resend_all(s); /* beat() did it otherwise */
 }
 
-void session_hint_up(struct session *s, server_id_t hint)
+/* config.hints if it is not there. */
+static unsigned place_of(const struct session *s, server_id_t hint)
 {
-	nsec_t now = now_of(s);
 	unsigned i = 0;
 
-	notice_lapse(s, now);
 	while (i < s->config.hints && s->config.hint[i] != hint)
 		i++;
+	return i;
+}
+
+void session_set_hints(struct session *s, unsigned n, const server_id_t *nearest_first)
+{
+	const server_id_t in_use = session_via(s);
+
+	CHECK(n > 0 && n <= SESSION_HINTS_MAX);
+	s->config.hints = n;
+	memcpy(s->config.hint, nearest_first, n * sizeof(*nearest_first));
+	s->hint = place_of(s, in_use);
+	if (s->hint < n)
+		return;
+	s->hint = 0;
+	s->unanswered = 0;
+	s->stats.hint_changes++;
+	if (s->state == SESSION_OPENING && !s->open_id)
+		return;
+	beat(s, now_of(s));
+	if (s->hint == 0)
+		calls_resend_all(s); /* beat() did it otherwise */
+}
+
+void session_hint_up(struct session *s, server_id_t hint)
+{
+	const unsigned i = place_of(s, hint);
+	nsec_t now = now_of(s);
+
+	notice_lapse(s, now);
 	if (i == s->config.hints || (s->state == SESSION_OPENING && !s->open_id))
 		return;
 	if (i == 0 && s->hint)
@@ -424,6 +453,19 @@ static void note_verdict(struct session *s, const struct msg_heartbeat_reply *r,
 	s->outvoted_at = n->sent;
 }
 
+/* Replies may overtake each other. */
+static void learn_hints(struct session *s, struct span bytes)
+{
+	struct hint_list list;
+
+	if (bytes.len == 0)
+		return;
+	if (hint_list_decode(bytes, &list))
+		s->stats.senseless++;
+	else if (list.origin != s->told.origin || list.version > s->told.version)
+		s->told = list;
+}
+
 static void recv_heartbeat_reply(struct session *s, const struct msg *m)
 {
 	const struct msg_heartbeat_reply *r = &m->heartbeat_reply;
@@ -459,13 +501,14 @@ static void recv_heartbeat_reply(struct session *s, const struct msg *m)
 		return;
 	note_verdict(s, r, &n);
 	seen_accept(s, r);
+	learn_hints(s, r->hints);
 	s->stats.answered++;
 	s->leaderless = 0;
 	succeeds = s->term && r->term > s->term;
-	if (n.hint == s->hint) {
+	if (n.via == session_via(s)) {
 		s->unanswered = 0;
-	} else if (n.probe) {
-		use_hint(s, n.hint, now_of(s));
+	} else if (n.probe && n.via == s->config.hint[0]) {
+		use_hint(s, 0, now_of(s));
 		succeeds = true;
 	}
 	if (succeeds)
@@ -552,6 +595,11 @@ uint32_t session_policy(const struct session *s)
 server_id_t session_via(const struct session *s)
 {
 	return s->config.hint[s->hint];
+}
+
+const struct hint_list *session_hints(const struct session *s)
+{
+	return &s->told;
 }
 
 void session_get_stats(const struct session *s, struct session_stats *out)

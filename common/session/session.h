@@ -19,6 +19,7 @@
 
 struct session;
 struct ledger;
+struct hint_list;
 
 /* The newest that answered heartbeats have shown of the catalog (trap A16). Zeros: nothing. */
 struct catalog_seen {
@@ -101,6 +102,10 @@ bool session_recv(struct session *s, const struct msg *m);
 void session_hint_down(struct session *s, server_id_t hint); /* the connection broke */
 /* The connection is there: what could not be sent goes out at once. Optional, saves waiting. */
 void session_hint_up(struct session *s, server_id_t hint);
+/* The hint servers as the leader has last told this process; version 0: it has not. */
+const struct hint_list *session_hints(const struct session *s);
+/* Replaces config.hint. The one in use stays so if it is among them. */
+void session_set_hints(struct session *s, unsigned n, const server_id_t *nearest_first);
 nsec_t session_tick(struct session *s, nsec_t now);
 
 session_id_t session_id(const struct session *s);        /* 0: none yet */

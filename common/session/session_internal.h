@@ -4,6 +4,7 @@
 
 #include "common/ledger/ledger.h"
 #include "common/session/session.h"
+#include "common/topology/hint_list.h"
 
 #include <uthash.h>
 
@@ -19,7 +20,7 @@ enum session_state {
 struct session_nonce {
 	uint64_t nonce; /* 0: free */
 	nsec_t sent;
-	unsigned hint;
+	server_id_t via;
 	bool probe;     /* to a nearer hint server than the one in use */
 	bool showed_state;
 	uint64_t term;  /* the newest that was seen when it was sent */
@@ -71,6 +72,7 @@ struct session {
 	enum status refusal;
 	bool silent;          /* refused, and sends nothing */
 
+	struct hint_list told; /* by the leader */
 	unsigned hint;        /* index of the one in use */
 	nsec_t patient_until; /* no more distant one is used before this only because it connected first */
 	unsigned unanswered;  /* messages sent through it since it last passed on an answer */

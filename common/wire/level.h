@@ -17,6 +17,7 @@
 #define WIRE_LEVEL 26
 
 #define LEVEL_TIMELINES 26 /* hint-server/quorum/sessions/timeline.c */
+#define LEVEL_VOTES 26     /* common/topology/hint_list.h */
 #define LEVEL_PARTS 26     /* common/net/outbox.c, READ_BACKGROUND, and the payload of snapshot_chunk */
 
 struct msg;

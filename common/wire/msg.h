@@ -262,29 +262,30 @@
 
 /* start, journal (core): start counter, durable journal position. wall: the time there, for status.
  * For health: disk_ms, the age of its oldest disk operation; wait_ms, of its oldest request, which is about
- * wait_ino; unreached, the first of unreached_n core servers to which it has no connection. */
+ * wait_ino; unreached, the first of unreached_n core servers to which it has no connection. hints:
+ * hint_list_tag() of the hint servers that it has learned; the reply has the list if that is another. */
 #define MSG_HEARTBEAT(X) \
 	STATE_FIELDS(X) \
 	X(u64, session) X(u64, nonce) X(u8, kind) X(u64, start) X(u64, journal) X(u64, total) \
 	X(u64, free) X(u64, stale_blocks) X(u64, dirty_bytes) X(u64, map) X(u64, wall) \
 	X(u32, disk_ms, 26) X(u32, wait_ms, 26) X(u64, wait_ino, 26) \
-	X(u32, unreached, 26) X(u16, unreached_n, 26)
+	X(u32, unreached, 26) X(u16, unreached_n, 26) X(u64, hints, 26)
 /* OK, NO_SESSION, OTHER_CATALOG, OLDER_CATALOG: sent after a majority confirmed the term in a round begun after
  * the heartbeat arrived. shared_ms: how long shared leases are good after the heartbeat was sent; those
  * of an older term are void. NOT_LEADER: it is passed on should there be a leader soon. FENCED: the verdict is
  * for the other site, and nothing is renewed. policy: catalog_policy.number. */
 #define MSG_HEARTBEAT_REPLY(X) \
 	X(u16, status) X(u64, session) X(u64, nonce) X(u64, term) X(u32, session_ms) X(u32, shared_ms) \
-	X(u64, map) X(span, recalls) STATE_FIELDS(X) X(u32, policy, 26)
+	X(u64, map) X(span, recalls) STATE_FIELDS(X) X(u32, policy, 26) X(span, hints, 26)
 
-#define MSG_RAFT(X) X(span, bytes)
+#define MSG_RAFT(X) X(span, bytes) X(u64, origin, 26) /* of the sender's hint_list.h; 0: none yet */
 /* In answers room: whether the catalog there can grow (quorum/node/reserve.c); commit: how far the log is
  * committed, from the leader where it ends; older_ms: when an earlier term than the answer's was confirmed last
  * (leases/grace.c); wall: as in heartbeats; addr: where it listens. over: the leader that asks has let all
  * shared leases run out, and grants none in this term any more (lease_drain.c). unreached: a hint server
- * to which it has no connection; 0: none. */
+ * to which it has no connection; 0: none. origin: as in raft. proven: it may use a vote (rejoin.h). */
 #define MSG_TERM_CHECK(X) X(u64, term) X(u64, nonce) X(u64, commit) X(u8, room) X(u32, older_ms) X(u64, seed) \
-	X(u64, wall) X(span, addr) X(u8, over) X(u32, unreached, 26)
+	X(u64, wall) X(span, addr) X(u8, over) X(u32, unreached, 26) X(u64, origin, 26) X(u8, proven, 26)
 #define MSG_SNAPSHOT_CHUNK(X) /* from LEVEL_PARTS on the chunk is the [payload], and `bytes` is empty */ \
 	X(u64, term) X(u64, index) X(u64, snapshot_term) X(u64, total) X(u64, off) X(span, bytes)
 #define MSG_SNAPSHOT_ACK(X) X(u64, term) X(u64, index) X(u64, off)

@@ -91,6 +91,12 @@ struct catalog_timeline {
 struct catalog_timeline catalog_timeline(struct catalog *c); /* the present one (op_timeline.c) */
 /* True if the catalog is, or once was, in that state. */
 bool catalog_went_through(struct catalog *c, uint64_t timeline, uint64_t index);
+struct hint_list;
+void catalog_hints(struct catalog *c, struct hint_list *out); /* version 0: none are recorded yet */
+bool catalog_hint_removed(struct catalog *c, server_id_t server);
+/* Applies the log entry that has this list, in place of catalog_apply(). A batch has to be open. */
+MUST_CHECK int catalog_apply_hints(struct catalog *c, const struct hint_list *list,
+                                   struct catalog_reply *reply);
 /* Fills in only the times that the catalog was formatted with. */
 void catalog_get_times(const struct catalog *c, struct catalog_seed *out);
 

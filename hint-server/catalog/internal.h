@@ -25,6 +25,7 @@
  *   Q site              how many of these lists have a quorum within the site
  *   P 0                 the policy and the verdict (op_policy.c)
  *   N server            the machine of a core server
+ *   V 0, V server       the hint servers, one that was removed (hints.c)
  *
  * Errors of the kv stick in catalog.rc, and reads then find nothing: handlers stay straight-line
  * code, and catalog_apply() fails as a whole. Handlers check first and change afterwards, so a
@@ -393,6 +394,7 @@ enum status timeline_begin(struct catalog *c, uint64_t id); /* with the entry be
 /* --- op_identity.c --- */
 
 bool identities_sound(struct catalog *c); /* catalog_check()'s own */
+bool hints_sound(struct catalog *c);      /* the same */
 
 /* --- op_attr.c: what is taken away when a file is written --- */
 

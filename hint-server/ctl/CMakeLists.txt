@@ -1,7 +1,7 @@
 if(TARGET dc_net)
 	# Without ask_uv.c: the commands' tests answer themselves.
-	dc_library(dc_ctl leader.c status.c server.c site.c drain.c rebalance.c file.c scrub.c ask_all.c recover.c why.c why_waits.c ok_to_stop.c policy.c quorate.c old_leader.c upgrade.c top.c screen_sys.c incidents.c text.c check.c check_report.c format_sys.c path_sys.c
-		cert.c cert_issue.c cert_view.c LIBS dc_tls dc_admin dc_config dc_wire PkgConfig::JANSSON)
+	dc_library(dc_ctl leader.c status.c server.c site.c drain.c rebalance.c file.c scrub.c ask_all.c recover.c why.c why_waits.c ok_to_stop.c policy.c quorate.c old_leader.c upgrade.c top.c screen_sys.c incidents.c text.c check.c check_report.c format_sys.c path_sys.c vote.c learned.c
+		cert.c cert_issue.c cert_view.c LIBS dc_state_dir dc_tls dc_admin dc_config dc_wire PkgConfig::JANSSON)
 	dc_executable(distcloud main.c ask_uv.c LIBS dc_ctl dc_net dc_release)
 	dc_install(distcloud distcloud.8)
 	install(FILES distcloud.bash RENAME distcloud DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions)

@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* Warns about votes now: format fixes them, and when status warns it is too late. */
+/* Warns about the first votes before the cluster is formatted with them. */
 static void check_votes(struct report *r, const struct config *c)
 {
 	unsigned votes = 0;

@@ -23,6 +23,8 @@ struct ctl {
 	bool less_safety;    /* server drain, site remove */
 	const char *alone, *prefer; /* policy set; NULL: as it is */
 	bool finish;         /* upgrade */
+	bool no_vote;        /* vote add */
+	char **arguments;    /* all of the command's; NULL behind the last */
 	const char *since;   /* incidents; NULL: all */
 };
 
@@ -60,6 +62,20 @@ enum ctl_exit ctl_server_undrain(struct ctl *c, const char *id);
 enum ctl_exit ctl_server_forget(struct ctl *c, const char *id);
 enum ctl_exit ctl_site_remove(struct ctl *c, const char *name);
 enum ctl_exit ctl_site_restore(struct ctl *c, const char *name);
+/* These take their ids from c->arguments. */
+enum ctl_exit ctl_vote_add(struct ctl *c, const char *first);
+enum ctl_exit ctl_vote_remove(struct ctl *c, const char *first);
+enum ctl_exit ctl_vote_move(struct ctl *c, const char *first);
+struct vote_wish_text {
+	server_id_t id;
+	const char *goal;    /* "vote", "no-vote" or "gone" */
+	const char *addr;    /* needed for a server that is no member yet; may be NULL */
+};
+/* Orders one change of the votes and waits for it, as long as it advances; says on standard error why not.
+ * CTL_OK: *done is the leader's answer. CTL_DEGRADED: it is ordered, and goes on by itself. May be repeated. */
+enum ctl_exit ctl_change_votes(struct ctl *c, const struct vote_wish_text *wish, unsigned n, json_t **done);
+/* Adds the hint servers that this machine's servers have learned from the cluster. */
+void ctl_add_learned_hints(struct config *config, const char *path);
 /* Starts or stops moving files to core servers that were added. */
 enum ctl_exit ctl_rebalance(struct ctl *c, bool start);
 enum ctl_exit ctl_rebalance_status(struct ctl *c);

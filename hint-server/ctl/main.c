@@ -31,6 +31,9 @@ static const char usage_text[] =
 	"  server forget ID   stop listing a server that was taken away for good\n"
 	"  policy show        whether one of two data sites goes on alone; policy set changes that\n"
 	"  quorate            whether this machine's side serves, by exit code and at once\n"
+	"  vote add ID...     give hint servers a vote, also new ones; --no-vote keeps them without one\n"
+	"  vote remove ID...  take hint servers out of the cluster, for good\n"
+	"  vote move OLD NEW  replace a hint server, running or lost, by another one\n"
 	"  rebalance status   how many files still move to new core servers, and how long that takes\n"
 	"  rebalance start    start moving them now, not 10 minutes after the last one was added\n"
 	"  rebalance stop     leave them where they are, until rebalance start\n"
@@ -58,7 +61,7 @@ static const char options_text[] =
 	"  -V, --version      print the version\n"
 	"\n"
 	"exit codes: 0 all is well, 1 it works but needs attention (status, scrub, why, file recover, check)\n"
-	"or is not safe now (server ok-to-stop, upgrade), 2 failed, 64 wrong usage\n";
+	"or is not safe now (server ok-to-stop, upgrade) or not finished (vote), 2 failed, 64 wrong usage\n";
 
 struct command {
 	const char *word[2];
@@ -221,7 +224,8 @@ static const struct command commands[] = {
 	 "usage: distcloud site formatted\n\n"
 	 "Prints the [site] sections and the times that the hint servers were formatted with. A hint server\n"
 	 "with a new directory has to be formatted with the same, even if sites were added or got other\n"
-	 "prefixes since. It is started with the present configuration.\n"},
+	 "prefixes since. It is started with the present configuration. This matters only until an upgrade\n"
+	 "from 0.1.0 is finished.\n"},
 	{{"site", "remove"}, 2, 1, ctl_site_remove,
 	 "usage: distcloud site remove [--accept-less-safety] NAME\n\n"
 	 "Drains all core servers of a site, as server drain does with one. Its access servers go on working,\n"
@@ -243,6 +247,22 @@ static const struct command commands[] = {
 	 "Says within 100 ms whether this machine's side serves, for corosync, keepalived or Pacemaker. It\n"
 	 "asks only this machine's core and access servers. Exit code 0: it serves; 1: it does not, or none\n"
 	 "of them answers; 2: the configuration has none.\n"},
+	{{"vote", "add"}, 2, 1, ctl_vote_add,
+	 "usage: distcloud vote add [--no-vote] ID...\n\n"
+	 "Gives hint servers a vote while everything runs. A new one has to be formatted and started first,\n"
+	 "and the configuration of this command needs its section [hint ID]. No other file needs it. It\n"
+	 "gets a copy of the catalog, and then its vote. To go from one vote to three, name both servers at\n"
+	 "once. With --no-vote a server keeps a copy only; one that has a vote loses it.\n"
+	 "Exit code 1 if the change has not advanced within --timeout: the cluster goes on with it.\n"},
+	{{"vote", "remove"}, 2, 1, ctl_vote_remove,
+	 "usage: distcloud vote remove ID...\n\n"
+	 "Takes hint servers out of the cluster, whether they run or not. Their ids are never used again.\n"
+	 "Refused if no working majority would be left. Removing a server that still waits for its vote calls\n"
+	 "that change off. Exit code 1 as with vote add.\n"},
+	{{"vote", "move"}, 2, 2, ctl_vote_move,
+	 "usage: distcloud vote move OLD NEW\n\n"
+	 "Adds the hint server NEW as vote add does, and removes OLD once NEW votes. OLD may be lost,\n"
+	 "as long as the other votes are a majority. Exit code 1 as with vote add.\n"},
 	{{"rebalance", "status"}, 2, 0, run_rebalance_status,
 	 "usage: distcloud rebalance status\n\n"
 	 "Says how many files still have to move to other core servers of their sites, because some were\n"
@@ -383,6 +403,7 @@ static enum ctl_exit run(const struct command *command, struct ctl *c, const cha
 	for (unsigned i = 0; i < config.doubts; i++)
 		fprintf(stderr, "distcloud: %s\n", config.doubt[i]);
 	log_init("distcloud", LOG_ERROR);
+	ctl_add_learned_hints(&config, c->config_path);
 	c->config = &config;
 	rc = ask_new(&c->ask, config.cluster, c->config_path, NULL);
 	if (rc < 0) {
@@ -405,7 +426,7 @@ static bool parse_options(int argc, char **argv, struct ctl *c, bool *help, enum
 		{"version", no_argument, NULL, 'V'}, {"accept-loss", no_argument, NULL, 'A'},
 		{"finish", no_argument, NULL, 'F'}, {"since", required_argument, NULL, 'S'},
 		{"alone", required_argument, NULL, 'O'}, {"prefer", required_argument, NULL, 'P'},
-		{"accept-less-safety", no_argument, NULL, 'L'}, {0},
+		{"accept-less-safety", no_argument, NULL, 'L'}, {"no-vote", no_argument, NULL, 'N'}, {0},
 	};
 	int option;
 
@@ -438,6 +459,9 @@ static bool parse_options(int argc, char **argv, struct ctl *c, bool *help, enum
 			break;
 		case 'F':
 			c->finish = true;
+			break;
+		case 'N':
+			c->no_vote = true;
 			break;
 		case 'S':
 			c->since = optarg;
@@ -485,6 +509,9 @@ int main(int argc, char **argv)
 	if (!command)
 		return (int)no_command(argc, argv);
 	local = command->run == run_format || command->run == run_check;
+	c.arguments = argv + command->words;
+	if (command->run == ctl_vote_add || command->run == ctl_vote_remove) /* they take several */
+		argc = MIN(argc, (int)command->words + 1);
 	if (argc != (int)(command->words + command->arguments) && !(local && argc == (int)command->words))
 		return (int)usage_error(argc < (int)(command->words + command->arguments) ?
 		                        "an argument is missing" : "an argument too many", command);
@@ -496,6 +523,8 @@ int main(int argc, char **argv)
 		return (int)usage_error("--alone and --prefer are for policy set", command);
 	if (c.finish && command->run != run_upgrade)
 		return (int)usage_error("--finish is for upgrade", command);
+	if (c.no_vote && command->run != ctl_vote_add)
+		return (int)usage_error("--no-vote is for vote add", command);
 	if (c.since && command->run != ctl_incidents)
 		return (int)usage_error("--since is for incidents", command);
 	if (local)

@@ -84,10 +84,26 @@ static void member_free(struct monitor *m, struct member *s)
 
 static bool is_hint(const struct monitor *m, server_id_t id)
 {
-	for (unsigned i = 0; i < m->reporter->hints; i++)
-		if (m->reporter->hint[i] == id)
-			return true;
-	return false;
+	return hint_list_find(&m->hints, id);
+}
+
+/* A removed hint server is not missed. An open episode may still have to name it. */
+static void follow_hints(struct monitor *m)
+{
+	struct member *s, *next;
+
+	if (!hint_servers_since(m->hint, &m->hints_serial, &m->hints))
+		return;
+	FOR_EACH_HINT(&m->hints, e)
+		(void)member_get(m, e->id, SERVER_HINT);
+	HASH_ITER(hh, m->members, s, next) {
+		s->shown.votes = hint_list_has_vote(&m->hints, s->shown.id);
+		if (s->shown.kind != SERVER_HINT || is_hint(m, s->shown.id))
+			continue;
+		s->given_up = true;
+		if (!m->episode.open)
+			member_free(m, s);
+	}
 }
 
 struct monitor *monitor_new(struct env *env, struct hint *h, const struct hint_config *c,
@@ -105,11 +121,11 @@ struct monitor *monitor_new(struct env *env, struct hint *h, const struct hint_c
 	episode_init(m);
 	for (unsigned i = 0; i < c->sites; i++)
 		(void)site_index(m, text_escape(name, sizeof(name), c->site[i].name));
-	for (unsigned i = 0; i < c->voters; i++) {
-		struct member *s = member_get(m, c->voter[i].id, SERVER_HINT);
-		const uint16_t site = map_site_of(c->site, c->sites, c->voter[i].addr);
+	follow_hints(m);
+	FOR_EACH_HINT(&m->hints, e) {
+		struct member *s = member_find(m, e->id);
+		const uint16_t site = map_site_of(c->site, c->sites, e->addr);
 
-		s->shown.votes = c->voter[i].vote;
 		for (unsigned k = 0; k < c->sites; k++)
 			if (c->site[k].id == site)
 				s->shown.site = site_index(m, text_escape(name, sizeof(name), c->site[k].name));
@@ -334,7 +350,8 @@ static void recv_summary(struct monitor *m, struct span bytes)
 		m->summary = summary;
 		m->summary_heard = m->now;
 		for (const struct roster_entry *e = roster; e < roster + n; e++) {
-			struct member *s = member_get(m, e->id, e->kind);
+			const bool removed = e->kind == SERVER_HINT && !is_hint(m, e->id);
+			struct member *s = removed ? NULL : member_get(m, e->id, e->kind);
 
 			if (!s)
 				continue;
@@ -464,6 +481,7 @@ nsec_t monitor_tick(struct monitor *m, nsec_t now)
 		return (m->ticked + TICK_MS) * NSEC_MSEC;
 	enter(m);
 	m->ticked = m->now;
+	follow_hints(m);
 	follow_leader(m);
 	episode_tick(m);
 	if (m->now - m->summarised >= SUMMARY_MS) {

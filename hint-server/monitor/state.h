@@ -78,6 +78,8 @@ struct site_link {
 struct monitor {
 	struct env *env;
 	struct hint *hint;
+	struct hint_list hints;
+	unsigned hints_serial;
 	const struct reporter *reporter;
 	struct journal *journal;
 	server_id_t self;

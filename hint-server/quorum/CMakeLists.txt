@@ -3,12 +3,12 @@ dc_library(dc_quorum
 	admin/add_site.c admin/admin.c admin/drain.c admin/drain_fit.c admin/file.c admin/forget.c
 	admin/health.c admin/health_data.c admin/policy.c admin/recover.c admin/safety.c
 	admin/sites.c admin/status.c admin/upgrade.c
-	admin/certs.c admin/enrol.c admin/why.c
+	admin/certs.c admin/enrol.c admin/vote.c admin/why.c
 	jobs/jobs.c jobs/leader_placement.c jobs/leader_transfer.c jobs/moves.c jobs/orphans.c
-	jobs/removed_files.c jobs/repairs.c jobs/retire.c jobs/verdict.c
+	jobs/removed_files.c jobs/repairs.c jobs/retire.c jobs/verdict.c jobs/votes.c
 	leases/claims.c leases/grace.c leases/lease_drain.c leases/leases.c leases/lock_waits.c
 	leases/mmap_conflict.c leases/reap.c leases/trim.c
-	node/catalog_copy.c node/commit.c node/leader.c node/level.c node/node.c node/propose.c
+	node/catalog_copy.c node/commit.c node/leader.c node/level.c node/members.c node/node.c node/propose.c
 	node/relay.c node/reserve.c node/site_links.c node/topology.c node/voters.c
 	requests/alone.c requests/applied.c requests/changes.c requests/heartbeats.c requests/hooks.c
 	requests/lease_read.c requests/queries.c requests/register.c requests/requests.c

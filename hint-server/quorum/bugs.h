@@ -51,4 +51,11 @@ enum hint_bug {
 	HINT_BUG_REFUSES_UNCONFIRMED, /* A16: a leader that was replaced refuses servers */
 	HINT_BUG_FIRST_ANYWHERE,      /* P6: the first files are placed before all sites have come */
 	HINT_BUG_BOTH_ROOMS,          /* R9: under a verdict, each site may do without the other */
+	HINT_BUG_ROUNDS_OLD_MEMBERS,  /* A18: rounds go by the members at the election */
+	HINT_BUG_CHANGE_NO_CONFIRM,   /* A18: receiving a change does not count as confirming its term */
+	HINT_BUG_STRANGERS_UNHEARD,   /* A18: a leader that was added meanwhile is not heard */
+	HINT_BUG_ANY_ORIGIN,          /* A18: a server that was formatted as a cluster of its own counts */
+	HINT_BUG_PROMOTES_AT_ONCE,    /* A18: a server gets its vote before it has the catalog */
+	HINT_BUG_ID_AGAIN,            /* A18: the id of a removed hint server may be used again */
+	HINT_BUG_REMOVED_IN_USE,      /* P6: a hint server is removed while others send through it */
 };

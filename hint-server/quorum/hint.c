@@ -27,6 +27,8 @@ static int apply_one(struct hint *h, const struct rlog_entry *e, uint64_t index)
 
 	if (rc)
 		return rc;
+	if (e->type == VOTER_CHANGE && index > 1)
+		return members_apply(h, e, index, &h->reply);
 	if (e->type != VOTER_COMMAND)
 		return catalog_apply(h->catalog, index, NULL, &h->reply);
 	rc = msg_decode_body(e->data, e->len, &op);
@@ -203,7 +205,7 @@ nsec_t hint_tick(struct hint *h, nsec_t now)
 		leader_transfer_if_full(h);
 	next = MIN(next, reserve_tick(h, now));
 	if (!voter_may_vote(h->voter))
-		next = MIN(next, proof_tick(&h->proof, &h->voter_config, now, hint_send, h));
+		next = MIN(next, proof_tick(&h->proof, h->voter, now, hint_send, h));
 	if (h->leader->elected) {
 		next = MIN(next, leases_tick(h, now));
 		next = MIN(next, lock_waits_tick(h, now));

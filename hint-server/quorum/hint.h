@@ -9,11 +9,11 @@
 #include "common/base/env.h"
 #include "common/disk/disk.h"
 #include "common/kv/kv.h"
-#include "common/topology/map.h"
+#include "common/topology/hint_list.h"
 #include "common/wire/msg.h"
 #include "hint-server/catalog/catalog.h"
 
-#define HINT_VOTERS_MAX 15
+#define HINT_VOTERS_MAX HINT_LIST_MAX
 
 struct hint;
 struct catalog;
@@ -23,7 +23,7 @@ struct hint_config {
 	server_id_t server;
 	uint64_t identity;             /* of its directory; 0: directories are not told apart (simulator) */
 	uint64_t cluster;
-	unsigned voters;
+	unsigned voters;               /* as configured: they count until the log records the members */
 	struct {
 		server_id_t id;
 		char addr[64];
@@ -76,6 +76,9 @@ bool hint_owns(struct hint *h, server_id_t server, uint64_t identity);
 void hint_rival(struct hint *h, const struct msg_hello *hello);
 /* A process was refused, since its release does not know the cluster's level. */
 void hint_too_old(struct hint *h, server_id_t server);
+/* The hint servers to be connected to, if they have changed since *serial, which begins at 0. Version 0: they
+ * are still those of the configuration. */
+bool hint_servers_since(const struct hint *h, unsigned *serial, struct hint_list *out);
 nsec_t hint_tick(struct hint *h, nsec_t now);
 /* The server is to stop. False while it transfers its leadership, for three seconds at most: ask again. */
 bool hint_retire(struct hint *h);
@@ -117,12 +120,32 @@ MUST_CHECK enum status hint_forget(struct hint *h, server_id_t server, bool *par
 /* On the leader: raises the cluster's level to the newest that this server knows, a moment after OK. EXISTS:
  * it is there. NOT_PERMITTED: *culprit runs an older release. BUSY: it has not been heard. NOT_LEADER. */
 MUST_CHECK enum status hint_raise_level(struct hint *h, server_id_t *culprit);
+/* What one hint server is to become. */
+struct vote_wish {
+	server_id_t id;
+	enum hint_goal goal;
+	const char *addr;              /* of one that is no member yet; may be NULL */
+};
+enum vote_answer {
+	VOTE_DONE,
+	VOTE_UNDER_WAY,                /* it is in the log, and any leader goes on with it */
+	VOTE_AGAIN,                    /* it is not in the log yet: repeat the order */
+	VOTE_REFUSED,
+	VOTE_NOT_LEADER,
+};
+#define VOTE_WHY_BYTES 320
+/* Orders the wishes as one change of the votes (jobs/votes.c), and tells how far that is; `why` gets a sentence
+ * on the refusal, or on what it waits for. May be repeated. An order that names a server of an unfinished
+ * change replaces that; any other is refused meanwhile. `watch`: it was under way, and is not ordered anew. */
+enum vote_answer hint_vote(struct hint *h, const struct vote_wish *wish, unsigned n, bool watch,
+                           char why[VOTE_WHY_BYTES]);
 void hint_stepdown(struct hint *h);         /* hands leadership to another voter, if there is one */
 /* Cluster status for `distcloud status`; complete only on the leader. A new object:
  * {"health": "healthy" or "degraded: what ...; ...", "leader": id, "term", "commit", "applied",
  *  "map", "level", "margin": how many more voters may fail, "warnings": [text],
  *  "refused": [{"id", "addr", "server_addr"}] those that came with the id of a server that ran,
- *  "votes": [{"id", "site", "vote": bool, "heard": bool, "full": bool, "new": its directory is, and
+ *  "votes": [{"id", "site", "vote": bool, "goal": "vote"|"no-vote"|"gone",
+ *            "heard": bool, "full": bool, "new": its directory is, and
  *            it does not vote yet, "copy": {"done", "total"}: bytes of the catalog that it has got;
  *            absent if it needs none, total 0 while the copy is made}],
  *  "sites": [{"id", "name"}],

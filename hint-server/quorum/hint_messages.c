@@ -2,6 +2,12 @@
 #include "common/wire/catalog_requests.h"
 #include "hint-server/quorum/entry.h"
 
+/* What a server was formatted with does not matter once the members are recorded: it gets a snapshot. */
+static uint64_t seed_that_matters(const struct hint *h)
+{
+	return voter_members(h->voter)->version ? 0 : h->seed;
+}
+
 static void recv_term_check(struct hint *h, const struct msg *m)
 {
 	struct msg r = {.type = MSG_TYPE_term_check_reply};
@@ -12,7 +18,9 @@ static void recv_term_check(struct hint *h, const struct msg *m)
 	r.term_check_reply.commit = h->leader->elected ? voter_last(h->voter) : voter_commit(h->voter);
 	r.term_check_reply.room = (uint8_t)reserve_of(h);
 	r.term_check_reply.unreached = voters_unreached(h);
-	r.term_check_reply.seed = h->seed;
+	r.term_check_reply.seed = seed_that_matters(h);
+	r.term_check_reply.origin = voter_origin(h->voter);
+	r.term_check_reply.proven = voter_may_vote(h->voter);
 	r.term_check_reply.wall = h->env->wall(h->env);
 	r.term_check_reply.addr = (struct span){(const uint8_t *)own, (uint32_t)strlen(own)};
 	r.term_check_reply.older_ms = grace_checked(h, &m->term_check);
@@ -22,9 +30,9 @@ static void recv_term_check(struct hint *h, const struct msg *m)
 static void recv_term_check_reply(struct hint *h, const struct msg *m)
 {
 	if (!voter_may_vote(h->voter)) {
-		if (proof_answer(&h->proof, &h->voter_config, h->voter, h->seed, m))
+		if (proof_answer(&h->proof, h->voter, seed_that_matters(h), m))
 			voter_prove(h->voter);
-		else if (proof_is_foreign(&h->proof, &h->voter_config))
+		else if (proof_is_foreign(&h->proof))
 			hint_fail(h, -EINVAL, "it was formatted with other [site] sections, session or shared "
 			          "than the others: empty its directory, and format it with the sections that "
 			          "distcloud site formatted prints");
@@ -103,7 +111,7 @@ static void recv_for_leader(struct hint *h, const struct msg *m)
 void hint_dispatch(struct hint *h, const struct msg *m)
 {
 	if (m->type >= MSG_TYPE_raft && m->type <= MSG_TYPE_snapshot_ack) {
-		if (m->dst == h->config.server && voters_find(h, m->src))
+		if (m->dst == h->config.server && members_admit(h, m))
 			recv_from_voter(h, m);
 	} else if (m->type == MSG_TYPE_link_check) {
 		if (voters_find(h, m->src))

@@ -8,7 +8,8 @@
 
 /* Set before this voter takes part: from then on it must have its log. The value names the voters, since two
  * different lists could have a majority each. The log's first entry has them as well, but is trimmed some
- * day. A snapshot from another voter contains the same key and value. */
+ * day. A snapshot from another voter contains the same key and value. It counts until the catalog has the
+ * members. */
 static const char used_key[] = "\xff" "quorum.used";
 static const char seed_key[] = "\xff" "quorum.seed"; /* a hash of what the first catalog was made of */
 
@@ -56,8 +57,9 @@ static bool used_with(struct hint *h)
 	uint8_t bytes[VOTERS_ENCODED_BYTES];
 
 	h->fresh = kv_get(h->kv, key, &value) != 0;
-	voters = voters_encode(h, bytes);
-	return h->fresh || (value.len == voters.len && memcmp(value.p, voters.p, voters.len) == 0);
+	voters = members_encode_configured(h, bytes);
+	return h->fresh || h->node.members.applied.version ||
+	       (value.len == voters.len && memcmp(value.p, voters.p, voters.len) == 0);
 }
 
 static int put_alone(struct kv *kv, struct kv_span key, struct kv_span value)
@@ -79,7 +81,7 @@ static int mark_used(struct hint *h)
 	uint8_t bytes[VOTERS_ENCODED_BYTES];
 
 	return put_alone(h->kv, (struct kv_span){used_key, sizeof(used_key) - 1},
-	                 voters_encode(h, bytes));
+	                 members_encode_configured(h, bytes));
 }
 
 static uint64_t seed_of(struct kv *kv)
@@ -96,7 +98,7 @@ static void on_loaded(void *ctx, int rc)
 	if (rc == 0 && h->fresh)
 		rc = mark_used(h);
 	if (rc == 0)
-		rc = voter_start(h->voter, h->node.batch.applied_durable);
+		rc = voter_start(h->voter, h->node.batch.applied_durable, &h->node.members.applied);
 	if (rc)
 		hint_fail(h, rc, voter_why(h->voter)[0] ? voter_why(h->voter)
 		                                        : "the catalog's store failed");
@@ -118,6 +120,12 @@ static void on_wants_snapshot(void *ctx, server_id_t peer, uint64_t index)
 	struct hint *h = ctx;
 
 	snapshots_start(h->snapshots, peer, voter_term(h->voter), index);
+}
+
+static void on_members(void *ctx)
+{
+	members_follow(ctx);
+	grace_members_changed(ctx);
 }
 
 static void set_defaults(struct hint_config *c)
@@ -148,13 +156,10 @@ static void set_defaults(struct hint_config *c)
 		c->log_bytes = RLOG_BYTES;
 }
 
-static void voter_settings(struct hint *h)
+static void voter_settings(struct hint *h, struct voter_config *v)
 {
-	struct voter_config *v = &h->voter_config;
-
 	v->self = h->config.server;
-	FOR_EACH_VOTER(h, peer)
-		v->peer[v->peers++] = (struct voter_peer){peer->id, peer->vote};
+	members_configured(h, &v->first);
 	v->election_ms = (unsigned)(h->config.election_timeout / NSEC_MSEC);
 	v->heartbeat_ms = MIN(HEARTBEAT_MS, MAX(v->election_ms / 5, 1));
 	v->log = (struct rlog_config){
@@ -191,12 +196,13 @@ int hint_new(struct hint **out, struct env *env, struct disk *disk, struct kv *k
              const struct hint_config *c, const char **why)
 {
 	static const struct voter_ops voter_ops = {
-		on_loaded, hint_progress, hint_send, on_wants_snapshot, copies_install, on_failed,
+		on_loaded, hint_progress, hint_send, on_wants_snapshot, copies_install, on_failed, on_members,
 	};
+	struct voter_config voter_config;
 	struct hint *h;
 	int rc;
 
-	if (!voters_config_ok(c, why))
+	if (!members_config_ok(c, why))
 		return -EINVAL;
 	h = mem_new(sizeof(*h));
 	h->env = env;
@@ -224,17 +230,19 @@ int hint_new(struct hint **out, struct env *env, struct disk *disk, struct kv *k
 	level_follow(h);
 	catalog_set_watch(h->catalog, &watch, h);
 	commit_init(h);
+	members_open(h);
 	h->seed = seed_of(kv);
 	if (!used_with(h)) {
 		*why = "the [hint] sections name other voters than those this cluster was formatted with";
 		hint_free(h);
 		return -EINVAL;
 	}
+	h->proof.self = c->server;
 	h->proof.round = env->random(env) >> 1; /* random, so that no answer to an earlier process fits */
-	voter_settings(h);
+	voter_settings(h, &voter_config);
 	h->snapshots = snapshots_new(env, &copies_out_ops, h);
 	h->incoming = incoming_new(env, h->config.snapshot_dir, &copies_in_ops, h);
-	rc = voter_open(&h->voter, env, disk, &h->voter_config, &voter_ops, h);
+	rc = voter_open(&h->voter, env, disk, &voter_config, &voter_ops, h);
 	if (rc) {
 		*why = "the voter's log cannot be opened";
 		hint_free(h);

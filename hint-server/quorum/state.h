@@ -42,7 +42,6 @@ struct hint {
 	struct hint_config config;
 	struct catalog *catalog;
 	struct voter *voter;
-	struct voter_config voter_config;
 	struct snapshots *snapshots;
 	struct incoming *incoming;
 	uint64_t seed;                  /* hash of what its catalog was formatted with; 0: unknown */

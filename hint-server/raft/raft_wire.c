@@ -2,6 +2,7 @@
 
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
+#include "hint-server/raft/raft_change.h"
 
 #define FORMAT 1
 #define ENTRY_HEAD 13 /* term u64, type u8, length u32 */
@@ -115,10 +116,14 @@ static bool in_bool(struct cursor *c)
 	return v == 1;
 }
 
-static bool entry_type_known(unsigned type, uint64_t index)
+/* Everybody has made entry 1 for itself, so libraft never reads one that was sent. */
+static bool entry_known(unsigned type, uint64_t index, uint64_t term, struct span bytes)
 {
-	/* The configuration is entry 1, the same everywhere; it does not change by messages. */
-	return type == RAFT_COMMAND || type == RAFT_BARRIER || (type == RAFT_CHANGE && index == 1);
+	struct hint_list list;
+
+	if (type != RAFT_CHANGE)
+		return type == RAFT_COMMAND || type == RAFT_BARRIER;
+	return index == 1 ? term == 1 : raft_change_decode(bytes, index, &list) == 0;
 }
 
 static uint64_t in_term(struct cursor *c)
@@ -149,7 +154,7 @@ static bool entries_ok(struct cursor c, const struct raft_append_entries *a, siz
 		struct span s = cursor_span(&c);
 
 		if (c.bad || t == 0 || t < term || t > a->term || s.len == 0 ||
-		    !entry_type_known(type, a->prev_log_index + 1 + i))
+		    !entry_known(type, a->prev_log_index + 1 + i, t, s))
 			return false;
 		term = t;
 		*data_bytes += s.len;

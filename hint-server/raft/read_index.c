@@ -3,12 +3,26 @@
 #define RESEND (100 * NSEC_MSEC)
 #define CLOCKS_AGREE 0.9 /* a peer's clock may run faster by so much (P3's margin) */
 
-void read_index_reset(struct read_index *r, uint64_t term, const struct voter_config *c)
+void read_index_reset(struct read_index *r, uint64_t term)
 {
 	*r = (struct read_index){.term = term};
-	for (unsigned i = 0; i < c->peers; i++)
-		if (c->peer[i].vote && c->peer[i].id != c->self)
-			r->peer[r->peers++].id = c->peer[i].id;
+}
+
+void read_index_members(struct read_index *r, server_id_t self, const struct hint_list *members)
+{
+	const struct read_index old = *r;
+
+	r->peers = 0;
+	FOR_EACH_HINT(members, e) {
+		if (!e->vote || e->id == self)
+			continue;
+		r->peer[r->peers] = (struct read_peer){.id = e->id};
+		for (unsigned i = 0; i < old.peers; i++)
+			if (old.peer[i].id == e->id)
+				r->peer[r->peers] = old.peer[i];
+		r->peers++;
+	}
+	r->resend_at = 0;
 }
 
 uint64_t read_index_join(struct read_index *r)

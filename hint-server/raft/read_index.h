@@ -29,7 +29,9 @@ struct read_index {
 };
 
 /* This server leads in a new term: rounds of older ones do not count. */
-void read_index_reset(struct read_index *r, uint64_t term, const struct voter_config *c);
+void read_index_reset(struct read_index *r, uint64_t term);
+/* From now on a majority of these counts, also for the rounds under way. */
+void read_index_members(struct read_index *r, server_id_t self, const struct hint_list *members);
 /* The round a request that arrives now has to wait for. */
 uint64_t read_index_join(struct read_index *r);
 /* Sends what is due; `send` gets a complete message but for src. */

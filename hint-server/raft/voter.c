@@ -6,7 +6,7 @@
 #include <assert.h>
 #include <stdio.h>
 
-static_assert(VOTER_COMMAND == RAFT_COMMAND, "entry types are libraft's");
+static_assert(VOTER_COMMAND == RAFT_COMMAND && VOTER_CHANGE == RAFT_CHANGE, "entry types are libraft's");
 
 raft_time voter_now(const struct voter *v)
 {
@@ -34,30 +34,6 @@ bool voter_running(const struct voter *v)
 	return v->running;
 }
 
-const struct voter_peer *voter_find_peer(const struct voter *v, uint64_t id)
-{
-	for (unsigned i = 0; i < v->config.peers; i++)
-		if (v->config.peer[i].id == id)
-			return &v->config.peer[i];
-	return NULL;
-}
-
-unsigned voter_votes(const struct voter *v)
-{
-	unsigned n = 0;
-
-	for (unsigned i = 0; i < v->config.peers; i++)
-		n += v->config.peer[i].vote;
-	return n;
-}
-
-bool voter_has_vote(const struct voter *v, server_id_t id)
-{
-	const struct voter_peer *p = voter_find_peer(v, id);
-
-	return p && p->vote;
-}
-
 /* --- carrying out an update --- */
 
 static void store_entries(struct voter *v, const struct raft_update *u)
@@ -69,6 +45,7 @@ static void store_entries(struct voter *v, const struct raft_update *u)
 
 		rlog_append(v->log, u->entries.index + i, e->term, (uint8_t)e->type, e->buf.base,
 		            (uint32_t)e->buf.len);
+		voter_members_stored(v, u->entries.index + i);
 	}
 	raft_free(batch);
 }
@@ -106,7 +83,7 @@ int voter_step(struct voter *v, struct raft_event *e)
 	if (rc == 0)
 		carry_out(v, &u);
 	v->stepping = false;
-	return rc;
+	return rc ? rc : voter_members_stepped(v);
 }
 
 void voter_tell(struct voter *v)
@@ -148,11 +125,12 @@ static void install_go_on(struct voter *v)
 	v->installing = false;
 	e.persisted_snapshot.metadata = v->incoming;
 	e.persisted_snapshot.last = true;
+	voter_members_reset(v, &v->installed, &e.persisted_snapshot.metadata);
 	if (voter_step(v, &e))
 		voter_fail(v, ERR_CORRUPT, "raft refused an installed snapshot");
 }
 
-void voter_installed(struct voter *v, int rc)
+void voter_installed(struct voter *v, int rc, const struct hint_list *members)
 {
 	if (v->failed)
 		return;
@@ -161,6 +139,7 @@ void voter_installed(struct voter *v, int rc)
 		return;
 	}
 	v->replaced = true;
+	v->installed = *members;
 	install_go_on(v);
 	voter_tell(v);
 }
@@ -228,6 +207,21 @@ static nsec_t timeout_due(const struct voter *v)
 	return MAX(due, (nsec_t)v->patient_until * NSEC_MSEC);
 }
 
+/* True while a sole voter that has lost its term must not take the lead again. */
+static bool sole_waits(struct voter *v)
+{
+	if (v->raft.state != RAFT_FOLLOWER || !voter_is_sole(v))
+		return false;
+	if (v->sole_term != v->raft.current_term) {
+		voter_raise_sole_term(v);
+		v->raft.current_term = v->sole_term;
+		v->raft.voted_for = v->config.self;
+		v->raft.follower_state.current_leader.id = 0;
+		v->raft.follower_state.match = 0;
+	}
+	return rlog_vote_durable(v->log) < v->vote_needed;
+}
+
 nsec_t voter_tick(struct voter *v, nsec_t now)
 {
 	struct raft_event e = {.type = RAFT_TIMEOUT};
@@ -237,7 +231,7 @@ nsec_t voter_tick(struct voter *v, nsec_t now)
 	if (!voter_may_vote(v))
 		return now + v->config.heartbeat_ms * NSEC_MSEC; /* it is never a candidate */
 	voter_stand_soon(v);
-	if (now >= timeout_due(v)) {
+	if (now >= timeout_due(v) && !sole_waits(v)) {
 		v->timed_out_at = now;
 		v->yielded = false;
 		if (voter_step(v, &e))
@@ -249,14 +243,28 @@ nsec_t voter_tick(struct voter *v, nsec_t now)
 	return MAX(timeout_due(v), now + NSEC_MSEC);
 }
 
+bool voter_append(struct voter *v, struct raft_entry *entries, unsigned n)
+{
+	struct raft_event e = {.type = RAFT_SUBMIT, .submit = {entries, n}};
+	int rc;
+
+	/* Makes libraft send to a follower that was idle. Otherwise that would get the entry only with the
+	 * next heartbeat. */
+	raft_set_heartbeat_timeout(&v->raft, 0);
+	rc = voter_step(v, &e);
+	raft_set_heartbeat_timeout(&v->raft, v->config.heartbeat_ms);
+	if (rc)
+		raft_free(entries[0].batch);
+	return rc == 0;
+}
+
 uint64_t voter_submit(struct voter *v, unsigned n, const struct span *command)
 {
-	struct raft_event e = {.type = RAFT_SUBMIT};
 	struct raft_entry *entries;
 	uint64_t first = rlog_last(v->log) + 1;
 	size_t bytes = 0;
 	uint8_t *batch;
-	int rc;
+	bool appended;
 
 	if (!voter_leads(v) || n == 0)
 		return 0;
@@ -273,30 +281,20 @@ uint64_t voter_submit(struct voter *v, unsigned n, const struct span *command)
 		memcpy(batch, command[i].p, command[i].len);
 		batch += command[i].len;
 	}
-	e.submit.entries = entries;
-	e.submit.n = n;
-	/* Makes libraft send to a follower that was idle. Otherwise that would get the entry only with the
-	 * next heartbeat. */
-	raft_set_heartbeat_timeout(&v->raft, 0);
-	rc = voter_step(v, &e);
-	raft_set_heartbeat_timeout(&v->raft, v->config.heartbeat_ms);
-	if (rc)
-		raft_free(entries[0].batch);
+	appended = voter_append(v, entries, n);
 	mem_free(entries);
-	return rc ? 0 : first;
+	return appended ? first : 0;
 }
 
-void voter_checkpoint(struct voter *v, uint64_t index, unsigned trailing)
+/* libraft knows the committed members already, and ignores those of an index that is not newer. */
+static void checkpoint(struct voter *v, uint64_t index, unsigned trailing)
 {
 	struct raft_event e = {.type = RAFT_SNAPSHOT};
 
-	if (!v->running || v->installing || index <= v->raft.trail.snapshot.index)
-		return;
 	e.snapshot.metadata.index = index;
 	e.snapshot.metadata.term = rlog_term_of(v->log, index);
 	e.snapshot.metadata.configuration_index = 1;
 	e.snapshot.trailing = trailing;
-	voter_configuration(&v->config, &e.snapshot.metadata.configuration);
 	if (voter_step(v, &e)) {
 		voter_fail(v, ERR_CORRUPT, "raft refused a checkpoint");
 		return;
@@ -304,6 +302,18 @@ void voter_checkpoint(struct voter *v, uint64_t index, unsigned trailing)
 	if (v->raft.trail.offset > rlog_base(v->log))
 		rlog_trim(v->log, v->raft.trail.offset);
 	rlog_flush(v->log);
+}
+
+void voter_checkpoint(struct voter *v, uint64_t index, unsigned trailing)
+{
+	if (v->running && !v->installing && index > v->raft.trail.snapshot.index)
+		checkpoint(v, index, trailing);
+}
+
+void voter_trim_beginning(struct voter *v, uint64_t durable)
+{
+	if (v->running && !v->installing && !PLANTED(RAFT_BUG_OWN_BEGINNING))
+		checkpoint(v, durable, (unsigned)(durable - VOTER_BEGINNING));
 }
 
 void voter_release(struct voter *v, uint64_t index, unsigned trailing)
@@ -396,7 +406,7 @@ uint64_t voter_match(const struct voter *v, server_id_t peer)
 
 	if (!voter_leads(v) || raft_match_index(&v->raft, peer, &index))
 		return 0;
-	return voter_refills(v, peer) ? v->state[voter_find_peer(v, peer) - v->config.peer].has : index;
+	return voter_refills(v, peer) ? voter_peer(v, peer)->has : index;
 }
 
 struct rlog *voter_log(struct voter *v)

@@ -8,23 +8,22 @@
 #pragma once
 
 #include "common/base/env.h"
+#include "common/topology/hint_list.h"
 #include "common/wire/msg.h"
 #include "hint-server/raft/log.h"
 
 struct voter;
 
-#define VOTER_PEERS_MAX 15
+#define VOTER_PEERS_MAX HINT_LIST_MAX
 #define VOTER_COMMAND 1 /* rlog_entry.type of what voter_submit() appends */
-
-struct voter_peer {
-	server_id_t id;
-	bool vote;
-};
+#define VOTER_CHANGE 3  /* ... and voter_change() */
+/* A server that comes later must not replay the log: it was formatted with another entry 1 and another state
+ * machine. So once the members are recorded, the owner trims the log up to here, by voter_trim_beginning(). */
+#define VOTER_BEGINNING 2
 
 struct voter_config {
 	server_id_t self;
-	unsigned peers;              /* self included */
-	struct voter_peer peer[VOTER_PEERS_MAX];
+	struct hint_list first;      /* the members until the log records some; self included */
 	unsigned election_ms, heartbeat_ms;
 	struct rlog_config log;
 };
@@ -41,15 +40,17 @@ struct voter_ops {
 	 * applied meanwhile. voter_installed() follows, perhaps at once. */
 	void (*install)(void *ctx, uint64_t index, uint64_t term);
 	void (*failed)(void *ctx, int rc);  /* out of service; voter_why() */
+	/* voter_members() are others. Called in the middle of a step: it may only read. May be NULL. */
+	void (*members)(void *ctx);
 };
 
 /* 0 and later loaded(), or an error at once. */
 MUST_CHECK int voter_open(struct voter **out, struct env *env, struct disk *disk,
                           const struct voter_config *c, const struct voter_ops *ops, void *ctx);
 void voter_free(struct voter *v);
-/* After loaded(0): `applied` is durable in the state machine. ERR_CORRUPT: log and state machine do
- * not belong together. */
-MUST_CHECK int voter_start(struct voter *v, uint64_t applied);
+/* After loaded(0): `applied` is durable in the state machine, with these members (version 0: it has none).
+ * ERR_CORRUPT: log and state machine do not belong together. */
+MUST_CHECK int voter_start(struct voter *v, uint64_t applied, const struct hint_list *members);
 const char *voter_why(const struct voter *v);
 bool voter_running(const struct voter *v);
 
@@ -61,11 +62,13 @@ uint64_t voter_submit(struct voter *v, unsigned n, const struct span *command);
 void voter_snapshot_received(struct voter *v, server_id_t from, uint64_t leader_term,
                              uint64_t index, uint64_t term);
 bool voter_wants_install(const struct voter *v, uint64_t index, uint64_t term); /* not yet there */
-void voter_installed(struct voter *v, int rc);           /* not 0: it fails */
+/* rc not 0: it fails. `members`: as in voter_start(). */
+void voter_installed(struct voter *v, int rc, const struct hint_list *members);
 /* The state machine is durable up to `index`: entries before the last `trailing` go. */
 void voter_checkpoint(struct voter *v, uint64_t index, unsigned trailing);
 /* The same, but they only leave the file: followers can still get them. */
 void voter_release(struct voter *v, uint64_t index, unsigned trailing);
+void voter_trim_beginning(struct voter *v, uint64_t durable);
 /* The connection to the leader broke: a short random wait instead of the election timeout. A follower
  * alone in this wins no pre-vote, so it disturbs nobody. Tick again by voter_tick(). */
 void voter_leader_gone(struct voter *v);
@@ -79,8 +82,8 @@ void voter_resign(struct voter *v);                      /* gives it up, whoever
 
 bool voter_leads(const struct voter *v);
 server_id_t voter_leader(const struct voter *v);         /* 0: unknown */
-/* False: it has no vote, or must not use it yet (rejoin.h). It keeps a log and acknowledges entries all the
- * same. */
+/* False: its log is new, so it must not use a vote yet (rejoin.h). It keeps a log and acknowledges entries all
+ * the same. */
 bool voter_may_vote(const struct voter *v);
 void voter_prove(struct voter *v);
 uint64_t voter_term(const struct voter *v);
@@ -88,6 +91,13 @@ uint64_t voter_commit(const struct voter *v);
 uint64_t voter_applicable(const struct voter *v);        /* committed and durable here */
 uint64_t voter_last(const struct voter *v);
 uint64_t voter_match(const struct voter *v, server_id_t peer); /* leader only; 0 unknown */
-unsigned voter_votes(const struct voter *v);
-bool voter_has_vote(const struct voter *v, server_id_t id);
 struct rlog *voter_log(struct voter *v);
+
+/* --- members (voter_members.c) --- */
+/* Those of the last change in the log, committed or not. This server may be missing. */
+const struct hint_list *voter_members(const struct voter *v);
+uint64_t voter_origin(const struct voter *v);            /* of committed members; 0: none are known to be */
+/* Appends a change, as leader. It gives or takes one vote at most, but not the leader's; or it only appends
+ * servers without one, or only drops such. False: not yet; ask again when more is committed. */
+bool voter_change(struct voter *v, const struct hint_list *members);
+void voter_read_change(const struct rlog_entry *e, uint64_t index, struct hint_list *out); /* after entry 1 */

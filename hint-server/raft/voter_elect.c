@@ -63,9 +63,9 @@ void voter_resign(struct voter *v)
 	struct raft_message m = {.type = RAFT_APPEND_ENTRIES_RESULT, .server_address = ""};
 	struct raft_event e = {.type = RAFT_RECEIVE, .receive.message = &m};
 
-	for (unsigned i = 0; i < v->config.peers; i++)
-		if (v->config.peer[i].id != v->config.self)
-			m.server_id = v->config.peer[i].id;
+	FOR_EACH_HINT(&v->members, member)
+		if (member->id != v->config.self)
+			m.server_id = member->id;
 	if (!voter_leads(v) || !m.server_id)
 		return;
 	m.append_entries_result.term = v->raft.current_term + 1;

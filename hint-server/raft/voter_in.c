@@ -63,24 +63,54 @@ static bool out_of_place(const struct voter *v, const struct raft_message *m)
 	return false;
 }
 
+/* See VOTER_BEGINNING. The leader sends a snapshot once it has trimmed its log. */
+static bool builds_on_own_beginning(const struct voter *v, const struct msg *m, const struct raft_message *rm)
+{
+	return rm->type == RAFT_APPEND_ENTRIES && rm->append_entries.prev_log_index < VOTER_BEGINNING &&
+	       m->raft.origin && !voter_may_vote(v) && !PLANTED(RAFT_BUG_OWN_BEGINNING);
+}
+
+/* libraft refuses its vote unless its own log gives it one. But the candidate may have the entry that does, and
+ * need this very vote before it can pass that on. Candidates count only those who vote by their own log. */
+static int step_as_voter(struct voter *v, struct raft_event *e)
+{
+	struct raft_configuration *conf = &v->raft.configuration;
+	struct raft_server *self = NULL;
+	int rc;
+
+	for (unsigned i = 0; i < conf->n; i++)
+		if (conf->servers[i].id == v->config.self && conf->servers[i].role != RAFT_VOTER)
+			self = &conf->servers[i];
+	if (!self || PLANTED(RAFT_BUG_ROLE_DECIDES))
+		return voter_step(v, e);
+	self->role = RAFT_VOTER;
+	rc = voter_step(v, e); /* it changes no members, so `self` stays */
+	self->role = RAFT_STANDBY;
+	return rc;
+}
+
+/* The sender need not be a member: it may have become one while this server was away. */
 void voter_recv(struct voter *v, const struct msg *m)
 {
 	struct raft_message rm;
 	struct raft_event e = {.type = RAFT_RECEIVE};
+	struct peer_state *peer = voter_peer(v, m->src);
 	char address[16];
 	void *batch;
 	int rc;
 
-	if (!v->running || m->src == v->config.self || !voter_find_peer(v, m->src))
+	if (!v->running || m->src == v->config.self)
 		return;
 	if (raft_wire_decode(m->raft.bytes, m->src, &rm)) {
 		TRACE("voter.bad_message from", m->src, 0, 0, 0);
 		return;
 	}
-	v->state[voter_find_peer(v, m->src) - v->config.peer].heard = v->env->now(v->env);
-	if (rm.type == RAFT_APPEND_ENTRIES_RESULT)
+	if (peer)
+		peer->heard = v->env->now(v->env);
+	if (peer && rm.type == RAFT_APPEND_ENTRIES_RESULT)
 		voter_answered(v, &rm);
-	if (out_of_place(v, &rm) || too_much(v, &rm)) {
+	if (out_of_place(v, &rm) || too_much(v, &rm) || builds_on_own_beginning(v, m, &rm) ||
+	    (rm.type == RAFT_APPEND_ENTRIES && voter_members_arrive(v, &rm.append_entries))) {
 		raft_wire_free(&rm, true);
 		return;
 	}
@@ -96,7 +126,7 @@ void voter_recv(struct voter *v, const struct msg *m)
 		raft_free(batch);
 	e.receive.message = &rm;
 	v->outdated = rm.type == RAFT_APPEND_ENTRIES && rm.append_entries.term < v->raft.current_term;
-	rc = voter_step(v, &e);
+	rc = rm.type == RAFT_REQUEST_VOTE ? step_as_voter(v, &e) : voter_step(v, &e);
 	v->outdated = false;
 	if (rm.type == RAFT_APPEND_ENTRIES)
 		mem_free(rm.append_entries.entries);
@@ -128,9 +158,7 @@ void voter_snapshot_received(struct voter *v, server_id_t from, uint64_t leader_
 	m.install_snapshot.term = leader_term;
 	m.install_snapshot.last_index = index;
 	m.install_snapshot.last_term = term;
-	m.install_snapshot.conf_index = 1;
-	voter_configuration(&v->config, &m.install_snapshot.conf);
-	e.receive.message = &m;
+	e.receive.message = &m; /* without members: they are known once it is installed */
 	if (voter_step(v, &e))
 		voter_fail(v, ERR_CORRUPT, "raft refused a snapshot");
 	voter_tell(v);

@@ -12,6 +12,7 @@ static void transmit(struct voter *v, server_id_t to, const uint8_t *bytes, size
 	struct msg m = {.type = MSG_TYPE_raft, .src = v->config.self, .dst = to};
 
 	m.raft.bytes = (struct span){bytes, (uint32_t)len};
+	m.raft.origin = voter_origin(v);
 	v->ops->send(v->ctx, &m);
 }
 
@@ -61,7 +62,7 @@ static void post(struct voter *v, const struct raft_message *m)
  * once. */
 static bool spare_the_absent(struct voter *v, const struct raft_message *m)
 {
-	struct peer_state *p = &v->state[voter_find_peer(v, m->server_id) - v->config.peer];
+	struct peer_state *p = voter_peer(v, m->server_id);
 	nsec_t now = v->env->now(v->env);
 	bool away = !p->heard || now - p->heard > v->config.election_ms * NSEC_MSEC;
 
@@ -74,7 +75,8 @@ static bool spare_the_absent(struct voter *v, const struct raft_message *m)
 }
 
 /* One AppendEntries of libraft may hold more than a frame can: it becomes several, each complete
- * in itself. */
+ * in itself. A change of members begins one, since libraft (0.22.1) takes the index of a message's first new
+ * entry for that of the change. */
 void voter_post_append(struct voter *v, struct raft_message *m)
 {
 	struct raft_append_entries *a = &m->append_entries;
@@ -83,6 +85,8 @@ void voter_post_append(struct voter *v, struct raft_message *m)
 
 	if (spare_the_absent(v, m))
 		return;
+	while (left > 0 && voter_withholds(v, index + left, m->server_id))
+		left--;
 	do {
 		struct raft_entry *entries = mem_new_array(left + 1, sizeof(*entries));
 		size_t bytes = 0;
@@ -93,6 +97,8 @@ void voter_post_append(struct voter *v, struct raft_message *m)
 
 			CHECK(e);
 			if (n && bytes + e->len > APPEND_BYTES_MAX)
+				break;
+			if (n && e->type == RAFT_CHANGE && !PLANTED(RAFT_BUG_CHANGE_INSIDE))
 				break;
 			bytes += e->len;
 			entries[n] = (struct raft_entry){
@@ -126,8 +132,8 @@ void voter_post_all(struct voter *v, const struct raft_update *u)
 	for (unsigned i = 0; i < u->messages.n; i++) {
 		struct raft_message m = u->messages.batch[i];
 
-		if (!voter_find_peer(v, m.server_id))
-			continue; /* id 0: meant for a leader that is gone */
+		if (m.server_id == 0)
+			continue; /* meant for a leader that is gone */
 		/* libraft 0.22 does not set it there: a senseless number, and the leader would not take the
 		 * message, of which it needs the term to step down. */
 		if (m.type == RAFT_APPEND_ENTRIES_RESULT && v->outdated)

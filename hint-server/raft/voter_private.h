@@ -5,9 +5,12 @@
  * voter_elect.c  when it stands for election
  * voter_in.c     messages that arrive
  * voter_out.c    messages that leave, each when the vote it speaks for is durable
+ * voter_members.c who the members are
  * voter_refill.c entries for a follower that lost its log */
 #pragma once
 
+#include "hint-server/raft/bugs.h"
+#include "hint-server/raft/raft_change.h"
 #include "hint-server/raft/raft_wire.h"
 #include "hint-server/raft/voter.h"
 
@@ -41,6 +44,7 @@ struct voter {
 	uint64_t vote_needed;
 	uint64_t start_applied;
 	bool sole_start;         /* a sole voter waits for its raised term */
+	uint64_t sole_term;      /* the last that it has raised as a sole voter */
 	uint64_t commit_told;
 	unsigned short state_told;
 	uint64_t term_told;
@@ -49,13 +53,17 @@ struct voter {
 	unsigned refused, yields; /* without a leader: how often it tried again soon, and let others go first */
 	bool yielded;            /* in this pre-vote */
 	raft_time patient_until; /* not a candidate before this */
+	struct hint_list members;   /* in force */
+	struct hint_list committed; /* the same, or those before */
+	struct hint_list installed; /* of the state machine, at the start or when it was replaced */
 	struct peer_state {
+		server_id_t id;
 		nsec_t heard;    /* 0: never */
 		nsec_t sent;     /* entries */
 		uint64_t lost_in; /* our term in which it had lost entries that it had acknowledged, */
 		uint64_t has;     /* ... where its log ends now, */
 		nsec_t refilled;  /* ... and when it was last sent more */
-	} state[VOTER_PEERS_MAX];
+	} state[VOTER_PEERS_MAX]; /* one for each member */
 	struct outgoing *outbox;
 	unsigned outgoing;
 	char why[256];
@@ -64,8 +72,9 @@ struct voter {
 /* --- voter.c --- */
 raft_time voter_now(const struct voter *v); /* as libraft counts it */
 void voter_fail(struct voter *v, int rc, const char *why);
-const struct voter_peer *voter_find_peer(const struct voter *v, uint64_t id); /* NULL: none */
 MUST_CHECK int voter_step(struct voter *v, struct raft_event *e);
+/* Takes over the entries' memory. False: it does not lead, or hands over. */
+bool voter_append(struct voter *v, struct raft_entry *entries, unsigned n);
 /* Tells the owner what has changed since the last call. */
 void voter_tell(struct voter *v);
 extern const struct rlog_ops voter_log_ops;
@@ -76,10 +85,20 @@ void voter_refused(struct voter *v);    /* another voter refused it its vote */
 void voter_asked(struct voter *v, const struct raft_request_vote *asks); /* before libraft hears of it */
 bool voter_counts(const struct voter *v, const struct raft_request_vote_result *r);
 
+/* --- voter_members.c --- */
+struct peer_state *voter_peer(const struct voter *v, uint64_t id); /* NULL: it is no member */
+bool voter_is_sole(const struct voter *v);
+/* The members become those of the state machine; *meta gets them, for libraft. */
+void voter_members_reset(struct voter *v, const struct hint_list *applied, struct raft_snapshot_metadata *meta);
+void voter_members_stored(struct voter *v, uint64_t index);     /* the log has got this entry */
+MUST_CHECK int voter_members_stepped(struct voter *v);
+/* Before libraft gets the entries. */
+MUST_CHECK int voter_members_arrive(struct voter *v, const struct raft_append_entries *a);
+/* True if this entry and those behind it must not be sent to `to` yet. */
+bool voter_withholds(const struct voter *v, uint64_t index, uint64_t to);
+
 /* --- voter_start.c --- */
-/* Every voter starts from this configuration; addresses are ids, so that moving a server to
- * another address is no change of membership. */
-void voter_configuration(const struct voter_config *c, struct raft_configuration *out);
+void voter_raise_sole_term(struct voter *v);
 MUST_CHECK int voter_start_raft(struct voter *v);
 
 /* --- voter_refill.c --- */

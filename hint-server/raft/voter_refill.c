@@ -8,19 +8,13 @@
  *
  * Meanwhile libraft counts it as one that stores those entries. No harm: all that it acknowledged counted
  * already, and it helps to elect nobody before it has what the leader has (rejoin.h). */
-#include "hint-server/raft/bugs.h"
 #include "hint-server/raft/voter_private.h"
 
 #define ENTRIES_AT_ONCE 1024
 
-static struct peer_state *state_of(struct voter *v, uint64_t id)
-{
-	return &v->state[voter_find_peer(v, id) - v->config.peer];
-}
-
 bool voter_refills(const struct voter *v, uint64_t id)
 {
-	const struct peer_state *p = &v->state[voter_find_peer(v, id) - v->config.peer];
+	const struct peer_state *p = voter_peer(v, id);
 
 	return voter_leads(v) && p->lost_in == v->raft.current_term;
 }
@@ -38,7 +32,7 @@ static void send_from(struct voter *v, uint64_t id, uint64_t index, uint64_t ent
 
 void voter_refill(struct voter *v, uint64_t id, bool now)
 {
-	struct peer_state *p = state_of(v, id);
+	struct peer_state *p = voter_peer(v, id);
 	nsec_t time = v->env->now(v->env);
 	uint64_t base = rlog_base(v->log);
 
@@ -56,7 +50,7 @@ void voter_refill(struct voter *v, uint64_t id, bool now)
 void voter_answered(struct voter *v, const struct raft_message *m)
 {
 	const struct raft_append_entries_result *r = &m->append_entries_result;
-	struct peer_state *p = state_of(v, m->server_id);
+	struct peer_state *p = voter_peer(v, m->server_id);
 	bool refills = voter_refills(v, m->server_id);
 	uint64_t had = p->has;
 	raft_index match;

@@ -14,18 +14,6 @@
  * that is still on its way is not begun anew (snapshots_start()). */
 #define SNAPSHOT_TIMEOUT_MS 10000
 
-void voter_configuration(const struct voter_config *c, struct raft_configuration *out)
-{
-	char text[16];
-
-	raft_configuration_init(out);
-	for (unsigned i = 0; i < c->peers; i++) {
-		snprintf(text, sizeof(text), "%u", c->peer[i].id);
-		CHECK(raft_configuration_add(out, c->peer[i].id, text,
-		                             c->peer[i].vote ? RAFT_VOTER : RAFT_STANDBY) == 0);
-	}
-}
-
 static void no_trace(struct raft_tracer *t, int type, const void *info)
 {
 	(void)t;
@@ -37,19 +25,15 @@ int voter_open(struct voter **out, struct env *env, struct disk *disk, const str
                const struct voter_ops *ops, void *ctx)
 {
 	struct voter *v = mem_new(sizeof(*v));
-	struct raft_configuration conf;
-	struct raft_buffer first;
+	const struct raft_buffer first = raft_change_encode(&c->first);
 	struct rlog_config log = c->log;
 	int rc;
 
-	CHECK(voter_find_peer(&(struct voter){.config = *c}, c->self));
+	CHECK(c->first.version == 0 && hint_list_find(&c->first, c->self));
 	v->env = env;
 	v->config = *c;
 	v->ops = ops;
 	v->ctx = ctx;
-	voter_configuration(c, &conf);
-	CHECK(raft_configuration_encode(&conf, &first) == 0);
-	raft_configuration_close(&conf);
 	log.first = (struct span){first.base, (uint32_t)first.len};
 	log.first_type = RAFT_CHANGE;
 	rc = rlog_open(&v->log, disk, &log, &voter_log_ops, v);
@@ -62,19 +46,16 @@ int voter_open(struct voter **out, struct env *env, struct disk *disk, const str
 	return 0;
 }
 
-/* The log's entry with the members has to agree with the configuration file. */
+/* Until members are recorded, the log's first entry has to agree with the configuration file. */
 static bool members_match(const struct voter *v)
 {
 	const struct rlog_entry *e = rlog_get(v->log, 1);
-	struct raft_configuration conf;
 	struct raft_buffer want;
 	bool same;
 
-	if (!e)
+	if (!e || v->committed.version)
 		return true;
-	voter_configuration(&v->config, &conf);
-	CHECK(raft_configuration_encode(&conf, &want) == 0);
-	raft_configuration_close(&conf);
+	want = raft_change_encode(&v->config.first);
 	same = want.len == e->len && memcmp(want.base, e->data, e->len) == 0;
 	raft_free(want.base);
 	return same;
@@ -122,12 +103,15 @@ int voter_start_raft(struct voter *v)
 	if (v->start_applied > 0) {
 		meta.index = v->start_applied;
 		meta.term = rlog_term_of(v->log, meta.index);
-		voter_configuration(&v->config, &meta.configuration);
-		meta.configuration_index = 1;
+		raft_change_configuration(&v->installed, &meta.configuration);
+		meta.configuration_index = MAX(v->installed.version, 1);
 		e.start.metadata = &meta;
 	}
 	v->running = true;
+	if (!voter_may_vote(v))
+		v->raft.id = 0; /* or libraft would elect it, if an old list has it as the sole voter */
 	rc = voter_step(v, &e);
+	v->raft.id = v->config.self;
 	mem_free(entries);
 	if (rc)
 		voter_fail(v, ERR_CORRUPT, "raft refused the log");
@@ -149,10 +133,29 @@ static int settle_install(struct voter *v, uint64_t applied)
 	return 0;
 }
 
-int voter_start(struct voter *v, uint64_t applied)
+/* libraft lets a sole voter lead again in its old term. But leases and rounds are distinguished by the term,
+ * so it starts a new one. */
+void voter_raise_sole_term(struct voter *v)
+{
+	v->sole_term = rlog_term(v->log) + 1;
+	v->vote_needed = rlog_set_vote(v->log, v->sole_term, v->config.self);
+	rlog_flush(v->log);
+}
+
+/* The only voter of a cluster that has just been formatted has nobody to ask. */
+static bool needs_no_proof(const struct voter *v)
+{
+	if (PLANTED(RAFT_BUG_PROOF_BY_FILE) && !hint_list_has_vote(&v->config.first, v->config.self))
+		return true;
+	return v->members.version == 0 && voter_is_sole(v);
+}
+
+int voter_start(struct voter *v, uint64_t applied, const struct hint_list *members)
 {
 	const char *why = NULL;
 
+	voter_members_reset(v, members, NULL);
+	v->installed = v->members;
 	if (settle_install(v, applied) || applied < rlog_base(v->log))
 		why = "the catalog is older than the voter's log begins: one of the two was replaced";
 	else if (applied > rlog_last(v->log))
@@ -165,14 +168,13 @@ int voter_start(struct voter *v, uint64_t applied)
 		return ERR_CORRUPT;
 	}
 	v->start_applied = applied;
-	if (!voter_has_vote(v, v->config.self) || voter_votes(v) == 1)
-		rlog_prove(v->log); /* there is nobody else to ask, or nothing to prove */
-	if (voter_votes(v) == 1 && voter_has_vote(v, v->config.self)) {
-		/* libraft lets a sole voter lead again in its old term. But leases and rounds are
-		 * distinguished by the term, so it starts a new one. */
-		v->vote_needed = rlog_set_vote(v->log, rlog_term(v->log) + 1, v->config.self);
+	for (uint64_t index = applied + 1; index <= rlog_last(v->log); index++)
+		voter_members_stored(v, index);
+	if (needs_no_proof(v))
+		rlog_prove(v->log);
+	if (voter_is_sole(v) && voter_may_vote(v)) {
 		v->sole_start = true;
-		rlog_flush(v->log);
+		voter_raise_sole_term(v);
 		return 0;
 	}
 	rlog_flush(v->log);
@@ -184,8 +186,6 @@ void voter_free(struct voter *v)
 	if (!v)
 		return;
 	voter_outbox_free(v);
-	if (v->installing)
-		raft_configuration_close(&v->incoming.configuration);
 	if (v->inited)
 		raft_close(&v->raft, NULL);
 	rlog_close(v->log);

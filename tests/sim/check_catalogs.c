@@ -26,7 +26,7 @@ bool catalogs_settled(struct cluster *c)
 	uint64_t first = 0, index;
 
 	for (unsigned i = 0; i < c->nodes; i++) {
-		if (c->node[i].kind != SERVER_HINT)
+		if (c->node[i].kind != SERVER_HINT || c->node[i].later)
 			continue;
 		if (!applied(&c->node[i], &index) || (first && index != first))
 			return false;
@@ -44,7 +44,7 @@ void catalogs_tell(struct cluster *c, char *out, size_t size)
 		uint64_t index = 0;
 		bool up;
 
-		if (c->node[i].kind != SERVER_HINT)
+		if (c->node[i].kind != SERVER_HINT || c->node[i].later)
 			continue;
 		up = applied(&c->node[i], &index);
 		len += (size_t)snprintf(out + len, size - len, "%s%u at %" PRIu64 "%s", len ? ", " : "",
@@ -125,7 +125,7 @@ void catalogs_check(struct cluster *c)
 	for (unsigned i = 0; i < c->nodes; i++) {
 		struct node *n = &c->node[i];
 
-		if (n->kind != SERVER_HINT)
+		if (n->kind != SERVER_HINT || n->later)
 			continue;
 		if (catalog_check(hint_catalog(n->hint), why, sizeof(why)) < 0)
 			world_fail(&c->w, "catalog: voter %u: %s", n->id, why);

@@ -11,6 +11,11 @@ server_id_t cluster_hint_id(unsigned site)
 	return 100 * site + 1;
 }
 
+server_id_t cluster_spare_id(const struct cluster *c, unsigned i)
+{
+	return cluster_hint_id(1 + i % c->shape.sites) + 1 + i / c->shape.sites;
+}
+
 server_id_t cluster_core_id(unsigned site, unsigned i)
 {
 	return 100 * site + 11 + i;
@@ -76,6 +81,12 @@ static void init_nodes(struct cluster *c)
 		}
 		node_init(&c->node[c->nodes], c, cluster_access_id(s), SERVER_ACCESS, (uint16_t)s);
 	}
+	for (unsigned i = 0; i < c->shape.spares; i++) {
+		struct node *n = &c->node[c->nodes];
+
+		node_init(n, c, cluster_spare_id(c, i), SERVER_HINT, (uint16_t)(1 + i % c->shape.sites));
+		n->later = n->spare = true;
+	}
 	for (unsigned i = 0; i < c->nodes && c->shape.drift_ppm; i++)
 		node_set_clock_rate(&c->node[i], (int)random_below(&c->w.stream[STREAM_SHAPE],
 		                    2 * c->shape.drift_ppm) - (int)c->shape.drift_ppm);
@@ -92,7 +103,7 @@ void cluster_init(struct cluster *c, const struct shape *shape, enum world_traci
 {
 	memset(c, 0, sizeof(*c));
 	c->shape = *shape;
-	CHECK(shape->sites * (shape->cores_per_site + 2) <= NODES_MAX);
+	CHECK(shape->sites * (shape->cores_per_site + 2) + shape->spares <= NODES_MAX);
 	world_init(&c->w, shape->seed, tracing);
 	simnet_init(&c->net, c);
 	c->net.observe = observe;

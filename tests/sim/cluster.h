@@ -6,9 +6,11 @@
 #include "tests/sim/check_health.h"
 #include "tests/sim/check_level.h"
 #include "tests/sim/check_returns.h"
+#include "tests/sim/check_votes.h"
 #include "tests/sim/check_wire.h"
 #include "tests/sim/history.h"
 #include "tests/sim/simnet.h"
+#include "tests/sim/voting.h"
 
 struct client;
 
@@ -27,6 +29,7 @@ struct shape {
 	unsigned machines[SMALL_SITES]; /* ... on so many machines */
 	bool go_on;                  /* one of two data sites goes on alone */
 	unsigned hints;             /* voters; one per site, as many sites as that */
+	unsigned spares;            /* hint servers that come later, and are in nobody else's configuration */
 	unsigned clients;           /* per access server, of each kind below */
 	bool names, appends, locks; /* run these kinds of clients too */
 	nsec_t faults_for;          /* length of the first phase */
@@ -83,6 +86,8 @@ struct cluster {
 	struct check_fence fence;
 	struct check_level level;
 	struct check_health health;
+	struct check_votes votes;
+	struct voting voting;
 	struct check_returns returns;
 	struct node node[NODES_MAX];
 	unsigned nodes;
@@ -117,6 +122,7 @@ struct node *cluster_find(struct cluster *c, server_id_t id); /* NULL: no such s
 bool cluster_access_knows(const struct node *access, const struct node *core);
 
 server_id_t cluster_hint_id(unsigned site);
+server_id_t cluster_spare_id(const struct cluster *c, unsigned i); /* from 0; in one site after the other */
 server_id_t cluster_core_id(unsigned site, unsigned i);
 server_id_t cluster_access_id(unsigned site);
 

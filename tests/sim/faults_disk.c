@@ -135,7 +135,10 @@ void faults_fail_core(struct faults *f)
 
 void faults_fail_vote(struct faults *f)
 {
-	fail_next(f, cluster_find(f->c, cluster_hint_id(1 + (unsigned)draw(f, f->c->shape.hints))));
+	const unsigned hints = f->c->shape.hints, i = (unsigned)draw(f, hints + f->c->shape.spares);
+	const server_id_t id = i < hints ? cluster_hint_id(1 + i) : cluster_spare_id(f->c, i - hints);
+
+	fail_next(f, cluster_find(f->c, id));
 }
 
 /* What it acknowledged since its last answered heartbeat nobody could know of: for half a second

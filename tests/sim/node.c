@@ -319,6 +319,7 @@ void node_wipe(struct node *n)
 	free(n->image); /* the new disk's files take the place of what the disk remembers */
 	n->image = NULL;
 	n->seen = (struct catalog_seen){0};
+	n->hints = (struct hint_list){0};
 	n->blank = true;
 }
 
@@ -435,6 +436,8 @@ void node_format_soon(struct node *n)
 	node_event_at(n, n->c->w.now + 500 * NSEC_MSEC, ev);
 }
 
+static void follow_hints(struct node *n);
+
 void node_after(struct node *n)
 {
 	struct tick_event *t;
@@ -443,9 +446,11 @@ void node_after(struct node *n)
 	limit_ticks(n);
 	do {
 		keeper_after(n);
+		follow_hints(n);
 		due = call_tick(n);
 	} while (n->keeper.left);
 	check_catalog_accepted(n);
+	check_votes(n);
 	if (n->disk && node_disk_failed(n))
 		node_restart_soon(n);
 	if (due == NSEC_NEVER || !n->alive)
@@ -507,9 +512,11 @@ static void order_hints(struct node *n, struct session_config *out)
 	struct cluster *c = n->c;
 
 	out->hints = 0;
-	for (unsigned i = 0; i < c->nodes; i++) {
-		if (c->node[i].kind == SERVER_HINT && out->hints < SESSION_HINTS_MAX)
-			out->hint[out->hints++] = c->node[i].id;
+	for (const struct node *h = c->node; h < c->node + c->nodes; h++) {
+		const bool configured = h->kind == SERVER_HINT && !h->spare && !n->hints_told;
+
+		if ((configured || hint_list_find(&n->hints, h->id)) && out->hints < SESSION_HINTS_MAX)
+			out->hint[out->hints++] = h->id;
 	}
 	for (unsigned i = 1; i < out->hints; i++) {
 		for (unsigned k = i; k > 0; k--) {
@@ -522,6 +529,20 @@ static void order_hints(struct node *n, struct session_config *out)
 			out->hint[k] = a;
 		}
 	}
+}
+
+static void follow_hints(struct node *n)
+{
+	const struct hint_list *told = n->session ? session_hints(n->session) : NULL;
+	struct session_config config;
+
+	if (!told || !told->version || (n->hints_told && hint_list_tag(told) == hint_list_tag(&n->hints)))
+		return;
+	n->hints = *told;
+	n->hints_told = true;
+	order_hints(n, &config);
+	if (config.hints) /* a hostile peer names servers that do not exist */
+		session_set_hints(n->session, config.hints, config.hint);
 }
 
 void node_session_config(struct node *n, struct session_config *out)
@@ -539,5 +560,6 @@ void node_session_config(struct node *n, struct session_config *out)
 	else if (n->c->shape.small)
 		snprintf(out->machine, sizeof(out->machine), "machine%u",
 		         (n->id - cluster_core_id(n->site, 0)) % n->c->shape.machines[n->site - 1]);
+	n->hints_told = false;
 	order_hints(n, out);
 }

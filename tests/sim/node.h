@@ -8,6 +8,7 @@
 #include "common/base/env.h"
 #include "common/session/session.h"
 #include "common/stats/reporter.h"
+#include "common/topology/hint_list.h"
 #include "common/wire/msg.h"
 #include "tests/sim/sim_kv.h"
 #include "tests/sim/world.h"
@@ -38,6 +39,11 @@ struct node {
 	bool serving;              /* core: the store is open */
 	bool blank;                /* its disk is to be formatted at the next start */
 	bool later;                /* not bought yet: it does not start */
+	bool spare;                /* hint: it is in no configuration but its own */
+	bool knows_all;            /* hint: its configuration has the spares, too */
+	bool alone;                /* hint: it was formatted as a cluster of its own */
+	struct hint_list hints;    /* core, access: its file of them, */
+	bool hints_told;           /* ... which this process has got from the leader */
 	unsigned gib;              /* core: it tells of a disk larger by this */
 	uint32_t life;             /* grows with every start */
 	nsec_t paused_until;       /* SIGSTOP: its events wait, the clock does not */

@@ -11,15 +11,17 @@ void hint_configure(struct node *n, struct hint_config *out)
 	out->server = n->id;
 	out->cluster = CLUSTER_ID;
 	for (unsigned i = 0; i < c->nodes; i++) {
-		if (c->node[i].kind != SERVER_HINT)
+		if (c->node[i].kind != SERVER_HINT || (c->node[i].spare && !n->knows_all && i != n->index))
 			continue;
 		out->voter[out->voters].id = c->node[i].id;
-		out->voter[out->voters].vote = true;
+		out->voter[out->voters].vote = !c->node[i].spare || c->node[i].site % 2;
 		snprintf(out->voter[out->voters].addr, sizeof(out->voter[0].addr), "%s", c->node[i].addr);
 		out->voters++;
 	}
 	out->sites = c->shape.sites;
 	memcpy(out->site, c->site, c->shape.sites * sizeof(c->site[0]));
+	if (n->spare) /* nobody has told it what the cluster was formatted with */
+		out->site[0].name[0] = 'S';
 	out->session_timeout = c->shape.session_timeout;
 	out->margin = c->shape.session_timeout / 10;
 	out->shared_timeout = c->shape.shared_timeout;

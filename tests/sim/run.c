@@ -15,6 +15,7 @@
 #include "tests/sim/scenario.h"
 #include "tests/sim/shapes.h"
 #include "tests/sim/upgrader.h"
+#include "tests/sim/voting.h"
 
 #define START_MAX (20 * NSEC_SEC)
 #define CALM_DOWN_MAX (30 * NSEC_SEC)
@@ -40,6 +41,16 @@ static void shape_backups(struct shape *s, const struct run_options *o)
 	s->writing_site = o->seed % 3 ? 1 : 0;
 	s->think /= 4;
 	s->faults_for = o->until ? o->until : MAX(s->faults_for, 6 * NSEC_SEC);
+}
+
+static void shape_votes(struct shape *s, const struct run_options *o)
+{
+	if (o->scenario || o->upgrade || o->lasting || !(o->votes || (o->seed > 8000000 && o->seed % 5 == 2)))
+		return;
+	s->old_programs = false;
+	s->spares = 6;
+	s->hints = o->seed % 3 ? s->hints : 1;
+	s->faults_for += o->until ? 0 : 5 * NSEC_SEC;
 }
 
 void run_shape(struct shape *s, const struct run_options *o)
@@ -107,6 +118,7 @@ void run_shape(struct shape *s, const struct run_options *o)
 	s->rebalance_after = s->moves ? NSEC_SEC : 0;
 	shape_backups(s, o);
 	shapes_draw(s, o);
+	shape_votes(s, o);
 	if (o->lasting) { /* nothing else keeps a client waiting, and status has all its evidence */
 		s->old_programs = s->moves = s->added = s->lone_writers = false;
 		s->disk_left = s->full_sites = s->requests_max = 0;
@@ -277,11 +289,12 @@ static void random_run(struct cluster *c)
 	faults_start(&f, c, classes);
 	mover_start(c);
 	upgrader_start(c);
+	voting_start(c);
 	world_run(&c->w, c->w.now + c->shape.faults_for);
 	if (c->w.failed)
 		return;
 	faults_heal(&f);
-	if (upgrader_finish(c) && run_heal(c) && run_converge(c))
+	if (upgrader_finish(c) && voting_finish(c) && run_heal(c) && run_converge(c))
 		run_go_on(c);
 }
 
@@ -316,6 +329,7 @@ static void hostile_run(struct cluster *c)
 	c->net.hostile.permille = 1 + (unsigned)random_below(&c->w.stream[STREAM_FAULT], 200);
 	start_clients(c);
 	faults_start(&f, c, classes);
+	voting_start(c);
 	world_run(&c->w, c->w.now + c->shape.faults_for);
 	c->net.hostile.permille = 0;
 	faults_heal(&f);

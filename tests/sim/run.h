@@ -14,6 +14,7 @@ struct run_options {
 	bool backups;                /* every run has a site that reads without leases */
 	bool shapes;            /* every run has a small cluster (shapes.h) */
 	bool upgrade;                /* servers are upgraded, and the level is raised, under the faults */
+	bool votes;                  /* in every run the votes change, under the faults */
 	bool lasting;                /* faults that last, and what status says of them (lasting.h) */
 	bool hostile;                /* mad peers instead (hostile.h); only crashes fail */
 	enum world_tracing tracing;

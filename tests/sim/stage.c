@@ -72,7 +72,7 @@ void stage_end(struct cluster *c)
 		return;
 	n_rules = 0;
 	faults_heal(&f);
-	if (run_heal(c))
+	if (voting_finish(c) && run_heal(c))
 		run_converge(c);
 }
 
@@ -608,7 +608,7 @@ struct node *stage_leader(struct cluster *c)
 	for (unsigned i = 0; i < c->nodes; i++) {
 		struct hint_status s;
 
-		if (c->node[i].kind != SERVER_HINT || !c->node[i].alive)
+		if (c->node[i].kind != SERVER_HINT || !c->node[i].alive || c->node[i].alone)
 			continue;
 		hint_get_status(c->node[i].hint, &s);
 		if (s.leader && s.term > term) {

@@ -245,6 +245,7 @@ static const struct admin_verb verbs[] = {
 	{"cert-revoke", certs_run_revoke, LEVEL_TLS},
 	{"recover", run_recover, 0},
 	{"upgrade-finish", level_run_finish, 0},
+	{"vote", vote_run, LEVEL_VOTES},
 };
 
 /* --- orders --- */

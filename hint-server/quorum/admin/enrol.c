@@ -47,6 +47,7 @@ void hint_enrol(struct hint *h, const struct msg *m, uint32_t proven)
 	struct catalog_tls tls;
 	bool recorded;
 
+	voters_enrolled(h, m);
 	if (!certs_leads(h) || e->key.len != TLS_KEY_BYTES || e->machine.len >= TLS_MACHINE_BYTES)
 		return;
 	catalog_tls(h->catalog, &tls);

@@ -52,12 +52,19 @@ static void judge_voter(const struct hint *h, const struct hint_voter *v, json_t
 	struct problem p = {ABOUT_VOTES, .server = id};
 	uint64_t done, total;
 
-	if (!hint_is_there(h, v)) {
+	if (hint_is_foreign(h, v)) {
+		p.remedy = "stop it, empty its directory, write [hint] sections for the other hint servers "
+		           "into its configuration, and format it again";
+		health_add(list, &p, "hint server %u was formatted as a cluster of its own", id);
+	} else if (!hint_is_there(h, v)) {
 		p.remedy = "start it and see its log, or mend the network to its site; if its disk is lost, "
-		           "replace it";
+		           "replace it; if it is gone for good: distcloud vote move, or distcloud vote remove";
 		health_add(list, &p, "hint server %u is not heard", id);
 	} else if (hint_is_new(h, v)) {
-		p.remedy = "wait until it has the catalog";
+		p.remedy = v->vote && hint_list_votes(voter_members(h->voter)) == 2
+		                   ? "one of two votes does not come back by itself: run distcloud vote add "
+		                     "--no-vote with its id, then distcloud vote add"
+		                   : "wait until it has the catalog";
 		health_add(list, &p, "hint server %u has a new directory and no vote yet: replace no other one "
 		           "meanwhile", id);
 	} else if (reserve_full(h, v)) {
@@ -222,7 +229,12 @@ static void judge_servers(struct hint *h, json_t *list)
 static json_t *notices(const struct hint *h)
 {
 	json_t *list = json_array();
+	char why[VOTE_WHY_BYTES], text[TEXT_BYTES];
 
+	if (votes_wait(h, why)) {
+		snprintf(text, sizeof(text), "the votes are changing: %s", why);
+		json_array_append_new(list, admin_text(text));
+	}
 	if (catalog_level(h->catalog) < 26)
 		json_array_append_new(list, json_string("until the upgrade is finished, servers do not report "
 		                                        "hanging disks, blocked links or long waits"));

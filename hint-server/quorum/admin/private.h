@@ -57,6 +57,12 @@ bool hint_file_lost(struct hint *h, const struct catalog_inode *i);
 /* --- status.c --- */
 const char *hint_server_state(const struct hint *h, const struct catalog_server *s);
 
+/* --- vote.c --- */
+/* The verb "vote": {"servers": [{"id", "goal", "addr"}], "watch": bool}, as in hint_vote() -> {"state": "done"|
+ * "under-way"|"again", "waits": a sentence unless it is done, "voters": [id]}. */
+json_t *vote_run(void *ctx, const json_t *args, enum status *status);
+const char *vote_goal_name(enum hint_goal goal);
+
 /* --- upgrade.c --- */
 /* The verb "upgrade-finish" -> {"changed": bool, "level"}. */
 json_t *level_run_finish(void *ctx, const json_t *args, enum status *status);

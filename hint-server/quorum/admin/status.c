@@ -104,6 +104,7 @@ static void add_votes(const struct hint *h, json_t *root, json_t *warnings)
 		admin_put_text(o, "addr", v->addr);
 		admin_put_text(o, "site", hint_site_name(h, hint_voter_site(h, v)));
 		admin_put_bool(o, "vote", v->vote);
+		admin_put_text(o, "goal", vote_goal_name(v->goal));
 		admin_put_bool(o, "heard", here);
 		admin_put_bool(o, "full", reserve_full(h, v));
 		admin_put_bool(o, "new", hint_is_new(h, v));

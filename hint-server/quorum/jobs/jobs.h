@@ -1,5 +1,5 @@
-/* The leader's background work: repairs and moves that it gives out, files to delete, and the transfer of its
- * own leadership.
+/* The leader's background work: repairs and moves that it gives out, files to delete, changes of the votes, and
+ * the transfer of its own leadership.
  *
  * Owns h->jobs and h->leader->jobs, a struct for each job. Calls leases/, sessions/ and node/. All of it is
  * volatile: a new leader finds the work again in the catalog. A job runs from jobs_tick(), acts through
@@ -11,6 +11,7 @@
 #define REPAIRS_MAX 64                  /* files in one answer */
 #define MOVES_MAX 256
 #define REMOVED_MAX 1024
+#define ANY_SITE UINT16_MAX
 
 struct repairs {
 	struct repair_given *given;
@@ -91,6 +92,15 @@ struct verdict {
 	nsec_t not_before; /* of the next proposal */
 };
 
+struct votes {
+	struct hint_list ordered;       /* waits to be appended; n == 0: nothing does */
+	nsec_t ask_at;
+	uint64_t due, due_next;         /* entries that a server has if it keeps up: now, and from due_at on */
+	nsec_t due_at;
+	uint64_t version;               /* of the members, */
+	nsec_t version_since;           /* ... since this leader has seen it */
+};
+
 struct jobs_state {
 	struct {
 		nsec_t until;           /* it stops then, whoever leads; 0: it was not told to stop */
@@ -106,6 +116,7 @@ struct jobs_term {
 	struct placement placement;
 	struct stalled_log stalled;
 	struct verdict verdict;
+	struct votes votes;
 };
 
 /* --- jobs.c --- */
@@ -136,6 +147,11 @@ void orphans_clear(struct hint *h);
 void removed_files_add(struct hint *h, uint64_t ino);        /* called while the log is applied */
 void removed_files_tell(struct hint *h);
 
+/* --- votes.c --- */
+void votes_order(struct hint *h, const struct hint_list *with_goals);
+bool votes_wait(const struct hint *h, char why[VOTE_WHY_BYTES]); /* false: no change is under way */
+nsec_t votes_tick(struct hint *h, nsec_t now);
+
 /* --- leader_transfer.c --- */
 /* Transfers leadership to the best voter in `site` (0: in any) whose reserve is `worst` or better. Does
  * nothing if there is none. */
@@ -147,6 +163,7 @@ nsec_t stalled_log_tick(struct hint *h, nsec_t now);         /* watches the lead
 /* --- leader_placement.c, retire.c, verdict.c --- */
 void placement_begin(struct hint *h);
 void placement_count(struct hint *h, const struct msg *m);   /* a request of a session */
+void placement_give_up(struct hint *h);                      /* hands over soon, to any site */
 nsec_t placement_tick(struct hint *h, nsec_t now);
 nsec_t retire_tick(struct hint *h, nsec_t now);              /* on a leader that was told to stop */
 void verdict_tick(struct hint *h, nsec_t now);               /* needs no timer: it follows link_checks_tick() */

@@ -30,7 +30,8 @@ void placement_count(struct hint *h, const struct msg *m)
 		return;
 	via = voters_find(h, m->via) ? m->via : h->config.server;
 	while (f->asked[i].via && f->asked[i].via != via)
-		i++; /* there is a place for each voter */
+		if (++i == ARRAY_LEN(f->asked))
+			return; /* the members have changed in this window */
 	f->asked[i].via = via;
 	f->asked[i].changes++;
 	f->all++;
@@ -41,9 +42,12 @@ static uint64_t asked_in(const struct hint *h, uint16_t site)
 	const struct placement *f = &h->leader->jobs.placement;
 	uint64_t n = 0;
 
-	for (unsigned i = 0; i < ARRAY_LEN(f->asked) && f->asked[i].via; i++)
-		if (hint_voter_site(h, voters_find(h, f->asked[i].via)) == site)
+	for (unsigned i = 0; i < ARRAY_LEN(f->asked) && f->asked[i].via; i++) {
+		const struct hint_voter *v = voters_find(h, f->asked[i].via);
+
+		if (v && hint_voter_site(h, v) == site)
 			n += f->asked[i].changes;
+	}
 	return n;
 }
 
@@ -61,21 +65,27 @@ static uint16_t busiest(const struct hint *h)
 	return 0;
 }
 
+void placement_give_up(struct hint *h)
+{
+	if (h->leader->leases.drain.over_at || h->jobs.retire.until)
+		return;
+	h->leader->jobs.placement.to = ANY_SITE;
+	hint_wake(h, lease_drain_begin(h));
+}
+
 nsec_t placement_tick(struct hint *h, nsec_t now)
 {
 	struct placement *f = &h->leader->jobs.placement;
 	uint16_t site;
 
-	if (h->config.follow == NSEC_NEVER)
-		return NSEC_NEVER;
 	if (f->to && now < h->leader->leases.drain.over_at)
 		return h->leader->leases.drain.over_at;
 	if (f->to) {
-		leader_transfer(h, f->to, RESERVE_ENOUGH);
+		leader_transfer(h, f->to == ANY_SITE ? 0 : f->to, RESERVE_ENOUGH);
 		lease_drain_end(h);
 		f->to = 0;
 	}
-	if (h->leader->leases.drain.said)
+	if (h->config.follow == NSEC_NEVER || h->leader->leases.drain.said)
 		return NSEC_NEVER;
 	if (now < f->window_ends)
 		return f->all ? f->window_ends : NSEC_NEVER;
@@ -88,6 +98,7 @@ nsec_t placement_tick(struct hint *h, nsec_t now)
 	f->window_ends = now + WINDOW;
 	if (!site || site == hint_voter_site(h, voters_self(h)) ||
 	    now - f->since + WINDOW < h->config.follow ||
+	    !hint_list_arrived(voter_members(h->voter)) ||
 	    copies_needed(h)) /* another leader would begin them anew */
 		return NSEC_NEVER; /* until there are requests */
 	f->since = now; /* if nobody there can lead, it is not tried again at once */

@@ -28,6 +28,8 @@ bool leader_transfer_possible(const struct hint *h)
 
 static bool is_better(const struct hint *h, const struct hint_voter *v, const struct hint_voter *than)
 {
+	if (v->goal != than->goal && (v->goal == HINT_GOAL_VOTE || than->goal == HINT_GOAL_VOTE))
+		return v->goal == HINT_GOAL_VOTE;
 	if (v->reserve != than->reserve)
 		return v->reserve < than->reserve;
 	return voter_match(h->voter, v->id) > voter_match(h->voter, than->id);

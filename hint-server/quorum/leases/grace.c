@@ -7,6 +7,10 @@
  * A server that has confirmed nothing since it started may have done so just before. A leader confirms its
  * own term all the time.
  *
+ * When votes change, two majorities need not meet. But a chain of them does, each of which stored a change. So
+ * a server that receives a change counts that as confirming its term, and a leader changes no vote before it
+ * knows how long it has to wait.
+ *
  * After an election most of R is therefore over already. (That a session has heard of this leader ends
  * nothing sooner: its kernel relies on what it was told for as long as that was valid.)
  *
@@ -45,6 +49,12 @@ uint32_t grace_checked(struct hint *h, const struct msg_term_check *check)
 		h->leases.grace.over = MAX(h->leases.grace.over, check->term);
 	grace_confirm(h, voter_term(h->voter));
 	return (uint32_t)MIN((hint_now(h) - h->leases.grace.before) / NSEC_MSEC, (nsec_t)UINT32_MAX);
+}
+
+void grace_members_changed(struct hint *h)
+{
+	if (!PLANTED(HINT_BUG_CHANGE_NO_CONFIRM))
+		grace_confirm(h, voter_term(h->voter));
 }
 
 static nsec_t until(const struct hint *h, nsec_t confirmed)

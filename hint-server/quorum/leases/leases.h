@@ -134,6 +134,7 @@ void grace_start(struct hint *h);                        /* when this server sta
 /* A leader checks its term, and this server confirms its own. Returns how many ms ago it last confirmed an
  * earlier one. */
 uint32_t grace_checked(struct hint *h, const struct msg_term_check *check);
+void grace_members_changed(struct hint *h);
 void grace_won(struct hint *h);
 void grace_learn(struct hint *h);                        /* another voter has answered */
 

@@ -75,6 +75,8 @@ static int on_export(void *ctx, struct image *im)
 	struct hint *h = ctx;
 	int rc;
 
+	if (voter_origin(h->voter) && !members_durable(h))
+		return -EBUSY; /* its receiver may know none of them */
 	h->node.copies.exporting = im;
 	h->node.copies.exporting_from = h->node.batch.applied_durable;
 	rc = start(h, export, h, on_exported);
@@ -208,13 +210,14 @@ static void finish_install(struct hint *h)
 	if (rc == 0) {
 		node_take_times(h);
 		level_follow(h);
+		members_load(h);
 	}
 	incoming_drop(h->incoming);
 	h->node.copies.install.step = INSTALL_NONE;
 	h->node.batch.committing_bytes = 0;
 	h->node.batch.applied_durable = h->node.batch.checkpoint_at = index;
 	TRACE("hint.installed index rc", index, rc, 0, 0);
-	voter_installed(h->voter, rc);
+	voter_installed(h->voter, rc, &h->node.members.applied);
 }
 
 bool copies_needed(const struct hint *h)

@@ -151,12 +151,23 @@ static void keep_from(struct hint *h, uint64_t needed, bool half_full)
 		              trailing_min(h, h->node.batch.applied_durable));
 }
 
+static void trim_beginning(struct hint *h)
+{
+	if (!h->node.members.recorded_by || rlog_base(voter_log(h->voter)) >= VOTER_BEGINNING)
+		return;
+	if (!members_durable(h))
+		commit(h);
+	if (members_durable(h) && !h->node.failed)
+		voter_trim_beginning(h->voter, h->node.batch.applied_durable);
+}
+
 /* Trims the log up to what the catalog has made durable. */
 void checkpoint_if_due(struct hint *h)
 {
 	const uint64_t applied = catalog_applied(h->catalog);
 	uint64_t used, total, needed = snapshots_need(h->snapshots);
 
+	trim_beginning(h);
 	if (h->node.copies.exporting)
 		needed = h->node.copies.exporting_from;
 	if (PLANTED(HINT_BUG_TRIMS_NEEDED))

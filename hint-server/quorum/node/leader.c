@@ -21,7 +21,8 @@ void leader_begin(struct hint *h)
 	h->leader->ready_index = voter_last(h->voter);
 	/* Answers to questions of an earlier leader must not match those of this one: they are out of date. */
 	h->node.last_id = PLANTED(HINT_BUG_IDS_REPEAT) ? 0 : MAX(h->node.last_id, h->leader->term << 32);
-	read_index_reset(&h->leader->reads, h->leader->term, &h->voter_config);
+	read_index_reset(&h->leader->reads, h->leader->term);
+	leader_follow_members(h);
 	voters_lead(h);
 	TRACE("hint.leads term ready_index", h->leader->term, h->leader->ready_index, 0, 0);
 }
@@ -45,6 +46,11 @@ void leader_end(struct hint *h)
 }
 
 /* --- rounds --- */
+
+void leader_follow_members(struct hint *h)
+{
+	read_index_members(&h->leader->reads, h->config.server, voter_members(h->voter));
+}
 
 uint64_t leader_join_round(struct hint *h)
 {

@@ -9,7 +9,6 @@ void node_prepare(struct hint *h)
 {
 	h->node.wake_at = NSEC_NEVER;
 	h->leader = mem_new(sizeof(*h->leader));
-	voters_init(h);
 }
 
 void node_free(struct hint *h)

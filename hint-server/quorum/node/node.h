@@ -40,14 +40,18 @@ struct unreached {
 struct hint_voter {
 	server_id_t id;
 	bool vote;
+	enum hint_goal goal;
 	bool self;
-	char addr[64];                  /* as configured, or as it last reported */
+	char addr[64];                  /* as listed, or as it last reported */
 	uint64_t identity;              /* of its directory, as met; 0: none yet */
 	nsec_t heard;                   /* when it was heard last; 0: never */
 	nsec_t unproven;                /* when it last asked whether it may vote; 0: never */
+	nsec_t proven;                  /* when it last said that it may; 0: not so */
+	nsec_t foreign;                 /* when it was last heard with another origin; 0: never */
 	/* As last reported: */
 	uint8_t knows;                  /* the newest level that it speaks; 0: never heard */
 	enum reserve reserve;
+	enum { CA_KEY_UNKNOWN, CA_KEY_LACKS, CA_KEY_HAS } ca_key;
 	nsec_t clock_ahead;             /* its clock compared with ours */
 	struct unreached unreached;
 	/* The progress of its log, on the leader: */
@@ -58,8 +62,15 @@ struct hint_voter {
 
 struct voters {
 	unsigned n;
-	struct hint_voter row[HINT_VOTERS_MAX];
+	struct hint_voter row[HINT_VOTERS_MAX + 1]; /* the members in force, and this server if it is none */
 	nsec_t own_disk;                /* age of this server's oldest disk operation */
+};
+
+struct members {
+	struct hint_list applied;       /* the catalog's */
+	uint64_t recorded_by;           /* an index up to which the catalog has some; 0: it has none */
+	struct hint_list followed;      /* what the voter table was made of */
+	unsigned serial;                /* rises whenever hint_servers_since() has news */
 };
 
 #define FOR_EACH_VOTER(h, v) \
@@ -137,6 +148,7 @@ struct node_state {
 	enum retry retry;
 	uint64_t last_id;               /* of recalls, shared grants and questions: rises over all terms */
 	struct voters voters;
+	struct members members;
 	struct relay relay;
 	struct site_links links;
 	struct batch batch;
@@ -180,6 +192,7 @@ void leader_end(struct hint *h);           /* after the other rooms have dropped
 uint64_t leader_join_round(struct hint *h); /* the round that confirms what arrives now */
 bool leader_send_rounds(struct hint *h);   /* true: that has confirmed one */
 void leader_round_answered(struct hint *h, const struct msg *m);
+void leader_follow_members(struct hint *h);
 void leader_announce_drained(struct hint *h); /* tells all voters that this term's shared leases are over */
 
 /* --- propose.c: on the leader --- */
@@ -191,20 +204,38 @@ void proposals_submit(struct hint *h);     /* all that are queued, in few Raft s
 struct proposer proposal_applied(struct hint *h, uint64_t index);
 void proposals_drop(struct hint *h);       /* for leader_end() */
 
-/* --- voters.c: the only reader of config.voter[] --- */
-bool voters_config_ok(const struct hint_config *c, const char **why);
-void voters_init(struct hint *h);
-struct kv_span voters_encode(const struct hint *h, uint8_t out[VOTERS_ENCODED_BYTES]);
+/* --- members.c: the only reader of config.voter[] --- */
+bool members_config_ok(const struct hint_config *c, const char **why);
+void members_configured(const struct hint *h, struct hint_list *out);
+struct kv_span members_encode_configured(const struct hint *h, uint8_t out[VOTERS_ENCODED_BYTES]);
+void members_open(struct hint *h);                      /* the catalog is open */
+void members_load(struct hint *h);                      /* ... or was replaced */
+void members_follow(struct hint *h);                    /* the voter has others */
+MUST_CHECK int members_apply(struct hint *h, const struct rlog_entry *e, uint64_t index,
+                             struct catalog_reply *reply);
+/* For a server that has the list with that tag: the applied one if it is another, else nothing. */
+struct span members_tell(const struct hint *h, uint64_t tag, uint8_t out[HINT_LIST_BYTES_MAX]);
+bool members_durable(const struct hint *h);             /* a snapshot made now would have them */
+/* False: a message between hint servers is dropped. Its sender was removed, or is of another origin. */
+bool members_admit(struct hint *h, const struct msg *m);
+/* True, with a sentence, if the server must not connect. */
+bool members_refuse(struct hint *h, const struct msg_hello *hello, char *why, size_t size);
+
+/* --- voters.c --- */
+void voters_set(struct hint *h, const struct hint_list *before, const struct hint_list *now);
+void voters_enrolled(struct hint *h, const struct msg *m); /* any enrol */
+void voters_foreign(struct hint *h, server_id_t id);
 const struct hint_voter *voters_find(const struct hint *h, server_id_t id); /* NULL: it is no hint server */
 const struct hint_voter *voters_self(const struct hint *h);
 void voters_met(struct hint *h, const struct msg_hello *hello);
-void voters_heard(struct hint *h, const struct msg *m); /* any message of a voter */
+void voters_heard(struct hint *h, const struct msg *m); /* any message of a hint server */
 void voters_lead(struct hint *h);                       /* for leader_begin() */
 void voters_tick(struct hint *h, nsec_t now); /* needs no timer: Raft's heartbeats are frequent enough */
 server_id_t voters_unreached(const struct hint *h);     /* the first without a connection here; 0: none */
 bool hint_hears(const struct hint *h, const struct hint_voter *v);    /* it was heard lately */
 bool hint_is_there(const struct hint *h, const struct hint_voter *v); /* ... and is still connected */
 bool hint_is_new(const struct hint *h, const struct hint_voter *v);   /* new directory, no vote yet */
+bool hint_is_foreign(const struct hint *h, const struct hint_voter *v); /* formatted as another cluster */
 /* For how long it has failed to store in time what is committed; 0: not long enough to matter. */
 nsec_t hint_log_stuck(const struct hint *h, const struct hint_voter *v);
 nsec_t clock_ahead(const struct hint *h, uint64_t wall); /* how far `wall` is ahead of the clock here */

@@ -127,6 +127,8 @@ void relay_send(struct hint *h, const struct msg *m)
 
 	if (!out.src)
 		out.src = h->config.server;
+	if (out.type == MSG_TYPE_term_check)
+		out.term_check.origin = voter_origin(h->voter);
 	/* A server that is not connected here is reached through the neighbour that its last message came
 	 * from. */
 	if (r && !r->direct && r->via)
@@ -214,7 +216,8 @@ static void to_leader(struct hint *h, const struct msg *m)
 	server_id_t leader = h->voter ? voter_leader(h->voter) : 0;
 	struct msg out = *m;
 
-	if (voters_find(h, m->via)) { /* it has come through a hint server already */
+	/* It has come through a hint server already, which need not be known here. */
+	if (voters_find(h, m->via) || (m->via && m->via != m->src)) {
 		relay_refuse(h, m);
 		return;
 	}

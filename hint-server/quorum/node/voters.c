@@ -1,58 +1,41 @@
-/* The voter table: one row for each hint server, found by its id, with all that this server knows of it. The
- * configuration fills the table at the start; nothing else reads config.voter[]. */
-#include "common/base/bytes.h"
+/* The voter table: one row for each hint server, found by its id, with all that this server knows of it.
+ * members.c says who they are. */
 #include "hint-server/quorum/state.h"
 
 #define HEARD_WITHIN (1500 * NSEC_MSEC)
 #define NEW_WITHIN (400 * NSEC_MSEC) /* it asks every 100 ms (rejoin.c) */
 
-bool voters_config_ok(const struct hint_config *c, const char **why)
+static struct hint_voter new_row(const struct hint *h, const struct hint_entry *e)
 {
-	bool self = false;
-	unsigned votes = 0;
+	struct hint_voter v = {.id = e->id, .self = e->id == h->config.server};
 
-	for (unsigned i = 0; i < c->voters && i < HINT_VOTERS_MAX; i++) {
-		self |= c->voter[i].id == c->server;
-		votes += c->voter[i].vote;
-	}
-	*why = "the list of hint servers must name this server and at least one with a vote";
-	return self && votes > 0 && c->voters <= HINT_VOTERS_MAX;
+	v.knows = v.self ? h->env->levels.known : 0;
+	v.awaited_since = v.in_time_at = hint_now(h);
+	return v;
 }
 
-void voters_init(struct hint *h)
+/* What a server has reported as its address stands until the list has a newer one. */
+void voters_set(struct hint *h, const struct hint_list *before, const struct hint_list *now)
 {
-	struct voters *all = &h->node.voters;
+	struct voters all = {.own_disk = h->node.voters.own_disk};
 
-	for (; all->n < h->config.voters; all->n++) {
-		struct hint_voter *v = &all->row[all->n];
+	FOR_EACH_HINT(now, e) {
+		const struct hint_entry *was = hint_list_find(before, e->id);
+		const struct hint_voter *known = voters_find(h, e->id);
+		struct hint_voter *v = &all.row[all.n++];
 
-		v->id = h->config.voter[all->n].id;
-		v->vote = h->config.voter[all->n].vote;
-		v->self = v->id == h->config.server;
-		v->knows = v->self ? h->env->levels.known : 0;
-		memcpy(v->addr, h->config.voter[all->n].addr, sizeof(v->addr));
+		*v = known ? *known : new_row(h, e);
+		v->vote = e->vote;
+		v->goal = e->goal;
+		if (!known || (!v->self && was && strcmp(was->addr, e->addr) != 0))
+			memcpy(v->addr, e->addr, sizeof(v->addr));
 	}
-}
-
-/* Does not depend on their order in the configuration. */
-struct kv_span voters_encode(const struct hint *h, uint8_t out[VOTERS_ENCODED_BYTES])
-{
-	uint8_t *p = out;
-	server_id_t last = 0;
-
-	for (;;) {
-		const struct hint_voter *next = NULL;
-
-		FOR_EACH_VOTER(h, v)
-			if (v->id > last && (!next || v->id < next->id))
-				next = v;
-		if (!next)
-			return (struct kv_span){out, (size_t)(p - out)};
-		last = next->id;
-		put_u32le(p, last);
-		p[4] = next->vote;
-		p += VOTER_BYTES;
+	if (!hint_list_find(now, h->config.server)) {
+		all.row[all.n] = *voters_self(h);
+		all.row[all.n].vote = false;
+		all.row[all.n++].goal = HINT_GOAL_NO_VOTE;
 	}
+	h->node.voters = all;
 }
 
 const struct hint_voter *voters_find(const struct hint *h, server_id_t id)
@@ -75,6 +58,18 @@ static struct hint_voter *writable(struct hint *h, const struct hint_voter *v)
 
 /* --- what voters report --- */
 
+/* A voter that has moved is shown at its new address, and the leader records that. */
+static void take_address(struct hint_voter *v, struct span addr)
+{
+	if (v->self || addr.len == 0 || addr.len >= sizeof(v->addr))
+		return;
+	for (uint32_t i = 0; i < addr.len; i++)
+		if (addr.p[i] <= ' ' || addr.p[i] > '~')
+			return;
+	memcpy(v->addr, addr.p, addr.len);
+	v->addr[addr.len] = '\0';
+}
+
 /* The identity of a voter that is connected is known: a process that comes now is another, and is refused. */
 void voters_met(struct hint *h, const struct msg_hello *hello)
 {
@@ -85,21 +80,27 @@ void voters_met(struct hint *h, const struct msg_hello *hello)
 		return;
 	v = writable(h, known);
 	/* It has a new directory, and may be heard before it says so: the status is not healthy meanwhile. */
-	if (v->identity && v->identity != hello->identity)
+	if (v->identity && v->identity != hello->identity) {
 		v->unproven = hint_now(h);
+		v->proven = 0;
+	}
 	v->identity = hello->identity;
 }
 
-/* A voter that has moved is shown at its new address, though the configuration here has the old one. */
-static void take_address(struct hint_voter *v, struct span addr)
+void voters_enrolled(struct hint *h, const struct msg *m)
 {
-	if (addr.len == 0 || addr.len >= sizeof(v->addr))
-		return;
-	for (uint32_t i = 0; i < addr.len; i++)
-		if (addr.p[i] <= ' ' || addr.p[i] > '~')
-			return;
-	memcpy(v->addr, addr.p, addr.len);
-	v->addr[addr.len] = '\0';
+	const struct hint_voter *known = voters_find(h, m->src);
+
+	if (known)
+		writable(h, known)->ca_key = m->enrol.flags & ENROL_HAS_CA_KEY ? CA_KEY_HAS : CA_KEY_LACKS;
+}
+
+void voters_foreign(struct hint *h, server_id_t id)
+{
+	const struct hint_voter *known = voters_find(h, id);
+
+	if (known)
+		writable(h, known)->foreign = hint_now(h);
 }
 
 nsec_t clock_ahead(const struct hint *h, uint64_t wall)
@@ -109,9 +110,13 @@ nsec_t clock_ahead(const struct hint *h, uint64_t wall)
 
 void voters_heard(struct hint *h, const struct msg *m)
 {
-	struct hint_voter *v = writable(h, voters_find(h, m->src));
+	const struct hint_voter *known = voters_find(h, m->src);
 	const struct msg_term_check_reply *reply = &m->term_check_reply;
+	struct hint_voter *v;
 
+	if (!known)
+		return;
+	v = writable(h, known);
 	v->heard = hint_now(h);
 	if (!v->self)
 		v->knows = m->knows;
@@ -119,6 +124,9 @@ void voters_heard(struct hint *h, const struct msg *m)
 		v->unproven = hint_now(h); /* rejoin.c; every leader has a term */
 	if (m->type != MSG_TYPE_term_check_reply)
 		return;
+	v->proven = reply->proven ? hint_now(h) : 0;
+	if (v->proven && !v->vote)
+		v->unproven = 0; /* it may be promoted at once */
 	v->reserve = (enum reserve)MIN(reply->room, RESERVE_NONE);
 	v->unreached = unreached_after(h, v->unreached, reply->unreached);
 	v->clock_ahead = clock_ahead(h, reply->wall);
@@ -183,6 +191,11 @@ bool hint_is_there(const struct hint *h, const struct hint_voter *v)
 bool hint_is_new(const struct hint *h, const struct hint_voter *v)
 {
 	return v->unproven && hint_now(h) - v->unproven < NEW_WITHIN;
+}
+
+bool hint_is_foreign(const struct hint *h, const struct hint_voter *v)
+{
+	return v->foreign > v->heard && hint_now(h) - v->foreign < HEARD_WITHIN;
 }
 
 nsec_t hint_log_stuck(const struct hint *h, const struct hint_voter *v)

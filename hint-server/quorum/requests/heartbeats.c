@@ -16,7 +16,7 @@ struct queued_beat {                    /* a heartbeat that waits for its round 
 
 static void answer(struct hint *h, const struct queued_beat *b, enum status status, struct sess *s)
 {
-	uint8_t recalls[HEARTBEAT_RECALLS_MAX * RECALL_RECORD_BYTES];
+	uint8_t recalls[HEARTBEAT_RECALLS_MAX * RECALL_RECORD_BYTES], hints[HINT_LIST_BYTES_MAX];
 	struct msg m = {.type = MSG_TYPE_heartbeat_reply};
 	struct msg_heartbeat_reply *r = &m.heartbeat_reply;
 	struct msg to = {.src = b->from, .via = b->via, .id = b->id};
@@ -36,6 +36,7 @@ static void answer(struct hint *h, const struct queued_beat *b, enum status stat
 		r->session_ms = (uint32_t)(h->node.session_timeout / NSEC_MSEC);
 		r->shared_ms = (uint32_t)(promise / NSEC_MSEC);
 		r->recalls = (struct span){recalls, n * RECALL_RECORD_BYTES};
+		r->hints = members_tell(h, b->beat.hb.hints, hints);
 		sess_renew(h, s, b->beat.arrived);
 		leases_renew(h, s, b->beat.arrived);
 	}

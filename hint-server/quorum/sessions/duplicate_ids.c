@@ -212,6 +212,8 @@ enum hint_greeting hint_greeting(struct hint *h, const struct msg_hello *hello, 
 {
 	struct catalog_server s;
 
+	if (!h->node.failed && members_refuse(h, hello, why, size))
+		return HINT_GREETING_REFUSED;
 	if (hello->identity && !h->started)
 		voters_met(h, hello);
 	if (!hello->identity || !h->started || h->node.failed)

@@ -375,6 +375,8 @@ static void client_send(struct rig_client *c, struct msg *m)
 	if (!m->dst)
 		m->dst = SERVER_LEADER;
 	m->via = c->rig->node[c->at].id;
+	if (c->rig->config.first_level == WIRE_LEVEL_OLDEST)
+		m->level = WIRE_LEVEL_OLDEST;
 	(void)transmit(c->rig, c->id, m);
 }
 
@@ -628,6 +630,15 @@ uint16_t rig_lookup(struct rig *g, unsigned client, const char *name)
 	m.q_lookup.name = span_of(name);
 	r = rig_call(g, client, &m, 10 * NSEC_SEC);
 	return r ? r->r_status.status : STATUS_PENDING;
+}
+
+void rig_use_old_level(struct rig *g)
+{
+	g->config.first_level = WIRE_LEVEL_OLDEST;
+	for (unsigned i = 0; i < g->hints; i++) {
+		g->node[i].env.levels = levels_at_start(WIRE_LEVEL_OLDEST);
+		rig_wipe(g, i);
+	}
 }
 
 void rig_begin(struct rig *g, unsigned hints, unsigned clients, uint64_t seed, unsigned snapshot_entries)

@@ -319,7 +319,7 @@ Test(cluster, copies_the_catalog_only_once_for_a_lagging_voter)
 	cr_assert_gt(st.applied + 100, made);
 }
 
-/* Two lists would have a majority each. */
+/* Until the log records the members, two lists would have a majority each. */
 Test(cluster, refuses_other_voters_even_when_its_log_was_trimmed)
 {
 	struct hint_config c;
@@ -327,6 +327,7 @@ Test(cluster, refuses_other_voters_even_when_its_log_was_trimmed)
 	char name[32];
 
 	rig_init(&g, 3, 1, 3);
+	rig_use_old_level(&g);
 	g.config.snapshot_entries = 16;
 	for (unsigned i = 0; i < 3; i++)
 		rig_start(&g, i);
@@ -347,6 +348,24 @@ Test(cluster, refuses_other_voters_even_when_its_log_was_trimmed)
 	g.config.voter[2] = c.voter[0];
 	rig_start(&g, 0);
 	cr_assert_eq(rig_create(&g, 0, "last"), STATUS_OK);
+}
+
+Test(cluster, goes_by_the_recorded_voters_whatever_the_configuration_says)
+{
+	struct hint_status st;
+
+	rig_begin(&g, 3, 1, 3, 0);
+	rig_run(&g, NSEC_SEC);
+	for (unsigned i = 0; i < 3; i++)
+		rig_kill(&g, i);
+	g.config.voters = 1;
+	rig_start(&g, 0);
+	cr_assert_not(rig_until(&g, 3 * NSEC_SEC, rig_has_leader));
+	g.config.voters = 2;
+	rig_start(&g, 1);
+	cr_assert_eq(rig_create(&g, 0, "a"), STATUS_OK);
+	hint_get_status(g.node[0].hint, &st);
+	cr_assert_eq(st.voters, 3);
 }
 
 Test(cluster, goes_on_with_one_of_five_missing_two)

@@ -156,12 +156,32 @@ Test(disks, a_hint_server_stays_in_its_site_when_that_gets_another_network)
 }
 
 /* `site add` brought a site after the others were formatted; or somebody changed a time. */
-Test(disks, a_new_one_made_of_something_else_is_refused)
+Test(disks, a_new_one_made_of_something_else_gets_the_catalog)
+{
+	nsec_t session, shared;
+	unsigned fresh;
+
+	rig_begin(&g, 3, 1, 1, 0);
+	fresh = ((unsigned)rig_leader(&g) + 1) % 3;
+	g.config.shared_timeout = 700 * NSEC_MSEC;
+	replace(fresh);
+	rig_run(&g, 5 * NSEC_SEC);
+	cr_assert(votes(fresh));
+	hint_get_times(g.node[fresh].hint, &session, &shared);
+	cr_assert_neq(shared, 700 * NSEC_MSEC);
+}
+
+Test(disks, before_an_upgrade_it_is_refused)
 {
 	struct hint_status st;
 	unsigned fresh;
 
-	rig_begin(&g, 3, 1, 1, 0);
+	rig_init(&g, 3, 1, 1);
+	rig_use_old_level(&g);
+	for (unsigned i = 0; i < 3; i++)
+		rig_start(&g, i);
+	cr_assert(rig_until(&g, 10 * NSEC_SEC, rig_has_leader));
+	rig_open(&g, 0);
 	fresh = ((unsigned)rig_leader(&g) + 1) % 3;
 	g.config.shared_timeout = 700 * NSEC_MSEC;
 	replace(fresh);

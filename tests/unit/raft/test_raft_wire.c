@@ -4,6 +4,7 @@
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
 #include "common/base/random.h"
+#include "hint-server/raft/raft_change.h"
 #include "hint-server/raft/raft_wire.h"
 
 static struct raft_message out;
@@ -135,7 +136,7 @@ Test(raft_wire, refuses_entries_whose_terms_fall)
 	bytes = raft_wire_encode(&m, &len);
 	cr_assert_eq(raft_wire_decode((struct span){bytes, (uint32_t)len}, 7, &out), ERR_CORRUPT);
 	mem_free(bytes);
-	entries[1].type = RAFT_CHANGE; /* members do not change by messages */
+	entries[1].type = RAFT_CHANGE; /* without a list of members */
 	entries[1].term = 4;
 	bytes = raft_wire_encode(&m, &len);
 	cr_assert_eq(raft_wire_decode((struct span){bytes, (uint32_t)len}, 7, &out), ERR_CORRUPT);
@@ -164,4 +165,28 @@ Test(raft_wire, survives_random_bytes)
 		}
 	}
 	cr_assert_gt(good, 0, "the generator never made a valid message");
+}
+
+/* libraft would read a change without checking its bounds. */
+Test(raft_wire, a_change_with_any_other_byte_is_refused_or_has_another_list)
+{
+	struct hint_list list = {.origin = 9, .version = 7}, got;
+	struct raft_buffer buf;
+	uint8_t *p;
+
+	hint_list_add(&list, 1, true, "10.1.0.1:7200");
+	hint_list_add(&list, 2, false, "10.2.0.1:7200");
+	buf = raft_change_encode(&list);
+	p = buf.base;
+	cr_assert_eq(raft_change_decode((struct span){p, (uint32_t)buf.len}, 7, &got), 0);
+	cr_assert_str_eq(got.entry[1].addr, "10.2.0.1:7200");
+	cr_assert_neq(raft_change_decode((struct span){p, (uint32_t)buf.len}, 8, &got), 0, "at another index");
+	for (uint32_t i = 0; i < buf.len; i++) {
+		cr_assert_neq(raft_change_decode((struct span){p, i}, 7, &got), 0, "cut at %u", i);
+		p[i] ^= 1;
+		if (raft_change_decode((struct span){p, (uint32_t)buf.len}, 7, &got) == 0)
+			cr_assert(got.origin != 9 || memcmp(got.entry, list.entry, sizeof(got.entry)));
+		p[i] ^= 1;
+	}
+	raft_free(buf.base);
 }

@@ -18,12 +18,13 @@ static void on_send(void *ctx, const struct msg *m)
 
 static void begin(void)
 {
-	struct voter_config c = {.self = 1, .peers = 3};
+	struct hint_list members = {0};
 
 	for (unsigned i = 0; i < 3; i++)
-		c.peer[i] = (struct voter_peer){.id = i + 1, .vote = true};
+		hint_list_add(&members, i + 1, true, "");
 	sent = 0;
-	read_index_reset(&r, TERM, &c);
+	read_index_reset(&r, TERM);
+	read_index_members(&r, 1, &members);
 }
 
 TestSuite(read_index, .init = begin);
@@ -106,4 +107,16 @@ Test(read_index, one_answer_bounds_what_earlier_leaders_granted)
 	cr_assert_lt(since, 60 * NSEC_SEC);
 	cr_assert(read_index_older(&r, 70 * NSEC_SEC, &since));
 	cr_assert_eq(since, 70 * NSEC_SEC, "this server itself confirmed one later");
+}
+
+Test(read_index, a_round_under_way_needs_a_majority_of_the_new_members)
+{
+	struct hint_list members = {0};
+	uint64_t round = ask(NSEC_SEC);
+
+	for (unsigned i = 0; i < 4; i++)
+		hint_list_add(&members, i + 1, true, "");
+	read_index_members(&r, 1, &members);
+	cr_assert_not(answered(2, TERM, round, NSEC_SEC));
+	cr_assert(answered(4, TERM, round, NSEC_SEC));
 }

@@ -68,7 +68,7 @@ static void on_install(void *ctx, uint64_t index, uint64_t term)
 	(void)ctx;
 	(void)index;
 	(void)term;
-	voter_installed(v, 0);
+	voter_installed(v, 0, &(struct hint_list){0});
 }
 
 static void on_failed(void *ctx, int rc)
@@ -85,15 +85,15 @@ static void settle(void)
 static void setup(void)
 {
 	static const struct voter_ops ops = {on_loaded, on_progress, on_send, on_wants, on_install,
-	                                     on_failed};
+	                                     on_failed, NULL};
 	struct sim_disk_env disk_env = world_disk_env(&w);
-	struct voter_config c = {.self = 1, .peers = 5, .election_ms = 500, .heartbeat_ms = 50};
+	struct voter_config c = {.self = 1, .election_ms = 500, .heartbeat_ms = 50};
 
 	world_init(&w, 1, TRACING_OFF);
 	w.now = NSEC_SEC;
 	disk = sim_disk_new(1, 16 << 20, &disk_env);
 	for (unsigned i = 0; i < 5; i++)
-		c.peer[i] = (struct voter_peer){i + 1, true};
+		hint_list_add(&c.first, i + 1, true, "");
 	c.log = (struct rlog_config){.cluster = 1, .server = 1, .id = 3, .bytes = 1 << 20,
 	                             .fresh = true};
 	loaded = 1;
@@ -101,7 +101,7 @@ static void setup(void)
 	cr_assert_eq(voter_open(&v, &env, disk, &c, &ops, NULL), 0);
 	settle();
 	cr_assert_eq(loaded, 0);
-	cr_assert_eq(voter_start(v, 0), 0);
+	cr_assert_eq(voter_start(v, 0, &(struct hint_list){0}), 0);
 	cr_assert_not(voter_may_vote(v), "a new log proves nothing");
 	voter_prove(v);
 	settle();
@@ -295,9 +295,10 @@ Test(voter, skips_what_it_has_trimmed)
 	cr_assert_eq(voter_applicable(v), 11);
 }
 
-Test(voter, ignores_strangers)
+/* It may have become a member while this one was away. Whom to refuse is the owner's decision. */
+Test(voter, follows_a_leader_that_it_does_not_know)
 {
 	feed_entry(77, 5, 1, 1, 1);
-	cr_assert_eq(voter_term(v), 1);
-	cr_assert_eq(voter_last(v), 1);
+	cr_assert_eq(voter_leader(v), 77);
+	cr_assert_eq(accepted, 2);
 }
