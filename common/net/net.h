@@ -13,6 +13,7 @@
 
 struct net;
 struct keyring;
+struct reach_path;
 struct tls_name;
 
 struct net_config {
@@ -100,6 +101,8 @@ void net_get_secured(const struct net *n, struct net_secured *out);
  * overtake file data, and that of one file may overtake that of another (outbox.h). */
 MUST_CHECK int net_send(struct net *n, const struct msg *m);
 nsec_t net_rtt(const struct net *n, server_id_t peer); /* smoothed, quicker answers count more; 0: unknown */
+void net_get_path(const struct net *n, server_id_t peer, struct reach_path *out); /* zero: not connected */
+void net_limit_segments(struct net *n, unsigned bytes); /* TCP's, both ways, on what is dialed from now on */
 /* Somebody waits for the queued requests that change this file, at whatever peer. */
 void net_expedite(struct net *n, file_id_t file);
 /* net_position() right after net_send() names that message. net_on_its_way() is true until TCP has acknowledged

@@ -456,7 +456,7 @@ static void on_connect(uv_connect_t *req, int status)
 
 int conn_dial(struct conn *c, const struct sockaddr_storage *to)
 {
-	int rc = c->small ? stuck_dial_small(c, to->ss_family) : 0;
+	int rc = c->small || c->net->segment_bytes ? stuck_dial_small(c, to->ss_family) : 0;
 
 	if (rc == 0 && c->net->binds)
 		rc = uv_tcp_bind(&c->tcp, (const struct sockaddr *)&c->net->bind_addr, 0);

@@ -127,6 +127,7 @@ struct net {
 	char own_addr[NET_ADDR_MAX]; /* as sent to peers */
 	bool binds;
 	struct sockaddr_storage bind_addr;
+	unsigned segment_bytes; /* 0: as large as they get through */
 	struct net_ops ops;
 	void *ctx;
 	uv_timer_t timer;

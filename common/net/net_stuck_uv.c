@@ -7,6 +7,8 @@
  * to them. If these get stuck, too, the way was simply cut, and the next connection has full ones. */
 #include "common/net/net_internal.h"
 
+#include "common/net/reach_sys.h"
+
 #include <netinet/tcp.h>
 
 /* With all headers less than 1280 bytes, which every network has to carry (RFC 8200). They cost 1 % of a line
@@ -15,7 +17,8 @@
 
 int stuck_dial_small(struct conn *c, int family)
 {
-	int fd = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), bytes = SMALL_SEGMENT, rc;
+	int fd = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), rc;
+	const int bytes = c->net->segment_bytes ? (int)c->net->segment_bytes : SMALL_SEGMENT;
 
 	if (fd < 0)
 		return -errno;
@@ -25,6 +28,21 @@ int stuck_dial_small(struct conn *c, int family)
 	if (rc < 0)
 		close(fd);
 	return rc;
+}
+
+void net_limit_segments(struct net *n, unsigned bytes)
+{
+	n->segment_bytes = bytes;
+}
+
+void net_get_path(const struct net *n, server_id_t peer, struct reach_path *out)
+{
+	const struct peer *p = peer_find(n, peer);
+	int fd;
+
+	*out = (struct reach_path){0};
+	if (p && p->active && uv_fileno((const uv_handle_t *)&p->active->tcp, &fd) == 0)
+		reach_get_path(fd, out);
 }
 
 /* All zero if the kernel does not tell. */

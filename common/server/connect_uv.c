@@ -41,11 +41,22 @@ void server_env_init(struct server *s)
 
 /* --- messages --- */
 
-static void answer_admin(struct server *s, const struct msg *m)
+static bool is_question(const struct server *s, const struct msg *m)
+{
+	return m->dst == s->config.id &&
+	       (s->session || admin_find(s->ops->verbs, s->ops->n_verbs, m->admin.verb));
+}
+
+/* False if it is no question for this part. */
+static bool answer_admin(struct server *s, const struct msg *m)
 {
 	struct msg reply;
-	char *json = admin_answer(s->ops->verbs, s->ops->n_verbs, s, s->env.levels.cluster, m, &reply);
+	char *json = server_probe_answer(s, m, &reply);
 
+	if (!json && !is_question(s, m))
+		return false;
+	if (!json)
+		json = admin_answer(s->ops->verbs, s->ops->n_verbs, s, s->env.levels.cluster, m, &reply);
 	reply.src = s->config.id;
 	reply.dst = m->src;
 	reply.via = m->via;
@@ -53,12 +64,7 @@ static void answer_admin(struct server *s, const struct msg *m)
 	if (net_send(s->net, &reply) != 0)
 		log_debug("admin.lost", "the answer to %" PRIu32 " could not be sent", m->src);
 	free(json);
-}
-
-static bool is_question(const struct server *s, const struct msg *m)
-{
-	return m->type == MSG_TYPE_admin && m->dst == s->config.id &&
-	       (s->session || admin_find(s->ops->verbs, s->ops->n_verbs, m->admin.verb));
+	return true;
 }
 
 #define REFUSED_AGAIN (60 * NSEC_SEC) /* logged no more often; it asks three times a second */
@@ -136,10 +142,8 @@ static void on_recv(void *ctx, const struct msg *m)
 
 	if (s->net_stopping || server_keys_recv(s, m))
 		return;
-	if (is_question(s, m)) {
-		answer_admin(s, m);
+	if (m->type == MSG_TYPE_admin && answer_admin(s, m))
 		return;
-	}
 	if (m->type == MSG_TYPE_leaving_reply && m->dst == s->config.id) {
 		leave_answered(&s->leave, m);
 		return;

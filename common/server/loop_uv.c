@@ -156,6 +156,7 @@ int server_run(struct server *s)
 		s->ops->close(s);
 	server_keys_close(s);
 	leave_fini(&s->leave);
+	server_probes_close(s);
 	/* Stopping may take long and log a lot: this says that the end was intended. */
 	log_info("server.ended", "exit status %d, %" PRId64 " ms after it began to stop", (int)s->status,
 	         (clock_boottime() - s->stopping_since) / NSEC_MSEC);

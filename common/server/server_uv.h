@@ -8,6 +8,7 @@
  * hints_uv.c       which hint servers it connects to
  * state_dir_sys.c  the directory: made, locked, identified
  * admin.c          what `distcloud` may ask, answered in JSON
+ * probe_uv.c       its part in `distcloud check --network`
  * stats_uv.c       counters that all servers have
  * report_uv.c      ... and their part of the reports to the hint servers
  * turns_sys.c      how long the loop is busy at a time
@@ -42,6 +43,7 @@ enum exit_status { EXIT_STOPPED = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 
 struct server;
 struct server_keys;
+struct server_probes;
 struct tls_key;
 struct trust;
 
@@ -153,6 +155,7 @@ struct server {
 	bool session_was_valid;          /* at the last tick */
 	uint64_t fencings;               /* how often that has ended */
 	struct polling polling;
+	struct server_probes *probes;    /* NULL until the first one */
 	bool spare;                      /* the machine has a processor to spare for that */
 	nsec_t spare_known_until;
 	nsec_t started;
@@ -188,6 +191,10 @@ void server_poll(struct server *s);
 /* --- stats_uv.c --- */
 /* The verb "stats"; ctx is the server. */
 json_t *server_run_stats(void *ctx, const json_t *args, enum status *status);
+
+/* --- probe_uv.c --- */
+char *server_probe_answer(struct server *s, const struct msg *m, struct msg *reply); /* NULL: it is no probe */
+void server_probes_close(struct server *s);
 
 /* --- report_uv.c --- */
 void server_report_init(struct server *s);

@@ -7,6 +7,7 @@
 
 struct ask;
 struct keyring;
+struct reach_path;
 
 /* config_path is named when a server refuses the cluster. */
 MUST_CHECK int ask_new(struct ask **out, uint64_t cluster, const char *config_path,
@@ -27,6 +28,9 @@ MUST_CHECK int ask(struct ask *a, server_id_t via, const char *addr, server_id_t
  * longer than to the nearest, whichever of them is dead. */
 void ask_connect(struct ask *a, server_id_t server, const char *addr);
 bool ask_connected(struct ask *a, server_id_t server); /* connected to one of these by now, or refused by it */
+
+void ask_limit_segments(struct ask *a, unsigned bytes); /* these two: as in common/net/net.h */
+void ask_get_path(const struct ask *a, server_id_t server, struct reach_path *out);
 
 const char *ask_why(const struct ask *a);
 void ask_pause(struct ask *a, nsec_t time);

@@ -244,6 +244,16 @@ int ask(struct ask *a, server_id_t via, const char *addr, server_id_t dst, const
 	return a->reply ? 0 : -EBADMSG;
 }
 
+void ask_limit_segments(struct ask *a, unsigned bytes)
+{
+	net_limit_segments(a->net, bytes);
+}
+
+void ask_get_path(const struct ask *a, server_id_t server, struct reach_path *out)
+{
+	net_get_path(a->net, server, out);
+}
+
 const char *ask_why(const struct ask *a)
 {
 	return a->refused;

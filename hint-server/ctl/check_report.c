@@ -20,7 +20,7 @@ PRINTF(1, 0) static const char *escaped(const char *fmt, va_list ap)
 	return text_escape(out, sizeof(out), text);
 }
 
-PRINTF(2, 3) static void line(const struct report *r, const char *fmt, ...)
+void report_line(const struct report *r, const char *fmt, ...)
 {
 	va_list ap;
 
@@ -103,7 +103,7 @@ static void add_site(const struct report *r, json_t *o, const struct map_site *s
 		(void)json_array_append_new(prefixes, json_string(prefix));
 		len += (size_t)snprintf(all + len, sizeof(all) - len, " %s", prefix);
 	}
-	line(r, "site      %s, id %u:%s", site->name, site->id, all);
+	report_line(r, "site      %s, id %u:%s", site->name, site->id, all);
 }
 
 void report_cluster(struct report *r, const struct config *c)
@@ -113,7 +113,7 @@ void report_cluster(struct report *r, const struct config *c)
 	(void)json_object_set_new(o, "id", json_sprintf("%" PRIu64, c->cluster)); /* may have all 64 bits */
 	admin_put_text(o, "name", c->name);
 	(void)json_object_set_new(r->root, "cluster", o);
-	line(r, "cluster   %s, id %" PRIu64, c->name, c->cluster);
+	report_line(r, "cluster   %s, id %" PRIu64, c->name, c->cluster);
 	list = new_list(r->root, "sites");
 	for (unsigned i = 0; i < c->sites; i++)
 		add_site(r, new_entry(list), &c->site[i]);
@@ -126,8 +126,8 @@ void report_cluster(struct report *r, const struct config *c)
 		admin_put_text(o, "addr", h->addr);
 		admin_put_text(o, "site", h->site ? config_site_name(c, h->site) : "");
 		admin_put_bool(o, "vote", h->vote);
-		line(r, "hint      %" PRIu32 " at %s, in %s%s", h->id, h->addr, config_site_name(c, h->site),
-		     h->vote ? "" : ", without a vote");
+		report_line(r, "hint      %" PRIu32 " at %s, in %s%s", h->id, h->addr,
+		            config_site_name(c, h->site), h->vote ? "" : ", without a vote");
 	}
 	(void)new_list(r->root, "servers");
 }
@@ -150,13 +150,13 @@ static void add_server(struct report *r, const struct config *c, const char *nam
 void report_server(struct report *r, const struct config *c)
 {
 	add_server(r, c, "", r->path);
-	line(r, "server    %s %" PRIu32 " at %s, in %s", config_kind_name(c->kind), c->id, c->listen,
-	     config_site_name(c, c->own_site));
-	line(r, "directory %s", c->directory);
+	report_line(r, "server    %s %" PRIu32 " at %s, in %s", config_kind_name(c->kind), c->id, c->listen,
+	            config_site_name(c, c->own_site));
+	report_line(r, "directory %s", c->directory);
 	if (c->mount[0])
-		line(r, "mount     %s", c->mount);
+		report_line(r, "mount     %s", c->mount);
 	if (c->nfs)
-		line(r, "NFS       for %u networks", c->nfs_clients);
+		report_line(r, "NFS       for %u networks", c->nfs_clients);
 }
 
 void report_server_here(struct report *r, const struct config *c, const char *name, const char *file)
@@ -164,8 +164,8 @@ void report_server_here(struct report *r, const struct config *c, const char *na
 	const bool own_file = strcmp(file, r->path) != 0;
 
 	add_server(r, c, name, file);
-	line(r, "%-9s id %" PRIu32 ", listens on %s, %s %s%s%s%s", name, c->id, c->listen,
-	     c->kind != SERVER_ACCESS ? "data in" : c->mount[0] ? "mounts" : "serves",
-	     c->kind != SERVER_ACCESS ? c->directory : c->mount[0] ? c->mount : "NFS alone",
-	     own_file ? "; from " : "", own_file ? file : "", own_file ? " alone" : "");
+	report_line(r, "%-9s id %" PRIu32 ", listens on %s, %s %s%s%s%s", name, c->id, c->listen,
+	            c->kind != SERVER_ACCESS ? "data in" : c->mount[0] ? "mounts" : "serves",
+	            c->kind != SERVER_ACCESS ? c->directory : c->mount[0] ? c->mount : "NFS alone",
+	            own_file ? "; from " : "", own_file ? file : "", own_file ? " alone" : "");
 }

@@ -17,6 +17,7 @@ void report_begin(struct report *r, const char *path, bool json);
 /* Returns the exit code for the worst finding. */
 enum ctl_exit report_end(struct report *r);
 
+PRINTF(2, 3) void report_line(const struct report *r, const char *fmt, ...); /* unless it is JSON */
 /* A finding is said once, even if it holds for several servers of a machine. */
 PRINTF(3, 4) void report_say(struct report *r, enum report_level level, const char *fmt, ...);
 void report_cluster(struct report *r, const struct config *c); /* with its sites and hint servers */

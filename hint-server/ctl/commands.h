@@ -25,6 +25,7 @@ struct ctl {
 	bool finish;         /* upgrade */
 	bool no_vote;        /* vote add */
 	char **arguments;    /* all of the command's; NULL behind the last */
+	bool network;        /* check */
 	const char *since;   /* incidents; NULL: all */
 };
 

@@ -3,6 +3,7 @@
 
 #include "common/base/mem.h"
 #include "common/base/program.h"
+#include "hint-server/ctl/network.h"
 
 #include <getopt.h>
 #include <stdio.h>
@@ -48,6 +49,7 @@ static const char usage_text[] =
 	"  cert revoke ID     shut a server or an administrator out\n"
 	"  drill ...          rehearse disasters with real servers in networks of their own\n"
 	"  check [CONFIG]     what a configuration file says, and everything that is wrong with it\n"
+	"  check --network    ports, round trips, loss, MTU, clocks and disks, and the commits to expect\n"
 	"  format [SERVER]    make the directories of this machine's new servers, or of one (also: init)\n"
 	"\n";
 
@@ -124,9 +126,14 @@ static enum ctl_exit run_upgrade(struct ctl *c, const char *argument)
 	return ctl_upgrade(c);
 }
 
+static enum ctl_exit run(const struct command *command, struct ctl *c, const char *argument);
+
 static enum ctl_exit run_check(struct ctl *c, const char *argument)
 {
-	return ctl_check(argument ? argument : c->config_path, c->json);
+	if (argument)
+		c->config_path = argument;
+	return c->network ? run(&(struct command){.run = ctl_check_network}, c, NULL)
+	                  : ctl_check(c->config_path, c->json);
 }
 
 static enum ctl_exit run_format(struct ctl *c, const char *argument)
@@ -322,10 +329,15 @@ static const struct command commands[] = {
 	 "session ends. Refused for a hint server without which there would be no majority. Only distcloud\n"
 	 "cert issue lets it in again.\n"},
 	{{"check", NULL}, 1, 1, run_check,
-	 "usage: distcloud check [CONFIG]\n\n"
+	 "usage: distcloud check [--network] [CONFIG]\n\n"
 	 "Prints what the configuration file of a machine, of a server or of the cluster says, and everything\n"
 	 "that is wrong with it. Nothing is started or asked. Exit code 1 if something in it is probably a\n"
-	 "mistake, 2 if the file is refused.\n"},
+	 "mistake, 2 if the file is refused.\n"
+	 "\n"
+	 "With --network it tries the ports of core and hint servers in both directions instead, measures\n"
+	 "round trips, loss, MTU, clocks and the disks' sync latency, and says how often a database here can\n"
+	 "commit. This machine's servers need not run. Exit code 1 if something should be better, 2 if a port\n"
+	 "or a disk cannot be used.\n"},
 	{{"format", NULL}, 1, 1, run_format,
 	 "usage: distcloud format [SERVER]\n\n"
 	 "Makes the directories of this machine's core and hint servers, once, before their first start. If\n"
@@ -423,6 +435,7 @@ static bool parse_options(int argc, char **argv, struct ctl *c, bool *help, enum
 	static const struct option options[] = {
 		{"config", required_argument, NULL, 'c'}, {"json", no_argument, NULL, 'j'},
 		{"timeout", required_argument, NULL, 't'}, {"help", no_argument, NULL, 'h'},
+		{"network", no_argument, NULL, 'W'},
 		{"version", no_argument, NULL, 'V'}, {"accept-loss", no_argument, NULL, 'A'},
 		{"finish", no_argument, NULL, 'F'}, {"since", required_argument, NULL, 'S'},
 		{"alone", required_argument, NULL, 'O'}, {"prefer", required_argument, NULL, 'P'},
@@ -445,6 +458,9 @@ static bool parse_options(int argc, char **argv, struct ctl *c, bool *help, enum
 			        optarg);
 			*code = CTL_USAGE;
 			return false;
+		case 'W':
+			c->network = true;
+			break;
 		case 'A':
 			c->accept_loss = true;
 			break;
@@ -515,6 +531,8 @@ int main(int argc, char **argv)
 	if (argc != (int)(command->words + command->arguments) && !(local && argc == (int)command->words))
 		return (int)usage_error(argc < (int)(command->words + command->arguments) ?
 		                        "an argument is missing" : "an argument too many", command);
+	if (c.network && command->run != run_check)
+		return (int)usage_error("--network is for check", command);
 	if (c.accept_loss && command->run != ctl_file_recover)
 		return (int)usage_error("--accept-loss is for file recover", command);
 	if (c.less_safety && command->run != ctl_server_drain && command->run != ctl_site_remove)
