@@ -495,7 +495,7 @@ static void recv_heartbeat_reply(struct session *s, const struct msg *m)
 	}
 	if (r->status == STATUS_FENCED && r->term >= s->term) {
 		note_verdict(s, r, &n);
-		s->unanswered = n.hint == s->hint ? 0 : s->unanswered;
+		s->unanswered = n.via == session_via(s) ? 0 : s->unanswered;
 	}
 	if (r->status != STATUS_OK || r->term < s->term)
 		return;
