@@ -72,6 +72,7 @@ static int core_config(const struct config *c, struct hint_config *out, char *wh
 	for (unsigned i = 0; i < c->hints; i++) {
 		out->voter[i].id = c->hint[i].id;
 		out->voter[i].vote = c->hint[i].vote;
+		out->voter[i].site = c->hint[i].site_name[0] ? c->hint[i].site : 0;
 		snprintf(out->voter[i].addr, sizeof(out->voter[i].addr), "%s", c->hint[i].addr);
 	}
 	out->sites = c->sites;

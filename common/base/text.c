@@ -84,3 +84,21 @@ char *text_escape(char *out, size_t size, const char *string)
 {
 	return text_escape_bytes(out, size, string, strlen(string));
 }
+
+bool text_is_host_name(const char *text, size_t len)
+{
+	bool letter = false; /* in the last label */
+
+	for (size_t i = 0; i < len; i++) {
+		const char c = text[i];
+		const bool alpha = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
+
+		if (c == '.' && i > 0 && text[i - 1] != '.')
+			letter &= i == len - 1;
+		else if (alpha || (c >= '0' && c <= '9') || c == '-' || c == '_')
+			letter |= alpha;
+		else
+			return false;
+	}
+	return letter;
+}

@@ -2,14 +2,12 @@
 #include "common/config/parser.h"
 
 #define ACCESS_MEMORY_LEAST (128 * CONFIG_MiB)
-#define NO_SITE_OF_HINT \
-	"hint %u at %s lies in no site's prefixes: correct its address, or add its network to a [site]"
 
 static void check_sites(struct parser *p)
 {
 	for (unsigned i = 0; i < p->c->sites; i++)
-		if (p->c->site[i].id == 0 || p->c->site[i].prefixes == 0)
-			config_wrong(p, "site %s needs an id and prefixes", p->c->site[i].name);
+		if (p->c->site[i].id == 0)
+			config_wrong(p, "site %s needs an id", p->c->site[i].name);
 }
 
 static void check_hints(struct parser *p)
@@ -25,17 +23,14 @@ static void check_hints(struct parser *p)
 		for (unsigned j = 0; j < i && h->addr[0] != '\0'; j++)
 			if (strcmp(h->addr, c->hint[j].addr) == 0)
 				config_wrong(p, "hints %u and %u have the same address", c->hint[j].id, h->id);
-		h->site = map_site_of(c->site, c->sites, h->addr);
-		if (h->site == 0 && config_is_ip(h->addr))
-			config_doubt(p, NO_SITE_OF_HINT, h->id, h->addr);
+		config_place_hint(p, h);
 		votes += h->vote;
-		reached += config_is_ip(h->addr);
+		reached += config_is_address(h->addr);
 	}
 	if (c->hints == 0)
 		config_wrong(p, "no [hint ID] section: a cluster needs at least one hint server");
 	else if (reached == 0 && c->wrongs == wrongs)
-		config_wrong(p, "no hint server has an IP address, such as 127.1.0.1:7100: "
-		                "names are not looked up");
+		config_wrong(p, "no hint server has an IP address or a host name, such as 127.1.0.1:7100");
 	else if (votes == 0)
 		config_wrong(p, "no hint server has a vote: write vote = yes in its section");
 }
@@ -141,52 +136,20 @@ static void check_mount(struct parser *p)
 	config_wrong(p, "an access server needs mount, such as mount = /datastore, or nfs = yes");
 }
 
-/* An address that all servers of a machine share is named in the same words for each, so that `distcloud check`
- * can say it once. */
-static void no_site(struct parser *p)
-{
-	const struct config *c = p->c;
-	char host[ADDR_TEXT_MAX] = "";
-	uint16_t port;
-
-	if (c->address[0] == '\0' || config_split_address(c->listen, host, sizeof(host), &port) < 0 ||
-	    strcmp(host, c->address) != 0) {
-		config_wrong(p, "%s lies in no site's prefixes: correct the address, or add its network to a "
-		             "[site]", c->listen);
-		return;
-	}
-	p->line = p->address_line;
-	for (unsigned i = 0; i < c->hints && !p->line; i++)
-		if (config_split_address(c->hint[i].addr, host, sizeof(host), &port) == 0 &&
-		    strcmp(host, c->address) == 0) {
-			config_wrong(p, NO_SITE_OF_HINT, c->hint[i].id, c->hint[i].addr);
-			return;
-		}
-	config_wrong(p, "address %s lies in no site's prefixes: correct it, or add its network to a [site]",
-	             c->address);
-	p->line = 0;
-}
-
 static void check_server(struct parser *p)
 {
 	struct config *c = p->c;
-	bool listed = false;
+	struct config_hint *listed = NULL;
 
 	if (c->id == 0 || c->kind == 0 || c->listen[0] == '\0' || c->directory[0] == '\0') {
 		config_wrong(p, "[server] needs id, kind, listen and directory");
 		return;
 	}
-	c->own_site = map_site_of(c->site, c->sites, c->listen);
-	if (c->own_site == 0)
-		no_site(p);
+	for (unsigned i = 0; i < c->hints; i++)
+		if (c->hint[i].id == c->id)
+			listed = &c->hint[i];
+	config_place_server(p, c->kind == SERVER_HINT ? listed : NULL);
 	config_check_kinds(p);
-	for (unsigned i = 0; i < c->hints; i++) {
-		if (c->hint[i].id != c->id)
-			continue;
-		listed = true;
-		if (c->kind == SERVER_HINT && strcmp(c->hint[i].addr, c->listen) != 0)
-			config_wrong(p, "listen %s is not the address of [hint %u]", c->listen, c->id);
-	}
 	if (listed && c->kind != SERVER_HINT)
 		config_wrong(p, "id %u belongs to [hint %u]: use another one", c->id, c->id);
 	if (!listed && c->kind == SERVER_HINT)

@@ -61,13 +61,13 @@ int config_take_address(struct parser *p, const char *key, const char *value, ch
 	    !config_copy(out, ADDR_TEXT_MAX, value))
 		return config_wrong(p, "%s \"%s\": use ADDRESS:PORT, such as 127.1.0.1:%u", key,
 		                    value, example);
-	if (!config_is_ip(value) && p->section == SECTION_HINT)
-		config_doubt(p, "%s \"%s\" of hint %u leads nowhere: use its IP address, such as "
-		             "127.1.0.1:7100 or [fd00::1]:7100; names are not looked up", key, value,
-		             p->hint->id);
-	else if (!config_is_ip(value))
-		return config_wrong(p, "%s \"%s\": use an IP address, such as 127.1.0.1:%u or "
-		                    "[fd00::1]:%u; names are not looked up", key, value, example, example);
+	if (p->section == SECTION_HINT && !config_is_address(value))
+		config_doubt(p, "%s \"%s\" of hint %u leads nowhere: use its host name or IP address, such as "
+		             "127.1.0.1:7100 or [fd00::1]:7100", key, value, p->hint->id);
+	else if (p->section != SECTION_HINT && !config_is_ip(value))
+		return config_wrong(p, "%s \"%s\": use an IP address, such as 127.1.0.1:%u or [fd00::1]:%u%s",
+		                    key, value, example, example,
+		                    strcmp(key, "listen") == 0 ? "; a name belongs in advertise" : "");
 	return 1;
 }
 

@@ -9,11 +9,13 @@
  *   prefixes = 127.1.0.0/16 fd00:1::/32
  *
  *   [hint 18]            one section per hint server, by server id
- *   address = 127.1.0.8:7200
+ *   address = 127.1.0.8:7200  what others dial; it may have a name
  *   vote = yes
  *
  *   [machine]            the servers of this machine, in a line each: the file serves all of them
  *   address = 127.1.0.1  where they listen; unless given, where the hint server here does
+ *   advertise = st1      where others reach them, if that differs
+ *   site = hiroshima     unless it follows from the address
  *   hint = 18            its id, and behind it another place than /var/lib/distcloud/hint
  *   core = 11 /srv/disk1
  *   core2 = 12 /srv/disk2
@@ -43,13 +45,15 @@
 #define CONFIG_WRONGS_MAX 16
 #define CONFIG_HERE_MAX 32
 #define CONFIG_NAME_MAX 16
+#define CONFIG_SITE_NAME_MAX sizeof(((struct map_site *)0)->name)
 #define CONFIG_NFS_CLIENTS_MAX 64 /* also of http_clients */
 
 struct config_hint {
 	server_id_t id;
 	char addr[ADDR_TEXT_MAX];
 	bool vote;
-	uint16_t site; /* by its address; 0: none of the sites */
+	uint16_t site; /* by that name, or else by its address; 0: none of the sites */
+	char site_name[CONFIG_SITE_NAME_MAX];
 };
 
 /* Whose NFS calls count as those of nobody (uid 65534). */
@@ -62,6 +66,7 @@ struct config_here {
 	unsigned number;            /* 1 for "core" */
 	server_id_t id;
 	char path[200];             /* its directory, or where it mounts; "": not given */
+	char listen[ADDR_TEXT_MAX], advertise[ADDR_TEXT_MAX]; /* as far as this file says */
 	unsigned line;
 };
 
@@ -81,6 +86,7 @@ struct config {
 	/* [machine] */
 	char address[ADDR_TEXT_MAX]; /* without port */
 	char machine[MACHINE_NAME_MAX]; /* its name, also from [server]; "": the host name */
+	char machine_advertise[ADDR_TEXT_MAX], machine_site[CONFIG_SITE_NAME_MAX]; /* "": not given */
 	unsigned servers;
 	struct config_here here[CONFIG_HERE_MAX];
 
@@ -88,6 +94,7 @@ struct config {
 	server_id_t id;
 	enum server_kind kind;
 	char listen[ADDR_TEXT_MAX];
+	char advertise[ADDR_TEXT_MAX]; /* what others dial: listen, unless it is given */
 	char directory[CONFIG_PATH_MAX];
 	char mount[CONFIG_PATH_MAX];
 	char mount_options[64]; /* of ro,nosuid,nodev,noexec, each at most once */
@@ -100,7 +107,7 @@ struct config {
 	char http[ADDR_TEXT_MAX];   /* "": it serves none */
 	unsigned http_clients;
 	struct prefix http_client[CONFIG_NFS_CLIENTS_MAX];
-	uint16_t own_site; /* by the address it listens on */
+	uint16_t own_site; /* by its name, or by the address */
 	enum log_level log;
 	uint8_t block_shift;
 	bool fence_error;       /* on_fence = error, or wait:TIME */
@@ -149,6 +156,9 @@ void config_hints_by_distance(const struct config *c, uint16_t site,
 /* "127.1.0.1:7100" or "[fd00::1]:7100" -> address text without port. -EINVAL. It may be a name. */
 MUST_CHECK int config_split_address(const char *text, char *host, size_t host_size, uint16_t *port);
 bool config_is_ip(const char *text); /* the same text, and no name stands in it */
+bool config_is_name(const char *text);    /* a host name with a port */
+bool config_is_address(const char *text); /* one of the two */
+bool config_join_address(const char *host, unsigned port, char out[ADDR_TEXT_MAX]); /* false: too long */
 MUST_CHECK int config_parse_size(const char *text, uint64_t *out);
 MUST_CHECK int config_parse_duration(const char *text, nsec_t *out);
 #define CONFIG_AMOUNT_BYTES 32

@@ -29,12 +29,17 @@
 	OWN(SITE, prefixes, ANY, config_take_prefixes) \
 	OWN(HINT, address, ANY, config_take_hint_address) \
 	OWN(HINT, vote, ANY, config_take_vote) \
+	OWN(HINT, site, ANY, config_take_hint_site) \
 	OWN(MACHINE, name, ANY, config_take_machine_name) \
 	OWN(MACHINE, address, ANY, config_take_machine_address) /* its other lines name servers: machine.c */ \
+	OWN(MACHINE, advertise, ANY, config_take_machine_advertise) \
+	OWN(MACHINE, site, ANY, config_take_machine_site) \
 	/* --- all servers --- */ \
 	OWN(SERVER, id, ANY, config_take_server_id, .from_machine = true) \
 	OWN(SERVER, kind, ANY, config_take_kind, .from_machine = true) \
 	OWN(SERVER, listen, ANY, config_take_listen) \
+	OWN(SERVER, advertise, ANY, config_take_advertise) \
+	OWN(SERVER, site, ANY, config_take_server_site) \
 	OWN(SERVER, directory, ANY, config_take_directory) \
 	OWN(SERVER, log, ANY, config_take_log) \
 	/* access: limit of the whole process; core, hint: budget of bulk buffers */ \

@@ -28,24 +28,19 @@ int config_parse_name(const char *name, enum server_kind *kind, unsigned *number
 	return -EINVAL;
 }
 
-/* Adds a port to an address; IPv6 gets brackets. */
-static void with_port(char out[ADDR_TEXT_MAX + 8], const char *address, unsigned port)
-{
-	snprintf(out, ADDR_TEXT_MAX + 8, strchr(address, ':') ? "[%s]:%u" : "%s:%u", address, port);
-}
-
 int config_take_machine_address(struct parser *p, const char *value)
 {
-	char text[ADDR_TEXT_MAX + 8];
+	char text[ADDR_TEXT_MAX] = "";
 
 	if (config_copy(p->c->address, ADDR_TEXT_MAX - 8, value)) {
-		with_port(text, value, 1);
+		(void)config_join_address(value, 1, text);
 		p->address_line = p->line;
 		if (config_is_ip(text))
 			return 1;
 	}
 	p->c->address[0] = '\0';
-	return config_wrong(p, "address \"%s\": use the IP address of this machine, without a port", value);
+	return config_wrong(p, "address \"%s\": use the IP address of this machine, without a port%s", value,
+	                    config_is_name(text) ? "; a name belongs in advertise" : "");
 }
 
 int config_take_machine_name(struct parser *p, const char *value)
@@ -117,6 +112,21 @@ static const struct config_hint *find_hint(const struct config *c, server_id_t i
 	return NULL;
 }
 
+void config_note_addresses(struct parser *p, const char *key)
+{
+	if (strcmp(key, "listen") == 0)
+		(void)config_copy(p->here->listen, ADDR_TEXT_MAX, p->value);
+	if (strcmp(key, "advertise") == 0)
+		(void)config_copy(p->here->advertise, ADDR_TEXT_MAX, p->value);
+}
+
+/* True if the address in its [hint] section is not where it listens. */
+static bool is_reached_elsewhere(const struct config *c, const struct config_here *here,
+                                 const struct config_hint *hint)
+{
+	return c->machine_advertise[0] || here->advertise[0] || config_is_name(hint->addr);
+}
+
 /* Lines must agree with [hint] sections. The machine's address may be that of its hint server. */
 static void check_machine(struct parser *p)
 {
@@ -134,7 +144,7 @@ static void check_machine(struct parser *p)
 		else if (here->kind != SERVER_HINT && hint)
 			config_wrong(p, "%s has id %u, which belongs to [hint %u]: use another one",
 			             here->name, here->id, here->id);
-		else if (hint && c->address[0] == '\0')
+		else if (hint && c->address[0] == '\0' && !is_reached_elsewhere(c, here, hint))
 			(void)!config_split_address(hint->addr, c->address, sizeof(c->address), &port);
 	}
 	p->line = p->machine_line;
@@ -143,11 +153,34 @@ static void check_machine(struct parser *p)
 	p->line = 0;
 }
 
-static void use_line(struct config *c, const struct config_here *here)
+/* What its [server NAME] leaves open. */
+static void give_addresses(const struct config *c, struct config_here *here)
 {
 	const struct config_hint *hint = find_hint(c, here->id);
-	bool access = here->kind == SERVER_ACCESS;
-	char *path = access ? c->mount : c->directory, listen[ADDR_TEXT_MAX + 8];
+	const bool access = here->kind == SERVER_ACCESS;
+	uint16_t port = (uint16_t)((access ? 7300 : 7100) + here->number - 1);
+	char host[ADDR_TEXT_MAX];
+
+	if (hint)
+		(void)!config_split_address(hint->addr, host, sizeof(host), &port);
+	if (here->listen[0] == '\0' && hint && !is_reached_elsewhere(c, here, hint))
+		memcpy(here->listen, hint->addr, ADDR_TEXT_MAX);
+	else if (here->listen[0] == '\0')
+		(void)config_join_address(c->address, port, here->listen);
+	if (here->advertise[0] != '\0')
+		return;
+	if (!hint)
+		(void)!config_split_address(here->listen, host, sizeof(host), &port);
+	if (c->machine_advertise[0] && !access)
+		(void)config_join_address(c->machine_advertise, port, here->advertise);
+	else
+		memcpy(here->advertise, hint && config_is_name(hint->addr) ? hint->addr : here->listen,
+		       ADDR_TEXT_MAX);
+}
+
+static void use_line(struct config *c, const struct config_here *here)
+{
+	char *path = here->kind == SERVER_ACCESS ? c->mount : c->directory;
 
 	c->kind = here->kind;
 	c->id = here->id;
@@ -155,9 +188,8 @@ static void use_line(struct config *c, const struct config_here *here)
 		snprintf(path, CONFIG_PATH_MAX, "%s", here->path);
 	if (c->directory[0] == '\0')
 		snprintf(c->directory, CONFIG_PATH_MAX, STATE_DIR "/%s", here->name);
-	with_port(listen, c->address, (access ? 7300 : 7100) + here->number - 1);
-	if (c->listen[0] == '\0')
-		snprintf(c->listen, ADDR_TEXT_MAX, "%.*s", ADDR_TEXT_MAX - 1, hint ? hint->addr : listen);
+	memcpy(c->listen, here->listen, ADDR_TEXT_MAX);
+	memcpy(c->advertise, here->advertise, ADDR_TEXT_MAX);
 }
 
 void config_use_machine(struct parser *p)
@@ -165,7 +197,9 @@ void config_use_machine(struct parser *p)
 	struct config *c = p->c;
 
 	check_machine(p);
-	for (unsigned i = 0; i < c->servers; i++)
+	for (unsigned i = 0; i < c->servers; i++) {
+		give_addresses(c, &c->here[i]);
 		if (strcmp(c->here[i].name, p->name) == 0)
 			use_line(c, &c->here[i]);
+	}
 }

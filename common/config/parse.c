@@ -242,6 +242,8 @@ static int on_key(void *ctx, const char *section, const char *key, const char *i
 
 	(void)section; /* see_header() knows it */
 	(void)inih_value;
+	if (p->here)
+		config_note_addresses(p, key);
 	if (!p->in_section)
 		config_wrong(p, "\"%s\" stands before the first [section]", key);
 	else if (!p->skip && see_key(p, key) && !config_take_key(p, key, p->value) && p->c->wrongs > wrongs)

@@ -6,6 +6,7 @@
  * cluster.c  parsers for the keys of [cluster], [site NAME] and [hint ID]
  * server.c   the same for [server] and [server NAME]
  * machine.c  [machine], and what a server gets from its line there
+ * place.c    a server's site, and the address that others dial
  * check.c    what must hold between them
  * values.c   sizes, durations, addresses */
 #pragma once
@@ -40,7 +41,8 @@ struct parser {
 	enum section section;
 	struct map_site *site;   /* of the current section */
 	struct config_hint *hint;
-	const struct config_here *here; /* [server NAME] */
+	struct config_here *here; /* [server NAME] */
+	char server_site[CONFIG_SITE_NAME_MAX];
 	unsigned seen;           /* keys of the current section */
 	struct seen_key key[KEYS_MAX];
 	unsigned cluster_line, machine_line, server_line, address_line;
@@ -97,6 +99,10 @@ void config_check_limits(struct parser *p);
 int config_take_server_line(struct parser *p, const char *key, const char *value); /* of [machine] */
 int config_take_address(struct parser *p, const char *key, const char *value, char *out);
 
+void config_note_addresses(struct parser *p, const char *key); /* of any [server NAME], in its line */
+
+void config_place_hint(struct parser *p, struct config_hint *h);
+void config_place_server(struct parser *p, struct config_hint *own); /* own: NULL unless it is a hint server */
 /* Checks [machine], and gives the requested server what its line there says, and defaults. */
 void config_use_machine(struct parser *p);
 /* Checks what depends on several sections, once everything is read. */

@@ -1,6 +1,8 @@
 /* Single values of a configuration: sizes, durations, addresses. */
 #include "common/config/config.h"
 
+#include "common/base/text.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -80,6 +82,26 @@ bool config_is_ip(const char *text)
 		return false;
 	snprintf(alone, sizeof(alone), "%s/0", host);
 	return prefix_parse(alone, &one) == 0 && one.family == (text[0] == '[' ? 6 : 4);
+}
+
+bool config_is_name(const char *text)
+{
+	char host[ADDR_TEXT_MAX];
+	uint16_t port;
+
+	return text[0] != '[' && config_split_address(text, host, sizeof(host), &port) == 0 &&
+	       text_is_host_name(host, strlen(host));
+}
+
+bool config_is_address(const char *text)
+{
+	return config_is_ip(text) || config_is_name(text);
+}
+
+bool config_join_address(const char *host, unsigned port, char out[ADDR_TEXT_MAX])
+{
+	return snprintf(out, ADDR_TEXT_MAX, strchr(host, ':') ? "[%s]:%u" : "%s:%u", host, port) <
+	       ADDR_TEXT_MAX;
 }
 
 int config_split_address(const char *text, char *host, size_t host_size, uint16_t *port)

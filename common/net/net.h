@@ -23,7 +23,7 @@ struct net_config {
 	uint64_t boot;
 	struct levels *levels;     /* the owner's; a dialed hint server's greeting raises it. May be NULL */
 	uint64_t identity;         /* of its directory, sent to peers; 0: none */
-	const char *addr;          /* where it listens, sent to peers; may be NULL */
+	const char *addr;          /* where it is reached, sent to peers; may be NULL */
 	const char *bind_addr;     /* local address of outgoing connections: decides our site; NULL: any */
 	uint64_t queue_bytes_max;  /* per connection, unsent; default 64 MiB: past it send says -EAGAIN */
 	nsec_t idle_ping;          /* default 200 ms; a peer silent for `dead_after` is disconnected */
@@ -76,8 +76,10 @@ void net_stop(struct net *n, void (*done)(void *ctx));
 MUST_CHECK int net_listen(struct net *n, const char *addr);
 bool net_listens(const struct net *n); /* at every address that was asked for */
 /* Keeps a connection to `peer` open, reconnecting with back-off (50 ms to 1 s). Idempotent; a new address
- * closes the old connection. Text that is not an address is logged and ignored. */
+ * closes the old connection. It may have a host name. Text that is not an address is logged and ignored. */
 void net_connect(struct net *n, server_id_t peer, const char *addr);
+/* That server is on this machine: where net_connect() says `advertised`, it is dialed at `listen`. */
+void net_add_shortcut(struct net *n, server_id_t id, const char *advertised, const char *listen);
 void net_disconnect(struct net *n, server_id_t peer); /* without peer_down */
 bool net_is_up(const struct net *n, server_id_t peer);
 /* The connected servers of that kind; returns how many, at most `max`. */

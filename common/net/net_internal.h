@@ -1,7 +1,8 @@
 /* Inside of net: net_uv.c owns struct net and its timers, net_listen_uv.c takes connections in,
  * net_peer_uv.c says which connection stands for a peer, net_conn_uv.c is one connection and
  * net_send_uv.c what it sends: these two alone touch its stream. net_tls_uv.c encrypts for them, and
- * net_keys_uv.c says what certificates permit. net_stuck_uv.c gets through where large packets are lost. */
+ * net_keys_uv.c says what certificates permit. net_stuck_uv.c gets through where large packets are lost.
+ * net_names_uv.c finds where to dial. */
 #pragma once
 
 #include "common/net/knocks.h"
@@ -93,6 +94,8 @@ struct peer {
 	bool small;         /* how it is dialed next */
 	bool clear;         /* ... and without TLS, unless that is demanded */
 	char addr[NET_ADDR_MAX];
+	struct peer_name *name; /* NULL unless `addr` has one */
+	unsigned failures;  /* chooses among the addresses of a name */
 	nsec_t next_dial, backoff;
 	struct conn *active, *dialing;
 	nsec_t rtt;
@@ -143,6 +146,7 @@ struct net {
 	unsigned conns_n, starved_n, resting_n, accepted_n, conns_max;
 	struct conn *dirty;
 	struct peer *peers;
+	struct shortcut *shortcuts;
 	struct net_keys keys;
 	struct net_stats stats;
 	uint64_t queued;        /* bytes, on all connections ever */
@@ -216,6 +220,13 @@ bool keys_tick(struct conn *c, nsec_t now); /* false: it is closed */
 MUST_CHECK int stuck_dial_small(struct conn *c, int family); /* before it is bound */
 bool stuck_is(const struct conn *c); /* What it sent last was repeated, and has not arrived yet. */
 uint64_t stuck_resent(const struct conn *c); /* about how many bytes TCP has retransmitted so far */
+
+/* --- net_names_uv.c --- */
+bool names_valid(const char *addr); /* an IP address or a host name, with a port */
+/* Where to dial now. -EAGAIN: its name is being looked up; another error: that has failed. */
+MUST_CHECK int names_target(struct net *n, struct peer *p, nsec_t now, struct sockaddr_storage *out);
+void names_forget(struct peer *p);
+void names_free_shortcuts(struct net *n);
 
 /* --- net_peer_uv.c --- */
 struct peer *peer_find(const struct net *n, server_id_t id);

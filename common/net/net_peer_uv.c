@@ -44,6 +44,7 @@ static void drop_unused(struct net *n, struct peer *p)
 	if (p->dial || p->active || p->dialing)
 		return;
 	HASH_DELETE(hh, n->peers, p);
+	names_forget(p);
 	mem_free(p);
 }
 
@@ -53,32 +54,43 @@ void peer_free_all(struct net *n)
 
 	HASH_ITER(hh, n->peers, p, next) {
 		HASH_DELETE(hh, n->peers, p);
+		names_forget(p);
 		mem_free(p);
 	}
 }
 
 /* --- dialing --- */
 
-void peer_unreachable(struct conn *c, const char *why)
+static void say_unreachable(const struct net *n, struct peer *p, const char *why)
 {
-	struct peer *p = peer_find(c->net, c->peer);
-
 	if (!p || p->told || p->active)
 		return;
 	p->told = true;
-	if (!c->net->config.quiet)
-		log_info("net.unreachable", "server %u at %s: %s; trying again", p->id, c->addr, why);
+	if (!n->config.quiet)
+		log_info("net.unreachable", "server %u at %s: %s; trying again", p->id, p->addr, why);
+}
+
+void peer_unreachable(struct conn *c, const char *why)
+{
+	say_unreachable(c->net, peer_find(c->net, c->peer), why);
 }
 
 static void dial(struct net *n, struct peer *p, nsec_t now)
 {
 	struct sockaddr_storage to;
 	struct conn *c;
-	int rc;
+	int rc = names_target(n, p, now, &to);
 
+	if (rc == -EAGAIN) {
+		net_hurry(n);
+		return;
+	}
 	p->backoff = p->backoff ? MIN(2 * p->backoff, BACKOFF_MAX) : BACKOFF_MIN;
 	p->next_dial = now + p->backoff;
-	CHECK(net_parse_addr(p->addr, &to) == 0); /* checked by net_connect() */
+	if (rc < 0) {
+		say_unreachable(n, p, "the name cannot be resolved");
+		return;
+	}
 	c = conn_new(n, true);
 	c->peer = p->id;
 	c->small = p->small;
@@ -111,12 +123,11 @@ void peer_tick(struct net *n, nsec_t now)
 
 void net_connect(struct net *n, server_id_t peer, const char *addr)
 {
-	struct sockaddr_storage to;
 	struct conn *active, *dialing;
 	struct peer *p;
 
 	CHECK(peer != 0 && peer != n->config.server && !n->stopping);
-	if (strlen(addr) >= sizeof(p->addr) || net_parse_addr(addr, &to) < 0) {
+	if (!names_valid(addr)) {
 		log_warn("net.address", "server %u: \"%.80s\" is not an address and port", peer, addr);
 		return;
 	}
@@ -124,7 +135,8 @@ void net_connect(struct net *n, server_id_t peer, const char *addr)
 	if (p->dial && strcmp(p->addr, addr) == 0)
 		return;
 	p->dial = true;
-	p->backoff = 0;
+	p->backoff = p->next_dial = 0;
+	names_forget(p);
 	snprintf(p->addr, sizeof(p->addr), "%s", addr);
 	/* A connection that the peer opened stays, whatever its address. */
 	active = p->active && p->active->dialed ? p->active : NULL;
@@ -480,10 +492,12 @@ void peer_lost(struct conn *c)
 		return;
 	if (was_active)
 		p->active = NULL;
-	if (p->dialing == c)
-		p->dialing = NULL;
 	if (c->dialed && c->ungreeted && !p->active)
 		p->clear = c->tls.link != NULL;
+	if (p->dialing == c) {
+		p->dialing = NULL;
+		p->failures += !(c->ungreeted && p->clear && !keys_demanded(n)); /* once more, in the clear */
+	}
 	if (c->stuck)
 		p->small = !c->small;
 	if (was_active) {

@@ -224,6 +224,7 @@ void net_handle_closed(struct net *n)
 		return;
 	n->stopped(n->ctx);
 	peer_free_all(n);
+	names_free_shortcuts(n);
 	tls_context_free(n->keys.context);
 	mem_free(n);
 }

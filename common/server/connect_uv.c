@@ -292,7 +292,7 @@ int server_start_net(struct server *s, char *why, size_t why_size)
 		.boot = s->boot,
 		.levels = &s->env.levels,
 		.identity = s->identity,
-		.addr = s->config.listen,
+		.addr = s->config.advertise,
 		.bind_addr = host,
 		.config_path = s->config_path,
 	};
@@ -308,6 +308,8 @@ int server_start_net(struct server *s, char *why, size_t why_size)
 		say_deaf(s, rc, why, why_size);
 		return rc;
 	}
+	for (const struct config_here *h = s->config.here; h < s->config.here + s->config.servers; h++)
+		net_add_shortcut(s->net, h->id, h->advertise, h->listen);
 	server_hints_start(s);
 	return 0;
 }
@@ -345,7 +347,7 @@ void server_start_session(struct server *s, uint64_t opened, uint64_t journal, c
 
 	_Static_assert(HINT_LIST_MAX <= SESSION_HINTS_MAX, "all hint servers fit");
 	_Static_assert(sizeof(config.addr) >= ADDR_TEXT_MAX, "the address fits");
-	memcpy(config.addr, s->config.listen, ADDR_TEXT_MAX);
+	memcpy(config.addr, s->config.advertise, ADDR_TEXT_MAX);
 	if (s->config.own_site != 0)
 		snprintf(config.site, sizeof(config.site), "%s",
 		         config_site_name(&s->config, s->config.own_site));

@@ -18,6 +18,14 @@ const struct hint_entry *server_hint(const struct server *s, server_id_t id)
 
 /* --- connections --- */
 
+static uint16_t site_of(const struct config *c, const struct hint_entry *e)
+{
+	for (unsigned i = 0; !e->site && i < c->hints; i++)
+		if (c->hint[i].id == e->id && c->hint[i].site_name[0])
+			return c->hint[i].site;
+	return e->site ? e->site : map_site_of(c->site, c->sites, e->addr);
+}
+
 /* Those of the own site, then the others. Both in the order of the configuration, as far as it has them. */
 static void nearest_first(const struct config *c, const struct hint_list *all, struct hint_list *out)
 {
@@ -35,7 +43,7 @@ static void nearest_first(const struct config *c, const struct hint_list *all, s
 		hint_list_add(&ordered, e->id, e->vote, e->addr);
 	*out = (struct hint_list){0};
 	FOR_EACH_HINT(&ordered, e)
-		if (map_site_of(c->site, c->sites, e->addr) == c->own_site)
+		if (site_of(c, hint_list_find(all, e->id)) == c->own_site)
 			hint_list_add(out, e->id, e->vote, e->addr);
 	FOR_EACH_HINT(&ordered, e)
 		hint_list_add(out, e->id, e->vote, e->addr);
@@ -54,7 +62,7 @@ static const char *address_now(const struct server *s, const struct hint_entry *
 static void dial_again(struct server *s)
 {
 	FOR_EACH_HINT(&s->hints.list, e)
-		if (e->id != s->config.id && !net_is_up(s->net, e->id) && config_is_ip(address_now(s, e)))
+		if (e->id != s->config.id && !net_is_up(s->net, e->id) && config_is_address(address_now(s, e)))
 			net_connect(s->net, e->id, address_now(s, e));
 }
 

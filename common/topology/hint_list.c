@@ -1,4 +1,5 @@
-/* Encoded: u64 origin, u64 version, u8 servers; for each u32 id, u8 vote, u8 goal, u8 length, address. */
+/* Encoded: u64 origin, u64 version, u8 servers; for each u32 id, u8 vote, u8 goal, u8 length, address,
+ * u16 site. */
 #include "common/topology/hint_list.h"
 
 #include "common/base/bytes.h"
@@ -71,7 +72,8 @@ size_t hint_list_encode(const struct hint_list *l, uint8_t out[HINT_LIST_BYTES_M
 		p[5] = (uint8_t)e->goal;
 		p[6] = (uint8_t)len;
 		memcpy(p + 7, e->addr, len);
-		p += 7 + len;
+		put_u16le(p + 7 + len, e->site);
+		p += 9 + len;
 	}
 	return (size_t)(p - out);
 }
@@ -81,12 +83,13 @@ static bool take_entry(struct cursor *c, struct hint_list *l)
 	const server_id_t id = cursor_u32(c);
 	const uint8_t vote = cursor_u8(c), goal = cursor_u8(c), len = cursor_u8(c);
 	const uint8_t *addr = cursor_take(c, len);
+	const uint16_t site = cursor_u16(c);
 	struct hint_entry *e = &l->entry[l->n];
 
 	if (c->bad || id == 0 || id == SERVER_LEADER || hint_list_find(l, id) || vote > 1 ||
 	    goal > HINT_GOAL_GONE || len >= ADDR_TEXT_MAX)
 		return false;
-	*e = (struct hint_entry){.id = id, .vote = vote, .goal = goal};
+	*e = (struct hint_entry){.id = id, .vote = vote, .goal = goal, .site = site};
 	for (unsigned i = 0; i < len; i++) {
 		if (addr[i] == '\0')
 			return false;

@@ -8,7 +8,7 @@
 #include "common/topology/map.h"
 
 #define HINT_LIST_MAX 15
-#define HINT_LIST_BYTES_MAX (17 + HINT_LIST_MAX * (7 + ADDR_TEXT_MAX))
+#define HINT_LIST_BYTES_MAX (17 + HINT_LIST_MAX * (9 + ADDR_TEXT_MAX))
 
 /* What the administrator wants a hint server to be. The leader gets there in steps. The values are stored. */
 enum hint_goal { HINT_GOAL_NO_VOTE, HINT_GOAL_VOTE, HINT_GOAL_GONE };
@@ -18,6 +18,7 @@ struct hint_entry {
 	bool vote;
 	enum hint_goal goal;
 	char addr[ADDR_TEXT_MAX];
+	uint16_t site; /* 0: it follows from the address */
 };
 
 struct hint_list {

@@ -23,7 +23,7 @@ struct prefix {
 struct map_site {
 	uint16_t id;    /* 1 ... SITES_MAX; from the configuration, never reused */
 	char name[32];
-	unsigned prefixes;
+	unsigned prefixes; /* 0: its servers name it */
 	struct prefix prefix[SITE_PREFIXES_MAX];
 };
 

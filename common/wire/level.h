@@ -18,6 +18,7 @@
 
 #define LEVEL_TIMELINES 26 /* hint-server/quorum/sessions/timeline.c */
 #define LEVEL_VOTES 26     /* common/topology/hint_list.h */
+#define LEVEL_NAMED_SITES 26 /* sites without a prefix of their own; a core server keeps its site */
 #define LEVEL_PARTS 26     /* common/net/outbox.c, READ_BACKGROUND, and the payload of snapshot_chunk */
 
 struct msg;

@@ -180,6 +180,13 @@ static bool never_served(const struct server_record *s, const struct msg_op_sess
 	return op->disk == s->disk && s->start <= 1 && op->opened > s->opened && op->journal >= s->journal;
 }
 
+/* Replicas were placed by its site, so a new address does not change that while the disk may have some. */
+static bool keeps_site(const struct catalog *c, const struct server_record *s, const struct msg_op_session *op)
+{
+	return catalog_level(c) >= LEVEL_NAMED_SITES && op->kind == SERVER_CORE && s->site != 0 &&
+	       op->disk == s->disk && !(s->flags & CATALOG_SERVER_DRAINED);
+}
+
 /* Whether the server may have a session, from what is remembered; *s takes what it shows.
  *
  * A server without a disk has no counter of its own: it is told the one remembered here and comes
@@ -224,13 +231,14 @@ static enum status recognise(struct catalog *c, const struct msg_op_session *op,
 	s->kind = op->kind;
 	if (!same_life) /* a new disk never had what its predecessor acknowledged */
 		s->began = known && op->disk == s->disk ? op->journal : UINT64_MAX;
+	if (!keeps_site(c, s, op))
+		s->site = find_site(c->map, op->site, addr);
 	s->boot = op->boot;
 	s->disk = op->disk;
 	s->opened = op->opened;
 	s->start = op->start;
 	s->journal = same_life ? MAX(s->journal, op->journal) : op->journal;
 	s->total = op->total;
-	s->site = find_site(c->map, op->site, addr);
 	memcpy(s->addr, addr, sizeof(s->addr));
 	return STATUS_OK;
 }

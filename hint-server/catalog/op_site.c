@@ -28,15 +28,16 @@ static bool same_site(const struct map_site *a, const struct map_site *b)
 enum status catalog_can_add_site(const struct catalog *c, const struct map_site *site)
 {
 	const struct map *m = c->map;
+	const bool named = catalog_level(c) >= LEVEL_NAMED_SITES;
 
-	if (site->id == 0 || site->id > SITES_MAX || site->prefixes == 0 || !site->name[0])
+	if (site->id == 0 || site->id > SITES_MAX || (site->prefixes == 0 && !named) || !site->name[0])
 		return STATUS_INVALID;
 	for (unsigned i = 0; i < m->sites; i++) {
 		const struct map_site *s = &m->site[i];
 
 		if (same_site(s, site))
 			return STATUS_EXISTS;
-		if (s->id == site->id || strcmp(s->name, site->name) == 0 || share_prefix(s, site))
+		if (s->id == site->id || strcmp(s->name, site->name) == 0 || (!named && share_prefix(s, site)))
 			return STATUS_BUSY;
 	}
 	return m->sites < SITES_MAX ? STATUS_OK : STATUS_NO_SPACE;

@@ -6,6 +6,7 @@
 #include <jansson.h>
 
 struct ask;
+struct config;
 struct keyring;
 struct reach_path;
 
@@ -13,6 +14,7 @@ struct reach_path;
 MUST_CHECK int ask_new(struct ask **out, uint64_t cluster, const char *config_path,
                        const char *bind_addr);
 void ask_free(struct ask *a);
+void ask_use_shortcuts(struct ask *a, const struct config *c); /* to this machine's servers: see net.h */
 /* Connects with these keys from now on. *ring stays the caller's, and gets a newer trust when a hint server
  * sends one. That is stored in `dir`, unless it is NULL. */
 void ask_use_keys(struct ask *a, struct keyring *ring, const char *dir);

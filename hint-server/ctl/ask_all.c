@@ -7,16 +7,19 @@
 #include <stdio.h>
 
 #define ANSWERS_WITHIN (2 * NSEC_SEC)
+#define RELAYED_WITHIN NSEC_SEC
 #define CONNECTED_WITHIN (500 * NSEC_MSEC)
 #define CONNECTED_WITHIN_TLS (750 * NSEC_MSEC) /* three round trips instead of two */
 #define PAUSE (10 * NSEC_MSEC)
 
-json_t *ctl_ask_server(struct ctl *c, const json_t *server, const char *verb, json_t *args)
+/* `kind` NULL: any. */
+static bool is_of(const json_t *server, const char *kind)
 {
-	server_id_t id = (server_id_t)ctl_number(server, "id");
-	json_t *answer = NULL;
-	int rc = ask(c->ask, id, ctl_text(server, "addr"), id, verb, args, ANSWERS_WITHIN, &answer);
+	return !kind || strcmp(ctl_text(server, "kind"), kind) == 0;
+}
 
+static json_t *answer_or_null(const struct ctl *c, int rc, json_t *answer)
+{
 	ctl_escape_answer(c, answer);
 	if (rc == 0)
 		return answer;
@@ -24,10 +27,39 @@ json_t *ctl_ask_server(struct ctl *c, const json_t *server, const char *verb, js
 	return NULL;
 }
 
-/* `kind` NULL: any. */
-static bool is_of(const json_t *server, const char *kind)
+json_t *ctl_ask_relayed(struct ctl *c, server_id_t id, const char *verb, json_t *args)
 {
-	return !kind || strcmp(ctl_text(server, "kind"), kind) == 0;
+	for (const struct config_hint *h = c->config->hint; h < c->config->hint + c->config->hints; h++) {
+		json_t *answer = NULL;
+		int rc;
+
+		if (!ask_connected(c->ask, h->id))
+			continue;
+		rc = ask(c->ask, h->id, h->addr, id, verb, args, RELAYED_WITHIN, &answer);
+		if (rc != -EPERM)
+			return answer_or_null(c, rc, answer);
+		json_decref(answer);
+	}
+	return NULL;
+}
+
+/* At the private address of another site there may be nobody, or another server. */
+static json_t *ask_one(struct ctl *c, const json_t *server, bool dial, const char *verb, json_t *args)
+{
+	const server_id_t id = (server_id_t)ctl_number(server, "id");
+	json_t *answer = NULL;
+	const int rc = dial ? ask(c->ask, id, ctl_text(server, "addr"), id, verb, args, ANSWERS_WITHIN, &answer)
+	                    : -EHOSTUNREACH;
+
+	if ((rc != -EHOSTUNREACH && rc != -EPERM) || !is_of(server, "access") || !ctl_server_runs(server))
+		return answer_or_null(c, rc, answer);
+	json_decref(answer);
+	return ctl_ask_relayed(c, id, verb, args);
+}
+
+json_t *ctl_ask_server(struct ctl *c, const json_t *server, const char *verb, json_t *args)
+{
+	return ask_one(c, server, true, verb, args);
 }
 
 /* Connects to all of them at once, and does not ask those that are not connected soon. A server without a
@@ -63,7 +95,7 @@ void ctl_ask_all(struct ctl *c, const json_t *servers, const char *kind, const c
 		if (!is_of(s, kind))
 			continue;
 		bool there = ask_connected(c->ask, (server_id_t)ctl_number(s, "id"));
-		json_t *answer = there ? ctl_ask_server(c, s, verb, args) : NULL;
+		json_t *answer = ask_one(c, s, there, verb, args);
 
 		each(c, s, answer, ctx);
 		json_decref(answer);
@@ -85,6 +117,7 @@ static void add_release(struct ctl *c, const json_t *server, json_t *answer, voi
 		for (unsigned k = 0; k < ARRAY_LEN(keys); k++)
 			if (json_object_get(answer, keys[k]))
 				json_object_set(s, keys[k], json_object_get(answer, keys[k]));
+		json_object_set(s, "site_configured", json_object_get(answer, "site"));
 	}
 	if (json_is_true(json_object_get(answer, "old_program")))
 		json_array_append(json_object_get(status, "old_programs"), json_object_get(server, "id"));

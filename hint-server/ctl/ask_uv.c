@@ -2,6 +2,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/mem.h"
+#include "common/config/config.h"
 #include "common/net/net.h"
 #include "common/tls/keyring.h"
 #include "common/wire/senders.h"
@@ -242,6 +243,14 @@ int ask(struct ask *a, server_id_t via, const char *addr, server_id_t dst, const
 	if (a->status != STATUS_OK)
 		return -EREMOTEIO;
 	return a->reply ? 0 : -EBADMSG;
+}
+
+void ask_use_shortcuts(struct ask *a, const struct config *c)
+{
+	if (c->kind)
+		net_add_shortcut(a->net, c->id, c->advertise, c->listen);
+	for (const struct config_here *h = c->here; h < c->here + c->servers; h++)
+		net_add_shortcut(a->net, h->id, h->advertise, h->listen);
 }
 
 void ask_limit_segments(struct ask *a, unsigned bytes)

@@ -141,10 +141,18 @@ static void add_server(struct report *r, const struct config *c, const char *nam
 	admin_put_text(o, "kind", config_kind_name(c->kind));
 	admin_put_text(o, "site", config_site_name(c, c->own_site));
 	admin_put_text(o, "addr", c->listen);
+	admin_put_text(o, "advertise", c->advertise);
 	admin_put_text(o, "directory", c->directory);
 	admin_put_text(o, "mount", c->mount);
 	admin_put_bool(o, "nfs", c->nfs);
 	admin_put_text(o, "file", file);
+}
+
+static void say_advertised(const struct report *r, const struct config *c)
+{
+	if (strcmp(c->advertise, c->listen) != 0)
+		report_line(r, "          others reach it at %s, in %s", c->advertise,
+		            config_site_name(c, c->own_site));
 }
 
 void report_server(struct report *r, const struct config *c)
@@ -152,6 +160,7 @@ void report_server(struct report *r, const struct config *c)
 	add_server(r, c, "", r->path);
 	report_line(r, "server    %s %" PRIu32 " at %s, in %s", config_kind_name(c->kind), c->id, c->listen,
 	            config_site_name(c, c->own_site));
+	say_advertised(r, c);
 	report_line(r, "directory %s", c->directory);
 	if (c->mount[0])
 		report_line(r, "mount     %s", c->mount);
@@ -168,4 +177,5 @@ void report_server_here(struct report *r, const struct config *c, const char *na
 	            c->kind != SERVER_ACCESS ? "data in" : c->mount[0] ? "mounts" : "serves",
 	            c->kind != SERVER_ACCESS ? c->directory : c->mount[0] ? c->mount : "NFS alone",
 	            own_file ? "; from " : "", own_file ? file : "", own_file ? " alone" : "");
+	say_advertised(r, c);
 }

@@ -108,6 +108,8 @@ MUST_CHECK int ctl_ask_leader(struct ctl *c, const char *verb, json_t *args, jso
 json_t *ctl_ask_monitor(struct ctl *c, const char *verb, json_t *args);
 /* The answer of one server, by its entry in the status; NULL: none. */
 json_t *ctl_ask_server(struct ctl *c, const json_t *server, const char *verb, json_t *args);
+/* Asks through a hint server, since an access server may be behind NAT. NULL: no answer. */
+json_t *ctl_ask_relayed(struct ctl *c, server_id_t id, const char *verb, json_t *args);
 /* Calls each(server, its answer or NULL) for every server of this kind in the status' list; kind NULL: any. */
 void ctl_ask_all(struct ctl *c, const json_t *servers, const char *kind, const char *verb, json_t *args,
                  void (*each)(struct ctl *c, const json_t *server, json_t *answer, void *ctx), void *ctx);

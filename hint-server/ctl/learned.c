@@ -41,7 +41,8 @@ void ctl_add_learned_hints(struct config *config, const char *path)
 			i++;
 		if (i < config->hints || i == CONFIG_HINTS_MAX)
 			continue;
-		config->hint[config->hints++] = (struct config_hint){.id = e->id, .vote = e->vote};
+		config->hint[config->hints++] =
+			(struct config_hint){.id = e->id, .vote = e->vote, .site = e->site};
 		memcpy(config->hint[i].addr, e->addr, ADDR_TEXT_MAX);
 	}
 }

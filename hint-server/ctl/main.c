@@ -422,6 +422,7 @@ static enum ctl_exit run(const struct command *command, struct ctl *c, const cha
 		fprintf(stderr, "distcloud: cannot start: %s\n", err_text(rc));
 		return CTL_FAILED;
 	}
+	ask_use_shortcuts(c->ask, &config);
 	ctl_load_keys(c);
 	code = command->run(c, argument);
 	ask_free(c->ask);

@@ -35,7 +35,7 @@ void network_plan_add_own(struct network_plan *p, const struct config *c)
 	s->id = c->id;
 	s->kind = c->kind;
 	memcpy(s->listen, c->listen, sizeof(s->listen));
-	memcpy(s->addr, c->listen, sizeof(s->addr));
+	memcpy(s->addr, c->advertise, sizeof(s->addr));
 	memcpy(s->directory, c->directory, sizeof(s->directory));
 }
 

@@ -10,15 +10,18 @@
 #define PAUSE (50 * NSEC_MSEC)
 
 /* The address of server `id` from the leader, malloc'ed; NULL, with a message, if there is none. */
-static char *ask_address(struct ctl *c, server_id_t id)
+static char *ask_address(struct ctl *c, server_id_t id, bool *relay)
 {
 	json_t *status = ctl_get_status(c), *s;
 	char *addr = NULL;
 	size_t i;
 
-	json_array_foreach(json_object_get(status, "servers"), i, s)
-		if (!addr && ctl_number(s, "id") == id)
-			addr = strdup(ctl_text(s, "addr"));
+	json_array_foreach(json_object_get(status, "servers"), i, s) {
+		if (addr || ctl_number(s, "id") != id)
+			continue;
+		addr = strdup(ctl_text(s, "addr"));
+		*relay = strcmp(ctl_text(s, "kind"), "access") == 0 && ctl_server_runs(s);
+	}
 	json_decref(status);
 	if (status && !addr)
 		fprintf(stderr, "distcloud: no server %" PRIu32 " in this cluster; see distcloud server list\n",
@@ -70,6 +73,7 @@ static int ask_on(struct ctl *c, server_id_t id, const char *addr, nsec_t end, j
 static int ask_server(struct ctl *c, server_id_t id, char **addr, json_t **stats)
 {
 	nsec_t now = clock_boottime(), end = now + c->timeout;
+	bool relay = false;
 	char *moved;
 	int rc;
 
@@ -81,11 +85,13 @@ static int ask_server(struct ctl *c, server_id_t id, char **addr, json_t **stats
 		return rc;
 	json_decref(*stats);
 	*stats = NULL;
-	moved = rc == -EHOSTUNREACH ? ask_address(c, id) : NULL;
+	moved = rc == -EHOSTUNREACH ? ask_address(c, id, &relay) : NULL;
 	if (moved) {
 		free(*addr);
 		*addr = moved;
 	}
+	if (relay && (*stats = ctl_ask_relayed(c, id, "stats", NULL)))
+		return 0;
 	return *addr ? ask_on(c, id, *addr, end, stats) : -ENOENT;
 }
 

@@ -66,8 +66,9 @@ static void print_section(const json_t *site)
 	const json_t *prefix;
 	size_t i;
 
-	printf("[site %s]\nid = %" PRIu64 "\nprefixes =",
-	       text_escape(name, sizeof(name), ctl_text(site, "name")), ctl_number(site, "id"));
+	printf("[site %s]\nid = %" PRIu64 "%s",
+	       text_escape(name, sizeof(name), ctl_text(site, "name")), ctl_number(site, "id"),
+	       json_array_size(json_object_get(site, "prefixes")) ? "\nprefixes =" : "");
 	json_array_foreach(json_object_get(site, "prefixes"), i, prefix)
 		printf(" %s", json_is_string(prefix) ? json_string_value(prefix) : "");
 	putchar('\n');

@@ -316,6 +316,23 @@ static void print_status(const json_t *status)
 	print_servers(json_object_get(status, "servers"));
 }
 
+static void warn_of_other_sites(json_t *status)
+{
+	const json_t *s;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "servers"), i, s) {
+		const char *site = ctl_text(s, "site"), *configured = ctl_text(s, "site_configured");
+
+		if (strcmp(ctl_text(s, "kind"), "core") != 0 || !*configured || strcmp(site, configured) == 0)
+			continue;
+		(void)json_array_append_new(json_object_get(status, "warnings"), json_sprintf(
+			"core server %" PRIu64 " stays in %s, where its replicas were placed, but is "
+			"configured for %s: write site = %s there, or if it has moved, drain it, restart it "
+			"and undrain it", ctl_number(s, "id"), site, configured, site));
+	}
+}
+
 enum ctl_exit ctl_status(struct ctl *c)
 {
 	json_t *status = ctl_get_status(c);
@@ -332,6 +349,7 @@ enum ctl_exit ctl_status(struct ctl *c)
 	ctl_add_overview(c, status);
 	warn_of_unreached_hints(status);
 	warn_of_keepers(status);
+	warn_of_other_sites(status);
 	if (c->json)
 		code = ctl_print_json(status);
 	else

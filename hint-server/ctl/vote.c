@@ -127,7 +127,7 @@ static bool take_wish(const struct ctl *c, const char *text, const char *goal, s
 	}
 	*out = (struct vote_wish_text){(server_id_t)id, goal, NULL};
 	for (unsigned i = 0; i < c->config->hints; i++)
-		if (c->config->hint[i].id == id && config_is_ip(c->config->hint[i].addr))
+		if (c->config->hint[i].id == id && config_is_address(c->config->hint[i].addr))
 			out->addr = c->config->hint[i].addr;
 	return true;
 }

@@ -124,7 +124,7 @@ struct monitor *monitor_new(struct env *env, struct hint *h, const struct hint_c
 	follow_hints(m);
 	FOR_EACH_HINT(&m->hints, e) {
 		struct member *s = member_find(m, e->id);
-		const uint16_t site = map_site_of(c->site, c->sites, e->addr);
+		const uint16_t site = e->site ? e->site : map_site_of(c->site, c->sites, e->addr);
 
 		for (unsigned k = 0; k < c->sites; k++)
 			if (c->site[k].id == site)

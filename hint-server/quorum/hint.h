@@ -28,6 +28,7 @@ struct hint_config {
 		server_id_t id;
 		char addr[64];
 		bool vote;
+		uint16_t site;         /* 0: it follows from the address */
 	} voter[HINT_VOTERS_MAX];
 	unsigned sites;                /* as configured: they seed the map */
 	struct map_site site[SITES_MAX];

@@ -23,6 +23,7 @@ static void recv_term_check(struct hint *h, const struct msg *m)
 	r.term_check_reply.proven = voter_may_vote(h->voter);
 	r.term_check_reply.wall = h->env->wall(h->env);
 	r.term_check_reply.addr = (struct span){(const uint8_t *)own, (uint32_t)strlen(own)};
+	r.term_check_reply.site = voters_self(h)->site;
 	r.term_check_reply.older_ms = grace_checked(h, &m->term_check);
 	relay_reply(h, &r, m);
 }

@@ -23,7 +23,7 @@ static bool take_site(const json_t *args, struct map_site *out)
 			return false;
 		out->prefixes++;
 	}
-	return out->prefixes > 0;
+	return true;
 }
 
 static void propose(struct hint *h, const struct map_site *site)
@@ -58,9 +58,14 @@ json_t *hint_add_site_json(struct hint *h, const json_t *args, enum status *stat
 	if (!h->leader->elected || !h->leader->ready)
 		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
 	s = catalog_can_add_site(h->catalog, &site);
+	if (s == STATUS_BUSY && catalog_level(h->catalog) >= LEVEL_NAMED_SITES)
+		return admin_refuse(status, s, "another site has its id or its name; an id is never used "
+		                    "again: see distcloud site list");
 	if (s == STATUS_BUSY)
 		return admin_refuse(status, s, "another site has its id, its name or one of its prefixes; an "
 		                    "id is never used again: see distcloud site list");
+	if (s == STATUS_INVALID)
+		return admin_refuse(status, s, "it needs a name, and prefixes until the upgrade is finished");
 	if (s != STATUS_OK && s != STATUS_EXISTS)
 		return admin_refuse(status, s, "there are as many sites as there can be");
 	if (s == STATUS_OK)

@@ -199,7 +199,7 @@ static bool needs_recording(const struct hint *h)
 	const struct hint_list *members = voter_members(h->voter);
 
 	FOR_EACH_HINT(members, e)
-		if (strcmp(e->addr, voters_find(h, e->id)->addr) != 0)
+		if (strcmp(e->addr, voters_find(h, e->id)->addr) != 0 || e->site != voters_find(h, e->id)->site)
 			return true;
 	return members->version == 0;
 }
@@ -210,8 +210,10 @@ static void record(struct hint *h)
 
 	if (!next.origin)
 		next.origin = timeline_new_id(h);
-	for (struct hint_entry *e = next.entry; e < next.entry + next.n; e++)
+	for (struct hint_entry *e = next.entry; e < next.entry + next.n; e++) {
 		memcpy(e->addr, voters_find(h, e->id)->addr, sizeof(e->addr));
+		e->site = voters_find(h, e->id)->site;
+	}
 	(void)voter_change(h->voter, &next);
 }
 

@@ -25,8 +25,10 @@ bool members_config_ok(const struct hint_config *c, const char **why)
 void members_configured(const struct hint *h, struct hint_list *out)
 {
 	*out = (struct hint_list){0};
-	for (unsigned i = 0; i < h->config.voters; i++)
+	for (unsigned i = 0; i < h->config.voters; i++) {
 		hint_list_add(out, h->config.voter[i].id, h->config.voter[i].vote, h->config.voter[i].addr);
+		out->entry[out->n - 1].site = h->config.voter[i].site;
+	}
 }
 
 /* Does not depend on their order in the configuration. */

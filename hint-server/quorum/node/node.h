@@ -43,6 +43,7 @@ struct hint_voter {
 	enum hint_goal goal;
 	bool self;
 	char addr[64];                  /* as listed, or as it last reported */
+	uint16_t site;                  /* the same; 0: it follows from the address */
 	uint64_t identity;              /* of its directory, as met; 0: none yet */
 	nsec_t heard;                   /* when it was heard last; 0: never */
 	nsec_t unproven;                /* when it last asked whether it may vote; 0: never */
@@ -241,7 +242,7 @@ nsec_t hint_log_stuck(const struct hint *h, const struct hint_voter *v);
 nsec_t clock_ahead(const struct hint *h, uint64_t wall); /* how far `wall` is ahead of the clock here */
 
 /* --- topology.c --- */
-uint16_t hint_voter_site(const struct hint *h, const struct hint_voter *v); /* by its address; 0: in no site */
+uint16_t hint_voter_site(const struct hint *h, const struct hint_voter *v); /* 0: in no site */
 const char *hint_site_name(const struct hint *h, uint16_t id);
 unsigned sites_with_cores(const struct map *m);
 uint64_t hint_seed_hash(const struct catalog_seed *s);

@@ -23,6 +23,8 @@ uint16_t hint_voter_site(const struct hint *h, const struct hint_voter *v)
 	const struct map *map = catalog_map(h->catalog);
 	const uint16_t site = by_configuration(h, map, v->addr);
 
+	if (v->site)
+		return hint_site_name(h, v->site)[0] ? v->site : 0;
 	return site ? site : map_site_of(map->site, map->sites, v->addr);
 }
 

@@ -14,7 +14,7 @@ static struct hint_voter new_row(const struct hint *h, const struct hint_entry *
 	return v;
 }
 
-/* What a server has reported as its address stands until the list has a newer one. */
+/* What a server has reported as its address or site stands until the list has a newer one. */
 void voters_set(struct hint *h, const struct hint_list *before, const struct hint_list *now)
 {
 	struct voters all = {.own_disk = h->node.voters.own_disk};
@@ -29,6 +29,8 @@ void voters_set(struct hint *h, const struct hint_list *before, const struct hin
 		v->goal = e->goal;
 		if (!known || (!v->self && was && strcmp(was->addr, e->addr) != 0))
 			memcpy(v->addr, e->addr, sizeof(v->addr));
+		if (!known || (!v->self && was && was->site != e->site))
+			v->site = e->site;
 	}
 	if (!hint_list_find(now, h->config.server)) {
 		all.row[all.n] = *voters_self(h);
@@ -131,6 +133,8 @@ void voters_heard(struct hint *h, const struct msg *m)
 	v->unreached = unreached_after(h, v->unreached, reply->unreached);
 	v->clock_ahead = clock_ahead(h, reply->wall);
 	take_address(v, reply->addr);
+	if (!v->self && h->env->levels.cluster >= LEVEL_NAMED_SITES)
+		v->site = reply->site;
 }
 
 /* What the others said when this server led before may be long past. Until they answer they count as not full:

@@ -335,3 +335,50 @@ Test(catalog_moves, core_servers_come_from_a_site_that_was_added)
 	cr_assert_eq(come_from_sendai(7), STATUS_OK);
 	cr_assert_eq(map_find_server(catalog_map(w.cat), 7)->site, 4);
 }
+
+static void raise_level(void)
+{
+	struct msg op = {.type = MSG_TYPE_op_level, .level = LEVEL_NAMED_SITES,
+	                 .op_level.level = LEVEL_NAMED_SITES};
+
+	cr_assert_eq(apply(&op), STATUS_OK);
+}
+
+/* Core server 4 starts again. Returns its site. */
+static uint16_t start_in(const char *site, uint64_t disk, uint64_t start)
+{
+	struct msg op = {
+		.type = MSG_TYPE_op_session,
+		.op_session = {.server = 4, .kind = SERVER_CORE, .boot = 900 + start, .disk = disk,
+		               .start = start, .opened = start, .journal = 1u << 30, .slot = 0xffff,
+		               .total = (uint64_t)100 << 30, .addr = text("10.0.0.4:7100"), .site = text(site)},
+	};
+	struct catalog_server s;
+
+	cr_assert_eq(apply(&op), STATUS_OK);
+	cr_assert(catalog_server(w.cat, 4, &s));
+	return s.site;
+}
+
+Test(catalog_moves, a_core_server_keeps_its_site_while_it_may_have_replicas)
+{
+	struct msg drain = {.type = MSG_TYPE_op_drain, .op_drain = {.slot = 0xffff, .server = 4, .drain = 1}};
+
+	cr_assert_eq(start_in("nara", 7, 10), 3, "as at level 25");
+	raise_level();
+	cr_assert_eq(start_in("kanazawa", 7, 11), 3);
+	cr_assert_eq(map_find_server(catalog_map(w.cat), 4)->site, 3);
+	cr_assert_eq(start_in("kanazawa", 8, 1), 2, "a new disk");
+	cr_assert_eq(apply(&drain), STATUS_OK);
+	cr_assert_eq(start_in("hiroshima", 8, 2), 1, "drained");
+}
+
+Test(catalog_moves, named_sites_need_no_prefix_of_their_own)
+{
+	const struct map_site bare = {.id = 5, .name = "kobe"};
+
+	cr_assert_eq(catalog_can_add_site(w.cat, &bare), STATUS_INVALID);
+	raise_level();
+	cr_assert_eq(catalog_can_add_site(w.cat, &bare), STATUS_OK);
+	cr_assert_eq(add_site(4, "sendai", "127.2.0.0/16"), STATUS_OK);
+}

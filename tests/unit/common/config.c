@@ -211,8 +211,8 @@ Test(config, names_every_mistake)
 		 "x.conf:17: block \"5MiB\": use a power of two from 64KiB to 16MiB"},
 		{"[server]\nid = 1\n", "x.conf: [server] needs id, kind, listen and directory"},
 		{"[server]\nid = 1\nkind = core\nlisten = 10.9.9.9:1\ndirectory = /x\n",
-		 "x.conf: 10.9.9.9:1 lies in no site's prefixes: correct the address, or add its network to a "
-		 "[site]"},
+		 "x.conf: 10.9.9.9:1 lies in no site's prefixes: correct the address, add its network to a "
+		 "[site], or write site = NAME"},
 		{"[server]\nid = 1\nkind = access\nlisten = 127.1.0.9:1\ndirectory = /x\n",
 		 "x.conf: an access server needs mount, such as mount = /datastore, or nfs = yes"},
 		{"[site nara]\nid = 4\n", "x.conf:16: two sections for site nara"},
@@ -220,7 +220,7 @@ Test(config, names_every_mistake)
 		{"[site x]\nid = 4\nprefixes = 10.0.0.0\n",
 		 "x.conf:18: \"10.0.0.0\" is no prefix such as 10.1.0.0/16 or fd00:1::/32"},
 		{"[hint 18]\naddress = 127.1.0.1:1\n", "x.conf:16: two sections for hint 18"},
-		{"[site x]\nid = 9\n", "x.conf: site x needs an id and prefixes"},
+		{"[site x]\nprefixes = 10.0.0.0/8\n", "x.conf: site x needs an id"},
 		{"nonsense\n", "x.conf:16: neither [section] nor key = value"},
 		{"[serer]\n", "x.conf:16: unknown section [serer]; there are cluster, site NAME, hint ID, "
 		              "machine and server"},

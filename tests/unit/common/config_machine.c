@@ -90,11 +90,11 @@ Test(config_machine, names_every_mistake)
 		const char *text, *why;
 	} wrong[] = {
 		{"disk = 1\n",
-		 "x.conf:13: unknown key \"disk\" in [machine]; it has name and address, and this machine's "
-		 "servers: hint, core, access, or with a number, such as core2"},
+		 "x.conf:13: unknown key \"disk\" in [machine]; it has name, address, advertise and site, and "
+		 "this machine's servers: hint, core, access, or with a number, such as core2"},
 		{"core0 = 1\n",
-		 "x.conf:13: unknown key \"core0\" in [machine]; it has name and address, and this machine's "
-		 "servers: hint, core, access, or with a number, such as core2"},
+		 "x.conf:13: unknown key \"core0\" in [machine]; it has name, address, advertise and site, and "
+		 "this machine's servers: hint, core, access, or with a number, such as core2"},
 		{"core = /srv\n",
 		 "x.conf:13: core \"/srv\": write its id and then its directory, such as 11 /srv/disk1"},
 		{"core = 11 srv\n",
@@ -156,10 +156,10 @@ Test(config_machine, all_that_is_wrong_is_said_at_once)
 	cr_assert_eq(c.wrongs, 8);
 	cr_assert_eq(c.wrong[4].line, 8);
 	cr_assert_eq(c.wrong[7].line, 14);
-	cr_assert_eq(parse("[site a]\nid = 1\n[site b]\nid = 2\n", ""), -EINVAL);
+	cr_assert_eq(parse("[site a]\n[site b]\n", ""), -EINVAL);
 	cr_assert_eq(c.wrongs, 4);
 	cr_assert_str_eq(c.wrong[0].text, "[cluster] has no id");
-	cr_assert_str_eq(c.wrong[2].text, "site b needs an id and prefixes");
+	cr_assert_str_eq(c.wrong[2].text, "site b needs an id");
 	cr_assert_str_eq(c.wrong[3].text, "no [hint ID] section: a cluster needs at least one hint server");
 }
 

@@ -156,16 +156,16 @@ Test(config_typed, control_characters_are_doubted_and_never_printed)
 }
 
 /* A cluster that has one good address works; with none nobody is found. */
-Test(config_typed, host_names_are_not_addresses)
+Test(config_typed, mistyped_addresses_are_not_host_names)
 {
-#define USE_IP "such as 127.1.0.1:7100 or [fd00::1]:7100; names are not looked up"
-	doubts("[hint 28]\naddress = st2:7200\n",
-	       "x.conf:10: address \"st2:7200\" of hint 28 leads nowhere: use its IP address, " USE_IP);
-	doubts("[hint 28]\naddress = fd00:1::8:7200\n",
-	       "x.conf:10: address \"fd00:1::8:7200\" of hint 28 leads nowhere: use its IP address, " USE_IP);
+#define USE_IP "such as 127.1.0.1:7100 or [fd00::1]:7100"
+#define NOWHERE "of hint 28 leads nowhere: use its host name or IP address, " USE_IP
+	doubts("[hint 28]\naddress = 10.1.0:7200\n", "x.conf:10: address \"10.1.0:7200\" " NOWHERE);
+	doubts("[hint 28]\naddress = fd00:1::8:7200\n", "x.conf:10: address \"fd00:1::8:7200\" " NOWHERE);
 	cr_assert_eq(parse("[server]\nlisten = st1.example.com:7100\n"), -EINVAL);
-	cr_assert_str_eq(why, "x.conf:10: listen \"st1.example.com:7100\": use an IP address, " USE_IP);
-	cr_assert_eq(config_parse(&c, "[cluster]\nid = 7\n[hint 1]\naddress = st1:1\n", "", "x.conf", why,
+	cr_assert_str_eq(why, "x.conf:10: listen \"st1.example.com:7100\": use an IP address, " USE_IP
+	                      "; a name belongs in advertise");
+	cr_assert_eq(config_parse(&c, "[cluster]\nid = 7\n[hint 1]\naddress = st..1:1\n", "", "x.conf", why,
 	                          sizeof(why)), -EINVAL);
 	cr_assert(strstr(why, "x.conf: no hint server has an IP address"), "%s", why);
 }
@@ -173,8 +173,8 @@ Test(config_typed, host_names_are_not_addresses)
 Test(config_typed, a_hint_server_lies_in_a_site)
 {
 	doubts("[hint 28]\naddress = 127.9.0.8:7200\n",
-	       "x.conf: hint 28 at 127.9.0.8:7200 lies in no site's prefixes: correct its address, or add its "
-	       "network to a [site]");
+	       "x.conf: hint 28 at 127.9.0.8:7200 lies in no site's prefixes: correct its address, add its "
+	       "network to a [site], or write site = NAME");
 }
 
 Test(config_typed, a_size_without_a_unit_is_hardly_meant)
