@@ -126,6 +126,9 @@ def test(cluster):
         wait_for("a word on the name", lambda: "nara.test:7200: the name cannot be resolved" in a.log("hint"))
         world.set_hosts({**HOSTS, "nara.test": "10.3.0.1"})
         c.start("hint")
+        wait_for("the servers so far, in their sites", lambda: sum(
+            s["state"] == "up" and s["site"] == SITES[s["id"] // 10]
+            for s in c.json("status", well=(0, 1, 2)).get("servers", [])) == 7)
         says(check(c), "errors", *((f"{host} in", "cannot reach", "core server at nara.test:7100", "refused")
                                    for host in ("hiroshima.test", "10.1.0.1", "10.2.0.1")))
         c.forward({7200: 7200, 7100: 7100})
