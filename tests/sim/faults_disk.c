@@ -30,7 +30,7 @@ static void has_space(struct faults *f, unsigned a, unsigned b)
 	core_unfill(&f->c->node[a]);
 }
 
-static void catalog_grows(struct faults *f, unsigned a, unsigned b)
+static void catalog_gets_space(struct faults *f, unsigned a, unsigned b)
 {
 	(void)b;
 	hint_fill(&f->c->node[a], UINT64_MAX);
@@ -48,7 +48,7 @@ static void fill_voters(struct faults *f)
 
 		if (how == 2 || (i == one) == (how == 0)) {
 			hint_fill(n, left);
-			faults_later(f, length, catalog_grows, n->index, 0);
+			faults_later(f, length, catalog_gets_space, n->index, 0);
 		}
 	}
 }
