@@ -13,7 +13,7 @@ import lab_paths  # noqa: F401
 from check_network import check, says
 from cluster import main_guard, wait_for
 from drill import netns
-from machines import expect, no_cluster, world_of
+from machines import ROUTER, expect, no_cluster, world_of
 
 SHARED = """[cluster]
 id = 1
@@ -73,10 +73,13 @@ def access_servers_answer(m):
 
 
 def name_moves(world, a, c):
+    before = len(a.log("access"))
+    netns.batch(["route add blackhole 10.3.0.1/32"], ROUTER)    # nara's router forwards whatever reaches it
     netns.batch(["addr del 10.3.0.1/32 dev wan", "addr add 10.3.0.2/32 dev wan", "route replace default dev wan"],
                 c.edge)
-    wait_for("that nara is missed", lambda: a.json("status", well=(0, 1))["health"] != "healthy")
+    wait_for("that nara is missed", lambda: "net.unreachable: server 31" in a.log("access")[before:])
     world.set_hosts({**HOSTS, "nara.test": "10.3.0.2"})
+    wait_for("that nara is found", lambda: "net.reached: server 31" in a.log("access")[before:])
     a.wait_healthy(9)
 
 
