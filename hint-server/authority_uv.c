@@ -4,7 +4,10 @@
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/tls/keyring.h"
+#include "common/tls/token.h"
 #include "hint-server/catalog/certs.h"
+
+#include <stdlib.h>
 
 #define TIDY_EVERY (250 * NSEC_MSEC)
 
@@ -67,6 +70,7 @@ void authority_tick(struct hint_server *h, nsec_t now)
 	a->tidy_at = now + TIDY_EVERY;
 	hint_found_trust(h->hint, &ring->trust);
 	hint_end_revoked(h->hint);
+	hint_age_tokens(h->hint);
 }
 
 /* --- signing --- */
@@ -210,4 +214,53 @@ json_t *authority_run_sign(void *ctx, const json_t *args, enum status *status UN
 	admin_put_hex(o, "trust", bytes, trust_encode(&server_keyring(&h->server)->trust, bytes));
 	mem_free(bytes);
 	return o;
+}
+
+/* --- machines that join --- */
+
+/* Takes over `o`, the leader's word that the catalog has the key. */
+static json_t *welcome(struct hint_server *h, const struct join_request *r, json_t *o)
+{
+	json_t *args = json_pack("{s:O}", "id", json_object_get(o, "admin")), *cert;
+
+	admin_put_hex(args, "key", r->key, sizeof(r->key));
+	cert = authority_run_sign(h, args, NULL);
+	json_decref(args);
+	if (!json_object_get(cert, "cert")) { /* the CA's key is on its way here */
+		json_decref(o);
+		return cert;
+	}
+	json_object_update_new(o, cert);
+	admin_put(o, "cluster", h->server.config.cluster);
+	admin_put_text(o, "name", h->server.config.name);
+	return o;
+}
+
+void authority_join(struct server *s, const char *addr, struct span asks, struct msg_join_reply *reply)
+{
+	struct hint_server *h = (struct hint_server *)s;
+	enum status status = STATUS_OK;
+	struct join_request r;
+	json_t *o;
+
+	if (join_request_decode(asks, &r) < 0)
+		o = admin_refuse(&status, STATUS_INVALID, "the cluster does not understand this request: "
+		                 "install its release of distcloud");
+	else
+		o = hint_join(h->hint, &r);
+	if (json_object_get(o, "admin"))
+		o = welcome(h, &r, o);
+	if (json_object_get(o, "cert"))
+		log_info("join.accepted", "machine %s at %s has shown a valid token", r.machine, addr);
+	if (json_object_get(o, "error")) {
+		status = STATUS_NOT_PERMITTED;
+		log_warn("join.refused", "%s: %s", addr, json_string_value(json_object_get(o, "error")));
+	}
+	free(h->authority.answer);
+	h->authority.answer = json_dumps(o, JSON_COMPACT);
+	json_decref(o);
+	reply->status = (uint16_t)status;
+	if (h->authority.answer)
+		reply->bytes = (struct span){(const uint8_t *)h->authority.answer,
+		                             (uint32_t)strlen(h->authority.answer)};
 }

@@ -8,14 +8,18 @@
 #include "common/server/admin.h"
 
 struct hint_server;
+struct server;
 
 struct authority {
 	uint64_t applied; /* the catalog's index when its trust was last looked at */
 	uint64_t sent;    /* the version of the trust that all neighbours were sent */
 	nsec_t tidy_at;
+	char *answer;     /* the last one to a stranger; free() it */
 };
 
 void authority_enrol(struct hint_server *h, const struct msg *m);
+/* Answers as hint_join(). A machine that is let in also gets "cert", "trust", "cluster" and "name". */
+void authority_join(struct server *s, const char *addr, struct span asks, struct msg_join_reply *reply);
 void authority_peer_up(struct hint_server *h, server_id_t peer);
 void authority_tick(struct hint_server *h, nsec_t now); /* needs no timer: the loop is never idle for long */
 

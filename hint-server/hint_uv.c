@@ -2,6 +2,7 @@
 #include "hint-server/hint_server.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "common/base/log.h"
 #include "common/disk/disk_uring.h"
@@ -321,6 +322,7 @@ void hint_server_close(struct server *s)
 {
 	struct hint_server *h = (struct hint_server *)s;
 
+	free(h->authority.answer);
 	web_stop(h->web);
 	incidents_close(&h->incidents);
 	if (h->disk)

@@ -48,6 +48,7 @@ static const struct server_ops ops = {
 	.owns = hint_server_owns,
 	.rival = hint_server_rival,
 	.too_old = hint_server_too_old,
+	.stranger = authority_join,
 };
 
 int main(int argc, char **argv)

@@ -214,6 +214,14 @@ static void on_too_old(void *ctx, server_id_t id)
 		s->ops->too_old(s, id);
 }
 
+static void on_stranger(void *ctx, const char *addr, const struct msg_join *m, struct msg_join_reply *reply)
+{
+	struct server *s = ctx;
+
+	if (!s->net_stopping)
+		s->ops->stranger(s, addr, m->bytes, reply);
+}
+
 static bool on_owns(void *ctx, server_id_t id, uint64_t identity)
 {
 	struct server *s = ctx;
@@ -282,6 +290,7 @@ int server_start_net(struct server *s, char *why, size_t why_size)
 		.too_old = on_too_old,
 		.in_use = on_in_use,
 		.deaf = on_deaf,
+		.stranger = s->ops->stranger ? on_stranger : NULL,
 	};
 	char host[ADDR_TEXT_MAX];
 	uint16_t port;

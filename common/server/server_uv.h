@@ -88,6 +88,7 @@ struct server_ops {
 	bool (*owns)(struct server *s, server_id_t id, uint64_t identity);
 	void (*rival)(struct server *s, const struct msg_hello *h);
 	void (*too_old)(struct server *s, server_id_t id);
+	void (*stranger)(struct server *s, const char *addr, struct span asks, struct msg_join_reply *reply);
 	void (*session_heard)(struct server *s); /* the session got a message; may be NULL */
 };
 

@@ -13,11 +13,12 @@
 	M(enrol_reply, 155, MSG_ENROL_REPLY, 26) /* only if there is something to say */
 
 #define MSG_TLS_CHANGES(L) \
+	L(op_token, 157, MSG_OP_TOKEN, 26) /* a token for distcloud join is made, ages, or is used */ \
 	L(op_trust, 158, MSG_OP_TRUST, 26) /* TLS is offered, demanded or withdrawn */ \
 	L(op_cert, 159, MSG_OP_CERT, 26) /* what becomes of the certificate of one id */
 
-#define MSG_JOIN(X) X(span, bytes)
-#define MSG_JOIN_REPLY(X) X(u16, status) X(span, bytes)
+#define MSG_JOIN(X) X(span, bytes) /* common/tls/token.h */
+#define MSG_JOIN_REPLY(X) X(u16, status) X(span, bytes) /* JSON: hint_join() */
 #define MSG_TRUST(X) X(span, bytes) /* common/tls/trust.h */
 /* trust: the version that the sender has. generation: of its certificate; 0: none. flags: enum enrol_flag.
  * key: the public one that it wants a certificate for, or else that of its certificate. */
@@ -31,7 +32,13 @@
 #define MSG_OP_CERT(X) \
 	OP_FIELDS(X) X(u32, server) X(u8, what) X(u8, kind) X(u32, generation) X(u64, issued) X(span, key) \
 	X(span, machine)
+/* what: enum token_word. hash: of its secret. left: nanoseconds, as of `at` by the clock of that term's leader.
+ * The other fields are those of the administrator's certificate that its user gets. */
+#define MSG_OP_TOKEN(X) \
+	OP_FIELDS(X) X(u8, what) X(span, hash) X(u64, term) X(u64, at) X(u64, left) X(u64, issued) \
+	X(span, key) X(span, machine)
 
+enum token_word { TOKEN_MAKE = 1, TOKEN_AGE = 2, TOKEN_USE = 3 };
 enum enrol_flag {
 	ENROL_WANTS = 1,      /* a certificate for `key` */
 	ENROL_SETTLED = 2,    /* no connection uses an earlier certificate of the sender */

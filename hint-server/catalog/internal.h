@@ -20,6 +20,7 @@
  *   G ino               all locks of ended sessions, until somebody gets a conflicting one (the same file)
  *   j server identity   a directory that has the server's id, had it, or is refused (op_identity.c)
  *   Z, z id             the cluster's CA; the certificate of a server or an administrator (op_cert.c)
+ *   J 0, J hash         the last number that a joining machine got; a token (op_token.c)
  *   T, T id             the present timeline, earlier ones (op_timeline.c)
  *   q ino               its list of quorums, unless that is the usual one (op_quorums.c)
  *   Q site              how many of these lists have a quorum within the site

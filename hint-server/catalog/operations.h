@@ -74,6 +74,7 @@ enum operation_slot { NO_SLOT, SLOT };
 	OP(op_forget,      r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_trust,       r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_cert,        r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
+	OP(op_token,       r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_identity,    r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_level,       r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_timeline,    r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL)

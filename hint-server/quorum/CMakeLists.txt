@@ -3,7 +3,7 @@ dc_library(dc_quorum
 	admin/add_site.c admin/admin.c admin/drain.c admin/drain_fit.c admin/file.c admin/forget.c
 	admin/health.c admin/health_data.c admin/policy.c admin/recover.c admin/safety.c
 	admin/sites.c admin/status.c admin/upgrade.c
-	admin/certs.c admin/enrol.c admin/vote.c admin/why.c
+	admin/certs.c admin/enrol.c admin/join.c admin/vote.c admin/why.c
 	jobs/jobs.c jobs/leader_placement.c jobs/leader_transfer.c jobs/moves.c jobs/orphans.c
 	jobs/removed_files.c jobs/repairs.c jobs/retire.c jobs/verdict.c jobs/votes.c
 	leases/claims.c leases/grace.c leases/lease_drain.c leases/leases.c leases/lock_waits.c

@@ -21,6 +21,7 @@ endfunction()
 
 dc_fuzz_target(frame LIBS dc_net_core)
 dc_fuzz_target(stranger LIBS dc_net)
+dc_fuzz_target(token LIBS dc_tls)
 dc_fuzz_target(map LIBS dc_topology)
 dc_fuzz_target(stale LIBS dc_wire)
 dc_fuzz_target(report LIBS dc_monitor)

@@ -243,6 +243,7 @@ static const struct admin_verb verbs[] = {
 	{"cert-issue", certs_run_issue, LEVEL_TLS},
 	{"cert-renew", certs_run_renew, LEVEL_TLS},
 	{"cert-revoke", certs_run_revoke, LEVEL_TLS},
+	{"invite", join_run_invite, LEVEL_TLS},
 	{"recover", run_recover, 0},
 	{"upgrade-finish", level_run_finish, 0},
 	{"vote", vote_run, LEVEL_VOTES},

@@ -24,7 +24,7 @@ bool certs_leads(struct hint *h)
 	return h->leader->elected && h->leader->ready && hint_certs(h);
 }
 
-static void propose(struct hint *h, const struct msg *op)
+void certs_propose(struct hint *h, const struct msg *op)
 {
 	if (h->leader->proposals.own >= PROPOSALS_MAX)
 		return;
@@ -61,13 +61,13 @@ void hint_enrol(struct hint *h, const struct msg *m, uint32_t proven)
 		op.op_cert.generation = MAX(cert.generation, proven) + 1;
 		if (!recorded &&
 		    (tls.mode == TLS_OFFERED ? is_member(h, m->src, e->kind) : proven && cert.renew))
-			propose(h, &op);
+			certs_propose(h, &op);
 	} else if (proven && cert.generation == 0) {
-		propose(h, &op); /* it was signed before there was a catalog */
+		certs_propose(h, &op); /* it was signed before there was a catalog */
 	} else if (recorded && proven == cert.generation && cert_is_pending(&cert) &&
 	           (e->flags & ENROL_SETTLED)) {
 		op.op_cert.what = CERT_CONFIRM;
-		propose(h, &op);
+		certs_propose(h, &op);
 	}
 }
 
@@ -82,7 +82,7 @@ void hint_found_trust(struct hint *h, const struct trust *t)
 	op.op_trust = (struct msg_op_trust){.slot = 0xffff, .version = t->version, .mode = (uint8_t)t->mode,
 	                                    .ca = {t->ca.der, t->ca.len}};
 	if (tls.version == 0)
-		propose(h, &op);
+		certs_propose(h, &op);
 }
 
 /* Its connections are closed, so its session lapses. Until then it may serve what it caches (trap A10). */

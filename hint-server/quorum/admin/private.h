@@ -9,6 +9,7 @@ void order_propose(struct hint *h, const struct msg *op);
 
 /* --- add_site.c, sites.c --- */
 json_t *hint_add_site_json(struct hint *h, const json_t *args, enum status *status);
+json_t *hint_sites_json(const struct map *map); /* [{"id", "name", "prefixes"}] */
 /* A verb of the leader: {"sites": [{"id", "name", "prefixes"}], "session_ms", "shared_ms", "recorded": false if
  * sites that were added may be among them}. */
 json_t *hint_formatted_json(void *hint, const json_t *args, enum status *status);
@@ -49,6 +50,11 @@ char *safety_drain_costs(struct hint *h, server_id_t server, uint16_t site);
 
 /* --- enrol.c --- */
 bool certs_leads(struct hint *h); /* it leads, and may propose changes of certificates */
+void certs_propose(struct hint *h, const struct msg *op); /* or drops it, if too many are on their way */
+
+/* --- join.c --- */
+/* The verb "invite": {"hash": of the token's secret, "valid_ms"} -> {"ca", "hints": [address]} */
+json_t *join_run_invite(void *ctx, const json_t *args, enum status *status);
 
 /* --- recover.c --- */
 /* True if too many of its replicas are on new disks, so that what is left may be incomplete. */

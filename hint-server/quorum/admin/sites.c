@@ -19,6 +19,15 @@ static json_t *site_json(const struct map_site *site)
 	return o;
 }
 
+json_t *hint_sites_json(const struct map *map)
+{
+	json_t *sites = json_array();
+
+	for (unsigned i = 0; i < map->sites; i++)
+		(void)json_array_append_new(sites, site_json(&map->site[i]));
+	return sites;
+}
+
 /* Only a hash of the first catalog is stored. Sites that were added come last in the map, so the hash fits
  * the first so many. */
 json_t *hint_formatted_json(void *hint, const json_t *args, enum status *status)
