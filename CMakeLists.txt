@@ -89,6 +89,7 @@ function(dc_install program page)
 	install(FILES ${page} DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
 endfunction()
 install(DIRECTORY docs/ DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(DIRECTORY common/package/templates DESTINATION ${CMAKE_INSTALL_DATADIR}/distcloud)
 
 if(DC_PACKAGE)
 	set(parts common core-server hint-server access-server common/package)

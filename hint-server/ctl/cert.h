@@ -21,6 +21,8 @@ enum ctl_exit ctl_cert_revoke(struct ctl *c, const char *id);
 /* --- cert_issue.c --- */
 void ctl_load_keys(struct ctl *c); /* before the first question; mem_free() c->keys after ask_free() */
 enum ctl_exit ctl_cert_issue(struct ctl *c, const char *whose);
+void ctl_borrow_ca_key(struct ctl *c); /* a certificate for this run, if this machine's hint server can sign */
+bool ctl_take_cert(const json_t *answer, const struct tls_key *key, struct keyring *out); /* "cert", "trust" */
 /* These print why they fail. */
 bool ctl_issue_admin(struct ctl *c); /* a new certificate for this command, stored and in use */
 /* Has the leader record a new key under that name, and a hint server sign it. An administrator's id is chosen

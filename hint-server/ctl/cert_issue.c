@@ -50,17 +50,24 @@ struct signing {
 	bool done;
 };
 
+bool ctl_take_cert(const json_t *answer, const struct tls_key *key, struct keyring *out)
+{
+	uint8_t *bytes = mem_new(TRUST_BYTES_MAX);
+	struct tls_cert cert;
+	bool good;
+
+	cert.len = admin_get_hex(answer, "cert", cert.der, sizeof(cert.der)).len;
+	good = trust_decode(admin_get_hex(answer, "trust", bytes, TRUST_BYTES_MAX), &out->trust) == 0 &&
+	       keyring_set_cert(out, &cert, key) == 0;
+	mem_free(bytes);
+	return good;
+}
+
 static void take_signed(struct ctl *c UNUSED, const json_t *server UNUSED, json_t *answer, void *ctx)
 {
 	struct signing *s = ctx;
-	uint8_t *bytes = mem_new(TRUST_BYTES_MAX);
-	struct tls_cert cert;
 
-	cert.len = admin_get_hex(answer, "cert", cert.der, sizeof(cert.der)).len;
-	s->done = s->done ||
-	          (trust_decode(admin_get_hex(answer, "trust", bytes, TRUST_BYTES_MAX), &s->out->trust) == 0 &&
-	           keyring_set_cert(s->out, &cert, s->key) == 0);
-	mem_free(bytes);
+	s->done = s->done || ctl_take_cert(answer, s->key, s->out);
 }
 
 bool ctl_get_cert(struct ctl *c, enum server_kind kind, server_id_t id, struct keyring *out)
@@ -164,8 +171,9 @@ static int find_server(const struct ctl *c, const char *which, struct config *ou
 }
 
 /* Whoever can read the CA's key needs no certificate to begin with: this one is used once, and not stored. */
-static void borrow_ca_key(struct ctl *c, struct config *hint)
+void ctl_borrow_ca_key(struct ctl *c)
 {
+	struct config *hint = mem_new(sizeof(*hint));
 	const struct tls_name name = {.cluster = c->config->cluster, .id = ADMIN_ID_FIRST, .kind = SERVER_ADMIN,
 	                              .generation = 1};
 	struct keyring *ring = mem_new(sizeof(*ring));
@@ -179,6 +187,7 @@ static void borrow_ca_key(struct ctl *c, struct config *hint)
 		    ring->trust.mode != TLS_OFF && keyring_issue(ring, name, 0, &c->keys->ring) == 0)
 			ask_use_keys(c->ask, &c->keys->ring, NULL);
 	}
+	mem_free(hint);
 	mem_free(ring);
 }
 
@@ -243,7 +252,7 @@ enum ctl_exit ctl_cert_issue(struct ctl *c, const char *whose)
 	char why[WHY_BYTES], dir[DIR_BYTES];
 
 	if (strcmp(whose, "admin") == 0) {
-		borrow_ca_key(c, &server);
+		ctl_borrow_ca_key(c);
 		return ctl_issue_admin(c) ? say_issued(c, &c->keys->ring.name, c->keys->dir) : CTL_FAILED;
 	}
 	if (find_server(c, whose, &server, why) < 0) {

@@ -17,6 +17,7 @@ struct ctl {
 	const char *config_path;
 	struct ask *ask;
 	struct ctl_keys *keys; /* cert.h; NULL: the command asks no server */
+	struct setup_options *setup; /* setup/options.h */
 	nsec_t timeout;      /* how long to look for a leader */
 	bool json;
 	bool accept_loss;    /* file recover */
@@ -53,6 +54,7 @@ bool ctl_may_stop(const json_t *status, const json_t *server, char **why);
 enum ctl_exit ctl_site_list(struct ctl *c);
 /* Adds a site of the configuration to a cluster that was formatted without it. */
 enum ctl_exit ctl_site_add(struct ctl *c, const char *name);
+json_t *ctl_site_described(const struct config *c, const char *name); /* for the verb; NULL: it has none */
 enum ctl_exit ctl_site_formatted(struct ctl *c, const char *unused);
 enum ctl_exit ctl_server_list(struct ctl *c);
 enum ctl_exit ctl_server_show(struct ctl *c, const char *id);
@@ -83,6 +85,7 @@ enum ctl_exit ctl_rebalance_status(struct ctl *c);
 enum ctl_exit ctl_policy_show(struct ctl *c, const char *none);
 enum ctl_exit ctl_policy_set(struct ctl *c, const char *none);
 void ctl_warn_of_two_sites(void); /* for commands that may lead to a cluster with exactly two data sites */
+extern const char ctl_two_sites_note[]; /* what that prints */
 enum ctl_exit ctl_quorate(struct ctl *c, const char *none);
 /* Prints how many files still have to move; always: also if there are none. */
 void ctl_print_moves(const json_t *moves, bool always);
@@ -98,6 +101,9 @@ enum ctl_exit ctl_check(const char *path, bool json);
 /* Formats the directory of a server by running its own program. `server`: one of the machine that `path`
  * configures, or its own file; NULL: all of that machine. */
 enum ctl_exit ctl_format(const char *path, const char *server);
+/* One server of that file; name NULL: its only one. new_machine: as in user_confine() (setup/system.h). */
+enum ctl_exit ctl_format_server(const char *file, const char *name, bool new_machine);
+MUST_CHECK int ctl_beside_program(char *out, size_t size, const char *name); /* a path from this program's */
 /* Becomes the program of the disaster drills, with these arguments; returns only if it cannot. */
 enum ctl_exit ctl_drill(char **argv);
 

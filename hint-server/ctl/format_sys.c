@@ -1,4 +1,4 @@
-#include "hint-server/ctl/commands.h"
+#include "hint-server/ctl/setup/system.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -6,8 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* The server's program beside this one. */
-static int program_path(char *out, size_t size, const char *kind)
+int ctl_beside_program(char *out, size_t size, const char *name)
 {
 	char self[PATH_MAX];
 	ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 1);
@@ -18,7 +17,15 @@ static int program_path(char *out, size_t size, const char *kind)
 	self[n] = '\0';
 	slash = strrchr(self, '/');
 	*slash = '\0';
-	return snprintf(out, size, "%s/distcloud-%s", self, kind) < (int)size ? 0 : -ENAMETOOLONG;
+	return snprintf(out, size, "%s/%s", self, name) < (int)size ? 0 : -ENAMETOOLONG;
+}
+
+static int program_path(char *out, size_t size, const char *kind)
+{
+	char name[32];
+
+	snprintf(name, sizeof(name), "distcloud-%s", kind);
+	return ctl_beside_program(out, size, name);
 }
 
 /* Whether env(1) would find it. */
@@ -56,7 +63,7 @@ enum ctl_exit ctl_drill(char **argv)
 }
 
 /* `name` NULL: `file` is the server's own. */
-static enum ctl_exit run_program(const char *file, const char *name, enum server_kind kind)
+static enum ctl_exit run_program(const char *file, const char *name, enum server_kind kind, bool confined)
 {
 	char program[PATH_MAX];
 	int state;
@@ -66,8 +73,9 @@ static enum ctl_exit run_program(const char *file, const char *name, enum server
 		return CTL_FAILED;
 	pid = fork();
 	if (pid == 0) {
-		execl(program, program, "--format", "--config", file, name ? "--name" : NULL, name,
-		      (char *)NULL);
+		if (!confined || user_become())
+			execl(program, program, "--format", "--config", file, name ? "--name" : NULL, name,
+			      (char *)NULL);
 		fprintf(stderr, "distcloud: cannot run %s: %s; it is installed beside distcloud\n", program,
 		        err_text(-errno));
 		_exit(127);
@@ -77,7 +85,7 @@ static enum ctl_exit run_program(const char *file, const char *name, enum server
 	return CTL_OK;
 }
 
-static enum ctl_exit format_one(const char *file, const char *name)
+enum ctl_exit ctl_format_server(const char *file, const char *name, bool new_machine)
 {
 	static struct config c;
 	char why[512];
@@ -87,7 +95,7 @@ static enum ctl_exit format_one(const char *file, const char *name)
 		return CTL_FAILED;
 	}
 	if (c.kind != SERVER_ACCESS)
-		return run_program(file, name, c.kind);
+		return run_program(file, name, c.kind, user_confine(file, name, &c, new_machine));
 	fprintf(stderr, "distcloud: %s: an access server stores nothing and needs no format; start "
 	        "distcloud-access\n", file);
 	return CTL_FAILED;
@@ -124,7 +132,8 @@ static enum ctl_exit format_machine(const char *path, const struct config *machi
 			if (here->kind == SERVER_ACCESS)
 				continue;
 			config_find_file(path, here->name, file);
-			if (pass == 0 ? !is_new(file, here->name) : format_one(file, here->name) != CTL_OK)
+			if (pass == 0 ? !is_new(file, here->name)
+			              : ctl_format_server(file, here->name, true) != CTL_OK)
 				return CTL_FAILED;
 			n += pass;
 			if (pass == 1)
@@ -155,7 +164,7 @@ enum ctl_exit ctl_format(const char *path, const char *server)
 
 	if (server && access(server, F_OK) < 0 && config_parse_name(server, &kind, &number) == 0) {
 		config_find_file(path, server, file);
-		if (format_one(file, server) != CTL_OK)
+		if (ctl_format_server(file, server, false) != CTL_OK)
 			return CTL_FAILED;
 		printf("%s is ready to start\n", server);
 		return CTL_OK;
@@ -172,7 +181,7 @@ enum ctl_exit ctl_format(const char *path, const char *server)
 		return CTL_FAILED;
 	}
 	if (machine.kind != 0 || machine.servers > 0) {
-		const enum ctl_exit code = machine.kind != 0 ? format_one(path, NULL)
+		const enum ctl_exit code = machine.kind != 0 ? ctl_format_server(path, NULL, false)
 		                                             : format_machine(path, &machine);
 
 		if (code == CTL_OK && may_have_two_sites(&machine))

@@ -4,6 +4,7 @@
 #include "common/base/mem.h"
 #include "common/base/program.h"
 #include "hint-server/ctl/network.h"
+#include "hint-server/ctl/setup/options.h"
 
 #include <getopt.h>
 #include <stdio.h>
@@ -15,6 +16,10 @@ static const char usage_text[] =
 	"usage: distcloud [--config FILE] [--json] [--timeout TIME] COMMAND\n"
 	"\n"
 	"commands (distcloud COMMAND --help says more):\n"
+	"  bootstrap          make a new cluster on this machine, and start it\n"
+	"  invite             print the line that adds one more machine\n"
+	"  join TOKEN         add this machine to a cluster: as a new site, to a site, or as a witness\n"
+	"  leave              take this machine out of its cluster\n"
 	"  status             the cluster: votes, leader, files, sites, servers, space\n"
 	"  top                the busiest images, hypervisors and servers, refreshed\n"
 	"  incidents          stalls and outages, with their causes; --since TIME for the recent ones\n"
@@ -141,7 +146,38 @@ static enum ctl_exit run_format(struct ctl *c, const char *argument)
 	return ctl_format(c->config_path, argument);
 }
 
+#define MACHINE_HELP \
+	"  --site NAME     its site; default: the one that has its network, or a new one named after it\n" \
+	"  --address IP    where its servers listen; default: by its routes\n" \
+	"  --advertise HOST  the name or address at which others reach it, if that differs\n" \
+	"  --data DIR      an empty directory for data, once for each disk; default /srv/distcloud\n" \
+	"  --mount DIR     where it mounts the datastore; default /datastore\n" \
+	"  --no-mount      it only stores data\n"
+
 static const struct command commands[] = {
+	{{"bootstrap", NULL}, 1, 0, ctl_bootstrap,
+	 "usage: distcloud bootstrap [OPTION...]\n\n"
+	 "Makes a new cluster on this machine: its certificates, configuration, directories, services and\n"
+	 "mount. Prints the lines that add two more machines. A directory that is not empty is refused. If\n"
+	 "it is interrupted, repeat it. About this machine:\n\n" MACHINE_HELP
+	 "  --name NAME     the cluster's name, which df shows\n"},
+	{{"invite", NULL}, 1, 0, ctl_invite,
+	 "usage: distcloud invite [--valid TIME]\n\n"
+	 "Prints the line that adds one more machine. It is good once, and for an hour or TIME, such as\n"
+	 "600min. It makes its user an administrator of the cluster, so keep it secret.\n"},
+	{{"join", NULL}, 1, 1, ctl_join,
+	 "usage: distcloud join TOKEN [OPTION...]\n\n"
+	 "Adds this machine to the cluster that made the token, starts its servers, and moves the votes\n"
+	 "where they belong. With - for TOKEN it reads standard input. A directory that is not empty is\n"
+	 "refused. If it is interrupted, repeat it, or undo it with leave. About this machine:\n\n" MACHINE_HELP
+	 "  --no-data       it only mounts the datastore\n"
+	 "  --witness       it only votes, in a site of its own\n"},
+	{{"leave", NULL}, 1, 0, ctl_leave,
+	 "usage: distcloud leave [--accept-less-safety]\n\n"
+	 "Moves this machine's data and votes to the others, stops its servers, revokes its certificates and\n"
+	 "empties its directories. The other machines go on meanwhile. Refused while programs use its mount,\n"
+	 "or if it has the last copy or the majority needs it. If files would lie on fewer sites, machines or\n"
+	 "disks, it says what that costs, and needs --accept-less-safety. If it is interrupted, repeat it.\n"},
 	{{"status", NULL}, 1, 0, run_status,
 	 "usage: distcloud status\n\n"
 	 "Shows the cluster as its leader sees it: whether it is healthy, or what is missing; the leader, its\n"
@@ -434,6 +470,7 @@ static enum ctl_exit run(const struct command *command, struct ctl *c, const cha
 static bool parse_options(int argc, char **argv, struct ctl *c, bool *help, enum ctl_exit *code)
 {
 	static const struct option options[] = {
+		SETUP_OPTIONS,
 		{"config", required_argument, NULL, 'c'}, {"json", no_argument, NULL, 'j'},
 		{"timeout", required_argument, NULL, 't'}, {"help", no_argument, NULL, 'h'},
 		{"network", no_argument, NULL, 'W'},
@@ -445,6 +482,8 @@ static bool parse_options(int argc, char **argv, struct ctl *c, bool *help, enum
 	int option;
 
 	while ((option = getopt_long(argc, argv, "c:jt:hV", options, NULL)) >= 0) {
+		if (setup_take_option(c->setup, option, optarg))
+			continue;
 		switch (option) {
 		case 'c':
 			c->config_path = optarg;
@@ -502,11 +541,14 @@ static bool parse_options(int argc, char **argv, struct ctl *c, bool *help, enum
 int main(int argc, char **argv)
 {
 	const char *from_environment = getenv("DISTCLOUD_CONFIG");
+	struct setup_options setup = {0};
 	struct ctl c = {
 		.config_path = from_environment ? from_environment : "/etc/distcloud/distcloud.conf",
 		.timeout = TIMEOUT_DEFAULT,
+		.setup = &setup,
 	};
 	const struct command *command;
+	const char *wrong;
 	enum ctl_exit code;
 	bool help = false, local; /* asks no server; its argument may be left out */
 
@@ -536,8 +578,10 @@ int main(int argc, char **argv)
 		return (int)usage_error("--network is for check", command);
 	if (c.accept_loss && command->run != ctl_file_recover)
 		return (int)usage_error("--accept-loss is for file recover", command);
-	if (c.less_safety && command->run != ctl_server_drain && command->run != ctl_site_remove)
-		return (int)usage_error("--accept-less-safety is for server drain and site remove", command);
+	if (c.less_safety && command->run != ctl_server_drain && command->run != ctl_site_remove &&
+	    command->run != ctl_leave)
+		return (int)usage_error("--accept-less-safety is for server drain, site remove and leave",
+		                        command);
 	if ((c.alone || c.prefer) && command->run != ctl_policy_set)
 		return (int)usage_error("--alone and --prefer are for policy set", command);
 	if (c.finish && command->run != run_upgrade)
@@ -546,7 +590,9 @@ int main(int argc, char **argv)
 		return (int)usage_error("--no-vote is for vote add", command);
 	if (c.since && command->run != ctl_incidents)
 		return (int)usage_error("--since is for incidents", command);
-	if (local)
+	if ((wrong = setup_finish_options(&setup, command->word[0])))
+		return (int)usage_error(wrong, command);
+	if (local || command->run == ctl_bootstrap || command->run == ctl_join || command->run == ctl_leave)
 		return (int)command->run(&c, argv[command->words]);
 	return (int)run(command, &c, argv[command->words]);
 }

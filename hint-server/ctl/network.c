@@ -42,7 +42,7 @@ void network_plan_add_own(struct network_plan *p, const struct config *c)
 void network_plan_add_other(struct network_plan *p, const struct network_server *s)
 {
 	for (unsigned i = 0; i < p->owns; i++)
-		if (p->own[i].id == s->id)
+		if (p->own[i].id == s->id || (s->down && strcmp(p->own[i].addr, s->addr) == 0)) /* replaced */
 			return;
 	*append(&p->other, &p->others) = *s;
 }

@@ -3,11 +3,13 @@
 
 #include <stdio.h>
 
+const char ctl_two_sites_note[] =
+	"note: while exactly two sites have core servers, a new cluster lets one go on alone when the other is "
+	"away. Writes made while a site is away would be lost with the other site; see distcloud policy show";
+
 void ctl_warn_of_two_sites(void)
 {
-	puts("note: while exactly two sites have core servers, a new cluster lets one go on alone when the "
-	     "other is away. Writes made while a site is away would be lost with the other site; see "
-	     "distcloud policy show");
+	puts(ctl_two_sites_note);
 }
 
 static void print_policy(const json_t *policy)

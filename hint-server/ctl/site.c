@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-static json_t *described(const struct config *c, const char *name)
+json_t *ctl_site_described(const struct config *c, const char *name)
 {
 	json_t *o, *prefixes = json_array();
 
@@ -29,7 +29,7 @@ static json_t *described(const struct config *c, const char *name)
 
 enum ctl_exit ctl_site_add(struct ctl *c, const char *name)
 {
-	json_t *args = described(c->config, name), *reply = NULL;
+	json_t *args = ctl_site_described(c->config, name), *reply = NULL;
 	enum ctl_exit code = CTL_OK;
 	char shown[TEXT_ESCAPED_BYTES(sizeof(c->config->site[0].name))];
 	int rc;

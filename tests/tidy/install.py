@@ -51,6 +51,19 @@ def check_units(prefix):
                          env={**os.environ, "SYSTEMD_UNIT_PATH": f"{units}:"})
         if code or said:
             yield f"systemd-analyze verify: {said}"
+        yield from check_sandbox(prefix)
+
+
+def check_sandbox(prefix):
+    """Exposure by systemd's measure, in tenths: of a new hint or core server."""
+    units = os.path.join(prefix, UNITS)
+    os.mkdir(f"{units}/distcloud@core.service.d")
+    os.symlink(f"{prefix}/share/distcloud/sandbox.conf", f"{units}/distcloud@core.service.d/10-sandbox.conf")
+    for name, most in (("core", 29),):
+        code, said = run("systemd-analyze", "security", "--offline=yes", f"--threshold={most}", f"distcloud@{name}.service",
+                         env={**os.environ, "SYSTEMD_UNIT_PATH": f"{units}:"})
+        if code:
+            yield f"systemd-analyze security: {said.splitlines()[-1]}"
 
 
 def check(prefix):
@@ -67,7 +80,7 @@ def check(prefix):
         yield f"distcloud drill list without Python: {code}, {said}"
     if not os.path.exists(os.path.join(prefix, "share/doc/distcloud/upgrade.md")):
         yield "docs/ is not installed"
-    with open(os.path.join(prefix, "share/doc/distcloud/setup.md")) as f:
+    with open(os.path.join(prefix, "share/doc/distcloud/by-hand.md")) as f:
         shared = re.search(r"^```ini\n(\[cluster\].*?)^```", f.read(), re.M | re.S).group(1)
     machine = os.path.join(prefix, "machine.conf")
     with open(machine, "w") as f:

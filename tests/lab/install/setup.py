@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Follows docs/setup.md to the letter: three machines on which distcloud is installed become a cluster by the files and
+"""Follows docs/by-hand.md to the letter: three machines on which distcloud is installed become a cluster by the files and
 commands that the page shows.
 
 usage: setup.py BINDIR DIRECTORY [SUITE]
@@ -55,21 +55,22 @@ def sites_of(path):
     """{name: address} from the page's table."""
     with open(path) as f:
         rows = [[cell.strip() for cell in line.split("|")[1:-1]] for line in f if line.startswith("| ")]
-    return {row[0]: row[2] for row in rows if "/" in row[1]}
+    return {row[0]: row[2] for row in rows if len(row) == 3 and "/" in row[1]}
 
 
 class Follower:
     def __init__(self, directory, suite):
         page = os.path.join(ROOT, "docs/setup.md")
         self.suite, self.directory = suite, directory
-        self.files, self.commands = read_page(page)
+        self.files, self.commands = read_page(os.path.join(ROOT, "docs/by-hand.md"))
+        self.commands += [block for block in read_page(page)[1] if block[0].startswith("1. ")]
         self.sites = sites_of(page)
         self.machines = {}
 
     def of(self, section):
         found = [(words, lines) for title, words, lines in self.commands if title.startswith(section)]
         if not found:
-            raise Failure(f"docs/setup.md has no commands in section {section}")
+            raise Failure(f"docs/by-hand.md has no commands in section {section}")
         return found
 
     def make_machines(self, lower):

@@ -1,0 +1,176 @@
+/* Files and directories of a machine that is set up or taken out. */
+#include "hint-server/ctl/setup/system.h"
+
+#include "common/base/mem.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define PATH_BYTES (CONFIG_PATH_MAX + 64)
+
+bool setup_fail(const char *fmt, ...)
+{
+	va_list ap;
+
+	fflush(stdout);
+	fputs("distcloud: ", stderr);
+	va_start(ap, fmt);
+	vfprintf(stderr, fmt, ap);
+	va_end(ap);
+	fputc('\n', stderr);
+	return false;
+}
+
+static const char *below(const char *dir, const char *name, char out[PATH_BYTES])
+{
+	snprintf(out, PATH_BYTES, "%s%s%s", dir, name ? "/" : "", name ? name : "");
+	return out;
+}
+
+bool files_exist(const char *dir, const char *name)
+{
+	char path[PATH_BYTES];
+
+	return access(below(dir, name, path), F_OK) == 0;
+}
+
+static bool sync_parent(const char *path)
+{
+	char copy[PATH_BYTES];
+	int fd;
+	bool good;
+
+	below(path, NULL, copy);
+	fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	good = fd >= 0 && fsync(fd) == 0;
+	if (fd >= 0)
+		close(fd);
+	return good;
+}
+
+bool files_make_dir(const char *path, unsigned mode)
+{
+	char part[PATH_BYTES];
+
+	for (size_t i = 1; i <= strlen(path); i++) {
+		const mode_t wanted = path[i] && path[i + 1] ? 0755 : mode;
+
+		if (path[i] != '/' && path[i] != '\0')
+			continue;
+		snprintf(part, sizeof(part), "%.*s", (int)i, path);
+		if (mkdir(part, wanted) < 0 ? errno != EEXIST : chmod(part, wanted) < 0 || !sync_parent(part))
+			return setup_fail("cannot make the directory %s: %s", part, err_text(-errno));
+	}
+	return true;
+}
+
+bool files_rename(const char *from, const char *to)
+{
+	return (rename(from, to) == 0 && sync_parent(to)) ||
+	       setup_fail("cannot write %s: %s", to, err_text(-errno));
+}
+
+bool files_write(const char *path, const void *bytes, size_t len, unsigned mode)
+{
+	char aside[PATH_BYTES];
+	bool good;
+	int fd;
+
+	snprintf(aside, sizeof(aside), "%s.new", path);
+	fd = open(aside, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
+	errno = fd < 0 ? errno : ENOSPC; /* of a short write */
+	good = fd >= 0 && write(fd, bytes, len) == (ssize_t)len && fchmod(fd, mode) == 0 && fsync(fd) == 0;
+	if (!good)
+		(void)setup_fail("cannot write %s: %s", path, err_text(-errno));
+	if (fd >= 0)
+		close(fd);
+	return good && files_rename(aside, path);
+}
+
+static int remove_one(const char *path, const struct stat *st UNUSED, int type UNUSED, struct FTW *at UNUSED)
+{
+	if (remove(path) < 0)
+		(void)setup_fail("cannot delete %s: %s", path, err_text(-errno));
+	return 0;
+}
+
+void files_remove(const char *dir, const char *name)
+{
+	char path[PATH_BYTES];
+
+	if (nftw(below(dir, name, path), remove_one, 8, FTW_DEPTH | FTW_PHYS) == 0)
+		(void)sync_parent(path);
+}
+
+bool files_dir_is_empty(const char *path, char one[256])
+{
+	DIR *dir = opendir(path);
+	const struct dirent *e;
+
+	snprintf(one, 256, "%s", dir || errno == ENOENT ? "" : err_text(-errno));
+	while (dir && !one[0] && (e = readdir(dir)))
+		if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 &&
+		    strcmp(e->d_name, "lost+found") != 0)
+			snprintf(one, 256, "%s", e->d_name);
+	if (dir)
+		closedir(dir);
+	return !one[0];
+}
+
+bool files_in_use(const char *dir)
+{
+	char path[PATH_BYTES];
+	const int fd = open(below(dir, "lock", path), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	const bool held = fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) < 0;
+
+	if (fd >= 0)
+		close(fd);
+	return held;
+}
+
+static bool has_identity_of(const struct config *server)
+{
+	char path[PATH_BYTES], mine[128], found[128] = "";
+	FILE *f = fopen(below(server->directory, "identity", path), "re");
+
+	snprintf(mine, sizeof(mine), "%s server %" PRIu32 " of cluster %" PRIu64 "\n",
+	         config_kind_name(server->kind), server->id, server->cluster);
+	if (f && !fgets(found, sizeof(found), f))
+		found[0] = '\0';
+	if (f)
+		fclose(f);
+	return strcmp(found, mine) == 0;
+}
+
+/* The identity is written before a server's data, and deleted after it. */
+bool files_erase_server(const struct config *server)
+{
+	static const char *const stored[] = {
+		"data", "journal", "index", "catalog.seen", "votes.log", "catalog",
+		"snapshot.in", "snapshot.out", "incidents", "history.rrd", "hints.new", "hints",
+		"identity",
+	};
+	static const char *const before_identity[] = {"tls", "identity.new", "lock"};
+	const char *dir = server->directory;
+	const bool own = has_identity_of(server);
+	char path[PATH_BYTES];
+
+	if (!own && files_exist(dir, "identity"))
+		return true;
+	if (files_in_use(dir))
+		return setup_fail("a server still runs on %s: stop it, and repeat this command", dir);
+	for (unsigned i = 0; own && i < ARRAY_LEN(stored); i++)
+		files_remove(dir, stored[i]);
+	for (unsigned i = 0; i < ARRAY_LEN(before_identity); i++)
+		files_remove(dir, before_identity[i]);
+	(void)rmdir(below(dir, server->kind == SERVER_CORE ? "index" : "catalog", path));
+	if (user_owns(dir) && chown(dir, 0, 0) < 0)
+		return setup_fail("cannot give %s to root: %s", dir, err_text(-errno));
+	return true;
+}

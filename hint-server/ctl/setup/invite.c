@@ -1,0 +1,58 @@
+/* distcloud invite. The secret is drawn here, and the cluster gets only its hash. */
+#include "hint-server/ctl/setup/setup.h"
+
+#include "common/server/admin.h"
+
+#include <stdio.h>
+#include <sys/random.h>
+
+bool invite_make(struct ctl *c, nsec_t valid, char out[TOKEN_TEXT_BYTES])
+{
+	uint8_t hash[TOKEN_HASH_BYTES];
+	const json_t *addr;
+	struct token t = {0};
+	struct tls_cert ca;
+	json_t *args, *reply;
+	size_t i;
+
+	if (getrandom(t.secret, sizeof(t.secret), 0) != (ssize_t)sizeof(t.secret))
+		return setup_fail("the system gives no random numbers");
+	token_hash(t.secret, hash);
+	args = json_pack("{s:I}", "valid_ms", (json_int_t)(valid / NSEC_MSEC));
+	admin_put_hex(args, "hash", hash, sizeof(hash));
+	reply = ctl_cert_order(c, "invite", args);
+	if (!reply)
+		return false;
+	ca.len = admin_get_hex(reply, "ca", ca.der, sizeof(ca.der)).len;
+	tls_fingerprint(&ca, t.ca);
+	json_array_foreach(json_object_get(reply, "hints"), i, addr)
+		if (t.hints < TOKEN_HINTS_MAX && json_is_string(addr))
+			snprintf(t.hint[t.hints++], TOKEN_ADDR_BYTES, "%s", json_string_value(addr));
+	json_decref(reply);
+	token_format(&t, out);
+	return true;
+}
+
+/* Standard output has only the line, so that it can be piped. */
+enum ctl_exit ctl_invite(struct ctl *c, const char *unused UNUSED)
+{
+	char token[TOKEN_TEXT_BYTES], valid[CONFIG_AMOUNT_BYTES];
+	enum ctl_exit code;
+	json_t *o;
+
+	if (!invite_make(c, c->setup->valid, token))
+		return CTL_FAILED;
+	if (!c->json) {
+		config_format_duration(c->setup->valid, valid);
+		fprintf(stderr,
+		        "Run this as root on the new machine. It is good once, for %s, and opens the whole "
+		        "cluster: keep it secret.\n",
+		        valid);
+		printf("distcloud join %s\n", token);
+		return CTL_OK;
+	}
+	o = json_pack("{s:s, s:I}", "token", token, "valid_ms", (json_int_t)(c->setup->valid / NSEC_MSEC));
+	code = ctl_print_json(o);
+	json_decref(o);
+	return code;
+}

@@ -1,0 +1,290 @@
+/* distcloud leave: data and votes go first, then the servers, and last the keys. */
+#include "hint-server/ctl/setup/setup.h"
+
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/mount.h>
+#include <unistd.h>
+
+#define SAY_EVERY (10 * NSEC_SEC)
+#define FORGOTTEN_WITHIN (50 * NSEC_SEC) /* its session has to expire first */
+#define DRAIN_ASK_EVERY (300 * NSEC_MSEC)
+
+#define FOR_EACH_HERE(s, here) \
+	for (const struct config_here *here = (s)->config.here; here < (s)->config.here + (s)->config.servers; \
+	     here++)
+
+static bool is_own(const struct setup *s, const json_t *server)
+{
+	FOR_EACH_HERE(s, here)
+		if (here->id == ctl_number(server, "id"))
+			return true;
+	return false;
+}
+
+static const json_t *entry_of(const json_t *status, const struct config_here *here)
+{
+	return setup_entry(json_object_get(status, "servers"), here->id);
+}
+
+/* --- what is against it --- */
+
+/* MNT_EXPIRE fails on a mount that is in use. An unused one is only marked, until the next look at it. */
+static bool mounts_are_unused(const struct setup *s)
+{
+	for (unsigned i = 0; i < s->config.servers; i++) {
+		const struct config *server = setup_server(s, i);
+		int fd;
+
+		if (!server)
+			return false;
+		if (!server->mount[0])
+			continue;
+		if (umount2(server->mount, MNT_EXPIRE) < 0 && errno == EBUSY)
+			return setup_fail("programs use %s, and would lose their files: move virtual machines "
+			                  "away first; fuser -vm %s lists them", server->mount, server->mount);
+		fd = open(server->mount, O_PATH | O_CLOEXEC);
+		if (fd >= 0)
+			close(fd);
+	}
+	return true;
+}
+
+static bool votes_can_go(const struct setup *s, const json_t *status)
+{
+	const json_t *v, *silent = NULL;
+	bool votes_here = false, other = false;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "votes"), i, v) {
+		const bool vote = json_is_true(json_object_get(v, "vote"));
+		const bool heard = json_is_true(json_object_get(v, "heard"));
+
+		votes_here |= vote && is_own(s, v);
+		other |= heard && !is_own(s, v);
+		silent = vote && !heard && !is_own(s, v) ? v : silent;
+	}
+	if (votes_here && silent)
+		return setup_fail("the majority needs this machine's vote while hint server %" PRIu64 " is not "
+		                  "heard: bring that back first, or see distcloud vote remove",
+		                  ctl_number(silent, "id"));
+	return other ||
+	       setup_fail("no other machine with a hint server runs, so the cluster would end with this "
+	                  "one: add a machine first, with distcloud invite");
+}
+
+/* --- data --- */
+
+static bool order_drain(struct setup *s, server_id_t id, bool drain)
+{
+	json_t *reply = ctl_cert_order(&s->ctl, "drain",
+	                               json_pack("{s:I, s:b, s:b}", "server", (json_int_t)id, "drain", drain,
+	                                         "confirm", s->ctl.less_safety));
+
+	if (*ctl_text(reply, "costs"))
+		setup_say(s, "accepted: %s", ctl_text(reply, "costs"));
+	json_decref(reply);
+	return reply != NULL;
+}
+
+static bool takes_data(const json_t *entry)
+{
+	return cert_is(entry, "kind", "core") && !cert_is(entry, "state", "draining") &&
+	       !cert_is(entry, "state", "drained");
+}
+
+/* All of them or none. */
+static bool begin_drains(struct setup *s, const json_t *status)
+{
+	FOR_EACH_HERE(s, here) {
+		if (!takes_data(entry_of(status, here)) || order_drain(s, here->id, true))
+			continue;
+		for (const struct config_here *before = s->config.here; before < here; before++)
+			if (cert_is(entry_of(status, before), "state", "up") && before->kind == SERVER_CORE)
+				(void)order_drain(s, before->id, false);
+		return setup_fail("core server %" PRIu32 " cannot be drained, so this machine stays", here->id);
+	}
+	return true;
+}
+
+static bool is_drained(const struct setup *s, const json_t *status)
+{
+	FOR_EACH_HERE(s, here)
+		if (here->kind == SERVER_CORE && entry_of(status, here) &&
+		    !cert_is(entry_of(status, here), "state", "drained"))
+			return false;
+	return true;
+}
+
+/* For as long as it takes. */
+static bool wait_for_drains(struct setup *s)
+{
+	nsec_t say_at = 0;
+	json_t *status;
+
+	while ((status = ctl_get_status(&s->ctl)) && !is_drained(s, status)) {
+		const json_t *moves = json_object_get(status, "moves");
+
+		if (clock_boottime() >= say_at && json_is_true(json_object_get(moves, "counted"))) {
+			setup_say(s, "%" PRIu64 " files still have to move to other machines%s",
+			          ctl_number(moves, "files_left"),
+			          ctl_number(moves, "files_stuck") ? ", and some cannot: see distcloud status"
+			                                           : "");
+			say_at = clock_boottime() + SAY_EVERY;
+		}
+		json_decref(status);
+		ask_pause(s->ctl.ask, DRAIN_ASK_EVERY);
+	}
+	json_decref(status);
+	return status != NULL;
+}
+
+/* --- servers --- */
+
+static bool stop(struct setup *s, enum server_kind kind)
+{
+	for (unsigned i = 0; i < s->config.servers; i++) {
+		const struct config *server = setup_server(s, i);
+
+		if (!server || (server->kind == kind && !service_stop(s->path, s->config.here[i].name, server)))
+			return false;
+	}
+	return true;
+}
+
+static bool forget(struct setup *s, server_id_t id)
+{
+	const nsec_t end = clock_boottime() + s->ctl.timeout + FORGOTTEN_WITHIN;
+	json_t *args = json_pack("{s:I}", "server", (json_int_t)id), *reply = NULL;
+	int rc;
+
+	while ((rc = ctl_ask_leader(&s->ctl, "forget", args, &reply)) == -EREMOTEIO && clock_boottime() < end) {
+		json_decref(reply);
+		ask_pause(s->ctl.ask, DRAIN_ASK_EVERY);
+	}
+	if (rc == -EREMOTEIO)
+		(void)setup_fail("server %" PRIu32 ": %s", id, ctl_text(reply, "error"));
+	json_decref(reply);
+	json_decref(args);
+	return rc == 0;
+}
+
+static bool forget_all(struct setup *s)
+{
+	json_t *status = ctl_get_status(&s->ctl);
+	bool good = status != NULL;
+
+	FOR_EACH_HERE(s, here)
+		good = good && (!entry_of(status, here) || forget(s, here->id));
+	json_decref(status);
+	return good;
+}
+
+static enum ctl_exit withdraw(struct setup *s)
+{
+	json_t *status = ctl_get_status(&s->ctl);
+	enum ctl_exit code;
+	bool good = status && votes_can_go(s, status) && mounts_are_unused(s) && begin_drains(s, status);
+
+	json_decref(status);
+	if (!good)
+		return CTL_FAILED;
+	setup_say(s, "this machine leaves: its data and votes move to the others, then its servers stop, and "
+	             "their directories are emptied. If this is interrupted, repeat it");
+	if (!wait_for_drains(s) || !mounts_are_unused(s))
+		return CTL_FAILED;
+	code = votes_place(s, is_own);
+	if (code != CTL_OK)
+		return code;
+	good = stop(s, SERVER_ACCESS) && stop(s, SERVER_CORE) && stop(s, SERVER_HINT) && forget_all(s) &&
+	       files_rename(s->path, s->leaving);
+	return good ? CTL_OK : CTL_FAILED;
+}
+
+/* --- keys --- */
+
+/* The cluster may close the connection before it has answered for the command's own certificate. */
+static void revoke_own(struct setup *s)
+{
+	const struct keyring *ring = &s->ctl.keys->ring;
+	json_t *args = json_pack("{s:I}", "id", (json_int_t)ring->name.id), *reply;
+	int rc = -EAGAIN;
+
+	for (unsigned i = 0; i < 2 * s->config.hints && rc != 0 && rc != -EPERM; i++) {
+		const struct config_hint *h = &s->config.hint[i % s->config.hints];
+
+		rc = ask(s->ctl.ask, h->id, h->addr, SERVER_LEADER, "cert-revoke", args, NSEC_SEC, &reply);
+		json_decref(reply);
+		rc = keyring_has_valid_cert(ring) ? rc : 0;
+	}
+	json_decref(args);
+	if (rc != 0 && rc != -EPERM)
+		setup_say(s, "warning: run distcloud cert revoke %" PRIu32 " on another machine",
+		          ring->name.id);
+}
+
+static void revoke_keys(struct setup *s)
+{
+	json_t *certs;
+
+	if (!keyring_has_valid_cert(&s->ctl.keys->ring))
+		return;
+	certs = ctl_cert_order(&s->ctl, "certs", NULL);
+	if (!certs) {
+		setup_say(s, "warning: this machine's keys are deleted, but may not be revoked: see distcloud "
+		             "cert show on another machine");
+		return;
+	}
+	FOR_EACH_HERE(s, here)
+		if (setup_entry(json_object_get(certs, "certs"), here->id))
+			json_decref(ctl_cert_order(&s->ctl, "cert-revoke",
+			                           json_pack("{s:I}", "id", (json_int_t)here->id)));
+	json_decref(certs);
+	revoke_own(s);
+}
+
+/* --- the whole --- */
+
+static enum ctl_exit leave(struct setup *s)
+{
+	const bool member = files_exist(s->path, NULL);
+	const char *last = member || files_exist(s->leaving, NULL) ? s->leaving : s->draft;
+	enum ctl_exit code;
+	char *kept;
+	bool good;
+
+	if (!member && !files_exist(last, NULL)) {
+		setup_say(s, "this machine is in no cluster: there is no %s", s->path);
+		return setup_end(s, CTL_OK, false, NULL);
+	}
+	if (!setup_load(s, member ? s->path : last) ||
+	    (!s->config.servers && !setup_fail("%s has no [machine] with this machine's servers", s->path)) ||
+	    (last == s->draft && !install_never_ran(s)))
+		return CTL_FAILED;
+	if (member && (code = withdraw(s)) != CTL_OK)
+		return code;
+	s->ctl.config_path = last;
+	revoke_keys(s);
+	kept = mem_printf("%s.left", s->path);
+	files_remove(s->mark, NULL);
+	good = setup_erase(s) && files_rename(last, kept);
+	if (good)
+		setup_say(s, "this machine has left; its configuration is kept as %s", kept);
+	mem_free(kept);
+	return good ? setup_end(s, CTL_OK, true, NULL) : CTL_FAILED;
+}
+
+enum ctl_exit ctl_leave(struct ctl *c, const char *unused UNUSED)
+{
+	struct setup *s = setup_open(c);
+	enum ctl_exit code;
+
+	if (!s)
+		return CTL_FAILED;
+	code = leave(s);
+	setup_close(s);
+	return code;
+}

@@ -1,0 +1,111 @@
+#include "hint-server/ctl/setup/options.h"
+
+#include "hint-server/ctl/setup/plan.h"
+
+#define BIT(option) (1u << ((option) - SETUP_SITE))
+#define OF_BOTH \
+	(BIT(SETUP_SITE) | BIT(SETUP_ADDRESS) | BIT(SETUP_DATA) | BIT(SETUP_MOUNT) | BIT(SETUP_NO_MOUNT) | \
+	 BIT(SETUP_ADVERTISE))
+#define PATH_BYTES_MAX 150 /* with its key it fits a line of the configuration */
+#define VALID_DEFAULT (3600 * NSEC_SEC)
+
+bool setup_take_option(struct setup_options *o, int option, const char *value)
+{
+	if (option < SETUP_SITE || option >= SETUP_OPTIONS_END)
+		return false;
+	o->given |= BIT(option);
+	o->site = option == SETUP_SITE ? value : o->site;
+	o->address = option == SETUP_ADDRESS ? value : o->address;
+	o->advertise = option == SETUP_ADVERTISE ? value : o->advertise;
+	o->name = option == SETUP_NAME ? value : o->name;
+	o->mount = option == SETUP_MOUNT ? value : o->mount;
+	o->valid_text = option == SETUP_VALID ? value : o->valid_text;
+	o->witness |= option == SETUP_WITNESS;
+	if (option == SETUP_DATA && o->disks++ < SETUP_DISKS_MAX)
+		o->data[o->disks - 1] = value;
+	return true;
+}
+
+static unsigned allowed_for(const char *command)
+{
+	if (strcmp(command, "bootstrap") == 0)
+		return OF_BOTH | BIT(SETUP_NAME);
+	if (strcmp(command, "join") == 0)
+		return OF_BOTH | BIT(SETUP_NO_DATA) | BIT(SETUP_WITNESS);
+	return strcmp(command, "invite") == 0 ? BIT(SETUP_VALID) : 0;
+}
+
+/* It needs no quotes in the configuration, nor in a unit. */
+static bool is_plain_path(const char *path)
+{
+	for (const char *c = path; *c; c++)
+		if ((uint8_t)*c <= ' ' || strchr("\"'\\#;:%\x7f", *c))
+			return false;
+	return path[0] == '/' && path[1] && strlen(path) <= PATH_BYTES_MAX && !strstr(path, "//") &&
+	       !strstr(path, "/.");
+}
+
+static bool is_within(const char *inner, const char *outer)
+{
+	const size_t len = strlen(outer) - (outer[strlen(outer) - 1] == '/');
+
+	return strncmp(inner, outer, len) == 0 && (inner[len] == '/' || inner[len] == '\0');
+}
+
+static const char *check_paths(const struct setup_options *o)
+{
+	const char *path[SETUP_DISKS_MAX + 1];
+	unsigned n = 0;
+
+	for (; n < o->disks; n++)
+		path[n] = o->data[n];
+	if (o->mount)
+		path[n++] = o->mount;
+	for (unsigned i = 0; i < n; i++) {
+		if (!is_plain_path(path[i]))
+			return "--data and --mount take a full path of up to 150 bytes, without spaces, "
+			       "quotes, hidden directories or any of #;:%";
+		for (unsigned k = 0; k < i; k++)
+			if (is_within(path[i], path[k]) || is_within(path[k], path[i]))
+				return "each --data and --mount needs a place of its own, none inside another";
+	}
+	return NULL;
+}
+
+static const char *check_advertise(const struct setup_options *o, const char *command)
+{
+	char text[ADDR_TEXT_MAX];
+
+	if (!config_join_address(o->advertise, UINT16_MAX, text) || !config_is_address(text))
+		return "--advertise takes a host name or an IP address, without a port";
+	if (config_is_name(text) && !o->site && !o->witness && strcmp(command, "join") == 0)
+		return "a host name does not tell the site: add --site";
+	return NULL;
+}
+
+const char *setup_finish_options(struct setup_options *o, const char *command)
+{
+	const bool no_data = o->witness || (o->given & BIT(SETUP_NO_DATA));
+	const bool no_mount = o->witness || (o->given & BIT(SETUP_NO_MOUNT));
+
+	if (o->given & ~allowed_for(command))
+		return "one of the options is for another command";
+	if ((no_data && o->disks) || (no_mount && o->mount))
+		return "--data and --mount contradict --no-data, --no-mount and --witness";
+	if (no_data && no_mount && !o->witness)
+		return "a machine without data and mount is a witness: say --witness";
+	if (o->disks > SETUP_DISKS_MAX)
+		return "--data may be given 7 times; add further disks to the configuration afterwards";
+	if ((o->site && !plan_is_name(o->site)) || (o->name && !plan_is_name(o->name)))
+		return "a name has 1 to 31 letters, digits, dots, hyphens or underscores";
+	if (o->advertise && check_advertise(o, command))
+		return check_advertise(o, command);
+	o->valid = VALID_DEFAULT;
+	if (o->valid_text && config_parse_duration(o->valid_text, &o->valid) < 0)
+		return "--valid takes a duration such as 90s or 120min";
+	if (!no_data && !o->disks)
+		o->data[o->disks++] = "/srv/distcloud";
+	if (!no_mount && !o->mount)
+		o->mount = "/datastore";
+	return check_paths(o);
+}

@@ -1,0 +1,297 @@
+#!/usr/bin/env python3
+"""Three machines become a cluster by the commands of docs/setup.md, and no file is edited. A fourth one meets every
+fault of joining, joins and leaves while files are written, and a capture shows no name and no content.
+
+usage: join.py BINDIR DIRECTORY [PART]
+
+PART instead:  killed    bootstrap, join and leave are killed at moments that SEED draws, and repeated
+               grow      one machine with files grows to three sites, and is destroyed
+               shrink    three machines leave one by one, up to the last copy
+               again     two rooms in one network and a witness; a machine is reinstalled; one is behind NAT
+               ansible   the role; exit status 77 without Ansible
+"""
+
+import glob
+import os
+import random
+import re
+import shutil
+import sys
+import time
+
+import lab_paths
+import cities as world
+from cities import Writer, expect, tokens_in
+from cluster import run, wait_for
+from setup import read_page, sites_of
+
+PAGE = os.path.join(lab_paths.SOURCE, "docs/setup.md")
+SITES = sites_of(PAGE)
+FOURTH = "198.18.0.10"
+FAILED = (2,)
+SKIPPED = 77
+
+
+def commands(section):
+    (lines,) = [lines for title, _, lines in read_page(PAGE)[1] if title.startswith(section)]
+    return lines
+
+
+def follow_page(hosts):
+    """The seconds that bootstrap took, and both joins."""
+    (bootstrap,), joins, use = commands("2. "), commands("3. "), commands("4. ")
+    began = time.monotonic()
+    tokens = tokens_in(hosts[0].says(bootstrap, "becomes the new site hiroshima"))
+    bootstrapped = time.monotonic()
+    hosts[1].says(joins[0].replace("TOKEN", tokens[0]), "will commit about", "has the only vote",
+                  "would be lost with the other site")
+    expect(hosts[0].voters() == ["hiroshima"], "two machines have two votes")
+    hosts[2].run(joins[1].replace("TOKEN", tokens[1]))
+    joined = time.monotonic()
+    expect(hosts[0].voters() == sorted(SITES), f"the votes are in {hosts[0].voters()}")
+    said = [host.run(line) for line, host in zip(use, hosts[1:])]
+    expect(said[-1] == "hello\n", f"{use[-1]} says {said[-1]!r}")
+    hosts[2].healthy(9)
+    return bootstrapped - began, joined - bootstrapped, tokens
+
+
+def three(cities):
+    return [cities.installed(name[0] + "1", address) for name, address in SITES.items()]
+
+
+# --- make test ---
+
+def least_privilege(host):
+    users = host.run("for n in hint core access; do ps -o user:20= $(cat /run/distcloud/$n.pid); done").split()
+    expect(users == ["distcloud", "distcloud", "root"], f"the servers run as {users}")
+    host.run("for n in hint core; do grep -q User= /etc/systemd/system/distcloud@$n.service.d/10-sandbox.conf; done")
+    host.says("distcloud check", "/srv/distcloud")
+
+
+def only_members_read(cities, hosts):
+    with cities.capture(hosts[1]) as packets:
+        hosts[0].run("yes secret-content | head -c 1M | dd of=/datastore/secret-name conv=fsync status=none")
+        hosts[1].run("grep -c secret-content /datastore/secret-name; ls /datastore")
+        wait_for("the file in the capture", lambda: sum(map(len, packets)) > 1 << 20)
+    expect(not any(b"secret-" in p for p in packets), "the capture shows a name or content")
+    hosts[1].says("cp /etc/distcloud/distcloud.conf /run; distcloud -c /run/distcloud.conf status", "has no certificate",
+                  well=FAILED)
+    hosts[0].run("grep -q net.refused /var/log/distcloud/hint.log")
+
+
+def refusals(first, new, used):
+    """None of them changes anything, here or there."""
+    before, expiring, token = first.members(), first.invite("--valid 1ms"), first.invite()
+    typo = token[:50] + ("B" if token[50] == "A" else "A") + token[51:]
+    for given, words in ((used, "used already, by machine k1"), (expiring, "has expired"), (typo, "mistyped"),
+                         (token[:-9], "cut short"), ("hello", "no token")):
+        new.says(f"distcloud join {given}", words, well=FAILED)
+        new.is_clean()
+    new.run("mkdir /srv/distcloud; echo mine >/srv/distcloud/data")
+    for command in ("bootstrap", f"join {token}"):
+        new.says(f"distcloud {command}", "/srv/distcloud is not empty", well=FAILED)
+    new.run("grep -q mine /srv/distcloud/data; rm /srv/distcloud/data")
+    first.says("distcloud bootstrap", "has a cluster already", well=FAILED)
+    first.says(f"distcloud join {token}", "in that cluster already")
+    expect(first.members() == before, f"refusals have changed the cluster: {before}, then {first.members()}")
+    return token
+
+
+def blocked(first, new, token):
+    before = first.members()
+    new.firewall("tcp sport 7200 drop")
+    new.says(f"distcloud --timeout 1s join {token}", "a firewall blocks", f"{first.address}:7200", well=FAILED)
+    expect(first.members() == before, "a machine that reaches nobody has changed the cluster")
+    new.firewall("tcp dport 7100 reject with tcp reset")
+    new.says(f"{faketime()} distcloud join {token}", f"cannot reach this machine's core server at {FOURTH}:7100",
+             "repeat it with the same token", *["the clock of this machine is 73"][:bool(faketime())], well=FAILED)
+    expect(first.members()[:2] == before[:2], "a machine that nobody reaches has left a site or a server")
+    new.firewall()
+
+
+def killed_when(host, command, condition):
+    host.run(f"{command} >/dev/null 2>&1 & until {condition}; do kill -0 $!; done; kill -9 $!")
+
+
+def faketime():
+    """Words before a command, so that its clock is two years ahead; none without libfaketime. The C library is there
+    for its malloc: jemalloc and libfaketime wait for each other."""
+    return "".join(f"LD_PRELOAD={library}:libc.so.6 FAKETIME=+2y FAKETIME_DONT_FAKE_MONOTONIC=1 "
+                   for library in glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[:1])
+
+
+def fourth_joins(hosts, new, token):
+    killed_when(new, f"distcloud join {token}", "[ -e /srv/distcloud/identity ]")
+    expect(not new.run("ls /etc/distcloud/distcloud.conf 2>/dev/null", range(3)), "it was killed too late")
+    killed_when(new, f"{faketime()} distcloud join {token}", "[ -e /etc/distcloud/distcloud.conf ]")
+    new.says(f"echo distcloud join {token} | distcloud join -", "going on with")
+    new.healthy(12)
+    sites, servers, certs = hosts[0].members()
+    expect(sites == [*SITES, new.name] and len(certs) == 16, f"the cluster has {sites}, {servers}, {certs}")
+    expect(new.voters() == sorted(SITES), f"the votes are in {new.voters()}")
+
+
+def leaves(first, others):
+    """The first machine, which has a vote, and is the only hint server in its own configuration."""
+    first.says("cd /datastore; distcloud leave", "programs use /datastore", well=FAILED)
+    first.says("distcloud leave", "has left")
+    first.is_clean()
+    others[0].healthy(9)
+    expect(others[0].voters() == sorted([*SITES][1:] + [others[-1].name]), f"the votes are in {others[0].voters()}")
+    expect(len(others[0].members()[2]) == 12, f"certificates are left: {others[0].members()}")
+    first.says("distcloud leave", "in no cluster")
+    others[1].says("distcloud leave", "--accept-less-safety", well=FAILED)
+    others[1].healthy(9)
+
+
+def story(cities):
+    hosts, new = three(cities), cities.installed("osaka", FOURTH)
+    tokens = follow_page(hosts)[2]
+    least_privilege(hosts[1])
+    only_members_read(cities, hosts)
+    token = refusals(hosts[0], new, tokens[0])
+    blocked(hosts[0], new, token)
+    writer = Writer(hosts[1], "w")
+    fourth_joins(hosts, new, token)
+    writer.goes_on()
+    leaves(hosts[0], [*hosts[1:], new])
+    writer.finish(new)
+
+
+# --- make soak ---
+
+def killed_until_done(host, command, draw, longest):
+    """Kills it at ever later moments, until it gets through."""
+    kills = 0
+    while not re.search(r"^exit 0$", said := host.run(
+            f"set +e; timeout --foreground -s KILL {draw.uniform(0, longest * (1 + kills) / 8):.3f} {command}; echo exit $?",
+            seconds=600), re.M):
+        if "has a cluster already" in said:     # killed after its last step
+            break
+        expect("exit 137" in said, f"{host.name}: {command} fails after {kills} kills:\n{said}")
+        kills += 1
+    print(f"{host.name}: {command.split()[1]} was killed {kills} times", flush=True)
+
+
+def killed(cities):
+    seed = int(os.environ.get("SEED", "1"))
+    draw, hosts = random.Random(seed), [*three(cities), cities.installed("osaka", FOURTH)]
+    killed_until_done(hosts[0], "distcloud bootstrap", draw, 1)
+    for host in hosts[1:]:
+        killed_until_done(host, f"distcloud join {hosts[0].invite()}", draw, 3)
+    hosts[0].healthy(12)
+    writer = Writer(hosts[1], "w")
+    for host in (hosts[2], hosts[0]):
+        killed_until_done(host, "distcloud leave", draw, 3)
+        host.is_clean()
+        hosts[1].healthy(9)
+        killed_until_done(host, f"distcloud join {hosts[1].invite()}", draw, 3)
+        hosts[1].healthy(12)
+    writer.finish(hosts[0])
+    sites, servers, certs = hosts[1].members()
+    expect((len(sites), len(certs), len(set(hosts[1].voters()))) == (4, 16, 3), f"the cluster has {sites}, {servers}, {certs}")
+
+
+def grow(cities):
+    first, *others = three(cities)
+    tokens = tokens_in(first.run("distcloud bootstrap"))
+    first.run("cd /datastore; mkdir d; for n in $(seq 50); do head -c $((n * n * 4000)) /dev/urandom >d/$n; done; sync d/*")
+    sums = first.run("md5sum /datastore/d/*")
+    first.says("distcloud leave", "the cluster would end", well=FAILED)
+    writer = Writer(first, "w")
+    for host, token in zip(others, tokens):
+        host.run(f"distcloud join {token}")
+    writer.finish(others[0])
+    sums += first.run("cat /run/sums")
+    first.healthy(9)    # not while a file lacks a copy
+    cities.destroy(first)
+    others[1].write("/run/sums", sums)
+    others[1].run("md5sum --quiet -c /run/sums; echo more | dd of=/datastore/more conv=fsync status=none")
+
+
+def shrink(cities):
+    """Machines from one image, with one name."""
+    hosts = three(cities)
+    for host in hosts:
+        host.run("hostname clone")
+    for host, token in zip(hosts[1:], tokens_in(hosts[0].run("distcloud bootstrap"))):
+        host.run(f"distcloud join {token}")
+    names = [host.run("grep -A1 machine] /etc/distcloud/distcloud.conf").split()[-1] for host in hosts]
+    expect(names == hosts[0].members()[0] == ["clone", "clone-2", "clone-3"], f"they are called {names}")
+    writer = Writer(hosts[2], "w")
+    for host in hosts[:2]:
+        host.says("distcloud leave --accept-less-safety", "accepted: ", "has the only vote")
+        host.is_clean()
+    writer.finish(hosts[2])
+    hosts[0].run(f"distcloud join {hosts[2].invite()} --no-data")
+    hosts[2].says("distcloud leave --accept-less-safety", "cannot be drained", well=FAILED)
+    hosts[0].run("md5sum /datastore/w*")
+
+
+def again(cities):
+    a, a2, b, witness = (cities.installed(name, f"192.0.2.{n}") for n, name in enumerate(("a", "a2", "b", "w"), 10))
+    a.run("distcloud bootstrap --data /srv/one --data /srv/two")
+    token = a.invite()
+    killed_when(a2, f"distcloud join {token}", "[ -e /srv/distcloud/identity ]")
+    a2.says("distcloud leave", "has left")
+    a2.is_clean()
+    expect(len(a.members()[2]) == 5, f"an undone join leaves {a.members()}")
+    a2.says(f"distcloud join {token}", "used already", well=FAILED)
+    a2.says(f"distcloud join {a.invite()} --no-mount", "joins site a")
+    b.says(f"distcloud join {a.invite()} --site b", "would be lost with the other site")
+    expect(a.voters() == ["a", "a", "b"], f"the votes are in {a.voters()}")
+    witness.run(f"distcloud join {b.invite()} --witness")
+    expect(a.voters() == ["a", "b", "w"], f"the votes are in {a.voters()}")
+    a.healthy(10)
+    cities.destroy(b)
+    wait_for("b's silence", lambda: sum(s["state"] != "up" for s in a.json("status")["servers"]) == 3, 60, 0.5)
+    witness.says("distcloud leave", "the majority needs", well=FAILED)
+    successor = cities.installed("b-new", b.address)
+    successor.says(f"distcloud join {a.invite()}", "joins site b", "of an earlier installation")
+    votes = a.json("status")["votes"]
+    expect(a.voters() == ["a", "b", "w"] and all(v["heard"] for v in votes), f"the votes are {votes}")
+    # The router forwards every port of one of its addresses. The others' hosts files have a name for that.
+    remote = cities.installed("remote", "192.168.1.10")
+    run(["nft", "-f", "-"], input="table ip n {\n chain in {\n type nat hook prerouting priority -100; "
+        "ip saddr != 192.168.1.10 ip daddr 192.168.1.1 dnat to 192.168.1.10\n }\n}\n")
+    for host in (a, a2, successor, witness, remote):
+        host.write("/etc/hosts", "192.168.1.1 far.example\n")
+        host.write("/etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files\n")
+    remote.run(f"distcloud join {a.invite()} --advertise far.example --site far")
+    expect("far.example:7100" in [s["addr"] for s in a.json("status")["servers"]], "its name is not published")
+    stranger = cities.installed("other", FOURTH)
+    stranger.run("distcloud bootstrap")
+    stranger.says(f"distcloud join {a.invite()}", "belongs to another cluster", well=FAILED)
+
+
+def ansible(cities):
+    """Its ssh is a script that runs the command in the machine."""
+    hosts, home = [*three(cities), cities.installed("osaka", FOURTH)], os.path.join(cities.directory, "ansible")
+    shutil.copytree(glob.glob(f"{cities.staged}/**/templates/ansible", recursive=True)[0], home)
+    with open(f"{home}/inventory", "w") as inventory:
+        inventory.write("[distcloud]\n")
+        for host in hosts:
+            with open(f"{home}/{host.name}.ssh", "w") as f:
+                f.write(f"#!{sys.executable}\nimport os, sys\nargv = {host.argv('')!r}\n"
+                        "os.execvp(argv[0], argv[:-1] + [argv[-1] + sys.argv[-1]])\n")
+            os.chmod(f.name, 0o755)
+            inventory.write(f"{host.name} ansible_ssh_executable={f.name} ansible_become=false "
+                            "ansible_python_interpreter=/usr/bin/python3 "
+                            f"distcloud_options=\"['--site', 'at-{host.name}']\"\n")
+
+    def play():
+        return run(["ansible-playbook", "-v", "-i", "inventory", "site.yml"], cwd=home, input="",
+                   env={**os.environ, "HOME": home, "LC_ALL": "C.UTF-8", "ANSIBLE_PIPELINING": "1"})
+    expect("dc1." not in play(), "Ansible shows a token")
+    hosts[0].healthy(12)
+    expect(len(set(hosts[0].voters())) == 3, f"the votes are in {hosts[0].voters()}")
+    expect(sorted(hosts[0].members()[0]) == sorted(f"at-{host.name}" for host in hosts), str(hosts[0].members()))
+    expect(play().count("changed=0") == len(hosts), "a second run changes something")
+
+
+if __name__ == "__main__":
+    part = {"": story, "killed": killed, "grow": grow, "shrink": shrink, "again": again, "ansible": ansible}["".join(sys.argv[3:])]
+    if part is ansible and not shutil.which("ansible-playbook"):
+        print("not installed: ansible-playbook")
+        sys.exit(SKIPPED)
+    sys.exit(world.main(part))

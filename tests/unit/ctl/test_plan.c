@@ -1,0 +1,98 @@
+/* What join makes of a machine, and where the votes go. */
+#include "hint-server/ctl/setup/plan.h"
+
+#include "common/base/mem.h"
+
+#include <criterion/criterion.h>
+#include <stdio.h>
+
+static const char three_sites[] = "[cluster]\nid = 1\n"
+                                  "[site a]\nid = 1\nprefixes = 10.1.0.0/16\n"
+                                  "[site b]\nid = 2\nprefixes = 10.2.0.0/16\n"
+                                  "[site c]\nid = 3\nprefixes = 10.3.0.0/16\n"
+                                  "[hint 18]\naddress = 10.1.0.1:7200\n"
+                                  "[hint 28]\naddress = 10.2.0.1:7200\n"
+                                  "[hint 38]\naddress = 10.3.0.1:7200\n";
+
+/* The site with its first prefix and the servers, as read back from the text. */
+static const char *planned(const char *name, const char *address, struct setup_options o)
+{
+	static struct config read;
+	static struct plan p;
+	static char said[256];
+	char why[512], prefix[PREFIX_TEXT_MAX], *text;
+	struct host h = {0};
+	size_t len;
+
+	p = (struct plan){.number = 4};
+	cr_assert_eq(config_parse(&p.config, three_sites, "", "", why, sizeof(why)), 0);
+	snprintf(h.name, sizeof(h.name), "%s", name);
+	snprintf(h.address, sizeof(h.address), "%s", address);
+	snprintf(prefix, sizeof(prefix), "%s/24", address);
+	cr_assert_eq(prefix_parse(prefix, &h.network), 0);
+	h.network.addr[3] = 0;
+	cr_assert_null(setup_finish_options(&o, "join"));
+	cr_assert(plan_machine(&p, &o, &h, why), "%s", why);
+	text = plan_text(&p.config);
+	cr_assert_eq(config_parse(&read, text, p.config.here[0].name, "", why, sizeof(why)), 0, "%s", why);
+	mem_free(text);
+	snprintf(prefix, sizeof(prefix), "-");
+	if (read.site[read.own_site - 1].prefixes)
+		prefix_format(&read.site[read.own_site - 1].prefix[0], prefix);
+	len = (size_t)snprintf(said, sizeof(said), "%s %s", config_site_name(&read, read.own_site), prefix);
+	for (unsigned i = 0; i < read.servers; i++)
+		len += (size_t)snprintf(said + len, sizeof(said) - len, " %u", read.here[i].id);
+	return said;
+}
+
+Test(plan, the_site_follows_from_the_network_unless_it_is_named)
+{
+	const struct setup_options usual = {0};
+
+	cr_assert_str_eq(planned("d", "10.4.0.1", usual), "d 10.4.0.0/24 48 41 49");
+	cr_assert_str_eq(planned("d", "10.2.0.2", usual), "b 10.2.0.0/16 41 49");
+	cr_assert_str_eq(planned("b", "10.4.0.1", usual), "b-4 10.4.0.0/24 48 41 49");
+	cr_assert_str_eq(planned("d", "10.4.0.1", (struct setup_options){.site = "b"}), "b 10.2.0.0/16 41 49");
+	cr_assert_str_eq(planned("d", "10.2.0.2", (struct setup_options){.site = "e"}),
+	                 "e - 48 41 49");
+	cr_assert_str_eq(planned("d", "10.2.0.2", (struct setup_options){.witness = true}), "d - 48");
+	cr_assert_str_eq(planned("d", "10.2.0.2", (struct setup_options){.advertise = "192.0.2.7"}),
+	                 "d 192.0.2.7/32 48 41 49");
+	cr_assert_str_eq(planned("d", "10.2.0.1", usual), "b 10.2.0.0/16 48 41 49", "in the place of 28");
+}
+
+/* A word for each hint server: its site, then V if it votes, S if it is silent, G if it goes. */
+static const char *chosen(const char *seats)
+{
+	static char out[CONFIG_HINTS_MAX + 1];
+	char site[CONFIG_HINTS_MAX][2] = {0};
+	struct seat seat[CONFIG_HINTS_MAX];
+	unsigned n = 0;
+
+	for (size_t len; (len = strcspn(seats, " ")); seats += len + (seats[len] == ' '), n++) {
+		site[n][0] = seats[0];
+		seat[n] = (struct seat){.site = site[n],
+		                        .vote = memchr(seats, 'V', len) != NULL,
+		                        .heard = !memchr(seats, 'S', len),
+		                        .goes = memchr(seats, 'G', len) != NULL};
+	}
+	plan_votes(seat, n);
+	for (unsigned i = 0; i <= n; i++)
+		out[i] = i == n ? '\0' : seat[i].chosen ? 'V' : '-';
+	return out;
+}
+
+Test(plan, votes_are_odd_spread_over_sites_and_move_only_for_that)
+{
+	cr_assert_str_eq(chosen("b aV"), "-V");
+	cr_assert_str_eq(chosen("aV b c"), "VVV");
+	cr_assert_str_eq(chosen("aV bS c"), "V--");
+	cr_assert_str_eq(chosen("aV a a"), "VVV");
+	cr_assert_str_eq(chosen("aV aV bV w"), "V-VV");
+	cr_assert_str_eq(chosen("d aV bVS cV"), "-VVV");
+	cr_assert_str_eq(chosen("aVG bV cV b d"), "-VV-V");
+	cr_assert_str_eq(chosen("aVG bV cV"), "-V-");
+	cr_assert_str_eq(chosen("aVG b"), "-V");
+	cr_assert_str_eq(chosen("aV bV cV dV eV f"), "VVVVV-");
+	cr_assert_str_eq(chosen("aV bV cV dV eVG"), "VVV--");
+}
