@@ -55,11 +55,11 @@ def check_units(prefix):
 
 
 def check_sandbox(prefix):
-    """Exposure by systemd's measure, in tenths: of a new hint or core server."""
+    """Exposure by systemd's measure, in tenths: of a new hint or core server, and of any other."""
     units = os.path.join(prefix, UNITS)
     os.mkdir(f"{units}/distcloud@core.service.d")
     os.symlink(f"{prefix}/share/distcloud/sandbox.conf", f"{units}/distcloud@core.service.d/10-sandbox.conf")
-    for name, most in (("core", 29),):
+    for name, most in (("core", 29), ("access", 69)):
         code, said = run("systemd-analyze", "security", "--offline=yes", f"--threshold={most}", f"distcloud@{name}.service",
                          env={**os.environ, "SYSTEMD_UNIT_PATH": f"{units}:"})
         if code:

@@ -174,7 +174,7 @@ class Disk:
     def __init__(self, directory):
         self.directory, self.image = directory, f"{directory}/disk"
 
-    def make(self, machine, kernel):
+    def make(self, machine, kernel, modules=MODULES):
         files = f"{self.directory}/files"
         os.makedirs(files)
         pack = subprocess.Popen(machine.argv("tar -C / --exclude='./proc/*' --exclude='./dev/*' --exclude='./run/*' "
@@ -183,7 +183,7 @@ class Disk:
         if pack.wait() != 0:
             raise Failure("the machine's files cannot be packed")
         shutil.copy(glob.glob(f"{kernel}/boot/vmlinuz-*")[0], f"{self.directory}/vmlinuz")
-        guest_image.make_initramfs(kernel, self.directory, INIT, MODULES)
+        guest_image.make_initramfs(kernel, self.directory, INIT, modules)
         run(["mkfs.ext4", "-q", "-d", files, self.image, "6G"])
         shutil.rmtree(files)
 
