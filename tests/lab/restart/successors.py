@@ -6,8 +6,8 @@ import random
 import shutil
 import signal
 import subprocess
-import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import out_of_memory
 from cluster import Failure, wait_for
@@ -93,17 +93,5 @@ class Killer:
 
 
 def together(killers):
-    errors = []
-
-    def one(killer):
-        try:
-            killer.once()
-        except Failure as e:
-            errors.append(e)
-    threads = [threading.Thread(target=one, args=(k,)) for k in killers]
-    for t in threads:
-        t.start()
-    for t in threads:
-        t.join()
-    if errors:
-        raise errors[0]
+    with ThreadPoolExecutor(len(killers)) as pool:
+        list(pool.map(Killer.once, killers))
