@@ -85,6 +85,8 @@ enum volume_bug {
 	VOLUME_BUG_RENAMES_FIRST,    /* A17f: an inherited rename is entered before its file's data is safe */
 	VOLUME_BUG_IDS_EARLY, /* A17g: inherited inode numbers are given up before their files are entered */
 	VOLUME_BUG_GRANT_FORGOTTEN,  /* P8: a lease that the predecessor had asked for is ignored */
+	VOLUME_BUG_SUCCESSOR_WAITS,  /* P10: all requests wait until the kernel's attributes have expired */
+	VOLUME_BUG_ASKS_SELDOM,      /* P6: after one refusal, a room asks to go on alone only seconds later */
 	VOLUME_POISON,               /* for the test of crash loops: a write of "poison" fails a CHECK */
 };
 

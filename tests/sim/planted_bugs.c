@@ -451,6 +451,10 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_BLANK_MEETS), BY_SCENARIO("r8")},
         {"proven-unlisted", "R8: a new disk counts, and recoveries may do without the old one",
          BUGS(VOLUME_BUG_PROVEN_UNLISTED), BY_SCENARIO("r8-proven")},
+        {"successor-waits", "P10: a successor serves nothing until the kernel's attributes have expired",
+         BUGS(VOLUME_BUG_SUCCESSOR_WAITS), BY_SCENARIO("p10-near")},
+        {"asks-seldom", "P6: a room that was refused once asks again only after seconds",
+         BUGS(VOLUME_BUG_ASKS_SELDOM), BY_SCENARIO("p6-rooms")},
         {"both-rooms", "R9: both rooms go on while their link is cut",
          BUGS(HINT_BUG_BOTH_ROOMS, CATALOG_BUG_VERDICT_IGNORED), BY_SCENARIO("r9")},
 };

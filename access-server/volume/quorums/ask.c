@@ -60,6 +60,8 @@ static void refused(struct file *f)
 	if (!q->refused_since)
 		q->refused_since = now;
 	every = now < q->refused_since + REFUSED_FOR_LONG ? ASK_AGAIN : ASK_AGAIN_LATER;
+	if (PLANTED(VOLUME_BUG_ASKS_SELDOM))
+		every = REFUSED_FOR_LONG;
 	q->not_before = (now / every + 1) * every;
 }
 
