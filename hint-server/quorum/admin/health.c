@@ -165,6 +165,8 @@ static const char *remedy_for(const struct catalog_server *s)
 		return "start it, or mend its network; if it is gone for good: distcloud server forget";
 	if (s->flags & CATALOG_SERVER_REFUSED)
 		return "its disk has lost data: empty its directory, format it and start it";
+	if (s->flags & CATALOG_SERVER_DRAINED)
+		return "it is being drained: wait until its files have moved, or start it";
 	return "start it, or mend its network; if it is gone for good: distcloud server drain";
 }
 

@@ -312,7 +312,7 @@ static void add_files(struct hint *h, json_t *root, unsigned files_max)
 	n = 0;
 	while (catalog_session_next(h->catalog, s.id, &s))
 		for (ino = 0; n < files_max && catalog_lease_next(h->catalog, s.id, ino, &ino); n++)
-			held++;
+			held += catalog_inode(h->catalog, ino, &i) && S_ISREG(i.fields.mode);
 	admin_put(o, "total", st.files);
 	admin_put(o, "stale", stale);
 	admin_put(o, "unclean", unclean);
