@@ -29,6 +29,7 @@ MUST_CHECK int ask(struct ask *a, server_id_t via, const char *addr, server_id_t
 /* Connects to a server that may be asked later, and stays connected. Connecting to many at once takes no
  * longer than to the nearest, whichever of them is dead. */
 void ask_connect(struct ask *a, server_id_t server, const char *addr);
+void ask_redial(struct ask *a, server_id_t server, const char *addr); /* one of these, if that is another */
 bool ask_connected(struct ask *a, server_id_t server); /* connected to one of these by now, or refused by it */
 
 void ask_limit_segments(struct ask *a, unsigned bytes); /* these two: as in common/net/net.h */

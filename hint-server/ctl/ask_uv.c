@@ -91,6 +91,11 @@ void ask_connect(struct ask *a, server_id_t server, const char *addr)
 	net_connect(a->net, server, addr);
 }
 
+void ask_redial(struct ask *a, server_id_t server, const char *addr)
+{
+	net_connect(a->net, server, addr);
+}
+
 /* Connections that were made with other keys are dropped: the next question may revoke those. */
 void ask_use_keys(struct ask *a, struct keyring *ring, const char *dir)
 {

@@ -79,6 +79,8 @@ struct vote_wish_text {
 enum ctl_exit ctl_change_votes(struct ctl *c, const struct vote_wish_text *wish, unsigned n, json_t **done);
 /* Adds the hint servers that this machine's servers have learned from the cluster. */
 void ctl_add_learned_hints(struct config *config, const char *path);
+/* Changes between the file's addresses of hint servers and the learned ones. False: they are the same. */
+bool ctl_try_other_addresses(struct ctl *c);
 /* Starts or stops moving files to core servers that were added. */
 enum ctl_exit ctl_rebalance(struct ctl *c, bool start);
 enum ctl_exit ctl_rebalance_status(struct ctl *c);

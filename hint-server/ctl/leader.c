@@ -62,8 +62,8 @@ static void say_nobody(const struct ctl *c, const struct outcome *outcome)
 	        "format none while there is no leader\n", votes / 2 + 1, votes);
 }
 
-/* The next server in turn. As long as others may still connect, only connected ones are asked. */
-static unsigned next_of(struct ctl *c, unsigned i, nsec_t until)
+/* As long as others may still connect, only connected ones are asked. */
+static unsigned next_connected(struct ctl *c, unsigned i, nsec_t until)
 {
 	unsigned n = c->config->hints;
 
@@ -75,6 +75,17 @@ static unsigned next_of(struct ctl *c, unsigned i, nsec_t until)
 			return i;
 		ask_pause(c->ask, PAUSE_FOR_CONNECTIONS);
 	}
+}
+
+/* The next server in turn. */
+static unsigned next_of(struct ctl *c, unsigned i, nsec_t until)
+{
+	const nsec_t patience = until - clock_boottime();
+
+	i = next_connected(c, i, until);
+	if (ask_connected(c->ask, c->config->hint[i].id) || !ctl_try_other_addresses(c))
+		return i;
+	return next_connected(c, i, clock_boottime() + patience);
 }
 
 /* A leader of an older release lists the verbs that it has, which helps nobody. */

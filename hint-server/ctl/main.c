@@ -451,7 +451,8 @@ static enum ctl_exit run(const struct command *command, struct ctl *c, const cha
 	for (unsigned i = 0; i < config.doubts; i++)
 		fprintf(stderr, "distcloud: %s\n", config.doubt[i]);
 	log_init("distcloud", LOG_ERROR);
-	ctl_add_learned_hints(&config, c->config_path);
+	if (command->run != ctl_quorate) /* it asks no hint server, and has no time for a slow disk */
+		ctl_add_learned_hints(&config, c->config_path);
 	c->config = &config;
 	rc = ask_new(&c->ask, config.cluster, c->config_path, NULL);
 	if (rc < 0) {

@@ -12,6 +12,7 @@ usage: change_votes.py BINDIR DIRECTORY
 
 import json
 import os
+import socket
 import sys
 import threading
 import time
@@ -156,6 +157,28 @@ def first_is_replaced(cluster, first, others):
     return new
 
 
+def command_finds_them(cluster):
+    """With a file in which all addresses are out of date, and with a directory that does not answer."""
+    core = cluster.of("core")[-1]
+    with open(core.config) as f:
+        sections = [s for s in f.read().split("\n\n") if "[hint " not in s]
+    hints, path = os.path.join(core.directory, "hints"), core.base + "-other.conf"
+
+    def ask(addresses, *args):
+        with open(path, "w") as f:
+            f.write("\n\n".join(sections + [f"[hint {i}]\naddress = {a}\n" for i, a in addresses.items()]))
+        run([os.path.join(cluster.bindir, "distcloud"), "--config", path, *args], timeout=60)
+
+    deaf = {s.id: socket.socket() for s in cluster.of("hint")}
+    for server in cluster.of("hint"):
+        deaf[server.id].bind((server.address.split(":")[0], 0))
+    ask({i: "%s:%d" % s.getsockname() for i, s in deaf.items()}, "site", "list")
+    os.rename(hints, hints + ".aside")
+    os.mkfifo(hints)
+    ask({s.id: s.address for s in cluster.of("hint")}, "site", "list")
+    os.rename(hints + ".aside", hints)
+
+
 def three_become_one(cluster):
     leader = wait_for("a leader", cluster.leader)
     stays = next(s for s in cluster.of("hint") if s is not leader)
@@ -179,6 +202,7 @@ def test(cluster):
     load, renamer = Load(cluster), Renamer(cluster)
     others = one_becomes_three(cluster, first)
     first_is_replaced(cluster, first, others)
+    command_finds_them(cluster)
     load.goes_on()
     renamer.stop()
     for site in cluster.sites:

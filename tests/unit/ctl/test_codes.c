@@ -16,6 +16,11 @@ void ask_connect(struct ask *a, server_id_t server, const char *addr)
 	(void)addr;
 }
 
+void ask_redial(struct ask *a, server_id_t server, const char *addr)
+{
+	ask_connect(a, server, addr);
+}
+
 bool ask_connected(struct ask *a, server_id_t server)
 {
 	(void)a;
