@@ -58,4 +58,6 @@ enum hint_bug {
 	HINT_BUG_PROMOTES_AT_ONCE,    /* A18: a server gets its vote before it has the catalog */
 	HINT_BUG_ID_AGAIN,            /* A18: the id of a removed hint server may be used again */
 	HINT_BUG_REMOVED_IN_USE,      /* P6: a hint server is removed while others send through it */
+	HINT_BUG_LINKS_BY_PLACE,      /* P6: link checks begin anew when a server's place in the list changes */
+	HINT_BUG_VERDICT_STAYS,       /* P6: a verdict is never lifted once a site has lost its hint server */
 };

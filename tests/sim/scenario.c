@@ -220,6 +220,8 @@ const struct scenario scenarios[] = {
         {"rooms-in-turn", "two rooms fail one after the other", shape_rooms, scenario_rooms_in_turn},
         {"rooms-wait", "no room goes on alone unless the policy says so, and never with three sites",
          shape_rooms, scenario_rooms_wait},
+        {"rooms-votes", "the link is cut while hint servers are replaced, and a room has none",
+         shape_rooms_votes, scenario_rooms_votes},
         {"rooms-calm", "restarts, pauses and slow disks are no cut link", shape_rooms, scenario_rooms_calm},
         {"rooms-revoked", "what a room has confirmed alone stays usable when it may no longer do so",
          shape_rooms, scenario_rooms_revoked},

@@ -1,6 +1,6 @@
 /* Two rooms, in sites 1 and 2, and a witness in site 3: who goes on, when, and what status says. */
 #include "hint-server/quorum/hint.h"
-#include "tests/sim/scenarios.h"
+#include "tests/sim/scenario_votes.h"
 #include "tests/sim/shapes.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/stage.h"
@@ -136,6 +136,80 @@ void scenario_p6_rooms(struct cluster *c)
 		if (i % 3 == c->shape.seed % 3 && !c->w.failed)
 			lose_link(c, file);
 	}
+	stage_end(c);
+}
+
+/* --- votes that change --- */
+
+void shape_rooms_votes(struct shape *s)
+{
+	shape_rooms(s);
+	s->spares = 6;
+}
+
+/* Anywhere in it. */
+static bool status_has(struct cluster *c, const char *words)
+{
+	json_t *status = stage_leader(c) ? hint_status_json(stage_leader(c)->hint) : NULL;
+	char *text = json_dumps(status, 0);
+	const bool has = text && strstr(text, words);
+
+	free(text);
+	json_decref(status);
+	return has;
+}
+
+static void replace_hint(struct cluster *c, server_id_t old, server_id_t new)
+{
+	voting_wish(c, old, HINT_GOAL_GONE);
+	voting_wish(c, new, HINT_GOAL_VOTE);
+	votes_change(c, "a hint server is replaced");
+	voting_lose(cluster_find(c, old));
+}
+
+/* Room 2 is the one that a verdict stops: the leader is never there. */
+static void room_without_hint(struct cluster *c)
+{
+	shapes_cut_link(c, 1, 2, true);
+	stage_wait(c, WAIT_MAX);
+	replace_hint(c, cluster_spare_id(c, 1), cluster_spare_id(c, 5));
+	stage_wait(c, 15 * NSEC_SEC);
+	stage_expect(c, *health_problem(c, "site1 goes on"), "the verdict stays while the link is cut");
+	shapes_cut_link(c, 1, 2, false);
+	await_health(c);
+	stage_expect(c, status_has(c, "site2 has no hint server"), "status warns of the next cut");
+	voting_wish(c, cluster_spare_id(c, 4), HINT_GOAL_NO_VOTE);
+	votes_change(c, "the remedy");
+	stage_expect(c, !status_has(c, "has no hint server"), "one without a vote is enough");
+}
+
+/* In the end no configuration names a hint server that is left. */
+void scenario_rooms_votes(struct cluster *c)
+{
+	uint32_t file[2] = {1};
+
+	stage_distances(c, WITNESS_AWAY);
+	c->net.latency[1][2] = c->net.latency[2][1] = NSEC_MSEC;
+	if (!stage_start(c))
+		return;
+	stage_expect(c, stage_make(stage_client(c, 2)) == 0, "a second file");
+	file[1] = c->hist.files - 1;
+	await_health(c);
+	for (unsigned i = 0; i < 3 && !c->w.failed; i++) {
+		voting_wish(c, cluster_spare_id(c, i), HINT_GOAL_NO_VOTE);
+		votes_change(c, "a new hint server");
+		stage_wait(c, 4 * NSEC_SEC); /* until it is heard steadily */
+		replace_hint(c, cluster_hint_id(1 + i), cluster_spare_id(c, i));
+		lose_link(c, file);
+	}
+	voting_wish(c, cluster_spare_id(c, 1), HINT_GOAL_NO_VOTE);
+	voting_wish(c, cluster_spare_id(c, 2), HINT_GOAL_NO_VOTE);
+	votes_change(c, "one vote is left");
+	stage_expect(c, status_has(c, "One machine has the only vote"), "status says so");
+	voting_wish(c, cluster_spare_id(c, 2), HINT_GOAL_VOTE);
+	votes_change(c, "the witness votes again");
+	stage_expect(c, !status_has(c, "the only vote"), "and not any more");
+	room_without_hint(c);
 	stage_end(c);
 }
 

@@ -374,6 +374,8 @@ void scenario_rooms_in_turn(struct cluster *c);
 void scenario_rooms_revoked(struct cluster *c);
 void scenario_rooms_wait(struct cluster *c);
 void scenario_rooms_calm(struct cluster *c);
+void shape_rooms_votes(struct shape *s); /* 1+1, with spare hint servers */
+void scenario_rooms_votes(struct cluster *c);
 void scenario_drain_dead(struct cluster *c);
 
 /* scenario_quorums.c */

@@ -116,6 +116,19 @@ static uint64_t judge_sites_alone(struct hint *h, json_t *safety, json_t *proble
 	return all;
 }
 
+static void judge_link_checks(struct hint *h, json_t *notices)
+{
+	uint16_t two[2];
+
+	if (!catalog_policy(h->catalog).go_on || !catalog_two_sites(h->catalog, two))
+		return;
+	for (unsigned i = 0; i < 2; i++)
+		if (!links_checked(h, two[i]))
+			(void)json_array_append_new(notices, json_sprintf(
+				"%s has no hint server: if only the link between the two sites is cut, neither "
+				"goes on; add one with distcloud vote add", hint_site_name(h, two[i])));
+}
+
 /* It comes first, since it is the cause of most other problems. */
 static void judge_verdict(struct hint *h, json_t *problems)
 {
@@ -183,6 +196,7 @@ void safety_judge(struct hint *h, json_t *status, json_t *problems, json_t *noti
 
 	admin_put(files, "alone", judge_sites_alone(h, o, problems));
 	judge_verdict(h, problems);
+	judge_link_checks(h, notices);
 	judge_growth(h, files, problems);
 	if (n.sites == 1 || n.sites == 2)
 		(void)json_array_append_new(notices, json_string(describe_now(h, n)));

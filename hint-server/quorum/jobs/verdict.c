@@ -30,6 +30,30 @@ static uint16_t choose(struct hint *h, const uint16_t two[2])
 	return two[catalog_policy(h->catalog).prefer == two[1]];
 }
 
+/* True if a server in one site says that it has no connection to a core server in the other. */
+static bool is_unreached(struct hint *h, const uint16_t two[2])
+{
+	const struct sess *s, *next;
+
+	HASH_ITER(hh, h->leader->sessions.table, s, next) {
+		const struct map_server *core = map_find_server(catalog_map(h->catalog), s->stats.unreached);
+		struct catalog_server from;
+
+		if (core && evidence_alive(h, s) && catalog_server(h->catalog, s->server, &from) &&
+		    from.site == two[core->site == two[0]])
+			return true;
+	}
+	return false;
+}
+
+/* A site's last hint server may have been removed since the verdict. Then no checks cross the link. */
+static bool link_is_good(struct hint *h, const uint16_t two[2])
+{
+	if ((links_checked(h, two[0]) && links_checked(h, two[1])) || PLANTED(HINT_BUG_VERDICT_STAYS))
+		return links_good(h, two);
+	return !is_unreached(h, two);
+}
+
 void verdict_tick(struct hint *h, nsec_t now)
 {
 	const uint16_t verdict = catalog_policy(h->catalog).verdict;
@@ -40,7 +64,7 @@ void verdict_tick(struct hint *h, nsec_t now)
 	if (!h->node.links.due || !h->leader->ready || now < v->not_before ||
 	    !catalog_two_sites(h->catalog, two))
 		return;
-	if (!verdict || !v->bad_at || !links_good(h, two))
+	if (!verdict || !v->bad_at || !link_is_good(h, two))
 		v->bad_at = now;
 	if (!verdict && links_cut(h, two))
 		op.op_side.site = choose(h, two);

@@ -36,6 +36,15 @@ struct unreached {
 	nsec_t since;
 };
 
+/* The link checks of one hint server (site_links.c). Sets of sites are bits (id - 1). */
+struct site_link {
+	bool checked;          /* one has been sent to it */
+	unsigned missed;       /* checks sent since one came from it */
+	unsigned doubt;        /* checks to go until it is heard steadily */
+	nsec_t told_at;
+	uint64_t deaf, steady; /* as it told */
+};
+
 /* One hint server of the cluster, with or without a vote. This server has a row, too. */
 struct hint_voter {
 	server_id_t id;
@@ -55,6 +64,7 @@ struct hint_voter {
 	enum { CA_KEY_UNKNOWN, CA_KEY_LACKS, CA_KEY_HAS } ca_key;
 	nsec_t clock_ahead;             /* its clock compared with ours */
 	struct unreached unreached;
+	struct site_link link;
 	/* The progress of its log, on the leader: */
 	uint64_t awaited;               /* what was committed ... */
 	nsec_t awaited_since;           /* ... at this time; then the next is waited for */
@@ -121,17 +131,10 @@ struct copies {
 	} install;
 };
 
-/* What the hint servers hear of each other, by site. Sets of sites are bits (id - 1). */
+/* The checks by which hint servers tell each other what they hear. */
 struct site_links {
 	nsec_t due;     /* of the next check; 0: none are sent */
 	unsigned sent;  /* checks since this server started or woke */
-	struct site_link { /* by row of the voter table */
-		server_id_t id;
-		unsigned missed; /* checks sent since one came from it */
-		unsigned doubt;  /* checks to go until it is heard steadily */
-		nsec_t told_at;
-		uint64_t deaf, steady; /* as it told */
-	} of[HINT_VOTERS_MAX];
 };
 
 /* The waiting requests that have to be retried. */
@@ -251,6 +254,7 @@ uint64_t hint_seed_hash(const struct catalog_seed *s);
 
 nsec_t link_checks_tick(struct hint *h, nsec_t now);
 void link_checks_recv(struct hint *h, const struct msg *m);
+bool links_checked(const struct hint *h, uint16_t site);  /* there is a hint server, running or not */
 bool links_deaf(const struct hint *h, uint16_t site);     /* this server hears no hint server there */
 bool links_in_doubt(const struct hint *h, uint16_t site); /* only others hear it steadily */
 bool links_cut(const struct hint *h, const uint16_t site[2]);  /* both live, and one does not hear the other */

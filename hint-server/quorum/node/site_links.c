@@ -21,15 +21,15 @@ static uint64_t bit_of(uint16_t site)
 	return site ? (uint64_t)1 << (site - 1) : 0;
 }
 
-static const struct site_link *link_of(const struct hint *h, const struct hint_voter *v)
+static struct site_link *link_of(struct hint *h, const struct hint_voter *v)
 {
-	return &h->node.links.of[v - h->node.voters.row];
+	return &h->node.voters.row[v - h->node.voters.row].link;
 }
 
-static void count_check(struct site_link *l, server_id_t id)
+static void count_check(struct site_link *l)
 {
-	if (l->id != id)
-		*l = (struct site_link){.id = id, .doubt = DOUBT_LONG};
+	if (!l->checked)
+		*l = (struct site_link){.checked = true, .doubt = DOUBT_LONG};
 	l->missed = MIN(l->missed + 1, (unsigned)MISSED_DEAF);
 	if (l->missed > MISSED_STEADY)
 		l->doubt = MAX(l->doubt, l->missed == MISSED_DEAF ? (unsigned)DOUBT_LONG : DOUBT_BRIEF);
@@ -43,10 +43,10 @@ static struct msg_link_check make_check(struct hint *h)
 	uint64_t heard = 0;
 
 	FOR_EACH_VOTER(h, v) {
-		struct site_link *l = &h->node.links.of[v - h->node.voters.row];
+		struct site_link *l = link_of(h, v);
 		const uint64_t site = bit_of(hint_voter_site(h, v));
 
-		count_check(l, v->id);
+		count_check(l);
 		check.deaf |= site;
 		heard |= v->self || l->missed < MISSED_DEAF ? site : 0;
 		check.steady |= !v->self && l->doubt == 0 ? site : 0;
@@ -57,9 +57,9 @@ static struct msg_link_check make_check(struct hint *h)
 
 static void take_check(struct hint *h, const struct hint_voter *v, const struct msg_link_check *check)
 {
-	struct site_link *l = &h->node.links.of[v - h->node.voters.row];
+	struct site_link *l = link_of(h, v);
 
-	if (l->id != v->id)
+	if (!l->checked)
 		return;
 	l->missed = 0;
 	l->doubt = MAX(l->doubt, check->young ? (unsigned)DOUBT_BRIEF : 0);
@@ -77,8 +77,9 @@ nsec_t link_checks_tick(struct hint *h, nsec_t now)
 	if (now < all->due)
 		return all->due;
 	if (!catalog_policy(h->catalog).go_on || !catalog_two_sites(h->catalog, two)) {
-		if (all->due)
-			*all = (struct site_links){0};
+		for (unsigned i = 0; all->due && i < h->node.voters.n; i++)
+			h->node.voters.row[i].link = (struct site_link){0};
+		*all = (struct site_links){0};
 		return NSEC_NEVER;
 	}
 	all->sent = now > all->due + TOLD_FOR ? 0 : MIN(all->sent + 1, (unsigned)DOUBT_LONG);
@@ -103,9 +104,7 @@ void link_checks_recv(struct hint *h, const struct msg *m)
 
 static const struct site_link *told(const struct hint *h, const struct hint_voter *v)
 {
-	const struct site_link *l = link_of(h, v);
-
-	return l->id == v->id && l->told_at && hint_now(h) - l->told_at < TOLD_FOR ? l : NULL;
+	return v->link.told_at && hint_now(h) - v->link.told_at < TOLD_FOR ? &v->link : NULL;
 }
 
 /* This server vouches for its own site, but takes nobody else's word for theirs. */
@@ -141,16 +140,24 @@ static bool hears(const struct hint *h, uint16_t site, uint16_t other)
 	return false;
 }
 
+bool links_checked(const struct hint *h, uint16_t site)
+{
+	FOR_EACH_VOTER(h, v)
+		if (hint_voter_site(h, v) == site)
+			return true;
+	return false;
+}
+
 bool links_deaf(const struct hint *h, uint16_t site)
 {
-	return link_of(h, voters_self(h))->deaf & bit_of(site);
+	return voters_self(h)->link.deaf & bit_of(site);
 }
 
 bool links_in_doubt(const struct hint *h, uint16_t site)
 {
 	const struct hint_voter *self = voters_self(h);
 
-	return hint_voter_site(h, self) != site && !(link_of(h, self)->steady & bit_of(site)) &&
+	return hint_voter_site(h, self) != site && !(self->link.steady & bit_of(site)) &&
 	       is_steady(h, site);
 }
 

@@ -25,6 +25,8 @@ void voters_set(struct hint *h, const struct hint_list *before, const struct hin
 		struct hint_voter *v = &all.row[all.n++];
 
 		*v = known ? *known : new_row(h, e);
+		if (PLANTED(HINT_BUG_LINKS_BY_PLACE) && known != &h->node.voters.row[all.n - 1])
+			v->link = (struct site_link){0};
 		v->vote = e->vote;
 		v->goal = e->goal;
 		if (!known || (!v->self && was && strcmp(was->addr, e->addr) != 0))
