@@ -8,7 +8,7 @@
 static bool stands_in_the_way(const struct cluster *c, const struct node *n)
 {
 	if (n->kind == SERVER_HINT)
-		return n->env.levels.known < WIRE_LEVEL &&
+		return !n->spare && n->env.levels.known < WIRE_LEVEL &&
 		       (!c->level.went_back || c->w.now > c->level.went_back + LATE_MAX);
 	return n->alive && n->env.levels.known < WIRE_LEVEL && n->session && session_valid(n->session);
 }

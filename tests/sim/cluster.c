@@ -86,6 +86,7 @@ static void init_nodes(struct cluster *c)
 
 		node_init(n, c, cluster_spare_id(c, i), SERVER_HINT, (uint16_t)(1 + i % c->shape.sites));
 		n->later = n->spare = true;
+		n->installed = WIRE_LEVEL;
 	}
 	for (unsigned i = 0; i < c->nodes && c->shape.drift_ppm; i++)
 		node_set_clock_rate(&c->node[i], (int)random_below(&c->w.stream[STREAM_SHAPE],

@@ -47,7 +47,7 @@ static void shape_votes(struct shape *s, const struct run_options *o)
 {
 	if (o->scenario || o->upgrade || o->lasting || !(o->votes || (o->seed > 8000000 && o->seed % 5 == 2)))
 		return;
-	s->old_programs = false;
+	s->old_programs = s->upgrade; /* then the votes change as soon as the level has risen */
 	s->spares = 6;
 	s->hints = o->seed % 3 ? s->hints : 1;
 	s->faults_for += o->until ? 0 : 5 * NSEC_SEC;

@@ -142,7 +142,7 @@ static bool finished(struct cluster *c)
 
 		if (n->installed < WIRE_LEVEL && (runs(n) || !n->alive))
 			upgrader_install(n, WIRE_LEVEL);
-		all &= n->later || (n->alive && n->env.levels.cluster == WIRE_LEVEL);
+		all &= n->later || n->spare || (n->alive && n->env.levels.cluster == WIRE_LEVEL);
 	}
 	if (!all && c->shape.old_programs) /* a new cluster needs no order */
 		(void)upgrader_order(c, &culprit);

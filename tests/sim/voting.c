@@ -2,6 +2,7 @@
 
 #include "common/base/mem.h"
 #include "hint-server/catalog/catalog.h"
+#include "tests/sim/issuing.h"
 #include "tests/sim/stage.h"
 
 #define FINISH_MAX (60 * NSEC_SEC)
@@ -166,6 +167,8 @@ static void step(struct cluster *c)
 {
 	struct voting *v = &c->voting;
 
+	if (runs(stage_leader(c)))
+		issuing_step(stage_leader(c));
 	if (v->wiped && !is_proven(v->wiped))
 		return;
 	v->wiped = NULL;
@@ -211,6 +214,8 @@ static bool finished(struct cluster *c)
 	struct hint_status s;
 	struct hint_list list;
 
+	if (runs(leader))
+		issuing_report_keys(leader);
 	if (c->voting.wishes)
 		(void)voting_order(c);
 	if (c->voting.wishes || !runs(leader))
