@@ -27,7 +27,8 @@
 
 #define FAULTS_WITHIN (10 * NSEC_SEC)
 #define NEW_FOR (600 * NSEC_SEC)     /* so long a program is suspected, and not the requests */
-#define STARTS_WITHIN (10 * NSEC_SEC)
+#define STARTS_WITHIN (10 * NSEC_SEC) /* doubles with each failed start, ... */
+#define DOUBLINGS_MAX 3u              /* ... since the machine may only be overloaded */
 #define REACHES_WITHIN (10 * NSEC_SEC)
 #define SHORT_LIFE (2 * NSEC_SEC)
 #define SHORT_LIVES_MAX 8
@@ -71,7 +72,7 @@ static void stop(struct keeper *k)
 static const char *how(const struct child *c, int status, char text[48])
 {
 	if (c->late)
-		snprintf(text, 48, "killed, since it hung for %d s", (int)(STARTS_WITHIN / NSEC_SEC));
+		snprintf(text, 48, "killed, since it hung for %d s", (int)(c->late / NSEC_SEC));
 	else if (status == W_EXITCODE(CHILD_NOT_EXECUTED, 0))
 		snprintf(text, 48, "missing, not executable, or a script");
 	else if (WIFEXITED(status))
@@ -311,7 +312,7 @@ static void on_ready(struct keeper *k, const struct keeper_word *word, int fd[KE
 	}
 	k->good.level = k->word.level_known = word->level_known;
 	on_level(k, word->level);
-	if (!k->on_trial)
+	if (!k->on_trial && !k->check.pid) /* or a reload has come while the successor of a crash started */
 		answer(k, k->replacing ? RELOAD_DONE : RELOAD_FAILED);
 	if (k->good.config < 0) {
 		k->good.config = fd[KEPT_CONFIG];
@@ -387,11 +388,13 @@ static void on_signal(struct keeper *k, const struct signalfd_siginfo *s)
 /* Returns when to look again. The first server may take any time, as nobody waits for its mount yet. */
 static nsec_t end_if_late(const struct keeper *k, struct child *c, nsec_t now)
 {
+	const nsec_t within = STARTS_WITHIN << MIN(k->failed_starts, DOUBLINGS_MAX);
+
 	if (!c->pid || c->ready || !keeps(k))
 		return NSEC_NEVER;
-	if (now < c->since + STARTS_WITHIN)
-		return c->since + STARTS_WITHIN;
-	c->late = true;
+	if (now < c->since + within)
+		return c->since + within;
+	c->late = within;
 	kill(c->pid, SIGKILL);
 	return NSEC_NEVER;
 }

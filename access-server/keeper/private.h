@@ -24,7 +24,7 @@ struct child {
 	int socket;  /* -1: it is closed */
 	nsec_t since;
 	bool ready, careful;
-	bool late;   /* the keeper has killed it for that */
+	nsec_t late; /* the keeper has killed it, since it was not ready after so long; otherwise 0 */
 };
 
 struct keeper {

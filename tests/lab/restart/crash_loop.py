@@ -5,29 +5,37 @@ again and again, and requests that crash every server. A bystander writes all th
 Also: a page that the kernel has written back is not lost, which it is with a planted bug; and the mount ends with a stop,
 or with the keeper.
 
-usage: crash_loop.py BINDIR DIRECTORY
+usage: crash_loop.py BINDIR DIRECTORY [slow]        slow: also with servers that are slow to start
 """
 
+import contextlib
 import errno
 import mmap
 import os
 import signal
+import subprocess
 import sys
 import time
 
 import lab_paths  # noqa: F401
 import workload
-from cluster import Cluster, Failure, main_guard, wait_for
+from cluster import Cluster, Failure, main_guard, name_of, wait_for
 from posix_calls import expect, fails, read, write, write_back
 from successors import install, kill, log_of, reload, stats
 
 ANSWERED_DONE, POISON = 1 << 11, 1 << 12    # fuse/bugs.h
 PAGE = 4096
+SLOW_START = 12     # seconds; the keeper allows the first one 10
 
 
 def says(what, text, *words):
     if not all(word in text for word in words):
         raise Failure(f"{what} lacks one of {words}:\n{text}")
+
+
+def logs(server, *words):
+    """A thread writes the log, so a line may come after the answer that it explains."""
+    wait_for(f"{words} in the log of {server}", lambda: all(word in log_of(server) for word in words))
 
 
 def start_with(server, bugs):
@@ -56,8 +64,9 @@ def bad_configuration(server):
     server.write_config()
     expect("a reload", reload(server), "")
     edit(server, ":7200", ":7201")
+    os.remove(f"{server.base}/hints")   # or it would find the cluster by what it has learned
     says("--reload", reload(server), "the previous one goes on")
-    says("the log", log_of(server), "keeper.previous: the new server does not reach the cluster")
+    logs(server, "keeper.previous: the new server does not reach the cluster")
     os.listdir(server.mount)
     server.write_config()
     expect("a reload", reload(server), "")
@@ -77,12 +86,12 @@ def bad_programs(server):
     for _ in range(2):
         kill(server, signal.SIGSEGV)
         os.listdir(server.mount)
-    says("the log", log_of(server), "keeper.previous: the new program crashes again and again")
+    logs(server, "keeper.previous: the new program crashes again and again")
 
 
 def poisoned_lookup(server):
     fails(errno.EIO, "a lookup that crashes the server", os.stat, f"{server.mount}/poison")
-    says("the log", log_of(server), "mount.poison: request", f"of process {os.getpid()}")
+    logs(server, "mount.poison: request", f"of process {os.getpid()}")
     says("status", server.cluster.distcloud("status", well=(0, 1)), f"access server {server.id} has crashed")
 
 
@@ -93,12 +102,62 @@ def poisoned_write(server):
     os.fsync(fd)
     fails(errno.EIO, "a write that crashes the server", os.pwrite, fd, b"poison", 0)
     fails(errno.EIO, "an fsync of its handle", os.fsync, fd)
-    says("the log", log_of(server), f"volume.dropped: file={os.stat(path).st_ino}")
+    logs(server, f"volume.dropped: file={os.stat(path).st_ino}")
     try:
         os.close(fd)
     except OSError:
         pass
     expect("the file, opened again", read(path), b"before")
+
+
+def wake(pid):
+    with contextlib.suppress(ProcessLookupError):
+        os.kill(pid, signal.SIGCONT)
+
+
+def hold_next(server, old):
+    """Stops the successor of `old` at once, for as long as a slow start takes or until it is killed."""
+    pid = wait_for("a successor", lambda: (new := server.pid()) != old and new, 30, 0.0005)
+    os.kill(pid, signal.SIGSTOP)
+    until = time.monotonic() + SLOW_START
+    wait_for("the end of the start", lambda: server.pid() != pid or time.monotonic() > until, 30, 0.0005)
+    wake(pid)
+    return pid
+
+
+def slow_starts(server):
+    os.nice(-15)    # so that it stops a process before that is ready
+    old = server.pid()
+    os.kill(old, signal.SIGKILL)
+    first = hold_next(server, old)
+    second = hold_next(server, first)
+    logs(server, "killed, since it hung for 10 s")
+    expect("the server after a second slow start", server.pid(), second)
+
+
+def reload_while_starting(server):
+    """The successor of a crash gets ready while the new program checks the configuration."""
+    def hold_other(*known):
+        def find():
+            with open(f"/proc/{keeper}/task/{keeper}/children") as f:
+                return next((pid for pid in map(int, f.read().split()) if pid not in known and name_of(pid) == "distcloud-acces"), 0)
+        pid = wait_for("a child of the keeper", find, 30, 0.0005)
+        os.kill(pid, signal.SIGSTOP)
+        return pid
+
+    keeper, old = server.main_pid(), server.pid()
+    # It starts now: a new process would close the bystander's file, and wait for the server.
+    asker = subprocess.Popen(["sh", "-c", f'read _; exec "$0" --reload {keeper}', f"{server.cluster.bindir}/distcloud-access"],
+                             stdin=subprocess.PIPE)
+    os.kill(old, signal.SIGKILL)
+    successor = hold_other(old)
+    asker.stdin.close()
+    check = hold_other(old, successor)
+    wake(successor)
+    os.listdir(server.mount)
+    time.sleep(1)
+    wake(check)
+    expect("the exit status of the reload", asker.wait(60), 0)
 
 
 def written_back(server, other, name):
@@ -137,7 +196,8 @@ def test(cluster):
     start_with(server, POISON)
     bystander = workload.Writer(1, f"{server.mount}/bystander")
     bystander.start()
-    for case in (bad_configuration, bad_programs, poisoned_lookup, poisoned_write):
+    slow = (slow_starts, reload_while_starting) if "slow" in sys.argv[3:] else ()
+    for case in (bad_configuration, bad_programs, poisoned_lookup, poisoned_write, *slow):
         case(server)
         count = bystander.count()
         wait_for(f"the bystander after {case.__name__}", lambda: bystander.count() > count + 3 or bystander.error)
