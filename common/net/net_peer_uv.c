@@ -228,6 +228,25 @@ static bool too_old(const struct net *n, const struct msg *m, char why[REASON_BY
 	return true;
 }
 
+/* A hint server that was removed is revoked, too, but has to learn that it is to end. Without an identity the
+ * question changes nothing. */
+static void tell_if_removed(const struct conn *c, const struct msg_hello *h, enum hello_no_reason *reason,
+                            char why[REASON_BYTES])
+{
+	const struct tls_name *name = keys_of_peer(c);
+	const struct msg_hello bare = {.server = h->server, .kind = SERVER_HINT};
+	enum hello_no_reason its = HELLO_NO_OTHER;
+	const char *text;
+
+	if (!name || name->kind != SERVER_HINT || name->id != h->server || !c->net->ops.object)
+		return;
+	text = c->net->ops.object(c->net->ctx, &bare, &its);
+	if (text && its == HELLO_NO_IN_USE) {
+		*reason = its;
+		snprintf(why, REASON_BYTES, "%s", text);
+	}
+}
+
 /* False if the greeting is accepted, otherwise says why not. */
 static bool objection(const struct conn *c, const struct msg *m, enum hello_no_reason *reason,
                       char why[REASON_BYTES])
@@ -237,8 +256,10 @@ static bool objection(const struct conn *c, const struct msg *m, enum hello_no_r
 	const char *text;
 
 	*reason = HELLO_NO_OTHER;
-	if (keys_objection(c, h->server, (enum server_kind)h->kind, why, REASON_BYTES))
+	if (keys_objection(c, h->server, (enum server_kind)h->kind, why, REASON_BYTES)) {
+		tell_if_removed(c, h, reason, why);
 		return true;
+	}
 	if (h->cluster != n->config.cluster) {
 		*reason = HELLO_NO_CLUSTER;
 		snprintf(why, REASON_BYTES, "it belongs to cluster %" PRIu64 ", the other side to cluster %"

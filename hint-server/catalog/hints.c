@@ -35,9 +35,15 @@ int catalog_apply_hints(struct catalog *c, const struct hint_list *list, struct 
 	catalog_hints(c, &before);
 	FOR_EACH_HINT(&before, e) {
 		const struct key removed = key1('V', e->id);
+		const struct msg revoke = {
+			.type = MSG_TYPE_op_cert,
+			.op_cert = {.server = e->id, .what = CERT_REVOKE, .kind = SERVER_HINT},
+		};
 
-		if (!hint_list_find(list, e->id))
-			db_mark(c, &removed);
+		if (hint_list_find(list, e->id))
+			continue;
+		db_mark(c, &removed);
+		(void)op_cert(c, &revoke, NULL); /* does nothing without a CA */
 	}
 	db_put(c, &k, bytes, hint_list_encode(list, bytes));
 	return catalog_apply(c, list->version, NULL, reply);

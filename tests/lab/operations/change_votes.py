@@ -187,13 +187,16 @@ def three_become_one(cluster):
     last = Newcomer(cluster, stays.site, 4, [stays])
     cluster.distcloud("cert", "issue", last.config)
     last.start()
+    for server in going:    # before the only one goes that they can ask
+        ends_with(cluster, server, 2, "was removed from the cluster")
     cluster.vote("move", stays.id, last.id)
     stays.kill()
     cluster.servers.remove(stays)
     cluster.distcloud("cert", "renew", "admin")
-    for server in going:
-        ends_with(cluster, server, 2, "was removed from the cluster")
+    states = {c["id"]: c["state"] for c in json.loads(cluster.distcloud("--json", "cert", "show"))["certs"]}
+    expect(all(states[s.id] == "revoked" for s in [*going, stays]), f"removed servers keep certificates: {states}")
     cluster.wait_healthy()
+    expect(not any("revoked" in w for w in cluster.status().get("warnings", [])), "status warns of removed servers")
 
 
 def test(cluster):
