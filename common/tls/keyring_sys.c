@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <openssl/pem.h>
 #include <stdio.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -194,6 +195,8 @@ int keyring_save(const struct keyring *k, unsigned parts, const char *path, char
 	const int dir = open_dir(path, &owner);
 	int rc = MIN(dir, 0);
 
+	if (rc == 0)
+		(void)flock(dir, LOCK_EX); /* two commands would write the same file aside */
 	for (unsigned i = 0; rc == 0 && i < ARRAY_LEN(files); i++)
 		if (parts & files[i].part)
 			rc = save_file(k, dir, &owner, &files[i]);

@@ -7,6 +7,7 @@
 #include "common/wire/senders.h"
 
 #include <sys/socket.h>
+#include <sys/wait.h>
 
 #define ACCESS 1
 #define CORE 2
@@ -377,6 +378,37 @@ Test(net, tls_good_handshakes_are_not_limited)
 		join(&a, &b);
 	}
 	cr_assert_eq(stats_of(&b).crowded_out, 0);
+}
+
+static bool saves_and_loads(const char *dir)
+{
+	char why[256];
+	bool good = true;
+
+	for (unsigned i = 0; i < 50; i++)
+		good &= keyring_save(&ca, KEYRING_TRUST, dir, why, sizeof(why)) == 0 &&
+		        keyring_load(&keys_a, dir, why, sizeof(why)) == 0;
+	return good;
+}
+
+/* Every command that runs at the time of a revocation stores it. */
+Test(keyring, two_commands_may_store_the_trust_at_once)
+{
+	char dir[] = "/tmp/keyring.XXXXXX", file[sizeof(dir) + 8];
+	bool good;
+	int state;
+	pid_t pid;
+
+	found(&ca, TLS_DEMANDED);
+	cr_assert(mkdtemp(dir));
+	pid = fork();
+	good = saves_and_loads(dir);
+	if (pid == 0)
+		_exit(!good);
+	cr_assert_eq(waitpid(pid, &state, 0), pid);
+	snprintf(file, sizeof(file), "%s/trust", dir);
+	cr_assert(unlink(file) == 0 && rmdir(dir) == 0);
+	cr_assert(good && state == 0);
 }
 
 Test(senders, certificates_decide_what_may_be_sent)
