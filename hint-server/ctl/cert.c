@@ -124,7 +124,8 @@ enum ctl_exit ctl_cert_offer(struct ctl *c, const char *unused UNUSED)
 	code = conclude(c, await(c, cert_first_unready, false, "TLS is offered, but not used everywhere"),
 	                NULL);
 	if (code == CTL_OK && !c->json && mode != TLS_DEMANDED)
-		puts("\nnext:     distcloud cert offer on the other machines where you use this command;\n"
+		puts("\nnext:     distcloud cert offer on the other machines where you use this command,\n"
+		     "          also where a cluster manager runs distcloud quorate;\n"
 		     "          then, if this list has nobody that you do not know, distcloud cert demand");
 	return code;
 }

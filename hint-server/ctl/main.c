@@ -175,9 +175,10 @@ static const struct command commands[] = {
 	{{"leave", NULL}, 1, 0, ctl_leave,
 	 "usage: distcloud leave [--accept-less-safety]\n\n"
 	 "Moves this machine's data and votes to the others, stops its servers, revokes its certificates and\n"
-	 "empties its directories. The other machines go on meanwhile. Refused while programs use its mount,\n"
-	 "or if it has the last copy or the majority needs it. If files would lie on fewer sites, machines or\n"
-	 "disks, it says what that costs, and needs --accept-less-safety. If it is interrupted, repeat it.\n"},
+	 "empties its directories. The other machines go on meanwhile. Refused while programs use its mount\n"
+	 "or NFS clients are connected, or if it has the last copy or the majority needs it. If files would\n"
+	 "lie on fewer sites, machines or disks, it says what that costs, and needs --accept-less-safety. If\n"
+	 "it is interrupted, repeat it.\n"},
 	{{"status", NULL}, 1, 0, run_status,
 	 "usage: distcloud status\n\n"
 	 "Shows the cluster as its leader sees it: whether it is healthy, or what is missing; the leader, its\n"
@@ -289,7 +290,7 @@ static const struct command commands[] = {
 	 "usage: distcloud quorate\n\n"
 	 "Says within 100 ms whether this machine's side serves, for corosync, keepalived or Pacemaker. It\n"
 	 "asks only this machine's core and access servers. Exit code 0: it serves; 1: it does not, or none\n"
-	 "of them answers; 2: the configuration has none.\n"},
+	 "of them answers; 2: the configuration has none, or the command lacks a certificate.\n"},
 	{{"vote", "add"}, 2, 1, ctl_vote_add,
 	 "usage: distcloud vote add [--no-vote] ID...\n\n"
 	 "Gives hint servers a vote while everything runs. A new one has to be formatted and started first,\n"

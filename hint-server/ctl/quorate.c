@@ -11,7 +11,8 @@
 
 #define ALL_WITHIN (80 * NSEC_MSEC)
 
-enum side { SIDE_UNASKED, SIDE_SILENT, SIDE_FENCED, SIDE_SERVES, SIDE_OUTVOTED }; /* the last one counts most */
+/* The last one counts most. */
+enum side { SIDE_UNASKED, SIDE_SILENT, SIDE_REFUSED, SIDE_FENCED, SIDE_SERVES, SIDE_OUTVOTED };
 
 static const char *const words[] = {
 	[SIDE_SILENT] = "no core or access server of this machine answers",
@@ -34,6 +35,10 @@ static enum side ask_one(struct ctl *c, const struct config *server, nsec_t time
 		side = json_is_true(json_object_get(session, "outvoted")) ? SIDE_OUTVOTED
 		       : json_is_true(json_object_get(session, "valid"))  ? SIDE_SERVES
 		                                                          : SIDE_FENCED;
+	} else if (timeout > 0 && strstr(ask_why(c->ask), "certificate")) {
+		fprintf(stderr, "distcloud: server %" PRIu32 " cannot be asked: %s\n", server->id,
+		        ask_why(c->ask));
+		side = SIDE_REFUSED;
 	}
 	json_decref(stats);
 	return side;
@@ -72,6 +77,8 @@ enum ctl_exit ctl_quorate(struct ctl *c, const char *none UNUSED)
 		        c->config_path);
 		return CTL_FAILED;
 	}
+	if (side == SIDE_REFUSED)
+		return CTL_FAILED;
 	o = json_pack("{s:b, s:s}", "quorate", side == SIDE_SERVES, "why", words[side]);
 	if (c->json)
 		code = ctl_print_json(o);

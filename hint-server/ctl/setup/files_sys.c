@@ -6,6 +6,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <glob.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <sys/file.h>
@@ -134,6 +135,29 @@ bool files_in_use(const char *dir)
 	return held;
 }
 
+/* Asks no file system's server: any of them may hang. */
+static bool look_at(const char *path, struct statx *out)
+{
+	return statx(AT_FDCWD, path, AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT, 0, out) == 0;
+}
+
+int files_opened_by(const char *mount)
+{
+	struct statx root, file;
+	glob_t open_files;
+	int pid = 0;
+
+	if (!look_at(mount, &root) || !(root.stx_attributes & STATX_ATTR_MOUNT_ROOT) ||
+	    glob("/proc/[0-9]*/fd/*", GLOB_NOSORT, NULL, &open_files) != 0)
+		return 0;
+	for (size_t i = 0; !pid && i < open_files.gl_pathc; i++)
+		if (look_at(open_files.gl_pathv[i], &file) && file.stx_dev_major == root.stx_dev_major &&
+		    file.stx_dev_minor == root.stx_dev_minor)
+			(void)sscanf(open_files.gl_pathv[i], "/proc/%d", &pid);
+	globfree(&open_files);
+	return pid;
+}
+
 static bool has_identity_of(const struct config *server)
 {
 	char path[PATH_BYTES], mine[128], found[128] = "";
@@ -148,18 +172,19 @@ static bool has_identity_of(const struct config *server)
 	return strcmp(found, mine) == 0;
 }
 
-/* The identity is written before a server's data, and deleted after it. */
+/* The identity is written before a server's data, and deleted after it. Only an access server gets its keys
+ * before that. What else lies in a directory without an identity is somebody else's, whatever its name. */
 bool files_erase_server(const struct config *server)
 {
 	static const char *const stored[] = {
 		"data", "journal", "index", "catalog.seen", "votes.log", "catalog",
 		"snapshot.in", "snapshot.out", "incidents", "history.rrd", "hints.new", "hints",
-		"identity",
+		"tls", "identity",
 	};
-	static const char *const before_identity[] = {"tls", "identity.new", "lock"};
 	const char *dir = server->directory;
 	const bool own = has_identity_of(server);
 	char path[PATH_BYTES];
+	struct stat lock;
 
 	if (!own && files_exist(dir, "identity"))
 		return true;
@@ -167,8 +192,11 @@ bool files_erase_server(const struct config *server)
 		return setup_fail("a server still runs on %s: stop it, and repeat this command", dir);
 	for (unsigned i = 0; own && i < ARRAY_LEN(stored); i++)
 		files_remove(dir, stored[i]);
-	for (unsigned i = 0; i < ARRAY_LEN(before_identity); i++)
-		files_remove(dir, before_identity[i]);
+	if (server->kind == SERVER_ACCESS)
+		files_remove(dir, "tls");
+	(void)unlink(below(dir, "identity.new", path));
+	if (lstat(below(dir, "lock", path), &lock) == 0 && lock.st_size == 0)
+		(void)unlink(path);
 	(void)rmdir(below(dir, server->kind == SERVER_CORE ? "index" : "catalog", path));
 	if (user_owns(dir) && chown(dir, 0, 0) < 0)
 		return setup_fail("cannot give %s to root: %s", dir, err_text(-errno));

@@ -6,7 +6,6 @@
 
 #include <stdio.h>
 
-#define STATE_DIR "/var/lib/distcloud" /* as in common/config/machine.c */
 #define UP_WITHIN (50 * NSEC_SEC) /* and the command's timeout */
 
 /* --- before anything is changed --- */
@@ -70,7 +69,7 @@ bool install_prepare(struct setup *s, const char *towards, struct host *out)
 			return false;
 	if (o->mount && !files_exist("/dev/fuse", NULL))
 		return setup_fail("the mount needs /dev/fuse: run modprobe fuse, or say --no-mount");
-	return is_empty(STATE_DIR "/hint", "") && is_empty(STATE_DIR "/access", "") &&
+	return is_empty(SETUP_STATE_DIR "/hint", "") && is_empty(SETUP_STATE_DIR "/access", "") &&
 	       (!o->mount || is_empty(o->mount, ", or name another one with --mount")) &&
 	       host_find(o->address, towards, out) && host_ports_are_free(out, o);
 }
@@ -99,7 +98,7 @@ void install_say_plan(const struct setup *s, const struct plan *p)
 		          here->kind == SERVER_HINT   ? "with the catalog in"
 		          : here->kind == SERVER_CORE ? "with data in"
 		                                      : "which mounts the datastore on",
-		          here->path[0] ? here->path : STATE_DIR "/hint");
+		          here->path[0] ? here->path : SETUP_STATE_DIR "/hint");
 	setup_say(s, "  certificates, and the configuration %s", s->path);
 }
 

@@ -3,6 +3,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/mem.h"
+#include "common/wire/level.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -32,23 +33,67 @@ static const json_t *entry_of(const json_t *status, const struct config_here *he
 
 /* --- what is against it --- */
 
-/* MNT_EXPIRE fails on a mount that is in use. An unused one is only marked, until the next look at it. */
-static bool mounts_are_unused(const struct setup *s)
+/* Drains go by the lines of [machine], and erasing by each server's configuration. */
+static bool files_agree(const struct setup *s)
 {
-	for (unsigned i = 0; i < s->config.servers; i++) {
-		const struct config *server = setup_server(s, i);
-		int fd;
+	FOR_EACH_HERE(s, here) {
+		const struct config *server = setup_server(s, (unsigned)(here - s->config.here));
 
 		if (!server)
 			return false;
-		if (!server->mount[0])
-			continue;
-		if (umount2(server->mount, MNT_EXPIRE) < 0 && errno == EBUSY)
-			return setup_fail("programs use %s, and would lose their files: move virtual machines "
-			                  "away first; fuser -vm %s lists them", server->mount, server->mount);
-		fd = open(server->mount, O_PATH | O_CLOEXEC);
-		if (fd >= 0)
-			close(fd);
+		if (server->id != here->id || server->kind != here->kind ||
+		    server->cluster != s->config.cluster)
+			return setup_fail("%s/%s.conf configures another server than the line %s of %s: "
+			                  "make them agree", s->dir, here->name, here->name,
+			                  s->ctl.config_path);
+	}
+	return true;
+}
+
+/* MNT_EXPIRE fails on a mount that is in use. An unused one is only marked, until the next look at it. It does
+ * not see the copies in other mount namespaces, such as those of libvirt's guests. */
+static bool mount_is_unused(const struct config *server)
+{
+	int fd, pid;
+
+	if (umount2(server->mount, MNT_EXPIRE) < 0 && errno == EBUSY)
+		return setup_fail("programs use %s, and would lose their files: move virtual machines away "
+		                  "first; fuser -vm %s lists them", server->mount, server->mount);
+	fd = open(server->mount, O_PATH | O_CLOEXEC);
+	if (fd >= 0)
+		close(fd);
+	pid = files_in_use(server->directory) ? files_opened_by(server->mount) : 0;
+	return !pid || setup_fail("process %d has a file of %s open, and would lose it: move virtual machines "
+	                          "away first", pid, server->mount);
+}
+
+static bool nfs_is_unused(struct setup *s, const struct config *server, const char *name)
+{
+	json_t *stats = NULL;
+	const int rc =
+		ask(s->ctl.ask, server->id, server->listen, server->id, "stats", NULL, s->ctl.timeout, &stats);
+	const uint64_t n = ctl_number(json_object_get(stats, "nfs"), "connections");
+
+	json_decref(stats);
+	if (rc < 0)
+		return setup_fail("access server %" PRIu32 " does not say whether it has NFS clients: move "
+		                  "them away, and stop distcloud@%s", server->id, name);
+	return n == 0 ||
+	       setup_fail("access server %" PRIu32 " has %" PRIu64 " NFS connection%s: unmount it on the "
+	                  "clients first; if they use a floating IP, stop distcloud@%s, and another server "
+	                  "takes them over", server->id, n, n == 1 ? "" : "s", name);
+}
+
+static bool is_unused(struct setup *s)
+{
+	for (unsigned i = 0; i < s->config.servers; i++) {
+		const struct config *server = setup_server(s, i);
+
+		if (!server || (server->mount[0] && !mount_is_unused(server)))
+			return false;
+		if (server->kind == SERVER_ACCESS && server->nfs && files_in_use(server->directory) &&
+		    !nfs_is_unused(s, server, s->config.here[i].name))
+			return false;
 	}
 	return true;
 }
@@ -59,6 +104,8 @@ static bool votes_can_go(const struct setup *s, const json_t *status)
 	bool votes_here = false, other = false;
 	size_t i;
 
+	if (ctl_number(status, "level") < LEVEL_VOTES)
+		return setup_fail("finish the upgrade first: see distcloud upgrade");
 	json_array_foreach(json_object_get(status, "votes"), i, v) {
 		const bool vote = json_is_true(json_object_get(v, "vote"));
 		const bool heard = json_is_true(json_object_get(v, "heard"));
@@ -187,14 +234,14 @@ static enum ctl_exit withdraw(struct setup *s)
 {
 	json_t *status = ctl_get_status(&s->ctl);
 	enum ctl_exit code;
-	bool good = status && votes_can_go(s, status) && mounts_are_unused(s) && begin_drains(s, status);
+	bool good = status && votes_can_go(s, status) && is_unused(s) && begin_drains(s, status);
 
 	json_decref(status);
 	if (!good)
 		return CTL_FAILED;
 	setup_say(s, "this machine leaves: its data and votes move to the others, then its servers stop, and "
 	             "their directories are emptied. If this is interrupted, repeat it");
-	if (!wait_for_drains(s) || !mounts_are_unused(s))
+	if (!wait_for_drains(s) || !is_unused(s))
 		return CTL_FAILED;
 	code = votes_place(s, is_own);
 	if (code != CTL_OK)
@@ -206,22 +253,26 @@ static enum ctl_exit withdraw(struct setup *s)
 
 /* --- keys --- */
 
-/* The cluster may close the connection before it has answered for the command's own certificate. */
+/* The cluster may close the connection before it has answered for the command's own certificate. Other refusals
+ * prove nothing: another hint server may have that address by now. */
 static void revoke_own(struct setup *s)
 {
 	const struct keyring *ring = &s->ctl.keys->ring;
 	json_t *args = json_pack("{s:I}", "id", (json_int_t)ring->name.id), *reply;
-	int rc = -EAGAIN;
+	char *refusal = mem_printf("admin %" PRIu32 " is revoked", ring->name.id);
+	bool done = false;
 
-	for (unsigned i = 0; i < 2 * s->config.hints && rc != 0 && rc != -EPERM; i++) {
+	for (unsigned i = 0; i < 2 * s->config.hints && !done; i++) {
 		const struct config_hint *h = &s->config.hint[i % s->config.hints];
+		const int rc =
+			ask(s->ctl.ask, h->id, h->addr, SERVER_LEADER, "cert-revoke", args, NSEC_SEC, &reply);
 
-		rc = ask(s->ctl.ask, h->id, h->addr, SERVER_LEADER, "cert-revoke", args, NSEC_SEC, &reply);
 		json_decref(reply);
-		rc = keyring_has_valid_cert(ring) ? rc : 0;
+		done = rc == 0 || !keyring_has_valid_cert(ring) || strstr(ask_why(s->ctl.ask), refusal);
 	}
+	mem_free(refusal);
 	json_decref(args);
-	if (rc != 0 && rc != -EPERM)
+	if (!done)
 		setup_say(s, "warning: run distcloud cert revoke %" PRIu32 " on another machine",
 		          ring->name.id);
 }
@@ -262,7 +313,7 @@ static enum ctl_exit leave(struct setup *s)
 	}
 	if (!setup_load(s, member ? s->path : last) ||
 	    (!s->config.servers && !setup_fail("%s has no [machine] with this machine's servers", s->path)) ||
-	    (last == s->draft && !install_never_ran(s)))
+	    !files_agree(s) || (last == s->draft && !install_never_ran(s)))
 		return CTL_FAILED;
 	if (member && (code = withdraw(s)) != CTL_OK)
 		return code;

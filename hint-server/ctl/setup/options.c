@@ -54,11 +54,11 @@ static bool is_within(const char *inner, const char *outer)
 
 static const char *check_paths(const struct setup_options *o)
 {
-	const char *path[SETUP_DISKS_MAX + 1];
-	unsigned n = 0;
+	const char *path[SETUP_DISKS_MAX + 3] = {SETUP_STATE_DIR "/hint", SETUP_STATE_DIR "/access"};
+	unsigned n = 2;
 
-	for (; n < o->disks; n++)
-		path[n] = o->data[n];
+	for (unsigned i = 0; i < o->disks; i++)
+		path[n++] = o->data[i];
 	if (o->mount)
 		path[n++] = o->mount;
 	for (unsigned i = 0; i < n; i++) {
@@ -67,7 +67,8 @@ static const char *check_paths(const struct setup_options *o)
 			       "quotes, hidden directories or any of #;:%";
 		for (unsigned k = 0; k < i; k++)
 			if (is_within(path[i], path[k]) || is_within(path[k], path[i]))
-				return "each --data and --mount needs a place of its own, none inside another";
+				return "each --data and --mount needs a place of its own, none inside "
+				       "another; hint and access in " SETUP_STATE_DIR " are taken";
 	}
 	return NULL;
 }

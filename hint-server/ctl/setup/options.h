@@ -3,6 +3,7 @@
 
 #include "hint-server/ctl/commands.h"
 
+#define SETUP_STATE_DIR "/var/lib/distcloud" /* as in common/config/machine.c */
 #define SETUP_DISKS_MAX 7 /* their ids end in 1 to 7, the hint server's in 8, the access server's in 9 */
 
 /* Rows for getopt_long(). */

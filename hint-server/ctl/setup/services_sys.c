@@ -164,6 +164,9 @@ bool service_stop(const char *config_path, const char *name, const struct config
 		(void)kill(pid, SIGTERM);
 	for (unsigned i = 0; pid && i < LOOKS && started(config_path, name); i++)
 		usleep(LOOK_EVERY_US);
+	/* A process that ends loses its command line before its locks. */
+	for (unsigned i = 0; pid && i < LOOKS / 30 && files_in_use(server->directory); i++)
+		usleep(LOOK_EVERY_US);
 	return !files_in_use(server->directory) ||
 	       setup_fail("%s still runs: stop it, and repeat this command", name);
 }

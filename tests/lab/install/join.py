@@ -16,6 +16,8 @@ import os
 import random
 import re
 import shutil
+import socket
+import subprocess
 import sys
 import time
 
@@ -68,6 +70,11 @@ def least_privilege(host):
     host.says("distcloud check", "/srv/distcloud")
 
 
+def all_are_quorate(hosts):
+    for host in hosts:
+        wait_for(f"quorate on {host.name}", lambda h=host: h.run("distcloud quorate", (0, 1)).startswith("yes"))
+
+
 def only_members_read(cities, hosts):
     with cities.capture(hosts[1]) as packets:
         hosts[0].run("yes secret-content | head -c 1M | dd of=/datastore/secret-name conv=fsync status=none")
@@ -91,6 +98,7 @@ def refusals(first, new, used):
     for command in ("bootstrap", f"join {token}"):
         new.says(f"distcloud {command}", "/srv/distcloud is not empty", well=FAILED)
     new.run("grep -q mine /srv/distcloud/data; rm /srv/distcloud/data")
+    new.says(f"distcloud join {token} --data /var/lib/distcloud", "a place of its own", well=(64,))
     first.says("distcloud bootstrap", "has a cluster already", well=FAILED)
     first.says(f"distcloud join {token}", "in that cluster already")
     expect(first.members() == before, f"refusals have changed the cluster: {before}, then {first.members()}")
@@ -107,6 +115,13 @@ def blocked(first, new, token):
              "repeat it with the same token", *["the clock of this machine is 73"][:bool(faketime())], well=FAILED)
     expect(first.members()[:2] == before[:2], "a machine that nobody reaches has left a site or a server")
     new.firewall()
+
+
+def strange_files_stay(new, token):
+    """They have come into the directory of an attempt that is undone, and have names that a server uses."""
+    new.run("mkdir -p /srv/distcloud/tls; cd /srv/distcloud; echo mine | tee tls/cert.pem lock data")
+    new.says(f"distcloud join {token}", "starting over", "/srv/distcloud is not empty", well=FAILED)
+    new.run("cd /srv/distcloud; rm tls/cert.pem lock data; rmdir tls")
 
 
 def killed_when(host, command, condition):
@@ -131,9 +146,18 @@ def fourth_joins(hosts, new, token):
     expect(new.voters() == sorted(SITES), f"the votes are in {new.voters()}")
 
 
+def stays_for_a_guest(host):
+    """libvirt starts QEMU in a mount namespace of its own."""
+    with subprocess.Popen(host.argv("unshare --mount --propagation unchanged sh -c 'exec 3</datastore/greeting; echo; exec cat'"),
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as guest:
+        expect(guest.stdout.readline(), "the guest has not started")
+        host.says("distcloud leave", "has a file of /datastore open", well=FAILED)
+
+
 def leaves(first, others):
     """The first machine, which has a vote, and is the only hint server in its own configuration."""
     first.says("cd /datastore; distcloud leave", "programs use /datastore", well=FAILED)
+    stays_for_a_guest(first)
     first.says("distcloud leave", "has left")
     first.is_clean()
     others[0].healthy(9)
@@ -151,8 +175,10 @@ def story(cities):
     only_members_read(cities, hosts)
     token = refusals(hosts[0], new, tokens[0])
     blocked(hosts[0], new, token)
+    strange_files_stay(new, token)
     writer = Writer(hosts[1], "w")
     fourth_joins(hosts, new, token)
+    all_are_quorate([*hosts, new])
     writer.goes_on()
     leaves(hosts[0], [*hosts[1:], new])
     writer.finish(new)
@@ -181,7 +207,7 @@ def killed(cities):
         killed_until_done(host, f"distcloud join {hosts[0].invite()}", draw, 3)
     hosts[0].healthy(12)
     writer = Writer(hosts[1], "w")
-    for host in (hosts[2], hosts[0]):
+    for host in (hosts[0], hosts[2]):   # the second one then finds another hint server at an address that it knows
         killed_until_done(host, "distcloud leave", draw, 3)
         host.is_clean()
         hosts[1].healthy(9)
@@ -209,6 +235,21 @@ def grow(cities):
     others[1].run("md5sum --quiet -c /run/sums; echo more | dd of=/datastore/more conv=fsync status=none")
 
 
+def stays_for_nfs(host, token):
+    host.run("printf '[server access]\\nnfs = yes\\nnfs_clients = 0.0.0.0/0\\n' >>/etc/distcloud/distcloud.conf; "
+             "kill $(cat /run/distcloud/access.pid); while grep -qs distcloud-acc /proc/[0-9]*/comm; do sleep 0.1; done; "
+             f"touch /etc/distcloud/unfinished; distcloud join {token}")     # which starts it again
+    with socket.create_connection((host.address, 2049), 30):
+        host.says("distcloud leave --accept-less-safety", "1 NFS connection", well=FAILED)
+
+
+def stays_for_other_file(host):
+    """The file counts, so the server that would be emptied is not the one that would be drained."""
+    host.run("cd /etc/distcloud; cp distcloud.conf core.conf; sed -i -E 's/^(core = [0-9])1/\\17/' distcloud.conf")
+    host.says("distcloud leave --accept-less-safety", "core.conf", "make them agree", well=FAILED)
+    host.run("cd /etc/distcloud; mv core.conf distcloud.conf")
+
+
 def shrink(cities):
     """Machines from one image, with one name."""
     hosts = three(cities)
@@ -219,6 +260,9 @@ def shrink(cities):
     names = [host.run("grep -A1 machine] /etc/distcloud/distcloud.conf").split()[-1] for host in hosts]
     expect(names == hosts[0].members()[0] == ["clone", "clone-2", "clone-3"], f"they are called {names}")
     writer = Writer(hosts[2], "w")
+    stays_for_nfs(hosts[1], hosts[0].invite())
+    stays_for_other_file(hosts[1])
+    hosts[2].healthy(9)
     for host in hosts[:2]:
         host.says("distcloud leave --accept-less-safety", "accepted: ", "has the only vote")
         host.is_clean()

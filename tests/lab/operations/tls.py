@@ -134,6 +134,8 @@ def administrators(cluster):
     expect(os.stat(own).st_mode & 0o77 == 0, "others can read the administrator's key")
     is_refused(cluster, command_with(cluster, "none", None), "has no certificate")
     core = cluster.of("core")[0]
+    quorate = [os.path.join(cluster.bindir, "distcloud"), "--config", core.config, "quorate"]
+    wait_for("quorate to say what it lacks", lambda: "has no certificate" in run(quorate, well=(1, 2)))
     is_refused(cluster, command_with(cluster, "core", core.directory + "/tls"), f"the certificate of core {core.id}")
     old = command_with(cluster, "old", own)
     run([*old, "cert", "show"])
@@ -238,6 +240,16 @@ def born_with_tls(cluster):
     expect(certs(cluster)["mode"] == "demanded", "the catalog does not demand TLS")
 
 
+def nobody_leaves_yet(cluster):
+    """Its vote could not follow its data."""
+    hint, core = cluster.of("hint")[0], cluster.of("core")[0]
+    command = command_with(cluster, "leaving", None)
+    with open(command[-1], "a") as f:
+        f.write(f"\n[machine]\nhint = {hint.id} {hint.directory}\ncore = {core.id} {core.directory}\n")
+    said = run([*command, "leave", "--accept-less-safety"], well=(2,), timeout=120)
+    expect("finish the upgrade" in said and "this machine leaves" not in said, said)
+
+
 def test(cluster):
     if upgrade.RELEASE:
         upgrade.start_old(cluster)
@@ -250,6 +262,7 @@ def test(cluster):
             upgrade.install(server, "new")
         upgrade.follow(cluster, load)
         expect("finish the upgrade" in cluster.distcloud("cert", "offer", well=(2,)), "offered at the old level")
+        nobody_leaves_yet(cluster)
         cluster.distcloud("upgrade", "--finish")
         cluster.wait_healthy()
     turn_on(cluster, load)
