@@ -37,12 +37,25 @@ void hint_configure(struct node *n, struct hint_config *out)
 	out->first_level = c->shape.old_programs || c->shape.upgrade ? 0 : WIRE_LEVEL;
 }
 
+/* Greetings are not simulated. A new directory needs their level to hear a leader that its file lacks. */
+static void learn_level(struct node *n)
+{
+	const struct cluster *c = n->c;
+
+	if (!c->shape.spares || n->installed < WIRE_LEVEL)
+		return;
+	for (const struct node *other = c->node; other < c->node + c->nodes; other++)
+		if (other->kind == SERVER_HINT && other->env.levels.cluster == WIRE_LEVEL)
+			levels_learn(&n->env.levels, WIRE_LEVEL);
+}
+
 void hint_start(struct node *n)
 {
 	struct hint_config config;
 	const char *why = "";
 	int rc;
 
+	learn_level(n);
 	hint_configure(n, &config);
 	if (n->blank) {
 		rc = hint_format(n->disk, n->kv.kv, &config);
