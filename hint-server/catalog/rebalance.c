@@ -87,18 +87,20 @@ static bool find_site(const struct map *to, const struct inode *i, const struct 
 /* Blocks that are written during a step are at first only on the servers that stay. */
 enum step_worth {
 	STEP_NONE,
+	STEP_BY_DEAD,    /* it needs a drained server without a session, which may never return */
 	STEP_ALL_NEW,    /* no server stays: it succeeds only while the file is not written */
-	STEP_BY_DRAINED, /* it needs a drained server, which may be dead */
+	STEP_BY_DRAINED, /* it needs a drained server, which may die */
 	STEP_SOME_STAY,
 	STEP_ONE_NEW,
 };
 
-static enum step_worth judge_reshape(const struct catalog *c, const struct inode *i, const struct map *by,
+static enum step_worth judge_reshape(struct catalog *c, const struct inode *i, const struct map *by,
                                      const struct map *to)
 {
 	uint16_t site[REPLICAS];
 	const struct map_layout now = {by, INODE_SITES(i)}, then = {to, site};
-	bool drained = false;
+	struct catalog_server known;
+	bool drained = false, dead = false;
 	unsigned stay;
 
 	map_fit_sites(to, i->ino, now.site, site);
@@ -107,8 +109,13 @@ static enum step_worth judge_reshape(const struct catalog *c, const struct inode
 			continue;
 		if (map_layout_uses(now, s->id) && map_find_server(by, s->id)->site != s->site)
 			return STEP_NONE; /* it cannot have the replicas of two sites at once */
-		drained |= !map_find_server(c->map, s->id);
+		if (map_find_server(c->map, s->id))
+			continue;
+		drained = true;
+		dead |= !catalog_server(c, s->id, &known) || !known.session;
 	}
+	if (dead)
+		return STEP_BY_DEAD;
 	stay = map_layouts_share(now, then);
 	if (stay == 0 || drained)
 		return stay == 0 ? STEP_ALL_NEW : STEP_BY_DRAINED;
@@ -139,7 +146,7 @@ static bool find_step(struct catalog *c, const struct inode *i, struct catalog_m
 		} else if ((n = differing(by, to, &sites, &k)) > 1) {
 			continue;
 		} else if (n == 0 || find_site(to, i, &sites, k, &step)) {
-			worth = best == STEP_NONE || best == STEP_ALL_NEW ? STEP_ONE_NEW : STEP_NONE;
+			worth = best <= STEP_ALL_NEW ? STEP_ONE_NEW : STEP_NONE;
 		} else {
 			break;
 		}

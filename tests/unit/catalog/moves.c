@@ -382,3 +382,38 @@ Test(catalog_moves, named_sites_need_no_prefix_of_their_own)
 	cr_assert_eq(catalog_can_add_site(w.cat, &bare), STATUS_OK);
 	cr_assert_eq(add_site(4, "sendai", "127.2.0.0/16"), STATUS_OK);
 }
+
+static void drain_confirmed(server_id_t server)
+{
+	struct msg op = {
+		.type = MSG_TYPE_op_drain,
+		.op_drain = {.server = server, .drain = true, .confirmed = true, .slot = 0xffff},
+	};
+
+	cr_assert_eq(apply(&op), STATUS_OK);
+}
+
+/* A file on server 1 has to reach server 3. The step by way of 1 and 2 works while the file is written. */
+Test(catalog_moves, no_step_goes_by_a_drained_server_that_is_dead)
+{
+	struct catalog_server second;
+	struct catalog_move m;
+	uint64_t f;
+
+	world_teardown();
+	world_open_kv(kv_new_mem());
+	raise_level();
+	cr_assert_eq(register_core(1, 1, 1, 0), STATUS_OK);
+	w.a = open_session(101, SERVER_ACCESS, 1);
+	f = make(w.a, FILE_ROOT, "f", S_IFREG);
+	cr_assert_eq(register_core(2, 2, 1, 0), STATUS_OK);
+	drain_confirmed(1);
+	cr_assert_eq(register_core(3, 3, 1, 0), STATUS_OK);
+	drain_confirmed(2);
+	cr_assert(catalog_move_wanted(w.cat, f, &m));
+	cr_assert_eq(m.map, inode_of(f).fields.map + 1);
+	cr_assert(catalog_server(w.cat, 2, &second));
+	cr_assert_eq(end_session(second.session), STATUS_OK);
+	cr_assert(catalog_move_wanted(w.cat, f, &m));
+	cr_assert_eq(m.map, catalog_map(w.cat)->version);
+}
