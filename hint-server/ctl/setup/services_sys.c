@@ -7,6 +7,7 @@
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -94,6 +95,9 @@ static void become_server(const char *config_path, const char *name, const struc
 	closefrom(STDERR_FILENO + 1);
 	snprintf(file, sizeof(file), PID_DIR "/%s.pid", name);
 	snprintf(text, sizeof(text), "%d\n", getpid());
+	/* A core server asks for this itself, but only root may. It lasts through exec. */
+	if (server->kind == SERVER_CORE)
+		(void)prctl(PR_SET_IO_FLUSHER, 1, 0, 0, 0);
 	if (setsid() < 0 || chdir("/") < 0 || !files_write(file, text, strlen(text), 0644) ||
 	    (user_owns(server->directory) && !user_become()))
 		_exit(127);
