@@ -90,6 +90,13 @@ class Upgrader(Follower):
             expect(FULL_STOP in said and RESTART not in said, f"over a server of {WITHOUT_LEVELS}:\n{said}")
         m.run("kill -9 $(cat core.pid); rm -r /usr/local/sbin/distcloud-core /srv/old; dpkg -P distcloud")
 
+    def over_make_install(self, m):
+        """Its servers keep their sandbox when its files are removed."""
+        drop_ins = "/etc/systemd/system/distcloud@core.service.d"
+        m.run(f"mkdir -p {drop_ins}; ln -s /usr/local/share/distcloud/sandbox.conf {drop_ins}/10-sandbox.conf")
+        self.install(m, self.new)
+        m.run(f"rm -rf /usr/local/share/distcloud; grep -q ^User= {drop_ins}/10-sandbox.conf; rm -r {drop_ins}; dpkg -P distcloud")
+
     def upgrade_all(self):
         for m in self.machines.values():
             said = self.install_over_servers(m, self.new)
@@ -108,6 +115,7 @@ class Upgrader(Follower):
     def steps(self):
         nara = self.machines["nara"]
         self.over_a_server_without_levels(nara)
+        self.over_make_install(nara)
         for m in self.machines.values():
             self.install(m, self.old)
         self.write_files()
