@@ -3,6 +3,7 @@
 starts, and stays until that service has ended. What the service wrote last, unsynced, is there after the next boot.
 The journal has the servers' names and priorities, and needrestart restarts none of them. A program keeps its open
 file, lock and unsynced data through restart, reload, a kill and a broken upgrade of the access server; a stop unmounts.
+The servers of two sites are root's, as earlier releases formatted them; those of the third have a sandbox.
 
 usage: boot.py BINDIR DIRECTORY [SUITE]         exit status 77: this machine has no QEMU or no debootstrap
 
@@ -26,7 +27,7 @@ ROOT = lab_paths.SOURCE
 FILE = "/etc/distcloud/distcloud.conf"
 SKIPPED = 77
 NEEDED = ("qemu-system-x86_64", "debootstrap", "mkfs.ext4", "debugfs")
-BOOT_SECONDS = 900      # from the kernel's start to power off, without KVM
+BOOT_SECONDS = 1800     # from the kernel's start to power off, without KVM
 SITES = ("hiroshima", "kanazawa", "nara")
 TYPES = ("fuse.glusterfs", "fuse.distcloud", "fuse.glusterfs")  # of one boot after the other
 SERVERS = [f"{kind}{n}" for kind in ("hint", "core") for n in ("", 2, 3)] + ["access"]
@@ -80,6 +81,11 @@ journalctl --sync
 has distcloud-access 6 '^2.* info access 19 ' && has distcloud-core2 4 '^2.* warn core 21 net.stranger: ' &&
 	has distcloud-core9 3 '^distcloud-core: ' && ! has distcloud-core2 3 . && ! has distcloud-core2 6 ' warn ' &&
 	say "the journal has names and priorities"
+for name in hint core hint3 core3; do
+	process=/proc/$(systemctl show -P MainPID distcloud@$name)
+	say "$name runs as $(stat -c %U $process)"
+	[ $(($(cut -d ' ' -f 9 $process/stat) & 0x80000)) = 0 ] || say "$name waits for no writeback" # PF_MEMALLOC_NOIO
+done
 servers=$(started 'distcloud@*') idle=$(started idle)
 for program in /usr/sbin/distcloud-core /usr/sbin/distcloud-hint /usr/sbin/distcloud-access /usr/bin/sleep; do
 	cp $program $program.new && mv $program.new $program
@@ -108,10 +114,16 @@ outlives systemctl restart $access
 outlives systemctl reload $access
 for step in kill_server broken_restart broken_reload repaired_reload; do outlives $step; done
 exec 7>&-
+systemctl stop distcloud@core3
+kill -STOP $(serving)
+timeout 120 systemctl start distcloud@core3 && say "a sandbox is made beside a mount that hangs"
+kill -CONT $(serving)
 systemctl stop $access
 findmnt /datastore >/dev/null || { systemctl start $access && cmp /datastore/kept /var/lib/kept && say "a stop unmounts"; }
 """
 LOOKED = ["the journal has names and priorities", "needrestart leaves the servers alone", "a stop unmounts",
+          "hint runs as root", "core runs as root", "hint3 runs as distcloud", "core3 runs as distcloud",
+          "core waits for no writeback", "core3 waits for no writeback", "a sandbox is made beside a mount that hangs",
           *(f"a program outlives {what}" for what in ("systemctl restart distcloud@access", "systemctl reload distcloud@access",
                                                       "kill_server", "broken_restart", "broken_reload", "repaired_reload"))]
 POWER_OFF = """[Unit]
@@ -119,6 +131,7 @@ After=multi-user.target
 [Service]
 Type=oneshot
 ExecStart=-/usr/local/bin/look
+ExecStart=-/bin/sh -c 'journalctl -b -q -n 300 -u "distcloud@*" -u over >/dev/console'
 ExecStart=systemctl --no-block poweroff
 [Install]
 WantedBy=graphical.target
@@ -165,7 +178,9 @@ def install(machine, package):
     # Nobody logs in, and what systemd does once after an installation takes long without KVM.
     machine.run("ln -s /dev/null /etc/systemd/system/serial-getty@ttyS0.service; "
                 "touch -r /usr /etc/.updated /var/.updated")
-    machine.run(f"distcloud check; distcloud format; SYSTEMD_OFFLINE=1 systemctl enable {' '.join(units)}")
+    machine.run("distcloud check; for name in hint core hint2 core2; do distcloud format $name; done; "
+                "useradd --system --user-group distcloud; distcloud format hint3; distcloud format core3")
+    machine.run(f"SYSTEMD_OFFLINE=1 systemctl enable {' '.join(units)}")
 
 
 class Disk:
@@ -205,7 +220,9 @@ class Disk:
             elif "Failed unmounting" in line and "datastore" in line:
                 said.append("systemd tried to unmount the datastore while it was in use")
             return True
+        # Its clock counts instructions. By the real one, on a busy host, seven servers' timers would take all its time.
         guest = qemu.Guest(self.image, "raw", told=told, extra=(
+            "-icount", "shift=1",
             "-m", "1024", "-smp", "1", "-kernel", f"{self.directory}/vmlinuz", "-initrd", f"{self.directory}/initrd",
             "-append", "console=ttyS0 quiet no_timer_check rdinit=/init"))
         try:
@@ -242,7 +259,8 @@ class Boots:
             wanted = [f"{name} {word} with {mount_type}" for name in USERS for word in ("start", "stop")]
             wanted += LOOKED if number == 0 else []
             if sorted(said) != sorted(wanted):
-                raise Failure("the services said\n  {}\nand not\n  {}".format("\n  ".join(said), "\n  ".join(wanted)))
+                raise Failure("the services said\n  {}\nand not\n  {}\n{}/console has the journal".format(
+                    "\n  ".join(said), "\n  ".join(wanted), self.directory))
 
 
 def main():

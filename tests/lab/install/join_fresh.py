@@ -10,6 +10,7 @@ import os
 import re
 import shutil
 import sys
+import time
 
 import lab_paths
 import boot
@@ -39,7 +40,15 @@ LOOK = """  - |
       user=$(stat -c %U /proc/$(systemctl show -P MainPID distcloud@$name))
       echo "look $name $user $(systemd-analyze security distcloud@$name | tail -n 1)" >/dev/console
     done
-    distcloud leave && echo "left $(systemctl is-enabled distcloud@core)" >/dev/console
+    until [ -e /datastore/seen ]; do sleep 1; done
+    distcloud leave
+    echo left $(systemctl is-enabled distcloud@hint distcloud@core distcloud@access) $(findmnt -n /datastore) \\
+      $(find /etc/systemd/system /srv /var/lib/distcloud -path '*distcloud*' ! -type d) \\
+      $(grep -hs distcloud- /proc/[0-9]*/comm) >/dev/console
+"""
+# If cloud-init fails.
+TELL_WHY = """[Service]
+ExecStopPost=/bin/sh -c 'journalctl -b -q -n 60 -u "distcloud@*" >/dev/console; systemctl --no-block poweroff'
 """
 
 
@@ -55,6 +64,7 @@ class Fresh:
         image.run("dpkg -P distcloud; rm /usr/local/bin/systemctl /root/*.deb; : >/etc/machine-id; "
                   "ln -s /dev/null /etc/systemd/system/serial-getty@ttyS0.service; touch -r /usr /etc/.updated /var/.updated")
         image.write("/etc/cloud/cloud.cfg.d/99-disk.cfg", "datasource_list: [NoCloud]\n")
+        image.write("/etc/systemd/system/cloud-final.service.d/why.conf", TELL_WHY)
         expect(not image.run("find /etc /var/lib -path '*distcloud/*'"), "the image is not generic")
         self.disk.make(image, guest_image.fetch_kernel(f"{cities.directory}-kernel"), MODULES)
         image.end()
@@ -82,21 +92,29 @@ class Fresh:
 
     def boot(self, cities, seed):
         netns.batch(["tuntap add guest mode tap", f"link set dev guest master {cities.bridge(FOURTH)[0]} up"])
-        return qemu.Guest(self.disk.image, "raw", extra=(
+
+        def keep(line):
+            with open(f"{cities.directory}/console", "a") as f:
+                f.write(line + "\n")
+        return qemu.Guest(self.disk.image, "raw", told=keep, extra=(
             "-m", "1536", "-kernel", f"{cities.directory}/vmlinuz", "-initrd", f"{cities.directory}/initrd",
             "-append", "console=ttyS0 quiet no_timer_check rdinit=/init net.ifnames=0 ds=nocloud",
             "-drive", f"file={seed},if=virtio,format=raw,readonly=on",
             "-netdev", "tap,id=lan,ifname=guest,script=no,downscript=no", "-device", "virtio-net-pci,netdev=lan"))
 
     def watch(self, guest):
-        first = self.hosts[0]
+        first, began = self.hosts[0], time.monotonic()
         for name, user, most in (("hint", "distcloud", 3), ("core", "distcloud", 3), ("access", "root", 7)):
             line = guest.expect(f"look {name} ", boot.BOOT_SECONDS)
-            print(line, flush=True)
+            print(f"{time.monotonic() - began:.0f} s: {line}", flush=True)
             expect(line.split()[2] == user and float(re.search(r": (\d+\.\d)", line).group(1)) < most, line)
         expect(first.run("cat /datastore/guest") == "from the guest\n", "the guest's file has not come")
         expect("osaka" in first.members()[0], f"the cluster has {first.members()}")
-        expect(guest.expect("left ", boot.BOOT_SECONDS) == "left disabled", "its services are still enabled")
+        first.healthy(12)
+        first.run("touch /datastore/seen")
+        line = guest.expect("left ", boot.BOOT_SECONDS)
+        print(f"{time.monotonic() - began:.0f} s: {line}", flush=True)
+        expect(line == "left disabled disabled disabled", "the guest has left something behind")
         first.healthy(9)
 
     def test(self, cities):
