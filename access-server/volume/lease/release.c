@@ -62,6 +62,22 @@ struct span servers_shown(struct file *f)
 	return (struct span){bytes, (uint32_t)(p - bytes)};
 }
 
+/* False: the file turns out to be unclean, so an attribute record has to be written first. The stale map stays
+ * as it was then: that of a release may mark servers that are needed for the record. */
+static bool prepare(struct file *f)
+{
+	struct stale_map before;
+	bool ready;
+
+	stale_copy(&before, &f->blocks.stale);
+	lag_prepare_release(f);
+	ready = report_suffices(f) || !(f->inode.size_dirty || f->inode.times_dirty);
+	if (!ready)
+		lag_keep(f, &before);
+	stale_fini(&before);
+	return ready;
+}
+
 static void release_send(struct file *f)
 {
 	struct msg m = {.type = MSG_TYPE_op_release};
@@ -70,8 +86,7 @@ static void release_send(struct file *f)
 	uint8_t *bytes;
 
 	releases_leave(f);
-	lag_prepare_release(f);
-	if (!report_suffices(f) && (f->inode.size_dirty || f->inode.times_dirty)) {
+	if (!prepare(f)) {
 		release_step(f);
 		return;
 	}
