@@ -69,12 +69,23 @@ static void look_at(const char *pid, struct guests *g)
 	g->n++;
 }
 
+/* The thread sanitizer sees neither opendir() nor libuv's close, and would confuse the two descriptors. */
+static DIR *open_processes(void)
+{
+	const int fd = open("/proc", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	DIR *proc = fd < 0 ? NULL : fdopendir(fd);
+
+	if (fd >= 0 && !proc)
+		close(fd);
+	return proc;
+}
+
 static void *look_for_guests(void *unused)
 {
 	static struct guests found;
 
 	for (;; sleep(LOOK_EVERY_SECONDS)) {
-		DIR *proc = opendir("/proc");
+		DIR *proc = open_processes();
 		const struct dirent *e;
 
 		found.n = 0;
