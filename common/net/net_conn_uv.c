@@ -380,7 +380,7 @@ void conn_go_on(struct net *n)
 	if (n->resting_n == 0)
 		return;
 	clock_awake();
-	n->keys.steps = 0;
+	n->keys.shook = 0;
 	DL_FOREACH_SAFE(n->conns, c, next) {
 		if (!c->rests)
 			continue;

@@ -118,7 +118,7 @@ struct net_keys {
 	struct tls_cert cert;
 	struct tls_context *context; /* NULL: it has no certificate */
 	uint64_t changes;            /* of these two */
-	unsigned steps;              /* of handshakes, in this turn of the loop */
+	unsigned shook;              /* in this turn of the loop: bit 0 as the acceptor, bit 1 as the dialer */
 	struct knocks knocks;
 };
 

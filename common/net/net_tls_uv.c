@@ -8,8 +8,6 @@
 #include "common/base/log.h"
 
 #define AHEAD_BYTES (128u << 10) /* encrypted before the socket takes them */
-/* Of accepted connections in one turn of the loop: 256 of them at once would take as long as `dead_after`. */
-#define HANDSHAKE_STEPS 2
 
 /* --- the handshake --- */
 
@@ -75,13 +73,16 @@ bool secure_accept(struct conn *c, const uint8_t *first, size_t len)
 	return true;
 }
 
+/* A turn of the loop has one step for accepted connections, and one for dialed ones. Many at once would take
+ * as long as `dead_after`, so that peers would drop their connections and need handshakes again. */
 static int shake(struct conn *c)
 {
 	struct net *n = c->net;
 	int rc;
 
-	if (!c->dialed && n->keys.steps++ >= HANDSHAKE_STEPS)
+	if (n->keys.shook >> c->dialed & 1)
 		return -EBUSY;
+	n->keys.shook |= 1u << c->dialed;
 	rc = tls_handshake(c->tls.link);
 	if (rc != 1)
 		return rc;

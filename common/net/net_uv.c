@@ -142,7 +142,7 @@ static void on_prepare(uv_prepare_t *prepare)
 		conn_retry_starved(n);
 	conn_flush_dirty(n);
 	if (!n->resting_n) /* otherwise those that rest come first: conn_go_on() */
-		n->keys.steps = 0;
+		n->keys.shook = 0;
 	if (!n->dirty && !n->resting_n && n->idle_on) {
 		uv_idle_stop(&n->idle);
 		n->idle_on = false;

@@ -97,7 +97,7 @@ class Fresh:
             with open(f"{cities.directory}/console", "a") as f:
                 f.write(line + "\n")
         return qemu.Guest(self.disk.image, "raw", told=keep, extra=(
-            "-m", "1536", "-kernel", f"{cities.directory}/vmlinuz", "-initrd", f"{cities.directory}/initrd",
+            "-m", "1536", "-smp", "2", "-kernel", f"{cities.directory}/vmlinuz", "-initrd", f"{cities.directory}/initrd",
             "-append", "console=ttyS0 quiet no_timer_check rdinit=/init net.ifnames=0 ds=nocloud",
             "-drive", f"file={seed},if=virtio,format=raw,readonly=on",
             "-netdev", "tap,id=lan,ifname=guest,script=no,downscript=no", "-device", "virtio-net-pci,netdev=lan"))
