@@ -178,7 +178,8 @@ static const struct command commands[] = {
 	 "empties its directories. The other machines go on meanwhile. Refused while programs use its mount\n"
 	 "or NFS clients are connected, or if it has the last copy or the majority needs it. If files would\n"
 	 "lie on fewer sites, machines or disks, it says what that costs, and needs --accept-less-safety. If\n"
-	 "it is interrupted, repeat it.\n"},
+	 "it is interrupted, repeat it. On the only machine of a cluster whose datastore is empty, it undoes\n"
+	 "bootstrap.\n"},
 	{{"status", NULL}, 1, 0, run_status,
 	 "usage: distcloud status\n\n"
 	 "Shows the cluster as its leader sees it: whether it is healthy, or what is missing; the leader, its\n"

@@ -231,7 +231,8 @@ static bool is_same_cluster(const struct setup *s, const struct token *t)
 	tls_fingerprint(&s->ctl.keys->ring.trust.ca, own);
 	return memcmp(own, t->ca, sizeof(own)) == 0 ||
 	       setup_fail("%s belongs to another cluster: take this machine out of that with distcloud leave, "
-	                  "or remove the file if that cluster is gone", s->path);
+	                  "which also undoes a bootstrap. If that cluster is gone, stop this machine's "
+	                  "servers, empty their directories, and remove the file", s->path);
 }
 
 static bool begin(struct setup *s, const struct token *t)

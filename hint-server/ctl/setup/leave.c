@@ -230,13 +230,11 @@ static bool forget_all(struct setup *s)
 	return good;
 }
 
-static enum ctl_exit withdraw(struct setup *s)
+static enum ctl_exit withdraw(struct setup *s, const json_t *status)
 {
-	json_t *status = ctl_get_status(&s->ctl);
 	enum ctl_exit code;
-	bool good = status && votes_can_go(s, status) && is_unused(s) && begin_drains(s, status);
+	bool good = votes_can_go(s, status) && is_unused(s) && begin_drains(s, status);
 
-	json_decref(status);
 	if (!good)
 		return CTL_FAILED;
 	setup_say(s, "this machine leaves: its data and votes move to the others, then its servers stop, and "
@@ -249,6 +247,56 @@ static enum ctl_exit withdraw(struct setup *s)
 	good = stop(s, SERVER_ACCESS) && stop(s, SERVER_CORE) && stop(s, SERVER_HINT) && forget_all(s) &&
 	       files_rename(s->path, s->leaving);
 	return good ? CTL_OK : CTL_FAILED;
+}
+
+/* --- the only machine --- */
+
+static bool is_alone(const struct setup *s, const json_t *status)
+{
+	const json_t *server;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "servers"), i, server)
+		if (!is_own(s, server))
+			return false;
+	return ctl_number(status, "level") >= LEVEL_VOTES;
+}
+
+/* Only a leader that has applied its whole log lists certificates. And a core server that it has not let in may
+ * have the data of a catalog that was lost. */
+static bool nothing_is_lost(struct setup *s)
+{
+	json_t *certs = ctl_cert_order(&s->ctl, "certs", NULL);
+	json_t *status = certs ? ctl_get_status(&s->ctl) : NULL;
+	bool good = status && (is_alone(s, status) || setup_fail("another machine has just joined"));
+
+	if (good && ctl_number(json_object_get(status, "files"), "inodes") != 1)
+		good = setup_fail("the cluster would end with this machine, and its datastore is not empty: "
+		                  "add a machine first, with distcloud invite, or delete all files and "
+		                  "directories");
+	FOR_EACH_HERE(s, here)
+		if (good && here->kind == SERVER_CORE && !cert_is(entry_of(status, here), "state", "up"))
+			good = setup_fail("the cluster would end with this machine, and core server %" PRIu32
+			                  " is not up, so it may have data: start it first", here->id);
+	json_decref(status);
+	json_decref(certs);
+	return good;
+}
+
+/* Undoes bootstrap. A program may make a file until the access servers have stopped. */
+static enum ctl_exit dissolve(struct setup *s)
+{
+	if (!nothing_is_lost(s) || !is_unused(s) || !stop(s, SERVER_ACCESS))
+		return CTL_FAILED;
+	if (!nothing_is_lost(s)) {
+		(void)install_start(s, false);
+		return CTL_FAILED;
+	}
+	setup_say(s, "this is the only machine, and the datastore is empty: the cluster ends");
+	if (!files_rename(s->path, s->leaving))
+		return CTL_FAILED;
+	files_remove(s->ctl.keys->dir, NULL); /* nobody is left to revoke them */
+	return setup_load(s, s->leaving) ? CTL_OK : CTL_FAILED;
 }
 
 /* --- keys --- */
@@ -299,6 +347,17 @@ static void revoke_keys(struct setup *s)
 
 /* --- the whole --- */
 
+static enum ctl_exit end_membership(struct setup *s)
+{
+	json_t *status = ctl_get_status(&s->ctl);
+	enum ctl_exit code = CTL_FAILED;
+
+	if (status)
+		code = is_alone(s, status) ? dissolve(s) : withdraw(s, status);
+	json_decref(status);
+	return code;
+}
+
 static enum ctl_exit leave(struct setup *s)
 {
 	const bool member = files_exist(s->path, NULL);
@@ -315,9 +374,11 @@ static enum ctl_exit leave(struct setup *s)
 	    (!s->config.servers && !setup_fail("%s has no [machine] with this machine's servers", s->path)) ||
 	    !files_agree(s) || (last == s->draft && !install_never_ran(s)))
 		return CTL_FAILED;
-	if (member && (code = withdraw(s)) != CTL_OK)
+	if (member && (code = end_membership(s)) != CTL_OK)
 		return code;
 	s->ctl.config_path = last;
+	if (last == s->leaving && (!stop(s, SERVER_CORE) || !stop(s, SERVER_HINT))) /* of the only machine */
+		return CTL_FAILED;
 	revoke_keys(s);
 	kept = mem_printf("%s.left", s->path);
 	files_remove(s->mark, NULL);

@@ -314,6 +314,7 @@ static void add_files(struct hint *h, json_t *root, unsigned files_max)
 		for (ino = 0; n < files_max && catalog_lease_next(h->catalog, s.id, ino, &ino); n++)
 			held += catalog_inode(h->catalog, ino, &i) && S_ISREG(i.fields.mode);
 	admin_put(o, "total", st.files);
+	admin_put(o, "inodes", st.inodes); /* of all types, with the root */
 	admin_put(o, "stale", stale);
 	admin_put(o, "unclean", unclean);
 	admin_put(o, "lost", lost);

@@ -305,7 +305,14 @@ def again(cities):
     expect("far.example:7100" in [s["addr"] for s in a.json("status")["servers"]], "its name is not published")
     stranger = cities.installed("other", FOURTH)
     stranger.run("distcloud bootstrap")
-    stranger.says(f"distcloud join {a.invite()}", "belongs to another cluster", well=FAILED)
+    stranger.says(f"distcloud join {a.invite()}", "belongs to another cluster", "undoes a bootstrap", well=FAILED)
+    for make in ("echo mine >", "mkdir", "ln -s nowhere"):
+        stranger.says(f"{make} /datastore/x; distcloud leave", "its datastore is not empty", well=FAILED)
+        stranger.run("rm -r /datastore/x")
+    wait_for("an empty datastore", lambda: stranger.json("status")["files"]["inodes"] == 1, 60, 0.3)
+    stranger.says("distcloud leave", "the cluster ends", "has left")
+    stranger.is_clean()
+    stranger.run(f"distcloud join {a.invite()} --no-data")
 
 
 def ansible(cities):
