@@ -76,6 +76,7 @@ static void take_cluster(const json_t *answer, const struct host *h, struct plan
 		                                         .site = (uint16_t)ctl_number(o, "site"),
 		                                         .vote = json_is_true(json_object_get(o, "vote"))};
 		snprintf(c->hint[c->hints].addr, ADDR_TEXT_MAX, "%s", ctl_text(o, "addr"));
+		p->silent[c->hints] = json_is_false(json_object_get(o, "heard")) ? c->hint[c->hints].id : 0;
 	}
 }
 
@@ -176,34 +177,15 @@ static bool enter(struct setup *s, struct joining *j)
 
 /* --- from then on --- */
 
-/* A server that is down, at the address of one of this machine's, is of an earlier installation here. */
-static bool is_predecessor(const struct setup *s, const json_t *server)
-{
-	if (json_is_true(json_object_get(server, "heard")) || cert_is(server, "state", "up"))
-		return false;
-	for (const struct config_here *here = s->config.here; here < s->config.here + s->config.servers; here++)
-		if (cert_is(server, "addr", here->advertise) &&
-		    (here->kind != SERVER_ACCESS || cert_is(server, "site", s->config.machine_site)))
-			return here->id != ctl_number(server, "id");
-	return false;
-}
-
 static void say_what_follows(const struct setup *s, const json_t *status)
 {
 	json_t *sites = json_object();
 	const json_t *server;
 	size_t i;
 
-	json_array_foreach(json_object_get(status, "servers"), i, server) {
-		const uint64_t id = ctl_number(server, "id");
-
+	json_array_foreach(json_object_get(status, "servers"), i, server)
 		if (cert_is(server, "kind", "core") && !cert_is(server, "state", "drained"))
 			json_object_set_new(sites, ctl_text(server, "site"), json_true());
-		if (is_predecessor(s, server) && !cert_is(server, "kind", "hint"))
-			setup_say(s, "note: server %" PRIu64 " is of an earlier installation here: %srevoke "
-			          "its certificate, and run distcloud server forget %" PRIu64, id,
-			          cert_is(server, "kind", "core") ? "drain it, " : "", id);
-	}
 	if (json_object_size(sites) == 2)
 		setup_say(s, "%s", ctl_two_sites_note);
 	json_decref(sites);
@@ -215,10 +197,11 @@ static enum ctl_exit finish(struct setup *s)
 	json_t *status = NULL;
 
 	if (install_start(s, true) && votes_enter(s) && install_start(s, false) && (status = install_wait(s)))
-		code = votes_place(s, is_predecessor);
+		code = votes_place(s, remains_is_predecessor);
 	if (code == CTL_OK) {
 		say_what_follows(s, status);
 		install_finish(s);
+		remains_say(s, status);
 	}
 	json_decref(status);
 	return code;

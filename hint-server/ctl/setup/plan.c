@@ -126,7 +126,23 @@ static bool refuse(char why[PLAN_WHY_BYTES], const char *text)
 	return false;
 }
 
-/* Each site has a hint server, so that a vote can move there. So have the first three machines. */
+/* Each site has a hint server that answers, so that a vote can move there, and the cluster has three. */
+static bool lacks_hint(const struct plan *p)
+{
+	const struct config *c = &p->config;
+	unsigned in_all = 0, in_site = 0;
+
+	for (const struct config_hint *h = c->hint; h < c->hint + c->hints; h++) {
+		bool heard = true;
+
+		for (unsigned i = 0; i < ARRAY_LEN(p->silent); i++)
+			heard &= p->silent[i] != h->id;
+		in_all += heard;
+		in_site += heard && h->site == c->own_site;
+	}
+	return in_all < VOTES_USUAL || in_site == 0;
+}
+
 bool plan_machine(struct plan *p, const struct setup_options *o, const struct host *h,
                   char why[PLAN_WHY_BYTES])
 {
@@ -142,8 +158,7 @@ bool plan_machine(struct plan *p, const struct setup_options *o, const struct ho
 		return refuse(why, "the cluster has no site id left: name one of its sites with --site");
 	if (o->witness && hints == CONFIG_HINTS_MAX)
 		return refuse(why, "the cluster takes no more hint servers: see distcloud vote remove");
-	if (hints < CONFIG_HINTS_MAX &&
-	    (o->witness || hints < VOTES_USUAL || c->hints < hints || !site_has_hint(c, c->own_site))) {
+	if (hints < CONFIG_HINTS_MAX && (o->witness || c->hints < hints || lacks_hint(p))) {
 		own.site = c->own_site;
 		c->hint[c->hints++] = own;
 		add_server(p, SERVER_HINT, 1, HINT_DIGIT, "");

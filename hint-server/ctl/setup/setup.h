@@ -58,6 +58,11 @@ bool votes_enter(struct setup *s); /* makes this machine's hint server a member,
 /* Puts the votes where plan_votes() says, and removes the hint servers for which goes() is true. */
 enum ctl_exit votes_place(struct setup *s, bool (*goes)(const struct setup *s, const json_t *vote));
 
+/* --- remains.c --- */
+/* A server of the status that is down, at the address of one of this machine's: of an earlier installation. */
+bool remains_is_predecessor(const struct setup *s, const json_t *server);
+void remains_say(struct setup *s, const json_t *before); /* the status before the votes were placed */
+
 /* --- invite.c --- */
 bool invite_make(struct ctl *c, nsec_t valid, char out[TOKEN_TEXT_BYTES]);
 

@@ -108,9 +108,10 @@ static json_t *describe(struct hint *h, const struct catalog_token *t)
 	for (unsigned i = 0; i < map->servers; i++)
 		(void)json_object_set_new(machines, map->server[i].machine, json_true());
 	FOR_EACH_VOTER(h, v)
-		(void)json_array_append_new(hints, json_pack("{s:I, s:o, s:b, s:i}", "id", (json_int_t)v->id,
-		                                             "addr", admin_text(v->addr), "vote", v->vote,
-		                                             "site", (int)hint_voter_site(h, v)));
+		(void)json_array_append_new(
+			hints, json_pack("{s:I, s:o, s:b, s:i, s:b}", "id", (json_int_t)v->id, "addr",
+			                 admin_text(v->addr), "vote", v->vote, "site",
+			                 (int)hint_voter_site(h, v), "heard", hint_is_there(h, v)));
 	return json_pack("{s:I, s:I, s:o, s:o, s:o}", "admin", (json_int_t)t->admin, "number",
 	                 (json_int_t)t->number, "sites", hint_sites_json(map), "hints", hints, "machines",
 	                 machines);

@@ -7,7 +7,8 @@ usage: join.py BINDIR DIRECTORY [PART]
 PART instead:  killed    bootstrap, join and leave are killed at moments that SEED draws, and repeated
                grow      one machine with files grows to three sites, and is destroyed
                shrink    three machines leave one by one, up to the last copy
-               again     two rooms in one network and a witness; a machine is reinstalled; one is behind NAT
+               again     two rooms in one network and a witness; a machine is reinstalled, then lost and replaced; one
+                         is behind NAT; one was bootstrapped by mistake
                ansible   the role; exit status 77 without Ansible
 """
 
@@ -272,6 +273,34 @@ def shrink(cities):
     hosts[0].run("md5sum /datastore/w*")
 
 
+def follow_notes(host, said, servers):
+    """Runs the commands that join has printed. Then nothing is left of the old machine."""
+    for line in re.findall(r"^  (distcloud .*)$", said, re.M):
+        if " forget " in line:
+            wait_for(line, lambda words=line: "not missed" in host.run(words, (0, 2)), 120, 1)
+        else:
+            host.run(line)
+    host.healthy(servers)
+    certs = [c for c in host.json("cert show")["certs"] if c["state"] != "revoked"]
+    expect(len(certs) == servers + len({c["id"] // 10 for c in certs if c["kind"] != "admin"}), f"{said}\nleaves {certs}")
+
+
+def lose(cities, host, other):
+    cities.destroy(host)
+    wait_for(f"{host.name}'s silence", lambda: sum(s["state"] != "up" for s in other.json("status")["servers"]) == 3, 60, 0.5)
+
+
+def replaced(cities, lost, other):
+    """By a machine with another address. The vote moves only by the administrator's word."""
+    lose(cities, lost, other)
+    heir = cities.installed("heir", "192.0.2.20")
+    said = heir.says(f"distcloud join {other.invite()} --site b", "lost for good", "distcloud vote move")
+    expect([v["vote"] for v in other.json("status")["votes"] if not v["heard"]] == [True], "join has moved the vote")
+    follow_notes(heir, said, 10)
+    expect(other.voters() == ["a", "b", "w"], f"the votes are in {other.voters()}")
+    return heir
+
+
 def again(cities):
     a, a2, b, witness = (cities.installed(name, f"192.0.2.{n}") for n, name in enumerate(("a", "a2", "b", "w"), 10))
     a.run("distcloud bootstrap --data /srv/one --data /srv/two")
@@ -287,13 +316,14 @@ def again(cities):
     witness.run(f"distcloud join {b.invite()} --witness")
     expect(a.voters() == ["a", "b", "w"], f"the votes are in {a.voters()}")
     a.healthy(10)
-    cities.destroy(b)
-    wait_for("b's silence", lambda: sum(s["state"] != "up" for s in a.json("status")["servers"]) == 3, 60, 0.5)
+    lose(cities, b, a)
     witness.says("distcloud leave", "the majority needs", well=FAILED)
     successor = cities.installed("b-new", b.address)
-    successor.says(f"distcloud join {a.invite()}", "joins site b", "of an earlier installation")
+    said = successor.says(f"distcloud join {a.invite()}", "joins site b", "of an earlier installation", "administrator of b\n")
     votes = a.json("status")["votes"]
     expect(a.voters() == ["a", "b", "w"] and all(v["heard"] for v in votes), f"the votes are {votes}")
+    follow_notes(successor, said, 10)
+    successor = replaced(cities, successor, a)
     # The router forwards every port of one of its addresses. The others' hosts files have a name for that.
     remote = cities.installed("remote", "192.168.1.10")
     run(["nft", "-f", "-"], input="table ip n {\n chain in {\n type nat hook prerouting priority -100; "

@@ -14,6 +14,8 @@ static const char three_sites[] = "[cluster]\nid = 1\n"
                                   "[hint 28]\naddress = 10.2.0.1:7200\n"
                                   "[hint 38]\naddress = 10.3.0.1:7200\n";
 
+static server_id_t silent; /* a hint server that the leader does not hear */
+
 /* The site with its first prefix and the servers, as read back from the text. */
 static const char *planned(const char *name, const char *address, struct setup_options o)
 {
@@ -24,7 +26,7 @@ static const char *planned(const char *name, const char *address, struct setup_o
 	struct host h = {0};
 	size_t len;
 
-	p = (struct plan){.number = 4};
+	p = (struct plan){.number = 4, .silent = {silent}};
 	cr_assert_eq(config_parse(&p.config, three_sites, "", "", why, sizeof(why)), 0);
 	snprintf(h.name, sizeof(h.name), "%s", name);
 	snprintf(h.address, sizeof(h.address), "%s", address);
@@ -61,6 +63,15 @@ Test(plan, the_site_follows_from_the_network_unless_it_is_named)
 	cr_assert_str_eq(planned("d", "10.2.0.1", usual), "b 10.2.0.0/16 48 41 49", "in the place of 28");
 }
 
+Test(plan, a_hint_server_that_is_not_heard_does_not_count)
+{
+	const struct setup_options usual = {0};
+
+	silent = 28;
+	cr_assert_str_eq(planned("d", "10.2.0.2", usual), "b 10.2.0.0/16 48 41 49");
+	cr_assert_str_eq(planned("d", "10.3.0.2", usual), "c 10.3.0.0/16 48 41 49");
+}
+
 /* A word for each hint server: its site, then V if it votes, S if it is silent, G if it goes. */
 static const char *chosen(const char *seats)
 {
@@ -90,6 +101,7 @@ Test(plan, votes_are_odd_spread_over_sites_and_move_only_for_that)
 	cr_assert_str_eq(chosen("aV a a"), "VVV");
 	cr_assert_str_eq(chosen("aV aV bV w"), "V-VV");
 	cr_assert_str_eq(chosen("d aV bVS cV"), "-VVV");
+	cr_assert_str_eq(chosen("b aV bVS cV"), "-VVV");
 	cr_assert_str_eq(chosen("aVG bV cV b d"), "-VV-V");
 	cr_assert_str_eq(chosen("aVG bV cV"), "-V-");
 	cr_assert_str_eq(chosen("aVG b"), "-V");
