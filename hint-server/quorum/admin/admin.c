@@ -127,10 +127,15 @@ static json_t *run_stepdown(void *ctx, const json_t *args, enum status *status)
 	return json_object();
 }
 
-static json_t *drain_refused(enum status *status, enum status s, bool site)
+/* `name`: a site was named; `site`: its id, if there is such a one. */
+static json_t *drain_refused(enum status *status, enum status s, const char *name, uint16_t site)
 {
+	if (s == STATUS_NOT_FOUND && site)
+		return admin_refuse(status, s, "it has no core server, so there is nothing to drain. A site is "
+		                    "never deleted, and an empty one does no harm: machines in its network "
+		                    "take another name with distcloud join --site NAME");
 	if (s == STATUS_NOT_FOUND)
-		return admin_refuse(status, s, site ? "no core server is known in a site of that name"
+		return admin_refuse(status, s, name ? "no core server is known in a site of that name"
 		                                    : "no core server of that number is known");
 	if (s == STATUS_NO_SPACE)
 		return admin_refuse(status, s, too_little_left);
@@ -170,7 +175,7 @@ static json_t *run_drain(void *ctx, const json_t *args, enum status *status)
 		return o;
 	}
 	s = name ? hint_drain_site(h, site, word) : hint_drain(h, server, word);
-	o = s == STATUS_OK || s == STATUS_EXISTS ? json_object() : drain_refused(status, s, name != NULL);
+	o = s == STATUS_OK || s == STATUS_EXISTS ? json_object() : drain_refused(status, s, name, site);
 	if (s == STATUS_OK || s == STATUS_EXISTS) {
 		admin_put_bool(o, "changed", s == STATUS_OK);
 		admin_put_text(o, "costs", text ? text : "");

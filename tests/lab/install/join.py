@@ -268,7 +268,10 @@ def shrink(cities):
         host.says("distcloud leave --accept-less-safety", "accepted: ", "has the only vote")
         host.is_clean()
     writer.finish(hosts[2])
-    hosts[0].run(f"distcloud join {hosts[2].invite()} --no-data")
+    hosts[2].says("distcloud site remove clone", "nothing to drain", "--site NAME", well=FAILED)
+    hosts[0].says(f"distcloud join {hosts[2].invite()} --no-data --site renamed", "becomes the new site renamed")
+    sites = [s["site"] for s in hosts[2].json("status")["servers"]]
+    expect(sites.count("renamed") == 2 and "clone" not in sites, f"the servers are in {sites}")
     hosts[2].says("distcloud leave --accept-less-safety", "cannot be drained", well=FAILED)
     hosts[0].run("md5sum /datastore/w*")
 
