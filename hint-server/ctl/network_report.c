@@ -70,6 +70,46 @@ static void say_disk(const struct network_server *s, const struct own_found *own
 		           "that: use an SSD, or a disk that is less busy", s->directory, ms(own->sync.median));
 }
 
+static bool is_private(const char *addr)
+{
+	static const char *const ranges[] = {"10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10",
+	                                     "fc00::/7"};
+	struct map_site all = {.id = 1};
+	char host[ADDR_TEXT_MAX];
+	uint16_t port;
+
+	for (; all.prefixes < ARRAY_LEN(ranges); all.prefixes++)
+		CHECK(prefix_parse(ranges[all.prefixes], &all.prefix[all.prefixes]) == 0);
+	return config_split_address(addr, host, sizeof(host), &port) == 0 && map_site_of(&all, 1, host) != 0;
+}
+
+/* The server gives out the private address that it listens on, and no machine gets an answer from there. */
+static bool seems_behind_nat(const struct network_found *f, unsigned i)
+{
+	const struct network_server *s = &f->plan->own[i];
+
+	for (const struct machine_found *m = f->machine; m < f->machine + f->machines; m++)
+		if (m->reach_rc[i] >= 0 || m->reach_rc[i] == -ECONNREFUSED)
+			return false;
+	return f->machines > 0 && strcmp(s->addr, s->listen) == 0 && is_private(s->addr);
+}
+
+static void say_nat(const struct network_found *f, struct report *r)
+{
+	char all[CONFIG_HERE_MAX * (ADDR_TEXT_MAX + 2)];
+	size_t len = 0;
+
+	for (unsigned i = 0; i < f->plan->owns; i++)
+		if (seems_behind_nat(f, i))
+			len += (size_t)snprintf(all + len, sizeof(all) - len, "%s%s", len ? ", " : "",
+			                        f->plan->own[i].addr);
+	if (len)
+		report_say(r, REPORT_ERROR, "no other machine reaches this one at its private address (%s): "
+		           "behind NAT, forward these TCP ports, and give the public address to join with "
+		           "--advertise, or as advertise in the configuration; otherwise open them in the "
+		           "firewall", all);
+}
+
 static void say_port(const struct network_found *f, unsigned i, json_t *row, struct report *r)
 {
 	const struct network_server *s = &f->plan->own[i];
@@ -87,6 +127,8 @@ static void say_port(const struct network_found *f, unsigned i, json_t *row, str
 		if (rc >= 0)
 			continue;
 		(void)json_array_append_new(unreached, admin_text(m->host));
+		if (seems_behind_nat(f, i))
+			continue;
 		report_say(r, REPORT_ERROR, "%s in %s cannot reach this machine's %s server at %s: %s; %s",
 		           m->host, m->asked->site, config_kind_name(s->kind), s->addr, why_unreached(rc),
 		           remedy(rc));
@@ -325,6 +367,7 @@ void network_report(const struct network_found *f, struct report *r)
 		say_machine(&f->machine[i], new_row(network, "machines"), r);
 	for (unsigned i = 0; i < f->plan->owns; i++)
 		say_own(f, i, new_row(network, "own"), r);
+	say_nat(f, r);
 	judge_clocks(f, r);
 	say_commits(f, network, r);
 }

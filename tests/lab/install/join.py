@@ -334,7 +334,12 @@ def again(cities):
     for host in (a, a2, successor, witness, remote):
         host.write("/etc/hosts", "192.168.1.1 far.example\n")
         host.write("/etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files\n")
-    remote.run(f"distcloud join {a.invite()} --advertise far.example --site far")
+    token = a.invite()
+    remote.firewall("tcp dport { 7100, 7200 } reject with icmpx host-unreachable")
+    said = remote.says(f"distcloud join {token} --site far", "private address", well=FAILED)
+    expect(said.count("--advertise") == 1 and "cannot reach" not in said, said)
+    remote.firewall()
+    remote.run(f"distcloud join {token} --advertise far.example --site far")
     expect("far.example:7100" in [s["addr"] for s in a.json("status")["servers"]], "its name is not published")
     stranger = cities.installed("other", FOURTH)
     stranger.run("distcloud bootstrap")
