@@ -127,7 +127,8 @@ void report_cluster(struct report *r, const struct config *c)
 		admin_put_text(o, "site", h->site ? config_site_name(c, h->site) : "");
 		admin_put_bool(o, "vote", h->vote);
 		report_line(r, "hint      %" PRIu32 " at %s, in %s%s", h->id, h->addr,
-		            config_site_name(c, h->site), h->vote ? "" : ", without a vote");
+		            config_site_name(c, h->site),
+		            h->vote ? "" : ", vote = no in this file (status shows who votes today)");
 	}
 	(void)new_list(r->root, "servers");
 }

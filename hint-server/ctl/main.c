@@ -164,7 +164,7 @@ static const struct command commands[] = {
 	{{"invite", NULL}, 1, 0, ctl_invite,
 	 "usage: distcloud invite [--valid TIME]\n\n"
 	 "Prints the line that adds one more machine. It is good once, and for an hour or TIME, such as\n"
-	 "600min. It makes its user an administrator of the cluster, so keep it secret.\n"},
+	 "30min, 12h or 2d. It makes its user an administrator of the cluster, so keep it secret.\n"},
 	{{"join", NULL}, 1, 1, ctl_join,
 	 "usage: distcloud join TOKEN [OPTION...]\n\n"
 	 "Adds this machine to the cluster that made the token, starts its servers, and moves the votes\n"
@@ -572,8 +572,8 @@ int main(int argc, char **argv)
 		return (int)no_command(argc, argv);
 	local = command->run == run_format || command->run == run_check;
 	c.arguments = argv + command->words;
-	if (command->run == ctl_vote_add || command->run == ctl_vote_remove) /* they take several */
-		argc = MIN(argc, (int)command->words + 1);
+	if (command->run == ctl_vote_add || command->run == ctl_vote_remove || command->run == ctl_join)
+		argc = MIN(argc, (int)command->words + 1); /* they take several */
 	if (argc != (int)(command->words + command->arguments) && !(local && argc == (int)command->words))
 		return (int)usage_error(argc < (int)(command->words + command->arguments) ?
 		                        "an argument is missing" : "an argument too many", command);

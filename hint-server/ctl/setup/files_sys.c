@@ -8,12 +8,16 @@
 #include <ftw.h>
 #include <glob.h>
 #include <libgen.h>
+#include <signal.h>
 #include <stdio.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define PATH_BYTES (CONFIG_PATH_MAX + 64)
+#define OPEN_FILES "/proc/[0-9]*/fd/[0-9]*"
+#define STOP_LOOK_EVERY_US 100000
+#define STOP_LOOKS 3000 /* five minutes, as in the units */
 
 bool setup_fail(const char *fmt, ...)
 {
@@ -148,7 +152,7 @@ int files_opened_by(const char *mount)
 	int pid = 0;
 
 	if (!look_at(mount, &root) || !(root.stx_attributes & STATX_ATTR_MOUNT_ROOT) ||
-	    glob("/proc/[0-9]*/fd/*", GLOB_NOSORT, NULL, &open_files) != 0)
+	    glob(OPEN_FILES, GLOB_NOSORT, NULL, &open_files) != 0)
 		return 0;
 	for (size_t i = 0; !pid && i < open_files.gl_pathc; i++)
 		if (look_at(open_files.gl_pathv[i], &file) && file.stx_dev_major == root.stx_dev_major &&
@@ -156,6 +160,41 @@ int files_opened_by(const char *mount)
 			(void)sscanf(open_files.gl_pathv[i], "/proc/%d", &pid);
 	globfree(&open_files);
 	return pid;
+}
+
+static bool is_server(int pid)
+{
+	char path[32], name[32] = "";
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/%d/comm", pid);
+	f = fopen(path, "re");
+	if (f && !fgets(name, sizeof(name), f))
+		name[0] = '\0';
+	if (f)
+		fclose(f);
+	return strncmp(name, "distcloud-", strlen("distcloud-")) == 0;
+}
+
+void files_stop_server(const char *dir)
+{
+	char path[PATH_BYTES];
+	struct statx lock, file;
+	glob_t open_files;
+	int pid, told = 0;
+
+	if (!files_in_use(dir) || !look_at(below(dir, "lock", path), &lock) ||
+	    glob(OPEN_FILES, GLOB_NOSORT, NULL, &open_files) != 0)
+		return;
+	for (size_t i = 0; i < open_files.gl_pathc; i++)
+		if (look_at(open_files.gl_pathv[i], &file) && file.stx_ino == lock.stx_ino &&
+		    file.stx_dev_major == lock.stx_dev_major && file.stx_dev_minor == lock.stx_dev_minor &&
+		    sscanf(open_files.gl_pathv[i], "/proc/%d", &pid) == 1 && pid != told && is_server(pid) &&
+		    kill(pid, SIGTERM) == 0)
+			told = pid;
+	globfree(&open_files);
+	for (unsigned i = 0; told && i < STOP_LOOKS && files_in_use(dir); i++)
+		usleep(STOP_LOOK_EVERY_US);
 }
 
 static bool has_identity_of(const struct config *server)

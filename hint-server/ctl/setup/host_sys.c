@@ -119,6 +119,11 @@ static unsigned search(const char *address, struct host *out)
 	return n;
 }
 
+static bool is_loopback(const char *address)
+{
+	return strncmp(address, "127.", 4) == 0 || strcmp(address, "::1") == 0;
+}
+
 bool host_find(const char *address, const char *towards, struct host *out)
 {
 	char name[256] = "", source[ADDR_TEXT_MAX];
@@ -128,6 +133,9 @@ bool host_find(const char *address, const char *towards, struct host *out)
 	*out = (struct host){.name = "site"};
 	if (plan_is_name(name) && strcmp(name, "localhost") != 0)
 		memcpy(out->name, name, sizeof(out->name));
+	if (address && towards && is_loopback(address) && !(source_for(towards, source) && is_loopback(source)))
+		return setup_fail("%s is a loopback address, which no other machine reaches: name another one "
+		                  "with --address, or leave that out", ctl_shown(address));
 	if (!address && towards && source_for(towards, source))
 		address = source;
 	if (search(address, out) == 1)

@@ -47,7 +47,7 @@ enum ctl_exit ctl_invite(struct ctl *c, const char *unused UNUSED)
 		fprintf(stderr,
 		        "Run this as root on the new machine. It is good once, for %s, and opens the whole "
 		        "cluster: keep it secret.\n",
-		        valid);
+		        c->setup->valid_text ? c->setup->valid_text : valid);
 		printf("distcloud join %s\n", token);
 		return CTL_OK;
 	}

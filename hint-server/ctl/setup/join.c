@@ -12,21 +12,51 @@
 
 /* --- token and key --- */
 
-static bool read_token(const char *text, struct token *out)
+/* Mail breaks long lines, so white space does not count. */
+static int add_piece(char text[TOKEN_TEXT_BYTES], const char *piece, struct token *out)
 {
-	char line[2 * TOKEN_TEXT_BYTES] = "";
-	int rc;
+	size_t len = strlen(text);
 
-	if (strcmp(text, "-") == 0) {
-		if (!fgets(line, sizeof(line), stdin))
-			line[0] = '\0';
-		line[strcspn(line, "\r\n")] = '\0';
-		text = strrchr(line, ' ') ? strrchr(line, ' ') + 1 : line;
+	for (; *piece && len + 1 < TOKEN_TEXT_BYTES; piece++)
+		if (!strchr(" \t\r\n", *piece))
+			text[len++] = *piece;
+	text[len] = '\0';
+	return token_parse(text, out);
+}
+
+/* The words before the token are left out. At a terminal it does not wait for a second line. */
+static int read_input(char text[TOKEN_TEXT_BYTES], struct token *out)
+{
+	char line[2 * TOKEN_TEXT_BYTES];
+	int rc = -EINVAL;
+
+	while (rc < 0 && fgets(line, sizeof(line), stdin)) {
+		const char *piece = text[0] ? line : strstr(line, "dc1.");
+
+		rc = piece ? add_piece(text, piece, out) : rc;
+		if (isatty(STDIN_FILENO))
+			break;
 	}
-	rc = token_parse(text, out);
-	return rc == 0 || setup_fail(rc == -EINVAL ? "that is no token: distcloud invite prints one on any "
-	                                             "machine of the cluster"
-	                                           : "the token is mistyped or cut short: copy the whole line");
+	return rc;
+}
+
+static enum ctl_exit read_token(char *const *words, struct token *out)
+{
+	char text[TOKEN_TEXT_BYTES] = "";
+	int rc = strcmp(words[0], "-") == 0 && !words[1] ? read_input(text, out) : -EINVAL;
+
+	for (unsigned i = 0; strcmp(words[0], "-") != 0 && words[i]; i++)
+		rc = add_piece(text, words[i], out);
+	if (rc == 0)
+		return CTL_OK;
+	if (words[1])
+		(void)setup_fail("an argument too many, or the token is mistyped; see distcloud join --help");
+	else if (rc == -EINVAL)
+		(void)setup_fail("that is no token: distcloud invite prints one on any machine of the cluster");
+	else
+		(void)setup_fail("the token is mistyped or cut short: copy all of it, and put it in quotes if "
+		                 "mail has broken it into lines");
+	return words[1] ? CTL_USAGE : CTL_FAILED;
 }
 
 /* It is stored before the token is bound to it. */
@@ -252,13 +282,15 @@ static enum ctl_exit join(struct setup *s, const struct token *t)
 	return code;
 }
 
-enum ctl_exit ctl_join(struct ctl *c, const char *text)
+enum ctl_exit ctl_join(struct ctl *c, const char *first UNUSED)
 {
-	enum ctl_exit code;
 	struct token token;
+	enum ctl_exit code = read_token(c->arguments, &token);
 	struct setup *s;
 
-	if (!read_token(text, &token) || !(s = setup_open(c)))
+	if (code != CTL_OK)
+		return code;
+	if (!(s = setup_open(c)))
 		return CTL_FAILED;
 	code = join(s, &token);
 	setup_close(s);

@@ -2,6 +2,8 @@
 
 #include "hint-server/ctl/setup/plan.h"
 
+#include <stdlib.h>
+
 #define BIT(option) (1u << ((option) - SETUP_SITE))
 #define OF_BOTH \
 	(BIT(SETUP_SITE) | BIT(SETUP_ADDRESS) | BIT(SETUP_DATA) | BIT(SETUP_MOUNT) | BIT(SETUP_NO_MOUNT) | \
@@ -84,6 +86,18 @@ static const char *check_advertise(const struct setup_options *o, const char *co
 	return NULL;
 }
 
+/* As in a configuration, or in hours or days. */
+static bool parse_valid(const char *text, nsec_t *out)
+{
+	const size_t digits = strspn(text, "0123456789");
+	const nsec_t hours = strcmp(text + digits, "h") == 0 ? 1 : strcmp(text + digits, "d") == 0 ? 24 : 0;
+
+	if (!hours || digits == 0 || digits > 4)
+		return config_parse_duration(text, out) == 0;
+	*out = strtol(text, NULL, 10) * hours * 3600 * NSEC_SEC;
+	return true;
+}
+
 const char *setup_finish_options(struct setup_options *o, const char *command)
 {
 	const bool no_data = o->witness || (o->given & BIT(SETUP_NO_DATA));
@@ -102,8 +116,8 @@ const char *setup_finish_options(struct setup_options *o, const char *command)
 	if (o->advertise && check_advertise(o, command))
 		return check_advertise(o, command);
 	o->valid = VALID_DEFAULT;
-	if (o->valid_text && config_parse_duration(o->valid_text, &o->valid) < 0)
-		return "--valid takes a duration such as 90s or 120min";
+	if (o->valid_text && !parse_valid(o->valid_text, &o->valid))
+		return "--valid takes a duration such as 90s, 30min, 12h or 2d";
 	if (!no_data && !o->disks)
 		o->data[o->disks++] = "/srv/distcloud";
 	if (!no_mount && !o->mount)

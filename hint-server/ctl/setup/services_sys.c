@@ -166,6 +166,8 @@ bool service_stop(const char *config_path, const char *name, const struct config
 		return false;
 	if (pid)
 		(void)kill(pid, SIGTERM);
+	else
+		files_stop_server(server->directory);
 	for (unsigned i = 0; pid && i < LOOKS && started(config_path, name); i++)
 		usleep(LOOK_EVERY_US);
 	/* A process that ends loses its command line before its locks. */

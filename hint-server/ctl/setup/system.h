@@ -21,6 +21,7 @@ void files_remove(const char *dir, const char *name); /* with all below it */
 /* False, silently, if it has more than lost+found; `one` is a name then. A missing directory is empty. */
 bool files_dir_is_empty(const char *dir, char one[256]);
 bool files_in_use(const char *dir); /* a server holds its lock */
+void files_stop_server(const char *dir); /* whoever has started the one that holds it; waits for its end */
 int files_opened_by(const char *mount); /* a process with an open file there, in any namespace; 0: none */
 /* Deletes what this server has stored, and nothing else. False if it runs. */
 bool files_erase_server(const struct config *server);

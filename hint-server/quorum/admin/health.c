@@ -3,6 +3,7 @@
 
 #include "common/base/mem.h"
 #include "common/server/admin.h"
+#include "hint-server/catalog/certs.h"
 #include "hint-server/catalog/path.h"
 #include "hint-server/quorum/admin/private.h"
 
@@ -35,6 +36,17 @@ void health_add(json_t *problems, const struct problem *p, const char *fmt, ...)
 	(void)json_array_append_new(problems, o);
 }
 
+#define REVOKED \
+	"its certificate is revoked: run distcloud cert issue on its machine, and restart it; if it is gone " \
+	"for good: "
+
+static bool is_revoked(const struct hint *h, server_id_t id)
+{
+	struct catalog_cert cert;
+
+	return h->started && catalog_cert(h->catalog, id, &cert) && cert_is_revoked(&cert);
+}
+
 /* --- hint servers --- */
 
 static bool voter_is_there(const struct hint *h, server_id_t id)
@@ -59,6 +71,8 @@ static void judge_voter(const struct hint *h, const struct hint_voter *v, json_t
 	} else if (!hint_is_there(h, v)) {
 		p.remedy = "start it and see its log, or mend the network to its site; if its disk is lost, "
 		           "replace it; if it is gone for good: distcloud vote move, or distcloud vote remove";
+		if (is_revoked(h, id))
+			p.remedy = REVOKED "distcloud vote move, or distcloud vote remove";
 		health_add(list, &p, "hint server %u is not heard", id);
 	} else if (hint_is_new(h, v)) {
 		p.remedy = v->vote && hint_list_votes(voter_members(h->voter)) == 2
@@ -159,8 +173,11 @@ static void judge_wait(struct hint *h, const struct sess *sess, json_t *list)
 	           sess->stats.wait_ms / 1000, path);
 }
 
-static const char *remedy_for(const struct catalog_server *s)
+static const char *remedy_for(const struct hint *h, const struct catalog_server *s)
 {
+	if (!(s->flags & CATALOG_SERVER_DRAINED) && is_revoked(h, s->id))
+		return s->kind == SERVER_ACCESS ? REVOKED "distcloud server forget"
+		                                : REVOKED "distcloud server drain";
 	if (s->kind == SERVER_ACCESS)
 		return "start it, or mend its network; if it is gone for good: distcloud server forget";
 	if (s->flags & CATALOG_SERVER_REFUSED)
@@ -175,7 +192,7 @@ static void judge_server(struct hint *h, const struct catalog_server *s, json_t 
 	const struct sess *sess = sessions_of_server(h, s->id);
 	const char *state = hint_server_state(h, s), *kind = s->kind == SERVER_CORE ? "core" : "access";
 	struct problem p = {s->kind == SERVER_CORE ? ABOUT_DATA : ABOUT_ACCESS, .server = s->id,
-	                    .remedy = remedy_for(s)};
+	                    .remedy = remedy_for(h, s)};
 
 	if (strcmp(state, "drained") == 0)
 		return;

@@ -251,6 +251,30 @@ def stays_for_other_file(host):
     host.run("cd /etc/distcloud; mv core.conf distcloud.conf")
 
 
+def started_by_hand(host):
+    host.run("for n in access core hint; do p=$(cat /run/distcloud/$n.pid); rm /run/distcloud/$n.pid; kill $p; "
+             "while grep -qs distcloud-$(echo $n | cut -c 1-3) /proc/[0-9]*/comm; do sleep 0.1; done; done; "
+             "for n in hint core access; do u=distcloud; [ $n != access ] || u=root; "
+             "setsid setpriv --reuid $u --regid $u --init-groups distcloud-$n --name $n >>/var/log/distcloud/$n.log 2>&1 & done")
+
+
+def wrapped_tokens(member):
+    token = member.invite("--valid 1d")
+    head, tail = token[:4], token[4:]
+    for command in (f"distcloud join -- {head} {tail}", f"distcloud join '{head} \r\n {tail}'",
+                    f"printf 'distcloud join\\r\\n{head}\\r\\n{tail}\\r\\n' | distcloud join -"):
+        member.says(command, "in that cluster already")
+    member.says(f"distcloud join {token[:60]}", "in quotes", well=FAILED)
+    member.says(f"distcloud join {token} nara", "an argument too many", well=(64,))
+
+
+def revoked_is_the_cause(host, other):
+    access = re.search(r"^access = (\d+)", host.run("cat /etc/distcloud/distcloud.conf"), re.M)[1]
+    other.run(f"distcloud cert revoke {access}")
+    wait_for("the cause in status", lambda: any("certificate is revoked" in p["remedy"] and p["server"] == int(access)
+                                                for p in other.json("status")["problems"]), 60, 0.5)
+
+
 def shrink(cities):
     """Machines from one image, with one name."""
     hosts = three(cities)
@@ -260,6 +284,10 @@ def shrink(cities):
         host.run(f"distcloud join {token}")
     names = [host.run("grep -A1 machine] /etc/distcloud/distcloud.conf").split()[-1] for host in hosts]
     expect(names == hosts[0].members()[0] == ["clone", "clone-2", "clone-3"], f"they are called {names}")
+    wrapped_tokens(hosts[0])
+    hosts[1].says("distcloud check", "status shows who votes today", well=(0, 1))
+    started_by_hand(hosts[0])
+    hosts[2].healthy(9)
     writer = Writer(hosts[2], "w")
     stays_for_nfs(hosts[1], hosts[0].invite())
     stays_for_other_file(hosts[1])
@@ -268,12 +296,14 @@ def shrink(cities):
         host.says("distcloud leave --accept-less-safety", "accepted: ", "has the only vote")
         host.is_clean()
     writer.finish(hosts[2])
+    hosts[0].says(f"distcloud join {hosts[2].invite()} --address 127.0.0.1", "is a loopback address", well=FAILED)
     hosts[2].says("distcloud site remove clone", "nothing to drain", "--site NAME", well=FAILED)
     hosts[0].says(f"distcloud join {hosts[2].invite()} --no-data --site renamed", "becomes the new site renamed")
     sites = [s["site"] for s in hosts[2].json("status")["servers"]]
     expect(sites.count("renamed") == 2 and "clone" not in sites, f"the servers are in {sites}")
     hosts[2].says("distcloud leave --accept-less-safety", "cannot be drained", well=FAILED)
     hosts[0].run("md5sum /datastore/w*")
+    revoked_is_the_cause(hosts[0], hosts[2])
 
 
 def follow_notes(host, said, servers):
@@ -331,7 +361,8 @@ def again(cities):
     remote = cities.installed("remote", "192.168.1.10")
     run(["nft", "-f", "-"], input="table ip n {\n chain in {\n type nat hook prerouting priority -100; "
         "ip saddr != 192.168.1.10 ip daddr 192.168.1.1 dnat to 192.168.1.10\n }\n}\n")
-    for host in (a, a2, successor, witness, remote):
+    stranger = cities.installed("other", FOURTH)
+    for host in (a, a2, successor, witness, remote, stranger):
         host.write("/etc/hosts", "192.168.1.1 far.example\n")
         host.write("/etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files\n")
     token = a.invite()
@@ -341,7 +372,6 @@ def again(cities):
     remote.firewall()
     remote.run(f"distcloud join {token} --advertise far.example --site far")
     expect("far.example:7100" in [s["addr"] for s in a.json("status")["servers"]], "its name is not published")
-    stranger = cities.installed("other", FOURTH)
     stranger.run("distcloud bootstrap")
     stranger.says(f"distcloud join {a.invite()}", "belongs to another cluster", "undoes a bootstrap", well=FAILED)
     for make in ("echo mine >", "mkdir", "ln -s nowhere"):

@@ -72,6 +72,22 @@ Test(plan, a_hint_server_that_is_not_heard_does_not_count)
 	cr_assert_str_eq(planned("d", "10.3.0.2", usual), "c 10.3.0.0/16 48 41 49");
 }
 
+static nsec_t valid(const char *text)
+{
+	struct setup_options o = {.valid_text = text};
+
+	return setup_finish_options(&o, "invite") ? -1 : o.valid / NSEC_SEC;
+}
+
+Test(plan, a_token_is_valid_for_minutes_hours_or_days)
+{
+	cr_assert_eq(valid("2min"), 120);
+	cr_assert_eq(valid("2h"), 7200);
+	cr_assert_eq(valid("1d"), 86400);
+	cr_assert_eq(valid("h"), -1);
+	cr_assert_eq(valid("99999999999d"), -1);
+}
+
 /* A word for each hint server: its site, then V if it votes, S if it is silent, G if it goes. */
 static const char *chosen(const char *seats)
 {
