@@ -156,8 +156,11 @@ class NetCluster(Cluster):
         """An empty disk in the place of its own; it runs again if `again`."""
         s = self.server(site, name)
         self.kill_server(site, name)
+        had_certificate = os.path.exists(os.path.join(s.directory, "tls", "cert.pem"))
         shutil.rmtree(s.directory)
         os.makedirs(s.directory)
         s.format()
+        if had_certificate:
+            self.distcloud("cert", "issue", s.config)
         if again:
             s.start()
