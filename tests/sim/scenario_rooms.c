@@ -120,17 +120,26 @@ static void lose_link(struct cluster *c, const uint32_t file[2])
 	await_health(c);
 }
 
-void scenario_p6_rooms(struct cluster *c)
+/* Two near rooms, a distant witness, and a file for each room. */
+static bool start_rooms(struct cluster *c, uint32_t file[2])
 {
-	uint32_t file[2] = {1};
-
 	stage_distances(c, WITNESS_AWAY);
 	c->net.latency[1][2] = c->net.latency[2][1] = NSEC_MSEC;
 	if (!stage_start(c))
-		return;
+		return false;
 	stage_expect(c, stage_make(stage_client(c, 2)) == 0, "a second file");
+	file[0] = 1;
 	file[1] = c->hist.files - 1;
 	await_health(c);
+	return true;
+}
+
+void scenario_p6_rooms(struct cluster *c)
+{
+	uint32_t file[2];
+
+	if (!start_rooms(c, file))
+		return;
 	for (unsigned i = 0; i < 6 && !c->w.failed; i++) {
 		lose_place(c, file, 1 + i % 3, i < 3);
 		if (i % 3 == c->shape.seed % 3 && !c->w.failed)
@@ -186,15 +195,10 @@ static void room_without_hint(struct cluster *c)
 /* In the end no configuration names a hint server that is left. */
 void scenario_rooms_votes(struct cluster *c)
 {
-	uint32_t file[2] = {1};
+	uint32_t file[2];
 
-	stage_distances(c, WITNESS_AWAY);
-	c->net.latency[1][2] = c->net.latency[2][1] = NSEC_MSEC;
-	if (!stage_start(c))
+	if (!start_rooms(c, file))
 		return;
-	stage_expect(c, stage_make(stage_client(c, 2)) == 0, "a second file");
-	file[1] = c->hist.files - 1;
-	await_health(c);
 	for (unsigned i = 0; i < 3 && !c->w.failed; i++) {
 		voting_wish(c, cluster_spare_id(c, i), HINT_GOAL_NO_VOTE);
 		votes_change(c, "a new hint server");
