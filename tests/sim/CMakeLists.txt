@@ -42,7 +42,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		scenario_lagging.c scenario_healing.c scenario_promises.c scenario_told.c scenario_waiting.c scenario_moves.c scenario_distance.c scenario_backup.c scenario_grown.c mover.c
 		scenario_timelines.c scenario_upgrade.c upgrader.c scenario_returns.c scenario_health.c lasting.c
 		node_report.c scenario_reports.c
-		check_votes.c voting.c issuing.c scenario_votes.c scenario_votes_raft.c
+		scenario_impostor.c check_votes.c voting.c issuing.c scenario_votes.c scenario_votes_raft.c
 		scenario_snapshot.c scenario_ended.c scenario_registering.c scenario_checks.c planted_bugs.c jobs_sys.c sim_main.c ${SIM_OBJECTS}
 		LIBS dc_ledger dc_net_core dc_schedule dc_nfs_wire dc_sim_check dc_sim_disk dc_store dc_monitor dc_stats dc_quorum dc_catalog dc_topology dc_wire dc_kv_mem
 		dc_base PkgConfig::XXHASH)

@@ -4,6 +4,7 @@
 #include "access-server/nfs/bugs.h"
 #include "access-server/volume/bugs.h"
 #include "common/schedule/bugs.h"
+#include "common/wire/bugs.h"
 #include "core-server/replica/bugs.h"
 #include "core-server/store/bugs.h"
 #include "hint-server/catalog/bugs.h"
@@ -459,6 +460,10 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_SUCCESSOR_WAITS), BY_SCENARIO("p10-near")},
         {"asks-seldom", "P6: a room that was refused once asks again only after seconds",
          BUGS(VOLUME_BUG_ASKS_SELDOM), BY_SCENARIO("p6-rooms")},
+        {"any-source", "P9: a neighbour may name another server as the source",
+         BUGS(WIRE_BUG_ANY_SOURCE), BY_SCENARIO("p9-impostor")},
+        {"any-kind", "P9: a core server may send what only access servers may",
+         BUGS(WIRE_BUG_ANY_KIND), BY_SCENARIO("p9-impostor")},
         {"both-rooms", "R9: both rooms go on while their link is cut",
          BUGS(HINT_BUG_BOTH_ROOMS, CATALOG_BUG_VERDICT_IGNORED), BY_SCENARIO("r9")},
 };

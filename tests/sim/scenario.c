@@ -437,6 +437,8 @@ const struct scenario scenarios[] = {
         {"p8-drain", "moves stop before a disk is full, and go on when it has space", shape_drain_full,
          scenario_p8_drain},
         {"p8-freed", "ENOSPC is not for who comes right behind a deletion", shape_two_full, scenario_p8_freed},
+        {"p9-impostor", "a core server's key removes no file, under its own id or another", shape_three_sites,
+         scenario_p9_impostor},
         {"checks-leader", "where replicas lie is asked of a leader that knows", shape_three_sites,
          scenario_checks_leader},
         {"a17-writes", "an access server is killed before any store of its writes", shape_killed,

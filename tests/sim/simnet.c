@@ -193,6 +193,15 @@ static void send_twin(struct simnet *s, struct node *from, struct node *to, cons
 	to_event(s, from, to, &m, s->c->w.now + travel(s, from, to), WIRE_HEADER_BYTES + m.payload.len);
 }
 
+void simnet_forge(struct simnet *s, struct node *from, struct node *to, const struct msg *given)
+{
+	struct msg m = *given;
+
+	levels_stamp(&from->env.levels, from->id, &m);
+	if (!msg_forbidden(&m, from->id, from->kind))
+		to_event(s, from, to, &m, s->c->w.now + travel(s, from, to), WIRE_HEADER_BYTES);
+}
+
 int simnet_send(struct simnet *s, struct node *from, const struct msg *given)
 {
 	struct msg m = *given;

@@ -60,6 +60,8 @@ struct simnet {
 
 void simnet_init(struct simnet *s, struct cluster *c);
 int simnet_send(struct simnet *s, struct node *from, const struct msg *m);
+/* From a thief of `from`'s key. It arrives if a connection with TLS would let it pass. */
+void simnet_forge(struct simnet *s, struct node *from, struct node *to, const struct msg *m);
 void simnet_arrived(struct simnet *s, const struct node *from, struct node *n, struct msg *m);
 /* Reachability changed (node, cut, map): views follow after a while. */
 void simnet_update(struct simnet *s);
