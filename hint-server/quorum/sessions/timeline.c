@@ -12,10 +12,12 @@
 
 #define REFUSED_SHOWN_FOR (3 * NSEC_SEC) /* a refused server asks several times a second */
 
-/* The leader of the present term is running, and has begun a timeline before this command if it had to. */
+/* The leader of the present term is running, and has begun a timeline before this command if it had to.
+ * While it hands over, it names no leader, not even itself. */
 void timeline_applied(struct hint *h, uint64_t term)
 {
-	h->sessions.timeline.continued |= term == voter_term(h->voter) && voter_leader(h->voter);
+	h->sessions.timeline.continued |=
+	    term == voter_term(h->voter) && (voter_leads(h->voter) || voter_leader(h->voter));
 }
 
 bool timeline_pending(const struct hint *h)
