@@ -22,6 +22,8 @@ static bool file_give_up_orphan(struct file *f)
 {
 	if (f->engine.handles || f->engine.waiting || f->engine.ops || f->ledger.inherited || fronts_use(f))
 		return false;
+	if (names_may_be_ours(f->v, f->ino)) /* a lookup has overtaken the answer to the create */
+		return false;
 	f->lease.gone = true;
 	revoke_disowned(f);
 	meta_lease_drop(f);
