@@ -332,6 +332,14 @@ void inherit_tick(struct volume *v)
 
 /* --- what the leader repeats until it is answered --- */
 
+static bool has_requests(const struct file *f)
+{
+	for (struct vol_req *req = f->v->engine.fenced; req; req = rs(req)->next)
+		if (req->ino == f->ino)
+			return true;
+	return f->engine.waiting != NULL;
+}
+
 bool inherit_defers_recall(struct volume *v, uint64_t ino, unsigned what)
 {
 	struct file *f = v->inherit.successor && what != RECALL_META ? file_find(v, ino) : NULL;
@@ -342,9 +350,10 @@ bool inherit_defers_recall(struct volume *v, uint64_t ino, unsigned what)
 		return true;
 	if (f && f->ledger.inherited) /* as ever, a recovery that takes too long is given up */
 		return f->lease.phase != PHASE_RECOVER || resume_must_keep(f);
-	/* The kernel still drops the pages. That could wait for a read, and the read for this recall. */
+	/* The kernel still drops the pages. That could wait for a read, and the read for this recall: also by
+	 * way of the session, since the leader answers no heartbeat while a recall is overdue. */
 	return f && f->engine.inval_cookie && f->engine.inval_cookie <= v->inherit.last_cookie &&
-	       f->lease.mode == LEASE_NONE && !f->engine.waiting;
+	       f->lease.mode == LEASE_NONE && !has_requests(f);
 }
 
 /* A new file may be open here although its number is still in an answer (trap A15). */
