@@ -146,6 +146,8 @@ void lag_remove_unsynced(struct file *f, server_id_t s);
 slot_sets_t lag_synced(const struct file *f); /* what a block may have on servers that are not out of sync */
 /* True if in every block the replicas that are in sync contain a quorum of this list. */
 bool lag_leaves(const struct file *f, slot_sets_t list);
+/* The stale masks of the blocks in [first, last]. Bits on servers that are out of sync may be left out. */
+slot_sets_t lag_masks(struct file *f, uint64_t first, uint64_t last);
 /* False: too few replicas would be left. More than one may be stale only beside a listed quorum. */
 bool lag_mark_stale(struct file *f, uint64_t no, unsigned i);
 void lag_resynced(struct file *f, uint64_t no, unsigned i, struct version at); /* by a copy of that version */
@@ -212,6 +214,7 @@ MUST_CHECK struct sealed writer_recv(struct volume *v, const struct msg *m);
 void writer_peer_up(struct volume *v, server_id_t peer);
 void writer_drop(struct file *f);   /* drops all records, sent or not */
 void writer_ungate(struct file *f); /* a flush has ended: sends records that waited for it */
+struct version block_ungated(const struct block *b); /* its newest version that does not wait at the gate */
 void block_send(struct block *b);
 void block_settle(struct block *b);
 void file_settle(struct file *f); /* all blocks with records */

@@ -2,6 +2,8 @@
  * list. Both count for nothing until repair/ has resynced them. */
 #include "access-server/volume/blocks/writer.h"
 
+#define PLACED_MORE 64 /* stale blocks that lag_masks() examines, beyond those that two proofs can leave */
+
 bool lag_unsynced(const struct file *f, server_id_t s)
 {
 	for (unsigned i = 0; i < f->blocks.unsynced_n; i++)
@@ -63,6 +65,40 @@ bool lag_leaves(const struct file *f, slot_sets_t list)
 static bool leaves_replica(const struct file *f)
 {
 	return lag_leaves(f, slot_subsets(SLOTS_ALL));
+}
+
+/* The bits of one block that are on servers in sync. */
+static unsigned bits_that_count(struct file *f, uint64_t no, unsigned mask)
+{
+	server_id_t server[REPLICAS];
+
+	if (!file_place(f, no, server))
+		return mask;
+	for (unsigned i = 0; i < REPLICAS; i++)
+		if (lag_unsynced(f, server[i]))
+			mask &= ~(1u << i);
+	return mask;
+}
+
+/* A slot is on another server from block to block. So the bits that a proof has set for a server that is out of
+ * sync look as if they could be on the last one in sync. Only then are blocks placed one by one. */
+slot_sets_t lag_masks(struct file *f, uint64_t first, uint64_t last)
+{
+	uint64_t left = 2 * (uint64_t)f->v->config.exceptions_max + PLACED_MORE, from = first;
+	slot_sets_t masks = slot_set(0);
+	struct stale_run run;
+
+	if (!f->blocks.unsynced_n || leaves_replica(f))
+		return stale_masks(&f->blocks.stale, first, last);
+	while (stale_next(&f->blocks.stale, from, &run) && run.first <= last) {
+		if (left-- == 0)
+			return masks | stale_masks(&f->blocks.stale, run.first, last);
+		masks |= slot_set(bits_that_count(f, run.first, run.mask));
+		if (run.first == last)
+			break;
+		from = run.first + 1;
+	}
+	return masks;
 }
 
 static int mark(struct file *f, uint64_t first, uint64_t last, unsigned i)
@@ -201,6 +237,17 @@ void lag_note_blank(struct file *f, server_id_t server)
 	file_report(f, OUTCOME_BLANK);
 }
 
+/* A recall waits for the block's records, and they may need this replica. */
+static bool may_note_bad(struct file *f, uint64_t no)
+{
+	const enum file_phase phase = f->lease.phase;
+	const struct block *b = block_find(f, no);
+
+	if (phase == PHASE_INVAL || phase == PHASE_DRAIN || phase == PHASE_SETTLE)
+		return b && b->records;
+	return f->lease.mode == LEASE_EXCLUSIVE && phase == PHASE_IDLE;
+}
+
 /* A page on that server has a wrong checksum. The replica is stale until the whole block was copied. Under a
  * shared lease that is not possible, but the server itself remembers the page. */
 void lag_note_bad(struct file *f, uint64_t no, server_id_t server, uint32_t page)
@@ -211,7 +258,7 @@ void lag_note_bad(struct file *f, uint64_t no, server_id_t server, uint32_t page
 	if (unreadable_has(f, no, page))
 		return;
 	vol_log(f->v, "volume.bad_page", "file=%" PRIu64 " block=%" PRIu64 " server=%u", f->ino, no, server);
-	if (f->lease.mode != LEASE_EXCLUSIVE || f->lease.phase != PHASE_IDLE)
+	if (!may_note_bad(f, no))
 		return;
 	b = block_get(f, no);
 	for (unsigned i = 0; i < REPLICAS; i++) {

@@ -182,7 +182,7 @@ static bool on_list(struct rpc *rpc, const struct msg *m)
 	ss->rpc = NULL;
 	rpc_cancel(rpc);
 	take_entries(ss, r);
-	s->masks |= stale_masks(&f->blocks.stale, s->first, s->last);
+	s->masks |= lag_masks(f, s->first, s->last);
 	for (unsigned i = 0; i < REPLICAS; i++)
 		if ((ss->sites >> i & 1) && !site_clean(s, i))
 			ss->lagged |= 1u << i;

@@ -345,6 +345,14 @@ void writer_peer_up(struct volume *v, server_id_t peer)
 		}
 }
 
+struct version block_ungated(const struct block *b)
+{
+	for (const struct record *r = b->f->blocks.gate ? b->records : NULL; r; r = r->next)
+		if (r->gate && !file_flushed(b->f, r->gate))
+			return r->before;
+	return b->version;
+}
+
 void writer_ungate(struct file *f)
 {
 	struct block *b, *next;

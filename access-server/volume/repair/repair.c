@@ -169,7 +169,7 @@ static bool copied(struct copy *c)
 
 	/* A server that does not count is not sent any records. So after a write the block has to be copied
 	 * again. */
-	if (b && lag_unsynced(f, c->server[c->to]) && version_cmp(c->at, b->version) < 0)
+	if (b && lag_unsynced(f, c->server[c->to]) && version_cmp(c->at, block_ungated(b)) < 0)
 		return false;
 	lag_resynced(f, c->no, c->to, c->at);
 	f->v->stats.repairs++;
@@ -450,6 +450,21 @@ static void prove_close(struct repair *r)
 	mem_free(bytes);
 }
 
+/* Records at the gate were sent to nobody, and the gate may wait for this very server. So they count as written
+ * after the listing. */
+static bool differs(struct repair *r, const struct scan_entry *e)
+{
+	const struct version has = listing_version(&r->listing, e->no);
+	const struct block *b = block_find(r->f, e->no);
+
+	if (version_eq(has, e->version))
+		return false;
+	if (!b || !b->records || !r->f->blocks.gate || !version_eq(has, block_ungated(b)))
+		return true;
+	r->n_before = MIN(r->n_before, r->f->blocks.gate);
+	return false;
+}
+
 /* Goes through both lists in ascending order, so that the exceptions are ascending, too. */
 static void prove_compare(struct repair *r)
 {
@@ -467,7 +482,7 @@ static void prove_compare(struct repair *r)
 			j++;
 			continue;
 		}
-		if (!version_eq(listing_version(l, no), s->entry[i].version))
+		if (differs(r, &s->entry[i]))
 			ok = except(r, no);
 		j += j < l->n && l->list[j].no == no;
 		i++;
