@@ -84,6 +84,17 @@ static bool kept(const struct check *k, uint32_t write, uint32_t block, uint32_t
 	return found;
 }
 
+static bool was_replayed(const struct check *k, uint32_t write)
+{
+	for (unsigned i = 0; i < k->h->restarts; i++) {
+		const struct hist_restart *r = &k->h->restart[i];
+
+		if (r->mount == k->h->op[write].mount && r->stamp > k->begun[write] && r->stamp <= k->until)
+			return true;
+	}
+	return false;
+}
+
 /* A later write of the same mount to the block, which was kept. `unit` has what was before. */
 static bool later_kept(struct check *k, uint32_t write, uint32_t unit, bool zero)
 {
@@ -92,6 +103,8 @@ static bool later_kept(struct check *k, uint32_t write, uint32_t unit, bool zero
 	for (uint32_t i = 0; i < k->h->ops; i++) {
 		if (!in_window(k, i) || k->h->op[i].mount != k->h->op[write].mount ||
 		    k->begun[i] < k->returned[write] || !kept(k, i, block_of(k, unit), &seen))
+			continue;
+		if (was_replayed(k, i))
 			continue;
 		if (zero && seen < unit)
 			continue; /* the file may end between them */

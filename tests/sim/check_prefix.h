@@ -8,7 +8,8 @@
  * one chain of versions, and the takeover kept the later one without the earlier.
  *
  * Left out, because they prove nothing: writes of zeros, which are not told apart; zeros read behind
- * the last byte that surely exists, since the size is in a record of its own; files of appends. */
+ * the last byte that surely exists, since the size is in a record of its own; files of appends; two writes
+ * that a successor may have been repeating when the file was taken over, which is the limit of P4. */
 #pragma once
 
 #include "tests/sim/history.h"

@@ -82,6 +82,36 @@ Test(prefix, is_broken_when_the_later_write_alone_survives)
 	cr_assert_eq(report.unit, 3);
 }
 
+static bool holds_with_restart(uint32_t mount, bool after_both)
+{
+	two_pages();
+	write_to(1, 3, 3);
+	if (!after_both)
+		history_restart(&h, mount);
+	write_to(1, 1, 4);
+	if (after_both)
+		history_restart(&h, mount);
+	take_over();
+	read_from(1, 4);
+	read_from(3, 1);
+	return prefix_check(&h, &report);
+}
+
+Test(prefix, is_not_promised_for_writes_that_a_successor_repeats)
+{
+	cr_assert(holds_with_restart(1, true));
+}
+
+Test(prefix, is_promised_for_a_write_behind_the_restart)
+{
+	cr_assert(!holds_with_restart(1, false));
+}
+
+Test(prefix, is_promised_when_another_mount_restarts)
+{
+	cr_assert(!holds_with_restart(2, true));
+}
+
 Test(prefix, may_end_after_the_earlier_write)
 {
 	two_pages();

@@ -18,6 +18,7 @@ void history_fini(struct history *h)
 	mem_free(h->event);
 	mem_free(h->takeover);
 	mem_free(h->loss);
+	mem_free(h->restart);
 	mem_free(h->name_op);
 	mem_free(h->name_event);
 	memset(h, 0, sizeof(*h));
@@ -53,6 +54,12 @@ void history_end(struct history *h, uint32_t op, int rc, nsec_t now)
 void history_crash(struct history *h, uint32_t mount)
 {
 	add_event(h, HIST_CRASH, mount);
+}
+
+void history_restart(struct history *h, uint32_t mount)
+{
+	GROW(h->restart, h->restarts, h->restarts_capacity);
+	h->restart[h->restarts++] = (struct hist_restart){mount, history_stamp(h)};
 }
 
 void history_takeover(struct history *h, uint64_t ino, uint64_t epoch)

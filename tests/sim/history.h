@@ -62,6 +62,10 @@ struct history {
 	unsigned takeovers, takeovers_capacity;
 	struct hist_loss *loss;
 	unsigned losses, losses_capacity;
+	struct hist_restart {
+		uint32_t mount, stamp;
+	} *restart;
+	unsigned restarts, restarts_capacity;
 	/* names */
 	struct name_op *name_op;
 	uint32_t name_ops, name_ops_capacity;
@@ -75,6 +79,8 @@ uint32_t history_stamp(const struct history *h);
 uint32_t history_begin(struct history *h, const struct hist_op *op);
 void history_end(struct history *h, uint32_t op, int rc, nsec_t now);
 void history_crash(struct history *h, uint32_t mount);
+/* Its access server was replaced. That is no event: only check_prefix may know of it. */
+void history_restart(struct history *h, uint32_t mount);
 /* The catalog granted the file for recovery, with a new epoch. Repeats are ignored. */
 void history_takeover(struct history *h, uint64_t ino, uint64_t epoch);
 /* The mount said that the handles it has of the file are lost. */

@@ -169,6 +169,9 @@ static bool stays(const struct history *h, uint32_t op, uint32_t stamp)
 			returned = i;
 		if (e->type == HIST_TAKEOVER && e->arg == o->file)
 			return false; /* nobody synced it before */
+		if (e->type == HIST_LOSS && returned < i && h->loss[e->arg].mount == o->mount &&
+		    h->loss[e->arg].file == o->file)
+			return false; /* its handle has failed, and an fsync of a new one does not cover it */
 		if (e->type == HIST_INVOKE && returned < i && h->op[e->arg].type == HIST_SYNC &&
 		    h->op[e->arg].mount == o->mount && h->op[e->arg].file == o->file &&
 		    h->op[e->arg].rc == 0 && h->op[e->arg].ended != NSEC_NEVER)

@@ -112,6 +112,7 @@ void keeper_after(struct node *n)
 	k->kill_next = 0;
 	k->process++;
 	k->successors++;
+	history_restart(&n->c->hist, n->index << 16 | n->life);
 	ledger_watch(k->ledger, on_store, n);
 	n->env.levels = levels_at_start(n->installed);
 	n->maps_seen = 0;
