@@ -7,6 +7,8 @@ at a time.
     b.problems                                      sentences: who waited for too long, and which loop was too busy
 
 Pauses of the machine and its disk do not count, nor the time for which a loop that has work waits for a processor.
+A loop that waits in the kernel for other threads does count, and on a crowded machine that takes any time. So with
+TIMED=0 the times are printed, and are no problems.
 """
 
 import datetime
@@ -24,6 +26,7 @@ from pauses import Pauses
 EVERY = 0.1
 WAIT_MAX = 0.5
 TURN_MAX = 0.05
+TIMED = os.environ.get("TIMED", "1") == "1"
 TOLD = 0.1          # a shorter wait is not worth a line
 LONG_TURN = re.compile(r"^(\S+)Z \w+ .*? loop\.long: \D+(\d+) ms\D+(\d+) ms")
 
@@ -73,6 +76,8 @@ class Bystanders:
             self.problems.append(f"{self.what}: the loop of {server} was busy for {1e3 * own:.0f} ms ({1e3 * took:.0f})")
         for problem in self.problems:
             print(f"    {problem}", flush=True)
+        if not TIMED:
+            self.problems = []
 
     def longest_wait(self, site):
         return max(max(0.0, b - a - busy - self.pauses.between(a, b)) for i, a, b, busy in self.said() if i == site)

@@ -4,7 +4,7 @@ for more than half a second, but for the site whose server is killed, and no loo
 
 usage: heavy_loads.py BINDIR DIRECTORY
 SHARE (default 1): a part of the full size, which is a catalog of 4 GiB, 160,000 files in a directory, a walk through
-1.2 million, and a file of a million blocks. LOADS: some of those below, by name.
+1.2 million, and a file of a million blocks. LOADS: some of those below, by name. TIMED=0: only results and hangs count.
 """
 
 import itertools
