@@ -168,6 +168,8 @@ static void start_volume(struct access *a)
 	struct volume_config config = {
 		.server = a->server.config.id,
 		.site = a->server.config.own_site,
+		.project = a->server.config.project,
+		.exports = a->server.config.nfs,
 		.block_shift = a->server.config.block_shift,
 		.buffer_bytes = a->server.config.buffer,
 		.stale_after = a->server.config.stale_after,
@@ -176,6 +178,7 @@ static void start_volume(struct access *a)
 		.ledger = a->server.ledger,
 	};
 
+	memcpy(config.project_name, a->server.config.project_name, PROJECT_NAME_BYTES);
 	a->volume = vol_new(&a->server.env, a->server.session, &config, &volume_ops, a);
 }
 
@@ -275,6 +278,7 @@ static int start_mount(struct access *a, char *why, size_t why_size)
 	static const struct fs_ops ops = {.unmounted = on_unmounted};
 	const struct config *given = &a->server.config;
 	struct fs_config config = {.mount = given->mount, .source = given->name,
+	                           .project = given->project, .project_name = given->project_name,
 	                           .as_glusterfs = given->mount_as_glusterfs,
 	                           .options = given->mount_options,
 	                           .memory = a->kept.memory.mount, .ledger = a->server.ledger,

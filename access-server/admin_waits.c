@@ -85,7 +85,7 @@ static json_t *group_json(struct volume *v, const struct group *g)
 	admin_put_text(o, "reason", name->key);
 	admin_put_text(o, "text", name->text);
 	admin_put_text(o, "remedy", name->remedy);
-	admin_put_bool(o, "fault", reason != WAIT_LOCK);
+	admin_put_bool(o, "fault", wait_is_fault(reason));
 	admin_put(o, "ms", (uint64_t)(vol_wait_time(v, g->oldest) / NSEC_MSEC));
 	admin_put(o, "requests", g->requests);
 	json_object_set_new(o, "servers", culprits_json(&culprits, name->kind));
@@ -115,7 +115,9 @@ json_t *access_run_waits(void *ctx, const json_t *args, enum status *status)
 	if (!path)
 		return admin_refuse(status, STATUS_INVALID, "no path given");
 	while ((req = vol_wait_next(v, req)) && vol_wait_time(v, req) >= SHOWN_AFTER)
-		add_to(concerns(v, req, ino, path) ? &own : &others, req, vol_wait_reason(v, req, NULL));
+		if (project_sees(admin_asker(args), req->ino))
+			add_to(concerns(v, req, ino, path) ? &own : &others, req,
+			       vol_wait_reason(v, req, NULL));
 	o = json_object();
 	json_object_set_new(o, "waits", groups_json(v, &own));
 	json_object_set_new(o, "other_waits", groups_json(v, &others));

@@ -27,7 +27,8 @@ int access_start_nfs(struct access *a, char *why, size_t why_size)
 {
 	const struct config *c = &a->server.config;
 	const struct nfs_listen_config listen = {.clients = c->nfs_client, .clients_n = c->nfs_clients,
-	                                         .version = c->nfs_version};
+	                                         .version = c->nfs_version, .exported_to = vol_exported_to,
+	                                         .volume = a->volume};
 	struct nfs_config config = {.cluster = c->cluster, .squash = c->nfs_squash};
 	char host[ADDR_TEXT_MAX];
 	uint16_t port;
@@ -53,7 +54,7 @@ int access_start_nfs(struct access *a, char *why, size_t why_size)
 	rc = access_start_service(a);
 	if (rc < 0)
 		log_warn("nfs.address", "the service address cannot be listened on: %s", err_text(rc));
-	log_info("nfs.up", "serving NFS at %s to %s", host, c->nfs_clients ? a->nfs_clients : "nobody");
+	log_info("nfs.up", "serving NFS at %s to %s", host, c->nfs_clients ? a->nfs_clients : "projects");
 	return 0;
 }
 

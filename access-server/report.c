@@ -10,6 +10,7 @@
 void access_report(struct server *s, struct server_report *r)
 {
 	vol_report(((struct access *)s)->volume, r);
+	r->figures.project = s->config.project;
 }
 
 bool access_report_host(struct server *s, unsigned index, struct host_report *r)

@@ -19,7 +19,7 @@ static struct inode make(struct catalog *c, struct inode *dir, const char *name,
 	struct inode i = {.mode = mode, .nlink = S_ISDIR(mode) ? 2 : 1, .parent = dir->ino, .mtime = 1};
 	const struct map *map = c->map;
 
-	i.ino = meta_new_file(c);
+	i.ino = meta_new_file(c, 0);
 	if (S_ISDIR(mode)) {
 		i.cookie = COOKIE_FIRST - 1;
 		dir->nlink++;

@@ -90,6 +90,7 @@ static bool sign(struct hint_server *h, struct catalog *catalog, server_id_t id,
 		return false;
 	name.kind = cert.kind;
 	name.generation = cert.generation;
+	name.project = cert.project;
 	memcpy(name.machine, cert.machine, sizeof(name.machine));
 	memcpy(name.key, cert.key, sizeof(name.key));
 	return tls_sign(&tls.ca, &ring->ca_key, &name, cert.issued, out) == 0;
@@ -225,6 +226,10 @@ static json_t *welcome(struct hint_server *h, const struct join_request *r, json
 
 	admin_put_hex(args, "key", r->key, sizeof(r->key));
 	cert = authority_run_sign(h, args, NULL);
+	if (json_object_get(o, "access")) { /* a member may not order one */
+		json_object_set(args, "id", json_object_get(o, "access"));
+		json_object_set_new(o, "access", authority_run_sign(h, args, NULL));
+	}
 	json_decref(args);
 	if (!json_object_get(cert, "cert")) { /* the CA's key is on its way here */
 		json_decref(o);

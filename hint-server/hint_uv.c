@@ -262,8 +262,11 @@ json_t *hint_server_run_overview(void *ctx, const json_t *args, enum status *sta
 {
 	const uint64_t rows = (uint64_t)json_integer_value(json_object_get(args, "rows"));
 	struct view *v = monitor_view(((struct hint_server *)ctx)->monitor);
-	json_t *o = view_json(v, (unsigned)MIN(rows, (uint64_t)ROWS_MAX));
+	json_t *o;
 
+	if (admin_asker(args))
+		view_narrow(v, admin_asker(args));
+	o = view_json(v, (unsigned)MIN(rows, (uint64_t)ROWS_MAX));
 	view_free(v);
 	return o;
 }
@@ -275,7 +278,8 @@ json_t *hint_server_run_incidents(void *ctx, const json_t *args, enum status *st
 
 	return monitor_incidents_json(((struct hint_server *)ctx)->monitor,
 	                              json_integer_value(json_object_get(args, "since_ms")),
-	                              before ? json_integer_value(before) : INT64_MAX, INCIDENTS_AT_ONCE);
+	                              before ? json_integer_value(before) : INT64_MAX, INCIDENTS_AT_ONCE,
+	                              admin_asker(args));
 }
 
 /* --- the end --- */

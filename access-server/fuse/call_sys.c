@@ -20,7 +20,7 @@ struct call *call_new(fuse_req_t fuse, enum vol_op op, uint64_t ino, size_t text
 	c->thread = fuse_req_ctx(fuse)->pid;
 	c->req.op = op;
 	c->req.front = &c->fs->front;
-	c->req.ino = ino;
+	c->req.ino = ino_of_node(c->fs, ino);
 	return c;
 }
 

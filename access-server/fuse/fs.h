@@ -14,6 +14,8 @@ struct fs;
 struct fs_config {
 	const char *mount;        /* the mount point; created if its parent exists */
 	const char *source;       /* the name that df(1) shows, usually the cluster's; NULL or "": distcloud */
+	project_t project;        /* whose directory is the mount's root */
+	const char *project_name;
 	bool as_glusterfs;        /* the mount table calls it fuse.glusterfs (common/config/mount_type.h) */
 	const char *options;      /* more options of mount(8), such as "ro,nosuid"; NULL or "": none */
 	unsigned threads;         /* how many read requests; default 4 */

@@ -474,3 +474,14 @@ void drop_attributes(struct fs *fs, uint64_t ino);
 MUST_CHECK int invalidators_start(struct fs *fs);
 void invalidators_stop(struct fs *fs);
 int invalidator_line(void); /* of the calling thread; -1: it is no invalidator */
+
+/* The kernel calls its root 1, which in a project's mount is the project's directory. */
+static inline uint64_t ino_of_node(const struct fs *fs, fuse_ino_t node)
+{
+	return node == FUSE_ROOT_ID ? project_root(fs->config.project) : node;
+}
+
+static inline fuse_ino_t node_of_ino(const struct fs *fs, uint64_t ino)
+{
+	return ino == project_root(fs->config.project) ? FUSE_ROOT_ID : ino;
+}

@@ -85,13 +85,14 @@ static void drop_entry(struct invalidation *in)
 
 	if (!in->forget && kernel->expires)
 #if FUSE_VERSION >= FUSE_MAKE_VERSION(3, 16)
-		rc = fuse_lowlevel_notify_expire_entry(se, in->ino, in->name, in->name_len);
+		rc = fuse_lowlevel_notify_expire_entry(se, node_of_ino(in->fs, in->ino), in->name,
+		                                       in->name_len);
 #else
-		rc = fuse_lowlevel_notify_expire_entry(se, in->ino, in->name, in->name_len,
+		rc = fuse_lowlevel_notify_expire_entry(se, node_of_ino(in->fs, in->ino), in->name, in->name_len,
 		                                       FUSE_LL_EXPIRE_ONLY);
 #endif
 	else if (!in->keep)
-		rc = fuse_lowlevel_notify_inval_entry(se, in->ino, in->name, in->name_len);
+		rc = fuse_lowlevel_notify_inval_entry(se, node_of_ino(in->fs, in->ino), in->name, in->name_len);
 	if (rc == -ENOENT && !in->keep && kernel->keeps_absent)
 		in->cookie = 0;
 }
@@ -130,9 +131,10 @@ static void drop(struct invalidation *in)
 	else if (in->entry && in->name_len)
 		drop_entry(in);
 	else if (in->entry || in->off == VOL_ATTRIBUTES_ONLY)
-		rc = fuse_lowlevel_notify_inval_inode(se, in->ino, -1, 0);
+		rc = fuse_lowlevel_notify_inval_inode(se, node_of_ino(in->fs, in->ino), -1, 0);
 	else
-		rc = fuse_lowlevel_notify_inval_inode(se, in->ino, (off_t)in->off, (off_t)in->len);
+		rc = fuse_lowlevel_notify_inval_inode(se, node_of_ino(in->fs, in->ino), (off_t)in->off,
+		                                      (off_t)in->len);
 	in->absent = rc == -ENOENT;
 }
 
@@ -246,7 +248,7 @@ void drop_leftover(struct fs *fs, uint64_t ino, uint64_t off, uint64_t len)
 void drop_attributes(struct fs *fs, uint64_t ino)
 {
 	if (fs->mounted && !fs->stopping)
-		fuse_lowlevel_notify_inval_inode(fs->session, ino, -1, 0);
+		fuse_lowlevel_notify_inval_inode(fs->session, node_of_ino(fs, ino), -1, 0);
 }
 
 void drop_ranges(struct fs *fs, uint64_t ino, struct pages *list, unsigned n, uint64_t recall)

@@ -65,7 +65,7 @@ static struct known *wake(struct fs *fs, uint64_t ino)
 /* Dropping its attributes fails if the kernel does not have it. The root is never counted. */
 static bool kernel_has(struct fs *fs, uint64_t ino)
 {
-	return fs->inherited.successor && fs->mounted && ino > FUSE_ROOT_ID &&
+	return fs->inherited.successor && fs->mounted && node_of_ino(fs, ino) > FUSE_ROOT_ID &&
 	       fuse_lowlevel_notify_inval_inode(fs->session, ino, -1, 0) == 0;
 }
 

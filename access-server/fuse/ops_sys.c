@@ -157,7 +157,7 @@ static void op_rename(fuse_req_t fuse, fuse_ino_t dir, const char *name, fuse_in
 	size_t len = strlen(new_name), at = strlen(name);
 	struct call *c = call_named(fuse, VOL_RENAME, dir, name, len);
 
-	c->req.new_ino = new_dir;
+	c->req.new_ino = ino_of_node(c->fs, new_dir);
 	c->req.new_name = put_text(c, &at, new_name, len);
 	c->req.rename_flags = flags;
 	call_post(c, reply_rename);

@@ -327,6 +327,10 @@ void reply_statfs(struct call *c)
 		.f_namemax = NAME_BYTES_MAX,
 	};
 
+	if (s->files_max) {
+		st.f_files = s->files_max;
+		st.f_ffree = st.f_favail = s->files_max - MIN(s->files_max, s->files);
+	}
 	if (!reply_error(c))
 		fuse_reply_statfs(c->fuse, &st);
 }

@@ -284,7 +284,8 @@ static struct fuse_session *new_session(struct fs *fs)
 	const char *more = fs->config.options ? fs->config.options : "";
 	const char *mark = fs->config.as_glusterfs ? MOUNT_SOURCE_MARK : "";
 	const char *type = fs->config.as_glusterfs ? MOUNT_TYPE_GLUSTERFS : MOUNT_TYPE;
-	char options[320], name[128];
+	const char *project = fs->config.project ? fs->config.project_name : NULL;
+	char options[360], name[128];
 	char *argv[] = {"distcloud-access", "-o", options, fs->config.debug ? "-d" : NULL, NULL};
 	struct fuse_args args = FUSE_ARGS_INIT(fs->config.debug ? 4 : 3, argv);
 	struct fuse_lowlevel_ops ops = {.init = op_init};
@@ -292,8 +293,9 @@ static struct fuse_session *new_session(struct fs *fs)
 
 	/* default_permissions: the kernel checks modes; root's mount may carry devices and setuid. */
 	escape(name, sizeof(name), source);
-	snprintf(options, sizeof(options), "fsname=%s%s,subtype=%s,default_permissions%s%s%s", mark,
-	         name, strchr(type, '.') + 1, geteuid() == 0 ? ",allow_other,suid,dev" : "",
+	snprintf(options, sizeof(options), "fsname=%s%s%s%s,subtype=%s,default_permissions%s%s%s", mark, name,
+	         project ? MOUNT_PROJECT_MARK : "", project ? project : "",
+	         strchr(type, '.') + 1, geteuid() == 0 ? ",allow_other,suid,dev" : "",
 	         more[0] ? "," : "", more);
 	fs_fill_ops(&ops);
 	fs_fill_data_ops(&ops);

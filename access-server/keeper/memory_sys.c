@@ -34,6 +34,8 @@ static struct head head_for(const struct config *c)
 
 	snprintf(h.fixed, sizeof(h.fixed), "%" PRIu64 "\n%s\n%" PRIu32 "\n%s\n%s\n%s\n%s\n%d", c->cluster,
 	         c->name, c->id, c->listen, c->directory, c->mount, c->mount_options, c->mount_as_glusterfs);
+	if (c->project)
+		snprintf(h.fixed + strlen(h.fixed), sizeof(h.fixed) - strlen(h.fixed), "\n%u", c->project);
 	return h;
 }
 
@@ -45,8 +47,8 @@ const char *kept_memory_refuses(int fd, const struct config *c)
 	if (pread(fd, &h, sizeof(h), 0) != sizeof(h) || h.format != LEDGER_FORMAT)
 		return "this program cannot read the running one's ledger";
 	if (strncmp(h.fixed, mine.fixed, sizeof(h.fixed)) != 0)
-		return "the cluster's id or name, or id, listen, directory, mount, mount_options or mount_type "
-		       "of the server have changed";
+		return "the cluster's id or name, or id, listen, directory, mount, mount_options, mount_type "
+		       "or project of the server have changed";
 	return h.part_bytes < mine.part_bytes ? "memory has grown too much" : NULL;
 }
 

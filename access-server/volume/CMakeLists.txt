@@ -12,6 +12,7 @@ dc_library(dc_volume
 	names/deleg_prefetch.c names/deleg_private.c names/deleg_remove.c names/deleg_setattr.c
 	names/deleg_writeback.c names/dirents.c names/killpriv.c names/meta_lease.c names/meta_recall.c
 	names/name_cache.c names/names.c names/query.c names/readdirplus.c names/statahead.c names/xattr.c
+	projects/account.c projects/exports.c projects/limits.c projects/quota.c
 	quorums/ask.c quorums/narrow.c quorums/quorums.c
 	recovery/copy.c recovery/copy_salvage.c recovery/recovery.c recovery/recovery_decide.c
 	recovery/recovery_list.c recovery/recovery_quorums.c

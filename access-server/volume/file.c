@@ -12,6 +12,7 @@ void file_init(struct file *f)
 void file_destroy(struct file *f)
 {
 	io_file_free(f);
+	quota_file_free(f);
 	recovery_file_free(f);
 	repair_lease_ends(f);
 	lease_fini(f);

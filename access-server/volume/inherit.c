@@ -118,6 +118,7 @@ static void on_answer(struct session_call *call, const struct msg *m)
 		break;
 	case MSG_TYPE_op_quorums: /* the grant of the next epoch has the list */
 	case MSG_TYPE_op_use:
+	case MSG_TYPE_op_usage:
 	case MSG_TYPE_op_move:
 		break;
 	default: /* of names or attributes: what was cached meanwhile may be from before it */

@@ -56,15 +56,23 @@ static struct stall *note_stall(struct volume *v, uint64_t ino, bool fenced, nse
 	return s;
 }
 
-/* Waiting for another program's lock is no fault. */
-static bool may_wait(const struct vol_req *req)
+/* Waiting for another program's lock is no fault, nor is waiting for a limit. */
+static bool may_wait(const struct volume *v, const struct vol_req *req)
 {
-	return req->op == VOL_SETLK && req->flags & VOL_F_WAIT;
+	return (req->op == VOL_SETLK && req->flags & VOL_F_WAIT) || limits_hold(v, req);
+}
+
+/* Its whole time says nothing then. What else it waited for, sample() has seen. */
+static bool is_limited(const struct volume *v, const struct vol_req *req)
+{
+	const struct account *a = account_find(v, file_project(req->ino));
+
+	return a && (a->limits.rate[LIMIT_OPS] || a->limits.rate[LIMIT_BYTES]);
 }
 
 static void sample(struct volume *v, const struct vol_req *req, nsec_t since, nsec_t interval)
 {
-	struct stall *s = may_wait(req) ? NULL : note_stall(v, req->ino, false, since, v->now);
+	struct stall *s = may_wait(v, req) ? NULL : note_stall(v, req->ino, false, since, v->now);
 	struct wait_culprits culprits = {0};
 	const enum wait_reason reason = vol_wait_reason(v, req, s ? &culprits : NULL);
 
@@ -144,7 +152,7 @@ void meter_answered(struct volume *v, struct vol_req *req)
 
 	if (!s->older)
 		return;
-	if (took >= SLOW && !may_wait(req))
+	if (took >= SLOW && !may_wait(v, req) && !is_limited(v, req))
 		(void)note_stall(v, req->ino, false, s->since, v->now);
 	if (kind == IO_FLUSH && req->op != VOL_FSYNC)
 		return;

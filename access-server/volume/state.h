@@ -16,6 +16,7 @@
 #include "access-server/volume/locks/locks.h"
 #include "access-server/volume/meter.h"
 #include "access-server/volume/names/names.h"
+#include "access-server/volume/projects/projects.h"
 #include "access-server/volume/quorums/quorums.h"
 #include "access-server/volume/recovery/recovery.h"
 #include "access-server/volume/repair/repair.h"
@@ -32,6 +33,7 @@ struct file {
 	struct file_inode inode;
 	struct file_locks locks;
 	struct file_names names;
+	struct file_projects projects;
 	struct file_quorums quorums;
 	struct file_recovery recovery;
 	struct file_repair repair;
@@ -54,6 +56,7 @@ struct volume {
 	struct vol_ledger ledger;
 	struct vol_locks locks;
 	struct vol_names names;
+	struct vol_projects projects;
 	struct vol_quorums quorums;
 	struct vol_recovery recovery;
 	struct vol_repair repair;
@@ -85,6 +88,17 @@ struct volume {
 		struct vol_req *waiting;
 	} inherit;
 };
+
+/* For paths: a member never sees the name of its root. True if *ino was that, and is now its parent. */
+static inline bool names_own_root(const struct volume *v, uint64_t *ino, struct span *name)
+{
+	if (*ino != project_root(v->config.project))
+		return false;
+	*ino = FILE_ROOT;
+	*name = (struct span){(const uint8_t *)v->config.project_name,
+	                      (uint32_t)strlen(v->config.project_name)};
+	return true;
+}
 
 static inline bool file_regular(const struct file *f)
 {

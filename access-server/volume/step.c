@@ -102,6 +102,10 @@ static void file_step(struct file *f, unsigned outcomes)
 	holder_attr_progress(f);
 	file_try_waiting(f, run_one);
 	lease_step(f);
+	if (file_project(f->ino)) {
+		quota_step(f);
+		limits_step(f);
+	}
 	quorums_step(f);
 	file_put_if_unused(f);
 }

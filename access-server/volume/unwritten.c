@@ -40,7 +40,8 @@ static const char *path_of(struct volume *v, uint64_t ino, char buf[PATH_BYTES])
 
 	*p = '\0';
 	for (unsigned depth = 0; ino != FILE_ROOT; depth++) {
-		if (depth == DEPTH_MAX || !name_of(v, ino, &ino, &name) || (size_t)(p - buf) < name.len + 1)
+		if (depth == DEPTH_MAX || (!names_own_root(v, &ino, &name) && !name_of(v, ino, &ino, &name)) ||
+		    (size_t)(p - buf) < name.len + 1)
 			return NULL;
 		p -= name.len;
 		memcpy(p, name.p, name.len);

@@ -85,6 +85,7 @@ void vol_free(struct volume *v)
 	deleg_fini(v);
 	releases_fini(v);
 	quorums_fini(v);
+	projects_fini(v);
 	names_fini(v);
 	locks_fini(v);
 	peers_free(v);
@@ -149,7 +150,13 @@ static struct file *file_of(struct volume *v, struct vol_req *req)
 
 static void vol_dispatch(struct volume *v, struct vol_req *req)
 {
+	if (!project_sees(v->config.project, req->ino) && req->op != VOL_SYNC) {
+		vol_complete(v, req, -ESTALE); /* asking for it would end the connection */
+		return;
+	}
 	if (v->inherit.successor && inherit_takes(v, req))
+		return;
+	if (file_project(req->ino) && !limits_admit(v, req))
 		return;
 	switch (vol_op_route(req->op)) {
 	case ROUTE_FILE:
@@ -399,6 +406,8 @@ nsec_t vol_tick(struct volume *v, nsec_t now UNUSED)
 		inherit_tick(v);
 	vol_step(v);
 	repair_tick(v);
+	if (v->config.exports)
+		exports_tick(v);
 	session_commit(v->session);
 	/* Requests that wait for a valid session need no timer: a heartbeat's answer wakes them. */
 	if (more_to_deliver(v) || (v->engine.fenced && vol_session_valid(v)) || entries_press(v))

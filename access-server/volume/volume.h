@@ -20,6 +20,9 @@ struct result;
 struct volume_config {
 	server_id_t server;
 	uint16_t site;                   /* the site of this access server; 0: none */
+	project_t project;               /* the only one that it serves, as in its session; 0: all */
+	char project_name[PROJECT_NAME_BYTES];
+	bool exports;                    /* vol_exported_to() is used */
 	uint8_t block_shift;             /* of new files; default BLOCK_SHIFT_DEFAULT */
 	uint64_t buffer_bytes;           /* write buffer; default 256 MiB */
 	uint64_t backlog_bytes;          /* of it, what a file may always have; default 4 MiB */
@@ -180,7 +183,7 @@ void vol_submit(struct volume *v, struct vol_req *req); /* never calls done() it
 /* The caller is about to die, or does not want to wait for a lock any more. If the request is waiting (for a
  * session, lock or lease) it ends with -EINTR. */
 void vol_interrupt(struct volume *v, struct vol_req *req);
-bool vol_waits_for_room(const struct vol_req *req); /* a submitted write does, in the write buffer */
+bool vol_waits_for_room(const struct vol_req *req); /* a submitted one does: for the buffer, or for a limit */
 
 /* For a request with an id, after done(): its answer has been given, so no successor will get it again. */
 void vol_answered(struct volume *v, struct vol_req *req);
@@ -211,6 +214,10 @@ extern const struct session_ops vol_session_ops;
  * `map` has there; map 0: the file's present one. from = to = 0: only the map changes. If the file is not
  * held here, its lease is taken for this. The catalog knows how it ends. False: not possible now. */
 bool vol_move(struct volume *v, uint64_t ino, uint16_t from, uint16_t to, uint64_t map);
+
+project_t vol_project(const struct volume *v); /* its root is project_root() of that */
+/* The project that NFS clients at this address get; 0: none, or it is not known yet. */
+project_t vol_exported_to(const struct volume *v, uint8_t family, const uint8_t addr[16]);
 
 /* The newest map that is in use here; NULL: none yet. */
 const struct map *vol_map(const struct volume *v);

@@ -60,6 +60,9 @@ static const struct wait_name names[WAIT_REASONS] = {
 	                "see what the earlier write to this file waits for"},
 	[WAIT_RESTART] = {"restart", 0, "the access server to complete what was under way before its restart",
 	                  "wait; if it lasts, see what distcloud status says of the core and hint servers"},
+	[WAIT_QUOTA] = {"quota", SERVER_HINT, "the leader to lend more of the project's quota", CHECK_LEADER},
+	[WAIT_LIMIT] = {"limit", 0, "its turn under the project's limit of operations or bytes a second",
+	                "nothing is wrong with the cluster; distcloud project set changes the limits"},
 };
 
 const struct wait_name *vol_wait_name(enum wait_reason reason)
@@ -320,7 +323,13 @@ static enum wait_reason not_admitted(struct file *f, const struct vol_req *req, 
 		blame_record(c, f->blocks.unflushed);
 		return WAIT_TRUNCATE;
 	}
-	return f->blocks.learns ? for_version(f, req, c) : WAIT_UNKNOWN;
+	if (f->blocks.learns)
+		return for_version(f, req, c);
+	if (state_of(req)->flags & REQ_GROWS && !file_flushed(f, MIN(state_of(req)->n, f->blocks.n))) {
+		blame_record(c, f->blocks.unflushed);
+		return WAIT_FLUSH;
+	}
+	return req->op == VOL_WRITE && quota_waits(f) ? for_leader(f->v, WAIT_QUOTA, c) : WAIT_UNKNOWN;
 }
 
 /* Until the file's records up to `n` are flushed. WAIT_UNKNOWN: they are. */
@@ -446,6 +455,9 @@ enum wait_reason vol_wait_reason(struct volume *v, const struct vol_req *given, 
 		return WAIT_SESSION;
 	if (s->list == &v->engine.fenced)
 		return WAIT_LOOP;
+	if (limits_hold(v, req))
+		return account_find(v, file_project(req->ino))->limits.known ? WAIT_LIMIT
+		                                                             : for_leader(v, WAIT_CATALOG, c);
 	if (s->list == &v->inherit.waiting)
 		return WAIT_RESTART;
 	if (s->list == &v->engine.done)
@@ -511,7 +523,8 @@ const char *vol_wait_path(struct volume *v, const struct vol_req *req, char buff
 
 	*p = '\0';
 	for (bool named = names_an_entry(req); named || ino != FILE_ROOT; named = false) {
-		if ((!named && !last_name(v, ino, &ino, &name)) || (size_t)(p - buffer) <= name.len)
+		if ((!named && !names_own_root(v, &ino, &name) && !last_name(v, ino, &ino, &name)) ||
+		    (size_t)(p - buffer) <= name.len)
 			return "";
 		p -= name.len;
 		memcpy(p, name.p, name.len);

@@ -16,9 +16,15 @@ enum wait_reason {
 	WAIT_CATALOG, WAIT_DELEGATION, WAIT_WRITEBACK, WAIT_MAP, WAIT_LOCK,
 	WAIT_LEASE, WAIT_INVALIDATION, WAIT_RECALL, WAIT_RELEASE, WAIT_RECOVERY, WAIT_HOLDER,
 	WAIT_VERSION, WAIT_SPACE, WAIT_BUFFER, WAIT_FLUSH, WAIT_TRUNCATE, WAIT_READ, WAIT_SCAN, WAIT_ORDER,
-	WAIT_RESTART,
+	WAIT_RESTART, WAIT_QUOTA, WAIT_LIMIT,
 	WAIT_REASONS,
 };
+
+/* False if programs wait as they were meant to. */
+static inline bool wait_is_fault(enum wait_reason reason)
+{
+	return reason != WAIT_LOCK && reason != WAIT_LIMIT;
+}
 
 struct wait_name {
 	const char *key;       /* in log lines and JSON; never changes */

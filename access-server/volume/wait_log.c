@@ -55,7 +55,7 @@ static double seconds(nsec_t time)
 
 static struct episode *find_episode(struct wait_log *l, const struct vol_req *req, enum wait_reason reason)
 {
-	struct episode *book = &l->episode[(reason == WAIT_LOCK ? BOOK_LOCKS : BOOK_FAULTS) * SLOTS];
+	struct episode *book = &l->episode[(wait_is_fault(reason) ? BOOK_FAULTS : BOOK_LOCKS) * SLOTS];
 	struct episode *unused = &book[EPISODES_MAX];
 
 	for (unsigned i = EPISODES_MAX; i-- > 0;) {

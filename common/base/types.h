@@ -3,7 +3,7 @@
 
 #include "common/base/base.h"
 
-typedef uint64_t file_id_t; /* catalog incarnation << 48 | counter; never reused; 1 is the root */
+typedef uint64_t file_id_t; /* never reused; 1 is the root. project.h has its bits */
 typedef uint32_t server_id_t; /* from the server's configuration, 1 ... 0xfffffffe */
 typedef uint64_t session_id_t; /* given by the catalog, never reused; 0 is none */
 

@@ -56,7 +56,7 @@ static void check_nfs(struct parser *p)
 	if (p->c->nfs_version && !p->c->nfs)
 		config_doubt(p, "nfs_version has no effect, as there is no NFS server: add nfs = yes, or take "
 		                "it out");
-	if (p->c->nfs && p->c->nfs_clients == 0)
+	if (p->c->nfs && p->c->nfs_clients == 0 && !p->c->project)
 		config_doubt(
 		    p, "nfs = yes serves nobody without nfs_clients: add the networks of the clients, such as "
 		       "nfs_clients = 10.1.0.0/16");

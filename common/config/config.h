@@ -99,6 +99,8 @@ struct config {
 	char mount[CONFIG_PATH_MAX];
 	char mount_options[64]; /* of ro,nosuid,nodev,noexec, each at most once */
 	bool mount_as_glusterfs; /* mount_type = fuse.glusterfs */
+	project_t project;          /* the only one that it serves; 0: all */
+	char project_name[PROJECT_NAME_BYTES];
 	enum nfs_squash nfs_squash;
 	unsigned nfs_version;       /* 0: all */
 	struct prefix nfs_address;  /* with its host part; family 0: none */

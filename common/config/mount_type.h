@@ -8,6 +8,7 @@
  * source tells a datastore from GlusterFS's own mounts, whose sources are HOST:VOLUME or an absolute path. */
 #define MOUNT_TYPE_GLUSTERFS "fuse.glusterfs"
 #define MOUNT_SOURCE_MARK "distcloud@"
+#define MOUNT_PROJECT_MARK ":/" /* the source of a project's mount ends with this and the project's name */
 
 static inline bool mount_is_ours(const char *type, const char *source)
 {

@@ -79,6 +79,23 @@ static int take_clients(struct parser *p, const char *key, const char *value, st
 	return 1;
 }
 
+int config_take_project(struct parser *p, const char *value)
+{
+	const size_t digits = strspn(value, "0123456789"), blanks = strspn(value + digits, " \t");
+	const char *name = value + digits + blanks;
+	char number[8];
+	uint64_t n;
+
+	snprintf(number, sizeof(number), "%.*s", (int)digits, value);
+	if (blanks == 0 || !config_number(number, 1, PROJECT_NUMBER_MAX, &n) ||
+	    !project_name_ok((struct span){(const uint8_t *)name, (uint32_t)strlen(name)}))
+		return config_wrong(p, "project \"%s\": write its number and its name, such as 3 geo; "
+		                    "distcloud project list has both", value);
+	p->c->project = (project_t)n;
+	snprintf(p->c->project_name, sizeof(p->c->project_name), "%s", name);
+	return 1;
+}
+
 int config_take_nfs_clients(struct parser *p, const char *value)
 {
 	return take_clients(p, "nfs_clients", value, p->c->nfs_client, &p->c->nfs_clients);

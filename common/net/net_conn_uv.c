@@ -156,7 +156,7 @@ static bool answer_stranger(struct conn *c, const struct msg *m)
 	struct net *n = c->net;
 	struct msg reply = bare(c, MSG_TYPE_join_reply);
 
-	if (!c->tls.link || keys_of_peer(c) || !n->ops.stranger || msg_forbidden(m, m->src, 0))
+	if (!c->tls.link || keys_of_peer(c) || !n->ops.stranger || msg_forbidden(m, m->src, 0, 0))
 		return false;
 	reply.level = LEVEL_TLS;
 	n->ops.stranger(n->ctx, c->addr, &m->join, &reply.join_reply);
@@ -193,7 +193,7 @@ static void handle_greeting(struct conn *c, const struct msg *m)
 static bool is_forbidden(struct conn *c, const struct msg *m)
 {
 	const struct tls_name *name = keys_of_peer(c);
-	const char *why = name ? msg_forbidden(m, c->peer, name->kind) : NULL;
+	const char *why = name ? msg_forbidden(m, c->peer, name->kind, name->project) : NULL;
 
 	if (!why)
 		return false;

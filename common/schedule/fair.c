@@ -1,9 +1,12 @@
-/* Two levels. Among priorities, the one that has used least goes next (start-time fair queueing). Among the
- * flows of a priority it is deficit round robin: a flow is served while it has credit, and pays off a large
- * item by skipping turns. A flow exists only while it has items. */
+/* Three levels. Among projects, and among the priorities of one, that which has used least goes next
+ * (start-time fair queueing). Among flows of a priority it is deficit round robin: a flow is served while it
+ * has credit, and pays off a large item by skipping turns. A flow exists only while it has items.
+ *
+ * Among projects, background work counts 64 times, so one project's repair yields to another's programs. */
 #include "common/schedule/fair.h"
 
 #include "common/base/mem.h"
+#include "common/schedule/bugs.h"
 
 #include <uthash.h>
 #include <utlist.h>
@@ -14,7 +17,8 @@
 struct fair_flow {
 	UT_hash_handle hh;
 	uint64_t key;
-	struct fair_flow *prev, *next; /* in fair_queue.turn[priority] */
+	struct fair_share *share;
+	struct fair_flow *prev, *next; /* in fair_share.turn[priority] */
 	enum priority priority;
 	struct fair_item *items;
 	unsigned count[PRIORITIES];    /* of its items */
@@ -30,13 +34,45 @@ static struct fair_flow *find(const struct fair_queue *q, uint64_t key)
 	return f;
 }
 
+/* A project that had no work has saved nothing up. */
+static struct fair_share *share_join(struct fair_queue *q, uint64_t key)
+{
+	const project_t project = PLANTED(SCHEDULE_BUG_NO_SHARES) ? 0 : file_project(key << 2 >> 2);
+	struct fair_share *s = &q->shares;
+
+	while (s->project != project && s->next)
+		s = s->next;
+	if (s->project != project) {
+		s = s->next = mem_new(sizeof(*s));
+		s->project = project;
+	}
+	if (s->flows++ == 0)
+		s->had = MAX(s->had, q->had_now);
+	return s;
+}
+
+/* One that is ahead of the others keeps its share, or a pause would cancel its debt. */
+static void shares_tidy(struct fair_queue *q)
+{
+	for (struct fair_share **at = &q->shares.next, *s; (s = *at);) {
+		if (s->flows > 0 || (q->flows && s->had > q->had_now)) {
+			at = &s->next;
+			continue;
+		}
+		*at = s->next;
+		mem_free(s);
+	}
+}
+
 /* A priority that had no work has saved nothing up. */
 static void enter(struct fair_queue *q, struct fair_flow *f, enum priority priority)
 {
-	if (!q->turn[priority])
-		q->used[priority] = MAX(q->used[priority], q->used_now);
+	struct fair_share *s = f->share;
+
+	if (!s->turn[priority])
+		s->used[priority] = MAX(s->used[priority], s->used_now);
 	f->priority = priority;
-	DL_APPEND(q->turn[priority], f);
+	DL_APPEND(s->turn[priority], f);
 	q->flows_at[priority]++;
 }
 
@@ -49,14 +85,16 @@ static void place(struct fair_queue *q, struct fair_flow *f)
 		highest++;
 	if (highest == f->priority)
 		return;
-	DL_DELETE(q->turn[f->priority], f);
+	DL_DELETE(f->share->turn[f->priority], f);
 	q->flows_at[f->priority]--;
 	if (highest < PRIORITIES) {
 		enter(q, f, highest);
 		return;
 	}
 	HASH_DEL(q->flows, f);
+	f->share->flows--;
 	mem_free(f);
+	shares_tidy(q);
 	if (!q->flows)
 		*q = (struct fair_queue){0};
 }
@@ -70,6 +108,7 @@ void fair_add(struct fair_queue *q, struct fair_item *item, uint64_t key, enum p
 	if (!f) {
 		f = mem_new(sizeof(*f));
 		f->key = key;
+		f->share = share_join(q, key);
 		f->credit = QUANTUM;
 		HASH_ADD(hh, q->flows, key, sizeof(key), f);
 		enter(q, f, priority);
@@ -82,20 +121,36 @@ void fair_add(struct fair_queue *q, struct fair_item *item, uint64_t key, enum p
 	place(q, f);
 }
 
-struct fair_item *fair_next_of(struct fair_queue *q, enum priority lowest)
+/* PRIORITIES: none of them has work. */
+static unsigned next_priority(const struct fair_share *s, enum priority lowest)
 {
 	unsigned best = PRIORITIES;
-	struct fair_flow *f;
 
 	for (unsigned p = 0; p <= lowest; p++)
-		if (q->turn[p] && (best == PRIORITIES || q->used[p] < q->used[best]))
+		if (s->turn[p] && (best == PRIORITIES || s->used[p] < s->used[best]))
 			best = p;
-	if (best == PRIORITIES)
+	return best;
+}
+
+struct fair_item *fair_next_of(struct fair_queue *q, enum priority lowest)
+{
+	struct fair_flow **turn = NULL, *f;
+	uint64_t least = UINT64_MAX;
+
+	for (struct fair_share *s = &q->shares; s; s = s->next) {
+		const unsigned p = s->had < least ? next_priority(s, lowest) : PRIORITIES;
+
+		if (p == PRIORITIES)
+			continue;
+		least = s->had;
+		turn = &s->turn[p];
+	}
+	if (!turn)
 		return NULL;
-	while ((f = q->turn[best])->credit <= 0) {
+	while ((f = *turn)->credit <= 0) {
 		f->credit = f->next ? f->credit + QUANTUM : QUANTUM;
-		DL_DELETE(q->turn[best], f);
-		DL_APPEND(q->turn[best], f);
+		DL_DELETE(*turn, f);
+		DL_APPEND(*turn, f);
 	}
 	return f->items;
 }
@@ -110,8 +165,12 @@ void fair_served(struct fair_queue *q, struct fair_item *item, uint64_t bytes)
 	struct fair_flow *f = item->flow;
 
 	CHECK(f && f->items == item && bytes <= item->left);
-	q->used_now = MAX(q->used_now, q->used[f->priority]);
-	q->used[f->priority] += bytes << (WEIGHT_SHIFT * f->priority);
+	struct fair_share *s = f->share;
+
+	s->used_now = MAX(s->used_now, s->used[f->priority]);
+	s->used[f->priority] += bytes << (WEIGHT_SHIFT * f->priority);
+	q->had_now = MAX(q->had_now, s->had);
+	s->had += f->priority == PRIORITY_BACKGROUND ? bytes << (WEIGHT_SHIFT * f->priority) : bytes;
 	f->credit -= (int64_t)bytes;
 	f->bytes -= bytes;
 	q->bytes -= bytes;

@@ -1,6 +1,8 @@
 /* A queue that decides whose turn it is. Pure, and without a clock.
  *
  * Work belongs to a flow, usually a file, and has a priority and a size.
+ * - Projects get equal numbers of bytes, however many flows they have. A flow's key tells its project, as a
+ *   file's id does; the two highest bits do not count. The other rules hold within each project.
  * - The items of one flow keep their order. A flow has the highest priority of its items, so whatever stands
  *   before an urgent item inherits its priority.
  * - Flows of one priority get equal numbers of bytes, and small items need not wait for many large ones.
@@ -9,7 +11,7 @@
  * An item may be served in parts. The queue owns no item, and a zeroed struct fair_queue is an empty one. */
 #pragma once
 
-#include "common/base/types.h"
+#include "common/base/project.h"
 #include "common/schedule/priority.h"
 
 struct fair_flow;
@@ -21,12 +23,21 @@ struct fair_item {                 /* embedded by the owner; read-only outside f
 	enum priority priority;
 };
 
-struct fair_queue {                /* read-only outside fair.c */
-	struct fair_flow *flows;       /* by key */
+struct fair_share {                /* of one project */
+	struct fair_share *next;
+	project_t project;
+	unsigned flows;
 	struct fair_flow *turn[PRIORITIES];
-	unsigned flows_at[PRIORITIES]; /* how many are in these lists */
 	uint64_t used[PRIORITIES];     /* bytes served, weighted */
 	uint64_t used_now;             /* that of the priority served last, before it was */
+	uint64_t had;                  /* bytes served, as they count among projects */
+};
+
+struct fair_queue {                /* read-only outside fair.c */
+	struct fair_flow *flows;       /* by key */
+	struct fair_share shares;      /* the default project's, and behind it those of others that have work */
+	uint64_t had_now;              /* of the project served last, before it was */
+	unsigned flows_at[PRIORITIES];
 	uint64_t bytes;                /* left in all items */
 };
 

@@ -164,16 +164,57 @@ char *admin_answer_with(json_t *out, enum status status, struct msg *reply)
 	return text;
 }
 
+/* --- members of a project --- */
+
+#define ASKER "asker"
+
+static bool is_for_members(const char *verb)
+{
+	static const char *const open[] = {"status", "project-list", "project-show", "why", "file-show", "file",
+	                                   "waits", "overview", "incidents", "forget", "cert-revoke"};
+
+	for (unsigned i = 0; i < ARRAY_LEN(open); i++)
+		if (strcmp(verb, open[i]) == 0)
+			return true;
+	return false;
+}
+
+project_t admin_asker(const json_t *args)
+{
+	return (project_t)json_integer_value(json_object_get(args, ASKER));
+}
+
+/* The first receiver has compared the message's project with the certificate. Nothing in the JSON counts. */
+static json_t *read_args(const struct msg *m)
+{
+	const struct span in = m->admin.json;
+	json_t *args = in.len > 0 ? json_loadb((const char *)in.p, in.len, 0, NULL) : NULL;
+
+	if (m->admin.project && !json_is_object(args)) {
+		json_decref(args);
+		args = json_object();
+	}
+	(void)json_object_del(args, ASKER);
+	if (m->admin.project)
+		CHECK(json_object_set_new(args, ASKER, json_integer(m->admin.project)) == 0);
+	return args;
+}
+
 char *admin_answer(const struct admin_verb *verbs, unsigned n, void *ctx, unsigned cluster_level,
                    const struct msg *m, struct msg *reply)
 {
 	const struct admin_verb *verb = admin_find(verbs, n, m->admin.verb);
-	struct span in = m->admin.json;
-	json_t *args = in.len > 0 ? json_loadb((const char *)in.p, in.len, 0, NULL) : NULL, *out;
+	json_t *args = read_args(m), *out;
+	const uint64_t ino = (uint64_t)json_integer_value(json_object_get(args, "ino"));
 	enum status status = STATUS_OK;
 
 	if (!verb)
 		out = refuse_unknown(verbs, n, &status);
+	else if (m->admin.project && !is_for_members(verb->name))
+		out = admin_refuse(&status, STATUS_NOT_PERMITTED, "this machine belongs to a project, and that "
+		                   "needs an administrator of the cluster");
+	else if (ino && !project_sees(m->admin.project, ino))
+		out = admin_refuse(&status, STATUS_NOT_FOUND, "no such inode in this project");
 	else if (cluster_level < verb->level)
 		out = refuse_too_new(verb, cluster_level, &status);
 	else

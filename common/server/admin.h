@@ -14,6 +14,10 @@ struct admin_verb {
 	unsigned level;
 };
 
+/* Verbs are for administrators, except for the few that admin.c lists for members of a project. Those have to
+ * keep to this project; 0: an administrator asks. */
+project_t admin_asker(const json_t *args);
+
 const struct admin_verb *admin_find(const struct admin_verb *verbs, unsigned n, struct span name);
 
 /* Answers the question *m: *reply is an admin_reply with status and text, its addresses to be filled

@@ -123,6 +123,10 @@ static void say_refused(struct server *s, enum status status)
 		why = "its address is in no site that the cluster knows";
 		what_to_do = "; see distcloud site add";
 	}
+	if (status == STATUS_NOT_PERMITTED) {
+		why = "the cluster has no project with the number and name in its configuration";
+		what_to_do = "; see distcloud project list";
+	}
 	if (status == STATUS_INVALID) {
 		why = "a server of another kind has its id";
 		what_to_do = ": core, access and hint servers share their numbers; give each an id of its own";
@@ -351,12 +355,14 @@ void server_start_session(struct server *s, uint64_t opened, uint64_t journal, c
 		.journal = journal,
 		.seen = s->seen,
 		.ledger = s->ledger,
+		.project = s->config.project,
 		.hints = s->hints.list.n,
 	};
 
 	_Static_assert(HINT_LIST_MAX <= SESSION_HINTS_MAX, "all hint servers fit");
 	_Static_assert(sizeof(config.addr) >= ADDR_TEXT_MAX, "the address fits");
 	memcpy(config.addr, s->config.advertise, ADDR_TEXT_MAX);
+	memcpy(config.project_name, s->config.project_name, PROJECT_NAME_BYTES);
 	if (s->config.own_site != 0)
 		snprintf(config.site, sizeof(config.site), "%s",
 		         config_site_name(&s->config, s->config.own_site));

@@ -46,6 +46,8 @@ struct session *session_new(struct env *env, const struct session_config *c,
 	/* Random, so that no answer to an earlier process fits. */
 	s->next_id = env->random(env) | 1;
 	s->patient_until = now_of(s) + FIRST_ANSWER_WITHIN;
+	if (c->project) /* or its first request would not name it */
+		levels_learn(&env->levels, LEVEL_PROJECTS);
 	if (c->ledger)
 		session_inherit(s);
 	return s;
@@ -111,6 +113,8 @@ static int send_open(struct session *s)
 			.addr = {(const uint8_t *)c->addr, (uint32_t)strlen(c->addr)},
 			.site = {(const uint8_t *)c->site, (uint32_t)strlen(c->site)},
 			.machine = {(const uint8_t *)c->machine, (uint32_t)strlen(c->machine)},
+			.project = c->project,
+			.project_name = {(const uint8_t *)c->project_name, (uint32_t)strlen(c->project_name)},
 		},
 	};
 
@@ -447,6 +451,7 @@ static void name_machine(struct session *s)
 static void note_verdict(struct session *s, const struct msg_heartbeat_reply *r, const struct session_nonce *n)
 {
 	s->policy = MAX(s->policy, r->policy);
+	s->exports = MAX(s->exports, r->exports);
 	if (n->sent < s->outvoted_at)
 		return;
 	s->outvoted = r->status == STATUS_FENCED;
@@ -531,7 +536,8 @@ bool session_recv(struct session *s, const struct msg *m)
 			levels_learn(&s->env->levels, m->level);
 			recv_opened(s, m);
 		}
-	} else if (m->type >= MSG_TYPE_r_status && m->type <= MSG_TYPE_r_hold) {
+	} else if ((m->type >= MSG_TYPE_r_status && m->type <= MSG_TYPE_r_hold) ||
+	           m->type == MSG_TYPE_r_share || m->type == MSG_TYPE_r_loan) {
 		if (!s->refusal)
 			calls_recv(s, m, &ended);
 		if (ended)
@@ -585,6 +591,11 @@ server_id_t session_leader(const struct session *s)
 bool session_outvoted(const struct session *s)
 {
 	return s->outvoted;
+}
+
+uint32_t session_exports(const struct session *s)
+{
+	return s->exports;
 }
 
 uint32_t session_policy(const struct session *s)

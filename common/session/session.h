@@ -39,6 +39,8 @@ struct session_config {
 	char addr[64];               /* where peers reach this server; "" for access servers */
 	char site[32];               /* name of its site; "" if none */
 	char machine[MACHINE_NAME_MAX]; /* core: name of its machine; "" if none */
+	project_t project;           /* access: the only one that it serves, ... */
+	char project_name[PROJECT_NAME_BYTES]; /* ... which has to have this name */
 	unsigned hints;              /* hint servers, nearest first */
 	server_id_t hint[SESSION_HINTS_MAX];
 	nsec_t heartbeat;            /* default 200 ms */
@@ -119,6 +121,7 @@ server_id_t session_leader(const struct session *s);     /* who answered it */
  * out. */
 bool session_outvoted(const struct session *s);
 uint32_t session_policy(const struct session *s); /* the highest catalog_policy.number that it has heard of */
+uint32_t session_exports(const struct session *s); /* the same of catalog_projects.exports */
 struct catalog_seen session_seen(const struct session *s);
 /* OK, or why the server is fenced until the right catalog is back: OTHER_CATALOG, OLDER_CATALOG. */
 enum status session_refusal(const struct session *s);

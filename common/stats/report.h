@@ -14,6 +14,7 @@ enum report_what {
 	REPORT_HOST = 2,     /* struct host_report, of access servers, every other second */
 	REPORT_CLUSTER = 3,  /* between hint servers: hint-server/monitor/summary.h */
 	REPORT_INCIDENT = 4, /* between hint servers: hint-server/monitor/journal.h */
+	REPORT_PROJECTS = 15, /* between hint servers: hint-server/monitor/projects.h */
 };
 
 #define REPORT_PATH_BYTES 160
@@ -34,6 +35,7 @@ enum report_what {
 	X(disk_oldest_ms)    /* core */ \
 	X(space_bytes) X(free_bytes) X(bad_pages) X(replica_reads) X(replica_writes) \
 	X(buffered_bytes)    /* access */ \
+	X(project)           /* the only one that it serves; 0: all */ \
 	X(stale_blocks) X(lost_pages) \
 	X(losses)            /* how often unflushed data may have been dropped */ \
 	X(files_fenced)      /* files that the server or one of its NFS clients lost to another one */ \

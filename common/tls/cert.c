@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #define ORGANIZATION "distcloud cluster "
+#define OF " of "
 #define NO_END "99991231235959Z" /* RFC 5280, 4.1.2.5 */
 #define ISSUED_MAX 253402300799u /* the same moment */
 #define TEXT_BYTES 64
@@ -93,9 +94,10 @@ static bool get_part(const X509 *x, int nid, char out[TEXT_BYTES])
 	return X509_NAME_get_text_by_NID(X509_get_subject_name(x), nid, out, TEXT_BYTES) > 0;
 }
 
-static void common_name(enum server_kind kind, server_id_t id, char out[TEXT_BYTES])
+static void common_name(const struct tls_name *n, char out[TEXT_BYTES])
 {
-	snprintf(out, TEXT_BYTES, "%s %" PRIu32, tls_kind_name(kind), id);
+	snprintf(out, TEXT_BYTES, "%s %" PRIu32 "%s%.0u", tls_kind_name(n->kind), n->id, n->project ? OF : "",
+	         n->project);
 }
 
 bool name_from_x509(const X509 *x, struct tls_name *out)
@@ -113,8 +115,9 @@ bool name_from_x509(const X509 *x, struct tls_name *out)
 	out->id = (server_id_t)(serial >> 32);
 	out->generation = (uint32_t)serial;
 	tls_machine_set(out->machine, (struct span){(const uint8_t *)machine, (uint32_t)strlen(machine)});
+	out->project = strstr(common, OF) ? (project_t)strtoul(strstr(common, OF) + strlen(OF), NULL, 10) : 0;
 	for (out->kind = SERVER_CORE; out->kind <= SERVER_ADMIN; out->kind++) {
-		common_name(out->kind, out->id, expected);
+		common_name(out, expected);
 		if (strcmp(common, expected) == 0)
 			return out->id != 0 && out->generation != 0;
 	}
@@ -210,7 +213,7 @@ int tls_sign(const struct tls_cert *ca, const struct tls_key *ca_key, const stru
 	char common[TEXT_BYTES];
 	bool good;
 
-	common_name(name->kind, name->id, common);
+	common_name(name, common);
 	good = x && issuer &&
 	       fill(x, name->cluster, (uint64_t)name->id << 32 | name->generation, name->key, issued) &&
 	       add_part(x, NID_organizationalUnitName, name->machine[0] ? name->machine : "?") &&

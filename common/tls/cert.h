@@ -1,11 +1,12 @@
 /* Keys and certificates: Ed25519 and X.509 by OpenSSL. All are plain values, which may be copied.
  *
- *   subject   O=distcloud cluster 1, OU=the machine, CN=core 11
+ *   subject   O=distcloud cluster 1, OU=the machine, CN=core 11; of a project's member CN=access 19 of 3
  *   serial    id * 2^32 + generation
  *
  * A certificate does not expire, and its dates are only shown: no clock can stop a cluster. */
 #pragma once
 
+#include "common/base/project.h"
 #include "common/tls/trust.h"
 
 #define TLS_FINGERPRINT_BYTES 32
@@ -21,6 +22,7 @@ struct tls_name {
 	server_id_t id;         /* of an administrator: from ADMIN_ID_FIRST on */
 	enum server_kind kind;
 	uint32_t generation;    /* from 1 on */
+	project_t project;      /* the only one that it may see; 0: all */
 	char machine[TLS_MACHINE_BYTES]; /* for people */
 	uint8_t key[TLS_KEY_BYTES];      /* the public one */
 };

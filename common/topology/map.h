@@ -7,7 +7,7 @@
  * Rendezvous hashing: Thaler & Ravishankar 1998; weights: -ln(h) / w, Schindelhauer & Schomaker 2005. */
 #pragma once
 
-#include "common/base/types.h"
+#include "common/base/project.h"
 
 #define ADDR_TEXT_MAX 64 /* "address:port", IPv6 in brackets */
 #define SITE_PREFIXES_MAX 8
@@ -35,10 +35,19 @@ struct map_server {
 	char machine[MACHINE_NAME_MAX]; /* "": unknown, so it counts as a machine of its own */
 };
 
+#define SITES_ALL UINT64_MAX /* as a set of sites, which has a bit (id - 1) for each */
+
+struct map_rule { /* the sites that may store a project's files */
+	project_t project;
+	uint64_t sites;
+};
+
 struct map {
 	uint64_t version;  /* 0: no map yet */
 	unsigned sites;
 	unsigned servers;  /* core servers, ascending by id */
+	unsigned rules;    /* ascending by project; one without a rule may use all sites */
+	struct map_rule *rule;
 	struct map_site site[SITES_MAX];
 	struct map_server server[];
 };
@@ -53,16 +62,24 @@ MUST_CHECK int map_decode(const uint8_t *p, size_t len, struct map **out); /* ER
 
 const struct map_server *map_find_server(const struct map *m, server_id_t id); /* NULL if absent */
 
+uint64_t map_project_sites(const struct map *m, project_t project);
+void map_set_project_sites(struct map *m, project_t project, uint64_t sites);
+bool map_allows_site(const struct map *m, file_id_t file, uint16_t site); /* true for 0, an empty slot */
+bool map_allows(const struct map *m, file_id_t file, const uint16_t sites[REPLICAS]);
+
 /* Parses "10.1.0.0/16" or "fd00::/64". -EINVAL. */
 MUST_CHECK int prefix_parse(const char *text, struct prefix *out);
 void prefix_format(const struct prefix *p, char out[PREFIX_TEXT_MAX]);
+void prefix_encode(const struct prefix *p, uint8_t out[18]);
+bool prefix_decode(const uint8_t bytes[18], struct prefix *out); /* false: it is none */
 /* family 4: the first four bytes of addr, 6: all. */
 bool prefix_holds(const struct prefix *p, uint8_t family, const uint8_t addr[16]);
 /* Site whose longest prefix holds `addr` (text, with or without a port); 0 if none. */
 uint16_t map_site_of(const struct map_site *sites, unsigned n, const char *addr);
 
 /* Chooses the replica sites of a new file: home first when it has core servers, then weighted
- * rendezvous over the other sites. -ENOSPC when the map has no core server. */
+ * rendezvous over the other sites, among those that its project may use. -ENOSPC when these have no core
+ * server. */
 MUST_CHECK int map_choose_sites(const struct map *m, file_id_t file, uint16_t home, uint16_t out[REPLICAS]);
 
 /* The replica sites by this map of a file that has `now`: as safe as a new file's, with few changes. They
@@ -105,6 +122,7 @@ struct map_safety {
 };
 
 struct map_safety map_safety(const struct map *m);
+struct map_safety map_safety_in(const struct map *m, uint64_t sites); /* if only these sites are used */
 unsigned map_site_servers(const struct map *m, uint16_t site);
 bool map_same_machine(const struct map_server *a, const struct map_server *b);
 /* A server of each machine of the site, in the order of their names. Returns how many: three at most. */

@@ -1,16 +1,20 @@
 /* Encoded map: u64 version, u16 sites, u16 servers; per site u16 id, u8 name length, name, u8
  * prefixes, each u8 family, u8 bits, 16 bytes; per server u32 id, u16 site, u32 weight, u8 address
- * length, address. If any server has a machine, each has one at the end: u8 length, name. */
+ * length, address. If any server has a machine, or there are rules, each server's machine follows: u8 length,
+ * name. Then each rule: u16 project, u64 sites. */
 #include "common/topology/map.h"
 
 #include "common/base/bytes.h"
+#include "common/base/mem.h"
+
+#define RULE_BYTES 10
 
 static bool has_machines(const struct map *m)
 {
 	for (unsigned i = 0; i < m->servers; i++)
 		if (m->server[i].machine[0])
 			return true;
-	return false;
+	return m->rules > 0;
 }
 
 size_t map_encoded_bytes(const struct map *m)
@@ -21,7 +25,7 @@ size_t map_encoded_bytes(const struct map *m)
 		bytes += 4 + strlen(m->site[i].name) + m->site[i].prefixes * (size_t)18;
 	for (unsigned i = 0; i < m->servers; i++)
 		bytes += 11 + strlen(m->server[i].addr) + strlen(m->server[i].machine);
-	return bytes + (has_machines(m) ? m->servers : 0);
+	return bytes + (has_machines(m) ? m->servers : 0) + m->rules * (size_t)RULE_BYTES;
 }
 
 static uint8_t *put_text(uint8_t *p, const char *text)
@@ -64,6 +68,10 @@ void map_encode(const struct map *m, uint8_t *p)
 		return;
 	for (unsigned i = 0; i < m->servers; i++)
 		p = put_text(p, m->server[i].machine);
+	for (unsigned i = 0; i < m->rules; i++, p += RULE_BYTES) {
+		put_u16le(p, m->rule[i].project);
+		put_u64le(p + 2, m->rule[i].sites);
+	}
 }
 
 static void take_text(struct cursor *c, char *out, size_t size)
@@ -114,10 +122,23 @@ static void take_server(struct cursor *c, struct map *m, unsigned i)
 		c->bad = true;
 }
 
+static void take_rules(struct cursor *c, struct map *m)
+{
+	m->rules = (unsigned)MIN(c->left / RULE_BYTES, (size_t)PROJECT_NUMBER_MAX);
+	m->rule = m->rules ? mem_new_array(m->rules, sizeof(*m->rule)) : NULL;
+	for (unsigned i = 0; i < m->rules; i++) {
+		m->rule[i].project = cursor_u16(c);
+		m->rule[i].sites = cursor_u64(c);
+		if (m->rule[i].project <= (i > 0 ? m->rule[i - 1].project : 0))
+			c->bad = true;
+	}
+}
+
 static void take_machines(struct cursor *c, struct map *m)
 {
 	for (unsigned i = 0; i < m->servers && !c->bad; i++)
 		take_text(c, m->server[i].machine, sizeof(m->server[i].machine));
+	take_rules(c, m);
 	if (!has_machines(m))
 		c->bad = true;
 }

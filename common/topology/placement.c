@@ -56,7 +56,7 @@ uint16_t map_best_site(const struct map *m, file_id_t file, const uint16_t *but,
 	for (unsigned i = 0; i < m->sites; i++) {
 		uint16_t site = m->site[i].id;
 		uint32_t weight = site_weight(m, site);
-		bool taken = weight == 0;
+		bool taken = weight == 0 || !map_allows_site(m, file, site);
 
 		for (unsigned j = 0; j < n; j++)
 			taken = taken || but[j] == site;
@@ -131,7 +131,8 @@ void map_fit_sites(const struct map *m, file_id_t file, const uint16_t now[REPLI
 
 	memset(out, 0, sizeof(uint16_t[REPLICAS]));
 	for (unsigned k = 0; k < REPLICAS; k++)
-		if (now[k] && !slots_in_site(out, now[k]) && site_weight(m, now[k]) > 0)
+		if (now[k] && !slots_in_site(out, now[k]) && site_weight(m, now[k]) > 0 &&
+		    map_allows_site(m, file, now[k]))
 			out[n++] = now[k];
 	while (n < REPLICAS && (out[n] = map_best_site(m, file, out, n)) != 0)
 		n++;

@@ -85,3 +85,18 @@ uint16_t map_site_of(const struct map_site *sites, unsigned n, const char *addr)
 	}
 	return best;
 }
+
+void prefix_encode(const struct prefix *p, uint8_t out[18])
+{
+	out[0] = p->family;
+	out[1] = p->bits;
+	memcpy(out + 2, p->addr, sizeof(p->addr));
+}
+
+bool prefix_decode(const uint8_t bytes[18], struct prefix *out)
+{
+	out->family = bytes[0];
+	out->bits = bytes[1];
+	memcpy(out->addr, bytes + 2, sizeof(out->addr));
+	return (out->family == 4 && out->bits <= 32) || (out->family == 6 && out->bits <= 128);
+}

@@ -33,18 +33,31 @@ unsigned map_site_machines(const struct map *m, uint16_t site, const struct map_
 	return n;
 }
 
-struct map_safety map_safety(const struct map *m)
+static bool is_among(uint64_t sites, uint16_t site)
 {
-	struct map_safety n = {.copies = MIN(m->servers, (unsigned)REPLICAS)};
+	return sites == SITES_ALL || (site >= 1 && site <= SITES_MAX && sites >> (site - 1) & 1);
+}
+
+struct map_safety map_safety_in(const struct map *m, uint64_t sites)
+{
+	struct map_safety n = {0};
 	const struct map_server *machine[REPLICAS];
 
+	for (unsigned i = 0; i < m->servers && n.copies < REPLICAS; i++)
+		n.copies += is_among(sites, m->server[i].site);
 	for (unsigned i = 0; i < m->sites && n.sites < REPLICAS; i++) {
-		const unsigned machines = map_site_machines(m, m->site[i].id, machine);
+		const uint16_t site = m->site[i].id;
+		const unsigned machines = is_among(sites, site) ? map_site_machines(m, site, machine) : 0;
 
 		n.sites += machines > 0;
 		n.machines = MIN(n.machines + machines, (unsigned)REPLICAS);
 	}
 	return n;
+}
+
+struct map_safety map_safety(const struct map *m)
+{
+	return map_safety_in(m, SITES_ALL);
 }
 
 /* --- two layouts --- */

@@ -18,6 +18,7 @@
 #include "common/schedule/priority.h"
 #include "common/wire/level.h"
 #include "common/wire/msg_hints.h"
+#include "common/wire/msg_projects.h"
 #include "common/wire/msg_tls.h"
 #include "common/wire/status.h"
 #include "common/wire/values.h"
@@ -114,6 +115,7 @@
 	MSG_QUERIES(M) \
 	MSG_CHANGES(M, M) \
 	/* --- catalog: replies --- */ \
+	MSG_PROJECT_REPLIES(M) \
 	M(r_status, 130, MSG_R_STATUS) \
 	M(r_inode, 131, MSG_R_INODE) \
 	M(r_dirents, 132, MSG_R_BYTES) \
@@ -126,6 +128,7 @@
 
 /* Questions to the catalog (catalog_requests.h). The leader answers them. */
 #define MSG_QUERIES(M) \
+	MSG_PROJECT_QUERIES(M) \
 	M(q_lookup, 80, MSG_DIR_NAME) /* -> r_inode */ \
 	M(q_inode, 81, MSG_INO) /* -> r_inode */ \
 	M(q_readdir, 82, MSG_READDIR) /* -> r_dirents; "." and ".." come first, next 0 at the end */ \
@@ -136,7 +139,7 @@
 	M(q_map, 87, MSG_MAP_GET) /* -> r_bytes: map.h encoding */ \
 	M(q_files, 88, MSG_INOS) /* collector: Q_FILES_BYTES each -> r_bytes, what may go */ \
 	M(q_repair, 89, MSG_REPAIRS_GET) /* what lags above ino: -> r_bytes, u64 each; next 0: no more */ \
-	M(q_statfs, 90, MSG_OP) /* -> r_statfs */ \
+	M(q_statfs, 90, MSG_STATFS) /* -> r_statfs, of the project of that inode */ \
 	M(q_stale, 91, MSG_INO) /* -> r_bytes: stale runs (stale.h) */ \
 	M(q_inodes, 92, MSG_INOS) /* -> r_bytes: per inode that may be cached u16 length, r_inode body */ \
 	M(q_move, 93, MSG_MOVES_GET) /* what the asker should move next: -> r_bytes, Q_MOVE_BYTES each */
@@ -168,6 +171,7 @@
 	L(op_site, 122, MSG_OP_SITE) /* a site that the cluster was not formatted with */ \
 	L(op_forget, 123, MSG_OP_FORGET) /* an access server is not to come back */ \
 	MSG_TLS_CHANGES(L) \
+	MSG_PROJECT_CHANGES(M, L) \
 	L(op_identity, 124, MSG_OP_IDENTITY) /* whose a server's id is */ \
 	L(op_level, 125, MSG_OP_LEVEL, 26) /* raises the cluster's level */ \
 	M(op_use, 126, MSG_OP_USE, 26) /* -> r_status: a use that the lease was not asked for */ \
@@ -257,7 +261,7 @@
  * other of the access servers that ask for data here. */
 #define MSG_BAD_PAGE(X) X(u64, file) X(u64, block) X(u32, page)
 
-#define MSG_ADMIN(X) X(span, verb) X(span, json)
+#define MSG_ADMIN(X) X(span, verb) X(span, json) X(u16, project, 26) /* of the sender's certificate */
 #define MSG_ADMIN_REPLY(X) X(u16, status) X(span, json)
 #define MSG_REPORT(X) X(u8, what) X(span, bytes) /* what: enum report_what (common/stats/report.h) */
 
@@ -274,10 +278,10 @@
 /* OK, NO_SESSION, OTHER_CATALOG, OLDER_CATALOG: sent after a majority confirmed the term in a round begun after
  * the heartbeat arrived. shared_ms: how long shared leases are good after the heartbeat was sent; those
  * of an older term are void. NOT_LEADER: it is passed on should there be a leader soon. FENCED: the verdict is
- * for the other site, and nothing is renewed. policy: catalog_policy.number. */
+ * for the other site, and nothing is renewed. policy: catalog_policy.number. exports: see q_exports. */
 #define MSG_HEARTBEAT_REPLY(X) \
 	X(u16, status) X(u64, session) X(u64, nonce) X(u64, term) X(u32, session_ms) X(u32, shared_ms) \
-	X(u64, map) X(span, recalls) STATE_FIELDS(X) X(u32, policy, 26) X(span, hints, 26)
+	X(u64, map) X(span, recalls) STATE_FIELDS(X) X(u32, policy, 26) X(span, hints, 26) X(u32, exports, 26)
 
 /* what: enum recall_what. to: enum lease_mode. id tells recalls of one file apart. */
 #define MSG_RECALL(X) X(u64, ino) X(u8, what) X(u8, to) X(u64, id)
@@ -299,6 +303,7 @@
 #define MSG_LOCK_READY(X) X(u64, ino) X(u64, owner)
 
 #define MSG_OP(X) OP_FIELDS(X)
+#define MSG_STATFS(X) OP_FIELDS(X) X(u64, ino, 26)
 #define MSG_DIR_NAME(X) OP_FIELDS(X) X(u64, dir) X(span, name)
 #define MSG_INO(X) OP_FIELDS(X) X(u64, ino)
 #define MSG_INO_NAME(X) OP_FIELDS(X) X(u64, ino) X(span, name)
@@ -315,7 +320,8 @@
  * processes opened it, this one included; start is the same once the disk was registered, 1 before. */
 #define MSG_OP_SESSION(X) \
 	OP_FIELDS(X) X(u32, server) X(u8, kind) X(u64, boot) X(u64, disk) X(u64, opened) X(u64, start) \
-	X(u64, journal) X(u64, total) X(span, addr) X(span, site) STATE_FIELDS(X) X(span, machine, 26)
+	X(u64, journal) X(u64, total) X(span, addr) X(span, site) STATE_FIELDS(X) X(span, machine, 26) \
+	X(u16, project, 26) X(span, project_name, 26) /* access: the only one that it serves; 0: all */
 #define MSG_OP_SESSION_END(X) OP_FIELDS(X) X(u64, ended)
 /* lease: enum lease_mode wanted on the new file. value: a symlink's target. Without a name: a file that
  * goes when its creator closes it, unless op_link gave it one. umask: void under a default ACL. */
@@ -409,7 +415,7 @@
 	REPLY_FIELDS(X) X(u8, granted) X(u8, recover) X(u64, grant) X(u32, taken_by) X(ver, told) \
 	INODE_FIELDS(X) X(span, stale) X(u16, quorums, 26) /* the file's list; 0: the usual one */
 #define MSG_R_LOCK(X) REPLY_FIELDS(X) X(u64, start) X(u64, end) X(u32, pid) X(u8, type)
-#define MSG_R_STATFS(X) REPLY_FIELDS(X) X(u64, total) X(u64, free) X(u64, files)
+#define MSG_R_STATFS(X) REPLY_FIELDS(X) X(u64, total) X(u64, free) X(u64, files) X(u64, files_max, 26)
 /* [first, end): more ids for the session's new files, to be used in order, placed by `map`. meta = 1: with the
  * metadata lease on all the files. refused: those not entered, or not given back, REFUSED_FILE_BYTES each. */
 #define MSG_R_HOLD(X) REPLY_FIELDS(X) X(u64, first) X(u64, end) X(u64, map) X(u8, meta) X(span, refused)
@@ -418,7 +424,7 @@ enum msg_type {
 #define M(name, number, fields, ...) MSG_TYPE_##name = (number),
 	MSG_LIST(M)
 #undef M
-	MSG_TYPE_MAX = 160
+	MSG_TYPE_MAX = 180
 };
 
 #define FIELD_u8(name) uint8_t name;

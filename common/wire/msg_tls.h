@@ -28,15 +28,15 @@
 
 /* version: the one that the trust gets; mode: enum tls_mode; ca: its certificate. */
 #define MSG_OP_TRUST(X) OP_FIELDS(X) X(u64, version) X(u8, mode) X(span, ca)
-/* what: enum cert_word. issued: seconds since 1970, for people. */
+/* what: enum cert_word. issued: seconds since 1970, for people. project: of a first or issued one. */
 #define MSG_OP_CERT(X) \
 	OP_FIELDS(X) X(u32, server) X(u8, what) X(u8, kind) X(u32, generation) X(u64, issued) X(span, key) \
-	X(span, machine)
+	X(span, machine) X(u16, project)
 /* what: enum token_word. hash: of its secret. left: nanoseconds, as of `at` by the clock of that term's leader.
  * The other fields are those of the administrator's certificate that its user gets. */
 #define MSG_OP_TOKEN(X) \
 	OP_FIELDS(X) X(u8, what) X(span, hash) X(u64, term) X(u64, at) X(u64, left) X(u64, issued) \
-	X(span, key) X(span, machine)
+	X(span, key) X(span, machine) X(u16, project)
 
 enum token_word { TOKEN_MAKE = 1, TOKEN_AGE = 2, TOKEN_USE = 3 };
 enum enrol_flag {

@@ -7,5 +7,6 @@
 /* Commands draw their ids, and those of their certificates, from here on. No server has such an id. */
 #define ADMIN_ID_FIRST 0x80000000u
 
-/* NULL if the neighbour with that id and kind may send *m; otherwise why not. Kind 0: it has no certificate. */
-const char *msg_forbidden(const struct msg *m, server_id_t neighbour, enum server_kind kind);
+/* NULL if the neighbour with that id, kind and project may send *m; otherwise why not. Kind 0: it has no
+ * certificate. */
+const char *msg_forbidden(const struct msg *m, server_id_t neighbour, enum server_kind kind, project_t project);

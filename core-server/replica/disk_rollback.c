@@ -46,6 +46,11 @@ void doubt_load(struct replica *r)
 	r->complete_from_known = r->joined = true;
 }
 
+bool file_is_older(const struct replica *r, file_id_t file)
+{
+	return (PLANTED(REPLICA_BUG_PROJECTS_NEWER) ? file : file_order(file)) <= r->complete_from;
+}
+
 void doubt_start(struct replica *r, uint64_t complete_from)
 {
 	struct file_state *f;
@@ -61,14 +66,14 @@ void doubt_start(struct replica *r, uint64_t complete_from)
 	r->doubt.book_due = false;
 	r->doubt.after = 0;
 	for (f = r->files; f != NULL; f = f->hh.next)
-		if (f->file <= complete_from)
+		if (file_is_older(r, f->file))
 			f->rec.complete = false;
 	TRACE("doubt complete_from", complete_from, 0, 0, 0);
 }
 
 bool file_doubted(const struct replica *r, file_id_t file)
 {
-	return r->doubt.on && file > r->doubt.after && file <= r->complete_from;
+	return r->doubt.on && file > r->doubt.after && file_is_older(r, file);
 }
 
 static void doubt_file(struct replica *r, file_id_t file)
@@ -94,7 +99,7 @@ nsec_t doubt_tick(struct replica *r, nsec_t now)
 		if (r->n_changes >= CHANGES_MAX / 2)
 			return now + NSEC_MSEC;
 		file = store_next_file(r->store, r->doubt.after);
-		if (file == 0 || file > r->complete_from) {
+		if (file == 0 || file > project_last_id(PROJECT_NUMBER_MAX)) {
 			r->doubt.on = false;
 			r->doubt.book_due = true;
 			r->doubt.last = r->accepted;
@@ -102,7 +107,10 @@ nsec_t doubt_tick(struct replica *r, nsec_t now)
 			write_book_if_due(r);
 			return NSEC_NEVER;
 		}
-		doubt_file(r, file);
+		if (file_is_older(r, file))
+			doubt_file(r, file);
+		else
+			file = MAX(file, project_last_id(file_project(file))); /* the rest is newer, too */
 		r->doubt.after = file;
 	}
 	return now;

@@ -90,7 +90,7 @@ bool file_complete(const struct replica *r, const struct file_state *f)
 {
 	if (PLANTED(REPLICA_BUG_BLANK_COUNTS))
 		return true;
-	return f->exists ? f->rec.complete : !f->moved_here && f->file > r->complete_from;
+	return f->exists ? f->rec.complete : !f->moved_here && !file_is_older(r, f->file);
 }
 
 enum status file_take_placement(struct replica *r, struct file_state *f, uint64_t map)

@@ -311,6 +311,7 @@ void scrub_drop_asker(struct replica *r, server_id_t peer);
 void scrub_note_deleted(struct replica *r, file_id_t file);
 void scrub_note_dropped(struct replica *r, file_id_t file, uint64_t block);
 nsec_t doubt_tick(struct replica *r, nsec_t now);
+bool file_is_older(const struct replica *r, file_id_t file); /* than this disk */
 void doubt_start(struct replica *r, uint64_t complete_from);
 void doubt_change_done(const struct change *c);
 void doubt_load(struct replica *r);

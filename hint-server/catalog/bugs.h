@@ -22,4 +22,9 @@ enum catalog_bug {
 	CATALOG_BUG_READERS_FENCED,   /* A9: a client that only reads is judged like a writer */
 	CATALOG_BUG_IDS_GONE,         /* A15: a file on its way to the catalog counts as deleted */
 	CATALOG_BUG_VERDICT_IGNORED,  /* R9: a quorum of the site that lost is listed */
+	CATALOG_BUG_PROJECTS_NEWER,   /* J2: a project's files count as newer than any disk */
+	CATALOG_BUG_LENDS_TWICE,      /* J3: a loan ignores those of other sessions */
+	CATALOG_BUG_LOAN_FORGOTTEN,   /* J3: the loan of a dead holder is free before its files are recovered */
+	CATALOG_BUG_OLD_IDS_UNSEEN,   /* J5: narrowing counts as done while ids of the old list are out */
+	CATALOG_BUG_DRAINS_LAST_SITE, /* J5: the last allowed core server of a project may be drained */
 };

@@ -150,6 +150,8 @@ void catalog_abort(struct catalog *c);
  *   op_quorums    OK also when some of the files are refused: r_hold names them. LOST: not the holder in that
  *                 epoch. BUSY: it may not go on alone.
  *   op_policy, op_side  EXISTS: it is so. INVALID: no such site, or no site may go on alone.
+ *   op_project    EXISTS: the name does. NOT_FOUND, NOT_EMPTY. NO_SPACE: the sites have no core server. BUSY:
+ *                 another project has one of the networks. RANGE: there are too many.
  *   op_identity   EXISTS: what it says of the identity, or another last word on it, is known.
  *   op_level      EXISTS: the cluster has that level, or a higher one.
  *   op_forget     EXISTS: it is so. BUSY: it has a session. NOT_FOUND: no server is called that.
@@ -285,6 +287,7 @@ struct catalog_session {
 	uint8_t kind;          /* enum server_kind */
 	uint64_t boot;
 	uint64_t index;        /* log entry that opened it */
+	project_t project;     /* the only one that it sees; 0: all */
 };
 
 bool catalog_session(struct catalog *c, session_id_t id, struct catalog_session *out);

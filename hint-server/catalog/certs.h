@@ -1,6 +1,7 @@
 /* What the catalog knows of TLS: the trust, and the newest certificate of each id. It has no secret. */
 #pragma once
 
+#include "common/base/project.h"
 #include "common/tls/trust.h"
 
 struct catalog;
@@ -8,6 +9,7 @@ struct catalog;
 struct catalog_cert {
 	server_id_t id;
 	enum server_kind kind;
+	project_t project;     /* of a member; 0: it sees all */
 	uint32_t generation;   /* the newest; it is in use once `floor` has reached it */
 	uint32_t floor;        /* lower generations are revoked */
 	bool renew;            /* the server is to enrol with a new key */

@@ -176,6 +176,8 @@ static void check_entry(struct checker *k, uint64_t dir, struct span name)
 	EXPECT(k, e.type == s->i.mode >> 12, "entry to %" PRIu64 ": wrong type", e.ino);
 	EXPECT(k, e.cookie >= COOKIE_FIRST && e.cookie <= d->i.cookie,
 	       "directory %" PRIu64 ": cookie out of range", dir);
+	EXPECT(k, file_project(dir) == file_project(e.ino) || (dir == FILE_ROOT && file_is_project(e.ino)),
+	       "entry to %" PRIu64 ": in another project", e.ino);
 	check_cookie(k, dir, name, &e);
 	d->entries++;
 	s->links++;
@@ -467,7 +469,7 @@ static void check_ids(struct checker *k)
 		EXPECT(k, has(k, key1('s', s)) && n > 0, "ids of session %" PRIu64 ", which is gone", s);
 		for (unsigned i = 0; i < n; i++) {
 			EXPECT(k, ids[i].first > after && ids[i].end > ids[i].first &&
-			              ids[i].end <= meta_last_file(&k->c->meta) + 1,
+			              file_order(ids[i].end) <= meta_last_file(&k->c->meta) + 1,
 			       "ids of session %" PRIu64 ": bad range", s);
 			after = ids[i].end - 1;
 			for (uint64_t ino = ids[i].first; ino < ids[i].end; ino++)
@@ -520,6 +522,43 @@ static void check_maps(struct checker *k)
 	EXPECT(k, k->c->map->version == k->c->meta.map, "cached map");
 }
 
+/* `s` is the first inode of a project. Returns the one behind its last. */
+static const struct seen *check_usage(struct checker *k, const struct seen *s, uint64_t *records)
+{
+	const project_t number = file_project(s->i.ino);
+	struct project_usage sum = {0}, stored;
+
+	for (; s < k->seen + k->n && file_project(s->i.ino) == number; s++) {
+		const struct map *map = inode_is(&s->i, S_IFREG) ? map_cached(k->c, s->i.map) : NULL;
+
+		usage_add(&sum, &s->i, 1);
+		EXPECT(k, !map || map_allows(map, s->i.ino, INODE_SITES(&s->i)),
+		       "file %" PRIu64 " is in a site that its map does not allow", s->i.ino);
+	}
+	catalog_usage(k->c, number, &stored);
+	EXPECT(k, memcmp(&sum, &stored, sizeof(sum)) == 0, "project %u: usage", number);
+	*records += sum.files > 0;
+	return s;
+}
+
+static void check_projects(struct checker *k)
+{
+	struct catalog_project p = {0}, named;
+	uint64_t n = 0, removing = 0, usages = 0;
+
+	for (const struct seen *s = k->seen; s < k->seen + k->n;)
+		s = file_project(s->i.ino) ? check_usage(k, s, &usages) : s + 1;
+	for (; catalog_project_next(k->c, p.number, &p); n++) {
+		const struct span name = {(const uint8_t *)p.name, (uint32_t)strlen(p.name)};
+
+		EXPECT(k, catalog_project_called(k->c, name, &named) && named.number == p.number &&
+		              p.number <= k->c->projects.last, "project %u: its directory", p.number);
+		removing += p.removing;
+	}
+	EXPECT(k, n == k->c->projects.count && removing == k->c->projects.removing && usages == count(k, 'X'),
+	       "counts of projects");
+}
+
 int catalog_check(struct catalog *c, char *why, size_t size)
 {
 	struct checker k = {.c = c, .why = why, .size = size};
@@ -536,6 +575,7 @@ int catalog_check(struct catalog *c, char *why, size_t size)
 	check_sessions(&k);
 	check_ids(&k);
 	check_maps(&k);
+	check_projects(&k);
 	mem_free(k.seen);
 	if (c->rc < 0)
 		fail(&k, "reading failed: %s", err_text(c->rc));

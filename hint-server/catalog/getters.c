@@ -16,7 +16,7 @@ bool catalog_session(struct catalog *c, session_id_t id, struct catalog_session 
 
 	if (!session_load(c, id, &s))
 		return false;
-	*out = (struct catalog_session){s.id, s.server, s.kind, s.boot, s.index};
+	*out = (struct catalog_session){s.id, s.server, s.kind, s.boot, s.index, s.project};
 	return true;
 }
 

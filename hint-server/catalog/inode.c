@@ -88,6 +88,8 @@ void inode_store(struct catalog *c, struct inode *i)
 	uint8_t bytes[RECORD_BYTES_MAX], *end;
 	struct key k = key1('i', i->ino);
 
+	if (file_project(i->ino))
+		usage_follow(c, i->ino, i);
 	set_repair(c, i, wants_repair(i));
 	i->state = inode_state(i);
 	end = put_inode(i, bytes);
@@ -189,6 +191,8 @@ void inode_remove(struct catalog *c, struct inode *i)
 	struct key k = key1('i', i->ino);
 
 	CHECK(i->nlink == 0);
+	if (file_project(i->ino))
+		usage_follow(c, i->ino, NULL);
 	inode_set_holder(c, i, 0);
 	db_del(c, &k);
 	k = key1('o', i->ino);

@@ -27,6 +27,8 @@
  *   P 0                 the policy and the verdict (op_policy.c)
  *   N server            the machine of a core server
  *   V 0, V server       the hint servers, one that was removed (hints.c)
+ *   W 0, W number       how many projects there are, a project (op_project.c)
+ *   X number, Y number session  what a project uses, a loan of its quota (op_usage.c)
  *
  * Errors of the kv stick in catalog.rc, and reads then find nothing: handlers stay straight-line
  * code, and catalog_apply() fails as a whole. Handlers check first and change afterwards, so a
@@ -37,6 +39,7 @@
 #include "hint-server/catalog/bugs.h"
 #include "hint-server/catalog/catalog.h"
 #include "hint-server/catalog/operations.h"
+#include "hint-server/catalog/projects.h"
 
 #define FORMAT_VERSION 10 /* at WIRE_LEVEL_OLDEST; one more with each level, so that older programs refuse it */
 #define SERVER_PAST_BOOTS 8
@@ -99,6 +102,7 @@ struct inode {
 };
 struct session_record {
 	SESSION_RECORD(X)
+	project_t project; /* follows in the record, unless it is 0 */
 };
 struct server_record {
 	SERVER_RECORD(X)
@@ -144,6 +148,7 @@ struct catalog {
 		uint64_t by, to;        /* maps compared last (rebalance.c) */
 		uint64_t left, differs; /* bit per site: a server has left it; its servers or shares differ */
 		uint64_t renamed;       /* ... a server of it is on another machine */
+		uint64_t had_sites, has_sites; /* that the file's project may use */
 		struct map_safety had, has;
 	} compared;
 	uint64_t index;        /* of the entry being applied */
@@ -155,11 +160,12 @@ struct catalog {
 		uint64_t ino;         /* done up to this */
 	} swept;
 	struct catalog_policy policy;
+	struct catalog_projects projects;
 	bool refilling;        /* files of new disks still have to be marked stale */
 	bool accepts;          /* some file's loss was accepted; otherwise op_accept_loss.c need not look */
 	struct given {         /* op_delegation.c: ids not used yet, of all sessions, as in the records */
 		session_id_t session;
-		uint64_t first, end;
+		uint64_t first, end, map;
 	} *given;
 	size_t givens;
 	bool given_known;
@@ -199,7 +205,7 @@ uint32_t dirents_bytes(const struct msg_q_readdir *q); /* the most that its answ
 
 void meta_changed(struct catalog *c);
 file_id_t meta_last_file(const struct meta *m);
-file_id_t meta_new_file(struct catalog *c);
+file_id_t meta_new_file(struct catalog *c, project_t project);
 session_id_t meta_new_session(struct catalog *c);
 /* True if `ino` once existed in this catalog, and does not any more (A15). */
 bool meta_file_gone(struct catalog *c, uint64_t ino);
@@ -321,6 +327,19 @@ struct ids {
 unsigned ids_load(struct catalog *c, session_id_t s, struct ids out[IDS_RANGES_MAX]);
 void ids_drop(struct catalog *c, session_id_t s); /* the session has ended: it will create no more files */
 void ids_age(struct catalog *c);                  /* a core server has a new disk */
+void ids_used(struct catalog *c, uint64_t last);  /* the session's ids up to that are used, or never will be */
+uint64_t ids_of_project(struct catalog *c, project_t number); /* how many all sessions have left */
+
+/* --- op_project.c, op_usage.c --- */
+
+int projects_read(struct catalog *c);
+bool project_admits(struct catalog *c, const struct msg_op_session *op);
+void usage_add(struct project_usage *u, const struct inode *i, int sign);
+/* Before an inode of a project is stored, or with next NULL removed. */
+void usage_follow(struct catalog *c, uint64_t ino, const struct inode *next);
+bool quota_takes_file(struct catalog *c, project_t number);
+uint64_t quota_ids(struct catalog *c, project_t number, uint64_t want); /* how many may be given */
+void loans_drop(struct catalog *c, project_t number);
 
 /* --- op_accept_loss.c --- */
 

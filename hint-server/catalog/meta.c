@@ -55,11 +55,11 @@ file_id_t meta_last_file(const struct meta *m)
 	return m->incarnation << ID_COUNTER_BITS | (m->next_file - 1);
 }
 
-file_id_t meta_new_file(struct catalog *c)
+file_id_t meta_new_file(struct catalog *c, project_t project)
 {
 	c->meta.next_file++;
 	meta_changed(c);
-	return meta_last_file(&c->meta);
+	return project_file(project, meta_last_file(&c->meta));
 }
 
 session_id_t meta_new_session(struct catalog *c)
@@ -70,7 +70,7 @@ session_id_t meta_new_session(struct catalog *c)
 
 bool meta_file_gone(struct catalog *c, uint64_t ino)
 {
-	uint64_t incarnation = ino >> ID_COUNTER_BITS, counter = ino & ID_COUNTER_MASK;
+	uint64_t incarnation = file_order(ino) >> ID_COUNTER_BITS, counter = file_order(ino) & ID_COUNTER_MASK;
 	uint64_t next = incarnation == c->meta.incarnation ? c->meta.next_file : 0;
 	struct key k = key1('I', incarnation);
 	struct kv_span v;
@@ -194,6 +194,8 @@ int catalog_reload(struct catalog *c)
 		rc = refill_read(c);
 	if (rc == 0)
 		rc = policy_read(c);
+	if (rc == 0)
+		rc = projects_read(c);
 	return rc < 0 ? rc : accept_read(c);
 }
 

@@ -1,7 +1,8 @@
 /* The trust and the certificates. The CA signs only what is recorded here.
  *
  *   Z      u64 version, u8 mode, the CA's certificate
- *   z id   u8 kind, u8 renew, u32 generation, u32 floor, u64 issued, the public key, the machine's name
+ *   z id   u8 kind, u8 renew, u32 generation, u32 floor, u64 issued, u16 project, the public key, the
+ *          machine's name
  *
  *   none --ENROL--> pending --CONFIRM--> in use --REVOKE--> revoked --ISSUE--> in use
  *                      ^-------ENROL-------+
@@ -11,7 +12,7 @@
 #include "hint-server/catalog/internal.h"
 
 #define TLS_HEAD_BYTES 9
-#define CERT_HEAD_BYTES (18 + TLS_KEY_BYTES)
+#define CERT_HEAD_BYTES (20 + TLS_KEY_BYTES)
 #define GENERATION_MAX 0x7fffffffu
 
 static const struct key tls_key = {.bytes = {'Z'}, .len = 1};
@@ -66,6 +67,7 @@ bool catalog_cert(struct catalog *c, server_id_t id, struct catalog_cert *out)
 	out->generation = cursor_u32(&cur);
 	out->floor = cursor_u32(&cur);
 	out->issued = cursor_u64(&cur);
+	out->project = cursor_u16(&cur);
 	memcpy(out->key, cursor_take(&cur, TLS_KEY_BYTES), TLS_KEY_BYTES);
 	tls_machine_set(out->machine, (struct span){cur.p, (uint32_t)cur.left});
 	return true;
@@ -82,7 +84,8 @@ static void cert_store(struct catalog *c, const struct catalog_cert *cert)
 	put_u32le(bytes + 2, cert->generation);
 	put_u32le(bytes + 6, cert->floor);
 	put_u64le(bytes + 10, cert->issued);
-	memcpy(bytes + 18, cert->key, TLS_KEY_BYTES);
+	put_u16le(bytes + 18, cert->project);
+	memcpy(bytes + 20, cert->key, TLS_KEY_BYTES);
 	memcpy(bytes + CERT_HEAD_BYTES, cert->machine, len);
 	db_put(c, &k, bytes, CERT_HEAD_BYTES + len);
 }
@@ -159,6 +162,8 @@ static enum status next_generation(struct catalog_cert *cert, const struct msg_o
 		return STATUS_NOT_PERMITTED;
 	if (op->generation <= cert->generation)
 		return STATUS_MOVED;
+	if (op->what == CERT_ISSUE || cert->generation == 0) /* nobody leaves a project by renewing */
+		cert->project = op->project;
 	cert->kind = (enum server_kind)op->kind;
 	cert->generation = op->generation;
 	cert->issued = op->issued;

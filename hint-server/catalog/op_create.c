@@ -128,7 +128,9 @@ static enum status create_nameless(struct catalog *c, const struct msg_op_create
 		return status;
 	if (!inode_is(&i, S_IFREG) || !valid_type(op))
 		return STATUS_INVALID;
-	i.ino = meta_new_file(c);
+	if (!quota_takes_file(c, file_project(op->dir)))
+		return STATUS_NO_SPACE;
+	i.ino = meta_new_file(c, file_project(op->dir));
 	inherit(&i, &dir);
 	if (!make_file(c, op, &i))
 		return STATUS_NO_SPACE;
@@ -158,7 +160,9 @@ enum status op_create(struct catalog *c, const struct msg *m, struct catalog_rep
 			reply_inode(&reply->m.r_inode, &i);
 		return STATUS_EXISTS;
 	}
-	i.ino = meta_new_file(c);
+	if (!quota_takes_file(c, file_project(op->dir)))
+		return STATUS_NO_SPACE;
+	i.ino = meta_new_file(c, file_project(op->dir));
 	inherit(&i, &dir);
 	if (inode_is(&i, S_IFREG) && !make_file(c, op, &i))
 		return STATUS_NO_SPACE;
@@ -190,7 +194,7 @@ enum status op_link(struct catalog *c, const struct msg *m, struct catalog_reply
 		return status;
 	if (!inode_load(c, op->ino, &i))
 		return STATUS_STALE;
-	if (inode_is(&i, S_IFDIR))
+	if (inode_is(&i, S_IFDIR) || file_project(op->ino) != file_project(op->dir))
 		return STATUS_NOT_PERMITTED;
 	if (i.nlink == 0 && !inode_nameless(c, &i))
 		return STATUS_NOT_FOUND;

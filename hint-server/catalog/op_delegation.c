@@ -7,7 +7,9 @@
  * An id that was given and not used yet is no deleted file (trap A15): its blocks may be on core
  * servers already. So the record of what is left of them says that, and goes with the session. Ids
  * are used in ascending order: those below the last one used never will be. Their map is kept as
- * if a file were placed by it. */
+ * if a file were placed by it.
+ *
+ * A session's ids are those of its own project, so it holds only directories of that. */
 #include "hint-server/catalog/internal.h"
 
 #include "common/base/mem.h"
@@ -16,7 +18,6 @@
 #include <sys/stat.h>
 
 #define IDS_GIVEN 1024
-#define IDS_LOW 512
 #define IDS_BYTES 25 /* u64 first, u64 end, u64 map, u8 old */
 
 /* --- what is left of the ids --- */
@@ -99,7 +100,7 @@ static void read_given(struct catalog *c)
 
 		c->given = mem_resize(c->given, c->givens + n + 1, sizeof(*c->given));
 		for (unsigned i = 0; i < n; i++)
-			c->given[c->givens++] = (struct given){s, ids[i].first, ids[i].end};
+			c->given[c->givens++] = (struct given){s, ids[i].first, ids[i].end, ids[i].map};
 	}
 	c->given_known = true;
 }
@@ -116,8 +117,33 @@ session_id_t catalog_id_owner(struct catalog *c, uint64_t ino)
 	return 0;
 }
 
-/* All ids up to `last` are used, or never will be. */
-static void ids_used(struct catalog *c, uint64_t last)
+uint64_t ids_of_project(struct catalog *c, project_t number)
+{
+	uint64_t n = 0;
+
+	if (!c->given_known)
+		read_given(c);
+	for (const struct given *g = c->given; g < c->given + c->givens; g++)
+		n += file_project(g->first) == number ? g->end - g->first : 0;
+	return n;
+}
+
+bool catalog_places_by_old_sites(struct catalog *c, project_t number)
+{
+	const uint64_t allowed = map_project_sites(c->map, number);
+
+	if (!c->given_known)
+		read_given(c);
+	for (const struct given *g = c->given; g < c->given + c->givens; g++) {
+		const struct map *map = file_project(g->first) == number ? map_cached(c, g->map) : NULL;
+
+		if (map && map_project_sites(map, number) & ~allowed && !PLANTED(CATALOG_BUG_OLD_IDS_UNSEEN))
+			return true;
+	}
+	return false;
+}
+
+void ids_used(struct catalog *c, uint64_t last)
 {
 	struct ids ids[IDS_RANGES_MAX];
 	unsigned n = ids_load(c, c->session.id, ids), gone = 0;
@@ -138,7 +164,7 @@ static void ids_used(struct catalog *c, uint64_t last)
 static void ids_give(struct catalog *c, uint64_t used, struct msg_r_hold *r)
 {
 	struct ids ids[IDS_RANGES_MAX];
-	uint64_t left = 0;
+	uint64_t left = 0, more;
 	unsigned n;
 
 	if (used)
@@ -146,11 +172,12 @@ static void ids_give(struct catalog *c, uint64_t used, struct msg_r_hold *r)
 	n = ids_load(c, c->session.id, ids);
 	for (unsigned i = 0; i < n; i++)
 		left += ids[i].map == c->meta.map ? ids[i].end - ids[i].first : 0;
-	if (n == IDS_RANGES_MAX || left >= IDS_LOW || c->map->servers == 0)
+	more = quota_ids(c, c->session.project, IDS_GIVEN);
+	if (n == IDS_RANGES_MAX || left >= more / 2 || c->map->servers == 0)
 		return;
-	r->first = meta_last_file(&c->meta) + 1;
-	c->meta.next_file += IDS_GIVEN;
-	r->end = r->first + IDS_GIVEN;
+	r->first = project_file(c->session.project, meta_last_file(&c->meta) + 1);
+	c->meta.next_file += more;
+	r->end = r->first + more;
 	r->map = c->meta.map;
 	ids[n++] = (struct ids){r->first, r->end, r->map, false};
 	ids_store(c, c->session.id, ids, n);
@@ -174,6 +201,8 @@ enum status op_hold(struct catalog *c, const struct msg *m, struct catalog_reply
 		return STATUS_NOT_DIR;
 	if (dir.nlink == 0)
 		return STATUS_NOT_FOUND;
+	if (file_project(dir.ino) != c->session.project)
+		return STATUS_NOT_PERMITTED;
 	if (dir.holder != 0 && dir.holder != m->op_hold.session)
 		return STATUS_BUSY;
 	if (dir.holder == 0) {
@@ -206,7 +235,7 @@ static void mark_refill(struct catalog *c, struct inode *i, const struct map *ma
 	for (unsigned n = 0; n < map->servers; n++)
 		for (unsigned k = 0; k < REPLICAS; k++)
 			if (map->server[n].site == site[k] && server_load(c, map->server[n].id, &s) &&
-			    s.complete_from >= i->ino)
+			    s.complete_from >= file_order(i->ino))
 				i->flags |= (uint8_t)(INO_REFILL_0 << k);
 }
 
@@ -279,6 +308,8 @@ static enum status take_out(struct catalog *c, const struct new_file *f, struct 
 		return STATUS_LOST;
 	if (!entry_find(c, f->dir, f->name, &e) || e.ino != f->ino || !inode_load(c, e.ino, &i))
 		return STATUS_NOT_FOUND;
+	if (file_is_project(i.ino))
+		return STATUS_NOT_PERMITTED;
 	if (inode_is(&i, S_IFDIR) && i.size > 0)
 		return STATUS_NOT_EMPTY;
 	entry_remove(c, dir, f->name, &e);
@@ -301,7 +332,7 @@ static enum status add_link(struct catalog *c, const struct new_file *f, struct 
 		return STATUS_LOST;
 	if (!inode_load(c, f->ino, &i) || i.nlink == 0)
 		return STATUS_NOT_FOUND;
-	if (inode_is(&i, S_IFDIR))
+	if (inode_is(&i, S_IFDIR) || file_project(f->ino) != file_project(f->dir))
 		return STATUS_NOT_PERMITTED;
 	if (i.nlink >= CATALOG_LINKS_MAX)
 		return STATUS_TOO_MANY_LINKS;

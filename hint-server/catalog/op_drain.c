@@ -154,7 +154,8 @@ enum status catalog_can_drain(struct catalog *c, server_id_t server, enum drain_
 		return STATUS_NOT_FOUND;
 	if (drain == !!(s.flags & CATALOG_SERVER_DRAINED))
 		return STATUS_EXISTS;
-	if (drain && map_find_server(c->map, server) && !can_leave(c, server, 0, word))
+	if (drain && map_find_server(c->map, server) &&
+	    (!can_leave(c, server, 0, word) || catalog_project_needs(c, server, 0)))
 		return STATUS_NO_SPACE;
 	return STATUS_OK;
 }
@@ -175,7 +176,9 @@ enum status catalog_can_drain_site(struct catalog *c, uint16_t site, enum drain_
 		return STATUS_NOT_FOUND;
 	if (others == 0)
 		return STATUS_EXISTS;
-	return drain && !can_leave(c, 0, site, word) ? STATUS_NO_SPACE : STATUS_OK;
+	if (drain && (!can_leave(c, 0, site, word) || catalog_project_needs(c, 0, site)))
+		return STATUS_NO_SPACE;
+	return STATUS_OK;
 }
 
 enum status op_drain(struct catalog *c, const struct msg *m, struct catalog_reply *reply)

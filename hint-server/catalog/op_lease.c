@@ -96,7 +96,10 @@ static void take_attributes(struct inode *i, const struct msg_op_release *op)
 	i->told_epoch = op->told.epoch;
 	i->told_n = op->told.n;
 	i->size = op->size;
-	i->pages = op->pages;
+	if (!file_project(i->ino))
+		i->pages = op->pages;
+	else if (op->to != LEASE_EXCLUSIVE) /* until then op_usage tells, which such a report may overtake */
+		i->pages = MIN(op->pages, FILE_BYTES_MAX / PAGE_BYTES);
 	i->atime = op->atime;
 	i->mtime = op->mtime;
 	/* chmod, link and the like may have changed it in the catalog meanwhile */
@@ -150,6 +153,8 @@ enum status op_release(struct catalog *c, const struct msg *m, struct catalog_re
 	inode_set_stale(c, &i, &stale);
 	stale_fini(&stale);
 	take_attributes(&i, op);
+	if (file_project(i.ino) && i.flags & INO_RECOVER) /* the dead holder's loan is free from now on */
+		i.pages = MAX(i.pages, MIN(op->pages, FILE_BYTES_MAX / PAGE_BYTES));
 	if (op->clean) {
 		i.flags &= (uint16_t)~(INO_UNCLEAN | INO_RECOVER);
 		accept_done(c, &i);

@@ -51,6 +51,8 @@ static bool can_place(struct catalog *c, const struct inode *i, const struct map
 		return false;
 	if (k >= 0)
 		sites[k] = site;
+	if (!map_allows(to, i->ino, sites) || (k >= 0 && !map_allows_site(c->map, i->ino, site)))
+		return false;
 	return map_place(to, sites, i->ino, 0, server) == 0;
 }
 

@@ -49,6 +49,8 @@ enum status op_unlink(struct catalog *c, const struct msg *m, struct catalog_rep
 		return STATUS_NOT_DIR;
 	if (!op->rmdir && inode_is(&i, S_IFDIR))
 		return STATUS_IS_DIR;
+	if (file_is_project(i.ino))
+		return STATUS_NOT_PERMITTED;
 	if (op->rmdir && i.size > 0)
 		return STATUS_NOT_EMPTY;
 	entry_remove(c, &dir, op->name, &e);
@@ -182,6 +184,9 @@ enum status op_rename(struct catalog *c, const struct msg *m, struct catalog_rep
 	status = open_sides(c, op, &from, &to, &new_dir);
 	if (status != STATUS_OK)
 		return status;
+	if (file_project(op->dir) != file_project(op->new_dir) || file_is_project(from.inode.ino) ||
+	    (to.there && file_is_project(to.inode.ino)))
+		return STATUS_NOT_PERMITTED;
 	/* Two names of one inode: nothing happens (POSIX). */
 	if (op->flags != RENAME_NOREPLACE && to.there && to.inode.ino == from.inode.ino)
 		return STATUS_OK;

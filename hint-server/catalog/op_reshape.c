@@ -42,6 +42,8 @@ static bool reshape(struct catalog *c, struct inode *i, const struct map *map)
 	    catalog_refilling(c) || i->flags & INO_REFILL)
 		return false;
 	map_fit_sites(map, i->ino, INODE_SITES(i), site);
+	if (!site[0] || !map_allows(c->map, i->ino, site)) /* its project's sites have changed meanwhile */
+		return false;
 	set_sites(&next, site, last);
 	in_sync = quorums_in_sync(c, &next, map);
 	if (in_sync & slot_set(0))

@@ -34,6 +34,8 @@ void session_end(struct catalog *c, const struct session_record *s)
 	meta_changed(c);
 	if (server_load(c, s->server, &server)) {
 		server.session = 0;
+		if (!catalog_project_lives(c, s->project)) /* it cannot come back */
+			server.flags |= CATALOG_SERVER_FORGOTTEN;
 		note_ended(c, &server, s->id);
 		server_store(c, &server);
 	}
@@ -243,7 +245,7 @@ static enum status recognise(struct catalog *c, const struct msg_op_session *op,
 	return STATUS_OK;
 }
 
-static session_id_t begin_session(struct catalog *c, const struct server_record *s)
+static session_id_t begin_session(struct catalog *c, const struct server_record *s, project_t project)
 {
 	struct session_record fresh = {
 		.id = meta_new_session(c),
@@ -251,6 +253,7 @@ static session_id_t begin_session(struct catalog *c, const struct server_record 
 		.kind = s->kind,
 		.boot = s->boot,
 		.index = c->index,
+		.project = project,
 	};
 
 	session_store(c, &fresh);
@@ -281,12 +284,14 @@ enum status op_session(struct catalog *c, const struct msg *m, struct catalog_re
 		return STATUS_INVALID;
 	if (op->kind == SERVER_CORE && find_site(c->map, op->site, addr) == 0)
 		return STATUS_NOT_FOUND;
+	if (!project_admits(c, op))
+		return STATUS_NOT_PERMITTED;
 	if (op->disk != 0 && catalog_identity(c, op->server, op->disk) == CATALOG_IDENTITY_REFUSED)
 		return STATUS_DISK;
 	server_load(c, op->server, &s);
 	live = session_load(c, s.session, &old);
 	/* The same boot means a request that was sent twice. Another one means that the old process is gone. */
-	repeated = live && old.boot == op->boot;
+	repeated = live && old.boot == op->boot && old.project == op->project;
 	status = recognise(c, op, &s, addr);
 	if (status == STATUS_OK && op->kind == SERVER_CORE) {
 		r->named = machine_store(c, s.id, op->machine);
@@ -301,7 +306,7 @@ enum status op_session(struct catalog *c, const struct msg *m, struct catalog_re
 		note_ended(c, &s, old.id);
 	}
 	if (!repeated)
-		s.session = begin_session(c, &s);
+		s.session = begin_session(c, &s, op->project);
 	server_store(c, &s);
 	r->given = s.session;
 	r->session_ms = c->meta.session_ms;

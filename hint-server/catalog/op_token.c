@@ -1,7 +1,7 @@
 /* Tokens for distcloud join.
  *
  *   J 0      u32 the last number that a machine got
- *   J hash   under its first 8 bytes: the hash, u64 left, u64 term, u64 at, u32 admin, u32 number
+ *   J hash   under its first 8 bytes: the hash, u64 left, u64 term, u64 at, u32 admin, u32 number, u16 project
  *
  *   none --MAKE--> open --USE--> used
  *                   +---AGE----> expired */
@@ -12,7 +12,7 @@
 #include "hint-server/catalog/certs.h"
 #include "hint-server/catalog/internal.h"
 
-#define TOKEN_BYTES (TOKEN_HASH_BYTES + 32)
+#define TOKEN_BYTES (TOKEN_HASH_BYTES + 34)
 
 /* --- records --- */
 
@@ -35,7 +35,7 @@ static bool load(struct catalog *c, struct key k, struct catalog_token *out)
 	p = (const uint8_t *)v.p + TOKEN_HASH_BYTES;
 	*out = (struct catalog_token){.left = (nsec_t)get_u64le(p), .term = get_u64le(p + 8),
 	                              .at = (nsec_t)get_u64le(p + 16), .admin = get_u32le(p + 24),
-	                              .number = get_u32le(p + 28)};
+	                              .number = get_u32le(p + 28), .project = get_u16le(p + 32)};
 	memcpy(out->hash, v.p, TOKEN_HASH_BYTES);
 	return true;
 }
@@ -51,6 +51,7 @@ static void store(struct catalog *c, const struct catalog_token *t)
 	put_u64le(p + 16, (uint64_t)t->at);
 	put_u32le(p + 24, t->admin);
 	put_u32le(p + 28, t->number);
+	put_u16le(p + 32, t->project);
 	db_put(c, &k, bytes, sizeof(bytes));
 }
 
@@ -103,7 +104,8 @@ static enum status make(struct catalog *c, const struct msg_op_token *op)
 		return memcmp(t.hash, op->hash.p, TOKEN_HASH_BYTES) == 0 ? STATUS_EXISTS : STATUS_MOVED;
 	if (!make_space(c))
 		return STATUS_RANGE;
-	t = (struct catalog_token){.left = (nsec_t)op->left, .term = op->term, .at = (nsec_t)op->at};
+	t = (struct catalog_token){.left = (nsec_t)op->left, .term = op->term, .at = (nsec_t)op->at,
+	                           .project = op->project};
 	memcpy(t.hash, op->hash.p, TOKEN_HASH_BYTES);
 	store(c, &t);
 	return STATUS_OK;
@@ -140,13 +142,13 @@ static uint32_t give_number(struct catalog *c)
 }
 
 /* A machine that was interrupted may come again with another token. */
-static bool find_earlier(struct catalog *c, struct span key, struct catalog_token *out)
+static bool find_earlier(struct catalog *c, struct span key, project_t project, struct catalog_token *out)
 {
 	struct catalog_cert cert;
 
 	for (uint64_t cursor = 0; key.len == TLS_KEY_BYTES && catalog_token_next(c, &cursor, out);)
 		if (out->admin && catalog_cert(c, out->admin, &cert) && !cert_is_revoked(&cert) &&
-		    memcmp(cert.key, key.p, TLS_KEY_BYTES) == 0)
+		    cert.project == project && memcmp(cert.key, key.p, TLS_KEY_BYTES) == 0)
 			return true;
 	return false;
 }
@@ -159,7 +161,9 @@ static enum status use(struct catalog *c, const struct msg_op_token *op, struct 
 	struct catalog_token earlier;
 	enum status status;
 
-	if (find_earlier(c, op->key, &earlier)) {
+	if (!catalog_project_lives(c, t->project))
+		return STATUS_NOT_FOUND;
+	if (find_earlier(c, op->key, t->project, &earlier)) {
 		t->admin = earlier.admin;
 		t->number = earlier.number;
 		store(c, t);
@@ -169,7 +173,7 @@ static enum status use(struct catalog *c, const struct msg_op_token *op, struct 
 		;
 	issue.op_cert = (struct msg_op_cert){
 		.server = last + 1, .what = CERT_ISSUE, .kind = SERVER_ADMIN, .generation = 1,
-		.issued = op->issued, .key = op->key, .machine = op->machine,
+		.issued = op->issued, .key = op->key, .machine = op->machine, .project = t->project,
 	};
 	status = op_cert(c, &issue, NULL);
 	if (status != STATUS_OK)
@@ -177,7 +181,9 @@ static enum status use(struct catalog *c, const struct msg_op_token *op, struct 
 	t->admin = last + 1;
 	t->number = give_number(c);
 	store(c, t);
-	return STATUS_OK;
+	issue.op_cert.server = t->number * IDS_OF_MACHINE + ACCESS_DIGIT;
+	issue.op_cert.kind = SERVER_ACCESS;
+	return t->project ? op_cert(c, &issue, NULL) : STATUS_OK;
 }
 
 enum status op_token(struct catalog *c, const struct msg *m, struct catalog_reply *reply UNUSED)

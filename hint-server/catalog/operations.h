@@ -68,6 +68,11 @@ enum operation_slot { NO_SLOT, SLOT };
 	OP(op_drain,       r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_balance,     r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_site,        r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
+	/* --- projects --- */ \
+	OP(op_usage,       r_loan,    SLOT,    NULL,       NULL,         NULL,         NULL, \
+	   .urgent = always) \
+	OP(op_project,     r_status,  NO_SLOT, NULL,       top_names,    touch_names,  NULL) \
+	OP(op_purge,       r_inode,   NO_SLOT, NULL,       purge_names,  touch_names,  NULL) \
 	/* --- servers and the cluster --- */ \
 	OP(op_shown,       r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL, \
 	   .applied = shown_applied) \

@@ -15,6 +15,14 @@ static bool is_dots(struct span name, unsigned n)
 	return name.len == n && memcmp(name.p, "..", n) == 0;
 }
 
+/* For its members, a project's directory is the root. */
+static uint64_t parent_for(struct catalog *c, session_id_t asker, const struct inode *dir)
+{
+	struct session_record s;
+
+	return file_is_project(dir->ino) && session_load(c, asker, &s) && s.project ? dir->ino : dir->parent;
+}
+
 static enum status q_lookup(struct catalog *c, const struct msg *q, struct catalog_reply *reply)
 {
 	const struct msg_q_lookup *op = &q->q_lookup;
@@ -32,7 +40,7 @@ static enum status q_lookup(struct catalog *c, const struct msg *q, struct catal
 	if (is_dots(op->name, 1))
 		e.ino = dir.ino;
 	else if (is_dots(op->name, 2))
-		e.ino = dir.parent;
+		e.ino = parent_for(c, op->session, &dir);
 	else if (!entry_find(c, op->dir, op->name, &e))
 		return STATUS_NOT_FOUND;
 	if (!inode_load(c, e.ino, &i))
@@ -124,6 +132,7 @@ static enum status q_readdir(struct catalog *c, const struct msg *q, struct cata
 	if (dir.nlink == 0)
 		return STATUS_OK; /* a removed directory does not even list dots, as in local file systems */
 	d.p = reply_bytes(reply, d.size);
+	dir.parent = parent_for(c, op->session, &dir);
 	d.full = !add_dots(&d, &dir, &d.cookie);
 	if (PLANTED(CATALOG_BUG_PLACES_COUNTED))
 		entries_walk(c, op->dir, d.place, add_by_place, &d);
@@ -300,6 +309,27 @@ static enum status q_statfs(struct catalog *c, const struct msg *q, struct catal
 	return STATUS_OK;
 }
 
+static enum status q_exports(struct catalog *c, const struct msg *q, struct catalog_reply *reply)
+{
+	uint8_t *p = reply_bytes(reply, (size_t)c->projects.count * PROJECT_NETWORKS_MAX * EXPORT_BYTES + 1);
+	struct catalog_project project = {0};
+	struct session_record s;
+	uint32_t len = 0;
+
+	if (!session_load(c, q->q_exports.session, &s))
+		return STATUS_NO_SESSION;
+	while (catalog_project_next(c, project.number, &project)) {
+		for (unsigned i = 0; i < project.networks && (!s.project || s.project == project.number); i++) {
+			put_u16le(p + len, project.number);
+			prefix_encode(&project.network[i], p + len + 2);
+			len += EXPORT_BYTES;
+		}
+	}
+	reply->m.r_bytes.next = c->projects.exports;
+	reply->m.r_bytes.bytes = (struct span){p, len};
+	return STATUS_OK;
+}
+
 static const struct {
 	query *answer;
 	enum msg_type reply;
@@ -315,6 +345,7 @@ static const struct {
 	[MSG_TYPE_q_files] = {q_files, MSG_TYPE_r_bytes},
 	[MSG_TYPE_q_statfs] = {q_statfs, MSG_TYPE_r_statfs},
 	[MSG_TYPE_q_stale] = {q_stale, MSG_TYPE_r_bytes},
+	[MSG_TYPE_q_exports] = {q_exports, MSG_TYPE_r_bytes},
 };
 
 int catalog_query(struct catalog *c, const struct msg *q, struct catalog_reply *reply)

@@ -8,7 +8,8 @@
  * the second, and so on: a step is then one such change, by which at most one of them moves.
  *
  * From LEVEL_QUORUMS on that holds only for files that have three sites before and after the step. All others
- * take the shape of the later map (op_reshape.c), which may have more or fewer replicas. */
+ * take the shape of the later map (op_reshape.c), which may have more or fewer replicas. So does one in a site
+ * that its project may not use any more. Its own map allows its sites, so only files with old maps can be. */
 #include "hint-server/catalog/internal.h"
 
 #include <sys/stat.h>
@@ -23,15 +24,21 @@ static struct sites sites_of(const struct inode *i)
 }
 
 /* Compares each site in the map `by` with the newest. Files with the same old map often come in a row. */
-static void compare(struct catalog *c, const struct map *by)
+static void compare(struct catalog *c, const struct map *by, project_t project)
 {
-	if (c->compared.by == by->version && c->compared.to == c->meta.map)
+	const uint64_t had_sites = map_project_sites(by, project),
+		       has_sites = map_project_sites(c->map, project);
+
+	if (c->compared.by == by->version && c->compared.to == c->meta.map &&
+	    c->compared.had_sites == had_sites && c->compared.has_sites == has_sites)
 		return;
+	c->compared.had_sites = had_sites;
+	c->compared.has_sites = has_sites;
 	c->compared.by = by->version;
 	c->compared.to = c->meta.map;
 	c->compared.left = c->compared.differs = c->compared.renamed = 0;
-	c->compared.had = map_safety(by);
-	c->compared.has = map_safety(c->map);
+	c->compared.had = map_safety_in(by, had_sites);
+	c->compared.has = map_safety_in(c->map, has_sites);
 	for (unsigned k = 0; k < by->servers; k++)
 		if (!map_find_server(c->map, by->server[k].id))
 			c->compared.left |= (uint64_t)1 << (by->server[k].site - 1);
@@ -104,6 +111,8 @@ static enum step_worth judge_reshape(struct catalog *c, const struct inode *i, c
 	unsigned stay;
 
 	map_fit_sites(to, i->ino, now.site, site);
+	if (!site[0] && file_project(i->ino))
+		return STEP_NONE;
 	for (const struct map_server *s = to->server; s < to->server + to->servers; s++) {
 		if (!map_layout_uses(then, s->id))
 			continue;
@@ -128,6 +137,8 @@ static enum step_worth judge_reshape(struct catalog *c, const struct inode *i, c
 static bool find_step(struct catalog *c, const struct inode *i, struct catalog_move *out)
 {
 	const struct sites sites = sites_of(i);
+	const uint64_t allowed = map_project_sites(c->map, file_project(i->ino));
+	const bool outside = !map_allows(c->map, i->ino, sites.at);
 	enum step_worth best = STEP_NONE, worth;
 	const struct map *by, *to;
 
@@ -137,10 +148,10 @@ static bool find_step(struct catalog *c, const struct inode *i, struct catalog_m
 
 		by = map_cached(c, i->map);
 		to = map_cached(c, version);
-		if (!by || !to)
+		if (!by || !to || map_project_sites(to, file_project(i->ino)) != allowed)
 			continue;
 		if (catalog_level(c) >= LEVEL_QUORUMS &&
-		    (!sites_distinct(sites.at) || map_safety(to).sites < REPLICAS)) {
+		    (outside || !sites_distinct(sites.at) || map_safety_in(to, allowed).sites < REPLICAS)) {
 			step.from = step.to = SITE_FITTED;
 			worth = judge_reshape(c, i, by, to);
 		} else if ((n = differing(by, to, &sites, &k)) > 1) {
@@ -154,6 +165,11 @@ static bool find_step(struct catalog *c, const struct inode *i, struct catalog_m
 			best = worth;
 			*out = step;
 		}
+	}
+	/* The maps with other sites for its project were left out, so the steps may be too long. */
+	if (best == STEP_NONE && file_project(i->ino) && (by = map_cached(c, i->map))) {
+		*out = (struct catalog_move){i->ino, SITE_FITTED, SITE_FITTED, .map = c->meta.map};
+		best = judge_reshape(c, i, by, c->map);
 	}
 	return best != STEP_NONE;
 }
@@ -181,9 +197,9 @@ static bool wanted(struct catalog *c, uint64_t ino, struct catalog_move *out, st
 		return false;
 	const struct sites sites = sites_of(i);
 
-	compare(c, by);
+	compare(c, by, file_project(ino));
 	*out = (struct catalog_move){.ino = ino, .nameless = i->nlink == 0, .pages = i->pages};
-	if (c->compared.left & bits_of(&sites, 1))
+	if ((c->compared.left | ~c->compared.has_sites) & bits_of(&sites, 1))
 		return true;
 	out->grows = grows(c, &sites);
 	out->spread = !out->grows;
@@ -198,7 +214,7 @@ bool catalog_may_grow(struct catalog *c)
 	if (catalog_level(c) < LEVEL_QUORUMS || !db_next(c, 'n', 0, &version) ||
 	    !(oldest = map_cached(c, version)))
 		return false;
-	compare(c, oldest);
+	compare(c, oldest, 0);
 	return c->compared.has.sites > c->compared.had.sites ||
 	       c->compared.has.copies > c->compared.had.copies ||
 	       c->compared.has.machines > c->compared.had.machines;

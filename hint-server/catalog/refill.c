@@ -50,7 +50,7 @@ static bool is_newer(struct catalog *c, server_id_t id, uint64_t ino)
 {
 	struct server_record s;
 
-	return server_load(c, id, &s) && s.flags & CATALOG_SERVER_BLANK && s.complete_from >= ino;
+	return server_load(c, id, &s) && s.flags & CATALOG_SERVER_BLANK && s.complete_from >= file_order(ino);
 }
 
 bool catalog_is_blank(struct catalog *c, uint64_t ino, const struct stale_map *stale, server_id_t id)
@@ -164,6 +164,17 @@ static void mark(struct catalog *c, uint64_t ino, const struct server_record *s)
 	inode_store(c, &i);
 }
 
+/* The next inode that is older than the disk. Each project's inodes are in the order of their age. */
+static bool next_older(struct catalog *c, const struct server_record *s, uint64_t *ino)
+{
+	while (db_next(c, 'i', *ino, ino)) {
+		if ((PLANTED(CATALOG_BUG_PROJECTS_NEWER) ? *ino : file_order(*ino)) <= s->complete_from)
+			return true;
+		*ino = MAX(*ino, project_last_id(file_project(*ino)));
+	}
+	return false;
+}
+
 /* Marks at most `max` files; true when all files of this server are done. */
 static bool sweep_server(struct catalog *c, server_id_t id, uint32_t max)
 {
@@ -178,7 +189,7 @@ static bool sweep_server(struct catalog *c, server_id_t id, uint32_t max)
 	}
 	ino = get_u64le(v.p);
 	for (uint32_t n = 0; n < max; n++) {
-		if (!db_next(c, 'i', ino, &ino) || ino > s.complete_from) {
+		if (!next_older(c, &s, &ino)) {
 			db_del(c, &k);
 			return true;
 		}

@@ -16,6 +16,7 @@ bool session_load(struct catalog *c, session_id_t id, struct session_record *out
 	struct cursor cur = {v.p, v.len, false};
 
 	take_session_record(out, &cur);
+	out->project = cur.left > 0 ? cursor_u16(&cur) : 0;
 	if (!cursor_done(&cur) || out->id != id)
 		db_corrupt(c);
 	return c->rc == 0;
@@ -26,7 +27,8 @@ void session_store(struct catalog *c, const struct session_record *s)
 	uint8_t bytes[RECORD_BYTES_MAX], *end = put_session_record(s, bytes);
 	struct key k = key1('s', s->id);
 
-	db_put(c, &k, bytes, (size_t)(end - bytes));
+	put_u16le(end, s->project);
+	db_put(c, &k, bytes, (size_t)(end - bytes) + (s->project ? 2 : 0));
 }
 
 bool server_load(struct catalog *c, server_id_t id, struct server_record *out)

@@ -1,13 +1,15 @@
 /* What the catalog knows of the tokens for distcloud join. It has no secret.
  *
  * Whoever uses one gets an administrator's certificate, and a number N that no other machine ever gets. The ids
- * from 10 N to 10 N + 9 are that machine's. */
+ * from 10 N to 10 N + 9 are that machine's. A project's token gives two certificates of that project instead:
+ * one for the command, and one for the access server. */
 #pragma once
 
 #include "common/tls/token.h"
 
 #define TOKENS_MAX 256 /* then one that is used or has expired is forgotten */
 #define IDS_OF_MACHINE 10
+#define ACCESS_DIGIT 9 /* the last one of its access server's id */
 
 struct catalog;
 
@@ -18,6 +20,7 @@ struct catalog_token {
 	nsec_t at;         /* ... showed this */
 	server_id_t admin; /* of its user; 0: nobody has used it */
 	uint32_t number;
+	project_t project;
 };
 
 static inline bool token_is_open(const struct catalog_token *t)

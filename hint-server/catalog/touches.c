@@ -44,6 +44,18 @@ static unsigned rename_names(const struct msg *m, struct catalog_name *out)
 	return 2;
 }
 
+static unsigned top_names(const struct msg *m, struct catalog_name *out)
+{
+	out[0] = (struct catalog_name){FILE_ROOT, m->op_project.name};
+	return m->op_project.what != PROJECT_SET;
+}
+
+static unsigned purge_names(const struct msg *m, struct catalog_name *out)
+{
+	out[0] = (struct catalog_name){m->op_purge.dir, m->op_purge.name};
+	return 1;
+}
+
 /* --- inodes --- */
 
 struct touches {

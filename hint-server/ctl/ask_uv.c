@@ -14,6 +14,7 @@
 struct ask {
 	uv_loop_t loop;
 	struct net *net;
+	struct levels levels;
 	uv_timer_t timer;
 	bool stopped;
 	struct keyring *ring;
@@ -101,6 +102,8 @@ void ask_use_keys(struct ask *a, struct keyring *ring, const char *dir)
 {
 	a->ring = ring;
 	a->ring_dir = dir;
+	if (ring->name.project) /* or its questions would not name that */
+		levels_learn(&a->levels, LEVEL_PROJECTS);
 	set_keys(a);
 	while (a->kept > 0)
 		net_disconnect(a->net, a->keep[--a->kept].id);
@@ -173,11 +176,13 @@ int ask_new(struct ask **out, uint64_t cluster, const char *config_path, const c
 		.kind = SERVER_ADMIN,
 		.cluster = cluster,
 		.boot = noise,
+		.levels = &a->levels,
 		.bind_addr = bind_addr,
 		.config_path = config_path,
 		.quiet = true,
 	};
 
+	a->levels = levels_at_start(WIRE_LEVEL);
 	rc = uv_loop_init(&a->loop);
 	if (rc < 0)
 		goto out_free;
@@ -223,6 +228,7 @@ int ask(struct ask *a, server_id_t via, const char *addr, server_id_t dst, const
 
 	*reply = NULL;
 	a->request = (struct msg){.type = MSG_TYPE_admin, .dst = dst, .via = via, .id = ++a->id};
+	a->request.admin.project = a->ring ? a->ring->name.project : 0;
 	a->request.admin.verb = (struct span){(const uint8_t *)verb, (uint32_t)strlen(verb)};
 	if (text)
 		a->request.admin.json = (struct span){(const uint8_t *)text, (uint32_t)strlen(text)};

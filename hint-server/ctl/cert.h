@@ -10,6 +10,12 @@ struct ctl_keys {
 	char unread[CONFIG_PATH_MAX + 128]; /* why it cannot be loaded; "" */
 };
 
+/* The only project that this command may see; 0: it is an administrator's. */
+static inline project_t ctl_member_of(const struct ctl *c)
+{
+	return c->keys ? c->keys->ring.name.project : 0;
+}
+
 /* --- cert.c: the commands --- */
 enum ctl_exit ctl_cert_show(struct ctl *c, const char *unused);
 enum ctl_exit ctl_cert_offer(struct ctl *c, const char *unused);
@@ -27,7 +33,7 @@ bool ctl_take_cert(const json_t *answer, const struct tls_key *key, struct keyri
 bool ctl_issue_admin(struct ctl *c); /* a new certificate for this command, stored and in use */
 /* Has the leader record a new key under that name, and a hint server sign it. An administrator's id is chosen
  * by the leader. */
-bool ctl_get_cert(struct ctl *c, enum server_kind kind, server_id_t id, struct keyring *out);
+bool ctl_get_cert(struct ctl *c, const struct config *server, struct keyring *out); /* NULL: this command */
 /* The leader's answer; NULL if there is none, or it refuses. Takes over `args`. */
 json_t *ctl_cert_order(struct ctl *c, const char *verb, json_t *args);
 

@@ -70,7 +70,7 @@ static void take_signed(struct ctl *c UNUSED, const json_t *server UNUSED, json_
 	s->done = s->done || ctl_take_cert(answer, s->key, s->out);
 }
 
-bool ctl_get_cert(struct ctl *c, enum server_kind kind, server_id_t id, struct keyring *out)
+bool ctl_get_cert(struct ctl *c, const struct config *server, struct keyring *out)
 {
 	json_t *status = ctl_get_status(c), *args, *recorded = NULL;
 	char machine[TLS_MACHINE_BYTES];
@@ -80,7 +80,9 @@ bool ctl_get_cert(struct ctl *c, enum server_kind kind, server_id_t id, struct k
 
 	memset(out, 0, sizeof(*out));
 	keyring_machine(machine);
-	args = json_pack("{s:I, s:i, s:s}", "id", (json_int_t)id, "kind", (int)kind, "machine", machine);
+	args = json_pack("{s:I, s:i, s:s, s:i}", "id", (json_int_t)(server ? server->id : 0), "kind",
+	                 (int)(server ? server->kind : SERVER_ADMIN), "machine", machine, "project",
+	                 server ? server->project : 0);
 	if (tls_key_new(&key) < 0) {
 		fputs("distcloud: OpenSSL makes no key\n", stderr);
 	} else if (status) {
@@ -104,13 +106,12 @@ bool ctl_get_cert(struct ctl *c, enum server_kind kind, server_id_t id, struct k
 }
 
 /* The directory is tried first, since a new certificate revokes those before it. */
-static bool issue_into(struct ctl *c, enum server_kind kind, server_id_t id, const char *dir,
-                       struct keyring *out)
+static bool issue_into(struct ctl *c, const struct config *server, const char *dir, struct keyring *out)
 {
 	char why[WHY_BYTES];
 
 	if (keyring_save(out, 0, dir, why, sizeof(why)) == 0) {
-		if (!ctl_get_cert(c, kind, id, out))
+		if (!ctl_get_cert(c, server, out))
 			return false;
 		if (keyring_save(out, KEYRING_TRUST | KEYRING_CERT, dir, why, sizeof(why)) == 0)
 			return true;
@@ -122,7 +123,7 @@ static bool issue_into(struct ctl *c, enum server_kind kind, server_id_t id, con
 bool ctl_issue_admin(struct ctl *c)
 {
 	struct keyring *ring = mem_new(sizeof(*ring));
-	const bool good = issue_into(c, SERVER_ADMIN, 0, c->keys->dir, ring);
+	const bool good = issue_into(c, NULL, c->keys->dir, ring);
 
 	if (good) {
 		c->keys->ring = *ring;
@@ -263,5 +264,5 @@ enum ctl_exit ctl_cert_issue(struct ctl *c, const char *whose)
 		return CTL_FAILED;
 	make_dirs(server.directory);
 	snprintf(dir, sizeof(dir), "%s/" KEYRING_BELOW, server.directory);
-	return issue_into(c, server.kind, server.id, dir, &ring) ? say_issued(c, &ring.name, dir) : CTL_FAILED;
+	return issue_into(c, &server, dir, &ring) ? say_issued(c, &ring.name, dir) : CTL_FAILED;
 }

@@ -18,6 +18,7 @@ struct ctl {
 	struct ask *ask;
 	struct ctl_keys *keys; /* cert.h; NULL: the command asks no server */
 	struct setup_options *setup; /* setup/options.h */
+	struct project_options *project; /* project.h */
 	nsec_t timeout;      /* how long to look for a leader */
 	bool json;
 	bool accept_loss;    /* file recover */

@@ -5,6 +5,7 @@ _distcloud() {
 	for ((i = 1; i < COMP_CWORD; i++)); do
 		case ${COMP_WORDS[i]} in
 		-c | --config | -t | --timeout | --since | --alone | --prefer) ((i++)) ;; # with its argument
+		--project | --quota | --files | --sites | --iops | --rate | --nfs) ((i++)) ;;
 		-*) ;;
 		*) command+="${COMP_WORDS[i]} " ;;
 		esac

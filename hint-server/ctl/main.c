@@ -4,6 +4,7 @@
 #include "common/base/mem.h"
 #include "common/base/program.h"
 #include "hint-server/ctl/network.h"
+#include "hint-server/ctl/project.h"
 #include "hint-server/ctl/setup/options.h"
 
 #include <getopt.h>
@@ -26,6 +27,11 @@ static const char usage_text[] =
 	"  file show PATH     one file: size, home, replica sites, lease, blocks per server, stale blocks\n"
 	"  file recover PATH  what is left of a file that lost its replicas; --accept-loss recovers that\n"
 	"  why PATH           what keeps a file from being used, and what to do\n"
+	"  project create NAME  a directory for a team, with its own hypervisors, quotas, sites and limits\n"
+	"  project list       the projects, and what they use\n"
+	"  project show NAME  one project: usage, throttling, sites, members\n"
+	"  project set NAME   change its quotas, sites, limits or NFS networks\n"
+	"  project remove NAME  remove an empty project; with --delete-files any\n"
 	"  site list          sites and their space\n"
 	"  site add NAME      add a site, as the configuration describes it\n"
 	"  site formatted     the sections that a replaced hint server has to be formatted with\n"
@@ -154,6 +160,14 @@ static enum ctl_exit run_format(struct ctl *c, const char *argument)
 	"  --mount DIR     where it mounts the datastore; default /datastore\n" \
 	"  --no-mount      it only stores data\n"
 
+#define PROJECT_HELP \
+	"  --quota SIZE    bytes that it may store, counted once, such as 2T; or none\n" \
+	"  --files NUMBER  files, directories and links, such as 1M; or none\n" \
+	"  --sites A,B,C   the only sites that store its data; or all\n" \
+	"  --iops NUMBER   reads and writes a second, on all its hypervisors together; or none\n" \
+	"  --rate SIZE     bytes a second, such as 500M; or none\n" \
+	"  --nfs NET,NET   networks whose NFS clients get this project as /; or none\n"
+
 static const struct command commands[] = {
 	{{"bootstrap", NULL}, 1, 0, ctl_bootstrap,
 	 "usage: distcloud bootstrap [OPTION...]\n\n"
@@ -162,9 +176,27 @@ static const struct command commands[] = {
 	 "it is interrupted, repeat it. About this machine:\n\n" MACHINE_HELP
 	 "  --name NAME     the cluster's name, which df shows\n"},
 	{{"invite", NULL}, 1, 0, ctl_invite,
-	 "usage: distcloud invite [--valid TIME]\n\n"
+	 "usage: distcloud invite [--valid TIME] [--project NAME]\n\n"
 	 "Prints the line that adds one more machine. It is good once, and for an hour or TIME, such as\n"
-	 "30min, 12h or 2d. It makes its user an administrator of the cluster, so keep it secret.\n"},
+	 "30min, 12h or 2d. It makes its user an administrator of the cluster, so keep it secret. With\n"
+	 "--project the machine only mounts that project, and gets no vote, data or administrator's rights.\n"},
+	{{"project", "create"}, 2, 1, ctl_project_create,
+	 "usage: distcloud project create NAME [OPTION...]\n\n"
+	 "Makes the directory /NAME a new project. A name that exists is refused. Machines that join with\n"
+	 "distcloud invite --project NAME see only that. See projects.md in the manual.\n\n" PROJECT_HELP},
+	{{"project", "set"}, 2, 1, ctl_project_set,
+	 "usage: distcloud project set NAME OPTION...\n\n"
+	 "Changes a project while it is used. Replicas in a site that is no longer allowed are moved.\n\n"
+	 PROJECT_HELP},
+	{{"project", "list"}, 2, 0, ctl_project_list,
+	 "usage: distcloud project list\n\nLists the projects with their usage, throughput and sites.\n"},
+	{{"project", "show"}, 2, 1, ctl_project_show,
+	 "usage: distcloud project show NAME\n\n"
+	 "Shows a project's usage, quotas, limits, throttling, sites, members, and what a flush is worth.\n"},
+	{{"project", "remove"}, 2, 1, ctl_project_remove,
+	 "usage: distcloud project remove [--delete-files] NAME\n\n"
+	 "Removes a project, and shuts its hypervisors out. One that has files is refused, unless they are to\n"
+	 "be deleted. Exit code 1 if deleting has not advanced within --timeout: the cluster goes on.\n"},
 	{{"join", NULL}, 1, 1, ctl_join,
 	 "usage: distcloud join TOKEN [OPTION...]\n\n"
 	 "Adds this machine to the cluster that made the token, starts its servers, and moves the votes\n"
@@ -474,6 +506,7 @@ static bool parse_options(int argc, char **argv, struct ctl *c, bool *help, enum
 {
 	static const struct option options[] = {
 		SETUP_OPTIONS,
+		PROJECT_OPTIONS,
 		{"config", required_argument, NULL, 'c'}, {"json", no_argument, NULL, 'j'},
 		{"timeout", required_argument, NULL, 't'}, {"help", no_argument, NULL, 'h'},
 		{"network", no_argument, NULL, 'W'},
@@ -485,7 +518,8 @@ static bool parse_options(int argc, char **argv, struct ctl *c, bool *help, enum
 	int option;
 
 	while ((option = getopt_long(argc, argv, "c:jt:hV", options, NULL)) >= 0) {
-		if (setup_take_option(c->setup, option, optarg))
+		if (setup_take_option(c->setup, option, optarg) ||
+		    project_take_option(c->project, option, optarg))
 			continue;
 		switch (option) {
 		case 'c':
@@ -541,14 +575,41 @@ static bool parse_options(int argc, char **argv, struct ctl *c, bool *help, enum
 	return true;
 }
 
+/* What is wrong if an option is for another command; else NULL. */
+static const char *stray_option(const struct ctl *c, const struct command *command)
+{
+	if (c->network && command->run != run_check)
+		return "--network is for check";
+	if (c->accept_loss && command->run != ctl_file_recover)
+		return "--accept-loss is for file recover";
+	if (c->less_safety && command->run != ctl_server_drain && command->run != ctl_site_remove &&
+	    command->run != ctl_leave)
+		return "--accept-less-safety is for server drain, site remove and leave";
+	if ((c->alone || c->prefer) && command->run != ctl_policy_set)
+		return "--alone and --prefer are for policy set";
+	if (c->finish && command->run != run_upgrade)
+		return "--finish is for upgrade";
+	if (c->no_vote && command->run != ctl_vote_add)
+		return "--no-vote is for vote add";
+	if (c->since && command->run != ctl_incidents)
+		return "--since is for incidents";
+	if (c->project->settings && command->run != ctl_project_create && command->run != ctl_project_set)
+		return "one of the options is for project create and project set";
+	if (c->project->delete_files && command->run != ctl_project_remove)
+		return "--delete-files is for project remove";
+	return NULL;
+}
+
 int main(int argc, char **argv)
 {
 	const char *from_environment = getenv("DISTCLOUD_CONFIG");
 	struct setup_options setup = {0};
+	struct project_options project = {0};
 	struct ctl c = {
 		.config_path = from_environment ? from_environment : "/etc/distcloud/distcloud.conf",
 		.timeout = TIMEOUT_DEFAULT,
 		.setup = &setup,
+		.project = &project,
 	};
 	const struct command *command;
 	const char *wrong;
@@ -577,23 +638,7 @@ int main(int argc, char **argv)
 	if (argc != (int)(command->words + command->arguments) && !(local && argc == (int)command->words))
 		return (int)usage_error(argc < (int)(command->words + command->arguments) ?
 		                        "an argument is missing" : "an argument too many", command);
-	if (c.network && command->run != run_check)
-		return (int)usage_error("--network is for check", command);
-	if (c.accept_loss && command->run != ctl_file_recover)
-		return (int)usage_error("--accept-loss is for file recover", command);
-	if (c.less_safety && command->run != ctl_server_drain && command->run != ctl_site_remove &&
-	    command->run != ctl_leave)
-		return (int)usage_error("--accept-less-safety is for server drain, site remove and leave",
-		                        command);
-	if ((c.alone || c.prefer) && command->run != ctl_policy_set)
-		return (int)usage_error("--alone and --prefer are for policy set", command);
-	if (c.finish && command->run != run_upgrade)
-		return (int)usage_error("--finish is for upgrade", command);
-	if (c.no_vote && command->run != ctl_vote_add)
-		return (int)usage_error("--no-vote is for vote add", command);
-	if (c.since && command->run != ctl_incidents)
-		return (int)usage_error("--since is for incidents", command);
-	if ((wrong = setup_finish_options(&setup, command->word[0])))
+	if ((wrong = stray_option(&c, command)) || (wrong = setup_finish_options(&setup, command->word[0])))
 		return (int)usage_error(wrong, command);
 	if (local || command->run == ctl_bootstrap || command->run == ctl_join || command->run == ctl_leave)
 		return (int)command->run(&c, argv[command->words]);

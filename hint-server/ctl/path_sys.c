@@ -42,8 +42,8 @@ static char *absolute(const char *path)
 	return out;
 }
 
-/* Length of the longest mount point that `path` is in; 0: that is not a datastore. */
-static size_t mount_length(const char *path)
+/* Length of the longest mount point that `path` is in; 0: that is not a datastore. root: what is mounted. */
+static size_t mount_length(const char *path, char root[PROJECT_NAME_BYTES + 1])
 {
 	FILE *f = setmntent("/proc/self/mounts", "r");
 	struct mntent *m;
@@ -52,11 +52,13 @@ static size_t mount_length(const char *path)
 
 	while (f && (m = getmntent(f))) {
 		size_t n = strlen(m->mnt_dir);
+		const char *project = strstr(m->mnt_fsname, MOUNT_PROJECT_MARK);
 
 		if (n < longest || strncmp(path, m->mnt_dir, n) != 0 || (path[n] && path[n] != '/'))
 			continue;
 		longest = n;
 		ours = mount_is_ours(m->mnt_type, m->mnt_fsname);
+		snprintf(root, PROJECT_NAME_BYTES + 1, "%s", project ? project + 1 : "");
 	}
 	if (f)
 		endmntent(f);
@@ -65,11 +67,11 @@ static size_t mount_length(const char *path)
 
 char *ctl_datastore_path(const char *path)
 {
-	char *whole = absolute(path), *out;
-	size_t skip = whole ? mount_length(whole) : 0;
+	char *whole = absolute(path), *out, root[PROJECT_NAME_BYTES + 1] = "";
+	size_t skip = whole ? mount_length(whole, root) : 0;
 
 	if (skip > 0)
-		out = mem_printf("%s", whole[skip] ? whole + skip : "/");
+		out = mem_printf("%s%s", root, whole[skip] || root[0] ? whole + skip : "/");
 	else
 		out = mem_printf("%s%s", path[0] == '/' ? "" : "/", path);
 	if (whole)

@@ -1,5 +1,6 @@
 /* status, site list, server list. */
 #include "hint-server/ctl/cert.h"
+#include "hint-server/ctl/project.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -333,6 +334,19 @@ static void warn_of_other_sites(json_t *status)
 	}
 }
 
+/* Takes over `status`. */
+static enum ctl_exit member_status(struct ctl *c, json_t *status)
+{
+	enum ctl_exit code = strcmp(ctl_text(status, "health"), "healthy") == 0 ? CTL_OK : CTL_DEGRADED;
+
+	if (!c->json)
+		project_print_status(status);
+	else if (ctl_print_json(status) != CTL_OK)
+		code = CTL_FAILED;
+	json_decref(status);
+	return code;
+}
+
 enum ctl_exit ctl_status(struct ctl *c)
 {
 	json_t *status = ctl_get_status(c);
@@ -341,6 +355,8 @@ enum ctl_exit ctl_status(struct ctl *c)
 
 	if (!status)
 		return CTL_FAILED;
+	if (json_object_get(status, "project"))
+		return member_status(c, status);
 	ctl_complete_problems(c, status);
 	healthy = strcmp(ctl_text(status, "health"), "healthy") == 0;
 	ctl_add_bad_pages(c, status);

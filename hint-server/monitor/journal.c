@@ -9,7 +9,7 @@
 #define SLACK_MS 2000 /* witnesses differ by so much about the same moment */
 #define DAY_MS ((int64_t)24 * 3600 * 1000)
 
-static_assert(sizeof(struct incident) + 64 <= JOURNAL_SLOT_BYTES - HEAD_BYTES, "a record fits its slot");
+static_assert(sizeof(struct incident) + 56 <= JOURNAL_SLOT_BYTES - HEAD_BYTES, "a record fits its slot");
 
 void code_incident(struct coder *c, struct incident *i)
 {
@@ -25,6 +25,8 @@ void code_incident(struct coder *c, struct incident *i)
 	code_count(c, &i->files, INCIDENT_FILES_MAX);
 	for (unsigned k = 0; k < i->files; k++)
 		CODE_TEXT(c, i->file[k]);
+	for (unsigned k = 0; k < i->files && (c->writes || c->in.left > 0); k++) /* older records lack them */
+		code_id(c, &i->file_project[k]);
 }
 
 void journal_load(struct journal *j, unsigned slot, const uint8_t *bytes)

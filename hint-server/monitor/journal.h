@@ -28,6 +28,7 @@ struct incident {
 	unsigned sites, files;
 	char site[INCIDENT_SITES_MAX][REPORT_SITE_BYTES];
 	char file[INCIDENT_FILES_MAX][REPORT_PATH_BYTES];
+	uint32_t file_project[INCIDENT_FILES_MAX];
 };
 
 struct journal {

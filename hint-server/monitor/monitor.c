@@ -138,6 +138,8 @@ void monitor_free(struct monitor *m)
 {
 	while (m && m->members)
 		member_free(m, m->members);
+	if (m)
+		mem_free(m->projects.row);
 	mem_free(m);
 }
 
@@ -340,6 +342,12 @@ static void recv_host(struct monitor *m, struct member *s, struct span bytes)
 	mem_free(r);
 }
 
+static void recv_projects(struct monitor *m, struct span bytes)
+{
+	project_rows_read(bytes, &m->projects);
+	m->projects_heard = m->now;
+}
+
 static void recv_summary(struct monitor *m, struct span bytes)
 {
 	struct summary summary;
@@ -396,6 +404,8 @@ void monitor_recv(struct monitor *m, const struct msg *report)
 		recv_host(m, member_find(m, report->src), r->bytes);
 	else if (r->what == REPORT_CLUSTER && is_hint(m, report->src))
 		recv_summary(m, r->bytes);
+	else if (r->what == REPORT_PROJECTS && is_hint(m, report->src))
+		recv_projects(m, r->bytes);
 	else if (r->what == REPORT_INCIDENT && is_hint(m, report->src))
 		recv_incident(m, r->bytes);
 }
@@ -471,6 +481,9 @@ static void tell_others(struct monitor *m)
 		json_decref(status);
 		reporter_send(m->reporter, REPORT_CLUSTER, &c);
 	}
+	c = coder_writer();
+	if (project_rows_write(&c, m->hint))
+		reporter_send(m->reporter, REPORT_PROJECTS, &c);
 }
 
 nsec_t monitor_tick(struct monitor *m, nsec_t now)

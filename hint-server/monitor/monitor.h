@@ -22,4 +22,5 @@ void monitor_report(const struct monitor *m, struct server_report *r); /* adds t
 struct view *monitor_view(const struct monitor *m); /* view_free() it */
 /* {"server", "led": it hears a leader, "incidents": those that ended at `since_ms` or later and began before
  * `before_ms`, the newest first and `max` at most, "more": there are older ones} */
-json_t *monitor_incidents_json(const struct monitor *m, int64_t since_ms, int64_t before_ms, unsigned max);
+json_t *monitor_incidents_json(const struct monitor *m, int64_t since_ms, int64_t before_ms, unsigned max,
+                               project_t project); /* of the asker; 0: it sees all */

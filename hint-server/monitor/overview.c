@@ -202,6 +202,7 @@ json_t *view_json(const struct view *v, unsigned rows)
 	json_object_set_new(o, "links", links_json(v));
 	json_object_set_new(o, "images", busiest_json(v, rows, true));
 	json_object_set_new(o, "hypervisors", busiest_json(v, rows, false));
+	json_object_set_new(o, "projects", project_rows_json(&v->projects, rows));
 	json_object_set_new(o, "incidents", incidents);
 	return o;
 }

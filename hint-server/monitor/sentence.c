@@ -394,6 +394,7 @@ static void list_files(const struct episode *e, struct incident *out)
 			return;
 		for (unsigned i = 0; i < MIN(e->files, (unsigned)EPISODE_FILES_MAX); i++)
 			taken |= (uint64_t)(e->file[i].stall.ino == f->stall.ino) << i;
+		out->file_project[out->files] = file_project(f->stall.ino);
 		memcpy(out->file[out->files++], f->stall.path, sizeof(f->stall.path));
 	}
 }

@@ -96,6 +96,8 @@ struct monitor {
 	int64_t traffic_at[RATE_REPORTS];
 	struct summary summary;
 	int64_t summary_heard;
+	struct project_rows projects;
+	int64_t projects_heard;
 	server_id_t leader;    /* the last that was known, and its term */
 	uint64_t term, leader_changes;
 

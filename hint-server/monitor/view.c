@@ -10,6 +10,7 @@
 
 #define STARTING_MS 5000
 #define NAMED_MAX 3
+#define PROJECTS_GOOD_MS 3000
 
 const char *view_kind(unsigned kind)
 {
@@ -215,6 +216,10 @@ struct view *monitor_view(const struct monitor *m)
 	memcpy(v->site, m->site, sizeof(v->site));
 	copy_servers(m, v);
 	copy_links(m, v);
+	if (m->projects.n > 0 && m->now - m->projects_heard < PROJECTS_GOOD_MS)
+		v->projects = (struct project_rows){m->projects.n,
+		                                    mem_dup(m->projects.row,
+		                                            m->projects.n * sizeof(*m->projects.row))};
 	add_warnings(m, v);
 	judge(m, v, v->sentence, sizeof(v->sentence));
 	v->incidents = episode_ongoing(m, &v->incident[0]);
@@ -230,10 +235,18 @@ void view_free(struct view *v)
 	mem_free(v->host);
 	mem_free(v->server);
 	mem_free(v->link);
+	mem_free(v->projects.row);
 	mem_free(v);
 }
 
-json_t *monitor_incidents_json(const struct monitor *m, int64_t since_ms, int64_t before_ms, unsigned max)
+static void add_incident(json_t *list, struct incident i, project_t project)
+{
+	if (!project || incident_narrow(&i, project))
+		json_array_append_new(list, incident_json(&i));
+}
+
+json_t *monitor_incidents_json(const struct monitor *m, int64_t since_ms, int64_t before_ms, unsigned max,
+                               project_t project)
 {
 	const struct incident *list[JOURNAL_SLOTS];
 	const unsigned listed = journal_list(m->journal, since_ms, list);
@@ -242,10 +255,10 @@ json_t *monitor_incidents_json(const struct monitor *m, int64_t since_ms, int64_
 	unsigned i = 0;
 
 	if (before_ms == INT64_MAX && episode_ongoing(m, &ongoing))
-		json_array_append_new(incidents, incident_json(&ongoing));
+		add_incident(incidents, ongoing, project);
 	for (; i < listed && json_array_size(incidents) < max; i++)
 		if (list[i]->began_ms < before_ms)
-			json_array_append_new(incidents, incident_json(list[i]));
+			add_incident(incidents, *list[i], project);
 	admin_put(o, "server", m->self);
 	admin_put_bool(o, "led", monitor_led(m));
 	admin_put_bool(o, "more", i < listed);

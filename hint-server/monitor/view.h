@@ -3,6 +3,7 @@
 #pragma once
 
 #include "hint-server/monitor/journal.h"
+#include "hint-server/monitor/projects.h"
 #include "hint-server/monitor/summary.h"
 
 #define VIEW_INCIDENTS_MAX 20
@@ -61,6 +62,7 @@ struct view {
 	struct view_link *link; /* [from * sites + to] */
 	struct view_server *server;
 	struct view_host *host;
+	struct project_rows projects;
 	struct incident incident[VIEW_INCIDENTS_MAX]; /* the newest first */
 };
 
@@ -82,3 +84,7 @@ void view_free(struct view *v);
  * images and hypervisors. */
 json_t *view_json(const struct view *v, unsigned rows);
 json_t *incident_json(const struct incident *i);
+
+/* --- narrow.c: for a member of that project --- */
+void view_narrow(struct view *v, project_t project);
+bool incident_narrow(struct incident *i, project_t project); /* false: it does not concern the project */

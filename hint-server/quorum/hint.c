@@ -210,6 +210,7 @@ nsec_t hint_tick(struct hint *h, nsec_t now)
 		next = MIN(next, leases_tick(h, now));
 		next = MIN(next, lock_waits_tick(h, now));
 		next = MIN(next, jobs_tick(h, now));
+		next = MIN(next, purge_tick(h, now));
 		(void)level_start_new(h);
 		next = MIN(next, lease_drain_tick(h, now));
 		next = MIN(next, duplicates_tick(h, now));

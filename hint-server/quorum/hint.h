@@ -12,6 +12,7 @@
 #include "common/topology/hint_list.h"
 #include "common/wire/msg.h"
 #include "hint-server/catalog/catalog.h"
+#include "hint-server/catalog/projects.h"
 
 #define HINT_VOTERS_MAX HINT_LIST_MAX
 
@@ -114,6 +115,17 @@ const char *hint_why(const struct hint *h); /* a sentence, once `failed` */
 bool hint_disk_busy(const struct hint *h);
 /* This server's copy of the catalog as of status.applied, valid between calls; for the simulator's checkers. */
 struct catalog *hint_catalog(struct hint *h);
+
+/* What a project's programs do. Totals count from when this server began to lead. */
+struct project_activity {
+	uint64_t ops, bytes;           /* reads and writes a second */
+	uint64_t throttled_permille;   /* of the time, on the access server that is worst off */
+	uint64_t ops_total, bytes_total, throttled_ms;
+};
+/* On the leader: the project with the next number, and what it does. */
+bool hint_project_next(struct hint *h, project_t after, struct catalog_project *out,
+                       struct project_activity *activity);
+
 /* On the leader: takes the core server out of the map, and has its replicas moved elsewhere; or the reverse.
  * Done a moment after OK. NOT_LEADER, and what op_drain answers (catalog.h). */
 MUST_CHECK enum status hint_drain(struct hint *h, server_id_t server, enum drain_word word);

@@ -342,6 +342,48 @@ static void put_hosts(struct out *o)
 	put_images(o, "image_request_seconds_total", IMAGE_TIME, "Summed latency of those requests.");
 }
 
+/* --- projects --- */
+
+#define OF(name) offsetof(struct project_row, name)
+
+static const struct {
+	const char *name;
+	size_t at;
+	double unit;
+	bool limit; /* 0 means none, and has no sample */
+	const char *help;
+} project_figures[] = {
+	{"project_used_bytes", OF(used_bytes), 1, false, "Stored bytes of the project, counted once."},
+	{"project_quota_bytes", OF(quota_bytes), 1, true, "Its quota of bytes."},
+	{"project_files", OF(files), 1, false, "Its files, directories and links."},
+	{"project_quota_files", OF(files_max), 1, true, "Its quota of those."},
+	{"project_replicas_outside", OF(outside), 1, false, "Its files in each site that is not allowed."},
+	{"project_operations_total", OF(ops_total), 1, false, "Its reads and writes under this leader."},
+	{"project_operations_limit", OF(iops), 1, true, "Reads and writes that it may do in a second."},
+	{"project_bytes_total", OF(bytes_total), 1, false, "Bytes that it read and wrote under this leader."},
+	{"project_bytes_limit", OF(rate), 1, true, "Bytes that it may read and write in a second."},
+	{"project_throttled_seconds_total", OF(throttled_ms), 1e-3, false,
+	 "Time in which its requests waited for a limit, summed over access servers."},
+};
+
+static void put_projects(struct out *o)
+{
+	const struct project_rows *rows = &o->v->projects;
+
+	for (unsigned k = 0; k < ARRAY_LEN(project_figures); k++) {
+		number_family(o, project_figures[k].name, project_figures[k].help);
+		for (unsigned i = 0; i < rows->n; i++) {
+			uint64_t value;
+
+			memcpy(&value, (const char *)&rows->row[i] + project_figures[k].at, sizeof(value));
+			o->labels_len = 0;
+			label(o, "project", rows->row[i].name);
+			if (value || !project_figures[k].limit)
+				sample(o, (double)value * project_figures[k].unit);
+		}
+	}
+}
+
 char *metrics_text(const struct view *v)
 {
 	struct out o = {.v = v};
@@ -350,5 +392,7 @@ char *metrics_text(const struct view *v)
 		put_servers(&o);
 	put_cluster(&o);
 	put_hosts(&o);
+	if (v->projects.n > 0)
+		put_projects(&o);
 	return o.text;
 }

@@ -33,6 +33,8 @@ struct node {
 	server_id_t id;
 	enum server_kind kind;
 	uint16_t site;
+	project_t project;         /* access: the only one that it serves, from its next start on; */
+	char project_name[PROJECT_NAME_BYTES];
 	char addr[64];
 	uint8_t installed;         /* the level of the program that its next start runs */
 	bool alive;

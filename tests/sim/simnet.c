@@ -198,7 +198,7 @@ void simnet_forge(struct simnet *s, struct node *from, struct node *to, const st
 	struct msg m = *given;
 
 	levels_stamp(&from->env.levels, from->id, &m);
-	if (!msg_forbidden(&m, from->id, from->kind))
+	if (!msg_forbidden(&m, from->id, from->kind, from->project))
 		to_event(s, from, to, &m, s->c->w.now + travel(s, from, to), WIRE_HEADER_BYTES);
 }
 
@@ -215,7 +215,7 @@ int simnet_send(struct simnet *s, struct node *from, const struct msg *given)
 		m.src = from->id;
 	levels_stamp(&from->env.levels, from->id, &m);
 	/* With TLS that would end the connection. Hint servers relay hostile messages, too. */
-	CHECK(s->hostile.sent > 0 || !msg_forbidden(&m, from->id, from->kind));
+	CHECK(s->hostile.sent > 0 || !msg_forbidden(&m, from->id, from->kind, from->project));
 	if (!to || to == from || !s->pair[from->index][to->index].up)
 		return -ENOTCONN;
 	p = &s->pair[from->index][to->index];

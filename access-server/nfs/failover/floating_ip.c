@@ -46,7 +46,7 @@ static void set_lock(struct floating_ip *s, uint8_t type)
 {
 	s->locking = true;
 	s->lock = (struct vol_req){
-		.op = VOL_SETLK, .flags = VOL_F_WAIT | VOL_F_STANDBY, .ino = FILE_ROOT,
+		.op = VOL_SETLK, .flags = VOL_F_WAIT | VOL_F_STANDBY, .ino = project_root(vol_project(s->v)),
 		.front = &s->front, .done = on_lock,
 		.lock = {.owner = LOCK_BASE | be32toh(s->ip), .start = LOCK_BASE | be32toh(s->ip),
 		         .end = LOCK_BASE | be32toh(s->ip), .type = type},
@@ -67,7 +67,7 @@ static void give_back(struct floating_ip *s, nsec_t rest)
 
 static void name_list(const struct floating_ip *s, struct vol_req *req)
 {
-	req->ino = FILE_ROOT;
+	req->ino = project_root(vol_project(s->v));
 	req->front = (struct front *)&s->front;
 	req->name = (struct span){(const uint8_t *)s->name, (uint32_t)strlen(s->name)};
 }

@@ -145,11 +145,11 @@ static void ask(struct task *t, enum vol_op what, void (*done)(struct vol_req *r
 {
 	struct nfs *n = t->of->n;
 
-	t->req = serve_request(n, what, FILE_ROOT, done);
+	t->req = serve_request(n, what, project_root(vol_project(n->v)), done);
 	t->req.name = (struct span){(const uint8_t *)t->name, (uint32_t)strlen(t->name)};
 	if (what == VOL_SETXATTR)
 		t->req.value = (struct span){t->bytes, (uint32_t)away_encode(&t->away, t->bytes)};
-	inode_lru_touch(n, FILE_ROOT);
+	inode_lru_touch(n, t->req.ino);
 	vol_submit(n->v, &t->req);
 }
 

@@ -8,16 +8,19 @@
 
 #define TELL_EVERY (600 * NSEC_SEC)
 
-static bool is_client(const struct nfs_listen *l, const struct nfs_client_addr *from)
+/* The list of the configuration counts first, so that the answer never widens while the exports are loaded. */
+project_t nfs_listen_project(const struct nfs_listen *l, const struct nfs_client_addr *from)
 {
 	bool v4 = IN6_IS_ADDR_V4MAPPED((const struct in6_addr *)from->ip);
 	uint8_t addr[16] = {0};
+	project_t project;
 
 	memcpy(addr, from->ip + (v4 ? 12 : 0), v4 ? 4 : 16);
 	for (unsigned i = 0; i < l->config.clients_n; i++)
 		if (prefix_holds(&l->clients[i], v4 ? 4 : 6, addr))
-			return true;
-	return false;
+			return 0;
+	project = l->config.exported_to ? l->config.exported_to(l->config.volume, v4 ? 4 : 6, addr) : 0;
+	return project ? project : NO_PROJECT;
 }
 
 /* Its own place, or that of who was named longest ago. */
@@ -43,7 +46,7 @@ bool nfs_listen_permits(struct nfs_listen *l, const struct nfs_conn *c)
 	const nsec_t now = clock_boottime();
 	struct stranger *s;
 
-	if (is_client(l, &c->from))
+	if (nfs_listen_project(l, &c->from) != NO_PROJECT)
 		return true;
 	l->stats.refused++;
 	s = place_of(l, c->from.ip);

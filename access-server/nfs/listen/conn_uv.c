@@ -327,6 +327,7 @@ static int start_call(struct nfs_conn *c, const struct record *record)
 	s->conn = c;
 	s->call.record = *record;
 	s->call.from = c->from;
+	s->call.project = nfs_listen_project(c->l, &c->from);
 	s->call.to = c->own;
 	s->call.done = on_done;
 	status = nfs_call_read(&s->call, &r);

@@ -98,6 +98,8 @@ static inline bool nfs_listen_serves(const struct nfs_listen *l, uint32_t prog, 
 }
 
 /* False: the client is not in nfs_clients. The log says so, but not each time. */
+#define NO_PROJECT UINT16_MAX /* no file belongs to it */
+project_t nfs_listen_project(const struct nfs_listen *l, const struct nfs_client_addr *from);
 bool nfs_listen_permits(struct nfs_listen *l, const struct nfs_conn *c);
 
 /* Accepts the connection that waits at the port. On an error it is closed. */

@@ -11,6 +11,9 @@
 #include "common/topology/map.h"
 
 struct nfs_listen_config {
+	/* vol_exported_to(), for addresses that are not among `clients`; may be NULL. */
+	project_t (*exported_to)(const struct volume *v, uint8_t family, const uint8_t addr[16]);
+	const struct volume *volume;
 	const struct prefix *clients;  /* who may connect; copied. Connections of others are closed */
 	unsigned clients_n;
 	uint16_t port;                 /* the port of NFS and MOUNT that PORTMAP tells; 0: NFS3_PORT */

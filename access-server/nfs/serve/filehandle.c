@@ -2,14 +2,19 @@
  *
  *   u8 version, u8 0, u16 export (0: all there is), u32 era (writers.c), u64 cluster, u64 inode, u32 check
  *
- * Inode numbers are never reused, so they need no generation. The check is no secret: whoever may call at
- * all can reach every file by its path as well. */
+ * Inode numbers are never reused, so they need no generation. The check is no secret: an inode's number tells
+ * its project, and a client can reach every file of its project by its path as well. */
 #include "access-server/nfs/shared.h"
 #include "common/base/bytes.h"
 #include "common/base/hash.h"
 
 #define VERSION 1
 #define BYTES 28
+
+project_t handle_project(const struct nfs *n, const struct nfs_call *origin)
+{
+	return origin->project ? origin->project : vol_project(n->v);
+}
 
 struct nfs3_fh handle_make(const struct nfs *n, uint64_t ino, uint32_t era)
 {

@@ -74,6 +74,7 @@ void serve_drop_all(struct nfs *n);                   /* at shutdown: no replies
 
 /* --- filehandle.c --- */
 struct nfs3_fh handle_make(const struct nfs *n, uint64_t ino, uint32_t era);
+project_t handle_project(const struct nfs *n, const struct nfs_call *origin); /* all that this client sees */
 enum nfs3_status handle_read(const struct nfs *n, const struct nfs3_fh *fh, uint64_t *ino, uint32_t *era);
 
 /* --- background.c: requests to the volume whose result nobody needs --- */

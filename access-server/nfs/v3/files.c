@@ -224,6 +224,7 @@ static void fsstat_done(struct op *op, int rc)
 {
 	struct nfs3_res *res = &op->c->res.nfs3;
 	const struct msg_r_statfs *s = &op->req.statfs;
+	const uint64_t most = s->files_max ? s->files_max : UINT32_MAX;
 
 	if (rc < 0) {
 		serve_answer(op, rc);
@@ -232,8 +233,8 @@ static void fsstat_done(struct op *op, int rc)
 	res->fsstat.attr = post_attr(op->n, op->v3.ino);
 	res->fsstat.total_bytes = s->total;
 	res->fsstat.free_bytes = res->fsstat.avail_bytes = s->free;
-	res->fsstat.total_files = UINT32_MAX;
-	res->fsstat.free_files = res->fsstat.avail_files = UINT32_MAX - MIN(s->files, (uint64_t)UINT32_MAX);
+	res->fsstat.total_files = most;
+	res->fsstat.free_files = res->fsstat.avail_files = most - MIN(s->files, most);
 	serve_end(op, NFS3_OK);
 }
 

@@ -1,5 +1,5 @@
-/* MOUNT: the whole datastore is exported as "/", and every directory in it can be mounted. Who mounted what is
- * not remembered: a client is known by its calls. */
+/* MOUNT: the datastore, or the client's project, is exported as "/", and every directory in it can be mounted.
+ * Who mounted what is not remembered: a client is known by its calls. */
 #include <errno.h>
 
 #include "access-server/nfs/shared.h"
@@ -30,6 +30,8 @@ static void walk(struct op *op);
 
 static void on_step(struct op *op, int rc)
 {
+	if (rc == 0 && !project_sees(handle_project(op->n, op->origin), op->req.attr.ino))
+		rc = -ENOENT;
 	if (rc == 0 && !S_ISDIR(op->req.attr.mode))
 		rc = -ENOTDIR;
 	if (rc < 0) {
@@ -86,7 +88,7 @@ void proc_mount(struct op *op)
 {
 	op->c->res.mount3 = (struct mount3_res){0};
 	if (op->c->rpc.proc == MOUNT3_PROC_mnt) {
-		op->v3.ino = FILE_ROOT;
+		op->v3.ino = project_root(handle_project(op->n, op->origin));
 		walk(op);
 	} else if (op->c->rpc.proc == MOUNT3_PROC_export) {
 		list_exports(op);

@@ -51,6 +51,9 @@ static void lookup_looked(struct op *op, int rc)
 	}
 	serve_start(op, VOL_LOOKUP, op->v3.ino, lookup_done);
 	op->req.name = op->c->args.nfs3.lookup.name;
+	if (op->v3.ino == project_root(op->origin->project) && op->origin->project && op->req.name.len == 2 &&
+	    memcmp(op->req.name.p, "..", 2) == 0)
+		op->req.name.len = 1; /* for this client it is the root */
 	serve_submit(op);
 }
 

@@ -59,6 +59,8 @@ bool v3_inode(struct op *op, const struct nfs3_fh *fh, uint64_t *ino)
 	uint32_t era;
 	enum nfs3_status status = handle_read(op->n, fh, ino, &era);
 
+	if (status == NFS3_OK && !project_sees(handle_project(op->n, op->origin), *ino))
+		status = NFS3_STALE;
 	if (status == NFS3_OK && !writers_admit(op->n, &op->c->from, *ino, era))
 		status = op->of ? compound_refusal(op->of, *ino, era) : NFS3_STALE;
 	if (status != NFS3_OK)

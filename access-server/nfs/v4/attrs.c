@@ -99,8 +99,8 @@ void attrs_fill(struct compound *co, const struct msg_r_inode *a, const struct n
 	out->filehandle.len = fh->len;
 	memcpy(out->filehandle.data, fh->data, fh->len);
 	out->fileid = out->mounted_on_fileid = a->ino;
-	out->files_total = UINT32_MAX;
-	out->files_free = out->files_avail = UINT32_MAX - MIN(co->statfs.files, (uint64_t)UINT32_MAX);
+	out->files_total = co->statfs.files_max ? co->statfs.files_max : UINT32_MAX;
+	out->files_free = out->files_avail = out->files_total - MIN(co->statfs.files, out->files_total);
 	out->space_total = co->statfs.total;
 	out->space_free = out->space_avail = co->statfs.free;
 	out->mode = three.mode;

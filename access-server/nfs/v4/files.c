@@ -12,7 +12,8 @@ static void put(struct compound *co, const struct nfs3_fh *fh)
 
 void op_putrootfh(struct compound *co)
 {
-	const struct nfs3_fh root = writers_handle(co->n, &co->call->from, FILE_ROOT);
+	const uint64_t ino = project_root(handle_project(co->n, co->call));
+	const struct nfs3_fh root = writers_handle(co->n, &co->call->from, ino);
 
 	put(co, &root);
 }
@@ -32,6 +33,8 @@ void op_putfh(struct compound *co)
 
 	memcpy(fh.data, from->data, fh.len);
 	status = from->len == fh.len ? handle_read(co->n, &fh, &ino, &era) : NFS3_BADHANDLE;
+	if (status == NFS3_OK && !project_sees(handle_project(co->n, co->call), ino))
+		status = NFS3_STALE;
 	if (status == NFS3_OK)
 		put(co, &fh);
 	else

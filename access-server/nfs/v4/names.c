@@ -45,7 +45,7 @@ void op_lookup(struct compound *co)
 
 void op_lookupp(struct compound *co)
 {
-	const struct nfs3_fh root = handle_make(co->n, FILE_ROOT, 0);
+	const struct nfs3_fh root = handle_make(co->n, project_root(handle_project(co->n, co->call)), 0);
 
 	if (co->fh.len == root.len && memcmp(co->fh.data, root.data, root.len) == 0)
 		compound_next(co, NFS4_NOENT);

@@ -22,6 +22,7 @@ struct nfs_call {
 	struct record record;
 	struct nfs_client_addr from;
 	struct nfs_client_addr to;     /* where the client reached this server */
+	uint16_t project;              /* the only one that the client gets; 0: all that the server has */
 	bool resent;                   /* perhaps: to another server first, which has died */
 	bool abandoned;                /* its connection has ended since: no answer reaches the client */
 	struct rpc_call rpc;           /* rpc.prog is NFS3_PROGRAM or MOUNT3_PROGRAM; rpc.cred says who asks */

@@ -191,5 +191,7 @@ bool vol_waits_for_room(const struct vol_req *req)
 {
 	const struct req_state *s = (const struct req_state *)(const void *)req->backend;
 
-	return s->f && s->list == &s->f->blocks.no_room;
+	if (!s->f) /* what has no file yet waits for a limit, or for the session */
+		return s->list && file_project(req->ino) && !(s->flags & REQ_CHARGED);
+	return s->list == &s->f->blocks.no_room;
 }

@@ -123,6 +123,9 @@ enum req_flag {
 	REQ_TOLD = 2,        /* the other front ends have dropped what it changed */
 	REQ_IN_CALL = 4,     /* req_state.op is a struct req_call */
 	REQ_ENDED = 8,       /* one with VOL_F_REPLAY, which is delivered to nobody, is complete */
+	REQ_CHARGED = 16,    /* it has passed its project's limits */
+	REQ_OVERWRITES = 32, /* a write at the quota: all its pages are stored, */
+	REQ_GROWS = 64,      /* ... or some is not */
 };
 static_assert(sizeof(struct req_state) <= sizeof(((struct vol_req *)0)->backend), "fits");
 static inline struct req_state *rs(struct vol_req *req)

@@ -18,7 +18,7 @@ void report_fill(const struct file *f, enum report what, struct msg_op_release *
 	m->epoch = f->lease.epoch;
 	m->clean = !f->blocks.unclean;
 	m->size = s->size;
-	m->pages = current ? f->blocks.pages : c->pages;
+	m->pages = current || file_project(f->ino) ? f->blocks.pages : c->pages;
 	m->atime = s->atime;
 	m->mtime = s->mtime;
 	m->ctime = s->ctime;

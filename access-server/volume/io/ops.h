@@ -13,6 +13,7 @@ bool read_try(struct file *f, struct vol_req *req);
 bool truncate_try(struct file *f, struct vol_req *req); /* SETATTR of the size, or OPEN with VOL_F_TRUNC */
 bool fallocate_try(struct file *f, struct vol_req *req);
 bool seek_try(struct file *f, struct vol_req *req);
+void seek_hole_under(struct file *f, struct vol_req *write); /* sets REQ_OVERWRITES or REQ_GROWS */
 
 void setattr_after_truncate(struct file *f, struct vol_req *req, int rc);
 void setattr_goes_on(struct vol_req *req, bool only_cut); /* behind what a predecessor has done of it */

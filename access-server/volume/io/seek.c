@@ -5,7 +5,9 @@
  * many.
  *
  * For another site (VOL_F_LENT, leaseless.c) a block that has any page counts as data. The search for a hole
- * pauses after a few scans: it ends with -EAGAIN and the place to go on from. */
+ * pauses after a few scans: it ends with -EAGAIN and the place to go on from.
+ *
+ * A write at its project's quota searches its range for a hole, and then starts again (trap J4). */
 #include "access-server/volume/io/ops.h"
 
 #define WINDOW 256
@@ -19,6 +21,12 @@ static void finish(struct scan_op *op, int rc, uint64_t pos)
 	struct vol_req *req = op->req;
 
 	scan_op_end(op);
+	if (req->op == VOL_WRITE) {
+		rs(req)->flags |= pos >= MIN(req->off + req->data.len, f->inode.current.size) ? REQ_OVERWRITES
+		                                                                              : REQ_GROWS;
+		file_requeue(f, req);
+		return;
+	}
 	req->out_len = pos;
 	vol_complete(f->v, req, rc);
 }
@@ -148,6 +156,10 @@ static void look(struct scan_op *op)
 		struct scan *s = op->scan;
 		uint64_t no = op->pos / bytes;
 
+		if (op->req->op == VOL_WRITE && op->pos >= op->req->off + op->req->data.len) {
+			finish(op, 0, op->pos);
+			return;
+		}
 		if (no > s->last && lent && !want && no - op->req->off / bytes >= LENT_BLOCKS) {
 			finish(op, -EAGAIN, op->pos);
 			return;
@@ -188,6 +200,13 @@ static void start(struct scan_op *op)
 {
 	op->pos = MAX(op->pos, op->req->off);
 	look(op);
+}
+
+void seek_hole_under(struct file *f, struct vol_req *write)
+{
+	const uint64_t bytes = file_block_bytes(f);
+
+	scan_op_start(f, write, write->off / bytes, (write->off + write->data.len - 1) / bytes, start);
 }
 
 bool seek_try(struct file *f, struct vol_req *req)

@@ -156,7 +156,7 @@ static void on_room(struct file *f, struct vol_req *req, const struct msg *m, ti
 
 static bool asks_for_room(struct file *f, struct vol_req *req)
 {
-	struct msg m = {.type = MSG_TYPE_q_statfs};
+	struct msg m = {.type = MSG_TYPE_q_statfs, .q_statfs.ino = f->ino};
 
 	if (req->flags & (VOL_F_PUNCH | VOL_F_ZERO_RANGE | VOL_F_REPLAY) || req->len < ALLOCATE_ASKS_BYTES ||
 	    rs(req)->step == STEP_ROOM)

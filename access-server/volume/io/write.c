@@ -59,6 +59,61 @@ static int blocks_ready(struct file *f, const struct vol_req *req, uint64_t off,
 	return rc < 0 ? rc : 1;
 }
 
+/* The most that the file can grow by [off, end), as blocks/usage.c counts. */
+static uint64_t pages_added(struct file *f, uint64_t off, uint64_t end)
+{
+	const uint64_t bytes = file_block_bytes(f);
+	uint64_t pages = 0;
+
+	for (uint64_t no = off / bytes; no * bytes < end; no++) {
+		const struct piece p = piece_of(f, no, off, end);
+
+		pages += MIN(block_cost(p.off, p.len) / PAGE_BYTES,
+		             bytes / PAGE_BYTES - MIN(bytes / PAGE_BYTES, block_find(f, no)->pages));
+	}
+	return pages;
+}
+
+static bool may_overwrite(const struct file *f, const struct vol_req *req, uint64_t off, uint64_t end)
+{
+	const uint64_t size = f->inode.current.size;
+
+	return off == req->off && off < size && end <= ALIGN_UP(size, PAGE_BYTES) && !f->recovery.partial &&
+	       !PLANTED(VOLUME_BUG_NO_OVERWRITE);
+}
+
+/* True: the quota has room for the write, or it needs none (trap J4). Otherwise *taken is as op_try() says.
+ * Before it is refused, the file's earlier records are waited for: they may be discards. */
+static bool quota_admits(struct file *f, struct vol_req *req, uint64_t off, bool *taken)
+{
+	const uint64_t end = off + req->data.len, pages = pages_added(f, off, end);
+	struct req_state *s = rs(req);
+	enum quota_verdict verdict = quota_judge(f, pages);
+
+	*taken = false;
+	if (verdict == QUOTA_FITS || s->flags & REQ_OVERWRITES)
+		return true;
+	if (verdict == QUOTA_WAITS)
+		return false;
+	if (!(s->flags & REQ_GROWS)) {
+		s->n = f->blocks.n;
+		if (may_overwrite(f, req, off, end)) {
+			seek_hole_under(f, req);
+			*taken = true;
+			return false;
+		}
+		s->flags |= REQ_GROWS;
+	}
+	if (!file_flushed(f, MIN(s->n, f->blocks.n))) {
+		file_hurry(f);
+		return false;
+	}
+	*taken = quota_ask(f, pages) == QUOTA_FULL;
+	if (*taken)
+		vol_complete(f->v, req, -ENOSPC);
+	return false;
+}
+
 /* Asks for space while the lease is being asked for. */
 void write_ahead(struct file *f)
 {
@@ -151,7 +206,7 @@ bool write_try(struct file *f, struct vol_req *req)
 	struct volume *v = f->v;
 	bool append = req->flags & VOL_F_APPEND && !PLANTED(VOLUME_BUG_APPEND_EARLY);
 	uint64_t off = append ? f->inode.current.size : req->off, end;
-	bool durable = (req->flags & (VOL_F_DSYNC | VOL_F_SYNC)) != 0, room = false;
+	bool durable = (req->flags & (VOL_F_DSYNC | VOL_F_SYNC)) != 0, room = false, taken;
 	struct slice data;
 	int rc;
 
@@ -182,6 +237,8 @@ bool write_try(struct file *f, struct vol_req *req)
 		return false;
 	if (rc == 0)
 		return false;
+	if (file_project(f->ino) && !(req->flags & VOL_F_REPLAY) && !quota_admits(f, req, off, &taken))
+		return taken;
 	if (!room)
 		return space_wait(f, req);
 	if (!buffer_has_room(f, req) || !own_data(v, req->data, &data)) {

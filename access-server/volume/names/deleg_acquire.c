@@ -78,7 +78,7 @@ static void ids_discard(struct deleg *c)
 
 void deleg_note_blank(struct volume *v, uint64_t ino)
 {
-	if (ino >= deleg_of(v)->discarded)
+	if (file_order(ino) >= file_order(deleg_of(v)->discarded))
 		ids_discard(deleg_of(v));
 }
 
@@ -149,6 +149,16 @@ static uint64_t used(const struct volume *v)
 	return c->more.first < c->more.end && c->more.map >= map ? c->more.first : MAX(c->ids.end, c->more.end);
 }
 
+/* Without a directory they are of no use: the next one brings its own. */
+uint64_t deleg_ids_used(struct volume *v)
+{
+	if (v->names.inherited)
+		return 0;
+	if (!deleg_of(v)->dirs && !deleg_of(v)->holds)
+		ids_discard(deleg_of(v));
+	return used(v);
+}
+
 /* Asks for the directory, or only for more inode numbers if `dir` is 0. */
 static void hold_ask(struct volume *v, uint64_t dir)
 {
@@ -164,11 +174,11 @@ static void hold_ask(struct volume *v, uint64_t dir)
 	session_call(v->session, &h->call, &m);
 }
 
-/* Asks for the directory, unless others have wanted it lately. */
+/* Asks for the directory, unless others have wanted it lately. A session gets ids of its own project only. */
 void hold_begin(struct volume *v, uint64_t dir)
 {
 	if (v->now < run_of(v, dir)->rest_until || names_contended(v, dir, rest(v)) || held_find(v, dir) ||
-	    HASH_COUNT(deleg_of(v)->dirs) >= HELD_DIRS_MAX)
+	    HASH_COUNT(deleg_of(v)->dirs) >= HELD_DIRS_MAX || file_project(dir) != v->config.project)
 		return;
 	if (!deleg_of(v)->dirs) /* they may be old, and new ones come with the directory */
 		ids_discard(deleg_of(v));

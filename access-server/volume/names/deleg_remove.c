@@ -76,7 +76,8 @@ bool deleg_remove(struct volume *v, struct vol_req *req)
 	if (!dir || d->state != DIR_HELD || d->recalled)
 		return false;
 	load_start(v, d);
-	if (!i || i->unknown || !i->ino || !node_usable(v, n) || d->wanted || c->all_wanted)
+	if (!i || i->unknown || !i->ino || file_is_project(i->ino) || !node_usable(v, n) || d->wanted ||
+	    c->all_wanted)
 		return false;
 	f = file_find(v, i->ino);
 	possible = rmdir ? rmdir_possible(v, f) : names_ours(f);

@@ -338,11 +338,11 @@ static bool links_entered(struct volume *v, uint64_t dir, struct span name)
 	return true;
 }
 
-static bool inodes_entered(struct volume *v, struct span inos)
+static bool inodes_entered(struct volume *v, struct span inos, uint32_t each)
 {
 	bool all = true;
 
-	for (uint32_t at = 0; at + 8 <= inos.len; at += 8)
+	for (uint32_t at = 0; at + 8 <= inos.len; at += each)
 		all &= deleg_in_catalog(v, get_u64le(inos.p + at));
 	return all;
 }
@@ -394,7 +394,9 @@ bool deleg_may_go(void *ctx, const struct msg *m)
 	case REQUEST_op_move:
 		return deleg_in_catalog(v, m->op_move.ino);
 	case REQUEST_q_inodes:
-		return inodes_entered(v, m->q_inodes.inos);
+		return inodes_entered(v, m->q_inodes.inos, 8);
+	case REQUEST_op_usage:
+		return inodes_entered(v, m->op_usage.files, USAGE_BYTES);
 	case REQUEST_op_rename:
 		return all_entered(v);
 	/* These concern no such file, or are the messages that enter them. */
@@ -403,6 +405,8 @@ bool deleg_may_go(void *ctx, const struct msg *m)
 	case REQUEST_q_repair:
 	case REQUEST_q_move:
 	case REQUEST_q_statfs:
+	case REQUEST_q_share:
+	case REQUEST_q_exports:
 	case REQUEST_op_session:
 	case REQUEST_op_hold:
 	case REQUEST_op_creates:

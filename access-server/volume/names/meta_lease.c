@@ -22,7 +22,7 @@ static struct file *take(struct volume *v, const struct msg_r_inode *r, bool lat
 	struct file *f = file_get(v, r->ino);
 	bool leases = session_shared_valid(v->session) || PLANTED(VOLUME_BUG_SERVES_LAPSED);
 
-	v->names.newest_ino = MAX(v->names.newest_ino, r->ino);
+	v->names.newest_ino = MAX(v->names.newest_ino, file_order(r->ino));
 	if (!change && file_unentered(f))
 		return f; /* the catalog does not know yet what is known here */
 	/* An older answer that was overtaken by a change or by the answer that granted the lease. What is

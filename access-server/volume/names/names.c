@@ -312,7 +312,7 @@ bool names_may_be_ours(struct volume *v, uint64_t ino)
 	const struct name_op *op;
 
 	DL_FOREACH(names_of(v)->ops, op)
-		if (op->after && ino > op->after)
+		if (op->after && file_order(ino) > op->after)
 			return true;
 	return false;
 }
@@ -339,6 +339,9 @@ void names_submit(struct volume *v, struct vol_req *req)
 	CHECK(req->op < ARRAY_LEN(submits) && submits[req->op]);
 	if (req->name.len > NAME_BYTES_MAX || req->new_name.len > NAME_BYTES_MAX)
 		vol_complete(v, req, -ENAMETOOLONG);
+	else if ((req->op == VOL_LINK || req->op == VOL_RENAME) &&
+	         file_project(req->ino) != file_project(req->new_ino))
+		vol_complete(v, req, -EXDEV);
 	else
 		submits[req->op](v, req);
 }

@@ -171,5 +171,6 @@ void names_statfs(struct volume *v, struct vol_req *req)
 	struct name_op *op = op_new(v, req, on_statfs);
 
 	op->ask.type = MSG_TYPE_q_statfs;
+	op->ask.q_statfs.ino = req->ino;
 	op_send(op);
 }

@@ -11,6 +11,8 @@ void bad_page_reported(struct volume *v, const struct msg *m)
 		lag_note_bad(f, q->block, m->src, q->page);
 		return;
 	}
+	if (!project_sees(v->config.project, q->file))
+		return;
 	for (unsigned i = 0; i < v->repair.bad_pages; i++)
 		if (v->repair.bad_page[i].ino == q->file && v->repair.bad_page[i].block == q->block &&
 		    v->repair.bad_page[i].server == m->src)

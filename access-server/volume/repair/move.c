@@ -192,7 +192,8 @@ static bool can_follow(struct file *f)
 	uint16_t here = f->v->config.site, sites[REPLICAS] = {here, f->blocks.site[1], f->blocks.site[2]};
 	server_id_t server[REPLICAS];
 
-	if (!sites_distinct(f->blocks.site))
+	if (!sites_distinct(f->blocks.site) || !map_allows_site(f->blocks.map, f->ino, here) ||
+	    !map_allows_site(f->v->rpc.newest, f->ino, here))
 		return false;
 	for (unsigned i = 1; i < REPLICAS; i++)
 		if (f->blocks.site[i] == here)

@@ -18,6 +18,7 @@ bool move_plan(const struct file *f, struct move_plan *out)
 		map_fit_sites(out->map, f->ino, f->blocks.site, out->site);
 		out->shared = true;
 		out->k = out->map->version > f->blocks.map->version && out->site[0] ? 0 : REPLICAS;
+		out->k = map_allows(f->v->rpc.newest, f->ino, out->site) ? out->k : REPLICAS;
 		return true;
 	}
 	memcpy(out->site, f->blocks.site, sizeof(out->site));
@@ -28,6 +29,8 @@ bool move_plan(const struct file *f, struct move_plan *out)
 	out->shared = !sites_distinct(out->site) || !sites_distinct(f->blocks.site);
 	if ((out->shared && from != to) || map_site_servers(out->map, to) == 0)
 		out->k = REPLICAS; /* two replicas of a block cannot be on one server */
+	if (!map_allows_site(out->map, f->ino, to) || !map_allows_site(f->v->rpc.newest, f->ino, to))
+		out->k = REPLICAS;
 	return true;
 }
 

@@ -97,6 +97,7 @@ void install_say_plan(const struct setup *s, const struct plan *p)
 		setup_say(s, "  %s server %" PRIu32 ", %s %s", config_kind_name(here->kind), here->id,
 		          here->kind == SERVER_HINT   ? "with the catalog in"
 		          : here->kind == SERVER_CORE ? "with data in"
+		          : c->project                ? "which mounts its project on"
 		                                      : "which mounts the datastore on",
 		          here->path[0] ? here->path : SETUP_STATE_DIR "/hint");
 	setup_say(s, "  certificates, and the configuration %s", s->path);
@@ -117,9 +118,11 @@ static bool certify(struct setup *s, const struct config *server, const struct k
 		*ring = *ca;
 		ca = ring;
 	}
+	if (server->project)
+		*ring = s->member;
 	good = ca ? keyring_issue(ca, name, clock_wall() / NSEC_SEC, ring) == 0 ||
 	                    setup_fail("OpenSSL makes no certificate")
-	          : ctl_get_cert(&s->ctl, server->kind, server->id, ring);
+	          : server->project || ctl_get_cert(&s->ctl, server, ring);
 	good = good && (keyring_save(ring, KEYRING_ALL, dir, why, sizeof(why)) == 0 || setup_fail("%s", why));
 	mem_free(dir);
 	mem_free(ring);
@@ -197,5 +200,6 @@ void install_finish(struct setup *s)
 		             "they log to /var/log/distcloud");
 	for (const struct config_here *here = s->config.here; here < s->config.here + s->config.servers; here++)
 		if (here->kind == SERVER_ACCESS)
-			setup_say(s, "the datastore is mounted on %s", here->path);
+			setup_say(s, "the %s is mounted on %s",
+			          ctl_member_of(&s->ctl) ? "project" : "datastore", here->path);
 }

@@ -20,6 +20,8 @@ bool invite_make(struct ctl *c, nsec_t valid, char out[TOKEN_TEXT_BYTES])
 	token_hash(t.secret, hash);
 	args = json_pack("{s:I}", "valid_ms", (json_int_t)(valid / NSEC_MSEC));
 	admin_put_hex(args, "hash", hash, sizeof(hash));
+	if (c->setup && c->setup->project)
+		admin_put_text(args, "project", c->setup->project);
 	reply = ctl_cert_order(c, "invite", args);
 	if (!reply)
 		return false;
@@ -45,9 +47,11 @@ enum ctl_exit ctl_invite(struct ctl *c, const char *unused UNUSED)
 	if (!c->json) {
 		config_format_duration(c->setup->valid, valid);
 		fprintf(stderr,
-		        "Run this as root on the new machine. It is good once, for %s, and opens the whole "
-		        "cluster: keep it secret.\n",
-		        c->setup->valid_text ? c->setup->valid_text : valid);
+		        "Run this as root on the new machine. It is good once, for %s, and opens %s%s: "
+		        "keep it secret.\n",
+		        c->setup->valid_text ? c->setup->valid_text : valid,
+		        c->setup->project ? "project " : "the whole cluster",
+		        c->setup->project ? c->setup->project : "");
 		printf("distcloud join %s\n", token);
 		return CTL_OK;
 	}

@@ -1,5 +1,6 @@
 /* distcloud join. The token buys an administrator's certificate and a range of ids. All else is done with the
- * orders that an administrator could give, and each of them may be repeated. */
+ * orders that an administrator could give, and each of them may be repeated. A project's token buys the
+ * certificates of a member instead, and no order is needed. */
 #include "hint-server/ctl/setup/setup.h"
 
 #include "common/base/mem.h"
@@ -98,6 +99,8 @@ static void take_cluster(const json_t *answer, const struct host *h, struct plan
 	p->number = (uint32_t)ctl_number(answer, "number");
 	p->name_taken = json_object_get(json_object_get(answer, "machines"), h->name) != NULL;
 	c->cluster = ctl_number(answer, "cluster");
+	c->project = (project_t)ctl_number(answer, "project");
+	snprintf(c->project_name, sizeof(c->project_name), "%s", ctl_text(answer, "project_name"));
 	snprintf(c->name, sizeof(c->name), "%s", ctl_text(answer, "name"));
 	for (; c->sites < SITES_MAX && (o = json_array_get(sites, c->sites)); c->sites++)
 		take_site(o, &c->site[c->sites]);
@@ -116,7 +119,8 @@ static bool take_cert(struct setup *s, const json_t *answer, const struct tls_ke
 	char why[CONFIG_PATH_MAX + 128];
 
 	memset(&k->ring, 0, sizeof(k->ring));
-	if (!ctl_take_cert(answer, key, &k->ring))
+	if (!ctl_take_cert(answer, key, &k->ring) ||
+	    (ctl_member_of(&s->ctl) && !ctl_take_cert(json_object_get(answer, "access"), key, &s->member)))
 		return setup_fail("the cluster has sent a certificate that is not this machine's");
 	if (keyring_save(&k->ring, KEYRING_ALL, k->dir, why, sizeof(why)) < 0)
 		return setup_fail("%s", why);
@@ -194,6 +198,8 @@ static bool enter(struct setup *s, struct joining *j)
 		return false;
 	setup_say(s, "joining cluster %s with the id %" PRIu64, ctl_shown(s->config.name), s->config.cluster);
 	install_say_plan(s, &j->plan);
+	if (ctl_member_of(&s->ctl))
+		return install_format(s, NULL);
 	if (!network_is_good(s))
 		return false;
 	for (unsigned i = 1; (rc = add_site(s, &j->plan, i == SITE_ATTEMPTS)) == -EREMOTEIO; i++) {
@@ -223,16 +229,19 @@ static void say_what_follows(const struct setup *s, const json_t *status)
 
 static enum ctl_exit finish(struct setup *s)
 {
+	const bool member = ctl_member_of(&s->ctl);
 	enum ctl_exit code = CTL_FAILED;
 	json_t *status = NULL;
 
-	if (install_start(s, true) && votes_enter(s) && install_start(s, false) && (status = install_wait(s)))
-		code = votes_place(s, remains_is_predecessor);
-	if (code == CTL_OK) {
+	if (install_start(s, true) && (member || votes_enter(s)) && install_start(s, false) &&
+	    (status = install_wait(s)))
+		code = member ? CTL_OK : votes_place(s, remains_is_predecessor);
+	if (code == CTL_OK && !member)
 		say_what_follows(s, status);
+	if (code == CTL_OK)
 		install_finish(s);
+	if (code == CTL_OK && !member)
 		remains_say(s, status);
-	}
 	json_decref(status);
 	return code;
 }

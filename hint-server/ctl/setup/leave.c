@@ -230,6 +230,16 @@ static bool forget_all(struct setup *s)
 	return good;
 }
 
+/* It has no data and no vote. Its project may be gone, and its certificates with it. */
+static enum ctl_exit withdraw_member(struct setup *s)
+{
+	if (!is_unused(s) || !stop(s, SERVER_ACCESS))
+		return CTL_FAILED;
+	if (!forget_all(s))
+		setup_say(s, "warning: the cluster has not heard that this machine leaves");
+	return files_rename(s->path, s->leaving) ? CTL_OK : CTL_FAILED;
+}
+
 static enum ctl_exit withdraw(struct setup *s, const json_t *status)
 {
 	enum ctl_exit code;
@@ -331,7 +341,9 @@ static void revoke_keys(struct setup *s)
 
 	if (!keyring_has_valid_cert(&s->ctl.keys->ring))
 		return;
-	certs = ctl_cert_order(&s->ctl, "certs", NULL);
+	certs = ctl_member_of(&s->ctl)
+	                ? json_pack("{s:[{s:I}]}", "certs", "id", (json_int_t)s->config.here[0].id)
+	                : ctl_cert_order(&s->ctl, "certs", NULL);
 	if (!certs) {
 		setup_say(s, "warning: this machine's keys are deleted, but may not be revoked: see distcloud "
 		             "cert show on another machine");
@@ -374,7 +386,7 @@ static enum ctl_exit leave(struct setup *s)
 	    (!s->config.servers && !setup_fail("%s has no [machine] with this machine's servers", s->path)) ||
 	    !files_agree(s) || (last == s->draft && !install_never_ran(s)))
 		return CTL_FAILED;
-	if (member && (code = end_membership(s)) != CTL_OK)
+	if (member && (code = ctl_member_of(&s->ctl) ? withdraw_member(s) : end_membership(s)) != CTL_OK)
 		return code;
 	s->ctl.config_path = last;
 	if (last == s->leaving && (!stop(s, SERVER_CORE) || !stop(s, SERVER_HINT))) /* of the only machine */

@@ -23,6 +23,8 @@ bool setup_take_option(struct setup_options *o, int option, const char *value)
 	o->mount = option == SETUP_MOUNT ? value : o->mount;
 	o->valid_text = option == SETUP_VALID ? value : o->valid_text;
 	o->witness |= option == SETUP_WITNESS;
+	o->project = option == SETUP_PROJECT ? value : o->project;
+	o->data_given |= option == SETUP_DATA;
 	if (option == SETUP_DATA && o->disks++ < SETUP_DISKS_MAX)
 		o->data[o->disks - 1] = value;
 	return true;
@@ -34,7 +36,7 @@ static unsigned allowed_for(const char *command)
 		return OF_BOTH | BIT(SETUP_NAME);
 	if (strcmp(command, "join") == 0)
 		return OF_BOTH | BIT(SETUP_NO_DATA) | BIT(SETUP_WITNESS);
-	return strcmp(command, "invite") == 0 ? BIT(SETUP_VALID) : 0;
+	return strcmp(command, "invite") == 0 ? BIT(SETUP_VALID) | BIT(SETUP_PROJECT) : 0;
 }
 
 /* It needs no quotes in the configuration, nor in a unit. */

@@ -8,20 +8,22 @@
 
 /* Rows for getopt_long(). */
 enum { SETUP_SITE = 256, SETUP_ADDRESS, SETUP_NAME, SETUP_DATA, SETUP_MOUNT, SETUP_NO_DATA, SETUP_NO_MOUNT,
-       SETUP_WITNESS, SETUP_VALID, SETUP_ADVERTISE, SETUP_OPTIONS_END };
+       SETUP_WITNESS, SETUP_VALID, SETUP_ADVERTISE, SETUP_PROJECT, SETUP_OPTIONS_END };
 #define SETUP_OPTIONS \
 	{"site", 1, NULL, SETUP_SITE}, {"address", 1, NULL, SETUP_ADDRESS}, {"name", 1, NULL, SETUP_NAME}, \
 	{"data", 1, NULL, SETUP_DATA}, {"mount", 1, NULL, SETUP_MOUNT}, {"no-data", 0, NULL, SETUP_NO_DATA}, \
 	{"no-mount", 0, NULL, SETUP_NO_MOUNT}, {"witness", 0, NULL, SETUP_WITNESS}, \
-	{"valid", 1, NULL, SETUP_VALID}, {"advertise", 1, NULL, SETUP_ADVERTISE}
+	{"valid", 1, NULL, SETUP_VALID}, {"advertise", 1, NULL, SETUP_ADVERTISE}, \
+	{"project", 1, NULL, SETUP_PROJECT}
 
 struct setup_options {
 	unsigned given; /* a bit for each option */
-	const char *site, *address, *advertise, *name, *valid_text;
+	const char *site, *address, *advertise, *name, *valid_text, *project;
 	const char *mount; /* NULL: no access server */
 	const char *data[SETUP_DISKS_MAX];
 	unsigned disks;
 	bool witness;
+	bool data_given;
 	nsec_t valid;
 };
 

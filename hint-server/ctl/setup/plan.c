@@ -7,7 +7,6 @@
 
 #define VOTES_USUAL 3
 #define HINT_DIGIT 8
-#define ACCESS_DIGIT 9
 
 bool plan_is_name(const char *text)
 {
@@ -126,6 +125,32 @@ static bool refuse(char why[PLAN_WHY_BYTES], const char *text)
 	return false;
 }
 
+/* A project's machine only mounts, and may not add a site. */
+static bool plan_member(struct plan *p, const struct setup_options *o, const struct host *h,
+                        char why[PLAN_WHY_BYTES])
+{
+	struct config *c = &p->config;
+	const struct map_site *named = o->site ? site_called(c, o->site) : NULL;
+
+	if (o->data_given || !o->mount)
+		return refuse(why,
+		              "this token is for a project, whose machines only mount it: leave out --data, "
+		              "--witness and --no-mount");
+	c->own_site = named ? named->id : o->site ? 0 : map_site_of(c->site, c->sites, h->address);
+	if (!c->own_site) {
+		size_t len = (size_t)snprintf(why, PLAN_WHY_BYTES,
+		                              "a project's machine joins a site that exists: "
+		                              "name the nearest with --site, one of");
+
+		for (unsigned i = 0; i < c->sites && len < PLAN_WHY_BYTES; i++)
+			len += (size_t)snprintf(why + len, PLAN_WHY_BYTES - len, " %s", c->site[i].name);
+		return false;
+	}
+	snprintf(c->machine_site, CONFIG_SITE_NAME_MAX, "%.31s", config_site_name(c, c->own_site));
+	add_server(p, SERVER_ACCESS, 1, ACCESS_DIGIT, o->mount);
+	return true;
+}
+
 /* Each site has a hint server that answers, so that a vote can move there, and the cluster has three. */
 static bool lacks_hint(const struct plan *p)
 {
@@ -153,6 +178,8 @@ bool plan_machine(struct plan *p, const struct setup_options *o, const struct ho
 	snprintf(c->machine, sizeof(c->machine), p->name_taken ? "%.20s-%" PRIu32 : "%s", h->name, p->number);
 	memcpy(c->address, h->address, sizeof(h->address));
 	snprintf(c->machine_advertise, ADDR_TEXT_MAX, "%s", o->advertise ? o->advertise : "");
+	if (c->project)
+		return plan_member(p, o, h, why);
 	CHECK(config_join_address(o->advertise ? o->advertise : h->address, PLAN_HINT_PORT, own.addr));
 	if (!choose_site(p, o, h, drop_hint_at(c, own.addr)))
 		return refuse(why, "the cluster has no site id left: name one of its sites with --site");
@@ -215,6 +242,8 @@ char *plan_text(const struct config *c)
 		append(&text, "advertise = %s\n", c->machine_advertise);
 	for (const struct config_here *s = c->here; s < c->here + c->servers; s++)
 		append(&text, "%s = %" PRIu32 "%s%s\n", s->name, s->id, s->path[0] ? " " : "", s->path);
+	if (c->project)
+		append(&text, "\n[server access]\nproject = %u %s\n", c->project, c->project_name);
 	return text;
 }
 

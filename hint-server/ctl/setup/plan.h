@@ -13,7 +13,7 @@ struct host {
 };
 
 struct plan {
-	struct config config; /* given: the cluster, its sites and hint servers */
+	struct config config; /* given: the cluster, its sites and hint servers, and the token's project */
 	uint32_t number;      /* given: hint-server/catalog/tokens.h */
 	bool name_taken;      /* given: another machine is called like this one */
 	server_id_t silent[CONFIG_HINTS_MAX]; /* given: hint servers that the leader does not hear, or 0 */

@@ -26,6 +26,7 @@ struct setup {
 	char dir[CONFIG_PATH_MAX];
 	char path[SETUP_PATH_BYTES], draft[SETUP_PATH_BYTES], leaving[SETUP_PATH_BYTES], mark[SETUP_PATH_BYTES];
 	int lock;
+	struct keyring member; /* join, with a project's token: the access server's keys */
 };
 
 /* --- setup.c --- */

@@ -1,6 +1,7 @@
 /* Verbs of the admin's tool, as MSG_admin: a name and JSON both ways. */
 #include "common/base/mem.h"
 #include "common/server/admin.h"
+#include "hint-server/catalog/certs.h"
 #include "hint-server/catalog/path.h"
 #include "hint-server/quorum/admin/private.h"
 
@@ -16,6 +17,7 @@ struct order {
 	char *text;                     /* ... and the answer's text */
 	unsigned entries;               /* changes that are not applied yet */
 	enum status refused;            /* the status of one that was refused; else OK */
+	const char *(*explain)(enum status status); /* order_request() */
 };
 
 static const char too_little_left[] = "too little would be left: the last core server cannot be drained, "
@@ -27,13 +29,34 @@ static const char no_such_path[] = "no such file or directory in the datastore; 
 static json_t *run_status(void *ctx, const json_t *args, enum status *status)
 {
 	struct hint *h = ctx;
+	json_t *o;
 
-	(void)args;
 	/* it would take sessions for ended or silent */
 	if (h->leader->elected && (!h->leader->ready || !evidence_complete(h)))
 		return admin_refuse(status, STATUS_NOT_LEADER,
 		                    "this hint server has only just become the leader");
-	return hint_status_json(h);
+	if (admin_asker(args))
+		return project_status_json(h, admin_asker(args), status);
+	o = hint_status_json(h);
+	projects_warn(h, json_object_get(o, "warnings"));
+	return o;
+}
+
+bool asker_owns(struct hint *h, const json_t *args, server_id_t id)
+{
+	struct catalog_cert cert;
+
+	return !admin_asker(args) || (catalog_cert(h->catalog, id, &cert) && cert.project == admin_asker(args));
+}
+
+/* For a member, a path in another project is like one that does not exist. */
+static bool asker_sees(struct hint *h, const json_t *args, const char *path)
+{
+	const struct span text = {(const uint8_t *)path, (uint32_t)strlen(path)};
+	uint64_t ino;
+
+	return !admin_asker(args) ||
+	       (catalog_path(h->catalog, text, &ino) == 0 && project_sees(admin_asker(args), ino));
 }
 
 #define ENTRIES_OF_ONE 1000000u /* takes half a second, and only for whoever asks for this name */
@@ -52,6 +75,8 @@ static json_t *run_file_show(void *ctx, const json_t *args, enum status *status)
 	if (!path)
 		return ino ? admin_refuse(status, STATUS_NOT_FOUND, "no such inode, or no name of it is left")
 		           : admin_refuse(status, STATUS_INVALID, "no path given");
+	if (!asker_sees(ctx, args, path))
+		return admin_refuse(status, STATUS_NOT_FOUND, no_such_path);
 	o = hint_file_json(ctx, (struct span){(const uint8_t *)path, (uint32_t)strlen(path)});
 	if (!o)
 		return admin_refuse(status, STATUS_NOT_FOUND, no_such_path);
@@ -73,7 +98,7 @@ static json_t *run_why(void *ctx, const json_t *args, enum status *status)
 	if (!h->leader->elected || !h->leader->ready)
 		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
 	if (catalog_path(h->catalog, (struct span){(const uint8_t *)path, (uint32_t)strlen(path)}, &ino) ||
-	    !(o = hint_why_json(h, ino)))
+	    !project_sees(admin_asker(args), ino) || !(o = hint_why_json(h, ino)))
 		return admin_refuse(status, STATUS_NOT_FOUND, no_such_path);
 	json_object_set_new(o, "path", admin_path(path));
 	return o;
@@ -159,12 +184,12 @@ static json_t *run_drain(void *ctx, const json_t *args, enum status *status)
 	const uint16_t site = hint_site_called(h, name);
 	const server_id_t server = name ? 0 : (server_id_t)json_integer_value(json_object_get(args, "server"));
 	const bool drain = json_is_true(json_object_get(args, "drain"));
-	char *text = drain ? drain_does_not_fit(h, server, site) : NULL;
+	char *text = drain ? project_needs_server(h, server, site) : NULL;
 	enum drain_word word;
 	enum status s;
 	json_t *o;
 
-	if (text)
+	if (text || (drain && (text = drain_does_not_fit(h, server, site))))
 		return refuse_with(status, STATUS_NO_SPACE, text);
 	text = drain ? safety_drain_costs(h, server, site) : NULL;
 	word = !drain ? DRAIN_UNDO : text ? DRAIN_CONFIRMED : DRAIN_SAFE;
@@ -196,7 +221,7 @@ static json_t *run_forget(void *ctx, const json_t *args, enum status *status)
 {
 	server_id_t server = (server_id_t)json_integer_value(json_object_get(args, "server"));
 	bool pardoned = false, missed;
-	enum status s = hint_forget(ctx, server, &pardoned);
+	enum status s = asker_owns(ctx, args, server) ? hint_forget(ctx, server, &pardoned) : STATUS_NOT_FOUND;
 	json_t *o;
 
 	missed = pardoned && (s == STATUS_NOT_FOUND || s == STATUS_NOT_EMPTY || s == STATUS_BUSY);
@@ -249,6 +274,9 @@ static const struct admin_verb verbs[] = {
 	{"cert-renew", certs_run_renew, LEVEL_TLS},
 	{"cert-revoke", certs_run_revoke, LEVEL_TLS},
 	{"invite", join_run_invite, LEVEL_TLS},
+	{"project", project_run, LEVEL_PROJECTS},
+	{"project-list", project_run_list, LEVEL_PROJECTS},
+	{"project-show", project_run_show, LEVEL_PROJECTS},
 	{"recover", run_recover, 0},
 	{"upgrade-finish", level_run_finish, 0},
 	{"vote", vote_run, LEVEL_VOTES},
@@ -279,18 +307,35 @@ void order_propose(struct hint *h, const struct msg *op)
 	hint_wake(h, hint_now(h));
 }
 
+void order_request(struct hint *h, const struct msg *op, const char *(*explain)(enum status status))
+{
+	struct order *o = h->leader->admin.current;
+
+	requests_own(h, op, o);
+	o->entries++;
+	o->explain = explain;
+}
+
+static const char *explain_refusal(const struct order *o)
+{
+	if (o->explain)
+		return o->explain(o->refused);
+	if (o->refused == STATUS_NO_SPACE)
+		return too_little_left;
+	return "this has just been changed by somebody else; repeat the command";
+}
+
 /* What was possible when the change was proposed may not be any more. */
 void order_applied(struct hint *h, struct order *o, enum status status)
 {
 	json_t *why;
 
-	if (status != STATUS_OK && status != STATUS_EXISTS)
+	if (status != STATUS_OK && (status != STATUS_EXISTS || o->explain))
 		o->refused = status;
 	if (--o->entries > 0)
 		return;
 	if (o->refused != STATUS_OK) {
-		why = admin_refuse(&status, o->refused, o->refused == STATUS_NO_SPACE ? too_little_left :
-		                   "this has just been changed by somebody else; repeat the command");
+		why = admin_refuse(&status, o->refused, explain_refusal(o));
 		free(o->text);
 		o->text = admin_answer_with(why, o->refused, &o->reply);
 	}

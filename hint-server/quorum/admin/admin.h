@@ -12,9 +12,17 @@ struct admin_term {
 	struct order *current;          /* the one whose message is being read */
 	uint64_t uncrowded_to;          /* brief judgements found no crowded file up to this inode, */
 	unsigned uncrowded;             /* ... among so many */
+	struct purge {                  /* purge.c */
+		project_t number;
+		struct project_cursor at;
+		nsec_t due;
+	} purge;
 };
 
 /* --- admin.c --- */
 void admin_recv(struct hint *h, const struct msg *m);
 void order_applied(struct hint *h, struct order *o, enum status status);
 void orders_drop(struct hint *h, bool tell);             /* the term ends; tell: answer NOT_LEADER */
+
+/* --- purge.c --- */
+nsec_t purge_tick(struct hint *h, nsec_t now);           /* deletes the files of removed projects */

@@ -29,6 +29,7 @@ static json_t *cert_json(const struct catalog_cert *cert)
 	admin_put(o, "id", cert->id);
 	admin_put(o, "kind", cert->kind);
 	admin_put(o, "generation", cert->generation);
+	admin_put(o, "project", cert->project);
 	admin_put(o, "issued", cert->issued);
 	admin_put_text(o, "machine", cert->machine);
 	admin_put_hex(o, "key", cert->key, TLS_KEY_BYTES);
@@ -109,7 +110,8 @@ static server_id_t admin_id(struct hint *h, struct span key)
 	return last + 1 == SERVER_LEADER ? 0 : last + 1;
 }
 
-/* {"id": of a server, "kind", "key", "machine"} -> {"id"}. Earlier certificates of that id are revoked. */
+/* {"id": of a server, "kind", "key", "machine", "project": of an access server} -> {"id"}. Earlier certificates
+ * of that id are revoked. */
 json_t *certs_run_issue(void *ctx, const json_t *args, enum status *status)
 {
 	struct hint *h = ctx;
@@ -137,6 +139,7 @@ json_t *certs_run_issue(void *ctx, const json_t *args, enum status *status)
 		.slot = 0xffff, .server = id, .what = CERT_ISSUE, .kind = (uint8_t)kind,
 		.generation = cert.generation + 1, .issued = h->env->wall(h->env) / NSEC_SEC, .key = key,
 		.machine = {(const uint8_t *)machine, (uint32_t)strlen(machine)},
+		.project = kind == SERVER_ACCESS ? (project_t)number(args, "project") : 0,
 	};
 	if (memcmp(cert.key, key.p, TLS_KEY_BYTES) != 0)
 		order_propose(h, &op);
@@ -195,6 +198,8 @@ json_t *certs_run_revoke(void *ctx, const json_t *args, enum status *status)
 
 	if (o)
 		return o;
+	if (!asker_owns(h, args, id))
+		return admin_refuse(status, STATUS_NOT_PERMITTED, "that certificate is not of this project");
 	if (catalog_cert(h->catalog, id, &cert) && cert_is_revoked(&cert))
 		return json_pack("{s:b}", "changed", false);
 	if (!kind_of(h, id))

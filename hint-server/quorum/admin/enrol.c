@@ -42,6 +42,7 @@ static bool is_member(struct hint *h, server_id_t id, uint8_t kind)
 void hint_enrol(struct hint *h, const struct msg *m, uint32_t proven)
 {
 	const struct msg_enrol *e = &m->enrol;
+	const struct sess *s = sessions_of_server(h, m->src);
 	struct msg op = {.type = MSG_TYPE_op_cert};
 	struct catalog_cert cert;
 	struct catalog_tls tls;
@@ -56,7 +57,7 @@ void hint_enrol(struct hint *h, const struct msg *m, uint32_t proven)
 		return;
 	op.op_cert = (struct msg_op_cert){.slot = 0xffff, .server = m->src, .what = CERT_ENROL, .kind = e->kind,
 	                                  .generation = proven, .issued = h->env->wall(h->env) / NSEC_SEC,
-	                                  .key = e->key, .machine = e->machine};
+	                                  .key = e->key, .machine = e->machine, .project = s ? s->project : 0};
 	if (e->flags & ENROL_WANTS) {
 		op.op_cert.generation = MAX(cert.generation, proven) + 1;
 		if (!recorded &&

@@ -69,6 +69,8 @@ json_t *join_run_invite(void *ctx, const json_t *args, enum status *status)
 {
 	struct hint *h = ctx;
 	const json_int_t valid_ms = json_integer_value(json_object_get(args, "valid_ms"));
+	const char *name = json_string_value(json_object_get(args, "project"));
+	struct catalog_project project = {0};
 	uint8_t hash[TOKEN_HASH_BYTES];
 	struct catalog_tls tls;
 	struct msg op;
@@ -86,7 +88,10 @@ json_t *join_run_invite(void *ctx, const json_t *args, enum status *status)
 	if (catalog_open_tokens(h->catalog) >= TOKENS_MAX)
 		return admin_refuse(status, STATUS_RANGE, "too many tokens are unused: use them, or wait until "
 		                    "they expire");
+	if (name && (!project_called(h, name, &project) || project.removing))
+		return admin_refuse(status, STATUS_NOT_FOUND, NO_SUCH_PROJECT);
 	op = word(h, TOKEN_MAKE, hash, valid_ms * NSEC_MSEC);
+	op.op_token.project = project.number;
 	order_propose(h, &op);
 	o = json_pack("{s:o}", "hints", where_to_ask(h));
 	admin_put_hex(o, "ca", tls.ca.der, tls.ca.len);
@@ -103,7 +108,8 @@ static json_t *refuse(const char *why)
 static json_t *describe(struct hint *h, const struct catalog_token *t)
 {
 	const struct map *map = catalog_map(h->catalog);
-	json_t *hints = json_array(), *machines = json_object();
+	json_t *hints = json_array(), *machines = json_object(), *o;
+	struct catalog_project project;
 
 	for (unsigned i = 0; i < map->servers; i++)
 		(void)json_object_set_new(machines, map->server[i].machine, json_true());
@@ -112,9 +118,15 @@ static json_t *describe(struct hint *h, const struct catalog_token *t)
 			hints, json_pack("{s:I, s:o, s:b, s:i, s:b}", "id", (json_int_t)v->id, "addr",
 			                 admin_text(v->addr), "vote", v->vote, "site",
 			                 (int)hint_voter_site(h, v), "heard", hint_is_there(h, v)));
-	return json_pack("{s:I, s:I, s:o, s:o, s:o}", "admin", (json_int_t)t->admin, "number",
-	                 (json_int_t)t->number, "sites", hint_sites_json(map), "hints", hints, "machines",
-	                 machines);
+	o = json_pack("{s:I, s:I, s:o, s:o, s:o}", "admin", (json_int_t)t->admin, "number",
+	              (json_int_t)t->number, "sites", hint_sites_json(map), "hints", hints,
+	              "machines", machines);
+	if (catalog_project(h->catalog, t->project, &project)) {
+		admin_put(o, "project", project.number);
+		admin_put_text(o, "project_name", project.name);
+		admin_put(o, "access", t->number * IDS_OF_MACHINE + ACCESS_DIGIT);
+	}
+	return o;
 }
 
 static json_t *answer_used(struct hint *h, const struct catalog_token *t, const struct join_request *r)
@@ -143,6 +155,8 @@ json_t *hint_join(struct hint *h, const struct join_request *r)
 		return leader ? json_pack("{s:o}", "ask", admin_text(leader->addr)) : json_object();
 	if (!catalog_token(h->catalog, r->hash, &t))
 		return refuse("the cluster does not know this token: " ANOTHER);
+	if (!catalog_project_lives(h->catalog, t.project))
+		return refuse("this token is for a project that was removed");
 	if (t.admin)
 		return answer_used(h, &t, r);
 	if (!token_is_open(&t))

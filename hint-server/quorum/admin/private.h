@@ -6,6 +6,10 @@
 /* --- admin.c --- */
 /* Proposes the order. The operator is answered once it is applied. */
 void order_propose(struct hint *h, const struct msg *op);
+/* The same for a change that has to recall leases first. explain() words any status but OK. */
+void order_request(struct hint *h, const struct msg *op, const char *(*explain)(enum status status));
+/* True if an administrator asks, or a member of the project that this server or command belongs to. */
+bool asker_owns(struct hint *h, const json_t *args, server_id_t id);
 
 /* --- add_site.c, sites.c --- */
 json_t *hint_add_site_json(struct hint *h, const json_t *args, enum status *status);
@@ -40,8 +44,24 @@ uint16_t hint_site_called(const struct hint *h, const char *name); /* 0: none is
 json_t *policy_run(void *ctx, const json_t *args, enum status *status);
 json_t *policy_json(struct hint *h);
 
+/* --- project.c, project_show.c --- */
+
+#define NO_SUCH_PROJECT "no project has that name; see distcloud project list"
+
+bool project_called(struct hint *h, const char *name, struct catalog_project *out);
+/* The verb "project": {"what": enum project_word, "name", "nonce"}, and of these the ones that are given:
+ * {"quota_bytes", "files_max", "iops", "rate", "sites": [name], "nfs": [network]} -> {}. 0 and [] mean none. */
+json_t *project_run(void *ctx, const json_t *args, enum status *status);
+json_t *project_run_list(void *ctx, const json_t *args, enum status *status); /* -> {"projects"} */
+json_t *project_run_show(void *ctx, const json_t *args, enum status *status); /* {"name"} */
+json_t *project_status_json(struct hint *h, project_t number, enum status *status); /* for its members */
+void projects_warn(struct hint *h, json_t *warnings);
+/* As drain_does_not_fit(), if a project would have no core server left. */
+char *project_needs_server(struct hint *h, server_id_t server, uint16_t site);
+
 /* --- safety.c --- */
 
+const char *safety_in(struct hint *h, uint64_t sites); /* what the next failure costs files in these sites */
 /* Adds "safety" to a status that has its "files", and what it finds to the two lists. */
 void safety_judge(struct hint *h, json_t *status, json_t *problems, json_t *notices);
 /* For one core server, or with server 0 for all of a site: what the operator has to confirm, to be given to
@@ -53,7 +73,7 @@ bool certs_leads(struct hint *h); /* it leads, and may propose changes of certif
 void certs_propose(struct hint *h, const struct msg *op); /* or drops it, if too many are on their way */
 
 /* --- join.c --- */
-/* The verb "invite": {"hash": of the token's secret, "valid_ms"} -> {"ca", "hints": [address]} */
+/* The verb "invite": {"hash": of the token's secret, "valid_ms", "project": a name} -> {"ca", "hints"} */
 json_t *join_run_invite(void *ctx, const json_t *args, enum status *status);
 
 /* --- recover.c --- */

@@ -30,6 +30,15 @@ static const char *describe(struct map_safety n, bool go_on)
 }
 
 /* Below LEVEL_QUORUMS the map knows no machines, and a file has three copies or none. */
+/* Only a cluster with exactly two data sites lets one go on alone. */
+const char *safety_in(struct hint *h, uint64_t sites)
+{
+	const struct map *map = catalog_map(h->catalog);
+
+	return describe(map_safety_in(map, sites),
+	                catalog_policy(h->catalog).go_on && sites_with_cores(map) == 2);
+}
+
 static const char *describe_now(struct hint *h, struct map_safety n)
 {
 	if (catalog_level(h->catalog) < LEVEL_QUORUMS && n.copies < REPLICAS)

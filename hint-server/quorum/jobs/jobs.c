@@ -28,4 +28,5 @@ void jobs_drop(struct hint *h)
 {
 	orphans_clear(h);
 	repairs_drop(h);
+	shares_drop(h);
 }

@@ -59,6 +59,7 @@ struct orphans {
 	unsigned askers;                /* sessions that were asked; answers[asker * n + i] */
 	session_id_t *session;
 	server_id_t *server;            /* their servers */
+	project_t *project;
 	bool *answered;
 	nsec_t resend_at, until;
 	bool due;                       /* there may be orphans to ask about; if n == 0, not before `until` */
@@ -117,6 +118,7 @@ struct jobs_term {
 	struct stalled_log stalled;
 	struct verdict verdict;
 	struct votes votes;
+	struct project_load *loads;     /* shares.c, by project */
 };
 
 /* --- jobs.c --- */
@@ -146,6 +148,12 @@ nsec_t orphans_tick(struct hint *h, nsec_t now);
 void orphans_clear(struct hint *h);
 void removed_files_add(struct hint *h, uint64_t ino);        /* called while the log is applied */
 void removed_files_tell(struct hint *h);
+
+/* --- shares.c --- */
+void shares_answer(struct hint *h, const struct msg *q, struct msg *reply); /* q_share */
+void shares_activity(struct hint *h, project_t number, struct project_activity *out);
+void shares_forget(struct hint *h, project_t number);
+void shares_drop(struct hint *h);
 
 /* --- votes.c --- */
 void votes_order(struct hint *h, const struct hint_list *with_goals);

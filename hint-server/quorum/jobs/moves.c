@@ -327,7 +327,8 @@ static bool find(struct hint *h, struct full_sites full, session_id_t asker, str
 			continue;
 		}
 		k++;
-		if ((best && move.spread) || (i.holder && i.holder != asker) || !can_go(h, full, &i, &move))
+		if ((best && move.spread) || (i.holder && i.holder != asker) ||
+		    !project_sees(sess_project(h, asker), t->ino) || !can_go(h, full, &i, &move))
 			continue;
 		best = t;
 		by = i.fields.map;

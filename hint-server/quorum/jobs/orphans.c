@@ -1,4 +1,4 @@
-/* Files without a name that may still be open (trap A15b). Every session of an access server is asked. A
+/* Files without a name that may still be open (trap A15b). Every access server that sees one is asked. A
  * file is deleted when all have answered that they do not have it open, or have ended.
  *
  * One round asks about a bounded number of files, the next one about those after them: some may be open
@@ -22,6 +22,7 @@ void orphans_clear(struct hint *h)
 	mem_free(o->ino);
 	mem_free(o->session);
 	mem_free(o->server);
+	mem_free(o->project);
 	mem_free(o->answered);
 	*o = (struct orphans){0};
 }
@@ -40,6 +41,14 @@ static void take_files(struct hint *h, uint64_t after)
 		o->ino[o->n++] = after;
 }
 
+static bool sees_one(const struct orphans *o, project_t project)
+{
+	for (unsigned i = 0; i < o->n; i++)
+		if (project_sees(project, o->ino[i]))
+			return true;
+	return false;
+}
+
 static void round_begin(struct hint *h, nsec_t now)
 {
 	struct orphans *o = &h->leader->jobs.orphans;
@@ -55,9 +64,11 @@ static void round_begin(struct hint *h, nsec_t now)
 		return;
 	o->session = mem_new_array(HASH_COUNT(h->leader->sessions.table) + 1, sizeof(*o->session));
 	o->server = mem_new_array(HASH_COUNT(h->leader->sessions.table) + 1, sizeof(*o->server));
+	o->project = mem_new_array(HASH_COUNT(h->leader->sessions.table) + 1, sizeof(*o->project));
 	HASH_ITER(hh, h->leader->sessions.table, s, tmp) {
-		if (s->kind != SERVER_ACCESS)
+		if (s->kind != SERVER_ACCESS || !sees_one(o, s->project))
 			continue;
+		o->project[o->askers] = s->project;
 		o->server[o->askers] = s->server;
 		o->session[o->askers++] = s->id;
 	}
@@ -87,11 +98,12 @@ static bool has_answered(const struct orphans *o, unsigned asker)
 static void ask(struct hint *h)
 {
 	struct orphans *o = &h->leader->jobs.orphans;
-	uint8_t *inos = pack(o->ino, o->n);
+	uint8_t inos[ROUND_FILES_MAX * 8];
 
 	for (unsigned a = 0; a < o->askers; a++) {
 		struct msg m = {.type = MSG_TYPE_orphan_check};
 		struct sess *s = sess_find(h, o->session[a]);
+		uint32_t len = 0;
 
 		if (!s || has_answered(o, a))
 			continue;
@@ -99,12 +111,15 @@ static void ask(struct hint *h)
 			sess_end(h, s);
 			continue;
 		}
+		for (unsigned i = 0; i < o->n; i++) {
+			put_u64le(inos + len, o->ino[i]);
+			len += project_sees(s->project, o->ino[i]) ? 8 : 0;
+		}
 		m.dst = s->server;
 		m.orphan_check.session = s->id;
-		m.orphan_check.inos = (struct span){inos, o->n * 8};
+		m.orphan_check.inos = (struct span){inos, len};
 		relay_send(h, &m);
 	}
-	mem_free(inos);
 }
 
 /* A server that was asked in an earlier session may have the same files open in its new one. The next round
@@ -113,7 +128,7 @@ static bool may_have_open(struct hint *h, unsigned asker, unsigned i)
 {
 	const struct orphans *o = &h->leader->jobs.orphans;
 
-	return !o->answered[(size_t)asker * o->n + i] &&
+	return !o->answered[(size_t)asker * o->n + i] && project_sees(o->project[asker], o->ino[i]) &&
 	       (sess_find(h, o->session[asker]) || sessions_of_server(h, o->server[asker]));
 }
 

@@ -201,12 +201,14 @@ void repairs_answer(struct hint *h, const struct msg *q, struct msg *reply)
 	const struct msg_q_repair *ask = &q->q_repair;
 	unsigned max = MIN(ask->max, REPAIRS_MAX), n = 0, looked = 0;
 	uint8_t *p = h->leader->jobs.repairs.answer;
-	const uint64_t after = skip(h, ask->ino);
+	const project_t project = sess_project(h, ask->session);
+	const uint64_t after = skip(h, project ? MAX(ask->ino, project_root(project)) : ask->ino);
+	const uint64_t last = project ? project_last_id(project) : UINT64_MAX;
 	uint64_t ino = after;
 	bool more = true;
 
 	for (; n < max && looked < SCAN_MAX; looked++) {
-		more = catalog_repair_next(h->catalog, ino, &ino);
+		more = catalog_repair_next(h->catalog, ino, &ino) && ino <= last;
 		if (!more)
 			break;
 		if (given(h, ino, hint_now(h)) || awaited(h, ino) || !wanted(h, ino, ask->session))
@@ -215,7 +217,7 @@ void repairs_answer(struct hint *h, const struct msg *q, struct msg *reply)
 		put_u64le(p + 8 * n++, ino);
 	}
 	if (n == 0 && looked > 0)
-		note_passed(h, after, more ? ino : UINT64_MAX, looked);
+		note_passed(h, after, more ? ino : last, looked);
 	*reply = (struct msg){.type = MSG_TYPE_r_bytes};
 	reply->r_bytes.status = STATUS_OK;
 	reply->r_bytes.session = ask->session;

@@ -202,8 +202,8 @@ void leader_announce_drained(struct hint *h); /* tells all voters that this term
 /* --- propose.c: on the leader --- */
 void propose_own(struct hint *h, const struct msg *op); /* a change by the leader itself */
 void propose_order(struct hint *h, const struct msg *op, struct order *o); /* ... for which `o` waits */
-/* A session's change. `command` is `op` encoded, and has to last until it is applied or the term ends. */
-void propose_request(struct hint *h, const struct msg *op, struct span command, struct request *r);
+/* A request's change. `command` is `op` encoded, and has to last until it is applied or the term ends. */
+void propose_request(struct hint *h, const struct msg *op, struct span command, struct proposer by);
 void proposals_submit(struct hint *h);     /* all that are queued, in few Raft steps */
 struct proposer proposal_applied(struct hint *h, uint64_t index);
 void proposals_drop(struct hint *h);       /* for leader_end() */

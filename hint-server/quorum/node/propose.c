@@ -41,12 +41,12 @@ static void proposal_free(struct hint *h, struct proposal *p)
 	mem_free(p);
 }
 
-void propose_request(struct hint *h, const struct msg *op, struct span command, struct request *r)
+void propose_request(struct hint *h, const struct msg *op, struct span command, struct proposer by)
 {
 	struct proposal *p = mem_new(sizeof(*p));
 
 	p->command = command;
-	p->by.request = r;
+	p->by = by;
 	queue(h, p, op);
 }
 

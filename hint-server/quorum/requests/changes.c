@@ -84,11 +84,15 @@ static int check_session(struct hint *h, struct request *r)
 {
 	struct catalog_session c;
 
+	if (r->own)
+		return 0;
 	if (r->m.type == MSG_TYPE_op_session)
 		return registration_check(h, r);
 	if (!catalog_session(h->catalog, r->m.request.session, &c) || c.server != r->m.src ||
 	    !sess_find(h, c.id))
 		return request_confirmed(h, r) ? STATUS_NO_SESSION : -EAGAIN;
+	if (request_strays(h, r))
+		return STATUS_NOT_PERMITTED;
 	return sess_find(h, c.id)->ending || timeline_holds_back(h, c.id) ? -EAGAIN : 0;
 }
 

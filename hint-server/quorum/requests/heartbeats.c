@@ -37,6 +37,7 @@ static void answer(struct hint *h, const struct queued_beat *b, enum status stat
 		r->shared_ms = (uint32_t)(promise / NSEC_MSEC);
 		r->recalls = (struct span){recalls, n * RECALL_RECORD_BYTES};
 		r->hints = members_tell(h, b->beat.hb.hints, hints);
+		r->exports = catalog_projects(h->catalog).exports;
 		sess_renew(h, s, b->beat.arrived);
 		leases_renew(h, s, b->beat.arrived);
 	}
@@ -45,10 +46,10 @@ static void answer(struct hint *h, const struct queued_beat *b, enum status stat
 
 /* True if a recall is overdue: heartbeats get no answer then, and the session lapses (trap B3). A request that
  * waits for the lease ends it. If there is none any more, the server would stay fenced with all its files for
- * as long as it cannot give back this one. */
-static bool ignores_recall(struct hint *h, struct sess *s)
+ * as long as it cannot give back this one. The same goes for a member of a project that was removed. */
+static bool is_shut_out(struct hint *h, struct sess *s)
 {
-	if (!lease_overdue(h, s))
+	if (!lease_overdue(h, s) && catalog_project_lives(h->catalog, s->project))
 		return false;
 	if (sess_lapsed(h, s))
 		sess_end(h, s);
@@ -72,7 +73,7 @@ static bool judge(struct hint *h, const struct queued_beat *b)
 		return true;
 	}
 	sess_heard(h, s, &b->beat);
-	if (s->ending || ignores_recall(h, s))
+	if (s->ending || is_shut_out(h, s))
 		return true;
 	if (evidence_outvoted(h, s->server)) {
 		answer(h, b, STATUS_FENCED, NULL);

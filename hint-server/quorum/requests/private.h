@@ -12,6 +12,8 @@ struct slot_key {
 struct request {
 	struct request *next, *prev;    /* in arrival order: waiting or proposed */
 	bool proposed;
+	bool own;                       /* the leader's: it has no session, and gets no reply */
+	struct order *order;            /* ... and this waits for it, or NULL */
 	UT_hash_handle hh_slot;
 	struct msg m;                   /* spans point into `body` */
 	uint8_t *body;
@@ -30,6 +32,7 @@ struct request {
 
 /* --- requests.c --- */
 bool request_confirmed(struct hint *h, struct request *r); /* joins a round if it has none yet */
+bool request_strays(struct hint *h, const struct request *r); /* it names what its session may not see */
 void request_propose(struct hint *h, struct request *r);
 void request_finish(struct hint *h, struct request *r, struct msg *reply);
 void request_finish_status(struct hint *h, struct request *r, enum status status);

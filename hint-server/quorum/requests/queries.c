@@ -375,6 +375,30 @@ static bool answered_blindly(const struct request *r)
 	       (PLANTED(HINT_BUG_GC_STALE) && r->m.type == MSG_TYPE_q_files);
 }
 
+static bool job_answers(struct hint *h, const struct msg *q, struct msg *reply)
+{
+	if (q->type == MSG_TYPE_q_repair)
+		repairs_answer(h, q, reply);
+	else if (q->type == MSG_TYPE_q_move)
+		moves_answer(h, q, reply);
+	else if (q->type == MSG_TYPE_q_share)
+		shares_answer(h, q, reply);
+	else
+		return false;
+	return true;
+}
+
+static bool tell_space(struct hint *h, const struct msg_q_statfs *q, struct msg_r_statfs *r)
+{
+	const project_t member_of = sess_project(h, q->session);
+
+	if (!space_told(h, r))
+		return false;
+	if (member_of || file_project(q->ino))
+		space_of_project(h, member_of ? member_of : file_project(q->ino), r);
+	return true;
+}
+
 bool query_run(struct hint *h, struct request *r)
 {
 	struct msg *reply = &h->requests.scratch.m;
@@ -390,15 +414,13 @@ bool query_run(struct hint *h, struct request *r)
 		request_finish(h, r, reply);
 		return true;
 	}
-	if (timeline_holds_back(h, r->m.request.session))
-		return false;
-	if (r->m.type == MSG_TYPE_q_repair) {
-		repairs_answer(h, &r->m, reply);
-		request_finish(h, r, reply);
+	if (request_strays(h, r)) {
+		request_finish_status(h, r, STATUS_NOT_PERMITTED);
 		return true;
 	}
-	if (r->m.type == MSG_TYPE_q_move) {
-		moves_answer(h, &r->m, reply);
+	if (timeline_holds_back(h, r->m.request.session))
+		return false;
+	if (job_answers(h, &r->m, reply)) {
 		request_finish(h, r, reply);
 		return true;
 	}
@@ -425,9 +447,8 @@ bool query_run(struct hint *h, struct request *r)
 		grant_dirents(h, r, &reply->r_dirents);
 	} else if (reply->type == MSG_TYPE_r_bytes) {
 		grant_bytes(h, r, &reply->r_bytes);
-	} else if (reply->type == MSG_TYPE_r_statfs) {
-		if (!space_told(h, &reply->r_statfs))
-			return false;
+	} else if (reply->type == MSG_TYPE_r_statfs && !tell_space(h, &r->m.q_statfs, &reply->r_statfs)) {
+		return false;
 	}
 	request_finish(h, r, reply);
 	return true;

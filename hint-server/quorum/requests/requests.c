@@ -10,6 +10,7 @@
  * others may wait for still find a place. */
 #include "common/base/mem.h"
 #include "common/wire/catalog_requests.h"
+#include "common/wire/scope.h"
 #include "hint-server/quorum/requests/private.h"
 
 #define COMMAND_BYTES_MAX (3u << 20)
@@ -54,6 +55,7 @@ static void request_free(struct hint *h, struct request *r)
 	else
 		DL_DELETE(h->leader->requests.waiting, r);
 	h->leader->requests.n--;
+	h->leader->requests.own -= r->own;
 	mem_free(r->body);
 	mem_free(r);
 }
@@ -62,7 +64,7 @@ void request_finish(struct hint *h, struct request *r, struct msg *reply)
 {
 	bool change = msg_is_change(r->m.type);
 
-	if (reply && reply->type)
+	if (reply && reply->type && !r->own)
 		relay_reply(h, reply, &r->m);
 	request_free(h, r);
 	if (change)
@@ -171,6 +173,26 @@ void requests_arrive(struct hint *h, const struct msg *m)
 	hint_retry(h, RETRY_NEW);
 }
 
+void requests_own(struct hint *h, const struct msg *op, struct order *o)
+{
+	struct msg m = *op;
+	struct request *r;
+
+	m.level = (uint8_t)catalog_level(h->catalog);
+	r = request_new(h, &m);
+	r->own = true;
+	r->order = o;
+	h->leader->requests.own++;
+	hint_retry(h, RETRY_NEW);
+}
+
+bool request_strays(struct hint *h, const struct request *r)
+{
+	const struct sess *s = r->m.type == MSG_TYPE_op_session ? NULL : sess_find(h, r->m.request.session);
+
+	return s && !msg_in_project(&r->m, s->project) && !PLANTED(HINT_BUG_ANY_PROJECT);
+}
+
 /* True if this server was certainly the leader when the request arrived, and has applied everything committed
  * until then. */
 bool request_confirmed(struct hint *h, struct request *r)
@@ -193,7 +215,8 @@ void request_propose(struct hint *h, struct request *r)
 	DL_APPEND(h->leader->requests.proposed, r);
 	r->proposed = true;
 	claim_proposed(h, &r->claim);
-	propose_request(h, &r->m, (struct span){r->body, (uint32_t)r->body_len}, r);
+	propose_request(h, &r->m, (struct span){r->body, (uint32_t)r->body_len},
+	                (struct proposer){r, r->order});
 }
 
 /* Thousands of requests may wait for a dead holder, or for readers of an earlier leader. Looking at all of

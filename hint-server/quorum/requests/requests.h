@@ -26,6 +26,7 @@ struct requests_term {
 	struct request *proposed;
 	struct request *by_slot;
 	unsigned n;
+	unsigned own;                   /* of these, the leader's own */
 	uint64_t arrivals;
 	struct queued_beat *beats;
 	unsigned n_beats;
@@ -35,6 +36,8 @@ struct requests_term {
 void requests_init(struct hint *h);
 void requests_fini(struct hint *h);
 void requests_arrive(struct hint *h, const struct msg *m);
+/* A change by the leader that has to recall leases first. `o` is told when it is applied; it may be NULL. */
+void requests_own(struct hint *h, const struct msg *op, struct order *o);
 void requests_run(struct hint *h);                       /* retries those that hint_retry() named, in order */
 void requests_drop(struct hint *h, bool tell);           /* the term ends; tell: answer NOT_LEADER */
 

@@ -48,6 +48,22 @@ bool space_told(struct hint *h, struct msg_r_statfs *r)
 	return true;
 }
 
+/* Without a quota a project is as large as what it has and what is free, so df tells nothing of others. */
+void space_of_project(struct hint *h, project_t number, struct msg_r_statfs *r)
+{
+	struct catalog_project p;
+	struct project_usage u;
+
+	if (!catalog_project(h->catalog, number, &p))
+		p = (struct catalog_project){0};
+	catalog_usage(h->catalog, number, &u);
+	if (p.quota_pages)
+		r->free = MIN(r->free, (p.quota_pages - MIN(p.quota_pages, u.pages)) * PAGE_BYTES);
+	r->total = p.quota_pages ? p.quota_pages * PAGE_BYTES : u.pages * PAGE_BYTES + r->free;
+	r->files = u.files;
+	r->files_max = p.files_max;
+}
+
 static bool heard(const struct hint *h, const struct sess *s)
 {
 	return s->stats.total && !s->ending && !sess_lapsed(h, s) && !relay_lost(h, s->server);

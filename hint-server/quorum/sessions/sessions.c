@@ -15,15 +15,24 @@ struct sess *sess_find(struct hint *h, session_id_t id)
 	return s;
 }
 
+project_t sess_project(struct hint *h, session_id_t id)
+{
+	const struct sess *s = sess_find(h, id);
+
+	return s ? s->project : 0;
+}
+
 struct sess *sess_add(struct hint *h, session_id_t id, server_id_t server, uint8_t kind)
 {
 	struct sess *s = sess_find(h, id);
+	struct catalog_session known;
 
 	if (!s) {
 		s = mem_new(sizeof(*s));
 		s->id = id;
 		s->server = server;
 		s->kind = kind;
+		s->project = catalog_session(h->catalog, id, &known) ? known.project : 0;
 		HASH_ADD(hh, h->leader->sessions.table, id, sizeof(s->id), s);
 	}
 	s->since = s->heard_at = hint_now(h);

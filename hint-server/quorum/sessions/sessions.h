@@ -18,6 +18,7 @@ struct sess {
 	server_id_t server;
 	uint8_t kind;
 	uint8_t knows;                  /* the newest level that its server speaks; 0: not heard yet */
+	project_t project;              /* the only one that it sees; 0: all */
 	bool ending;                    /* its end is proposed, so it is not answered any more */
 	nsec_t since;                   /* since when this leader knows it */
 	nsec_t heard_at;                /* its last heartbeat or its opening; 0: not by this leader */
@@ -82,6 +83,7 @@ struct sessions_term {
 
 /* --- sessions.c --- */
 struct sess *sess_find(struct hint *h, session_id_t id);
+project_t sess_project(struct hint *h, session_id_t id);
 const struct sess *sessions_of_server(const struct hint *h, server_id_t server);
 bool sess_lapsed(const struct hint *h, const struct sess *s); /* expired; a heartbeat may still revive it */
 struct sess *sess_add(struct hint *h, session_id_t id, server_id_t server, uint8_t kind);
@@ -151,6 +153,7 @@ char *clocks_warning(const struct hint *h);
 /* --- data_space.c: free space for new data, as heartbeats report it --- */
 /* Fills in total and free. False: ask again later, no core server has reported its space yet. */
 bool space_told(struct hint *h, struct msg_r_statfs *r);
+void space_of_project(struct hint *h, project_t number, struct msg_r_statfs *r); /* after space_told() */
 /* The session of a core server that runs and has reported its space; else NULL. */
 const struct sess *space_heard(const struct hint *h, server_id_t core);
 /* Sites, as bits (id - 1), in which some or all core servers of the map have no space for moves. */

@@ -1,6 +1,6 @@
 // Asks the hint server every other second, and shows what it says.
 import { showHistory, showNow } from "./charts.js";
-import { ask, html, latency, rate, show, table } from "./format.js";
+import { ask, bytes, html, latency, rate, show, table } from "./format.js";
 import { showSites } from "./sites.js";
 
 const EVERY_MS = 2000, INCIDENTS_SHOWN = 8;
@@ -32,6 +32,16 @@ function showImages({ images, waiting }) {
   ]), waiting ? "Programs wait, and no read or write completes." : "No file is being read or written.");
 }
 
+function showProjects({ projects }) {
+  const of = (used, most, text) => (most ? `${text(used)} of ${text(most)}` : text(used));
+  document.getElementById("projects-part").hidden = projects.length === 0;
+  table("projects", ["project", "stored", "files", "throughput", "throttled"], projects.map((p) => [
+    p.name, of(p.bytes, p.quota_bytes, bytes), of(p.files, p.files_max, String),
+    [rate(p.bytes_per_second), html("small", {}, `${p.ops_per_second} requests/s`)],
+    `${Math.round(p.throttled_permille / 10)} %`,
+  ]), "");
+}
+
 function showIncidents(incidents) {
   const time = (ms) => new Date(ms).toLocaleTimeString([], { hourCycle: "h23" });
   const day = (ms) => new Date(ms).toLocaleDateString([], { dateStyle: "medium" });
@@ -53,6 +63,7 @@ async function update() {
   showSites(view);
   showNow(view.io);
   showImages(view);
+  showProjects(view);
   showIncidents(view.incidents);
   await showHistory();
 }

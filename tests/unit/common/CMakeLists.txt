@@ -1,6 +1,6 @@
 dc_unit_test(unit_base base.c text.c LIBS dc_base)
 dc_unit_test(unit_log log.c log_queue.c LIBS dc_base)
-dc_unit_test(unit_wire wire.c wire_values.c LIBS dc_wire)
+dc_unit_test(unit_wire scope.c wire.c wire_values.c LIBS dc_wire)
 dc_unit_test(unit_stale stale.c LIBS dc_wire)
 dc_unit_test(unit_schedule fair.c window.c pace.c backlog.c LIBS dc_schedule)
 dc_unit_test(unit_topology topology.c LIBS dc_topology)

@@ -53,6 +53,28 @@ Test(fair, flows_get_equal_bytes_whatever_their_items)
 	empty();
 }
 
+/* The default project has one flow, project 1 two, and project 2 the rest. */
+Test(fair, projects_get_equal_bytes_however_many_flows_they_have)
+{
+	struct job job[40];
+	uint64_t got[3] = {0};
+
+	for (unsigned k = 0; k < ARRAY_LEN(job); k++) {
+		job[k].key = project_file(k == 0 ? 0 : k < 3 ? 1 : 2, 2 + k);
+		fair_add(&q, &job[k].item, job[k].key, PRIORITY_WAITED, 64 * KIB);
+	}
+	while (got[0] + got[1] + got[2] < 300 * MIB) {
+		struct job *j = (struct job *)fair_next(&q);
+
+		got[file_project(j->key)] += j->item.left;
+		fair_served(&q, &j->item, j->item.left);
+		fair_add(&q, &j->item, j->key, PRIORITY_WAITED, file_project(j->key) == 1 ? MIB : 64 * KIB);
+	}
+	for (unsigned p = 0; p < 3; p++)
+		cr_expect(got[p] >= 98 * MIB && got[p] <= 102 * MIB, "project %u got %" PRIu64, p, got[p]);
+	empty();
+}
+
 Test(fair, each_priority_gets_an_eighth_of_the_one_above)
 {
 	const uint64_t size[] = {MIB, MIB, MIB};

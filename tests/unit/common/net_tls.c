@@ -249,6 +249,27 @@ Test(net, tls_a_forbidden_frame_ends_the_connection)
 	cr_assert_eq(a.received + b.received, 0);
 }
 
+Test(net, tls_the_certificate_keeps_a_member_to_its_project)
+{
+	const struct tls_name name = {.cluster = CLUSTER, .id = ACCESS, .kind = SERVER_ACCESS, .generation = 1,
+	                              .project = 3};
+	struct msg seal = {.type = MSG_TYPE_seal,
+	                   .dst = CORE,
+	                   .seal = {.file = project_file(3, 9), .epoch = 1}};
+
+	start_both(TLS_DEMANDED);
+	cr_assert_eq(keyring_issue(&ca, name, issued, &keys_a), 0);
+	use(&a, &keys_a);
+	use(&b, &keys_b);
+	join(&a, &b);
+	cr_assert_eq(net_send(a.net, &seal), 0);
+	RUN_UNTIL(b.received == 1);
+	seal.seal.file = project_file(4, 9);
+	cr_assert_eq(net_send(a.net, &seal), 0);
+	RUN_UNTIL(b.downs == 1);
+	cr_assert_eq(b.received, 1);
+}
+
 Test(net, tls_only_offered_falls_back_to_the_clear)
 {
 	start_both(TLS_OFFERED);
@@ -415,7 +436,7 @@ Test(senders, certificates_decide_what_may_be_sent)
 {
 	const struct span rival = {(const uint8_t *)"rival", 5}, drain = {(const uint8_t *)"drain", 5};
 
-#define MAY(kind, ...) !msg_forbidden(&(struct msg){.src = 5, __VA_ARGS__}, 5, kind)
+#define MAY(kind, ...) !msg_forbidden(&(struct msg){.src = 5, __VA_ARGS__}, 5, kind, 0)
 	cr_assert(MAY(SERVER_ACCESS, .type = MSG_TYPE_op_unlink) &&
 	          !MAY(SERVER_CORE, .type = MSG_TYPE_op_unlink));
 	cr_assert(MAY(SERVER_HINT, .type = MSG_TYPE_raft) && !MAY(SERVER_ACCESS, .type = MSG_TYPE_raft));

@@ -1,0 +1,228 @@
+/* What the leader says of projects: to administrators, and as the status to a project's members.
+ * distcloud(8) lists the keys. */
+#include "common/base/mem.h"
+#include "common/server/admin.h"
+#include "hint-server/catalog/certs.h"
+#include "hint-server/quorum/admin/private.h"
+
+#define NEARLY_PERCENT 95
+#define WARNINGS_MAX 8
+#define LAGGING_MAX 1000 /* files that are counted */
+
+bool hint_project_next(struct hint *h, project_t after, struct catalog_project *out,
+                       struct project_activity *activity)
+{
+	if (!h->leader->elected || !h->leader->ready || !catalog_project_next(h->catalog, after, out))
+		return false;
+	shares_activity(h, out->number, activity);
+	return true;
+}
+
+bool project_called(struct hint *h, const char *name, struct catalog_project *out)
+{
+	const struct span text = {(const uint8_t *)name, (uint32_t)strlen(name)};
+
+	return catalog_project_called(h->catalog, text, out);
+}
+
+/* --- one project --- */
+
+static json_t *brief_json(struct hint *h, const struct catalog_project *p)
+{
+	const struct map *map = catalog_map(h->catalog);
+	const uint64_t allowed = map_project_sites(map, p->number);
+	json_t *o = json_object(), *sites = json_array();
+	struct project_activity a;
+	struct project_usage u;
+
+	catalog_usage(h->catalog, p->number, &u);
+	shares_activity(h, p->number, &a);
+	for (unsigned i = 0; i < map->sites && allowed != SITES_ALL; i++)
+		if (allowed >> (map->site[i].id - 1) & 1)
+			(void)json_array_append_new(sites, admin_text(map->site[i].name));
+	admin_put_text(o, "name", p->name);
+	admin_put(o, "number", p->number);
+	admin_put_bool(o, "removing", p->removing);
+	admin_put(o, "bytes", u.pages * PAGE_BYTES);
+	admin_put(o, "quota_bytes", p->quota_pages * PAGE_BYTES);
+	admin_put(o, "files", u.files);
+	admin_put(o, "files_max", p->files_max);
+	admin_put(o, "ops_per_second", a.ops);
+	admin_put(o, "iops", p->iops);
+	admin_put(o, "bytes_per_second", a.bytes);
+	admin_put(o, "rate", p->rate);
+	admin_put(o, "throttled_permille", a.throttled_permille);
+	admin_put(o, "throttled_ms", a.throttled_ms);
+	(void)json_object_set_new(o, "sites", sites);
+	return o;
+}
+
+static json_t *server_json(struct hint *h, const struct catalog_server *s)
+{
+	json_t *o = json_object();
+
+	admin_put(o, "id", s->id);
+	admin_put_text(o, "kind", s->kind == SERVER_CORE ? "core" : "access");
+	admin_put_text(o, "site", hint_site_name(h, s->site));
+	admin_put_text(o, "addr", s->addr);
+	admin_put_text(o, "state", hint_server_state(h, s));
+	return o;
+}
+
+/* Its access servers; with_cores: and the core servers that may store it. */
+static json_t *servers_json(struct hint *h, project_t number, bool with_cores)
+{
+	const struct map *map = catalog_map(h->catalog);
+	struct catalog_server s = {0};
+	json_t *list = json_array();
+	struct catalog_cert cert;
+
+	while (catalog_server_next(h->catalog, s.id, &s)) {
+		const bool member = sess_project(h, s.session) == number ||
+		                    (catalog_cert(h->catalog, s.id, &cert) && cert.project == number);
+
+		if (s.kind == SERVER_CORE ? with_cores && map_allows_site(map, project_root(number), s.site)
+		                          : member)
+			(void)json_array_append_new(list, server_json(h, &s));
+	}
+	return list;
+}
+
+static json_t *full_json(struct hint *h, const struct catalog_project *p)
+{
+	const uint64_t allowed = map_project_sites(catalog_map(h->catalog), p->number);
+	json_t *o = brief_json(h, p), *networks = json_array();
+	char text[PREFIX_TEXT_MAX];
+	struct catalog_tls tls;
+
+	catalog_tls(h->catalog, &tls);
+	for (unsigned i = 0; i < p->networks; i++) {
+		prefix_format(&p->network[i], text);
+		(void)json_array_append_new(networks, admin_text(text));
+	}
+	admin_put(o, "data_sites", map_safety_in(catalog_map(h->catalog), allowed).sites);
+	admin_put_text(o, "safety", safety_in(h, allowed));
+	admin_put(o, "outside", catalog_outside(h->catalog, p->number));
+	admin_put_bool(o, "old_sites_in_use", catalog_places_by_old_sites(h->catalog, p->number));
+	admin_put_bool(o, "isolated", tls.mode == TLS_DEMANDED);
+	(void)json_object_set_new(o, "nfs", networks);
+	(void)json_object_set_new(o, "members", servers_json(h, p->number, false));
+	return o;
+}
+
+/* --- the verbs --- */
+
+json_t *project_run_list(void *ctx, const json_t *args, enum status *status)
+{
+	struct hint *h = ctx;
+	struct catalog_project p = {0};
+	json_t *list;
+
+	if (!h->leader->elected || !h->leader->ready)
+		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
+	list = json_array();
+	while (catalog_project_next(h->catalog, p.number, &p))
+		if (project_sees(admin_asker(args), project_root(p.number)))
+			(void)json_array_append_new(list, brief_json(h, &p));
+	return json_pack("{s:o}", "projects", list);
+}
+
+json_t *project_run_show(void *ctx, const json_t *args, enum status *status)
+{
+	struct hint *h = ctx;
+	const char *name = json_string_value(json_object_get(args, "name"));
+	struct catalog_project p;
+
+	if (!h->leader->elected || !h->leader->ready)
+		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
+	if (name && project_called(h, name, &p) && project_sees(admin_asker(args), project_root(p.number)))
+		return full_json(h, &p);
+	return admin_refuse(status, STATUS_NOT_FOUND, NO_SUCH_PROJECT);
+}
+
+/* --- status --- */
+
+static void warn_of_quota(json_t *warnings, const char *name, uint64_t used, uint64_t most, const char *option)
+{
+	if (!most || used < most / 100 * NEARLY_PERCENT + most % 100 * NEARLY_PERCENT / 100)
+		return;
+	(void)json_array_append_new(warnings, json_sprintf(
+		"project %s has used %.0f %% of its quota of %s, and gets ENOSPC at the limit: delete files, "
+		"or raise it with distcloud project set %s --%s", name, 100.0 * (double)used / (double)most,
+		strcmp(option, "files") == 0 ? "files" : "bytes", name, option));
+}
+
+static void warn(struct hint *h, const struct catalog_project *p, json_t *warnings)
+{
+	struct project_usage u;
+
+	catalog_usage(h->catalog, p->number, &u);
+	warn_of_quota(warnings, p->name, u.pages, p->quota_pages, "quota");
+	warn_of_quota(warnings, p->name, u.files, p->files_max, "files");
+	if (catalog_outside(h->catalog, p->number) > 0 && !p->removing)
+		(void)json_array_append_new(warnings, json_sprintf(
+			"project %s has replicas outside its sites, which are being moved: see distcloud "
+			"project show %s", p->name, p->name));
+}
+
+void projects_warn(struct hint *h, json_t *warnings)
+{
+	const size_t before = json_array_size(warnings);
+	struct catalog_project p = {0};
+
+	while (warnings && json_array_size(warnings) < before + WARNINGS_MAX &&
+	       catalog_project_next(h->catalog, p.number, &p))
+		warn(h, &p, warnings);
+}
+
+static void add_problem(json_t *problems, uint64_t server, char *text, const char *remedy)
+{
+	(void)json_array_append_new(problems, json_pack("{s:I, s:s, s:o, s:s}", "server", (json_int_t)server,
+	                                                "about", "project", "text", admin_text(text),
+	                                                "remedy", remedy));
+	mem_free(text);
+}
+
+static json_t *problems_json(struct hint *h, project_t number, const json_t *servers)
+{
+	json_t *problems = json_array();
+	uint64_t ino = project_root(number);
+	unsigned lagging = 0;
+	const json_t *s;
+	size_t i;
+
+	json_array_foreach(servers, i, s) {
+		const char *state = json_string_value(json_object_get(s, "state"));
+		const char *kind = json_string_value(json_object_get(s, "kind"));
+		const uint64_t id = (uint64_t)json_integer_value(json_object_get(s, "id"));
+
+		if (strcmp(state, "up") != 0 && strncmp(state, "drain", 5) != 0)
+			add_problem(problems, id, mem_printf("%s server %" PRIu64 " is %s", kind, id, state),
+			            kind[0] == 'c' ? "tell an administrator of the cluster" : "start it");
+	}
+	while (lagging < LAGGING_MAX && catalog_repair_next(h->catalog, ino, &ino) &&
+	       file_project(ino) == number)
+		lagging++;
+	if (lagging > 0)
+		add_problem(problems, 0, mem_printf("files that wait for repair or recovery: %u", lagging),
+		            "they are mended once their core servers run; distcloud why PATH tells of one");
+	return problems;
+}
+
+json_t *project_status_json(struct hint *h, project_t number, enum status *status)
+{
+	json_t *servers, *problems, *warnings;
+	struct catalog_project p;
+
+	if (!h->leader->elected)
+		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
+	if (!catalog_project(h->catalog, number, &p))
+		return admin_refuse(status, STATUS_NOT_FOUND, "this machine's project was removed");
+	servers = servers_json(h, number, true);
+	problems = problems_json(h, number, servers);
+	warnings = json_array();
+	warn(h, &p, warnings);
+	return json_pack("{s:s, s:o, s:o, s:o, s:o}", "health",
+	                 json_array_size(problems) ? "degraded" : "healthy", "project", full_json(h, &p),
+	                 "problems", problems, "warnings", warnings, "servers", servers);
+}
