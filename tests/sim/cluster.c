@@ -3,8 +3,10 @@
 #include <stdio.h>
 
 #include "common/base/mem.h"
+#include "tests/sim/check_projects.h"
 #include "tests/sim/client.h"
 #include "tests/sim/simlink.h"
+#include "tests/sim/tenants.h"
 
 server_id_t cluster_hint_id(unsigned site)
 {
@@ -24,6 +26,16 @@ server_id_t cluster_core_id(unsigned site, unsigned i)
 server_id_t cluster_access_id(unsigned site)
 {
 	return 100 * site + 51;
+}
+
+static server_id_t member_id(const struct cluster *c, unsigned i)
+{
+	return cluster_access_id(1 + i % c->shape.sites) + 1 + i / c->shape.sites;
+}
+
+struct node *cluster_member(struct cluster *c, unsigned i)
+{
+	return cluster_find(c, member_id(c, i));
 }
 
 struct node *cluster_find(struct cluster *c, server_id_t id)
@@ -88,6 +100,12 @@ static void init_nodes(struct cluster *c)
 		n->later = n->spare = true;
 		n->installed = WIRE_LEVEL;
 	}
+	for (unsigned i = 0; i < c->shape.members * c->shape.sites; i++) {
+		struct node *n = &c->node[c->nodes];
+
+		node_init(n, c, member_id(c, i), SERVER_ACCESS, (uint16_t)(1 + i % c->shape.sites));
+		n->later = true;
+	}
 	for (unsigned i = 0; i < c->nodes && c->shape.drift_ppm; i++)
 		node_set_clock_rate(&c->node[i], (int)random_below(&c->w.stream[STREAM_SHAPE],
 		                    2 * c->shape.drift_ppm) - (int)c->shape.drift_ppm);
@@ -98,13 +116,17 @@ static void observe(struct cluster *c, const struct node *from, const struct msg
 	check_fence_sent(c, from, m);
 	check_level_sent(c, from, m);
 	check_wire_sent(c, from, m);
+	if (c->tenants) {
+		tenants_sent(c, m);
+		check_projects_sent(c, from, m);
+	}
 }
 
 void cluster_init(struct cluster *c, const struct shape *shape, enum world_tracing tracing)
 {
 	memset(c, 0, sizeof(*c));
 	c->shape = *shape;
-	CHECK(shape->sites * (shape->cores_per_site + 2) + shape->spares <= NODES_MAX);
+	CHECK(shape->sites * (shape->cores_per_site + shape->members + 2) + shape->spares <= NODES_MAX);
 	world_init(&c->w, shape->seed, tracing);
 	simnet_init(&c->net, c);
 	c->net.observe = observe;
@@ -122,6 +144,7 @@ void cluster_fini(struct cluster *c)
 	world_fini(&c->w);
 	simlink_free(c->net.links);
 	clients_free(c);
+	tenants_free(c->tenants);
 	history_fini(&c->hist);
 	check_wire_fini(&c->wire);
 	check_returns_fini(&c->returns);

@@ -13,6 +13,7 @@
 #include "tests/sim/voting.h"
 
 struct client;
+struct tenants;
 
 #define CLUSTER_ID 0xd157c10dULL
 #define SMALL_SITES 3
@@ -31,6 +32,7 @@ struct shape {
 	unsigned hints;             /* voters; one per site, as many sites as that */
 	unsigned spares;            /* hint servers that come later, and are in nobody else's configuration */
 	unsigned clients;           /* per access server, of each kind below */
+	unsigned members;           /* more access servers in each site, which come later, for projects */
 	bool names, appends, locks; /* run these kinds of clients too */
 	nsec_t faults_for;          /* length of the first phase */
 	nsec_t session_timeout, shared_timeout;
@@ -89,6 +91,7 @@ struct cluster {
 	struct check_votes votes;
 	struct voting voting;
 	struct check_returns returns;
+	struct tenants *tenants;    /* NULL: the run has no projects */
 	struct node node[NODES_MAX];
 	unsigned nodes;
 	struct map_site site[SITES_MAX];  /* as configured */
@@ -125,6 +128,7 @@ server_id_t cluster_hint_id(unsigned site);
 server_id_t cluster_spare_id(const struct cluster *c, unsigned i); /* from 0; in one site after the other */
 server_id_t cluster_core_id(unsigned site, unsigned i);
 server_id_t cluster_access_id(unsigned site);
+struct node *cluster_member(struct cluster *c, unsigned i); /* from 0; in one site after the other */
 
 /* Runs until cond() holds, asked every 10 ms; false when `limit` of virtual time passed first or a
  * promise broke. */

@@ -24,7 +24,7 @@ struct load {
 	struct node *n;
 	struct load_kind kind;
 	char name[24];
-	uint64_t ino, handle;
+	uint64_t dir, ino, handle;
 	struct iobuf *source; /* writes take their bytes from somewhere in here */
 	uint16_t *model;      /* for each page of the file: its page of `source` + 1; 0: a hole */
 	uint64_t next_off, size;
@@ -177,18 +177,24 @@ static void on_done(struct vol_req *req)
 
 struct load *load_start(struct node *n, const struct load_kind *kind)
 {
+	return load_start_in(n, FILE_ROOT, kind);
+}
+
+struct load *load_start_in(struct node *n, uint64_t dir, const struct load_kind *kind)
+{
 	struct load *l = mem_new(sizeof(*l) + kind->depth * sizeof(l->writer[0]));
 	struct random *r = &n->c->w.stream[STREAM_CLIENT];
 	const struct vol_req *made;
 
 	l->n = n;
 	l->kind = *kind;
+	l->dir = dir;
 	snprintf(l->name, sizeof(l->name), "load-%" PRIx64, random_u64(r));
 	l->model = mem_new_array(kind->file_bytes / PAGE_BYTES, sizeof(*l->model));
 	l->source = iobuf_new_shared_reserve(SOURCE_PAGES * PAGE_BYTES);
 	for (uint32_t i = 0; i < SOURCE_PAGES * PAGE_BYTES; i += 8)
 		memcpy(l->source->data + i, &(uint64_t){random_u64(r)}, 8);
-	made = run(l, n, (struct vol_req){.op = VOL_CREATE, .ino = FILE_ROOT, .name = name_of(l),
+	made = run(l, n, (struct vol_req){.op = VOL_CREATE, .ino = dir, .name = name_of(l),
 	                                  .mode = S_IFREG | 0644, .flags = VOL_F_EXCL});
 	l->ino = made->attr.ino;
 	l->handle = made->out_handle;
@@ -338,7 +344,7 @@ void load_end(struct load *l, struct node *reader)
 	close_at(l, l->n, l->handle);
 	compare(l, reader);
 	remove_fillers(l);
-	run(l, l->n, (struct vol_req){.op = VOL_UNLINK, .ino = FILE_ROOT, .name = name_of(l)});
+	run(l, l->n, (struct vol_req){.op = VOL_UNLINK, .ino = l->dir, .name = name_of(l)});
 	if (world_of(l)->failed)
 		return;
 	iobuf_put(l->source);

@@ -23,6 +23,7 @@ struct load;
 
 /* Makes a file on that access server and begins. */
 struct load *load_start(struct node *n, const struct load_kind *kind);
+struct load *load_start_in(struct node *n, uint64_t dir, const struct load_kind *kind);
 struct load_lap load_lap(struct load *l);
 uint64_t load_ino(const struct load *l);
 /* Each runs the world until it is done, and returns how long it took. The load goes on meanwhile. */

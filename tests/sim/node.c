@@ -550,6 +550,8 @@ void node_session_config(struct node *n, struct session_config *out)
 	memset(out, 0, sizeof(*out));
 	out->server = n->id;
 	out->kind = n->kind;
+	out->project = n->project;
+	memcpy(out->project_name, n->project_name, sizeof(out->project_name));
 	out->boot = random_u64(&n->random);
 	if (n->kind == SERVER_CORE)
 		memcpy(out->addr, n->addr, sizeof(out->addr));

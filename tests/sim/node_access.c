@@ -6,6 +6,7 @@
 #include "tests/sim/client.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/simlink.h"
+#include "tests/sim/tenants.h"
 
 /* The session is made before the volume that it reports to. */
 
@@ -159,6 +160,7 @@ void access_begin(struct node *n)
 	struct volume_config volume = {
 	        .server = n->id,
 	        .site = n->site,
+	        .project = n->project,
 	        .block_shift = n->c->shape.block_shift ? n->c->shape.block_shift : FILE_BLOCK_SHIFT,
 	        .buffer_bytes = ACCESS_BUFFER_BYTES(n->c->shape),
 	        .backlog_bytes = n->c->shape.backlog_bytes,
@@ -177,6 +179,7 @@ void access_begin(struct node *n)
 	        .ledger = n->keeper.ledger,
 	};
 
+	memcpy(volume.project_name, n->project_name, sizeof(volume.project_name));
 	node_session_config(n, &session);
 	session.ledger = n->keeper.ledger;
 	n->session = session_new(&n->env, &session, &session_ops, n);
@@ -192,7 +195,10 @@ void access_start(struct node *n)
 	keeper_start(n);
 	access_begin(n);
 	n->serving = true;
-	clients_start(n->c, n);
+	if (n->project)
+		tenants_started(n);
+	else
+		clients_start(n->c, n);
 }
 
 void access_end(struct node *n)

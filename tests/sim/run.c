@@ -143,7 +143,7 @@ static bool all_serving(struct cluster *c)
 	for (unsigned i = 0; i < c->nodes; i++) {
 		const struct node *n = &c->node[i];
 
-		if (n->kind != SERVER_ACCESS)
+		if (n->kind != SERVER_ACCESS || n->later)
 			continue;
 		m = vol_map(n->volume);
 		if (!m || m->servers < cores || !session_valid(n->session))

@@ -1,6 +1,7 @@
 #include "tests/sim/scenarios.h"
 
 #include "tests/sim/scenario.h"
+#include "tests/sim/scenario_projects.h"
 
 const struct scenario scenarios[] = {
         {"calm", "nothing breaks: no operation may fail", shape_calm, scenario_calm},
@@ -68,6 +69,26 @@ const struct scenario scenarios[] = {
         {"p1", "what was flushed survives the first site", shape_three_sites, scenario_p1},
         {"p1-nfs", "and so does a stable write of an NFS client", shape_nfs, scenario_p1},
         {"p1-commit", "and what it has committed", shape_nfs, scenario_p1_apart},
+        {"project-new", "a new project is written to within a second", shape_projects, scenario_project_new},
+        {"project-thousand", "a thousand projects cost nothing at rest", shape_projects,
+         scenario_project_thousand},
+        {"project-remove", "a project goes while it is written and the leader dies", shape_projects,
+         scenario_project_remove},
+        {"j1", "a member asks about another project", shape_projects, scenario_j1},
+        {"j2", "a new disk gets the files of projects", shape_projects, scenario_j2},
+        {"j3", "ten writers in three sites stop at the quota", shape_j3, scenario_j3},
+        {"j3-dies", "... while one of them and the leader die", shape_j3, scenario_j3_dies},
+        {"j4", "at its quota a guest overwrites and discards", shape_projects, scenario_j4},
+        {"j5", "the sites change while a host makes files by the old list", shape_j5, scenario_j5},
+        {"j5-drain", "a project's sites are narrowed, drained and widened", shape_j5, scenario_j5_drain},
+        {"projects", "two projects at their quotas change sites, with all faults", shape_projects_faults,
+         scenario_projects},
+        {"limit-ops", "three hosts share a limit of operations", shape_limits, scenario_limit_ops},
+        {"limit-bytes", "... and one of bytes", shape_limits, scenario_limit_bytes},
+        {"limit-beside", "a guest commits beside a project at its limit", shape_limits, scenario_limit_beside},
+        {"shares", "one file of a project gets as much of a link as many of another", shape_limits,
+         scenario_shares},
+        {"shares-hosts", "... also from two hosts", shape_limits, scenario_shares_hosts},
         {"neighbour-copy", "a guest commits beside a large copy, over links of 100 Mbit/s", shape_neighbours,
          scenario_neighbour_copy},
         {"neighbour-copy-fast", "the same at 1 Gbit/s", shape_neighbours,
