@@ -1,0 +1,71 @@
+#!/usr/bin/env python3
+"""A hypervisor joins with a project's token. It mounts that project, and root there sees and may do nothing else.
+
+usage: join_project.py BINDIR DIRECTORY
+"""
+
+import sys
+
+import lab_paths  # noqa: F401
+import cities as world
+from cities import expect
+from cluster import wait_for
+
+FAILED = (2,)
+BUSY = "until [ -e /run/enough ]; do dd if=/dev/zero of={} bs=64k count=4 conv=fsync,notrunc status=none; sleep 0.1; done"
+
+
+def joins(first, member):
+    first.says("distcloud invite --project none", "no project has that name", well=FAILED)
+    token = first.invite("--project geo")
+    member.says(f"distcloud join {token} --data /srv/distcloud", "only mount", well=FAILED)
+    member.says(f"distcloud join {token} --site hiroshima", "the project is mounted on /datastore")
+    expect(member.run("ls /datastore; cat /datastore/own") == "own\nhello\n", "the member sees something else")
+    member.says("df -h /datastore", ":/geo", "1.0G")
+    keys = member.run("find /etc/distcloud /var/lib/distcloud -name '*.pem' -printf '%f '; ls /run/distcloud/*.pid")
+    expect(keys.split() == ["cert.pem", "cert.pem", "/run/distcloud/access.pid"], f"the member has {keys}")
+    shown = first.json("project show geo")
+    expect(shown["isolated"] and [m["state"] for m in shown["members"]] == ["up"], str(shown))
+
+
+def sees_its_own(first, member):
+    first.run(f"({BUSY.format('/datastore/bio/secret')}) >/dev/null 2>&1 &")
+    member.run(f"({BUSY.format('/datastore/busy')}) >/dev/null 2>&1 &")
+    wait_for("both files in top", lambda: all(w in str(first.json("top")) for w in ("/bio/secret", "busy")))
+    for command, word in (("status", "geo"), ("top", "busy"), ("incidents", "incidents"), ("project list", "geo"),
+                          ("why /datastore/own", "/geo/own"), ("file show /geo/own", "/geo/own")):
+        said = member.says(f"distcloud --json {command}", word, well=(0, 1))
+        expect("bio" not in said and "secret" not in said, f"{command} tells a member:\n{said}")
+    member.says("distcloud status", "healthy", "project:  geo")
+    for host in first, member:
+        host.run("touch /run/enough")
+    for command in "why /bio/secret", "file show /bio/secret", "why /bio/absent":
+        member.says(f"distcloud {command}", "no such file", well=FAILED)
+    member.says("distcloud project show bio", "no project has that name", well=FAILED)
+
+
+def is_no_administrator(first, member):
+    before = first.members(), first.json("project show geo")["quota_bytes"]
+    core = next(s["id"] for s in first.json("status")["servers"] if s["kind"] == "core")
+    for command in ("invite", "invite --project geo", "project set geo --quota 1T", "project create more",
+                    "project remove --delete-files bio", "cert issue admin", "cert show", "cert withdraw",
+                    f"cert revoke {core}", f"server drain {core}", f"server forget {core}", "scrub", "rebalance start"):
+        member.run(f"distcloud --timeout 2s {command}", FAILED)
+    expect((first.members(), first.json("project show geo")["quota_bytes"]) == before, "a member has changed the cluster")
+
+
+def story(cities):
+    first, member = cities.installed("hiroshima", "192.0.2.10"), cities.installed("guest", "198.51.100.10")
+    first.run("distcloud bootstrap --site hiroshima; distcloud project create geo --quota 1G; "
+              "distcloud project create bio; echo hello >/datastore/geo/own; echo x >/datastore/bio/secret")
+    before = first.members()
+    joins(first, member)
+    sees_its_own(first, member)
+    is_no_administrator(first, member)
+    member.says("distcloud leave", "has left")
+    member.is_clean()
+    expect(first.members() == before, f"the cluster had {before}, and has {first.members()}")
+
+
+if __name__ == "__main__":
+    sys.exit(world.main(story))

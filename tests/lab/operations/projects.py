@@ -1,0 +1,202 @@
+#!/usr/bin/env python3
+"""Projects with real servers: the commands, a project's mount and its df, quotas, sites, limits, the figures, NFS
+networks, and removal. install/join_project.py has the certificates; the simulator has times and faults.
+
+usage: projects.py BINDIR DIRECTORY
+"""
+
+import errno
+import json
+import os
+import socket
+import struct
+import sys
+
+import lab_paths  # noqa: F401
+from cluster import Cluster, main_guard, wait_for
+from watching import expect, host, request, scrape, serve_http, total
+
+MIB = 1 << 20
+EVERYBODY, OF_GEO, OF_BIO = "127.9.0.1", "127.9.1.1", "127.9.2.1"   # NFS clients
+NFS, MOUNT, STALE = 100003, 100005, 70
+
+
+def show(cluster, name):
+    return json.loads(cluster.distcloud("--json", "project", "show", name))
+
+
+def refused(cluster, words, command, code=2):
+    said = cluster.distcloud(*command.split(), well=(code,))
+    expect(words in said, f"{command}: {said}")
+
+
+def error_of(call, *args):
+    try:
+        call(*args)
+    except OSError as e:
+        return e.errno
+    return 0
+
+
+def write(path, size):
+    with open(path, "wb") as f:
+        f.write(b"x" * size)
+        f.flush()
+        os.fsync(f.fileno())
+
+
+def commands(cluster, top):
+    os.mkdir(f"{top}/taken")
+    said = cluster.distcloud(*"project create geo --quota 8M --files 1K --nfs 127.9.1.0/24".split())
+    expect("of 8.0 MiB" in said and "only prevents mistakes" in said and "fewer than three" not in said, said)
+    said = cluster.distcloud("project", "create", "bio", "--sites", ",".join(cluster.sites[:2]), "--nfs", "127.9.2.0/24")
+    expect("fewer than three sites" in said, said)
+    for words, command in (("exists", "create geo"), ("exists", "create taken"), ("1 to 31", "create a/b"),
+                           ("no site is called", "create x --sites moon"), ("no project", "set x --quota 1G"),
+                           ("project geo is exported", "set bio --nfs 127.9.0.0/16"), ("no project", "show taken")):
+        refused(cluster, words, f"project {command}")
+    refused(cluster, "500G", "project set geo --quota much", 64)
+    expect([p["name"] for p in json.loads(cluster.distcloud("--json", "project", "list"))] == ["geo", "bio"], "list")
+    write(f"{top}/bio/sample", MIB)
+    expect(error_of(os.rename, f"{top}/bio/sample", f"{top}/geo/sample") == errno.EXDEV and
+           error_of(os.link, f"{top}/bio/sample", f"{top}/sample") == errno.EXDEV and
+           error_of(os.rename, f"{top}/geo", f"{top}/other") == errno.EPERM, "a file or a project changes places")
+
+
+def becomes_member(cluster, site):
+    access = cluster.of("access", site)[0]
+    access.stop()
+    access.options["project"] = f"{show(cluster, 'geo')['number']} geo"
+    access.write_config()
+    access.start()
+    cluster.wait_mounted(sites=[site])
+    return access.mount
+
+
+def quota(cluster, mount, top):
+    expect(os.listdir(mount) == [], f"a member sees {os.listdir(mount)}")
+    fd = os.open(f"{mount}/image", os.O_RDWR | os.O_CREAT)
+    errors = [error_of(os.pwrite, fd, b"x" * MIB, n * MIB) for n in range(9)]
+    expect(errors == [0] * 8 + [errno.ENOSPC], f"writes give {errors}")
+    os.pwrite(fd, b"y" * MIB, MIB)
+    os.fsync(fd)
+    wait_for("the usage", lambda: show(cluster, "geo")["bytes"] == 8 * MIB)
+    for path in mount, f"{top}/geo":
+        df = os.statvfs(path)
+        expect((df.f_blocks * df.f_frsize, df.f_bavail, df.f_files, df.f_ffree) == (8 * MIB, 0, 1000, 999), str(df))
+    expect(any("project geo has used 100 %" in w for w in cluster.status()["warnings"]), "status does not warn")
+    os.ftruncate(fd, 4 * MIB)
+    os.pwrite(fd, b"z" * MIB, 8 * MIB)
+    os.close(fd)
+    expect("/geo/image" in cluster.distcloud("file", "show", f"{mount}/image"), "a member's path is not understood")
+
+
+def sites(cluster, top):
+    def stored_in():
+        return set(json.loads(cluster.distcloud("--json", "file", "show", "/bio/sample"))["sites"])
+    expect(stored_in() == set(cluster.sites[:2]), f"it is in {stored_in()}")
+    cluster.distcloud("project", "set", "bio", "--sites", cluster.sites[2])
+    wait_for("the file to move", lambda: show(cluster, "bio")["outside"] == 0, 60, 0.2)
+    with open(f"{top}/bio/sample", "rb") as f:
+        expect(stored_in() == {cluster.sites[2]} and f.read() == b"x" * MIB, f"it is in {stored_in()}")
+    refused(cluster, "project bio would have no core server", f"site remove {cluster.sites[2]} --accept-less-safety")
+
+
+def figures(cluster, mount):
+    hint = cluster.of("hint")[0]
+    cluster.distcloud("project", "set", "geo", "--iops", "50")
+    fd = os.open(f"{mount}/image", os.O_RDWR)
+
+    def throttled():
+        for _ in range(20):
+            os.pwrite(fd, b"t", 0)
+        return total(scrape(hint), "project_throttled_seconds_total", project="geo") > 0
+    wait_for("throttling in the metrics", throttled)
+    os.close(fd)
+    expect(total(scrape(hint), "project_quota_bytes", project="geo") == 8 * MIB, "the metrics lack the quota")
+    expect(show(cluster, "geo")["throttled_ms"] > 0, "show lacks the throttling")
+    rows = json.loads(request(host(hint), "/overview.json")[1])["projects"]
+    expect({p["name"] for p in rows} == {"geo", "bio"}, f"the page has {rows}")
+
+
+def opaque(data):
+    return struct.pack(">I", len(data)) + data + bytes(-len(data) % 4)
+
+
+class NfsClient:
+    def __init__(self, server, address):
+        self.socket, self.xid = socket.create_connection((host(server), 2049), 30, (address, 0)), 0
+        self.session, self.sequence = b"", 0
+
+    def call(self, program, version, procedure, args):
+        """The status, and what follows it."""
+        self.xid += 1
+        call = struct.pack(">7I", self.xid, 0, 2, program, version, procedure, 1) + opaque(bytes(20)) + bytes(8) + args
+        self.socket.sendall(struct.pack(">I", 1 << 31 | len(call)) + call)
+        (length,) = struct.unpack(">I", self.socket.recv(4, socket.MSG_WAITALL))
+        reply = self.socket.recv(length & ~(1 << 31), socket.MSG_WAITALL)
+        return int.from_bytes(reply[24:28], "big"), reply[28:]
+
+    def handle(self, *call):
+        status, rest = self.call(*call)
+        return None if status else rest[4:4 + int.from_bytes(rest[:4], "big")]
+
+    def mount(self, path):
+        return self.handle(MOUNT, 3, 1, opaque(path.encode()))
+
+    def lookup(self, directory, name):
+        return self.handle(NFS, 3, 3, opaque(directory) + opaque(name.encode()))
+
+    def compound(self, *ops):
+        return self.call(NFS, 4, 1, struct.pack(">3I", 0, 1, len(ops)) + b"".join(ops))
+
+    def status4(self, *ops):
+        """Of these operations, in a session."""
+        if not self.session:
+            given = self.compound(struct.pack(">IQ", 42, 1) + opaque(str(id(self)).encode()) + bytes(12))[1][16:28]
+            channel = struct.pack(">7I", 0, 8192, 8192, 1024, 8, 1, 0)
+            self.session = self.compound(struct.pack(">I", 43) + given + bytes(4) + channel * 2 + bytes(8))[1][16:32]
+        self.sequence += 1
+        return self.compound(struct.pack(">I", 53) + self.session + struct.pack(">4I", self.sequence, 0, 0, 0), *ops)[0]
+
+
+def nfs(cluster):
+    server = cluster.of("access")[0]
+    everybody, geo, bio = (NfsClient(server, address) for address in (EVERYBODY, OF_GEO, OF_BIO))
+    root, image = geo.mount("/"), everybody.lookup(everybody.mount("/geo"), "image")
+    expect(geo.lookup(root, "image") and bio.lookup(bio.mount("/"), "sample"), "a project's client lacks its files")
+    expect(not geo.lookup(geo.lookup(root, ".."), "bio") and not geo.mount("/../bio"), "it leaves its project")
+    expect([c.call(NFS, 3, 1, opaque(image))[0] for c in (geo, bio)] == [0, STALE], "a foreign handle is good")
+    put, put_root, parent = struct.pack(">I", 22) + opaque(image), struct.pack(">I", 24), struct.pack(">I", 16)
+    expect([c.status4(put) for c in (geo, bio)] == [0, STALE], "a foreign handle is good in version 4")
+    expect(geo.status4(put_root, struct.pack(">I", 15) + opaque(b"image")) == 0 and
+           geo.status4(put_root, parent) == errno.ENOENT and
+           geo.status4(put_root, struct.pack(">I", 15) + opaque(b"..")) != 0, "the root of version 4")
+
+
+def removal(cluster, top):
+    refused(cluster, "--delete-files", "project remove bio")
+    os.makedirs(f"{top}/bio/a/b")
+    cluster.distcloud("project", "remove", "--delete-files", "bio")
+    expect(sorted(os.listdir(top)) == ["geo", "taken"], f"left are {os.listdir(top)}")
+    cluster.distcloud("project", "create", "bio")
+    expect(os.listdir(f"{top}/bio") == [] and show(cluster, "bio")["number"] == 3, "it is the old project")
+    cluster.distcloud("project", "remove", "bio")
+
+
+def test(cluster):
+    serve_http(cluster)
+    cluster.of("access")[0].options = {"nfs": "yes", "nfs_clients": f"{EVERYBODY}/32"}
+    cluster.start()
+    top = cluster.mount(cluster.sites[0])
+    commands(cluster, top)
+    mount = becomes_member(cluster, cluster.sites[1])
+    quota(cluster, mount, top)
+    sites(cluster, top)
+    figures(cluster, mount)
+    nfs(cluster)
+    removal(cluster, top)
+
+
+if __name__ == "__main__":
+    sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], cores=1)))
