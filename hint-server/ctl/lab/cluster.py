@@ -341,7 +341,8 @@ class Cluster:
             raise Failure("ended by themselves: " + "\n".join(ended))
 
     def is_listed(self, site):
-        return any(place == self.mount(site) and source in ("demo", "distcloud@demo") for place, source in mounts())
+        return any(place == self.mount(site) and source.partition(":/")[0] in ("demo", "distcloud@demo")
+                   for place, source in mounts())
 
     def is_mounted(self, site):
         """Mounted, and it answers: without hint servers that takes for ever, and they may end meanwhile."""

@@ -114,3 +114,11 @@ def created_breaches(made, ops, who):
     if acked - {op.slot for op in ops}:
         found.append(f"{who}: not all files were looked at")
     return found
+
+
+def project_breaches(shown: dict) -> list[str]:
+    """shown: as by distcloud project show."""
+    return [f"project {shown['name']} {what}" for broken, what in (
+        (0 < shown["quota_bytes"] < shown["bytes"], "stores more than its quota"),
+        (0 < shown["files_max"] < shown["files"], "has more files than its quota"),
+        (shown["outside"] > 0, "has replicas outside its sites")) if broken]

@@ -32,6 +32,7 @@ WORKERS: dict[str, dict[str, tuple]] = {
     "collector": {"of": (str, None), "at": (units.duration, None)},
 }
 FILE_SLOT = 1 << 20     # of a [file]; its size is a multiple of it
+PROJECT_KEYS = ("quota", "files", "sites", "iops", "rate")     # options of distcloud project create
 
 
 @dataclass
@@ -67,6 +68,7 @@ class Drill:
     workers: dict = field(default_factory=dict)     # by name, in the file's order
     events: dict = field(default_factory=dict)
     expectations: list = field(default_factory=list)
+    projects: dict[str, dict[str, str]] = field(default_factory=dict)   # by name: their settings
 
     @property
     def name(self):
@@ -94,8 +96,11 @@ def load(path, sections=None):
             add_random(drill, section)
         elif section.kind == "servers":
             add_options(drill, section)
+        elif section.kind == "project":
+            add_project(drill, section)
         elif section.kind != "expect":
-            raise section.bad(f"[{section}]: there is no such section; write [servers KIND], [event NAME], [random NAME], [expect], " +
+            raise section.bad(f"[{section}]: there is no such section; write [servers KIND], [event NAME], [random NAME], [expect], "
+                              "[project NAME], " +
                               ", ".join(f"[{kind} NAME]" for kind in WORKERS))
         if len(drill.events) > EVENTS_MAX:
             raise section.bad(f"too many events: a round has at most {EVENTS_MAX:,}")
@@ -133,9 +138,21 @@ def name_of(section, taken):
     return section.names[0]
 
 
+def add_project(drill: Drill, section: ini.Section) -> None:
+    section.only(*PROJECT_KEYS)
+    drill.projects[name_of(section, drill.projects)] = {key: section.get(key) for key in section.values}
+
+
+def in_project(drill: Drill, worker: Worker, path: str) -> str:
+    project = worker.section.get("project", str, "")
+    if project and project not in drill.projects:
+        raise worker.section.bad(f"there is no [project {project}]", "project")
+    return os.path.join(project, path)
+
+
 def add_worker(drill, section):
     keys = WORKERS[section.kind]
-    section.only("site", *keys)
+    section.only("site", *keys, *["project"][:section.kind in ("file", "writer", "creator")])
     name = name_of(section, drill.workers)
     if len(drill.workers) == WORKERS_MAX:
         raise section.bad(f"too many workers: a drill has at most {WORKERS_MAX:,}, since each is a process")
@@ -163,18 +180,19 @@ def connect(drill, worker):
     if worker.kind == "file":
         if values["size"] < FILE_SLOT or values["size"] % FILE_SLOT:
             raise section.bad("a multiple of 1MiB", "size")
-        worker.path, worker.slots, worker.pages = worker.name, values["size"] // FILE_SLOT, FILE_SLOT // PAGE
+        worker.path = in_project(drill, worker, worker.name)
+        worker.slots, worker.pages = values["size"] // FILE_SLOT, FILE_SLOT // PAGE
     elif worker.kind == "writer":
         if not PAGE <= values["size"] <= SLOT_MAX or values["size"] % PAGE:
             raise section.bad("a multiple of 4KiB up to 16MiB", "size")
-        worker.path = values["file"] or worker.name
+        worker.path = in_project(drill, worker, values["file"] or worker.name)
         worker.slots, worker.pages = values["slots"], values["size"] // PAGE
         for other in drill.workers.values():
             if other.kind == "writer" and other.path == worker.path and \
                     (other.slots, other.pages) != (worker.slots, worker.pages):
                 raise section.bad(f"writers of one file have the same slots and size; {other.name} has others")
     elif worker.kind == "creator":
-        worker.path = worker.name
+        worker.path = in_project(drill, worker, worker.name)
     elif worker.kind == "vm":
         vm.check(worker, drill)
     elif worker.kind == "reader":
@@ -182,7 +200,8 @@ def connect(drill, worker):
         connect(drill, of)
         worker.path, worker.slots, worker.pages = of.path, of.slots, of.pages
     else:
-        worker.path = of_kind(drill, worker, "creator").name
+        of = of_kind(drill, worker, "creator")
+        worker.path = in_project(drill, of, of.name)
         if values["at"] >= drill.length:
             raise section.bad("it would begin after the round", "at")
 

@@ -5,6 +5,7 @@
 Everything is put back whatever happens. What a worker was told stays in rundir/workers, the servers' logs in
 rundir/sites."""
 
+import json
 import os
 import shutil
 import signal
@@ -62,6 +63,8 @@ class Engine:
         self.story.origin = origin.look(self.cluster.distcloud_in(self.cluster.sites[0], "--version"),
                                         self.cluster.real_name)
         self.say(f"{len(self.cluster.servers)} servers in {len(self.drill.topology.sites)} sites run")
+        for name, settings in self.drill.projects.items():
+            self.cluster.distcloud("project", "create", name, *(f"--{key}={value}" for key, value in settings.items()))
         for worker in self.drill.workers.values():
             if worker.kind == "file":
                 self.prepare(worker)
@@ -295,6 +298,8 @@ class Engine:
             story.breaches += [f"{w.name}: {checks.error_text(op.code)}" for op in
                                (story.ops(w.name, oplog.ERROR) if w.name in story.logs else [])
                                if op.code == checks.BAD_CONTENT]
+        for name in self.drill.projects:
+            story.breaches += checks.project_breaches(json.loads(self.cluster.distcloud("--json", "project", "show", name)))
         story.verified = True
 
     @staticmethod
@@ -312,7 +317,7 @@ class Engine:
                     return False
 
     def verify_in(self, site, path, workers, file):
-        name, worker = f"verify-{site}-{path}", workers[0]
+        name, worker = f"verify-{site}-{path.replace('/', '.')}", workers[0]
         made = self.story.ops(worker.name)
         names = sorted(op.seq for op in made if op.kind == oplog.DONE) if worker.kind == "creator" else None
         self.start(name, {"kind": "verifier", "log": self.log_of(name), "names": names,

@@ -249,6 +249,9 @@ def check(drill, conf):
     if drill.options:
         raise Failure(f"{drill.path_name}: [servers {next(iter(drill.options))}] is for the lab: the servers "
                       "of a real cluster have their own configuration")
+    if drill.projects:
+        raise Failure(f"{drill.path_name}: [project {next(iter(drill.projects))}] is for the lab: a drill makes no "
+                      "project in a real cluster")
     for worker in drill.workers.values():
         if worker.kind == "vm":
             raise worker.section.bad("a virtual machine works in the lab only, not in a real cluster")
