@@ -454,6 +454,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(CATALOG_BUG_DRAINS_LAST_SITE), BY_SCENARIO("j5-drain")},
         {"whole-limit", "P11: each host gets all of a project's limit",
          BUGS(HINT_BUG_WHOLE_LIMIT), BY_SCENARIO("limit-ops")},
+        {"bursts", "P11: a project at its limit sends each large write at once",
+         BUGS(VOLUME_BUG_BURSTS), BY_SCENARIO("limit-beside")},
         {"no-shares", "P11: a link is shared by files, not by projects",
          BUGS(SCHEDULE_BUG_NO_SHARES), BY_SCENARIO("shares")},
         {"contains-meets", "R1: slots that contain a quorum decide a recovery",

@@ -112,6 +112,7 @@ struct block {
 	nsec_t sent_at[REPLICAS];
 	uint64_t end[REPLICAS];         /* peer_sent() after that */
 	nsec_t wait[REPLICAS];          /* how long until unacknowledged records are sent again */
+	nsec_t held_until;              /* record.due of one that waits for that; 0: none does */
 	uint8_t probing;                /* bits: only the oldest record was sent again; others follow */
 	uint8_t want_stale;             /* bits: cannot catch up (missing records, or its disk) */
 	uint8_t ahead;                  /* bits: has something newer than this server knows of */
@@ -176,6 +177,7 @@ struct record {
 	struct block *b;
 	uint64_t n;
 	uint64_t gate;                  /* not to be sent before everything up to this is flushed */
+	nsec_t due;                     /* ... nor before this time */
 	struct version before, version;
 	uint8_t op;
 	uint32_t off, len;
@@ -196,6 +198,7 @@ struct new_record {
 	uint32_t off, len;
 	struct slice data; /* the reference becomes the record's */
 	uint64_t gate;
+	nsec_t due;
 	bool unowed;       /* no program is told that it is written before it is flushed */
 	bool reserved;     /* it uses up space that the replicas have reserved */
 	void (*on_flushed)(struct file *f, struct slice data); /* may be NULL */

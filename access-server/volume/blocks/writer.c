@@ -139,6 +139,7 @@ void writer_add(struct block *b, const struct new_record *w)
 	r->b = b;
 	r->n = ++f->blocks.n;
 	r->gate = w->gate;
+	r->due = w->due;
 	r->on_flushed = w->on_flushed;
 	r->owed = !w->unowed;
 	r->before = b->version;
@@ -235,6 +236,10 @@ void block_send_to(struct block *b, unsigned i)
 	for (r = first_unsent(b, i); r; r = r->next) {
 		if (r->gate && !file_flushed(b->f, r->gate))
 			break;
+		if (r->due > v->now) {
+			b->held_until = r->due;
+			break;
+		}
 		if (record_send(b, i, r) < 0)
 			break;
 		b->sent[i] = r->n;
@@ -248,14 +253,14 @@ static bool acked(const struct block *b, unsigned i, const struct record *r)
 	return version_cmp(b->durable[i], r->version) >= 0;
 }
 
-/* Sets the timer: for the next resend, or for the time when a silent replica is marked as stale. */
+/* Sets the timer: for the next send or resend, or for the time when a silent replica is marked as stale. */
 static void arm(struct block *b)
 {
 	struct file *f = b->f;
 	struct volume *v = f->v;
 	uint8_t stale = block_stale(f, b);
 	struct record *head = b->records;
-	nsec_t due = NSEC_NEVER;
+	nsec_t due = head && b->held_until ? b->held_until : NSEC_NEVER;
 
 	for (unsigned i = 0; head && i < REPLICAS; i++) {
 		struct peer *p;
@@ -322,6 +327,10 @@ void block_timer(struct block *b)
 	struct volume *v = f->v;
 	uint8_t stale = block_stale(f, b);
 
+	if (b->held_until && v->now >= b->held_until) {
+		b->held_until = 0;
+		block_send(b);
+	}
 	for (unsigned i = 0; b->records && i < REPLICAS; i++)
 		if (!(stale >> i & 1) && !acked(b, i, b->records->prev) && v->now >= b->sent_at[i] + b->wait[i])
 			probe(b, i);

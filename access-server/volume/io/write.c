@@ -132,16 +132,19 @@ void write_ahead(struct file *f)
 
 static void write_pieces(struct file *f, struct slice data, uint64_t off, uint64_t end, bool unowed)
 {
-	uint64_t bytes = file_block_bytes(f);
+	const struct spread s = file_project(f->ino) ? limits_spread(f, data.len) : (struct spread){0};
+	const uint64_t bytes = file_block_bytes(f);
 
-	for (uint64_t no = off / bytes; no * bytes < end; no++) {
-		struct piece p = piece_of(f, no, off, end);
+	for (uint64_t at = off; at < end;) {
+		const uint64_t stop = s.bytes ? MIN(end, (at / s.bytes + 1) * s.bytes) : end;
+		const struct piece p = piece_of(f, at / bytes, at, stop);
 		struct new_record w = {
 			.op = WRITE_DATA, .off = p.off, .len = p.len, .unowed = unowed, .reserved = true};
 
-		w.data = (struct slice){iobuf_get(data.buf), data.off + (uint32_t)(no * bytes + p.off - off),
-		                        p.len};
-		writer_add(block_find(f, no), &w);
+		w.due = s.bytes ? f->v->now + s.time * (nsec_t)(at - off) / data.len : 0;
+		w.data = (struct slice){iobuf_get(data.buf), data.off + (uint32_t)(at - off), p.len};
+		writer_add(block_find(f, p.no), &w);
+		at += p.len;
 	}
 }
 

@@ -1,14 +1,20 @@
 /* This server's share of a project's operations and bytes a second (hint-server/quorum/jobs/shares.c).
  *
  * Reads and writes of programs wait here in the order of their arrival, before they hold anything. What was
- * accepted is never slowed, nor are flushes, recovery and repair. A recall waits for the kernel, and the kernel
- * for requests that keep its pages locked (trap B3). So those pass at once, and later ones pay for them. */
+ * accepted waits for no token, nor do flushes, recovery and repair. A recall waits for the kernel, and the
+ * kernel for requests that keep its pages locked (trap B3). So those pass at once, and later ones pay for them.
+ *
+ * Large writes with pauses between them would be bursts, which fill a router's queue before a connection's
+ * window can react. So a write that leaves a debt is sent in parts while that is paid, within SPREAD_MOST. */
 #include "access-server/volume/state.h"
 
 #define BURST 0.05 /* seconds of the rate that a bucket holds */
 #define ASK_EVERY (200 * NSEC_MSEC)
 #define ASK_UNLIMITED_EVERY (950 * NSEC_MSEC)
 #define PAUSE_LEAST (NSEC_MSEC / 2)
+#define SPREAD_MOST (200 * NSEC_MSEC)
+#define PART_BYTES ((uint64_t)64 << 10) /* at least; smaller ones would go through the core server's journal */
+#define PART_EVERY (2 * NSEC_MSEC)
 
 static void fill(struct limits *l, nsec_t now)
 {
@@ -160,6 +166,28 @@ bool limits_admit(struct volume *v, struct vol_req *req)
 	else if (l->waiting == req)
 		run(a);
 	return false;
+}
+
+struct spread limits_spread(const struct file *f, uint32_t len)
+{
+	struct account *a = len > PART_BYTES ? account_find(f->v, file_project(f->ino)) : NULL;
+	double debt = 0;
+
+	if (!a || PLANTED(VOLUME_BUG_BURSTS))
+		return (struct spread){0};
+	fill(&a->limits, f->v->now);
+	for (unsigned k = 0; k < LIMITS; k++) {
+		const double rate = (double)a->limits.rate[k], cost = k == LIMIT_OPS ? 1 : len;
+
+		if (rate > 0) /* its debt may be paid already, if it has waited for the lease */
+			debt = MAX(debt, MAX(-a->limits.tokens[k] / rate, cost / rate - BURST));
+	}
+	const nsec_t time = (nsec_t)MIN(debt * NSEC_SEC * 7 / 8, (double)SPREAD_MOST);
+	const uint64_t parts = (uint64_t)(time / PART_EVERY);
+
+	if (parts < 2)
+		return (struct spread){0};
+	return (struct spread){ALIGN_UP(DIV_UP(len, parts), PART_BYTES), time};
 }
 
 void limits_step(struct file *f)

@@ -101,6 +101,11 @@ bool quota_tick(struct account *a, bool idle); /* true: nothing is lent or under
 
 /* False: the request is taken over, and is dispatched again when it may go. */
 bool limits_admit(struct volume *v, struct vol_req *req);
+/* How a write that was just accepted is sent: in records of so many bytes, over so much time. 0: at once. */
+struct spread {
+	uint64_t bytes;
+	nsec_t time;
+} limits_spread(const struct file *f, uint32_t len);
 void limits_step(struct file *f); /* lets its requests go if a recall waits for them */
 bool limits_hold(const struct volume *v, const struct vol_req *req);
 void limits_init(struct account *a);
