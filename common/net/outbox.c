@@ -85,7 +85,7 @@ void outbox_ping(struct outbox *o, nsec_t now)
 
 static void served(struct outbox *o, struct parcel *p, uint64_t bytes)
 {
-	window_sent(&o->window, bytes, o->queue.flows_at[PRIORITY_WAITED]);
+	window_sent(&o->window, bytes, fair_weight(&o->queue));
 	fair_served(&o->queue, &p->item, bytes);
 	if (!p->item.flow)
 		parcel_free(p);
@@ -226,7 +226,7 @@ int outbox_send(struct outbox *o, const struct msg *m, uint64_t limit, nsec_t no
 	}
 	if (!first && passes(o, m, bytes)) {
 		tx_add(&o->tx, m);
-		window_sent(&o->window, bytes, o->queue.flows_at[PRIORITY_WAITED]);
+		window_sent(&o->window, bytes, fair_weight(&o->queue));
 	} else if (!fair_empty(&o->queue) && outbox_unsent(o) + bytes > (first ? limit : 2 * limit)) {
 		return -EAGAIN;
 	} else if (!waits_already(first, m)) {

@@ -74,6 +74,7 @@ static void enter(struct fair_queue *q, struct fair_flow *f, enum priority prior
 	f->priority = priority;
 	DL_APPEND(s->turn[priority], f);
 	q->flows_at[priority]++;
+	s->waited += priority == PRIORITY_WAITED;
 }
 
 /* Called after the flow's items have changed. */
@@ -87,6 +88,7 @@ static void place(struct fair_queue *q, struct fair_flow *f)
 		return;
 	DL_DELETE(f->share->turn[f->priority], f);
 	q->flows_at[f->priority]--;
+	f->share->waited -= f->priority == PRIORITY_WAITED;
 	if (highest < PRIORITIES) {
 		enter(q, f, highest);
 		return;
@@ -219,4 +221,13 @@ uint64_t fair_flow_bytes(const struct fair_queue *q, uint64_t key)
 	const struct fair_flow *f = find(q, key);
 
 	return f ? f->bytes : 0;
+}
+
+unsigned fair_weight(const struct fair_queue *q)
+{
+	unsigned weight = q->shares.waited;
+
+	for (const struct fair_share *s = q->shares.next; s; s = s->next)
+		weight += s->flows > 0;
+	return weight;
 }

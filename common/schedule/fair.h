@@ -26,7 +26,7 @@ struct fair_item {                 /* embedded by the owner; read-only outside f
 struct fair_share {                /* of one project */
 	struct fair_share *next;
 	project_t project;
-	unsigned flows;
+	unsigned flows, waited;        /* all, and those at PRIORITY_WAITED */
 	struct fair_flow *turn[PRIORITIES];
 	uint64_t used[PRIORITIES];     /* bytes served, weighted */
 	uint64_t used_now;             /* that of the priority served last, before it was */
@@ -57,6 +57,9 @@ void fair_hurry(struct fair_queue *q, uint64_t key);
 
 struct fair_item *fair_first(const struct fair_queue *q, uint64_t key); /* NULL: the flow has none */
 uint64_t fair_flow_bytes(const struct fair_queue *q, uint64_t key);
+/* Its weight against other queues for the same link: one for each waited flow of the default project, and one
+ * for each other project. */
+unsigned fair_weight(const struct fair_queue *q);
 
 static inline bool fair_empty(const struct fair_queue *q)
 {

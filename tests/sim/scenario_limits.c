@@ -88,6 +88,7 @@ void scenario_limit_bytes(struct cluster *c)
 void scenario_limit_beside(struct cluster *c)
 {
 	struct load *guest, *copy;
+	struct node *neighbour;
 	nsec_t alone, beside;
 	project_t geo, bio;
 
@@ -97,14 +98,14 @@ void scenario_limit_beside(struct cluster *c)
 	simlink_start(c, LINK);
 	geo = tenants_create(c, "geo", "");
 	bio = tenants_create(c, "bio", "'rate': 6291456");
+	neighbour = tenants_join(c, HOSTS, bio, "bio");
 	guest = load_start_in(tenants_join(c, 0, geo, "geo"), project_root(geo),
 	                      &(struct load_kind){PAGE_BYTES, 1, true, 1, MIB});
 	stage_wait(c, NSEC_SEC / 2);
 	load_lap(guest);
 	stage_wait(c, 2 * NSEC_SEC);
 	alone = load_lap(guest).p99;
-	copy = load_start_in(tenants_join(c, HOSTS, bio, "bio"), project_root(bio),
-	                     &(struct load_kind){MIB / 8, 1, false, 0, 4 * MIB});
+	copy = load_start_in(neighbour, project_root(bio), &(struct load_kind){MIB, 1, false, 0, 4 * MIB});
 	load_lap(guest);
 	stage_wait(c, 3 * NSEC_SEC);
 	beside = load_lap(guest).p99;
@@ -119,9 +120,9 @@ void scenario_limit_beside(struct cluster *c)
 }
 
 /* One project copies one file and the other many, on one host or on two. */
-static void shared(struct cluster *c, bool one_host)
+static void shared(struct cluster *c, bool one_host, unsigned sync_every)
 {
-	static const struct load_kind kind = {MIB / 16, 1, false, 0, MIB};
+	const struct load_kind kind = {MIB / 16, 1, false, sync_every, MIB};
 	struct load *one, *many[MANY];
 	struct node *a = host(c, 1), *b = a;
 	project_t geo, bio;
@@ -139,10 +140,11 @@ static void shared(struct cluster *c, bool one_host)
 		a = tenants_join(c, 0, geo, "geo");
 		b = tenants_join(c, HOSTS, bio, "bio");
 	}
+	stage_wait(c, NSEC_SEC); /* connections measure the empty link, as they do long before any load */
 	one = load_start_in(a, project_root(geo), &kind);
 	for (unsigned i = 0; i < MANY; i++)
 		many[i] = load_start_in(b, project_root(bio), &kind);
-	stage_wait(c, one_host ? NSEC_SEC : 9 * NSEC_SEC); /* until both have measured the empty link */
+	stage_wait(c, NSEC_SEC);
 	rate_of(many, MANY);
 	load_lap(one);
 	stage_wait(c, 2 * NSEC_SEC);
@@ -160,10 +162,15 @@ static void shared(struct cluster *c, bool one_host)
 
 void scenario_shares(struct cluster *c)
 {
-	shared(c, true);
+	shared(c, true, 0);
 }
 
 void scenario_shares_hosts(struct cluster *c)
 {
-	shared(c, false);
+	shared(c, false, 0);
+}
+
+void scenario_shares_syncs(struct cluster *c)
+{
+	shared(c, false, 64);
 }

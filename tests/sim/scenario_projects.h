@@ -25,3 +25,4 @@ void scenario_limit_bytes(struct cluster *c);
 void scenario_limit_beside(struct cluster *c);
 void scenario_shares(struct cluster *c);
 void scenario_shares_hosts(struct cluster *c);
+void scenario_shares_syncs(struct cluster *c);
