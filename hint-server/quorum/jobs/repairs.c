@@ -158,8 +158,14 @@ static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 	struct catalog_inode c;
 	const struct sess *s;
 
-	if (!catalog_inode(h->catalog, ino, &c) || c.holder == asker)
+	if (!catalog_inode(h->catalog, ino, &c))
 		return false;
+	if (c.holder == asker) {
+		/* It may be the only one that sees the project, and has to learn of a new disk, too. */
+		if (c.refill && c.fields.nlink > 0 && file_project(ino))
+			lease_ask_back(h, ino, asker);
+		return false;
+	}
 	s = c.holder ? sess_find(h, c.holder) : NULL;
 	/* The holder may not know about a new disk. It is asked for the file once, and its next grant tells
 	 * it. */
