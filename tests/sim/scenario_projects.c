@@ -324,7 +324,7 @@ void scenario_j3_dies(struct cluster *c)
 	projects_watch(c, NSEC_SEC / 2);
 	lose_leader(c);
 	tenants_leave(dying);
-	projects_watch(c, 16 * NSEC_SEC);
+	projects_watch(c, c->shape.session_timeout + c->shape.recover_after + 4 * NSEC_SEC);
 	expect_full(c, p, 1);
 	end(c);
 }

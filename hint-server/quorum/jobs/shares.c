@@ -140,9 +140,12 @@ static void call_in_loans(struct hint *h, const struct catalog_project *p)
 	catalog_usage(h->catalog, p->number, &u);
 	if (u.pages + 2 * catalog_lent(h->catalog, p->number) < p->quota_pages)
 		return;
-	for (session_id_t id = 0; catalog_borrower_next(h->catalog, p->number, id, &id);)
-		if ((s = sess_find(h, id)) && sess_lapsed(h, s) && reclaim_grace_over(h, id))
-			sess_end(h, s);
+	for (session_id_t id = 0; catalog_borrower_next(h->catalog, p->number, id, &id);) {
+		if (!(s = sess_find(h, id)) || !sess_lapsed(h, s) || !reclaim_grace_over(h, id))
+			continue;
+		reclaim_grace_spent(h, id);
+		sess_end(h, s);
+	}
 }
 
 void shares_answer(struct hint *h, const struct msg *m, struct msg *reply)

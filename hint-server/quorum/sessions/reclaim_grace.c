@@ -27,7 +27,7 @@ void reclaim_grace_drop(struct hint *h)
 	}
 }
 
-void reclaim_grace_begin(struct hint *h, session_id_t id)
+static void note_absent(struct hint *h, session_id_t id, nsec_t since)
 {
 	struct absent *a;
 
@@ -41,8 +41,18 @@ void reclaim_grace_begin(struct hint *h, session_id_t id)
 	}
 	a = mem_new(sizeof(*a));
 	a->id = id;
-	a->since = hint_now(h);
+	a->since = since;
 	HASH_ADD(hh, h->leader->sessions.absent, id, sizeof(a->id), a);
+}
+
+void reclaim_grace_begin(struct hint *h, session_id_t id)
+{
+	note_absent(h, id, hint_now(h));
+}
+
+void reclaim_grace_spent(struct hint *h, session_id_t id)
+{
+	note_absent(h, id, hint_now(h) - h->config.recover_after);
 }
 
 static bool find_follower(struct hint *h, session_id_t ended, session_id_t *now)

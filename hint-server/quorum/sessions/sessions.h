@@ -130,6 +130,7 @@ bool timeline_refuses(const struct hint *h, server_id_t server); /* it was refus
 /* --- reclaim_grace.c --- */
 void reclaim_grace_begin(struct hint *h, session_id_t id); /* this session has ended */
 /* True if what this session holds or held may be recovered though nobody asks for it. */
+void reclaim_grace_spent(struct hint *h, session_id_t id); /* it is ended because its time was over */
 bool reclaim_grace_over(struct hint *h, session_id_t id);
 nsec_t reclaim_grace_left(struct hint *h, session_id_t id); /* it may be by then at the latest; 0: now */
 void reclaim_grace_drop(struct hint *h);
