@@ -43,7 +43,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		scenario_timelines.c scenario_upgrade.c upgrader.c scenario_returns.c scenario_health.c lasting.c
 		node_report.c scenario_reports.c
 		scenario_impostor.c check_votes.c voting.c issuing.c scenario_votes.c scenario_votes_raft.c
-		tenants.c check_projects.c scenario_projects.c scenario_limits.c
+		tenants.c renting.c check_projects.c scenario_projects.c scenario_limits.c
 		scenario_snapshot.c scenario_ended.c scenario_registering.c scenario_checks.c planted_bugs.c jobs_sys.c sim_main.c ${SIM_OBJECTS}
 		LIBS dc_ledger dc_net_core dc_schedule dc_nfs_wire dc_sim_check dc_sim_disk dc_store dc_monitor dc_stats dc_quorum dc_catalog dc_topology dc_wire dc_kv_mem
 		dc_base PkgConfig::XXHASH)
@@ -78,7 +78,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(votes SECONDS 8 --votes --seeds 1-30 --jobs 1)
 		sim_test(lasting SECONDS 10 --lasting --seeds 1-8 --jobs 1)
 		sim_test(metadata SECONDS 3 --scenario metadata --seeds 3-30 --jobs 1)
-		sim_test(projects SECONDS 5 --scenario projects --seeds 3-20 --jobs 1)
+		sim_test(projects SECONDS 8 --projects --seeds 1-24 --jobs 1)
 		sim_test(replays_exactly SECONDS 1 --seed 3 --twice)
 		# `make test` runs the scenarios with sanitizers, and `make soak` with more seeds.
 		dc_test(sim_scenarios COMMAND $<TARGET_FILE:sim> --scenarios --seeds 2-2 --jobs 1 LABELS sim spare COMPUTES SECONDS 80)

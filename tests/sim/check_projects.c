@@ -11,6 +11,7 @@
 #define ON_ITS_WAY (3 * NSEC_SEC) /* a write that was sent before its file had moved */
 #define SETTLE_MAX (90 * NSEC_SEC)
 #define READ_PAGES 64u
+#define BLOCKS_MAX 256
 
 static struct catalog *leaders_catalog(struct cluster *c)
 {
@@ -24,36 +25,50 @@ static bool in_sites(uint64_t sites, unsigned site)
 	return sites >> (site - 1) & 1;
 }
 
+struct count {              /* of a file in one site */
+	uint64_t all, once; /* pages of all copies; of the largest copy of each block */
+	uint32_t most[BLOCKS_MAX];
+};
+
 static bool add_pages(void *ctx, uint64_t block, const struct store_block *b)
 {
-	*(uint64_t *)ctx += block == BLOCK_ATTR ? 0 : b->pages;
+	struct count *n = ctx;
+
+	if (block == BLOCK_ATTR)
+		return true;
+	CHECK(block < BLOCKS_MAX);
+	n->all += b->pages;
+	n->once += b->pages - MIN(b->pages, n->most[block]);
+	n->most[block] = MAX(n->most[block], b->pages);
 	return true;
 }
 
-/* pages[site - 1]. A site with two servers may have two copies, or two halves of one. */
-static void count_pages(struct cluster *c, uint64_t ino, uint64_t pages[SITES_MAX])
+static struct count count_pages(struct cluster *c, uint64_t ino, unsigned site)
 {
-	memset(pages, 0, SITES_MAX * sizeof(*pages));
+	struct count count = {0};
+
 	for (const struct node *n = c->node; n < c->node + c->nodes; n++)
-		if (n->kind == SERVER_CORE && n->alive && n->serving)
-			store_walk_blocks(n->store, ino, 0, BLOCK_ATTR, add_pages, &pages[n->site - 1]);
+		if (n->kind == SERVER_CORE && n->site == site && n->alive && n->serving)
+			store_walk_blocks(n->store, ino, 0, BLOCK_ATTR, add_pages, &count);
+	return count;
 }
 
 uint64_t projects_stored(struct cluster *c, project_t project)
 {
-	uint64_t sum = 0, pages[SITES_MAX];
+	uint64_t sum = 0;
 
 	for (const struct tenant_file *f = c->tenants->file; f < c->tenants->file + c->tenants->files; f++) {
 		uint64_t most = 0, second = 0;
 
 		if (f->removed || file_project(f->ino) != project)
 			continue;
-		count_pages(c, f->ino, pages);
-		for (unsigned s = 0; s < c->shape.sites; s++) {
-			second = MAX(second, MIN(most, pages[s]));
-			most = MAX(most, pages[s]);
+		for (unsigned s = 1; s <= c->shape.sites; s++) {
+			const uint64_t pages = count_pages(c, f->ino, s).once;
+
+			second = MAX(second, MIN(most, pages));
+			most = MAX(most, pages);
 		}
-		sum += second;
+		sum += MAX(second, f->synced);
 	}
 	return sum;
 }
@@ -80,8 +95,9 @@ static void look_at(struct cluster *c, struct catalog *catalog, const struct cat
 		           "P11: project %s was said to be within its sites, and has %" PRIu64 " replicas "
 		           "outside",
 		           p->name, outside);
-	if (promise->sites != sites && outside == 0 && !catalog_places_by_old_sites(catalog, p->number))
-		*promise = (struct tenant_promise){sites, c->w.now};
+	if (promise->sites != sites && (!promise->ordered || promise->ordered == sites) && outside == 0 &&
+	    !catalog_places_by_old_sites(catalog, p->number))
+		*promise = (struct tenant_promise){sites, c->w.now, 0};
 }
 
 void projects_watch(struct cluster *c, nsec_t time)
@@ -126,22 +142,21 @@ static bool file_settled(struct cluster *c, struct catalog *catalog, const struc
 {
 	const uint64_t allowed = map_project_sites(catalog_map(catalog), file_project(f->ino));
 	struct catalog_inode i = {0};
-	uint64_t pages[SITES_MAX];
 	const bool exists = catalog_inode(catalog, f->ino, &i);
 	const uint16_t site[REPLICAS] = {i.fields.site0, i.fields.site1, i.fields.site2};
 	unsigned sites = 0;
 
-	count_pages(c, f->ino, pages);
 	for (unsigned s = 1; s <= c->shape.sites; s++) {
-		const bool here = exists && (site[0] == s || site[1] == s || site[2] == s);
+		const unsigned copies = slots_count(slots_in_site(site, (uint16_t)s));
+		const uint64_t pages = count_pages(c, f->ino, s).all;
 
-		sites += here;
-		if (pages[s - 1] == (here ? i.fields.pages : 0) && (!here || in_sites(allowed, s)))
+		sites += copies > 0;
+		if (pages == copies * i.fields.pages && (!copies || in_sites(allowed, s)))
 			continue;
 		snprintf(wrong, sizeof(wrong),
 		         "file %" PRIu64 " of %" PRIu64 " pages in sites %u, %u and %u has %" PRIu64
 		         " in site %u",
-		         f->ino, i.fields.pages, site[0], site[1], site[2], pages[s - 1], s);
+		         f->ino, i.fields.pages, site[0], site[1], site[2], pages, s);
 		return false;
 	}
 	*sum += i.fields.pages;
@@ -161,6 +176,8 @@ static bool settled(struct cluster *c)
 		if (f->ino && !file_settled(c, catalog, f, &sum[file_project(f->ino)]))
 			return false;
 	for (project_t p = 1; catalog && p < TENANTS_CHECKED; p++) {
+		if (p == file_project(c->root))
+			continue;
 		catalog_usage(catalog, p, &u);
 		snprintf(wrong, sizeof(wrong),
 		         "project %u stores %" PRIu64 " pages and is charged %" PRIu64 "; %" PRIu64
@@ -199,6 +216,14 @@ static void read_back(struct node *n, const struct tenant_file *f)
 	(void)tenants_call(n, req);
 }
 
+static struct node *reader_of(struct cluster *c, uint64_t ino)
+{
+	for (struct node *n = c->node; n < c->node + c->nodes; n++)
+		if (n->kind == SERVER_ACCESS && n->alive && project_sees(n->project, ino))
+			return n;
+	return cluster_find(c, cluster_access_id(1));
+}
+
 void projects_check_end(struct cluster *c)
 {
 	const nsec_t until = c->w.now + SETTLE_MAX;
@@ -209,5 +234,5 @@ void projects_check_end(struct cluster *c)
 		world_fail(&c->w, "P11: %s", wrong);
 	for (const struct tenant_file *f = c->tenants->file; f < c->tenants->file + c->tenants->files; f++)
 		if (f->synced && !f->removed)
-			read_back(cluster_find(c, cluster_access_id(1)), f);
+			read_back(reader_of(c, f->ino), f);
 }

@@ -255,7 +255,7 @@ static void made(struct client *cl)
 void client_make(struct client *cl)
 {
 	char name[4] = "dir";
-	struct vol_req *req = fresh(cl, VOL_CREATE, FILE_ROOT);
+	struct vol_req *req = fresh(cl, VOL_CREATE, cl->c->root);
 
 	if (cl->step <= DATA_FILES)
 		snprintf(name, sizeof(name), "f%u", cl->step % 10);

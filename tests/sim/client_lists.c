@@ -28,11 +28,12 @@ void client_list(struct client *cl)
 	const struct name_op op = {.type = NAME_LIST, .mount = cl->n->index, .life = cl->n->life};
 	struct cluster *c = cl->c;
 
-	cl->list = (struct listing){.self = FILE_ROOT, .parent = FILE_ROOT, .names = root_names,
-	                            .dotless = cl->nfs && cl->nfs->v4};
+	cl->list = (struct listing){.self = c->root, .parent = project_root(cl->n->project),
+	                            .names = root_names, .dotless = cl->nfs && cl->nfs->v4};
 	if (c->listings == LISTINGS_MAX || draw(cl, 3) == 0)
 		return;
 	cl->list.self = c->dir;
+	cl->list.parent = c->root;
 	cl->list.names = client_names(c);
 	cl->list.type = c->shape.name_dirs ? S_IFDIR : S_IFREG;
 	c->listings++;
@@ -247,7 +248,7 @@ static void looked(struct client *cl)
 
 static void look(struct client *cl)
 {
-	const struct vol_req req = {.op = VOL_LOOKUP, .ino = FILE_ROOT};
+	const struct vol_req req = {.op = VOL_LOOKUP, .ino = cl->c->root};
 	unsigned name = 0;
 
 	while (!(cl->looks >> name & 1))

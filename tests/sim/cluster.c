@@ -104,7 +104,7 @@ static void init_nodes(struct cluster *c)
 		struct node *n = &c->node[c->nodes];
 
 		node_init(n, c, member_id(c, i), SERVER_ACCESS, (uint16_t)(1 + i % c->shape.sites));
-		n->later = true;
+		n->later = n->tenant = true;
 	}
 	for (unsigned i = 0; i < c->nodes && c->shape.drift_ppm; i++)
 		node_set_clock_rate(&c->node[i], (int)random_below(&c->w.stream[STREAM_SHAPE],
@@ -126,6 +126,7 @@ void cluster_init(struct cluster *c, const struct shape *shape, enum world_traci
 {
 	memset(c, 0, sizeof(*c));
 	c->shape = *shape;
+	c->root = FILE_ROOT;
 	CHECK(shape->sites * (shape->cores_per_site + shape->members + 2) + shape->spares <= NODES_MAX);
 	world_init(&c->w, shape->seed, tracing);
 	simnet_init(&c->net, c);

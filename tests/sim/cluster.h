@@ -33,6 +33,7 @@ struct shape {
 	unsigned spares;            /* hint servers that come later, and are in nobody else's configuration */
 	unsigned clients;           /* per access server, of each kind below */
 	unsigned members;           /* more access servers in each site, which come later, for projects */
+	bool projects;              /* a random run has some (renting.h) */
 	bool names, appends, locks; /* run these kinds of clients too */
 	nsec_t faults_for;          /* length of the first phase */
 	nsec_t session_timeout, shared_timeout;
@@ -102,6 +103,7 @@ struct cluster {
 	bool disks_healed;          /* servers that are added from now on have space */
 	bool calm;                  /* no fault in this run: clients may meet no error */
 	bool wrong_catalog;         /* a scenario has replaced the directories of all hint servers */
+	uint64_t root;              /* the directory that has the clients' files */
 	uint64_t dir;               /* inode of the names' directory */
 	unsigned appends;           /* begun */
 	uint64_t unknown_since[NODES_MAX]; /* names: event after which an outcome is unknown; 0 none */

@@ -46,7 +46,7 @@ void mover_ask(struct cluster *c, uint32_t file, uint16_t from, uint16_t to)
 	for (unsigned i = 0; i < c->nodes; i++) {
 		struct node *n = &c->node[i];
 
-		if (n->kind != SERVER_ACCESS || !n->alive || !n->serving)
+		if (n->kind != SERVER_ACCESS || n->tenant || !n->alive || !n->serving)
 			continue;
 		if (vol_move(n->volume, c->hist.file[file].ino, from, to, 0)) {
 			world_trace(&c->w, "%u asks: file %u from site %u to %u", n->id, file, from, to);

@@ -35,6 +35,7 @@ struct node {
 	uint16_t site;
 	project_t project;         /* access: the only one that it serves, from its next start on; */
 	char project_name[PROJECT_NAME_BYTES];
+	bool tenant;               /* access: it runs the programs of tenants.h, and no clients */
 	char addr[64];
 	uint8_t installed;         /* the level of the program that its next start runs */
 	bool alive;

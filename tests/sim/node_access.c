@@ -195,7 +195,7 @@ void access_start(struct node *n)
 	keeper_start(n);
 	access_begin(n);
 	n->serving = true;
-	if (n->project)
+	if (n->tenant)
 		tenants_started(n);
 	else
 		clients_start(n->c, n);

@@ -12,6 +12,7 @@
 #include "tests/sim/faults.h"
 #include "tests/sim/lasting.h"
 #include "tests/sim/mover.h"
+#include "tests/sim/renting.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/shapes.h"
 #include "tests/sim/upgrader.h"
@@ -119,6 +120,7 @@ void run_shape(struct shape *s, const struct run_options *o)
 	shape_backups(s, o);
 	shapes_draw(s, o);
 	shape_votes(s, o);
+	renting_draw(s, o);
 	if (o->lasting) { /* nothing else keeps a client waiting, and status has all its evidence */
 		s->old_programs = s->moves = s->added = s->lone_writers = false;
 		s->disk_left = s->full_sites = s->requests_max = 0;
@@ -163,7 +165,8 @@ static bool made(struct cluster *c)
 bool run_until_made(struct cluster *c)
 {
 	cluster_start(c);
-	if (!cluster_wait(c, START_MAX, all_serving) || !cluster_wait(c, START_MAX, shapes_set_policy)) {
+	if (!cluster_wait(c, START_MAX, all_serving) || !cluster_wait(c, START_MAX, shapes_set_policy) ||
+	    (renting_move_in(c) && !cluster_wait(c, START_MAX, all_serving))) {
 		world_fail(&c->w, "liveness: the cluster does not come up");
 		return false;
 	}
@@ -263,7 +266,7 @@ static void run_go_on(struct cluster *c)
 static void start_clients(struct cluster *c)
 {
 	for (unsigned i = 0; i < c->nodes; i++) {
-		if (c->node[i].kind == SERVER_ACCESS)
+		if (c->node[i].kind == SERVER_ACCESS && !c->node[i].tenant)
 			clients_start(c, &c->node[i]);
 	}
 }
@@ -285,16 +288,21 @@ static void random_run(struct cluster *c)
 		return;
 	c->calm = classes == 0 && !c->shape.lone_writers && c->shape.drift_ppm == 0 &&
 	          c->shape.full_sites == 0 && !c->shape.upgrade;
+	renting_start(c, classes);
 	start_clients(c);
 	faults_start(&f, c, classes);
 	mover_start(c);
 	upgrader_start(c);
 	voting_start(c);
-	world_run(&c->w, c->w.now + c->shape.faults_for);
+	if (c->shape.projects)
+		renting_run(c, c->shape.faults_for);
+	else
+		world_run(&c->w, c->w.now + c->shape.faults_for);
 	if (c->w.failed)
 		return;
 	faults_heal(&f);
-	if (upgrader_finish(c) && voting_finish(c) && run_heal(c) && run_converge(c))
+	if (upgrader_finish(c) && voting_finish(c) && renting_finish(c) && run_heal(c) && renting_check(c) &&
+	    run_converge(c))
 		run_go_on(c);
 }
 

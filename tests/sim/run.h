@@ -15,6 +15,7 @@ struct run_options {
 	bool shapes;            /* every run has a small cluster (shapes.h) */
 	bool upgrade;                /* servers are upgraded, and the level is raised, under the faults */
 	bool votes;                  /* in every run the votes change, under the faults */
+	bool projects;               /* every run has projects (renting.h) */
 	bool lasting;                /* faults that last, and what status says of them (lasting.h) */
 	bool hostile;                /* mad peers instead (hostile.h); only crashes fail */
 	enum world_tracing tracing;

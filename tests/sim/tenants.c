@@ -14,10 +14,15 @@
 #define AFTER_ERROR (100 * NSEC_MSEC)
 #define FIRST_ID ((uint64_t)0x7e << 56)
 
-bool tenants_begin(struct cluster *c, uint8_t block_shift)
+void tenants_init(struct cluster *c)
 {
 	c->tenants = mem_new(sizeof(*c->tenants));
 	c->tenants->asked = FIRST_ID;
+}
+
+bool tenants_begin(struct cluster *c, uint8_t block_shift)
+{
+	tenants_init(c);
 	if (!stage_start(c))
 		return false;
 	c->shape.block_shift = block_shift;
@@ -73,11 +78,11 @@ static struct span span_of(const char *text)
 	return (struct span){(const uint8_t *)text, (uint32_t)strlen(text)};
 }
 
-int tenants_order(struct cluster *c, enum project_word what, const char *name, const char *settings)
+static int order(struct cluster *c, enum project_word what, const char *name, const char *settings, nsec_t time)
 {
 	char *text = mem_printf("{'what': %d, 'name': '%s', 'nonce': %" PRIu64 "%s%s}", what, name,
 	                        c->tenants->asked - FIRST_ID + 1, settings[0] ? ", " : "", settings);
-	const nsec_t until = c->w.now + ORDER_MAX;
+	const nsec_t until = c->w.now + time;
 	struct msg m = {.type = MSG_TYPE_admin};
 	int status = -1;
 
@@ -93,6 +98,16 @@ int tenants_order(struct cluster *c, enum project_word what, const char *name, c
 	}
 	mem_free(text);
 	return status;
+}
+
+int tenants_order(struct cluster *c, enum project_word what, const char *name, const char *settings)
+{
+	return order(c, what, name, settings, ORDER_MAX);
+}
+
+int tenants_try(struct cluster *c, enum project_word what, const char *name, const char *settings)
+{
+	return order(c, what, name, settings, 1);
 }
 
 project_t tenants_create(struct cluster *c, const char *name, const char *settings)

@@ -36,12 +36,16 @@ struct tenants {
 	struct tenant_writer writer[NODES_MAX];
 	struct tenant_file file[TENANT_FILES_MAX];
 	unsigned files;
+	bool disks_forget;    /* renting.c: in this run */
+	bool removing;        /* ... the removal of a project was ordered */
 	struct tenant_promise { /* check_projects.c */
 		uint64_t sites;   /* the leader has said that nothing is outside these; 0: it has not */
 		nsec_t since;
+		uint64_t ordered; /* it is asked again once the project has these; 0: whatever it has */
 	} promise[TENANTS_CHECKED];
 };
 
+void tenants_init(struct cluster *c);
 /* Starts the cluster as stage_start() does. Members make files with blocks of this size. */
 bool tenants_begin(struct cluster *c, uint8_t block_shift);
 void tenants_free(struct tenants *t); /* may be NULL */
@@ -52,6 +56,8 @@ void tenants_started(struct node *n);
 int tenants_ask(struct cluster *c, server_id_t from, struct msg m);
 /* The operator's order, repeated until a leader answers. `settings` is JSON, with ' for ". */
 int tenants_order(struct cluster *c, enum project_word what, const char *name, const char *settings);
+/* The same, given once. It may be carried out later, too. */
+int tenants_try(struct cluster *c, enum project_word what, const char *name, const char *settings);
 project_t tenants_create(struct cluster *c, const char *name, const char *settings);
 struct node *tenants_join(struct cluster *c, unsigned member, project_t project, const char *name);
 void tenants_leave(struct node *n);
