@@ -446,6 +446,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(CATALOG_BUG_LENDS_TWICE), BY_SCENARIO("j3")},
         {"loan-forgotten", "J3: a dead writer's loan is lent again before its recovery",
          BUGS(CATALOG_BUG_LOAN_FORGOTTEN), BY_SCENARIO("j3-dies")},
+        {"heir-silent", "J3: a dead writer's loan stays lent while another one holds its file",
+         BUGS(VOLUME_BUG_HEIR_SILENT), BY_SCENARIO("j3-heir")},
         {"no-overwrite", "J4: at the quota every write is refused",
          BUGS(VOLUME_BUG_NO_OVERWRITE), BY_SCENARIO("j4")},
         {"old-ids-unseen", "J5: a project counts as moved while a host has ids of the old list",

@@ -78,6 +78,7 @@ const struct scenario scenarios[] = {
         {"j2", "a new disk gets the files of projects", shape_projects, scenario_j2},
         {"j3", "ten writers in three sites stop at the quota", shape_j3, scenario_j3},
         {"j3-dies", "... while one of them and the leader die", shape_j3, scenario_j3_dies},
+        {"j3-heir", "... or one dies, and another host keeps its file", shape_j3, scenario_j3_heir},
         {"j4", "at its quota a guest overwrites and discards", shape_projects, scenario_j4},
         {"j5", "the sites change while a host makes files by the old list", shape_j5, scenario_j5},
         {"j5-drain", "a project's sites are narrowed, drained and widened", shape_j5, scenario_j5_drain},

@@ -329,6 +329,30 @@ void scenario_j3_dies(struct cluster *c)
 	end(c);
 }
 
+/* One writer dies with a loan that it has not used. Its guest is started on another host, and only reads. */
+void scenario_j3_heir(struct cluster *c)
+{
+	struct node *dying = cluster_member(c, 0), *heir = cluster_find(c, cluster_access_id(2));
+	struct vol_req image = {.op = VOL_OPEN};
+	project_t p;
+
+	c->shape.recover_after = 0;
+	p = begin_writers(c);
+	while (p && !c->w.failed && c->tenants->writer[dying->index].pages < 32)
+		stage_wait(c, NSEC_MSEC);
+	tenants_write(dying, 0, false);
+	projects_watch(c, NSEC_SEC);
+	tenants_leave(dying);
+	image.ino = c->tenants->file[c->tenants->writer[dying->index].file].ino;
+	image.handle = tenants_call(heir, image)->out_handle;
+	stage_expect(c, act(heir, image, VOL_READ, 0, 1, 0) == 0, "the file is taken over");
+	iobuf_put(c->tenants->call.out.buf);
+	projects_watch(c, 3 * NSEC_SEC);
+	expect_full(c, p, 1);
+	stage_expect(c, act(heir, image, VOL_CLOSE, 0, 0, 0) == 0, "close");
+	end(c);
+}
+
 static void fill_names(struct node *n, uint64_t dir, unsigned room)
 {
 	char name[16];

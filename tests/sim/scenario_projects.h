@@ -16,6 +16,7 @@ void scenario_j1(struct cluster *c);
 void scenario_j2(struct cluster *c);
 void scenario_j3(struct cluster *c);
 void scenario_j3_dies(struct cluster *c);
+void scenario_j3_heir(struct cluster *c);
 void scenario_j4(struct cluster *c);
 void scenario_j5(struct cluster *c);
 void scenario_j5_drain(struct cluster *c);

@@ -158,13 +158,15 @@ void quota_step(struct file *f)
 		return;
 	if (p->counted && (f->lease.mode != LEASE_EXCLUSIVE || p->grant != f->lease.grant))
 		quota_file_free(f);
+	p->recovered |= f->lease.phase == PHASE_RECOVER && !PLANTED(VOLUME_BUG_HEIR_SILENT);
 	if (f->lease.mode != LEASE_EXCLUSIVE)
 		return;
 	if (!p->counted)
 		*p = (struct file_projects){true, f->lease.grant, f->inode.catalog.pages,
-		                            .told = f->inode.catalog.pages};
-	if (p->pages == f->blocks.pages)
+		                            .told = f->inode.catalog.pages, .recovered = p->recovered};
+	if (p->pages == f->blocks.pages && !p->recovered)
 		return;
+	p->recovered = false;
 	a = account_use(f->v, file_project(f->ino));
 	a->quota.shrunk |= f->blocks.pages < MIN(p->pages, p->told);
 	a->quota.spent -= growth(f);
