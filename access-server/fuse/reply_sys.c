@@ -319,7 +319,7 @@ void reply_statfs(struct call *c)
 		.f_bsize = PAGE_BYTES,
 		.f_frsize = PAGE_BYTES,
 		.f_blocks = s->total / PAGE_BYTES,
-		.f_bfree = s->free / PAGE_BYTES,
+		.f_bfree = (s->free + s->no_room) / PAGE_BYTES,
 		.f_bavail = s->free / PAGE_BYTES,
 		.f_files = s->files + s->free / PAGE_BYTES,
 		.f_ffree = s->free / PAGE_BYTES,

@@ -232,7 +232,8 @@ static void fsstat_done(struct op *op, int rc)
 	}
 	res->fsstat.attr = post_attr(op->n, op->v3.ino);
 	res->fsstat.total_bytes = s->total;
-	res->fsstat.free_bytes = res->fsstat.avail_bytes = s->free;
+	res->fsstat.free_bytes = s->free + s->no_room;
+	res->fsstat.avail_bytes = s->free;
 	res->fsstat.total_files = most;
 	res->fsstat.free_files = res->fsstat.avail_files = most - MIN(s->files, most);
 	serve_end(op, NFS3_OK);

@@ -102,7 +102,8 @@ void attrs_fill(struct compound *co, const struct msg_r_inode *a, const struct n
 	out->files_total = co->statfs.files_max ? co->statfs.files_max : UINT32_MAX;
 	out->files_free = out->files_avail = out->files_total - MIN(co->statfs.files, out->files_total);
 	out->space_total = co->statfs.total;
-	out->space_free = out->space_avail = co->statfs.free;
+	out->space_free = co->statfs.free + co->statfs.no_room;
+	out->space_avail = co->statfs.free;
 	out->mode = three.mode;
 	out->numlinks = a->nlink;
 	out->owner = id_text(a->uid, co->text);

@@ -57,8 +57,12 @@ void space_of_project(struct hint *h, project_t number, struct msg_r_statfs *r)
 	if (!catalog_project(h->catalog, number, &p))
 		p = (struct catalog_project){0};
 	catalog_usage(h->catalog, number, &u);
-	if (p.quota_pages)
-		r->free = MIN(r->free, (p.quota_pages - MIN(p.quota_pages, u.pages)) * PAGE_BYTES);
+	if (p.quota_pages) {
+		const uint64_t rest = (p.quota_pages - MIN(p.quota_pages, u.pages)) * PAGE_BYTES;
+
+		r->free = MIN(r->free, rest);
+		r->no_room = rest - r->free;
+	}
 	r->total = p.quota_pages ? p.quota_pages * PAGE_BYTES : u.pages * PAGE_BYTES + r->free;
 	r->files = u.files;
 	r->files_max = p.files_max;

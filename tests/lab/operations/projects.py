@@ -88,6 +88,10 @@ def quota(cluster, mount, top):
     os.ftruncate(fd, 4 * MIB)
     os.pwrite(fd, b"z" * MIB, 8 * MIB)
     os.close(fd)
+    cluster.distcloud("project", "set", "geo", "--quota", "1P")
+    df = os.statvfs(mount)
+    expect((df.f_blocks - df.f_bfree) * df.f_frsize <= 8 * MIB and df.f_bavail < df.f_bfree, f"beyond the disks: {df}")
+    cluster.distcloud("project", "set", "geo", "--quota", "8M")
     expect("/geo/image" in cluster.distcloud("file", "show", f"{mount}/image"), "a member's path is not understood")
 
 
