@@ -58,8 +58,8 @@ static void check_nfs(struct parser *p)
 		                "it out");
 	if (p->c->nfs && p->c->nfs_clients == 0 && !p->c->project)
 		config_doubt(
-		    p, "nfs = yes serves nobody without nfs_clients: add the networks of the clients, such as "
-		       "nfs_clients = 10.1.0.0/16");
+		    p, "nfs = yes serves nobody without nfs_clients, but for the networks of projects: add the "
+		       "networks of the clients, such as nfs_clients = 10.1.0.0/16");
 }
 
 static bool is_loopback(const char *address)

@@ -171,7 +171,7 @@ char *admin_answer_with(json_t *out, enum status status, struct msg *reply)
 static bool is_for_members(const char *verb)
 {
 	static const char *const open[] = {"status", "project-list", "project-show", "why", "file-show", "file",
-	                                   "waits", "overview", "incidents", "forget", "cert-revoke"};
+	                                   "waits", "overview", "incidents", "forget", "cert-revoke", "stats"};
 
 	for (unsigned i = 0; i < ARRAY_LEN(open); i++)
 		if (strcmp(verb, open[i]) == 0)
@@ -211,8 +211,7 @@ char *admin_answer(const struct admin_verb *verbs, unsigned n, void *ctx, unsign
 	if (!verb)
 		out = refuse_unknown(verbs, n, &status);
 	else if (m->admin.project && !is_for_members(verb->name))
-		out = admin_refuse(&status, STATUS_NOT_PERMITTED, "this machine belongs to a project, and that "
-		                   "needs an administrator of the cluster");
+		out = admin_refuse(&status, STATUS_NOT_PERMITTED, NOT_FOR_MEMBERS);
 	else if (ino && !project_sees(m->admin.project, ino))
 		out = admin_refuse(&status, STATUS_NOT_FOUND, "no such inode in this project");
 	else if (cluster_level < verb->level)

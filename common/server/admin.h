@@ -17,6 +17,7 @@ struct admin_verb {
 /* Verbs are for administrators, except for the few that admin.c lists for members of a project. Those have to
  * keep to this project; 0: an administrator asks. */
 project_t admin_asker(const json_t *args);
+#define NOT_FOR_MEMBERS "this machine belongs to a project, and that needs an administrator of the cluster"
 
 const struct admin_verb *admin_find(const struct admin_verb *verbs, unsigned n, struct span name);
 

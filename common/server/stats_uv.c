@@ -83,9 +83,12 @@ static json_t *unreached_hints(const struct server *s)
 json_t *server_run_stats(void *ctx, const json_t *args, enum status *status)
 {
 	struct server *s = ctx;
-	json_t *o = json_object(), *buffers = json_object();
+	json_t *o, *buffers;
 
-	(void)args, (void)status;
+	if (admin_asker(args) && admin_asker(args) != s->config.project)
+		return admin_refuse(status, STATUS_NOT_PERMITTED, NOT_FOR_MEMBERS);
+	o = json_object();
+	buffers = json_object();
 	admin_put(o, "server", s->config.id);
 	admin_put_text(o, "kind", config_kind_name(s->config.kind));
 	admin_put_text(o, "version", this_release.version);

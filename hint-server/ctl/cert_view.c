@@ -170,11 +170,14 @@ static void print_row(const json_t *row)
 	       ctl_text(row, "kind"), issued ? ctl_text(row, "machine") : "-", ctl_text(row, "state"),
 	       ctl_number(row, "generation"), day, KEY_DIGITS_SHOWN, issued ? ctl_text(row, "key") : "-");
 	if (tls)
-		printf("%" PRIu64 " encrypted, %" PRIu64 " clear%s\n", ctl_number(tls, "encrypted"),
+		printf("%" PRIu64 " encrypted, %" PRIu64 " clear%s", ctl_number(tls, "encrypted"),
 		       ctl_number(tls, "clear"),
 		       json_is_true(json_object_get(tls, "ca_key")) ? "; CA's key" : "");
 	else
-		puts(json_object_get(row, "server") ? "no answer" : "-");
+		fputs(json_object_get(row, "server") ? "no answer" : "-", stdout);
+	if (ctl_number(row, "project"))
+		printf("; only project number %" PRIu64, ctl_number(row, "project"));
+	putchar('\n');
 }
 
 void ctl_print_certs(const json_t *view)

@@ -3,6 +3,7 @@
 
 #include "common/base/mem.h"
 #include "common/base/program.h"
+#include "common/server/admin.h"
 #include "hint-server/ctl/network.h"
 #include "hint-server/ctl/project.h"
 #include "hint-server/ctl/setup/options.h"
@@ -471,6 +472,15 @@ static void print_help(const struct command *command)
 	printf("%s%s%s", command ? command->help : usage_text, command ? "\n" : "", options_text);
 }
 
+/* The servers refuse what a member may not do. These commands would draw wrong conclusions from that. */
+static bool needs_whole_cluster(const struct command *command)
+{
+	return command->run == run_sites || command->run == run_rebalance_status || command->run == run_scrub ||
+	       command->run == run_scrub_status || command->run == run_upgrade ||
+	       command->run == ctl_ok_to_stop || command->run == ctl_server_show ||
+	       command->run == ctl_check_network || command->run == ctl_site_formatted;
+}
+
 static enum ctl_exit run(const struct command *command, struct ctl *c, const char *argument)
 {
 	static struct config config;
@@ -495,7 +505,12 @@ static enum ctl_exit run(const struct command *command, struct ctl *c, const cha
 	}
 	ask_use_shortcuts(c->ask, &config);
 	ctl_load_keys(c);
-	code = command->run(c, argument);
+	if (ctl_member_of(c) && needs_whole_cluster(command)) {
+		fputs("distcloud: " NOT_FOR_MEMBERS "\n", stderr);
+		code = CTL_FAILED;
+	} else {
+		code = command->run(c, argument);
+	}
 	ask_free(c->ask);
 	mem_free(c->keys);
 	return code;

@@ -24,6 +24,8 @@ def joins(first, member):
     member.says("df -h /datastore", ":/geo", "1.0G")
     keys = member.run("find /etc/distcloud /var/lib/distcloud -name '*.pem' -printf '%f '; ls /run/distcloud/*.pid")
     expect(keys.split() == ["cert.pem", "cert.pem", "/run/distcloud/access.pid"], f"the member has {keys}")
+    member.says("distcloud status", "healthy")
+    first.says("distcloud cert show", "only project number 1")
     shown = first.json("project show geo")
     expect(shown["isolated"] and [m["state"] for m in shown["members"]] == ["up"], str(shown))
 
@@ -32,11 +34,17 @@ def sees_its_own(first, member):
     first.run(f"({BUSY.format('/datastore/bio/secret')}) >/dev/null 2>&1 &")
     member.run(f"({BUSY.format('/datastore/busy')}) >/dev/null 2>&1 &")
     wait_for("both files in top", lambda: all(w in str(first.json("top")) for w in ("/bio/secret", "busy")))
-    for command, word in (("status", "geo"), ("top", "busy"), ("incidents", "incidents"), ("project list", "geo"),
+    first.run("core=$(cat /run/distcloud/core*.pid); kill -STOP $core; sleep 2.5; kill -CONT $core")
+    wait_for("both files in an incident",
+             lambda: all(w in str(first.json("incidents")) for w in ("/bio/secret", "/geo/busy")))
+    wait_for("its file in the member's top", lambda: "busy" in member.says("distcloud --json top", well=(0, 1)))
+    for command, word in (("status", "geo"), ("top", "busy"), ("incidents", "/geo/busy"),
+                          ("project list", "geo"),
                           ("why /datastore/own", "/geo/own"), ("file show /geo/own", "/geo/own")):
         said = member.says(f"distcloud --json {command}", word, well=(0, 1))
         expect("bio" not in said and "secret" not in said, f"{command} tells a member:\n{said}")
-    member.says("distcloud status", "healthy", "project:  geo")
+    member.says("distcloud status", "project:  geo", well=(0, 1))
+    wait_for("the member's side to serve", lambda: member.json("quorate").get("quorate"))
     for host in first, member:
         host.run("touch /run/enough")
     for command in "why /bio/secret", "file show /bio/secret", "why /bio/absent":
@@ -49,7 +57,8 @@ def is_no_administrator(first, member):
     core = next(s["id"] for s in first.json("status")["servers"] if s["kind"] == "core")
     for command in ("invite", "invite --project geo", "project set geo --quota 1T", "project create more",
                     "project remove --delete-files bio", "cert issue admin", "cert show", "cert withdraw",
-                    f"cert revoke {core}", f"server drain {core}", f"server forget {core}", "scrub", "rebalance start"):
+                    f"cert revoke {core}", f"server drain {core}", f"server forget {core}", "scrub", "rebalance start",
+                    f"server ok-to-stop {core}", "upgrade"):
         member.run(f"distcloud --timeout 2s {command}", FAILED)
     expect((first.members(), first.json("project show geo")["quota_bytes"]) == before, "a member has changed the cluster")
 
