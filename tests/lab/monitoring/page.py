@@ -119,6 +119,8 @@ def test(cluster):
         all_well(browser)
         shown = "mail.qcow2" if SCREENSHOTS else MARKUP_SHOWN
         shows(browser, "#images td", shown)
+        cluster.distcloud("project", "create", "geo", "--quota", "2G")
+        shows(browser, "#projects td", "0 B of 2")
         charts(browser)
         partition(cluster, browser, far)
         shows(browser, "#incidents small", shown)
