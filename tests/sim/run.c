@@ -301,7 +301,7 @@ static void random_run(struct cluster *c)
 	if (c->w.failed)
 		return;
 	faults_heal(&f);
-	if (upgrader_finish(c) && voting_finish(c) && renting_finish(c) && run_heal(c) && renting_check(c) &&
+	if (upgrader_finish(c) && renting_finish(c) && voting_finish(c) && run_heal(c) && renting_check(c) &&
 	    run_converge(c))
 		run_go_on(c);
 }
