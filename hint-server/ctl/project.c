@@ -164,6 +164,23 @@ enum ctl_exit ctl_project_create(struct ctl *c, const char *name)
 	return code == CTL_OK ? ctl_project_show(c, name) : code;
 }
 
+/* Until no hypervisor makes files by the old list any more (trap J5). If one is silent, show says so. */
+static void wait_for_members(struct ctl *c, const char *name)
+{
+	const nsec_t until = clock_boottime() + c->timeout;
+
+	for (;;) {
+		json_t *project;
+		const int rc = ask_about(c, "project-show", name, json_object(), true, &project);
+		const bool waits = rc == 0 && json_is_true(json_object_get(project, "old_sites_in_use"));
+
+		json_decref(project);
+		if (!waits || clock_boottime() > until)
+			return;
+		ask_pause(c->ask, ASK_EVERY);
+	}
+}
+
 enum ctl_exit ctl_project_set(struct ctl *c, const char *name)
 {
 	enum ctl_exit code;
@@ -173,6 +190,8 @@ enum ctl_exit ctl_project_set(struct ctl *c, const char *name)
 		return CTL_USAGE;
 	}
 	code = order(c, PROJECT_SET, name);
+	if (code == CTL_OK && c->project->setting[OPTION_SITES - OPTION_QUOTA])
+		wait_for_members(c, name);
 	return code == CTL_OK ? ctl_project_show(c, name) : code;
 }
 

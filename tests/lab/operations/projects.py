@@ -106,6 +106,18 @@ def sites(cluster, top):
     refused(cluster, "project bio would have no core server", f"site remove {cluster.sites[2]} --accept-less-safety")
 
 
+def narrowing_waits(cluster, mount):
+    """A member that has just made many files holds the directory, and ids that the old list places."""
+    cluster.distcloud("project", "set", "geo", "--files", "none")
+    for n in range(20):
+        write(f"{mount}/empty{n}", 0)
+    said = cluster.distcloud("--json", "--timeout", "60s", "project", "set", "geo", "--sites", ",".join(cluster.sites[1:]))
+    expect(not json.loads(said)["old_sites_in_use"], "set returns while a member may use the old sites")
+    write(f"{mount}/later", 1)
+    placed = json.loads(cluster.distcloud("--json", "file", "show", "/geo/later"))["sites"]
+    expect(set(placed) == set(cluster.sites[1:]), f"a new file is in {placed}")
+
+
 def figures(cluster, mount):
     hint = cluster.of("hint")[0]
     cluster.distcloud("project", "set", "geo", "--iops", "50")
@@ -197,6 +209,7 @@ def test(cluster):
     mount = becomes_member(cluster, cluster.sites[1])
     quota(cluster, mount, top)
     sites(cluster, top)
+    narrowing_waits(cluster, mount)
     figures(cluster, mount)
     nfs(cluster)
     removal(cluster, top)
