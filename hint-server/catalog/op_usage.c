@@ -7,7 +7,7 @@
  * The usage is the sum over the project's inodes. A holder's files may grow beyond what the inodes say only by
  * its loan, and op_usage reports that growth and renews the loan in one entry. Usage and loans together stay
  * within the quota, and a new leader needs to learn nothing. A dead holder may have used its loan, so that
- * stays lent until its files are recovered.
+ * stays lent until its files are recovered or reclaimed, and reported.
  *
  * Ids that a session was given for new files are its loan of files. */
 #include "hint-server/catalog/loans.h"
@@ -92,9 +92,12 @@ void usage_follow(struct catalog *c, uint64_t ino, const struct inode *next)
 	const bool existed = inode_load(c, ino, &before);
 	const unsigned was = existed ? before.flags & (INO_UNCLEAN | INO_RECOVER) : 0;
 	const unsigned is = next ? next->flags & (INO_UNCLEAN | INO_RECOVER) : 0;
+	const bool held = next && next->holder;
 
-	if (is & INO_UNCLEAN || is != was) /* `before` may show the end of a session that is not stored yet */
-		set_uncounted(c, ino, is);
+	/* `before` may show the end of a session that is not stored yet. A holder that reclaims the file may have
+	 * used its old loan, too. */
+	if (is & INO_UNCLEAN || is != was || (existed && before.holder && !held))
+		set_uncounted(c, ino, is || (was & INO_UNCLEAN && held));
 	if (existed && next && before.pages == next->pages && before.site0 == next->site0 &&
 	    before.site1 == next->site1 && before.site2 == next->site2)
 		return;

@@ -12,7 +12,7 @@ struct file_projects {
 	uint32_t grant;
 	uint64_t pages;      /* file_blocks.pages when it was last looked at, */
 	uint64_t told;       /* ... and as the catalog has them, or will */
-	bool recovered;      /* a dead holder's loan ends only with a report, even one of no change */
+	bool recovered;      /* or reclaimed: an ended session's loan waits for a report, even of no change */
 	struct file **list;  /* quota.unreported, quota.reported or NULL */
 	struct file *prev, *next;
 };

@@ -151,6 +151,7 @@ void quota_file_free(struct file *f)
 
 void quota_step(struct file *f)
 {
+	const bool reclaims = f->lease.phase == PHASE_RECLAIM;
 	struct file_projects *p = &f->projects;
 	struct account *a;
 
@@ -158,15 +159,15 @@ void quota_step(struct file *f)
 		return;
 	if (p->counted && (f->lease.mode != LEASE_EXCLUSIVE || p->grant != f->lease.grant))
 		quota_file_free(f);
-	p->recovered |= f->lease.phase == PHASE_RECOVER && !PLANTED(VOLUME_BUG_HEIR_SILENT);
+	p->recovered |= (f->lease.phase == PHASE_RECOVER || reclaims) && !PLANTED(VOLUME_BUG_HEIR_SILENT);
 	if (f->lease.mode != LEASE_EXCLUSIVE)
 		return;
 	if (!p->counted)
 		*p = (struct file_projects){true, f->lease.grant, f->inode.catalog.pages,
 		                            .told = f->inode.catalog.pages, .recovered = p->recovered};
-	if (p->pages == f->blocks.pages && !p->recovered)
+	if (p->pages == f->blocks.pages && (!p->recovered || reclaims))
 		return;
-	p->recovered = false;
+	p->recovered = reclaims;
 	a = account_use(f->v, file_project(f->ino));
 	a->quota.shrunk |= f->blocks.pages < MIN(p->pages, p->told);
 	a->quota.spent -= growth(f);

@@ -69,6 +69,27 @@ static void fill(uint64_t quota)
 	cr_assert_leq(stored + all[0].loan, quota);
 }
 
+/* What it has written by the old loan is known only with its next report. */
+Test(catalog_quota, stays_lent_to_an_ended_session_until_a_reclaimed_file_is_reported)
+{
+	struct writer all[WRITERS];
+	session_id_t old;
+
+	begin(all, 8 * MIB_PAGES);
+	cr_assert(write_on(&all[0]));
+	old = all[0].session;
+	cr_assert_eq(end_session(old), STATUS_OK);
+	all[0].session = open_session(200, SERVER_ACCESS, 200);
+	cr_assert_eq(at_level((struct msg){.type = MSG_TYPE_op_reclaim, .op_reclaim = {
+		.session = all[0].session, .old_session = old, .ino = all[0].ino, .epoch = 1}}), STATUS_OK);
+	while (write_on(&all[1]))
+		;
+	cr_assert_eq(all[1].pages, 7 * MIB_PAGES);
+	all[0].loan = 0;
+	(void)write_on(&all[0]);
+	cr_assert_eq(catalog_lent(w.cat, GEO), all[0].loan);
+}
+
 Test(catalog_quota, of_one_gib_is_reached_although_a_writer_has_died)
 {
 	fill(1024 * MIB_PAGES);
