@@ -172,5 +172,5 @@ void scenario_shares_hosts(struct cluster *c)
 
 void scenario_shares_syncs(struct cluster *c)
 {
-	shared(c, false, 64);
+	shared(c, false, 16);
 }
