@@ -452,6 +452,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_NO_OVERWRITE), BY_SCENARIO("j4")},
         {"old-ids-unseen", "J5: a project counts as moved while a host has ids of the old list",
          BUGS(CATALOG_BUG_OLD_IDS_UNSEEN), BY_SCENARIO("j5")},
+        {"one-stays", "J5: a file changes two sites, and some blocks are only in the third",
+         BUGS(VOLUME_BUG_ONE_STAYS), BY_SCENARIO("j5-two")},
         {"drains-last-site", "J5: the last site of a project is drained",
          BUGS(CATALOG_BUG_DRAINS_LAST_SITE), BY_SCENARIO("j5-drain")},
         {"whole-limit", "P11: each host gets all of a project's limit",

@@ -81,6 +81,7 @@ const struct scenario scenarios[] = {
         {"j3-heir", "... or one dies, and another host keeps its file", shape_j3, scenario_j3_heir},
         {"j4", "at its quota a guest overwrites and discards", shape_projects, scenario_j4},
         {"j5", "the sites change while a host makes files by the old list", shape_j5, scenario_j5},
+        {"j5-two", "two sites change, and the third loses its disk right after", shape_j5, scenario_j5_two},
         {"j5-drain", "a project's sites are narrowed, drained and widened", shape_j5, scenario_j5_drain},
         {"projects", "two projects at their quotas change sites, with all faults", shape_projects_faults,
          scenario_projects},

@@ -456,6 +456,27 @@ void scenario_j5(struct cluster *c)
 	end(c);
 }
 
+/* The files were written under the leases that move them, so their blocks could be left to the repair. */
+void scenario_j5_two(struct cluster *c)
+{
+	const nsec_t until = 60 * NSEC_SEC;
+	project_t p;
+
+	if (!tenants_begin(c, 0))
+		return;
+	p = tenants_create(c, "geo", "'sites': ['site1', 'site2', 'site3']");
+	tenants_write(tenants_join(c, 0, p, "geo"), 20, false);
+	await_files(c, 2);
+	tenants_rest(c);
+	set_sites(c, p, "geo", "'site3', 'site4', 'site5'");
+	while (!c->w.failed && catalog_outside(catalog(c), p) > 0 && c->w.now < until)
+		stage_wait(c, NSEC_MSEC);
+	stage_crash(c, cluster_core_id(3, 0), true);
+	node_wipe(cluster_find(c, cluster_core_id(3, 0)));
+	stage_restart(c, cluster_core_id(3, 0));
+	end(c);
+}
+
 static enum status drain_site(struct cluster *c, uint16_t site)
 {
 	struct node *leader = stage_leader(c);

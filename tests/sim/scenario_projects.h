@@ -19,6 +19,7 @@ void scenario_j3_dies(struct cluster *c);
 void scenario_j3_heir(struct cluster *c);
 void scenario_j4(struct cluster *c);
 void scenario_j5(struct cluster *c);
+void scenario_j5_two(struct cluster *c);
 void scenario_j5_drain(struct cluster *c);
 void scenario_projects(struct cluster *c);
 void scenario_limit_ops(struct cluster *c);

@@ -67,6 +67,8 @@ static bool has_replica(const struct file *f, uint16_t site)
 
 bool move_go(struct file *f)
 {
+	bool leaves_copies;
+
 	if (!f->repair.to_move.wanted || f->lease.phase != PHASE_IDLE || f->lease.recalled ||
 	    move_others_lag(f))
 		return false;
@@ -86,8 +88,12 @@ bool move_go(struct file *f)
 		return true;
 	case FILL_FAILED:
 		f->repair.to_move.wanted = false;
+		/* The copies go when this epoch ends. Their site may be one that the project has lost. */
+		leaves_copies = f->repair.fill && file_project(f->ino);
 		fill_stop(f);
-		return false;
+		if (leaves_copies)
+			file_report(f, OUTCOME_RELEASE);
+		return leaves_copies;
 	}
 	return false;
 }

@@ -278,10 +278,19 @@ static bool space_for_next(struct fill *fill)
 	return rc > 0;
 }
 
+/* False: the move has failed, or its project has lost one of the sites that are filled. */
+static bool may_go_on(struct fill *fill)
+{
+	for (unsigned i = 0; i < fill->targets && file_project(fill->f->ino); i++)
+		if (!map_allows_site(fill->f->v->rpc.newest, fill->f->ino, fill->target[i].site))
+			fill->failures = FAILURES_MAX;
+	return fill->failures < FAILURES_MAX;
+}
+
 static void copy_more(struct fill *fill)
 {
 	struct volume *v = fill->f->v;
-	bool go_on = fill->failures < FAILURES_MAX;
+	bool go_on = may_go_on(fill);
 	nsec_t pause = copy_pause(v, 0);
 
 	if (fill->next < fill->n && go_on && pause > 0) {
@@ -451,7 +460,7 @@ enum fill_state fill_run(struct file *f)
 			return FILL_FAILED;
 		fill = f->repair.fill = begin(f, &plan);
 	}
-	if (fill->failures >= FAILURES_MAX)
+	if (!may_go_on(fill))
 		return FILL_FAILED;
 	if (fill->at == fill->targets)
 		return FILL_READY;
@@ -462,14 +471,29 @@ enum fill_state fill_run(struct file *f)
 	return FILL_RUNS;
 }
 
+/* The sets of slots that may lack a block after a fitting move. A file that its project's list drives out of a
+ * site may lose two replicas at once, and must not depend on the one that stays (P1). */
+static slot_sets_t may_lack(const struct file *f, const struct move_plan *p)
+{
+	const unsigned slots = slots_used(p->site);
+	const slot_sets_t usual = quorums_usual((struct map_layout){p->map, p->site});
+	const bool strict = !map_allows(p->map, f->ino, f->blocks.site) &&
+	                    slots_in_site(p->site, p->site[0]) != slots && !PLANTED(VOLUME_BUG_ONE_STAYS);
+	slot_sets_t allowed = 0;
+
+	FOR_EACH_SLOT_SET(lacking, slot_subsets(slots))
+		if (strict ? slots_contain(slots & ~lacking, usual) : lacking != slots)
+			allowed |= slot_set(lacking);
+	return allowed;
+}
+
 /* If several replicas are in one site, their numbers on the new server differ from block to block. False:
  * there are too many blocks to list, or no replica of one would be up to date. */
 static bool lacks_one_by_one(const struct file *f, const struct stale_run *run, server_id_t id,
                              struct stale_map *stale)
 {
 	const struct fill *fill = f->repair.fill;
-	const unsigned slots = slots_used(fill->plan.site);
-	const slot_sets_t allowed = slot_subsets(slots) & (slot_sets_t)~slot_set(slots);
+	const slot_sets_t allowed = may_lack(f, &fill->plan);
 	server_id_t server[REPLICAS];
 
 	if (run->last - run->first > LACKS_MAX)
