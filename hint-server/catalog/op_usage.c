@@ -94,8 +94,8 @@ void usage_follow(struct catalog *c, uint64_t ino, const struct inode *next)
 	const unsigned is = next ? next->flags & (INO_UNCLEAN | INO_RECOVER) : 0;
 	const bool held = next && next->holder;
 
-	/* `before` may show the end of a session that is not stored yet. A holder that reclaims the file may have
-	 * used its old loan, too. */
+	/* `before` may show the end of a session that is not stored yet. A holder that reclaims the file may
+	 * have used its old loan, too. */
 	if (is & INO_UNCLEAN || is != was || (existed && before.holder && !held))
 		set_uncounted(c, ino, is || (was & INO_UNCLEAN && held));
 	if (existed && next && before.pages == next->pages && before.site0 == next->site0 &&

@@ -147,11 +147,15 @@ static void shared(struct cluster *c, bool one_host, unsigned sync_every)
 	stage_wait(c, NSEC_SEC);
 	rate_of(many, MANY);
 	load_lap(one);
-	stage_wait(c, 2 * NSEC_SEC);
+	stage_wait(c, (sync_every ? 8 : 2) * NSEC_SEC); /* many files that sync advance in steps of a second */
 	const uint64_t of_one = load_lap(one).rate, all = of_one + rate_of(many, MANY);
 
-	expect_near(c, all, LINK, "both projects");
-	expect_near(c, of_one, all / 2, "the project with one file");
+	if (!sync_every) {
+		expect_near(c, all, LINK, "both projects");
+		expect_near(c, of_one, all / 2, "the project with one file");
+	} else if (of_one < LINK / 2 * 9 / 10 || all - of_one < LINK / 3) { /* they leave it idle at times */
+		world_fail(&c->w, "P11: one file that syncs gets %" PRIu64 " of %" PRIu64, of_one, all);
+	}
 	for (unsigned i = 0; i < MANY; i++)
 		load_stop(many[i]);
 	load_end(one, host(c, 2));
