@@ -638,11 +638,13 @@ static bool may_run(struct file *f)
 	return f->lease.phase == PHASE_IDLE && (!f->lease.recalled || in_turn(f) || space_waits(f));
 }
 
+/* Never while the file is being given back: then a flush waits for the repair. */
 static bool hopeless(const struct repair *r)
 {
 	const struct volume *v = r->f->v;
 
-	return r->f->repair.only && !PLANTED(VOLUME_BUG_REPAIRS_ONE) &&
+	return r->f->repair.only && r->f->lease.phase != PHASE_SETTLE &&
+	       !PLANTED(VOLUME_BUG_REPAIRS_ONE) &&
 	       (r->failures >= FAILURES_MAX || v->now > r->success_at + SUCCESS_AFTER);
 }
 
