@@ -163,6 +163,8 @@ const struct scenario scenarios[] = {
          scenario_a8_rollback},
         {"a8-refilled", "nor, once filled, for more than what it was filled with", shape_three_sites,
          scenario_a8_refilled},
+        {"a8-only-holder", "a new disk gets the files that the only access server holds", shape_three_sites,
+         scenario_a8_only_holder},
         {"a8-unheard", "nor after acknowledging what no heartbeat told", shape_three_sites,
          scenario_a8_unheard},
         {"a8-caught-up", "nor one whose journal is as long again", shape_three_sites, scenario_a8_caught_up},

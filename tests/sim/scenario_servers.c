@@ -70,6 +70,28 @@ void scenario_a8_refilled(struct cluster *c)
 	stage_end(c);
 }
 
+/* The only access server holds a file and does not write it, so only the leader can tell it of a new disk. */
+void scenario_a8_only_holder(struct cluster *c)
+{
+	struct node *core = cluster_find(c, cluster_core_id(3, 0));
+	struct client *a, *b;
+
+	if (!stage_begin(c, 1, &a, 2, &b))
+		return;
+	stage_expect(c, stage_write(a, 1, 0, 16, true) == 0, "write");
+	stage_crash(c, cluster_access_id(2), true);
+	stage_crash(c, cluster_access_id(3), true);
+	stage_wait(c, NSEC_SEC);
+	stage_crash(c, core->id, true);
+	node_wipe(core);
+	stage_restart(c, core->id);
+	stage_wait(c, 15 * NSEC_SEC);
+	stage_crash(c, cluster_core_id(1, 0), true);
+	stage_crash(c, cluster_core_id(2, 0), true);
+	stage_expect(c, stage_read(a, 1, 0, 16) == 0, "the new disk has the file");
+	stage_end(c);
+}
+
 /* Site 3 acknowledges a write of which its heartbeats tell nobody, the lease is given back, and its disk
  * goes back to what heartbeats had told: nobody may read there. */
 void scenario_a8_unheard(struct cluster *c)

@@ -142,6 +142,7 @@ void scenario_a8_accept_late(struct cluster *c);
 void scenario_a8_blank(struct cluster *c);
 void scenario_a8_rollback(struct cluster *c);
 void scenario_a8_refilled(struct cluster *c);
+void scenario_a8_only_holder(struct cluster *c);
 void scenario_a8_unheard(struct cluster *c);
 void scenario_a8_caught_up(struct cluster *c);
 void scenario_a8_late(struct cluster *c);

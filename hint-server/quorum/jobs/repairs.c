@@ -161,8 +161,8 @@ static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 	if (!catalog_inode(h->catalog, ino, &c))
 		return false;
 	if (c.holder == asker) {
-		/* It may be the only one that sees the project, and has to learn of a new disk, too. */
-		if (c.refill && c.fields.nlink > 0 && file_project(ino))
+		/* It may be the only access server that sees the file, and has to learn of a new disk, too. */
+		if (c.refill && c.fields.nlink > 0)
 			lease_ask_back(h, ino, asker);
 		return false;
 	}
