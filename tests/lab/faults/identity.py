@@ -12,7 +12,7 @@ import sys
 import time
 
 import lab_paths  # noqa: F401
-from cluster import Cluster, Failure, copy_of, main_guard, run, wait_for
+from cluster import Cluster, Failure, copy_of, has_ended, main_guard, run, wait_for
 
 
 class Copy:
@@ -51,8 +51,11 @@ class Copy:
 
     def end(self):
         if self.process is not None and self.process.poll() is None:
+            with open(f"/proc/{self.process.pid}/task/{self.process.pid}/children") as f:
+                children = [int(pid) for pid in f.read().split()]
             self.process.kill()
             self.process.wait()
+            wait_for("the keeper's server to end", lambda: all(map(has_ended, children)), 30)
         if self.mount:
             subprocess.run(["umount", "-f", "-l", self.mount], stderr=subprocess.DEVNULL)
 
