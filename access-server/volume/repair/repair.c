@@ -450,19 +450,14 @@ static void prove_close(struct repair *r)
 	mem_free(bytes);
 }
 
-/* Records at the gate were sent to nobody, and the gate may wait for this very server. So they count as written
- * after the listing. */
-static bool differs(struct repair *r, const struct scan_entry *e)
+/* Records at the gate do not count: the gate may wait for this very server. */
+static bool differs(const struct repair *r, const struct scan_entry *e)
 {
 	const struct version has = listing_version(&r->listing, e->no);
 	const struct block *b = block_find(r->f, e->no);
 
-	if (version_eq(has, e->version))
-		return false;
-	if (!b || !b->records || !r->f->blocks.gate || !version_eq(has, block_ungated(b)))
-		return true;
-	r->n_before = MIN(r->n_before, r->f->blocks.gate);
-	return false;
+	return !version_eq(has, e->version) &&
+	       (!b || !b->records || !r->f->blocks.gate || !version_eq(has, block_ungated(b)));
 }
 
 /* Goes through both lists in ascending order, so that the exceptions are ascending, too. */
@@ -541,7 +536,8 @@ static bool on_prove_seal(struct rpc *rpc, const struct msg *m)
 		file_report(f, OUTCOME_RECOVER_AGAIN);
 		return true;
 	}
-	r->n_before = f->blocks.n;
+	/* Records at the gate were sent to nobody, and no copy brings them. */
+	r->n_before = f->blocks.gate ? f->blocks.gate : f->blocks.n;
 	r->scan = scan_start(f, 0, BLOCK_ATTR, on_prove_scan, r);
 	listing_start(&r->listing, f, r->server, on_prove_listed, r);
 	return true;
