@@ -117,12 +117,17 @@ static void end_at_size(struct read_op *op)
 	op->out.len = MIN(op->out.len, op->len);
 }
 
+static bool lease_holds(const struct read_op *op)
+{
+	return file_lease_good(op->f, LEASE_SHARED) && op->f->lease.epoch == op->epoch;
+}
+
 static void op_finish(struct read_op *op)
 {
 	struct file *f = op->f;
 	struct vol_req *req = op->req;
 
-	if (!file_lease_good(f, LEASE_SHARED) || f->lease.epoch != op->epoch) {
+	if (!lease_holds(op)) {
 		op_free(op);
 		file_requeue(f, req);
 		return;
@@ -383,7 +388,7 @@ static void op_fail(struct read_op *op)
 	struct file *f = op->f;
 	struct vol_req *req = op->req;
 
-	if (!file_lease_good(f, LEASE_SHARED) || f->lease.epoch != op->epoch) {
+	if (!lease_holds(op)) {
 		op_finish(op);
 		return;
 	}
@@ -446,6 +451,10 @@ static void on_piece_timer(struct volume *v, struct vol_timer *t)
 		 * asked already. */
 		if (all_bad(p)) {
 			piece_bad(p);
+			return;
+		}
+		if (!lease_holds(p->op)) { /* the file may have left these servers */
+			op_finish(p->op);
 			return;
 		}
 		find_replicas(p);
