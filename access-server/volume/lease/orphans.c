@@ -36,10 +36,13 @@ static bool file_give_up_orphan(struct file *f)
 void file_deleted(struct file *f)
 {
 	f->lease.gone = true;
-	if (f->engine.handles)
-		return;
-	writer_drop(f);
-	lease_none(f);
+	if (!f->engine.handles) {
+		writer_drop(f);
+		lease_none(f);
+	} else if (f->lease.mode == LEASE_EXCLUSIVE && f->lease.phase != PHASE_RECLAIM) {
+		/* The reclaim came between the leader's question to the others and the deletion. */
+		lease_lost(f, "deleted while this server had no session", 0);
+	}
 }
 
 static void answer_orphans(struct volume *v, uint64_t id, const uint8_t *inos, uint32_t len)
