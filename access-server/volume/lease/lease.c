@@ -130,6 +130,7 @@ static void take_grant(struct file *f, const struct msg_r_lease *r)
 		f->lease.above = 0;
 	f->lease.again = false;
 	f->lease.stale_reported = r->stale.len > 0;
+	f->lease.recovery_untold = r->recover && file_project(f->ino) && !PLANTED(VOLUME_BUG_HEIR_SILENT);
 	uses_granted(f, (enum lease_mode)r->granted, r->watched);
 }
 
@@ -334,8 +335,8 @@ void lease_granted(struct file *f, enum lease_mode mode)
 	if (mode != LEASE_EXCLUSIVE)
 		return;
 	file_touch(f);
-	if (!stale_empty(&f->blocks.stale) || f->lease.stale_reported || f->blocks.unsynced_n ||
-	    bad_pages_pending(f) || f->repair.to_move.wanted ||
+	if (!stale_empty(&f->blocks.stale) || f->lease.stale_reported || f->lease.recovery_untold ||
+	    f->blocks.unsynced_n || bad_pages_pending(f) || f->repair.to_move.wanted ||
 	    f->repair.only) /* perhaps only to give it back */
 		repair_soon(f);
 }
@@ -397,7 +398,7 @@ static void drop(struct file *f)
 	deleg_doubt_ends(f);
 	holder_attr_refuse(f);
 	file_lru_remove(f);
-	f->lease.stale_reported = f->lease.recalled = f->lease.unserved = false;
+	f->lease.stale_reported = f->lease.recovery_untold = f->lease.recalled = f->lease.unserved = false;
 	timer_stop(f->v, &f->lease.timer);
 	flush_check(f); /* at once: the next lease numbers its records anew */
 }

@@ -34,6 +34,7 @@ struct file_lease {
 	bool again;        /* this server will recover the file once more, and keeps the lease */
 	bool unserved;     /* its recovery failed, so the lease can only be released */
 	bool stale_reported; /* the catalog has a stale map of the file that is not empty */
+	bool recovery_untold; /* the catalog takes a project's file to be in recovery, and frees no old copy */
 	struct vol_timer timer;
 	struct lease_call *call;
 

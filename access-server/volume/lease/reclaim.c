@@ -209,7 +209,8 @@ static void on_reclaim(struct session_call *c, const struct msg *m)
 	HASH_ITER(hh, f->blocks.table, b, next)
 		if (b->records)
 			block_send(b);
-	if (!stale_empty(&f->blocks.stale) || f->blocks.unsynced_n || f->repair.only)
+	if (!stale_empty(&f->blocks.stale) || f->blocks.unsynced_n || f->repair.only ||
+	    f->lease.recovery_untold)
 		resync_schedule(f, NSEC_SEC);
 	locks_reclaimed(f);
 	file_wake(f);

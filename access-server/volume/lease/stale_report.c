@@ -4,7 +4,9 @@
  * the catalog, and a virtual machine's disk is held for months. Until then status would call a whole file
  * degraded. So once nothing is stale any more the holder reports that, with an op_release that keeps the
  * lease. The opposite is never reported early: bits set in this epoch go with the release, and if there is
- * none, the next grant recovers and asks the replicas themselves. */
+ * none, the next grant recovers and asks the replicas themselves.
+ *
+ * The same report ends the recovery of a project's file, so that copies outside its sites get deleted. */
 #include "access-server/volume/lease/machine.h"
 
 #define ASK_AGAIN NSEC_SEC
@@ -16,7 +18,7 @@ static void on_told(struct session_call *c, const struct msg *m)
 	if (!f)
 		return;
 	if (m && m->r_status.status == STATUS_OK)
-		f->lease.stale_reported = false;
+		f->lease.stale_reported = f->lease.recovery_untold = false;
 	else if (m && (m->r_status.status == STATUS_BUSY || m->r_status.status == STATUS_NOT_LEADER))
 		resync_schedule(f, ASK_AGAIN);
 	else if (m) {
@@ -31,8 +33,8 @@ void stale_report_clean(struct file *f)
 	struct msg m = {.type = MSG_TYPE_op_release};
 
 	CHECK(stale_empty(&f->blocks.stale));
-	if (!f->lease.stale_reported || f->lease.call || f->blocks.unclean || f->lease.phase != PHASE_IDLE ||
-	    !vol_session_valid(f->v))
+	if (!(f->lease.stale_reported || f->lease.recovery_untold) || f->lease.call || f->blocks.unclean ||
+	    f->lease.phase != PHASE_IDLE || !vol_session_valid(f->v))
 		return;
 	m.op_release.to = LEASE_EXCLUSIVE;
 	report_fill(f, REPORT_UNCHANGED, &m.op_release); /* the current size may not be durable yet */
