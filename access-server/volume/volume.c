@@ -340,6 +340,7 @@ void vol_peer_up(struct volume *v, server_id_t peer)
 void vol_peer_down(struct volume *v, server_id_t peer)
 {
 	vol_enter(v);
+	releases_peer_down(v, peer);
 	peer_disconnected(v, peer);
 	vol_step(v);
 }

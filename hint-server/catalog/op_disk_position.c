@@ -1,10 +1,10 @@
 /* How far core servers' journals were, as their heartbeats showed, or as they acknowledged to a holder
- * that gave a lease back (trap A8). A disk that shows less when it registers is refused; one that serves
- * already loses its session and counts as replaced.
+ * that gave a lease back or lost its connection to them (trap A8). A disk that shows less when it registers is
+ * refused; one that serves already loses its session and counts as replaced.
  *
- * What a server acknowledged to a holder that died, or that still holds the file, is not known here. A
- * disk that forgets only that goes unnoticed. Nothing is lost then unless another site is away as well:
- * what a flush promised is on a second disk there, and a recovery takes the highest rank. */
+ * What a server acknowledged to a holder that died with it is not known here. A disk that forgets only that
+ * goes unnoticed. Nothing is lost then unless another site is away as well: what a flush promised is on a
+ * second disk there, and a recovery takes the highest rank. */
 #include "hint-server/catalog/internal.h"
 
 /* No disk writes so much in between: a peer that claims it is wrong. */

@@ -167,6 +167,7 @@ const struct scenario scenarios[] = {
          scenario_a8_only_holder},
         {"a8-unheard", "nor after acknowledging what no heartbeat told", shape_three_sites,
          scenario_a8_unheard},
+        {"a8-held", "also if the file is never given back", shape_three_sites, scenario_a8_held},
         {"a8-caught-up", "nor one whose journal is as long again", shape_three_sites, scenario_a8_caught_up},
         {"a8-forgets", "nor one that forgot what it acknowledged to a holder that goes on", shape_remembers,
          scenario_a8_forgets},

@@ -124,6 +124,32 @@ void scenario_a8_unheard(struct cluster *c)
 	stage_end(c);
 }
 
+/* The same, but the writer keeps the file, as a hypervisor does for months. The disk is found out and filled
+ * again. */
+void scenario_a8_held(struct cluster *c)
+{
+	struct node *core = cluster_find(c, cluster_core_id(3, 0));
+	struct client *a, *b;
+
+	if (!stage_begin(c, 1, &a, 2, &b))
+		return;
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "first write");
+	stage_wait(c, 6 * NSEC_SEC); /* until its times are recorded */
+	node_remember(core);
+	stage_cut_hints(c, core->id, true);
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "second write");
+	stage_wait(c, 100 * NSEC_MSEC);
+	stage_crash(c, core->id, true);
+	node_restore(core);
+	stage_cut_hints(c, core->id, false);
+	stage_restart(c, core->id);
+	stage_wait(c, 15 * NSEC_SEC);
+	stage_crash(c, cluster_core_id(1, 0), true);
+	stage_crash(c, cluster_core_id(2, 0), true);
+	stage_expect(c, stage_read(a, 1, 0, 1) == 0, "site 3 has the second write");
+	stage_end(c);
+}
+
 /* Site 3 loses the last write as its disk goes back to an old image. A store that has opened an idle journal
  * ends it with an empty record: when it can register, its journal is as long as it was. Still nobody may read
  * there. */

@@ -126,6 +126,8 @@ void lease_release(struct file *f, enum lease_mode to); /* without a recall */
 /* Size and times have been dirty for a while: reports them, or writes an attribute record. */
 void releases_on_attr_timer(struct volume *v, struct vol_timer *t);
 enum status releases_status(const struct msg *reply, uint64_t ino); /* of one file in op_releases */
+/* Tells the catalog how far a core server has acknowledged writes: its disk may come back with less (A8). */
+void releases_peer_down(struct volume *v, server_id_t peer);
 void releases_fini(struct volume *v);
 
 /* --- loss.c, reclaim.c --- */

@@ -17,6 +17,7 @@
 struct releases {
 	struct releases *prev, *next;
 	bool sent;
+	bool shows; /* it is sent without files, too */
 	struct session_call call;
 	struct volume *v;
 	ticket_t ticket;
@@ -110,7 +111,7 @@ static void send(struct releases *r)
 		memmove(r->bytes[n++], r->bytes[i], RELEASE_BYTES);
 	}
 	r->n = n;
-	if (n == 0) {
+	if (n == 0 && !r->shows) {
 		mem_free(r);
 		return;
 	}
@@ -146,13 +147,11 @@ void releases_hurry(struct file *f)
 		push(f->v, &f->v->lease.push);
 }
 
-static void add(struct file *f, const struct msg_op_release *m, nsec_t wait)
+/* The message that is being filled. It leaves after `wait` at the latest. */
+static struct releases *next_message(struct volume *v, nsec_t wait)
 {
-	struct volume *v = f->v;
-	struct releases *r;
+	struct releases *r = v->lease.unsent ? v->lease.unsent->prev : NULL;
 
-	releases_leave(f); /* an older message about it does not count any more */
-	r = v->lease.unsent ? v->lease.unsent->prev : NULL; /* the message that is being filled */
 	if (!r || r->n == FILES_MAX) {
 		r = mem_new(sizeof(*r));
 		r->v = v;
@@ -160,6 +159,24 @@ static void add(struct file *f, const struct msg_op_release *m, nsec_t wait)
 		v->lease.push.fire = push;
 	}
 	timer_set_sooner(v, &v->lease.push, v->now + wait);
+	return r;
+}
+
+void releases_peer_down(struct volume *v, server_id_t peer)
+{
+	const struct peer *p = peer_get(v, peer);
+
+	if (p->connected && p->acked.journal && !PLANTED(VOLUME_BUG_ACKS_FORGOTTEN))
+		next_message(v, GATHER)->shows = true;
+}
+
+static void add(struct file *f, const struct msg_op_release *m, nsec_t wait)
+{
+	struct volume *v = f->v;
+	struct releases *r;
+
+	releases_leave(f); /* an older message about it does not count any more */
+	r = next_message(v, wait);
 	release_put(m, r->bytes[r->n]);
 	f->lease.batch = r;
 	f->lease.batch_at = r->n;
