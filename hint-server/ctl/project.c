@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #define ASK_EVERY (100 * NSEC_MSEC)
+#define REFUSALS_END (150 * NSEC_MSEC) /* more than REFUSAL_HOLDS in access-server/volume/projects/quota.c */
 #define AMOUNT_MAX ((uint64_t)1 << 62)
 
 bool project_take_option(struct project_options *o, int option, const char *value)
@@ -192,6 +193,9 @@ enum ctl_exit ctl_project_set(struct ctl *c, const char *name)
 	code = order(c, PROJECT_SET, name);
 	if (code == CTL_OK && c->project->setting[OPTION_SITES - OPTION_QUOTA])
 		wait_for_members(c, name);
+	/* Access servers repeat ENOSPC for a moment, so a guest that is resumed next would pause again. */
+	if (code == CTL_OK && c->project->setting[0] /* --quota */)
+		ask_pause(c->ask, REFUSALS_END);
 	return code == CTL_OK ? ctl_project_show(c, name) : code;
 }
 

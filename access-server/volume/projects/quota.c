@@ -11,7 +11,7 @@
 #define WANT_LEAST ((uint64_t)512) /* pages */
 #define WANT_MOST ((uint64_t)65536)
 #define REPORT_EVERY (450 * NSEC_MSEC)
-#define REFUSAL_HOLDS (100 * NSEC_MSEC)
+#define REFUSAL_HOLDS (100 * NSEC_MSEC) /* `project set` waits this out: REFUSALS_END */
 #define REPORT_FILES_MAX 4096
 
 static uint64_t less(uint64_t a, uint64_t b)
