@@ -144,7 +144,7 @@ json_t *project_run_show(void *ctx, const json_t *args, enum status *status)
 
 static void warn_of_quota(json_t *warnings, const char *name, uint64_t used, uint64_t most, const char *option)
 {
-	if (!most || used < most / 100 * NEARLY_PERCENT + most % 100 * NEARLY_PERCENT / 100)
+	if (!most || used < most / 100 * NEARLY_PERCENT + DIV_UP(most % 100 * NEARLY_PERCENT, 100))
 		return;
 	(void)json_array_append_new(warnings, json_sprintf(
 		"project %s has used %.0f %% of its quota of %s, and gets ENOSPC at the limit: delete files, "
