@@ -92,6 +92,7 @@ const struct scenario scenarios[] = {
          scenario_shares},
         {"shares-hosts", "... also from two hosts", shape_limits, scenario_shares_hosts},
         {"shares-syncs", "... and if programs wait for all those files", shape_limits, scenario_shares_syncs},
+        {"shares-disk", "... and as much of a disk", shape_limits, scenario_shares_disk},
         {"neighbour-copy", "a guest commits beside a large copy, over links of 100 Mbit/s", shape_neighbours,
          scenario_neighbour_copy},
         {"neighbour-copy-fast", "the same at 1 Gbit/s", shape_neighbours,

@@ -1,8 +1,9 @@
-/* A project's limits, and its share of a link. */
+/* A project's limits, and its share of a link or disk. */
 #include "tests/sim/scenario_projects.h"
 
 #include "tests/sim/load.h"
 #include "tests/sim/scenarios.h"
+#include "tests/sim/sim_disk.h"
 #include "tests/sim/simlink.h"
 #include "tests/sim/tenants.h"
 
@@ -10,6 +11,8 @@
 #define LINK (100000000u / 8)
 #define HOSTS 3
 #define MANY 8
+#define DISK (20 * MIB) /* bytes a second */
+#define MANY_ON_DISK 16
 
 void shape_limits(struct shape *s)
 {
@@ -177,4 +180,40 @@ void scenario_shares_hosts(struct cluster *c)
 void scenario_shares_syncs(struct cluster *c)
 {
 	shared(c, false, 16);
+}
+
+/* The links are fast and the core servers' disks slow. Each project copies files on a host of its own. */
+void scenario_shares_disk(struct cluster *c)
+{
+	const struct load_kind kind = {MIB / 4, 1, false, 0, 4 * MIB};
+	const struct sim_disk_faults slow = {.byte_ps = 1000 * NSEC_SEC / DISK, .serial = true};
+	struct load *one, *many[MANY_ON_DISK];
+	struct node *a, *b;
+	project_t geo, bio;
+
+	c->shape.backlog_bytes = 2 * MIB; /* less would not keep a request in the disk's queue at all times */
+	if (!tenants_begin(c, BLOCK_SHIFT_DEFAULT))
+		return;
+	geo = tenants_create(c, "geo", "");
+	bio = tenants_create(c, "bio", "");
+	a = tenants_join(c, 0, geo, "geo");
+	b = tenants_join(c, HOSTS, bio, "bio");
+	for (unsigned i = 0; i < c->nodes; i++)
+		if (c->node[i].kind == SERVER_CORE)
+			sim_disk_set_faults(c->node[i].disk, &slow);
+	one = load_start_in(a, project_root(geo), &kind);
+	for (unsigned i = 0; i < MANY_ON_DISK; i++)
+		many[i] = load_start_in(b, project_root(bio), &kind);
+	stage_wait(c, 4 * NSEC_SEC); /* until buffers are full, and the disks' windows fit their speed */
+	rate_of(many, MANY_ON_DISK);
+	load_lap(one);
+	stage_wait(c, 5 * NSEC_SEC);
+	expect_near(c, load_lap(one).rate, DISK / 2, "the project with one file");
+	expect_near(c, rate_of(many, MANY_ON_DISK), DISK / 2, "the project with many files");
+	for (unsigned i = 0; i < MANY_ON_DISK; i++)
+		load_stop(many[i]);
+	load_end(one, host(c, 2));
+	for (unsigned i = 0; i < MANY_ON_DISK; i++)
+		load_end(many[i], host(c, 2));
+	stage_end(c);
 }

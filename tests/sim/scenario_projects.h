@@ -28,3 +28,4 @@ void scenario_limit_beside(struct cluster *c);
 void scenario_shares(struct cluster *c);
 void scenario_shares_hosts(struct cluster *c);
 void scenario_shares_syncs(struct cluster *c);
+void scenario_shares_disk(struct cluster *c);
