@@ -109,7 +109,8 @@ void core_peer_down(struct server *s, server_id_t peer)
 /* --- the beginning --- */
 static int serve(struct core *c, char *why, size_t why_size)
 {
-	struct replica_config config = {.server = c->server.config.id, .boot = c->server.boot};
+	struct replica_config config = {.server = c->server.config.id, .boot = c->server.boot,
+	                                .receipt_key = c->server.receipt_key};
 	int rc;
 
 	c->server.identity = store_disk_id(c->store);

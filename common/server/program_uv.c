@@ -156,7 +156,8 @@ int server_main(struct server *s, const struct server_ops *ops, int argc, char *
 		return status;
 	raise_files_limit();
 	iobuf_budget_set(s->config.memory);
-	if (uv_random(NULL, NULL, &s->boot, sizeof(s->boot), 0, NULL) < 0)
+	if (uv_random(NULL, NULL, &s->boot, sizeof(s->boot), 0, NULL) < 0 ||
+	    uv_random(NULL, NULL, &s->receipt_key, sizeof(s->receipt_key), 0, NULL) < 0)
 		return fail(s, EXIT_FAILED, "the system gives no random numbers");
 	random_seed(&s->random, s->boot);
 	return options.format ? format(s) : run(s);

@@ -127,6 +127,7 @@ struct server {
 	struct state_dir dir;
 	struct random random;
 	uint64_t boot;                   /* random, drawn at process start */
+	uint64_t receipt_key;            /* the same, but secret: peers know boot, and so `random` */
 	uint64_t identity;               /* of its directory, or its disk: before server_start_net() */
 	struct catalog_seen seen;        /* by earlier processes: before server_start_session() */
 	struct ledger *ledger;           /* the same; NULL: the session ends with the process */

@@ -113,6 +113,7 @@ static int send_open(struct session *s)
 			.addr = {(const uint8_t *)c->addr, (uint32_t)strlen(c->addr)},
 			.site = {(const uint8_t *)c->site, (uint32_t)strlen(c->site)},
 			.machine = {(const uint8_t *)c->machine, (uint32_t)strlen(c->machine)},
+			.receipt_key = c->receipt_key,
 			.project = c->project,
 			.project_name = {(const uint8_t *)c->project_name, (uint32_t)strlen(c->project_name)},
 		},

@@ -35,6 +35,7 @@ struct session_config {
 	uint64_t disk;               /* identity of its directory, or core: of its disk; 0: none */
 	uint64_t opened;             /* core: how often that was opened, with this time */
 	uint64_t journal;            /* core: how far its journal went then */
+	uint64_t receipt_key;        /* core: a secret of this process (receipt.h) */
 	struct catalog_seen seen;    /* core: by earlier processes on that disk */
 	char addr[64];               /* where peers reach this server; "" for access servers */
 	char site[32];               /* name of its site; "" if none */

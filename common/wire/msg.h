@@ -212,10 +212,10 @@
 /* Sent when durable (or refused). `durable`: the block's version on this server's disk; with OK
  * everything up to it is durable. `seal`: the file's seal there. `space`: bytes of new grant.
  * `journal`: the durable journal position, and `boot` the process, as in op_session. `pages`: of the
- * block at `durable` that are stored, no holes. */
+ * block at `durable` that are stored, no holes. `receipt`: for `journal`, if the file is a project's. */
 #define MSG_WRITE_REPLY(X) \
 	X(u16, status) X(u64, file) X(u64, block) X(ver, asked) X(ver, durable) X(u64, closed) \
-	X(u64, seal) X(u64, space) X(u32, pages) X(u64, boot) X(u64, journal)
+	X(u64, seal) X(u64, space) X(u32, pages) X(u64, boot) X(u64, journal) X(u64, receipt, 26)
 /* Whole pages covering [off, off+len) (multiples of PAGE_BYTES). flags: enum read_flags.
  * min: refuse with GAP below this version. epoch: the reader's lease epoch. */
 #define MSG_READ(X) \
@@ -321,7 +321,7 @@
 #define MSG_OP_SESSION(X) \
 	OP_FIELDS(X) X(u32, server) X(u8, kind) X(u64, boot) X(u64, disk) X(u64, opened) X(u64, start) \
 	X(u64, journal) X(u64, total) X(span, addr) X(span, site) STATE_FIELDS(X) X(span, machine, 26) \
-	X(u16, project, 26) X(span, project_name, 26) /* access: the only one that it serves; 0: all */
+	X(u64, receipt_key, 26) X(u16, project, 26) X(span, project_name, 26) /* access: 0 for all */
 #define MSG_OP_SESSION_END(X) OP_FIELDS(X) X(u64, ended)
 /* lease: enum lease_mode wanted on the new file. value: a symlink's target. Without a name: a file that
  * goes when its creator closes it, unless op_link gave it one. umask: void under a default ACL. */

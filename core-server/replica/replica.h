@@ -25,6 +25,7 @@ struct session;
 struct replica_config {
 	server_id_t server;
 	uint64_t boot;           /* as sent to the catalog */
+	uint64_t receipt_key;    /* the same */
 	unsigned exceptions_max; /* of a file; default 65536. A CLOSE with more is refused: BUSY */
 	unsigned list_few;       /* a recovery is told all blocks of a file that has no more; default 256 */
 };

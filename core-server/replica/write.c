@@ -13,6 +13,7 @@
  * An acknowledgement leaves only if its epoch is not below the seal at that moment (A2): a seal
  * is answered after all accepted writes of lower epochs are durable, so that what it reports and
  * what was acknowledged agree. */
+#include "common/wire/receipt.h"
 #include "core-server/replica/internal.h"
 
 void replica_answer_write(struct replica *r, struct origin to, enum msg_type type, enum status s,
@@ -39,6 +40,8 @@ void replica_answer_write(struct replica *r, struct origin to, enum msg_type typ
 		.journal = store_journal_position(r->store),
 		.pages = d.block.pages,
 	};
+	if (file_project(file))
+		reply->receipt = receipt_make(r->config.receipt_key, reply->boot, reply->journal);
 	replica_reply(r, to, &m);
 }
 

@@ -25,7 +25,7 @@
  *   q ino               its list of quorums, unless that is the usual one (op_quorums.c)
  *   Q site              how many of these lists have a quorum within the site
  *   P 0                 the policy and the verdict (op_policy.c)
- *   N server            the machine of a core server
+ *   N server            the machine of a core server    K server    the keys of its receipts
  *   V 0, V server       the hint servers, one that was removed (hints.c)
  *   W 0, W number       how many projects there are, a project (op_project.c)
  *   X number, Y number session  what a project uses, a loan of its quota (op_usage.c)
@@ -441,7 +441,8 @@ void acl_inherit(struct catalog *c, struct inode *i, const struct inode *dir, ui
 /* --- op_lock.c: the locks of an inode --- */
 
 /* Remembers how far core servers were, in op_shown's form. INVALID: what comes before the error is kept. */
-enum status shown_take(struct catalog *c, struct span shown);
+enum status shown_take(struct catalog *c, struct span shown, bool member);
+void receipt_key_store(struct catalog *c, server_id_t id, uint64_t key);
 /* Sets all locks of op_reclaim or none. AGAIN: another session's lock is in the way; INVALID, NO_SPACE. */
 enum status locks_restore(struct catalog *c, const struct msg_op_reclaim *op);
 /* True if another client holds any lock on the file; if one may have had a lock that conflicts with these. */

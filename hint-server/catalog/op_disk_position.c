@@ -5,6 +5,7 @@
  * What a server acknowledged to a holder that died with it is not known here. A disk that forgets only that
  * goes unnoticed. Nothing is lost then unless another site is away as well: what a flush promised is on a
  * second disk there, and a recovery takes the highest rank. */
+#include "common/wire/receipt.h"
 #include "hint-server/catalog/internal.h"
 
 /* No disk writes so much in between: a peer that claims it is wrong. */
@@ -27,7 +28,43 @@ static void condemn(struct catalog *c, struct server_record *s)
 		session_end(c, &session);
 }
 
-static bool take(struct catalog *c, struct cursor *cur)
+struct receipt_keys {
+	uint64_t now, before; /* of a core server's last two processes; 0: none */
+};
+
+static struct receipt_keys receipt_keys(struct catalog *c, server_id_t id)
+{
+	const struct key k = key1('K', id);
+	struct kv_span v;
+
+	if (!db_get(c, &k, &v) || v.len != 16)
+		return (struct receipt_keys){0};
+	return (struct receipt_keys){get_u64le(v.p), get_u64le((const uint8_t *)v.p + 8)};
+}
+
+void receipt_key_store(struct catalog *c, server_id_t id, uint64_t key)
+{
+	const uint64_t before = receipt_keys(c, id).now;
+	const struct key k = key1('K', id);
+	uint8_t bytes[16];
+
+	if (key == 0 || key == before)
+		return;
+	put_u64le(bytes, key);
+	put_u64le(bytes + 8, before);
+	db_put(c, &k, bytes, sizeof(bytes));
+}
+
+static bool is_receipt(struct catalog *c, server_id_t id, uint64_t boot, uint64_t journal, uint64_t receipt)
+{
+	const struct receipt_keys keys = receipt_keys(c, id);
+
+	return (keys.now && receipt == receipt_make(keys.now, boot, journal)) ||
+	       (keys.before && receipt == receipt_make(keys.before, boot, journal));
+}
+
+/* A member has its receipt in the place of the start counter. */
+static bool take(struct catalog *c, struct cursor *cur, bool member)
 {
 	server_id_t id = cursor_u32(cur);
 	uint64_t boot = cursor_u64(cur), start = cursor_u64(cur), journal = cursor_u64(cur);
@@ -37,6 +74,9 @@ static bool take(struct catalog *c, struct cursor *cur)
 		return false;
 	if (!server_load(c, id, &s) || s.kind != SERVER_CORE || journal > s.journal + JOURNAL_AHEAD_MAX)
 		return true;
+	if (member && !is_receipt(c, id, boot, journal, start))
+		return true;
+	start = member ? 0 : start;
 	if (s.boot != boot) {
 		if (boot != 0 && s.past[0] == boot && journal > s.began)
 			condemn(c, &s);
@@ -53,17 +93,17 @@ static bool take(struct catalog *c, struct cursor *cur)
 enum status op_shown(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
 {
 	(void)reply;
-	return shown_take(c, m->op_shown.shown);
+	return shown_take(c, m->op_shown.shown, false);
 }
 
-enum status shown_take(struct catalog *c, struct span shown)
+enum status shown_take(struct catalog *c, struct span shown, bool member)
 {
 	struct cursor cur = {shown.p, shown.len, false};
 
 	if (shown.len % CATALOG_SHOWN_BYTES != 0)
 		return STATUS_INVALID;
 	while (cur.left > 0)
-		if (!take(c, &cur))
+		if (!take(c, &cur, member))
 			return STATUS_INVALID;
 	return STATUS_OK;
 }

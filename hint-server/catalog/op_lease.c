@@ -143,7 +143,7 @@ enum status op_release(struct catalog *c, const struct msg *m, struct catalog_re
 		stale_fini(&stale);
 		return STATUS_INVALID;
 	}
-	if (shown_take(c, op->shown) != STATUS_OK) {
+	if (shown_take(c, op->shown, c->session.project != 0) != STATUS_OK) {
 		stale_fini(&stale);
 		return STATUS_INVALID;
 	}
@@ -171,7 +171,8 @@ enum status op_releases(struct catalog *c, const struct msg *m, struct catalog_r
 	struct cursor cur = {op->files.p, op->files.len, false};
 	struct msg one;
 
-	if (op->files.len % RELEASE_BYTES != 0 || shown_take(c, op->shown) != STATUS_OK)
+	if (op->files.len % RELEASE_BYTES != 0 ||
+	    shown_take(c, op->shown, c->session.project != 0) != STATUS_OK)
 		return STATUS_INVALID;
 	(void)reply_bytes(reply, op->files.len + 1); /* reserves enough: a release is longer than its refusal */
 	while (release_take(&cur, op->session, &one)) {

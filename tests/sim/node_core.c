@@ -94,6 +94,7 @@ static void on_open(void *ctx, int rc)
 	session.journal = store_journal_position(n->store);
 	session.seen = n->seen;
 	config.boot = session.boot;
+	config.receipt_key = session.receipt_key = ~session.boot;
 	n->session = session_new(&n->env, &session, &ops, n);
 	n->replica = replica_new(&n->env, n->store, &config);
 	replica_set_catalog(n->replica, n->session);

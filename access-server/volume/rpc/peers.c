@@ -37,9 +37,10 @@ void peer_acknowledged(struct volume *v, server_id_t id, const struct msg_write_
 	if (p->acked.boot != r->boot) {
 		if (!PLANTED(VOLUME_BUG_ACKS_FORGOTTEN))
 			p->acked_before = p->acked;
-		p->acked = (struct peer_acked){r->boot, 0};
+		p->acked = (struct peer_acked){.boot = r->boot};
 	}
-	p->acked.journal = MAX(p->acked.journal, r->journal);
+	if (r->journal > p->acked.journal)
+		p->acked = (struct peer_acked){r->boot, r->journal, v->config.project ? r->receipt : 0};
 }
 
 void peer_wrote(struct volume *v, server_id_t id, const struct msg_write_reply *r)
@@ -59,7 +60,7 @@ static uint8_t *put_acked(uint8_t *out, server_id_t id, const struct peer_acked 
 		return out;
 	put_u32le(out, id);
 	put_u64le(out + 4, a->boot);
-	put_u64le(out + 12, 0);
+	put_u64le(out + 12, a->receipt);
 	put_u64le(out + 20, a->journal);
 	return out + OP_SHOWN_BYTES;
 }

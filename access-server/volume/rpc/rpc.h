@@ -34,7 +34,7 @@ struct peer {
 	/* The furthest journal position that it acknowledged, in its present process and in the one before.
 	 * Sent with releases (trap A8). */
 	struct peer_acked {
-		uint64_t boot, journal;
+		uint64_t boot, journal, receipt;
 	} acked, acked_before;
 	nsec_t latency;        /* average time of a read; 0: unknown */
 	bool owes_read;        /* it was asked for a read since it last answered one */

@@ -20,8 +20,8 @@ static const char no_file[] =
 	" above addr all applied arrived atime block boot bytes closed cluster cookie ctime dirty_bytes disk"
 	" end epoch exceptions first free has_bytes has_ops hints id identity journal json keep key last locks"
 	" lost machine map mtime name need new_name nonce now off old_closed old_session opened ops owner"
-	" pages paid pos project_name rdev session set shown site size stale stale_blocks start sums text"
-	" these timeline total trust unused unwritten used value verb wall want zero"
+	" pages paid pos project_name rdev receipt_key session set shown site size stale stale_blocks start"
+	" sums text these timeline total trust unused unwritten used value verb wall want zero"
 	" wait_ino "; /* which only administrators are shown */
 
 struct field {
