@@ -522,8 +522,6 @@ static bool on_prove_seal(struct rpc *rpc, const struct msg *m)
 	struct repair *r = rpc->ctx;
 	struct file *f = r->f;
 
-	if (m->seal_reply.status == STATUS_STALE && file_list_varies(f)) /* records may wait for it */
-		file_report(f, OUTCOME_DELETED);
 	if (m->seal_reply.status != STATUS_OK)
 		return false;
 	r->rpc = NULL;

@@ -351,6 +351,8 @@ static bool reply_counts(const struct rpc *rpc, const struct msg *m, struct seal
 
 	if (!head.fits)
 		return false;
+	if (head.status == STATUS_STALE && f->lease.mode == LEASE_EXCLUSIVE) /* records may wait for it */
+		file_report(f, OUTCOME_DELETED);
 	if (head.seal <= f->lease.epoch ||
 	    (m->type == MSG_TYPE_read_reply && PLANTED(VOLUME_BUG_SERVES_LAPSED)))
 		return true;
