@@ -19,6 +19,7 @@ enum volume_bug {
 	VOLUME_BUG_DEAD_QUORUMS,     /* R6: quorums with dead slots stay listed */
 	VOLUME_BUG_ALONE_UNFLUSHED,  /* R7: what one slot alone has is taken for unflushed */
 	VOLUME_BUG_BLANK_MEETS,      /* R8: a blank slot meets a quorum */
+	VOLUME_BUG_PROVEN_EXPOSED,   /* A8: a new disk counts while a flushed record is on one replica only */
 	VOLUME_BUG_PROVEN_UNLISTED,  /* R8: a new disk counts before the replicas that it needs are listed */
 	VOLUME_BUG_REVOKED_WAITS,    /* a write confirmed alone waits for the dead room after a policy change */
 	VOLUME_BUG_NO_CLOSE,         /* A1: recovery does not close */

@@ -45,6 +45,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_TAIL_LATE), BY_SCENARIO("a7-tail")},
         {"acks-forgotten", "A8: how far a core server acknowledged is forgotten when it restarts",
          BUGS(VOLUME_BUG_ACKS_FORGOTTEN), BY_SCENARIO("a8-forgets")},
+        {"proven-exposed", "A8: a new disk counts while a flushed record is on one replica only",
+         BUGS(VOLUME_BUG_PROVEN_EXPOSED), BY_SCENARIO("a8-exposed")},
         {"space-twice", "P8: two blocks of a write count on the same promise",
          BUGS(VOLUME_BUG_SPACE_TWICE), BY_SCENARIO("p8-border")},
         {"shown-newest", "P5: a heartbeat waits until the log has what came after it",

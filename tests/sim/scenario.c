@@ -164,6 +164,8 @@ const struct scenario scenarios[] = {
          scenario_a8_rollback},
         {"a8-refilled", "nor, once filled, for more than what it was filled with", shape_three_sites,
          scenario_a8_refilled},
+        {"a8-exposed", "nor before it has what only one other replica has", shape_three_sites,
+         scenario_a8_exposed},
         {"a8-only-holder", "a new disk gets the files that the only access server holds", shape_three_sites,
          scenario_a8_only_holder},
         {"a8-unheard", "nor after acknowledging what no heartbeat told", shape_three_sites,

@@ -70,6 +70,44 @@ void scenario_a8_refilled(struct cluster *c)
 	stage_end(c);
 }
 
+/* A write is flushed by site 1 and a disk in site 2 that has been replaced since, and site 3 lags. If the new
+ * disk counted without the block, it would form a quorum with site 3 when the writer dies. */
+void scenario_a8_exposed(struct cluster *c)
+{
+	struct node *core = cluster_find(c, cluster_core_id(2, 0));
+	struct stage_rule *to_home, *to_new;
+	struct client *a, *b;
+
+	if (!stage_begin(c, 1, &a, 3, &b))
+		return;
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "first write");
+	stage_wait(c, 6 * NSEC_SEC); /* until its times are recorded */
+	to_home = stage_drop(c, MSG_TYPE_write, 0, cluster_core_id(1, 0));
+	stage_drop(c, MSG_TYPE_write, 0, cluster_core_id(3, 0));
+	stage_drop(c, MSG_TYPE_op_lease, 0, 0); /* A keeps the file */
+	stage_begin_write(a, 1, 0, 1, true);
+	stage_wait(c, 100 * NSEC_MSEC);
+	stage_crash(c, core->id, true);
+	node_wipe(core);
+	to_new = stage_drop(c, MSG_TYPE_write, 0, core->id);
+	stage_drop(c, MSG_TYPE_install, 0, core->id);
+	stage_restart(c, core->id);
+	stage_wait(c, 3 * NSEC_SEC);
+	to_home->times = 0;
+	stage_expect(c, stage_finish(a, STAGE_OP_MAX) == 0, "second write");
+	to_new->times = 0;
+	stage_begin_write(a, 1, 16, 1, true); /* so A learns of the new disk */
+	stage_wait(c, 3 * NSEC_SEC);
+	stage_crash(c, cluster_access_id(1), true);
+	stage_crash(c, cluster_core_id(1, 0), true);
+	stage_lift(c);
+	stage_begin_read(b, 1, 0, 1);
+	stage_wait(c, 8 * NSEC_SEC);
+	stage_restart(c, cluster_core_id(1, 0));
+	stage_expect(c, stage_finish(b, STAGE_OP_MAX) == 0, "B takes the file over");
+	stage_end(c);
+}
+
 /* The only access server holds a file and does not write it, so only the leader can tell it of a new disk. */
 void scenario_a8_only_holder(struct cluster *c)
 {

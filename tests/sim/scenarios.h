@@ -62,6 +62,7 @@ void scenario_a7(struct cluster *c);
 void scenario_a7_punch(struct cluster *c);
 void scenario_a7_tail(struct cluster *c);
 void shape_remembers(struct shape *s);
+void scenario_a8_exposed(struct cluster *c);
 void scenario_a8_held(struct cluster *c);
 void scenario_a8_forgets(struct cluster *c);
 void scenario_a9_unproven(struct cluster *c);

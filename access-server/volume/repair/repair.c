@@ -416,11 +416,24 @@ static void note_needs(struct repair *r, unsigned slots)
 		r->needs |= slot_set(slots);
 }
 
-/* Adds a block to the exceptions. False: another replica of it is stale too, and has to be copied first. */
+/* Those of the `clean` slots that have all flushed records of a block. These may have been flushed with the
+ * server's previous disk, and a replica that is not stale may not have them yet. */
+static unsigned slots_whole(struct file *f, uint64_t no, unsigned clean)
+{
+	const struct block *b = PLANTED(VOLUME_BUG_PROVEN_EXPOSED) ? NULL : block_find(f, no);
+	const struct record *newest = NULL;
+
+	for (const struct record *w = b ? b->records : NULL; w && w->flushed; w = w->next)
+		newest = w;
+	return newest ? record_slots(newest) : clean;
+}
+
+/* Adds a block to the exceptions. False: another replica of it is stale or lags, and has to catch up first. */
 static bool except(struct repair *r, uint64_t no)
 {
 	struct file *f = r->f;
 	server_id_t server[REPLICAS];
+	unsigned clean, whole;
 
 	if (!file_place(f, no, server))
 		return false;
@@ -429,9 +442,13 @@ static bool except(struct repair *r, uint64_t no)
 			continue;
 		if (!lag_mark_stale(f, no, i))
 			return false;
+		clean = SLOTS_ALL & ~(unsigned)stale_mask(f, no, server);
+		whole = slots_whole(f, no, clean);
+		if (whole != clean && !file_list_varies(f))
+			return false;
 		r->except = mem_resize(r->except, r->excepts + 1, sizeof(*r->except));
 		r->except[r->excepts++] = no;
-		note_needs(r, SLOTS_ALL & ~(unsigned)stale_mask(f, no, server));
+		note_needs(r, whole);
 	}
 	return true;
 }
