@@ -7,6 +7,7 @@
 
 #include "common/base/mem.h"
 #include "common/kv/kv_ops.h"
+#include "common/kv/kv_view.h"
 
 #include <fcntl.h>
 #include <limits.h>
@@ -39,6 +40,7 @@ struct kv_lmdb {
 	struct kv_lmdb *twin; /* for another thread: the same environment, transactions of its own */
 	struct kv_lmdb *next; /* an image that has taken the place of the file, until this follows */
 	bool exporting;       /* perhaps on another thread, beside transactions */
+	struct kv_lmdb *viewed; /* of a view: the store whose environment it uses */
 };
 
 static struct kv_lmdb *lmdb_of(struct kv *kv)
@@ -260,7 +262,9 @@ static void close_env(struct kv_lmdb *l)
 		mdb_cursor_close(l->cursor);
 	if (l->read)
 		mdb_txn_abort(l->read);
-	if (l->env)
+	if (l->viewed)
+		__atomic_store_n(&l->viewed->exporting, false, __ATOMIC_RELAXED);
+	else if (l->env)
 		mdb_env_close(l->env);
 	l->cursor = NULL;
 	l->read = NULL;
@@ -272,6 +276,8 @@ static int lmdb_begin(struct kv *kv)
 {
 	struct kv_lmdb *l = lmdb_of(kv);
 
+	if (l->viewed)
+		return -EACCES;
 	end_read(l);
 	return translate(mdb_txn_begin(l->env, NULL, 0, &l->write));
 }
@@ -611,4 +617,32 @@ int kv_open_lmdb(struct kv **out, const char *path, uint64_t map_bytes)
 	}
 	*out = &l->base;
 	return 0;
+}
+
+int kv_open_view(struct kv **out, struct kv *below)
+{
+	struct kv_lmdb *l = lmdb_of(below), *view;
+	MDB_txn *txn;
+	int rc;
+
+	CHECK(below->ops == &ops);
+	rc = mdb_txn_begin(l->env, NULL, MDB_RDONLY, &txn);
+	if (rc != 0)
+		return translate(rc);
+	view = mem_new(sizeof(*view));
+	*view = (struct kv_lmdb){
+		.base.ops = &ops, .env = l->env, .dbi = l->dbi, .read = txn, .read_live = true, .viewed = l};
+	__atomic_store_n(&l->exporting, true, __ATOMIC_RELAXED);
+	*out = &view->base;
+	return 0;
+}
+
+int kv_open_read_only(struct kv **out, const char *path)
+{
+	char *data = mem_printf("%s/data.mdb", path);
+	struct kv like = {.ops = &ops};
+	const int rc = lmdb_open_image(&like, data, out);
+
+	mem_free(data);
+	return rc;
 }

@@ -1,0 +1,11 @@
+/* LMDB stores that are only read. Writing to one fails with -EACCES. */
+#pragma once
+
+#include "common/kv/kv.h"
+
+/* The state of the last commit of `below`, which stays as it is until the view is closed. For the function of
+ * kv_copy_start(). Meanwhile the store grows by what is committed. */
+MUST_CHECK int kv_open_view(struct kv **out, struct kv *below);
+/* The store in directory `path`, which no process may be writing. Nothing there is changed or created, so it
+ * may be on a read-only file system. -ENOENT, ERR_CORRUPT, ERR_VERSION ... */
+MUST_CHECK int kv_open_read_only(struct kv **out, const char *path);
