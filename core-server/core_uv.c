@@ -118,6 +118,7 @@ static int serve(struct core *c, char *why, size_t why_size)
 	if (rc < 0)
 		return rc;
 	c->server.seen = seen_file_open(&c->seen, &c->server, c->server.identity);
+	notes_file_open(&c->notes, &c->server);
 	c->replica = replica_new(&c->server.env, c->store, &config);
 	server_start_session(&c->server, store_start_counter(c->store), store_journal_position(c->store),
 	                     &session_ops, c);
@@ -170,6 +171,7 @@ static void stop_store(struct core *c)
 	c->store = NULL;
 	replica_free(c->replica);
 	c->replica = NULL;
+	notes_stop(&c->notes.notes);
 	if (s->session != NULL)
 		session_free(s->session);
 	s->session = NULL;
@@ -223,6 +225,7 @@ nsec_t core_tick(struct server *s, nsec_t now)
 		return due;
 	due = MIN(due, session_tick(s->session, now));
 	core_session_heard(s);
+	due = MIN(due, notes_file_tick(&c->notes, c->map_seen, now));
 	due = MIN(due, replica_tick(c->replica, now));
 	if (replica_disk_failed(c->replica) || store_failed(c->store)) {
 		log_error("core.disk", "out of service: %s", store_why(c->store));

@@ -117,6 +117,7 @@ void core_close(struct server *s)
 	struct core *c = (struct core *)s;
 
 	seen_file_close(&c->seen);
+	notes_free(&c->notes.notes);
 	if (c->disk != NULL)
 		disk_uring_close(c->disk);
 	c->disk = NULL;

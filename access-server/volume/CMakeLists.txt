@@ -6,7 +6,7 @@ dc_library(dc_volume
 	blocks/placement.c blocks/read_reply.c blocks/scan.c blocks/unreadable.c blocks/usage.c
 	blocks/writer.c blocks/writer_acks.c
 	ledger/entries.c ledger/files.c
-	inode/attr_record.c inode/attrs.c inode/inode.c inode/report.c inode/trim.c
+	inode/attr_record.c inode/attrs.c inode/inode.c inode/note.c inode/report.c inode/trim.c
 	locks/locks.c locks/locks_held.c locks/locks_inherit.c
 	names/change.c names/deleg.c names/deleg_acquire.c names/deleg_inherit.c names/deleg_load.c names/deleg_move.c
 	names/deleg_prefetch.c names/deleg_private.c names/deleg_remove.c names/deleg_setattr.c

@@ -19,6 +19,7 @@ void file_destroy(struct file *f)
 	quorums_lease_ends(f);
 	blocks_file_free(f);
 	inode_lease_ends(f);
+	note_free(f);
 	file_ledger_free(f);
 	names_file_free(f);
 	file_not_alone(f);

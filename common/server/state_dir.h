@@ -31,5 +31,7 @@ struct hint_list;
 /* -ENOENT, ERR_CORRUPT ...; the list is empty then. Neither needs the directory to be held. */
 MUST_CHECK int state_dir_read_hints(const char *dir, struct hint_list *out);
 MUST_CHECK int state_dir_write_hints(const char *dir, const struct hint_list *list);
+/* Replaces a small file atomically and durably. */
+MUST_CHECK int state_dir_write(const char *dir, const char *name, const void *bytes, size_t len);
 /* Size of the file system it is on. */
 MUST_CHECK int state_dir_fs_bytes(const struct state_dir *d, uint64_t *out);

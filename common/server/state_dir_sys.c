@@ -144,7 +144,7 @@ static int sync_dir(const char *path)
 }
 
 /* Whole or not at all: written aside, then renamed. */
-static int write_whole(const char *dir, const char *name, const void *bytes, size_t len)
+int state_dir_write(const char *dir, const char *name, const void *bytes, size_t len)
 {
 	char path[PATH_BYTES], aside[PATH_BYTES];
 	int rc;
@@ -193,7 +193,7 @@ static int draw_identity(struct state_dir *d, const char *path, const char *mine
 			rc = -errno;
 	snprintf(text, sizeof(text), "%sidentity %016" PRIx64 "\n", mine, d->identity);
 	if (rc == 0)
-		rc = write_whole(d->path, "identity", text, strlen(text));
+		rc = state_dir_write(d->path, "identity", text, strlen(text));
 	if (rc < 0)
 		snprintf(why, why_size, "cannot write %s: %s", path, err_text(rc));
 	return rc;
@@ -284,7 +284,7 @@ int state_dir_write_hints(const char *dir, const struct hint_list *list)
 	const size_t len = hint_list_encode(list, bytes);
 
 	put_u64le(bytes + len, hash64(bytes, len));
-	return write_whole(dir, "hints", bytes, len + 8);
+	return state_dir_write(dir, "hints", bytes, len + 8);
 }
 
 int state_dir_fs_bytes(const struct state_dir *d, uint64_t *out)

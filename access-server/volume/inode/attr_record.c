@@ -1,45 +1,10 @@
 /* The attribute record: size, times and one pending trim are one more replicated block of the file
  * (BLOCK_ATTR, one page), with versions, flush and recovery like any other (trap A7).
- *
- *   0 u32 magic   4 u64 size   12 u64 atime   20 u64 mtime   28 u64 ctime
- *   36 u64 trim_from (bytes; ~0: none)   44 version trim_at   60 zeros to the end of the page
+ * common/wire/attr_record.h has its format.
  *
  * It is written beside the data at a flush that must carry it, and within a second of a change
  * otherwise. */
 #include "access-server/volume/inode/copies.h"
-
-#define MAGIC 0x72746164u /* "datr" */
-
-static_assert(ATTR_RECORD_BYTES == 4 + 5 * 8 + 16, "layout");
-
-void attr_record_encode(const struct attr_record *a, uint8_t page[PAGE_BYTES])
-{
-	memset(page, 0, PAGE_BYTES);
-	put_u32le(page, MAGIC);
-	put_u64le(page + 4, a->size);
-	put_u64le(page + 12, a->atime);
-	put_u64le(page + 20, a->mtime);
-	put_u64le(page + 28, a->ctime);
-	put_u64le(page + 36, a->trim_from);
-	put_u64le(page + 44, a->trim_at.epoch);
-	put_u64le(page + 52, a->trim_at.n);
-}
-
-int attr_record_decode(const uint8_t *p, size_t len, struct attr_record *out)
-{
-	struct cursor c = {p, len, false};
-	uint32_t magic = cursor_u32(&c);
-
-	out->size = cursor_u64(&c);
-	out->atime = cursor_u64(&c);
-	out->mtime = cursor_u64(&c);
-	out->ctime = cursor_u64(&c);
-	out->trim_from = cursor_u64(&c);
-	out->trim_at = cursor_ver(&c);
-	if (c.bad || magic != MAGIC || out->size > FILE_BYTES_MAX)
-		return ERR_CORRUPT;
-	return 0;
-}
 
 /* --- times that others are told ---
  *
@@ -125,6 +90,7 @@ static bool record(struct file *f, int64_t ahead, bool unowed)
 	w.gate = f->blocks.gate;
 	w.unowed = unowed || !firm;
 	attr_record_encode(&a, w.data.buf->data);
+	note_encode(f, w.data.buf->data);
 	f->inode.size_dirty = f->inode.times_dirty = f->inode.times_set = false;
 	timer_stop(f->v, &f->inode.timer);
 	writer_add(b, &w);

@@ -9,3 +9,6 @@ void durable_times_unknown(struct file *f);
 
 /* --- report.c --- */
 void catalog_takes(struct file *f, const struct sizes *s, uint64_t pages);
+
+/* --- note.c --- */
+void note_encode(struct file *f, uint8_t page[PAGE_BYTES]);

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "access-server/volume/engine/engine.h"
+#include "common/wire/attr_record.h"
 
 struct sizes {
 	uint64_t size, atime, mtime, ctime;
@@ -45,11 +46,9 @@ struct file_inode {
 	uint64_t trim_from; /* pending truncate: the new end in bytes; UINT64_MAX: none */
 	struct version trim_at;
 	uint64_t trim_n;    /* it is done when everything up to this is flushed */
-};
 
-struct attr_record {
-	uint64_t size, atime, mtime, ctime, trim_from;
-	struct version trim_at;
+	struct known_name *name; /* by which it was last reached here; NULL: by none (note.c) */
+	bool noted;              /* an attribute record with a note was written under this lease */
 };
 
 /* --- inode.c: where the attributes come from --- */
@@ -95,14 +94,18 @@ void trim_progress(struct file *f);
 
 /* --- attr_record.c: size and times on the replicas --- */
 
-#define ATTR_RECORD_BYTES 60
-void attr_record_encode(const struct attr_record *a, uint8_t page[PAGE_BYTES]);
-MUST_CHECK int attr_record_decode(const uint8_t *p, size_t len, struct attr_record *out);
 /* False: not possible yet, for example because the version of its block is unknown. */
 bool attr_write(struct file *f);
 bool attr_write_with(struct file *f, bool unowed); /* the same for a durable write: see new_record.unowed */
 bool attr_write_ahead(struct file *f);             /* the same if no program waits for it */
 bool attr_safe(struct file *f); /* size and times would not go back if this server died now */
+
+/* --- note.c: what attribute records say for the day when there is no catalog --- */
+
+void note_known_as(struct file *f, uint64_t dir, struct span name);
+void note_renamed(struct file *f, uint64_t dir, struct span name); /* the same, and updates a fresh record */
+void note_recovered(struct file *f, const uint8_t page[PAGE_BYTES]); /* takes its name, if none is known */
+void note_free(struct file *f);
 
 /* --- report.c: size and times in the catalog --- */
 

@@ -100,6 +100,7 @@ static void on_created(struct name_op *op, const struct msg_r_inode *r)
 
 	take_dir_attr(op, r, leased);
 	f = take_created(op, r);
+	note_known_as(f, op->dir->ino, op->name);
 	if (!req) {
 		/* The request was interrupted, so the kernel knows neither the inode nor a handle. */
 		file_put_if_unused(f);
@@ -128,6 +129,7 @@ static int on_exists(struct name_op *op, const struct msg_r_inode *r)
 	plain.meta = 0;
 	plain.lease = LEASE_NONE;
 	f = file_take_inode(op->v, &plain, op->ticket);
+	note_known_as(f, op->dir->ino, op->name);
 	front_knows(f, req);
 	handle_open(op->v, f, req);
 	names_fill_attr(req, f);
@@ -263,6 +265,7 @@ static void on_link(struct name_op *op, const struct msg *m)
 	i = set_entry(op, op->dir, op->name, r->ino, 0);
 	take_dir_attr(op, r, leased);
 	f = file_take_change(op->v, r, op->ticket);
+	note_renamed(f, op->dir->ino, op->name);
 	if (req && file_held_remotely(f)) {
 		/* The catalog has an old size, and the kernel would cut the file to it. */
 		rs(req)->names[2] = op->req = NULL;
@@ -386,14 +389,17 @@ static nsec_t believed_until(struct name_op *op, struct node *dir, struct span n
 }
 
 /* For an inode that was moved: its ctime has changed, and for a directory also its "..". */
-static void take_moved(struct volume *v, uint64_t ino)
+static void take_moved(struct volume *v, uint64_t ino, uint64_t dir, struct span name)
 {
+	struct file *f = ino ? file_find(v, ino) : NULL;
 	struct node *n = ino ? node_find(v, ino) : NULL;
 	struct item *up = item_find(v, ino, ITEM_ENTRY, (struct span){(const uint8_t *)"..", 2});
 
 	if (!ino)
 		return;
 	names_touch(v, ino);
+	if (f)
+		note_renamed(f, dir, name);
 	if (!n)
 		return;
 	node_hold(v, n);
@@ -420,8 +426,8 @@ static void renamed(struct name_op *op, const struct msg *m)
 	set_entry(op, new_dir(op), op->new_name, moved ? moved : NOT_KNOWN, from);
 	set_entry(op, op->dir, op->name, left, to);
 	take_dir_attr(op, r, leased);
-	take_moved(op->v, moved);
-	take_moved(op->v, swapped);
+	take_moved(op->v, moved, new_dir(op)->ino, op->new_name);
+	take_moved(op->v, swapped, op->dir->ino, op->name);
 	if (op->req) {
 		op->req->attr.ino = moved;
 		op->req->out_off = swapped;

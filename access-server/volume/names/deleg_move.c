@@ -92,7 +92,7 @@ bool deleg_link(struct volume *v, struct vol_req *req)
 /* --- renames --- */
 
 /* Begins to make the file's data safe, and notes how much of it has to be. False: that takes too long. */
-static bool secure_data(struct file *f, uint64_t *n)
+static bool secure_data(struct file *f, const struct vol_req *req, uint64_t *n)
 {
 	*n = 0;
 	if (f->ledger.inherited)
@@ -101,9 +101,15 @@ static bool secure_data(struct file *f, uint64_t *n)
 		return !f->engine.error && !f->blocks.unflushed && !f->inode.size_dirty;
 	if (!f->blocks.unflushed && !f->inode.size_dirty)
 		return true;
-	if (f->lease.mode != LEASE_EXCLUSIVE || f->lease.phase != PHASE_IDLE ||
-	    (f->inode.size_dirty && !attr_write(f)))
+	if (f->lease.mode != LEASE_EXCLUSIVE || f->lease.phase != PHASE_IDLE)
 		return false;
+	if (f->inode.size_dirty) {
+		note_known_as(f, req->new_ino, req->new_name); /* so that the rename needs no second record */
+		if (!attr_write(f)) {
+			note_known_as(f, req->ino, req->name);
+			return false;
+		}
+	}
 	*n = f->blocks.n;
 	file_hurry(f);
 	return true;
@@ -191,7 +197,7 @@ bool deleg_rename(struct volume *v, struct vol_req *req)
 		return !ask_about(v, req, from);
 	if (over && !names_ours(over))
 		return !ask_about(v, req, there);
-	if (over && !secure_data(f, &n))
+	if (over && !secure_data(f, req, &n))
 		return false;
 	rename_now(v, req, d, to, f, over, n);
 	return true;

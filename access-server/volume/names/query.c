@@ -31,6 +31,7 @@ static void on_lookup(struct name_op *op, const struct msg *m)
 		i = cache_entry(op, r, r->status == STATUS_OK ? r->ino : 0);
 	if (r->status == STATUS_OK) {
 		f = file_take_inode(op->v, r, op->ticket);
+		note_known_as(f, op->dir->ino, op->name);
 		if (req) {
 			front_knows(f, req);
 			names_fill_attr(req, f);
@@ -53,6 +54,7 @@ static bool lookup_cached(struct volume *v, struct vol_req *req)
 		return false;
 	item_use(v, i);
 	if (f) {
+		note_known_as(f, req->ino, req->name);
 		front_knows(f, req);
 		names_fill_attr(req, f);
 	}

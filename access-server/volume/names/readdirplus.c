@@ -63,6 +63,7 @@ static void give_one(struct volume *v, const struct vol_req *req, struct node *d
 		return;
 	i = item_put(v, dir, ITEM_ENTRY, name, (struct span){0});
 	i->ino = f->ino;
+	note_known_as(f, dir->ino, name);
 	front_knows(f, req);
 	if (req->front)
 		names_ahead_came(v, dir->ino, f->ino);

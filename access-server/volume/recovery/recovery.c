@@ -376,6 +376,7 @@ static bool on_attr(struct rpc *rpc, const struct msg *m)
 		attr_ask(r);
 		return true;
 	}
+	note_recovered(f, slice_data(m->payload));
 	attr_end(r, r->attr_lost || r->attr_doubt, reply->version);
 	return true;
 }
