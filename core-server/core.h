@@ -4,6 +4,7 @@
  * core_uv.c     session and replica, wired together; the end
  * seen_uv.c     the file that remembers the catalog
  * notes_uv.c    the file with the maps and the incarnation
+ * backup_uv.c   its images of the catalog
  * admin.c       what `distcloud` may ask, answered in JSON
  * main_uv.c     what it is called with
  *
@@ -13,6 +14,7 @@
 #include "common/disk/disk_uring_uv.h"
 #include "common/kv/kv_worker_uv.h"
 #include "common/server/server_uv.h"
+#include "core-server/backup_uv.h"
 #include "core-server/notes_uv.h"
 #include "core-server/replica/replica.h"
 #include "core-server/seen_uv.h"
@@ -32,6 +34,7 @@ struct core {
 	struct replica *replica;
 	struct seen_file seen;
 	struct notes_file notes;
+	struct core_backups backups;
 	nsec_t valid_until;   /* as the replica was told */
 	uint64_t complete_from;
 	uint64_t map_seen;    /* newest version of the cluster map that the catalog reported */

@@ -93,7 +93,12 @@ void core_session_heard(struct server *s)
 /* --- the network --- */
 void core_recv(struct server *s, const struct msg *m)
 {
-	replica_recv(((struct core *)s)->replica, m);
+	struct core *c = (struct core *)s;
+
+	if (m->type == MSG_TYPE_backup_reply)
+		core_backups_recv(&c->backups, m);
+	else
+		replica_recv(c->replica, m);
 }
 
 void core_peer_up(struct server *s, server_id_t peer)
@@ -119,6 +124,7 @@ static int serve(struct core *c, char *why, size_t why_size)
 		return rc;
 	c->server.seen = seen_file_open(&c->seen, &c->server, c->server.identity);
 	notes_file_open(&c->notes, &c->server);
+	core_backups_start(&c->backups, &c->server);
 	c->replica = replica_new(&c->server.env, c->store, &config);
 	server_start_session(&c->server, store_start_counter(c->store), store_journal_position(c->store),
 	                     &session_ops, c);
@@ -226,6 +232,8 @@ nsec_t core_tick(struct server *s, nsec_t now)
 	due = MIN(due, session_tick(s->session, now));
 	core_session_heard(s);
 	due = MIN(due, notes_file_tick(&c->notes, c->map_seen, now));
+	due = MIN(due, core_backups_tick(&c->backups, now));
+	store_set_beside(c->store, c->backups.stock.bytes);
 	due = MIN(due, replica_tick(c->replica, now));
 	if (replica_disk_failed(c->replica) || store_failed(c->store)) {
 		log_error("core.disk", "out of service: %s", store_why(c->store));

@@ -117,6 +117,7 @@ void core_close(struct server *s)
 	struct core *c = (struct core *)s;
 
 	seen_file_close(&c->seen);
+	core_backups_close(&c->backups);
 	notes_free(&c->notes.notes);
 	if (c->disk != NULL)
 		disk_uring_close(c->disk);

@@ -3,6 +3,6 @@ foreach(dir catalog raft quorum monitor web ctl)
 		add_subdirectory(${dir})
 	endif()
 endforeach()
-dc_executable(distcloud-hint main_uv.c hint_uv.c authority_uv.c incidents_uv.c
+dc_executable(distcloud-hint main_uv.c hint_uv.c authority_uv.c backup_uv.c backup_serve_uv.c incidents_uv.c
 	LIBS dc_web dc_monitor dc_quorum dc_server dc_disk_uring dc_kv_lmdb dc_kv_worker)
 dc_install(distcloud-hint distcloud-hint.8)

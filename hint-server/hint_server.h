@@ -2,6 +2,7 @@
  *
  * hint_uv.c     disk, key-value store, connections and the core, wired together
  * authority_uv.c  the cluster's CA
+ * backup_uv.c, backup_serve_uv.c  images of the catalog
  * incidents_uv.c  the file of the monitor's journal
  * main_uv.c     what it is called with
  *
@@ -12,6 +13,7 @@
 #include "common/kv/kv_worker_uv.h"
 #include "common/server/server_uv.h"
 #include "hint-server/authority_uv.h"
+#include "hint-server/backup_uv.h"
 #include "hint-server/incidents_uv.h"
 #include "hint-server/monitor/monitor.h"
 #include "hint-server/quorum/hint.h"
@@ -27,6 +29,7 @@ struct hint_server {
 	struct monitor *monitor;
 	struct incidents_file incidents;
 	struct authority authority;
+	struct hint_backups backups;
 	struct web *web;          /* NULL: it serves no HTTP */
 	nsec_t publish_at;
 	unsigned hints_serial;

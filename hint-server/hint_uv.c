@@ -22,7 +22,7 @@ void hint_server_recv(struct server *s, const struct msg *m)
 		monitor_recv(h->monitor, m);
 	else if (m->type == MSG_TYPE_enrol)
 		authority_enrol(h, m);
-	else
+	else if (!backup_recv(h, m))
 		hint_recv(h->hint, m);
 }
 
@@ -215,6 +215,7 @@ int hint_server_start(struct server *s, char *why, size_t why_size)
 		return rc;
 	}
 	tell_times(h);
+	backup_start(h);
 	incidents_open(&h->incidents, &s->loop, s->dir.path);
 	h->monitor = monitor_new(&s->env, h->hint, &config, &s->reporter, &h->incidents.journal);
 	rc = server_start_net(s, why, why_size);
@@ -254,6 +255,7 @@ void hint_server_report(struct server *s, struct server_report *r)
 	r->figures.ran_until_ms = h->incidents.ran_until_ms;
 	r->figures.incidents_failed = h->incidents.failing;
 	r->figures.http_failed = s->config.http[0] && !h->web;
+	backup_report(h, &r->figures);
 	monitor_report(h->monitor, r);
 }
 
@@ -319,6 +321,7 @@ bool hint_server_retire(struct server *s)
 
 void hint_server_stop(struct server *s)
 {
+	backup_stop((struct hint_server *)s);
 	server_stop_net(s, on_net_gone);
 }
 
@@ -400,6 +403,7 @@ nsec_t hint_server_tick(struct server *s, nsec_t now)
 		server_hints_learn(s, &hints);
 	if (s->env.levels.cluster >= LEVEL_REPORTS)
 		incidents_touch(&h->incidents, now);
+	due = MIN(due, backup_tick(h, now));
 	due = MIN(due, monitor_tick(h->monitor, now));
 	return MIN(due, publish(h, now));
 }

@@ -23,6 +23,7 @@ static const struct admin_verb verbs[] = {
 	{"overview", hint_server_run_overview, LEVEL_REPORTS},
 	{"ca-new", authority_run_new, LEVEL_TLS},
 	{"ca-sign", authority_run_sign, LEVEL_TLS},
+	{"backup", backup_run, 0},
 	{"incidents", hint_server_run_incidents, LEVEL_REPORTS},
 };
 

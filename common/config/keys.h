@@ -76,6 +76,7 @@
 	VALUE(catalog, SIZE, HINT, 16 * CONFIG_GiB, .least = 256 * CONFIG_MiB) /* the file is sparse */ \
 	VALUE(follow, DURATION, HINT, 10 * CONFIG_s, .never = true) \
 	VALUE(recover_after, DURATION, HINT, 10 * CONFIG_min) \
+	VALUE(backup_every, DURATION, HINT, 1 * CONFIG_min, .never = true) \
 	VALUE(rebalance_after, DURATION, HINT, 10 * CONFIG_min, .never = true)
 
 #define CONFIG_TYPE_SIZE uint64_t

@@ -17,7 +17,7 @@ enum section { SECTION_CLUSTER, SECTION_SITE, SECTION_HINT, SECTION_MACHINE, SEC
 
 /* Commands use the ids above while they run. */
 #define SERVER_ID_MAX 0x7fffffff
-#define KEYS_MAX 48
+#define KEYS_MAX 56
 #define KEY_BYTES 16
 #define LINE_BYTES 200 /* inih's own limit */
 

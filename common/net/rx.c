@@ -139,7 +139,7 @@ static int take_head(struct rx *rx)
 static struct iobuf *new_buffer(const struct rx *rx, unsigned type, uint32_t size)
 {
 	bool asked_for = type == MSG_TYPE_read_reply || type == MSG_TYPE_peer_attr_reply ||
-	                 type == MSG_TYPE_snapshot_chunk;
+	                 type == MSG_TYPE_snapshot_chunk || type == MSG_TYPE_backup_reply;
 
 	if (!asked_for && iobuf_used() + size > iobuf_budget() + (rx->lane_bytes ? all_lane_bytes : 0))
 		return NULL;

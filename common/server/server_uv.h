@@ -7,6 +7,7 @@
  * keys_uv.c        its certificate and the cluster's trust: loaded, asked for, stored
  * hints_uv.c       which hint servers it connects to
  * state_dir_sys.c  the directory: made, locked, identified
+ * backups_sys.c    its images of the catalog
  * admin.c          what `distcloud` may ask, answered in JSON
  * probe_uv.c       its part in `distcloud check --network`
  * stats_uv.c       counters that all servers have

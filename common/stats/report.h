@@ -39,6 +39,11 @@ enum report_what {
 	X(stale_blocks) X(lost_pages) \
 	X(losses)            /* how often unflushed data may have been dropped */ \
 	X(files_fenced)      /* files that the server or one of its NFS clients lost to another one */ \
+	X(backup_ms)         /* core, hint: the time of its newest image of the catalog; 0: it has none */ \
+	X(backup_bytes)      /* of all its images */ \
+	X(backup_late)       /* 1: a newer one is long overdue */ \
+	X(backup_failed)     /* 1: the last one could not be written, */ \
+	X(backup_full)       /* ... for lack of space */ \
 	X(term)              /* hint */ \
 	X(leader) X(sessions_expired) \
 	X(expired_server)    /* whose session was the last of those */ \

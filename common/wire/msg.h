@@ -17,6 +17,7 @@
 #include "common/base/types.h"
 #include "common/schedule/priority.h"
 #include "common/wire/level.h"
+#include "common/wire/msg_backup.h"
 #include "common/wire/msg_hints.h"
 #include "common/wire/msg_projects.h"
 #include "common/wire/msg_tls.h"
@@ -111,7 +112,7 @@
 	M(mapped_elsewhere, 70, MSG_MAPPED_ELSEWHERE) /* and so does a program on another server */ \
 	M(spare_check, 71, MSG_INOS) /* are the shared leases on these needed? SPARE_CHECK_MAX at most */ \
 	M(spare_answer, 72, MSG_INOS) /* those that were given up */ \
-	MSG_TLS(M) \
+	MSG_TLS(M) MSG_BACKUPS(M) \
 	MSG_QUERIES(M) \
 	MSG_CHANGES(M, M) \
 	/* --- catalog: replies --- */ \

@@ -30,6 +30,7 @@ enum {
 	S(space, ACCESS) S(space_reply, CORE) S(forget, HINT) S(bad_page, CORE) \
 	/* --- administration --- */ \
 	S(admin, ADMIN | HINT) S(admin_reply, SERVERS) S(report, SERVERS) \
+	S(backup, CORE) S(backup_reply, HINT) \
 	/* --- sessions --- */ \
 	S(heartbeat, CORE | ACCESS) S(heartbeat_reply, HINT) S(op_session, CORE | ACCESS) \
 	/* --- between hint servers --- */ \

@@ -119,6 +119,10 @@ void open_start(struct replay *r)
 	struct store *s = r->store;
 	struct journal *j = &s->journal;
 
+	if (s->config.read_only) {
+		open_finish(r, s->failed);
+		return;
+	}
 	j->tail = r->sb.head;
 	j->used = j->head >= j->tail ? j->head - j->tail
 	                             : j->bytes - j->tail + j->head - JOURNAL_FIRST;
@@ -187,7 +191,7 @@ static int open_files(struct replay *r)
 		store_fail(s, rc, "the data file cannot be opened: %s", err_text(rc));
 		return rc;
 	}
-	if (s->disk->ops->size(s->data) < r->sb.data_bytes) {
+	if (s->disk->ops->size(s->data) < r->sb.data_bytes && !s->config.read_only) {
 		store_fail(s, ERR_CORRUPT, "the data file has %" PRIu64 " bytes and should have %" PRIu64
 		           ": it was cut or replaced; format this store anew", s->disk->ops->size(s->data),
 		           r->sb.data_bytes);
@@ -238,7 +242,7 @@ static int begin(struct replay *r)
 	s->journal.seq = r->sb.seq;
 	s->journal.head = r->sb.head;
 	space_init(s, s->disk->ops->size(s->data) / PAGE_BYTES);
-	rc = space_load(s);
+	rc = s->config.read_only ? 0 : space_load(s);
 	if (rc < 0)
 		store_fail(s, rc, "the index of free space cannot be read: %s; format this store anew",
 		           err_text(rc));
@@ -272,6 +276,9 @@ void replay_start(struct store *s, void (*done)(void *ctx, int rc), void *ctx)
 	if (r->rc < 0) {
 		r->next = on_refused;
 		store_later(s, &r->later);
+	} else if (!r->sb.start && s->config.read_only) {
+		r->next = open_start;
+		store_later(s, &r->later);
 	} else if (!r->sb.start) {
 		r->window = iobuf_new_reserve((uint32_t)WINDOW_BYTES);
 		memset(r->window->data, 0, WINDOW_BYTES);
@@ -299,6 +306,10 @@ void open_finish(struct replay *r, int rc)
 	void (*done)(void *ctx, int rc) = r->done;
 	void *ctx = r->ctx;
 
+	if (s->config.read_only && r->rc == 0) { /* every page is verified, so what there is can be used */
+		s->failed = rc = 0;
+		s->serving = true;
+	}
 	replay_free(s);
 	done(ctx, rc);
 }

@@ -290,6 +290,11 @@ void read_start(struct store *s, struct store_read *r)
 	submit_pieces(rd);
 }
 
+uint8_t store_block_shift(struct store *s, file_id_t file, uint64_t block)
+{
+	return index_blk(s, file, block)->shift;
+}
+
 /* At close: nobody is called any more. */
 void read_free(struct store *s)
 {

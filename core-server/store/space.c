@@ -445,10 +445,23 @@ void space_rebuild(struct store *s)
 }
 
 /* --- the public side --- */
+void store_set_beside(struct store *s, uint64_t bytes)
+{
+	s->space.beside = DIV_UP(bytes, PAGE_BYTES);
+}
+
+/* Where the file system is the limit, its free space shows these pages already. */
+static uint64_t taken_beside(const struct store *s)
+{
+	const uint64_t unusable = s->space.pages_max - total_pages(s);
+
+	return s->space.beside - MIN(s->space.beside, unusable);
+}
+
 void store_get_space(struct store *s, struct store_space *out)
 {
 	const struct space *sp = &s->space;
-	uint64_t left = pages_left(s) * PAGE_BYTES;
+	uint64_t left = (pages_left(s) - MIN(pages_left(s), taken_beside(s))) * PAGE_BYTES;
 
 	out->total = total_pages(s) * PAGE_BYTES;
 	out->reserve = reserve_pages(s) * PAGE_BYTES;

@@ -203,6 +203,7 @@ struct space {
 	uint8_t *chunk_dirty;      /* per SPACE_CHUNK_PAGES: `committed` changed since written */
 	uint64_t pages;            /* size of the data file */
 	uint64_t pages_max;
+	uint64_t beside;           /* pages of pages_max that other files take */
 	uint64_t free;             /* pages with used == 0 */
 	uint64_t reserved;         /* promised to requests under way and to overlay pages without space */
 	uint64_t granted;          /* bytes, promised to peers */

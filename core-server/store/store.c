@@ -155,6 +155,16 @@ void store_close(struct store *s)
 	mem_free(s);
 }
 
+int store_owner(struct kv *kv, uint64_t *cluster, server_id_t *server)
+{
+	struct superblock sb = {0};
+	const int rc = format_get_super(kv, &sb);
+
+	*cluster = sb.cluster;
+	*server = sb.server;
+	return rc;
+}
+
 const char *store_why(const struct store *s)
 {
 	return s->why;
@@ -187,7 +197,8 @@ void store_fail(struct store *s, int rc, const char *fmt, ...)
 
 	if (s->failed)
 		return;
-	s->failed = rc == -ENOSPC ? -EIO : rc;
+	if (!s->config.read_only || !s->serving) /* a rescue goes on with the rest of the index */
+		s->failed = rc == -ENOSPC ? -EIO : rc;
 	va_start(ap, fmt);
 	(void)vsnprintf(s->why, sizeof(s->why), fmt, ap);
 	va_end(ap);
@@ -241,7 +252,7 @@ static void on_nop(struct disk_req *io)
 	}
 	if (s->later)
 		store_kick(s);
-	if (!kick)
+	if (!kick || s->config.read_only)
 		return;
 	if (s->failed) {
 		fail_waiting(s);

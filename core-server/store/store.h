@@ -38,6 +38,7 @@ struct store_config {
 	uint32_t commit_tables;     /* page tables changed in one transaction of the index; default 512 */
 	uint32_t remove_commits;    /* after so many for deleted files a checkpoint leaves the rest of them to
 	                               the next one; default 128 */
+	bool read_only;             /* for a rescue: see store_open() */
 	nsec_t (*now)(void *ctx);
 	void *ctx;
 };
@@ -47,10 +48,16 @@ MUST_CHECK int store_format(struct disk *disk, struct kv *kv, uint64_t cluster, 
                             const struct store_config *config);
 /* Opens, replays the journal and raises the start counter. Asynchronous: done(ctx, rc) once it
  * serves. ERR_VERSION, ERR_CORRUPT, -EEXIST (foreign cluster or server), -EIO; `why` (static or in
- * the store) says what and where. */
+ * the store) says what and where.
+ *
+ * With read_only the journal is replayed in memory, and nothing is ever written; only getters and store_read()
+ * may be called. Such a store also opens if its journal cannot be replayed to the end: store_why() then says
+ * so, and is empty otherwise. */
 void store_open(struct store **out, struct disk *disk, struct kv *kv, uint64_t cluster,
                 server_id_t server, const struct store_config *config,
                 void (*done)(void *ctx, int rc), void *done_ctx);
+/* Whose store that index is of. -ENOENT: there is none. ERR_VERSION, ERR_CORRUPT. */
+MUST_CHECK int store_owner(struct kv *kv, uint64_t *cluster, server_id_t *server);
 const char *store_why(const struct store *s); /* sentence for the last fatal error */
 /* At once, without checkpoint: as a crash, but frees memory. No done() is called any more. Closes the
  * store's files; disk and kv stay the caller's. */
@@ -93,6 +100,7 @@ struct store_all store_get_all(struct store *s, file_id_t file);
 /* Durable state; false if there is no record. Exceptions point into the store, until its next call. */
 bool store_get_file(struct store *s, file_id_t file, struct store_file *out);
 bool store_get_block(struct store *s, file_id_t file, uint64_t block, struct store_block *out);
+uint8_t store_block_shift(struct store *s, file_id_t file, uint64_t block); /* 0: not known */
 /* First block record of the file at or after `from` (ATTR comes last); false at the end. */
 bool store_next_block(struct store *s, file_id_t file, uint64_t from, uint64_t *block,
                       struct store_block *out);
@@ -183,6 +191,8 @@ struct store_space {
 	uint64_t reserve;
 };
 void store_get_space(struct store *s, struct store_space *out);
+/* Other files of the server take so much of data_bytes_max. What was promised stays so. */
+void store_set_beside(struct store *s, uint64_t bytes);
 /* Promises up to `want` bytes: returns what it gives, 0 when full. It blocks if the store's files have to grow
  * for that, and gives only what is there while they are growing. */
 uint64_t store_grant(struct store *s, uint64_t want);

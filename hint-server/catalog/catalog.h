@@ -353,6 +353,7 @@ struct catalog_inode {
 	server_id_t taken_by;        /* the server that was last granted a lease or a lock; 0: none yet */
 	uint8_t refill;              /* bits: replicas on new disks, not marked stale yet */
 	slot_sets_t quorums;         /* its list; 0: the usual one */
+	struct version told;         /* size and times are newer than attribute records up to this one */
 };
 
 /* Where a regular file lies, and its list. The map is valid until the next call to the catalog. */

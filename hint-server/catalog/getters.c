@@ -88,6 +88,7 @@ bool catalog_inode(struct catalog *c, uint64_t ino, struct catalog_inode *out)
 		.taken_by = i.taken_by,
 		.refill = (uint8_t)((i.flags & INO_REFILL) / INO_REFILL_0),
 		.quorums = quorums_load(c, &i),
+		.told = {i.told_epoch, i.told_n},
 	};
 	answer_inode(&out->fields, &i);
 	return true;

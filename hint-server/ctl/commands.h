@@ -15,6 +15,7 @@ enum ctl_exit {
 struct ctl {
 	const struct config *config;
 	const char *config_path;
+	bool config_given;   /* by the option */
 	struct ask *ask;
 	struct ctl_keys *keys; /* cert.h; NULL: the command asks no server */
 	struct setup_options *setup; /* setup/options.h */
@@ -28,6 +29,7 @@ struct ctl {
 	bool no_vote;        /* vote add */
 	char **arguments;    /* all of the command's; NULL behind the last */
 	bool network;        /* check */
+	const char *to, *image; /* rescue */
 	const char *since;   /* incidents; NULL: all */
 };
 

@@ -4,14 +4,15 @@ _distcloud() {
 
 	for ((i = 1; i < COMP_CWORD; i++)); do
 		case ${COMP_WORDS[i]} in
-		-c | --config | -t | --timeout | --since | --alone | --prefer) ((i++)) ;; # with its argument
+		-c | --config | -t | --timeout | --since | --alone | --prefer | --to | --image) ((i++)) ;; # with its argument
 		--project | --quota | --files | --sites | --iops | --rate | --nfs) ((i++)) ;;
 		-*) ;;
 		*) command+="${COMP_WORDS[i]} " ;;
 		esac
 	done
 	case "$command,$last" in
-	*,-c | *,--config | check\ ,* | format\ ,* | why\ ,* | file\ show\ ,* | file\ recover\ ,* | drill\ run\ ,* | drill\ check\ ,*)
+	*,-c | *,--config | check\ ,* | format\ ,* | why\ ,* | rescue\ * | catalog\ save\ ,* | catalog\ verify\ ,* |\
+		file\ show\ ,* | file\ recover\ ,* | drill\ run\ ,* | drill\ check\ ,*)
 		mapfile -t COMPREPLY < <(compgen -f -- "$word")
 		return
 		;;

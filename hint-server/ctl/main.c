@@ -4,8 +4,10 @@
 #include "common/base/mem.h"
 #include "common/base/program.h"
 #include "common/server/admin.h"
+#include "hint-server/ctl/backup.h"
 #include "hint-server/ctl/network.h"
 #include "hint-server/ctl/project.h"
+#include "hint-server/ctl/rescue/rescue.h"
 #include "hint-server/ctl/setup/options.h"
 
 #include <getopt.h>
@@ -59,6 +61,8 @@ static const char usage_text[] =
 	"  cert issue SERVER  a certificate for a new server of this machine; admin: for this command\n"
 	"  cert renew ID      replace a server's key and certificate; also all, or admin\n"
 	"  cert revoke ID     shut a server or an administrator out\n"
+	"  catalog save FILE  write an image of the catalog, for a tape; catalog verify FILE checks one\n"
+	"  rescue DIRECTORY...  copy files out of core servers' disks, without a cluster; needs --to\n"
 	"  drill ...          rehearse disasters with real servers in networks of their own\n"
 	"  check [CONFIG]     what a configuration file says, and everything that is wrong with it\n"
 	"  check --network    ports, round trips, loss, MTU, clocks and disks, and the commits to expect\n"
@@ -399,6 +403,23 @@ static const struct command commands[] = {
 	 "Revokes all certificates of a server or an administrator. Its connections are closed, and its\n"
 	 "session ends. Refused for a hint server without which there would be no majority. Only distcloud\n"
 	 "cert issue lets it in again.\n"},
+	{{"catalog", "save"}, 2, 1, ctl_catalog_save,
+	 "usage: distcloud catalog save FILE\n\n"
+	 "Writes an image of the catalog as it is now: names, owners and where the blocks lie, but no data.\n"
+	 "It works on any machine, and without a leader. FILE is replaced only by an image that has been\n"
+	 "verified. Core servers keep recent images anyway; see disaster.md in the manual.\n"},
+	{{"catalog", "verify"}, 2, 1, ctl_catalog_verify,
+	 "usage: distcloud catalog verify FILE\n\n"
+	 "Verifies every checksum of an image, and says of which cluster and how old it is. It asks no\n"
+	 "server. Exit code 2 if it is damaged, truncated, or of another cluster than the configuration.\n"},
+	{{"rescue", NULL}, 1, 1, ctl_rescue,
+	 "usage: distcloud rescue DIRECTORY... --to DIRECTORY [--image FILE]\n\n"
+	 "Copies all files out of the directories of stopped core servers, and never writes to those. It\n"
+	 "needs no cluster and no configuration. Give all disks that you have. The target has to be new or\n"
+	 "empty. It gets files/, lost+found/ and report.txt, which says of each file whether it is certain,\n"
+	 "may be old, is incomplete or is missing. Names come from the newest image of the catalog on the\n"
+	 "disks, or from --image: an image, or the directory of a stopped hint server. Exit code 1 unless\n"
+	 "all is certain.\n"},
 	{{"check", NULL}, 1, 1, run_check,
 	 "usage: distcloud check [--network] [CONFIG]\n\n"
 	 "Prints what the configuration file of a machine, of a server or of the cluster says, and everything\n"
@@ -522,6 +543,7 @@ static bool parse_options(int argc, char **argv, struct ctl *c, bool *help, enum
 	static const struct option options[] = {
 		SETUP_OPTIONS,
 		PROJECT_OPTIONS,
+		RESCUE_OPTIONS,
 		{"config", required_argument, NULL, 'c'}, {"json", no_argument, NULL, 'j'},
 		{"timeout", required_argument, NULL, 't'}, {"help", no_argument, NULL, 'h'},
 		{"network", no_argument, NULL, 'W'},
@@ -534,11 +556,12 @@ static bool parse_options(int argc, char **argv, struct ctl *c, bool *help, enum
 
 	while ((option = getopt_long(argc, argv, "c:jt:hV", options, NULL)) >= 0) {
 		if (setup_take_option(c->setup, option, optarg) ||
-		    project_take_option(c->project, option, optarg))
+		    project_take_option(c->project, option, optarg) || rescue_take_option(c, option, optarg))
 			continue;
 		switch (option) {
 		case 'c':
 			c->config_path = optarg;
+			c->config_given = true;
 			break;
 		case 'j':
 			c->json = true;
@@ -612,6 +635,10 @@ static const char *stray_option(const struct ctl *c, const struct command *comma
 		return "one of the options is for project create and project set";
 	if (c->project->delete_files && command->run != ctl_project_remove)
 		return "--delete-files is for project remove";
+	if ((c->to || c->image) && command->run != ctl_rescue)
+		return "--to and --image are for rescue";
+	if (!c->to && command->run == ctl_rescue)
+		return "--to is missing";
 	return NULL;
 }
 
@@ -648,14 +675,16 @@ int main(int argc, char **argv)
 		return (int)no_command(argc, argv);
 	local = command->run == run_format || command->run == run_check;
 	c.arguments = argv + command->words;
-	if (command->run == ctl_vote_add || command->run == ctl_vote_remove || command->run == ctl_join)
+	if (command->run == ctl_vote_add || command->run == ctl_vote_remove || command->run == ctl_join ||
+	    command->run == ctl_rescue)
 		argc = MIN(argc, (int)command->words + 1); /* they take several */
 	if (argc != (int)(command->words + command->arguments) && !(local && argc == (int)command->words))
 		return (int)usage_error(argc < (int)(command->words + command->arguments) ?
 		                        "an argument is missing" : "an argument too many", command);
 	if ((wrong = stray_option(&c, command)) || (wrong = setup_finish_options(&setup, command->word[0])))
 		return (int)usage_error(wrong, command);
-	if (local || command->run == ctl_bootstrap || command->run == ctl_join || command->run == ctl_leave)
+	if (local || command->run == ctl_bootstrap || command->run == ctl_join || command->run == ctl_leave ||
+	    command->run == ctl_catalog_verify || command->run == ctl_rescue)
 		return (int)command->run(&c, argv[command->words]);
 	return (int)run(command, &c, argv[command->words]);
 }

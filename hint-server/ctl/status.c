@@ -2,6 +2,8 @@
 #include "hint-server/ctl/cert.h"
 #include "hint-server/ctl/project.h"
 
+#include "hint-server/ctl/backup.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -297,6 +299,7 @@ static void print_status(const json_t *status)
 	if (catalog)
 		printf("catalog:  %s of %s\n", ctl_size_text(ctl_number(catalog, "used")),
 		       ctl_size_text(ctl_number(catalog, "total")));
+	ctl_print_backup(status);
 	if (json_object_get(status, "io"))
 		ctl_print_io(status);
 	if (json_object_get(status, "safety"))

@@ -71,6 +71,8 @@ void ctl_add_overview(struct ctl *c, json_t *status)
 			continue;
 		if (json_object_get(overview, "io"))
 			json_object_set(status, "io", json_object_get(overview, "io"));
+		if (json_object_get(overview, "backup"))
+			json_object_set(status, "backup", json_object_get(overview, "backup"));
 		json_array_extend(json_object_get(status, "warnings"),
 		                  json_object_get(overview, "monitor_warnings"));
 		json_decref(overview);

@@ -58,6 +58,36 @@ static json_t *server_json(const struct view *v, const struct view_server *s)
 	return o;
 }
 
+/* Only core servers count: the images of hint servers would be lost with the catalog. */
+static json_t *backup_json(const struct view *v)
+{
+	const uint64_t now_ms = (uint64_t)v->wall_ms;
+	uint64_t newest = 0, cores = 0, copies = 0, bytes = 0;
+	json_t *o = json_object();
+	server_id_t server = 0;
+
+	for (const struct view_server *s = v->server; s < v->server + v->servers; s++) {
+		if (s->kind != SERVER_CORE || (s->drained && !s->heard))
+			continue;
+		cores++;
+		copies += s->heard && s->figures.backup_ms;
+		bytes += s->heard ? s->figures.backup_bytes : 0;
+		if (s->heard && s->figures.backup_ms > newest) {
+			newest = s->figures.backup_ms;
+			server = s->id;
+		}
+	}
+	admin_put(o, "core_servers", cores);
+	admin_put(o, "copies", copies);
+	admin_put(o, "bytes", bytes);
+	if (newest) {
+		admin_put(o, "server", server);
+		admin_put(o, "time_ms", newest);
+		admin_put(o, "age_seconds", (now_ms - MIN(newest, now_ms)) / 1000);
+	}
+	return o;
+}
+
 static json_t *links_json(const struct view *v)
 {
 	json_t *list = json_array();
@@ -197,6 +227,7 @@ json_t *view_json(const struct view *v, unsigned rows)
 	for (unsigned i = 0; i < v->warnings; i++)
 		json_array_append_new(warnings, admin_text(v->warning[i]));
 	json_object_set_new(o, "monitor_warnings", warnings);
+	json_object_set_new(o, "backup", backup_json(v));
 	json_object_set_new(o, "sites", sites);
 	json_object_set_new(o, "servers", servers);
 	json_object_set_new(o, "links", links_json(v));

@@ -77,8 +77,35 @@ static PRINTF(2, 3) void warn(struct view *v, const char *fmt, ...)
 	va_end(ap);
 }
 
+/* One warning of each kind, however many servers it concerns. */
+static void warn_of_backups(struct view *v, bool failed)
+{
+	const struct view_server *first = NULL;
+	char others[40] = "";
+	unsigned n = 0;
+
+	for (const struct view_server *s = v->server; s < v->server + v->servers; s++) {
+		const struct figures *f = &s->figures;
+
+		if (s->heard && (failed ? f->backup_failed : f->backup_late && !f->backup_failed) && n++ == 0)
+			first = s;
+	}
+	if (n > 1)
+		snprintf(others, sizeof(others), " and %u more", n - 1);
+	if (first && failed)
+		warn(v, "%s server %u%s cannot write backups of the catalog: %s", view_kind(first->kind),
+		     first->id, others,
+		     first->figures.backup_full ? "free space on its disk" : "see its log, and check its disk");
+	else if (first)
+		warn(v, "the backup of the catalog on %s server %u%s is old or missing: check that its hint "
+		     "server hears the leader and writes backups; distcloud catalog save makes one now",
+		     view_kind(first->kind), first->id, others);
+}
+
 static void add_warnings(const struct monitor *m, struct view *v)
 {
+	warn_of_backups(v, true);
+	warn_of_backups(v, false);
 	for (const struct view_server *s = v->server; s < v->server + v->servers; s++) {
 		if (s->heard && s->figures.http_failed)
 			warn(v, "hint server %u cannot serve HTTP: see its log, correct http = and restart it",

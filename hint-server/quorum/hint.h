@@ -99,6 +99,7 @@ struct hint_status {
 	server_id_t leader_id;         /* 0: unknown */
 	uint64_t term, commit, applied;
 	uint64_t stored;               /* committed, and durable in its own log */
+	uint64_t durable;              /* applied, and durable in its catalog */
 	unsigned voters, voters_heard;
 	bool failed;                   /* its disk is out of service */
 	bool full;                     /* no room for the catalog to grow */

@@ -151,6 +151,11 @@ static const struct figure {
 	FIGURE("repair_stale_blocks", stale_blocks, ACCESS, 1, "Blocks of held files with a stale replica."),
 	FIGURE("lost_pages_total", lost_pages, ACCESS, 1, "Pages that no replica could read."),
 	FIGURE("files_fenced_total", files_fenced, ACCESS, 1, "Files in use that another host took over."),
+	FIGURE("backup_time_seconds", backup_ms, CORE | HINT, 1e-3,
+	       "Time of its newest image of the catalog since 1970; 0 if it has none."),
+	FIGURE("backup_size_bytes", backup_bytes, CORE | HINT, 1, "Space that its images of the catalog take."),
+	FIGURE("backup_overdue", backup_late, CORE | HINT, 1, "1 while a new image is long overdue."),
+	FIGURE("backup_failed", backup_failed, CORE | HINT, 1, "1 if the last image could not be written."),
 	FIGURE("sessions_expired_total", sessions_expired, HINT, 1,
 	       "Silent servers' sessions that it ended as the leader, because another needed what they held."),
 };

@@ -83,6 +83,14 @@ groups:
           summary: Core server {{ $labels.server }} in {{ $labels.site }} has space for less than a week.
           description: Add space or core servers in that site, or delete files.
 
+      - alert: DistcloudBackupOld
+        expr: max without (instance) (distcloud_backup_overdue + distcloud_backup_failed) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The backup of the catalog on {{ $labels.kind }} server {{ $labels.server }} is old, or cannot be written.
+          description: distcloud status names the remedy. A restore would lose the names of newer files.
+
       - alert: DistcloudClockSkew
         expr: min without (instance) (abs(distcloud_server_clock_offset_seconds)) > 5
         for: 5m

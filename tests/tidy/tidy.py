@@ -20,6 +20,7 @@ BARE_MALLOC = re.compile(r"\b(malloc|calloc|realloc)\s*\(")
 SYSTEM_HEADERS = re.compile(r'#include <(unistd|pthread|sys/(?!stat|types)[a-z_]+|time|signal|poll|liburing|lmdb|'
                             r'netdb)\.h>')
 SERVERS = ("core-server", "access-server", "hint-server")
+READS_STORES = ("hint-server/ctl/rescue/bare.h", "hint-server/ctl/rescue/bare_sys.c")  # distcloud rescue is no server
 
 
 def listed(root, *what):
@@ -67,7 +68,7 @@ def check_layers(path, text, raw):
         other = found.group(1).split("/")[0]
         if top == "common" and other in SERVERS:
             yield number, "common includes a server's header"
-        if top in SERVERS and other in SERVERS and other != top:
+        if top in SERVERS and other in SERVERS and other != top and path not in READS_STORES:
             yield number, "a server includes another server's header"
     _ = text
 

@@ -41,6 +41,7 @@ void hint_get_status(const struct hint *h, struct hint_status *out)
 	out->commit = voter_commit(h->voter);
 	out->stored = voter_applicable(h->voter);
 	out->applied = catalog_applied(h->catalog);
+	out->durable = h->node.batch.applied_durable;
 	FOR_EACH_VOTER(h, v) {
 		if (!v->vote)
 			continue;

@@ -203,7 +203,17 @@ def wrong_clock(cluster):
     core.start()
 
 
-PARTS = (ordinary_load, slow_link, filling_disks, wrong_clock, dead_servers, hanging_disks)
+def failing_backups(cluster):
+    core = cluster.of("core")[1]
+    folder = f"{core.directory}/backups"
+    os.makedirs(folder, exist_ok=True)
+    run(["mount", "--bind", "-o", "ro", folder, folder])
+    cluster.distcloud("catalog", "save", f"{cluster.root}/saved.img")
+    fires("BackupOld", server=core.id)
+    run(["umount", "-l", folder])
+
+
+PARTS = (ordinary_load, slow_link, filling_disks, wrong_clock, failing_backups, dead_servers, hanging_disks)
 
 
 def test(cluster):

@@ -19,6 +19,31 @@ Test(attr_record, round_trip)
 	cr_assert(version_eq(b.trim_at, a.trim_at));
 }
 
+/* A record of level 25 has no note, and one with a note reads as before. A path ends where the page does. */
+Test(attr_record, has_a_note_or_none)
+{
+	const struct attr_note n = {7, {1, 2, 3}, {0, 4, 0}, 20, 0100640, 1000, 50, {0}};
+	struct attr_record a = {.size = 9};
+	uint8_t page[PAGE_BYTES], name[NAME_BYTES_MAX];
+	struct attr_step step;
+	struct attr_note got;
+	file_id_t steps = 0;
+
+	attr_record_encode(&a, page);
+	cr_assert_eq(attr_note_decode(page, &got), -ENOENT);
+	attr_note_encode(&n, page);
+	memset(name, 'n', sizeof(name));
+	while (attr_note_add_step(page, (struct attr_step){steps + 1, {name, sizeof(name)}}))
+		steps++;
+	cr_assert(attr_record_decode(page, sizeof(page), &a) == 0 && a.size == 9);
+	cr_assert_eq(attr_note_decode(page, &got), 0);
+	cr_assert(got.map == 7 && got.site[2] == 3 && got.moved[1] == 4 && got.block_shift == 20);
+	cr_assert(got.mode == 0100640 && got.uid == 1000 && got.gid == 50 && steps == 15);
+	for (file_id_t dir = 1; dir <= steps; dir++)
+		cr_assert(attr_path_next(&got.path, &step) && step.dir == dir && step.name.len == sizeof(name));
+	cr_assert(!attr_path_next(&got.path, &step));
+}
+
 Test(attr_record, refuses_what_is_none)
 {
 	struct attr_record a = {1, 1, 1, 1, 1, {1, 1}}, b;

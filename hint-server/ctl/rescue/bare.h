@@ -1,0 +1,48 @@
+/* A core server's directory without its server: the block store, opened for reading only. Every call blocks. */
+#pragma once
+
+#include "core-server/notes.h"
+#include "core-server/store/store.h"
+
+struct bare {
+	const char *dir;
+	uint64_t cluster;
+	server_id_t server;
+	struct store *store;
+	struct notes notes;
+	file_id_t complete_from; /* a later file without a record was never written here */
+
+	struct disk disk;        /* the rest is private */
+	struct disk_req *first, *last; /* requests that are not done yet */
+	struct kv *kv;
+	int lock;
+	bool index_broken;
+};
+
+/* The pages of one block. */
+struct pages {
+	uint8_t *data;
+	bool present[BLOCK_PAGES_MAX];
+};
+
+struct block_name {
+	file_id_t file;
+	uint64_t block;
+	uint8_t shift;
+};
+
+/* Keeps a server from starting on the directory: a descriptor to close, -EBUSY if one runs, or another error if
+ * there is no lock to take. */
+int bare_lock(const char *dir);
+/* From now on a damaged LMDB file that makes the program crash gives a sentence about the last one used. */
+void bare_watch_indexes(void);
+void bare_uses_index(const char *dir); /* NULL: none */
+
+/* False, with a sentence that follows the directory's name. It has to be closed either way. */
+bool bare_open(struct bare *b, const char *dir, char *why, size_t why_size);
+void bare_close(struct bare *b);
+/* NULL, or why it may lack changes that its server had confirmed. */
+const char *bare_trouble(const struct bare *b);
+file_id_t bare_next_file(struct bare *b, file_id_t after); /* 0 at the end */
+/* Reads and verifies `n` pages from `first` on into their places. False: at least one is bad. */
+bool bare_read(struct bare *b, struct block_name name, uint32_t first, uint32_t n, struct pages *out);

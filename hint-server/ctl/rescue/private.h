@@ -1,0 +1,155 @@
+/* What the files of rescue/ share.
+ *
+ *   rescue.c    the command: the order of things
+ *   sources.c   the disks, the catalog and the maps
+ *   plan.c      what is known of one file, and which replica of a block counts
+ *   content.c   one file's bytes
+ *   names.c     the tree
+ *   report.c    verdicts, progress and the summary
+ *
+ * A function that returns false has said why, and the rescue ends. */
+#pragma once
+
+#include "common/wire/attr_record.h"
+#include "hint-server/catalog/catalog.h"
+#include "hint-server/catalog/catalog_image.h"
+#include "hint-server/ctl/rescue/bare.h"
+#include "hint-server/ctl/rescue/rescue.h"
+#include "hint-server/ctl/rescue/target.h"
+
+enum verdict { CERTAIN, MAY_BE_OLD, INCOMPLETE, MISSING, VERDICTS };
+
+/* What is to be said of a file. report.c has the words and the verdict of each. */
+enum remark {
+	REMARK_NOWHERE = 1 << 0,
+	REMARK_TARGET = 1 << 1,
+	REMARK_GAPS = 1 << 2,
+	REMARK_BAD_PAGES = 1 << 3,
+	REMARK_MAYBE_HOLES = 1 << 4,
+	REMARK_FEWER_PAGES = 1 << 5,
+	REMARK_FEW_REPLICAS = 1 << 6,
+	REMARK_OLDER_PAGES = 1 << 7,
+	REMARK_SIZE_GUESSED = 1 << 8,
+	REMARK_SIZE_OLD = 1 << 9,
+	REMARK_DELETED = 1 << 10,
+	REMARK_NAMELESS = 1 << 11,
+	REMARK_NAME_NOTED = 1 << 12,
+	REMARK_NAME_TAKEN = 1 << 13,
+};
+
+#define GAPS_LISTED 16
+
+struct outcome {
+	unsigned remarks;
+	int target_rc;    /* with REMARK_TARGET */
+	uint64_t lacking; /* bytes that were not found, and read as zeros */
+	uint64_t gaps;
+	struct gap {
+		uint64_t start, end;
+	} gap[GAPS_LISTED], last;
+};
+
+/* One disk's part of the file. */
+struct holding {
+	struct bare *disk;
+	bool recorded;          /* it has a record of the file */
+	struct store_file rec;
+	uint64_t from, next;    /* it has no block in [from, next) */
+};
+
+struct candidate {
+	struct bare *disk;
+	struct rank rank;
+	uint32_t pages;         /* 0: a hole */
+	bool placed;            /* as far as is known, the block belongs there */
+};
+
+/* The replicas of one block, the one that counts first. */
+struct choice {
+	struct candidate *candidate;
+	unsigned n;
+	bool sure;              /* no replica that was not seen can have a newer state that was synced */
+	bool by_default;        /* it is a hole only because no disk has a record of the file there */
+};
+
+struct plan {
+	file_id_t ino;
+	bool in_catalog, has_note;
+	struct catalog_inode inode;
+	struct attr_note note;  /* points into `page` */
+	uint8_t page[PAGE_BYTES];
+	struct holding *holding; /* of each disk */
+	bool recorded;          /* by any of them */
+	uint64_t seal;
+
+	uint8_t shift;
+	const struct map *map;  /* NULL: it is not known where its blocks belong */
+	uint16_t site[REPLICAS];
+	uint32_t moved[REPLICAS];
+
+	bool sized;             /* `attr` is known: */
+	struct attr_record attr;
+	struct version sized_at; /* ... and is newer than all changes up to this one */
+	struct outcome outcome;
+};
+
+struct rescue {
+	struct ctl *c;
+	struct bare *disk;
+	unsigned disks;
+	file_id_t *file;        /* all that any disk has, ascending */
+	size_t files;
+
+	struct catalog *catalog; /* NULL: there is none */
+	struct kv *kv;
+	struct catalog_reply reply;
+	char *catalog_path;
+	struct catalog_image image; /* wall 0: it is a hint server's directory */
+	int catalog_lock;
+	struct map **map;       /* those of the catalog that were needed */
+	unsigned maps;
+
+	struct target target;
+	struct choice choice;
+	struct pages pages;
+
+	FILE *report;
+	uint64_t count[VERDICTS], expected, bytes;
+	json_t *listed;         /* the first files that are not certain */
+	nsec_t progress_at;
+	bool progress_open;     /* a line on the terminal is to be overwritten */
+};
+
+/* --- sources.c --- */
+bool sources_open(struct rescue *r);
+bool sources_load_catalog(struct rescue *r); /* once there is a target, which has the room for it */
+void sources_close(struct rescue *r);
+const struct map *sources_map(struct rescue *r, uint64_t version); /* NULL: unknown */
+bool sources_inode(struct rescue *r, file_id_t ino, struct catalog_inode *out);
+bool sources_deleted(struct rescue *r, file_id_t ino); /* before the catalog's time; it has no such inode */
+/* The bytes of the answer, until the next question; *next may be NULL. */
+bool sources_ask(struct rescue *r, const struct msg *q, struct span *bytes, uint64_t *next);
+
+/* --- plan.c --- */
+void plan_make(struct rescue *r, struct plan *p, file_id_t ino);
+void plan_free(const struct rescue *r, struct plan *p);
+/* Sets r->choice. Fastest for ascending blocks. */
+void plan_choose(struct rescue *r, struct plan *p, uint64_t block);
+/* The same for all blocks at once that no disk has. n 0: some may be on other disks. No candidate is set. */
+void plan_choose_absent(struct rescue *r, const struct plan *p);
+bool plan_next_block(struct rescue *r, struct plan *p, uint64_t from, uint64_t *block); /* of any disk */
+
+/* --- content.c --- */
+/* Writes the file to `fd`, and fills in p->outcome. 0, or an error of the target. */
+MUST_CHECK int content_copy(struct rescue *r, struct plan *p, int fd);
+
+/* --- names.c --- */
+bool names_rescue(struct rescue *r);
+
+/* --- report.c --- */
+bool report_fail(struct rescue *r, const char *fmt, ...) PRINTF(2, 3); /* false */
+bool report_open(struct rescue *r);
+enum verdict report_verdict(const struct outcome *o);
+void report_file(struct rescue *r, const char *path, file_id_t ino, const struct outcome *o);
+void report_progress(struct rescue *r, uint64_t done, uint64_t size); /* of the present file */
+enum ctl_exit report_finish(struct rescue *r);

@@ -1,0 +1,65 @@
+#!/usr/bin/env python3
+"""`distcloud rescue` gets the tree of a release out of its core servers' directories, which have no images and no notes.
+
+usage: rescue_released.py BINDIR DIRECTORY COMMIT
+"""
+
+import os
+import sys
+
+import lab_paths  # noqa: F401
+from cluster import clear, main_guard, run, wait_for
+from posix_calls import Opened, expect
+from released import archive, kept_cluster, kept_dump, unpack
+from released_dump import content
+from rescuing import Rescue, make_targets, refused
+
+
+def after_stop(cluster):
+    """Names from a hint server's directory; disks that are mounted read-only."""
+    unpack(cluster, archive(f"{sys.argv[3]}-stopped"))
+    tree, cores, hint = kept_dump(cluster), cluster.of("core"), cluster.of("hint")[0]
+    run(["mount", "--bind", "-o", "ro", cluster.root, cluster.root])
+    try:
+        Rescue(cluster, cores, "--image", hint.directory, well=(0,)).compare("all disks", tree)
+        nameless = Rescue(cluster, cores, well=(1,))
+        refused(cluster, [hint.directory, "--to", f"{cluster.root}-targets/no"], "is not a core server's directory")
+    finally:
+        run(["umount", cluster.root])
+    expect("names without an image", os.listdir(nameless.files), [])
+    files = {e["ino"]: e for e in tree.values() if "content" in e and e["blocks"]}
+    expect("files with data that are not rescued", [ino for ino in files if nameless.verdict(ino) == "missing"], [])
+    certain = [ino for ino in files if nameless.verdict(ino) == "certain"]
+    expect("whether some are certain", bool(certain), True)
+    for ino in certain:
+        with Opened(f"{nameless.lost}/inode-{ino}", os.O_RDONLY) as fd:
+            expect(f"the content of inode {ino}", content(fd), files[ino]["content"])
+
+
+def after_kill(cluster):
+    """The last site lagged, and the journals have data. Today's hint servers give the image, before any upgrade."""
+    unpack(cluster, archive(f"{sys.argv[3]}-killed"))
+    tree, cores, image = kept_dump(cluster), cluster.of("core"), f"{cluster.root}/saved.img"
+    for hint in cluster.of("hint"):
+        hint.start()
+    wait_for("a leader", cluster.leader)
+    cluster.distcloud("catalog", "save", image)
+    cluster.kill_all()
+    for what, disks in (("all disks", cores), ("the disk that lagged and another", cores[1:])):
+        rescue = Rescue(cluster, disks, "--image", image)     # files without a name had unsynced data
+        rescue.compare(what, tree)
+        expect(f"{what}: verdicts", {rescue.verdict(e["ino"]) for e in tree.values() if "content" in e}, {"certain"})
+    alone = Rescue(cluster, cores[2:], "--image", image, well=(1,))
+    expect("files that one disk calls certain",
+           [key for key, e in tree.items() if "content" in e and alone.verdict(e["ino"]) == "certain"], [])
+
+
+def test(cluster):
+    make_targets(cluster)
+    after_stop(cluster)
+    clear(cluster)
+    after_kill(cluster)
+
+
+if __name__ == "__main__":
+    sys.exit(main_guard(test, kept_cluster(sys.argv[1], sys.argv[2])))

@@ -1,0 +1,239 @@
+/* distcloud rescue on real stores in states that a cluster reaches only by luck, or never. */
+#include <criterion/criterion.h>
+#include <criterion/redirect.h>
+#include <dirent.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/bytes.h"
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+#include "common/disk/disk_uring.h"
+#include "common/wire/attr_record.h"
+#include "common/wire/msg.h"
+#include "core-server/store/store.h"
+#include "hint-server/ctl/rescue/rescue.h"
+#include "hint-server/ctl/rescue/target.h"
+
+#define FILE_ID 1000
+#define SHIFT BLOCK_SHIFT_MIN
+#define BLOCK (1u << SHIFT)
+#define TEXT(s) ((struct span){(const uint8_t *)(s), sizeof(s) - 1})
+
+static char root[] = "/tmp/distcloud-rescue-XXXXXX";
+static struct disk *disk;
+static struct kv *kv;
+static struct store *store;
+static int result;
+
+static void setup(void)
+{
+	cr_assert(mkdtemp(root) && chdir(root) == 0);
+	cr_redirect_stdout();
+	cr_redirect_stderr();
+}
+
+static int remove_one(const char *path, const struct stat *st UNUSED, int type UNUSED, struct FTW *at UNUSED)
+{
+	return remove(path);
+}
+
+static void teardown(void)
+{
+	cr_assert_eq(nftw(root, remove_one, 8, FTW_DEPTH | FTW_PHYS), 0);
+}
+
+TestSuite(rescue, .init = setup, .fini = teardown);
+
+static nsec_t now(void *ctx UNUSED)
+{
+	return clock_boottime();
+}
+
+static void on_open(void *ctx UNUSED, int rc)
+{
+	result = rc;
+}
+
+static void on_done(struct store_req *req)
+{
+	result = req->result;
+}
+
+static void await(void)
+{
+	for (result = 1; result == 1;)
+		(void)disk_uring_wait(disk);
+	cr_assert_eq(result, 0);
+}
+
+static void submit(struct store_req req)
+{
+	req.file = FILE_ID;
+	req.done = on_done;
+	store_submit(store, &req);
+	await();
+}
+
+/* The directory is named after the server. It has the whole file, as of the recovery `closed`. */
+static void begin_disk(server_id_t server, uint64_t closed)
+{
+	const struct store_config config = {.journal_bytes = 1 << 20, .data_bytes_max = 64 << 20, .now = now};
+	const struct store_file rec = {.seal = MAX(closed, (uint64_t)1), .closed = closed, .map = 1,
+	                               .complete = true};
+	char dir[16], index[32];
+
+	snprintf(dir, sizeof(dir), "%u", server);
+	snprintf(index, sizeof(index), "%u/index", server);
+	cr_assert(mkdir(dir, 0700) == 0 && kv_open_lmdb(&kv, index, 1 << 30) == 0);
+	cr_assert(disk_uring_open(&disk, dir) == 0 && store_format(disk, kv, 1, server, &config) == 0);
+	store_open(&store, disk, kv, 1, server, &config, on_open, NULL);
+	await();
+	submit((struct store_req){.op = STORE_FILE, .record = &rec});
+}
+
+/* As a power cut: all is in the journal alone. */
+static void end_disk(void)
+{
+	store_close(store);
+	disk_uring_close(disk);
+	kv_close(kv);
+}
+
+static void write_page(uint64_t block, const uint8_t *page, struct version version)
+{
+	struct slice data = {iobuf_new_reserve(PAGE_BYTES), 0, PAGE_BYTES};
+	uint8_t sum[8];
+
+	memcpy(data.buf->data, page, PAGE_BYTES);
+	put_u64le(sum, page_sum(FILE_ID, block, 0, page));
+	submit((struct store_req){.op = STORE_WRITE, .block = block, .block_shift = SHIFT, .len = PAGE_BYTES,
+	                          .data = data, .sums = sum, .version = version, .seal = 1, .map = 1});
+	iobuf_put(data.buf);
+}
+
+static void write_data(uint64_t block, char letter, struct version version)
+{
+	uint8_t page[PAGE_BYTES];
+
+	memset(page, letter, sizeof(page));
+	write_page(block, page, version);
+}
+
+static void write_record(struct attr_record a, struct version version, const struct attr_step *step, unsigned n)
+{
+	uint8_t page[PAGE_BYTES];
+
+	attr_record_encode(&a, page);
+	attr_note_encode(&(struct attr_note){.map = 1, .site = {1, 2, 3}, .block_shift = SHIFT, .mode = 0100600,
+	                                     .uid = getuid(), .gid = getgid()}, page);
+	for (unsigned i = 0; i < n; i++)
+		cr_assert(attr_note_add_step(page, step[i]));
+	write_page(BLOCK_ATTR, page, version);
+}
+
+static void rescue(const char *first, const char *second)
+{
+	char *dirs[] = {(char *)first, (char *)second, NULL};
+
+	cr_assert_eq(ctl_rescue(&(struct ctl){.arguments = dirs, .to = "to"}, first), CTL_DEGRADED);
+}
+
+static char byte_at(const char *path, off_t off)
+{
+	const int fd = open(path, O_RDONLY);
+	char byte;
+
+	cr_assert_eq(pread(fd, &byte, 1, off), 1, "%s", path);
+	close(fd);
+	return byte;
+}
+
+static unsigned entries(const char *path)
+{
+	DIR *dir = opendir(path);
+	unsigned n = 0;
+
+	while (readdir(dir))
+		n++;
+	closedir(dir);
+	return n - 2;
+}
+
+static const struct attr_step plain = {FILE_ROOT, {(const uint8_t *)"f", 1}};
+
+/* The file was cut to 100 bytes and grew again, and the zeros had not reached this disk (trap A7). */
+Test(rescue, a_pending_truncate_is_applied)
+{
+	begin_disk(1, 0);
+	for (unsigned block = 0; block < 2; block++)
+		write_data(block, 'o', (struct version){1, 1 + block});
+	write_data(2, 'n', (struct version){1, 7});
+	write_record((struct attr_record){.size = 3 * BLOCK, .trim_from = 100, .trim_at = {1, 4}},
+	             (struct version){1, 8}, &plain, 1);
+	end_disk();
+	rescue("1", NULL);
+	cr_assert_eq(byte_at("to/files/f", 99), 'o');
+	cr_assert_eq(byte_at("to/files/f", 100), 0);
+	cr_assert_eq(byte_at("to/files/f", BLOCK), 0);
+	cr_assert_eq(byte_at("to/files/f", 2 * BLOCK), 'n');
+}
+
+/* Disk 1 missed the recovery that discarded its last write (trap A1). */
+Test(rescue, the_highest_rank_wins_and_not_the_highest_version)
+{
+	for (server_id_t server = 1; server <= 2; server++) {
+		begin_disk(server, server == 2 ? 2 : 0);
+		write_data(0, 'k', (struct version){1, 1});
+		write_record((struct attr_record){.size = 10, .trim_from = UINT64_MAX}, (struct version){1, 2},
+		             &plain, 1);
+		if (server == 1)
+			write_data(0, 'd', (struct version){1, 3});
+		end_disk();
+	}
+	rescue("1", "2");
+	cr_assert_eq(byte_at("to/files/f", 0), 'k');
+}
+
+Test(rescue, a_path_on_the_disk_leads_nowhere_else)
+{
+	const struct attr_step path[] = {{5, TEXT("f")}, {6, TEXT("a")}, {5, TEXT("cycle")}, {7, TEXT("b")},
+	                                 {8, TEXT("..")}, {FILE_ROOT, TEXT("..")}};
+
+	begin_disk(1, 0);
+	write_data(0, 'x', (struct version){1, 1});
+	write_record((struct attr_record){.size = 10, .trim_from = UINT64_MAX}, (struct version){1, 2}, path,
+	             ARRAY_LEN(path));
+	end_disk();
+	rescue("1", NULL);
+	cr_assert_eq(byte_at("to/lost+found/inode-7/b/f", 0), 'x');
+	cr_assert_eq(entries("."), 2);
+}
+
+/* An image has checksums, but whoever can write it can correct them. */
+Test(rescue, impossible_names_stay_inside)
+{
+	const struct span names[] = {TEXT("../out"), TEXT("/out"), TEXT(".."), TEXT("."), TEXT("..\0x"),
+	                             TEXT("")};
+	struct folder files, below;
+	char name[TARGET_NAME_BYTES];
+	struct target t;
+
+	cr_assert_eq(target_open(&t, "to"), 0);
+	cr_assert_eq(target_folder(&t, NULL, (struct wanted_name){.name = TEXT("files")}, &files), 0);
+	for (unsigned i = 0; i < ARRAY_LEN(names); i++) {
+		const struct wanted_name w = {.name = names[i], .ino = 9};
+
+		cr_assert_eq(target_symlink(&t, TEXT("../..")), 0);
+		cr_assert_eq(target_place(&t, &files, w, name), 0);
+		cr_assert_eq(target_folder(&t, &files, w, &below), 0);
+		mem_free(below.name);
+	}
+	cr_assert_lt(target_enter(&t, &(struct folder){&files, name}), 0, "a link is followed");
+	cr_assert(entries(".") == 1 && entries("to") == 1 && entries("to/files") == 2 * ARRAY_LEN(names));
+	mem_free(files.name);
+	target_close(&t);
+}
