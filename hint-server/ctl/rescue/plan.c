@@ -6,7 +6,7 @@
  * have gone on alone, and only the lost catalog knew that: so all have to be there. */
 #include "hint-server/ctl/rescue/private.h"
 
-#include <sys/stat.h>
+#include <stdlib.h>
 
 #include "common/base/mem.h"
 
@@ -50,11 +50,17 @@ bool plan_next_block(struct rescue *r, struct plan *p, uint64_t from, uint64_t *
 	return *block < FILE_BYTES_MAX >> p->shift;
 }
 
+static int ascending(const void *a, const void *b)
+{
+	const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+	return x < y ? -1 : x > y;
+}
+
 static uint64_t closed_of(const struct store_file *rec, uint64_t block, const struct store_block *at)
 {
-	for (unsigned i = 0; i < rec->exceptions; i++)
-		if (rec->exception[i] == block)
-			return at->closed;
+	if (rec->exceptions && bsearch(&block, rec->exception, rec->exceptions, sizeof(block), ascending))
+		return at->closed;
 	return MAX(at->closed, rec->closed);
 }
 
@@ -271,6 +277,9 @@ static void find_size(struct rescue *r, struct plan *p)
 		p->attr = (struct attr_record){.trim_from = UINT64_MAX};
 	if (!r->choice.sure)
 		p->outcome.remarks |= REMARK_FEW_REPLICAS;
+	/* The catalog's size says little of a file that was being written. */
+	if ((p->inode.holder || p->inode.unclean) && (r->choice.n == 0 || !p->recorded))
+		p->outcome.remarks |= r->choice.n == 0 ? REMARK_GAPS : REMARK_MAYBE_DELETED;
 	/* A later holder may have told its size to the catalog alone. */
 	if (p->sized && (version_cmp(best, p->sized_at) > 0 || p->seal > MAX(p->sized_at.epoch, i->epoch)))
 		p->outcome.remarks |= REMARK_SIZE_OLD;

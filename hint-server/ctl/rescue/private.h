@@ -35,6 +35,7 @@ enum remark {
 	REMARK_NAMELESS = 1 << 11,
 	REMARK_NAME_NOTED = 1 << 12,
 	REMARK_NAME_TAKEN = 1 << 13,
+	REMARK_MAYBE_DELETED = 1 << 14,
 };
 
 #define GAPS_LISTED 16

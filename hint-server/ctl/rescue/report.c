@@ -32,6 +32,7 @@ static const struct {
 	{REMARK_OLDER_PAGES, MAY_BE_OLD, "damaged pages were taken from an older replica"},
 	{REMARK_SIZE_GUESSED, MAY_BE_OLD, "its size is a guess: the end of the last page that was written"},
 	{REMARK_SIZE_OLD, MAY_BE_OLD, "its size and times may have changed later"},
+	{REMARK_MAYBE_DELETED, MAY_BE_OLD, "it was open for writing and has no data: it may have been deleted"},
 	{REMARK_DELETED, CERTAIN, "it had no name any more, or not yet"},
 	{REMARK_NAMELESS, CERTAIN, "its name is not known"},
 	{REMARK_NAME_NOTED, CERTAIN, "its name is the one it had when it was last written"},

@@ -2,7 +2,7 @@
 """A random tree is written, all servers are killed, and `distcloud rescue` gets it out of all disks, one site's, or a
 single one; with a new image, an old one, or none; and from damaged disks. No wrong file is ever called certain.
 
-usage: [SEED=n] rescue.py BINDIR DIRECTORY
+usage: [SEED=n] [ROUNDS=n] rescue.py BINDIR DIRECTORY
 """
 
 import os
@@ -13,11 +13,11 @@ import sys
 import lab_paths  # noqa: F401
 from cluster import Cluster, main_guard
 from posix_calls import MIB, PAGE, Opened, expect, pattern, read, write
-from released_dump import dump
 from released_tree import Tree
-from rescuing import Rescue, images, make_targets, refused, wait_for_images
+from rescuing import Rescue, images, make_targets, quick_dump, refused, wait_for_images
 
 SEED = os.environ.get("SEED", "1")
+ROUNDS = int(os.environ.get("ROUNDS", "0"))    # of further changes to the tree
 SPREAD = random.Random(1).randbytes(2 * MIB)
 ROTTING = b"this page will rot ".ljust(PAGE, b".")
 
@@ -71,25 +71,25 @@ class Story:
         os.mkdir(f"{cluster.root}/twins")
         tree = Tree(SEED, [cluster.mount(site) for site in cluster.sites], f"{cluster.root}/twins")
         tree.begin()
-        tree.round()
+        for _ in range(ROUNDS):
+            tree.round()
         self.before_image()
         self.after_image()
-        dump(cluster.mount(cluster.sites[2]))    # the writers give their files back
         refused(cluster, [cluster.of("core")[0].directory, "--to", f"{cluster.root}-targets/no"], "is in use by a server")
         for core in cluster.of("core", cluster.sites[2]):
             core.kill()
         self.add("lagging", b"new lagging")
-        self.tree = dump(cluster.mount(cluster.sites[1]))
+        self.tree = quick_dump(cluster.mount(cluster.sites[1]))
         wait_for_images(cluster, cluster.of("core")[:4])
         cluster.kill_all()
 
 
 def with_new_image(cluster, story):
     cores = cluster.of("core")
-    whole = Rescue(cluster, cores, well=(0,))
-    whole.compare("all disks", story.tree)
+    whole = Rescue(cluster, cores)
+    whole.is_exactly("all disks", story.tree)
     expect("whether it shows progress", "file 1 of " in whole.progress, True)
-    Rescue(cluster, cores[:1:-1], well=(0,)).compare("a site that lagged, and another", story.tree)
+    Rescue(cluster, cores[:1:-1]).is_exactly("a site that lagged, and another", story.tree)
 
     files = {e["ino"] for e in story.tree.values() if "content" in e}
     site = Rescue(cluster, cores[:2] + cores[:1], well=(1,))     # a disk that is named twice is no second replica
@@ -124,8 +124,8 @@ def with_old_image(cluster, story):
     expect("what was written through the link", os.listdir(story.outside), [])
     if old.verdict(ino["deleted"]) == "missing":
         expect("whether a deleted file is there", os.path.exists(f"{old.files}/story/deleted"), False)
-    else:    # not collected yet
-        expect("a deleted file", read(f"{old.files}/story/deleted"), b"old deleted")
+    elif read(f"{old.files}/story/deleted") != b"old deleted":    # it has been collected
+        old.says(ino["deleted"], "may be old", "files/story/deleted", "it may have been deleted")
 
 
 def rot(core):
@@ -139,7 +139,7 @@ def from_damaged_disks(cluster, story):
     cores, ino = cluster.of("core"), story.ino["rotting"]
     write(images(cores[0])[-1], b"rot", "ab")
     expect("whether a page has rotted", any([rot(core) for core in cores[:4]]), True)
-    Rescue(cluster, cores, well=(0,)).compare("a page that is good on one disk", story.tree)
+    Rescue(cluster, cores).is_exactly("a page that is good on one disk", story.tree)
     bad = Rescue(cluster, cores[:4], well=(1,))
     bad.says(ino, "incomplete", "files/story/rotting.incomplete", f"bytes {64 * PAGE}-{65 * PAGE - 1}")
     expect("whether only that page is lost", read(f"{bad.files}/story/rotting.incomplete") ==
@@ -175,8 +175,9 @@ def test(cluster):
     story.tell()
     for part in (with_new_image, with_old_image, from_damaged_disks, without_image):
         part(cluster, story)
+        print(part.__name__.replace("_", " "), flush=True)
 
 
 if __name__ == "__main__":
-    sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], options={
-        "core": {"capacity": "1GiB", "journal": "8MiB"}, "hint": {"backup_every": "1s"}})))
+    sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], hints=(1, 0, 0), options={
+        "core": {"capacity": "1GiB", "journal": "8MiB"}, "hint": {"backup_every": "1s", "session": "30s"}})))

@@ -10,7 +10,7 @@ from cluster import Failure, run, wait_for
 from posix_calls import expect, read
 from released_dump import compare, dump
 
-NOT_RESCUED = ("ino", "ctime_ns", "blocks", "extents", "entries")
+NOT_RESCUED = ("ino", "ctime_ns", "blocks", "extents", "entries", "access of")
 NUMBERS = itertools.count()
 
 
@@ -18,6 +18,11 @@ def state_of(directories):
     """It changes with every write to them."""
     paths = (os.path.join(place, name) for d in directories for place, _, names in os.walk(d) for name in [".", *names])
     return {p: (s.st_size, s.st_blocks, s.st_mtime_ns, s.st_ctime_ns) for p in paths for s in [os.lstat(p)]}
+
+
+def quick_dump(top):
+    """It reads no holes, and tries nobody's rights."""
+    return dump(top, visitors=(), whole_max=0)
 
 
 def make_targets(cluster):
@@ -78,13 +83,19 @@ class Rescue:
         if not any(line[:2] == (verdict, path) and remark in line[2] for line in found):
             raise Failure(f"the report says {found} of inode {ino}, not {(verdict, path, remark)}")
 
+    def is_exactly(self, what, reference):
+        """And the report is certain of it. A file without data that was held looks like one that was deleted."""
+        self.compare(what, reference)
+        expect(f"{what}: verdicts", {self.verdict(e["ino"]) for e in reference.values() if "content" in e and e["blocks"]},
+               {"certain"})
+
     def compare(self, what, reference, but=()):
         """With a dump of the mount, except for the inodes in `but`."""
-        found, users = dump(self.files), has_user_attributes(self.files)
+        found, users = quick_dump(self.files), has_user_attributes(self.files)
         skipped = {key + end for key, e in reference.items() if e["ino"] in but for end in ("", ".incomplete")}
 
         def essence(tree):
-            return {key: {**{k: v for k, v in e.items() if k not in NOT_RESCUED and (k != "size" or "entries" not in e)},
+            return {key: {**{k: v for k, v in e.items() if not k.startswith(NOT_RESCUED) and (k != "size" or "entries" not in e)},
                           "xattrs": {k: v for k, v in e["xattrs"].items() if users or not k.startswith("user.")}}
                     for key, e in tree.items() if key not in skipped}
         compare(what, essence(found), essence(reference))

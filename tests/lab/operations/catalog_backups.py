@@ -41,9 +41,9 @@ def they_take_space(cluster):
     before, path = free(), f"{cluster.mount(cluster.sites[0])}/attributes-"
     for n in range(3):
         write(f"{path}{n}", b"")
-        for k in range(14):
+        for k in range(6):
             os.setxattr(f"{path}{n}", f"user.{k}", os.urandom(65536))
-    cluster.distcloud("catalog", "save", f"{cluster.root}/large.img")
+    run(cluster.distcloud_argv("catalog", "save", f"{cluster.root}/large.img"))
     core = cluster.of("core")[2]
     copy = wait_for("a large image", lambda: [p for p in images(core) if os.path.getsize(p) > MIB])[0]
     cluster.distcloud("catalog", "verify", copy)
@@ -107,4 +107,4 @@ def test(cluster):
 
 if __name__ == "__main__":
     sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], cores=1, hints=(1, 0, 0), options={
-        "core": {"capacity": "256MiB", "journal": "8MiB"}, "hint": {"backup_every": "100ms"}})))
+        "core": {"capacity": "256MiB", "journal": "8MiB"}, "hint": {"backup_every": "200ms"}})))

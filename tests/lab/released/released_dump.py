@@ -45,10 +45,10 @@ def extents(fd):
         found.append([start, at])
 
 
-def content(fd):
+def content(fd, whole_max=WHOLE_MAX):
     """A digest of the size and of every page that is not all zeros."""
     size, pages = os.fstat(fd).st_size, {}
-    for start, end in [(0, size)] if size <= WHOLE_MAX else extents(fd):
+    for start, end in [(0, size)] if size <= whole_max else extents(fd):
         start = max(0, start // PAGE - 1) * PAGE
         data = os.pread(fd, end + PAGE - start, start)
         pages.update((start + at, data[at:at + PAGE].rstrip(b"\0")) for at in range(0, len(data), PAGE)
@@ -116,19 +116,19 @@ def rights_of(uid, groups, tree):
     return json.loads(said)
 
 
-def dump(mount):
+def dump(mount, visitors=VISITORS, whole_max=WHOLE_MAX):
     """Metadata first: reading or opening a file may make the servers store its inode anew, and so hide a fault."""
     tree, before = {}, os.open(".", os.O_PATH)
     os.chdir(mount)
     try:
         walk(tree, ".")
-        for uid, groups in VISITORS:
+        for uid, groups in visitors:
             for key, granted in rights_of(uid, groups, tree).items():
                 tree[key][f"access of user {uid} in groups {groups}"] = granted
         for key, entry in tree.items():
             if entry["mode"][0] == "-":
                 with open(path_of(key), "rb") as f:
-                    entry.update(extents=extents(f.fileno()), content=content(f.fileno()))
+                    entry.update(extents=extents(f.fileno()), content=content(f.fileno(), whole_max))
     finally:
         os.fchdir(before)
         os.close(before)

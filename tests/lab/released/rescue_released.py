@@ -33,7 +33,7 @@ def after_stop(cluster):
     expect("whether some are certain", bool(certain), True)
     for ino in certain:
         with Opened(f"{nameless.lost}/inode-{ino}", os.O_RDONLY) as fd:
-            expect(f"the content of inode {ino}", content(fd), files[ino]["content"])
+            expect(f"the content of inode {ino}", content(fd, 0), files[ino]["content"])
 
 
 def after_kill(cluster):
@@ -46,9 +46,7 @@ def after_kill(cluster):
     cluster.distcloud("catalog", "save", image)
     cluster.kill_all()
     for what, disks in (("all disks", cores), ("the disk that lagged and another", cores[1:])):
-        rescue = Rescue(cluster, disks, "--image", image)     # files without a name had unsynced data
-        rescue.compare(what, tree)
-        expect(f"{what}: verdicts", {rescue.verdict(e["ino"]) for e in tree.values() if "content" in e}, {"certain"})
+        Rescue(cluster, disks, "--image", image).is_exactly(what, tree)
     alone = Rescue(cluster, cores[2:], "--image", image, well=(1,))
     expect("files that one disk calls certain",
            [key for key, e in tree.items() if "content" in e and alone.verdict(e["ino"]) == "certain"], [])
