@@ -5,10 +5,13 @@
  *   scrub         starts a full pass over the checksums
  *   scrub-report  how far it is, and the pages that wait for repair
  *   file          {"ino": N, "from": BLOCK}: what this server holds of the file. Where that is many blocks it
- *                 counts some, and "next" is the one to go on from */
+ *                 counts some, and "next" is the one to go on from
+ *   inventory     {"bytes": a question of common/wire/inventory.h} -> {"bytes"}, {"again"} or {"busy"} */
 #include "core-server/core.h"
 
 #include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
 #include "common/disk/disk_uring.h"
 
 #define BAD_SHOWN_MAX 64
@@ -158,10 +161,36 @@ static json_t *run_file(void *ctx, const json_t *args, enum status *status)
 	return file_json(ctx, args);
 }
 
+static json_t *run_inventory(void *ctx, const json_t *args, enum status *status)
+{
+	struct core *c = ctx;
+	const uint64_t before = session_seen(c->server.session).timeline;
+	uint8_t question[1 + 16 * INVENTORY_LOOKS_MAX];
+	struct inventory_bytes answer = {0};
+	const int rc = inventory_answer(&c->inventory, admin_get_hex(args, "bytes", question, sizeof(question)),
+	                                c->seen.failed ? 0 : c->seen.written.timeline, &answer);
+	json_t *o;
+
+	if (session_seen(c->server.session).timeline != before)
+		log_warn("core.restore", "the catalog is being restored: no other one is served from now on");
+	if (rc == -EEXIST)
+		o = admin_refuse(status, STATUS_EXISTS, "it has taken part in a later restore");
+	else if (rc < 0 && rc != -EAGAIN && rc != -EBUSY)
+		o = admin_refuse(status, STATUS_INVALID, err_text(rc));
+	else
+		o = rc < 0 ? json_pack("{s:b}", rc == -EBUSY ? "busy" : "again", true) : json_object();
+	if (rc == 0)
+		admin_put_hex(o, "bytes", answer.p, answer.len);
+	mem_free(answer.p);
+	server_wake(&c->server);
+	return o;
+}
+
 const struct admin_verb core_verbs[CORE_VERBS] = {
 	{"stats", server_run_stats, 0},
 	{"space", run_space, 0},
 	{"scrub", run_scrub, 0},
 	{"scrub-report", run_scrub_report, 0},
 	{"file", run_file, 0},
+	{"inventory", run_inventory, 0},
 };

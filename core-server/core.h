@@ -15,6 +15,7 @@
 #include "common/kv/kv_worker_uv.h"
 #include "common/server/server_uv.h"
 #include "core-server/backup_uv.h"
+#include "core-server/inventory.h"
 #include "core-server/notes_uv.h"
 #include "core-server/replica/replica.h"
 #include "core-server/seen_uv.h"
@@ -35,6 +36,7 @@ struct core {
 	struct seen_file seen;
 	struct notes_file notes;
 	struct core_backups backups;
+	struct inventory inventory;
 	nsec_t valid_until;   /* as the replica was told */
 	uint64_t complete_from;
 	uint64_t map_seen;    /* newest version of the cluster map that the catalog reported */
@@ -60,7 +62,7 @@ void core_peer_down(struct server *s, server_id_t peer);
 void core_session_heard(struct server *s);
 
 /* --- admin.c --- */
-#define CORE_VERBS 5
+#define CORE_VERBS 6
 extern const struct admin_verb core_verbs[CORE_VERBS];
 void core_stats(struct server *s, json_t *o);
 void core_report(struct server *s, struct server_report *r);

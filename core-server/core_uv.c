@@ -129,6 +129,8 @@ static int serve(struct core *c, char *why, size_t why_size)
 	server_start_session(&c->server, store_start_counter(c->store), store_journal_position(c->store),
 	                     &session_ops, c);
 	replica_set_catalog(c->replica, c->server.session);
+	c->inventory = (struct inventory){.store = c->store, .replica = c->replica,
+	                                  .session = c->server.session, .notes = &c->notes.notes};
 	return 0;
 }
 
@@ -175,6 +177,7 @@ static void stop_store(struct core *c)
 	if (c->store != NULL)
 		store_close(c->store);
 	c->store = NULL;
+	inventory_fini(&c->inventory);
 	replica_free(c->replica);
 	c->replica = NULL;
 	notes_stop(&c->notes.notes);

@@ -352,6 +352,17 @@ static void fence_refused(struct session *s)
 	void_shared(s);
 }
 
+void session_adopt(struct session *s, struct catalog_seen seen)
+{
+	CHECK(s->config.kind == SERVER_CORE && !session_valid(s));
+	s->seen = seen;
+	s->term = s->policy = 0;
+	s->refusal = STATUS_OK;
+	s->silent = s->outvoted = false;
+	levels_learn(&s->env->levels, LEVEL_TIMELINES);
+	end_session(s);
+}
+
 static void recv_opened(struct session *s, const struct msg *m)
 {
 	const struct msg_r_session *r = &m->r_session;

@@ -124,6 +124,9 @@ bool session_outvoted(const struct session *s);
 uint32_t session_policy(const struct session *s); /* the highest catalog_policy.number that it has heard of */
 uint32_t session_exports(const struct session *s); /* the same of catalog_projects.exports */
 struct catalog_seen session_seen(const struct session *s);
+/* For a core server without a valid session: from now on only a catalog that has been in this state takes it
+ * (trap A19). */
+void session_adopt(struct session *s, struct catalog_seen seen);
 /* OK, or why the server is fenced until the right catalog is back: OTHER_CATALOG, OLDER_CATALOG. */
 enum status session_refusal(const struct session *s);
 /* The hint server in use, for messages to SERVER_LEADER that are not calls (recall_ack, ...). */

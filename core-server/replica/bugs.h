@@ -19,4 +19,5 @@ enum replica_bug {
 	REPLICA_BUG_KEEPS_GRANTS,    /* P8: space of writes that never arrive stays promised */
 	REPLICA_BUG_FULL_EARLY,      /* P8: says "full" just before deleted data frees space */
 	REPLICA_BUG_PROJECTS_NEWER, /* J2: a project's files count as newer than any disk */
+	REPLICA_BUG_OLD_LEASES,      /* A19: leases of the catalog before a restore are served */
 };

@@ -1,6 +1,8 @@
 /* Entry points of the replica protocol: dispatch, what every request must pass, replies. */
 #include "core-server/replica/internal.h"
 
+#include "common/wire/inventory.h"
+
 struct replica *replica_new(struct env *env, struct store *store, const struct replica_config *c)
 {
 	struct replica *r = mem_new(sizeof(*r));
@@ -51,8 +53,13 @@ void replica_free(struct replica *r)
 
 void replica_set_catalog(struct replica *r, struct session *s)
 {
+	struct file_state *f, *next;
+
 	collect_stop(r);
 	tidy_stop(r);
+	HASH_ITER(hh, r->files, f, next) /* trap A19: another catalog may have what this one called gone */
+		if (f->gone && f->busy == 0)
+			file_free(r, f);
 	r->catalog = s;
 }
 
@@ -124,6 +131,15 @@ enum status replica_read_status(struct replica *r, int result)
 	return result == -EAGAIN ? STATUS_BUSY : replica_disk_status(r, result);
 }
 
+/* Trap A19: hint servers from before a restore may still grant leases. */
+static bool is_of_old_catalog(const struct replica *r, file_id_t file, uint64_t epoch)
+{
+	const uint64_t incarnation = r->catalog ? incarnation_of(session_id(r->catalog)) : 0;
+
+	return incarnation > 1 && incarnation_of(file) < incarnation &&
+	       epoch < incarnation_first_epoch(incarnation) && !PLANTED(REPLICA_BUG_OLD_LEASES);
+}
+
 enum status replica_admit(struct replica *r, file_id_t file, uint64_t map, uint64_t epoch,
                           bool serves_fenced, struct file_state **out)
 {
@@ -134,6 +150,8 @@ enum status replica_admit(struct replica *r, file_id_t file, uint64_t map, uint6
 	if (r->disk_failed)
 		return STATUS_DISK;
 	if (replica_fenced(r) && !serves_fenced && !PLANTED(REPLICA_BUG_WRITES_FENCED))
+		return STATUS_FENCED;
+	if (is_of_old_catalog(r, file, epoch))
 		return STATUS_FENCED;
 	f = file_get(r, file);
 	if (f == NULL)
@@ -189,4 +207,31 @@ nsec_t replica_tick(struct replica *r, nsec_t now)
 void replica_get_stats(const struct replica *r, struct replica_stats *out)
 {
 	*out = r->stats;
+}
+
+/* --- for a restore --- */
+
+bool replica_complete_from(const struct replica *r, uint64_t *out)
+{
+	*out = r->complete_from;
+	return r->complete_from_known;
+}
+
+bool replica_is_idle(const struct replica *r)
+{
+	return r->n_changes == 0;
+}
+
+bool replica_get_file(const struct replica *r, file_id_t file, struct store_file *out)
+{
+	if (file == FILE_BOOK || !file_durable(r, file, out))
+		return false;
+	out->complete &= !file_doubted(r, file);
+	out->exception = out->exceptions ? mem_dup(out->exception, out->exceptions * sizeof(uint64_t)) : NULL;
+	return true;
+}
+
+uint64_t replica_closed_of(const struct store_file *rec, uint64_t block, const struct store_block *b)
+{
+	return closed_of(rec, block, b);
 }

@@ -64,6 +64,13 @@ void replica_get_stats(const struct replica *r, struct replica_stats *out);
 /* The store failed for good: every request is answered with DISK; leave service. */
 bool replica_disk_failed(const struct replica *r);
 
+/* For a restore of the catalog. False: the disk has never been registered. */
+bool replica_complete_from(const struct replica *r, uint64_t *out);
+bool replica_is_idle(const struct replica *r); /* all that it has accepted is durable */
+/* The durable record of a file, as requests are judged by it; mem_free() its exceptions. False: none. */
+bool replica_get_file(const struct replica *r, file_id_t file, struct store_file *out);
+uint64_t replica_closed_of(const struct store_file *rec, uint64_t block, const struct store_block *b);
+
 /* Starts a full scrub pass; progress in the stats. */
 void replica_scrub(struct replica *r);
 bool replica_scrubbing(const struct replica *r);

@@ -426,6 +426,7 @@ bool store_get_block(struct store *s, file_id_t file, uint64_t block, struct sto
 		.exists = b->exists,
 		.holes = b->exists && !b->damaged && !b->pages,
 		.pages = b->pages,
+		.shift = b->shift,
 		.damaged = b->damaged,
 	};
 	return b->exists;

@@ -86,6 +86,7 @@ struct store_block {
 	bool exists;               /* a record is there */
 	bool holes;                /* all of it is a hole */
 	uint32_t pages;            /* that are no holes */
+	uint8_t shift;             /* of the block's size; 0: it has never had a page */
 	bool damaged;              /* lost here: VERSION_NONE, counts for nothing, reads ERR_CORRUPT,
 	                              until an INSTALL of the whole block, a DROP or a DELETE */
 };

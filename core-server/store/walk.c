@@ -23,6 +23,7 @@ static struct store_block told(const struct blk *b)
 		.exists = true,
 		.holes = !b->damaged && !b->pages,
 		.pages = b->pages,
+		.shift = b->shift,
 		.damaged = b->damaged,
 	};
 }

@@ -6,7 +6,7 @@ if(TARGET dc_store AND TARGET dc_sim_disk)
 endif()
 if(TARGET dc_store_rig AND TARGET dc_server)
 	dc_unit_test(core_admin_test test_admin.c ${CMAKE_SOURCE_DIR}/core-server/admin.c
-		LIBS dc_store_rig dc_replica dc_server dc_disk_uring dc_kv_worker)
+		${CMAKE_SOURCE_DIR}/core-server/backup_uv.c LIBS dc_inventory dc_store_rig dc_replica dc_server dc_disk_uring dc_kv_worker)
 endif()
 if(TARGET dc_store AND TARGET dc_disk_uring)
 	dc_unit_test(disk_uring_test test_disk_uring.c LIBS dc_store dc_kv_mem dc_disk_uring)
