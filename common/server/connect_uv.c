@@ -98,8 +98,9 @@ static void say_wrong_catalog(struct server *s)
 	          why == STATUS_OTHER_CATALOG ? "it does not know this server: were they formatted anew?"
 	                                      : "this server has seen a later state",
 	          s->config.kind == SERVER_CORE
-	                  ? "start over as distcloud-core(8) says, which deletes all files. With this catalog "
-	                    "new files would show the data of old ones. Nothing here was changed"
+	                  ? "restore the catalog as disaster.md says, and run distcloud catalog rejoin here. "
+	                    "With this catalog new files would show the data of old ones. Nothing here was "
+	                    "changed"
 	                  : "restart this server, which drops what it has not flushed");
 }
 

@@ -171,8 +171,7 @@
 	M(op_releases, 121, MSG_OP_RELEASES) /* -> r_hold: many releases that nobody waits for */ \
 	L(op_site, 122, MSG_OP_SITE) /* a site that the cluster was not formatted with */ \
 	L(op_forget, 123, MSG_OP_FORGET) /* an access server is not to come back */ \
-	MSG_TLS_CHANGES(L) \
-	MSG_PROJECT_CHANGES(M, L) \
+	MSG_TLS_CHANGES(L) MSG_PROJECT_CHANGES(M, L) MSG_RESTORE_CHANGES(L) \
 	L(op_identity, 124, MSG_OP_IDENTITY) /* whose a server's id is */ \
 	L(op_level, 125, MSG_OP_LEVEL, 26) /* raises the cluster's level */ \
 	M(op_use, 126, MSG_OP_USE, 26) /* -> r_status: a use that the lease was not asked for */ \

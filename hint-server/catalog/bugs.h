@@ -27,4 +27,18 @@ enum catalog_bug {
 	CATALOG_BUG_LOAN_FORGOTTEN,   /* J3: the loan of a dead holder is free before its files are recovered */
 	CATALOG_BUG_OLD_IDS_UNSEEN,   /* J5: narrowing counts as done while ids of the old list are out */
 	CATALOG_BUG_DRAINS_LAST_SITE, /* J5: the last allowed core server of a project may be drained */
+	CATALOG_BUG_COLLECTS_EARLY,   /* A19: garbage is collected before the restore is ended */
+	CATALOG_BUG_GIVEN_IDS_GONE,   /* A19: files with ids given before the copy count as deleted */
+	CATALOG_BUG_YOUNG_KEPT,       /* A19: files younger than the copy are never collected */
+	CATALOG_BUG_DELETED_STAY,     /* A19: a file that is on no disk keeps its name */
+	CATALOG_BUG_GAPS_READ,        /* A19: blocks that are gone count as holes */
+	CATALOG_BUG_PLACE_AS_COPIED,  /* A19: a file lies where the copy says */
+	CATALOG_BUG_SIZE_AS_COPIED,   /* A19: data beyond the last recorded size is cut off */
+	CATALOG_BUG_LIST_LOST,        /* A19: every file has the usual quorums */
+	CATALOG_BUG_EPOCHS_AGAIN,     /* A19: epochs go on from the copy's */
+	CATALOG_BUG_MAPS_AGAIN,       /* A19: so do the versions of maps */
+	CATALOG_BUG_SAME_INCARNATION, /* A19: and the incarnation */
+	CATALOG_BUG_DISKS_NEW,        /* A19: a disk that was replaced since the copy counts as empty */
+	CATALOG_BUG_ABSENT_CLEAN,     /* A19: files stay clean although a server of theirs is absent */
+	CATALOG_BUG_NOTES_UNREAD,     /* A19: the name in the attribute record is not used */
 };

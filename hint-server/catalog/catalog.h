@@ -300,6 +300,7 @@ enum catalog_server_flag {
 	CATALOG_SERVER_MAPPED = 4,   /* in the current map */
 	CATALOG_SERVER_DRAINED = 8,  /* taken out of the map by the operator */
 	CATALOG_SERVER_FORGOTTEN = 16, /* the operator said that it will not come back */
+	CATALOG_SERVER_ABSENT = 32,  /* it took no part in the restore, and has not registered since */
 };
 
 #define CATALOG_ENDED_MAX 8 /* sessions of a server that are remembered: what they held can be reclaimed */
@@ -348,6 +349,7 @@ struct catalog_inode {
 	uint64_t parent;             /* directory: its parent; others: where a link was made last */
 	session_id_t holder;         /* of the exclusive lease; 0: nobody */
 	bool unclean;                /* the next grant has to be a recovery */
+	bool damaged;                /* a restore found gaps in it: nobody gets its lease */
 	session_id_t lost_by;        /* the session that held it when it ended, and may reclaim it; or 0 */
 	bool recovering;             /* the present holder's grant was a recovery */
 	server_id_t taken_by;        /* the server that was last granted a lease or a lock; 0: none yet */
@@ -424,9 +426,16 @@ void catalog_get_stats(const struct catalog *c, struct catalog_stats *out);
 
 /* --- upkeep --- */
 
-/* After a restore from a backup: file and session ids of a new incarnation (A8d). Not through the
- * log: for the one voter that a restored cluster starts from, before it starts. */
-MUST_CHECK int catalog_raise_incarnation(struct catalog *c);
+/* The last restore (restore.h). All 0: there was none. */
+struct catalog_restored {
+	uint8_t open;             /* the administrator has not ended it, so nothing is collected */
+	server_id_t server;       /* the one vote, */
+	uint64_t timeline, index; /* ... and the state that it began with */
+	uint64_t wall, source_wall;
+	uint64_t reported;        /* files */
+};
+struct catalog_restored catalog_restored(const struct catalog *c);
+bool catalog_damaged_next(struct catalog *c, uint64_t after, uint64_t *ino);
 
 /* Checks every invariant of the stored state, in full. 0, or ERR_CORRUPT and a sentence in `why`. */
 MUST_CHECK int catalog_check(struct catalog *c, char *why, size_t size);

@@ -29,7 +29,7 @@ struct checker {
 
 /* Counts as the scans find them. */
 struct totals {
-	uint64_t entries, cookies, holders, orphans, stale, listed, symlinks, locked, sessions;
+	uint64_t entries, cookies, holders, orphans, stale, listed, symlinks, locked, sessions, damaged;
 	uint64_t lists, alone[SITES_MAX + 1];
 };
 
@@ -241,8 +241,8 @@ static void check_quorums(struct checker *k, const struct inode *i, struct total
 	if (!list)
 		return;
 	t->lists++;
-	EXPECT(k, i->holder || i->flags & (INO_UNCLEAN | INO_STALE), "file %" PRIu64 ": a list, nothing lags",
-	       i->ino);
+	EXPECT(k, i->holder || i->flags & (INO_UNCLEAN | INO_STALE | INO_DAMAGED),
+	       "file %" PRIu64 ": a list, nothing lags", i->ino);
 	for (uint16_t site = 1; site <= SITES_MAX; site++)
 		t->alone[site] += quorums_depend_on(list, INODE_SITES(i), site);
 }
@@ -319,6 +319,7 @@ static void check_inodes(struct checker *k, struct totals *t)
 		check_flag(k, &s->i, XATTR_DEFAULT_ACL, INO_DEFAULT_ACL);
 		t->holders += s->i.holder != 0;
 		t->orphans += s->i.nlink == 0;
+		t->damaged += (s->i.flags & INO_DAMAGED) != 0;
 		t->stale += (s->i.flags & INO_STALE) != 0;
 		check_quorums(k, &s->i, t);
 		t->listed += (s->i.flags & INO_LISTED) != 0;
@@ -330,6 +331,7 @@ static void check_inodes(struct checker *k, struct totals *t)
 	EXPECT(k, k->c->meta.repairs == t->listed && count(k, 'u') == t->listed, "repairs");
 	EXPECT(k, count_leases(k) == t->holders, "leases");
 	EXPECT(k, count(k, 't') == t->stale, "stale maps");
+	EXPECT(k, count(k, 'D') == t->damaged, "damaged files");
 	EXPECT(k, count(k, 'q') == t->lists, "lists of quorums");
 	for (uint16_t site = 1; site <= SITES_MAX; site++)
 		EXPECT(k, catalog_files_alone(k->c, site) == t->alone[site], "files that depend on site %u",

@@ -83,6 +83,7 @@ bool catalog_inode(struct catalog *c, uint64_t ino, struct catalog_inode *out)
 		.parent = i.parent,
 		.holder = i.holder,
 		.unclean = i.flags & INO_UNCLEAN,
+		.damaged = i.flags & INO_DAMAGED,
 		.lost_by = i.lost_by,
 		.recovering = i.flags & INO_RECOVER,
 		.taken_by = i.taken_by,

@@ -47,7 +47,7 @@ uint8_t inode_state(const struct inode *i)
 		state |= INODE_HELD;
 	else if (!(i->flags & INO_UNCLEAN))
 		state |= INODE_CLEAN;
-	if (i->flags & (INO_STALE | INO_REFILL))
+	if (i->flags & (INO_STALE | INO_REFILL | INO_DAMAGED))
 		state |= INODE_STALE;
 	if (i->nlink == 0)
 		state |= INODE_ORPHAN;
@@ -204,6 +204,7 @@ void inode_remove(struct catalog *c, struct inode *i)
 	k = key1('a', i->ino);
 	db_del(c, &k);
 	set_repair(c, i, false);
+	inode_set_damaged(c, i, false);
 	quorums_store(c, i, 0);
 	remove_xattrs(c, i->ino);
 	locks_drop_all(c, i->ino);

@@ -6,7 +6,7 @@
  *   m                   meta: identity, counters, applied index
  *   M version           an encoded map (map.h)          n version   how many files it places
  *   v server            a server as remembered          s session   an open session
- *   r session slot      a slot: sequence, cached reply  I number    an earlier incarnation's end
+ *   r session slot      a slot: sequence, cached reply
  *   i ino               an inode                        d dir name  entry: cookie, ino, type
  *   c dir cookie        the same entry in readdir order: ino, type, name
  *   x ino name          extended attribute              y ino       a symlink's target
@@ -29,6 +29,7 @@
  *   V 0, V server       the hint servers, one that was removed (hints.c)
  *   W 0, W number       how many projects there are, a project (op_project.c)
  *   X number, Y number session  what a project uses, a loan of its quota (op_usage.c)
+ *   R 0, D ino          the last restore; a file in which it found gaps (op_restore.c)
  *
  * Errors of the kv stick in catalog.rc, and reads then find nothing: handlers stay straight-line
  * code, and catalog_apply() fails as a whole. Handlers check first and change afterwards, so a
@@ -127,6 +128,7 @@ enum inode_flag { /* of struct inode */
 	INO_ACL = 256,
 	INO_DEFAULT_ACL = 512,
 	INO_QUORUMS = 1024, /* has a list of quorums */
+	INO_DAMAGED = 2048,
 };
 
 struct entry {
@@ -161,6 +163,7 @@ struct catalog {
 	} swept;
 	struct catalog_policy policy;
 	struct catalog_projects projects;
+	struct catalog_restored restored;
 	bool refilling;        /* files of new disks still have to be marked stale */
 	bool accepts;          /* some file's loss was accepted; otherwise op_accept_loss.c need not look */
 	struct given {         /* op_delegation.c: ids not used yet, of all sessions, as in the records */
@@ -302,6 +305,7 @@ slot_sets_t quorums_in_sync(struct catalog *c, const struct inode *i, const stru
 void quorums_released(struct catalog *c, struct inode *i); /* cleanly */
 int policy_read(struct catalog *c);
 void policy_begin(struct catalog *c);       /* of a new cluster */
+void policy_lift_verdict(struct catalog *c);
 void policy_map_changed(struct catalog *c, const struct map *before);
 
 /* --- op_create.c --- */
@@ -344,6 +348,7 @@ void loans_drop(struct catalog *c, project_t number);
 /* --- op_accept_loss.c --- */
 
 int accept_read(struct catalog *c);
+void accept_ask(struct catalog *c, uint64_t ino);    /* the operator accepts the file's loss */
 bool accept_asked(struct catalog *c, uint64_t ino);  /* ... and no recovery has done it yet */
 void accept_done(struct catalog *c, const struct inode *i); /* the file was given back clean */
 
@@ -410,6 +415,13 @@ uint32_t level_format(unsigned level); /* meta.format at that level */
 /* --- op_timeline.c --- */
 
 enum status timeline_begin(struct catalog *c, uint64_t id); /* with the entry being applied; EXISTS */
+void timeline_begin_history(struct catalog *c, uint64_t id); /* the same, and forgets all earlier ones */
+
+/* --- op_restore.c --- */
+
+int restored_read(struct catalog *c);
+void restored_store(struct catalog *c);
+void inode_set_damaged(struct catalog *c, struct inode *i, bool damaged); /* the caller stores the inode */
 
 /* --- op_identity.c --- */
 

@@ -72,14 +72,14 @@ bool meta_file_gone(struct catalog *c, uint64_t ino)
 {
 	uint64_t incarnation = file_order(ino) >> ID_COUNTER_BITS, counter = file_order(ino) & ID_COUNTER_MASK;
 	uint64_t next = incarnation == c->meta.incarnation ? c->meta.next_file : 0;
-	struct key k = key1('I', incarnation);
+	const struct key k = key1('i', ino);
 	struct kv_span v;
 
-	if (incarnation < c->meta.incarnation && db_get(c, &k, &v) && v.len == 8)
-		next = get_u64le(v.p);
+	if (incarnation > 0 && incarnation < c->meta.incarnation && !PLANTED(CATALOG_BUG_YOUNG_KEPT) &&
+	    (!c->restored.open || PLANTED(CATALOG_BUG_COLLECTS_EARLY)))
+		next = UINT64_MAX; /* the restore has taken all that were to stay */
 	if ((counter == 0 || counter >= next) && !PLANTED(CATALOG_BUG_UNKNOWN_GONE))
 		return false;
-	k = key1('i', ino);
 	return !db_get(c, &k, &v) && c->rc == 0 && !catalog_id_owner(c, ino);
 }
 
@@ -196,6 +196,8 @@ int catalog_reload(struct catalog *c)
 		rc = policy_read(c);
 	if (rc == 0)
 		rc = projects_read(c);
+	if (rc == 0)
+		rc = restored_read(c);
 	return rc < 0 ? rc : accept_read(c);
 }
 
@@ -203,23 +205,6 @@ void catalog_set_watch(struct catalog *c, const struct catalog_watch *watch, voi
 {
 	c->watch = watch;
 	c->watch_ctx = ctx;
-}
-
-int catalog_raise_incarnation(struct catalog *c)
-{
-	struct key k = key1('I', c->meta.incarnation);
-	uint8_t next[8];
-	int rc = catalog_begin(c);
-
-	if (rc < 0)
-		return rc;
-	put_u64le(next, c->meta.next_file);
-	db_put(c, &k, next, sizeof(next));
-	c->meta.incarnation++;
-	c->meta.next_file = 1;
-	c->meta.next_session = 1;
-	meta_changed(c);
-	return catalog_commit(c);
 }
 
 void catalog_get_stats(const struct catalog *c, struct catalog_stats *out)

@@ -41,6 +41,11 @@ int accept_read(struct catalog *c)
 	return c->rc;
 }
 
+void accept_ask(struct catalog *c, uint64_t ino)
+{
+	accept_store(c, ino, 0);
+}
+
 bool accept_asked(struct catalog *c, uint64_t ino)
 {
 	uint64_t epoch;
@@ -70,7 +75,8 @@ enum status op_accept(struct catalog *c, const struct msg *m, struct catalog_rep
 		return STATUS_STALE;
 	if (!inode_is(&i, S_IFREG))
 		return STATUS_INVALID;
-	accept_store(c, i.ino, 0);
+	accept_ask(c, i.ino);
+	inode_set_damaged(c, &i, false);
 	if (i.holder == 0)
 		i.flags |= INO_UNCLEAN;
 	inode_store(c, &i);

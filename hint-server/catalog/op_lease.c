@@ -68,6 +68,8 @@ enum status op_lease(struct catalog *c, const struct msg *m, struct catalog_repl
 	if (!inode_is(&i, S_IFREG) ||
 	    (op->above > i.epoch && op->above - i.epoch > SEAL_AHEAD_MAX))
 		return STATUS_INVALID;
+	if (i.flags & INO_DAMAGED)
+		return STATUS_BAD_PAGE;
 	if (i.holder != 0 && i.holder != op->session)
 		return STATUS_BUSY;
 	if (i.holder == op->session && op->above <= i.epoch) {

@@ -41,6 +41,12 @@ void policy_begin(struct catalog *c)
 	policy_changed(c);
 }
 
+void policy_lift_verdict(struct catalog *c)
+{
+	c->policy.verdict = 0;
+	policy_changed(c);
+}
+
 struct catalog_policy catalog_policy(const struct catalog *c)
 {
 	return c->policy;

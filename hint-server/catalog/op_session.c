@@ -132,7 +132,8 @@ bool catalog_knows_disk(struct catalog *c, server_id_t id, uint64_t disk)
 	/* At level 25 a disk that is condemned again and again drops out of the past ones
 	 * (op_disk_position.c). */
 	return s.disk == disk || among(s.past_disk, SERVER_PAST_DISKS, disk) ||
-	       (s.disk == 0 && s.flags & CATALOG_SERVER_REFUSED);
+	       (s.disk == 0 && s.flags & CATALOG_SERVER_REFUSED) ||
+	       s.flags & CATALOG_SERVER_ABSENT; /* it may have got another one since the restore's source */
 }
 
 session_id_t catalog_last_session(struct catalog *c, server_id_t id)
@@ -217,7 +218,7 @@ static enum status recognise(struct catalog *c, const struct msg_op_session *op,
 		server_store(c, s);
 		return STATUS_DISK;
 	}
-	s->flags &= (uint8_t)~(CATALOG_SERVER_REFUSED | CATALOG_SERVER_FORGOTTEN);
+	s->flags &= (uint8_t)~(CATALOG_SERVER_REFUSED | CATALOG_SERVER_FORGOTTEN | CATALOG_SERVER_ABSENT);
 	if (core && (!known || op->disk != s->disk ||
 	             (op->start <= 1 && op->boot != s->boot && !never_served(s, op)))) {
 		s->complete_from = meta_last_file(&c->meta);

@@ -60,6 +60,16 @@ enum status timeline_begin(struct catalog *c, uint64_t id)
 	return STATUS_OK;
 }
 
+void timeline_begin_history(struct catalog *c, uint64_t id)
+{
+	struct key k = key1('T', 0);
+	struct kv_span v;
+
+	(void)timeline_begin(c, id);
+	while (db_seek(c, &k, 1, &v))
+		db_del(c, &k);
+}
+
 enum status op_timeline(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
 {
 	(void)reply;

@@ -242,6 +242,8 @@ static enum status q_files(struct catalog *c, const struct msg *q, struct catalo
 
 	if (inos.len % Q_FILES_BYTES != 0)
 		return STATUS_INVALID;
+	if (c->restored.open && !PLANTED(CATALOG_BUG_COLLECTS_EARLY))
+		return STATUS_OK; /* trap A19 */
 	for (uint32_t at = 0; at < inos.len; at += Q_FILES_BYTES) {
 		uint64_t ino = get_u64le(inos.p + at);
 

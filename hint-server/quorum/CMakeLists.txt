@@ -1,7 +1,7 @@
 dc_library(dc_quorum
 	hint.c hint_messages.c hint_start.c
 	admin/add_site.c admin/admin.c admin/drain.c admin/drain_fit.c admin/file.c admin/forget.c
-	admin/health.c admin/health_data.c admin/policy.c admin/recover.c admin/safety.c
+	admin/health.c admin/health_data.c admin/policy.c admin/recover.c admin/restored.c admin/safety.c
 	admin/sites.c admin/status.c admin/upgrade.c
 	admin/certs.c admin/enrol.c admin/join.c admin/vote.c admin/why.c
 	admin/project.c admin/project_show.c admin/purge.c

@@ -133,6 +133,8 @@ MUST_CHECK enum status hint_drain(struct hint *h, server_id_t server, enum drain
 MUST_CHECK enum status hint_drain_site(struct hint *h, uint16_t site, enum drain_word word);
 /* As in struct catalog_policy. NOT_LEADER, EXISTS. */
 MUST_CHECK enum status hint_set_policy(struct hint *h, bool go_on, uint16_t prefer);
+/* Lets garbage be collected again after a restore. NOT_LEADER; EXISTS: none is open. */
+MUST_CHECK enum status hint_end_restore(struct hint *h);
 /* Starts or stops moving files to core servers that were added or have grown. EXISTS, NOT_LEADER. */
 MUST_CHECK enum status hint_rebalance(struct hint *h, bool start);
 /* Forgets an access server that was taken away, or a core server that is drained, until it comes back. BUSY:
@@ -178,7 +180,7 @@ void hint_stepdown(struct hint *h);         /* hands leadership to another voter
  *            "epoch", "stale": bool, "unclean": bool}], the first 20 that are stale or unclean},
  *  "moves": {"files_left": that have to leave drained servers, "files_stuck": of them without a place to go to,
  *            "counted": false as long as these are not known}; absent if there are none}
- * Also "problems" and "notices"; healthy: there is no problem (health.h). */
+ * Also "restore" (restored.c), "problems" and "notices"; healthy: there is no problem (health.h). */
 json_t *hint_status_json(struct hint *h);
 /* The same, cheap enough for every second: it looks at a few hundred files at most, and finds no paths for
  * them. "files" has "partial": true if hint_status_json() might name a problem that this does not.

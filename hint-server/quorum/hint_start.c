@@ -94,9 +94,12 @@ static uint64_t seed_of(struct kv *kv)
 static void on_loaded(void *ctx, int rc)
 {
 	struct hint *h = ctx;
+	const struct catalog_restored restored = catalog_restored(h->catalog);
 
 	if (rc == 0 && h->fresh)
 		rc = mark_used(h);
+	if (rc == 0 && restored.server == h->config.server && restored.index == catalog_applied(h->catalog))
+		voter_begin_after(h->voter, restored.index);
 	if (rc == 0)
 		rc = voter_start(h->voter, h->node.batch.applied_durable, &h->node.members.applied);
 	if (rc)

@@ -48,6 +48,9 @@ struct voter_ops {
 MUST_CHECK int voter_open(struct voter **out, struct env *env, struct disk *disk,
                           const struct voter_config *c, const struct voter_ops *ops, void *ctx);
 void voter_free(struct voter *v);
+/* Before voter_start(), for the only voter of a state machine that was restored: a new log goes on behind that
+ * entry, and needs no proof. */
+void voter_begin_after(struct voter *v, uint64_t index);
 /* After loaded(0): `applied` is durable in the state machine, with these members (version 0: it has none).
  * ERR_CORRUPT: log and state machine do not belong together. */
 MUST_CHECK int voter_start(struct voter *v, uint64_t applied, const struct hint_list *members);

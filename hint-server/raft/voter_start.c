@@ -150,6 +150,14 @@ static bool needs_no_proof(const struct voter *v)
 	return v->members.version == 0 && voter_is_sole(v);
 }
 
+void voter_begin_after(struct voter *v, uint64_t index)
+{
+	if (rlog_last(v->log) >= index)
+		return;
+	(void)rlog_reset(v->log, index, rlog_term_of(v->log, rlog_last(v->log)));
+	rlog_prove(v->log);
+}
+
 int voter_start(struct voter *v, uint64_t applied, const struct hint_list *members)
 {
 	const char *why = NULL;

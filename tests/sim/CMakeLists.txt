@@ -44,8 +44,9 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		node_report.c scenario_reports.c
 		scenario_impostor.c check_votes.c voting.c issuing.c scenario_votes.c scenario_votes_raft.c
 		tenants.c renting.c check_projects.c scenario_projects.c scenario_limits.c
+		restorer.c check_restore.c scenario_restore.c ${CMAKE_SOURCE_DIR}/core-server/inventory.c ${CMAKE_SOURCE_DIR}/core-server/notes.c
 		scenario_snapshot.c scenario_ended.c scenario_registering.c scenario_checks.c planted_bugs.c jobs_sys.c sim_main.c ${SIM_OBJECTS}
-		LIBS dc_ledger dc_net_core dc_schedule dc_nfs_wire dc_sim_check dc_sim_disk dc_store dc_monitor dc_stats dc_quorum dc_catalog dc_topology dc_wire dc_kv_mem
+		LIBS dc_ledger dc_net_core dc_schedule dc_nfs_wire dc_sim_check dc_sim_disk dc_store dc_monitor dc_stats dc_quorum dc_restore dc_catalog dc_topology dc_wire dc_kv_mem
 		dc_base PkgConfig::XXHASH)
 
 	# sim_test(name SECONDS n words...): the simulator with these words. Each run is a process of its own: with
@@ -79,6 +80,8 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(lasting SECONDS 10 --lasting --seeds 1-8 --jobs 1)
 		sim_test(metadata SECONDS 3 --scenario metadata --seeds 3-30 --jobs 1)
 		sim_test(projects SECONDS 8 --projects --seeds 1-24 --jobs 1)
+		sim_test(restore SECONDS 5 --scenario restore --seeds 1-24 --jobs 1)
+		sim_test(restore_small SECONDS 3 --scenario restore-small --seeds 1-10 --jobs 1)
 		sim_test(replays_exactly SECONDS 1 --seed 3 --twice)
 		# `make test` runs the scenarios with sanitizers, and `make soak` with more seeds.
 		dc_test(sim_scenarios COMMAND $<TARGET_FILE:sim> --scenarios --seeds 2-2 --jobs 1 LABELS sim spare COMPUTES SECONDS 80)

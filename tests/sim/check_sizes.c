@@ -137,7 +137,7 @@ bool sizes_check(const struct history *h, struct size_report *out)
 	k.returned = mem_new_array(h->ops + 1, sizeof(*k.returned));
 	history_stamps(h, k.begun, k.returned);
 	for (uint32_t i = 0; i < h->ops && good; i++) {
-		if (h->op[i].type == HIST_STAT && k.returned[i] != NEVER)
+		if (h->op[i].type == HIST_STAT && k.returned[i] != NEVER && !h->file[h->op[i].file].guessed)
 			good = check_stat(&k, i);
 	}
 	mem_free(k.begun);

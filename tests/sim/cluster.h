@@ -74,6 +74,7 @@ struct shape {
 	unsigned load_max;          /* names of it that are fetched at a time; 0: as always */
 	nsec_t hold_rest;           /* and when again; 0: as always */
 	bool reports;               /* servers report to the hint servers, which have monitors */
+	bool notes;                 /* core servers note the maps, for a restore */
 	bool old_programs;          /* all servers begin with the previous release */
 	bool upgrade;               /* catalogs begin at the oldest level, and an operator raises it */
 	unsigned drift_ppm;         /* clock rates differ by up to this */

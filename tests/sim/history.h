@@ -41,6 +41,7 @@ struct hist_file {
 	bool append;                 /* one write per chunk, each where the file ended */
 	uint16_t site[3];            /* where it lives */
 	bool gone;                   /* unlinked */
+	bool guessed;                /* a restore has reported its size as a guess */
 };
 
 struct hist_takeover {

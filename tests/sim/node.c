@@ -187,6 +187,7 @@ void node_fini(struct node *n)
 	for (unsigned i = 0; i < n->helds; i++)
 		n->held[i]->drop(n->held[i]);
 	mem_free(n->held);
+	notes_free(&n->notes);
 	free(n->image);
 	if (n->disk) {
 		sim_disk_free(n->disk);
@@ -319,6 +320,7 @@ void node_wipe(struct node *n)
 	free(n->image); /* the new disk's files take the place of what the disk remembers */
 	n->image = NULL;
 	n->seen = (struct catalog_seen){0};
+	notes_free(&n->notes);
 	n->hints = (struct hint_list){0};
 	n->blank = true;
 }

@@ -10,6 +10,7 @@
 #include "common/stats/reporter.h"
 #include "common/topology/hint_list.h"
 #include "common/wire/msg.h"
+#include "core-server/inventory.h"
 #include "tests/sim/sim_kv.h"
 #include "tests/sim/world.h"
 #include "tests/sim/keeper.h"
@@ -84,6 +85,9 @@ struct node {
 	uint64_t complete_from;    /* core: told by the catalog */
 	struct catalog_seen seen;  /* core: its file catalog.seen, */
 	struct catalog_seen seen_image; /* ... and that in the image */
+	struct notes notes;        /* core: of the catalog; they are durable at once */
+	struct inventory inventory;
+	uint64_t map_seen;
 	void *image;               /* of the kv, beside sim_disk_snapshot() */
 	size_t image_bytes;
 };

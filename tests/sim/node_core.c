@@ -56,8 +56,7 @@ static void on_recalls(void *ctx, struct span recalls)
 
 static void on_map(void *ctx, uint64_t map)
 {
-	(void)ctx;
-	(void)map;
+	((struct node *)ctx)->map_seen = map;
 }
 
 static const struct session_ops ops = {
@@ -95,9 +94,13 @@ static void on_open(void *ctx, int rc)
 	session.seen = n->seen;
 	config.boot = session.boot;
 	config.receipt_key = session.receipt_key = ~session.boot;
+	if (n->c->shape.notes && n->c->wrong_catalog)
+		levels_learn(&n->env.levels, WIRE_LEVEL); /* as from the restored hint server's greeting */
 	n->session = session_new(&n->env, &session, &ops, n);
 	n->replica = replica_new(&n->env, n->store, &config);
 	replica_set_catalog(n->replica, n->session);
+	n->inventory = (struct inventory){.store = n->store, .replica = n->replica, .session = n->session,
+	                                  .notes = &n->notes};
 }
 
 void core_start(struct node *n)
@@ -121,6 +124,8 @@ void core_stop(struct node *n)
 {
 	if (n->store)
 		store_close(n->store);
+	inventory_fini(&n->inventory);
+	notes_stop(&n->notes);
 	if (n->replica) {
 		replica_set_catalog(n->replica, NULL);
 		replica_free(n->replica);
@@ -155,6 +160,10 @@ nsec_t core_tick(struct node *n, nsec_t now)
 	t = session_tick(n->session, now);
 	due = MIN(due, t);
 	n->seen = session_seen(n->session);
+	if (n->c->shape.notes) {
+		t = notes_tick(&n->notes, &n->env, n->session, n->map_seen);
+		due = MIN(due, t);
+	}
 	replica_set_session(n->replica, session_valid_until(n->session), n->complete_from);
 	t = replica_tick(n->replica, now);
 	return MIN(due, t);

@@ -395,3 +395,21 @@ void scenario_r7_unflushed(struct cluster *c);
 void scenario_r8(struct cluster *c);
 void scenario_r8_proven(struct cluster *c);
 void scenario_r9(struct cluster *c);
+
+/* scenario_restore.c */
+void shape_restore(struct shape *s);
+void shape_restore_small(struct shape *s);
+void shape_a19(struct shape *s);
+void shape_a19_two(struct shape *s);
+void shape_a19_five(struct shape *s);
+void shape_a19_rooms(struct shape *s);
+void scenario_restore(struct cluster *c);
+void scenario_a19_young(struct cluster *c);
+void scenario_a19_deleted(struct cluster *c);
+void scenario_a19_moved(struct cluster *c);
+void scenario_a19_disks(struct cluster *c);
+void scenario_a19_absent(struct cluster *c);
+void scenario_a19_one_left(struct cluster *c);
+void scenario_a19_alone(struct cluster *c);
+void scenario_a19_twice(struct cluster *c);
+void scenario_a19_old(struct cluster *c);

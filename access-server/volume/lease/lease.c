@@ -161,7 +161,11 @@ static void ask_failed(struct file *f, const struct msg *m)
 	int rc = m ? vol_status_errno(m->r_status.status) : -EAGAIN;
 
 	lease_set_phase(f, PHASE_IDLE);
-	if (rc != -ENOENT && rc != -ESTALE) {
+	if (m && m->r_status.status == STATUS_BAD_PAGE) { /* a restore found gaps in it */
+		background_goes_on(f, false);
+		file_waiting_end(f, -EIO);
+		file_wake(f);
+	} else if (rc != -ENOENT && rc != -ESTALE) {
 		timer_set(f->v, &f->lease.timer, f->v->now + ASK_AGAIN);
 	} else if (file_inherited_owes(f) && (f->engine.handles || f->names.inherited_lost)) { /* not deleted */
 		lease_lost(f, "the catalog does not know the file", 0);

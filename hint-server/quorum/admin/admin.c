@@ -278,6 +278,7 @@ static const struct admin_verb verbs[] = {
 	{"project-list", project_run_list, LEVEL_PROJECTS},
 	{"project-show", project_run_show, LEVEL_PROJECTS},
 	{"recover", run_recover, 0},
+	{"restored", restored_run, 0},
 	{"upgrade-finish", level_run_finish, 0},
 	{"vote", vote_run, LEVEL_VOTES},
 };

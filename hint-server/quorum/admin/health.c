@@ -226,8 +226,8 @@ static void judge_refused(const struct hint *h, json_t *problems)
 
 		if (!timeline_refuses(h, p.server))
 			continue;
-		p.remedy = core ? "put back the hint servers' latest directories, or start over as "
-		                  "distcloud-core(8) says"
+		p.remedy = core ? "put back the hint servers' latest directories, or restore the catalog as "
+		                  "disaster.md says"
 		                : "put back the hint servers' latest directories, or restart it";
 		health_add(problems, &p, "%s server %u does not serve: %s", core ? "core" : "access", p.server,
 		           status_text(t->refused[i].why));
@@ -283,6 +283,7 @@ void health_judge(struct hint *h, json_t *status, unsigned files_max)
 
 	judge_voters(h, problems);
 	if (h->started) {
+		restored_judge(h, status, problems, files_max);
 		judge_refused(h, problems);
 		judge_servers(h, problems);
 		health_judge_data(h, json_object_get(status, "files"), problems, files_max);

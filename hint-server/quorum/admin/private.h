@@ -80,6 +80,12 @@ json_t *join_run_invite(void *ctx, const json_t *args, enum status *status);
 /* True if too many of its replicas are on new disks, so that what is left may be incomplete. */
 bool hint_file_lost(struct hint *h, const struct catalog_inode *i);
 
+/* --- restored.c --- */
+/* The verb "restored": {"finish": bool} -> the status' "restore" before that, with "timeline" and "index". */
+json_t *restored_run(void *ctx, const json_t *args, enum status *status);
+/* Adds "restore" to the status of a catalog that was restored, and what is left to do to the list. */
+void restored_judge(struct hint *h, json_t *status, json_t *problems, unsigned files_max);
+
 /* --- status.c --- */
 const char *hint_server_state(const struct hint *h, const struct catalog_server *s);
 

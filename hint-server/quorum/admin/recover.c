@@ -239,6 +239,9 @@ json_t *hint_recover_json(struct hint *h, uint64_t ino, bool accept, const char 
 	if (catalog_accepted(h->catalog, ino, &epoch))
 		admin_put(o, "accepted_in_epoch", epoch);
 	*why = report(h, o, &i);
+	admin_put_bool(o, "damaged", i.damaged);
+	if (i.damaged)
+		*why = NULL;
 	if (!accept || *why)
 		return o;
 	op.op_accept.slot = 0xffff;

@@ -158,7 +158,7 @@ static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 	struct catalog_inode c;
 	const struct sess *s;
 
-	if (!catalog_inode(h->catalog, ino, &c))
+	if (!catalog_inode(h->catalog, ino, &c) || c.damaged)
 		return false;
 	if (c.holder == asker) {
 		/* It may be the only access server that sees the file, and has to learn of a new disk, too. */

@@ -179,6 +179,8 @@ bool members_admit(struct hint *h, const struct msg *m)
 	    (h->env->levels.cluster < LEVEL_VOTES || catalog_hint_removed(h->catalog, m->src) ||
 	     PLANTED(HINT_BUG_STRANGERS_UNHEARD)))
 		return false;
+	if (!voters_find(h, m->src) && other != own && catalog_restored(h->catalog).server)
+		return false; /* one from before the restore, which may have no origin at all (trap A19) */
 	if (!own || !other || own == other || PLANTED(HINT_BUG_ANY_ORIGIN))
 		return true;
 	meet_foreigner(h, m);

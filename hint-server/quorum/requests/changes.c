@@ -16,7 +16,7 @@ static bool shared_suffices(struct hint *h, const struct request *r, struct cata
 
 	return r->m.type == MSG_TYPE_op_lease && op->mode == LEASE_SHARED &&
 	       catalog_inode(h->catalog, op->ino, i) && S_ISREG(i->fields.mode) && !i->holder &&
-	       !i->unclean && op->above <= i->fields.epoch;
+	       !i->unclean && !i->damaged && op->above <= i->fields.epoch;
 }
 
 static void grant_shared(struct hint *h, struct request *r, const struct catalog_inode *i)

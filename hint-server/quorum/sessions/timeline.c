@@ -44,6 +44,15 @@ static enum status judge_state(struct hint *h, uint64_t timeline, uint64_t appli
 	                                                                       : STATUS_OLDER_CATALOG;
 }
 
+/* Trap A19. Its first message may be of a level that tells no state, so only the new state lets it in. */
+static bool missed_restore(struct hint *h, const struct msg_op_session *op)
+{
+	struct catalog_server s;
+
+	return !op->applied && catalog_server(h->catalog, op->server, &s) && s.flags & CATALOG_SERVER_ABSENT &&
+	       (s.disk == op->disk || op->start > 1);
+}
+
 /* A core server counts its starts once it has been registered, and opens again only after it had a session. */
 enum status timeline_judge_opening(struct hint *h, const struct msg_op_session *op)
 {
@@ -56,7 +65,7 @@ enum status timeline_judge_opening(struct hint *h, const struct msg_op_session *
 		return STATUS_OTHER_CATALOG;
 	if (op->applied && !catalog_last_session(h->catalog, op->server))
 		return STATUS_OTHER_CATALOG;
-	return judge_state(h, op->timeline, op->applied);
+	return missed_restore(h, op) ? STATUS_OLDER_CATALOG : judge_state(h, op->timeline, op->applied);
 }
 
 enum status timeline_judge_beat(struct hint *h, server_id_t server, const struct msg_heartbeat *hb)

@@ -536,25 +536,6 @@ Test(catalog_sessions, a_reclaim_does_not_forget_a_new_disk)
 	cr_assert(to_repair(held));
 }
 
-Test(catalog_sessions, a_restore_starts_a_new_incarnation)
-{
-	uint64_t f = make(w.a, FILE_ROOT, "f", S_IFREG), lost = f + 1;
-	uint8_t ids[3 * Q_FILES_BYTES] = {0};
-	struct msg q = {.type = MSG_TYPE_q_files, .q_files = {.inos = {ids, sizeof(ids)}}};
-
-	cr_assert_eq(remove_name(w.a, FILE_ROOT, "f", false), STATUS_OK);
-	cr_assert_eq(gone(f), STATUS_OK);
-	cr_assert_eq(catalog_raise_incarnation(w.cat), 0);
-	cr_assert_eq(make(w.a, FILE_ROOT, "g", S_IFREG) >> 48, 2);
-	put_u64le(ids, f);
-	put_u64le(ids + Q_FILES_BYTES, lost);
-	put_u64le(ids + 2 * Q_FILES_BYTES, FILE_ROOT);
-	cr_assert_eq(query(&q), STATUS_OK);
-	cr_assert_eq(w.reply.m.r_bytes.bytes.len, Q_FILES_ANSWER_BYTES,
-	             "what the backup never knew is not deleted");
-	cr_assert_eq(get_u64le(w.reply.m.r_bytes.bytes.p), f);
-}
-
 /* --- exactly once (B5) --- */
 
 static struct msg create_in_slot(uint16_t slot, uint32_t seq, const char *name)

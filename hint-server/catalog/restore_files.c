@@ -1,0 +1,441 @@
+/* Brings each file's inode up to date, going through the copy and the servers' lists side by side.
+ *
+ * A file stays clean if no disk has seen a later epoch and all its replicas are here and equal. Every other one
+ * is left to a recovery, which needs three things from the catalog:
+ *
+ * - a layout (restore_place.c);
+ * - a list of quorums. The old one is lost, so the replicas that have a block's winner are listed wherever they
+ *   contain no usual quorum: no recovery can then do without them;
+ * - the size, if it was told to the catalog alone. The end of the last page that was written stands in for it.
+ *
+ * An absent server may have anything, so all its files are recovered, and it is compared when it returns. */
+#include "hint-server/catalog/restore_private.h"
+
+#include <sys/stat.h>
+
+#define WINDOW_FILES 1024          /* whose pages are asked for together */
+#define WINDOW_BLOCKS (1u << 18)
+#define COMMIT_FILES 65536
+#define HOLES_CHECKED_MAX 65536
+#define MOVES_SKIPPED 4096         /* that an absent site may have seen */
+
+/* What the lists say of a file in its layout. */
+struct survey {
+	uint64_t pages;
+	slot_sets_t quorums;
+	struct version newest;
+	unsigned findings;
+	bool equal; /* all replicas */
+};
+
+static struct survey survey(const struct restore *r, const struct restore_file *f)
+{
+	const struct layout *l = &f->layout;
+	struct survey s = {.quorums = l->usual, .equal = true};
+	struct block_view v;
+
+	for (const struct inventory_block *b = f->best; b < f->best + f->blocks; b++) {
+		place_view(r, f, l, b->no, &v);
+		s.pages += b->no == BLOCK_ATTR ? 0 : v.winner.pages;
+		s.equal &= v.holding == slots_used(l->site);
+		if (version_cmp(v.winner.rank.version, s.newest) > 0)
+			s.newest = v.winner.rank.version;
+		if (v.holding && !slots_contain(v.holding, l->usual) && !PLANTED(CATALOG_BUG_LIST_LOST))
+			s.quorums |= slot_set(v.holding);
+		if (slots_contain(v.unaware, l->usual) && v.winner.pages > 0)
+			s.findings |= FINDING(THIN);
+		if (v.counting && !version_eq(v.winner.rank.version, b->rank.version))
+			s.findings |= FINDING(OLDER);
+	}
+	return s;
+}
+
+/* A server that has collected a deleted file looks like one that never got a block of it. So a hole on such
+ * servers may be a block that is gone. */
+static bool has_gap(const struct restore *r, const struct restore_file *f)
+{
+	const uint64_t blocks = DIV_UP(f->i.size, (uint64_t)1 << f->i.block_shift);
+	const struct inventory_block *listed = f->best;
+	struct block_view v;
+	unsigned holes = 0;
+
+	for (uint64_t no = 0; no < blocks; no++) {
+		if (listed < f->best + f->blocks && listed->no == no) {
+			listed++;
+			continue;
+		}
+		place_view(r, f, &f->layout, no, &v);
+		if (v.unaware && (v.unaware == v.counting || slots_contain(v.unaware, f->layout.usual)))
+			return true;
+		if (++holes == HOLES_CHECKED_MAX)
+			break;
+	}
+	return false;
+}
+
+/* --- size and times --- */
+
+static struct version told(const struct inode *i)
+{
+	return (struct version){i->told_epoch, i->told_n};
+}
+
+static void want_record(const struct restore *r, struct restore_file *f)
+{
+	place_view(r, f, &f->layout, BLOCK_ATTR, &f->attr.view);
+	if (version_cmp(f->attr.view.winner.rank.version, told(&f->i)) > 0)
+		f->attr.untried = f->attr.view.holding;
+}
+
+/* Takes size and times from the attribute record, and finds the last block that was written after them. */
+static void want_tail(const struct restore *r, struct restore_file *f)
+{
+	struct version known = told(&f->i);
+	struct attr_record a;
+
+	if (f->record && attr_record_decode(f->record, PAGE_BYTES, &a) == 0) {
+		f->i.size = a.size;
+		f->i.atime = a.atime;
+		f->i.mtime = a.mtime;
+		f->i.ctime = MAX(f->i.ctime, a.ctime);
+		known = f->attr.view.winner.rank.version;
+	} else {
+		mem_free(f->record);
+		f->record = NULL;
+	}
+	for (size_t n = f->blocks; n-- > 0 && !f->tail.untried;) {
+		if (f->best[n].no == BLOCK_ATTR)
+			continue;
+		if ((f->best[n].no + 1) << f->i.block_shift <= f->i.size)
+			return;
+		place_view(r, f, &f->layout, f->best[n].no, &f->tail.view);
+		if (f->tail.view.winner.pages > 0 && version_cmp(f->tail.view.winner.rank.version, known) > 0)
+			f->tail.untried = f->tail.view.holding;
+	}
+}
+
+/* Then the file was not released since that record, which the recovery needs to finish the truncate. */
+static bool is_being_cut(const struct restore_file *f)
+{
+	struct attr_record a;
+
+	if (!f->record || attr_record_decode(f->record, PAGE_BYTES, &a) < 0)
+		return false;
+	for (const struct inventory_block *b = f->best; b < f->best + f->blocks && b->no != BLOCK_ATTR; b++)
+		if (b->pages > 0 && (b->no + 1) << f->i.block_shift > a.trim_from &&
+		    version_cmp(b->rank.version, a.trim_at) < 0)
+			return true;
+	return false;
+}
+
+static void guess_size(struct restore_file *f, struct version newest, struct restore_entry *e)
+{
+	const uint64_t start = f->tail.view.winner.no << f->i.block_shift;
+	const uint64_t end = f->tail.end ? MIN(start + f->tail.end, FILE_BYTES_MAX) : 0;
+	const bool unreadable = !f->record && version_cmp(f->attr.view.winner.rank.version, told(&f->i)) > 0;
+
+	e->data_end = f->i.size;
+	if ((end <= f->i.size && !unreadable) || PLANTED(CATALOG_BUG_SIZE_AS_COPIED))
+		return;
+	e->findings |= FINDING(GUESSED);
+	if (is_being_cut(f))
+		return;
+	if (end > ALIGN_UP(f->i.size, PAGE_BYTES) || (end && start + f->tail.used > f->i.size)) {
+		f->i.size = end;
+		e->data_end = start + f->tail.used;
+	} else if (!unreadable) {
+		return;
+	}
+	f->i.told_epoch = newest.epoch;
+	f->i.told_n = newest.n;
+}
+
+/* --- the inode --- */
+
+static void report(struct restore *r, const struct restore_entry *e)
+{
+	if (r->entries == r->entries_max) {
+		r->entries_max = 2 * r->entries_max + 64;
+		r->entry = mem_resize(r->entry, r->entries_max, sizeof(*e));
+	}
+	r->entry[r->entries++] = *e;
+}
+
+/* It gets its name later (restore_names.c). */
+static void adopt(struct restore *r, struct restore_file *f, struct restore_entry *e)
+{
+	struct attr_note note;
+	const bool noted = f->record && attr_note_decode(f->record, &note) == 0;
+
+	e->findings |= FINDING(FOUND);
+	e->moves = true;
+	f->i.nlink = 1;
+	if (noted && note.path.len > 0 && !PLANTED(CATALOG_BUG_NOTES_UNREAD)) {
+		e->path = mem_dup(note.path.p, note.path.len);
+		e->path_len = note.path.len;
+	}
+	if (f->known) {
+		inode_unmark_orphan(r->c, &f->i);
+		return;
+	}
+	if (noted) {
+		f->i.mode = S_IFREG | (note.mode & 0777);
+		f->i.uid = note.uid;
+		f->i.gid = note.gid;
+	}
+	r->c->meta.inodes++;
+	r->c->meta.files++;
+}
+
+static void store(struct restore *r, struct restore_file *f)
+{
+	const struct layout *l = &f->layout;
+	struct inode *i = &f->i;
+
+	map_count(r->c, l->map->version, 1);
+	if (f->known)
+		map_count(r->c, i->map, -1);
+	i->map = l->map->version;
+	i->site0 = l->site[0];
+	i->site1 = l->site[1];
+	i->site2 = l->site[2];
+	i->moved0 = l->moved[0];
+	i->moved1 = l->moved[1];
+	i->moved2 = l->moved[2];
+	i->lost_by = 0;
+	if (!PLANTED(CATALOG_BUG_EPOCHS_AGAIN))
+		i->epoch = incarnation_first_epoch(r->out->incarnation);
+	inode_store(r->c, i);
+}
+
+/* A site that is absent may have got the file by a later move, and would refuse an earlier one for ever. */
+static void skip_moves(struct layout *l, unsigned absent_slots)
+{
+	const uint32_t last = MAX(l->moved[0], MAX(l->moved[1], l->moved[2]));
+
+	for (unsigned k = 0; k < REPLICAS; k++)
+		if (absent_slots >> k & 1)
+			l->moved[k] = last + MOVES_SKIPPED;
+}
+
+/* For a file that its servers cannot decide, or that one of two sites may have written alone. */
+static unsigned judge_loss(struct restore *r, struct restore_file *f, const struct standing *st)
+{
+	if (st->decides)
+		return st->absent && sites_count(f->layout.site) == 2 ? FINDING(ACCEPTED) : 0;
+	if (r->order->accept_loss) {
+		accept_ask(r->c, f->i.ino);
+		return FINDING(ACCEPTED);
+	}
+	f->i.flags |= (uint16_t)(st->blank_slots * INO_REFILL_0); /* so that `file recover` sees the loss */
+	return FINDING(WAITS);
+}
+
+/* A listed quorum is needed for every block, also for those on an absent server of its site. One of three
+ * sites has never confirmed a write alone, so no file waits for it, unless the other two have forgotten it. */
+static struct standing stand_with_list(const struct restore *r, const struct restore_file *f, struct survey *s)
+{
+	struct layout listed = f->layout;
+	struct standing st;
+
+	listed.usual = s->quorums;
+	st = place_standing(r, f, &listed);
+	if (st.decides || s->quorums == f->layout.usual || s->findings & FINDING(THIN) ||
+	    !sites_distinct(listed.site))
+		return st;
+	s->quorums = f->layout.usual;
+	s->findings |= FINDING(THIN);
+	return place_standing(r, f, &f->layout);
+}
+
+static void leave_to_recovery(struct restore *r, struct restore_file *f)
+{
+	struct survey s = survey(r, f);
+	const struct standing st = stand_with_list(r, f, &s);
+	const bool short_of_pages = s.pages < f->i.pages;
+	struct restore_entry e = {.ino = f->i.ino, .findings = s.findings};
+	struct stale_map none;
+
+	guess_size(f, s.newest, &e);
+	if (!f->known || f->i.nlink == 0)
+		adopt(r, f, &e);
+	else if (f->holdings == 0 && f->i.size == 0 && f->i.flags & (INO_UNCLEAN | INO_RECOVER))
+		e.findings |= FINDING(EMPTY);
+	if ((st.unaware && (!f->unchanged || short_of_pages) && has_gap(r, f) &&
+	     !PLANTED(CATALOG_BUG_GAPS_READ)) ||
+	    f->i.flags & INO_DAMAGED) {
+		e.findings |= FINDING(DAMAGED);
+		e.moves |= short_of_pages;
+	}
+	stale_init(&none);
+	inode_set_stale(r->c, &f->i, &none);
+	quorums_store(r->c, &f->i, 0);
+	f->i.flags &= (uint16_t)~(INO_UNCLEAN | INO_RECOVER | INO_REFILL);
+	e.findings |= judge_loss(r, f, &st);
+	if (e.findings & FINDING(DAMAGED))
+		inode_set_damaged(r->c, &f->i, true);
+	else
+		f->i.flags |= INO_UNCLEAN;
+	if (st.decides && !f->unchanged && sites_distinct(f->layout.site))
+		skip_moves(&f->layout, st.absent_slots);
+	f->i.pages = s.pages;
+	store(r, f);
+	if (s.quorums != f->layout.usual) {
+		quorums_store(r->c, &f->i, s.quorums);
+		inode_store(r->c, &f->i);
+	}
+	e.size = f->i.size;
+	if (e.findings)
+		report(r, &e);
+}
+
+/* --- one file after the other --- */
+
+static bool is_unchanged(const struct restore_file *f)
+{
+	for (unsigned i = 0; i < f->holdings; i++)
+		if (f->holding[i].file.seal > f->i.epoch)
+			return false;
+	return f->known && !(f->i.flags & (INO_UNCLEAN | INO_RECOVER));
+}
+
+/* Before the copy was made. Ids that a session had may have been used since. */
+static bool was_deleted(const struct restore *r, uint64_t ino)
+{
+	for (size_t i = 0; i < r->givens; i++)
+		if (ino >= r->given[i].first && ino < r->given[i].end)
+			return false;
+	return incarnation_of(ino) == 0 || incarnation_of(ino) >= r->out->incarnation ||
+	       meta_file_gone(r->c, ino);
+}
+
+/* 0: no server has ever had a page of the file. */
+static uint8_t shift_on_disks(const struct restore_file *f)
+{
+	for (const struct holding *h = f->holding; h < f->holding + f->holdings; h++)
+		for (size_t i = 0; i < h->blocks; i++)
+			if (h->block[i].shift)
+				return h->block[i].shift;
+	return 0;
+}
+
+/* False: it is no regular file, or none that is to have a name. */
+static bool load(struct restore *r, struct restore_file *f, uint64_t ino)
+{
+	const uint64_t now = r->order->wall;
+
+	f->known = inode_load(r->c, ino, &f->i);
+	if (!f->known) {
+		f->i = (struct inode){.ino = ino, .mode = S_IFREG | 0600, .block_shift = shift_on_disks(f),
+		                      .atime = now, .mtime = now, .ctime = now};
+		return f->i.block_shift && !was_deleted(r, ino);
+	}
+	if (!inode_is(&f->i, S_IFREG))
+		return false;
+	if (f->i.nlink > 0 || (inode_nameless(r->c, &f->i) && shift_on_disks(f)))
+		return true;
+	inode_remove(r->c, &f->i);
+	return false;
+}
+
+/* False: it needs its pages, and a recovery. */
+static bool settle(struct restore *r, struct restore_file *f, uint64_t ino)
+{
+	struct standing st;
+	struct survey s;
+
+	if (!load(r, f, ino))
+		return true;
+	f->unchanged = is_unchanged(f);
+	place_file(r, f);
+	if (!f->layout.map) {
+		restore_fail(r, ERR_CORRUPT, "no map has a place for file %" PRIu64, ino);
+		return true;
+	}
+	st = place_standing(r, f, &f->layout);
+	if (f->holdings == 0 && f->i.pages > 0 && st.decides && !PLANTED(CATALOG_BUG_DELETED_STAY)) {
+		report(r, &(struct restore_entry){.ino = ino, .size = f->i.size, .findings = FINDING(DELETED)});
+		return true;
+	}
+	if (!f->unchanged || f->i.nlink == 0 || st.blank ||
+	    f->i.flags & (INO_STALE | INO_REFILL | INO_QUORUMS | INO_DAMAGED) ||
+	    (st.absent && !PLANTED(CATALOG_BUG_ABSENT_CLEAN)))
+		return false;
+	s = survey(r, f);
+	if ((!s.equal && !st.absent) || s.pages < f->i.pages)
+		return false;
+	store(r, f);
+	return true;
+}
+
+static void file_fini(struct restore_file *f)
+{
+	for (unsigned i = 0; i < f->holdings; i++)
+		mem_free(f->holding[i].block);
+	mem_free(f->holding);
+	mem_free(f->best);
+	mem_free(f->record);
+	*f = (struct restore_file){0};
+}
+
+static void finish_window(struct restore *r, struct restore_file *file, unsigned files)
+{
+	for (unsigned i = 0; i < files; i++)
+		want_record(r, &file[i]);
+	cores_look(r, file, files, true);
+	for (unsigned i = 0; i < files; i++)
+		want_tail(r, &file[i]);
+	cores_look(r, file, files, false);
+	for (unsigned i = 0; i < files; i++) {
+		if (r->rc == 0)
+			leave_to_recovery(r, &file[i]);
+		file_fini(&file[i]);
+	}
+}
+
+/* The next file that the copy or a server has; 0: there is none. */
+static uint64_t next_file(struct restore *r, uint64_t after)
+{
+	const uint64_t listed = cores_next_file(r);
+	uint64_t known;
+
+	if (r->rc < 0 || !db_next(r->c, 'i', after, &known))
+		return r->rc < 0 || r->c->rc < 0 ? 0 : listed;
+	return listed ? MIN(listed, known) : known;
+}
+
+static void commit(struct restore *r, uint64_t files)
+{
+	int rc = catalog_commit(r->c);
+
+	if (rc == 0)
+		rc = catalog_begin(r->c);
+	if (rc < 0)
+		restore_fail(r, rc, "the catalog cannot be rewritten: %s", err_text(rc));
+	if (r->ops->progress)
+		r->ops->progress(r->ctx, files);
+}
+
+void files_restore(struct restore *r)
+{
+	struct restore_file *window = mem_new_array(WINDOW_FILES, sizeof(*window));
+	uint64_t done = 0, blocks = 0;
+	unsigned n = 0;
+
+	cores_begin_lists(r);
+	for (uint64_t ino = 0; (ino = next_file(r, ino)) != 0;) {
+		cores_take_file(r, &window[n], ino);
+		if (r->rc < 0 || settle(r, &window[n], ino))
+			file_fini(&window[n]);
+		else
+			blocks += window[n++].blocks;
+		if (n == WINDOW_FILES || blocks >= WINDOW_BLOCKS) {
+			finish_window(r, window, n);
+			blocks = n = 0;
+		}
+		if (++done % COMMIT_FILES == 0 && r->rc == 0)
+			commit(r, done);
+	}
+	finish_window(r, window, n);
+	mem_free(window);
+}

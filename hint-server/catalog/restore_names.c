@@ -1,0 +1,227 @@
+/* The names after a restore: those of deleted files go, and files without one get one in lost+found.
+ *
+ * A file is not put where its attribute record says: it may have been renamed since, or over a file that is
+ * still there. The record's name becomes part of the new one, and its path goes into the report. */
+#include "hint-server/catalog/restore_private.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#define FOLDER "lost+found"
+#define DEPTH_MAX 2048
+
+struct name {
+	uint64_t ino, dir;
+	char *text;
+};
+
+struct names {
+	struct restore *r;
+	struct name *name; /* of all directories, and of the files in the report; by inode */
+	size_t n, max;
+	struct inode folder; /* ino 0: not made yet */
+	char folder_name[32];
+};
+
+static struct span span_of(const char *text)
+{
+	return (struct span){(const uint8_t *)text, (uint32_t)strlen(text)};
+}
+
+/* Both kinds of element begin with the inode's number. */
+static int by_inode(const void *a, const void *b)
+{
+	const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+	return x < y ? -1 : x > y;
+}
+
+static bool collect(void *ctx, struct kv_span key, struct kv_span value)
+{
+	struct names *all = ctx;
+	struct cursor c = {value.p, value.len, false};
+	const uint64_t ino = cursor_u64(&c);
+	const bool dir = cursor_u8(&c) == S_IFDIR >> 12;
+
+	if (c.bad || key.len != 17 ||
+	    (!dir && !bsearch(&ino, all->r->entry, all->r->entries, sizeof(*all->r->entry), by_inode)))
+		return true;
+	if (all->n == all->max) {
+		all->max *= 2;
+		all->name = mem_resize(all->name, all->max, sizeof(*all->name));
+	}
+	all->name[all->n++] = (struct name){ino, get_u64be((const uint8_t *)key.p + 1),
+	                                    mem_printf("%.*s", (int)c.left, (const char *)c.p)};
+	return true;
+}
+
+/* --- paths; each is to be freed --- */
+
+static char *prepend(const char *head, struct span name, char *rest)
+{
+	char *path = mem_printf("%s%.*s%s", head, (int)name.len, (const char *)name.p, rest);
+
+	mem_free(rest);
+	return path;
+}
+
+/* Takes over `rest`. */
+static char *below_directory(const struct names *all, uint64_t dir, char *rest)
+{
+	for (unsigned depth = 0; dir != FILE_ROOT; depth++) {
+		const struct name *n = bsearch(&dir, all->name, all->n, sizeof(*n), by_inode);
+
+		if (!n || depth == DEPTH_MAX)
+			return prepend("", span_of("?"), rest);
+		rest = prepend("/", span_of(n->text), rest);
+		dir = n->dir;
+	}
+	return rest;
+}
+
+static char *path_of(const struct names *all, const struct name *n)
+{
+	return below_directory(all, n->dir, mem_printf("/%s", n->text));
+}
+
+static char *noted_path(const struct names *all, const struct restore_entry *e)
+{
+	struct span steps = {e->path, e->path_len};
+	char *path = mem_printf("%s", "");
+	struct attr_step step;
+	uint64_t dir = FILE_ROOT;
+
+	while (attr_path_next(&steps, &step)) {
+		path = prepend("/", step.name, path);
+		dir = step.dir;
+	}
+	return below_directory(all, dir, path);
+}
+
+/* --- changes --- */
+
+/* One that somebody else has made may be open to all, so it is not used. */
+static bool find_folder(struct names *all)
+{
+	struct catalog *c = all->r->c;
+	struct msg m = {.type = MSG_TYPE_op_create};
+	struct catalog_reply reply;
+	enum status status = STATUS_EXISTS;
+
+	catalog_reply_init(&reply);
+	for (unsigned n = 0; !all->folder.ino && status == STATUS_EXISTS; n++) {
+		snprintf(all->folder_name, sizeof(all->folder_name), FOLDER "%s%.0u", n ? "." : "", n);
+		m.op_create = (struct msg_op_create){.dir = FILE_ROOT, .name = span_of(all->folder_name),
+		                                     .mode = S_IFDIR | 0700, .now = all->r->order->wall};
+		status = op_create(c, &m, &reply);
+		if (!inode_load(c, reply.m.r_inode.ino, &all->folder) || all->folder.uid != 0 ||
+		    (all->folder.mode & (S_IFMT | 077)) != S_IFDIR)
+			all->folder.ino = 0;
+	}
+	catalog_reply_fini(&reply);
+	return all->folder.ino != 0;
+}
+
+/* Returns its path. */
+static char *put_in_folder(struct names *all, struct inode *i, const char *was)
+{
+	const char *last = strrchr(was, '/');
+	char name[NAME_BYTES_MAX + 1];
+	struct entry taken;
+	unsigned n = 0;
+
+	if (!find_folder(all)) {
+		restore_fail(all->r, -EIO, "the directory " FOLDER " cannot be made");
+		return mem_printf("%s", "");
+	}
+	do
+		snprintf(name, sizeof(name), "%" PRIu64 "%s%.0u%s%s", i->ino, n ? "." : "", n, last ? "-" : "",
+		         last ? last + 1 : "");
+	while (entry_find(all->r->c, all->folder.ino, span_of(name), &taken) && ++n);
+	i->nlink = 1;
+	i->parent = all->folder.ino;
+	entry_add(all->r->c, &all->folder, span_of(name), i);
+	inode_store(all->r->c, &all->folder);
+	inode_store(all->r->c, i);
+	return mem_printf("/%s/%s", all->folder_name, name);
+}
+
+static void remove_name(struct names *all, const struct name *n)
+{
+	struct catalog *c = all->r->c;
+	struct inode dir;
+	struct entry e;
+
+	if (!inode_load(c, n->dir, &dir) || !entry_find(c, n->dir, span_of(n->text), &e))
+		return;
+	entry_remove(c, &dir, span_of(n->text), &e);
+	dir.mtime = dir.ctime = all->r->order->wall;
+	inode_store(c, &dir);
+	if (dir.ino == all->folder.ino)
+		all->folder = dir;
+}
+
+static void tell(const struct names *all, const struct restore_entry *e, const char *path, const char *was)
+{
+	const struct restore_item item = {e->ino, e->findings, e->size, e->data_end, path, was};
+
+	all->r->ops->item(all->r->ctx, &item);
+}
+
+/* `name`: the `n` that it has in the copy. */
+static void restore_entry(struct names *all, const struct restore_entry *e, const struct name *name, size_t n)
+{
+	char *moved = NULL, *path;
+	struct inode i;
+
+	if (!inode_load(all->r->c, e->ino, &i))
+		return;
+	if (e->moves) {
+		path = n > 0 ? path_of(all, name) : noted_path(all, e);
+		moved = put_in_folder(all, &i, path);
+		if (n == 0)
+			tell(all, e, moved, path);
+		mem_free(path);
+	}
+	for (size_t k = 0; k < n; k++) {
+		path = path_of(all, &name[k]);
+		tell(all, e, moved ? moved : path, moved ? path : "");
+		if (moved || e->findings & FINDING(DELETED))
+			remove_name(all, &name[k]);
+		mem_free(path);
+	}
+	mem_free(moved);
+	if (e->findings & FINDING(DELETED)) {
+		inode_make_nameless(all->r->c, &i);
+		inode_remove(all->r->c, &i);
+	}
+}
+
+void names_restore(struct restore *r)
+{
+	struct names all = {.r = r, .max = 64};
+	size_t at = 0;
+
+	if (r->entries == 0)
+		return;
+	all.name = mem_new_array(all.max, sizeof(*all.name));
+	qsort(r->entry, r->entries, sizeof(*r->entry), by_inode);
+	db_walk(r->c, &(struct key){.bytes = {'c'}, .len = 1}, 1, collect, &all);
+	qsort(all.name, all.n, sizeof(*all.name), by_inode);
+	for (const struct restore_entry *e = r->entry; e < r->entry + r->entries && r->rc == 0; e++) {
+		size_t n = 0;
+
+		while (at < all.n && all.name[at].ino < e->ino)
+			at++;
+		while (at + n < all.n && all.name[at + n].ino == e->ino)
+			n++;
+		restore_entry(&all, e, all.name + at, n);
+		r->out->reported++;
+		for (unsigned k = 0; k < RESTORE_FINDINGS_N; k++)
+			r->out->count[k] += e->findings >> k & 1;
+	}
+	for (size_t i = 0; i < all.n; i++)
+		mem_free(all.name[i].text);
+	mem_free(all.name);
+}

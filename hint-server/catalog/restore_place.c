@@ -1,0 +1,306 @@
+/* Where a file lies, if it may have been made or moved since the copy.
+ *
+ * Only the catalog knew whether a move took place: the new servers look the same a moment before and after it.
+ * But it does not matter. Any layout will do in which a recovery finds the newest version of every block. So
+ * each one that the file may have had is tried against the servers' lists, and the best is taken. */
+#include "hint-server/catalog/restore_private.h"
+
+#include <stdlib.h>
+
+#define TRIED_MAX 256 /* sets of sites, for each map */
+
+static const struct holding *holding_at(const struct restore_file *f, server_id_t id)
+{
+	for (unsigned i = 0; i < f->holdings; i++)
+		if (f->holding[i].core->server.id == id)
+			return &f->holding[i];
+	return NULL;
+}
+
+static int by_number(const void *a, const void *b)
+{
+	const uint64_t x = ((const struct inventory_block *)a)->no, y = ((const struct inventory_block *)b)->no;
+
+	return x < y ? -1 : x > y;
+}
+
+/* --- as a recovery would see it --- */
+
+enum server_state { SERVER_ABSENT, SERVER_BLANK, SERVER_UNAWARE, SERVER_COMPLETE };
+
+/* As in file_complete() and file_take_placement() of the core server. */
+static enum server_state state_of(const struct restore *r, const struct restore_file *f, server_id_t id,
+                                  uint32_t moved)
+{
+	const struct restore_core *k = cores_find(r, id);
+	const struct holding *h = holding_at(f, id);
+
+	if (!k->present)
+		return SERVER_ABSENT;
+	if (h)
+		return h->file.complete && placement_moved(h->file.map) == moved ? SERVER_COMPLETE
+		                                                                 : SERVER_BLANK;
+	return moved == 0 && f->i.ino > k->disk.complete_from ? SERVER_UNAWARE : SERVER_BLANK;
+}
+
+static uint32_t moved_of(const struct layout *l, uint16_t site)
+{
+	return l->moved[__builtin_ctz(slots_in_site(l->site, site))];
+}
+
+static struct inventory_block block_at(const struct holding *h, uint64_t no)
+{
+	struct inventory_block none = {.no = no, .rank.closed = h ? h->file.closed : 0};
+	const struct inventory_block *b =
+		h && h->blocks ? bsearch(&none, h->block, h->blocks, sizeof(none), by_number) : NULL;
+
+	return b ? *b : none;
+}
+
+void place_view(const struct restore *r, const struct restore_file *f, const struct layout *l, uint64_t no,
+                struct block_view *out)
+{
+	struct version version[REPLICAS] = {0};
+
+	*out = (struct block_view){.winner.no = no};
+	CHECK(map_place(l->map, l->site, f->i.ino, no, out->server) == 0);
+	for (unsigned k = 0; k < REPLICAS && l->site[k]; k++) {
+		const enum server_state state = state_of(r, f, out->server[k], moved_of(l, l->site[k]));
+		const struct inventory_block b = block_at(holding_at(f, out->server[k]), no);
+
+		out->absent |= (unsigned)(state == SERVER_ABSENT) << k;
+		out->unaware |= (unsigned)(state == SERVER_UNAWARE) << k;
+		if (state == SERVER_ABSENT || state == SERVER_BLANK)
+			continue;
+		out->counting |= 1u << k;
+		version[k] = b.rank.version;
+		if (rank_cmp(b.rank, out->winner.rank) > 0)
+			out->winner = b;
+	}
+	for (unsigned k = 0; k < REPLICAS; k++)
+		if (out->counting >> k & 1 && version_eq(version[k], out->winner.rank.version))
+			out->holding |= 1u << k;
+}
+
+struct placed {
+	const struct restore *r;
+	const struct restore_file *f;
+	const struct layout *l;
+};
+
+static bool does_not_count(const void *ctx, server_id_t id)
+{
+	const struct placed *p = ctx;
+
+	return state_of(p->r, p->f, id, moved_of(p->l, map_find_server(p->l->map, id)->site)) < SERVER_UNAWARE;
+}
+
+struct standing place_standing(const struct restore *r, const struct restore_file *f, const struct layout *l)
+{
+	struct standing out = {.absent_slots = slots_used(l->site)};
+
+	for (const struct map_server *s = l->map->server; s < l->map->server + l->map->servers; s++) {
+		const unsigned slots = slots_in_site(l->site, s->site);
+		enum server_state state;
+
+		if (!slots)
+			continue;
+		state = state_of(r, f, s->id, moved_of(l, s->site));
+		out.absent |= state == SERVER_ABSENT;
+		out.blank |= state == SERVER_BLANK;
+		out.unaware |= state == SERVER_UNAWARE;
+		out.blank_slots |= state == SERVER_BLANK ? slots : 0;
+		out.absent_slots &= state == SERVER_ABSENT ? SLOTS_ALL : ~slots;
+	}
+	out.decides = (!out.absent && !out.blank) ||
+	              slot_sets_meet(slots_left((struct map_layout){l->map, l->site}, does_not_count,
+	                                        &(struct placed){r, f, l}), l->usual);
+	return out;
+}
+
+/* --- the search --- */
+
+struct fit {
+	uint64_t wrong;   /* blocks whose newest version would not win */
+	bool waits;
+	uint64_t weight;  /* replicas that have it count twice, absent ones once */
+	uint64_t lacking; /* the others */
+};
+
+struct search {
+	const struct restore *r;
+	struct restore_file *f;
+	struct fit best;
+	uint16_t pool[SITES_MAX]; /* the sites that have something of the file */
+	unsigned sites;
+	uint16_t tried[TRIED_MAX][REPLICAS]; /* with this map, in ascending order */
+	unsigned trieds;
+};
+
+/* The first slot of a site has the number of its move, the others the highest one (op_reshape.c). */
+static void find_moves(const struct restore_file *f, struct layout *l)
+{
+	const uint32_t before[REPLICAS] = {f->i.moved0, f->i.moved1, f->i.moved2};
+	uint32_t last = MAX(before[0], MAX(before[1], before[2]));
+
+	for (unsigned k = 0; k < REPLICAS; k++) {
+		const unsigned had = slots_in_site(INODE_SITES(&f->i), l->site[k]);
+
+		l->moved[k] = had ? before[__builtin_ctz(had)] : 0;
+		for (const struct holding *h = f->holding; h < f->holding + f->holdings; h++) {
+			const struct map_server *s = map_find_server(l->map, h->core->server.id);
+
+			if (s && s->site == l->site[k])
+				l->moved[k] = MAX(l->moved[k], placement_moved(h->file.map));
+		}
+		last = MAX(last, l->moved[k]);
+	}
+	for (unsigned k = 0; k < REPLICAS; k++)
+		if (!slots_first_in_site(l->site, k))
+			l->moved[k] = last;
+}
+
+static struct fit measure(const struct search *s, const struct layout *l)
+{
+	struct fit fit = {.waits = !place_standing(s->r, s->f, l).decides};
+	struct block_view v;
+
+	for (const struct inventory_block *b = s->f->best; b < s->f->best + s->f->blocks; b++) {
+		place_view(s->r, s->f, l, b->no, &v);
+		if (!version_eq(v.winner.rank.version, b->rank.version)) {
+			fit.wrong++;
+			continue;
+		}
+		fit.weight += 2 * slots_count(v.holding) + slots_count(v.absent);
+		fit.lacking += slots_count(slots_used(l->site) & ~(v.holding | v.absent));
+	}
+	return fit;
+}
+
+static bool is_better(struct fit a, struct fit b)
+{
+	if (a.wrong != b.wrong)
+		return a.wrong < b.wrong;
+	return a.waits != b.waits ? b.waits : a.weight > b.weight;
+}
+
+static bool is_over(const struct search *s)
+{
+	return s->f->layout.map && (s->f->unchanged || (!s->best.wrong && !s->best.waits && !s->best.lacking));
+}
+
+static int by_site(const void *a, const void *b)
+{
+	return *(const uint16_t *)a - *(const uint16_t *)b;
+}
+
+static bool is_new(struct search *s, const uint16_t site[REPLICAS])
+{
+	uint16_t *sorted = s->tried[MIN(s->trieds, TRIED_MAX - 1u)];
+
+	memcpy(sorted, site, sizeof(s->tried[0]));
+	qsort(sorted, REPLICAS, sizeof(*sorted), by_site);
+	for (unsigned i = 0; i < MIN(s->trieds, TRIED_MAX - 1u); i++)
+		if (memcmp(s->tried[i], sorted, sizeof(s->tried[0])) == 0)
+			return false;
+	s->trieds++;
+	return true;
+}
+
+static void try_layout(struct search *s, const struct map *m, const uint16_t site[REPLICAS])
+{
+	struct layout l = {.map = m, .site = {site[0], site[1], site[2]}};
+	server_id_t server[REPLICAS];
+	struct fit fit = {0};
+
+	if (is_over(s) || map_place(m, site, s->f->i.ino, 0, server) < 0 || !is_new(s, site))
+		return;
+	find_moves(s->f, &l);
+	l.usual = quorums_usual((struct map_layout){m, site});
+	if (!s->f->unchanged)
+		fit = measure(s, &l);
+	if (s->f->layout.map && !is_better(fit, s->best))
+		return;
+	s->best = fit;
+	s->f->layout = l;
+}
+
+/* The shape that this map gives a file with these sites. */
+static void try_fitted(struct search *s, const struct map *m, uint16_t a, uint16_t b, uint16_t c)
+{
+	uint16_t site[REPLICAS];
+
+	if (is_over(s))
+		return;
+	map_fit_sites(m, s->f->i.ino, (const uint16_t[REPLICAS]){a, b, c}, site);
+	try_layout(s, m, site);
+}
+
+static void try_map(struct search *s, const struct map *m)
+{
+	const struct inode *i = &s->f->i;
+
+	s->trieds = 0;
+	if (s->f->known)
+		try_fitted(s, m, i->site0, i->site1, i->site2);
+	for (unsigned a = 0; a < s->sites; a++)
+		try_fitted(s, m, s->pool[a], 0, 0);
+	for (unsigned a = 0; a < s->sites; a++)
+		for (unsigned b = a + 1; b < s->sites; b++)
+			for (unsigned c = a; c < s->sites; c++)
+				try_fitted(s, m, s->pool[a], s->pool[b], s->pool[c]);
+}
+
+static void add_to_pool(struct search *s, uint16_t site)
+{
+	for (unsigned i = 0; i < s->sites; i++)
+		if (s->pool[i] == site)
+			return;
+	if (site && s->sites < SITES_MAX)
+		s->pool[s->sites++] = site;
+}
+
+static void merge_lists(struct restore_file *f)
+{
+	size_t all = 0;
+
+	for (unsigned i = 0; i < f->holdings; i++)
+		all += f->holding[i].blocks;
+	f->best = mem_new_array(all + 1, sizeof(*f->best));
+	all = 0;
+	for (const struct holding *h = f->holding; h < f->holding + f->holdings; h++)
+		for (size_t i = 0; i < h->blocks; i++)
+			f->best[all++] = h->block[i];
+	qsort(f->best, all, sizeof(*f->best), by_number);
+	for (size_t i = 0; i < all; i++) {
+		if (f->blocks == 0 || f->best[f->blocks - 1].no != f->best[i].no)
+			f->best[f->blocks++] = f->best[i];
+		else if (rank_cmp(f->best[i].rank, f->best[f->blocks - 1].rank) > 0)
+			f->best[f->blocks - 1] = f->best[i];
+	}
+}
+
+/* Servers learn of a file's map late, but never early. */
+void place_file(const struct restore *r, struct restore_file *f)
+{
+	struct search s;
+	uint64_t oldest = f->i.map;
+
+	s.r = r;
+	s.f = f;
+	s.sites = s.trieds = 0;
+	s.best = (struct fit){0};
+	merge_lists(f);
+	for (const struct holding *h = f->holding; h < f->holding + f->holdings; h++) {
+		oldest = MAX(oldest, (uint32_t)h->file.map);
+		add_to_pool(&s, h->core->server.site);
+	}
+	if (f->known)
+		try_layout(&s, r->map[maps_find(r, f->i.map)].map, INODE_SITES(&f->i));
+	if (f->layout.map && PLANTED(CATALOG_BUG_PLACE_AS_COPIED))
+		return;
+	for (unsigned k = 0; k < REPLICAS; k++)
+		add_to_pool(&s, INODE_SITES(&f->i)[k]);
+	for (unsigned at = maps_find(r, oldest); at < r->maps && !is_over(&s); at++)
+		try_map(&s, r->map[at].map);
+}

@@ -1,0 +1,140 @@
+/* What the files of a restore share. */
+#pragma once
+
+#include "common/base/mem.h"
+#include "common/wire/attr_record.h"
+#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/restore.h"
+
+#define FINDING(name) (1u << RESTORE_##name)
+
+struct restore_core {
+	struct map_server server;   /* as the newest source says, ... */
+	uint64_t by_map;            /* ... which is of this version */
+	char tried[ADDR_TEXT_MAX];
+	bool present;
+	struct inventory_disk disk;
+
+	struct inventory_bytes list; /* the last one that it sent */
+	struct cursor at;
+	file_id_t next_file;         /* where the next list begins; 0: there is none */
+	uint64_t next_block;
+	struct inventory_file head;  /* the record that was read last, and not taken yet; file 0: the end */
+};
+
+struct restore_map {
+	struct map *map;
+	uint64_t was; /* its version before the restore */
+};
+
+/* What one core server has of a file. */
+struct holding {
+	struct restore_core *core;
+	struct inventory_file file;
+	struct inventory_block *block; /* ascending */
+	size_t blocks;
+};
+
+struct layout {
+	const struct map *map;
+	uint16_t site[REPLICAS];
+	uint32_t moved[REPLICAS];
+	slot_sets_t usual;
+};
+
+/* What a recovery would find of a block. */
+struct block_view {
+	struct inventory_block winner; /* VERSION_NONE: a hole */
+	server_id_t server[REPLICAS];
+	/* Slots whose servers: */
+	unsigned absent;
+	unsigned counting;   /* ... have the file completely, */
+	unsigned unaware;    /* ... among them those that have no record of it, */
+	unsigned holding;    /* ... and those that have the winner */
+};
+
+/* A block whose last page is asked for. */
+struct wanted_page {
+	struct block_view view;
+	unsigned untried; /* slots */
+	bool read;
+	uint32_t end, used;
+};
+
+struct restore_file {
+	struct inode i;
+	bool known;     /* the copy has it */
+	bool unchanged; /* ... clean, and no disk has seen a later epoch */
+	struct holding *holding;
+	unsigned holdings;
+	struct inventory_block *best; /* of each block the highest rank on any disk; ascending */
+	size_t blocks;
+	struct layout layout;
+
+	struct wanted_page attr, tail;
+	uint8_t *record; /* the attribute record's page, if it is newer than the copy */
+};
+
+struct restore_entry { /* of the report */
+	uint64_t ino, size, data_end;
+	unsigned findings;
+	bool moves;    /* to lost+found */
+	uint8_t *path; /* of its attribute record */
+	uint32_t path_len;
+};
+
+struct restore {
+	struct catalog *c;
+	const struct restore_order *order;
+	const struct restore_ops *ops;
+	void *ctx;
+	struct restore_result *out;
+	int rc; /* the first failure */
+
+	struct restore_core *core; /* ascending */
+	unsigned cores;
+	struct restore_map *map;   /* ascending */
+	unsigned maps;
+	struct given *given;       /* the ids that sessions of the copy had */
+	size_t givens;
+	struct restore_entry *entry;
+	size_t entries, entries_max;
+};
+
+/* --- restore.c --- */
+PRINTF(3, 4) void restore_fail(struct restore *r, int rc, const char *fmt, ...);
+
+/* --- restore_cores.c --- */
+void cores_meet(struct restore *r); /* and learns their maps */
+void cores_fence(struct restore *r, uint64_t index);
+void cores_store(struct restore *r);
+struct restore_core *cores_find(const struct restore *r, server_id_t id); /* NULL: unknown */
+void cores_begin_lists(struct restore *r);
+file_id_t cores_next_file(const struct restore *r); /* 0: there is none */
+void cores_take_file(struct restore *r, struct restore_file *f, file_id_t file);
+/* Reads f->attr, or f->tail, of all these files that want it. */
+void cores_look(struct restore *r, struct restore_file *file, unsigned files, bool attr);
+
+/* --- restore_maps.c --- */
+void maps_load(struct restore *r);
+void maps_add(struct restore *r, struct map *m); /* takes it over */
+void maps_renumber(struct restore *r);
+void maps_release(struct restore *r); /* the catalog may drop those that place no file */
+unsigned maps_find(const struct restore *r, uint64_t was); /* the last one up to that version, or the first */
+
+/* --- restore_place.c --- */
+void place_file(const struct restore *r, struct restore_file *f); /* sets best and layout; map NULL: none */
+void place_view(const struct restore *r, const struct restore_file *f, const struct layout *l, uint64_t no,
+                struct block_view *out);
+struct standing {
+	bool absent, blank, unaware; /* some of the layout's servers are */
+	bool decides;                /* those that count are enough for a recovery */
+	unsigned blank_slots, absent_slots; /* in whose site is a blank server; no other than absent ones */
+};
+struct standing place_standing(const struct restore *r, const struct restore_file *f, const struct layout *l);
+
+/* --- restore_files.c --- */
+void files_restore(struct restore *r);
+
+/* --- restore_names.c --- */
+void names_restore(struct restore *r); /* removes names, fills lost+found, and reports */
