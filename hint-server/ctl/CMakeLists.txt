@@ -11,6 +11,8 @@ if(TARGET dc_net)
 	target_sources(dc_ctl PRIVATE backup.c rescue/bare_sys.c rescue/content.c rescue/names.c rescue/plan.c rescue/report.c
 		rescue/rescue.c rescue/sources.c rescue/target_sys.c)
 	target_link_libraries(dc_ctl PUBLIC dc_catalog dc_kv_lmdb dc_store dc_notes)
+	target_sources(dc_ctl PRIVATE restore/directory_sys.c restore/rejoin.c restore/report.c restore/restore.c)
+	target_link_libraries(dc_ctl PUBLIC dc_restore)
 	dc_install(distcloud distcloud.8)
 	install(FILES distcloud.bash RENAME distcloud DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions)
 endif()

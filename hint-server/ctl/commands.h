@@ -23,6 +23,7 @@ struct ctl {
 	nsec_t timeout;      /* how long to look for a leader */
 	bool json;
 	bool accept_loss;    /* file recover */
+	bool confirm;        /* catalog restore */
 	bool less_safety;    /* server drain, site remove */
 	const char *alone, *prefer; /* policy set; NULL: as it is */
 	bool finish;         /* upgrade */

@@ -12,7 +12,7 @@ _distcloud() {
 	done
 	case "$command,$last" in
 	*,-c | *,--config | check\ ,* | format\ ,* | why\ ,* | rescue\ * | catalog\ save\ ,* | catalog\ verify\ ,* |\
-		file\ show\ ,* | file\ recover\ ,* | drill\ run\ ,* | drill\ check\ ,*)
+		catalog\ restore\ ,* | file\ show\ ,* | file\ recover\ ,* | drill\ run\ ,* | drill\ check\ ,*)
 		mapfile -t COMPREPLY < <(compgen -f -- "$word")
 		return
 		;;

@@ -8,6 +8,7 @@
 #include "hint-server/ctl/network.h"
 #include "hint-server/ctl/project.h"
 #include "hint-server/ctl/rescue/rescue.h"
+#include "hint-server/ctl/restore/restore.h"
 #include "hint-server/ctl/setup/options.h"
 
 #include <getopt.h>
@@ -62,6 +63,9 @@ static const char usage_text[] =
 	"  cert renew ID      replace a server's key and certificate; also all, or admin\n"
 	"  cert revoke ID     shut a server or an administrator out\n"
 	"  catalog save FILE  write an image of the catalog, for a tape; catalog verify FILE checks one\n"
+	"  catalog restore SOURCE  when most votes are lost for good: make a new catalog from a backup\n"
+	"  catalog rejoin     after that, change this machine's servers over to the restored catalog\n"
+	"  catalog finish     end a restore: core servers delete what belongs to no file\n"
 	"  rescue DIRECTORY...  copy files out of core servers' disks, without a cluster; needs --to\n"
 	"  drill ...          rehearse disasters with real servers in networks of their own\n"
 	"  check [CONFIG]     what a configuration file says, and everything that is wrong with it\n"
@@ -412,6 +416,24 @@ static const struct command commands[] = {
 	 "usage: distcloud catalog verify FILE\n\n"
 	 "Verifies every checksum of an image, and says of which cluster and how old it is. It asks no\n"
 	 "server. Exit code 2 if it is damaged, truncated, or of another cluster than the configuration.\n"},
+	{{"catalog", "restore"}, 2, 1, ctl_catalog_restore,
+	 "usage: distcloud catalog restore [--confirm] [--accept-loss] SOURCE\n\n"
+	 "For a cluster that has lost the majority of its votes for good. Makes a new catalog from SOURCE and\n"
+	 "from the disks of the core servers, which have to run. This machine's hint server gets it, with\n"
+	 "the only vote. SOURCE is the directory of a stopped hint server or of a core server, or an image.\n"
+	 "Without --confirm it only says what it would do, with exit code 1. --accept-loss goes on although\n"
+	 "so many core servers are absent that synced data may be missing. If it is interrupted, repeat it.\n"
+	 "Read disaster.md in the manual first.\n"},
+	{{"catalog", "rejoin"}, 2, 1, ctl_catalog_rejoin,
+	 "usage: distcloud catalog rejoin [TOKEN]\n\n"
+	 "Changes this machine's servers over to a restored catalog, and restarts them. Core servers keep\n"
+	 "their data. A hint server sets its old catalog aside, and becomes a member without a vote. With TLS\n"
+	 "they get new certificates: every machine but that of the restore needs a token from distcloud\n"
+	 "invite. Exit code 1 if it has to be repeated once a server runs.\n"},
+	{{"catalog", "finish"}, 2, 0, ctl_catalog_finish,
+	 "usage: distcloud catalog finish\n\n"
+	 "Ends a restore. Core servers then delete the blocks that belong to no file, and deleting files\n"
+	 "frees space again. Read the report first: until now another restore could still use those blocks.\n"},
 	{{"rescue", NULL}, 1, 1, ctl_rescue,
 	 "usage: distcloud rescue DIRECTORY... --to DIRECTORY [--image FILE]\n\n"
 	 "Copies all files out of the directories of stopped core servers, and never writes to those. It\n"
@@ -537,16 +559,20 @@ static enum ctl_exit run(const struct command *command, struct ctl *c, const cha
 	return code;
 }
 
+static bool take_special_option(struct ctl *c, int option)
+{
+	return setup_take_option(c->setup, option, optarg) || project_take_option(c->project, option, optarg) ||
+	       rescue_take_option(c, option, optarg);
+}
+
 /* True: the options are read. Otherwise *code is the exit code. */
 static bool parse_options(int argc, char **argv, struct ctl *c, bool *help, enum ctl_exit *code)
 {
 	static const struct option options[] = {
-		SETUP_OPTIONS,
-		PROJECT_OPTIONS,
-		RESCUE_OPTIONS,
+		SETUP_OPTIONS, PROJECT_OPTIONS, RESCUE_OPTIONS,
 		{"config", required_argument, NULL, 'c'}, {"json", no_argument, NULL, 'j'},
 		{"timeout", required_argument, NULL, 't'}, {"help", no_argument, NULL, 'h'},
-		{"network", no_argument, NULL, 'W'},
+		{"network", no_argument, NULL, 'W'}, {"confirm", no_argument, NULL, 'C'},
 		{"version", no_argument, NULL, 'V'}, {"accept-loss", no_argument, NULL, 'A'},
 		{"finish", no_argument, NULL, 'F'}, {"since", required_argument, NULL, 'S'},
 		{"alone", required_argument, NULL, 'O'}, {"prefer", required_argument, NULL, 'P'},
@@ -554,9 +580,9 @@ static bool parse_options(int argc, char **argv, struct ctl *c, bool *help, enum
 	};
 	int option;
 
+	*code = CTL_USAGE;
 	while ((option = getopt_long(argc, argv, "c:jt:hV", options, NULL)) >= 0) {
-		if (setup_take_option(c->setup, option, optarg) ||
-		    project_take_option(c->project, option, optarg) || rescue_take_option(c, option, optarg))
+		if (take_special_option(c, option))
 			continue;
 		switch (option) {
 		case 'c':
@@ -571,13 +597,15 @@ static bool parse_options(int argc, char **argv, struct ctl *c, bool *help, enum
 				break;
 			fprintf(stderr, "distcloud: --timeout %s: use a duration such as 500ms or 5s\n",
 			        optarg);
-			*code = CTL_USAGE;
 			return false;
 		case 'W':
 			c->network = true;
 			break;
 		case 'A':
 			c->accept_loss = true;
+			break;
+		case 'C':
+			c->confirm = true;
 			break;
 		case 'L':
 			c->less_safety = true;
@@ -606,7 +634,6 @@ static bool parse_options(int argc, char **argv, struct ctl *c, bool *help, enum
 			return false;
 		default:
 			fputs("distcloud: see distcloud --help\n", stderr);
-			*code = CTL_USAGE;
 			return false;
 		}
 	}
@@ -618,8 +645,10 @@ static const char *stray_option(const struct ctl *c, const struct command *comma
 {
 	if (c->network && command->run != run_check)
 		return "--network is for check";
-	if (c->accept_loss && command->run != ctl_file_recover)
-		return "--accept-loss is for file recover";
+	if (c->accept_loss && command->run != ctl_file_recover && command->run != ctl_catalog_restore)
+		return "--accept-loss is for file recover and catalog restore";
+	if (c->confirm && command->run != ctl_catalog_restore)
+		return "--confirm is for catalog restore";
 	if (c->less_safety && command->run != ctl_server_drain && command->run != ctl_site_remove &&
 	    command->run != ctl_leave)
 		return "--accept-less-safety is for server drain, site remove and leave";
@@ -676,9 +705,10 @@ int main(int argc, char **argv)
 	local = command->run == run_format || command->run == run_check;
 	c.arguments = argv + command->words;
 	if (command->run == ctl_vote_add || command->run == ctl_vote_remove || command->run == ctl_join ||
-	    command->run == ctl_rescue)
+	    command->run == ctl_catalog_rejoin || command->run == ctl_rescue)
 		argc = MIN(argc, (int)command->words + 1); /* they take several */
-	if (argc != (int)(command->words + command->arguments) && !(local && argc == (int)command->words))
+	if (argc != (int)(command->words + command->arguments) &&
+	    !((local || command->run == ctl_catalog_rejoin) && argc == (int)command->words))
 		return (int)usage_error(argc < (int)(command->words + command->arguments) ?
 		                        "an argument is missing" : "an argument too many", command);
 	if ((wrong = stray_option(&c, command)) || (wrong = setup_finish_options(&setup, command->word[0])))

@@ -72,6 +72,11 @@ static void say(const json_t *file, bool accept)
 		printf("- %s\n", refused);
 		return;
 	}
+	if (json_is_true(json_object_get(file, "damaged"))) {
+		printf("- a restore of the catalog did not find all its blocks: %s\n",
+		       accept ? "the gaps now read as zeros" : "with --accept-loss the gaps read as zeros");
+		return;
+	}
 	say_missing(file);
 	if (accept)
 		printf("- this loss is accepted: the file is recovered when somebody opens it, or in the "

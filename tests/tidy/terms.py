@@ -11,7 +11,7 @@ import re
 import subprocess
 import sys
 
-TERM = re.compile(r"\b(P[1-9]|P10|A17[a-g]|[AB]\d{1,2}[a-c]?)\b")
+TERM = re.compile(r"\b(P[1-9]|P1[01]|A17[a-g]|[AB]\d{1,2}[a-c]?)\b")
 
 # Private words of this project, and what the manual says instead. Only those that cannot mean anything else.
 STANDARD = {

@@ -218,7 +218,7 @@ bool files_erase_server(const struct config *server)
 	static const char *const stored[] = {
 		"data", "journal", "index", "catalog.seen", "catalog.notes", "catalog.notes.new",
 		"backups", "votes.log", "catalog", "snapshot.in", "snapshot.out", "incidents", "history.rrd",
-		"hints.new", "hints", "tls", "identity",
+		"restores", ".restoring", "hints.new", "hints", "tls", "identity",
 	};
 	const char *dir = server->directory;
 	const bool own = has_identity_of(server);

@@ -41,7 +41,7 @@ static int read_input(char text[TOKEN_TEXT_BYTES], struct token *out)
 	return rc;
 }
 
-static enum ctl_exit read_token(char *const *words, struct token *out)
+enum ctl_exit join_read_token(char *const *words, struct token *out)
 {
 	char text[TOKEN_TEXT_BYTES] = "";
 	int rc = strcmp(words[0], "-") == 0 && !words[1] ? read_input(text, out) : -EINVAL;
@@ -294,7 +294,7 @@ static enum ctl_exit join(struct setup *s, const struct token *t)
 enum ctl_exit ctl_join(struct ctl *c, const char *first UNUSED)
 {
 	struct token token;
-	enum ctl_exit code = read_token(c->arguments, &token);
+	enum ctl_exit code = join_read_token(c->arguments, &token);
 	struct setup *s;
 
 	if (code != CTL_OK)

@@ -67,6 +67,10 @@ void remains_say(struct setup *s, const json_t *before); /* the status before th
 /* --- invite.c --- */
 bool invite_make(struct ctl *c, nsec_t valid, char out[TOKEN_TEXT_BYTES]);
 
+/* --- join.c --- */
+/* The token may be broken into several words. "-": from standard input. */
+enum ctl_exit join_read_token(char *const *words, struct token *out);
+
 /* --- stranger_uv.c --- */
 /* Shows the token to the cluster until that lets the key in: its answer (authority_join()), or NULL. */
 json_t *stranger_ask(const struct token *t, const struct tls_key *key, const char *address, nsec_t timeout,

@@ -9,6 +9,7 @@ PART instead:  killed    bootstrap, join and leave are killed at moments that SE
                shrink    three machines leave one by one, up to the last copy
                again     two rooms in one network and a witness; a machine is reinstalled, then lost and replaced; one
                          is behind NAT; one was bootstrapped by mistake
+               restore   all votes are lost, and the catalog is restored as docs/disaster.md says
                ansible   the role; exit status 77 without Ansible
 """
 
@@ -383,6 +384,31 @@ def again(cities):
     stranger.run(f"distcloud join {a.invite()} --no-data")
 
 
+def restore(cities):
+    """The hint servers of two machines are destroyed, and the third one is not used."""
+    first, *others = hosts = three(cities)
+    for host, token in zip(others, tokens_in(first.run("distcloud bootstrap"))):
+        host.run(f"distcloud join {token}")
+    first.run("echo old | dd of=/datastore/old conv=fsync status=none; distcloud catalog save /root/catalog.img")
+    others[0].run("echo young | dd of=/datastore/young conv=fsync status=none")
+    for host in hosts:
+        host.run("kill -9 $(cat /run/distcloud/hint.pid)")
+    for host in hosts[:2]:
+        host.run("rm -r /var/lib/distcloud/hint")
+    first.says("distcloud catalog restore /root/catalog.img", "new certificate authority", well=(1,))
+    first.says("distcloud catalog restore --confirm /root/catalog.img", "was /young")
+    first.run("distcloud catalog rejoin")
+    for host in others:
+        host.run(f"distcloud catalog rejoin {first.invite()}")
+    first.run("distcloud vote add " + " ".join(str(v["id"]) for v in first.json("status")["votes"] if not v["vote"]))
+    expect(others[1].run("cat /datastore/old /datastore/lost+found/*-young") == "old\nyoung\n", "the files differ")
+    others[1].says("distcloud catalog rejoin", "needs anything")
+    first.run("distcloud catalog finish")
+    first.healthy(9)
+    expect(first.voters() == sorted(SITES), f"the votes are in {first.voters()}")
+    cities.installed("osaka", FOURTH).run(f"distcloud join {others[0].invite()}; grep -q old /datastore/old")
+
+
 def ansible(cities):
     """Its ssh is a script that runs the command in the machine."""
     hosts, home = [*three(cities), cities.installed("osaka", FOURTH)], os.path.join(cities.directory, "ansible")
@@ -409,7 +435,8 @@ def ansible(cities):
 
 
 if __name__ == "__main__":
-    part = {"": story, "killed": killed, "grow": grow, "shrink": shrink, "again": again, "ansible": ansible}["".join(sys.argv[3:])]
+    part = {"": story, "killed": killed, "grow": grow, "shrink": shrink, "again": again, "restore": restore,
+            "ansible": ansible}["".join(sys.argv[3:])]
     if part is ansible and not shutil.which("ansible-playbook"):
         print("not installed: ansible-playbook")
         sys.exit(SKIPPED)

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from cluster import PROGRAM, Failure
 from workload import PAGE
 
-from . import disks  # noqa: F401 - its faults
+from . import disks, lost_votes  # noqa: F401 - their faults
 from . import expect, faults, ini, topology, units, vm
 
 NAME = re.compile(r"[a-z][a-z0-9-]*")

@@ -91,6 +91,7 @@ PHRASES: dict[str, Callable[..., tuple[str, str]]] = {
     "site": lambda _t, site, _down: (place(site), "without power"),
     "server": lambda _t, text, what: (server(text), SERVER[what]),
     "disk": lambda _t, text, what: (f"the disk of {server(text)}", DISK[what]),
+    "votes": lambda _t, _lost: ("the catalog", "lost with all hint servers"),
 }
 
 

@@ -28,6 +28,8 @@ SLACK_SECONDS = 3           # between the end of a fault and the deadline
 
 def of(words, claims, conf, topology):
     """words, claims: of the fault, which comes as its claims: see breakable.py."""
+    if words.split()[0] == "votes":
+        raise Failure("the hint servers of a real cluster are not destroyed: rehearse this without --real")
     if words.split()[0] in ("router", "site", "disk"):
         return by_command(words, conf)
     return merged([KINDS[key[0]](conf, topology, key, value) for key, value in claims])
