@@ -117,9 +117,10 @@ static void take_args(struct backup_request *r, struct span text)
 	json_decref(args);
 }
 
+/* A member of a project gets the answer for an unknown verb. */
 static bool asks_for_part(const struct msg *m)
 {
-	return m->type == MSG_TYPE_admin && m->admin.verb.len == strlen(VERB) &&
+	return m->type == MSG_TYPE_admin && !m->admin.project && m->admin.verb.len == strlen(VERB) &&
 	       memcmp(m->admin.verb.p, VERB, strlen(VERB)) == 0;
 }
 

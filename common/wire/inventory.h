@@ -12,11 +12,12 @@
 #pragma once
 
 #include "common/base/bytes.h"
+#include "common/base/project.h"
 
 #define LEVEL_RESTORE 26
 #define INVENTORY_BYTES_MAX (1u << 20) /* of an answer */
 #define INVENTORY_LOOKS_MAX 240        /* so many whole pages fit */
-#define INCARNATION_MAX 0x3fffu        /* q_files has the two bits above it */
+#define INCARNATION_MAX 0x1fffu        /* the next bit of an id is PROJECT_MARK */
 
 enum inventory_word { INVENTORY_MEET = 1, INVENTORY_MAPS, INVENTORY_FENCE, INVENTORY_LIST, INVENTORY_LOOK };
 enum inventory_tag { INVENTORY_FILE = 1, INVENTORY_BLOCK };
@@ -24,7 +25,7 @@ enum inventory_tag { INVENTORY_FILE = 1, INVENTORY_BLOCK };
 /* Of a file's or a session's id. */
 static inline uint64_t incarnation_of(uint64_t id)
 {
-	return id >> 48;
+	return file_order(id) >> 48;
 }
 
 /* A restore raises the epochs of all files to this. No earlier catalog gets there: a grant jumps by 2^40 at

@@ -41,4 +41,5 @@ enum catalog_bug {
 	CATALOG_BUG_DISKS_NEW,        /* A19: a disk that was replaced since the copy counts as empty */
 	CATALOG_BUG_ABSENT_CLEAN,     /* A19: files stay clean although a server of theirs is absent */
 	CATALOG_BUG_NOTES_UNREAD,     /* A19: the name in the attribute record is not used */
+	CATALOG_BUG_PROJECT_FORGOTTEN, /* A19: a project that is younger than the copy is not made again */
 };

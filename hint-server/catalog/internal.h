@@ -337,6 +337,7 @@ uint64_t ids_of_project(struct catalog *c, project_t number); /* how many all se
 /* --- op_project.c, op_usage.c --- */
 
 int projects_read(struct catalog *c);
+void project_make_again(struct catalog *c, project_t number, struct span name, uint64_t now); /* in a restore */
 bool project_admits(struct catalog *c, const struct msg_op_session *op);
 void usage_add(struct project_usage *u, const struct inode *i, int sign);
 /* Before an inode of a project is stored, or with next NULL removed. */

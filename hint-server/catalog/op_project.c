@@ -263,6 +263,18 @@ static void make_root(struct catalog *c, const struct msg_op_project *op, projec
 	c->meta.inodes++;
 }
 
+void project_make_again(struct catalog *c, project_t number, struct span name, uint64_t now)
+{
+	struct catalog_project p = {.number = number};
+
+	memcpy(p.name, name.p, name.len);
+	make_root(c, &(struct msg_op_project){.name = name, .now = now}, number);
+	store(c, &p);
+	c->projects.last = MAX(c->projects.last, (uint32_t)number);
+	c->projects.count++;
+	head_store(c);
+}
+
 static void shut_out_members(struct catalog *c, struct catalog_project *p)
 {
 	struct msg revoke = {.type = MSG_TYPE_op_cert};

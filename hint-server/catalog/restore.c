@@ -45,8 +45,23 @@ static bool enough_are_present(const struct restore *r, const struct map *m)
 	       slot_sets_meet(slots_left(l, is_absent, r), quorums_usual(l));
 }
 
+/* A project with few sites may have all its replicas of a block on absent servers. 0: none has. */
+static project_t project_short_of_servers(const struct restore *r, const struct map *m)
+{
+	uint16_t site[REPLICAS];
+	const struct map_layout l = {m, site};
+
+	for (const struct map_rule *rule = m->rule; rule < m->rule + m->rules; rule++)
+		if ((rule->project > r->c->projects.last || catalog_project_lives(r->c, rule->project)) &&
+		    map_choose_sites(m, project_root(rule->project), 0, site) == 0 &&
+		    !slot_sets_meet(slots_left(l, is_absent, r), quorums_usual(l)))
+			return rule->project;
+	return 0;
+}
+
 static void judge_presence(struct restore *r)
 {
+	const struct map *newest = r->map[r->maps - 1].map;
 	struct restore_result *out = r->out;
 	uint64_t seen = r->c->meta.incarnation;
 
@@ -58,14 +73,17 @@ static void judge_presence(struct restore *r)
 			seen = MAX(seen, k->disk.incarnation);
 	}
 	out->incarnation = seen + 1;
-	out->needs_accept = !enough_are_present(r, r->map[r->maps - 1].map);
+	for (unsigned i = 0; i < r->maps; i++)
+		r->had_two_sites |= map_safety(r->map[i].map).sites == 2;
+	out->needs_accept = !enough_are_present(r, newest) || project_short_of_servers(r, newest);
 	if (out->present == 0)
 		restore_fail(r, -EHOSTUNREACH,
 		             "no core server of the source answers: start them, or use a newer source");
 	else if (out->needs_accept && !r->order->accept_loss)
 		restore_fail(r, -ENODATA,
-		             "too many core servers are absent, so synced data may be missing: start "
-		             "them, or add --accept-loss if they are lost");
+		             "too many core servers%s are absent, so synced data may be missing: start "
+		             "them, or add --accept-loss if they are lost",
+		             enough_are_present(r, newest) ? " of a project's sites" : "");
 	else if (out->incarnation > INCARNATION_MAX)
 		restore_fail(r, -ERANGE, "the cluster has been restored too often");
 }
@@ -177,6 +195,7 @@ static void rewrite(struct restore *r)
 	c->meta.format = level_format(MAX(catalog_level(c), (unsigned)LEVEL_RESTORE));
 	end_sessions(r);
 	maps_renumber(r);
+	projects_restore(r);
 	files_restore(r);
 	if (r->rc < 0)
 		return;
@@ -194,6 +213,7 @@ static void rewrite(struct restore *r)
 	};
 	restored_store(c);
 	r->out->files = c->meta.files;
+	r->out->projects = c->projects.count;
 	r->out->unclean = c->meta.repairs;
 }
 

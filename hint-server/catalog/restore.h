@@ -59,6 +59,7 @@ struct restore_order {
 struct restore_result {
 	uint64_t incarnation;
 	uint64_t files, unclean, reported, count[RESTORE_FINDINGS_N];
+	unsigned projects, young_projects; /* the latter are made again, as lost-NUMBER */
 	unsigned present, absents;
 	server_id_t absent[SERVERS_MAX];
 	bool needs_accept; /* too many are absent */

@@ -222,7 +222,8 @@ static void skip_moves(struct layout *l, unsigned absent_slots)
 static unsigned judge_loss(struct restore *r, struct restore_file *f, const struct standing *st)
 {
 	if (st->decides)
-		return st->absent && sites_count(f->layout.site) == 2 ? FINDING(ACCEPTED) : 0;
+		return st->absent && r->had_two_sites && sites_count(f->layout.site) == 2 ? FINDING(ACCEPTED)
+		                                                                          : 0;
 	if (r->order->accept_loss) {
 		accept_ask(r->c, f->i.ino);
 		return FINDING(ACCEPTED);
@@ -302,6 +303,8 @@ static bool is_unchanged(const struct restore_file *f)
 /* Before the copy was made. Ids that a session had may have been used since. */
 static bool was_deleted(const struct restore *r, uint64_t ino)
 {
+	if (!catalog_project_lives(r->c, file_project(ino)))
+		return true;
 	for (size_t i = 0; i < r->givens; i++)
 		if (ino >= r->given[i].first && ino < r->given[i].end)
 			return false;
@@ -326,13 +329,15 @@ static bool load(struct restore *r, struct restore_file *f, uint64_t ino)
 
 	f->known = inode_load(r->c, ino, &f->i);
 	if (!f->known) {
+		projects_meet(r, file_project(ino));
 		f->i = (struct inode){.ino = ino, .mode = S_IFREG | 0600, .block_shift = shift_on_disks(f),
 		                      .atime = now, .mtime = now, .ctime = now};
 		return f->i.block_shift && !was_deleted(r, ino);
 	}
 	if (!inode_is(&f->i, S_IFREG))
 		return false;
-	if (f->i.nlink > 0 || (inode_nameless(r->c, &f->i) && shift_on_disks(f)))
+	if (f->i.nlink > 0 || (inode_nameless(r->c, &f->i) && shift_on_disks(f) &&
+	                       catalog_project_lives(r->c, file_project(ino))))
 		return true;
 	inode_remove(r->c, &f->i);
 	return false;

@@ -1,7 +1,8 @@
 /* The names after a restore: those of deleted files go, and files without one get one in lost+found.
  *
  * A file is not put where its attribute record says: it may have been renamed since, or over a file that is
- * still there. The record's name becomes part of the new one, and its path goes into the report. */
+ * still there. The record's name becomes part of the new one, and its path goes into the report. Each project
+ * has a lost+found of its own. */
 #include "hint-server/catalog/restore_private.h"
 
 #include <stdio.h>
@@ -20,7 +21,7 @@ struct names {
 	struct restore *r;
 	struct name *name; /* of all directories, and of the files in the report; by inode */
 	size_t n, max;
-	struct inode folder; /* ino 0: not made yet */
+	struct inode folder; /* the last one that was needed; ino 0: none */
 	char folder_name[32];
 };
 
@@ -101,26 +102,51 @@ static char *noted_path(const struct names *all, const struct restore_entry *e)
 
 /* --- changes --- */
 
+/* No quota can refuse it. Its id is of incarnation 0, of which a project has only its top directory. */
+static void make_folder(struct names *all, struct inode *top)
+{
+	const uint64_t now = all->r->order->wall;
+	struct catalog *c = all->r->c;
+
+	all->folder = (struct inode){
+		.ino = project_file(file_project(top->ino), FILE_ROOT + all->r->out->incarnation),
+		.mode = S_IFDIR | 0700,
+		.nlink = 2,
+		.atime = now,
+		.mtime = now,
+		.ctime = now,
+		.parent = top->ino,
+		.cookie = COOKIE_FIRST - 1,
+	};
+	top->nlink++;
+	top->mtime = top->ctime = now;
+	entry_add(c, top, span_of(all->folder_name), &all->folder);
+	inode_store(c, top);
+	inode_store(c, &all->folder);
+	c->meta.inodes++;
+}
+
 /* One that somebody else has made may be open to all, so it is not used. */
-static bool find_folder(struct names *all)
+static bool find_folder(struct names *all, project_t project)
 {
 	struct catalog *c = all->r->c;
-	struct msg m = {.type = MSG_TYPE_op_create};
-	struct catalog_reply reply;
-	enum status status = STATUS_EXISTS;
+	struct inode top;
+	struct entry e;
 
-	catalog_reply_init(&reply);
-	for (unsigned n = 0; !all->folder.ino && status == STATUS_EXISTS; n++) {
+	if (all->folder.ino && file_project(all->folder.ino) == project)
+		return true;
+	if (!inode_load(c, project_root(project), &top))
+		return false;
+	for (unsigned n = 0;; n++) {
 		snprintf(all->folder_name, sizeof(all->folder_name), FOLDER "%s%.0u", n ? "." : "", n);
-		m.op_create = (struct msg_op_create){.dir = FILE_ROOT, .name = span_of(all->folder_name),
-		                                     .mode = S_IFDIR | 0700, .now = all->r->order->wall};
-		status = op_create(c, &m, &reply);
-		if (!inode_load(c, reply.m.r_inode.ino, &all->folder) || all->folder.uid != 0 ||
-		    (all->folder.mode & (S_IFMT | 077)) != S_IFDIR)
-			all->folder.ino = 0;
+		if (!entry_find(c, top.ino, span_of(all->folder_name), &e))
+			break;
+		if (inode_load(c, e.ino, &all->folder) && all->folder.uid == 0 &&
+		    (all->folder.mode & (S_IFMT | 077)) == S_IFDIR)
+			return true;
 	}
-	catalog_reply_fini(&reply);
-	return all->folder.ino != 0;
+	make_folder(all, &top);
+	return true;
 }
 
 /* Returns its path. */
@@ -131,7 +157,7 @@ static char *put_in_folder(struct names *all, struct inode *i, const char *was)
 	struct entry taken;
 	unsigned n = 0;
 
-	if (!find_folder(all)) {
+	if (!find_folder(all, file_project(i->ino))) {
 		restore_fail(all->r, -EIO, "the directory " FOLDER " cannot be made");
 		return mem_printf("%s", "");
 	}
@@ -144,7 +170,7 @@ static char *put_in_folder(struct names *all, struct inode *i, const char *was)
 	entry_add(all->r->c, &all->folder, span_of(name), i);
 	inode_store(all->r->c, &all->folder);
 	inode_store(all->r->c, i);
-	return mem_printf("/%s/%s", all->folder_name, name);
+	return below_directory(all, all->folder.parent, mem_printf("/%s/%s", all->folder_name, name));
 }
 
 static void remove_name(struct names *all, const struct name *n)

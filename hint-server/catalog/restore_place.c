@@ -40,7 +40,7 @@ static enum server_state state_of(const struct restore *r, const struct restore_
 	if (h)
 		return h->file.complete && placement_moved(h->file.map) == moved ? SERVER_COMPLETE
 		                                                                 : SERVER_BLANK;
-	return moved == 0 && f->i.ino > k->disk.complete_from ? SERVER_UNAWARE : SERVER_BLANK;
+	return moved == 0 && file_order(f->i.ino) > k->disk.complete_from ? SERVER_UNAWARE : SERVER_BLANK;
 }
 
 static uint32_t moved_of(const struct layout *l, uint16_t site)

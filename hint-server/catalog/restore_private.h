@@ -97,6 +97,8 @@ struct restore {
 	unsigned maps;
 	struct given *given;       /* the ids that sessions of the copy had */
 	size_t givens;
+	project_t last_project;    /* of the copy */
+	bool had_two_sites;        /* by any map: then one of them may have gone on alone */
 	struct restore_entry *entry;
 	size_t entries, entries_max;
 };
@@ -135,6 +137,10 @@ struct standing place_standing(const struct restore *r, const struct restore_fil
 
 /* --- restore_files.c --- */
 void files_restore(struct restore *r);
+
+/* --- restore_projects.c --- */
+void projects_restore(struct restore *r);
+void projects_meet(struct restore *r, project_t number); /* a map or a disk knows of it */
 
 /* --- restore_names.c --- */
 void names_restore(struct restore *r); /* removes names, fills lost+found, and reports */

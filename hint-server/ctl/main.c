@@ -521,7 +521,8 @@ static bool needs_whole_cluster(const struct command *command)
 	return command->run == run_sites || command->run == run_rebalance_status || command->run == run_scrub ||
 	       command->run == run_scrub_status || command->run == run_upgrade ||
 	       command->run == ctl_ok_to_stop || command->run == ctl_server_show ||
-	       command->run == ctl_check_network || command->run == ctl_site_formatted;
+	       command->run == ctl_check_network || command->run == ctl_site_formatted ||
+	       command->run == ctl_catalog_save || command->run == ctl_catalog_restore;
 }
 
 static enum ctl_exit run(const struct command *command, struct ctl *c, const char *argument)

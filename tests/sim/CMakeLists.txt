@@ -44,7 +44,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		node_report.c scenario_reports.c
 		scenario_impostor.c check_votes.c voting.c issuing.c scenario_votes.c scenario_votes_raft.c
 		tenants.c renting.c check_projects.c scenario_projects.c scenario_limits.c
-		restorer.c check_restore.c scenario_restore.c ${CMAKE_SOURCE_DIR}/core-server/inventory.c ${CMAKE_SOURCE_DIR}/core-server/notes.c
+		restorer.c check_restore.c scenario_restore.c scenario_restore_projects.c ${CMAKE_SOURCE_DIR}/core-server/inventory.c ${CMAKE_SOURCE_DIR}/core-server/notes.c
 		scenario_snapshot.c scenario_ended.c scenario_registering.c scenario_checks.c planted_bugs.c jobs_sys.c sim_main.c ${SIM_OBJECTS}
 		LIBS dc_ledger dc_net_core dc_schedule dc_nfs_wire dc_sim_check dc_sim_disk dc_store dc_monitor dc_stats dc_quorum dc_restore dc_catalog dc_topology dc_wire dc_kv_mem
 		dc_base PkgConfig::XXHASH)

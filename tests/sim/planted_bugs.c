@@ -522,5 +522,7 @@ const struct planted_bug planted_bugs[] = {
          BUGS(CATALOG_BUG_LIST_LOST), BY_SCENARIO("a19-alone")},
         {"old-leases", "A19: a lease of the old catalog is served",
          BUGS(REPLICA_BUG_OLD_LEASES), BY_SCENARIO("a19-old")},
+        {"project-forgotten", "A19: a project that is younger than the copy is lost, and its number is free",
+         BUGS(CATALOG_BUG_PROJECT_FORGOTTEN), BY_SCENARIO("a19-projects")},
 };
 const unsigned planted_bugs_n = ARRAY_LEN(planted_bugs);

@@ -285,6 +285,8 @@ void restorer_end(struct restorer *r)
 		check_restore_open(r);
 	if (!cluster_wait(c, PATIENCE, has_ended))
 		world_fail(&c->w, "liveness: the restore cannot be ended");
+	if (r->check_end && !c->w.failed)
+		r->check_end(c);
 	stage_end(c);
 	restorer_free(r);
 }

@@ -9,6 +9,7 @@ struct restorer {
 	uint8_t *image;
 	size_t image_bytes;
 	bool accept_loss;
+	void (*check_end)(struct cluster *c); /* once the restore is ended; may be NULL */
 
 	struct restore_result result;
 	struct restored_file {

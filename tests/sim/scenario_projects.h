@@ -1,4 +1,4 @@
-/* The schedules of scenario_projects.c and scenario_limits.c. */
+/* The schedules of scenario_projects.c, scenario_restore_projects.c and scenario_limits.c. */
 #pragma once
 
 #include "tests/sim/stage.h"
@@ -7,6 +7,8 @@ void shape_projects(struct shape *s);
 void shape_j3(struct shape *s);
 void shape_j5(struct shape *s);
 void shape_projects_faults(struct shape *s);
+void shape_a19_projects(struct shape *s);
+void shape_restore_projects(struct shape *s);
 void shape_limits(struct shape *s);
 
 void scenario_project_new(struct cluster *c);
@@ -22,6 +24,8 @@ void scenario_j5(struct cluster *c);
 void scenario_j5_two(struct cluster *c);
 void scenario_j5_drain(struct cluster *c);
 void scenario_projects(struct cluster *c);
+void scenario_a19_projects(struct cluster *c);
+void scenario_restore_projects(struct cluster *c);
 void scenario_limit_ops(struct cluster *c);
 void scenario_limit_bytes(struct cluster *c);
 void scenario_limit_beside(struct cluster *c);

@@ -290,19 +290,43 @@ static bool finish_dirs(struct tree *tree)
 
 /* --- files that the catalog has no name for --- */
 
+/* A member of a project writes its notes itself, so they may lead only through its own directories. */
+static bool next_step(struct span *path, file_id_t below, struct attr_step *out)
+{
+	return attr_path_next(path, out) &&
+	       (file_is_project(below) ? out->dir == FILE_ROOT : file_project(out->dir) == file_project(below));
+}
+
+/* lost+found, or for a project's file that project's folder in it. NULL after an error. */
+static struct folder *lost_folder(struct tree *tree, file_id_t ino)
+{
+	const file_id_t key = PROJECT_MARK << 1 | file_project(ino); /* no directory has that id */
+	struct placed *dir = find(tree->dirs, key);
+	char name[PROJECT_NAME_BYTES];
+	const int len = snprintf(name, sizeof(name), "project-%u", file_project(ino));
+
+	if (!file_project(ino))
+		return &tree->lost;
+	if (!dir)
+		dir = add_dir(tree, &tree->lost,
+		              (struct wanted_name){.name = {(const uint8_t *)name, (uint32_t)len}, .ino = key});
+	return dir ? &dir->folder : NULL;
+}
+
 /* Follows the path upwards to a directory that is there, and makes those below it. */
 static struct placed *dir_of_note(struct tree *tree, struct span path, struct wanted_name *w)
 {
 	struct attr_step step[STEPS_MAX];
 	struct placed *dir = NULL;
+	struct folder *lost;
 	unsigned n = 0;
 
-	while (!dir && n < STEPS_MAX && attr_path_next(&path, &step[n]))
+	while (!dir && n < STEPS_MAX && next_step(&path, n ? step[n - 1].dir : w->ino, &step[n]))
 		dir = find(tree->dirs, step[n++].dir);
 	CHECK(n > 0);
 	w->name = step[0].name;
-	if (!dir)
-		dir = add_dir(tree, &tree->lost, (struct wanted_name){.ino = step[n - 1].dir});
+	if (!dir && (lost = lost_folder(tree, w->ino)))
+		dir = add_dir(tree, lost, (struct wanted_name){.ino = step[n - 1].dir});
 	for (; dir && n > 1; n--) {
 		struct placed *below = find(tree->dirs, step[n - 2].dir); /* the path may have a cycle */
 
@@ -325,8 +349,9 @@ static bool place_unnamed(struct tree *tree, struct plan *p)
 	struct wanted_name w = {.ino = p->ino};
 	struct span path = p->note.path;
 	struct attr_step step;
+	struct folder *lost;
 	struct placed *dir;
-	const bool noted = p->has_note && attr_path_next(&path, &step);
+	const bool noted = p->has_note && next_step(&path, p->ino, &step);
 	/* An orphan in the catalog may be a temporary file that has got its name since. */
 	const bool deleted = p->in_catalog || sources_deleted(tree->r, p->ino);
 
@@ -336,7 +361,7 @@ static bool place_unnamed(struct tree *tree, struct plan *p)
 	}
 	p->outcome.remarks |= deleted ? REMARK_DELETED : noted ? REMARK_NAME_NOTED : REMARK_NAMELESS;
 	if (deleted || !noted)
-		return finish(tree, &tree->lost, w, p->outcome, NULL);
+		return (lost = lost_folder(tree, p->ino)) && finish(tree, lost, w, p->outcome, NULL);
 	dir = dir_of_note(tree, p->note.path, &w);
 	return dir && finish(tree, &dir->folder, w, p->outcome, NULL);
 }

@@ -70,7 +70,7 @@ static bool is_complete(const struct plan *p, const struct holding *h, unsigned 
 	if (bare_trouble(h->disk))
 		return false;
 	if (!h->recorded)
-		return slot < REPLICAS && !p->moved[slot] && p->ino > h->disk->complete_from;
+		return slot < REPLICAS && !p->moved[slot] && file_order(p->ino) > h->disk->complete_from;
 	return h->rec.complete && (slot == REPLICAS || placement_moved(h->rec.map) >= p->moved[slot]);
 }
 

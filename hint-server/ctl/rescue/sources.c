@@ -219,7 +219,7 @@ bool sources_deleted(struct rescue *r, file_id_t ino)
 	if (!r->catalog)
 		return false;
 	catalog_get_stats(r->catalog, &stats);
-	return ino <= stats.last_file && !catalog_id_owner(r->catalog, ino);
+	return file_order(ino) <= stats.last_file && !catalog_id_owner(r->catalog, ino);
 }
 
 bool sources_ask(struct rescue *r, const struct msg *q, struct span *bytes, uint64_t *next)

@@ -72,6 +72,9 @@ static bool show_token(struct rejoin *j)
 	answer = stranger_ask(&token, &key, NULL, j->c.timeout, &refused);
 	good = answer && (ctl_number(answer, "cluster") == j->config.cluster ||
 	                  setup_fail("the token is of another cluster than %s", j->c.config_path));
+	good = good && (!ctl_number(answer, "project") ||
+	                setup_fail("that token was for a member of a project, and is used up: this machine "
+	                           "needs one from distcloud invite without --project"));
 	good = good && (ctl_take_cert(answer, &key, &j->ring) ||
 	                setup_fail("the cluster has sent a certificate that is not this machine's"));
 	good = good &&
@@ -321,6 +324,13 @@ static bool rejoin_machine(struct rejoin *j)
 	return good;
 }
 
+/* It must not get an administrator's certificate, and it has nothing to keep. */
+static bool is_no_member(const struct ctl *c)
+{
+	return !ctl_member_of(c) || setup_fail("this machine belongs to a project: run distcloud leave, and "
+	                                       "join anew with a token from distcloud invite --project");
+}
+
 enum ctl_exit ctl_catalog_rejoin(struct ctl *c, const char *token)
 {
 	struct rejoin *j = mem_new(sizeof(*j));
@@ -333,8 +343,8 @@ enum ctl_exit ctl_catalog_rejoin(struct ctl *c, const char *token)
 	j->c.config = &j->config;
 	if (path && c->config_path[0] != '/')
 		j->c.config_path = path;
-	if ((token ? show_token(j) : start_restored(j) && use_own_authority(j)) && ask_cluster(j) &&
-	    rejoin_machine(j))
+	if (is_no_member(c) && (token ? show_token(j) : start_restored(j) && use_own_authority(j)) &&
+	    ask_cluster(j) && rejoin_machine(j))
 		code = j->unfinished ? CTL_DEGRADED : CTL_OK;
 	o = json_pack("{s:b}", "changed", j->changed);
 	if (code != CTL_FAILED && c->json && ctl_print_json(o) != CTL_OK)

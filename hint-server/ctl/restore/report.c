@@ -118,6 +118,12 @@ void restore_say_result(const struct restore_report *r, const struct restore_res
 		printf("%s%" PRIu32, i ? ", " : "; absent, or with a new disk: ", result->absent[i]);
 	printf("\nfiles:    %" PRIu64 ", of which %" PRIu64 " are recovered as after a crash\n", result->files,
 	       result->unclean);
+	if (result->young_projects > 0)
+		printf("projects: %u are younger than the source: they are called lost-NUMBER, and have no "
+		       "quotas\n", result->young_projects);
+	if (result->projects > 0 && result->incarnation > PROJECT_INCARNATION_MASK)
+		puts("warning:  after so many restores projects cannot make new files: copy them to the "
+		     "default project");
 	printf("report:   %" PRIu64 " files are uncertain\n", result->reported);
 	for (unsigned i = 0; i < RESTORE_FINDINGS_N; i++)
 		if (result->count[i] > 0)
@@ -142,6 +148,7 @@ json_t *restore_result_json(const struct restore_source *s, const struct restore
 	json_object_set_new(o, "absent", absent);
 	admin_put(o, "files", result->files);
 	admin_put(o, "unclean", result->unclean);
+	admin_put(o, "young_projects", result->young_projects);
 	admin_put(o, "reported", result->reported);
 	json_object_set_new(o, "findings", counts);
 	return o;

@@ -254,6 +254,8 @@ static void say_what_follows(const struct run *r)
 	       "4. Read the report, then run distcloud catalog finish. Until then deleting frees no space.\n",
 	       ctl_shown(r->folder), r->name ? "" : ", and start this hint server",
 	       tls ? ", each with a token from distcloud invite" : "");
+	if (tls && r->result.projects > 0)
+		puts("Members of projects do not rejoin: run distcloud leave there, and invite them anew.");
 }
 
 static enum ctl_exit say_done(const struct run *r)

@@ -51,6 +51,7 @@ class Story:
         os.symlink(self.outside, f"{self.top}/trap")
         with Opened(self.top, os.O_RDONLY) as fd:
             os.fsync(fd)
+        self.cluster.distcloud("project", "create", "geo")
         self.cluster.distcloud("catalog", "save", self.image)
 
     def after_image(self):
@@ -62,6 +63,9 @@ class Story:
         self.add("new/deep/file", b"noted", 0o640)
         self.add("temporary", b"new replaced")
         os.rename(f"{self.top}/temporary", f"{self.top}/replaced")
+        self.add("../geo/noted", b"of a project")
+        write(f"{self.top}/../geo/unsynced", b"of a project, too")
+        self.ino["../geo/unsynced"] = os.stat(f"{self.top}/../geo/unsynced").st_ino
         write(f"{self.top}/unsynced", b"never synced")
         write(f"{self.top}/grown", b", and more" * 1000, "ab")
         self.ino["unsynced"] = os.stat(f"{self.top}/unsynced").st_ino
@@ -115,6 +119,8 @@ def with_old_image(cluster, story):
     old.says(ino["new/deep/file"], "certain", "files/story/new/deep/file", "when it was last written")
     old.says(ino["temporary"], "certain", "files/story/replaced")
     old.says(ino["unsynced"], "may be old", f"lost+found/inode-{ino['unsynced']}", "its size is a guess")
+    old.says(ino["../geo/noted"], "certain", "files/geo/noted")
+    old.says(ino["../geo/unsynced"], "may be old", f"lost+found/project-1/inode-{ino['../geo/unsynced']}")
     old.says(ino["grown"], "may be old", "files/story/grown", "its size is a guess")
     expect("the noted mode", os.stat(f"{old.files}/story/new/deep/file").st_mode, 0o100640)
     for path, data in (("files/story/replaced", b"new replaced"), ("files/story/trap/caught", b"stays inside"),

@@ -58,7 +58,8 @@ def is_no_administrator(first, member):
     for command in ("invite", "invite --project geo", "project set geo --quota 1T", "project create more",
                     "project remove --delete-files bio", "cert issue admin", "cert show", "cert withdraw",
                     f"cert revoke {core}", f"server drain {core}", f"server forget {core}", "scrub", "rebalance start",
-                    f"server ok-to-stop {core}", "upgrade"):
+                    f"server ok-to-stop {core}", "upgrade",
+                    "catalog save /root/catalog.img", "catalog restore --confirm /root", "catalog finish"):
         member.run(f"distcloud --timeout 2s {command}", FAILED)
     expect((first.members(), first.json("project show geo")["quota_bytes"]) == before, "a member has changed the cluster")
 
