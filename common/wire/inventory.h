@@ -35,6 +35,13 @@ static inline uint64_t incarnation_first_epoch(uint64_t incarnation)
 	return (incarnation - 1) << 44;
 }
 
+/* ... and the versions of all maps to above this. They stay below 2^32. */
+#define INCARNATION_MAPS_SHIFT 18
+static inline uint64_t incarnation_first_map(uint64_t incarnation)
+{
+	return (incarnation - 1) << INCARNATION_MAPS_SHIFT;
+}
+
 struct inventory_disk {
 	uint64_t disk, opened, journal; /* as in op_session, but the journal as it is now */
 	uint64_t complete_from;

@@ -20,4 +20,5 @@ enum replica_bug {
 	REPLICA_BUG_FULL_EARLY,      /* P8: says "full" just before deleted data frees space */
 	REPLICA_BUG_PROJECTS_NEWER, /* J2: a project's files count as newer than any disk */
 	REPLICA_BUG_OLD_LEASES,      /* A19: leases of the catalog before a restore are served */
+	REPLICA_BUG_OLD_MOVES,       /* A19: a move from before a restore outranks later ones */
 };

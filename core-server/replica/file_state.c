@@ -10,6 +10,8 @@
  * file_check() has these and what is counted beside them. */
 #include "core-server/replica/internal.h"
 
+#include "common/wire/inventory.h"
+
 bool file_durable(const struct replica *r, file_id_t file, struct store_file *out)
 {
 	if (!store_get_file(r->store, file, out)) {
@@ -93,13 +95,22 @@ bool file_complete(const struct replica *r, const struct file_state *f)
 	return f->exists ? f->rec.complete : !f->moved_here && !file_is_older(r, f->file);
 }
 
+/* Trap A19: a restore may give the file an earlier place, and the numbers of its moves then come again. */
+bool file_placement_is_old(const struct file_state *f, uint64_t map)
+{
+	if ((uint32_t)map >> INCARNATION_MAPS_SHIFT > (uint32_t)f->rec.map >> INCARNATION_MAPS_SHIFT &&
+	    !PLANTED(REPLICA_BUG_OLD_MOVES))
+		return false;
+	return f->rec.map != 0 && f->rec.map != map && !placement_later(f->rec.map, map);
+}
+
 enum status file_take_placement(struct replica *r, struct file_state *f, uint64_t map)
 {
 	if (f->rec.map == 0)
 		f->moved_here = placement_moved(map) > 0;
 	if (f->rec.map == 0 || f->rec.map == map)
 		return STATUS_OK;
-	if (!placement_later(f->rec.map, map))
+	if (file_placement_is_old(f, map))
 		return STATUS_WRONG_MAP;
 	if (placement_moved(map) == placement_moved(f->rec.map)) {
 		/* Blocks that the new map places here were copied before it came into force, and no others

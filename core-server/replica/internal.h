@@ -233,6 +233,7 @@ struct file_state *file_get(struct replica *r, file_id_t file); /* NULL: limit r
 void file_put_idle(struct replica *r, struct file_state *f); /* evicts past the limit */
 void file_free(struct replica *r, struct file_state *f);
 bool file_complete(const struct replica *r, const struct file_state *f);
+bool file_placement_is_old(const struct file_state *f, uint64_t map); /* the record has a later one */
 /* Accepts a request by the placement it names (`map`, a placement_id()), or refuses it: WRONG_MAP, BUSY. If
  * the replica has moved here since the placement known so far, the file counts as incomplete until a holder
  * has made it whole. */

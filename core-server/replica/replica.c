@@ -160,7 +160,7 @@ enum status replica_admit(struct replica *r, file_id_t file, uint64_t map, uint6
 		return STATUS_STALE;
 	if (f->leaving)
 		return STATUS_BUSY;
-	if (f->rec.map != 0 && f->rec.map != map && !placement_later(f->rec.map, map))
+	if (file_placement_is_old(f, map))
 		return STATUS_WRONG_MAP;
 	if (epoch < f->rec.seal)
 		return STATUS_SEALED;

@@ -81,8 +81,8 @@ static void judge_presence(struct restore *r)
 		             "no core server of the source answers: start them, or use a newer source");
 	else if (out->needs_accept && !r->order->accept_loss)
 		restore_fail(r, -ENODATA,
-		             "too many core servers%s are absent, so synced data may be missing: start "
-		             "them, or add --accept-loss if they are lost",
+		             "too many core servers%s are absent or have new disks, so synced data may be "
+		             "missing: start them, or add --accept-loss if they are lost",
 		             enough_are_present(r, newest) ? " of a project's sites" : "");
 	else if (out->incarnation > INCARNATION_MAX)
 		restore_fail(r, -ERANGE, "the cluster has been restored too often");

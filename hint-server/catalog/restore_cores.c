@@ -136,6 +136,7 @@ static void meet(struct restore *r, struct restore_core *k)
 		return;
 	inventory_take_disk(&c, &k->disk);
 	check_answer(r, k, cursor_done(&c));
+	k->unused = !k->disk.registered;
 	k->present = k->disk.registered && !went_back(r->c, k);
 	if (k->present)
 		fetch_maps(r, k);
@@ -155,13 +156,14 @@ void cores_meet(struct restore *r)
 	}
 }
 
+/* An unused disk may have heard of the old catalog, and the new one would refuse it for that. */
 void cores_fence(struct restore *r, uint64_t index)
 {
 	const uint64_t args[] = {r->out->incarnation, r->order->timeline, index};
 	struct cursor c;
 
 	for (const struct restore_core *k = r->core; k < r->core + r->cores && r->rc == 0; k++)
-		if (k->present)
+		if (k->present || k->unused)
 			(void)ask(r, k, INVENTORY_FENCE, args, ARRAY_LEN(args), &c);
 }
 

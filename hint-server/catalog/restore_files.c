@@ -25,8 +25,17 @@ struct survey {
 	slot_sets_t quorums;
 	struct version newest;
 	unsigned findings;
-	bool equal; /* all replicas */
+	bool equal;     /* all replicas */
+	bool one_sided; /* one of two sites has a block, and the other one no record of the file */
 };
+
+static bool one_of_two_sites(const struct layout *l, unsigned slots)
+{
+	for (unsigned k = 0; k < REPLICAS && l->site[k] && sites_count(l->site) == 2; k++)
+		if (!(slots_in_site(l->site, l->site[k]) & ~slots))
+			return true;
+	return false;
+}
 
 static struct survey survey(const struct restore *r, const struct restore_file *f)
 {
@@ -44,6 +53,7 @@ static struct survey survey(const struct restore *r, const struct restore_file *
 			s.quorums |= slot_set(v.holding);
 		if (slots_contain(v.unaware, l->usual) && v.winner.pages > 0)
 			s.findings |= FINDING(THIN);
+		s.one_sided |= v.winner.pages > 0 && one_of_two_sites(l, v.unaware);
 		if (v.counting && !version_eq(v.winner.rank.version, b->rank.version))
 			s.findings |= FINDING(OLDER);
 	}
@@ -51,8 +61,8 @@ static struct survey survey(const struct restore *r, const struct restore_file *
 }
 
 /* A server that has collected a deleted file looks like one that never got a block of it. So a hole on such
- * servers may be a block that is gone. */
-static bool has_gap(const struct restore *r, const struct restore_file *f)
+ * servers may be a block that is gone. One of two sites may have had it alone. */
+static bool has_gap(const struct restore *r, const struct restore_file *f, const struct survey *s)
 {
 	const uint64_t blocks = DIV_UP(f->i.size, (uint64_t)1 << f->i.block_shift);
 	const struct inventory_block *listed = f->best;
@@ -65,7 +75,8 @@ static bool has_gap(const struct restore *r, const struct restore_file *f)
 			continue;
 		}
 		place_view(r, f, &f->layout, no, &v);
-		if (v.unaware && (v.unaware == v.counting || slots_contain(v.unaware, f->layout.usual)))
+		if (v.unaware && (v.unaware == v.counting || slots_contain(v.unaware, f->layout.usual) ||
+		                  (s->one_sided && one_of_two_sites(&f->layout, v.unaware))))
 			return true;
 		if (++holes == HOLES_CHECKED_MAX)
 			break;
@@ -262,7 +273,7 @@ static void leave_to_recovery(struct restore *r, struct restore_file *f)
 		adopt(r, f, &e);
 	else if (f->holdings == 0 && f->i.size == 0 && f->i.flags & (INO_UNCLEAN | INO_RECOVER))
 		e.findings |= FINDING(EMPTY);
-	if ((st.unaware && (!f->unchanged || short_of_pages) && has_gap(r, f) &&
+	if ((st.unaware && (!f->unchanged || short_of_pages) && has_gap(r, f, &s) &&
 	     !PLANTED(CATALOG_BUG_GAPS_READ)) ||
 	    f->i.flags & INO_DAMAGED) {
 		e.findings |= FINDING(DAMAGED);

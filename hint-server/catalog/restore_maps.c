@@ -5,8 +5,6 @@
  * between, since files move by one server at a time (rebalance.c). */
 #include "hint-server/catalog/restore_private.h"
 
-#define VERSIONS_SHIFT 18 /* for each incarnation; versions stay below 2^32 */
-
 void maps_add(struct restore *r, struct map *m)
 {
 	unsigned at = r->maps;
@@ -101,7 +99,7 @@ void maps_renumber(struct restore *r)
 	struct restore_map *old = r->map;
 	const unsigned n = r->maps;
 	const bool balances = r->c->meta.balance == old[n - 1].was;
-	uint64_t version = MAX(old[n - 1].was, (r->out->incarnation - 1) << VERSIONS_SHIFT);
+	uint64_t version = MAX(old[n - 1].was, incarnation_first_map(r->out->incarnation));
 	struct map *step;
 
 	if (PLANTED(CATALOG_BUG_MAPS_AGAIN))

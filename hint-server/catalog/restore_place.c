@@ -160,13 +160,17 @@ static void find_moves(const struct restore_file *f, struct layout *l)
 			l->moved[k] = last;
 }
 
+/* With fewer than three sites, a recovery also has to meet the quorums that restore_files.c will list. */
 static struct fit measure(const struct search *s, const struct layout *l)
 {
-	struct fit fit = {.waits = !place_standing(s->r, s->f, l).decides};
+	struct layout listed = *l;
+	struct fit fit = {0};
 	struct block_view v;
 
 	for (const struct inventory_block *b = s->f->best; b < s->f->best + s->f->blocks; b++) {
 		place_view(s->r, s->f, l, b->no, &v);
+		if (v.holding && !slots_contain(v.holding, l->usual) && !sites_distinct(l->site))
+			listed.usual |= slot_set(v.holding);
 		if (!version_eq(v.winner.rank.version, b->rank.version)) {
 			fit.wrong++;
 			continue;
@@ -174,6 +178,7 @@ static struct fit measure(const struct search *s, const struct layout *l)
 		fit.weight += 2 * slots_count(v.holding) + slots_count(v.absent);
 		fit.lacking += slots_count(slots_used(l->site) & ~(v.holding | v.absent));
 	}
+	fit.waits = !place_standing(s->r, s->f, &listed).decides;
 	return fit;
 }
 

@@ -13,6 +13,7 @@ struct restore_core {
 	uint64_t by_map;            /* ... which is of this version */
 	char tried[ADDR_TEXT_MAX];
 	bool present;
+	bool unused;                /* it answers, but has never served: it may be a new disk */
 	struct inventory_disk disk;
 
 	struct inventory_bytes list; /* the last one that it sent */

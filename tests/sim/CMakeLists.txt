@@ -81,6 +81,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(metadata SECONDS 3 --scenario metadata --seeds 3-30 --jobs 1)
 		sim_test(projects SECONDS 8 --projects --seeds 1-24 --jobs 1)
 		sim_test(restore SECONDS 5 --scenario restore --seeds 1-24 --jobs 1)
+		sim_test(restore_projects SECONDS 2 --scenario restore-projects --seeds 1-8 --jobs 1)
 		sim_test(restore_small SECONDS 3 --scenario restore-small --seeds 1-10 --jobs 1)
 		sim_test(replays_exactly SECONDS 1 --seed 3 --twice)
 		# `make test` runs the scenarios with sanitizers, and `make soak` with more seeds.

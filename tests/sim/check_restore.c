@@ -4,6 +4,7 @@
 
 #include "hint-server/catalog/path.h"
 #include "hint-server/quorum/hint.h"
+#include "tests/sim/tenants.h"
 
 #define HAS(r, f, name) ((r)->file[f].findings >> RESTORE_##name & 1)
 
@@ -58,13 +59,15 @@ static void check_damaged(struct restorer *r, struct client *cl, uint32_t f)
 	stage_wait(c, 200 * NSEC_MSEC);
 }
 
-/* A deleted file may return, also shorter. What it has has to be right. */
+/* A deleted file may return, also shorter. What it has has to be right, but its last copy may have rotted. */
 static void check_returned(struct restorer *r, struct client *cl, uint32_t f, uint64_t size)
 {
 	const uint32_t units = (uint32_t)(size / r->c->hist.file[f].unit_bytes);
 
 	if (units > 0 &&
-	    (stage_open(cl, f) != 0 || stage_read(cl, f, 0, units) != 0 || stage_close(cl, f) != 0))
+	    (stage_open(cl, f) != 0 ||
+	     (stage_read(cl, f, 0, units) != 0 && (cl->rc != -EIO || !HAS(r, f, THIN))) ||
+	     stage_close(cl, f) != 0))
 		world_fail(&r->c->w, "P12: file %u has returned, and reading it gives %d", f, cl->rc);
 }
 
@@ -115,6 +118,28 @@ void check_restore(struct restorer *r)
 		check_file(r, cl, f);
 	if (!catalog_inode(hint_catalog(voter(c)->hint), c->dir, &dir))
 		c->dir = FILE_ROOT; /* the copy is older than it */
+}
+
+static bool give_up(struct cluster *c, uint64_t ino)
+{
+	for (uint32_t f = 0; f < c->hist.files; f++)
+		if (c->hist.file[f].ino == ino)
+			return c->hist.file[f].gone;
+	for (unsigned f = 0; c->tenants && f < c->tenants->files; f++)
+		if (c->tenants->file[f].ino == ino)
+			return c->tenants->file[f].removed |= !c->tenants->file[f].synced;
+	return true;
+}
+
+void check_restore_tidy(struct restorer *r)
+{
+	struct cluster *c = r->c;
+	struct catalog_inode i;
+
+	for (const struct unusable_file *u = r->unusable; u < r->unusable + r->unusables; u++)
+		if (give_up(c, u->ino) && catalog_inode(hint_catalog(voter(c)->hint), u->ino, &i))
+			stage_expect(c, stage_call(stage_client(c, 1), VOL_UNLINK, i.parent, u->name) == 0,
+			             "P12: a file that cannot be used can be deleted");
 }
 
 void check_restore_open(struct restorer *r)

@@ -522,6 +522,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(CATALOG_BUG_LIST_LOST), BY_SCENARIO("a19-alone")},
         {"old-leases", "A19: a lease of the old catalog is served",
          BUGS(REPLICA_BUG_OLD_LEASES), BY_SCENARIO("a19-old")},
+        {"old-moves", "A19: a server refuses a file for a move that the restore has undone",
+         BUGS(REPLICA_BUG_OLD_MOVES), BY_SCENARIO("a19-moved-back")},
         {"project-forgotten", "A19: a project that is younger than the copy is lost, and its number is free",
          BUGS(CATALOG_BUG_PROJECT_FORGOTTEN), BY_SCENARIO("a19-projects")},
 };

@@ -104,6 +104,12 @@ static void on_item(void *ctx, const struct restore_item *item)
 
 	world_trace(&r->c->w, "report: file %" PRIu64 " findings %#x size %" PRIu64 " %s %s", item->ino,
 	            item->findings, item->size, item->path, item->was);
+	if (item->findings & (1u << RESTORE_WAITS | 1u << RESTORE_DAMAGED) && r->unusables < FILES_MAX) {
+		struct unusable_file *u = &r->unusable[r->unusables++];
+
+		u->ino = item->ino;
+		snprintf(u->name, sizeof(u->name), "%s", strrchr(item->path, '/') + 1);
+	}
 	for (unsigned f = 0; f < r->c->hist.files; f++) {
 		if (r->c->hist.file[f].ino != item->ino)
 			continue;
@@ -130,6 +136,7 @@ int restorer_try(struct restorer *r, bool confirmed)
 
 	memcpy(order.voter.addr, n->addr, sizeof(order.voter.addr));
 	memset(r->file, 0, sizeof(r->file));
+	r->unusables = 0;
 	restorer_lose(r, n);
 	reading.into = n->kv.below;
 	CHECK(catalog_image_decode(&reading, r->image, r->image_bytes) == 0);
@@ -165,6 +172,20 @@ static uint64_t timelines_seen(struct cluster *c)
 	return sum;
 }
 
+/* A server that was added just before the loss looks like one whose disk was replaced. */
+static bool only_unused_are_absent(const struct restorer *r)
+{
+	uint64_t from;
+
+	for (unsigned i = 0; i < r->result.absents; i++) {
+		const struct node *n = cluster_find(r->c, r->result.absent[i]);
+
+		if (!n->serving || replica_complete_from(n->replica, &from))
+			return false;
+	}
+	return true;
+}
+
 bool restorer_restore(struct restorer *r)
 {
 	struct cluster *c = r->c;
@@ -175,6 +196,7 @@ bool restorer_restore(struct restorer *r)
 	before = timelines_seen(c);
 	if (restorer_try(r, false) == 0 && c->shape.seed % 4 == 0)
 		stage_expect(c, timelines_seen(c) == before, "A19: a dry run changes nothing");
+	r->accept_loss |= r->result.needs_accept && c->shape.small && only_unused_are_absent(r);
 	if (!c->w.failed && restorer_try(r, true) < 0)
 		world_fail(&c->w, "A19: the restore fails: %s", r->result.why);
 	if (c->w.failed)
@@ -281,6 +303,8 @@ void restorer_end(struct restorer *r)
 	c->wrong_catalog = false;
 	if (!cluster_wait(c, PATIENCE, votes_are_back))
 		world_fail(&c->w, "liveness: the votes do not come back after a restore");
+	if (!c->w.failed)
+		check_restore_tidy(r);
 	if (!c->w.failed)
 		check_restore_open(r);
 	if (!cluster_wait(c, PATIENCE, has_ended))

@@ -16,6 +16,11 @@ struct restorer {
 		unsigned findings;
 		char path[48], was[16];
 	} file[FILES_MAX];            /* the report, by the files of the history */
+	struct unusable_file {
+		uint64_t ino;
+		char name[48];
+	} unusable[FILES_MAX];        /* those of the report that wait or are damaged */
+	unsigned unusables;
 	struct catalog_stats lost;    /* the highest numbers of the catalogs that were lost */
 	uint64_t lost_epoch;
 	uint64_t collected;           /* files and blocks, by all core servers, when the restore began */
@@ -38,4 +43,6 @@ void restorer_end(struct restorer *r);
 /* --- check_restore.c --- */
 uint64_t check_restore_collected(struct cluster *c);
 void check_restore(struct restorer *r);      /* once the restored catalog serves */
+/* Deletes the files that cannot be used, unless they were promised. They would hold up a drain. */
+void check_restore_tidy(struct restorer *r);
 void check_restore_open(struct restorer *r); /* just before the restore is ended */

@@ -449,6 +449,8 @@ const struct scenario scenarios[] = {
         {"a19-young", "files that are younger than a restored catalog", shape_a19, scenario_a19_young},
         {"a19-deleted", "files that were deleted in part since", shape_a19_two, scenario_a19_deleted},
         {"a19-moved", "or have moved", shape_a19_five, scenario_a19_moved},
+        {"a19-moved-back", "a file that the restore puts back moves again", shape_a19_five,
+         scenario_a19_moved_back},
         {"a19-disks", "disks that were replaced since", shape_a19, scenario_a19_disks},
         {"a19-absent", "a site that is absent at the restore", shape_a19, scenario_a19_absent},
         {"a19-one-left", "two sites that are lost with their votes", shape_a19, scenario_a19_one_left},

@@ -302,6 +302,40 @@ void scenario_a19_moved(struct cluster *c)
 	restorer_end(r);
 }
 
+static void move_file(struct cluster *c, uint32_t f, unsigned slot, uint16_t to)
+{
+	for (unsigned i = 0; i < 10 && mover_look(c) && c->hist.file[f].site[slot] != to; i++) {
+		mover_ask(c, f, c->hist.file[f].site[slot], to);
+		stage_wait(c, NSEC_SEC);
+	}
+	stage_expect(c, c->hist.file[f].site[slot] == to, "A19: the file moves");
+}
+
+/* A replica moves twice after the copy, and nothing is collected. So its old place is as good as the new one,
+ * whose server remembers a move that the restored catalog has yet to make. */
+void scenario_a19_moved_back(struct cluster *c)
+{
+	struct client *a;
+	struct restorer *r = start_with_copy(c, &a);
+	uint16_t first, second;
+
+	if (!r || !mover_look(c))
+		return;
+	c->shape.moves = true;
+	stage_drop(c, MSG_TYPE_q_files, 0, 0);
+	first = c->hist.file[4].site[2];
+	move_file(c, 4, 2, mover_spare(c, 4));
+	for (second = 1; second == first || slots_in_site(c->hist.file[4].site, second);)
+		second++;
+	move_file(c, 4, 2, second);
+	if (lose_and_restore(r)) {
+		stage_expect(c, mover_look(c) && c->hist.file[4].site[2] == first, "it is back");
+		move_file(c, 4, 2, second);
+	}
+	stage_lift(c);
+	restorer_end(r);
+}
+
 /* Two disks are replaced after the copy, one after the other. */
 void scenario_a19_disks(struct cluster *c)
 {

@@ -51,12 +51,6 @@ static void lose_all(struct restorer *r)
 		r->c->tenants->writer[i].file_pages = 0;
 }
 
-/* A member of a project that was made again has to be given its new name. */
-static void rename_member(struct node *n)
-{
-	snprintf(n->project_name, sizeof(n->project_name), "lost-%u", n->project);
-}
-
 static void end(struct restorer *r)
 {
 	r->check_end = projects_check_end;
@@ -64,7 +58,7 @@ static void end(struct restorer *r)
 }
 
 /* "geo" is at its quota of files when it needs a lost+found. "bio" is younger than the copy, and has only
- * site 3. */
+ * site 3. With even seeds the restore is repeated until a project's ids have no room for the incarnation. */
 void scenario_a19_projects(struct cluster *c)
 {
 	struct catalog_project p;
@@ -84,7 +78,9 @@ void scenario_a19_projects(struct cluster *c)
 	stage_crash(c, cluster_core_id(3, 0), true);
 	stage_expect(c, restorer_try(r, true) == -ENODATA, "P12: no restore without a project's only site");
 	stage_restart(c, cluster_core_id(3, 0));
-	rename_member(young);
+	for (unsigned i = 0; c->shape.seed % 2 == 0 && i < PROJECT_INCARNATION_MASK; i++)
+		stage_expect(c, restorer_try(r, true) == 0, "P12: a restore can be repeated");
+	snprintf(young->project_name, sizeof(young->project_name), "lost-2");
 	if (restorer_restore(r)) {
 		stage_expect(c, catalog_project(restored(c), old->project, &p) && p.files_max == 4,
 		             "P12: a project keeps its settings");
@@ -97,33 +93,6 @@ void scenario_a19_projects(struct cluster *c)
 		write_for(young, NSEC_SEC);
 	}
 	end(r);
-}
-
-/* What was being deleted may return with gaps, and is deleted again. */
-static void delete_damaged(struct cluster *c)
-{
-	struct catalog_inode i;
-	char name[48];
-
-	for (struct tenant_file *f = c->tenants->file; f < c->tenants->file + c->tenants->files; f++) {
-		struct vol_req req = {.op = VOL_UNLINK, .name.p = (const uint8_t *)name};
-
-		if (!f->ino || !catalog_inode(restored(c), f->ino, &i) || !i.damaged)
-			continue;
-		if (!f->removed && f->synced)
-			world_fail(&c->w, "P12: file %" PRIu64 " was not deleted, and is damaged", f->ino);
-		f->removed = true;
-		req.ino = i.parent;
-		for (unsigned form = 0; form < 3; form++) {
-			const unsigned number = (unsigned)(f - c->tenants->file);
-
-			req.name.len = (uint32_t)(form == 0   ? snprintf(name, sizeof(name), "t%u", number)
-			                          : form == 1 ? snprintf(name, sizeof(name), "%" PRIu64, f->ino)
-			                                      : snprintf(name, sizeof(name), "%" PRIu64 "-t%u",
-			                                                 f->ino, number));
-			(void)tenants_call(cluster_find(c, cluster_access_id(1)), req);
-		}
-	}
 }
 
 /* Two projects at their quotas make and delete files. The copy is made at any moment, even before the second
@@ -155,8 +124,8 @@ void scenario_restore_projects(struct cluster *c)
 	lose_all(r);
 	stage_wait(c, 2 * NSEC_SEC); /* faults that have begun pass */
 	for (unsigned i = 1; i < c->shape.sites && copy_at == 0; i += 2)
-		rename_member(cluster_member(c, i));
-	if (!c->w.failed && restorer_restore(r))
-		delete_damaged(c);
+		cluster_member(c, i)->project = 0; /* if it has stored nothing, "bio" is gone */
+	if (!c->w.failed)
+		(void)restorer_restore(r);
 	end(r);
 }

@@ -407,6 +407,7 @@ void scenario_restore(struct cluster *c);
 void scenario_a19_young(struct cluster *c);
 void scenario_a19_deleted(struct cluster *c);
 void scenario_a19_moved(struct cluster *c);
+void scenario_a19_moved_back(struct cluster *c);
 void scenario_a19_disks(struct cluster *c);
 void scenario_a19_absent(struct cluster *c);
 void scenario_a19_one_left(struct cluster *c);

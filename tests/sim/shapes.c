@@ -87,7 +87,8 @@ static void drain(struct cluster *c, struct node *leader, struct node *n)
 	           : hint_drain(leader->hint, n->id, DRAIN_CONFIRMED)) != STATUS_OK)
 		return;
 	world_trace(&c->w, "%s %u is drained", whole ? "site" : "core server", whole ? n->site : n->id);
-	if (draw(c, 3) == 0 && !c->level.finishing && !c->voting.finishing) { /* all is healed by then */
+	if (draw(c, 3) == 0 && !c->level.finishing && !c->voting.finishing && /* all is healed by then */
+	    !c->wrong_catalog) {
 		c->calm = false;
 		node_crash(n, true);
 	}
