@@ -140,7 +140,7 @@ static void on_crash(int number)
 		(void)raise(number);
 		return;
 	}
-	say("\ndistcloud: stopped while reading the index of ");
+	say("\ndistcloud: stopped while reading the index or catalog of ");
 	say(index_in_use);
 	say(", which is probably damaged: repeat the command without that directory\n");
 	_exit(2);

@@ -4,6 +4,7 @@
 #include "common/base/mem.h"
 #include "common/kv/kv_view.h"
 #include "hint-server/catalog/catalog_image.h"
+#include "hint-server/ctl/rescue/bare.h"
 #include "hint-server/ctl/setup/system.h"
 #include "hint-server/raft/log.h"
 
@@ -93,13 +94,18 @@ bool source_open(struct restore_source *s, const char *given, const char *stage,
 {
 	char copy[RESTORE_PATH_BYTES];
 	struct catalog_stats stats;
+	bool copied;
 	int rc;
 
 	snprintf(s->path, sizeof(s->path), "%s", given);
 	if (!files_make_dir(below(stage, CATALOG, copy), 0750))
 		return false;
 	if (files_exist(given, CATALOG "/data.mdb")) {
-		if (!copy_directory(s, copy, hint))
+		bare_watch_indexes();
+		bare_uses_index(given);
+		copied = copy_directory(s, copy, hint);
+		bare_uses_index(NULL);
+		if (!copied)
 			return false;
 	} else if ((files_exist(given, ".") && !find_image(s, hint)) || !copy_image(s, copy, hint)) {
 		return false;

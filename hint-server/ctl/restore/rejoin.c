@@ -8,6 +8,7 @@
 #include "hint-server/ctl/setup/setup.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 struct rejoin {
 	struct ctl c;
@@ -124,8 +125,8 @@ static bool ask_cluster(struct rejoin *j)
 	j->restored = ctl_cert_order(&j->c, "restored", NULL);
 	j->status = j->restored ? ctl_get_status(&j->c) : NULL;
 	if (!j->status)
-		return setup_fail("the restored hint server has to run. With TLS, this command needs a token "
-		                  "from distcloud invite on its machine");
+		return setup_fail("first run distcloud catalog restore and rejoin on one machine. With TLS, "
+		                  "every other one needs a token from distcloud invite there");
 	return hint_list_decode(admin_get_hex(j->restored, "hints", bytes, sizeof(bytes)), &j->hints) == 0 ||
 	       setup_fail("the leader names no hint servers");
 }
@@ -193,15 +194,39 @@ static bool prepare(struct rejoin *j)
 	return directory_hand_over(j->server.directory);
 }
 
-/* With a configuration in which it alone votes, a new directory would be a cluster of its own. */
-static bool has_other_voter(const struct rejoin *j)
+static bool append(const char *path, const char *text)
 {
+	FILE *f = fopen(path, "ae");
+	const bool good = f && fputs(text, f) >= 0 && fflush(f) == 0 && fsync(fileno(f)) == 0;
+
+	return f && fclose(f) == 0 && good;
+}
+
+/* With a configuration in which it alone votes, a new directory would be a cluster of its own. The machine of
+ * the bootstrap has such a one. */
+static bool name_other_voter(struct rejoin *j)
+{
+	const struct hint_entry *voter = j->hints.entry;
+	bool named = false, good;
+	char why[512], *lines;
+
 	for (const struct config_hint *h = j->server.hint; h < j->server.hint + j->server.hints; h++)
 		if (h->vote && h->id != j->server.id)
 			return true;
-	return setup_fail("%s names no other vote than that of hint server %" PRIu32 ": add these lines, and "
-	                  "repeat this command\n\n[hint %" PRIu32 "]\naddress = %s\nvote = yes\n",
-	                  j->file, j->server.id, j->hints.entry[0].id, j->hints.entry[0].addr);
+	FOR_EACH_HINT(&j->hints, e)
+		voter = e->vote && e->id != j->server.id ? e : voter;
+	for (const struct config_hint *h = j->server.hint; h < j->server.hint + j->server.hints; h++)
+		named |= h->id == voter->id;
+	lines = mem_printf("\n[hint %" PRIu32 "]\naddress = %s\nvote = yes\n", voter->id, voter->addr);
+	good = j->name && !named && append(j->file, lines);
+	if (good)
+		say(j, "gets the lines of hint server %" PRIu32 " in %s", voter->id, ctl_shown(j->file));
+	else
+		(void)setup_fail("%s names no other vote than that of hint server %" PRIu32 ": give it these "
+		                 "lines, and repeat this command\n%s", j->file, j->server.id, lines);
+	mem_free(lines);
+	return good && (config_load_server(&j->server, j->file, j->name, 0, why, sizeof(why)) == 0 ||
+	                setup_fail("%s", why));
 }
 
 /* Its catalog is kept, since it may be newer than the restore's source. */
@@ -210,7 +235,7 @@ static bool renew_hint(struct rejoin *j)
 	const char *dir = j->server.directory;
 	char folder[RESTORE_PATH_BYTES];
 
-	if (!stop(j) || !has_other_voter(j))
+	if (!stop(j) || !name_other_voter(j))
 		return false;
 	if (files_exist(dir, "identity")) {
 		if (!directory_set_aside(dir, ctl_number(j->restored, "incarnation"), folder))
@@ -223,17 +248,19 @@ static bool renew_hint(struct rejoin *j)
 	return prepare(j);
 }
 
+/* It may have been given a vote before this, while it still has the old catalog. */
 static bool rejoin_hint(struct rejoin *j)
 {
+	const bool member = hint_list_find(&j->hints, j->server.id);
 	const struct vote_wish_text wish = {j->server.id, "no-vote", j->server.advertise};
 	json_t *done = NULL;
 	enum ctl_exit code;
 
-	if (hint_list_find(&j->hints, j->server.id))
+	if (member && (knows_hints(j) || j->server.id == ctl_number(j->restored, "server")))
 		return true;
 	if ((!knows_hints(j) && !renew_hint(j)) || !start(j))
 		return false;
-	if (!files_in_use(j->server.directory))
+	if (member || !files_in_use(j->server.directory))
 		return true;
 	code = ctl_change_votes(&j->c, &wish, 1, &done);
 	json_decref(done);

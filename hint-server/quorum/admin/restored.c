@@ -79,8 +79,9 @@ static void judge_damaged(struct hint *h, json_t *problems, unsigned files_max)
 void restored_judge(struct hint *h, json_t *status, json_t *problems, unsigned files_max)
 {
 	const struct catalog_restored r = catalog_restored(h->catalog);
-	struct problem p = {ABOUT_PLACEMENT, .remedy = "read the report in that server's directory, then run "
-	                                               "distcloud catalog finish"};
+	struct problem p = {ABOUT_SPACE, .remedy = "run distcloud catalog rejoin on every machine, read the "
+	                                           "report in that server's directory, then run distcloud "
+	                                           "catalog finish"};
 	struct catalog_server s = {0};
 
 	if (!r.server)
@@ -90,6 +91,7 @@ void restored_judge(struct hint *h, json_t *status, json_t *problems, unsigned f
 		health_add(problems, &p,
 		           "the restore on hint server %u is not finished, so deleting frees no space",
 		           r.server);
+	p.about = ABOUT_PLACEMENT;
 	p.remedy = "start it and run distcloud catalog rejoin on its machine; if its disk is lost, replace or "
 	           "drain it";
 	while (catalog_server_next(h->catalog, s.id, &s)) {

@@ -12,6 +12,7 @@ import errno
 import json
 import os
 import random
+import shutil
 import subprocess
 import sys
 import threading
@@ -33,10 +34,12 @@ FILES = int(os.environ.get("FILES", "20000"))
 SEED = int(os.environ.get("SEED", "1"))
 WITH_DATA = 8           # one file in so many
 PER_DIRECTORY = 500
+THREADS = min(96, 6 + FILES // 5000)
 BLOCK = 64 << 10
 CHANGES = 120
 SECONDS_FAR = 15 * 60
 CLONE_FILES = 0x400
+BEGAN = time.monotonic()
 OPTIONS = {"core": {"capacity": "16GiB", "journal": "16MiB"}, "access": {"block": "64KiB"}}
 
 
@@ -46,6 +49,10 @@ class File:
     data: bytes             # what is synced
     deleted: bool = False   # or being deleted
     maybe: bytes = b""      # what is being appended
+
+
+def step(text):
+    print(f"{time.monotonic() - BEGAN:5.0f} s  {text}", flush=True)
 
 
 def append(path, data):
@@ -74,7 +81,7 @@ def fill(cluster):
         for f in files[::2 * WITH_DATA]:    # their writer gives them back; it still holds others in the image
             read(cluster.mount(cluster.sites[first // PER_DIRECTORY % len(cluster.sites) - 1]) + f.path)
         return made
-    with ThreadPoolExecutor(min(96, 6 + FILES // 5000)) as pool:
+    with ThreadPoolExecutor(THREADS) as pool:
         return {ino: f for made in pool.map(directory, range(0, FILES, PER_DIRECTORY)) for ino, f in made.items()}
 
 
@@ -164,7 +171,7 @@ def check_file(mount, f, path, line):
 
 def check_files(mount, files, guests, report):
     paths = listing(mount)
-    with ThreadPoolExecutor(16) as pool:
+    with ThreadPoolExecutor(THREADS + 10) as pool:
         list(pool.map(lambda ino: check_file(mount, files[ino], paths.get(ino), report.get(ino)), files))
     for ino, guest in guests.items():
         expect(f"what is wrong with the image of guest {guest.number}", workload.check(mount + paths[ino], guest), [])
@@ -222,18 +229,20 @@ def lose_all(cluster, files, image):
 
 
 def all_lost(cluster):
-    """Returns how many seconds the restore took."""
+    """Returns the seconds from the order to restore until all mounts are back."""
     cluster.start()
     (first, *others), image = cluster.of("hint"), f"{cluster.root}/saved.img"
+    step("the cluster runs")
     files = fill(cluster)
+    step(f"{FILES} files are made")
     guests, changes = lose_all(cluster, files, image)
 
+    step("the hint servers are destroyed")
     says(at(first, "catalog", "restore", image, well=(1,)), " ago", "Nothing has been changed")
     expect("the hint server's directory after a dry run", os.listdir(first.directory), [])
     interrupt(cluster, first, image)
     acknowledged, began = [guest.count() for guest in guests.values()], time.monotonic()
     print(at(first, "catalog", "restore", "--confirm", image), flush=True)
-    took = time.monotonic() - began
     first.start()
     for s in others:
         lost_votes.rejoin(s)
@@ -243,6 +252,8 @@ def all_lost(cluster):
         lost_votes.rejoin(s)
     changes.join()
     cluster.wait_mounted()
+    took = time.monotonic() - began
+    step(f"the datastore is back after {took:.0f} s")
 
     says(cluster.distcloud("status", well=(1,)), "is not finished")
     says(lost_votes.report_of(first), "Names, owners and modes are as of")
@@ -250,6 +261,7 @@ def all_lost(cluster):
     append(f"{mount}/garbage", b"stays")
     os.unlink(f"{mount}/garbage")
     check_files(mount, files, guests, {line.ino: line for line in report})
+    step("all files are read")
     expect("files that were collected before the end", collected(cluster), before)
     for line in report:
         if "damaged" in line.findings:
@@ -285,6 +297,9 @@ def survivor(cluster):
     hint.stop()
     write(f"{cluster.root}/cut.img", b"no image")
     at(hint, "catalog", "restore", "--confirm", f"{cluster.root}/cut.img", well=(2,))
+    shutil.copytree(f"{hint.directory}/catalog", f"{cluster.root}/cut/catalog")
+    os.truncate(f"{cluster.root}/cut/catalog/data.mdb", 9000)
+    says(at(hint, "catalog", "restore", "--confirm", f"{cluster.root}/cut", well=(2,)), "is probably damaged")
     says(at(hint, "catalog", "restore", cores[0].directory, well=(1,)), "/backups/catalog-")
     cores[1].kill()
     says(at(hint, "catalog", "restore", "--confirm", hint.directory, well=(2,)), "--accept-loss")

@@ -385,28 +385,45 @@ def again(cities):
 
 
 def restore(cities):
-    """The hint servers of two machines are destroyed, and the third one is not used."""
-    first, *others = hosts = three(cities)
-    for host, token in zip(others, tokens_in(first.run("distcloud bootstrap"))):
+    """The hint servers of two machines are destroyed. That of the bootstrap is not used, and its configuration knows of no
+    other vote. A project's member joins anew."""
+    founder, first, third = hosts = three(cities)
+    for host, token in zip(hosts[1:], tokens_in(founder.run("distcloud bootstrap"))):
         host.run(f"distcloud join {token}")
+    votes = [str(v["id"]) for v in first.json("status")["votes"]]
+    first.run("distcloud project create geo --quota 1G")
+    member = cities.installed("guest", "198.18.1.10")
+    member.run(f"distcloud join {first.invite('--project geo')} --site h1")
     first.run("echo old | dd of=/datastore/old conv=fsync status=none; distcloud catalog save /root/catalog.img")
-    others[0].run("echo young | dd of=/datastore/young conv=fsync status=none")
+    member.run("echo own | dd of=/datastore/own conv=fsync status=none")
+    third.run("echo young | dd of=/datastore/young conv=fsync status=none")
     for host in hosts:
         host.run("kill -9 $(cat /run/distcloud/hint.pid)")
-    for host in hosts[:2]:
+    for host in hosts[1:]:
         host.run("rm -r /var/lib/distcloud/hint")
+
     first.says("distcloud catalog restore /root/catalog.img", "new certificate authority", well=(1,))
-    first.says("distcloud catalog restore --confirm /root/catalog.img", "was /young")
+    first.says("distcloud catalog restore --confirm /root/catalog.img", "was /young", "was /geo/own")
     first.run("distcloud catalog rejoin")
-    for host in others:
-        host.run(f"distcloud catalog rejoin {first.invite()}")
-    first.run("distcloud vote add " + " ".join(str(v["id"]) for v in first.json("status")["votes"] if not v["vote"]))
-    expect(others[1].run("cat /datastore/old /datastore/lost+found/*-young") == "old\nyoung\n", "the files differ")
-    others[1].says("distcloud catalog rejoin", "needs anything")
+    third.run(f"distcloud catalog rejoin {first.invite()}")
+    first.says(f"distcloud --timeout 2s vote add {votes[0]} {votes[2]}", "is not heard", well=(1,))    # too early
+    founder.says(f"distcloud catalog rejoin {first.invite()}", "keeps its old catalog")
+    first.run(f"distcloud vote add {votes[0]} {votes[2]}")
+    expect(founder.run("cat /datastore/old /datastore/lost+found/*-young") == "old\nyoung\n", "the files differ")
+    for host in hosts:
+        host.says("distcloud catalog rejoin", "needs anything")
+
+    token = first.invite("--project geo")
+    member.says(f"distcloud catalog rejoin {token}", "run distcloud leave", well=FAILED)
+    member.run(f"distcloud leave; distcloud join {token} --site h1")
+    expect(member.run("cat /datastore/lost+found/*") == "own\n", "the member's lost+found differs")
+    member.says("distcloud catalog finish", "needs an administrator", well=FAILED)
+    shown = first.json("project show geo")
+    expect(shown["quota_bytes"] == 1 << 30 and shown["bytes"] == 4096, str(shown))
     first.run("distcloud catalog finish")
-    first.healthy(9)
-    expect(first.voters() == sorted(SITES), f"the votes are in {first.voters()}")
-    cities.installed("osaka", FOURTH).run(f"distcloud join {others[0].invite()}; grep -q old /datastore/old")
+    first.healthy(10)
+    expect(first.voters() == sorted(host.name for host in hosts), f"the votes are in {first.voters()}")
+    cities.installed("osaka", FOURTH).run(f"distcloud join {founder.invite()}; grep -q old /datastore/old")
 
 
 def ansible(cities):
