@@ -13,6 +13,7 @@ import time
 import lab_paths  # noqa: F401
 from cluster import Cluster, Failure, main_guard, run, wait_for
 from large_catalog import Changes, fill
+from posix_calls import read
 from rescuing import images
 
 MIB = int(os.environ.get("MIB", "512"))
@@ -23,6 +24,11 @@ def longest_turns(cluster):
     """In ms, since each server's start."""
     return {str(s): json.loads(cluster.distcloud("--json", "server", "show", str(s.id)))["loop"]["longest_own_us"] / 1000
             for s in cluster.of("hint") + cluster.of("core")}
+
+
+def long_turns(cluster):
+    """How many each server has logged: a longer turn at its start would hide them."""
+    return {str(s): read(f"{s.base}.log").count(b" loop.long: ") for s in cluster.of("hint") + cluster.of("core")}
 
 
 def test(cluster):
@@ -38,20 +44,20 @@ def test(cluster):
     cluster.wait_healthy()
     changes = Changes(cluster.mount(cluster.sites[0]), 200)
     try:
-        before, began = longest_turns(cluster), time.monotonic()
+        before, logged, began = longest_turns(cluster), long_turns(cluster), time.monotonic()
         for server in cluster.of("hint") + cluster.of("core"):
             wait_for(f"{server} to have an image", lambda: images(server), 600, 0.5)
         print(f"all servers have an image after {time.monotonic() - began:.0f} s", flush=True)
         began = time.monotonic()
         said = run(cluster.distcloud_argv("catalog", "save", f"{cluster.root}/saved.img"))
         print(f"{said.strip()}; that took {time.monotonic() - began:.1f} s", flush=True)
-        after = longest_turns(cluster)
+        after, logged_after = longest_turns(cluster), long_turns(cluster)
     finally:
         changes.end()
     for name, ms in after.items():
         print(f"{name}: longest turn {before[name]:.1f} ms before, {ms:.1f} ms after", flush=True)
     print(f"the longest change of the catalog took {changes.longest * 1000:.0f} ms", flush=True)
-    if held := [name for name, ms in after.items() if ms > max(before[name], TURN_MS_MAX)]:
+    if held := [name for name, ms in after.items() if ms > max(before[name], TURN_MS_MAX) or logged_after[name] > logged[name]]:
         raise Failure(f"the loops of {held} were held up for more than {TURN_MS_MAX} ms")
 
 
