@@ -89,6 +89,7 @@ void ask_connect(struct ask *a, server_id_t server, const char *addr)
 		return;
 	a->keep = mem_resize(a->keep, a->kept + 1, sizeof(*a->keep));
 	a->keep[a->kept++] = (struct kept){.id = server};
+	uv_update_time(&a->loop);
 	net_connect(a->net, server, addr);
 }
 
@@ -235,6 +236,7 @@ int ask(struct ask *a, server_id_t via, const char *addr, server_id_t dst, const
 	a->sent = a->answered = a->late = false;
 	snprintf(a->refused, sizeof(a->refused), "%s", k ? k->refused : "");
 	a->reply = NULL;
+	uv_update_time(&a->loop); /* the command may have worked for long since the last question */
 	net_connect(a->net, via, addr);
 	send_request(a);
 	uv_timer_start(&a->timer, on_timer, (uint64_t)(timeout / NSEC_MSEC), 0);
@@ -282,6 +284,7 @@ const char *ask_why(const struct ask *a)
 void ask_pause(struct ask *a, nsec_t time)
 {
 	a->late = false;
+	uv_update_time(&a->loop);
 	uv_timer_start(&a->timer, on_timer, (uint64_t)(time / NSEC_MSEC), 0);
 	while (!a->late)
 		uv_run(&a->loop, UV_RUN_ONCE);

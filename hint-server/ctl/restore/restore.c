@@ -10,7 +10,8 @@
 
 #include <sys/random.h>
 
-#define CONNECT_WITHIN (2 * NSEC_SEC) /* otherwise a server is absent */
+#define CONNECT_WITHIN (4 * NSEC_SEC) /* otherwise a core server is absent */
+#define VOTES_WITHIN (2 * NSEC_SEC)
 #define ANSWER_WITHIN (60 * NSEC_SEC)
 #define ASK_AGAIN_AFTER (5 * NSEC_MSEC)
 #define TRUST_VERSIONS_SKIPPED 65536
@@ -101,7 +102,7 @@ static void on_progress(void *ctx UNUSED, uint64_t files)
 /* A server that refuses this command runs all the same. */
 static bool majority_is_silent(struct ctl *c, const struct hint_list *list)
 {
-	const nsec_t end = clock_boottime() + MIN(c->timeout, CONNECT_WITHIN);
+	const nsec_t end = clock_boottime() + MIN(c->timeout, VOTES_WITHIN);
 	const unsigned votes = hint_list_votes(list);
 	unsigned answers = 0;
 

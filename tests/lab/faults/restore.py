@@ -242,7 +242,9 @@ def all_lost(cluster):
     expect("the hint server's directory after a dry run", os.listdir(first.directory), [])
     interrupt(cluster, first, image)
     acknowledged, began = [guest.count() for guest in guests.values()], time.monotonic()
-    print(at(first, "catalog", "restore", "--confirm", image), flush=True)
+    said = at(first, "catalog", "restore", "--confirm", image)
+    print(said, flush=True)
+    says(said, f"{len(cluster.of('core'))} core servers take part\n")
     first.start()
     for s in others:
         lost_votes.rejoin(s)
