@@ -69,7 +69,7 @@ static bool list_block(void *ctx, uint64_t no, const struct store_block *b)
 {
 	struct list *l = ctx;
 	const struct inventory_block k = {
-		no, {replica_closed_of(&l->file, no, b), b->version}, b->pages, b->shift, b->damaged};
+		no, {store_closed_of(&l->file, no, b), b->version}, b->pages, b->shift, b->damaged};
 
 	l->full = l->records++ >= LIST_RECORDS;
 	l->next = no;

@@ -220,26 +220,9 @@ struct store_block block_tip(const struct replica *r, const struct file_state *f
 	return tip;
 }
 
-static bool is_exception(const struct store_file *rec, uint64_t block)
-{
-	unsigned low = 0, high = rec->exceptions;
-
-	while (low < high) {
-		unsigned mid = low + (high - low) / 2;
-
-		if (rec->exception[mid] < block)
-			low = mid + 1;
-		else
-			high = mid;
-	}
-	return low < rec->exceptions && rec->exception[low] == block;
-}
-
 uint64_t closed_of(const struct store_file *rec, uint64_t block, const struct store_block *b)
 {
-	if (b->damaged || PLANTED(REPLICA_BUG_NO_CLOSED))
-		return 0;
-	return is_exception(rec, block) ? b->closed : MAX(b->closed, rec->closed);
+	return PLANTED(REPLICA_BUG_NO_CLOSED) ? 0 : store_closed_of(rec, block, b);
 }
 
 struct durable block_durable(const struct replica *r, file_id_t file, uint64_t block)

@@ -45,9 +45,6 @@
  * CHANGES_MAX, the exceptions of the last close behind them, and a record of each file sealed or deleted. */
 static_assert(CHANGES_MAX + EXCEPTIONS_MAX + FILES_CACHED_MAX + CHANGES_MAX < STORE_REQS_MAX, "room for all");
 
-/* Record of no file: its `closed` is complete_from, durable in the journal like everything else. */
-#define FILE_BOOK ((file_id_t)UINT64_MAX)
-
 /* Where a reply goes. */
 struct origin {
 	server_id_t peer, via;

@@ -230,8 +230,3 @@ bool replica_get_file(const struct replica *r, file_id_t file, struct store_file
 	out->exception = out->exceptions ? mem_dup(out->exception, out->exceptions * sizeof(uint64_t)) : NULL;
 	return true;
 }
-
-uint64_t replica_closed_of(const struct store_file *rec, uint64_t block, const struct store_block *b)
-{
-	return closed_of(rec, block, b);
-}

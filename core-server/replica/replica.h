@@ -69,7 +69,6 @@ bool replica_complete_from(const struct replica *r, uint64_t *out);
 bool replica_is_idle(const struct replica *r); /* all that it has accepted is durable */
 /* The durable record of a file, as requests are judged by it; mem_free() its exceptions. False: none. */
 bool replica_get_file(const struct replica *r, file_id_t file, struct store_file *out);
-uint64_t replica_closed_of(const struct store_file *rec, uint64_t block, const struct store_block *b);
 
 /* Starts a full scrub pass; progress in the stats. */
 void replica_scrub(struct replica *r);

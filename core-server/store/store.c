@@ -165,6 +165,28 @@ int store_owner(struct kv *kv, uint64_t *cluster, server_id_t *server)
 	return rc;
 }
 
+static bool is_exception(const struct store_file *rec, uint64_t block)
+{
+	unsigned low = 0, high = rec->exceptions;
+
+	while (low < high) {
+		unsigned mid = low + (high - low) / 2;
+
+		if (rec->exception[mid] < block)
+			low = mid + 1;
+		else
+			high = mid;
+	}
+	return low < rec->exceptions && rec->exception[low] == block;
+}
+
+uint64_t store_closed_of(const struct store_file *rec, uint64_t block, const struct store_block *b)
+{
+	if (b->damaged)
+		return 0;
+	return is_exception(rec, block) ? b->closed : MAX(b->closed, rec->closed);
+}
+
 const char *store_why(const struct store *s)
 {
 	return s->why;

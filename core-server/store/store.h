@@ -98,9 +98,14 @@ struct store_all {
 };
 struct store_all store_get_all(struct store *s, file_id_t file);
 
+/* Record of no file: its `closed` is complete_from, durable in the journal like everything else. */
+#define FILE_BOOK ((file_id_t)UINT64_MAX)
+
 /* Durable state; false if there is no record. Exceptions point into the store, until its next call. */
 bool store_get_file(struct store *s, file_id_t file, struct store_file *out);
 bool store_get_block(struct store *s, file_id_t file, uint64_t block, struct store_block *out);
+/* The `closed` that counts for a block: its file's also does, unless the block is an exception. */
+uint64_t store_closed_of(const struct store_file *rec, uint64_t block, const struct store_block *b);
 uint8_t store_block_shift(struct store *s, file_id_t file, uint64_t block); /* 0: not known */
 /* First block record of the file at or after `from` (ATTR comes last); false at the end. */
 bool store_next_block(struct store *s, file_id_t file, uint64_t from, uint64_t *block,

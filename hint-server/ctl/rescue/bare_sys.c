@@ -13,8 +13,6 @@
 #include "common/base/mem.h"
 #include "common/kv/kv_view.h"
 
-#define FILE_BOOK ((file_id_t)UINT64_MAX) /* core-server/replica/disk_rollback.c */
-
 struct disk_file {
 	int fd; /* negative: the file is missing, and nothing of it can be read */
 };

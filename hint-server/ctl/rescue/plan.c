@@ -6,8 +6,6 @@
  * have gone on alone, and only the lost catalog knew that: so all have to be there. */
 #include "hint-server/ctl/rescue/private.h"
 
-#include <stdlib.h>
-
 #include "common/base/mem.h"
 
 /* --- one disk --- */
@@ -48,20 +46,6 @@ bool plan_next_block(struct rescue *r, struct plan *p, uint64_t from, uint64_t *
 	for (unsigned i = 0; i < r->disks; i++)
 		*block = MIN(*block, next_of(p, &p->holding[i], from));
 	return *block < FILE_BYTES_MAX >> p->shift;
-}
-
-static int ascending(const void *a, const void *b)
-{
-	const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-	return x < y ? -1 : x > y;
-}
-
-static uint64_t closed_of(const struct store_file *rec, uint64_t block, const struct store_block *at)
-{
-	if (rec->exceptions && bsearch(&block, rec->exception, rec->exceptions, sizeof(block), ascending))
-		return at->closed;
-	return MAX(at->closed, rec->closed);
 }
 
 /* `slot`: REPLICAS if it is not known. */
@@ -138,7 +122,7 @@ void plan_choose(struct rescue *r, struct plan *p, uint64_t block)
 		/* What was left behind by a move took part in no recovery. */
 		add_candidate(c, (struct candidate){
 			.disk = h->disk,
-			.rank = {placed ? closed_of(&h->rec, block, &at) : 0, at.version},
+			.rank = {placed ? store_closed_of(&h->rec, block, &at) : 0, at.version},
 			.pages = version_eq(at.version, VERSION_NONE) ? 0 : at.pages,
 			.placed = placed,
 		});
