@@ -99,6 +99,7 @@ void core_report(struct server *s, struct server_report *r)
 	f->free_bytes = space.free + space.coming;
 	f->bad_pages = replica_get_bad(c->replica, NULL, 0);
 	core_backups_report(&c->backups, f);
+	f->backup_failed |= c->notes.failed;
 	f->replica_reads = stats.reads;
 	f->replica_writes = stats.writes;
 }

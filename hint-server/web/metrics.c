@@ -155,7 +155,7 @@ static const struct figure {
 	       "Time of its newest image of the catalog since 1970; 0 if it has none."),
 	FIGURE("backup_size_bytes", backup_bytes, CORE | HINT, 1, "Space that its images of the catalog take."),
 	FIGURE("backup_overdue", backup_late, CORE | HINT, 1, "1 while a new image is long overdue."),
-	FIGURE("backup_failed", backup_failed, CORE | HINT, 1, "1 if the last image could not be written."),
+	FIGURE("backup_failed", backup_failed, CORE | HINT, 1, "1 if the last backup could not be written."),
 	FIGURE("sessions_expired_total", sessions_expired, HINT, 1,
 	       "Silent servers' sessions that it ended as the leader, because another needed what they held."),
 };

@@ -66,6 +66,17 @@ def they_fail(cluster):
         wait_for("the warnings to end", lambda: not warned(cluster, "backup"))
 
 
+def notes_fail(cluster):
+    """A restore needs the maps in them as much as an image."""
+    core = cluster.of("core")[0]
+    core.stop()
+    os.unlink(f"{core.directory}/catalog.notes")
+    os.mkdir(f"{core.directory}/catalog.notes.new")
+    core.start()
+    wait_for("a warning of the notes", lambda: warned(cluster, f"core server {core.id} cannot write backups"))
+    os.rmdir(f"{core.directory}/catalog.notes.new")
+
+
 def save_and_verify(cluster):
     path = f"{cluster.root}/saved.img"
     commit = cluster.status()["commit"]
@@ -101,7 +112,7 @@ def test(cluster):
     serve_http(cluster)
     cluster.start()
     wait_for_images(cluster)
-    for part in (they_come, they_fail, save_and_verify, they_take_space, another_catalog_displaces_none):
+    for part in (they_come, they_fail, save_and_verify, they_take_space, notes_fail, another_catalog_displaces_none):
         part(cluster)
 
 
