@@ -25,6 +25,7 @@
 #define CHUNK_BYTES ((size_t)256 << 10) /* a chunk ends with the record that reaches this */
 #define CHUNK_BYTES_MAX ((size_t)64 << 20)
 #define COMMIT_BYTES ((size_t)32 << 20)
+#define RECEIPT_KEYS 'K' /* secret, so they are left out; a core server tells its key with each session */
 
 bool catalog_image_newer(const struct catalog_image *a, const struct catalog_image *b)
 {
@@ -101,6 +102,8 @@ static bool put_record(void *ctx, struct kv_span key, struct kv_span value)
 	const size_t len = w->len + RECORD_HEAD_BYTES + key.len + value.len;
 	uint8_t *p;
 
+	if (key.len > 0 && *(const uint8_t *)key.p == RECEIPT_KEYS)
+		return true;
 	if (len > CHUNK_BYTES_MAX) {
 		w->rc = -EFBIG;
 		return false;

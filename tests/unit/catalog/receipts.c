@@ -1,5 +1,6 @@
 /* Trap A8 with a project's member, which is not trusted to say how far a core server has acknowledged. */
 #include "common/wire/receipt.h"
+#include "hint-server/catalog/catalog_image.h"
 #include "hint-server/catalog/projects.h"
 #include "tests/unit/catalog/world.h"
 
@@ -63,6 +64,18 @@ Test(catalog_receipts, a_position_counts_only_with_its_receipt)
 	s = shows(member, 2001, 1000, receipt);
 	cr_assert_eq(s.journal, 1000);
 	cr_assert_eq(s.start, 5);
+}
+
+Test(catalog_receipts, an_image_has_no_key)
+{
+	struct catalog_image im = {0};
+	uint8_t key[8], *bytes;
+
+	(void)begin();
+	put_u64le(key, KEY(2001));
+	cr_assert_eq(catalog_image_encode(w.kv, &im, &bytes), 0);
+	cr_assert_null(memmem(bytes, im.bytes, key, sizeof(key)));
+	mem_free(bytes);
 }
 
 Test(catalog_receipts, so_does_that_of_the_process_before)
