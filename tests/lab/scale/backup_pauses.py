@@ -2,7 +2,7 @@
 """Images of a large catalog are written, fetched by all core servers and saved, while the catalog changes. No event
 loop may be held up for 50 ms. The time in which other programs had the processor does not count.
 
-usage: [MIB=512] backup_pauses.py BINDIR DIRECTORY
+usage: [MIB=700] backup_pauses.py BINDIR DIRECTORY
 """
 
 import json
@@ -16,7 +16,7 @@ from large_catalog import Changes, fill
 from posix_calls import read
 from rescuing import images
 
-MIB = int(os.environ.get("MIB", "512"))
+MIB = int(os.environ.get("MIB", "700"))
 TURN_MS_MAX = 50
 
 
