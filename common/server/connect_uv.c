@@ -354,7 +354,7 @@ void server_start_session(struct server *s, uint64_t opened, uint64_t journal, c
 		.disk = s->identity,
 		.opened = opened,
 		.journal = journal,
-		.receipt_key = s->receipt_key,
+		.receipt_key = s->config.kind == SERVER_CORE ? s->receipt_key : 0,
 		.seen = s->seen,
 		.ledger = s->ledger,
 		.project = s->config.project,

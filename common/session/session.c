@@ -446,14 +446,16 @@ static void on_named(struct session_call *c, const struct msg *m)
 	s->given.named = m && m->r_status.status != STATUS_BUSY && m->r_status.status != STATUS_NOT_LEADER;
 }
 
-/* The session was opened at a level that knows no machines. */
+/* The session was opened at a level that knows neither machines nor receipts. */
 static void name_machine(struct session *s)
 {
 	const char *name = s->config.machine;
 	struct msg m = {.type = MSG_TYPE_op_machine};
 
-	if (!name[0] || s->given.named || s->naming.done || s->env->levels.cluster < LEVEL_QUORUMS)
+	if ((!name[0] && !s->config.receipt_key) || s->given.named || s->naming.done ||
+	    s->env->levels.cluster < LEVEL_QUORUMS)
 		return;
+	m.op_machine.receipt_key = s->config.receipt_key;
 	m.op_machine.machine = (struct span){(const uint8_t *)name, (uint32_t)strlen(name)};
 	s->naming.done = on_named;
 	session_call(s, &s->naming, &m);

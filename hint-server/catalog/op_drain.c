@@ -59,8 +59,11 @@ enum status op_machine(struct catalog *c, const struct msg *m, struct catalog_re
 	struct map *next;
 
 	(void)reply;
-	if (c->session.kind != SERVER_CORE || !machine_store(c, c->session.server, m->op_machine.machine))
+	if (c->session.kind != SERVER_CORE)
 		return STATUS_INVALID;
+	receipt_key_store(c, c->session.server, m->op_machine.receipt_key);
+	if (!machine_store(c, c->session.server, m->op_machine.machine))
+		return m->op_machine.machine.len == 0 && m->op_machine.receipt_key ? STATUS_OK : STATUS_INVALID;
 	if (!at)
 		return STATUS_OK;
 	next = map_copy(c->map, c->map->servers);

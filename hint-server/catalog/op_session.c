@@ -295,7 +295,7 @@ enum status op_session(struct catalog *c, const struct msg *m, struct catalog_re
 	repeated = live && old.boot == op->boot && old.project == op->project;
 	status = recognise(c, op, &s, addr);
 	if (status == STATUS_OK && op->kind == SERVER_CORE) {
-		r->named = machine_store(c, s.id, op->machine);
+		r->named = machine_store(c, s.id, op->machine) || op->receipt_key;
 		receipt_key_store(c, s.id, op->receipt_key);
 		status = map_enter(c, &s);
 	}
