@@ -89,6 +89,15 @@ static int step_as_voter(struct voter *v, struct raft_event *e)
 	return rc;
 }
 
+/* libraft (0.22.1) sends TimeoutNow once, at the successor's first answer, even if that still lacks entries. It
+ * is ignored then, and the cluster waits for an election. So each answer brings another one. */
+static void repeat_timeout_now(struct voter *v, const struct raft_message *m)
+{
+	if (m->type == RAFT_APPEND_ENTRIES_RESULT && v->raft.state == RAFT_LEADER &&
+	    v->raft.leader_state.transferee == m->server_id)
+		v->raft.leader_state.transferring = false;
+}
+
 /* The sender need not be a member: it may have become one while this server was away. */
 void voter_recv(struct voter *v, const struct msg *m)
 {
@@ -116,6 +125,7 @@ void voter_recv(struct voter *v, const struct msg *m)
 	}
 	if (rm.type == RAFT_REQUEST_VOTE)
 		voter_asked(v, &rm.request_vote);
+	repeat_timeout_now(v, &rm);
 	snprintf(address, sizeof(address), "%u", m->src);
 	rm.server_address = address;
 	batch = rm.type == RAFT_APPEND_ENTRIES && rm.append_entries.n_entries
