@@ -281,7 +281,7 @@ const struct scenario scenarios[] = {
         {"p1-told", "a closed file of which only the catalog knows the size", shape_three_sites,
          scenario_p1_told},
         {"p1-told-more", "... until it is written again", shape_three_sites, scenario_p1_told_more},
-        {"p1-told-late", "... and what the catalog is told late is older", shape_three_sites,
+        {"p1-told-late", "... and what the catalog is told late is older", shape_told_late,
          scenario_p1_told_late},
         {"p3-held", "others who look there", shape_creates, scenario_p3_held},
         {"p8-held", "how many files it keeps that it made there", shape_held, scenario_p8_held},

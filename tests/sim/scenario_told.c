@@ -20,7 +20,7 @@ static struct stage_rule *begin(struct cluster *c, struct client **a, struct cli
 	return told;
 }
 
-/* It dies, and others see what it had. A sync had nothing to do any more. */
+/* It dies, and others see what it had. A sync had nothing to do any more but to leave a note for a restore. */
 void scenario_p1_told(struct cluster *c)
 {
 	struct client *a, *b;
@@ -31,7 +31,7 @@ void scenario_p1_told(struct cluster *c)
 		return;
 	written = stage_delay(c, MSG_TYPE_write, cluster_access_id(1), 0, 0);
 	stage_expect(c, stage_open(a, file) == 0 && stage_sync(a, file) == 0, "sync");
-	stage_expect(c, written->hits == 0, "no record is written for what the catalog knows");
+	stage_expect(c, (written->hits == 0) == c->shape.old_programs, "a record is written for its note only");
 	stage_crash(c, cluster_access_id(1), false);
 	stage_expect(c, stage_open(b, file) == 0 && stage_read(b, file, 3, 1) == 0 && stage_value(b) != 0,
 	             "P1: what was synced can be read");
@@ -56,6 +56,13 @@ void scenario_p1_told_more(struct cluster *c)
 	stage_end(c);
 }
 
+/* Later levels write a record when a file grows without a write. */
+void shape_told_late(struct shape *s)
+{
+	shape_three_sites(s);
+	s->old_programs = true;
+}
+
 /* The file grows without a write, twice. What is told first gets lost on its way until the second was told. */
 void scenario_p1_told_late(struct cluster *c)
 {
@@ -68,7 +75,7 @@ void scenario_p1_told_late(struct cluster *c)
 	told = stage_drop(c, MSG_TYPE_op_releases, cluster_access_id(1), 0);
 	told->times = 4; /* it is repeated each 300 ms */
 	stage_expect(c, stage_truncate(a, file, 8) == 0, "grow");
-	while (told->hits == 0 && !c->w.failed)
+	for (unsigned ms = 0; told->hits == 0 && ms < 5000; ms++)
 		stage_wait(c, NSEC_MSEC);
 	stage_expect(c, stage_truncate(a, file, 16) == 0, "grow again");
 	stage_wait(c, 1050 * NSEC_MSEC);

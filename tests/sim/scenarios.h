@@ -264,6 +264,7 @@ void scenario_p3_held(struct cluster *c);
 void scenario_p3_own(struct cluster *c);
 void scenario_p1_told(struct cluster *c);
 void scenario_p1_told_more(struct cluster *c);
+void shape_told_late(struct shape *s);
 void scenario_p1_told_late(struct cluster *c);
 void shape_held(struct shape *s);
 void scenario_p8_held(struct cluster *c);

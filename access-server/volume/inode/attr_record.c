@@ -92,6 +92,7 @@ static bool record(struct file *f, int64_t ahead, bool unowed)
 	attr_record_encode(&a, w.data.buf->data);
 	note_encode(f, w.data.buf->data);
 	f->inode.size_dirty = f->inode.times_dirty = f->inode.times_set = false;
+	f->inode.ends_in_hole = f->inode.unrecorded = false;
 	timer_stop(f->v, &f->inode.timer);
 	writer_add(b, &w);
 	attr_times_recorded(f, (struct times){(int64_t)a.mtime, (int64_t)a.ctime}, false);

@@ -139,7 +139,8 @@ void inode_drop_changes(struct file *f)
 
 void inode_lease_ends(struct file *f)
 {
-	f->inode.size_dirty = f->inode.times_dirty = f->inode.times_set = f->inode.noted = false;
+	f->inode.size_dirty = f->inode.times_dirty = f->inode.times_set = false;
+	f->inode.noted = f->inode.ends_in_hole = f->inode.unrecorded = false;
 	f->inode.trim_from = UINT64_MAX;
 	f->inode.trim_n = 0;
 	timer_stop(f->v, &f->inode.timer);

@@ -49,6 +49,8 @@ struct file_inode {
 
 	struct known_name *name; /* by which it was last reached here; NULL: by none (note.c) */
 	bool noted;              /* an attribute record with a note was written under this lease */
+	bool ends_in_hole;       /* perhaps, since the last record: the data does not show the size then */
+	bool unrecorded;         /* only the catalog has the size that was set under this lease */
 };
 
 /* --- inode.c: where the attributes come from --- */
@@ -105,6 +107,7 @@ bool attr_safe(struct file *f); /* size and times would not go back if this serv
 void note_known_as(struct file *f, uint64_t dir, struct span name);
 void note_renamed(struct file *f, uint64_t dir, struct span name); /* the same, and updates a fresh record */
 void note_recovered(struct file *f, const uint8_t page[PAGE_BYTES]); /* takes its name, if none is known */
+void note_hole(struct file *f); /* the size has grown without data, or data was removed */
 void note_free(struct file *f);
 
 /* --- report.c: size and times in the catalog --- */

@@ -1,9 +1,12 @@
 /* The note in an attribute record: placement, owner, mode and path, as far as this server knows them. A restore
  * or a rescue reads it of files that are younger than its image of the catalog.
  *
- * It rides on records that are written anyway, so a file that was never synced may have none. The one exception
- * is a file that is synced and then renamed under the same lease. That is how programs replace a file, and
- * without another record its new content would be known only by the temporary name. */
+ * It rides on records that are written anyway, so a file that was never synced may have none. Three cases get a
+ * record for the sake of a restore:
+ * - a file is synced and then renamed under the same lease. That is how programs replace a file, and its new
+ *   content would be known only by the temporary name;
+ * - a file is synced after its size was reported to the catalog, as by `cp` and then `sync FILE`;
+ * - a file may end in a hole, so that its last page does not tell its size. */
 #include "access-server/volume/inode/copies.h"
 
 struct known_name {
@@ -40,6 +43,11 @@ void note_renamed(struct file *f, uint64_t dir, struct span name)
 	note_known_as(f, dir, name);
 	if (f->inode.noted && f->lease.phase == PHASE_IDLE && !f->ledger.inherited && !f->engine.error)
 		(void)attr_write(f);
+}
+
+void note_hole(struct file *f)
+{
+	f->inode.ends_in_hole = f->inode.size_dirty && f->v->env->levels.cluster >= LEVEL_NOTES;
 }
 
 void note_recovered(struct file *f, const uint8_t page[PAGE_BYTES])

@@ -4,7 +4,7 @@
 bool report_suffices(const struct file *f)
 {
 	return !f->blocks.unclean && !f->lease.again && !f->recovery.partial &&
-	       f->inode.trim_from == UINT64_MAX;
+	       f->inode.trim_from == UINT64_MAX && !(f->inode.size_dirty && f->inode.ends_in_hole);
 }
 
 void report_fill(const struct file *f, enum report what, struct msg_op_release *m)
@@ -60,6 +60,7 @@ void report_accepted(struct file *f, const struct msg_op_release *m)
 	catalog_takes(f, &s, m->pages);
 	if (!f->inode.reporting)
 		return;
+	f->inode.unrecorded |= f->inode.size_dirty && f->v->env->levels.cluster >= LEVEL_NOTES;
 	f->inode.size_dirty = f->inode.times_dirty = f->inode.times_set = false;
 	durable_times_current(f);
 	entries_sized(f);

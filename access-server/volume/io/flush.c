@@ -69,7 +69,8 @@ void flush_repeat(struct file *f)
 
 bool fsync_try(struct file *f, struct vol_req *req)
 {
-	bool attr = f->inode.size_dirty || (f->inode.times_dirty && !(req->flags & VOL_F_DSYNC));
+	bool attr = f->inode.size_dirty || f->inode.unrecorded ||
+	            (f->inode.times_dirty && !(req->flags & VOL_F_DSYNC));
 	const struct handle *h = req->handle ? handle_find(f->v, req->handle) : NULL;
 
 	f->v->stats.flushes++;

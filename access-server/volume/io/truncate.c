@@ -88,6 +88,7 @@ bool truncate_try(struct file *f, struct vol_req *req)
 	if (size > f->inode.current.size) {
 		resize_begins(f, req, size);
 		attr_resize(f, size);
+		note_hole(f);
 	}
 	attr_touch(f);
 	entry_applied(f);
@@ -120,6 +121,7 @@ static void allocate(struct file *f, struct vol_req *req, const struct scan *zer
 		zero_part(f, &zeroed->entry[i], req->off, end, 0);
 	if (grows)
 		attr_resize(f, end);
+	note_hole(f);
 	attr_touch(f);
 	entry_applied(f);
 	cache_filled(f, req);

@@ -210,14 +210,34 @@ def interrupt(cluster, hint, image):
     process.wait()
 
 
+def close_unsynced(mount):
+    """Returns the files by their paths. Their sizes are reported to the catalog a second later."""
+    os.truncate(f"{mount}/grown", BLOCK - 7)
+    write(f"{mount}/copied", b"x" * 5000)
+    return {"/grown": File("/grown", b"old".ljust(BLOCK - 7, b"\0")), "/copied": File("", b"x" * 5000)}
+
+
+def sync_later(mount, closed, since):
+    """As `sync FILE` does. Returns the files by their inodes."""
+    time.sleep(max(0, since + 2 - time.monotonic()))
+    for path in closed:
+        with Opened(mount + path, os.O_RDONLY) as fd:
+            os.fsync(fd)
+    return {os.stat(mount + path).st_ino: f for path, f in closed.items()}
+
+
 def lose_all(cluster, files, image):
     """Returns the guests by their images' inodes."""
     guests = dict(start_guest(cluster, number) for number in range(3))
+    mount = cluster.mount(cluster.sites[0])
+    append(f"{mount}/grown", b"old")
     at(cluster.of("hint")[0], "catalog", "save", image)
+    closed, since = close_unsynced(mount), time.monotonic()
     guests.update([start_guest(cluster, 3)])
     changes = Changes(cluster.mount(cluster.sites[1]), files)
     wait_for("changes", lambda: changes.done > CHANGES or changes.error, 300)
     wait_for("deleted files to be collected", lambda: collected(cluster) > 30, 300, 0.3)
+    files.update(sync_later(mount, closed, since))
     drained = cluster.of("core")[-1].id
     cluster.distcloud("server", "drain", str(drained))
     done = changes.done
@@ -263,6 +283,8 @@ def all_lost(cluster):
     append(f"{mount}/garbage", b"stays")
     os.unlink(f"{mount}/garbage")
     check_files(mount, files, guests, {line.ino: line for line in report})
+    expect("a file that was synced long after its close",
+           [(line.findings, line.size) for line in report if line.was == "/copied"], [(["found"], 5000)])
     step("all files are read")
     expect("files that were collected before the end", collected(cluster), before)
     for line in report:
