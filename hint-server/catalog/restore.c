@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#define MACHINES_SKIPPED 100 /* numbers of machines that may have joined since the copy */
+#define MACHINES_SKIPPED 100 /* numbers of machines that may have joined since the copy, in each incarnation */
 #define OWN_KEYS 0xff        /* records that a hint server keeps beside the catalog */
 
 void restore_fail(struct restore *r, int rc, const char *fmt, ...)
@@ -59,6 +59,21 @@ static project_t project_short_of_servers(const struct restore *r, const struct 
 	return 0;
 }
 
+static void refuse_absence(struct restore *r, const struct map *m)
+{
+	const project_t number = enough_are_present(r, m) ? project_short_of_servers(r, m) : 0;
+	char whose[PROJECT_NAME_BYTES + 80] = "";
+	struct catalog_project p;
+
+	if (number && catalog_project(r->c, number, &p))
+		snprintf(whose, sizeof(whose), " in the sites of project %s", p.name);
+	else if (number)
+		snprintf(whose, sizeof(whose),
+		         " in the sites of project number %u, which is younger than the source,", number);
+	restore_fail(r, -ENODATA, "too many core servers%s are absent or have new disks, so synced data may be "
+	             "missing: start them, or add --accept-loss if they are lost", whose);
+}
+
 static void judge_presence(struct restore *r)
 {
 	const struct map *newest = r->map[r->maps - 1].map;
@@ -80,10 +95,7 @@ static void judge_presence(struct restore *r)
 		restore_fail(r, -EHOSTUNREACH,
 		             "no core server of the source answers: start them, or use a newer source");
 	else if (out->needs_accept && !r->order->accept_loss)
-		restore_fail(r, -ENODATA,
-		             "too many core servers%s are absent or have new disks, so synced data may be "
-		             "missing: start them, or add --accept-loss if they are lost",
-		             enough_are_present(r, newest) ? " of a project's sites" : "");
+		refuse_absence(r, newest);
 	else if (out->incarnation > INCARNATION_MAX)
 		restore_fail(r, -ERANGE, "the cluster has been restored too often");
 }
@@ -126,16 +138,16 @@ static void end_sessions(struct restore *r)
 	c->refilling = false;
 }
 
-static void close_tokens(struct catalog *c)
+/* Machines that the copy does not know keep their ids when they rejoin, so no new one may get those. */
+static void close_tokens(struct catalog *c, uint64_t incarnations)
 {
 	const struct key k = key1('J', 0);
 	uint8_t bytes[4];
 	struct kv_span v;
+	const uint32_t last = db_get(c, &k, &v) && v.len == sizeof(bytes) ? get_u32le(v.p) : 0;
 
 	delete_records(c, key1('J', 1));
-	if (!db_get(c, &k, &v) || v.len != sizeof(bytes))
-		return;
-	put_u32le(bytes, get_u32le(v.p) + MACHINES_SKIPPED);
+	put_u32le(bytes, last + (uint32_t)incarnations * MACHINES_SKIPPED);
 	db_put(c, &k, bytes, sizeof(bytes));
 }
 
@@ -173,6 +185,7 @@ static void begin_incarnation(struct restore *r)
 {
 	struct catalog *c = r->c;
 
+	close_tokens(c, r->out->incarnation - c->meta.incarnation);
 	c->meta.incarnation = r->out->incarnation;
 	c->meta.next_file = c->meta.next_session = 1;
 	c->meta.applied = c->index;
@@ -180,7 +193,6 @@ static void begin_incarnation(struct restore *r)
 	timeline_begin_history(c, r->order->timeline);
 	policy_lift_verdict(c);
 	keep_one_vote(r);
-	close_tokens(c);
 	if (r->order->trust)
 		replace_trust(r);
 	cores_store(r);

@@ -77,6 +77,7 @@ void scenario_a19_projects(struct cluster *c)
 	lose_all(r);
 	stage_crash(c, cluster_core_id(3, 0), true);
 	stage_expect(c, restorer_try(r, true) == -ENODATA, "P12: no restore without a project's only site");
+	stage_expect(c, strstr(r->result.why, "project number 2") != NULL, "the refusal names the project");
 	stage_restart(c, cluster_core_id(3, 0));
 	for (unsigned i = 0; c->shape.seed % 2 == 0 && i < PROJECT_INCARNATION_MASK; i++)
 		stage_expect(c, restorer_try(r, true) == 0, "P12: a restore can be repeated");
