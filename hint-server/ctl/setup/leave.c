@@ -219,11 +219,13 @@ static bool forget(struct setup *s, server_id_t id)
 	return rc == 0;
 }
 
-static bool forget_all(struct setup *s)
+/* *heard: whether a leader answers this machine at all. */
+static bool forget_all(struct setup *s, bool *heard)
 {
 	json_t *status = ctl_get_status(&s->ctl);
 	bool good = status != NULL;
 
+	*heard = good;
 	FOR_EACH_HERE(s, here)
 		good = good && (!entry_of(status, here) || forget(s, here->id));
 	json_decref(status);
@@ -231,11 +233,11 @@ static bool forget_all(struct setup *s)
 }
 
 /* It has no data and no vote. Its project may be gone, and its certificates with it. */
-static enum ctl_exit withdraw_member(struct setup *s)
+static enum ctl_exit withdraw_member(struct setup *s, bool *heard)
 {
 	if (!is_unused(s) || !stop(s, SERVER_ACCESS))
 		return CTL_FAILED;
-	if (!forget_all(s))
+	if (!forget_all(s, heard))
 		setup_say(s, "warning: the cluster has not heard that this machine leaves");
 	return files_rename(s->path, s->leaving) ? CTL_OK : CTL_FAILED;
 }
@@ -243,7 +245,7 @@ static enum ctl_exit withdraw_member(struct setup *s)
 static enum ctl_exit withdraw(struct setup *s, const json_t *status)
 {
 	enum ctl_exit code;
-	bool good = votes_can_go(s, status) && is_unused(s) && begin_drains(s, status);
+	bool good = votes_can_go(s, status) && is_unused(s) && begin_drains(s, status), heard;
 
 	if (!good)
 		return CTL_FAILED;
@@ -254,8 +256,8 @@ static enum ctl_exit withdraw(struct setup *s, const json_t *status)
 	code = votes_place(s, is_own);
 	if (code != CTL_OK)
 		return code;
-	good = stop(s, SERVER_ACCESS) && stop(s, SERVER_CORE) && stop(s, SERVER_HINT) && forget_all(s) &&
-	       files_rename(s->path, s->leaving);
+	good = stop(s, SERVER_ACCESS) && stop(s, SERVER_CORE) && stop(s, SERVER_HINT) &&
+	       forget_all(s, &heard) && files_rename(s->path, s->leaving);
 	return good ? CTL_OK : CTL_FAILED;
 }
 
@@ -311,6 +313,14 @@ static enum ctl_exit dissolve(struct setup *s)
 
 /* --- keys --- */
 
+/* It names no id: after a restore the cluster has a new CA, which gives the same ids to others. */
+static void warn_of_keys(const struct setup *s)
+{
+	setup_say(s, "warning: this machine's keys are deleted, but may not be revoked. Before it joins again, "
+	             "look for machine %s in distcloud cert show on another one. After a restore of the "
+	             "catalog they are void anyway", ctl_shown(s->ctl.keys->ring.name.machine));
+}
+
 /* The cluster may close the connection before it has answered for the command's own certificate. Other refusals
  * prove nothing: another hint server may have that address by now. */
 static void revoke_own(struct setup *s)
@@ -331,22 +341,21 @@ static void revoke_own(struct setup *s)
 	mem_free(refusal);
 	json_decref(args);
 	if (!done)
-		setup_say(s, "warning: run distcloud cert revoke %" PRIu32 " on another machine",
-		          ring->name.id);
+		warn_of_keys(s);
 }
 
-static void revoke_keys(struct setup *s)
+static void revoke_keys(struct setup *s, bool heard)
 {
-	json_t *certs;
+	json_t *certs = NULL;
 
 	if (!keyring_has_valid_cert(&s->ctl.keys->ring))
 		return;
-	certs = ctl_member_of(&s->ctl)
-	                ? json_pack("{s:[{s:I}]}", "certs", "id", (json_int_t)s->config.here[0].id)
-	                : ctl_cert_order(&s->ctl, "certs", NULL);
+	if (heard)
+		certs = ctl_member_of(&s->ctl)
+		                ? json_pack("{s:[{s:I}]}", "certs", "id", (json_int_t)s->config.here[0].id)
+		                : ctl_cert_order(&s->ctl, "certs", NULL);
 	if (!certs) {
-		setup_say(s, "warning: this machine's keys are deleted, but may not be revoked: see distcloud "
-		             "cert show on another machine");
+		warn_of_keys(s);
 		return;
 	}
 	FOR_EACH_HERE(s, here)
@@ -375,8 +384,8 @@ static enum ctl_exit leave(struct setup *s)
 	const bool member = files_exist(s->path, NULL);
 	const char *last = member || files_exist(s->leaving, NULL) ? s->leaving : s->draft;
 	enum ctl_exit code;
+	bool good, heard = true;
 	char *kept;
-	bool good;
 
 	if (!member && !files_exist(last, NULL)) {
 		setup_say(s, "this machine is in no cluster: there is no %s", s->path);
@@ -386,12 +395,13 @@ static enum ctl_exit leave(struct setup *s)
 	    (!s->config.servers && !setup_fail("%s has no [machine] with this machine's servers", s->path)) ||
 	    !files_agree(s) || (last == s->draft && !install_never_ran(s)))
 		return CTL_FAILED;
-	if (member && (code = ctl_member_of(&s->ctl) ? withdraw_member(s) : end_membership(s)) != CTL_OK)
+	if (member &&
+	    (code = ctl_member_of(&s->ctl) ? withdraw_member(s, &heard) : end_membership(s)) != CTL_OK)
 		return code;
 	s->ctl.config_path = last;
 	if (last == s->leaving && (!stop(s, SERVER_CORE) || !stop(s, SERVER_HINT))) /* of the only machine */
 		return CTL_FAILED;
-	revoke_keys(s);
+	revoke_keys(s, heard);
 	kept = mem_printf("%s.left", s->path);
 	files_remove(s->mark, NULL);
 	good = setup_erase(s) && files_rename(last, kept);

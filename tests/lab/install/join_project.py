@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 """A hypervisor joins with a project's token. It mounts that project, and root there sees and may do nothing else.
+After a restore it leaves, and joins anew.
 
 usage: join_project.py BINDIR DIRECTORY
 """
 
+import re
 import sys
 
 import lab_paths  # noqa: F401
@@ -44,6 +46,7 @@ def sees_its_own(first, member):
         said = member.says(f"distcloud --json {command}", word, well=(0, 1))
         expect("bio" not in said and "secret" not in said, f"{command} tells a member:\n{said}")
     member.says("distcloud status", "project:  geo", well=(0, 1))
+    member.run("distcloud server list; distcloud check")
     wait_for("the member's side to serve", lambda: member.json("quorate").get("quorate"))
     for host in first, member:
         host.run("touch /run/enough")
@@ -64,14 +67,31 @@ def is_no_administrator(first, member):
     expect((first.members(), first.json("project show geo")["quota_bytes"]) == before, "a member has changed the cluster")
 
 
+def after_restore(first, member):
+    """The image is older than the member. Returns what the cluster has without it."""
+    def ids():
+        return [m["id"] for m in first.json("project show geo")["members"]]
+    old = ids()
+    first.run("kill -9 $(cat /run/distcloud/hint.pid)")
+    first.run("distcloud catalog restore --confirm /root/early.img; distcloud catalog rejoin")
+    said = member.says("distcloud leave", "has left", "look for machine guest")
+    expect(not re.search(r"cert revoke \d", said) and said.count("no leader") == 1, f"leave says:\n{said}")
+    wait_for("the servers to be back", lambda: {s["state"] for s in first.json("status")["servers"]} == {"up"})
+    before = first.members()
+    member.run(f"distcloud join {first.invite('--project geo')} --site hiroshima")
+    expect(len(ids()) == 1 and ids() != old, f"a new machine gets {ids()}, and the image did not know of {old}")
+    return before
+
+
 def story(cities):
     first, member = cities.installed("hiroshima", "192.0.2.10"), cities.installed("guest", "198.51.100.10")
     first.run("distcloud bootstrap --site hiroshima; distcloud project create geo --quota 1G; "
               "distcloud project create bio; echo hello >/datastore/geo/own; echo x >/datastore/bio/secret")
-    before = first.members()
+    first.run("distcloud catalog save /root/early.img")
     joins(first, member)
     sees_its_own(first, member)
     is_no_administrator(first, member)
+    before = after_restore(first, member)
     member.says("distcloud leave", "has left")
     member.is_clean()
     expect(first.members() == before, f"the cluster had {before}, and has {first.members()}")
