@@ -408,6 +408,7 @@ def restore(cities):
     third.run(f"distcloud catalog rejoin {first.invite()}")
     first.says(f"distcloud --timeout 2s vote add {votes[0]} {votes[2]}", "is not heard", well=(1,))    # too early
     founder.says(f"distcloud catalog rejoin {first.invite()}", "keeps its old catalog")
+    founder.run("distcloud check")
     first.run(f"distcloud vote add {votes[0]} {votes[2]}")
     expect(founder.run("cat /datastore/old /datastore/lost+found/*-young") == "old\nyoung\n", "the files differ")
     for host in hosts:
