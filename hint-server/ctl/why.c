@@ -188,6 +188,56 @@ static void say_unclean(const json_t *why, struct verdict *v)
 		     "happens in the background\n");
 }
 
+static void say_damaged(const json_t *why, struct verdict *v)
+{
+	if (!json_is_true(json_object_get(why, "damaged")))
+		return;
+	v->wrong++;
+	tell(v, "- it has gaps since the catalog was restored, so reading it gives EIO: delete it, or have an "
+	        "administrator turn the gaps into holes with distcloud file recover --accept-loss\n");
+}
+
+/* --- its project --- */
+
+/* From 95 % on, as status warns: what writers have not reported yet is not in the usage. */
+static bool is_nearly_used(const json_t *project, const char *used, const char *quota)
+{
+	const uint64_t most = ctl_number(project, quota);
+
+	return most && ctl_number(project, used) >= most - most / 20;
+}
+
+static void say_quotas(const json_t *project, struct verdict *v)
+{
+	const char *name = ctl_text(project, "name");
+
+	if (is_nearly_used(project, "bytes", "quota_bytes")) {
+		v->wrong++;
+		tell(v, "- project %s has used %s of its quota of %s, and at the limit a write that needs a "
+		        "new page gets ENOSPC: delete files, or raise it with distcloud project set %s "
+		        "--quota\n", name, ctl_size_text(ctl_number(project, "bytes")),
+		     ctl_size_text(ctl_number(project, "quota_bytes")), name);
+	}
+	if (is_nearly_used(project, "files", "files_max")) {
+		v->wrong++;
+		tell(v, "- project %s has %" PRIu64 " of its %" PRIu64 " files, and at the limit a new one "
+		        "gets ENOSPC: delete files, or raise it with distcloud project set %s --files\n", name,
+		     ctl_number(project, "files"), ctl_number(project, "files_max"), name);
+	}
+}
+
+/* Each such wait is too short to be listed. A limit is no fault, so it does not change the exit code. */
+static bool say_limit(const json_t *project, const struct verdict *v)
+{
+	const uint64_t permille = ctl_number(project, "throttled_permille");
+
+	if (permille)
+		tell(v, "- reads and writes of project %s wait for its limit %.1f %% of the time: distcloud "
+		        "project set changes --iops and --rate\n", ctl_text(project, "name"),
+		     (double)permille / 10);
+	return permille > 0;
+}
+
 /* --- what access servers lost --- */
 
 static void say_lost(const json_t *lost, struct verdict *v)
@@ -296,11 +346,13 @@ static void add_problems(const json_t *status, json_t *why)
 
 static enum ctl_exit say(const json_t *why, bool silent)
 {
+	const json_t *project = json_object_get(why, "project");
 	struct verdict v = {.silent = silent};
 	json_t *one;
 	size_t i;
 
 	tell(&v, "%s, inode %" PRIu64 ":\n", ctl_text(why, "path"), ctl_number(why, "ino"));
+	say_damaged(why, &v);
 	say_replicas(why, &v);
 	say_holder(why, &v);
 	say_locks(why, &v);
@@ -314,7 +366,8 @@ static enum ctl_exit say(const json_t *why, bool silent)
 	v.wrong += why_wrong_waits(why);
 	json_array_foreach(json_object_get(why, "problems"), i, one)
 		say_problem(one, &v);
-	if (v.wrong == 0)
+	say_quotas(project, &v);
+	if (!say_limit(project, &v) && v.wrong == 0)
 		tell(&v, "- nothing is wrong with it\n");
 	return v.wrong ? CTL_DEGRADED : CTL_OK;
 }

@@ -4,6 +4,7 @@
 #include "hint-server/quorum/admin/private.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 
 /* --- its replicas --- */
 
@@ -38,6 +39,7 @@ static json_t *replica_json(struct hint *h, const struct map *map, const struct 
 static void add_replicas(struct hint *h, json_t *o, const struct catalog_inode *i)
 {
 	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
+	const uint64_t allowed = map_project_sites(catalog_map(h->catalog), file_project(i->fields.ino));
 	json_t *list = json_array();
 	struct stale_map stale;
 	struct map *map;
@@ -55,7 +57,8 @@ static void add_replicas(struct hint *h, json_t *o, const struct catalog_inode *
 	admin_put_bool(o, "goes_on",
 	               catalog_policy(h->catalog).go_on && sites_with_cores(catalog_map(h->catalog)) == 2);
 	admin_put_bool(o, "crowded",
-	               sites_with_cores(catalog_map(h->catalog)) >= REPLICAS && !sites_distinct(site));
+	               map_safety_in(catalog_map(h->catalog), allowed).sites >= REPLICAS &&
+	               !sites_distinct(site));
 }
 
 /* --- who has it, or had it --- */
@@ -129,6 +132,32 @@ static void add_locks(struct hint *h, json_t *o, uint64_t ino)
 	mem_free(all);
 }
 
+/* --- its project --- */
+
+/* Only the quota that concerns it: a directory is where files are made. */
+static void add_project(struct hint *h, json_t *o, const struct catalog_inode *i)
+{
+	struct project_activity activity;
+	struct catalog_project p;
+	struct project_usage u;
+	json_t *project;
+
+	if (!file_project(i->fields.ino) || !catalog_project(h->catalog, file_project(i->fields.ino), &p))
+		return;
+	catalog_usage(h->catalog, p.number, &u);
+	shares_activity(h, p.number, &activity);
+	project = json_object();
+	admin_put_text(project, "name", p.name);
+	admin_put(project, "bytes", u.pages * PAGE_BYTES);
+	admin_put(project, "quota_bytes", p.quota_pages * PAGE_BYTES);
+	if (S_ISDIR(i->fields.mode)) {
+		admin_put(project, "files", u.files);
+		admin_put(project, "files_max", p.files_max);
+	}
+	admin_put(project, "throttled_permille", p.iops || p.rate ? activity.throttled_permille : 0);
+	(void)json_object_set_new(o, "project", project);
+}
+
 json_t *hint_why_json(struct hint *h, uint64_t ino)
 {
 	struct catalog_inode i;
@@ -140,10 +169,12 @@ json_t *hint_why_json(struct hint *h, uint64_t ino)
 	admin_put(o, "ino", ino);
 	admin_put(o, "epoch", i.fields.epoch);
 	admin_put_bool(o, "unclean", i.unclean);
+	admin_put_bool(o, "damaged", i.damaged);
 	admin_put_bool(o, "lost_two_disks", hint_file_lost(h, &i));
 	if (i.fields.site0 != 0)
 		add_replicas(h, o, &i);
 	add_lease(h, o, &i);
 	add_locks(h, o, ino);
+	add_project(h, o, &i);
 	return o;
 }

@@ -79,6 +79,12 @@ Test(codes, why_tells_whether_something_is_wrong)
 	ends_with(CTL_DEGRADED, ctl_why, false);
 	leader = "{\"path\": \"/f\", \"ino\": 2, \"lost_two_disks\": true}";
 	ends_with(CTL_DEGRADED, ctl_why, false);
+	leader = "{\"path\": \"/f\", \"ino\": 2, \"damaged\": true}";
+	ends_with(CTL_DEGRADED, ctl_why, false);
+	leader = "{\"path\": \"/d\", \"ino\": 2, \"project\": {\"files\": 9, \"files_max\": 9}}";
+	ends_with(CTL_DEGRADED, ctl_why, false);
+	leader = "{\"path\": \"/f\", \"ino\": 2, \"project\": {\"bytes\": 9, \"throttled_permille\": 900}}";
+	ends_with(CTL_OK, ctl_why, false);
 }
 
 Test(codes, why_counts_a_long_wait_unless_it_is_for_a_lock)
