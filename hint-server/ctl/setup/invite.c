@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <sys/random.h>
 
-bool invite_make(struct ctl *c, nsec_t valid, char out[TOKEN_TEXT_BYTES])
+static bool make_token(struct ctl *c, nsec_t valid, char out[TOKEN_TEXT_BYTES], bool *restoring)
 {
 	uint8_t hash[TOKEN_HASH_BYTES];
 	const json_t *addr;
@@ -30,19 +30,28 @@ bool invite_make(struct ctl *c, nsec_t valid, char out[TOKEN_TEXT_BYTES])
 	json_array_foreach(json_object_get(reply, "hints"), i, addr)
 		if (t.hints < TOKEN_HINTS_MAX && json_is_string(addr))
 			snprintf(t.hint[t.hints++], TOKEN_ADDR_BYTES, "%s", json_string_value(addr));
+	*restoring = json_is_true(json_object_get(reply, "restoring"));
 	json_decref(reply);
 	token_format(&t, out);
 	return true;
+}
+
+bool invite_make(struct ctl *c, nsec_t valid, char out[TOKEN_TEXT_BYTES])
+{
+	bool restoring;
+
+	return make_token(c, valid, out, &restoring);
 }
 
 /* Standard output has only the line, so that it can be piped. */
 enum ctl_exit ctl_invite(struct ctl *c, const char *unused UNUSED)
 {
 	char token[TOKEN_TEXT_BYTES], valid[CONFIG_AMOUNT_BYTES];
+	bool restoring = false;
 	enum ctl_exit code;
 	json_t *o;
 
-	if (!invite_make(c, c->setup->valid, token))
+	if (!make_token(c, c->setup->valid, token, &restoring))
 		return CTL_FAILED;
 	if (!c->json) {
 		config_format_duration(c->setup->valid, valid);
@@ -52,6 +61,9 @@ enum ctl_exit ctl_invite(struct ctl *c, const char *unused UNUSED)
 		        c->setup->valid_text ? c->setup->valid_text : valid,
 		        c->setup->project ? "project " : "the whole cluster",
 		        c->setup->project ? c->setup->project : "");
+		if (restoring && !c->setup->project)
+			fputs("A restore is open. On a machine that is in the cluster already, use the token "
+			      "like this instead: distcloud catalog rejoin TOKEN\n", stderr);
 		printf("distcloud join %s\n", token);
 		return CTL_OK;
 	}

@@ -173,11 +173,24 @@ static void judge_wait(struct hint *h, const struct sess *sess, json_t *list)
 	           sess->stats.wait_ms / 1000, path);
 }
 
+/* A restore clears the ended sessions of access servers, and the boot of the core servers that take part. */
+static bool has_to_rejoin(const struct hint *h, const struct catalog_server *s)
+{
+	if (!catalog_restored(h->catalog).server || s->session)
+		return false;
+	return s->kind == SERVER_ACCESS ? !s->ended[0] : !s->boot || s->flags & CATALOG_SERVER_ABSENT;
+}
+
+#define REJOIN "it has not changed over to the restored catalog: run distcloud catalog rejoin on its machine"
+
 static const char *remedy_for(const struct hint *h, const struct catalog_server *s)
 {
 	if (!(s->flags & CATALOG_SERVER_DRAINED) && is_revoked(h, s->id))
 		return s->kind == SERVER_ACCESS ? REVOKED "distcloud server forget"
 		                                : REVOKED "distcloud server drain";
+	if (has_to_rejoin(h, s) && !(s->flags & CATALOG_SERVER_REFUSED))
+		return s->kind == SERVER_ACCESS ? REJOIN "; if that is lost: distcloud server forget"
+		                                : REJOIN "; if that is lost, replace it";
 	if (s->kind == SERVER_ACCESS)
 		return "start it, or mend its network; if it is gone for good: distcloud server forget";
 	if (s->flags & CATALOG_SERVER_REFUSED)

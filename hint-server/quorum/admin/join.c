@@ -94,6 +94,7 @@ json_t *join_run_invite(void *ctx, const json_t *args, enum status *status)
 	op.op_token.project = project.number;
 	order_propose(h, &op);
 	o = json_pack("{s:o}", "hints", where_to_ask(h));
+	admin_put_bool(o, "restoring", catalog_restored(h->catalog).open);
 	admin_put_hex(o, "ca", tls.ca.der, tls.ca.len);
 	return o;
 }

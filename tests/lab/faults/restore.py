@@ -289,6 +289,7 @@ def all_lost(cluster):
     expect("files that were collected before the end", collected(cluster), before)
     for line in report:
         if "damaged" in line.findings:
+            says(cluster.distcloud("why", line.path, well=(1,)), "gives EIO")
             os.unlink(mount + line.path)
     cluster.distcloud("catalog", "finish")
     wait_for("garbage to be collected", lambda: collected(cluster) > before, 120, 0.3)
@@ -335,6 +336,10 @@ def survivor(cluster):
     def token():
         return at(hint, "invite").split("distcloud join ")[1].split()[0]
     at(hint, "catalog", "rejoin")
+    says(at(hint, "invite"), "distcloud catalog rejoin TOKEN")
+    problems = json.loads(at(hint, "--json", "status", well=(1,)))["problems"]
+    expect("whether servers that wait are told to rejoin",
+           {"catalog rejoin" in p["remedy"] for p in problems if p["text"].endswith("is ended")}, {True})
     says(at(cores[1], "--timeout", "1s", "catalog", "rejoin", well=(2,)), "needs a token")
     cluster.distcloud("catalog", "rejoin", token())
     for s in lost:
