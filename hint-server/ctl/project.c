@@ -70,10 +70,11 @@ static bool add_settings(const struct project_options *o, json_t *args)
 		const char *nothing; /* ... and this is the word for none */
 		const char *example;
 	} rows[ARRAY_LEN(o->setting)] = {
-		{"quota", "quota_bytes", 1024, "none", "a size such as 500G or 2T"},
-		{"files", "files_max", 1000, "none", "a number such as 5000 or 1M"},
-		{"iops", "iops", 1000, "none", "a number such as 20000 or 20K"},
-		{"rate", "rate", 1024, "none", "bytes a second, such as 500M"},
+		{"quota", "quota_bytes", 1024, "none",
+		 "a whole number with K, M, G, T or P, such as 500G or 2T"},
+		{"files", "files_max", 1000, "none", "a whole number such as 5000 or 1M"},
+		{"iops", "iops", 1000, "none", "a whole number such as 20000 or 20K"},
+		{"rate", "rate", 1024, "none", "whole bytes a second, with K, M or G, such as 500M"},
 		{"sites", "sites", 0, "all", "names such as osaka,nara,sapporo"},
 		{"nfs", "nfs", 0, "none", "networks such as 10.7.0.0/24,10.8.0.0/24"},
 	};

@@ -71,11 +71,21 @@ static char *take_networks(const json_t *list, struct msg_op_project *op, uint8_
 	return NULL;
 }
 
-static char *objection(struct hint *h, const struct msg_op_project *op, enum status *why)
+/* "lost-2.1" is what a restore takes if "lost-2" exists. */
+static bool is_reserved(const char *name)
+{
+	return strcmp(name, "default") == 0 ||
+	       (strncmp(name, "lost-", 5) == 0 && name[5] && !name[5 + strspn(name + 5, "0123456789.")]);
+}
+
+static char *objection(struct hint *h, const struct msg_op_project *op, const char *name, enum status *why)
 {
 	struct catalog_project p;
 	project_t other = 0;
 
+	if (op->what == PROJECT_CREATE && name && is_reserved(name))
+		return mem_printf("that name is reserved: \"default\" is everything outside projects, and a "
+		                  "restore makes lost-NUMBER");
 	*why = catalog_can_project(h->catalog, op, &other);
 	if (*why == STATUS_BUSY && catalog_project(h->catalog, other, &p))
 		return mem_printf("project %s is exported to one of these networks: a client gets one project",
@@ -108,7 +118,7 @@ json_t *project_run(void *ctx, const json_t *args, enum status *status)
 	op->rate = take(args, "rate", SETTING_RATE, &op->given);
 	if (!(wrong = take_sites(h, json_object_get(args, "sites"), op)) &&
 	    !(wrong = take_networks(json_object_get(args, "nfs"), op, networks)) &&
-	    !(wrong = objection(h, op, &why))) {
+	    !(wrong = objection(h, op, name, &why))) {
 		order_request(h, &m, explain);
 		return json_object();
 	}

@@ -11,6 +11,7 @@ import os
 import socket
 import struct
 import sys
+import threading
 
 import lab_paths  # noqa: F401
 from cluster import Cluster, main_guard, wait_for
@@ -53,9 +54,11 @@ def commands(cluster, top):
     expect("fewer than three sites" in said, said)
     for words, command in (("exists", "create geo"), ("exists", "create taken"), ("1 to 31", "create a/b"),
                            ("no site is called", "create x --sites moon"), ("no project", "set x --quota 1G"),
-                           ("project geo is exported", "set bio --nfs 127.9.0.0/16"), ("no project", "show taken")):
+                           ("project geo is exported", "set bio --nfs 127.9.0.0/16"), ("no project", "show taken"),
+                           ("is reserved", "create default"), ("is reserved", "create lost-5")):
         refused(cluster, words, f"project {command}")
-    refused(cluster, "500G", "project set geo --quota much", 64)
+    for size in "much", "1.5G", "10GB", "10g":
+        refused(cluster, "a whole number with K, M, G, T or P", f"project set geo --quota {size}", 64)
     expect([p["name"] for p in json.loads(cluster.distcloud("--json", "project", "list"))] == ["geo", "bio"], "list")
     write(f"{top}/bio/sample", MIB)
     expect(error_of(os.rename, f"{top}/bio/sample", f"{top}/geo/sample") == errno.EXDEV and
@@ -86,6 +89,7 @@ def quota(cluster, mount, top):
         expect((df.f_blocks * df.f_frsize, df.f_bavail, df.f_files, df.f_ffree) == (8 * MIB, 0, 1000, 999), str(df))
     expect(any("project geo has used 100 %" in w for w in cluster.status()["warnings"]), "status does not warn")
     expect(error_of(os.pwrite, fd, b"x", 8 * MIB) == errno.ENOSPC, "a write goes beyond the quota")
+    refused(cluster, "has used 8.0 MiB of its quota", "why /geo/image", 1)
     cluster.distcloud("project", "set", "geo", "--quota", "9M")
     expect(error_of(os.pwrite, fd, b"x", 8 * MIB) == 0, "a write is refused right after the quota was raised")
     cluster.distcloud("project", "set", "geo", "--quota", "8M")
@@ -103,6 +107,7 @@ def sites(cluster, top):
     def stored_in():
         return set(json.loads(cluster.distcloud("--json", "file", "show", "/bio/sample"))["sites"])
     expect(stored_in() == set(cluster.sites[:2]), f"it is in {stored_in()}")
+    expect("two replicas in one site" not in cluster.distcloud("why", "/bio/sample", well=(0, 1)), "why wants three sites")
     cluster.distcloud("project", "set", "bio", "--sites", cluster.sites[2])
     wait_for("the file to move", lambda: show(cluster, "bio")["outside"] == 0, 60, 0.2)
     with open(f"{top}/bio/sample", "rb") as f:
@@ -132,6 +137,16 @@ def figures(cluster, mount):
             os.pwrite(fd, b"t", 0)
         return total(scrape(hint), "project_throttled_seconds_total", project="geo") > 0
     wait_for("throttling in the metrics", throttled)
+    enough = threading.Event()
+
+    def writes():
+        while not enough.is_set():
+            os.pwrite(fd, b"t", 0)
+    writer = threading.Thread(target=writes, daemon=True)
+    writer.start()
+    wait_for("why to name the limit", lambda: "wait for its limit" in cluster.distcloud("why", "/geo/image", well=(0, 1)))
+    enough.set()
+    writer.join()
     os.close(fd)
     expect(total(scrape(hint), "project_quota_bytes", project="geo") == 8 * MIB, "the metrics lack the quota")
     expect(show(cluster, "geo")["throttled_ms"] > 0, "show lacks the throttling")
