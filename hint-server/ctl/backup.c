@@ -84,12 +84,34 @@ static enum ctl_exit show(const struct ctl *c, const char *path, const char *wha
 	return code;
 }
 
+/* The image that a restore would take from that directory. */
+static enum ctl_exit verify_directory(const struct ctl *c, const char *dir, struct catalog_image_reading *r)
+{
+	char *catalog = mem_printf("%s/catalog/data.mdb", dir), *path = NULL;
+	char *folder = mem_printf("%s/" CATALOG_IMAGE_FOLDER, dir);
+	enum ctl_exit code = CTL_FAILED;
+
+	if (access(catalog, F_OK) == 0)
+		fprintf(stderr, "distcloud: %s is a hint server's directory: catalog restore without --confirm "
+		        "checks its catalog. For its images, name %s\n", ctl_shown(dir), ctl_shown(folder));
+	else if ((path = catalog_image_find(r, folder)) || (path = catalog_image_find(r, dir)))
+		code = show(c, path, "is sound", &r->image);
+	else
+		fprintf(stderr, "distcloud: %s has no sound image%s: name a file to see what is wrong with "
+		        "it\n", ctl_shown(dir), r->cluster ? " of this cluster" : "");
+	mem_free(path);
+	mem_free(folder);
+	mem_free(catalog);
+	return code;
+}
+
 /* It also works on a machine without a configuration. */
 enum ctl_exit ctl_catalog_verify(struct ctl *c, const char *path)
 {
 	static struct config config;
 	struct catalog_image_reading r = {0};
 	char why[512];
+	struct stat st;
 
 	if (access(c->config_path, F_OK) == 0 || c->config_given) {
 		if (config_load(&config, c->config_path, why, sizeof(why)) < 0) {
@@ -98,6 +120,8 @@ enum ctl_exit ctl_catalog_verify(struct ctl *c, const char *path)
 		}
 		r.cluster = config.cluster;
 	}
+	if (stat(path, &st) == 0 && S_ISDIR(st.st_mode))
+		return verify_directory(c, path, &r);
 	if (catalog_image_load(&r, path) == 0)
 		return show(c, path, "is sound", &r.image);
 	fprintf(stderr, "distcloud: %s %s\n", ctl_shown(path), r.why);

@@ -415,7 +415,8 @@ static const struct command commands[] = {
 	{{"catalog", "verify"}, 2, 1, ctl_catalog_verify,
 	 "usage: distcloud catalog verify FILE\n\n"
 	 "Verifies every checksum of an image, and says of which cluster and how old it is. It asks no\n"
-	 "server. Exit code 2 if it is damaged, truncated, or of another cluster than the configuration.\n"},
+	 "server. Exit code 2 if it is damaged, truncated, or of another cluster than the configuration.\n"
+	 "For a core server's directory, or a folder of images, it names the newest one that is sound.\n"},
 	{{"catalog", "restore"}, 2, 1, ctl_catalog_restore,
 	 "usage: distcloud catalog restore [--confirm] [--accept-loss] SOURCE\n\n"
 	 "For a cluster that has lost the majority of its votes for good. Makes a new catalog from SOURCE and\n"

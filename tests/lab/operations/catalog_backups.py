@@ -47,6 +47,9 @@ def they_take_space(cluster):
     core = cluster.of("core")[2]
     copy = wait_for("a large image", lambda: [p for p in images(core) if os.path.getsize(p) > MIB])[0]
     cluster.distcloud("catalog", "verify", copy)
+    expect("/backups/catalog-" in cluster.distcloud("catalog", "verify", core.directory), "verify names no image")
+    said = cluster.distcloud("catalog", "verify", cluster.of("hint")[0].directory, well=(2,))
+    expect("without --confirm" in said, said)
     wait_for("the image to count", lambda: free() < before - MIB)
 
 
