@@ -183,7 +183,9 @@ static bool open_index(struct bare *b, char *why, size_t why_size)
 	mem_free(path);
 	if (rc == 0)
 		rc = store_owner(b->kv, &b->cluster, &b->server);
-	if (rc == -ENOENT || rc == -ENOTDIR)
+	if (rc == -ENOENT && access(b->dir, F_OK) < 0)
+		snprintf(why, why_size, "does not exist");
+	else if (rc == -ENOENT || rc == -ENOTDIR)
 		snprintf(why, why_size, "is not a core server's directory, or has lost its folder index, "
 		         "without which the data is of no use");
 	else if (rc < 0)

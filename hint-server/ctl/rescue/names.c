@@ -110,7 +110,9 @@ static bool finish(struct tree *tree, struct folder *in, struct wanted_name w, s
 		first->outcome = mem_dup(&o, sizeof(o));
 	if (report_verdict(&o) == MISSING) {
 		target_discard(tree->t);
-		if (w.name.len)
+		if (w.name.len && target_name_is_taken(tree->t, in, w, name))
+			o.remarks |= REMARK_NAME_TAKEN;
+		else if (w.name.len)
 			snprintf(name, sizeof(name), "%.*s", (int)w.name.len, w.name.p);
 		else
 			snprintf(name, sizeof(name), "inode-%" PRIu64, w.ino);

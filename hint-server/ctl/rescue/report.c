@@ -164,11 +164,19 @@ void report_file(struct rescue *r, const char *path, file_id_t ino, const struct
 
 /* --- the end --- */
 
+static const char *is_or_are(uint64_t n)
+{
+	return n == 1 ? "is" : "are";
+}
+
 static void print_summary(const struct rescue *r, FILE *f, const char *before)
 {
-	fprintf(f, "%srescued:  %s; %" PRIu64 " files are certain, %" PRIu64 " may be old, %" PRIu64
-	        " are incomplete, %" PRIu64 " are missing\n", before, ctl_size_text(r->bytes),
-	        r->count[CERTAIN], r->count[MAY_BE_OLD], r->count[INCOMPLETE], r->count[MISSING]);
+	const uint64_t *n = r->count;
+
+	fprintf(f, "%srescued:  %s; %" PRIu64 " %s certain, %" PRIu64 " may be old, %" PRIu64
+	        " %s incomplete, %" PRIu64 " %s missing\n", before, ctl_size_text(r->bytes), n[CERTAIN],
+	        n[CERTAIN] == 1 ? "file is" : "files are", n[MAY_BE_OLD], n[INCOMPLETE],
+	        is_or_are(n[INCOMPLETE]), n[MISSING], is_or_are(n[MISSING]));
 	if (r->target.unset)
 		fprintf(f, "%swarning:  %" PRIu64 " owners, modes or extended attributes could not be set: "
 		        "that needs root, and a file system that has them\n", before, r->target.unset);

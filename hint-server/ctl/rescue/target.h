@@ -56,6 +56,9 @@ MUST_CHECK int target_node(struct target *t, uint32_t mode, uint64_t rdev);
 MUST_CHECK int target_link(struct target *t, const struct folder *f, const char *name);
 MUST_CHECK int target_place(struct target *t, const struct folder *f, struct wanted_name w,
                             char name[TARGET_NAME_BYTES]);
+/* For a file that is not made. If another one has its name: true, and the name that it would have got. */
+bool target_name_is_taken(struct target *t, const struct folder *f, struct wanted_name w,
+                          char name[TARGET_NAME_BYTES]);
 void target_discard(struct target *t);
 
 /* Of a folder's descriptor, or with -1 of the temporary one. First the owner, as that drops capabilities. */

@@ -232,6 +232,20 @@ int target_place(struct target *t, const struct folder *f, struct wanted_name w,
 	return give_name(t, f, w, move_temporary, name);
 }
 
+bool target_name_is_taken(struct target *t, const struct folder *f, struct wanted_name w,
+                          char name[TARGET_NAME_BYTES])
+{
+	const int dir = target_enter(t, f);
+	char own[TARGET_NAME_BYTES];
+	struct stat st;
+
+	spell(w, 0, own);
+	if (dir < 0 || fstatat(dir, own, &st, AT_SYMLINK_NOFOLLOW) < 0)
+		return false;
+	spell(w, 1, name);
+	return true;
+}
+
 /* --- the temporary one --- */
 
 int target_file(struct target *t)

@@ -118,6 +118,8 @@ def with_old_image(cluster, story):
     old, ino = Rescue(cluster, cluster.of("core"), "--image", story.image, well=(1,)), story.ino
     old.says(ino["new/deep/file"], "certain", "files/story/new/deep/file", "when it was last written")
     old.says(ino["temporary"], "certain", "files/story/replaced")
+    expect("the name of the replaced file", old.lines[ino["replaced"]][0][1].removesuffix(".incomplete"),
+           f"files/story/replaced.~{ino['replaced']}~")
     old.says(ino["unsynced"], "may be old", f"lost+found/inode-{ino['unsynced']}", "its size is a guess")
     old.says(ino["../geo/noted"], "certain", "files/geo/noted")
     old.says(ino["../geo/unsynced"], "may be old", f"lost+found/project-1/inode-{ino['../geo/unsynced']}")
@@ -167,6 +169,7 @@ def without_image(cluster, story):
     disk = cluster.of("core")[2].directory
     refused(cluster, [disk, "--to", bare.to], "is not empty")
     refused(cluster, [disk, "--to", f"{disk}/index/here"], "must not be written to")
+    refused(cluster, [f"{disk}-absent", "--to", f"{cluster.root}-targets/no"], "does not exist")
     os.truncate(story.image, 1000)
     refused(cluster, [disk, "--to", f"{cluster.root}-targets/no", "--image", story.image], "is truncated")
     expect("whether a refusal leaves a target", os.path.exists(f"{cluster.root}-targets/no"), False)
