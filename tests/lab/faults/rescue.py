@@ -114,20 +114,29 @@ def with_new_image(cluster, story):
     expect("whether the report names exactly the gaps", read(f"{one.files}/story/spread.incomplete") == wanted, True)
 
 
+def check_unsynced(old, ino, path, guessed_path, data):
+    """A busy access server writes an attribute record where an idle one only tells the catalog."""
+    if old.verdict(ino) == "certain":
+        old.says(ino, "certain", path)
+        expect(path, read(f"{old.to}/{path}"), data)
+    else:
+        old.says(ino, "may be old", guessed_path, "its size is a guess")
+        expect(guessed_path, read(f"{old.to}/{guessed_path}"), data + bytes(-len(data) % PAGE))
+
+
 def with_old_image(cluster, story):
     old, ino = Rescue(cluster, cluster.of("core"), "--image", story.image, well=(1,)), story.ino
     old.says(ino["new/deep/file"], "certain", "files/story/new/deep/file", "when it was last written")
     old.says(ino["temporary"], "certain", "files/story/replaced")
     expect("the name of the replaced file", old.lines[ino["replaced"]][0][1].removesuffix(".incomplete"),
            f"files/story/replaced.~{ino['replaced']}~")
-    old.says(ino["unsynced"], "may be old", f"lost+found/inode-{ino['unsynced']}", "its size is a guess")
+    check_unsynced(old, ino["unsynced"], "files/story/unsynced", f"lost+found/inode-{ino['unsynced']}", b"never synced")
     old.says(ino["../geo/noted"], "certain", "files/geo/noted")
-    old.says(ino["../geo/unsynced"], "may be old", f"lost+found/project-1/inode-{ino['../geo/unsynced']}")
-    old.says(ino["grown"], "may be old", "files/story/grown", "its size is a guess")
+    check_unsynced(old, ino["../geo/unsynced"], "files/geo/unsynced", f"lost+found/project-1/inode-{ino['../geo/unsynced']}",
+                   b"of a project, too")
+    check_unsynced(old, ino["grown"], "files/story/grown", "files/story/grown", b"old grown" + b", and more" * 1000)
     expect("the noted mode", os.stat(f"{old.files}/story/new/deep/file").st_mode, 0o100640)
-    for path, data in (("files/story/replaced", b"new replaced"), ("files/story/trap/caught", b"stays inside"),
-                       ("files/story/grown", (b"old grown" + b", and more" * 1000).ljust(3 * PAGE, b"\0")),
-                       (f"lost+found/inode-{ino['unsynced']}", b"never synced".ljust(PAGE, b"\0"))):
+    for path, data in (("files/story/replaced", b"new replaced"), ("files/story/trap/caught", b"stays inside")):
         expect(path, read(f"{old.to}/{path}"), data)
     expect("what was written through the link", os.listdir(story.outside), [])
     if old.verdict(ino["deleted"]) == "missing":
