@@ -74,6 +74,7 @@ static bool core_may_stop(const json_t *status, const json_t *problems, const js
 	const char *other = find(problems, "data", ctl_number(server, "id"), false);
 	const unsigned sites = count_sites(json_object_get(status, "servers"));
 	const json_t *safety = json_object_get(status, "safety");
+	const char *narrow = ctl_text(json_object_get(safety, "narrow_projects"), ctl_text(server, "site"));
 
 	if (strcmp(ctl_text(server, "state"), "drained") == 0) {
 		*why = mem_printf("it is drained");
@@ -85,6 +86,9 @@ static bool core_may_stop(const json_t *status, const json_t *problems, const js
 	}
 	if (ctl_number(safety, "copies") == 1)
 		*why = mem_printf("it has the only copy: all reads and writes wait until it is back");
+	else if (narrow[0])
+		*why = mem_printf("project %s has fewer sites than the cluster: its programs may wait "
+		                  "until this server is back", narrow);
 	else if (sites == 2 && strcmp(ctl_text(json_object_get(safety, "policy"), "alone"), "go-on") == 0)
 		*why = mem_printf("the other site goes on alone where it has to: writes made until this server "
 		                  "is back would be lost with that site");

@@ -172,6 +172,23 @@ static void judge_growth(struct hint *h, json_t *files, json_t *problems)
 		health_add(problems, &p, "the files that are not yet as safe as new files are being counted");
 }
 
+/* For each site, a project that uses it and has fewer sites than the cluster gives to other files. */
+static json_t *narrow_projects(struct hint *h, unsigned sites)
+{
+	const struct map *map = catalog_map(h->catalog);
+	json_t *by_site = json_object();
+	struct catalog_project p;
+
+	for (const struct map_rule *r = map->rule; r < map->rule + map->rules; r++) {
+		if (map_safety_in(map, r->sites).sites >= sites || !catalog_project(h->catalog, r->project, &p))
+			continue;
+		for (const struct map_site *s = map->site; s < map->site + map->sites; s++)
+			if (r->sites >> (s->id - 1) & 1)
+				admin_put_text(by_site, s->name, p.name);
+	}
+	return by_site;
+}
+
 /* What the next failure costs is less than the shape promises while anything is amiss with the data. */
 static char *sum_up(struct hint *h, struct map_safety n, const json_t *problems)
 {
@@ -212,6 +229,7 @@ void safety_judge(struct hint *h, json_t *status, json_t *problems, json_t *noti
 	text = sum_up(h, n, problems);
 	admin_put_text(o, "text", text);
 	mem_free(text);
+	(void)json_object_set_new(o, "narrow_projects", narrow_projects(h, n.sites));
 	admin_put(o, "copies", n.copies);
 	admin_put(o, "machines", n.machines);
 	admin_put(o, "sites", n.sites);

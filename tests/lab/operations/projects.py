@@ -108,6 +108,8 @@ def sites(cluster, top):
         return set(json.loads(cluster.distcloud("--json", "file", "show", "/bio/sample"))["sites"])
     expect(stored_in() == set(cluster.sites[:2]), f"it is in {stored_in()}")
     expect("two replicas in one site" not in cluster.distcloud("why", "/bio/sample", well=(0, 1)), "why wants three sites")
+    said = [cluster.distcloud("server", "ok-to-stop", str(s.id)) for s in cluster.of("core")]
+    expect("project bio" in said[0] and "project bio" not in said[-1], str(said))
     cluster.distcloud("project", "set", "bio", "--sites", cluster.sites[2])
     wait_for("the file to move", lambda: show(cluster, "bio")["outside"] == 0, 60, 0.2)
     with open(f"{top}/bio/sample", "rb") as f:
