@@ -134,6 +134,8 @@ bool backup_recv(struct hint_server *h, const struct msg *m)
 		return m->type == MSG_TYPE_backup_reply;
 	if (m->dst != h->server.config.id || b->n_requests >= REQUESTS_MAX)
 		return true;
+	if (!r.admin && h->server.env.levels.cluster < LEVEL_BACKUPS)
+		return true; /* its directory is new, and it may not send the answer yet */
 	if (r.admin) {
 		take_args(&r, m->admin.json);
 	} else if (m->backup.time_ms) {

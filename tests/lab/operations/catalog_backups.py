@@ -9,6 +9,7 @@ import json
 import os
 import shutil
 import sys
+import time
 
 import lab_paths  # noqa: F401
 from cluster import Cluster, main_guard, run, wait_for
@@ -32,6 +33,24 @@ def they_come(cluster):
     expect(backup["core_servers"] == 3 and "age_seconds" in backup, f"status has {backup}")
     expect("s ago; 3 of 3 core servers have images" in cluster.distcloud("status", well=(0, 1)), "status lacks its line")
     wait_for("the metric", lambda: total(scrape(hint), "backup_time_seconds", server=str(cores[2].id)) > 1e9)
+
+
+def a_new_hint_server_is_asked(cluster):
+    """While the core servers' sessions last. It waits for a second vote, so it does not learn the cluster's level."""
+    hint = cluster.of("hint")[0]
+    hint.kill()
+    os.rename(hint.directory, f"{hint.directory}.kept")
+    write(hint.config, b"\n[hint 99]\naddress = 127.1.0.99:7200\nvote = yes\n", "ab")
+    hint.format()
+    hint.start()
+    time.sleep(1)
+    expect(hint.running(), "the new hint server has ended")
+    hint.kill()
+    shutil.rmtree(hint.directory)
+    os.rename(f"{hint.directory}.kept", hint.directory)
+    hint.write_config()
+    hint.start()
+    wait_for("a leader", cluster.leader)
 
 
 def they_take_space(cluster):
@@ -115,7 +134,8 @@ def test(cluster):
     serve_http(cluster)
     cluster.start()
     wait_for_images(cluster)
-    for part in (they_come, they_fail, save_and_verify, they_take_space, notes_fail, another_catalog_displaces_none):
+    for part in (they_come, a_new_hint_server_is_asked, they_fail, save_and_verify, they_take_space, notes_fail,
+                 another_catalog_displaces_none):
         part(cluster)
 
 
