@@ -132,7 +132,8 @@ class Follower:
         def all_there():
             said[0] = one.run(look[0], range(256))
             return (said[0].startswith(HEALTHY) and all(f"  {site}  " in said[0] for site in self.sites)
-                    and said[0].count(" core ") == len(self.sites))
+                    and sum(" core " in line for line in said[0].split("\n")
+                            if not line.startswith("backup:")) == len(self.sites))
         try:
             wait_for("three sites with a core server each", all_there, 120, 0.5)
         except Failure as e:
