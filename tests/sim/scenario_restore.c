@@ -228,8 +228,10 @@ void scenario_a19_young(struct cluster *c)
 	restorer_copy(r);
 	b = stage_client(c, 2);
 	stage_expect(c, make_file(a, 20, true) && c->hist.file[9].ino <= given, "its id was given before");
-	stage_expect(c, make_file(a, 5, false) && stage_open(b, 10) == 0 && stage_read(b, 10, 0, 5) == 0 &&
-	                stage_sync(b, 10) == 0, "a file that is synced after its release");
+	stage_expect(c, make_file(a, 5, false), "a file that is not synced");
+	stage_wait(c, 100 * NSEC_MSEC); /* until the catalog knows it */
+	stage_expect(c, stage_open(b, 10) == 0 && stage_read(b, 10, 0, 5) == 0 && stage_sync(b, 10) == 0,
+	             "it is synced after its release");
 	c->hist.file[4].gone = true;
 	stage_expect(c, stage_rename_file(a, 9, 4) == 0, "file 4 is replaced");
 	stage_wait(c, 4 * NSEC_SEC);
