@@ -263,7 +263,10 @@ static struct standing stand_with_list(const struct restore *r, const struct res
 static void leave_to_recovery(struct restore *r, struct restore_file *f)
 {
 	struct survey s = survey(r, f);
+	const bool forgotten = s.findings & FINDING(THIN); /* by a whole quorum */
 	const struct standing st = stand_with_list(r, f, &s);
+	/* A recovery that accepts a loss would take that quorum's word, and find holes. */
+	const bool emptied = forgotten && !st.decides && r->order->accept_loss;
 	const bool short_of_pages = s.pages < f->i.pages;
 	struct restore_entry e = {.ino = f->i.ino, .findings = s.findings};
 	struct stale_map none;
@@ -275,7 +278,7 @@ static void leave_to_recovery(struct restore *r, struct restore_file *f)
 		e.findings |= FINDING(EMPTY);
 	if ((st.unaware && (!f->unchanged || short_of_pages) && has_gap(r, f, &s) &&
 	     !PLANTED(CATALOG_BUG_GAPS_READ)) ||
-	    f->i.flags & INO_DAMAGED) {
+	    emptied || f->i.flags & INO_DAMAGED) {
 		e.findings |= FINDING(DAMAGED);
 		e.moves |= short_of_pages;
 	}
