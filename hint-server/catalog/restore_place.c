@@ -124,7 +124,7 @@ struct fit {
 	uint64_t wrong;   /* blocks whose newest version would not win */
 	bool waits;
 	uint64_t weight;  /* replicas that have it count twice, absent ones once */
-	uint64_t lacking; /* the others */
+	uint64_t lacking; /* all that are not known to have it */
 };
 
 struct search {
@@ -176,7 +176,7 @@ static struct fit measure(const struct search *s, const struct layout *l)
 			continue;
 		}
 		fit.weight += 2 * slots_count(v.holding) + slots_count(v.absent);
-		fit.lacking += slots_count(slots_used(l->site) & ~(v.holding | v.absent));
+		fit.lacking += slots_count(slots_used(l->site) & ~v.holding);
 	}
 	fit.waits = !place_standing(s->r, s->f, &listed).decides;
 	return fit;
