@@ -60,14 +60,14 @@ static int fence(struct inventory *v, struct cursor *c, uint64_t stored)
 struct list {
 	struct inventory_bytes *out;
 	struct store_file file;
+	unsigned exception; /* the first one of the file that is not listed yet */
 	unsigned records;
 	bool full;
 	uint64_t next; /* the block that did not fit */
 };
 
-static bool list_block(void *ctx, uint64_t no, const struct store_block *b)
+static bool put_block(struct list *l, uint64_t no, const struct store_block *b)
 {
-	struct list *l = ctx;
 	const struct inventory_block k = {
 		no, {store_closed_of(&l->file, no, b), b->version}, b->pages, b->shift, b->damaged};
 
@@ -76,6 +76,23 @@ static bool list_block(void *ctx, uint64_t no, const struct store_block *b)
 	if (!l->full)
 		inventory_put_block(l->out, &k);
 	return !l->full;
+}
+
+/* One without a record is listed too, or it would count as a hole that the file's close covers. */
+static bool list_exceptions(struct list *l, uint64_t last, bool last_has_record)
+{
+	while (!l->full && l->exception < l->file.exceptions && l->file.exception[l->exception] <= last) {
+		const uint64_t no = l->file.exception[l->exception++];
+
+		if (no != last || !last_has_record)
+			(void)put_block(l, no, &(struct store_block){0});
+	}
+	return !l->full;
+}
+
+static bool list_block(void *ctx, uint64_t no, const struct store_block *b)
+{
+	return list_exceptions(ctx, no, true) && put_block(ctx, no, b);
 }
 
 static void list_file(struct inventory *v, struct list *l, file_id_t file, uint64_t from)
@@ -87,7 +104,10 @@ static void list_file(struct inventory *v, struct list *l, file_id_t file, uint6
 		return;
 	inventory_put_file(l->out,
 	                   &(struct inventory_file){file, rec->seal, rec->closed, rec->map, rec->complete});
+	for (l->exception = 0; l->exception < rec->exceptions && rec->exception[l->exception] < from;)
+		l->exception++;
 	store_walk_blocks(v->store, file, from, BLOCK_ATTR, list_block, l);
+	(void)list_exceptions(l, BLOCK_ATTR, false);
 	mem_free(l->file.exception);
 }
 

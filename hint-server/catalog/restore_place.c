@@ -275,7 +275,8 @@ static void merge_lists(struct restore_file *f)
 	all = 0;
 	for (const struct holding *h = f->holding; h < f->holding + f->holdings; h++)
 		for (size_t i = 0; i < h->blocks; i++)
-			f->best[all++] = h->block[i];
+			if (h->block[i].damaged || rank_cmp(h->block[i].rank, (struct rank){0}) > 0)
+				f->best[all++] = h->block[i];
 	qsort(f->best, all, sizeof(*f->best), by_number);
 	for (size_t i = 0; i < all; i++) {
 		if (f->blocks == 0 || f->best[f->blocks - 1].no != f->best[i].no)
