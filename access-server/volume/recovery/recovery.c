@@ -127,9 +127,19 @@ static bool too_large(struct recovery *r, uint64_t size)
 	return blocks > f->v->config.exceptions_max / 2;
 }
 
-/* True if all servers of one replica are here and complete, so that there is a copy of every block. */
+static bool is_not_whole(const void *r, server_id_t id)
+{
+	const struct rec_server *s = rec_server((struct recovery *)r, id);
+
+	return !s || !rec_counts(s) || !s->complete;
+}
+
+/* True if all servers of one replica are here and complete, so that there is a copy of every block. Replicas
+ * within one site share its servers, so there any that has the block will do. */
 static bool one_is_left(const struct recovery *r)
 {
+	if (!sites_distinct(r->f->blocks.site))
+		return !(slots_left(file_layout(r->f), is_not_whole, r) & slot_set(0));
 	for (unsigned i = 0; i < REPLICAS && r->f->blocks.site[i]; i++) {
 		bool whole = true;
 
