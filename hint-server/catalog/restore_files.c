@@ -61,7 +61,17 @@ static struct survey survey(const struct restore *r, const struct restore_file *
 }
 
 /* A server that has collected a deleted file looks like one that never got a block of it. So a hole on such
- * servers may be a block that is gone. One of two sites may have had it alone. */
+ * servers may be a block that is gone. One of two sites may have had it alone, and a server that was still to get
+ * it proves nothing. */
+static bool is_gap(const struct restore_file *f, const struct survey *s, const struct block_view *v)
+{
+	const unsigned silent = v->unaware | v->excepted;
+
+	return v->unaware && version_eq(v->winner.rank.version, VERSION_NONE) &&
+	       (silent == v->counting || slots_contain(silent, f->layout.usual) ||
+	        (s->one_sided && one_of_two_sites(&f->layout, v->unaware)));
+}
+
 static bool has_gap(const struct restore *r, const struct restore_file *f, const struct survey *s)
 {
 	const uint64_t blocks = DIV_UP(f->i.size, (uint64_t)1 << f->i.block_shift);
@@ -70,15 +80,13 @@ static bool has_gap(const struct restore *r, const struct restore_file *f, const
 	unsigned holes = 0;
 
 	for (uint64_t no = 0; no < blocks; no++) {
-		if (listed < f->best + f->blocks && listed->no == no) {
-			listed++;
-			continue;
-		}
+		const bool is_listed = listed < f->best + f->blocks && listed->no == no;
+
 		place_view(r, f, &f->layout, no, &v);
-		if (v.unaware && (v.unaware == v.counting || slots_contain(v.unaware, f->layout.usual) ||
-		                  (s->one_sided && one_of_two_sites(&f->layout, v.unaware))))
+		if ((!is_listed || listed->pages > 0) && is_gap(f, s, &v))
 			return true;
-		if (++holes == HOLES_CHECKED_MAX)
+		listed += is_listed;
+		if (!is_listed && ++holes == HOLES_CHECKED_MAX)
 			break;
 	}
 	return false;

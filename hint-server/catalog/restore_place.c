@@ -66,13 +66,15 @@ void place_view(const struct restore *r, const struct restore_file *f, const str
 	CHECK(map_place(l->map, l->site, f->i.ino, no, out->server) == 0);
 	for (unsigned k = 0; k < REPLICAS && l->site[k]; k++) {
 		const enum server_state state = state_of(r, f, out->server[k], moved_of(l, l->site[k]));
-		const struct inventory_block b = block_at(holding_at(f, out->server[k]), no);
+		const struct holding *h = holding_at(f, out->server[k]);
+		const struct inventory_block b = block_at(h, no);
 
 		out->absent |= (unsigned)(state == SERVER_ABSENT) << k;
 		out->unaware |= (unsigned)(state == SERVER_UNAWARE) << k;
 		if (state == SERVER_ABSENT || state == SERVER_BLANK)
 			continue;
 		out->counting |= 1u << k;
+		out->excepted |= (unsigned)(h && b.rank.closed < h->file.closed) << k;
 		version[k] = b.rank.version;
 		if (rank_cmp(b.rank, out->winner.rank) > 0)
 			out->winner = b;
