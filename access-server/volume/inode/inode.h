@@ -107,7 +107,7 @@ bool attr_safe(struct file *f); /* size and times would not go back if this serv
 void note_known_as(struct file *f, uint64_t dir, struct span name);
 void note_renamed(struct file *f, uint64_t dir, struct span name); /* the same, and updates a fresh record */
 void note_recovered(struct file *f, const uint8_t page[PAGE_BYTES]); /* takes its name, if none is known */
-void note_hole(struct file *f); /* the size has grown without data, or data was removed */
+void note_hole(struct file *f); /* the size has grown without data, or the last page was zeroed */
 void note_free(struct file *f);
 
 /* --- report.c: size and times in the catalog --- */

@@ -47,7 +47,10 @@ void note_renamed(struct file *f, uint64_t dir, struct span name)
 
 void note_hole(struct file *f)
 {
-	f->inode.ends_in_hole = f->inode.size_dirty && f->v->env->levels.cluster >= LEVEL_NOTES;
+	if (f->v->env->levels.cluster < LEVEL_NOTES)
+		return;
+	f->inode.ends_in_hole = true;
+	attr_dirty(f, true);
 }
 
 void note_recovered(struct file *f, const uint8_t page[PAGE_BYTES])

@@ -121,7 +121,8 @@ static void allocate(struct file *f, struct vol_req *req, const struct scan *zer
 		zero_part(f, &zeroed->entry[i], req->off, end, 0);
 	if (grows)
 		attr_resize(f, end);
-	note_hole(f);
+	if (grows || (zeroed && end > ALIGN_DOWN(f->inode.current.size - 1, PAGE_BYTES)))
+		note_hole(f);
 	attr_touch(f);
 	entry_applied(f);
 	cache_filled(f, req);
