@@ -57,6 +57,11 @@ static struct inventory_block block_at(const struct holding *h, uint64_t no)
 	return b ? *b : none;
 }
 
+static bool goes_by(const struct restore *r, const struct holding *h, const struct layout *l)
+{
+	return r->map[maps_find(r, (uint32_t)h->file.map)].map == l->map;
+}
+
 void place_view(const struct restore *r, const struct restore_file *f, const struct layout *l, uint64_t no,
                 struct block_view *out)
 {
@@ -74,7 +79,7 @@ void place_view(const struct restore *r, const struct restore_file *f, const str
 		if (state == SERVER_ABSENT || state == SERVER_BLANK)
 			continue;
 		out->counting |= 1u << k;
-		out->excepted |= (unsigned)(h && b.rank.closed < h->file.closed) << k;
+		out->excepted |= (unsigned)(h && (b.rank.closed < h->file.closed || !goes_by(r, h, l))) << k;
 		version[k] = b.rank.version;
 		if (rank_cmp(b.rank, out->winner.rank) > 0)
 			out->winner = b;

@@ -51,7 +51,7 @@ struct block_view {
 	unsigned absent;
 	unsigned counting;   /* ... have the file completely, */
 	unsigned unaware;    /* ... among them those that have no record of it, */
-	unsigned excepted;   /* ... those that were closed without the block, */
+	unsigned excepted;   /* ... those that were closed without the block, or by another map, */
 	unsigned holding;    /* ... and those that have the winner */
 };
 
