@@ -87,6 +87,14 @@ static void check_name(struct restorer *r, struct catalog *catalog, uint32_t f)
 		world_fail(&r->c->w, "P12: file %u is not at %s, where the report has it", f, path);
 }
 
+static bool some_disk_has_rotted(const struct cluster *c)
+{
+	for (const struct node *k = c->node; k < c->node + c->nodes; k++)
+		if (k->rotted)
+			return true;
+	return false;
+}
+
 static void check_file(struct restorer *r, struct client *cl, uint32_t f)
 {
 	struct catalog *catalog = hint_catalog(voter(r->c)->hint);
@@ -100,6 +108,8 @@ static void check_file(struct restorer *r, struct client *cl, uint32_t f)
 		return;
 	}
 	file->guessed |= HAS(r, f, GUESSED);
+	/* The only copy of a block that nobody has synced may be unreadable. */
+	file->gone |= HAS(r, f, THIN) && some_disk_has_rotted(r->c) && !has_synced_data(&r->c->hist, f);
 	if (r->file[f].findings)
 		check_name(r, catalog, f);
 	if (incarnation_of(file->ino) < r->result.incarnation && i.fields.epoch <= r->lost_epoch)

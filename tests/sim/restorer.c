@@ -172,6 +172,22 @@ static uint64_t timelines_seen(struct cluster *c)
 	return sum;
 }
 
+/* None that the copy knows has heard of one that was added since. The manual asks for a newer copy then. */
+static bool misses_a_core(const struct restorer *r)
+{
+	unsigned registered = 0, known = r->result.present;
+	uint64_t from;
+
+	FOR_EACH_NODE(r->c, n, SERVER_CORE)
+		registered += n->serving && replica_complete_from(n->replica, &from);
+	for (unsigned i = 0; i < r->result.absents; i++) {
+		const struct node *n = cluster_find(r->c, r->result.absent[i]);
+
+		known += n->serving && replica_complete_from(n->replica, &from);
+	}
+	return known < registered;
+}
+
 /* A server that was added just before the loss looks like one whose disk was replaced. */
 static bool only_unused_are_absent(const struct restorer *r)
 {
@@ -196,6 +212,9 @@ bool restorer_restore(struct restorer *r)
 	before = timelines_seen(c);
 	if (restorer_try(r, false) == 0 && c->shape.seed % 4 == 0)
 		stage_expect(c, timelines_seen(c) == before, "A19: a dry run changes nothing");
+	r->given_up = c->shape.small && misses_a_core(r);
+	if (r->given_up)
+		return false;
 	r->accept_loss |= r->result.needs_accept && c->shape.small && only_unused_are_absent(r);
 	if (!c->w.failed && restorer_try(r, true) < 0)
 		world_fail(&c->w, "A19: the restore fails: %s", r->result.why);
@@ -290,6 +309,10 @@ void restorer_end(struct restorer *r)
 {
 	struct cluster *c = r->c;
 
+	if (r->given_up) {
+		restorer_free(r);
+		return;
+	}
 	if (!c->w.failed)
 		restorer_rejoin(r);
 	if (!cluster_wait(c, PATIENCE, cores_serve))

@@ -8,6 +8,7 @@ struct restorer {
 	struct cluster *c;
 	uint8_t *image;
 	size_t image_bytes;
+	bool given_up; /* the copy leads to too few core servers */
 	bool accept_loss;
 	void (*check_end)(struct cluster *c); /* once the restore is ended; may be NULL */
 
