@@ -68,8 +68,8 @@ static bool resumes(struct cluster *c, const struct msg *m)
 	HASH_FIND(hh, c->wire.grants, &key, sizeof(key), before);
 	if (n->keeper.successors == 0 || between)
 		return false;
-	if (!before) /* the first files are made in site 1, before any fault */
-		return key.with == 1 && n->id == cluster_access_id(1) && n->life == 1;
+	if (!before) /* the first files are made in site 1, before any fault; joining a project takes a start */
+		return key.with == 1 && n->id == cluster_access_id(1) && n->life == 1u + (n->project != 0);
 	return before->server == m->dst && before->session == m->r_lease.session;
 }
 
