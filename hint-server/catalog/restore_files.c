@@ -54,7 +54,7 @@ static struct survey survey(const struct restore *r, const struct restore_file *
 		if (slots_contain(v.unaware, l->usual) && v.winner.pages > 0)
 			s.findings |= FINDING(THIN);
 		s.one_sided |= v.winner.pages > 0 && one_of_two_sites(l, v.unaware);
-		if (v.counting && !version_eq(v.winner.rank.version, b->rank.version))
+		if (v.counting && !place_is_right(&v, b))
 			s.findings |= FINDING(OLDER);
 	}
 	return s;
@@ -62,13 +62,13 @@ static struct survey survey(const struct restore *r, const struct restore_file *
 
 /* A server that has collected a deleted file looks like one that never got a block of it. So a hole on such
  * servers may be a block that is gone. One of two sites may have had it alone, and a server that was still to get
- * it proves nothing. */
+ * it proves nothing. Nor does any other one if pages have gone: it may have lagged. */
 static bool is_gap(const struct restore_file *f, const struct survey *s, const struct block_view *v)
 {
 	const unsigned silent = v->unaware | v->excepted;
 
 	return v->unaware && version_eq(v->winner.rank.version, VERSION_NONE) &&
-	       (silent == v->counting || slots_contain(silent, f->layout.usual) ||
+	       (silent == v->counting || slots_contain(silent, f->layout.usual) || s->pages < f->i.pages ||
 	        (s->one_sided && one_of_two_sites(&f->layout, v->unaware)));
 }
 

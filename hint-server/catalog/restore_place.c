@@ -89,6 +89,12 @@ void place_view(const struct restore *r, const struct restore_file *f, const str
 			out->holding |= 1u << k;
 }
 
+bool place_is_right(const struct block_view *v, const struct inventory_block *best)
+{
+	return version_eq(v->winner.rank.version, best->rank.version) ||
+	       (rank_cmp(v->winner.rank, best->rank) > 0 && v->holding & ~(v->excepted | v->unaware));
+}
+
 struct placed {
 	const struct restore *r;
 	const struct restore_file *f;
@@ -178,7 +184,7 @@ static struct fit measure(const struct search *s, const struct layout *l)
 		place_view(s->r, s->f, l, b->no, &v);
 		if (v.holding && !slots_contain(v.holding, l->usual) && !sites_distinct(l->site))
 			listed.usual |= slot_set(v.holding);
-		if (!version_eq(v.winner.rank.version, b->rank.version)) {
+		if (!place_is_right(&v, b)) {
 			fit.wrong++;
 			continue;
 		}

@@ -135,6 +135,8 @@ struct standing {
 	bool decides;                /* those that count are enough for a recovery */
 	unsigned blank_slots, absent_slots; /* in whose site is a blank server; no other than absent ones */
 };
+/* True if the best version that any server lists wins, or a hole with which a recovery has replaced it. */
+bool place_is_right(const struct block_view *v, const struct inventory_block *best);
 struct standing place_standing(const struct restore *r, const struct restore_file *f, const struct layout *l);
 
 /* --- restore_files.c --- */
