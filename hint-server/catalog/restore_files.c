@@ -61,8 +61,8 @@ static struct survey survey(const struct restore *r, const struct restore_file *
 }
 
 /* A server that has collected a deleted file looks like one that never got a block of it. So a hole on such
- * servers may be a block that is gone. One of two sites may have had it alone, and a server that was still to get
- * it proves nothing. Nor does any other one if pages have gone: it may have lagged. */
+ * servers may be a block that is gone. One of two sites may have had it alone, and a server that was still
+ * to get it proves nothing. Nor does any other one if pages have gone: it may have lagged. */
 static bool is_gap(const struct restore_file *f, const struct survey *s, const struct block_view *v)
 {
 	const unsigned silent = v->unaware | v->excepted;

@@ -69,7 +69,7 @@ static void check_returned(struct restorer *r, struct client *cl, uint32_t f, ui
 	     (stage_read(cl, f, 0, units) != 0 && (cl->rc != -EIO || !HAS(r, f, THIN))) ||
 	     stage_close(cl, f) != 0))
 		world_fail(&r->c->w, "P12: file %u has returned, and reading it gives %d", f, cl->rc);
-	/* Core servers keep old copies of a file while its recoverer holds it, and no later check uses this one. */
+	/* Old copies stay while the file is held after a recovery, and no later check uses it. */
 	cl = stage_client(r->c, 2);
 	if (units > 0 && stage_open(cl, f) == 0) {
 		(void)stage_read(cl, f, 0, 1);
