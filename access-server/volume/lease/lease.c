@@ -128,6 +128,11 @@ static void take_grant(struct file *f, const struct msg_r_lease *r)
 	f->lease.epoch = r->epoch;
 	if (f->lease.epoch > f->lease.above)
 		f->lease.above = 0;
+	if (r->granted == LEASE_EXCLUSIVE && names_may_be_ours(f->v, f->ino)) {
+		/* This may be the lease in the answer to a create, and be released before that arrives. */
+		(void)revoke_mark(f->v);
+		revoke_unknown_lease(f->v);
+	}
 	f->lease.again = false;
 	f->lease.stale_reported = r->stale.len > 0;
 	f->lease.recovery_untold = r->recover && file_project(f->ino) && !PLANTED(VOLUME_BUG_HEIR_SILENT);
