@@ -170,7 +170,8 @@ def from_damaged_disks(cluster, story):
 
 def without_image(cluster, story):
     for core in cluster.of("core"):
-        shutil.rmtree(f"{core.directory}/backups")
+        if os.path.exists(f"{core.directory}/backups"):     # the third site may have died before its first image
+            shutil.rmtree(f"{core.directory}/backups")
     bare = Rescue(cluster, cluster.of("core")[2:], well=(1,))
     bare.says(story.ino["spread"], "certain", "files/story/spread")
     expect("whether a file is found by its note", read(f"{bare.files}/story/spread") == SPREAD, True)
