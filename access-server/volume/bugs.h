@@ -6,6 +6,7 @@
 enum volume_bug {
 	VOLUME_BUGS = PLANTED_VOLUME,
 	VOLUME_BUG_SEAL_SITES,       /* A3: recovery counts sites, not servers per block */
+	VOLUME_BUG_LATE_CREATE,      /* A4: the lease in a create's answer counts after a move released it */
 	VOLUME_BUG_NO_THIRD,         /* A5: release without the third replica or its stale bit */
 	VOLUME_BUG_MERGE_SENT,       /* A6b: merges into a write that was sent already */
 	VOLUME_BUG_NO_TRIM,          /* A7: truncate cuts only the size */

@@ -35,6 +35,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_SEAL_SITES), BY_SCENARIO("a3")},
         {"moved-counts", "A4: a replica that moved counts for blocks that it lacks",
          BUGS(CATALOG_BUG_MOVE_UNMARKED), BY_SCENARIO("a4-written")},
+        {"late-create", "A4: the lease in a create's answer counts after a move has released it",
+         BUGS(VOLUME_BUG_LATE_CREATE), BY_SCENARIO("a4-created")},
         {"no-third-replica", "A5: released without the third replica or its stale bit",
          BUGS(VOLUME_BUG_NO_THIRD), BY_SCENARIO("a5")},
         {"merge-after-send", "A6: a sent write changes its bytes",

@@ -127,6 +127,7 @@ const struct scenario scenarios[] = {
         {"a4-unfilled", "a replica does not go where nothing of it arrives", shape_four_sites,
          scenario_a4_unfilled},
         {"a4-written", "a write just before a replica moves", shape_four_sites, scenario_a4_written},
+        {"a4-created", "a file moves before its creator has the answer", shape_four_sites, scenario_a4_created},
         {"a4-drain", "a core server leaves while its files are written", shape_drained, scenario_a4_drain},
         {"a4-drain-dead", "... and one that is dead", shape_drained, scenario_a4_drain_dead},
         {"a4-nameless", "... and a file gets its name only then", shape_drained, scenario_a4_nameless},

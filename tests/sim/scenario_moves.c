@@ -110,6 +110,43 @@ void scenario_a4_unfilled(struct cluster *c)
 	stage_end(c);
 }
 
+/* The answer to a create brings a lease. Before it arrives, the same server moves the file and releases it. */
+void scenario_a4_created(struct cluster *c)
+{
+	struct catalog_inode i = {0};
+	struct client *a, *b;
+	struct node *leader;
+	uint32_t file;
+	uint64_t ino = 0;
+	char name[12];
+
+	if (!(leader = stage_start_led(c)))
+		return;
+	a = stage_client(c, 1);
+	b = stage_client(c, 2);
+	file = c->hist.files;
+	const struct span text = {(uint8_t *)name, (uint32_t)snprintf(name, sizeof(name), "f%u", file)};
+
+	stage_delay(c, MSG_TYPE_r_inode, 0, a->n->id, 3 * NSEC_SEC);
+	stage_begin_make(a);
+	stage_wait(c, AGAIN);
+	stage_expect(c, catalog_lookup(hint_catalog(leader->hint), FILE_ROOT, text, &ino) &&
+	             catalog_inode(hint_catalog(leader->hint), ino, &i), "the catalog has the file");
+	const uint16_t spare = (uint16_t)(1 + 2 + 3 + 4 - i.fields.site0 - i.fields.site1 - i.fields.site2);
+
+	stage_expect(c, vol_move(a->n->volume, ino, i.fields.site2, spare, 0), "A moves the file");
+	node_after(a->n);
+	stage_wait(c, 2 * NSEC_SEC);
+	stage_expect(c, a->busy && catalog_inode(hint_catalog(leader->hint), ino, &i) &&
+	             i.fields.site2 == spare, "it has moved before the answer");
+	stage_lift(c);
+	stage_expect(c, stage_finish_make(a) == 0 && mover_look(c), "the answer comes");
+	stage_expect(c, stage_write(a, file, 0, 4, true) == 0, "write");
+	stage_crash(c, a->n->id, true);
+	stage_expect(c, stage_open(b, file) == 0 && stage_read(b, file, 0, 4) == 0, "B reads what was synced");
+	stage_end(c);
+}
+
 /* A write comes between what the holder last heard of the new replica and the move. The release says so: nobody
  * reads there what was before. */
 void scenario_a4_written(struct cluster *c)

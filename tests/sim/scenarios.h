@@ -12,6 +12,7 @@ void shape_drained(struct shape *s);
 void shape_follow_writer(struct shape *s);
 void scenario_a4_unfilled(struct cluster *c);
 void scenario_a4_written(struct cluster *c);
+void scenario_a4_created(struct cluster *c);
 void scenario_a4_drain(struct cluster *c);
 void scenario_a4_drain_dead(struct cluster *c);
 void shape_drain_full(struct shape *s);

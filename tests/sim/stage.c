@@ -448,25 +448,43 @@ int stage_look_for(struct client *cl, uint32_t file)
 	return run_request(cl) ? -ETIMEDOUT : stage_lookup_file(cl, file);
 }
 
-static int make(struct client *cl, bool named)
+static bool begin_make(struct client *cl, bool named)
 {
-	struct history *h = &cl->c->hist;
-	struct hist_file *f = &h->file[h->files];
-	int rc;
+	const uint32_t file = cl->c->hist.files;
 
-	CHECK(h->files < FILES_MAX);
+	CHECK(file < FILES_MAX);
 	if (!ready(cl))
-		return -ETIMEDOUT;
-	named_request(cl, VOL_CREATE, h->files);
+		return false;
+	named_request(cl, VOL_CREATE, file);
 	cl->req.flags = VOL_F_EXCL;
 	cl->req.mode = S_IFREG | 0644;
 	if (!named)
 		cl->req.name.len = 0;
-	rc = run_request(cl);
+	client_submit(cl, nothing);
+	began(cl);
+	return true;
+}
+
+void stage_begin_make(struct client *cl)
+{
+	begin_make(cl, true);
+}
+
+int stage_finish_make(struct client *cl)
+{
+	struct history *h = &cl->c->hist;
+	struct hist_file *f = &h->file[h->files];
+	int rc = stage_finish(cl, STAGE_OP_MAX);
+
 	if (rc)
 		return rc;
 	client_made(cl, h->files++, f);
 	return 0;
+}
+
+static int make(struct client *cl, bool named)
+{
+	return begin_make(cl, named) ? stage_finish_make(cl) : -ETIMEDOUT;
 }
 
 int stage_make(struct client *cl)

@@ -48,6 +48,7 @@ int stage_truncate(struct client *cl, uint32_t file, uint32_t unit);
 int stage_punch(struct client *cl, uint32_t file, uint32_t unit, uint32_t units);
 uint64_t stage_value(const struct client *cl); /* first unit of the last read */
 /* Begins only. */
+void stage_begin_make(struct client *cl); /* ends with stage_finish_make() */
 void stage_begin_write(struct client *cl, uint32_t file, uint32_t unit, uint32_t units, bool sync);
 void stage_begin_read(struct client *cl, uint32_t file, uint32_t unit, uint32_t units);
 void stage_begin_seek(struct client *cl, uint32_t file, uint32_t unit, uint32_t units);
@@ -78,6 +79,7 @@ int stage_chmod(struct client *cl, uint32_t file, uint32_t mode);
 int stage_unlink_other(struct client *cl, unsigned n);
 /* Waits for what was begun. */
 int stage_finish(struct client *cl, nsec_t limit);
+int stage_finish_make(struct client *cl);
 
 void stage_wait(struct cluster *c, nsec_t t);
 struct stage_rule *stage_drop(struct cluster *c, enum msg_type type, server_id_t from, server_id_t to);

@@ -38,7 +38,7 @@ struct vol_revoked {
 	ticket_t last;          /* counts revocations */
 	ticket_t any_file;      /* the last one that is not noted with its file */
 	ticket_t shared;        /* all shared leases last expired */
-	ticket_t unknown_lease; /* the last recall of an exclusive lease that this server did not know of */
+	ticket_t unknown_lease; /* the last event that may end an exclusive lease unknown here */
 	uint64_t recall_id;     /* like file_revoked.recall_id, for all files that are not in memory */
 	struct trims *trims;    /* NULL: no lease was trimmed yet */
 };
@@ -233,7 +233,7 @@ void revoke_recalled(struct volume *v, struct file *f, unsigned what, uint64_t i
 void revoke_changed(struct file *f);         /* this server changed the inode */
 void revoke_disowned(struct file *f);        /* it told the leader that it does not use the deleted file */
 void revoke_all_shared(struct volume *v);    /* the leader may have forgotten any shared lease */
-void revoke_unknown_lease(struct volume *v); /* the last recall was of an exclusive lease unknown here */
+void revoke_unknown_lease(struct volume *v); /* the last event may end a lease in an answer under way */
 /* The shared leases of these inodes were released voluntarily. Takes ownership of `inos`. */
 void revoke_trimmed(struct volume *v, uint64_t *inos, size_t n);
 struct revoke_mark revoke_mark(struct volume *v); /* an event that concerns whatever stores the mark */

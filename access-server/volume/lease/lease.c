@@ -128,7 +128,8 @@ static void take_grant(struct file *f, const struct msg_r_lease *r)
 	f->lease.epoch = r->epoch;
 	if (f->lease.epoch > f->lease.above)
 		f->lease.above = 0;
-	if (r->granted == LEASE_EXCLUSIVE && names_may_be_ours(f->v, f->ino)) {
+	if (r->granted == LEASE_EXCLUSIVE && names_may_be_ours(f->v, f->ino) &&
+	    !PLANTED(VOLUME_BUG_LATE_CREATE)) {
 		/* This may be the lease in the answer to a create, and be released before that arrives. */
 		(void)revoke_mark(f->v);
 		revoke_unknown_lease(f->v);
