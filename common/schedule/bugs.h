@@ -12,4 +12,5 @@ enum schedule_bug {
 	SCHEDULE_BUG_NO_BACKLOG,  /* one file may fill the write buffer */
 	SCHEDULE_BUG_BUFFER_FIFO, /* a write waits for buffer space behind those of other files */
 	SCHEDULE_BUG_NO_SHARES,   /* a project gets as many shares as it has files */
+	SCHEDULE_BUG_STOPS_PACED, /* the first drain stops a sender that keeps a pace */
 };

@@ -37,6 +37,7 @@
 #define ROUND_MIN (10 * NSEC_MSEC)
 #define CALM_ROUNDS 2 /* without a queue, before the step doubles */
 #define CALM_MAX 16
+#define EASED_MAX 8 /* halved by each round in which the window holds something back */
 #define FLOWS_MAX 64u
 #define FOREIGN_ROUNDS 8
 #define FOREIGN_ROUNDS_SLOW 32
@@ -207,6 +208,8 @@ static void end_round(struct window *w)
 	w->bytes = MIN(MAX(w->bytes + up - down, BYTES_MIN), BYTES_MAX);
 	w->rtt = r->least.round;
 	w->queues = busy && (delay > floor / 2 || w->foreign);
+	if (busy)
+		w->eased = r->limited ? w->eased / 2 : EASED_MAX;
 	w->largest = MAX(w->largest, w->bytes);
 	w->slow = w->slow && w->bytes < STARVED_BYTES;
 	if (w->foreign && down && w->bytes < STARVED_BYTES)
@@ -253,12 +256,13 @@ static void begin_period(struct window *w, uint64_t period)
 	w->raised = false;
 }
 
-/* Half of what the link holds without a queue. A new connection does not know that yet. */
+/* Half of what the link holds without a queue. A new connection does not know that yet, and stops, unless its
+ * sender keeps a pace of its own: what had to wait would follow as a burst. */
 static uint64_t drain_limit(const struct window *w)
 {
 	nsec_t base = MAX(base_of(w).round, 2 * NEAR);
 
-	if (w->periods <= 2 && w->rtt > base)
+	if (w->periods <= 2 && w->rtt > base && (!w->eased || PLANTED(SCHEDULE_BUG_STOPS_PACED)))
 		return BYTES_MIN;
 	return MAX(share(w->bytes, base, MAX(w->rtt, base)) / 2, BYTES_MIN);
 }

@@ -38,6 +38,7 @@ struct window {                  /* read-only outside window.c */
 		bool limited;            /* the window held something back */
 	} round;
 	bool queues;                 /* it had its part in a queue in the last round */
+	unsigned eased;              /* not 0: of late it was busy for a round, and held nothing back */
 	unsigned calm;               /* rounds in a row without a queue */
 	unsigned yielding;           /* rounds in a row in which it shrank fast or was tiny, ... */
 	nsec_t yielded_at;           /* ... and the delay hardly fell below this peak */

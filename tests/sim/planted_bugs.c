@@ -464,6 +464,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(HINT_BUG_WHOLE_LIMIT), BY_SCENARIO("limit-ops")},
         {"bursts", "P11: a project at its limit sends each large write at once",
          BUGS(VOLUME_BUG_BURSTS), BY_SCENARIO("limit-beside")},
+        {"stops-paced", "P11: a new connection's first drain stops a project at its limit, and a burst follows",
+         BUGS(SCHEDULE_BUG_STOPS_PACED), BY_SCENARIO("limit-beside")},
         {"no-shares", "P11: a link is shared by files, not by projects",
          BUGS(SCHEDULE_BUG_NO_SHARES), BY_SCENARIO("shares")},
         {"contains-meets", "R1: slots that contain a quorum decide a recovery",

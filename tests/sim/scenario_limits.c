@@ -87,12 +87,14 @@ void scenario_limit_bytes(struct cluster *c)
 	limited(c, "'rate': 2097152", &(struct load_kind){MIB / 16, 1, false, 0, MIB / 2}, 2 * MIB);
 }
 
-/* A guest commits. Another project, on a host beside it, would fill the link, and may use half of it. */
+/* A guest commits. Another project, on a host beside it, would fill the link, and may use half of it. That
+ * host has just started, so its windows are still too small, and it meets its first drain. Some hundred
+ * commits are needed to tell the 99th percentile from the longest. */
 void scenario_limit_beside(struct cluster *c)
 {
 	struct load *guest, *copy;
-	struct node *neighbour;
-	nsec_t alone, beside;
+	struct load_lap beside;
+	nsec_t alone;
 	project_t geo, bio;
 
 	if (!tenants_begin(c, BLOCK_SHIFT_DEFAULT))
@@ -101,22 +103,24 @@ void scenario_limit_beside(struct cluster *c)
 	simlink_start(c, LINK);
 	geo = tenants_create(c, "geo", "");
 	bio = tenants_create(c, "bio", "'rate': 6291456");
-	neighbour = tenants_join(c, HOSTS, bio, "bio");
 	guest = load_start_in(tenants_join(c, 0, geo, "geo"), project_root(geo),
 	                      &(struct load_kind){PAGE_BYTES, 1, true, 1, MIB});
 	stage_wait(c, NSEC_SEC / 2);
 	load_lap(guest);
 	stage_wait(c, 2 * NSEC_SEC);
 	alone = load_lap(guest).p99;
-	copy = load_start_in(neighbour, project_root(bio), &(struct load_kind){MIB, 1, false, 0, 4 * MIB});
+	copy = load_start_in(tenants_join(c, HOSTS, bio, "bio"), project_root(bio),
+	                     &(struct load_kind){MIB, 1, false, 0, 4 * MIB});
 	load_lap(guest);
-	stage_wait(c, 3 * NSEC_SEC);
-	beside = load_lap(guest).p99;
+	stage_wait(c, 7 * NSEC_SEC);
+	beside = load_lap(guest);
 	expect_near(c, load_lap(copy).rate, 6 * MIB, "the neighbour");
-	world_trace(&c->w, "limits: p99 of %" PRId64 " ns, alone %" PRId64, beside, alone);
-	if (beside > alone * 3 / 2)
+	world_trace(&c->w, "limits: p99 of %" PRId64 " ns, alone %" PRId64 ", longest %" PRId64, beside.p99,
+	            alone, beside.longest);
+	if (beside.p99 > alone * 3 / 2)
 		world_fail(&c->w, "P11: p99 of %" PRId64 " ns beside a project at its limit, alone %" PRId64,
-		           beside, alone);
+		           beside.p99, alone);
+	stage_expect(c, beside.longest < 2 * alone, "P11: no commit takes twice as long");
 	load_end(copy, host(c, 2));
 	load_end(guest, host(c, 2));
 	stage_end(c);

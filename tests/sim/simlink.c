@@ -8,6 +8,7 @@
 
 #define QUEUE_BYTES (64u << 20)
 #define IDLE_PING (200 * NSEC_MSEC)
+#define FIRST_PING (25 * NSEC_MSEC) /* at the latest: the next tick of common/net */
 #define LINK_SITES 4
 
 /* One direction of a connection. */
@@ -60,12 +61,6 @@ void simlink_free(struct simlink *l)
 bool simlink_between(const struct simlink *l, const struct node *a, const struct node *b)
 {
 	return l && a && b && a->site != b->site;
-}
-
-void simlink_connected(struct simlink *l, const struct node *a, const struct node *b)
-{
-	stream_drop(l, a->index, b->index);
-	stream_drop(l, b->index, a->index);
 }
 
 static struct stream *stream_get(struct simlink *l, struct node *from, struct node *to)
@@ -156,27 +151,49 @@ static void arrive(struct node *n, struct node_event *ev)
 struct pings {
 	struct event e; /* first */
 	struct simlink *l;
+	struct node *a, *b; /* of a new connection */
 };
+
+static void ping(struct simlink *l, struct node *from, struct node *to)
+{
+	if (!from->alive || !simlink_between(l, from, to) || !l->c->net.pair[from->index][to->index].up)
+		return;
+	outbox_ping(&stream_get(l, from, to)->out, node_clock(from));
+	transmit(l, stream_get(l, from, to));
+}
 
 static void ping_all(struct event *e)
 {
 	struct simlink *l = ((struct pings *)e)->l;
 	struct cluster *c = l->c;
 
-	for (unsigned i = 0; i < c->nodes * c->nodes; i++) {
-		struct node *from = &c->node[i / c->nodes], *to = &c->node[i % c->nodes];
-
-		if (!from->alive || !simlink_between(l, from, to) || !c->net.pair[from->index][to->index].up)
-			continue;
-		outbox_ping(&stream_get(l, from, to)->out, node_clock(from));
-		transmit(l, stream_get(l, from, to));
-	}
+	for (unsigned i = 0; i < c->nodes * c->nodes; i++)
+		ping(l, &c->node[i / c->nodes], &c->node[i % c->nodes]);
 	world_at(&c->w, c->w.now + IDLE_PING, e);
 }
 
 static void drop_pings(struct event *e)
 {
 	mem_free(e);
+}
+
+static void ping_first(struct event *e)
+{
+	struct pings *p = (struct pings *)e;
+
+	ping(p->l, p->a, p->b);
+	ping(p->l, p->b, p->a);
+	mem_free(p);
+}
+
+void simlink_connected(struct simlink *l, struct node *a, struct node *b)
+{
+	struct pings *first = mem_new(sizeof(*first));
+
+	stream_drop(l, a->index, b->index);
+	stream_drop(l, b->index, a->index);
+	*first = (struct pings){{.fire = ping_first, .drop = drop_pings}, l, a, b};
+	world_at(&l->c->w, l->c->w.now + FIRST_PING, &first->e);
 }
 
 void simlink_start(struct cluster *c, uint64_t rate)
@@ -187,7 +204,7 @@ void simlink_start(struct cluster *c, uint64_t rate)
 	c->net.links = mem_new(sizeof(struct simlink));
 	c->net.links->c = c;
 	c->net.links->rate = rate;
-	*pings = (struct pings){{.fire = ping_all, .drop = drop_pings}, c->net.links};
+	*pings = (struct pings){.e = {.fire = ping_all, .drop = drop_pings}, .l = c->net.links};
 	ping_all(&pings->e);
 }
 
