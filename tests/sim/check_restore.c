@@ -59,16 +59,28 @@ static void check_damaged(struct restorer *r, struct client *cl, uint32_t f)
 	stage_wait(c, 200 * NSEC_MSEC);
 }
 
-/* A deleted file may return, also shorter. What it has has to be right, but its last copy may have rotted. */
+static bool some_disk_has_rotted(const struct cluster *c)
+{
+	for (const struct node *k = c->node; k < c->node + c->nodes; k++)
+		if (k->rotted)
+			return true;
+	return false;
+}
+
+/* A deleted or unfinished file may return, also shorter. What it has has to be right, but its last copy may
+ * have rotted. So may the only one that an unsynced write ever had. */
 static void check_returned(struct restorer *r, struct client *cl, uint32_t f, uint64_t size)
 {
 	const uint32_t units = (uint32_t)(size / r->c->hist.file[f].unit_bytes);
+	const bool lone = HAS(r, f, THIN) || (some_disk_has_rotted(r->c) && !has_synced_data(&r->c->hist, f));
+	int rc = 0;
 
 	if (units > 0 &&
-	    (stage_open(cl, f) != 0 ||
-	     (stage_read(cl, f, 0, units) != 0 && (cl->rc != -EIO || !HAS(r, f, THIN))) ||
+	    (stage_open(cl, f) != 0 || ((rc = stage_read(cl, f, 0, units)) != 0 && (rc != -EIO || !lone)) ||
 	     stage_close(cl, f) != 0))
 		world_fail(&r->c->w, "P12: file %u has returned, and reading it gives %d", f, cl->rc);
+	if (rc == -EIO && r->file[f].findings)
+		restorer_note_unusable(r, r->c->hist.file[f].ino, r->file[f].path);
 	/* Old copies stay while the file is held after a recovery, and no later check uses it. */
 	cl = stage_client(r->c, 2);
 	if (units > 0 && stage_open(cl, f) == 0) {
@@ -85,14 +97,6 @@ static void check_name(struct restorer *r, struct catalog *catalog, uint32_t f)
 	if (catalog_path(catalog, (struct span){(const uint8_t *)path, (uint32_t)strlen(path)}, &ino) < 0 ||
 	    ino != r->c->hist.file[f].ino || (HAS(r, f, FOUND) && strncmp(path, "/lost+found/", 12) != 0))
 		world_fail(&r->c->w, "P12: file %u is not at %s, where the report has it", f, path);
-}
-
-static bool some_disk_has_rotted(const struct cluster *c)
-{
-	for (const struct node *k = c->node; k < c->node + c->nodes; k++)
-		if (k->rotted)
-			return true;
-	return false;
 }
 
 static void check_file(struct restorer *r, struct client *cl, uint32_t f)

@@ -26,6 +26,22 @@ void restorer_free(struct restorer *r)
 	mem_free(r);
 }
 
+bool restorer_can_copy(struct cluster *c)
+{
+	FOR_EACH_NODE(c, n, SERVER_HINT) {
+		struct catalog_image im = {0};
+		uint8_t *bytes;
+
+		if (n->later)
+			continue;
+		CHECK(catalog_image_encode(n->kv.below, &im, &bytes) == 0);
+		mem_free(bytes);
+		if (im.files == 0)
+			return false;
+	}
+	return true;
+}
+
 void restorer_copy(struct restorer *r)
 {
 	struct catalog_image im = {0};
@@ -98,18 +114,25 @@ static int ask(void *ctx, server_id_t id, const char *addr UNUSED, struct span q
 	return rc == -EBUSY ? rc : -EHOSTUNREACH;
 }
 
+void restorer_note_unusable(struct restorer *r, uint64_t ino, const char *path)
+{
+	struct unusable_file *u;
+
+	if (r->unusables == FILES_MAX)
+		return;
+	u = &r->unusable[r->unusables++];
+	u->ino = ino;
+	snprintf(u->name, sizeof(u->name), "%s", strrchr(path, '/') + 1);
+}
+
 static void on_item(void *ctx, const struct restore_item *item)
 {
 	struct restorer *r = ctx;
 
 	world_trace(&r->c->w, "report: file %" PRIu64 " findings %#x size %" PRIu64 " %s %s", item->ino,
 	            item->findings, item->size, item->path, item->was);
-	if (item->findings & (1u << RESTORE_WAITS | 1u << RESTORE_DAMAGED) && r->unusables < FILES_MAX) {
-		struct unusable_file *u = &r->unusable[r->unusables++];
-
-		u->ino = item->ino;
-		snprintf(u->name, sizeof(u->name), "%s", strrchr(item->path, '/') + 1);
-	}
+	if (item->findings & (1u << RESTORE_WAITS | 1u << RESTORE_DAMAGED))
+		restorer_note_unusable(r, item->ino, item->path);
 	for (unsigned f = 0; f < r->c->hist.files; f++) {
 		if (r->c->hist.file[f].ino != item->ino)
 			continue;

@@ -20,7 +20,7 @@ struct restorer {
 	struct unusable_file {
 		uint64_t ino;
 		char name[48];
-	} unusable[FILES_MAX];        /* those of the report that wait or are damaged */
+	} unusable[FILES_MAX];        /* those of the report that wait, are damaged, or have a lost page */
 	unsigned unusables;
 	struct catalog_stats lost;    /* the highest numbers of the catalogs that were lost */
 	uint64_t lost_epoch;
@@ -30,6 +30,7 @@ struct restorer {
 
 struct restorer *restorer_new(struct cluster *c);
 void restorer_free(struct restorer *r);
+bool restorer_can_copy(struct cluster *c); /* all hint servers have a file on their disks, and so a map */
 void restorer_copy(struct restorer *r); /* what some hint server that runs has on its disk */
 void restorer_lose(struct restorer *r, struct node *hint); /* for good; the caller may start it as a new one */
 void restorer_lose_all(struct restorer *r); /* and every access server is stopped */
@@ -37,6 +38,7 @@ void restorer_lose_all(struct restorer *r); /* and every access server is stoppe
 int restorer_try(struct restorer *r, bool confirmed);
 /* A dry run, the restore, the start of the access servers, and check_restore(). False after a violation. */
 bool restorer_restore(struct restorer *r);
+void restorer_note_unusable(struct restorer *r, uint64_t ino, const char *path);
 void restorer_rejoin(struct restorer *r); /* core servers that were absent */
 /* Rejoins, gives the votes back, ends the restore, and makes the checks that every run ends with. Frees it. */
 void restorer_end(struct restorer *r);

@@ -123,7 +123,8 @@ void scenario_restore(struct cluster *c)
 	if (!stage_start(c))
 		return;
 	r = restorer_new(c);
-	stage_wait(c, 700 * NSEC_MSEC); /* until the hint servers' disks know of the core servers */
+	stage_wait(c, 700 * NSEC_MSEC);
+	stage_expect(c, cluster_wait(c, STAGE_OP_MAX, restorer_can_copy), "each catalog knows a core server");
 	restorer_copy(r);
 	start_clients(c);
 	faults_start(&f, c, faults_draw(c, allowed_faults(c, absent)));
