@@ -61,5 +61,6 @@ enum hint_bug {
 	HINT_BUG_LINKS_BY_PLACE,      /* P6: link checks begin anew when a server's place in the list changes */
 	HINT_BUG_VERDICT_STAYS,       /* P6: a verdict is never lifted once a site has lost its hint server */
 	HINT_BUG_ANY_PROJECT,         /* J1: a member may name files of other projects */
+	HINT_BUG_MEMBERS_STAY,        /* a dead member of a removed project keeps its session */
 	HINT_BUG_WHOLE_LIMIT,         /* each access server gets all of a project's limit */
 };

@@ -460,6 +460,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_ONE_STAYS), BY_SCENARIO("j5-two")},
         {"drains-last-site", "J5: the last site of a project is drained",
          BUGS(CATALOG_BUG_DRAINS_LAST_SITE), BY_SCENARIO("j5-drain")},
+        {"members-stay", "P11: a dead member of a removed project keeps its session",
+         BUGS(HINT_BUG_MEMBERS_STAY), BY_SCENARIO("project-remove")},
         {"whole-limit", "P11: each host gets all of a project's limit",
          BUGS(HINT_BUG_WHOLE_LIMIT), BY_SCENARIO("limit-ops")},
         {"bursts", "P11: a project at its limit sends each large write at once",

@@ -184,6 +184,30 @@ static bool removed(struct cluster *c)
 	return stage_leader(c) && catalog_projects(catalog(c)).count == 0;
 }
 
+static bool members_are_gone(struct cluster *c)
+{
+	struct catalog_server s;
+
+	for (const struct node *n = c->node; n < c->node + c->nodes && stage_leader(c); n++)
+		if (n->project && catalog_server(catalog(c), n->id, &s) && s.session)
+			return false;
+	return stage_leader(c) != NULL;
+}
+
+/* Nothing waits for this member, so only the removal can end its session. */
+static void remove_and_switch_off(struct cluster *c)
+{
+	struct node *n = tenants_join(c, 2, tenants_create(c, "bio", ""), "bio");
+
+	stage_wait(c, 2 * NSEC_SEC);
+	stage_expect(c, !members_are_gone(c), "the member has a session");
+	stage_expect(c, tenants_order(c, PROJECT_REMOVE, "bio", "") == STATUS_OK, "it is removed");
+	stage_wait(c, c->shape.session_timeout / 2); /* it says that it does not use the directory */
+	tenants_leave(n);
+	if (!cluster_wait(c, 2 * c->shape.session_timeout + NSEC_SEC, members_are_gone))
+		world_fail(&c->w, "P11: a member of a removed project keeps its session");
+}
+
 /* A member goes on writing, and the leader dies in the middle. That the space comes back is checked as for
  * any deleted file. */
 void scenario_project_remove(struct cluster *c)
@@ -213,6 +237,7 @@ void scenario_project_remove(struct cluster *c)
 	for (unsigned i = 0; i < c->tenants->files; i++)
 		c->tenants->file[i].removed = true;
 	stage_expect(c, c->w.failed || tenants_create(c, "geo", "") != p, "its number is not used again");
+	remove_and_switch_off(c);
 	end(c);
 }
 

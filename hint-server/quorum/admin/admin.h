@@ -17,6 +17,7 @@ struct admin_term {
 		struct project_cursor at;
 		nsec_t due;
 	} purge;
+	nsec_t members_due;             /* the next look for sessions of removed projects */
 };
 
 /* --- admin.c --- */
@@ -25,4 +26,4 @@ void order_applied(struct hint *h, struct order *o, enum status status);
 void orders_drop(struct hint *h, bool tell);             /* the term ends; tell: answer NOT_LEADER */
 
 /* --- purge.c --- */
-nsec_t purge_tick(struct hint *h, nsec_t now);           /* deletes the files of removed projects */
+nsec_t purge_tick(struct hint *h, nsec_t now);           /* ends the files and sessions of removed projects */

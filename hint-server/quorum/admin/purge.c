@@ -5,6 +5,7 @@
 #define AT_ONCE 256u
 #define LOOKS_MAX 4096
 #define LOOK_EVERY (10 * NSEC_MSEC)
+#define MEMBERS_EVERY NSEC_SEC
 
 static bool find_project(struct hint *h, struct catalog_project *p)
 {
@@ -38,7 +39,24 @@ static void pass_ends(struct hint *h, const struct catalog_project *p)
 		requests_own(h, &op, NULL);
 }
 
-nsec_t purge_tick(struct hint *h, nsec_t now)
+/* A member's next heartbeat would end its session, but one that is switched off sends none. */
+static nsec_t end_members(struct hint *h, nsec_t now)
+{
+	const struct catalog_projects all = catalog_projects(h->catalog);
+	nsec_t *due = &h->leader->admin.members_due;
+	struct sess *s, *next;
+
+	if (all.count - all.removing == all.last || PLANTED(HINT_BUG_MEMBERS_STAY))
+		return NSEC_NEVER;
+	if (now < *due)
+		return *due;
+	HASH_ITER(hh, h->leader->sessions.table, s, next)
+		if (sess_lapsed(h, s) && !catalog_project_lives(h->catalog, s->project))
+			sess_end(h, s);
+	return *due = now + MEMBERS_EVERY;
+}
+
+static nsec_t delete_files(struct hint *h, nsec_t now)
 {
 	const unsigned most = MAX(MIN(h->config.requests_max / 4, AT_ONCE), 1u);
 	struct purge *purge = &h->leader->admin.purge;
@@ -46,7 +64,7 @@ nsec_t purge_tick(struct hint *h, nsec_t now)
 	struct catalog_project p;
 	bool full;
 
-	if (!h->leader->ready || catalog_projects(h->catalog).removing == 0)
+	if (catalog_projects(h->catalog).removing == 0)
 		return NSEC_NEVER;
 	if (now < purge->due)
 		return purge->due;
@@ -64,4 +82,15 @@ nsec_t purge_tick(struct hint *h, nsec_t now)
 			requests_own(h, &op, NULL);
 	}
 	return purge->due;
+}
+
+nsec_t purge_tick(struct hint *h, nsec_t now)
+{
+	nsec_t members, files;
+
+	if (!h->leader->ready)
+		return NSEC_NEVER;
+	members = end_members(h, now);
+	files = delete_files(h, now);
+	return MIN(members, files);
 }
