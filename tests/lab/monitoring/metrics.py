@@ -52,12 +52,13 @@ def figures(cluster):
         def counted():
             samples = scrape(hint)
             return total(samples, "image_bytes_total", image=SHOWN, op="write", site="kanazawa") == 3 * MIB and \
+                total(samples, "io_duration_seconds_count", op="flush", site="kanazawa") and \
+                total(samples, "disk_bytes_total", kind="core", op="write") >= 6 * MIB and \
                 total(samples, "hypervisor_guest_info", guest='web,"1"\\n\\x1b\\xff') and total(samples, "votes_spare") and samples
-        samples = wait_for(f"{hint} to know the image and the guest", counted, 30, 0.3)
+        samples = wait_for(f"{hint} to know the image, its flush, what the disks wrote, and the guest", counted, 30, 0.3)
         expect(total(samples, "server_up") == len(cluster.servers), "not all servers are up")
         expect(total(samples, "io_bytes_total", op="write", site="kanazawa") == 3 * MIB, "the bytes are not those written")
         expect(total(samples, "io_duration_seconds_count", op="flush", site="kanazawa") == 1, "there was one flush")
-        expect(total(samples, "disk_bytes_total", kind="core", op="write") >= 6 * MIB, "the disks wrote too little")
         expect(total(samples, "link_round_trip_seconds", **{"from": "nara", "to": "hiroshima"}) > 0, "no round trip")
         series = [(name, tuple(labels.items())) for name, labels, _ in samples]
         expect(len(set(series)) == len(series), "a series is there twice")
