@@ -217,10 +217,11 @@ def close_unsynced(mount):
     return {"/grown": File("/grown", b"old".ljust(BLOCK - 7, b"\0")), "/copied": File("", b"x" * 5000)}
 
 
-def sync_later(mount, closed, since):
-    """As `sync FILE` does. Returns the files by their inodes."""
-    time.sleep(max(0, since + 2 - time.monotonic()))
-    for path in closed:
+def sync_later(cluster, mount, closed):
+    """As `sync FILE` does, once the catalog has their sizes. Returns the files by their inodes."""
+    for path, f in closed.items():
+        wait_for(f"the catalog to have the size of {path}",
+                 lambda: json.loads(cluster.distcloud("--json", "file", "show", path))["size"] == len(f.data))
         with Opened(mount + path, os.O_RDONLY) as fd:
             os.fsync(fd)
     return {os.stat(mount + path).st_ino: f for path, f in closed.items()}
@@ -232,12 +233,12 @@ def lose_all(cluster, files, image):
     mount = cluster.mount(cluster.sites[0])
     append(f"{mount}/grown", b"old")
     at(cluster.of("hint")[0], "catalog", "save", image)
-    closed, since = close_unsynced(mount), time.monotonic()
+    closed = close_unsynced(mount)
     guests.update([start_guest(cluster, 3)])
     changes = Changes(cluster.mount(cluster.sites[1]), files)
     wait_for("changes", lambda: changes.done > CHANGES or changes.error, 300)
     wait_for("deleted files to be collected", lambda: collected(cluster) > 30, 300, 0.3)
-    files.update(sync_later(mount, closed, since))
+    files.update(sync_later(cluster, mount, closed))
     drained = cluster.of("core")[-1].id
     cluster.distcloud("server", "drain", str(drained))
     done = changes.done
