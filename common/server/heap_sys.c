@@ -69,7 +69,22 @@ void heap_watch(uint64_t keep, uint64_t grown)
 	(void)pthread_setname_np(thread, "heap");
 	pthread_detach(thread);
 }
+
+uint64_t heap_used(void)
+{
+	uint64_t epoch = 1;
+	size_t bytes = 0, size = sizeof(bytes);
+
+	(void)mallctl("epoch", NULL, NULL, &epoch, sizeof(epoch)); /* the statistics are as of the last epoch */
+	(void)mallctl("stats.allocated", &bytes, &size, NULL, 0);
+	return bytes;
+}
 #else
+uint64_t heap_used(void)
+{
+	return 0;
+}
+
 void heap_watch(uint64_t keep UNUSED, uint64_t grown UNUSED)
 {
 }

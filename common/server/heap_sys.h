@@ -10,3 +10,6 @@
 /* Starts a thread that does it; call it once. Free memory is kept for a minute at most. While the process has
  * more than `keep` bytes, it is returned each time the process has grown by `grown`. */
 void heap_watch(uint64_t keep, uint64_t grown);
+
+/* Bytes that are allocated, without the free memory that the heap keeps. 0: not known. */
+uint64_t heap_used(void);

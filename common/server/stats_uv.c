@@ -4,6 +4,7 @@
 #include "common/base/iobuf.h"
 #include "common/base/log.h"
 #include "common/base/program.h"
+#include "common/server/heap_sys.h"
 
 static json_t *loop_json(const struct loop_stats *l)
 {
@@ -99,6 +100,7 @@ json_t *server_run_stats(void *ctx, const json_t *args, enum status *status)
 	admin_put_text(o, "site", config_site_name(&s->config, s->config.own_site));
 	admin_put_text(o, "address", s->config.listen);
 	admin_put(o, "up_seconds", (uint64_t)((clock_boottime() - s->started) / NSEC_SEC));
+	admin_put(o, "heap_bytes", heap_used());
 	admin_put(buffers, "used_bytes", iobuf_used());
 	admin_put(buffers, "budget_bytes", iobuf_budget());
 	json_object_set_new(o, "unreached_hints", unreached_hints(s));

@@ -19,14 +19,17 @@ from cluster import Cluster, Failure, main_guard, wait_for
 
 FILES = int(os.environ.get("FILES", "16000"))
 PARTS = 8
-BYTES_MAX = 250  # for each: about 80, 33 in the cached listing, and what the heap does not give back
+BYTES_MAX = 200  # for each: about 80, 33 in the cached listing, and what the allocator has set aside for threads
 REST_EARLY, FORGET_EARLY = 256, 512     # enum fs_bug
 KNOWN_MAX = 4000                        # with the latter
 
 
-def memory(server):
+def memory(cluster):
+    """Not the resident size: the heap keeps free memory, so that depends on how many files were awake at once."""
+    server, = cluster.of("access", cluster.sites[0])
     with open(f"/proc/{server.pid()}/status") as f:
-        return sum(int(line.split()[1]) * 1024 for line in f if line.startswith(("RssAnon", "RssShmem")))
+        shared = next(int(line.split()[1]) * 1024 for line in f if line.startswith("RssShmem"))
+    return stats(cluster)["heap_bytes"] + shared
 
 
 def make(directory, files):
@@ -47,16 +50,15 @@ def stats(cluster):
 
 
 def cost_little(cluster, here, there):
-    """Where they were not made. Files cost more until they rest, and the heap keeps that memory. So they come in
-    parts, each when the last one rests, and the first part does not count."""
-    server, = cluster.of("access", cluster.sites[0])
+    """Where they were not made. Files cost more until they rest, and tables stay as large as they became. So the files
+    come in parts, each when the last one rests, and the first part does not count."""
     sizes = []
     for part in range(PARTS):
         make(f"{there}/{part}", FILES // PARTS)
     for part in range(PARTS):
         look_at(f"{here}/{part}")
         wait_for("the files to rest", lambda: stats(cluster)["volume"]["files"] < 100, 60, 0.2)
-        sizes.append(memory(server))
+        sizes.append(memory(cluster))
     each = (sizes[-1] - sizes[0]) / (FILES - FILES // PARTS)
     print(f"{each:.0f} bytes for each known file", flush=True)
     if each > BYTES_MAX:

@@ -39,3 +39,13 @@ Test(heap, free_memory_is_kept_until_the_watch_returns_it, .timeout = 30)
 	for (unsigned i = 0; i < BUFFERS; i++)
 		mem_free(small[i]);
 }
+
+Test(heap, free_memory_does_not_count_as_used)
+{
+	const uint64_t before = heap_used();
+	void *p = mem_new(16 * MIB);
+
+	cr_assert_geq(heap_used(), before + 15 * MIB);
+	mem_free(p);
+	cr_assert_lt(heap_used(), before + MIB);
+}
