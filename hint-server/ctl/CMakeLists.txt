@@ -1,6 +1,6 @@
 if(TARGET dc_net)
 	# Without ask_uv.c: the commands' tests answer themselves.
-	dc_library(dc_ctl leader.c status.c server.c site.c drain.c rebalance.c file.c scrub.c ask_all.c recover.c why.c why_waits.c ok_to_stop.c policy.c quorate.c old_leader.c upgrade.c top.c screen_sys.c incidents.c text.c check.c check_report.c format_sys.c path_sys.c vote.c learned_sys.c
+	dc_library(dc_ctl leader.c status.c server.c site.c drain.c rebalance.c file.c scrub.c bad_pages.c ask_all.c recover.c why.c why_waits.c ok_to_stop.c policy.c quorate.c old_leader.c upgrade.c top.c screen_sys.c incidents.c text.c check.c check_report.c format_sys.c path_sys.c vote.c learned_sys.c
 		project.c project_print.c
 		setup/bootstrap.c setup/files_sys.c setup/host_sys.c setup/install.c setup/invite.c setup/join.c setup/leave.c
 		setup/options.c setup/plan.c setup/remains.c setup/services_sys.c setup/setup.c setup/user_sys.c setup/votes.c

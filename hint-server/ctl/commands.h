@@ -38,8 +38,8 @@ enum ctl_exit ctl_status(struct ctl *c);
 enum ctl_exit ctl_file_show(struct ctl *c, const char *path);
 enum ctl_exit ctl_file_recover(struct ctl *c, const char *path);
 enum ctl_exit ctl_why(struct ctl *c, const char *path);
-/* Adds "bad_pages": [{"server", "ino", "block", "page", "path"}], which core servers found and nobody has
- * repaired yet, at most 100 of each. */
+/* Adds "bad_pages": [{"server", "ino", "block", "page", "path", "lost"}], which core servers found and nobody
+ * has repaired yet, at most 64 of each; and a problem for each file with a page that is bad on all replicas. */
 void ctl_add_bad_pages(struct ctl *c, json_t *status);
 /* Asks every server that runs, and adds to its entry "version", "commit", "level_known", "old_program",
  * "unreached_hints" and "up_seconds"; and to the status "old_programs": ids of those whose program was
@@ -47,6 +47,8 @@ void ctl_add_bad_pages(struct ctl *c, json_t *status);
 void ctl_add_releases(struct ctl *c, json_t *status);
 /* Adds "problems" if the leader is of 0.1.0 and has none, and corrects its "health". */
 void ctl_complete_problems(struct ctl *c, json_t *status);
+/* Adds a problem about data to "problems" and "health". server, ino: 0 if it is about none. */
+void ctl_add_problem(json_t *status, const char *text, const char *remedy, uint64_t server, uint64_t ino);
 bool ctl_server_runs(const json_t *server);          /* by its entry in the status */
 const char *ctl_release_text(const json_t *server);  /* "0.2.0 (1a2b3c4)", until the next call */
 /* Shows who runs which release and what to do next; with c->finish raises the cluster's level. */

@@ -31,18 +31,24 @@ static json_t *problems_from_text(const char *health)
 	return list;
 }
 
-static void add_problem(json_t *status, const json_t *server, const char *what)
+void ctl_add_problem(json_t *status, const char *text, const char *remedy, uint64_t server, uint64_t ino)
 {
 	const char *health = ctl_text(status, "health");
 	const bool first = strcmp(health, "healthy") == 0;
-	char *text = mem_printf("core server %" PRIu64 " %s", ctl_number(server, "id"), what);
 
 	json_array_append_new(json_object_get(status, "problems"),
-	                      json_pack("{s:s, s:s, s:O, s:s}", "text", text, "about", "data", "server",
-	                                json_object_get(server, "id"), "remedy",
-	                                RESTARTED));
+	                      json_pack("{s:s, s:s, s:s, s:I, s:i, s:I, s:s}", "text", text, "remedy", remedy,
+	                                "about", "data", "server", (json_int_t)server, "peer", 0, "ino",
+	                                (json_int_t)ino, "site", ""));
 	json_object_set_new(status, "health",
 	                    first ? json_sprintf(DEGRADED "%s", text) : json_sprintf("%s; %s", health, text));
+}
+
+static void add_unheard(json_t *status, uint64_t server)
+{
+	char *text = mem_printf("core server %" PRIu64 " is not heard", server);
+
+	ctl_add_problem(status, text, RESTARTED, server, 0);
 	mem_free(text);
 }
 
@@ -67,7 +73,7 @@ static void compare_session(struct ctl *c, const json_t *server, json_t *answer,
 	/* Where this machine cannot reach a core server, the leader's word stands. */
 	if (answer && (!json_is_true(json_object_get(session, "valid")) ||
 	               ctl_number(session, "id") != ctl_number(server, "session")))
-		add_problem(status, server, "is not heard");
+		add_unheard(status, ctl_number(server, "id"));
 }
 
 void ctl_complete_problems(struct ctl *c, json_t *status)

@@ -41,7 +41,7 @@ def spoil(server, wanted, every):
 
 
 def lose(cluster, first, last, pages):
-    """A page that is bad on every core server: EIO there and nowhere else, until it is written anew."""
+    """A page that is bad on every core server: EIO there and nowhere else, and status names it, until it is written anew."""
     lost = 1234
     cluster.stop(120)   # what is in journals goes to its place
     cluster.start()
@@ -59,12 +59,20 @@ def lose(cluster, first, last, pages):
             if not right:
                 raise Failure(f"page {i} is not what it should be while page {lost} is bad everywhere")
         bad = cluster.status()["bad_pages"]
-        if {(b["path"], b["block"] * 1024 + b["page"]) for b in bad} != {("/file", lost)} or \
+        if {(b["path"], b["block"] * 1024 + b["page"], b["lost"]) for b in bad} != {("/file", lost, True)} or \
            {b["server"] for b in bad} > {s.id for s in cluster.of("core")}:
             raise Failure(f"status names other bad pages: {bad}")
+        drained = bad[0]["server"]
+        cluster.distcloud("server", "drain", str(drained))
+        said = cluster.distcloud("status", well=(1,))
+        if f"to do:    /file has pages that are bad on every replica, the first at byte {lost * PAGE}: " not in said:
+            raise Failure(f"status does not name the file that holds up the drain:\n{said}")
         pages[lost] = page(999999)
         os.pwrite(f.fileno(), pages[lost], lost * PAGE)
         os.fsync(f.fileno())
+    wait_for("the drain to end",
+             lambda: [s["state"] for s in cluster.status()["servers"] if s["id"] == drained] == ["drained"], 180, 0.2)
+    cluster.wait_healthy()
     with open(f"{first}/file", "rb") as f:
         if f.read() != b"".join(pages):
             raise Failure("after writing the page anew other bytes are read")

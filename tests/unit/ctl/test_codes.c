@@ -100,6 +100,33 @@ Test(codes, why_counts_a_long_wait_unless_it_is_for_a_lock)
 	ends_with(CTL_DEGRADED, ctl_why, false);
 }
 
+/* Two core servers report the same bad page. Returns the health. */
+static const char *health_with(const char *sites, const char *block)
+{
+	static char file[200], report[200], health[200];
+	struct ctl c = {.config = &config, .timeout = NSEC_SEC};
+	json_t *status = json_pack("{s:s, s:[], s:[{s:i, s:s}, {s:i, s:s}]}", "health", "healthy", "problems",
+	                           "servers", "id", 18, "kind", "core", "id", 19, "kind", "core");
+
+	snprintf(file, sizeof(file), "{\"path\": \"/f\", \"block_bytes\": 65536, \"sites\": [%s]}", sites);
+	snprintf(report, sizeof(report), "{\"bad\": [{\"ino\": 2, \"block\": %s, \"page\": 1}]}", block);
+	leader = file;
+	access_server = report;
+	ctl_add_bad_pages(&c, status);
+	cr_assert_eq(json_array_size(json_object_get(status, "bad_pages")), 2);
+	snprintf(health, sizeof(health), "%s", ctl_text(status, "health"));
+	json_decref(status);
+	return health;
+}
+
+Test(codes, a_bad_page_is_lost_only_if_no_replica_is_left)
+{
+	cr_assert_str_eq(health_with("\"a\", \"b\"", "2"),
+	                 "degraded: /f has pages that are bad on every replica, the first at byte 135168");
+	cr_assert_str_eq(health_with("\"a\", \"b\", \"c\"", "2"), "healthy");
+	cr_assert_str_eq(health_with("\"a\", \"b\"", "-1"), "healthy", "an attribute record");
+}
+
 Test(codes, file_recover_tells_whether_it_waits)
 {
 	leader = "{\"path\": \"/f\", \"ino\": 2}";
