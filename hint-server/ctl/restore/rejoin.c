@@ -282,8 +282,13 @@ static bool rejoin_hint(struct rejoin *j)
 		return true;
 	if ((!knows_hints(j) && !renew_hint(j)) || !start(j))
 		return false;
-	if (member || !files_in_use(j->server.directory))
+	if (member)
 		return true;
+	if (!files_in_use(j->server.directory)) {
+		say(j, "is no member yet: once it runs, repeat this command or run distcloud vote add %" PRIu32,
+		    j->server.id);
+		return true;
+	}
 	code = ctl_change_votes(&j->c, &wish, 1, &done);
 	json_decref(done);
 	if (code != CTL_FAILED)

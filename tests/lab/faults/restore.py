@@ -343,6 +343,7 @@ def survivor(cluster):
            {"catalog rejoin" in p["remedy"] for p in problems if p["text"].endswith("is ended")}, {True})
     says(at(cores[1], "--timeout", "1s", "catalog", "rejoin", well=(2,)), "needs a token")
     cluster.distcloud("catalog", "rejoin", token())
+    says(at(lost[0], "catalog", "rejoin", token()), f"distcloud vote add {lost[0].id}")
     for s in lost:
         lost_votes.rejoin(s, token())
     for s in cores + cluster.of("access"):
