@@ -125,7 +125,6 @@ nsec_t scrub_tick(struct replica *r, nsec_t now)
 
 void scrub_note_bad(struct replica *r, file_id_t file, uint64_t block, uint32_t page)
 {
-	r->stats.bad_pages++;
 	TRACE("bad_page file block page", file, block, page, 0);
 	for (unsigned i = 0; i < r->scrub.n_bad; i++) {
 		const struct replica_bad *b = &r->scrub.bad[i];
@@ -133,6 +132,7 @@ void scrub_note_bad(struct replica *r, file_id_t file, uint64_t block, uint32_t 
 		if (b->file == file && b->block == block && b->page == page)
 			return;
 	}
+	r->stats.bad_pages++;
 	if (r->scrub.n_bad == BAD_MAX)
 		return;
 	/* The reader learns it from its reply, and will probably repair it. So wait a second before telling
