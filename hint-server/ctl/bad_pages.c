@@ -4,8 +4,8 @@
 #include "common/base/mem.h"
 
 #define LOST_REMEDY \
-	"overwrite each whole page, or replace the file from a backup, or delete it; until then reads of " \
-	"such a page fail, and a drain of its core servers waits"
+	"replace the file from a backup, delete it, or overwrite all 4096 bytes of each such page, also past " \
+	"the file's end; until then reads of it fail, and a drain of its core servers waits"
 
 static void add_bad(struct ctl *c, const json_t *server, json_t *answer, void *list)
 {
@@ -78,14 +78,14 @@ static void judge_file(struct ctl *c, json_t *status, const json_t *list, const 
 	json_decref(file);
 }
 
-void ctl_add_bad_pages(struct ctl *c, json_t *status)
+void ctl_add_bad_pages(struct ctl *c, json_t *status, uint64_t only)
 {
 	json_t *list = json_array(), *row;
 	size_t i;
 
 	ctl_ask_all(c, json_object_get(status, "servers"), "core", "scrub-report", NULL, add_bad, list);
 	json_array_foreach(list, i, row)
-		if (!json_object_get(row, "lost"))
+		if (!json_object_get(row, "lost") && (!only || ctl_number(row, "ino") == only))
 			judge_file(c, status, list, row);
 	json_object_set_new(status, "bad_pages", list);
 }

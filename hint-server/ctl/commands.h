@@ -39,8 +39,9 @@ enum ctl_exit ctl_file_show(struct ctl *c, const char *path);
 enum ctl_exit ctl_file_recover(struct ctl *c, const char *path);
 enum ctl_exit ctl_why(struct ctl *c, const char *path);
 /* Adds "bad_pages": [{"server", "ino", "block", "page", "path", "lost"}], which core servers found and nobody
- * has repaired yet, at most 64 of each; and a problem for each file with a page that is bad on all replicas. */
-void ctl_add_bad_pages(struct ctl *c, json_t *status);
+ * has repaired yet, at most 64 of each; and a problem for each file with a page that is bad on all replicas.
+ * only: if not 0, only the file with this inode gets "path", "lost" and a problem. */
+void ctl_add_bad_pages(struct ctl *c, json_t *status, uint64_t only);
 /* Asks every server that runs, and adds to its entry "version", "commit", "level_known", "old_program",
  * "unreached_hints" and "up_seconds"; and to the status "old_programs": ids of those whose program was
  * replaced meanwhile. */

@@ -361,7 +361,7 @@ enum ctl_exit ctl_status(struct ctl *c)
 	if (json_object_get(status, "project"))
 		return member_status(c, status);
 	ctl_complete_problems(c, status);
-	ctl_add_bad_pages(c, status);
+	ctl_add_bad_pages(c, status, 0);
 	healthy = strcmp(ctl_text(status, "health"), "healthy") == 0;
 	ctl_add_releases(c, status);
 	ctl_add_tls(c, status);

@@ -330,7 +330,8 @@ static bool is_involved(const json_t *why, uint64_t id)
 	return (ctl_number(holder, "id") == id && is_up(holder)) || has_up(json_object_get(why, "waiting"), id);
 }
 
-/* Adds "problems": those of the status that keep replicas from the servers that are involved. */
+/* Adds "problems": those of the status that are about its data, or keep replicas from the servers that are
+ * involved. */
 static void add_problems(const json_t *status, json_t *why)
 {
 	json_t *list = json_array(), *p;
@@ -338,7 +339,8 @@ static void add_problems(const json_t *status, json_t *why)
 
 	json_array_foreach(json_object_get(status, "problems"), i, p)
 		if (strcmp(ctl_text(p, "about"), "data") == 0 &&
-		    (is_involved(why, ctl_number(p, "server")) ||
+		    (ctl_number(p, "ino") == ctl_number(why, "ino") ||
+		     is_involved(why, ctl_number(p, "server")) ||
 		     (ctl_number(p, "peer") && is_involved(why, ctl_number(p, "peer")))))
 			json_array_append(list, p);
 	json_object_set_new(why, "problems", list);
@@ -409,6 +411,10 @@ enum ctl_exit ctl_why(struct ctl *c, const char *given)
 
 		ask_access_servers(c, status, why);
 		why_ask_all(c, status, args, why);
+		/* A healthy cluster has no bad page, and a member may not ask for them. */
+		if (json_array_size(json_object_get(status, "problems")) > 0 &&
+		    !json_object_get(status, "project"))
+			ctl_add_bad_pages(c, status, ctl_number(why, "ino"));
 		add_problems(status, why);
 		json_decref(status);
 		code = say(why, c->json);

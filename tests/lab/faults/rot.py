@@ -67,6 +67,13 @@ def lose(cluster, first, last, pages):
         said = cluster.distcloud("status", well=(1,))
         if f"to do:    /file has pages that are bad on every replica, the first at byte {lost * PAGE}: " not in said:
             raise Failure(f"status does not name the file that holds up the drain:\n{said}")
+        wait_for("the core servers to report the page", lambda: "for repair" in cluster.health())
+        said = cluster.distcloud("why", "/file", well=(1,))
+        if "- /file has pages that are bad on every replica" not in said:
+            raise Failure(f"why does not name the lost page:\n{said}")
+        found = [r["bad_pages_found"] for r in reports(cluster) if r["server"] == drained]
+        if found != [1]:
+            raise Failure(f"a page that was read again and again counts as {found}")
         pages[lost] = page(999999)
         os.pwrite(f.fileno(), pages[lost], lost * PAGE)
         os.fsync(f.fileno())

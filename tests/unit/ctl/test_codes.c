@@ -112,7 +112,7 @@ static const char *health_with(const char *sites, const char *block)
 	snprintf(report, sizeof(report), "{\"bad\": [{\"ino\": 2, \"block\": %s, \"page\": 1}]}", block);
 	leader = file;
 	access_server = report;
-	ctl_add_bad_pages(&c, status);
+	ctl_add_bad_pages(&c, status, 0);
 	cr_assert_eq(json_array_size(json_object_get(status, "bad_pages")), 2);
 	snprintf(health, sizeof(health), "%s", ctl_text(status, "health"));
 	json_decref(status);
