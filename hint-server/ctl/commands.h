@@ -48,6 +48,7 @@ void ctl_add_bad_pages(struct ctl *c, json_t *status, uint64_t only);
 void ctl_add_releases(struct ctl *c, json_t *status);
 /* Adds "problems" if the leader is of 0.1.0 and has none, and corrects its "health". */
 void ctl_complete_problems(struct ctl *c, json_t *status);
+#define CTL_UNWELL "degraded: " /* "health" begins so if there are problems */
 /* Adds a problem about data to "problems" and "health". server, ino: 0 if it is about none. */
 void ctl_add_problem(json_t *status, const char *text, const char *remedy, uint64_t server, uint64_t ino);
 bool ctl_server_runs(const json_t *server);          /* by its entry in the status */

@@ -7,7 +7,6 @@
 
 #include <stdlib.h>
 
-#define DEGRADED "degraded: "
 #define REMEDY "see the manual's table of problems; a leader of 0.2.0 names the remedy"
 #define RESTARTED "if it has just been restarted or replaced, wait; otherwise see its log"
 
@@ -15,7 +14,8 @@
 static json_t *problems_from_text(const char *health)
 {
 	json_t *list = json_array();
-	const char *p = strncmp(health, DEGRADED, strlen(DEGRADED)) == 0 ? health + strlen(DEGRADED) : NULL;
+	const char *p = strncmp(health, CTL_UNWELL, strlen(CTL_UNWELL)) == 0 ? health + strlen(CTL_UNWELL)
+	                                                                     : NULL;
 
 	while (p) {
 		const char *end = strstr(p, "; "), *space = strchr(p, ' ');
@@ -29,19 +29,6 @@ static json_t *problems_from_text(const char *health)
 		p = end ? end + 2 : NULL;
 	}
 	return list;
-}
-
-void ctl_add_problem(json_t *status, const char *text, const char *remedy, uint64_t server, uint64_t ino)
-{
-	const char *health = ctl_text(status, "health");
-	const bool first = strcmp(health, "healthy") == 0;
-
-	json_array_append_new(json_object_get(status, "problems"),
-	                      json_pack("{s:s, s:s, s:s, s:I, s:i, s:I, s:s}", "text", text, "remedy", remedy,
-	                                "about", "data", "server", (json_int_t)server, "peer", 0, "ino",
-	                                (json_int_t)ino, "site", ""));
-	json_object_set_new(status, "health",
-	                    first ? json_sprintf(DEGRADED "%s", text) : json_sprintf("%s; %s", health, text));
 }
 
 static void add_unheard(json_t *status, uint64_t server)

@@ -231,6 +231,19 @@ static void print_releases(const json_t *status)
 	json_decref(count);
 }
 
+void ctl_add_problem(json_t *status, const char *text, const char *remedy, uint64_t server, uint64_t ino)
+{
+	const char *health = ctl_text(status, "health");
+	const bool first = strcmp(health, "healthy") == 0;
+
+	json_array_append_new(json_object_get(status, "problems"),
+	                      json_pack("{s:s, s:s, s:s, s:I, s:i, s:I, s:s}", "text", text, "remedy", remedy,
+	                                "about", "data", "server", (json_int_t)server, "peer", 0, "ino",
+	                                (json_int_t)ino, "site", ""));
+	json_object_set_new(status, "health",
+	                    first ? json_sprintf(CTL_UNWELL "%s", text) : json_sprintf("%s; %s", health, text));
+}
+
 static void print_remedies(const json_t *status)
 {
 	json_t *p;
