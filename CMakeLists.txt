@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(distcloud VERSION 0.2.0 LANGUAGES C)
+project(distcloud VERSION 0.3.0 LANGUAGES C)
 
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_C_EXTENSIONS ON)
@@ -8,11 +8,18 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 if(NOT CMAKE_BUILD_TYPE)
 	set(CMAKE_BUILD_TYPE RelWithDebInfo)
 endif()
-set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g") # no NDEBUG: CHECK() is always on
 
 set(DC_SANITIZE "" CACHE STRING "address (with undefined) or thread")
 option(DC_PACKAGE "build what the Debian package has, and no tests: common/package" OFF)
 option(DC_STATIC_RAFT "link libraft statically, for releases that have no good one themselves" OFF)
+
+# -g1 has what a backtrace needs, and saves a third of the time. A debugger wants -DDC_DEBUG_INFO=ON.
+option(DC_DEBUG_INFO "debugging information on variables and types" ${DC_PACKAGE})
+if(DC_DEBUG_INFO)
+	set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g") # no NDEBUG: CHECK() is always on
+else()
+	set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g1")
+endif()
 
 # Paths count from the source directory, so a clone finds in the cache what another one compiled.
 find_program(CCACHE ccache)

@@ -6,7 +6,8 @@
  * does. Each release has one level; the level of an unreleased version may change freely.
  *
  *   25  0.1.0 (commit 8171c3a)
- *   26  0.2.0
+ *   26  0.2.0 (commit b82d76bf)
+ *   27  0.3.0
  *
  * Greetings keep the form of WIRE_LEVEL_OLDEST for ever. */
 #pragma once
@@ -14,7 +15,7 @@
 #include <stdint.h>
 
 #define WIRE_LEVEL_OLDEST 25
-#define WIRE_LEVEL 26
+#define WIRE_LEVEL 27
 
 #define LEVEL_TIMELINES 26 /* hint-server/quorum/sessions/timeline.c */
 #define LEVEL_VOTES 26     /* common/topology/hint_list.h */
