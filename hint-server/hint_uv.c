@@ -105,7 +105,9 @@ static int open_parts(struct hint_server *h, char *why, size_t why_size)
 	}
 	rc = disk_uring_open(&h->disk, dir->path);
 	if (rc)
-		snprintf(why, why_size, "cannot use io_uring in %s: %s", dir->path, err_text(rc));
+		snprintf(why, why_size, "cannot use io_uring in %s: %s%s", dir->path, err_text(rc),
+		         rc == -ENOSYS || rc == -EPERM ? "; this server needs a kernel with io_uring allowed"
+		                                       : "");
 	return rc;
 }
 
@@ -181,6 +183,8 @@ static void start_web(struct hint_server *h)
 		log_info("http.up", "serving http://%s/ and /metrics", h->server.config.http);
 	else
 		log_error("http.deaf", "%s; correct http = and restart this server", why);
+	if (h->web && !h->server.config.http_names[0])
+		log_warn("http.any_name", "the page " CONFIG_ANY_NAME ", and restart this server");
 }
 
 int hint_server_start(struct server *s, char *why, size_t why_size)
@@ -243,6 +247,8 @@ void hint_server_stats(struct server *s, json_t *o)
 	admin_put(v, "voters", status.voters);
 	admin_put(v, "voters_heard", status.voters_heard);
 	json_object_set_new(o, "vote", v);
+	if (h->web)
+		admin_put_bool(o, "http_any_name", !s->config.http_names[0]);
 }
 
 /* --- the monitor --- */

@@ -76,6 +76,8 @@ static void check_http(struct parser *p)
 
 	if (c->http_clients > 0 && !c->http[0])
 		config_wrong(p, "http_clients is given without http: add http = ADDRESS:PORT, or take it out");
+	if (c->http_names[0] && !c->http[0])
+		config_wrong(p, "http_names is given without http: add http = ADDRESS:PORT, or take it out");
 	if (c->http[0] && c->http_clients == 0 && !is_loopback(c->http))
 		config_wrong(p, "http = %s needs http_clients, since the page shows file names without a "
 		             "password: add the networks that may read it, such as http_clients = 10.1.0.0/16",

@@ -109,6 +109,7 @@ struct config {
 	char http[ADDR_TEXT_MAX];   /* "": it serves none */
 	unsigned http_clients;
 	struct prefix http_client[CONFIG_NFS_CLIENTS_MAX];
+	char http_names[200]; /* separated by blanks or commas; "": it answers to any */
 	uint16_t own_site; /* by its name, or by the address */
 	enum log_level log;
 	uint8_t block_shift;
@@ -147,6 +148,12 @@ MUST_CHECK int config_load_server(struct config *c, const char *path, const char
 void config_find_file(const char *path, const char *name, char out[CONFIG_PATH_MAX]);
 /* "core2" -> SERVER_CORE and 2. -EINVAL: no server is called so. */
 MUST_CHECK int config_parse_name(const char *name, enum server_kind *kind, unsigned *number);
+
+#define CONFIG_ANY_NAME /* completes "the page", without http_names */                                         \
+	"answers to any host name, so a web site can read it through a visitor's browser: set http_names to "  \
+	"its names, or to localhost"
+/* Whether a hint server answers a request with this Host header, which may be NULL. */
+bool config_answers_to(const struct config *c, const char *host);
 
 const char *config_site_name(const struct config *c, uint16_t site); /* "?" if unknown */
 const char *config_kind_name(enum server_kind kind);

@@ -68,6 +68,7 @@
 	/* --- hint servers --- */ \
 	OWN(SERVER, http, HINT, config_take_http) \
 	OWN(SERVER, http_clients, HINT, config_take_http_clients) \
+	OWN(SERVER, http_names, HINT, config_take_http_names) \
 	/* A heartbeat goes out every 200 ms: shorter leases would expire between two. */ \
 	VALUE(shared, DURATION, HINT, 800 * CONFIG_ms, .least = 500 * CONFIG_ms) \
 	VALUE(session, DURATION, HINT, 5 * CONFIG_s, .check = config_check_session) \

@@ -7,6 +7,7 @@
  * server.c   the same for [server] and [server NAME]
  * machine.c  [machine], and what a server gets from its line there
  * place.c    a server's site, and the address that others dial
+ * names.c    the host names that a hint server's page answers to
  * check.c    what must hold between them
  * values.c   sizes, durations, addresses */
 #pragma once

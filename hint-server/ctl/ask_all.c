@@ -121,6 +121,11 @@ static void add_release(struct ctl *c, const json_t *server, json_t *answer, voi
 	}
 	if (json_is_true(json_object_get(answer, "old_program")))
 		json_array_append(json_object_get(status, "old_programs"), json_object_get(server, "id"));
+	if (json_is_true(json_object_get(answer, "http_any_name")))
+		json_array_append_new(json_object_get(status, "notices"),
+		                      json_sprintf("the page of hint server %" PRIu32 " " CONFIG_ANY_NAME
+		                                   ", and restart that server",
+		                                   (server_id_t)ctl_number(server, "id")));
 }
 
 void ctl_add_releases(struct ctl *c, json_t *status)

@@ -126,6 +126,12 @@ static void check_directory(struct report *r, const struct config *c, const char
 		           "name a directory, or a path that does not exist yet", path, c->directory);
 }
 
+static void check_page(struct report *r, const struct config *c, const char *path)
+{
+	if (c->http[0] && !c->http_names[0])
+		report_say(r, REPORT_NOTICE, "%s: the page " CONFIG_ANY_NAME, path);
+}
+
 /* Checks each server as its program will read it, from its own file if there is one. */
 static void check_machine(struct report *r, const struct config *machine, const char *path)
 {
@@ -145,6 +151,7 @@ static void check_machine(struct report *r, const struct config *machine, const 
 		}
 		report_server_here(r, c, here->name, file);
 		say_doubts(r, c);
+		check_page(r, c, file);
 		if (for_this) {
 			check_mount(r, c, file);
 			check_directory(r, c, file);
@@ -173,6 +180,7 @@ enum ctl_exit ctl_check(const char *path, bool json)
 	report_cluster(&r, &c);
 	if (c.kind != 0) {
 		report_server(&r, &c);
+		check_page(&r, &c, path);
 		check_mount(&r, &c, path);
 		check_directory(&r, &c, path);
 	}

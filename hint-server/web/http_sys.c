@@ -192,6 +192,10 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *c, const cha
 	if (!is_allowed(w->config, MHD_get_connection_info(c, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr))
 		return refuse(c, MHD_HTTP_FORBIDDEN,
 		              "Your address is not in http_clients of this hint server.\n");
+	if (!config_answers_to(w->config, MHD_lookup_connection_value(c, MHD_HEADER_KIND, "Host")))
+		return refuse(c, MHD_HTTP_MISDIRECTED_REQUEST,
+		              "This host name is not in http_names of this hint server: add it there and "
+		              "restart the server, or use its IP address.\n");
 	if (strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0)
 		return refuse(c, MHD_HTTP_METHOD_NOT_ALLOWED, "Everything here is read-only.\n");
 	if (strcmp(url, "/metrics") == 0)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """/metrics, `distcloud top` and the I/O in `status` tell what programs do, whatever their files are called. HTTP is
-read-only, bounded, and only for http_clients.
+read-only, bounded, and only for http_clients and http_names.
 
 usage: metrics.py BINDIR DIRECTORY
 """
@@ -35,7 +35,7 @@ def configuration(cluster):
     with open(hint.config) as f:
         good = re.sub(r"(?m)^http.*\n", "", f.read())
     for keys, code, words in (("http = 192.0.2.1:80", 2, "needs http_clients"), ("http = 0.0.0.0:80", 2, "needs http_clients"),
-                              ("http = 192.0.2.1:80\nhttp_clients = 192.0.2.0/24", 0, ""), ("http = [::1]:80", 0, ""),
+                              ("http = 192.0.2.1:80\nhttp_clients = 192.0.2.0/24", 0, ""), ("http = [::1]:80", 0, "any host name"),
                               ("http_clients = 192.0.2.0/24", 2, "add http ="), ("http = 80", 2, "ADDRESS:PORT, such as 127.1.0.1:7280")):
         with open(hint.base + "-other.conf", "w") as f:
             f.write(good + keys + "\n")
@@ -139,6 +139,13 @@ def limits(cluster):
     expect(request(guarded, "/metrics", source="127.0.0.1")[0] == 200, "a client of http_clients is refused")
     for path in ("/", "/metrics", "/overview.json"):
         expect(request(guarded, path, source="127.0.0.2")[0] == 403, f"another one gets {path}")
+    for path in ("/", "/metrics", "/overview.json", "/history.json", "/page.js"):
+        status, text = request(guarded, path, headers={"Host": f"other.example.com:{PORT}"}, source="127.0.0.1")
+        expect(status == 421 and "http_names" in text, f"{path} by a name that is not listed: {status}")
+    for address, name in ((guarded, f"ST2.example.com:{PORT}"), (guarded, "localhost"), (free, "other.example.com")):
+        expect(request(address, "/", headers={"Host": name}, source="127.0.0.1")[0] == 200, f"{address} refuses {name}")
+    noticed = [n for n in cluster.status()["notices"] if "http_names" in n]
+    expect(len(noticed) == 1 and "hint server 18 " in noticed[0], f"the notices of pages without names: {noticed}")
     for status, *asked in ((405, "/metrics", "POST"), (404, "/none"), (400, "/history.json?span=year"), (200, "/", "HEAD")):
         expect(request(free, *asked)[0] == status, f"{asked} does not get {status}")
     expect(request(free, "/", headers={"Cookie": "x" * 20000})[0] in (0, 431), "a large request is served")
@@ -161,6 +168,7 @@ def limits(cluster):
 def test(cluster):
     serve_http(cluster)
     cluster.of("hint")[1].options["http_clients"] = "127.0.0.1/32"
+    cluster.of("hint")[1].options["http_names"] = "st2 st2.example.com"
     taken = socket.create_server((host(cluster.of("hint")[2]), PORT))
     os.makedirs(cluster.root)
     qemu = shutil.copy("/bin/sh", os.path.join(cluster.root, "qemu-system-x86"))   # only its command line matters

@@ -101,6 +101,47 @@ Test(config, the_mount_may_pass_for_one_of_glusterfs)
 	cr_assert_not_null(strstr(why, "mount_type \"nfs\": use fuse.distcloud, or fuse.glusterfs"), "%s", why);
 }
 
+Test(config, the_page_answers_only_to_its_names)
+{
+	static const char *const own[] = {
+		"st1",          "st1:7280", "ST1.example.com:7280", "st1.example.com.", "web",
+		"localhost:80", "10.1.0.7", "10.1.0.7:7280",        "[fd00::1]:7280",   NULL};
+	static const char *const others[] = {"",
+	                                     ".",
+	                                     "st",
+	                                     "st11",
+	                                     "st1.example.org",
+	                                     "a.st1.example.com",
+	                                     "localhost.example.org",
+	                                     "10.1.0.7.example.org",
+	                                     "[st1]",
+	                                     "st1, web"};
+	static const char *const wrong[] = {"st1:7280", "http://st1", "*.example.com", "10.1.0.0/16", ","};
+	const char *hint =
+		"[server]\nid = 18\nkind = hint\nlisten = 127.1.0.8:7200\ndirectory = /var/h\n%s%s\n";
+	const char *http = "http = 127.1.0.8:7280\nhttp_names = ";
+	char text[300];
+
+	snprintf(text, sizeof(text), hint, http, "st1 st1.example.com, web. 192.0.2.1");
+	cr_assert_eq(parse(text), 0, "%s", why);
+	for (unsigned i = 0; i < ARRAY_LEN(own); i++)
+		cr_assert(config_answers_to(&c, own[i]), "%u", i);
+	for (unsigned i = 0; i < ARRAY_LEN(others); i++)
+		cr_assert_not(config_answers_to(&c, others[i]), "%s", others[i]);
+	for (unsigned i = 0; i < ARRAY_LEN(wrong); i++) {
+		snprintf(text, sizeof(text), hint, http, wrong[i]);
+		cr_assert_lt(parse(text), 0, "%s", wrong[i]);
+		cr_assert_not_null(strstr(why, "http_names"), "%s", why);
+	}
+	snprintf(text, sizeof(text), hint, "http_names = ", "st1");
+	cr_assert_lt(parse(text), 0);
+	cr_assert_not_null(strstr(why, "without http"), "%s", why);
+	snprintf(text, sizeof(text), hint, "http = ", "127.1.0.8:7280");
+	cr_assert_eq(parse(text), 0, "%s", why);
+	cr_assert_eq(c.doubts, 0);
+	cr_assert(config_answers_to(&c, "st1.example.org"));
+}
+
 Test(config, takes_who_may_use_nfs)
 {
 	const char *access =
