@@ -3,7 +3,7 @@ if(TARGET dc_net)
 	dc_library(dc_ctl leader.c status.c server.c site.c drain.c rebalance.c file.c scrub.c bad_pages.c ask_all.c recover.c why.c why_waits.c ok_to_stop.c policy.c quorate.c old_leader.c upgrade.c top.c screen_sys.c incidents.c text.c check.c check_report.c format_sys.c path_sys.c vote.c learned_sys.c
 		project.c project_print.c
 		setup/bootstrap.c setup/files_sys.c setup/host_sys.c setup/install.c setup/invite.c setup/join.c setup/leave.c
-		setup/options.c setup/plan.c setup/remains.c setup/services_sys.c setup/setup.c setup/user_sys.c setup/votes.c
+		setup/options.c setup/ownership.c setup/plan.c setup/remains.c setup/services_sys.c setup/setup.c setup/user_sys.c setup/votes.c
 		cert.c cert_issue.c cert_view.c LIBS dc_state_dir dc_tls dc_admin dc_config dc_wire PkgConfig::JANSSON)
 	dc_executable(distcloud main.c ask_uv.c setup/stranger_uv.c LIBS dc_ctl dc_net dc_release)
 	target_sources(dc_ctl PRIVATE network.c network_ports.c network_probe.c network_report.c)

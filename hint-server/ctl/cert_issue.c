@@ -5,6 +5,7 @@
 #include "common/base/mem.h"
 #include "common/server/admin.h"
 #include "common/wire/senders.h"
+#include "hint-server/ctl/setup/ownership.h"
 
 #include <libgen.h>
 #include <stdio.h>
@@ -85,7 +86,7 @@ bool ctl_get_cert(struct ctl *c, const struct config *server, struct keyring *ou
 	                 server ? server->project : 0);
 	if (tls_key_new(&key) < 0) {
 		fputs("distcloud: OpenSSL makes no key\n", stderr);
-	} else if (status) {
+	} else if (status && (!server || ownership_allows_cert(c, status, server))) {
 		admin_put_hex(args, "key", key.public, sizeof(key.public));
 		recorded = ctl_cert_order(c, "cert-issue", json_incref(args));
 		json_object_set(args, "id", json_object_get(recorded, "id"));

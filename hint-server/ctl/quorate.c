@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "common/base/clock.h"
+#include "hint-server/ctl/setup/system.h"
 
 #define ALL_WITHIN (80 * NSEC_MSEC)
 
@@ -29,6 +30,8 @@ static enum side ask_one(struct ctl *c, const struct config *server, nsec_t time
 
 	if (server->kind != SERVER_CORE && server->kind != SERVER_ACCESS)
 		return SIDE_UNASKED;
+	if (!host_has_address(server->listen)) /* on a clone the original would answer */
+		return SIDE_SILENT;
 	if (timeout > 0 &&
 	    ask(c->ask, server->id, server->listen, server->id, "stats", NULL, timeout, &stats) == 0) {
 		session = json_object_get(stats, "session");

@@ -124,6 +124,17 @@ static bool is_loopback(const char *address)
 	return strncmp(address, "127.", 4) == 0 || strcmp(address, "::1") == 0;
 }
 
+bool host_has_address(const char *addr)
+{
+	char ip[ADDR_TEXT_MAX];
+	struct host found;
+	uint16_t port;
+
+	return config_split_address(addr, ip, sizeof(ip), &port) == 0 &&
+	       (is_loopback(ip) || strcmp(ip, "0.0.0.0") == 0 || strcmp(ip, "::") == 0 ||
+	        search(ip, &found) > 0);
+}
+
 bool host_find(const char *address, const char *towards, struct host *out)
 {
 	char name[256] = "", source[ADDR_TEXT_MAX];

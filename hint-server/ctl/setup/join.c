@@ -5,6 +5,7 @@
 
 #include "common/base/mem.h"
 #include "hint-server/ctl/network.h"
+#include "hint-server/ctl/setup/ownership.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -257,6 +258,23 @@ static bool is_same_cluster(const struct setup *s, const struct token *t)
 	                  "servers, empty their directories, and remove the file", s->path);
 }
 
+/* A machine whose servers run needs no leader to know that. */
+static bool is_no_clone(struct setup *s)
+{
+	bool runs = true, good;
+	json_t *status;
+
+	for (unsigned i = 0; i < s->config.servers; i++) {
+		const struct config *server = setup_server(s, i);
+
+		runs &= server && host_has_address(server->listen) && files_in_use(server->directory);
+	}
+	status = runs ? NULL : ctl_get_status(&s->ctl);
+	good = !status || ownership_check(&s->ctl, status);
+	json_decref(status);
+	return good;
+}
+
 static bool begin(struct setup *s, const struct token *t)
 {
 	struct joining *j = mem_new(sizeof(*j));
@@ -273,7 +291,7 @@ static enum ctl_exit join(struct setup *s, const struct token *t)
 	const bool configured = files_exist(s->path, NULL);
 	enum ctl_exit code;
 
-	if (configured && (!setup_load(s, s->path) || !is_same_cluster(s, t)))
+	if (configured && (!setup_load(s, s->path) || !is_same_cluster(s, t) || !is_no_clone(s)))
 		return CTL_FAILED;
 	if (configured && !files_exist(s->mark, NULL)) {
 		setup_say(s, "this machine is in that cluster already: nothing is changed, and the token is "

@@ -1,9 +1,11 @@
-/* distcloud leave: data and votes go first, then the servers, and last the keys. */
+/* distcloud leave: data and votes go first, then the servers, and last the keys. A clone tells the cluster
+ * nothing, since its ids and keys are the original's. */
 #include "hint-server/ctl/setup/setup.h"
 
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/wire/level.h"
+#include "hint-server/ctl/setup/ownership.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -191,6 +193,15 @@ static bool wait_for_drains(struct setup *s)
 
 /* --- servers --- */
 
+/* From now on the keys are only deleted, also if the command is interrupted and repeated. */
+static bool spare_keys(const struct setup *s)
+{
+	char path[SETUP_PATH_BYTES];
+
+	snprintf(path, sizeof(path), "%s/" SETUP_SPARE_KEYS, s->dir);
+	return files_write(path, "", 0, 0600);
+}
+
 static bool stop(struct setup *s, enum server_kind kind)
 {
 	for (unsigned i = 0; i < s->config.servers; i++) {
@@ -219,33 +230,33 @@ static bool forget(struct setup *s, server_id_t id)
 	return rc == 0;
 }
 
-/* *heard: whether a leader answers this machine at all. */
-static bool forget_all(struct setup *s, bool *heard)
+static bool forget_all(struct setup *s)
 {
 	json_t *status = ctl_get_status(&s->ctl);
 	bool good = status != NULL;
 
-	*heard = good;
 	FOR_EACH_HERE(s, here)
 		good = good && (!entry_of(status, here) || forget(s, here->id));
 	json_decref(status);
 	return good;
 }
 
-/* It has no data and no vote. Its project may be gone, and its certificates with it. */
+/* It has no data and no vote. Its project may be gone, and its certificates with it. An id that the cluster
+ * does not forget may be in use elsewhere, so its keys are not revoked either: *heard is cleared. */
 static enum ctl_exit withdraw_member(struct setup *s, bool *heard)
 {
 	if (!is_unused(s) || !stop(s, SERVER_ACCESS))
 		return CTL_FAILED;
-	if (!forget_all(s, heard))
+	*heard = *heard && forget_all(s);
+	if (!*heard)
 		setup_say(s, "warning: the cluster has not heard that this machine leaves");
-	return files_rename(s->path, s->leaving) ? CTL_OK : CTL_FAILED;
+	return (*heard || spare_keys(s)) && files_rename(s->path, s->leaving) ? CTL_OK : CTL_FAILED;
 }
 
 static enum ctl_exit withdraw(struct setup *s, const json_t *status)
 {
 	enum ctl_exit code;
-	bool good = votes_can_go(s, status) && is_unused(s) && begin_drains(s, status), heard;
+	bool good = votes_can_go(s, status) && is_unused(s) && begin_drains(s, status);
 
 	if (!good)
 		return CTL_FAILED;
@@ -256,9 +267,40 @@ static enum ctl_exit withdraw(struct setup *s, const json_t *status)
 	code = votes_place(s, is_own);
 	if (code != CTL_OK)
 		return code;
-	good = stop(s, SERVER_ACCESS) && stop(s, SERVER_CORE) && stop(s, SERVER_HINT) &&
-	       forget_all(s, &heard) && files_rename(s->path, s->leaving);
+	good = stop(s, SERVER_ACCESS) && stop(s, SERVER_CORE) && stop(s, SERVER_HINT) && forget_all(s) &&
+	       files_rename(s->path, s->leaving);
 	return good ? CTL_OK : CTL_FAILED;
+}
+
+/* --- a clone --- */
+
+/* What is erased must be a copy, so the cluster is asked once more when nothing runs here. */
+static enum ctl_exit drop_copies(struct setup *s, const json_t *status)
+{
+	char why[OWNERSHIP_WHY_BYTES];
+
+	setup_say(s, "this machine is a clone, since its servers run on another one. Only the copies here are "
+	             "deleted: the cluster and the original stay as they are");
+	if (!is_unused(s) || !stop(s, SERVER_ACCESS) || !stop(s, SERVER_CORE) || !stop(s, SERVER_HINT))
+		return CTL_FAILED;
+	if (ownership_of_machine(&s->ctl, status, why) != OWNED_ELSEWHERE) {
+		(void)setup_fail("the original no longer answers, so nothing is deleted: repeat this command");
+		return CTL_FAILED;
+	}
+	return spare_keys(s) && files_rename(s->path, s->leaving) ? CTL_OK : CTL_FAILED;
+}
+
+/* No server has run on the directories of a draft. If the cluster knows one, the original has gone on. */
+static bool draft_is_own(struct setup *s, bool *heard)
+{
+	json_t *status = keyring_has_valid_cert(&s->ctl.keys->ring) ? ctl_get_status(&s->ctl) : NULL;
+	bool own = true;
+
+	*heard = status != NULL;
+	FOR_EACH_HERE(s, here)
+	own &= !entry_of(status, here);
+	json_decref(status);
+	return own;
 }
 
 /* --- the only machine --- */
@@ -316,9 +358,11 @@ static enum ctl_exit dissolve(struct setup *s)
 /* It names no id: after a restore the cluster has a new CA, which gives the same ids to others. */
 static void warn_of_keys(const struct setup *s)
 {
-	setup_say(s, "warning: this machine's keys are deleted, but may not be revoked. Before it joins again, "
-	             "look for machine %s in distcloud cert show on another one. After a restore of the "
-	             "catalog they are void anyway", ctl_shown(s->ctl.keys->ring.name.machine));
+	setup_say(s,
+	          "warning: this machine's keys are deleted, but may not be revoked. Before it joins again, "
+	          "look for machine %s in distcloud cert show on another one. Revoke nothing if this is a "
+	          "clone: the original uses them. After a restore of the catalog they are void anyway",
+	          ctl_shown(s->ctl.keys->ring.name.machine));
 }
 
 /* The cluster may close the connection before it has answered for the command's own certificate. Other refusals
@@ -348,7 +392,7 @@ static void revoke_keys(struct setup *s, bool heard)
 {
 	json_t *certs = NULL;
 
-	if (!keyring_has_valid_cert(&s->ctl.keys->ring))
+	if (!keyring_has_valid_cert(&s->ctl.keys->ring) || (heard && files_exist(s->dir, SETUP_SPARE_KEYS)))
 		return;
 	if (heard)
 		certs = ctl_member_of(&s->ctl)
@@ -368,13 +412,25 @@ static void revoke_keys(struct setup *s, bool heard)
 
 /* --- the whole --- */
 
-static enum ctl_exit end_membership(struct setup *s)
+/* *heard: false if the cluster has not let a project's machine go. Such a machine has nothing to lose, so it
+ * leaves even where its server may be another's. */
+static enum ctl_exit end_membership(struct setup *s, bool *heard)
 {
 	json_t *status = ctl_get_status(&s->ctl);
+	char why[OWNERSHIP_WHY_BYTES];
+	const enum ownership owned = status ? ownership_of_machine(&s->ctl, status, why) : OWNED_UNSURE;
 	enum ctl_exit code = CTL_FAILED;
 
-	if (status)
+	files_remove(s->dir, SETUP_SPARE_KEYS);
+	*heard = owned != OWNED_UNSURE;
+	if (owned == OWNED_ELSEWHERE)
+		code = drop_copies(s, status);
+	else if (ctl_member_of(&s->ctl))
+		code = withdraw_member(s, heard);
+	else if (owned == OWNED_HERE)
 		code = is_alone(s, status) ? dissolve(s) : withdraw(s, status);
+	else if (status)
+		(void)setup_fail("nothing is changed: %s", why);
 	json_decref(status);
 	return code;
 }
@@ -395,9 +451,10 @@ static enum ctl_exit leave(struct setup *s)
 	    (!s->config.servers && !setup_fail("%s has no [machine] with this machine's servers", s->path)) ||
 	    !files_agree(s) || (last == s->draft && !install_never_ran(s)))
 		return CTL_FAILED;
-	if (member &&
-	    (code = ctl_member_of(&s->ctl) ? withdraw_member(s, &heard) : end_membership(s)) != CTL_OK)
+	if (member && (code = end_membership(s, &heard)) != CTL_OK)
 		return code;
+	if (last == s->draft && !draft_is_own(s, &heard) && !spare_keys(s))
+		return CTL_FAILED;
 	s->ctl.config_path = last;
 	if (last == s->leaving && (!stop(s, SERVER_CORE) || !stop(s, SERVER_HINT))) /* of the only machine */
 		return CTL_FAILED;
@@ -405,8 +462,10 @@ static enum ctl_exit leave(struct setup *s)
 	kept = mem_printf("%s.left", s->path);
 	files_remove(s->mark, NULL);
 	good = setup_erase(s) && files_rename(last, kept);
-	if (good)
+	if (good) {
+		files_remove(s->dir, SETUP_SPARE_KEYS);
 		setup_say(s, "this machine has left; its configuration is kept as %s", kept);
+	}
 	mem_free(kept);
 	return good ? setup_end(s, CTL_OK, true, NULL) : CTL_FAILED;
 }

@@ -5,6 +5,7 @@
  *   joining.conf       directories are being formatted, and no server has run. The next attempt erases them
  *   distcloud.conf     all are formatted, and nothing is erased any more. What follows may be repeated
  *   leaving.conf       the cluster has let the machine go. Its keys and directories are still to be deleted
+ *   spare-keys         ... and the keys must not be revoked: they may be those of a clone's original
  *
  * What returns false has said why. */
 #pragma once
@@ -16,6 +17,7 @@
 #define SETUP_MARK "unfinished"
 #define SETUP_DRAFT "joining.conf"
 #define SETUP_LEAVING "leaving.conf"
+#define SETUP_SPARE_KEYS "spare-keys"
 #define SETUP_ASK_EVERY (100 * NSEC_MSEC)
 #define SETUP_PATH_BYTES (CONFIG_PATH_MAX + 32)
 

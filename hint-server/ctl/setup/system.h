@@ -9,6 +9,7 @@
 /* --- host_sys.c --- */
 /* `address` NULL: the one that leads to `towards`, an address with port, or else that of the default route. */
 bool host_find(const char *address, const char *towards, struct host *out);
+bool host_has_address(const char *addr); /* with a port; silent. A wildcard counts, and a host name does not */
 bool host_ports_are_free(const struct host *h, const struct setup_options *o);
 
 /* --- files_sys.c --- */
