@@ -8,8 +8,8 @@ if(TARGET dc_net)
 	dc_executable(distcloud main.c ask_uv.c setup/stranger_uv.c LIBS dc_ctl dc_net dc_release)
 	target_sources(dc_ctl PRIVATE network.c network_ports.c network_probe.c network_report.c)
 	target_link_libraries(dc_ctl PUBLIC dc_net dc_sync_time)
-	target_sources(dc_ctl PRIVATE backup.c rescue/bare_sys.c rescue/content.c rescue/names.c rescue/plan.c rescue/report.c
-		rescue/rescue.c rescue/sources.c rescue/target_sys.c)
+	target_sources(dc_ctl PRIVATE backup.c rescue/bare_sys.c rescue/content.c rescue/layouts.c rescue/names.c rescue/plan.c
+		rescue/report.c rescue/rescue.c rescue/sources.c rescue/target_sys.c rescue/tenure.c)
 	target_link_libraries(dc_ctl PUBLIC dc_catalog dc_kv_lmdb dc_store dc_notes)
 	target_sources(dc_ctl PRIVATE restore/directory_sys.c restore/rejoin.c restore/report.c restore/restore.c)
 	target_link_libraries(dc_ctl PUBLIC dc_restore)

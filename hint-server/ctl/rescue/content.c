@@ -186,7 +186,7 @@ static int copy_block(struct copying *c, uint64_t block)
 	plan_choose(c->r, p, block);
 	if (choice->n == 0) {
 		note_gap(c, start, start + ((uint64_t)1 << p->shift),
-		         p->map ? REMARK_GAPS : REMARK_MAYBE_HOLES);
+		         p->where.layouts ? REMARK_GAPS : REMARK_MAYBE_HOLES);
 		return 0;
 	}
 	if (!choice->sure)

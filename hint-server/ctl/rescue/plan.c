@@ -1,9 +1,7 @@
 /* Decides as a recovery does (access-server/volume/recovery), but with the replicas that there are.
  *
  * Of each block the highest rank counts. A disk without the block says that it is a hole only if the block
- * belongs there and the disk has the file completely (traps A4, A8). The block is sure if the replicas that
- * were seen meet every quorum that the file may have had. With three sites any two do. With fewer, one site may
- * have gone on alone, and only the lost catalog knew that: so all have to be there. */
+ * belongs there and the disk has the file completely (traps A4, A8). layouts.c says whether that is sure. */
 #include "hint-server/ctl/rescue/private.h"
 
 #include "common/base/mem.h"
@@ -48,16 +46,6 @@ bool plan_next_block(struct rescue *r, struct plan *p, uint64_t from, uint64_t *
 	return *block < FILE_BYTES_MAX >> p->shift;
 }
 
-/* `slot`: REPLICAS if it is not known. */
-static bool is_complete(const struct plan *p, const struct holding *h, unsigned slot)
-{
-	if (bare_trouble(h->disk))
-		return false;
-	if (!h->recorded)
-		return slot < REPLICAS && !p->moved[slot] && file_order(p->ino) > h->disk->complete_from;
-	return h->rec.complete && (slot == REPLICAS || placement_moved(h->rec.map) >= p->moved[slot]);
-}
-
 /* --- one block --- */
 
 static void add_candidate(struct choice *c, struct candidate new)
@@ -74,83 +62,77 @@ static void add_candidate(struct choice *c, struct candidate new)
 	c->candidate[i] = new;
 }
 
-struct witnesses {
-	server_id_t server[REPLICAS];
-	unsigned n;
-};
-
-/* Two copies of one disk are one witness. */
-static void add_witness(struct witnesses *w, server_id_t server)
+/* Without a layout: two servers that have the file completely have the block. */
+static bool has_two_witnesses(const struct rescue *r, const struct plan *p)
 {
-	for (unsigned i = 0; i < w->n; i++)
-		if (w->server[i] == server)
-			return;
-	if (w->n < REPLICAS)
-		w->server[w->n++] = server;
+	const struct choice *c = &r->choice;
+	server_id_t first = 0;
+
+	for (const struct candidate *k = c->candidate; k < c->candidate + c->n; k++) {
+		if (!p->holding[k->disk - r->disk].witness)
+			continue;
+		if (first && first != k->disk->server)
+			return true;
+		first = k->disk->server;
+	}
+	return false;
 }
 
-static unsigned witnesses_needed(const struct plan *p, bool placed)
+/* True if a server that may be one of the block's has the winning version. */
+static bool is_placed(const struct choice *c)
 {
-	return !placed || sites_distinct(p->site) ? 2 : slots_count(slots_used(p->site));
+	for (const struct candidate *k = c->candidate; k < c->candidate + c->n; k++)
+		if (k->placed && version_eq(k->rank.version, c->candidate[0].rank.version))
+			return true;
+	return false;
+}
+
+static void look_up(const struct plan *p, struct holding *h, uint64_t block)
+{
+	h->at = (struct store_block){0};
+	if (!h->recorded || next_of(p, h, block) != block)
+		return;
+	bare_uses_index(h->disk->dir);
+	(void)store_get_block(h->disk->store, p->ino, block, &h->at);
+	bare_uses_index(NULL);
+}
+
+static void consider(struct rescue *r, const struct plan *p, const struct holding *h, uint64_t block, bool seen)
+{
+	const bool hole = version_eq(h->at.version, VERSION_NONE);
+	enum belonging belongs = BELONGS;
+
+	if (h->at.damaged || (hole && !(p->where.layouts && h->complete)))
+		return;
+	if (p->where.layouts)
+		belongs = layouts_place(r, p, h, block);
+	if (hole && belongs < (seen && h->recorded ? BELONGS_PERHAPS : BELONGS_LATELY))
+		return;
+	/* The file's `closed` says nothing of a block that a move has left behind, or has yet to bring. */
+	add_candidate(&r->choice, (struct candidate){
+					  .disk = h->disk,
+					  .rank = {belongs == BELONGS ? store_closed_of(&h->rec, block, &h->at)
+	                                                              : h->at.closed,
+	                                           h->at.version},
+					  .pages = hole ? 0 : h->at.pages,
+					  .placed = belongs != BELONGS_NOT,
+				  });
+	r->choice.by_default &= !h->recorded;
 }
 
 void plan_choose(struct rescue *r, struct plan *p, uint64_t block)
 {
-	server_id_t server[REPLICAS] = {0};
-	const bool known = p->map && map_place(p->map, p->site, p->ino, block, server) == 0;
 	struct choice *c = &r->choice;
-	struct witnesses witnesses = {0};
+	bool seen;
 
+	for (unsigned i = 0; i < r->disks; i++)
+		look_up(p, &p->holding[i], block);
+	seen = layouts_are_seen(r, p, &block);
 	c->n = 0;
 	c->by_default = true;
-	for (struct holding *h = p->holding; h < p->holding + r->disks; h++) {
-		struct store_block at = {0};
-		unsigned slot = 0;
-		bool placed, complete;
-
-		while (slot < REPLICAS && (!known || server[slot] != h->disk->server))
-			slot++;
-		placed = !known || slot < REPLICAS;
-		complete = placed && is_complete(p, h, slot);
-		if (h->recorded && next_of(p, h, block) == block) {
-			bare_uses_index(h->disk->dir);
-			(void)store_get_block(h->disk->store, p->ino, block, &at);
-			bare_uses_index(NULL);
-		}
-		if (at.damaged || (version_eq(at.version, VERSION_NONE) && !(known && complete)))
-			continue;
-		/* What was left behind by a move took part in no recovery. */
-		add_candidate(c, (struct candidate){
-			.disk = h->disk,
-			.rank = {placed ? store_closed_of(&h->rec, block, &at) : 0, at.version},
-			.pages = version_eq(at.version, VERSION_NONE) ? 0 : at.pages,
-			.placed = placed,
-		});
-		c->by_default &= !h->recorded;
-		if (complete)
-			add_witness(&witnesses, h->disk->server);
-	}
-	c->sure = c->n > 0 && c->candidate[0].placed && witnesses.n >= witnesses_needed(p, known);
-}
-
-/* True if all servers that may have that replica of a block are here, and have the file completely. */
-static bool has_whole_slot(const struct rescue *r, const struct plan *p, unsigned slot, bool *recorded)
-{
-	const struct holding *const end = p->holding + r->disks;
-
-	*recorded = true;
-	for (const struct map_server *s = p->map->server; s < p->map->server + p->map->servers; s++) {
-		const struct holding *h = p->holding;
-
-		if (s->site != p->site[slot])
-			continue;
-		while (h < end && (h->disk->server != s->id || !is_complete(p, h, slot)))
-			h++;
-		if (h == end)
-			return false;
-		*recorded &= h->recorded;
-	}
-	return map_site_servers(p->map, p->site[slot]) > 0;
+	for (unsigned i = 0; i < r->disks; i++)
+		consider(r, p, &p->holding[i], block, seen);
+	c->sure = p->where.layouts ? seen && is_placed(c) : has_two_witnesses(r, p);
 }
 
 void plan_choose_absent(struct rescue *r, const struct plan *p)
@@ -158,54 +140,9 @@ void plan_choose_absent(struct rescue *r, const struct plan *p)
 	struct choice *c = &r->choice;
 	bool recorded;
 
-	c->n = 0;
-	c->by_default = true;
-	for (unsigned slot = 0; p->map && slot < REPLICAS; slot++) {
-		if (!has_whole_slot(r, p, slot, &recorded))
-			continue;
-		c->n++;
-		c->by_default &= !recorded;
-	}
-	c->sure = c->n >= witnesses_needed(p, true);
-}
-
-/* --- where it lies --- */
-
-static uint32_t last_move(const uint32_t moved[REPLICAS])
-{
-	return MAX(moved[0], MAX(moved[1], moved[2]));
-}
-
-/* In a cluster of three core servers at most, each has every block. */
-static void place_by_map_alone(struct plan *p)
-{
-	if (p->map && p->map->servers > REPLICAS)
-		p->map = NULL;
-	for (unsigned i = 0; p->map && i < p->map->servers; i++)
-		p->site[i] = p->map->server[i].site;
-}
-
-/* By the catalog or the note, whichever is later. The disks may know a later map, or of a later move. */
-static void find_placement(struct rescue *r, struct plan *p)
-{
-	const struct msg_r_inode *i = &p->inode.fields;
-	const uint16_t site[REPLICAS] = {i->site0, i->site1, i->site2};
-	const uint32_t moved[REPLICAS] = {i->moved0, i->moved1, i->moved2};
-	const uint64_t listed = placement_id(i->map, last_move(moved));
-	const uint64_t noted = placement_id(p->note.map, last_move(p->note.moved));
-	const bool by_note = p->has_note && (!p->in_catalog || placement_later(listed, noted));
-	uint64_t version = by_note ? p->note.map : i->map;
-	bool moved_since = false;
-
-	memcpy(p->site, by_note ? p->note.site : site, sizeof(site));
-	memcpy(p->moved, by_note ? p->note.moved : moved, sizeof(moved));
-	for (const struct holding *h = p->holding; h < p->holding + r->disks; h++) {
-		version = MAX(version, (uint64_t)(uint32_t)h->rec.map);
-		moved_since |= placement_moved(h->rec.map) > last_move(p->moved);
-	}
-	p->map = moved_since || !version ? NULL : sources_map(r, version);
-	if (!p->site[0])
-		place_by_map_alone(p);
+	c->sure = layouts_are_seen(r, p, NULL);
+	c->n = layouts_have_whole_site(r, p, &recorded) || (c->sure && p->recorded);
+	c->by_default = !recorded;
 }
 
 static void find_shift(struct rescue *r, struct plan *p)
@@ -243,6 +180,22 @@ static struct version read_record(struct rescue *r, struct plan *p)
 	return VERSION_NONE;
 }
 
+/* True if a later holder may have told another size to the catalog alone. Once records have notes, a size that
+ * was not recorded shows in a later write at the file's end. */
+static bool may_be_resized(struct rescue *r, struct plan *p)
+{
+	const bool notes = p->has_note || (p->in_catalog && catalog_level(r->catalog) >= LEVEL_NOTES);
+	struct version last;
+
+	if (version_cmp(p->latest.told, p->sized_at) > 0 && p->latest.fields.size != p->attr.size)
+		return true;
+	if (p->seal <= MAX(p->sized_at.epoch, p->inode.fields.epoch))
+		return false;
+	plan_choose(r, p, (MAX(p->attr.size, (uint64_t)1) - 1) >> p->shift);
+	last = r->choice.n ? r->choice.candidate[0].rank.version : VERSION_NONE;
+	return !notes || (version_cmp(last, p->sized_at) > 0 && version_cmp(last, p->latest.told) > 0);
+}
+
 static void find_size(struct rescue *r, struct plan *p)
 {
 	const struct msg_r_inode *i = &p->inode.fields;
@@ -264,8 +217,7 @@ static void find_size(struct rescue *r, struct plan *p)
 	/* The catalog's size says little of a file that was being written. */
 	if ((p->inode.holder || p->inode.unclean) && (r->choice.n == 0 || !p->recorded))
 		p->outcome.remarks |= r->choice.n == 0 ? REMARK_GAPS : REMARK_MAYBE_DELETED;
-	/* A later holder may have told its size to the catalog alone. */
-	if (p->sized && (version_cmp(best, p->sized_at) > 0 || p->seal > MAX(p->sized_at.epoch, i->epoch)))
+	if (p->sized && (version_cmp(best, p->sized_at) > 0 || may_be_resized(r, p)))
 		p->outcome.remarks |= REMARK_SIZE_OLD;
 }
 
@@ -273,12 +225,14 @@ void plan_make(struct rescue *r, struct plan *p, file_id_t ino)
 {
 	*p = (struct plan){.ino = ino, .holding = mem_new_array(r->disks, sizeof(*p->holding))};
 	p->in_catalog = sources_inode(r, ino, &p->inode);
+	sources_latest_inode(r, ino, &p->latest);
 	for (unsigned i = 0; i < r->disks; i++) {
 		p->holding[i].disk = &r->disk[i];
+		p->holding[i].tenure = &r->tenure[i];
 		take_record(p, &p->holding[i]);
 	}
 	(void)read_record(r, p); /* its note may say which replicas count, also of the record itself */
-	find_placement(r, p);
+	layouts_find(r, p);
 	find_shift(r, p);
 	find_size(r, p);
 }
@@ -288,4 +242,5 @@ void plan_free(const struct rescue *r, struct plan *p)
 	for (unsigned i = 0; i < r->disks; i++)
 		mem_free(p->holding[i].rec.exception);
 	mem_free(p->holding);
+	mem_free(p->where.layout);
 }

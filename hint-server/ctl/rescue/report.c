@@ -93,6 +93,11 @@ static void print_sources(const struct rescue *r, FILE *f, const char *before)
 		if (trouble)
 			fprintf(f, "%swarning:  it may lack data that was synced: %.*s\n", before,
 			        (int)strcspn(trouble, ";"), trouble);
+		else if (r->tenure[b - r->disk].retired)
+			fprintf(f,
+			        "%swarning:  it was replaced, or is an old copy: its server has had newer "
+			        "data\n",
+			        before);
 	}
 	if (!r->catalog)
 		fprintf(f, "%swarning:  there is no image of the catalog, so empty files, links and the "

@@ -59,16 +59,17 @@ static void add_files(struct rescue *r, struct bare *b)
 
 /* --- the catalog --- */
 
-static void find_image(struct rescue *r, const struct bare *b)
+/* Takes the disk's newest image, if that is newer than *image. */
+static void find_image(const struct bare *b, char **best, struct catalog_image *image)
 {
 	struct catalog_image_reading reading = {.cluster = b->cluster};
 	char *folder = mem_printf("%s/" CATALOG_IMAGE_FOLDER, b->dir);
 	char *path = catalog_image_find(&reading, folder);
 
-	if (path && (!r->catalog_path || catalog_image_newer(&reading.image, &r->image))) {
-		mem_free(r->catalog_path);
-		r->catalog_path = path;
-		r->image = reading.image;
+	if (path && catalog_image_newer(&reading.image, image)) {
+		mem_free(*best);
+		*best = path;
+		*image = reading.image;
 	} else {
 		mem_free(path);
 	}
@@ -130,12 +131,17 @@ bool sources_open(struct rescue *r)
 	for (unsigned i = 0; i < n; i++)
 		if (!open_disk(r, r->c->arguments[i]))
 			return false;
+	if (r->c->image && !take_given_image(r, r->c->image))
+		return false;
+	r->newer_image = r->image;
 	for (unsigned i = 0; i < n; i++) {
 		add_files(r, &r->disk[i]);
-		if (!r->c->image)
-			find_image(r, &r->disk[i]);
+		if (r->c->image)
+			find_image(&r->disk[i], &r->newer_path, &r->newer_image);
+		else
+			find_image(&r->disk[i], &r->catalog_path, &r->image);
 	}
-	return !r->c->image || take_given_image(r, r->c->image);
+	return true;
 }
 
 static void remove_in(const char *dir, const char *name)
@@ -147,26 +153,65 @@ static void remove_in(const char *dir, const char *name)
 }
 
 /* A large catalog does not fit into memory. Its files lose their names at once, so nothing is left of them. */
-bool sources_load_catalog(struct rescue *r)
+static bool unpack(struct rescue *r, const char *path, uint64_t bytes, struct kv **kv, struct catalog **out)
 {
 	struct catalog_image_reading reading = {.cluster = r->disk[0].cluster};
 	const char *scratch = r->target.temporary;
-	int rc;
+	int rc = kv_open_lmdb(kv, scratch, ALIGN_UP(UNPACKED_MIN + UNPACKED_TIMES * bytes, 1u << 20));
 
-	if (r->catalog || !r->catalog_path)
-		return true;
-	rc = kv_open_lmdb(&r->kv, scratch, ALIGN_UP(UNPACKED_MIN + UNPACKED_TIMES * r->image.bytes, 1u << 20));
 	bare_watch_indexes();
 	remove_in(scratch, "data.mdb");
 	remove_in(scratch, "lock.mdb");
 	(void)rmdir(scratch);
 	if (rc < 0)
 		return report_fail(r, "cannot unpack the image in %s: %s", ctl_shown(r->c->to), err_text(rc));
-	reading.into = r->kv;
-	if (catalog_image_load(&reading, r->catalog_path) < 0)
-		return report_fail(r, "%s %s", ctl_shown(r->catalog_path), reading.why);
-	rc = catalog_open(&r->catalog, r->kv);
-	return rc == 0 || report_fail(r, "%s cannot be used: %s", ctl_shown(r->catalog_path), err_text(rc));
+	reading.into = *kv;
+	if (catalog_image_load(&reading, path) < 0)
+		return report_fail(r, "%s %s", ctl_shown(path), reading.why);
+	rc = catalog_open(out, *kv);
+	return rc == 0 || report_fail(r, "%s cannot be used: %s", ctl_shown(path), err_text(rc));
+}
+
+/* Takes it over. */
+static void add_map(struct rescue *r, struct map *m)
+{
+	unsigned i = r->maps++;
+
+	r->map = mem_resize(r->map, r->maps, sizeof(struct map *));
+	for (; i > 0 && r->map[i - 1]->version > m->version; i--)
+		r->map[i] = r->map[i - 1];
+	r->map[i] = m;
+}
+
+/* It has all from the oldest one that places a file. */
+static void add_maps_of(struct rescue *r, struct catalog *c)
+{
+	const struct map *newest = c ? catalog_map(c) : NULL;
+	struct map *m;
+
+	for (uint64_t v = newest ? newest->version : 0; v > 0 && catalog_map_get(c, v, &m) == 0; v--) {
+		if (sources_map(r, v))
+			map_free(m);
+		else
+			add_map(r, m);
+	}
+}
+
+bool sources_load_catalog(struct rescue *r)
+{
+	if (!r->catalog && r->catalog_path && !unpack(r, r->catalog_path, r->image.bytes, &r->kv, &r->catalog))
+		return false;
+	/* --image is also the way around an image on the disks that cannot be used, so that is only said. */
+	if (!r->newer_path || !unpack(r, r->newer_path, r->newer_image.bytes, &r->newer_kv, &r->latest))
+		r->latest = r->catalog;
+	for (const struct bare *b = r->disk; b < r->disk + r->disks; b++)
+		for (unsigned i = 0; i < b->notes.maps; i++)
+			if (!sources_map(r, b->notes.map[i]->version))
+				add_map(r, map_copy(b->notes.map[i], b->notes.map[i]->servers));
+	add_maps_of(r, r->latest);
+	add_maps_of(r, r->catalog);
+	tenure_judge(r);
+	return true;
 }
 
 void sources_close(struct rescue *r)
@@ -175,6 +220,9 @@ void sources_close(struct rescue *r)
 		bare_close(&r->disk[i]);
 	for (unsigned i = 0; i < r->maps; i++)
 		map_free(r->map[i]);
+	if (r->latest && r->latest != r->catalog)
+		catalog_close(r->latest);
+	kv_close(r->newer_kv);
 	if (r->catalog)
 		catalog_close(r->catalog);
 	kv_close(r->kv);
@@ -182,6 +230,8 @@ void sources_close(struct rescue *r)
 		close(r->catalog_lock);
 	catalog_reply_fini(&r->reply);
 	mem_free(r->catalog_path);
+	mem_free(r->newer_path);
+	mem_free(r->tenure);
 	mem_free(r->choice.candidate);
 	mem_free(r->map);
 	mem_free(r->file);
@@ -192,24 +242,21 @@ void sources_close(struct rescue *r)
 
 const struct map *sources_map(struct rescue *r, uint64_t version)
 {
-	struct map *map;
-
-	for (unsigned i = 0; i < r->disks; i++)
-		if (notes_map(&r->disk[i].notes, version))
-			return notes_map(&r->disk[i].notes, version);
-	for (unsigned i = 0; i < r->maps; i++)
+	for (unsigned i = r->maps; i-- > 0;)
 		if (r->map[i]->version == version)
 			return r->map[i];
-	if (!r->catalog || catalog_map_get(r->catalog, version, &map) < 0)
-		return NULL;
-	r->map = mem_resize(r->map, r->maps + 1, sizeof(struct map *));
-	r->map[r->maps++] = map;
-	return map;
+	return NULL;
 }
 
 bool sources_inode(struct rescue *r, file_id_t ino, struct catalog_inode *out)
 {
 	return r->catalog && catalog_inode(r->catalog, ino, out);
+}
+
+void sources_latest_inode(struct rescue *r, file_id_t ino, struct catalog_inode *out)
+{
+	if (!(r->latest && catalog_inode(r->latest, ino, out)) && !sources_inode(r, ino, out))
+		*out = (struct catalog_inode){0};
 }
 
 bool sources_deleted(struct rescue *r, file_id_t ino)
