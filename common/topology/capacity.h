@@ -5,8 +5,14 @@
 
 #include "common/base/base.h"
 
-/* An access server asks each core server that it writes to for this much in advance. */
-#define CAPACITY_PROMISED ((uint64_t)64 << 20)
+#define CAPACITY_PROMISED ((uint64_t)64 << 20) /* the most of capacity_promised() */
+
+/* An access server asks each core server that it writes to for this much in advance. It is less below 8 GiB,
+ * where a few access servers would otherwise tie up much of the disk. */
+static inline uint64_t capacity_promised(uint64_t total)
+{
+	return MIN(MAX(CAPACITY_PROMISED / 4, total / 128), CAPACITY_PROMISED);
+}
 
 /* Kept for repair and for deletes. Small stores would be all reserve without the second limit. */
 static inline uint64_t capacity_reserve(uint64_t total)

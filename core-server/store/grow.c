@@ -41,9 +41,13 @@ static uint64_t lacking(const struct store *s, uint64_t pages)
 	return need > s->space.free ? need - s->space.free : 0;
 }
 
+/* The file doubles, by GROW_BYTES at most. A small store takes smaller steps. */
 static uint64_t step_pages(const struct store *s, uint64_t lacks)
 {
-	return MAX(MIN(GROW_BYTES / PAGE_BYTES, MAX(s->space.pages, 256)), lacks);
+	const uint64_t large = GROW_BYTES / PAGE_BYTES;
+	const uint64_t most = MIN(MAX(large / 16, s->space.pages_max / 64), large);
+
+	return MAX(MIN(most, MAX(s->space.pages, 256)), lacks);
 }
 
 /* True if it got all. */

@@ -41,6 +41,7 @@ static bool on_space(struct rpc *rpc, const struct msg *m)
 	p->asking = NULL;
 	peer_answered(v, m, STATUS_OK);
 	p->granted += m->space_reply.granted;
+	p->capacity = m->space_reply.total;
 	p->moves.space = capacity_for_moves(m->space_reply.total, m->space_reply.free);
 	p->moves.spent = p->moves.running;
 	p->moves.known_until = v->now + REPORT_GOOD_FOR;
@@ -74,9 +75,14 @@ static void on_compare(struct volume *v, struct vol_timer *t)
 		ask(v, p, 0);
 }
 
+static uint64_t slack_of(const struct volume *v, const struct peer *p)
+{
+	return MIN(v->config.journal_slack_bytes, capacity_promised(p->capacity));
+}
+
 void space_want(struct volume *v, struct peer *p, uint64_t need)
 {
-	uint64_t slack = v->config.journal_slack_bytes;
+	uint64_t slack = slack_of(v, p);
 
 	if (p->asking || p->granted >= MAX(slack / 2, need))
 		return;
@@ -190,7 +196,7 @@ int space_check(const struct file *f, const server_id_t server[REPLICAS], uint8_
 
 		if (stale >> i & 1)
 			continue;
-		if (p->granted < need + v->config.journal_slack_bytes / 2)
+		if (p->granted < need + slack_of(v, p) / 2)
 			space_want(v, p, need);
 		if (p->granted >= need)
 			enough |= 1u << i;

@@ -41,6 +41,7 @@ struct peer {
 	nsec_t silent_since;   /* when that was, or else the answer */
 	nsec_t lag;            /* the longest time that it recently took to answer anything */
 	nsec_t answered;       /* when it last answered */
+	uint64_t capacity;     /* bytes, as it last reported; 0: unknown */
 	uint64_t granted;      /* bytes of space that it promised and that are not used (credits.c) */
 	uint64_t paid;         /* bytes of promised space that present records use */
 	uint64_t claimed;      /* bytes of `granted` that other blocks of the same write need */

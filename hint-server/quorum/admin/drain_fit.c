@@ -24,7 +24,7 @@ struct estimate {
 	struct hint *h;
 	server_id_t server;      /* the order is for this server, or */
 	uint16_t site;           /* for this site */
-	uint64_t promised;       /* by one core server, at most */
+	unsigned writers;        /* access servers to which a core server may have promised space */
 	bool incomplete;         /* a server in the map is not heard */
 	struct site_sum of[SITES_MAX + 1];
 };
@@ -38,7 +38,8 @@ static bool ordered(const struct estimate *e, server_id_t server, uint16_t site)
 static uint64_t data_of(const struct estimate *e, const struct sess *core)
 {
 	const uint64_t total = MIN(core->stats.total, UNLIMITED);
-	const uint64_t other = MIN(core->stats.free, total) + capacity_reserve(total) + e->promised;
+	const uint64_t promised = e->writers * capacity_promised(total);
+	const uint64_t other = MIN(core->stats.free, total) + capacity_reserve(total) + promised;
 
 	return total > other ? total - other : 0;
 }
@@ -49,7 +50,7 @@ static void count_data(struct estimate *e)
 	struct catalog_server s = {0};
 
 	while (catalog_server_next(e->h->catalog, s.id, &s))
-		e->promised += s.kind == SERVER_ACCESS && s.session ? CAPACITY_PROMISED : 0;
+		e->writers += s.kind == SERVER_ACCESS && s.session;
 	for (s.id = 0; catalog_server_next(e->h->catalog, s.id, &s);) {
 		const struct sess *core = s.kind == SERVER_CORE ? space_heard(e->h, s.id) : NULL;
 		const bool drained = s.flags & CATALOG_SERVER_DRAINED;

@@ -47,7 +47,7 @@ static void holds(unsigned core, uint64_t bytes)
 {
 	struct rig_client *c = &g.client[core];
 
-	c->free = c->total - capacity_reserve(c->total) - CAPACITY_PROMISED - bytes;
+	c->free = c->total - capacity_reserve(c->total) - capacity_promised(c->total) - bytes;
 }
 
 static void add_site(unsigned id, const char *name)
