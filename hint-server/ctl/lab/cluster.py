@@ -8,7 +8,8 @@ ordinary processes with config files a person would write, all below one directo
     DIR/<site>/<server>.log    its log; .pid its process
     DIR/<site>/mnt             the datastore, mounted by the site's access server
 
-With LAB_TLS=yes in the environment, a new cluster demands TLS as soon as it runs.
+With LAB_TLS=yes in the environment, a new cluster demands TLS as soon as it runs. With LAB_SMALL=yes its
+core servers are small, so that they reserve less of the machine's disk.
 """
 
 import contextlib
@@ -28,6 +29,8 @@ import isolate
 SITES = ["hiroshima", "kanazawa", "nara", "osaka", "sapporo"]
 PROGRAM = {"core": "distcloud-core", "hint": "distcloud-hint", "access": "distcloud-access"}
 PORT = {"core": 7100, "hint": 7200, "access": 7300}
+DISK = {"capacity": "3GiB", "journal": "16MiB"} if os.environ.get("LAB_SMALL") == "yes" else \
+    {"capacity": "16GiB", "journal": "64MiB"}
 
 
 class Failure(Exception):
@@ -252,7 +255,7 @@ class Cluster:
         self.bindir, self.root = os.path.abspath(bindir), os.path.abspath(root)
         self.sites = SITES[:sites]
         self.witnesses = SITES[sites:max(sites, len(hints))]
-        self.options = {"core": {"capacity": "16GiB", "journal": "64MiB"}}
+        self.options = {"core": dict(DISK)}
         self.options.update(options or {})
         self.servers = []
         for n, site in enumerate(self.sites + self.witnesses):

@@ -23,7 +23,7 @@ from dataclasses import dataclass
 import lab_paths
 import isolate
 import workload
-from cluster import Cluster, Failure, main_guard, wait_for
+from cluster import DISK, Cluster, Failure, main_guard, wait_for
 from drill import guard, lost_votes, net, topology
 from drill.servers import NetCluster
 from drill.lost_votes import at
@@ -40,7 +40,7 @@ CHANGES = 120
 SECONDS_FAR = 15 * 60
 CLONE_FILES = 0x400
 BEGAN = time.monotonic()
-OPTIONS = {"core": {"capacity": "16GiB", "journal": "16MiB"}, "access": {"block": "64KiB"}}
+OPTIONS = {"core": {**DISK, "journal": "16MiB"}, "access": {"block": "64KiB"}}
 
 
 @dataclass

@@ -155,7 +155,7 @@ class Cities:
     def destroy(self, host):
         host.end()
         netns.batch([f"link delete dev {host.name}", f"netns delete {host.name}"])
-        shutil.rmtree(os.path.join(host.base, "disk", "srv"), ignore_errors=True)
+        os.unlink(os.path.join(host.base, "data.img"))
 
     @contextlib.contextmanager
     def capture(self, host):

@@ -8,8 +8,10 @@ import subprocess
 
 from cluster import Failure, wait_for
 
-# What it writes is in memory, but for the places that servers keep data in: those want a disk.
-ON_DISK = ("srv", "var/lib/distcloud", "var/log")
+# What it writes is in memory, but for the places that servers keep data in: those want a disk. It is a sparse image,
+# because a core server without a stated capacity reserves a share of its whole file system. Logs can be read from outside.
+ON_DISK = ("srv", "var/lib/distcloud")
+DISK_SIZE = "16G"
 SYSTEM = """set -e
 mount --make-rprivate /
 mount -t tmpfs changes {base}/changes
@@ -19,7 +21,10 @@ cd {base}/root
 mount -t proc proc proc
 mount --rbind /dev dev
 mount -t tmpfs run run
-for x in {places}; do mkdir -p $x; mount --bind {base}/disk/$x $x; done
+PATH=$PATH:/usr/sbin mkfs.ext4 -q -E lazy_itable_init,lazy_journal_init,nodiscard {base}/data.img {size}
+mount -o loop,noinit_itable {base}/data.img {base}/data
+for x in {places}; do mkdir -p $x {base}/data/$x; mount --bind {base}/data/$x $x; done
+mount --bind {base}/disk/var/log var/log
 hostname {name}
 echo up >{base}/up
 while :; do sleep 1 & wait; done
@@ -54,9 +59,10 @@ class Machine:
     def __init__(self, name, base, lower="/"):
         """lower: the root directory of the system that it begins as."""
         self.name, self.base = name, os.path.join(os.path.abspath(base), name)
-        for directory in ("changes", "root", *(f"disk/{place}" for place in ON_DISK)):
+        for directory in ("changes", "root", "data", "disk/var/log"):
             os.makedirs(os.path.join(self.base, directory))
-        system = SYSTEM.format(base=self.base, name=name, lower=os.path.abspath(lower), places=" ".join(ON_DISK))
+        system = SYSTEM.format(base=self.base, name=name, lower=os.path.abspath(lower), places=" ".join(ON_DISK),
+                               size=DISK_SIZE)
         with open(os.path.join(self.base, "system.log"), "w") as log:
             self.process = subprocess.Popen(
                 ["unshare", "--mount", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-c", system],

@@ -21,7 +21,7 @@ import signal
 import subprocess
 import sys
 
-from cluster import PORT, PROGRAM, Cluster, Failure, Server, run
+from cluster import DISK, PORT, PROGRAM, Cluster, Failure, Server, run
 from pauses import Pauses
 
 from . import disks, vm
@@ -30,7 +30,7 @@ DIRECTORY = "sites"
 WORKER = os.path.join(os.path.dirname(os.path.realpath(__file__)), "worker.py")
 ROUTES_SECONDS = 4.0    # until lost BGP sessions are back, and connections over them
 ID_SITE = 100           # ids tell the site and the last byte of the address: 211 is core1 of the second
-OPTIONS = {"core": {"capacity": "16GiB", "journal": "64MiB"}}
+OPTIONS = {"core": DISK}
 
 
 def instruct(process, *lines):
