@@ -11,6 +11,7 @@ endif()
 
 set(DC_SANITIZE "" CACHE STRING "address (with undefined) or thread")
 option(DC_PACKAGE "build what the Debian package has, and no tests: common/package" OFF)
+option(DC_TESTS "configure the tests and benchmarks too; they need more packages" ON)
 option(DC_STATIC_RAFT "link libraft statically, for releases that have no good one themselves" OFF)
 
 # -g1 has what a backtrace needs, and saves a third of the time. A debugger wants -DDC_DEBUG_INFO=ON.
@@ -46,7 +47,7 @@ pkg_check_modules(RAFT REQUIRED IMPORTED_TARGET raft>=0.22)
 if(DC_STATIC_RAFT)
 	set_target_properties(PkgConfig::RAFT PROPERTIES INTERFACE_LINK_LIBRARIES ${RAFT_LIBDIR}/libraft.a)
 endif()
-if(NOT DC_PACKAGE)
+if(DC_TESTS AND NOT DC_PACKAGE)
 	pkg_check_modules(CRITERION REQUIRED IMPORTED_TARGET criterion)
 endif()
 
@@ -91,17 +92,20 @@ endfunction()
 
 # dc_install(program page): what `make install` brings of a program.
 include(GNUInstallDirs)
+add_custom_target(programs) # all that is installed, and no test
 function(dc_install program page)
+	add_dependencies(programs ${program})
 	install(TARGETS ${program} RUNTIME DESTINATION ${CMAKE_INSTALL_SBINDIR})
 	install(FILES ${page} DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
 endfunction()
 install(DIRECTORY docs/ DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY common/package/templates DESTINATION ${CMAKE_INSTALL_DATADIR}/distcloud)
 
+set(parts common core-server hint-server access-server)
 if(DC_PACKAGE)
-	set(parts common core-server hint-server access-server common/package)
-else()
-	set(parts common core-server hint-server access-server tests bench)
+	list(APPEND parts common/package)
+elseif(DC_TESTS)
+	list(APPEND parts tests bench)
 	enable_testing()
 	include(tests/suite.cmake)
 endif()

@@ -5,25 +5,37 @@ TSAN ?= build/tsan
 ALL := build/suite
 CMAKE_FLAGS ?= -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo
 JOBS ?= $(shell nproc)
-# Tests that run at the same time: most of them wait. Each one's cluster takes about 5 GiB of disk.
-AT_ONCE ?= $(shell df -P -B5G . | awk -v most=$$((3 * $(JOBS))) 'NR == 2 { n = $$4 - 1; print (n > most ? most : n < 1 ? 1 : n) }')
-# Programs as root: mounting needs it.
-SUDO := $(shell [ "$$(id -u)" = 0 ] || echo sudo)
+# Root, which mounting needs. Who may not use sudo goes on without it, and is told what that leaves out.
+SUDO = $(eval SUDO := $(shell [ "$$(id -u)" = 0 ] || ! { sudo -n true || sudo -v; } 2>/dev/null || echo sudo))$(SUDO)
+NEEDS = $(SUDO) tests/harness/needs
+# AT_ONCE: how many tests run at the same time, at most. ONLY: a pattern for their names.
+RUN = $(SUDO) tests/harness/run.py $(if $(AT_ONCE),--at-once $(AT_ONCE)) $(if $(ONLY),--name '$(ONLY)') $(if $(CI),--no-skips) $(ALL)
 
-.PHONY: all deps build install package asan tsan demo demo-stop check test fresh soak bench bench-distance bench-neighbours iozone clean
-.PHONY: mutants steady suite
+.PHONY: all deps programs build install package asan tsan demo demo-stop check test test-all test-rest fresh soak clean
+.PHONY: bench bench-distance bench-neighbours iozone mutants steady suite
+.NOTPARALLEL:
 
-all: build
+all: programs
 
 deps:
 	@.ci/install-packages
 
+# What is installed, and no test. A directory that has the tests keeps them.
+programs:
+	@.ci/install-packages --programs
+	@cmake -S . -B $(BUILD) $(CMAKE_FLAGS) $(if $(wildcard $(BUILD)/build.ninja),,-DDC_TESTS=OFF) >/dev/null
+	@cmake --build $(BUILD) -j $(JOBS) --target programs
+
+define build_with_tests
+@cmake -S . -B $(BUILD) $(CMAKE_FLAGS) -DDC_TESTS=ON >/dev/null
+@cmake --build $(BUILD) -j $(JOBS)
+endef
+
 build: deps
-	@cmake -S . -B $(BUILD) $(CMAKE_FLAGS) >/dev/null
-	@cmake --build $(BUILD) -j $(JOBS)
+	$(build_with_tests)
 
 # Programs, manual pages, drills and the services distcloud@hint, @core and @access; DESTDIR as usual.
-install: build
+install: programs
 	@$(SUDO) env DESTDIR="$(DESTDIR)" cmake --install $(BUILD) >/dev/null
 
 # A Debian package in build/, for the release that runs here; SUITE=trixie or SUITE=bookworm: for that one.
@@ -42,23 +54,40 @@ tsan: deps
 
 # After an edit: rules of the source, unit tests, half a minute of new seeds, a small cluster.
 check: build
-	@$(SUDO) ctest --test-dir $(BUILD) -j $(AT_ONCE) -L check --output-on-failure
+	@mkdir -p $(ALL)
+	@$(RUN) $(BUILD) --gigabytes 4 --label check
+
+# One build, and of each kind of test enough to cover every promise.
+test:
+	@mkdir -p $(BUILD) $(ALL)
+	@$(NEEDS) test $(BUILD)
+	@.ci/install-packages --test
+	$(build_with_tests)
+	@$(RUN) $(BUILD) --gigabytes 5 --label quick
 
 # Everything, of all three builds together: while some tests wait for real servers others compute.
-test: suite
-	@$(SUDO) ctest --test-dir $(ALL) -j $(AT_ONCE) -LE spare --output-on-failure
+# test-rest leaves out what `make test` has.
+test-all test-rest:
+	@mkdir -p $(BUILD) $(ALL)
+	@$(NEEDS) test-all $(BUILD)
+	@$(MAKE) --no-print-directory suite
+	@$(RUN) $(BUILD) $(ASAN) $(TSAN) --gigabytes 9 --without 'spare$(if $(filter test-rest,$@),|quick)'
 
 suite: build asan tsan
 	@mkdir -p $(ALL)
+	@rm -f $(ALL)/CTestTestfile.cmake
 	@echo 'subdirs($(abspath $(BUILD) $(ASAN) $(TSAN)))' >$(ALL)/CTestTestfile.cmake
 
-# Each of these tests ten times, while something else keeps one core busy. NOTES says what has passed, and where to go on.
+# Each test of `make test-all` ten times, while something else keeps one core busy. NOTES says what has passed, and where to go on.
 CACHE := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)
 NOTES ?= $(CACHE)/distcloud-steady/notes
 steady: suite
-	@$(SUDO) tests/steady $(ALL) "$(NOTES)" -j $(AT_ONCE) -LE spare
+	@$(SUDO) tests/steady $(ALL) "$(NOTES)" -j $(or $(AT_ONCE),$(shell echo $$((2 * $(JOBS))))) -LE spare
 
-demo: build
+demo:
+	@mkdir -p $(BUILD)
+	@$(NEEDS) demo $(BUILD)
+	@$(MAKE) --no-print-directory programs
 	@$(SUDO) tests/lab/demo start $(BUILD)/bin build/demo
 
 demo-stop:
@@ -70,7 +99,7 @@ fresh:
 	@mkdir -p build
 	@$(SUDO) tests/lab/fresh $(FRESH) build/fresh
 
-# What takes longer than `make test` may: all parts take turns for SECONDS, or PART=NAME has them alone.
+# What takes longer than `make test-all` may: all parts take turns for SECONDS, or PART=NAME has them alone.
 # `tests/soak --list` names the parts.
 SECONDS ?= 28800
 soak: build

@@ -1,18 +1,22 @@
-# How a test is registered. `make test` runs those of all builds in one go (tests/README.md).
+# How a test is registered. `make test` runs those with the label quick, `make test-all` those of all builds (tests/README.md).
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
-# dc_test(name COMMAND words... LABELS labels... [SECONDS n] [LIMIT n] [COMPUTES] [LOCK name] [ENVIRONMENT pairs...])
+# dc_test(name COMMAND words... LABELS labels... [SECONDS n] [LIMIT n] [COMPUTES] [LOCK name] [ENVIRONMENT pairs...]
+#         [NEEDS words...] [DIRECTORY path] [MEGABYTES n])
 # SECONDS: about what it takes; long ones begin first. LIMIT: after that many it has failed.
 # COMPUTES: it does not wait for clocks, so real servers beside it have the processors first.
 # LOCK: tests with the same one never run at the same time.
+# NEEDS: without these it is skipped (harness/needs). Exit status 77 skips it too, and its last line is the reason.
+# DIRECTORY: its own, which is removed afterwards. MEGABYTES: the most that this holds, as build/suite/costs.txt shows it.
 function(dc_test name)
-	cmake_parse_arguments(ARG "COMPUTES" "SECONDS;LIMIT;LOCK" "COMMAND;LABELS;ENVIRONMENT" ${ARGN})
+	cmake_parse_arguments(ARG "COMPUTES" "SECONDS;LIMIT;LOCK;DIRECTORY;MEGABYTES" "COMMAND;LABELS;ENVIRONMENT;NEEDS" ${ARGN})
 	if(DC_SANITIZE STREQUAL "thread" AND NOT "thread" IN_LIST ARG_LABELS)
 		return() # only what crosses threads is built there
 	endif()
 	if(DC_SANITIZE)
 		string(APPEND name "_${DC_SANITIZE}")
+		list(REMOVE_ITEM ARG_LABELS quick)
 		# Freed memory is used again after 16 MiB instead of 256: half of the time was spent on fetching new pages.
 		list(APPEND ARG_ENVIRONMENT ASAN_OPTIONS=quarantine_size_mb=16)
 	endif()
@@ -22,20 +26,37 @@ function(dc_test name)
 	if(NOT ARG_LIMIT)
 		set(ARG_LIMIT 1500)
 	endif()
-	add_test(NAME ${name} COMMAND ${ARG_COMMAND})
-	set_tests_properties(${name} PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT ${ARG_LIMIT}
+	list(JOIN ARG_NEEDS "," ARG_NEEDS)
+	foreach(word ARG_DIRECTORY ARG_NEEDS)
+		if(NOT ${word})
+			set(${word} -)
+		endif()
+	endforeach()
+	add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/tests/harness/contain.py ${name}
+		${ARG_DIRECTORY} ${ARG_NEEDS} ${ARG_COMMAND})
+	set_tests_properties(${name} PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT ${ARG_LIMIT} SKIP_RETURN_CODE 77
 		ENVIRONMENT "${ARG_ENVIRONMENT}" COST "0${ARG_SECONDS}" RESOURCE_LOCK "${ARG_LOCK}")
+	if(ARG_MEGABYTES)
+		math(EXPR slots "(${ARG_MEGABYTES} + 99) / 100")
+		set_tests_properties(${name} PROPERTIES RESOURCE_GROUPS disk:${slots})
+	endif()
 endfunction()
 
-# dc_unit_test(name sources... LIBS libraries...): a Criterion program (label unit).
+# What real servers need.
+set(DC_LAB_NEEDS root fuse io_uring namespaces)
+
+# dc_unit_test(name sources... LIBS libraries... [NEEDS words...]): a Criterion program (label unit).
 function(dc_unit_test name)
-	cmake_parse_arguments(ARG "" "" "LIBS" ${ARGN})
-	dc_executable(${name} ${ARG_UNPARSED_ARGUMENTS} ${PROJECT_SOURCE_DIR}/tests/unit/teardown.c
-		LIBS ${ARG_LIBS} PkgConfig::CRITERION)
+	cmake_parse_arguments(ARG "" "" "LIBS;NEEDS" ${ARGN})
+	if(NOT TARGET dc_teardown)
+		add_library(dc_teardown OBJECT ${PROJECT_SOURCE_DIR}/tests/unit/teardown.c)
+		target_link_libraries(dc_teardown PRIVATE dc_flags PkgConfig::CRITERION)
+	endif()
+	dc_executable(${name} ${ARG_UNPARSED_ARGUMENTS} LIBS dc_teardown ${ARG_LIBS} PkgConfig::CRITERION)
 	if(DC_SANITIZE)
 		set(seconds 35) # some of them
 	else()
 		set(seconds 5)
 	endif()
-	dc_test(${name} COMMAND $<TARGET_FILE:${name}> -j1 LABELS unit check SECONDS ${seconds})
+	dc_test(${name} COMMAND $<TARGET_FILE:${name}> -j1 LABELS unit check quick SECONDS ${seconds} NEEDS ${ARG_NEEDS})
 endfunction()

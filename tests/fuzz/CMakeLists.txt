@@ -12,7 +12,7 @@ function(dc_fuzz_target name)
 	cmake_parse_arguments(ARG "" "" "LIBS;WITH" ${ARGN})
 	dc_executable(fuzz_${name} ${name}.c ${ARG_WITH} replay_sys.c LIBS ${ARG_LIBS})
 	dc_test(fuzz_${name} COMMAND $<TARGET_FILE:fuzz_${name}> ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name} ${DC_FUZZ_SECONDS}
-		LABELS fuzz COMPUTES SECONDS ${DC_FUZZ_SECONDS} LIMIT 300)
+		LABELS fuzz quick COMPUTES SECONDS ${DC_FUZZ_SECONDS} LIMIT 300)
 	if(DC_FUZZ)
 		dc_executable(libfuzzer_${name} ${name}.c ${ARG_WITH} LIBS ${ARG_LIBS})
 		target_link_options(libfuzzer_${name} PRIVATE -fsanitize=fuzzer)

@@ -6,6 +6,6 @@ dc_library(dc_capture capture.c LIBS dc_catalog)
 foreach(release 8171c3a)
 	foreach(what log frames)
 		dc_test(recorded_${what}_${release} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/check.py
-			$<TARGET_FILE:replay> ${CMAKE_CURRENT_SOURCE_DIR}/${release}.${what}.xz LABELS unit check COMPUTES SECONDS 2)
+			$<TARGET_FILE:replay> ${CMAKE_CURRENT_SOURCE_DIR}/${release}.${what}.xz LABELS unit check quick COMPUTES SECONDS 2)
 	endforeach()
 endforeach()

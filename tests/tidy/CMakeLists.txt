@@ -1,21 +1,25 @@
 if(NOT DC_SANITIZE)
 	dc_test(tidy COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tidy.py ${CMAKE_SOURCE_DIR}
-		${CMAKE_BINARY_DIR}/compile_commands.json LABELS tidy check COMPUTES)
+		${CMAKE_BINARY_DIR}/compile_commands.json LABELS tidy check quick COMPUTES)
 	dc_test(rooms COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/rooms.py ${CMAKE_SOURCE_DIR}
-		${CMAKE_BINARY_DIR} LABELS tidy check COMPUTES)
+		${CMAKE_BINARY_DIR} LABELS tidy check quick COMPUTES)
 	dc_test(rooms_finds COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/rooms_test.py
 		LABELS tidy COMPUTES)
 	dc_test(lint COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint LABELS tidy COMPUTES SECONDS 100)
 	dc_test(terms COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/terms.py ${CMAKE_SOURCE_DIR}
-		LABELS tidy check COMPUTES)
+		LABELS tidy check quick COMPUTES)
 	dc_test(guides COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/guides.py ${CMAKE_SOURCE_DIR}
-		LABELS tidy check COMPUTES)
+		LABELS tidy check quick COMPUTES)
 	dc_test(man COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/man.py ${CMAKE_SOURCE_DIR}
-		${CMAKE_RUNTIME_OUTPUT_DIRECTORY} LABELS tidy check COMPUTES)
+		${CMAKE_RUNTIME_OUTPUT_DIRECTORY} LABELS tidy check quick COMPUTES NEEDS mandoc)
 	dc_test(usage COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/usage.py
-		${CMAKE_RUNTIME_OUTPUT_DIRECTORY} LABELS tidy check COMPUTES)
+		${CMAKE_RUNTIME_OUTPUT_DIRECTORY} LABELS tidy check quick COMPUTES)
 	dc_test(types COMMAND ${CMAKE_COMMAND} -E chdir ${CMAKE_SOURCE_DIR} mypy --config-file tests/tidy/mypy.ini
 		--cache-dir ${CMAKE_BINARY_DIR}/mypy LABELS tidy check COMPUTES)
 	dc_test(install COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/install.py ${CMAKE_BINARY_DIR}
-		LABELS tidy check COMPUTES)
+		LABELS tidy check quick COMPUTES)
+	dc_test(quick_covers COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/quick.py ${CMAKE_SOURCE_DIR}
+		${CMAKE_BINARY_DIR} LABELS tidy check quick COMPUTES)
+	dc_test(harness COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_SOURCE_DIR}/tests/harness/harness_test.py
+		LABELS tidy quick NEEDS root namespaces loop SECONDS 10)
 endif()
