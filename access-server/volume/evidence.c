@@ -5,6 +5,9 @@
 
 #include <utlist.h>
 
+#define THROTTLED_LONG (100 * NSEC_MSEC)
+#define THROTTLED_UNIT (10 * NSEC_MSEC) /* of req_state.throttled */
+
 static struct vol_req *req_of(struct req_state *s)
 {
 	return container_of(s, struct vol_req, backend);
@@ -48,17 +51,34 @@ void vol_unpark(struct volume *v, struct vol_req *req)
 		evidence_end(v, req);
 }
 
-/* Waiting for another program's lock is no fault. */
-static bool may_wait(const struct vol_req *req)
+void evidence_resume(struct volume *v, struct vol_req *req)
 {
-	return req->op == VOL_SETLK && req->flags & VOL_F_WAIT;
+	struct req_state *s = rs(req);
+	const nsec_t held = s->flags & REQ_THROTTLED && s->older ? v->now - s->since : 0;
+
+	s->flags &= ~(uint32_t)REQ_THROTTLED;
+	if (held < THROTTLED_LONG)
+		return;
+	evidence_end(v, req);
+	evidence_begin(v, req);
+	s->throttled = (uint16_t)MIN((held + THROTTLED_UNIT / 2) / THROTTLED_UNIT, (nsec_t)UINT16_MAX);
+}
+
+nsec_t evidence_latency(const struct volume *v, struct vol_req *req)
+{
+	return v->now - rs(req)->since + rs(req)->throttled * THROTTLED_UNIT;
+}
+
+bool evidence_may_wait(const struct volume *v, const struct vol_req *req)
+{
+	return (req->op == VOL_SETLK && req->flags & VOL_F_WAIT) || limits_throttle(v, req);
 }
 
 void evidence_report(struct volume *v, struct msg_heartbeat *hb)
 {
 	struct req_state *oldest = v->timed;
 
-	while (oldest && may_wait(req_of(oldest)))
+	while (oldest && evidence_may_wait(v, req_of(oldest)))
 		oldest = oldest->newer;
 	if (oldest) {
 		hb->wait_ms = (uint32_t)MIN((v->env->now(v->env) - oldest->since) / NSEC_MSEC,
@@ -78,7 +98,7 @@ void evidence_report(struct volume *v, struct msg_heartbeat *hb)
 nsec_t vol_waiting(struct volume *v, uint64_t ino)
 {
 	for (struct req_state *s = v->timed; s; s = s->newer)
-		if (req_of(s)->ino == ino && !may_wait(req_of(s)))
+		if (req_of(s)->ino == ino && !evidence_may_wait(v, req_of(s)))
 			return v->env->now(v->env) - s->since;
 	return 0;
 }

@@ -2,7 +2,7 @@
  *
  * Reasons are sampled: while a request is older than SLOW, each tick after SLOW asks for the reasons of the
  * oldest ones. A shorter wait shows in the histograms only. */
-#include "access-server/volume/top.h"
+#include "access-server/volume/evidence.h"
 
 #include <stdio.h>
 
@@ -56,23 +56,9 @@ static struct stall *note_stall(struct volume *v, uint64_t ino, bool fenced, nse
 	return s;
 }
 
-/* Waiting for another program's lock is no fault, nor is waiting for a limit. */
-static bool may_wait(const struct volume *v, const struct vol_req *req)
-{
-	return (req->op == VOL_SETLK && req->flags & VOL_F_WAIT) || limits_hold(v, req);
-}
-
-/* Its whole time says nothing then. What else it waited for, sample() has seen. */
-static bool is_limited(const struct volume *v, const struct vol_req *req)
-{
-	const struct account *a = account_find(v, file_project(req->ino));
-
-	return a && (a->limits.rate[LIMIT_OPS] || a->limits.rate[LIMIT_BYTES]);
-}
-
 static void sample(struct volume *v, const struct vol_req *req, nsec_t since, nsec_t interval)
 {
-	struct stall *s = may_wait(v, req) ? NULL : note_stall(v, req->ino, false, since, v->now);
+	struct stall *s = evidence_may_wait(v, req) ? NULL : note_stall(v, req->ino, false, since, v->now);
 	struct wait_culprits culprits = {0};
 	const enum wait_reason reason = vol_wait_reason(v, req, s ? &culprits : NULL);
 
@@ -146,13 +132,13 @@ static void report_stalls(struct volume *v, struct server_report *r)
 void meter_answered(struct volume *v, struct vol_req *req)
 {
 	const struct req_state *s = rs(req);
-	const nsec_t took = v->now - s->since;
+	const nsec_t took = evidence_latency(v, req);
 	const enum io_kind kind = req->op == VOL_READ ? IO_READ : req->op == VOL_WRITE ? IO_WRITE : IO_FLUSH;
 	const uint64_t bytes = kind == IO_FLUSH || req->rc ? 0 : req->out_len;
 
 	if (!s->older)
 		return;
-	if (took >= SLOW && !may_wait(v, req) && !is_limited(v, req))
+	if (v->now - s->since >= SLOW && !evidence_may_wait(v, req))
 		(void)note_stall(v, req->ino, false, s->since, v->now);
 	if (kind == IO_FLUSH && req->op != VOL_FSYNC)
 		return;

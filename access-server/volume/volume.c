@@ -376,6 +376,7 @@ static nsec_t fence_at(struct volume *v)
 
 static void dispatch_deferred(struct volume *v, struct vol_req *req)
 {
+	evidence_resume(v, req);
 	vol_dispatch(v, req);
 	vol_step(v);
 }

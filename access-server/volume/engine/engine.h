@@ -113,6 +113,7 @@ struct req_state {
 	uint32_t grant;              /* READ, WRITE: file_lease.grant when done */
 	uint8_t parked;              /* enum wait_reason while a front end has it (vol_park()); else 0 */
 	uint8_t episode;             /* belongs to wait_log.c */
+	uint16_t throttled;          /* its wait for a project's limits, before `since` (evidence.c) */
 	void *op;                    /* belongs to whatever runs the request: a read, a scan, a call */
 	void *names[4];              /* for names/ and locks/ while they have the request */
 	struct req_state *older, *newer; /* in volume.timed, if `older` is set (evidence.c) */
@@ -126,6 +127,7 @@ enum req_flag {
 	REQ_CHARGED = 16,    /* it has passed its project's limits */
 	REQ_OVERWRITES = 32, /* a write at the quota: all its pages are stored, */
 	REQ_GROWS = 64,      /* ... or some is not */
+	REQ_THROTTLED = 128, /* those limits have just let it go */
 };
 static_assert(sizeof(struct req_state) <= sizeof(((struct vol_req *)0)->backend), "fits");
 static inline struct req_state *rs(struct vol_req *req)

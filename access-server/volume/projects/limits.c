@@ -53,8 +53,15 @@ static void charge(struct limits *l, struct vol_req *req)
 	}
 }
 
+static bool is_limited(const struct limits *l)
+{
+	return l->rate[LIMIT_OPS] || l->rate[LIMIT_BYTES];
+}
+
 static void let_go(struct account *a, struct vol_req *req)
 {
+	if (is_limited(&a->limits))
+		rs(req)->flags |= REQ_THROTTLED;
 	req_remove(req);
 	charge(&a->limits, req);
 	req_defer(a->v, req);
@@ -130,7 +137,7 @@ static void ask(struct account *a)
 bool limits_tick(struct account *a)
 {
 	struct limits *l = &a->limits;
-	const bool limited = !l->known || l->rate[LIMIT_OPS] || l->rate[LIMIT_BYTES];
+	const bool limited = !l->known || is_limited(l);
 	const bool due = l->waiting || l->done[LIMIT_OPS] || !l->told_idle;
 
 	if (!due)
@@ -207,4 +214,10 @@ bool limits_hold(const struct volume *v, const struct vol_req *req)
 	const struct account *a = account_find(v, file_project(req->ino));
 
 	return a && ((const struct req_state *)(const void *)req->backend)->list == &a->limits.waiting;
+}
+
+bool limits_throttle(const struct volume *v, const struct vol_req *req)
+{
+	return ((const struct req_state *)(const void *)req->backend)->flags & REQ_THROTTLED ||
+	       (limits_hold(v, req) && is_limited(&account_find(v, file_project(req->ino))->limits));
 }

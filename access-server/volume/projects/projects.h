@@ -108,7 +108,8 @@ struct spread {
 	nsec_t time;
 } limits_spread(const struct file *f, uint32_t len);
 void limits_step(struct file *f); /* lets its requests go if a recall waits for them */
-bool limits_hold(const struct volume *v, const struct vol_req *req);
+bool limits_hold(const struct volume *v, const struct vol_req *req); /* also until the share is known */
+bool limits_throttle(const struct volume *v, const struct vol_req *req); /* it waits for a limit that is set */
 void limits_init(struct account *a);
 bool limits_tick(struct account *a); /* true: nothing waits or is under way */
 
