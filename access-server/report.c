@@ -6,10 +6,22 @@
 
 #include "access-server/machine_sys.h"
 #include "access-server/volume/meter.h"
+#include "common/base/clock.h"
+
+static void report_keeper(const struct keeper_word *w, struct report_details *d)
+{
+	d->crashes = w->crashes;
+	d->crashed_ms_ago = w->crashed_at ? (clock_boottime() - w->crashed_at) / NSEC_MSEC : 0;
+	d->runs_previous = w->flags & KEEPER_REFUSED;
+}
 
 void access_report(struct server *s, struct server_report *r)
 {
-	vol_report(((struct access *)s)->volume, r);
+	struct access *a = (struct access *)s;
+
+	vol_report(a->volume, r);
+	if (a->kept.socket >= 0)
+		report_keeper(&a->kept.word, &r->details);
 	r->figures.project = s->config.project;
 }
 

@@ -84,6 +84,17 @@ void core_stats(struct server *s, json_t *o)
 	admin_put(o, "damaged_blocks", store_damaged(c->store));
 }
 
+static void report_bad_pages(struct core *c, struct server_report *r)
+{
+	struct replica_bad bad[REPORT_BAD_PAGES_MAX];
+	struct report_details *d = &r->details;
+
+	r->figures.bad_pages = replica_get_bad(c->replica, bad, REPORT_BAD_PAGES_MAX);
+	d->bad_pages = (unsigned)MIN(r->figures.bad_pages, (uint64_t)REPORT_BAD_PAGES_MAX);
+	for (unsigned i = 0; i < d->bad_pages; i++)
+		d->bad_page[i] = (struct report_page){bad[i].file, bad[i].block, bad[i].page};
+}
+
 void core_report(struct server *s, struct server_report *r)
 {
 	struct core *c = (struct core *)s;
@@ -97,7 +108,7 @@ void core_report(struct server *s, struct server_report *r)
 	f->disk_oldest_ms = (uint64_t)(disk_oldest(c->disk, clock_boottime()) / NSEC_MSEC);
 	f->space_bytes = space.total;
 	f->free_bytes = space.free + space.coming;
-	f->bad_pages = replica_get_bad(c->replica, NULL, 0);
+	report_bad_pages(c, r);
 	core_backups_report(&c->backups, f);
 	f->backup_failed |= c->notes.failed;
 	f->replica_reads = stats.reads;

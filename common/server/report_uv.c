@@ -18,6 +18,18 @@ static void fill_process(struct figures *f)
 		                       (usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) * 1000);
 }
 
+static void fill_details(const struct server *s, struct report_details *d)
+{
+	char host[UV_MAXHOSTNAMESIZE];
+	size_t len = sizeof(host);
+
+	if (uv_os_gethostname(host, &len) == 0)
+		text_escape(d->host, sizeof(d->host), host);
+	FOR_EACH_HINT(&s->hints.list, e)
+		if (!d->unreached_hint && e->id != s->config.id && !net_is_up(s->net, e->id))
+			d->unreached_hint = e->id;
+}
+
 static void fill_server(void *ctx, struct server_report *r)
 {
 	struct server *s = ctx;
@@ -33,6 +45,7 @@ static void fill_server(void *ctx, struct server_report *r)
 	f->fenced = s->fencings > 0 && !s->session_was_valid;
 	f->fencings = s->fencings;
 	fill_process(f);
+	fill_details(s, &r->details);
 	net_get_stats(s->net, &net);
 	f->sent_bytes = net.bytes_out;
 	f->received_bytes = net.bytes_in;

@@ -43,6 +43,21 @@ static void code_figures(struct coder *c, struct figures *f)
 	}
 }
 
+static void code_details(struct coder *c, struct report_details *d)
+{
+	CODE_TEXT(c, d->host);
+	code_id(c, &d->unreached_hint);
+	code_number(c, &d->crashes);
+	code_ms(c, &d->crashed_ms_ago);
+	code_flag(c, &d->runs_previous);
+	code_count(c, &d->bad_pages, REPORT_BAD_PAGES_MAX);
+	for (struct report_page *p = d->bad_page; p < d->bad_page + d->bad_pages; p++) {
+		code_number(c, &p->ino);
+		code_number(c, &p->block);
+		code_id(c, &p->page);
+	}
+}
+
 void code_server_report(struct coder *c, struct server_report *r)
 {
 	code_figures(c, &r->figures);
@@ -63,6 +78,10 @@ void code_server_report(struct coder *c, struct server_report *r)
 		code_id(c, &s->culprit);
 		CODE_TEXT(c, s->reason);
 	}
+	if (!c->writes)
+		r->detailed = c->in.left > 0;
+	if (r->detailed)
+		code_details(c, &r->details);
 }
 
 void code_host_report(struct coder *c, struct host_report *r)

@@ -8,6 +8,7 @@
 #include "common/stats/histogram.h"
 
 #define LEVEL_REPORTS 26 /* from this level on servers send them */
+#define LEVEL_PROBLEMS 27 /* ... with their details, and the leader's summary has the codes of problems */
 
 enum report_what {
 	REPORT_SERVER = 1,   /* struct server_report, every second */
@@ -22,6 +23,7 @@ enum report_what {
 #define REPORT_REASONS_MAX 32
 #define REPORT_LINKS_MAX 256
 #define REPORT_STALLS_MAX 32
+#define REPORT_BAD_PAGES_MAX 64u
 #define REPORT_IMAGES_MAX 100
 #define REPORT_GUESTS_MAX 200
 #define REPORT_HOSTS_MAX 128  /* of one access server */
@@ -86,8 +88,26 @@ struct report_stall {
 	char reason[96];               /* completes "waited for"; "": unknown */
 };
 
+struct report_page {
+	uint64_t ino, block;
+	uint32_t page;
+};
+
+/* What the leader needs to name a server's machine and its problems. All zero below LEVEL_PROBLEMS. */
+struct report_details {
+	char host[72];                 /* its host name */
+	server_id_t unreached_hint;    /* the first to which it has no connection; 0: none */
+	uint64_t crashes;              /* access: that its mount has survived, */
+	int64_t crashed_ms_ago;        /* ... the last of them */
+	bool runs_previous;            /* access: a new program or configuration has failed */
+	unsigned bad_pages;            /* core: the first of those that await repair */
+	struct report_page bad_page[REPORT_BAD_PAGES_MAX];
+};
+
 struct server_report {
 	struct figures figures;
+	bool detailed;                 /* `details` is sent */
+	struct report_details details;
 	unsigned links, stalls;
 	struct report_link link[REPORT_LINKS_MAX];
 	struct report_stall stall[REPORT_STALLS_MAX];

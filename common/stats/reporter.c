@@ -28,6 +28,7 @@ static void send_server(const struct reporter *r, nsec_t now)
 	r->ops->server(r->ctx, report);
 	report->figures.up_ms = (now - r->started) / NSEC_MSEC;
 	report->figures.wall_ms = (int64_t)(r->env->wall(r->env) / NSEC_MSEC);
+	report->detailed = r->env->levels.cluster >= LEVEL_PROBLEMS;
 	code_server_report(&c, report);
 	reporter_send(r, REPORT_SERVER, &c);
 	mem_free(report);

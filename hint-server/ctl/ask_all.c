@@ -105,7 +105,7 @@ void ctl_ask_all(struct ctl *c, const json_t *servers, const char *kind, const c
 static void add_release(struct ctl *c, const json_t *server, json_t *answer, void *ctx)
 {
 	static const char *const keys[] = {"version", "commit", "level_known", "old_program", "up_seconds",
-	                                   "unreached_hints", "keeper", "tls"};
+	                                   "unreached_hints", "keeper", "tls", "http_any_name"};
 	json_t *status = ctx, *s;
 	size_t i;
 
@@ -121,11 +121,6 @@ static void add_release(struct ctl *c, const json_t *server, json_t *answer, voi
 	}
 	if (json_is_true(json_object_get(answer, "old_program")))
 		json_array_append(json_object_get(status, "old_programs"), json_object_get(server, "id"));
-	if (json_is_true(json_object_get(answer, "http_any_name")))
-		json_array_append_new(json_object_get(status, "notices"),
-		                      json_sprintf("the page of hint server %" PRIu32 " " CONFIG_ANY_NAME
-		                                   ", and restart that server",
-		                                   (server_id_t)ctl_number(server, "id")));
 }
 
 void ctl_add_releases(struct ctl *c, json_t *status)

@@ -1,11 +1,5 @@
-/* The bad pages that status shows, and the problem of a file that has one on all its replicas. */
+/* The bad pages that status shows. */
 #include "hint-server/ctl/commands.h"
-
-#include "common/base/mem.h"
-
-#define LOST_REMEDY \
-	"replace the file from a backup, delete it, or overwrite all 4096 bytes of each such page, also past " \
-	"the file's end; until then reads of it fail, and a drain of its core servers waits"
 
 static void add_bad(struct ctl *c, const json_t *server, json_t *answer, void *list)
 {
@@ -48,6 +42,17 @@ static size_t servers_with(const json_t *list, const json_t *page)
 	return n;
 }
 
+static bool is_listed(const json_t *status, const json_t *page)
+{
+	json_t *p;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "problems"), i, p)
+		if (problem_is(p, PROBLEM_PAGES_LOST) && same(p, page, "ino"))
+			return true;
+	return false;
+}
+
 /* Adds "path" and "lost" to the rows of the file of `first`. An attribute record is never lost: a recovery
  * makes a new one. */
 static void judge_file(struct ctl *c, json_t *status, const json_t *list, const json_t *first)
@@ -68,13 +73,9 @@ static void judge_file(struct ctl *c, json_t *status, const json_t *list, const 
 		if (lost)
 			at = MIN(at, block * ctl_number(file, "block_bytes") + page * PAGE_BYTES);
 	}
-	if (at != UINT64_MAX) {
-		char *text = mem_printf("%s has pages that are bad on every replica, the first at byte %"
-		                        PRIu64, ctl_text(file, "path"), at);
-
-		ctl_add_problem(status, text, LOST_REMEDY, 0, ctl_number(first, "ino"));
-		mem_free(text);
-	}
+	if (at != UINT64_MAX && !is_listed(status, first))
+		PROBLEM_ADD(status, PAGES_LOST, .ino = ctl_number(first, "ino"), .name = ctl_text(file, "path"),
+		            .n = at);
 	json_decref(file);
 }
 

@@ -197,14 +197,6 @@ void ctl_print_certs(const json_t *view)
 
 /* --- status --- */
 
-static void add_line(json_t *status, const char *list, char *text)
-{
-	if (!json_object_get(status, list))
-		json_object_set_new(status, list, json_array());
-	json_array_append_new(json_object_get(status, list), admin_text(text));
-	mem_free(text);
-}
-
 static void warn(json_t *status, const json_t *view)
 {
 	char *why = cert_first_unready(view, false);
@@ -212,12 +204,11 @@ static void warn(json_t *status, const json_t *view)
 	size_t i;
 
 	if (why)
-		add_line(status, "warnings", why);
+		PROBLEM_ADD(status, CERT_PENDING, .detail = why);
+	mem_free(why);
 	json_array_foreach(json_object_get(view, "certs"), i, row)
 		if (json_object_get(row, "server") && cert_is(row, "state", "revoked"))
-			add_line(status, "warnings",
-			         about(row, "has a revoked certificate: ",
-			               "see distcloud cert issue --help, or take the server away"));
+			PROBLEM_ADD(status, CERT_REVOKED, .server = (server_id_t)ctl_number(row, "id"));
 }
 
 /* Without a CA at any server the leader is not asked: it may be of a release that knows none. */
@@ -233,14 +224,11 @@ void ctl_add_tls(struct ctl *c, json_t *status)
 		return;
 	admin_put_text(status, "tls", view ? ctl_text(view, "mode") : "off");
 	if (cert_is(status, "tls", "off"))
-		add_line(status, "notices",
-		         mem_printf("servers talk in the clear, and believe whoever connects: %sdistcloud cert "
-		                    "offer turns TLS on",
-		                    ctl_number(status, "level") < LEVEL_TLS ? "after the upgrade, " : ""));
+		PROBLEM_ADD(status, TLS_OFF,
+		            .detail = ctl_number(status, "level") < LEVEL_TLS ? "after the upgrade, " : "");
 	else
 		warn(status, view);
 	if (cert_is(status, "tls", "offered"))
-		add_line(status, "notices", mem_printf(
-			"TLS is only offered, so anybody may still connect: run distcloud cert demand"));
+		PROBLEM_ADD(status, TLS_OFFERED);
 	json_decref(view);
 }

@@ -3,6 +3,7 @@
 
 #include "common/config/config.h"
 #include "hint-server/ctl/ask.h"
+#include "hint-server/problems/problems.h"
 
 /* Exit codes of the program, for scripts. */
 enum ctl_exit {
@@ -39,18 +40,16 @@ enum ctl_exit ctl_file_show(struct ctl *c, const char *path);
 enum ctl_exit ctl_file_recover(struct ctl *c, const char *path);
 enum ctl_exit ctl_why(struct ctl *c, const char *path);
 /* Adds "bad_pages": [{"server", "ino", "block", "page", "path", "lost"}], which core servers found and nobody
- * has repaired yet, at most 64 of each; and a problem for each file with a page that is bad on all replicas.
+ * has repaired yet, at most 64 of each. Also adds the problem of a lost page if the leader lacks it: it
+ * learns of one with the next reports, and below LEVEL_PROBLEMS never.
  * only: if not 0, only the file with this inode gets "path", "lost" and a problem. */
 void ctl_add_bad_pages(struct ctl *c, json_t *status, uint64_t only);
 /* Asks every server that runs, and adds to its entry "version", "commit", "level_known", "old_program",
  * "unreached_hints" and "up_seconds"; and to the status "old_programs": ids of those whose program was
  * replaced meanwhile. */
 void ctl_add_releases(struct ctl *c, json_t *status);
-/* Adds "problems" if the leader is of 0.1.0 and has none, and corrects its "health". */
+/* If the leader is of an earlier release, adds the lists of problems.h that it lacks, and corrects "health". */
 void ctl_complete_problems(struct ctl *c, json_t *status);
-#define CTL_UNWELL "degraded: " /* "health" begins so if there are problems */
-/* Adds a problem about data to "problems" and "health". server, ino: 0 if it is about none. */
-void ctl_add_problem(json_t *status, const char *text, const char *remedy, uint64_t server, uint64_t ino);
 bool ctl_server_runs(const json_t *server);          /* by its entry in the status */
 const char *ctl_release_text(const json_t *server);  /* "0.2.0 (1a2b3c4)", until the next call */
 /* Shows who runs which release and what to do next; with c->finish raises the cluster's level. */

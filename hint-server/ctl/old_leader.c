@@ -1,21 +1,18 @@
-/* What the status of a leader of 0.1.0 lacks: its problems as a list, and the knowledge that a core server has
- * started again. It shows one as up until the session of the process before has lapsed, even if the new one has
- * an empty disk. */
+/* What the status of an earlier leader lacks. One of 0.2.0 has no codes. One of 0.1.0 has no list of problems,
+ * and does not know that a core server has started again: it shows one as up until the session of the process
+ * before has lapsed, even if the new one has an empty disk. */
 #include "hint-server/ctl/commands.h"
-
-#include "common/base/mem.h"
 
 #include <stdlib.h>
 
 #define REMEDY "see the manual's table of problems; a leader of 0.2.0 names the remedy"
-#define RESTARTED "if it has just been restarted or replaced, wait; otherwise see its log"
 
 /* It has its problems only in the text of "health", each beginning with its server if it has one. */
 static json_t *problems_from_text(const char *health)
 {
+	const size_t head = strlen(HEALTH_DEGRADED);
 	json_t *list = json_array();
-	const char *p = strncmp(health, CTL_UNWELL, strlen(CTL_UNWELL)) == 0 ? health + strlen(CTL_UNWELL)
-	                                                                     : NULL;
+	const char *p = strncmp(health, HEALTH_DEGRADED, head) == 0 ? health + head : NULL;
 
 	while (p) {
 		const char *end = strstr(p, "; "), *space = strchr(p, ' ');
@@ -31,12 +28,25 @@ static json_t *problems_from_text(const char *health)
 	return list;
 }
 
-static void add_unheard(json_t *status, uint64_t server)
+static void add_checks(json_t *status)
 {
-	char *text = mem_printf("core server %" PRIu64 " is not heard", server);
+	json_t *checks = json_array(), *one;
+	size_t i;
 
-	ctl_add_problem(status, text, RESTARTED, server, 0);
-	mem_free(text);
+	json_array_foreach(json_object_get(status, "problems"), i, one) {
+		const struct problem p = {PROBLEM_OLD_PROBLEM, .server = (server_id_t)ctl_number(one, "server"),
+		                          .detail = ctl_text(one, "text"), .other = ctl_text(one, "remedy")};
+		json_t *check = problem_check(status, &p);
+
+		json_object_update_missing(one, check);
+		json_array_append_new(checks, check);
+	}
+	json_array_foreach(json_object_get(status, "warnings"), i, one) {
+		const struct problem p = {PROBLEM_OLD_WARNING, .detail = json_string_value(one)};
+
+		json_array_append_new(checks, problem_check(status, &p));
+	}
+	json_object_set_new(status, "checks", checks);
 }
 
 static bool is_named(const json_t *status, const json_t *server)
@@ -60,13 +70,18 @@ static void compare_session(struct ctl *c, const json_t *server, json_t *answer,
 	/* Where this machine cannot reach a core server, the leader's word stands. */
 	if (answer && (!json_is_true(json_object_get(session, "valid")) ||
 	               ctl_number(session, "id") != ctl_number(server, "session")))
-		add_unheard(status, ctl_number(server, "id"));
+		PROBLEM_ADD(status, CORE_DOWN, .server = (server_id_t)ctl_number(server, "id"));
 }
 
 void ctl_complete_problems(struct ctl *c, json_t *status)
 {
-	if (json_object_get(status, "problems"))
-		return;
-	json_object_set_new(status, "problems", problems_from_text(ctl_text(status, "health")));
-	ctl_ask_all(c, json_object_get(status, "servers"), "core", "stats", NULL, compare_session, status);
+	const bool listed = json_object_get(status, "problems");
+
+	if (!listed)
+		json_object_set_new(status, "problems", problems_from_text(ctl_text(status, "health")));
+	if (!json_object_get(status, "checks"))
+		add_checks(status);
+	if (!listed)
+		ctl_ask_all(c, json_object_get(status, "servers"), "core", "stats", NULL, compare_session,
+		            status);
 }

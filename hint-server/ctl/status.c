@@ -7,10 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define CRASH_SHOWN_MINUTES (24 * 60)
-
 #define BAD_PAGES_SHOWN 20
-#define CONNECTED_SECONDS 5 /* after a start, servers have found each other by then */
 
 enum ctl_exit ctl_print_json(const json_t *value)
 {
@@ -60,13 +57,21 @@ static void print_copy(const json_t *vote, uint64_t commit)
 		printf("copy:     hint server %" PRIu64 " is %" PRIu64 " changes behind\n", id, commit - log);
 }
 
+/* A leader of 0.2.0 knows only the machines of core servers. */
+static const char *host_of(const json_t *server)
+{
+	const char *host = ctl_text(server, json_object_get(server, "host") ? "host" : "machine");
+
+	return *host ? host : "?";
+}
+
 static void print_servers(const json_t *servers)
 {
 	json_t *s;
 	size_t i;
 
-	printf("%6s  %-7s %-14s %-22s %-7s %10s %10s %7s\n", "ID", "KIND", "SITE", "ADDRESS", "STATE",
-	       "TOTAL", "FREE", "STALE");
+	printf("%6s  %-7s %-14s %-22s %-7s %10s %10s %7s  %s\n", "ID", "KIND", "SITE", "ADDRESS", "STATE",
+	       "TOTAL", "FREE", "STALE", "HOST");
 	json_array_foreach(servers, i, s) {
 		bool core = strcmp(ctl_text(s, "kind"), "core") == 0;
 		bool space = core && ctl_number(s, "total") > 0; /* known only while the server is up */
@@ -77,9 +82,10 @@ static void print_servers(const json_t *servers)
 		       space ? ctl_size_text(ctl_number(s, "total")) : core ? "?" : "-",
 		       space ? ctl_size_text(ctl_number(s, "free")) : core ? "?" : "-");
 		if (strcmp(ctl_text(s, "kind"), "access") == 0)
-			printf(" %7" PRIu64 "\n", ctl_number(s, "stale_blocks"));
+			printf(" %7" PRIu64, ctl_number(s, "stale_blocks"));
 		else
-			printf(" %7s\n", "-");
+			printf(" %7s", "-");
+		printf("  %s\n", host_of(s));
 	}
 }
 
@@ -181,29 +187,6 @@ static void print_old_programs(const json_t *status)
 		puts("\nnotice:   distcloud upgrade says which one to restart next");
 }
 
-/* Programs on its mount have not noticed, so nobody else would tell. */
-static void warn_of_keepers(json_t *status)
-{
-	json_t *warnings = json_object_get(status, "warnings"), *s;
-	size_t i;
-
-	json_array_foreach(json_object_get(status, "servers"), i, s) {
-		const json_t *keeper = json_object_get(s, "keeper");
-		const uint64_t id = ctl_number(s, "id"), minutes = ctl_number(keeper, "crashed_ms_ago") / 60000;
-
-		if (json_is_true(json_object_get(keeper, "runs_previous")))
-			json_array_append_new(warnings, json_sprintf(
-				"access server %" PRIu64 " runs its previous program and configuration, "
-				"because the new ones have failed: see its log", id));
-		if (ctl_number(keeper, "crashes") > 0 && minutes < CRASH_SHOWN_MINUTES)
-			json_array_append_new(warnings,
-			                      json_sprintf("access server %" PRIu64 " has crashed %" PRIu64
-			                                   " min ago, and its mount went on "
-			                                   "(crashes so far: %" PRIu64 "): see its log",
-			                                   id, minutes, ctl_number(keeper, "crashes")));
-	}
-}
-
 /* Each release once, with the number of its servers if there are several. */
 static void print_releases(const json_t *status)
 {
@@ -231,62 +214,14 @@ static void print_releases(const json_t *status)
 	json_decref(count);
 }
 
-void ctl_add_problem(json_t *status, const char *text, const char *remedy, uint64_t server, uint64_t ino)
-{
-	const char *health = ctl_text(status, "health");
-	const bool first = strcmp(health, "healthy") == 0;
-
-	json_array_append_new(json_object_get(status, "problems"),
-	                      json_pack("{s:s, s:s, s:s, s:I, s:i, s:I, s:s}", "text", text, "remedy", remedy,
-	                                "about", "data", "server", (json_int_t)server, "peer", 0, "ino",
-	                                (json_int_t)ino, "site", ""));
-	json_object_set_new(status, "health",
-	                    first ? json_sprintf(CTL_UNWELL "%s", text) : json_sprintf("%s; %s", health, text));
-}
-
 static void print_remedies(const json_t *status)
 {
 	json_t *p;
 	size_t i;
 
-	json_array_foreach(json_object_get(status, "problems"), i, p)
-		printf("to do:    %s: %s\n", ctl_text(p, "text"), ctl_text(p, "remedy"));
-}
-
-static const json_t *server_of(const json_t *status, const json_t *id)
-{
-	json_t *s;
-	size_t i;
-
-	json_array_foreach(json_object_get(status, "servers"), i, s)
-		if (json_equal(json_object_get(s, "id"), id))
-			return s;
-	return NULL;
-}
-
-/* One hint server is enough for a core or access server, until that one fails. */
-static void warn_of_unreached_hints(json_t *status)
-{
-	json_t *s, *id;
-	size_t i, k;
-
-	json_array_foreach(json_object_get(status, "servers"), i, s) {
-		if (strcmp(ctl_text(s, "kind"), "hint") == 0 || ctl_number(s, "up_seconds") < CONNECTED_SECONDS)
-			continue;
-		json_array_foreach(json_object_get(s, "unreached_hints"), k, id) {
-			const json_t *hint = server_of(status, id);
-
-			if (ctl_number(hint, "up_seconds") >= CONNECTED_SECONDS)
-				json_array_append_new(json_object_get(status, "warnings"),
-				                      json_sprintf("%s server %" PRIu64 " cannot reach hint "
-				                                                        "server %" PRIu64
-				                                   " at %s: open that port to it, or correct "
-				                                   "the address in its configuration",
-				                                   ctl_text(s, "kind"), ctl_number(s, "id"),
-				                                   ctl_number(hint, "id"),
-				                                   ctl_text(hint, "addr")));
-		}
-	}
+	json_array_foreach(json_object_get(status, "checks"), i, p)
+		if (problem_severity(p) >= SEVERITY_ERROR)
+			printf("to do:    %s: %s\n", ctl_text(p, "text"), ctl_text(p, "remedy"));
 }
 
 static void print_status(const json_t *status)
@@ -333,23 +268,6 @@ static void print_status(const json_t *status)
 	print_servers(json_object_get(status, "servers"));
 }
 
-static void warn_of_other_sites(json_t *status)
-{
-	const json_t *s;
-	size_t i;
-
-	json_array_foreach(json_object_get(status, "servers"), i, s) {
-		const char *site = ctl_text(s, "site"), *configured = ctl_text(s, "site_configured");
-
-		if (strcmp(ctl_text(s, "kind"), "core") != 0 || !*configured || strcmp(site, configured) == 0)
-			continue;
-		(void)json_array_append_new(json_object_get(status, "warnings"), json_sprintf(
-			"core server %" PRIu64 " stays in %s, where its replicas were placed, but is "
-			"configured for %s: write site = %s there, or if it has moved, drain it, restart it "
-			"and undrain it", ctl_number(s, "id"), site, configured, site));
-	}
-}
-
 /* Takes over `status`. */
 static enum ctl_exit member_status(struct ctl *c, json_t *status)
 {
@@ -379,9 +297,7 @@ enum ctl_exit ctl_status(struct ctl *c)
 	ctl_add_releases(c, status);
 	ctl_add_tls(c, status);
 	ctl_add_overview(c, status);
-	warn_of_unreached_hints(status);
-	warn_of_keepers(status);
-	warn_of_other_sites(status);
+	problems_of_servers(status);
 	if (c->json)
 		code = ctl_print_json(status);
 	else

@@ -75,6 +75,8 @@ void ctl_add_overview(struct ctl *c, json_t *status)
 			json_object_set(status, "backup", json_object_get(overview, "backup"));
 		json_array_extend(json_object_get(status, "warnings"),
 		                  json_object_get(overview, "monitor_warnings"));
+		json_array_extend(json_object_get(status, "checks"),
+		                  json_object_get(overview, "monitor_checks"));
 		json_decref(overview);
 	}
 }

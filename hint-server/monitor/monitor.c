@@ -106,6 +106,16 @@ static void follow_hints(struct monitor *m)
 	}
 }
 
+static bool find_report(void *ctx, server_id_t id, struct hint_report *out)
+{
+	const struct monitor *m = ctx;
+	const struct member *s = member_find(m, id);
+
+	if (s && s->heard)
+		*out = (struct hint_report){&s->shown.figures, &s->details, member_heard(m, s)};
+	return s && s->heard;
+}
+
 struct monitor *monitor_new(struct env *env, struct hint *h, const struct hint_config *c,
                             const struct reporter *reporter, struct journal *journal)
 {
@@ -118,6 +128,7 @@ struct monitor *monitor_new(struct env *env, struct hint *h, const struct hint_c
 	m->journal = journal;
 	m->self = c->server;
 	m->now = m->ticked = m->awake_since = clock_ms(m);
+	hint_use_reports(h, find_report, m);
 	episode_init(m);
 	for (unsigned i = 0; i < c->sites; i++)
 		(void)site_index(m, text_escape(name, sizeof(name), c->site[i].name));
@@ -295,6 +306,7 @@ static void take_server(struct monitor *m, server_id_t id, const struct server_r
 	take_links(m, s, r);
 	s->shown.kind = f->kind;
 	s->shown.figures = *f;
+	s->details = r->details;
 	s->waits = has_long_wait(r);
 	s->heard = m->now;
 	s->clock_ms = f->wall_ms - (int64_t)(m->env->wall(m->env) / NSEC_MSEC);
@@ -477,7 +489,7 @@ static void tell_others(struct monitor *m)
 	}
 	if ((status = hint_brief_json(m->hint))) {
 		c = coder_writer();
-		summary_write(&c, status);
+		summary_write(&c, status, m->env->levels.cluster);
 		json_decref(status);
 		reporter_send(m->reporter, REPORT_CLUSTER, &c);
 	}

@@ -80,6 +80,7 @@ static void narrow_machines(struct view *v, project_t project)
 
 void view_narrow(struct view *v, project_t project)
 {
+	const bool warns = v->summary.warnings.n + v->warnings.n > 0;
 	unsigned n = 0;
 
 	narrow_machines(v, project);
@@ -92,8 +93,12 @@ void view_narrow(struct view *v, project_t project)
 		if (incident_narrow(&v->incident[i], project))
 			memmove(&v->incident[n++], &v->incident[i], sizeof(v->incident[i]));
 	v->incidents = n;
-	v->summary.problems = v->summary.listed = v->summary.warnings = v->warnings = 0;
+	v->summary.problems = 0;
+	v->summary.listed = v->summary.warnings = v->warnings = (struct checks){0};
 	v->waiting = false;
+	if (v->state == VIEW_WELL && warns) /* perhaps of other projects */
+		snprintf(v->sentence, sizeof(v->sentence),
+		         "The cluster is healthy: distcloud status says how this project is.");
 	if (v->state == VIEW_PROBLEM)
 		snprintf(v->sentence, sizeof(v->sentence),
 		         "The cluster needs an administrator: distcloud status says how this project is.");

@@ -182,20 +182,35 @@ static json_t *busiest_json(const struct view *v, unsigned rows, bool images)
 
 /* --- the whole --- */
 
+static json_t *checks_json(const struct checks *checks)
+{
+	json_t *list = json_array();
+
+	for (const struct check *k = checks->check; k < checks->check + checks->n; k++)
+		json_array_append_new(list, json_pack("{ssssssssss}", "code", k->code, "severity",
+		                                      severity_name(k->severity), "culprit", k->culprit, "text",
+		                                      k->text, "remedy", k->remedy));
+	return list;
+}
+
+static json_t *sentences_json(const struct checks *checks)
+{
+	json_t *list = json_array();
+
+	for (const struct check *k = checks->check; k < checks->check + checks->n; k++)
+		json_array_append_new(list,
+		                      json_sprintf("%s%s%s", k->text, k->remedy[0] ? ": " : "", k->remedy));
+	return list;
+}
+
 static void add_summary(const struct summary *s, json_t *o)
 {
-	json_t *problems = json_array(), *warnings = json_array();
-
-	for (unsigned i = 0; i < s->listed; i++)
-		json_array_append_new(problems, json_pack("{ssss}", "text", s->problem[i].text, "remedy",
-		                                          s->problem[i].remedy));
-	for (unsigned i = 0; i < s->warnings; i++)
-		json_array_append_new(warnings, admin_text(s->warning[i]));
 	admin_put(o, "leader", s->leader);
 	admin_put(o, "margin", s->margin);
 	admin_put(o, "problem_count", s->problems);
-	json_object_set_new(o, "problems", problems);
-	json_object_set_new(o, "warnings", warnings);
+	admin_put(o, "problems_unlisted", s->listed.unlisted);
+	json_object_set_new(o, "problems", checks_json(&s->listed));
+	json_object_set_new(o, "warnings", sentences_json(&s->warnings));
 }
 
 json_t *view_json(const struct view *v, unsigned rows)
@@ -206,7 +221,6 @@ json_t *view_json(const struct view *v, unsigned rows)
 		[VIEW_CHECKING] = "checking",
 	};
 	json_t *o = json_object(), *sites = json_array(), *servers = json_array(), *incidents = json_array();
-	json_t *warnings = json_array();
 
 	admin_put(o, "server", v->self);
 	admin_put_text(o, "site", view_site(v, v->own_site));
@@ -224,9 +238,8 @@ json_t *view_json(const struct view *v, unsigned rows)
 		json_array_append_new(servers, server_json(v, &v->server[i]));
 	for (unsigned i = 0; i < v->incidents; i++)
 		json_array_append_new(incidents, incident_json(&v->incident[i]));
-	for (unsigned i = 0; i < v->warnings; i++)
-		json_array_append_new(warnings, admin_text(v->warning[i]));
-	json_object_set_new(o, "monitor_warnings", warnings);
+	json_object_set_new(o, "monitor_warnings", sentences_json(&v->warnings));
+	json_object_set_new(o, "monitor_checks", checks_json(&v->warnings));
 	json_object_set_new(o, "backup", backup_json(v));
 	json_object_set_new(o, "sites", sites);
 	json_object_set_new(o, "servers", servers);

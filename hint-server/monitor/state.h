@@ -28,6 +28,7 @@ struct part {
 struct member {
 	UT_hash_handle hh;
 	struct view_server shown;
+	struct report_details details;
 	int64_t heard;         /* 0: never */
 	int64_t listed;        /* when the leader last named it */
 	bool leader_misses;    /* ... and not as up */

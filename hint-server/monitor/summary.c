@@ -5,20 +5,61 @@
 #include "common/base/mem.h"
 #include "common/base/text.h"
 
+/* Below LEVEL_PROBLEMS there are only texts, in these sizes. */
+#define OLD_PROBLEMS_MAX 6u
+#define OLD_WARNINGS_MAX 3u
+#define OLD_TEXT_BYTES 256
+#define OLD_REMEDY_BYTES 160
+#define OLD_WARNING_BYTES 320
+
+static void code_checks(struct coder *c, struct checks *list)
+{
+	code_count(c, &list->n, SUMMARY_CHECKS_MAX);
+	code_id(c, &list->unlisted);
+	for (struct check *k = list->check; k < list->check + list->n; k++) {
+		CODE_TEXT(c, k->code);
+		code_count(c, &k->severity, SEVERITY_CRITICAL);
+		CODE_TEXT(c, k->culprit);
+		CODE_TEXT(c, k->text);
+		CODE_TEXT(c, k->remedy);
+	}
+}
+
+static void code_cut(struct coder *c, char *text, size_t size)
+{
+	char cut[OLD_WARNING_BYTES];
+
+	code_text(c, c->writes ? text_escape(cut, size, text) : text, size);
+}
+
+static void code_old_checks(struct coder *c, struct checks *list, bool warnings)
+{
+	const unsigned most = warnings ? OLD_WARNINGS_MAX : OLD_PROBLEMS_MAX;
+
+	list->n = MIN(list->n, most);
+	code_count(c, &list->n, most);
+	for (struct check *k = list->check; k < list->check + list->n; k++) {
+		const size_t len = strlen(k->text);
+
+		if (warnings && k->remedy[0])
+			snprintf(k->text + len, sizeof(k->text) - len, ": %s", k->remedy);
+		code_cut(c, k->text, warnings ? OLD_WARNING_BYTES : OLD_TEXT_BYTES);
+		if (!warnings)
+			code_cut(c, k->remedy, OLD_REMEDY_BYTES);
+		text_escape(k->code, sizeof(k->code),
+		            problem_code_name(warnings ? PROBLEM_OLD_WARNING : PROBLEM_OLD_PROBLEM));
+		k->severity = warnings ? SEVERITY_WARNING : SEVERITY_ERROR;
+	}
+}
+
 static void code_summary(struct coder *c, struct summary *s)
 {
 #define X(name) code_number(c, &s->name);
 	SUMMARY_NUMBERS(X)
 #undef X
 	CODE_TEXT(c, s->safety);
-	code_count(c, &s->listed, SUMMARY_PROBLEMS_MAX);
-	for (unsigned i = 0; i < s->listed; i++) {
-		CODE_TEXT(c, s->problem[i].text);
-		CODE_TEXT(c, s->problem[i].remedy);
-	}
-	code_count(c, &s->warnings, SUMMARY_WARNINGS_MAX);
-	for (unsigned i = 0; i < s->warnings; i++)
-		CODE_TEXT(c, s->warning[i]);
+	code_old_checks(c, &s->listed, false);
+	code_old_checks(c, &s->warnings, true);
 }
 
 static void code_entry(struct coder *c, struct roster_entry *e)
@@ -43,54 +84,58 @@ static const char *text(const json_t *o, const char *key)
 	return s ? s : "";
 }
 
-static bool ends_with(const char *whole, const char *end)
+static void take_check(struct check *out, const json_t *check)
 {
-	return strlen(whole) >= strlen(end) && strcmp(whole + strlen(whole) - strlen(end), end) == 0;
+	out->severity = problem_severity(check);
+	text_escape(out->code, sizeof(out->code), text(check, "code"));
+	text_escape(out->culprit, sizeof(out->culprit), text(check, "culprit"));
+	text_escape(out->text, sizeof(out->text), text(check, "text"));
+	text_escape(out->remedy, sizeof(out->remedy), text(check, "remedy"));
 }
 
-static const char *site_of(const json_t *status, uint64_t id)
+/* Marks up to `room` more checks of this severity, and returns how many. once: one of each code. */
+static unsigned choose(const json_t *checks, bool *marked, unsigned room, unsigned severity, bool once)
 {
-	const json_t *server;
+	json_t *codes = json_object(), *check;
+	unsigned n = 0;
 	size_t i;
 
-	json_array_foreach(json_object_get(status, "servers"), i, server)
-		if (number(server, "id") == id && strcmp(text(server, "site"), "?") != 0)
-			return text(server, "site");
-	return "";
+	json_array_foreach(checks, i, check) {
+		if (n == room || marked[i] || problem_severity(check) != severity ||
+		    (once && json_object_get(codes, text(check, "code"))))
+			continue;
+		(void)json_object_set_new(codes, text(check, "code"), json_true());
+		marked[i] = true;
+		n++;
+	}
+	json_decref(codes);
+	return n;
 }
 
-/* `status` has a table of servers beside its problems, and scripts know its words. Here a problem stands alone,
- * so it gets the server's site, plain words for its state, and its id in the command. */
-static void add_problem(struct summary *s, const json_t *status, const json_t *problem)
+void checks_take(struct checks *out, const json_t *status, enum severity least, enum severity most)
 {
-	const uint64_t id = number(problem, "server");
-	const char *said = text(problem, "text"), *remedy = text(problem, "remedy"), *rest;
-	const char *site = site_of(status, id);
-	char name[32], words[1024];
+	const json_t *checks = json_object_get(status, "checks"), *check;
+	bool *marked = mem_new_array(json_array_size(checks) + 1, sizeof(*marked));
+	unsigned room = SUMMARY_CHECKS_MAX;
+	size_t i;
 
-	snprintf(name, sizeof(name), "server %" PRIu64 " ", id);
-	rest = strstr(said, name);
-	if (rest && *site) {
-		const bool silent = ends_with(said, " is lapsed") || ends_with(said, " is ended");
-
-		rest += strlen(name);
-		snprintf(words, sizeof(words), "%.*sin %s %s", (int)(rest - said), said, site,
-		         silent ? "does not answer" : rest);
-		said = words;
+	for (int once = 1; once >= 0; once--)
+		for (int severity = (int)most; severity >= (int)least; severity--)
+			room -= choose(checks, marked, room, (unsigned)severity, once);
+	out->n = out->unlisted = 0;
+	json_array_foreach(checks, i, check) {
+		if (marked[i])
+			take_check(&out->check[out->n++], check);
+		else
+			out->unlisted += problem_severity(check) >= least && problem_severity(check) <= most;
 	}
-	text_escape(s->problem[s->listed].text, sizeof(s->problem[0].text), said);
-	if (ends_with(remedy, "server drain") || ends_with(remedy, "server forget")) {
-		snprintf(words, sizeof(words), "%s %" PRIu64, remedy, id);
-		remedy = words;
-	}
-	text_escape(s->problem[s->listed++].remedy, sizeof(s->problem[0].remedy), remedy);
+	mem_free(marked);
 }
 
 static void fill_summary(struct summary *s, const json_t *status)
 {
 	const json_t *files = json_object_get(status, "files"), *catalog = json_object_get(status, "catalog");
-	const json_t *problems = json_object_get(status, "problems"), *one;
-	const json_t *warnings = json_object_get(status, "warnings");
+	const json_t *problems = json_object_get(status, "problems");
 	const json_t *safety = json_object_get(status, "safety");
 
 	*s = (struct summary){
@@ -106,11 +151,12 @@ static void fill_summary(struct summary *s, const json_t *status)
 		.catalog_used = number(catalog, "used"), .catalog_bytes = number(catalog, "total"),
 	};
 	text_escape(s->safety, sizeof(s->safety), text(safety, "text"));
-	while (s->listed < SUMMARY_PROBLEMS_MAX && (one = json_array_get(problems, s->listed)))
-		add_problem(s, status, one);
-	for (; s->warnings < SUMMARY_WARNINGS_MAX && (one = json_array_get(warnings, s->warnings));
-	     s->warnings++)
-		text_escape(s->warning[s->warnings], sizeof(s->warning[0]), json_string_value(one));
+}
+
+static void take_checks(struct summary *s, const json_t *status)
+{
+	checks_take(&s->listed, status, SEVERITY_ERROR, SEVERITY_CRITICAL);
+	checks_take(&s->warnings, status, SEVERITY_WARNING, SEVERITY_WARNING);
 }
 
 static bool vote_lags(const json_t *status, server_id_t id)
@@ -126,13 +172,16 @@ static bool vote_lags(const json_t *status, server_id_t id)
 	return false;
 }
 
-void summary_write(struct coder *c, const json_t *status)
+/* From LEVEL_PROBLEMS on the old lists are empty, and the checks follow the roster. */
+void summary_write(struct coder *c, const json_t *status, unsigned level)
 {
 	const json_t *servers = json_object_get(status, "servers");
 	unsigned n = (unsigned)MIN(json_array_size(servers), (size_t)SERVERS_MAX);
 	struct summary s;
 
 	fill_summary(&s, status);
+	if (level < LEVEL_PROBLEMS)
+		take_checks(&s, status);
 	code_summary(c, &s);
 	code_count(c, &n, SERVERS_MAX);
 	for (unsigned i = 0; i < n; i++) {
@@ -149,6 +198,11 @@ void summary_write(struct coder *c, const json_t *status)
 		text_escape(e.site, sizeof(e.site), text(server, "site"));
 		code_entry(c, &e);
 	}
+	if (level < LEVEL_PROBLEMS)
+		return;
+	take_checks(&s, status);
+	code_checks(c, &s.listed);
+	code_checks(c, &s.warnings);
 }
 
 struct roster_entry *summary_read(struct span bytes, struct summary *out, unsigned *entries)
@@ -163,6 +217,12 @@ struct roster_entry *summary_read(struct span bytes, struct summary *out, unsign
 	roster = mem_new_array(*entries + 1, sizeof(*roster));
 	for (unsigned i = 0; i < *entries; i++)
 		code_entry(&c, &roster[i]);
+	if (c.in.left > 0) {
+		code_checks(&c, &out->listed);
+		code_checks(&c, &out->warnings);
+	} else if (out->listed.n == OLD_PROBLEMS_MAX && out->problems > OLD_PROBLEMS_MAX) {
+		out->listed.unlisted = (unsigned)(out->problems - OLD_PROBLEMS_MAX);
+	}
 	if (cursor_done(&c.in))
 		return roster;
 	mem_free(roster);

@@ -5,9 +5,22 @@
 #include <jansson.h>
 
 #include "common/stats/report.h"
+#include "hint-server/problems/problems.h"
 
-#define SUMMARY_PROBLEMS_MAX 6
-#define SUMMARY_WARNINGS_MAX 3
+#define SUMMARY_CHECKS_MAX 12u
+
+/* An entry of a status' "checks" (problems/problems.h). */
+struct check {
+	char code[32];
+	unsigned severity;               /* enum severity */
+	char culprit[200], text[640], remedy[320];
+};
+
+/* If there are too many, every code is listed before any is repeated, the most severe first. */
+struct checks {
+	unsigned n, unlisted;
+	struct check check[SUMMARY_CHECKS_MAX];
+};
 
 #define SUMMARY_NUMBERS(X) \
 	X(leader) X(term) X(margin) X(problems) \
@@ -21,11 +34,8 @@ struct summary {
 	SUMMARY_NUMBERS(X)
 #undef X
 	char safety[400]; /* what the next failure would cost */
-	unsigned listed, warnings;
-	struct {
-		char text[256], remedy[160];
-	} problem[SUMMARY_PROBLEMS_MAX]; /* the first `listed` of all problems */
-	char warning[SUMMARY_WARNINGS_MAX][320];
+	struct checks listed;   /* the problems, with one for a dead machine or site */
+	struct checks warnings;
 };
 
 /* The summary is followed by one of these for each server that the catalog knows. */
@@ -37,7 +47,9 @@ struct roster_entry {
 	bool lags;                       /* a voter that is heard, but whose vote does not count */
 };
 
-/* `status` is that of hint_brief_json(). */
-void summary_write(struct coder *c, const json_t *status);
+/* Takes the status' checks whose severity is from `least` to `most`. */
+void checks_take(struct checks *out, const json_t *status, enum severity least, enum severity most);
+/* `status` is that of hint_brief_json(), and `level` the cluster's. */
+void summary_write(struct coder *c, const json_t *status, unsigned level);
 /* Returns the roster, which the caller has to mem_free(); NULL: the bytes are malformed. */
 struct roster_entry *summary_read(struct span bytes, struct summary *out, unsigned *entries);

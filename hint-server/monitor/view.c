@@ -66,22 +66,24 @@ static void copy_links(const struct monitor *m, struct view *v)
 	}
 }
 
-static PRINTF(2, 3) void warn(struct view *v, const char *fmt, ...)
+/* problem_add() names a server by the status' list, which needs no other. */
+static void warn_of_server(const struct monitor *m, json_t *status, struct problem p, server_id_t id)
 {
-	va_list ap;
+	const struct member *s = member_find(m, id);
+	const char *site = s->shown.site == NO_SITE ? "" : m->site[s->shown.site];
 
-	if (v->warnings == VIEW_WARNINGS_MAX)
-		return;
-	va_start(ap, fmt);
-	vsnprintf(v->warning[v->warnings++], sizeof(v->warning[0]), fmt, ap);
-	va_end(ap);
+	json_object_set_new(status, "servers",
+	                    json_pack("[{s:I, s:s, s:s, s:s}]", "id", (json_int_t)id, "kind",
+	                              view_kind(s->shown.kind), "site", site, "host", s->details.host));
+	p.server = id;
+	problem_add(status, &p);
 }
 
 /* One warning of each kind, however many servers it concerns. */
-static void warn_of_backups(struct view *v, bool failed)
+static void warn_of_backups(const struct monitor *m, const struct view *v, json_t *status, bool failed)
 {
 	const struct view_server *first = NULL;
-	char others[40] = "";
+	struct problem p = {.code = PROBLEM_BACKUP_OLD};
 	unsigned n = 0;
 
 	for (const struct view_server *s = v->server; s < v->server + v->servers; s++) {
@@ -90,56 +92,43 @@ static void warn_of_backups(struct view *v, bool failed)
 		if (s->heard && (failed ? f->backup_failed : f->backup_late && !f->backup_failed) && n++ == 0)
 			first = s;
 	}
-	if (n > 1)
-		snprintf(others, sizeof(others), " and %u more", n - 1);
-	if (first && failed)
-		warn(v, "%s server %u%s cannot write backups of the catalog: %s", view_kind(first->kind),
-		     first->id, others,
-		     first->figures.backup_full ? "free space on its disk" : "see its log, and check its disk");
-	else if (first)
-		warn(v, "the backup of the catalog on %s server %u%s is old or missing: check that its hint "
-		     "server hears the leader and writes backups; distcloud catalog save makes one now",
-		     view_kind(first->kind), first->id, others);
+	if (!first)
+		return;
+	if (failed)
+		p.code = first->figures.backup_full ? PROBLEM_BACKUP_NO_SPACE : PROBLEM_BACKUP_FAILED;
+	p.more = n - 1;
+	warn_of_server(m, status, p, first->id);
+}
+
+static void warn_of_link(const struct monitor *m, json_t *status, unsigned a, unsigned b)
+{
+	const struct site_link *l = &m->links.between[a][b];
+	char times[80];
+
+	if (!link_is_slow(m, l))
+		return;
+	snprintf(times, sizeof(times), "%.0f ms instead of %.1f ms", (double)l->rtt_ns / 1e6,
+	         (double)link_usual_ns(l) / 1e6);
+	PROBLEM_ADD(status, LINK_SLOW, .name = m->site[a], .other = m->site[b], .detail = times);
 }
 
 static void add_warnings(const struct monitor *m, struct view *v)
 {
-	warn_of_backups(v, true);
-	warn_of_backups(v, false);
+	json_t *status = json_object();
+
+	warn_of_backups(m, v, status, true);
+	warn_of_backups(m, v, status, false);
 	for (const struct view_server *s = v->server; s < v->server + v->servers; s++) {
 		if (s->heard && s->figures.http_failed)
-			warn(v, "hint server %u cannot serve HTTP: see its log, correct http = and restart it",
-			     s->id);
+			warn_of_server(m, status, (struct problem){.code = PROBLEM_HTTP_FAILED}, s->id);
 		if (s->heard && s->figures.incidents_failed)
-			warn(v, "hint server %u cannot write its file of incidents: check its disk", s->id);
+			warn_of_server(m, status, (struct problem){.code = PROBLEM_INCIDENTS_FAILED}, s->id);
 	}
-	for (unsigned a = 0; a < m->sites; a++) {
-		for (unsigned b = a + 1; b < m->sites; b++) {
-			const struct site_link *l = &m->links.between[a][b];
-
-			if (link_is_slow(m, l))
-				warn(v, "the link between %s and %s is slow, with a round trip of %.0f ms "
-				     "instead of %.1f ms: look for a detour or for other load on it",
-				     m->site[a], m->site[b], (double)l->rtt_ns / 1e6,
-				     (double)link_usual_ns(l) / 1e6);
-		}
-	}
-}
-
-/* The first site of which no server answers, and that has one that should; NO_SITE: there is none. */
-static unsigned silent_site(const struct view *v)
-{
-	for (unsigned site = 0; site < v->sites; site++) {
-		unsigned servers = 0, heard = 0;
-
-		for (const struct view_server *s = v->server; s < v->server + v->servers; s++) {
-			servers += s->site == site && !s->drained;
-			heard += s->site == site && s->heard;
-		}
-		if (servers > 0 && heard == 0)
-			return site;
-	}
-	return NO_SITE;
+	for (unsigned a = 0; a < m->sites; a++)
+		for (unsigned b = a + 1; b < m->sites; b++)
+			warn_of_link(m, status, a, b);
+	checks_take(&v->warnings, status, SEVERITY_WARNING, SEVERITY_WARNING);
+	json_decref(status);
 }
 
 static PRINTF(2, 3) void add(struct view *v, const char *fmt, ...)
@@ -179,19 +168,31 @@ static void say_too_few_copies(const struct monitor *m, struct view *v)
 /* The worst comes first. */
 static void say_problem(const struct monitor *m, struct view *v)
 {
-	const unsigned silent = silent_site(v);
+	const struct check *first = &v->summary.listed.check[0];
 	const char *waiting = v->waiting ? "Programs wait. " : "";
 
 	if (m->summary.files_alone && monitor_replicas_down(m) < monitor_copies(m))
 		add(v, "%sNeeds attention: %s.", waiting, m->summary.safety);
 	else if (monitor_replicas_down(m) >= MAX(monitor_copies(m) - 1, 1u))
 		say_too_few_copies(m, v);
-	else if (silent != NO_SITE)
-		add(v, "%sThe site %s does not answer: check its power and its network.", waiting,
-		    v->site[silent]);
 	else
-		add(v, "%sNeeds attention: %s; %s.", waiting, v->summary.problem[0].text,
-		    v->summary.problem[0].remedy);
+		add(v, "%sNeeds attention: %s; %s.", waiting, first->text, first->remedy);
+}
+
+static void say_healthy(struct view *v)
+{
+	const struct checks *own = &v->warnings, *leaders = &v->summary.warnings;
+	const struct check *first = leaders->n ? leaders->check : own->check;
+	const unsigned n = own->n + own->unlisted + leaders->n + leaders->unlisted;
+
+	if (n == 0)
+		add(v, "All is well.");
+	else if (n == 1)
+		add(v, "Healthy, with a warning: ");
+	else
+		add(v, "Healthy, with %u warnings. The first: ", n);
+	if (n > 0)
+		add(v, "%s%s%s.", first->text, first->remedy[0] ? "; " : "", first->remedy);
 }
 
 static void judge(const struct monitor *m, struct view *v, char *text, size_t size)
@@ -213,12 +214,12 @@ static void judge(const struct monitor *m, struct view *v, char *text, size_t si
 		snprintf(text, size,
 		         "No leader is heard here, so programs may wait: start the missing hint servers, "
 		         "or repair the network between them.");
-	} else if (v->summary.listed == 0 && v->summary.partial) {
+	} else if (v->summary.listed.n == 0 && v->summary.partial) {
 		v->state = VIEW_CHECKING;
 		snprintf(text, size, "No problem is known so far, but the leader is still checking the files.");
-	} else if (v->summary.listed == 0) {
+	} else if (v->summary.listed.n == 0) {
 		v->state = VIEW_WELL;
-		snprintf(text, size, "All is well.");
+		say_healthy(v);
 	} else {
 		v->state = VIEW_PROBLEM;
 		say_problem(m, v);

@@ -7,7 +7,6 @@
 #include "hint-server/monitor/summary.h"
 
 #define VIEW_INCIDENTS_MAX 20
-#define VIEW_WARNINGS_MAX 6
 #define NO_SITE SITES_MAX
 
 struct view_server {
@@ -33,7 +32,7 @@ struct view_host {
 };
 
 enum view_state {
-	VIEW_WELL,
+	VIEW_WELL,             /* there may be warnings */
 	VIEW_PROBLEM,          /* the leader names one */
 	VIEW_CHECKING,         /* it names none, but has not looked at all that `status` does */
 	VIEW_NO_LEADER,
@@ -48,9 +47,8 @@ struct view {
 	nsec_t made;
 	int64_t wall_ms;
 	enum view_state state;
-	char sentence[640];    /* all is well, or what is wrong and what to do */
-	unsigned warnings;     /* of the monitor itself; the leader's are in `summary` */
-	char warning[VIEW_WARNINGS_MAX][2 * REPORT_SITE_BYTES + 200];
+	char sentence[1100];   /* all is well, or what is wrong and what to do */
+	struct checks warnings; /* of the monitor itself; the leader's are in `summary` */
 	bool waiting;          /* a program has been waiting for more than a second */
 	bool led;              /* `summary` is up to date */
 	struct summary summary;

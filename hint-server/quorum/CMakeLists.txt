@@ -2,7 +2,7 @@ dc_library(dc_quorum
 	hint.c hint_messages.c hint_start.c
 	admin/add_site.c admin/admin.c admin/drain.c admin/drain_fit.c admin/file.c admin/forget.c
 	admin/health.c admin/health_data.c admin/policy.c admin/recover.c admin/restored.c admin/safety.c
-	admin/sites.c admin/status.c admin/upgrade.c
+	admin/health_pages.c admin/hosts.c admin/sites.c admin/status.c admin/upgrade.c
 	admin/certs.c admin/enrol.c admin/join.c admin/vote.c admin/why.c
 	admin/project.c admin/project_show.c admin/purge.c
 	jobs/jobs.c jobs/leader_placement.c jobs/leader_transfer.c jobs/moves.c jobs/orphans.c
@@ -16,5 +16,5 @@ dc_library(dc_quorum
 	requests/time_slice.c
 	sessions/clock_skew.c sessions/data_space.c sessions/disk_positions.c sessions/duplicate_ids.c
 	sessions/evidence.c sessions/reclaim_grace.c sessions/sessions.c sessions/timeline.c
-	LIBS dc_raft dc_admin dc_catalog dc_topology dc_kv_mem dc_wire dc_base PkgConfig::JANSSON
+	LIBS dc_raft dc_problems dc_admin dc_catalog dc_topology dc_kv_mem dc_wire dc_base PkgConfig::JANSSON
 	PkgConfig::XXHASH)

@@ -9,6 +9,7 @@
 #include "common/base/env.h"
 #include "common/disk/disk.h"
 #include "common/kv/kv.h"
+#include "common/stats/report.h"
 #include "common/topology/hint_list.h"
 #include "common/wire/msg.h"
 #include "hint-server/catalog/catalog.h"
@@ -164,6 +165,15 @@ enum vote_answer {
 enum vote_answer hint_vote(struct hint *h, const struct vote_wish *wish, unsigned n, bool watch,
                            char why[VOTE_WHY_BYTES]);
 void hint_stepdown(struct hint *h);         /* hands leadership to another voter, if there is one */
+/* The last report of a server, which only the status uses. Valid until the caller returns. */
+struct hint_report {
+	const struct figures *figures;
+	const struct report_details *details;
+	bool recent;
+};
+/* find() returns false if that server has sent none. */
+void hint_use_reports(struct hint *h, bool (*find)(void *ctx, server_id_t id, struct hint_report *out),
+                      void *ctx);
 /* Cluster status for `distcloud status`; complete only on the leader. A new object:
  * {"health": "healthy" or "degraded: what ...; ...", "leader": id, "term", "commit", "applied",
  *  "map", "level", "margin": how many more voters may fail, "warnings": [text],
@@ -173,14 +183,14 @@ void hint_stepdown(struct hint *h);         /* hands leadership to another voter
  *            it does not vote yet, "copy": {"done", "total"}: bytes of the catalog that it has got;
  *            absent if it needs none, total 0 while the copy is made}],
  *  "sites": [{"id", "name"}],
- *  "servers": [{"id", "kind": "core"|"access"|"hint", "site", "addr", "state": "up"|"lapsed"|"ended"|
- *               "blank"|"draining"|"drained", of hint servers "up"|"silent"; not of these: "total", "free",
- *               "stale_blocks", "session"}],
+ *  "servers": [{"id", "kind": "core"|"access"|"hint", "site", "addr", "host": its machine or "", "state":
+ *               "up"|"lapsed"|"ended"|"blank"|"draining"|"drained", of hint servers "up"|"silent"; not of
+ *               these: "total", "free", "stale_blocks", "session"}],
  *  "files": {"total", "stale", "unclean", "orphans", "held", "attention": [{"path" or null, "ino",
  *            "epoch", "stale": bool, "unclean": bool}], the first 20 that are stale or unclean},
  *  "moves": {"files_left": that have to leave drained servers, "files_stuck": of them without a place to go to,
  *            "counted": false as long as these are not known}; absent if there are none}
- * Also "restore" (restored.c), "problems" and "notices"; healthy: there is no problem (health.h). */
+ * Also "restore" (restored.c), and the lists of problems/problems.h. */
 json_t *hint_status_json(struct hint *h);
 /* The same, cheap enough for every second: it looks at a few hundred files at most, and finds no paths for
  * them. "files" has "partial": true if hint_status_json() might name a problem that this does not.

@@ -60,6 +60,7 @@ struct hint {
 	struct leases_state leases;
 	struct jobs_state jobs;
 	struct requests_state requests;
+	struct admin_state admin;
 
 	struct leader *leader;          /* never NULL */
 };

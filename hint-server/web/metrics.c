@@ -279,6 +279,44 @@ static void put_cluster(struct out *o)
 	single(o, "catalog_limit_bytes", s->catalog_bytes, "The size that the catalog may reach.");
 }
 
+/* --- problems --- */
+
+static bool same_labels(const struct check *a, const struct check *b)
+{
+	return strcmp(a->code, b->code) == 0 && strcmp(a->culprit, b->culprit) == 0 &&
+	       strcmp(a->remedy, b->remedy) == 0;
+}
+
+/* The text is no label: it has numbers that change, and an alert would never last. */
+static void put_checks(struct out *o, const struct checks *list)
+{
+	for (const struct check *k = list->check; k < list->check + list->n; k++) {
+		unsigned before = 0, all = 0;
+
+		for (const struct check *other = list->check; other < list->check + list->n; other++) {
+			all += same_labels(k, other);
+			before += same_labels(k, other) && other < k;
+		}
+		if (before)
+			continue;
+		o->labels_len = 0;
+		label(o, "code", k->code);
+		label(o, "severity", severity_name(k->severity));
+		label(o, "culprit", k->culprit);
+		sample_with(o, "remedy", k->remedy, all);
+	}
+}
+
+static void put_problems(struct out *o)
+{
+	number_family(o, "problem", "Problems and warnings, by the codes in the manual's problems.md.");
+	if (o->v->led) {
+		put_checks(o, &o->v->summary.listed);
+		put_checks(o, &o->v->summary.warnings);
+	}
+	put_checks(o, &o->v->warnings);
+}
+
 /* --- hypervisors --- */
 
 static bool label_host(struct out *o, const struct view_host *h)
@@ -396,6 +434,7 @@ char *metrics_text(const struct view *v)
 	if (v->state != VIEW_STARTING && v->state != VIEW_OLD_LEVEL)
 		put_servers(&o);
 	put_cluster(&o);
+	put_problems(&o);
 	put_hosts(&o);
 	if (v->projects.n > 0)
 		put_projects(&o);

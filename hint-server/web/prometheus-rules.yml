@@ -4,6 +4,42 @@
 groups:
   - name: distcloud
     rules:
+      - alert: DistcloudCritical
+        expr: max without (instance) (distcloud_problem{severity="critical"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Guests wait or get errors: {{ $labels.code }} {{ $labels.culprit }}'
+          description: 'distcloud status has the details. To do: {{ $labels.remedy }}'
+
+      - alert: DistcloudDegraded
+        expr: max without (instance) (distcloud_problem{severity="error"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The cluster is degraded: {{ $labels.code }} {{ $labels.culprit }}'
+          description: 'distcloud status has the details. To do: {{ $labels.remedy }}'
+
+      - alert: DistcloudProjectAtQuota
+        expr: max without (instance) (distcloud_problem{code="project-full"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Project {{ $labels.culprit }} is at its quota, so its guests pause.
+          description: 'To do: {{ $labels.remedy }}'
+
+      # Without those that have an alert of their own, and those that only describe the cluster's layout.
+      - alert: DistcloudWarning
+        expr: |
+          max without (instance) (distcloud_problem{severity="warning",
+            code!~"project-full|votes-no-spare|link-slow|clock-skew|backup-failed|backup-no-space|backup-old",
+            code!~"votes-even|votes-in-one-site|sites-empty|sites-empty-old"})
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Needs attention: {{ $labels.code }} {{ $labels.culprit }}'
+          description: 'distcloud status has the details. To do: {{ $labels.remedy }}'
+
       - alert: DistcloudNoLeader
         expr: max without (instance) (distcloud_has_leader) == 0
         for: 1m

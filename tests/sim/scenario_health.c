@@ -15,11 +15,12 @@ void shape_health(struct shape *s)
 	s->old_programs = false;
 }
 
+/* `format` has the server's id and its site. */
 static void expect_problem(struct cluster *c, const char *format, server_id_t id)
 {
 	char words[100];
 
-	snprintf(words, sizeof(words), format, id);
+	snprintf(words, sizeof(words), format, id, cluster_find(c, id)->site);
 	stage_expect(c, *health_problem(c, words), words);
 }
 
@@ -65,7 +66,7 @@ void scenario_health_voter(struct cluster *c)
 	hung = cluster_find(c, cluster_hint_id(stage_leader(c)->site % 3 + 1));
 	lasting_hang_disk(hung);
 	work(c, a, 20 * NSEC_SEC);
-	expect_problem(c, "the log of hint server %u has lagged", hung->id);
+	expect_problem(c, "the log of hint server %u in site%u has lagged", hung->id);
 	stage_end(c);
 }
 
@@ -79,8 +80,8 @@ void scenario_health_disk(struct cluster *c)
 	lasting_hang_disk(cluster_find(c, cluster_core_id(3, 0)));
 	work(c, a, 15 * NSEC_SEC);
 	stage_expect(c, c->health.named > 0, "the writer waits");
-	expect_problem(c, "the disk of core server %u has not answered", cluster_core_id(3, 0));
-	expect_problem(c, "a program on access server %u has waited", a->n->id);
+	expect_problem(c, "the disk of core server %u in site%u has not answered", cluster_core_id(3, 0));
+	expect_problem(c, "a program on access server %u in site%u has waited", a->n->id);
 	stage_end(c);
 }
 
@@ -93,7 +94,7 @@ void scenario_health_port(struct cluster *c)
 	lasting_block_data_port(a->n);
 	work(c, a, 15 * NSEC_SEC);
 	stage_expect(c, c->health.named > 0, "the writer waits");
-	expect_problem(c, "access server %u cannot reach core server 211", a->n->id);
+	expect_problem(c, "access server %u in site%u cannot reach core server 211", a->n->id);
 	stage_end(c);
 }
 
@@ -108,7 +109,7 @@ void scenario_health_votes_apart(struct cluster *c)
 	other = cluster_hint_id((stage_leader(c)->site + 1u) % 3 + 1);
 	stage_cut(c, one, other, true);
 	stage_wait(c, 6 * NSEC_SEC);
-	expect_problem(c, "hint server %u cannot reach hint server", one);
+	expect_problem(c, "hint server %u in site%u cannot reach hint server", one);
 	stage_end(c);
 }
 

@@ -195,7 +195,7 @@ void scenario_r8(struct cluster *c)
 	stage_restart(c, CORE_1);
 	stage_restart(c, CORE_2);
 	rooms_expect_waits(b, 1, 0);
-	stage_expect(c, *health_problem(c, "files lost"), "status says that the file is lost");
+	stage_expect(c, *health_problem(c, "1 file lost"), "status says that the file is lost");
 }
 
 void scenario_r8_proven(struct cluster *c)

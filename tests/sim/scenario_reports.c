@@ -171,7 +171,7 @@ static void two_cores_die(struct cluster *c, struct client *a, unsigned incident
 {
 	stage_crash(c, cluster_core_id(2, 0), false);
 	work(c, a, 8 * NSEC_SEC);
-	expect_headline(c, "Needs attention: core server 211 in site2 does not answer; start it, or mend its "
+	expect_headline(c, "Needs attention: core server 211 in site2 is down; start it, or repair its "
 	                   "network; if it is gone for good: distcloud server drain 211.");
 	stage_crash(c, cluster_core_id(3, 0), false);
 	work(c, a, 8 * NSEC_SEC);
@@ -290,9 +290,9 @@ static void expect_warning(struct cluster *c, const char *words)
 {
 	struct view *v = monitor_view(cluster_find(c, cluster_hint_id(1))->monitor);
 
-	if (v->warnings != (words != NULL) || (words && !strstr(v->warning[0], words)))
-		world_fail(&c->w, "%u warnings, the first \"%s\", instead of \"%s\"", v->warnings,
-		           v->warning[0], words ? words : "");
+	if (v->warnings.n != (words != NULL) || (words && !strstr(v->warnings.check[0].text, words)))
+		world_fail(&c->w, "%u warnings, the first \"%s\", instead of \"%s\"", v->warnings.n,
+		           v->warnings.check[0].text, words ? words : "");
 	view_free(v);
 }
 

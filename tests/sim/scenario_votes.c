@@ -343,7 +343,7 @@ void scenario_votes_alone(struct cluster *c)
 	stage_wait(c, NSEC_SEC);
 	stage_cut_hints(c, first->id, false);
 	for (unsigned i = 0; i < 40 && !named; i++, stage_wait(c, 50 * NSEC_MSEC))
-		named = status_says(c, "101 was formatted as a cluster of its own");
+		named = status_says(c, "101 in site1 was formatted as a cluster of its own");
 	stage_expect(c, named, "A18: it does not count, and status names it");
 	node_crash(first, true);
 	node_wipe(first);

@@ -10,6 +10,8 @@ if(NOT DC_SANITIZE)
 		LABELS tidy check quick COMPUTES)
 	dc_test(guides COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/guides.py ${CMAKE_SOURCE_DIR}
 		LABELS tidy check quick COMPUTES)
+	dc_test(problems COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/problems.py ${CMAKE_SOURCE_DIR}
+		LABELS tidy check quick COMPUTES)
 	dc_test(man COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/man.py ${CMAKE_SOURCE_DIR}
 		${CMAKE_RUNTIME_OUTPUT_DIRECTORY} LABELS tidy check quick COMPUTES NEEDS mandoc)
 	dc_test(usage COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/usage.py

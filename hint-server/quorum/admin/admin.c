@@ -29,7 +29,6 @@ static const char no_such_path[] = "no such file or directory in the datastore; 
 static json_t *run_status(void *ctx, const json_t *args, enum status *status)
 {
 	struct hint *h = ctx;
-	json_t *o;
 
 	/* it would take sessions for ended or silent */
 	if (h->leader->elected && (!h->leader->ready || !evidence_complete(h)))
@@ -37,9 +36,7 @@ static json_t *run_status(void *ctx, const json_t *args, enum status *status)
 		                    "this hint server has only just become the leader");
 	if (admin_asker(args))
 		return project_status_json(h, admin_asker(args), status);
-	o = hint_status_json(h);
-	projects_warn(h, json_object_get(o, "warnings"));
-	return o;
+	return hint_status_json(h);
 }
 
 bool asker_owns(struct hint *h, const json_t *args, server_id_t id)

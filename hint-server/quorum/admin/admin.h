@@ -1,11 +1,16 @@
 /* The operator's commands: a verb and JSON in, JSON out. The table of verbs is in admin.c.
  *
- * Owns h->leader->admin. Reads every room, and only the entry points call it. A verb that changes something
- * calls order_propose(), and its answer then waits until the log has applied that. hint.h declares the
- * commands that the simulator calls directly. */
+ * Owns h->admin and h->leader->admin. Reads every room, and only the entry points call it. A verb that changes
+ * something calls order_propose(), and its answer then waits until the log has applied that. hint.h declares
+ * the commands that the simulator calls directly. */
 #pragma once
 
 #include "hint-server/quorum/node/node.h"
+
+struct admin_state {
+	bool (*find_report)(void *ctx, server_id_t id, struct hint_report *out); /* may be NULL */
+	void *reports;
+};
 
 struct admin_term {
 	struct order *orders;           /* waiting to be applied */

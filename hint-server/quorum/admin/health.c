@@ -1,8 +1,6 @@
-/* Problems of servers and of the links between them, and the sentence that sums up all problems. */
+/* Problems of servers and of the links between them. */
 #include "hint-server/quorum/admin/health.h"
 
-#include "common/base/mem.h"
-#include "common/server/admin.h"
 #include "hint-server/catalog/certs.h"
 #include "hint-server/catalog/path.h"
 #include "hint-server/quorum/admin/private.h"
@@ -10,35 +8,16 @@
 #include <stdio.h>
 
 #define WAIT_NAMED_MS 8000 /* so that status has it before a program has waited for 10 s */
-#define TEXT_BYTES 1024
 #define ENTRIES_LOOKED_AT 2000u
 
-void health_add(json_t *problems, const struct problem *p, const char *fmt, ...)
+const char *health_path(struct hint *h, uint64_t ino, char out[HEALTH_PATH_BYTES])
 {
-	static const char *const about[] = {
-		[ABOUT_VOTES] = "votes", [ABOUT_DATA] = "data", [ABOUT_ACCESS] = "access",
-		[ABOUT_SPACE] = "space", [ABOUT_PLACEMENT] = "placement",
-	};
-	char text[TEXT_BYTES];
-	json_t *o = json_object();
-	va_list ap;
+	unsigned entries = ENTRIES_LOOKED_AT;
 
-	va_start(ap, fmt);
-	vsnprintf(text, sizeof(text), fmt, ap);
-	va_end(ap);
-	admin_put_text(o, "text", text);
-	admin_put_text(o, "remedy", p->remedy);
-	admin_put_text(o, "about", about[p->about]);
-	admin_put(o, "server", p->server);
-	admin_put(o, "peer", p->peer);
-	admin_put(o, "ino", p->ino);
-	admin_put_text(o, "site", p->site ? p->site : "");
-	(void)json_array_append_new(problems, o);
+	if (catalog_path_of(h->catalog, ino, out, HEALTH_PATH_BYTES, &entries) != 0)
+		snprintf(out, HEALTH_PATH_BYTES, "inode %" PRIu64, ino);
+	return out;
 }
-
-#define REVOKED \
-	"its certificate is revoked: run distcloud cert issue on its machine, and restart it; if it is gone " \
-	"for good: "
 
 static bool is_revoked(const struct hint *h, server_id_t id)
 {
@@ -56,66 +35,45 @@ static bool voter_is_there(const struct hint *h, server_id_t id)
 	return v && hint_is_there(h, v);
 }
 
-static void judge_voter(const struct hint *h, const struct hint_voter *v, json_t *list)
+static void judge_voter(const struct hint *h, const struct hint_voter *v, json_t *status)
 {
 	const server_id_t id = v->id;
 	const server_id_t unreached = unreached_lasting(h, &v->unreached);
-	const int stuck = (int)(hint_log_stuck(h, v) / NSEC_SEC);
-	struct problem p = {ABOUT_VOTES, .server = id};
+	struct problem p = {.server = id, .kind = "hint", .n = (uint64_t)(hint_log_stuck(h, v) / NSEC_SEC)};
 	uint64_t done, total;
 
 	if (hint_is_foreign(h, v)) {
-		p.remedy = "stop it, empty its directory, write [hint] sections for the other hint servers "
-		           "into its configuration, and format it again";
-		health_add(list, &p, "hint server %u was formatted as a cluster of its own", id);
+		p.code = PROBLEM_HINT_FOREIGN;
 	} else if (!hint_is_there(h, v)) {
-		p.remedy = "start it and see its log, or mend the network to its site; if its disk is lost, "
-		           "replace it; if it is gone for good: distcloud vote move, or distcloud vote remove";
-		if (is_revoked(h, id))
-			p.remedy = REVOKED "distcloud vote move, or distcloud vote remove";
-		health_add(list, &p, "hint server %u is not heard", id);
+		p.code = is_revoked(h, id) ? PROBLEM_SERVER_REVOKED : PROBLEM_HINT_DOWN;
 	} else if (hint_is_new(h, v)) {
-		p.remedy = v->vote && hint_list_votes(voter_members(h->voter)) == 2
-		                   ? "one of two votes does not come back by itself: run distcloud vote add "
-		                     "--no-vote with its id, then distcloud vote add"
-		                   : "wait until it has the catalog";
-		health_add(list, &p, "hint server %u has a new directory and no vote yet: replace no other one "
-		           "meanwhile", id);
+		p.code = v->vote && hint_list_votes(voter_members(h->voter)) == 2 ? PROBLEM_HINT_NEW_OF_TWO
+		                                                                  : PROBLEM_HINT_NEW;
 	} else if (reserve_full(h, v)) {
-		p.remedy = "free space there, or raise catalog = in its configuration and restart it";
-		health_add(list, &p, "hint server %u: no room for the catalog, its file system is full or the "
-		           "catalog as large as it may be", id);
-	} else if (stuck && h->leader->elected && snapshots_progress(h->snapshots, id, &done, &total)) {
-		p.remedy = "wait; if the copy does not advance, check its disk";
-		health_add(list, &p,
-		           "hint server %u is getting a copy of the catalog, and its vote does not count",
-		           id);
-	} else if (stuck) {
-		p.remedy = "check its disk and the kernel's log there; stop no other hint server meanwhile";
-		health_add(list, &p,
-		           "the log of hint server %u has lagged for %d s, and its vote does not count",
-		           id, stuck);
+		p.code = PROBLEM_HINT_FULL;
+	} else if (p.n && h->leader->elected && snapshots_progress(h->snapshots, id, &done, &total)) {
+		p.code = PROBLEM_HINT_SYNCING;
+	} else if (p.n) {
+		p.code = PROBLEM_HINT_LAGS;
 	} else if (unreached && voter_is_there(h, unreached)) {
+		p.code = PROBLEM_HINTS_APART;
 		p.peer = unreached;
-		p.remedy = "open the hint servers' port between the two, in both directions";
-		health_add(list, &p, "hint server %u cannot reach hint server %u", id, unreached);
+	} else {
+		return;
 	}
+	problem_add(status, &p);
 }
 
-static void judge_voters(const struct hint *h, json_t *list)
+static void judge_voters(const struct hint *h, json_t *status)
 {
-	struct problem p = {ABOUT_VOTES, .server = h->config.server};
+	const char *why = h->node.why;
 
-	if (h->node.failed) {
-		p.remedy = "see its log, mend the cause and start it again";
-		health_add(list, &p, "hint server %u is out of service: %s", p.server, h->node.why);
-	}
-	if (!h->leader->elected) {
-		p.remedy = "ask the leader; if there is none, start the missing hint servers";
-		health_add(list, &p, "hint server %u does not lead", p.server);
-	}
+	if (h->node.failed)
+		PROBLEM_ADD(status, HINT_FAILED, .server = h->config.server, .kind = "hint", .detail = why);
+	if (!h->leader->elected)
+		PROBLEM_ADD(status, HINT_NOT_LEADER, .server = h->config.server, .kind = "hint");
 	FOR_EACH_VOTER(h, v)
-		judge_voter(h, v, list);
+		judge_voter(h, v, status);
 }
 
 /* --- core and access servers --- */
@@ -139,38 +97,25 @@ static unsigned cores_unwell(struct hint *h)
 }
 
 /* A core server that nobody reaches because it is down is named for that. */
-static void judge_links(struct hint *h, const struct sess *sess, json_t *list)
+static void judge_links(struct hint *h, const struct sess *sess, json_t *status)
 {
 	const unsigned n = sess->stats.unreached_n;
-	struct problem p = {ABOUT_DATA, .server = sess->server, .peer = unreached_lasting(h, &sess->unreached),
-	                    .remedy = "open the core servers' ports to that machine, and check routes and NAT; "
-	                              "its log has the details"};
+	const server_id_t peer = unreached_lasting(h, &sess->unreached);
 	struct catalog_server core;
-	char more[32] = "";
 
-	if (!p.peer || !catalog_server(h->catalog, p.peer, &core))
-		return;
-	if (n > 1)
-		snprintf(more, sizeof(more), " and %u more", n - 1);
-	if (is_well(h, &core) || n > cores_unwell(h))
-		health_add(list, &p, "access server %u cannot reach core server %u at %s%s", p.server, p.peer,
-		           core.addr, more);
+	if (peer && catalog_server(h->catalog, peer, &core) && (is_well(h, &core) || n > cores_unwell(h)))
+		PROBLEM_ADD(status, CORE_UNREACHABLE, .server = sess->server, .peer = peer, .detail = core.addr,
+		            .more = n ? n - 1 : 0);
 }
 
-static void judge_wait(struct hint *h, const struct sess *sess, json_t *list)
+static void judge_wait(struct hint *h, const struct sess *sess, json_t *status)
 {
-	struct problem p = {ABOUT_ACCESS, .server = sess->server, .ino = sess->stats.wait_ino,
-	                    .remedy = "mend the other problems first; distcloud why PATH says what keeps a "
-	                              "file"};
-	unsigned entries = ENTRIES_LOOKED_AT;
-	char path[TEXT_BYTES / 2];
+	const uint64_t ino = sess->stats.wait_ino;
+	char path[HEALTH_PATH_BYTES];
 
-	if (sess->stats.wait_ms < WAIT_NAMED_MS)
-		return;
-	if (catalog_path_of(h->catalog, p.ino, path, sizeof(path), &entries) != 0)
-		snprintf(path, sizeof(path), "inode %" PRIu64, p.ino);
-	health_add(list, &p, "a program on access server %u has waited %u s for %s", p.server,
-	           sess->stats.wait_ms / 1000, path);
+	if (sess->stats.wait_ms >= WAIT_NAMED_MS)
+		PROBLEM_ADD(status, SLOW_REQUEST, .server = sess->server, .ino = ino,
+		            .n = sess->stats.wait_ms / 1000, .name = health_path(h, ino, path));
 }
 
 /* A restore clears the ended sessions of access servers, and the boot of the core servers that take part. */
@@ -181,130 +126,101 @@ static bool has_to_rejoin(const struct hint *h, const struct catalog_server *s)
 	return s->kind == SERVER_ACCESS ? !s->ended[0] : !s->boot || s->flags & CATALOG_SERVER_ABSENT;
 }
 
-#define REJOIN "it has not changed over to the restored catalog: run distcloud catalog rejoin on its machine"
-
-static const char *remedy_for(const struct hint *h, const struct catalog_server *s)
+static enum problem_code why_down(const struct hint *h, const struct catalog_server *s)
 {
 	if (!(s->flags & CATALOG_SERVER_DRAINED) && is_revoked(h, s->id))
-		return s->kind == SERVER_ACCESS ? REVOKED "distcloud server forget"
-		                                : REVOKED "distcloud server drain";
-	if (has_to_rejoin(h, s) && !(s->flags & CATALOG_SERVER_REFUSED))
-		return s->kind == SERVER_ACCESS ? REJOIN "; if that is lost: distcloud server forget"
-		                                : REJOIN "; if that is lost, replace it";
-	if (s->kind == SERVER_ACCESS)
-		return "start it, or mend its network; if it is gone for good: distcloud server forget";
+		return PROBLEM_SERVER_REVOKED;
 	if (s->flags & CATALOG_SERVER_REFUSED)
-		return "its disk has lost data: empty its directory, format it and start it";
-	if (s->flags & CATALOG_SERVER_DRAINED)
-		return "it is being drained: wait until its files have moved, or start it";
-	return "start it, or mend its network; if it is gone for good: distcloud server drain";
+		return PROBLEM_DISK_BLANK;
+	if (has_to_rejoin(h, s))
+		return PROBLEM_NOT_REJOINED;
+	if (s->kind == SERVER_ACCESS)
+		return PROBLEM_ACCESS_DOWN;
+	return s->flags & CATALOG_SERVER_DRAINED ? PROBLEM_CORE_DOWN_DRAINING : PROBLEM_CORE_DOWN;
 }
 
-static void judge_server(struct hint *h, const struct catalog_server *s, json_t *list)
+static void judge_server(struct hint *h, const struct catalog_server *s, json_t *status)
 {
 	const struct sess *sess = sessions_of_server(h, s->id);
-	const char *state = hint_server_state(h, s), *kind = s->kind == SERVER_CORE ? "core" : "access";
-	struct problem p = {s->kind == SERVER_CORE ? ABOUT_DATA : ABOUT_ACCESS, .server = s->id,
-	                    .remedy = remedy_for(h, s)};
 
-	if (strcmp(state, "drained") == 0)
+	if (strcmp(hint_server_state(h, s), "drained") == 0)
 		return;
-	if (!health_serves(state)) {
-		health_add(list, &p, "%s server %u is %s", kind, s->id, state);
-	} else if (relay_lost(h, s->id)) {
-		health_add(list, &p, "%s server %u lost its connection", kind, s->id);
-	} else if (!evidence_alive(h, sess)) {
-		p.remedy = "if it has just been restarted or replaced, wait; otherwise see its log";
-		health_add(list, &p, "%s server %u is not heard", kind, s->id);
+	if (!is_well(h, s)) {
+		problem_add(status, &(struct problem){why_down(h, s), .server = s->id});
 	} else if (PLANTED(HINT_BUG_HEALTH_DEAF)) {
 		return;
 	} else if (sess->stats.disk_ms * NSEC_MSEC >= DISK_HANGS_AFTER) {
-		p.remedy = "check that disk and the kernel's log there; if it stays so, stop the server and "
-		           "replace the disk";
-		health_add(list, &p, "the disk of %s server %u has not answered for %u s", kind, s->id,
-		           sess->stats.disk_ms / 1000);
+		PROBLEM_ADD(status, DISK_HANGS, .server = s->id, .n = sess->stats.disk_ms / 1000);
 	} else {
-		judge_links(h, sess, list);
-		judge_wait(h, sess, list);
+		judge_links(h, sess, status);
+		judge_wait(h, sess, status);
 	}
 }
 
-static void judge_refused(const struct hint *h, json_t *problems)
+/* It was left running during a restore, or has joined since the copy that was restored. */
+static bool missed_restore(const struct hint *h, server_id_t id, bool core)
+{
+	const struct catalog_restored r = catalog_restored(h->catalog);
+	struct catalog_server s;
+
+	if (catalog_server(h->catalog, id, &s))
+		return has_to_rejoin(h, &s) || r.open;
+	return core ? r.open : r.server != 0;
+}
+
+static void judge_refused(const struct hint *h, json_t *status)
 {
 	const struct timeline *t = &h->sessions.timeline;
 
 	for (unsigned i = 0; i < TIMELINE_REFUSED_MAX; i++) {
 		const bool core = t->refused[i].kind == SERVER_CORE;
-		struct problem p = {core ? ABOUT_DATA : ABOUT_ACCESS, .server = t->refused[i].server};
+		struct problem p = {core ? PROBLEM_CORE_OTHER_CATALOG : PROBLEM_ACCESS_OTHER_CATALOG,
+		                    .server = t->refused[i].server, .kind = core ? "core" : "access"};
 
 		if (!timeline_refuses(h, p.server))
 			continue;
-		p.remedy = core ? "put back the hint servers' latest directories, or restore the catalog as "
-		                  "disaster.md says"
-		                : "put back the hint servers' latest directories, or restart it";
-		health_add(problems, &p, "%s server %u does not serve: %s", core ? "core" : "access", p.server,
-		           status_text(t->refused[i].why));
+		if (missed_restore(h, p.server, core))
+			p.code = PROBLEM_NOT_REJOINED;
+		p.detail = status_text(t->refused[i].why);
+		problem_add(status, &p);
 	}
 }
 
-static void judge_servers(struct hint *h, json_t *list)
+static void judge_servers(struct hint *h, json_t *status)
 {
 	struct catalog_server s = {0};
 
 	while (catalog_server_next(h->catalog, s.id, &s))
 		if ((s.kind == SERVER_CORE || s.kind == SERVER_ACCESS) && !timeline_refuses(h, s.id))
-			judge_server(h, &s, list);
+			judge_server(h, &s, status);
 }
 
 /* --- the sum --- */
 
-static json_t *notices(const struct hint *h)
+static void add_notices(const struct hint *h, json_t *status)
 {
-	json_t *list = json_array();
-	char why[VOTE_WHY_BYTES], text[TEXT_BYTES];
+	char why[VOTE_WHY_BYTES];
 
-	if (votes_wait(h, why)) {
-		snprintf(text, sizeof(text), "the votes are changing: %s", why);
-		json_array_append_new(list, admin_text(text));
-	}
+	if (votes_wait(h, why))
+		PROBLEM_ADD(status, VOTES_CHANGING, .detail = why);
 	if (catalog_level(h->catalog) < 26)
-		json_array_append_new(list, json_string("until the upgrade is finished, servers do not report "
-		                                        "hanging disks, blocked links or long waits"));
-	return list;
+		PROBLEM_ADD(status, NO_EVIDENCE);
 }
 
-static char *sum_up(const json_t *problems)
-{
-	char *text = NULL;
-	json_t *p;
-	size_t i;
-
-	json_array_foreach(problems, i, p) {
-		const char *what = json_string_value(json_object_get(p, "text"));
-		char *old = text;
-
-		text = old ? mem_printf("%s; %s", old, what) : mem_printf("degraded: %s", what);
-		mem_free(old);
-	}
-	return text ? text : mem_printf("healthy");
-}
-
+/* Causes come before their effects. */
 void health_judge(struct hint *h, json_t *status, unsigned files_max)
 {
-	json_t *problems = json_array(), *noticed = notices(h);
-	char *text;
-
-	judge_voters(h, problems);
+	add_notices(h, status);
+	if (h->started)
+		safety_judge_verdict(h, status);
+	judge_voters(h, status);
 	if (h->started) {
-		restored_judge(h, status, problems, files_max);
-		judge_refused(h, problems);
-		judge_servers(h, problems);
-		health_judge_data(h, json_object_get(status, "files"), problems, files_max);
-		safety_judge(h, status, problems, noticed);
+		restored_judge(h, status, files_max);
+		judge_refused(h, status);
+		judge_servers(h, status);
+		health_judge_pages(h, status);
+		health_judge_data(h, status, files_max);
+		safety_judge(h, status);
 	}
-	text = sum_up(problems);
-	admin_put_text(status, "health", text);
-	mem_free(text);
-	(void)json_object_set_new(status, "problems", problems);
-	(void)json_object_set_new(status, "notices", noticed);
+	problems_merge(status);
 }

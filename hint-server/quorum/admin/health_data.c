@@ -4,16 +4,19 @@
 #include "hint-server/quorum/admin/health.h"
 #include "hint-server/quorum/admin/private.h"
 
-#define ATTENTION_PART 20 /* "nearly full" means less than one part in so many left */
+#include <stdio.h>
+
+#define FULL_BYTES ((uint64_t)1 << 20)
+#define NEARLY_FULL_PART 20 /* less than one part in so many is left */
+#define LOW_PART 10
 
 bool health_serves(const char *state)
 {
 	return strcmp(state, "up") == 0 || strcmp(state, "draining") == 0 || strcmp(state, "drained") == 0;
 }
 
-static void judge_repairs(struct hint *h, json_t *list)
+static void judge_repairs(struct hint *h, json_t *status)
 {
-	struct problem p = {ABOUT_DATA, .remedy = "wait; if the number does not fall, mend the other problems"};
 	struct catalog_server s = {0};
 	uint64_t stale = 0;
 
@@ -23,28 +26,27 @@ static void judge_repairs(struct hint *h, json_t *list)
 		stale += sess ? sess->stats.stale_blocks : 0;
 	}
 	if (stale)
-		health_add(list, &p, "%" PRIu64 " %s for repair", stale,
-		           stale == 1 ? "block waits" : "blocks wait");
-	p.remedy = "wait";
+		PROBLEM_ADD(status, BLOCKS_STALE, .n = stale);
 	if (catalog_refilling(h->catalog))
-		health_add(list, &p, "the files of a new disk are being looked up");
+		PROBLEM_ADD(status, DISK_REFILLING);
 }
 
-/* Reported before writers get errors, for those who only look at exit codes. */
-static void judge_space(struct hint *h, json_t *list)
+/* Reported before writers get errors, also for those who only look at exit codes. */
+static void judge_space(struct hint *h, json_t *status)
 {
-	struct problem p = {ABOUT_SPACE, .remedy = "add space or core servers, or delete files"};
 	struct catalog_server s = {0};
 
 	while (catalog_server_next(h->catalog, s.id, &s)) {
 		const struct sess *sess = sessions_of_server(h, s.id);
-		bool needed = s.kind == SERVER_CORE && !(s.flags & CATALOG_SERVER_DRAINED);
-		char *low = sess && needed ? space_low(sess, ATTENTION_PART) : NULL;
+		const uint64_t total = sess ? sess->stats.total : 0, left = sess ? sess->stats.free : 0;
 
-		p.server = s.id;
-		if (low)
-			health_add(list, &p, "%s", low);
-		mem_free(low);
+		if (s.kind != SERVER_CORE || total == 0 || left >= MAX(total / LOW_PART, FULL_BYTES))
+			continue;
+		struct problem p = {PROBLEM_CORE_SPACE_LOW, .server = s.id, .n = 100 * left / total};
+
+		if (!(s.flags & CATALOG_SERVER_DRAINED) && left < MAX(total / NEARLY_FULL_PART, FULL_BYTES))
+			p.code = left < FULL_BYTES ? PROBLEM_CORE_FULL : PROBLEM_CORE_NEARLY_FULL;
+		problem_add(status, &p);
 	}
 }
 
@@ -64,9 +66,8 @@ static bool site_serves(struct hint *h, uint16_t site)
 }
 
 /* A flush needs two sites of its file, unless the file has only one. */
-static void judge_sites(struct hint *h, json_t *list)
+static void judge_sites(struct hint *h, json_t *status)
 {
-	const struct problem p = {ABOUT_DATA, .remedy = "bring the core servers of a site back"};
 	const struct map *map = catalog_map(h->catalog);
 	char *names = NULL, *old;
 	unsigned n = 0;
@@ -81,31 +82,27 @@ static void judge_sites(struct hint *h, json_t *list)
 		n++;
 	}
 	if (n >= 2)
-		health_add(list, &p, "files with two replicas in %s wait", names);
+		PROBLEM_ADD(status, SITES_DOWN, .detail = names);
 	else if (n == 1 && sites_with_cores(map) == 2 && catalog_policy(h->catalog).go_on)
-		health_add(list, &p, "%s does not serve: new writes have no second site", names);
+		PROBLEM_ADD(status, NO_SECOND_SITE, .name = names);
 	else if (n == 1 && sites_with_cores(map) == 2)
-		health_add(list, &p, "every fsync waits for %s, since a flush needs two sites", names);
+		PROBLEM_ADD(status, FLUSHES_WAIT, .name = names);
 	mem_free(names);
 }
 
-static void judge_files(const json_t *files, json_t *list, bool three)
+static void judge_files(const json_t *files, json_t *status, bool three)
 {
-	const long long stale = json_integer_value(json_object_get(files, "stale"));
-	const long long unclean = json_integer_value(json_object_get(files, "unclean"));
-	const long long lost = json_integer_value(json_object_get(files, "lost"));
-	struct problem p = {ABOUT_DATA, .remedy = "wait; if the number does not fall, mend the other problems"};
+	const uint64_t stale = (uint64_t)json_integer_value(json_object_get(files, "stale"));
+	const uint64_t unclean = (uint64_t)json_integer_value(json_object_get(files, "unclean"));
+	const uint64_t lost = (uint64_t)json_integer_value(json_object_get(files, "lost"));
 
 	if (stale)
-		health_add(list, &p, "%lld files have a stale replica", stale);
-	p.remedy = "wait, or open them";
+		PROBLEM_ADD(status, FILES_STALE, .n = stale);
 	if (unclean)
-		health_add(list, &p, "%lld files wait for recovery", unclean);
-	p.remedy = "bring a lost disk back; if that is impossible, distcloud file recover PATH says what is "
-	           "left";
+		PROBLEM_ADD(status, FILES_UNCLEAN, .n = unclean);
 	if (lost)
-		health_add(list, &p, "%lld files lost %s (distcloud file recover)", lost,
-		           three ? "two of their three disks" : "the disks that had their newest data");
+		PROBLEM_ADD(status, FILES_LOST, .n = lost,
+		            .detail = three ? "two of three disks" : "the disks that had the newest data");
 }
 
 /* Each call goes on where the last found nothing, until they have looked as far as `status` does. */
@@ -122,42 +119,39 @@ static void count_crowded_briefly(struct hint *h, json_t *files, unsigned files_
 	admin_put_bool(files, "partial", true);
 }
 
-static void judge_placement(struct hint *h, json_t *files, json_t *list, unsigned files_max)
+static void judge_placement(struct hint *h, json_t *files, json_t *status, unsigned files_max)
 {
 	const struct map *map = catalog_map(h->catalog);
-	struct problem p = {ABOUT_PLACEMENT, .remedy = "format and start more core servers"};
 	struct catalog_crowded crowded = {0};
+	char why[64];
 
 	if (catalog_level(h->catalog) >= LEVEL_QUORUMS) { /* safety.c */
 		admin_put(files, "crowded",
 		          sites_with_cores(map) >= REPLICAS ? h->leader->jobs.moves.left.grow : 0);
 		if (map->servers == 0)
-			health_add(list, &p, "no file can be stored: there is no core server");
+			PROBLEM_ADD(status, TOO_FEW_CORES, .detail = "there is no core server");
 		return;
 	}
+	snprintf(why, sizeof(why), "a file needs %u core servers, and there are %u", REPLICAS, map->servers);
 	if (map->servers < REPLICAS)
-		health_add(list, &p, "no file can be stored: a file needs %u core servers, and there are %u",
-		           REPLICAS, map->servers);
+		PROBLEM_ADD(status, TOO_FEW_CORES, .detail = why);
 	if (sites_with_cores(map) >= REPLICAS && files_max < FILES_COUNTED_MAX)
 		count_crowded_briefly(h, files, files_max, &crowded);
 	else if (sites_with_cores(map) >= REPLICAS)
 		catalog_count_crowded(h->catalog, 0, files_max, &crowded);
 	admin_put(files, "crowded", crowded.files);
-	p.ino = crowded.first;
-	p.remedy = "they were made before the third site had a core server: they move by themselves once "
-	           "the upgrade is finished";
 	if (crowded.files)
-		health_add(list, &p,
-		           "%s%" PRIu64 " files have two replicas in one site, although there are three "
-		                        "sites",
-		           crowded.more ? "at least " : "", crowded.files);
+		PROBLEM_ADD(status, FILES_CROWDED, .ino = crowded.first, .n = crowded.files,
+		            .more = crowded.more);
 }
 
-void health_judge_data(struct hint *h, json_t *files, json_t *problems, unsigned files_max)
+void health_judge_data(struct hint *h, json_t *status, unsigned files_max)
 {
-	judge_repairs(h, problems);
-	judge_space(h, problems);
-	judge_sites(h, problems);
-	judge_files(files, problems, sites_with_cores(catalog_map(h->catalog)) >= REPLICAS);
-	judge_placement(h, files, problems, files_max);
+	json_t *files = json_object_get(status, "files");
+
+	judge_repairs(h, status);
+	judge_space(h, status);
+	judge_sites(h, status);
+	judge_files(files, status, sites_with_cores(catalog_map(h->catalog)) >= REPLICAS);
+	judge_placement(h, files, status, files_max);
 }

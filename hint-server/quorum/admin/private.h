@@ -26,6 +26,7 @@ json_t *certs_run_renew(void *ctx, const json_t *args, enum status *status);
 json_t *certs_run_revoke(void *ctx, const json_t *args, enum status *status);
 
 /* --- drain_fit.c --- */
+void safety_judge_verdict(struct hint *h, json_t *status); /* the problem of a link between two rooms */
 /* For one core server, or with server 0 for all of a site. Returns a sentence with the figures, to be given
  * to mem_free(), if their replicas cannot fit on those that stay. NULL: they may fit, or the drain is refused
  * for another reason. */
@@ -55,15 +56,16 @@ json_t *project_run(void *ctx, const json_t *args, enum status *status);
 json_t *project_run_list(void *ctx, const json_t *args, enum status *status); /* -> {"projects"} */
 json_t *project_run_show(void *ctx, const json_t *args, enum status *status); /* {"name"} */
 json_t *project_status_json(struct hint *h, project_t number, enum status *status); /* for its members */
-void projects_warn(struct hint *h, json_t *warnings);
+void projects_warn(struct hint *h, json_t *status);
 /* As drain_does_not_fit(), if a project would have no core server left. */
 char *project_needs_server(struct hint *h, server_id_t server, uint16_t site);
 
 /* --- safety.c --- */
 
 const char *safety_in(struct hint *h, uint64_t sites); /* what the next failure costs files in these sites */
-/* Adds "safety" to a status that has its "files", and what it finds to the two lists. */
-void safety_judge(struct hint *h, json_t *status, json_t *problems, json_t *notices);
+/* Adds "safety" to a status that has its "files", and the problems that it finds. */
+void safety_judge(struct hint *h, json_t *status);
+void safety_judge_verdict(struct hint *h, json_t *status); /* the problem of a link between two rooms */
 /* For one core server, or with server 0 for all of a site: what the operator has to confirm, to be given to
  * mem_free(). NULL: nothing. */
 char *safety_drain_costs(struct hint *h, server_id_t server, uint16_t site);
@@ -71,6 +73,13 @@ char *safety_drain_costs(struct hint *h, server_id_t server, uint16_t site);
 /* --- enrol.c --- */
 bool certs_leads(struct hint *h); /* it leads, and may propose changes of certificates */
 void certs_propose(struct hint *h, const struct msg *op); /* or drops it, if too many are on their way */
+
+/* --- hosts.c --- */
+#define HOST_BYTES 72
+bool report_of(const struct hint *h, server_id_t id, struct hint_report *out); /* false: it has sent none */
+/* The machine of the server with that id and address; "" if it is not known. */
+void hint_host_of(const struct hint *h, server_id_t id, const char *addr, char out[HOST_BYTES]);
+void reports_add(const struct hint *h, json_t *servers); /* the keys that problems_of_servers() reads */
 
 /* --- join.c --- */
 /* The verb "invite": {"hash": of the token's secret, "valid_ms", "project": a name} -> {"ca", "hints"} */
@@ -83,8 +92,8 @@ bool hint_file_lost(struct hint *h, const struct catalog_inode *i);
 /* --- restored.c --- */
 /* The verb "restored": {"finish": bool} -> the status' "restore" before that, with "timeline" and "index". */
 json_t *restored_run(void *ctx, const json_t *args, enum status *status);
-/* Adds "restore" to the status of a catalog that was restored, and what is left to do to the list. */
-void restored_judge(struct hint *h, json_t *status, json_t *problems, unsigned files_max);
+/* Adds "restore" to the status of a catalog that was restored, and what is left to do as problems. */
+void restored_judge(struct hint *h, json_t *status, unsigned files_max);
 
 /* --- status.c --- */
 const char *hint_server_state(const struct hint *h, const struct catalog_server *s);
@@ -99,4 +108,4 @@ const char *vote_goal_name(enum hint_goal goal);
 /* The verb "upgrade-finish" -> {"changed": bool, "level"}. */
 json_t *level_run_finish(void *ctx, const json_t *args, enum status *status);
 /* Adds "level", and a warning for each server that is refused as too old. */
-void level_add_status(const struct hint *h, json_t *root, json_t *warnings);
+void level_add_status(const struct hint *h, json_t *root);

@@ -3,6 +3,7 @@
 #include "common/base/mem.h"
 #include "common/server/admin.h"
 #include "hint-server/catalog/certs.h"
+#include "hint-server/quorum/admin/health.h"
 #include "hint-server/quorum/admin/private.h"
 
 #define NEARLY_PERCENT 95
@@ -142,87 +143,81 @@ json_t *project_run_show(void *ctx, const json_t *args, enum status *status)
 
 /* --- status --- */
 
-static void warn_of_quota(json_t *warnings, const char *name, uint64_t used, uint64_t most, const char *option)
+/* full: only if it is used up, and otherwise only if it nearly is. */
+static void warn_of_quota(json_t *status, struct problem p, uint64_t used, uint64_t most, bool full)
 {
 	if (!most || used < most / 100 * NEARLY_PERCENT + DIV_UP(most % 100 * NEARLY_PERCENT, 100))
 		return;
-	(void)json_array_append_new(warnings, json_sprintf(
-		"project %s has used %.0f %% of its quota of %s, and gets ENOSPC at the limit: delete files, "
-		"or raise it with distcloud project set %s --%s", name, 100.0 * (double)used / (double)most,
-		strcmp(option, "files") == 0 ? "files" : "bytes", name, option));
+	p.n = (uint64_t)(100.0 * (double)used / (double)most + 0.5);
+	p.code = full ? PROBLEM_PROJECT_FULL : PROBLEM_PROJECT_NEARLY_FULL;
+	if ((p.n >= 100) == full)
+		problem_add(status, &p);
 }
 
-static void warn(struct hint *h, const struct catalog_project *p, json_t *warnings)
+static void warn(struct hint *h, const struct catalog_project *p, json_t *status, bool full)
 {
+	const struct problem bytes = {.name = p->name, .detail = "bytes", .other = "quota"};
+	const struct problem files = {.name = p->name, .detail = "files", .other = "files"};
 	struct project_usage u;
 
 	catalog_usage(h->catalog, p->number, &u);
-	warn_of_quota(warnings, p->name, u.pages, p->quota_pages, "quota");
-	warn_of_quota(warnings, p->name, u.files, p->files_max, "files");
-	if (catalog_outside(h->catalog, p->number) > 0 && !p->removing)
-		(void)json_array_append_new(warnings, json_sprintf(
-			"project %s has replicas outside its sites, which are being moved: see distcloud "
-			"project show %s", p->name, p->name));
+	warn_of_quota(status, bytes, u.pages, p->quota_pages, full);
+	warn_of_quota(status, files, u.files, p->files_max, full);
+	if (!full && catalog_outside(h->catalog, p->number) > 0 && !p->removing)
+		PROBLEM_ADD(status, PROJECT_MISPLACED, .name = p->name);
 }
 
-void projects_warn(struct hint *h, json_t *warnings)
+/* Those that are full come first, so that no others push them off the list. */
+void projects_warn(struct hint *h, json_t *status)
 {
-	const size_t before = json_array_size(warnings);
-	struct catalog_project p = {0};
+	const json_t *warnings = json_object_get(status, "warnings");
+	const size_t most = json_array_size(warnings) + WARNINGS_MAX;
 
-	while (warnings && json_array_size(warnings) < before + WARNINGS_MAX &&
-	       catalog_project_next(h->catalog, p.number, &p))
-		warn(h, &p, warnings);
+	for (int full = 1; full >= 0; full--) {
+		struct catalog_project p = {0};
+
+		while (json_array_size(warnings) < most && catalog_project_next(h->catalog, p.number, &p))
+			warn(h, &p, status, full);
+	}
 }
 
-static void add_problem(json_t *problems, uint64_t server, char *text, const char *remedy)
+static void judge_project(struct hint *h, project_t number, json_t *root)
 {
-	(void)json_array_append_new(problems, json_pack("{s:I, s:s, s:o, s:s}", "server", (json_int_t)server,
-	                                                "about", "project", "text", admin_text(text),
-	                                                "remedy", remedy));
-	mem_free(text);
-}
-
-static json_t *problems_json(struct hint *h, project_t number, const json_t *servers)
-{
-	json_t *problems = json_array();
 	uint64_t ino = project_root(number);
 	unsigned lagging = 0;
 	const json_t *s;
 	size_t i;
 
-	json_array_foreach(servers, i, s) {
-		const char *state = json_string_value(json_object_get(s, "state"));
-		const char *kind = json_string_value(json_object_get(s, "kind"));
-		const uint64_t id = (uint64_t)json_integer_value(json_object_get(s, "id"));
+	json_array_foreach(json_object_get(root, "servers"), i, s) {
+		const bool core = strcmp(json_string_value(json_object_get(s, "kind")), "core") == 0;
+		const struct problem p = {core ? PROBLEM_PROJECT_CORE_DOWN : PROBLEM_PROJECT_ACCESS_DOWN,
+		                          .server = (server_id_t)json_integer_value(json_object_get(s, "id"))};
 
-		if (strcmp(state, "up") != 0 && strncmp(state, "drain", 5) != 0)
-			add_problem(problems, id, mem_printf("%s server %" PRIu64 " is %s", kind, id, state),
-			            kind[0] == 'c' ? "tell an administrator of the cluster" : "start it");
+		if (!health_serves(json_string_value(json_object_get(s, "state"))))
+			problem_add(root, &p);
 	}
 	while (lagging < LAGGING_MAX && catalog_repair_next(h->catalog, ino, &ino) &&
 	       file_project(ino) == number)
 		lagging++;
 	if (lagging > 0)
-		add_problem(problems, 0, mem_printf("files that wait for repair or recovery: %u", lagging),
-		            "they are mended once their core servers run; distcloud why PATH tells of one");
-	return problems;
+		PROBLEM_ADD(root, PROJECT_FILES_STALE, .n = lagging);
 }
 
 json_t *project_status_json(struct hint *h, project_t number, enum status *status)
 {
-	json_t *servers, *problems, *warnings;
 	struct catalog_project p;
+	json_t *root;
 
 	if (!h->leader->elected)
 		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
 	if (!catalog_project(h->catalog, number, &p))
 		return admin_refuse(status, STATUS_NOT_FOUND, "this machine's project was removed");
-	servers = servers_json(h, number, true);
-	problems = problems_json(h, number, servers);
-	warnings = json_array();
-	warn(h, &p, warnings);
-	return json_pack("{s:s, s:o, s:o, s:o, s:o}", "health",
-	                 json_array_size(problems) ? "degraded" : "healthy", "project", full_json(h, &p),
-	                 "problems", problems, "warnings", warnings, "servers", servers);
+	root = json_pack("{s:o, s:o}", "project", full_json(h, &p), "servers", servers_json(h, number, true));
+	problems_begin(root);
+	judge_project(h, number, root);
+	warn(h, &p, root, true);
+	warn(h, &p, root, false);
+	if (json_array_size(json_object_get(root, "problems")) > 0)
+		admin_put_text(root, "health", "degraded");
+	return root;
 }

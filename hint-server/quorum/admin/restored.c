@@ -63,41 +63,29 @@ json_t *restored_run(void *ctx, const json_t *args, enum status *status)
 	return o;
 }
 
-static void judge_damaged(struct hint *h, json_t *problems, unsigned files_max)
+static void judge_damaged(struct hint *h, json_t *status, unsigned files_max)
 {
-	struct problem p = {ABOUT_PLACEMENT, .remedy = "the restore's report names them: delete them, or let "
-	                                               "distcloud file recover --accept-loss fill the gaps"};
-	unsigned n = 0;
+	struct problem p = {.code = PROBLEM_FILES_DAMAGED};
 
-	for (uint64_t ino = 0; n < files_max && catalog_damaged_next(h->catalog, ino, &ino); n++)
+	for (uint64_t ino = 0; p.n < files_max && catalog_damaged_next(h->catalog, ino, &ino); p.n++)
 		p.ino = p.ino ? p.ino : ino;
-	if (n > 0)
-		health_add(problems, &p, "%s%u %s gaps since the restore, and cannot be read",
-		           n == files_max ? "at least " : "", n, n == 1 ? "file has" : "files have");
+	p.more = p.n == files_max;
+	if (p.n > 0)
+		problem_add(status, &p);
 }
 
-void restored_judge(struct hint *h, json_t *status, json_t *problems, unsigned files_max)
+void restored_judge(struct hint *h, json_t *status, unsigned files_max)
 {
 	const struct catalog_restored r = catalog_restored(h->catalog);
-	struct problem p = {ABOUT_SPACE, .remedy = "run distcloud catalog rejoin on every machine, read the "
-	                                           "report in that server's directory, then run distcloud "
-	                                           "catalog finish"};
 	struct catalog_server s = {0};
 
 	if (!r.server)
 		return;
 	(void)json_object_set_new(status, "restore", restored_json(h));
 	if (r.open)
-		health_add(problems, &p,
-		           "the restore on hint server %u is not finished, so deleting frees no space",
-		           r.server);
-	p.about = ABOUT_PLACEMENT;
-	p.remedy = "start it and run distcloud catalog rejoin on its machine; if its disk is lost, replace or "
-	           "drain it";
-	while (catalog_server_next(h->catalog, s.id, &s)) {
-		p.server = s.id;
+		PROBLEM_ADD(status, RESTORE_OPEN, .n = r.server);
+	while (catalog_server_next(h->catalog, s.id, &s))
 		if (is_awaited(&s) && !(s.flags & CATALOG_SERVER_DRAINED))
-			health_add(problems, &p, "core server %u took no part in the restore", s.id);
-	}
-	judge_damaged(h, problems, files_max);
+			PROBLEM_ADD(status, RESTORE_ABSENT, .server = s.id);
+	judge_damaged(h, status, files_max);
 }

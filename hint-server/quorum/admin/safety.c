@@ -69,11 +69,6 @@ char *safety_drain_costs(struct hint *h, server_id_t server, uint16_t site)
 
 /* --- one site alone --- */
 
-static const char *files_were(uint64_t n)
-{
-	return n == 1 ? "file was" : "files were";
-}
-
 static bool is_away(struct hint *h, uint16_t site)
 {
 	const uint16_t verdict = catalog_policy(h->catalog).verdict;
@@ -83,27 +78,19 @@ static bool is_away(struct hint *h, uint16_t site)
 }
 
 /* `other`: the second data site, if there are two. */
-static void judge_alone(struct hint *h, uint16_t site, uint16_t other, uint64_t n, json_t *problems)
+static void judge_alone(struct hint *h, uint16_t site, uint16_t other, uint64_t n, json_t *status)
 {
-	struct problem p = {ABOUT_DATA, .site = hint_site_name(h, site)};
+	const char *name = hint_site_name(h, site);
 
-	if (is_away(h, site)) {
-		p.remedy = "bring its core servers back; if they are lost for good, distcloud file recover "
-		           "PATH says what is left";
-		health_add(problems, &p, "%s has to come back: %" PRIu64 " %s written there alone", p.site, n,
-		           files_were(n));
-	} else if (other && is_away(h, other)) {
-		p.remedy = "bring the other site back: until then these writes would be lost with this one";
-		health_add(problems, &p, "%s is away: %" PRIu64 " %s written in %s alone",
-		           hint_site_name(h, other), n, files_were(n), p.site);
-	} else {
-		p.remedy = "mend the other problems and wait for the repair: until then these writes would be "
-		           "lost with this site";
-		health_add(problems, &p, "%" PRIu64 " %s written in %s alone", n, files_were(n), p.site);
-	}
+	if (is_away(h, site))
+		PROBLEM_ADD(status, ALONE_SITE_DOWN, .site = name, .n = n);
+	else if (other && is_away(h, other))
+		PROBLEM_ADD(status, ALONE_OTHER_DOWN, .site = name, .n = n, .other = hint_site_name(h, other));
+	else
+		PROBLEM_ADD(status, ALONE, .site = name, .n = n);
 }
 
-static uint64_t judge_sites_alone(struct hint *h, json_t *safety, json_t *problems)
+static uint64_t judge_sites_alone(struct hint *h, json_t *safety, json_t *status)
 {
 	const struct map *map = catalog_map(h->catalog);
 	json_t *by_site = json_object();
@@ -118,14 +105,14 @@ static uint64_t judge_sites_alone(struct hint *h, json_t *safety, json_t *proble
 		if (n == 0)
 			continue;
 		admin_put(by_site, map->site[i].name, n);
-		judge_alone(h, site, are_two ? two[two[0] == site] : 0, n, problems);
+		judge_alone(h, site, are_two ? two[two[0] == site] : 0, n, status);
 		all += n;
 	}
 	(void)json_object_set_new(safety, "alone", by_site);
 	return all;
 }
 
-static void judge_link_checks(struct hint *h, json_t *notices)
+static void judge_link_checks(struct hint *h, json_t *status)
 {
 	uint16_t two[2];
 
@@ -133,43 +120,31 @@ static void judge_link_checks(struct hint *h, json_t *notices)
 		return;
 	for (unsigned i = 0; i < 2; i++)
 		if (!links_checked(h, two[i]))
-			(void)json_array_append_new(notices, json_sprintf(
-				"%s has no hint server: if only the link between the two sites is cut, neither "
-				"goes on; add one with distcloud vote add", hint_site_name(h, two[i])));
+			PROBLEM_ADD(status, LINK_UNCHECKED, .name = hint_site_name(h, two[i]));
 }
 
-/* It comes first, since it is the cause of most other problems. */
-static void judge_verdict(struct hint *h, json_t *problems)
+void safety_judge_verdict(struct hint *h, json_t *status)
 {
 	const uint16_t verdict = catalog_policy(h->catalog).verdict;
-	const struct problem p = {ABOUT_DATA, .remedy = "mend the link, and start any hint server that is "
-	                                                "down: the other site returns 10 s later"};
 	uint16_t two[2];
 
-	if (!verdict || !catalog_two_sites(h->catalog, two))
-		return;
-	health_add(problems, &p, "the link between %s and %s was cut: %s goes on", hint_site_name(h, two[0]),
-	           hint_site_name(h, two[1]), hint_site_name(h, verdict));
-	(void)json_array_insert(problems, 0, json_array_get(problems, json_array_size(problems) - 1));
-	(void)json_array_remove(problems, json_array_size(problems) - 1);
+	if (verdict && catalog_two_sites(h->catalog, two))
+		PROBLEM_ADD(status, LINK_CUT, .name = hint_site_name(h, two[0]),
+		            .other = hint_site_name(h, two[1]), .detail = hint_site_name(h, verdict));
 }
 
 /* --- the sum --- */
 
-static void judge_growth(struct hint *h, json_t *files, json_t *problems)
+static void judge_growth(struct hint *h, json_t *files, json_t *status)
 {
-	const struct problem p = {ABOUT_PLACEMENT, .remedy = "wait; they get their copies through the access "
-	                                                     "servers, once all core servers are up and have "
-	                                                     "space"};
 	const struct moves *m = &h->leader->jobs.moves;
 
 	admin_put(files, "growing", m->left.grow);
 	if (m->left.grow)
-		health_add(problems, &p, "%" PRIu64 " %s not yet as safe as new files", m->left.grow,
-		           m->left.grow == 1 ? "file is" : "files are");
+		PROBLEM_ADD(status, FILES_GROWING, .n = m->left.grow);
 	else if (h->leader->elected && m->counted != catalog_map(h->catalog)->version &&
 	         catalog_may_grow(h->catalog))
-		health_add(problems, &p, "the files that are not yet as safe as new files are being counted");
+		PROBLEM_ADD(status, FILES_UNCOUNTED);
 }
 
 /* For each site, a project that uses it and has fewer sites than the cluster gives to other files. */
@@ -214,19 +189,18 @@ static char *sum_up(struct hint *h, struct map_safety n, const json_t *problems)
 	                               "and with its catalog all names are lost" : "");
 }
 
-void safety_judge(struct hint *h, json_t *status, json_t *problems, json_t *notices)
+void safety_judge(struct hint *h, json_t *status)
 {
 	const struct map_safety n = map_safety(catalog_map(h->catalog));
 	json_t *files = json_object_get(status, "files"), *o = json_object();
 	char *text;
 
-	admin_put(files, "alone", judge_sites_alone(h, o, problems));
-	judge_verdict(h, problems);
-	judge_link_checks(h, notices);
-	judge_growth(h, files, problems);
+	admin_put(files, "alone", judge_sites_alone(h, o, status));
+	judge_link_checks(h, status);
+	judge_growth(h, files, status);
 	if (n.sites == 1 || n.sites == 2)
-		(void)json_array_append_new(notices, json_string(describe_now(h, n)));
-	text = sum_up(h, n, problems);
+		PROBLEM_ADD(status, FEW_SITES, .detail = describe_now(h, n));
+	text = sum_up(h, n, json_object_get(status, "problems"));
 	admin_put_text(o, "text", text);
 	mem_free(text);
 	(void)json_object_set_new(o, "narrow_projects", narrow_projects(h, n.sites));

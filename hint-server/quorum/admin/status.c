@@ -1,5 +1,4 @@
-/* What `distcloud status` prints, as JSON; health.c has the sentence. Complete only on the leader. */
-#include "common/base/mem.h"
+/* What `distcloud status` prints, as JSON; health.c finds the problems. Complete only on the leader. */
 #include "common/server/admin.h"
 #include "hint-server/catalog/path.h"
 #include "hint-server/quorum/admin/health.h"
@@ -13,7 +12,7 @@
 #define FILES_NAMED_MAX 20u
 #define PATH_SHOWN_BYTES 4096
 #define CATALOG_PARTS 5 /* one part left: a warning */
-#define LOW_PART 10
+#define DETAIL_BYTES 80
 
 struct catalog *hint_catalog(struct hint *h)
 {
@@ -52,18 +51,13 @@ void hint_get_status(const struct hint *h, struct hint_status *out)
 
 /* --- votes --- */
 
-static void warn(json_t *warnings, char *text)
-{
-	(void)json_array_append_new(warnings, admin_text(text));
-	mem_free(text);
-}
-
 /* Warns if one site alone has so many votes that the others have no majority without it. */
-static void warn_of_one_site(const struct hint *h, unsigned votes, json_t *warnings)
+static void warn_of_one_site(const struct hint *h, unsigned votes, json_t *root)
 {
 	FOR_EACH_VOTER(h, v) {
 		uint16_t site = hint_voter_site(h, v);
 		unsigned here = 0, before = 0;
+		char share[DETAIL_BYTES];
 
 		FOR_EACH_VOTER(h, other) {
 			bool same = other->vote && hint_voter_site(h, other) == site;
@@ -73,8 +67,8 @@ static void warn_of_one_site(const struct hint *h, unsigned votes, json_t *warni
 		}
 		if (before || !v->vote || votes == 1 || votes - here > votes / 2)
 			continue;
-		warn(warnings, mem_printf("site %s holds %u of %u votes: without it nobody decides",
-		                          hint_site_name(h, site), here, votes));
+		snprintf(share, sizeof(share), "%u of %u", here, votes);
+		PROBLEM_ADD(root, VOTES_IN_ONE_SITE, .name = hint_site_name(h, site), .detail = share);
 	}
 }
 
@@ -92,10 +86,11 @@ static void add_copy(const struct hint *h, const struct hint_voter *v, json_t *v
 	(void)json_object_set_new(vote, "copy", o);
 }
 
-static void add_votes(const struct hint *h, json_t *root, json_t *warnings)
+static void add_votes(const struct hint *h, json_t *root)
 {
 	json_t *list = json_array();
 	unsigned votes = 0, alive = 0, needed;
+	char detail[DETAIL_BYTES];
 
 	FOR_EACH_VOTER(h, v) {
 		json_t *o = json_object();
@@ -120,13 +115,13 @@ static void add_votes(const struct hint *h, json_t *root, json_t *warnings)
 	needed = votes / 2 + 1;
 	(void)json_object_set_new(root, "votes", list);
 	admin_put(root, "margin", alive > needed ? alive - needed : 0);
+	snprintf(detail, sizeof(detail), "%u", votes - 1);
 	if (votes % 2 == 0)
-		warn(warnings, mem_printf("%u votes are no better than %u: use an odd number", votes,
-		                          votes - 1));
+		PROBLEM_ADD(root, VOTES_EVEN, .n = votes, .detail = detail);
+	snprintf(detail, sizeof(detail), "%u of %u votes count, %u needed", alive, votes, needed);
 	if (alive <= needed && votes > 1)
-		warn(warnings, mem_printf("no further hint server may fail (%u of %u votes count, %u needed)",
-		                          alive, votes, needed));
-	warn_of_one_site(h, votes, warnings);
+		PROBLEM_ADD(root, VOTES_NO_SPARE, .detail = detail);
+	warn_of_one_site(h, votes, root);
 }
 
 /* --- servers --- */
@@ -147,6 +142,14 @@ const char *hint_server_state(const struct hint *h, const struct catalog_server 
 	return up ? "up" : "lapsed";
 }
 
+static void put_host(const struct hint *h, json_t *server, server_id_t id, const char *addr)
+{
+	char host[HOST_BYTES];
+
+	hint_host_of(h, id, addr, host);
+	admin_put_text(server, "host", host);
+}
+
 static json_t *server_json(const struct hint *h, const struct catalog_server *s)
 {
 	const struct sess *sess = sessions_of_server(h, s->id);
@@ -157,6 +160,7 @@ static json_t *server_json(const struct hint *h, const struct catalog_server *s)
 	admin_put_text(o, "site", hint_site_name(h, s->site));
 	admin_put_text(o, "addr", s->addr);
 	admin_put_text(o, "machine", s->machine);
+	put_host(h, o, s->id, s->addr);
 	admin_put_text(o, "state", hint_server_state(h, s));
 	admin_put(o, "session", s->session);
 	admin_put(o, "total", sess ? sess->stats.total : 0);
@@ -176,6 +180,7 @@ static void add_hints(struct hint *h, json_t *list)
 		admin_put_text(o, "kind", "hint");
 		admin_put_text(o, "site", hint_site_name(h, hint_voter_site(h, v)));
 		admin_put_text(o, "addr", v->addr);
+		put_host(h, o, v->id, v->addr);
 		admin_put_text(o, "state", hint_is_there(h, v) ? "up" : "silent");
 		(void)json_array_append_new(list, o);
 	}
@@ -210,56 +215,33 @@ static void add_servers(struct hint *h, json_t *root)
 
 /* Below LEVEL_QUORUMS a file has replicas in three sites only if three had core servers when it was created.
  * From then on a site that has only a vote is a witness. */
-static void warn_of_few_sites(const struct hint *h, json_t *warnings)
+static void warn_of_few_sites(const struct hint *h, json_t *root)
 {
 	const struct map *map = catalog_map(h->catalog);
 	const unsigned have = sites_with_cores(map);
+	char share[DETAIL_BYTES];
 
+	snprintf(share, sizeof(share), "%u of %u", have, map->sites);
 	if (catalog_level(h->catalog) < LEVEL_QUORUMS && have < MIN(map->sites, REPLICAS))
-		warn(warnings, mem_printf("%u of %u sites have core servers: new files get several replicas in "
-		                          "one site, and keep them there", have, map->sites));
+		PROBLEM_ADD(root, SITES_EMPTY_OLD, .detail = share);
 	else if (have < MIN(map->sites, 2u))
-		warn(warnings, mem_printf("%u of %u sites have core servers: files get their copies in the "
-		                          "others as soon as those have one", have, map->sites));
-}
-
-/* Warns before writers get errors. */
-static void warn_of_space(const struct hint *h, json_t *warnings)
-{
-	struct catalog_server s = {0};
-
-	while (catalog_server_next(h->catalog, s.id, &s)) {
-		const struct sess *sess = sessions_of_server(h, s.id);
-		char *low = sess && s.kind == SERVER_CORE ? space_low(sess, LOW_PART) : NULL;
-
-		if (low)
-			warn(warnings, mem_printf("%s: add space or core servers, or delete files", low));
-		mem_free(low);
-	}
+		PROBLEM_ADD(root, SITES_EMPTY, .detail = share);
 }
 
 /* Of the leader's catalog: those of the others are as large. */
-static void add_catalog(const struct hint *h, json_t *root, json_t *warnings)
+static void add_catalog(const struct hint *h, json_t *root)
 {
 	json_t *o = json_object();
 	uint64_t used, total;
+	char size[DETAIL_BYTES];
 
 	kv_space(h->kv, &used, &total);
 	admin_put(o, "used", used);
 	admin_put(o, "total", total);
 	(void)json_object_set_new(root, "catalog", o);
+	snprintf(size, sizeof(size), "%" PRIu64 " MiB", total >> 20);
 	if (used >= total / CATALOG_PARTS * (CATALOG_PARTS - 1))
-		warn(warnings, mem_printf("the catalog takes %" PRIu64 " %% of its %" PRIu64 " MiB: write a "
-		                          "higher catalog = into the configuration of all hint servers and "
-		                          "restart them, or delete files", used * 100 / total, total >> 20));
-}
-
-static void warn_of_clocks(const struct hint *h, json_t *warnings)
-{
-	char *text = clocks_warning(h);
-
-	if (text)
-		warn(warnings, text);
+		PROBLEM_ADD(root, CATALOG_NEARLY_FULL, .n = used * 100 / total, .detail = size);
 }
 
 /* --- files --- */
@@ -356,8 +338,9 @@ static void add_moves(const struct hint *h, json_t *root)
 
 static json_t *status_json(struct hint *h, unsigned files_max)
 {
-	json_t *root = json_object(), *warnings = json_array();
+	json_t *root = json_object();
 
+	problems_begin(root);
 	admin_put(root, "server", h->config.server);
 	if (h->started) {
 		admin_put(root, "leader", voter_leader(h->voter));
@@ -365,21 +348,20 @@ static json_t *status_json(struct hint *h, unsigned files_max)
 		admin_put(root, "commit", voter_commit(h->voter));
 		admin_put(root, "applied", catalog_applied(h->catalog));
 		admin_put(root, "map", catalog_map(h->catalog)->version);
-		add_votes(h, root, warnings);
+		add_votes(h, root);
 		add_sites(h, root);
 		add_servers(h, root);
-		warn_of_few_sites(h, warnings);
-		warn_of_space(h, warnings);
-		warn_of_clocks(h, warnings);
-		add_catalog(h, root, warnings);
-		duplicates_warn(h, root, warnings);
-		level_add_status(h, root, warnings);
-		mmap_conflict_warn(h, warnings);
+		warn_of_few_sites(h, root);
+		clocks_warn(h, root);
+		add_catalog(h, root);
+		duplicates_warn(h, root);
+		level_add_status(h, root);
+		mmap_conflict_warn(h, root);
+		projects_warn(h, root);
 		add_files(h, root, files_max);
 		add_moves(h, root);
 	}
 	health_judge(h, root, files_max);
-	(void)json_object_set_new(root, "warnings", warnings);
 	return root;
 }
 
@@ -390,7 +372,12 @@ json_t *hint_status_json(struct hint *h)
 
 json_t *hint_brief_json(struct hint *h)
 {
+	json_t *status;
+
 	if (!h->leader->ready || h->node.failed || !evidence_complete(h))
 		return NULL;
-	return status_json(h, FILES_COUNTED_BRIEFLY);
+	status = status_json(h, FILES_COUNTED_BRIEFLY);
+	reports_add(h, json_object_get(status, "servers"));
+	problems_of_servers(status);
+	return status;
 }

@@ -1,6 +1,7 @@
 /* Finishes an upgrade: raises the level when every server knows the new one (node/level.c). */
 #include "common/base/mem.h"
 #include "common/server/admin.h"
+#include "hint-server/problems/problems.h"
 #include "hint-server/quorum/admin/private.h"
 
 #define REFUSED_SHOWN_FOR (5 * NSEC_SEC) /* it connects again every second */
@@ -73,20 +74,16 @@ json_t *level_run_finish(void *ctx, const json_t *args, enum status *status)
 	return o;
 }
 
-void level_add_status(const struct hint *h, json_t *root, json_t *warnings)
+void level_add_status(const struct hint *h, json_t *root)
 {
 	const unsigned level = catalog_level(h->catalog);
 
 	admin_put(root, "level", level);
 	for (unsigned i = 0; i < LEVEL_REFUSED_MAX; i++) {
 		const server_id_t id = h->node.too_old[i].server;
-		char *text;
 
 		if (!id || hint_now(h) > h->node.too_old[i].at + REFUSED_SHOWN_FOR || relay_direct(h, id))
 			continue;
-		text = mem_printf("server %u runs an older release and is refused: install distcloud %s on its "
-		                  "machine and restart it", id, level_version(level));
-		(void)json_array_append_new(warnings, admin_text(text));
-		mem_free(text);
+		PROBLEM_ADD(root, RELEASE_REFUSED, .server = id, .detail = level_version(level));
 	}
 }

@@ -5,6 +5,7 @@
 #include "common/base/mem.h"
 #include "common/server/admin.h"
 #include "hint-server/catalog/path.h"
+#include "hint-server/problems/problems.h"
 #include "hint-server/quorum/leases/private.h"
 
 #define TURN (60 * NSEC_SEC)
@@ -80,19 +81,13 @@ static const char *site_of(struct hint *h, server_id_t server)
 	return catalog_server(h->catalog, server, &s) ? hint_site_name(h, s.site) : "?";
 }
 
-void mmap_conflict_warn(struct hint *h, json_t *warnings)
+void mmap_conflict_warn(struct hint *h, json_t *status)
 {
-	char *text;
-
 	for (unsigned i = 0; i < MAPPED_MAX; i++) {
 		const struct mapped *e = &h->leases.mapped[i];
 
-		if (!e->said || hint_now(h) >= e->said + SAID_FOR)
-			continue;
-		text = mem_printf("programs in %s and %s store to mappings of %s, and lose each other's "
-		                  "changes: use it from one site at a time", site_of(h, e->by[0]),
-		                  site_of(h, e->by[1]), e->path);
-		(void)json_array_append_new(warnings, admin_text(text));
-		mem_free(text);
+		if (e->said && hint_now(h) < e->said + SAID_FOR)
+			PROBLEM_ADD(status, MAPPINGS_CONFLICT, .site = site_of(h, e->by[0]),
+			            .other = site_of(h, e->by[1]), .name = e->path);
 	}
 }

@@ -1,6 +1,7 @@
 /* Clocks that differ, for `distcloud status`. Files get their times from the access servers' clocks; if
  * one is an hour wrong, times jump back and forth. Nothing is decided by these clocks. */
 #include "common/base/mem.h"
+#include "hint-server/problems/problems.h"
 #include "hint-server/quorum/state.h"
 
 #include <stdlib.h>
@@ -56,11 +57,11 @@ static char *name_clock(char *before, server_id_t server, nsec_t ahead)
 	return text;
 }
 
-char *clocks_warning(const struct hint *h)
+void clocks_warn(const struct hint *h, json_t *status)
 {
 	unsigned n, wrong = 0;
 	struct clock *all = collect(h, &n);
-	char *named = NULL, *text = NULL;
+	char *named = NULL;
 
 	for (unsigned i = 0; i < n; i++) {
 		nsec_t ahead = all[i].ahead - all[n / 2].ahead; /* most clocks are right, so the median is */
@@ -70,11 +71,13 @@ char *clocks_warning(const struct hint *h)
 		if (wrong++ < NAMED_MAX)
 			named = name_clock(named, all[i].server, ahead);
 	}
-	if (wrong)
-		text = mem_printf("clocks differ from most others: of server%s%s%s: let NTP set them, files "
-		                  "get wrong times", wrong > 1 ? "s" : "", named,
-		                  wrong > NAMED_MAX ? " and more" : "");
+	if (wrong) {
+		char *text = mem_printf("server%s%s%s", wrong > 1 ? "s" : "", named,
+		                        wrong > NAMED_MAX ? " and more" : "");
+
+		PROBLEM_ADD(status, CLOCK_SKEW, .detail = text);
+		mem_free(text);
+	}
 	mem_free(named);
 	mem_free(all);
-	return text;
 }

@@ -4,8 +4,6 @@
 #include "common/base/mem.h"
 #include "common/topology/capacity.h"
 
-#define FULL_BYTES ((uint64_t)1 << 20)
-
 /* Space of core servers that take new data. */
 struct space_sum {
 	uint64_t total;        /* of all of them */
@@ -96,16 +94,4 @@ struct full_sites space_full_sites(const struct hint *h)
 			not_full |= (uint64_t)1 << (core->site - 1);
 	}
 	return (struct full_sites){.some = full, .all = full & ~not_full};
-}
-
-char *space_low(const struct sess *core, unsigned part)
-{
-	uint64_t total = core->stats.total, left = core->stats.free;
-
-	if (total == 0 || left >= MAX(total / part, FULL_BYTES))
-		return NULL;
-	if (left < FULL_BYTES)
-		return mem_printf("core server %u is full", core->server);
-	return mem_printf("core server %u has %u %% of its space left", core->server,
-	                  (unsigned)(100 * left / total));
 }

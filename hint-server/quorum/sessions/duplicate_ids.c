@@ -11,6 +11,7 @@
  * so the leader knows of them. A new directory therefore waits up to one session length. */
 #include "common/base/mem.h"
 #include "common/server/admin.h"
+#include "hint-server/problems/problems.h"
 #include "hint-server/quorum/state.h"
 
 #include <stdio.h>
@@ -253,13 +254,7 @@ bool hint_owns(struct hint *h, server_id_t server, uint64_t identity)
 
 /* --- what the operator sees --- */
 
-static void warn(json_t *warnings, char *text)
-{
-	(void)json_array_append_new(warnings, admin_text(text));
-	mem_free(text);
-}
-
-static void add_refused(struct hint *h, json_t *root, json_t *warnings)
+static void add_refused(struct hint *h, json_t *status)
 {
 	json_t *list = json_array();
 	struct catalog_refused r = {0};
@@ -273,27 +268,24 @@ static void add_refused(struct hint *h, json_t *root, json_t *warnings)
 		admin_put_text(o, "addr", r.addr);
 		admin_put_text(o, "server_addr", own);
 		(void)json_array_append_new(list, o);
-		warn(warnings, mem_printf("a server at %s was started with the id of server %u, which ran at "
-		                          "%s, and is refused: give it an id of its own; distcloud server "
-		                          "forget %u ends this warning", r.addr, r.server, own, r.server));
+		PROBLEM_ADD(status, DUPLICATE_ID, .server = r.server, .name = r.addr, .other = own);
 	}
-	(void)json_object_set_new(root, "refused", list);
+	(void)json_object_set_new(status, "refused", list);
 }
 
 /* Two processes with the same directory: a copy, or a machine that was reset. Nothing shows which one is
  * right. */
-void duplicates_warn(struct hint *h, json_t *root, json_t *warnings)
+void duplicates_warn(struct hint *h, json_t *status)
 {
 	struct catalog_server s;
 
-	add_refused(h, root, warnings);
+	add_refused(h, status);
 	for (unsigned i = 0; i < DUPLICATES_MAX; i++) {
 		const struct duplicate *r = &h->sessions.duplicates[i];
 
 		if (r->server && !r->successor && hint_now(h) < r->at + TOLD_FOR &&
 		    hint_owns(h, r->server, r->identity))
-			warn(warnings, mem_printf("a server at %s was started with a copy of the directory of "
-			                          "server %u, which runs at %s: format it under an id of its "
-			                          "own", r->addr, r->server, address_of(h, r->server, &s)));
+			PROBLEM_ADD(status, DUPLICATE_DIRECTORY, .server = r->server, .name = r->addr,
+			            .other = address_of(h, r->server, &s));
 	}
 }

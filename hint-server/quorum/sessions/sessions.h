@@ -103,7 +103,7 @@ void duplicates_add(struct hint *h, server_id_t server, uint64_t identity, struc
 void duplicates_forget(struct hint *h, server_id_t server);
 void duplicates_shift(struct hint *h, nsec_t late);
 nsec_t duplicates_tick(struct hint *h, nsec_t now);
-void duplicates_warn(struct hint *h, json_t *root, json_t *warnings);
+void duplicates_warn(struct hint *h, json_t *status);
 
 /* --- disk_positions.c: the catalog remembers what core servers' heartbeats reported of their disks --- */
 /* A core server's heartbeat came. False while the catalog does not remember yet what it reports. */
@@ -148,8 +148,8 @@ bool evidence_site_silent(const struct hint *h, uint16_t site, nsec_t lasting); 
 bool evidence_outvoted(struct hint *h, server_id_t server);
 
 /* --- clock_skew.c --- */
-/* On the leader: a sentence that names servers with wrong clocks, or NULL. mem_free() it. */
-char *clocks_warning(const struct hint *h);
+/* On the leader: adds a warning that names the servers with wrong clocks. */
+void clocks_warn(const struct hint *h, json_t *status);
 
 /* --- data_space.c: free space for new data, as heartbeats report it --- */
 /* Fills in total and free. False: ask again later, no core server has reported its space yet. */
@@ -162,5 +162,3 @@ struct full_sites {
 	uint64_t some, all;
 };
 struct full_sites space_full_sites(const struct hint *h);
-/* One sentence if less than one of `part` parts of its space is left, else NULL; mem_free() it. */
-char *space_low(const struct sess *core, unsigned part);

@@ -17,7 +17,7 @@ function showVerdict(state, sentence, details) {
 
 function details(view) {
   if (!view.led) return [];
-  const more = view.problem_count - view.problems.length;
+  const more = view.problems_unlisted;
   return [
     ...view.problems.map((p) => `${p.text}: ${p.remedy}`).filter((_, i) => !view.sentence.includes(view.problems[i].text)),
     ...(more > 0 ? [`and ${more} more, which distcloud status lists`] : []),

@@ -6,6 +6,7 @@ usage: other_catalog.py BINDIR DIRECTORY
 """
 
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -79,7 +80,8 @@ def expect_refused(cluster, servers, why):
         if writer.poll() is not None and not writer.stdout.closed and (shown := writer.communicate()[0]):
             raise Failure(f"new files were accepted, and hold {shown!r}")
         health = cluster.health()
-        return all(f"server {s.id} does not serve: the hint servers have {why}" in health for s in servers)
+        return all(re.search(rf"server {s.id} ([oi]n \S+ )?does not serve: the hint servers have {why}", health)
+                   for s in servers)
     wait_for(f"status to say {why!r}", named, 60, 0.1)
     for s in servers:
         wait_for(f"{s} to log {why!r}", lambda: why in refusal(s))

@@ -340,7 +340,7 @@ def survivor(cluster):
     says(at(hint, "invite"), "distcloud catalog rejoin TOKEN")
     problems = json.loads(at(hint, "--json", "status", well=(1,)))["problems"]
     expect("whether servers that wait are told to rejoin",
-           {"catalog rejoin" in p["remedy"] for p in problems if p["text"].endswith("is ended")}, {True})
+           {"catalog rejoin" in p["remedy"] for p in problems if p["server"] in {s.id for s in cluster.of("access")}}, {True})
     says(at(cores[1], "--timeout", "1s", "catalog", "rejoin", well=(2,)), "needs a token")
     cluster.distcloud("catalog", "rejoin", token())
     says(at(lost[0], "catalog", "rejoin", token()), f"distcloud vote add {lost[0].id}")
@@ -350,7 +350,7 @@ def survivor(cluster):
         lost_votes.rejoin(s)
     cluster.wait_mounted()
     expect("the file", read(f"{mount}/kept"), b"old and new")
-    says(cluster.distcloud("status", well=(1,)), f"core server {cores[2].id} took no part")
+    says(cluster.distcloud("status", well=(1,)), f"core server {cores[2].id} on {os.uname().nodename} took no part")
     says(at(cores[2], "catalog", "rejoin"), "is let in now")
     lost_votes.add_votes(hint, lost)
     cluster.distcloud("catalog", "finish")

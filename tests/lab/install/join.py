@@ -272,7 +272,7 @@ def wrapped_tokens(member):
 def revoked_is_the_cause(host, other):
     access = re.search(r"^access = (\d+)", host.run("cat /etc/distcloud/distcloud.conf"), re.M)[1]
     other.run(f"distcloud cert revoke {access}")
-    wait_for("the cause in status", lambda: any("certificate is revoked" in p["remedy"] and p["server"] == int(access)
+    wait_for("the cause in status", lambda: any("certificate is revoked" in p["text"] and p["server"] == int(access)
                                                 for p in other.json("status")["problems"]), 60, 0.5)
 
 

@@ -69,6 +69,7 @@ def figures(cluster):
     for name in ("prometheus-rules.yml", "grafana-dashboard.json"):
         with open(f"{WEB}/{name}") as f:
             missing = set(re.findall(r"distcloud_\w+", f.read())) - set(re.findall(r"(?m)^distcloud_\w+", text))
+        missing -= {"distcloud_problem"}    # a healthy cluster has no sample of it: see alarms.py
         expect(not missing, f"{name} uses {missing}")
 
 
@@ -135,7 +136,8 @@ def commands(cluster):
 
 def limits(cluster):
     free, guarded, _ = map(host, cluster.of("hint"))
-    expect("hint server 38 cannot serve HTTP" in cluster.distcloud("status"), "status is silent about a port that was taken")
+    expect(re.search(r"hint server 38 on \S+ cannot serve HTTP", cluster.distcloud("status")),
+           "status is silent about a port that was taken")
     expect(request(guarded, "/metrics", source="127.0.0.1")[0] == 200, "a client of http_clients is refused")
     for path in ("/", "/metrics", "/overview.json"):
         expect(request(guarded, path, source="127.0.0.2")[0] == 403, f"another one gets {path}")

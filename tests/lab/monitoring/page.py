@@ -63,7 +63,7 @@ def history(hint):
 
 def partition(cluster, browser, far):
     with cut_off(cluster, far.site):
-        shows(browser, "#sentence", f"The site {far.site} does not answer")
+        shows(browser, "#sentence", f"site {far.site} is down")
         shows(browser, "#sites .site.bad", f"{far.site}✕ no answer0 of 1 vote")
         shows(browser, "#margin", "No further vote may fail")
         shows(browser, "#incidents li", f"to now: {far.site} did not answer.")

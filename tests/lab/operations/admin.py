@@ -228,7 +228,9 @@ def retired_access(cluster):
     words = "server", "forget", str(server.id)
     expect_error(cluster, 2, ["it runs"], *words)
     server.stop()
-    wait_for("the stopped access server in the status", lambda: f"server {server.id} is" in call(cluster, "status")[1])
+    wait_for("the stopped access server in the status",
+             lambda: f"server {server.id} on {os.uname().nodename} is down" in call(cluster, "status")[1])
+    wait_for("its session to lapse", lambda: any(s["id"] == server.id and s["state"] != "up" for s in cluster.status()["servers"]))
     expect("it is forgotten", call(cluster, *words)[0] == 0, "not")
     cluster.wait_healthy()
     start_as_service(server)
@@ -241,8 +243,9 @@ def dead_site(cluster):
         s.kill()
     wait_for("exit code 1 of status", lambda: call(cluster, "status")[0] == 1)
     text = lambda: call(cluster, "status")[1]
-    wait_for("the dead site's servers in the status", lambda: all(
-        f"server {s.id} is" in text() for s in cluster.of(site=site)))
+    wait_for("the dead site in the status", lambda: f"to do:    site {site} is down" in text())
+    named = {p["server"] for p in get_json(cluster, "status", code=1)["problems"]}
+    expect("JSON has each of its servers", {s.id for s in cluster.of(site=site)} <= named, named)
     expect("JSON has the same exit code", call(cluster, "status", "--json")[0] == 1, "not")
     wait_for("no answer of the two dead core servers alone", lambda: sum(
         r["blocks"] is None for r in get_json(cluster, "file", "show", "/dir/file")["blocks"]) == 2)

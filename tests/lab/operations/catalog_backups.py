@@ -77,7 +77,7 @@ def they_fail(cluster):
     for server in (core, hint):
         folder = f"{server.directory}/backups"
         run(["mount", "--bind", "-o", "ro", folder, folder])
-        wait_for("a warning", lambda: warned(cluster, f"{server.kind} server {server.id} cannot write backups"))
+        wait_for("a warning", lambda: warned(cluster, f"{server.kind} server {server.id} on {os.uname().nodename} cannot write backups"))
         if server is hint:
             said = cluster.distcloud("catalog", "save", f"{cluster.root}/none.img", well=(2,))
             expect("Read-only file system" in said, said)
@@ -95,7 +95,7 @@ def notes_fail(cluster):
     os.unlink(f"{core.directory}/catalog.notes")
     os.mkdir(f"{core.directory}/catalog.notes.new")
     core.start()
-    wait_for("a warning of the notes", lambda: warned(cluster, f"core server {core.id} cannot write backups"))
+    wait_for("a warning of the notes", lambda: warned(cluster, f"core server {core.id} on {os.uname().nodename} cannot write backups"))
     os.rmdir(f"{core.directory}/catalog.notes.new")
 
 

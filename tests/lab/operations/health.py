@@ -19,6 +19,7 @@ import workload
 from cluster import Cluster, Failure, main_guard, run, wait_for
 
 ODD = [b"a\nhealth:   healthy", b"e\x1b[2J\x1b]0;title\a", b"bad\xff\xfe", b"%s%n%s"]
+HOST = os.uname().nodename
 
 
 def expect(ok, what):
@@ -83,7 +84,7 @@ def blocked_data_port(cluster):
     writer.start()
     wait_for("a commit", writer.count)
     with firewall(f"ip saddr {access.address.split(':')[0]} ip daddr != {cluster.prefix(access.site)} tcp dport 7100"):
-        problem(cluster, f"access server {access.id} cannot reach core server {far.id}", access)
+        problem(cluster, f"access server {access.id} on {HOST} cannot reach core server {far.id} on {HOST}", access)
         problem(cluster, "s for /vm", access)
         code, said = ctl(cluster, "why", "/vm")
         expect(code == 1 and b"cannot reach core server" in said and b"has been waiting for it" in said, said)
@@ -145,9 +146,9 @@ def hanging_disks(cluster):
         wait_for("a commit", writer.count)
         for server in (hint, core):
             run(["fsfreeze", "--freeze", server.directory])
-        problem(cluster, f"the log of hint server {hint.id} has lagged", hint)
+        problem(cluster, f"the log of hint server {hint.id} on {HOST} has lagged", hint)
         expect(cluster.status()["margin"] == 0, "one more vote may fail")
-        problem(cluster, f"the disk of core server {core.id} has not answered", core)
+        problem(cluster, f"the disk of core server {core.id} on {HOST} has not answered", core)
         expect(f"the disk of core server {core.id}".encode() in ctl(cluster, "why", "/vm")[1], "why does not say so")
         for server in cluster.of("hint") + cluster.of("core"):
             expect(server is core or may_stop(cluster, server) == (server is hint), f"ok-to-stop is wrong of {server}")

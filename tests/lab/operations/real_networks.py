@@ -102,7 +102,8 @@ def sites_stay(a, b, c):
     configure_kanazawa(b, core="site = nara\n")
     b.kill("core")
     b.start("core")
-    wait_for("a warning", lambda: any("core server 21 stays in kanazawa" in w for w in a.wait_healthy(9)["warnings"]))
+    wait_for("a warning", lambda: any(w.startswith("core server 21 ") and "stays in kanazawa" in w
+                                      for w in a.wait_healthy(9)["warnings"]))
     c.kill()
     for m in a, b:      # only the cluster's list says where hint server 38 is
         m.kill("hint")

@@ -179,7 +179,8 @@ def servers_come_and_go(cluster, load):
     hint.start()
 
     wait_for("the end of the revoked server's session", lambda: certs(cluster)["certs"][core.id]["server"] == "ended")
-    expect(any(f"{core.id} has a revoked" in w for w in cluster.status()["warnings"]), "status does not say why")
+    expect(any((c["code"], c["server"]) == ("cert-revoked", core.id) for c in cluster.status()["checks"]),
+           "status does not say why")
     load.goes_on()
     cluster.distcloud("cert", "issue", core.config)
     core.stop()

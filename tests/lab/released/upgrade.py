@@ -173,7 +173,7 @@ def old_servers_are_refused(cluster, load):
     install(core, "old")
     restart(cluster, load, core)
     wait_for("advice in the old server's log", lambda: "upgrade its machine to distcloud 0.2.0" in log_of(core))
-    wait_for("advice in status", lambda: any(f"server {core.id} runs an older release" in w
+    wait_for("advice in status", lambda: any(f"server {core.id} " in w and "runs an older release" in w
                                              for w in cluster.status()["warnings"]))
     expect(cluster.distcloud("server", "ok-to-stop", str(cluster.of("core")[1].id), well=(1,)).startswith("no"),
            "a second core server may be stopped")

@@ -79,7 +79,8 @@ def bad_programs(server):
     wait_for("the refusal in status", lambda: stats(server)["keeper"]["runs_previous"])
     install(server, "/bin/true")    # it passes the check, so the server is killed for it
     says("--reload", reload(server), "the previous one goes on")
-    says("status", server.cluster.distcloud("status", well=(0, 1)), f"access server {server.id} runs its previous program")
+    says("status", server.cluster.distcloud("status", well=(0, 1)),
+         f"access server {server.id} on {os.uname().nodename} runs its previous program")
     install(server, good)
     expect("a reload", reload(server), "")
     expect("it runs the previous program", stats(server)["keeper"]["runs_previous"], False)
@@ -92,7 +93,8 @@ def bad_programs(server):
 def poisoned_lookup(server):
     fails(errno.EIO, "a lookup that crashes the server", os.stat, f"{server.mount}/poison")
     logs(server, "mount.poison: request", f"of process {os.getpid()}")
-    says("status", server.cluster.distcloud("status", well=(0, 1)), f"access server {server.id} has crashed")
+    says("status", server.cluster.distcloud("status", well=(0, 1)),
+         f"access server {server.id} on {os.uname().nodename} has crashed")
 
 
 def poisoned_write(server):

@@ -1,0 +1,297 @@
+/* Every problem, warning and notice: X(name, code, severity, about, text, remedy).
+ *
+ * To add one, write its row here and in docs/problems.md, and call problem_add() where it is found. Status,
+ * page, metrics and alerts need no change. A code is never renamed: scripts and silences know it.
+ * problems.h explains the columns and the {fields}. */
+#pragma once
+
+#define PROBLEMS(X) \
+	/* --- machines and sites --- */ \
+	X(SITE_DOWN, "site-down", ERROR, NOTHING, \
+	  "site {site} is down ({detail})", \
+	  "check its power and its network; if a machine is gone for good: distcloud machine remove " \
+	  "{host}") \
+	X(MACHINE_DOWN, "machine-down", ERROR, NOTHING, \
+	  "machine {host} in {site} is down ({detail})", \
+	  "check its power and its network; if it is gone for good: distcloud machine remove {host}") \
+	X(SITES_DOWN, "sites-down", CRITICAL, DATA, \
+	  "files with two replicas in {detail} wait", \
+	  "bring the core servers of one of these sites back") \
+	X(FLUSHES_WAIT, "flushes-wait", CRITICAL, DATA, \
+	  "every fsync waits for {name}, since a flush needs two sites", \
+	  "bring its core servers back, or run distcloud policy set --alone go-on") \
+	X(NO_SECOND_SITE, "no-second-site", ERROR, DATA, \
+	  "{name} does not serve: new writes have no second site", \
+	  "bring its core servers back") \
+	X(LINK_CUT, "link-cut", ERROR, DATA, \
+	  "the link between {name} and {other} was cut: {detail} goes on", \
+	  "repair the link, and start any hint server that is down: the other site returns 10 s " \
+	  "later") \
+	X(ALONE_SITE_DOWN, "alone-site-down", CRITICAL, DATA, \
+	  "{site} has to come back: {n} {file was|files were} written there alone", \
+	  "bring its core servers back; if they are lost for good, distcloud file recover PATH says " \
+	  "what is left") \
+	X(ALONE_OTHER_DOWN, "alone-other-down", ERROR, DATA, \
+	  "{other} is away: {n} {file was|files were} written in {site} alone", \
+	  "bring the other site back: until then these writes would be lost with this one") \
+	X(ALONE, "alone", ERROR, DATA, \
+	  "{n} {file was|files were} written in {site} alone", \
+	  "fix the other problems and wait for the repair: until then these writes would be lost " \
+	  "with this site") \
+	X(LINK_SLOW, "link-slow", WARNING, NOTHING, \
+	  "the link between {name} and {other} is slow, with a round trip of {detail}", \
+	  "look for a detour or for other load on it") \
+	X(LINK_UNCHECKED, "link-unchecked", NOTICE, NOTHING, \
+	  "{name} has no hint server: if only the link between the two sites is cut, neither goes " \
+	  "on", \
+	  "add one with distcloud vote add") \
+	/* --- core and access servers --- */ \
+	X(CORE_DOWN, "core-down", ERROR, DATA, \
+	  "{server} is down", \
+	  "start it, or repair its network; if it is gone for good: distcloud server drain {id}") \
+	X(CORE_DOWN_DRAINING, "core-down-draining", ERROR, DATA, \
+	  "{server} is down, and is being drained", \
+	  "wait until its files have moved, or start it") \
+	X(ACCESS_DOWN, "access-down", ERROR, ACCESS, \
+	  "{server} is down", \
+	  "start it, or repair its network; if it is gone for good: distcloud server forget {id}") \
+	X(DISK_BLANK, "disk-blank", ERROR, DATA, \
+	  "the disk of {server} has lost data", \
+	  "empty its directory, format it and start it") \
+	X(DISK_HANGS, "disk-hangs", ERROR, SERVER, \
+	  "the disk of {server} has not answered for {n} s", \
+	  "check that disk and the kernel's log there; if it stays so, stop the server and replace " \
+	  "the disk") \
+	X(CORE_UNREACHABLE, "core-unreachable", CRITICAL, DATA, \
+	  "{server} cannot reach {peer} at {detail}{more}", \
+	  "open the core servers' ports to that machine, and check routes and NAT; its log has the " \
+	  "details") \
+	X(SLOW_REQUEST, "slow-request", CRITICAL, ACCESS, \
+	  "a program on {server} has waited {n} s for {name}", \
+	  "fix the other problems first; distcloud why PATH says what a file waits for") \
+	X(SERVER_REVOKED, "server-revoked", ERROR, SERVER, \
+	  "{server} is down, and its certificate is revoked", \
+	  "run distcloud cert issue {id} on its machine, and restart it; if it is gone for good: " \
+	  "distcloud {retire}") \
+	X(CORE_OTHER_CATALOG, "core-other-catalog", CRITICAL, DATA, \
+	  "{server} does not serve: {detail}", \
+	  "put back the hint servers' latest directories, or restore the catalog as disaster.md " \
+	  "says") \
+	X(ACCESS_OTHER_CATALOG, "access-other-catalog", CRITICAL, ACCESS, \
+	  "{server} does not serve: {detail}", \
+	  "put back the hint servers' latest directories, or stop it and start it again") \
+	X(HINT_UNREACHABLE, "hint-unreachable", WARNING, NOTHING, \
+	  "{server} cannot reach {peer} at {detail}", \
+	  "open that port to it, or correct the address in its configuration") \
+	X(ACCESS_CRASHED, "access-crashed", WARNING, NOTHING, \
+	  "{server} has crashed {n} min ago, and its mount went on (crashes so far: {detail})", \
+	  "see its log") \
+	X(ACCESS_FELL_BACK, "access-fell-back", WARNING, NOTHING, \
+	  "{server} runs its previous program and configuration, because the new ones have failed", \
+	  "see its log") \
+	X(CORE_OTHER_SITE, "core-other-site", WARNING, NOTHING, \
+	  "{server} stays in {name}, where its replicas were placed, but is configured for {other}", \
+	  "write site = {name} there, or if it has moved, drain it, restart it and undrain it") \
+	X(DUPLICATE_ID, "duplicate-id", WARNING, NOTHING, \
+	  "a server at {name} was started with the id of server {id}, which ran at {other}, and is " \
+	  "refused", \
+	  "give it an id of its own; distcloud server forget {id} ends this warning") \
+	X(DUPLICATE_DIRECTORY, "duplicate-directory", WARNING, NOTHING, \
+	  "a server at {name} was started with a copy of the directory of server {id}, which runs " \
+	  "at {other}", \
+	  "format it under an id of its own") \
+	X(CLOCK_SKEW, "clock-skew", WARNING, NOTHING, \
+	  "clocks differ from most others: of {detail}", \
+	  "let NTP set them, files get wrong times") \
+	/* --- hint servers and the catalog --- */ \
+	X(HINT_DOWN, "hint-down", ERROR, VOTES, \
+	  "{server} is down", \
+	  "start it and see its log, or repair its network; if its disk is lost, replace it; if it " \
+	  "is gone for good: distcloud vote move, or distcloud vote remove {id}") \
+	X(HINT_FAILED, "hint-failed", ERROR, VOTES, \
+	  "{server} is out of service: {detail}", \
+	  "see its log, fix the cause and start it again") \
+	X(HINT_NOT_LEADER, "hint-not-leader", ERROR, VOTES, \
+	  "{server} does not lead", \
+	  "ask the leader; if there is none, start the missing hint servers") \
+	X(HINT_FOREIGN, "hint-foreign", ERROR, VOTES, \
+	  "{server} was formatted as a cluster of its own", \
+	  "stop it, empty its directory, write [hint] sections for the other hint servers into its " \
+	  "configuration, and format it again") \
+	X(HINT_NEW, "hint-new", ERROR, VOTES, \
+	  "{server} has a new directory and no vote yet", \
+	  "wait until it has the catalog, and replace no other hint server meanwhile") \
+	X(HINT_NEW_OF_TWO, "hint-new-of-two", ERROR, VOTES, \
+	  "{server} has a new directory and no vote yet", \
+	  "one of two votes does not come back by itself: run distcloud vote add --no-vote {id}, " \
+	  "then distcloud vote add {id}") \
+	X(HINT_FULL, "hint-full", ERROR, VOTES, \
+	  "{server} has no space for the catalog: its file system is full, or the catalog as large " \
+	  "as it may be", \
+	  "free space there, or raise catalog = in its configuration and restart it") \
+	X(HINT_SYNCING, "hint-syncing", ERROR, VOTES, \
+	  "{server} is getting a copy of the catalog, and its vote does not count", \
+	  "wait; if the copy does not advance, check its disk") \
+	X(HINT_LAGS, "hint-lags", ERROR, VOTES, \
+	  "the log of {server} has lagged for {n} s, and its vote does not count", \
+	  "check its disk and the kernel's log there; stop no other hint server meanwhile") \
+	X(HINTS_APART, "hints-apart", ERROR, VOTES, \
+	  "{server} cannot reach {peer}", \
+	  "open the hint servers' port between the two, in both directions") \
+	X(VOTES_NO_SPARE, "votes-no-spare", WARNING, NOTHING, \
+	  "no further hint server may fail ({detail})", \
+	  "stop none until another vote counts") \
+	X(VOTES_EVEN, "votes-even", WARNING, NOTHING, \
+	  "{n} votes are no better than {detail}", \
+	  "use an odd number") \
+	X(VOTES_IN_ONE_SITE, "votes-in-one-site", WARNING, NOTHING, \
+	  "site {name} holds {detail} votes: without it nobody decides", \
+	  "spread the votes over three sites with distcloud vote move") \
+	X(VOTES_CHANGING, "votes-changing", NOTICE, NOTHING, \
+	  "the votes are changing: {detail}", \
+	  "") \
+	X(CATALOG_NEARLY_FULL, "catalog-nearly-full", WARNING, NOTHING, \
+	  "the catalog takes {n} % of its {detail}", \
+	  "write a higher catalog = into the configuration of all hint servers and restart them, or " \
+	  "delete files") \
+	X(BACKUP_FAILED, "backup-failed", WARNING, NOTHING, \
+	  "{server}{more} cannot write backups of the catalog", \
+	  "see its log, and check its disk") \
+	X(BACKUP_NO_SPACE, "backup-no-space", WARNING, NOTHING, \
+	  "{server}{more} cannot write backups of the catalog", \
+	  "free space on its disk") \
+	X(BACKUP_OLD, "backup-old", WARNING, NOTHING, \
+	  "the backup of the catalog on {server}{more} is old or missing", \
+	  "check that its hint server hears the leader and writes backups; distcloud catalog save " \
+	  "makes one now") \
+	X(HTTP_FAILED, "http-failed", WARNING, NOTHING, \
+	  "{server} cannot serve HTTP", \
+	  "see its log, correct http = and restart it") \
+	X(HTTP_ANY_NAME, "http-any-name", NOTICE, NOTHING, \
+	  "the page of {server} answers to any host name, so a web site can read it through a " \
+	  "visitor's browser", \
+	  "set http_names to its names, or to localhost, and restart that server") \
+	X(INCIDENTS_FAILED, "incidents-failed", WARNING, NOTHING, \
+	  "{server} cannot write its file of incidents", \
+	  "check its disk") \
+	/* --- data --- */ \
+	X(PAGES_LOST, "pages-lost", CRITICAL, DATA, \
+	  "{name} has pages that are bad on every replica, the first at byte {n}", \
+	  "replace the file from a backup, delete it, or overwrite all 4096 bytes of each such " \
+	  "page, also past the file's end; until then reads of it fail, and a drain of its core " \
+	  "servers waits") \
+	X(FILES_LOST, "files-lost", CRITICAL, DATA, \
+	  "{n} {file|files} lost {detail}", \
+	  "bring a lost disk back; if that is impossible, distcloud file recover PATH says what is " \
+	  "left") \
+	X(FILES_STALE, "files-stale", ERROR, DATA, \
+	  "{n} {file has|files have} a stale replica", \
+	  "wait for the resync; if the number does not fall, fix the other problems") \
+	X(BLOCKS_STALE, "blocks-stale", ERROR, DATA, \
+	  "{n} {block waits|blocks wait} for repair", \
+	  "wait for the resync; if the number does not fall, fix the other problems") \
+	X(FILES_UNCLEAN, "files-unclean", ERROR, DATA, \
+	  "{n} {file waits|files wait} for recovery", \
+	  "wait, or open them") \
+	X(DISK_REFILLING, "disk-refilling", ERROR, DATA, \
+	  "the files of a new disk are being looked up", \
+	  "wait") \
+	X(FILES_GROWING, "files-growing", ERROR, PLACEMENT, \
+	  "{n} {file is|files are} not yet as safe as new files", \
+	  "wait; they get their copies through the access servers, once all core servers are up and " \
+	  "have space") \
+	X(FILES_UNCOUNTED, "files-uncounted", ERROR, PLACEMENT, \
+	  "the files that are not yet as safe as new files are being counted", \
+	  "wait") \
+	X(FILES_CROWDED, "files-crowded", ERROR, PLACEMENT, \
+	  "{n}{or_more} {file has|files have} two replicas in one site, although there are three " \
+	  "sites", \
+	  "they were made before the third site had a core server: they move by themselves once the " \
+	  "upgrade is finished") \
+	X(TOO_FEW_CORES, "too-few-cores", CRITICAL, PLACEMENT, \
+	  "no file can be stored: {detail}", \
+	  "format and start more core servers") \
+	X(SITES_EMPTY, "sites-empty", WARNING, NOTHING, \
+	  "{detail} sites have core servers", \
+	  "add one in another site: files then get their copies there") \
+	X(SITES_EMPTY_OLD, "sites-empty-old", WARNING, NOTHING, \
+	  "{detail} sites have core servers: new files get several replicas in one site, and keep " \
+	  "them there", \
+	  "add core servers in the other sites, or finish the upgrade") \
+	X(FEW_SITES, "few-sites", NOTICE, NOTHING, \
+	  "{detail}", \
+	  "") \
+	X(MAPPINGS_CONFLICT, "mappings-conflict", WARNING, NOTHING, \
+	  "programs in {site} and {other} store to mappings of {name}, and lose each other's " \
+	  "changes", \
+	  "use it from one site at a time") \
+	/* --- space and projects --- */ \
+	X(CORE_FULL, "core-full", CRITICAL, SPACE, \
+	  "{server} is full", \
+	  "add space or core servers, or delete files") \
+	X(CORE_NEARLY_FULL, "core-nearly-full", ERROR, SPACE, \
+	  "{server} has {n} % of its space left", \
+	  "add space or core servers, or delete files") \
+	X(CORE_SPACE_LOW, "core-space-low", WARNING, NOTHING, \
+	  "{server} has {n} % of its space left", \
+	  "add space or core servers, or delete files") \
+	X(PROJECT_FULL, "project-full", WARNING, NOTHING, \
+	  "project {name} has used {n} % of its quota of {detail}, and gets ENOSPC", \
+	  "delete files, or raise it with distcloud project set {name} --{other}") \
+	X(PROJECT_NEARLY_FULL, "project-nearly-full", WARNING, NOTHING, \
+	  "project {name} has used {n} % of its quota of {detail}, and gets ENOSPC at the limit", \
+	  "delete files, or raise it with distcloud project set {name} --{other}") \
+	X(PROJECT_MISPLACED, "project-misplaced", WARNING, NOTHING, \
+	  "project {name} has replicas outside its sites, which are being moved", \
+	  "see distcloud project show {name}") \
+	X(PROJECT_CORE_DOWN, "project-core-down", ERROR, PROJECT, \
+	  "{server} is down", \
+	  "tell an administrator of the cluster") \
+	X(PROJECT_ACCESS_DOWN, "project-access-down", ERROR, PROJECT, \
+	  "{server} is down", \
+	  "start it") \
+	X(PROJECT_FILES_STALE, "project-files-stale", ERROR, PROJECT, \
+	  "files that wait for repair or recovery: {n}", \
+	  "they are repaired once their core servers run; distcloud why PATH tells of one") \
+	/* --- after a restore --- */ \
+	X(RESTORE_OPEN, "restore-open", ERROR, SPACE, \
+	  "the restore on hint server {n} is not finished, so deleting frees no space", \
+	  "run distcloud catalog rejoin on every machine, read the report in that server's " \
+	  "directory, then run distcloud catalog finish") \
+	X(NOT_REJOINED, "not-rejoined", ERROR, SERVER, \
+	  "{server} has not changed over to the restored catalog", \
+	  "run distcloud catalog rejoin on its machine; if that is lost: distcloud {retire}") \
+	X(RESTORE_ABSENT, "restore-absent", ERROR, PLACEMENT, \
+	  "{server} took no part in the restore", \
+	  "start it and run distcloud catalog rejoin on its machine; if its disk is lost, replace " \
+	  "or drain it") \
+	X(FILES_DAMAGED, "files-damaged", ERROR, PLACEMENT, \
+	  "{n}{or_more} {file has|files have} gaps since the restore, and cannot be read", \
+	  "the restore's report names them: delete them, or let distcloud file recover " \
+	  "--accept-loss fill the gaps") \
+	/* --- certificates and releases --- */ \
+	X(CERT_REVOKED, "cert-revoked", WARNING, NOTHING, \
+	  "{server} has a revoked certificate", \
+	  "see distcloud cert issue --help, or take the server away") \
+	X(CERT_PENDING, "cert-pending", WARNING, NOTHING, \
+	  "{detail}", \
+	  "see distcloud cert show") \
+	X(TLS_OFF, "tls-off", NOTICE, NOTHING, \
+	  "servers talk in the clear, and believe whoever connects", \
+	  "{detail}distcloud cert offer turns TLS on") \
+	X(TLS_OFFERED, "tls-offered", NOTICE, NOTHING, \
+	  "TLS is only offered, so anybody may still connect", \
+	  "run distcloud cert demand") \
+	X(RELEASE_REFUSED, "release-refused", WARNING, NOTHING, \
+	  "{server} runs an older release and is refused", \
+	  "install distcloud {detail} on its machine and restart it") \
+	X(NO_EVIDENCE, "no-evidence", NOTICE, NOTHING, \
+	  "until the upgrade is finished, servers do not report hanging disks, blocked links or " \
+	  "long waits", \
+	  "") \
+	X(OLD_PROBLEM, "old-problem", ERROR, DATA, \
+	  "{detail}", \
+	  "{other}") \
+	X(OLD_WARNING, "old-warning", WARNING, NOTHING, \
+	  "{detail}", \
+	  "")

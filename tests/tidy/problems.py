@@ -1,0 +1,64 @@
+#!/usr/bin/env python3
+"""The manual has exactly the rows of the table of problems, the code adds each of them, and the alerts name no others.
+
+usage: problems.py ROOT
+"""
+
+import glob
+import re
+import sys
+
+TABLE, MANUAL = "hint-server/problems/table.h", "docs/problems.md"
+STRINGS = r'((?:"[^"]*"\s*)+)'
+ROW = re.compile(rf'X\((\w+),\s*"([^"]+)",\s*(\w+),\s*(\w+),\s*{STRINGS},\s*{STRINGS}\)')
+STEADY = {"server", "peer", "id", "host", "retire", "site", "name", "other", "detail"}
+FIELDS = STEADY | {"n", "more", "or_more"}
+CODE_BYTES = 32     # struct check
+
+
+def read(path):
+    with open(path) as f:
+        return f.read()
+
+
+def check_row(name, code, severity, about, text, remedy):
+    if name != code.upper().replace("-", "_") or len(code) >= CODE_BYTES:
+        yield f"its name is not its code in capitals, or the code has {CODE_BYTES} bytes or more"
+    for field in re.findall(r"\{(.*?)\}", text):
+        if field not in FIELDS and "|" not in field:
+            yield f"there is no field {{{field}}}"
+    if set(re.findall(r"\{(.*?)\}", remedy)) - STEADY:
+        yield "its remedy has a field that is unknown, or that changes while the problem lasts"
+    if re.search(r"[{}]", re.sub(r"\{[^{}]+\}", "", text + remedy)):
+        yield "its braces do not match"
+    if severity in ("ERROR", "CRITICAL") and not remedy:
+        yield "it has no remedy"
+    if severity in ("ERROR", "CRITICAL") and about == "NOTHING" and code not in ("site-down", "machine-down"):
+        yield "it does not say what it endangers"
+
+
+def faults(root):
+    table = read(f"{root}/{TABLE}").split("#define PROBLEMS(X)")[1].replace("\\\n", "\n")
+    rows = [(*row[:4], *("".join(re.findall(r'"([^"]*)"', s)) for s in row[4:])) for row in ROW.findall(table)]
+    if len(rows) != len(re.findall(r"\bX\(", table)):
+        yield f"{TABLE}: a row cannot be read"
+    listed = {m[1]: re.sub(r" +", " ", m[0]) for m in re.finditer(r"(?m)^\| `([\w-]+)` \|.*", read(f"{root}/{MANUAL}"))}
+    source = "".join(read(path) for path in glob.glob(f"{root}/hint-server/**/*.c", recursive=True))
+    for row in rows:
+        name, code, severity, _, text, remedy = row
+        yield from (f"{TABLE}: {code}: {why}" for why in check_row(*row))
+        line = re.sub(r" +", " ", f"| `{code}` | {severity.lower()} | {text.replace('|', '/')} | {remedy} |")
+        if not listed.get(code, "").startswith(line):
+            yield f"{MANUAL} needs this row, followed by its notes:\n{line}"
+        if not re.search(rf"\bPROBLEM_{name}\b|PROBLEM_ADD\(\w+, {name}\b", source):
+            yield f"{TABLE}: nothing adds {code}"
+    codes = {row[1] for row in rows}
+    alerted = "|".join(re.findall(r'code(?:=|=~|!~)"([^"]+)"', read(f"{root}/hint-server/web/prometheus-rules.yml")))
+    yield from (f"{MANUAL}: {code} is not in the table" for code in listed.keys() - codes)
+    yield from (f"prometheus-rules.yml: {code} is not in the table" for code in set(alerted.split("|")) - codes)
+
+
+if __name__ == "__main__":
+    found = list(faults(sys.argv[1]))
+    print(*found, sep="\n")
+    sys.exit(bool(found))
