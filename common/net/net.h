@@ -50,7 +50,7 @@ struct net_ops { /* all may be NULL */
 	 * another directory, even a live one. */
 	bool (*owns)(void *ctx, server_id_t id, uint64_t identity);
 	/* `peer` refuses this server; `why` is a sentence. Called each time. */
-	void (*refused)(void *ctx, server_id_t peer, const char *why);
+	void (*refused)(void *ctx, server_id_t peer, enum hello_no_reason reason, const char *why);
 	/* A process was refused because another one with its id is connected and alive. */
 	void (*rival)(void *ctx, const struct msg_hello *h);
 	/* A process was refused because its release does not know the cluster's level. */

@@ -112,7 +112,7 @@ void conn_introduce(struct conn *c)
 	char why[NET_REASON_BYTES];
 
 	if (c->tls.link && keys_dialed_objection(c, why, sizeof(why))) {
-		peer_insecure(c, why);
+		peer_insecure(c, HELLO_NO_CERT, why);
 	} else if (c->net->config.join_ca) {
 		m.level = LEVEL_TLS;
 		m.join.bytes = c->net->config.join;
@@ -274,7 +274,8 @@ static bool decrypt(struct conn *c)
 	if (rc == -EBUSY)
 		rest(c);
 	else if (rc < 0 && c->state == CONN_GREETING)
-		peer_insecure(c, tls_why(c->tls.link));
+		peer_insecure(c, tls_blames_cert(c->tls.link) ? HELLO_NO_CERT : HELLO_NO_OTHER,
+		              tls_why(c->tls.link));
 	else if (rc < 0)
 		bad_frame(c, tls_why(c->tls.link));
 	return rc > 0;
@@ -312,7 +313,7 @@ static bool take_bytes(struct conn *c, const uint8_t *p, size_t len)
 	if (first && !c->dialed && p[0] == TLS_FIRST_BYTE)
 		return secure_accept(c, p, len);
 	if (first && c->tls.link && p[0] == WIRE_FIRST_BYTE) {
-		peer_insecure(c, "it answers in the clear, so it has no certificate");
+		peer_insecure(c, HELLO_NO_UNCERTIFIED, "it answers in the clear, so it has no certificate");
 		return false;
 	}
 	if (c->tls.link)

@@ -211,6 +211,7 @@ bool keys_demanded(const struct net *n);
 const struct tls_name *keys_of_peer(const struct conn *c); /* NULL: it has shown no certificate */
 /* True, with a sentence, unless the peer may be what it claims. */
 bool keys_objection(const struct conn *c, server_id_t id, enum server_kind kind, char *why, size_t size);
+enum hello_no_reason keys_reason(const struct conn *c); /* of that objection */
 bool keys_dialed_objection(const struct conn *c, char *why, size_t size); /* before it is told anything */
 bool keys_outdated(const struct conn *c);
 void keys_peer_changed(struct conn *c);     /* redial has arrived */
@@ -238,7 +239,7 @@ void peer_speaks_other_version(struct conn *c, unsigned version);
 /* hello_no arrived on a dialed connection: ends it. */
 void peer_refuses(struct conn *c, const struct msg *m);
 /* The handshake has failed, or shows the wrong server: ends the connection. */
-void peer_insecure(struct conn *c, const char *why);
+void peer_insecure(struct conn *c, enum hello_no_reason reason, const char *why);
 /* Logs, once, that a dialed peer cannot be reached. */
 void peer_unreachable(struct conn *c, const char *why);
 /* `c` closes. */

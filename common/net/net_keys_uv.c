@@ -86,6 +86,11 @@ bool keys_objection(const struct conn *c, server_id_t id, enum server_kind kind,
 	return true;
 }
 
+enum hello_no_reason keys_reason(const struct conn *c)
+{
+	return !keys_of_peer(c) ? HELLO_NO_UNCERTIFIED : is_revoked(c) ? HELLO_NO_REVOKED : HELLO_NO_CERT;
+}
+
 bool keys_dialed_objection(const struct conn *c, char *why, size_t size)
 {
 	const struct tls_name *name = keys_of_peer(c);

@@ -257,6 +257,8 @@ static bool objection(const struct conn *c, const struct msg *m, enum hello_no_r
 
 	*reason = HELLO_NO_OTHER;
 	if (keys_objection(c, h->server, (enum server_kind)h->kind, why, REASON_BYTES)) {
+		if (m->knows >= LEVEL_REASONS)
+			*reason = keys_reason(c);
 		tell_if_removed(c, h, reason, why);
 		return true;
 	}
@@ -272,8 +274,11 @@ static bool objection(const struct conn *c, const struct msg *m, enum hello_no_r
 		         "version %u", h->wire_version, WIRE_LEVEL_OLDEST);
 		return true;
 	}
-	if (too_old(n, m, why))
+	if (too_old(n, m, why)) {
+		if (m->knows >= LEVEL_REASONS)
+			*reason = HELLO_NO_RELEASE;
 		return true;
+	}
 	text = id_objection(c, h);
 	if (h->server == n->config.server && h->identity != n->config.identity)
 		tell_rival(n, h);
@@ -325,7 +330,7 @@ void peer_speaks_other_version(struct conn *c, unsigned version)
 		         version, WIRE_LEVEL_OLDEST);
 	refuse(c, id, older ? version : WIRE_LEVEL_OLDEST, older ? HELLO_NO_OTHER : HELLO_NO_VERSION, why);
 	if (dialed && n->ops.refused)
-		n->ops.refused(n->ctx, id, why);
+		n->ops.refused(n->ctx, id, older ? HELLO_NO_RELEASE : HELLO_NO_VERSION, why);
 }
 
 /* True if a dial that has failed is no news: the old connection works, or the next dial is in the clear. */
@@ -336,7 +341,7 @@ static bool has_other_way(const struct conn *c)
 	return c->tls.link && (!keys_demanded(c->net) || (p && p->active));
 }
 
-void peer_insecure(struct conn *c, const char *why)
+void peer_insecure(struct conn *c, enum hello_no_reason reason, const char *why)
 {
 	struct net *n = c->net;
 	const server_id_t id = c->peer;
@@ -352,9 +357,9 @@ void peer_insecure(struct conn *c, const char *why)
 		conn_close(c);
 		return;
 	}
-	refuse(c, id, WIRE_LEVEL_OLDEST, HELLO_NO_OTHER, why);
+	refuse(c, id, WIRE_LEVEL_OLDEST, reason, why);
 	if (n->ops.refused)
-		n->ops.refused(n->ctx, id, why);
+		n->ops.refused(n->ctx, id, reason, why);
 }
 
 /* --- being refused --- */
@@ -393,6 +398,18 @@ static void reason_text(const struct net *n, const struct msg_hello_no *no, char
 	}
 }
 
+/* Earlier releases have these reasons only in their words. */
+static enum hello_no_reason reason_of(const struct msg *m, const char *why)
+{
+	if (m->knows >= LEVEL_REASONS || m->hello_no.reason != HELLO_NO_OTHER)
+		return (enum hello_no_reason)m->hello_no.reason;
+	if (strstr(why, "no certificate"))
+		return HELLO_NO_UNCERTIFIED;
+	if (strstr(why, "certificate"))
+		return strstr(why, "is revoked") ? HELLO_NO_REVOKED : HELLO_NO_CERT;
+	return strstr(why, "upgrade") ? HELLO_NO_RELEASE : HELLO_NO_OTHER;
+}
+
 void peer_refuses(struct conn *c, const struct msg *m)
 {
 	struct net *n = c->net;
@@ -417,7 +434,7 @@ void peer_refuses(struct conn *c, const struct msg *m)
 	if (taken && n->ops.in_use)
 		n->ops.in_use(n->ctx, why);
 	if (n->ops.refused)
-		n->ops.refused(n->ctx, id, why);
+		n->ops.refused(n->ctx, id, reason_of(m, why), why);
 }
 
 /* --- two connections --- */

@@ -54,7 +54,7 @@ bool secure_accept(struct conn *c, const uint8_t *first, size_t len)
 	uint8_t *to;
 
 	if (!n->keys.context) {
-		conn_refuse(c, WIRE_LEVEL_OLDEST, HELLO_NO_OTHER, "this server has no certificate");
+		conn_refuse(c, WIRE_LEVEL_OLDEST, HELLO_NO_UNCERTIFIED, "this server has no certificate");
 		return false;
 	}
 	c->tls.account = account_of(c);

@@ -109,12 +109,23 @@ void admin_put_bool(json_t *o, const char *key, bool yes)
 	json_object_set_new(o, key, json_boolean(yes));
 }
 
+static const char *code_of(enum status status)
+{
+	switch (status) {
+#define X(name, code, text) case STATUS_##name: return #name;
+		STATUS_LIST(X)
+#undef X
+	}
+	return "UNKNOWN";
+}
+
 json_t *admin_refuse(enum status *status, enum status why_status, const char *why)
 {
 	json_t *o = json_object();
 
 	*status = why_status;
 	admin_put_text(o, "error", why);
+	admin_put_text(o, "code", code_of(why_status));
 	return o;
 }
 
@@ -130,11 +141,14 @@ static json_t *refuse_unknown(const struct admin_verb *verbs, unsigned n, enum s
 {
 	char text[256] = "this server knows the verbs";
 	size_t len = strlen(text);
+	json_t *o;
 
 	for (unsigned i = 0; i < n && len < sizeof(text); i++)
 		len += (size_t)snprintf(text + len, sizeof(text) - len, "%s %s", i ? "," : "",
 		                        verbs[i].name);
-	return admin_refuse(status, STATUS_INVALID, text);
+	o = admin_refuse(status, STATUS_INVALID, text);
+	admin_put_text(o, "code", ADMIN_UNKNOWN_VERB);
+	return o;
 }
 
 static json_t *refuse_too_new(const struct admin_verb *verb, unsigned cluster_level, enum status *status)

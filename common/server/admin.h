@@ -28,7 +28,8 @@ char *admin_answer(const struct admin_verb *verbs, unsigned n, void *ctx, unsign
 /* The same with an answer that the caller has; takes over `out`. */
 char *admin_answer_with(json_t *out, enum status status, struct msg *reply);
 
-/* {"error": why}, with a status. */
+#define ADMIN_UNKNOWN_VERB "UNKNOWN_VERB"
+/* {"error": why, for people; "code": the status' name, such as "NOT_FOUND", or ADMIN_UNKNOWN_VERB} */
 json_t *admin_refuse(enum status *status, enum status why_status, const char *why);
 
 void admin_put(json_t *o, const char *key, uint64_t n);

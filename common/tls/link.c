@@ -23,6 +23,7 @@ struct tls_link {
 	struct tls_name peer;
 	uint64_t written, rekeyed; /* written: with the present key */
 	char why[128];
+	bool blames_cert;
 };
 
 /* --- OpenSSL's way to the bytes --- */
@@ -219,6 +220,15 @@ void tls_filled(struct tls_link *l, size_t len)
 	l->end += len;
 }
 
+static bool is_cert_alert(unsigned long error)
+{
+	const int alert = ERR_GET_REASON(error) - SSL_AD_REASON_OFFSET;
+
+	return (alert >= SSL_AD_BAD_CERTIFICATE && alert <= SSL_AD_CERTIFICATE_UNKNOWN) ||
+	       alert == SSL_AD_UNKNOWN_CA || alert == SSL_AD_CERTIFICATE_REQUIRED ||
+	       alert == SSL_AD_DECRYPT_ERROR; /* its signature is wrong */
+}
+
 /* After a call of OpenSSL has returned `rc`, and done nothing: 0 if it needs more bytes. */
 static int stopped(struct tls_link *l, int rc)
 {
@@ -228,6 +238,7 @@ static int stopped(struct tls_link *l, int rc)
 	if (SSL_get_error(l->ssl, rc) == SSL_ERROR_WANT_READ)
 		return 0;
 	reason = ERR_reason_error_string(ERR_peek_error());
+	l->blames_cert = verified != X509_V_OK || is_cert_alert(ERR_peek_error());
 	if (verified != X509_V_OK)
 		snprintf(l->why, sizeof(l->why), "its certificate is not from this cluster's CA (%s)",
 		         X509_verify_cert_error_string(verified));
@@ -253,6 +264,7 @@ int tls_handshake(struct tls_link *l)
 	ERR_clear_error();
 	if (!l->named) {
 		snprintf(l->why, sizeof(l->why), "its certificate names no server");
+		l->blames_cert = true;
 		return -EPROTO;
 	}
 	l->cap = INPUT_BYTES;
@@ -294,6 +306,11 @@ int tls_write(struct tls_link *l, const uint8_t *p, size_t len, uint64_t rekey_b
 uint64_t tls_rekeyed(const struct tls_link *l)
 {
 	return l->rekeyed;
+}
+
+bool tls_blames_cert(const struct tls_link *l)
+{
+	return l->blames_cert;
 }
 
 const char *tls_why(const struct tls_link *l)

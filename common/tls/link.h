@@ -39,3 +39,4 @@ MUST_CHECK int tls_read(struct tls_link *l, uint8_t *p, size_t len);
 MUST_CHECK int tls_write(struct tls_link *l, const uint8_t *p, size_t len, uint64_t rekey_bytes);
 uint64_t tls_rekeyed(const struct tls_link *l); /* how often */
 const char *tls_why(const struct tls_link *l);
+bool tls_blames_cert(const struct tls_link *l); /* that failure is about a certificate of either side */

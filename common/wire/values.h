@@ -2,11 +2,17 @@
  * use keep their meaning: the catalog's log has messages of earlier releases. */
 #pragma once
 
+#define LEVEL_REASONS 27
 enum hello_no_reason {
 	HELLO_NO_OTHER = 0,   /* the text tells */
 	HELLO_NO_CLUSTER = 1,
 	HELLO_NO_VERSION = 2, /* of the wire format: who is refused may not be able to read this */
 	HELLO_NO_IN_USE = 3,  /* another process has this server id */
+	/* Before LEVEL_REASONS these were HELLO_NO_OTHER, which a peer of level 25 still needs. */
+	HELLO_NO_UNCERTIFIED = 4, /* one of the two has no certificate */
+	HELLO_NO_REVOKED = 5,     /* the certificate of who is refused */
+	HELLO_NO_CERT = 6,        /* anything else is wrong with a certificate */
+	HELLO_NO_RELEASE = 7,     /* one of the two has to be upgraded */
 };
 enum identity_word {
 	IDENTITY_TAKES = 1,   /* a hint server has this directory from now on */

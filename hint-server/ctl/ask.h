@@ -2,6 +2,7 @@
 #pragma once
 
 #include "common/base/types.h"
+#include "common/wire/msg.h"
 
 #include <jansson.h>
 
@@ -35,5 +36,12 @@ bool ask_connected(struct ask *a, server_id_t server); /* connected to one of th
 void ask_limit_segments(struct ask *a, unsigned bytes); /* these two: as in common/net/net.h */
 void ask_get_path(const struct ask *a, server_id_t server, struct reach_path *out);
 
-const char *ask_why(const struct ask *a);
+const char *ask_why(const struct ask *a);             /* for people */
+enum hello_no_reason ask_reason(const struct ask *a); /* ... and for code */
+
+static inline bool ask_blames_cert(enum hello_no_reason reason)
+{
+	return reason == HELLO_NO_UNCERTIFIED || reason == HELLO_NO_REVOKED || reason == HELLO_NO_CERT;
+}
+
 void ask_pause(struct ask *a, nsec_t time);

@@ -25,12 +25,14 @@ struct ask {
 		server_id_t id;
 		bool up;
 		char refused[256];
+	enum hello_no_reason reason;
 	} *keep;
 	/* the question under way */
 	struct msg request;
 	uint64_t id;
 	bool sent, answered, late;
 	char refused[256]; /* why the server at the other end does not talk to us; "" */
+	enum hello_no_reason reason;
 	enum status status;
 	json_t *reply;
 };
@@ -139,15 +141,19 @@ static void on_peer_down(void *ctx, server_id_t peer)
 		a->sent = false;
 }
 
-static void on_refused(void *ctx, server_id_t peer, const char *why)
+static void on_refused(void *ctx, server_id_t peer, enum hello_no_reason reason, const char *why)
 {
 	struct ask *a = ctx;
 	struct kept *k = kept(a, peer);
 
-	if (k)
+	if (k) {
 		snprintf(k->refused, sizeof(k->refused), "%s", why);
-	if (peer == a->request.via)
+		k->reason = reason;
+	}
+	if (peer == a->request.via) {
 		snprintf(a->refused, sizeof(a->refused), "%s", why);
+		a->reason = reason;
+	}
 }
 
 static const struct net_ops net_ops = {
@@ -235,6 +241,7 @@ int ask(struct ask *a, server_id_t via, const char *addr, server_id_t dst, const
 		a->request.admin.json = (struct span){(const uint8_t *)text, (uint32_t)strlen(text)};
 	a->sent = a->answered = a->late = false;
 	snprintf(a->refused, sizeof(a->refused), "%s", k ? k->refused : "");
+	a->reason = k ? k->reason : HELLO_NO_OTHER;
 	a->reply = NULL;
 	uv_update_time(&a->loop); /* the command may have worked for long since the last question */
 	net_connect(a->net, via, addr);
@@ -279,6 +286,11 @@ void ask_get_path(const struct ask *a, server_id_t server, struct reach_path *ou
 const char *ask_why(const struct ask *a)
 {
 	return a->refused;
+}
+
+enum hello_no_reason ask_reason(const struct ask *a)
+{
+	return a->refused[0] ? a->reason : HELLO_NO_OTHER;
 }
 
 void ask_pause(struct ask *a, nsec_t time)

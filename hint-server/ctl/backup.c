@@ -179,7 +179,7 @@ static json_t *ask_hint(const struct saving *s, const char *verb, json_t *args)
 	json_decref(args);
 	if (rc == 0)
 		return reply;
-	if (strstr(why, "knows the verbs"))
+	if (ctl_lacks_verb(reply))
 		why = "it runs an older release; distcloud upgrade says what to do next";
 	fprintf(stderr, "distcloud: hint server %" PRIu32 " gives no image: %s\n", h->id, ctl_shown(why));
 	json_decref(reply);

@@ -50,6 +50,7 @@ void ctl_add_bad_pages(struct ctl *c, json_t *status, uint64_t only);
 void ctl_add_releases(struct ctl *c, json_t *status);
 /* If the leader is of an earlier release, adds the lists of problems.h that it lacks, and corrects "health". */
 void ctl_complete_problems(struct ctl *c, json_t *status);
+bool ctl_lacks_verb(const json_t *refusal);          /* the server does not know the verb; NULL: false */
 bool ctl_server_runs(const json_t *server);          /* by its entry in the status */
 const char *ctl_release_text(const json_t *server);  /* "0.2.0 (1a2b3c4)", until the next call */
 /* Shows who runs which release and what to do next; with c->finish raises the cluster's level. */

@@ -13,6 +13,7 @@
 struct outcome {
 	int rc;
 	char refused[256];
+	enum hello_no_reason reason;
 };
 
 static const char *verdict(const struct outcome *o)
@@ -55,7 +56,7 @@ static void say_nobody(const struct ctl *c, const struct outcome *outcome)
 	if (c->keys && c->keys->unread[0])
 		fprintf(stderr, "this command has no certificate: %s\n", c->keys->unread);
 	if (all_refuse(outcome, config->hints) &&
-	    (strstr(outcome[0].refused, "upgrade") || strstr(outcome[0].refused, "certificate")))
+	    (outcome[0].reason == HELLO_NO_RELEASE || ask_blames_cert(outcome[0].reason)))
 		return; /* they run, and have said what to do */
 	fprintf(stderr, "%u of %u votes must run and reach each other; start the missing servers, their "
 	        "logs say more. One with a new directory votes only once it has met all others, or a leader: "
@@ -92,9 +93,7 @@ static unsigned next_of(struct ctl *c, unsigned i, nsec_t until)
 /* A leader of an older release lists the verbs that it has, which helps nobody. */
 static void explain_unknown_verb(json_t *reply)
 {
-	static const char head[] = "this server knows the verbs";
-
-	if (strncmp(ctl_text(reply, "error"), head, sizeof(head) - 1) == 0)
+	if (ctl_lacks_verb(reply))
 		json_object_set_new(reply, "error",
 		                    json_string("the leading hint server runs an older release, which lacks "
 		                                "this command; distcloud upgrade says what to do next"));
@@ -132,6 +131,7 @@ int ctl_ask_leader(struct ctl *c, const char *verb, json_t *args, json_t **reply
 		if (rc != -ETIMEDOUT || outcome[i].rc == -EHOSTUNREACH || left >= ANSWER_WITHIN)
 			outcome[i].rc = rc;
 		snprintf(outcome[i].refused, sizeof(outcome[i].refused), "refuses: %.200s", ask_why(c->ask));
+		outcome[i].reason = ask_reason(c->ask);
 		json_decref(*reply);
 		*reply = NULL;
 		if (rc == -EAGAIN || rc == -EPERM)

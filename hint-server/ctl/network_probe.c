@@ -88,7 +88,7 @@ bool probe_runs_here(const struct network_plan *p, const struct network_server *
 	json_t *reply = NULL;
 	const int rc = l ? ask(l->ask, l->id, l->addr, l->id, "stats", NULL, ANSWER_WITHIN, &reply) : -ENOMEM;
 	/* It may have no certificate yet, or this command none. */
-	const bool runs = rc == 0 || (rc == -EPERM && strstr(ask_why(l->ask), "no certificate"));
+	const bool runs = rc == 0 || (rc == -EPERM && ask_reason(l->ask) == HELLO_NO_UNCERTIFIED);
 
 	json_decref(reply);
 	line_close(l);

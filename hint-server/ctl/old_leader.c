@@ -3,6 +3,8 @@
  * before has lapsed, even if the new one has an empty disk. */
 #include "hint-server/ctl/commands.h"
 
+#include "common/server/admin.h"
+
 #include <stdlib.h>
 
 #define REMEDY "see the manual's table of problems; a leader of 0.2.0 names the remedy"
@@ -84,4 +86,14 @@ void ctl_complete_problems(struct ctl *c, json_t *status)
 	if (!listed)
 		ctl_ask_all(c, json_object_get(status, "servers"), "core", "stats", NULL, compare_session,
 		            status);
+}
+
+/* The refusals of 0.1.0 and 0.2.0 have no code. */
+bool ctl_lacks_verb(const json_t *refusal)
+{
+	static const char head[] = "this server knows the verbs";
+
+	if (json_object_get(refusal, "code"))
+		return strcmp(ctl_text(refusal, "code"), ADMIN_UNKNOWN_VERB) == 0;
+	return strncmp(ctl_text(refusal, "error"), head, sizeof(head) - 1) == 0;
 }

@@ -38,7 +38,7 @@ static enum side ask_one(struct ctl *c, const struct config *server, nsec_t time
 		side = json_is_true(json_object_get(session, "outvoted")) ? SIDE_OUTVOTED
 		       : json_is_true(json_object_get(session, "valid"))  ? SIDE_SERVES
 		                                                          : SIDE_FENCED;
-	} else if (timeout > 0 && strstr(ask_why(c->ask), "certificate")) {
+	} else if (timeout > 0 && ask_blames_cert(ask_reason(c->ask))) {
 		fprintf(stderr, "distcloud: server %" PRIu32 " cannot be asked: %s\n", server->id,
 		        ask_why(c->ask));
 		side = SIDE_REFUSED;

@@ -38,7 +38,7 @@ static void say_no_answer(struct ctl *c, server_id_t id, const char *addr, int r
 	const char *why =
 		rc == -EPERM ? ask_why(c->ask) : rc == -EREMOTEIO ? ctl_text(reply, "error") : "no answer";
 
-	if (strstr(why, "knows the verbs"))
+	if (ctl_lacks_verb(reply))
 		why = "it runs an older release; install this one, and restart it";
 	(void)setup_fail("core server %" PRIu32 " at %s: %s", id, addr, ctl_shown(why));
 }

@@ -371,7 +371,6 @@ static void revoke_own(struct setup *s)
 {
 	const struct keyring *ring = &s->ctl.keys->ring;
 	json_t *args = json_pack("{s:I}", "id", (json_int_t)ring->name.id), *reply;
-	char *refusal = mem_printf("admin %" PRIu32 " is revoked", ring->name.id);
 	bool done = false;
 
 	for (unsigned i = 0; i < 2 * s->config.hints && !done; i++) {
@@ -380,9 +379,8 @@ static void revoke_own(struct setup *s)
 			ask(s->ctl.ask, h->id, h->addr, SERVER_LEADER, "cert-revoke", args, NSEC_SEC, &reply);
 
 		json_decref(reply);
-		done = rc == 0 || !keyring_has_valid_cert(ring) || strstr(ask_why(s->ctl.ask), refusal);
+		done = rc == 0 || !keyring_has_valid_cert(ring) || ask_reason(s->ctl.ask) == HELLO_NO_REVOKED;
 	}
-	mem_free(refusal);
 	json_decref(args);
 	if (!done)
 		warn_of_keys(s);

@@ -26,7 +26,7 @@ static void on_recv(void *ctx, const struct msg *m)
 	q->over = true;
 }
 
-static void on_refused(void *ctx, server_id_t peer UNUSED, const char *why)
+static void on_refused(void *ctx, server_id_t peer UNUSED, enum hello_no_reason reason UNUSED, const char *why)
 {
 	struct question *q = ctx;
 

@@ -63,22 +63,25 @@ Test(admin, answers_by_the_verb)
 
 Test(admin, refuses_what_it_does_not_know_and_says_what_it_does)
 {
-	expect("doub", "", STATUS_INVALID, "{\"error\":\"this server knows the verbs double, other\"}");
-	expect("", "", STATUS_INVALID, "{\"error\":\"this server knows the verbs double, other\"}");
+	const char *unknown =
+		"{\"error\":\"this server knows the verbs double, other\",\"code\":\"UNKNOWN_VERB\"}";
+
+	expect("doub", "", STATUS_INVALID, unknown);
+	expect("", "", STATUS_INVALID, unknown);
 }
 
 Test(admin, a_verb_of_a_later_level_says_what_to_do)
 {
 	expect("other", "{\"n\":1}", STATUS_NOT_PERMITTED,
 	       "{\"error\":\"this needs level 26 (distcloud 0.2.0), and the cluster is at level 25: finish the "
-	       "upgrade first; distcloud upgrade says what to do next\"}");
+	       "upgrade first; distcloud upgrade says what to do next\",\"code\":\"NOT_PERMITTED\"}");
 	level = 26;
 	expect("other", "{\"n\":1}", STATUS_OK, "{\"n\":2}");
 }
 
 Test(admin, lives_with_arguments_that_are_none)
 {
-	expect("double", "", STATUS_INVALID, "{\"error\":\"say n\"}");
-	expect("double", "{\"n\":", STATUS_INVALID, "{\"error\":\"say n\"}");
+	expect("double", "", STATUS_INVALID, "{\"error\":\"say n\",\"code\":\"INVALID\"}");
+	expect("double", "{\"n\":", STATUS_INVALID, "{\"error\":\"say n\",\"code\":\"INVALID\"}");
 	expect("double", "{\"n\":\"x\"}", STATUS_OK, "{\"n\":0}");
 }

@@ -117,9 +117,10 @@ static void on_down(void *ctx, server_id_t peer)
 	((struct node *)ctx)->downs++;
 }
 
-static void on_refused(void *ctx, server_id_t peer, const char *why)
+static void on_refused(void *ctx, server_id_t peer, enum hello_no_reason reason, const char *why)
 {
 	(void)peer;
+	((struct node *)ctx)->refused_for = reason;
 	snprintf(((struct node *)ctx)->refused, sizeof(((struct node *)ctx)->refused), "%s", why);
 }
 

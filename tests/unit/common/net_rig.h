@@ -25,6 +25,7 @@ struct node {
 	unsigned bad_payloads;
 	uint64_t payload_bytes;
 	char refused[256];
+	enum hello_no_reason refused_for;
 	struct iobuf *kept[KEPT_MAX];
 	unsigned kept_n;
 };

@@ -76,13 +76,14 @@ static void revoke_below(struct keyring *k, server_id_t id, uint32_t generation)
 	k->trust.floor[0] = (struct trust_floor){id, generation};
 }
 
-static void is_refused(const char *words)
+static void is_refused(enum hello_no_reason reason, const char *words)
 {
 	a.refused[0] = '\0';
 	net_connect(a.net, b.id, b.addr);
 	RUN_UNTIL(a.refused[0]);
 	net_disconnect(a.net, b.id);
 	cr_assert(strstr(a.refused, words), "%s", a.refused);
+	cr_assert_eq(a.refused_for, reason, "%d: %s", a.refused_for, a.refused);
 	cr_assert_eq(a.ups + b.ups + a.received + b.received, 0);
 }
 
@@ -173,20 +174,20 @@ Test(net, tls_refuses_whoever_cannot_prove_its_claim)
 
 	start_both(TLS_DEMANDED);
 	use(&b, &keys_b);
-	is_refused("has no certificate");
+	is_refused(HELLO_NO_UNCERTIFIED, "has no certificate");
 
 	issue(&keys_a, 7, SERVER_ACCESS, 1);
 	use(&a, &keys_a);
-	is_refused("has the certificate of access 7");
+	is_refused(HELLO_NO_CERT, "has the certificate of access 7");
 	issue(&keys_a, ACCESS, SERVER_CORE, 1);
 	use(&a, &keys_a);
-	is_refused("has the certificate of core 1");
+	is_refused(HELLO_NO_CERT, "has the certificate of core 1");
 
 	issue(&keys_a, ACCESS, SERVER_ACCESS, 1);
 	revoke_below(&keys_b, ACCESS, 2);
 	use(&a, &keys_a);
 	use(&b, &keys_b);
-	is_refused("is revoked");
+	is_refused(HELLO_NO_REVOKED, "is revoked");
 
 	/* It believes this cluster's CA, so that it is b that has to refuse. */
 	other = ca;
@@ -194,7 +195,7 @@ Test(net, tls_refuses_whoever_cannot_prove_its_claim)
 	issue(&keys_a, ACCESS, SERVER_ACCESS, 2);
 	keys_a.trust = other.trust;
 	use(&a, &keys_a);
-	is_refused("TLS: ");
+	is_refused(HELLO_NO_CERT, "TLS: ");
 	cr_assert_geq(stats_of(&b).refused, 5);
 }
 
@@ -202,19 +203,19 @@ Test(net, tls_tells_nothing_to_the_wrong_server)
 {
 	start_both(TLS_DEMANDED);
 	use(&a, &keys_a);
-	is_refused("it has no certificate");
+	is_refused(HELLO_NO_UNCERTIFIED, "it has no certificate");
 	issue(&keys_b, 7, SERVER_CORE, 1);
 	use(&b, &keys_b);
-	is_refused("has the certificate of core 7");
+	is_refused(HELLO_NO_CERT, "has the certificate of core 7");
 	issue(&keys_b, CORE, SERVER_CORE, 1);
 	revoke_below(&keys_a, CORE, 2);
 	use(&a, &keys_a);
 	use(&b, &keys_b);
-	is_refused("is revoked");
+	is_refused(HELLO_NO_CERT, "is revoked");
 	found(&ca, TLS_DEMANDED);
 	issue(&keys_b, CORE, SERVER_CORE, 2);
 	use(&b, &keys_b);
-	is_refused("not from this cluster's CA");
+	is_refused(HELLO_NO_CERT, "not from this cluster's CA");
 	cr_assert_eq(stats_of(&b).frames_in, 0);
 }
 
@@ -358,7 +359,7 @@ Test(net, tls_a_stranger_may_ask_to_join_the_cluster_that_it_means)
 	ops = node_ops;
 	ops.recv = on_answer;
 	start_as(&a, &config, &ops);
-	is_refused("not from this cluster's CA");
+	is_refused(HELLO_NO_CERT, "not from this cluster's CA");
 	cr_assert_eq(questions, 0);
 	stop(&a);
 	config.join_ca = fingerprint;

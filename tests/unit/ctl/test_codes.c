@@ -33,6 +33,12 @@ const char *ask_why(const struct ask *a)
 	return "";
 }
 
+enum hello_no_reason ask_reason(const struct ask *a)
+{
+	(void)a;
+	return HELLO_NO_OTHER;
+}
+
 void ask_pause(struct ask *a, nsec_t time)
 {
 	(void)a;
