@@ -14,7 +14,6 @@
 #include "common/base/bytes.h"
 #include "common/base/project.h"
 
-#define LEVEL_RESTORE 26
 #define INVENTORY_BYTES_MAX (1u << 20) /* of an answer */
 #define INVENTORY_LOOKS_MAX 240        /* so many whole pages fit */
 #define INCARNATION_MAX 0x1fffu        /* the next bit of an id is PROJECT_MARK */

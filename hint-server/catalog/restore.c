@@ -204,7 +204,7 @@ static void rewrite(struct restore *r)
 {
 	struct catalog *c = r->c;
 
-	c->meta.format = level_format(MAX(catalog_level(c), (unsigned)LEVEL_RESTORE));
+	c->meta.format = level_format(WIRE_LEVEL); /* the cluster may have reached it since the copy was made */
 	end_sessions(r);
 	maps_renumber(r);
 	projects_restore(r);
