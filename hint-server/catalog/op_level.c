@@ -21,15 +21,17 @@ bool catalog_is_unused(const struct catalog *c)
  * it, and stops. */
 enum status op_level(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
 {
+	const unsigned before = catalog_level(c);
+
 	(void)reply;
 	if (m->op_level.level != m->level)
 		return STATUS_INVALID;
-	if (m->op_level.level <= catalog_level(c))
+	if (m->op_level.level <= before)
 		return STATUS_EXISTS;
 	c->meta.format = level_format(m->op_level.level);
 	meta_changed(c);
 	(void)timeline_begin(c, m->op_level.timeline);
-	if (catalog_is_unused(c))
+	if (before < LEVEL_QUORUMS && catalog_is_unused(c))
 		policy_begin(c);
 	return STATUS_OK;
 }

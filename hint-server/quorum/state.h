@@ -25,7 +25,7 @@ struct leader {
 	uint64_t ready_index;           /* the last entry in the log at the election: B6 */
 	struct read_index reads;
 	struct proposals proposals;
-	bool level_proposed;            /* it has proposed to raise the cluster's level */
+	uint8_t level_proposed;         /* it has proposed to raise the cluster's level to this one */
 
 	struct sessions_term sessions;
 	struct leases_term leases;

@@ -28,7 +28,7 @@ enum status hint_raise_level(struct hint *h, server_id_t *culprit)
 		if (s->knows < newest && !sess_lapsed(h, s) && !PLANTED(HINT_BUG_LEVEL_SESSIONS))
 			return s->knows && !relay_lost(h, s->server) ? STATUS_NOT_PERMITTED : STATUS_BUSY;
 	}
-	op = level_raise(h);
+	op = level_raise(h, newest);
 	order_propose(h, &op);
 	return STATUS_OK;
 }

@@ -6,7 +6,7 @@
  *
  * A directory is always formatted at the oldest level: it may replace a voter's in a cluster that is still
  * there, and all voters have to start from the same catalog. A new cluster therefore raises its level by
- * itself, before it gives the first session. */
+ * itself, as far as its hint servers can follow, before it gives the first session. */
 #include "common/base/hash.h"
 #include "common/wire/catalog_requests.h"
 #include "hint-server/quorum/state.h"
@@ -22,7 +22,7 @@ bool level_admits(const struct hint *h, const struct msg *m)
 
 	if (m->knows && m->knows < level)
 		return false;
-	if (m->type == MSG_TYPE_op_session && m->op_session.applied && level < LEVEL_TIMELINES)
+	if (m->type == MSG_TYPE_op_session && m->op_session.applied && level < m->level)
 		return true; /* it waits until the level has risen, or is refused and told why (timeline.c) */
 	return !h->leader->elected || !msg_is_change(m->type) || m->level <= level;
 }
@@ -35,28 +35,30 @@ uint64_t timeline_new_id(const struct hint *h)
 	return hash64(parts, sizeof(parts)) | 1;
 }
 
-struct msg level_raise(struct hint *h)
+struct msg level_raise(struct hint *h, unsigned level)
 {
-	struct msg op = {.type = MSG_TYPE_op_level, .level = h->env->levels.known};
+	struct msg op = {.type = MSG_TYPE_op_level, .level = (uint8_t)level};
 
 	op.op_level = (struct msg_op_level){.slot = 0xffff, .level = op.level, .timeline = timeline_new_id(h)};
-	h->leader->level_proposed = true;
+	h->leader->level_proposed = op.level;
 	return op;
 }
 
 bool level_start_new(struct hint *h)
 {
-	const unsigned newest = h->env->levels.known;
+	unsigned level = h->env->levels.known;
 	struct msg op;
 
-	if (!h->leader->ready || catalog_level(h->catalog) >= newest || !catalog_is_unused(h->catalog))
+	if (!h->leader->ready || !catalog_is_unused(h->catalog))
 		return false;
-	if (h->leader->level_proposed)
+	if (h->leader->level_proposed > catalog_level(h->catalog))
 		return true;
 	FOR_EACH_VOTER(h, v)
-		if (v->knows && v->knows < newest)
-			return false;
-	op = level_raise(h);
+		if (v->knows && v->knows < level)
+			level = v->knows;
+	if (catalog_level(h->catalog) >= level)
+		return false;
+	op = level_raise(h, level);
 	propose_own(h, &op);
 	hint_wake(h, hint_now(h));
 	return true;

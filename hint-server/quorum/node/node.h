@@ -317,7 +317,7 @@ void level_follow(struct hint *h);         /* takes the level from the catalog, 
 /* False: the message is dropped. Its source is too old for the cluster, or it is a request in a form that
  * the log may not have yet. */
 bool level_admits(const struct hint *h, const struct msg *m);
-struct msg level_raise(struct hint *h);    /* the op to the newest level, which the caller has to propose */
+struct msg level_raise(struct hint *h, unsigned level); /* the op, which the caller has to propose */
 /* On the leader: raises the level of a cluster that has never been used. True until that is applied; no
  * session is given meanwhile. */
 bool level_start_new(struct hint *h);

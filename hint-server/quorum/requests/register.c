@@ -69,8 +69,10 @@ static bool ends_lapsed(struct hint *h, const struct msg_op_session *op)
 static int check_catalog(struct hint *h, struct request *r)
 {
 	const struct msg_op_session *op = &r->m.op_session;
-	const enum status why = timeline_judge_opening(h, op);
+	enum status why = timeline_judge_opening(h, op);
 
+	if (why == STATUS_OK && r->m.level > catalog_level(h->catalog)) /* a level never falls */
+		why = STATUS_OLDER_CATALOG;
 	if (why == STATUS_OK) {
 		r->unconfirmed = false;
 		return 0;
