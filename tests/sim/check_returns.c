@@ -116,7 +116,7 @@ static void check_reader(const struct client *cl)
 {
 	const struct shape *s = &cl->c->shape;
 
-	if (!s->old_programs && !s->upgrade && !cl->has_locked &&
+	if (shape_first_level(s) >= LEVEL_USES && (s->old_programs || !s->upgrade) && !cl->has_locked &&
 	    vol_handle_lost(cl->n->volume, cl->handle[cl->file]))
 		world_fail(&cl->c->w, "A9: client %u on %u only reads file %u, and is fenced", cl->id,
 		           cl->n->id, cl->file);

@@ -75,11 +75,18 @@ struct shape {
 	nsec_t hold_rest;           /* and when again; 0: as always */
 	bool reports;               /* servers report to the hint servers, which have monitors */
 	bool notes;                 /* core servers note the maps, for a restore */
-	bool old_programs;          /* all servers begin with the previous release */
+	bool old_programs;          /* all servers begin with an earlier release: */
+	bool previous;              /* ... the previous one; otherwise the oldest */
 	bool upgrade;               /* catalogs begin at the oldest level, and an operator raises it */
 	unsigned drift_ppm;         /* clock rates differ by up to this */
 	unsigned wan_ms_max;
 };
+
+/* Of the programs that the servers begin with. */
+static inline unsigned shape_first_level(const struct shape *s)
+{
+	return !s->old_programs ? WIRE_LEVEL : s->previous ? WIRE_LEVEL - 1 : WIRE_LEVEL_OLDEST;
+}
 
 struct cluster {
 	struct world w;

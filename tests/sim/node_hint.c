@@ -42,11 +42,11 @@ static void learn_level(struct node *n)
 {
 	const struct cluster *c = n->c;
 
-	if (!c->shape.spares || n->installed < WIRE_LEVEL)
+	if (!c->shape.spares)
 		return;
 	for (const struct node *other = c->node; other < c->node + c->nodes; other++)
-		if (other->kind == SERVER_HINT && other->env.levels.cluster == WIRE_LEVEL)
-			levels_learn(&n->env.levels, WIRE_LEVEL);
+		if (other->kind == SERVER_HINT)
+			levels_learn(&n->env.levels, other->env.levels.cluster);
 }
 
 void hint_start(struct node *n)

@@ -54,6 +54,25 @@ static void shape_votes(struct shape *s, const struct run_options *o)
 	s->faults_for += o->until ? 0 : 5 * NSEC_SEC;
 }
 
+/* Half of the upgrades begin at the previous release, and one other run in eleven stays there. */
+static void shape_previous(struct shape *s, const struct run_options *o)
+{
+	if (o->scenario || o->hostile || o->lasting)
+		return;
+	s->previous = o->upgrade ? o->seed % 2 == 0 : !s->upgrade && o->seed % 11 == 0;
+	s->old_programs |= s->previous && !o->upgrade;
+}
+
+/* Nothing else keeps a client waiting, and status has all its evidence. */
+static void shape_lasting(struct shape *s, const struct run_options *o)
+{
+	if (!o->lasting)
+		return;
+	s->old_programs = s->moves = s->added = s->lone_writers = false;
+	s->disk_left = s->full_sites = s->requests_max = 0;
+	s->think *= 4;
+}
+
 void run_shape(struct shape *s, const struct run_options *o)
 {
 	struct random r;
@@ -121,11 +140,8 @@ void run_shape(struct shape *s, const struct run_options *o)
 	shapes_draw(s, o);
 	shape_votes(s, o);
 	renting_draw(s, o);
-	if (o->lasting) { /* nothing else keeps a client waiting, and status has all its evidence */
-		s->old_programs = s->moves = s->added = s->lone_writers = false;
-		s->disk_left = s->full_sites = s->requests_max = 0;
-		s->think *= 4;
-	}
+	shape_previous(s, o);
+	shape_lasting(s, o);
 }
 
 static bool all_serving(struct cluster *c)

@@ -203,16 +203,39 @@ void scenario_a16_grown(struct cluster *c)
 }
 
 /* The copy is from before the level was raised. */
-void scenario_a16_level(struct cluster *c)
+static bool upgrade_beyond_copy(struct cluster *c)
 {
 	if (!stage_start(c))
-		return;
+		return false;
 	copy_catalog(c);
 	if (!upgrader_finish(c))
-		return;
+		return false;
 	stage_wait(c, 2 * NSEC_SEC);
 	write_new_file(c);
-	expect_copy_refused(c);
+	return true;
+}
+
+void scenario_a16_level(struct cluster *c)
+{
+	if (upgrade_beyond_copy(c))
+		expect_copy_refused(c);
+}
+
+static void start_greeted(struct node *n)
+{
+	node_start(n);
+	levels_learn(&n->env.levels, WIRE_LEVEL); /* greetings are not simulated */
+}
+
+/* The core servers have learned the level from a hint server that was put back only afterwards. */
+void scenario_a16_level_known(struct cluster *c)
+{
+	if (!upgrade_beyond_copy(c))
+		return;
+	each(c, SERVER_CORE, power_off);
+	replace_catalog(c, node_restore);
+	each(c, SERVER_CORE, start_greeted);
+	expect_refused(c, STATUS_OLDER_CATALOG);
 }
 
 void shape_timelines_ids(struct shape *s)

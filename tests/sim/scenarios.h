@@ -215,6 +215,7 @@ void scenario_a16_formatted(struct cluster *c);
 void scenario_a16_copy(struct cluster *c);
 void scenario_a16_grown(struct cluster *c);
 void scenario_a16_level(struct cluster *c);
+void scenario_a16_level_known(struct cluster *c);
 void scenario_a16_collector(struct cluster *c);
 void scenario_a16_cut_off(struct cluster *c);
 void scenario_a16_innocent(struct cluster *c);
@@ -237,11 +238,17 @@ void scenario_votes_alone(struct cluster *c);
 void scenario_votes_slept(struct cluster *c);
 void scenario_votes_removed(struct cluster *c);
 
-void shape_upgrade(struct shape *s);
+void shape_upgrade(struct shape *s); /* from the previous release */
+void shape_upgrade_oldest(struct shape *s);
 void shape_new_cluster(struct shape *s);
 void scenario_upgrade_voter(struct cluster *c);
 void scenario_upgrade_absent(struct cluster *c);
+void scenario_upgrade_twice(struct cluster *c);
+void scenario_upgrade_unfinished(struct cluster *c);
 void scenario_upgrade_new(struct cluster *c);
+void scenario_upgrade_new_mixed(struct cluster *c);
+void shape_upgrade_restore(struct shape *s);
+void scenario_upgrade_restore(struct cluster *c);
 void scenario_leader_stops(struct cluster *c);
 void shape_hand_over(struct shape *s);
 void shape_hand_over_cut(struct shape *s);

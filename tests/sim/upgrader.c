@@ -46,13 +46,13 @@ enum status upgrader_order(struct cluster *c, server_id_t *culprit)
 	s = hint_raise_level(leader->hint, culprit);
 	if (s == STATUS_OK) {
 		world_trace(&c->w, "%u is to raise the level", leader->id);
-		check_level_ordered(c);
+		check_level_ordered(c, leader->env.levels.known);
 	}
 	node_after(leader);
 	return s;
 }
 
-/* Beginning anywhere, the next server that runs the previous release or will. */
+/* Beginning anywhere, the next server that runs an earlier release or will. */
 static struct node *next_old(struct cluster *c)
 {
 	const unsigned first = (unsigned)draw(c, c->nodes);
@@ -66,22 +66,29 @@ static struct node *next_old(struct cluster *c)
 	return NULL;
 }
 
+/* In some runs a server gets each release in turn, so three of them meet. */
+static unsigned next_release(const struct node *n)
+{
+	return n->c->shape.seed % 4 == 3 ? MIN(n->installed + 1u, (unsigned)WIRE_LEVEL) : WIRE_LEVEL;
+}
+
 static void step(struct upgrade_event *u)
 {
 	struct cluster *c = u->c;
 	struct node *any = &c->node[draw(c, c->nodes)], *old = next_old(c);
+	const unsigned lowest = MAX(shape_first_level(&c->shape), c->level.ordered);
 	const uint64_t what = draw(c, 10);
 	server_id_t culprit;
 
 	if (what < 3) {
 		(void)upgrader_order(c, &culprit);
-	} else if (what == 3 && runs(any) && c->shape.old_programs && !c->level.ordered) {
-		upgrader_install(any, WIRE_LEVEL_OLDEST);
+	} else if (what == 3 && runs(any) && lowest < WIRE_LEVEL) {
+		upgrader_install(any, lowest);
 	} else if (what == 4 && runs(any) && any->kind == SERVER_HINT) {
 		u->retiring = any;
 		u->life = any->life;
 	} else if (old) {
-		upgrader_install(old, WIRE_LEVEL);
+		upgrader_install(old, next_release(old));
 	}
 }
 

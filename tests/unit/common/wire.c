@@ -249,8 +249,14 @@ static uint64_t layout_hash(int level)
 /* A released level never changes: its servers run beside today's, and logs keep its entries. */
 Test(wire, a_released_level_keeps_its_layout)
 {
-	cr_assert_eq(layout_hash(25), UINT64_C(0xbde517c17b50a9b2),
-	             "messages of level 25 have changed: give what is new the level WIRE_LEVEL in msg.h");
+	static const uint64_t released[] = {UINT64_C(0xbde517c17b50a9b2), UINT64_C(0xb51c19e41690f901)};
+
+	static_assert(ARRAY_LEN(released) == WIRE_LEVEL - WIRE_LEVEL_OLDEST, "one for each closed level");
+	for (int level = WIRE_LEVEL_OLDEST; level < WIRE_LEVEL; level++)
+		cr_assert_eq(layout_hash(level), released[level - WIRE_LEVEL_OLDEST],
+		             "messages of level %d have changed, to the hash %#" PRIx64
+		             ": give what is new the level WIRE_LEVEL in msg.h",
+		             level, layout_hash(level));
 }
 
 Test(wire, a_message_is_unknown_below_its_level)

@@ -73,7 +73,7 @@ struct rig {
 void rig_init(struct rig *g, unsigned hints, unsigned clients, uint64_t seed);
 void rig_fini(struct rig *g);
 /* rig_init(), and all run: there is a leader, every client has a session. snapshot_entries 0: the default. */
-void rig_use_old_level(struct rig *g); /* after rig_init(): as the previous release, for good */
+void rig_use_old_level(struct rig *g); /* after rig_init(): as the oldest release, for good */
 void rig_begin(struct rig *g, unsigned hints, unsigned clients, uint64_t seed, unsigned snapshot_entries);
 void rig_start(struct rig *g, unsigned i);
 void rig_kill(struct rig *g, unsigned i);   /* power cut */
