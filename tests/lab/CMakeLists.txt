@@ -4,19 +4,20 @@ add_subdirectory(nfs)
 # Everything a stranger may send, to servers that a sanitizer watches.
 dc_executable(hostile_peer faults/hostile_peer_sys.c ${CMAKE_SOURCE_DIR}/tests/sim/hostile.c LIBS dc_wire)
 
-# Today's servers as they would be if they knew only the oldest level: `make test` needs no history to have a previous
-# release. They lie in bin/oldest-level.
-if(NOT DC_SANITIZE)
-	dc_release(dc_release_oldest OBJECT WIRE_LEVEL_OLDEST) # an object is linked before any library
+# Today's servers as they would be if they knew only an earlier level: `make test` needs no history to have an earlier
+# release. They lie in bin/previous-level and bin/oldest-level.
+function(earlier_servers which level)
+	dc_release(dc_release_${which} OBJECT ${level}) # an object is linked before any library
 	foreach(program distcloud-core distcloud-hint distcloud-access)
-		get_target_property(sources ${program} SOURCES)
-		get_target_property(directory ${program} SOURCE_DIR)
 		get_target_property(libraries ${program} LINK_LIBRARIES)
-		list(TRANSFORM sources PREPEND ${directory}/)
-		dc_executable(${program}-oldest ${sources} LIBS ${libraries} dc_release_oldest)
-		set_target_properties(${program}-oldest PROPERTIES OUTPUT_NAME ${program}
-			RUNTIME_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/oldest-level)
+		dc_executable(${program}-${which} $<TARGET_OBJECTS:${program}> LIBS ${libraries} dc_release_${which})
+		set_target_properties(${program}-${which} PROPERTIES OUTPUT_NAME ${program}
+			RUNTIME_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/${which}-level)
 	endforeach()
+endfunction()
+if(NOT DC_SANITIZE)
+	earlier_servers(previous WIRE_LEVEL-1)
+	earlier_servers(oldest WIRE_LEVEL_OLDEST)
 endif()
 
 # lab_test(name SECONDS n [LIMIT n] [LABELS more...] [SCRIPT name] [WORDS more...] [ENVIRONMENT pairs...]
@@ -63,6 +64,7 @@ elseif(NOT DC_SANITIZE)
 		lab_test(released_${kept} SCRIPT released WORDS ${kept} SECONDS 6 MEGABYTES 800 QUICK upgrade)
 	endforeach()
 	lab_test(upgrade SECONDS 50 QUICK upgrade)
+	lab_test(upgrade_oldest SCRIPT upgrade WORDS oldest SECONDS 50)
 	lab_test(tls SECONDS 25 QUICK P9)
 	lab_test(check_network SECONDS 30)
 	lab_test(real_networks SECONDS 35)

@@ -4,12 +4,14 @@ each site syncs continuously. It goes back once, is upgraded again and finished.
 nothing is lost. Only a writer whose access server has no keeper, or goes back to a release without, opens its
 file again.
 
-usage: upgrade.py BINDIR DIRECTORY             # the previous release is BINDIR/oldest-level
-       upgrade.py BINDIR DIRECTORY 8171c3a     # its real programs; all servers go back, and no commit may take
-                                               # more than 0.5 s
+usage: upgrade.py BINDIR DIRECTORY             # the previous release is BINDIR/previous-level
+       upgrade.py BINDIR DIRECTORY oldest      # ... BINDIR/oldest-level
+       upgrade.py BINDIR DIRECTORY COMMIT      # the real programs of b82d76bf or 8171c3a; all servers go back, and
+                                               # unless TIMED=0 no commit may take more than 0.5 s
        upgrade.py BINDIR DIRECTORY 4a15d32     # the release without levels: one full stop
 """
 
+import filecmp
 import json
 import os
 import shutil
@@ -23,8 +25,17 @@ from cluster import PROGRAM, Cluster, Failure, main_guard, run, wait_for
 from pauses import Pauses
 
 COMMIT_MAX = 0.5
-OLD_LEVEL, NEW_LEVEL = 25, 26
-RELEASE = sys.argv[3] if len(sys.argv) > 3 else None
+SKIPPED = 77
+NEW_LEVEL, NEW_VERSION = 27, "0.3.0"
+ADVICE = f"upgrade its machine to distcloud {NEW_VERSION}"
+LEVEL_REPORTS = 26
+STAND_INS = {"previous": NEW_LEVEL - 1, "oldest": 25}      # today's code at these levels
+RELEASES = {"b82d76bf": 26, "8171c3a": 25, "4a15d32": 25}
+OLD = sys.argv[3] if len(sys.argv) > 3 else "previous"
+OLD_LEVEL = {**STAND_INS, **RELEASES}.get(OLD)
+RELEASE = OLD if OLD in RELEASES else None
+HAS_KEEPER = OLD not in ("8171c3a", "4a15d32")
+TIMED = RELEASE and os.environ.get("TIMED") != "0"
 PROGRAMS = {}    # "old", "new": their directories
 
 
@@ -52,7 +63,7 @@ class Load:
 
     def __init__(self, cluster):
         self.cluster, self.writers, self.ended = cluster, {}, []
-        self.pauses = Pauses(cluster.root) if RELEASE else None
+        self.pauses = Pauses(cluster.root) if TIMED else None
         for site in cluster.sites:
             self.start(site)
 
@@ -84,15 +95,19 @@ class Load:
                 expect(not problems, "\n".join(problems))
         slowest = max(w.slowest for w in self.ended)
         print(f"{sum(w.count() for w in self.ended)} commits, the slowest took {slowest:.3f} s")
-        expect(not RELEASE or slowest <= COMMIT_MAX, f"a commit took {slowest:.3f} s")
+        expect(not TIMED or slowest <= COMMIT_MAX, f"a commit took {slowest:.3f} s")
 
 
 def restart(cluster, load, server):
-    if server.kind == "access" and not RELEASE:
-        said = successors.reload(server)
+    if server.kind == "access" and HAS_KEEPER:
+        said = successors.reload(server, server.program())
         expect(not said, said)
         load.goes_on()
-        return
+    else:
+        stop_and_start(cluster, load, server)
+
+
+def stop_and_start(cluster, load, server):
     if server.kind == "access":
         load.stop(server.site)
     server.stop()
@@ -101,6 +116,30 @@ def restart(cluster, load, server):
         cluster.wait_mounted(sites=[server.site])
         load.start(server.site)
     load.goes_on()
+
+
+def survives_kill(load, server, keeper):
+    """Under a keeper of the "old" or the "new" release. Its successor has the same program as it had."""
+    def runs(pid, which):
+        return filecmp.cmp(f"/proc/{pid}/exe", os.path.join(PROGRAMS[which], PROGRAM["access"]), shallow=False)
+    was_new = runs(server.pid(), "new")
+    successors.kill(server)
+    load.goes_on()
+    expect(runs(server.main_pid(), keeper), f"the keeper of {server} is not of the {keeper} release")
+    expect(runs(server.pid(), "new") == was_new, f"a kill has changed the release of {server}")
+
+
+def old_command(cluster, *words, well=(0,)):
+    return run([os.path.join(PROGRAMS["old"], "distcloud"), *cluster.distcloud_argv(*words)[1:]], well, timeout=60)
+
+
+def old_command_works(cluster):
+    """With a leader of the new release."""
+    wait_for("the old command to see a healthy cluster",
+             lambda: json.loads(old_command(cluster, "--json", "status", well=(0, 1)))["health"] == "healthy", 120, 0.2)
+    if OLD_LEVEL > STAND_INS["oldest"]:
+        step = json.loads(old_command(cluster, "--json", "upgrade", well=(0, 1)))
+        expect((step["level_newest"], step["next"]) == (NEW_LEVEL, "finish"), f"the old command says {step}")
 
 
 def plan(cluster):
@@ -172,7 +211,7 @@ def old_servers_are_refused(cluster, load):
     core, hint = cluster.of("core")[0], cluster.of("hint")[0]
     install(core, "old")
     restart(cluster, load, core)
-    wait_for("advice in the old server's log", lambda: "upgrade its machine to distcloud 0.2.0" in log_of(core))
+    wait_for("advice in the old server's log", lambda: ADVICE in log_of(core))
     wait_for("advice in status", lambda: any(f"server {core.id} " in w and "runs an older release" in w
                                              for w in cluster.status()["warnings"]))
     expect(cluster.distcloud("server", "ok-to-stop", str(cluster.of("core")[1].id), well=(1,)).startswith("no"),
@@ -190,6 +229,9 @@ def old_servers_are_refused(cluster, load):
     expect("version" in said, f"an old hint server on an upgraded directory: {said}")
     install(hint, "new")
     hint.start()
+    if RELEASE and HAS_KEEPER:
+        said = old_command(cluster, "status", well=(2,))
+        expect(ADVICE in said, f"the old command says: {said}")
 
 
 def new_disk_is_not_safe(cluster, load):
@@ -231,11 +273,22 @@ def rolling(cluster):
     expect(order == ["hint"] * 3 + ["core"] * len(cluster.of("core")) + ["access"] * 3, f"restarted: {order}")
     expect("the upgrade is not finished" in cluster.distcloud("status", well=(0, 1)), "status is silent")
     for command in ("top", "incidents"):
-        said = cluster.distcloud(command, well=(2,))
-        expect("finish the upgrade" in said, said)
+        if OLD_LEVEL < LEVEL_REPORTS:
+            said = cluster.distcloud(command, well=(2,))
+            expect("finish the upgrade" in said, said)
+        else:
+            cluster.distcloud(command, well=(0, 1))
+    if RELEASE:
+        old_command_works(cluster)
+    kept, remounted = cluster.of("access")[:2]
+    if RELEASE and HAS_KEEPER:
+        survives_kill(load, kept, "old")
+        stop_and_start(cluster, load, remounted)
 
     back = cluster.servers if RELEASE else cluster.of(site=wait_for("a leader", cluster.leader).site)
     go_back(cluster, load, back)
+    if RELEASE and HAS_KEEPER:
+        survives_kill(load, remounted, "new")
     finish_is_refused(cluster, back[0])
     for server in back:
         install(server, "new")
@@ -250,6 +303,8 @@ def rolling(cluster):
     expect(safe_plan(cluster)["next"] == "none", "something is left to do")
     wait_for("top to hear all servers", lambda: sum(s["up"] for s in json.loads(
         cluster.distcloud("--json", "top"))["servers"]) == len(cluster.servers))
+    if HAS_KEEPER:
+        survives_kill(load, kept, "old")
     cluster.wait_healthy()
     leader_hands_over(cluster)
     cluster.wait_healthy()
@@ -280,11 +335,19 @@ def full_stop(cluster):
     load.verify()
 
 
+def programs_of(commit):
+    built = subprocess.run([os.path.join(lab_paths.TESTS, "released", "build"), commit], capture_output=True, text=True)
+    if built.returncode == SKIPPED:
+        print(built.stderr, end="")
+        sys.exit(SKIPPED)
+    expect(built.returncode == 0, built.stderr)
+    return built.stdout.strip()
+
+
 def find_programs(cluster):
-    PROGRAMS["new"], PROGRAMS["old"] = cluster.bindir, os.path.join(cluster.bindir, "oldest-level")
-    if RELEASE:
-        build = os.path.join(lab_paths.TESTS, "released", "build")
-        PROGRAMS["old"] = run([build, RELEASE]).split()[-1]
+    expect(OLD_LEVEL, f"{OLD} is none of {', '.join([*STAND_INS, *RELEASES])}")
+    PROGRAMS["new"] = cluster.bindir
+    PROGRAMS["old"] = programs_of(RELEASE) if RELEASE else os.path.join(cluster.bindir, f"{OLD}-level")
 
 
 if __name__ == "__main__":

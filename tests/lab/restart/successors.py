@@ -34,9 +34,9 @@ def install(server, program):
     server.program = lambda: path
 
 
-def reload(server):
+def reload(server, program=None):
     """What `systemctl reload` runs. Returns its complaint, which is empty if the new program serves."""
-    program = os.path.join(server.cluster.bindir, "distcloud-access")
+    program = program or os.path.join(server.cluster.bindir, "distcloud-access")
     done = subprocess.run([program, "--reload", str(server.main_pid())], capture_output=True, text=True, timeout=60)
     if bool(done.returncode) != bool(done.stderr):
         raise Failure(f"--reload ends with {done.returncode} and says '{done.stderr}'")

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""A virtual machine writes to its disk while all servers are upgraded as `distcloud upgrade` says: from today's code at
-the oldest level to today's. Then its access server is killed a few times. The guest meets no error, reads back what it
-wrote, and its filesystem is clean.
+"""A virtual machine writes to its disk while all servers are upgraded as `distcloud upgrade` says, go back, and are
+upgraded again. Then its access server is killed a few times, under the keeper of the old release. The guest meets no
+error, reads back what it wrote, and its filesystem is clean.
 
-usage: upgrade_guest.py BINDIR DIRECTORY
+usage: upgrade_guest.py BINDIR DIRECTORY [RELEASE]     # as for upgrade.py, but one with a keeper
 """
 
 import os
@@ -13,7 +13,6 @@ import sys
 import lab_paths  # noqa: F401
 import guest as vm
 import guest_image
-import successors
 import upgrade
 from cluster import Cluster, main_guard, run, wait_for
 
@@ -34,15 +33,20 @@ def prepare(cluster):
     vm.kernel(cluster)
 
 
-def disturb(cluster, load):
+def upgrade_all(cluster, load):
     for server in cluster.servers:
         upgrade.install(server, "new")
     done = upgrade.follow(cluster, load)
     upgrade.expect(set(done) == set(cluster.servers), f"restarted: {list(map(str, done))}")
+
+
+def disturb(cluster, load):
+    upgrade_all(cluster, load)
+    upgrade.go_back(cluster, load, cluster.servers)
+    upgrade_all(cluster, load)
     cluster.distcloud("upgrade", "--finish")
     for _ in range(KILLS):
-        successors.kill(cluster.of("access")[0])
-        load.goes_on()
+        upgrade.survives_kill(load, cluster.of("access")[0], "old")
 
 
 def test(cluster):
