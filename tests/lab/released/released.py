@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Today's servers, started on the directories and configuration of a release, show exactly the tree that the release
-showed, and everything in it can be written on. released_make.py makes such directories.
+showed, and everything in it can be written on. `upgrade --finish` and a power cut change nothing in it.
+released_make.py makes such directories.
 
 usage: released.py BINDIR DIRECTORY NAME      # released/NAME.tar.xz beside this file, such as 8171c3a-killed
 """
@@ -20,6 +21,9 @@ KEPT = os.path.join(lab_paths.TESTS, "released")
 ROOT = "@DIRECTORY@"      # stands in the kept configurations for where the test runs
 DUMP = "dump.json"
 CAPABILITY = "security.capability"
+PROJECT = "geo"           # in the directories of 0.2.0 and later
+PROJECT_SETTINGS = [("--quota", "quota_bytes", 5 << 40), ("--files", "files_max", 100_000), ("--iops", "iops", 200_000),
+                    ("--rate", "rate", 2 << 30)]
 MORE = b"written after the upgrade"
 
 
@@ -110,6 +114,29 @@ def write_on(tree, a, b):
         expect(f"attributes of {key!a}", {name: digest(os.getxattr(there, name)) for name in os.listxattr(there)}, xattrs)
 
 
+def check_running(cluster):
+    if crashed := cluster.crashed():
+        raise Failure("ended by themselves: " + "\n".join(crashed))
+
+
+def finish(cluster, before, after):
+    tree = dump(before, visitors=())
+    expect("whether the level rises", json.loads(cluster.distcloud("--json", "upgrade", "--finish"))["changed"], True)
+    cluster.wait_healthy()
+    check_running(cluster)
+    cluster.kill_all()
+    for server in cluster.servers:
+        server.start()
+    cluster.wait_mounted()
+    compare("at the new level", dump(after, visitors=()), tree)
+
+
+def remove_project(cluster):
+    shown = json.loads(cluster.distcloud("--json", "project", "show", PROJECT))
+    expect("the project's settings", [shown[key] for _, key, _ in PROJECT_SETTINGS], [value for *_, value in PROJECT_SETTINGS])
+    cluster.distcloud("project", "remove", "--delete-files", PROJECT)
+
+
 def remove_all(a, b):
     for entry in list(os.scandir(a)):
         (shutil.rmtree if entry.is_dir(follow_symlinks=False) else os.unlink)(entry.path)
@@ -131,9 +158,11 @@ def test(cluster):
     check_identities(cluster)
     write_on(tree, first, second)
     cluster.wait_healthy()
+    finish(cluster, third, second)
+    if f"./{PROJECT}" in tree:
+        remove_project(cluster)
     remove_all(third, first)
-    if crashed := cluster.crashed():
-        raise Failure("ended by themselves: " + "\n".join(crashed))
+    check_running(cluster)
     cluster.kill_all()
     after = owners(cluster)
     expect("directories with another owner", {p: after[p] for p in before if after.get(p, before[p]) != before[p]}, {})

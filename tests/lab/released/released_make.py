@@ -4,7 +4,8 @@
 usage: released_make.py COMMIT stopped|killed DIRECTORY [SEED]     # writes released/COMMIT-HOW.tar.xz
 
 The release is built from the repository's history. The dump that is kept with the directories is what the same
-release shows on a copy of them.
+release shows on a copy of them. A release that has projects also writes a smaller tree into one, and its servers keep
+images of the catalog.
 """
 
 import contextlib
@@ -18,9 +19,11 @@ import time
 import lab_paths  # noqa: F401
 from cluster import Failure, clear, main_guard, run
 from posix_calls import Opened
-from released import DUMP, KEPT, ROOT, archive, check_variety, configurations, kept_cluster, replace, unpack
+from released import (DUMP, KEPT, PROJECT, PROJECT_SETTINGS, ROOT, archive, check_variety, configurations,
+                      kept_cluster, replace, unpack)
 from released_dump import compare, content, dump
 from released_tree import Tree
+from rescuing import wait_for_images
 
 ROUNDS = 3
 
@@ -52,15 +55,32 @@ def kill(cluster, tree):
     cluster.kill_all()
 
 
+def write_project(cluster, twins):
+    """The inode numbers of the files that it leaves unsynced."""
+    cluster.distcloud("project", "create", PROJECT, "--sites", ",".join(cluster.sites),
+                      *(word for option, _, value in PROJECT_SETTINGS for word in (option, str(value))))
+    tree = Tree(f"{SEED} {PROJECT}", [f"{cluster.mount(site)}/{PROJECT}" for site in cluster.sites], twins)
+    tree.begin()
+    tree.burst()
+    wait_for_images(cluster)
+    return tree.unsynced
+
+
 def write(cluster, twins):
     """What the files must contain that are known to be on the disks, by inode number."""
     for server, block in zip(cluster.of("access"), ("4MiB", "64KiB", "1MiB")):
         server.options["block"] = block
+    has_projects = " 0.1.0" not in cluster.distcloud("--version")
+    for site in cluster.sites if has_projects else ():
+        cluster.of("hint", site)[0].options["backup_every"] = "1s"
+        cluster.of("core", site)[0].options["machine"] = f"{site}-1"     # instead of this host's name
     cluster.start()
     cluster.wait_healthy()
     os.umask(0o022)
     os.makedirs(twins)
     tree = Tree(SEED, [cluster.mount(site) for site in cluster.sites], twins)
+    if has_projects:
+        tree.unsynced |= write_project(cluster, twins)
     tree.begin()
     for _ in range(ROUNDS - 1):
         tree.round()

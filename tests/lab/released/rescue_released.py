@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""`distcloud rescue` gets the tree of a release out of its core servers' directories, which have no images and no notes.
+"""`distcloud rescue` gets the tree of a release out of its core servers' directories. Those of 0.1.0 have no images and
+no notes.
 
 usage: rescue_released.py BINDIR DIRECTORY COMMIT
 """
@@ -12,7 +13,7 @@ from cluster import clear, main_guard, run, wait_for
 from posix_calls import Opened, expect
 from released import archive, kept_cluster, kept_dump, unpack
 from released_dump import content
-from rescuing import Rescue, make_targets, refused
+from rescuing import Rescue, images, make_targets, quick_dump, refused
 
 
 def after_stop(cluster):
@@ -22,17 +23,21 @@ def after_stop(cluster):
     run(["mount", "--bind", "-o", "ro", cluster.root, cluster.root])
     try:
         Rescue(cluster, cores, "--image", hint.directory, well=(0,)).compare("all disks", tree)
-        nameless = Rescue(cluster, cores, well=(1,))
+        bare = Rescue(cluster, cores, well=(1,))
         refused(cluster, [hint.directory, "--to", f"{cluster.root}-targets/no"], "is not a core server's directory")
     finally:
         run(["umount", cluster.root])
-    expect("names without an image", os.listdir(nameless.files), [])
+    expect("whether the disks alone give names", bool(os.listdir(bare.files)), bool(images(cores[0])))
     files = {e["ino"]: e for e in tree.values() if "content" in e and e["blocks"]}
-    expect("files with data that are not rescued", [ino for ino in files if nameless.verdict(ino) == "missing"], [])
-    certain = [ino for ino in files if nameless.verdict(ino) == "certain"]
+    expect("files with data that are not rescued", [ino for ino in files if bare.verdict(ino) == "missing"], [])
+    certain = [ino for ino in files if bare.verdict(ino) == "certain"]
     expect("whether some are certain", bool(certain), True)
+    found = {e.get("content") for e in quick_dump(bare.to).values()}
     for ino in certain:
-        with Opened(f"{nameless.lost}/inode-{ino}", os.O_RDONLY) as fd:
+        if images(cores[0]):     # the image is older than the last renames
+            expect(f"whether inode {ino} has its content", files[ino]["content"] in found, True)
+            continue
+        with Opened(f"{bare.lost}/inode-{ino}", os.O_RDONLY) as fd:
             expect(f"the content of inode {ino}", content(fd, 0), files[ino]["content"])
 
 

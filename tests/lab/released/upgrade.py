@@ -351,6 +351,6 @@ def find_programs(cluster):
 
 
 if __name__ == "__main__":
-    CLUSTER = Cluster(sys.argv[1], sys.argv[2], cores=2 if RELEASE else 1,
+    CLUSTER = Cluster(sys.argv[1], sys.argv[2], cores=2 if TIMED else 1,
                       options={"core": {"capacity": "1GiB", "journal": "8MiB"}})
     sys.exit(main_guard(full_stop if RELEASE == "4a15d32" else rolling, CLUSTER, find_programs))

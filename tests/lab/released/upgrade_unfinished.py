@@ -1,0 +1,53 @@
+#!/usr/bin/env python3
+"""The directories of 0.1.0 are served by a later release, whose upgrade was never finished. From there the cluster is
+upgraded server by server under load, and --finish passes over a level. The tree of 0.1.0 stays the same throughout.
+
+usage: upgrade_unfinished.py BINDIR DIRECTORY RELEASE     # as for upgrade.py
+"""
+
+import os
+import sys
+
+import lab_paths  # noqa: F401
+import upgrade
+from cluster import main_guard
+from released import archive, kept_cluster, kept_dump, unpack
+from released_dump import compare, dump
+from upgrade import NEW_LEVEL, expect
+
+FIRST_LEVEL = 25
+
+
+def lasting(tree):
+    """The writers change the root's times. A page that never reached a disk counts until its file is recovered."""
+    return {key: {**e, "blocks": 0} if e.get("extents") == [] else e for key, e in tree.items() if key != "."}
+
+
+def test(cluster):
+    unpack(cluster, archive("8171c3a-killed"))
+    tree = kept_dump(cluster)
+    for server in cluster.servers:
+        upgrade.install(server, "old")
+        server.start()
+    cluster.wait_mounted()
+    compare("under the release in between", dump(cluster.mount(cluster.sites[0])), tree)
+    cluster.wait_healthy()
+    load = upgrade.Load(cluster)
+    step = upgrade.safe_plan(cluster)
+    expect((step["level"], step["next"]) == (FIRST_LEVEL, "restart"), str(step))
+    expect({s["level_known"] for s in step["servers"]} == {upgrade.OLD_LEVEL}, str(step))
+    for server in cluster.servers:
+        upgrade.install(server, "new")
+    expect(set(upgrade.follow(cluster, load)) == set(cluster.servers), "not all servers were named")
+    expect(cluster.status()["level"] == FIRST_LEVEL, "the level has risen by itself")
+    expect(f"is at level {NEW_LEVEL}" in cluster.distcloud("upgrade", "--finish"), "not finished")
+    load.goes_on()
+    cluster.wait_healthy()
+    load.verify()
+    for writer in load.ended:
+        os.unlink(writer.path)
+    compare("after the upgrade", lasting(dump(cluster.mount(cluster.sites[1]))), lasting(tree))
+
+
+if __name__ == "__main__":
+    sys.exit(main_guard(test, kept_cluster(sys.argv[1], sys.argv[2]), upgrade.find_programs))
