@@ -4,6 +4,7 @@
 #include "common/base/mem.h"
 
 #define SERVER_RUN 0x80
+#define BESIDE_RUNS_MAX 2048 /* each gap between runs becomes a run, which takes quadratic time */
 #define ONE_BIT (slot_set(1) | slot_set(2) | slot_set(4))
 
 void stale_init(struct stale_map *s)
@@ -174,6 +175,13 @@ int stale_add(struct stale_map *s, uint64_t first, uint64_t last, unsigned repli
 int stale_set(struct stale_map *s, uint64_t first, uint64_t last, unsigned replica)
 {
 	return stale_add(s, first, last, replica, ONE_BIT);
+}
+
+int stale_add_beside(struct stale_map *s, uint64_t first, uint64_t last, unsigned replica)
+{
+	if (s->n > BESIDE_RUNS_MAX && last > first)
+		(void)stale_coarsen(s, BESIDE_RUNS_MAX);
+	return stale_add(s, first, last, replica, (slot_sets_t)~slot_set(SLOTS_ALL));
 }
 
 slot_sets_t stale_masks(const struct stale_map *s, uint64_t first, uint64_t last)

@@ -3,11 +3,16 @@
  * Bit i of a block's mask stands for replica i (inode's replica site i). Which masks a block may have
  * depends on the file's quorums: with three sites it is one bit at most, and stale_set() refuses a second one.
  *
+ * From LEVEL_ONE_COPY on a file with three sites may have two bits in a block, if a disk was lost while another
+ * replica was out of sync. No recovery could do without the third replica, which has everything.
+ *
  * With fewer sites the slot of a server differs from block to block. So from LEVEL_QUORUMS on the map of such a
  * file also names servers that are out of sync as a whole. They are encoded first, as runs with mask 0x80. */
 #pragma once
 
 #include "common/topology/quorums.h"
+
+#define LEVEL_ONE_COPY 27
 
 struct stale_run {
 	uint64_t first;
@@ -35,6 +40,8 @@ uint8_t stale_get(const struct stale_map *s, uint64_t block);
 MUST_CHECK int stale_set(struct stale_map *s, uint64_t first, uint64_t last, unsigned i);
 /* The same, where blocks may have any of the masks in `allowed`. */
 MUST_CHECK int stale_add(struct stale_map *s, uint64_t first, uint64_t last, unsigned i, slot_sets_t allowed);
+/* The same, where all but one replica of a block may be stale. */
+MUST_CHECK int stale_add_beside(struct stale_map *s, uint64_t first, uint64_t last, unsigned i);
 slot_sets_t stale_masks(const struct stale_map *s, uint64_t first, uint64_t last); /* of those blocks, and 0 */
 void stale_add_server(struct stale_map *s, server_id_t id);
 bool stale_has_server(const struct stale_map *s, server_id_t id);

@@ -34,7 +34,7 @@ void ending_apply(const struct catalog *c, struct inode *i)
 	if (i->holder == 0 || !ending_has(c, i->holder))
 		return;
 	/* A directory needs no recovery: files that were not entered never existed. */
-	if (!inode_is(i, S_IFDIR)) {
+	if (!inode_is(i, S_IFDIR) && !(i->flags & INO_UNWRITTEN)) {
 		i->lost_by = i->holder;
 		i->flags |= INO_UNCLEAN;
 	}
@@ -70,7 +70,7 @@ static void tidy(struct catalog *c, session_id_t s, uint64_t ino)
 	struct inode i;
 
 	db_del(c, &k);
-	if (inode_load(c, ino, &i) && (i.lost_by == s || inode_is(&i, S_IFDIR)))
+	if (inode_load(c, ino, &i) && (i.lost_by == s || inode_is(&i, S_IFDIR) || i.flags & INO_UNWRITTEN))
 		inode_store(c, &i);
 }
 

@@ -129,6 +129,7 @@ enum inode_flag { /* of struct inode */
 	INO_DEFAULT_ACL = 512,
 	INO_QUORUMS = 1024, /* has a list of quorums */
 	INO_DAMAGED = 2048,
+	INO_UNWRITTEN = 4096, /* its last holder took it to restore a replica, and announced no write */
 };
 
 struct entry {
@@ -371,6 +372,7 @@ void refill_sweep(struct catalog *c);
 /* Moves the flags for new disks into the stale map, as far as it has room: nobody holds the file. */
 void refill_apply(struct catalog *c, struct inode *i);
 void refill_keep(struct catalog *c, struct inode *i); /* for a holder who does not know of the new disk */
+bool refill_wanted(struct catalog *c, const struct inode *i); /* one of three sites is stale as a whole */
 /* Before a holder's stale map replaces the stored one: adds the servers with new disks that only this one
  * has. */
 void refill_carry(struct catalog *c, const struct inode *i, struct stale_map *to);

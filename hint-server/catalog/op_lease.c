@@ -9,6 +9,9 @@
  *         release, clean = 0      | +----------------------------------------+
  *   unclean <---------------------+
  *
+ * A recovery needs two replicas, and a file that is being refilled may have only one. So it stays clean when
+ * its holder dies or restarts without having announced a write (INO_UNWRITTEN): the stale map is still true.
+ *
  * Shared leases are the leader's own and never stored: nobody may have one while a file is held or
  * unclean, so none is ever lost in a way that a later grant could not tell. */
 #include "hint-server/catalog/internal.h"
@@ -37,14 +40,18 @@ static enum status grant_reply(struct catalog *c, const struct inode *i, enum le
 
 static void grant(struct catalog *c, struct inode *i, uint64_t above, enum file_use use)
 {
-	bool recover = i->flags & (INO_UNCLEAN | INO_RECOVER) || above > i->epoch;
+	const bool successor = i->holder && i->flags & INO_UNWRITTEN && above == i->epoch + 1;
+	bool recover = i->flags & (INO_UNCLEAN | INO_RECOVER) || (above > i->epoch && !successor);
 
 	CHECK(i->holder == 0 || i->holder == c->session.id);
 	if (!(recover && PLANTED(CATALOG_BUG_EPOCH_KEPT) && i->epoch > 0))
 		i->epoch = MAX(i->epoch, above) + 1;
-	i->flags &= (uint16_t)~(INO_UNCLEAN | INO_RECOVER);
+	i->flags &= (uint16_t)~(INO_UNCLEAN | INO_RECOVER | INO_UNWRITTEN);
 	if (recover)
 		i->flags |= INO_RECOVER;
+	else if (catalog_level(c) >= LEVEL_ONE_COPY && refill_wanted(c, i) &&
+	         !PLANTED(CATALOG_BUG_REPAIRER_WRITES))
+		i->flags |= INO_UNWRITTEN; /* until uses_note() hears of a write */
 	/* the recovery finds out by itself which disks are new */
 	if (recover && accept_asked(c, i->ino))
 		i->flags &= (uint16_t)~INO_REFILL;
@@ -154,6 +161,7 @@ enum status op_release(struct catalog *c, const struct msg *m, struct catalog_re
 	refill_carry(c, &i, &stale);
 	inode_set_stale(c, &i, &stale);
 	stale_fini(&stale);
+	i.flags &= (uint16_t)~INO_UNWRITTEN;
 	take_attributes(&i, op);
 	if (file_project(i.ino) && i.flags & INO_RECOVER) /* the dead holder's loan is free from now on */
 		i.pages = MAX(i.pages, MIN(op->pages, FILE_BYTES_MAX / PAGE_BYTES));

@@ -2,9 +2,10 @@
  * there as a whole, until a lease holder has refilled it. As in expired_leases.c one record counts at once (the
  * server answers UNKNOWN), and the inodes follow, a few with each entry.
  *
- * A file that is held, or has another replica stale, keeps a flag for the site meanwhile. The mark enters
- * the stale map when the file is given back. The site's other core servers are compared as well, since the
- * catalog does not know which blocks were on the lost disk.
+ * A file that is held keeps a flag for the site meanwhile, and the mark enters the stale map when the file is
+ * given back. The flag also stays while the mark would leave a block without a replica, or below LEVEL_ONE_COPY
+ * with only one. The site's other core servers are compared as well, since the catalog does not know which
+ * blocks were on the lost disk.
  *
  * With fewer than three sites that could leave a block without a replica that counts. So the stale map of such
  * a file names the server itself. */
@@ -78,6 +79,40 @@ static void apply_to_servers(struct catalog *c, struct inode *i, struct stale_ma
 		i->flags |= INO_UNCLEAN;
 }
 
+/* A flag may also stand for a replica that only lagged. That one helps a recovery, and is not given up. */
+static bool may_leave_one(struct catalog *c, const struct inode *i, unsigned k)
+{
+	const struct map *map = map_cached(c, i->map);
+
+	if (catalog_level(c) < LEVEL_ONE_COPY || i->flags & INO_QUORUMS || PLANTED(CATALOG_BUG_ONE_NEW_DISK))
+		return false;
+	for (unsigned s = 0; map && s < map->servers; s++)
+		if (map->server[s].site == INODE_SITES(i)[k] && is_newer(c, map->server[s].id, i->ino))
+			return true;
+	return false;
+}
+
+static bool mark_slot(struct catalog *c, const struct inode *i, struct stale_map *stale, unsigned k)
+{
+	return stale_set(stale, 0, BLOCK_ATTR, k) == 0 ||
+	       (may_leave_one(c, i, k) && stale_add_beside(stale, 0, BLOCK_ATTR, k) == 0);
+}
+
+bool refill_wanted(struct catalog *c, const struct inode *i)
+{
+	struct stale_map stale;
+	bool whole = false;
+
+	if (!(i->flags & INO_STALE) || i->flags & INO_QUORUMS || !sites_distinct(INODE_SITES(i)))
+		return false;
+	stale_init(&stale);
+	(void)catalog_stale(c, i->ino, &stale);
+	for (unsigned k = 0; k < REPLICAS; k++)
+		whole |= stale_whole(&stale, k);
+	stale_fini(&stale);
+	return whole;
+}
+
 void refill_apply(struct catalog *c, struct inode *i)
 {
 	struct stale_map stale;
@@ -90,7 +125,7 @@ void refill_apply(struct catalog *c, struct inode *i)
 		apply_to_servers(c, i, &stale);
 	} else {
 		for (unsigned k = 0; k < REPLICAS; k++)
-			if (i->flags & INO_REFILL_0 << k && stale_set(&stale, 0, BLOCK_ATTR, k) == 0)
+			if (i->flags & INO_REFILL_0 << k && mark_slot(c, i, &stale, k))
 				i->flags &= (uint16_t)~(INO_REFILL_0 << k);
 		inode_set_stale(c, i, &stale);
 	}

@@ -50,8 +50,10 @@ void uses_note(struct catalog *c, struct inode *i, enum file_use use)
 	if (use == USE_LOOK)
 		return;
 	mark(c, &i->used_by, &i->used_index, &i->used_other);
-	if (use == USE_WRITE)
+	if (use == USE_WRITE) {
 		mark(c, &i->wrote_by, &i->wrote_index, &i->wrote_other);
+		i->flags &= (uint16_t)~INO_UNWRITTEN;
+	}
 	i->watched = 0;
 	if (uses_known(c))
 		left_used(c, i->ino, use);

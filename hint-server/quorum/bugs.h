@@ -50,6 +50,7 @@ enum hint_bug {
 	HINT_BUG_ANSWERS_UNJUDGED,    /* A16: a copy answers calls before it has refused the caller */
 	HINT_BUG_REFUSES_UNCONFIRMED, /* A16: a leader that was replaced refuses servers */
 	HINT_BUG_FIRST_ANYWHERE,      /* P6: the first files are placed before all sites have come */
+	HINT_BUG_REPAIRS_NEED_ALL,    /* A8: a new disk is not filled while a third site is away */
 	HINT_BUG_BOTH_ROOMS,          /* R9: under a verdict, each site may do without the other */
 	HINT_BUG_ROUNDS_OLD_MEMBERS,  /* A18: rounds go by the members at the election */
 	HINT_BUG_CHANGE_NO_CONFIRM,   /* A18: receiving a change does not count as confirming its term */

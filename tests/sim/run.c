@@ -10,6 +10,7 @@
 #include "tests/sim/check_space.h"
 #include "tests/sim/client.h"
 #include "tests/sim/faults.h"
+#include "tests/sim/guests.h"
 #include "tests/sim/lasting.h"
 #include "tests/sim/mover.h"
 #include "tests/sim/renting.h"
@@ -320,6 +321,8 @@ static void random_run(struct cluster *c)
 	if (upgrader_finish(c) && renting_finish(c) && voting_finish(c) && run_heal(c) && renting_check(c) &&
 	    run_converge(c))
 		run_go_on(c);
+	if (!c->shape.projects && world_chance(&c->w, STREAM_OPERATOR, 500))
+		guests_run(c, classes & FAULT_ROT);
 }
 
 static void lasting_run(struct cluster *c)

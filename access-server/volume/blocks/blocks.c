@@ -47,6 +47,7 @@ void blocks_moved(struct file *f)
 {
 	learns_cancel(f);
 	f->blocks.unsynced_n = 0;
+	f->blocks.disk_lost = false;
 }
 
 void blocks_lease_ends(struct file *f)
@@ -57,5 +58,6 @@ void blocks_lease_ends(struct file *f)
 	blocks_drop(f);
 	lag_reset(f);
 	f->blocks.unsynced_n = 0;
+	f->blocks.disk_lost = false;
 	f->blocks.n = f->blocks.flush_asked = f->blocks.hurried = f->blocks.gate = 0;
 }

@@ -40,6 +40,7 @@ struct file_blocks {
 	struct stale_map stale;
 	server_id_t *unsynced; /* servers that are out of sync as a whole: blank, or not sealed */
 	unsigned unsynced_n;
+	bool disk_lost;        /* one of them is known to have lost data */
 	bool unclean;          /* the next holder has to recover the file */
 	struct vol_timer resync_timer;
 	struct unreadable_page {
@@ -151,6 +152,8 @@ bool lag_leaves(const struct file *f, slot_sets_t list);
 slot_sets_t lag_masks(struct file *f, uint64_t first, uint64_t last);
 /* False: too few replicas would be left. More than one may be stale only beside a listed quorum. */
 bool lag_mark_stale(struct file *f, uint64_t no, unsigned i);
+/* The same for a server that is out of sync and lacks the block, so that one other replica may be enough. */
+bool lag_mark_lacking(struct file *f, uint64_t no, unsigned i);
 void lag_resynced(struct file *f, uint64_t no, unsigned i, struct version at); /* by a copy of that version */
 void lag_set_bad(struct block *b, unsigned i, bool bad); /* whether its next copy has to be a whole one */
 void lag_set_unclean(struct file *f, bool unclean);
@@ -163,6 +166,7 @@ bool lag_spread_runs(struct file *f);
 void lag_prepare_release(struct file *f);
 void lag_keep(struct file *f, const struct stale_map *stale); /* a shared lease remains after the release */
 void lag_note_blank(struct file *f, server_id_t server);
+void lag_note_lost_disk(struct file *f); /* a server that is out of sync has turned out to have lost data */
 void lag_note_bad(struct file *f, uint64_t no, server_id_t server, uint32_t page); /* or PAGE_UNKNOWN */
 /* Repair examines the file after that time at the latest, if it is held exclusively. */
 void resync_schedule(struct file *f, nsec_t after);

@@ -27,6 +27,7 @@ void lag_remove_unsynced(struct file *f, server_id_t s)
 	for (unsigned i = 0; i < f->blocks.unsynced_n; i++)
 		if (f->blocks.unsynced[i] == s) {
 			f->blocks.unsynced[i] = f->blocks.unsynced[--f->blocks.unsynced_n];
+			f->blocks.disk_lost &= f->blocks.unsynced_n > 0;
 			return;
 		}
 }
@@ -112,6 +113,16 @@ static int mark(struct file *f, uint64_t first, uint64_t last, unsigned i)
 	return stale_add(&f->blocks.stale, first, last, i, allowed);
 }
 
+/* Beside a lost disk, the replica that is left may be the only one: no recovery would find more (trap A8). */
+static bool mark_unsynced(struct file *f, uint64_t first, uint64_t last, unsigned i)
+{
+	if (mark(f, first, last, i) == 0)
+		return true;
+	return f->blocks.disk_lost && !file_list_varies(f) && f->v->env->levels.cluster >= LEVEL_ONE_COPY &&
+	       !PLANTED(VOLUME_BUG_LAST_COPY_UNCLEAN) &&
+	       stale_add_beside(&f->blocks.stale, first, last, i) == 0;
+}
+
 /* Turns servers that count for nothing into stale bits of their site, or names them. If too few replicas are
  * left, the file stays unclean, and the next holder recovers it. */
 static void unsynced_to_stale(struct file *f)
@@ -128,7 +139,7 @@ static void unsynced_to_stale(struct file *f)
 		if (s && named)
 			stale_add_server(&f->blocks.stale, s->id);
 		for (unsigned i = 0; s && !named && i < REPLICAS; i++)
-			if (f->blocks.site[i] == s->site && mark(f, 0, BLOCK_ATTR, i) < 0)
+			if (f->blocks.site[i] == s->site && !mark_unsynced(f, 0, BLOCK_ATTR, i))
 				f->blocks.unclean = true;
 	}
 	if (named && f->blocks.unsynced_n && !leaves_replica(f))
@@ -158,6 +169,7 @@ bool lag_spread_runs(struct file *f)
 		if (!stale_whole(&f->blocks.stale, i))
 			continue;
 		any = true;
+		f->blocks.disk_lost |= !stale_is_plain(&f->blocks.stale);
 		stale_clear(&f->blocks.stale, 0, BLOCK_ATTR, i);
 		for (unsigned k = map->servers; k-- > 0;)
 			if (map->server[k].site == f->blocks.site[i])
@@ -197,6 +209,11 @@ bool lag_mark_stale(struct file *f, uint64_t no, unsigned i)
 	return stale_get(&f->blocks.stale, no) >> i & 1 || mark(f, no, no, i) == 0;
 }
 
+bool lag_mark_lacking(struct file *f, uint64_t no, unsigned i)
+{
+	return stale_get(&f->blocks.stale, no) >> i & 1 || mark_unsynced(f, no, no, i);
+}
+
 void lag_resynced(struct file *f, uint64_t no, unsigned i, struct version at)
 {
 	struct block *b = block_find(f, no);
@@ -230,10 +247,16 @@ void resync_schedule(struct file *f, nsec_t after)
 		timer_set_sooner(f->v, &f->blocks.resync_timer, f->v->now + after);
 }
 
+void lag_note_lost_disk(struct file *f)
+{
+	f->blocks.disk_lost = true;
+}
+
 /* The server does not have all of the file, for example because its disk is new. */
 void lag_note_blank(struct file *f, server_id_t server)
 {
 	lag_add_unsynced(f, server);
+	lag_note_lost_disk(f);
 	file_report(f, OUTCOME_BLANK);
 }
 

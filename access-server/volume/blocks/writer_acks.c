@@ -47,6 +47,7 @@ static void on_gap(struct block *b, unsigned i, struct version asked, struct ver
 		        b->f->ino, b->server[i]);
 		b->durable[i] = has;
 		lag_add_unsynced(b->f, b->server[i]);
+		lag_note_lost_disk(b->f);
 		resync_schedule(b->f, NSEC_SEC);
 		return;
 	}

@@ -8,7 +8,10 @@
  *   They
  *   are *proven*: seal, list, compare with what clean replicas say exists. Each block that differs gets a
  *   stale bit; then CLOSE (complete, except for those blocks), and the server counts. If more blocks
- *   differ than a CLOSE can except, some are copied first, and the server is proven again.
+ *   differ than a CLOSE can except, some are copied first, and the server is proven again. So are blocks
+ *   that only one replica has, if the server is blank: it must not help a recovery to do without that one.
+ *
+ * No server that is down or does not answer holds up the repair of another one, or a move.
  *
  * Only the holder of the exclusive lease does this, in its epoch, and it stops when it is recalled. */
 #include "access-server/volume/blocks/block_list.h"
@@ -31,6 +34,10 @@
  * one. The reason may be permanent: a full disk, or a deleted file. */
 #define FAILURES_MAX 16
 #define SUCCESS_AFTER (20 * NSEC_SEC)
+#define SEAL_PATIENCE (3 * NSEC_SEC) /* then another server has its turn */
+/* A move replaces the replica that lags, once its repair has failed so often or for so long. */
+#define MOVE_FAILURES 4
+#define MOVE_AFTER (3 * NSEC_SEC)
 
 struct repair {
 	struct file *f;
@@ -45,6 +52,9 @@ struct repair {
 	nsec_t success_at;
 	/* while a server is being proven: */
 	server_id_t server;      /* that server, or 0 */
+	nsec_t begun_at;
+	bool blank;              /* it has said so */
+	bool alone;              /* it lacks what only one replica has, and gets that before it counts */
 	uint64_t n_before;       /* file.n when its blocks were listed; it does not have later ones */
 	struct listing listing;
 	bool listed;
@@ -55,6 +65,7 @@ struct repair {
 	slot_sets_t needs;   /* what has these blocks, where that contains no listed quorum */
 	server_id_t filled;      /* a server that gets `fill` more blocks before it is proven; 0: none */
 	unsigned fill;
+	unsigned turn;           /* selects the server to prove; another one after each failure */
 };
 
 static void repair_run(struct file *f);
@@ -79,7 +90,7 @@ static void prove_end(struct repair *r)
 		scan_free(r->scan);
 	r->scan = NULL;
 	listing_end(&r->listing);
-	r->listed = false;
+	r->listed = r->alone = false;
 	mem_free(r->except);
 	r->except = NULL;
 	r->excepts = r->needs = 0;
@@ -225,10 +236,9 @@ static void on_copied(struct copy *c, enum copy_result result)
 	} else if (result == COPY_AHEAD) {
 		lag_set_unclean(f, true); /* the next holder recovers the file, and decides by rank */
 	}
-	if (result != COPY_DONE) {
-		avoid_source(r, c);
-		r->failures++;
-	}
+	if (!done)
+		avoid_source(r, c); /* it may lag */
+	r->failures += result != COPY_DONE;
 	DL_DELETE(r->copies, c);
 	r->n--;
 	copy_free(c);
@@ -392,16 +402,16 @@ static bool on_proven(struct rpc *rpc, const struct msg *m)
 	HASH_ITER(hh, f->blocks.table, b, next)
 		for (unsigned i = 0; i < REPLICAS; i++)
 			if (b->server[i] == s && b->version.epoch == f->lease.epoch &&
-			    b->version.n > r->n_before && !lag_mark_stale(f, b->no, i))
+			    b->version.n > r->n_before && !lag_mark_lacking(f, b->no, i))
 				goto out_again;
 	lag_remove_unsynced(f, s);
 	prove_end(r);
 	resync_schedule(f, 0);
-	if (file_list_varies(f)) /* records that it got by a copy may have waited only for this */
-		file_settle(f);
+	file_settle(f); /* records that it got by a copy may have waited only for this */
 	return true;
 
 out_again:
+	r->turn++;
 	prove_end(r);
 	resync_schedule(f, LOOK_AGAIN);
 	return true;
@@ -428,7 +438,7 @@ static unsigned slots_whole(struct file *f, uint64_t no, unsigned clean)
 	return newest ? record_slots(newest) : clean;
 }
 
-/* Adds a block to the exceptions. False: another replica of it is stale or lags, and has to catch up first. */
+/* Adds a block to the exceptions. False: another replica of it is stale, and has to catch up first. */
 static bool except(struct repair *r, uint64_t no)
 {
 	struct file *f = r->f;
@@ -440,12 +450,13 @@ static bool except(struct repair *r, uint64_t no)
 	for (unsigned i = 0; i < REPLICAS; i++) {
 		if (server[i] != r->server)
 			continue;
-		if (!lag_mark_stale(f, no, i))
+		if (!lag_mark_lacking(f, no, i))
 			return false;
 		clean = SLOTS_ALL & ~(unsigned)stale_mask(f, no, server);
 		whole = slots_whole(f, no, clean);
-		if (whole != clean && !file_list_varies(f))
-			return false;
+		if (!file_list_varies(f))
+			r->alone |= whole != clean || (r->blank && slots_count(clean) < REPLICAS - 1 &&
+			                               !PLANTED(VOLUME_BUG_PROVEN_ALONE));
 		r->except = mem_resize(r->except, r->excepts + 1, sizeof(*r->except));
 		r->except[r->excepts++] = no;
 		note_needs(r, whole);
@@ -477,6 +488,11 @@ static bool differs(const struct repair *r, const struct scan_entry *e)
 	       (!b || !b->records || !r->f->blocks.gate || !version_eq(has, block_ungated(b)));
 }
 
+static bool is_filling(const struct repair *r)
+{
+	return r->fill > 0 && !peer_get(r->f->v, r->filled)->down && r->failures < MOVE_FAILURES;
+}
+
 /* Goes through both lists in ascending order, so that the exceptions are ascending, too. */
 static void prove_compare(struct repair *r)
 {
@@ -505,13 +521,16 @@ static void prove_compare(struct repair *r)
 		resync_schedule(r->f, RETRY);
 		return;
 	}
-	if (ok && r->excepts <= max) {
+	if (ok && r->excepts <= max && !r->alone) {
 		prove_close(r);
 		return;
 	}
+	ok = ok && !is_filling(r); /* one at a time, so that the file has a second copy soon */
 	if (ok) {
 		r->filled = r->server;
-		r->fill = r->excepts - max / 2;
+		r->fill = r->alone ? r->excepts : r->excepts - max / 2;
+	} else if (!is_filling(r)) {
+		r->turn++;
 	}
 	prove_end(r);
 	resync_schedule(r->f, ok ? 0 : LOOK_AGAIN);
@@ -551,6 +570,9 @@ static bool on_prove_seal(struct rpc *rpc, const struct msg *m)
 		file_report(f, OUTCOME_RECOVER_AGAIN);
 		return true;
 	}
+	r->blank = !m->seal_reply.complete;
+	if (r->blank)
+		lag_note_lost_disk(f);
 	/* Records at the gate were sent to nobody, and no copy brings them. */
 	r->n_before = f->blocks.gate ? f->blocks.gate : f->blocks.n;
 	r->scan = scan_start(f, 0, BLOCK_ATTR, on_prove_scan, r);
@@ -563,10 +585,12 @@ static void prove_some(struct repair *r)
 	struct file *f = r->f;
 	struct msg m = {.type = MSG_TYPE_seal};
 
-	for (unsigned k = 0; k < f->blocks.unsynced_n && !r->server; k++)
-		if (!peer_get(f->v, f->blocks.unsynced[k])->down &&
-		    (f->blocks.unsynced[k] != r->filled || r->fill == 0))
-			r->server = f->blocks.unsynced[k];
+	for (unsigned k = 0; k < f->blocks.unsynced_n && !r->server; k++) {
+		const server_id_t s = f->blocks.unsynced[(r->turn + k) % f->blocks.unsynced_n];
+
+		if (!peer_get(f->v, s)->down && (s != r->filled || r->fill == 0))
+			r->server = s;
+	}
 	if (!r->server)
 		return;
 	if (peer_get(f->v, r->server)->proofs >= PROOFS_PEER && !is_needed(f)) {
@@ -575,19 +599,21 @@ static void prove_some(struct repair *r)
 		return;
 	}
 	peer_get(f->v, r->server)->proofs++;
+	r->begun_at = f->v->now;
 	m.dst = r->server;
 	r->rpc = file_rpc(f, &m, on_prove_seal, r, 0);
 }
 
-/* True if the server that is being proven is down, and another one that needs it is up. */
+/* True if the server that is being proven is down, or has not sealed while others wait for their turn. A server
+ * that this process has never reached is known to be down only after some attempts. */
 static bool proves_absent(const struct repair *r)
 {
 	const struct file *f = r->f;
-	bool other = false;
 
-	for (unsigned k = 0; k < f->blocks.unsynced_n; k++)
-		other |= !peer_get(f->v, f->blocks.unsynced[k])->down;
-	return r->server && other && peer_get(f->v, r->server)->down;
+	if (!r->server || PLANTED(VOLUME_BUG_PROVES_DEAD))
+		return false;
+	return peer_get(f->v, r->server)->down ||
+	       (!r->scan && f->blocks.unsynced_n > 1 && f->v->now > r->begun_at + SEAL_PATIENCE);
 }
 
 /* --- one look --- */
@@ -659,6 +685,15 @@ static bool hopeless(const struct repair *r)
 	       (r->failures >= FAILURES_MAX || v->now > r->success_at + SUCCESS_AFTER);
 }
 
+/* The replica that lags may be the one that is to leave, on a server that is connected but takes nothing. */
+static bool move_overtakes(const struct repair *r)
+{
+	const struct file *f = r->f;
+
+	return (f->repair.fill || r->failures >= MOVE_FAILURES || f->v->now > r->success_at + MOVE_AFTER) &&
+	       !PLANTED(VOLUME_BUG_PROVES_DEAD);
+}
+
 /* Core servers delete blocks that belong elsewhere now, but hardly from a file that was sealed and is still
  * held in the same epoch (core-server/replica/collect_moved.c). So it is given back once nobody uses it. */
 static void end_repair(struct file *f)
@@ -696,16 +731,21 @@ static void repair_run(struct file *f)
 		file_report(f, OUTCOME_RECOVER_AGAIN);
 		return;
 	}
-	if (proves_absent(r))
+	if (proves_absent(r)) {
 		prove_end(r);
+		r->turn++;
+	}
 	if (f->blocks.unsynced_n && !r->server)
 		prove_some(r);
 	if (f->repair.run != r || !may_run(f))
 		return;
 	if (copy_some(r) || r->server || r->queued) {
 		resync_schedule(f, LOOK_AGAIN);
+		if (move_overtakes(r))
+			(void)move_go(f);
 		return;
 	}
+	r->turn += r->fill > 0;
 	r->fill = 0; /* the missing blocks cannot be copied now, so the server is proven without them */
 	if (f->lease.recalled && f->lease.phase == PHASE_IDLE) { /* its turn is over */
 		repair_stop(f);

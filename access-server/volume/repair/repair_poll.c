@@ -4,7 +4,7 @@
  * while it is asked again from the beginning.
  *
  * The price: if this server dies for good meanwhile, these files are unclean, and wait for `recover_after`
- * or for somebody who opens them. */
+ * or for somebody who opens them. Those with a new disk stay clean (hint-server/catalog/op_lease.c). */
 #include "access-server/volume/repair/work.h"
 
 static unsigned places(const struct volume *v)
@@ -30,8 +30,8 @@ static void on_found(struct session_call *c, const struct msg *m)
 	v->repair.cursor = r->next;
 	for (uint32_t at = 0; at + 8 <= r->bytes.len && places(v) > 0; at += 8)
 		(void)background_add(v, &v->repair.repairs, get_u64le(r->bytes.p + at));
-	if (r->bytes.len == 0 && r->next == 0)
-		move_poll(v); /* nothing lags that could be repaired here */
+	if (r->next == 0)
+		move_poll(v); /* after each round: some repairs may fail for ever */
 	repair_poll_soon(v);
 }
 

@@ -101,9 +101,9 @@ static bool site_alive(struct hint *h, const struct map *map, uint16_t site)
 	return all;
 }
 
-/* How many of the file's replica sites have all core servers up, drained ones included if the file is on
- * them: without such a server it can only be moved. */
-static unsigned sites_alive(struct hint *h, const struct msg_r_inode *i)
+/* The file's slots whose sites have all core servers up, drained ones included if the file is on them: without
+ * such a server it can only be moved. */
+static unsigned slots_alive(struct hint *h, const struct msg_r_inode *i)
 {
 	const uint16_t site[REPLICAS] = {i->site0, i->site1, i->site2};
 	const struct map *map = catalog_map(h->catalog);
@@ -113,10 +113,25 @@ static unsigned sites_alive(struct hint *h, const struct msg_r_inode *i)
 	if (i->map != map->version && catalog_map_get(h->catalog, i->map, &own) < 0)
 		return 0;
 	for (unsigned k = 0; k < REPLICAS; k++)
-		alive += site_alive(h, map, site[k]) && (!own || site_alive(h, own, site[k]));
+		if (site_alive(h, map, site[k]) && (!own || site_alive(h, own, site[k])))
+			alive |= 1u << k;
 	if (own)
 		map_free(own);
 	return alive;
+}
+
+/* True if a block is stale in one of these slots, and whole in another. The third site may never come back. */
+static bool repairable_within(struct hint *h, uint64_t ino, unsigned alive)
+{
+	struct stale_map stale;
+	bool any = false;
+
+	stale_init(&stale);
+	(void)catalog_stale(h->catalog, ino, &stale);
+	FOR_EACH_SLOT_SET(mask, stale_masks(&stale, 0, BLOCK_ATTR))
+		any |= mask & alive && ~mask & alive;
+	stale_fini(&stale);
+	return any && !PLANTED(HINT_BUG_REPAIRS_NEED_ALL);
 }
 
 static bool is_down(const void *hint, server_id_t id)
@@ -157,6 +172,7 @@ static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 {
 	struct catalog_inode c;
 	const struct sess *s;
+	unsigned alive;
 
 	if (!catalog_inode(h->catalog, ino, &c) || c.damaged)
 		return false;
@@ -177,7 +193,10 @@ static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 	if (catalog_level(h->catalog) >= LEVEL_QUORUMS &&
 	    (c.quorums || !sites_distinct((uint16_t[]){c.fields.site0, c.fields.site1, c.fields.site2})))
 		return servers_suffice(h, &c);
-	return sites_alive(h, &c.fields) >= (c.unclean || c.holder ? REPLICAS - 1 : REPLICAS);
+	alive = slots_alive(h, &c.fields);
+	if (slots_count(alive) != REPLICAS - 1)
+		return alive == SLOTS_ALL;
+	return c.unclean || c.holder || repairable_within(h, ino, alive);
 }
 
 /* Skips files that were looked at lately. */
