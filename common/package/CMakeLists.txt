@@ -41,6 +41,9 @@ Machines in several sites share one datastore for virtual machines: a POSIX
 filesystem that every site mounts, whose blocks have three replicas in three
 sites, and which goes on when a site dies.")
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
+if(NOT DC_STATIC_RAFT) # hint-server/raft/CMakeLists.txt says why
+	set(CPACK_DEBIAN_PACKAGE_BREAKS "libraft0 (>= 0.22.2~)")
+endif()
 # The history and the charts of a hint server's page. Everything else works without them.
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "librrd8t64 | librrd8, libjs-dygraphs")
 # The drills' own networks and workloads need more than the servers do.

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""What `make install` brings: every program runs, the drills are found, and the configurations that the manual pages
-show are taken.
+"""What `make install` brings: every program runs, the drills are found, the configurations that the manual pages
+show are taken, and the paths that the manual names exist.
 
 usage: install.py BUILDDIR
 """
 
+import glob
 import os
 import re
 import shlex
@@ -51,7 +52,49 @@ def check_units(prefix):
                          env={**os.environ, "SYSTEMD_UNIT_PATH": f"{units}:"})
         if code or said:
             yield f"systemd-analyze verify: {said}"
+        yield from check_tunnel(prefix)
         yield from check_sandbox(prefix)
+
+
+def check_tunnel(prefix):
+    """With the drop-in of networks.md, systemd stops what uses the mount, then each server, and then the tunnel."""
+    with open(os.path.join(prefix, "share/doc/distcloud/networks.md")) as f:
+        path, text = re.search(r"`/etc/systemd/system/(\S+\.conf)`.*?```ini\n(.*?)```", f.read(), re.S).groups()
+    path = os.path.join(prefix, "etc", path)
+    os.makedirs(os.path.dirname(path))
+    with open(path, "w") as f:
+        f.write(text)
+    for name in PROGRAM_OF:
+        said = run("systemd-analyze", "--man=no", "verify", f"distcloud@{name}.service", env={
+            **os.environ, "SYSTEMD_LOG_LEVEL": "debug", "SYSTEMD_UNIT_PATH": f"{prefix}/etc:{prefix}/{UNITS}:"})[1]
+        for order in ["After: wg-quick@wg0.service"] + ["Before: remote-fs.target"] * (name == "access"):
+            if order not in said:
+                yield f"networks.md: distcloud@{name} lacks {order}"
+
+
+def check_paths(prefix):
+    """What the manual and the templates name of ours below /usr is where the package has it."""
+    pages = [path for pattern in ("doc/distcloud/*.md", "man/man8/*", "distcloud/templates/**/*.y*ml")
+             for path in glob.glob(f"{prefix}/share/{pattern}", recursive=True)]
+    for page in pages + [os.path.join(os.path.dirname(os.path.realpath(__file__)), "../../README.md")]:
+        with open(page) as f:
+            named = re.findall(r"(?<![\w/.])(?:/usr(?:/local)?|(?=/s?bin/))/([\w/.@-]*distcloud[\w/.@-]*)", f.read())
+        for path in sorted({path.rstrip(".") for path in named}):
+            there = os.path.join(prefix, path)
+            if not os.access(there, os.X_OK if "bin/" in path else os.F_OK):
+                yield f"{os.path.basename(page)} names /usr/{path}, which is not installed"
+
+
+def check_quorate(prefix):
+    """Proxmox VE takes one word as a value in corosync.conf, and corosync gives its heuristics no environment."""
+    with open(os.path.join(prefix, "share/doc/distcloud/two-rooms.md")) as f:
+        command = re.search(r"^ *exec_\w+: (.*)$", f.read(), re.M).group(1)
+    if " " in command:
+        yield f"two-rooms.md: Proxmox VE cannot read {command}"
+        return
+    said = run(command.replace("/usr", prefix, 1), "--help", env={})
+    if said != run(f"{prefix}/sbin/distcloud", "quorate", "--help"):
+        yield f"{command} is not distcloud quorate: {said}"
 
 
 def check_sandbox(prefix):
@@ -80,6 +123,8 @@ def check(prefix):
         yield f"distcloud drill list without Python: {code}, {said}"
     if not os.path.exists(os.path.join(prefix, "share/doc/distcloud/upgrade.md")):
         yield "docs/ is not installed"
+    yield from check_paths(prefix)
+    yield from check_quorate(prefix)
     with open(os.path.join(prefix, "share/doc/distcloud/by-hand.md")) as f:
         shared = re.search(r"^```ini\n(\[cluster\].*?)^```", f.read(), re.M | re.S).group(1)
     machine = os.path.join(prefix, "machine.conf")

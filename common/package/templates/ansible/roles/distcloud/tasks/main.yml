@@ -5,10 +5,20 @@
     mode: "0644"
   when: distcloud_package != ""
 
+# An image's package lists may be empty or old. A machine that has the libraries needs no mirror.
 - name: Install the package
-  ansible.builtin.apt:
-    deb: /var/cache/distcloud.deb
   when: distcloud_package != ""
+  block:
+    - name: Install it with the present package lists
+      ansible.builtin.apt:
+        deb: /var/cache/distcloud.deb
+  rescue:
+    - name: Update the package lists
+      ansible.builtin.apt:
+        update_cache: true
+    - name: Install it with the new lists
+      ansible.builtin.apt:
+        deb: /var/cache/distcloud.deb
 
 - name: See whether the machine is in a cluster
   ansible.builtin.shell: test -e /etc/distcloud/distcloud.conf && ! test -e /etc/distcloud/unfinished
