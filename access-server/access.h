@@ -17,6 +17,7 @@
 #include "access-server/fuse/fs.h"
 #include "access-server/keeper/keeper.h"
 #include "access-server/keeper/memory.h"
+#include "access-server/keeper/self.h"
 #include "access-server/nfs/listen/listen.h"
 #include "access-server/nfs/nfs.h"
 #include "access-server/volume/volume.h"
@@ -45,9 +46,12 @@ struct access_kept {
 	int fd[KEPT_KINDS];
 	bool successor;
 	struct kept_memory memory;
+	struct kept_self self; /* as it was inherited */
 	uv_poll_t poll;
 	bool listens;
 	enum keeper_says touch;     /* as it was last told */
+	nsec_t valid_until;         /* of the session, at the last look */
+	bool told_end;              /* serving_tell() was last called with 0 */
 };
 
 struct access {
@@ -90,6 +94,7 @@ void access_peer_down(struct server *s, server_id_t peer);
 void access_meet_keeper(struct access *a, int socket); /* -1: there is none */
 int access_configured(struct server *s);
 MUST_CHECK int access_open_memory(struct access *a, char *why, size_t why_size);
+void access_keep_keys(struct server *s, const struct keyring *ring);
 void access_tell_ready(struct access *a);
 void access_inherit(struct access *a); /* only a successor */
 void access_tell_standing(struct access *a, nsec_t now); /* the cluster's level, and whether it is reached */

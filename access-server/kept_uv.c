@@ -12,8 +12,11 @@
 
 #include "common/base/log.h"
 #include "common/base/program.h"
+#include "common/server/serving.h"
 
 #define CONFIG_BYTES_MAX (2u << 20)
+/* A verdict between two sites comes about a second after the cut, and only a running server hears it. */
+#define VERDICT_MISSED_FOR NSEC_SEC
 
 void access_meet_keeper(struct access *a, int socket)
 {
@@ -44,6 +47,26 @@ static int copy_config(const char *path)
 	return to;
 }
 
+static void inherit_self(struct server *s, struct access_kept *k)
+{
+	if (!k->successor || !kept_self_read(k->fd[KEPT_MEMORY], &k->self))
+		return;
+	s->dir.inherited_identity = k->self.identity;
+	s->inherited_keys = &k->self.ring;
+}
+
+/* The running server is ended only after this. One of release 0.2.0 passes on neither identity nor keys. */
+static int check_files(const struct server *s)
+{
+	char why[WHY_BYTES];
+
+	if (s->inherited_keys ||
+	    (state_dir_check(&s->config, why, sizeof(why)) == 0 && server_keys_check(s, why, sizeof(why)) == 0))
+		return EXIT_STOPPED;
+	log_error("keeper.refused", "the next server could not start: %s", why);
+	return EXIT_FAILED;
+}
+
 int access_configured(struct server *s)
 {
 	struct access_kept *k = &((struct access *)s)->kept;
@@ -59,8 +82,9 @@ int access_configured(struct server *s)
 		         refusal);
 		return KEEPER_EXIT_REMOUNT;
 	}
+	inherit_self(s, k);
 	if (k->word.says == KEEPER_CHECK)
-		return EXIT_STOPPED;
+		return check_files(s);
 	if (k->socket >= 0 && k->fd[KEPT_CONFIG] < 0)
 		k->fd[KEPT_CONFIG] = copy_config(s->config_path);
 	return -1;
@@ -80,6 +104,15 @@ int access_open_memory(struct access *a, char *why, size_t why_size)
 	if (session_inherited_boot(k->memory.ledger))
 		a->server.boot = session_inherited_boot(k->memory.ledger);
 	return 0;
+}
+
+void access_keep_keys(struct server *s, const struct keyring *ring)
+{
+	const int rc = kept_self_write(((struct access *)s)->kept.memory.fd, s->identity, ring);
+
+	if (rc < 0)
+		log_warn("tls.inherited", "the next server will need the files in %s: %s", s->config.directory,
+		         err_text(rc));
 }
 
 static void on_word(uv_poll_t *poll, int status UNUSED, int events UNUSED)
@@ -144,12 +177,44 @@ void access_inherit(struct access *a)
 		vol_inherited(a->volume);
 }
 
+static bool may_get_verdict(const struct map *map)
+{
+	unsigned data_sites = 0;
+
+	for (unsigned i = 0; i < map->sites; i++)
+		data_sites += map_site_servers(map, map->site[i].id) > 0;
+	return data_sites == 2;
+}
+
+/* Until a heartbeat is answered and the map is known, the predecessor's word stands: a crash loop extends
+ * nothing. */
+static void tell_serving(struct access *a, nsec_t now)
+{
+	const struct session *session = a->server.session;
+	const bool ended = !session_id(session) || session_outvoted(session) || session_refusal(session);
+	const struct map *map = vol_map(a->volume);
+	nsec_t until = session_valid_until(session);
+	struct access_kept *k = &a->kept;
+
+	if (ended && !k->told_end)
+		serving_tell(a->server.dir.lock_fd, 0);
+	k->told_end = ended;
+	if (ended || until <= k->valid_until)
+		return;
+	k->valid_until = until;
+	if (map && may_get_verdict(map))
+		until = MIN(until, now + VERDICT_MISSED_FOR);
+	if (map)
+		serving_tell(a->server.dir.lock_fd, until);
+}
+
 void access_tell_standing(struct access *a, nsec_t now)
 {
 	const enum keeper_says touch =
 		now < session_valid_until(a->server.session) ? SERVER_IN_TOUCH : SERVER_CUT_OFF;
 	struct access_kept *k = &a->kept;
 
+	tell_serving(a, now);
 	if (!k->listens)
 		return;
 	if (k->word.level < a->server.env.levels.cluster) {

@@ -40,6 +40,7 @@ static const struct server_ops ops = {
 	.tick = access_tick,
 	.stop = access_stop,
 	.stop_now = access_stop_now,
+	.keys_change = access_keep_keys,
 	.recv = access_recv,
 	.peer_up = access_peer_up,
 	.peer_down = access_peer_down,

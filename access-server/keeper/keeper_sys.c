@@ -3,6 +3,7 @@
  *   SIGHUP            the installed program checks the configuration; then the server is killed, and it follows
  *   a start fails     the previous program and configuration go on; also if the new server does not reach the
  *                     cluster, which the previous one did
+ *   none can start    programs wait, and the keeper tries on, until it is reloaded or stopped
  *   the server dies   the same program follows, with the configuration that it had
  *   it faults twice   within 10 s: a new program gives way to the previous one. Otherwise the next server is
  *                     careful, and the one after that drops what the careful one was working on
@@ -32,12 +33,17 @@
 #define REACHES_WITHIN (10 * NSEC_SEC)
 #define SHORT_LIFE (2 * NSEC_SEC)
 #define SHORT_LIVES_MAX 8
-#define FAILED_STARTS_MAX 8
+#define FAILED_STARTS_MAX 8u
 #define PAUSE (20 * NSEC_MSEC)       /* doubles with each failed start */
 
 static bool keeps(const struct keeper *k)
 {
 	return k->kept[KEPT_MEMORY] >= 0;
+}
+
+static bool is_stuck(const struct keeper *k)
+{
+	return k->failed_starts == FAILED_STARTS_MAX;
 }
 
 static void answer(struct keeper *k, enum reload_answer a)
@@ -99,13 +105,18 @@ static void go_back(struct keeper *k, const char *why)
 	log_error("keeper.previous", "%s: the previous program goes on, with the configuration that it had",
 	          why);
 	k->word.flags |= KEEPER_REFUSED;
-	k->failed_starts = k->short_lives = 0;
+	k->short_lives = 0;
 	k->faulted_at = 0;
 	if (k->replacing) {
+		if (is_stuck(k))
+			answer(k, RELOAD_FAILED);
+		else
+			k->failed_starts = 0;
 		build_close(&k->next);
 		k->replacing = false;
 		return;
 	}
+	k->failed_starts = 0;
 	k->on_trial = false;
 	build_close(&k->good);
 	k->good = k->previous;
@@ -119,15 +130,29 @@ static void start_failed(struct keeper *k, int status)
 
 	log_error("keeper.start", "the next server has ended before it served (%s)",
 	          how(&k->server, status, text));
-	k->start_at = clock_boottime() + (k->replacing && !killed ? 0 : PAUSE << k->failed_starts);
+	k->start_at =
+		clock_boottime() + (k->replacing && (!killed || is_stuck(k)) ? 0 : PAUSE << k->failed_starts);
 	if (killed)
 		return;
-	if (k->replacing)
+	if (k->replacing) {
 		go_back(k, "the new one cannot start");
-	else if (++k->failed_starts == FAILED_STARTS_MAX && k->previous.program >= 0)
+		return;
+	}
+	k->failed_starts = MIN(k->failed_starts + 1, FAILED_STARTS_MAX);
+	if (!is_stuck(k))
+		return;
+	if (k->previous.program >= 0) {
 		go_back(k, "the server cannot start");
-	else if (k->failed_starts == FAILED_STARTS_MAX)
-		give_up(k, status, "no server can start");
+		return;
+	}
+	if (k->stops > 0)
+		give_up(k, status, "no server can start, and the keeper was told to stop");
+	log_error("keeper.waits",
+	          "no server can start, so programs on the mount wait: remove the cause that is "
+	          "logged above, or install another program and reload");
+	k->on_trial = false;
+	if (!k->check.pid)
+		answer(k, RELOAD_FAILED);
 }
 
 static bool is_fault(int signum)
@@ -159,6 +184,16 @@ static void crashed(struct keeper *k, int status, nsec_t now)
 		k->word.flags |= (again ? KEEPER_CAREFUL : 0u) | (k->server.careful ? KEEPER_BLAME : 0u);
 }
 
+/* No server runs. */
+static void hand_over_if_due(struct keeper *k)
+{
+	if (!k->handing_over || k->check.pid || k->stops > 0)
+		return;
+	guard_stop(k->guard);
+	systemd_hand_over(k);
+	end_as(0);
+}
+
 static void server_ended(struct keeper *k, int status)
 {
 	const nsec_t now = clock_boottime();
@@ -172,16 +207,14 @@ static void server_ended(struct keeper *k, int status)
 	}
 	if (!ready) {
 		start_failed(k, status);
+		if (is_stuck(k))
+			hand_over_if_due(k);
 		return;
 	}
 	k->word.died_at = k->start_at = now;
 	k->word.restarts++;
 	k->word.flags &= ~(unsigned)(KEEPER_CAREFUL | KEEPER_BLAME);
-	if (k->handing_over && k->check.pid == 0 && k->stops == 0) {
-		guard_stop(k->guard);
-		systemd_hand_over(k);
-		end_as(0);
-	}
+	hand_over_if_due(k);
 	if (!planned)
 		crashed(k, status, now);
 }
@@ -210,12 +243,14 @@ static void open_next(struct keeper *k)
 }
 
 /* The server is killed for the next program, or the next keeper. One that is still starting goes on until it is
- * ready. */
+ * ready, unless none has been for long. */
 static void replace(struct keeper *k)
 {
 	k->replacing = !k->handing_over;
-	if (k->server.pid && k->server.ready)
+	if (k->server.pid && (k->server.ready || is_stuck(k)))
 		kill(k->server.pid, SIGKILL);
+	else if (is_stuck(k))
+		k->start_at = clock_boottime();
 }
 
 static void checked(struct keeper *k, int status)
@@ -236,7 +271,7 @@ static void checked(struct keeper *k, int status)
 		stop(k);
 	} else if (k->stops > 0 || (status != 0 && !k->handing_over)) {
 		answer(k, remount ? RELOAD_REMOUNT : RELOAD_FAILED);
-	} else if (!k->handing_over && !(k->server.pid && k->server.ready)) {
+	} else if (!k->handing_over && !is_stuck(k) && !(k->server.pid && k->server.ready)) {
 		answer(k, RELOAD_BUSY);
 	} else {
 		replace(k);

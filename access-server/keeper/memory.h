@@ -1,12 +1,16 @@
 /* The memory that keeper and servers share: a file without a name, of which only what is used takes space.
  *
- *   head | the mount's requests (fuse/saved.h) | the ledger | buffers with the data of writes
+ *   head | identity and keys (self.h) | the mount's requests (fuse/saved.h) | the ledger | buffers with the
+ * data of writes
  *
  * Its layout is part of LEDGER_FORMAT. */
 #pragma once
 
 #include "common/config/config.h"
 #include "common/ledger/ledger.h"
+
+#define KEPT_SELF_AT ((uint64_t)1 << 20)
+#define KEPT_SELF_BYTES ((uint64_t)1 << 20)
 
 struct kept_memory {
 	int fd;

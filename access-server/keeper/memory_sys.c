@@ -9,7 +9,7 @@
 
 #include "access-server/fuse/saved.h"
 
-#define HEAD_BYTES ((uint64_t)2 << 20)
+#define HEAD_BYTES (KEPT_SELF_AT + KEPT_SELF_BYTES)
 #define PART_LEAST ((uint64_t)4 << 30)
 
 struct head {

@@ -77,8 +77,8 @@ int keeper_reload(const char *text)
 		[RELOAD_REMOUNT] =
 			"the change needs a new mount, so the running server goes on: its log has the reason",
 		[RELOAD_FAILED] =
-			"the new program or configuration does not work, so the previous one goes on: its "
-			"log has the reason",
+			"the new program does not work, or not with this configuration and these files, so the "
+			"previous one goes on: its log has the reason",
 	};
 	const long pid = strtol(text, NULL, 10);
 	siginfo_t answer;

@@ -45,6 +45,8 @@ static void changed(struct server_keys *k)
 {
 	struct server *s = k->server;
 
+	if (s->ops->keys_change)
+		s->ops->keys_change(s, &k->ring);
 	if (s->net && !s->net_stopping && net_set_keys(s->net, &k->ring) < 0)
 		log_error("tls.failed", "OpenSSL does not take the certificate in %s", k->dir);
 	k->ask_at = 0;
@@ -93,7 +95,9 @@ static void on_stored(uv_work_t *work, int status UNUSED)
 
 static nsec_t store_tick(struct server_keys *k, nsec_t now)
 {
-	if (!k->unstored || k->job.parts)
+	if (k->unstored && k->server->dir.foreign)
+		snprintf(k->failure, sizeof(k->failure), "%.300s is another server's now", k->dir);
+	if (!k->unstored || k->job.parts || k->server->dir.foreign)
 		return NSEC_NEVER;
 	if (now < k->store_at)
 		return k->store_at;
@@ -264,10 +268,41 @@ nsec_t server_keys_tick(struct server *s, nsec_t now)
 
 /* --- life --- */
 
+/* *out is empty after a failure. */
+static int load(const struct server *s, const char *dir, struct keyring *out, char what[WHY_BYTES])
+{
+	const int rc = keyring_load(out, dir, what, WHY_BYTES);
+
+	if (rc < 0 || out->cert.len == 0 || is_own(s, &out->name))
+		return rc;
+	snprintf(what, WHY_BYTES, "%.300s has the certificate of %s %" PRIu32 " of cluster %" PRIu64, dir,
+	         tls_kind_name(out->name.kind), out->name.id, out->name.cluster);
+	memset(out, 0, sizeof(*out));
+	return -EINVAL;
+}
+
+/* k->ring has what the files say, which may be newer: from distcloud cert issue. Where they are behind the
+ * predecessor, they are written again. `damage`: NULL if they could be read. */
+static void inherit(struct server_keys *k, const struct keyring *before, const char *damage)
+{
+	struct keyring *ring = mem_dup(before, sizeof(*before));
+	const struct keyring *found = &k->ring;
+
+	(void)keyring_adopt(ring, &found->trust);
+	if (found->cert.len > 0 && found->name.generation >= ring->name.generation)
+		(void)!keyring_set_cert(ring, &found->cert, &found->key); /* unless its CA is an earlier one */
+	if (damage || found->trust.version < ring->trust.version || !tls_cert_eq(&found->cert, &ring->cert)) {
+		log_warn("tls.inherited", "%s%s: going on with the keys of the last process",
+		         damage ? damage : k->dir, damage ? "" : " has no keys, or older ones");
+		k->unstored = KEYRING_ALL;
+	}
+	k->ring = *ring;
+	mem_free(ring);
+}
+
 int server_keys_open(struct server *s, char *why, size_t why_size)
 {
 	struct server_keys *k = mem_new(sizeof(*k));
-	const struct tls_name *name = &k->ring.name;
 	char what[WHY_BYTES];
 	int rc;
 
@@ -276,18 +311,37 @@ int server_keys_open(struct server *s, char *why, size_t why_size)
 	k->ask_after = ASK_SOON;
 	snprintf(k->dir, sizeof(k->dir), "%s/" KEYRING_BELOW, s->config.directory);
 	keyring_machine(k->machine);
-	rc = keyring_load(&k->ring, k->dir, what, sizeof(what));
+	rc = load(s, k->dir, &k->ring, what);
 	k->stored_version = k->ring.trust.version;
-	if (rc == 0 && k->ring.cert.len > 0 && !is_own(s, name)) {
-		snprintf(what, sizeof(what), "%.300s has the certificate of %s %" PRIu32 " of cluster %" PRIu64,
-		         k->dir, tls_kind_name(name->kind), name->id, name->cluster);
-		rc = -EINVAL;
+	if (s->inherited_keys) {
+		inherit(k, s->inherited_keys, rc < 0 ? what : NULL);
+		rc = 0;
 	}
 	if (rc == 0 && (rc = net_set_keys(s->net, &k->ring)) < 0)
 		snprintf(what, sizeof(what), "OpenSSL does not take the certificate in %.300s", k->dir);
 	if (rc < 0)
 		snprintf(why, why_size, "%.400s; distcloud cert issue %" PRIu32 " makes these files anew", what,
 		         s->config.id);
+	else if (s->ops->keys_change)
+		s->ops->keys_change(s, &k->ring);
+	return rc;
+}
+
+int server_keys_check(const struct server *s, char *why, size_t why_size)
+{
+	char *dir = mem_printf("%s/" KEYRING_BELOW, s->config.directory), what[WHY_BYTES];
+	struct keyring *ring = mem_new(sizeof(*ring));
+	int rc = load(s, dir, ring, what);
+
+	if (rc == 0 && ring->trust.mode == TLS_DEMANDED && ring->cert.len == 0) {
+		snprintf(what, sizeof(what), "%.300s has no certificate", dir);
+		rc = -ENOKEY;
+	}
+	if (rc < 0)
+		snprintf(why, why_size, "%.400s; distcloud cert issue %" PRIu32 " makes these files anew", what,
+		         s->config.id);
+	mem_free(ring);
+	mem_free(dir);
 	return rc;
 }
 

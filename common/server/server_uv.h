@@ -7,6 +7,7 @@
  * keys_uv.c        its certificate and the cluster's trust: loaded, asked for, stored
  * hints_uv.c       which hint servers it connects to
  * state_dir_sys.c  the directory: made, locked, identified
+ * serving_sys.c    until when its side serves, for a command that gets no answer
  * backups_sys.c    its images of the catalog
  * admin.c          what `distcloud` may ask, answered in JSON
  * probe_uv.c       its part in `distcloud check --network`
@@ -42,6 +43,7 @@
 /* Exit status: 0 stopped as asked, 1 failed, 2 wrong usage or configuration. */
 enum exit_status { EXIT_STOPPED = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 
+struct keyring;
 struct server;
 struct server_keys;
 struct server_probes;
@@ -90,6 +92,7 @@ struct server_ops {
 	void (*rival)(struct server *s, const struct msg_hello *h);
 	void (*too_old)(struct server *s, server_id_t id);
 	void (*stranger)(struct server *s, const char *addr, struct span asks, struct msg_join_reply *reply);
+	void (*keys_change)(struct server *s, const struct keyring *ring); /* before their use; may be NULL */
 	void (*session_heard)(struct server *s); /* the session got a message; may be NULL */
 };
 
@@ -132,6 +135,7 @@ struct server {
 	uint64_t identity;               /* of its directory, or its disk: before server_start_net() */
 	struct catalog_seen seen;        /* by earlier processes: before server_start_session() */
 	struct ledger *ledger;           /* the same; NULL: the session ends with the process */
+	const struct keyring *inherited_keys; /* of a predecessor: before server_start_net(); may be NULL */
 	uv_loop_t loop;
 	struct net *net;                 /* NULL once it is gone */
 	struct session *session;         /* NULL: hint servers have none */
@@ -205,6 +209,8 @@ nsec_t server_report_tick(struct server *s, nsec_t now);
 
 /* --- keys_uv.c --- */
 MUST_CHECK int server_keys_open(struct server *s, char *why, size_t why_size); /* from server_start_net() */
+/* Whether the files are good for a successor that inherits no keys. Changes nothing. */
+MUST_CHECK int server_keys_check(const struct server *s, char *why, size_t why_size);
 void server_keys_close(struct server *s);                      /* the loop has ended */
 bool server_keys_recv(struct server *s, const struct msg *m);  /* false: it is not for this part */
 nsec_t server_keys_tick(struct server *s, nsec_t now);

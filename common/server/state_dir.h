@@ -18,14 +18,19 @@ struct state_dir {
 	char below[CONFIG_PATH_MAX + 32];
 	int lock_fd;                     /* -1: not held */
 	int inherited_lock;              /* given: the lock of a predecessor, which is still held; 0: none */
+	uint64_t inherited_identity;     /* given with it; 0: none */
+	bool foreign; /* then: the directory has become another server's, and stays as it is */
 	uint64_t identity;               /* never 0 */
 };
 
 /* Takes c->directory. `below` NULL: the server keeps only the small files, and the directory is made if
  * it is missing. Otherwise only `format` makes it, and refuses one that has other files. 0, or a negative
- * errno with a sentence in `why`; nothing is held then. Of `d` only inherited_lock has to be set. */
+ * errno with a sentence in `why`; nothing is held then. Of `d` only what is inherited has to be set. With an
+ * inherited identity it does not fail, and mends the directory if it can. */
 MUST_CHECK int state_dir_take(struct state_dir *d, const struct config *c, const char *below,
                               bool format, char *why, size_t why_size);
+/* Whether a successor that inherits no identity would find its predecessor's. Changes nothing. */
+MUST_CHECK int state_dir_check(const struct config *c, char *why, size_t why_size);
 void state_dir_leave(struct state_dir *d);
 struct hint_list;
 /* -ENOENT, ERR_CORRUPT ...; the list is empty then. Neither needs the directory to be held. */

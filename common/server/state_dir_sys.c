@@ -2,6 +2,7 @@
 
 #include "common/base/bytes.h"
 #include "common/base/hash.h"
+#include "common/base/log.h"
 #include "common/tls/keyring.h"
 #include "common/topology/hint_list.h"
 
@@ -199,6 +200,12 @@ static int draw_identity(struct state_dir *d, const char *path, const char *mine
 	return rc;
 }
 
+static void name_owner(const struct config *c, char out[IDENTITY_BYTES / 2])
+{
+	snprintf(out, IDENTITY_BYTES / 2, "%s server %" PRIu32 " of cluster %" PRIu64 "\n",
+	         config_kind_name(c->kind), c->id, c->cluster);
+}
+
 static int check_identity(struct state_dir *d, const struct config *c, char *why, size_t why_size)
 {
 	char path[sizeof(d->below)], mine[IDENTITY_BYTES / 2], found[IDENTITY_BYTES];
@@ -206,8 +213,7 @@ static int check_identity(struct state_dir *d, const struct config *c, char *why
 
 	d->identity = 0;
 	snprintf(path, sizeof(path), "%s/identity", d->path);
-	snprintf(mine, sizeof(mine), "%s server %" PRIu32 " of cluster %" PRIu64 "\n",
-	         config_kind_name(c->kind), c->id, c->cluster);
+	name_owner(c, mine);
 	rc = read_identity(path, found);
 	if (rc == -ENOENT)
 		return draw_identity(d, path, mine, why, why_size);
@@ -226,6 +232,57 @@ static int check_identity(struct state_dir *d, const struct config *c, char *why
 	return -EEXIST;
 }
 
+/* The number in the directory, if that is this server's; otherwise 0. *foreign: it names another server. */
+static uint64_t stored_identity(const struct config *c, bool *foreign)
+{
+	char path[PATH_BYTES], mine[IDENTITY_BYTES / 2], found[IDENTITY_BYTES];
+	bool own;
+
+	snprintf(path, sizeof(path), "%s/identity", c->directory);
+	name_owner(c, mine);
+	if (read_identity(path, found) < 0)
+		found[0] = '\0';
+	own = strncmp(found, mine, strlen(mine)) == 0;
+	*foreign = !own && parse_number(found) && strstr(found, " of cluster ");
+	return own ? parse_number(found) : 0;
+}
+
+int state_dir_check(const struct config *c, char *why, size_t why_size)
+{
+	const int rc = find_dir(c->directory, false, why, why_size);
+	bool foreign;
+
+	if (rc == -ENOENT || (rc == 0 && !stored_identity(c, &foreign))) {
+		snprintf(why, why_size,
+		         "%s/identity is missing or damaged: put it back, or move the guests, stop "
+		         "this server, delete that file, and start it",
+		         c->directory);
+		return ERR_CORRUPT;
+	}
+	return rc;
+}
+
+static void inherit(struct state_dir *d, const struct config *c, char *why, size_t why_size)
+{
+	char path[PATH_BYTES], mine[IDENTITY_BYTES / 2];
+
+	d->lock_fd = d->inherited_lock;
+	d->identity = d->inherited_identity;
+	if (stored_identity(c, &d->foreign) == d->identity)
+		return;
+	snprintf(path, sizeof(path), "%s/identity", d->path);
+	name_owner(c, mine);
+	if (d->foreign)
+		log_error("server.directory",
+		          "%s names another server: this one goes on, but will not start again "
+		          "until its own directory is back",
+		          path);
+	else if (find_dir(d->path, true, why, why_size) < 0 || draw_identity(d, path, mine, why, why_size) < 0)
+		log_error("server.directory", "%s; this server goes on without that file", why);
+	else
+		log_warn("server.directory", "%s was missing or damaged, and is written again", path);
+}
+
 int state_dir_take(struct state_dir *d, const struct config *c, const char *below, bool format,
                    char *why, size_t why_size)
 {
@@ -235,6 +292,10 @@ int state_dir_take(struct state_dir *d, const struct config *c, const char *belo
 	snprintf(d->path, sizeof(d->path), "%s", c->directory);
 	snprintf(d->below, sizeof(d->below), "%s%s%s", c->directory, below ? "/" : "",
 	         below ? below : "");
+	if (d->inherited_lock && d->inherited_identity) {
+		inherit(d, c, why, why_size);
+		return 0;
+	}
 	rc = format ? find_empty(d, why, why_size) : 0;
 	if (rc == 0)
 		rc = find_dir(d->below, format || !below, why, why_size);

@@ -2,12 +2,15 @@
  * side alive.
  *
  * It asks only this machine's own core and access servers, which know it from the answers to their heartbeats.
- * So it takes no longer when the leader is far away or gone. */
+ * So it takes no longer when the leader is far away or gone. An access server that is being replaced cannot
+ * answer, and its successor knows nothing at first. Then the predecessor's last word counts
+ * (common/server/serving.h). */
 #include "hint-server/ctl/commands.h"
 
 #include <stdio.h>
 
 #include "common/base/clock.h"
+#include "common/server/serving.h"
 #include "hint-server/ctl/setup/system.h"
 
 #define ALL_WITHIN (80 * NSEC_MSEC)
@@ -44,6 +47,9 @@ static enum side ask_one(struct ctl *c, const struct config *server, nsec_t time
 		side = SIDE_REFUSED;
 	}
 	json_decref(stats);
+	if ((side == SIDE_SILENT || side == SIDE_FENCED) && server->kind == SERVER_ACCESS &&
+	    serving_until(server->directory) > clock_boottime())
+		return SIDE_SERVES;
 	return side;
 }
 
