@@ -94,7 +94,7 @@ demo-stop:
 	@$(SUDO) tests/lab/demo stop $(BUILD)/bin build/demo
 
 # The two commands of README.md on an untouched Debian 12 in a directory, as a user with sudo.
-# FRESH=--test: make test there, too.
+# FRESH=--test: make test there, too. FRESH=--test-all: and then the rest.
 fresh:
 	@mkdir -p build
 	@$(SUDO) tests/lab/fresh $(FRESH) build/fresh
