@@ -1,6 +1,8 @@
 # How a test is registered. `make test` runs those with the label quick, `make test-all` those of all builds (tests/README.md).
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
+# The interpreter itself, not a script that chooses one at every start.
+execute_process(COMMAND ${Python3_EXECUTABLE} -c "import sys; print(sys.executable, end='')" OUTPUT_VARIABLE Python3_EXECUTABLE)
 
 # dc_test(name COMMAND words... LABELS labels... [SECONDS n] [LIMIT n] [COMPUTES] [LOCK name] [ENVIRONMENT pairs...]
 #         [NEEDS words...] [DIRECTORY path] [MEGABYTES n])

@@ -102,7 +102,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(replays_exactly QUICK SECONDS 1 --seed 3 --twice)
 		# `make test-all` runs the scenarios with sanitizers too, and `make soak` with more seeds.
 		sim_test(scenarios QUICK SECONDS 80 CHECKS P6 --scenarios --seeds 2-2 --jobs 1)
-		sim_test(kept_seeds QUICK SECONDS 10 --kept ${kept} --jobs 1)
+		sim_test(kept_seeds SECONDS 30 --kept ${kept} --jobs 1)
 		sim_test(kept_two QUICK SECONDS 5 --sites 2 --kept ${kept_two} --jobs 1)
 		sim_test(kept_nfs QUICK SECONDS 1 --nfs --kept ${kept_nfs} --jobs 1)
 		sim_test(planted_bugs SECONDS 150 --bugs --jobs 1)

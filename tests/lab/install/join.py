@@ -63,7 +63,7 @@ def three(cities):
     return [cities.installed(name[0] + "1", address) for name, address in SITES.items()]
 
 
-# --- make test ---
+# --- make test-all ---
 
 def least_privilege(host):
     users = host.run("for n in hint core access; do ps -o user:20= $(cat /run/distcloud/$n.pid); done").split()
