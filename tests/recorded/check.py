@@ -12,6 +12,8 @@ from recording import outcome, replay, steps_of, type_names
 
 REFUSALS_MIN = 90                         # different pairs of a change and a status other than OK
 RECORDS = "mMnvsridcxytlhkoueabfgj"       # the first letters of keys: hint-server/catalog/internal.h
+LEVEL_RECORDS = "GZzJTqQPNKWXY"           # ... in releases that have levels; votes and restores write V, R and D
+AFTER_RESTORE = "op_restored"             # succeeds only in a catalog that no log leads to
 INNER_FORMATS = """new_file_made new_file_directory new_file_symlink new_file_gone new_file_linked new_file_moved
     new_file_homed new_file_set release stale_run map_site map_server listed_inode raft_entry raft_append_entries
     raft_append_entries_result raft_request_vote raft_request_vote_result raft_timeout_now""".split()
@@ -66,13 +68,14 @@ def gaps_in_log(steps):
     written = {result.split()[1] for step in steps for result in step.results if result.startswith("put ")}
     refusals = sum(status != 0 for _, status in outcomes)
     for name in names.values():
-        if name.startswith("op_") and name != "op_refused" and (name, 0) not in outcomes:
+        if name.startswith("op_") and name not in ("op_refused", AFTER_RESTORE) and (name, 0) not in outcomes:
             yield f"no {name} that succeeds"
     if not any(name == "op_refused" for name, _ in outcomes):
         yield "no op_refused"
     if refusals < REFUSALS_MIN:
         yield f"only {refusals} kinds of refusals"
-    yield from (f"no record '{letter}'" for letter in RECORDS if letter not in written)
+    wanted = RECORDS + (LEVEL_RECORDS if "op_level" in names.values() else "")
+    yield from (f"no record '{letter}'" for letter in wanted if letter not in written)
 
 
 def gaps_in_frames(steps):
