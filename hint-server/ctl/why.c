@@ -52,7 +52,7 @@ static bool say_replica(const json_t *replica, struct verdict *v)
 		v->wrong++;
 		tell(v, "- core server %" PRIu64 " in %s is %s: its part of the file cannot be reached; start "
 		     "it, or see its log\n", ctl_number(s, "id"), ctl_text(replica, "site"),
-		     ctl_text(s, "state"));
+		     strcmp(ctl_text(s, "state"), "blank") == 0 ? "blank" : "down");
 	}
 	if (json_is_true(json_object_get(replica, "stale"))) {
 		v->wrong++;

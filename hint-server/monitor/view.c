@@ -157,8 +157,9 @@ static void say_too_few_copies(const struct monitor *m, struct view *v)
 	FOR_EACH_MEMBER(m, s) {
 		if (!member_core_down(m, s) || i++ >= NAMED_MAX)
 			continue;
-		add(v, "%score server %u%s%s", i == 1 ? "" : i == n ? " and " : ", ", s->shown.id,
-		    s->shown.site == NO_SITE ? "" : " in ", view_site(v, s->shown.site));
+		add(v, "%score server %u%s%s%s%s", i == 1 ? "" : i == n ? " and " : ", ", s->shown.id,
+		    s->details.host[0] ? " on " : "", s->details.host, s->shown.site == NO_SITE ? "" : " in ",
+		    view_site(v, s->shown.site));
 	}
 	if (n > NAMED_MAX)
 		add(v, " and %u more", n - NAMED_MAX);
@@ -192,7 +193,7 @@ static void say_healthy(struct view *v)
 	else
 		add(v, "Healthy, with %u warnings. The first: ", n);
 	if (n > 0)
-		add(v, "%s%s%s.", first->text, first->remedy[0] ? "; " : "", first->remedy);
+		add(v, "%s%s%s.", first->text, first->remedy[0] ? ": " : "", first->remedy);
 }
 
 static void judge(const struct monitor *m, struct view *v, char *text, size_t size)

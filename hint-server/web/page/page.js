@@ -21,7 +21,7 @@ function details(view) {
   return [
     ...view.problems.map((p) => `${p.text}: ${p.remedy}`).filter((_, i) => !view.sentence.includes(view.problems[i].text)),
     ...(more > 0 ? [`and ${more} more, which distcloud status lists`] : []),
-    ...[...view.warnings, ...view.monitor_warnings].map((words) => `warning: ${words}`),
+    ...[...view.warnings, ...view.monitor_warnings].filter((words) => !view.sentence.includes(words)).map((words) => `warning: ${words}`),
   ];
 }
 
@@ -59,7 +59,8 @@ async function update() {
     return;
   }
   show("source", `This is what hint server ${view.server} in ${view.site} sees.`);
-  showVerdict(view.state, view.sentence, details(view));
+  const warns = view.state === "well" && view.warnings.length + view.monitor_warnings.length > 0;
+  showVerdict(warns ? "warning" : view.state, view.sentence, details(view));
   showSites(view);
   showNow(view.io);
   showImages(view);

@@ -61,6 +61,14 @@ def history(hint):
     return [row for row in json.loads(text).get("rows", []) if row[2]] if status == 200 else []
 
 
+def warning(cluster, browser):
+    cluster.distcloud("project", "create", "bio", "--files", "1")
+    shows(browser, "#sentence", "Healthy, with a warning: project bio has used 100 %")
+    shows(browser, "#mark", "!")
+    cluster.distcloud("project", "set", "bio", "--files", "100")
+    all_well(browser)
+
+
 def partition(cluster, browser, far):
     with cut_off(cluster, far.site):
         shows(browser, "#sentence", f"site {far.site} is down")
@@ -122,6 +130,7 @@ def test(cluster):
         cluster.distcloud("project", "create", "geo", "--quota", "2G")
         shows(browser, "#projects td", "0 B of 2")
         charts(browser)
+        warning(cluster, browser)
         partition(cluster, browser, far)
         shows(browser, "#incidents small", shown)
         expect(shown in cluster.distcloud("incidents"), "distcloud incidents does not name the file")
