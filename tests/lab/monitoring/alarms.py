@@ -85,6 +85,8 @@ def quota_is_used_up(cluster):
     status, _ = rings(cluster, "ProjectAtQuota", "project-full", "full")
     expect(status["health"] == "healthy", f"one project makes the cluster {status['health']}")
     expect("project full has used 100 %" in headline(cluster), f"top says: {headline(cluster)}")
+    cluster.distcloud("project", "set", "full", "--quota", "8400K")
+    rings(cluster, "Warning", "project-nearly-full", "full")
     os.unlink(path)
 
 

@@ -109,8 +109,11 @@ def dead_servers(cluster):
         _, second, third = cluster.of(kind)
         third.kill()
         fires("OneFailureFromStall")
+        fires("Degraded", code=f"{kind}-down")
         second.kill()
         fires(last)
+        if kind == "core":
+            fires("Critical", code="sites-down")
         second.start()
         third.start()
         calms_down(cluster)
@@ -213,7 +216,17 @@ def failing_backups(cluster):
     run(["umount", "-l", folder])
 
 
-PARTS = (ordinary_load, slow_link, filling_disks, wrong_clock, failing_backups, dead_servers, hanging_disks)
+def quotas(cluster):
+    cluster.distcloud("project", "create", "geo", "--files", "20")
+    for i in range(19):
+        os.mkdir(f"{cluster.mount('hiroshima')}/geo/{i}")
+    fires("Warning", code="project-nearly-full", culprit="geo")
+    cluster.distcloud("project", "set", "geo", "--files", "19")
+    fires("ProjectAtQuota", culprit="geo")
+    cluster.distcloud("project", "set", "geo", "--files", "100")
+
+
+PARTS = (ordinary_load, slow_link, filling_disks, wrong_clock, failing_backups, quotas, dead_servers, hanging_disks)
 
 
 def test(cluster):

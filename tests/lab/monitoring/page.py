@@ -63,6 +63,7 @@ def history(hint):
 
 def warning(cluster, browser):
     cluster.distcloud("project", "create", "bio", "--files", "1")
+    os.mkdir(f"{cluster.mount(cluster.sites[0])}/bio/one")
     shows(browser, "#sentence", "Healthy, with a warning: project bio has used 100 %")
     shows(browser, "#mark", "!")
     cluster.distcloud("project", "set", "bio", "--files", "100")
