@@ -7,8 +7,8 @@ file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR}/distcloud-drill ${CMAKE_RUNTIME_OUT
 
 # Installed, they are programs like the others.
 set(lab ${CMAKE_INSTALL_DATADIR}/distcloud/lab)
-add_dependencies(programs distcloud-wan)
-install(TARGETS distcloud-wan RUNTIME DESTINATION ${CMAKE_INSTALL_SBINDIR})
+dc_install(distcloud-wan distcloud-wan.8)
+install(FILES distcloud-drill.8 DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
 install(PROGRAMS distcloud-drill DESTINATION ${lab}/drill)
 install(DIRECTORY . DESTINATION ${lab}/drill FILES_MATCHING PATTERN "*.py" PATTERN "*.conf" PATTERN "*.drill"
 	PATTERN __pycache__ EXCLUDE)
