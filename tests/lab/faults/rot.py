@@ -71,6 +71,9 @@ def lose(cluster, first, last, pages):
         said = cluster.distcloud("why", "/file", well=(1,))
         if "- /file has pages that are bad on every replica" not in said:
             raise Failure(f"why does not name the lost page:\n{said}")
+        said = cluster.distcloud("file", "recover", "/file", well=(1,))
+        if f"the first at byte {lost * PAGE}" not in said or "nothing of it is lost" in said:
+            raise Failure(f"file recover does not name the lost page:\n{said}")
         found = [r["bad_pages_found"] for r in reports(cluster) if r["server"] == drained]
         if found != [1]:
             raise Failure(f"a page that was read again and again counts as {found}")
