@@ -87,6 +87,11 @@ class History:
         os.rename(core.directory, self.shelf[-1])
         return core
 
+    def copy(self, number):
+        core = self.take_out(number)
+        run(["cp", "-a", "--sparse=always", self.shelf[-1], core.directory])
+        core.start()
+
     def drain(self, number):
         self.cluster.distcloud("server", "drain", str(number))
         self.settle()
@@ -112,7 +117,8 @@ def grown(history):
 
 
 def roaming(history):
-    """Two of the files' three sites are drained, one of them after its disk has died."""
+    """Two of the files' three sites are drained, one of them after its disk has died. The third has an old copy."""
+    history.copy(11)
     history.add(41)
     history.drain(21)
     history.add(51)
@@ -135,7 +141,9 @@ def rooms(history):
 def rescue(history, disks, words):
     """{name: its line of the report, and whether it is right}"""
     to = f"{history.cluster.root}-targets/subset"
-    run(rescue_argv(history.cluster, *disks, "--to", to, *words), well=(0, 1))
+    said = run(rescue_argv(history.cluster, *disks, "--to", to, *words), well=(0, 1))
+    if said.count("it was replaced") > len(set(disks) & set(history.shelf)):
+        raise Failure(f"a current disk counts as replaced:\n{said}")
     lines = [line.split("\t") for line in read(f"{to}/report.txt").decode().splitlines() if not line.startswith("#")]
     found = {name: (verdict, remarks, verdict != "missing" and read(f"{to}/{path}") == history.files[name])
              for verdict, path, _, remarks in lines for name in [os.path.basename(path)] if name in history.files}
