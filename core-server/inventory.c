@@ -230,6 +230,15 @@ static int look(struct inventory *v, const struct cursor *c, struct inventory_by
 	return -EAGAIN;
 }
 
+static int deleted(struct inventory *v, struct cursor *c, struct inventory_bytes *out)
+{
+	if (c->left % 8 != 0 || c->left / 8 > INVENTORY_LOOKS_MAX)
+		return -EINVAL;
+	while (c->left > 0)
+		*inventory_grow(out, 1) = store_has_deleted(v->store, cursor_u64(c));
+	return 0;
+}
+
 int inventory_answer(struct inventory *v, struct span question, uint64_t stored, struct inventory_bytes *out)
 {
 	struct cursor c = {question.p, question.len, false};
@@ -250,6 +259,8 @@ int inventory_answer(struct inventory *v, struct span question, uint64_t stored,
 		return list(v, &c, out);
 	case INVENTORY_LOOK:
 		return look(v, &c, out);
+	case INVENTORY_DELETED:
+		return deleted(v, &c, out);
 	}
 	return -EINVAL;
 }

@@ -7,6 +7,7 @@
  *   FENCE  u64 incarnation, timeline, index  nothing, once the disk remembers that state as the catalog's
  *   LIST   u64 file, block                   u64 file (0: the end) and block to go on from, then records
  *   LOOK   u64 file, block; several          for each a struct inventory_page
+ *   DELETED  u64 file; several               for each a byte: 1 if it has deleted that since LEVEL_DELETIONS
  *
  * In a list the record of a file comes before those of its blocks, and again if they go on in the next list. */
 #pragma once
@@ -14,11 +15,19 @@
 #include "common/base/bytes.h"
 #include "common/base/project.h"
 
+#define LEVEL_DELETIONS 27
 #define INVENTORY_BYTES_MAX (1u << 20) /* of an answer */
-#define INVENTORY_LOOKS_MAX 240        /* so many whole pages fit */
+#define INVENTORY_LOOKS_MAX 240        /* so many whole pages fit; also the limit of DELETED */
 #define INCARNATION_MAX 0x1fffu        /* the next bit of an id is PROJECT_MARK */
 
-enum inventory_word { INVENTORY_MEET = 1, INVENTORY_MAPS, INVENTORY_FENCE, INVENTORY_LIST, INVENTORY_LOOK };
+enum inventory_word {
+	INVENTORY_MEET = 1,
+	INVENTORY_MAPS,
+	INVENTORY_FENCE,
+	INVENTORY_LIST,
+	INVENTORY_LOOK,
+	INVENTORY_DELETED,
+};
 enum inventory_tag { INVENTORY_FILE = 1, INVENTORY_BLOCK };
 
 /* Of a file's or a session's id. */

@@ -18,7 +18,8 @@ enum replica_bug {
 	REPLICA_BUG_KEEPS_LEFT,      /* blocks that belong elsewhere are never deleted */
 	REPLICA_BUG_KEEPS_GRANTS,    /* P8: space of writes that never arrive stays promised */
 	REPLICA_BUG_FULL_EARLY,      /* P8: says "full" just before deleted data frees space */
-	REPLICA_BUG_PROJECTS_NEWER, /* J2: a project's files count as newer than any disk */
+	REPLICA_BUG_PROJECTS_NEWER,  /* J2: a project's files count as newer than any disk */
 	REPLICA_BUG_OLD_LEASES,      /* A19: leases of the catalog before a restore are served */
+	REPLICA_BUG_DELETES_UNNOTED, /* A19: it denies that it has deleted a file */
 	REPLICA_BUG_OLD_MOVES,       /* A19: a move from before a restore outranks later ones */
 };

@@ -9,8 +9,12 @@
  * makes a replica here holds the file in an epoch that is sealed here first, and as long as it does the
  * catalog does not call the file gone from here. The answer counts only if no request for the file has
  * arrived since the question. If the file still has a replica here, single blocks may have left:
- * collect_moved.c. */
+ * collect_moved.c.
+ *
+ * The store notes which files it has deleted, so that a restore can tell them from those that it never had. */
 #include "core-server/replica/internal.h"
+
+#include "common/wire/inventory.h"
 
 static void delete_file(struct replica *r, struct file_state *f)
 {
@@ -22,6 +26,7 @@ static void delete_file(struct replica *r, struct file_state *f)
 	c = change_new(r, f, CHANGE_DELETE);
 	c->epoch = f->rec.seal;
 	c->req.op = STORE_DELETE;
+	c->req.block = r->collect.noted ? STORE_DELETE_NOTED : 0;
 	TRACE("collect.delete file leaving", f->file, f->leaving, 0, 0);
 	change_submit(c, 0);
 }
@@ -86,6 +91,9 @@ static void on_answer(struct session_call *call, const struct msg *reply)
 	if (reply == NULL || reply->type != MSG_TYPE_r_bytes ||
 	    reply->r_bytes.status != STATUS_OK)
 		return;
+	/* The answer may come before the heartbeat's reply that tells of the level. */
+	r->collect.noted = MAX(reply->level, r->env->levels.cluster) >= LEVEL_DELETIONS &&
+	                   !PLANTED(REPLICA_BUG_DELETES_UNNOTED);
 	may_go = reply->r_bytes.bytes;
 	for (uint32_t at = 0; at + Q_FILES_ANSWER_BYTES <= may_go.len; at += Q_FILES_ANSWER_BYTES) {
 		uint64_t id = get_u64le(may_go.p + at);

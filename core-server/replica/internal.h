@@ -172,6 +172,7 @@ struct replica {
 	struct {                  /* collect.c */
 		struct session_call call;
 		bool asking;
+		bool noted; /* the store is to remember what the last answer deletes */
 		unsigned n_forgets, n_asked;
 		file_id_t forgets[FORGETS_MAX];
 		struct collect_asked {

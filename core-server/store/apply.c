@@ -215,7 +215,7 @@ static uint64_t some_pages(struct store *s, file_id_t file)
 	return pages;
 }
 
-static void apply_delete(struct store *s, file_id_t file)
+static void apply_delete(struct store *s, file_id_t file, bool noted)
 {
 	struct file *f;
 
@@ -232,6 +232,7 @@ static void apply_delete(struct store *s, file_id_t file)
 	f->all_loaded = true;
 	s->kv_dead += !f->kv_dead;
 	f->kv_dead = true;
+	f->note_deleted |= noted;
 	index_dirty_file(s, f);
 }
 
@@ -246,7 +247,7 @@ void apply_change(struct store *s, const struct change *c, struct jbuf *buf, uin
 		apply_file(s, c);
 		break;
 	case STORE_DELETE:
-		apply_delete(s, c->file);
+		apply_delete(s, c->file, c->block == STORE_DELETE_NOTED);
 		break;
 	case STORE_DROP:
 		apply_drop(s, c->file, c->block);
@@ -288,7 +289,7 @@ void apply_damage(struct store *s, const struct footprint *fp)
 		damage_file(s, fp);
 		break;
 	case STORE_DELETE:
-		apply_delete(s, fp->file); /* all there was to know */
+		apply_delete(s, fp->file, fp->block == STORE_DELETE_NOTED); /* all there was to know */
 		break;
 	case STORE_DROP:
 		apply_drop(s, fp->file, fp->block);

@@ -67,8 +67,11 @@ static int remove_file(struct store *s, const struct moved *m, struct file *f, u
 {
 	struct block_key k = {.file = f->id};
 	unsigned i = 0;
-	int rc = 0;
+	int rc = f->note_deleted ? format_put_deleted(s->kv, f->id) : 0;
 
+	if (rc < 0)
+		return rc;
+	f->note_deleted = false;
 	while (*budget && format_next_leaf(s->kv, &k, &i)) {
 		*budget = late(s, m) ? 0 : *budget - 1;
 		rc = replace_table(s, &k, i, NULL);

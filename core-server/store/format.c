@@ -12,6 +12,7 @@
  *                          the present pages in order
  *   N file                 epoch, n, map: what all replicas have (store_req.all)
  *   D file                 the file is deleted; some of its F, B and L records are still to be removed
+ *   G group                bit per file that was deleted here, for DELETED_GROUP ids in a row; from level 27 on
  *   A chunk                bit per page of the data file that F/B/L records refer to
  *   H                      free pages of the data file that may have no blocks: runs (u32 location, u32 pages)
  *
@@ -29,6 +30,7 @@
 #define FLAG_COMPLETE 1
 #define FLAG_DAMAGED 2
 #define FLAG_TIDY 4
+#define DELETED_GROUP 1024
 #define LEAF_VALUE_MAX (8 + LEAF_PAGES * (8 + 5) + 8)
 
 struct key {
@@ -44,7 +46,7 @@ static struct key make_key(char kind, uint64_t a, uint64_t b, unsigned leaf)
 		return k;
 	put_u64be(k.b + 1, a);
 	k.len = 9;
-	if (kind == 'F' || kind == 'N' || kind == 'D' || kind == 'A')
+	if (kind == 'F' || kind == 'N' || kind == 'D' || kind == 'G' || kind == 'A')
 		return k;
 	put_u64be(k.b + 9, b);
 	k.len = 17;
@@ -214,6 +216,37 @@ int format_put_dead(struct kv *kv, file_id_t id)
 	uint8_t v[8];
 
 	return put_value(kv, &k, v, 0);
+}
+
+/* Of a damaged record all bits are set. */
+static void get_deleted_group(struct kv *kv, const struct key *k, uint8_t bits[DELETED_GROUP / 8])
+{
+	struct cursor c;
+	const int rc = get_value(kv, k, &c);
+
+	if (rc == 0 && c.left == DELETED_GROUP / 8)
+		memcpy(bits, c.p, DELETED_GROUP / 8);
+	else
+		memset(bits, rc == -ENOENT ? 0 : 0xff, DELETED_GROUP / 8);
+}
+
+bool format_get_deleted(struct kv *kv, file_id_t id)
+{
+	const struct key k = make_key('G', id / DELETED_GROUP, 0, 0);
+	uint8_t bits[DELETED_GROUP / 8];
+
+	get_deleted_group(kv, &k, bits);
+	return bits[id % DELETED_GROUP / 8] >> id % 8 & 1;
+}
+
+int format_put_deleted(struct kv *kv, file_id_t id)
+{
+	const struct key k = make_key('G', id / DELETED_GROUP, 0, 0);
+	uint8_t v[DELETED_GROUP / 8 + 8];
+
+	get_deleted_group(kv, &k, v);
+	v[id % DELETED_GROUP / 8] |= (uint8_t)(1u << id % 8);
+	return put_value(kv, &k, v, DELETED_GROUP / 8);
 }
 
 static int take_blk(struct cursor *c, struct blk *b)

@@ -22,6 +22,8 @@ MUST_CHECK int format_del_all(struct kv *kv, file_id_t id);
 /* That the file is deleted: 0, -ENOENT. */
 MUST_CHECK int format_get_dead(struct kv *kv, file_id_t id);
 MUST_CHECK int format_put_dead(struct kv *kv, file_id_t id);
+bool format_get_deleted(struct kv *kv, file_id_t id); /* true also if the record cannot be read */
+MUST_CHECK int format_put_deleted(struct kv *kv, file_id_t id);
 MUST_CHECK int format_get_blk(struct kv *kv, struct blk *b);
 /* Blocks of the file from `from` on, until each() returns false: key, version, closed, pages, damaged. */
 typedef bool format_each_blk(void *ctx, const struct blk *b);

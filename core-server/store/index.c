@@ -392,6 +392,14 @@ void index_free(struct store *s)
 }
 
 /* --- what callers may ask --- */
+bool store_has_deleted(struct store *s, file_id_t file)
+{
+	const struct file *f;
+
+	HASH_FIND(hh, s->files, &file, sizeof(file), f);
+	return (f && f->note_deleted) || format_get_deleted(s->kv, file);
+}
+
 bool store_get_file(struct store *s, file_id_t file, struct store_file *out)
 {
 	struct file *f;

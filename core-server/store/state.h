@@ -99,6 +99,7 @@ struct file {
 	struct store_all all;
 	bool all_loaded;           /* ... and not older than what the kv has */
 	bool kv_dead;              /* what the kv has of it is deleted, not removed yet */
+	bool note_deleted;         /* with kv_dead: the kv has yet to get its bit (store_has_deleted) */
 	bool dirty, cut, cut_removed;
 	bool deleting;             /* a DELETE is on its way */
 	bool waits_growth;         /* a request waits for the data file to grow */

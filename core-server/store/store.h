@@ -115,6 +115,8 @@ bool store_next_block(struct store *s, file_id_t file, uint64_t from, uint64_t *
 typedef bool store_each_block(void *ctx, uint64_t block, const struct store_block *b);
 void store_walk_blocks(struct store *s, file_id_t file, uint64_t first, uint64_t last, store_each_block *each,
                        void *ctx);
+/* True if a DELETE with STORE_DELETE_NOTED has removed the file at any time, or if that is not known. */
+bool store_has_deleted(struct store *s, file_id_t file);
 /* First file with a record above `after`; 0 at the end. */
 file_id_t store_next_file(struct store *s, file_id_t after);
 
@@ -128,6 +130,9 @@ enum store_op {
 	STORE_DELETE,  /* forgets the file and all its blocks */
 	STORE_DROP,    /* forgets one block, with its version */
 };
+
+/* As the `block` of a DELETE: the store keeps one bit that says so. Only from LEVEL_DELETIONS on. */
+#define STORE_DELETE_NOTED 1
 
 struct store_req {
 	enum store_op op;

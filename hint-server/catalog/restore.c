@@ -251,6 +251,7 @@ int catalog_restore(struct catalog *c, const struct restore_order *order, const 
 
 	memset(out, 0, sizeof(*out));
 	c->index = MAX(c->meta.applied, (uint64_t)2) + 1; /* later servers must not replay from the start */
+	r.deletions_noted = catalog_level(c) >= LEVEL_DELETIONS;
 	maps_load(&r);
 	if (r.rc == 0)
 		cores_meet(&r);

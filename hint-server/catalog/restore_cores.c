@@ -308,6 +308,38 @@ void cores_look(struct restore *r, struct restore_file *file, unsigned files, bo
 	}
 }
 
+/* --- deletions --- */
+
+/* Asks about the next files that still count as intact. Returns the first one after them. */
+static struct restore_file *ask_deleted(struct restore *r, const struct restore_core *k, struct restore_file *f,
+                                        const struct restore_file *end)
+{
+	struct restore_file *asked[INVENTORY_LOOKS_MAX];
+	uint64_t args[INVENTORY_LOOKS_MAX];
+	struct cursor c;
+	unsigned n = 0;
+
+	for (; f < end && n < INVENTORY_LOOKS_MAX; f++) {
+		if (!f->intact)
+			continue;
+		args[n] = f->i.ino;
+		asked[n++] = f;
+	}
+	if (n == 0 || ask(r, k, INVENTORY_DELETED, args, n, &c) < 0)
+		return f;
+	for (unsigned i = 0; i < n; i++)
+		asked[i]->intact = cursor_u8(&c) == 0;
+	check_answer(r, k, cursor_done(&c));
+	return f;
+}
+
+void cores_check_intact(struct restore *r, struct restore_file *file, unsigned files)
+{
+	for (const struct restore_core *k = r->core; k < r->core + r->cores; k++)
+		for (struct restore_file *f = file; k->present && f < file + files && r->rc == 0;)
+			f = ask_deleted(r, k, f, file + files);
+}
+
 /* --- their records --- */
 
 /* The disk registers as it is, also if it has been replaced since the copy. */

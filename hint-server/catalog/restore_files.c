@@ -26,8 +26,14 @@ struct survey {
 	struct version newest;
 	unsigned findings;
 	bool equal;     /* all replicas */
+	bool discards;  /* a block with holes has changed since the copy */
 	bool one_sided; /* one of two sites has a block, and the other one no record of the file */
 };
+
+static struct version told(const struct inode *i)
+{
+	return (struct version){i->told_epoch, i->told_n};
+}
 
 static bool one_of_two_sites(const struct layout *l, unsigned slots)
 {
@@ -46,6 +52,8 @@ static struct survey survey(const struct restore *r, const struct restore_file *
 	for (const struct inventory_block *b = f->best; b < f->best + f->blocks; b++) {
 		place_view(r, f, l, b->no, &v);
 		s.pages += b->no == BLOCK_ATTR ? 0 : v.winner.pages;
+		s.discards |= b->no != BLOCK_ATTR && version_cmp(v.winner.rank.version, told(&f->i)) > 0 &&
+		              v.winner.pages < 1u << (f->i.block_shift - PAGE_SHIFT);
 		s.equal &= v.holding == slots_used(l->site);
 		if (version_cmp(v.winner.rank.version, s.newest) > 0)
 			s.newest = v.winner.rank.version;
@@ -60,15 +68,21 @@ static struct survey survey(const struct restore *r, const struct restore_file *
 	return s;
 }
 
-/* A server that has collected a deleted file looks like one that never got a block of it. So a hole on such
- * servers may be a block that is gone. One of two sites may have had it alone, and a server that was still
- * to get it proves nothing. Nor does any other one if pages have gone: it may have lagged. */
+/* A server that has collected a deleted file lists as little as one that never got a block of it. So unless the
+ * file is known to be intact, a hole on such servers may be a block that is gone. One of two sites may have had
+ * it alone, and a server that was still to get it proves nothing. Nor do the others if pages have gone: they
+ * may have lagged. But with three sites, two that have the file have all that was synced, and a discard may
+ * have taken those pages. */
 static bool is_gap(const struct restore_file *f, const struct survey *s, const struct block_view *v)
 {
 	const unsigned silent = v->unaware | v->excepted;
+	const bool discarded = s->discards && sites_distinct(f->layout.site) &&
+	                       slots_meet(v->counting & ~silent, s->quorums) &&
+	                       !PLANTED(CATALOG_BUG_DISCARDS_DOUBTED);
 
 	return v->unaware && version_eq(v->winner.rank.version, VERSION_NONE) &&
-	       (silent == v->counting || slots_contain(silent, f->layout.usual) || s->pages < f->i.pages ||
+	       (silent == v->counting || slots_contain(silent, f->layout.usual) ||
+	        (s->pages < f->i.pages && !discarded) ||
 	        (s->one_sided && one_of_two_sites(&f->layout, v->unaware)));
 }
 
@@ -93,11 +107,6 @@ static bool has_gap(const struct restore *r, const struct restore_file *f, const
 }
 
 /* --- size and times --- */
-
-static struct version told(const struct inode *i)
-{
-	return (struct version){i->told_epoch, i->told_n};
-}
 
 static void want_record(const struct restore *r, struct restore_file *f)
 {
@@ -284,7 +293,7 @@ static void leave_to_recovery(struct restore *r, struct restore_file *f)
 		adopt(r, f, &e);
 	else if (f->holdings == 0 && f->i.size == 0 && f->i.flags & (INO_UNCLEAN | INO_RECOVER))
 		e.findings |= FINDING(EMPTY);
-	if ((st.unaware && (!f->unchanged || short_of_pages) && has_gap(r, f, &s) &&
+	if ((st.unaware && !f->intact && (!f->unchanged || short_of_pages) && has_gap(r, f, &s) &&
 	     !PLANTED(CATALOG_BUG_GAPS_READ)) ||
 	    emptied || f->i.flags & INO_DAMAGED) {
 		e.findings |= FINDING(DAMAGED);
@@ -322,14 +331,21 @@ static bool is_unchanged(const struct restore_file *f)
 	return f->known && !(f->i.flags & (INO_UNCLEAN | INO_RECOVER));
 }
 
+static bool was_given(const struct restore *r, uint64_t ino)
+{
+	for (size_t i = 0; i < r->givens; i++)
+		if (ino >= r->given[i].first && ino < r->given[i].end)
+			return true;
+	return false;
+}
+
 /* Before the copy was made. Ids that a session had may have been used since. */
 static bool was_deleted(const struct restore *r, uint64_t ino)
 {
 	if (!catalog_project_lives(r->c, file_project(ino)))
 		return true;
-	for (size_t i = 0; i < r->givens; i++)
-		if (ino >= r->given[i].first && ino < r->given[i].end)
-			return false;
+	if (was_given(r, ino))
+		return false;
 	return incarnation_of(ino) == 0 || incarnation_of(ino) >= r->out->incarnation ||
 	       meta_file_gone(r->c, ino);
 }
@@ -405,6 +421,14 @@ static void file_fini(struct restore_file *f)
 	*f = (struct restore_file){0};
 }
 
+/* True if the core servers' word on its deletion is needed, and counts. A file with an id that a session had
+ * may have come and gone before they began to note that. */
+static bool may_prove_intact(const struct restore *r, const struct restore_file *f)
+{
+	return r->deletions_noted && !f->unchanged && (f->known || !was_given(r, f->i.ino)) &&
+	       place_standing(r, f, &f->layout).unaware && !PLANTED(CATALOG_BUG_HOLES_DOUBTED);
+}
+
 static void finish_window(struct restore *r, struct restore_file *file, unsigned files)
 {
 	for (unsigned i = 0; i < files; i++)
@@ -413,6 +437,9 @@ static void finish_window(struct restore *r, struct restore_file *file, unsigned
 	for (unsigned i = 0; i < files; i++)
 		want_tail(r, &file[i]);
 	cores_look(r, file, files, false);
+	for (unsigned i = 0; i < files; i++)
+		file[i].intact = may_prove_intact(r, &file[i]);
+	cores_check_intact(r, file, files);
 	for (unsigned i = 0; i < files; i++) {
 		if (r->rc == 0)
 			leave_to_recovery(r, &file[i]);

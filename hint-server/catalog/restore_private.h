@@ -67,6 +67,7 @@ struct restore_file {
 	struct inode i;
 	bool known;     /* the copy has it */
 	bool unchanged; /* ... clean, and no disk has seen a later epoch */
+	bool intact;    /* no core server that is here has ever deleted it; false if they cannot tell */
 	struct holding *holding;
 	unsigned holdings;
 	struct inventory_block *best; /* of each block the highest rank on any disk; ascending */
@@ -100,6 +101,7 @@ struct restore {
 	struct given *given;       /* the ids that sessions of the copy had */
 	size_t givens;
 	project_t last_project;    /* of the copy */
+	bool deletions_noted;      /* by the core servers, since before the copy was made */
 	bool had_two_sites;        /* by any map: then one of them may have gone on alone */
 	struct restore_entry *entry;
 	size_t entries, entries_max;
@@ -118,6 +120,7 @@ file_id_t cores_next_file(const struct restore *r); /* 0: there is none */
 void cores_take_file(struct restore *r, struct restore_file *f, file_id_t file);
 /* Reads f->attr, or f->tail, of all these files that want it. */
 void cores_look(struct restore *r, struct restore_file *file, unsigned files, bool attr);
+void cores_check_intact(struct restore *r, struct restore_file *file, unsigned files); /* may clear `intact` */
 
 /* --- restore_maps.c --- */
 void maps_load(struct restore *r);

@@ -11,6 +11,7 @@
 #define FIRST_FILES 4 /* those of the clients */
 #define FILE_UNITS (FILE_BYTES / PAGE_BYTES)
 #define STEPS_MAX 24
+#define THIN_FILES 16
 
 static uint32_t draw(struct cluster *c, uint64_t below)
 {
@@ -277,6 +278,118 @@ void scenario_a19_deleted(struct cluster *c)
 	stage_lift(c);
 	r->accept_loss = c->shape.seed % 2; /* otherwise they wait for that disk */
 	(void)restorer_restore(r);
+	restorer_end(r);
+}
+
+/* File 4 is written and deleted. Only the servers of its first block have collected it. */
+void scenario_a19_written_deleted(struct cluster *c)
+{
+	struct client *a;
+	struct restorer *r = start_with_copy(c, &a);
+
+	if (!r)
+		return;
+	overwrite(a, 4);
+	for (unsigned site = 1; site <= 3; site++)
+		for (unsigned i = 0; i < c->shape.cores_per_site; i++)
+			if (cluster_core_id(site, i) != stage_replica(c, 4, 0, site))
+				stage_drop(c, MSG_TYPE_q_files, cluster_core_id(site, i), 0);
+	stage_expect(c, delete_file(a, 4), "unlink");
+	stage_wait(c, 4 * NSEC_SEC);
+	restorer_lose_all(r);
+	stage_lift(c);
+	(void)restorer_restore(r);
+	restorer_end(r);
+}
+
+/* An image that has only its first block, so that some of its servers may never hear of it. It stays open. */
+static void make_thin(struct client *cl)
+{
+	const uint32_t f = cl->c->hist.files;
+
+	stage_expect(cl->c, make_file(cl, 8, true) && stage_open(cl, f) == 0, "an image");
+	stage_expect(cl->c, stage_truncate(cl, f, FILE_UNITS) == 0 && stage_sync(cl, f) == 0, "its size");
+}
+
+/* Makes thin images, which site 2 reads so that the catalog learns their pages. NULL after a violation. */
+static struct client *start_with_thin(struct cluster *c)
+{
+	struct client *a, *b;
+
+	if (!stage_start(c))
+		return NULL;
+	a = stage_client(c, 1);
+	b = stage_client(c, 2);
+	for (uint32_t f = FIRST_FILES; f < FIRST_FILES + THIN_FILES; f++) {
+		make_thin(a);
+		stage_expect(c, stage_close(a, f) == 0 && stage_open(b, f) == 0, "site 2 opens it");
+		stage_expect(c, stage_read(b, f, 0, 1) == 0 && stage_close(b, f) == 0, "and reads");
+	}
+	return a;
+}
+
+static struct restorer *copy_and_trim(struct client *cl)
+{
+	struct restorer *r = restorer_new(cl->c);
+
+	stage_wait(cl->c, NSEC_SEC);
+	restorer_copy(r);
+	for (uint32_t f = FIRST_FILES; f < FIRST_FILES + THIN_FILES; f++) {
+		stage_expect(cl->c, stage_open(cl, f) == 0 && stage_punch(cl, f, 2, 4) == 0, "a discard");
+		stage_expect(cl->c, stage_sync(cl, f) == 0, "it is synced");
+	}
+	return r;
+}
+
+static void expect_undamaged(struct restorer *r, uint32_t f)
+{
+	if (has(r, f, RESTORE_DAMAGED))
+		world_fail(&r->c->w, "P12: file %u was never deleted, and is reported as damaged", f);
+}
+
+/* Thin images are trimmed after the copy, and one is younger than it. All stay open. */
+void scenario_a19_thin(struct cluster *c)
+{
+	struct client *a = start_with_thin(c);
+	struct restorer *r;
+
+	if (!a)
+		return;
+	r = copy_and_trim(a);
+	make_thin(stage_client(c, 3));
+	if (lose_and_restore(r))
+		for (uint32_t f = FIRST_FILES; f < c->hist.files; f++)
+			expect_undamaged(r, f);
+	restorer_end(r);
+}
+
+/* The images have left a drained server, which has deleted them. So only their replicas show what is a hole. */
+void scenario_a19_thin_moved(struct cluster *c)
+{
+	struct client *a = start_with_thin(c);
+	struct node *leader = stage_leader(c), *drained = cluster_find(c, cluster_core_id(1, 0));
+	unsigned unaware[FIRST_FILES + THIN_FILES] = {0}, shown = 0;
+	struct store_file rec;
+	struct restorer *r;
+
+	if (!a || !leader)
+		return;
+	c->shape.moves = true;
+	stage_expect(c, hint_drain(leader->hint, drained->id, DRAIN_SAFE) == STATUS_OK, "drain");
+	node_after(leader);
+	stage_wait(c, 15 * NSEC_SEC); /* the collector walks over all files */
+	r = copy_and_trim(a);
+	for (uint32_t f = FIRST_FILES; f < ARRAY_LEN(unaware); f++) {
+		for (struct node *n = c->node; n < c->node + c->nodes; n++)
+			unaware[f] += n->kind == SERVER_CORE && n != drained &&
+			              !store_get_file(n->store, c->hist.file[f].ino, &rec);
+		shown += unaware[f] == 1 && store_has_deleted(drained->store, c->hist.file[f].ino);
+	}
+	stage_expect(c, shown > 0, "one server has never heard of an image that has moved");
+	if (lose_and_restore(r))
+		for (uint32_t f = FIRST_FILES; f < ARRAY_LEN(unaware); f++)
+			if (unaware[f] <= 1)
+				expect_undamaged(r, f);
 	restorer_end(r);
 }
 

@@ -290,6 +290,7 @@ def all_lost(cluster):
     expect("files that were collected before the end", collected(cluster), before)
     for line in report:
         if "damaged" in line.findings:
+            expect(f"whether {line.path}, which is damaged, was deleted", line.ino in files and files[line.ino].deleted, True)
             says(cluster.distcloud("why", line.path, well=(1,)), "gives EIO")
             os.unlink(mount + line.path)
     cluster.distcloud("catalog", "finish")

@@ -210,3 +210,22 @@ Test(store_files, forgets_a_dropped_block_and_gives_its_space_back)
 	cr_assert_eq(rig_write_sync(&rig, FILE, 1, 0, page, 4096, 5), 0);
 	cr_assert(store_get_block(rig.store, FILE, 1, &at) && at.pages == 1);
 }
+
+Test(store_files, remembers_the_deletions_that_it_is_to_note)
+{
+	for (file_id_t file = FILE; file < FILE + 3; file++)
+		cr_assert_eq(rig_write_sync(&rig, file, 0, 0, page, 4096, 1), 0);
+	cr_assert_eq(rig_do(&rig, &(struct store_req){.op = STORE_DELETE, .file = FILE + 1}), 0);
+	for (file_id_t file = FILE; file <= FILE + 2; file += 2) {
+		struct store_req r = {.op = STORE_DELETE, .file = file, .block = STORE_DELETE_NOTED};
+
+		cr_assert_not(store_has_deleted(rig.store, file));
+		cr_assert_eq(rig_do(&rig, &r), 0);
+		for (unsigned step = 0; step < 4; step++) {
+			cr_assert(store_has_deleted(rig.store, FILE) && store_has_deleted(rig.store, file));
+			cr_assert_eq(step == 1 ? rig_checkpoint(&rig) : rig_crash(&rig), 0);
+		}
+	}
+	cr_assert_not(store_has_deleted(rig.store, FILE + 1));
+	cr_assert_not(store_has_deleted(rig.store, FILE + 1024));
+}
