@@ -30,7 +30,7 @@ enum report_what {
 
 /* The plain numbers of a server. Those of another kind of server are 0. */
 #define FIGURES(X) \
-	X(boot)              /* random, drawn at process start */ \
+	X(boot)              /* its start in ns, plus a random number that a successor inherits */ \
 	X(memory_bytes) X(cpu_ns) X(sent_bytes) X(received_bytes) \
 	X(fenced)            /* 1: it had a valid session, and has none now */ \
 	X(fencings)          /* how often that began */ \

@@ -5,9 +5,12 @@
 /* Reports are never queued, so they have to stay small beside heartbeats on a slow link. With many busy NFS
  * clients each is reported less often. */
 #define HOST_BYTES_PER_ROUND 8192
+/* A new process is not connected to all yet. Its first report tells when its restart was over. */
+#define FIRST_AGAIN_AFTER (100 * NSEC_MSEC)
 
-void reporter_send(const struct reporter *r, enum report_what what, struct coder *c)
+bool reporter_send(const struct reporter *r, enum report_what what, struct coder *c)
 {
+	bool all = true;
 	struct msg m = {.type = MSG_TYPE_report, .src = r->self, .report = {(uint8_t)what, coder_bytes(c)}};
 
 	for (unsigned i = 0; i < r->hints; i++) {
@@ -15,12 +18,13 @@ void reporter_send(const struct reporter *r, enum report_what what, struct coder
 		if (m.dst == r->self)
 			r->ops->to_self(r->ctx, &m);
 		else
-			(void)r->env->send(r->env, &m);
+			all &= r->env->send(r->env, &m) == 0;
 	}
 	mem_free(c->out);
+	return all;
 }
 
-static void send_server(const struct reporter *r, nsec_t now)
+static bool send_server(const struct reporter *r, nsec_t now)
 {
 	struct server_report *report = mem_new(sizeof(*report));
 	struct coder c = coder_writer();
@@ -30,8 +34,8 @@ static void send_server(const struct reporter *r, nsec_t now)
 	report->figures.wall_ms = (int64_t)(r->env->wall(r->env) / NSEC_MSEC);
 	report->detailed = r->env->levels.cluster >= LEVEL_PROBLEMS;
 	code_server_report(&c, report);
-	reporter_send(r, REPORT_SERVER, &c);
 	mem_free(report);
+	return reporter_send(r, REPORT_SERVER, &c);
 }
 
 static void send_hosts(struct reporter *r)
@@ -64,7 +68,8 @@ nsec_t reporter_tick(struct reporter *r, nsec_t now)
 	if (now < r->due)
 		return r->due;
 	r->due = now + REPORT_EVERY;
-	send_server(r, now);
+	if (!send_server(r, now) && now - r->started < REPORT_EVERY)
+		return r->due = now + FIRST_AGAIN_AFTER;
 	if (r->ops->host)
 		send_hosts(r);
 	r->rounds++;

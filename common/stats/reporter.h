@@ -36,5 +36,5 @@ struct reporter {
 };
 
 nsec_t reporter_tick(struct reporter *r, nsec_t now); /* sends nothing below LEVEL_REPORTS */
-/* Sends what the coder has written to all hint servers, and frees that. */
-void reporter_send(const struct reporter *r, enum report_what what, struct coder *c);
+/* Sends what the coder has written to all hint servers, and frees that. False: not to all. */
+bool reporter_send(const struct reporter *r, enum report_what what, struct coder *c);

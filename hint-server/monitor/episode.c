@@ -1,45 +1,93 @@
-/* Notices incidents. The first trouble opens an episode, and all further trouble joins it. It ends CALM_MS
- * after the last, and becomes a record in the journal. Trouble that only lasts, such as a server that stays
- * away, does not keep it open for ever. */
+/* Notices trouble, and notes it in its episode (belong.c). An episode ends CALM_MS after its last trouble, and
+ * becomes a record in the journal. Trouble that only lasts, such as a server that stays away, does not keep it
+ * open for ever. */
 #include "hint-server/monitor/state.h"
 
-#define CALM_MS 5000          /* by then a server that is back has reported what it lost */
+#include <stdlib.h>
+
 #define NO_NEWS_MS 600000
 #define LONGEST_MS 3600000
 #define PLANNED_WITHIN_MS 2000 /* by then the old leader has reported that it handed over */
 #define SLOW_DISK_MS 1000
 #define HINTS_HEARD_WITHIN_MS 2000 /* after the first summary */
 
-void episode_init(struct monitor *m)
+bool episode_any_open(const struct monitor *m)
 {
-	m->closed = INT64_MIN / 2; /* trouble may have begun before this machine's clock did */
+	FOR_EACH_EPISODE(m, e)
+		return true;
+	return false;
 }
 
-static void trouble(struct monitor *m, int64_t began, int64_t ended, bool news)
+static void trouble(struct monitor *m, struct episode *e, int64_t began, int64_t ended, bool news)
 {
-	struct episode *e = &m->episode;
+	const bool better = e->rough && began <= e->began + SILENT_MS;
 
-	began = MAX(began, m->closed);
-	if (!e->open)
-		*e = (struct episode){.open = true, .opened = m->now, .began = began, .ended = began,
-		                      .news = m->now};
-	e->began = MIN(e->began, began);
-	e->ended = MAX(e->ended, ended);
+	e->began = better ? began : MIN(e->began, began);
+	e->ended = better ? ended : MAX(e->ended, ended);
+	e->rough = false;
 	if (news)
 		e->news = m->now;
 }
 
-/* --- reports --- */
-
-static void note_silence(const struct monitor *m, struct member *s)
+static struct episode *effect(struct monitor *m, const struct member *s, int64_t at, bool news)
 {
-	s->part.silent = true;
-	s->part.silent_ms = MAX(s->part.silent_ms, m->now - s->heard);
+	struct episode *e = belong_effect(m, s, at);
+
+	trouble(m, e, e->rough ? MIN(e->began, at) : at, at, news);
+	return e;
 }
 
-static void note_file(struct monitor *m, server_id_t server, const struct report_stall *stall)
+/* --- reports --- */
+
+/* That this server has stood still excuses the others, but ends no silence that had begun before. */
+static bool is_silent(const struct monitor *m, const struct member *s)
 {
-	struct episode *e = &m->episode;
+	FOR_EACH_EPISODE(m, e)
+		if (s->part[e->slot].away)
+			return true;
+	return !member_heard(m, s);
+}
+
+static struct episode *note_silence(struct monitor *m, struct member *s)
+{
+	struct episode *e = belong_outage(m, s, s->heard);
+	struct part *p = &s->part[e->slot];
+
+	trouble(m, e, s->heard, m->now, !p->away);
+	p->silent = p->away = true;
+	p->silent_ms = MAX(p->silent_ms, m->now - s->heard);
+	return e;
+}
+
+/* Whether the process that reports has the ledger of the last one that did, which told all that it had lost.
+ * Then the two differ in `boot` only by their starts. */
+static bool takes_over(const struct monitor *m, const struct member *s, const struct figures *f)
+{
+	const struct figures *old = &s->shown.figures;
+	const uint64_t apart_ms = (f->boot - old->boot) / NSEC_MSEC;
+
+	return apart_ms <= (uint64_t)old->up_ms + SILENT_MS && m->now - f->up_ms < s->heard + SILENT_MS &&
+	       !old->fenced;
+}
+
+/* The server is back from a silence, or from a restart, or both. A successor starts at once. Any other process
+ * has ended before its next report was due. */
+static void note_return(struct monitor *m, struct member *s, const struct figures *f, bool restarted)
+{
+	const bool successor = restarted && takes_over(m, s, f);
+	const int64_t started = MAX(s->heard, m->now - f->up_ms);
+	const int64_t began =
+		successor ? started : s->heard + MIN(started - s->heard, REPORT_EVERY / NSEC_MSEC) / 2;
+	struct episode *e = is_silent(m, s) ? note_silence(m, s) : belong_outage(m, s, began);
+
+	trouble(m, e, began, m->now, true);
+	s->part[e->slot].restarts += restarted;
+	s->part[e->slot].anew |= restarted && !successor;
+}
+
+static void note_file(struct monitor *m, struct episode *e, server_id_t server,
+                      const struct report_stall *stall)
+{
 	struct episode_file *f = e->file, *least = e->file;
 
 	for (; f < e->file + e->files; f++) {
@@ -58,21 +106,25 @@ static void note_file(struct monitor *m, server_id_t server, const struct report
 		*f = (struct episode_file){server, *stall, paths_is_directory(m, stall->ino)};
 }
 
-static void note_stalls(struct monitor *m, const struct member *s, const struct server_report *r)
+static void note_stalls(struct monitor *m, struct member *s, const struct server_report *r)
 {
-	struct episode *e = &m->episode;
-
 	for (const struct report_stall *stall = r->stall; stall < r->stall + r->stalls; stall++) {
 		const int64_t began = m->now - stall->ago_ms, ended = MIN(began + stall->waited_ms, m->now);
+		const bool long_one = stall->waited_ms > LONG_WAIT_MS;
+		struct episode *e;
 
-		if (ended <= m->closed)
+		if (ended <= s->closed)
 			continue;
-		if (stall->fenced || stall->waited_ms > LONG_WAIT_MS)
-			trouble(m, began, ended, began > m->closed);
-		if (e->open && ended >= e->began && began <= e->ended)
-			note_file(m, s->shown.id, stall);
+		e = stall->fenced ? effect(m, s, began, true)
+		                  : belong_wait(m, s, member_find(m, stall->culprit), began, ended, long_one);
+		if (!e)
+			continue;
+		if (long_one)
+			trouble(m, e, MAX(began, s->closed), ended, began > s->closed);
+		note_file(m, e, s->shown.id, stall);
+		s->part[e->slot].stalled = true;
+		e->more_files |= r->stalls == REPORT_STALLS_MAX;
 	}
-	e->more_files |= e->open && r->stalls == REPORT_STALLS_MAX;
 }
 
 static bool is_watched(const struct member *s)
@@ -95,16 +147,30 @@ static void note_break(struct episode *e, const struct view_server *a, const str
 	e->broken[b->site] |= (uint64_t)1 << a->site;
 }
 
-static void note_breaks(struct monitor *m, const struct member *s, const struct server_report *r)
+static bool has_outage(const struct monitor *m, const struct episode *e)
+{
+	FOR_EACH_MEMBER(m, s)
+		if (s->part[e->slot].silent || s->part[e->slot].restarts)
+			return true;
+	return false;
+}
+
+static void note_breaks(struct monitor *m, struct member *s, const struct server_report *r)
 {
 	for (const struct report_link *l = r->link; l < r->link + r->links; l++) {
-		const struct member *peer = l->breaks ? member_find(m, l->peer) : NULL;
+		struct member *peer = l->breaks ? member_find(m, l->peer) : NULL;
 
 		for (unsigned i = 0; is_watched(peer) && i < s->links; i++) {
+			struct episode *e;
+
 			if (s->link[i].peer != l->peer || l->breaks <= s->link[i].breaks)
 				continue;
-			trouble(m, m->now - LONG_WAIT_MS, m->now, true);
-			note_break(&m->episode, &s->shown, &peer->shown);
+			e = belong_break(m, s, peer, m->now - LONG_WAIT_MS);
+			note_break(e, &s->shown, &peer->shown);
+			if (has_outage(m, e)) /* which explains it, and has better times */
+				continue;
+			e->ended = e->news = m->now;
+			s->part[e->slot].broke = peer->part[e->slot].broke = true;
 		}
 	}
 }
@@ -113,31 +179,42 @@ static void note_counters(struct monitor *m, struct member *s, const struct figu
                           const struct figures *f)
 {
 	struct member *expired = member_find(m, f->expired_server);
+	struct episode *e;
 
-	if (f->fencings > old->fencings || (f->fenced && s->part.fenced)) {
-		trouble(m, m->now, m->now, !s->part.fenced);
-		s->part.fenced = true;
-	}
+	if (f->fencings > old->fencings)
+		s->part[effect(m, s, m->now, true)->slot].fenced = true;
+	FOR_EACH_EPISODE(m, open)
+		if (f->fenced && s->part[open->slot].fenced && open->ended >= s->heard)
+			trouble(m, open, m->now, m->now, false);
 	if (f->sessions_expired > old->sessions_expired) {
-		trouble(m, m->now, m->now, true);
+		e = effect(m, expired, m->now, true);
 		if (expired)
-			expired->part.expired = true;
+			expired->part[e->slot].expired = true;
 	}
 	if (f->losses > old->losses || f->lost_pages > old->lost_pages) {
-		trouble(m, m->now, m->now, true);
-		m->episode.dropped |= f->losses > old->losses;
-		m->episode.lost_pages |= f->lost_pages > old->lost_pages;
+		e = effect(m, s, m->now, true);
+		e->dropped |= f->losses > old->losses;
+		e->lost_pages |= f->lost_pages > old->lost_pages;
 	}
 }
 
 static void note_disk(struct monitor *m, struct member *s, const struct figures *f)
 {
-	const int64_t ms = (int64_t)MIN(f->disk_oldest_ms, (uint64_t)LONGEST_MS);
+	const int64_t ms = (int64_t)MIN(f->disk_oldest_ms, (uint64_t)LONGEST_MS), began = m->now - ms;
+	const bool hangs = ms >= DISK_HANGS_AFTER / NSEC_MSEC && began > s->closed && ms < LONGEST_MS;
+	struct episode *e = NULL;
 
-	if (ms >= DISK_HANGS_AFTER / NSEC_MSEC && m->now - ms > m->closed && ms < LONGEST_MS)
-		trouble(m, m->now - ms, m->now, !s->part.disk_ms);
-	if (ms >= SLOW_DISK_MS && m->episode.open)
-		s->part.disk_ms = MAX(s->part.disk_ms, ms);
+	if (ms < SLOW_DISK_MS || began <= s->closed)
+		return;
+	FOR_EACH_EPISODE(m, open)
+		if (s->part[open->slot].disk_ms && began <= open->ended + LONG_WAIT_MS)
+			e = open;
+	if (!e)
+		e = hangs ? belong_outage(m, s, began) : belong_slow_disk(m, began);
+	if (hangs)
+		trouble(m, e, began, m->now, s->part[e->slot].disk_ms < DISK_HANGS_AFTER / NSEC_MSEC);
+	if (e)
+		s->part[e->slot].disk_ms = MAX(s->part[e->slot].disk_ms, ms);
 }
 
 void episode_report(struct monitor *m, struct member *s, const struct server_report *r)
@@ -146,12 +223,10 @@ void episode_report(struct monitor *m, struct member *s, const struct server_rep
 	const struct figures *f = &r->figures;
 	const bool restarted = s->heard && f->boot != s->shown.figures.boot;
 
-	if (is_watched(s) && (restarted || !member_heard(m, s))) {
-		trouble(m, s->heard, m->now, true);
-		s->part.restarted |= restarted;
-		if (!member_heard(m, s))
-			note_silence(m, s);
-	}
+	if (is_watched(s) && (restarted || is_silent(m, s)))
+		note_return(m, s, f, restarted);
+	for (unsigned i = 0; i < EPISODES_MAX; i++)
+		s->part[i].away = false;
 	s->given_up = false;
 	if (s->heard)
 		note_counters(m, s, restarted ? &none : &s->shown.figures, f);
@@ -167,14 +242,15 @@ static void judge_change(struct monitor *m)
 {
 	const struct leader_change c = m->change;
 	const struct member *old = member_find(m, c.from);
+	struct episode *e;
 
 	m->change.at = 0;
 	if (old && old->shown.figures.handed_over_term >= c.term)
 		return;
-	trouble(m, c.at, c.at, true);
-	if (!m->episode.old_leader)
-		m->episode.old_leader = c.from;
-	m->episode.new_leader = c.to;
+	e = effect(m, old, c.at, true);
+	if (!e->old_leader)
+		e->old_leader = c.from;
+	e->new_leader = c.to;
 }
 
 void episode_leader(struct monitor *m, server_id_t leader)
@@ -192,9 +268,9 @@ static void judge_start(struct monitor *m)
 {
 	const int64_t offset = (int64_t)(m->env->wall(m->env) / NSEC_MSEC) - m->now;
 	int64_t last_ran = INT64_MIN, first_start = m->now;
+	struct episode *e;
 	bool all = true;
 
-	m->start_judged = true;
 	FOR_EACH_MEMBER(m, s) {
 		const struct figures *f = &s->shown.figures;
 
@@ -207,69 +283,94 @@ static void judge_start(struct monitor *m)
 	}
 	if (last_ran == INT64_MIN || last_ran >= first_start)
 		return;
-	trouble(m, last_ran, m->first_led, true);
-	m->episode.cut_off = false; /* the others had not started yet */
-	m->episode.hints_down = true;
-	m->episode.all_hints_down = all;
+	e = belong_effect(m, NULL, last_ran);
+	trouble(m, e, last_ran, m->first_led, true);
+	e->cut_off = false; /* the others had not started yet */
+	e->hints_down = true;
+	e->all_hints_down = all;
 }
 
 /* --- records --- */
 
-static void make_record(const struct monitor *m, bool over, struct incident *out)
+static void make_record(const struct monitor *m, const struct episode *e, bool over, struct incident *out)
 {
-	const struct episode *e = &m->episode;
 	const int64_t offset = monitor_wall_ms(m) - m->now;
 
-	*out = (struct incident){.began_ms = e->began + offset, .ended_ms = over ? e->ended + offset : 0,
-	                         .author = m->self};
-	sentence_write(m, over, out);
-	out->witness = e->cut_off ? WITNESS_CUT_OFF :
-	               m->awake_since > e->began - SILENT_MS || out->loss == LOSS_UNKNOWN ? WITNESS_PARTLY :
-	               WITNESS_WHOLE;
+	*out = (struct incident){
+		.began_ms = e->began + offset, .ended_ms = e->ended + offset, .author = m->self};
+	sentence_write(m, e, over, out);
+	out->witness = e->cut_off                              ? WITNESS_CUT_OFF
+	               : m->awake_since > e->began - SILENT_MS ? WITNESS_PARTLY
+	                                                       : WITNESS_WHOLE;
 }
 
-bool episode_ongoing(const struct monitor *m, struct incident *out)
+static int newest_first(const void *a, const void *b)
 {
-	if (!m->episode.open || (m->now - m->episode.ended > SILENT_MS &&
-	                         journal_covers(m->journal, monitor_wall_ms(m) - (m->now - m->episode.ended))))
-		return false;
-	make_record(m, false, out);
-	return true;
+	const struct incident *x = a, *y = b;
+
+	return (x->began_ms < y->began_ms) - (x->began_ms > y->began_ms);
 }
 
-static void close_episode(struct monitor *m)
+unsigned episode_ongoing(const struct monitor *m, struct incident out[EPISODES_MAX])
 {
+	unsigned n = 0;
+
+	FOR_EACH_EPISODE(m, e) {
+		make_record(m, e, false, &out[n]);
+		if (m->now - e->ended <= SILENT_MS || !journal_has(m->journal, &out[n]))
+			out[n++].ended_ms = 0;
+	}
+	qsort(out, n, sizeof(*out), newest_first);
+	return n;
+}
+
+/* The others get the record at once, since several may be made within a second. */
+static void close_episode(struct monitor *m, struct episode *e)
+{
+	struct coder c = coder_writer();
 	struct incident i;
 
-	make_record(m, true, &i);
+	make_record(m, e, true, &i);
 	journal_add(m->journal, &i, i.ended_ms);
+	code_incident(&c, &i);
+	reporter_send(m->reporter, REPORT_INCIDENT, &c);
 	FOR_EACH_MEMBER(m, s) {
-		s->part = (struct part){0};
-		s->given_up = s->heard && !member_heard(m, s);
+		struct part *p = &s->part[e->slot];
+
+		s->given_up |= p->away;
+		if (p->stalled || p->disk_ms) /* these are reported again */
+			s->closed = MAX(s->closed, e->ended + LONG_WAIT_MS);
+		*p = (struct part){0};
 	}
-	m->closed = MAX(m->episode.ended + LONG_WAIT_MS, m->now - CALM_MS / 2); /* stalls are repeated */
-	m->episode.open = false;
+	e->open = false;
 }
 
 void episode_tick(struct monitor *m)
 {
-	struct episode *e = &m->episode;
+	struct episode *latest = NULL; /* of those with a silent server */
 
 	FOR_EACH_MEMBER(m, s) {
-		if (!is_watched(s) || member_heard(m, s))
-			continue;
-		trouble(m, s->heard, m->now, !s->part.silent);
-		note_silence(m, s);
+		struct episode *e = is_watched(s) && is_silent(m, s) ? note_silence(m, s) : NULL;
+
+		if (e && (!latest || e->began > latest->began))
+			latest = e;
 	}
+	if (!m->start_judged && m->episode[0].open) /* it may never have heard the others */
+		latest = &m->episode[0];
+	if (latest)
+		latest->cut_off |= monitor_cut_off(m);
 	if (m->change.at && m->now - m->change.at >= PLANNED_WITHIN_MS)
 		judge_change(m);
 	if (!m->first_led && monitor_led(m))
 		m->first_led = m->now;
-	if (m->first_led && !m->start_judged && m->now - m->first_led >= HINTS_HEARD_WITHIN_MS)
+	if (m->first_led && !m->start_judged) {
+		if (m->now - m->first_led < HINTS_HEARD_WITHIN_MS)
+			return;
 		judge_start(m);
-	if (!e->open || (m->first_led && !m->start_judged))
-		return;
-	e->cut_off |= monitor_cut_off(m);
-	if (m->now - e->ended >= CALM_MS || m->now - e->news >= NO_NEWS_MS || m->now - e->opened >= LONGEST_MS)
-		close_episode(m);
+		m->start_judged = true;
+	}
+	FOR_EACH_EPISODE(m, e)
+		if (m->now - e->ended >= CALM_MS || m->now - e->news >= NO_NEWS_MS ||
+		    m->now - e->opened >= LONGEST_MS)
+			close_episode(m, e);
 }

@@ -70,11 +70,17 @@ static void put(struct journal *j, unsigned slot, const struct incident *i)
 		j->store(j->ctx, slot, bytes);
 }
 
+/* Incidents may overlap, so they are told apart by their beginnings. But who has not seen all may have missed
+ * the beginning, and who was cut off cannot tell one from the other. */
 static bool same_incident(const struct incident *a, const struct incident *b)
 {
+	const struct incident *first = a->began_ms <= b->began_ms ? a : b, *second = first == a ? b : a;
+
 	if (a->author == b->author)
 		return a->began_ms == b->began_ms;
-	return a->began_ms <= b->ended_ms + SLACK_MS && b->began_ms <= a->ended_ms + SLACK_MS;
+	if (first->witness == WITNESS_CUT_OFF || second->witness != WITNESS_WHOLE)
+		return second->began_ms <= first->ended_ms + SLACK_MS;
+	return second->began_ms <= first->began_ms + SLACK_MS;
 }
 
 /* A total order that every hint server agrees on. A record of a loss never gives way to one without. */
@@ -83,7 +89,11 @@ static bool better(const struct incident *a, const struct incident *b)
 	if (a->witness != WITNESS_CUT_OFF && b->witness != WITNESS_CUT_OFF &&
 	    (a->loss == LOSS_SOME) != (b->loss == LOSS_SOME))
 		return a->loss == LOSS_SOME;
-	return a->witness != b->witness ? a->witness > b->witness : a->author < b->author;
+	if (a->witness != b->witness)
+		return a->witness > b->witness;
+	if ((a->loss == LOSS_UNKNOWN) != (b->loss == LOSS_UNKNOWN))
+		return b->loss == LOSS_UNKNOWN;
+	return a->author < b->author;
 }
 
 static int64_t worth(const struct incident *i, int64_t wall_ms)
@@ -136,11 +146,13 @@ void journal_add(struct journal *j, const struct incident *i, int64_t wall_ms)
 		j->newest = slot;
 }
 
-bool journal_covers(const struct journal *j, int64_t wall_ms)
+bool journal_has(const struct journal *j, const struct incident *i)
 {
-	const struct incident *i = j->slot[j->newest];
-
-	return i && wall_ms >= i->began_ms - SLACK_MS && wall_ms <= i->ended_ms + SLACK_MS;
+	for (unsigned s = 0; s < JOURNAL_SLOTS; s++)
+		if (j->slot[s] && j->slot[s]->ended_ms >= i->ended_ms - SLACK_MS &&
+		    same_incident(j->slot[s], i))
+			return true;
+	return false;
 }
 
 static int newest_first(const void *a, const void *b)

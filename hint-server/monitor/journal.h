@@ -1,7 +1,7 @@
 /* The incidents that a hint server keeps, in a fixed number of slots. Pure.
  *
  * Every hint server writes down what it has seen, and sends its records to the others again and again. Records
- * of different authors that overlap in time describe one incident, and only that of the best witness is kept.
+ * of different authors that begin together describe one incident, and only that of the best witness is kept.
  * So all journals come to hold the same records, without the catalog's log and without a leader. */
 #pragma once
 
@@ -14,7 +14,7 @@
 
 enum witness {
 	WITNESS_CUT_OFF, /* the author was in a partitioned site */
-	WITNESS_PARTLY,  /* it started or stood still meanwhile, or could not tell what was lost */
+	WITNESS_PARTLY,  /* it started or stood still meanwhile */
 	WITNESS_WHOLE,
 };
 
@@ -43,10 +43,10 @@ struct journal {
 void code_incident(struct coder *c, struct incident *i);
 void journal_load(struct journal *j, unsigned slot, const uint8_t *bytes); /* ignores a damaged one */
 void journal_free(struct journal *j);
-/* Keeps a copy, unless it has a better record of that time. A full journal drops a record that is older than a
+/* Keeps a copy, unless it has a better record of it. A full journal drops a record that is older than a
  * year; otherwise the shortest one, but those of the last day and those with a loss last. */
 void journal_add(struct journal *j, const struct incident *i, int64_t wall_ms);
-bool journal_covers(const struct journal *j, int64_t wall_ms);
+bool journal_has(const struct journal *j, const struct incident *i); /* by another author */
 /* Those that ended at `since_ms` or later, the newest first. Returns how many. */
 unsigned journal_list(const struct journal *j, int64_t since_ms, const struct incident *out[JOURNAL_SLOTS]);
 /* The newest record and all the others take turns. NULL: there is none. */

@@ -56,6 +56,7 @@ static struct member *member_get(struct monitor *m, server_id_t id, unsigned kin
 		return s;
 	s = mem_new(sizeof(*s));
 	s->shown = (struct view_server){.id = id, .kind = kind, .site = NO_SITE};
+	s->closed = INT64_MIN / 2; /* a wait may have begun before this machine's clock did */
 	HASH_ADD_INORDER(hh, m->members, shown.id, sizeof(id), s, by_id);
 	return s;
 }
@@ -101,7 +102,7 @@ static void follow_hints(struct monitor *m)
 		if (s->shown.kind != SERVER_HINT || is_hint(m, s->shown.id))
 			continue;
 		s->given_up = true;
-		if (!m->episode.open)
+		if (!episode_any_open(m))
 			member_free(m, s);
 	}
 }
@@ -129,7 +130,6 @@ struct monitor *monitor_new(struct env *env, struct hint *h, const struct hint_c
 	m->self = c->server;
 	m->now = m->ticked = m->awake_since = clock_ms(m);
 	hint_use_reports(h, find_report, m);
-	episode_init(m);
 	for (unsigned i = 0; i < c->sites; i++)
 		(void)site_index(m, text_escape(name, sizeof(name), c->site[i].name));
 	follow_hints(m);
@@ -457,7 +457,7 @@ static void forget(struct monitor *m)
 
 	HASH_ITER(hh, m->members, s, next) {
 		drop_hosts(m, s, m->now - HOST_KEPT_MS);
-		if (!is_hint(m, s->shown.id) && !m->episode.open &&
+		if (!is_hint(m, s->shown.id) && !episode_any_open(m) &&
 		    m->summary_heard - MAX(s->listed, s->heard) > UNLISTED_MS)
 			member_free(m, s);
 	}

@@ -72,7 +72,7 @@ static bool in_sites(const struct member *s, uint64_t sites)
 	return s->shown.site != NO_SITE && sites >> s->shown.site & 1;
 }
 
-typedef bool member_test(const struct monitor *m, const struct member *s);
+typedef bool member_test(const struct words *w, const struct member *s);
 
 /* Names the servers outside `but` for which the test holds. Returns how many. */
 static unsigned say_names(struct words *w, member_test *test, uint64_t but)
@@ -80,9 +80,9 @@ static unsigned say_names(struct words *w, member_test *test, uint64_t but)
 	unsigned n = 0, i = 0;
 
 	FOR_EACH_MEMBER(w->m, s)
-		n += test(w->m, s) && !in_sites(s, but);
+		n += test(w, s) && !in_sites(s, but);
 	FOR_EACH_MEMBER(w->m, s)
-		if (test(w->m, s) && !in_sites(s, but) && say_joint(w, i++, n))
+		if (test(w, s) && !in_sites(s, but) && say_joint(w, i++, n))
 			say_server(w, s->shown.id);
 	return n;
 }
@@ -111,8 +111,8 @@ static void say_silence(struct words *w, member_test *test, uint64_t but, unsign
 	int64_t ms = 0;
 
 	FOR_EACH_MEMBER(w->m, s)
-		if (test(w->m, s) && !in_sites(s, but))
-			ms = MAX(ms, s->part.silent_ms);
+		if (test(w, s) && !in_sites(s, but))
+			ms = MAX(ms, s->part[w->e->slot].silent_ms);
 	say(w, "did not answer for %s", n > 1 ? "up to " : "");
 	say_time(w, ms);
 }
@@ -120,35 +120,34 @@ static void say_silence(struct words *w, member_test *test, uint64_t but, unsign
 /* --- the cause --- */
 
 #define MEMBER_TEST(name, condition) \
-	static bool name(const struct monitor *m UNUSED, const struct member *s) { return condition; }
-MEMBER_TEST(only_silent, s->part.silent && !s->part.restarted)
-MEMBER_TEST(only_restarted, s->part.restarted && !s->part.silent)
-MEMBER_TEST(restarted_late, s->part.restarted && s->part.silent)
-MEMBER_TEST(still_away, s->part.silent && !member_heard(m, s))
-MEMBER_TEST(fenced, s->part.fenced && !s->part.silent)
-MEMBER_TEST(expired, s->part.expired && !s->part.silent && !s->part.restarted && !s->part.fenced)
-MEMBER_TEST(disk_slow, s->part.disk_ms > 0)
-MEMBER_TEST(started_unseen, m->episode.hints_down && s->heard &&
-                            s->heard - s->shown.figures.up_ms > m->episode.began)
-MEMBER_TEST(writer_gone, s->shown.kind == SERVER_ACCESS &&
-                         (s->part.restarted || started_unseen(m, s) || still_away(m, s)))
+	static bool name(const struct words *w, const struct member *s) \
+	{ \
+		const struct part *p UNUSED = &s->part[w->e->slot]; \
+		return condition; \
+	}
+MEMBER_TEST(was_silent, p->silent)
+MEMBER_TEST(only_silent, p->silent && !p->restarts)
+MEMBER_TEST(only_restarted, p->restarts == 1 && !p->silent)
+MEMBER_TEST(restarted_often, p->restarts > 1 && !p->silent)
+MEMBER_TEST(restarted_late, p->restarts && p->silent)
+MEMBER_TEST(still_away, p->away)
+MEMBER_TEST(fenced, p->fenced && !p->silent)
+MEMBER_TEST(expired, p->expired && !p->silent && !p->restarts && !p->fenced)
+MEMBER_TEST(disk_slow, p->disk_ms > 0)
+MEMBER_TEST(started_unseen, w->e->hints_down && s->heard && s->heard - s->shown.figures.up_ms > w->e->began)
+MEMBER_TEST(writer_gone, s->shown.kind == SERVER_ACCESS && (p->anew || p->away || started_unseen(w, s)))
 
 /* The sites for all of whose servers the test holds. */
-static uint64_t whole_sites(const struct monitor *m, member_test *test)
+static uint64_t whole_sites(const struct words *w, member_test *test)
 {
 	uint64_t some = 0, not_all = 0;
 
-	FOR_EACH_MEMBER(m, s) {
+	FOR_EACH_MEMBER(w->m, s) {
 		if (s->shown.site == NO_SITE || !s->heard || s->given_up || s->shown.drained)
 			continue;
-		*(test(m, s) ? &some : &not_all) |= (uint64_t)1 << s->shown.site;
+		*(test(w, s) ? &some : &not_all) |= (uint64_t)1 << s->shown.site;
 	}
 	return some & ~not_all;
-}
-
-static bool was_silent(const struct monitor *m UNUSED, const struct member *s)
-{
-	return s->part.silent;
 }
 
 /* Names the servers that all broken connections have in common, or else the site that most of them have. */
@@ -186,7 +185,7 @@ static void say_broken(struct words *w)
 static void say_cause(struct words *w)
 {
 	const uint64_t own = w->m->own_site == NO_SITE ? 0 : (uint64_t)1 << w->m->own_site;
-	const uint64_t silent = w->e->cut_off ? ~own : whole_sites(w->m, was_silent);
+	const uint64_t silent = w->e->cut_off ? ~own : whole_sites(w, was_silent);
 	unsigned late;
 
 	if (w->e->hints_down)
@@ -205,6 +204,7 @@ static void say_cause(struct words *w)
 		say(w, ". ");
 	}
 	say_servers(w, only_restarted, 0, "restarted", NULL);
+	say_servers(w, restarted_often, 0, "restarted several times", NULL);
 	if (w->len == 0)
 		say_broken(w);
 	say_servers(w, disk_slow, 0, "had a disk that did not answer", "had disks that did not answer");
@@ -246,21 +246,22 @@ static void say_files(struct words *w, bool lost, unsigned n)
 
 /* An access server times a request from when it takes it, so one that stands still misses the wait. One that
  * has reported a wait as long as its silence has missed nothing. */
-static bool hides_waits(const struct monitor *m, const struct member *s)
+static bool hides_waits(const struct words *w, const struct member *s)
 {
-	const struct episode *e = &m->episode;
+	const struct episode *e = w->e;
+	const struct part *p = &s->part[e->slot];
 
 	for (const struct episode_file *f = e->file; f < e->file + e->files; f++)
 		if (f->server == s->shown.id && f->stall.waited_ms > LONG_WAIT_MS &&
-		    f->stall.waited_ms + SILENT_MS >= s->part.silent_ms)
+		    f->stall.waited_ms + SILENT_MS >= p->silent_ms)
 			return false;
-	return s->shown.kind == SERVER_ACCESS && s->part.silent && !e->cut_off;
+	return s->shown.kind == SERVER_ACCESS && p->silent && !e->cut_off;
 }
 
-static bool any_member(const struct monitor *m, member_test *test)
+static bool any_member(const struct words *w, member_test *test)
 {
-	FOR_EACH_MEMBER(m, s)
-		if (test(m, s))
+	FOR_EACH_MEMBER(w->m, s)
+		if (test(w, s))
 			return true;
 	return false;
 }
@@ -269,7 +270,7 @@ static void say_hidden_waits(struct words *w)
 {
 	unsigned n;
 
-	if (!any_member(w->m, hides_waits))
+	if (!any_member(w, hides_waits))
 		return;
 	say(w, "Programs on ");
 	n = say_names(w, hides_waits, 0);
@@ -291,7 +292,7 @@ static void say_waits(struct words *w)
 	say_files(w, false, n);
 	say(w, " waited %s", n > 1 ? "up to " : "");
 	say_time(w, f->stall.waited_ms);
-	say(w, "%s", on && hides_waits(w->m, on) ? " or more" : "");
+	say(w, "%s", on && hides_waits(w, on) ? " or more" : "");
 	say(w, n > 1 ? ", the longest on " : " on ");
 	say_server(w, f->server);
 	if (no_cause && f->stall.reason[0])
@@ -305,7 +306,7 @@ static void say_waits(struct words *w)
 
 static void say_effects(struct words *w, bool over)
 {
-	const uint64_t away = over ? whole_sites(w->m, still_away) : 0;
+	const uint64_t away = over ? whole_sites(w, still_away) : 0;
 	unsigned n;
 	const struct episode_file *lost = longest(w->e, true, 0, &n);
 
@@ -334,23 +335,27 @@ static void say_effects(struct words *w, bool over)
 /* --- what was lost --- */
 
 /* Only access servers know of unflushed data, so each has to have been heard throughout or since. */
-static bool knows_all(const struct monitor *m)
+static bool knows_all(const struct monitor *m, const struct episode *e)
 {
 	uint64_t core_sites = 0;
 
-	if (!monitor_led(m) || m->awake_since > m->episode.began || m->episode.files == EPISODE_FILES_MAX)
+	if (!monitor_led(m) || m->awake_since > e->began || e->files == EPISODE_FILES_MAX)
 		return false;
 	if (m->summary.partial) /* among so many stale files a lost one may have been missed */
 		return false;
 	FOR_EACH_MEMBER(m, s) {
 		const bool has_more_to_tell = member_heard(m, s) ? s->shown.figures.fenced : !s->leader_misses;
+		const struct part *p = &s->part[e->slot];
+		const bool has_told = s->heard > e->ended && !p->silent && !p->fenced; /* of this episode */
 
-		if (s->shown.kind == SERVER_ACCESS && has_more_to_tell)
+		if (s->shown.kind == SERVER_ACCESS && has_more_to_tell && !has_told)
 			return false;
-		if (s->shown.kind == SERVER_CORE && s->part.restarted && s->shown.site != NO_SITE)
+		if (s->shown.kind == SERVER_CORE && p->restarts && s->shown.site != NO_SITE)
 			core_sites |= (uint64_t)1 << s->shown.site;
 	}
 	/* A core server may have come back with an empty disk. */
+	if (monitor_copies(m) == 1)
+		return monitor_replicas_left(m) == 1 && (!core_sites || !m->summary.problems);
 	return monitor_replicas_left(m) >= 2 && (__builtin_popcountll(core_sites) < 2 || !m->summary.problems);
 }
 
@@ -367,11 +372,11 @@ static enum loss_verdict say_loss(struct words *w)
 		say(w, "Writes that were not flushed may be lost.");
 		return LOSS_SOME;
 	}
-	if (any_member(w->m, writer_gone)) {
+	if (any_member(w, writer_gone)) {
 		say(w, "Whether writes that were not flushed are lost is not known.");
 		return LOSS_UNKNOWN;
 	}
-	if (!knows_all(w->m)) {
+	if (!knows_all(w->m, w->e)) {
 		say(w, "Whether anything was lost is not known.");
 		return LOSS_UNKNOWN;
 	}
@@ -399,9 +404,9 @@ static void list_files(const struct episode *e, struct incident *out)
 	}
 }
 
-void sentence_write(const struct monitor *m, bool over, struct incident *out)
+void sentence_write(const struct monitor *m, const struct episode *e, bool over, struct incident *out)
 {
-	struct words w = {.m = m, .e = &m->episode};
+	struct words w = {.m = m, .e = e};
 
 	say_cause(&w);
 	say_effects(&w, over);
@@ -419,5 +424,5 @@ void sentence_write(const struct monitor *m, bool over, struct incident *out)
 	for (unsigned i = 0; i < m->sites && out->sites < INCIDENT_SITES_MAX; i++)
 		if (w.sites >> i & 1)
 			memcpy(out->site[out->sites++], m->site[i], sizeof(m->site[i]));
-	list_files(&m->episode, out);
+	list_files(e, out);
 }

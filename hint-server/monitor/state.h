@@ -1,5 +1,6 @@
 /* Inside of the monitor. monitor.c gathers, and writes everything but the parts of paths.c, links.c and
- * episode.c. That notices incidents, sentence.c words them, and view.c makes copies.
+ * episode.c. That notices trouble, belong.c sorts it into incidents, sentence.c words them, and view.c makes
+ * copies.
  * Times are ms on the server's own clock. */
 #pragma once
 
@@ -10,6 +11,8 @@
 #define SILENT_MS 2500 /* without a report */
 #define LONG_WAIT_MS 1000
 #define RATE_REPORTS 3 /* rates are those of so many seconds */
+#define CALM_MS 5000   /* by then a server that is back has reported what it lost */
+#define EPISODES_MAX 16 /* open at once */
 #define EPISODE_FILES_MAX 64
 #define PATHS_KNOWN 4093
 
@@ -18,9 +21,13 @@ struct host {
 	struct host_report *report;
 };
 
-/* What happened to a server in the open episode. */
+/* What happened to a server in an open episode. */
 struct part {
-	bool silent, restarted, fenced, expired;
+	bool silent, fenced, expired;
+	bool away;             /* its present silence is that of this episode */
+	bool anew;             /* it restarted, and may lack what its predecessor had in memory */
+	bool broke, stalled;   /* one of its connections, or of its requests */
+	unsigned restarts;
 	int64_t silent_ms;     /* its longest silence */
 	int64_t disk_ms;       /* its disk did not answer for so long */
 };
@@ -44,13 +51,16 @@ struct member {
 	struct host host[REPORT_HOSTS_MAX];
 
 	/* episode.c */
-	struct part part;
+	struct part part[EPISODES_MAX]; /* by the episode's slot */
+	int64_t closed;        /* its waits that ended before have their record */
 	bool given_up;         /* an episode has ended without its return */
 };
 
-/* An incident that is not over yet. Everything that happens until the cluster is calm again belongs to it. */
+/* An incident that has no record yet: one cause, and what follows from it. */
 struct episode {
 	bool open;
+	bool rough;            /* only connections have broken, whose times are not reported */
+	unsigned slot;
 	int64_t opened;        /* when it was noticed */
 	int64_t began, ended;  /* of the first and the last trouble */
 	int64_t news;          /* when something last happened that had not been going on */
@@ -117,10 +127,9 @@ struct monitor {
 	} links;
 
 	/* episode.c */
-	struct episode episode;
+	struct episode episode[EPISODES_MAX];
 	int64_t first_led;     /* when it first had a leader's summary; 0: not yet */
 	bool start_judged;     /* whether an outage of the hint servers came before it */
-	int64_t closed;        /* what ended before has its record */
 	struct leader_change {
 		int64_t at;    /* 0: none waits to be judged */
 		uint64_t term;
@@ -129,6 +138,9 @@ struct monitor {
 };
 
 #define FOR_EACH_MEMBER(m, s) for (struct member *s = (m)->members; s; s = s->hh.next)
+#define FOR_EACH_EPISODE(m, e) \
+	for (__typeof__(&(m)->episode[0]) e = (m)->episode; e < (m)->episode + EPISODES_MAX; e++) \
+		if (e->open)
 
 /* --- monitor.c --- */
 struct member *member_find(const struct monitor *m, uint64_t id);
@@ -143,13 +155,24 @@ int64_t monitor_clock_ms(const struct monitor *m); /* how far most clocks are ah
 int64_t monitor_wall_ms(const struct monitor *m);  /* the time by those */
 
 /* --- episode.c --- */
-void episode_init(struct monitor *m);
+bool episode_any_open(const struct monitor *m);
 /* Before the report replaces the member's figures and links. */
 void episode_report(struct monitor *m, struct member *s, const struct server_report *r);
 void episode_leader(struct monitor *m, server_id_t leader); /* before it replaces m->leader */
 void episode_tick(struct monitor *m);
-/* The open episode as a record. False: there is none, or the journal has it already. */
-bool episode_ongoing(const struct monitor *m, struct incident *out);
+/* The open episodes as records, the newest first, but for those that the journal has. Returns how many. */
+unsigned episode_ongoing(const struct monitor *m, struct incident out[EPISODES_MAX]);
+
+/* --- belong.c --- */
+/* Each returns the episode of a trouble, which may be a new one. The caller notes the times there. */
+struct episode *belong_outage(struct monitor *m, const struct member *s, int64_t began); /* or a hanging disk */
+struct episode *belong_break(struct monitor *m, const struct member *a, const struct member *b, int64_t at);
+struct episode *belong_slow_disk(struct monitor *m, int64_t began); /* NULL: it has caused no trouble */
+/* A fencing, an expiry, a loss or an election. `s` may be NULL. */
+struct episode *belong_effect(struct monitor *m, const struct member *s, int64_t at);
+/* NULL: none, or it is too early to tell. Only a wait that is `long_one` opens an episode. */
+struct episode *belong_wait(struct monitor *m, const struct member *s, const struct member *culprit,
+                            int64_t began, int64_t ended, bool long_one);
 
 /* --- links.c --- */
 void links_tick(struct monitor *m);
@@ -162,4 +185,4 @@ bool paths_is_directory(const struct monitor *m, uint64_t ino);
 
 /* --- sentence.c --- */
 /* Fills in text, sites, files and loss. `over`: the episode ends with this record. */
-void sentence_write(const struct monitor *m, bool over, struct incident *out);
+void sentence_write(const struct monitor *m, const struct episode *e, bool over, struct incident *out);

@@ -251,7 +251,8 @@ struct view *monitor_view(const struct monitor *m)
 		                                            m->projects.n * sizeof(*m->projects.row))};
 	add_warnings(m, v);
 	judge(m, v, v->sentence, sizeof(v->sentence));
-	v->incidents = episode_ongoing(m, &v->incident[0]);
+	static_assert(EPISODES_MAX <= VIEW_INCIDENTS_MAX, "all that go on fit");
+	v->incidents = episode_ongoing(m, v->incident);
 	for (unsigned i = 0; i < listed && v->incidents < VIEW_INCIDENTS_MAX; i++)
 		v->incident[v->incidents++] = *list[i];
 	return v;
@@ -280,11 +281,12 @@ json_t *monitor_incidents_json(const struct monitor *m, int64_t since_ms, int64_
 	const struct incident *list[JOURNAL_SLOTS];
 	const unsigned listed = journal_list(m->journal, since_ms, list);
 	json_t *o = json_object(), *incidents = json_array();
-	struct incident ongoing;
+	struct incident ongoing[EPISODES_MAX];
+	const unsigned open = before_ms == INT64_MAX ? episode_ongoing(m, ongoing) : 0;
 	unsigned i = 0;
 
-	if (before_ms == INT64_MAX && episode_ongoing(m, &ongoing))
-		add_incident(incidents, ongoing, project);
+	for (unsigned k = 0; k < open; k++)
+		add_incident(incidents, ongoing[k], project);
 	for (; i < listed && json_array_size(incidents) < max; i++)
 		if (list[i]->began_ms < before_ms)
 			add_incident(incidents, *list[i], project);

@@ -118,6 +118,7 @@ void keeper_after(struct node *n)
 	n->maps_seen = 0;
 	simnet_node_replaced(&n->c->net, n, k->gap);
 	access_begin(n);
+	reports_start(n);
 	(void)vol_inherit(n->volume, &n->front, node_clock(n), false);
 	for (struct client *cl = next_waiting(n, 0, last); cl; cl = next_waiting(n, cl->req.id, last))
 		submit_again(cl);

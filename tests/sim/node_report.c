@@ -13,7 +13,7 @@ static void fill_server(void *ctx, struct server_report *r)
 
 	snprintf(r->figures.site, sizeof(r->figures.site), "%s", c->site[n->site - 1].name);
 	r->figures.kind = n->kind;
-	r->figures.boot = n->life + ((uint64_t)n->keeper.successors << 32);
+	r->figures.boot = ((uint64_t)n->life << 52) + (uint64_t)n->reporter.started;
 	r->figures.ran_until_ms = n->ran_until_ms;
 	for (const struct node *peer = c->node; peer < c->node + c->nodes; peer++)
 		if (c->net.pair[n->index][peer->index].up)

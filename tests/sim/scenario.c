@@ -20,6 +20,8 @@ const struct scenario scenarios[] = {
          scenario_reports_calm},
         {"reports-incidents", "each outage leaves one record, with its cause and its losses", shape_reports,
          scenario_reports_incidents},
+        {"reports-apart", "events that are close, or overlap, have their own records and times", shape_reports,
+         scenario_reports_apart},
         {"reports-wording", "headline and records understate nothing", shape_reports, scenario_reports_wording},
         {"reports-hints-down", "an outage of all hint servers leaves a record", shape_reports,
          scenario_reports_hints_down},

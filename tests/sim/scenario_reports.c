@@ -181,7 +181,8 @@ static void two_cores_die(struct cluster *c, struct client *a, unsigned incident
 	stage_restart(c, cluster_core_id(2, 0));
 	stage_restart(c, cluster_core_id(3, 0));
 	work(c, a, 2 * SETTLED);
-	expect_incidents(c, incidents + 1, "in site3 restarted. They did not answer for up to 1", LOSS_NONE);
+	expect_incidents(c, incidents + 2, "Core server 311 in site3 restarted. It did not answer for ",
+	                 LOSS_NONE);
 }
 
 static void directory_waits(struct cluster *c, struct client *a, unsigned incidents)
@@ -216,8 +217,8 @@ void scenario_reports_wording(struct cluster *c)
 	if (!a)
 		return;
 	two_cores_die(c, a, 0);
-	directory_waits(c, a, 1);
-	access_server_stands_still(c, 2);
+	directory_waits(c, a, 2);
+	access_server_stands_still(c, 3);
 	stage_end(c);
 }
 
@@ -251,6 +252,92 @@ void scenario_reports_incidents(struct cluster *c)
 
 	outage(c, b, cluster_access_id(2));
 	expect_incidents(c, 5, "Access server 251 in site2 restarted.", LOSS_UNKNOWN);
+	stage_end(c);
+}
+
+struct happening {
+	const char *words;
+	enum loss_verdict loss;
+	nsec_t began, ended;
+};
+
+/* Every hint server has a record of each, the oldest first, with its times to a second. */
+static void expect_events(struct cluster *c, const struct happening *event, unsigned n)
+{
+	const struct incident *list[JOURNAL_SLOTS];
+
+	for (struct node *h = c->node; h < c->node + c->nodes && !c->w.failed; h++) {
+		const unsigned has = h->journal ? journal_list(h->journal, 0, list) : 0;
+		const int64_t offset = h->journal ? (int64_t)h->env.wall(&h->env) - c->w.now : 0;
+
+		for (unsigned i = 0; i < has; i++)
+			world_trace(&c->w, "incident at %u: %s", h->id, list[i]->text);
+		if (h->journal && has != n)
+			world_fail(&c->w, "hint server %u has %u incidents, not %u", h->id, has, n);
+		for (unsigned i = 0; i < has && has == n; i++) {
+			const struct incident *found = list[n - 1 - i];
+			const int64_t late = found->began_ms - (event[i].began + offset) / NSEC_MSEC;
+			const int64_t longer = found->ended_ms - (event[i].ended + offset) / NSEC_MSEC;
+
+			if (!strstr(found->text, event[i].words) || found->loss != event[i].loss ||
+			    MAX(late, -late) > 1200 || MAX(longer, -longer) > 1500)
+				world_fail(&c->w,
+				           "incident %u is \"%s\", not \"%s\" with the verdict %d; its times "
+				           "are off by %" PRId64 " and %" PRId64 " ms",
+				           i, found->text, event[i].words, event[i].loss, late, longer);
+		}
+	}
+}
+
+static struct happening replace_access_server(struct cluster *c, struct client *a, nsec_t then)
+{
+	const struct happening e = {"Access server 151 in site1 restarted.", LOSS_NONE, c->w.now, c->w.now};
+
+	keeper_kill(a->n);
+	work(c, a, then);
+	return e;
+}
+
+static void site_power(struct cluster *c, unsigned site, bool on, struct client *a, nsec_t between)
+{
+	const server_id_t id[] = {cluster_access_id(site), cluster_core_id(site, 0), cluster_hint_id(site)};
+
+	for (unsigned i = 0; i < ARRAY_LEN(id); i++) {
+		on ? stage_restart(c, id[i]) : stage_crash(c, id[i], false);
+		work(c, a, between);
+	}
+}
+
+/* An upgrade, a reboot and a dead site follow each other closely, and more happens while that is away. */
+void scenario_reports_apart(struct cluster *c)
+{
+	struct client *a = begin(c);
+	struct happening event[12], *next = event, *dead;
+
+	if (!a)
+		return;
+	for (unsigned i = 0; i < 6; i++)
+		*next++ = replace_access_server(c, a, 900 * NSEC_MSEC);
+	*next++ = (struct happening){"Core server 211 in site2 restarted.", LOSS_NONE, c->w.now, c->w.now};
+	stage_crash(c, cluster_core_id(2, 0), false);
+	stage_restart(c, cluster_core_id(2, 0));
+	work(c, a, 3 * NSEC_SEC);
+
+	*next = (struct happening){"site2 did not answer.", LOSS_UNKNOWN, c->w.now, 0};
+	site_power(c, 2, false, a, 3 * NSEC_SEC);
+	site_power(c, 2, true, a, 0);
+	next++->ended = c->w.now;
+	work(c, a, 4 * NSEC_SEC);
+
+	dead = next++;
+	*dead = (struct happening){"site3 did not answer.", LOSS_UNKNOWN, c->w.now, 0};
+	site_power(c, 3, false, a, 0);
+	work(c, a, 20 * NSEC_SEC);
+	*next++ = replace_access_server(c, a, 20 * NSEC_SEC);
+	site_power(c, 3, true, a, 0);
+	dead->ended = c->w.now;
+	work(c, a, 4 * SETTLED);
+	expect_events(c, event, (unsigned)(next - event));
 	stage_end(c);
 }
 

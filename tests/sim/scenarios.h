@@ -204,6 +204,7 @@ void shape_reports_large(struct shape *s);
 void scenario_reports_gather(struct cluster *c);
 void scenario_reports_calm(struct cluster *c);
 void scenario_reports_incidents(struct cluster *c);
+void scenario_reports_apart(struct cluster *c);
 void scenario_reports_wording(struct cluster *c);
 void scenario_reports_hints_down(struct cluster *c);
 void scenario_reports_slow_link(struct cluster *c);

@@ -54,6 +54,17 @@ Test(journal, keeps_the_best_witness_of_each_incident)
 	cr_assert_str_eq(list[0]->text, "it stalled");
 }
 
+Test(journal, a_short_incident_does_not_displace_the_long_one_around_it)
+{
+	add(2, WITNESS_WHOLE, NOW - 60000, 50000);
+	add(2, WITNESS_WHOLE, NOW - 40000, 200);
+	add(1, WITNESS_WHOLE, NOW - 40100, 300);
+	add(3, WITNESS_PARTLY, NOW - 30000, 20000);
+	cr_assert_eq(restart(), 2);
+	cr_assert_eq(list[0]->author, 1);
+	cr_assert_eq(list[1]->began_ms, NOW - 60000);
+}
+
 Test(journal, skips_a_torn_slot)
 {
 	add(1, WITNESS_WHOLE, NOW - 2 * DAY, 5000);

@@ -1,0 +1,66 @@
+#!/usr/bin/env python3
+"""Reloads of an access server in quick succession are an incident each, with their own times, and lose nothing. A core
+server that is away meanwhile has one incident around them all.
+
+usage: incidents.py BINDIR DIRECTORY
+"""
+
+import json
+import signal
+import sys
+import time
+
+import lab_paths  # noqa: F401
+from cluster import Cluster, main_guard, wait_for
+from watching import Writer, expect
+
+RELOADS = 5
+EXACT_TO = 2    # seconds
+
+
+def incidents(cluster, words):
+    return [i for i in json.loads(cluster.distcloud("--json", "incidents")) if words in i["text"]]
+
+
+def has_times(incident, began, ended):
+    return abs(incident["began_ms"] / 1000 - began) < EXACT_TO and abs(incident["ended_ms"] / 1000 - ended) < EXACT_TO
+
+
+def test(cluster):
+    cluster.start()
+    cluster.wait_healthy()
+    access, core = cluster.of("access")[0], cluster.of("core")[2]
+    writer = Writer(1, f"{cluster.mount(access.site)}/image", pace=0.05)
+    writer.start()
+    wait_for("the hint servers to have the figures", lambda: "/image" in cluster.distcloud("top", well=(0, 1, 2)))
+    time.sleep(3)       # what happens within seconds of a hint server's start counts as one incident
+
+    away = time.time()
+    core.kill()
+    wait_for("the outage to be noticed", lambda: incidents(cluster, f"ore server {core.id} "))
+    time.sleep(3)       # nor is a server that fails with it told apart
+    reloads = []
+    for number in range(1, RELOADS + 1):
+        began = time.time()
+        access.process.send_signal(signal.SIGHUP)
+        wait_for(f"reload {number} to be an incident of its own",
+                 lambda: len(incidents(cluster, f"Access server {access.id} in {access.site} restarted.")) == number)
+        reloads.append((began, time.time()))
+    core.start()
+    wait_for("the core server's return", lambda: incidents(cluster, f"Core server {core.id} in {core.site} restarted"))
+    back = time.time()
+
+    wait_for("all records", lambda: all(i["ended_ms"] for i in incidents(cluster, "")))
+    print(cluster.distcloud("incidents"), flush=True)
+    expect(writer.stop(), "the writer has failed")
+    outages, found = incidents(cluster, f"Core server {core.id} "), incidents(cluster, f"Access server {access.id} ")
+    expect(len(outages) == 1 and has_times(outages[0], away, back), f"from {away} to {back}, not {outages}")
+    expect(len(found) == RELOADS, f"{RELOADS} reloads have {len(found)} records")
+    for incident, times in zip(found, reloads):
+        expect(has_times(incident, *times) and "not flushed" not in incident["text"], f"at {times}, not {incident}")
+    expect(any("Nothing was lost." in incident["text"] for incident in found), "no reload is known to be harmless")
+
+
+if __name__ == "__main__":
+    sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], cores=1, options={
+        "core": {"capacity": "1GiB", "journal": "8MiB"}, "hint": {"follow": "never", "election": "2s"}})))
