@@ -33,7 +33,8 @@ export function show(id, ...children) {
 }
 
 export function table(id, head, rows, empty) {
-  const row = (tag, cells) => html("tr", {}, ...cells.map((cell) => html(tag, {}, ...[cell].flat())));
+  const row = (tag, cells) =>
+    html("tr", {}, ...cells.map((cell, i) => html(tag, { "data-head": head[i] }, ...[cell].flat())));
   show(id, ...(rows.length ? [row("th", head), ...rows.map((cells) => row("td", cells))] : [row("td", [empty])]));
 }
 

@@ -3,6 +3,7 @@
 
 usage: page.py BINDIR DIRECTORY
 SCREENSHOTS: a directory for pictures of it, after 40 s of history. docs/page.png is its cut-wide.png.
+WIDTH: of the phone, in pixels.
 """
 
 import json
@@ -17,7 +18,14 @@ from watching import PORT, Writer, cut_off, expect, host, need, request, serve_h
 
 SCREENSHOTS = os.environ.get("SCREENSHOTS")
 MARKUP, MARKUP_SHOWN = "<img src=x onerror=alert(1)>\n\udcff.qcow2", "<img src=x onerror=alert(1)>\\n\\xff.qcow2"
-WIDE, PHONE = (1280, 900, "light"), (360, 740, "dark")
+WIDE, PHONE = (1280, 900, "light"), (int(os.environ.get("WIDTH", 360)), 740, "dark")
+# The texts that are broken into lines of fewer than ten letters, or reach beyond their box.
+SQUEEZED = """[...document.querySelectorAll('td, li, h1')].filter(e => {
+    const range = document.createRange(), box = e.closest('section, header').getBoundingClientRect();
+    range.selectNode(e.firstChild ?? e);
+    const lines = range.getClientRects().length;
+    return (lines > 1 && range.toString().length < 10 * (lines - 1)) || e.getBoundingClientRect().right > box.right;
+}).map(e => e.textContent)"""
 
 
 def shows(browser, selector, words):
@@ -25,11 +33,12 @@ def shows(browser, selector, words):
 
 
 def look(browser, name):
-    """Wide and narrow; nothing is wider than the screen."""
+    """Wide and narrow; nothing is wider than the screen, and no text is squeezed."""
     backgrounds = set()
     for screen, label in ((PHONE, "phone"), (WIDE, "wide")):
         browser.screen(*screen)
         wait_for(f"the page to fit {screen}", lambda: browser.value("document.documentElement.scrollWidth") <= screen[0])
+        expect(not browser.value(SQUEEZED), f"at {screen[0]} px one cannot read {browser.value(SQUEEZED)}")
         backgrounds.add(browser.value("getComputedStyle(document.body).backgroundColor"))
         if SCREENSHOTS:
             time.sleep(2.5)     # the charts take new colours with the next update
@@ -112,6 +121,16 @@ def restart(cluster, browser, hint):
     wait_for("the log to name the damaged history", lambda: "history.damaged" in damaged.log_tail(1000))
 
 
+def long_remedy(cluster, browser, hint):
+    cluster.wait_healthy()
+    hint.kill()
+    remedy, = wait_for("status to miss it", lambda: [c["remedy"] for c in cluster.status()["checks"] if c["code"] == "hint-down"])
+    expect(remedy.endswith(f"vote remove {hint.id}"), remedy)
+    shows(browser, "header", remedy)
+    look(browser, "remedy")
+    hint.start()
+
+
 def test(cluster):
     serve_http(cluster)
     cluster.start()
@@ -128,7 +147,7 @@ def test(cluster):
         all_well(browser)
         shown = "mail.qcow2" if SCREENSHOTS else MARKUP_SHOWN
         shows(browser, "#images td", shown)
-        cluster.distcloud("project", "create", "geo", "--quota", "2G")
+        cluster.distcloud("project", "create", "geology-and-climate", "--quota", "2G", "--files", "1000000")
         shows(browser, "#projects td", "0 B of 2")
         charts(browser)
         warning(cluster, browser)
@@ -138,6 +157,7 @@ def test(cluster):
         expect(not browser.texts("img"), "a file's name has become markup")
         expect(all(writer.stop() for writer in writers), "a writer has failed")
         restart(cluster, browser, far)
+        long_remedy(cluster, browser, cluster.of("hint")[2])
 
 
 if __name__ == "__main__":
