@@ -271,6 +271,9 @@ def all_lost(cluster):
         lost_votes.rejoin(s)
     lost_votes.add_votes(first, others)
     expect("what guests wrote with their old leases", [guest.count() for guest in guests.values()], acknowledged)
+    left = cluster.of("access")[0]
+    wait_for("an access server that was left running to be refused", lambda: b"the hint servers have an" in read(f"{left.base}.log"))
+    expect("its problem", [p["code"] for p in cluster.status()["problems"] if p["server"] == left.id], ["not-rejoined"])
     for s in cluster.of("access"):
         lost_votes.rejoin(s)
     changes.join()
