@@ -73,14 +73,14 @@ static uint64_t first_lost(const json_t *file, const json_t *bad, unsigned repli
 	return first;
 }
 
-/* The leader's answer is about whole disks. Core servers know the bad pages, but do not tell a member. */
+/* The leader's answer is about whole disks. Core servers know the bad pages. */
 static void add_lost_pages(struct ctl *c, json_t *file)
 {
 	const unsigned whole = whole_replicas(file);
 	json_t *status = whole > 0 ? ctl_get_status(c) : NULL;
 	uint64_t first = UINT64_MAX;
 
-	if (status && !json_object_get(status, "project")) {
+	if (status) {
 		ctl_add_bad_pages(c, status, ctl_number(file, "ino"));
 		first = first_lost(file, json_object_get(status, "bad_pages"), whole);
 	}
