@@ -64,7 +64,7 @@ void log_init(const char *who, enum log_level up_to)
 int log_level_parse(const char *text, enum log_level *out)
 {
 	for (unsigned i = 0; i < ARRAY_LEN(level_name); i++) {
-		if (strcmp(text, level_name[i]) == 0) {
+		if (strcasecmp(text, level_name[i]) == 0) {
 			*out = (enum log_level)i;
 			return 0;
 		}

@@ -78,8 +78,8 @@ int config_take_hint_address(struct parser *p, const char *value)
 
 int config_take_vote(struct parser *p, const char *value)
 {
-	p->hint->vote = strcmp(value, "yes") == 0;
-	if (!p->hint->vote && strcmp(value, "no") != 0)
+	p->hint->vote = strcasecmp(value, "yes") == 0;
+	if (!p->hint->vote && strcasecmp(value, "no") != 0)
 		return config_wrong(p, "vote of hint %u: use yes or no", p->hint->id);
 	return 1;
 }

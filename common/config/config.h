@@ -32,7 +32,7 @@
  *
  * keys.h has all keys. Sizes take KiB MiB GiB TiB, durations ms s min, from 1ms up. An unknown section or
  * key is an error. Comments begin with # or ;, at the start of a line or behind a blank; a value in "quotes"
- * may have both. */
+ * may have both. Sections, keys, units and other fixed words may have any letter case. */
 #pragma once
 
 #include "common/base/log.h"

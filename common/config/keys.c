@@ -60,7 +60,7 @@ static int take_duration(struct parser *p, const struct config_key *k, const cha
 {
 	nsec_t *time = field_of(p->c, k);
 
-	if (k->never && strcmp(value, "never") == 0)
+	if (k->never && strcasecmp(value, "never") == 0)
 		*time = NSEC_NEVER;
 	else if (config_parse_duration(value, time) < 0)
 		return config_wrong(p, "%s \"%s\": use a duration such as 500ms or 5s", k->name, value);
@@ -74,8 +74,8 @@ static int take_yes_no(struct parser *p, const struct config_key *k, const char 
 {
 	bool *yes = field_of(p->c, k);
 
-	*yes = strcmp(value, "yes") == 0;
-	if (!*yes && strcmp(value, "no") != 0)
+	*yes = strcasecmp(value, "yes") == 0;
+	if (!*yes && strcasecmp(value, "no") != 0)
 		return config_wrong(p, "%s \"%s\": use yes or no", k->name, value);
 	*given_of(p->c, k) = true;
 	return 1;

@@ -129,7 +129,7 @@ static int begin_server(struct parser *p, const char *name)
 {
 	unsigned i = 0;
 
-	while (i < p->c->servers && strcmp(p->c->here[i].name, name) != 0)
+	while (i < p->c->servers && strcasecmp(p->c->here[i].name, name) != 0)
 		i++;
 	if (i == p->c->servers)
 		return config_wrong(p, "[server %s]: no line above it in [machine] says %s = ...", name, name);
@@ -138,7 +138,7 @@ static int begin_server(struct parser *p, const char *name)
 	p->more |= 1u << i;
 	p->section = SECTION_SERVER;
 	p->here = &p->c->here[i];
-	p->skip = strcmp(name, p->name) != 0;
+	p->skip = strcmp(p->here->name, p->name) != 0;
 	return 1;
 }
 
@@ -157,17 +157,17 @@ static void end_section(struct parser *p)
 
 static int begin_section(struct parser *p, const char *name)
 {
-	if (strncmp(name, "site ", 5) == 0)
+	if (strncasecmp(name, "site ", 5) == 0)
 		return begin_site(p, name + 5);
-	if (strncmp(name, "hint ", 5) == 0)
+	if (strncasecmp(name, "hint ", 5) == 0)
 		return begin_hint(p, name + 5);
-	if (strncmp(name, "server ", 7) == 0)
+	if (strncasecmp(name, "server ", 7) == 0)
 		return begin_server(p, name + 7);
-	if (strcmp(name, "server") == 0)
+	if (strcasecmp(name, "server") == 0)
 		return begin_only(p, SECTION_SERVER, name, &p->server_line);
-	if (strcmp(name, "machine") == 0)
+	if (strcasecmp(name, "machine") == 0)
 		return begin_only(p, SECTION_MACHINE, name, &p->machine_line);
-	if (strcmp(name, "cluster") == 0)
+	if (strcasecmp(name, "cluster") == 0)
 		return begin_only(p, SECTION_CLUSTER, name, &p->cluster_line);
 	return config_wrong(p,
 	                    "unknown section [%s]; there are cluster, site NAME, hint ID, machine and server",
@@ -235,11 +235,15 @@ static int see_key(struct parser *p, const char *key)
 }
 
 /* inih's handler. Always 1, so that inih goes on. */
-static int on_key(void *ctx, const char *section, const char *key, const char *inih_value)
+static int on_key(void *ctx, const char *section, const char *written, const char *inih_value)
 {
 	struct parser *p = ctx;
 	const unsigned wrongs = p->c->wrongs;
+	char key[LINE_BYTES];
 
+	snprintf(key, sizeof(key), "%s", written);
+	for (char *c = key; *c; c++)
+		*c = *c >= 'A' && *c <= 'Z' ? (char)(*c - 'A' + 'a') : *c;
 	(void)section; /* see_header() knows it */
 	(void)inih_value;
 	if (p->here)

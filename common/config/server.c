@@ -9,7 +9,7 @@ int config_take_kind(struct parser *p, const char *value)
 	static const enum server_kind kinds[] = {SERVER_CORE, SERVER_ACCESS, SERVER_HINT};
 
 	for (unsigned i = 0; i < ARRAY_LEN(kinds); i++) {
-		if (strcmp(value, config_kind_name(kinds[i])) == 0) {
+		if (strcasecmp(value, config_kind_name(kinds[i])) == 0) {
 			p->c->kind = kinds[i];
 			return 1;
 		}
@@ -19,10 +19,10 @@ int config_take_kind(struct parser *p, const char *value)
 
 int config_take_on_fence(struct parser *p, const char *value)
 {
-	p->c->fence_error = strcmp(value, "wait") != 0;
-	if (!p->c->fence_error || strcmp(value, "error") == 0)
+	p->c->fence_error = strcasecmp(value, "wait") != 0;
+	if (!p->c->fence_error || strcasecmp(value, "error") == 0)
 		return 1;
-	if (strncmp(value, "wait:", 5) == 0 && config_parse_duration(value + 5, &p->c->fence_wait) == 0)
+	if (strncasecmp(value, "wait:", 5) == 0 && config_parse_duration(value + 5, &p->c->fence_wait) == 0)
 		return 1;
 	return config_wrong(p, "on_fence \"%s\": use wait, error or wait:30s", value);
 }
@@ -39,7 +39,7 @@ int config_take_mount_options(struct parser *p, const char *value)
 	while ((one = strtok_r(rest, " ,", &rest))) {
 		unsigned i = 0;
 
-		while (i < ARRAY_LEN(known) && strcmp(one, known[i]) != 0)
+		while (i < ARRAY_LEN(known) && strcasecmp(one, known[i]) != 0)
 			i++;
 		if (i == ARRAY_LEN(known))
 			return config_wrong(p, "mount option \"%s\": use ro, nosuid, nodev or noexec", one);
@@ -55,8 +55,8 @@ int config_take_mount_options(struct parser *p, const char *value)
 
 int config_take_mount_type(struct parser *p, const char *value)
 {
-	p->c->mount_as_glusterfs = strcmp(value, MOUNT_TYPE_GLUSTERFS) == 0;
-	return p->c->mount_as_glusterfs || strcmp(value, MOUNT_TYPE) == 0 ? 1
+	p->c->mount_as_glusterfs = strcasecmp(value, MOUNT_TYPE_GLUSTERFS) == 0;
+	return p->c->mount_as_glusterfs || strcasecmp(value, MOUNT_TYPE) == 0 ? 1
 	       : config_wrong(p, "mount_type \"%s\": use " MOUNT_TYPE ", or " MOUNT_TYPE_GLUSTERFS
 	                      " for libvirt before 11", value);
 }
@@ -123,9 +123,9 @@ int config_take_nfs_address(struct parser *p, const char *value)
 
 int config_take_nfs_version(struct parser *p, const char *value)
 {
-	if (strcmp(value, "3") != 0 && strcmp(value, "4") != 0 && strcmp(value, "all") != 0)
+	if (strcasecmp(value, "3") != 0 && strcasecmp(value, "4") != 0 && strcasecmp(value, "all") != 0)
 		return config_wrong(p, "nfs_version \"%s\": use 3, 4 (for 4.1 and 4.2) or all", value);
-	p->c->nfs_version = value[0] == 'a' ? 0 : (unsigned)(value[0] - '0');
+	p->c->nfs_version = value[1] ? 0 : (unsigned)(value[0] - '0');
 	return 1;
 }
 
@@ -134,7 +134,7 @@ int config_take_nfs_squash(struct parser *p, const char *value)
 	static const char *const name[] = {"none", "root", "all"};
 
 	for (unsigned i = 0; i < ARRAY_LEN(name); i++) {
-		if (strcmp(value, name[i]) != 0)
+		if (strcasecmp(value, name[i]) != 0)
 			continue;
 		p->c->nfs_squash = (enum nfs_squash)i;
 		return 1;

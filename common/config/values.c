@@ -33,7 +33,7 @@ static int parse_unit(const char *text, const struct unit *units, size_t n, uint
 	while (*end == ' ')
 		end++;
 	for (size_t i = 0; i < n; i++) {
-		if (strcmp(end, units[i].name) != 0)
+		if (strcasecmp(end, units[i].name) != 0)
 			continue;
 		return __builtin_mul_overflow((uint64_t)number, units[i].factor, out) ? -EINVAL : 0;
 	}

@@ -206,3 +206,34 @@ Test(config_machine, a_file_of_its_own_counts_alone)
 	unlink(machine);
 	rmdir(root);
 }
+
+Test(config_machine, fixed_words_may_have_any_letter_case)
+{
+	static const char text[] =
+		"[CLUSTER]\nID = 7\nName = Prod\n[Site Nara]\nId = 3\nPREFIXES = 10.3.0.0/16\n"
+		"[HINT 18]\nAddress = 10.3.0.8:7200\nVOTE = YES\n"
+		"[Machine]\nHint = 18\nCORE2 = 12 /srv/Disk\nAccess = 19 /Data\n"
+		"[SERVER Core2]\nCapacity = 2tib\nLISTEN = 10.3.0.8:7177\nLog = DEBUG\n"
+		"[Server HINT]\nFollow = Never\nsession = 7S\n"
+		"[server access]\nNFS = Yes\nnfs_squash = ROOT\nnfs_version = ALL\n"
+		"on_fence = Wait:2MIN\nmount_options = RO,NoDev\nmount_type = FUSE.GlusterFS\n";
+
+	cr_assert_eq(parse(text, "core2"), 0, "%s", why);
+	cr_assert(c.capacity == 2 * CONFIG_TiB && c.log == LOG_DEBUG && c.hint[0].vote);
+	cr_assert_str_eq(c.listen, "10.3.0.8:7177");
+	cr_assert_str_eq(c.directory, "/srv/Disk");
+	cr_assert_str_eq(c.name, "Prod");
+	cr_assert_str_eq(c.site[0].name, "Nara");
+	cr_assert_eq(parse(text, "hint"), 0, "%s", why);
+	cr_assert(c.follow == NSEC_NEVER && c.session == 7 * NSEC_SEC);
+	cr_assert_eq(parse(text, "access"), 0, "%s", why);
+	cr_assert(c.nfs && c.nfs_squash == NFS_SQUASH_ROOT && c.nfs_version == 0 && c.mount_as_glusterfs);
+	cr_assert_eq(c.fence_wait, 120 * NSEC_SEC);
+	cr_assert_str_eq(c.mount_options, "ro,nodev");
+	cr_assert_eq(
+		parse(COMMON "[SERVER]\nid = 11\nkind = CORE\nlisten = 10.1.0.1:7100\ndirectory = /x\n", ""), 0,
+		"%s", why);
+	cr_assert_eq(c.kind, SERVER_CORE);
+	cr_assert_eq(parse(COMMON "[machine]\nhint = 18\ncore = 11 /a\nCORE = 12 /b\n", ""), -EINVAL);
+	cr_assert_not_null(strstr(why, "core is given in line"), "%s", why);
+}
