@@ -1,5 +1,9 @@
 #include "hint-server/ctl/setup/system.h"
 
+#include "common/base/mem.h"
+#include "common/tls/keyring.h"
+
+#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -120,6 +124,60 @@ static bool is_new(const char *file, const char *name)
 	return false;
 }
 
+/* --- what a formatted server still lacks --- */
+
+static bool demands_tls(const char *dir, const char *below, struct keyring *ring)
+{
+	char *path = mem_printf("%s/%s", dir, below), why[CONFIG_PATH_MAX + 128];
+	const bool demands =
+		keyring_load(ring, path, why, sizeof(why)) == 0 && ring->trust.mode == TLS_DEMANDED;
+
+	mem_free(path);
+	return demands;
+}
+
+/* By the keys of this command and of the other servers here, since the cluster need not run. */
+static bool cluster_demands_tls(const char *path, const struct config *c, struct keyring *ring)
+{
+	static struct config other;
+	char *copy = mem_printf("%s", path), *admin = mem_printf("admin-%" PRIu64, c->cluster);
+	bool demands = demands_tls(dirname(copy), admin, ring);
+	char file[CONFIG_PATH_MAX], why[512];
+
+	for (const struct config_here *here = c->here; !demands && here < c->here + c->servers; here++) {
+		config_find_file(path, here->name, file);
+		demands = config_load_server(&other, file, here->name, 0, why, sizeof(why)) == 0 &&
+		          demands_tls(other.directory, KEYRING_BELOW, ring);
+	}
+	mem_free(admin);
+	mem_free(copy);
+	return demands;
+}
+
+/* `name` NULL: `file` is the server's own, and nothing is said unless it needs a certificate. */
+static void say_formatted(const char *file, const char *name)
+{
+	static struct config c;
+	static struct keyring ring;
+	const char *which = name ? name : file;
+	char why[512];
+	bool certified;
+
+	if (config_load_server(&c, file, name, 0, why, sizeof(why)) < 0)
+		return;
+	certified = demands_tls(c.directory, KEYRING_BELOW, &ring) && keyring_has_valid_cert(&ring);
+	if (!certified && cluster_demands_tls(file, &c, &ring))
+		printf("%s is formatted, but has no certificate, which the cluster demands: run distcloud cert "
+		       "issue %s, and then start it\n", which, which);
+	else if (name && certified)
+		printf("%s is ready to start\n", name);
+	else if (name)
+		printf("%s is ready to start, unless its cluster demands TLS: then run distcloud cert issue %s "
+		       "first\n", name, name);
+}
+
+/* --- the command --- */
+
 static enum ctl_exit format_machine(const char *path, const struct config *machine)
 {
 	char file[CONFIG_PATH_MAX];
@@ -137,7 +195,7 @@ static enum ctl_exit format_machine(const char *path, const struct config *machi
 				return CTL_FAILED;
 			n += pass;
 			if (pass == 1)
-				printf("%s is ready to start\n", here->name);
+				say_formatted(file, here->name);
 		}
 	}
 	if (n == 0)
@@ -166,7 +224,7 @@ enum ctl_exit ctl_format(const char *path, const char *server)
 		config_find_file(path, server, file);
 		if (ctl_format_server(file, server, false) != CTL_OK)
 			return CTL_FAILED;
-		printf("%s is ready to start\n", server);
+		say_formatted(file, server);
 		return CTL_OK;
 	}
 	if (server && !strchr(server, '/') && access(server, F_OK) < 0) {
@@ -184,6 +242,8 @@ enum ctl_exit ctl_format(const char *path, const char *server)
 		const enum ctl_exit code = machine.kind != 0 ? ctl_format_server(path, NULL, false)
 		                                             : format_machine(path, &machine);
 
+		if (code == CTL_OK && machine.kind != 0)
+			say_formatted(path, NULL);
 		if (code == CTL_OK && may_have_two_sites(&machine))
 			ctl_warn_of_two_sites();
 		return code;
