@@ -124,7 +124,7 @@ void access_free_nfs(struct access *a);
 void access_asked_by_leaver(struct access *a, const struct msg *m);
 
 /* --- admin.c --- */
-#define ACCESS_VERBS 4
+#define ACCESS_VERBS 5
 extern const struct admin_verb access_verbs[ACCESS_VERBS];
 void access_stats(struct server *s, json_t *o);
 

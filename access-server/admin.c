@@ -3,10 +3,15 @@
  *   stats       counters: what every server has, and those of the volume and the mount
  *   file        {"ino": N}: the file as its holder has it now
  *   waits       {"path", "ino": N or 0}: the requests that wait (admin_waits.c)
+ *   open-files  the files that programs and NFS clients have open
  *   invalidate  {"ino": N}: the kernel drops what it caches of the inode */
 #include "access-server/access.h"
 
+#include "access-server/volume/wait.h"
 #include "common/base/clock.h"
+
+#define OPEN_FILES_NAMED 100
+#define OPEN_PATHS_BYTES (16u << 10) /* of all paths in one answer */
 
 static json_t *volume_json(struct access *a)
 {
@@ -130,6 +135,32 @@ static json_t *run_file(void *ctx, const json_t *args, enum status *status)
 	return o;
 }
 
+/* -> {"open": how many, "files": [{"ino", "path": "" if none is cached, "writing"}], "nfs_connections"} */
+static json_t *run_open_files(void *ctx, const json_t *args UNUSED, enum status *status UNUSED)
+{
+	struct access *a = ctx;
+	struct vol_open_file file[OPEN_FILES_NAMED];
+	const unsigned open = vol_get_open_files(a->volume, file, OPEN_FILES_NAMED);
+	json_t *o = json_object(), *files = json_array();
+	struct nfs_listen_stats listen = {0};
+	char buffer[WAIT_PATH_BYTES];
+	size_t bytes = 0;
+
+	for (unsigned i = 0; i < MIN(open, (unsigned)OPEN_FILES_NAMED) && bytes < OPEN_PATHS_BYTES; i++) {
+		const char *path = vol_wait_path(a->volume, &(struct vol_req){.ino = file[i].ino}, buffer);
+
+		bytes += strlen(path);
+		json_array_append_new(files, json_pack("{s:I, s:o, s:b}", "ino", (json_int_t)file[i].ino,
+		                                       "path", admin_path(path), "writing", file[i].writing));
+	}
+	if (a->nfs_listen)
+		nfs_listen_get_stats(a->nfs_listen, &listen);
+	admin_put(o, "open", open);
+	json_object_set_new(o, "files", files);
+	admin_put(o, "nfs_connections", listen.conns);
+	return o;
+}
+
 static json_t *run_invalidate(void *ctx, const json_t *args, enum status *status)
 {
 	struct access *a = ctx;
@@ -150,5 +181,6 @@ const struct admin_verb access_verbs[ACCESS_VERBS] = {
 	{"stats", server_run_stats, 0},
 	{"file", run_file, 0},
 	{"waits", access_run_waits, 0},
+	{"open-files", run_open_files, 0},
 	{"invalidate", run_invalidate, 0},
 };

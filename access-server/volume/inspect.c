@@ -55,6 +55,22 @@ bool vol_get_file(struct volume *v, uint64_t ino, struct vol_file_stats *out)
 	return true;
 }
 
+unsigned vol_get_open_files(const struct volume *v, struct vol_open_file *out, unsigned max)
+{
+	unsigned n = 0;
+
+	for (unsigned pass = 0; pass < 2; pass++) {
+		for (const struct file *f = v->engine.files; f; f = f->hh.next) {
+			if (!f->engine.handles || !file_regular(f) || handles_write(f) != (pass == 0))
+				continue;
+			if (n < max)
+				out[n] = (struct vol_open_file){f->ino, pass == 0};
+			n++;
+		}
+	}
+	return n;
+}
+
 void vol_get_stats(const struct volume *v, struct vol_stats *out)
 {
 	struct file *f;

@@ -298,3 +298,10 @@ bool vol_get_loss(struct volume *v, uint64_t ino, struct vol_loss *out);
 bool vol_get_file(struct volume *v, uint64_t ino, struct vol_file_stats *out);
 /* The same without what has to be counted: unflushed_bytes is 0. */
 bool vol_get_held(struct volume *v, uint64_t ino, struct vol_file_stats *out);
+
+struct vol_open_file {
+	uint64_t ino;
+	bool writing;
+};
+/* Returns how many regular files have a handle. `out` gets up to `max` of them, written ones first. */
+unsigned vol_get_open_files(const struct volume *v, struct vol_open_file *out, unsigned max);

@@ -55,10 +55,15 @@ bool ctl_server_runs(const json_t *server);          /* by its entry in the stat
 const char *ctl_release_text(const json_t *server);  /* "0.2.0 (1a2b3c4)", until the next call */
 /* Shows who runs which release and what to do next; with c->finish raises the cluster's level. */
 enum ctl_exit ctl_upgrade(struct ctl *c);
-enum ctl_exit ctl_ok_to_stop(struct ctl *c, const char *id);
+/* These take servers, machines or sites from c->arguments. The first takes any of them. */
+enum ctl_exit ctl_ok_to_stop(struct ctl *c, const char *first);
+enum ctl_exit ctl_machine_ok_to_stop(struct ctl *c, const char *first);
+enum ctl_exit ctl_site_ok_to_stop(struct ctl *c, const char *first);
 /* Whether that entry of the status' servers may be stopped now, by its "problems". *why is a sentence;
  * mem_free() it. */
 bool ctl_may_stop(const json_t *status, const json_t *server, char **why);
+/* The same for an array of entries that stop together. It says nothing of the programs on their mounts. */
+bool ctl_may_stop_all(const json_t *status, const json_t *servers, char **why);
 enum ctl_exit ctl_site_list(struct ctl *c);
 /* Adds a site of the configuration to a cluster that was formatted without it. */
 enum ctl_exit ctl_site_add(struct ctl *c, const char *name);

@@ -6,6 +6,7 @@ _distcloud() {
 		case ${COMP_WORDS[i]} in
 		-c | --config | -t | --timeout | --since | --alone | --prefer | --to | --image) ((i++)) ;; # with its argument
 		--project | --quota | --files | --sites | --iops | --rate | --nfs) ((i++)) ;;
+		--site | --address | --advertise | --name | --data | --mount | --page | --valid) ((i++)) ;;
 		-*) ;;
 		*) command+="${COMP_WORDS[i]} " ;;
 		esac
@@ -16,10 +17,16 @@ _distcloud() {
 		mapfile -t COMPREPLY < <(compgen -f -- "$word")
 		return
 		;;
+	*,--data | *,--mount | disk\ add\ ,* | disk\ replace\ *)
+		if [[ $word != -* ]]; then
+			mapfile -t COMPREPLY < <(compgen -d -- "$word")
+			return
+		fi
+		;;
 	drill\ ,*) words=$(distcloud drill --help | sed -n 's/.* distcloud drill \([a-z]*\) .*/\1/p') ;;
 	*) words=$(distcloud --help | sed -n "s/^  $command\([a-z-]*\) .*/\1/p") ;;
 	esac
-	[[ $word != -* ]] || words=$(distcloud --help | grep -o -- '--[a-z-]*')
+	[[ $word != -* ]] || words=$({ distcloud --help; [[ -z $command ]] || distcloud $command --help; } 2>/dev/null | grep -o -- '--[a-z-]*' | sort -u)
 	mapfile -t COMPREPLY < <(compgen -W "$words" -- "$word")
 }
 complete -o filenames -F _distcloud distcloud

@@ -25,6 +25,10 @@ static const char usage_text[] =
 	"  invite             print the line that adds one more machine\n"
 	"  join TOKEN         add this machine to a cluster: as a new site, to a site, or as a witness\n"
 	"  leave              take this machine out of its cluster\n"
+	"  disk add DIR       store data on one more disk of this machine\n"
+	"  disk replace DISK [DIR]  replace a disk of this machine by one in its place, or in DIR\n"
+	"  machine remove NAME  take a dead machine out of the cluster\n"
+	"  machine ok-to-stop NAME  whether a machine can be stopped now, and which images are in use there\n"
 	"  status             the cluster: votes, leader, files, sites, servers, space\n"
 	"  top                the busiest images, hypervisors and servers, refreshed\n"
 	"  incidents          stalls and outages, with their causes; --since TIME for the recent ones\n"
@@ -40,9 +44,10 @@ static const char usage_text[] =
 	"  site add NAME      add a site, as the configuration describes it\n"
 	"  site formatted     the sections that a replaced hint server has to be formatted with\n"
 	"  site remove NAME   move all replicas out of a site, for good (undone by: site restore NAME)\n"
+	"  site ok-to-stop NAME  whether all servers of a site can be stopped now\n"
 	"  server list        servers and their state\n"
 	"  server show ID     one server's counters: loop, connections, buffers, log, its work\n"
-	"  server ok-to-stop ID  whether that server can be stopped now without harm\n"
+	"  server ok-to-stop ID...  whether these servers can be stopped together now without harm\n"
 	"  server drain ID    move all replicas off a core server (undone by: server undrain ID)\n"
 	"  server forget ID   stop listing a server that was taken away for good\n"
 	"  policy show        whether one of two data sites goes on alone; policy set changes that\n"
@@ -83,7 +88,8 @@ static const char options_text[] =
 	"  -V, --version      print the version\n"
 	"\n"
 	"exit codes: 0 all is well, 1 it works but needs attention (status, scrub, why, file recover, check)\n"
-	"or is not safe now (server ok-to-stop, upgrade) or not finished (vote), 2 failed, 64 wrong usage\n";
+	"or is not safe now (ok-to-stop, upgrade) or not finished (vote) or not confirmed (disk, machine),\n"
+	"2 failed, 64 wrong usage\n";
 
 struct command {
 	const char *word[2];
@@ -167,7 +173,18 @@ static enum ctl_exit run_format(struct ctl *c, const char *argument)
 	"  --advertise HOST  the name or address at which others reach it, if that differs\n" \
 	"  --data DIR      an empty directory for data, once for each disk; default /srv/distcloud\n" \
 	"  --mount DIR     where it mounts the datastore; default /datastore\n" \
-	"  --no-mount      it only stores data\n"
+	"  --no-mount      it does not mount the datastore\n" \
+	"  --page NET,NET  serve the status page and metrics to these networks, on port 7280\n" \
+	"  --nfs NET,NET   serve the datastore to NFS clients in these networks\n"
+
+#define ASKS_HELP \
+	"It says what it will do, and asks; --yes answers for a script. Exit code 1 if the answer is no.\n" \
+	"If it is interrupted, repeat it.\n"
+
+#define STOP_HELP \
+	"Exit code 1 if the others could not make up for them. Where a stop can never be harmless, as\n" \
+	"with an access server or the only vote, the exit code is 0 and the sentence says what will wait.\n" \
+	"It names the files that programs have open there, such as the images of running guests.\n"
 
 #define PROJECT_HELP \
 	"  --quota SIZE    bytes that it may store, counted once, such as 2T; or none\n" \
@@ -221,6 +238,33 @@ static const struct command commands[] = {
 	 "lie on fewer sites, machines or disks, it says what that costs, and needs --accept-less-safety. If\n"
 	 "it is interrupted, repeat it. On the only machine of a cluster whose datastore is empty, it undoes\n"
 	 "bootstrap.\n"},
+	{{"disk", "add"}, 2, 1, ctl_disk_add,
+	 "usage: distcloud disk add [--yes] DIRECTORY\n\n"
+	 "Makes a core server for the empty disk that is mounted on DIRECTORY: checks its port, adds it to\n"
+	 "the configuration, formats it, issues its certificate and starts it. A directory that has data\n"
+	 "is refused.\n"
+	 ASKS_HELP},
+	{{"disk", "replace"}, 2, 1, ctl_disk_replace,
+	 "usage: distcloud disk replace [--yes] [--accept-loss] DISK\n"
+	 "       distcloud disk replace [--yes] [--accept-less-safety] DISK DIRECTORY\n\n"
+	 "DISK is a core server of this machine: its name, such as core2, its id or its directory. In the\n"
+	 "first form an empty disk is mounted in its place, and is rebuilt from the other replicas. That\n"
+	 "needs --accept-loss if the old disk may have the last copy of some data. In the second form the\n"
+	 "new disk is added in DIRECTORY, and the old one is drained and removed. A directory that has\n"
+	 "data is refused.\n"
+	 ASKS_HELP},
+	{{"machine", "remove"}, 2, 1, ctl_machine_remove,
+	 "usage: distcloud machine remove [--yes] [--accept-less-safety] NAME\n\n"
+	 "Takes a dead machine out for good: makes its replicas anew on the others, moves its vote,\n"
+	 "revokes its certificates and forgets its servers. NAME may also be its address, or the id of one\n"
+	 "of its servers. A machine that answers is refused: run distcloud leave there. If files would lie\n"
+	 "on fewer sites, machines or disks, it says what that costs, and needs --accept-less-safety: join\n"
+	 "its successor first.\n"
+	 ASKS_HELP},
+	{{"machine", "ok-to-stop"}, 2, 1, ctl_machine_ok_to_stop,
+	 "usage: distcloud machine ok-to-stop NAME...\n\n"
+	 "Says whether all servers of these machines can be stopped now. NAME may also be an address.\n"
+	 STOP_HELP},
 	{{"status", NULL}, 1, 0, run_status,
 	 "usage: distcloud status\n\n"
 	 "Shows the cluster as its leader sees it: whether it is healthy, or what is missing; the leader, its\n"
@@ -296,10 +340,9 @@ static const struct command commands[] = {
 	 "\n"
 	 "It also lifts the ban on others that were started with this number while the server ran.\n"},
 	{{"server", "ok-to-stop"}, 2, 1, ctl_ok_to_stop,
-	 "usage: distcloud server ok-to-stop ID\n\n"
-	 "Says whether a server can be stopped now. Exit code 1 if the others could not make up for it,\n"
-	 "though they will once the named problem is gone. Where a stop can never be harmless, as with an\n"
-	 "access server or the only vote, the exit code is 0 and the sentence says what will wait.\n"},
+	 "usage: distcloud server ok-to-stop ID...\n\n"
+	 "Says whether these servers can be stopped together now. A machine or a site may stand for an ID.\n"
+	 STOP_HELP},
 	{{"site", "add"}, 2, 1, ctl_site_add,
 	 "usage: distcloud site add NAME\n\n"
 	 "Adds a site that the cluster was not formatted with, as its section [site NAME] in the\n"
@@ -319,6 +362,9 @@ static const struct command commands[] = {
 	 "core servers drained, the site can be switched off, if the votes elsewhere are a majority.\n"},
 	{{"site", "restore"}, 2, 1, ctl_site_restore,
 	 "usage: distcloud site restore NAME\n\nUndoes site remove.\n"},
+	{{"site", "ok-to-stop"}, 2, 1, ctl_site_ok_to_stop,
+	 "usage: distcloud site ok-to-stop NAME...\n\n"
+	 "Says whether all servers of these sites can be stopped now.\n" STOP_HELP},
 	{{"policy", "show"}, 2, 0, ctl_policy_show,
 	 "usage: distcloud policy show\n\n"
 	 "Says what happens when one of exactly two data sites is away.\n"},
@@ -516,12 +562,19 @@ static void print_help(const struct command *command)
 	printf("%s%s%s", command ? command->help : usage_text, command ? "\n" : "", options_text);
 }
 
+static bool is_ok_to_stop(const struct command *command)
+{
+	return command->run == ctl_ok_to_stop || command->run == ctl_machine_ok_to_stop ||
+	       command->run == ctl_site_ok_to_stop;
+}
+
 /* The servers refuse what a member may not do. These commands would draw wrong conclusions from that. */
 static bool needs_whole_cluster(const struct command *command)
 {
 	return command->run == run_sites || command->run == run_rebalance_status || command->run == run_scrub ||
 	       command->run == run_scrub_status || command->run == run_upgrade ||
-	       command->run == ctl_ok_to_stop || command->run == ctl_server_show ||
+	       is_ok_to_stop(command) || command->run == ctl_machine_remove ||
+	       command->run == ctl_server_show ||
 	       command->run == ctl_check_network || command->run == ctl_site_formatted ||
 	       command->run == ctl_catalog_save || command->run == ctl_catalog_restore;
 }
@@ -647,13 +700,18 @@ static const char *stray_option(const struct ctl *c, const struct command *comma
 {
 	if (c->network && command->run != run_check)
 		return "--network is for check";
-	if (c->accept_loss && command->run != ctl_file_recover && command->run != ctl_catalog_restore)
-		return "--accept-loss is for file recover and catalog restore";
+	if (c->accept_loss && command->run != ctl_file_recover && command->run != ctl_catalog_restore &&
+	    command->run != ctl_disk_replace)
+		return "--accept-loss is for file recover, catalog restore and disk replace";
 	if (c->confirm && command->run != ctl_catalog_restore)
 		return "--confirm is for catalog restore";
 	if (c->less_safety && command->run != ctl_server_drain && command->run != ctl_site_remove &&
-	    command->run != ctl_leave)
-		return "--accept-less-safety is for server drain, site remove and leave";
+	    command->run != ctl_leave && command->run != ctl_machine_remove && command->run != ctl_disk_replace)
+		return "--accept-less-safety is for server drain, site remove, leave, machine remove and disk "
+		       "replace";
+	if (c->setup->yes && command->run != ctl_disk_add && command->run != ctl_disk_replace &&
+	    command->run != ctl_machine_remove)
+		return "--yes is for disk add, disk replace and machine remove";
 	if ((c->alone || c->prefer) && command->run != ctl_policy_set)
 		return "--alone and --prefer are for policy set";
 	if (c->finish && command->run != run_upgrade)
@@ -671,6 +729,24 @@ static const char *stray_option(const struct ctl *c, const struct command *comma
 	if (!c->to && command->run == ctl_rescue)
 		return "--to is missing";
 	return NULL;
+}
+
+/* How many of the `given` arguments are allowed beyond the command's first. */
+static int further_arguments(const struct command *command, int given)
+{
+	const bool several = command->run == ctl_vote_add || command->run == ctl_vote_remove ||
+	                     command->run == ctl_join || command->run == ctl_catalog_rejoin ||
+	                     command->run == ctl_rescue || is_ok_to_stop(command);
+
+	return given < 2 ? 0 : several ? given - 1 : command->run == ctl_disk_replace;
+}
+
+/* These find their configuration themselves, or need none. */
+static bool runs_by_itself(const struct command *command)
+{
+	return command->run == ctl_bootstrap || command->run == ctl_join || command->run == ctl_leave ||
+	       command->run == ctl_disk_add || command->run == ctl_disk_replace ||
+	       command->run == ctl_catalog_verify || command->run == ctl_rescue;
 }
 
 int main(int argc, char **argv)
@@ -706,17 +782,16 @@ int main(int argc, char **argv)
 		return (int)no_command(argc, argv);
 	local = command->run == run_format || command->run == run_check;
 	c.arguments = argv + command->words;
-	if (command->run == ctl_vote_add || command->run == ctl_vote_remove || command->run == ctl_join ||
-	    command->run == ctl_catalog_rejoin || command->run == ctl_rescue)
-		argc = MIN(argc, (int)command->words + 1); /* they take several */
+	argc -= further_arguments(command, argc - (int)command->words);
+	if (command->run == ctl_bootstrap || command->run == ctl_join)
+		setup.nfs = project_give_up_nfs(&project);
 	if (argc != (int)(command->words + command->arguments) &&
 	    !((local || command->run == ctl_catalog_rejoin) && argc == (int)command->words))
 		return (int)usage_error(argc < (int)(command->words + command->arguments) ?
 		                        "an argument is missing" : "an argument too many", command);
 	if ((wrong = stray_option(&c, command)) || (wrong = setup_finish_options(&setup, command->word[0])))
 		return (int)usage_error(wrong, command);
-	if (local || command->run == ctl_bootstrap || command->run == ctl_join || command->run == ctl_leave ||
-	    command->run == ctl_catalog_verify || command->run == ctl_rescue)
+	if (local || runs_by_itself(command))
 		return (int)command->run(&c, argv[command->words]);
 	return (int)run(command, &c, argv[command->words]);
 }

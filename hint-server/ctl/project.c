@@ -21,6 +21,17 @@ bool project_take_option(struct project_options *o, int option, const char *valu
 	return o->settings = true;
 }
 
+const char *project_give_up_nfs(struct project_options *o)
+{
+	const char *value = o->setting[OPTION_NFS - OPTION_QUOTA];
+
+	o->setting[OPTION_NFS - OPTION_QUOTA] = NULL;
+	o->settings = false;
+	for (unsigned i = 0; i < ARRAY_LEN(o->setting); i++)
+		o->settings |= o->setting[i] != NULL;
+	return value;
+}
+
 /* --- settings --- */
 
 /* "2T", "2TiB" or "none". `thousand`: what K stands for. NULL: it is none of these. */

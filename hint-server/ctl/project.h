@@ -16,6 +16,7 @@ struct project_options {
 };
 
 bool project_take_option(struct project_options *o, int option, const char *value); /* false: none of these */
+const char *project_give_up_nfs(struct project_options *o); /* --nfs, for another command; NULL: not given */
 
 enum ctl_exit ctl_project_create(struct ctl *c, const char *name);
 enum ctl_exit ctl_project_set(struct ctl *c, const char *name);

@@ -8,8 +8,10 @@
 #include <ftw.h>
 #include <glob.h>
 #include <libgen.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -81,7 +83,8 @@ bool files_rename(const char *from, const char *to)
 	       setup_fail("cannot write %s: %s", to, err_text(-errno));
 }
 
-bool files_write(const char *path, const void *bytes, size_t len, unsigned mode)
+/* `like`: has the owner; may be NULL. */
+static bool write_whole(const char *path, const void *bytes, size_t len, unsigned mode, const struct stat *like)
 {
 	char aside[PATH_BYTES];
 	bool good;
@@ -90,12 +93,48 @@ bool files_write(const char *path, const void *bytes, size_t len, unsigned mode)
 	snprintf(aside, sizeof(aside), "%s.new", path);
 	fd = open(aside, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
 	errno = fd < 0 ? errno : ENOSPC; /* of a short write */
-	good = fd >= 0 && write(fd, bytes, len) == (ssize_t)len && fchmod(fd, mode) == 0 && fsync(fd) == 0;
+	good = fd >= 0 && write(fd, bytes, len) == (ssize_t)len &&
+	       (!like || fchown(fd, like->st_uid, like->st_gid) == 0) && fchmod(fd, mode) == 0 &&
+	       fsync(fd) == 0;
 	if (!good)
 		(void)setup_fail("cannot write %s: %s", path, err_text(-errno));
 	if (fd >= 0)
 		close(fd);
 	return good && files_rename(aside, path);
+}
+
+bool files_write(const char *path, const void *bytes, size_t len, unsigned mode)
+{
+	return write_whole(path, bytes, len, mode, NULL);
+}
+
+bool files_replace(const char *path, const char *text)
+{
+	char *real = realpath(path, NULL);
+	struct stat st;
+	const bool good = real && stat(real, &st) == 0
+	                          ? write_whole(real, text, strlen(text), st.st_mode & ALLPERMS, &st)
+	                          : setup_fail("cannot write %s: %s", path, err_text(-errno));
+
+	free(real);
+	return good;
+}
+
+char *files_read(const char *path)
+{
+	const int fd = open(path, O_RDONLY | O_CLOEXEC);
+	struct stat st;
+	char *text = fd >= 0 && fstat(fd, &st) == 0 ? mem_new((size_t)st.st_size + 1) : NULL;
+
+	errno = text ? EIO : errno; /* of a short read */
+	if (!text || read(fd, text, (size_t)st.st_size) != st.st_size) {
+		(void)setup_fail("cannot read %s: %s", path, err_text(-errno));
+		mem_free(text);
+		text = NULL;
+	}
+	if (fd >= 0)
+		close(fd);
+	return text;
 }
 
 static int remove_one(const char *path, const struct stat *st UNUSED, int type UNUSED, struct FTW *at UNUSED)
@@ -121,7 +160,7 @@ bool files_dir_is_empty(const char *path, char one[256])
 	snprintf(one, 256, "%s", dir || errno == ENOENT ? "" : err_text(-errno));
 	while (dir && !one[0] && (e = readdir(dir)))
 		if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 &&
-		    strcmp(e->d_name, "lost+found") != 0)
+		    strcmp(e->d_name, "lost+found") != 0 && strcmp(e->d_name, DISK_FORMATTING) != 0)
 			snprintf(one, 256, "%s", e->d_name);
 	if (dir)
 		closedir(dir);
@@ -143,6 +182,53 @@ bool files_in_use(const char *dir)
 static bool look_at(const char *path, struct statx *out)
 {
 	return statx(AT_FDCWD, path, AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT, 0, out) == 0;
+}
+
+/* Resolves as much of the path as exists. Returns where the rest begins. */
+static const char *resolve(const char *path, char out[PATH_MAX])
+{
+	char part[PATH_BYTES];
+
+	for (size_t len = strlen(path); len > 0; len--) {
+		snprintf(part, sizeof(part), "%.*s", (int)len, path);
+		if ((path[len] == '/' || path[len] == '\0') && realpath(part, out))
+			return path + len;
+	}
+	out[0] = '\0';
+	return path;
+}
+
+/* It ends with one slash. mem_free() it. */
+static char *real_dir(const char *path)
+{
+	char known[PATH_MAX];
+	const char *rest = resolve(path, known);
+	char *real = mem_printf("%s%s/", known, rest);
+
+	for (size_t len = strlen(real); len > 1 && real[len - 2] == '/'; len--)
+		real[len - 1] = '\0';
+	return real;
+}
+
+bool files_within(const char *inner, const char *outer)
+{
+	char *in = real_dir(inner), *out = real_dir(outer);
+	const bool within = strncmp(in, out, strlen(out)) == 0;
+
+	mem_free(out);
+	mem_free(in);
+	return within;
+}
+
+bool files_share_device(const char *a, const char *b)
+{
+	char known[2][PATH_MAX];
+	struct statx st[2];
+
+	(void)resolve(a, known[0]);
+	(void)resolve(b, known[1]);
+	return look_at(known[0][0] ? known[0] : "/", &st[0]) && look_at(known[1][0] ? known[1] : "/", &st[1]) &&
+	       st[0].stx_dev_major == st[1].stx_dev_major && st[0].stx_dev_minor == st[1].stx_dev_minor;
 }
 
 int files_opened_by(const char *mount)
@@ -197,7 +283,7 @@ void files_stop_server(const char *dir)
 		usleep(STOP_LOOK_EVERY_US);
 }
 
-static bool has_identity_of(const struct config *server)
+bool files_have_identity(const struct config *server)
 {
 	char path[PATH_BYTES], mine[128], found[128] = "";
 	FILE *f = fopen(below(server->directory, "identity", path), "re");
@@ -221,7 +307,7 @@ bool files_erase_server(const struct config *server)
 		"restores", ".restoring", "hints.new", "hints", "tls", "identity",
 	};
 	const char *dir = server->directory;
-	const bool own = has_identity_of(server);
+	const bool own = files_have_identity(server);
 	char path[PATH_BYTES];
 	struct stat lock;
 
@@ -237,6 +323,8 @@ bool files_erase_server(const struct config *server)
 	if (lstat(below(dir, "lock", path), &lock) == 0 && lock.st_size == 0)
 		(void)unlink(path);
 	(void)rmdir(below(dir, server->kind == SERVER_CORE ? "index" : "catalog", path));
+	(void)rmdir(below(dir, DISK_REBUILDING, path));
+	(void)rmdir(below(dir, DISK_FORMATTING, path));
 	if (user_owns(dir) && chown(dir, 0, 0) < 0)
 		return setup_fail("cannot give %s to root: %s", dir, err_text(-errno));
 	return true;

@@ -1,4 +1,4 @@
-/* The name, address and network of this machine. Nothing is sent. */
+/* The name, address and network of this machine. Only the resolver may be asked. */
 #include "hint-server/ctl/setup/system.h"
 
 #include <arpa/inet.h>
@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#define CORE_PORT 7100
 #define ACCESS_PORT 7300
+#define NFS_PORT 2049
 
 static const uint8_t *bytes_of(const struct sockaddr *sa)
 {
@@ -156,9 +156,21 @@ bool host_find(const char *address, const char *towards, struct host *out)
 	                            "with --address");
 }
 
-static bool port_is_free(const struct host *h, unsigned port)
+void host_find_names(struct host *h)
 {
-	struct addrinfo *at = look_up(h->address, port, AI_NUMERICHOST);
+	struct addrinfo *found;
+
+	(void)gethostname(h->names[0], sizeof(h->names[0]) - 1);
+	found = look_up(h->names[0], 0, AI_CANONNAME);
+	if (found && found->ai_canonname)
+		snprintf(h->names[1], sizeof(h->names[1]), "%s", found->ai_canonname);
+	if (found)
+		freeaddrinfo(found);
+}
+
+static int try_port(const char *address, unsigned port)
+{
+	struct addrinfo *at = look_up(address, port, AI_NUMERICHOST);
 	const int fd = at ? socket(at->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0) : -1, yes = 1;
 	int rc = 0;
 
@@ -169,6 +181,18 @@ static bool port_is_free(const struct host *h, unsigned port)
 		close(fd);
 	if (at)
 		freeaddrinfo(at);
+	return rc;
+}
+
+bool host_port_is_used(const char *address, unsigned port)
+{
+	return try_port(address, port) == -EADDRINUSE;
+}
+
+static bool port_is_free(const struct host *h, unsigned port)
+{
+	const int rc = try_port(h->address, port);
+
 	return rc == 0 || setup_fail("cannot listen at %s on port %u: %s%s", h->address, port, err_text(rc),
 	                             rc == -EADDRINUSE ? "; stop the program that does" : "");
 }
@@ -176,7 +200,8 @@ static bool port_is_free(const struct host *h, unsigned port)
 bool host_ports_are_free(const struct host *h, const struct setup_options *o)
 {
 	for (unsigned i = 0; i < o->disks; i++)
-		if (!port_is_free(h, CORE_PORT + i))
+		if (!port_is_free(h, PLAN_CORE_PORT + i))
 			return false;
-	return port_is_free(h, PLAN_HINT_PORT) && (!o->mount || port_is_free(h, ACCESS_PORT));
+	return port_is_free(h, PLAN_HINT_PORT) && ((!o->mount && !o->nfs) || port_is_free(h, ACCESS_PORT)) &&
+	       (!o->page || port_is_free(h, PLAN_PAGE_PORT)) && (!o->nfs || port_is_free(h, NFS_PORT));
 }

@@ -69,16 +69,20 @@ bool install_prepare(struct setup *s, const char *towards, struct host *out)
 			return false;
 	if (o->mount && !files_exist("/dev/fuse", NULL))
 		return setup_fail("the mount needs /dev/fuse: run modprobe fuse, or say --no-mount");
-	return is_empty(SETUP_STATE_DIR "/hint", "") && is_empty(SETUP_STATE_DIR "/access", "") &&
-	       (!o->mount || is_empty(o->mount, ", or name another one with --mount")) &&
-	       host_find(o->address, towards, out) && host_ports_are_free(out, o);
+	if (!is_empty(SETUP_STATE_DIR "/hint", "") || !is_empty(SETUP_STATE_DIR "/access", "") ||
+	    (o->mount && !is_empty(o->mount, ", or name another one with --mount")) ||
+	    !host_find(o->address, towards, out))
+		return false;
+	if (o->page)
+		host_find_names(out);
+	return host_ports_are_free(out, o);
 }
 
 /* --- the plan --- */
 
 bool install_draft(struct setup *s, const struct plan *p)
 {
-	char *text = plan_text(&p->config), why[512];
+	char *text = plan_text(p), why[512];
 	const bool good = (config_parse(&s->config, text, "", s->draft, why, sizeof(why)) == 0 ||
 	                   setup_fail("%s", why)) &&
 	                  files_write(s->draft, text, strlen(text), 0644) && setup_load(s, s->draft);
@@ -98,14 +102,22 @@ void install_say_plan(const struct setup *s, const struct plan *p)
 		          here->kind == SERVER_HINT   ? "with the catalog in"
 		          : here->kind == SERVER_CORE ? "with data in"
 		          : c->project                ? "which mounts its project on"
+		          : !here->path[0]            ? "for NFS only, with its state in"
 		                                      : "which mounts the datastore on",
-		          here->path[0] ? here->path : SETUP_STATE_DIR "/hint");
+		          here->path[0]               ? here->path
+		          : here->kind == SERVER_HINT ? SETUP_STATE_DIR "/hint"
+		                                      : SETUP_STATE_DIR "/access");
+	if (p->page)
+		setup_say(s, "  the page, at http://%s/; all in %s can read the names of files there", c->http,
+		          p->page);
+	if (p->nfs)
+		setup_say(s, "  an NFS server; all in %s can read and write every file", p->nfs);
 	setup_say(s, "  certificates, and the configuration %s", s->path);
 }
 
 /* --- directories --- */
 
-static bool certify(struct setup *s, const struct config *server, const struct keyring *ca)
+bool install_certify(struct setup *s, const struct config *server, const struct keyring *ca)
 {
 	struct tls_name name = {.cluster = server->cluster, .id = server->id, .kind = server->kind,
 	                        .generation = 1};
@@ -140,7 +152,7 @@ bool install_format(struct setup *s, const struct keyring *ca)
 		            ? !files_make_dir(server->directory, 0750) || !files_make_dir(server->mount, 0755)
 		            : ctl_format_server(s->draft, s->config.here[i].name, true) != CTL_OK)
 			return false;
-		if (!certify(s, server, ca))
+		if (!install_certify(s, server, ca))
 			return false;
 	}
 	return files_rename(s->draft, s->path) && setup_load(s, s->path);
@@ -192,14 +204,19 @@ json_t *install_wait(struct setup *s)
 	return status;
 }
 
-void install_finish(struct setup *s)
+void install_say_without_systemd(const struct setup *s)
 {
-	files_remove(s->mark, NULL);
 	if (!services_by_systemd(s->path))
 		setup_say(s, "note: the servers were started without systemd, so a reboot does not start them; "
 		             "they log to /var/log/distcloud");
+}
+
+void install_finish(struct setup *s)
+{
+	files_remove(s->mark, NULL);
+	install_say_without_systemd(s);
 	for (const struct config_here *here = s->config.here; here < s->config.here + s->config.servers; here++)
-		if (here->kind == SERVER_ACCESS)
+		if (here->kind == SERVER_ACCESS && here->path[0])
 			setup_say(s, "the %s is mounted on %s",
 			          ctl_member_of(&s->ctl) ? "project" : "datastore", here->path);
 }

@@ -160,19 +160,13 @@ static bool make_plan(struct setup *s, struct joining *j)
 /* Its lines go where setup_say() writes. */
 static bool network_is_good(struct setup *s)
 {
-	const int out = s->ctl.json ? dup(STDOUT_FILENO) : -1;
+	const int out = setup_divert(s);
 	struct ctl c = s->ctl;
 	enum ctl_exit code;
 
 	c.json = false;
-	if (out >= 0)
-		dup2(STDERR_FILENO, STDOUT_FILENO);
 	code = ctl_check_network(&c, NULL);
-	fflush(stdout);
-	if (out >= 0) {
-		dup2(out, STDOUT_FILENO);
-		close(out);
-	}
+	setup_undivert(out);
 	return code != CTL_FAILED;
 }
 
@@ -242,7 +236,7 @@ static enum ctl_exit finish(struct setup *s)
 	if (code == CTL_OK)
 		install_finish(s);
 	if (code == CTL_OK && !member)
-		remains_say(s, status);
+		remains_say(s);
 	json_decref(status);
 	return code;
 }

@@ -2,12 +2,13 @@
 
 #include "hint-server/ctl/setup/plan.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define BIT(option) (1u << ((option) - SETUP_SITE))
 #define OF_BOTH \
 	(BIT(SETUP_SITE) | BIT(SETUP_ADDRESS) | BIT(SETUP_DATA) | BIT(SETUP_MOUNT) | BIT(SETUP_NO_MOUNT) | \
-	 BIT(SETUP_ADVERTISE))
+	 BIT(SETUP_ADVERTISE) | BIT(SETUP_PAGE))
 #define PATH_BYTES_MAX 150 /* with its key it fits a line of the configuration */
 #define VALID_DEFAULT (3600 * NSEC_SEC)
 
@@ -24,6 +25,8 @@ bool setup_take_option(struct setup_options *o, int option, const char *value)
 	o->valid_text = option == SETUP_VALID ? value : o->valid_text;
 	o->witness |= option == SETUP_WITNESS;
 	o->project = option == SETUP_PROJECT ? value : o->project;
+	o->page = option == SETUP_PAGE ? value : o->page;
+	o->yes |= option == SETUP_YES;
 	o->data_given |= option == SETUP_DATA;
 	if (option == SETUP_DATA && o->disks++ < SETUP_DISKS_MAX)
 		o->data[o->disks - 1] = value;
@@ -39,8 +42,7 @@ static unsigned allowed_for(const char *command)
 	return strcmp(command, "invite") == 0 ? BIT(SETUP_VALID) | BIT(SETUP_PROJECT) : 0;
 }
 
-/* It needs no quotes in the configuration, nor in a unit. */
-static bool is_plain_path(const char *path)
+bool setup_is_plain_path(const char *path)
 {
 	for (const char *c = path; *c; c++)
 		if ((uint8_t)*c <= ' ' || strchr("\"'\\#;:%\x7f", *c))
@@ -66,7 +68,7 @@ static const char *check_paths(const struct setup_options *o)
 	if (o->mount)
 		path[n++] = o->mount;
 	for (unsigned i = 0; i < n; i++) {
-		if (!is_plain_path(path[i]))
+		if (!setup_is_plain_path(path[i]))
 			return "--data and --mount take a full path of up to 150 bytes, without spaces, "
 			       "quotes, hidden directories or any of #;:%";
 		for (unsigned k = 0; k < i; k++)
@@ -88,6 +90,20 @@ static const char *check_advertise(const struct setup_options *o, const char *co
 	return NULL;
 }
 
+static bool are_networks(const char *list)
+{
+	char text[PATH_BYTES_MAX + 1], *rest = text, *one;
+	struct prefix network;
+	unsigned n = 0;
+
+	if (snprintf(text, sizeof(text), "%s", list) >= (int)sizeof(text))
+		return false;
+	for (; (one = strtok_r(rest, " ,", &rest)); n++)
+		if (prefix_parse(one, &network) < 0)
+			return false;
+	return n > 0;
+}
+
 /* As in a configuration, or in hours or days. */
 static bool parse_valid(const char *text, nsec_t *out)
 {
@@ -105,14 +121,19 @@ const char *setup_finish_options(struct setup_options *o, const char *command)
 	const bool no_data = o->witness || (o->given & BIT(SETUP_NO_DATA));
 	const bool no_mount = o->witness || (o->given & BIT(SETUP_NO_MOUNT));
 
-	if (o->given & ~allowed_for(command))
+	if (o->given & ~(allowed_for(command) | BIT(SETUP_YES)))
 		return "one of the options is for another command";
 	if ((no_data && o->disks) || (no_mount && o->mount))
 		return "--data and --mount contradict --no-data, --no-mount and --witness";
-	if (no_data && no_mount && !o->witness)
+	if ((o->page && !are_networks(o->page)) || (o->nfs && !are_networks(o->nfs)))
+		return "--page and --nfs take the networks of the clients, in up to 150 bytes, such as "
+		       "10.1.0.0/16,10.2.0.7/32";
+	if (o->nfs && o->witness)
+		return "a witness serves no files: leave out --nfs";
+	if (no_data && no_mount && !o->witness && !o->nfs)
 		return "a machine without data and mount is a witness: say --witness";
 	if (o->disks > SETUP_DISKS_MAX)
-		return "--data may be given 7 times; add further disks to the configuration afterwards";
+		return "--data may be given 7 times; add further disks afterwards, with distcloud disk add";
 	if ((o->site && !plan_is_name(o->site)) || (o->name && !plan_is_name(o->name)))
 		return "a name has 1 to 31 letters, digits, dots, hyphens or underscores";
 	if (o->advertise && check_advertise(o, command))

@@ -1,12 +1,14 @@
 #include "hint-server/ctl/setup/plan.h"
 
 #include "common/base/mem.h"
+#include "common/base/text.h"
 #include "hint-server/catalog/tokens.h"
 
 #include <stdio.h>
 
 #define VOTES_USUAL 3
 #define HINT_DIGIT 8
+#define PAGE_NAMES_BYTES 180 /* with their key they fit a line of the configuration */
 
 bool plan_is_name(const char *text)
 {
@@ -136,6 +138,8 @@ static bool plan_member(struct plan *p, const struct setup_options *o, const str
 		return refuse(why,
 		              "this token is for a project, whose machines only mount it: leave out --data, "
 		              "--witness and --no-mount");
+	if (o->page || o->nfs)
+		return refuse(why, "a project's machine only mounts it: leave out --page and --nfs");
 	c->own_site = named ? named->id : o->site ? 0 : map_site_of(c->site, c->sites, h->address);
 	if (!c->own_site) {
 		size_t len = (size_t)snprintf(why, PLAN_WHY_BYTES,
@@ -168,6 +172,20 @@ static bool lacks_hint(const struct plan *p)
 	return in_all < VOTES_USUAL || in_site == 0;
 }
 
+static void plan_page(struct config *c, const struct setup_options *o, const struct host *h)
+{
+	const char *const name[] = {"localhost", h->name, o->advertise ? o->advertise : "", h->names[0],
+	                            h->names[1]};
+	size_t len = 0;
+
+	CHECK(config_join_address(h->address, PLAN_PAGE_PORT, c->http));
+	for (unsigned i = 0; i < ARRAY_LEN(name); i++)
+		if (text_is_host_name(name[i], strlen(name[i])) && (i == 0 || !config_answers_to(c, name[i])) &&
+		    len + strlen(name[i]) < PAGE_NAMES_BYTES)
+			len += (size_t)snprintf(c->http_names + len, sizeof(c->http_names) - len, "%s%s",
+			                        len ? " " : "", name[i]);
+}
+
 bool plan_machine(struct plan *p, const struct setup_options *o, const struct host *h,
                   char why[PLAN_WHY_BYTES])
 {
@@ -183,17 +201,21 @@ bool plan_machine(struct plan *p, const struct setup_options *o, const struct ho
 	CHECK(config_join_address(o->advertise ? o->advertise : h->address, PLAN_HINT_PORT, own.addr));
 	if (!choose_site(p, o, h, drop_hint_at(c, own.addr)))
 		return refuse(why, "the cluster has no site id left: name one of its sites with --site");
-	if (o->witness && hints == CONFIG_HINTS_MAX)
+	if ((o->witness || o->page) && hints == CONFIG_HINTS_MAX)
 		return refuse(why, "the cluster takes no more hint servers: see distcloud vote remove");
-	if (hints < CONFIG_HINTS_MAX && (o->witness || c->hints < hints || lacks_hint(p))) {
+	if (hints < CONFIG_HINTS_MAX && (o->witness || o->page || c->hints < hints || lacks_hint(p))) {
 		own.site = c->own_site;
 		c->hint[c->hints++] = own;
 		add_server(p, SERVER_HINT, 1, HINT_DIGIT, "");
 	}
 	for (unsigned i = 1; i <= o->disks; i++)
 		add_server(p, SERVER_CORE, i, i, o->data[i - 1]);
-	if (o->mount)
-		add_server(p, SERVER_ACCESS, 1, ACCESS_DIGIT, o->mount);
+	if (o->mount || o->nfs)
+		add_server(p, SERVER_ACCESS, 1, ACCESS_DIGIT, o->mount ? o->mount : "");
+	if (o->page)
+		plan_page(c, o, h);
+	p->page = o->page;
+	p->nfs = o->nfs;
 	return true;
 }
 
@@ -212,8 +234,9 @@ static PRINTF(2, 3) void append(char **text, const char *fmt, ...)
 	*text = longer;
 }
 
-char *plan_text(const struct config *c)
+char *plan_text(const struct plan *p)
 {
+	const struct config *c = &p->config;
 	char *text = mem_printf("# You may edit this file: see distcloud(8). Servers read it at their start.\n"
 	                        "\n[cluster]\nid = %" PRIu64 "\n", c->cluster);
 	char prefix[PREFIX_TEXT_MAX];
@@ -244,6 +267,11 @@ char *plan_text(const struct config *c)
 		append(&text, "%s = %" PRIu32 "%s%s\n", s->name, s->id, s->path[0] ? " " : "", s->path);
 	if (c->project)
 		append(&text, "\n[server access]\nproject = %u %s\n", c->project, c->project_name);
+	if (p->page)
+		append(&text, "\n[server hint]\nhttp = %s\nhttp_clients = %s\nhttp_names = %s\n", c->http,
+		       p->page, c->http_names);
+	if (p->nfs)
+		append(&text, "\n[server access]\nnfs = yes\nnfs_clients = %s\n", p->nfs);
 	return text;
 }
 

@@ -3,12 +3,15 @@
 
 #include "hint-server/ctl/setup/options.h"
 
+#define PLAN_CORE_PORT 7100 /* of the first one */
 #define PLAN_HINT_PORT 7200
+#define PLAN_PAGE_PORT 7280
 #define PLAN_WHY_BYTES 256
 
 struct host {
 	char name[32];               /* the first part of its host name */
 	char address[ADDR_TEXT_MAX]; /* without port */
+	char names[2][256];          /* for the page: its whole host name, and the canonical one; or "" */
 	struct prefix network;       /* of its interface */
 };
 
@@ -17,6 +20,7 @@ struct plan {
 	uint32_t number;      /* given: hint-server/catalog/tokens.h */
 	bool name_taken;      /* given: another machine is called like this one */
 	server_id_t silent[CONFIG_HINTS_MAX]; /* given: hint servers that the leader does not hear, or 0 */
+	const char *page, *nfs; /* as in the options */
 	bool new_site;        /* config.own_site is not in the cluster yet */
 };
 
@@ -25,7 +29,7 @@ bool plan_is_name(const char *text);
  * False, with a sentence, if the cluster has no place for it. */
 bool plan_machine(struct plan *p, const struct setup_options *o, const struct host *h,
                   char why[PLAN_WHY_BYTES]);
-char *plan_text(const struct config *c); /* mem_free() it */
+char *plan_text(const struct plan *p); /* mem_free() it */
 
 struct seat { /* a hint server */
 	server_id_t id;

@@ -10,6 +10,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define SAY_NEWS_EVERY (2 * NSEC_SEC)
+#define SAY_SAME_EVERY (30 * NSEC_SEC)
+
 /* Servers get the path, and run in another directory. */
 static bool find_paths(struct setup *s, const char *path)
 {
@@ -29,7 +32,7 @@ static bool find_paths(struct setup *s, const char *path)
 }
 
 /* Programs that the command runs inherit it, apart from servers. So the next attempt waits for them. */
-static bool take_lock(struct setup *s)
+bool setup_lock(struct setup *s)
 {
 	const nsec_t end = clock_boottime() + s->ctl.timeout;
 
@@ -38,11 +41,18 @@ static bool take_lock(struct setup *s)
 		return setup_fail("cannot use %s: %s", s->dir, err_text(-errno));
 	while (flock(s->lock, LOCK_EX | LOCK_NB) < 0) {
 		if (clock_boottime() > end)
-			return setup_fail(
-				"another bootstrap, join or leave runs here: wait until it has ended");
+			return setup_fail("another bootstrap, join or leave runs here, or a disk command: "
+			                  "wait until it has ended");
 		usleep(SETUP_ASK_EVERY / 1000);
 	}
 	return true;
+}
+
+void setup_unlock(struct setup *s)
+{
+	if (s->lock >= 0)
+		close(s->lock);
+	s->lock = -1;
 }
 
 struct setup *setup_open(const struct ctl *c)
@@ -56,7 +66,7 @@ struct setup *setup_open(const struct ctl *c)
 	umask(022);
 	log_init("distcloud", LOG_ERROR);
 	if ((geteuid() == 0 || setup_fail("this command needs root")) && find_paths(s, c->config_path) &&
-	    take_lock(s))
+	    setup_lock(s))
 		return s;
 	setup_close(s);
 	return NULL;
@@ -74,8 +84,7 @@ static void disconnect(struct setup *s)
 void setup_close(struct setup *s)
 {
 	disconnect(s);
-	if (s->lock >= 0)
-		close(s->lock);
+	setup_unlock(s);
 	mem_free(s);
 }
 
@@ -89,6 +98,58 @@ void setup_say(const struct setup *s, const char *fmt, ...)
 	va_end(ap);
 	fputc('\n', to);
 	fflush(to);
+}
+
+void setup_say_progress(const struct setup *s, struct setup_progress *p, const char *fmt, ...)
+{
+	const nsec_t now = clock_boottime();
+	char text[sizeof(p->text)];
+	va_list ap;
+	bool same;
+
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	same = strcmp(text, p->text) == 0;
+	if (p->text[0] && now < p->said_at + (same ? SAY_SAME_EVERY : SAY_NEWS_EVERY))
+		return;
+	setup_say(s, "%s%s", text, same ? "; distcloud status says more" : "");
+	memcpy(p->text, text, sizeof(text));
+	p->said_at = now;
+}
+
+int setup_divert(const struct setup *s)
+{
+	const int out = s->ctl.json ? dup(STDOUT_FILENO) : -1;
+
+	if (out >= 0)
+		dup2(STDERR_FILENO, STDOUT_FILENO);
+	return out;
+}
+
+void setup_undivert(int out)
+{
+	fflush(stdout);
+	if (out < 0)
+		return;
+	dup2(out, STDOUT_FILENO);
+	close(out);
+}
+
+/* A script's standard input may be the script itself, so only a terminal is read. */
+bool setup_confirm(const struct setup *s)
+{
+	char line[64] = "";
+
+	if (s->options->yes)
+		return true;
+	if (!isatty(STDIN_FILENO))
+		return setup_fail("nothing is changed: there is no terminal to ask at, so add --yes");
+	fputs("Go on? [y/N] ", stderr);
+	if (!fgets(line, sizeof(line), stdin))
+		fputc('\n', stderr);
+	line[strcspn(line, " \r\n")] = '\0';
+	return strcasecmp(line, "y") == 0 || strcasecmp(line, "yes") == 0 || setup_fail("nothing is changed");
 }
 
 bool setup_load(struct setup *s, const char *path)

@@ -79,7 +79,7 @@ bool votes_enter(struct setup *s)
 	return entered;
 }
 
-static void say(const struct setup *s, const struct seat *seat, unsigned n)
+static void say(const struct setup *s, const struct seat *seat, unsigned n, bool planned)
 {
 	char text[CONFIG_HINTS_MAX * 160] = "";
 	unsigned votes = 0;
@@ -89,7 +89,12 @@ static void say(const struct setup *s, const struct seat *seat, unsigned n)
 		if (at->chosen)
 			len += (size_t)snprintf(text + len, sizeof(text) - len, "%s%" PRIu32 " in %.128s",
 			                        votes++ ? ", " : "", at->id, at->site);
-	if (votes == 1)
+	if (planned)
+		setup_say(s,
+		          votes == 1 ? "  hint server %s will have the only vote: the cluster stops without it"
+		                     : "  the votes will be with the hint servers %s",
+		          text);
+	else if (votes == 1)
 		setup_say(s,
 		          "hint server %s has the only vote, and the cluster stops without it; three machines "
 		          "get a vote each",
@@ -98,14 +103,12 @@ static void say(const struct setup *s, const struct seat *seat, unsigned n)
 		setup_say(s, "the votes are with the hint servers %s", text);
 }
 
-static enum ctl_exit place(struct setup *s, const json_t *votes,
-                           bool (*goes)(const struct setup *s, const json_t *vote))
+/* Returns how many seats there are. */
+static unsigned plan_seats(const struct setup *s, const json_t *votes,
+                           bool (*goes)(const struct setup *s, const json_t *vote),
+                           struct seat seat[CONFIG_HINTS_MAX])
 {
 	const unsigned n = (unsigned)MIN(json_array_size(votes), (size_t)CONFIG_HINTS_MAX);
-	struct vote_wish_text wish[CONFIG_HINTS_MAX];
-	struct seat seat[CONFIG_HINTS_MAX];
-	unsigned wishes = 0;
-	enum ctl_exit code;
 
 	for (unsigned i = 0; i < n; i++) {
 		const json_t *v = json_array_get(votes, i);
@@ -115,13 +118,33 @@ static enum ctl_exit place(struct setup *s, const json_t *votes,
 		                        .goes = goes(s, v)};
 	}
 	plan_votes(seat, n);
+	return n;
+}
+
+void votes_say_plan(const struct setup *s, const json_t *votes,
+                    bool (*goes)(const struct setup *s, const json_t *vote))
+{
+	struct seat seat[CONFIG_HINTS_MAX];
+
+	say(s, seat, plan_seats(s, votes, goes, seat), true);
+}
+
+static enum ctl_exit place(struct setup *s, const json_t *votes,
+                           bool (*goes)(const struct setup *s, const json_t *vote))
+{
+	struct vote_wish_text wish[CONFIG_HINTS_MAX];
+	struct seat seat[CONFIG_HINTS_MAX];
+	const unsigned n = plan_seats(s, votes, goes, seat);
+	unsigned wishes = 0;
+	enum ctl_exit code;
+
 	for (const struct seat *at = seat; at < seat + n; at++)
 		if (at->goes || at->chosen != at->vote)
 			wish[wishes++] = (struct vote_wish_text){
 				at->id, at->goes ? "gone" : at->chosen ? "vote" : "no-vote", NULL};
 	code = change(s, wish, wishes);
 	if (code == CTL_OK)
-		say(s, seat, n);
+		say(s, seat, n, false);
 	return code;
 }
 

@@ -308,12 +308,9 @@ def shrink(cities):
 
 
 def follow_notes(host, said, servers):
-    """Runs the commands that join has printed. Then nothing is left of the old machine."""
+    """Runs the command that join has printed. Then nothing is left of the old machine."""
     for line in re.findall(r"^  (distcloud .*)$", said, re.M):
-        if " forget " in line:
-            wait_for(line, lambda words=line: "not missed" in host.run(words, (0, 2)), 120, 1)
-        else:
-            host.run(line)
+        host.run(f"{line} --yes")
     host.healthy(servers)
     certs = [c for c in host.json("cert show")["certs"] if c["state"] != "revoked"]
     expect(len(certs) == servers + len({c["id"] // 10 for c in certs if c["kind"] != "admin"}), f"{said}\nleaves {certs}")
@@ -328,7 +325,7 @@ def replaced(cities, lost, other):
     """By a machine with another address. The vote moves only by the administrator's word."""
     lose(cities, lost, other)
     heir = cities.installed("heir", "192.0.2.20")
-    said = heir.says(f"distcloud join {other.invite()} --site b", "lost for good", "distcloud vote move")
+    said = heir.says(f"distcloud join {other.invite()} --site b", "lost for good", "distcloud machine remove")
     expect([v["vote"] for v in other.json("status")["votes"] if not v["heard"]] == [True], "join has moved the vote")
     follow_notes(heir, said, 10)
     expect(other.voters() == ["a", "b", "w"], f"the votes are in {other.voters()}")
@@ -353,7 +350,7 @@ def again(cities):
     lose(cities, b, a)
     witness.says("distcloud leave", "the majority needs", well=FAILED)
     successor = cities.installed("b-new", b.address)
-    said = successor.says(f"distcloud join {a.invite()}", "joins site b", "of an earlier installation", "administrator of b\n")
+    said = successor.says(f"distcloud join {a.invite()}", "joins site b", "of an earlier installation", "machine remove b\n")
     votes = a.json("status")["votes"]
     expect(a.voters() == ["a", "b", "w"] and all(v["heard"] for v in votes), f"the votes are {votes}")
     follow_notes(successor, said, 10)

@@ -1,3 +1,3 @@
 if(TARGET dc_ctl)
-	dc_unit_test(ctl_codes_test test_codes.c test_plan.c test_rescue.c test_since.c LIBS dc_ctl dc_disk_uring)
+	dc_unit_test(ctl_codes_test test_codes.c test_daily.c test_plan.c test_rescue.c test_since.c LIBS dc_ctl dc_disk_uring)
 endif()

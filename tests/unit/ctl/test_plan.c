@@ -35,7 +35,7 @@ static const char *planned(const char *name, const char *address, struct setup_o
 	h.network.addr[3] = 0;
 	cr_assert_null(setup_finish_options(&o, "join"));
 	cr_assert(plan_machine(&p, &o, &h, why), "%s", why);
-	text = plan_text(&p.config);
+	text = plan_text(&p);
 	cr_assert_eq(config_parse(&read, text, p.config.here[0].name, "", why, sizeof(why)), 0, "%s", why);
 	mem_free(text);
 	snprintf(prefix, sizeof(prefix), "-");

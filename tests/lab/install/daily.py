@@ -1,0 +1,324 @@
+#!/usr/bin/env python3
+"""An administrator's daily work on three bootstrapped machines, with TLS and under a writer. Each command meets its
+refusals, and is killed and repeated.
+
+usage: daily.py BINDIR DIRECTORY [PART]
+
+Without PART:  the page and NFS as options; ok-to-stop for machines and sites; disk add; leave with an added disk
+PART instead:  replace   disk replace, in the same place and in another one
+               remove    machine remove, with a successor
+               reinstall the same, when the successor has the same name and address
+               plain     a cluster without TLS and with one copy; a disk beyond the machine's ten ids
+"""
+
+import os
+import pty
+import re
+import socket
+import subprocess
+import sys
+import urllib.error
+import urllib.request
+
+import lab_paths  # noqa: F401
+import cities as world
+from cities import Writer, expect, tokens_in
+from cluster import wait_for
+from join import FAILED, killed_when, lose, three
+
+NO, USAGE = (1,), (64,)
+CONFIG = "/etc/distcloud/distcloud.conf"
+
+
+def cluster(cities, options=("", "", "")):
+    """Machines h1, k1 and n1 with the ids 1x, 2x and 3x. Their sites are called like them."""
+    hosts = three(cities)
+    hosts[0].write("/etc/hosts", "127.0.1.1 h1.example h1\n")
+    hosts[0].write("/etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files\n")
+    tokens = tokens_in(hosts[0].run(f"distcloud bootstrap {options[0]}"))
+    for host, token, more in zip(hosts[1:], tokens, options[1:]):
+        host.run(f"distcloud join {token} {more}")
+    hosts[0].healthy(9)
+    return hosts
+
+
+def answered(host, command, answer):
+    """The exit code and output of a command that asks at a terminal."""
+    ours, theirs = pty.openpty()
+    os.write(ours, f"{answer}\n".encode())
+    done = subprocess.run(host.argv(command), stdin=theirs, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                          timeout=120)
+    os.close(ours)
+    os.close(theirs)
+    expect("Go on?" in done.stdout, f"{command} does not ask:\n{done.stdout}")
+    return done.returncode, done.stdout
+
+
+def killed_after(host, command, words):
+    host.run("rm -f /run/said")
+    host.run(f"{command} >/run/said 2>&1 & until grep -qs '{words}' /run/said; do kill -0 $! || grep '{words}' /run/said || "
+             "{ cat /run/said; exit 1; }; sleep 0.005; done; kill -9 $! || true")
+
+
+def stop(host, name):
+    host.run(f"p=$(cat /run/distcloud/{name}.pid); kill -9 $p; while grep -qs . /proc/$p/cmdline; do sleep 0.05; done")
+
+
+def state(host, server):
+    return {s["id"]: s["state"] for s in host.json("status")["servers"]}.get(server)
+
+
+def valid_certs(host):
+    return sorted(c["id"] for c in host.json("cert show")["certs"] if c["state"] != "revoked" and c["kind"] != "admin")
+
+
+class Guest:
+    """Keeps an image open for writing."""
+
+    def __init__(self, host, path):
+        self.process = subprocess.Popen(
+            host.argv(f"exec 3<>{path}; head -c 2M /dev/urandom >&3; sync {path}; md5sum <{path}; exec cat"),
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.sum = self.process.stdout.readline()
+        expect(self.sum, "the guest has not started")
+
+    def end(self):
+        self.process.stdin.close()
+        self.process.wait(60)
+
+
+# --- without PART ---
+
+def page(host, name=None):
+    request = urllib.request.Request(f"http://{host.address}:7280/", headers={"Host": name} if name else {})
+    try:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=30) as answer:
+            return answer.status
+    except urllib.error.HTTPError as refusal:
+        return refusal.code
+
+
+def serves_page_and_nfs(first, second):
+    answers = [page(first, name) for name in (None, "h1", "h1.example:7280", "other.example")]
+    expect(answers == [200, 200, 200, 421], f"the page answers {answers}")
+    socket.create_connection((second.address, 2049), 30).close()
+    for host in (first, second):
+        said = host.run("distcloud check")
+        expect("warning" not in said, said)
+    first.says("distcloud bootstrap --page everybody", "networks of the clients", well=USAGE)
+    first.says("distcloud join x --witness --nfs 10.0.0.0/8", "a witness serves no files", well=USAGE)
+
+
+def may_stop(first, second, third):
+    ask = "distcloud server ok-to-stop"
+    first.says("distcloud machine ok-to-stop k1", "yes: machine k1", "2 of 3 votes remain", "no file is open",
+               "core server 21", "hint server 28", "access server 29")
+    guest = Guest(second, "/datastore/web.img")
+    for what in ("k1", second.address, "29"):
+        first.says(f"{ask} {what}", "yes: ", "1 file is in use", "/web.img, open for writing on access server 29")
+    answer = first.json("site ok-to-stop far")
+    expect(answer["ok"] and sorted(answer["servers"]) == [31, 38, 39] and not answer["in_use"], str(answer))
+    answer = first.json("server ok-to-stop 29")
+    expect(answer["server"] == 29 and [f["path"] for f in answer["in_use"]] == ["/web.img"], str(answer))
+    first.says(f"{ask} 21 31", "no: ", "one site at a time", well=NO)
+    first.says(f"{ask} 28 38", "only 1 of 3 votes", well=NO)
+    first.says(f"{ask} k1 far", "no: machine k1 and site far", well=NO)
+    first.says(f"{ask} nowhere", "nowhere is no", well=USAGE)
+    first.says("distcloud machine ok-to-stop far", "far is no machine", well=FAILED)
+    guest.end()
+
+
+def add_is_refused(host):
+    before = host.run(f"cat {CONFIG}"), host.members()
+    host.run("mkdir /srv/full /srv/two; echo mine >/srv/full/data; ln -s /datastore /srv/link")
+    for directory, words in (("/srv/full", "is not empty"), ("/srv/distcloud/below", "overlaps"), ("/srv/link/x", "overlaps"),
+                             ("/srv/full/data", "is no directory"), ("two", "full path")):
+        host.says(f"distcloud disk add --yes {directory}", words, well=FAILED)
+    host.says("distcloud disk add /srv/two", "becomes core server 22", "Is the disk mounted?", "add --yes", well=NO)
+    expect(answered(host, "distcloud disk add /srv/two", "")[0] == 1, "an empty answer is a yes")
+    host.firewall("tcp dport 7101 reject with tcp reset")
+    host.says("distcloud disk add --yes /srv/two", f"{host.address}:7101", "nothing is changed", well=FAILED)
+    host.firewall()
+    host.run("grep -q mine /srv/full/data; rm -r /srv/full /srv/link; test -z \"$(ls -A /srv/two)\"")
+    expect((host.run(f"cat {CONFIG}"), host.members()) == before, "a refusal has changed something")
+
+
+def adds(host):
+    command = "distcloud disk add --yes /srv/two"
+    killed_when(host, command, "[ -e /srv/two/identity ]")
+    killed_after(host, command, "issuing its certificate")
+    code, said = answered(host, "distcloud disk add /srv/two/", "yes")
+    expect(code == 0 and "is in use as core server 22" in said, said)
+    host.healthy(10)
+    expect(host.json("disk add /srv/two")["changed"] is False, "a repetition changes something")
+    expect(host.run("ps -o user:20= $(cat /run/distcloud/core2.pid)").strip() == "distcloud", "it runs as root")
+    host.says("distcloud machine ok-to-stop k1", "yes: ", "core server 21, core server 22")
+
+
+def clone_is_refused(cities, original):
+    clone = cities.installed("clone", "198.51.100.20")
+    clone.run(f"echo {original.run('tar -C /etc -cz distcloud | base64 -w0')} | base64 -d | tar -C /etc -xz")
+    for command in ("add /srv/two", "replace core"):
+        clone.says(f"distcloud disk {command} --yes", "this machine is a clone", well=FAILED)
+
+
+def format_misses_certificate(host):
+    host.run(f"cp {CONFIG} /run/before; sed -i '/^core = /a core2 = 32 /srv/two' {CONFIG}")
+    said = host.says("distcloud format core2", "distcloud cert issue core2")
+    expect("ready" not in said, said)
+    host.run(f"cp /run/before {CONFIG}; rm -r /srv/two")
+
+
+def story(cities):
+    first, second, third = cluster(cities, ("--page 192.0.2.0/24", "--nfs 198.51.100.0/24,10.0.0.0/8", "--site far"))
+    serves_page_and_nfs(first, second)
+    may_stop(first, second, third)
+    format_misses_certificate(third)
+    clone_is_refused(cities, second)
+    add_is_refused(second)
+    writer = Writer(first, "w")
+    adds(second)
+    writer.goes_on()
+    killed_when(second, "distcloud disk add --yes /srv/three", "[ -e /srv/three/identity ]")
+    second.says("distcloud leave --accept-less-safety", "has left")
+    second.is_clean()
+    second.run("rmdir /srv/two /srv/three")
+    writer.finish(third)
+    expect(valid_certs(first) == [11, 18, 19, 31, 38, 39], f"leave has left {valid_certs(first)}")
+
+
+# --- replace ---
+
+def in_place(first, second, third):
+    second.says("distcloud disk replace --yes core", "has the data of core server 21", well=FAILED)
+    second.says("distcloud disk replace --yes 31", "has no disk 31", "core 21 /srv/distcloud", well=FAILED)
+    stop(second, "core")
+    second.run("rm -r /srv/distcloud; mkdir /srv/distcloud; echo mine >/srv/distcloud/data")
+    second.says("distcloud disk replace --yes core", "is not empty", well=FAILED)
+    second.run("grep -q mine /srv/distcloud/data; rm /srv/distcloud/data")
+    second.says("distcloud disk add --yes /srv/distcloud", "distcloud disk replace core", well=FAILED)
+    stop(third, "core")
+    wait_for("the loss of a second disk", lambda: state(first, 31) != "up")
+    second.says("distcloud disk replace --yes core", "core server 31 in n1 does not serve either", "--accept-loss", well=FAILED)
+    first.says("distcloud machine ok-to-stop h1", "no: ", well=NO)
+    third.says("distcloud disk add --yes /srv/distcloud", "starting core server 31")
+    second.says("distcloud disk replace core", "replaces the disk of core server 21", "add --yes", well=NO)
+    command = "distcloud disk replace --yes /srv/distcloud"
+    killed_when(second, command, "[ -e /srv/distcloud/identity ]")
+    killed_after(second, command, "starting core server")
+    second.says(command, "an earlier run", "has its data again")
+    status = first.json("status")
+    expect(status["files"]["stale"] == 0, f"it has ended too early: {status['health']}")
+    second.says(command, "has the data of core server 21", well=FAILED)
+
+
+def elsewhere(first, third):
+    third.run(f"printf '[SERVER core]\\ncache = 64MiB\\n' >>{CONFIG}; chmod 664 {CONFIG}")
+    command = "distcloud disk replace --yes core /srv/new"
+    killed_after(third, command, "starting core server 32")
+    killed_after(third, command, "draining core server 31")
+    third.says(command, "/srv/distcloud can be unmounted")
+    first.healthy(9)
+    expect(valid_certs(first) == [11, 18, 19, 21, 28, 29, 32, 38, 39], f"the certificates are {valid_certs(first)}")
+    third.run(f"distcloud check; test -e /srv/distcloud/identity; rm -r /srv/distcloud; test $(stat -c %a {CONFIG}) = 664")
+    third.says(command, "replaced already", well=FAILED)
+
+
+def replace(cities):
+    first, second, third = cluster(cities)
+    guest = Guest(first, "/datastore/web.img")
+    first.run("for n in 1 2 3 4 5; do head -c 1M /dev/urandom >/datastore/idle$n; done; sync /datastore/idle*")
+    sums = first.run("md5sum /datastore/idle* /datastore/web.img")
+    in_place(first, second, third)
+    writer = Writer(first, "w")
+    elsewhere(first, third)
+    writer.finish(third)
+    guest.end()
+    first.healthy(9)
+    cities.destroy(first)   # only the two new disks are left
+    second.write("/run/sums", sums)
+    second.run("md5sum --quiet -c /run/sums")
+
+
+# --- remove ---
+
+def only_these_are_left(host, ids):
+    host.healthy(len(ids))
+    expect(host.members()[1] == ids == valid_certs(host), f"the cluster has {host.members()}")
+    expect(len(host.members()[2]) == len(ids) + 3, f"an administrator's certificate is left: {host.members()}")
+    expect(host.voters() == ["h1", "k1", "n1"], f"the votes are in {host.voters()}")
+
+
+def remove(cities):
+    first, second, third = cluster(cities)
+    guest = Guest(third, "/datastore/web.img")
+    before = first.members()
+    first.says("distcloud machine remove --yes nobody", "no machine nobody", well=FAILED)
+    for name in ("core", "hint"):
+        stop(third, name)
+    first.says("distcloud machine remove --yes n1", "answers", "distcloud leave", well=FAILED)
+    lose(cities, third, first)
+    first.says("distcloud machine remove n1", "core server 31", "will have the only vote", "add --yes", well=NO)
+    first.says("distcloud machine remove --yes n1", "--accept-less-safety", well=FAILED)
+    expect(first.members() == before and len(first.voters()) == 3, f"a refusal has left {first.members()}")
+
+    heir = cities.installed("heir", "203.0.113.20")
+    said = heir.says(f"distcloud join {first.invite()}", "joins site n1", "lost for good")
+    expect(re.findall(r"^  distcloud .*", said, re.M) == ["  distcloud machine remove n1"], said)
+    first.says("distcloud server ok-to-stop n1", "distcloud site ok-to-stop n1", well=USAGE)
+    command = "distcloud machine remove --yes n1"
+    writer = Writer(first, "w")
+    killed_after(heir, command, "is revoked$")
+    killed_after(second, command, "the votes are with")
+    code, said = answered(heir, "distcloud machine remove n1", "y")
+    expect(code == 0 and "machine n1 is removed" in said, said)
+    only_these_are_left(first, [11, 18, 19, 21, 28, 29, 41, 48, 49])
+    writer.finish(heir)
+    heir.says(command, "removed already", well=FAILED)
+    expect(heir.run("md5sum </datastore/web.img") == guest.sum, "the dead machine's image differs")
+
+
+def reinstall(cities):
+    first, second, _ = cluster(cities)
+    guest = Guest(second, "/datastore/web.img")
+    lose(cities, second, first)
+    again = cities.installed("k1-new", second.address)
+    said = again.says(f"hostname k1; distcloud join {first.invite()}", "of an earlier installation")
+    (line,) = re.findall(r"^  (distcloud .*)", said, re.M)
+    first.says(f"distcloud machine remove --yes {second.address}", "2 machines", well=FAILED)
+    expect(sorted(again.json(f"{line.partition(' ')[2]} --yes")["removed"]) == [21, 29], f"{line} has failed")
+    only_these_are_left(first, [11, 18, 19, 31, 38, 39, 41, 48, 49])
+    expect(again.run("md5sum </datastore/web.img") == guest.sum, "the image differs")
+
+
+# --- plain ---
+
+def plain(cities):
+    host = three(cities)[0]
+    host.run("distcloud bootstrap; distcloud cert withdraw; distcloud cert withdraw")
+    host.run("echo mine | dd of=/datastore/file conv=fsync status=none")
+    host.says("distcloud machine ok-to-stop h1", "yes: ", "cannot do without it", "the only copy")
+    stop(host, "core")
+    host.run("mv /srv/distcloud /srv/away")
+    host.says("distcloud disk replace --yes core", "only one copy", "--accept-loss", well=FAILED)
+    host.run("mv /srv/away /srv/distcloud; distcloud disk add --yes /srv/distcloud")
+    host.says("distcloud disk add --yes /proc/none", "the disk is not added", well=FAILED)
+    expect(sorted(host.json("disk add /srv/distcloud")["servers"]) == ["access", "core", "hint"], "its line is left")
+    for old, new in (("/srv/distcloud", "/srv/b"), ("/srv/b", "/srv/c")):   # the second one gets a forgotten id
+        host.says(f"distcloud disk replace --yes {old} {new}; rm -r {old}", "the disk is replaced")
+        host.healthy(3)
+    host.run("distcloud cert offer; distcloud cert demand")
+    for taken in range(12, 18):
+        host.run(f"sed '/^.machine/,$d' {CONFIG} >/run/other.conf; printf '[server]\\nid = {taken}\\nkind = core\\n"
+                 f"listen = {host.address}:7400\\ndirectory = /run/{taken}\\n' >>/run/other.conf; mkdir /run/{taken}; "
+                 f"distcloud cert issue /run/other.conf; distcloud cert revoke {taken}")
+    host.run("distcloud disk replace --yes 11 /srv/d")
+    host.healthy(3)
+    expect(valid_certs(host) == [18, 19, 10011], f"the servers are {valid_certs(host)}")
+    host.says("distcloud machine ok-to-stop h1", "core server 10011")
+    host.run("grep -q mine /datastore/file")
+
+
+if __name__ == "__main__":
+    parts = {"": story, "replace": replace, "remove": remove, "reinstall": reinstall, "plain": plain}
+    sys.exit(world.main(parts["".join(sys.argv[3:])]))

@@ -1,0 +1,158 @@
+/* Which servers are one machine, which may stop together, and how a disk's line comes and goes. */
+#include "hint-server/ctl/machines.h"
+
+#include "common/base/mem.h"
+#include "hint-server/ctl/setup/edit.h"
+
+#include <criterion/criterion.h>
+#include <stdio.h>
+
+/* Each server is "id kind site address machine", with - for no name. Hint servers vote. */
+static json_t *status_of(const char *const *lines, unsigned machines)
+{
+	json_t *servers = json_array(), *votes = json_array();
+
+	for (; *lines; lines++) {
+		char kind[16], site[16], addr[32], name[32];
+		int id;
+
+		cr_assert_eq(sscanf(*lines, "%d %15s %15s %31s %31s", &id, kind, site, addr, name), 5);
+		json_array_append_new(servers, json_pack("{s:i, s:s, s:s, s:s, s:s, s:s}", "id", id, "kind",
+		                                         kind, "site", site, "addr", addr, "state", "up",
+		                                         "machine", name[0] == '-' ? "" : name));
+		if (kind[0] == 'h')
+			json_array_append_new(votes, json_pack("{s:i, s:b}", "id", id, "vote", true));
+	}
+	return json_pack("{s:o, s:o, s:[], s:{s:i, s:i}}", "servers", servers, "votes", votes, "problems",
+	                 "safety", "copies", 3, "machines", (int)machines);
+}
+
+/* "11 18|21" for two machines. */
+static const char *called(const char *const *lines, const char *name)
+{
+	json_t *status = status_of(lines, 3), *all = machines_of(status, NULL), *machine, *server;
+	json_t *found = machines_called(all, name);
+	static char text[128];
+	size_t i, k, len = 0;
+
+	text[0] = '\0';
+	json_array_foreach(found, i, machine)
+		json_array_foreach(json_object_get(machine, "servers"), k, server)
+			len += (size_t)snprintf(text + len, sizeof(text) - len, "%s%" PRIu64,
+			                        k   ? " "
+			                        : i ? "|"
+			                            : "",
+			                        ctl_number(server, "id"));
+	json_decref(found);
+	json_decref(all);
+	json_decref(status);
+	return text;
+}
+
+Test(machines, clones_and_predecessors_are_machines_of_their_own)
+{
+	static const char *const servers[] = {
+		"11 core a 10.0.0.1:7100 st",    "19 access a 10.0.0.1:7300 st",
+		"10011 core a 10.0.0.1:7101 st", "21 core a 10.0.0.2:7100 st-2",
+		"29 access a 10.0.0.2:7300 st",  "39 access a 10.0.0.3:7300 hv",
+		"49 access a 10.0.0.3:7300 hv",  NULL,
+	};
+
+	cr_assert_str_eq(called(servers, "st"), "11 19 10011");
+	cr_assert_str_eq(called(servers, "ST-2"), "21 29");
+	cr_assert_str_eq(called(servers, "hv"), "39|49");
+	cr_assert_str_eq(called(servers, "s"), "");
+	cr_assert_str_eq(called(servers, ""), "");
+}
+
+Test(machines, servers_without_a_name_go_by_their_address_within_a_site)
+{
+	static const char *const servers[] = {
+		"1 core a 10.0.0.1:7100 st1.example", "2 core a 10.0.0.2:7100 st2.example",
+		"3 core b 10.0.0.1:7100 far",         "101 hint a 10.0.0.1:7200 -",
+		"5 access a 10.0.0.9:7300 -",         NULL,
+	};
+
+	cr_assert_str_eq(called(servers, "st1"), "1 101");
+	cr_assert_str_eq(called(servers, "far"), "3");
+	cr_assert_str_eq(called(servers, "10.0.0.9"), "5");
+}
+
+/* `which`: a bit for each line. */
+static bool may_stop(const char *const *lines, unsigned machines, unsigned which, const char *words)
+{
+	json_t *status = status_of(lines, machines), *stopped = json_array(), *server;
+	char *why;
+	bool ok;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "servers"), i, server)
+		if (which >> i & 1)
+			json_array_append(stopped, server);
+	ok = ctl_may_stop_all(status, stopped, &why);
+	cr_assert_not_null(strstr(why, words), "%s", why);
+	mem_free(why);
+	json_decref(stopped);
+	json_decref(status);
+	return ok;
+}
+
+Test(may_stop, servers_are_judged_together)
+{
+	static const char *const sites[] = {
+		"11 core a 10.1.0.1:7100 a1", "12 core a 10.1.0.2:7100 a2",
+		"21 core b 10.2.0.1:7100 b1", "31 core c 10.3.0.1:7100 c1",
+		"18 hint a 10.1.0.1:7200 -",  "17 hint a 10.1.0.2:7200 -",
+		"28 hint b 10.2.0.1:7200 -",  NULL,
+	};
+	static const char *const room[] = {
+		"11 core a 10.1.0.1:7100 a1",
+		"12 core a 10.1.0.1:7101 a1",
+		"21 core a 10.1.0.2:7100 a2",
+		"31 core a 10.1.0.3:7100 a3",
+		NULL,
+	};
+	static const char *const alone[] = {
+		"11 core a 10.1.0.1:7100 a1",
+		"12 core a 10.1.0.1:7101 a1",
+		"13 core a 10.1.0.1:7102 a1",
+		NULL,
+	};
+
+	cr_assert(may_stop(sites, 3, 0x13, "2 of 3 votes remain, a majority; every block has two other"));
+	cr_assert_not(may_stop(sites, 3, 0x33, "only 1 of 3 votes"));
+	cr_assert_not(may_stop(sites, 3, 0x05, "one site at a time"));
+	cr_assert(may_stop(room, 3, 0x3, "two other replicas"));
+	cr_assert_not(may_stop(room, 3, 0x5, "one machine at a time"));
+	cr_assert_not(may_stop(alone, 1, 0x3, "one disk at a time"));
+	cr_assert(may_stop(alone, 1, 0x7, "all reads and writes wait"));
+}
+
+#define HEAD                                                                                                   \
+	"[cluster]\r\nid = 1\r[site a]\nid = 1\nprefixes = 10.0.0.0/8\n[hint 18]\naddress = 10.0.0.1:7200\n"
+
+static struct config parsed;
+
+static char *with_core(const char *text)
+{
+	char why[256];
+
+	cr_assert_eq(config_parse(&parsed, text, "", "x", why, sizeof(why)), 0, "%s", why);
+	return edit_add_core(text, &parsed, "core3", 13, "/c");
+}
+
+Test(edit, a_line_comes_and_goes_and_the_rest_stays)
+{
+	static const char text[] = HEAD "[machine]\ncore = 11 /a # old\ncore2 = 12 /b\nhint = 18\n"
+					" [SERVER core]\ncache = 1MiB\n\n[server core2]\ncache = 2MiB";
+	char *added = with_core(text), *removed = edit_remove_server(text, &parsed.here[0]);
+	char *unended = with_core(HEAD "[machine]\nhint = 18");
+
+	cr_assert_not_null(strstr(added, "# old\ncore2 = 12 /b\ncore3 = 13 /c\nhint = 18\n"), "%s", added);
+	cr_assert_str_eq(removed, HEAD "[machine]\n# core = 11 /a # old\ncore2 = 12 /b\nhint = 18\n"
+	                               "#  [SERVER core]\n# cache = 1MiB\n\n[server core2]\ncache = 2MiB");
+	cr_assert_str_eq(unended, HEAD "[machine]\nhint = 18\ncore3 = 13 /c");
+	mem_free(unended);
+	mem_free(removed);
+	mem_free(added);
+}
