@@ -48,7 +48,9 @@
 	/* --- core and access servers --- */ \
 	X(CORE_DOWN, "core-down", ERROR, DATA, \
 	  "{server} is down", \
-	  "start it, or repair its network; if it is gone for good: distcloud server drain {id}") \
+	  "start it, or repair its network; if its disk has failed, mount a new one and run " \
+	  "distcloud disk replace {id} on its machine; if it is gone for good: distcloud server " \
+	  "drain {id}") \
 	X(CORE_DOWN_DRAINING, "core-down-draining", ERROR, DATA, \
 	  "{server} is down, and is being drained", \
 	  "wait until its files have moved, or start it") \
@@ -57,11 +59,12 @@
 	  "start it, or repair its network; if it is gone for good: distcloud server forget {id}") \
 	X(DISK_BLANK, "disk-blank", ERROR, DATA, \
 	  "the disk of {server} has lost data", \
-	  "empty its directory, format it and start it") \
+	  "empty its directory or mount a new disk there, and run distcloud disk replace {id} on " \
+	  "its machine") \
 	X(DISK_HANGS, "disk-hangs", ERROR, SERVER, \
 	  "the disk of {server} has not answered for {n} s", \
-	  "check that disk and the kernel's log there; if it stays so, stop the server and replace " \
-	  "the disk") \
+	  "check that disk and the kernel's log there; if it stays so, stop the server, mount a new " \
+	  "disk and run distcloud disk replace {id} on its machine") \
 	X(CORE_UNREACHABLE, "core-unreachable", CRITICAL, DATA, \
 	  "{server} cannot reach {peer} at {detail}{more}", \
 	  "open the core servers' ports to that machine, and check routes and NAT; its log has the " \
@@ -210,7 +213,7 @@
 	  "upgrade is finished") \
 	X(TOO_FEW_CORES, "too-few-cores", CRITICAL, PLACEMENT, \
 	  "no file can be stored: {detail}", \
-	  "format and start more core servers") \
+	  "add disks with distcloud disk add") \
 	X(SITES_EMPTY, "sites-empty", WARNING, NOTHING, \
 	  "{detail} sites have core servers", \
 	  "add one in another site: files then get their copies there") \
@@ -228,13 +231,13 @@
 	/* --- space and projects --- */ \
 	X(CORE_FULL, "core-full", CRITICAL, SPACE, \
 	  "{server} is full", \
-	  "add space or core servers, or delete files") \
+	  "add space in its site with distcloud disk add, or delete files") \
 	X(CORE_NEARLY_FULL, "core-nearly-full", ERROR, SPACE, \
 	  "{server} has {n} % of its space left", \
-	  "add space or core servers, or delete files") \
+	  "add space in its site with distcloud disk add, or delete files") \
 	X(CORE_SPACE_LOW, "core-space-low", WARNING, NOTHING, \
 	  "{server} has {n} % of its space left", \
-	  "add space or core servers, or delete files") \
+	  "add space in its site with distcloud disk add, or delete files") \
 	X(PROJECT_FULL, "project-full", WARNING, NOTHING, \
 	  "project {name} has used {n} % of its quota of {detail}, and gets ENOSPC", \
 	  "delete files, or raise it with distcloud project set {name} --{other}") \
@@ -263,8 +266,8 @@
 	  "run distcloud catalog rejoin on its machine; if that is lost: distcloud {retire}") \
 	X(RESTORE_ABSENT, "restore-absent", ERROR, PLACEMENT, \
 	  "{server} took no part in the restore", \
-	  "start it and run distcloud catalog rejoin on its machine; if its disk is lost, replace " \
-	  "or drain it") \
+	  "start it and run distcloud catalog rejoin on its machine; if its disk is lost: distcloud " \
+	  "disk replace {id} there, or distcloud server drain {id}") \
 	X(FILES_DAMAGED, "files-damaged", ERROR, PLACEMENT, \
 	  "{n}{or_more} {file has|files have} gaps since the restore, and cannot be read", \
 	  "the restore's report names them: delete them, or let distcloud file recover " \
