@@ -391,11 +391,12 @@ static bool job_answers(struct hint *h, const struct msg *q, struct msg *reply)
 static bool tell_space(struct hint *h, const struct msg_q_statfs *q, struct msg_r_statfs *r)
 {
 	const project_t member_of = sess_project(h, q->session);
+	const project_t project = member_of ? member_of : file_project(q->ino);
 
-	if (!space_told(h, r))
+	if (!space_told(h, project, r))
 		return false;
-	if (member_of || file_project(q->ino))
-		space_of_project(h, member_of ? member_of : file_project(q->ino), r);
+	if (project)
+		space_of_project(h, project, r);
 	return true;
 }
 

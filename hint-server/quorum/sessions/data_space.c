@@ -3,46 +3,61 @@
 
 #include "common/base/mem.h"
 #include "common/topology/capacity.h"
+#include "common/topology/usable.h"
 
-/* Space of core servers that take new data. */
+/* Of the core servers in the map that have reported to this leader. */
 struct space_sum {
-	uint64_t total;        /* of all of them */
-	uint64_t heard, free;  /* of those that have reported to this leader */
-	nsec_t awaited;        /* until when to wait for one that has not; 0: for none */
+	uint64_t total, free;
+	nsec_t awaited; /* until when to wait for one that has not; 0: for none */
 };
 
-static void add_server(struct hint *h, const struct catalog_server *s, struct space_sum *sum)
+static struct space_sum sum_up(struct hint *h, const struct map *map)
 {
-	const struct sess *sess = sessions_of_server(h, s->id);
+	struct space_sum sum = {0};
 
-	if (sess && sess->stats.total) {
-		sum->total += sess->stats.total;
-		sum->heard += sess->stats.total;
-		sum->free += sess->stats.free;
-		return;
+	for (unsigned i = 0; i < map->servers; i++) {
+		const struct sess *sess = sessions_of_server(h, map->server[i].id);
+
+		if (sess && sess->stats.total) {
+			sum.total += sess->stats.total;
+			sum.free += sess->stats.free;
+		} else if (sess && !sess_lapsed(h, sess)) {
+			sum.awaited = MAX(sum.awaited, sess->deadline);
+		}
 	}
-	sum->total += s->total;
-	if (sess && !sess_lapsed(h, sess))
-		sum->awaited = MAX(sum->awaited, sess->deadline);
+	return sum;
 }
 
 /* A server that is away, or has not reported to this leader yet, counts with the same share of free space as
  * the others, so that df does not change because of it. */
-bool space_told(struct hint *h, struct msg_r_statfs *r)
+bool space_told(struct hint *h, project_t project, struct msg_r_statfs *r)
 {
-	struct catalog_server s = {0};
-	struct space_sum sum = {0};
+	const struct map *map = catalog_map(h->catalog);
+	const struct space_sum sum = sum_up(h, map);
+	uint64_t *total, *left;
 
-	while (catalog_server_next(h->catalog, s.id, &s))
-		if (s.kind == SERVER_CORE && s.flags & CATALOG_SERVER_MAPPED)
-			add_server(h, &s, &sum);
-	if (!sum.heard && sum.awaited) {
+	if (!sum.total && sum.awaited) {
 		hint_wake(h, sum.awaited);
 		return false;
 	}
-	r->total = sum.total / catalog_copies(h->catalog);
-	if (sum.heard)
-		r->free = (uint64_t)((double)sum.free / (double)sum.heard * (double)r->total);
+	total = mem_new_array(2 * map->servers + 1, sizeof(*total));
+	left = total + map->servers;
+	for (unsigned i = 0; i < map->servers; i++) {
+		const struct sess *sess = sessions_of_server(h, map->server[i].id);
+		struct catalog_server s;
+
+		if (sess && sess->stats.total) {
+			total[i] = sess->stats.total;
+			left[i] = MIN(sess->stats.free, total[i]);
+		} else if (catalog_server(h->catalog, map->server[i].id, &s)) {
+			total[i] = s.total;
+			left[i] = (uint64_t)((unsigned __int128)s.total * MIN(sum.free, sum.total) /
+			                     MAX(sum.total, (uint64_t)1));
+		}
+	}
+	r->total = map_usable(map, project_root(project), total);
+	r->free = map_usable(map, project_root(project), left);
+	mem_free(total);
 	return true;
 }
 

@@ -153,7 +153,7 @@ void clocks_warn(const struct hint *h, json_t *status);
 
 /* --- data_space.c: free space for new data, as heartbeats report it --- */
 /* Fills in total and free. False: ask again later, no core server has reported its space yet. */
-bool space_told(struct hint *h, struct msg_r_statfs *r);
+bool space_told(struct hint *h, project_t project, struct msg_r_statfs *r);
 void space_of_project(struct hint *h, project_t number, struct msg_r_statfs *r); /* after space_told() */
 /* The session of a core server that runs and has reported its space; else NULL. */
 const struct sess *space_heard(const struct hint *h, server_id_t core);
