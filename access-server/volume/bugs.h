@@ -24,6 +24,7 @@ enum volume_bug {
 	VOLUME_BUG_PROVEN_ALONE,     /* A8: ... or while the third replica is out of sync */
 	VOLUME_BUG_LAST_COPY_UNCLEAN, /* A8: a file with two new disks is given back unclean */
 	VOLUME_BUG_PROVES_DEAD,      /* a move waits for the repair of the replica that it replaces */
+	VOLUME_BUG_SETBACKS_UNTOLD,  /* a repair or move fails again and again, and nobody hears of it */
 	VOLUME_BUG_PROVEN_UNLISTED,  /* R8: a new disk counts before the replicas that it needs are listed */
 	VOLUME_BUG_REVOKED_WAITS,    /* a write confirmed alone waits for the dead room after a policy change */
 	VOLUME_BUG_NO_CLOSE,         /* A1: recovery does not close */

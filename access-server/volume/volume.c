@@ -463,6 +463,7 @@ static void on_stats(void *ctx, struct msg_heartbeat *hb)
 	hb->stale_blocks = v->stale_blocks;
 	hb->dirty_bytes = v->blocks.buffered;
 	evidence_report(v, hb);
+	setback_report(v, hb);
 	hb->map = v->rpc.newest ? v->rpc.newest->version : 0;
 }
 

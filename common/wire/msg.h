@@ -269,12 +269,12 @@
  * For health: disk_ms, the age of its oldest disk operation; wait_ms, of its oldest request, which is about
  * wait_ino; unreached, the first of unreached_n core servers to which it has no connection. hints:
  * hint_list_tag() of the hint servers that it has learned; the reply has the list if that is another. */
-#define MSG_HEARTBEAT(X) \
-	STATE_FIELDS(X) \
-	X(u64, session) X(u64, nonce) X(u8, kind) X(u64, start) X(u64, journal) X(u64, total) \
-	X(u64, free) X(u64, stale_blocks) X(u64, dirty_bytes) X(u64, map) X(u64, wall) \
-	X(u32, disk_ms, 26) X(u32, wait_ms, 26) X(u64, wait_ino, 26) \
-	X(u32, unreached, 26) X(u16, unreached_n, 26) X(u64, hints, 26)
+#define MSG_HEARTBEAT(X) /* copies, setback*: common/wire/setback.h */ \
+	STATE_FIELDS(X) X(u64, session) X(u64, nonce) X(u8, kind) X(u64, start) X(u64, journal) X(u64, total) \
+	X(u64, free) X(u64, stale_blocks) X(u64, dirty_bytes) X(u64, map) X(u64, wall) X(u32, disk_ms, 26) \
+	X(u32, wait_ms, 26) X(u64, wait_ino, 26) X(u32, unreached, 26) X(u16, unreached_n, 26) \
+	X(u64, hints, 26) X(u64, copies, 27) X(u8, setback, 27) X(u8, setback_moves, 27) \
+	X(u32, setback_server, 27) X(u64, setback_ino, 27)
 /* OK, NO_SESSION, OTHER_CATALOG, OLDER_CATALOG: sent after a majority confirmed the term in a round begun after
  * the heartbeat arrived. shared_ms: how long shared leases are good after the heartbeat was sent; those
  * of an older term are void. NOT_LEADER: it is passed on should there be a leader soon. FENCED: the verdict is

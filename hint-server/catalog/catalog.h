@@ -178,6 +178,7 @@ struct catalog_move {
 	bool spread;           /* no server has to be left: it is only to spread the load */
 	bool grows;            /* no server has to be left, but the file becomes safer: that does not wait */
 	bool nameless;         /* it does not move, and needs the server until it is closed or gets a name */
+	bool damaged;          /* `nameless` is set for this instead: a restore found gaps in it */
 	uint64_t pages;        /* of the file */
 };
 

@@ -199,7 +199,7 @@ static bool wanted(struct catalog *c, uint64_t ino, struct catalog_move *out, st
 
 	compare(c, by, file_project(ino));
 	*out = (struct catalog_move){.ino = ino, .nameless = i->nlink == 0 || i->flags & INO_DAMAGED,
-	                             .pages = i->pages};
+	                             .damaged = i->nlink > 0 && i->flags & INO_DAMAGED, .pages = i->pages};
 	if ((c->compared.left | ~c->compared.has_sites) & bits_of(&sites, 1))
 		return true;
 	out->grows = grows(c, &sites);

@@ -18,7 +18,7 @@ static void print_speed(const json_t *moves)
 {
 	uint64_t bytes = ctl_number(moves, "bytes"), speed = ctl_number(moves, "bytes_a_second");
 
-	if (speed == 0)
+	if (speed == 0 || bytes == 0) /* the catalog does not know how much a file that is being written has */
 		return;
 	printf("moves:    %s are left, at %s a second: about ", ctl_size_text(bytes),
 	       ctl_size_text(speed));
@@ -49,7 +49,7 @@ void ctl_print_moves(const json_t *moves, bool always)
 {
 	uint64_t files = ctl_number(moves, "files_left"), stuck = ctl_number(moves, "files_stuck");
 	uint64_t spread = ctl_number(moves, "files_to_spread"), nameless = ctl_number(moves, "files_nameless");
-	uint64_t grow = ctl_number(moves, "files_to_grow");
+	uint64_t grow = ctl_number(moves, "files_to_grow"), damaged = ctl_number(moves, "files_damaged");
 
 	if (!json_is_true(json_object_get(moves, "counted"))) {
 		puts("moves:    files that have to move to other core servers are being counted");
@@ -63,11 +63,15 @@ void ctl_print_moves(const json_t *moves, bool always)
 	if (nameless)
 		printf("moves:    %" PRIu64 " of them are deleted but open, and do not move; end the programs "
 		       "that have them (lsof +L1)\n", nameless);
+	if (damaged)
+		printf("moves:    %" PRIu64 " of them have gaps since the restore, and do not move; delete "
+		       "them, or use distcloud file recover --accept-loss\n",
+		       damaged);
 	if (grow)
 		printf("moves:    %" PRIu64 " files get copies on further sites, machines or disks\n", grow);
 	if (spread)
 		print_spread(moves);
-	if (files > nameless || grow || (spread && strcmp(ctl_text(moves, "rebalance"), "on") == 0))
+	if (files > nameless + damaged || grow || (spread && strcmp(ctl_text(moves, "rebalance"), "on") == 0))
 		print_speed(moves);
 	if (always && !files && !spread && !grow)
 		printf("moves:    all files lie where they belong%s\n",

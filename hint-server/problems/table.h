@@ -187,6 +187,37 @@
 	  "{n} {file|files} lost {detail}", \
 	  "bring a lost disk back; if that is impossible, distcloud file recover PATH says what is " \
 	  "left") \
+	X(STALL_LOST_PAGE, "stall-lost-page", ERROR, PLACEMENT, \
+	  "the {other} of {name} makes no progress: a page of it is bad on every replica in reach", \
+	  "start core servers that are down; otherwise replace the file from a backup, delete it, or " \
+	  "overwrite the page that distcloud why PATH names") \
+	X(STALL_NO_SPACE, "stall-no-space", ERROR, PLACEMENT, \
+	  "the {other} of {name} makes no progress: {server} has no space for it", \
+	  "add a disk in that site, or delete files") \
+	X(STALL_UNREACHED, "stall-unreached", ERROR, PLACEMENT, \
+	  "the {other} of {name} makes no progress: it needs {server}, which is down or out of reach", \
+	  "start it, or repair its network; if it is gone for good: distcloud server drain {id}") \
+	X(STALL_REFUSED, "stall-refused", ERROR, PLACEMENT, \
+	  "the {other} of {name} makes no progress: copies to {server} fail", \
+	  "see its log, and check its disk and its network") \
+	X(STALL_BEHIND, "stall-behind", ERROR, PLACEMENT, \
+	  "the {other} of {name} makes no progress: another of its replicas has to be repaired first", \
+	  "fix the other problems; distcloud why PATH names the replica") \
+	X(STALL_NO_PLACE, "stall-no-place", ERROR, PLACEMENT, \
+	  "the {other} of {name} makes no progress: no core server can take it, or none has space", \
+	  "add core servers or space, delete files, or undrain") \
+	X(STALL_DAMAGED, "stall-damaged", ERROR, PLACEMENT, \
+	  "the {other} of {name} makes no progress: it has gaps since the restore", \
+	  "delete it, or accept them with distcloud file recover --accept-loss PATH") \
+	X(STALL_DELETED, "stall-deleted", ERROR, PLACEMENT, \
+	  "the {other} of {name} makes no progress: it is deleted but open", \
+	  "end the programs that have it (lsof +L1)") \
+	X(STALL_UNCLEAN, "stall-unclean", ERROR, PLACEMENT, \
+	  "the {other} of {name} makes no progress: its writer has failed, and it waits for recovery", \
+	  "open it, or see distcloud why PATH") \
+	X(STALL_UNTAKEN, "stall-untaken", ERROR, PLACEMENT, \
+	  "the {other} of {name} makes no progress: no access server copies it", \
+	  "start an access server, or see distcloud why PATH and reload the one that holds it") \
 	X(FILES_STALE, "files-stale", ERROR, DATA, \
 	  "{n} {file has|files have} a stale replica", \
 	  "wait for the resync; if the number does not fall, fix the other problems") \

@@ -39,7 +39,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		check_wire.c check_waits.c check_level.c check_health.c check_fence.c check_refused.c check_returns.c check_replicas.c check_space.c check_catalogs.c check_deleted.c
 		faults.c faults_disk.c faults_clients.c run.c stage.c scenario.c scenario_recovery.c scenario_sessions.c scenario_data.c
 		scenario_servers.c scenario_handles.c scenario_space.c scenario_catalog.c scenario_hand_over.c scenario_repair.c scenario_creates.c scenario_removes.c scenario_links.c scenario_lists.c scenario_unused.c
-		scenario_lagging.c scenario_healing.c scenario_regain.c guests.c scenario_promises.c scenario_told.c scenario_waiting.c scenario_moves.c scenario_distance.c scenario_backup.c scenario_grown.c mover.c
+		scenario_lagging.c scenario_healing.c scenario_regain.c scenario_stalls.c guests.c scenario_promises.c scenario_told.c scenario_waiting.c scenario_moves.c scenario_distance.c scenario_backup.c scenario_grown.c mover.c
 		scenario_timelines.c scenario_upgrade.c upgrader.c scenario_returns.c scenario_health.c lasting.c
 		node_report.c scenario_reports.c
 		scenario_impostor.c check_votes.c voting.c issuing.c scenario_votes.c scenario_votes_raft.c

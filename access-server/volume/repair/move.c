@@ -105,6 +105,7 @@ static void want(struct file *f, uint16_t from, uint16_t to, uint64_t map)
 		return;
 	fill_stop(f);
 	f->repair.to_move.wanted = true;
+	f->repair.to_move.follows = false;
 	f->repair.to_move.from = from;
 	f->repair.to_move.to = to;
 	f->repair.to_move.map = map;
@@ -116,8 +117,9 @@ bool move_begin(struct volume *v, uint64_t ino, uint16_t from, uint16_t to, uint
 
 	if (from == 0) /* nothing has to be copied: the catalog moves it by itself */
 		return ask(v, ino, from, to, map);
-	if (f && f->lease.mode == LEASE_EXCLUSIVE && !f->repair.only && !f->ledger.inherited) {
-		want(f, from, to, map); /* the move is made while the file is in use */
+	if (f && f->lease.mode == LEASE_EXCLUSIVE && f->repair.background != &v->repair.moving &&
+	    !f->ledger.inherited) {
+		want(f, from, to, map); /* while the file is in use, or held for a repair that may never end */
 		resync_schedule(f, 0);
 		return true;
 	}
@@ -246,6 +248,7 @@ static void on_follow(struct volume *v, struct vol_timer *t)
 		if (!space_here(f))
 			continue;
 		want(f, f->blocks.site[0], v->config.site, f->inode.catalog.map);
+		f->repair.to_move.follows = true;
 		resync_schedule(f, 0);
 	}
 }

@@ -26,6 +26,7 @@
 #define LITTLE 16      /* if no more blocks than that differ, they are left to the repair after the move */
 #define FAILURES_MAX 16
 #define LACKS_MAX 65536
+#define ANSWER_PATIENCE (5 * NSEC_SEC)
 #define SPACE_WAIT (10 * NSEC_MSEC)
 
 struct target {
@@ -41,6 +42,8 @@ struct fill {
 	struct target *target;
 	unsigned targets, at;     /* `at` is the one that is being filled */
 	unsigned pass, failures;
+	enum setback_cause cause; /* of the latest failure that has a known one */
+	nsec_t progress_at;       /* when a target began, or a copy last succeeded */
 	struct listing listing;
 	struct scan *scan;
 	struct rpc *rpc;
@@ -226,6 +229,10 @@ static void on_copied(struct copy *c, enum copy_result result)
 		repair_succeeded(f);
 	else
 		fill->failures++;
+	if (result == COPY_DONE)
+		fill->progress_at = f->v->now;
+	if (result == COPY_BAD)
+		fill->cause = SETBACK_LOST_PAGE;
 	drop_copy(fill, c);
 	copy_more(fill);
 }
@@ -275,6 +282,8 @@ static bool space_for_next(struct fill *fill)
 		resync_schedule(f, SPACE_WAIT);
 	if (rc < 0)
 		fill->failures = FAILURES_MAX;
+	if (rc < 0 && !peer_get(f->v, target(fill)->id)->down)
+		fill->cause = SETBACK_NO_SPACE;
 	return rc > 0;
 }
 
@@ -424,6 +433,8 @@ static void target_begin(struct fill *fill)
 	struct file *f = fill->f;
 	struct msg m = {.type = MSG_TYPE_seal, .dst = target(fill)->id};
 
+	if (fill->pass == 0 && fill->failures == 0)
+		fill->progress_at = f->v->now;
 	fill->rpc = file_rpc(f, &m, on_sealed, fill, 0);
 	space_move_prepare(f->v, m.dst);
 }
@@ -448,6 +459,17 @@ static struct fill *begin(struct file *f, const struct move_plan *plan)
 	return fill;
 }
 
+void fill_note_setback(struct file *f)
+{
+	struct fill *fill = f->repair.fill;
+	const server_id_t to = fill && fill->at < fill->targets ? target(fill)->id : 0;
+
+	if (to && fill->cause == SETBACK_LOST_PAGE)
+		setback_move(f, fill->cause, 0);
+	else if (to)
+		setback_move(f, fill->cause ? fill->cause : setback_of_server(f->v, to), to);
+}
+
 enum fill_state fill_run(struct file *f)
 {
 	struct fill *fill = f->repair.fill;
@@ -460,10 +482,14 @@ enum fill_state fill_run(struct file *f)
 			return FILL_FAILED;
 		fill = f->repair.fill = begin(f, &plan);
 	}
-	if (!may_go_on(fill))
+	if (!may_go_on(fill)) {
+		fill_note_setback(f);
 		return FILL_FAILED;
+	}
 	if (fill->at == fill->targets)
 		return FILL_READY;
+	if ((fill->rpc || fill->failures > 0) && f->v->now > fill->progress_at + ANSWER_PATIENCE)
+		fill_note_setback(f);
 	if (fill->n > fill->next && !fill->rpc)
 		copy_more(fill);
 	else if (!fill->rpc && !fill->listing.f && !fill->scan && fill->running == 0)

@@ -50,6 +50,7 @@ struct repair {
 	unsigned shift;          /* selects the replica to copy from; another one after each failure */
 	unsigned failures;       /* since the last successful copy, which ended at */
 	nsec_t success_at;
+	bool lost_page;          /* the latest copy failed for that */
 	/* while a server is being proven: */
 	server_id_t server;      /* that server, or 0 */
 	nsec_t begun_at;
@@ -219,6 +220,13 @@ static void avoid_source(struct repair *r, const struct copy *c)
 		r->shift++;
 }
 
+/* A server that is down is a problem of its own. */
+static void note_server(struct file *f, server_id_t s)
+{
+	if (!peer_get(f->v, s)->down)
+		setback_repair(f, setback_of_server(f->v, s), s);
+}
+
 static void on_copied(struct copy *c, enum copy_result result)
 {
 	struct file *f = c->f;
@@ -239,6 +247,11 @@ static void on_copied(struct copy *c, enum copy_result result)
 	if (!done)
 		avoid_source(r, c); /* it may lag */
 	r->failures += result != COPY_DONE;
+	r->lost_page = result == COPY_BAD;
+	if (r->lost_page)
+		setback_repair(f, SETBACK_LOST_PAGE, 0);
+	else if (!done && r->failures >= MOVE_FAILURES)
+		note_server(f, c->server[to]);
 	DL_DELETE(r->copies, c);
 	r->n--;
 	copy_free(c);
@@ -277,8 +290,10 @@ static bool copy_one(struct repair *r, uint64_t no, unsigned to, enum priority p
 	if (peer_get(f->v, server[to])->down || recovery_block_waits(f, no) ||
 	    (lag_unsynced(f, server[to]) && server[to] != r->filled))
 		return false;
-	if (!f->repair.only && !space_copy_may_try(f->v, server[to]))
+	if (!f->repair.only && !space_copy_may_try(f->v, server[to])) {
+		note_server(f, server[to]);
 		return false;
+	}
 	c = mem_new(sizeof(*c));
 	c->f = f;
 	c->no = no;
@@ -411,6 +426,7 @@ static bool on_proven(struct rpc *rpc, const struct msg *m)
 	return true;
 
 out_again:
+	note_server(f, s);
 	r->turn++;
 	prove_end(r);
 	resync_schedule(f, LOOK_AGAIN);
@@ -531,6 +547,8 @@ static void prove_compare(struct repair *r)
 		r->fill = r->alone ? r->excepts : r->excepts - max / 2;
 	} else if (!is_filling(r)) {
 		r->turn++;
+		if (r->n == 0)
+			setback_repair(r->f, SETBACK_BEHIND, 0);
 	}
 	prove_end(r);
 	resync_schedule(r->f, ok ? 0 : LOOK_AGAIN);
@@ -722,6 +740,9 @@ static void repair_run(struct file *f)
 		r->success_at = f->v->now;
 	}
 	if (hopeless(r)) {
+		if (r->copies && !r->lost_page)
+			note_server(f, r->copies->server[r->copies->to]);
+		fill_note_setback(f);
 		file_report(f, OUTCOME_RELEASE);
 		return;
 	}
@@ -731,6 +752,10 @@ static void repair_run(struct file *f)
 		file_report(f, OUTCOME_RECOVER_AGAIN);
 		return;
 	}
+	if (r->server && !r->scan && f->v->now > r->begun_at + SEAL_PATIENCE)
+		note_server(f, r->server);
+	else if (r->copies && r->failures > 0 && f->v->now > r->success_at + MOVE_AFTER && !r->lost_page)
+		note_server(f, r->copies->server[r->copies->to]);
 	if (proves_absent(r)) {
 		prove_end(r);
 		r->turn++;
@@ -754,6 +779,8 @@ static void repair_run(struct file *f)
 	}
 	if (move_go(f))
 		return;
+	if (f->repair.to_move.wanted && move_others_lag(f))
+		setback_move(f, SETBACK_BEHIND, 0);
 	if (!stale_empty(&f->blocks.stale) || f->blocks.unsynced_n) {
 		resync_schedule(f, LOOK_AGAIN);
 		if (!f->repair.only)

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "access-server/volume/engine/engine.h"
+#include "common/wire/setback.h"
 #include "common/wire/stale.h"
 
 #define MOVERS_MAX 16    /* files whose replicas are moved at the same time, without being in use */
@@ -19,6 +20,7 @@ struct file_repair {
 	struct background *background; /* vol_repair.repairs or .moving, or NULL */
 	struct {
 		bool wanted;
+		bool follows;      /* its writer: nobody has ordered it */
 		uint16_t from, to; /* sites, as in op_move */
 		uint64_t map;
 	} to_move;           /* a move that begins when all replicas are in sync (move.c) */
@@ -47,6 +49,8 @@ struct vol_repair {
 	bool move_asking;
 	uint64_t move_ino; /* the file in the op_move that is under way */
 	struct vol_timer follow;
+	struct setback setback; /* the latest, which heartbeats tell until */
+	nsec_t setback_until;
 };
 
 /* --- repair.c --- */
@@ -70,6 +74,10 @@ bool bad_pages_pending(const struct file *f);
 void background_goes_on(struct file *f, bool goes_on); /* under the next lease, or not: it was refused */
 void background_ended(struct file *f); /* its lease was released */
 void background_used(struct file *f);  /* a program here uses the file: its lease becomes an ordinary one */
+
+/* --- setback.c --- */
+
+void setback_report(const struct volume *v, struct msg_heartbeat *hb);
 
 /* --- move.c, move_fill.c --- */
 

@@ -7,6 +7,11 @@
 void repair_succeeded(struct file *f);   /* a copy succeeded, so there is hope */
 void repair_poll_soon(struct volume *v); /* another file can be repaired */
 
+/* --- setback.c --- */
+void setback_repair(struct file *f, enum setback_cause cause, server_id_t server);
+void setback_move(struct file *f, enum setback_cause cause, server_id_t server);
+enum setback_cause setback_of_server(struct volume *v, server_id_t server); /* that takes no copies */
+
 /* --- bad_pages.c --- */
 void bad_pages_take(struct file *f); /* marks them as stale; needs the exclusive lease */
 void bad_pages_forget(struct volume *v, uint64_t ino);
@@ -47,6 +52,7 @@ enum fill_state { FILL_RUNS, FILL_READY, FILL_FAILED };
 /* continues; calls resync_schedule() when it has to be called again */
 enum fill_state fill_run(struct file *f);
 bool fill_ready(const struct file *f);
+void fill_note_setback(struct file *f); /* if a target is being filled */
 
 void fill_pause(struct file *f); /* stops it; if it is ready, writes are still noted */
 void fill_stop(struct file *f);

@@ -132,7 +132,7 @@ static enum problem_code why_down(const struct hint *h, const struct catalog_ser
 		return PROBLEM_SERVER_REVOKED;
 	if (s->flags & CATALOG_SERVER_REFUSED)
 		return PROBLEM_DISK_BLANK;
-	if (has_to_rejoin(h, s))
+	if (has_to_rejoin(h, s) && !(s->flags & CATALOG_SERVER_DRAINED))
 		return PROBLEM_NOT_REJOINED;
 	if (s->kind == SERVER_ACCESS)
 		return PROBLEM_ACCESS_DOWN;
@@ -219,6 +219,7 @@ void health_judge(struct hint *h, json_t *status, unsigned files_max)
 		judge_refused(h, status);
 		judge_servers(h, status);
 		health_judge_pages(h, status);
+	health_judge_stalls(h, status);
 		health_judge_data(h, status, files_max);
 		safety_judge(h, status);
 	}

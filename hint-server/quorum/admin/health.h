@@ -18,5 +18,6 @@ const char *health_path(struct hint *h, uint64_t ino, char out[HEALTH_PATH_BYTES
 void health_judge_data(struct hint *h, json_t *status, unsigned files_max);
 bool health_serves(const char *state); /* of hint_server_state() */
 
-/* --- health_pages.c --- */
+/* --- health_pages.c, health_stalls.c --- */
+void health_judge_stalls(struct hint *h, json_t *status);
 void health_judge_pages(struct hint *h, json_t *status);

@@ -309,7 +309,7 @@ static void add_files(struct hint *h, json_t *root, unsigned files_max)
 }
 
 /* Adds how many files still have to move to other core servers, as last counted, and how fast they do. */
-static void add_moves(const struct hint *h, json_t *root)
+static void add_moves(struct hint *h, json_t *root)
 {
 	static const char *const words[] = {
 		[CATALOG_BALANCE_WAITS] = "waits", [CATALOG_BALANCE_ON] = "on", [CATALOG_BALANCE_OFF] = "off",
@@ -317,16 +317,19 @@ static void add_moves(const struct hint *h, json_t *root)
 	const struct moves *m = &h->leader->jobs.moves;
 	const enum catalog_balance now = catalog_balance(h->catalog);
 	const bool waits = now == CATALOG_BALANCE_WAITS && h->config.rebalance_after != NSEC_NEVER;
+	const bool stalled = stalls_find(h, true).cause != SETBACK_NONE;
 	json_t *o = json_object();
 
+	admin_put_bool(o, "stalled", stalled);
 	admin_put_bool(o, "counted", m->counted == catalog_map(h->catalog)->version);
 	admin_put(o, "files_left", m->left.files);
 	admin_put(o, "files_stuck", m->left.stuck);
 	admin_put(o, "files_nameless", m->left.nameless);
+	admin_put(o, "files_damaged", m->left.damaged);
 	admin_put(o, "files_to_spread", m->left.spread);
 	admin_put(o, "files_to_grow", m->left.grow);
 	admin_put(o, "bytes", m->left.pages * PAGE_BYTES);
-	admin_put(o, "bytes_a_second", m->speed * PAGE_BYTES);
+	admin_put(o, "bytes_a_second", stalled ? 0 : m->speed * PAGE_BYTES);
 	admin_put_text(o, "rebalance", words[now]);
 	if (waits) {
 		nsec_t left = m->map_since + h->config.rebalance_after - hint_now(h);

@@ -6,6 +6,7 @@
  * propose_own(), and never makes a request wait. */
 #pragma once
 
+#include "common/wire/setback.h"
 #include "hint-server/quorum/leases/leases.h"
 
 #define REPAIRS_MAX 64                  /* files in one answer */
@@ -40,9 +41,11 @@ struct moves {
 		uint64_t files;         /* that have to leave a core server; among them */
 		uint64_t stuck;         /* ... with nowhere to go */
 		uint64_t nameless;      /* ... that do not move, and are waited for */
+		uint64_t damaged;       /* ... that do not move, since a restore found gaps in them */
 		uint64_t grow;          /* that are not as safe as new files yet */
 		uint64_t spread;        /* that only move to spread the load */
 		uint64_t pages;         /* of all of them */
+		uint64_t first;         /* a file that has to leave or to grow; 0: none */
 	} found, left;                  /* by the present walk; by the last complete one */
 	uint64_t counted;               /* the map of that one; 0: there was none */
 	uint64_t map_left;              /* by this map no file has to leave a core server */
@@ -51,6 +54,16 @@ struct moves {
 	uint64_t pages, speed;          /* in files moved since speed_at; pages a second, before that */
 	nsec_t speed_at;
 	uint8_t answer[Q_MOVE_MAX * Q_MOVE_BYTES];
+};
+
+struct stalls {
+	struct stall {
+		struct setback setback;
+		nsec_t since, heard_at; /* setbacks have been told without a long pause */
+	} told[2];                      /* by setback.moves */
+	uint64_t copies, waiting;       /* sums over all access servers, and files that have to move; */
+	nsec_t changed_at;              /* ... when either last changed */
+	nsec_t due;
 };
 
 struct orphans {
@@ -112,6 +125,7 @@ struct jobs_state {
 struct jobs_term {
 	struct repairs repairs;
 	struct moves moves;
+	struct stalls stalls;
 	struct orphans orphans;
 	struct removed_files removed;
 	struct placement placement;
@@ -140,6 +154,12 @@ nsec_t moves_tick(struct hint *h, nsec_t now);
 void moves_placed(struct hint *h, uint64_t map);             /* a file is placed by this map now */
 bool moves_done(const struct hint *h);                       /* no file has to leave a core server */
 void moves_answer(struct hint *h, const struct msg *q, struct msg *reply); /* q_move */
+struct setback moves_obstacle(struct hint *h, uint64_t ino); /* why no access server gets the file */
+
+/* --- stalls.c --- */
+void stalls_tick(struct hint *h, nsec_t now);                /* needs no timer: heartbeats bring it */
+/* Why moves, or repairs, make no progress. SETBACK_NONE: they do, or there are none. */
+struct setback stalls_find(struct hint *h, bool moves);
 
 /* --- orphans.c, removed_files.c --- */
 void orphans_appeared(struct hint *h);                       /* called while the log is applied */

@@ -132,7 +132,10 @@ static void count(struct hint *h, struct full_sites full, const struct catalog_m
 	c->grow += move->grows;
 	c->spread += move->spread;
 	c->stuck += stuck(h, full, move);
-	c->nameless += move->nameless;
+	c->nameless += move->nameless && !move->damaged;
+	c->damaged += move->damaged;
+	if (!c->first && !move->spread)
+		c->first = move->ino;
 	c->pages += move->nameless ? 0 : move->pages;
 	take(h, full, move);
 }
@@ -286,6 +289,41 @@ static bool can_go(struct hint *h, struct full_sites full, const struct catalog_
 			return false;
 	}
 	return true;
+}
+
+/* A core server that is down, of the sites that the file has or would get. */
+static server_id_t server_down(struct hint *h, const struct catalog_inode *i, const struct catalog_move *move)
+{
+	const struct map *map = catalog_map(h->catalog);
+	const uint16_t now[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
+	uint16_t then[REPLICAS];
+
+	map_fit_sites(map, move->ino, now, then);
+	for (const struct map_server *s = map->server; s < map->server + map->servers; s++)
+		if ((slots_in_site(then, s->site) || s->site == move->to) && !server_up(h, s->id))
+			return s->id;
+	return 0;
+}
+
+struct setback moves_obstacle(struct hint *h, uint64_t ino)
+{
+	struct setback s = {.moves = true, .ino = ino};
+	struct catalog_move move;
+	struct catalog_inode i;
+
+	if (!catalog_move_wanted(h->catalog, ino, &move) || !catalog_inode(h->catalog, ino, &i))
+		return s;
+	if (move.nameless)
+		s.cause = move.damaged ? SETBACK_DAMAGED : SETBACK_NAMELESS;
+	else if (move.map == 0 || stuck(h, space_full_sites(h), &move))
+		s.cause = SETBACK_NO_PLACE;
+	else if ((s.server = server_down(h, &i, &move)) != 0)
+		s.cause = SETBACK_UNREACHED;
+	else if (i.unclean || (i.holder && (!sess_find(h, i.holder) || sess_lapsed(h, sess_find(h, i.holder)))))
+		s.cause = SETBACK_UNCLEAN;
+	else
+		s.cause = i.refill ? SETBACK_BEHIND : SETBACK_UNTAKEN;
+	return s;
 }
 
 static void drop(struct moves *m, unsigned i)

@@ -1,0 +1,84 @@
+/* Repairs and moves that make no progress.
+ *
+ * Only the access server that works on a file sees it fail, and the next attempt may be another's. So setbacks
+ * that go on for a while are a stall, whoever tells them. Files that are given to nobody have no setbacks:
+ * they stall when no file has moved and no block was copied for as long. */
+#include "hint-server/quorum/state.h"
+
+#define LOOK_EVERY (400 * NSEC_MSEC) /* a setback is told for a second */
+#define STALL_AFTER (20 * NSEC_SEC)
+#define PAUSE_MAX (30 * NSEC_SEC)     /* between two setbacks: an attempt may hang for 20 s */
+#define UNTAKEN_AFTER (90 * NSEC_SEC) /* on a very slow link one copy takes long */
+
+/* Nobody waits for a file that only spreads the load, and the disks that it would go to may be full. */
+static bool is_due(struct hint *h, const struct setback *s)
+{
+	const struct sess *holder;
+	struct catalog_inode i;
+	struct catalog_move move;
+
+	if (s->moves)
+		return catalog_move_wanted(h->catalog, s->ino, &move) &&
+		       !(move.spread && s->cause == SETBACK_NO_SPACE);
+	if (!catalog_inode(h->catalog, s->ino, &i))
+		return false;
+	holder = i.holder ? sess_find(h, i.holder) : NULL;
+	return i.fields.state & INODE_STALE || (holder && holder->stats.stale_blocks > 0);
+}
+
+/* A stall keeps its file and cause while these are told, so that its alert stays the same. */
+static void hear(struct hint *h, const struct sess *sess, nsec_t now)
+{
+	const struct msg_heartbeat *hb = &sess->stats;
+	const struct setback s = {hb->setback, hb->setback_moves, hb->setback_ino, hb->setback_server};
+	struct stall *t = &h->leader->jobs.stalls.told[s.moves];
+
+	if (s.cause == SETBACK_NONE || s.cause > SETBACK_BEHIND || !evidence_alive(h, sess) ||
+	    !project_sees(sess_project(h, sess->id), s.ino) || !is_due(h, &s))
+		return;
+	if (!t->setback.cause || now > t->heard_at + PAUSE_MAX)
+		*t = (struct stall){s, now, now};
+	if (t->setback.cause == s.cause && t->setback.server == s.server)
+		t->heard_at = now;
+	if (!is_due(h, &t->setback))
+		*t = (struct stall){s, now, now};
+}
+
+void stalls_tick(struct hint *h, nsec_t now)
+{
+	struct stalls *t = &h->leader->jobs.stalls;
+	const struct moves_count *left = &h->leader->jobs.moves.left;
+	uint64_t copies = 0;
+
+	if (!h->leader->ready || now < t->due)
+		return;
+	t->due = now + LOOK_EVERY;
+	for (const struct sess *s = h->leader->sessions.table; s; s = s->hh.next) {
+		if (s->kind != SERVER_ACCESS)
+			continue;
+		copies += s->stats.copies;
+		hear(h, s, now);
+	}
+	if (copies != t->copies || left->files + left->grow != t->waiting || !t->waiting)
+		t->changed_at = now;
+	t->copies = copies;
+	t->waiting = left->files + left->grow;
+}
+
+struct setback stalls_find(struct hint *h, bool moves)
+{
+	const struct stalls *all = &h->leader->jobs.stalls;
+	const struct stall *t = &all->told[moves];
+	const uint64_t first = h->leader->jobs.moves.left.first;
+	const nsec_t now = hint_now(h), still = now - all->changed_at;
+	struct setback s = {0};
+
+	if (t->setback.cause && t->heard_at >= t->since + STALL_AFTER && now <= t->heard_at + PAUSE_MAX &&
+	    is_due(h, &t->setback))
+		return t->setback;
+	if (moves && first && all->waiting && still >= STALL_AFTER)
+		s = moves_obstacle(h, first);
+	if (s.cause == SETBACK_UNTAKEN && (still < UNTAKEN_AFTER || catalog_level(h->catalog) < LEVEL_SETBACKS))
+		s.cause = SETBACK_NONE;
+	return s;
+}

@@ -1,0 +1,44 @@
+#!/usr/bin/env python3
+"""A page that is bad on every replica blocks a drain. That becomes a problem with the file and the cause, fires an alert
+through promtool, and status gives no time estimate. Once the page is written anew, the drain ends.
+
+usage: stall.py BINDIR DIRECTORY
+"""
+
+import os
+import sys
+
+import lab_paths  # noqa: F401
+from alarms import rings
+from cluster import Cluster, main_guard, wait_for
+from drain import state
+from health import put
+from rot import PAGE, page, spoil
+from watching import expect, need, serve_http
+
+
+def test(cluster):
+    serve_http(cluster)
+    cluster.start()
+    mount, pages = cluster.mount(cluster.sites[0]), [page(i) for i in range(256)]
+    put(f"{mount}/image", b"".join(pages))
+    put(f"{mount}/other", os.urandom(4 << 20))
+    cluster.stop(120)   # what is in journals goes to its place
+    spoiled = [s for s in cluster.of("core") if spoil(s, {pages[7]}, 1)]
+    expect(len(spoiled) == 3, f"the page is on {len(spoiled)} disks")
+    cluster.start()
+    cluster.distcloud("server", "drain", str(spoiled[0].id))
+    status, _ = rings(cluster, "Degraded", "stall-lost-page", "/image")
+    said = cluster.distcloud("status", well=(1,))
+    expect("the move of /image makes no progress: a page of it is bad" in said and "a second: about" not in said, said)
+    expect(status["moves"]["stalled"] and not status["moves"]["bytes_a_second"], status["moves"])
+    with open(f"{mount}/image", "r+b", buffering=0) as f:
+        os.pwrite(f.fileno(), pages[7], 7 * PAGE)
+        os.fsync(f.fileno())
+    wait_for("the drain to end", lambda: state(cluster, spoiled[0]) == "drained", 90, 0.3)
+    expect(not any(c["code"].startswith("stall-") for c in cluster.status()["checks"]), "the problem outlasts the drain")
+
+
+if __name__ == "__main__":
+    need("promtool")
+    sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2])))
