@@ -143,6 +143,8 @@ void core_opened(struct core *c, int rc)
 	if (rc < 0) {
 		log_error("core.open", "cannot open the store in %s: %s", c->server.dir.path,
 		          store_why(c->store));
+		if (rc == ERR_CORRUPT || rc == -EIO || rc == -ENOENT)
+			server_say_rebuild(&c->server);
 		server_stop(&c->server, EXIT_FAILED);
 		return;
 	}
@@ -240,6 +242,7 @@ nsec_t core_tick(struct server *s, nsec_t now)
 	due = MIN(due, replica_tick(c->replica, now));
 	if (replica_disk_failed(c->replica) || store_failed(c->store)) {
 		log_error("core.disk", "out of service: %s", store_why(c->store));
+		server_say_rebuild(s);
 		server_stop(s, EXIT_FAILED);
 		return now;
 	}

@@ -401,6 +401,8 @@ nsec_t hint_server_tick(struct server *s, nsec_t now)
 	hint_get_status(h->hint, &status);
 	if (status.failed) {
 		log_error("hint.failed", "%s", hint_why(h->hint));
+		if (status.damaged)
+			server_say_rebuild(s);
 		server_stop(s, EXIT_FAILED);
 		return now;
 	}

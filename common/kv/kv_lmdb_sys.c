@@ -219,9 +219,11 @@ static int watch_mapping(const struct kv_lmdb *l)
 {
 	struct sigaction action = {.sa_sigaction = on_unreadable, .sa_flags = SA_SIGINFO};
 
-	snprintf(unreadable, sizeof(unreadable), "distcloud: a page of the index in %s cannot be read: replace "
-	         "the disk and format the directory anew under the same id; it is filled from the other "
-	         "servers\n", l->path);
+	snprintf(unreadable, sizeof(unreadable),
+	         "distcloud: a page of the index in %s cannot be read: replace "
+	         "the disk. If other servers have its data, format the directory anew under the same id; "
+	         "otherwise see disaster.md in the manual\n",
+	         l->path);
 	return sigaction(SIGBUS, &action, NULL) < 0 ? -errno : 0;
 }
 

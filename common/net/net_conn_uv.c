@@ -313,7 +313,9 @@ static bool take_bytes(struct conn *c, const uint8_t *p, size_t len)
 	if (first && !c->dialed && p[0] == TLS_FIRST_BYTE)
 		return secure_accept(c, p, len);
 	if (first && c->tls.link && p[0] == WIRE_FIRST_BYTE) {
-		peer_insecure(c, HELLO_NO_UNCERTIFIED, "it answers in the clear, so it has no certificate");
+		peer_insecure(c, HELLO_NO_UNCERTIFIED,
+		              "it answers in the clear, so it has no certificate: run distcloud cert issue on "
+		              "its machine");
 		return false;
 	}
 	if (c->tls.link)

@@ -80,8 +80,11 @@ static int try_address(struct listener *l, nsec_t now)
 	if (rc == UV_EADDRNOTAVAIL) {
 		if (!l->waits || now >= l->next_word) {
 			l->next_word = now + SAY_EVERY;
-			log_warn("net.no_address", "%s is not an address of this machine; trying again: bring "
-			         "its network up, or correct the address in %s", l->addr, file);
+			log_warn(
+				"net.no_address",
+				"%s is not an address of this machine; trying again: bring "
+				"its network up, or correct the address in %s; on a clone, run distcloud leave",
+				l->addr, file);
 		}
 		l->waits = true;
 		return 0;

@@ -93,15 +93,19 @@ static void say_wrong_catalog(struct server *s)
 		s->refused = STATUS_OK;
 	if (why == STATUS_OK || !is_news(s, why))
 		return;
-	log_error("session.catalog", "not serving: %s (%s). Put back their latest directories, or %s",
-	          status_text(why),
-	          why == STATUS_OTHER_CATALOG ? "it does not know this server: were they formatted anew?"
-	                                      : "this server has seen a later state",
-	          s->config.kind == SERVER_CORE
-	                  ? "restore the catalog as disaster.md says, and run distcloud catalog rejoin here. "
-	                    "With this catalog new files would show the data of old ones. Nothing here was "
-	                    "changed"
-	                  : "restart this server, which drops what it has not flushed");
+	log_error(
+		"session.catalog", "not serving: %s (%s). Put back their latest directories, or %s",
+		status_text(why),
+		why == STATUS_OTHER_CATALOG ? "it does not know this server: were they formatted anew?"
+					    : "this server has seen a later state",
+		s->config.kind == SERVER_CORE
+			? "restore the catalog as disaster.md says, and run distcloud catalog rejoin here. "
+			  "With this catalog new files would show the data of old ones. Nothing here was "
+			  "changed"
+			: "stop this server and start it, which ends its mount and drops what it has not "
+			  "flushed; "
+			  "a reload or systemctl restart keeps its session. After a restore, distcloud catalog "
+			  "rejoin does that");
 }
 
 static void say_refused(struct server *s, enum status status)
@@ -119,7 +123,7 @@ static void say_refused(struct server *s, enum status status)
 		      "its own, or run distcloud server forget";
 	else if (status == STATUS_DISK)
 		what_to_do = "; its disk shows an older state than before, or another disk has taken its id: "
-		             "keep it until distcloud status says healthy, then format it again";
+			     "keep its files until distcloud status says healthy, and rebuild it meanwhile";
 	if (status == STATUS_NOT_FOUND) {
 		why = "its address is in no site that the cluster knows";
 		what_to_do = "; see distcloud site add";
@@ -133,6 +137,8 @@ static void say_refused(struct server *s, enum status status)
 		what_to_do = ": core, access and hint servers share their numbers; give each an id of its own";
 	}
 	log_warn("session.refused", "the catalog gives this server no session: %s%s", why, what_to_do);
+	if (status == STATUS_DISK && s->config.kind == SERVER_CORE)
+		server_say_rebuild(s);
 }
 
 /* A server without a disk learns from its first refusal how often it was started, and asks again. */
@@ -247,7 +253,7 @@ static void on_in_use(void *ctx, const char *why)
 		s->in_use_since = now;
 	if (s->id_taken || now < s->in_use_since + IN_USE_FOR)
 		return;
-	log_error("server.id", "ending: %s", why);
+	log_error("server.id", "ending: %s. If this machine is a clone, run distcloud leave here", why);
 	s->id_taken = true;
 	server_wake(s);
 }

@@ -174,7 +174,7 @@ static void take_cert(struct server_keys *k, struct span der)
 	    memcmp(name.key, k->next_key.public, TLS_KEY_BYTES) != 0)
 		return;
 	k->next = cert;
-	k->unstored |= KEYRING_CERT;
+	k->unstored |= KEYRING_ALL; /* so that a renewal mends all files */
 }
 
 static void want(struct server_keys *k)
@@ -268,6 +268,21 @@ nsec_t server_keys_tick(struct server *s, nsec_t now)
 
 /* --- life --- */
 
+static void say_remedy(const struct server *s, const char *what, bool runs, char *why, size_t why_size)
+{
+	if (s->config.project && runs)
+		snprintf(why, why_size, "%.400s; have an administrator run distcloud cert renew %" PRIu32, what,
+		         s->config.id);
+	else if (s->config.project)
+		snprintf(why, why_size,
+		         "%.300s; " KEYRING_MEMBER_REMEDY ", or run distcloud cert issue %" PRIu32
+		         " with an administrator's certificate",
+		         what, s->config.id);
+	else
+		snprintf(why, why_size, "%.400s; distcloud cert issue %" PRIu32 " makes these files anew", what,
+		         s->config.id);
+}
+
 /* *out is empty after a failure. */
 static int load(const struct server *s, const char *dir, struct keyring *out, char what[WHY_BYTES])
 {
@@ -320,10 +335,14 @@ int server_keys_open(struct server *s, char *why, size_t why_size)
 	if (rc == 0 && (rc = net_set_keys(s->net, &k->ring)) < 0)
 		snprintf(what, sizeof(what), "OpenSSL does not take the certificate in %.300s", k->dir);
 	if (rc < 0)
-		snprintf(why, why_size, "%.400s; distcloud cert issue %" PRIu32 " makes these files anew", what,
-		         s->config.id);
+		say_remedy(s, what, false, why, why_size);
 	else if (s->ops->keys_change)
 		s->ops->keys_change(s, &k->ring);
+	if (rc == 0 && k->ring.trust.mode == TLS_DEMANDED && !keyring_has_valid_cert(&k->ring)) {
+		say_remedy(s, "TLS is demanded, and this server has no valid certificate", false, what,
+		           sizeof(what));
+		log_error("tls.missing", "%s", what);
+	}
 	return rc;
 }
 
@@ -338,8 +357,7 @@ int server_keys_check(const struct server *s, char *why, size_t why_size)
 		rc = -ENOKEY;
 	}
 	if (rc < 0)
-		snprintf(why, why_size, "%.400s; distcloud cert issue %" PRIu32 " makes these files anew", what,
-		         s->config.id);
+		say_remedy(s, what, true, why, why_size);
 	mem_free(ring);
 	mem_free(dir);
 	return rc;

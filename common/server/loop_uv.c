@@ -132,6 +132,7 @@ void server_end(struct server *s)
 int server_run(struct server *s)
 {
 	char why[WHY_BYTES] = "";
+	int rc;
 
 	server_env_init(s);
 	uv_loop_init(&s->loop);
@@ -142,8 +143,11 @@ int server_run(struct server *s)
 	uv_prepare_init(&s->loop, &s->last);
 	uv_prepare_start(&s->last, on_last);
 	catch_signals(s);
-	if (s->ops->start(s, why, sizeof(why)) < 0) {
+	rc = s->ops->start(s, why, sizeof(why));
+	if (rc < 0) {
 		log_error("server.start", "%s", why);
+		if (s->ops->format && (rc == ERR_CORRUPT || rc == -EIO || rc == -ENOENT))
+			server_say_rebuild(s);
 		server_stop(s, EXIT_FAILED);
 	}
 	/* Started after what start() started, a disk's own for example, so that it runs before that

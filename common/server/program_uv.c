@@ -11,8 +11,6 @@
 #include "common/base/mem.h"
 #include "common/base/program.h"
 
-#define MACHINE_FILE "/etc/distcloud/distcloud.conf"
-
 struct options {
 	const char *config;
 	const char *name;            /* the server's name in [machine], or NULL */

@@ -8,6 +8,7 @@
  * hints_uv.c       which hint servers it connects to
  * state_dir_sys.c  the directory: made, locked, identified
  * serving_sys.c    until when its side serves, for a command that gets no answer
+ * rebuild_uv.c     what to do if that is damaged
  * backups_sys.c    its images of the catalog
  * admin.c          what `distcloud` may ask, answered in JSON
  * probe_uv.c       its part in `distcloud check --network`
@@ -39,6 +40,7 @@
 #include "common/topology/hint_list.h"
 
 #define WHY_BYTES 512
+#define MACHINE_FILE "/etc/distcloud/distcloud.conf"
 
 /* Exit status: 0 stopped as asked, 1 failed, 2 wrong usage or configuration. */
 enum exit_status { EXIT_STOPPED = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
@@ -186,6 +188,9 @@ void server_end(struct server *s);                             /* closes the loo
 /* --- leave_uv.c --- */
 void server_leave(struct server *s);                           /* stops it once nobody needs it */
 nsec_t server_leave_tick(struct server *s, nsec_t now);
+
+/* --- rebuild_uv.c --- */
+void server_say_rebuild(const struct server *s); /* of a core or hint server, after the reason */
 
 /* --- turns_sys.c --- */
 /* Called before the loop sleeps. */

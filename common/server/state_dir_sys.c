@@ -225,6 +225,11 @@ static int check_identity(struct state_dir *d, const struct config *c, char *why
 		d->identity = parse_number(found);
 		return d->identity ? 0 : draw_identity(d, path, mine, why, why_size);
 	}
+	if (!strstr(found, " of cluster ") || !strchr(found, '\n')) {
+		snprintf(why, why_size, "%s is damaged: if the directory is this server's, delete that file",
+		         path);
+		return ERR_CORRUPT;
+	}
 	found[strcspn(found, "\n")] = '\0';
 	mine[strcspn(mine, "\n")] = '\0';
 	snprintf(why, why_size, "%s says that the directory belongs to \"%s\", but this is %s; give each "

@@ -10,6 +10,7 @@
 #include "common/tls/cert.h"
 
 #define KEYRING_BELOW "tls" /* in a server's directory */
+#define KEYRING_MEMBER_REMEDY "run distcloud leave, and join anew with a token from distcloud invite --project"
 
 enum keyring_part { KEYRING_TRUST = 1, KEYRING_CERT = 2, KEYRING_CA_KEY = 4, KEYRING_ALL = 7 };
 
@@ -38,6 +39,9 @@ MUST_CHECK int keyring_issue(const struct keyring *ca, struct tls_name name, uin
 /* --- keyring_sys.c: 0, or a negative errno with a sentence in `why` --- */
 /* Files that are missing are no error, and neither is a missing directory. */
 MUST_CHECK int keyring_load(struct keyring *k, const char *dir, char *why, size_t why_size);
+/* Loads what can be used, with `spare` (may be NULL) in place of a trust that cannot. Returns the parts that
+ * are damaged, and the trust if it is missing. */
+unsigned keyring_salvage(struct keyring *k, const char *dir, const struct trust *spare);
 /* Writes or removes these parts, durably. Makes the directory, but not its parent, whose owner it gets. */
 MUST_CHECK int keyring_save(const struct keyring *k, unsigned parts, const char *dir, char *why,
                             size_t why_size);

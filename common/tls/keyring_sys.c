@@ -99,6 +99,23 @@ int keyring_load(struct keyring *k, const char *dir, char *why, size_t why_size)
 	return 0;
 }
 
+unsigned keyring_salvage(struct keyring *k, const char *dir, const struct trust *spare)
+{
+	unsigned bad = 0;
+
+	memset(k, 0, sizeof(*k));
+	if (load_file(k, dir, &files[0]) < 0 || k->trust.version == 0) {
+		memset(&k->trust, 0, sizeof(k->trust));
+		if (spare)
+			k->trust = *spare;
+		bad = KEYRING_TRUST;
+	}
+	for (unsigned i = 1; i < ARRAY_LEN(files); i++)
+		if (load_file(k, dir, &files[i]) < 0)
+			bad |= files[i].part;
+	return bad;
+}
+
 /* --- writing --- */
 
 /* Returns the length. */

@@ -4,7 +4,7 @@ if(TARGET dc_net)
 		project.c project_print.c
 		setup/bootstrap.c setup/files_sys.c setup/host_sys.c setup/install.c setup/invite.c setup/join.c setup/leave.c
 		setup/options.c setup/ownership.c setup/plan.c setup/remains.c setup/services_sys.c setup/setup.c setup/user_sys.c setup/votes.c
-		cert.c cert_issue.c cert_view.c LIBS dc_problems dc_state_dir dc_tls dc_admin dc_config dc_wire PkgConfig::JANSSON)
+		cert.c cert_issue.c cert_repair.c cert_view.c LIBS dc_problems dc_state_dir dc_tls dc_admin dc_config dc_wire PkgConfig::JANSSON)
 	target_sources(dc_ctl PRIVATE machines.c may_stop.c setup/disk.c setup/disk_add.c setup/disk_replace.c setup/edit.c
 		setup/machine_remove.c setup/retire.c)
 	dc_executable(distcloud main.c ask_uv.c setup/stranger_uv.c LIBS dc_ctl dc_net dc_release)

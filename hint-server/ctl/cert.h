@@ -37,6 +37,17 @@ bool ctl_get_cert(struct ctl *c, const struct config *server, struct keyring *ou
 /* The leader's answer; NULL if there is none, or it refuses. Takes over `args`. */
 json_t *ctl_cert_order(struct ctl *c, const char *verb, json_t *args);
 
+/* --- cert_repair.c: `dir` has the server's keys, `found` what can be used of them, `bad` the other parts
+ * --- */
+unsigned cert_inspect(const struct ctl *c, const struct config *server, const char *dir, struct keyring *found);
+bool cert_is_repairable(const struct config *server, const struct keyring *found, unsigned bad);
+bool cert_has_leader(struct ctl *c); /* asks briefly, and prints nothing */
+/* These print why they fail. */
+bool cert_repair(const struct config *server, const char *dir, struct keyring *found, unsigned bad);
+bool cert_set_aside_ca_key(const char *dir);
+bool cert_restart(const struct ctl *c,
+                  const struct config *server); /* silently false unless [machine] has it */
+
 /* --- cert_view.c --- */
 /* {"mode", "version", "ca": fingerprint, "certs": [{"id", "kind", "state", "machine", "generation", "issued",
  * "key", "server": its state in the status, "tls": what it answers itself}]}, with a row of state "none"

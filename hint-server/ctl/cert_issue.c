@@ -6,13 +6,16 @@
 #include "common/server/admin.h"
 #include "common/wire/senders.h"
 #include "hint-server/ctl/setup/ownership.h"
+#include "hint-server/ctl/setup/system.h"
 
+#include <glob.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define ASK_AGAIN_AFTER (50 * NSEC_MSEC)
+#define START_IT "; start or restart the server"
 #define DIR_BYTES (CONFIG_PATH_MAX + 8)
 #define WHY_BYTES (CONFIG_PATH_MAX + 128)
 
@@ -99,7 +102,8 @@ bool ctl_get_cert(struct ctl *c, const struct config *server, struct keyring *ou
 	}
 	if (recorded && !signing.done)
 		fputs("distcloud: no hint server that answers has the CA's key; distcloud cert show says which "
-		      "ones do not answer\n", stderr);
+		      "ones do not answer. If the key is lost, replace the CA (security.md in the manual)\n",
+		      stderr);
 	json_decref(recorded);
 	json_decref(args);
 	json_decref(status);
@@ -152,6 +156,24 @@ static bool is_id(const char *text, server_id_t id)
 	return strcmp(text, digits) == 0;
 }
 
+/* A server's log names it by its id, also if it has a file of its own. */
+static bool find_beside(const struct ctl *c, const char *id, struct config *out, char why[WHY_BYTES])
+{
+	char *path = mem_printf("%s", c->config_path), *pattern = mem_printf("%s/*.conf", dirname(path));
+	bool found = false;
+	glob_t files;
+
+	if (glob(pattern, 0, NULL, &files) == 0) {
+		for (size_t i = 0; !found && i < files.gl_pathc; i++)
+			found = config_load_server(out, files.gl_pathv[i], NULL, 0, why, WHY_BYTES) == 0 &&
+			        out->cluster == c->config->cluster && is_id(id, out->id);
+		globfree(&files);
+	}
+	mem_free(pattern);
+	mem_free(path);
+	return found;
+}
+
 /* `which`: an id, a name such as core2, or a configuration file. */
 static int find_server(const struct ctl *c, const char *which, struct config *out, char why[WHY_BYTES])
 {
@@ -167,6 +189,8 @@ static int find_server(const struct ctl *c, const char *which, struct config *ou
 		return load_here(c, which, out, why);
 	if (access(which, F_OK) == 0)
 		return config_load_server(out, which, NULL, 0, why, WHY_BYTES);
+	if (find_beside(c, which, out, why))
+		return 0;
 	snprintf(why, WHY_BYTES, "%s names no server %s on this machine: give its name, such as core2, or its "
 	         "configuration file", c->config_path, ctl_shown(which));
 	return -ENOENT;
@@ -193,29 +217,32 @@ void ctl_borrow_ca_key(struct ctl *c)
 	mem_free(ring);
 }
 
-static bool may_issue(struct ctl *c, const struct config *server)
+static bool may_issue(const struct ctl *c, const struct config *server)
 {
-	json_t *view;
-	bool may;
+	if (server->cluster != c->config->cluster)
+		return setup_fail("that server belongs to cluster %" PRIu64, server->cluster);
+	if (ctl_member_of(c))
+		return setup_fail("a project's machine cannot issue certificates: " KEYRING_MEMBER_REMEDY);
+	return server->kind == SERVER_ACCESS || access(server->directory, F_OK) == 0 ||
+	       setup_fail("%s is not there: mount its disk, or run distcloud format first", server->directory);
+}
 
-	if (server->cluster != c->config->cluster) {
-		fprintf(stderr, "distcloud: that server belongs to cluster %" PRIu64 "\n", server->cluster);
-		return false;
+/* A server that runs writes all its files when it renews, and nothing has to stop. */
+static bool renew_into(struct ctl *c, const struct config *server, const char *dir, uint64_t before,
+                       struct keyring *out)
+{
+	json_t *ordered = ctl_cert_order(c, "cert-renew", json_pack("{s:I}", "id", (json_int_t)server->id));
+	const nsec_t end = clock_boottime() + c->timeout;
+	char why[WHY_BYTES];
+
+	json_decref(ordered);
+	while (ordered && (keyring_load(out, dir, why, sizeof(why)) < 0 || out->name.generation <= before)) {
+		if (clock_boottime() > end)
+			return setup_fail("server %" PRIu32 " has not written its keys to %s: see its log",
+			                  server->id, dir);
+		ask_pause(c->ask, ASK_AGAIN_AFTER);
 	}
-	if (server->kind != SERVER_ACCESS && access(server->directory, F_OK) < 0) {
-		fprintf(stderr, "distcloud: %s is not there: mount its disk, or run distcloud format first\n",
-		        server->directory);
-		return false;
-	}
-	view = ctl_cert_view(c);
-	may = view && !ctl_number(json_object_get(cert_row(view, server->id), "tls"), "generation");
-	if (view && !may)
-		fprintf(stderr,
-		        "distcloud: server %" PRIu32
-		        " runs with a valid certificate: distcloud cert renew %" PRIu32 " replaces that\n",
-		        server->id, server->id);
-	json_decref(view);
-	return may;
+	return ordered != NULL;
 }
 
 /* An access server makes its directory at its first start, which may be still to come. */
@@ -231,7 +258,8 @@ static void make_dirs(const char *path)
 	}
 }
 
-static enum ctl_exit say_issued(const struct ctl *c, const struct tls_name *name, const char *dir)
+static enum ctl_exit say_issued(const struct ctl *c, const struct tls_name *name, const char *dir,
+                                const char *next)
 {
 	json_t *o = json_pack("{s:I, s:s, s:I, s:o}", "id", (json_int_t)name->id, "kind",
 	                      tls_kind_name(name->kind), "generation", (json_int_t)name->generation,
@@ -242,20 +270,79 @@ static enum ctl_exit say_issued(const struct ctl *c, const struct tls_name *name
 		code = ctl_print_json(o);
 	else
 		printf("the certificate of %s %" PRIu32 " is in %s%s\n", tls_kind_name(name->kind), name->id,
-		       ctl_shown(dir), name->kind == SERVER_ADMIN ? "" : "; start or restart the server");
+		       ctl_shown(dir), next);
 	json_decref(o);
+	return code;
+}
+
+static enum ctl_exit issue_by_leader(struct ctl *c, const json_t *row, const struct config *server,
+                                     const char *dir, struct keyring *ring, unsigned bad)
+{
+	const json_t *tls = json_object_get(row, "tls");
+	const uint64_t in_use = cert_is(row, "state", "revoked") ? 0 : ctl_number(tls, "generation");
+	const bool lost = bad || (json_is_true(json_object_get(tls, "ca_key")) && !ring->has_ca_key);
+	bool good;
+
+	if (in_use && lost && files_in_use(server->directory) && host_has_address(server->listen)) {
+		good = renew_into(c, server, dir, in_use, ring);
+	} else if (in_use) {
+		good = setup_fail("server %" PRIu32
+		                  " runs with a valid certificate: distcloud cert renew %" PRIu32
+		                  " replaces that",
+		                  server->id, server->id);
+	} else {
+		make_dirs(server->directory);
+		good = issue_into(c, server, dir, ring) &&
+		       (!(bad & KEYRING_CA_KEY) || cert_set_aside_ca_key(dir));
+	}
+	return good ? say_issued(c, &ring->name, dir, in_use ? "" : START_IT) : CTL_FAILED;
+}
+
+static enum ctl_exit issue_alone(struct ctl *c, const struct config *server, const char *dir)
+{
+	static struct keyring ring;
+	const unsigned bad = cert_inspect(c, server, dir, &ring);
+
+	if (!cert_repair(server, dir, &ring, bad))
+		return CTL_FAILED;
+	return say_issued(c, &ring.name, dir, cert_restart(c, server) ? "; the server is restarted" : START_IT);
+}
+
+/* A leader that still answers may have lost its majority, and fail halfway. */
+static enum ctl_exit issue(struct ctl *c, const struct config *server, const char *dir)
+{
+	static struct keyring ring;
+	const unsigned bad = cert_inspect(c, server, dir, &ring);
+	const bool repairable = cert_is_repairable(server, &ring, bad);
+	json_t *view = !repairable || cert_has_leader(c) ? ctl_cert_view(c) : NULL;
+	const bool off = view ? cert_is(view, "mode", "off") : ring.trust.version && ring.trust.mode == TLS_OFF;
+	enum ctl_exit code = CTL_FAILED;
+	char why[WHY_BYTES];
+
+	if (off && keyring_load(&ring, dir, why, sizeof(why)) < 0)
+		(void)setup_fail("the cluster has no CA, so the server needs no keys: delete %s, and start it",
+		                 dir);
+	else if (view)
+		code = issue_by_leader(c, cert_row(view, server->id), server, dir, &ring, bad);
+	else if (server->kind == SERVER_HINT && !off && bad & KEYRING_CERT && !ring.has_ca_key)
+		(void)setup_fail("without a leader this needs the CA's key, which %s lacks: first repair a "
+		                 "voter that has it. If none has, stop this server, and run distcloud catalog "
+		                 "restore %s, which makes a new CA (disaster.md in the manual)",
+		                 dir, server->directory);
+	if (code != CTL_OK && repairable && (!view || !cert_has_leader(c)))
+		code = issue_alone(c, server, dir);
+	json_decref(view);
 	return code;
 }
 
 enum ctl_exit ctl_cert_issue(struct ctl *c, const char *whose)
 {
 	static struct config server;
-	static struct keyring ring;
 	char why[WHY_BYTES], dir[DIR_BYTES];
 
 	if (strcmp(whose, "admin") == 0) {
 		ctl_borrow_ca_key(c);
-		return ctl_issue_admin(c) ? say_issued(c, &c->keys->ring.name, c->keys->dir) : CTL_FAILED;
+		return ctl_issue_admin(c) ? say_issued(c, &c->keys->ring.name, c->keys->dir, "") : CTL_FAILED;
 	}
 	if (find_server(c, whose, &server, why) < 0) {
 		fprintf(stderr, "distcloud: %s\n", why);
@@ -263,7 +350,6 @@ enum ctl_exit ctl_cert_issue(struct ctl *c, const char *whose)
 	}
 	if (!may_issue(c, &server))
 		return CTL_FAILED;
-	make_dirs(server.directory);
 	snprintf(dir, sizeof(dir), "%s/" KEYRING_BELOW, server.directory);
-	return issue_into(c, &server, dir, &ring) ? say_issued(c, &ring.name, dir) : CTL_FAILED;
+	return issue(c, &server, dir);
 }

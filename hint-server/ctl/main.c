@@ -440,6 +440,9 @@ static const struct command commands[] = {
 	 "revoked. Its earlier certificates are revoked. SERVER is its id, a name such as core2, or its\n"
 	 "configuration file. Run it after format, and start or restart the server.\n"
 	 "\n"
+	 "It also repairs key files that are damaged or lost. Without a leader, a voter's certificate is\n"
+	 "signed with the CA's key in its directory, and the voter is restarted.\n"
+	 "\n"
 	 "With admin they are for this command, and lie in admin-CLUSTER beside the configuration file. On a\n"
 	 "machine with a vote, root can always do that. Elsewhere, copy that directory from another machine\n"
 	 "first.\n"},

@@ -103,6 +103,7 @@ struct hint_status {
 	uint64_t durable;              /* applied, and durable in its catalog */
 	unsigned voters, voters_heard;
 	bool failed;                   /* its disk is out of service */
+	bool damaged;                  /* ... and not for its release or configuration */
 	bool full;                     /* no room for the catalog to grow */
 	bool unproven;                 /* its directory is new, so it does not vote yet (rejoin.h) */
 	uint64_t sessions_expired;     /* by this process, */

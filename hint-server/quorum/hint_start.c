@@ -222,7 +222,7 @@ int hint_new(struct hint **out, struct env *env, struct disk *disk, struct kv *k
 	if (rc == 0 && catalog_level(h->catalog) > env->levels.known)
 		rc = ERR_VERSION;
 	if (rc) {
-		*why = rc == -ENOENT       ? "no catalog here: format it first"
+		*why = rc == -ENOENT       ? "no catalog here: if the server is new, format it first"
 		       : rc == ERR_VERSION ? "another release has written this catalog: if the cluster has "
 		                             "been upgraded, install the new release here"
 		                           : "the catalog's store cannot be read";

@@ -168,7 +168,8 @@ int voter_start(struct voter *v, uint64_t applied, const struct hint_list *membe
 		why = "the catalog is older than the voter's log begins: one of the two was replaced";
 	else if (applied > rlog_last(v->log))
 		why = "the voter's log ends before what the catalog has applied: it was replaced or cut: "
-		      "empty the directory and format it again under the same id, while the others run";
+		      "unless it is the only voter, empty the directory and format it again under the same id, "
+		      "while the others run";
 	else if (!members_match(v))
 		why = "the voters in the configuration are not those the log was formatted with";
 	if (why) {

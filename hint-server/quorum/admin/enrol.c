@@ -1,7 +1,10 @@
 /* Which key of a server the leader records, so that the CA signs it. Questions are repeated, so nothing waits.
  *
  *   TLS is offered    any server of the cluster enrols, unless it is revoked: the network is still trusted
- *   TLS is demanded   only one that has a certificate, and that the administrator has told to renew it */
+ *   TLS is demanded   only one that has a certificate, and that the administrator has told to renew it
+ *
+ * A hint server may show a certificate that the CA's key has signed without a leader. That
+ * is recorded, or renewed if its generation is taken, and the lost one is revoked. */
 #include "hint-server/catalog/certs.h"
 #include "hint-server/quorum/admin/private.h"
 
@@ -46,14 +49,16 @@ void hint_enrol(struct hint *h, const struct msg *m, uint32_t proven)
 	struct msg op = {.type = MSG_TYPE_op_cert};
 	struct catalog_cert cert;
 	struct catalog_tls tls;
-	bool recorded;
+	bool recorded, own_signed;
 
 	voters_enrolled(h, m);
 	if (!certs_leads(h) || e->key.len != TLS_KEY_BYTES || e->machine.len >= TLS_MACHINE_BYTES)
 		return;
 	catalog_tls(h->catalog, &tls);
 	recorded = catalog_cert(h->catalog, m->src, &cert) && memcmp(cert.key, e->key.p, TLS_KEY_BYTES) == 0;
-	if (tls.mode == TLS_OFF || cert_is_revoked(&cert))
+	own_signed =
+		e->kind == SERVER_HINT && !recorded && !(e->flags & ENROL_WANTS) && proven == e->generation;
+	if (tls.mode == TLS_OFF || (cert_is_revoked(&cert) && !(own_signed && proven > cert.generation)))
 		return;
 	op.op_cert = (struct msg_op_cert){.slot = 0xffff, .server = m->src, .what = CERT_ENROL, .kind = e->kind,
 	                                  .generation = proven, .issued = h->env->wall(h->env) / NSEC_SEC,
@@ -65,6 +70,9 @@ void hint_enrol(struct hint *h, const struct msg *m, uint32_t proven)
 			certs_propose(h, &op);
 	} else if (proven && cert.generation == 0) {
 		certs_propose(h, &op); /* it was signed before there was a catalog */
+	} else if (own_signed && proven && proven >= cert.generation && !cert.renew) {
+		op.op_cert.what = proven > cert.generation ? CERT_ISSUE : CERT_RENEW;
+		certs_propose(h, &op);
 	} else if (recorded && proven == cert.generation && cert_is_pending(&cert) &&
 	           (e->flags & ENROL_SETTLED)) {
 		op.op_cert.what = CERT_CONFIRM;

@@ -27,8 +27,11 @@ void hint_get_times(const struct hint *h, nsec_t *session, nsec_t *shared)
 
 void hint_get_status(const struct hint *h, struct hint_status *out)
 {
-	*out = (struct hint_status){.failed = h->node.failed, .leader = h->leader->elected,
-	                            .ready = h->leader->ready, .full = h->node.reserve.full};
+	*out = (struct hint_status){.failed = h->node.failed,
+	                            .damaged = h->node.damaged,
+	                            .leader = h->leader->elected,
+	                            .ready = h->leader->ready,
+	                            .full = h->node.reserve.full};
 	if (!h->started)
 		return;
 	out->unproven = !voter_may_vote(h->voter);

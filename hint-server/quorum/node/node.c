@@ -41,6 +41,7 @@ void hint_fail(struct hint *h, int rc, const char *why)
 	if (h->node.failed)
 		return;
 	h->node.failed = true;
+	h->node.damaged = rc == ERR_CORRUPT || rc == -EIO;
 	if (rc == -EINVAL || strstr(why, err_text(rc))) /* the code adds nothing to the sentence */
 		snprintf(h->node.why, sizeof(h->node.why), "%s", why);
 	else

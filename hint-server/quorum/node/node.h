@@ -145,7 +145,7 @@ enum retry {
 };
 
 struct node_state {
-	bool failed;
+	bool failed, damaged;
 	char why[320];
 	nsec_t session_timeout, shared_timeout, shared_margin; /* as the cluster was formatted */
 	nsec_t wake_at;
