@@ -15,7 +15,7 @@ import sys
 
 import lab_paths  # noqa: F401
 import workload
-from cluster import Cluster, Failure, main_guard, wait_for
+from cluster import DISK, Cluster, Failure, main_guard, wait_for
 
 FILES = 20
 
@@ -118,7 +118,7 @@ def disks(cluster):
     make_files(mount)
     writer = start_writer(mount)
     expect_shape(cluster, 1, 1, "one copy: if this disk fails, everything is lost. One machine has the only vote")
-    if os.statvfs(mount).f_blocks * os.statvfs(mount).f_frsize < 15 << 30:
+    if os.statvfs(mount).f_blocks * os.statvfs(mount).f_frsize < (int(DISK["capacity"].removesuffix("GiB")) << 30) * 15 // 16:
         raise Failure("df does not show the whole disk")
     add(cluster, second)
     expect_shape(cluster, 2, 1, "two copies on one machine")
