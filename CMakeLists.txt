@@ -25,7 +25,7 @@ endif()
 # Paths count from the source directory, so a clone finds in the cache what another one compiled.
 find_program(CCACHE ccache)
 if(CCACHE)
-	set(CMAKE_C_COMPILER_LAUNCHER env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1 ${CCACHE})
+	set(CMAKE_C_COMPILER_LAUNCHER env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1 ${CCACHE})
 endif()
 
 find_package(PkgConfig REQUIRED)
@@ -56,7 +56,7 @@ target_include_directories(dc_flags INTERFACE ${CMAKE_SOURCE_DIR})
 target_compile_definitions(dc_flags INTERFACE _GNU_SOURCE)
 target_compile_options(dc_flags INTERFACE
 	-Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes
-	-Wswitch-enum -Wvla -Wpointer-arith -fno-strict-aliasing -fno-omit-frame-pointer
+	-Wswitch-enum -Wvla -Wpointer-arith -Wno-psabi -fno-strict-aliasing -fno-omit-frame-pointer
 	-ffile-prefix-map=${CMAKE_SOURCE_DIR}/= # the same program wherever it is built
 	# In the build that is tested. With -O3 GCC warns of what cannot be, and a package has other compilers and flags.
 	$<$<AND:$<CONFIG:RelWithDebInfo>,$<NOT:$<BOOL:${DC_PACKAGE}>>>:-Werror>

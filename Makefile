@@ -128,4 +128,4 @@ iozone: build
 	@$(SUDO) env MAX="$(MAX)" bench/iozone $(BUILD)/bin build/iozone
 
 clean:
-	@rm -rf build/release build/asan build/tsan
+	@$(SUDO) rm -rf build/release build/asan build/tsan build/suite

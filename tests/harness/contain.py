@@ -3,14 +3,13 @@
 
 usage: contain.py NAME DIRECTORY NEEDS COMMAND...
 
-DIRECTORY is the test's own, as an absolute path, or "-". It is removed, and so is DIRECTORY.*; after a failure their logs
+DIRECTORY is the test's own, as an absolute path, or "-". It is removed, and so are its companions; after a failure their logs
 and configurations stay in DIRECTORY-failed.tar.gz.
 NEEDS is a list for `needs lacking`, with commas, or "-". If one is missing the test is skipped, with exit status 77.
 If TEST_COSTS names a file, that gets a line with the test's seconds, processor seconds and megabytes of disk."""
 
 import contextlib
 import ctypes
-import glob
 import os
 import resource
 import shutil
@@ -28,6 +27,7 @@ MS_REC, MS_PRIVATE = 0x4000, 0x40000
 NETWORK_NAMES = b"/run/netns"
 ENDING = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 MEASURE_EVERY = 2
+BESIDE = ("", ".machines", "-scratch", "-disks", "-targets")    # what tests add to the name of their directory
 
 
 @contextlib.contextmanager
@@ -45,7 +45,7 @@ def own_mounts():
 
 
 def directories(directory):
-    return [path for path in (directory, *glob.glob(glob.escape(directory) + ".*")) if os.path.isdir(path)]
+    return [path for path in (directory + suffix for suffix in BESIDE) if os.path.isdir(path)]
 
 
 def files_in(directory):

@@ -1,6 +1,6 @@
 if(NOT DC_SANITIZE)
 	dc_test(tidy COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tidy.py ${CMAKE_SOURCE_DIR}
-		${CMAKE_BINARY_DIR}/compile_commands.json LABELS tidy check quick COMPUTES)
+		${CMAKE_BINARY_DIR}/compile_commands.json LABELS tidy check quick COMPUTES SECONDS 10 NEEDS pyflakes3)
 	dc_test(rooms COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/rooms.py ${CMAKE_SOURCE_DIR}
 		${CMAKE_BINARY_DIR} LABELS tidy check quick COMPUTES)
 	dc_test(rooms_finds COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/rooms_test.py

@@ -16,7 +16,7 @@ import tempfile
 import time
 
 import lab_paths  # noqa: F401
-from cluster import Cluster, Failure, main_guard, wait_for
+from cluster import DISK, Cluster, Failure, main_guard, wait_for
 
 GIB = 1 << 30
 
@@ -106,12 +106,13 @@ def healthy_status(cluster):
     expect("all servers are there", (kinds.count("core"), kinds.count("access"), kinds.count("hint")) ==
            (6, 3, 3), kinds)
     sites = get_json(cluster, "site", "list")
+    capacity = 2 * int(DISK["capacity"].removesuffix("GiB")) * GIB
     expect("three sites with their space", [s["name"] for s in sites] == cluster.sites and
-           all(0 < s["free"] <= s["total"] <= 32 * GIB and s["up"] == 4 for s in sites), sites)
+           all(0 < s["free"] <= s["total"] <= capacity and s["up"] == 4 for s in sites), sites)
     expect("their servers by kind", {(s["core_servers"], s["access_servers"], s["hint_servers"]) for s in sites} ==
            {(2, 1, 1)}, sites)
     if os.statvfs(cluster.root).f_bavail * os.statvfs(cluster.root).f_frsize > 40 * GIB:
-        expect("all of the capacities", {s["total"] for s in sites} == {32 * GIB}, sites)
+        expect("all of the capacities", {s["total"] for s in sites} == {capacity}, sites)
     expect("server list is the status' list", [s["id"] for s in get_json(cluster, "server", "list")] ==
            [s["id"] for s in status["servers"]], status)
     for words in ("status", "site list", "server list"):
