@@ -1,4 +1,4 @@
 if(TARGET dc_ctl)
-	dc_unit_test(ctl_codes_test test_codes.c test_daily.c test_plan.c test_since.c LIBS dc_ctl)
-	dc_unit_test(ctl_rescue_test test_rescue.c LIBS dc_ctl dc_disk_uring NEEDS io_uring)
+	dc_unit_test(ctl_codes_test test_codes.c test_daily.c test_plan.c test_rescue.c test_since.c LIBS dc_ctl dc_disk_uring
+		NEEDS io_uring)
 endif()
