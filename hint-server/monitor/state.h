@@ -139,7 +139,7 @@ struct monitor {
 
 #define FOR_EACH_MEMBER(m, s) for (struct member *s = (m)->members; s; s = s->hh.next)
 #define FOR_EACH_EPISODE(m, e) \
-	for (__typeof__(&(m)->episode[0]) e = (m)->episode; e < (m)->episode + EPISODES_MAX; e++) \
+	for (__auto_type e = (m)->episode; e < (m)->episode + EPISODES_MAX; e++) \
 		if (e->open)
 
 /* --- monitor.c --- */
