@@ -63,6 +63,8 @@ struct stalls {
 	} told[2];                      /* by setback.moves */
 	uint64_t copies, waiting;       /* sums over all access servers, and files that have to move; */
 	nsec_t changed_at;              /* ... when either last changed */
+	uint64_t untaken;               /* the first file to repair, while anybody could take it; */
+	nsec_t untaken_since;           /* ... and since when nothing was copied */
 	nsec_t due;
 };
 
@@ -146,6 +148,7 @@ void repairs_answer(struct hint *h, const struct msg *q, struct msg *reply); /* 
 bool repairs_asks(struct hint *h, const struct msg *m);      /* a request of the background repair */
 void repairs_over(struct hint *h, uint64_t ino);             /* its holder released the file */
 void repairs_look_again(struct hint *h);                     /* a core server is back: more can be repaired */
+uint64_t repairs_first_free(struct hint *h); /* the first file to repair if anybody could take it now, or 0 */
 void repairs_drop(struct hint *h);
 
 /* --- moves.c --- */

@@ -199,6 +199,14 @@ static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 	return c.unclean || c.holder || repairable_within(h, ino, alive);
 }
 
+uint64_t repairs_first_free(struct hint *h)
+{
+	const session_id_t nobody = (session_id_t)-1;
+	uint64_t ino;
+
+	return catalog_repair_next(h->catalog, 0, &ino) && wanted(h, ino, nobody) ? ino : 0;
+}
+
 /* Skips files that were looked at lately. */
 static uint64_t skip(const struct hint *h, uint64_t after)
 {

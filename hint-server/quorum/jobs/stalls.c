@@ -48,7 +48,7 @@ void stalls_tick(struct hint *h, nsec_t now)
 {
 	struct stalls *t = &h->leader->jobs.stalls;
 	const struct moves_count *left = &h->leader->jobs.moves.left;
-	uint64_t copies = 0;
+	uint64_t copies = 0, untaken;
 
 	if (!h->leader->ready || now < t->due)
 		return;
@@ -61,6 +61,10 @@ void stalls_tick(struct hint *h, nsec_t now)
 	}
 	if (copies != t->copies || left->files + left->grow != t->waiting || !t->waiting)
 		t->changed_at = now;
+	untaken = repairs_first_free(h);
+	if (copies != t->copies || untaken != t->untaken)
+		t->untaken_since = now;
+	t->untaken = untaken;
 	t->copies = copies;
 	t->waiting = left->files + left->grow;
 }
@@ -76,6 +80,9 @@ struct setback stalls_find(struct hint *h, bool moves)
 	if (t->setback.cause && t->heard_at >= t->since + STALL_AFTER && now <= t->heard_at + PAUSE_MAX &&
 	    is_due(h, &t->setback))
 		return t->setback;
+	if (!moves && all->untaken && now - all->untaken_since >= UNTAKEN_AFTER &&
+	    catalog_level(h->catalog) >= LEVEL_SETBACKS)
+		return (struct setback){.cause = SETBACK_UNTAKEN, .ino = all->untaken};
 	if (moves && first && all->waiting && still >= STALL_AFTER)
 		s = moves_obstacle(h, first);
 	if (s.cause == SETBACK_UNTAKEN && (still < UNTAKEN_AFTER || catalog_level(h->catalog) < LEVEL_SETBACKS))

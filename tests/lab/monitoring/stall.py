@@ -2,7 +2,9 @@
 """A page that is bad on every replica blocks a drain. That becomes a problem with the file and the cause, fires an alert
 through promtool, and status gives no time estimate. Once the page is written anew, the drain ends.
 
-usage: stall.py BINDIR DIRECTORY
+usage: stall.py BINDIR DIRECTORY [repair]
+
+With `repair`: a file has a stale replica, and no access server runs that could copy it.
 """
 
 import os
@@ -39,6 +41,25 @@ def test(cluster):
     expect(not any(c["code"].startswith("stall-") for c in cluster.status()["checks"]), "the problem outlasts the drain")
 
 
+def repair(cluster):
+    serve_http(cluster)
+    cluster.start()
+    away = cluster.of("core", cluster.sites[2])
+    for core in away:
+        core.kill()
+    put(f"{cluster.mount(cluster.sites[0])}/image", os.urandom(1 << 20))
+    for access in cluster.of("access"):
+        access.stop(60)
+    for core in away:
+        core.start()
+    wait_for("the stall", lambda: any(c["code"] == "stall-untaken" for c in cluster.status()["checks"]), 150, 2)
+    rings(cluster, "Degraded", "stall-untaken", "/image")
+    said = cluster.distcloud("status", well=(1,))
+    expect("the repair of /image makes no progress: no access server copies it" in said, said)
+    cluster.start()
+    cluster.wait_healthy()
+
+
 if __name__ == "__main__":
     need("promtool")
-    sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2])))
+    sys.exit(main_guard(repair if sys.argv[3:] == ["repair"] else test, Cluster(sys.argv[1], sys.argv[2])))
