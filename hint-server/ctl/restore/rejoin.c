@@ -5,6 +5,7 @@
 #include "common/base/mem.h"
 #include "common/server/admin.h"
 #include "common/server/state_dir.h"
+#include "hint-server/ctl/setup/ownership.h"
 #include "hint-server/ctl/setup/setup.h"
 
 #include <stdlib.h>
@@ -341,6 +342,8 @@ static bool rejoin_server(struct rejoin *j)
 	const json_t *entry = setup_entry(json_object_get(j->status, "servers"), j->server.id);
 	const bool core = j->server.kind == SERVER_CORE;
 
+	if (j->name && !ownership_allows_cert(&j->c, j->status, &j->server))
+		return false;
 	if (j->server.kind == SERVER_HINT)
 		return rejoin_hint(j);
 	if (core && !files_exist(j->server.directory, "identity"))

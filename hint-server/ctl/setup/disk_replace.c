@@ -36,9 +36,23 @@ static bool is_unwell(const json_t *status, const json_t *server)
 	size_t i;
 
 	json_array_foreach(json_object_get(status, "problems"), i, p)
-		if (cert_is(p, "about", "data") && ctl_number(p, "server") == ctl_number(server, "id"))
+		if ((cert_is(p, "about", "data") || cert_is(p, "code", "disk-hangs")) &&
+		    ctl_number(p, "server") == ctl_number(server, "id"))
 			return true;
 	return !ctl_server_runs(server);
+}
+
+/* A problem which says that some files have fewer copies than new ones get; NULL: none. */
+static const json_t *too_few_copies(const json_t *status)
+{
+	const json_t *p;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "problems"), i, p)
+		if (cert_is(p, "code", "files-growing") || cert_is(p, "code", "files-uncounted") ||
+		    cert_is(p, "code", "files-lost") || cert_is(p, "code", "disk-refilling"))
+			return p;
+	return NULL;
 }
 
 /* A replica's other copies lie in other sites, unless there is only one. */
@@ -61,7 +75,7 @@ static const json_t *other_core_down(const json_t *status, const json_t *own)
 static char *find_risk(struct disk_work *w)
 {
 	const json_t *safety = json_object_get(w->status, "safety"), *own = disk_entry(w->status, &w->disk);
-	const json_t *down = other_core_down(w->status, own);
+	const json_t *down = other_core_down(w->status, own), *few = too_few_copies(w->status);
 	const char *site = ctl_text(own, "site");
 	char *why;
 
@@ -74,6 +88,8 @@ static char *find_risk(struct disk_work *w)
 	if (down)
 		return mem_printf("core server %" PRIu64 " in %s does not serve either", ctl_number(down, "id"),
 		                  ctl_text(down, "site"));
+	if (few)
+		return mem_printf("%s", ctl_text(few, "text"));
 	if (is_only_site_of_project(w, site))
 		return mem_printf("a project stores its data in %s alone", site);
 	if (!ctl_server_runs(own))
@@ -102,22 +118,23 @@ static bool may_give_up_old(struct disk_work *w)
 
 /* --- in the same place --- */
 
-/* The first problem with data that is about another server, or else about none or this one; NULL: none. */
+/* The first problem with data that the rebuild does not end, or else one that it does; NULL: none. */
 static const json_t *data_problem(const json_t *status, server_id_t id, bool *foreign)
 {
-	const json_t *p, *own = NULL;
+	const json_t *p, *own = NULL, *stall = setup_stall(status);
 	size_t i;
 
 	json_array_foreach(json_object_get(status, "problems"), i, p) {
 		if (!cert_is(p, "about", "data"))
 			continue;
-		*foreign = ctl_number(p, "server") != 0 && ctl_number(p, "server") != id;
+		*foreign = (ctl_number(p, "server") != 0 && ctl_number(p, "server") != id) ||
+		           cert_is(p, "code", "pages-lost");
 		if (*foreign)
 			return p;
 		own = own ? own : p;
 	}
-	*foreign = ctl_number(json_object_get(status, "files"), "lost") > 0;
-	return own;
+	*foreign = stall || ctl_number(json_object_get(status, "files"), "lost") > 0;
+	return own && stall ? stall : own;
 }
 
 /* For as long as it takes, unless another problem hides its end. */
@@ -179,13 +196,14 @@ static enum ctl_exit in_place(struct disk_work *w)
 {
 	const struct disk *d = &w->disk;
 	struct setup *s = w->s;
+	const bool earlier = disk_is_formatted(d);
 	enum ctl_exit code = CTL_FAILED;
 
 	if (!plan_in_place(w))
 		return CTL_FAILED;
 	if (!setup_confirm(s))
 		return CTL_DEGRADED;
-	if ((disk_is_formatted(d) || service_stop(s->path, d->name, &d->server)) && disk_format(w, true) &&
+	if ((earlier || service_stop(s->path, d->name, &d->server)) && disk_format(w, true) &&
 	    disk_start(w)) {
 		setup_unlock(s);
 		code = watch_rebuild(w);
@@ -195,8 +213,9 @@ static enum ctl_exit in_place(struct disk_work *w)
 		return code;
 	}
 	if (code == CTL_OK) {
-		setup_say(s, "the disk of core server %" PRIu32 " is replaced, and has its data again",
-		          d->server.id);
+		setup_say(s, "the disk of core server %" PRIu32 " %s, and has its data again%s", d->server.id,
+		          earlier ? "was replaced by an earlier run" : "is replaced",
+		          earlier ? ". Nothing was formatted now" : "");
 		files_remove(d->server.directory, DISK_REBUILDING);
 	}
 	return setup_end(s, code, true, NULL);

@@ -53,16 +53,29 @@ static const json_t *first_with_data(const json_t *status, const json_t *servers
 	return NULL;
 }
 
+const json_t *setup_stall(const json_t *status)
+{
+	const json_t *p;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "problems"), i, p)
+		if (strncmp(ctl_text(p, "code"), "stall-", strlen("stall-")) == 0)
+			return p;
+	return NULL;
+}
+
 bool retire_wait(struct setup *s, const json_t *servers)
 {
 	struct setup_progress progress = {0};
 	json_t *status;
 
 	while ((status = ctl_get_status(&s->ctl)) && first_with_data(status, servers)) {
-		const json_t *moves = json_object_get(status, "moves");
+		const json_t *moves = json_object_get(status, "moves"), *stall = setup_stall(status);
 		const uint64_t left = ctl_number(moves, "files_left");
 
-		if (!json_is_true(json_object_get(moves, "counted")))
+		if (stall)
+			setup_say_progress(s, &progress, "%s; see distcloud status", ctl_text(stall, "text"));
+		else if (!json_is_true(json_object_get(moves, "counted")))
 			setup_say_progress(s, &progress, "counting the files that have to move");
 		else
 			setup_say_progress(s, &progress, "%" PRIu64 " %s to move%s", left,

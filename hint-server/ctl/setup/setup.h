@@ -84,6 +84,7 @@ void votes_say_plan(const struct setup *s, const json_t *votes,
 /* All of them or none. made_up_for: others were added in their stead, so files end as safe as they were. */
 bool retire_drain(struct setup *s, const json_t *servers, bool made_up_for);
 bool retire_wait(struct setup *s, const json_t *servers); /* until they are drained, however long that takes */
+const json_t *setup_stall(const json_t *status); /* the problem of a repair or move that hangs, or NULL */
 bool retire_revoke(struct setup *s, const json_t *certs, server_id_t id); /* `certs`: of ctl_get_certs() */
 bool retire_forget(struct setup *s, server_id_t id);
 

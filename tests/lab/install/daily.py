@@ -9,6 +9,7 @@ PART instead:  replace   disk replace, in the same place and in another one
                remove    machine remove, with a successor
                reinstall the same, when the successor has the same name and address
                plain     a cluster without TLS and with one copy; a disk beyond the machine's ten ids
+               growing   disk replace refuses while files have fewer copies than new ones get
 """
 
 import os
@@ -291,6 +292,20 @@ def reinstall(cities):
     expect(again.run("md5sum </datastore/web.img") == guest.sum, "the image differs")
 
 
+# --- growing ---
+
+def growing(cities):
+    """A second disk has come, and the first one is unmounted before its files have a second copy."""
+    host = three(cities)[0]
+    host.run("distcloud bootstrap; echo mine | dd of=/datastore/file conv=fsync status=none")
+    stop(host, "access")    # nobody copies
+    host.run("distcloud disk add --yes /srv/two")
+    stop(host, "core")
+    host.run("mv /srv/distcloud /srv/away; mkdir /srv/distcloud")
+    host.says("distcloud disk replace --yes core", "as safe as new files", "--accept-loss", well=FAILED)
+    host.run("rmdir /srv/distcloud; mv /srv/away /srv/distcloud; distcloud disk add --yes /srv/distcloud")
+
+
 # --- plain ---
 
 def plain(cities):
@@ -320,5 +335,6 @@ def plain(cities):
 
 
 if __name__ == "__main__":
-    parts = {"": story, "replace": replace, "remove": remove, "reinstall": reinstall, "plain": plain}
+    parts = {"": story, "replace": replace, "remove": remove, "reinstall": reinstall, "plain": plain,
+             "growing": growing}
     sys.exit(world.main(parts["".join(sys.argv[3:])]))
