@@ -41,7 +41,7 @@ struct restore_item {
 
 struct restore_ops {
 	/* As inventory_answer() of that core server, asked until it has an answer; or another error. *answer
-	 * lives until the next call. */
+	 * lives until the next call. -EPROTONOSUPPORT for INVENTORY_MEET: it does not know WIRE_LEVEL. */
 	int (*ask)(void *ctx, server_id_t id, const char *addr, struct span question, struct span *answer);
 	void (*item)(void *ctx, const struct restore_item *item); /* at the end, for each name of a file */
 	void (*progress)(void *ctx, uint64_t files);              /* may be NULL */

@@ -130,9 +130,11 @@ static bool went_back(struct catalog *c, const struct restore_core *k)
 static void meet(struct restore *r, struct restore_core *k)
 {
 	struct cursor c;
+	const int rc = ask(r, k, INVENTORY_MEET, NULL, 0, &c);
 
 	memcpy(k->tried, k->server.addr, sizeof(k->tried));
-	if (ask(r, k, INVENTORY_MEET, NULL, 0, &c) < 0)
+	r->met_older |= rc == -EPROTONOSUPPORT;
+	if (rc < 0)
 		return;
 	inventory_take_disk(&c, &k->disk);
 	check_answer(r, k, cursor_done(&c));
@@ -154,6 +156,10 @@ void cores_meet(struct restore *r)
 		learn_from_maps(r);
 		i = UINT32_MAX; /* from the first again */
 	}
+	if (r->met_older)
+		restore_fail(r, -EPROTONOSUPPORT,
+		             "core servers of an older release would be shut out, so nothing has been changed: "
+		             "install this release on their machines, restart them, and repeat the command");
 }
 
 /* An unused disk may have heard of the old catalog, and the new one would refuse it for that. */

@@ -102,6 +102,7 @@ struct restore {
 	size_t givens;
 	project_t last_project;    /* of the copy */
 	bool deletions_noted;      /* by the core servers, since before the copy was made */
+	bool met_older;            /* a core server does not know the level that a restore writes */
 	bool had_two_sites;        /* by any map: then one of them may have gone on alone */
 	struct restore_entry *entry;
 	size_t entries, entries_max;

@@ -82,11 +82,30 @@ int restore_ask_core(struct ctl *c, server_id_t id, const char *addr, struct spa
 	return rc;
 }
 
+/* The restored catalog has this release's level, and shuts out a server that does not know it. */
+static int check_level(struct ctl *c, server_id_t id, const char *addr)
+{
+	json_t *reply = NULL;
+	int rc = ask(c->ask, id, addr, id, "stats", NULL, c->timeout, &reply);
+
+	if (rc < 0) {
+		say_no_answer(c, id, addr, rc, reply);
+	} else if (ctl_number(reply, "level_known") < WIRE_LEVEL) {
+		(void)setup_fail("core server %" PRIu32 " at %s runs an older release: it knows level %" PRIu64
+		                 ", and the restored catalog has level %d",
+		                 id, addr, ctl_number(reply, "level_known"), WIRE_LEVEL);
+		rc = -EPROTONOSUPPORT;
+	}
+	json_decref(reply);
+	return rc;
+}
+
 static int on_ask(void *ctx, server_id_t id, const char *addr, struct span question, struct span *answer)
 {
 	struct run *r = ctx;
+	const int rc = restore_ask_core(r->c, id, addr, question, r->answer, answer);
 
-	return restore_ask_core(r->c, id, addr, question, r->answer, answer);
+	return rc == 0 && question.p[0] == INVENTORY_MEET ? check_level(r->c, id, addr) : rc;
 }
 
 static void on_item(void *ctx, const struct restore_item *item)

@@ -5,6 +5,8 @@ is restored from an older image. Every synced byte is there, and the report name
 usage: [FILES=20000] [SEED=n] restore.py BINDIR DIRECTORY [PART]
 
 PART instead:  survivor  with TLS, from the one hint server that is left, while a site is away; and what is refused
+               older     core servers of the previous release are refused, until they are upgraded
+               thin      a trimmed thin image is whole, though some of its core servers have no block of it
                far       over 30 ms of round trip, within 15 minutes
 """
 
@@ -23,7 +25,7 @@ from dataclasses import dataclass
 import lab_paths
 import isolate
 import workload
-from cluster import DISK, Cluster, Failure, main_guard, wait_for
+from cluster import DISK, PROGRAM, Cluster, Failure, main_guard, run, wait_for
 from drill import guard, lost_votes, net, topology
 from drill.servers import NetCluster
 from drill.lost_votes import at
@@ -364,6 +366,64 @@ def survivor(cluster):
     expect("the file without the first site", read(f"{cluster.mount(cluster.sites[2])}/kept"), b"old and new")
 
 
+def bring_back(cluster):
+    """After a restore on the first hint server. Returns its report's lines."""
+    first = cluster.of("hint")[0]
+    first.start()
+    for s in cluster.of("access"):
+        lost_votes.rejoin(s)
+    cluster.wait_mounted()
+    return lost_votes.lines_of(lost_votes.report_of(first))
+
+
+def older(cluster):
+    def upgrade(core):
+        core.stop()
+        del core.program
+        core.start()
+        wait_for("the core server to start", lambda: read(f"{core.base}.log").count(b" core.up: ") == 2)
+
+    for s in cluster.servers:
+        s.program = lambda kind=s.kind: f"{cluster.bindir}/previous-level/{PROGRAM[kind]}"
+    cluster.start()
+    hint, (new, *old), image = cluster.of("hint")[0], cluster.of("core"), f"{cluster.root}/saved.img"
+    append(f"{cluster.mount(cluster.sites[0])}/kept", b"old")
+    at(hint, "catalog", "save", image)
+    lost_votes.destroy(cluster.of("hint"))
+    upgrade(new)
+    before = fences(cluster)
+    for options in ([], ["--confirm"], ["--confirm", "--accept-loss"]):
+        said = at(hint, "catalog", "restore", *options, image, well=(2,))
+        says(said, "install this release", *(f"core server {s.id} at {s.address} runs an older release" for s in old))
+        expect("whether the upgraded server is named", new.address in said, False)
+    expect("the fences after the refusals", fences(cluster), before)
+    expect("whether a catalog was written", os.path.exists(f"{hint.directory}/catalog"), False)
+    for s in old:
+        upgrade(s)
+    says(at(hint, "catalog", "restore", "--confirm", image), "3 core servers take part\n")
+    for s in [hint, *cluster.of("access")]:
+        del s.program
+    bring_back(cluster)
+    expect("the file", read(f"{cluster.mount(cluster.sites[2])}/kept"), b"old")
+
+
+def thin(cluster):
+    cluster.start()
+    cluster.wait_healthy()
+    hint, image, size = cluster.of("hint")[0], f"{cluster.root}/saved.img", 32 * BLOCK
+    path, data = f"{cluster.mount(cluster.sites[0])}/thin", random.Random(SEED).randbytes(size)
+    append(path, data)
+    read(f"{cluster.mount(cluster.sites[1])}/thin")     # its writer gives it back
+    at(hint, "catalog", "save", image)
+    run(["fallocate", "--punch-hole", "--offset", str(BLOCK), "--length", str(size - BLOCK), path])
+    run(["sync", path])
+    lost_votes.destroy(cluster.of("hint"))
+    at(hint, "catalog", "restore", "--confirm", image)
+    expect("damaged files", [line for line in bring_back(cluster) if "damaged" in line.findings], [])
+    expect("whether the image has its first block, and zeros",
+           read(f"{cluster.mount(cluster.sites[2])}/thin") == data[:BLOCK].ljust(size, b"\0"), True)
+
+
 def far(bindir, root):
     with net.Network(topology.load(os.path.join(lab_paths.TOPOLOGIES, "triangle-30ms.conf")), root, bindir) as network:
         network.wait_converged(60)
@@ -381,4 +441,8 @@ if __name__ == "__main__":
         sys.exit(guard.main(far))
     if sys.argv[3:] == ["survivor"]:
         sys.exit(main_guard(survivor, Cluster(*sys.argv[1:3], cores=1, options={**OPTIONS, "hint": {"backup_every": "500ms"}})))
+    if sys.argv[3:] == ["older"]:
+        sys.exit(main_guard(older, Cluster(*sys.argv[1:3], cores=1, options=OPTIONS)))
+    if sys.argv[3:] == ["thin"]:
+        sys.exit(main_guard(thin, Cluster(*sys.argv[1:3], options=OPTIONS)))
     sys.exit(main_guard(all_lost, Cluster(*sys.argv[1:3], options=OPTIONS)))
