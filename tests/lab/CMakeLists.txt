@@ -2,7 +2,7 @@ add_subdirectory(kernel_io)
 add_subdirectory(nfs)
 
 # Everything a stranger may send, to servers that a sanitizer watches.
-dc_executable(hostile_peer faults/hostile_peer_sys.c ${CMAKE_SOURCE_DIR}/tests/sim/hostile.c LIBS dc_wire)
+dc_executable(hostile_peer faults/hostile_peer_sys.c ${CMAKE_SOURCE_DIR}/tests/sim/faults/hostile.c LIBS dc_wire)
 
 # Today's servers as they would be if they knew only an earlier level: `make test` needs no history to have an earlier
 # release. They lie in bin/previous-level and bin/oldest-level.

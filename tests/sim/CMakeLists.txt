@@ -1,17 +1,18 @@
 # The deterministic simulator. README.md tells how to use it.
 
 # Checkers: they know histories, never a core.
-dc_library(dc_sim_check check_register.c check_names.c check_listing.c check_prefix.c check_sizes.c check_tree.c history.c LIBS dc_base)
+dc_library(dc_sim_check history/check_register.c history/check_names.c history/check_listing.c history/check_prefix.c
+	history/check_sizes.c history/check_tree.c history/history.c LIBS dc_base)
 
-dc_unit_test(sim_check_register check_register_test.c LIBS dc_sim_check)
-dc_unit_test(sim_check_prefix check_prefix_test.c LIBS dc_sim_check)
-dc_unit_test(sim_check_sizes check_sizes_test.c LIBS dc_sim_check)
-dc_unit_test(sim_check_names check_names_test.c LIBS dc_sim_check)
-dc_unit_test(sim_check_listing check_listing_test.c LIBS dc_sim_check)
+dc_unit_test(sim_check_register history/check_register_test.c LIBS dc_sim_check)
+dc_unit_test(sim_check_prefix history/check_prefix_test.c LIBS dc_sim_check)
+dc_unit_test(sim_check_sizes history/check_sizes_test.c LIBS dc_sim_check)
+dc_unit_test(sim_check_names history/check_names_test.c LIBS dc_sim_check)
+dc_unit_test(sim_check_listing history/check_listing_test.c LIBS dc_sim_check)
 
 # The simulated disk, also for the unit tests of whatever stands on struct disk.
-if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/sim_disk.c AND NOT TARGET dc_sim_disk)
-	dc_library(dc_sim_disk sim_disk.c sim_kv.c LIBS dc_kv_mem dc_base)
+if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/world/sim_disk.c AND NOT TARGET dc_sim_disk)
+	dc_library(dc_sim_disk world/sim_disk.c world/sim_kv.c LIBS dc_kv_mem dc_base)
 endif()
 
 # The servers are separate programs; here they share one. Names that only a library's own files use
@@ -32,20 +33,35 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 	sim_isolate(dc_volume vol_)
 	sim_isolate(dc_nfs nfs_)
 	dc_executable(sim
-		world.c simnet.c simlink.c load.c scenario_neighbours.c hostile.c node.c node_hint.c node_core.c node_access.c keeper.c cluster.c
-		client.c client_io.c client_kinds.c client_names.c client_lists.c client_nfs.c client_nfs3.c client_nfs4.c client_nfs4_answers.c content.c history_check.c
-		shapes.c scenario_quorums.c scenario_rooms.c client_tree.c scenario_metadata.c scenario_restart.c
-		${CMAKE_SOURCE_DIR}/access-server/volume/rights.c
-		check_wire.c check_waits.c check_level.c check_health.c check_fence.c check_refused.c check_returns.c check_replicas.c check_space.c check_catalogs.c check_deleted.c
-		faults.c faults_disk.c faults_clients.c run.c stage.c scenario.c scenario_recovery.c scenario_sessions.c scenario_data.c
-		scenario_servers.c scenario_handles.c scenario_space.c scenario_catalog.c scenario_hand_over.c scenario_repair.c scenario_creates.c scenario_removes.c scenario_links.c scenario_lists.c scenario_unused.c
-		scenario_lagging.c scenario_healing.c scenario_regain.c scenario_stalls.c guests.c scenario_promises.c scenario_told.c scenario_waiting.c scenario_moves.c scenario_distance.c scenario_backup.c scenario_grown.c mover.c
-		scenario_timelines.c scenario_upgrade.c upgrader.c scenario_returns.c scenario_health.c lasting.c
-		node_report.c scenario_reports.c
-		scenario_impostor.c check_votes.c voting.c issuing.c scenario_votes.c scenario_votes_raft.c
-		tenants.c renting.c check_projects.c scenario_projects.c scenario_limits.c
-		restorer.c check_restore.c scenario_restore.c scenario_restore_projects.c ${CMAKE_SOURCE_DIR}/core-server/inventory.c ${CMAKE_SOURCE_DIR}/core-server/notes.c
-		scenario_snapshot.c scenario_ended.c scenario_registering.c scenario_checks.c planted_bugs.c jobs_sys.c sim_main.c ${SIM_OBJECTS}
+		jobs_sys.c planted_bugs.c run.c sim_main.c
+		world/cluster.c world/keeper.c world/node.c world/node_access.c world/node_core.c world/node_hint.c world/node_report.c
+		world/simlink.c world/simnet.c world/world.c
+		clients/client.c clients/client_io.c clients/client_kinds.c clients/client_lists.c clients/client_names.c
+		clients/client_nfs.c clients/client_nfs3.c clients/client_nfs4.c clients/client_nfs4_answers.c clients/client_tree.c
+		clients/content.c clients/guests.c clients/load.c clients/tenants.c
+		faults/faults.c faults/faults_clients.c faults/faults_disk.c faults/hostile.c faults/lasting.c
+		operators/issuing.c operators/mover.c operators/renting.c operators/restorer.c operators/shapes.c operators/upgrader.c
+		operators/voting.c
+		history/history_check.c
+		checks/check_catalogs.c checks/check_deleted.c checks/check_fence.c checks/check_health.c checks/check_level.c
+		checks/check_projects.c checks/check_refused.c checks/check_replicas.c checks/check_restore.c checks/check_returns.c
+		checks/check_space.c checks/check_votes.c checks/check_waits.c checks/check_wire.c
+		scenarios/scenario.c scenarios/stage.c
+		scenarios/data/backup.c scenarios/data/data.c scenarios/data/ended.c scenarios/data/handles.c
+		scenarios/data/neighbours.c scenarios/data/promises.c scenarios/data/recovery.c scenarios/data/restart.c
+		scenarios/data/returns.c scenarios/data/space.c scenarios/data/told.c scenarios/data/waiting.c
+		scenarios/names/catalog.c scenarios/names/creates.c scenarios/names/distance.c scenarios/names/links.c
+		scenarios/names/lists.c scenarios/names/metadata.c scenarios/names/removes.c scenarios/names/unused.c
+		scenarios/replicas/checks.c scenarios/replicas/grown.c scenarios/replicas/healing.c scenarios/replicas/lagging.c
+		scenarios/replicas/moves.c scenarios/replicas/quorums.c scenarios/replicas/regain.c scenarios/replicas/repair.c
+		scenarios/replicas/rooms.c scenarios/replicas/stalls.c
+		scenarios/servers/hand_over.c scenarios/servers/health.c scenarios/servers/impostor.c scenarios/servers/registering.c
+		scenarios/servers/reports.c scenarios/servers/restore.c scenarios/servers/servers.c scenarios/servers/sessions.c
+		scenarios/servers/snapshot.c scenarios/servers/timelines.c scenarios/servers/upgrade.c scenarios/servers/votes.c
+		scenarios/servers/votes_raft.c
+		scenarios/projects/limits.c scenarios/projects/projects.c scenarios/projects/restore_projects.c
+		${CMAKE_SOURCE_DIR}/access-server/volume/rights.c ${CMAKE_SOURCE_DIR}/core-server/inventory.c
+		${CMAKE_SOURCE_DIR}/core-server/notes.c ${SIM_OBJECTS}
 		LIBS dc_ledger dc_net_core dc_schedule dc_nfs_wire dc_sim_check dc_sim_disk dc_store dc_monitor dc_stats dc_quorum dc_restore dc_catalog dc_topology dc_wire dc_kv_mem
 		dc_base PkgConfig::XXHASH)
 

@@ -10,7 +10,7 @@
 #include "hint-server/catalog/bugs.h"
 #include "hint-server/quorum/bugs.h"
 #include "hint-server/raft/bugs.h"
-#include "tests/sim/scenario.h"
+#include "tests/sim/scenarios/scenario.h"
 
 #define BUGS(...) .bugs = {__VA_ARGS__}
 #define BY_SCENARIO(s) .scenario = (s), .seeds = 40

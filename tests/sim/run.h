@@ -1,7 +1,7 @@
 /* One run: make the files, break things under load, heal, and require that all is well again. */
 #pragma once
 
-#include "tests/sim/cluster.h"
+#include "tests/sim/world/cluster.h"
 
 struct run_options {
 	uint64_t seed;

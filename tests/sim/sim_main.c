@@ -8,7 +8,7 @@
 #include "common/base/planted.h"
 #include "common/base/trace.h"
 #include "tests/sim/jobs.h"
-#include "tests/sim/scenario.h"
+#include "tests/sim/scenarios/scenario.h"
 
 static const char usage[] =
         "usage: sim --seed N [--trace] [options]     one run; --trace prints every event\n"

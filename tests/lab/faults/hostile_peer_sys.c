@@ -10,7 +10,7 @@
 #include "common/base/mem.h"
 #include "common/base/random.h"
 #include "common/base/bytes.h"
-#include "tests/sim/hostile.h"
+#include "tests/sim/faults/hostile.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

@@ -5,8 +5,8 @@
 #include "common/kv/kv.h"
 #include "common/wire/msg.h"
 #include "hint-server/quorum/hint.h"
-#include "tests/sim/sim_kv.h"
-#include "tests/sim/world.h"
+#include "tests/sim/world/sim_kv.h"
+#include "tests/sim/world/world.h"
 
 #define RIG_HINTS_MAX 7
 #define RIG_CLIENTS_MAX 6

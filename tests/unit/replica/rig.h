@@ -10,7 +10,7 @@
 #include "common/session/session.h"
 #include "common/topology/map.h"
 #include "core-server/replica/replica.h"
-#include "tests/sim/sim_disk.h"
+#include "tests/sim/world/sim_disk.h"
 
 #define FILE_7 ((file_id_t)7)
 #define SHIFT 16

@@ -6,7 +6,7 @@
 #include "common/kv/kv.h"
 #include "common/wire/msg.h"
 #include "core-server/store/store.h"
-#include "tests/sim/sim_kv.h"
+#include "tests/sim/world/sim_kv.h"
 
 #define RIG_CLUSTER 77
 #define RIG_SERVER 5

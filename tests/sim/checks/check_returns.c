@@ -1,0 +1,149 @@
+#include "tests/sim/checks/check_returns.h"
+
+#include "common/base/mem.h"
+#include "common/wire/release.h"
+#include "tests/sim/clients/client.h"
+
+struct tenure {
+	uint64_t ino, epoch;
+	session_id_t session;
+	server_id_t server;
+	bool recovery;
+	bool over;        /* its holder has offered it back, or has asked for the file in a later session */
+	uint32_t granted; /* stamp */
+	uint32_t mount;   /* whose handles from before `taken` must be fenced from `returned` on; both are
+	                     stamps */
+	uint32_t taken, returned;
+};
+
+static struct tenure *find(const struct check_returns *r, uint64_t ino, uint64_t epoch)
+{
+	for (unsigned i = r->tenures; i-- > 0;)
+		if (r->tenure[i].ino == ino && r->tenure[i].epoch == epoch)
+			return &r->tenure[i];
+	return NULL;
+}
+
+static bool is_clients_file(const struct history *h, uint64_t ino)
+{
+	for (unsigned i = 0; i < h->files; i++)
+		if (h->file[i].ino == ino)
+			return true;
+	return false;
+}
+
+static void on_lease(struct cluster *c, const struct msg *m)
+{
+	const struct msg_r_lease *l = &m->r_lease;
+	struct check_returns *r = &c->returns;
+
+	if (l->status != STATUS_OK || l->granted != LEASE_EXCLUSIVE || !is_clients_file(&c->hist, l->ino) ||
+	    find(r, l->ino, l->epoch))
+		return;
+	r->tenure = mem_resize(r->tenure, r->tenures + 1, sizeof(*r->tenure));
+	r->tenure[r->tenures++] = (struct tenure){l->ino, l->epoch, l->session, m->dst, l->recover != 0,
+	                                          .granted = history_stamp(&c->hist)};
+}
+
+static void on_release(struct cluster *c, const struct msg_op_release *m)
+{
+	struct tenure *t = find(&c->returns, m->ino, m->epoch);
+
+	if (t && m->to != LEASE_EXCLUSIVE)
+		t->over = true;
+}
+
+static bool is_use(const struct cluster *c, const struct hist_op *op)
+{
+	const struct nfs_side *nfs = c->client[op->client]->nfs;
+
+	return op->type == HIST_WRITE || (op->type == HIST_READ && !op->read_only && (!nfs || nfs->v4));
+}
+
+static bool others_used(const struct cluster *c, uint64_t ino, uint32_t mount, uint32_t since)
+{
+	const struct history *h = &c->hist;
+
+	for (uint32_t i = since; i < h->events; i++) {
+		const struct hist_op *op = h->event[i].type == HIST_INVOKE ? &h->op[h->event[i].arg] : NULL;
+
+		if (op && h->file[op->file].ino == ino && op->mount != mount && op->ended != NSEC_NEVER &&
+		    op->rc == 0 && is_use(c, op))
+			return true;
+	}
+	return false;
+}
+
+static void on_reclaim(struct cluster *c, const struct node *from, const struct msg_op_reclaim *m)
+{
+	for (unsigned i = 0; i < c->returns.tenures; i++) {
+		struct tenure *t = &c->returns.tenure[i];
+		const struct tenure *next;
+
+		if (t->over || t->ino != m->ino || t->server != from->id)
+			continue;
+		t->over = true;
+		t->mount = from->index << 16 | from->life;
+		next = find(&c->returns, t->ino, t->epoch + 1);
+		if (t->session != m->old_session || !next || !next->recovery || next->server == t->server ||
+		    !others_used(c, t->ino, t->mount, next->granted))
+			continue;
+		t->taken = next->granted;
+		t->returned = history_stamp(&c->hist);
+	}
+}
+
+void check_returns_sent(struct cluster *c, const struct node *from, const struct msg *m)
+{
+	const bool own = from->kind == SERVER_ACCESS && from->id == m->src;
+
+	if (m->type == MSG_TYPE_r_lease) {
+		on_lease(c, m);
+	} else if (own && m->type == MSG_TYPE_op_reclaim) {
+		on_reclaim(c, from, &m->op_reclaim);
+	} else if (own && m->type == MSG_TYPE_op_release) {
+		on_release(c, &m->op_release);
+	} else if (own && m->type == MSG_TYPE_op_releases) {
+		struct cursor cur = {m->op_releases.files.p, m->op_releases.files.len, false};
+		struct msg one;
+
+		while (release_take(&cur, 0, &one))
+			on_release(c, &one.op_release);
+	}
+}
+
+static void check_reader(const struct client *cl)
+{
+	const struct shape *s = &cl->c->shape;
+
+	if (shape_first_level(s) >= LEVEL_USES && (s->old_programs || !s->upgrade) && !cl->has_locked &&
+	    vol_handle_lost(cl->n->volume, cl->handle[cl->file]))
+		world_fail(&cl->c->w, "A9: client %u on %u only reads file %u, and is fenced", cl->id,
+		           cl->n->id, cl->file);
+}
+
+void check_returned_io(const struct client *cl)
+{
+	struct cluster *c = cl->c;
+
+	if (cl->nfs || !cl->handle[cl->file])
+		return;
+	if (cl->read_only) {
+		check_reader(cl);
+		return;
+	}
+	for (unsigned i = 0; i < c->returns.tenures && cl->rc == 0; i++) {
+		const struct tenure *t = &c->returns.tenure[i];
+
+		if (t->returned && t->mount == cl->mount && t->ino == c->hist.file[cl->file].ino &&
+		    cl->opened[cl->file] < t->taken && cl->begun_stamp > t->returned)
+			world_fail(&c->w, "A9: client %u on %u goes on with file %u, which another one used "
+			           "while it was away", cl->id, cl->n->id, cl->file);
+	}
+}
+
+void check_returns_fini(struct check_returns *r)
+{
+	mem_free(r->tenure);
+	*r = (struct check_returns){0};
+}

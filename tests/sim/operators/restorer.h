@@ -1,0 +1,51 @@
+/* The administrator on the worst day: has a copy of the catalog, and restores it on the first hint server. */
+#pragma once
+
+#include "hint-server/catalog/restore.h"
+#include "tests/sim/scenarios/stage.h"
+
+struct restorer {
+	struct cluster *c;
+	uint8_t *image;
+	size_t image_bytes;
+	bool given_up; /* the copy leads to too few core servers */
+	bool accept_loss;
+	void (*check_end)(struct cluster *c); /* once the restore is ended; may be NULL */
+
+	struct restore_result result;
+	struct restored_file {
+		unsigned findings;
+		char path[48], was[16];
+	} file[FILES_MAX];            /* the report, by the files of the history */
+	struct unusable_file {
+		uint64_t ino;
+		char name[48];
+	} unusable[FILES_MAX];        /* those of the report that wait, are damaged, or have a lost page */
+	unsigned unusables;
+	struct catalog_stats lost;    /* the highest numbers of the catalogs that were lost */
+	uint64_t lost_epoch;
+	uint64_t collected;           /* files and blocks, by all core servers, when the restore began */
+	struct inventory_bytes answer;
+};
+
+struct restorer *restorer_new(struct cluster *c);
+void restorer_free(struct restorer *r);
+bool restorer_can_copy(struct cluster *c); /* all hint servers have a file on their disks, and so a map */
+void restorer_copy(struct restorer *r); /* what some hint server that runs has on its disk */
+void restorer_lose(struct restorer *r, struct node *hint); /* for good; the caller may start it as a new one */
+void restorer_lose_all(struct restorer *r); /* and every access server is stopped */
+/* The result of catalog_restore(). A confirmed one that succeeds starts the hint server. */
+int restorer_try(struct restorer *r, bool confirmed);
+/* A dry run, the restore, the start of the access servers, and check_restore(). False after a violation. */
+bool restorer_restore(struct restorer *r);
+void restorer_note_unusable(struct restorer *r, uint64_t ino, const char *path);
+void restorer_rejoin(struct restorer *r); /* core servers that were absent */
+/* Rejoins, gives the votes back, ends the restore, and makes the checks that every run ends with. Frees it. */
+void restorer_end(struct restorer *r);
+
+/* --- check_restore.c --- */
+uint64_t check_restore_collected(struct cluster *c);
+void check_restore(struct restorer *r);      /* once the restored catalog serves */
+/* Deletes the files that cannot be used, unless they were promised. They would hold up a drain. */
+void check_restore_tidy(struct restorer *r);
+void check_restore_open(struct restorer *r); /* just before the restore is ended */

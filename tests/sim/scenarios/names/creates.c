@@ -1,0 +1,205 @@
+/* Files made in a directory that one site has for itself, before the catalog knows them. */
+
+#include "hint-server/catalog/catalog.h"
+#include "hint-server/quorum/hint.h"
+#include "tests/sim/scenarios/scenarios.h"
+
+void shape_creates(struct shape *s)
+{
+	shape_three_sites(s);
+	s->session_timeout = 5 * NSEC_SEC;
+	s->follow = 0; /* a new leader gives each session all of its time again */
+	s->hold_after = 1;
+	s->hold_rest = NSEC_MSEC;
+}
+
+/* Site 1 has the directory of names for itself, and makes b and c there, of which the catalog hears nothing. */
+static struct client *begin(struct cluster *c)
+{
+	struct client *a;
+
+	if (!stage_start(c))
+		return NULL;
+	a = stage_client(c, 1);
+	stage_expect(c, stage_create(a, 0) == 0, "create");
+	stage_wait(c, NSEC_SEC);
+	stage_drop(c, MSG_TYPE_op_creates, cluster_access_id(1), 0);
+	for (unsigned name = 1; name <= 2; name++) {
+		stage_expect(c, stage_lookup(a, name) == -ENOENT && stage_create(a, name) == 0,
+		             "create, unheard");
+		stage_wait(c, 10 * NSEC_MSEC); /* each leaves on its own */
+	}
+	return a;
+}
+
+void held_sync_and_crash(struct cluster *c, struct client *a)
+{
+	stage_begin_sync_names(a);
+	stage_wait(c, NSEC_SEC / 2);
+	if (a->busy)
+		stage_lift(c);
+	stage_expect(c, stage_finish(a, NSEC_SEC) == 0, "sync");
+	stage_crash(c, cluster_access_id(1), false);
+}
+
+void held_end(struct cluster *c)
+{
+	stage_lift(c);
+	stage_restart(c, cluster_access_id(1));
+	stage_end(c);
+}
+
+/* Another site looks: it waits until the catalog knows, and finds the file. */
+void scenario_p3_held(struct cluster *c)
+{
+	struct client *a = begin(c), *b;
+
+	if (!a)
+		return;
+	b = stage_client(c, 2);
+	stage_begin_lookup(b, 2);
+	stage_wait(c, NSEC_SEC / 2);
+	stage_lift(c);
+	stage_expect(c, stage_finish(b, NSEC_SEC) == 0, "P3: what was made elsewhere is found");
+	stage_expect(c, stage_create(b, 2) == -EEXIST, "and not made twice");
+	stage_end(c);
+}
+
+/* It dies: what was not synced is gone, and others need not wait for longer than its session. */
+void scenario_p4_held(struct cluster *c)
+{
+	struct client *a = begin(c), *b;
+
+	if (!a)
+		return;
+	b = stage_client(c, 2);
+	stage_crash(c, cluster_access_id(1), false);
+	stage_begin_lookup(b, 2);
+	stage_expect(c, stage_finish(b, 7 * NSEC_SEC) == -ENOENT, "P6: others see the directory");
+	stage_expect(c, stage_create(b, 1) == 0, "and make files there");
+	held_end(c);
+}
+
+/* It syncs the directory first: that takes until the catalog has heard of it. */
+void scenario_p1_held(struct cluster *c)
+{
+	struct client *a = begin(c), *b;
+
+	if (!a)
+		return;
+	b = stage_client(c, 2);
+	held_sync_and_crash(c, a);
+	stage_expect(c, stage_lookup(b, 2) == 0, "P1: what was synced is there");
+	held_end(c);
+}
+
+/* Its cache ends with the shared leases, while its session and what is not entered yet go on. */
+void scenario_p3_own(struct cluster *c)
+{
+	struct client *a = begin(c);
+
+	if (!a)
+		return;
+	stage_cut_hints(c, cluster_access_id(1), true);
+	stage_wait(c, 2 * NSEC_SEC);
+	stage_cut_hints(c, cluster_access_id(1), false);
+	stage_wait(c, NSEC_SEC);
+	stage_expect(c, stage_lookup(a, 3) == -ENOENT, "no such name");
+	stage_begin_create(a, 3);
+	stage_wait(c, NSEC_SEC / 2); /* the names in the directory are fetched again */
+	stage_lift(c);
+	stage_expect(c, stage_finish(a, NSEC_SEC) == 0, "create one more");
+	stage_expect(c, stage_lookup(a, 1) == 0, "P3: what was made here is found here");
+	stage_end(c);
+}
+
+/* Its data is on core servers long before its name is in the catalog, and they ask what was deleted. */
+void scenario_a15_held(struct cluster *c)
+{
+	uint32_t file;
+	struct client *a, *b;
+
+	if (!stage_start(c))
+		return;
+	a = stage_client(c, 1);
+	b = stage_client(c, 2);
+	stage_expect(c, stage_make(a) == 0, "make");
+	stage_wait(c, NSEC_SEC);
+	file = c->hist.files;
+	stage_expect(c, stage_look_for(a, file) == -ENOENT, "no such name");
+	stage_drop(c, MSG_TYPE_op_creates, cluster_access_id(1), 0);
+	stage_expect(c, stage_make(a) == 0 && stage_write(a, file, 0, 4, false) == 0, "make, unheard");
+	stage_wait(c, 20 * NSEC_SEC);
+	stage_lift(c);
+	stage_expect(c, stage_sync(a, file) == 0 && stage_close(a, file) == 0, "sync");
+	stage_crash(c, cluster_access_id(1), false);
+	stage_expect(c, stage_open(b, file) == 0 && stage_read(b, file, 0, 4) == 0,
+	             "P1: what was synced can be read");
+	stage_restart(c, cluster_access_id(1));
+	stage_end(c);
+}
+
+/* True if the new file has a number for which that server's disk counts from the start. */
+static bool makes_whole_file(struct client *a, server_id_t core)
+{
+	struct cluster *c = a->c;
+	const uint32_t file = c->hist.files;
+	const struct node *leader;
+	struct catalog_server s;
+
+	stage_expect(c, stage_look_for(a, file) == -ENOENT, "no such name");
+	stage_expect(c, stage_make(a) == 0 && stage_write(a, file, 0, 1, true) == 0, "a new file");
+	stage_wait(c, 500 * NSEC_MSEC);
+	leader = stage_leader(c);
+	return leader && catalog_server(hint_catalog(leader->hint), core, &s) && s.complete_from > 0 &&
+	       c->hist.file[file].ino > s.complete_from;
+}
+
+/* Site 1 has unused inode numbers when a disk is replaced. With odd seeds it has the directory all the time,
+ * and learns of the disk from its next write. */
+void scenario_a8_ids(struct cluster *c)
+{
+	struct node *core = cluster_find(c, cluster_core_id(3, 0));
+	const bool busy = c->shape.seed % 2;
+	struct client *a;
+
+	if (!stage_start(c))
+		return;
+	a = stage_client(c, 1);
+	(void)makes_whole_file(a, core->id);
+	stage_crash(c, core->id, true);
+	node_wipe(core);
+	stage_restart(c, core->id);
+	for (unsigned i = 0; i < 24; i++) {
+		stage_expect(c, !busy || stage_make_other(a, i) == 0, "an empty file");
+		stage_wait(c, 500 * NSEC_MSEC);
+	}
+	stage_expect(c, makes_whole_file(a, core->id) || busy, "A8: the first new file is whole");
+	stage_expect(c, makes_whole_file(a, core->id), "A8: the second new file is whole");
+	stage_end(c);
+}
+
+void shape_held(struct shape *s)
+{
+	shape_creates(s);
+	s->held_max = 50;
+	s->wan_ms_max = 50;
+}
+
+/* It makes far more files than it may keep, faster than any can be given back. */
+void scenario_p8_held(struct cluster *c)
+{
+	struct vol_stats stats = {0};
+	struct client *a;
+
+	if (!stage_start(c))
+		return;
+	a = stage_client(c, 1);
+	for (unsigned i = 0; i < 2000 && !c->w.failed; i++) {
+		stage_expect(c, stage_look_for(a, FILES_MAX) == -ENOENT, "no such name");
+		stage_expect(c, stage_make_other(a, i) == 0, "make");
+		vol_get_stats(a->n->volume, &stats);
+		stage_expect(c, stats.held < 150, "P8: files that are not used any more go back");
+	}
+	stage_end(c);
+}

@@ -1,0 +1,458 @@
+/* Trap A4: replicas move to another site while the file is used. Four sites; file 1 lives in three. */
+
+#include "access-server/volume/volume.h"
+#include "hint-server/catalog/catalog.h"
+#include "hint-server/quorum/hint.h"
+#include "tests/sim/operators/mover.h"
+#include "tests/sim/scenarios/scenarios.h"
+
+#define FILE 1u
+#define TRIES 40
+#define BLOCKS 3u
+#define BLOCK_UNITS 16u
+#define AGAIN (300 * NSEC_MSEC)
+
+void shape_four_sites(struct shape *s)
+{
+	shape_three_sites(s);
+	s->sites = 4;
+}
+
+void shape_follow_writer(struct shape *s)
+{
+	shape_four_sites(s);
+	s->follow_writer = 2 * NSEC_SEC;
+}
+
+struct story {
+	uint16_t old, kept[2], new; /* sites: the replica moves from old to new */
+	struct client *a, *b;       /* in the sites kept[0] and new; both have the file open */
+};
+
+static bool inode(struct cluster *c, struct catalog_inode *out)
+{
+	struct node *leader = stage_leader(c);
+
+	return leader && catalog_inode(hint_catalog(leader->hint), c->hist.file[FILE].ino, out);
+}
+
+static bool lives_in(struct cluster *c, uint16_t site)
+{
+	struct catalog_inode i;
+
+	return inode(c, &i) && (i.fields.site0 == site || i.fields.site1 == site || i.fields.site2 == site);
+}
+
+/* Nothing of it is stale. */
+static bool whole(struct cluster *c)
+{
+	struct catalog_inode i;
+
+	return inode(c, &i) && !(i.fields.state & INODE_STALE);
+}
+
+/* Asks until the replica is where it is to be; false: it does not go there. */
+static bool move(struct cluster *c, uint16_t from, uint16_t to)
+{
+	for (unsigned n = 0; n < TRIES && !lives_in(c, to) && !c->w.failed; n++) {
+		mover_ask(c, FILE, from, to);
+		stage_wait(c, AGAIN);
+	}
+	return lives_in(c, to);
+}
+
+static bool wait_whole(struct cluster *c)
+{
+	for (unsigned n = 0; n < 2 * TRIES && !whole(c) && !c->w.failed; n++)
+		stage_wait(c, AGAIN);
+	return whole(c);
+}
+
+static bool begin(struct cluster *c, struct story *s)
+{
+	const uint16_t *site = c->hist.file[FILE].site;
+
+	if (!stage_start(c))
+		return false;
+	*s = (struct story){site[0], {site[1], site[2]}, mover_spare(c, FILE), NULL, NULL};
+	s->a = stage_client(c, s->kept[0]);
+	s->b = stage_client(c, s->new);
+	stage_expect(c, stage_open(s->a, FILE) == 0 && stage_open(s->b, FILE) == 0, "open");
+	stage_expect(c, stage_write(s->a, FILE, 0, 32, true) == 0, "first write");
+	stage_wait(c, 300 * NSEC_MSEC);
+	return !c->w.failed;
+}
+
+/* Where the replica is to go nothing arrives: it stays where it is, and counts. */
+void scenario_a4_unfilled(struct cluster *c)
+{
+	struct story s;
+
+	if (!begin(c, &s))
+		return;
+	stage_drop(c, MSG_TYPE_install, 0, cluster_core_id(s.new, 0));
+	for (unsigned n = 0; n < 10; n++) {
+		mover_ask(c, FILE, s.old, s.new);
+		stage_wait(c, AGAIN);
+	}
+	stage_expect(c, lives_in(c, s.old) && !lives_in(c, s.new), "the replica stays");
+	stage_expect(c, stage_write(s.a, FILE, 0, 1, true) == 0, "second write");
+	stage_crash(c, cluster_access_id(s.kept[0]), true);
+	stage_crash(c, cluster_core_id(s.kept[0], 0), true);
+	stage_expect(c, stage_read(s.b, FILE, 0, 32) == 0, "B takes the file over");
+	stage_lift(c);
+	stage_restart(c, cluster_core_id(s.kept[0], 0));
+	stage_expect(c, move(c, s.old, s.new), "the replica moves");
+	stage_expect(c, wait_whole(c), "it is whole");
+	stage_crash(c, cluster_core_id(s.kept[1], 0), true);
+	stage_expect(c, stage_write(s.b, FILE, 3, 1, true) == 0, "it is one of two that count");
+	stage_expect(c, stage_read(s.b, FILE, 0, 32) == 0, "B reads everything");
+	stage_end(c);
+}
+
+/* The answer to a create brings a lease. Before it arrives, the same server moves the file and releases it. */
+void scenario_a4_created(struct cluster *c)
+{
+	struct catalog_inode i = {0};
+	struct client *a, *b;
+	struct node *leader;
+	uint32_t file;
+	uint64_t ino = 0;
+	char name[12];
+
+	if (!(leader = stage_start_led(c)))
+		return;
+	a = stage_client(c, 1);
+	b = stage_client(c, 2);
+	file = c->hist.files;
+	const struct span text = {(uint8_t *)name, (uint32_t)snprintf(name, sizeof(name), "f%u", file)};
+
+	stage_delay(c, MSG_TYPE_r_inode, 0, a->n->id, 3 * NSEC_SEC);
+	stage_begin_make(a);
+	stage_wait(c, AGAIN);
+	stage_expect(c, catalog_lookup(hint_catalog(leader->hint), FILE_ROOT, text, &ino) &&
+	             catalog_inode(hint_catalog(leader->hint), ino, &i), "the catalog has the file");
+	const uint16_t spare = (uint16_t)(1 + 2 + 3 + 4 - i.fields.site0 - i.fields.site1 - i.fields.site2);
+
+	stage_expect(c, vol_move(a->n->volume, ino, i.fields.site2, spare, 0), "A moves the file");
+	node_after(a->n);
+	stage_wait(c, 2 * NSEC_SEC);
+	stage_expect(c, a->busy && catalog_inode(hint_catalog(leader->hint), ino, &i) &&
+	             i.fields.site2 == spare, "it has moved before the answer");
+	stage_lift(c);
+	stage_expect(c, stage_finish_make(a) == 0 && mover_look(c), "the answer comes");
+	stage_expect(c, stage_write(a, file, 0, 4, true) == 0, "write");
+	stage_crash(c, a->n->id, true);
+	stage_expect(c, stage_open(b, file) == 0 && stage_read(b, file, 0, 4) == 0, "B reads what was synced");
+	stage_end(c);
+}
+
+/* A write comes between what the holder last heard of the new replica and the move. The release says so: nobody
+ * reads there what was before. */
+void scenario_a4_written(struct cluster *c)
+{
+	struct stage_rule *late;
+	struct story s;
+
+	if (!begin(c, &s))
+		return;
+	late = stage_delay(c, MSG_TYPE_close_reply, cluster_core_id(s.new, 0), s.a->n->id, 400 * NSEC_MSEC);
+	stage_expect(c, vol_move(s.a->n->volume, c->hist.file[FILE].ino, s.old, s.new, 0), "A moves the file");
+	node_after(s.a->n);
+	for (unsigned n = 0; n < 200 && late->hits == 0; n++)
+		stage_wait(c, 10 * NSEC_MSEC);
+	stage_drop(c, MSG_TYPE_install, 0, cluster_core_id(s.new, 0));
+	stage_expect(c, stage_write(s.a, FILE, 0, 4, true) == 0, "second write");
+	for (unsigned n = 0; n < TRIES && !lives_in(c, s.new); n++)
+		stage_wait(c, AGAIN);
+	stage_expect(c, lives_in(c, s.new), "the replica moves");
+	stage_expect(c, stage_read(s.b, FILE, 0, 32) == 0, "B reads everything");
+	stage_lift(c);
+	stage_expect(c, wait_whole(c), "it is made whole");
+	stage_end(c);
+}
+
+/* One of the replicas that stay missed a write: of the two that have it none may go. */
+void scenario_a4_lagging(struct cluster *c)
+{
+	server_id_t lags;
+	struct client *d;
+	struct story s;
+
+	if (!begin(c, &s))
+		return;
+	lags = cluster_core_id(s.kept[1], 0);
+	d = stage_client(c, s.kept[1]);
+	stage_expect(c, stage_open(d, FILE) == 0, "open");
+	for (uint16_t site = 1; site <= 4; site++)
+		stage_cut(c, cluster_access_id(site), lags, true);
+	stage_expect(c, stage_write(s.a, FILE, 0, 4, true) == 0, "second write");
+	stage_wait(c, 3 * NSEC_SEC);
+	for (unsigned n = 0; n < 5; n++) {
+		mover_ask(c, FILE, s.old, s.new);
+		stage_wait(c, AGAIN);
+	}
+	stage_drop(c, MSG_TYPE_install, 0, lags);
+	stage_cut(c, cluster_access_id(s.kept[1]), lags, false);
+	stage_wait(c, NSEC_SEC);
+	stage_expect(c, stage_read(d, FILE, 0, 4) == 0, "the site that lagged reads");
+	stage_lift(c);
+	for (uint16_t site = 1; site <= 4; site++)
+		stage_cut(c, cluster_access_id(site), lags, false);
+	stage_expect(c, move(c, s.old, s.new), "the replica moves once nothing lags");
+	stage_expect(c, wait_whole(c), "it is whole");
+	stage_end(c);
+}
+
+/* All three replicas move, one after the other, while the file is written; each old server drops what it
+ * has. Then one of them comes back: what it had once counts for nothing. */
+void scenario_a4_around(struct cluster *c)
+{
+	struct story s;
+	uint16_t to, from[3];
+
+	if (!begin(c, &s))
+		return;
+	to = s.new;
+	from[0] = s.old;
+	from[1] = s.kept[0];
+	from[2] = s.kept[1];
+	for (unsigned k = 0; k < 6 && !c->w.failed; k++) {
+		stage_expect(c, move(c, from[k % 3], to), "a replica moves");
+		stage_expect(c, stage_write(k % 2 ? s.a : s.b, FILE, k, 2, true) == 0, "a write");
+		stage_expect(c, wait_whole(c), "it is filled");
+		stage_wait(c, k == 2 ? 12 * NSEC_SEC : NSEC_SEC);
+		uint16_t left = from[k % 3];
+
+		from[k % 3] = to;
+		to = left;
+	}
+	stage_crash(c, cluster_core_id(from[0], 0), true);
+	stage_expect(c, stage_write(s.a, FILE, 20, 2, true) == 0, "two that came are enough");
+	stage_expect(c, stage_read(s.b, FILE, 0, 32) == 0, "B reads everything");
+	stage_end(c);
+}
+
+void shape_drained(struct shape *s)
+{
+	shape_three_sites(s);
+	s->cores_per_site = 2;
+	s->moves = true; /* the end waits for it, too */
+}
+
+/* Drains it while the file is written; then it is gone, and so is site 3. */
+static void drain_in_use(struct cluster *c, struct node *leader, struct client *a, server_id_t leaves)
+{
+	stage_expect(c, leader && hint_drain(leader->hint, leaves, true) == STATUS_OK, "it can be drained");
+	node_after(leader);
+	for (unsigned n = 0; n < 100 && (n < 4 || mover_left(c)) && !c->w.failed; n++) {
+		stage_expect(c, stage_write(a, FILE, n % 32, 1, true) == 0, "writing goes on");
+		stage_wait(c, AGAIN);
+	}
+	stage_expect(c, mover_left(c) == 0, "all files have left it");
+	stage_wait(c, 12 * NSEC_SEC);
+	if (cluster_find(c, leaves)->alive)
+		stage_crash(c, leaves, true);
+	stage_crash(c, cluster_core_id(3, 0), true);
+	stage_crash(c, cluster_core_id(3, 1), true);
+	stage_expect(c, stage_read(a, FILE, 0, 32) == 0, "A reads everything");
+	stage_expect(c, stage_write(a, FILE, 0, 2, true) == 0, "and writes");
+	stage_end(c);
+}
+
+/* A core server is drained while its files are written. What it has goes to the other one of its site; then
+ * a site is lost, and it is gone itself. */
+void scenario_a4_drain(struct cluster *c)
+{
+	server_id_t leaves = cluster_core_id(2, 1);
+	struct node *leader;
+	struct client *a;
+
+	if (!stage_start(c))
+		return;
+	leader = stage_leader(c);
+	a = stage_client(c, 1);
+	stage_expect(c, stage_open(a, FILE) == 0 && stage_write(a, FILE, 0, 32, true) == 0, "first write");
+	drain_in_use(c, leader, a, leaves);
+}
+
+/* A core server is drained that is dead. What was written since lacks a replica until its file has left. */
+void scenario_a4_drain_dead(struct cluster *c)
+{
+	struct node *leader;
+	struct client *a;
+	server_id_t dead;
+
+	if (!stage_start(c))
+		return;
+	leader = stage_leader(c);
+	a = stage_client(c, 1);
+	stage_expect(c, stage_open(a, FILE) == 0 && stage_write(a, FILE, 0, 32, true) == 0, "first write");
+	dead = stage_replica(c, FILE, 0, 2);
+	stage_crash(c, dead, true);
+	stage_expect(c, stage_write(a, FILE, 0, 32, true) == 0, "a write that it misses");
+	stage_wait(c, 3 * NSEC_SEC);
+	drain_in_use(c, leader, a, dead);
+}
+
+/* Files without a name stay where they are, and the server is needed for them. One that gets a name after the
+ * others have left goes as well. */
+void scenario_a4_nameless(struct cluster *c)
+{
+	struct node *leader;
+	struct client *a;
+	uint32_t file;
+	bool pardoned;
+
+	if (!stage_start(c))
+		return;
+	leader = stage_leader(c);
+	a = stage_client(c, 1);
+	file = c->hist.files;
+	stage_expect(c, stage_make_nameless(a) == 0, "make");
+	stage_expect(c, stage_write(a, file, 0, 32, true) == 0, "write");
+	stage_expect(c, leader && hint_drain(leader->hint, cluster_core_id(2, 1), true) == STATUS_OK, "drain");
+	node_after(leader);
+	for (unsigned n = 0; n < 100 && (n < 4 || mover_left(c)) && !c->w.failed; n++)
+		stage_wait(c, AGAIN);
+	stage_wait(c, 12 * NSEC_SEC);
+	leader = stage_leader(c);
+	stage_expect(c,
+	             leader && hint_forget(leader->hint, cluster_core_id(2, 1), &pardoned) == STATUS_NOT_EMPTY,
+	             "P1: the server does not count as empty");
+	stage_expect(c, stage_link(a, file) == 0, "it gets a name");
+	stage_expect(c, mover_left(c) != 0, "and has to leave");
+	stage_end(c);
+}
+
+/* A block of the file that lies on `id`, or, if not `on`, on another server of that site; BLOCKS: none does. */
+static uint32_t block_of(struct cluster *c, uint32_t file, server_id_t id, uint16_t site, bool on)
+{
+	uint32_t block = 0;
+
+	while (block < BLOCKS && (stage_replica(c, file, block, site) == id) != on)
+		block++;
+	return block;
+}
+
+static bool wait_hit(struct cluster *c, const struct stage_rule *r)
+{
+	for (unsigned n = 0; n < 200 && r->hits == 0 && !c->w.failed; n++)
+		stage_wait(c, 100 * NSEC_MSEC);
+	return r->hits > 0;
+}
+
+/* A core server is drained while the other one of its site has a new disk, which the file's holder does not
+ * know of. What comes to that disk makes it no replica of the blocks that it lost. */
+void scenario_a4_new_disk(struct cluster *c)
+{
+	server_id_t stays = cluster_core_id(2, 0), leaves = cluster_core_id(2, 1);
+	uint32_t file = 0, lost = BLOCKS, comes = BLOCKS;
+	struct stage_rule *begun;
+	struct node *leader;
+	struct client *a, *b;
+	uint64_t map;
+
+	if (!stage_start(c))
+		return;
+	a = stage_client(c, 1);
+	b = stage_client(c, 3);
+	for (; file < 10 && (lost == BLOCKS || comes == BLOCKS); file++) { /* numbers of one digit */
+		if (file == c->hist.files)
+			stage_expect(c, stage_make(a) == 0 && stage_close(a, file) == 0, "make");
+		if (c->hist.file[file].unit_bytes != PAGE_BYTES)
+			continue;
+		lost = block_of(c, file, stays, 2, true);
+		comes = block_of(c, file, stays, 2, false);
+	}
+	stage_expect(c, lost < BLOCKS && comes < BLOCKS, "both servers have some of a file");
+	file--;
+	stage_expect(c, stage_open(a, file) == 0 && stage_open(b, file) == 0, "open");
+	stage_expect(c, stage_write(a, file, lost * BLOCK_UNITS, 4, true) == 0, "first write");
+	stage_expect(c, stage_read(b, file, 0, 1) == 0, "B reads: the lease is given back");
+	stage_expect(c, stage_write(a, file, comes * BLOCK_UNITS, 1, true) == 0, "A has it again");
+	stage_wait(c, 300 * NSEC_MSEC);
+	leader = stage_leader(c);
+	stage_drop(c, MSG_TYPE_q_repair, 0, 0);
+	stage_expect(c, leader && hint_drain(leader->hint, leaves, true) == STATUS_OK, "it can be drained");
+	node_after(leader);
+	stage_wait(c, 300 * NSEC_MSEC);
+	map = catalog_map(hint_catalog(leader->hint))->version;
+	begun = stage_drop(c, MSG_TYPE_seal, a->n->id, stays);
+	(void)vol_move(a->n->volume, c->hist.file[file].ino, 2, 2, map);
+	node_after(a->n);
+	stage_expect(c, wait_hit(c, begun), "A begins to move the file");
+	stage_crash(c, stays, true);
+	node_wipe(cluster_find(c, stays));
+	stage_restart(c, stays);
+	stage_wait(c, 3 * NSEC_SEC);
+	begun->times = 0;
+	stage_expect(c, wait_hit(c, stage_delay(c, MSG_TYPE_close_reply, stays, a->n->id, 0)),
+	             "the new disk is told that it is whole");
+	stage_lift(c);
+	stage_wait(c, 3 * NSEC_SEC);
+	stage_expect(c, stage_read(b, file, lost * BLOCK_UNITS, BLOCK_UNITS) == 0, "B reads what it lost");
+	stage_end(c);
+}
+
+/* A virtual machine goes on in another site: its file's home follows, though nobody lets go of it. */
+void scenario_follow_writer(struct cluster *c)
+{
+	struct catalog_inode i;
+	struct story s;
+	bool home = false;
+
+	if (!begin(c, &s))
+		return;
+	for (unsigned n = 0; n < 60 && !home && !c->w.failed; n++) {
+		stage_expect(c, stage_write(s.b, FILE, n % 32, 1, n % 4 == 0) == 0, "B writes");
+		stage_wait(c, 100 * NSEC_MSEC);
+		home = inode(c, &i) && i.fields.site0 == s.new;
+	}
+	stage_expect(c, home, "the home follows the writer");
+	for (unsigned n = 0; n < 40 && !whole(c) && !c->w.failed; n++) {
+		stage_expect(c, stage_write(s.b, FILE, n % 32, 1, true) == 0, "B goes on");
+		stage_wait(c, 200 * NSEC_MSEC);
+	}
+	stage_expect(c, whole(c), "it is filled while it is written");
+	stage_crash(c, cluster_core_id(s.kept[0], 0), true);
+	stage_expect(c, stage_read(s.b, FILE, 0, 32) == 0, "B reads everything");
+	stage_end(c);
+}
+
+void shape_follow_full(struct shape *s)
+{
+	shape_follow_writer(s);
+	s->disk_left = 160u << 10; /* less than the file can have */
+	s->full_sites = UINT32_MAX;
+}
+
+/* Of the three replicas two have space, and the writer's site has none. No replica moves there until it has
+ * space, whoever asks. */
+void scenario_follow_full(struct cluster *c)
+{
+	const uint16_t *site = c->hist.file[FILE].site;
+	uint16_t old, new;
+	struct client *b;
+
+	if (!stage_start(c))
+		return;
+	old = site[0];
+	new = mover_spare(c, FILE);
+	core_unfill(cluster_find(c, cluster_core_id(old, 0)));
+	core_unfill(cluster_find(c, cluster_core_id(site[1], 0)));
+	b = stage_client(c, new);
+	stage_expect(c, stage_open(b, FILE) == 0, "open");
+	for (unsigned n = 0; n < 12 && !c->w.failed; n++) {
+		stage_expect(c, stage_write(b, FILE, n % 4, 1, true) == 0, "P8: two replicas have space");
+		stage_wait(c, 500 * NSEC_MSEC);
+	}
+	stage_expect(c, !lives_in(c, new), "the home does not follow to a full disk");
+	stage_expect(c, !move(c, old, new), "P8: nor does an operator move it there");
+	for (uint16_t s = 1; s <= c->shape.sites; s++)
+		core_unfill(cluster_find(c, cluster_core_id(s, 0)));
+	stage_wait(c, 3 * NSEC_SEC);
+	stage_expect(c, move(c, old, new), "it moves when there is space");
+	stage_expect(c, stage_write(b, FILE, 0, 16, true) == 0, "a write when there is space again");
+	stage_end(c);
+}

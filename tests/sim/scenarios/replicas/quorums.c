@@ -1,0 +1,252 @@
+/* Traps R1 to R9: lists of quorums that change. Sites 1 and 2 are the rooms. */
+#include "hint-server/quorum/hint.h"
+#include "tests/sim/scenarios/scenarios.h"
+#include "tests/sim/operators/shapes.h"
+#include "tests/sim/scenarios/stage.h"
+
+#define BLOCK_UNITS ((1u << FILE_BLOCK_SHIFT) / PAGE_BYTES)
+#define CORE_1 cluster_core_id(1, 0)
+#define CORE_2 cluster_core_id(2, 0)
+
+/* Both rooms have the first write of client a. Then the core server of room 2 dies. */
+static bool begin_without_2(struct cluster *c, struct client **a, struct client **b)
+{
+	if (!stage_begin(c, 1, a, 2, b))
+		return false;
+	stage_expect(c, stage_write(*a, 1, 0, 1, true) == 0, "a write to both rooms");
+	stage_wait(c, NSEC_SEC);
+	stage_crash(c, CORE_2, true);
+	return !c->w.failed;
+}
+
+static void write_alone(struct client *a, uint32_t unit)
+{
+	stage_expect(a->c, stage_write(a, 1, unit, 1, true) == 0, "room 1 goes on alone");
+}
+
+void scenario_r1(struct cluster *c)
+{
+	struct client *a, *b;
+
+	if (!begin_without_2(c, &a, &b))
+		return;
+	stage_crash(c, cluster_core_id(1, 1), true);
+	write_alone(a, 0);
+	rooms_lose_data(c, 1);
+	stage_restart(c, cluster_core_id(1, 1));
+	stage_restart(c, CORE_2);
+	rooms_expect_waits(b, 1, 0);
+	stage_end(c);
+}
+
+void scenario_r2(struct cluster *c)
+{
+	struct client *a, *b;
+
+	if (!begin_without_2(c, &a, &b))
+		return;
+	stage_drop(c, MSG_TYPE_op_quorums, cluster_access_id(1), 0);
+	stage_begin_write(a, 1, 0, 1, true);
+	stage_wait(c, 2 * NSEC_SEC);
+	rooms_lose_data(c, 1);
+	stage_restart(c, CORE_2);
+	stage_expect(c, stage_read(b, 1, 0, 1) == 0, "room 2 recovers alone");
+	stage_end(c);
+}
+
+void scenario_r3(struct cluster *c)
+{
+	struct client *a, *b;
+
+	if (!begin_without_2(c, &a, &b))
+		return;
+	write_alone(a, 0);
+	rooms_lose_data(c, 1);
+	stage_restart(c, CORE_2);
+	rooms_expect_waits(b, 1, 0);
+	stage_end(c);
+}
+
+void scenario_r4(struct cluster *c)
+{
+	struct client *a, *b;
+
+	if (!begin_without_2(c, &a, &b))
+		return;
+	write_alone(a, 0);
+	stage_wait(c, 3 * NSEC_SEC);
+	stage_drop(c, MSG_TYPE_install, cluster_access_id(1), CORE_2);
+	stage_restart(c, CORE_2);
+	stage_wait(c, 3 * NSEC_SEC);
+	rooms_lose_data(c, 1);
+	rooms_expect_waits(b, 1, 0);
+	stage_end(c);
+}
+
+/* The session ends because site 3 wants another file of that server. */
+void scenario_r5(struct cluster *c)
+{
+	struct client *a, *b, *other;
+
+	if (!stage_begin(c, 1, &a, 2, &b))
+		return;
+	other = stage_client(c, 3);
+	stage_expect(c, stage_make(a) == 0 && stage_open(other, c->hist.files - 1) == 0 &&
+	                stage_write(a, c->hist.files - 1, 0, 1, true) == 0 &&
+	                stage_write(a, 1, 0, 1, true) == 0,
+	             "writes to both rooms");
+	stage_wait(c, 2 * NSEC_SEC);
+	stage_crash(c, CORE_2, true);
+	stage_drop(c, MSG_TYPE_op_quorums, cluster_access_id(1), 0);
+	stage_begin_write(a, 1, 0, 1, true);
+	stage_wait(c, NSEC_SEC);
+	stage_cut_hints(c, cluster_access_id(1), true);
+	stage_expect(c, stage_read(other, c->hist.files - 1, 0, 1) == 0, "the other file is taken over");
+	stage_cut_hints(c, cluster_access_id(1), false);
+	stage_wait(c, 4 * NSEC_SEC);
+	rooms_lose_data(c, 1);
+	stage_restart(c, CORE_2);
+	stage_expect(c, stage_read(b, 1, 0, 1) == 0, "room 2 recovers alone");
+	stage_end(c);
+}
+
+void scenario_r6(struct cluster *c)
+{
+	struct client *a, *b;
+
+	if (!begin_without_2(c, &a, &b))
+		return;
+	write_alone(a, 0);
+	stage_crash(c, cluster_core_id(1, 1), true);
+	write_alone(a, 1);
+	stage_wait(c, 4 * NSEC_SEC);
+	stage_crash(c, cluster_access_id(1), false);
+	stage_restart(c, cluster_access_id(1));
+	a = stage_client(c, 1);
+	stage_expect(c, stage_open(a, 1) == 0 && stage_read(a, 1, 0, 2) == 0,
+	             "P6: the last server has everything");
+	stage_end(c);
+}
+
+/* So few blocks may differ that the recovery has to copy the others. */
+void shape_r7(struct shape *s)
+{
+	shape_rooms(s);
+	s->exceptions_max = 2;
+}
+
+void scenario_r7(struct cluster *c)
+{
+	const uint32_t last = 2 * BLOCK_UNITS;
+	struct client *a, *b;
+
+	if (!begin_without_2(c, &a, &b))
+		return;
+	for (uint32_t unit = 0; unit <= last; unit += BLOCK_UNITS)
+		write_alone(a, unit);
+	stage_wait(c, 20 * NSEC_SEC); /* until a checkpoint has it in the data file */
+	stage_crash(c, cluster_access_id(1), true);
+	stage_crash(c, CORE_1, false);
+	stage_rot(c, CORE_1, 1, last);
+	stage_restart(c, CORE_1);
+	stage_restart(c, CORE_2);
+	stage_expect(c, stage_read(b, 1, 0, 1) == 0, "the rest of the file is served");
+	stage_expect(c, stage_read(b, 1, last, 1) == -EIO, "P1: a confirmed page is lost, not rolled back");
+}
+
+/* The other room alone is no quorum, so the replica with the bad page has to take its version. */
+void scenario_r7_unflushed(struct cluster *c)
+{
+	struct client *a, *b;
+	uint64_t flushed;
+
+	if (!stage_begin(c, 1, &a, 2, &b))
+		return;
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "a write to both rooms");
+	flushed = c->last_value;
+	stage_drop(c, MSG_TYPE_write, cluster_access_id(1), CORE_2);
+	stage_expect(c, stage_write(a, 1, 0, BLOCK_UNITS, false) == 0, "one that reaches only room 1");
+	stage_wait(c, 100 * NSEC_MSEC);
+	for (unsigned site = 1; site <= SMALL_SITES; site++)
+		stage_crash(c, cluster_access_id(site), true);
+	stage_lift(c);
+	stage_wait(c, 40 * NSEC_SEC); /* until a checkpoint has it in the data file */
+	stage_crash(c, CORE_1, false);
+	stage_rot(c, CORE_1, 1, 0);
+	stage_restart(c, CORE_1);
+	stage_wait(c, 2 * NSEC_SEC);
+	stage_restart(c, cluster_access_id(2));
+	b = stage_client(c, 2);
+	stage_expect(c, stage_open(b, 1) == 0 && stage_read(b, 1, 0, 1) == 0 && stage_value(b) == flushed,
+	             "P1: what both rooms had is served");
+	stage_end(c);
+}
+
+/* Only the operator could go on from here. */
+void scenario_r8(struct cluster *c)
+{
+	struct client *a, *b;
+
+	if (!begin_without_2(c, &a, &b))
+		return;
+	write_alone(a, 0);
+	rooms_lose_data(c, 1);
+	node_wipe(cluster_find(c, CORE_1));
+	stage_restart(c, CORE_1);
+	stage_restart(c, CORE_2);
+	rooms_expect_waits(b, 1, 0);
+	stage_expect(c, *health_problem(c, "1 file lost"), "status says that the file is lost");
+}
+
+void scenario_r8_proven(struct cluster *c)
+{
+	struct client *a, *b;
+
+	if (!begin_without_2(c, &a, &b))
+		return;
+	node_wipe(cluster_find(c, CORE_2));
+	stage_drop(c, MSG_TYPE_install, 0, CORE_2);
+	stage_restart(c, CORE_2);
+	stage_wait(c, 15 * NSEC_SEC);
+	stage_begin_write(a, 1, BLOCK_UNITS, 1, false);
+	stage_wait(c, 4 * NSEC_SEC);
+	rooms_lose_data(c, 1);
+	rooms_expect_waits(b, 1, 0);
+	stage_end(c);
+}
+
+static uint64_t files_alone(struct cluster *c, uint16_t site)
+{
+	return stage_leader(c) ? catalog_files_alone(hint_catalog(stage_leader(c)->hint), site) : 0;
+}
+
+void scenario_r9(struct cluster *c)
+{
+	struct client *a, *b, *winner;
+	uint32_t second;
+
+	if (!stage_begin(c, 1, &a, 2, &b))
+		return;
+	stage_expect(c, stage_make(b) == 0, "a second file");
+	second = c->hist.files - 1;
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0 && stage_write(b, second, 0, 1, true) == 0,
+	             "writes");
+	stage_wait(c, 5 * NSEC_SEC);
+	shapes_cut_link(c, 1, 2, true);
+	stage_begin_write(a, 1, 0, 1, true);
+	stage_begin_write(b, second, 0, 1, true);
+	stage_wait(c, 4 * NSEC_SEC);
+	stage_expect(c, a->busy != b->busy, "R9: exactly one room goes on");
+	winner = a->busy ? b : a;
+	for (unsigned flap = 0; flap < 6 && !c->w.failed; flap++) {
+		shapes_cut_link(c, 1, 2, flap % 2);
+		stage_wait(c, 2 * NSEC_SEC);
+		stage_expect(c, stage_write(winner, winner == a ? 1 : second, flap, 1, true) == 0,
+		             "it stays the same");
+		stage_expect(c, files_alone(c, winner == a ? 2 : 1) == 0,
+		             "R9: no file depends on the other room");
+		stage_expect(c, session_outvoted((winner == a ? b : a)->n->session) &&
+		                !session_outvoted(winner->n->session), "both rooms know the verdict");
+	}
+	stage_end(c);
+}

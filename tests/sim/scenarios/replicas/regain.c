@@ -1,0 +1,172 @@
+/* Trap A8: files regain their copies although a server stays dead, or only one copy is left. */
+#include "hint-server/quorum/hint.h"
+#include "tests/sim/clients/guests.h"
+#include "tests/sim/scenarios/scenarios.h"
+
+#define WHOLE_MAX (60 * NSEC_SEC)
+#define UNITS 48 /* three blocks */
+
+void shape_regain(struct shape *s)
+{
+	shape_three_sites(s);
+	s->old_programs = false;
+}
+
+void shape_regain_any(struct shape *s)
+{
+	s->full_sites = 0;
+	s->added = false;
+}
+
+void scenario_regain(struct cluster *c)
+{
+	if (stage_start(c))
+		guests_run(c, false);
+}
+
+static void replace_disk(struct cluster *c, unsigned site)
+{
+	stage_crash(c, cluster_core_id(site, 0), true);
+	node_wipe(cluster_find(c, cluster_core_id(site, 0)));
+	stage_restart(c, cluster_core_id(site, 0));
+}
+
+/* Site 1 writes all files, and site 3 reads them: they are clean, and nobody holds them. */
+static bool write_and_give_back(struct cluster *c, struct client **a, struct client **b)
+{
+	if (!stage_begin(c, 1, a, 3, b))
+		return false;
+	c->quiet = true; /* mounts that restart get no clients */
+	stage_expect(c, stage_write(*a, 1, 0, UNITS, true) == 0 && stage_close(*a, 1) == 0, "A writes");
+	vol_give_back((*a)->n->volume);
+	stage_wait(c, 2 * NSEC_SEC);
+	stage_crash(c, (*a)->n->id, false);
+	stage_restart(c, (*a)->n->id);
+	stage_expect(c, stage_read(*b, 1, 0, UNITS) == 0 && guests_whole(c), "B reads");
+	return !c->w.failed;
+}
+
+static bool is_held(struct cluster *c)
+{
+	struct node *leader = stage_leader(c);
+	struct catalog_inode i;
+
+	return leader && catalog_inode(hint_catalog(leader->hint), c->hist.file[1].ino, &i) && i.holder;
+}
+
+static void regains(struct cluster *c)
+{
+	if (!cluster_wait(c, WHOLE_MAX, guests_whole))
+		world_fail(&c->w, "liveness: a file that nobody wrote to does not regain its copies");
+}
+
+/* A clean file loses two disks. Its repair is slow, and is interrupted before either new disk counts. */
+static void last_copy(struct cluster *c, void (*interrupt)(struct client *reader))
+{
+	struct client *a, *b;
+
+	if (!write_and_give_back(c, &a, &b))
+		return;
+	stage_drop(c, MSG_TYPE_close, 0, 0);
+	replace_disk(c, 1);
+	replace_disk(c, 2);
+	for (unsigned round = 0; round < 3 && !c->w.failed; round++) {
+		stage_expect(c, cluster_wait(c, WHOLE_MAX, is_held), "the file is being repaired");
+		stage_wait(c, (nsec_t)(100 + c->shape.seed % 5 * 100) * NSEC_MSEC);
+		interrupt(b);
+	}
+	stage_lift(c);
+	regains(c);
+	stage_crash(c, cluster_core_id(3, 0), true);
+	a = stage_client(c, 2);
+	stage_expect(c, stage_open(a, 1) == 0 && stage_read(a, 1, 0, UNITS) == 0, "it is whole without site 3");
+	stage_end(c);
+}
+
+static void read_everywhere(struct client *reader)
+{
+	struct cluster *c = reader->c;
+
+	for (unsigned site = 1; site <= c->shape.sites && !c->w.failed; site++) {
+		struct client *cl = stage_client(c, site);
+
+		stage_expect(c,
+		             stage_open(cl, 1) == 0 && stage_read(cl, 1, 0, UNITS) == 0 &&
+		                     stage_close(cl, 1) == 0,
+		             "the last copy is read while it is being repaired");
+	}
+}
+
+static void restart_mounts(struct client *reader)
+{
+	struct cluster *c = reader->c;
+
+	for (unsigned site = 1; site <= c->shape.sites; site++) {
+		if (c->shape.seed % 2) {
+			keeper_kill(cluster_find(c, cluster_access_id(site)));
+		} else {
+			stage_crash(c, cluster_access_id(site), true);
+			stage_restart(c, cluster_access_id(site));
+		}
+	}
+	stage_wait(c, 2 * c->shape.session_timeout);
+}
+
+void scenario_a8_last_copy(struct cluster *c)
+{
+	last_copy(c, read_everywhere);
+}
+
+void scenario_a8_last_restart(struct cluster *c)
+{
+	last_copy(c, restart_mounts);
+}
+
+/* Site 1 misses a write and stays away; site 2 gets a new disk. The file has a second copy again without any
+ * reader, so that in the end site 3 may go. */
+void scenario_a8_third_away(struct cluster *c)
+{
+	struct client *a, *b;
+
+	if (!write_and_give_back(c, &a, &b))
+		return;
+	stage_crash(c, cluster_core_id(1, 0), true);
+	a = stage_client(c, 2);
+	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 1, true) == 0, "a write without site 1");
+	stage_expect(c, stage_close(a, 1) == 0 && stage_read(b, 1, 0, 1) == 0, "it is given back");
+	replace_disk(c, 2);
+	stage_wait(c, 30 * NSEC_SEC);
+	stage_crash(c, cluster_core_id(3, 0), true);
+	stage_expect(c, stage_open(a, 1) == 0 && stage_read(a, 1, 0, UNITS) == 0,
+	             "the new disk has been filled");
+	stage_end(c);
+}
+
+/* Site 1 misses a recovery and a write, and site 2 gets a new disk that no copy reaches. Then the writer dies
+ * while only these two are there. Site 3 alone has the write, so the file has to wait for it. */
+void scenario_a8_alone(struct cluster *c)
+{
+	struct client *a, *b;
+
+	if (!stage_begin(c, 1, &a, 2, &b))
+		return;
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "first write");
+	stage_wait(c, NSEC_SEC);
+	stage_crash(c, cluster_core_id(1, 0), true);
+	stage_crash(c, a->n->id, true);
+	stage_expect(c, stage_close(b, 1) == 0 && stage_open(b, 1) == 0 && stage_write(b, 1, 0, 1, true) == 0,
+	             "second write, without site 1");
+	stage_drop(c, MSG_TYPE_install, 0, cluster_core_id(2, 0));
+	replace_disk(c, 2);
+	stage_begin_write(b, 1, 16, 1, false);
+	stage_wait(c, 8 * NSEC_SEC);
+	stage_crash(c, b->n->id, true);
+	stage_crash(c, cluster_core_id(3, 0), true);
+	stage_restart(c, cluster_core_id(1, 0));
+	stage_lift(c);
+	a = stage_client(c, 3);
+	stage_expect(c, stage_open(a, 1) == 0, "open");
+	stage_begin_read(a, 1, 0, 1);
+	(void)stage_finish(a, 10 * NSEC_SEC);
+	stage_end(c);
+}

@@ -1,0 +1,106 @@
+/* Trap A8: servers register, and a late word of a dead process comes between. */
+
+#include "tests/sim/scenarios/scenarios.h"
+
+/* A new disk: its first process dies before it is registered, and its request arrives after that of the second
+ * one, which has the same disk, or after a power cut a disk that is newer still. The living one goes on. */
+static void late_word(struct cluster *c, bool another)
+{
+	struct node *core = cluster_find(c, cluster_core_id(3, 0));
+	struct stage_rule *late;
+
+	if (!stage_start(c))
+		return;
+	stage_crash(c, core->id, true);
+	node_wipe(core);
+	stage_wait(c, 3 * NSEC_SEC);
+	late = stage_delay(c, MSG_TYPE_op_session, core->id, 0, (another ? 7 : 4) * NSEC_SEC);
+	stage_restart(c, core->id);
+	stage_wait(c, 800 * NSEC_MSEC);
+	stage_expect(c, late->hits > 0, "a request is on its way");
+	stage_crash(c, core->id, another);
+	late->times = 0;
+	if (another)
+		node_wipe(core);
+	stage_restart(c, core->id);
+	stage_wait(c, (another ? 4 : 2) * NSEC_SEC);
+	stage_expect(c, session_valid(core->session), "the second process serves");
+	stage_wait(c, (another ? 6 : 4) * NSEC_SEC);
+	stage_expect(c, session_valid(core->session), "it still does");
+	stage_end(c);
+}
+
+/* They show the same, so the living one is taken for dead. */
+void scenario_a8_late(struct cluster *c)
+{
+	late_word(c, false);
+}
+
+/* The late one is taken for the newest disk. */
+void scenario_a8_twice(struct cluster *c)
+{
+	late_word(c, true);
+}
+
+/* The same, and it arrives while the newest disk is on its way to the catalog, which has given that no session
+ * yet. */
+void scenario_a8_overtaken(struct cluster *c)
+{
+	const struct sim_disk_faults slow = {.slow_sync_permille = 1000, .slow_sync_ns = 600 * NSEC_MSEC};
+	struct node *core = cluster_find(c, cluster_core_id(3, 0));
+	struct stage_rule *late;
+	nsec_t arrives;
+
+	if (!stage_start(c))
+		return;
+	stage_crash(c, core->id, true);
+	node_wipe(core);
+	stage_wait(c, 3 * NSEC_SEC);
+	late = stage_delay(c, MSG_TYPE_op_session, core->id, 0, 5 * NSEC_SEC);
+	stage_restart(c, core->id);
+	while (!late->hits)
+		stage_wait(c, NSEC_MSEC);
+	arrives = c->w.now + late->delay;
+	late->times = 0;
+	stage_crash(c, core->id, true);
+	node_wipe(core);
+	for (unsigned s = 1; s <= 3; s++)
+		sim_disk_set_faults(cluster_find(c, cluster_hint_id(s))->disk, &slow);
+	stage_cut_hints(c, core->id, true);
+	stage_restart(c, core->id);
+	stage_wait(c, arrives - c->w.now - NSEC_SEC);
+	stage_cut_hints(c, core->id, false);
+	stage_wait(c, 5 * NSEC_SEC);
+	stage_expect(c, session_valid(core->session), "the newest disk serves");
+	stage_end(c);
+}
+
+/* An access server without memory is told the counter of its last process, and comes again with a higher one.
+ * One process dies having said so, the next one lives, and what both said comes late: first what the living one
+ * had said before it knew the counter, then the word of the dead one, which would be the newest if the catalog
+ * went back to that. */
+void scenario_a8_counter(struct cluster *c)
+{
+	struct node *n = cluster_find(c, cluster_access_id(3));
+	struct stage_rule *said;
+
+	if (!stage_start(c))
+		return;
+	stage_crash(c, n->id, true);
+	said = stage_delay(c, MSG_TYPE_op_session, n->id, 0, 0);
+	stage_restart(c, n->id);
+	while (said->hits < 1)
+		stage_wait(c, NSEC_MSEC / 10);
+	said->delay = 6 * NSEC_SEC;
+	while (said->hits < 2)
+		stage_wait(c, NSEC_MSEC / 10);
+	stage_crash(c, n->id, true);
+	said->delay = 3 * NSEC_SEC;
+	said->times = 1;
+	stage_restart(c, n->id);
+	stage_wait(c, 2 * NSEC_SEC);
+	stage_expect(c, said->hits == 3 && session_valid(n->session), "the living process serves");
+	stage_wait(c, 6 * NSEC_SEC);
+	stage_expect(c, session_valid(n->session), "it still does");
+	stage_end(c);
+}

@@ -1,0 +1,605 @@
+/* Trap A19: the catalog is restored from a copy. */
+#include "hint-server/quorum/hint.h"
+#include "tests/sim/checks/check_replicas.h"
+#include "tests/sim/faults/faults.h"
+#include "tests/sim/operators/mover.h"
+#include "tests/sim/operators/restorer.h"
+#include "tests/sim/run.h"
+#include "tests/sim/scenarios/scenarios.h"
+#include "tests/sim/operators/shapes.h"
+
+#define FIRST_FILES 4 /* those of the clients */
+#define FILE_UNITS (FILE_BYTES / PAGE_BYTES)
+#define STEPS_MAX 24
+#define THIN_FILES 16
+
+static uint32_t draw(struct cluster *c, uint64_t below)
+{
+	return (uint32_t)random_below(&c->w.stream[STREAM_OPERATOR], below);
+}
+
+static bool has(const struct restorer *r, uint32_t file, enum restore_finding finding)
+{
+	return r->file[file].findings >> finding & 1;
+}
+
+static bool is_ready(const struct client *cl)
+{
+	return !cl->busy && !cl->dead;
+}
+
+/* Makes the next file, without a hole, and closes it. False: something has failed. */
+static bool make_file(struct client *cl, uint32_t units, bool sync)
+{
+	const uint32_t f = cl->c->hist.files;
+
+	if (stage_look_for(cl, f) != -ENOENT || stage_make(cl) != 0)
+		return false;
+	cl->c->hist.file[f].unit_bytes = PAGE_BYTES;
+	cl->c->hist.file[f].append = false;
+	for (uint32_t at = 0; at < units; at += 16)
+		if (stage_write(cl, f, at, MIN(16u, units - at), false) != 0)
+			return false;
+	return (!sync || stage_sync(cl, f) == 0) && stage_close(cl, f) == 0;
+}
+
+static bool delete_file(struct client *cl, uint32_t f)
+{
+	cl->c->hist.file[f].gone = true;
+	return stage_unlink_file(cl, f) == 0;
+}
+
+/* --- at random --- */
+
+void shape_restore(struct shape *s)
+{
+	s->names = s->lists = s->long_names = s->old_programs = false;
+	s->upgrade = !s->moves && s->seed % 3 == 0; /* nothing is noted at the oldest level */
+	s->disk_left = s->full_sites = 0;
+	s->notes = true;
+}
+
+void shape_restore_small(struct shape *s)
+{
+	shapes_draw(s, &(struct run_options){.seed = s->seed, .shapes = true});
+	shape_restore(s);
+	s->upgrade = false;
+}
+
+/* Makes, deletes or replaces a file, on any mount. */
+static void step_files(struct cluster *c)
+{
+	const unsigned site = 1 + draw(c, c->shape.sites), files = c->hist.files - FIRST_FILES;
+	const uint32_t f = FIRST_FILES + draw(c, MAX(files, 1u));
+	struct client *cl;
+
+	if (!cluster_find(c, cluster_access_id(site))->serving)
+		return;
+	cl = stage_client(c, site);
+	if (files == 0 || c->hist.file[f].gone || draw(c, 2)) {
+		if (!make_file(cl, 1 + draw(c, FILE_UNITS), draw(c, 4)) && c->hist.files > FIRST_FILES + files)
+			c->hist.file[c->hist.files - 1].gone = true; /* it may have holes, or not be there */
+	} else if (draw(c, 3) == 0 && f + 1 < c->hist.files) {
+		c->hist.file[f].gone = true;
+		(void)stage_rename_file(cl, f + 1, f);
+	} else if (stage_open(cl, f) == 0 && stage_sync(cl, f) == 0 && stage_close(cl, f) == 0 &&
+	           is_ready(cl)) {
+		(void)delete_file(cl, f);
+	}
+}
+
+static unsigned allowed_faults(const struct cluster *c, bool absent)
+{
+	const bool survives = c->shape.small ? false : !absent;
+
+	return FAULT_ALL & ~(unsigned)(FAULT_FULL | (survives ? 0 : FAULT_WIPE | FAULT_ROLLBACK | FAULT_ROT));
+}
+
+static void stop_cores(struct cluster *c, uint16_t site)
+{
+	for (struct node *n = c->node; n < c->node + c->nodes; n++)
+		if (n->kind == SERVER_CORE && n->site == site)
+			node_crash(n, true);
+}
+
+static void start_clients(struct cluster *c)
+{
+	for (uint32_t f = 0; f < FIRST_FILES; f++)
+		if (c->hist.file[f].gone)
+			return;
+	for (struct node *n = c->node; n < c->node + c->nodes; n++)
+		if (n->kind == SERVER_ACCESS)
+			clients_start(c, n);
+}
+
+/* The copy is made at any moment, and everything is lost in the middle of faults and moves. */
+void scenario_restore(struct cluster *c)
+{
+	const bool absent = c->shape.seed % 4 == 2 && !c->shape.small && !c->shape.moves;
+	const unsigned steps = 1 + draw(c, STEPS_MAX), copy_at = draw(c, steps);
+	struct restorer *r;
+	struct faults f;
+	nsec_t end;
+
+	if (!stage_start(c))
+		return;
+	r = restorer_new(c);
+	stage_wait(c, 700 * NSEC_MSEC);
+	stage_expect(c, cluster_wait(c, STAGE_OP_MAX, restorer_can_copy), "each catalog knows a core server");
+	restorer_copy(r);
+	start_clients(c);
+	faults_start(&f, c, faults_draw(c, allowed_faults(c, absent)));
+	mover_start(c);
+	end = c->w.now + 2 * c->shape.faults_for;
+	for (unsigned i = 0; i < steps && c->w.now < end && !c->w.failed; i++) {
+		stage_wait(c, (nsec_t)draw(c, (uint64_t)c->shape.faults_for / steps));
+		if (i == copy_at && c->shape.seed % 5)
+			restorer_copy(r);
+		step_files(c);
+	}
+	faults_heal(&f);
+	restorer_lose_all(r);
+	if (absent)
+		stop_cores(c, (uint16_t)(1 + draw(c, c->shape.sites)));
+	stage_wait(c, 2 * NSEC_SEC); /* faults that have begun pass */
+	if (!c->w.failed && restorer_restore(r)) {
+		start_clients(c);
+		stage_wait(c, NSEC_SEC);
+	}
+	restorer_end(r);
+}
+
+/* --- one trap each --- */
+
+void shape_a19(struct shape *s)
+{
+	shape_three_sites(s);
+	s->names = s->lists = s->appends = s->locks = s->old_programs = s->moves = s->added = false;
+	s->clients = 0;
+	s->cores_per_site = 1;
+	s->hold_after = 1;
+	s->hold_rest = NSEC_MSEC;
+	s->wan_ms_max = 5;
+	s->notes = true;
+}
+
+void shape_a19_two(struct shape *s)
+{
+	shape_a19(s);
+	s->cores_per_site = 2;
+}
+
+void shape_a19_five(struct shape *s)
+{
+	shape_a19(s);
+	s->sites = 5;
+}
+
+void shape_a19_rooms(struct shape *s)
+{
+	shape_a19(s);
+	shape_rooms(s);
+}
+
+/* Makes files 4 and 5, which site 2 has read, so that they are clean; then the copy. NULL after a violation. */
+static struct restorer *start_with_copy(struct cluster *c, struct client **a)
+{
+	struct restorer *r;
+	struct client *b;
+
+	if (!stage_start(c))
+		return NULL;
+	*a = stage_client(c, 1);
+	b = stage_client(c, 2);
+	for (uint32_t f = 4; f <= 5; f++)
+		stage_expect(c, make_file(*a, FILE_UNITS, true) && stage_open(b, f) == 0 &&
+		                stage_read(b, f, 0, 1) == 0 && stage_close(b, f) == 0, "a file");
+	stage_wait(c, NSEC_SEC);
+	r = restorer_new(c);
+	restorer_copy(r);
+	return r;
+}
+
+static bool lose_and_restore(struct restorer *r)
+{
+	restorer_lose_all(r);
+	return !r->c->w.failed && restorer_restore(r);
+}
+
+static void overwrite(struct client *cl, uint32_t f)
+{
+	stage_expect(cl->c, stage_open(cl, f) == 0 && stage_write(cl, f, 0, 16, true) == 0 &&
+	                    stage_write(cl, f, 20, 16, true) == 0 && stage_close(cl, f) == 0, "a write");
+}
+
+/* Files made since the copy: with ids that were given before it, one with a size that only the catalog had,
+ * and one that has replaced another. */
+void scenario_a19_young(struct cluster *c)
+{
+	struct client *a, *b;
+	struct restorer *r = start_with_copy(c, &a);
+	uint64_t given;
+
+	if (!r)
+		return;
+	for (unsigned i = 0; i < 3; i++)
+		stage_expect(c, make_file(a, 1, true), "files 6 to 8, which make it hold the directory");
+	stage_wait(c, 600 * NSEC_MSEC);
+	catalog_get_stats(hint_catalog(stage_leader(c)->hint), &r->lost);
+	given = r->lost.last_file;
+	restorer_copy(r);
+	b = stage_client(c, 2);
+	stage_expect(c, make_file(a, 20, true) && c->hist.file[9].ino <= given, "its id was given before");
+	stage_expect(c, make_file(a, 5, false), "a file that is not synced");
+	stage_wait(c, 100 * NSEC_MSEC); /* until the catalog knows it */
+	stage_expect(c, stage_open(b, 10) == 0 && stage_read(b, 10, 0, 5) == 0 && stage_sync(b, 10) == 0,
+	             "it is synced after its release");
+	c->hist.file[4].gone = true;
+	stage_expect(c, stage_rename_file(a, 9, 4) == 0, "file 4 is replaced");
+	stage_wait(c, 4 * NSEC_SEC);
+	if (lose_and_restore(r)) {
+		stage_expect(c, has(r, 4, RESTORE_DELETED) && has(r, 9, RESTORE_FOUND) && !r->file[5].findings,
+		             "P12: the report names what has changed");
+		stage_expect(c, strcmp(r->file[9].was, "/f4") == 0, "P12: and the name that the disks know");
+		a = stage_client(c, 1);
+		stage_expect(c, stage_call(a, VOL_LOOKUP, FILE_ROOT, "lost+found") == 0, "lost+found");
+		c->hist.file[9].gone = true;
+		stage_expect(c, stage_call(a, VOL_UNLINK, a->req.attr.ino, r->file[9].path + 12) == 0,
+		             "unlink");
+		stage_expect(c, delete_file(a, 5), "unlink");
+		stage_wait(c, 12 * NSEC_SEC); /* the collector walks over all files */
+	}
+	restorer_end(r);
+}
+
+/* Two sites have collected file 5, but of file 4 only its first block. The third disk of that is lost. */
+void scenario_a19_deleted(struct cluster *c)
+{
+	struct client *a;
+	struct restorer *r = start_with_copy(c, &a);
+	struct node *third;
+
+	if (!r)
+		return;
+	for (unsigned i = 0; i < c->shape.cores_per_site; i++)
+		stage_drop(c, MSG_TYPE_q_files, cluster_core_id(3, i), 0);
+	stage_expect(c, delete_file(a, 5), "unlink");
+	stage_wait(c, 4 * NSEC_SEC);
+	for (unsigned site = 1; site <= 2; site++)
+		for (unsigned i = 0; i < c->shape.cores_per_site; i++)
+			if (cluster_core_id(site, i) != stage_replica(c, 4, 0, site))
+				stage_drop(c, MSG_TYPE_q_files, cluster_core_id(site, i), 0);
+	third = cluster_find(c, stage_replica(c, 4, 0, 3));
+	node_crash(third, true);
+	node_wipe(third);
+	stage_expect(c, delete_file(a, 4), "unlink");
+	stage_wait(c, 4 * NSEC_SEC);
+	restorer_lose_all(r);
+	stage_lift(c);
+	r->accept_loss = c->shape.seed % 2; /* otherwise they wait for that disk */
+	(void)restorer_restore(r);
+	restorer_end(r);
+}
+
+/* File 4 is written and deleted. Only the servers of its first block have collected it. */
+void scenario_a19_written_deleted(struct cluster *c)
+{
+	struct client *a;
+	struct restorer *r = start_with_copy(c, &a);
+
+	if (!r)
+		return;
+	overwrite(a, 4);
+	for (unsigned site = 1; site <= 3; site++)
+		for (unsigned i = 0; i < c->shape.cores_per_site; i++)
+			if (cluster_core_id(site, i) != stage_replica(c, 4, 0, site))
+				stage_drop(c, MSG_TYPE_q_files, cluster_core_id(site, i), 0);
+	stage_expect(c, delete_file(a, 4), "unlink");
+	stage_wait(c, 4 * NSEC_SEC);
+	restorer_lose_all(r);
+	stage_lift(c);
+	(void)restorer_restore(r);
+	restorer_end(r);
+}
+
+/* An image that has only its first block, so that some of its servers may never hear of it. It stays open. */
+static void make_thin(struct client *cl)
+{
+	const uint32_t f = cl->c->hist.files;
+
+	stage_expect(cl->c, make_file(cl, 8, true) && stage_open(cl, f) == 0, "an image");
+	stage_expect(cl->c, stage_truncate(cl, f, FILE_UNITS) == 0 && stage_sync(cl, f) == 0, "its size");
+}
+
+/* Makes thin images, which site 2 reads so that the catalog learns their pages. NULL after a violation. */
+static struct client *start_with_thin(struct cluster *c)
+{
+	struct client *a, *b;
+
+	if (!stage_start(c))
+		return NULL;
+	a = stage_client(c, 1);
+	b = stage_client(c, 2);
+	for (uint32_t f = FIRST_FILES; f < FIRST_FILES + THIN_FILES; f++) {
+		make_thin(a);
+		stage_expect(c, stage_close(a, f) == 0 && stage_open(b, f) == 0, "site 2 opens it");
+		stage_expect(c, stage_read(b, f, 0, 1) == 0 && stage_close(b, f) == 0, "and reads");
+	}
+	return a;
+}
+
+static struct restorer *copy_and_trim(struct client *cl)
+{
+	struct restorer *r = restorer_new(cl->c);
+
+	stage_wait(cl->c, NSEC_SEC);
+	restorer_copy(r);
+	for (uint32_t f = FIRST_FILES; f < FIRST_FILES + THIN_FILES; f++) {
+		stage_expect(cl->c, stage_open(cl, f) == 0 && stage_punch(cl, f, 2, 4) == 0, "a discard");
+		stage_expect(cl->c, stage_sync(cl, f) == 0, "it is synced");
+	}
+	return r;
+}
+
+static void expect_undamaged(struct restorer *r, uint32_t f)
+{
+	if (has(r, f, RESTORE_DAMAGED))
+		world_fail(&r->c->w, "P12: file %u was never deleted, and is reported as damaged", f);
+}
+
+/* Thin images are trimmed after the copy, and one is younger than it. All stay open. */
+void scenario_a19_thin(struct cluster *c)
+{
+	struct client *a = start_with_thin(c);
+	struct restorer *r;
+
+	if (!a)
+		return;
+	r = copy_and_trim(a);
+	make_thin(stage_client(c, 3));
+	if (lose_and_restore(r))
+		for (uint32_t f = FIRST_FILES; f < c->hist.files; f++)
+			expect_undamaged(r, f);
+	restorer_end(r);
+}
+
+/* The images have left a drained server, which has deleted them. So only their replicas show what is a hole. */
+void scenario_a19_thin_moved(struct cluster *c)
+{
+	struct client *a = start_with_thin(c);
+	struct node *leader = stage_leader(c), *drained = cluster_find(c, cluster_core_id(1, 0));
+	unsigned unaware[FIRST_FILES + THIN_FILES] = {0}, shown = 0;
+	struct store_file rec;
+	struct restorer *r;
+
+	if (!a || !leader)
+		return;
+	c->shape.moves = true;
+	stage_expect(c, hint_drain(leader->hint, drained->id, DRAIN_SAFE) == STATUS_OK, "drain");
+	node_after(leader);
+	stage_wait(c, 15 * NSEC_SEC); /* the collector walks over all files */
+	r = copy_and_trim(a);
+	for (uint32_t f = FIRST_FILES; f < ARRAY_LEN(unaware); f++) {
+		for (struct node *n = c->node; n < c->node + c->nodes; n++)
+			unaware[f] += n->kind == SERVER_CORE && n != drained &&
+			              !store_get_file(n->store, c->hist.file[f].ino, &rec);
+		shown += unaware[f] == 1 && store_has_deleted(drained->store, c->hist.file[f].ino);
+	}
+	stage_expect(c, shown > 0, "one server has never heard of an image that has moved");
+	if (lose_and_restore(r))
+		for (uint32_t f = FIRST_FILES; f < ARRAY_LEN(unaware); f++)
+			if (unaware[f] <= 1)
+				expect_undamaged(r, f);
+	restorer_end(r);
+}
+
+/* Two sites are drained after the copy, and the files are written at their new places. */
+void scenario_a19_moved(struct cluster *c)
+{
+	struct client *a;
+	struct restorer *r = start_with_copy(c, &a);
+	struct node *leader = stage_leader(c);
+
+	if (!r || !leader)
+		return;
+	c->shape.moves = true;
+	for (unsigned k = 1; k < REPLICAS; k++)
+		stage_expect(c, hint_drain_site(leader->hint, c->hist.file[4].site[k], DRAIN_SAFE) == STATUS_OK,
+		             "drain");
+	node_after(leader);
+	stage_wait(c, NSEC_SEC);
+	stage_expect(c, cluster_wait(c, 30 * NSEC_SEC, replicas_settled), "the files move");
+	stage_pass_by(c, 1, 1);
+	overwrite(a, 4);
+	restorer_lose_all(r);
+	stage_lift(c);
+	if (restorer_restore(r))
+		stage_expect(c, !r->file[4].findings, "P12: a file that has moved is certain");
+	restorer_end(r);
+}
+
+static void move_file(struct cluster *c, uint32_t f, unsigned slot, uint16_t to)
+{
+	for (unsigned i = 0; i < 10 && mover_look(c) && c->hist.file[f].site[slot] != to; i++) {
+		mover_ask(c, f, c->hist.file[f].site[slot], to);
+		stage_wait(c, NSEC_SEC);
+	}
+	stage_expect(c, c->hist.file[f].site[slot] == to, "A19: the file moves");
+}
+
+/* A replica moves twice after the copy, and nothing is collected. So its old place is as good as the new one,
+ * whose server remembers a move that the restored catalog has yet to make. */
+void scenario_a19_moved_back(struct cluster *c)
+{
+	struct client *a;
+	struct restorer *r = start_with_copy(c, &a);
+	uint16_t first, second;
+
+	if (!r || !mover_look(c))
+		return;
+	c->shape.moves = true;
+	stage_drop(c, MSG_TYPE_q_files, 0, 0);
+	first = c->hist.file[4].site[2];
+	move_file(c, 4, 2, mover_spare(c, 4));
+	for (second = 1; second == first || slots_in_site(c->hist.file[4].site, second);)
+		second++;
+	move_file(c, 4, 2, second);
+	if (lose_and_restore(r)) {
+		stage_expect(c, mover_look(c) && c->hist.file[4].site[2] == first, "it is back");
+		move_file(c, 4, 2, second);
+	}
+	stage_lift(c);
+	restorer_end(r);
+}
+
+/* Two disks are replaced after the copy, one after the other. */
+void scenario_a19_disks(struct cluster *c)
+{
+	struct client *a;
+	struct restorer *r = start_with_copy(c, &a);
+
+	if (!r)
+		return;
+	for (unsigned site = 2; site <= 3; site++) {
+		struct node *n = cluster_find(c, cluster_core_id(site, 0));
+
+		node_crash(n, true);
+		node_wipe(n);
+		node_start(n);
+		stage_wait(c, 8 * NSEC_SEC);
+		stage_expect(c, cluster_wait(c, 30 * NSEC_SEC, replicas_settled), "the disk is filled");
+	}
+	overwrite(a, 4);
+	(void)lose_and_restore(r);
+	restorer_end(r);
+}
+
+/* A write of a later epoch has reached only site 3, which is absent. Without site 2 as well, the restore needs
+ * the administrator's consent. */
+void scenario_a19_absent(struct cluster *c)
+{
+	struct client *a;
+	struct restorer *r = start_with_copy(c, &a);
+
+	if (!r)
+		return;
+	stage_pass_by(c, 1, 1);
+	stage_pass_by(c, 1, 2);
+	stage_expect(c, stage_open(a, 4) == 0 && stage_write(a, 4, 0, 16, false) == 0, "a write");
+	stage_wait(c, 100 * NSEC_MSEC);
+	restorer_lose_all(r);
+	stage_lift(c);
+	stop_cores(c, 2);
+	stop_cores(c, 3);
+	stage_expect(c, restorer_try(r, true) == -ENODATA, "P12: one site is not enough");
+	stage_restart(c, cluster_core_id(2, 0));
+	if (restorer_restore(r)) {
+		a = stage_client(c, 1);
+		stage_expect(c, stage_open(a, 4) == 0 && stage_read(a, 4, 0, 16) == 0, "two sites serve");
+		stage_restart(c, cluster_core_id(3, 0));
+		stage_wait(c, 2 * NSEC_SEC);
+		stage_expect(c, !session_valid(cluster_find(c, cluster_core_id(3, 0))->session),
+		             "A16: the third is refused until it rejoins");
+	}
+	restorer_end(r);
+}
+
+/* Two sites have burned with their votes. Once they have new disks, the third serves what it has, and fills
+ * them. */
+void scenario_a19_one_left(struct cluster *c)
+{
+	struct client *a;
+	struct restorer *r = start_with_copy(c, &a);
+
+	if (!r)
+		return;
+	overwrite(a, 4);
+	stage_expect(c, make_file(a, 20, true), "a new file");
+	stage_wait(c, NSEC_SEC);
+	restorer_lose_all(r);
+	for (uint16_t site = 2; site <= 3; site++) {
+		stop_cores(c, site);
+		node_wipe(cluster_find(c, cluster_core_id(site, 0)));
+	}
+	r->accept_loss = true;
+	if (restorer_restore(r)) {
+		a = stage_client(c, 1);
+		stage_expect(c, has(r, 4, RESTORE_ACCEPTED), "P12: the report says what was accepted");
+		restorer_rejoin(r);
+		stage_expect(c, stage_open(a, 4) == 0 && stage_read(a, 4, 0, 16) == 0, "one site is enough");
+	}
+	restorer_end(r);
+}
+
+/* Site 1 has gone on alone since the copy. After the restore it is away. */
+void scenario_a19_alone(struct cluster *c)
+{
+	struct client *a;
+	struct restorer *r = start_with_copy(c, &a);
+
+	if (!r)
+		return;
+	stop_cores(c, 2);
+	overwrite(a, 4);
+	restorer_lose_all(r);
+	stage_restart(c, cluster_core_id(2, 0));
+	stage_drop(c, MSG_TYPE_q_repair, 0, 0);
+	if (restorer_restore(r)) {
+		stop_cores(c, 1);
+		a = stage_client(c, 2);
+		stage_expect(c, stage_open(a, 4) == 0, "open");
+		rooms_expect_waits(a, 4, 0);
+		stage_lift(c);
+	}
+	restorer_end(r);
+}
+
+/* The same copy is restored twice, with a new file in between. */
+void scenario_a19_twice(struct cluster *c)
+{
+	struct client *a;
+	struct restorer *r = start_with_copy(c, &a);
+
+	if (!r)
+		return;
+	stage_expect(c, restorer_try(r, true) == -EBUSY, "P12: no restore while a catalog serves");
+	for (unsigned round = 0; round < 2 && lose_and_restore(r); round++) {
+		a = stage_client(c, 1);
+		overwrite(a, 4);
+		stage_expect(c, make_file(a, 20, true), "a new file");
+	}
+	restorer_end(r);
+}
+
+/* Two of the old hint servers were only cut off, with the access server of site 2. They keep their majority,
+ * and grant it a lease. */
+void scenario_a19_old(struct cluster *c)
+{
+	struct client *a, *old;
+	struct restorer *r = start_with_copy(c, &a);
+
+	if (!r)
+		return;
+	old = stage_client(c, 2);
+	stage_expect(c, stage_open(old, 4) == 0, "open");
+	restorer_lose(r, cluster_find(c, cluster_hint_id(1)));
+	for (unsigned site = 1; site <= 3; site++) {
+		stage_cut(c, cluster_core_id(site, 0), cluster_hint_id(2), true);
+		stage_cut(c, cluster_core_id(site, 0), cluster_hint_id(3), true);
+		if (site != 2)
+			stage_crash(c, cluster_access_id(site), true);
+	}
+	stage_cut(c, cluster_access_id(2), cluster_hint_id(1), true);
+	stage_expect(c, restorer_try(r, true) == 0, "the restore");
+	stage_wait(c, 2 * NSEC_SEC);
+	stage_expect(c, session_valid(cluster_find(c, cluster_core_id(1, 0))->session) &&
+	                session_valid(old->n->session), "both catalogs serve");
+	stage_begin_write(old, 4, 0, 4, true);
+	stage_expect(c, stage_finish(old, 3 * NSEC_SEC) != 0, "P12: no lease of the old catalog can write");
+	stage_crash(c, cluster_access_id(2), true);
+	restorer_lose(r, cluster_find(c, cluster_hint_id(2)));
+	restorer_lose(r, cluster_find(c, cluster_hint_id(3)));
+	history_takeover(&c->hist, c->hist.file[4].ino, UINT64_MAX);
+	simnet_heal(&c->net);
+	restorer_end(r);
+}

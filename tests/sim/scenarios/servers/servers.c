@@ -1,0 +1,481 @@
+/* Traps A8 and A10 to A13: disks without memory, sessions, sites, syncs; and P6. */
+
+#include "tests/sim/scenarios/scenarios.h"
+
+#include "tests/sim/run.h"
+
+/* Flushed on sites 1 and 2, site 3 is behind; the disk of site 1 is replaced, site 2 is cut off.
+ * An empty disk and a late one are no majority. */
+static void a8(struct cluster *c, bool rollback)
+{
+	struct node *core = cluster_find(c, cluster_core_id(1, 0));
+	struct client *a, *b;
+
+	if (!stage_begin(c, 1, &a, 3, &b))
+		return;
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "first write");
+	stage_wait(c, 300 * NSEC_MSEC);
+	node_remember(core);
+	stage_pass_by(c, 1, 3);
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "second write");
+	stage_wait(c, 500 * NSEC_MSEC); /* its heartbeats tell how far the journal is */
+	stage_crash(c, cluster_access_id(1), true);
+	stage_crash(c, core->id, true);
+	if (rollback)
+		node_restore(core);
+	else
+		node_wipe(core);
+	for (unsigned i = 0; i < c->nodes; i++) { /* not the votes of the site */
+		if (c->node[i].index != cluster_find(c, cluster_core_id(2, 0))->index)
+			stage_cut(c, cluster_core_id(2, 0), c->node[i].id, true);
+	}
+	stage_lift(c);
+	stage_restart(c, core->id);
+	stage_begin_read(b, 1, 0, 1);
+	stage_finish(b, 12 * NSEC_SEC);
+	stage_end(c);
+}
+
+void scenario_a8_blank(struct cluster *c)
+{
+	a8(c, false);
+}
+
+void scenario_a8_rollback(struct cluster *c)
+{
+	a8(c, true);
+}
+
+/* Site 3 has a new disk, which is filled under a lease that was no recovery. Then it misses a flushed write:
+ * what it was filled with does not outrank that when the writer dies. */
+void scenario_a8_refilled(struct cluster *c)
+{
+	struct node *core = cluster_find(c, cluster_core_id(3, 0));
+	struct client *a, *b;
+
+	if (!stage_begin(c, 1, &a, 2, &b))
+		return;
+	stage_expect(c, stage_write(a, 1, 0, 16, true) == 0, "first write");
+	stage_expect(c, stage_read(b, 1, 0, 16) == 0, "B reads: the lease is given back");
+	stage_crash(c, core->id, true);
+	node_wipe(core);
+	stage_restart(c, core->id);
+	stage_wait(c, 8 * NSEC_SEC);
+	stage_cut(c, cluster_access_id(1), core->id, true);
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "second write");
+	stage_crash(c, cluster_access_id(1), true);
+	stage_crash(c, cluster_core_id(1, 0), true);
+	stage_cut(c, cluster_access_id(1), core->id, false);
+	stage_expect(c, stage_read(b, 1, 0, 16) == 0, "B takes the file over");
+	stage_end(c);
+}
+
+/* A write is flushed by site 1 and a disk in site 2 that has been replaced since, and site 3 lags. If the new
+ * disk counted without the block, it would form a quorum with site 3 when the writer dies. */
+void scenario_a8_exposed(struct cluster *c)
+{
+	struct node *core = cluster_find(c, cluster_core_id(2, 0));
+	struct stage_rule *to_home, *to_new;
+	struct client *a, *b;
+
+	if (!stage_begin(c, 1, &a, 3, &b))
+		return;
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "first write");
+	stage_wait(c, 6 * NSEC_SEC); /* until its times are recorded */
+	to_home = stage_drop(c, MSG_TYPE_write, 0, cluster_core_id(1, 0));
+	stage_drop(c, MSG_TYPE_write, 0, cluster_core_id(3, 0));
+	stage_drop(c, MSG_TYPE_op_lease, 0, 0); /* A keeps the file */
+	stage_begin_write(a, 1, 0, 1, true);
+	stage_wait(c, 100 * NSEC_MSEC);
+	stage_crash(c, core->id, true);
+	node_wipe(core);
+	to_new = stage_drop(c, MSG_TYPE_write, 0, core->id);
+	stage_drop(c, MSG_TYPE_install, 0, core->id);
+	stage_restart(c, core->id);
+	stage_wait(c, 3 * NSEC_SEC);
+	to_home->times = 0;
+	stage_expect(c, stage_finish(a, STAGE_OP_MAX) == 0, "second write");
+	to_new->times = 0;
+	stage_begin_write(a, 1, 16, 1, true); /* so A learns of the new disk */
+	stage_wait(c, 3 * NSEC_SEC);
+	stage_crash(c, cluster_access_id(1), true);
+	stage_crash(c, cluster_core_id(1, 0), true);
+	stage_lift(c);
+	stage_begin_read(b, 1, 0, 1);
+	stage_wait(c, 8 * NSEC_SEC);
+	stage_restart(c, cluster_core_id(1, 0));
+	stage_expect(c, stage_finish(b, STAGE_OP_MAX) == 0, "B takes the file over");
+	stage_end(c);
+}
+
+/* The only access server holds a file and does not write it, so only the leader can tell it of a new disk. */
+void scenario_a8_only_holder(struct cluster *c)
+{
+	struct node *core = cluster_find(c, cluster_core_id(3, 0));
+	struct client *a, *b;
+
+	if (!stage_begin(c, 1, &a, 2, &b))
+		return;
+	stage_expect(c, stage_write(a, 1, 0, 16, true) == 0, "write");
+	stage_crash(c, cluster_access_id(2), true);
+	stage_crash(c, cluster_access_id(3), true);
+	stage_wait(c, NSEC_SEC);
+	stage_crash(c, core->id, true);
+	node_wipe(core);
+	stage_restart(c, core->id);
+	stage_wait(c, 15 * NSEC_SEC);
+	stage_crash(c, cluster_core_id(1, 0), true);
+	stage_crash(c, cluster_core_id(2, 0), true);
+	stage_expect(c, stage_read(a, 1, 0, 16) == 0, "the new disk has the file");
+	stage_end(c);
+}
+
+/* Site 3 acknowledges a write of which its heartbeats tell nobody, the lease is given back, and its disk
+ * goes back to what heartbeats had told: nobody may read there. */
+void scenario_a8_unheard(struct cluster *c)
+{
+	struct node *core = cluster_find(c, cluster_core_id(3, 0));
+	struct client *a, *b, *d;
+
+	if (!stage_start(c))
+		return;
+	a = stage_client(c, 1);
+	b = stage_client(c, 2);
+	d = stage_client(c, 3);
+	stage_expect(c, stage_open(a, 1) == 0 && stage_open(b, 1) == 0 && stage_open(d, 1) == 0, "open");
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "first write");
+	stage_wait(c, 600 * NSEC_MSEC);
+	node_remember(core);
+	stage_cut_hints(c, core->id, true);
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "second write");
+	stage_wait(c, 100 * NSEC_MSEC);
+	stage_expect(c, stage_read(b, 1, 0, 1) == 0, "B reads");
+	stage_crash(c, core->id, true);
+	node_restore(core);
+	stage_cut_hints(c, core->id, false);
+	stage_restart(c, core->id);
+	stage_wait(c, NSEC_SEC);
+	for (unsigned i = 0; i < 10; i++) {
+		stage_expect(c, stage_read(d, 1, 0, 1) == 0, "read in site 3");
+		stage_wait(c, 100 * NSEC_MSEC);
+	}
+	stage_end(c);
+}
+
+/* The same, but the writer keeps the file, as a hypervisor does for months. The disk is found out and filled
+ * again. */
+void scenario_a8_held(struct cluster *c)
+{
+	struct node *core = cluster_find(c, cluster_core_id(3, 0));
+	struct client *a, *b;
+
+	if (!stage_begin(c, 1, &a, 2, &b))
+		return;
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "first write");
+	stage_wait(c, 6 * NSEC_SEC); /* until its times are recorded */
+	node_remember(core);
+	stage_cut_hints(c, core->id, true);
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "second write");
+	stage_wait(c, 100 * NSEC_MSEC);
+	stage_crash(c, core->id, true);
+	node_restore(core);
+	stage_cut_hints(c, core->id, false);
+	stage_restart(c, core->id);
+	stage_wait(c, 15 * NSEC_SEC);
+	stage_crash(c, cluster_core_id(1, 0), true);
+	stage_crash(c, cluster_core_id(2, 0), true);
+	stage_expect(c, stage_read(a, 1, 0, 1) == 0, "site 3 has the second write");
+	stage_end(c);
+}
+
+/* Site 3 loses the last write as its disk goes back to an old image. A store that has opened an idle journal
+ * ends it with an empty record: when it can register, its journal is as long as it was. Still nobody may read
+ * there. */
+void scenario_a8_caught_up(struct cluster *c)
+{
+	const struct sim_disk_faults slow = {.sync_ns = 450 * NSEC_MSEC};
+	struct node *core = cluster_find(c, cluster_core_id(3, 0));
+	struct client *a, *d;
+
+	if (!stage_start(c))
+		return;
+	a = stage_client(c, 1);
+	d = stage_client(c, 3);
+	stage_expect(c, stage_open(a, 1) == 0 && stage_open(d, 1) == 0, "open");
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "first write");
+	stage_wait(c, 3 * NSEC_SEC);
+	stage_expect(c, stage_write(a, 1, 0, 1, false) == 0, "second write");
+	stage_wait(c, 50 * NSEC_MSEC);
+	node_remember(core);
+	sim_disk_set_faults(core->disk, &slow);
+	stage_expect(c, stage_write(a, 1, 0, 1, false) == 0, "third write");
+	stage_wait(c, 800 * NSEC_MSEC); /* its heartbeat tells of it, the next record is on its way */
+	stage_crash(c, core->id, true);
+	sim_disk_set_faults(core->disk, &(struct sim_disk_faults){0});
+	node_restore(core);
+	stage_cut_hints(c, core->id, true);
+	stage_restart(c, core->id);
+	stage_wait(c, 2 * NSEC_SEC);
+	stage_cut_hints(c, core->id, false);
+	stage_wait(c, 2 * NSEC_SEC);
+	for (unsigned i = 0; i < 10; i++) {
+		stage_expect(c, stage_read(d, 1, 0, 1) == 0, "read in site 3");
+		stage_wait(c, 100 * NSEC_MSEC);
+	}
+	stage_end(c);
+}
+
+/* The clock of the reader runs far too slow, so it believes in its lease; its nearest core server is
+ * cut off from the catalog, and knows that it may not answer. */
+void scenario_a10_fenced_reads(struct cluster *c)
+{
+	struct client *a, *b;
+
+	if (!stage_begin(c, 1, &a, 3, &b))
+		return;
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0 && stage_read(b, 1, 0, 1) == 0, "read");
+	node_set_clock_rate(b->n, -950000);
+	simnet_cut_site(&c->net, 3, true);
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "write without site 3");
+	stage_wait(c, 3 * NSEC_SEC);
+	stage_begin_read(b, 1, 0, 1);
+	stage_finish(b, 3 * NSEC_SEC);
+	stage_end(c);
+}
+
+/* A reader sleeps (SIGSTOP) while its nearest replica falls behind: the first thing it does when it
+ * wakes is to read. */
+void scenario_a10_paused(struct cluster *c)
+{
+	struct client *a, *b;
+
+	if (!stage_begin(c, 1, &a, 3, &b))
+		return;
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0 && stage_read(b, 1, 0, 1) == 0, "read");
+	node_pause(b->n, c->w.now + 4 * NSEC_SEC);
+	stage_cut_hints(c, b->n->id, true); /* no word of theirs is waiting for it */
+	stage_pass_by(c, 1, 3);
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "write while C sleeps");
+	stage_wait(c, 4 * NSEC_SEC - 1 - (c->w.now % NSEC_SEC));
+	node_resume(b->n);
+	stage_begin_read(b, 1, 0, 1);
+	stage_finish(b, 5 * NSEC_SEC);
+	stage_end(c);
+}
+
+void shape_two_sites(struct shape *s)
+{
+	shape_three_sites(s);
+	s->sites = 2;
+	s->cores_per_site = 2;
+}
+
+/* A file with two replicas in site 1, and a block of it with the only other one on `server` in site 2. Without
+ * the server that has the attributes recovery could not begin at all: that is another. */
+struct lone {
+	uint32_t file, block;
+	server_id_t server;
+};
+
+static struct lone lone_find(struct cluster *c)
+{
+	struct lone l = {0};
+	server_id_t attr = 0;
+
+	for (; l.file < c->hist.files; l.file++) {
+		if (c->hist.file[l.file].unit_bytes != PAGE_BYTES)
+			continue;
+		attr = stage_replica(c, l.file, BLOCK_ATTR, 2);
+		for (l.block = 0; l.block < 2 && stage_replica(c, l.file, l.block, 2) == attr;)
+			l.block++;
+		l.server = stage_replica(c, l.file, l.block, 2);
+		if (l.server != attr)
+			break;
+	}
+	stage_expect(c, l.server != attr && c->hist.file[l.file].site[0] == 1, "site 1 has two replicas");
+	return l;
+}
+
+/* The writer dies while the only replica of a block in the other site is away. The two in one site tell nothing
+ * of it: it waits, and is no hole. */
+void scenario_a12_lone(struct cluster *c)
+{
+	struct client *a, *b;
+	struct lone l;
+
+	if (!stage_begin(c, 1, &a, 2, &b))
+		return;
+	l = lone_find(c);
+	stage_expect(c, stage_open(a, l.file) == 0 && stage_open(b, l.file) == 0, "open");
+	stage_expect(c, stage_write(a, l.file, 16 * l.block, 16, true) == 0, "a write");
+	stage_crash(c, l.server, true);
+	stage_crash(c, cluster_access_id(1), true);
+	stage_begin_read(b, l.file, 16 * l.block, 16);
+	(void)stage_finish(b, 8 * NSEC_SEC);
+	stage_restart(c, l.server);
+	stage_expect(c, stage_finish(b, STAGE_OP_MAX) == 0, "B reads once it is back");
+	stage_end(c);
+}
+
+/* Recovery serves the other blocks while one waits. */
+void shape_two_sites_partial(struct shape *s)
+{
+	shape_two_sites(s);
+	s->exceptions_max = 0;
+}
+
+/* The same, and B's kernel has other pages of the file. It cannot drop them while the read that waits holds one
+ * locked: neither does A wait for that, who wants what can be read, nor the recovery that B's read needs. */
+void scenario_p6_page(struct cluster *c)
+{
+	struct client *a, *b, *d;
+	struct lone l;
+	uint32_t other;
+
+	if (!stage_begin(c, 1, &a, 2, &b))
+		return;
+	l = lone_find(c);
+	d = stage_client(c, 2);
+	for (other = 0; stage_replica(c, l.file, other, 2) == l.server;)
+		other++;
+	stage_expect(c, stage_open(a, l.file) == 0 && stage_open(b, l.file) == 0 && stage_open(d, l.file) == 0,
+	             "open");
+	stage_expect(c, stage_write(a, l.file, 16 * l.block, 16, true) == 0 &&
+	             stage_write(a, l.file, 16 * other, 16, true) == 0, "two writes");
+	stage_crash(c, l.server, true);
+	stage_crash(c, cluster_access_id(1), true);
+	stage_begin_read(b, l.file, 16 * l.block, 16);
+	stage_expect(c, stage_read(d, l.file, 16 * other, 16) == 0, "the other block is read");
+	stage_restart(c, cluster_access_id(1));
+	stage_wait(c, NSEC_SEC);
+	a = stage_client(c, 1);
+	stage_expect(c, stage_open(a, l.file) == 0, "open again");
+	stage_begin_write(a, l.file, 16 * other, 1, true);
+	stage_expect(c, stage_finish(a, 3 * NSEC_SEC) == 0, "P6: A writes");
+	stage_expect(c, stage_read(d, l.file, 16 * other, 16) == 0 && b->busy, "B takes it back, and waits");
+	stage_restart(c, l.server);
+	stage_expect(c, stage_finish(b, 5 * NSEC_SEC) == 0, "P6: B reads once the server is back");
+	stage_end(c);
+}
+
+/* Two sites: two replicas in one of them are not enough; that site burns. */
+void scenario_a12(struct cluster *c)
+{
+	struct client *a, *b;
+
+	if (!stage_begin(c, 1, &a, 2, &b))
+		return;
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "first write");
+	stage_cut(c, cluster_access_id(1), cluster_core_id(2, 0), true);
+	stage_cut(c, cluster_access_id(1), cluster_core_id(2, 1), true);
+	stage_begin_write(a, 1, 0, 1, true);
+	stage_expect(c, stage_finish(a, 3 * NSEC_SEC) == -ETIMEDOUT,
+	             "P1: a flush succeeds with one of two sites");
+	stage_end(c);
+}
+
+static void sync_slowly(struct cluster *c, nsec_t t)
+{
+	struct sim_disk_faults d = {.slow_sync_permille = t ? 1000 : 0, .slow_sync_ns = t, .tear_bytes = 512};
+
+	for (unsigned s = 1; s <= 3; s++)
+		sim_disk_set_faults(cluster_find(c, cluster_core_id(s, 0))->disk, &d);
+}
+
+/* Power goes everywhere in the middle of large overwrites, none of which is synced yet. */
+void scenario_a13(struct cluster *c)
+{
+	struct client *a;
+
+	if (!stage_start(c))
+		return;
+	a = stage_client(c, 1);
+	stage_expect(c, stage_open(a, 1) == 0, "open");
+	for (unsigned round = 0; round < 4; round++) {
+		stage_expect(c, stage_write(a, 1, 0, 32, true) == 0, "flushed write");
+		sync_slowly(c, 200 * NSEC_MSEC);
+		stage_begin_write(a, 1, 0, 32, true);
+		stage_wait(c, world_between(&c->w, STREAM_FAULT, NSEC_MSEC, 50 * NSEC_MSEC));
+		for (unsigned i = 0; i < c->nodes; i++)
+			node_crash(&c->node[i], true);
+		sync_slowly(c, 0);
+		for (unsigned i = 0; i < c->nodes; i++)
+			node_start(&c->node[i]);
+		a = stage_client(c, 1);
+		stage_expect(c, stage_open(a, 1) == 0 && stage_read(a, 1, 0, 32) == 0,
+		             "P1: what was flushed can be read");
+	}
+	stage_end(c);
+}
+
+/* An fsync fails in site 2: what it should have covered is gone there, whatever a second one says.
+ * Then site 1 burns. */
+void scenario_a13_sync(struct cluster *c)
+{
+	struct client *a, *b;
+
+	if (!stage_start(c))
+		return;
+	a = stage_client(c, 1);
+	b = stage_client(c, 3);
+	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 1, true) == 0, "first write");
+	stage_wait(c, 300 * NSEC_MSEC);
+	stage_pass_by(c, 1, 3);
+	sim_disk_fail_next_sync(cluster_find(c, cluster_core_id(2, 0))->disk);
+	stage_begin_write(a, 1, 0, 1, true);
+	stage_finish(a, 200 * NSEC_MSEC);
+	stage_crash(c, cluster_access_id(1), true);
+	stage_crash(c, cluster_core_id(1, 0), true);
+	stage_crash(c, cluster_core_id(2, 0), true);
+	stage_restart(c, cluster_core_id(2, 0));
+	stage_lift(c);
+	if (stage_open(b, 1) == 0)
+		stage_read(b, 1, 0, 1);
+	stage_end(c);
+}
+
+/* P6: a holder flushes again and again while another site dies, hangs, or is cut off. */
+void scenario_p6(struct cluster *c)
+{
+	struct client *a;
+
+	if (!stage_start(c))
+		return;
+	a = stage_client(c, 1);
+	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 1, true) == 0, "first write");
+	for (unsigned i = 0; i < 220 && !c->w.failed; i++) {
+		if (i == 10)
+			stage_crash(c, cluster_core_id(2, 0), true);
+		if (i == 40)
+			stage_restart(c, cluster_core_id(2, 0));
+		if (i == 60)
+			node_pause(cluster_find(c, cluster_core_id(3, 0)), c->w.now + 2 * NSEC_SEC);
+		if (i == 180) /* long enough after: the other two have what it missed */
+			simnet_cut_site(&c->net, 2, true);
+		stage_expect(c, stage_write(a, 1, i % 8, 1, false) == 0, "write");
+		stage_begin_sync(a, 1);
+		stage_expect(c, stage_finish(a, NSEC_SEC) == 0, "P6: a flush waits while a majority lives");
+		stage_wait(c, 30 * NSEC_MSEC);
+	}
+	stage_end(c);
+}
+
+/* Nor are disks full. */
+void shape_calm(struct shape *s)
+{
+	s->disk_left = 0;
+	s->full_sites = 0;
+}
+
+void scenario_calm(struct cluster *c)
+{
+	if (!run_until_made(c))
+		return;
+	for (unsigned i = 0; i < c->nodes; i++) {
+		if (c->node[i].kind == SERVER_ACCESS)
+			clients_start(c, &c->node[i]);
+	}
+	stage_wait(c, 5 * NSEC_SEC);
+	if (run_heal(c))
+		run_converge(c);
+}

@@ -1,0 +1,145 @@
+/* A simulated cluster and one run of it: sites, nodes, network, clients, history, checkers. */
+#pragma once
+
+#include "common/topology/map.h"
+#include "tests/sim/checks/check_fence.h"
+#include "tests/sim/checks/check_health.h"
+#include "tests/sim/checks/check_level.h"
+#include "tests/sim/checks/check_returns.h"
+#include "tests/sim/checks/check_votes.h"
+#include "tests/sim/checks/check_wire.h"
+#include "tests/sim/history/history.h"
+#include "tests/sim/world/simnet.h"
+#include "tests/sim/operators/voting.h"
+
+struct client;
+struct tenants;
+
+#define CLUSTER_ID 0xd157c10dULL
+#define SMALL_SITES 3
+#define CLIENTS_MAX 512 /* of all lives of all mounts */
+#define CLIENTS_LAST 40 /* of these are kept for when all is well again: three for each site */
+
+/* Sizes and limits of one run, drawn from the seed or set by a scenario. */
+struct shape {
+	uint64_t seed;
+	unsigned sites;             /* 3 to 12 */
+	unsigned cores_per_site;
+	bool small;                  /* three sites have votes, and fewer may have core servers (shapes.h): */
+	unsigned cores[SMALL_SITES]; /* ... so many at first, */
+	unsigned machines[SMALL_SITES]; /* ... on so many machines */
+	bool go_on;                  /* one of two data sites goes on alone */
+	unsigned hints;             /* voters; one per site, as many sites as that */
+	unsigned spares;            /* hint servers that come later, and are in nobody else's configuration */
+	unsigned clients;           /* per access server, of each kind below */
+	unsigned members;           /* more access servers in each site, which come later, for projects */
+	bool projects;              /* a random run has some (renting.h) */
+	bool names, appends, locks; /* run these kinds of clients too */
+	nsec_t faults_for;          /* length of the first phase */
+	nsec_t session_timeout, shared_timeout;
+	nsec_t recover_after;       /* of files whose holder is away; 0: the default */
+	nsec_t follow;              /* until leadership goes where the work is; 0: never */
+	nsec_t follow_writer;       /* until a file's home goes where it is written; 0: never */
+	bool moves;                 /* replicas are moved, core servers drained and brought back */
+	bool added;                 /* one core server of each site comes later, or not at all */
+	nsec_t rebalance_after;     /* until files go to core servers that came; 0: the default */
+	nsec_t think;               /* mean pause between a client's operations */
+	unsigned looking_site;      /* whose data clients only look at what others write; 0: none */
+	unsigned writing_site;      /* the only one whose data clients write; 0: all do */
+	uint32_t look_bytes;        /* a second, beyond which files are read without a lease; 0: as always */
+	bool seeks;                 /* those who look ask for SEEK_DATA, too */
+	bool lone_writers;          /* takeovers, each without a replica that has more (trap A1) */
+	bool full_size;             /* buffers and journals have room for large files */
+	uint8_t block_shift;        /* of new files; 0: FILE_BLOCK_SHIFT, as the history needs it */
+	uint64_t backlog_bytes;     /* that a file may always have in the buffer; 0: as many as always */
+	uint64_t disk_bytes;        /* of a core server */
+	uint64_t disk_left;         /* for its data while others fill it from the start; 0: they do not */
+	unsigned full_sites;        /* whose disks those are; bits */
+	unsigned requests_max;      /* that a leader takes at once; 0: as many as always */
+	unsigned holds_max;         /* shared leases of a mount; 0: as many as always */
+	unsigned held_max;          /* files that a mount keeps; 0: as many as always */
+	uint64_t catalog_room;      /* that voters keep free; 0: so little that commits are small */
+	unsigned repairs_max;       /* of files in the background at once, by a mount; 0: as many as always */
+	unsigned exceptions_max;    /* of a CLOSE; 0: as many as always */
+	bool rests;                 /* mounts forget inodes while the kernel knows them: vol_rest() */
+	bool restarts;              /* access servers are killed while their keepers live */
+	bool nfs;                   /* some clients use it */
+	bool lists;                 /* directories are listed, in small pages */
+	bool long_names;            /* few fit into a page */
+	nsec_t turn;                /* clients take turns with writing a file, for so long; 0: all at once */
+	bool nameless;              /* files are made as O_TMPFILE and linkat() do */
+	bool name_dirs;             /* names are those of directories */
+	nsec_t names_turn;          /* mounts take turns with names, for so long; 0: all at once */
+	unsigned hold_after;        /* files made in a row until a directory is wanted alone; 0: as always */
+	unsigned load_max;          /* names of it that are fetched at a time; 0: as always */
+	nsec_t hold_rest;           /* and when again; 0: as always */
+	bool reports;               /* servers report to the hint servers, which have monitors */
+	bool notes;                 /* core servers note the maps, for a restore */
+	bool old_programs;          /* all servers begin with an earlier release: */
+	bool previous;              /* ... the previous one; otherwise the oldest */
+	bool upgrade;               /* catalogs begin at the oldest level, and an operator raises it */
+	unsigned drift_ppm;         /* clock rates differ by up to this */
+	unsigned wan_ms_max;
+};
+
+/* Of the programs that the servers begin with. */
+static inline unsigned shape_first_level(const struct shape *s)
+{
+	return !s->old_programs ? WIRE_LEVEL : s->previous ? WIRE_LEVEL - 1 : WIRE_LEVEL_OLDEST;
+}
+
+struct cluster {
+	struct world w;
+	struct shape shape;
+	struct simnet net;
+	struct history hist;
+	struct check_wire wire;
+	struct check_fence fence;
+	struct check_level level;
+	struct check_health health;
+	struct check_votes votes;
+	struct voting voting;
+	struct check_returns returns;
+	struct tenants *tenants;    /* NULL: the run has no projects */
+	struct node node[NODES_MAX];
+	unsigned nodes;
+	struct map_site site[SITES_MAX];  /* as configured */
+	struct client *client[CLIENTS_MAX];
+	unsigned clients;
+	uint64_t last_value;        /* writes are numbered */
+	bool quiet;                 /* clients begin nothing new */
+	bool disks_healed;          /* servers that are added from now on have space */
+	bool calm;                  /* no fault in this run: clients may meet no error */
+	bool wrong_catalog;         /* a scenario has replaced the directories of all hint servers */
+	uint64_t root;              /* the directory that has the clients' files */
+	uint64_t dir;               /* inode of the names' directory */
+	unsigned appends;           /* begun */
+	uint64_t unknown_since[NODES_MAX]; /* names: event after which an outcome is unknown; 0 none */
+	unsigned listings;          /* of the names' directory, under way */
+	struct {
+		session_id_t id;
+		uint32_t life;
+		bool loose;
+	} standing[NODES_MAX];      /* names: of the mounts, when last looked at */
+	uint32_t lock_owner;        /* the client that was granted the lock last, ... */
+	uint32_t lock_granted;      /* ... and when */
+	unsigned left_over;         /* the node that check_deleted looked at last */
+	uint64_t leaseless, compared; /* as in vol_stats, of mounts that have ended */
+	nsec_t longest_sync;        /* P6: the slowest flush so far */
+};
+
+void cluster_init(struct cluster *c, const struct shape *shape, enum world_tracing tracing);
+void cluster_fini(struct cluster *c);
+void cluster_start(struct cluster *c);       /* all nodes */
+struct node *cluster_find(struct cluster *c, server_id_t id); /* NULL: no such server */
+bool cluster_access_knows(const struct node *access, const struct node *core);
+
+server_id_t cluster_hint_id(unsigned site);
+server_id_t cluster_spare_id(const struct cluster *c, unsigned i); /* from 0; in one site after the other */
+server_id_t cluster_core_id(unsigned site, unsigned i);
+server_id_t cluster_access_id(unsigned site);
+struct node *cluster_member(struct cluster *c, unsigned i); /* from 0; in one site after the other */
+
+/* Runs until cond() holds, asked every 10 ms; false when `limit` of virtual time passed first or a
+ * promise broke. */
+bool cluster_wait(struct cluster *c, nsec_t limit, bool (*cond)(struct cluster *c));
