@@ -101,7 +101,7 @@ endfunction()
 install(DIRECTORY docs/ DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY common/package/templates DESTINATION ${CMAKE_INSTALL_DATADIR}/distcloud)
 
-set(parts common core-server hint-server access-server)
+set(parts common core-server hint-server access-server cli)
 if(DC_PACKAGE)
 	list(APPEND parts common/package)
 elseif(DC_TESTS)

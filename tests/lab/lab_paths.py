@@ -8,7 +8,7 @@ import sys
 
 TESTS = os.path.dirname(os.path.realpath(__file__))
 SOURCE = os.path.dirname(os.path.dirname(TESTS))
-SHIPPED = os.path.join(SOURCE, "hint-server", "ctl", "lab")     # installed as share/distcloud/lab
+SHIPPED = os.path.join(SOURCE, "cli", "lab")     # installed as share/distcloud/lab
 DRILL = os.path.join(SHIPPED, "drill")
 TOPOLOGIES = os.path.join(DRILL, "topologies")
 

@@ -83,7 +83,7 @@ ROOMS = {
     "access-server": Room("", lab=("start", "nfs_session", "restart", "admin")),
     "core-server": Room("core_admin_test", lab=("start", "restart")),
     "hint-server": Room("", lab=("start", "admin")),
-    "hint-server/ctl": Room("ctl_codes_test", lab=("admin",)),
+    "cli": Room("ctl_codes_test", lab=("admin",)),
 }
 # Lab tests that have what those of a file's room do not reach. They come first.
 LAB_OF_FILE = {f"access-server/{name}.c": tests for names, tests in {

@@ -47,9 +47,11 @@ def sources(path, text, files, system):
 
 
 def guide(root, path, text, files):
-    """A section "## volume/" names each source file of that folder, or a pattern for it, in backquotes."""
+    """A section "## volume/" names each source file of that folder, or a pattern for it, in backquotes.
+    The folder is one beside the guide, or the guide's own."""
+    own = os.path.dirname(path)
     for folder, section in re.findall(r"^## (\w+)/\n(.*?)(?=^## |\Z)", text, re.M | re.S):
-        inside = os.path.join(os.path.dirname(path), folder) + "/"
+        inside = (own if folder == os.path.basename(own) else os.path.join(own, folder)) + "/"
         named = re.findall(r"`([\w*]+\.c)`", section)
         for f in files:
             if f.startswith(inside) and f.endswith(".c") and not any(fnmatch.fnmatch(os.path.basename(f), n) for n in named):

@@ -10,7 +10,7 @@ import subprocess
 import sys
 
 PAGES = {
-    "distcloud": "hint-server/ctl/distcloud.8",
+    "distcloud": "cli/distcloud.8",
     "distcloud-core": "core-server/distcloud-core.8",
     "distcloud-hint": "hint-server/distcloud-hint.8",
     "distcloud-access": "access-server/distcloud-access.8",

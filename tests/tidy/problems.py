@@ -43,7 +43,8 @@ def faults(root):
     if len(rows) != len(re.findall(r"\bX\(", table)):
         yield f"{TABLE}: a row cannot be read"
     listed = {m[1]: re.sub(r" +", " ", m[0]) for m in re.finditer(r"(?m)^\| `([\w-]+)` \|.*", read(f"{root}/{MANUAL}"))}
-    source = "".join(read(path) for path in glob.glob(f"{root}/hint-server/**/*.c", recursive=True))
+    source = "".join(read(path) for top in ("hint-server", "cli")
+                     for path in glob.glob(f"{root}/{top}/**/*.c", recursive=True))
     for row in rows:
         name, code, severity, _, text, remedy = row
         yield from (f"{TABLE}: {code}: {why}" for why in check_row(*row))

@@ -71,7 +71,7 @@ def missing_scenarios(root):
 
 
 def private_words(root):
-    for pattern in "README.md", "docs/*.md", "*-server/*.8", "*-server/ctl/*.8":
+    for pattern in "README.md", "docs/*.md", "*-server/*.8", "cli/*.8":
         for path in sorted(glob.glob(pattern, root_dir=root)):
             if path == "docs/recipes.md":
                 continue

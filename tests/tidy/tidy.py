@@ -20,7 +20,7 @@ BARE_MALLOC = re.compile(r"\b(malloc|calloc|realloc)\s*\(")
 SYSTEM_HEADERS = re.compile(r'#include <(unistd|pthread|sys/(?!stat|types)[a-z_]+|time|signal|poll|liburing|lmdb|'
                             r'netdb)\.h>')
 SERVERS = ("core-server", "access-server", "hint-server")
-READS_STORES = ("hint-server/ctl/rescue/bare.h", "hint-server/ctl/rescue/bare_sys.c")  # distcloud rescue is no server
+READS_STORES = ("cli/rescue/bare.h", "cli/rescue/bare_sys.c")  # distcloud rescue reads the disks of core servers
 
 
 def listed(root, *what):
@@ -54,8 +54,8 @@ def is_dispatch(body):
 def check_layers(path, text, raw):
     name = os.path.basename(path)
     # a server's own folder holds its wiring: main, start and stop
-    adapter = re.search(r"(_uv|_sys|main\w*)\.[ch]$", name) or path.startswith(("tests/", "bench/")) \
-        or "/fuse/" in path or "/net/" in path or "/ctl/" in path or path.count("/") == 1
+    adapter = re.search(r"(_uv|_sys|main\w*)\.[ch]$", name) or path.startswith(("tests/", "bench/", "cli/")) \
+        or "/fuse/" in path or "/net/" in path or path.count("/") == 1
     if "#include <uv.h>" in raw and not adapter:
         yield 1, "includes <uv.h>: only *_uv files may"
     if SYSTEM_HEADERS.search(raw) and not adapter:
@@ -68,8 +68,12 @@ def check_layers(path, text, raw):
         other = found.group(1).split("/")[0]
         if top == "common" and other in SERVERS:
             yield number, "common includes a server's header"
-        if top in SERVERS and other in SERVERS and other != top and path not in READS_STORES:
+        if top in SERVERS and other in SERVERS and other != top:
             yield number, "a server includes another server's header"
+        if top in ("common", *SERVERS) and other == "cli":
+            yield number, "includes a header of the command, which stands above the servers"
+        if top == "cli" and other in SERVERS and other != "hint-server" and path not in READS_STORES:
+            yield number, "the command includes a header of the core or access server"
     _ = text
 
 

@@ -1,8 +1,8 @@
 /* Which servers are one machine, which may stop together, and how a disk's line comes and goes. */
-#include "hint-server/ctl/machines.h"
+#include "cli/machines.h"
 
 #include "common/base/mem.h"
-#include "hint-server/ctl/setup/edit.h"
+#include "cli/setup/edit.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* What join makes of a machine, and where the votes go. */
-#include "hint-server/ctl/setup/plan.h"
+#include "cli/setup/plan.h"
 
 #include "common/base/mem.h"
 

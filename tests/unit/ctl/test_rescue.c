@@ -15,8 +15,8 @@
 #include "common/wire/attr_record.h"
 #include "common/wire/msg.h"
 #include "core-server/store/store.h"
-#include "hint-server/ctl/rescue/rescue.h"
-#include "hint-server/ctl/rescue/target.h"
+#include "cli/rescue/rescue.h"
+#include "cli/rescue/target.h"
 
 #define FILE_ID 1000
 #define SHIFT BLOCK_SHIFT_MIN

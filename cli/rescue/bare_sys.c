@@ -1,0 +1,287 @@
+/* The store gets a disk that cannot write: its files are opened read-only, and so is the index. It uses plain
+ * reads, since the machine of a rescue may not allow io_uring. */
+#include "cli/rescue/bare.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+#include "common/kv/kv_view.h"
+
+struct disk_file {
+	int fd; /* negative: the file is missing, and nothing of it can be read */
+};
+
+static int open_in(const char *dir, const char *name)
+{
+	char *path = mem_printf("%s/%s", dir, name);
+	int fd = open(path, O_RDONLY | O_NOATIME | O_NONBLOCK | O_CLOEXEC);
+
+	if (fd < 0 && errno == EPERM) /* O_NOATIME is for the owner */
+		fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	if (fd < 0)
+		fd = -errno;
+	mem_free(path);
+	return fd;
+}
+
+int bare_lock(const char *dir)
+{
+	const int fd = open_in(dir, "lock");
+
+	if (fd < 0 || flock(fd, LOCK_SH | LOCK_NB) == 0 || errno != EWOULDBLOCK)
+		return fd;
+	close(fd);
+	return -EBUSY;
+}
+
+/* --- the disk --- */
+
+static int open_file(struct disk *d, const char *name, uint64_t bytes UNUSED, struct disk_file **out)
+{
+	const struct disk_file f = {open_in(container_of(d, struct bare, disk)->dir, name)};
+
+	if (f.fd < 0 && (f.fd != -ENOENT || strcmp(name, "journal") != 0))
+		return f.fd;
+	*out = mem_dup(&f, sizeof(f));
+	return 0;
+}
+
+static uint64_t file_size(struct disk_file *f)
+{
+	struct stat st;
+
+	return f->fd >= 0 && fstat(f->fd, &st) == 0 ? (uint64_t)st.st_size : 0;
+}
+
+static void close_file(struct disk_file *f)
+{
+	if (f->fd >= 0)
+		close(f->fd);
+	mem_free(f);
+}
+
+static void submit(struct disk *d, struct disk_req *req)
+{
+	struct bare *b = container_of(d, struct bare, disk);
+
+	CHECK(req->op == DISK_NOP || (req->op == DISK_READ && req->iovs == 1));
+	req->backend[0] = NULL;
+	if (b->first)
+		b->last->backend[0] = req;
+	else
+		b->first = req;
+	b->last = req;
+}
+
+static uint64_t free_bytes(struct disk *d UNUSED)
+{
+	return 0;
+}
+
+static void abandon(struct disk *d)
+{
+	container_of(d, struct bare, disk)->first = NULL;
+	disk_forget_pending(d);
+}
+
+static const struct disk_ops ops = {
+	.open_file = open_file,
+	.size = file_size,
+	.close_file = close_file,
+	.submit = submit,
+	.free_bytes = free_bytes,
+	.abandon = abandon,
+};
+
+static int read_all(const struct disk_req *req)
+{
+	for (size_t done = 0; done < req->len;) {
+		const ssize_t n = req->file->fd < 0 ? 0 : pread(req->file->fd, (uint8_t *)req->iov[0].p + done,
+		                                                req->len - done, (off_t)(req->off + done));
+
+		if (n <= 0)
+			return n < 0 ? -errno : -ENODATA;
+		done += (size_t)n;
+	}
+	return 0;
+}
+
+static void run(struct bare *b)
+{
+	while (b->first) {
+		struct disk_req *req = b->first;
+
+		b->first = req->backend[0];
+		req->result = req->op == DISK_READ ? read_all(req) : 0;
+		disk_complete(&b->disk, req);
+	}
+}
+
+/* --- LMDB follows what its pages say, without checksums --- */
+
+static const char *volatile index_in_use;
+
+static void say(const char *text)
+{
+	(void)!write(STDERR_FILENO, text, strlen(text));
+}
+
+static void on_crash(int number)
+{
+	if (!index_in_use) {
+		(void)raise(number);
+		return;
+	}
+	say("\ndistcloud: stopped while reading the index or catalog of ");
+	say(index_in_use);
+	say(", which is probably damaged: repeat the command without that directory\n");
+	_exit(2);
+}
+
+void bare_watch_indexes(void)
+{
+	const struct sigaction action = {.sa_handler = on_crash, .sa_flags = (int)SA_RESETHAND};
+
+	(void)sigaction(SIGBUS, &action, NULL);
+	(void)sigaction(SIGSEGV, &action, NULL);
+	(void)sigaction(SIGABRT, &action, NULL);
+}
+
+void bare_uses_index(const char *dir)
+{
+	index_in_use = dir;
+}
+
+/* --- the store --- */
+
+static nsec_t now(void *ctx UNUSED)
+{
+	return clock_boottime();
+}
+
+static void on_open(void *ctx, int rc)
+{
+	*(int *)ctx = rc;
+}
+
+static bool go_on(void *ctx UNUSED, struct kv_span key UNUSED, struct kv_span value UNUSED)
+{
+	return true;
+}
+
+static bool open_index(struct bare *b, char *why, size_t why_size)
+{
+	char *path = mem_printf("%s/index", b->dir);
+	int rc = kv_open_read_only(&b->kv, path);
+
+	mem_free(path);
+	if (rc == 0)
+		rc = store_owner(b->kv, &b->cluster, &b->server);
+	if (rc == -ENOENT && access(b->dir, F_OK) < 0)
+		snprintf(why, why_size, "does not exist");
+	else if (rc == -ENOENT || rc == -ENOTDIR)
+		snprintf(why, why_size, "is not a core server's directory, or has lost its folder index, "
+		         "without which the data is of no use");
+	else if (rc < 0)
+		snprintf(why, why_size, "has an index that cannot be read: %s", err_text(rc));
+	if (rc < 0)
+		return false;
+	/* A search that meets a damaged page just finds nothing, and that would look like a hole. */
+	b->index_broken = kv_walk(b->kv, (struct kv_span){"", 0}, 0, go_on, NULL) < 0;
+	return true;
+}
+
+static bool open_store(struct bare *b, char *why, size_t why_size)
+{
+	const struct store_config config = {.read_only = true, .now = now};
+	struct store_file book;
+	int rc = -EIO;
+
+	store_open(&b->store, &b->disk, b->kv, b->cluster, b->server, &config, on_open, &rc);
+	run(b);
+	if (rc < 0) {
+		snprintf(why, why_size, "cannot be opened: %s", store_why(b->store));
+		return false;
+	}
+	b->complete_from =
+		store_get_file(b->store, FILE_BOOK, &book) && !book.damaged ? book.closed : UINT64_MAX;
+	/* If they cannot be read, other disks or the image may have the maps. */
+	(void)!notes_load(&b->notes, store_disk_id(b->store), b->dir);
+	return true;
+}
+
+bool bare_open(struct bare *b, const char *dir, char *why, size_t why_size)
+{
+	bool good;
+
+	*b = (struct bare){.dir = dir, .disk.ops = &ops, .lock = bare_lock(dir)};
+	if (b->lock == -EBUSY) {
+		snprintf(why, why_size, "is in use by a server: stop that first");
+		return false;
+	}
+	bare_uses_index(dir);
+	good = open_index(b, why, why_size) && open_store(b, why, why_size);
+	bare_uses_index(NULL);
+	return good;
+}
+
+void bare_close(struct bare *b)
+{
+	if (b->store)
+		store_close(b->store);
+	kv_close(b->kv);
+	notes_free(&b->notes);
+	if (b->lock >= 0)
+		close(b->lock);
+}
+
+const char *bare_trouble(const struct bare *b)
+{
+	if (b->index_broken)
+		return "a part of its index is damaged";
+	return store_why(b->store)[0] ? store_why(b->store) : NULL;
+}
+
+file_id_t bare_next_file(struct bare *b, file_id_t after)
+{
+	const file_id_t next = store_next_file(b->store, after);
+
+	return next == FILE_BOOK ? 0 : next;
+}
+
+static void on_read(struct store_read *r UNUSED)
+{
+}
+
+bool bare_read(struct bare *b, struct block_name name, uint32_t first, uint32_t n, struct pages *out)
+{
+	struct store_read r = {
+		.file = name.file,
+		.block = name.block,
+		.block_shift = name.shift,
+		.off = first * PAGE_BYTES,
+		.len = n * PAGE_BYTES,
+		.done = on_read,
+	};
+	const uint8_t *from;
+
+	store_read(b->store, &r);
+	run(b);
+	from = slice_data(r.data);
+	for (uint32_t i = 0; r.result == 0 && i < n; i++) {
+		out->present[first + i] = r.present[i / 8] >> i % 8 & 1;
+		if (!out->present[first + i])
+			continue;
+		memcpy(out->data + (size_t)(first + i) * PAGE_BYTES, from, PAGE_BYTES);
+		from += PAGE_BYTES;
+	}
+	iobuf_put(r.data.buf);
+	mem_free(r.sums);
+	return r.result == 0;
+}

@@ -1,0 +1,246 @@
+/* Decides as a recovery does (access-server/volume/recovery), but with the replicas that there are.
+ *
+ * Of each block the highest rank counts. A disk without the block says that it is a hole only if the block
+ * belongs there and the disk has the file completely (traps A4, A8). layouts.c says whether that is sure. */
+#include "cli/rescue/private.h"
+
+#include "common/base/mem.h"
+
+/* --- one disk --- */
+
+static void take_record(struct plan *p, struct holding *h)
+{
+	struct store_file *rec = &h->rec;
+
+	bare_uses_index(h->disk->dir);
+	h->recorded = store_get_file(h->disk->store, p->ino, rec);
+	bare_uses_index(NULL);
+	rec->exception = rec->exceptions ? mem_dup(rec->exception, rec->exceptions * sizeof(uint64_t)) : NULL;
+	p->recorded |= h->recorded;
+	if (rec->seal != UINT64_MAX)
+		p->seal = MAX(p->seal, rec->seal);
+}
+
+/* The first block from there on that it has a record of; BLOCK_ATTR if there is none before that. */
+static uint64_t next_of(const struct plan *p, struct holding *h, uint64_t from)
+{
+	struct store_block at;
+
+	if (!h->recorded)
+		return BLOCK_ATTR;
+	if (from < h->from || from >= h->next) {
+		h->from = from;
+		bare_uses_index(h->disk->dir);
+		if (!store_next_block(h->disk->store, p->ino, from, &h->next, &at))
+			h->next = BLOCK_ATTR;
+		bare_uses_index(NULL);
+	}
+	return h->next;
+}
+
+bool plan_next_block(struct rescue *r, struct plan *p, uint64_t from, uint64_t *block)
+{
+	*block = BLOCK_ATTR;
+	for (unsigned i = 0; i < r->disks; i++)
+		*block = MIN(*block, next_of(p, &p->holding[i], from));
+	return *block < FILE_BYTES_MAX >> p->shift;
+}
+
+/* --- one block --- */
+
+static void add_candidate(struct choice *c, struct candidate new)
+{
+	unsigned i = c->n++;
+
+	for (; i > 0; i--) {
+		const int order = rank_cmp(new.rank, c->candidate[i - 1].rank);
+
+		if (order < 0 || (order == 0 && !new.placed))
+			break;
+		c->candidate[i] = c->candidate[i - 1];
+	}
+	c->candidate[i] = new;
+}
+
+/* Without a layout: two servers that have the file completely have the block. */
+static bool has_two_witnesses(const struct rescue *r, const struct plan *p)
+{
+	const struct choice *c = &r->choice;
+	server_id_t first = 0;
+
+	for (const struct candidate *k = c->candidate; k < c->candidate + c->n; k++) {
+		if (!p->holding[k->disk - r->disk].witness)
+			continue;
+		if (first && first != k->disk->server)
+			return true;
+		first = k->disk->server;
+	}
+	return false;
+}
+
+/* True if a server that may be one of the block's has the winning version. */
+static bool is_placed(const struct choice *c)
+{
+	for (const struct candidate *k = c->candidate; k < c->candidate + c->n; k++)
+		if (k->placed && version_eq(k->rank.version, c->candidate[0].rank.version))
+			return true;
+	return false;
+}
+
+static void look_up(const struct plan *p, struct holding *h, uint64_t block)
+{
+	h->at = (struct store_block){0};
+	if (!h->recorded || next_of(p, h, block) != block)
+		return;
+	bare_uses_index(h->disk->dir);
+	(void)store_get_block(h->disk->store, p->ino, block, &h->at);
+	bare_uses_index(NULL);
+}
+
+static void consider(struct rescue *r, const struct plan *p, const struct holding *h, uint64_t block, bool seen)
+{
+	const bool hole = version_eq(h->at.version, VERSION_NONE);
+	enum belonging belongs = BELONGS;
+
+	if (h->at.damaged || (hole && !(p->where.layouts && h->complete)))
+		return;
+	if (p->where.layouts)
+		belongs = layouts_place(r, p, h, block);
+	if (hole && belongs < (seen && h->recorded ? BELONGS_PERHAPS : BELONGS_LATELY))
+		return;
+	/* The file's `closed` says nothing of a block that a move has left behind, or has yet to bring. */
+	add_candidate(&r->choice, (struct candidate){
+					  .disk = h->disk,
+					  .rank = {belongs == BELONGS ? store_closed_of(&h->rec, block, &h->at)
+	                                                              : h->at.closed,
+	                                           h->at.version},
+					  .pages = hole ? 0 : h->at.pages,
+					  .placed = belongs != BELONGS_NOT,
+				  });
+	r->choice.by_default &= !h->recorded;
+}
+
+void plan_choose(struct rescue *r, struct plan *p, uint64_t block)
+{
+	struct choice *c = &r->choice;
+	bool seen;
+
+	for (unsigned i = 0; i < r->disks; i++)
+		look_up(p, &p->holding[i], block);
+	seen = layouts_are_seen(r, p, &block);
+	c->n = 0;
+	c->by_default = true;
+	for (unsigned i = 0; i < r->disks; i++)
+		consider(r, p, &p->holding[i], block, seen);
+	c->sure = p->where.layouts ? seen && is_placed(c) : has_two_witnesses(r, p);
+}
+
+void plan_choose_absent(struct rescue *r, const struct plan *p)
+{
+	struct choice *c = &r->choice;
+	bool recorded;
+
+	c->sure = layouts_are_seen(r, p, NULL);
+	c->n = layouts_have_whole_site(r, p, &recorded) || (c->sure && p->recorded);
+	c->by_default = !recorded;
+}
+
+static void find_shift(struct rescue *r, struct plan *p)
+{
+	p->shift = p->in_catalog ? p->inode.fields.block_shift : p->has_note ? p->note.block_shift : 0;
+	for (struct holding *h = p->holding; h < p->holding + r->disks; h++)
+		for (uint64_t at = 0; !p->shift && (at = next_of(p, h, at)) != BLOCK_ATTR; at++)
+			p->shift = store_block_shift(h->disk->store, p->ino, at);
+	if (p->shift < BLOCK_SHIFT_MIN || p->shift > BLOCK_SHIFT_MAX)
+		p->shift = BLOCK_SHIFT_DEFAULT;
+}
+
+/* --- its attributes --- */
+
+/* The best record that can be read; returns its version. */
+static struct version read_record(struct rescue *r, struct plan *p)
+{
+	plan_choose(r, p, BLOCK_ATTR);
+	p->has_note = false;
+	for (const struct candidate *c = r->choice.candidate; c < r->choice.candidate + r->choice.n; c++) {
+		struct block_name name = {p->ino, BLOCK_ATTR, 0};
+
+		if (!c->pages && c == r->choice.candidate)
+			break;
+		name.shift = store_block_shift(c->disk->store, p->ino, BLOCK_ATTR);
+		if (!name.shift)
+			name.shift = BLOCK_SHIFT_DEFAULT;
+		if (!c->pages || !bare_read(c->disk, name, 0, 1, &r->pages) || !r->pages.present[0] ||
+		    attr_record_decode(r->pages.data, PAGE_BYTES, &p->attr) < 0)
+			continue;
+		memcpy(p->page, r->pages.data, PAGE_BYTES);
+		p->has_note = attr_note_decode(p->page, &p->note) == 0;
+		return c->rank.version;
+	}
+	return VERSION_NONE;
+}
+
+/* True if a later holder may have told another size to the catalog alone. Once records have notes, a size that
+ * was not recorded shows in a later write at the file's end. */
+static bool may_be_resized(struct rescue *r, struct plan *p)
+{
+	const bool notes = p->has_note || (p->in_catalog && catalog_level(r->catalog) >= LEVEL_NOTES);
+	struct version last;
+
+	if (version_cmp(p->latest.told, p->sized_at) > 0 && p->latest.fields.size != p->attr.size)
+		return true;
+	if (p->seal <= MAX(p->sized_at.epoch, p->inode.fields.epoch))
+		return false;
+	plan_choose(r, p, (MAX(p->attr.size, (uint64_t)1) - 1) >> p->shift);
+	last = r->choice.n ? r->choice.candidate[0].rank.version : VERSION_NONE;
+	return !notes || (version_cmp(last, p->sized_at) > 0 && version_cmp(last, p->latest.told) > 0);
+}
+
+static void find_size(struct rescue *r, struct plan *p)
+{
+	const struct msg_r_inode *i = &p->inode.fields;
+	const struct version record = read_record(r, p);
+	const struct version best = r->choice.n ? r->choice.candidate[0].rank.version : VERSION_NONE;
+
+	p->sized = !version_eq(record, VERSION_NONE);
+	p->sized_at = record;
+	if (p->in_catalog && version_cmp(record, p->inode.told) <= 0) {
+		p->attr = (struct attr_record){
+			MIN(i->size, FILE_BYTES_MAX), i->atime, i->mtime, i->ctime, UINT64_MAX, VERSION_NONE};
+		p->sized = true;
+		p->sized_at = p->inode.told;
+	}
+	if (!p->sized)
+		p->attr = (struct attr_record){.trim_from = UINT64_MAX};
+	if (!r->choice.sure)
+		p->outcome.remarks |= REMARK_FEW_REPLICAS;
+	/* The catalog's size says little of a file that was being written. */
+	if ((p->inode.holder || p->inode.unclean) && (r->choice.n == 0 || !p->recorded))
+		p->outcome.remarks |= r->choice.n == 0 ? REMARK_GAPS : REMARK_MAYBE_DELETED;
+	if (p->sized && (version_cmp(best, p->sized_at) > 0 || may_be_resized(r, p)))
+		p->outcome.remarks |= REMARK_SIZE_OLD;
+}
+
+void plan_make(struct rescue *r, struct plan *p, file_id_t ino)
+{
+	*p = (struct plan){.ino = ino, .holding = mem_new_array(r->disks, sizeof(*p->holding))};
+	p->in_catalog = sources_inode(r, ino, &p->inode);
+	sources_latest_inode(r, ino, &p->latest);
+	for (unsigned i = 0; i < r->disks; i++) {
+		p->holding[i].disk = &r->disk[i];
+		p->holding[i].tenure = &r->tenure[i];
+		take_record(p, &p->holding[i]);
+	}
+	(void)read_record(r, p); /* its note may say which replicas count, also of the record itself */
+	layouts_find(r, p);
+	find_shift(r, p);
+	find_size(r, p);
+}
+
+void plan_free(const struct rescue *r, struct plan *p)
+{
+	for (unsigned i = 0; i < r->disks; i++)
+		mem_free(p->holding[i].rec.exception);
+	mem_free(p->holding);
+	mem_free(p->where.layout);
+}

@@ -1,0 +1,155 @@
+/* What a restore tells: the report with a line for each uncertain file, and the summary. */
+#include "cli/restore/restore.h"
+
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+#include "common/base/text.h"
+#include "common/server/admin.h"
+#include "cli/backup.h"
+#include "cli/setup/system.h"
+
+#include <time.h>
+#include <unistd.h>
+
+static const struct {
+	const char *word, *text;
+} findings[] = {
+#define X(name, word, text) {word, text},
+	RESTORE_FINDINGS(X)
+#undef X
+};
+
+static const char *time_text(uint64_t wall)
+{
+	static char text[40];
+	const time_t seconds = (time_t)(wall / NSEC_SEC);
+	struct tm tm;
+
+	if (!localtime_r(&seconds, &tm) || !strftime(text, sizeof(text), "%F %T %z", &tm))
+		snprintf(text, sizeof(text), "an unknown time");
+	return text;
+}
+
+static uint64_t age_seconds(const struct restore_source *s)
+{
+	return (clock_wall() - MIN(clock_wall(), s->wall)) / NSEC_SEC;
+}
+
+/* --- the report --- */
+
+bool restore_report_open(struct restore_report *r, const char *stage, const struct restore_source *s)
+{
+	char *path = mem_printf("%s/" RESTORE_REPORT, stage);
+
+	*r = (struct restore_report){.file = fopen(path, "we")};
+	mem_free(path);
+	if (!r->file)
+		return setup_fail("cannot write the report in %s: %s", stage, err_text(-errno));
+	fprintf(r->file, "# The catalog was restored from %s.\n"
+	        "# Names, owners and modes are as of %s. Directories, links and empty files\n"
+	        "# that were made later are gone, renames are undone, and deleted files may be back.\n"
+	        "# Files that are not listed here have all that was synced.\n#\n",
+	        ctl_shown(s->path), time_text(s->wall));
+	for (unsigned i = 0; i < RESTORE_FINDINGS_N; i++)
+		fprintf(r->file, "# %-9s %s\n", findings[i].word, findings[i].text);
+	fputs("#\n# Columns, between tabs: findings, inode, size, size without zeros that may be extra,\n"
+	      "# path, and the last known path of a file in lost+found.\n", r->file);
+	return true;
+}
+
+static char *escaped(const char *text)
+{
+	const size_t size = TEXT_ESCAPED_BYTES(strlen(text));
+
+	return text_escape(mem_new(size), size, text);
+}
+
+void restore_report_add(struct restore_report *r, const struct restore_item *item)
+{
+	char words[128] = "", *path = escaped(item->path), *was = escaped(item->was);
+	const bool guessed = item->findings >> RESTORE_GUESSED & 1;
+	size_t len = 0;
+
+	for (unsigned i = 0; i < RESTORE_FINDINGS_N; i++)
+		if (item->findings >> i & 1)
+			len += (size_t)snprintf(words + len, sizeof(words) - len, "%s%s", len ? "," : "",
+			                        findings[i].word);
+	fprintf(r->file, "%s\t%" PRIu64 "\t%" PRIu64 "\t%" PRIu64 "\t%s\t%s\n", words, item->ino, item->size,
+	        guessed ? item->data_end : item->size, path, was);
+	if (r->shown < RESTORE_SHOWN_MAX && item->findings != 1u << RESTORE_EMPTY)
+		r->first[r->shown++] = mem_printf("%-12s %s%s%s", words, path, was[0] ? ", was " : "", was);
+	mem_free(path);
+	mem_free(was);
+}
+
+bool restore_report_close(struct restore_report *r)
+{
+	bool good = fflush(r->file) == 0 && !ferror(r->file) && fsync(fileno(r->file)) == 0;
+
+	good = fclose(r->file) == 0 && good;
+	r->file = NULL;
+	return good || setup_fail("cannot write the report: %s", err_text(-errno));
+}
+
+void restore_report_free(struct restore_report *r)
+{
+	if (r->file)
+		fclose(r->file);
+	for (unsigned i = 0; i < r->shown; i++)
+		mem_free(r->first[i]);
+}
+
+/* --- the summary --- */
+
+void restore_say_source(const struct restore_source *s)
+{
+	struct catalog_stats stats;
+
+	catalog_get_stats(s->catalog, &stats);
+	printf("source:   %s, with %" PRIu64 " files\n", ctl_shown(s->path), stats.files);
+	printf("names:    as of %s, %s ago\n", time_text(s->wall), ctl_age_text(age_seconds(s)));
+	fflush(stdout);
+}
+
+void restore_say_result(const struct restore_report *r, const struct restore_result *result)
+{
+	printf("disks:    %u core servers take part", result->present);
+	for (unsigned i = 0; i < result->absents; i++)
+		printf("%s%" PRIu32, i ? ", " : "; absent, or with a new disk: ", result->absent[i]);
+	printf("\nfiles:    %" PRIu64 ", of which %" PRIu64 " are recovered as after a crash\n", result->files,
+	       result->unclean);
+	if (result->young_projects > 0)
+		printf("projects: %u are younger than the source: they are called lost-NUMBER, and have no "
+		       "quotas\n", result->young_projects);
+	if (result->projects > 0 && result->incarnation > PROJECT_INCARNATION_MASK)
+		puts("warning:  after so many restores projects cannot make new files: copy them to the "
+		     "default project");
+	printf("report:   %" PRIu64 " files are uncertain\n", result->reported);
+	for (unsigned i = 0; i < RESTORE_FINDINGS_N; i++)
+		if (result->count[i] > 0)
+			printf("  %7" PRIu64 " %s: %s\n", result->count[i], findings[i].word, findings[i].text);
+	for (unsigned i = 0; i < r->shown; i++)
+		printf("%s%s\n", i == 0 ? "first:    " : "          ", r->first[i]);
+}
+
+json_t *restore_result_json(const struct restore_source *s, const struct restore_result *result)
+{
+	json_t *o = json_object(), *absent = json_array(), *counts = json_object();
+
+	for (unsigned i = 0; i < result->absents; i++)
+		json_array_append_new(absent, json_integer(result->absent[i]));
+	for (unsigned i = 0; i < RESTORE_FINDINGS_N; i++)
+		admin_put(counts, findings[i].word, result->count[i]);
+	json_object_set_new(o, "source", admin_path(s->path));
+	admin_put(o, "source_ms", s->wall / NSEC_MSEC);
+	admin_put(o, "age_seconds", age_seconds(s));
+	admin_put(o, "incarnation", result->incarnation);
+	admin_put(o, "present", result->present);
+	json_object_set_new(o, "absent", absent);
+	admin_put(o, "files", result->files);
+	admin_put(o, "unclean", result->unclean);
+	admin_put(o, "young_projects", result->young_projects);
+	admin_put(o, "reported", result->reported);
+	json_object_set_new(o, "findings", counts);
+	return o;
+}

@@ -1,0 +1,120 @@
+/* distcloud bootstrap: a cluster of one machine, which demands TLS from its first moment. */
+#include "cli/setup/setup.h"
+
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+
+#include <stdio.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+
+#define CLUSTER_ID_FIRST 100000000u /* nine digits */
+#define INVITATIONS 2
+
+static bool create(struct setup *s, struct plan *p, struct keyring *ca)
+{
+	char why[PLAN_WHY_BYTES];
+	struct host host;
+	uint64_t noise;
+
+	if (!install_prepare(s, NULL, &host))
+		return false;
+	if (getrandom(&noise, sizeof(noise), 0) != (ssize_t)sizeof(noise))
+		return setup_fail("the system gives no random numbers");
+	p->number = 1;
+	p->config.cluster = CLUSTER_ID_FIRST + noise % (9 * CLUSTER_ID_FIRST);
+	snprintf(p->config.name, sizeof(p->config.name), "%s",
+	         s->options->name ? s->options->name : "distcloud");
+	if (!plan_machine(p, s->options, &host, why))
+		return setup_fail("%s", why);
+	if (keyring_found(ca, p->config.cluster, TLS_DEMANDED, clock_wall() / NSEC_SEC) < 0)
+		return setup_fail("OpenSSL makes no key or certificate");
+	setup_say(s, "making cluster %s with the id %" PRIu64 ", and its certificate authority", p->config.name,
+	          p->config.cluster);
+	install_say_plan(s, p);
+	return files_write(s->mark, "", 0, 0600) && install_draft(s, p) && install_format(s, ca);
+}
+
+static bool begin(struct setup *s)
+{
+	struct plan *p;
+	struct keyring *ca;
+	struct stat mark;
+	bool good;
+
+	if (files_exist(s->path, NULL)) {
+		if (stat(s->mark, &mark) < 0 || mark.st_size != 0)
+			return setup_fail("this machine has a cluster already, in %s: distcloud invite adds "
+			                  "machines to it, and distcloud leave takes this one out", s->path);
+		setup_say(s, "an earlier bootstrap has not finished: going on with %s", s->path);
+		return setup_load(s, s->path);
+	}
+	p = mem_new(sizeof(*p));
+	ca = mem_new(sizeof(*ca));
+	good = create(s, p, ca);
+	mem_free(ca);
+	mem_free(p);
+	return good;
+}
+
+/* The leader enters the CA into the catalog a moment after the first session. */
+static bool has_ca(struct setup *s)
+{
+	const nsec_t end = clock_boottime() + s->ctl.timeout;
+	json_t *certs;
+	bool has = false;
+
+	while (!has && (certs = ctl_cert_order(&s->ctl, "certs", NULL))) {
+		has = cert_is(certs, "mode", "demanded");
+		json_decref(certs);
+		if (!has && clock_boottime() > end)
+			return setup_fail("the catalog has not taken the certificate authority");
+		if (!has)
+			ask_pause(s->ctl.ask, SETUP_ASK_EVERY);
+	}
+	return has;
+}
+
+static bool start(struct setup *s)
+{
+	const bool certified = keyring_has_valid_cert(&s->ctl.keys->ring);
+	json_t *status;
+
+	if (!certified)
+		ctl_borrow_ca_key(&s->ctl);
+	if (!install_start(s, true) || !install_start(s, false) || !(status = install_wait(s)))
+		return false;
+	json_decref(status);
+	return has_ca(s) && (certified || ctl_issue_admin(&s->ctl));
+}
+
+static enum ctl_exit finish(struct setup *s)
+{
+	char token[INVITATIONS][TOKEN_TEXT_BYTES];
+
+	if (!start(s) || !invite_make(&s->ctl, s->options->valid, token[0]) ||
+	    !invite_make(&s->ctl, s->options->valid, token[1])) {
+		(void)setup_fail("bootstrap has not finished: repeat it, and it goes on");
+		return CTL_FAILED;
+	}
+	install_finish(s);
+	setup_say(s,
+	          "all files are lost with this machine until others have joined; distcloud status says more");
+	if (!s->ctl.json)
+		printf("\nRun one of these lines as root on each further machine. Each is good once, for an\n"
+		       "hour, and opens the whole cluster: keep them secret. distcloud invite prints more.\n"
+		       "\ndistcloud join %s\n\ndistcloud join %s\n", token[0], token[1]);
+	return setup_end(s, CTL_OK, true, json_pack("{s:[s, s]}", "tokens", token[0], token[1]));
+}
+
+enum ctl_exit ctl_bootstrap(struct ctl *c, const char *unused UNUSED)
+{
+	struct setup *s = setup_open(c);
+	enum ctl_exit code;
+
+	if (!s)
+		return CTL_FAILED;
+	code = begin(s) ? finish(s) : CTL_FAILED;
+	setup_close(s);
+	return code;
+}

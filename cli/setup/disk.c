@@ -1,0 +1,223 @@
+#include "cli/setup/disk.h"
+
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+#include "cli/machines.h"
+#include "cli/setup/ownership.h"
+
+#include <stdio.h>
+
+#define UP_WITHIN (50 * NSEC_SEC) /* and the command's timeout */
+
+static bool is_member(struct setup *s)
+{
+	if (files_exist(s->leaving, NULL) || files_exist(s->mark, NULL))
+		return setup_fail("bootstrap, join or leave has not finished here: repeat that first");
+	if (!files_exist(s->path, NULL))
+		return setup_fail("this machine is in no cluster: there is no %s", s->path);
+	if (!setup_load(s, s->path))
+		return false;
+	if (ctl_member_of(&s->ctl))
+		return setup_fail("this machine only mounts a project, and stores no data");
+	for (unsigned i = 0; i < s->config.servers; i++) {
+		const struct config *server = setup_server(s, i);
+
+		if (!server)
+			return false;
+		if (server->id != s->config.here[i].id || server->cluster != s->config.cluster)
+			return setup_fail("%s/%s.conf configures another server than its line in %s: make them "
+			                  "agree",
+			                  s->dir, s->config.here[i].name, s->path);
+	}
+	return s->config.servers > 0 ||
+	       setup_fail("%s has no [machine] with this machine's servers: list them there, as "
+	                  "distcloud(8) shows, or use distcloud format",
+	                  s->path);
+}
+
+enum ctl_exit disk_command(struct ctl *c, enum ctl_exit (*work)(struct disk_work *w))
+{
+	struct disk_work *w = mem_new(sizeof(*w));
+	enum ctl_exit code = CTL_FAILED;
+
+	w->s = setup_open(c);
+	if (w->s && is_member(w->s) && (w->status = ctl_get_status(&w->s->ctl)) &&
+	    ownership_check(&w->s->ctl, w->status) && (w->certs = ctl_get_certs(&w->s->ctl)))
+		code = work(w);
+	json_decref(w->certs);
+	json_decref(w->status);
+	if (w->s)
+		setup_close(w->s);
+	mem_free(w);
+	return code;
+}
+
+bool disk_find(const struct setup *s, const char *which, struct disk *out)
+{
+	for (unsigned i = 0; i < s->config.servers; i++) {
+		const struct config_here *here = &s->config.here[i];
+		const struct config *server = here->kind == SERVER_CORE ? setup_server(s, i) : NULL;
+
+		if (!server ||
+		    !(which[0] == '/'
+		              ? files_within(which, server->directory) && files_within(server->directory, which)
+		              : strcasecmp(which, here->name) == 0 || machine_parse_id(which) == here->id))
+			continue;
+		memcpy(out->name, here->name, sizeof(out->name));
+		out->server = *server;
+		out->is_new = false;
+		return true;
+	}
+	return false;
+}
+
+const json_t *disk_entry(const json_t *status, const struct disk *d)
+{
+	return setup_entry(json_object_get(status, "servers"), d->server.id);
+}
+
+/* --- the directory --- */
+
+/* Somebody may have started the server by hand after an interruption. Only a running server writes "hints". */
+bool disk_is_formatted(const struct disk *d)
+{
+	const char *dir = d->server.directory;
+
+	return files_have_identity(&d->server) &&
+	       (!files_exist(dir, DISK_FORMATTING) || files_exist(dir, "hints") || files_in_use(dir));
+}
+
+bool disk_may_format(const struct disk *d, const char *otherwise)
+{
+	const char *dir = d->server.directory;
+	char one[256];
+
+	if (!d->is_new && files_exist(dir, DISK_FORMATTING) &&
+	    (!files_exist(dir, "identity") || files_have_identity(&d->server)))
+		return true;
+	return files_dir_is_empty(dir, one) ||
+	       setup_fail("%s is not empty (%s), and nothing is overwritten: %s", dir, ctl_shown(one),
+	                  otherwise);
+}
+
+void disk_warn_of_mount(const struct disk_work *w, const struct disk *d)
+{
+	const struct setup *s = w->s;
+	const char *dir = d->server.directory;
+
+	for (unsigned i = 0; i < s->config.servers; i++) {
+		const struct config *other = s->config.here[i].kind == SERVER_CORE ? setup_server(s, i) : NULL;
+
+		/* The disk of a server that is down may hang. */
+		if (!other || other->id == d->server.id ||
+		    !ctl_server_runs(setup_entry(json_object_get(w->status, "servers"), other->id)) ||
+		    !files_share_device(dir, other->directory))
+			continue;
+		setup_say(s, "warning: %s is on the same file system as %s. Is the disk mounted?", dir,
+		          other->directory);
+		return;
+	}
+	if (files_share_device(dir, "/"))
+		setup_say(s, "warning: %s is on the root file system. Is the disk mounted?", dir);
+}
+
+static bool mark(const struct disk *d, const char *from, const char *to)
+{
+	char *old = mem_printf("%s/%s", d->server.directory, from ? from : "");
+	char *new = mem_printf("%s/%s", d->server.directory, to);
+	const bool good = from ? files_rename(old, new) : files_make_dir(new, 0755);
+
+	mem_free(new);
+	mem_free(old);
+	return good;
+}
+
+/* Without other core or hint servers the machine has no system user yet. */
+static bool is_first_to_store(const struct disk_work *w)
+{
+	const struct config *c = &w->s->config;
+
+	for (const struct config_here *here = c->here; here < c->here + c->servers; here++)
+		if (here->kind != SERVER_ACCESS && here->id != w->disk.server.id)
+			return false;
+	return true;
+}
+
+bool disk_format(struct disk_work *w, bool rebuilds)
+{
+	const struct disk *d = &w->disk;
+	const char *dir = d->server.directory;
+	char file[CONFIG_PATH_MAX];
+
+	if (!disk_is_formatted(d)) {
+		setup_say(w->s, "formatting %s", dir);
+		config_find_file(w->s->path, d->name, file);
+		if ((files_exist(dir, DISK_FORMATTING) && !files_erase_server(&d->server)) ||
+		    !disk_may_format(d, "empty it") || !files_make_dir(dir, 0750) ||
+		    !mark(d, NULL, DISK_FORMATTING) ||
+		    ctl_format_server(file, d->name, is_first_to_store(w)) != CTL_OK)
+			return false;
+	}
+	if (rebuilds && files_exist(dir, DISK_FORMATTING))
+		return mark(d, DISK_FORMATTING, DISK_REBUILDING);
+	files_remove(dir, DISK_FORMATTING);
+	return true;
+}
+
+/* --- the server --- */
+
+static bool certify(struct disk_work *w)
+{
+	const struct config *server = &w->disk.server;
+	char *dir = mem_printf("%s/" KEYRING_BELOW, server->directory), why[CONFIG_PATH_MAX + 128];
+	struct keyring *ring = mem_new(sizeof(*ring));
+	bool good = !json_object_get(w->certs, "mode") || cert_is(w->certs, "mode", "off") ||
+	            files_in_use(server->directory) ||
+	            (keyring_load(ring, dir, why, sizeof(why)) == 0 && keyring_has_valid_cert(ring));
+
+	if (!good) {
+		setup_say(w->s, "issuing its certificate");
+		good = install_certify(w->s, server, NULL);
+	}
+	mem_free(ring);
+	mem_free(dir);
+	return good;
+}
+
+/* For a moment the leader may still show the session of the disk before it. */
+static bool is_heard(struct ctl *c, const struct config *server, const json_t *entry)
+{
+	json_t *stats = ctl_server_runs(entry) ? ctl_ask_relayed(c, server->id, "stats", NULL) : NULL;
+	const json_t *session = json_object_get(stats, "session");
+	const bool heard = json_is_true(json_object_get(session, "valid")) &&
+	                   ctl_number(session, "id") == ctl_number(entry, "session");
+
+	json_decref(stats);
+	return heard;
+}
+
+bool disk_start(struct disk_work *w)
+{
+	const struct disk *d = &w->disk;
+	struct setup *s = w->s;
+	json_t *status;
+	nsec_t end;
+
+	if (!certify(w))
+		return false;
+	setup_say(s, "starting core server %" PRIu32, d->server.id);
+	if (!service_start(s->path, d->name, &d->server))
+		return false;
+	end = clock_boottime() + s->ctl.timeout + UP_WITHIN;
+	while ((status = ctl_get_status(&s->ctl)) && !is_heard(&s->ctl, &d->server, disk_entry(status, d))) {
+		json_decref(status);
+		if (clock_boottime() > end) {
+			(void)setup_fail("the cluster does not hear core server %" PRIu32, d->server.id);
+			service_say_log(s->path, d->name);
+			return false;
+		}
+		ask_pause(s->ctl.ask, SETUP_ASK_EVERY);
+	}
+	json_decref(status);
+	return status != NULL;
+}

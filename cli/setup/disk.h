@@ -1,0 +1,42 @@
+/* What disk add and disk replace share. Both may be killed at any point, and are then repeated. A new disk gets
+ * its line in [machine] first, so that leave knows it. Empty directories on the disk say how far it has come:
+ *
+ *   .formatting   it was empty, and no server has run on it. The next attempt erases what is there
+ *   .rebuilding   disk replace has formatted it, and has not yet seen the old disk's data arrive
+ *
+ * What returns false has said why. */
+#pragma once
+
+#include "cli/setup/setup.h"
+
+struct disk {
+	char name[CONFIG_NAME_MAX];
+	struct config server;
+	bool is_new; /* [machine] has no line for it yet */
+};
+
+struct disk_work {
+	struct setup *s;
+	json_t *status, *certs; /* the leader's, at the start */
+	struct disk disk;       /* the one that comes */
+	struct disk old;        /* the one that goes */
+};
+
+/* --- disk.c --- */
+/* Calls work() if this machine is a member of a cluster that answers, and no clone. */
+enum ctl_exit disk_command(struct ctl *c, enum ctl_exit (*work)(struct disk_work *w));
+/* A core server of this machine, by its name, its id or its directory. False, silently, if there is none. */
+bool disk_find(const struct setup *s, const char *which, struct disk *out);
+const json_t *disk_entry(const json_t *status, const struct disk *d); /* NULL: the cluster does not list it */
+bool disk_is_formatted(const struct disk *d);
+bool disk_may_format(const struct disk *d, const char *otherwise); /* it has no data */
+void disk_warn_of_mount(const struct disk_work *w, const struct disk *d);
+bool disk_format(struct disk_work *w, bool rebuilds);
+bool disk_start(struct disk_work *w); /* with its certificate; waits until the cluster hears it */
+
+/* --- disk_add.c --- */
+bool disk_choose(struct disk_work *w, const char *dir); /* sets w->disk, also to one that is added already */
+bool disk_is_in_use(const struct disk_work *w);         /* nothing is left to do for it */
+void disk_say_plan(const struct disk_work *w);
+bool disk_add(struct disk_work *w, bool rebuilds);
+bool disk_remove_line(struct setup *s, const struct disk *d); /* and its sandbox */

@@ -1,0 +1,272 @@
+/* distcloud disk add: a further core server on this machine. */
+#include "cli/setup/disk.h"
+
+#include "common/base/mem.h"
+#include "hint-server/catalog/tokens.h"
+#include "cli/machines.h"
+#include "cli/network.h"
+#include "cli/setup/edit.h"
+
+#include <stdio.h>
+
+#define NUMBERS 99 /* core to core99 */
+
+/* --- its name, id and port --- */
+
+static bool has_own_place(const struct setup *s, const char *dir)
+{
+	if (!setup_is_plain_path(dir))
+		return setup_fail("%s: name the disk's directory by a full path of up to 150 bytes, without "
+		                  "spaces, quotes, hidden directories or any of #;:%%",
+		                  ctl_shown(dir));
+	for (unsigned i = 0; i < s->config.servers; i++) {
+		const struct config *server = setup_server(s, i);
+
+		for (unsigned k = 0; server && k < 2; k++) {
+			const char *place = k == 0 ? server->mount : server->directory;
+
+			if (place[0] && (files_within(dir, place) || files_within(place, dir)))
+				return setup_fail("%s overlaps with %s, which %s uses: a disk needs a place of "
+				                  "its own",
+				                  dir, place, s->config.here[i].name);
+		}
+	}
+	return !files_exist(dir, NULL) || files_exist(dir, ".") ||
+	       setup_fail("%s is no directory: make a file system on the disk, mount it, and name that place",
+	                  dir);
+}
+
+static bool id_is_taken(const struct disk_work *w, server_id_t id)
+{
+	const struct config *c = &w->s->config;
+	bool taken = setup_entry(json_object_get(w->status, "servers"), id) ||
+	             setup_entry(json_object_get(w->certs, "certs"), id);
+
+	for (unsigned i = 0; i < c->servers; i++)
+		taken |= c->here[i].id == id;
+	for (unsigned i = 0; i < c->hints; i++)
+		taken |= c->hint[i].id == id;
+	return taken;
+}
+
+/* From the machine's own ids, so that no other machine chooses the same at the same time. */
+static server_id_t choose_id(const struct disk_work *w)
+{
+	server_id_t first = w->s->config.here[0].id % MACHINE_IDS_AGAIN / IDS_OF_MACHINE * IDS_OF_MACHINE;
+
+	for (;; first += MACHINE_IDS_AGAIN)
+		for (server_id_t id = first + 1; id <= first + SETUP_DISKS_MAX; id++)
+			if (!id_is_taken(w, id))
+				return id;
+}
+
+/* The port follows from the number in the name. */
+static bool name_is_free(const struct setup *s, unsigned number, const char *name)
+{
+	char file[CONFIG_NAME_MAX + 8], listen[ADDR_TEXT_MAX];
+	bool taken;
+
+	snprintf(file, sizeof(file), "%s.conf", name);
+	taken = !config_join_address(s->config.address, PLAN_CORE_PORT + number - 1, listen) ||
+	        files_exist(s->dir, file) || host_port_is_used(s->config.address, PLAN_CORE_PORT + number - 1);
+	for (const struct config_here *here = s->config.here; here < s->config.here + s->config.servers; here++)
+		taken |= (here->kind == SERVER_CORE && here->number == number) ||
+		         strcmp(here->listen, listen) == 0;
+	return !taken;
+}
+
+/* The configuration with the new line; NULL, with a message, if it would be refused. mem_free() it. */
+static char *text_with(const struct setup *s, const char *name, server_id_t id, const char *dir,
+                       struct config *server)
+{
+	char *before = files_read(s->path), *text = NULL, why[512];
+
+	if (before && config_parse(server, before, "", s->path, why, sizeof(why)) == 0 && server->servers > 0)
+		text = edit_add_core(before, server, name, id, dir);
+	else
+		snprintf(why, sizeof(why), "%.400s has changed meanwhile", s->path);
+	if (!text || config_parse(server, text, name, s->path, why, sizeof(why)) < 0) {
+		(void)setup_fail("the disk cannot be added to the configuration: %s", why);
+		mem_free(text);
+		text = NULL;
+	}
+	mem_free(before);
+	return text;
+}
+
+static bool choose_new(struct disk_work *w, const char *dir)
+{
+	struct disk *d = &w->disk;
+	unsigned number = 0;
+	char *text;
+
+	if (!has_own_place(w->s, dir))
+		return false;
+	do {
+		if (++number > NUMBERS)
+			return setup_fail("no port from %d on is free for another core server", PLAN_CORE_PORT);
+		snprintf(d->name, sizeof(d->name), "core%.0u", number > 1 ? number : 0);
+	} while (!name_is_free(w->s, number, d->name));
+	d->is_new = true;
+	text = text_with(w->s, d->name, choose_id(w), dir, &d->server);
+	mem_free(text);
+	return text != NULL;
+}
+
+bool disk_choose(struct disk_work *w, const char *dir)
+{
+	const struct disk *d = &w->disk;
+
+	if (!(dir[0] == '/' && disk_find(w->s, dir, &w->disk)) && !choose_new(w, dir))
+		return false;
+	if (!d->is_new && disk_is_formatted(d))
+		return true;
+	if (disk_entry(w->status, d))
+		return setup_fail("%s belongs to core server %" PRIu32 ", whose data is not there: mount its "
+		                  "disk. If that is lost, run distcloud disk replace %s",
+		                  d->server.directory, d->server.id, d->name);
+	return disk_may_format(d, "empty it, or name another directory");
+}
+
+bool disk_is_in_use(const struct disk_work *w)
+{
+	return cert_is(disk_entry(w->status, &w->disk), "state", "up") &&
+	       files_in_use(w->disk.server.directory);
+}
+
+/* --- the steps --- */
+
+void disk_say_plan(const struct disk_work *w)
+{
+	const struct disk *d = &w->disk;
+	const struct config *server = &d->server;
+	const struct setup *s = w->s;
+
+	setup_say(s, "%s %s core server %" PRIu32 " in %s, the service distcloud@%s:", server->directory,
+	          d->is_new ? "becomes" : "is", server->id,
+	          ctl_shown(config_site_name(server, server->own_site)), d->name);
+	if (d->is_new)
+		setup_say(s, "  %s gets a line for it", s->path);
+	if (!disk_is_formatted(d))
+		setup_say(s, "  the directory is formatted");
+	setup_say(s, "  the server is started and gets replicas; all machines have to reach it at %s",
+	          server->advertise);
+	if (!disk_is_formatted(d))
+		disk_warn_of_mount(w, d);
+}
+
+/* A core server that nobody reaches would leave new files with a replica less. */
+static bool others_reach_it(struct disk_work *w)
+{
+	struct setup *s = w->s;
+	struct network_plan p = {
+		.cluster = s->config.cluster, .config_path = s->path, .keys = &s->ctl.keys->ring};
+	json_t *servers = json_array(), *others = json_pack("{s:o}", "servers", servers), *server;
+	const int out = setup_divert(s);
+	struct report r;
+	bool good;
+	size_t i;
+
+	json_array_foreach(json_object_get(w->status, "servers"), i, server) {
+		bool own = false;
+
+		for (unsigned k = 0; k < s->config.servers; k++)
+			own |= s->config.here[k].id == ctl_number(server, "id");
+		if (!own)
+			json_array_append(servers, server);
+	}
+	report_begin(&r, s->path, false);
+	network_plan_add_own(&p, &w->disk.server);
+	network_plan_add_status(&p, others);
+	network_check(&p, &r);
+	good = report_end(&r) != CTL_FAILED;
+	setup_undivert(out);
+	network_plan_fini(&p);
+	json_decref(others);
+	return good || setup_fail("nothing is changed: mend that, and repeat this command");
+}
+
+static bool add_line(struct disk_work *w)
+{
+	struct disk *d = &w->disk;
+	char *dir = mem_printf("%s", d->server.directory);
+	char *text = text_with(w->s, d->name, d->server.id, dir, &d->server);
+	const bool good = text && files_replace(w->s->path, text) && setup_load(w->s, w->s->path);
+
+	d->is_new = !good;
+	mem_free(text);
+	mem_free(dir);
+	return good;
+}
+
+/* The cluster remembers that an id was drained, also after it has forgotten the server. */
+static bool takes_replicas(struct disk_work *w)
+{
+	json_t *reply = ctl_cert_order(
+		&w->s->ctl, "drain",
+		json_pack("{s:I, s:b}", "server", (json_int_t)w->disk.server.id, "drain", false));
+
+	json_decref(reply);
+	return reply != NULL;
+}
+
+bool disk_add(struct disk_work *w, bool rebuilds)
+{
+	const bool is_new = w->disk.is_new;
+
+	if (is_new && (!others_reach_it(w) || !add_line(w)))
+		return false;
+	if (disk_format(w, rebuilds))
+		return (disk_start(w) && takes_replicas(w)) ||
+		       setup_fail("the disk is not in use yet: repeat this command, and it goes on");
+	if (is_new && !disk_is_formatted(&w->disk) && files_erase_server(&w->disk.server) &&
+	    disk_remove_line(w->s, &w->disk))
+		(void)setup_fail("the disk is not added");
+	return false;
+}
+
+bool disk_remove_line(struct setup *s, const struct disk *d)
+{
+	char *before = setup_load(s, s->path) ? files_read(s->path) : NULL, *text = NULL;
+	bool good;
+
+	for (unsigned i = 0; before && i < s->config.servers; i++)
+		if (s->config.here[i].id == d->server.id)
+			text = edit_remove_server(before, &s->config.here[i]);
+	if (text && strcmp(s->dir, SYSTEM_CONFIG_DIR) == 0)
+		user_release(d->name);
+	good = before && (!text || (files_replace(s->path, text) && setup_load(s, s->path)));
+	mem_free(text);
+	mem_free(before);
+	return good;
+}
+
+static enum ctl_exit add(struct disk_work *w)
+{
+	const struct disk *d = &w->disk;
+	struct setup *s = w->s;
+
+	if (!disk_choose(w, s->ctl.arguments[0]))
+		return CTL_FAILED;
+	if (disk_is_in_use(w)) {
+		setup_say(s, "nothing to do: %s is core server %" PRIu32 " already", d->server.directory,
+		          d->server.id);
+		return setup_end(s, CTL_OK, false, NULL);
+	}
+	disk_say_plan(w);
+	if (!setup_confirm(s))
+		return CTL_DEGRADED;
+	if (!disk_add(w, false))
+		return CTL_FAILED;
+	setup_say(s,
+	          "%s is in use as core server %" PRIu32 ". New files use it at once; distcloud rebalance "
+	          "status says when the others move",
+	          d->server.directory, d->server.id);
+	install_say_without_systemd(s);
+	return setup_end(s, CTL_OK, true, NULL);
+}
+
+enum ctl_exit ctl_disk_add(struct ctl *c, const char *dir UNUSED)
+{
+	return disk_command(c, add);
+}

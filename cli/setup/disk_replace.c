@@ -1,0 +1,310 @@
+/* distcloud disk replace. A disk in the old one's place keeps the server's id, and its data is rebuilt.
+ * One in another place is added, and the old one drained, so that no replica is given up before its time. */
+#include "cli/setup/disk.h"
+
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+
+#include <stdio.h>
+
+#define REPEAT "disk replace has not finished: repeat it, and it goes on"
+
+/* --- what the old disk may be needed for --- */
+
+static bool is_only_site_of_project(struct disk_work *w, const char *site)
+{
+	json_t *list = NULL, *project;
+	bool only = false;
+	size_t i;
+
+	if (!json_object_get(json_object_get(json_object_get(w->status, "safety"), "narrow_projects"), site))
+		return false;
+	only = ctl_ask_leader(&w->s->ctl, "project-list", NULL, &list) < 0;
+	json_array_foreach(json_object_get(list, "projects"), i, project) {
+		const json_t *sites = json_object_get(project, "sites");
+
+		only |= json_array_size(sites) == 1 &&
+		        strcmp(json_string_value(json_array_get(sites, 0)), site) == 0;
+	}
+	json_decref(list);
+	return only;
+}
+
+static bool is_unwell(const json_t *status, const json_t *server)
+{
+	const json_t *p;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "problems"), i, p)
+		if ((cert_is(p, "about", "data") || cert_is(p, "code", "disk-hangs")) &&
+		    ctl_number(p, "server") == ctl_number(server, "id"))
+			return true;
+	return !ctl_server_runs(server);
+}
+
+/* A problem which says that some files have fewer copies than new ones get; NULL: none. */
+static const json_t *too_few_copies(const json_t *status)
+{
+	const json_t *p;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "problems"), i, p)
+		if (cert_is(p, "code", "files-growing") || cert_is(p, "code", "files-uncounted") ||
+		    cert_is(p, "code", "files-lost") || cert_is(p, "code", "disk-refilling"))
+			return p;
+	return NULL;
+}
+
+/* A replica's other copies lie in other sites, unless there is only one. */
+static const json_t *other_core_down(const json_t *status, const json_t *own)
+{
+	const bool one_site = ctl_number(json_object_get(status, "safety"), "sites") <= 1;
+	const json_t *server;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "servers"), i, server)
+		if (server != own && cert_is(server, "kind", "core") && is_unwell(status, server) &&
+		    !cert_is(server, "state", "drained") &&
+		    (one_site || !cert_is(server, "site", ctl_text(own, "site"))))
+			return server;
+	return NULL;
+}
+
+/* The cluster refuses the old disk once the new one has run, and an unmounted disk looks like a new one.
+ * NULL, or why the old one may have the last copy of something; mem_free() it. */
+static char *find_risk(struct disk_work *w)
+{
+	const json_t *safety = json_object_get(w->status, "safety"), *own = disk_entry(w->status, &w->disk);
+	const json_t *down = other_core_down(w->status, own), *few = too_few_copies(w->status);
+	const char *site = ctl_text(own, "site");
+	char *why;
+
+	if (!own || cert_is(own, "state", "drained"))
+		return NULL;
+	if (ctl_number(safety, "copies") == 1)
+		return mem_printf("files have only one copy");
+	if (ctl_number(json_object_get(safety, "alone"), site) > 0)
+		return mem_printf("files depend on %s alone", site);
+	if (down)
+		return mem_printf("core server %" PRIu64 " in %s does not serve either", ctl_number(down, "id"),
+		                  ctl_text(down, "site"));
+	if (few)
+		return mem_printf("%s", ctl_text(few, "text"));
+	if (is_only_site_of_project(w, site))
+		return mem_printf("a project stores its data in %s alone", site);
+	if (!ctl_server_runs(own))
+		return NULL;
+	if (!ctl_may_stop(w->status, own, &why))
+		return why;
+	mem_free(why);
+	return NULL;
+}
+
+static bool may_give_up_old(struct disk_work *w)
+{
+	char *risk = find_risk(w);
+
+	if (risk && w->s->ctl.accept_loss)
+		setup_say(w->s, "accepted: the old disk may have the last copy of some data: %s", risk);
+	else if (risk)
+		(void)setup_fail("nothing is changed, since the old disk may have the last copy of some data: "
+		                 "%s. Mend that first, or mount the old disk again and name another directory "
+		                 "for the new one. If the old disk is lost for good, repeat the command with "
+		                 "--accept-loss",
+		                 risk);
+	mem_free(risk);
+	return !risk || w->s->ctl.accept_loss;
+}
+
+/* --- in the same place --- */
+
+/* The first problem with data that the rebuild does not end, or else one that it does; NULL: none. */
+static const json_t *data_problem(const json_t *status, server_id_t id, bool *foreign)
+{
+	const json_t *p, *own = NULL, *stall = setup_stall(status);
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "problems"), i, p) {
+		if (!cert_is(p, "about", "data"))
+			continue;
+		*foreign = (ctl_number(p, "server") != 0 && ctl_number(p, "server") != id) ||
+		           cert_is(p, "code", "pages-lost");
+		if (*foreign)
+			return p;
+		own = own ? own : p;
+	}
+	*foreign = stall || ctl_number(json_object_get(status, "files"), "lost") > 0;
+	return own && stall ? stall : own;
+}
+
+/* For as long as it takes, unless another problem hides its end. */
+static enum ctl_exit watch_rebuild(struct disk_work *w)
+{
+	struct setup *s = w->s;
+	struct setup_progress progress = {0};
+	nsec_t alone_until = clock_boottime();
+	const json_t *problem;
+	json_t *status;
+	bool foreign;
+
+	while ((status = ctl_get_status(&s->ctl)) &&
+	       (problem = data_problem(status, w->disk.server.id, &foreign))) {
+		alone_until = foreign ? alone_until : clock_boottime();
+		if (clock_boottime() > alone_until + s->ctl.timeout) {
+			(void)setup_fail(
+				"the new disk is in use, and the cluster rebuilds what it can, but: %s; "
+				"see distcloud status",
+				ctl_text(problem, "text"));
+			json_decref(status);
+			return CTL_DEGRADED;
+		}
+		setup_say_progress(s, &progress, "rebuilding: %s", ctl_text(problem, "text"));
+		json_decref(status);
+		ask_pause(s->ctl.ask, SETUP_WATCH_EVERY);
+	}
+	json_decref(status);
+	return status ? CTL_OK : CTL_FAILED;
+}
+
+static bool plan_in_place(struct disk_work *w)
+{
+	const struct disk *d = &w->disk;
+	const char *dir = d->server.directory;
+	const bool begun = disk_is_formatted(d) &&
+	                   (files_exist(dir, DISK_REBUILDING) || files_exist(dir, DISK_FORMATTING));
+
+	if (!begun && disk_is_formatted(d))
+		return setup_fail(
+			"%s has the data of core server %" PRIu32 ", and nothing is overwritten. Mount "
+			"the new disk elsewhere, and run distcloud disk replace %s DIRECTORY. Or stop "
+			"distcloud@%s, mount the new disk in this place, and repeat the command",
+			dir, d->server.id, d->name, d->name);
+	if (!begun && (!disk_may_format(d, "mount an empty disk there") || !may_give_up_old(w)))
+		return false;
+	setup_say(w->s, "%s %s the disk of core server %" PRIu32 ", the service distcloud@%s:", dir,
+	          begun ? "was formatted by an earlier run, and replaces" : "replaces", d->server.id, d->name);
+	if (!begun)
+		setup_say(w->s, "  the server is stopped, and the directory formatted");
+	setup_say(w->s, "  the server is started, and its data is rebuilt from the other replicas");
+	setup_say(w->s, "  the old disk is refused from then on");
+	if (!begun)
+		disk_warn_of_mount(w, d);
+	return true;
+}
+
+static enum ctl_exit in_place(struct disk_work *w)
+{
+	const struct disk *d = &w->disk;
+	struct setup *s = w->s;
+	const bool earlier = disk_is_formatted(d);
+	enum ctl_exit code = CTL_FAILED;
+
+	if (!plan_in_place(w))
+		return CTL_FAILED;
+	if (!setup_confirm(s))
+		return CTL_DEGRADED;
+	if ((earlier || service_stop(s->path, d->name, &d->server)) && disk_format(w, true) &&
+	    disk_start(w)) {
+		setup_unlock(s);
+		code = watch_rebuild(w);
+	}
+	if (code == CTL_FAILED) {
+		(void)setup_fail(REPEAT);
+		return code;
+	}
+	if (code == CTL_OK) {
+		setup_say(s, "the disk of core server %" PRIu32 " %s, and has its data again%s", d->server.id,
+		          earlier ? "was replaced by an earlier run" : "is replaced",
+		          earlier ? ". Nothing was formatted now" : "");
+		files_remove(d->server.directory, DISK_REBUILDING);
+	}
+	return setup_end(s, code, true, NULL);
+}
+
+/* --- in another place --- */
+
+/* In a small cluster the new disk has added a copy, which the drain takes away again. But where flushes wait
+ * for a dead disk, the drain lets them go on without it, and the leader has to ask for that. */
+static bool costs_nothing(const struct disk_work *w, const json_t *old)
+{
+	const json_t *safety = json_object_get(w->status, "safety");
+	const bool flushes_wait =
+		ctl_number(safety, "sites") == 2
+			? !cert_is(json_object_get(safety, "policy"), "alone", "go-on")
+			: ctl_number(safety, "sites") == 1 && ctl_number(safety, "machines") == 2;
+
+	return files_exist(w->disk.server.directory, DISK_REBUILDING) &&
+	       !(flushes_wait && is_unwell(w->status, old));
+}
+
+/* The lock is given up meanwhile, since the drain may need a further disk. */
+static bool retire_old(struct disk_work *w)
+{
+	const struct disk *old = &w->old;
+	const json_t *entry = disk_entry(w->status, old);
+	json_t *servers = json_pack("[O*]", entry);
+	struct setup *s = w->s;
+	bool good;
+
+	setup_unlock(s);
+	setup_say(s, "draining core server %" PRIu32, old->server.id);
+	good = retire_drain(s, servers, costs_nothing(w, entry)) && retire_wait(s, servers) && setup_lock(s) &&
+	       service_stop(s->path, old->name, &old->server) && retire_revoke(s, w->certs, old->server.id) &&
+	       (!entry || retire_forget(s, old->server.id)) && disk_remove_line(s, old);
+	json_decref(servers);
+	return good;
+}
+
+static enum ctl_exit in_other_place(struct disk_work *w, const char *dir)
+{
+	const struct disk *old = &w->old;
+	struct setup *s = w->s;
+
+	if (!disk_choose(w, dir))
+		return CTL_FAILED;
+	if (!disk_is_in_use(w))
+		disk_say_plan(w);
+	setup_say(s,
+	          "core server %" PRIu32 " on %s makes way for core server %" PRIu32 " on %s:", old->server.id,
+	          old->server.directory, w->disk.server.id, w->disk.server.directory);
+	setup_say(s, "  its replicas move to the other core servers of its site");
+	setup_say(s, "  then it is stopped, and taken out of the cluster and of %s", s->path);
+	if (!setup_confirm(s))
+		return CTL_DEGRADED;
+	if (!disk_is_in_use(w) && !disk_add(w, true))
+		return CTL_FAILED;
+	if (!retire_old(w)) {
+		(void)setup_fail(REPEAT);
+		return CTL_FAILED;
+	}
+	files_remove(w->disk.server.directory, DISK_REBUILDING);
+	setup_say(s, "the disk is replaced: %s can be unmounted. Its old data is not erased",
+	          old->server.directory);
+	install_say_without_systemd(s);
+	return setup_end(s, CTL_OK, true, NULL);
+}
+
+static enum ctl_exit replace(struct disk_work *w)
+{
+	const char *which = w->s->ctl.arguments[0], *dir = w->s->ctl.arguments[1];
+	const struct config *c = &w->s->config;
+
+	if (!disk_find(w->s, which, &w->old)) {
+		(void)setup_fail("this machine has no disk %s%s. Run the command on the disk's machine, with a "
+		                 "core server's name, id or directory. Here are:",
+		                 ctl_shown(which), dir ? ", or it is replaced already" : "");
+		for (const struct config_here *here = c->here; here < c->here + c->servers; here++)
+			if (here->kind == SERVER_CORE)
+				fprintf(stderr, "  %s %" PRIu32 " %s\n", here->name, here->id, here->path);
+		return CTL_FAILED;
+	}
+	if (dir && !(dir[0] == '/' && disk_find(w->s, dir, &w->disk) && w->disk.server.id == w->old.server.id))
+		return in_other_place(w, dir);
+	w->disk = w->old;
+	return in_place(w);
+}
+
+enum ctl_exit ctl_disk_replace(struct ctl *c, const char *which UNUSED)
+{
+	return disk_command(c, replace);
+}

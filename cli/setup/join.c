@@ -1,0 +1,319 @@
+/* distcloud join. The token buys an administrator's certificate and a range of ids. All else is done with the
+ * orders that an administrator could give, and each of them may be repeated. A project's token buys the
+ * certificates of a member instead, and no order is needed. */
+#include "cli/setup/setup.h"
+
+#include "common/base/mem.h"
+#include "cli/network.h"
+#include "cli/setup/ownership.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#define SITE_ATTEMPTS 20 /* others that join at the same time may take the site's id */
+
+/* --- token and key --- */
+
+/* Mail breaks long lines, so white space does not count. */
+static int add_piece(char text[TOKEN_TEXT_BYTES], const char *piece, struct token *out)
+{
+	size_t len = strlen(text);
+
+	for (; *piece && len + 1 < TOKEN_TEXT_BYTES; piece++)
+		if (!strchr(" \t\r\n", *piece))
+			text[len++] = *piece;
+	text[len] = '\0';
+	return token_parse(text, out);
+}
+
+/* The words before the token are left out. At a terminal it does not wait for a second line. */
+static int read_input(char text[TOKEN_TEXT_BYTES], struct token *out)
+{
+	char line[2 * TOKEN_TEXT_BYTES];
+	int rc = -EINVAL;
+
+	while (rc < 0 && fgets(line, sizeof(line), stdin)) {
+		const char *piece = text[0] ? line : strstr(line, "dc1.");
+
+		rc = piece ? add_piece(text, piece, out) : rc;
+		if (isatty(STDIN_FILENO))
+			break;
+	}
+	return rc;
+}
+
+enum ctl_exit join_read_token(char *const *words, struct token *out)
+{
+	char text[TOKEN_TEXT_BYTES] = "";
+	int rc = strcmp(words[0], "-") == 0 && !words[1] ? read_input(text, out) : -EINVAL;
+
+	for (unsigned i = 0; strcmp(words[0], "-") != 0 && words[i]; i++)
+		rc = add_piece(text, words[i], out);
+	if (rc == 0)
+		return CTL_OK;
+	if (words[1])
+		(void)setup_fail("an argument too many, or the token is mistyped; see distcloud join --help");
+	else if (rc == -EINVAL)
+		(void)setup_fail("that is no token: distcloud invite prints one on any machine of the cluster");
+	else
+		(void)setup_fail("the token is mistyped or cut short: copy all of it, and put it in quotes if "
+		                 "mail has broken it into lines");
+	return words[1] ? CTL_USAGE : CTL_FAILED;
+}
+
+/* It is stored before the token is bound to it. */
+static bool find_key(const struct setup *s, struct tls_key *out)
+{
+	uint8_t secret[TLS_KEY_BYTES];
+	FILE *f = fopen(s->mark, "re");
+	const size_t len = f ? fread(secret, 1, sizeof(secret), f) : 0;
+
+	if (f)
+		fclose(f);
+	if (tls_key_of_secret((struct span){secret, (uint32_t)len}, out) == 0)
+		return true;
+	return tls_key_new(out) == 0 ? files_write(s->mark, out->secret, TLS_KEY_BYTES, 0600)
+	                             : setup_fail("OpenSSL makes no key");
+}
+
+/* --- what the cluster answers --- */
+
+static void take_site(const json_t *o, struct map_site *out)
+{
+	const json_t *prefix;
+	size_t i;
+
+	*out = (struct map_site){.id = (uint16_t)ctl_number(o, "id")};
+	snprintf(out->name, sizeof(out->name), "%s", ctl_text(o, "name"));
+	json_array_foreach(json_object_get(o, "prefixes"), i, prefix)
+		if (out->prefixes < SITE_PREFIXES_MAX && json_is_string(prefix))
+			out->prefixes +=
+				prefix_parse(json_string_value(prefix), &out->prefix[out->prefixes]) == 0;
+}
+
+static void take_cluster(const json_t *answer, const struct host *h, struct plan *p)
+{
+	const json_t *sites = json_object_get(answer, "sites"), *hints = json_object_get(answer, "hints"), *o;
+	struct config *c = &p->config;
+
+	memset(p, 0, sizeof(*p));
+	p->number = (uint32_t)ctl_number(answer, "number");
+	p->name_taken = json_object_get(json_object_get(answer, "machines"), h->name) != NULL;
+	c->cluster = ctl_number(answer, "cluster");
+	c->project = (project_t)ctl_number(answer, "project");
+	snprintf(c->project_name, sizeof(c->project_name), "%s", ctl_text(answer, "project_name"));
+	snprintf(c->name, sizeof(c->name), "%s", ctl_text(answer, "name"));
+	for (; c->sites < SITES_MAX && (o = json_array_get(sites, c->sites)); c->sites++)
+		take_site(o, &c->site[c->sites]);
+	for (; c->hints < CONFIG_HINTS_MAX && (o = json_array_get(hints, c->hints)); c->hints++) {
+		c->hint[c->hints] = (struct config_hint){.id = (server_id_t)ctl_number(o, "id"),
+		                                         .site = (uint16_t)ctl_number(o, "site"),
+		                                         .vote = json_is_true(json_object_get(o, "vote"))};
+		snprintf(c->hint[c->hints].addr, ADDR_TEXT_MAX, "%s", ctl_text(o, "addr"));
+		p->silent[c->hints] = json_is_false(json_object_get(o, "heard")) ? c->hint[c->hints].id : 0;
+	}
+}
+
+static bool take_cert(struct setup *s, const json_t *answer, const struct tls_key *key)
+{
+	struct ctl_keys *k = s->ctl.keys;
+	char why[CONFIG_PATH_MAX + 128];
+
+	memset(&k->ring, 0, sizeof(k->ring));
+	if (!ctl_take_cert(answer, key, &k->ring) ||
+	    (ctl_member_of(&s->ctl) && !ctl_take_cert(json_object_get(answer, "access"), key, &s->member)))
+		return setup_fail("the cluster has sent a certificate that is not this machine's");
+	if (keyring_save(&k->ring, KEYRING_ALL, k->dir, why, sizeof(why)) < 0)
+		return setup_fail("%s", why);
+	ask_use_keys(s->ctl.ask, &k->ring, k->dir);
+	return true;
+}
+
+/* --- until the directories are made --- */
+
+struct joining {
+	const struct token *token;
+	struct host host;
+	struct tls_key key;
+	bool key_is_new; /* no token is bound to it */
+	struct plan plan;
+};
+
+static bool make_plan(struct setup *s, struct joining *j)
+{
+	bool refused = false, good;
+	json_t *answer = stranger_ask(j->token, &j->key, s->options->address, s->ctl.timeout, &refused);
+	char why[PLAN_WHY_BYTES];
+
+	if (refused && j->key_is_new)
+		files_remove(s->mark, NULL);
+	if (!answer)
+		return false;
+	j->key_is_new = false;
+	take_cluster(answer, &j->host, &j->plan);
+	good = (plan_machine(&j->plan, s->options, &j->host, why) || setup_fail("%s", why)) &&
+	       install_draft(s, &j->plan) && take_cert(s, answer, &j->key);
+	json_decref(answer);
+	return good;
+}
+
+/* Its lines go where setup_say() writes. */
+static bool network_is_good(struct setup *s)
+{
+	const int out = setup_divert(s);
+	struct ctl c = s->ctl;
+	enum ctl_exit code;
+
+	c.json = false;
+	code = ctl_check_network(&c, NULL);
+	setup_undivert(out);
+	return code != CTL_FAILED;
+}
+
+/* 0; -EREMOTEIO: refused, and that is told if `last`; another error: it is told. */
+static int add_site(struct setup *s, const struct plan *p, bool last)
+{
+	json_t *args = ctl_site_described(&p->config, config_site_name(&p->config, p->config.own_site));
+	json_t *reply = NULL;
+	const int rc = p->new_site ? ctl_ask_leader(&s->ctl, "site-add", args, &reply) : 0;
+
+	if (rc == -EREMOTEIO && last)
+		(void)setup_fail("the site cannot be added: %s", ctl_text(reply, "error"));
+	json_decref(reply);
+	json_decref(args);
+	return rc;
+}
+
+static bool enter(struct setup *s, struct joining *j)
+{
+	int rc;
+
+	j->key_is_new = !files_exist(s->mark, NULL);
+	if (!install_prepare(s, j->token->hint[0], &j->host) || !find_key(s, &j->key) || !make_plan(s, j))
+		return false;
+	setup_say(s, "joining cluster %s with the id %" PRIu64, ctl_shown(s->config.name), s->config.cluster);
+	install_say_plan(s, &j->plan);
+	if (ctl_member_of(&s->ctl))
+		return install_format(s, NULL);
+	if (!network_is_good(s))
+		return false;
+	for (unsigned i = 1; (rc = add_site(s, &j->plan, i == SITE_ATTEMPTS)) == -EREMOTEIO; i++) {
+		if (i == SITE_ATTEMPTS || !make_plan(s, j))
+			return false;
+		setup_say(s, "another machine has changed the sites meanwhile");
+		install_say_plan(s, &j->plan);
+	}
+	return rc == 0 && install_format(s, NULL);
+}
+
+/* --- from then on --- */
+
+static void say_what_follows(const struct setup *s, const json_t *status)
+{
+	json_t *sites = json_object();
+	const json_t *server;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "servers"), i, server)
+		if (cert_is(server, "kind", "core") && !cert_is(server, "state", "drained"))
+			json_object_set_new(sites, ctl_text(server, "site"), json_true());
+	if (json_object_size(sites) == 2)
+		setup_say(s, "%s", ctl_two_sites_note);
+	json_decref(sites);
+}
+
+static enum ctl_exit finish(struct setup *s)
+{
+	const bool member = ctl_member_of(&s->ctl);
+	enum ctl_exit code = CTL_FAILED;
+	json_t *status = NULL;
+
+	if (install_start(s, true) && (member || votes_enter(s)) && install_start(s, false) &&
+	    (status = install_wait(s)))
+		code = member ? CTL_OK : votes_place(s, remains_is_predecessor);
+	if (code == CTL_OK && !member)
+		say_what_follows(s, status);
+	if (code == CTL_OK)
+		install_finish(s);
+	if (code == CTL_OK && !member)
+		remains_say(s);
+	json_decref(status);
+	return code;
+}
+
+static bool is_same_cluster(const struct setup *s, const struct token *t)
+{
+	uint8_t own[TLS_FINGERPRINT_BYTES];
+
+	tls_fingerprint(&s->ctl.keys->ring.trust.ca, own);
+	return memcmp(own, t->ca, sizeof(own)) == 0 ||
+	       setup_fail("%s belongs to another cluster: take this machine out of that with distcloud leave, "
+	                  "which also undoes a bootstrap. If that cluster is gone, stop this machine's "
+	                  "servers, empty their directories, and remove the file", s->path);
+}
+
+/* A machine whose servers run needs no leader to know that. */
+static bool is_no_clone(struct setup *s)
+{
+	bool runs = true, good;
+	json_t *status;
+
+	for (unsigned i = 0; i < s->config.servers; i++) {
+		const struct config *server = setup_server(s, i);
+
+		runs &= server && host_has_address(server->listen) && files_in_use(server->directory);
+	}
+	status = runs ? NULL : ctl_get_status(&s->ctl);
+	good = !status || ownership_check(&s->ctl, status);
+	json_decref(status);
+	return good;
+}
+
+static bool begin(struct setup *s, const struct token *t)
+{
+	struct joining *j = mem_new(sizeof(*j));
+	bool good;
+
+	j->token = t;
+	good = enter(s, j);
+	mem_free(j);
+	return good;
+}
+
+static enum ctl_exit join(struct setup *s, const struct token *t)
+{
+	const bool configured = files_exist(s->path, NULL);
+	enum ctl_exit code;
+
+	if (configured && (!setup_load(s, s->path) || !is_same_cluster(s, t) || !is_no_clone(s)))
+		return CTL_FAILED;
+	if (configured && !files_exist(s->mark, NULL)) {
+		setup_say(s, "this machine is in that cluster already: nothing is changed, and the token is "
+		             "not used");
+		return setup_end(s, CTL_OK, false, NULL);
+	}
+	if (configured)
+		setup_say(s, "an earlier join has not finished: going on with %s", s->path);
+	code = configured || begin(s, t) ? finish(s) : CTL_FAILED;
+	if (code == CTL_OK)
+		return setup_end(s, code, true, NULL);
+	if (files_exist(s->path, NULL) || files_exist(s->draft, NULL))
+		(void)setup_fail("join has not finished: repeat it with the same token, or undo it with "
+		                 "distcloud leave");
+	return code;
+}
+
+enum ctl_exit ctl_join(struct ctl *c, const char *first UNUSED)
+{
+	struct token token;
+	enum ctl_exit code = join_read_token(c->arguments, &token);
+	struct setup *s;
+
+	if (code != CTL_OK)
+		return code;
+	if (!(s = setup_open(c)))
+		return CTL_FAILED;
+	code = join(s, &token);
+	setup_close(s);
+	return code;
+}

@@ -1,0 +1,481 @@
+/* distcloud leave: data and votes go first, then the servers, and last the keys. A clone tells the cluster
+ * nothing, since its ids and keys are the original's. */
+#include "cli/setup/setup.h"
+
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+#include "common/wire/level.h"
+#include "cli/setup/ownership.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/mount.h>
+#include <unistd.h>
+
+#define SAY_EVERY (10 * NSEC_SEC)
+#define FORGOTTEN_WITHIN (50 * NSEC_SEC) /* its session has to expire first */
+#define DRAIN_ASK_EVERY (300 * NSEC_MSEC)
+
+#define FOR_EACH_HERE(s, here) \
+	for (const struct config_here *here = (s)->config.here; here < (s)->config.here + (s)->config.servers; \
+	     here++)
+
+static bool is_own(const struct setup *s, const json_t *server)
+{
+	FOR_EACH_HERE(s, here)
+		if (here->id == ctl_number(server, "id"))
+			return true;
+	return false;
+}
+
+static const json_t *entry_of(const json_t *status, const struct config_here *here)
+{
+	return setup_entry(json_object_get(status, "servers"), here->id);
+}
+
+/* --- what is against it --- */
+
+/* Drains go by the lines of [machine], and erasing by each server's configuration. */
+static bool files_agree(const struct setup *s)
+{
+	FOR_EACH_HERE(s, here) {
+		const struct config *server = setup_server(s, (unsigned)(here - s->config.here));
+
+		if (!server)
+			return false;
+		if (server->id != here->id || server->kind != here->kind ||
+		    server->cluster != s->config.cluster)
+			return setup_fail("%s/%s.conf configures another server than the line %s of %s: "
+			                  "make them agree", s->dir, here->name, here->name,
+			                  s->ctl.config_path);
+	}
+	return true;
+}
+
+/* MNT_EXPIRE fails on a mount that is in use. An unused one is only marked, until the next look at it. It does
+ * not see the copies in other mount namespaces, such as those of libvirt's guests. */
+static bool mount_is_unused(const struct config *server)
+{
+	int fd, pid;
+
+	if (umount2(server->mount, MNT_EXPIRE) < 0 && errno == EBUSY)
+		return setup_fail("programs use %s, and would lose their files: move virtual machines away "
+		                  "first; fuser -vm %s lists them", server->mount, server->mount);
+	fd = open(server->mount, O_PATH | O_CLOEXEC);
+	if (fd >= 0)
+		close(fd);
+	pid = files_in_use(server->directory) ? files_opened_by(server->mount) : 0;
+	return !pid || setup_fail("process %d has a file of %s open, and would lose it: move virtual machines "
+	                          "away first", pid, server->mount);
+}
+
+static bool nfs_is_unused(struct setup *s, const struct config *server, const char *name)
+{
+	json_t *stats = NULL;
+	const int rc =
+		ask(s->ctl.ask, server->id, server->listen, server->id, "stats", NULL, s->ctl.timeout, &stats);
+	const uint64_t n = ctl_number(json_object_get(stats, "nfs"), "connections");
+
+	json_decref(stats);
+	if (rc < 0)
+		return setup_fail("access server %" PRIu32 " does not say whether it has NFS clients: move "
+		                  "them away, and stop distcloud@%s", server->id, name);
+	return n == 0 ||
+	       setup_fail("access server %" PRIu32 " has %" PRIu64 " NFS connection%s: unmount it on the "
+	                  "clients first; if they use a floating IP, stop distcloud@%s, and another server "
+	                  "takes them over", server->id, n, n == 1 ? "" : "s", name);
+}
+
+static bool is_unused(struct setup *s)
+{
+	for (unsigned i = 0; i < s->config.servers; i++) {
+		const struct config *server = setup_server(s, i);
+
+		if (!server || (server->mount[0] && !mount_is_unused(server)))
+			return false;
+		if (server->kind == SERVER_ACCESS && server->nfs && files_in_use(server->directory) &&
+		    !nfs_is_unused(s, server, s->config.here[i].name))
+			return false;
+	}
+	return true;
+}
+
+static bool votes_can_go(const struct setup *s, const json_t *status)
+{
+	const json_t *v, *silent = NULL;
+	bool votes_here = false, other = false;
+	size_t i;
+
+	if (ctl_number(status, "level") < LEVEL_VOTES)
+		return setup_fail("finish the upgrade first: see distcloud upgrade");
+	json_array_foreach(json_object_get(status, "votes"), i, v) {
+		const bool vote = json_is_true(json_object_get(v, "vote"));
+		const bool heard = json_is_true(json_object_get(v, "heard"));
+
+		votes_here |= vote && is_own(s, v);
+		other |= heard && !is_own(s, v);
+		silent = vote && !heard && !is_own(s, v) ? v : silent;
+	}
+	if (votes_here && silent)
+		return setup_fail("the majority needs this machine's vote while hint server %" PRIu64 " is not "
+		                  "heard: bring that back first, or see distcloud vote remove",
+		                  ctl_number(silent, "id"));
+	return other ||
+	       setup_fail("no other machine with a hint server runs, so the cluster would end with this "
+	                  "one: add a machine first, with distcloud invite");
+}
+
+/* --- data --- */
+
+static bool order_drain(struct setup *s, server_id_t id, bool drain)
+{
+	json_t *reply = ctl_cert_order(&s->ctl, "drain",
+	                               json_pack("{s:I, s:b, s:b}", "server", (json_int_t)id, "drain", drain,
+	                                         "confirm", s->ctl.less_safety));
+
+	if (*ctl_text(reply, "costs"))
+		setup_say(s, "accepted: %s", ctl_text(reply, "costs"));
+	json_decref(reply);
+	return reply != NULL;
+}
+
+static bool takes_data(const json_t *entry)
+{
+	return cert_is(entry, "kind", "core") && !cert_is(entry, "state", "draining") &&
+	       !cert_is(entry, "state", "drained");
+}
+
+/* All of them or none. */
+static bool begin_drains(struct setup *s, const json_t *status)
+{
+	FOR_EACH_HERE(s, here) {
+		if (!takes_data(entry_of(status, here)) || order_drain(s, here->id, true))
+			continue;
+		for (const struct config_here *before = s->config.here; before < here; before++)
+			if (cert_is(entry_of(status, before), "state", "up") && before->kind == SERVER_CORE)
+				(void)order_drain(s, before->id, false);
+		return setup_fail("core server %" PRIu32 " cannot be drained, so this machine stays", here->id);
+	}
+	return true;
+}
+
+static bool is_drained(const struct setup *s, const json_t *status)
+{
+	FOR_EACH_HERE(s, here)
+		if (here->kind == SERVER_CORE && entry_of(status, here) &&
+		    !cert_is(entry_of(status, here), "state", "drained"))
+			return false;
+	return true;
+}
+
+/* For as long as it takes. */
+static bool wait_for_drains(struct setup *s)
+{
+	nsec_t say_at = 0;
+	json_t *status;
+
+	while ((status = ctl_get_status(&s->ctl)) && !is_drained(s, status)) {
+		const json_t *moves = json_object_get(status, "moves");
+
+		if (clock_boottime() >= say_at && json_is_true(json_object_get(moves, "counted"))) {
+			setup_say(s, "%" PRIu64 " files still have to move to other machines%s",
+			          ctl_number(moves, "files_left"),
+			          ctl_number(moves, "files_stuck") ? ", and some cannot: see distcloud status"
+			                                           : "");
+			say_at = clock_boottime() + SAY_EVERY;
+		}
+		json_decref(status);
+		ask_pause(s->ctl.ask, DRAIN_ASK_EVERY);
+	}
+	json_decref(status);
+	return status != NULL;
+}
+
+/* --- servers --- */
+
+/* From now on the keys are only deleted, also if the command is interrupted and repeated. */
+static bool spare_keys(const struct setup *s)
+{
+	char path[SETUP_PATH_BYTES];
+
+	snprintf(path, sizeof(path), "%s/" SETUP_SPARE_KEYS, s->dir);
+	return files_write(path, "", 0, 0600);
+}
+
+static bool stop(struct setup *s, enum server_kind kind)
+{
+	for (unsigned i = 0; i < s->config.servers; i++) {
+		const struct config *server = setup_server(s, i);
+
+		if (!server || (server->kind == kind && !service_stop(s->path, s->config.here[i].name, server)))
+			return false;
+	}
+	return true;
+}
+
+static bool forget(struct setup *s, server_id_t id)
+{
+	const nsec_t end = clock_boottime() + s->ctl.timeout + FORGOTTEN_WITHIN;
+	json_t *args = json_pack("{s:I}", "server", (json_int_t)id), *reply = NULL;
+	int rc;
+
+	while ((rc = ctl_ask_leader(&s->ctl, "forget", args, &reply)) == -EREMOTEIO && clock_boottime() < end) {
+		json_decref(reply);
+		ask_pause(s->ctl.ask, DRAIN_ASK_EVERY);
+	}
+	if (rc == -EREMOTEIO)
+		(void)setup_fail("server %" PRIu32 ": %s", id, ctl_text(reply, "error"));
+	json_decref(reply);
+	json_decref(args);
+	return rc == 0;
+}
+
+static bool forget_all(struct setup *s)
+{
+	json_t *status = ctl_get_status(&s->ctl);
+	bool good = status != NULL;
+
+	FOR_EACH_HERE(s, here)
+		good = good && (!entry_of(status, here) || forget(s, here->id));
+	json_decref(status);
+	return good;
+}
+
+/* It has no data and no vote. Its project may be gone, and its certificates with it. An id that the cluster
+ * does not forget may be in use elsewhere, so its keys are not revoked either: *heard is cleared. */
+static enum ctl_exit withdraw_member(struct setup *s, bool *heard)
+{
+	if (!is_unused(s) || !stop(s, SERVER_ACCESS))
+		return CTL_FAILED;
+	*heard = *heard && forget_all(s);
+	if (!*heard)
+		setup_say(s, "warning: the cluster has not heard that this machine leaves");
+	return (*heard || spare_keys(s)) && files_rename(s->path, s->leaving) ? CTL_OK : CTL_FAILED;
+}
+
+static enum ctl_exit withdraw(struct setup *s, const json_t *status)
+{
+	enum ctl_exit code;
+	bool good = votes_can_go(s, status) && is_unused(s) && begin_drains(s, status);
+
+	if (!good)
+		return CTL_FAILED;
+	setup_say(s, "this machine leaves: its data and votes move to the others, then its servers stop, and "
+	             "their directories are emptied. If this is interrupted, repeat it");
+	if (!wait_for_drains(s) || !is_unused(s))
+		return CTL_FAILED;
+	code = votes_place(s, is_own);
+	if (code != CTL_OK)
+		return code;
+	good = stop(s, SERVER_ACCESS) && stop(s, SERVER_CORE) && stop(s, SERVER_HINT) && forget_all(s) &&
+	       files_rename(s->path, s->leaving);
+	return good ? CTL_OK : CTL_FAILED;
+}
+
+/* --- a clone --- */
+
+/* What is erased must be a copy, so the cluster is asked once more when nothing runs here. */
+static enum ctl_exit drop_copies(struct setup *s, const json_t *status)
+{
+	char why[OWNERSHIP_WHY_BYTES];
+
+	setup_say(s, "this machine is a clone, since its servers run on another one. Only the copies here are "
+	             "deleted: the cluster and the original stay as they are");
+	if (!is_unused(s) || !stop(s, SERVER_ACCESS) || !stop(s, SERVER_CORE) || !stop(s, SERVER_HINT))
+		return CTL_FAILED;
+	if (ownership_of_machine(&s->ctl, status, why) != OWNED_ELSEWHERE) {
+		(void)setup_fail("the original no longer answers, so nothing is deleted: repeat this command");
+		return CTL_FAILED;
+	}
+	return spare_keys(s) && files_rename(s->path, s->leaving) ? CTL_OK : CTL_FAILED;
+}
+
+/* No server has run on the directories of a draft. If the cluster knows one, the original has gone on. */
+static bool draft_is_own(struct setup *s, bool *heard)
+{
+	json_t *status = keyring_has_valid_cert(&s->ctl.keys->ring) ? ctl_get_status(&s->ctl) : NULL;
+	bool own = true;
+
+	*heard = status != NULL;
+	FOR_EACH_HERE(s, here)
+	own &= !entry_of(status, here);
+	json_decref(status);
+	return own;
+}
+
+/* --- the only machine --- */
+
+static bool is_alone(const struct setup *s, const json_t *status)
+{
+	const json_t *server;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "servers"), i, server)
+		if (!is_own(s, server))
+			return false;
+	return ctl_number(status, "level") >= LEVEL_VOTES;
+}
+
+/* Only a leader that has applied its whole log lists certificates. And a core server that it has not let in may
+ * have the data of a catalog that was lost. */
+static bool nothing_is_lost(struct setup *s)
+{
+	json_t *certs = ctl_cert_order(&s->ctl, "certs", NULL);
+	json_t *status = certs ? ctl_get_status(&s->ctl) : NULL;
+	bool good = status && (is_alone(s, status) || setup_fail("another machine has just joined"));
+
+	if (good && ctl_number(json_object_get(status, "files"), "inodes") != 1)
+		good = setup_fail("the cluster would end with this machine, and its datastore is not empty: "
+		                  "add a machine first, with distcloud invite, or delete all files and "
+		                  "directories");
+	FOR_EACH_HERE(s, here)
+		if (good && here->kind == SERVER_CORE && !cert_is(entry_of(status, here), "state", "up"))
+			good = setup_fail("the cluster would end with this machine, and core server %" PRIu32
+			                  " is not up, so it may have data: start it first", here->id);
+	json_decref(status);
+	json_decref(certs);
+	return good;
+}
+
+/* Undoes bootstrap. A program may make a file until the access servers have stopped. */
+static enum ctl_exit dissolve(struct setup *s)
+{
+	if (!nothing_is_lost(s) || !is_unused(s) || !stop(s, SERVER_ACCESS))
+		return CTL_FAILED;
+	if (!nothing_is_lost(s)) {
+		(void)install_start(s, false);
+		return CTL_FAILED;
+	}
+	setup_say(s, "this is the only machine, and the datastore is empty: the cluster ends");
+	if (!files_rename(s->path, s->leaving))
+		return CTL_FAILED;
+	files_remove(s->ctl.keys->dir, NULL); /* nobody is left to revoke them */
+	return setup_load(s, s->leaving) ? CTL_OK : CTL_FAILED;
+}
+
+/* --- keys --- */
+
+/* It names no id: after a restore the cluster has a new CA, which gives the same ids to others. */
+static void warn_of_keys(const struct setup *s)
+{
+	setup_say(s,
+	          "warning: this machine's keys are deleted, but may not be revoked. Before it joins again, "
+	          "look for machine %s in distcloud cert show on another one. Revoke nothing if this is a "
+	          "clone: the original uses them. After a restore of the catalog they are void anyway",
+	          ctl_shown(s->ctl.keys->ring.name.machine));
+}
+
+/* The cluster may close the connection before it has answered for the command's own certificate. Other refusals
+ * prove nothing: another hint server may have that address by now. */
+static void revoke_own(struct setup *s)
+{
+	const struct keyring *ring = &s->ctl.keys->ring;
+	json_t *args = json_pack("{s:I}", "id", (json_int_t)ring->name.id), *reply;
+	bool done = false;
+
+	for (unsigned i = 0; i < 2 * s->config.hints && !done; i++) {
+		const struct config_hint *h = &s->config.hint[i % s->config.hints];
+		const int rc =
+			ask(s->ctl.ask, h->id, h->addr, SERVER_LEADER, "cert-revoke", args, NSEC_SEC, &reply);
+
+		json_decref(reply);
+		done = rc == 0 || !keyring_has_valid_cert(ring) || ask_reason(s->ctl.ask) == HELLO_NO_REVOKED;
+	}
+	json_decref(args);
+	if (!done)
+		warn_of_keys(s);
+}
+
+static void revoke_keys(struct setup *s, bool heard)
+{
+	json_t *certs = NULL;
+
+	if (!keyring_has_valid_cert(&s->ctl.keys->ring) || (heard && files_exist(s->dir, SETUP_SPARE_KEYS)))
+		return;
+	if (heard)
+		certs = ctl_member_of(&s->ctl)
+		                ? json_pack("{s:[{s:I}]}", "certs", "id", (json_int_t)s->config.here[0].id)
+		                : ctl_cert_order(&s->ctl, "certs", NULL);
+	if (!certs) {
+		warn_of_keys(s);
+		return;
+	}
+	FOR_EACH_HERE(s, here)
+		if (setup_entry(json_object_get(certs, "certs"), here->id))
+			json_decref(ctl_cert_order(&s->ctl, "cert-revoke",
+			                           json_pack("{s:I}", "id", (json_int_t)here->id)));
+	json_decref(certs);
+	revoke_own(s);
+}
+
+/* --- the whole --- */
+
+/* *heard: false if the cluster has not let a project's machine go. Such a machine has nothing to lose, so it
+ * leaves even where its server may be another's. */
+static enum ctl_exit end_membership(struct setup *s, bool *heard)
+{
+	json_t *status = ctl_get_status(&s->ctl);
+	char why[OWNERSHIP_WHY_BYTES];
+	const enum ownership owned = status ? ownership_of_machine(&s->ctl, status, why) : OWNED_UNSURE;
+	enum ctl_exit code = CTL_FAILED;
+
+	files_remove(s->dir, SETUP_SPARE_KEYS);
+	*heard = owned != OWNED_UNSURE;
+	if (owned == OWNED_ELSEWHERE)
+		code = drop_copies(s, status);
+	else if (ctl_member_of(&s->ctl))
+		code = withdraw_member(s, heard);
+	else if (owned == OWNED_HERE)
+		code = is_alone(s, status) ? dissolve(s) : withdraw(s, status);
+	else if (status)
+		(void)setup_fail("nothing is changed: %s", why);
+	json_decref(status);
+	return code;
+}
+
+static enum ctl_exit leave(struct setup *s)
+{
+	const bool member = files_exist(s->path, NULL);
+	const char *last = member || files_exist(s->leaving, NULL) ? s->leaving : s->draft;
+	enum ctl_exit code;
+	bool good, heard = true;
+	char *kept;
+
+	if (!member && !files_exist(last, NULL)) {
+		setup_say(s, "this machine is in no cluster: there is no %s", s->path);
+		return setup_end(s, CTL_OK, false, NULL);
+	}
+	if (!setup_load(s, member ? s->path : last) ||
+	    (!s->config.servers && !setup_fail("%s has no [machine] with this machine's servers", s->path)) ||
+	    !files_agree(s) || (last == s->draft && !install_never_ran(s)))
+		return CTL_FAILED;
+	if (member && (code = end_membership(s, &heard)) != CTL_OK)
+		return code;
+	if (last == s->draft && !draft_is_own(s, &heard) && !spare_keys(s))
+		return CTL_FAILED;
+	s->ctl.config_path = last;
+	if (last == s->leaving && (!stop(s, SERVER_CORE) || !stop(s, SERVER_HINT))) /* of the only machine */
+		return CTL_FAILED;
+	revoke_keys(s, heard);
+	kept = mem_printf("%s.left", s->path);
+	files_remove(s->mark, NULL);
+	good = setup_erase(s) && files_rename(last, kept);
+	if (good) {
+		files_remove(s->dir, SETUP_SPARE_KEYS);
+		setup_say(s, "this machine has left; its configuration is kept as %s", kept);
+	}
+	mem_free(kept);
+	return good ? setup_end(s, CTL_OK, true, NULL) : CTL_FAILED;
+}
+
+enum ctl_exit ctl_leave(struct ctl *c, const char *unused UNUSED)
+{
+	struct setup *s = setup_open(c);
+	enum ctl_exit code;
+
+	if (!s)
+		return CTL_FAILED;
+	code = leave(s);
+	setup_close(s);
+	return code;
+}

@@ -1,0 +1,299 @@
+/* distcloud machine remove: takes a dead machine out, by orders alone. It stores nothing, and takes no lock,
+ * since a disk may have to be added while it waits. What names the machine goes last, so it can be repeated. */
+#include "cli/setup/setup.h"
+
+#include "common/base/mem.h"
+#include "common/wire/level.h"
+#include "cli/machines.h"
+
+#include <stdio.h>
+
+struct removal {
+	struct setup s;
+	const char *given;
+	json_t *status, *certs, *machines;
+	const json_t *machine, *servers;
+	json_t *admins;     /* certificates of its command */
+	bool admins_unsure; /* they may be those of another machine with that host name */
+};
+
+static server_id_t id_of(const json_t *o)
+{
+	return (server_id_t)ctl_number(o, "id");
+}
+
+static const json_t *cert_list(const struct removal *r)
+{
+	return json_object_get(r->certs, "certs");
+}
+
+static bool is_here(const struct removal *r, server_id_t id)
+{
+	const struct config *c = r->s.ctl.config;
+
+	for (unsigned i = 0; i < c->servers; i++)
+		if (c->here[i].id == id)
+			return true;
+	return id == c->id || id == r->s.ctl.keys->ring.name.id;
+}
+
+/* --- which machine --- */
+
+static void say_candidates(const struct removal *r, const json_t *found)
+{
+	const json_t *machine;
+	size_t i;
+
+	(void)setup_fail("%zu machines are called %s. Name the one that is meant by the number of one of its "
+	                 "servers:",
+	                 json_array_size(found), ctl_shown(r->given));
+	json_array_foreach(found, i, machine) {
+		const json_t *servers = json_object_get(machine, "servers"),
+			     *first = json_array_get(servers, 0);
+		char *list = machine_list_servers(servers);
+
+		fprintf(stderr, "  in %s, at %s, %s: %s\n", ctl_text(machine, "site"), ctl_text(first, "addr"),
+		        ctl_server_runs(first) ? "running" : "not heard", list);
+		mem_free(list);
+	}
+}
+
+static bool find_machine(struct removal *r)
+{
+	const server_id_t id = machine_parse_id(r->given);
+	json_t *found = machines_called(r->machines, r->given);
+	const size_t n = json_array_size(found);
+
+	if (n > 1)
+		say_candidates(r, found);
+	r->machine = n == 0 && id ? machine_with(r->machines, cert_list(r), id)
+	             : n == 1     ? json_array_get(found, 0)
+	                          : NULL;
+	r->servers = json_object_get(r->machine, "servers");
+	json_decref(found);
+	if (!r->machine && n == 0)
+		(void)setup_fail(
+			"the cluster has no machine %s, or it is removed already; see distcloud server "
+			"list",
+			ctl_shown(r->given));
+	return r->machine != NULL;
+}
+
+/* An administrator's certificate has only the host name. A reinstalled machine knows which one is its own. */
+static void find_admins(struct removal *r)
+{
+	const char *name = ctl_text(r->machine, "host_name");
+	json_t *cert;
+	size_t i;
+
+	json_array_foreach(cert_list(r), i, cert) {
+		if (!name[0] || !cert_is(cert, "machine", name) || cert_is(cert, "state", "revoked") ||
+		    is_here(r, id_of(cert)) || setup_entry(r->servers, id_of(cert)))
+			continue;
+		if (ctl_number(cert, "kind") == SERVER_ADMIN)
+			json_array_append(r->admins, cert);
+		else if (machine_with(r->machines, cert_list(r), id_of(cert)) != r->machine)
+			r->admins_unsure = true;
+	}
+}
+
+/* --- what is against it --- */
+
+/* The status does not tell whether a drained server runs. */
+static void note_answer(struct ctl *c, const json_t *server, json_t *answer, void *ctx)
+{
+	const bool drained = cert_is(server, "state", "drained");
+	json_t *relayed = drained && !answer ? ctl_ask_relayed(c, id_of(server), "stats", NULL) : NULL;
+	const json_t **answers = ctx;
+
+	if (answer || relayed || (!drained && ctl_server_runs(server)))
+		*answers = server;
+	json_decref(relayed);
+}
+
+/* Also a server that the leader does not hear may answer this command. */
+static bool is_silent(struct removal *r, const char *remedy)
+{
+	json_t *status = ctl_get_status(&r->s.ctl), *now = json_array(), *server;
+	const json_t *answers = NULL;
+	bool silent;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "servers"), i, server)
+		if (setup_entry(r->servers, id_of(server)))
+			json_array_append(now, server);
+	ctl_ask_all(&r->s.ctl, now, NULL, "stats", NULL, note_answer, &answers);
+	if (answers)
+		(void)setup_fail("%s is not removed, since its %s server %" PRIu32 " answers: %s",
+		                 machine_label(r->machine), ctl_text(answers, "kind"), id_of(answers), remedy);
+	silent = status && !answers;
+	json_decref(now);
+	json_decref(status);
+	return silent;
+}
+
+static bool has_kind(const struct removal *r, const char *kind)
+{
+	const json_t *server;
+	size_t i;
+
+	json_array_foreach(r->servers, i, server)
+		if (cert_is(server, "kind", kind))
+			return true;
+	return false;
+}
+
+static bool may_go(struct removal *r)
+{
+	const json_t *server;
+	size_t i;
+
+	if (!is_silent(r, "run distcloud leave there. If only a disk is dead, see distcloud disk replace"))
+		return false;
+	json_array_foreach(r->servers, i, server)
+		if (is_here(r, id_of(server)))
+			return setup_fail("%s has this machine's server %" PRIu32
+			                  ": run distcloud leave, or run "
+			                  "this command on another machine",
+			                  machine_label(r->machine), id_of(server));
+	return !has_kind(r, "hint") || ctl_number(r->status, "level") >= LEVEL_VOTES ||
+	       setup_fail("the votes cannot change until the upgrade is finished: see distcloud upgrade");
+}
+
+/* --- the plan --- */
+
+static bool goes(const struct setup *s, const json_t *vote)
+{
+	return setup_entry(container_of(s, const struct removal, s)->servers, id_of(vote)) != NULL;
+}
+
+static void say_plan(const struct removal *r)
+{
+	const struct setup *s = &r->s;
+	const json_t *o;
+	size_t i;
+
+	setup_say(s,
+	          "machine %s in %s does not answer, and will be removed for good:", machine_label(r->machine),
+	          ctl_text(r->machine, "site"));
+	json_array_foreach(r->servers, i, o)
+		setup_say(s, "  %s server %" PRIu32 " at %s: %s", ctl_text(o, "kind"), id_of(o),
+		          ctl_text(o, "addr"),
+		          cert_is(o, "kind", "core")     ? "its replicas are made anew from the others"
+		          : cert_is(o, "kind", "access") ? "files that it was writing are recovered"
+		                                         : "it is removed");
+	if (has_kind(r, "hint"))
+		votes_say_plan(s, json_object_get(r->status, "votes"), goes);
+	if (json_array_size(cert_list(r)) > 0)
+		setup_say(s, "  the certificates of these servers are revoked");
+	for (i = 0; !r->admins_unsure && i < json_array_size(r->admins); i++)
+		setup_say(s, "  so is certificate %" PRIu32 ", the administrator's of %s",
+		          id_of(json_array_get(r->admins, i)), ctl_text(r->machine, "host_name"));
+}
+
+static void say_unsure(const struct removal *r)
+{
+	for (size_t i = 0; r->admins_unsure && i < json_array_size(r->admins); i++)
+		setup_say(&r->s,
+		          "note: several machines have the host name %s. If administrator %" PRIu32
+		          " was the one of the removed machine, run distcloud cert revoke %" PRIu32,
+		          ctl_text(r->machine, "host_name"), id_of(json_array_get(r->admins, i)),
+		          id_of(json_array_get(r->admins, i)));
+}
+
+/* --- the steps --- */
+
+static bool revoke_admins(struct removal *r)
+{
+	for (size_t i = 0; !r->admins_unsure && i < json_array_size(r->admins); i++)
+		if (!retire_revoke(&r->s, r->certs, id_of(json_array_get(r->admins, i))))
+			return false;
+	return true;
+}
+
+static bool drop(struct removal *r, const char *kind)
+{
+	const json_t *server;
+	size_t i;
+
+	json_array_foreach(r->servers, i, server) {
+		if (!cert_is(server, "kind", kind))
+			continue;
+		if (!retire_revoke(&r->s, r->certs, id_of(server)) || !retire_forget(&r->s, id_of(server)))
+			return false;
+		setup_say(&r->s, "%s server %" PRIu32 " is removed", kind, id_of(server));
+	}
+	return true;
+}
+
+/* The drain comes first, since it may be refused. Files that the access server held can move only once that is
+ * forgotten. Core servers keep their certificates to the end: their disks may yet be needed. */
+static enum ctl_exit carry_out(struct removal *r)
+{
+	static const char again[] = "switch it off, and repeat this command";
+	enum ctl_exit code = CTL_FAILED;
+
+	if (!is_silent(r, again) || !retire_drain(&r->s, r->servers, false))
+		return CTL_FAILED;
+	if (revoke_admins(r))
+		code = has_kind(r, "hint") ? votes_place(&r->s, goes) : CTL_OK;
+	if (code == CTL_OK &&
+	    !(drop(r, "access") && retire_wait(&r->s, r->servers) && is_silent(r, again) && drop(r, "core")))
+		code = CTL_FAILED;
+	if (code != CTL_OK)
+		(void)setup_fail("machine remove has not finished: repeat it, and it goes on");
+	return code;
+}
+
+static enum ctl_exit print_json(const struct removal *r)
+{
+	json_t *ids = json_array(), *server, *o;
+	enum ctl_exit code;
+	size_t i;
+
+	json_array_foreach(r->servers, i, server)
+		json_array_append(ids, json_object_get(server, "id"));
+	o = json_pack("{s:b, s:s, s:o}", "changed", true, "machine", machine_label(r->machine), "removed", ids);
+	code = ctl_print_json(o);
+	json_decref(o);
+	return code;
+}
+
+static enum ctl_exit remove_machine(struct removal *r)
+{
+	enum ctl_exit code;
+
+	if (!(r->status = ctl_get_status(&r->s.ctl)) || !(r->certs = ctl_get_certs(&r->s.ctl)))
+		return CTL_FAILED;
+	r->machines = machines_of(r->status, cert_list(r));
+	if (!find_machine(r) || !may_go(r))
+		return CTL_FAILED;
+	find_admins(r);
+	say_plan(r);
+	if (!setup_confirm(&r->s))
+		return CTL_DEGRADED;
+	code = carry_out(r);
+	if (code != CTL_OK)
+		return code;
+	setup_say(&r->s, "machine %s is removed", machine_label(r->machine));
+	say_unsure(r);
+	return r->s.ctl.json ? print_json(r) : CTL_OK;
+}
+
+enum ctl_exit ctl_machine_remove(struct ctl *c, const char *name)
+{
+	struct removal *r = mem_new(sizeof(*r));
+	enum ctl_exit code;
+
+	r->s.ctl = *c;
+	r->s.options = c->setup;
+	r->given = name;
+	r->admins = json_array();
+	code = remove_machine(r);
+	json_decref(r->admins);
+	json_decref(r->machines);
+	json_decref(r->certs);
+	json_decref(r->status);
+	mem_free(r);
+	return code;
+}

@@ -1,0 +1,222 @@
+#include "cli/setup/setup.h"
+
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+
+#include <fcntl.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define SAY_NEWS_EVERY (2 * NSEC_SEC)
+#define SAY_SAME_EVERY (30 * NSEC_SEC)
+
+/* Servers get the path, and run in another directory. */
+static bool find_paths(struct setup *s, const char *path)
+{
+	char here[CONFIG_PATH_MAX] = "", *copy;
+
+	if (path[0] != '/' && !getcwd(here, sizeof(here)))
+		return setup_fail("cannot find the working directory: %s", err_text(-errno));
+	if (snprintf(s->path, sizeof(s->path), "%s%s%s", here, here[0] ? "/" : "", path) > CONFIG_PATH_MAX - 32)
+		return setup_fail("the path of the configuration is too long");
+	copy = mem_printf("%s", s->path);
+	snprintf(s->dir, sizeof(s->dir), "%s", dirname(copy));
+	mem_free(copy);
+	snprintf(s->draft, sizeof(s->draft), "%s/" SETUP_DRAFT, s->dir);
+	snprintf(s->leaving, sizeof(s->leaving), "%s/" SETUP_LEAVING, s->dir);
+	snprintf(s->mark, sizeof(s->mark), "%s/" SETUP_MARK, s->dir);
+	return files_make_dir(s->dir, 0755);
+}
+
+/* Programs that the command runs inherit it, apart from servers. So the next attempt waits for them. */
+bool setup_lock(struct setup *s)
+{
+	const nsec_t end = clock_boottime() + s->ctl.timeout;
+
+	s->lock = open(s->dir, O_RDONLY | O_DIRECTORY);
+	if (s->lock < 0)
+		return setup_fail("cannot use %s: %s", s->dir, err_text(-errno));
+	while (flock(s->lock, LOCK_EX | LOCK_NB) < 0) {
+		if (clock_boottime() > end)
+			return setup_fail("another bootstrap, join or leave runs here, or a disk command: "
+			                  "wait until it has ended");
+		usleep(SETUP_ASK_EVERY / 1000);
+	}
+	return true;
+}
+
+void setup_unlock(struct setup *s)
+{
+	if (s->lock >= 0)
+		close(s->lock);
+	s->lock = -1;
+}
+
+struct setup *setup_open(const struct ctl *c)
+{
+	struct setup *s = mem_new(sizeof(*s));
+
+	s->ctl = *c;
+	s->ctl.config = &s->config;
+	s->options = c->setup;
+	s->lock = -1;
+	umask(022);
+	log_init("distcloud", LOG_ERROR);
+	if ((geteuid() == 0 || setup_fail("this command needs root")) && find_paths(s, c->config_path) &&
+	    setup_lock(s))
+		return s;
+	setup_close(s);
+	return NULL;
+}
+
+static void disconnect(struct setup *s)
+{
+	if (s->ctl.ask)
+		ask_free(s->ctl.ask);
+	mem_free(s->ctl.keys);
+	s->ctl.ask = NULL;
+	s->ctl.keys = NULL;
+}
+
+void setup_close(struct setup *s)
+{
+	disconnect(s);
+	setup_unlock(s);
+	mem_free(s);
+}
+
+void setup_say(const struct setup *s, const char *fmt, ...)
+{
+	FILE *to = s->ctl.json ? stderr : stdout;
+	va_list ap;
+
+	va_start(ap, fmt);
+	vfprintf(to, fmt, ap);
+	va_end(ap);
+	fputc('\n', to);
+	fflush(to);
+}
+
+void setup_say_progress(const struct setup *s, struct setup_progress *p, const char *fmt, ...)
+{
+	const nsec_t now = clock_boottime();
+	char text[sizeof(p->text)];
+	va_list ap;
+	bool same;
+
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	same = strcmp(text, p->text) == 0;
+	if (p->text[0] && now < p->said_at + (same ? SAY_SAME_EVERY : SAY_NEWS_EVERY))
+		return;
+	setup_say(s, "%s%s", text, same ? "; distcloud status says more" : "");
+	memcpy(p->text, text, sizeof(text));
+	p->said_at = now;
+}
+
+int setup_divert(const struct setup *s)
+{
+	const int out = s->ctl.json ? dup(STDOUT_FILENO) : -1;
+
+	if (out >= 0)
+		dup2(STDERR_FILENO, STDOUT_FILENO);
+	return out;
+}
+
+void setup_undivert(int out)
+{
+	fflush(stdout);
+	if (out < 0)
+		return;
+	dup2(out, STDOUT_FILENO);
+	close(out);
+}
+
+/* A script's standard input may be the script itself, so only a terminal is read. */
+bool setup_confirm(const struct setup *s)
+{
+	char line[64] = "";
+
+	if (s->options->yes)
+		return true;
+	if (!isatty(STDIN_FILENO))
+		return setup_fail("nothing is changed: there is no terminal to ask at, so add --yes");
+	fputs("Go on? [y/N] ", stderr);
+	if (!fgets(line, sizeof(line), stdin))
+		fputc('\n', stderr);
+	line[strcspn(line, " \r\n")] = '\0';
+	return strcasecmp(line, "y") == 0 || strcasecmp(line, "yes") == 0 || setup_fail("nothing is changed");
+}
+
+bool setup_load(struct setup *s, const char *path)
+{
+	char why[512];
+	int rc;
+
+	disconnect(s);
+	s->ctl.config_path = path;
+	if (config_load(&s->config, path, why, sizeof(why)) < 0)
+		return setup_fail("%s", why);
+	ctl_add_learned_hints(&s->config, path);
+	rc = ask_new(&s->ctl.ask, s->config.cluster, path, NULL);
+	if (rc < 0)
+		return setup_fail("cannot start: %s", err_text(rc));
+	ask_use_shortcuts(s->ctl.ask, &s->config);
+	ctl_load_keys(&s->ctl);
+	return true;
+}
+
+const struct config *setup_server(const struct setup *s, unsigned i)
+{
+	static struct config server;
+	char file[CONFIG_PATH_MAX], why[512];
+
+	config_find_file(s->ctl.config_path, s->config.here[i].name, file);
+	if (config_load_server(&server, file, s->config.here[i].name, 0, why, sizeof(why)) == 0)
+		return &server;
+	(void)setup_fail("%s", why);
+	return NULL;
+}
+
+const json_t *setup_entry(const json_t *list, server_id_t id)
+{
+	const json_t *entry;
+	size_t i;
+
+	json_array_foreach(list, i, entry)
+		if (ctl_number(entry, "id") == id)
+			return entry;
+	return NULL;
+}
+
+bool setup_erase(struct setup *s)
+{
+	for (unsigned i = 0; i < s->config.servers; i++) {
+		const struct config *server = setup_server(s, i);
+
+		if (!server || !files_erase_server(server))
+			return false;
+		if (strcmp(s->dir, SYSTEM_CONFIG_DIR) == 0)
+			user_release(s->config.here[i].name);
+	}
+	files_remove(s->ctl.keys->dir, NULL);
+	return true;
+}
+
+enum ctl_exit setup_end(const struct setup *s, enum ctl_exit code, bool changed, json_t *more)
+{
+	json_t *o = more ? more : json_object(), *servers = json_object();
+
+	for (unsigned i = 0; i < s->config.servers; i++)
+		json_object_set_new(servers, s->config.here[i].name, json_integer(s->config.here[i].id));
+	json_object_set_new(o, "servers", servers);
+	json_object_set_new(o, "changed", json_boolean(changed));
+	if (s->ctl.json && ctl_print_json(o) != CTL_OK)
+		code = CTL_FAILED;
+	json_decref(o);
+	return code;
+}

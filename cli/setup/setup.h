@@ -1,0 +1,106 @@
+/* What bootstrap, join and leave share. Each may be killed at any point, and is then repeated. The files beside
+ * the configuration say how far it has come:
+ *
+ *   unfinished         bootstrap or join has begun. For join it has the key that the token is bound to
+ *   joining.conf       directories are being formatted, and no server has run. The next attempt erases them
+ *   distcloud.conf     all are formatted, and nothing is erased any more. What follows may be repeated
+ *   leaving.conf       the cluster has let the machine go. Its keys and directories are still to be deleted
+ *   spare-keys         ... and the keys must not be revoked: they may be those of a clone's original
+ *
+ * What returns false has said why. */
+#pragma once
+
+#include "common/tls/token.h"
+#include "cli/cert.h"
+#include "cli/setup/system.h"
+
+#define SETUP_MARK "unfinished"
+#define SETUP_DRAFT "joining.conf"
+#define SETUP_LEAVING "leaving.conf"
+#define SETUP_SPARE_KEYS "spare-keys"
+#define SETUP_ASK_EVERY (100 * NSEC_MSEC)
+#define SETUP_WATCH_EVERY (300 * NSEC_MSEC) /* while data moves */
+#define SETUP_PATH_BYTES (CONFIG_PATH_MAX + 32)
+
+struct setup {
+	struct ctl ctl; /* with `config` and the file that it is from */
+	const struct setup_options *options;
+	struct config config;
+	char dir[CONFIG_PATH_MAX];
+	char path[SETUP_PATH_BYTES], draft[SETUP_PATH_BYTES], leaving[SETUP_PATH_BYTES], mark[SETUP_PATH_BYTES];
+	int lock;
+	struct keyring member; /* join, with a project's token: the access server's keys */
+};
+
+struct setup_progress { /* begins zeroed */
+	char text[256];
+	nsec_t said_at;
+};
+
+/* --- setup.c --- */
+struct setup *setup_open(const struct ctl *c); /* NULL unless this is root, and the only such command */
+void setup_close(struct setup *s);
+PRINTF(2, 3) void setup_say(const struct setup *s, const char *fmt, ...); /* with --json on standard error */
+/* The same for a long wait: a changed text every other second at most, and the same one now and then. */
+PRINTF(3, 4) void setup_say_progress(const struct setup *s, struct setup_progress *p, const char *fmt, ...);
+/* Sends standard output where setup_say() writes, until setup_undivert() gets the result. */
+int setup_divert(const struct setup *s);
+void setup_undivert(int out);
+bool setup_confirm(const struct setup *s); /* asks at the terminal, unless --yes is given */
+bool setup_lock(struct setup *s);          /* setup_open() has done that */
+void setup_unlock(struct setup *s);
+bool setup_load(struct setup *s, const char *path); /* with the command's keys, ready to ask */
+/* The configuration of s->config.here[i], until the next call; NULL: it is wrong. */
+const struct config *setup_server(const struct setup *s, unsigned i);
+const json_t *setup_entry(const json_t *list, server_id_t id); /* in a list of the status; NULL: none */
+bool setup_erase(struct setup *s); /* the servers' directories and sandboxes, and the command's keys */
+/* Prints the JSON, if that is wanted, and returns `code`. Takes over `more`, which may be NULL. */
+enum ctl_exit setup_end(const struct setup *s, enum ctl_exit code, bool changed, json_t *more);
+
+/* --- install.c --- */
+bool install_never_ran(const struct setup *s); /* the servers of the draft, which is loaded */
+/* Undoes an attempt that was interrupted, and checks the directories and ports. */
+bool install_prepare(struct setup *s, const char *towards, struct host *out);
+bool install_draft(struct setup *s, const struct plan *p); /* writes and loads it */
+void install_say_plan(const struct setup *s, const struct plan *p);
+/* Formats all directories, and puts the configuration in place. ca: signs the certificates; NULL: the cluster
+ * does. */
+bool install_format(struct setup *s, const struct keyring *ca);
+bool install_certify(struct setup *s, const struct config *server, const struct keyring *ca); /* one of them */
+bool install_start(struct setup *s, bool hints); /* the hint servers, or the others */
+json_t *install_wait(struct setup *s); /* until all are up; the status, or NULL */
+void install_finish(struct setup *s);
+void install_say_without_systemd(const struct setup *s);
+
+/* --- votes.c --- */
+bool votes_enter(struct setup *s); /* makes this machine's hint server a member, without a vote */
+/* Puts the votes where plan_votes() says, and removes the hint servers for which goes() is true. */
+enum ctl_exit votes_place(struct setup *s, bool (*goes)(const struct setup *s, const json_t *vote));
+/* Says what that would do with the status' "votes". */
+void votes_say_plan(const struct setup *s, const json_t *votes,
+                    bool (*goes)(const struct setup *s, const json_t *vote));
+
+/* --- retire.c: `servers` are entries of the status, of which only core servers count --- */
+/* All of them or none. made_up_for: others were added in their stead, so files end as safe as they were. */
+bool retire_drain(struct setup *s, const json_t *servers, bool made_up_for);
+bool retire_wait(struct setup *s, const json_t *servers); /* until they are drained, however long that takes */
+const json_t *setup_stall(const json_t *status); /* the problem of a repair or move that hangs, or NULL */
+bool retire_revoke(struct setup *s, const json_t *certs, server_id_t id); /* `certs`: of ctl_get_certs() */
+bool retire_forget(struct setup *s, server_id_t id);
+
+/* --- remains.c --- */
+/* A server of the status that is down, at the address of one of this machine's: of an earlier installation. */
+bool remains_is_predecessor(const struct setup *s, const json_t *server);
+void remains_say(struct setup *s);
+
+/* --- invite.c --- */
+bool invite_make(struct ctl *c, nsec_t valid, char out[TOKEN_TEXT_BYTES]);
+
+/* --- join.c --- */
+/* The token may be broken into several words. "-": from standard input. */
+enum ctl_exit join_read_token(char *const *words, struct token *out);
+
+/* --- stranger_uv.c --- */
+/* Shows the token to the cluster until that lets the key in: its answer (authority_join()), or NULL. */
+json_t *stranger_ask(const struct token *t, const struct tls_key *key, const char *address, nsec_t timeout,
+                     bool *refused);

@@ -1,0 +1,55 @@
+/* This machine: its address, files, system user and services. What returns false has said why. */
+#pragma once
+
+#include "cli/setup/plan.h"
+
+#define SYSTEM_CONFIG_DIR "/etc/distcloud"
+#define SYSTEM_UNITS_DIR "/etc/systemd/system"
+#define DISK_FORMATTING ".formatting" /* these two: disk.h */
+#define DISK_REBUILDING ".rebuilding"
+
+/* --- host_sys.c --- */
+/* `address` NULL: the one that leads to `towards`, an address with port, or else that of the default route. */
+bool host_find(const char *address, const char *towards, struct host *out);
+bool host_has_address(const char *addr); /* with a port; silent. A wildcard counts, and a host name does not */
+bool host_ports_are_free(const struct host *h, const struct setup_options *o);
+void host_find_names(struct host *h); /* may ask the resolver */
+bool host_port_is_used(const char *address, unsigned port); /* silent */
+
+/* --- files_sys.c --- */
+PRINTF(1, 2) bool setup_fail(const char *fmt, ...); /* prints the sentence, and returns false */
+bool files_exist(const char *dir, const char *name); /* name NULL: `dir` itself */
+bool files_make_dir(const char *path, unsigned mode); /* missing parents are open to all */
+bool files_write(const char *path, const void *bytes, size_t len, unsigned mode); /* whole, and durably */
+char *files_read(const char *path);                     /* a text; mem_free() it */
+bool files_replace(const char *path, const char *text); /* durably; it keeps owner and mode, and stays a link */
+bool files_rename(const char *from, const char *to);  /* durably */
+void files_remove(const char *dir, const char *name); /* with all below it */
+/* False, silently, if it has more than lost+found and DISK_FORMATTING;
+ * `one` is a name then. A missing directory is empty. */
+bool files_dir_is_empty(const char *dir, char one[256]);
+/* These two go by what exists of the paths, and follow links. */
+bool files_within(const char *inner, const char *outer); /* or the same */
+bool files_share_device(const char *a, const char *b);
+bool files_have_identity(const struct config *server); /* its directory says that it is this server's */
+bool files_in_use(const char *dir); /* a server holds its lock */
+void files_stop_server(const char *dir); /* whoever has started the one that holds it; waits for its end */
+int files_opened_by(const char *mount); /* a process with an open file there, in any namespace; 0: none */
+/* Deletes what this server has stored, and nothing else. False if it runs. */
+bool files_erase_server(const struct config *server);
+
+/* --- user_sys.c: hint and core servers of new installations run as the user distcloud --- */
+/* Before a server is formatted: gives it its directory, if that is empty, and a sandbox. `new_machine`: the
+ * user is created. False, with a notice where it is unexpected: the server runs as whoever starts it. */
+bool user_confine(const char *file, const char *name, const struct config *server, bool new_machine);
+void user_release(const char *name); /* removes the sandbox */
+bool user_owns(const char *dir);
+bool user_become(void); /* silent, for a child process */
+
+/* --- services_sys.c: by systemd, or else as processes with a log in /var/log/distcloud --- */
+bool services_by_systemd(const char *config_path);
+int services_run(const char *const argv[]); /* its exit code; standard output goes to standard error */
+/* Both wait, and do nothing if it is so already. */
+bool service_start(const char *config_path, const char *name, const struct config *server);
+bool service_stop(const char *config_path, const char *name, const struct config *server);
+void service_say_log(const char *config_path, const char *name);
