@@ -53,7 +53,7 @@ enum recall_what {
 enum lock_flavour {
 	LOCK_POSIX = 0,
 	LOCK_FLOCK = 1,
-	LOCK_MARKER = 2, /* from level 26 on; no lock, but an open for writing: hint-server/catalog/markers.c */
+	LOCK_MARKER = 2, /* from level 26 on; no lock, but an open for writing: catalog/leases/markers.c */
 };
 enum lock_patience { /* op_lock.wait */
 	LOCK_AT_ONCE = 0,

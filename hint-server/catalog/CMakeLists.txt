@@ -1,4 +1,19 @@
-dc_library(dc_catalog acl.c prefetch.c apply.c check.c db.c expired_leases.c entry.c getters.c hints.c inode.c reclaimable_locks.c locks.c markers.c meta.c op_accept_loss.c op_attr.c op_balance.c op_create.c op_delegation.c
-	op_drain.c op_identity.c op_lease.c op_level.c op_lock.c op_move.c op_orphan.c op_policy.c op_quorums.c op_rename.c op_reshape.c op_session.c op_site.c op_disk_position.c op_timeline.c op_xattr.c path.c rebalance.c query.c refill.c registry.c reply.c touches.c uses.c
-	op_cert.c op_project.c op_restore.c op_token.c op_usage.c catalog_image.c catalog_image_sys.c LIBS dc_trust dc_wire dc_receipt dc_topology dc_kv_mem)
-dc_library(dc_restore restore.c restore_cores.c restore_files.c restore_maps.c restore_names.c restore_place.c restore_projects.c LIBS dc_catalog)
+dc_library(dc_catalog
+	apply.c catalog_image.c catalog_image_sys.c check.c getters.c path.c prefetch.c query.c touches.c
+	records/db.c records/entry.c records/inode.c records/meta.c records/registry.c records/reply.c
+	names/acl.c names/op_attr.c names/op_create.c names/op_delegation.c names/op_orphan.c names/op_rename.c
+	names/op_xattr.c
+	leases/expired_leases.c leases/locks.c leases/markers.c leases/op_accept_loss.c leases/op_lease.c
+	leases/op_lock.c leases/reclaimable_locks.c leases/uses.c
+	servers/hints.c servers/op_cert.c servers/op_disk_position.c servers/op_identity.c servers/op_level.c
+	servers/op_session.c servers/op_timeline.c servers/op_token.c
+	placement/op_balance.c placement/op_drain.c placement/op_move.c placement/op_policy.c
+	placement/op_quorums.c placement/op_reshape.c placement/op_site.c placement/rebalance.c
+	placement/refill.c
+	projects/op_project.c projects/op_usage.c
+	restore/op_restore.c
+	LIBS dc_trust dc_wire dc_receipt dc_topology dc_kv_mem)
+dc_library(dc_restore
+	restore/restore.c restore/restore_cores.c restore/restore_files.c restore/restore_maps.c
+	restore/restore_names.c restore/restore_place.c restore/restore_projects.c
+	LIBS dc_catalog)

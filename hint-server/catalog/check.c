@@ -1,8 +1,8 @@
 /* Checks the stored state in full: every record against every other that must agree with it. For
  * tests, the simulator and `distcloud`; reads everything. */
-#include "hint-server/catalog/acl.h"
+#include "hint-server/catalog/names/acl.h"
 #include "hint-server/catalog/internal.h"
-#include "hint-server/catalog/locks.h"
+#include "hint-server/catalog/leases/locks.h"
 
 #include "common/base/mem.h"
 

@@ -1,5 +1,5 @@
 /* Opens for writing in the catalog (trap A9). A client that has a file open for writing has a marker on it
- * (hint-server/catalog/markers.c), and claims that with its open at the next server. The claim is refused if
+ * (catalog/leases/markers.c), and claims that with its open at the next server. The claim is refused if
  * somebody else has taken the file meanwhile, whether the client has locks or not.
  *
  *   none --OPEN, or claimed--> alone --others write, and the client is heard afterwards--> shared

@@ -1,5 +1,5 @@
 /* Tells the catalog before a file is written, or read through a handle open for writing: a client that is away
- * loses the file to that, and not to a look (trap A9, hint-server/catalog/uses.c).
+ * loses the file to that, and not to a look (trap A9, hint-server/catalog/leases/uses.c).
  *
  * The request for a lease names the use, so this costs nothing as a rule. An op_use is needed for the first
  * write under a lease that was taken to look, recover or repair, and for the first such read of a watched

@@ -1,4 +1,4 @@
-/* The loan of a project's quota (hint-server/catalog/op_usage.c).
+/* The loan of a project's quota (hint-server/catalog/projects/op_usage.c).
  *
  * A file's growth beyond what the catalog was told is spent. A report tells that growth, keeps the rest of the
  * loan, and asks for more; it leaves when half the loan is spent, so a steady writer never waits. The loan

@@ -2,7 +2,7 @@
  *
  * The leader says which files must leave core servers that were drained. The holder of such a file's
  * lease, or a server that takes the lease for this purpose, makes the replica whole at its new place
- * (move_fill.c). The release of the lease is then the move (hint-server/catalog/op_move.c).
+ * (move_fill.c). The release of the lease is then the move (hint-server/catalog/placement/op_move.c).
  *
  * Follow the writer: a file that has been held for writing here for a while, and has its home in another
  * site, gets its home replica here. The lease is given back for a moment, so this is only begun when it

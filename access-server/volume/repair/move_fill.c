@@ -1,5 +1,5 @@
 /* Makes a replica that is about to move whole at its new place, beside those that count. Then the
- * release of the lease moves it (hint-server/catalog/op_move.c).
+ * release of the lease moves it (hint-server/catalog/placement/op_move.c).
  *
  * The holder of the exclusive lease does this, while no replica of the file lags except the one that
  * leaves: that one may be on a dead server. Each core server of the new place is sealed, its blocks are

@@ -1,7 +1,7 @@
 /* What a move means for a file: where it lies afterwards, which servers get blocks, and what may lag meanwhile.
  *
  * With three sites one replica goes to another server or site. Any other file is *fitted* to a later map, and
- * may get more or fewer replicas (hint-server/catalog/op_reshape.c). */
+ * may get more or fewer replicas (hint-server/catalog/placement/op_reshape.c). */
 #include "access-server/volume/repair/work.h"
 
 #define LOOKED_AT_MAX (1u << 20) /* stale blocks of a file */

@@ -4,7 +4,7 @@
  * while it is asked again from the beginning.
  *
  * The price: if this server dies for good meanwhile, these files are unclean, and wait for `recover_after`
- * or for somebody who opens them. Those with a new disk stay clean (hint-server/catalog/op_lease.c). */
+ * or for somebody who opens them. Those with a new disk stay clean (hint-server/catalog/leases/op_lease.c). */
 #include "access-server/volume/repair/work.h"
 
 static unsigned places(const struct volume *v)

@@ -1,4 +1,4 @@
-/* The operator's choice of what happens when one of two data sites is away (catalog/op_policy.c). */
+/* The operator's choice of what happens when one of two data sites is away (catalog/placement/op_policy.c). */
 #include "common/server/admin.h"
 #include "hint-server/quorum/admin/private.h"
 

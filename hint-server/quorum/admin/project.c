@@ -1,4 +1,4 @@
-/* The operator's orders that make, change and remove projects (catalog/op_project.c). */
+/* The operator's orders that make, change and remove projects (catalog/projects/op_project.c). */
 #include "common/base/mem.h"
 #include "common/server/admin.h"
 #include "hint-server/quorum/admin/private.h"

@@ -3,7 +3,7 @@
  * Files leave drained core servers at once, since that was an operator's order, and files become
  * safer at once where the map has more sites, machines or disks for them. Files that are only spread
  * over new or larger core servers wait until the map has been the same for `rebalance_after`, or for the
- * operator's order (catalog/op_balance.c), and come after the others.
+ * operator's order (catalog/placement/op_balance.c), and come after the others.
  *
  * After each change of the map the leader walks over all inodes, a few at a time and for a tenth of its
  * time at most, again and again until a whole walk finds none to move. It gives what it finds to access

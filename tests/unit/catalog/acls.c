@@ -1,7 +1,7 @@
 /* POSIX ACLs: valid ones, their place beside the mode, and what new files inherit. */
 #include "tests/unit/catalog/world.h"
 
-#include "hint-server/catalog/acl.h"
+#include "hint-server/catalog/names/acl.h"
 
 enum { OWNER = 1, USER = 2, GROUP = 4, NAMED_GROUP = 8, MASK = 16, OTHERS = 32 };
 

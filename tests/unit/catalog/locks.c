@@ -1,4 +1,4 @@
-#include "hint-server/catalog/locks.h"
+#include "hint-server/catalog/leases/locks.h"
 
 #include "tests/unit/catalog/world.h"
 

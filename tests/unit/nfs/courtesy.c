@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 
 #include "access-server/nfs/v4/compound.h"
-#include "hint-server/catalog/locks.h"
+#include "hint-server/catalog/leases/locks.h"
 #include "tests/unit/names/world.h"
 #include "tests/unit/nfs/compounds.h"
 

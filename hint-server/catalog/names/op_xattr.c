@@ -1,5 +1,5 @@
 /* Extended attributes. Most are only kept; what the catalog itself looks at has a flag in the inode. */
-#include "hint-server/catalog/acl.h"
+#include "hint-server/catalog/names/acl.h"
 #include "hint-server/catalog/internal.h"
 
 #include <sys/stat.h>

@@ -9,7 +9,7 @@
  *
  * Which of the two holds is for the client's access server to say, as only that one hears the client. */
 #include "hint-server/catalog/internal.h"
-#include "hint-server/catalog/locks.h"
+#include "hint-server/catalog/leases/locks.h"
 
 #include <fcntl.h>
 

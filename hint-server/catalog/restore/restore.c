@@ -1,5 +1,5 @@
 /* The steps of a restore, and what it resets. */
-#include "hint-server/catalog/restore_private.h"
+#include "hint-server/catalog/restore/restore_private.h"
 
 #include <stdio.h>
 

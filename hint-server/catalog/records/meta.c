@@ -2,7 +2,7 @@
 #include "hint-server/catalog/internal.h"
 
 #include "common/base/mem.h"
-#include "hint-server/catalog/record.h"
+#include "hint-server/catalog/records/record.h"
 
 #include <sys/stat.h>
 

@@ -1,6 +1,6 @@
 /* Locks of files in the kv, and the change that sets one. */
 #include "hint-server/catalog/internal.h"
-#include "hint-server/catalog/locks.h"
+#include "hint-server/catalog/leases/locks.h"
 
 #include <fcntl.h>
 

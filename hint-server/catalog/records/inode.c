@@ -1,6 +1,6 @@
 #include "hint-server/catalog/internal.h"
 
-#include "hint-server/catalog/record.h"
+#include "hint-server/catalog/records/record.h"
 
 #include <sys/stat.h>
 

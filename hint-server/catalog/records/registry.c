@@ -1,7 +1,7 @@
 /* Records of servers and sessions, and the versions of the map. */
 #include "hint-server/catalog/internal.h"
 
-#include "hint-server/catalog/record.h"
+#include "hint-server/catalog/records/record.h"
 
 RECORD_CODEC(session_record, SESSION_RECORD)
 RECORD_CODEC(server_record, SERVER_RECORD)

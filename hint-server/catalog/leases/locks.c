@@ -1,4 +1,4 @@
-#include "hint-server/catalog/locks.h"
+#include "hint-server/catalog/leases/locks.h"
 
 #include "common/base/bytes.h"
 #include "common/base/mem.h"

@@ -1,4 +1,4 @@
-#include "hint-server/catalog/acl.h"
+#include "hint-server/catalog/names/acl.h"
 
 #include "common/base/bytes.h"
 

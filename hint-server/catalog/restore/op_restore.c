@@ -4,7 +4,7 @@
  *   D ino   the file has lost blocks. Nobody gets its lease until that is accepted (op_accept_loss.c) */
 #include "hint-server/catalog/internal.h"
 
-#include "hint-server/catalog/record.h"
+#include "hint-server/catalog/records/record.h"
 
 #define RESTORED_RECORD(X) \
 	X(u8, open) X(u32, server) X(u64, timeline) X(u64, index) \

@@ -9,7 +9,7 @@
  * - the size, if it was told to the catalog alone. The end of the last page that was written stands in for it.
  *
  * An absent server may have anything, so all its files are recovered, and it is compared when it returns. */
-#include "hint-server/catalog/restore_private.h"
+#include "hint-server/catalog/restore/restore_private.h"
 
 #include <sys/stat.h>
 
