@@ -4,7 +4,8 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/names/names.h"
+#include "hint-server/catalog/records/db.h"
 
 #define FILES_IN_DIR 10000u /* by default */
 #define MAP_BYTES ((uint64_t)16 << 30)

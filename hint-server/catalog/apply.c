@@ -1,5 +1,7 @@
 /* Applying the log: batches, dispatch and exactly-once slots (RFC 8881, 2.10.6). */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/leases/leases.h"
+#include "hint-server/catalog/placement/placement.h"
+#include "hint-server/catalog/records/db.h"
 
 /* The handler of each op, and the type of its reply. */
 struct handler {

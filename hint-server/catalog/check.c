@@ -1,8 +1,13 @@
 /* Checks the stored state in full: every record against every other that must agree with it. For
  * tests, the simulator and `distcloud`; reads everything. */
-#include "hint-server/catalog/names/acl.h"
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/leases/leases.h"
 #include "hint-server/catalog/leases/locks.h"
+#include "hint-server/catalog/names/acl.h"
+#include "hint-server/catalog/names/names.h"
+#include "hint-server/catalog/placement/placement.h"
+#include "hint-server/catalog/projects/usage.h"
+#include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/servers/servers.h"
 
 #include "common/base/mem.h"
 

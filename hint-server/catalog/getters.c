@@ -1,5 +1,6 @@
 /* Look-ups for the leader and for administrators' commands. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/placement/placement.h"
+#include "hint-server/catalog/records/db.h"
 
 void catalog_get_times(const struct catalog *c, struct catalog_seed *out)
 {

@@ -1,6 +1,6 @@
 #include "hint-server/catalog/path.h"
 
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/records/db.h"
 
 #include <sys/stat.h>
 

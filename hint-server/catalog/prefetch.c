@@ -1,5 +1,5 @@
 /* Brings into memory what a request of many files will need, a file or a page at a time. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/records/db.h"
 
 #include "common/wire/new_file.h"
 #include "common/wire/release.h"

@@ -1,5 +1,6 @@
 /* Answers to q_*: nothing here changes anything. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/placement/placement.h"
+#include "hint-server/catalog/records/db.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>

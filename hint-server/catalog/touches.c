@@ -1,7 +1,8 @@
 /* What a change touches: the leader recalls leases on that before it proposes the change, so that no cache
  * shows the old state once the change is acknowledged (A14). Also the names that it changes, and whether the
  * catalog grows: three columns of operations.h. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/names/names.h"
+#include "hint-server/catalog/records/db.h"
 
 #include <sys/stat.h>
 

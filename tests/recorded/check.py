@@ -11,7 +11,7 @@ import sys
 from recording import outcome, replay, steps_of, type_names
 
 REFUSALS_MIN = 90                         # different pairs of a change and a status other than OK
-RECORDS = "mMnvsridcxytlhkoueabfgj"       # the first letters of keys: hint-server/catalog/internal.h
+RECORDS = "mMnvsridcxytlhkoueabfgj"       # the first letters of keys: hint-server/catalog/records/records.h
 LEVEL_RECORDS = "GZzJTqQPNKWXY"           # ... in releases that have levels; votes and restores write V, R and D
 AFTER_RESTORE = "op_restored"             # succeeds only in a catalog that no log leads to
 INNER_FORMATS = """new_file_made new_file_directory new_file_symlink new_file_gone new_file_linked new_file_moved

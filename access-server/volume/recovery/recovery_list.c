@@ -1,6 +1,6 @@
 /* Recovery, the lists: which blocks the servers have, and in which version.
  *
- * Writes tell the core servers what all replicas have (msg.h: all), and a recovery asks for newer blocks only.
+ * Writes tell the core servers what all replicas have (MSG_WRITE), and a recovery asks for newer blocks only.
  * So it takes as long as what was being written, not as the file is large. For the others:
  *
  * - a block that no server lists is the same on all of them, and is closed with the file (trap A1);

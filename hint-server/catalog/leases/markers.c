@@ -8,8 +8,9 @@
  *   F_RDLCK  it shares the file with other writers: nothing is remembered, and no claim refused
  *
  * Which of the two holds is for the client's access server to say, as only that one hears the client. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/leases/leases.h"
 #include "hint-server/catalog/leases/locks.h"
+#include "hint-server/catalog/records/db.h"
 
 #include <fcntl.h>
 

@@ -14,7 +14,10 @@
  *
  * Shared leases are the leader's own and never stored: nobody may have one while a file is held or
  * unclean, so none is ever lost in a way that a later grant could not tell. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/leases/leases.h"
+#include "hint-server/catalog/placement/placement.h"
+#include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/servers/servers.h"
 
 #include "common/wire/release.h"
 

@@ -1,6 +1,7 @@
 /* Locks of files in the kv, and the change that sets one. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/leases/leases.h"
 #include "hint-server/catalog/leases/locks.h"
+#include "hint-server/catalog/records/db.h"
 
 #include <fcntl.h>
 

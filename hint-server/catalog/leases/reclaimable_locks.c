@@ -14,8 +14,9 @@
  *
  * A second table serves op_reclaim, by which a server asks for all locks of its own ended session. It has locks
  * of any kind, without owners. A conflicting grant removes them, and there an absent record refuses. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/leases/leases.h"
 #include "hint-server/catalog/leases/locks.h"
+#include "hint-server/catalog/records/db.h"
 
 #include <fcntl.h>
 

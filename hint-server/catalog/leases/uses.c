@@ -7,7 +7,8 @@
  * when a session ends with its lease or locks, until the first use, which fences all writers that are away.
  *
  * Below LEVEL_USES every lease and lock counts as a write, and the inode's record keeps its old form. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/leases/leases.h"
+#include "hint-server/catalog/records/db.h"
 
 #include <sys/stat.h>
 

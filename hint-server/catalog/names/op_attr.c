@@ -1,5 +1,6 @@
 /* Attributes. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/names/names.h"
+#include "hint-server/catalog/records/db.h"
 
 #include <sys/stat.h>
 

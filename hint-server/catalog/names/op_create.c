@@ -1,5 +1,8 @@
 /* New inodes and links. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/leases/leases.h"
+#include "hint-server/catalog/names/names.h"
+#include "hint-server/catalog/projects/usage.h"
+#include "hint-server/catalog/records/db.h"
 
 #include <sys/stat.h>
 

@@ -10,7 +10,9 @@
  * if a file were placed by it.
  *
  * A session's ids are those of its own project, so it holds only directories of that. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/names/names.h"
+#include "hint-server/catalog/projects/usage.h"
+#include "hint-server/catalog/records/db.h"
 
 #include "common/base/mem.h"
 #include "common/wire/new_file.h"

@@ -1,5 +1,5 @@
 /* Names that go or move: unlink, rmdir, rename (POSIX, renameat2). */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/records/db.h"
 
 #include <stdio.h>
 #include <sys/stat.h>

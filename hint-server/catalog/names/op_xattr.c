@@ -1,6 +1,7 @@
 /* Extended attributes. Most are only kept; what the catalog itself looks at has a flag in the inode. */
 #include "hint-server/catalog/names/acl.h"
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/names/names.h"
+#include "hint-server/catalog/records/db.h"
 
 #include <sys/stat.h>
 

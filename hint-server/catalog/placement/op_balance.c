@@ -1,7 +1,7 @@
 /* Whether files may be moved only to spread them over all core servers of the newest map: some time after
  * that map was made, which the leader judges (quorum/jobs/moves.c), or when the operator orders it. With every
  * new map the waiting begins again. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/records/db.h"
 
 enum catalog_balance catalog_balance(const struct catalog *c)
 {

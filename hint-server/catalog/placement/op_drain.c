@@ -3,7 +3,9 @@
  * A drained server leaves the map at once, and nothing new is placed on it. Files that are placed by older
  * maps use it until their replicas have moved (rebalance.c), as long as it runs. It has sessions meanwhile
  * and afterwards, and may come back. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/placement/placement.h"
+#include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/servers/servers.h"
 
 static bool same_weight(uint32_t now, uint32_t then)
 {

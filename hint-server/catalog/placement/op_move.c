@@ -9,7 +9,8 @@
  *
  * op_move is for changes that need no copy: another map by which every replica lies where it lay, and
  * another home. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/placement/placement.h"
+#include "hint-server/catalog/records/db.h"
 
 #include <sys/stat.h>
 

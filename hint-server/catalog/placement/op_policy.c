@@ -4,7 +4,8 @@
  *
  * The record: u8 go_on, u16 prefer, u16 verdict, u32 number. A cluster from before LEVEL_QUORUMS has none, and
  * waits. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/placement/placement.h"
+#include "hint-server/catalog/records/db.h"
 
 #define POLICY_BYTES 9
 

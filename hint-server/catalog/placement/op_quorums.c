@@ -6,7 +6,9 @@
  *
  * Listing a quorum only makes recoveries need more, so it is never refused. What is judged is the holder's wish
  * to confirm flushes by it. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/leases/leases.h"
+#include "hint-server/catalog/placement/placement.h"
+#include "hint-server/catalog/records/db.h"
 
 #include "common/wire/quorum_change.h"
 

@@ -4,7 +4,8 @@
  * As in op_move.c, the holder has filled the new places and its release is the move. The stale map in it is
  * that of the new places, and names the blocks that were written in the last moments. Where the replicas that
  * have such a block contain no usual quorum, they are listed as one: a recovery has to meet them. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/placement/placement.h"
+#include "hint-server/catalog/records/db.h"
 
 #include <sys/stat.h>
 

@@ -1,6 +1,6 @@
 /* Adds a site to a running cluster. Core servers may then come from it, and clients there have a home. A
  * site stays in the list when its servers are gone, because its number is never used again. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/records/db.h"
 
 static bool same_prefix(const struct prefix *a, const struct prefix *b)
 {

@@ -10,7 +10,8 @@
  * From LEVEL_QUORUMS on that holds only for files that have three sites before and after the step. All others
  * take the shape of the later map (op_reshape.c), which may have more or fewer replicas. So does one in a site
  * that its project may not use any more. Its own map allows its sites, so only files with old maps can be. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/placement/placement.h"
+#include "hint-server/catalog/records/db.h"
 
 #include <sys/stat.h>
 

@@ -9,7 +9,9 @@
  *
  * With fewer than three sites that could leave a block without a replica that counts. So the stale map of such
  * a file names the server itself. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/names/names.h"
+#include "hint-server/catalog/placement/placement.h"
+#include "hint-server/catalog/records/db.h"
 
 #include <sys/stat.h>
 

@@ -9,7 +9,8 @@
  * A change of its sites makes a new map. So everybody who places a file by one version of the map agrees on the
  * sites, and files leave other sites as they leave a drained server (rebalance.c). */
 #include "hint-server/catalog/certs.h"
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/projects/usage.h"
+#include "hint-server/catalog/records/db.h"
 
 #include <sys/stat.h>
 

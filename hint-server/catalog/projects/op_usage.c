@@ -12,7 +12,11 @@
  * Ids that a session was given for new files are its loan of files. */
 #include "hint-server/catalog/loans.h"
 
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/leases/leases.h"
+#include "hint-server/catalog/names/names.h"
+#include "hint-server/catalog/placement/placement.h"
+#include "hint-server/catalog/projects/usage.h"
+#include "hint-server/catalog/records/db.h"
 
 #include <sys/stat.h>
 

@@ -1,7 +1,7 @@
 /* Directory entries, each stored twice: by name for lookups, by cookie for readdir. A directory never
  * gives a cookie twice, so readdir survives any insertion or deletion. A name that changes within the
  * directory keeps its cookie: otherwise a program that renames what it reads would never reach the end. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/records/db.h"
 
 #define ENTRY_BYTES 17      /* by name: u64 cookie, u64 ino, u8 type */
 #define ENTRY_HEAD_BYTES 9  /* by cookie: u64 ino, u8 type, name */

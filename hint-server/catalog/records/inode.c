@@ -1,4 +1,8 @@
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/leases/leases.h"
+#include "hint-server/catalog/placement/placement.h"
+#include "hint-server/catalog/projects/usage.h"
+#include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/restore/restored.h"
 
 #include "hint-server/catalog/records/record.h"
 

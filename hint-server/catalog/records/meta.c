@@ -1,5 +1,10 @@
 /* Identity, counters and the applied index: one record, written once per batch. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/leases/leases.h"
+#include "hint-server/catalog/placement/placement.h"
+#include "hint-server/catalog/projects/usage.h"
+#include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/restore/restored.h"
+#include "hint-server/catalog/servers/servers.h"
 
 #include "common/base/mem.h"
 #include "hint-server/catalog/records/record.h"

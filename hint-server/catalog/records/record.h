@@ -1,4 +1,4 @@
-/* Generates the codec of a record from its field list (internal.h). Little-endian, no padding. */
+/* Generates the codec of a record from its field list (records.h). Little-endian, no padding. */
 #pragma once
 
 #include "common/base/bytes.h"

@@ -1,5 +1,6 @@
 /* Records of servers and sessions, and the versions of the map. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/placement/placement.h"
+#include "hint-server/catalog/records/db.h"
 
 #include "hint-server/catalog/records/record.h"
 

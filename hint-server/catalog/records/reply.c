@@ -1,4 +1,4 @@
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/records/db.h"
 
 #include "common/base/mem.h"
 

@@ -2,7 +2,8 @@
  *
  *   R 0     the last restore: struct catalog_restored
  *   D ino   the file has lost blocks. Nobody gets its lease until that is accepted (op_accept_loss.c) */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/restore/restored.h"
 
 #include "hint-server/catalog/records/record.h"
 

@@ -1,5 +1,10 @@
 /* The steps of a restore, and what it resets. */
+#include "hint-server/catalog/leases/leases.h"
+#include "hint-server/catalog/placement/placement.h"
+#include "hint-server/catalog/records/db.h"
 #include "hint-server/catalog/restore/restore_private.h"
+#include "hint-server/catalog/restore/restored.h"
+#include "hint-server/catalog/servers/servers.h"
 
 #include <stdio.h>
 

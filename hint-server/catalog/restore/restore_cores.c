@@ -1,4 +1,5 @@
 /* The core servers of a restore: finds them, fences them, reads their lists side by side, and records them. */
+#include "hint-server/catalog/records/db.h"
 #include "hint-server/catalog/restore/restore_private.h"
 
 static unsigned place_of(const struct restore *r, server_id_t id)

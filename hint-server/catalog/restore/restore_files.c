@@ -9,7 +9,11 @@
  * - the size, if it was told to the catalog alone. The end of the last page that was written stands in for it.
  *
  * An absent server may have anything, so all its files are recovered, and it is compared when it returns. */
+#include "hint-server/catalog/leases/leases.h"
+#include "hint-server/catalog/placement/placement.h"
+#include "hint-server/catalog/records/db.h"
 #include "hint-server/catalog/restore/restore_private.h"
+#include "hint-server/catalog/restore/restored.h"
 
 #include <sys/stat.h>
 

@@ -3,6 +3,7 @@
  * All get new versions, above any that the old catalog can have made. So no version means two maps, and no
  * server refuses a file for a map that only it has heard of. Where versions are missing, maps are put in
  * between, since files move by one server at a time (rebalance.c). */
+#include "hint-server/catalog/records/db.h"
 #include "hint-server/catalog/restore/restore_private.h"
 
 void maps_add(struct restore *r, struct map *m)

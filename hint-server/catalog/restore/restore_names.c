@@ -3,6 +3,7 @@
  * A file is not put where its attribute record says: it may have been renamed since, or over a file that is
  * still there. The record's name becomes part of the new one, and its path goes into the report. Each project
  * has a lost+found of its own. */
+#include "hint-server/catalog/records/db.h"
 #include "hint-server/catalog/restore/restore_private.h"
 
 #include <stdio.h>

@@ -3,6 +3,7 @@
  * Only the catalog knew whether a move took place: the new servers look the same a moment before and after it.
  * But it does not matter. Any layout will do in which a recovery finds the newest version of every block. So
  * each one that the file may have had is tried against the servers' lists, and the best is taken. */
+#include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/restore/restore_private.h"
 
 #include <stdlib.h>

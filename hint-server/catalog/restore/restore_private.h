@@ -3,8 +3,8 @@
 
 #include "common/base/mem.h"
 #include "common/wire/attr_record.h"
-#include "hint-server/catalog/internal.h"
 #include "hint-server/catalog/restore.h"
+#include "hint-server/catalog/state.h"
 
 #define FINDING(name) (1u << RESTORE_##name)
 

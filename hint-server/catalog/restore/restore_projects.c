@@ -3,6 +3,8 @@
  * A file cannot change its project, so a project that is younger than the copy is made again under its number.
  * That also keeps the number from being given to another team, whose members could read its files. Its sites
  * are in the maps. Its name and its other settings are lost. */
+#include "hint-server/catalog/projects/usage.h"
+#include "hint-server/catalog/records/db.h"
 #include "hint-server/catalog/restore/restore_private.h"
 
 #include <stdio.h>

@@ -3,7 +3,8 @@
  *   V 0        the list (common/topology/hint_list.h)
  *   V server   no value: it was removed. Its id is never given again, since its directory may still exist */
 #include "common/topology/hint_list.h"
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/servers/servers.h"
 
 void catalog_hints(struct catalog *c, struct hint_list *out)
 {

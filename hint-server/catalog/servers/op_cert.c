@@ -9,7 +9,7 @@
  *
  * An id's floor never falls while the CA stays the same. */
 #include "hint-server/catalog/certs.h"
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/records/db.h"
 
 #define TLS_HEAD_BYTES 9
 #define CERT_HEAD_BYTES (20 + TLS_KEY_BYTES)

@@ -6,7 +6,8 @@
  * goes unnoticed. Nothing is lost then unless another site is away as well: what a flush promised is on a
  * second disk there, and a recovery takes the highest rank. */
 #include "common/wire/receipt.h"
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/servers/servers.h"
 
 /* No disk writes so much in between: a peer that claims it is wrong. */
 #define JOURNAL_AHEAD_MAX ((uint64_t)1 << 44)

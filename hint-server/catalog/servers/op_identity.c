@@ -1,7 +1,8 @@
 /* Which directory a server's id belongs to. Each directory has a random identity. That of a core or access
  * server is registered with its session, as the server's disk. This file keeps what else must be
  * remembered: the directories of hint servers, and those that came with the id of a server that lived. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/servers/servers.h"
 
 #define KEPT_MAX 8 /* for each server and word; then the oldest is dropped */
 

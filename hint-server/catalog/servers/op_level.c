@@ -1,6 +1,8 @@
 /* The cluster's level (common/wire/level.h). It is stored as the catalog's format version, so a program that
  * does not know the level refuses the directory. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/placement/placement.h"
+#include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/servers/servers.h"
 
 unsigned catalog_level(const struct catalog *c)
 {

@@ -1,5 +1,10 @@
 /* Sessions: how a server comes, is recognised, and goes. */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/leases/leases.h"
+#include "hint-server/catalog/names/names.h"
+#include "hint-server/catalog/placement/placement.h"
+#include "hint-server/catalog/projects/usage.h"
+#include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/servers/servers.h"
 
 /* --- the end --- */
 

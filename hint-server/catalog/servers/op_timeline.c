@@ -6,7 +6,8 @@
  *
  *   T      the present timeline: u64 id, u64 index of its first entry
  *   T id   an earlier one: u64 index of its last entry */
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/servers/servers.h"
 
 static const struct key present_key = {.bytes = {'T'}, .len = 1};
 

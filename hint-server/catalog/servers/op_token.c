@@ -10,7 +10,7 @@
 #include "common/topology/hint_list.h"
 #include "common/wire/senders.h"
 #include "hint-server/catalog/certs.h"
-#include "hint-server/catalog/internal.h"
+#include "hint-server/catalog/records/db.h"
 
 #define TOKEN_BYTES (TOKEN_HASH_BYTES + 34)
 

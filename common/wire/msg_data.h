@@ -1,0 +1,65 @@
+/* The part of msg.h with the fields of messages between access servers and core servers. */
+#pragma once
+
+/* `map` in requests for a file: placement_id() of the replica asked (map.h).
+ *
+ * A write of one block. op: enum write_op. DATA: [payload] of `len` bytes for [off, off+len);
+ * sums: XXH3 (page_sum()) of each page that lies wholly inside, 8 bytes each, in order.
+ * ZERO: no payload; pages wholly inside become holes. `prev` is the version the block must have.
+ * `all`, if not 0: all replicas of every block have what was written before (epoch, all); see LIST_NEWER.
+ * `paid`: bytes of the sender's grant that this write uses up; a write without a promise must not use up what
+ * was promised meanwhile for others. */
+#define MSG_WRITE(X) \
+	X(u64, file) X(u64, map) X(u64, epoch) X(u64, block) X(u8, block_shift) X(u8, op) \
+	X(u32, off) X(u32, len) X(ver, prev) X(ver, version) X(u64, all) X(u32, paid) X(span, sums)
+/* Sent when durable (or refused). `durable`: the block's version on this server's disk; with OK
+ * everything up to it is durable. `seal`: the file's seal there. `space`: bytes of new grant.
+ * `journal`: the durable journal position, and `boot` the process, as in op_session. `pages`: of the
+ * block at `durable` that are stored, no holes. `receipt`: for `journal`, if the file is a project's. */
+#define MSG_WRITE_REPLY(X) \
+	X(u16, status) X(u64, file) X(u64, block) X(ver, asked) X(ver, durable) X(u64, closed) \
+	X(u64, seal) X(u64, space) X(u32, pages) X(u64, boot) X(u64, journal) X(u64, receipt, 26)
+/* Whole pages covering [off, off+len) (multiples of PAGE_BYTES). flags: enum read_flags.
+ * min: refuse with GAP below this version. epoch: the reader's lease epoch. */
+#define MSG_READ(X) \
+	X(u64, file) X(u64, map) X(u64, epoch) X(u64, block) X(u8, block_shift) X(u8, flags) \
+	X(u32, off) X(u32, len) X(ver, min)
+/* present: one bit per page asked for, bit 0 of byte 0 first; sums: 8 bytes and [payload] PAGE_BYTES
+ * for each present page, in order. Absent pages are zeros. */
+#define MSG_READ_REPLY(X) \
+	X(u16, status) X(u64, file) X(u64, block) X(u32, off) X(u32, len) X(ver, version) \
+	X(u64, closed) X(u64, seal) X(span, present) X(span, sums)
+#define MSG_SEAL(X) X(u64, file) X(u64, map) X(u64, epoch)
+/* closed: the file record's; blocks: how many the server has of the file (without ATTR), up to 64. */
+#define MSG_SEAL_REPLY(X) \
+	X(u16, status) X(u64, file) X(u64, epoch) X(u64, seal) X(u64, closed) X(u64, blocks) \
+	X(u8, complete)
+/* Blocks in [first, last] that the server has a record of, in order, at most `max`; ATTR last. what: enum
+ * list_what. LIST_THESE: the blocks in `these`, 8 bytes each, with a record or without. */
+#define MSG_LIST_BLOCKS(X) \
+	X(u64, file) X(u64, map) X(u64, epoch) X(u64, first) X(u64, last) X(u32, max) X(u8, what) X(span, these)
+/* entries: LIST_ENTRY_BYTES each, see below. next: first block not covered; meaningless
+ * when more == 0. With UNKNOWN the entries are what is there, and nothing follows from absence. LIST_NEWER:
+ * told 0: nothing was left out; left: one past the last block that was; pages: of all those, if known. */
+#define MSG_LIST_REPLY(X) \
+	X(u16, status) X(u64, file) X(u64, seal) X(u64, closed) X(u64, next) X(u8, more) X(u8, told) \
+	X(u64, left) X(u64, pages) X(span, entries)
+/* Repair or recovery copy, by the holder of `epoch`. Only if the block still has (old, old_closed):
+ * pages with a bit in `set` come from [payload] with `sums`, pages with a bit in `zero` become
+ * holes, others stay; the block becomes `version`, `closed`. `lost`: of `set`, pages that no replica can
+ * read any more; their payload is filler, and reads give BAD_PAGE until they are written anew. */
+#define MSG_INSTALL(X) \
+	X(u64, file) X(u64, map) X(u64, epoch) X(u64, block) X(u8, block_shift) X(ver, old) \
+	X(u64, old_closed) X(ver, version) X(u64, closed) X(span, set) X(span, zero) X(span, lost) X(span, sums)
+/* closed := epoch for every block of the file on this server but exceptions (8 bytes each,
+ * ascending), blocks without a record included. complete = 1: the server now holds the file
+ * completely. */
+#define MSG_CLOSE(X) X(u64, file) X(u64, map) X(u64, epoch) X(u8, complete) X(span, exceptions)
+#define MSG_CLOSE_REPLY(X) X(u16, status) X(u64, file) X(u64, epoch) X(u64, seal)
+#define MSG_SPACE(X) X(u64, want) X(u64, unused) X(u64, paid) /* the last two: replica/space.c */
+#define MSG_SPACE_REPLY(X) X(u16, status) X(u64, granted) X(u64, free) X(u64, total)
+/* A hint that these files, 8 bytes each, are gone: the server asks the catalog before it deletes anything. */
+#define MSG_FORGET(X) X(span, files)
+/* A page here fails its checksum, and no holder has repaired it yet. Sent now and then, to one after the
+ * other of the access servers that ask for data here. */
+#define MSG_BAD_PAGE(X) X(u64, file) X(u64, block) X(u32, page)

@@ -1,0 +1,47 @@
+/* Where the replicas of files lie, and which of them count: what the rest of the catalog needs of that. */
+#pragma once
+
+#include "hint-server/catalog/state.h"
+
+/* --- op_drain.c --- */
+
+/* Puts the server into the map: a new version, unless it is there with the same data, or is drained.
+ * NO_SPACE. */
+enum status map_enter(struct catalog *c, const struct server_record *s);
+
+/* --- rebalance.c --- */
+
+#define INODE_SITES(i) ((const uint16_t[REPLICAS]){(i)->site0, (i)->site1, (i)->site2})
+
+void inode_set_map(struct catalog *c, struct inode *i, uint64_t version); /* op_move.c */
+/* For a release with SITE_FITTED. The caller stores the inode (op_reshape.c). */
+void reshape_released(struct catalog *c, struct inode *i, const struct msg_op_release *op);
+/* Moves the replica as the release says, if that is possible. The caller stores the inode (op_move.c). */
+void move_released(struct catalog *c, struct inode *i, const struct msg_op_release *op);
+/* True if the core server that asks may delete some of an existing file: question and answer of q_files. */
+bool placing_may_go(struct catalog *c, const uint8_t *asked, server_id_t asker, uint8_t *answer);
+
+/* --- op_quorums.c, op_policy.c --- */
+
+slot_sets_t quorums_load(struct catalog *c, const struct inode *i); /* 0: the usual list */
+void quorums_store(struct catalog *c, struct inode *i, slot_sets_t list); /* the caller stores the inode */
+/* The sets of slots that are up to date in some block, by the stale map. */
+slot_sets_t quorums_in_sync(struct catalog *c, const struct inode *i, const struct map *map);
+void quorums_released(struct catalog *c, struct inode *i); /* cleanly */
+int policy_read(struct catalog *c);
+void policy_begin(struct catalog *c);       /* of a new cluster */
+void policy_lift_verdict(struct catalog *c);
+void policy_map_changed(struct catalog *c, const struct map *before);
+
+/* --- refill.c: core servers with new disks --- */
+
+int refill_read(struct catalog *c);
+void refill_add(struct catalog *c, server_id_t server);
+void refill_sweep(struct catalog *c);
+/* Moves the flags for new disks into the stale map, as far as it has room: nobody holds the file. */
+void refill_apply(struct catalog *c, struct inode *i);
+void refill_keep(struct catalog *c, struct inode *i); /* for a holder who does not know of the new disk */
+bool refill_wanted(struct catalog *c, const struct inode *i); /* one of three sites is stale as a whole */
+/* Before a holder's stale map replaces the stored one: adds the servers with new disks that only this one
+ * has. */
+void refill_carry(struct catalog *c, const struct inode *i, struct stale_map *to);
