@@ -273,7 +273,7 @@ enum ctl_exit ctl_cert_revoke(struct ctl *c, const char *text)
 	if (cert_is(view, "mode", "offered"))
 		done = "it is revoked, but can connect in the clear until distcloud cert demand";
 	else if (json_is_true(json_object_get(cert_row(view, id), "vote")))
-		done = "it is revoked. It had the CA's key: if that may be stolen, replace the CA (security.md "
-		       "in the manual)";
+		done = "it is revoked. It had the CA's key: if that may be stolen, replace the CA "
+		       "(how-to/replace-the-ca.md in the manual)";
 	return conclude(c, view, done);
 }

@@ -102,7 +102,8 @@ bool ctl_get_cert(struct ctl *c, const struct config *server, struct keyring *ou
 	}
 	if (recorded && !signing.done)
 		fputs("distcloud: no hint server that answers has the CA's key; distcloud cert show says which "
-		      "ones do not answer. If the key is lost, replace the CA (security.md in the manual)\n",
+		      "ones do not answer. If the key is lost, replace the CA "
+		      "(how-to/replace-the-ca.md in the manual)\n",
 		      stderr);
 	json_decref(recorded);
 	json_decref(args);
@@ -327,7 +328,7 @@ static enum ctl_exit issue(struct ctl *c, const struct config *server, const cha
 	else if (server->kind == SERVER_HINT && !off && bad & KEYRING_CERT && !ring.has_ca_key)
 		(void)setup_fail("without a leader this needs the CA's key, which %s lacks: first repair a "
 		                 "voter that has it. If none has, stop this server, and run distcloud catalog "
-		                 "restore %s, which makes a new CA (disaster.md in the manual)",
+		                 "restore %s, which makes a new CA (how-to/restore.md in the manual)",
 		                 dir, server->directory);
 	if (code != CTL_OK && repairable && (!view || !cert_has_leader(c)))
 		code = issue_alone(c, server, dir);

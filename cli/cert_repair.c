@@ -56,7 +56,8 @@ bool cert_set_aside_ca_key(const char *dir)
 
 	if (good)
 		(void)setup_fail("%s was damaged, and is kept as %s. The server gets the CA's key from another "
-		                 "voter; if there is none, replace the CA (security.md in the manual)",
+		                 "voter; if there is none, replace the CA "
+		                 "(how-to/replace-the-ca.md in the manual)",
 		                 from, to);
 	mem_free(from);
 	mem_free(to);

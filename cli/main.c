@@ -209,7 +209,8 @@ static const struct command commands[] = {
 	{{"project", "create"}, 2, 1, ctl_project_create,
 	 "usage: distcloud project create NAME [OPTION...]\n\n"
 	 "Makes the directory /NAME a new project. A name that exists is refused. Machines that join with\n"
-	 "distcloud invite --project NAME see only that. See projects.md in the manual.\n\n" PROJECT_HELP},
+	 "distcloud invite --project NAME see only that. See reference/projects.md in the manual.\n\n"
+	 PROJECT_HELP},
 	{{"project", "set"}, 2, 1, ctl_project_set,
 	 "usage: distcloud project set NAME OPTION...\n\n"
 	 "Changes a project while it is used. Replicas in a site that is no longer allowed are moved.\n\n"
@@ -319,7 +320,8 @@ static const struct command commands[] = {
 	 "usage: distcloud upgrade [--finish]\n\n"
 	 "Shows the cluster's level, which release each server runs, the next step of an upgrade, and whether\n"
 	 "it is safe now; exit code 1 if it is not. It restarts nothing. --finish raises the level once every\n"
-	 "server runs the new release; no server can go back afterwards. See upgrade.md in the manual.\n"},
+	 "server runs the new release; no server can go back afterwards.\n"
+	 "See how-to/upgrade.md in the manual.\n"},
 	{{"server", "drain"}, 2, 1, ctl_server_drain,
 	 "usage: distcloud server drain [--accept-less-safety] ID\n\n"
 	 "Takes a core server out of use while clients go on. New files are placed elsewhere. Its replicas\n"
@@ -420,7 +422,7 @@ static const struct command commands[] = {
 	{{"cert", "show"}, 2, 0, ctl_cert_show,
 	 "usage: distcloud cert show\n\n"
 	 "Says whether TLS is off, offered or demanded. Lists the certificates of servers and administrators,\n"
-	 "and how many connections of each server are encrypted. See security.md in the manual.\n"},
+	 "and how many connections of each server are encrypted. See reference/security.md in the manual.\n"},
 	{{"cert", "offer"}, 2, 0, ctl_cert_offer,
 	 "usage: distcloud cert offer\n\n"
 	 "Makes the cluster's CA. Every server gets a certificate and changes to TLS, without a stop. So does\n"
@@ -460,7 +462,7 @@ static const struct command commands[] = {
 	 "usage: distcloud catalog save FILE\n\n"
 	 "Writes an image of the catalog as it is now: names, owners and where the blocks lie, but no data.\n"
 	 "It works on any machine, and without a leader. FILE is replaced only by an image that has been\n"
-	 "verified. Core servers keep recent images anyway; see disaster.md in the manual.\n"},
+	 "verified. Core servers keep recent images anyway; see reference/catalog.md in the manual.\n"},
 	{{"catalog", "verify"}, 2, 1, ctl_catalog_verify,
 	 "usage: distcloud catalog verify FILE\n\n"
 	 "Verifies every checksum of an image, and says of which cluster and how old it is. It asks no\n"
@@ -473,7 +475,7 @@ static const struct command commands[] = {
 	 "the only vote. SOURCE is the directory of a stopped hint server or of a core server, or an image.\n"
 	 "Without --confirm it only says what it would do, with exit code 1. --accept-loss goes on although\n"
 	 "so many core servers are absent that synced data may be missing. If it is interrupted, repeat it.\n"
-	 "Read disaster.md in the manual first.\n"},
+	 "Read how-to/restore.md in the manual first.\n"},
 	{{"catalog", "rejoin"}, 2, 1, ctl_catalog_rejoin,
 	 "usage: distcloud catalog rejoin [TOKEN]\n\n"
 	 "Changes this machine's servers over to a restored catalog, and restarts them. Core servers keep\n"

@@ -2,7 +2,7 @@
  *
  * Turns file operations into replicated block operations under leases: write buffer and versions,
  * majority flush, nearest-replica reads with hedging, stale map and repair, lease take, recall and
- * handover, recovery after a dead holder, session loss, lost handles (docs/design.md).
+ * handover, recovery after a dead holder, session loss, lost handles (docs/internals/design.md).
  * Front ends (front.h) and the simulator's clients drive it through vol_submit(). One owner
  * loop; no I/O, no clock but env->now. */
 #pragma once

@@ -1,4 +1,4 @@
-/* The words of docs/design.md as types: ids, versions, limits. Pure values. */
+/* The words of docs/internals/design.md as types: ids, versions, limits. Pure values. */
 #pragma once
 
 #include "common/base/base.h"

@@ -1,7 +1,7 @@
 /* The rows of the ledger: what programs were promised, not the server's own structs.
  *
- * A program of another release reads them, so they are a format (docs/formats.md). They never leave the
- * machine, and have its byte order. No row has padding. */
+ * A program of another release reads them, so they are a format (docs/internals/formats.md). They never
+ * leave the machine, and have its byte order. No row has padding. */
 #pragma once
 
 #include <assert.h>

@@ -323,7 +323,8 @@ void peer_speaks_other_version(struct conn *c, unsigned version)
 
 	if (older)
 		snprintf(why, sizeof(why), "a release with wire version %u cannot work with distcloud %s: stop "
-		         "all servers, upgrade every machine, and start them again (upgrade.md in the manual)",
+		         "all servers, upgrade every machine, and start them again "
+		         "(reference/release-notes.md in the manual)",
 		         version, level_version(n->config.levels->known));
 	else
 		snprintf(why, sizeof(why), "it speaks version %u of the wire format, the other side version %u",

@@ -99,8 +99,8 @@ static void say_wrong_catalog(struct server *s)
 		why == STATUS_OTHER_CATALOG ? "it does not know this server: were they formatted anew?"
 					    : "this server has seen a later state",
 		s->config.kind == SERVER_CORE
-			? "restore the catalog as disaster.md says, and run distcloud catalog rejoin here. "
-			  "With this catalog new files would show the data of old ones. Nothing here was "
+			? "restore the catalog as how-to/restore.md says, and run distcloud catalog rejoin "
+			  "here. With this catalog new files would show the data of old ones. Nothing here was "
 			  "changed"
 			: "stop this server and start it, which ends its mount and drops what it has not "
 			  "flushed; "

@@ -59,12 +59,12 @@ static void say_hint(const struct server *s, const char *steps)
 		log_error("server.rebuild",
 		          "it knows of no other voter, so do not empty or format its directory: run distcloud "
 		          "catalog restore %s, or with a core server's directory if that is refused "
-		          "(disaster.md in the manual)",
+		          "(how-to/restore.md in the manual)",
 		          s->dir.path);
 	else
 		log_error("server.rebuild",
-		          "if distcloud status shows a leader: %s%s%s%s%s. Otherwise see disaster.md in the "
-		          "manual",
+		          "if distcloud status shows a leader: %s%s%s%s%s. Otherwise see how-to/restore.md "
+		          "in the manual",
 		          len ? "add to " : "", len ? s->config_path : "", len ? " the sections " : "", missing,
 		          steps);
 }

@@ -1,4 +1,4 @@
-/* Quorums: the sets of a file's replicas that may confirm a flush (docs/design.md). Pure.
+/* Quorums: the sets of a file's replicas that may confirm a flush (docs/internals/design.md). Pure.
  *
  * A file has up to three *slots*, each in a site. A set of slots is a mask. A family of such sets has one bit
  * for each mask, which leaves space for a fourth slot. The file's *list* of quorums is such a family.

@@ -1,4 +1,4 @@
-/* The part of msg.h that is about projects (docs/projects.md). */
+/* The part of msg.h that is about projects (docs/reference/projects.md). */
 #pragma once
 
 #include "common/base/project.h"

@@ -1,5 +1,5 @@
-/* The part of msg.h that is about certificates (docs/security.md). These messages go to a neighbour, and are
- * never relayed. */
+/* The part of msg.h that is about certificates (docs/reference/security.md). These messages go to a
+ * neighbour, and are never relayed. */
 #pragma once
 
 #define LEVEL_TLS 26

@@ -1,6 +1,6 @@
 /* The replica protocol of one core server: versions, predecessors, AHEAD, seals, closed, installs, lists,
  * space. Pure: store beneath, struct env around. One owner loop.
- * docs/design.md explains the words.
+ * docs/internals/design.md explains the words.
  *
  * Two rules: only a lease holder, in its epoch, changes what this server holds; and a missing block is
  * zeros only if the server was told that it holds the file completely (files created after it registered,

@@ -1,7 +1,7 @@
 /* Every problem, warning and notice: X(name, code, severity, about, text, remedy).
  *
- * To add one, write its row here and in docs/problems.md, and call problem_add() where it is found. Status,
- * page, metrics and alerts need no change. A code is never renamed: scripts and silences know it.
+ * To add one, write its row here and in docs/reference/problems.md, and call problem_add() where it is found.
+ * Status, page, metrics and alerts need no change. A code is never renamed: scripts and silences know it.
  * problems.h explains the columns and the {fields}. */
 #pragma once
 
@@ -78,8 +78,8 @@
 	  "distcloud {retire}") \
 	X(CORE_OTHER_CATALOG, "core-other-catalog", CRITICAL, DATA, \
 	  "{server} does not serve: {detail}", \
-	  "put back the hint servers' latest directories, or restore the catalog as disaster.md " \
-	  "says") \
+	  "put back the hint servers' latest directories, or restore the catalog as " \
+	  "how-to/restore.md says") \
 	X(ACCESS_OTHER_CATALOG, "access-other-catalog", CRITICAL, ACCESS, \
 	  "{server} does not serve: {detail}", \
 	  "put back the hint servers' latest directories, or stop it and start it again") \

@@ -309,7 +309,7 @@ static void put_checks(struct out *o, const struct checks *list)
 
 static void put_problems(struct out *o)
 {
-	number_family(o, "problem", "Problems and warnings, by the codes in the manual's problems.md.");
+	number_family(o, "problem", "Problems and warnings, by their codes in reference/problems.md.");
 	if (o->v->led) {
 		put_checks(o, &o->v->summary.listed);
 		put_checks(o, &o->v->summary.warnings);

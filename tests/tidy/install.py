@@ -58,7 +58,7 @@ def check_units(prefix):
 
 def check_tunnel(prefix):
     """With the drop-in of networks.md, systemd stops what uses the mount, then each server, and then the tunnel."""
-    with open(os.path.join(prefix, "share/doc/distcloud/networks.md")) as f:
+    with open(os.path.join(prefix, "share/doc/distcloud/reference/networks.md")) as f:
         path, text = re.search(r"`/etc/systemd/system/(\S+\.conf)`.*?```ini\n(.*?)```", f.read(), re.S).groups()
     path = os.path.join(prefix, "etc", path)
     os.makedirs(os.path.dirname(path))
@@ -74,7 +74,7 @@ def check_tunnel(prefix):
 
 def check_paths(prefix):
     """What the manual and the templates name of ours below /usr is where the package has it."""
-    pages = [path for pattern in ("doc/distcloud/*.md", "man/man8/*", "distcloud/templates/**/*.y*ml")
+    pages = [path for pattern in ("doc/distcloud/**/*.md", "man/man8/*", "distcloud/templates/**/*.y*ml")
              for path in glob.glob(f"{prefix}/share/{pattern}", recursive=True)]
     for page in pages + [os.path.join(os.path.dirname(os.path.realpath(__file__)), "../../README.md")]:
         with open(page) as f:
@@ -87,7 +87,7 @@ def check_paths(prefix):
 
 def check_quorate(prefix):
     """Proxmox VE takes one word as a value in corosync.conf, and corosync gives its heuristics no environment."""
-    with open(os.path.join(prefix, "share/doc/distcloud/two-rooms.md")) as f:
+    with open(os.path.join(prefix, "share/doc/distcloud/reference/small-clusters.md")) as f:
         command = re.search(r"^ *exec_\w+: (.*)$", f.read(), re.M).group(1)
     if " " in command:
         yield f"two-rooms.md: Proxmox VE cannot read {command}"
@@ -121,11 +121,11 @@ def check(prefix):
     code, said = run(os.path.join(sbin, "distcloud"), "drill", "list", env={"PATH": sbin})
     if code != 2 or "apt install python3" not in said:
         yield f"distcloud drill list without Python: {code}, {said}"
-    if not os.path.exists(os.path.join(prefix, "share/doc/distcloud/upgrade.md")):
+    if not os.path.exists(os.path.join(prefix, "share/doc/distcloud/reference/release-notes.md")):
         yield "docs/ is not installed"
     yield from check_paths(prefix)
     yield from check_quorate(prefix)
-    with open(os.path.join(prefix, "share/doc/distcloud/by-hand.md")) as f:
+    with open(os.path.join(prefix, "share/doc/distcloud/how-to/set-up-by-hand.md")) as f:
         shared = re.search(r"^```ini\n(\[cluster\].*?)^```", f.read(), re.M | re.S).group(1)
     machine = os.path.join(prefix, "machine.conf")
     with open(machine, "w") as f:

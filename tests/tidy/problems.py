@@ -8,7 +8,7 @@ import glob
 import re
 import sys
 
-TABLE, MANUAL = "hint-server/problems/table.h", "docs/problems.md"
+TABLE, MANUAL = "hint-server/problems/table.h", "docs/reference/problems.md"
 STRINGS = r'((?:"[^"]*"\s*)+)'
 ROW = re.compile(rf'X\((\w+),\s*"([^"]+)",\s*(\w+),\s*(\w+),\s*{STRINGS},\s*{STRINGS}\)')
 STEADY = {"server", "peer", "id", "host", "retire", "site", "name", "other", "detail"}

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Promises (P1) and traps (A1, A8b) that comments name are defined in docs/, and the scenarios that docs/traps.md names
+"""Promises (P1) and traps (A1, A8b) that comments name are defined in docs/, and the scenarios that docs/internals/traps.md names
 exist. The manual uses the field's standard terms.
 
 usage: terms.py ROOT
@@ -46,8 +46,8 @@ def read(*path):
 
 
 def defined(root):
-    terms = set(re.findall(r"^\| \*\*(P\d+)\*\*", read(root, "docs/promises.md"), re.M))
-    for name, text in re.findall(r"^\*\*([AB]\d+)\.(.*?)(?=^\*\*|^## |\Z)", read(root, "docs/traps.md"), re.M | re.S):
+    terms = set(re.findall(r"^\| \*\*(P\d+)\*\*", read(root, "docs/reference/promises.md"), re.M))
+    for name, text in re.findall(r"^\*\*([AB]\d+)\.(.*?)(?=^\*\*|^## |\Z)", read(root, "docs/internals/traps.md"), re.M | re.S):
         terms |= {name} | {name + letter for letter in re.findall(r"\(([a-g])\)", text)}
     return terms
 
@@ -59,21 +59,21 @@ def undefined(root):
     for path in paths:
         for number, line in enumerate(read(root, path).split("\n"), 1):
             for term in set(TERM.findall(line)) - terms:
-                yield f"{path}:{number}: {term} is not in docs/promises.md or docs/traps.md"
+                yield f"{path}:{number}: {term} is not in docs/reference/promises.md or docs/internals/traps.md"
 
 
 def missing_scenarios(root):
     names = re.findall(r'^\s*\{"([\w-]+)"', read(root, "tests/sim/scenarios/scenario.c"), re.M)
-    for said in re.findall(r"Scenarios?: (.*?)(?:\.$|\.\s|;|\n\n)", read(root, "docs/traps.md"), re.M | re.S):
+    for said in re.findall(r"Scenarios?: (.*?)(?:\.$|\.\s|;|\n\n)", read(root, "docs/internals/traps.md"), re.M | re.S):
         for word in re.findall(r"`([\w-]+)`", said):
             if word not in names and not any(name.startswith(word) for name in names if "begin with" in said):
-                yield f"docs/traps.md: the simulator has no scenario {word}"
+                yield f"docs/internals/traps.md: the simulator has no scenario {word}"
 
 
 def private_words(root):
-    for pattern in "README.md", "docs/*.md", "*-server/*.8", "cli/*.8":
+    for pattern in "README.md", "docs/*.md", "docs/*/*.md", "*-server/*.8", "cli/*.8":
         for path in sorted(glob.glob(pattern, root_dir=root)):
-            if path == "docs/recipes.md":
+            if path == "docs/internals/recipes.md":
                 continue
             text = LITERAL.sub(lambda m: re.sub(r"[^\n]", "_", m.group()), read(root, path))
             for words, instead in STANDARD.items():

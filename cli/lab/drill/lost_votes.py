@@ -1,4 +1,4 @@
-"""The loss of all hint servers with their disks. Its undo is what disaster.md tells an administrator to do.
+"""The loss of all hint servers with their disks. Its undo is what how-to/restore.md tells an administrator to do.
 
 ("votes",): "well", "lost". What the restore said, and its report, stay in the run's directory as restore.txt."""
 

@@ -85,9 +85,9 @@ def expect_refused(cluster, servers, why):
     wait_for(f"status to say {why!r}", named, 60, 0.1)
     for s in servers:
         wait_for(f"{s} to log {why!r}", lambda: why in refusal(s))
-        if s.kind == "core" and "disaster.md" not in refusal(s):
+        if s.kind == "core" and "how-to/restore.md" not in refusal(s):
             raise Failure(f"{s} gives no advice: {refusal(s)}")
-    wait_for("status to give advice", lambda: "disaster.md" in cluster.distcloud("status", well=(1,)))
+    wait_for("status to give advice", lambda: "how-to/restore.md" in cluster.distcloud("status", well=(1,)))
     return writer
 
 

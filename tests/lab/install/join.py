@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Three machines become a cluster by the commands of docs/setup.md, and no file is edited. A fourth one meets every
+"""Three machines become a cluster by the commands of docs/tutorial/three-sites.md, and no file is edited. A fourth one meets every
 fault of joining, joins and leaves while files are written, and a capture shows no name and no content.
 
 usage: join.py BINDIR DIRECTORY [PART]
@@ -9,7 +9,7 @@ PART instead:  killed    bootstrap, join and leave are killed at moments that SE
                shrink    three machines leave one by one, up to the last copy
                again     two rooms in one network and a witness; a machine is reinstalled, then lost and replaced; one
                          is behind NAT; one was bootstrapped by mistake
-               restore   all votes are lost, and the catalog is restored as docs/disaster.md says
+               restore   all votes are lost, and the catalog is restored as docs/how-to/restore.md says
                ansible   the role; exit status 77 without Ansible
 """
 
@@ -29,7 +29,7 @@ from cities import Writer, expect, tokens_in
 from cluster import run, wait_for
 from setup import read_page, sites_of
 
-PAGE = os.path.join(lab_paths.SOURCE, "docs/setup.md")
+PAGE = os.path.join(lab_paths.SOURCE, "docs/tutorial/three-sites.md")
 SITES = sites_of(PAGE)
 FOURTH = "198.18.0.10"
 FAILED = (2,)

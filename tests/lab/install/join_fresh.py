@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""docs/setup.md on fresh machines with Debian 12 and 13 in one cluster, each of its two steps in under 60 s. Then a
+"""docs/tutorial/three-sites.md on fresh machines with Debian 12 and 13 in one cluster, each of its two steps in under 60 s. Then a
 virtual machine from a generic image becomes a fourth site by the shipped cloud-init file, which it reads from a disk.
 There systemd runs the servers, in their sandboxes.
 

@@ -49,7 +49,8 @@ def check_contents(package):
         said = run([f"{files}/usr/sbin/distcloud", "--version"])
         expect(f".g{commit}~" in version and said == f"distcloud {version.partition('+')[0]} ({commit})\n",
                f"commit {commit} is version {version}, and says {said}")
-        _, other, missing = filecmp.cmpfiles(f"{ROOT}/docs", f"{files}/usr/share/doc/distcloud", os.listdir(f"{ROOT}/docs"))
+        pages = run(["git", "-C", f"{ROOT}/docs", "ls-files"]).split()
+        _, other, missing = filecmp.cmpfiles(f"{ROOT}/docs", f"{files}/usr/share/doc/distcloud", pages)
         expect(not other + missing, f"of docs/ the package lacks {other + missing}")
 
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Follows docs/by-hand.md to the letter: three machines on which distcloud is installed become a cluster by the files and
+"""Follows docs/how-to/set-up-by-hand.md to the letter: three machines on which distcloud is installed become a cluster by the files and
 commands that the page shows.
 
 usage: setup.py BINDIR DIRECTORY [SUITE]
@@ -60,9 +60,9 @@ def sites_of(path):
 
 class Follower:
     def __init__(self, directory, suite):
-        page = os.path.join(ROOT, "docs/setup.md")
+        page = os.path.join(ROOT, "docs/tutorial/three-sites.md")
         self.suite, self.directory = suite, directory
-        self.files, self.commands = read_page(os.path.join(ROOT, "docs/by-hand.md"))
+        self.files, self.commands = read_page(os.path.join(ROOT, "docs/how-to/set-up-by-hand.md"))
         self.commands += [block for block in read_page(page)[1] if block[0].startswith("1. ")]
         self.sites = sites_of(page)
         self.machines = {}
@@ -70,7 +70,7 @@ class Follower:
     def of(self, section):
         found = [(words, lines) for title, words, lines in self.commands if title.startswith(section)]
         if not found:
-            raise Failure(f"docs/by-hand.md has no commands in section {section}")
+            raise Failure(f"docs/how-to/set-up-by-hand.md has no commands in section {section}")
         return found
 
     def make_machines(self, lower):

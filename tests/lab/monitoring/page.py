@@ -2,7 +2,7 @@
 """The page in headless Chromium, while a site is cut off and comes back. History and incidents survive a restart.
 
 usage: page.py BINDIR DIRECTORY
-SCREENSHOTS: a directory for pictures of it, after 40 s of history. docs/page.png is its cut-wide.png.
+SCREENSHOTS: a directory for pictures of it, after 40 s of history. docs/pictures/page.png is its cut-wide.png.
 WIDTH: of the phone, in pixels.
 """
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """The calls that Proxmox VE, oVirt, OpenNebula and CloudStack make on a storage directory, in two sites at once:
-docs/hypervisors.md. The managers themselves are not here.
+docs/reference/hypervisors.md. The managers themselves are not here.
 
 usage: hypervisor_calls.py BINDIR DIRECTORY
 """

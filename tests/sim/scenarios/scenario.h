@@ -1,4 +1,4 @@
-/* Named schedules: the traps of docs/traps.md, each against the cores as they are, and the
+/* Named schedules: the traps of docs/internals/traps.md, each against the cores as they are, and the
  * table of planted bugs that must be found. */
 #pragma once
 
