@@ -4,7 +4,7 @@
 #include <sys/prctl.h>
 
 #include "access-server/access.h"
-#include "access-server/fuse/notifier_sys.h"
+#include "access-server/fuse/pages/notifier_sys.h"
 
 static const char usage[] =
 	"usage: distcloud-access [--config FILE] [--name NAME]\n"

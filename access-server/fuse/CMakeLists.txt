@@ -1,5 +1,13 @@
-dc_library(dc_fuse appends_sys.c stat_helper_sys.c background_sys.c call_sys.c caller_sys.c copy_range_sys.c dirents_sys.c forget_sys.c guard_sys.c inherit_sys.c saved_sys.c invalidate_sys.c
-	kernel_names.c kernel_size.c known_inodes_sys.c leaseless_sys.c remote_read_sys.c
-	mailbox_uv.c mount_sys.c newest_attrs.c next_read.c notifier_sys.c ops_data_sys.c
-	ops_sys.c pages_sys.c moved_dirs_sys.c recalls_sys.c reply_sys.c evicted_inodes.c serving_uv.c session_sys.c size_uv.c stop_sys.c page_tails_sys.c size_pending_sys.c deleted_inodes_sys.c writeback_sys.c
+dc_library(dc_fuse
+	requests/call_sys.c requests/caller_sys.c requests/copy_range_sys.c requests/dirents_sys.c
+	requests/ops_data_sys.c requests/ops_sys.c requests/reply_sys.c
+	device/background_sys.c device/inherit_sys.c device/mailbox_uv.c device/saved_sys.c device/serving_uv.c
+	pages/invalidate_sys.c pages/leaseless_sys.c pages/next_read.c pages/notifier_sys.c
+	pages/page_tails_sys.c pages/pages_sys.c pages/recalls_sys.c pages/remote_read_sys.c
+	pages/writeback_sys.c
+	size/appends_sys.c size/kernel_size.c size/newest_attrs.c size/size_pending_sys.c size/size_uv.c
+	size/stat_helper_sys.c
+	inodes/deleted_inodes_sys.c inodes/evicted_inodes.c inodes/forget_sys.c inodes/kernel_names.c
+	inodes/known_inodes_sys.c inodes/moved_dirs_sys.c
+	mount/guard_sys.c mount/mount_sys.c mount/session_sys.c mount/stop_sys.c
 	LIBS dc_volume dc_ledger dc_wire PkgConfig::UV PkgConfig::FUSE PkgConfig::URCU Threads::Threads)

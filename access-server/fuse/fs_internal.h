@@ -10,20 +10,20 @@
 #include <uthash.h>
 #include <utlist.h>
 
-#include "access-server/fuse/background.h"
+#include "access-server/fuse/device/background.h"
 #include "access-server/fuse/bugs.h"
-#include "access-server/fuse/evicted_inodes.h"
+#include "access-server/fuse/inodes/evicted_inodes.h"
 #include "access-server/fuse/fs.h"
-#include "access-server/fuse/guard_sys.h"
-#include "access-server/fuse/kernel_names.h"
-#include "access-server/fuse/kernel_size.h"
-#include "access-server/fuse/mailbox_uv.h"
-#include "access-server/fuse/mount.h"
-#include "access-server/fuse/newest_attrs.h"
-#include "access-server/fuse/next_read.h"
-#include "access-server/fuse/notifier_sys.h"
-#include "access-server/fuse/serving.h"
-#include "access-server/fuse/stat_helper_sys.h"
+#include "access-server/fuse/mount/guard_sys.h"
+#include "access-server/fuse/inodes/kernel_names.h"
+#include "access-server/fuse/size/kernel_size.h"
+#include "access-server/fuse/device/mailbox_uv.h"
+#include "access-server/fuse/mount/mount.h"
+#include "access-server/fuse/size/newest_attrs.h"
+#include "access-server/fuse/pages/next_read.h"
+#include "access-server/fuse/pages/notifier_sys.h"
+#include "access-server/fuse/device/serving.h"
+#include "access-server/fuse/size/stat_helper_sys.h"
 
 #define FS_THREADS_MAX 32
 #define FS_INVALIDATORS 8 /* threads of each kind */

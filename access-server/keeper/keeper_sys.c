@@ -21,7 +21,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "access-server/fuse/guard_sys.h"
+#include "access-server/fuse/mount/guard_sys.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/server/service_sys.h"

@@ -1,7 +1,7 @@
 /* The memory that keeper and servers share: a file without a name, of which only what is used takes space.
  *
- *   head | identity and keys (self.h) | the mount's requests (fuse/saved.h) | the ledger | buffers with the
- * data of writes
+ *   head | identity and keys (self.h) | the mount's requests (saved.h) | the ledger | buffers with the
+ *   data of writes
  *
  * Its layout is part of LEDGER_FORMAT. */
 #pragma once

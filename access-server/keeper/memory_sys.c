@@ -7,7 +7,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "access-server/fuse/saved.h"
+#include "access-server/fuse/device/saved.h"
 
 #define HEAD_BYTES (KEPT_SELF_AT + KEPT_SELF_BYTES)
 #define PART_LEAST ((uint64_t)4 << 30)

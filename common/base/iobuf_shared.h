@@ -18,7 +18,7 @@ void iobuf_share(void *region, uint64_t part_bytes);
 struct iobuf *iobuf_new_shared(uint32_t size);
 struct iobuf *iobuf_new_shared_reserve(uint32_t size);
 /* As iobuf_new_reserve(), for data that may be sent to the kernel. A large one is shared, which saves a copy
- * there (access-server/fuse/saved_sys.c). */
+ * there (access-server/fuse/device/saved_sys.c). */
 struct iobuf *iobuf_new_answer(uint32_t size);
 bool iobuf_is_shared(const void *data);
 uint64_t iobuf_place(const struct iobuf *b); /* 0: it is not in the region */

@@ -125,7 +125,7 @@ struct row_directory {
 };
 
 /* A write has failed, and the kernel is about to cut off what it has left
- * (access-server/fuse/appends_sys.c). */
+ * (access-server/fuse/size/appends_sys.c). */
 struct row_undo {
 	uint64_t ino, handle, size, kernel_size, written_to;
 };

@@ -87,15 +87,16 @@ ROOMS = {
 }
 # Lab tests that have what those of a file's room do not reach. They come first.
 LAB_OF_FILE = {f"access-server/{name}.c": tests for names, tests in {
-    "fuse/ops_sys fuse/ops_data_sys fuse/dirents_sys fuse/moved_dirs_sys fuse/deleted_inodes_sys": ("durable", "posix"),
-    "fuse/reply_sys fuse/invalidate_sys": ("durable", "kernel_cache", "posix"),
-    "fuse/writeback_sys": ("durable", "full_disk", "posix"),
-    "fuse/stop_sys fuse/session_sys fuse/mount_sys stop_uv": ("durable", "restart", "signals"),
-    "fuse/known_inodes_sys fuse/forget_sys": ("known_files",),
-    "fuse/recalls_sys fuse/guard_sys fuse/pages_sys": ("kernel_locked",),
-    "fuse/size_uv fuse/stat_helper_sys fuse/size_pending_sys": ("size_seen",),
-    "fuse/call_sys fuse/caller_sys": ("signals",),
-    "fuse/remote_read_sys": ("hypervisor_calls",),
+    "fuse/requests/ops_sys fuse/requests/ops_data_sys fuse/requests/dirents_sys": ("durable", "posix"),
+    "fuse/inodes/moved_dirs_sys fuse/inodes/deleted_inodes_sys": ("durable", "posix"),
+    "fuse/requests/reply_sys fuse/pages/invalidate_sys": ("durable", "kernel_cache", "posix"),
+    "fuse/pages/writeback_sys": ("durable", "full_disk", "posix"),
+    "fuse/mount/stop_sys fuse/mount/session_sys fuse/mount/mount_sys stop_uv": ("durable", "restart", "signals"),
+    "fuse/inodes/known_inodes_sys fuse/inodes/forget_sys": ("known_files",),
+    "fuse/pages/recalls_sys fuse/mount/guard_sys fuse/pages/pages_sys": ("kernel_locked",),
+    "fuse/size/size_uv fuse/size/stat_helper_sys fuse/size/size_pending_sys": ("size_seen",),
+    "fuse/requests/call_sys fuse/requests/caller_sys": ("signals",),
+    "fuse/pages/remote_read_sys": ("hypervisor_calls",),
     "floating_ip_uv": ("nfs_address 4.2",),
 }.items() for name in names.split()}
 SERVERS = ("distcloud", "distcloud-access", "distcloud-core", "distcloud-hint", "access_with_bugs")

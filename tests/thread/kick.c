@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "access-server/fuse/mailbox_uv.h"
+#include "access-server/fuse/device/mailbox_uv.h"
 
 #define THREADS 8
 #define KICK_MS 5

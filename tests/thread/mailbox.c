@@ -3,7 +3,7 @@
 #include <pthread.h>
 #include <stdio.h>
 
-#include "access-server/fuse/mailbox_uv.h"
+#include "access-server/fuse/device/mailbox_uv.h"
 #include "common/base/iobuf.h"
 #include "common/base/mem.h"
 

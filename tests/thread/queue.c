@@ -3,7 +3,7 @@
 #include <semaphore.h>
 #include <stdio.h>
 
-#include "access-server/fuse/queue.h"
+#include "access-server/fuse/device/queue.h"
 #include "common/base/mem.h"
 
 #define WRITERS 4

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Files that the kernel remembers and nobody uses: they cost an access server little memory, and whatever uses one
 without an open file keeps it. The servers let files rest as soon as they can, which they do otherwise only if the
-kernel knows very many (fuse/known_inodes_sys.c). Then the kernel is made to forget, with a low limit as well (forget_sys.c).
+kernel knows very many (fuse/inodes/known_inodes_sys.c). Then the kernel is made to forget, with a low limit as well (forget_sys.c).
 
 usage: known_files.py BINDIR DIRECTORY
 FILES (default 16,000).

@@ -2,7 +2,7 @@
 
 #include <sys/mman.h>
 
-#include "access-server/fuse/saved.h"
+#include "access-server/fuse/device/saved.h"
 #include "tests/sim/clients/client.h"
 
 #define LEDGER_BYTES ((size_t)1 << 30)

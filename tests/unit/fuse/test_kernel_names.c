@@ -1,6 +1,6 @@
 #include <criterion/criterion.h>
 
-#include "access-server/fuse/kernel_names.h"
+#include "access-server/fuse/inodes/kernel_names.h"
 
 /* Debian 12's own kernel takes the flag and forgets the name all the same. */
 Test(kernel_names, only_newer_kernels_have_names_expire)

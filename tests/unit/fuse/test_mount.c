@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "access-server/fuse/mount.h"
+#include "access-server/fuse/mount/mount.h"
 
 static char root[PATH_MAX];
 

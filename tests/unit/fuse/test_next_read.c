@@ -1,7 +1,7 @@
 /* What Linux asks for next, as seen with small reads one after the other, and with large ones. */
 #include <criterion/criterion.h>
 
-#include "access-server/fuse/next_read.h"
+#include "access-server/fuse/pages/next_read.h"
 
 static void expect(const struct next_read *n, uint64_t off, uint64_t len)
 {

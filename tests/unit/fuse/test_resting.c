@@ -1,4 +1,4 @@
-#include "access-server/fuse/evicted_inodes.h"
+#include "access-server/fuse/inodes/evicted_inodes.h"
 
 #include <criterion/criterion.h>
 

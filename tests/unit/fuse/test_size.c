@@ -1,8 +1,8 @@
 /* What the server is certain of about the size that the kernel has, and in which order it is told sizes. */
 #include <criterion/criterion.h>
 
-#include "access-server/fuse/kernel_size.h"
-#include "access-server/fuse/newest_attrs.h"
+#include "access-server/fuse/size/kernel_size.h"
+#include "access-server/fuse/size/newest_attrs.h"
 
 static struct kernel_size k;
 

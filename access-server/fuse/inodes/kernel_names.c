@@ -1,4 +1,4 @@
-#include "access-server/fuse/kernel_names.h"
+#include "access-server/fuse/inodes/kernel_names.h"
 
 #include <stdio.h>
 

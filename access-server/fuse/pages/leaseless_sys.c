@@ -14,7 +14,7 @@
  * if its thread has just asked for the size to read, and has gone on reading without a lease since. */
 #include "access-server/fuse/fs_internal.h"
 
-#include "access-server/fuse/caller.h"
+#include "access-server/fuse/requests/caller.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 

@@ -1,7 +1,7 @@
 /* The life of a call: posted by a serving thread, submitted and answered on the loop. */
 #include "access-server/fuse/fs_internal.h"
 
-#include "access-server/fuse/caller.h"
+#include "access-server/fuse/requests/caller.h"
 #include "access-server/volume/wait.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"

@@ -6,7 +6,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "access-server/fuse/caller.h"
+#include "access-server/fuse/requests/caller.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 

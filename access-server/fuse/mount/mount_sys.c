@@ -1,4 +1,4 @@
-#include "access-server/fuse/mount.h"
+#include "access-server/fuse/mount/mount.h"
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-#include "access-server/fuse/stat_helper_sys.h"
+#include "access-server/fuse/size/stat_helper_sys.h"
 
 #include <errno.h>
 #include <fcntl.h>

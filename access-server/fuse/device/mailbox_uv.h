@@ -7,7 +7,7 @@
 
 #include <uv.h>
 
-#include "access-server/fuse/queue.h"
+#include "access-server/fuse/device/queue.h"
 
 struct letter {
 	struct cds_wfcq_node node;

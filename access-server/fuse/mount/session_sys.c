@@ -8,7 +8,7 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include "access-server/fuse/mount.h"
+#include "access-server/fuse/mount/mount.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 

@@ -1,4 +1,4 @@
-#include "access-server/fuse/next_read.h"
+#include "access-server/fuse/pages/next_read.h"
 
 /* Small reads ask for 32 KiB (readahead). The second one begins anywhere in the first. */
 #define FIRST_BYTES (64u << 10)

@@ -1,4 +1,4 @@
-#include "access-server/fuse/guard_sys.h"
+#include "access-server/fuse/mount/guard_sys.h"
 
 #include <errno.h>
 #include <poll.h>

@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "access-server/fuse/mount.h"
+#include "access-server/fuse/mount/mount.h"
 #include "common/base/mem.h"
 
 #define UNMOUNT_TRIES 4

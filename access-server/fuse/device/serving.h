@@ -6,7 +6,7 @@
 #include <sys/uio.h>
 
 #include "access-server/fuse/fs.h"
-#include "access-server/fuse/saved.h"
+#include "access-server/fuse/device/saved.h"
 #include "common/ledger/ledger.h"
 
 struct call;

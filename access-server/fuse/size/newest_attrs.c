@@ -1,4 +1,4 @@
-#include "access-server/fuse/newest_attrs.h"
+#include "access-server/fuse/size/newest_attrs.h"
 
 void newest_tell(struct newest *n, uint64_t call, uint64_t calls, struct msg_r_inode *a)
 {

@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 #include "access-server/fuse/bugs.h"
-#include "access-server/fuse/mount.h"
+#include "access-server/fuse/mount/mount.h"
 
 #define SAVED_READERS 33                    /* the threads, and the loop */
 #define SAVED_READER_BYTES (17u << 16)      /* the largest write, with its headers */

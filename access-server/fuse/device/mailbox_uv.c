@@ -1,4 +1,4 @@
-#include "access-server/fuse/mailbox_uv.h"
+#include "access-server/fuse/device/mailbox_uv.h"
 
 #include "common/base/clock.h"
 

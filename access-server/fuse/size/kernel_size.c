@@ -1,4 +1,4 @@
-#include "access-server/fuse/kernel_size.h"
+#include "access-server/fuse/size/kernel_size.h"
 
 void kernel_size_introduced(struct kernel_size *k, uint64_t size)
 {
