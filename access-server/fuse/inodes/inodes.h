@@ -1,0 +1,86 @@
+/* The inodes and directory entries that the kernel has cached. */
+#pragma once
+
+#include <uthash.h>
+
+#include "access-server/fuse/inodes/evicted_inodes.h"
+#include "access-server/fuse/pages/next_read.h"
+#include "access-server/fuse/requests/call.h"
+#include "access-server/fuse/size/kernel_size.h"
+#include "access-server/fuse/size/newest_attrs.h"
+
+/* An inode that the kernel knows. `lookups` says how often it was told of it since it last forgot it; `dir`
+ * and `name` are where it last found a directory. */
+struct known {
+	uint64_t ino;
+	uint64_t lookups;
+	uint64_t dir;
+	char *name;                  /* NULL: not looked up yet */
+	uint32_t mode;               /* only the file type is used */
+	bool deleted;                /* it has no name any more */
+	bool adopted; /* a predecessor told the kernel of it: `lookups` and names are not complete */
+	struct told_name *names;     /* deleted_inodes_sys.c: names of an inode that is no directory */
+	struct kernel_size size;
+	unsigned changers;           /* calls that hold or await the inode's lock; the last caller */
+	pid_t changer;
+	pid_t reader;                /* remote_read_sys.c: asked for attributes last, to read */
+	struct newest newest;
+	uint64_t told_stamp;         /* the highest vol_req.stamp of the calls that were told attributes */
+	struct tails {               /* page_tails_sys.c */
+		struct tail *list;
+		uint64_t shown;      /* the size that programs here know of, */
+		uint64_t shown_at;   /* ... since so many calls had arrived */
+		uint64_t settling;   /* the next one, when callers have returned; 0: there is none */
+		uint32_t settles;    /* counts these */
+	} tails;
+	struct next_read next_read;
+	struct call *reading, *writing; /* pages_sys.c: calls through the page cache */
+	struct call *cutting;        /* calls that change the size */
+	struct call *changing;       /* calls that change data past the cache */
+	struct invalidation *recall; /* recalls_sys.c: the invalidation for the recall that is under way */
+	nsec_t cached_at;            /* the last answer to these; 0: no pages are cached */
+	bool emptying;
+	struct pieces {              /* appends_sys.c: of the last write past the cache */
+		uint64_t handle, off, end;
+		uint64_t written_to; /* by those that did not fail, where they went; 0: none */
+	} pieces;
+	uint64_t undo, undo_size;    /* handle of a failed write, and the size that the kernel will cut to */
+	nsec_t undo_until;           /* until when such a cut is expected, */
+	pid_t undo_thread;           /* ... and from whom; 0: not known */
+	struct call *appends;        /* pieces that wait for the one before them */
+	uint64_t append_next;        /* where the last submitted piece ends */
+	bool appending;              /* a piece is under way */
+	unsigned leftovers;          /* how many invalidations of pages from an earlier lease are under way */
+	struct known *prev, *next;   /* in fs.awake */
+	bool used;                   /* since it was last looked at (known_inodes_sys.c) */
+	UT_hash_handle hh;
+};
+
+/* known_inodes_sys.c, on the loop. */
+void known_add(struct call *c, struct msg_r_inode *a); /* the answer to `c` tells the kernel of this inode */
+void known_forget(struct fs *fs, uint64_t ino, uint64_t lookups);
+void known_free(struct fs *fs);
+struct known *known_find(struct fs *fs, uint64_t ino); /* NULL: the kernel does not know it */
+bool known_has(void *ctx, uint64_t ino);               /* as front_ops.knows */
+nsec_t known_watch(struct fs *fs, nsec_t now);         /* lets some rest; when to call it again */
+
+/* forget_sys.c. The first on any thread, the others on the loop. */
+void forget_post(struct fs *fs, const struct fuse_forget_data *items, size_t n);
+void forget_remounted(struct fs *fs, int rc);          /* an asker's answer to ASK_FORGET */
+nsec_t forget_watch(struct fs *fs, nsec_t now);
+void forget_free(struct fs *fs);
+
+/* moved_dirs_sys.c, on the loop. */
+bool place_left(struct call *c);    /* true if a LOOKUP found a moved directory: it will be answered later */
+void place_told(struct call *c);
+void place_moved(struct call *c);   /* after a RENAME by this machine */
+void place_listed(struct fs *fs, uint64_t dir, const char *name, uint64_t ino);
+nsec_t places_watch(struct fs *fs, nsec_t now);
+
+/* deleted_inodes_sys.c, on the loop. */
+/* The kernel was told of this name. */
+void names_told(struct fs *fs, uint64_t ino, uint64_t dir, struct span name);
+void names_free(struct known *k);
+struct rested *names_rest(const struct known *k);      /* with its names; the rest is to be filled in */
+void names_woken(struct known *k, const struct rested *r);
+int unused_forget(void *ctx, uint64_t ino);            /* as front_ops.forget_unused */

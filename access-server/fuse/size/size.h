@@ -1,0 +1,57 @@
+/* Keeps the kernel's size of each file (i_size) right. */
+#pragma once
+
+#include "access-server/fuse/requests/call.h"
+#include "access-server/fuse/size/stat_helper_sys.h"
+
+/* size_uv.c */
+struct sizes {
+	struct askers askers;
+	struct taking {              /* size_pending_sys.c: the size each asker passes on; ino 0: none */
+		uint64_t ino, size;
+		bool passed;         /* by a write here, which has ended */
+		nsec_t since;
+	} taking[ASKERS];
+	uv_poll_t poll;
+	bool open;
+	struct question *questions;
+	struct msg_r_inode root;     /* its attributes as last sent to the kernel */
+	void (*closed)(struct fs *fs);
+};
+
+/* size_uv.c, on the loop. */
+MUST_CHECK int size_start(struct fs *fs);        /* once it is mounted */
+void size_close(struct fs *fs, void (*closed)(struct fs *fs)); /* after the mount has ended */
+void size_free(struct fs *fs);
+nsec_t size_watch(struct fs *fs, nsec_t now);
+bool size_asked(struct call *c);                 /* true if an asker sent it: it has been answered */
+/* A call arrived; if it has the inode's lock, earlier callers are through. */
+void size_changer(struct call *c);
+void size_changed(struct call *c);               /* a call was answered */
+/* For a GETATTR or LOOKUP of a file that the kernel knows. True: it will be answered when the kernel has the
+ * size. */
+bool size_holds(struct call *c);
+/* The same for any call, with the size in `a`. */
+bool size_awaits(struct call *c, const struct msg_r_inode *a);
+/* To be called for attributes that go to the kernel; replaces them by newer ones. */
+void size_told(struct call *c, struct msg_r_inode *a);
+/* A write was answered, and the kernel believes that it ended there. */
+void size_written(struct call *c, uint64_t end);
+void size_pages_dropped(struct fs *fs, uint64_t ino); /* known.leftovers is 0 again */
+/* An asker need not wait for the lock of the inode, but does. */
+void size_unlocked(struct fs *fs, uint64_t ino);
+/* Has an asker take the inode's lock; tails_locked() follows, with `number`. False: there is no asker. */
+bool size_ask_lock(struct fs *fs, uint64_t ino, uint32_t number);
+
+/* size_pending_sys.c, on the loop. */
+void taking_begins(struct fs *fs, pid_t asker, uint64_t ino, uint64_t size);
+bool taking_size(struct fs *fs, uint64_t ino);   /* no asker may be told another size of it now */
+void taking_limits(struct call *c);              /* it is about to be answered */
+
+/* appends_sys.c, on the loop. */
+/* True if an earlier piece is missing: it will be submitted later. */
+bool append_holds(struct call *c);
+bool append_written(struct call *c);             /* a WRITE is done; true: it will be answered later */
+/* A call arrived, perhaps the kernel's way to undo a failed write. */
+void append_undo(struct call *c);
+nsec_t appends_watch(struct fs *fs, nsec_t now);
