@@ -24,10 +24,10 @@ import sys
 from cluster import DISK, PORT, PROGRAM, Cluster, Failure, Server, run
 from pauses import Pauses
 
-from . import disks, vm
+from . import HOME, disks, vm
 
 DIRECTORY = "sites"
-WORKER = os.path.join(os.path.dirname(os.path.realpath(__file__)), "worker.py")
+WORKER = os.path.join(HOME, "worker.py")
 ROUTES_SECONDS = 4.0    # until lost BGP sessions are back, and connections over them
 ID_SITE = 100           # ids tell the site and the last byte of the address: 211 is core1 of the second
 OPTIONS = {"core": DISK}

@@ -1,7 +1,7 @@
 /* distcloud-wan: the wide-area network of the lab, one process for all links. See wan_control.h for
  * what it is told over its socket. It lives as long as its standard input is open, so that it never
  * outlives whom it works for; its devices go with it. */
-#include "cli/lab/drill/wan_control.h"
+#include "cli/lab/drill/emulator/wan_control.h"
 
 #include "common/base/clock.h"
 #include "common/base/mem.h"

@@ -1,4 +1,4 @@
-#include "cli/lab/drill/wan_link.h"
+#include "cli/lab/drill/emulator/wan_link.h"
 
 #include "common/base/clock.h"
 

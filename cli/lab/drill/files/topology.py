@@ -14,9 +14,9 @@ from dataclasses import dataclass, field
 
 from cluster import Failure
 
-from . import ini, units
+from . import HOME, ini, units
 
-SHIPPED = os.path.join(os.path.dirname(os.path.realpath(__file__)), "topologies")
+SHIPPED = os.path.join(HOME, "topologies")
 NAME = re.compile(r"[a-z][a-z0-9-]{0,11}")   # an interface "to-NAME" has at most 15 characters
 KINDS = ("core", "hint", "access")
 SERVERS_MAX = 9

@@ -1,4 +1,4 @@
-#include "cli/lab/drill/wan_control.h"
+#include "cli/lab/drill/emulator/wan_control.h"
 
 #include <stdio.h>
 #include <stdlib.h>

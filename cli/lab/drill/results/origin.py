@@ -7,7 +7,7 @@ import subprocess
 import time
 from dataclasses import dataclass
 
-HERE = os.path.dirname(os.path.realpath(__file__))
+from . import HOME
 
 
 @dataclass
@@ -39,7 +39,7 @@ def says(*argv: str) -> str:
 
 def source() -> str:
     """The commit that these files are of, where they are a checkout."""
-    root = os.path.join(HERE, "..", "..", "..")
+    root = os.path.join(HOME, "..", "..", "..")
     if not os.path.exists(os.path.join(root, ".git")):
         return ""
     # Root is not the owner of a user's checkout, and only asks.

@@ -1,4 +1,4 @@
-#include "cli/lab/drill/wan_way.h"
+#include "cli/lab/drill/emulator/wan_way.h"
 
 #include "common/base/mem.h"
 

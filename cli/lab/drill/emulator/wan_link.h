@@ -2,7 +2,7 @@
  * and has a struct way for each direction. All belong to the one thread of distcloud-wan. */
 #pragma once
 
-#include "cli/lab/drill/wan_way.h"
+#include "cli/lab/drill/emulator/wan_way.h"
 
 #define WAN_LINKS_MAX 256
 #define WAN_NAME_MAX 64

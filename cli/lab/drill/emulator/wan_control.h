@@ -9,7 +9,7 @@
  * Answers are "ok" and what was asked for, or "error: " and a sentence. */
 #pragma once
 
-#include "cli/lab/drill/wan_link.h"
+#include "cli/lab/drill/emulator/wan_link.h"
 
 struct wan {
 	struct wan_link link[WAN_LINKS_MAX];

@@ -12,14 +12,14 @@ import subprocess
 import guest_image
 from cluster import Failure, run, wait_for
 
-from . import oplog, packages, units
+from . import HOME, oplog, packages, units
 from .expect import known, literal, register, seconds
 
 SLOTS = 8
 IMAGE_MIB = 128
 KERNEL = "vm-kernel"            # beside the drill's directory: fetched once
 READY_SECONDS = 240
-PROGRAM = os.path.join(os.path.dirname(os.path.realpath(__file__)), "vm_worker.py")
+PROGRAM = os.path.join(HOME, "vm_worker.py")
 
 
 def fetch(rundir):
