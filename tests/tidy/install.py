@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""What `make install` brings: every program runs, the drills are found, the configurations that the manual pages
-show are taken, and the paths that the manual names exist.
+"""What `make install` brings: every program runs and has a manual page, the drills are whole, the configurations that the
+manual pages show are taken, and the paths that the manual names exist.
 
 usage: install.py BUILDDIR
 """
 
+import collections
 import glob
 import os
 import re
@@ -109,6 +110,33 @@ def check_sandbox(prefix):
             yield f"systemd-analyze security: {said.splitlines()[-1]}"
 
 
+def check_pages(prefix):
+    """A program is whatever may be executed, in any folder."""
+    pages = {os.path.basename(page).rpartition(".")[0]: page for page in glob.glob(f"{prefix}/share/man/man[18]/*")}
+    programs = {name for folder, _, names in os.walk(prefix) for name in names
+                if os.stat(os.path.join(folder, name)).st_mode & 0o111}
+    for name in sorted(programs - pages.keys()):
+        yield f"{name} is installed without a manual page"
+    for name in sorted(pages.keys() - programs):
+        yield f"{pages[name]} is the page of no installed program"
+    for name, page in pages.items():
+        with open(page) as f:
+            text = f.read()
+        if f"\n.Sh NAME\n.Nm {name}\n" not in text or "\n.Sh SYNOPSIS\n" not in text:
+            yield f"{page} lacks the name {name}, or a synopsis"
+        for other in sorted(set(re.findall(r"\bXr (distcloud\S*) \d", text)) - pages.keys()):
+            yield f"{page} refers to the page {other}, which is not installed"
+
+
+def check_modules(prefix):
+    """Each module of the lab is installed, and none has replaced a namesake from another folder."""
+    def modules(lab):
+        return collections.Counter(os.path.basename(path) for path in glob.glob(f"{lab}/**/*.py", recursive=True))
+    source = os.path.join(os.path.dirname(os.path.realpath(__file__)), "../../cli/lab")
+    for name in modules(source) - modules(f"{prefix}/share/distcloud/lab"):
+        yield f"{name} of cli/lab is not installed, or two topics have a module of this name"
+
+
 def check(prefix):
     sbin, man = os.path.join(prefix, "sbin"), os.path.join(prefix, "share/man/man8")
     for name in ("distcloud", *(f"distcloud-{kind}" for kind in SERVERS)):
@@ -123,6 +151,8 @@ def check(prefix):
         yield f"distcloud drill list without Python: {code}, {said}"
     if not os.path.exists(os.path.join(prefix, "share/doc/distcloud/reference/release-notes.md")):
         yield "docs/ is not installed"
+    yield from check_pages(prefix)
+    yield from check_modules(prefix)
     yield from check_paths(prefix)
     yield from check_quorate(prefix)
     with open(os.path.join(prefix, "share/doc/distcloud/how-to/set-up-by-hand.md")) as f:
