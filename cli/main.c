@@ -1,12 +1,12 @@
 /* `distcloud`: the administrator's command. */
-#include "cli/cert.h"
+#include "cli/cert/cert.h"
 
 #include "common/base/mem.h"
 #include "common/base/program.h"
 #include "common/server/admin.h"
-#include "cli/backup.h"
-#include "cli/network.h"
-#include "cli/project.h"
+#include "cli/commands/backup.h"
+#include "cli/network/network.h"
+#include "cli/commands/project.h"
 #include "cli/rescue/rescue.h"
 #include "cli/restore/restore.h"
 #include "cli/setup/options.h"

@@ -8,7 +8,7 @@
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/server/admin.h"
-#include "cli/backup.h"
+#include "cli/commands/backup.h"
 
 #define LISTED_MAX 20
 #define PROGRESS_ON_TERMINAL (200 * NSEC_MSEC)

@@ -1,7 +1,7 @@
 /* distcloud rescue: copies files out of the directories of stopped core servers. */
 #pragma once
 
-#include "cli/commands.h"
+#include "cli/commands/commands.h"
 
 /* Rows for getopt_long(). */
 enum { RESCUE_TO = 400, RESCUE_IMAGE };

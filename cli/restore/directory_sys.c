@@ -5,7 +5,7 @@
 #include "common/kv/kv_view.h"
 #include "hint-server/catalog/catalog_image.h"
 #include "cli/rescue/bare.h"
-#include "cli/setup/system.h"
+#include "cli/host/system.h"
 #include "hint-server/raft/log.h"
 
 #include <fcntl.h>

@@ -5,7 +5,7 @@
 #include "common/base/mem.h"
 #include "common/server/admin.h"
 #include "common/server/state_dir.h"
-#include "cli/setup/ownership.h"
+#include "cli/host/ownership.h"
 #include "cli/setup/setup.h"
 
 #include <stdlib.h>

@@ -5,8 +5,8 @@
 #include "common/base/mem.h"
 #include "common/base/text.h"
 #include "common/server/admin.h"
-#include "cli/backup.h"
-#include "cli/setup/system.h"
+#include "cli/commands/backup.h"
+#include "cli/host/system.h"
 
 #include <time.h>
 #include <unistd.h>

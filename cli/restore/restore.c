@@ -6,7 +6,7 @@
 #include "common/server/admin.h"
 #include "common/server/state_dir.h"
 #include "hint-server/catalog/certs.h"
-#include "cli/setup/system.h"
+#include "cli/host/system.h"
 
 #include <sys/random.h>
 

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "hint-server/catalog/restore.h"
-#include "cli/cert.h"
+#include "cli/cert/cert.h"
 
 #include <stdio.h>
 

@@ -2,8 +2,8 @@
 
 #include "common/base/clock.h"
 #include "common/base/mem.h"
-#include "cli/machines.h"
-#include "cli/setup/ownership.h"
+#include "cli/rpc/machines.h"
+#include "cli/host/ownership.h"
 
 #include <stdio.h>
 

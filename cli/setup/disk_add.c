@@ -3,8 +3,8 @@
 
 #include "common/base/mem.h"
 #include "hint-server/catalog/tokens.h"
-#include "cli/machines.h"
-#include "cli/network.h"
+#include "cli/rpc/machines.h"
+#include "cli/network/network.h"
 #include "cli/setup/edit.h"
 
 #include <stdio.h>

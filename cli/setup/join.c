@@ -4,8 +4,8 @@
 #include "cli/setup/setup.h"
 
 #include "common/base/mem.h"
-#include "cli/network.h"
-#include "cli/setup/ownership.h"
+#include "cli/network/network.h"
+#include "cli/host/ownership.h"
 
 #include <stdio.h>
 #include <unistd.h>

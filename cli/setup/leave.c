@@ -5,7 +5,7 @@
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/wire/level.h"
-#include "cli/setup/ownership.h"
+#include "cli/host/ownership.h"
 
 #include <fcntl.h>
 #include <stdio.h>

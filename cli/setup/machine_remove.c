@@ -4,7 +4,7 @@
 
 #include "common/base/mem.h"
 #include "common/wire/level.h"
-#include "cli/machines.h"
+#include "cli/rpc/machines.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 /* The commands by which machines and disks come and go, as main.c sees them. */
 #pragma once
 
-#include "cli/commands.h"
+#include "cli/commands/commands.h"
 
 #define SETUP_STATE_DIR "/var/lib/distcloud" /* as in common/config/machine.c */
 #define SETUP_DISKS_MAX 7 /* their ids end in 1 to 7, the hint server's in 8, the access server's in 9 */

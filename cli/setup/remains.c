@@ -2,7 +2,7 @@
  * may come back, and its disks may have the last copy. */
 #include "cli/setup/setup.h"
 
-#include "cli/machines.h"
+#include "cli/rpc/machines.h"
 
 static server_id_t id_of(const json_t *o)
 {

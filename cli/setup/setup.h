@@ -11,8 +11,8 @@
 #pragma once
 
 #include "common/tls/token.h"
-#include "cli/cert.h"
-#include "cli/setup/system.h"
+#include "cli/cert/cert.h"
+#include "cli/host/system.h"
 
 #define SETUP_MARK "unfinished"
 #define SETUP_DRAFT "joining.conf"

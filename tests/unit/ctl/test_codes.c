@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "cli/commands.h"
+#include "cli/commands/commands.h"
 
 static const struct config config = {.hints = 1, .hint = {{.id = 18, .addr = "127.1.0.8:7200", .vote = true}}};
 static const char *leader, *access_server; /* what they say */

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "cli/commands.h"
+#include "cli/commands/commands.h"
 
 #define HOUR ((int64_t)3600 * 1000)
 #define NOW ((int64_t)1896134400 * 1000) /* 2030-02-01 09:00 in Japan */

@@ -1,0 +1,279 @@
+/* distcloud cert: TLS is offered, demanded or withdrawn, and certificates are renewed and revoked. Each command
+ * waits until the servers have followed, and can be repeated if it is interrupted. */
+#include "cli/cert/cert.h"
+
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+#include "common/server/admin.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define LOOK_EVERY (100 * NSEC_MSEC)
+
+typedef char *obstacle_of(const json_t *view, bool absent_too);
+
+/* The view, once nothing stands in the way; NULL, with a message that begins with `otherwise`. */
+static json_t *await(struct ctl *c, obstacle_of *obstacle, bool absent_too, const char *otherwise)
+{
+	const nsec_t end = clock_boottime() + c->timeout;
+
+	for (;;) {
+		json_t *view = ctl_cert_view(c);
+		char *why = view ? obstacle(view, absent_too) : NULL;
+		const bool late = clock_boottime() >= end;
+
+		if (!why)
+			return view;
+		if (late)
+			fprintf(stderr, "distcloud: %s: %s\n", otherwise, why);
+		mem_free(why);
+		json_decref(view);
+		if (late)
+			return NULL;
+		ask_pause(c->ask, LOOK_EVERY);
+	}
+}
+
+/* Ends a command: prints the view, or `text` if that is given, and releases the view. */
+static enum ctl_exit conclude(const struct ctl *c, json_t *view, const char *text)
+{
+	enum ctl_exit code = view ? CTL_OK : CTL_FAILED;
+
+	if (view && c->json)
+		code = ctl_print_json(view);
+	else if (view && text)
+		puts(text);
+	else if (view)
+		ctl_print_certs(view);
+	json_decref(view);
+	return code;
+}
+
+static bool ordered(struct ctl *c, const char *verb, json_t *args)
+{
+	json_t *reply = ctl_cert_order(c, verb, args);
+
+	json_decref(reply);
+	return reply != NULL;
+}
+
+static bool set_mode(struct ctl *c, enum tls_mode mode, json_t *ca)
+{
+	return ordered(c, "cert-mode", json_pack("{s:i, s:O*}", "mode", (int)mode, "ca", ca));
+}
+
+/* False if the cluster has no leader. *own: this command has a certificate that the cluster accepts. */
+static bool get_mode(struct ctl *c, enum tls_mode *mode, bool *own)
+{
+	const struct keyring *ring = &c->keys->ring;
+	json_t *certs = ctl_cert_order(c, "certs", NULL);
+	struct tls_cert ca;
+
+	ca.len = admin_get_hex(certs, "ca", ca.der, sizeof(ca.der)).len;
+	for (*mode = TLS_DEMANDED; *mode > TLS_OFF && !cert_is(certs, "mode", tls_mode_name(*mode));)
+		(*mode)--;
+	*own = ring->name.kind == SERVER_ADMIN && tls_cert_eq(&ca, &ring->trust.ca) &&
+	       !cert_is(cert_row(certs, ring->name.id), "state", "revoked");
+	json_decref(certs);
+	return certs != NULL;
+}
+
+enum ctl_exit ctl_cert_show(struct ctl *c, const char *unused UNUSED)
+{
+	return conclude(c, ctl_cert_view(c), NULL);
+}
+
+/* --- offer, demand, withdraw --- */
+
+/* The leader makes it, since that has a vote. */
+static bool make_ca(struct ctl *c)
+{
+	const nsec_t end = clock_boottime() + c->timeout;
+	json_t *status = ctl_get_status(c), *answer = NULL, *s, *leader = NULL;
+	bool made;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "servers"), i, s)
+		if (ctl_number(s, "id") == ctl_number(status, "leader"))
+			leader = s;
+	while (leader && !json_object_get(answer, "ca") && clock_boottime() < end) {
+		json_decref(answer);
+		answer = ctl_ask_server(c, leader, "ca-new", NULL);
+		ask_pause(c->ask, LOOK_EVERY);
+	}
+	if (status && !json_object_get(answer, "ca"))
+		fprintf(stderr,
+		        "distcloud: hint server %" PRIu64 " has made no CA: see its log, and repeat the "
+		        "command\n",
+		        ctl_number(status, "leader"));
+	made = json_object_get(answer, "ca") && set_mode(c, TLS_OFFERED, json_object_get(answer, "ca"));
+	json_decref(answer);
+	json_decref(status);
+	return made;
+}
+
+enum ctl_exit ctl_cert_offer(struct ctl *c, const char *unused UNUSED)
+{
+	enum tls_mode mode;
+	enum ctl_exit code;
+	bool own;
+
+	if (!get_mode(c, &mode, &own) || (mode == TLS_OFF && !make_ca(c)) || (!own && !ctl_issue_admin(c)))
+		return CTL_FAILED;
+	code = conclude(c, await(c, cert_first_unready, false, "TLS is offered, but not used everywhere"),
+	                NULL);
+	if (code == CTL_OK && !c->json && mode != TLS_DEMANDED)
+		puts("\nnext:     distcloud cert offer on the other machines where you use this command,\n"
+		     "          also where a cluster manager runs distcloud quorate;\n"
+		     "          then, if this list has nobody that you do not know, distcloud cert demand");
+	return code;
+}
+
+enum ctl_exit ctl_cert_demand(struct ctl *c, const char *unused UNUSED)
+{
+	enum tls_mode mode;
+	json_t *view;
+	bool own;
+
+	if (!get_mode(c, &mode, &own))
+		return CTL_FAILED;
+	if (!own) {
+		fprintf(stderr, "distcloud: %s has no certificate yet: run distcloud cert offer first\n",
+		        mode == TLS_OFF ? "the cluster" : "this command");
+		return CTL_FAILED;
+	}
+	if (mode == TLS_OFFERED) {
+		view = await(c, cert_first_unready, true, "TLS cannot be demanded");
+		json_decref(view);
+		if (!view || !set_mode(c, TLS_DEMANDED, NULL))
+			return CTL_FAILED;
+	}
+	return conclude(c, await(c, cert_first_unaware, false, "TLS is demanded, but not everywhere yet"),
+	                "TLS is demanded: whoever has no certificate is refused");
+}
+
+static void drop_own(struct ctl *c)
+{
+	char why[sizeof(c->keys->unread)];
+
+	memset(&c->keys->ring, 0, sizeof(c->keys->ring));
+	ask_use_keys(c->ask, &c->keys->ring, NULL);
+	if (keyring_save(&c->keys->ring, KEYRING_ALL, c->keys->dir, why, sizeof(why)) < 0)
+		fprintf(stderr, "distcloud: %s; remove that directory\n", why);
+}
+
+/* A server that still demands TLS could not be told that there is none any more. */
+enum ctl_exit ctl_cert_withdraw(struct ctl *c, const char *unused UNUSED)
+{
+	enum tls_mode mode;
+	json_t *view;
+	bool own;
+
+	if (!get_mode(c, &mode, &own))
+		return CTL_FAILED;
+	if (mode == TLS_DEMANDED && !set_mode(c, TLS_OFFERED, NULL))
+		return CTL_FAILED;
+	if (mode == TLS_DEMANDED)
+		return conclude(
+			c, await(c, cert_first_unaware, false, "TLS is only offered, but not everywhere yet"),
+			"TLS is only offered now: anybody may connect. Withdrawing again deletes the CA");
+	if (mode == TLS_OFFERED) {
+		view = await(c, cert_first_unaware, true, "the CA cannot be deleted");
+		json_decref(view);
+		if (!view || !set_mode(c, TLS_OFF, NULL))
+			return CTL_FAILED;
+	}
+	if (c->keys->ring.trust.version)
+		drop_own(c);
+	return conclude(c, await(c, cert_first_unaware, false, "TLS is off, but not everywhere yet"),
+	                "TLS is off, and the cluster has no CA");
+}
+
+/* --- renew, revoke --- */
+
+static bool parse_id(const char *text, server_id_t *id)
+{
+	char *end;
+	const unsigned long long n = strtoull(text, &end, 10);
+
+	*id = (server_id_t)n;
+	if (*text >= '1' && *text <= '9' && !*end && n < SERVER_LEADER)
+		return true;
+	fprintf(stderr, "distcloud: %s is not a number that distcloud cert show lists\n", ctl_shown(text));
+	return false;
+}
+
+static bool order_for(struct ctl *c, const char *verb, server_id_t id)
+{
+	return ordered(c, verb, json_pack("{s:I}", "id", (json_int_t)id));
+}
+
+static enum ctl_exit renew_own(struct ctl *c)
+{
+	const server_id_t old = c->keys->ring.name.id;
+	enum tls_mode mode;
+	bool own;
+
+	if (!get_mode(c, &mode, &own) || !ctl_issue_admin(c))
+		return CTL_FAILED;
+	if (own && !order_for(c, "cert-revoke", old))
+		return CTL_FAILED;
+	return conclude(c, ctl_cert_view(c),
+	                "this command has a new certificate, and the one before is revoked");
+}
+
+static bool renew_all(struct ctl *c)
+{
+	json_t *view = ctl_cert_view(c), *row;
+	bool good = view != NULL;
+	size_t i;
+
+	if (cert_is(view, "mode", "off")) {
+		fputs("distcloud: the cluster has no CA: run distcloud cert offer\n", stderr);
+		good = false;
+	}
+	json_array_foreach(json_object_get(view, "certs"), i, row)
+		if (good && json_object_get(row, "server") && cert_is(row, "state", "valid"))
+			good = order_for(c, "cert-renew", (server_id_t)ctl_number(row, "id"));
+	json_decref(view);
+	return good;
+}
+
+enum ctl_exit ctl_cert_renew(struct ctl *c, const char *whose)
+{
+	const bool all = strcmp(whose, "all") == 0;
+	server_id_t id = 0;
+
+	if (strcmp(whose, "admin") == 0)
+		return renew_own(c);
+	if (!all && !parse_id(whose, &id))
+		return CTL_USAGE;
+	if (all ? !renew_all(c) : !order_for(c, "cert-renew", id))
+		return CTL_FAILED;
+	return conclude(c, await(c, cert_first_unready, false, "the renewal is not over yet"), NULL);
+}
+
+enum ctl_exit ctl_cert_revoke(struct ctl *c, const char *text)
+{
+	const char *done = "it is revoked";
+	server_id_t id;
+	json_t *view;
+
+	if (!parse_id(text, &id))
+		return CTL_USAGE;
+	if (id == c->keys->ring.name.id) {
+		fputs("distcloud: that is this command's own certificate: distcloud cert renew admin replaces "
+		      "and revokes it\n", stderr);
+		return CTL_FAILED;
+	}
+	if (!order_for(c, "cert-revoke", id))
+		return CTL_FAILED;
+	view = await(c, cert_first_unaware, false, "it is revoked, but not everywhere yet");
+	if (cert_is(view, "mode", "offered"))
+		done = "it is revoked, but can connect in the clear until distcloud cert demand";
+	else if (json_is_true(json_object_get(cert_row(view, id), "vote")))
+		done = "it is revoked. It had the CA's key: if that may be stolen, replace the CA "
+		       "(how-to/replace-the-ca.md in the manual)";
+	return conclude(c, view, done);
+}

@@ -1,0 +1,356 @@
+/* distcloud cert issue: a key is made on this machine, and the cluster signs it. No key leaves its machine. */
+#include "cli/cert/cert.h"
+
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+#include "common/server/admin.h"
+#include "common/wire/senders.h"
+#include "cli/host/ownership.h"
+#include "cli/host/system.h"
+
+#include <glob.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define ASK_AGAIN_AFTER (50 * NSEC_MSEC)
+#define START_IT "; start or restart the server"
+#define DIR_BYTES (CONFIG_PATH_MAX + 8)
+#define WHY_BYTES (CONFIG_PATH_MAX + 128)
+
+/* A cluster in the clear needs none, so a failure is told only to whom nobody answers (leader.c). */
+void ctl_load_keys(struct ctl *c)
+{
+	struct ctl_keys *k = mem_new(sizeof(*k));
+	char *path = mem_printf("%s", c->config_path);
+
+	snprintf(k->dir, sizeof(k->dir), "%s/admin-%" PRIu64, dirname(path), c->config->cluster);
+	mem_free(path);
+	c->keys = k;
+	if (keyring_load(&k->ring, k->dir, k->unread, sizeof(k->unread)) == 0)
+		ask_use_keys(c->ask, &k->ring, k->dir);
+}
+
+json_t *ctl_cert_order(struct ctl *c, const char *verb, json_t *args)
+{
+	json_t *reply = NULL;
+	const int rc = ctl_ask_leader(c, verb, args, &reply);
+
+	json_decref(args);
+	if (rc == 0)
+		return reply;
+	if (rc == -EREMOTEIO)
+		fprintf(stderr, "distcloud: %s\n", ctl_text(reply, "error"));
+	json_decref(reply);
+	return NULL;
+}
+
+/* --- getting one signed --- */
+
+struct signing {
+	const struct tls_key *key;
+	struct keyring *out;
+	bool done;
+};
+
+bool ctl_take_cert(const json_t *answer, const struct tls_key *key, struct keyring *out)
+{
+	uint8_t *bytes = mem_new(TRUST_BYTES_MAX);
+	struct tls_cert cert;
+	bool good;
+
+	cert.len = admin_get_hex(answer, "cert", cert.der, sizeof(cert.der)).len;
+	good = trust_decode(admin_get_hex(answer, "trust", bytes, TRUST_BYTES_MAX), &out->trust) == 0 &&
+	       keyring_set_cert(out, &cert, key) == 0;
+	mem_free(bytes);
+	return good;
+}
+
+static void take_signed(struct ctl *c UNUSED, const json_t *server UNUSED, json_t *answer, void *ctx)
+{
+	struct signing *s = ctx;
+
+	s->done = s->done || ctl_take_cert(answer, s->key, s->out);
+}
+
+bool ctl_get_cert(struct ctl *c, const struct config *server, struct keyring *out)
+{
+	json_t *status = ctl_get_status(c), *args, *recorded = NULL;
+	char machine[TLS_MACHINE_BYTES];
+	struct tls_key key = {0};
+	struct signing signing = {&key, out, false};
+	nsec_t end;
+
+	memset(out, 0, sizeof(*out));
+	keyring_machine(machine);
+	args = json_pack("{s:I, s:i, s:s, s:i}", "id", (json_int_t)(server ? server->id : 0), "kind",
+	                 (int)(server ? server->kind : SERVER_ADMIN), "machine", machine, "project",
+	                 server ? server->project : 0);
+	if (tls_key_new(&key) < 0) {
+		fputs("distcloud: OpenSSL makes no key\n", stderr);
+	} else if (status && (!server || ownership_allows_cert(c, status, server))) {
+		admin_put_hex(args, "key", key.public, sizeof(key.public));
+		recorded = ctl_cert_order(c, "cert-issue", json_incref(args));
+		json_object_set(args, "id", json_object_get(recorded, "id"));
+	}
+	for (end = clock_boottime() + c->timeout; recorded && !signing.done && clock_boottime() < end;) {
+		ctl_ask_all(c, json_object_get(status, "servers"), "hint", "ca-sign", args, take_signed,
+		            &signing);
+		if (!signing.done)
+			ask_pause(c->ask, ASK_AGAIN_AFTER);
+	}
+	if (recorded && !signing.done)
+		fputs("distcloud: no hint server that answers has the CA's key; distcloud cert show says which "
+		      "ones do not answer. If the key is lost, replace the CA "
+		      "(how-to/replace-the-ca.md in the manual)\n",
+		      stderr);
+	json_decref(recorded);
+	json_decref(args);
+	json_decref(status);
+	return signing.done;
+}
+
+/* The directory is tried first, since a new certificate revokes those before it. */
+static bool issue_into(struct ctl *c, const struct config *server, const char *dir, struct keyring *out)
+{
+	char why[WHY_BYTES];
+
+	if (keyring_save(out, 0, dir, why, sizeof(why)) == 0) {
+		if (!ctl_get_cert(c, server, out))
+			return false;
+		if (keyring_save(out, KEYRING_TRUST | KEYRING_CERT, dir, why, sizeof(why)) == 0)
+			return true;
+	}
+	fprintf(stderr, "distcloud: %s\n", why);
+	return false;
+}
+
+bool ctl_issue_admin(struct ctl *c)
+{
+	struct keyring *ring = mem_new(sizeof(*ring));
+	const bool good = issue_into(c, NULL, c->keys->dir, ring);
+
+	if (good) {
+		c->keys->ring = *ring;
+		ask_use_keys(c->ask, &c->keys->ring, c->keys->dir);
+	}
+	mem_free(ring);
+	return good;
+}
+
+/* --- this machine's servers --- */
+
+static int load_here(const struct ctl *c, const char *name, struct config *out, char why[WHY_BYTES])
+{
+	char file[CONFIG_PATH_MAX];
+
+	config_find_file(c->config_path, name, file);
+	return config_load_server(out, file, name, 0, why, WHY_BYTES);
+}
+
+static bool is_id(const char *text, server_id_t id)
+{
+	char digits[16];
+
+	snprintf(digits, sizeof(digits), "%" PRIu32, id);
+	return strcmp(text, digits) == 0;
+}
+
+/* A server's log names it by its id, also if it has a file of its own. */
+static bool find_beside(const struct ctl *c, const char *id, struct config *out, char why[WHY_BYTES])
+{
+	char *path = mem_printf("%s", c->config_path), *pattern = mem_printf("%s/*.conf", dirname(path));
+	bool found = false;
+	glob_t files;
+
+	if (glob(pattern, 0, NULL, &files) == 0) {
+		for (size_t i = 0; !found && i < files.gl_pathc; i++)
+			found = config_load_server(out, files.gl_pathv[i], NULL, 0, why, WHY_BYTES) == 0 &&
+			        out->cluster == c->config->cluster && is_id(id, out->id);
+		globfree(&files);
+	}
+	mem_free(pattern);
+	mem_free(path);
+	return found;
+}
+
+/* `which`: an id, a name such as core2, or a configuration file. */
+static int find_server(const struct ctl *c, const char *which, struct config *out, char why[WHY_BYTES])
+{
+	enum server_kind kind;
+	unsigned number;
+
+	if (c->config->kind && is_id(which, c->config->id))
+		return config_load_server(out, c->config_path, NULL, 0, why, WHY_BYTES);
+	for (unsigned i = 0; i < c->config->servers; i++)
+		if (is_id(which, c->config->here[i].id))
+			return load_here(c, c->config->here[i].name, out, why);
+	if (config_parse_name(which, &kind, &number) == 0)
+		return load_here(c, which, out, why);
+	if (access(which, F_OK) == 0)
+		return config_load_server(out, which, NULL, 0, why, WHY_BYTES);
+	if (find_beside(c, which, out, why))
+		return 0;
+	snprintf(why, WHY_BYTES, "%s names no server %s on this machine: give its name, such as core2, or its "
+	         "configuration file", c->config_path, ctl_shown(which));
+	return -ENOENT;
+}
+
+/* Whoever can read the CA's key needs no certificate to begin with: this one is used once, and not stored. */
+void ctl_borrow_ca_key(struct ctl *c)
+{
+	struct config *hint = mem_new(sizeof(*hint));
+	const struct tls_name name = {.cluster = c->config->cluster, .id = ADMIN_ID_FIRST, .kind = SERVER_ADMIN,
+	                              .generation = 1};
+	struct keyring *ring = mem_new(sizeof(*ring));
+	char why[WHY_BYTES], dir[DIR_BYTES];
+
+	if (c->config->kind == SERVER_HINT)
+		*hint = *c->config;
+	if (hint->kind == SERVER_HINT || load_here(c, "hint", hint, why) == 0) {
+		snprintf(dir, sizeof(dir), "%s/" KEYRING_BELOW, hint->directory);
+		if (keyring_load(ring, dir, why, sizeof(why)) == 0 && ring->has_ca_key &&
+		    ring->trust.mode != TLS_OFF && keyring_issue(ring, name, 0, &c->keys->ring) == 0)
+			ask_use_keys(c->ask, &c->keys->ring, NULL);
+	}
+	mem_free(hint);
+	mem_free(ring);
+}
+
+static bool may_issue(const struct ctl *c, const struct config *server)
+{
+	if (server->cluster != c->config->cluster)
+		return setup_fail("that server belongs to cluster %" PRIu64, server->cluster);
+	if (ctl_member_of(c))
+		return setup_fail("a project's machine cannot issue certificates: " KEYRING_MEMBER_REMEDY);
+	return server->kind == SERVER_ACCESS || access(server->directory, F_OK) == 0 ||
+	       setup_fail("%s is not there: mount its disk, or run distcloud format first", server->directory);
+}
+
+/* A server that runs writes all its files when it renews, and nothing has to stop. */
+static bool renew_into(struct ctl *c, const struct config *server, const char *dir, uint64_t before,
+                       struct keyring *out)
+{
+	json_t *ordered = ctl_cert_order(c, "cert-renew", json_pack("{s:I}", "id", (json_int_t)server->id));
+	const nsec_t end = clock_boottime() + c->timeout;
+	char why[WHY_BYTES];
+
+	json_decref(ordered);
+	while (ordered && (keyring_load(out, dir, why, sizeof(why)) < 0 || out->name.generation <= before)) {
+		if (clock_boottime() > end)
+			return setup_fail("server %" PRIu32 " has not written its keys to %s: see its log",
+			                  server->id, dir);
+		ask_pause(c->ask, ASK_AGAIN_AFTER);
+	}
+	return ordered != NULL;
+}
+
+/* An access server makes its directory at its first start, which may be still to come. */
+static void make_dirs(const char *path)
+{
+	char part[CONFIG_PATH_MAX];
+
+	for (size_t i = 1; i <= strlen(path); i++) {
+		if (path[i] != '/' && path[i] != '\0')
+			continue;
+		snprintf(part, sizeof(part), "%.*s", (int)i, path);
+		(void)mkdir(part, 0750); /* keyring_save() tells of a failure */
+	}
+}
+
+static enum ctl_exit say_issued(const struct ctl *c, const struct tls_name *name, const char *dir,
+                                const char *next)
+{
+	json_t *o = json_pack("{s:I, s:s, s:I, s:o}", "id", (json_int_t)name->id, "kind",
+	                      tls_kind_name(name->kind), "generation", (json_int_t)name->generation,
+	                      "directory", admin_path(dir));
+	enum ctl_exit code = CTL_OK;
+
+	if (c->json)
+		code = ctl_print_json(o);
+	else
+		printf("the certificate of %s %" PRIu32 " is in %s%s\n", tls_kind_name(name->kind), name->id,
+		       ctl_shown(dir), next);
+	json_decref(o);
+	return code;
+}
+
+static enum ctl_exit issue_by_leader(struct ctl *c, const json_t *row, const struct config *server,
+                                     const char *dir, struct keyring *ring, unsigned bad)
+{
+	const json_t *tls = json_object_get(row, "tls");
+	const uint64_t in_use = cert_is(row, "state", "revoked") ? 0 : ctl_number(tls, "generation");
+	const bool lost = bad || (json_is_true(json_object_get(tls, "ca_key")) && !ring->has_ca_key);
+	bool good;
+
+	if (in_use && lost && files_in_use(server->directory) && host_has_address(server->listen)) {
+		good = renew_into(c, server, dir, in_use, ring);
+	} else if (in_use) {
+		good = setup_fail("server %" PRIu32
+		                  " runs with a valid certificate: distcloud cert renew %" PRIu32
+		                  " replaces that",
+		                  server->id, server->id);
+	} else {
+		make_dirs(server->directory);
+		good = issue_into(c, server, dir, ring) &&
+		       (!(bad & KEYRING_CA_KEY) || cert_set_aside_ca_key(dir));
+	}
+	return good ? say_issued(c, &ring->name, dir, in_use ? "" : START_IT) : CTL_FAILED;
+}
+
+static enum ctl_exit issue_alone(struct ctl *c, const struct config *server, const char *dir)
+{
+	static struct keyring ring;
+	const unsigned bad = cert_inspect(c, server, dir, &ring);
+
+	if (!cert_repair(server, dir, &ring, bad))
+		return CTL_FAILED;
+	return say_issued(c, &ring.name, dir, cert_restart(c, server) ? "; the server is restarted" : START_IT);
+}
+
+/* A leader that still answers may have lost its majority, and fail halfway. */
+static enum ctl_exit issue(struct ctl *c, const struct config *server, const char *dir)
+{
+	static struct keyring ring;
+	const unsigned bad = cert_inspect(c, server, dir, &ring);
+	const bool repairable = cert_is_repairable(server, &ring, bad);
+	json_t *view = !repairable || cert_has_leader(c) ? ctl_cert_view(c) : NULL;
+	const bool off = view ? cert_is(view, "mode", "off") : ring.trust.version && ring.trust.mode == TLS_OFF;
+	enum ctl_exit code = CTL_FAILED;
+	char why[WHY_BYTES];
+
+	if (off && keyring_load(&ring, dir, why, sizeof(why)) < 0)
+		(void)setup_fail("the cluster has no CA, so the server needs no keys: delete %s, and start it",
+		                 dir);
+	else if (view)
+		code = issue_by_leader(c, cert_row(view, server->id), server, dir, &ring, bad);
+	else if (server->kind == SERVER_HINT && !off && bad & KEYRING_CERT && !ring.has_ca_key)
+		(void)setup_fail("without a leader this needs the CA's key, which %s lacks: first repair a "
+		                 "voter that has it. If none has, stop this server, and run distcloud catalog "
+		                 "restore %s, which makes a new CA (how-to/restore.md in the manual)",
+		                 dir, server->directory);
+	if (code != CTL_OK && repairable && (!view || !cert_has_leader(c)))
+		code = issue_alone(c, server, dir);
+	json_decref(view);
+	return code;
+}
+
+enum ctl_exit ctl_cert_issue(struct ctl *c, const char *whose)
+{
+	static struct config server;
+	char why[WHY_BYTES], dir[DIR_BYTES];
+
+	if (strcmp(whose, "admin") == 0) {
+		ctl_borrow_ca_key(c);
+		return ctl_issue_admin(c) ? say_issued(c, &c->keys->ring.name, c->keys->dir, "") : CTL_FAILED;
+	}
+	if (find_server(c, whose, &server, why) < 0) {
+		fprintf(stderr, "distcloud: %s\n", why);
+		return CTL_FAILED;
+	}
+	if (!may_issue(c, &server))
+		return CTL_FAILED;
+	snprintf(dir, sizeof(dir), "%s/" KEYRING_BELOW, server.directory);
+	return issue(c, &server, dir);
+}

@@ -1,0 +1,234 @@
+/* What the leader and the servers themselves say of certificates, side by side. */
+#include "cli/cert/cert.h"
+
+#include "common/base/mem.h"
+#include "common/server/admin.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#define KEY_DIGITS_SHOWN 8
+
+bool cert_is(const json_t *o, const char *key, const char *text)
+{
+	return strcmp(ctl_text(o, key), text) == 0;
+}
+
+json_t *cert_row(const json_t *view, server_id_t id)
+{
+	json_t *row;
+	size_t i;
+
+	json_array_foreach(json_object_get(view, "certs"), i, row)
+		if (ctl_number(row, "id") == id)
+			return row;
+	return NULL;
+}
+
+/* --- gathering --- */
+
+static void add_server(json_t *view, const json_t *server)
+{
+	json_t *row = cert_row(view, (server_id_t)ctl_number(server, "id"));
+
+	if (!row) {
+		row = json_pack("{s:I, s:s, s:s}", "id", (json_int_t)ctl_number(server, "id"), "kind",
+		                ctl_text(server, "kind"), "state", "none");
+		json_array_append_new(json_object_get(view, "certs"), row);
+	}
+	json_object_set(row, "server", json_object_get(server, "state"));
+	json_object_set(row, "tls", json_object_get(server, "tls"));
+}
+
+/* `status` has the servers' own answers. */
+static json_t *view_of(struct ctl *c, const json_t *status)
+{
+	uint8_t fingerprint[TLS_FINGERPRINT_BYTES];
+	json_t *view = NULL, *o;
+	struct tls_cert ca;
+	size_t i;
+	const int rc = ctl_ask_leader(c, "certs", NULL, &view);
+
+	if (rc == -EREMOTEIO)
+		fprintf(stderr, "distcloud: %s\n", ctl_text(view, "error"));
+	if (rc < 0) {
+		json_decref(view);
+		return NULL;
+	}
+	ca.len = admin_get_hex(view, "ca", ca.der, sizeof(ca.der)).len;
+	tls_fingerprint(&ca, fingerprint);
+	admin_put_hex(view, "ca", fingerprint, ca.len > 0 ? sizeof(fingerprint) : 0);
+	json_array_foreach(json_object_get(view, "certs"), i, o)
+		admin_put_text(o, "kind", tls_kind_name((enum server_kind)ctl_number(o, "kind")));
+	json_array_foreach(json_object_get(status, "servers"), i, o)
+		add_server(view, o);
+	json_array_foreach(json_object_get(status, "votes"), i, o)
+		json_object_set(cert_row(view, (server_id_t)ctl_number(o, "id")), "vote",
+		                json_object_get(o, "vote"));
+	return view;
+}
+
+json_t *ctl_cert_view(struct ctl *c)
+{
+	json_t *status = ctl_get_status(c), *view;
+
+	if (!status)
+		return NULL;
+	ctl_add_releases(c, status);
+	view = view_of(c, status);
+	json_decref(status);
+	return view;
+}
+
+/* --- judging --- */
+
+static char *about(const json_t *row, const char *what, const char *more)
+{
+	return mem_printf("%s server %" PRIu64 " %s%s", ctl_text(row, "kind"), ctl_number(row, "id"), what,
+	                  more);
+}
+
+static bool counts(const json_t *row)
+{
+	return json_object_get(row, "server") && !cert_is(row, "state", "revoked");
+}
+
+static bool lacks_ca_key(const json_t *row)
+{
+	const json_t *tls = json_object_get(row, "tls");
+
+	return tls && json_is_true(json_object_get(row, "vote")) &&
+	       !json_is_true(json_object_get(tls, "ca_key"));
+}
+
+static char *unready(const json_t *row, bool absent_too)
+{
+	const json_t *tls = json_object_get(row, "tls");
+
+	if (json_object_get(tls, "failure"))
+		return about(row, "cannot keep its certificate: ", ctl_text(tls, "failure"));
+	if (!tls && absent_too && cert_is(row, "state", "none"))
+		return about(row, "does not answer, and has no certificate: ",
+		             "start it, or leave it out with distcloud cert revoke");
+	if (!tls && absent_too && (cert_is(row, "state", "pending") || cert_is(row, "server", "up")))
+		return about(row, "does not answer: ", "start it, or leave it out with distcloud cert revoke");
+	if (!tls)
+		return NULL;
+	if (!cert_is(row, "state", "valid") || ctl_number(tls, "generation") != ctl_number(row, "generation"))
+		return about(row, "has not got its certificate yet: ",
+		             "it has to reach the leader, and a hint server with the CA's key");
+	if (ctl_number(tls, "clear") + ctl_number(tls, "outdated") > 0)
+		return about(row, "still has connections in the clear, or with an earlier certificate", "");
+	return lacks_ca_key(row) ? about(row, "has not got the CA's key yet", "") : NULL;
+}
+
+/* A server without a certificate is named before those that it keeps in the clear. */
+char *cert_first_unready(const json_t *view, bool absent_too)
+{
+	char *why = NULL;
+	json_t *row;
+	size_t i;
+
+	for (unsigned valid = 0; valid < 2; valid++)
+		json_array_foreach(json_object_get(view, "certs"), i, row)
+			if (!why && counts(row) && cert_is(row, "state", "valid") == valid)
+				why = unready(row, absent_too);
+	return why;
+}
+
+char *cert_first_unaware(const json_t *view, bool absent_too)
+{
+	json_t *row;
+	size_t i;
+
+	json_array_foreach(json_object_get(view, "certs"), i, row) {
+		const json_t *tls = json_object_get(row, "tls");
+
+		if (!counts(row))
+			continue;
+		if (!tls && absent_too && !cert_is(row, "state", "none"))
+			return about(row, "does not answer: ",
+			             "start it, or leave it out with distcloud cert revoke");
+		if (tls && ctl_number(tls, "stored_version") < ctl_number(view, "version"))
+			return about(row, "has not stored the change yet", "; its log may say why");
+	}
+	return NULL;
+}
+
+/* --- showing --- */
+
+static void print_row(const json_t *row)
+{
+	const json_t *tls = json_object_get(row, "tls");
+	const time_t issued = (time_t)ctl_number(row, "issued");
+	char day[16] = "-";
+	struct tm local;
+
+	if (issued && localtime_r(&issued, &local))
+		strftime(day, sizeof(day), "%Y-%m-%d", &local);
+	printf("%10" PRIu64 "  %-7s %-20s %-9s %3" PRIu64 "  %-10s  %-8.*s  ", ctl_number(row, "id"),
+	       ctl_text(row, "kind"), issued ? ctl_text(row, "machine") : "-", ctl_text(row, "state"),
+	       ctl_number(row, "generation"), day, KEY_DIGITS_SHOWN, issued ? ctl_text(row, "key") : "-");
+	if (tls)
+		printf("%" PRIu64 " encrypted, %" PRIu64 " clear%s", ctl_number(tls, "encrypted"),
+		       ctl_number(tls, "clear"),
+		       json_is_true(json_object_get(tls, "ca_key")) ? "; CA's key" : "");
+	else
+		fputs(json_object_get(row, "server") ? "no answer" : "-", stdout);
+	if (ctl_number(row, "project"))
+		printf("; only project number %" PRIu64, ctl_number(row, "project"));
+	putchar('\n');
+}
+
+void ctl_print_certs(const json_t *view)
+{
+	json_t *row;
+	size_t i;
+
+	printf("tls:      %s\n", ctl_text(view, "mode"));
+	if (cert_is(view, "mode", "off"))
+		return;
+	printf("ca:       SHA-256 %s\n\n", ctl_text(view, "ca"));
+	printf("%10s  %-7s %-20s %-9s %3s  %-10s  %-8s  %s\n", "ID", "KIND", "MACHINE", "STATE", "GEN",
+	       "ISSUED", "KEY", "CONNECTIONS");
+	json_array_foreach(json_object_get(view, "certs"), i, row)
+		print_row(row);
+}
+
+/* --- status --- */
+
+static void warn(json_t *status, const json_t *view)
+{
+	char *why = cert_first_unready(view, false);
+	json_t *row;
+	size_t i;
+
+	if (why)
+		PROBLEM_ADD(status, CERT_PENDING, .detail = why);
+	mem_free(why);
+	json_array_foreach(json_object_get(view, "certs"), i, row)
+		if (json_object_get(row, "server") && cert_is(row, "state", "revoked"))
+			PROBLEM_ADD(status, CERT_REVOKED, .server = (server_id_t)ctl_number(row, "id"));
+}
+
+/* Without a CA at any server the leader is not asked: it may be of a release that knows none. */
+void ctl_add_tls(struct ctl *c, json_t *status)
+{
+	bool has_ca = c->keys && c->keys->ring.cert.len > 0;
+	json_t *view = NULL, *s;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "servers"), i, s)
+		has_ca |= json_object_get(s, "tls") && !cert_is(json_object_get(s, "tls"), "mode", "off");
+	if (has_ca && ctl_number(status, "level") >= LEVEL_TLS && !(view = view_of(c, status)))
+		return;
+	admin_put_text(status, "tls", view ? ctl_text(view, "mode") : "off");
+	if (cert_is(status, "tls", "off"))
+		PROBLEM_ADD(status, TLS_OFF,
+		            .detail = ctl_number(status, "level") < LEVEL_TLS ? "after the upgrade, " : "");
+	else
+		warn(status, view);
+	if (cert_is(status, "tls", "offered"))
+		PROBLEM_ADD(status, TLS_OFFERED);
+	json_decref(view);
+}

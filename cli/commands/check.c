@@ -1,0 +1,191 @@
+/* check: what a configuration says, and what is wrong with it, without starting anything. */
+#include "cli/output/check_report.h"
+
+#include "common/base/mem.h"
+
+#include <fcntl.h>
+#include <netdb.h>
+#include <stdio.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+/* Warns about the first votes before the cluster is formatted with them. */
+static void check_votes(struct report *r, const struct config *c)
+{
+	unsigned votes = 0;
+
+	for (unsigned i = 0; i < c->hints; i++)
+		votes += c->hint[i].vote;
+	for (unsigned i = 0; i < c->sites && votes > 1; i++) {
+		unsigned here = 0;
+
+		for (unsigned j = 0; j < c->hints; j++)
+			here += c->hint[j].vote && c->hint[j].site == c->site[i].id;
+		if (here > 0 && votes - here <= votes / 2)
+			report_say(r, REPORT_NOTICE, "site %s holds %u of %u votes: without it nobody decides; "
+			           "three sites with a vote each can do without any one", c->site[i].name, here,
+			           votes);
+	}
+}
+
+static void say_wrongs(struct report *r, const struct config *c, const char *path, const char *why)
+{
+	for (unsigned i = 0; i < c->wrongs; i++) {
+		const struct config_wrong *w = &c->wrong[i];
+
+		if (w->line)
+			report_say(r, REPORT_ERROR, "%s:%u: %s", path, w->line, w->text);
+		else
+			report_say(r, REPORT_ERROR, "%s: %s", path, w->text);
+	}
+	if (c->wrongs == 0)
+		report_say(r, REPORT_ERROR, "%s", why);
+	if (c->wrongs == CONFIG_WRONGS_MAX)
+		report_say(r, REPORT_ERROR, "%s: there may be more", path);
+}
+
+static void say_doubts(struct report *r, const struct config *c)
+{
+	for (unsigned i = 0; i < c->doubts; i++)
+		report_say(r, REPORT_WARNING, "%s", c->doubt[i]);
+}
+
+/* Finds addresses and directories that two servers of a machine share. Each may be right on its own. */
+static void check_places(struct report *r, const struct config *c, const char *name,
+                         const struct config *others, unsigned n)
+{
+	for (unsigned i = 0; i < n; i++) {
+		const struct config *o = &others[i];
+
+		if (strcmp(o->listen, c->listen) == 0)
+			report_say(r, REPORT_ERROR, "%s listens on %s, where %s %u does", name, c->listen,
+			           config_kind_name(o->kind), o->id);
+		else if (strcmp(o->directory, c->directory) == 0)
+			report_say(r, REPORT_ERROR, "%s keeps its data in %s, where %s %u does", name,
+			           c->directory, config_kind_name(o->kind), o->id);
+	}
+}
+
+/* Nothing is sent: only a machine's own addresses can be bound. */
+static bool is_here(const char *address)
+{
+	struct addrinfo numeric = {.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_DGRAM}, *a;
+	bool here = true;
+	int fd;
+
+	if (getaddrinfo(address, NULL, &numeric, &a) != 0)
+		return true;
+	fd = socket(a->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	if (fd >= 0) {
+		here = bind(fd, a->ai_addr, a->ai_addrlen) == 0 || errno != EADDRNOTAVAIL;
+		close(fd);
+	}
+	freeaddrinfo(a);
+	return here;
+}
+
+/* By O_PATH, since what looks into a mount may hang. */
+static int find_directory(const char *path)
+{
+	int fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+
+	if (fd < 0)
+		return -errno;
+	close(fd);
+	return 0;
+}
+
+/* Says why an access server could not mount on this machine. No mistake if the file is for another one. */
+static void check_mount(struct report *r, const struct config *c, const char *path)
+{
+	char above[CONFIG_PATH_MAX];
+	size_t len = strlen(c->mount);
+	int rc = c->mount[0] ? find_directory(c->mount) : 0, rc_above;
+
+	if (rc != -ENOENT && rc != -ENOTDIR)
+		return;
+	while (len > 1 && c->mount[len - 1] == '/')
+		len--;
+	while (len > 1 && c->mount[len - 1] != '/')
+		len--;
+	snprintf(above, sizeof(above), "%.*s", (int)len, c->mount);
+	rc_above = find_directory(above);
+	if (rc_above == -ENOENT || rc_above == -ENOTDIR)
+		report_say(r, REPORT_NOTICE, "%s: this machine cannot mount on %s: there is no directory %s: "
+		           "make it, or correct the path", path, c->mount, above);
+	else if (rc == -ENOTDIR)
+		report_say(r, REPORT_NOTICE, "%s: this machine cannot mount on %s: a file is there: name a "
+		           "directory, or a path that does not exist yet", path, c->mount);
+}
+
+/* The server makes all directories of the path, so only a file can be in its way. */
+static void check_directory(struct report *r, const struct config *c, const char *path)
+{
+	if (c->directory[0] && find_directory(c->directory) == -ENOTDIR)
+		report_say(r, REPORT_NOTICE, "%s: this machine cannot keep data in %s: a file is in the way: "
+		           "name a directory, or a path that does not exist yet", path, c->directory);
+}
+
+static void check_page(struct report *r, const struct config *c, const char *path)
+{
+	if (c->http[0] && !c->http_names[0])
+		report_say(r, REPORT_NOTICE, "%s: the page " CONFIG_ANY_NAME, path);
+}
+
+/* Checks each server as its program will read it, from its own file if there is one. */
+static void check_machine(struct report *r, const struct config *machine, const char *path)
+{
+	struct config *all = mem_new(machine->servers * sizeof(*all));
+	bool for_this = machine->address[0] == '\0' || is_here(machine->address);
+	char why[512], file[CONFIG_PATH_MAX];
+	unsigned n = 0;
+
+	for (unsigned i = 0; i < machine->servers; i++) {
+		const struct config_here *here = &machine->here[i];
+		struct config *c = &all[n];
+
+		config_find_file(path, here->name, file);
+		if (config_load_server(c, file, here->name, here->kind, why, sizeof(why)) < 0) {
+			say_wrongs(r, c, file, why);
+			continue;
+		}
+		report_server_here(r, c, here->name, file);
+		say_doubts(r, c);
+		check_page(r, c, file);
+		if (for_this) {
+			check_mount(r, c, file);
+			check_directory(r, c, file);
+		}
+		check_places(r, c, here->name, all, n);
+		n++;
+	}
+	/* No mistake if the file is for another machine, or the network is not up yet. */
+	if (r->worst != REPORT_ERROR && !for_this)
+		report_say(r, REPORT_NOTICE, "%s: this machine does not have the address %s: is [machine] that "
+		           "of another one?", path, machine->address);
+	mem_free(all);
+}
+
+enum ctl_exit ctl_check(const char *path, bool json)
+{
+	static struct config c;
+	struct report r;
+	char why[512];
+
+	report_begin(&r, path, json);
+	if (config_load(&c, path, why, sizeof(why)) < 0) {
+		say_wrongs(&r, &c, path, why);
+		return report_end(&r);
+	}
+	report_cluster(&r, &c);
+	if (c.kind != 0) {
+		report_server(&r, &c);
+		check_page(&r, &c, path);
+		check_mount(&r, &c, path);
+		check_directory(&r, &c, path);
+	}
+	check_votes(&r, &c);
+	say_doubts(&r, &c);
+	check_machine(&r, &c, path);
+	return report_end(&r);
+}

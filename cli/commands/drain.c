@@ -1,0 +1,115 @@
+/* server drain, server undrain, site remove, site restore; server forget. */
+#include "cli/commands/commands.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+static const char drained[] = "its replicas move to other core servers in the background, and clients go on; "
+                              "distcloud status says how many files are left, distcloud server list when it "
+                              "is drained";
+static const char undrained[] = "gets replicas of new files again";
+static const char forgotten[] = "is not missed any more; if it is started again, it is listed again";
+static const char pardoned[] = "servers that were refused because of its id may come again";
+
+static void say_changed(const char *what, const json_t *reply, const char *done)
+{
+	if (!json_is_true(json_object_get(reply, "changed")))
+		printf("%s: nothing to do, it is so already\n", what);
+	else if (!json_is_true(json_object_get(reply, "missed")))
+		printf("%s: %s\n", what, done);
+	if (*ctl_text(reply, "costs"))
+		printf("%s: accepted: %s\n", what, ctl_text(reply, "costs"));
+	if (json_is_true(json_object_get(reply, "pardoned")))
+		printf("%s: %s\n", what, pardoned);
+}
+
+/* Sends an order to the leader. `args` are released; `done` is printed on success. */
+static enum ctl_exit order(struct ctl *c, const char *verb, const char *what, json_t *args, const char *done)
+{
+	enum ctl_exit code = CTL_OK;
+	json_t *reply = NULL;
+	int rc = ctl_ask_leader(c, verb, args, &reply);
+
+	if (rc < 0) {
+		if (rc == -EREMOTEIO)
+			fprintf(stderr, "distcloud: %s: %s\n", what, ctl_text(reply, "error"));
+		code = CTL_FAILED;
+	} else if (c->json) {
+		code = ctl_print_json(reply);
+	} else {
+		say_changed(what, reply, done);
+	}
+	json_decref(reply);
+	json_decref(args);
+	return code;
+}
+
+static enum ctl_exit drain(struct ctl *c, const char *what, json_t *args, bool away)
+{
+	(void)json_object_set_new(args, "drain", json_boolean(away));
+	(void)json_object_set_new(args, "confirm", json_boolean(c->less_safety));
+	return order(c, "drain", what, args, away ? drained : undrained);
+}
+
+/* {"server": id}; NULL, with a message, if the text is no id. */
+static json_t *server(const char *text, const char *kind, char what[64])
+{
+	char *end;
+	unsigned long id = strtoul(text, &end, 10);
+
+	if (*end != '\0' || id == 0 || id > UINT32_MAX) {
+		fprintf(stderr, "distcloud: %s is no server's number; see distcloud server list\n", text);
+		return NULL;
+	}
+	snprintf(what, 64, "%s%sserver %lu", kind, *kind ? " " : "", id);
+	return json_pack("{s:I}", "server", (json_int_t)id);
+}
+
+static enum ctl_exit site(struct ctl *c, const char *name, bool away)
+{
+	json_t *args = json_pack("{s:s}", "site", name);
+	char what[64];
+
+	if (!args) {
+		fprintf(stderr, "distcloud: a site's name is text; see distcloud site list\n");
+		return CTL_USAGE;
+	}
+	snprintf(what, sizeof(what), "site %.50s", name);
+	return drain(c, what, args, away);
+}
+
+static enum ctl_exit drain_server(struct ctl *c, const char *id, bool away)
+{
+	char what[64];
+	json_t *args = server(id, "core", what);
+
+	return args ? drain(c, what, args, away) : CTL_USAGE;
+}
+
+enum ctl_exit ctl_server_drain(struct ctl *c, const char *id)
+{
+	return drain_server(c, id, true);
+}
+
+enum ctl_exit ctl_server_undrain(struct ctl *c, const char *id)
+{
+	return drain_server(c, id, false);
+}
+
+enum ctl_exit ctl_server_forget(struct ctl *c, const char *id)
+{
+	char what[64];
+	json_t *args = server(id, "", what);
+
+	return args ? order(c, "forget", what, args, forgotten) : CTL_USAGE;
+}
+
+enum ctl_exit ctl_site_remove(struct ctl *c, const char *name)
+{
+	return site(c, name, true);
+}
+
+enum ctl_exit ctl_site_restore(struct ctl *c, const char *name)
+{
+	return site(c, name, false);
+}

@@ -1,0 +1,282 @@
+/* ok-to-stop: which servers are meant, the verdict (may_stop.c), and the files that are in use there. */
+#include "cli/rpc/machines.h"
+
+#include "common/base/mem.h"
+#include "cli/cert/cert.h"
+
+#include <stdio.h>
+
+enum { SERVERS = 1, MACHINES = 2, SITES = 4 };
+
+struct question {
+	struct ctl *c;
+	json_t *status, *machines;
+	json_t *servers; /* to be stopped */
+	char *what;      /* in words */
+	json_t *in_use;  /* [{"server", "path", "ino", "writing"}] */
+	json_t *unknown; /* access servers that run, and do not tell their files */
+	uint64_t open, nfs_connections;
+	bool asked; /* an access server is among them */
+};
+
+/* --- which servers --- */
+
+static void add_servers(struct question *q, const json_t *servers)
+{
+	json_t *server, *known;
+	size_t i, k;
+
+	json_array_foreach(servers, i, server) {
+		bool twice = false;
+
+		json_array_foreach(q->servers, k, known)
+			twice |= known == server;
+		if (!twice)
+			json_array_append(q->servers, server);
+	}
+}
+
+static void add_words(struct question *q, const char *kind, const char *name)
+{
+	char *before = q->what;
+
+	q->what = mem_printf("%s%s%s%s", before ? before : "", before ? " and " : "", kind, name);
+	mem_free(before);
+}
+
+/* The servers of that site, or the one with that id. */
+static json_t *servers_with(const json_t *status, const char *site, server_id_t id)
+{
+	json_t *found = json_array(), *server;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "servers"), i, server)
+		if (site ? cert_is(server, "site", site) : ctl_number(server, "id") == id)
+			json_array_append(found, server);
+	return found;
+}
+
+static json_t *servers_of_machines(const struct question *q, const char *name)
+{
+	json_t *machines = machines_called(q->machines, name), *found = json_array(), *machine;
+	size_t i;
+
+	json_array_foreach(machines, i, machine)
+		json_array_extend(found, json_object_get(machine, "servers"));
+	json_decref(machines);
+	return found;
+}
+
+static enum ctl_exit take_id(struct question *q, server_id_t id)
+{
+	json_t *found = servers_with(q->status, NULL, id);
+	const bool known = json_array_size(found) > 0;
+	char *words = machine_list_servers(found);
+
+	add_servers(q, found);
+	add_words(q, "", words);
+	if (!known)
+		fprintf(stderr, "distcloud: no server %" PRIu32 " in this cluster; see distcloud server list\n",
+		        id);
+	mem_free(words);
+	json_decref(found);
+	return known ? CTL_OK : CTL_FAILED;
+}
+
+/* A site is called like its first machine unless it was given a name. */
+static enum ctl_exit take_name(struct question *q, const char *text, unsigned kinds)
+{
+	const char *name = q->c->json ? text : ctl_shown(text);
+	json_t *machine = kinds & MACHINES ? servers_of_machines(q, name) : NULL;
+	json_t *site = kinds & SITES ? servers_with(q->status, name, 0) : NULL;
+	const size_t in_machine = json_array_size(machine), in_site = json_array_size(site);
+	enum ctl_exit code = CTL_OK;
+
+	add_servers(q, machine);
+	add_servers(q, site);
+	add_words(q, in_machine ? "machine " : "site ", name);
+	name = ctl_shown(text);
+	if (!in_machine && !in_site) {
+		fprintf(stderr, "distcloud: %s is no %s of this cluster; see distcloud server list\n", name,
+		        kinds == SITES      ? "site with servers"
+		        : kinds == MACHINES ? "machine"
+		                            : "server's number, machine or site");
+		code = kinds & SERVERS ? CTL_USAGE : CTL_FAILED;
+	} else if (in_machine && in_site && in_machine != in_site) {
+		fprintf(stderr,
+		        "distcloud: %s is a machine, and a site with other servers: say distcloud machine "
+		        "ok-to-stop %s, or distcloud site ok-to-stop %s\n",
+		        name, name, name);
+		code = CTL_USAGE;
+	}
+	json_decref(machine);
+	json_decref(site);
+	return code;
+}
+
+static enum ctl_exit take_arguments(struct question *q, unsigned kinds)
+{
+	enum ctl_exit code = CTL_OK;
+
+	for (char **text = q->c->arguments; *text && code == CTL_OK; text++) {
+		const server_id_t id = kinds & SERVERS ? machine_parse_id(*text) : 0;
+		json_t *certs;
+
+		if (!id && !q->machines) {
+			if (!(certs = ctl_get_certs(q->c)))
+				return CTL_FAILED;
+			q->machines = machines_of(q->status, json_object_get(certs, "certs"));
+			json_decref(certs);
+		}
+		code = id ? take_id(q, id) : take_name(q, *text, kinds);
+	}
+	return code;
+}
+
+/* --- files in use --- */
+
+/* An access server may have forgotten the name of an open file. */
+static void complete_path(struct ctl *c, json_t *file)
+{
+	json_t *args = json_pack("{s:O}", "ino", json_object_get(file, "ino")), *reply = NULL;
+
+	if (!*ctl_text(file, "path") && ctl_ask_leader(c, "file-show", args, &reply) == 0)
+		json_object_set(file, "path", json_object_get(reply, "path"));
+	json_decref(reply);
+	json_decref(args);
+}
+
+static void take_files(struct ctl *c, const json_t *server, json_t *answer, void *ctx)
+{
+	struct question *q = ctx;
+	json_t *file;
+	size_t i;
+
+	q->asked = true;
+	if (!answer && ctl_server_runs(server))
+		json_array_append(q->unknown, json_object_get(server, "id"));
+	q->open += ctl_number(answer, "open");
+	q->nfs_connections += ctl_number(answer, "nfs_connections");
+	json_array_foreach(json_object_get(answer, "files"), i, file) {
+		complete_path(c, file);
+		json_object_set(file, "server", json_object_get(server, "id"));
+		json_array_append(q->in_use, file);
+	}
+}
+
+/* What the stop means for programs, to follow the verdict's reason. mem_free() it. */
+static char *of_programs(const struct question *q)
+{
+	const char *nfs = q->nfs_connections ? "; its NFS clients wait, unless they have a floating IP" : "";
+
+	if (q->open)
+		return mem_printf("; but %" PRIu64 " %s in use there, and programs lose their open files: move "
+		                  "virtual machines away first, or shut them down%s",
+		                  q->open, q->open == 1 ? "file is" : "files are", nfs);
+	if (json_array_size(q->unknown) > 0)
+		return mem_printf(
+			"; but access server %" JSON_INTEGER_FORMAT " does not tell which files are "
+			"in use, and programs lose their open files: move virtual machines away first",
+			json_integer_value(json_array_get(q->unknown, 0)));
+	return mem_printf("%s%s", q->asked ? "; no file is open there" : "", nfs);
+}
+
+/* --- the answer --- */
+
+static void print_details(const struct question *q)
+{
+	char *servers = machine_list_servers(q->servers);
+	const json_t *file;
+	size_t i;
+
+	if (q->machines)
+		printf("servers: %s\n", servers);
+	json_array_foreach(q->in_use, i, file) {
+		if (*ctl_text(file, "path"))
+			printf("in use:  %s", ctl_text(file, "path"));
+		else
+			printf("in use:  inode %" PRIu64, ctl_number(file, "ino"));
+		printf(", open for %s on access server %" PRIu64 "\n",
+		       json_is_true(json_object_get(file, "writing")) ? "writing" : "reading",
+		       ctl_number(file, "server"));
+	}
+	if (q->open > i)
+		printf("in use:  %" PRIu64 " more\n", q->open - i);
+	mem_free(servers);
+}
+
+static enum ctl_exit print_json(const struct question *q, bool ok, const char *why)
+{
+	json_t *ids = json_array(), *server, *o;
+	enum ctl_exit code;
+	size_t i;
+
+	json_array_foreach(q->servers, i, server)
+		json_array_append(ids, json_object_get(server, "id"));
+	o = json_pack("{s:O*, s:b, s:s, s:o, s:O, s:I, s:O}", "server", i == 1 ? json_array_get(ids, 0) : NULL,
+	              "ok", ok, "why", why, "servers", ids, "in_use", q->in_use, "open_files",
+	              (json_int_t)q->open, "unknown", q->unknown);
+	code = ctl_print_json(o);
+	json_decref(o);
+	return code;
+}
+
+static enum ctl_exit answer(struct question *q)
+{
+	char *reason, *programs, *why;
+	const bool ok = ctl_may_stop_all(q->status, q->servers, &reason);
+	enum ctl_exit code = CTL_OK;
+
+	ctl_ask_all(q->c, q->servers, "access", "open-files", NULL, take_files, q);
+	programs = of_programs(q);
+	why = mem_printf("%s%s", reason, ok ? programs : "");
+	if (q->c->json) {
+		code = print_json(q, ok, why);
+	} else {
+		printf("%s: %s %s be stopped now: %s\n", ok ? "yes" : "no", q->what, ok ? "may" : "must not",
+		       why);
+		print_details(q);
+	}
+	mem_free(why);
+	mem_free(programs);
+	mem_free(reason);
+	return code == CTL_OK && !ok ? CTL_DEGRADED : code;
+}
+
+static enum ctl_exit ok_to_stop(struct ctl *c, unsigned kinds)
+{
+	struct question q = {.c = c, .status = ctl_get_status(c)};
+	enum ctl_exit code;
+
+	if (!q.status)
+		return CTL_FAILED;
+	ctl_complete_problems(c, q.status);
+	q.servers = json_array();
+	q.in_use = json_array();
+	q.unknown = json_array();
+	code = take_arguments(&q, kinds);
+	if (code == CTL_OK)
+		code = answer(&q);
+	mem_free(q.what);
+	json_decref(q.unknown);
+	json_decref(q.in_use);
+	json_decref(q.servers);
+	json_decref(q.machines);
+	json_decref(q.status);
+	return code;
+}
+
+enum ctl_exit ctl_ok_to_stop(struct ctl *c, const char *first UNUSED)
+{
+	return ok_to_stop(c, SERVERS | MACHINES | SITES);
+}
+
+enum ctl_exit ctl_machine_ok_to_stop(struct ctl *c, const char *first UNUSED)
+{
+	return ok_to_stop(c, MACHINES);
+}
+
+enum ctl_exit ctl_site_ok_to_stop(struct ctl *c, const char *first UNUSED)
+{
+	return ok_to_stop(c, SITES);
+}

@@ -1,0 +1,122 @@
+/* rebalance start, stop, status; and what status says of files that go to other core servers. */
+#include "cli/commands/commands.h"
+
+#include <stdio.h>
+
+/* 95 -> "2 min" */
+static void print_time(uint64_t seconds)
+{
+	if (seconds < 120)
+		printf("%" PRIu64 " s", seconds);
+	else if (seconds < 7200)
+		printf("%" PRIu64 " min", (seconds + 30) / 60);
+	else
+		printf("%" PRIu64 " h", (seconds + 1800) / 3600);
+}
+
+static void print_speed(const json_t *moves)
+{
+	uint64_t bytes = ctl_number(moves, "bytes"), speed = ctl_number(moves, "bytes_a_second");
+
+	if (speed == 0 || bytes == 0) /* the catalog does not know how much a file that is being written has */
+		return;
+	printf("moves:    %s are left, at %s a second: about ", ctl_size_text(bytes),
+	       ctl_size_text(speed));
+	print_time(bytes / speed);
+	puts(" more");
+}
+
+static void print_spread(const json_t *moves)
+{
+	const char *state = ctl_text(moves, "rebalance");
+
+	printf("moves:    %" PRIu64 " files will be spread over core servers that were added",
+	       ctl_number(moves, "files_to_spread"));
+	if (strcmp(state, "off") == 0) {
+		puts("; stopped, distcloud rebalance start continues");
+	} else if (strcmp(state, "on") == 0) {
+		puts("");
+	} else if (json_object_get(moves, "rebalance_in")) {
+		printf(": in ");
+		print_time(ctl_number(moves, "rebalance_in"));
+		puts(", or with distcloud rebalance start");
+	} else {
+		puts(": with distcloud rebalance start");
+	}
+}
+
+void ctl_print_moves(const json_t *moves, bool always)
+{
+	uint64_t files = ctl_number(moves, "files_left"), stuck = ctl_number(moves, "files_stuck");
+	uint64_t spread = ctl_number(moves, "files_to_spread"), nameless = ctl_number(moves, "files_nameless");
+	uint64_t grow = ctl_number(moves, "files_to_grow"), damaged = ctl_number(moves, "files_damaged");
+
+	if (!json_is_true(json_object_get(moves, "counted"))) {
+		puts("moves:    files that have to move to other core servers are being counted");
+		return;
+	}
+	if (files)
+		printf("moves:    %" PRIu64 " files have to leave drained core servers\n", files);
+	if (stuck)
+		printf("moves:    %" PRIu64 " of them have no place to go to, or no space there; add core "
+		       "servers or space, delete files, or undrain\n", stuck);
+	if (nameless)
+		printf("moves:    %" PRIu64 " of them are deleted but open, and do not move; end the programs "
+		       "that have them (lsof +L1)\n", nameless);
+	if (damaged)
+		printf("moves:    %" PRIu64 " of them have gaps since the restore, and do not move; delete "
+		       "them, or use distcloud file recover --accept-loss\n",
+		       damaged);
+	if (grow)
+		printf("moves:    %" PRIu64 " files get copies on further sites, machines or disks\n", grow);
+	if (spread)
+		print_spread(moves);
+	if (files > nameless + damaged || grow || (spread && strcmp(ctl_text(moves, "rebalance"), "on") == 0))
+		print_speed(moves);
+	if (always && !files && !spread && !grow)
+		printf("moves:    all files lie where they belong%s\n",
+		       strcmp(ctl_text(moves, "rebalance"), "off") == 0
+		               ? "; rebalancing is stopped, distcloud rebalance start allows it again" : "");
+}
+
+enum ctl_exit ctl_rebalance_status(struct ctl *c)
+{
+	json_t *status = ctl_get_status(c);
+	const json_t *moves;
+	enum ctl_exit code = CTL_OK;
+
+	if (!status)
+		return CTL_FAILED;
+	moves = json_object_get(status, "moves");
+	if (c->json)
+		code = ctl_print_json(moves);
+	else
+		ctl_print_moves(moves, true);
+	json_decref(status);
+	return code;
+}
+
+enum ctl_exit ctl_rebalance(struct ctl *c, bool start)
+{
+	json_t *args = json_pack("{s:b}", "start", start), *reply = NULL;
+	int rc = ctl_ask_leader(c, "rebalance", args, &reply);
+	enum ctl_exit code = CTL_OK;
+
+	if (rc < 0) {
+		if (rc == -EREMOTEIO)
+			fprintf(stderr, "distcloud: rebalancing: %s\n", ctl_text(reply, "error"));
+		code = CTL_FAILED;
+	} else if (c->json) {
+		code = ctl_print_json(reply);
+	} else if (!json_is_true(json_object_get(reply, "changed"))) {
+		puts(start ? "rebalancing: it runs already" : "rebalancing: it is stopped already");
+	} else if (start) {
+		puts("rebalancing: files go to core servers that were added, in the background; distcloud "
+		     "rebalance status says how many are left");
+	} else {
+		puts("rebalancing: stopped, also for core servers to come, until distcloud rebalance start");
+	}
+	json_decref(reply);
+	json_decref(args);
+	return code;
+}

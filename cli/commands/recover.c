@@ -1,0 +1,166 @@
+/* file recover: what is left of a file that lost two of its three replicas, and the word that this is
+ * accepted. */
+#include "cli/commands/commands.h"
+
+#include "common/base/mem.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static void say_replicas(const json_t *file)
+{
+	json_t *r, *id;
+	size_t i, k;
+
+	json_array_foreach(json_object_get(file, "replicas"), i, r) {
+		printf("- the replica in %s, core server", ctl_text(r, "site"));
+		json_array_foreach(json_object_get(r, "servers"), k, id)
+			printf("%s %" JSON_INTEGER_FORMAT, k > 0 ? "," : "", json_integer_value(id));
+		printf(": %s\n", ctl_text(r, "state"));
+	}
+}
+
+/* Prints which data may be missing. */
+static void say_missing(const json_t *file)
+{
+	uint64_t bytes = ctl_number(file, "block_bytes"), size = ctl_number(file, "size");
+	json_t *r;
+	size_t i;
+
+	json_array_foreach(json_object_get(file, "older"), i, r) {
+		uint64_t from = ctl_number(r, "first") * bytes, last = ctl_number(r, "last");
+
+		if (from < size)
+			printf("- from byte %" PRIu64 " to %" PRIu64 " it is older than the last write\n",
+			       from, last >= size / bytes ? size : (last + 1) * bytes);
+	}
+	if (json_is_true(json_object_get(file, "unclean")))
+		printf("- its writer's session ended: what it wrote and synced since it last gave the file "
+		       "back may be missing, where only the lost replicas had it\n");
+}
+
+static unsigned whole_replicas(const json_t *file)
+{
+	unsigned whole = 0;
+	json_t *r;
+	size_t i;
+
+	json_array_foreach(json_object_get(file, "replicas"), i, r) whole +=
+		strcmp(ctl_text(r, "state"), "whole") == 0;
+	return whole;
+}
+
+/* The first byte of a page that has no good copy among so many replicas; UINT64_MAX: there is none. */
+static uint64_t first_lost(const json_t *file, const json_t *bad, unsigned replicas)
+{
+	uint64_t first = UINT64_MAX;
+	json_t *page, *other;
+	size_t i, k;
+
+	json_array_foreach(bad, i, page)
+	{
+		const uint64_t block = ctl_number(page, "block"), no = ctl_number(page, "page");
+		unsigned copies = 0;
+
+		if (ctl_number(page, "ino") != ctl_number(file, "ino") || block == BLOCK_ATTR)
+			continue;
+		json_array_foreach(bad, k, other) copies +=
+			ctl_number(other, "ino") == ctl_number(file, "ino") &&
+			ctl_number(other, "block") == block && ctl_number(other, "page") == no;
+		if (copies >= replicas)
+			first = MIN(first, block * ctl_number(file, "block_bytes") + no * PAGE_BYTES);
+	}
+	return first;
+}
+
+/* The leader's answer is about whole disks. Core servers know the bad pages. */
+static void add_lost_pages(struct ctl *c, json_t *file)
+{
+	const unsigned whole = whole_replicas(file);
+	json_t *status = whole > 0 ? ctl_get_status(c) : NULL;
+	uint64_t first = UINT64_MAX;
+
+	if (status) {
+		ctl_add_bad_pages(c, status, ctl_number(file, "ino"));
+		first = first_lost(file, json_object_get(status, "bad_pages"), whole);
+	}
+	json_decref(status);
+	if (first == UINT64_MAX)
+		return;
+	json_object_set_new(file, "lost_page_at", json_integer((json_int_t)first));
+	if (*ctl_text(file, "refused"))
+		json_object_set_new(file, "refused",
+		                    json_string("no recovery brings a lost page back: replace the file from a "
+		                                "backup, or overwrite all 4096 bytes of each such page"));
+}
+
+/* False if the replicas that are whole and in reach may lack synced data. Only regular files have any. */
+static bool is_complete(const json_t *file)
+{
+	const unsigned whole = whole_replicas(file);
+
+	if (json_object_get(file, "lost_page_at"))
+		return false;
+	if (whole == 1)
+		return !json_is_true(json_object_get(file, "unclean")) &&
+		       json_array_size(json_object_get(file, "older")) == 0;
+	return whole > 1 || !json_object_get(file, "replicas");
+}
+
+static enum ctl_exit verdict(const json_t *file, bool accept)
+{
+	if (*ctl_text(file, "refused"))
+		return accept ? CTL_FAILED : is_complete(file) ? CTL_OK : CTL_DEGRADED;
+	return accept ? CTL_OK : CTL_DEGRADED;
+}
+
+static void say(const json_t *file, bool accept)
+{
+	const char *refused = ctl_text(file, "refused");
+
+	printf("%s, inode %" PRIu64 ":\n", ctl_text(file, "path"), ctl_number(file, "ino"));
+	say_replicas(file);
+	if (json_object_get(file, "lost_page_at"))
+		printf("- it has pages that are bad on every replica in reach, the first at byte %" PRIu64 "\n",
+		       ctl_number(file, "lost_page_at"));
+	if (*refused) {
+		printf("- %s\n", refused);
+		return;
+	}
+	if (json_is_true(json_object_get(file, "damaged"))) {
+		printf("- a restore of the catalog did not find all its blocks: %s\n",
+		       accept ? "the gaps now read as zeros" : "with --accept-loss the gaps read as zeros");
+		return;
+	}
+	say_missing(file);
+	if (accept)
+		printf("- this loss is accepted: the file is recovered when somebody opens it, or in the "
+		       "background; the log of that access server says how much had one replica left "
+		       "(volume.loss_accepted)\n");
+	else
+		printf("- it waits for one of the lost replicas; if they are lost for good, file recover "
+		       "--accept-loss recovers it from what is left\n");
+}
+
+enum ctl_exit ctl_file_recover(struct ctl *c, const char *given)
+{
+	char *path = ctl_datastore_path(given);
+	json_t *args = ctl_path_args(path), *file = NULL;
+	enum ctl_exit code = CTL_FAILED;
+	int rc;
+
+	json_object_set_new(args, "accept_loss", json_boolean(c->accept_loss));
+	rc = ctl_ask_leader(c, "recover", args, &file);
+	if (rc == -EREMOTEIO)
+		fprintf(stderr, "distcloud: %s: %s\n", ctl_shown(given), ctl_text(file, "error"));
+	if (rc == 0)
+		add_lost_pages(c, file);
+	if (rc == 0 && !c->json)
+		say(file, c->accept_loss);
+	if (rc == 0 && (!c->json || ctl_print_json(file) == CTL_OK))
+		code = verdict(file, c->accept_loss);
+	json_decref(args);
+	json_decref(file);
+	mem_free(path);
+	return code;
+}

@@ -1,0 +1,125 @@
+/* server show: asks one server for its counters. */
+#include "cli/commands/commands.h"
+
+#include "common/base/clock.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define ANSWERS_WITHIN (2 * NSEC_SEC)
+#define PAUSE (50 * NSEC_MSEC)
+
+/* The address of server `id` from the leader, malloc'ed; NULL, with a message, if there is none. */
+static char *ask_address(struct ctl *c, server_id_t id, bool *relay)
+{
+	json_t *status = ctl_get_status(c), *s;
+	char *addr = NULL;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "servers"), i, s) {
+		if (addr || ctl_number(s, "id") != id)
+			continue;
+		addr = strdup(ctl_text(s, "addr"));
+		*relay = strcmp(ctl_text(s, "kind"), "access") == 0 && ctl_server_runs(s);
+	}
+	json_decref(status);
+	if (status && !addr)
+		fprintf(stderr, "distcloud: no server %" PRIu32 " in this cluster; see distcloud server list\n",
+		        id);
+	return addr;
+}
+
+static void print_value(const char *section, const char *key, const json_t *value)
+{
+	if (json_is_object(value) || json_is_array(value))
+		return;
+	printf("%-10s %-16s ", section, key);
+	if (json_is_string(value))
+		puts(json_string_value(value));
+	else if (json_is_boolean(value))
+		puts(json_is_true(value) ? "yes" : "no");
+	else
+		printf("%" PRIu64 "\n", (uint64_t)json_integer_value(value));
+}
+
+static void print_stats(json_t *stats)
+{
+	const char *key, *inner;
+	json_t *value, *v;
+
+	json_object_foreach(stats, key, value)
+		print_value("", key, value);
+	json_object_foreach(stats, key, value)
+		json_object_foreach(value, inner, v)
+			print_value(key, inner, v);
+}
+
+/* Asks again and again: the server may be busy, or just starting. */
+static int ask_on(struct ctl *c, server_id_t id, const char *addr, nsec_t end, json_t **stats)
+{
+	int rc;
+
+	for (;;) {
+		rc = ask(c->ask, id, addr, id, "stats", NULL, MIN(ANSWERS_WITHIN, c->timeout), stats);
+		if (rc == 0 || rc == -EPERM || clock_boottime() >= end)
+			return rc;
+		json_decref(*stats);
+		*stats = NULL;
+		ask_pause(c->ask, PAUSE);
+	}
+}
+
+/* Hint servers are in the configuration, and answer without a leader. If one does not, it may have moved. */
+static int ask_server(struct ctl *c, server_id_t id, char **addr, json_t **stats)
+{
+	nsec_t now = clock_boottime(), end = now + c->timeout;
+	bool relay = false;
+	char *moved;
+	int rc;
+
+	for (unsigned h = 0; h < c->config->hints && !*addr; h++)
+		if (c->config->hint[h].id == id)
+			*addr = strdup(c->config->hint[h].addr);
+	rc = *addr ? ask_on(c, id, *addr, MIN(end, now + ANSWERS_WITHIN), stats) : -EHOSTUNREACH;
+	if (rc == 0 || rc == -EPERM)
+		return rc;
+	json_decref(*stats);
+	*stats = NULL;
+	moved = rc == -EHOSTUNREACH ? ask_address(c, id, &relay) : NULL;
+	if (moved) {
+		free(*addr);
+		*addr = moved;
+	}
+	if (relay && (*stats = ctl_ask_relayed(c, id, "stats", NULL)))
+		return 0;
+	return *addr ? ask_on(c, id, *addr, end, stats) : -ENOENT;
+}
+
+enum ctl_exit ctl_server_show(struct ctl *c, const char *text)
+{
+	char *end, *addr = NULL;
+	unsigned long id = strtoul(text, &end, 10);
+	json_t *stats = NULL;
+	int rc;
+
+	if (*end != '\0' || id == 0 || id > UINT32_MAX) {
+		fprintf(stderr, "distcloud: %s is no server's number; see distcloud server list\n", text);
+		return CTL_USAGE;
+	}
+	rc = ask_server(c, (server_id_t)id, &addr, &stats);
+	ctl_escape_answer(c, stats);
+	if (!addr)
+		return CTL_FAILED;
+	if (rc == -EPERM)
+		fprintf(stderr, "distcloud: server %lu at %s refuses: %s\n", id, addr, ask_why(c->ask));
+	else if (rc < 0)
+		fprintf(stderr, "distcloud: server %lu at %s does not answer (%s); does it run?\n", id, addr,
+		        err_text(rc));
+	else if (c->json)
+		ctl_print_json(stats);
+	else
+		print_stats(stats);
+	json_decref(stats);
+	free(addr);
+	return rc < 0 ? CTL_FAILED : CTL_OK;
+}

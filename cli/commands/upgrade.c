@@ -1,0 +1,264 @@
+/* upgrade: who runs which release, the next step, and whether it is safe now; --finish raises the level.
+ *
+ * The servers themselves are asked for their releases, since a leader of 0.1.0 knows nothing of them. Whether
+ * the level may rise is for the leader alone to decide (quorum/node/level.c). */
+#include "cli/commands/commands.h"
+
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+#include "common/wire/level.h"
+
+#include <stdio.h>
+
+/* After a restart it takes writers a second to notice what the server has missed, and a heartbeat to say so. */
+#define SETTLE_SECONDS 2
+#define ASK_AGAIN_AFTER (200 * NSEC_MSEC)
+
+enum action { ACTION_NONE, ACTION_RESTART, ACTION_FINISH };
+
+struct plan {
+	unsigned level, newest; /* of the cluster; of the newest release that is in sight */
+	enum action action;
+	const json_t *server;   /* to restart */
+	bool safe;
+	char *why;
+};
+
+static bool is_replaced(const json_t *server)
+{
+	return json_is_true(json_object_get(server, "old_program"));
+}
+
+/* Of a server that did not answer nothing is known. */
+static bool is_old(const json_t *server, unsigned newest)
+{
+	return json_object_get(server, "version") && ctl_number(server, "level_known") < newest;
+}
+
+/* The leader comes last among hint servers, so that leadership moves once, and to the new release. Access
+ * servers come last of all, since one without a keeper means moving guests. */
+static unsigned rank(const json_t *status, const json_t *server)
+{
+	const char *kind = ctl_text(server, "kind");
+
+	if (strcmp(kind, "hint") == 0)
+		return ctl_number(server, "id") == ctl_number(status, "leader");
+	return strcmp(kind, "core") == 0 ? 2 : 3;
+}
+
+static const json_t *just_started(const json_t *status)
+{
+	json_t *s;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "servers"), i, s)
+		if (json_object_get(s, "up_seconds") && ctl_number(s, "up_seconds") < SETTLE_SECONDS)
+			return s;
+	return NULL;
+}
+
+/* One that may come back with the old release. */
+static const json_t *first_unknown(const json_t *status)
+{
+	json_t *s;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "servers"), i, s)
+		if (!json_object_get(s, "version") && strcmp(ctl_text(s, "state"), "drained") != 0)
+			return s;
+	return NULL;
+}
+
+static void judge(const json_t *status, struct plan *p)
+{
+	const json_t *started = just_started(status), *unknown = first_unknown(status);
+
+	p->safe = false;
+	if (p->action == ACTION_RESTART && started) {
+		p->why = mem_printf("%s server %" PRIu64 " has only just started", ctl_text(started, "kind"),
+		                    ctl_number(started, "id"));
+	} else if (p->action == ACTION_RESTART && json_object_get(p->server, "keeper")) {
+		p->safe = true;
+		p->why = mem_printf(
+			"systemctl restart keeps its mount: programs and NFS clients only pause, and no "
+			"virtual machine has to move");
+	} else if (p->action == ACTION_RESTART) {
+		p->safe = ctl_may_stop(status, p->server, &p->why);
+	} else if (p->action == ACTION_FINISH && unknown) {
+		p->why = mem_printf("%s server %" PRIu64 " does not answer, so its release is not known: "
+		                    "start it. Once the upgrade is finished, an old release is refused",
+		                    ctl_text(unknown, "kind"), ctl_number(unknown, "id"));
+	} else if (p->action == ACTION_FINISH) {
+		p->safe = true;
+		p->why = mem_printf("every server runs the new release; afterwards none can go back");
+	} else if (unknown) {
+		p->safe = true;
+		p->why = mem_printf("the cluster has the newest level, but %s server %" PRIu64 " is away: it "
+		                    "is refused if it runs an older release (distcloud status)",
+		                    ctl_text(unknown, "kind"), ctl_number(unknown, "id"));
+	} else {
+		p->safe = true;
+		p->why = mem_printf("no server waits for a restart, and the cluster has the newest level");
+	}
+}
+
+static struct plan make_plan(const json_t *status)
+{
+	const json_t *servers = json_object_get(status, "servers");
+	struct plan p = {.level = (unsigned)ctl_number(status, "level"), .newest = WIRE_LEVEL};
+	json_t *s;
+	size_t i;
+
+	json_array_foreach(servers, i, s)
+		p.newest = MAX(p.newest, (unsigned)ctl_number(s, "level_known"));
+	json_array_foreach(servers, i, s)
+		if ((is_old(s, p.newest) || is_replaced(s)) &&
+		    (!p.server || rank(status, s) < rank(status, p.server)))
+			p.server = s;
+	p.action = p.server ? ACTION_RESTART : p.level < p.newest ? ACTION_FINISH : ACTION_NONE;
+	judge(status, &p);
+	return p;
+}
+
+static const char *needs(const json_t *server, unsigned newest)
+{
+	if (is_replaced(server))
+		return "restart";
+	if (is_old(server, newest))
+		return "package, restart";
+	return json_object_get(server, "version") ? "-" : "?";
+}
+
+static void print_plan(const json_t *status, const struct plan *p)
+{
+	json_t *s;
+	size_t i;
+
+	printf("level:    %u (distcloud %s)%s\n", p->level, level_version(p->level),
+	       p->level < p->newest ? "; any server can go back until the upgrade is finished" : "");
+	if (p->action == ACTION_RESTART)
+		printf("next:     %srestart %s server %" PRIu64 " at %s in %s\n",
+		       is_replaced(p->server) ? "" : "install the new package, then ",
+		       ctl_text(p->server, "kind"), ctl_number(p->server, "id"), ctl_text(p->server, "addr"),
+		       ctl_text(p->server, "site"));
+	else
+		printf("next:     %s\n", p->action == ACTION_FINISH ? "distcloud upgrade --finish" : "nothing");
+	if (p->action == ACTION_NONE)
+		printf("done:     %s\n\n", p->why);
+	else
+		printf("safe now: %s, %s\n\n", p->safe ? "yes" : "no", p->why);
+	printf("%6s  %-7s %-14s %-22s %-8s %-16s %s\n", "ID", "KIND", "SITE", "ADDRESS", "STATE", "RELEASE",
+	       "NEEDS");
+	json_array_foreach(json_object_get(status, "servers"), i, s)
+		printf("%6" PRIu64 "  %-7s %-*s %-22s %-8s %-16s %s\n", ctl_number(s, "id"),
+		       ctl_text(s, "kind"), ctl_width(ctl_text(s, "site"), 14), ctl_text(s, "site"),
+		       ctl_text(s, "addr"), ctl_text(s, "state"), ctl_release_text(s), needs(s, p->newest));
+}
+
+static enum ctl_exit show(const struct ctl *c, const json_t *status, const struct plan *p)
+{
+	static const char *const action[] = {"none", "restart", "finish"};
+	enum ctl_exit code = CTL_OK;
+
+	if (c->json) {
+		json_t *o = json_pack("{s:i, s:i, s:O, s:s, s:O?, s:b, s:s}", "level", (int)p->level,
+		                      "level_newest", (int)p->newest, "servers",
+		                      json_object_get(status, "servers"), "next", action[p->action], "server",
+		                      json_object_get(p->server, "id"), "safe", p->safe, "why", p->why);
+
+		code = ctl_print_json(o);
+		json_decref(o);
+	} else {
+		print_plan(status, p);
+	}
+	return code == CTL_OK && !p->safe ? CTL_DEGRADED : code;
+}
+
+/* --- finishing --- */
+
+#define CANNOT "distcloud: the upgrade cannot be finished: "
+
+/* True, with a message, if a server is known to run the old release. */
+static bool say_old(const json_t *status, unsigned newest)
+{
+	unsigned n = 0;
+	json_t *s;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "servers"), i, s)
+		if (is_old(s, newest))
+			fprintf(stderr, "%s %" PRIu64,
+			        n++ ? "," : CANNOT "the old release still runs on server",
+			        ctl_number(s, "id"));
+	if (n > 0)
+		fputs("; distcloud upgrade says what to do next\n", stderr);
+	return n > 0;
+}
+
+/* A new leader has to hear every server first. */
+static int order_level(struct ctl *c, json_t **reply)
+{
+	const nsec_t end = clock_boottime() + c->timeout;
+	int rc;
+
+	while ((rc = ctl_ask_leader(c, "upgrade-finish", NULL, reply)) == -EREMOTEIO &&
+	       json_is_true(json_object_get(*reply, "again")) && clock_boottime() < end) {
+		json_decref(*reply);
+		ask_pause(c->ask, ASK_AGAIN_AFTER);
+	}
+	return rc;
+}
+
+static void say_finished(const json_t *status, const json_t *reply)
+{
+	const unsigned level = (unsigned)ctl_number(reply, "level");
+	const json_t *unknown = first_unknown(status);
+
+	if (!json_is_true(json_object_get(reply, "changed"))) {
+		printf("nothing to do: the cluster is at level %u already\n", level);
+		return;
+	}
+	printf("the cluster is at level %u (distcloud %s); older releases are refused from now on\n", level,
+	       level_version(level));
+	if (unknown)
+		printf("%s server %" PRIu64 " did not answer: make sure that its machine has the new package\n",
+		       ctl_text(unknown, "kind"), ctl_number(unknown, "id"));
+}
+
+static enum ctl_exit finish(struct ctl *c, const json_t *status, const struct plan *p)
+{
+	enum ctl_exit code = CTL_FAILED;
+	json_t *reply = NULL;
+	int rc;
+
+	if (p->level < p->newest && say_old(status, p->newest))
+		return CTL_FAILED;
+	rc = order_level(c, &reply);
+	if (rc == -EREMOTEIO) {
+		fprintf(stderr, CANNOT "%s\n", ctl_text(reply, "error"));
+	} else if (rc == 0 && c->json) {
+		code = ctl_print_json(reply);
+	} else if (rc == 0) {
+		say_finished(status, reply);
+		code = CTL_OK;
+	}
+	json_decref(reply);
+	return code;
+}
+
+enum ctl_exit ctl_upgrade(struct ctl *c)
+{
+	json_t *status = ctl_get_status(c);
+	enum ctl_exit code;
+	struct plan plan;
+
+	if (!status)
+		return CTL_FAILED;
+	ctl_complete_problems(c, status);
+	ctl_add_releases(c, status);
+	plan = make_plan(status);
+	code = c->finish ? finish(c, status, &plan) : show(c, status, &plan);
+	mem_free(plan.why);
+	json_decref(status);
+	return code;
+}

@@ -1,0 +1,174 @@
+/* vote add, vote remove, vote move. */
+#include "cli/commands/commands.h"
+
+#include "common/base/clock.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define ASK_EVERY (100 * NSEC_MSEC)
+#define SAY_AFTER NSEC_SEC /* shorter waits are not worth a line */
+
+/* What the change waits for. */
+struct waiting {
+	char text[400];
+	nsec_t since, said_at;
+	bool said;
+};
+
+static json_t *order_args(const struct vote_wish_text *wish, unsigned n)
+{
+	json_t *servers = json_array();
+
+	for (unsigned i = 0; i < n; i++)
+		json_array_append_new(servers, json_pack("{s:I, s:s, s:s*}", "id", (json_int_t)wish[i].id,
+		                                         "goal", wish[i].goal, "addr", wish[i].addr));
+	return json_pack("{s:o}", "servers", servers);
+}
+
+/* False once it has waited for the same thing for as long as the command may. */
+static bool advances(const struct ctl *c, struct waiting *w, const char *text)
+{
+	const nsec_t now = clock_boottime();
+
+	if (strcmp(w->text, text) != 0) {
+		snprintf(w->text, sizeof(w->text), "%s", text);
+		w->since = now;
+		w->said = false;
+	}
+	if (!c->json && !w->said && now >= w->said_at + SAY_AFTER) {
+		printf("waiting: %s\n", text);
+		fflush(stdout);
+		w->said = true;
+		w->said_at = now;
+	}
+	return now < w->since + c->timeout;
+}
+
+static enum ctl_exit give_up(const struct waiting *w, bool under_way)
+{
+	if (under_way)
+		fprintf(stderr, "distcloud: vote: not finished: %s. The cluster goes on with this change by "
+		        "itself; distcloud status shows it. To call it off, remove the new server, or add the "
+		        "one that was to go\n", w->text);
+	else
+		fprintf(stderr, "distcloud: vote: the leader cannot commit the order; see distcloud status, "
+		        "and repeat the command\n");
+	return under_way ? CTL_DEGRADED : CTL_FAILED;
+}
+
+enum ctl_exit ctl_change_votes(struct ctl *c, const struct vote_wish_text *wish, unsigned n, json_t **done)
+{
+	struct waiting w = {.said_at = clock_boottime()};
+	json_t *args = order_args(wish, n), *reply = NULL;
+	enum ctl_exit code = CTL_FAILED;
+	bool changed = false;
+	int rc;
+
+	while ((rc = ctl_ask_leader(c, "vote", args, &reply)) == 0) {
+		const bool under_way = strcmp(ctl_text(reply, "state"), "under-way") == 0;
+
+		if (strcmp(ctl_text(reply, "state"), "done") == 0) {
+			json_object_set_new(reply, "changed", json_boolean(changed));
+			*done = json_incref(reply);
+			code = CTL_OK;
+			break;
+		}
+		if (!advances(c, &w, ctl_text(reply, "waits"))) {
+			code = give_up(&w, under_way);
+			break;
+		}
+		changed = true;
+		if (under_way)
+			json_object_set_new(args, "watch", json_true());
+		json_decref(reply);
+		reply = NULL;
+		ask_pause(c->ask, ASK_EVERY);
+	}
+	if (rc == -EREMOTEIO)
+		fprintf(stderr, "distcloud: vote: %s\n", ctl_text(reply, "error"));
+	json_decref(reply);
+	json_decref(args);
+	return code;
+}
+
+/* --- the commands --- */
+
+static void say_done(const json_t *done, const struct vote_wish_text *wish, unsigned n)
+{
+	const json_t *voters = json_object_get(done, "voters"), *id;
+	const size_t votes = json_array_size(voters);
+	size_t i;
+
+	if (!json_is_true(json_object_get(done, "changed")))
+		printf("nothing to do, it is so already\n");
+	for (i = 0; i < n; i++)
+		printf("hint server %" PRIu32 " %s\n", wish[i].id,
+		       wish[i].goal[0] == 'v'   ? "votes"
+		       : wish[i].goal[0] == 'n' ? "keeps a copy of the catalog, without a vote"
+		                                : "is removed: disable its service, and delete its directory");
+	printf("votes:");
+	json_array_foreach(voters, i, id)
+		printf(" %" JSON_INTEGER_FORMAT, json_integer_value(id));
+	putchar('\n');
+	if (votes % 2 == 0)
+		printf("warning: %zu votes survive no more failures than %zu: add or remove one\n", votes,
+		       votes - 1);
+}
+
+static bool take_wish(const struct ctl *c, const char *text, const char *goal, struct vote_wish_text *out)
+{
+	char *end;
+	const unsigned long id = strtoul(text, &end, 10);
+
+	if (*end != '\0' || id == 0 || id >= SERVER_LEADER) {
+		fprintf(stderr, "distcloud: %s is no server's number; see distcloud server list\n", text);
+		return false;
+	}
+	*out = (struct vote_wish_text){(server_id_t)id, goal, NULL};
+	for (unsigned i = 0; i < c->config->hints; i++)
+		if (c->config->hint[i].id == id && config_is_address(c->config->hint[i].addr))
+			out->addr = c->config->hint[i].addr;
+	return true;
+}
+
+static enum ctl_exit vote(struct ctl *c, const char *first_goal, const char *other_goals)
+{
+	struct vote_wish_text wish[CONFIG_HINTS_MAX];
+	json_t *done = NULL;
+	enum ctl_exit code;
+	unsigned n = 0;
+
+	for (; c->arguments[n]; n++) {
+		if (n == ARRAY_LEN(wish)) {
+			fprintf(stderr, "distcloud: a cluster has %d hint servers at most\n", CONFIG_HINTS_MAX);
+			return CTL_USAGE;
+		}
+		if (!take_wish(c, c->arguments[n], n ? other_goals : first_goal, &wish[n]))
+			return CTL_USAGE;
+	}
+	code = ctl_change_votes(c, wish, n, &done);
+	if (code == CTL_OK && c->json)
+		code = ctl_print_json(done);
+	else if (code == CTL_OK)
+		say_done(done, wish, n);
+	json_decref(done);
+	return code;
+}
+
+enum ctl_exit ctl_vote_add(struct ctl *c, const char *first UNUSED)
+{
+	const char *goal = c->no_vote ? "no-vote" : "vote";
+
+	return vote(c, goal, goal);
+}
+
+enum ctl_exit ctl_vote_remove(struct ctl *c, const char *first UNUSED)
+{
+	return vote(c, "gone", "gone");
+}
+
+enum ctl_exit ctl_vote_move(struct ctl *c, const char *first UNUSED)
+{
+	return vote(c, "gone", "vote");
+}

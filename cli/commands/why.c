@@ -1,0 +1,430 @@
+/* why: in sentences, what stands in the way of those who use a file, and what to do. */
+#include "cli/commands/why.h"
+
+#include "common/base/mem.h"
+#include "common/server/admin.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+struct verdict {
+	bool silent;      /* only the exit code is wanted */
+	unsigned wrong;   /* number of sentences that report a problem */
+};
+
+__attribute__((format(printf, 2, 3)))
+static void tell(const struct verdict *v, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	if (!v->silent)
+		vprintf(fmt, ap);
+	va_end(ap);
+}
+
+static double seconds(const json_t *o, const char *key)
+{
+	return (double)ctl_number(o, key) / 1000;
+}
+
+static bool is_up(const json_t *server)
+{
+	const char *state = ctl_text(server, "state");
+
+	return strcmp(state, "up") == 0 || strcmp(state, "draining") == 0 || strcmp(state, "drained") == 0;
+}
+
+/* --- replicas --- */
+
+/* True if all core servers of the replica answer. */
+static bool say_replica(const json_t *replica, struct verdict *v)
+{
+	const json_t *servers = json_object_get(replica, "servers");
+	bool all = json_array_size(servers) > 0;
+	json_t *s;
+	size_t i;
+
+	json_array_foreach(servers, i, s) {
+		if (is_up(s))
+			continue;
+		all = false;
+		v->wrong++;
+		tell(v, "- core server %" PRIu64 " in %s is %s: its part of the file cannot be reached; start "
+		     "it, or see its log\n", ctl_number(s, "id"), ctl_text(replica, "site"),
+		     strcmp(ctl_text(s, "state"), "blank") == 0 ? "blank" : "down");
+	}
+	if (json_is_true(json_object_get(replica, "stale"))) {
+		v->wrong++;
+		tell(v, "- the replica in %s lags; it is repaired by whoever holds the file, or in the "
+		     "background%s\n",
+		     ctl_text(replica, "site"), all ? "" : " once its servers are back");
+	}
+	return all;
+}
+
+static void say_replicas(const json_t *why, struct verdict *v)
+{
+	const json_t *list = json_object_get(why, "replicas");
+	const char *first = ctl_text(json_array_get(list, 0), "site"), *reached = NULL;
+	bool several_sites = false, reached_several = false;
+	unsigned good = 0;
+	json_t *r;
+	size_t i;
+
+	json_array_foreach(list, i, r) {
+		const char *site = ctl_text(r, "site");
+
+		several_sites |= strcmp(site, first) != 0;
+		if (!say_replica(r, v))
+			continue;
+		good++;
+		reached_several |= reached && strcmp(site, reached) != 0;
+		reached = site;
+	}
+	if (json_is_true(json_object_get(why, "lost_two_disks"))) {
+		v->wrong++;
+		tell(v, "- %s lost: distcloud file recover says what is left\n",
+		     json_array_size(list) == REPLICAS ? "two of its three disks are"
+		                                       : "a disk that it needs is");
+		return;
+	}
+	if (json_is_true(json_object_get(why, "crowded"))) {
+		v->wrong++;
+		tell(v, "- it has two replicas in one site, although there are three sites: it moves by "
+		        "itself, once any upgrade is finished\n");
+	}
+	json_array_foreach(json_object_get(why, "alone"), i, r) {
+		v->wrong++;
+		tell(v, "- it was written in %s alone, and needs that site until the other has caught up\n",
+		     json_string_value(r));
+	}
+	if (json_array_size(list) == 0 || good == json_array_size(list))
+		return;
+	if (good > 0 && several_sites && json_is_true(json_object_get(why, "goes_on")))
+		tell(v, "- its replicas in %s can be reached: by policy, one site goes on alone\n", reached);
+	else if (good < 2)
+		tell(v, "- fewer than two of its replicas are whole and can be reached: parts of it cannot be "
+		     "written or recovered until there are two\n");
+	else if (several_sites && !reached_several)
+		tell(v,
+		     "- only its replicas in %s can be reached: fsync waits, since a flush needs two sites\n",
+		     reached);
+	else
+		tell(v, "- two of its replicas can be reached: it can be read and written\n");
+}
+
+/* --- leases --- */
+
+static void say_holder(const json_t *why, struct verdict *v)
+{
+	const json_t *holder = json_object_get(why, "holder");
+
+	if (!holder)
+		return;
+	tell(v, "- access server %" PRIu64 " in %s holds it for writing, in epoch %" PRIu64 "\n",
+	     ctl_number(holder, "id"), ctl_text(holder, "site"), ctl_number(why, "epoch"));
+	if (!is_up(holder)) {
+		v->wrong++;
+		tell(v, "- that server has no session (%s): others have the file as soon as its lease has "
+		     "ended, in a few seconds\n", ctl_text(holder, "state"));
+	}
+	if (json_object_get(why, "asked_back_ms")) {
+		v->wrong += ctl_number(why, "asked_back_ms") > 1000;
+		tell(v, "- somebody else has been waiting for it for %.1f s\n",
+		     seconds(why, "asked_back_ms"));
+	}
+}
+
+static void say_lock(const json_t *lock, struct verdict *v)
+{
+	const json_t *holder = json_object_get(lock, "holder");
+	uint64_t start = ctl_number(lock, "start"), end = ctl_number(lock, "end");
+
+	tell(v, "- access server %" PRIu64 " in %s has ", ctl_number(holder, "id"), ctl_text(holder, "site"));
+	if (start == 0 && end == INT64_MAX)
+		tell(v, "all of it");
+	else if (end == INT64_MAX)
+		tell(v, "it from byte %" PRIu64 " on", start);
+	else
+		tell(v, "its bytes %" PRIu64 " to %" PRIu64, start, end);
+	tell(v, " locked for %s, by %s of process %" PRIu64 " there\n",
+	     json_is_true(json_object_get(lock, "write")) ? "writing" : "reading", ctl_text(lock, "kind"),
+	     ctl_number(lock, "pid"));
+	if (is_up(holder))
+		return;
+	v->wrong++;
+	tell(v, "- that server has no session (%s): the lock goes to whoever asks for it\n",
+	     ctl_text(holder, "state"));
+}
+
+static void say_locks(const json_t *why, struct verdict *v)
+{
+	const json_t *locks = json_object_get(why, "locks");
+	uint64_t total = ctl_number(why, "locks_total");
+	json_t *l;
+	size_t i;
+
+	json_array_foreach(locks, i, l)
+		say_lock(l, v);
+	if (total > json_array_size(locks))
+		tell(v, "- and %" PRIu64 " other locks\n", total - json_array_size(locks));
+}
+
+static void say_unclean(const json_t *why, struct verdict *v)
+{
+	const json_t *by = json_object_get(why, "lost_by");
+
+	if (!json_is_true(json_object_get(why, "unclean")))
+		return;
+	v->wrong++;
+	if (by)
+		tell(v, "- access server %" PRIu64 " in %s held it for writing when its session ended, and may "
+		     "come back to it: opening the file recovers it at once, otherwise that happens in "
+		     "%.0f s\n",
+		     ctl_number(by, "id"), ctl_text(by, "site"), seconds(why, "recovered_in_ms"));
+	else
+		tell(v, "- its writer's session ended: opening the file recovers it at once, otherwise that "
+		     "happens in the background\n");
+}
+
+static void say_damaged(const json_t *why, struct verdict *v)
+{
+	if (!json_is_true(json_object_get(why, "damaged")))
+		return;
+	v->wrong++;
+	tell(v, "- it has gaps since the catalog was restored, so reading it gives EIO: delete it, or have an "
+	        "administrator turn the gaps into holes with distcloud file recover --accept-loss\n");
+}
+
+/* --- its project --- */
+
+/* From 95 % on, as status warns: what writers have not reported yet is not in the usage. */
+static bool is_nearly_used(const json_t *project, const char *used, const char *quota)
+{
+	const uint64_t most = ctl_number(project, quota);
+
+	return most && ctl_number(project, used) >= most - most / 20;
+}
+
+static void say_quotas(const json_t *project, struct verdict *v)
+{
+	const char *name = ctl_text(project, "name");
+
+	if (is_nearly_used(project, "bytes", "quota_bytes")) {
+		v->wrong++;
+		tell(v, "- project %s has used %s of its quota of %s, and at the limit a write that needs a "
+		        "new page gets ENOSPC: delete files, or raise it with distcloud project set %s "
+		        "--quota\n", name, ctl_size_text(ctl_number(project, "bytes")),
+		     ctl_size_text(ctl_number(project, "quota_bytes")), name);
+	}
+	if (is_nearly_used(project, "files", "files_max")) {
+		v->wrong++;
+		tell(v, "- project %s has %" PRIu64 " of its %" PRIu64 " files, and at the limit a new one "
+		        "gets ENOSPC: delete files, or raise it with distcloud project set %s --files\n", name,
+		     ctl_number(project, "files"), ctl_number(project, "files_max"), name);
+	}
+}
+
+/* Each such wait is too short to be listed. A limit is no fault, so it does not change the exit code. */
+static bool say_limit(const json_t *project, const struct verdict *v)
+{
+	const uint64_t permille = ctl_number(project, "throttled_permille");
+
+	if (permille)
+		tell(v, "- reads and writes of project %s wait for its limit %.1f %% of the time: distcloud "
+		        "project set changes --iops and --rate\n", ctl_text(project, "name"),
+		     (double)permille / 10);
+	return permille > 0;
+}
+
+/* --- what access servers lost --- */
+
+static void say_lost(const json_t *lost, struct verdict *v)
+{
+	uint64_t by = ctl_number(lost, "by"), handles = ctl_number(lost, "handles");
+
+	tell(v, "- access server %" PRIu64 " in %s lost it %.1f s ago, in epoch %" PRIu64 ": %s",
+	     ctl_number(lost, "id"), ctl_text(lost, "site"), seconds(lost, "ms_ago"),
+	     ctl_number(lost, "epoch"), ctl_text(lost, "why"));
+	if (by)
+		tell(v, " (access server %" PRIu64 ")", by);
+	if (handles == 0) {
+		tell(v, "; no handle of then is open any more\n");
+		return;
+	}
+	v->wrong++;
+	tell(v, "; %" PRIu64 " open handles give EIO until they are closed: end or restart what has it open "
+	     "there\n", handles);
+}
+
+/* --- what access servers and the cluster's health say --- */
+
+static void say_waiting(const json_t *waiting, struct verdict *v)
+{
+	v->wrong++;
+	tell(v, "- a program on access server %" PRIu64 " in %s has been waiting for it for %.1f s\n",
+	     ctl_number(waiting, "id"), ctl_text(waiting, "site"), seconds(waiting, "ms"));
+}
+
+static void say_problem(const json_t *problem, struct verdict *v)
+{
+	v->wrong++;
+	tell(v, "- %s: %s\n", ctl_text(problem, "text"), ctl_text(problem, "remedy"));
+}
+
+static void append_from(json_t *list, json_t *entry, const json_t *server)
+{
+	json_object_set(entry, "id", json_object_get(server, "id"));
+	json_object_set(entry, "site", json_object_get(server, "site"));
+	json_array_append_new(list, entry);
+}
+
+/* Adds "lost": [{"id", "site", and as the server tells}] and "waiting": [{"id", "site", "ms"}], of all access
+ * servers that answer. */
+static void ask_access_servers(struct ctl *c, const json_t *status, json_t *why)
+{
+	json_t *lost = json_array(), *waiting = json_array(), *which, *s, *answer;
+	size_t i;
+
+	which = json_pack("{s:I}", "ino", (json_int_t)ctl_number(why, "ino"));
+	json_array_foreach(json_object_get(status, "servers"), i, s) {
+		if (strcmp(ctl_text(s, "kind"), "access") != 0 || !is_up(s))
+			continue;
+		ask_connect(c->ask, (server_id_t)ctl_number(s, "id"), ctl_text(s, "addr")); /* for the waits */
+		answer = ctl_ask_server(c, s, "file", which);
+		if (json_object_get(answer, "lost"))
+			append_from(lost, json_incref(json_object_get(answer, "lost")), s);
+		if (ctl_number(answer, "waiting_ms") >= WAIT_TOLD_MS)
+			append_from(waiting, json_pack("{s:O}", "ms", json_object_get(answer, "waiting_ms")),
+			            s);
+		json_decref(answer);
+	}
+	json_object_set_new(why, "lost", lost);
+	json_object_set_new(why, "waiting", waiting);
+	json_decref(which);
+}
+
+/* True if the list has that server, and it has a session: what else may be wrong with it was not said yet. */
+static bool has_up(const json_t *servers, uint64_t id)
+{
+	json_t *s;
+	size_t i;
+
+	json_array_foreach(servers, i, s)
+		if (ctl_number(s, "id") == id)
+			return !json_object_get(s, "state") || is_up(s);
+	return false;
+}
+
+/* True if the server has a replica of the file, holds it, or has a program that waits for it. */
+static bool is_involved(const json_t *why, uint64_t id)
+{
+	const json_t *holder = json_object_get(why, "holder");
+	json_t *r;
+	size_t i;
+
+	json_array_foreach(json_object_get(why, "replicas"), i, r)
+		if (has_up(json_object_get(r, "servers"), id))
+			return true;
+	return (ctl_number(holder, "id") == id && is_up(holder)) || has_up(json_object_get(why, "waiting"), id);
+}
+
+/* Adds "problems": those of the status that are about its data, or keep replicas from the servers that are
+ * involved. */
+static void add_problems(const json_t *status, json_t *why)
+{
+	json_t *list = json_array(), *p;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "problems"), i, p)
+		if (strcmp(ctl_text(p, "about"), "data") == 0 &&
+		    (ctl_number(p, "ino") == ctl_number(why, "ino") ||
+		     is_involved(why, ctl_number(p, "server")) ||
+		     (ctl_number(p, "peer") && is_involved(why, ctl_number(p, "peer")))))
+			json_array_append(list, p);
+	json_object_set_new(why, "problems", list);
+}
+
+static enum ctl_exit say(const json_t *why, bool silent)
+{
+	const json_t *project = json_object_get(why, "project");
+	struct verdict v = {.silent = silent};
+	json_t *one;
+	size_t i;
+
+	tell(&v, "%s, inode %" PRIu64 ":\n", ctl_text(why, "path"), ctl_number(why, "ino"));
+	say_damaged(why, &v);
+	say_replicas(why, &v);
+	say_holder(why, &v);
+	say_locks(why, &v);
+	say_unclean(why, &v);
+	json_array_foreach(json_object_get(why, "lost"), i, one)
+		say_lost(one, &v);
+	json_array_foreach(json_object_get(why, "waiting"), i, one)
+		say_waiting(one, &v);
+	if (!silent)
+		why_print_waits(why);
+	v.wrong += why_wrong_waits(why);
+	json_array_foreach(json_object_get(why, "problems"), i, one)
+		say_problem(one, &v);
+	say_quotas(project, &v);
+	if (!say_limit(project, &v) && v.wrong == 0)
+		tell(&v, "- nothing is wrong with it\n");
+	return v.wrong ? CTL_DEGRADED : CTL_OK;
+}
+
+/* The leader does not answer, or does not know the path. A request may wait all the same, such as the one that
+ * creates the file. */
+static void say_without_catalog(struct ctl *c, bool leader, const char *path, json_t *args)
+{
+	json_t *why = json_pack("{s:o}", "path", admin_path(path));
+	json_t *status = leader ? ctl_get_status(c) : NULL;
+	bool known;
+
+	if (leader)
+		why_ask_all(c, status, args, why);
+	else
+		why_ask_here(c, args, why);
+	known = json_array_size(json_object_get(why, leader ? "waits" : "asked")) > 0;
+	if (known && c->json) {
+		(void)ctl_print_json(why);
+	} else if (known) {
+		printf("%s:\n", ctl_shown(path));
+		why_print_waits(why);
+	}
+	json_decref(status);
+	json_decref(why);
+}
+
+enum ctl_exit ctl_why(struct ctl *c, const char *given)
+{
+	char *path = ctl_datastore_path(given);
+	json_t *args = ctl_path_args(path), *why = NULL;
+	int rc = ctl_ask_leader(c, "why", args, &why);
+	enum ctl_exit code = CTL_FAILED;
+
+	if (rc == -EREMOTEIO)
+		fprintf(stderr, "distcloud: %s: %s\n", ctl_shown(given), ctl_text(why, "error"));
+	if (rc == 0) {
+		json_t *status = ctl_get_status(c);
+
+		ask_access_servers(c, status, why);
+		why_ask_all(c, status, args, why);
+		/* A healthy cluster has no bad page, and a member may not ask for them. */
+		if (json_array_size(json_object_get(status, "problems")) > 0 &&
+		    !json_object_get(status, "project"))
+			ctl_add_bad_pages(c, status, ctl_number(why, "ino"));
+		add_problems(status, why);
+		json_decref(status);
+		code = say(why, c->json);
+		if (c->json && ctl_print_json(why) != CTL_OK)
+			code = CTL_FAILED;
+	} else {
+		say_without_catalog(c, rc == -EREMOTEIO, path, args);
+	}
+	json_decref(args);
+	json_decref(why);
+	mem_free(path);
+	return code;
+}

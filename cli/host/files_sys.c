@@ -1,0 +1,331 @@
+/* Files and directories of a machine that is set up or taken out. */
+#include "cli/host/system.h"
+
+#include "common/base/mem.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <ftw.h>
+#include <glob.h>
+#include <libgen.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define PATH_BYTES (CONFIG_PATH_MAX + 64)
+#define OPEN_FILES "/proc/[0-9]*/fd/[0-9]*"
+#define STOP_LOOK_EVERY_US 100000
+#define STOP_LOOKS 3000 /* five minutes, as in the units */
+
+bool setup_fail(const char *fmt, ...)
+{
+	va_list ap;
+
+	fflush(stdout);
+	fputs("distcloud: ", stderr);
+	va_start(ap, fmt);
+	vfprintf(stderr, fmt, ap);
+	va_end(ap);
+	fputc('\n', stderr);
+	return false;
+}
+
+static const char *below(const char *dir, const char *name, char out[PATH_BYTES])
+{
+	snprintf(out, PATH_BYTES, "%s%s%s", dir, name ? "/" : "", name ? name : "");
+	return out;
+}
+
+bool files_exist(const char *dir, const char *name)
+{
+	char path[PATH_BYTES];
+
+	return access(below(dir, name, path), F_OK) == 0;
+}
+
+static bool sync_parent(const char *path)
+{
+	char copy[PATH_BYTES];
+	int fd;
+	bool good;
+
+	below(path, NULL, copy);
+	fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	good = fd >= 0 && fsync(fd) == 0;
+	if (fd >= 0)
+		close(fd);
+	return good;
+}
+
+bool files_make_dir(const char *path, unsigned mode)
+{
+	char part[PATH_BYTES];
+
+	for (size_t i = 1; i <= strlen(path); i++) {
+		const mode_t wanted = path[i] && path[i + 1] ? 0755 : mode;
+
+		if (path[i] != '/' && path[i] != '\0')
+			continue;
+		snprintf(part, sizeof(part), "%.*s", (int)i, path);
+		if (mkdir(part, wanted) < 0 ? errno != EEXIST : chmod(part, wanted) < 0 || !sync_parent(part))
+			return setup_fail("cannot make the directory %s: %s", part, err_text(-errno));
+	}
+	return true;
+}
+
+bool files_rename(const char *from, const char *to)
+{
+	return (rename(from, to) == 0 && sync_parent(to)) ||
+	       setup_fail("cannot write %s: %s", to, err_text(-errno));
+}
+
+/* `like`: has the owner; may be NULL. */
+static bool write_whole(const char *path, const void *bytes, size_t len, unsigned mode, const struct stat *like)
+{
+	char aside[PATH_BYTES];
+	bool good;
+	int fd;
+
+	snprintf(aside, sizeof(aside), "%s.new", path);
+	fd = open(aside, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
+	errno = fd < 0 ? errno : ENOSPC; /* of a short write */
+	good = fd >= 0 && write(fd, bytes, len) == (ssize_t)len &&
+	       (!like || fchown(fd, like->st_uid, like->st_gid) == 0) && fchmod(fd, mode) == 0 &&
+	       fsync(fd) == 0;
+	if (!good)
+		(void)setup_fail("cannot write %s: %s", path, err_text(-errno));
+	if (fd >= 0)
+		close(fd);
+	return good && files_rename(aside, path);
+}
+
+bool files_write(const char *path, const void *bytes, size_t len, unsigned mode)
+{
+	return write_whole(path, bytes, len, mode, NULL);
+}
+
+bool files_replace(const char *path, const char *text)
+{
+	char *real = realpath(path, NULL);
+	struct stat st;
+	const bool good = real && stat(real, &st) == 0
+	                          ? write_whole(real, text, strlen(text), st.st_mode & ALLPERMS, &st)
+	                          : setup_fail("cannot write %s: %s", path, err_text(-errno));
+
+	free(real);
+	return good;
+}
+
+char *files_read(const char *path)
+{
+	const int fd = open(path, O_RDONLY | O_CLOEXEC);
+	struct stat st;
+	char *text = fd >= 0 && fstat(fd, &st) == 0 ? mem_new((size_t)st.st_size + 1) : NULL;
+
+	errno = text ? EIO : errno; /* of a short read */
+	if (!text || read(fd, text, (size_t)st.st_size) != st.st_size) {
+		(void)setup_fail("cannot read %s: %s", path, err_text(-errno));
+		mem_free(text);
+		text = NULL;
+	}
+	if (fd >= 0)
+		close(fd);
+	return text;
+}
+
+static int remove_one(const char *path, const struct stat *st UNUSED, int type UNUSED, struct FTW *at UNUSED)
+{
+	if (remove(path) < 0)
+		(void)setup_fail("cannot delete %s: %s", path, err_text(-errno));
+	return 0;
+}
+
+void files_remove(const char *dir, const char *name)
+{
+	char path[PATH_BYTES];
+
+	if (nftw(below(dir, name, path), remove_one, 8, FTW_DEPTH | FTW_PHYS) == 0)
+		(void)sync_parent(path);
+}
+
+bool files_dir_is_empty(const char *path, char one[256])
+{
+	DIR *dir = opendir(path);
+	const struct dirent *e;
+
+	snprintf(one, 256, "%s", dir || errno == ENOENT ? "" : err_text(-errno));
+	while (dir && !one[0] && (e = readdir(dir)))
+		if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0 &&
+		    strcmp(e->d_name, "lost+found") != 0 && strcmp(e->d_name, DISK_FORMATTING) != 0)
+			snprintf(one, 256, "%s", e->d_name);
+	if (dir)
+		closedir(dir);
+	return !one[0];
+}
+
+bool files_in_use(const char *dir)
+{
+	char path[PATH_BYTES];
+	const int fd = open(below(dir, "lock", path), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	const bool held = fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) < 0;
+
+	if (fd >= 0)
+		close(fd);
+	return held;
+}
+
+/* Asks no file system's server: any of them may hang. */
+static bool look_at(const char *path, struct statx *out)
+{
+	return statx(AT_FDCWD, path, AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT, 0, out) == 0;
+}
+
+/* Resolves as much of the path as exists. Returns where the rest begins. */
+static const char *resolve(const char *path, char out[PATH_MAX])
+{
+	char part[PATH_BYTES];
+
+	for (size_t len = strlen(path); len > 0; len--) {
+		snprintf(part, sizeof(part), "%.*s", (int)len, path);
+		if ((path[len] == '/' || path[len] == '\0') && realpath(part, out))
+			return path + len;
+	}
+	out[0] = '\0';
+	return path;
+}
+
+/* It ends with one slash. mem_free() it. */
+static char *real_dir(const char *path)
+{
+	char known[PATH_MAX];
+	const char *rest = resolve(path, known);
+	char *real = mem_printf("%s%s/", known, rest);
+
+	for (size_t len = strlen(real); len > 1 && real[len - 2] == '/'; len--)
+		real[len - 1] = '\0';
+	return real;
+}
+
+bool files_within(const char *inner, const char *outer)
+{
+	char *in = real_dir(inner), *out = real_dir(outer);
+	const bool within = strncmp(in, out, strlen(out)) == 0;
+
+	mem_free(out);
+	mem_free(in);
+	return within;
+}
+
+bool files_share_device(const char *a, const char *b)
+{
+	char known[2][PATH_MAX];
+	struct statx st[2];
+
+	(void)resolve(a, known[0]);
+	(void)resolve(b, known[1]);
+	return look_at(known[0][0] ? known[0] : "/", &st[0]) && look_at(known[1][0] ? known[1] : "/", &st[1]) &&
+	       st[0].stx_dev_major == st[1].stx_dev_major && st[0].stx_dev_minor == st[1].stx_dev_minor;
+}
+
+int files_opened_by(const char *mount)
+{
+	struct statx root, file;
+	glob_t open_files;
+	int pid = 0;
+
+	if (!look_at(mount, &root) || !(root.stx_attributes & STATX_ATTR_MOUNT_ROOT) ||
+	    glob(OPEN_FILES, GLOB_NOSORT, NULL, &open_files) != 0)
+		return 0;
+	for (size_t i = 0; !pid && i < open_files.gl_pathc; i++)
+		if (look_at(open_files.gl_pathv[i], &file) && file.stx_dev_major == root.stx_dev_major &&
+		    file.stx_dev_minor == root.stx_dev_minor)
+			(void)sscanf(open_files.gl_pathv[i], "/proc/%d", &pid);
+	globfree(&open_files);
+	return pid;
+}
+
+static bool is_server(int pid)
+{
+	char path[32], name[32] = "";
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/%d/comm", pid);
+	f = fopen(path, "re");
+	if (f && !fgets(name, sizeof(name), f))
+		name[0] = '\0';
+	if (f)
+		fclose(f);
+	return strncmp(name, "distcloud-", strlen("distcloud-")) == 0;
+}
+
+void files_stop_server(const char *dir)
+{
+	char path[PATH_BYTES];
+	struct statx lock, file;
+	glob_t open_files;
+	int pid, told = 0;
+
+	if (!files_in_use(dir) || !look_at(below(dir, "lock", path), &lock) ||
+	    glob(OPEN_FILES, GLOB_NOSORT, NULL, &open_files) != 0)
+		return;
+	for (size_t i = 0; i < open_files.gl_pathc; i++)
+		if (look_at(open_files.gl_pathv[i], &file) && file.stx_ino == lock.stx_ino &&
+		    file.stx_dev_major == lock.stx_dev_major && file.stx_dev_minor == lock.stx_dev_minor &&
+		    sscanf(open_files.gl_pathv[i], "/proc/%d", &pid) == 1 && pid != told && is_server(pid) &&
+		    kill(pid, SIGTERM) == 0)
+			told = pid;
+	globfree(&open_files);
+	for (unsigned i = 0; told && i < STOP_LOOKS && files_in_use(dir); i++)
+		usleep(STOP_LOOK_EVERY_US);
+}
+
+bool files_have_identity(const struct config *server)
+{
+	char path[PATH_BYTES], mine[128], found[128] = "";
+	FILE *f = fopen(below(server->directory, "identity", path), "re");
+
+	snprintf(mine, sizeof(mine), "%s server %" PRIu32 " of cluster %" PRIu64 "\n",
+	         config_kind_name(server->kind), server->id, server->cluster);
+	if (f && !fgets(found, sizeof(found), f))
+		found[0] = '\0';
+	if (f)
+		fclose(f);
+	return strcmp(found, mine) == 0;
+}
+
+/* The identity is written before a server's data, and deleted after it. Only an access server gets its keys
+ * before that. What else lies in a directory without an identity is somebody else's, whatever its name. */
+bool files_erase_server(const struct config *server)
+{
+	static const char *const stored[] = {
+		"data", "journal", "index", "catalog.seen", "catalog.notes", "catalog.notes.new",
+		"backups", "votes.log", "catalog", "snapshot.in", "snapshot.out", "incidents", "history.rrd",
+		"restores", ".restoring", "hints.new", "hints", "tls", "identity",
+	};
+	const char *dir = server->directory;
+	const bool own = files_have_identity(server);
+	char path[PATH_BYTES];
+	struct stat lock;
+
+	if (!own && files_exist(dir, "identity"))
+		return true;
+	if (files_in_use(dir))
+		return setup_fail("a server still runs on %s: stop it, and repeat this command", dir);
+	for (unsigned i = 0; own && i < ARRAY_LEN(stored); i++)
+		files_remove(dir, stored[i]);
+	if (server->kind == SERVER_ACCESS)
+		files_remove(dir, "tls");
+	(void)unlink(below(dir, "identity.new", path));
+	if (lstat(below(dir, "lock", path), &lock) == 0 && lock.st_size == 0)
+		(void)unlink(path);
+	(void)rmdir(below(dir, server->kind == SERVER_CORE ? "index" : "catalog", path));
+	(void)rmdir(below(dir, DISK_REBUILDING, path));
+	(void)rmdir(below(dir, DISK_FORMATTING, path));
+	if (user_owns(dir) && chown(dir, 0, 0) < 0)
+		return setup_fail("cannot give %s to root: %s", dir, err_text(-errno));
+	return true;
+}

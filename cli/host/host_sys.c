@@ -1,0 +1,207 @@
+/* The name, address and network of this machine. Only the resolver may be asked. */
+#include "cli/host/system.h"
+
+#include <arpa/inet.h>
+#include <ifaddrs.h>
+#include <net/if.h>
+#include <netdb.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#define ACCESS_PORT 7300
+#define NFS_PORT 2049
+
+static const uint8_t *bytes_of(const struct sockaddr *sa)
+{
+	return sa->sa_family == AF_INET ? (const uint8_t *)&((const struct sockaddr_in *)sa)->sin_addr
+	                                : ((const struct sockaddr_in6 *)sa)->sin6_addr.s6_addr;
+}
+
+static struct addrinfo *look_up(const char *host, unsigned port, int flags)
+{
+	const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = flags};
+	struct addrinfo *found;
+	char digits[8];
+
+	snprintf(digits, sizeof(digits), "%u", port);
+	return getaddrinfo(host, digits, &hints, &found) == 0 ? found : NULL;
+}
+
+/* Connecting a datagram socket only asks the routing table. */
+static bool source_for(const char *towards, char out[ADDR_TEXT_MAX])
+{
+	struct sockaddr_storage own = {0};
+	socklen_t len = sizeof(own);
+	struct addrinfo *to = NULL;
+	uint16_t port;
+	bool found;
+	int fd;
+
+	if (config_split_address(towards, out, ADDR_TEXT_MAX, &port) < 0 || !(to = look_up(out, port, 0)))
+		return false;
+	fd = socket(to->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	found = fd >= 0 && connect(fd, to->ai_addr, to->ai_addrlen) == 0 &&
+	        getsockname(fd, (struct sockaddr *)&own, &len) == 0 &&
+	        inet_ntop(own.ss_family, bytes_of((struct sockaddr *)&own), out, ADDR_TEXT_MAX);
+	if (fd >= 0)
+		close(fd);
+	freeaddrinfo(to);
+	return found;
+}
+
+/* "" if IPv4 has no default route. The kernel lists the best one first. */
+static void default_interface(char out[IF_NAMESIZE])
+{
+	FILE *f = fopen("/proc/net/route", "re");
+	unsigned to = 1, mask = 1;
+	char line[256];
+
+	while (f && (to || mask) && fgets(line, sizeof(line), f))
+		if (sscanf(line, "%15s %x %*x %*x %*d %*d %*d %x", out, &to, &mask) != 3)
+			to = 1;
+	if (to || mask)
+		out[0] = '\0';
+	if (f)
+		fclose(f);
+}
+
+static void describe(const struct ifaddrs *a, struct host *out)
+{
+	const bool four = a->ifa_addr->sa_family == AF_INET;
+	const uint8_t *own = bytes_of(a->ifa_addr), *mask = bytes_of(a->ifa_netmask);
+
+	out->network = (struct prefix){.family = four ? 4 : 6};
+	for (unsigned i = 0; i < (four ? 4u : 16u); i++) {
+		out->network.addr[i] = own[i] & mask[i];
+		out->network.bits = (uint8_t)(out->network.bits + __builtin_popcount(mask[i]));
+	}
+	(void)inet_ntop(a->ifa_addr->sa_family, own, out->address, sizeof(out->address));
+}
+
+static bool is_same(const struct ifaddrs *a, const char *address)
+{
+	uint8_t bytes[16];
+
+	return inet_pton(a->ifa_addr->sa_family, address, bytes) == 1 &&
+	       memcmp(bytes, bytes_of(a->ifa_addr), a->ifa_addr->sa_family == AF_INET ? 4 : 16) == 0;
+}
+
+static bool is_reachable(const struct ifaddrs *a)
+{
+	const uint8_t *own = bytes_of(a->ifa_addr);
+	const bool link_local = a->ifa_addr->sa_family == AF_INET ? own[0] == 169 && own[1] == 254
+	                                                          : own[0] == 0xfe && (own[1] & 0xc0) == 0x80;
+
+	return (a->ifa_flags & IFF_UP) && !(a->ifa_flags & IFF_LOOPBACK) && !link_local;
+}
+
+/* How many addresses fit; *out is the first. With a default route, only the first of its interface does. */
+static unsigned search(const char *address, struct host *out)
+{
+	struct ifaddrs *all;
+	char interface[IF_NAMESIZE];
+	unsigned n = 0;
+
+	default_interface(interface);
+	if (getifaddrs(&all) < 0)
+		return 0;
+	for (const struct ifaddrs *a = all; a && !(n && (address || interface[0])); a = a->ifa_next) {
+		if (!a->ifa_addr || !a->ifa_netmask ||
+		    (a->ifa_addr->sa_family != AF_INET && a->ifa_addr->sa_family != AF_INET6))
+			continue;
+		if (address ? !is_same(a, address)
+		            : !is_reachable(a) || (interface[0] && strcmp(a->ifa_name, interface) != 0))
+			continue;
+		if (n++ == 0)
+			describe(a, out);
+	}
+	freeifaddrs(all);
+	return n;
+}
+
+static bool is_loopback(const char *address)
+{
+	return strncmp(address, "127.", 4) == 0 || strcmp(address, "::1") == 0;
+}
+
+bool host_has_address(const char *addr)
+{
+	char ip[ADDR_TEXT_MAX];
+	struct host found;
+	uint16_t port;
+
+	return config_split_address(addr, ip, sizeof(ip), &port) == 0 &&
+	       (is_loopback(ip) || strcmp(ip, "0.0.0.0") == 0 || strcmp(ip, "::") == 0 ||
+	        search(ip, &found) > 0);
+}
+
+bool host_find(const char *address, const char *towards, struct host *out)
+{
+	char name[256] = "", source[ADDR_TEXT_MAX];
+
+	(void)gethostname(name, sizeof(name) - 1);
+	name[MIN(strcspn(name, "."), sizeof(out->name) - 1)] = '\0';
+	*out = (struct host){.name = "site"};
+	if (plan_is_name(name) && strcmp(name, "localhost") != 0)
+		memcpy(out->name, name, sizeof(out->name));
+	if (address && towards && is_loopback(address) && !(source_for(towards, source) && is_loopback(source)))
+		return setup_fail("%s is a loopback address, which no other machine reaches: name another one "
+		                  "with --address, or leave that out", ctl_shown(address));
+	if (!address && towards && source_for(towards, source))
+		address = source;
+	if (search(address, out) == 1)
+		return true;
+	return address ? setup_fail("%s is no IP address of this machine", ctl_shown(address))
+	               : setup_fail("cannot tell at which address the other machines reach this one: name it "
+	                            "with --address");
+}
+
+void host_find_names(struct host *h)
+{
+	struct addrinfo *found;
+
+	(void)gethostname(h->names[0], sizeof(h->names[0]) - 1);
+	found = look_up(h->names[0], 0, AI_CANONNAME);
+	if (found && found->ai_canonname)
+		snprintf(h->names[1], sizeof(h->names[1]), "%s", found->ai_canonname);
+	if (found)
+		freeaddrinfo(found);
+}
+
+static int try_port(const char *address, unsigned port)
+{
+	struct addrinfo *at = look_up(address, port, AI_NUMERICHOST);
+	const int fd = at ? socket(at->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0) : -1, yes = 1;
+	int rc = 0;
+
+	if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes)) < 0 ||
+	    bind(fd, at->ai_addr, at->ai_addrlen) < 0)
+		rc = at ? -errno : -EINVAL;
+	if (fd >= 0)
+		close(fd);
+	if (at)
+		freeaddrinfo(at);
+	return rc;
+}
+
+bool host_port_is_used(const char *address, unsigned port)
+{
+	return try_port(address, port) == -EADDRINUSE;
+}
+
+static bool port_is_free(const struct host *h, unsigned port)
+{
+	const int rc = try_port(h->address, port);
+
+	return rc == 0 || setup_fail("cannot listen at %s on port %u: %s%s", h->address, port, err_text(rc),
+	                             rc == -EADDRINUSE ? "; stop the program that does" : "");
+}
+
+bool host_ports_are_free(const struct host *h, const struct setup_options *o)
+{
+	for (unsigned i = 0; i < o->disks; i++)
+		if (!port_is_free(h, PLAN_CORE_PORT + i))
+			return false;
+	return port_is_free(h, PLAN_HINT_PORT) && ((!o->mount && !o->nfs) || port_is_free(h, ACCESS_PORT)) &&
+	       (!o->page || port_is_free(h, PLAN_PAGE_PORT)) && (!o->nfs || port_is_free(h, NFS_PORT));
+}

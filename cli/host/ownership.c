@@ -1,0 +1,147 @@
+/* A server that runs is asked twice: through the cluster, and at the address at which it says that it listens.
+ * It is here if this machine has that address, and the same process answers there. Addresses alone prove
+ * nothing, since machines behind NAT share them. Of a server that does not run, only its last address is
+ * known. */
+#include "cli/host/ownership.h"
+
+#include "cli/setup/setup.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define ATTEMPTS 3 /* it may be restarting */
+#define ANSWERS_WITHIN NSEC_SEC
+#define ASKED_WITHIN_SECONDS 3
+
+static bool may_run(const json_t *entry)
+{
+	return ctl_server_runs(entry) || cert_is(entry, "state", "blank");
+}
+
+static bool is_same_process(const json_t *a, const json_t *b)
+{
+	return ctl_number(json_object_get(a, "session"), "id") ==
+	               ctl_number(json_object_get(b, "session"), "id") &&
+	       llabs((long long)(ctl_number(a, "up_seconds") - ctl_number(b, "up_seconds"))) <=
+	               ASKED_WITHIN_SECONDS;
+}
+
+/* `stats`: its answer through the cluster. */
+static bool answers_here(struct ctl *c, server_id_t id, const json_t *stats)
+{
+	json_t *own = NULL;
+	const bool same =
+		ask(c->ask, id, ctl_text(stats, "address"), id, "stats", NULL, ANSWERS_WITHIN, &own) == 0 &&
+		is_same_process(stats, own);
+
+	json_decref(own);
+	return same;
+}
+
+static bool was_last_here(const struct config *server, const json_t *entry)
+{
+	return host_has_address(ctl_text(entry, "addr")) ||
+	       (cert_is(entry, "addr", server->advertise) && host_has_address(server->listen));
+}
+
+static enum ownership of_server(struct ctl *c, const struct config *server, const json_t *entry)
+{
+	unsigned answers = 0;
+
+	for (unsigned i = 0; i < ATTEMPTS && may_run(entry); i++) {
+		json_t *stats = ctl_ask_relayed(c, server->id, "stats", NULL);
+		const bool far = stats && !host_has_address(ctl_text(stats, "address"));
+		const bool here = stats && !far && answers_here(c, server->id, stats);
+
+		answers += stats != NULL;
+		json_decref(stats);
+		if (far || here)
+			return far ? OWNED_ELSEWHERE : OWNED_HERE;
+	}
+	if (answers == ATTEMPTS && !files_in_use(server->directory))
+		return OWNED_ELSEWHERE;
+	return answers <= 1 && was_last_here(server, entry) ? OWNED_HERE : OWNED_UNSURE;
+}
+
+/* --- the machine --- */
+
+struct finding {
+	const struct config_here *here; /* the first such server; NULL: none */
+	const char *addr;
+};
+
+static enum ownership judge(const struct ctl *c, const struct finding found[OWNED_UNSURE + 1],
+                            char why[OWNERSHIP_WHY_BYTES])
+{
+	const struct finding *far = &found[OWNED_ELSEWHERE], *f = far->here ? far : &found[OWNED_UNSURE];
+	const bool clone = far->here && !found[OWNED_HERE].here;
+	size_t len;
+
+	if (!f->here)
+		return OWNED_HERE;
+	len = (size_t)snprintf(
+		why, OWNERSHIP_WHY_BYTES, "%s server %" PRIu32 " %s, at %.100s",
+		config_kind_name(f->here->kind), f->here->id,
+		far->here ? "runs on another machine" : "does not answer here, and was last heard", f->addr);
+	if (clone)
+		snprintf(why + len, OWNERSHIP_WHY_BYTES - len,
+		         ", so this machine is a clone: run distcloud leave, "
+		         "which changes only this machine, and then join with it");
+	else if (far->here)
+		snprintf(why + len, OWNERSHIP_WHY_BYTES - len,
+		         ": remove its line, %s, from [machine] in %.200s", f->here->name, c->config_path);
+	else
+		snprintf(why + len, OWNERSHIP_WHY_BYTES - len,
+		         ". If this machine is a clone, start the original. If "
+		         "it has a new address, correct that in %.200s and start the server. If the server is "
+		         "gone "
+		         "from here, remove its line, %s, from [machine]. Then repeat this command",
+		         c->config_path, f->here->name);
+	return clone ? OWNED_ELSEWHERE : OWNED_UNSURE;
+}
+
+enum ownership ownership_of_machine(struct ctl *c, const json_t *status, char why[OWNERSHIP_WHY_BYTES])
+{
+	struct finding found[OWNED_UNSURE + 1] = {0};
+	static struct config server;
+
+	for (const struct config_here *here = c->config->here; here < c->config->here + c->config->servers;
+	     here++) {
+		const json_t *entry = setup_entry(json_object_get(status, "servers"), here->id);
+		char file[CONFIG_PATH_MAX];
+		struct finding *f;
+
+		if (!entry)
+			continue;
+		config_find_file(c->config_path, here->name, file);
+		if (config_load_server(&server, file, here->name, 0, why, OWNERSHIP_WHY_BYTES) < 0)
+			return OWNED_UNSURE;
+		f = &found[of_server(c, &server, entry)];
+		if (!f->here)
+			*f = (struct finding){here, ctl_text(entry, "addr")};
+	}
+	return judge(c, found, why);
+}
+
+bool ownership_check(struct ctl *c, const json_t *status)
+{
+	char why[OWNERSHIP_WHY_BYTES];
+
+	return ownership_of_machine(c, status, why) == OWNED_HERE || setup_fail("%s", why);
+}
+
+bool ownership_allows_cert(struct ctl *c, const json_t *status, const struct config *server)
+{
+	const json_t *entry = setup_entry(json_object_get(status, "servers"), server->id);
+	const enum ownership owned = entry ? of_server(c, server, entry) : OWNED_HERE;
+
+	if (owned == OWNED_ELSEWHERE)
+		return setup_fail("server %" PRIu32
+		                  " runs on another machine, at %s, and a new certificate would "
+		                  "shut it out. If this machine is a clone, run distcloud leave here",
+		                  server->id, ctl_text(entry, "addr"));
+	return owned == OWNED_HERE || host_has_address(server->listen) ||
+	       setup_fail("server %" PRIu32 " listens at %s, which is no address of this machine: run this "
+	                  "command on its machine, or correct its configuration",
+	                  server->id, server->listen);
+}

@@ -1,0 +1,80 @@
+/* Which file of the datastore a path on this machine means. Only the text of the path is used: a call on a
+ * mount whose cluster is away would hang. */
+#include "cli/commands/commands.h"
+
+#include "common/base/mem.h"
+#include "common/config/mount_type.h"
+
+#include <limits.h>
+#include <mntent.h>
+#include <stdio.h>
+#include <unistd.h>
+
+/* The absolute path without ".", ".." and double slashes; NULL: there is no working directory. */
+static char *absolute(const char *path)
+{
+	char cwd[PATH_MAX] = "";
+	char *joined, *out;
+	size_t len = 0;
+
+	if (path[0] != '/' && !getcwd(cwd, sizeof(cwd)))
+		return NULL;
+	joined = mem_printf("%s/%s", cwd, path);
+	out = mem_new(strlen(joined) + 2);
+	for (const char *at = joined, *end; *at; at = end) {
+		at += strspn(at, "/");
+		end = at + strcspn(at, "/");
+		size_t n = (size_t)(end - at);
+
+		if (n == 0 || (n == 1 && at[0] == '.'))
+			continue;
+		if (n == 2 && memcmp(at, "..", 2) == 0) {
+			while (len > 0 && out[--len] != '/')
+				continue;
+			continue;
+		}
+		out[len++] = '/';
+		memcpy(out + len, at, n);
+		len += n;
+	}
+	out[len] = '\0';
+	mem_free(joined);
+	return out;
+}
+
+/* Length of the longest mount point that `path` is in; 0: that is not a datastore. root: what is mounted. */
+static size_t mount_length(const char *path, char root[PROJECT_NAME_BYTES + 1])
+{
+	FILE *f = setmntent("/proc/self/mounts", "r");
+	struct mntent *m;
+	size_t longest = 0;
+	bool ours = false;
+
+	while (f && (m = getmntent(f))) {
+		size_t n = strlen(m->mnt_dir);
+		const char *project = strstr(m->mnt_fsname, MOUNT_PROJECT_MARK);
+
+		if (n < longest || strncmp(path, m->mnt_dir, n) != 0 || (path[n] && path[n] != '/'))
+			continue;
+		longest = n;
+		ours = mount_is_ours(m->mnt_type, m->mnt_fsname);
+		snprintf(root, PROJECT_NAME_BYTES + 1, "%s", project ? project + 1 : "");
+	}
+	if (f)
+		endmntent(f);
+	return ours ? longest : 0;
+}
+
+char *ctl_datastore_path(const char *path)
+{
+	char *whole = absolute(path), *out, root[PROJECT_NAME_BYTES + 1] = "";
+	size_t skip = whole ? mount_length(whole, root) : 0;
+
+	if (skip > 0)
+		out = mem_printf("%s%s", root, whole[skip] || root[0] ? whole + skip : "/");
+	else
+		out = mem_printf("%s%s", path[0] == '/' ? "" : "/", path);
+	if (whole)
+		mem_free(whole);
+	return out;
+}

@@ -1,0 +1,178 @@
+/* Starts and stops this machine's servers. */
+#include "cli/host/system.h"
+
+#include "common/base/mem.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define LOG_DIR "/var/log/distcloud"
+#define PID_DIR "/run/distcloud"
+#define LOOK_EVERY_US 20000
+#define LOOKS (300 * 50) /* five minutes, as in the units */
+
+/* The units know only one file. */
+bool services_by_systemd(const char *config_path)
+{
+	return files_exist("/run/systemd/system", NULL) &&
+	       strcmp(config_path, SYSTEM_CONFIG_DIR "/distcloud.conf") == 0;
+}
+
+int services_run(const char *const argv[])
+{
+	pid_t pid;
+	int state;
+
+	fflush(stdout);
+	pid = fork();
+	if (pid == 0) {
+		dup2(STDERR_FILENO, STDOUT_FILENO);
+		execvp(argv[0], (char *const *)argv);
+		(void)setup_fail("cannot run %s: %s", argv[0], err_text(-errno));
+		_exit(127);
+	}
+	return pid > 0 && waitpid(pid, &state, 0) == pid && WIFEXITED(state) ? WEXITSTATUS(state) : -1;
+}
+
+static bool systemctl(const char *verb, const char *name)
+{
+	char unit[64];
+	const char *const argv[] = {"systemctl", "--quiet", verb, "--now", unit, NULL};
+
+	snprintf(unit, sizeof(unit), "distcloud@%s", name);
+	return services_run(argv) == 0 ||
+	       setup_fail("systemctl %s --now %s has failed; see journalctl -u %s", verb, unit, unit);
+}
+
+void service_say_log(const char *config_path, const char *name)
+{
+	if (services_by_systemd(config_path))
+		(void)setup_fail("see journalctl -u distcloud@%s", name);
+	else
+		(void)setup_fail("see " LOG_DIR "/%s.log", name);
+}
+
+/* --- without systemd --- */
+
+static size_t read_file(const char *path, off_t from, char *out, size_t size)
+{
+	const int fd = open(path, O_RDONLY | O_CLOEXEC);
+	const ssize_t len = fd < 0 ? 0 : pread(fd, out, size - 1, from);
+
+	if (fd >= 0)
+		close(fd);
+	out[MAX(len, 0)] = '\0';
+	return (size_t)MAX(len, 0);
+}
+
+/* 0 unless the process that was started last for this server still is that server. */
+static pid_t started(const char *config_path, const char *name)
+{
+	char path[64], text[2 * CONFIG_PATH_MAX], words[CONFIG_PATH_MAX + 64];
+	const int len = snprintf(words, sizeof(words), "%s%c--name%c%s", config_path, 0, 0, name);
+	int pid = 0;
+
+	snprintf(path, sizeof(path), PID_DIR "/%s.pid", name);
+	if (!read_file(path, 0, text, sizeof(text)) || sscanf(text, "%d", &pid) != 1 || pid <= 1)
+		return 0;
+	snprintf(path, sizeof(path), "/proc/%d/cmdline", pid);
+	return memmem(text, read_file(path, 0, text, sizeof(text)), words, (size_t)len + 1) ? pid : 0;
+}
+
+static void become_server(const char *config_path, const char *name, const struct config *server, int log)
+{
+	const int nothing = open("/dev/null", O_RDONLY);
+	char program[PATH_MAX], file[64], text[32];
+
+	dup2(nothing, STDIN_FILENO);
+	dup2(log, STDOUT_FILENO);
+	dup2(log, STDERR_FILENO);
+	closefrom(STDERR_FILENO + 1);
+	snprintf(file, sizeof(file), PID_DIR "/%s.pid", name);
+	snprintf(text, sizeof(text), "%d\n", getpid());
+	/* A core server asks for this itself, but only root may. It lasts through exec. */
+	if (server->kind == SERVER_CORE)
+		(void)prctl(PR_SET_IO_FLUSHER, 1, 0, 0, 0);
+	if (setsid() < 0 || chdir("/") < 0 || !files_write(file, text, strlen(text), 0644) ||
+	    (user_owns(server->directory) && !user_become()))
+		_exit(127);
+	snprintf(file, sizeof(file), "distcloud-%s", config_kind_name(server->kind));
+	if (ctl_beside_program(program, sizeof(program), file) == 0)
+		execl(program, program, "--config", config_path, "--name", name, (char *)NULL);
+	(void)setup_fail("cannot run %s: %s", program, err_text(-errno));
+	_exit(127);
+}
+
+/* Until its log says that it is up. */
+static bool comes_up(pid_t pid, const char *name, const char *log, off_t from)
+{
+	static char text[64 << 10];
+
+	for (unsigned i = 0; i < LOOKS; i++) {
+		const bool ended = waitpid(pid, NULL, WNOHANG) != 0;
+
+		(void)read_file(log, from, text, sizeof(text));
+		if (ended)
+			return setup_fail("%s has ended at once:\n%s", name, text);
+		if (strstr(text, "hint.up: ") || strstr(text, "core.up: ") || strstr(text, "access.up: "))
+			return true;
+		usleep(LOOK_EVERY_US);
+	}
+	return setup_fail("%s does not come up; see %s", name, log);
+}
+
+static bool spawn(const char *config_path, const char *name, const struct config *server)
+{
+	char path[64];
+	off_t from;
+	pid_t pid;
+	int log;
+
+	snprintf(path, sizeof(path), LOG_DIR "/%s.log", name);
+	if (!files_make_dir(LOG_DIR, 0750) || !files_make_dir(PID_DIR, 0755))
+		return false;
+	log = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
+	if (log < 0)
+		return setup_fail("cannot write %s: %s", path, err_text(-errno));
+	from = lseek(log, 0, SEEK_END);
+	fflush(stdout);
+	pid = fork();
+	if (pid == 0)
+		become_server(config_path, name, server, log);
+	close(log);
+	return pid > 0 ? comes_up(pid, name, path, from) : setup_fail("cannot start a process for %s", name);
+}
+
+/* --- either way --- */
+
+bool service_start(const char *config_path, const char *name, const struct config *server)
+{
+	if (services_by_systemd(config_path))
+		return systemctl("enable", name);
+	return started(config_path, name) || files_in_use(server->directory) ||
+	       spawn(config_path, name, server);
+}
+
+bool service_stop(const char *config_path, const char *name, const struct config *server)
+{
+	const pid_t pid = started(config_path, name);
+
+	if (services_by_systemd(config_path) && !systemctl("disable", name))
+		return false;
+	if (pid)
+		(void)kill(pid, SIGTERM);
+	else
+		files_stop_server(server->directory);
+	for (unsigned i = 0; pid && i < LOOKS && started(config_path, name); i++)
+		usleep(LOOK_EVERY_US);
+	/* A process that ends loses its command line before its locks. */
+	for (unsigned i = 0; pid && i < LOOKS / 30 && files_in_use(server->directory); i++)
+		usleep(LOOK_EVERY_US);
+	return !files_in_use(server->directory) ||
+	       setup_fail("%s still runs: stop it, and repeat this command", name);
+}

@@ -1,0 +1,152 @@
+/* Least privilege. The shared unit has to suit servers that run as root, with their data anywhere. So each new
+ * hint or core server gets two drop-ins: a link to the sandbox, and the directory that it writes. */
+#include "cli/host/system.h"
+
+#include "common/base/mem.h"
+
+#include <grp.h>
+#include <limits.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define USER "distcloud"
+#define SANDBOX_LINK "10-sandbox.conf"
+#define DIRECTORY_FILE "10-directory.conf"
+
+bool user_owns(const char *dir)
+{
+	const struct passwd *user = getpwnam(USER);
+	struct stat st;
+
+	return user && stat(dir, &st) == 0 && st.st_uid == user->pw_uid;
+}
+
+bool user_become(void)
+{
+	const struct passwd *user = getpwnam(USER);
+
+	return user && chdir("/") == 0 && setgroups(0, NULL) == 0 && setgid(user->pw_gid) == 0 &&
+	       setuid(user->pw_uid) == 0;
+}
+
+static bool create(void)
+{
+	static const char *const argv[] = {
+		"/usr/sbin/useradd", "--system", "--user-group", "--no-create-home",
+		"--home-dir", "/nonexistent", "--shell", "/usr/sbin/nologin", USER, NULL,
+	};
+
+	return services_run(argv) == 0 && getpwnam(USER);
+}
+
+static bool can_reach(const char *file, const char *dir, const char *program)
+{
+	const pid_t pid = fork();
+	int state;
+
+	if (pid == 0)
+		_exit(!user_become() || access(file, R_OK) < 0 || access(dir, F_OK) < 0 ||
+		      access(program, X_OK) < 0);
+	return pid > 0 && waitpid(pid, &state, 0) == pid && state == 0;
+}
+
+/* --- the drop-ins --- */
+
+/* False unless the programs are installed. */
+static bool find_sandbox(char out[PATH_MAX])
+{
+	char path[PATH_MAX];
+
+	return ctl_beside_program(path, sizeof(path), "../share/distcloud/sandbox.conf") == 0 &&
+	       realpath(path, out);
+}
+
+static void reload(void)
+{
+	static const char *const argv[] = {"systemctl", "daemon-reload", NULL};
+
+	if (services_by_systemd(SYSTEM_CONFIG_DIR "/distcloud.conf"))
+		(void)services_run(argv); /* it says why it fails */
+}
+
+static char *drop_ins(const char *name)
+{
+	return mem_printf(SYSTEM_UNITS_DIR "/distcloud@%s.service.d", name);
+}
+
+void user_release(const char *name)
+{
+	char *dir = drop_ins(name);
+
+	if (files_exist(dir, NULL)) {
+		files_remove(dir, SANDBOX_LINK);
+		files_remove(dir, DIRECTORY_FILE);
+		(void)rmdir(dir); /* unless the administrator has more there */
+		reload();
+	}
+	mem_free(dir);
+}
+
+static bool write_drop_ins(const char *name, const char *data, const char *sandbox)
+{
+	char *dir = drop_ins(name), *link = mem_printf("%s/" SANDBOX_LINK, dir);
+	char *file = mem_printf("%s/" DIRECTORY_FILE, dir);
+	char *text = mem_printf("# The only directory that this server may write. Change it if that moves.\n"
+	                        "[Unit]\nRequiresMountsFor=%s\n[Service]\nBindPaths=%s\n", data, data);
+	bool good;
+
+	(void)unlink(link);
+	good = files_make_dir(dir, 0755) && symlink(sandbox, link) == 0 &&
+	       files_write(file, text, strlen(text), 0644);
+	reload();
+	mem_free(text);
+	mem_free(file);
+	mem_free(link);
+	mem_free(dir);
+	return good;
+}
+
+/* --- the whole --- */
+
+/* NULL, or what is against it. */
+static const char *confine(const char *file, const char *name, const struct config *server, const char *sandbox)
+{
+	const char *dir = server->directory;
+	char program[PATH_MAX], one[256];
+	const struct passwd *user;
+
+	if (!getpwnam(USER) && !create())
+		return "the user " USER " cannot be created";
+	if (dir[0] != '/' || dir[strcspn(dir, " \t\"'\\:%")])
+		return "a unit cannot name its directory";
+	if (!user_owns(dir) && !files_dir_is_empty(dir, one))
+		return "its directory is not empty";
+	snprintf(one, sizeof(one), "distcloud-%s", config_kind_name(server->kind));
+	if (ctl_beside_program(program, sizeof(program), one) < 0 || !files_make_dir(dir, 0750) ||
+	    !can_reach(file, dir, program))
+		return "the user " USER " cannot reach its directory, its configuration or its program";
+	user = getpwnam(USER);
+	if (!write_drop_ins(name, dir, sandbox) || chown(dir, user->pw_uid, user->pw_gid) < 0)
+		return "its unit or its directory cannot be changed";
+	return NULL;
+}
+
+bool user_confine(const char *file, const char *name, const struct config *server, bool new_machine)
+{
+	char sandbox[PATH_MAX];
+	const char *against;
+
+	if (!name || geteuid() != 0 || strncmp(file, SYSTEM_CONFIG_DIR "/", sizeof(SYSTEM_CONFIG_DIR)) != 0 ||
+	    strchr(file + sizeof(SYSTEM_CONFIG_DIR), '/') || !find_sandbox(sandbox) ||
+	    (!new_machine && !getpwnam(USER)) || files_exist(server->directory, "identity"))
+		return false;
+	against = confine(file, name, server, sandbox);
+	if (!against)
+		return true;
+	user_release(name);
+	return setup_fail("notice: %s will run as root, since %s", name, against);
+}

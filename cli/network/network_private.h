@@ -1,0 +1,62 @@
+/* Inside of check --network: network.c makes the plan and runs the steps, network_probe.c asks other machines,
+ * network_ports.c stands in for this machine's servers, and network_report.c judges. */
+#pragma once
+
+#include "common/server/sync_time_sys.h"
+#include "cli/network/network.h"
+
+#define NETWORK_WHY_BYTES 320
+#define SMALL_SEGMENT 536        /* passes every tunnel */
+#define NOT_TRIED 1              /* in place of 0 or an errno */
+#define ELSEWHERE (-EREMOTE)     /* a connection was made, but did not arrive here */
+
+struct own_found {
+	int fd;                  /* listens in its place; or a negative errno */
+	bool runs;               /* the server itself has the port */
+	int sync_rc;
+	struct sync_time sync;
+};
+
+struct other_found {
+	const struct network_plan *plan;
+	const struct network_server *server;
+	int connect_rc;
+	int ask_rc;
+	char why[NETWORK_WHY_BYTES]; /* if it has refused */
+};
+
+/* Another machine: the servers of one site with the same host. */
+struct machine_found {
+	const struct network_found *all;
+	const struct network_server *asked; /* a core server if one answers */
+	char host[ADDR_TEXT_MAX];
+	uint64_t ticket;         /* for its disk; the next ones are for the own servers */
+	bool measured;
+	nsec_t rtt;
+	nsec_t clock_ahead;      /* of its clock, compared with the one here */
+	uint64_t packets[2], lost[2]; /* there, and back */
+	unsigned mtu;            /* the largest packet that gets through; 0: unknown */
+	bool black_hole;         /* larger ones vanish without a word */
+	nsec_t sync;             /* 0: unknown */
+	int reach_rc[CONFIG_HERE_MAX]; /* of each own server, from there */
+};
+
+struct network_found {
+	const struct network_plan *plan;
+	struct own_found *own;
+	struct other_found *other;
+	unsigned machines;
+	struct machine_found *machine;
+};
+
+/* --- network_probe.c: these block, and any thread may call them --- */
+void probe_server(void *other_found);
+void probe_machine(void *machine_found);
+bool probe_runs_here(const struct network_plan *p, const struct network_server *own);
+
+/* --- network_ports.c --- */
+void ports_open(struct network_found *f);
+void ports_close(struct network_found *f); /* sets ELSEWHERE for each ticket that has not arrived */
+
+/* --- network_report.c --- */
+void network_report(const struct network_found *f, struct report *r);
