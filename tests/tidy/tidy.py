@@ -4,6 +4,7 @@
 usage: tidy.py ROOT COMPILE_COMMANDS_JSON
 """
 
+import collections
 import json
 import os
 import re
@@ -14,6 +15,7 @@ LINE_MAX = 100
 FUNCTION_MAX = 70
 FILE_MAX = 1000
 HEADER_MAX = 500
+FOLDER_MAX = 45
 PLANTED_RANGE = 256
 BANNED = re.compile(r"\b(strcpy|strcat|sprintf|vsprintf|atoi|atol|gets|rand|srand|time|assert)\s*\(")
 BARE_MALLOC = re.compile(r"\b(malloc|calloc|realloc)\s*\(")
@@ -130,6 +132,18 @@ def check_targets(root, commands, paths):
             yield p, 1, "belongs to no target"
 
 
+def check_folders(root):
+    """Sources are C and scripts. Data, such as a corpus, does not count, and neither does a link."""
+    def is_source(path):
+        with open(path, "rb") as f:
+            return path.endswith((".c", ".h", ".py", ".js")) or f.read(3) == b"#!/"
+    paths = [p for p in listed(root) if not os.path.islink(os.path.join(root, p))]
+    counts = collections.Counter(os.path.dirname(p) for p in paths if is_source(os.path.join(root, p)))
+    for folder, count in counts.items():
+        if count > FOLDER_MAX:
+            yield folder or ".", 1, f"{count} source files, of at most {FOLDER_MAX}: sort them into folders by topic"
+
+
 def check_scripts(root):
     """What an interpreter says only when it gets there, or never: unknown names, one name for two methods."""
     scripts = [p for p in listed(root) if p.endswith(".py") or is_python(os.path.join(root, p))]
@@ -156,7 +170,7 @@ def excused(path, number):
 def main():
     root, commands = sys.argv[1], sys.argv[2]
     paths = listed(root, "*.c", "*.h")
-    found = [*check_targets(root, commands, paths), *check_scripts(root)]
+    found = [*check_targets(root, commands, paths), *check_folders(root), *check_scripts(root)]
     for p in paths:
         with open(os.path.join(root, p)) as f:
             raw = f.read()
