@@ -17,11 +17,12 @@
 /* Fields of 64 bits and spans that name no file. Every other one is taken for an id or a list of ids, so a new
  * field fails here until it has a rule in scope.c or a place in this list. */
 static const char no_file[] =
-	" above addr all applied arrived atime block boot bytes closed cluster cookie copies ctime dirty_bytes disk"
+	" above addr all applied arrived atime block boot bytes closed cluster cookie copies ctime dirty_bytes"
 	" end epoch exceptions first free has_bytes has_ops hints id identity journal json keep key last locks"
 	" lost machine map mtime name need new_name nonce now off old_closed old_session opened ops owner"
 	" pages paid pos project_name rdev receipt_key session set shown site size stale stale_blocks start"
-	" sums text these timeline total trust unused unwritten used value verb wall want zero"
+	" sums text these timeline total trust unused unwritten used value verb wall want zero disk"
+	" setback_ino" /* which the leader ignores unless it is the sender's own (stalls.c) */
 	" wait_ino "; /* which only administrators are shown */
 
 struct field {
