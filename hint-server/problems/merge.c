@@ -66,11 +66,23 @@ static char *enumerate(const char *what, json_t *names)
 	return text;
 }
 
+static bool has_namesake(const json_t *status, struct place at, const char *host)
+{
+	const json_t *s;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "servers"), i, s)
+		if (*host && !is_in(s, at) && strcmp(text_of(s, "host"), host) == 0)
+			return true;
+	return false;
+}
+
 /* A site is described by its machines, if they are known, and a machine by its servers. */
 static json_t *check_of(const json_t *status, struct place at)
 {
 	struct problem p = {at.host ? PROBLEM_MACHINE_DOWN : PROBLEM_SITE_DOWN, .site = at.site, .host = ""};
 	json_t *hosts = json_object(), *ids = json_object(), *s, *check;
+	server_id_t first = 0;
 	char *detail;
 	size_t i;
 
@@ -82,8 +94,10 @@ static json_t *check_of(const json_t *status, struct place at)
 		(void)json_object_set_new(ids, id, json_true());
 		(void)json_object_set_new(hosts, text_of(s, "host"), json_true());
 		p.host = json_object_size(hosts) == 1 ? text_of(s, "host") : "";
+		first = first ? first : (server_id_t)number_of(s, "id");
 		mem_free(id);
 	}
+	p.member = has_namesake(status, at, p.host) ? first : 0;
 	p.detail = detail =
 		at.host || json_object_get(hosts, "") ? enumerate("server", ids) : enumerate("machine", hosts);
 	check = problem_check(status, &p);

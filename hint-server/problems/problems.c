@@ -108,6 +108,8 @@ static char *field(const json_t *status, const struct problem *p, const char *ke
 		return name_server(status, p->server, p->kind);
 	if (strcmp(key, "peer") == 0)
 		return name_server(status, p->peer, NULL);
+	if (strcmp(key, "host") == 0 && remedy && p->member)
+		return mem_printf("%" PRIu32, p->member);
 	if (strcmp(key, "host") == 0)
 		return host_field(host_of(status, p), remedy);
 	if (strcmp(key, "retire") == 0)

@@ -46,6 +46,7 @@ struct problem {
 	server_id_t server;
 	const char *kind;   /* "core", "access" or "hint", if the status may not list the server */
 	const char *host;   /* {host}, if there is no single server */
+	server_id_t member; /* not 0: that name is ambiguous, so a remedy names this server of the machine */
 	unsigned more;      /* {more}: " and 2 more"; {or_more}: " or more". Nothing if it is 0 */
 	server_id_t peer;   /* {peer}: a second server that is involved; 0: none */
 	uint64_t ino;       /* a file that is concerned; 0: none in particular */

@@ -22,7 +22,7 @@ static void begin(void)
 	add_server(19, "access", "north", "alpha", "lapsed");
 	add_server(21, "core", "north", "b; reboot", "lapsed");
 	add_server(28, "hint", "north", "b; reboot", "silent");
-	add_server(31, "core", "south", "alpha", "up");
+	add_server(31, "core", "south", "gamma", "up");
 }
 
 static void end(void)
@@ -66,6 +66,15 @@ Test(problems, a_machine_is_down_only_with_all_its_servers)
 	cr_assert_str_eq(health(), "degraded: machine alpha in north is down (servers 11, 19)");
 	cr_assert(strstr(first("remedy"), "distcloud machine remove alpha"), "%s", first("remedy"));
 	cr_assert_eq(json_array_size(json_object_get(status, "problems")), 2);
+}
+
+Test(problems, a_remedy_does_not_name_a_machine_that_runs)
+{
+	add_server(41, "core", "west", "alpha", "up");
+	PROBLEM_ADD(status, CORE_DOWN, .server = 11);
+	PROBLEM_ADD(status, ACCESS_DOWN, .server = 19);
+	cr_assert_str_eq(health(), "degraded: machine alpha in north is down (servers 11, 19)");
+	cr_assert(strstr(first("remedy"), "distcloud machine remove 11"), "%s", first("remedy"));
 }
 
 Test(problems, a_dead_site_is_one_problem)
@@ -115,6 +124,6 @@ Test(problems, keep_their_words_and_alert_until_the_upgrade_is_finished)
 	cr_assert(s->listed.n == 1 && s->listed.check[0].severity == SEVERITY_ERROR);
 	cr_assert_str_eq(s->listed.check[0].code, "old-problem");
 	cr_assert_eq(strlen(s->listed.check[0].text), 255, "0.2.0 reads no more");
-	cr_assert_str_eq(s->warnings.check[0].text, "core server 31 on alpha cannot serve HTTP: see its log, "
+	cr_assert_str_eq(s->warnings.check[0].text, "core server 31 on gamma cannot serve HTTP: see its log, "
 	                                            "correct http = and restart it");
 }
