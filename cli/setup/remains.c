@@ -4,6 +4,8 @@
 
 #include "cli/rpc/machines.h"
 
+#include <unistd.h>
+
 static server_id_t id_of(const json_t *o)
 {
 	return (server_id_t)ctl_number(o, "id");
@@ -20,17 +22,17 @@ bool remains_is_predecessor(const struct setup *s, const json_t *server)
 	return false;
 }
 
-/* By its name, unless that is ambiguous or would need quotes. */
+/* By its name, unless that is ambiguous or would need quotes. Without a terminal, the command cannot ask. */
 static void say_command(const struct setup *s, const json_t *machines, const json_t *machine)
 {
-	const char *name = ctl_text(machine, "name");
+	const char *name = ctl_text(machine, "name"), *yes = isatty(STDIN_FILENO) ? "" : "--yes ";
 	json_t *namesakes = machines_called(machines, name);
 
 	if (json_array_size(namesakes) == 1 && plan_is_name(name) && name[0] != '-' &&
 	    strcmp(name, s->ctl.keys->ring.name.machine) != 0)
-		setup_say(s, "  distcloud machine remove %s", name);
+		setup_say(s, "  distcloud machine remove %s%s", yes, name);
 	else
-		setup_say(s, "  distcloud machine remove %" PRIu32,
+		setup_say(s, "  distcloud machine remove %s%" PRIu32, yes,
 		          id_of(json_array_get(json_object_get(machine, "servers"), 0)));
 	json_decref(namesakes);
 }

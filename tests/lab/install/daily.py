@@ -265,7 +265,7 @@ def remove(cities):
 
     heir = cities.installed("heir", "203.0.113.20")
     said = heir.says(f"distcloud join {first.invite()}", "joins site n1", "lost for good")
-    expect(re.findall(r"^  distcloud .*", said, re.M) == ["  distcloud machine remove n1"], said)
+    expect(re.findall(r"^  distcloud .*", said, re.M) == ["  distcloud machine remove --yes n1"], said)
     first.says("distcloud server ok-to-stop n1", "distcloud site ok-to-stop n1", well=USAGE)
     command = "distcloud machine remove --yes n1"
     writer = Writer(first, "w")

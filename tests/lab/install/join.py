@@ -310,7 +310,7 @@ def shrink(cities):
 def follow_notes(host, said, servers):
     """Runs the command that join has printed. Then nothing is left of the old machine."""
     for line in re.findall(r"^  (distcloud .*)$", said, re.M):
-        host.run(f"{line} --yes")
+        host.run(line)
     host.healthy(servers)
     certs = [c for c in host.json("cert show")["certs"] if c["state"] != "revoked"]
     expect(len(certs) == servers + len({c["id"] // 10 for c in certs if c["kind"] != "admin"}), f"{said}\nleaves {certs}")
@@ -350,7 +350,7 @@ def again(cities):
     lose(cities, b, a)
     witness.says("distcloud leave", "the majority needs", well=FAILED)
     successor = cities.installed("b-new", b.address)
-    said = successor.says(f"distcloud join {a.invite()}", "joins site b", "of an earlier installation", "machine remove b\n")
+    said = successor.says(f"distcloud join {a.invite()}", "joins site b", "of an earlier installation", "machine remove --yes b\n")
     votes = a.json("status")["votes"]
     expect(a.voters() == ["a", "b", "w"] and all(v["heard"] for v in votes), f"the votes are {votes}")
     follow_notes(successor, said, 10)
