@@ -46,7 +46,10 @@ def begin(network, a, b, seconds):
 
 def end(ends):
     receiver, sender = ends
-    sender.wait()
+    if sender.wait() != 0:      # the receiver may never have been reached
+        receiver.kill()
+        receiver.communicate()
+        raise ConnectionError("the stream could not be sent: its path has broken")
     return int(receiver.communicate()[0])
 
 

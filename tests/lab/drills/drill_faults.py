@@ -125,7 +125,7 @@ def losses(n):
         expect("long ones do not, and nobody says so", not times(echoes(n, 2, 0.2, 1400)))
     with broken(n, "cut left-right"):
         expect("no carrier", n.interfaces("left") == {"to-right": "no carrier", "to-a": "up"})
-    wait_for("the route to be back", lambda: n.ping("a", "b"), 20)
+    n.wait_converged(60)    # a ping can pass before the routers have noticed the cut
     step("loss, duplicates, damage, a tunnel, and a cut cable")
 
 
