@@ -87,6 +87,14 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(${name} QUICK SECONDS ${seconds} ${ARG_UNPARSED_ARGUMENTS} --seeds 1-${quarter} --jobs 1)
 		sim_test(${name}_more SECONDS ${ARG_SECONDS} ${ARG_UNPARSED_ARGUMENTS} --seeds ${next}-${count} --jobs 1)
 	endfunction()
+
+	# sim_scenarios(words...): every scenario, in four tests, so that no core waits for one long test at the end.
+	function(sim_scenarios)
+		foreach(share RANGE 1 4)
+			sim_test(scenarios_${share} ${ARGN} --scenarios --share ${share}/4 --jobs 1)
+		endforeach()
+	endfunction()
+
 	set(kept ${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt)
 	set(kept_two ${CMAKE_CURRENT_SOURCE_DIR}/seeds_two.txt)
 	set(kept_nfs ${CMAKE_CURRENT_SOURCE_DIR}/seeds_nfs.txt)
@@ -95,7 +103,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(seeds SECONDS 60 --seeds 1-15 --jobs 1)
 		sim_test(twelve SECONDS 20 --sites 12 --seeds 1-5 --jobs 1)
 		sim_test(two SECONDS 10 --sites 2 --seeds 1-15 --jobs 1)
-		sim_test(scenarios SECONDS 250 --scenarios --seeds 1-1 --jobs 1)
+		sim_scenarios(SECONDS 65 --seeds 1-1)
 		sim_test(hostile SECONDS 60 --hostile --seeds 1-25 --jobs 1)
 	elseif(NOT DC_SANITIZE)
 		sim_seeds(seeds 150 SECONDS 60 CHECKS P1,P2,P3,P4,P5,P7,P8)
@@ -117,7 +125,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_seeds(restore_small 10 SECONDS 3 --scenario restore-small)
 		sim_test(replays_exactly QUICK SECONDS 1 --seed 3 --twice)
 		# `make test-all` runs the scenarios with sanitizers too, and `make soak` with more seeds.
-		sim_test(scenarios QUICK SECONDS 80 CHECKS P6 --scenarios --seeds 2-2 --jobs 1)
+		sim_scenarios(QUICK SECONDS 25 CHECKS P6 --seeds 2-2)
 		sim_test(kept_seeds SECONDS 30 --kept ${kept} --jobs 1)
 		sim_test(kept_two QUICK SECONDS 5 --sites 2 --kept ${kept_two} --jobs 1)
 		sim_test(kept_nfs QUICK SECONDS 1 --nfs --kept ${kept_nfs} --jobs 1)

@@ -16,6 +16,7 @@ static const char usage[] =
         "       sim --soak SECONDS [--seed N]        seeds from N on, or from a new one\n"
         "       sim --scenario NAME                  a named schedule; --list names them\n"
         "       sim --scenarios [--seeds A-B]        all of them\n"
+        "       sim --scenarios --share K/N          every Nth of them, from the Kth on\n"
         "       sim --kept FILE                      the seeds that a file lists\n"
         "       sim --bugs                           every planted bug must be found\n"
         "options:\n"
@@ -38,6 +39,7 @@ struct command {
 	struct jobs_options jobs;
 	bool one, seeded, trace, bugs, twice, scenarios;
 	const char *kept;
+	unsigned share, shares; /* of the scenarios, from 1 */
 };
 
 static unsigned parse_number(const char *text)
@@ -75,26 +77,48 @@ static void plant_named(struct run_options *o, const char *name)
 	o->nfs |= b->bugs[0] / PLANTED_RANGE == PLANTED_NFS / PLANTED_RANGE;
 }
 
-static void parse_seeds(struct command *cmd, const char *text)
+static void parse_pair(const char *text, char between, unsigned pair[2])
 {
-	const char *dash = strchr(text, '-');
+	const char *middle = strchr(text, between);
 	char first[24];
 
-	if (!dash || (size_t)(dash - text) >= sizeof(first)) {
+	if (!middle || (size_t)(middle - text) >= sizeof(first)) {
 		fputs(usage, stderr);
 		exit(2);
 	}
-	memcpy(first, text, (size_t)(dash - text));
-	first[dash - text] = 0;
+	memcpy(first, text, (size_t)(middle - text));
+	first[middle - text] = 0;
+	pair[0] = parse_number(first);
+	pair[1] = parse_number(middle + 1);
+}
+
+static void parse_seeds(struct command *cmd, const char *text)
+{
+	unsigned pair[2];
+
+	parse_pair(text, '-', pair);
 	cmd->one = false;
-	cmd->jobs.first = parse_number(first);
-	cmd->jobs.last = parse_number(dash + 1);
+	cmd->jobs.first = pair[0];
+	cmd->jobs.last = pair[1];
+}
+
+static void parse_share(struct command *cmd, const char *text)
+{
+	unsigned pair[2];
+
+	parse_pair(text, '/', pair);
+	if (pair[0] < 1 || pair[0] > pair[1] || pair[1] > scenarios_n) {
+		fprintf(stderr, "sim: --share %s: give K/N with 1 <= K <= N <= %u\n", text, scenarios_n);
+		exit(2);
+	}
+	cmd->share = pair[0];
+	cmd->shares = pair[1];
 }
 
 enum { OPT_SEED = 1, OPT_SEEDS, OPT_SOAK, OPT_SCENARIO, OPT_SITES, OPT_UNTIL, OPT_BUG, OPT_TRACE,
        OPT_JOBS, OPT_LIST, OPT_BUGS, OPT_TWICE, OPT_SCENARIOS, OPT_KEPT, OPT_HOSTILE, OPT_NFS,
        OPT_LISTS, OPT_RESTARTS, OPT_BACKUPS,
-	OPT_SHAPES, OPT_UPGRADE, OPT_VOTES, OPT_PROJECTS, OPT_LASTING, OPT_HELP };
+	OPT_SHAPES, OPT_UPGRADE, OPT_VOTES, OPT_PROJECTS, OPT_LASTING, OPT_SHARE, OPT_HELP };
 
 static const struct option options[] = {
         {"seed", required_argument, NULL, OPT_SEED},
@@ -110,6 +134,7 @@ static const struct option options[] = {
         {"bugs", no_argument, NULL, OPT_BUGS},
         {"twice", no_argument, NULL, OPT_TWICE},
         {"scenarios", no_argument, NULL, OPT_SCENARIOS},
+        {"share", required_argument, NULL, OPT_SHARE},
         {"kept", required_argument, NULL, OPT_KEPT},
         {"hostile", no_argument, NULL, OPT_HOSTILE},
         {"nfs", no_argument, NULL, OPT_NFS},
@@ -203,6 +228,9 @@ static void parse_one(struct command *cmd, int opt)
 	case OPT_SCENARIOS:
 		cmd->scenarios = true;
 		break;
+	case OPT_SHARE:
+		parse_share(cmd, optarg);
+		break;
 	case OPT_KEPT:
 		cmd->kept = optarg;
 		break;
@@ -271,22 +299,22 @@ static int soak(struct command *cmd)
 	return run_many(&cmd->jobs);
 }
 
-static int run_scenarios(const struct jobs_options *given)
+static int run_scenarios(const struct jobs_options *given, unsigned share, unsigned shares)
 {
 	const char **names = mem_new(scenarios_n * sizeof(*names));
 	struct jobs_result *r = mem_new(scenarios_n * sizeof(*r));
 	struct jobs_options o = *given;
 	uint64_t hash = 0;
-	unsigned failed = 0;
+	unsigned n = 0, failed = 0;
 
-	for (unsigned i = 0; i < scenarios_n; i++)
-		names[i] = scenarios[i].name;
+	for (unsigned i = share - 1; i < scenarios_n; i += shares)
+		names[n++] = scenarios[i].name;
 	o.scenarios = names;
-	o.scenarios_n = scenarios_n;
+	o.scenarios_n = n;
 	o.soak_seconds = 0;
 	o.verbose = false;
 	jobs_run(&o, r);
-	for (unsigned i = 0; i < scenarios_n; i++) {
+	for (unsigned i = 0; i < n; i++) {
 		printf("%-22s %" PRIu64 " passed, %" PRIu64 " failed, hash %016" PRIx64 "\n", names[i],
 		       r[i].passed, r[i].failed, r[i].hash);
 		failed += r[i].failed != 0;
@@ -294,7 +322,7 @@ static int run_scenarios(const struct jobs_options *given)
 	}
 	mem_free(r);
 	mem_free(names);
-	printf("%u scenarios, %u failed, hash %016" PRIx64 "\n", scenarios_n, failed, hash);
+	printf("%u scenarios, %u failed, hash %016" PRIx64 "\n", n, failed, hash);
 	return failed != 0;
 }
 
@@ -353,19 +381,20 @@ static int find_bugs(const struct jobs_options *given)
 
 int main(int argc, char **argv)
 {
-	struct command cmd = {.one = true, .jobs = {.first = 1, .last = 1, .jobs = 2, .verbose = true}};
+	struct command cmd = {
+	        .one = true, .share = 1, .shares = 1, .jobs = {.first = 1, .last = 1, .jobs = 2, .verbose = true}};
 	int opt;
 
 	while ((opt = getopt_long(argc, argv, "", options, NULL)) != -1)
 		parse_one(&cmd, opt);
-	if (optind < argc) {
+	if (optind < argc || (cmd.shares > 1 && !cmd.scenarios)) {
 		fputs(usage, stderr);
 		return 2;
 	}
 	if (cmd.bugs)
 		return find_bugs(&cmd.jobs);
 	if (cmd.scenarios)
-		return run_scenarios(&cmd.jobs);
+		return run_scenarios(&cmd.jobs, cmd.share, cmd.shares);
 	if (cmd.kept)
 		return run_kept(&cmd.jobs, cmd.kept);
 	if (cmd.jobs.soak_seconds)
