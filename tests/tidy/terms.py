@@ -63,7 +63,7 @@ def undefined(root):
 
 
 def missing_scenarios(root):
-    names = re.findall(r'^\s*\{"([\w-]+)"', read(root, "tests/sim/scenarios/scenario.c"), re.M)
+    names = re.findall(r'^SCENARIO\("([\w-]+)"', read(root, "tests/sim/scenarios/table.def"), re.M)
     for said in re.findall(r"Scenarios?: (.*?)(?:\.$|\.\s|;|\n\n)", read(root, "docs/internals/traps.md"), re.M | re.S):
         for word in re.findall(r"`([\w-]+)`", said):
             if word not in names and not any(name.startswith(word) for name in names if "begin with" in said):

@@ -1,5 +1,5 @@
 /* A project's limits, and its share of a link or disk. */
-#include "tests/sim/scenarios/projects/projects.h"
+#include "tests/sim/scenarios/scenarios.h"
 
 #include "tests/sim/clients/load.h"
 #include "tests/sim/scenarios/scenarios.h"

@@ -1,5 +1,5 @@
 /* Projects: their life, their quotas and their sites (traps J1 to J5). */
-#include "tests/sim/scenarios/projects/projects.h"
+#include "tests/sim/scenarios/scenarios.h"
 
 #include <stdio.h>
 #include <sys/stat.h>

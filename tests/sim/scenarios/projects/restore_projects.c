@@ -1,5 +1,5 @@
 /* Trap A19 with projects: they keep their files, usage and sites, and stay apart. */
-#include "tests/sim/scenarios/projects/projects.h"
+#include "tests/sim/scenarios/scenarios.h"
 
 #include <stdio.h>
 

@@ -8,6 +8,7 @@
 #define WAIT_MAX (2 * NSEC_SEC)
 #define WITNESS_AWAY (50 * NSEC_MSEC) /* one way */
 
+/* One core server in each room. */
 void shape_rooms(struct shape *s)
 {
 	shape_three_sites(s);
@@ -20,12 +21,14 @@ void shape_rooms(struct shape *s)
 	s->clients = 0; /* of access servers that start again */
 }
 
+/* Two and one, on three machines. */
 void shape_rooms_three(struct shape *s)
 {
 	shape_rooms(s);
 	s->cores[0] = 2;
 }
 
+/* Both in one site. */
 void shape_two_disks(struct shape *s)
 {
 	shape_rooms_three(s);

@@ -11,6 +11,7 @@ void shape_upgrade_oldest(struct shape *s)
 	s->old_programs = s->upgrade = true;
 }
 
+/* From the previous release. */
 void shape_upgrade(struct shape *s)
 {
 	shape_upgrade_oldest(s);
