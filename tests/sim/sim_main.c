@@ -381,8 +381,8 @@ static int find_bugs(const struct jobs_options *given)
 
 int main(int argc, char **argv)
 {
-	struct command cmd = {
-	        .one = true, .share = 1, .shares = 1, .jobs = {.first = 1, .last = 1, .jobs = 2, .verbose = true}};
+	struct command cmd = {.one = true, .share = 1, .shares = 1,
+	                      .jobs = {.first = 1, .last = 1, .jobs = 2, .verbose = true}};
 	int opt;
 
 	while ((opt = getopt_long(argc, argv, "", options, NULL)) != -1)

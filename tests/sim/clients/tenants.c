@@ -20,13 +20,11 @@ void tenants_init(struct cluster *c)
 	c->tenants->asked = FIRST_ID;
 }
 
-bool tenants_begin(struct cluster *c, uint8_t block_shift)
+void tenants_begin(struct cluster *c, uint8_t block_shift)
 {
 	tenants_init(c);
-	if (!stage_start(c))
-		return false;
+	stage_start(c);
 	c->shape.block_shift = block_shift;
-	return true;
 }
 
 static void drop_data(struct vol_req *req)

@@ -47,7 +47,7 @@ struct tenants {
 
 void tenants_init(struct cluster *c);
 /* Starts the cluster as stage_start() does. Members make files with blocks of this size. */
-bool tenants_begin(struct cluster *c, uint8_t block_shift);
+void tenants_begin(struct cluster *c, uint8_t block_shift);
 void tenants_free(struct tenants *t); /* may be NULL */
 void tenants_sent(struct cluster *c, const struct msg *m);
 void tenants_started(struct node *n);

@@ -31,7 +31,7 @@ void scenario_run(struct cluster *c, const char *name)
 	const struct scenario *sc = scenario_find(name);
 
 	CHECK(sc);
-	sc->run(c);
+	stage_play(c, sc->run);
 }
 
 const struct planted_bug *planted_bug_find(const char *name)

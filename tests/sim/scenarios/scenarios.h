@@ -12,6 +12,10 @@
 
 /* --- names/: site 1 has a directory for itself --- */
 
+/* Starts the cluster. A client in site 1 makes names 0 to 2, slowly enough to get their directory. */
+struct client *held_start(struct cluster *c);
+/* The catalog hears site 1 again after half a second: the result of what the client has begun. */
+int held_finish(struct client *cl);
 /* Site 1 syncs the directory of names: not before the catalog hears of it. Then it dies. */
 void held_sync_and_crash(struct cluster *c, struct client *a);
 void held_end(struct cluster *c); /* it comes back */

@@ -1,6 +1,7 @@
 #include "tests/sim/scenarios/stage.h"
 
 #include <fcntl.h>
+#include <setjmp.h>
 #include <sys/stat.h>
 
 #include "hint-server/catalog/catalog.h"
@@ -12,6 +13,7 @@
 
 static struct stage_rule rules[STAGE_RULES_MAX];
 static unsigned n_rules;
+static jmp_buf stop;
 
 static enum simnet_verdict judge(void *ctx, struct node *from, struct node *to, const struct msg *m,
                                  nsec_t *delay)
@@ -46,22 +48,51 @@ void stage_heed_rules(struct cluster *c)
 	simnet_add_hook(&c->net, &(struct simnet_hook){judge, NULL});
 }
 
-bool stage_start(struct cluster *c)
+void stage_play(struct cluster *c, void (*schedule)(struct cluster *c))
+{
+	if (setjmp(stop) == 0)
+		schedule(c);
+}
+
+void stage_stop_if_failed(struct cluster *c)
+{
+	if (c->w.failed)
+		longjmp(stop, 1);
+}
+
+void stage_start(struct cluster *c)
 {
 	if (!run_until_made(c))
-		return false;
+		longjmp(stop, 1);
 	c->calm = false;
 	stage_heed_rules(c);
-	return true;
 }
 
 struct node *stage_start_led(struct cluster *c)
 {
-	struct node *leader = stage_start(c) ? stage_leader(c) : NULL;
+	stage_start(c);
+	return stage_need_leader(c);
+}
 
-	if (!c->w.failed)
-		stage_expect(c, leader != NULL, "a leader");
-	return leader;
+struct client *stage_start_at(struct cluster *c, unsigned site)
+{
+	stage_start(c);
+	return stage_client(c, site);
+}
+
+struct client *stage_start_written(struct cluster *c, uint32_t units)
+{
+	struct client *a = stage_start_at(c, 1);
+
+	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, units, true) == 0, "first write");
+	return a;
+}
+
+void stage_begin(struct cluster *c, unsigned site_a, struct client **a, unsigned site_b, struct client **b)
+{
+	*a = stage_start_at(c, site_a);
+	*b = stage_client(c, site_b);
+	stage_expect(c, stage_open(*a, 1) == 0 && stage_open(*b, 1) == 0, "open");
 }
 
 void stage_end(struct cluster *c)
@@ -91,7 +122,7 @@ static void nothing(struct client *cl)
 
 struct client *stage_client(struct cluster *c, unsigned site)
 {
-	return client_new(c, cluster_find(c, cluster_access_id(site)), CLIENT_SCRIPT);
+	return client_new(c, stage_access(c, site), CLIENT_SCRIPT);
 }
 
 int stage_finish(struct client *cl, nsec_t limit)
@@ -110,6 +141,12 @@ static void began(const struct client *cl)
 	node_after(cl->n);
 }
 
+static int result(struct client *cl)
+{
+	began(cl);
+	return stage_finish(cl, STAGE_OP_MAX);
+}
+
 /* A client that still waits can do nothing else: the story went another way. */
 static bool ready(const struct client *cl)
 {
@@ -125,19 +162,7 @@ int stage_open(struct client *cl, uint32_t file)
 	if (!ready(cl))
 		return -ETIMEDOUT;
 	client_open(cl, file, nothing);
-	began(cl);
-	return stage_finish(cl, STAGE_OP_MAX);
-}
-
-bool stage_begin(struct cluster *c, unsigned site_a, struct client **a, unsigned site_b,
-                 struct client **b)
-{
-	if (!stage_start(c))
-		return false;
-	*a = stage_client(c, site_a);
-	*b = stage_client(c, site_b);
-	stage_expect(c, stage_open(*a, 1) == 0 && stage_open(*b, 1) == 0, "open");
-	return true;
+	return result(cl);
 }
 
 int stage_close(struct client *cl, uint32_t file)
@@ -145,8 +170,7 @@ int stage_close(struct client *cl, uint32_t file)
 	if (!ready(cl))
 		return -ETIMEDOUT;
 	client_close(cl, file, nothing);
-	began(cl);
-	return stage_finish(cl, STAGE_OP_MAX);
+	return result(cl);
 }
 
 void stage_begin_write(struct client *cl, uint32_t file, uint32_t unit, uint32_t units, bool sync)
@@ -178,8 +202,7 @@ int stage_stat(struct client *cl, uint32_t file, bool reads)
 	if (!ready(cl))
 		return -ETIMEDOUT;
 	client_stat(cl, file, reads ? VOL_F_READS : 0, nothing);
-	began(cl);
-	return stage_finish(cl, STAGE_OP_MAX);
+	return result(cl);
 }
 
 void stage_begin_sync(struct client *cl, uint32_t file)
@@ -213,8 +236,7 @@ static int lock_as(struct client *cl, uint32_t file, uint8_t type)
 	if (!ready(cl))
 		return -ETIMEDOUT;
 	client_lock(cl, file, type, false, nothing);
-	began(cl);
-	return stage_finish(cl, STAGE_OP_MAX);
+	return result(cl);
 }
 
 int stage_lock(struct client *cl, uint32_t file)
@@ -248,8 +270,7 @@ int stage_truncate(struct client *cl, uint32_t file, uint32_t unit)
 	if (!ready(cl))
 		return -ETIMEDOUT;
 	client_truncate(cl, file, unit, nothing);
-	began(cl);
-	return stage_finish(cl, STAGE_OP_MAX);
+	return result(cl);
 }
 
 int stage_punch(struct client *cl, uint32_t file, uint32_t unit, uint32_t units)
@@ -257,8 +278,7 @@ int stage_punch(struct client *cl, uint32_t file, uint32_t unit, uint32_t units)
 	if (!ready(cl))
 		return -ETIMEDOUT;
 	client_punch(cl, file, unit, units, nothing);
-	began(cl);
-	return stage_finish(cl, STAGE_OP_MAX);
+	return result(cl);
 }
 
 void stage_begin_create(struct client *cl, unsigned name)
@@ -280,8 +300,7 @@ int stage_unlink(struct client *cl, unsigned name)
 	if (!ready(cl))
 		return -ETIMEDOUT;
 	client_name(cl, NAME_UNLINK, name, 0, nothing);
-	began(cl);
-	return stage_finish(cl, STAGE_OP_MAX);
+	return result(cl);
 }
 
 void stage_begin_rename(struct client *cl, unsigned name, unsigned to)
@@ -330,8 +349,7 @@ static void named_request(struct client *cl, enum vol_op op, uint32_t file)
 static int run_request(struct client *cl)
 {
 	client_submit(cl, nothing);
-	began(cl);
-	return stage_finish(cl, STAGE_OP_MAX);
+	return result(cl);
 }
 
 int stage_lookup_file(struct client *cl, uint32_t file)
@@ -558,6 +576,12 @@ void stage_pass_by(struct cluster *c, unsigned from, unsigned to)
 	stage_drop(c, MSG_TYPE_install, cluster_access_id(from), cluster_core_id(to, 0));
 }
 
+void stage_drop_writes(struct cluster *c, unsigned from, unsigned first, unsigned last)
+{
+	for (unsigned site = first; site <= last; site++)
+		stage_drop(c, MSG_TYPE_write, cluster_access_id(from), cluster_core_id(site, 0));
+}
+
 struct stage_rule *stage_spoil(struct cluster *c, enum msg_type type, server_id_t from, server_id_t to)
 {
 	(void)c;
@@ -576,6 +600,13 @@ struct stage_rule *stage_slow(struct cluster *c, enum msg_type type, server_id_t
 {
 	(void)c;
 	return add((struct stage_rule){.type = type, .from = from, .to = to, .each = each});
+}
+
+bool stage_await_hit(struct cluster *c, const struct stage_rule *r, unsigned steps, nsec_t step)
+{
+	for (unsigned i = 0; i < steps && r->hits == 0 && !c->w.failed; i++)
+		stage_wait(c, step);
+	return r->hits > 0;
 }
 
 void stage_lift(struct cluster *c)
@@ -600,6 +631,12 @@ void stage_cut_hints(struct cluster *c, server_id_t a, bool cut)
 	}
 }
 
+void stage_cut_cores(struct cluster *c, unsigned site, bool cut)
+{
+	for (unsigned to = 1; to <= 3; to++)
+		stage_cut(c, cluster_access_id(site), cluster_core_id(to, 0), cut);
+}
+
 void stage_distances(struct cluster *c, nsec_t half)
 {
 	c->net.faults = (struct simnet_faults){.fifo = true};
@@ -616,6 +653,48 @@ void stage_crash(struct cluster *c, server_id_t id, bool power)
 void stage_restart(struct cluster *c, server_id_t id)
 {
 	node_start(cluster_find(c, id));
+}
+
+void stage_reboot(struct cluster *c, server_id_t id, bool power)
+{
+	stage_crash(c, id, power);
+	stage_restart(c, id);
+}
+
+void stage_replace_disk(struct cluster *c, server_id_t id)
+{
+	stage_crash(c, id, true);
+	node_wipe(cluster_find(c, id));
+	stage_restart(c, id);
+}
+
+void stage_lose_site(struct cluster *c, unsigned site)
+{
+	stage_crash(c, cluster_access_id(site), true);
+	stage_crash(c, cluster_core_id(site, 0), true);
+}
+
+void stage_drain(struct cluster *c, server_id_t id)
+{
+	struct node *leader = stage_need_leader(c);
+
+	stage_expect(c, hint_drain(leader->hint, id, DRAIN_SAFE) == STATUS_OK, "it can be drained");
+	node_after(leader);
+}
+
+struct node *stage_access(struct cluster *c, unsigned site)
+{
+	return cluster_find(c, cluster_access_id(site));
+}
+
+struct node *stage_core(struct cluster *c, unsigned site, unsigned i)
+{
+	return cluster_find(c, cluster_core_id(site, i));
+}
+
+struct node *stage_hint(struct cluster *c, unsigned site)
+{
+	return cluster_find(c, cluster_hint_id(site));
 }
 
 struct node *stage_leader(struct cluster *c)
@@ -637,23 +716,58 @@ struct node *stage_leader(struct cluster *c)
 	return best;
 }
 
-bool stage_leads(const struct node *n)
+struct node *stage_need_leader(struct cluster *c)
+{
+	struct node *leader = stage_leader(c);
+
+	stage_expect(c, leader != NULL, "a leader");
+	stage_stop_if_failed(c);
+	return leader;
+}
+
+struct hint_status stage_hint_status(const struct node *n)
 {
 	struct hint_status s;
 
-	if (!n->alive)
-		return false;
 	hint_get_status(n->hint, &s);
-	return s.leader;
+	return s;
+}
+
+struct catalog *stage_catalog(struct cluster *c)
+{
+	struct node *leader = stage_leader(c);
+
+	return leader ? hint_catalog(leader->hint) : NULL;
+}
+
+bool stage_inode(struct cluster *c, uint32_t file, struct catalog_inode *out)
+{
+	struct catalog *catalog = stage_catalog(c);
+
+	return catalog && catalog_inode(catalog, c->hist.file[file].ino, out);
+}
+
+bool stage_status_says(struct cluster *c, const char *words)
+{
+	struct node *leader = stage_leader(c);
+	json_t *status = leader ? hint_status_json(leader->hint) : NULL;
+	const char *health = json_string_value(json_object_get(status, "health"));
+	const bool says = health && strstr(health, words);
+
+	json_decref(status);
+	return says;
+}
+
+bool stage_leads(const struct node *n)
+{
+	return n->alive && stage_hint_status(n).leader;
 }
 
 bool stage_lags(struct cluster *c, uint32_t file)
 {
-	struct node *leader = stage_leader(c);
 	struct catalog_inode i;
 
-	return leader && catalog_inode(hint_catalog(leader->hint), c->hist.file[file].ino, &i) &&
-	       (i.fields.state & INODE_STALE || i.unclean);
+	return stage_inode(c, file, &i) && (i.fields.state & INODE_STALE || i.unclean);
 }
 
 struct unit_of_file {

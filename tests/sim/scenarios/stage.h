@@ -5,6 +5,10 @@
 #include "tests/sim/clients/client.h"
 #include "tests/sim/world/cluster.h"
 
+struct catalog;
+struct catalog_inode;
+struct hint_status;
+
 #define STAGE_RULES_MAX 24
 #define STAGE_OP_MAX (20 * NSEC_SEC) /* virtual; an operation that takes longer counts as waiting */
 
@@ -18,20 +22,26 @@ struct stage_rule {
 	unsigned hits;
 };
 
-/* Starts the cluster, makes the files; false after a violation. */
-bool stage_start(struct cluster *c);
+/* Runs a schedule until it returns or stops. */
+void stage_play(struct cluster *c, void (*schedule)(struct cluster *c));
+/* After a violation it does not return, and the schedule is over. Not for callbacks of events. */
+void stage_stop_if_failed(struct cluster *c);
+
+/* Starts the cluster and makes the files. Stops the schedule if that fails; so do the next four. */
+void stage_start(struct cluster *c);
+struct node *stage_start_led(struct cluster *c);                /* returns the catalog's leader */
+struct client *stage_start_at(struct cluster *c, unsigned site); /* returns a new client there */
+/* Returns a client in site 1 that has file 1 open, and has written and synced its first units. */
+struct client *stage_start_written(struct cluster *c, uint32_t units);
+/* With a client in each of two sites that has file 1 open. */
+void stage_begin(struct cluster *c, unsigned site_a, struct client **a, unsigned site_b, struct client **b);
 void stage_heed_rules(struct cluster *c); /* for a scenario that starts its cluster itself */
-/* The same; the server that leads the catalog, NULL after a violation. */
-struct node *stage_start_led(struct cluster *c);
 /* Heals everything, then the checks that every run ends with. */
 void stage_end(struct cluster *c);
 /* A step of the scenario did not go as its story needs: it would prove nothing. */
 void stage_expect(struct cluster *c, bool ok, const char *what);
 
 struct client *stage_client(struct cluster *c, unsigned site);
-/* The same, and a client in each of two sites that has file 1 open. */
-bool stage_begin(struct cluster *c, unsigned site_a, struct client **a, unsigned site_b,
-                 struct client **b);
 /* Each waits until it is done: the result, or -ETIMEDOUT while it is still under way. */
 int stage_make(struct client *cl);    /* a new file, open, with the next number */
 int stage_make_other(struct client *cl, unsigned n);   /* an empty one, closed: none of the data files */
@@ -85,20 +95,39 @@ void stage_wait(struct cluster *c, nsec_t t);
 struct stage_rule *stage_drop(struct cluster *c, enum msg_type type, server_id_t from, server_id_t to);
 /* The (first) core server of site `to` gets no data from the access server of site `from`. */
 void stage_pass_by(struct cluster *c, unsigned from, unsigned to);
+/* The (first) core servers of sites `first` to `last` get no writes from the access server of site `from`. */
+void stage_drop_writes(struct cluster *c, unsigned from, unsigned first, unsigned last);
 struct stage_rule *stage_spoil(struct cluster *c, enum msg_type type, server_id_t from, server_id_t to);
 struct stage_rule *stage_delay(struct cluster *c, enum msg_type type, server_id_t from, server_id_t to,
                                nsec_t delay);
 struct stage_rule *stage_slow(struct cluster *c, enum msg_type type, server_id_t from, server_id_t to,
                               nsec_t each);
+/* Waits in so many steps at most until the rule has applied to a message; false: it has not. */
+bool stage_await_hit(struct cluster *c, const struct stage_rule *r, unsigned steps, nsec_t step);
 void stage_lift(struct cluster *c); /* all rules */
 void stage_cut(struct cluster *c, server_id_t a, server_id_t b, bool cut); /* both ways */
 void stage_cut_hints(struct cluster *c, server_id_t a, bool cut);  /* from every hint server */
+/* The access server of the site from the (first) core servers of sites 1 to 3. */
+void stage_cut_cores(struct cluster *c, unsigned site, bool cut);
 /* Any two sites are so far apart, one way, and nothing else takes time. */
 void stage_distances(struct cluster *c, nsec_t half);
 void stage_crash(struct cluster *c, server_id_t id, bool power);
 void stage_restart(struct cluster *c, server_id_t id);
-struct node *stage_leader(struct cluster *c); /* of the highest term; NULL: none now */
-bool stage_leads(const struct node *n);       /* it believes so */
+void stage_reboot(struct cluster *c, server_id_t id, bool power); /* both, without a pause */
+void stage_replace_disk(struct cluster *c, server_id_t id);       /* a power cut, and it starts empty */
+void stage_lose_site(struct cluster *c, unsigned site); /* its access and (first) core server lose power */
+void stage_drain(struct cluster *c, server_id_t id);    /* as the operator orders it */
+
+struct node *stage_access(struct cluster *c, unsigned site);
+struct node *stage_core(struct cluster *c, unsigned site, unsigned i);
+struct node *stage_hint(struct cluster *c, unsigned site);
+struct node *stage_leader(struct cluster *c);      /* of the highest term; NULL: none now */
+struct node *stage_need_leader(struct cluster *c); /* without one the scenario fails and stops */
+struct hint_status stage_hint_status(const struct node *n);
+struct catalog *stage_catalog(struct cluster *c); /* the leader's; NULL: none now */
+bool stage_inode(struct cluster *c, uint32_t file, struct catalog_inode *out); /* in that catalog */
+bool stage_status_says(struct cluster *c, const char *words);                  /* of the cluster's health */
+bool stage_leads(const struct node *n); /* it believes so */
 /* The catalog says that a replica of the file lags, or that it is to be recovered. */
 bool stage_lags(struct cluster *c, uint32_t file);
 

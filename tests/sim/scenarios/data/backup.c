@@ -55,10 +55,9 @@ static void warm_up(struct backup *b)
 	b->epoch = epoch(b);
 }
 
-static bool begin(struct cluster *c, struct backup *b)
+static void begin(struct cluster *c, struct backup *b)
 {
-	if (!stage_start(c))
-		return false;
+	stage_start(c);
 	stage_distances(c, HALF);
 	stage_wait(c, 2 * NSEC_SEC);
 	*b = (struct backup){c, stage_client(c, WRITER), stage_client(c, READER), 0};
@@ -69,7 +68,7 @@ static bool begin(struct cluster *c, struct backup *b)
 	writes(b, 0, 2 * BLOCK, true);
 	stage_expect(c, stage_open(b->reader, IMAGE) == 0, "open");
 	warm_up(b);
-	return !c->w.failed;
+	stage_stop_if_failed(c);
 }
 
 static void end(struct backup *b)
@@ -85,8 +84,7 @@ void scenario_backup_again(struct cluster *c)
 {
 	struct backup b;
 
-	if (!begin(c, &b))
-		return;
+	begin(c, &b);
 	stage_pass_by(c, WRITER, READER);
 	writes(&b, 3, 1, true);
 	reads(&b, 0, BLOCK);
@@ -100,8 +98,7 @@ void scenario_backup_lags(struct cluster *c)
 {
 	struct backup b;
 
-	if (!begin(c, &b))
-		return;
+	begin(c, &b);
 	stage_pass_by(c, WRITER, READER);
 	writes(&b, 3, 1, true);
 	reads(&b, 0, BLOCK);
@@ -116,8 +113,7 @@ void scenario_backup_epoch(struct cluster *c)
 	struct client *other;
 	struct backup b;
 
-	if (!begin(c, &b))
-		return;
+	begin(c, &b);
 	other = stage_client(c, THIRD);
 	stage_expect(c, stage_open(other, IMAGE) == 0, "open");
 	stage_expect(c, stage_write(other, IMAGE, 3, 1, true) == 0, "another site takes over");
@@ -132,15 +128,12 @@ void scenario_backup_epoch(struct cluster *c)
 /* Its disk is new, and the holder has not noticed. */
 void scenario_backup_blank(struct cluster *c)
 {
-	struct node *core = cluster_find(c, cluster_core_id(READER, 0));
+	struct node *core = stage_core(c, READER, 0);
 	struct backup b;
 
-	if (!begin(c, &b))
-		return;
+	begin(c, &b);
 	stage_cut(c, cluster_access_id(WRITER), core->id, true);
-	stage_crash(c, core->id, true);
-	node_wipe(core);
-	stage_restart(c, core->id);
+	stage_replace_disk(c, core->id);
 	for (unsigned i = 0; i < 8; i++) {
 		stage_wait(c, NSEC_SEC / 2);
 		writes(&b, BLOCK, 1, true);
@@ -155,8 +148,7 @@ void scenario_backup_cut(struct cluster *c)
 {
 	struct backup b;
 
-	if (!begin(c, &b))
-		return;
+	begin(c, &b);
 	stage_pass_by(c, WRITER, READER);
 	stage_delay(c, MSG_TYPE_write, cluster_access_id(WRITER), cluster_core_id(THIRD, 0), 4 * HALF);
 	stage_expect(c, stage_truncate(b.writer, IMAGE, 4) == 0, "cut");
@@ -194,8 +186,7 @@ void scenario_backup_unflushed(struct cluster *c)
 {
 	struct backup b;
 
-	if (!begin(c, &b))
-		return;
+	begin(c, &b);
 	one_replica(c);
 	writes(&b, 3, 1, false);
 	stage_wait(c, 4 * HALF);
@@ -208,8 +199,7 @@ void scenario_backup_newer(struct cluster *c)
 {
 	struct backup b;
 
-	if (!begin(c, &b))
-		return;
+	begin(c, &b);
 	one_replica(c);
 	stage_delay(c, MSG_TYPE_read, cluster_access_id(READER), 0, 10 * HALF);
 	stage_begin_read(b.reader, IMAGE, 0, BLOCK);
@@ -222,8 +212,7 @@ void scenario_backup_hole(struct cluster *c)
 {
 	struct backup b;
 
-	if (!begin(c, &b))
-		return;
+	begin(c, &b);
 	one_replica(c);
 	stage_expect(c, stage_punch(b.writer, IMAGE, 0, BLOCK) == 0, "punch");
 	stage_begin_seek(b.reader, IMAGE, 0, BLOCK);
@@ -267,8 +256,7 @@ void scenario_backup(struct cluster *c)
 	struct backup b;
 	uint64_t asked;
 
-	if (!begin(c, &b))
-		return;
+	begin(c, &b);
 	alone = commits(&b, NULL);
 	crossed = 0;
 	simnet_add_hook(&c->net, &(struct simnet_hook){count_crossing, NULL});
@@ -303,8 +291,7 @@ void scenario_backup_grows(struct cluster *c)
 	uint32_t written = 0, read = 0;
 	struct backup b;
 
-	if (!begin(c, &b))
-		return;
+	begin(c, &b);
 	stage_expect(c, stage_truncate(b.writer, IMAGE, 0) == 0 && stage_sync(b.writer, IMAGE) == 0, "cut");
 	for (; !c->w.failed; stage_wait(c, HALF / 50)) {
 		if (!b.writer->busy)

@@ -8,8 +8,7 @@ void scenario_a5(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 3, &b))
-		return;
+	stage_begin(c, 1, &a, 3, &b);
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "first write");
 	stage_wait(c, 300 * NSEC_MSEC);
 	stage_pass_by(c, 1, 3);
@@ -23,9 +22,7 @@ static void first_site_burns(struct cluster *c, bool apart)
 {
 	struct client *a, *b;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
+	a = stage_start_at(c, 1);
 	if (c->shape.nfs)
 		client_nfs_new(a, c->shape.seed % 2);
 	b = stage_client(c, 3);
@@ -38,8 +35,7 @@ static void first_site_burns(struct cluster *c, bool apart)
 	stage_cut(c, cluster_access_id(1), cluster_core_id(3, 0), true);
 	for (unsigned s = 2; s <= 3; s++) /* what is under way is lost with its sender */
 		stage_crash(c, cluster_core_id(s, 0), false);
-	stage_crash(c, cluster_access_id(1), true);
-	stage_crash(c, cluster_core_id(1, 0), true);
+	stage_lose_site(c, 1);
 	for (unsigned s = 2; s <= 3; s++)
 		stage_restart(c, cluster_core_id(s, 0));
 	stage_lift(c);
@@ -62,8 +58,7 @@ void scenario_a5_direction(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 3, &b))
-		return;
+	stage_begin(c, 1, &a, 3, &b);
 	stage_expect(c, stage_write(a, 1, 0, 2, true) == 0, "first write");
 	stage_wait(c, 300 * NSEC_MSEC);
 	stage_pass_by(c, 1, 3);
@@ -77,12 +72,8 @@ void scenario_a5_direction(struct cluster *c)
 /* Site 3 is down; one write is lost to site 2, the next to site 1: each shows a gap. */
 void scenario_a6_gaps(struct cluster *c)
 {
-	struct client *a;
+	struct client *a = stage_start_written(c, 1);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 1, true) == 0, "first write");
 	stage_crash(c, cluster_core_id(3, 0), false);
 	stage_drop(c, MSG_TYPE_write, cluster_access_id(1), cluster_core_id(2, 0))->times = 1;
 	stage_expect(c, stage_write(a, 1, 0, 1, false) == 0, "second write");
@@ -98,12 +89,8 @@ void scenario_a6_gaps(struct cluster *c)
  * mean equal bytes. */
 void scenario_a6_merge(struct cluster *c)
 {
-	struct client *a;
+	struct client *a = stage_start_written(c, 1);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 1, true) == 0, "first write");
 	stage_drop(c, MSG_TYPE_write, cluster_access_id(1), cluster_core_id(2, 0))->times = 1;
 	stage_drop(c, MSG_TYPE_write, cluster_access_id(1), cluster_core_id(3, 0))->times = 1;
 	stage_begin_write(a, 1, 0, 1, false);
@@ -125,20 +112,16 @@ void scenario_a6_duplicate(struct cluster *c)
 	struct sim_disk_faults slow = {.slow_sync_permille = 1000, .slow_sync_ns = 3 * NSEC_SEC};
 	struct client *a, *b;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 1, true) == 0, "first write");
+	a = stage_start_written(c, 1);
 	stage_wait(c, 300 * NSEC_MSEC);
-	sim_disk_set_faults(cluster_find(c, cluster_core_id(2, 0))->disk, &slow);
+	sim_disk_set_faults(stage_core(c, 2, 0)->disk, &slow);
 	stage_pass_by(c, 1, 3);
 	stage_begin_write(a, 1, 0, 1, true);
 	stage_finish(a, 2500 * NSEC_MSEC);
 	stage_crash(c, cluster_core_id(2, 0), true);
-	stage_crash(c, cluster_access_id(1), true);
-	stage_crash(c, cluster_core_id(1, 0), true);
+	stage_lose_site(c, 1);
 	stage_lift(c);
-	sim_disk_set_faults(cluster_find(c, cluster_core_id(2, 0))->disk, &(struct sim_disk_faults){0});
+	sim_disk_set_faults(stage_core(c, 2, 0)->disk, &(struct sim_disk_faults){0});
 	stage_restart(c, cluster_core_id(2, 0));
 	b = stage_client(c, 3);
 	if (stage_open(b, 1) == 0)
@@ -152,17 +135,13 @@ void scenario_a7(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 32, true) == 0, "first write");
+	a = stage_start_written(c, 32);
 	stage_wait(c, 300 * NSEC_MSEC);
 	stage_pass_by(c, 1, 3);
 	stage_expect(c, stage_truncate(a, 1, 1) == 0, "truncate");
 	stage_expect(c, stage_write(a, 1, 40, 1, true) == 0, "write far out");
 	stage_expect(c, stage_read(a, 1, 8, 16) == 0, "read of the hole");
-	stage_crash(c, cluster_access_id(1), true);
-	stage_crash(c, cluster_core_id(1, 0), true);
+	stage_lose_site(c, 1);
 	stage_lift(c);
 	b = stage_client(c, 3);
 	stage_expect(c, stage_open(b, 1) == 0 && stage_read(b, 1, 0, 48) == 0, "C reads");
@@ -174,14 +153,10 @@ void scenario_a7_punch(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 40, true) == 0, "first write");
+	a = stage_start_written(c, 40);
 	stage_crash(c, cluster_core_id(3, 0), true);
 	stage_expect(c, stage_punch(a, 1, 16, 16) == 0 && stage_sync(a, 1) == 0, "punch");
-	stage_crash(c, cluster_access_id(1), true);
-	stage_crash(c, cluster_core_id(1, 0), true);
+	stage_lose_site(c, 1);
 	stage_restart(c, cluster_core_id(3, 0));
 	b = stage_client(c, 3);
 	stage_expect(c, stage_open(b, 1) == 0 && stage_read(b, 1, 0, 40) == 0, "C reads");
@@ -192,21 +167,15 @@ void scenario_a7_punch(struct cluster *c)
  * show that it was never flushed, so the next recovery goes without it instead of waiting. */
 void scenario_p7_newest(struct cluster *c)
 {
-	struct client *a, *b;
+	struct client *a = stage_start_written(c, 16), *b = stage_client(c, 2);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	b = stage_client(c, 2);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 16, true) == 0, "first write");
 	stage_wait(c, 300 * NSEC_MSEC);
-	for (unsigned s = 1; s <= 2; s++)
-		stage_drop(c, MSG_TYPE_write, cluster_access_id(1), cluster_core_id(s, 0));
+	stage_drop_writes(c, 1, 1, 2);
 	stage_expect(c, stage_write(a, 1, 0, 16, false) == 0, "unsynced write");
 	stage_wait(c, 200 * NSEC_MSEC);
 	stage_crash(c, cluster_access_id(1), true);
 	stage_lift(c);
-	stage_expect(c, sim_disk_rot(cluster_find(c, cluster_core_id(3, 0))->disk, "data", 64) > 0, "rot");
+	stage_expect(c, sim_disk_rot(stage_core(c, 3, 0)->disk, "data", 64) > 0, "rot");
 	stage_expect(c, stage_open(b, 1) == 0 && stage_read(b, 1, 0, 16) == 0, "B reads");
 	stage_end(c);
 }
@@ -215,13 +184,8 @@ void scenario_p7_newest(struct cluster *c)
  * not. Their writer dies at once: whoever takes the file over finds both or neither. */
 void scenario_p4_prefix(struct cluster *c)
 {
-	struct client *a, *b;
+	struct client *a = stage_start_written(c, 16), *b = stage_client(c, 2);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	b = stage_client(c, 2);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 16, true) == 0, "first write");
 	stage_wait(c, 300 * NSEC_MSEC);
 	for (unsigned s = 1; s <= 3; s++)
 		stage_drop(c, MSG_TYPE_write, cluster_access_id(1), cluster_core_id(s, 0))->times = 1;
@@ -238,22 +202,15 @@ void scenario_p4_prefix(struct cluster *c)
  * the others are served, and when site 1 is back so is the block. */
 void scenario_p7_refused(struct cluster *c)
 {
-	struct client *a, *b;
+	struct client *a = stage_start_written(c, 32), *b = stage_client(c, 2);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	b = stage_client(c, 2);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 32, true) == 0, "first write");
 	stage_wait(c, 300 * NSEC_MSEC);
-	for (unsigned s = 1; s <= 2; s++)
-		stage_drop(c, MSG_TYPE_write, cluster_access_id(1), cluster_core_id(s, 0));
+	stage_drop_writes(c, 1, 1, 2);
 	stage_expect(c, stage_write(a, 1, 0, 16, false) == 0, "unsynced write");
 	stage_wait(c, 200 * NSEC_MSEC);
-	stage_crash(c, cluster_access_id(1), true);
-	stage_crash(c, cluster_core_id(1, 0), true);
+	stage_lose_site(c, 1);
 	stage_lift(c);
-	stage_expect(c, sim_disk_rot(cluster_find(c, cluster_core_id(3, 0))->disk, "data", 64) > 0, "rot");
+	stage_expect(c, sim_disk_rot(stage_core(c, 3, 0)->disk, "data", 64) > 0, "rot");
 	stage_expect(c, stage_open(b, 1) == 0 && stage_read(b, 1, 16, 16) == 0, "B reads the other block");
 	stage_expect(c, stage_read(b, 1, 0, 16) == -EIO, "P7: an unreadable block is an error");
 	stage_expect(c, stage_write(b, 1, 20, 1, true) == 0, "B writes the other block");
@@ -263,8 +220,6 @@ void scenario_p7_refused(struct cluster *c)
 	stage_end(c);
 }
 
-/* A write makes the file longer and reaches nobody. B asks for the size, then the writer dies: what B
- * was told, if anything, must still be so. */
 /* B reads, so attributes are taken back from A; before A's answer comes, A asks and is granted them again. That
  * answer, to what was recalled, must not count for what was granted since: when B writes, A would go
  * on believing the old size. The same for a shared lease on data. */
@@ -273,44 +228,35 @@ void scenario_p3_regrant(struct cluster *c)
 	struct stage_rule *acks;
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	stage_expect(c, stage_write(a, 1, 0, 4, true) == 0, "A writes");
-	stage_begin_stat(a, 1);
-	stage_expect(c, stage_finish(a, STAGE_OP_MAX) == 0, "A asks for its size");
+	stage_expect(c, stage_stat(a, 1, false) == 0, "A asks for its size");
 	acks = stage_delay(c, MSG_TYPE_recall_ack, cluster_access_id(1), 0, 60 * NSEC_MSEC);
 	stage_expect(c, stage_read(b, 1, 0, 4) == 0, "B reads");
-	stage_begin_stat(a, 1);
-	stage_expect(c, stage_finish(a, STAGE_OP_MAX) == 0, "A asks again");
+	stage_expect(c, stage_stat(a, 1, false) == 0, "A asks again");
 	stage_wait(c, 100 * NSEC_MSEC);
 	stage_expect(c, acks->hits > 0, "A's answer to the recall is late");
 	stage_lift(c);
 	stage_expect(c, stage_write(b, 1, 4, 4, false) == 0, "B writes");
-	stage_begin_stat(a, 1);
-	stage_expect(c, stage_finish(a, STAGE_OP_MAX) == 0, "A asks for the new size");
+	stage_expect(c, stage_stat(a, 1, false) == 0, "A asks for the new size");
 	stage_expect(c, stage_read(a, 1, 4, 4) == 0, "A reads");
 	stage_end(c);
 }
 
+/* A write makes the file longer and reaches nobody. B asks for the size, then the writer dies: what B
+ * was told, if anything, must still be so. */
 void scenario_p4_size(struct cluster *c)
 {
-	struct client *a, *b;
+	struct client *a = stage_start_written(c, 4), *b = stage_client(c, 2);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	b = stage_client(c, 2);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 4, true) == 0, "first write");
-	for (unsigned s = 1; s <= 3; s++)
-		stage_drop(c, MSG_TYPE_write, cluster_access_id(1), cluster_core_id(s, 0));
+	stage_drop_writes(c, 1, 1, 3);
 	stage_expect(c, stage_write(a, 1, 4, 4, false) == 0, "unsynced write");
 	stage_begin_stat(b, 1);
 	stage_finish(b, 100 * NSEC_MSEC);
 	stage_crash(c, cluster_access_id(1), true);
 	stage_lift(c);
 	stage_expect(c, stage_finish(b, STAGE_OP_MAX) == 0, "B is told a size");
-	stage_begin_stat(b, 1);
-	stage_expect(c, stage_finish(b, STAGE_OP_MAX) == 0, "B asks again");
+	stage_expect(c, stage_stat(b, 1, false) == 0, "B asks again");
 	stage_end(c);
 }
 
@@ -321,9 +267,7 @@ static void look(struct cluster *c, bool asks)
 	struct client *a, *b;
 	uint64_t seen;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
+	a = stage_start_at(c, 1);
 	b = stage_client(c, 2);
 	b->read_only = true;
 	b->asks = asks;
@@ -333,8 +277,7 @@ static void look(struct cluster *c, bool asks)
 	stage_expect(c, stage_write(a, 1, 0, 4, false) == 0 && stage_stat(b, 1, false) == 0, "B looks again");
 	asked = stage_delay(c, MSG_TYPE_peer_attr, cluster_access_id(2), 0, 0);
 	stage_expect(c, stage_read(b, 1, 0, 1) == 0 && asked->hits == 1, "a read is one question");
-	for (unsigned s = 1; s <= 3; s++)
-		stage_drop(c, MSG_TYPE_write, cluster_access_id(1), cluster_core_id(s, 0));
+	stage_drop_writes(c, 1, 1, 3);
 	stage_expect(c, stage_write(a, 1, 0, 4, false) == 0, "unsynced write");
 	stage_begin_read(b, 1, 0, 1);
 	stage_finish(b, 100 * NSEC_MSEC);
@@ -365,14 +308,12 @@ void scenario_p4_times(struct cluster *c)
 	struct client *a, *b;
 	uint64_t told;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	for (unsigned i = 0; i < 3; i++) {
 		stage_expect(c, stage_write(a, 1, 0, 4, i == 0) == 0, "write");
 		stage_expect(c, stage_stat(b, 1, false) == 0, "B looks");
 	}
-	for (unsigned s = 1; s <= 3; s++)
-		stage_drop(c, MSG_TYPE_write, cluster_access_id(1), cluster_core_id(s, 0));
+	stage_drop_writes(c, 1, 1, 3);
 	stage_wait(c, 100 * NSEC_MSEC);
 	stage_expect(c, stage_write(a, 1, 0, 4, false) == 0, "unsynced write");
 	stage_begin_stat(b, 1);
@@ -380,8 +321,7 @@ void scenario_p4_times(struct cluster *c)
 	told = b->req.attr.mtime;
 	stage_crash(c, cluster_access_id(1), true);
 	stage_lift(c);
-	stage_begin_stat(b, 1);
-	stage_expect(c, stage_finish(b, STAGE_OP_MAX) == 0, "B asks again");
+	stage_expect(c, stage_stat(b, 1, false) == 0, "B asks again");
 	world_trace(&c->w, "told mtime %" PRIu64 ", then %" PRIu64, told, b->req.attr.mtime);
 	if (b->req.attr.mtime < told)
 		world_fail(&c->w, "P4: B was told mtime %" PRIu64 ", and %" PRIu64 " after A died", told,

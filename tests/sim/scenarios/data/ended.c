@@ -22,8 +22,7 @@ void scenario_a7_tail(struct cluster *c)
 {
 	struct client *a, *b, *d;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	only_to = cluster_core_id(1, 0);
 	simnet_add_hook(&c->net, &(struct simnet_hook){first_block, NULL});
 	stage_expect(c, stage_write(a, 1, 2, 1, false) == 0, "A writes");
@@ -41,12 +40,6 @@ void scenario_a7_tail(struct cluster *c)
 	stage_end(c);
 }
 
-void shape_remembers(struct shape *s)
-{
-	shape_three_sites(s);
-	s->session_timeout = 5 * NSEC_SEC;
-}
-
 /* B has what A writes while site 3 misses it; then that is repaired, and the catalog is told that nothing
  * lags any more. The disk of site 3 forgets the repair before any heartbeat told of it, and is started again.
  * What it acknowledges to B from then on is less. */
@@ -56,8 +49,7 @@ void scenario_a8_forgets(struct cluster *c)
 	struct node *n = cluster_find(c, lagging);
 	struct client *a, *b, *d;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	d = stage_client(c, 3);
 	stage_expect(c, stage_write(a, 1, 0, 32, true) == 0 && stage_open(d, 1) == 0, "first write");
 	stage_cut(c, cluster_access_id(1), lagging, true);
@@ -92,8 +84,7 @@ void scenario_a9_unproven(struct cluster *c)
 	struct stage_rule *recalled, *granted;
 	struct client *a, *b, *d;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "A writes");
 	stage_crash(c, access, false);
 	stage_drop(c, MSG_TYPE_r_session, 0, access);
@@ -101,15 +92,13 @@ void scenario_a9_unproven(struct cluster *c)
 	stage_wait(c, 2 * NSEC_SEC); /* all have noticed */
 	recalled = stage_delay(c, MSG_TYPE_recall, 0, access, 0);
 	stage_begin_write(b, 1, 1, 1, true);
-	for (unsigned i = 0; i < 3000 && recalled->hits == 0; i++)
-		stage_wait(c, NSEC_MSEC);
+	stage_await_hit(c, recalled, 3000, NSEC_MSEC);
 	stage_wait(c, 20 * NSEC_MSEC);
 	stage_crash(c, cluster_access_id(2), false);
 	stage_lift(c);
 	stage_drop(c, MSG_TYPE_heartbeat_reply, 0, access);
 	granted = stage_delay(c, MSG_TYPE_r_lease, 0, access, 0);
-	for (unsigned i = 0; i < 12000 && granted->hits == 0; i++) /* B's session ends first */
-		stage_wait(c, NSEC_MSEC);
+	stage_await_hit(c, granted, 12000, NSEC_MSEC); /* B's session ends first */
 	stage_expect(c, granted->hits > 0, "A is granted what it does not know");
 	stage_wait(c, 20 * NSEC_MSEC);
 	stage_cut_hints(c, access, true);
@@ -148,8 +137,7 @@ void scenario_a9_late_release(struct cluster *c)
 	struct stage_rule *answered;
 	struct client *a, *b, *d;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	d = stage_client(c, 3);
 	late_from = NULL;
 	held_up = true;
@@ -164,14 +152,13 @@ void scenario_a9_late_release(struct cluster *c)
 	stage_crash(c, cluster_access_id(2), false);
 	stage_drop(c, MSG_TYPE_recall, 0, access);
 	stage_restart(c, cluster_access_id(2)); /* that ends its last session */
-	while (!session_id(cluster_find(c, cluster_access_id(2))->session))
+	while (!session_id(stage_access(c, 2)->session))
 		stage_wait(c, NSEC_MSEC / 10);
 	stage_crash(c, cluster_access_id(2), false);
 	stage_expect(c, late_from && stage_write(d, 2, 1, 1, true) == 0, "C writes");
 	stage_lift(c);
 	answered = stage_delay(c, MSG_TYPE_heartbeat_reply, 0, access, 0);
-	for (unsigned i = 0; i < 3000 && !answered->hits; i++)
-		stage_wait(c, NSEC_MSEC);
+	stage_await_hit(c, answered, 3000, NSEC_MSEC);
 	stage_wait(c, 20 * NSEC_MSEC);
 	simnet_send(&c->net, late_from, &late);
 	stage_wait(c, 2 * NSEC_SEC);

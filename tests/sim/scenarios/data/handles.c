@@ -7,16 +7,13 @@ void scenario_a9(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 3, &b))
-		return;
+	stage_begin(c, 1, &a, 3, &b);
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "first write");
-	for (unsigned s = 1; s <= 3; s++)
-		stage_cut(c, cluster_access_id(1), cluster_core_id(s, 0), true);
+	stage_cut_cores(c, 1, true);
 	stage_expect(c, stage_write(a, 1, 0, 1, false) == 0, "second write");
 	stage_cut_hints(c, cluster_access_id(1), true);
 	stage_expect(c, stage_write(b, 1, 1, 1, true) == 0, "C writes");
-	for (unsigned s = 1; s <= 3; s++)
-		stage_cut(c, cluster_access_id(1), cluster_core_id(s, 0), false);
+	stage_cut_cores(c, 1, false);
 	stage_cut_hints(c, cluster_access_id(1), false);
 	stage_wait(c, 2 * NSEC_SEC);
 	stage_sync(a, 1);
@@ -46,9 +43,7 @@ void scenario_a9_ghost(struct cluster *c)
 {
 	struct client *a, *b, *reader;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
+	a = stage_start_at(c, 1);
 	reader = stage_client(c, 1);
 	b = stage_client(c, 3);
 	reader->read_only = true;
@@ -87,9 +82,7 @@ void scenario_a9_nfs(struct cluster *c)
 {
 	struct client *ghost, *machine;
 
-	if (!stage_start(c))
-		return;
-	ghost = stage_client(c, 1);
+	ghost = stage_start_at(c, 1);
 	client_nfs_new(ghost, false);
 	machine = stage_client(c, 3);
 	stage_expect(c, stage_open(ghost, 1) == 0 && stage_open(machine, 1) == 0, "open");
@@ -151,9 +144,7 @@ void scenario_a9_moved_on(struct cluster *c)
 {
 	struct client *host, *other;
 
-	if (!stage_start(c))
-		return;
-	host = stage_client(c, 1);
+	host = stage_start_at(c, 1);
 	client_nfs_new(host, is_v4(c));
 	other = stage_client(c, 3);
 	client_nfs_new(other, is_v4(c));
@@ -185,9 +176,7 @@ void scenario_a9_came_back(struct cluster *c)
 {
 	struct client *host, *other;
 
-	if (!stage_start(c))
-		return;
-	host = stage_client(c, 1);
+	host = stage_start_at(c, 1);
 	client_nfs_new(host, is_v4(c));
 	other = stage_client(c, 3);
 	stage_expect(c, stage_open(host, 1) == 0 && stage_open(host, 2) == 0 && stage_open(other, 1) == 0,
@@ -216,9 +205,7 @@ void scenario_a9_shared(struct cluster *c)
 {
 	struct client *idle, *other;
 
-	if (!stage_start(c))
-		return;
-	idle = stage_client(c, 1);
+	idle = stage_start_at(c, 1);
 	client_nfs_new(idle, is_v4(c));
 	other = stage_client(c, 3);
 	client_nfs_new(other, is_v4(c));
@@ -251,9 +238,7 @@ void scenario_a9_claims(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
+	a = stage_start_at(c, 1);
 	client_nfs_new(a, true);
 	b = stage_client(c, 3);
 	stage_expect(c, stage_open(a, 0) == 0 && stage_open(b, 0) == 0, "open");
@@ -276,9 +261,7 @@ void scenario_a9_passed_on(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
+	a = stage_start_at(c, 1);
 	client_nfs_new(a, true);
 	b = stage_client(c, 3);
 	stage_expect(c, stage_open(a, 0) == 0 && stage_open(b, 0) == 0, "open");
@@ -298,12 +281,8 @@ void scenario_a9_passed_on(struct cluster *c)
 /* The same with a lock that goes to site 3. */
 void scenario_a9_lock(struct cluster *c)
 {
-	struct client *a, *b;
+	struct client *a = stage_start_at(c, 1), *b = stage_client(c, 3);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	b = stage_client(c, 3);
 	stage_expect(c, stage_open(a, 0) == 0 && stage_open(b, 0) == 0, "open");
 	stage_expect(c, stage_lock(a, 0) == 0 && stage_write(a, 0, 0, 1, true) == 0, "A locks and writes");
 	stage_expect(c, stage_lock(b, 0) == -EAGAIN, "C is refused");
@@ -319,27 +298,17 @@ void scenario_a9_lock(struct cluster *c)
 	stage_end(c);
 }
 
-static void cut_cores(struct cluster *c, bool cut)
-{
-	for (unsigned s = 1; s <= 3; s++)
-		stage_cut(c, cluster_access_id(1), cluster_core_id(s, 0), cut);
-}
-
 /* A waits for a lock when it is cut off, and is granted it in its next session, before it hears that its
  * file was taken: it works no more under that lock, and others get it. `sealed`: it has a write to send
  * again, and a core server is the first to tell. */
 static void lock_late(struct cluster *c, bool sealed)
 {
 	struct stage_rule *late, *reclaim;
-	struct client *a, *b;
+	struct client *a = stage_start_at(c, 1), *b = stage_client(c, 3);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	b = stage_client(c, 3);
 	stage_expect(c, stage_open(a, 0) == 0 && stage_open(b, 0) == 0, "open");
 	stage_expect(c, stage_write(a, 0, 0, 1, true) == 0 && stage_lock(b, 0) == 0, "A writes, C locks");
-	cut_cores(c, sealed);
+	stage_cut_cores(c, 1, sealed);
 	stage_expect(c, stage_write(a, 0, 0, 1, false) == 0, "A writes again");
 	/* It hears of the refusal only when its session ends: so it asks again just then. */
 	late = stage_delay(c, MSG_TYPE_r_status, 0, cluster_access_id(1),
@@ -352,9 +321,8 @@ static void lock_late(struct cluster *c, bool sealed)
 	stage_expect(c, stage_close(b, 0) == 0 && stage_open(b, 0) == 0, "C closes");
 	reclaim = stage_delay(c, MSG_TYPE_op_reclaim, cluster_access_id(1), 0, 500 * NSEC_MSEC);
 	stage_cut_hints(c, cluster_access_id(1), false);
-	for (unsigned i = 0; i < 200 && reclaim->hits == 0; i++)
-		stage_wait(c, 10 * NSEC_MSEC);
-	cut_cores(c, false);
+	stage_await_hit(c, reclaim, 200, 10 * NSEC_MSEC);
+	stage_cut_cores(c, 1, false);
 	stage_wait(c, 2 * NSEC_SEC);
 	stage_expect(c, stage_finish(a, 3 * NSEC_SEC) == -EIO, "A9: A's handle is lost");
 	stage_wait(c, NSEC_SEC);
@@ -377,19 +345,13 @@ void scenario_a9_reader(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	b = stage_client(c, 3);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_open(b, 1) == 0, "open");
+	stage_begin(c, 1, &a, 3, &b);
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "first write");
-	for (unsigned s = 1; s <= 3; s++)
-		stage_cut(c, cluster_access_id(1), cluster_core_id(s, 0), true);
+	stage_cut_cores(c, 1, true);
 	stage_expect(c, stage_write(a, 1, 0, 1, false) == 0, "second write");
 	stage_cut_hints(c, cluster_access_id(1), true);
 	stage_expect(c, stage_read(b, 1, 0, 1) == 0, "C reads");
-	for (unsigned s = 1; s <= 3; s++)
-		stage_cut(c, cluster_access_id(1), cluster_core_id(s, 0), false);
+	stage_cut_cores(c, 1, false);
 	heal_session(c);
 	stage_expect(c, stage_sync(a, 1) == -EIO, "A9: the dropped write is hidden");
 	stage_expect(c, stage_read(b, 1, 0, 1) == 0, "C reads again");
@@ -402,11 +364,7 @@ void scenario_a9_released(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	b = stage_client(c, 3);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_open(b, 1) == 0, "open");
+	stage_begin(c, 1, &a, 3, &b);
 	stage_expect(c, stage_open(a, 2) == 0 && stage_open(b, 2) == 0, "open another");
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0 && stage_write(a, 2, 0, 1, true) == 0, "A writes");
 	stage_drop(c, MSG_TYPE_r_status, 0, cluster_access_id(1));

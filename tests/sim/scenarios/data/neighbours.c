@@ -29,37 +29,29 @@ void shape_neighbours(struct shape *s)
 	s->session_timeout = 5 * NSEC_SEC;
 }
 
-static struct node *host(struct cluster *c, unsigned site)
-{
-	return cluster_find(c, cluster_access_id(site));
-}
-
 /* The files that every run has keep their small blocks. Rate 0: the links are not limited yet. */
-static bool begin_with(struct cluster *c, uint64_t rate, uint8_t block_shift)
+static void begin_with(struct cluster *c, uint64_t rate, uint8_t block_shift)
 {
-	if (!stage_start(c))
-		return false;
+	stage_start(c);
 	stage_distances(c, 5 * NSEC_MSEC);
 	c->shape.block_shift = block_shift;
-	for (unsigned site = 1; site <= c->shape.sites; site++) {
-		stage_crash(c, cluster_access_id(site), false);
-		stage_restart(c, cluster_access_id(site));
-	}
+	for (unsigned site = 1; site <= c->shape.sites; site++)
+		stage_reboot(c, cluster_access_id(site), false);
 	stage_wait(c, 2 * NSEC_SEC);
 	if (rate)
 		simlink_start(c, rate);
-	return !c->w.failed;
+	stage_stop_if_failed(c);
 }
 
-static bool begin(struct cluster *c, uint64_t rate)
+static void begin(struct cluster *c, uint64_t rate)
 {
-	return begin_with(c, rate, BLOCK_SHIFT_DEFAULT);
+	begin_with(c, rate, BLOCK_SHIFT_DEFAULT);
 }
 
 /* Starts a guest in site 1, and returns its median alone. */
 static nsec_t begin_guest(struct cluster *c, const struct load_kind *kind, struct load **guest)
 {
-	*guest = load_start(host(c, 1), kind);
+	*guest = load_start(stage_access(c, 1), kind);
 	stage_wait(c, NSEC_SEC / 2);
 	load_lap(*guest);
 	stage_wait(c, NSEC_SEC / 2);
@@ -101,17 +93,16 @@ static void beside(struct cluster *c, uint64_t rate, const struct load_kind *kin
 	struct load *guest, *bulk;
 	nsec_t alone;
 
-	if (!begin(c, rate))
-		return;
+	begin(c, rate);
 	alone = begin_guest(c, &guest_kind, &guest);
-	bulk = load_start(host(c, 1), kind);
+	bulk = load_start(stage_access(c, 1), kind);
 	stage_wait(c, time / 2);
 	load_lap(bulk);
 	expect_rate(c, carried_for(c, 1, 2, time / 2), rate * 9 / 10, "the link");
 	expect_rate(c, load_lap(bulk).rate, rate * 3 / 4, what);
 	expect_unharmed(c, guest, alone, what);
-	load_end(bulk, host(c, 2));
-	load_end(guest, host(c, 3));
+	load_end(bulk, stage_access(c, 2));
+	load_end(guest, stage_access(c, 3));
 	stage_end(c);
 }
 
@@ -138,19 +129,18 @@ void scenario_neighbour_many(struct cluster *c)
 	nsec_t alone;
 
 	c->shape.backlog_bytes = MIB / 8;
-	if (!begin(c, THIN))
-		return;
+	begin(c, THIN);
 	alone = begin_guest(c, &guest_kind, &guest);
 	for (unsigned i = 0; i < COPIES; i++)
-		copy[i] = load_start(host(c, 1), &kind);
+		copy[i] = load_start(stage_access(c, 1), &kind);
 	load_lap(guest);
 	expect_rate(c, carried_for(c, 1, 2, NSEC_SEC / 2), THIN * 4 / 5, "the link");
 	expect_unharmed(c, guest, alone, "many copies");
 	for (unsigned i = 0; i < COPIES; i++)
 		load_stop(copy[i]);
 	for (unsigned i = 0; i < COPIES; i++)
-		load_end(copy[i], host(c, 2));
-	load_end(guest, host(c, 3));
+		load_end(copy[i], stage_access(c, 2));
+	load_end(guest, stage_access(c, 3));
 	stage_end(c);
 }
 
@@ -161,17 +151,16 @@ void scenario_neighbour_hosts(struct cluster *c)
 	struct load *guest, *near, *far;
 	nsec_t alone;
 
-	if (!begin(c, THIN))
-		return;
+	begin(c, THIN);
 	alone = begin_guest(c, &guest_kind, &guest);
-	far = load_start(host(c, 2), &copy_kind);
-	near = load_start(host(c, 1), &copy_kind);
+	far = load_start(stage_access(c, 2), &copy_kind);
+	near = load_start(stage_access(c, 1), &copy_kind);
 	stage_wait(c, NSEC_SEC);
 	expect_rate(c, carried_for(c, 2, 1, 4 * NSEC_SEC), THIN * 2 / 3, "a link with copies both ways");
 	expect_unharmed(c, guest, alone, "copies both ways");
-	load_end(near, host(c, 3));
-	load_end(far, host(c, 3));
-	load_end(guest, host(c, 3));
+	load_end(near, stage_access(c, 3));
+	load_end(far, stage_access(c, 3));
+	load_end(guest, stage_access(c, 3));
 	stage_end(c);
 }
 
@@ -182,10 +171,9 @@ void scenario_neighbour_thirty(struct cluster *c)
 	struct load *guest[GUESTS];
 	unsigned commits[GUESTS], all = 0;
 
-	if (!begin_with(c, THIN, FILE_BLOCK_SHIFT)) /* small images with many blocks */
-		return;
+	begin_with(c, THIN, FILE_BLOCK_SHIFT); /* small images with many blocks */
 	for (unsigned i = 0; i < GUESTS; i++)
-		guest[i] = load_start(host(c, 1), &kind);
+		guest[i] = load_start(stage_access(c, 1), &kind);
 	for (unsigned i = 0; i < GUESTS; i++)
 		load_lap(guest[i]);
 	stage_wait(c, 3 * NSEC_SEC);
@@ -198,7 +186,7 @@ void scenario_neighbour_thirty(struct cluster *c)
 	for (unsigned i = 0; i < GUESTS; i++)
 		load_stop(guest[i]);
 	for (unsigned i = 0; i < GUESTS; i++)
-		load_end(guest[i], host(c, 2));
+		load_end(guest[i], stage_access(c, 2));
 	stage_end(c);
 }
 
@@ -232,16 +220,15 @@ void scenario_neighbour_own(struct cluster *c)
 {
 	struct load *guest;
 
-	if (!begin(c, THIN))
-		return;
-	guest = load_start(host(c, 1), &copy_kind);
+	begin(c, THIN);
+	guest = load_start(stage_access(c, 1), &copy_kind);
 	stage_wait(c, NSEC_SEC / 10);
-	expect_short_backlog(c, host(c, 1));
+	expect_short_backlog(c, stage_access(c, 1));
 	stage_wait(c, 14 * NSEC_SEC / 10);
 	expect_quick(c, load_sync(guest), "an fsync during a copy");
-	expect_quick(c, load_take_over(guest, host(c, 2)), "a takeover during a copy");
-	expect_none_stale(c, host(c, 1));
-	load_end(guest, host(c, 3));
+	expect_quick(c, load_take_over(guest, stage_access(c, 2)), "a takeover during a copy");
+	expect_none_stale(c, stage_access(c, 1));
+	load_end(guest, stage_access(c, 3));
 	stage_end(c);
 }
 
@@ -250,21 +237,20 @@ void scenario_neighbour_dead_site(struct cluster *c)
 {
 	struct load *copy;
 
-	if (!begin(c, THIN))
-		return;
-	copy = load_start(host(c, 1), &copy_kind);
+	begin(c, THIN);
+	copy = load_start(stage_access(c, 1), &copy_kind);
 	stage_wait(c, NSEC_SEC);
 	for (unsigned i = 0; i < c->shape.cores_per_site; i++)
-		node_pause(cluster_find(c, cluster_core_id(3, i)), c->w.now + 2 * NSEC_SEC);
+		node_pause(stage_core(c, 3, i), c->w.now + 2 * NSEC_SEC);
 	expect_rate(c, carried_for(c, 1, 2, 3 * NSEC_SEC / 2), THIN * 3 / 4, "a copy while a site hangs");
-	load_end(copy, host(c, 2));
+	load_end(copy, stage_access(c, 2));
 	stage_end(c);
 }
 
 /* Files of site 1 that nobody uses, for background work. */
 static struct load *at_rest(struct cluster *c)
 {
-	struct load *l = load_start(host(c, 1), &copy_kind);
+	struct load *l = load_start(stage_access(c, 1), &copy_kind);
 
 	stage_wait(c, 2 * NSEC_SEC);
 	load_stop(l);
@@ -285,15 +271,11 @@ void scenario_neighbour_refill(struct cluster *c)
 	uint64_t before;
 	nsec_t alone, began;
 
-	if (!begin(c, THIN))
-		return;
+	begin(c, THIN);
 	old = at_rest(c);
 	alone = begin_guest(c, &small, &guest);
-	for (unsigned i = 0; i < c->shape.cores_per_site; i++) {
-		stage_crash(c, cluster_core_id(1, i), true);
-		node_wipe(cluster_find(c, cluster_core_id(1, i)));
-		stage_restart(c, cluster_core_id(1, i));
-	}
+	for (unsigned i = 0; i < c->shape.cores_per_site; i++)
+		stage_replace_disk(c, cluster_core_id(1, i));
 	before = into_site_1(c);
 	for (unsigned n = 0; n < 2000 && into_site_1(c) < before + 2 * MIB; n++)
 		stage_wait(c, 10 * NSEC_MSEC);
@@ -305,8 +287,8 @@ void scenario_neighbour_refill(struct cluster *c)
 	expect_rate(c, (into_site_1(c) - before) * NSEC_SEC / (uint64_t)MAX(c->w.now - began, 1), THIN * 3 / 4,
 	            "the refill");
 	expect_unharmed(c, guest, alone, "a refill");
-	load_end(old, host(c, 1));
-	load_end(guest, host(c, 1));
+	load_end(old, stage_access(c, 1));
+	load_end(guest, stage_access(c, 1));
 	stage_end(c);
 }
 
@@ -316,23 +298,15 @@ void shape_neighbour_catalog(struct shape *s)
 	s->catalog_room = 8 * MIB; /* as in the servers, so that the catalog grows quickly */
 }
 
-static struct hint_status status_of(const struct node *n)
-{
-	struct hint_status s;
-
-	hint_get_status(n->hint, &s);
-	return s;
-}
-
 /* Runs until the new hint server has the leader's catalog, and measures the guest from the first chunk on. */
 static void await_catalog(struct cluster *c, struct node *leader, struct node *fresh, struct load *guest,
                           uint64_t least, unsigned mib)
 {
 	const struct stage_rule *chunks = stage_delay(c, MSG_TYPE_snapshot_chunk, leader->id, fresh->id, 0);
-	const struct hint_status before = status_of(leader);
+	const struct hint_status before = stage_hint_status(leader);
 	nsec_t began = c->w.now, until = c->w.now + 30 * NSEC_SEC;
 
-	while (status_of(fresh).applied < before.applied && c->w.now < until && !c->w.failed) {
+	while (stage_hint_status(fresh).applied < before.applied && c->w.now < until && !c->w.failed) {
 		if (chunks->hits == 0) {
 			began = c->w.now;
 			load_lap(guest);
@@ -340,7 +314,7 @@ static void await_catalog(struct cluster *c, struct node *leader, struct node *f
 		stage_wait(c, 10 * NSEC_MSEC);
 	}
 	stage_expect(c, chunks->hits > 0 && c->w.now < until, "the catalog is transferred");
-	stage_expect(c, status_of(leader).leader && status_of(leader).term == before.term, "no election");
+	stage_expect(c, stage_leads(leader) && stage_hint_status(leader).term == before.term, "no election");
 	expect_rate(c, (uint64_t)mib * MIB * NSEC_SEC / (uint64_t)MAX(c->w.now - began, 1), least,
 	            "the catalog's transfer");
 }
@@ -349,17 +323,16 @@ static void await_catalog(struct cluster *c, struct node *leader, struct node *f
  * each commit needs the link that carries the catalog. */
 static void beside_catalog(struct cluster *c, uint64_t rate, unsigned mib, uint64_t least, nsec_t slack)
 {
-	struct node *leader = begin(c, 0) ? stage_leader(c) : NULL, *fresh;
+	struct node *leader, *fresh;
 	struct load *guest;
 	unsigned far;
 	nsec_t alone;
 
-	stage_expect(c, leader, "a leader");
-	if (!leader)
-		return;
-	fresh = cluster_find(c, cluster_hint_id(leader->site % 3u + 1));
+	begin(c, 0);
+	leader = stage_need_leader(c);
+	fresh = stage_hint(c, leader->site % 3u + 1);
 	far = fresh->site % 3u + 1;
-	guest = load_start(host(c, leader->site), &guest_kind);
+	guest = load_start(stage_access(c, leader->site), &guest_kind);
 	load_fill_catalog(guest, mib);
 	for (unsigned site = 1; site <= 3; site++)
 		if (site != far)
@@ -371,13 +344,11 @@ static void beside_catalog(struct cluster *c, uint64_t rate, unsigned mib, uint6
 	alone = load_lap(guest).median;
 	if (c->w.failed)
 		return;
-	stage_crash(c, fresh->id, true);
-	node_wipe(fresh);
-	stage_restart(c, fresh->id);
+	stage_replace_disk(c, fresh->id);
 	fresh->kv.copy_takes = 5 * NSEC_MSEC; /* the link is the limit, not its disk */
 	await_catalog(c, leader, fresh, guest, least, mib);
 	expect_unharmed(c, guest, alone + slack, "the catalog's transfer");
-	load_end(guest, host(c, leader->site));
+	load_end(guest, stage_access(c, leader->site));
 	stage_end(c);
 }
 

@@ -8,13 +8,8 @@
 /* A core server loses the catalog, then the access server does: neither may go on, whoever reaches it. */
 void scenario_p5(struct cluster *c)
 {
-	struct client *a, *b;
+	struct client *a = stage_start_written(c, 1), *b = stage_client(c, 1);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	b = stage_client(c, 1);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 1, true) == 0, "first write");
 	stage_expect(c, stage_open(b, 1) == 0, "open");
 	stage_cut_hints(c, cluster_core_id(1, 0), true);
 	stage_wait(c, 3 * NSEC_SEC);
@@ -34,13 +29,9 @@ void scenario_p5(struct cluster *c)
 void scenario_p6_reads(struct cluster *c)
 {
 	struct node *near;
-	struct client *a, *b;
+	struct client *a = stage_start_at(c, 1), *b = stage_client(c, 3);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	b = stage_client(c, 3);
-	near = cluster_find(c, cluster_core_id(3, 0));
+	near = stage_core(c, 3, 0);
 	stage_expect(c, stage_open(a, 1) == 0 && stage_open(b, 1) == 0, "open");
 	stage_expect(c, stage_write(a, 1, 0, 8, true) == 0 && stage_read(b, 1, 0, 1) == 0, "first read");
 	for (unsigned i = 0; i < 150 && !c->w.failed; i++) {
@@ -60,13 +51,10 @@ void scenario_p6_reads(struct cluster *c)
 /* In the memory of the nearest replica a bit of every page it sends flips. */
 void scenario_p7_read(struct cluster *c)
 {
-	struct client *a, *b;
+	struct client *b;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
+	stage_start_written(c, 4);
 	b = stage_client(c, 3);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 4, true) == 0, "write");
 	stage_expect(c, stage_open(b, 1) == 0, "open");
 	stage_spoil(c, MSG_TYPE_read_reply, cluster_core_id(3, 0), cluster_access_id(3));
 	stage_expect(c, stage_read(b, 1, 0, 4) == 0, "read");
@@ -78,11 +66,7 @@ void scenario_p7_write(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	b = stage_client(c, 3);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_open(b, 1) == 0, "open");
+	stage_begin(c, 1, &a, 3, &b);
 	stage_spoil(c, MSG_TYPE_write, cluster_access_id(1), cluster_core_id(3, 0))->times = 2;
 	stage_expect(c, stage_write(a, 1, 0, 16, true) == 0, "write");
 	stage_wait(c, NSEC_SEC);
@@ -93,12 +77,9 @@ void scenario_p7_write(struct cluster *c)
 /* Pages rot, then a part of each is written: what is left of them must not get a good checksum. */
 void scenario_p7_merge(struct cluster *c)
 {
-	struct node *core = cluster_find(c, cluster_core_id(1, 0));
-	struct client *a;
+	struct node *core = stage_core(c, 1, 0);
+	struct client *a = stage_start_at(c, 1);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
 	stage_expect(c, stage_open(a, 0) == 0 && stage_write(a, 0, 0, 128, true) == 0, "write");
 	stage_wait(c, NSEC_SEC);
 	stage_expect(c, sim_disk_rot(core->disk, "data", 64) > 0, "pages rot");
@@ -116,10 +97,7 @@ void scenario_p8(struct cluster *c)
 	struct client *a;
 	bool waited = false;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 1, true) == 0, "first write");
+	a = stage_start_written(c, 1);
 	stage_drop(c, MSG_TYPE_write_reply, cluster_core_id(2, 0), cluster_access_id(1));
 	stage_drop(c, MSG_TYPE_write_reply, cluster_core_id(3, 0), cluster_access_id(1));
 	for (unsigned i = 0; i < 100 && !waited && !c->w.failed; i++) {
@@ -148,8 +126,6 @@ void scenario_p3_grace(struct cluster *c)
 	nsec_t led = 0, end;
 	uint16_t site;
 
-	if (!leader)
-		return;
 	site = leader->site;
 	a = stage_client(c, site);
 	b = stage_client(c, site % 3 + 1);
@@ -180,8 +156,7 @@ void scenario_p3_granted(struct cluster *c)
 {
 	struct client *a, *b, *asks;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	asks = stage_client(c, 1);
 	stage_expect(c, stage_write(b, 1, 0, 16, true) == 0 && stage_read(a, 1, 0, 16) == 0, "both know it");
 	stage_expect(c, stage_truncate(b, 1, 4) == 0 && stage_sync(b, 1) == 0, "B cuts it");

@@ -30,26 +30,29 @@ void shape_two_cores(struct shape *s)
 	s->exceptions_max = 0;
 }
 
+/* An unsynced write reaches site 1 alone. Then its writer and that core server die. */
+static void write_to_one_and_die(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, 16);
+
+	stage_drop_writes(c, 1, 2, 3);
+	stage_expect(c, stage_write(a, 1, 0, 1, false) == 0, "unsynced write");
+	stage_wait(c, 200 * NSEC_MSEC);
+	stage_crash(c, cluster_access_id(1), true);
+	stage_crash(c, cluster_core_id(1, 0), false);
+	stage_lift(c);
+}
+
 /* The first write fills the block: recovery has nothing to zero behind the size, which would be a
  * newer version by itself. A write reaches site 1 alone; its writer dies. B recovers without site 1
  * and serves the old page. B dies; the next recovery sees site 1 again: the lost write must not come
  * back. */
 void scenario_a1(struct cluster *c)
 {
-	struct client *a, *b, *b2;
+	struct client *b, *b2;
 	int rc;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 16, true) == 0, "first write");
-	stage_drop(c, MSG_TYPE_write, cluster_access_id(1), cluster_core_id(2, 0));
-	stage_drop(c, MSG_TYPE_write, cluster_access_id(1), cluster_core_id(3, 0));
-	stage_expect(c, stage_write(a, 1, 0, 1, false) == 0, "unsynced write");
-	stage_wait(c, 200 * NSEC_MSEC);
-	stage_crash(c, cluster_access_id(1), true);
-	stage_crash(c, cluster_core_id(1, 0), false);
-	stage_lift(c);
+	write_to_one_and_die(c);
 	b = stage_client(c, 2);
 	stage_expect(c, stage_open(b, 1) == 0 && stage_read(b, 1, 0, 1) == 0, "B reads");
 	stage_crash(c, cluster_access_id(2), true);
@@ -67,19 +70,9 @@ void scenario_a1(struct cluster *c)
 /* Variant: between the two recoveries another page is written; replicas must end up equal. */
 void scenario_a1_mixture(struct cluster *c)
 {
-	struct client *a, *b;
+	struct client *b;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 16, true) == 0, "first write");
-	stage_drop(c, MSG_TYPE_write, cluster_access_id(1), cluster_core_id(2, 0));
-	stage_drop(c, MSG_TYPE_write, cluster_access_id(1), cluster_core_id(3, 0));
-	stage_expect(c, stage_write(a, 1, 0, 1, false) == 0, "unsynced write");
-	stage_wait(c, 200 * NSEC_MSEC);
-	stage_crash(c, cluster_access_id(1), true);
-	stage_crash(c, cluster_core_id(1, 0), false);
-	stage_lift(c);
+	write_to_one_and_die(c);
 	b = stage_client(c, 2);
 	stage_expect(c, stage_open(b, 1) == 0 && stage_write(b, 1, 1, 1, true) == 0, "B writes");
 	stage_restart(c, cluster_core_id(1, 0));
@@ -93,15 +86,10 @@ void scenario_a1_mixture(struct cluster *c)
 void scenario_a2(struct cluster *c)
 {
 	struct sim_disk_faults slow = {.slow_sync_permille = 1000, .slow_sync_ns = 4 * NSEC_SEC};
-	struct client *a, *b;
+	struct client *a = stage_start_written(c, 32), *b = stage_client(c, 3);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	b = stage_client(c, 3);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 32, true) == 0, "first write");
 	stage_expect(c, stage_open(b, 1) == 0, "C opens");
-	sim_disk_set_faults(cluster_find(c, cluster_core_id(2, 0))->disk, &slow);
+	sim_disk_set_faults(stage_core(c, 2, 0)->disk, &slow);
 	stage_drop(c, MSG_TYPE_write, cluster_access_id(1), cluster_core_id(3, 0));
 	stage_drop(c, 0, cluster_access_id(3), cluster_core_id(1, 0));
 	stage_expect(c, stage_write(a, 1, 0, 1, false) == 0, "second write");
@@ -112,7 +100,7 @@ void scenario_a2(struct cluster *c)
 	stage_cut_hints(c, cluster_access_id(1), true);
 	stage_begin_read(b, 1, 16, 1);
 	stage_wait(c, 4200 * NSEC_MSEC);
-	sim_disk_set_faults(cluster_find(c, cluster_core_id(2, 0))->disk, &(struct sim_disk_faults){0});
+	sim_disk_set_faults(stage_core(c, 2, 0)->disk, &(struct sim_disk_faults){0});
 	stage_finish(b, 10 * NSEC_SEC);
 	stage_finish(a, 6 * NSEC_SEC);
 	stage_read(b, 1, 0, 32);
@@ -126,8 +114,7 @@ void scenario_a3(struct cluster *c)
 	server_id_t r[4], other[4];
 	struct client *a, *b;
 
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	for (unsigned s = 1; s <= 3; s++) {
 		r[s] = stage_replica(c, 1, 0, s);
 		other[s] = r[s] == cluster_core_id(s, 0) ? cluster_core_id(s, 1) : cluster_core_id(s, 0);
@@ -186,8 +173,7 @@ static void read_waiting_block(struct cluster *c, bool wanted)
 	server_id_t away[2];
 	uint64_t no, other;
 
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	no = waiting_block(c, away, &other);
 	a = stage_client(c, 1);
 	b = stage_client(c, 2);
@@ -230,8 +216,7 @@ void scenario_a3_seek(struct cluster *c)
 	struct client *a, *b;
 	uint64_t no, other;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	no = waiting_block(c, away, &other);
 	if (no == UINT64_MAX)
 		return;
@@ -258,8 +243,7 @@ void scenario_a3_lagging(struct cluster *c)
 	struct client *a, *b;
 	uint64_t no, other;
 
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	no = waiting_block(c, away, &other);
 	a = stage_client(c, 1);
 	b = stage_client(c, 2);
@@ -292,21 +276,11 @@ void shape_few_exceptions(struct shape *s)
  * step before it counts, and a server that lagged is brought near enough before the file is served. */
 void scenario_close_refill(struct cluster *c)
 {
-	struct node *core;
-	struct client *a, *b;
+	struct client *a = stage_start_written(c, 48), *b = stage_client(c, 3);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	b = stage_client(c, 3);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 48, true) == 0, "first write");
 	stage_wait(c, 300 * NSEC_MSEC);
-	for (unsigned i = 0; i < 2; i++) {
-		core = cluster_find(c, cluster_core_id(2, i));
-		stage_crash(c, core->id, true);
-		node_wipe(core);
-		stage_restart(c, core->id);
-	}
+	for (unsigned i = 0; i < 2; i++)
+		stage_replace_disk(c, cluster_core_id(2, i));
 	stage_wait(c, 5 * NSEC_SEC);
 	for (unsigned i = 0; i < 2; i++)
 		stage_drop(c, MSG_TYPE_write, cluster_access_id(1), cluster_core_id(3, i));
@@ -323,16 +297,12 @@ void scenario_close_refill(struct cluster *c)
  * waits as a whole, and is there when one of the servers comes back. */
 void scenario_close_partial(struct cluster *c)
 {
-	struct client *a, *b;
+	struct client *b;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
+	stage_start_written(c, 48);
 	b = stage_client(c, 3);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 48, true) == 0, "first write");
 	stage_wait(c, 300 * NSEC_MSEC);
-	stage_crash(c, cluster_access_id(1), true);
-	stage_crash(c, cluster_core_id(1, 0), true);
+	stage_lose_site(c, 1);
 	stage_crash(c, cluster_core_id(2, 0), true);
 	stage_expect(c, stage_open(b, 1) == 0, "C opens");
 	stage_begin_read(b, 1, 0, 48);
@@ -348,8 +318,7 @@ void scenario_p3_unrecovered(struct cluster *c)
 {
 	struct client *a, *b, *d;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	d = stage_client(c, 3);
 	stage_expect(c, stage_open(d, 1) == 0, "open");
 	stage_expect(c, stage_write(a, 1, 0, 16, true) == 0, "A writes");
@@ -380,8 +349,7 @@ void scenario_absent(struct cluster *c)
 	server_id_t access = cluster_access_id(1);
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 3, &b))
-		return;
+	stage_begin(c, 1, &a, 3, &b);
 	stage_expect(c, stage_open(a, 2) == 0 && stage_open(b, 2) == 0, "open");
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0 && stage_write(a, 2, 0, 1, true) == 0, "A writes");
 	stage_cut_hints(c, access, true);
@@ -409,23 +377,19 @@ static void accept_loss(struct cluster *c, uint32_t file)
 
 /* The writer dies, and with it the disks of sites 1 and 2. Site 3 has everything, which nobody can know: B, who
  * reads there, waits. */
-static bool two_disks_lost(struct cluster *c, struct client **b)
+static void two_disks_lost(struct cluster *c, struct client **b)
 {
 	struct client *a;
 
-	if (!stage_begin(c, 1, &a, 3, b))
-		return false;
+	stage_begin(c, 1, &a, 3, b);
 	stage_expect(c, stage_write(a, 1, 0, 32, true) == 0, "A writes");
 	stage_wait(c, NSEC_SEC);
 	stage_crash(c, cluster_access_id(1), true);
-	for (uint16_t site = 1; site <= 2; site++) {
-		stage_crash(c, cluster_core_id(site, 0), true);
-		node_wipe(cluster_find(c, cluster_core_id(site, 0)));
-		stage_restart(c, cluster_core_id(site, 0));
-	}
+	for (uint16_t site = 1; site <= 2; site++)
+		stage_replace_disk(c, cluster_core_id(site, 0));
 	stage_begin_read(*b, 1, 0, 32);
 	stage_expect(c, stage_finish(*b, 8 * NSEC_SEC) == -ETIMEDOUT, "it waits");
-	return !c->w.failed;
+	stage_stop_if_failed(c);
 }
 
 /* The operator says that it is recovered from what is left. Then it has its replicas again: site 3 is lost,
@@ -434,8 +398,7 @@ void scenario_a8_accept(struct cluster *c)
 {
 	struct client *b, *d;
 
-	if (!two_disks_lost(c, &b))
-		return;
+	two_disks_lost(c, &b);
 	d = stage_client(c, 2);
 	for (uint32_t file = 0; file < c->hist.files; file++)
 		accept_loss(c, file);
@@ -452,8 +415,7 @@ void scenario_a8_accept_late(struct cluster *c)
 {
 	struct client *b;
 
-	if (!two_disks_lost(c, &b))
-		return;
+	two_disks_lost(c, &b);
 	for (uint32_t file = 0; file < c->hist.files; file++)
 		accept_loss(c, file);
 	stage_crash(c, cluster_core_id(3, 0), true);
@@ -469,16 +431,14 @@ static void recover_few(struct cluster *c, unsigned missing_from, unsigned missi
 {
 	struct client *a, *b, *d;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	d = stage_client(c, 3);
 	stage_expect(c, stage_open(d, 1) == 0, "open");
 	stage_expect(c, stage_write(a, 1, 0, 48, true) == 0, "first write");
 	stage_wait(c, 300 * NSEC_MSEC);
 	stage_expect(c, stage_write(a, 1, 32, 16, true) == 0, "it tells that all replicas have the first");
 	stage_wait(c, 300 * NSEC_MSEC);
-	for (unsigned site = missing_from; site <= missing_to; site++)
-		stage_drop(c, MSG_TYPE_write, cluster_access_id(1), cluster_core_id(site, 0));
+	stage_drop_writes(c, 1, missing_from, missing_to);
 	stage_expect(c, stage_write(a, 1, 0, 1, synced) == 0, "second write");
 	stage_wait(c, 10 * NSEC_MSEC);
 	stage_lift(c);

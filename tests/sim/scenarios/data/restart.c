@@ -6,11 +6,6 @@
 #define APPENDS 3 /* the file for them */
 #define DISK_BYTES (1u << 30) /* the space that was granted to a predecessor stays reserved for some seconds */
 
-static struct node *server_a(struct cluster *c)
-{
-	return cluster_find(c, cluster_access_id(1));
-}
-
 static void nothing(struct client *cl)
 {
 	(void)cl;
@@ -103,8 +98,7 @@ static void sweep(struct cluster *c, bool (*round)(struct client *a, struct clie
 	struct client *a, *b;
 	unsigned at = 0, before;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	stage_expect(c, stage_open(a, APPENDS) == 0 && stage_open(b, APPENDS) == 0, "open");
 	k = &a->n->keeper;
 	do {
@@ -153,26 +147,23 @@ void scenario_a17_names(struct cluster *c)
 /* --- the session ends meanwhile --- */
 
 /* A has acknowledged a write that no core server got, and is killed while it cannot reach the hint servers. */
-static bool killed_apart(struct cluster *c, struct client **a, struct client **b)
+static void killed_apart(struct cluster *c, struct client **a, struct client **b)
 {
-	if (!stage_begin(c, 1, a, 2, b))
-		return false;
+	stage_begin(c, 1, a, 2, b);
 	stage_expect(c, stage_open(*a, 2) == 0 && stage_open(*b, 2) == 0, "open another");
 	stage_expect(c, stage_write(*a, 1, 0, 1, true) == 0 && stage_write(*a, 2, 0, 1, true) == 0, "A writes");
 	stage_drop(c, MSG_TYPE_write, cluster_access_id(1), 0);
 	stage_expect(c, stage_write(*a, 1, 0, 1, false) == 0, "A writes, unheard");
 	stage_cut_hints(c, cluster_access_id(1), true);
-	keeper_kill(server_a(c));
+	keeper_kill(stage_access(c, 1));
 	stage_lift(c);
-	return true;
 }
 
 void scenario_a17_taken(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!killed_apart(c, &a, &b))
-		return;
+	killed_apart(c, &a, &b);
 	stage_expect(c, stage_write(b, 1, 0, 1, true) == 0, "B takes the file");
 	stage_cut_hints(c, cluster_access_id(1), false);
 	stage_wait(c, 3 * NSEC_SEC);
@@ -187,8 +178,7 @@ void scenario_a17_reclaimed(struct cluster *c)
 	struct client *a, *b;
 	uint64_t written;
 
-	if (!killed_apart(c, &a, &b))
-		return;
+	killed_apart(c, &a, &b);
 	written = c->last_value;
 	stage_expect(c, stage_write(b, 2, 0, 1, true) == 0, "B takes the other file, which ends A's session");
 	stage_cut_hints(c, cluster_access_id(1), false);
@@ -213,15 +203,14 @@ void scenario_a17_order(struct cluster *c)
 	static bool dropping;
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	dropping = false;
 	simnet_add_hook(&c->net, &(struct simnet_hook){not_first_block, &dropping});
 	stage_expect(c, stage_write(a, 1, 14, 4, true) == 0, "A writes");
 	dropping = true;
 	stage_expect(c, stage_punch(a, 1, 14, 4) == 0 && stage_write(a, 1, 17, 1, false) == 0, "and again");
 	stage_wait(c, 100 * NSEC_MSEC);
-	keeper_kill(server_a(c));
+	keeper_kill(stage_access(c, 1));
 	dropping = false;
 	stage_expect(c, stage_read(a, 1, 17, 1) == 0 && stage_value(a) == c->last_value,
 	             "P10: the write is there");
@@ -233,11 +222,10 @@ void scenario_a17_size(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	stage_expect(c, stage_write(a, 1, 2, 1, false) == 0, "A writes");
 	stage_wait(c, 100 * NSEC_MSEC);
-	keeper_kill(server_a(c));
+	keeper_kill(stage_access(c, 1));
 	stage_expect(c, stage_lookup_file(a, 1) == 0 && a->req.attr.size == 3 * PAGE_BYTES,
 	             "P10: a lookup has its size");
 	stage_expect(c, stage_read(b, 1, 2, 1) == 0 && stage_value(b) == c->last_value,
@@ -270,12 +258,10 @@ void scenario_a17_ids(struct cluster *c)
 	nsec_t began;
 	uint32_t file;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
+	a = stage_start_at(c, 1);
 	b = stage_client(c, 2);
 	file = make_unheard(c, a);
-	keeper_kill(server_a(c));
+	keeper_kill(stage_access(c, 1));
 	stage_lift(c);
 	stage_expect(c, stage_sync(a, file) == 0, "P10: the new file is synced");
 	stage_expect(c, stage_open(b, file) == 0 && stage_read(b, file, 0, 4) == 0, "P10: and read elsewhere");
@@ -297,14 +283,12 @@ static void replaced(struct cluster *c, bool machine_dies)
 	struct client *a, *b;
 	uint32_t file;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
+	a = stage_start_at(c, 1);
 	b = stage_client(c, 2);
 	stage_drop(c, MSG_TYPE_write, cluster_access_id(1), 0);
 	file = make_unheard(c, a);
 	stage_expect(c, stage_rename_file(a, file, 1) == 0, "replace the old one");
-	keeper_kill(server_a(c));
+	keeper_kill(stage_access(c, 1));
 	stage_lift(c);
 	if (machine_dies)
 		stage_drop(c, MSG_TYPE_write, cluster_access_id(1), 0);
@@ -349,8 +333,7 @@ static void pause_at(struct cluster *c, nsec_t trip)
 	const nsec_t limit = 200 * NSEC_MSEC + 16 * trip;
 	struct client *writer[IMAGES];
 
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	for (unsigned i = 0; i < IMAGES; i++) {
 		writer[i] = stage_client(c, 1);
 		stage_expect(c, stage_make(writer[i]) == 0, "make an image");
@@ -361,11 +344,11 @@ static void pause_at(struct cluster *c, nsec_t trip)
 	stage_wait(c, 2 * NSEC_SEC);
 	for (unsigned i = 0; i < IMAGES; i++)
 		write_on(writer[i]);
-	node_after(server_a(c));
+	node_after(stage_access(c, 1));
 	stage_wait(c, 5 * trip + world_between(&c->w, STREAM_FAULT, 0, trip));
 	c->longest_sync = 0;
-	server_a(c)->keeper.gap = STARTS_IN;
-	keeper_kill(server_a(c));
+	stage_access(c, 1)->keeper.gap = STARTS_IN;
+	keeper_kill(stage_access(c, 1));
 	stage_wait(c, limit + trip);
 	c->quiet = true;
 	for (unsigned i = 0; i < IMAGES; i++)

@@ -75,8 +75,7 @@ static void host_starts(struct story *s, bool read_only)
 static void cut_site(struct cluster *c, bool cut)
 {
 	stage_cut_hints(c, cluster_access_id(1), cut);
-	for (unsigned site = 1; site <= 3; site++)
-		stage_cut(c, cluster_access_id(1), cluster_core_id(site, 0), cut);
+	stage_cut_cores(c, 1, cut);
 }
 
 static void host_leaves(struct story *s)
@@ -131,8 +130,7 @@ static void closes(const struct story *s, struct client *cl)
 
 static void tell(struct cluster *c, void (*story)(struct story *s))
 {
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	for (enum way way = MOUNT; way <= NFS_DIES && !c->w.failed; way++) {
 		struct story s = {c, way, NULL, 1, false};
 
@@ -312,8 +310,7 @@ static bool writes(const struct story *s, struct client *cl)
 /* Its access server lives, and the rival begins before the lease of the old host expires, or after. */
 void scenario_a9_unlocked_silent(struct cluster *c)
 {
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	for (unsigned i = 0; i < 4 && !c->w.failed; i++) {
 		struct story s = {c, NFS_CUT, NULL, 1, true};
 		const bool early = i & 1, moves = i & 2;
@@ -344,8 +341,7 @@ void scenario_a9_sharers(struct cluster *c)
 {
 	enum { TURNS, SAME_SERVER, IDLE, LONG_AGO };
 
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	for (unsigned i = TURNS; i <= LONG_AGO && !c->w.failed; i++) {
 		struct story s = {c, NFS_DIES, NULL, 1, true};
 		struct client *other;

@@ -51,11 +51,8 @@ static bool sync_all(struct client *cl)
 /* The third replica stays behind and is repaired when it has space. */
 void scenario_p8_one(struct cluster *c)
 {
-	struct client *a;
+	struct client *a = stage_start_at(c, 1);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
 	stage_expect(c, stage_open(a, 1) == 0 && stage_open(a, 2) == 0, "open");
 	stage_expect(c, write_all(a) == 0, "writes while one disk is full");
 	stage_expect(c, sync_all(a), "flush while one disk is full");
@@ -70,8 +67,6 @@ void scenario_p8_border(struct cluster *c)
 	unsigned refused = 0;
 	struct client *a;
 
-	if (!leader)
-		return;
 	stage_distances(c, 5 * NSEC_MSEC); /* they promise it while the lease is asked for */
 	a = stage_client(c, leader->site % 3 + 1u);
 	for (unsigned i = 0; i < 20 && !c->w.failed; i++) {
@@ -92,11 +87,8 @@ void scenario_p8_border(struct cluster *c)
  * copied later. All of that had been paid from what the server promised. */
 void scenario_p8_promised(struct cluster *c)
 {
-	struct client *a;
+	struct client *a = stage_start_at(c, 1);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
 	stage_expect(c, stage_open(a, 1) == 0 && stage_open(a, 2) == 0, "open");
 	for (unsigned i = 0; i < 10; i++) {
 		stage_drop(c, MSG_TYPE_write, cluster_access_id(1), cluster_core_id(3, 0));
@@ -115,9 +107,7 @@ void scenario_p8_full(struct cluster *c)
 	struct client *a, *b;
 	int rc = -ENOSPC;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
+	a = stage_start_at(c, 1);
 	b = stage_client(c, 2);
 	stage_expect(c, stage_open(a, 1) == 0 && stage_open(a, 2) == 0, "open");
 	stage_expect(c, write_all(a) == -ENOSPC, "ENOSPC while the disks are full");
@@ -134,7 +124,7 @@ void scenario_p8_full(struct cluster *c)
 	stage_expect(c, stage_open(b, 1) == 0 && stage_read(b, 1, 0, UNITS) == 0, "B recovers");
 	stage_expect(c, stage_open(b, 2) == 0 && stage_read(b, 2, 0, UNITS) == 0, "B recovers");
 	for (unsigned s = 1; s <= 3; s++)
-		core_unfill(cluster_find(c, cluster_core_id(s, 0)));
+		core_unfill(stage_core(c, s, 0));
 	stage_wait(c, 3 * NSEC_SEC);
 	stage_expect(c, write_all(b) == 0 && sync_all(b), "writes when there is space again");
 	stage_end(c);
@@ -144,12 +134,8 @@ void scenario_p8_full(struct cluster *c)
  * that the disks are full. */
 void scenario_p8_freed(struct cluster *c)
 {
-	struct client *a, *b;
+	struct client *a = stage_start_at(c, 1), *b = stage_client(c, 2);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	b = stage_client(c, 2);
 	stage_expect(c, stage_open(a, 1) == 0 && stage_open(a, 2) == 0, "open");
 	stage_expect(c, write_all(a) == -ENOSPC && sync_all(a), "ENOSPC while the disks are full");
 	stage_wait(c, 2 * NSEC_SEC); /* until the data has its place on the disks */
@@ -189,13 +175,10 @@ static json_int_t files_stuck(struct node *leader)
 void scenario_p8_drain(struct cluster *c)
 {
 	const server_id_t dead = cluster_core_id(2, 1);
-	struct node *leader, *stays = cluster_find(c, cluster_core_id(2, 0));
+	struct node *stays = stage_core(c, 2, 0);
 	uint64_t before, least = UINT64_MAX;
-	struct client *a;
+	struct client *a = stage_start_at(c, 1);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
 	for (unsigned i = 0; i < DRAIN_FILES && !c->w.failed; i++) {
 		const uint32_t file = c->hist.files;
 
@@ -207,11 +190,7 @@ void scenario_p8_drain(struct cluster *c)
 	stage_wait(c, 5 * NSEC_SEC);
 	before = space_of(stays).free;
 	stage_crash(c, dead, true);
-	leader = stage_leader(c);
-	stage_expect(c, leader && hint_drain(leader->hint, dead, true) == STATUS_OK, "drain");
-	if (!leader)
-		return;
-	node_after(leader);
+	stage_drain(c, dead);
 	for (unsigned n = 0; n < 200 && !c->w.failed; n++) {
 		stage_wait(c, 50 * NSEC_MSEC);
 		least = MIN(least, space_of(stays).free);
@@ -245,8 +224,6 @@ void scenario_p6_hangs(struct cluster *c)
 	struct node *leader = stage_start_led(c);
 	struct client *a;
 
-	if (!leader)
-		return;
 	a = stage_client(c, leader->site % 3 + 1);
 	stage_expect(c, stage_create(a, 0) == 0, "create");
 	stage_wait(c, 2 * NSEC_SEC);
@@ -264,14 +241,10 @@ void scenario_a8_vote(struct cluster *c)
 	struct node *leader = stage_start_led(c), *fresh;
 	struct client *a;
 
-	if (!leader)
-		return;
 	a = stage_client(c, leader->site);
 	make_and_remove(a, 5);
-	fresh = cluster_find(c, cluster_hint_id(leader->site % 3u + 1));
-	stage_crash(c, fresh->id, true);
-	node_wipe(fresh);
-	stage_restart(c, fresh->id);
+	fresh = stage_hint(c, leader->site % 3u + 1);
+	stage_replace_disk(c, fresh->id);
 	stage_wait(c, 3 * NSEC_SEC);
 	stage_crash(c, cluster_hint_id((leader->site + 1u) % 3 + 1), true);
 	make_and_remove(a, 1);
@@ -283,11 +256,8 @@ void scenario_a8_vote(struct cluster *c)
 void scenario_p8_voter(struct cluster *c)
 {
 	struct node *leader;
-	struct client *a;
+	struct client *a = stage_start_at(c, 1);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
 	stage_expect(c, stage_create(a, 0) == 0, "create");
 	leader = stage_leader(c);
 	hint_fill(leader, 0);
@@ -309,7 +279,7 @@ void scenario_p8_voter(struct cluster *c)
 static void voters_fill(struct cluster *c, uint64_t left)
 {
 	for (unsigned i = 1; i <= 2; i++)
-		hint_fill(cluster_find(c, cluster_hint_id(i)), left);
+		hint_fill(stage_hint(c, i), left);
 	stage_wait(c, 3 * NSEC_SEC);
 }
 
@@ -318,11 +288,8 @@ static void voters_fill(struct cluster *c, uint64_t left)
 void scenario_p3_refused(struct cluster *c)
 {
 	struct stage_rule *first;
-	struct client *a;
+	struct client *a = stage_start_at(c, 1);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
 	stage_expect(c, stage_create(a, 0) == 0, "create");
 	voters_fill(c, HINT_RESERVE / 2);
 	first = stage_delay(c, MSG_TYPE_op_create, cluster_access_id(1), 0, 5 * NSEC_SEC);
@@ -350,14 +317,12 @@ void scenario_p3_busy(struct cluster *c)
 	struct stage_rule *first, *question;
 	struct client *a, *b, *holder;
 
-	if (!stage_begin(c, 2, &b, 3, &holder))
-		return;
+	stage_begin(c, 2, &b, 3, &holder);
 	a = stage_client(c, 1);
 	stage_expect(c, stage_create(a, 0) == 0 && stage_write(holder, 1, 0, 1, true) == 0, "create, write");
 	question = stage_drop(c, MSG_TYPE_holder_attr, 0, cluster_access_id(3));
 	stage_begin_stat(b, 1);
-	for (unsigned n = 0; n < 200 && question->hits == 0; n++)
-		stage_wait(c, 10 * NSEC_MSEC);
+	stage_await_hit(c, question, 200, 10 * NSEC_MSEC);
 	first = stage_delay(c, MSG_TYPE_op_create, cluster_access_id(1), 0, 1500 * NSEC_MSEC);
 	first->times = 1;
 	stage_begin_create(a, 2);
@@ -375,11 +340,8 @@ void scenario_p3_busy(struct cluster *c)
 /* Two have their reserve left. Nothing new is made; what exists is written, renamed and deleted. */
 void scenario_p8_voters(struct cluster *c)
 {
-	struct client *a;
+	struct client *a = stage_start_at(c, 1);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
 	stage_expect(c, stage_create(a, 0) == 0 && stage_create(a, 1) == 0, "create");
 	stage_expect(c, stage_open(a, 1) == 0, "open");
 	voters_fill(c, HINT_RESERVE / 2);
@@ -420,8 +382,7 @@ void scenario_p8_voters_past(struct cluster *c)
 {
 	struct client *a[3];
 
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	for (unsigned i = 0; i < 3; i++)
 		a[i] = stage_client(c, i + 1);
 	voters_fill(c, HINT_RESERVE / 2);

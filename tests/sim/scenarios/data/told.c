@@ -7,9 +7,7 @@ static struct stage_rule *begin(struct cluster *c, struct client **a, struct cli
 {
 	struct stage_rule *told;
 
-	if (!stage_start(c))
-		return NULL;
-	*a = stage_client(c, 1);
+	*a = stage_start_at(c, 1);
 	*b = stage_client(c, 2);
 	stage_expect(c, stage_make(*a) == 0, "make");
 	*file = c->hist.files - 1;
@@ -27,8 +25,7 @@ void scenario_p1_told(struct cluster *c)
 	struct stage_rule *written;
 	uint32_t file;
 
-	if (!begin(c, &a, &b, &file))
-		return;
+	begin(c, &a, &b, &file);
 	written = stage_delay(c, MSG_TYPE_write, cluster_access_id(1), 0, 0);
 	stage_expect(c, stage_open(a, file) == 0 && stage_sync(a, file) == 0, "sync");
 	stage_expect(c, (written->hits == 0) == c->shape.old_programs, "a record is written for its note only");
@@ -45,8 +42,7 @@ void scenario_p1_told_more(struct cluster *c)
 	struct client *a, *b;
 	uint32_t file;
 
-	if (!begin(c, &a, &b, &file))
-		return;
+	begin(c, &a, &b, &file);
 	stage_expect(c, stage_open(a, file) == 0 && stage_write(a, file, 4, 4, false) == 0 &&
 	                stage_sync(a, file) == 0, "write and sync");
 	stage_crash(c, cluster_access_id(1), false);
@@ -70,8 +66,7 @@ void scenario_p1_told_late(struct cluster *c)
 	struct stage_rule *told;
 	uint32_t file;
 
-	if (!begin(c, &a, &b, &file))
-		return;
+	begin(c, &a, &b, &file);
 	told = stage_drop(c, MSG_TYPE_op_releases, cluster_access_id(1), 0);
 	told->times = 4; /* it is repeated each 300 ms */
 	stage_expect(c, stage_truncate(a, file, 8) == 0, "grow");

@@ -10,8 +10,6 @@ void scenario_p6_unknown(struct cluster *c)
 	struct node *leader = stage_start_led(c);
 	struct client *a, *b, *d;
 
-	if (!leader)
-		return;
 	a = stage_client(c, leader->site % 3 + 1);
 	b = stage_client(c, a->n->site % 3 + 1);
 	d = stage_client(c, leader->site);
@@ -45,13 +43,11 @@ void scenario_p6_places(struct cluster *c)
 	struct stage_rule *lost;
 	struct client *a, *b;
 
-	if (!stage_begin(c, 2, &a, 3, &b))
-		return;
+	stage_begin(c, 2, &a, 3, &b);
 	lost = stage_drop(c, MSG_TYPE_r_inode, 0, a->n->id);
 	lost->times = 1;
 	stage_begin_create(a, 0);
-	for (unsigned i = 0; i < 400 && lost->hits == 0; i++)
-		stage_wait(c, 5 * NSEC_MSEC);
+	stage_await_hit(c, lost, 400, 5 * NSEC_MSEC);
 	stage_expect(c, lost->hits == 1, "the answer is lost");
 	stage_begin_lookup(b, 0);
 	stage_expect(c, stage_finish(a, 2 * NSEC_SEC) == 0, "P6: A hears of its file");
@@ -61,10 +57,9 @@ void scenario_p6_places(struct cluster *c)
 }
 
 /* Site 3 missed a write of file 1, then site 1 dies: before the file can be written, site 2 has to copy. */
-static bool one_replica(struct cluster *c, struct client **a, struct client **b)
+static void one_replica(struct cluster *c, struct client **a, struct client **b)
 {
-	if (!stage_begin(c, 2, a, 3, b))
-		return false;
+	stage_begin(c, 2, a, 3, b);
 	stage_expect(c, stage_write(*a, 1, 0, 32, true) == 0, "first write");
 	stage_wait(c, 300 * NSEC_MSEC);
 	stage_pass_by(c, 2, 3);
@@ -74,7 +69,7 @@ static bool one_replica(struct cluster *c, struct client **a, struct client **b)
 	stage_expect(c, stage_read(*b, 1, 0, 32) == 0, "C reads");
 	stage_crash(c, cluster_core_id(1, 0), true);
 	stage_wait(c, NSEC_SEC);
-	return !c->w.failed;
+	stage_stop_if_failed(c);
 }
 
 /* Two want to write it: whoever has the lease keeps it for long enough to copy. */
@@ -82,8 +77,7 @@ void scenario_p6_repair(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!one_replica(c, &a, &b))
-		return;
+	one_replica(c, &a, &b);
 	stage_lift(c);
 	stage_delay(c, MSG_TYPE_install, 0, cluster_core_id(3, 0), 250 * NSEC_MSEC);
 	for (unsigned i = 0; i < 2; i++) {
@@ -100,8 +94,7 @@ void scenario_p6_others(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!one_replica(c, &a, &b))
-		return;
+	one_replica(c, &a, &b);
 	b = stage_client(c, 2);
 	stage_lift(c);
 	stage_drop(c, MSG_TYPE_install, 0, cluster_core_id(3, 0));
@@ -130,8 +123,7 @@ void scenario_p6_shared(struct cluster *c)
 	unsigned writes = 0, reads = 0;
 	struct client *a, *b, *d;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	d = stage_client(c, 3);
 	stage_expect(c, stage_open(d, 1) == 0 && stage_write(a, 1, 0, 16, true) == 0, "A writes");
 	cut_site(c, 1);
@@ -165,9 +157,8 @@ void scenario_p6_late_home(struct cluster *c)
 	struct node *home;
 	unsigned writes = 0, reads = 0;
 
-	if (!stage_begin(c, 1, &a, 3, &b))
-		return;
-	home = cluster_find(c, cluster_core_id(1, 0));
+	stage_begin(c, 1, &a, 3, &b);
+	home = stage_core(c, 1, 0);
 	stage_expect(c, stage_write(a, 1, 0, 16, true) == 0 && stage_read(b, 1, 0, 1) == 0, "first write");
 	c->net.pair[a->n->index][home->index].slow = 400 * NSEC_MSEC;
 	c->net.pair[home->index][a->n->index].slow = 400 * NSEC_MSEC;
@@ -201,8 +192,6 @@ void scenario_p6_new_leader(struct cluster *c)
 	nsec_t led = 0, end;
 	unsigned site;
 
-	if (!leader)
-		return;
 	site = leader->site;
 	a = stage_client(c, site);
 	d = stage_client(c, site % 3 + 1);
@@ -257,8 +246,6 @@ void scenario_p6_read_on(struct cluster *c)
 	nsec_t longest;
 	unsigned site;
 
-	if (!leader)
-		return;
 	site = leader->site;
 	r[0] = stage_client(c, site % 3 + 1);
 	r[1] = stage_client(c, (site + 1) % 3 + 1);
@@ -280,8 +267,7 @@ void scenario_p6_locked(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	stage_expect(c, stage_write(b, 1, 0, 32, true) == 0, "B writes");
 	stage_expect(c, stage_read(a, 1, 0, 1) == 0, "A reads");
 	stage_drop(c, MSG_TYPE_read_reply, 0, a->n->id);
@@ -311,8 +297,7 @@ void scenario_p6_slots(struct cluster *c)
 {
 	struct client *a, *b, *d, *many[MANY];
 
-	if (!stage_begin(c, 2, &a, 3, &b))
-		return;
+	stage_begin(c, 2, &a, 3, &b);
 	d = stage_client(c, 1);
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "A writes");
 	stage_expect(c, stage_make(d) == 0, "C makes a file");
@@ -337,8 +322,7 @@ void scenario_b3_slow(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "first write");
 	for (unsigned site = 2; site <= 3; site++)
 		stage_slow(c, MSG_TYPE_write, a->n->id, cluster_core_id(site, 0), 400 * NSEC_MSEC);
@@ -357,8 +341,7 @@ void scenario_b3_stat(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "first write");
 	for (unsigned site = 2; site <= 3; site++)
 		stage_cut(c, a->n->id, cluster_core_id(site, 0), true);
@@ -374,8 +357,7 @@ void scenario_b3_unwanted(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "first write");
 	for (unsigned site = 2; site <= 3; site++)
 		stage_cut(c, a->n->id, cluster_core_id(site, 0), true);

@@ -42,8 +42,6 @@ void scenario_a10_old_leader(struct cluster *c)
 	unsigned other;
 
 	leader = stage_start_led(c);
-	if (!leader)
-		return;
 	other = leader->site % 3 + 1;
 	a = stage_client(c, leader->site);
 	b = stage_client(c, other);
@@ -67,8 +65,6 @@ void scenario_a14(struct cluster *c)
 	unsigned other;
 
 	leader = stage_start_led(c);
-	if (!leader)
-		return;
 	other = leader->site % 3 + 1;
 	a = stage_client(c, leader->site);
 	b = stage_client(c, other);
@@ -92,8 +88,6 @@ void scenario_a14_proposed(struct cluster *c)
 	struct client *a, *b;
 	unsigned asked = 0;
 
-	if (!leader)
-		return;
 	a = stage_client(c, leader->site);
 	b = stage_client(c, leader->site % 3 + 1u);
 	stage_expect(c, stage_create(b, 0) == 0, "create");
@@ -122,13 +116,11 @@ void shape_longer_leases(struct shape *s)
 
 /* The leader is cut off from the other votes, and A hears of the next one. Then A loses its way there, and asks
  * the old one, which may still answer. */
-static bool ask_replaced(struct cluster *c, struct client **a, struct client **b, bool reads)
+static void ask_replaced(struct cluster *c, struct client **a, struct client **b, bool reads)
 {
 	struct node *leader = stage_start_led(c);
 	server_id_t hint[2];
 
-	if (!leader)
-		return false;
 	*a = stage_client(c, leader->site % 3 + 1u);
 	*b = stage_client(c, (*a)->n->site % 3 + 1u);
 	hint[0] = cluster_hint_id((*a)->n->site);
@@ -151,7 +143,6 @@ static bool ask_replaced(struct cluster *c, struct client **a, struct client **b
 	stage_expect(c, stage_leads(leader), "the old leader may answer");
 	for (unsigned i = 0; i < 2; i++)
 		stage_cut(c, (*a)->n->id, hint[i], false);
-	return true;
 }
 
 /* There is no such name. A lease on that would be one that nobody takes back when B makes it. */
@@ -159,8 +150,7 @@ void scenario_a14_replaced(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!ask_replaced(c, &a, &b, false))
-		return;
+	ask_replaced(c, &a, &b, false);
 	stage_expect(c, stage_finish(a, NSEC_SEC) == -ENOENT, "there is no such name");
 	stage_expect(c, stage_create(b, 1) == 0, "B makes it");
 	stage_expect(c, stage_lookup(a, 1) == 0, "P3: A finds it");
@@ -172,8 +162,7 @@ void scenario_a10_replaced(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!ask_replaced(c, &a, &b, true))
-		return;
+	ask_replaced(c, &a, &b, true);
 	stage_expect(c, stage_finish(a, NSEC_SEC) == 0, "A reads");
 	stage_expect(c, stage_open(b, 1) == 0 && stage_write(b, 1, 0, 1, true) == 0, "B writes");
 	stage_expect(c, stage_read(a, 1, 0, 1) == 0, "A reads again");
@@ -185,9 +174,7 @@ void scenario_a15(struct cluster *c)
 {
 	struct client *a, *b, *d;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
+	a = stage_start_at(c, 1);
 	b = stage_client(c, 2);
 	d = stage_client(c, 3);
 	stage_expect(c, stage_open(a, 2) == 0 && stage_write(a, 2, 0, 4, true) == 0, "write");
@@ -208,14 +195,11 @@ void scenario_a15_records(struct cluster *c)
 	uint64_t value;
 	nsec_t then;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
+	a = stage_start_at(c, 1);
 	d = stage_client(c, 3);
 	stage_expect(c, stage_open(d, 2) == 0, "open");
 	stage_expect(c, stage_open(a, 2) == 0 && stage_write(a, 2, 0, 4, true) == 0, "write");
-	for (unsigned site = 1; site <= 3; site++)
-		stage_cut(c, cluster_access_id(1), cluster_core_id(site, 0), true);
+	stage_cut_cores(c, 1, true);
 	stage_expect(c, stage_write(a, 2, 0, 4, false) == 0, "write what stays in the buffer");
 	stage_expect(c, stage_read(a, 2, 0, 4) == 0, "read it");
 	value = stage_value(a);
@@ -223,8 +207,7 @@ void scenario_a15_records(struct cluster *c)
 	stage_expect(c, stage_unlink_file(d, 2) == 0, "unlink");
 	stage_wait(c, 3 * NSEC_SEC);
 	then = c->w.now;
-	for (unsigned site = 1; site <= 3; site++)
-		stage_cut(c, cluster_access_id(1), cluster_core_id(site, 0), false);
+	stage_cut_cores(c, 1, false);
 	stage_expect(c, stage_read(d, 2, 0, 4) == 0, "an open file can be read after its unlink");
 	stage_expect(c, stage_value(d) == value, "P3: what was written before it");
 	stage_expect(c, c->w.now < then + NSEC_SEC, "P6: at once");
@@ -241,8 +224,6 @@ void scenario_a15_nameless(struct cluster *c)
 	struct client *a, *b;
 	uint32_t file, other;
 
-	if (!leader)
-		return;
 	a = stage_client(c, leader->site % 3 + 1);
 	b = stage_client(c, leader->site);
 	file = c->hist.files;
@@ -272,8 +253,6 @@ void scenario_a15_unlinked(struct cluster *c)
 	struct client *a, *b;
 	uint32_t file;
 
-	if (!leader)
-		return;
 	a = stage_client(c, leader->site % 3 + 1);
 	b = stage_client(c, leader->site);
 	file = c->hist.files;
@@ -323,8 +302,6 @@ void scenario_follow_slowly(struct cluster *c)
 {
 	struct node *leader = stage_start_led(c);
 
-	if (!leader)
-		return;
 	work_elsewhere(c, &leader, 150 * NSEC_MSEC);
 	stage_end(c);
 }
@@ -338,8 +315,6 @@ void scenario_follow(struct cluster *c)
 	nsec_t until;
 
 	leader = stage_start_led(c);
-	if (!leader)
-		return;
 	b = stage_client(c, leader->site);
 	a = work_elsewhere(c, &leader, 0);
 	for (until = c->w.now + 6 * NSEC_SEC; c->w.now < until && !c->w.failed;) {
@@ -373,13 +348,10 @@ void scenario_a15_collect(struct cluster *c)
 	nsec_t next;
 
 	leader = stage_start_led(c);
-	if (!leader)
-		return;
 	a = stage_client(c, leader->site % 3 + 1);
 	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 1, true) == 0, "write");
 	walk = stage_delay(c, MSG_TYPE_q_files, cluster_core_id(leader->site, 0), 0, 0);
-	for (unsigned i = 0; i < 1500 && walk->hits == 0; i++)
-		stage_wait(c, 10 * NSEC_MSEC);
+	stage_await_hit(c, walk, 1500, 10 * NSEC_MSEC);
 	next = c->w.now + 10 * NSEC_SEC;
 	delay_followers(c, leader);
 	stage_wait(c, next - 3 * NSEC_SEC - c->w.now);
@@ -401,9 +373,7 @@ void scenario_a13_vote(struct cluster *c)
 	unsigned away;
 
 	leader = stage_start_led(c);
-	if (!leader)
-		return;
-	weak = cluster_find(c, cluster_hint_id(leader->site % 3 + 1));
+	weak = stage_hint(c, leader->site % 3 + 1);
 	away = weak->site % 3 + 1;
 	a = stage_client(c, weak->site);
 	b = stage_client(c, away);
@@ -430,8 +400,6 @@ void scenario_p3_ids(struct cluster *c)
 	struct node *leader = stage_start_led(c);
 	struct client *a, *b, *d[STATS];
 
-	if (!leader)
-		return;
 	a = stage_client(c, leader->site % 3 + 1);
 	b = stage_client(c, leader->site);
 	stage_expect(c, stage_open(a, 1) == 0 && stage_open(b, 1) == 0, "open");

@@ -16,11 +16,8 @@ void shape_creates(struct shape *s)
 /* Site 1 has the directory of names for itself, and makes b and c there, of which the catalog hears nothing. */
 static struct client *begin(struct cluster *c)
 {
-	struct client *a;
+	struct client *a = stage_start_at(c, 1);
 
-	if (!stage_start(c))
-		return NULL;
-	a = stage_client(c, 1);
 	stage_expect(c, stage_create(a, 0) == 0, "create");
 	stage_wait(c, NSEC_SEC);
 	stage_drop(c, MSG_TYPE_op_creates, cluster_access_id(1), 0);
@@ -30,6 +27,24 @@ static struct client *begin(struct cluster *c)
 		stage_wait(c, 10 * NSEC_MSEC); /* each leaves on its own */
 	}
 	return a;
+}
+
+struct client *held_start(struct cluster *c)
+{
+	struct client *a = stage_start_at(c, 1);
+
+	for (unsigned name = 0; name <= 2; name++) {
+		stage_expect(c, stage_create(a, name) == 0, "create");
+		stage_wait(c, NSEC_SEC / 2);
+	}
+	return a;
+}
+
+int held_finish(struct client *cl)
+{
+	stage_wait(cl->c, NSEC_SEC / 2);
+	stage_lift(cl->c);
+	return stage_finish(cl, NSEC_SEC);
 }
 
 void held_sync_and_crash(struct cluster *c, struct client *a)
@@ -52,15 +67,12 @@ void held_end(struct cluster *c)
 /* Another site looks: it waits until the catalog knows, and finds the file. */
 void scenario_p3_held(struct cluster *c)
 {
-	struct client *a = begin(c), *b;
+	struct client *b;
 
-	if (!a)
-		return;
+	begin(c);
 	b = stage_client(c, 2);
 	stage_begin_lookup(b, 2);
-	stage_wait(c, NSEC_SEC / 2);
-	stage_lift(c);
-	stage_expect(c, stage_finish(b, NSEC_SEC) == 0, "P3: what was made elsewhere is found");
+	stage_expect(c, held_finish(b) == 0, "P3: what was made elsewhere is found");
 	stage_expect(c, stage_create(b, 2) == -EEXIST, "and not made twice");
 	stage_end(c);
 }
@@ -68,10 +80,9 @@ void scenario_p3_held(struct cluster *c)
 /* It dies: what was not synced is gone, and others need not wait for longer than its session. */
 void scenario_p4_held(struct cluster *c)
 {
-	struct client *a = begin(c), *b;
+	struct client *b;
 
-	if (!a)
-		return;
+	begin(c);
 	b = stage_client(c, 2);
 	stage_crash(c, cluster_access_id(1), false);
 	stage_begin_lookup(b, 2);
@@ -83,11 +94,8 @@ void scenario_p4_held(struct cluster *c)
 /* It syncs the directory first: that takes until the catalog has heard of it. */
 void scenario_p1_held(struct cluster *c)
 {
-	struct client *a = begin(c), *b;
+	struct client *a = begin(c), *b = stage_client(c, 2);
 
-	if (!a)
-		return;
-	b = stage_client(c, 2);
 	held_sync_and_crash(c, a);
 	stage_expect(c, stage_lookup(b, 2) == 0, "P1: what was synced is there");
 	held_end(c);
@@ -98,17 +106,14 @@ void scenario_p3_own(struct cluster *c)
 {
 	struct client *a = begin(c);
 
-	if (!a)
-		return;
 	stage_cut_hints(c, cluster_access_id(1), true);
 	stage_wait(c, 2 * NSEC_SEC);
 	stage_cut_hints(c, cluster_access_id(1), false);
 	stage_wait(c, NSEC_SEC);
 	stage_expect(c, stage_lookup(a, 3) == -ENOENT, "no such name");
 	stage_begin_create(a, 3);
-	stage_wait(c, NSEC_SEC / 2); /* the names in the directory are fetched again */
-	stage_lift(c);
-	stage_expect(c, stage_finish(a, NSEC_SEC) == 0, "create one more");
+	/* The names in the directory are fetched again meanwhile. */
+	stage_expect(c, held_finish(a) == 0, "create one more");
 	stage_expect(c, stage_lookup(a, 1) == 0, "P3: what was made here is found here");
 	stage_end(c);
 }
@@ -117,12 +122,8 @@ void scenario_p3_own(struct cluster *c)
 void scenario_a15_held(struct cluster *c)
 {
 	uint32_t file;
-	struct client *a, *b;
+	struct client *a = stage_start_at(c, 1), *b = stage_client(c, 2);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	b = stage_client(c, 2);
 	stage_expect(c, stage_make(a) == 0, "make");
 	stage_wait(c, NSEC_SEC);
 	file = c->hist.files;
@@ -159,17 +160,12 @@ static bool makes_whole_file(struct client *a, server_id_t core)
  * and learns of the disk from its next write. */
 void scenario_a8_ids(struct cluster *c)
 {
-	struct node *core = cluster_find(c, cluster_core_id(3, 0));
+	struct node *core = stage_core(c, 3, 0);
 	const bool busy = c->shape.seed % 2;
-	struct client *a;
+	struct client *a = stage_start_at(c, 1);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
 	(void)makes_whole_file(a, core->id);
-	stage_crash(c, core->id, true);
-	node_wipe(core);
-	stage_restart(c, core->id);
+	stage_replace_disk(c, core->id);
 	for (unsigned i = 0; i < 24; i++) {
 		stage_expect(c, !busy || stage_make_other(a, i) == 0, "an empty file");
 		stage_wait(c, 500 * NSEC_MSEC);
@@ -190,11 +186,8 @@ void shape_held(struct shape *s)
 void scenario_p8_held(struct cluster *c)
 {
 	struct vol_stats stats = {0};
-	struct client *a;
+	struct client *a = stage_start_at(c, 1);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
 	for (unsigned i = 0; i < 2000 && !c->w.failed; i++) {
 		stage_expect(c, stage_look_for(a, FILES_MAX) == -ENOENT, "no such name");
 		stage_expect(c, stage_make_other(a, i) == 0, "make");

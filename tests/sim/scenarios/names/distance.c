@@ -145,8 +145,6 @@ void scenario_distance_leader(struct cluster *c)
 	};
 	struct node *leader = stage_start_led(c);
 
-	if (!leader)
-		return;
 	stage_distances(c, HALF);
 	stage_wait(c, 2 * NSEC_SEC);
 	measure_all(c, leader->site, leader->site % 3 + 1u, m);
@@ -163,8 +161,6 @@ void scenario_distance(struct cluster *c)
 	};
 	struct node *leader = stage_start_led(c);
 
-	if (!leader)
-		return;
 	stage_distances(c, HALF);
 	stage_wait(c, 2 * NSEC_SEC);
 	measure_all(c, leader->site % 3 + 1u, (leader->site + 1u) % 3 + 1, m);
@@ -178,8 +174,6 @@ void scenario_distance_lapses(struct cluster *c)
 	struct node *leader = stage_start_led(c);
 	struct client *writer, *reader;
 
-	if (!leader)
-		return;
 	stage_distances(c, 100 * NSEC_MSEC);
 	stage_wait(c, 2 * NSEC_SEC);
 	writer = stage_client(c, leader->site);
@@ -202,8 +196,6 @@ void scenario_distance_turns(struct cluster *c)
 	unsigned step[2] = {SIZE, READ}, turns = 0;
 	nsec_t begun[2] = {0, 0}, end;
 
-	if (!leader)
-		return;
 	stage_distances(c, HALF / 10);
 	stage_wait(c, 2 * NSEC_SEC);
 	for (unsigned i = 0; i < 2; i++) {
@@ -273,8 +265,6 @@ void scenario_distance_reader(struct cluster *c)
 	struct client *writer, *reader;
 	unsigned alone, watched;
 
-	if (!leader)
-		return;
 	for (nsec_t half = HALF / 20; half <= HALF; half *= 20) {
 		stage_distances(c, half);
 		stage_wait(c, 2 * NSEC_SEC);

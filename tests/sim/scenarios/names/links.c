@@ -5,15 +5,8 @@
 /* Site 1 has the directory of names for itself, and renames b to d there. The catalog hears nothing of that. */
 static struct client *begin(struct cluster *c)
 {
-	struct client *a;
+	struct client *a = held_start(c);
 
-	if (!stage_start(c))
-		return NULL;
-	a = stage_client(c, 1);
-	for (unsigned name = 0; name <= 2; name++) {
-		stage_expect(c, stage_create(a, name) == 0, "create");
-		stage_wait(c, NSEC_SEC / 2);
-	}
 	stage_expect(c, stage_lookup(a, 3) == -ENOENT, "no such name");
 	stage_drop(c, MSG_TYPE_op_creates, cluster_access_id(1), 0);
 	stage_begin_rename(a, 1, 3);
@@ -23,11 +16,8 @@ static struct client *begin(struct cluster *c)
 
 void scenario_p1_moved(struct cluster *c)
 {
-	struct client *a = begin(c), *b;
+	struct client *a = begin(c), *b = stage_client(c, 2);
 
-	if (!a)
-		return;
-	b = stage_client(c, 2);
 	held_sync_and_crash(c, a);
 	stage_expect(c, stage_lookup(b, 3) == 0 && stage_lookup(b, 1) == -ENOENT, "P1: it has the new name");
 	held_end(c);
@@ -35,25 +25,21 @@ void scenario_p1_moved(struct cluster *c)
 
 void scenario_p3_moved(struct cluster *c)
 {
-	struct client *a = begin(c), *b;
+	struct client *b;
 
-	if (!a)
-		return;
+	begin(c);
 	b = stage_client(c, 2);
 	stage_begin_lookup(b, 1);
-	stage_wait(c, NSEC_SEC / 2);
-	stage_lift(c);
-	stage_expect(c, stage_finish(b, NSEC_SEC) == -ENOENT, "P3: the old name is gone");
+	stage_expect(c, held_finish(b) == -ENOENT, "P3: the old name is gone");
 	stage_expect(c, stage_lookup(b, 3) == 0, "P3: the new one is there");
 	stage_end(c);
 }
 
 void scenario_p4_moved(struct cluster *c)
 {
-	struct client *a = begin(c), *b;
+	struct client *b;
 
-	if (!a)
-		return;
+	begin(c);
 	b = stage_client(c, 2);
 	stage_crash(c, cluster_access_id(1), false);
 	stage_expect(c, stage_lookup(b, 1) == 0 && stage_lookup(b, 3) == -ENOENT, "P4: it has its old name");
@@ -67,9 +53,7 @@ void scenario_p4_replaced(struct cluster *c)
 	struct client *a, *b;
 	uint32_t file;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
+	a = stage_start_at(c, 1);
 	b = stage_client(c, 2);
 	held_take_files(c, a);
 	file = c->hist.files;
@@ -87,11 +71,9 @@ void scenario_p4_replaced(struct cluster *c)
 }
 
 /* Site 2 has a file open. Site 1 then gets the directory for itself. */
-static bool begin_open(struct cluster *c, struct client **a, struct client **b)
+static void begin_open(struct cluster *c, struct client **a, struct client **b)
 {
-	if (!stage_start(c))
-		return false;
-	*a = stage_client(c, 1);
+	*a = stage_start_at(c, 1);
 	*b = stage_client(c, 2);
 	stage_expect(c, stage_open(*b, 1) == 0 && stage_stat(*b, 1, false) == 0, "open");
 	stage_expect(c, stage_open(*a, 1) == 0 && stage_write(*a, 1, 0, 4, true) == 0, "write elsewhere");
@@ -99,15 +81,12 @@ static bool begin_open(struct cluster *c, struct client **a, struct client **b)
 	held_take_files(c, *a);
 	stage_expect(c, stage_link_other(*a, 1, 7) == 0, "a second name");
 	stage_wait(c, NSEC_SEC / 5);
-	return true;
 }
 
 static void links_are(struct cluster *c, struct client *b, unsigned links)
 {
 	stage_begin_stat(b, 1);
-	stage_wait(c, NSEC_SEC / 2);
-	stage_lift(c);
-	stage_expect(c, stage_finish(b, NSEC_SEC) == 0, "stat");
+	stage_expect(c, held_finish(b) == 0, "stat");
 	stage_expect(c, b->req.attr.nlink == links, "P3: the number of names");
 }
 
@@ -116,8 +95,7 @@ void scenario_p3_mode(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!begin_open(c, &a, &b))
-		return;
+	begin_open(c, &a, &b);
 	stage_drop(c, MSG_TYPE_op_creates, cluster_access_id(1), 0);
 	stage_expect(c, stage_chmod(a, 1, 0751) == 0, "chmod, unheard");
 	links_are(c, b, 2);
@@ -130,8 +108,7 @@ void scenario_p3_linked(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!begin_open(c, &a, &b))
-		return;
+	begin_open(c, &a, &b);
 	stage_drop(c, MSG_TYPE_op_creates, cluster_access_id(1), 0);
 	stage_expect(c, stage_link_other(a, 1, 8) == 0, "link, unheard");
 	links_are(c, b, 3);
@@ -143,8 +120,7 @@ void scenario_p3_linked_less(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!begin_open(c, &a, &b))
-		return;
+	begin_open(c, &a, &b);
 	stage_drop(c, MSG_TYPE_op_creates, cluster_access_id(1), 0);
 	stage_expect(c, stage_unlink_other(a, 7) == 0, "unlink, unheard");
 	links_are(c, b, 1);

@@ -38,9 +38,7 @@ void scenario_p3_parent(struct cluster *c)
 	struct client *a, *b;
 	uint64_t dir;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
+	a = stage_start_at(c, 1);
 	b = stage_client(c, 2);
 	move.new_ino = c->dir;
 	stage_expect(c, ask(a, &make) == 0, "make a directory");

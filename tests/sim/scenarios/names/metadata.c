@@ -72,9 +72,7 @@ void scenario_metadata(struct cluster *c)
 	struct client *a, *b;
 	struct tree_user *u;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
+	a = stage_start_at(c, 1);
 	b = stage_client(c, 2);
 	u = tree_user_new(a, c->shape.seed);
 	for (unsigned round = 1; round < ROUNDS; round++) {

@@ -5,15 +5,8 @@
 /* Site 1 has the directory of names for itself, and removes b there, of which the catalog hears nothing. */
 static struct client *begin(struct cluster *c)
 {
-	struct client *a;
+	struct client *a = held_start(c);
 
-	if (!stage_start(c))
-		return NULL;
-	a = stage_client(c, 1);
-	for (unsigned name = 0; name <= 2; name++) {
-		stage_expect(c, stage_create(a, name) == 0, "create");
-		stage_wait(c, NSEC_SEC / 2);
-	}
 	stage_drop(c, MSG_TYPE_op_creates, cluster_access_id(1), 0);
 	stage_expect(c, stage_unlink(a, 1) == 0, "unlink, unheard");
 	return a;
@@ -22,15 +15,12 @@ static struct client *begin(struct cluster *c)
 /* Another site looks: it waits until the catalog knows. */
 void scenario_p3_removed(struct cluster *c)
 {
-	struct client *a = begin(c), *b;
+	struct client *b;
 
-	if (!a)
-		return;
+	begin(c);
 	b = stage_client(c, 2);
 	stage_begin_lookup(b, 1);
-	stage_wait(c, NSEC_SEC / 2);
-	stage_lift(c);
-	stage_expect(c, stage_finish(b, NSEC_SEC) == -ENOENT, "P3: what was removed elsewhere is gone");
+	stage_expect(c, held_finish(b) == -ENOENT, "P3: what was removed elsewhere is gone");
 	stage_expect(c, stage_lookup(b, 2) == 0 && stage_create(b, 1) == 0, "and no other name");
 	stage_end(c);
 }
@@ -38,11 +28,8 @@ void scenario_p3_removed(struct cluster *c)
 /* It syncs the directory first: that takes until the catalog has heard of it. */
 void scenario_p1_removed(struct cluster *c)
 {
-	struct client *a = begin(c), *b;
+	struct client *a = begin(c), *b = stage_client(c, 2);
 
-	if (!a)
-		return;
-	b = stage_client(c, 2);
 	held_sync_and_crash(c, a);
 	stage_expect(c, stage_lookup(b, 1) == -ENOENT, "P1: what was synced is gone");
 	held_end(c);
@@ -51,10 +38,9 @@ void scenario_p1_removed(struct cluster *c)
 /* It dies: what was not synced is back. */
 void scenario_p4_removed(struct cluster *c)
 {
-	struct client *a = begin(c), *b;
+	struct client *b;
 
-	if (!a)
-		return;
+	begin(c);
 	b = stage_client(c, 2);
 	stage_crash(c, cluster_access_id(1), false);
 	stage_expect(c, stage_lookup(b, 1) == 0, "P4: it is back");
@@ -71,9 +57,7 @@ void scenario_p3_emptied(struct cluster *c)
 	struct client *a, *b, *maker;
 	uint64_t dir[DIRS];
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
+	a = stage_start_at(c, 1);
 	b = stage_client(c, 2);
 	maker = stage_client(c, 3);
 	for (unsigned i = 0; i < DIRS; i++) {
@@ -83,8 +67,7 @@ void scenario_p3_emptied(struct cluster *c)
 		stage_expect(c, stage_call(maker, VOL_CREATE, dir[i], "y") == 0, "... with two links in it");
 	}
 	stage_wait(c, 5 * NSEC_SEC);
-	stage_crash(c, cluster_access_id(3), false); /* it forgets them */
-	stage_restart(c, cluster_access_id(3));
+	stage_reboot(c, cluster_access_id(3), false); /* it forgets them */
 	stage_wait(c, 7 * NSEC_SEC);
 	stage_expect(c, stage_list(a, FILE_ROOT) == 0, "list them");
 	for (unsigned i = 0; i < 2; i++) {
@@ -104,24 +87,19 @@ void scenario_p3_emptied(struct cluster *c)
 	if (stage_call(a, VOL_UNLINK, dir[3], "x") != 0)
 		stage_expect(c, false, "remove, unheard");
 	stage_begin_call(b, VOL_LOOKUP, dir[3], "x");
-	stage_wait(c, NSEC_SEC / 2);
-	stage_lift(c);
-	stage_expect(c, stage_finish(b, NSEC_SEC) == -ENOENT, "P3: what was removed elsewhere is gone");
+	stage_expect(c, held_finish(b) == -ENOENT, "P3: what was removed elsewhere is gone");
 	stage_expect(c, stage_call(b, VOL_LOOKUP, dir[3], "y") == 0, "and nothing else");
 	stage_end(c);
 }
 
 /* Site 2 has both files open. Site 1 then gets the directory for itself, and removes the first. */
-static bool begin_open(struct cluster *c, struct client **a, struct client **b)
+static void begin_open(struct cluster *c, struct client **a, struct client **b)
 {
-	if (!stage_start(c))
-		return false;
-	*a = stage_client(c, 1);
+	*a = stage_start_at(c, 1);
 	*b = stage_client(c, 2);
 	for (uint32_t file = 1; file <= 2; file++)
 		stage_expect(c, stage_open(*b, file) == 0 && stage_stat(*b, file, false) == 0, "open");
 	c->hist.file[1].gone = c->hist.file[2].gone = true;
-	return true;
 }
 
 void held_take_files(struct cluster *c, struct client *a)
@@ -138,8 +116,7 @@ void scenario_p3_links(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!begin_open(c, &a, &b))
-		return;
+	begin_open(c, &a, &b);
 	held_take_files(c, a);
 	stage_expect(c, stage_unlink_file(a, 1) == 0, "unlink");
 	stage_wait(c, NSEC_SEC / 5);
@@ -156,8 +133,7 @@ void scenario_p3_links_asked(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!begin_open(c, &a, &b))
-		return;
+	begin_open(c, &a, &b);
 	stage_expect(c, stage_open(a, 2) == 0 && stage_write(a, 2, 0, 4, true) == 0 && stage_close(a, 2) == 0,
 	             "write");
 	held_take_files(c, a);
@@ -166,8 +142,6 @@ void scenario_p3_links_asked(struct cluster *c)
 	stage_drop(c, MSG_TYPE_op_creates, cluster_access_id(1), 0);
 	stage_expect(c, stage_unlink_file(a, 2) == 0, "unlink the other, unheard");
 	stage_begin_stat(b, 2);
-	stage_wait(c, NSEC_SEC / 2);
-	stage_lift(c);
-	stage_expect(c, stage_finish(b, NSEC_SEC) == 0 && b->req.attr.nlink == 0, "P3: no name");
+	stage_expect(c, held_finish(b) == 0 && b->req.attr.nlink == 0, "P3: no name");
 	stage_end(c);
 }

@@ -21,12 +21,8 @@ static bool writes(struct client *cl, uint32_t units)
 /* A has read a file and looked for a name. Its shared leases run out, and B changes both without a recall. */
 void scenario_p3_unused(struct cluster *c)
 {
-	struct client *a, *b;
+	struct client *a = stage_start_at(c, 1), *b = stage_client(c, 2);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	b = stage_client(c, 2);
 	stage_expect(c, writes(b, 1) && reads(a) && stage_lookup(a, 1) == -ENOENT, "B writes, A looks");
 	stage_wait(c, UNUSED_FOR);
 	stage_cut_hints(c, a->n->id, true);
@@ -75,9 +71,7 @@ void scenario_p3_spared(struct cluster *c)
 	const struct stage_rule *recalls, *late;
 	struct client *a, *b, *third;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
+	a = stage_start_at(c, 1);
 	b = stage_client(c, 2);
 	third = stage_client(c, 3);
 	stage_expect(c, walk(b, VOL_CREATE, 0, LINKS) && writes(b, 1), "B makes all");

@@ -23,11 +23,6 @@ void shape_limits(struct shape *s)
 	s->session_timeout = 5 * NSEC_SEC;
 }
 
-static struct node *host(struct cluster *c, unsigned site)
-{
-	return cluster_find(c, cluster_access_id(site));
-}
-
 static void expect_near(struct cluster *c, uint64_t got, uint64_t want, const char *what)
 {
 	world_trace(&c->w, "limits: %s: %" PRIu64 ", and %" PRIu64 " are due", what, got, want);
@@ -59,8 +54,7 @@ static void limited(struct cluster *c, const char *setting, const struct load_ki
 	struct node *leader;
 	project_t p;
 
-	if (!tenants_begin(c, 20))
-		return;
+	tenants_begin(c, 20);
 	stage_distances(c, 15 * NSEC_MSEC);
 	p = tenants_create(c, "geo", setting);
 	for (unsigned i = 0; i < HOSTS; i++)
@@ -73,7 +67,7 @@ static void limited(struct cluster *c, const char *setting, const struct load_ki
 	load_stop(load[1]);
 	expect_limit(c, load, 2 * NSEC_SEC, rate, "the last writer");
 	for (unsigned i = 0; i < HOSTS; i++)
-		load_end(load[i], host(c, 1));
+		load_end(load[i], stage_access(c, 1));
 	stage_end(c);
 }
 
@@ -97,8 +91,7 @@ void scenario_limit_beside(struct cluster *c)
 	nsec_t alone;
 	project_t geo, bio;
 
-	if (!tenants_begin(c, BLOCK_SHIFT_DEFAULT))
-		return;
+	tenants_begin(c, BLOCK_SHIFT_DEFAULT);
 	stage_distances(c, 15 * NSEC_MSEC);
 	simlink_start(c, LINK);
 	geo = tenants_create(c, "geo", "");
@@ -121,8 +114,8 @@ void scenario_limit_beside(struct cluster *c)
 		world_fail(&c->w, "P11: p99 of %" PRId64 " ns beside a project at its limit, alone %" PRId64,
 		           beside.p99, alone);
 	stage_expect(c, beside.longest < 2 * alone, "P11: no commit takes twice as long");
-	load_end(copy, host(c, 2));
-	load_end(guest, host(c, 2));
+	load_end(copy, stage_access(c, 2));
+	load_end(guest, stage_access(c, 2));
 	stage_end(c);
 }
 
@@ -131,15 +124,13 @@ static void shared(struct cluster *c, bool one_host, unsigned sync_every)
 {
 	const struct load_kind kind = {MIB / 16, 1, false, sync_every, MIB};
 	struct load *one, *many[MANY];
-	struct node *a = host(c, 1), *b = a;
+	struct node *a = stage_access(c, 1), *b = a;
 	project_t geo, bio;
 
 	c->shape.backlog_bytes = MIB / 2;
-	if (!tenants_begin(c, BLOCK_SHIFT_DEFAULT))
-		return;
+	tenants_begin(c, BLOCK_SHIFT_DEFAULT);
 	stage_distances(c, 5 * NSEC_MSEC);
-	stage_crash(c, a->id, false);
-	stage_restart(c, a->id);
+	stage_reboot(c, a->id, false);
 	simlink_start(c, LINK);
 	geo = tenants_create(c, "geo", "");
 	bio = tenants_create(c, "bio", "");
@@ -165,9 +156,9 @@ static void shared(struct cluster *c, bool one_host, unsigned sync_every)
 	}
 	for (unsigned i = 0; i < MANY; i++)
 		load_stop(many[i]);
-	load_end(one, host(c, 2));
+	load_end(one, stage_access(c, 2));
 	for (unsigned i = 0; i < MANY; i++)
-		load_end(many[i], host(c, 2));
+		load_end(many[i], stage_access(c, 2));
 	stage_end(c);
 }
 
@@ -196,8 +187,7 @@ void scenario_shares_disk(struct cluster *c)
 	project_t geo, bio;
 
 	c->shape.backlog_bytes = 2 * MIB; /* less would not keep a request in the disk's queue at all times */
-	if (!tenants_begin(c, BLOCK_SHIFT_DEFAULT))
-		return;
+	tenants_begin(c, BLOCK_SHIFT_DEFAULT);
 	geo = tenants_create(c, "geo", "");
 	bio = tenants_create(c, "bio", "");
 	a = tenants_join(c, 0, geo, "geo");
@@ -216,8 +206,8 @@ void scenario_shares_disk(struct cluster *c)
 	expect_near(c, rate_of(many, MANY_ON_DISK), DISK / 2, "the project with many files");
 	for (unsigned i = 0; i < MANY_ON_DISK; i++)
 		load_stop(many[i]);
-	load_end(one, host(c, 2));
+	load_end(one, stage_access(c, 2));
 	for (unsigned i = 0; i < MANY_ON_DISK; i++)
-		load_end(many[i], host(c, 2));
+		load_end(many[i], stage_access(c, 2));
 	stage_end(c);
 }

@@ -119,8 +119,7 @@ void scenario_project_new(struct cluster *c)
 	nsec_t began, took;
 	project_t p;
 
-	if (!tenants_begin(c, 0))
-		return;
+	tenants_begin(c, 0);
 	stage_distances(c, 15 * NSEC_MSEC);
 	began = c->w.now;
 	p = tenants_create(c, "geo", QUOTA ", 'iops': 1000");
@@ -150,7 +149,7 @@ static struct cost cost(struct cluster *c)
 	hint_get_status(stage_leader(c)->hint, &after);
 	cost.messages = c->net.sent - cost.messages;
 	cost.entries = after.applied - before.applied;
-	cost.write = first_write(cluster_find(c, cluster_access_id(1)), FILE_ROOT);
+	cost.write = first_write(stage_access(c, 1), FILE_ROOT);
 	return cost;
 }
 
@@ -160,8 +159,7 @@ void scenario_project_thousand(struct cluster *c)
 	char name[16];
 
 	c->shape.follow = 0;
-	if (!tenants_begin(c, 0))
-		return;
+	tenants_begin(c, 0);
 	stage_distances(c, NSEC_MSEC);
 	(void)cost(c); /* what the start has left to do */
 	none = cost(c);
@@ -216,8 +214,7 @@ void scenario_project_remove(struct cluster *c)
 	project_t p;
 	int rc;
 
-	if (!tenants_begin(c, 0))
-		return;
+	tenants_begin(c, 0);
 	p = tenants_create(c, "geo", "");
 	n = tenants_join(c, 0, p, "geo");
 	make(n, make(n, project_root(p), "a", S_IFDIR, &rc).ino, "b", S_IFDIR, &rc);
@@ -226,7 +223,7 @@ void scenario_project_remove(struct cluster *c)
 	await_files(c, 5);
 	stage_expect(c, tenants_order(c, PROJECT_REMOVE, "geo", "") == STATUS_NOT_EMPTY, "it is not empty");
 	stage_expect(c,
-	             call_name(cluster_find(c, cluster_access_id(2)), VOL_RMDIR, FILE_ROOT, "geo") == -EPERM,
+	             call_name(stage_access(c, 2), VOL_RMDIR, FILE_ROOT, "geo") == -EPERM,
 	             "rmdir removes no project");
 	stage_expect(c, tenants_order(c, PROJECT_PURGE, "geo", "") == STATUS_OK, "it is being removed");
 	lose_leader(c);
@@ -250,8 +247,7 @@ void scenario_j1(struct cluster *c)
 	project_t own, other;
 	struct node *n;
 
-	if (!tenants_begin(c, 0))
-		return;
+	tenants_begin(c, 0);
 	own = tenants_create(c, "geo", "");
 	other = tenants_create(c, "bio", "");
 	n = tenants_join(c, 0, own, "geo");
@@ -274,16 +270,13 @@ void scenario_j2(struct cluster *c)
 	struct node *n;
 	project_t p;
 
-	if (!tenants_begin(c, 0))
-		return;
+	tenants_begin(c, 0);
 	p = tenants_create(c, "geo", "");
 	n = tenants_join(c, 0, p, "geo");
 	tenants_write(n, 20, false);
 	await_files(c, 3);
 	tenants_rest(c);
-	stage_crash(c, cluster_core_id(2, 0), true);
-	node_wipe(cluster_find(c, cluster_core_id(2, 0)));
-	stage_restart(c, cluster_core_id(2, 0));
+	stage_replace_disk(c, cluster_core_id(2, 0));
 	end(c);
 }
 
@@ -300,8 +293,7 @@ static project_t begin_writers(struct cluster *c)
 {
 	project_t p;
 
-	if (!tenants_begin(c, 20))
-		return 0;
+	tenants_begin(c, 20);
 	stage_distances(c, 15 * NSEC_MSEC);
 	p = tenants_create(c, "geo", QUOTA);
 	for (unsigned i = 0; i < WRITERS && p; i++)
@@ -357,7 +349,7 @@ void scenario_j3_dies(struct cluster *c)
 /* One writer dies with a loan that it has not used. Its guest is started on another host, and only reads. */
 void scenario_j3_heir(struct cluster *c)
 {
-	struct node *dying = cluster_member(c, 0), *heir = cluster_find(c, cluster_access_id(2));
+	struct node *dying = cluster_member(c, 0), *heir = stage_access(c, 2);
 	struct vol_req image = {.op = VOL_OPEN};
 	project_t p;
 
@@ -405,8 +397,7 @@ void scenario_j4(struct cluster *c)
 	uint64_t page = 0;
 	int rc;
 
-	if (!tenants_begin(c, 0))
-		return;
+	tenants_begin(c, 0);
 	p = tenants_create(c, "geo", "'quota_bytes': 1048576, 'files_max': 10");
 	n = tenants_join(c, 0, p, "geo");
 	image = make(n, project_root(p), "image", S_IFREG, &rc);
@@ -457,8 +448,7 @@ void scenario_j5(struct cluster *c)
 	project_t p;
 	int rc;
 
-	if (!tenants_begin(c, 0))
-		return;
+	tenants_begin(c, 0);
 	p = tenants_create(c, "geo", "'sites': ['site1', 'site2', 'site3']");
 	n = tenants_join(c, 0, p, "geo");
 	dir = make(n, project_root(p), "held", S_IFDIR, &rc);
@@ -487,8 +477,7 @@ void scenario_j5_two(struct cluster *c)
 	const nsec_t until = 60 * NSEC_SEC;
 	project_t p;
 
-	if (!tenants_begin(c, 0))
-		return;
+	tenants_begin(c, 0);
 	p = tenants_create(c, "geo", "'sites': ['site1', 'site2', 'site3']");
 	tenants_write(tenants_join(c, 0, p, "geo"), 20, false);
 	await_files(c, 2);
@@ -496,9 +485,7 @@ void scenario_j5_two(struct cluster *c)
 	set_sites(c, p, "geo", "'site3', 'site4', 'site5'");
 	while (!c->w.failed && catalog_outside(catalog(c), p) > 0 && c->w.now < until)
 		stage_wait(c, NSEC_MSEC);
-	stage_crash(c, cluster_core_id(3, 0), true);
-	node_wipe(cluster_find(c, cluster_core_id(3, 0)));
-	stage_restart(c, cluster_core_id(3, 0));
+	stage_replace_disk(c, cluster_core_id(3, 0));
 	end(c);
 }
 
@@ -519,8 +506,7 @@ void scenario_j5_drain(struct cluster *c)
 {
 	project_t p;
 
-	if (!tenants_begin(c, 0))
-		return;
+	tenants_begin(c, 0);
 	p = tenants_create(c, "geo", "");
 	tenants_write(tenants_join(c, 0, p, "geo"), 40, false);
 	await_files(c, 3);
@@ -565,8 +551,7 @@ void scenario_projects(struct cluster *c)
 	struct faults f;
 	project_t p[2];
 
-	if (!tenants_begin(c, 0))
-		return;
+	tenants_begin(c, 0);
 	p[0] = tenants_create(c, name[0], "'quota_bytes': 786432, 'iops': 20");
 	p[1] = tenants_create(c, name[1], c->shape.seed % 3 ? "'quota_bytes': 1048576" : "'files_max': 8");
 	draw_sites(c, p[0], name[0]);

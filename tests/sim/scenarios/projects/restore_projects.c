@@ -26,7 +26,7 @@ void shape_restore_projects(struct shape *s)
 
 static struct catalog *restored(struct cluster *c)
 {
-	return hint_catalog(cluster_find(c, cluster_hint_id(1))->hint);
+	return hint_catalog(stage_hint(c, 1)->hint);
 }
 
 static uint64_t ino_at(struct cluster *c, const char *path)
@@ -65,8 +65,7 @@ void scenario_a19_projects(struct cluster *c)
 	struct node *old, *young;
 	struct restorer *r;
 
-	if (!tenants_begin(c, 0))
-		return;
+	tenants_begin(c, 0);
 	old = tenants_join(c, 0, tenants_create(c, "geo", "'files_max': 4"), "geo");
 	stage_wait(c, NSEC_SEC);
 	r = restorer_new(c);
@@ -105,8 +104,7 @@ void scenario_restore_projects(struct cluster *c)
 	struct faults f;
 	project_t p[2];
 
-	if (!tenants_begin(c, 0))
-		return;
+	tenants_begin(c, 0);
 	p[0] = tenants_create(c, "geo", "'quota_bytes': 786432, 'sites': ['site2', 'site3', 'site4']");
 	stage_wait(c, NSEC_SEC); /* until the hint servers' disks know of it */
 	r = restorer_new(c);

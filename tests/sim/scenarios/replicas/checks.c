@@ -8,8 +8,6 @@ void scenario_checks_leader(struct cluster *c)
 {
 	struct node *old = stage_start_led(c), *new = NULL;
 
-	if (!old)
-		return;
 	stage_expect(c, cluster_wait(c, 10 * NSEC_SEC, replicas_settled), "replicas are equal");
 	stage_crash(c, old->id, false);
 	for (unsigned n = 0; n < 10000 && !new && !c->w.failed; n++) {

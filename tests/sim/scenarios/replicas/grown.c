@@ -22,16 +22,9 @@ void shape_grown(struct shape *s)
 	s->rebalance_after = 0; /* as always: nobody waits for that here */
 }
 
-static struct catalog *catalog_now(struct cluster *c)
-{
-	struct node *leader = stage_leader(c);
-
-	return leader ? hint_catalog(leader->hint) : NULL;
-}
-
 static bool mapped(struct cluster *c, server_id_t id)
 {
-	struct catalog *now = catalog_now(c);
+	struct catalog *now = stage_catalog(c);
 
 	return now && map_find_server(catalog_map(now), id);
 }
@@ -39,7 +32,7 @@ static bool mapped(struct cluster *c, server_id_t id)
 /* The second one of the site. */
 static server_id_t add_core(struct cluster *c, unsigned site)
 {
-	struct node *n = cluster_find(c, cluster_core_id(site, 1));
+	struct node *n = stage_core(c, site, 1);
 
 	n->later = false;
 	node_start(n);
@@ -95,11 +88,8 @@ void scenario_a4_grown(struct cluster *c)
 {
 	server_id_t new[3];
 	uint32_t file, block;
-	struct client *a;
+	struct client *a = stage_start_at(c, 1);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
 	write_all(c, a);
 	for (unsigned site = 1; site <= 3; site++)
 		new[site - 1] = add_core(c, site);
@@ -132,12 +122,8 @@ void scenario_a4_counted(struct cluster *c)
 	server_id_t old = cluster_core_id(2, 0), new;
 	struct stage_rule *asked;
 	uint32_t file, block;
-	struct node *leader;
-	struct client *a;
+	struct client *a = stage_start_at(c, 1);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
 	write_all(c, a);
 	new = add_core(c, 2);
 	stage_expect(c, find_block(c, new, 2, false, &file, &block), "a block belongs on the new one");
@@ -145,12 +131,9 @@ void scenario_a4_counted(struct cluster *c)
 	stage_delay(c, MSG_TYPE_r_bytes, 0, old, 8 * NSEC_SEC);
 	rebalance(c, true);
 	wait_moved(c, 60);
-	for (unsigned n = 0; n < 150 && asked->hits == 0 && !c->w.failed; n++)
-		stage_wait(c, AGAIN);
+	stage_await_hit(c, asked, 150, AGAIN);
 	stage_expect(c, asked->hits > 0, "the old one wants to know what may go");
-	leader = stage_leader(c);
-	stage_expect(c, leader && hint_drain(leader->hint, new, true) == STATUS_OK, "the new one is drained");
-	node_after(leader);
+	stage_drain(c, new);
 	stage_wait(c, AGAIN);
 	wait_moved(c, 20);
 	stage_wait(c, 10 * NSEC_SEC);
@@ -170,21 +153,16 @@ void shape_grown_moved(struct shape *s)
 void scenario_a4_grown_moved(struct cluster *c)
 {
 	uint16_t old, kept, spare;
-	struct node *leader;
 	struct client *a, *b;
 
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	old = c->hist.file[FILE].site[0];
 	kept = c->hist.file[FILE].site[1];
 	spare = mover_spare(c, FILE);
 	a = stage_client(c, kept);
 	b = stage_client(c, spare);
 	write_all(c, a);
-	leader = stage_leader(c);
-	stage_expect(c, leader && hint_drain(leader->hint, cluster_core_id(old, 0), true) == STATUS_OK,
-	             "drain");
-	node_after(leader);
+	stage_drain(c, cluster_core_id(old, 0));
 	stage_wait(c, AGAIN);
 	wait_moved(c, 60);
 	add_core(c, spare);
@@ -206,9 +184,7 @@ void scenario_a8_unregistered(struct cluster *c)
 	struct client *a, *b;
 	uint32_t file;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
+	a = stage_start_at(c, 1);
 	b = stage_client(c, 3);
 	file = c->hist.files;
 	for (unsigned i = 0; i < 2; i++) {
@@ -236,22 +212,19 @@ void scenario_a4_again(struct cluster *c)
 	uint16_t from, to;
 	uint64_t map;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
+	a = stage_start_at(c, 1);
 	write_all(c, a);
 	from = c->hist.file[FILE].site[2];
 	to = mover_spare(c, FILE);
 	(void)add_core(c, to);
-	map = catalog_map(catalog_now(c))->version;
+	map = catalog_map(stage_catalog(c))->version;
 	stage_drop(c, MSG_TYPE_close, 0, cluster_core_id(to, 0));
 	stage_drop(c, MSG_TYPE_close, 0, cluster_core_id(to, 1));
 	stage_expect(c, vol_move(a->n->volume, c->hist.file[FILE].ino, from, to, map), "A begins to move it");
 	node_after(a->n);
 	stage_wait(c, NSEC_SEC);
 	stage_lift(c);
-	stage_crash(c, a->n->id, false);
-	stage_restart(c, a->n->id);
+	stage_reboot(c, a->n->id, false);
 	stage_wait(c, 3 * NSEC_SEC);
 	for (unsigned n = 0; n < 40 && mover_spare(c, FILE) == to && !c->w.failed; n++) {
 		mover_ask(c, FILE, from, to);
@@ -269,16 +242,14 @@ void scenario_a8_newborn(struct cluster *c)
 {
 	struct node *core;
 
-	if (!stage_start(c))
-		return;
-	core = cluster_find(c, cluster_core_id(3, 1));
+	stage_start(c);
+	core = stage_core(c, 3, 1);
 	stage_drop(c, MSG_TYPE_r_session, 0, core->id);
 	(void)add_core(c, 3);
 	node_remember(core);
 	stage_lift(c);
 	stage_wait(c, 3 * NSEC_SEC);
-	stage_crash(c, core->id, false);
-	stage_restart(c, core->id);
+	stage_reboot(c, core->id, false);
 	stage_wait(c, 3 * NSEC_SEC);
 	stage_expect(c, session_valid(core->session), "its second process serves");
 	stage_crash(c, core->id, true);
@@ -312,11 +283,10 @@ void scenario_p6_first(struct cluster *c)
 	struct client *a;
 
 	for (unsigned i = 0; i < 2; i++) {
-		cluster_find(c, cluster_core_id(3, i))->later = true;
+		stage_core(c, 3, i)->later = true;
 		faults_later(&f, 3 * NSEC_SEC, comes, 3, i);
 	}
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	stage_wait(c, 3 * NSEC_SEC);
 	a = stage_client(c, 3);
 	stage_expect(c, stage_open(a, FILE) == 0, "open");
@@ -340,13 +310,13 @@ void shape_late_site(struct shape *s)
 /* The third core server starts long after the election. The first files are made meanwhile. */
 void scenario_late_site(struct cluster *c)
 {
-	struct node *late = cluster_find(c, cluster_core_id(3, 0));
+	struct node *late = stage_core(c, 3, 0);
 	struct client *maker;
 
 	late->later = true;
 	cluster_start(c);
 	stage_wait(c, 15 * NSEC_SEC);
-	maker = client_new(c, cluster_find(c, cluster_access_id(1)), CLIENT_MAKER);
+	maker = client_new(c, stage_access(c, 1), CLIENT_MAKER);
 	c->calm = true;
 	client_wake(maker, 0);
 	stage_wait(c, 30 * NSEC_SEC);

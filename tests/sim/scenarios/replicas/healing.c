@@ -35,7 +35,7 @@ static unsigned lagging(struct cluster *c)
 	unsigned n = stale_files(c);
 
 	for (unsigned site = 1; site <= c->shape.sites; site++) {
-		vol_get_stats(cluster_find(c, cluster_access_id(site))->volume, &s);
+		vol_get_stats(stage_access(c, site)->volume, &s);
 		n += (unsigned)s.stale_blocks;
 	}
 	return n;
@@ -51,17 +51,16 @@ static void make_many(struct client *cl)
 }
 
 /* Site 3 is away while site 1 makes many files. */
-static bool begin(struct cluster *c, struct client **a)
+static void begin(struct cluster *c, struct client **a)
 {
-	if (!stage_start(c))
-		return false;
+	stage_start(c);
 	stage_distances(c, HALF);
 	*a = stage_client(c, 1);
 	simnet_cut_site(&c->net, 3, true);
 	stage_wait(c, 3 * NSEC_SEC);
 	make_many(*a);
 	stage_wait(c, 2 * NSEC_SEC);
-	return !c->w.failed;
+	stage_stop_if_failed(c);
 }
 
 static void give_back_all(struct client *cl)
@@ -96,8 +95,7 @@ void scenario_heal_idle(struct cluster *c)
 {
 	struct client *a;
 
-	if (!begin(c, &a))
-		return;
+	begin(c, &a);
 	give_back_all(a);
 	simnet_cut_site(&c->net, 3, false);
 	heals(c, c->w.now);
@@ -111,8 +109,7 @@ void scenario_heal_used(struct cluster *c)
 	struct client *a, *b;
 	uint32_t file;
 
-	if (!begin(c, &a))
-		return;
+	begin(c, &a);
 	b = stage_client(c, 2);
 	give_back_all(a);
 	simnet_cut_site(&c->net, 3, false);
@@ -137,16 +134,14 @@ void scenario_heal_killed(struct cluster *c)
 	const struct stage_rule *grants;
 	struct client *a;
 
-	if (!begin(c, &a))
-		return;
+	begin(c, &a);
 	give_back_all(a);
 	grants = stage_drop(c, MSG_TYPE_r_lease, 0, 0);
 	simnet_cut_site(&c->net, 3, false);
-	for (unsigned i = 0; i < 500 && !grants->hits; i++)
-		stage_wait(c, 10 * NSEC_MSEC);
+	stage_await_hit(c, grants, 500, 10 * NSEC_MSEC);
 	stage_expect(c, grants->hits > 0, "a grant is lost");
 	for (unsigned site = 1; site <= c->shape.sites; site++)
-		keeper_kill(cluster_find(c, cluster_access_id(site)));
+		keeper_kill(stage_access(c, site));
 	stage_lift(c);
 	heals(c, c->w.now);
 	stage_end(c);
@@ -158,8 +153,7 @@ void scenario_heal_dies(struct cluster *c)
 	struct client *a;
 	unsigned left;
 
-	if (!begin(c, &a))
-		return;
+	begin(c, &a);
 	give_back_all(a);
 	simnet_cut_site(&c->net, 3, false);
 	for (unsigned i = 0; i < 4000 && (!stage_leader(c) || stale_files(c) > MANY - MANY / 8); i++)
@@ -181,11 +175,9 @@ void scenario_heal_dead(struct cluster *c)
 {
 	struct client *a;
 
-	if (!begin(c, &a))
-		return;
+	begin(c, &a);
 	simnet_cut_site(&c->net, 3, false);
-	stage_crash(c, a->n->id, false);
-	stage_restart(c, a->n->id);
+	stage_reboot(c, a->n->id, false);
 	stage_wait(c, 2 * c->shape.session_timeout);
 	heals(c, c->w.now);
 	stage_end(c);
@@ -196,8 +188,7 @@ void scenario_heal_taken(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	stage_distances(c, HALF);
 	a = stage_client(c, 1);
 	b = stage_client(c, 2);

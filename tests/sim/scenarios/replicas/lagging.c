@@ -4,17 +4,14 @@
 #define MANY 24
 
 /* A makes many small files whose writes site 3 misses. */
-static bool begin_many(struct cluster *c, struct client **a)
+static void begin_many(struct cluster *c, struct client **a)
 {
-	if (!stage_start(c))
-		return false;
-	*a = stage_client(c, 1);
+	*a = stage_start_at(c, 1);
 	stage_cut(c, cluster_access_id(1), cluster_core_id(3, 0), true);
 	for (unsigned n = 0; n < MANY; n++)
 		stage_expect(c, stage_make(*a) == 0 && stage_write(*a, c->hist.files - 1, 0, 1, true) == 0,
 		             "a file");
 	stage_wait(c, 3 * NSEC_SEC);
-	return true;
 }
 
 /* Copies follow one another as fast as they end: nobody waits for a look at the clock while others could be
@@ -24,8 +21,7 @@ void scenario_p8_repair_many(struct cluster *c)
 	struct client *a;
 	struct vol_stats s;
 
-	if (!begin_many(c, &a))
-		return;
+	begin_many(c, &a);
 	vol_get_stats(a->n->volume, &s);
 	stage_expect(c, s.stale_blocks >= MANY, "site 3 lags");
 	stage_cut(c, cluster_access_id(1), cluster_core_id(3, 0), false);
@@ -43,8 +39,7 @@ void scenario_p8_turns(struct cluster *c)
 	nsec_t healed = 0, end;
 	bool was_stale = false;
 
-	if (!stage_begin(c, 2, &w[0], 3, &w[1]))
-		return;
+	stage_begin(c, 2, &w[0], 3, &w[1]);
 	stage_expect(c, stage_write(w[0], 1, 0, 16, true) == 0, "first write");
 	for (unsigned s = 2; s <= 3; s++)
 		stage_cut(c, cluster_access_id(s), cluster_core_id(1, 0), true);
@@ -78,8 +73,7 @@ void scenario_p8_late(struct cluster *c)
 	struct vol_stats s;
 	nsec_t end;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "write");
 	stage_wait(c, NSEC_SEC);
 	stage_delay(c, MSG_TYPE_write, a->n->id, slow, 5 * NSEC_MSEC); /* some are always under way */
@@ -102,8 +96,7 @@ void scenario_p3_behind(struct cluster *c)
 	server_id_t behind = cluster_core_id(3, 0);
 	struct client *a, *b, *d;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	d = stage_client(c, 3);
 	stage_expect(c, stage_open(d, 1) == 0 && stage_write(b, 1, 0, 32, true) == 0, "B writes");
 	stage_crash(c, behind, false);
@@ -134,9 +127,7 @@ void scenario_p1_repair(struct cluster *c)
 	struct client *a, *b;
 	uint32_t n;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
+	a = stage_start_at(c, 1);
 	b = stage_client(c, 2);
 	n = c->hist.files;
 	for (uint32_t k = n; k < n + 4; k++)
@@ -167,13 +158,12 @@ void scenario_p1_repair(struct cluster *c)
  * next holder begins where that one ended. */
 void scenario_p1_refilled(struct cluster *c)
 {
-	struct node *core = cluster_find(c, cluster_core_id(1, 0));
+	struct node *core = stage_core(c, 1, 0);
 	struct stage_rule *copied;
 	struct client *a, *b;
 	struct vol_stats s;
 
-	if (!stage_begin(c, 2, &a, 3, &b))
-		return;
+	stage_begin(c, 2, &a, 3, &b);
 	stage_expect(c, stage_write(a, 1, 0, 32, true) == 0, "write");
 	stage_wait(c, NSEC_SEC);
 	stage_crash(c, core->id, true);

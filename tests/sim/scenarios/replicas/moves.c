@@ -29,18 +29,12 @@ struct story {
 	struct client *a, *b;       /* in the sites kept[0] and new; both have the file open */
 };
 
-static bool inode(struct cluster *c, struct catalog_inode *out)
-{
-	struct node *leader = stage_leader(c);
-
-	return leader && catalog_inode(hint_catalog(leader->hint), c->hist.file[FILE].ino, out);
-}
-
 static bool lives_in(struct cluster *c, uint16_t site)
 {
 	struct catalog_inode i;
 
-	return inode(c, &i) && (i.fields.site0 == site || i.fields.site1 == site || i.fields.site2 == site);
+	return stage_inode(c, FILE, &i) &&
+	       (i.fields.site0 == site || i.fields.site1 == site || i.fields.site2 == site);
 }
 
 /* Nothing of it is stale. */
@@ -48,7 +42,7 @@ static bool whole(struct cluster *c)
 {
 	struct catalog_inode i;
 
-	return inode(c, &i) && !(i.fields.state & INODE_STALE);
+	return stage_inode(c, FILE, &i) && !(i.fields.state & INODE_STALE);
 }
 
 /* Asks until the replica is where it is to be; false: it does not go there. */
@@ -68,19 +62,18 @@ static bool wait_whole(struct cluster *c)
 	return whole(c);
 }
 
-static bool begin(struct cluster *c, struct story *s)
+static void begin(struct cluster *c, struct story *s)
 {
 	const uint16_t *site = c->hist.file[FILE].site;
 
-	if (!stage_start(c))
-		return false;
+	stage_start(c);
 	*s = (struct story){site[0], {site[1], site[2]}, mover_spare(c, FILE), NULL, NULL};
 	s->a = stage_client(c, s->kept[0]);
 	s->b = stage_client(c, s->new);
 	stage_expect(c, stage_open(s->a, FILE) == 0 && stage_open(s->b, FILE) == 0, "open");
 	stage_expect(c, stage_write(s->a, FILE, 0, 32, true) == 0, "first write");
 	stage_wait(c, 300 * NSEC_MSEC);
-	return !c->w.failed;
+	stage_stop_if_failed(c);
 }
 
 /* Where the replica is to go nothing arrives: it stays where it is, and counts. */
@@ -88,8 +81,7 @@ void scenario_a4_unfilled(struct cluster *c)
 {
 	struct story s;
 
-	if (!begin(c, &s))
-		return;
+	begin(c, &s);
 	stage_drop(c, MSG_TYPE_install, 0, cluster_core_id(s.new, 0));
 	for (unsigned n = 0; n < 10; n++) {
 		mover_ask(c, FILE, s.old, s.new);
@@ -97,8 +89,7 @@ void scenario_a4_unfilled(struct cluster *c)
 	}
 	stage_expect(c, lives_in(c, s.old) && !lives_in(c, s.new), "the replica stays");
 	stage_expect(c, stage_write(s.a, FILE, 0, 1, true) == 0, "second write");
-	stage_crash(c, cluster_access_id(s.kept[0]), true);
-	stage_crash(c, cluster_core_id(s.kept[0], 0), true);
+	stage_lose_site(c, s.kept[0]);
 	stage_expect(c, stage_read(s.b, FILE, 0, 32) == 0, "B takes the file over");
 	stage_lift(c);
 	stage_restart(c, cluster_core_id(s.kept[0], 0));
@@ -120,8 +111,7 @@ void scenario_a4_created(struct cluster *c)
 	uint64_t ino = 0;
 	char name[12];
 
-	if (!(leader = stage_start_led(c)))
-		return;
+	leader = stage_start_led(c);
 	a = stage_client(c, 1);
 	b = stage_client(c, 2);
 	file = c->hist.files;
@@ -154,13 +144,11 @@ void scenario_a4_written(struct cluster *c)
 	struct stage_rule *late;
 	struct story s;
 
-	if (!begin(c, &s))
-		return;
+	begin(c, &s);
 	late = stage_delay(c, MSG_TYPE_close_reply, cluster_core_id(s.new, 0), s.a->n->id, 400 * NSEC_MSEC);
 	stage_expect(c, vol_move(s.a->n->volume, c->hist.file[FILE].ino, s.old, s.new, 0), "A moves the file");
 	node_after(s.a->n);
-	for (unsigned n = 0; n < 200 && late->hits == 0; n++)
-		stage_wait(c, 10 * NSEC_MSEC);
+	stage_await_hit(c, late, 200, 10 * NSEC_MSEC);
 	stage_drop(c, MSG_TYPE_install, 0, cluster_core_id(s.new, 0));
 	stage_expect(c, stage_write(s.a, FILE, 0, 4, true) == 0, "second write");
 	for (unsigned n = 0; n < TRIES && !lives_in(c, s.new); n++)
@@ -179,8 +167,7 @@ void scenario_a4_lagging(struct cluster *c)
 	struct client *d;
 	struct story s;
 
-	if (!begin(c, &s))
-		return;
+	begin(c, &s);
 	lags = cluster_core_id(s.kept[1], 0);
 	d = stage_client(c, s.kept[1]);
 	stage_expect(c, stage_open(d, FILE) == 0, "open");
@@ -211,8 +198,7 @@ void scenario_a4_around(struct cluster *c)
 	struct story s;
 	uint16_t to, from[3];
 
-	if (!begin(c, &s))
-		return;
+	begin(c, &s);
 	to = s.new;
 	from[0] = s.old;
 	from[1] = s.kept[0];
@@ -268,8 +254,7 @@ void scenario_a4_drain(struct cluster *c)
 	struct node *leader;
 	struct client *a;
 
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	leader = stage_leader(c);
 	a = stage_client(c, 1);
 	stage_expect(c, stage_open(a, FILE) == 0 && stage_write(a, FILE, 0, 32, true) == 0, "first write");
@@ -283,8 +268,7 @@ void scenario_a4_drain_dead(struct cluster *c)
 	struct client *a;
 	server_id_t dead;
 
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	leader = stage_leader(c);
 	a = stage_client(c, 1);
 	stage_expect(c, stage_open(a, FILE) == 0 && stage_write(a, FILE, 0, 32, true) == 0, "first write");
@@ -304,8 +288,7 @@ void scenario_a4_nameless(struct cluster *c)
 	uint32_t file;
 	bool pardoned;
 
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	leader = stage_leader(c);
 	a = stage_client(c, 1);
 	file = c->hist.files;
@@ -335,27 +318,18 @@ static uint32_t block_of(struct cluster *c, uint32_t file, server_id_t id, uint1
 	return block;
 }
 
-static bool wait_hit(struct cluster *c, const struct stage_rule *r)
-{
-	for (unsigned n = 0; n < 200 && r->hits == 0 && !c->w.failed; n++)
-		stage_wait(c, 100 * NSEC_MSEC);
-	return r->hits > 0;
-}
-
 /* A core server is drained while the other one of its site has a new disk, which the file's holder does not
  * know of. What comes to that disk makes it no replica of the blocks that it lost. */
 void scenario_a4_new_disk(struct cluster *c)
 {
 	server_id_t stays = cluster_core_id(2, 0), leaves = cluster_core_id(2, 1);
 	uint32_t file = 0, lost = BLOCKS, comes = BLOCKS;
-	struct stage_rule *begun;
+	struct stage_rule *begun, *closed;
 	struct node *leader;
 	struct client *a, *b;
 	uint64_t map;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
+	a = stage_start_at(c, 1);
 	b = stage_client(c, 3);
 	for (; file < 10 && (lost == BLOCKS || comes == BLOCKS); file++) { /* numbers of one digit */
 		if (file == c->hist.files)
@@ -381,13 +355,12 @@ void scenario_a4_new_disk(struct cluster *c)
 	begun = stage_drop(c, MSG_TYPE_seal, a->n->id, stays);
 	(void)vol_move(a->n->volume, c->hist.file[file].ino, 2, 2, map);
 	node_after(a->n);
-	stage_expect(c, wait_hit(c, begun), "A begins to move the file");
-	stage_crash(c, stays, true);
-	node_wipe(cluster_find(c, stays));
-	stage_restart(c, stays);
+	stage_expect(c, stage_await_hit(c, begun, 200, 100 * NSEC_MSEC), "A begins to move the file");
+	stage_replace_disk(c, stays);
 	stage_wait(c, 3 * NSEC_SEC);
 	begun->times = 0;
-	stage_expect(c, wait_hit(c, stage_delay(c, MSG_TYPE_close_reply, stays, a->n->id, 0)),
+	closed = stage_delay(c, MSG_TYPE_close_reply, stays, a->n->id, 0);
+	stage_expect(c, stage_await_hit(c, closed, 200, 100 * NSEC_MSEC),
 	             "the new disk is told that it is whole");
 	stage_lift(c);
 	stage_wait(c, 3 * NSEC_SEC);
@@ -402,12 +375,11 @@ void scenario_follow_writer(struct cluster *c)
 	struct story s;
 	bool home = false;
 
-	if (!begin(c, &s))
-		return;
+	begin(c, &s);
 	for (unsigned n = 0; n < 60 && !home && !c->w.failed; n++) {
 		stage_expect(c, stage_write(s.b, FILE, n % 32, 1, n % 4 == 0) == 0, "B writes");
 		stage_wait(c, 100 * NSEC_MSEC);
-		home = inode(c, &i) && i.fields.site0 == s.new;
+		home = stage_inode(c, FILE, &i) && i.fields.site0 == s.new;
 	}
 	stage_expect(c, home, "the home follows the writer");
 	for (unsigned n = 0; n < 40 && !whole(c) && !c->w.failed; n++) {
@@ -435,12 +407,11 @@ void scenario_follow_full(struct cluster *c)
 	uint16_t old, new;
 	struct client *b;
 
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	old = site[0];
 	new = mover_spare(c, FILE);
-	core_unfill(cluster_find(c, cluster_core_id(old, 0)));
-	core_unfill(cluster_find(c, cluster_core_id(site[1], 0)));
+	core_unfill(stage_core(c, old, 0));
+	core_unfill(stage_core(c, site[1], 0));
 	b = stage_client(c, new);
 	stage_expect(c, stage_open(b, FILE) == 0, "open");
 	for (unsigned n = 0; n < 12 && !c->w.failed; n++) {
@@ -450,7 +421,7 @@ void scenario_follow_full(struct cluster *c)
 	stage_expect(c, !lives_in(c, new), "the home does not follow to a full disk");
 	stage_expect(c, !move(c, old, new), "P8: nor does an operator move it there");
 	for (uint16_t s = 1; s <= c->shape.sites; s++)
-		core_unfill(cluster_find(c, cluster_core_id(s, 0)));
+		core_unfill(stage_core(c, s, 0));
 	stage_wait(c, 3 * NSEC_SEC);
 	stage_expect(c, move(c, old, new), "it moves when there is space");
 	stage_expect(c, stage_write(b, FILE, 0, 16, true) == 0, "a write when there is space again");

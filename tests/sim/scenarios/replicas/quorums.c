@@ -9,14 +9,13 @@
 #define CORE_2 cluster_core_id(2, 0)
 
 /* Both rooms have the first write of client a. Then the core server of room 2 dies. */
-static bool begin_without_2(struct cluster *c, struct client **a, struct client **b)
+static void begin_without_2(struct cluster *c, struct client **a, struct client **b)
 {
-	if (!stage_begin(c, 1, a, 2, b))
-		return false;
+	stage_begin(c, 1, a, 2, b);
 	stage_expect(c, stage_write(*a, 1, 0, 1, true) == 0, "a write to both rooms");
 	stage_wait(c, NSEC_SEC);
 	stage_crash(c, CORE_2, true);
-	return !c->w.failed;
+	stage_stop_if_failed(c);
 }
 
 static void write_alone(struct client *a, uint32_t unit)
@@ -28,8 +27,7 @@ void scenario_r1(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!begin_without_2(c, &a, &b))
-		return;
+	begin_without_2(c, &a, &b);
 	stage_crash(c, cluster_core_id(1, 1), true);
 	write_alone(a, 0);
 	rooms_lose_data(c, 1);
@@ -43,8 +41,7 @@ void scenario_r2(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!begin_without_2(c, &a, &b))
-		return;
+	begin_without_2(c, &a, &b);
 	stage_drop(c, MSG_TYPE_op_quorums, cluster_access_id(1), 0);
 	stage_begin_write(a, 1, 0, 1, true);
 	stage_wait(c, 2 * NSEC_SEC);
@@ -58,8 +55,7 @@ void scenario_r3(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!begin_without_2(c, &a, &b))
-		return;
+	begin_without_2(c, &a, &b);
 	write_alone(a, 0);
 	rooms_lose_data(c, 1);
 	stage_restart(c, CORE_2);
@@ -71,8 +67,7 @@ void scenario_r4(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!begin_without_2(c, &a, &b))
-		return;
+	begin_without_2(c, &a, &b);
 	write_alone(a, 0);
 	stage_wait(c, 3 * NSEC_SEC);
 	stage_drop(c, MSG_TYPE_install, cluster_access_id(1), CORE_2);
@@ -88,8 +83,7 @@ void scenario_r5(struct cluster *c)
 {
 	struct client *a, *b, *other;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	other = stage_client(c, 3);
 	stage_expect(c, stage_make(a) == 0 && stage_open(other, c->hist.files - 1) == 0 &&
 	                stage_write(a, c->hist.files - 1, 0, 1, true) == 0 &&
@@ -114,14 +108,12 @@ void scenario_r6(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!begin_without_2(c, &a, &b))
-		return;
+	begin_without_2(c, &a, &b);
 	write_alone(a, 0);
 	stage_crash(c, cluster_core_id(1, 1), true);
 	write_alone(a, 1);
 	stage_wait(c, 4 * NSEC_SEC);
-	stage_crash(c, cluster_access_id(1), false);
-	stage_restart(c, cluster_access_id(1));
+	stage_reboot(c, cluster_access_id(1), false);
 	a = stage_client(c, 1);
 	stage_expect(c, stage_open(a, 1) == 0 && stage_read(a, 1, 0, 2) == 0,
 	             "P6: the last server has everything");
@@ -140,8 +132,7 @@ void scenario_r7(struct cluster *c)
 	const uint32_t last = 2 * BLOCK_UNITS;
 	struct client *a, *b;
 
-	if (!begin_without_2(c, &a, &b))
-		return;
+	begin_without_2(c, &a, &b);
 	for (uint32_t unit = 0; unit <= last; unit += BLOCK_UNITS)
 		write_alone(a, unit);
 	stage_wait(c, 20 * NSEC_SEC); /* until a checkpoint has it in the data file */
@@ -160,8 +151,7 @@ void scenario_r7_unflushed(struct cluster *c)
 	struct client *a, *b;
 	uint64_t flushed;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "a write to both rooms");
 	flushed = c->last_value;
 	stage_drop(c, MSG_TYPE_write, cluster_access_id(1), CORE_2);
@@ -187,8 +177,7 @@ void scenario_r8(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!begin_without_2(c, &a, &b))
-		return;
+	begin_without_2(c, &a, &b);
 	write_alone(a, 0);
 	rooms_lose_data(c, 1);
 	node_wipe(cluster_find(c, CORE_1));
@@ -202,8 +191,7 @@ void scenario_r8_proven(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!begin_without_2(c, &a, &b))
-		return;
+	begin_without_2(c, &a, &b);
 	node_wipe(cluster_find(c, CORE_2));
 	stage_drop(c, MSG_TYPE_install, 0, CORE_2);
 	stage_restart(c, CORE_2);
@@ -225,8 +213,7 @@ void scenario_r9(struct cluster *c)
 	struct client *a, *b, *winner;
 	uint32_t second;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	stage_expect(c, stage_make(b) == 0, "a second file");
 	second = c->hist.files - 1;
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0 && stage_write(b, second, 0, 1, true) == 0,

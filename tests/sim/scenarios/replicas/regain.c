@@ -20,38 +20,28 @@ void shape_regain_any(struct shape *s)
 
 void scenario_regain(struct cluster *c)
 {
-	if (stage_start(c))
-		guests_run(c, false);
-}
-
-static void replace_disk(struct cluster *c, unsigned site)
-{
-	stage_crash(c, cluster_core_id(site, 0), true);
-	node_wipe(cluster_find(c, cluster_core_id(site, 0)));
-	stage_restart(c, cluster_core_id(site, 0));
+	stage_start(c);
+	guests_run(c, false);
 }
 
 /* Site 1 writes all files, and site 3 reads them: they are clean, and nobody holds them. */
-static bool write_and_give_back(struct cluster *c, struct client **a, struct client **b)
+static void write_and_give_back(struct cluster *c, struct client **a, struct client **b)
 {
-	if (!stage_begin(c, 1, a, 3, b))
-		return false;
+	stage_begin(c, 1, a, 3, b);
 	c->quiet = true; /* mounts that restart get no clients */
 	stage_expect(c, stage_write(*a, 1, 0, UNITS, true) == 0 && stage_close(*a, 1) == 0, "A writes");
 	vol_give_back((*a)->n->volume);
 	stage_wait(c, 2 * NSEC_SEC);
-	stage_crash(c, (*a)->n->id, false);
-	stage_restart(c, (*a)->n->id);
+	stage_reboot(c, (*a)->n->id, false);
 	stage_expect(c, stage_read(*b, 1, 0, UNITS) == 0 && guests_whole(c), "B reads");
-	return !c->w.failed;
+	stage_stop_if_failed(c);
 }
 
 static bool is_held(struct cluster *c)
 {
-	struct node *leader = stage_leader(c);
 	struct catalog_inode i;
 
-	return leader && catalog_inode(hint_catalog(leader->hint), c->hist.file[1].ino, &i) && i.holder;
+	return stage_inode(c, 1, &i) && i.holder;
 }
 
 static void regains(struct cluster *c)
@@ -65,11 +55,10 @@ static void last_copy(struct cluster *c, void (*interrupt)(struct client *reader
 {
 	struct client *a, *b;
 
-	if (!write_and_give_back(c, &a, &b))
-		return;
+	write_and_give_back(c, &a, &b);
 	stage_drop(c, MSG_TYPE_close, 0, 0);
-	replace_disk(c, 1);
-	replace_disk(c, 2);
+	stage_replace_disk(c, cluster_core_id(1, 0));
+	stage_replace_disk(c, cluster_core_id(2, 0));
 	for (unsigned round = 0; round < 3 && !c->w.failed; round++) {
 		stage_expect(c, cluster_wait(c, WHOLE_MAX, is_held), "the file is being repaired");
 		stage_wait(c, (nsec_t)(100 + c->shape.seed % 5 * 100) * NSEC_MSEC);
@@ -103,10 +92,9 @@ static void restart_mounts(struct client *reader)
 
 	for (unsigned site = 1; site <= c->shape.sites; site++) {
 		if (c->shape.seed % 2) {
-			keeper_kill(cluster_find(c, cluster_access_id(site)));
+			keeper_kill(stage_access(c, site));
 		} else {
-			stage_crash(c, cluster_access_id(site), true);
-			stage_restart(c, cluster_access_id(site));
+			stage_reboot(c, cluster_access_id(site), true);
 		}
 	}
 	stage_wait(c, 2 * c->shape.session_timeout);
@@ -128,13 +116,12 @@ void scenario_a8_third_away(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!write_and_give_back(c, &a, &b))
-		return;
+	write_and_give_back(c, &a, &b);
 	stage_crash(c, cluster_core_id(1, 0), true);
 	a = stage_client(c, 2);
 	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 1, true) == 0, "a write without site 1");
 	stage_expect(c, stage_close(a, 1) == 0 && stage_read(b, 1, 0, 1) == 0, "it is given back");
-	replace_disk(c, 2);
+	stage_replace_disk(c, cluster_core_id(2, 0));
 	stage_wait(c, 30 * NSEC_SEC);
 	stage_crash(c, cluster_core_id(3, 0), true);
 	stage_expect(c, stage_open(a, 1) == 0 && stage_read(a, 1, 0, UNITS) == 0,
@@ -148,8 +135,7 @@ void scenario_a8_alone(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "first write");
 	stage_wait(c, NSEC_SEC);
 	stage_crash(c, cluster_core_id(1, 0), true);
@@ -157,7 +143,7 @@ void scenario_a8_alone(struct cluster *c)
 	stage_expect(c, stage_close(b, 1) == 0 && stage_open(b, 1) == 0 && stage_write(b, 1, 0, 1, true) == 0,
 	             "second write, without site 1");
 	stage_drop(c, MSG_TYPE_install, 0, cluster_core_id(2, 0));
-	replace_disk(c, 2);
+	stage_replace_disk(c, cluster_core_id(2, 0));
 	stage_begin_write(b, 1, 16, 1, false);
 	stage_wait(c, 8 * NSEC_SEC);
 	stage_crash(c, b->n->id, true);

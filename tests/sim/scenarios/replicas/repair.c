@@ -9,11 +9,7 @@ void scenario_b2(struct cluster *c)
 	struct stage_rule *late;
 	struct client *a, *b;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	b = stage_client(c, 3);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_open(b, 1) == 0, "open");
+	stage_begin(c, 1, &a, 3, &b);
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "first write");
 	stage_wait(c, 300 * NSEC_MSEC);
 	stage_cut(c, cluster_access_id(1), cluster_core_id(3, 0), true);
@@ -40,21 +36,14 @@ static void rot_everywhere(struct cluster *c, uint32_t unit)
  * replica has them, of an older version of the block. */
 void scenario_p7_spared(struct cluster *c)
 {
-	struct client *a, *b;
+	struct client *a = stage_start_written(c, 16), *b = stage_client(c, 2);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	b = stage_client(c, 2);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 16, true) == 0, "first write");
 	stage_wait(c, 300 * NSEC_MSEC);
-	for (unsigned s = 1; s <= 2; s++)
-		stage_drop(c, MSG_TYPE_write, cluster_access_id(1), cluster_core_id(s, 0));
+	stage_drop_writes(c, 1, 1, 2);
 	stage_expect(c, stage_write(a, 1, 1, 1, false) == 0, "unsynced write");
 	stage_expect(c, stage_write(a, 1, 9, 1, false) == 0, "unsynced write");
 	stage_wait(c, 200 * NSEC_MSEC);
-	stage_crash(c, cluster_access_id(1), true);
-	stage_crash(c, cluster_core_id(1, 0), true);
+	stage_lose_site(c, 1);
 	stage_lift(c);
 	stage_rot(c, cluster_core_id(3, 0), 1, 5);
 	stage_expect(c, stage_open(b, 1) == 0 && stage_read(b, 1, 0, 16) == 0, "B reads");
@@ -67,8 +56,7 @@ void scenario_p7_page(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	stage_expect(c, stage_write(a, 1, 0, 32, true) == 0, "first write");
 	stage_wait(c, 300 * NSEC_MSEC);
 	rot_everywhere(c, 3);
@@ -90,12 +78,8 @@ void scenario_p7_page(struct cluster *c)
  * read at last from site 1 alone is there. */
 void scenario_p7_pages(struct cluster *c)
 {
-	struct client *a;
+	struct client *a = stage_start_written(c, 16);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 16, true) == 0, "first write");
 	stage_wait(c, 300 * NSEC_MSEC);
 	for (unsigned s = 1; s <= 3; s++)
 		stage_rot(c, cluster_core_id(s, 0), 1, 2 * s);
@@ -112,12 +96,8 @@ void scenario_p7_pages(struct cluster *c)
 void scenario_p7_sector(struct cluster *c)
 {
 	server_id_t core = cluster_core_id(1, 0);
-	struct client *a;
+	struct client *a = stage_start_written(c, 16);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 16, true) == 0, "first write");
 	stage_wait(c, 300 * NSEC_MSEC);
 	stage_break(c, core, 1, 3);
 	stage_expect(c, stage_read(a, 1, 0, 16) == 0, "A reads");
@@ -135,8 +115,7 @@ void scenario_p7_stale(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 3, &b))
-		return;
+	stage_begin(c, 1, &a, 3, &b);
 	stage_expect(c, stage_write(a, 1, 0, 16, true) == 0, "first write");
 	stage_wait(c, 300 * NSEC_MSEC);
 	stage_pass_by(c, 1, 3);
@@ -148,8 +127,7 @@ void scenario_p7_stale(struct cluster *c)
 	stage_wait(c, 3 * NSEC_SEC);
 	stage_expect(c, stage_read(b, 1, 3, 1) == -EIO, "P3: an old page is no answer");
 	stage_expect(c, stage_read(b, 1, 4, 12) == 0, "C reads the others");
-	stage_crash(c, cluster_access_id(1), true);
-	stage_crash(c, cluster_core_id(1, 0), true);
+	stage_lose_site(c, 1);
 	stage_expect(c, stage_read(b, 1, 3, 1) == -EIO, "P3: nor is it when site 1 is away");
 	stage_expect(c, stage_write(b, 1, 3, 1, true) == 0, "C writes it anew");
 	stage_expect(c, stage_read(b, 1, 0, 16) == 0, "C reads everything");
@@ -163,8 +141,7 @@ static void away(struct cluster *c, bool fenced)
 	server_id_t last = cluster_core_id(2, 0);
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 3, &b))
-		return;
+	stage_begin(c, 1, &a, 3, &b);
 	stage_expect(c, stage_write(a, 1, 0, 16, true) == 0, "first write");
 	stage_wait(c, 300 * NSEC_MSEC);
 	stage_cut(c, cluster_access_id(1), cluster_core_id(3, 0), true);
@@ -209,12 +186,8 @@ void scenario_p7_fenced(struct cluster *c)
 void scenario_p7_kept(struct cluster *c)
 {
 	server_id_t back = cluster_core_id(1, 0), behind = cluster_core_id(2, 0);
-	struct client *a;
+	struct client *a = stage_start_written(c, 16);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 16, true) == 0, "first write");
 	stage_wait(c, 300 * NSEC_MSEC);
 	stage_cut(c, cluster_access_id(1), behind, true);
 	stage_expect(c, stage_write(a, 1, 0, 16, true) == 0, "second write");
@@ -245,15 +218,14 @@ void scenario_p7_attr(struct cluster *c)
 	struct client *a, *b;
 	struct vol_stats s;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	stage_expect(c, stage_write(a, 1, 0, 32, true) == 0, "first write");
 	stage_wait(c, 35 * NSEC_SEC); /* checkpoints: the records are in their places */
 	for (unsigned site = 1; site <= 3; site++)
 		stage_rot_attr(c, cluster_core_id(site, 0));
 	stage_crash(c, cluster_access_id(1), true);
 	stage_expect(c, stage_read(b, 1, 0, 32) == 0 && stage_value(b) != 0, "B reads");
-	vol_get_stats(cluster_find(c, cluster_access_id(2))->volume, &s);
+	vol_get_stats(stage_access(c, 2)->volume, &s);
 	stage_expect(c, s.recoveries == 1, "one recovery was enough");
 	stage_expect(c, stage_write(b, 1, 0, 1, true) == 0, "B writes");
 	stage_end(c);

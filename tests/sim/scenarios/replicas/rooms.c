@@ -124,25 +124,22 @@ static void lose_link(struct cluster *c, const uint32_t file[2])
 }
 
 /* Two near rooms, a distant witness, and a file for each room. */
-static bool start_rooms(struct cluster *c, uint32_t file[2])
+static void start_rooms(struct cluster *c, uint32_t file[2])
 {
 	stage_distances(c, WITNESS_AWAY);
 	c->net.latency[1][2] = c->net.latency[2][1] = NSEC_MSEC;
-	if (!stage_start(c))
-		return false;
+	stage_start(c);
 	stage_expect(c, stage_make(stage_client(c, 2)) == 0, "a second file");
 	file[0] = 1;
 	file[1] = c->hist.files - 1;
 	await_health(c);
-	return true;
 }
 
 void scenario_p6_rooms(struct cluster *c)
 {
 	uint32_t file[2];
 
-	if (!start_rooms(c, file))
-		return;
+	start_rooms(c, file);
 	for (unsigned i = 0; i < 6 && !c->w.failed; i++) {
 		lose_place(c, file, 1 + i % 3, i < 3);
 		if (i % 3 == c->shape.seed % 3 && !c->w.failed)
@@ -200,8 +197,7 @@ void scenario_rooms_votes(struct cluster *c)
 {
 	uint32_t file[2];
 
-	if (!start_rooms(c, file))
-		return;
+	start_rooms(c, file);
 	for (unsigned i = 0; i < 3 && !c->w.failed; i++) {
 		voting_wish(c, cluster_spare_id(c, i), HINT_GOAL_NO_VOTE);
 		votes_change(c, "a new hint server");
@@ -227,8 +223,7 @@ void scenario_rooms_in_turn(struct cluster *c)
 	struct client *a, *b, *other;
 	uint32_t second;
 
-	if (!stage_begin(c, 1, &a, 3, &b))
-		return;
+	stage_begin(c, 1, &a, 3, &b);
 	stage_expect(c, stage_make(a) == 0, "a second file");
 	second = c->hist.files - 1;
 	stage_expect(c, stage_write(a, second, 0, 1, true) == 0, "a write to both rooms");
@@ -262,11 +257,10 @@ static void expect_write_waits(struct client *a, const char *what)
 
 void scenario_rooms_wait(struct cluster *c)
 {
-	struct node *third = cluster_find(c, cluster_core_id(3, 0));
+	struct node *third = stage_core(c, 3, 0);
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	set_policy(c, false);
 	stage_crash(c, cluster_core_id(2, 0), true);
 	expect_write_waits(a, "P1: with --alone wait a flush needs both rooms");
@@ -291,8 +285,7 @@ void scenario_rooms_revoked(struct cluster *c)
 	struct node *leader;
 	nsec_t until;
 
-	if (!stage_begin(c, 2, &a, 3, &b))
-		return;
+	stage_begin(c, 2, &a, 3, &b);
 	rooms_lose_data(c, 1);
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "room 2 goes on alone");
 	stage_expect(c, stage_write(a, 1, FILE_BYTES / PAGE_BYTES - 1, 1, true) == 0, "in another block too");
@@ -332,10 +325,9 @@ void scenario_rooms_calm(struct cluster *c)
 
 	stage_distances(c, WITNESS_AWAY);
 	c->net.latency[1][2] = c->net.latency[2][1] = NSEC_MSEC;
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	for (unsigned i = 0; i < 9; i++) {
-		struct node *hint = cluster_find(c, cluster_hint_id(1 + i % 3));
+		struct node *hint = stage_hint(c, 1 + i % 3);
 
 		expect_calm(c, 7 * NSEC_SEC);
 		if (i < 6)
@@ -346,7 +338,7 @@ void scenario_rooms_calm(struct cluster *c)
 		power(c, hint->site, true);
 	}
 	expect_calm(c, 7 * NSEC_SEC);
-	sim_disk_set_faults(cluster_find(c, cluster_core_id(2, 0))->disk, &slow);
+	sim_disk_set_faults(stage_core(c, 2, 0)->disk, &slow);
 	stage_begin_write(a, 1, 0, 1, true);
 	expect_calm(c, 5 * NSEC_SEC);
 	stage_end(c);
@@ -358,8 +350,7 @@ void scenario_drain_dead(struct cluster *c)
 	struct client *a, *b;
 	struct node *leader;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "a write to both disks");
 	stage_crash(c, dead, true);
 	expect_write_waits(a, "P1: a flush needs both copies, whoever answers");

@@ -65,8 +65,7 @@ static struct client *begin(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return NULL;
+	stage_begin(c, 1, &a, 2, &b);
 	stage_expect(c, stage_write(a, 1, 0, 16, true) == 0, "a write");
 	stage_wait(c, NSEC_SEC);
 	stage_expect(c, stage_close(a, 1) == 0 && stage_read(b, 1, 0, 1) == 0 && stage_open(a, 1) == 0,
@@ -83,7 +82,7 @@ static server_id_t replica(struct cluster *c, unsigned k)
 
 static void drain(struct cluster *c, server_id_t id)
 {
-	struct node *leader = stage_leader(c);
+	struct node *leader = stage_need_leader(c);
 
 	c->shape.moves = true;
 	stage_expect(c, hint_drain(leader->hint, id, DRAIN_CONFIRMED) == STATUS_OK, "a drain");
@@ -94,8 +93,6 @@ void scenario_stall_page(struct cluster *c)
 {
 	struct client *a = begin(c);
 
-	if (!a)
-		return;
 	for (unsigned k = 0; k < REPLICAS; k++)
 		stage_rot(c, replica(c, k), 1, 3);
 	drain(c, replica(c, 2));
@@ -108,8 +105,7 @@ void scenario_stall_down(struct cluster *c)
 {
 	char words[80];
 
-	if (!begin(c))
-		return;
+	begin(c);
 	const server_id_t down = replica(c, 1);
 
 	stage_crash(c, down, true);
@@ -126,14 +122,11 @@ void scenario_stall_refused(struct cluster *c)
 {
 	char words[80];
 
-	if (!begin(c))
-		return;
+	begin(c);
 	const server_id_t bad = replica(c, 2);
 
 	stage_drop(c, MSG_TYPE_install, 0, bad);
-	stage_crash(c, bad, true);
-	node_wipe(cluster_find(c, bad));
-	stage_restart(c, bad);
+	stage_replace_disk(c, bad);
 	snprintf(words, sizeof(words), "makes no progress: copies to core server %u", bad);
 	expect_named(c, "stall-refused", words);
 	drain(c, bad);

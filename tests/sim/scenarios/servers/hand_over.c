@@ -27,13 +27,11 @@ struct story {
 	nsec_t longest, since;        /* A's reads */
 };
 
-static bool begin(struct story *s, struct cluster *c)
+static void begin(struct story *s, struct cluster *c)
 {
 	unsigned site;
 
 	*s = (struct story){.c = c, .old = stage_start_led(c)};
-	if (!s->old)
-		return false;
 	site = s->old->site % 3 + 1;
 	s->works = stage_client(c, site);
 	s->a = stage_client(c, s->old->site);
@@ -42,7 +40,6 @@ static bool begin(struct story *s, struct cluster *c)
 	stage_expect(c, stage_write(s->b, 1, 0, 1, true) == 0, "B writes");
 	stage_expect(c, stage_read(s->a, 1, 0, 1) == 0 && stage_create(s->works, 1) == 0, "A reads, create");
 	s->since = c->w.now;
-	return true;
 }
 
 static void read_on(struct story *s)
@@ -83,8 +80,7 @@ void scenario_hand_over(struct cluster *c)
 	struct story s;
 	nsec_t led;
 
-	if (!begin(&s, c))
-		return;
+	begin(&s, c);
 	stage_expect(c, until_it_moves(&s), "the leader is where the work is");
 	led = c->w.now;
 	stage_begin_write(s.b, 1, 0, 1, true);
@@ -115,8 +111,7 @@ void scenario_hand_over_cut(struct cluster *c)
 {
 	struct story s;
 
-	if (!begin(&s, c))
-		return;
+	begin(&s, c);
 	stage_expect(c, until_it_moves(&s), "the leader is where the work is");
 	cut_off(&s, s.old->site);
 	stage_end(c);
@@ -130,8 +125,7 @@ void scenario_hand_over_lost(struct cluster *c)
 	struct story s;
 	nsec_t end;
 
-	if (!begin(&s, c))
-		return;
+	begin(&s, c);
 	stage_drop(c, MSG_TYPE_raft, cluster_hint_id(s.old->site % 3 + 1), s.old->id);
 	end = c->w.now + WORKS_FOR;
 	for (; c->w.now < end && !c->w.failed; stage_wait(c, NSEC_MSEC)) {
@@ -161,8 +155,6 @@ void scenario_detour(struct cluster *c)
 	nsec_t end, since, longest = 0;
 	unsigned site;
 
-	if (!leader)
-		return;
 	site = leader->site % 3 + 1;
 	reader = stage_client(c, site);
 	writer[0] = stage_client(c, leader->site);

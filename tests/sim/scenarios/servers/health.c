@@ -35,12 +35,8 @@ static void work(struct cluster *c, struct client *a, nsec_t length)
 
 static struct client *begin(struct cluster *c)
 {
-	struct client *a;
+	struct client *a = stage_start_written(c, 4);
 
-	if (!stage_start(c))
-		return NULL;
-	a = stage_client(c, 1);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 4, true) == 0, "a write");
 	work(c, a, 15 * NSEC_SEC);
 	stage_expect(c, c->health.healthy > 0, "it is healthy at first");
 	return a;
@@ -48,9 +44,8 @@ static struct client *begin(struct cluster *c)
 
 void scenario_health_new_disk(struct cluster *c)
 {
-	if (!begin(c))
-		return;
-	lasting_replace_disk(cluster_find(c, cluster_core_id(3, 0)));
+	begin(c);
+	lasting_replace_disk(stage_core(c, 3, 0));
 	lasting_watch(c, 15 * NSEC_SEC, 5 * NSEC_MSEC);
 	stage_expect(c, !*health_problem(c, ""), "it is healthy once the disk is filled");
 	stage_end(c);
@@ -61,9 +56,7 @@ void scenario_health_voter(struct cluster *c)
 	struct client *a = begin(c);
 	struct node *hung;
 
-	if (!a)
-		return;
-	hung = cluster_find(c, cluster_hint_id(stage_leader(c)->site % 3 + 1));
+	hung = stage_hint(c, stage_leader(c)->site % 3 + 1);
 	lasting_hang_disk(hung);
 	work(c, a, 20 * NSEC_SEC);
 	expect_problem(c, "the log of hint server %u in site%u has lagged", hung->id);
@@ -74,10 +67,8 @@ void scenario_health_disk(struct cluster *c)
 {
 	struct client *a = begin(c);
 
-	if (!a)
-		return;
-	lasting_hang_disk(cluster_find(c, cluster_core_id(2, 0)));
-	lasting_hang_disk(cluster_find(c, cluster_core_id(3, 0)));
+	lasting_hang_disk(stage_core(c, 2, 0));
+	lasting_hang_disk(stage_core(c, 3, 0));
 	work(c, a, 15 * NSEC_SEC);
 	stage_expect(c, c->health.named > 0, "the writer waits");
 	expect_problem(c, "the disk of core server %u in site%u has not answered", cluster_core_id(3, 0));
@@ -89,8 +80,6 @@ void scenario_health_port(struct cluster *c)
 {
 	struct client *a = begin(c);
 
-	if (!a)
-		return;
 	lasting_block_data_port(a->n);
 	work(c, a, 15 * NSEC_SEC);
 	stage_expect(c, c->health.named > 0, "the writer waits");
@@ -103,8 +92,7 @@ void scenario_health_votes_apart(struct cluster *c)
 {
 	server_id_t one, other;
 
-	if (!begin(c))
-		return;
+	begin(c);
 	one = cluster_hint_id(stage_leader(c)->site % 3 + 1);
 	other = cluster_hint_id((stage_leader(c)->site + 1u) % 3 + 1);
 	stage_cut(c, one, other, true);
@@ -131,7 +119,7 @@ void scenario_health_grown(struct cluster *c)
 	stage_heed_rules(c);
 	for (unsigned site = 1; site <= 3; site++) {
 		for (unsigned i = 0; i < 2; i++) {
-			cluster_find(c, cluster_core_id(site, i))->later = false;
+			stage_core(c, site, i)->later = false;
 			stage_restart(c, cluster_core_id(site, i));
 		}
 		stage_wait(c, 5 * NSEC_SEC);
@@ -139,7 +127,7 @@ void scenario_health_grown(struct cluster *c)
 			stage_expect(c, !*health_problem(c, ""), "two core servers can store files");
 		if (site != 2)
 			continue;
-		maker = client_new(c, cluster_find(c, cluster_access_id(1)), CLIENT_MAKER);
+		maker = client_new(c, stage_access(c, 1), CLIENT_MAKER);
 		client_wake(maker, 0);
 		stage_wait(c, 15 * NSEC_SEC);
 		stage_expect(c, maker->finished && !*health_problem(c, ""),

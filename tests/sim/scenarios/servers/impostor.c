@@ -20,11 +20,10 @@ static void forge_unlink(struct node *thief, const struct node *as, const char *
 
 void scenario_p9_impostor(struct cluster *c)
 {
-	struct node *thief = cluster_find(c, cluster_core_id(2, 0));
+	struct node *thief = stage_core(c, 2, 0);
 	struct client *owner, *other;
 
-	if (!stage_begin(c, 1, &owner, 3, &other))
-		return;
+	stage_begin(c, 1, &owner, 3, &other);
 	stage_expect(c, stage_write(owner, 1, 0, 1, true) == 0, "a file with data");
 	forge_unlink(thief, owner->n, "f1");
 	stage_expect(c, stage_lookup_file(other, 1) == 0, "P9: a core server cannot pose as an access server");

@@ -6,11 +6,10 @@
  * one, which has the same disk, or after a power cut a disk that is newer still. The living one goes on. */
 static void late_word(struct cluster *c, bool another)
 {
-	struct node *core = cluster_find(c, cluster_core_id(3, 0));
+	struct node *core = stage_core(c, 3, 0);
 	struct stage_rule *late;
 
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	stage_crash(c, core->id, true);
 	node_wipe(core);
 	stage_wait(c, 3 * NSEC_SEC);
@@ -47,12 +46,11 @@ void scenario_a8_twice(struct cluster *c)
 void scenario_a8_overtaken(struct cluster *c)
 {
 	const struct sim_disk_faults slow = {.slow_sync_permille = 1000, .slow_sync_ns = 600 * NSEC_MSEC};
-	struct node *core = cluster_find(c, cluster_core_id(3, 0));
+	struct node *core = stage_core(c, 3, 0);
 	struct stage_rule *late;
 	nsec_t arrives;
 
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	stage_crash(c, core->id, true);
 	node_wipe(core);
 	stage_wait(c, 3 * NSEC_SEC);
@@ -65,7 +63,7 @@ void scenario_a8_overtaken(struct cluster *c)
 	stage_crash(c, core->id, true);
 	node_wipe(core);
 	for (unsigned s = 1; s <= 3; s++)
-		sim_disk_set_faults(cluster_find(c, cluster_hint_id(s))->disk, &slow);
+		sim_disk_set_faults(stage_hint(c, s)->disk, &slow);
 	stage_cut_hints(c, core->id, true);
 	stage_restart(c, core->id);
 	stage_wait(c, arrives - c->w.now - NSEC_SEC);
@@ -81,11 +79,10 @@ void scenario_a8_overtaken(struct cluster *c)
  * went back to that. */
 void scenario_a8_counter(struct cluster *c)
 {
-	struct node *n = cluster_find(c, cluster_access_id(3));
+	struct node *n = stage_access(c, 3);
 	struct stage_rule *said;
 
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	stage_crash(c, n->id, true);
 	said = stage_delay(c, MSG_TYPE_op_session, n->id, 0, 0);
 	stage_restart(c, n->id);

@@ -33,12 +33,8 @@ static void work(struct cluster *c, struct client *a, nsec_t length)
 
 static struct client *begin(struct cluster *c)
 {
-	struct client *a;
+	struct client *a = stage_start_written(c, 4);
 
-	if (!stage_start(c))
-		return NULL;
-	a = stage_client(c, 1);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 4, true) == 0, "a write");
 	work(c, a, 4 * NSEC_SEC);
 	return a;
 }
@@ -102,11 +98,9 @@ static void expect_incidents(struct cluster *c, unsigned n, const char *words, e
 void scenario_reports_gather(struct cluster *c)
 {
 	struct client *a = begin(c);
-	const struct node *lone = cluster_find(c, cluster_hint_id(2));
+	const struct node *lone = stage_hint(c, 2);
 	const unsigned in_a_site = c->shape.cores_per_site + 2;
 
-	if (!a)
-		return;
 	for (const struct node *h = c->node; h < c->node + c->nodes; h++)
 		if (h->monitor)
 			expect_whole_cluster(c, h);
@@ -114,7 +108,7 @@ void scenario_reports_gather(struct cluster *c)
 	simnet_cut_site(&c->net, 2, true);
 	work(c, a, 6 * NSEC_SEC);
 	expect_view(c, lone, VIEW_CUT_OFF, in_a_site);
-	expect_view(c, cluster_find(c, cluster_hint_id(3)), VIEW_PROBLEM, c->nodes - in_a_site);
+	expect_view(c, stage_hint(c, 3), VIEW_PROBLEM, c->nodes - in_a_site);
 	simnet_cut_site(&c->net, 2, false);
 	work(c, a, SETTLED);
 	expect_whole_cluster(c, lone);
@@ -136,8 +130,6 @@ void scenario_reports_calm(struct cluster *c)
 	struct client *a = begin(c);
 	uint64_t before;
 
-	if (!a)
-		return;
 	stage_wait(c, 60 * NSEC_SEC);
 	before = committed(c);
 	stage_wait(c, 30 * NSEC_SEC);
@@ -159,7 +151,7 @@ static void outage(struct cluster *c, struct client *a, server_id_t id)
 
 static void expect_headline(struct cluster *c, const char *words)
 {
-	struct view *v = monitor_view(cluster_find(c, cluster_hint_id(1))->monitor);
+	struct view *v = monitor_view(stage_hint(c, 1)->monitor);
 
 	if (strcmp(v->sentence, words) != 0)
 		world_fail(&c->w, "the headline is \"%s\", not \"%s\"", v->sentence, words);
@@ -205,7 +197,7 @@ static void directory_waits(struct cluster *c, struct client *a, unsigned incide
 
 static void access_server_stands_still(struct cluster *c, unsigned incidents)
 {
-	node_pause(cluster_find(c, cluster_access_id(2)), c->w.now + 16 * NSEC_SEC);
+	node_pause(stage_access(c, 2), c->w.now + 16 * NSEC_SEC);
 	stage_wait(c, 16 * NSEC_SEC + 2 * SETTLED);
 	expect_incidents(c, incidents + 1, "Programs on access server 251 in site2, which did not answer for 1",
 	                 LOSS_NONE);
@@ -215,8 +207,6 @@ void scenario_reports_wording(struct cluster *c)
 {
 	struct client *a = begin(c);
 
-	if (!a)
-		return;
 	two_cores_die(c, a, 0);
 	directory_waits(c, a, 2);
 	access_server_stands_still(c, 3);
@@ -227,8 +217,6 @@ void scenario_reports_incidents(struct cluster *c)
 {
 	struct client *a = begin(c), *b;
 
-	if (!a)
-		return;
 	outage(c, a, cluster_core_id(3, 0));
 	expect_incidents(c, 1, "Core server 311 in site3 restarted.", LOSS_NONE);
 
@@ -315,13 +303,10 @@ void scenario_reports_apart(struct cluster *c)
 	struct client *a = begin(c);
 	struct happening event[12], *next = event, *dead;
 
-	if (!a)
-		return;
 	for (unsigned i = 0; i < 6; i++)
 		*next++ = replace_access_server(c, a, 900 * NSEC_MSEC);
 	*next++ = (struct happening){"Core server 211 in site2 restarted.", LOSS_NONE, c->w.now, c->w.now};
-	stage_crash(c, cluster_core_id(2, 0), false);
-	stage_restart(c, cluster_core_id(2, 0));
+	stage_reboot(c, cluster_core_id(2, 0), false);
 	work(c, a, 3 * NSEC_SEC);
 
 	*next = (struct happening){"site2 did not answer.", LOSS_UNKNOWN, c->w.now, 0};
@@ -348,11 +333,11 @@ void scenario_reports_hints_down(struct cluster *c)
 	const struct incident *list[JOURNAL_SLOTS];
 	struct client *a = begin(c);
 
-	for (unsigned site = 1; a && site <= 3; site++) {
+	for (unsigned site = 1; site <= 3; site++) {
 		outage(c, a, cluster_hint_id(site));
 		work(c, a, 10 * NSEC_SEC);
 		expect_incidents(c, site, "restarted.", LOSS_NONE);
-		stage_expect(c, c->w.failed || (journal_list(cluster_find(c, cluster_hint_id(site))->journal, 0,
+		stage_expect(c, c->w.failed || (journal_list(stage_hint(c, site)->journal, 0,
 		                                             list) && !strstr(list[0]->text, "were down")),
 		             "the others ran");
 	}
@@ -368,7 +353,7 @@ void scenario_reports_hints_down(struct cluster *c)
 	stage_wait(c, 2 * SETTLED);
 	expect_incidents(c, 1, "hint servers were down.", LOSS_UNKNOWN);
 	stage_expect(c,
-	             c->w.failed || (journal_list(cluster_find(c, cluster_hint_id(1))->journal, 0, list) &&
+	             c->w.failed || (journal_list(stage_hint(c, 1)->journal, 0, list) &&
 	                             list[0]->ended_ms - list[0]->began_ms >= 20000),
 	             "it has the whole time");
 	stage_end(c);
@@ -376,7 +361,7 @@ void scenario_reports_hints_down(struct cluster *c)
 
 static void expect_warning(struct cluster *c, const char *words)
 {
-	struct view *v = monitor_view(cluster_find(c, cluster_hint_id(1))->monitor);
+	struct view *v = monitor_view(stage_hint(c, 1)->monitor);
 
 	if (v->warnings.n != (words != NULL) || (words && !strstr(v->warnings.check[0].text, words)))
 		world_fail(&c->w, "%u warnings, the first \"%s\", instead of \"%s\"", v->warnings.n,
@@ -388,8 +373,7 @@ void scenario_reports_slow_link(struct cluster *c)
 {
 	const nsec_t usual = c->net.latency[2][3];
 
-	if (!begin(c))
-		return;
+	begin(c);
 	c->net.latency[2][3] = c->net.latency[3][2] = 40 * NSEC_MSEC;
 	stage_wait(c, 20 * NSEC_SEC);
 	expect_warning(c, NULL);
@@ -410,7 +394,7 @@ void shape_reports_grown(struct shape *s)
 /* The only file that is badly placed comes after more directories than the leader looks at in a second. */
 void scenario_reports_crowded(struct cluster *c)
 {
-	struct node *late[] = {cluster_find(c, cluster_core_id(3, 0)), cluster_find(c, cluster_core_id(3, 1))};
+	struct node *late[] = {stage_core(c, 3, 0), stage_core(c, 3, 1)};
 	struct client *a;
 	bool named = false;
 
@@ -434,7 +418,7 @@ void scenario_reports_crowded(struct cluster *c)
 	}
 	stage_wait(c, 1500 * NSEC_MSEC);
 	for (unsigned i = 0; i < 20 && !c->w.failed; i++) {
-		struct view *v = monitor_view(cluster_find(c, cluster_hint_id(1))->monitor);
+		struct view *v = monitor_view(stage_hint(c, 1)->monitor);
 
 		stage_expect(c, v->state != VIEW_WELL, "the page does not say that all is well");
 		named |= strstr(v->sentence, "1 file is not yet as safe as new files") != NULL;

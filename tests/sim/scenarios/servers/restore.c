@@ -73,7 +73,7 @@ static void step_files(struct cluster *c)
 	const uint32_t f = FIRST_FILES + draw(c, MAX(files, 1u));
 	struct client *cl;
 
-	if (!cluster_find(c, cluster_access_id(site))->serving)
+	if (!stage_access(c, site)->serving)
 		return;
 	cl = stage_client(c, site);
 	if (files == 0 || c->hist.file[f].gone || draw(c, 2)) {
@@ -121,8 +121,7 @@ void scenario_restore(struct cluster *c)
 	struct faults f;
 	nsec_t end;
 
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	r = restorer_new(c);
 	stage_wait(c, 700 * NSEC_MSEC);
 	stage_expect(c, cluster_wait(c, STAGE_OP_MAX, restorer_can_copy), "each catalog knows a core server");
@@ -181,15 +180,13 @@ void shape_a19_rooms(struct shape *s)
 	shape_rooms(s);
 }
 
-/* Makes files 4 and 5, which site 2 has read, so that they are clean; then the copy. NULL after a violation. */
+/* Makes files 4 and 5, which site 2 has read, so that they are clean; then the copy. */
 static struct restorer *start_with_copy(struct cluster *c, struct client **a)
 {
 	struct restorer *r;
 	struct client *b;
 
-	if (!stage_start(c))
-		return NULL;
-	*a = stage_client(c, 1);
+	*a = stage_start_at(c, 1);
 	b = stage_client(c, 2);
 	for (uint32_t f = 4; f <= 5; f++)
 		stage_expect(c, make_file(*a, FILE_UNITS, true) && stage_open(b, f) == 0 &&
@@ -220,8 +217,6 @@ void scenario_a19_young(struct cluster *c)
 	struct restorer *r = start_with_copy(c, &a);
 	uint64_t given;
 
-	if (!r)
-		return;
 	for (unsigned i = 0; i < 3; i++)
 		stage_expect(c, make_file(a, 1, true), "files 6 to 8, which make it hold the directory");
 	stage_wait(c, 600 * NSEC_MSEC);
@@ -259,8 +254,6 @@ void scenario_a19_deleted(struct cluster *c)
 	struct restorer *r = start_with_copy(c, &a);
 	struct node *third;
 
-	if (!r)
-		return;
 	for (unsigned i = 0; i < c->shape.cores_per_site; i++)
 		stage_drop(c, MSG_TYPE_q_files, cluster_core_id(3, i), 0);
 	stage_expect(c, delete_file(a, 5), "unlink");
@@ -287,8 +280,6 @@ void scenario_a19_written_deleted(struct cluster *c)
 	struct client *a;
 	struct restorer *r = start_with_copy(c, &a);
 
-	if (!r)
-		return;
 	overwrite(a, 4);
 	for (unsigned site = 1; site <= 3; site++)
 		for (unsigned i = 0; i < c->shape.cores_per_site; i++)
@@ -311,15 +302,11 @@ static void make_thin(struct client *cl)
 	stage_expect(cl->c, stage_truncate(cl, f, FILE_UNITS) == 0 && stage_sync(cl, f) == 0, "its size");
 }
 
-/* Makes thin images, which site 2 reads so that the catalog learns their pages. NULL after a violation. */
+/* Makes thin images, which site 2 reads so that the catalog learns their pages. */
 static struct client *start_with_thin(struct cluster *c)
 {
-	struct client *a, *b;
+	struct client *a = stage_start_at(c, 1), *b = stage_client(c, 2);
 
-	if (!stage_start(c))
-		return NULL;
-	a = stage_client(c, 1);
-	b = stage_client(c, 2);
 	for (uint32_t f = FIRST_FILES; f < FIRST_FILES + THIN_FILES; f++) {
 		make_thin(a);
 		stage_expect(c, stage_close(a, f) == 0 && stage_open(b, f) == 0, "site 2 opens it");
@@ -353,8 +340,6 @@ void scenario_a19_thin(struct cluster *c)
 	struct client *a = start_with_thin(c);
 	struct restorer *r;
 
-	if (!a)
-		return;
 	r = copy_and_trim(a);
 	make_thin(stage_client(c, 3));
 	if (lose_and_restore(r))
@@ -367,12 +352,12 @@ void scenario_a19_thin(struct cluster *c)
 void scenario_a19_thin_moved(struct cluster *c)
 {
 	struct client *a = start_with_thin(c);
-	struct node *leader = stage_leader(c), *drained = cluster_find(c, cluster_core_id(1, 0));
+	struct node *leader = stage_leader(c), *drained = stage_core(c, 1, 0);
 	unsigned unaware[FIRST_FILES + THIN_FILES] = {0}, shown = 0;
 	struct store_file rec;
 	struct restorer *r;
 
-	if (!a || !leader)
+	if (!leader)
 		return;
 	c->shape.moves = true;
 	stage_expect(c, hint_drain(leader->hint, drained->id, DRAIN_SAFE) == STATUS_OK, "drain");
@@ -400,7 +385,7 @@ void scenario_a19_moved(struct cluster *c)
 	struct restorer *r = start_with_copy(c, &a);
 	struct node *leader = stage_leader(c);
 
-	if (!r || !leader)
+	if (!leader)
 		return;
 	c->shape.moves = true;
 	for (unsigned k = 1; k < REPLICAS; k++)
@@ -435,7 +420,7 @@ void scenario_a19_moved_back(struct cluster *c)
 	struct restorer *r = start_with_copy(c, &a);
 	uint16_t first, second;
 
-	if (!r || !mover_look(c))
+	if (!mover_look(c))
 		return;
 	c->shape.moves = true;
 	stage_drop(c, MSG_TYPE_q_files, 0, 0);
@@ -458,14 +443,8 @@ void scenario_a19_disks(struct cluster *c)
 	struct client *a;
 	struct restorer *r = start_with_copy(c, &a);
 
-	if (!r)
-		return;
 	for (unsigned site = 2; site <= 3; site++) {
-		struct node *n = cluster_find(c, cluster_core_id(site, 0));
-
-		node_crash(n, true);
-		node_wipe(n);
-		node_start(n);
+		stage_replace_disk(c, cluster_core_id(site, 0));
 		stage_wait(c, 8 * NSEC_SEC);
 		stage_expect(c, cluster_wait(c, 30 * NSEC_SEC, replicas_settled), "the disk is filled");
 	}
@@ -481,8 +460,6 @@ void scenario_a19_absent(struct cluster *c)
 	struct client *a;
 	struct restorer *r = start_with_copy(c, &a);
 
-	if (!r)
-		return;
 	stage_pass_by(c, 1, 1);
 	stage_pass_by(c, 1, 2);
 	stage_expect(c, stage_open(a, 4) == 0 && stage_write(a, 4, 0, 16, false) == 0, "a write");
@@ -498,7 +475,7 @@ void scenario_a19_absent(struct cluster *c)
 		stage_expect(c, stage_open(a, 4) == 0 && stage_read(a, 4, 0, 16) == 0, "two sites serve");
 		stage_restart(c, cluster_core_id(3, 0));
 		stage_wait(c, 2 * NSEC_SEC);
-		stage_expect(c, !session_valid(cluster_find(c, cluster_core_id(3, 0))->session),
+		stage_expect(c, !session_valid(stage_core(c, 3, 0)->session),
 		             "A16: the third is refused until it rejoins");
 	}
 	restorer_end(r);
@@ -511,15 +488,13 @@ void scenario_a19_one_left(struct cluster *c)
 	struct client *a;
 	struct restorer *r = start_with_copy(c, &a);
 
-	if (!r)
-		return;
 	overwrite(a, 4);
 	stage_expect(c, make_file(a, 20, true), "a new file");
 	stage_wait(c, NSEC_SEC);
 	restorer_lose_all(r);
 	for (uint16_t site = 2; site <= 3; site++) {
 		stop_cores(c, site);
-		node_wipe(cluster_find(c, cluster_core_id(site, 0)));
+		node_wipe(stage_core(c, site, 0));
 	}
 	r->accept_loss = true;
 	if (restorer_restore(r)) {
@@ -537,8 +512,6 @@ void scenario_a19_alone(struct cluster *c)
 	struct client *a;
 	struct restorer *r = start_with_copy(c, &a);
 
-	if (!r)
-		return;
 	stop_cores(c, 2);
 	overwrite(a, 4);
 	restorer_lose_all(r);
@@ -560,8 +533,6 @@ void scenario_a19_twice(struct cluster *c)
 	struct client *a;
 	struct restorer *r = start_with_copy(c, &a);
 
-	if (!r)
-		return;
 	stage_expect(c, restorer_try(r, true) == -EBUSY, "P12: no restore while a catalog serves");
 	for (unsigned round = 0; round < 2 && lose_and_restore(r); round++) {
 		a = stage_client(c, 1);
@@ -578,11 +549,9 @@ void scenario_a19_old(struct cluster *c)
 	struct client *a, *old;
 	struct restorer *r = start_with_copy(c, &a);
 
-	if (!r)
-		return;
 	old = stage_client(c, 2);
 	stage_expect(c, stage_open(old, 4) == 0, "open");
-	restorer_lose(r, cluster_find(c, cluster_hint_id(1)));
+	restorer_lose(r, stage_hint(c, 1));
 	for (unsigned site = 1; site <= 3; site++) {
 		stage_cut(c, cluster_core_id(site, 0), cluster_hint_id(2), true);
 		stage_cut(c, cluster_core_id(site, 0), cluster_hint_id(3), true);
@@ -592,13 +561,13 @@ void scenario_a19_old(struct cluster *c)
 	stage_cut(c, cluster_access_id(2), cluster_hint_id(1), true);
 	stage_expect(c, restorer_try(r, true) == 0, "the restore");
 	stage_wait(c, 2 * NSEC_SEC);
-	stage_expect(c, session_valid(cluster_find(c, cluster_core_id(1, 0))->session) &&
+	stage_expect(c, session_valid(stage_core(c, 1, 0)->session) &&
 	                session_valid(old->n->session), "both catalogs serve");
 	stage_begin_write(old, 4, 0, 4, true);
 	stage_expect(c, stage_finish(old, 3 * NSEC_SEC) != 0, "P12: no lease of the old catalog can write");
 	stage_crash(c, cluster_access_id(2), true);
-	restorer_lose(r, cluster_find(c, cluster_hint_id(2)));
-	restorer_lose(r, cluster_find(c, cluster_hint_id(3)));
+	restorer_lose(r, stage_hint(c, 2));
+	restorer_lose(r, stage_hint(c, 3));
 	history_takeover(&c->hist, c->hist.file[4].ino, UINT64_MAX);
 	simnet_heal(&c->net);
 	restorer_end(r);

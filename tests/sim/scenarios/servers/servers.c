@@ -8,11 +8,10 @@
  * An empty disk and a late one are no majority. */
 static void a8(struct cluster *c, bool rollback)
 {
-	struct node *core = cluster_find(c, cluster_core_id(1, 0));
+	struct node *core = stage_core(c, 1, 0);
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 3, &b))
-		return;
+	stage_begin(c, 1, &a, 3, &b);
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "first write");
 	stage_wait(c, 300 * NSEC_MSEC);
 	node_remember(core);
@@ -26,7 +25,7 @@ static void a8(struct cluster *c, bool rollback)
 	else
 		node_wipe(core);
 	for (unsigned i = 0; i < c->nodes; i++) { /* not the votes of the site */
-		if (c->node[i].index != cluster_find(c, cluster_core_id(2, 0))->index)
+		if (c->node[i].index != stage_core(c, 2, 0)->index)
 			stage_cut(c, cluster_core_id(2, 0), c->node[i].id, true);
 	}
 	stage_lift(c);
@@ -50,21 +49,17 @@ void scenario_a8_rollback(struct cluster *c)
  * what it was filled with does not outrank that when the writer dies. */
 void scenario_a8_refilled(struct cluster *c)
 {
-	struct node *core = cluster_find(c, cluster_core_id(3, 0));
+	struct node *core = stage_core(c, 3, 0);
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	stage_expect(c, stage_write(a, 1, 0, 16, true) == 0, "first write");
 	stage_expect(c, stage_read(b, 1, 0, 16) == 0, "B reads: the lease is given back");
-	stage_crash(c, core->id, true);
-	node_wipe(core);
-	stage_restart(c, core->id);
+	stage_replace_disk(c, core->id);
 	stage_wait(c, 8 * NSEC_SEC);
 	stage_cut(c, cluster_access_id(1), core->id, true);
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "second write");
-	stage_crash(c, cluster_access_id(1), true);
-	stage_crash(c, cluster_core_id(1, 0), true);
+	stage_lose_site(c, 1);
 	stage_cut(c, cluster_access_id(1), core->id, false);
 	stage_expect(c, stage_read(b, 1, 0, 16) == 0, "B takes the file over");
 	stage_end(c);
@@ -74,12 +69,11 @@ void scenario_a8_refilled(struct cluster *c)
  * disk counted without the block, it would form a quorum with site 3 when the writer dies. */
 void scenario_a8_exposed(struct cluster *c)
 {
-	struct node *core = cluster_find(c, cluster_core_id(2, 0));
+	struct node *core = stage_core(c, 2, 0);
 	struct stage_rule *to_home, *to_new;
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 3, &b))
-		return;
+	stage_begin(c, 1, &a, 3, &b);
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "first write");
 	stage_wait(c, 6 * NSEC_SEC); /* until its times are recorded */
 	to_home = stage_drop(c, MSG_TYPE_write, 0, cluster_core_id(1, 0));
@@ -98,8 +92,7 @@ void scenario_a8_exposed(struct cluster *c)
 	to_new->times = 0;
 	stage_begin_write(a, 1, 16, 1, true); /* so A learns of the new disk */
 	stage_wait(c, 3 * NSEC_SEC);
-	stage_crash(c, cluster_access_id(1), true);
-	stage_crash(c, cluster_core_id(1, 0), true);
+	stage_lose_site(c, 1);
 	stage_lift(c);
 	stage_begin_read(b, 1, 0, 1);
 	stage_wait(c, 8 * NSEC_SEC);
@@ -111,18 +104,15 @@ void scenario_a8_exposed(struct cluster *c)
 /* The only access server holds a file and does not write it, so only the leader can tell it of a new disk. */
 void scenario_a8_only_holder(struct cluster *c)
 {
-	struct node *core = cluster_find(c, cluster_core_id(3, 0));
+	struct node *core = stage_core(c, 3, 0);
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	stage_expect(c, stage_write(a, 1, 0, 16, true) == 0, "write");
 	stage_crash(c, cluster_access_id(2), true);
 	stage_crash(c, cluster_access_id(3), true);
 	stage_wait(c, NSEC_SEC);
-	stage_crash(c, core->id, true);
-	node_wipe(core);
-	stage_restart(c, core->id);
+	stage_replace_disk(c, core->id);
 	stage_wait(c, 15 * NSEC_SEC);
 	stage_crash(c, cluster_core_id(1, 0), true);
 	stage_crash(c, cluster_core_id(2, 0), true);
@@ -134,12 +124,10 @@ void scenario_a8_only_holder(struct cluster *c)
  * goes back to what heartbeats had told: nobody may read there. */
 void scenario_a8_unheard(struct cluster *c)
 {
-	struct node *core = cluster_find(c, cluster_core_id(3, 0));
+	struct node *core = stage_core(c, 3, 0);
 	struct client *a, *b, *d;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
+	a = stage_start_at(c, 1);
 	b = stage_client(c, 2);
 	d = stage_client(c, 3);
 	stage_expect(c, stage_open(a, 1) == 0 && stage_open(b, 1) == 0 && stage_open(d, 1) == 0, "open");
@@ -166,11 +154,10 @@ void scenario_a8_unheard(struct cluster *c)
  * again. */
 void scenario_a8_held(struct cluster *c)
 {
-	struct node *core = cluster_find(c, cluster_core_id(3, 0));
+	struct node *core = stage_core(c, 3, 0);
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "first write");
 	stage_wait(c, 6 * NSEC_SEC); /* until its times are recorded */
 	node_remember(core);
@@ -194,14 +181,10 @@ void scenario_a8_held(struct cluster *c)
 void scenario_a8_caught_up(struct cluster *c)
 {
 	const struct sim_disk_faults slow = {.sync_ns = 450 * NSEC_MSEC};
-	struct node *core = cluster_find(c, cluster_core_id(3, 0));
+	struct node *core = stage_core(c, 3, 0);
 	struct client *a, *d;
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	d = stage_client(c, 3);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_open(d, 1) == 0, "open");
+	stage_begin(c, 1, &a, 3, &d);
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "first write");
 	stage_wait(c, 3 * NSEC_SEC);
 	stage_expect(c, stage_write(a, 1, 0, 1, false) == 0, "second write");
@@ -231,8 +214,7 @@ void scenario_a10_fenced_reads(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 3, &b))
-		return;
+	stage_begin(c, 1, &a, 3, &b);
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0 && stage_read(b, 1, 0, 1) == 0, "read");
 	node_set_clock_rate(b->n, -950000);
 	simnet_cut_site(&c->net, 3, true);
@@ -249,8 +231,7 @@ void scenario_a10_paused(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 3, &b))
-		return;
+	stage_begin(c, 1, &a, 3, &b);
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0 && stage_read(b, 1, 0, 1) == 0, "read");
 	node_pause(b->n, c->w.now + 4 * NSEC_SEC);
 	stage_cut_hints(c, b->n->id, true); /* no word of theirs is waiting for it */
@@ -303,8 +284,7 @@ void scenario_a12_lone(struct cluster *c)
 	struct client *a, *b;
 	struct lone l;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	l = lone_find(c);
 	stage_expect(c, stage_open(a, l.file) == 0 && stage_open(b, l.file) == 0, "open");
 	stage_expect(c, stage_write(a, l.file, 16 * l.block, 16, true) == 0, "a write");
@@ -332,8 +312,7 @@ void scenario_p6_page(struct cluster *c)
 	struct lone l;
 	uint32_t other;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	l = lone_find(c);
 	d = stage_client(c, 2);
 	for (other = 0; stage_replica(c, l.file, other, 2) == l.server;)
@@ -363,8 +342,7 @@ void scenario_a12(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 2, &b))
-		return;
+	stage_begin(c, 1, &a, 2, &b);
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "first write");
 	stage_cut(c, cluster_access_id(1), cluster_core_id(2, 0), true);
 	stage_cut(c, cluster_access_id(1), cluster_core_id(2, 1), true);
@@ -379,17 +357,14 @@ static void sync_slowly(struct cluster *c, nsec_t t)
 	struct sim_disk_faults d = {.slow_sync_permille = t ? 1000 : 0, .slow_sync_ns = t, .tear_bytes = 512};
 
 	for (unsigned s = 1; s <= 3; s++)
-		sim_disk_set_faults(cluster_find(c, cluster_core_id(s, 0))->disk, &d);
+		sim_disk_set_faults(stage_core(c, s, 0)->disk, &d);
 }
 
 /* Power goes everywhere in the middle of large overwrites, none of which is synced yet. */
 void scenario_a13(struct cluster *c)
 {
-	struct client *a;
+	struct client *a = stage_start_at(c, 1);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
 	stage_expect(c, stage_open(a, 1) == 0, "open");
 	for (unsigned round = 0; round < 4; round++) {
 		stage_expect(c, stage_write(a, 1, 0, 32, true) == 0, "flushed write");
@@ -412,22 +387,15 @@ void scenario_a13(struct cluster *c)
  * Then site 1 burns. */
 void scenario_a13_sync(struct cluster *c)
 {
-	struct client *a, *b;
+	struct client *a = stage_start_written(c, 1), *b = stage_client(c, 3);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	b = stage_client(c, 3);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 1, true) == 0, "first write");
 	stage_wait(c, 300 * NSEC_MSEC);
 	stage_pass_by(c, 1, 3);
-	sim_disk_fail_next_sync(cluster_find(c, cluster_core_id(2, 0))->disk);
+	sim_disk_fail_next_sync(stage_core(c, 2, 0)->disk);
 	stage_begin_write(a, 1, 0, 1, true);
 	stage_finish(a, 200 * NSEC_MSEC);
-	stage_crash(c, cluster_access_id(1), true);
-	stage_crash(c, cluster_core_id(1, 0), true);
-	stage_crash(c, cluster_core_id(2, 0), true);
-	stage_restart(c, cluster_core_id(2, 0));
+	stage_lose_site(c, 1);
+	stage_reboot(c, cluster_core_id(2, 0), true);
 	stage_lift(c);
 	if (stage_open(b, 1) == 0)
 		stage_read(b, 1, 0, 1);
@@ -437,19 +405,15 @@ void scenario_a13_sync(struct cluster *c)
 /* P6: a holder flushes again and again while another site dies, hangs, or is cut off. */
 void scenario_p6(struct cluster *c)
 {
-	struct client *a;
+	struct client *a = stage_start_written(c, 1);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 1, true) == 0, "first write");
 	for (unsigned i = 0; i < 220 && !c->w.failed; i++) {
 		if (i == 10)
 			stage_crash(c, cluster_core_id(2, 0), true);
 		if (i == 40)
 			stage_restart(c, cluster_core_id(2, 0));
 		if (i == 60)
-			node_pause(cluster_find(c, cluster_core_id(3, 0)), c->w.now + 2 * NSEC_SEC);
+			node_pause(stage_core(c, 3, 0), c->w.now + 2 * NSEC_SEC);
 		if (i == 180) /* long enough after: the other two have what it missed */
 			simnet_cut_site(&c->net, 2, true);
 		stage_expect(c, stage_write(a, 1, i % 8, 1, false) == 0, "write");

@@ -36,8 +36,7 @@ void scenario_p5_far_log(struct cluster *c)
 {
 	struct client *a;
 
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	stage_distances(c, 60 * NSEC_MSEC);
 	a = stage_client(c, 1);
 	stage_expect(c, stage_open(a, 1) == 0, "open");
@@ -59,8 +58,7 @@ void scenario_absent_twice(struct cluster *c)
 	server_id_t access = cluster_access_id(1);
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 3, &b))
-		return;
+	stage_begin(c, 1, &a, 3, &b);
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0 && stage_write(a, 1, 1, 1, false) == 0, "A writes");
 	lose_session(c, access, b);
 	for (unsigned flap = 0; flap < 3; flap++) {
@@ -101,15 +99,11 @@ static void copy_asks(struct cluster *c, const struct node *real, uint64_t ident
 /* A copied configuration: the server that runs goes on, and has its id also after it was away. */
 void scenario_a8_copy(struct cluster *c)
 {
-	struct node *access = cluster_find(c, cluster_access_id(1));
-	struct node *core = cluster_find(c, cluster_core_id(2, 0));
+	struct node *access = stage_access(c, 1);
+	struct node *core = stage_core(c, 2, 0);
 	session_id_t before[2];
-	struct client *a;
+	struct client *a = stage_start_written(c, 1);
 
-	if (!stage_start(c))
-		return;
-	a = stage_client(c, 1);
-	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 1, true) == 0, "A writes");
 	before[0] = session_of(c, access->id);
 	before[1] = session_of(c, core->id);
 	copy_asks(c, access, 0xc0b1, 4 * NSEC_SEC);
@@ -137,8 +131,7 @@ void scenario_a10_late_grant(struct cluster *c)
 	struct stage_rule *late, *again;
 	struct client *a, *b;
 
-	if (!stage_begin(c, 1, &a, 3, &b))
-		return;
+	stage_begin(c, 1, &a, 3, &b);
 	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "first write");
 	late = stage_delay(c, MSG_TYPE_r_lease, 0, cluster_access_id(3), 2 * NSEC_SEC);
 	stage_begin_read(b, 1, 0, 1);

@@ -18,9 +18,7 @@ static struct node *begin(struct cluster *c, struct client **a)
 {
 	struct node *leader = stage_start_led(c), *away;
 
-	if (!leader)
-		return NULL;
-	away = cluster_find(c, cluster_hint_id(leader->site % 3 + 1));
+	away = stage_hint(c, leader->site % 3 + 1);
 	*a = stage_client(c, leader->site);
 	stage_crash(c, away->id, false);
 	for (unsigned i = 0; i < MISSED && !c->w.failed; i++)
@@ -48,8 +46,6 @@ void scenario_snapshot_busy(struct cluster *c)
 	struct node *away = begin(c, &a);
 	nsec_t end;
 
-	if (!away)
-		return;
 	stage_delay(c, MSG_TYPE_snapshot_chunk, 0, away->id, ON_ITS_WAY);
 	stage_restart(c, away->id);
 	for (end = c->w.now + 3 * ON_ITS_WAY; c->w.now < end && !c->w.failed; stage_wait(c, PAUSE))
@@ -66,10 +62,8 @@ void scenario_snapshot_slow(struct cluster *c)
 	struct node *away = begin(c, &a);
 	nsec_t end, began, longest = 0;
 
-	if (!away)
-		return;
 	for (unsigned site = 1; site <= 3; site++) {
-		struct node *n = cluster_find(c, cluster_hint_id(site));
+		struct node *n = stage_hint(c, site);
 
 		if (n != away)
 			n->kv.copy_takes = COPIED;

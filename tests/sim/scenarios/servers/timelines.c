@@ -82,13 +82,11 @@ static void write_new_file(struct cluster *c)
 }
 
 /* Starts the cluster, copies the catalog, and writes a file that the copy lacks. */
-static bool start_beyond_copy(struct cluster *c)
+static void start_beyond_copy(struct cluster *c)
 {
-	if (!stage_start(c))
-		return false;
+	stage_start(c);
 	copy_catalog(c);
 	write_new_file(c);
-	return true;
 }
 
 static uint64_t journals(struct cluster *c)
@@ -113,16 +111,6 @@ static bool cores_refused(struct cluster *c)
 	return true;
 }
 
-static bool status_says(struct cluster *c, const char *text)
-{
-	struct node *leader = stage_leader(c);
-	json_t *status = leader ? hint_status_json(leader->hint) : NULL;
-	const bool says = status && strstr(json_string_value(json_object_get(status, "health")), text);
-
-	json_decref(status);
-	return says;
-}
-
 /* For longer than a walk of the collector, and through a change of leader. */
 static void expect_refused(struct cluster *c, enum status why)
 {
@@ -133,13 +121,11 @@ static void expect_refused(struct cluster *c, enum status why)
 	stage_expect(c, cluster_wait(c, 10 * NSEC_SEC, cores_refused), "A16: every core server refuses");
 	before = journals(c);
 	leader = stage_leader(c);
-	if (leader) {
-		stage_crash(c, leader->id, true);
-		stage_restart(c, leader->id);
-	}
+	if (leader)
+		stage_reboot(c, leader->id, true);
 	stage_wait(c, 12 * NSEC_SEC);
 	stage_expect(c, cores_refused(c) && journals(c) == before, "A16: they still do, and change nothing");
-	stage_expect(c, status_says(c, status_text(why)), "A16: the status says why");
+	stage_expect(c, stage_status_says(c, status_text(why)), "A16: the status says why");
 }
 
 /* Puts the copy back. With odd seeds the core servers restart, too. */
@@ -154,8 +140,7 @@ static void expect_copy_refused(struct cluster *c)
 /* At either level, with core servers that keep running, in their first process or a later one, or restart. */
 void scenario_a16_formatted(struct cluster *c)
 {
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	write_new_file(c);
 	if (c->shape.seed % 3 == 1) {
 		restart(c, SERVER_CORE);
@@ -177,18 +162,16 @@ void shape_timelines(struct shape *s)
 /* The copy is put back the moment that one more file is synced. */
 void scenario_a16_copy(struct cluster *c)
 {
-	if (!start_beyond_copy(c))
-		return;
+	start_beyond_copy(c);
 	expect_copy_refused(c);
 }
 
 /* The core servers come when the copy has the same term again, and a longer log. */
 void scenario_a16_grown(struct cluster *c)
 {
-	const struct node *core = cluster_find(c, cluster_core_id(1, 0)), *leader;
+	const struct node *core = stage_core(c, 1, 0), *leader;
 
-	if (!start_beyond_copy(c))
-		return;
+	start_beyond_copy(c);
 	each(c, SERVER_CORE, power_off);
 	replace_catalog(c, node_restore);
 	stage_wait(c, 3 * NSEC_SEC);
@@ -205,8 +188,7 @@ void scenario_a16_grown(struct cluster *c)
 /* The copy is from before the level was raised. */
 static bool upgrade_beyond_copy(struct cluster *c)
 {
-	if (!stage_start(c))
-		return false;
+	stage_start(c);
 	copy_catalog(c);
 	if (!upgrader_finish(c))
 		return false;
@@ -253,17 +235,16 @@ void shape_timelines_ids(struct shape *s)
  */
 void scenario_a16_collector(struct cluster *c)
 {
-	struct node *core = cluster_find(c, cluster_core_id(1, 0));
+	struct node *core = stage_core(c, 1, 0);
 	struct msg forget = {.type = MSG_TYPE_forget};
 	struct catalog_stats copied;
 	struct store_file record;
 	uint8_t ino[8];
 
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	write_new_file(c);
 	stage_wait(c, NSEC_SEC);
-	catalog_get_stats(hint_catalog(cluster_find(c, cluster_hint_id(1))->hint), &copied);
+	catalog_get_stats(hint_catalog(stage_hint(c, 1)->hint), &copied);
 	take_copy(c); /* without a pause: the maker would discard its ids with the directory */
 	for (unsigned i = 0; i < 3; i++) {
 		write_new_file(c);
@@ -288,10 +269,9 @@ void scenario_a16_collector(struct cluster *c)
 /* One core server hears no hint server, and so serves for the rest of its session. */
 void scenario_a16_cut_off(struct cluster *c)
 {
-	struct node *core = cluster_find(c, cluster_core_id(1, 0));
+	struct node *core = stage_core(c, 1, 0);
 
-	if (!start_beyond_copy(c))
-		return;
+	start_beyond_copy(c);
 	stage_cut_hints(c, core->id, true);
 	replace_catalog(c, node_restore);
 	stage_wait(c, 3 * NSEC_SEC);
@@ -306,10 +286,9 @@ void scenario_a16_cut_off(struct cluster *c)
  * while it was replaced and then hears of a later state. */
 void scenario_a16_innocent(struct cluster *c)
 {
-	struct node *core = cluster_find(c, cluster_core_id(1, 0)), *old, *other;
+	struct node *core = stage_core(c, 1, 0), *old, *other;
 
-	if (!start_beyond_copy(c))
-		return;
+	start_beyond_copy(c);
 	for (unsigned i = 0; i < c->nodes; i++)
 		power_off(&c->node[i]);
 	for (unsigned i = 0; i < c->nodes; i++)
@@ -320,7 +299,7 @@ void scenario_a16_innocent(struct cluster *c)
 	old = stage_leader(c);
 	if (!old)
 		return;
-	other = cluster_find(c, cluster_hint_id(old->site % 3u + 1));
+	other = stage_hint(c, old->site % 3u + 1);
 	power_off(other);
 	node_restore(other);
 	node_start(other);

@@ -43,10 +43,9 @@ void scenario_upgrade_voter(struct cluster *c)
 {
 	struct node *last;
 
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	install_all_but(c, 0, WIRE_LEVEL);
-	last = cluster_find(c, cluster_hint_id(stage_leader(c)->site % 3 + 1));
+	last = stage_hint(c, stage_leader(c)->site % 3 + 1);
 	upgrader_install(last, shape_first_level(&c->shape));
 	stage_wait(c, 6 * NSEC_SEC);
 	is_refused_for(c, last->id);
@@ -57,12 +56,11 @@ void scenario_upgrade_voter(struct cluster *c)
 /* A core server keeps the previous release. It is cut off, the level rises, and it returns. */
 void scenario_upgrade_absent(struct cluster *c)
 {
-	struct node *old = cluster_find(c, cluster_core_id(3, 0));
+	struct node *old = stage_core(c, 3, 0);
 	server_id_t culprit;
 	struct client *a;
 
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	install_all_but(c, old->id, WIRE_LEVEL);
 	is_refused_for(c, old->id);
 	stage_cut_hints(c, old->id, true);
@@ -100,8 +98,7 @@ static void upgrade_twice(struct cluster *c, bool finished)
 {
 	server_id_t culprit;
 
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	write_block(c, 0);
 	install_all_but(c, 0, WIRE_LEVEL - 1);
 	if (finished)
@@ -136,8 +133,7 @@ void scenario_upgrade_restore(struct cluster *c)
 {
 	struct restorer *r;
 
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	write_block(c, 0);
 	stage_wait(c, NSEC_SEC);
 	r = restorer_new(c);
@@ -158,8 +154,7 @@ void shape_new_cluster(struct shape *s)
 
 void scenario_upgrade_new(struct cluster *c)
 {
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	stage_expect(c, all_at(c, WIRE_LEVEL), "every server has the newest level");
 	stage_end(c);
 }
@@ -167,11 +162,10 @@ void scenario_upgrade_new(struct cluster *c)
 /* One hint server of a new cluster has the previous release. */
 void scenario_upgrade_new_mixed(struct cluster *c)
 {
-	struct node *old = cluster_find(c, cluster_hint_id(1 + (unsigned)(c->shape.seed % 3)));
+	struct node *old = stage_hint(c, 1 + (unsigned)(c->shape.seed % 3));
 
 	upgrader_install(old, WIRE_LEVEL - 1);
-	if (!stage_start(c))
-		return;
+	stage_start(c);
 	stage_expect(c, all_at(c, WIRE_LEVEL - 1), "it starts at the level that all hint servers know");
 	stage_end(c);
 }
@@ -184,8 +178,6 @@ void scenario_leader_stops(struct cluster *c)
 	struct client *a, *b;
 	bool renamed = false;
 
-	if (!old)
-		return;
 	a = stage_client(c, old->site);
 	b = stage_client(c, old->site % 3 + 1);
 	stage_expect(c, stage_create(a, 1) == 0 && stage_lookup(b, 1) == 0, "create");

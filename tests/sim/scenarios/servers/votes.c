@@ -131,8 +131,6 @@ void scenario_votes_stall(struct cluster *c)
 	struct work w = {c, .by = {stage_client(c, 1), stage_client(c, 2)}};
 	server_id_t spare[6];
 
-	if (!first)
-		return;
 	for (unsigned i = 0; i < ARRAY_LEN(spare); i++)
 		spare[i] = cluster_spare_id(c, i);
 	stage_expect(c, stage_create(w.by[0], 1) == 0 && stage_create(w.by[1], 3) == 0, "create");
@@ -164,8 +162,6 @@ void scenario_votes_refused(struct cluster *c)
 	const server_id_t absent = cluster_spare_id(c, 1);
 	struct client *cl = stage_client(c, 1);
 
-	if (!leader)
-		return;
 	voting_wish(c, leader->id, HINT_GOAL_GONE);
 	stage_expect(c, votes_until(c, VOTE_DONE, CHANGE_MAX) == VOTE_REFUSED, "the last vote stays");
 	voting_wish(c, absent, HINT_GOAL_VOTE);
@@ -189,12 +185,11 @@ void scenario_votes_refused(struct cluster *c)
 
 /* --- leases --- */
 
-static bool begin_reading(struct cluster *c, struct client **a, struct client **b)
+static void begin_reading(struct cluster *c, struct client **a, struct client **b)
 {
-	if (!stage_begin(c, 1, a, 2, b))
-		return false;
+	stage_begin(c, 1, a, 2, b);
 	stage_expect(c, stage_write(*b, 1, 0, 1, true) == 0 && stage_read(*a, 1, 0, 1) == 0, "A reads");
-	return !c->w.failed;
+	stage_stop_if_failed(c);
 }
 
 static void read_on(struct cluster *c, struct client *a)
@@ -223,8 +218,7 @@ void scenario_votes_rounds(struct cluster *c)
 {
 	struct client *a, *b;
 
-	if (!begin_reading(c, &a, &b))
-		return;
+	begin_reading(c, &a, &b);
 	wish_two(c, HINT_GOAL_VOTE);
 	votes_change(c, "three votes");
 	for (const nsec_t end = c->w.now + 4 * NSEC_SEC; c->w.now < end && !c->w.failed;)
@@ -258,8 +252,7 @@ void scenario_votes_grace(struct cluster *c)
 	struct client *a, *b;
 
 	memset(asked, 0, sizeof(asked));
-	if (!begin_reading(c, &a, &b))
-		return;
+	begin_reading(c, &a, &b);
 	wish_two(c, HINT_GOAL_NO_VOTE);
 	votes_change(c, "two servers without a vote");
 	stage_wait(c, 3 * NSEC_SEC);
@@ -281,8 +274,7 @@ void scenario_votes_grace(struct cluster *c)
 /* It was formatted with other sites, and the leader still has its whole log. */
 void scenario_votes_beginning(struct cluster *c)
 {
-	if (!stage_start_led(c))
-		return;
+	stage_start_led(c);
 	wish_two(c, HINT_GOAL_VOTE);
 	votes_change(c, "three votes");
 	stage_end(c);
@@ -294,8 +286,7 @@ void scenario_votes_erased(struct cluster *c)
 	const server_id_t a = cluster_hint_id(1), j = cluster_spare_id(c, 1), b = cluster_spare_id(c, 2);
 	struct client *cl;
 
-	if (!stage_start_led(c))
-		return;
+	stage_start_led(c);
 	cl = stage_client(c, 1);
 	wish_two(c, HINT_GOAL_VOTE);
 	votes_change(c, "three votes");
@@ -304,22 +295,10 @@ void scenario_votes_erased(struct cluster *c)
 	stage_begin_sync_names(cl);
 	stage_expect(c, stage_finish(cl, STAGE_OP_MAX) == 0, "they are synced");
 	stage_crash(c, a, false);
-	stage_crash(c, j, true);
-	node_wipe(cluster_find(c, j));
-	stage_restart(c, j);
+	stage_replace_disk(c, j);
 	stage_cut_hints(c, b, false);
 	stage_expect(c, !votes_next_leader(c, NULL), "P1: no leader without the server that has the changes");
 	stage_end(c);
-}
-
-static bool status_says(struct cluster *c, const char *what)
-{
-	json_t *status = stage_leader(c) ? hint_status_json(stage_leader(c)->hint) : NULL;
-	const char *health = json_string_value(json_object_get(status, "health"));
-	const bool says = health && strstr(health, what);
-
-	json_decref(status);
-	return says;
 }
 
 /* The first machine is erased and formatted with its old file, which names only itself. */
@@ -328,8 +307,6 @@ void scenario_votes_alone(struct cluster *c)
 	struct node *first = stage_start_led(c);
 	bool named = false;
 
-	if (!first)
-		return;
 	wish_two(c, HINT_GOAL_VOTE);
 	votes_change(c, "three votes");
 	stage_wait(c, NSEC_SEC);
@@ -343,7 +320,7 @@ void scenario_votes_alone(struct cluster *c)
 	stage_wait(c, NSEC_SEC);
 	stage_cut_hints(c, first->id, false);
 	for (unsigned i = 0; i < 40 && !named; i++, stage_wait(c, 50 * NSEC_MSEC))
-		named = status_says(c, "101 in site1 was formatted as a cluster of its own");
+		named = stage_status_says(c, "101 in site1 was formatted as a cluster of its own");
 	stage_expect(c, named, "A18: it does not count, and status names it");
 	node_crash(first, true);
 	node_wipe(first);
@@ -358,8 +335,6 @@ void scenario_votes_slept(struct cluster *c)
 	struct node *leader = stage_start_led(c);
 	server_id_t sleeper;
 
-	if (!leader)
-		return;
 	stage_wait(c, NSEC_SEC);
 	sleeper = votes_follower(c, leader, 0);
 	stage_crash(c, sleeper, false);
@@ -378,8 +353,6 @@ void scenario_votes_removed(struct cluster *c)
 	char why[VOTE_WHY_BYTES];
 	uint64_t term;
 
-	if (!leader)
-		return;
 	hello.server = votes_follower(c, leader, 0);
 	stage_crash(c, hello.server, true);
 	move(c, hello.server, cluster_spare_id(c, 0));

@@ -66,8 +66,7 @@ static void lose_nothing(void)
 static struct node *begin(struct cluster *c)
 {
 	lose_nothing();
-	if (!stage_start_led(c))
-		return NULL;
+	stage_start_led(c);
 	simnet_add_hook(&c->net, &(struct simnet_hook){judge, NULL});
 	stage_wait(c, 5 * NSEC_SEC);
 	return stage_leader(c);
