@@ -4,8 +4,8 @@
 
 #include "access-server/nfs/v4/compound.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/unit/nfs/compounds.h"
-#include "tests/unit/nfs/draw4.h"
+#include "tests/unit/nfs/calls.h"
+#include "tests/unit/nfs/draw.h"
 #include "tests/unit/volume/world.h"
 
 #define COMPOUNDS_MAX 24
@@ -125,6 +125,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		forget_trace();
 	}
 	world_down();
-	compounds_end();
+	calls_end();
 	return 0;
 }

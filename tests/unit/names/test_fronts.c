@@ -13,8 +13,7 @@ static void know(uint64_t dir, const char *name, uint64_t ino, uint32_t mode)
 	lookup(dir, name);
 	answer_inode(MSG_TYPE_q_lookup, ino ? STATUS_OK : STATUS_NOT_FOUND, ino, mode, true);
 	settle();
-	w.len = 0;
-	w.trace[0] = '\0';
+	forget_trace();
 }
 
 /* P3: a name that one front end makes is there for the other before the answer. */
@@ -62,8 +61,7 @@ Test(fronts, an_inode_is_forgotten_when_all_have)
 	w.asker = &w.plain;
 	lookup(1, "d");
 	settle();
-	w.len = 0;
-	w.trace[0] = '\0';
+	forget_trace();
 	vol_forget(w.volume, &w.front, 5);
 	settle();
 	plain(VOL_GETATTR, 5, 0, 0);

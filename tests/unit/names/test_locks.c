@@ -16,8 +16,7 @@ static void setup(void)
 	create(1, "f", FILE_MODE, 0);
 	answer_inode(MSG_TYPE_op_create, STATUS_EXISTS, LOCKED_INO, FILE_MODE, false);
 	settle();
-	w.len = 0;
-	w.trace[0] = '\0';
+	forget_trace();
 }
 
 TestSuite(locks, .init = setup, .fini = world_down);
@@ -27,12 +26,6 @@ static void take(uint64_t owner, uint8_t type, uint64_t start, uint64_t end, uns
 	locked(VOL_SETLK, last_handle(), owner, type, start, end, flags);
 	answer_status(MSG_TYPE_op_lock, STATUS_OK);
 	settle();
-}
-
-static void forget_trace(void)
-{
-	w.len = 0;
-	w.trace[0] = '\0';
 }
 
 Test(locks, a_lock_is_asked_for_and_held)

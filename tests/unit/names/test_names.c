@@ -50,8 +50,7 @@ static void know(uint64_t dir, const char *name, uint64_t ino, uint32_t mode)
 	lookup(dir, name);
 	answer_inode(MSG_TYPE_q_lookup, ino ? STATUS_OK : STATUS_NOT_FOUND, ino, mode, true);
 	settle();
-	w.len = 0;
-	w.trace[0] = '\0';
+	forget_trace();
 }
 
 /* P3: a recall drops what is cached here and in the kernel before it is answered. */
@@ -132,8 +131,7 @@ Test(names, a_reply_overtaken_by_the_recall_of_a_forgotten_inode_is_not_remember
 	settle();
 	answer_inode(MSG_TYPE_q_lookup, STATUS_OK, 5, DIR_MODE, true);
 	settle();
-	w.len = 0;
-	w.trace[0] = '\0';
+	forget_trace();
 	plain(VOL_GETATTR, 5, 0, 0);
 	expect("ask q_inode\n");
 }
@@ -227,8 +225,7 @@ static void make_dir(void)
 	create(1, "d", DIR_MODE, VOL_F_EXCL);
 	answer_inode(MSG_TYPE_op_create, STATUS_OK, 6, DIR_MODE, true);
 	settle();
-	w.len = 0;
-	w.trace[0] = '\0';
+	forget_trace();
 }
 
 /* What is in a directory that was made here is known: nobody is asked before a create in it. */

@@ -76,7 +76,7 @@ Test(spares, nor_after_very_many_others)
 	lookup(1, "d");
 	for (uint64_t ino = 5; ino < 500; ino++) {
 		cr_assert(spared(ino));
-		w.n = 1; /* the world has no room for all answers */
+		w.questions = 1; /* the world has no room for all answers */
 	}
 	found(5);
 	cr_assert(has_to_ask(5));

@@ -5,17 +5,7 @@
 #include <sys/stat.h>
 
 #include "common/base/bytes.h"
-#include "common/base/mem.h"
 
-#define ACCESS 13
-#define HINT 18
-#define T_MS 5000
-#define MARGIN_MS 500
-
-struct world w;
-
-static struct vol_req *made[256];
-static unsigned mades;
 static uint64_t handle;
 
 struct span text(const char *s)
@@ -23,46 +13,7 @@ struct span text(const char *s)
 	return (struct span){(const uint8_t *)s, (uint32_t)strlen(s)};
 }
 
-void say(const char *fmt, ...)
-{
-	va_list ap;
-	int n;
-
-	va_start(ap, fmt);
-	n = vsnprintf(w.trace + w.len, sizeof(w.trace) - w.len, fmt, ap);
-	va_end(ap);
-	w.len += (size_t)n;
-	cr_assert_lt(w.len, sizeof(w.trace) - 1, "the trace is full");
-	w.trace[w.len++] = '\n';
-	w.trace[w.len] = '\0';
-}
-
-void expect(const char *wanted)
-{
-	cr_assert_str_eq(w.trace, wanted);
-	w.len = 0;
-	w.trace[0] = '\0';
-}
-
 /* --- the world --- */
-
-static nsec_t env_now(struct env *env)
-{
-	(void)env;
-	return w.now;
-}
-
-static uint64_t env_wall(struct env *env)
-{
-	(void)env;
-	return 1000;
-}
-
-static uint64_t env_random(struct env *env)
-{
-	(void)env;
-	return w.random += 0x9e3779b97f4a7c15;
-}
 
 static void print_sent(const struct msg *m)
 {
@@ -105,34 +56,8 @@ static void print_sent(const struct msg *m)
 
 static void receive(struct msg *m)
 {
-	m->src = HINT;
-	m->dst = ACCESS;
-	if (!session_recv(w.session, m))
-		vol_recv(w.volume, m);
-}
-
-static void answer_heartbeat(uint64_t session, uint64_t nonce)
-{
-	struct msg m = {.type = MSG_TYPE_heartbeat_reply};
-
-	m.heartbeat_reply.session = session;
-	m.heartbeat_reply.nonce = nonce;
-	m.heartbeat_reply.term = 1;
-	m.heartbeat_reply.session_ms = w.session_ms ? w.session_ms : T_MS;
-	m.heartbeat_reply.shared_ms = w.shared_ms;
-	if (w.no_session)
-		m.heartbeat_reply.status = STATUS_NO_SESSION;
-	receive(&m);
-}
-
-static void answer_session(const struct asked *a)
-{
-	struct msg m = {.type = MSG_TYPE_r_session, .id = a->m.id};
-
-	m.r_session.given = w.given;
-	m.r_session.session_ms = T_MS;
-	m.r_session.margin_ms = MARGIN_MS;
-	receive(&m);
+	m->src = RIG_HINT;
+	rig_receive(m);
 }
 
 /* What the catalog remembers of an NFS client that was cut off. */
@@ -150,13 +75,13 @@ static int env_send(struct env *env, const struct msg *m)
 	size_t n;
 
 	(void)env;
-	for (unsigned i = 0; i < w.n; i++) {
-		if (w.asked[i].m.id == m->id && w.asked[i].m.type == m->type && m->id &&
-		    !w.asked[i].answered)
+	for (unsigned i = 0; i < w.questions; i++) {
+		if (w.question[i].m.id == m->id && w.question[i].m.type == m->type && m->id &&
+		    !w.question[i].answered)
 			return 0; /* sent again */
 	}
-	cr_assert_lt(w.n, ASKED_MAX);
-	a = &w.asked[w.n++];
+	cr_assert_lt(w.questions, ASKED_MAX);
+	a = &w.question[w.questions++];
 	n = msg_body_bytes(m);
 	cr_assert_leq(n, sizeof(a->body));
 	msg_encode_body(m, a->body);
@@ -181,26 +106,27 @@ static void answer_note(const struct asked *a)
 /* What every test would answer in the same way; forgets what needs no answer. */
 static void answer_routine(void)
 {
-	for (unsigned i = 0; i < w.n; i++) {
-		struct asked *a = &w.asked[i];
+	for (unsigned i = 0; i < w.questions; i++) {
+		struct asked *a = &w.question[i];
+		struct msg reply;
 
 		if (a->answered)
 			continue;
 		if (a->m.type == MSG_TYPE_op_session) {
-			a->answered = true;
-			answer_session(a);
+			reply = rig_session_reply(&a->m);
+			answer(a, &reply);
 		} else if (asks_note(&a->m)) {
 			a->answered = true;
 			answer_note(a);
 		} else if (a->m.type == MSG_TYPE_heartbeat && !w.mute) {
-			a->answered = true;
-			answer_heartbeat(a->m.heartbeat.session, a->m.heartbeat.nonce);
+			reply = rig_heartbeat_reply(&a->m, !w.no_session);
+			answer(a, &reply);
 		} else if (a->m.type == MSG_TYPE_recall_ack || a->m.type == MSG_TYPE_heartbeat) {
 			a->answered = true;
 		}
 	}
-	while (w.n && w.asked[w.n - 1].answered)
-		w.n--;
+	while (w.questions && w.question[w.questions - 1].answered)
+		w.questions--;
 }
 
 static void on_invalidate(void *ctx, uint64_t ino, uint64_t off, uint64_t len, uint64_t cookie)
@@ -241,24 +167,6 @@ void pass(nsec_t time)
 	}
 }
 
-static void on_up(void *ctx, session_id_t given, session_id_t before, const struct msg_r_session *r)
-{
-	(void)ctx;
-	vol_session_ops.up(w.volume, given, before, r);
-}
-
-static void on_void(void *ctx)
-{
-	(void)ctx;
-	vol_session_ops.shared_void(w.volume);
-}
-
-static void on_recalls(void *ctx, struct span recalls)
-{
-	(void)ctx;
-	vol_session_ops.recalls(w.volume, recalls);
-}
-
 static void on_note(void *ctx, const char *key, const char *text)
 {
 	(void)ctx;
@@ -267,38 +175,19 @@ static void on_note(void *ctx, const char *key, const char *text)
 
 void world_up(void)
 {
-	static const struct session_ops session_ops = {
-		.up = on_up, .shared_void = on_void, .recalls = on_recalls};
 	static const struct volume_ops volume_ops = {.note = on_note};
 	static const struct front_ops front_ops = {
 		.invalidate = on_invalidate, .invalidate_entry = on_invalidate_entry,
 		.expire_entry = on_expire_entry, .uses_inodes = true};
-	struct session_config session = {.server = ACCESS, .kind = SERVER_ACCESS, .boot = 1,
-	                                 .hints = 1, .hint = {HINT}};
-	struct volume_config volume = {.server = ACCESS, .site = 1, .repair_every = 1000 * NSEC_SEC};
 
-	w = (struct world){.env = {env_now, env_wall, env_send, env_random}, .now = NSEC_SEC,
-	                   .given = 7, .shared_ms = 800};
-	mades = 0;
-	w.session = session_new(&w.env, &session, &session_ops, NULL);
-	w.volume = vol_new(&w.env, w.session, &volume, &volume_ops, NULL);
-	w.front = (struct front){.ops = &front_ops};
-	vol_front_add(w.volume, &w.front);
-	vol_front_add(w.volume, &w.plain);
-	w.asker = &w.front;
+	rig_up(&(struct rig_script){.send = env_send,
+	                            .config = {.repair_every = 1000 * NSEC_SEC},
+	                            .volume_ops = &volume_ops,
+	                            .front_ops = &front_ops});
+	w.given = 7;
 	pass(20 * NSEC_MSEC);
 	cr_assert(session_valid(w.session));
 	expect("");
-}
-
-void world_down(void)
-{
-	vol_free(w.volume);
-	session_free(w.session);
-	for (unsigned i = 0; i < mades; i++) {
-		iobuf_put(made[i]->out.buf);
-		mem_free(made[i]);
-	}
 }
 
 /* --- the leader's answers --- */
@@ -323,8 +212,7 @@ bool orphan_given_up(uint64_t ino)
 {
 	const bool answered = answers(MSG_TYPE_orphan_check, ino, MSG_TYPE_orphan_answer);
 
-	w.len = 0;
-	w.trace[0] = '\0';
+	forget_trace();
 	return answered;
 }
 
@@ -335,9 +223,9 @@ bool spared(uint64_t ino)
 
 struct asked *find_asked(enum msg_type type)
 {
-	for (unsigned i = 0; i < w.n; i++) {
-		if (w.asked[i].m.type == type && !w.asked[i].answered)
-			return &w.asked[i];
+	for (unsigned i = 0; i < w.questions; i++) {
+		if (w.question[i].m.type == type && !w.question[i].answered)
+			return &w.question[i];
 	}
 	return NULL;
 }
@@ -465,20 +353,12 @@ static void on_done(struct vol_req *r)
 
 static struct vol_req *req_new(enum vol_op op, uint64_t ino)
 {
-	struct vol_req *r = mem_new(sizeof(*r));
-
-	cr_assert_lt(mades, ARRAY_LEN(made));
-	made[mades++] = r;
-	r->op = op;
-	r->ino = ino;
-	r->done = on_done;
-	return r;
+	return rig_request(op, ino, on_done);
 }
 
 static struct vol_req *go(struct vol_req *r)
 {
-	r->front = w.asker;
-	vol_submit(w.volume, r);
+	rig_submit(r);
 	settle();
 	return r;
 }

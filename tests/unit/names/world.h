@@ -1,54 +1,7 @@
-/* An access server's volume with a scripted catalog: the test plays the leader. The session and the
- * volume are the real ones; what goes out, what the kernel is told and what completes is written to
- * `trace`, one line each, to be compared with what is expected. */
+/* A volume with a scripted catalog: the test plays the leader. */
 #pragma once
 
-#include "access-server/volume/volume.h"
-#include "common/session/session.h"
-
-#define ASKED_MAX 64
-
-struct asked {
-	struct msg m;
-	uint8_t body[4096]; /* the spans of m */
-	bool answered;
-};
-
-struct world {
-	struct env env;
-	nsec_t now;
-	uint64_t random;
-	struct session *session;
-	struct volume *volume;
-	struct front front, plain; /* one that remembers, one that does not */
-	struct front *asker;     /* whose requests are */
-	session_id_t given;      /* what op_session is answered with */
-	bool mute;               /* heartbeats are not answered */
-	bool no_session;         /* they are answered NO_SESSION */
-	bool kernel_waits;       /* invalidations of entries do not come back */
-	uint32_t shared_ms;
-	uint32_t session_ms;     /* in answers to heartbeats; 0: 5 s */
-	uint64_t moved, swapped; /* of answers to renames */
-	uint8_t state;           /* of inodes in answers */
-	uint64_t size;           /* the same */
-	struct span note;        /* of an NFS client that was cut off; empty: there is none */
-	uint64_t dir_size;       /* answers to changes bring the directory's lease and this size; 0: not */
-	struct asked asked[ASKED_MAX];
-	unsigned n;
-	uint64_t cookie[64];     /* invalidations to confirm */
-	unsigned cookies;
-	char noted[800];         /* the last line of the log that is no fault */
-	char trace[16384];
-	size_t len;
-};
-
-extern struct world w;
-
-void world_up(void);
-void world_down(void);
-void say(const char *fmt, ...) PRINTF(1, 2);
-/* The trace since the last call must be this. */
-void expect(const char *text);
+#include "tests/unit/volume/rig.h"
 
 /* Lets time pass in steps of a millisecond; heartbeats are answered, kernel calls confirmed. */
 void pass(nsec_t time);

@@ -7,7 +7,7 @@
 #include "access-server/nfs/v4/compound.h"
 #include "hint-server/catalog/leases/locks.h"
 #include "tests/unit/names/world.h"
-#include "tests/unit/nfs/compounds.h"
+#include "tests/unit/nfs/calls.h"
 
 #define INO ((uint64_t)5)
 #define ELSEWHERE 99 /* the session of another access server */
@@ -33,7 +33,7 @@ static void begin(void)
 static void end(void)
 {
 	world_down();
-	compounds_end();
+	calls_end();
 	lock_table_fini(&locks);
 }
 
@@ -377,7 +377,7 @@ Test(nfs_courtesy, what_it_has_lost_cannot_be_claimed_at_another_server)
 	renews();
 	note = w.note;
 	world_down();
-	compounds_end();
+	calls_end();
 	world_up();
 	w.note = note;
 	compounds_begin(&w.env, w.volume, w.session);
@@ -552,7 +552,7 @@ Test(nfs_courtesy, no_lock_stays_of_a_client_that_reboots_during_its_return)
 Test(nfs_courtesy, an_open_that_denies_others_gives_way)
 {
 	cr_assert_eq(open_file(BOTH, NFS4_SHARE_WRITE)->status, NFS4_OK);
-	compounds_from = 2;
+	calls_from = 2;
 	client_up(1);
 	go_on(20);
 	cr_assert_eq(open_file(BOTH, 0)->status, NFS4_SHARE_DENIED);
@@ -594,7 +594,7 @@ static void server_is_replaced(void)
 	const struct span note = w.note;
 
 	world_down();
-	compounds_end();
+	calls_end();
 	lock_table_fini(&locks);
 	lock_table_init(&locks);
 	world_up();
@@ -704,7 +704,7 @@ Test(nfs_courtesy, the_client_that_is_silent_for_longest_makes_room)
 
 	qemu_opens("a", BOTH);
 	go_on(2);
-	compounds_from = 2;
+	calls_from = 2;
 	client_up(1);
 	second = client_used;
 	qemu_opens("a", BOTH);
@@ -715,7 +715,7 @@ Test(nfs_courtesy, the_client_that_is_silent_for_longest_makes_room)
 		*c = (struct nfs_client){.id = 2 * i, .confirmed = true, .heard = w.now};
 		HASH_ADD(hh, server->v4.by_id, id, sizeof(c->id), c);
 	}
-	compounds_from = 3;
+	calls_from = 3;
 	client_up(1);
 	cr_assert_null(client_find(server, first));
 	cr_assert_not_null(client_find(server, second));

@@ -6,7 +6,7 @@
 #include "access-server/nfs/v4/compound.h"
 #include "common/base/bytes.h"
 #include "tests/unit/names/world.h"
-#include "tests/unit/nfs/compounds.h"
+#include "tests/unit/nfs/calls.h"
 
 #define INO ((uint64_t)5)
 
@@ -20,7 +20,7 @@ static void begin(void)
 static void end(void)
 {
 	world_down();
-	compounds_end();
+	calls_end();
 }
 
 TestSuite(nfs_locks, .init = begin, .fini = end);
@@ -298,7 +298,7 @@ Test(nfs_locks, a_remove_that_another_server_may_have_done_succeeds)
 	for (unsigned late = 0; late < 2; late++) {
 		struct sent *s;
 
-		compounds_resent = true;
+		calls_resent = true;
 		if (!late)
 			complete();
 		s = SEND(TASK(putrootfh), TASK(remove, .name = name_of("f")));
@@ -308,7 +308,7 @@ Test(nfs_locks, a_remove_that_another_server_may_have_done_succeeds)
 		cr_assert_eq(s->status, late ? NFS4_NOENT : NFS4_OK);
 		pass(2 * NSEC_SEC);
 	}
-	compounds_resent = false;
+	calls_resent = false;
 }
 
 /* Linux sends with an exclusive OPEN what suppattr_exclcreat names, and later only the times. */

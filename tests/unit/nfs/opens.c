@@ -4,7 +4,7 @@
 
 #include "access-server/nfs/v4/compound.h"
 #include "tests/unit/names/world.h"
-#include "tests/unit/nfs/compounds.h"
+#include "tests/unit/nfs/calls.h"
 
 #define INO ((uint64_t)5)
 #define WRITTEN_MAX 65536 /* writers.c */
@@ -20,9 +20,9 @@ static void begin(void)
 
 static void end(void)
 {
-	compounds_uid = 0;
+	calls_uid = 0;
 	world_down();
-	compounds_end();
+	calls_end();
 }
 
 TestSuite(nfs_opens, .init = begin, .fini = end);
@@ -84,10 +84,10 @@ Test(nfs_opens, one_that_another_denies_cuts_nothing)
 Test(nfs_opens, one_without_the_right_to_write_cuts_nothing)
 {
 	cr_assert_eq(SEND(TASK(reclaim_complete, .one_fs = false))->status, NFS4_OK);
-	compounds_uid = 1000;
+	calls_uid = 1000;
 	cr_assert_eq(open_and_cut("a")->status, NFS4_ACCESS);
 	cr_assert_not(is_cut());
-	compounds_uid = 0;
+	calls_uid = 0;
 	cr_assert_not(open_and_cut("a")->done);
 	cr_assert(is_cut(), "root may");
 }

@@ -42,29 +42,29 @@ static void go_on_served(nsec_t time)
 	}
 }
 
-static struct answered *write_at(unsigned number, struct nfs3_fh fh, uint64_t off, enum nfs3_stable stable)
+static struct sent *write_at(unsigned number, struct nfs3_fh fh, uint64_t off, enum nfs3_stable stable)
 {
 	union nfs3_args a = {.write = {.file = fh, .offset = off, .count = sizeof(data), .stable = stable,
 	                               .data = {data, sizeof(data)}}};
-	struct answered *r = call_nfs(number, NFS3_PROC_write, &a);
+	struct sent *r = call_nfs(number, NFS3_PROC_write, &a);
 
 	settle();
 	return r;
 }
 
-static struct answered *commit(unsigned number, struct nfs3_fh fh)
+static struct sent *commit(unsigned number, struct nfs3_fh fh)
 {
 	union nfs3_args a = {.commit = {.file = fh}};
-	struct answered *r = call_nfs(number, NFS3_PROC_commit, &a);
+	struct sent *r = call_nfs(number, NFS3_PROC_commit, &a);
 
 	settle();
 	return r;
 }
 
-static struct answered *getattr(unsigned number, struct nfs3_fh fh)
+static struct sent *getattr(unsigned number, struct nfs3_fh fh)
 {
 	union nfs3_args a = {.getattr = {.file = fh}};
-	struct answered *r = call_nfs(number, NFS3_PROC_getattr, &a);
+	struct sent *r = call_nfs(number, NFS3_PROC_getattr, &a);
 
 	settle();
 	return r;
@@ -78,7 +78,7 @@ static struct nfs3_fh handle(void)
 /* P1 */
 Test(nfs_data, a_stable_write_is_answered_when_two_sites_have_it)
 {
-	struct answered *write = write_at(1, handle(), 0, NFS3_FILE_SYNC);
+	struct sent *write = write_at(1, handle(), 0, NFS3_FILE_SYNC);
 
 	cr_assert(!write->done);
 	ack(11);
@@ -94,7 +94,7 @@ Test(nfs_data, a_stable_write_is_answered_when_two_sites_have_it)
 
 Test(nfs_data, an_unstable_write_is_answered_at_once_and_a_commit_when_it_is_durable)
 {
-	struct answered *write = write_at(1, handle(), 0, NFS3_UNSTABLE), *sync;
+	struct sent *write = write_at(1, handle(), 0, NFS3_UNSTABLE), *sync;
 
 	cr_assert(write->done);
 	cr_assert_eq(write->res.write.committed, NFS3_UNSTABLE);
@@ -112,7 +112,7 @@ Test(nfs_data, an_unstable_write_is_answered_at_once_and_a_commit_when_it_is_dur
  */
 Test(nfs_data, a_repeated_write_happens_once)
 {
-	struct answered *first = write_at(1, handle(), 0, NFS3_FILE_SYNC), *again, *late;
+	struct sent *first = write_at(1, handle(), 0, NFS3_FILE_SYNC), *again, *late;
 	unsigned wrotes = w.wrotes;
 
 	again = write_at(1, handle(), 0, NFS3_FILE_SYNC);
@@ -158,7 +158,7 @@ Test(nfs_data, a_write_that_is_repeated_with_a_new_stamp_happens_once)
  * gone. */
 Test(nfs_data, a_ghost_is_refused)
 {
-	struct answered *write = write_at(1, handle(), 0, NFS3_UNSTABLE), *again;
+	struct sent *write = write_at(1, handle(), 0, NFS3_UNSTABLE), *again;
 	uint64_t before = write->res.write.verifier;
 	const struct nfs_client_addr ghost = {.ip = {[15] = 1}};
 	struct nfs3_fh anew;
@@ -211,7 +211,7 @@ Test(nfs_data, a_ghost_is_refused_after_very_many_files_were_written)
 /* Its call was let in before it was known that the file is lost, and waits while another one finds out. */
 static void refuse_one_that_waited(enum nfs3_proc proc, const union nfs3_args *args)
 {
-	struct answered *late;
+	struct sent *late;
 
 	cr_assert_eq(write_at(1, handle(), 0, NFS3_UNSTABLE)->res.status, NFS3_OK);
 	w.mute = true;
@@ -243,7 +243,7 @@ Test(nfs_data, a_cut_of_a_ghost_that_waited_is_refused)
 /* Without a session nothing is served. Silence would have some clients give up. */
 Test(nfs_data, a_call_that_waits_for_long_is_to_be_repeated)
 {
-	struct answered *call;
+	struct sent *call;
 
 	w.mute = true;
 	go_on(6 * NSEC_SEC);
@@ -259,7 +259,7 @@ Test(nfs_data, a_call_that_waits_for_long_is_to_be_repeated)
 /* QEMU would hand JUKEBOX to its guest as a disk error. */
 Test(nfs_data, libnfs_waits_however_long_it_takes)
 {
-	struct answered *first, *later;
+	struct sent *first, *later;
 
 	calls_machine = "libnfs";
 	w.mute = true;
@@ -280,7 +280,7 @@ Test(nfs_data, libnfs_waits_however_long_it_takes)
 /* A write that nobody waits for must not happen much later. One that was resent on a new connection must. */
 Test(nfs_data, a_call_of_libnfs_is_cut_short_once_its_connection_has_ended)
 {
-	struct answered *first, *resent;
+	struct sent *first, *resent;
 
 	calls_machine = "libnfs";
 	w.mute = true;
@@ -301,7 +301,7 @@ Test(nfs_data, a_call_of_libnfs_is_cut_short_once_its_connection_has_ended)
  * would undo that. */
 Test(nfs_data, a_write_that_waits_does_not_happen_when_the_client_has_left)
 {
-	struct answered *write;
+	struct sent *write;
 	unsigned wrotes;
 
 	w.mute = true;
@@ -321,7 +321,7 @@ Test(nfs_data, a_write_that_waits_does_not_happen_when_the_client_has_left)
 Test(nfs_data, a_cut_that_waits_does_not_happen_when_the_client_has_left)
 {
 	union nfs3_args empty = {.setattr = {.file = handle(), .attr = {.set_size = true}}};
-	struct answered *cut;
+	struct sent *cut;
 
 	w.size = sizeof(data);
 	w.meta = true;
@@ -351,7 +351,7 @@ Test(nfs_data, handles_are_checked)
 
 Test(nfs_data, the_largest_size_of_a_file_is_told)
 {
-	struct answered *info = call_nfs(1, NFS3_PROC_fsinfo, &(union nfs3_args){.fsinfo.file = handle()});
+	struct sent *info = call_nfs(1, NFS3_PROC_fsinfo, &(union nfs3_args){.fsinfo.file = handle()});
 
 	settle();
 	cr_assert_eq(info->res.fsinfo.file_bytes_max, FILE_BYTES_MAX);
@@ -369,7 +369,7 @@ Test(nfs_data, modes_are_obeyed)
 static enum nfs3_status reads_with(unsigned number, uint32_t mode)
 {
 	union nfs3_args a = {.read = {.file = handle(), .count = 4096}};
-	struct answered *r;
+	struct sent *r;
 
 	w.mode = mode;
 	r = call_nfs(number, NFS3_PROC_read, &a);
@@ -395,7 +395,7 @@ Test(nfs_data, who_may_do_neither_may_not)
 Test(nfs_data, a_read_without_data_is_at_the_end)
 {
 	const union nfs3_args at_end = {.read = {.file = handle(), .offset = sizeof(data), .count = 4096}};
-	struct answered *read;
+	struct sent *read;
 
 	w.meta = true;
 	write_at(1, handle(), 0, NFS3_UNSTABLE);

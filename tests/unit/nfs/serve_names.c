@@ -36,10 +36,10 @@ static struct nfs3_fh root(void)
 	return handle_make(server, FILE_ROOT, 0);
 }
 
-static struct answered *removes(unsigned number, const char *name)
+static struct sent *removes(unsigned number, const char *name)
 {
 	union nfs3_args a = {.remove = {.dir = root(), .name = name_of(name)}};
-	struct answered *r = call_nfs(number, NFS3_PROC_remove, &a);
+	struct sent *r = call_nfs(number, NFS3_PROC_remove, &a);
 
 	settle();
 	return r;
@@ -48,7 +48,7 @@ static struct answered *removes(unsigned number, const char *name)
 /* A client that lost its connection must not hear that the name it removed is not there. */
 Test(nfs_names, a_repeated_remove_succeeds)
 {
-	struct answered *first = removes(1, "f"), *again;
+	struct sent *first = removes(1, "f"), *again;
 
 	answer_inode(MSG_TYPE_q_inode, STATUS_OK, FILE_ROOT, DIR_MODE, true);
 	settle();
@@ -74,7 +74,7 @@ Test(nfs_names, a_repeated_remove_succeeds)
 /* The first server removed it and died: the second one does not complain. */
 Test(nfs_names, a_remove_that_another_server_may_have_done_succeeds)
 {
-	struct answered *again;
+	struct sent *again;
 
 	calls_resent = true;
 	again = removes(1, "f");
@@ -115,7 +115,7 @@ Test(nfs_names, a_file_that_is_replaced_is_not_kept_open)
 	union nfs3_args make = {.create = {.dir = root(), .name = name_of("old")}};
 	union nfs3_args move = {.rename = {.from_dir = root(), .from_name = name_of("new"), .to_dir = root(),
 	                                   .to_name = name_of("old")}};
-	struct answered *r = call_nfs(1, NFS3_PROC_create, &make);
+	struct sent *r = call_nfs(1, NFS3_PROC_create, &make);
 
 	settle();
 	answer_inode(MSG_TYPE_q_inode, STATUS_OK, FILE_ROOT, DIR_MODE, true);
@@ -156,7 +156,7 @@ Test(nfs_names, a_listing_comes_in_parts)
 	}
 	while (!eof) {
 		union nfs3_args a = {.readdir = {.dir = root(), .cookie = cookie, .count = 400}};
-		struct answered *r = call_nfs(++parts, NFS3_PROC_readdir, &a);
+		struct sent *r = call_nfs(++parts, NFS3_PROC_readdir, &a);
 
 		settle();
 		if (find_asked(MSG_TYPE_q_inode))
@@ -184,7 +184,7 @@ Test(nfs_names, only_root_makes_device_nodes)
 
 	calls_uid = 1000;
 	for (unsigned i = 0; i < ARRAY_LEN(devices); i++) {
-		struct answered *r;
+		struct sent *r;
 
 		a.mknod.node.type = devices[i];
 		r = call_nfs(i, NFS3_PROC_mknod, &a);
@@ -205,7 +205,7 @@ Test(nfs_names, only_root_makes_device_nodes)
 /* MOUNT has no answer that says so. */
 Test(nfs_names, a_mount_waits_for_the_cluster)
 {
-	struct answered *r;
+	struct sent *r;
 
 	w.mute = true;
 	pass(6 * NSEC_SEC);
@@ -229,7 +229,7 @@ Test(nfs_names, names_that_cannot_be_are_not_made)
 
 	for (unsigned i = 0; i < ARRAY_LEN(names); i++) {
 		union nfs3_args a = {.mkdir = {.dir = root(), .name = name_of(names[i])}};
-		struct answered *r = call_nfs(i, NFS3_PROC_mkdir, &a);
+		struct sent *r = call_nfs(i, NFS3_PROC_mkdir, &a);
 
 		settle();
 		cr_assert(r->done);
@@ -238,10 +238,10 @@ Test(nfs_names, names_that_cannot_be_are_not_made)
 	expect("");
 }
 
-static struct answered *getattr(unsigned number, uint64_t ino, uint32_t era)
+static struct sent *getattr(unsigned number, uint64_t ino, uint32_t era)
 {
 	union nfs3_args a = {.getattr = {handle_make(server, ino, era)}};
-	struct answered *r = call_nfs(number, NFS3_PROC_getattr, &a);
+	struct sent *r = call_nfs(number, NFS3_PROC_getattr, &a);
 
 	settle();
 	return r;
@@ -251,7 +251,7 @@ static struct answered *getattr(unsigned number, uint64_t ino, uint32_t era)
 Test(nfs_names, who_has_lost_a_file_at_another_server_is_refused)
 {
 	static uint8_t note[AWAY_BYTES_MAX];
-	struct answered *other;
+	struct sent *other;
 
 	w.note = (struct span){note, (uint32_t)away_encode(&(struct away){{{.ino = 5, .era = 7}}, 1}, note)};
 	cr_assert_eq(getattr(1, 5, 0)->res.status, NFS3_STALE);

@@ -3,7 +3,7 @@
 #include <sys/stat.h>
 
 #include "access-server/nfs/v4/compound.h"
-#include "tests/unit/nfs/compounds.h"
+#include "tests/unit/nfs/calls.h"
 #include "tests/unit/volume/world.h"
 
 static uint8_t data[4096];
@@ -18,7 +18,7 @@ static void begin(void)
 static void end(void)
 {
 	world_down();
-	compounds_end();
+	calls_end();
 }
 
 TestSuite(nfs_sessions, .init = begin, .fini = end);
@@ -188,14 +188,14 @@ Test(nfs_sessions, rights_are_those_of_the_open)
 {
 	struct nfs4_stateid id;
 
-	compounds_uid = 7;
+	calls_uid = 7;
 	cr_assert_eq(open_as("a", 3, 0)->status, NFS4_ACCESS);
-	compounds_uid = 0;
+	calls_uid = 0;
 	id = opened_file();
-	compounds_uid = 7;
+	calls_uid = 7;
 	cr_assert_eq(write_file(id, NFS3_UNSTABLE)->status, NFS4_OK);
 	cr_assert_eq(write_file((struct nfs4_stateid){0}, NFS3_UNSTABLE)->status, NFS4_ACCESS);
-	compounds_uid = 0;
+	calls_uid = 0;
 }
 
 static unsigned states(void)
@@ -295,9 +295,9 @@ Test(nfs_sessions, a_client_that_starts_anew_loses_what_it_had)
 Test(nfs_sessions, hosts_with_the_same_name_are_told_apart)
 {
 	opened_file();
-	compounds_from = 2;
+	calls_from = 2;
 	client_up(2);
-	compounds_from = 1;
+	calls_from = 1;
 	cr_assert_eq(states(), 1);
 }
 
@@ -311,9 +311,9 @@ Test(nfs_sessions, strangers_cannot_fill_the_server)
 		c->heard = w.now;
 		HASH_ADD(hh, server->v4.by_id, id, sizeof(c->id), c);
 	}
-	compounds_from = 2;
+	calls_from = 2;
 	client_up(3);
-	compounds_from = 1;
+	calls_from = 1;
 	cr_assert_eq(HASH_COUNT(server->v4.by_id), CLIENTS_MAX);
 }
 

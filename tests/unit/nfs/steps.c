@@ -2,7 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "access-server/nfs/v4/compound.h"
-#include "tests/unit/nfs/compounds.h"
+#include "tests/unit/nfs/calls.h"
 #include "tests/unit/volume/world.h"
 
 static void begin(void)
@@ -15,7 +15,7 @@ static void begin(void)
 static void end(void)
 {
 	world_down();
-	compounds_end();
+	calls_end();
 }
 
 TestSuite(nfs_steps, .init = begin, .fini = end);

@@ -4,69 +4,15 @@
 #include <stdio.h>
 
 #include "common/base/bytes.h"
-#include "common/base/mem.h"
 #include "common/wire/release.h"
 
-#define ACCESS 13
-#define HINT 18
-#define T_MS 5000
 #define DONE 0xd07e /* in a field that these requests do not use */
-
-struct world w;
-
-static struct vol_req *made[256];
-static struct iobuf *held[256];
-static unsigned mades;
-
-PRINTF(1, 2) static void say(const char *fmt, ...)
-{
-	va_list ap;
-	int n;
-
-	va_start(ap, fmt);
-	n = vsnprintf(w.trace + w.len, sizeof(w.trace) - w.len, fmt, ap);
-	va_end(ap);
-	w.len += (size_t)n;
-	cr_assert_lt(w.len, sizeof(w.trace) - 1, "the trace is full");
-	w.trace[w.len++] = '\n';
-	w.trace[w.len] = '\0';
-}
-
-void expect(const char *wanted)
-{
-	cr_assert_str_eq(w.trace, wanted);
-	forget_trace();
-}
-
-void forget_trace(void)
-{
-	w.len = 0;
-	w.trace[0] = '\0';
-}
-
-/* --- env --- */
-
-static nsec_t env_now(struct env *env UNUSED)
-{
-	return w.now;
-}
-
-static uint64_t env_wall(struct env *env UNUSED)
-{
-	return w.wall;
-}
-
-static uint64_t env_random(struct env *env UNUSED)
-{
-	return w.random += 0x9e3779b97f4a7c15;
-}
 
 /* Arrives with the next tick; spans must live until then. */
 static void from(server_id_t s, struct msg *m)
 {
 	cr_assert_lt(w.arriving, (unsigned)ARRAY_LEN(w.inbox));
 	m->src = s;
-	m->dst = ACCESS;
 	w.inbox[w.arriving++] = *m;
 }
 
@@ -78,8 +24,7 @@ static void arrive(void)
 	memcpy(now, w.inbox, n * sizeof(now[0]));
 	w.arriving = 0;
 	for (unsigned i = 0; i < n; i++)
-		if (!session_recv(w.session, &now[i]))
-			vol_recv(w.volume, &now[i]);
+		rig_receive(&now[i]);
 }
 
 /* --- the leader --- */
@@ -203,24 +148,15 @@ static void leader(const struct msg *m)
 	w.moves += m->type == MSG_TYPE_op_move;
 	switch ((int)m->type) {
 	case MSG_TYPE_op_session:
-		reply.type = MSG_TYPE_r_session;
-		reply.r_session.given = w.given;
-		reply.r_session.session_ms = T_MS;
-		reply.r_session.margin_ms = 500;
+		reply = rig_session_reply(m);
 		reply.r_session.map = 3;
-		from(HINT, &reply);
+		from(RIG_HINT, &reply);
 		return;
 	case MSG_TYPE_heartbeat:
 		if (w.mute)
 			return;
-		reply.type = MSG_TYPE_heartbeat_reply;
-		reply.heartbeat_reply.session = m->heartbeat.session;
-		reply.heartbeat_reply.nonce = m->heartbeat.nonce;
-		reply.heartbeat_reply.term = 1;
-		reply.heartbeat_reply.session_ms = T_MS;
-		reply.heartbeat_reply.shared_ms = 800;
-		reply.heartbeat_reply.status = m->heartbeat.session == w.given ? STATUS_OK : STATUS_NO_SESSION;
-		from(HINT, &reply);
+		reply = rig_heartbeat_reply(m, m->heartbeat.session == w.given);
+		from(RIG_HINT, &reply);
 		return;
 	case MSG_TYPE_q_map:
 		reply.type = MSG_TYPE_r_bytes;
@@ -267,7 +203,7 @@ static void leader(const struct msg *m)
 	reply.r_status.session = m->op_lease.session;
 	reply.r_status.slot = m->op_lease.slot;
 	reply.r_status.seq = m->op_lease.seq;
-	from(HINT, &reply);
+	from(RIG_HINT, &reply);
 }
 
 void inode_answered(void)
@@ -367,7 +303,7 @@ static int env_send(struct env *env UNUSED, const struct msg *m)
 
 	if (w.no_lease && (m->type == MSG_TYPE_op_lease || m->type == MSG_TYPE_op_reclaim))
 		return 0;
-	if (m->dst == SERVER_LEADER || m->dst == HINT) {
+	if (m->dst == SERVER_LEADER || m->dst == RIG_HINT) {
 		leader(m);
 		return 0;
 	}
@@ -461,7 +397,7 @@ void recall(enum lease_mode to, uint64_t id)
 	m.recall.what = RECALL_DATA | (w.held ? RECALL_HELD : 0);
 	m.recall.to = (uint8_t)to;
 	m.recall.id = id;
-	from(HINT, &m);
+	from(RIG_HINT, &m);
 }
 
 void orphan_check(void)
@@ -472,7 +408,7 @@ void orphan_check(void)
 	put_u64le(ino, INO);
 	m.orphan_check.session = w.given;
 	m.orphan_check.inos = (struct span){ino, sizeof(ino)};
-	from(HINT, &m);
+	from(RIG_HINT, &m);
 }
 
 void session_ends(void)
@@ -497,22 +433,16 @@ static void on_done(struct vol_req *req)
 
 struct vol_req *request(enum vol_op kind, uint64_t handle)
 {
-	struct vol_req *req = mem_new(sizeof(*req));
+	struct vol_req *req = rig_request(kind, w.ino, on_done);
 
-	cr_assert_lt(mades, ARRAY_LEN(made));
-	made[mades++] = req;
-	req->op = kind;
-	req->ino = w.ino;
 	req->handle = handle;
-	req->done = on_done;
 	return req;
 }
 
 void again(struct vol_req *req)
 {
 	req->rdev = 0;
-	req->front = w.asker;
-	vol_submit(w.volume, req);
+	rig_submit(req);
 	settle();
 }
 
@@ -535,9 +465,8 @@ struct vol_req *writes(uint64_t handle, uint64_t off, uint32_t len, uint8_t byte
 
 	req->off = off;
 	req->flags = flags;
-	req->data = (struct slice){iobuf_new(len), 0, len};
+	req->data = (struct slice){rig_buffer(len), 0, len};
 	memset(req->data.buf->data, byte, len);
-	held[mades - 1] = req->data.buf;
 	again(req);
 	return req;
 }
@@ -587,17 +516,6 @@ static void on_log(void *ctx UNUSED, const char *key, const char *text)
 	w.logs++;
 }
 
-/* The session is made first, so its context cannot be the volume. */
-static void on_up(void *ctx UNUSED, session_id_t given, session_id_t before, const struct msg_r_session *r)
-{
-	vol_session_ops.up(w.volume, given, before, r);
-}
-
-static void on_void(void *ctx UNUSED)
-{
-	vol_session_ops.shared_void(w.volume);
-}
-
 static void tick(void)
 {
 	arrive();
@@ -628,48 +546,22 @@ void world_up(void)
 
 void world_up_in(uint16_t second_site)
 {
-	static const struct session_ops session_ops = {.up = on_up, .shared_void = on_void};
 	static const struct volume_ops ops = {.rtt = on_rtt, .log = on_log};
 	static const struct front_ops front_ops = {
 		.invalidate = on_invalidate,
 		.invalidate_entry = on_invalidate_entry,
 		.expire_entry = on_invalidate_entry,
 	};
-	struct session_config sc = {
-	    .server = ACCESS, .kind = SERVER_ACCESS, .boot = 1, .hints = 1, .hint = {HINT}};
-	struct volume_config vc = {.server = ACCESS, .site = 1, .block_shift = 16, .buffer_bytes = 1 << 20,
-	                           .journal_slack_bytes = 1 << 20, .follow_writer = 120 * NSEC_SEC};
+	const struct volume_config config = {.block_shift = 16, .buffer_bytes = 1 << 20,
+	                                     .journal_slack_bytes = 1 << 20, .follow_writer = 120 * NSEC_SEC};
 
-	memset(&w, 0, sizeof(w));
-	mades = 0;
-	w.env = (struct env){env_now, env_wall, env_send, env_random, levels_at_start(WIRE_LEVEL)};
-	w.now = NSEC_SEC;
-	w.wall = 1000;
+	rig_up(&(struct rig_script){env_send, levels_at_start(WIRE_LEVEL), config, &ops, &front_ops});
 	w.given = 5;
 	w.ino = INO;
 	w.epoch = 1;
 	w.site[0] = 1;
 	w.site[1] = second_site;
 	w.site[2] = 3;
-	w.session = session_new(&w.env, &sc, &session_ops, NULL);
-	w.volume = vol_new(&w.env, w.session, &vc, &ops, NULL);
-	w.front = (struct front){.ops = &front_ops};
-	vol_front_add(w.volume, &w.front);
-	vol_front_add(w.volume, &w.plain);
-	w.asker = &w.front;
 	pass(500 * NSEC_MSEC);
 	forget_trace();
-}
-
-void world_down(void)
-{
-	vol_free(w.volume);
-	session_free(w.session);
-	for (unsigned i = 0; i < mades; i++) {
-		iobuf_put(made[i]->out.buf);
-		iobuf_put(held[i]);
-		held[i] = NULL;
-		mem_free(made[i]);
-	}
-	mades = 0;
 }
