@@ -174,7 +174,7 @@ void access_inherit(struct access *a)
 	if (blamed)
 		say(a, SERVER_BLAMED, NULL);
 	if (!a->fs)
-		vol_inherited(a->volume);
+		vol_resubmit_done(a->volume);
 }
 
 static bool may_get_verdict(const struct map *map)

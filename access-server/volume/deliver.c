@@ -32,7 +32,8 @@ static void deliver_one(struct volume *v, struct vol_req *req)
 		req->rc = -EIO;
 		result_note(v, req, req->rc);
 	}
-	if (req->rc < 0 && (req->op == VOL_OPEN || req->op == VOL_CREATE) && (f || req->flags & VOL_F_AGAIN))
+	if (req->rc < 0 && (req->op == VOL_OPEN || req->op == VOL_CREATE) &&
+	    (f || req->flags & VOL_F_RESUBMITTED))
 		close_unused(v, req);
 	if (fronts_must_hear(v, req))
 		return;
@@ -40,7 +41,7 @@ static void deliver_one(struct volume *v, struct vol_req *req)
 	req->attr_valid = MAX(MIN(req->attr_valid, left), 0);
 	req->entry_valid = MAX(MIN(req->entry_valid, left), 0);
 	if (req->op == VOL_READ || req->op == VOL_WRITE)
-		req->leaving = !lease_keeps_pages(file_find(v, req->ino), rs(req)->grant);
+		req->no_cache = !lease_keeps_pages(file_find(v, req->ino), rs(req)->grant);
 	meter_answered(v, req);
 	evidence_end(v, req);
 	session_commit(v->session);

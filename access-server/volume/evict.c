@@ -10,7 +10,7 @@
 #include "access-server/volume/names/name_cache.h"
 #include "access-server/volume/top.h"
 
-bool vol_rest(struct volume *v, struct front *front, uint64_t ino)
+bool vol_evict(struct volume *v, struct front *front, uint64_t ino)
 {
 	struct file *f;
 
@@ -40,7 +40,7 @@ bool vol_rest(struct volume *v, struct front *front, uint64_t ino)
 }
 
 /* Without the file's attributes the entry is of little use, unless all of the directory are known. */
-void vol_rest_name(struct volume *v, uint64_t dir, struct span name)
+void vol_evict_name(struct volume *v, uint64_t dir, struct span name)
 {
 	struct item *i = item_find(v, dir, ITEM_ENTRY, name);
 

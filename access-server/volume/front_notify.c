@@ -91,7 +91,7 @@ static unsigned tell_others(struct telling *t)
 		return changed_name(t, req->ino, req->name) + changed_attr(t, req->attr.ino);
 	case VOL_RENAME:
 		return changed_name(t, req->ino, req->name) + changed_name(t, req->new_ino, req->new_name) +
-		       changed_attr(t, req->attr.ino) + changed_attr(t, req->out_len);
+		       changed_attr(t, req->attr.ino) + changed_attr(t, req->replaced_ino);
 	default:
 		break;
 	}

@@ -2,8 +2,8 @@
  *
  * 1. vol_inherit() makes files, handles, locks and results from the rows, and sends the changes in the
  *    session's slots again. The catalog answers each as it did before.
- * 2. The front end submits the requests that were not answered, with VOL_F_AGAIN. One that has a result is
- *    answered from that (io/again.c), and one whose change is in a slot waits for the answer. The others run
+ * 2. The front end submits the requests that were not answered, with VOL_F_RESUBMITTED. One that has a result
+ *    is answered from that (io/again.c), and one whose change is in a slot waits for the answer. The others run
  *    again.
  * 3. Names are entered (names/deleg_inherit.c) and held files are resumed (lease/resume.c). Whatever needs
  *    either waits; reads and writes of other files do not.
@@ -222,7 +222,7 @@ bool vol_inherit(struct volume *v, struct front *front, nsec_t died_at, bool bla
 	return poisoned != 0;
 }
 
-void vol_inherited(struct volume *v)
+void vol_resubmit_done(struct volume *v)
 {
 	vol_enter(v);
 	v->inherit.submitted = true;
@@ -246,7 +246,7 @@ void inherit_fini(struct volume *v)
 
 /* --- requests --- */
 
-bool vol_expect(struct volume *v, uint64_t id)
+bool vol_will_resubmit(struct volume *v, uint64_t id)
 {
 	struct inherited_call *c = call_of(v, id);
 
@@ -258,14 +258,14 @@ bool vol_expect(struct volume *v, uint64_t id)
 
 bool inherit_claims(struct volume *v, struct vol_req *req)
 {
-	(void)vol_expect(v, req->id);
+	(void)vol_will_resubmit(v, req->id);
 	result_claim(v, req);
 	return !req->result && locks_claim(v, req);
 }
 
-void vol_answered(struct volume *v, struct vol_req *req)
+void vol_reply_sent(struct volume *v, struct vol_req *req)
 {
-	if (req->flags & VOL_F_AGAIN) {
+	if (req->flags & VOL_F_RESUBMITTED) {
 		struct inherited_call *c = call_of(v, req->id);
 
 		if (c)
@@ -299,8 +299,8 @@ static bool must_wait(struct volume *v, const struct vol_req *req)
 {
 	if (PLANTED(VOLUME_BUG_SUCCESSOR_WAITS) && v->now < v->inherit.believed_until)
 		return true;
-	return (req->flags & VOL_F_AGAIN && call_of(v, req->id)) || (req->op == VOL_SYNC && any_owed(v)) ||
-	       (v->names.inherited && waits_for_names(v, req));
+	return (req->flags & VOL_F_RESUBMITTED && call_of(v, req->id)) ||
+	       (req->op == VOL_SYNC && any_owed(v)) || (v->names.inherited && waits_for_names(v, req));
 }
 
 bool inherit_takes(struct volume *v, struct vol_req *req)
@@ -309,7 +309,7 @@ bool inherit_takes(struct volume *v, struct vol_req *req)
 		req_push(&v->inherit.waiting, req);
 		return true;
 	}
-	if (req->flags & VOL_F_AGAIN)
+	if (req->flags & VOL_F_RESUBMITTED)
 		result_claim(v, req);
 	if (!result_before(req))
 		return false;
@@ -368,7 +368,7 @@ bool inherit_defers_orphans(struct volume *v)
 		if (c->type == MSG_TYPE_op_create && c->request)
 			return true;
 	for (struct vol_req *req = v->engine.fenced; req; req = rs(req)->next)
-		if (req->op == VOL_CREATE && req->flags & VOL_F_AGAIN)
+		if (req->op == VOL_CREATE && req->flags & VOL_F_RESUBMITTED)
 			return true;
 	return !v->inherit.submitted || v->inherit.waiting;
 }

@@ -1,14 +1,14 @@
 /* What the volume says about itself and its files, without changing anything. */
 #include "access-server/volume/top.h"
 
-bool vol_holds(struct volume *v, uint64_t ino)
+bool vol_has_write_lease(struct volume *v, uint64_t ino)
 {
 	const struct file *f = file_find(v, ino);
 
 	return f && f->lease.mode == LEASE_EXCLUSIVE;
 }
 
-bool vol_get_attr(struct volume *v, uint64_t ino, struct msg_r_inode *out)
+bool vol_leased_attr(struct volume *v, uint64_t ino, struct msg_r_inode *out)
 {
 	struct file *f = file_find(v, ino);
 
@@ -21,7 +21,7 @@ bool vol_get_attr(struct volume *v, uint64_t ino, struct msg_r_inode *out)
 	return true;
 }
 
-bool vol_known_attr(struct volume *v, uint64_t ino, struct msg_r_inode *out)
+bool vol_cached_attr(struct volume *v, uint64_t ino, struct msg_r_inode *out)
 {
 	struct file *f;
 

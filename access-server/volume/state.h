@@ -68,7 +68,7 @@ struct volume {
 	nsec_t shared_until;        /* shared leases expire then, unless heartbeats put it off */
 	session_id_t valid_session; /* the last session in which a heartbeat was answered */
 	bool fence_told;            /* the kernel was told to drop all pages: the session may end */
-	uint64_t stamps;            /* the last vol_req.stamp */
+	uint64_t last_seq;          /* the last vol_req.seq */
 	struct req_state *timed;    /* requests of programs that are not answered yet, oldest first */
 	struct wait_log *wait_log;  /* NULL: no request has waited long yet */
 	struct telling *tellings;   /* front_notify.c, */
@@ -80,7 +80,7 @@ struct volume {
 	struct vol_meter meter;
 	struct vol_inherit {        /* inherit.c */
 		bool successor;
-		bool submitted;         /* vol_inherited() was called */
+		bool submitted;         /* vol_resubmit_done() was called */
 		nsec_t believed_until;  /* the kernel may use what the predecessor told it */
 		uint64_t last_cookie;   /* of the invalidations at the start */
 		struct inherited_call *calls;

@@ -28,7 +28,7 @@ static bool run_one(struct file *f, struct vol_req *req)
 	enum need need;
 	bool taken;
 
-	if (req->flags & VOL_F_LENT && (f->lease.mode != LEASE_EXCLUSIVE || !vol_session_valid(v))) {
+	if (req->flags & VOL_F_FOR_REMOTE && (f->lease.mode != LEASE_EXCLUSIVE || !vol_session_valid(v))) {
 		vol_complete(v, req, -ESTALE); /* who asked for it asks the leader now */
 		return true;
 	}

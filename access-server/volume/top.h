@@ -29,7 +29,7 @@ void fronts_fini(struct volume *v);
 
 /* --- inherit.c: only for a successor --- */
 
-bool inherit_claims(struct volume *v, struct vol_req *req); /* with VOL_F_AGAIN; true: it is under way again */
+bool inherit_claims(struct volume *v, struct vol_req *req); /* a resubmitted one; true: it is under way */
 bool inherit_takes(struct volume *v, struct vol_req *req);  /* true: it waits, or is answered from its result */
 void inherit_tick(struct volume *v);
 bool inherit_defers_recall(struct volume *v, uint64_t ino, unsigned what);

@@ -183,13 +183,14 @@ void vol_submit(struct volume *v, struct vol_req *req)
 	memset(req->backend, 0, sizeof(req->backend));
 	req->rc = 0;
 	req->out = (struct slice){0};
-	req->out_len = 0;
+	req->out_len = req->seek_off = req->replaced_ino = req->exchanged_ino = 0;
+	req->replaced_state = 0;
 	req->attr_valid = req->entry_valid = 0;
-	req->keep_cache = req->looked = false;
-	req->stamp = ++v->stamps;
-	req->as_of = 0;
+	req->keep_cache = req->remote = false;
+	req->seq = ++v->last_seq;
+	req->as_of_seq = 0;
 	evidence_begin(v, req);
-	if (req->flags & VOL_F_AGAIN && inherit_claims(v, req))
+	if (req->flags & VOL_F_RESUBMITTED && inherit_claims(v, req))
 		rs(req)->f = NULL; /* it belongs to the locks */
 	else if (v->ending && unwritten_too_late(v, req))
 		req_push(&v->too_late, req);

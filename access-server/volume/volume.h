@@ -3,19 +3,15 @@
  * Turns file operations into replicated block operations under leases: write buffer and versions,
  * majority flush, nearest-replica reads with hedging, stale map and repair, lease take, recall and
  * handover, recovery after a dead holder, session loss, lost handles (docs/internals/design.md).
- * Front ends (front.h) and the simulator's clients drive it through vol_submit(). One owner
+ * This header is for the program around it. Front ends and the simulator's clients use front.h. One owner
  * loop; no I/O, no clock but env->now. */
 #pragma once
 
 #include "access-server/volume/front.h"
-#include "access-server/volume/operations.h"
 #include "common/base/env.h"
 #include "common/session/session.h"
 #include "common/topology/map.h"
 #include "common/wire/msg.h"
-
-struct volume;
-struct result;
 
 struct volume_config {
 	server_id_t server;
@@ -56,147 +52,14 @@ struct volume_ops {
 	void (*note)(void *ctx, const char *key, const char *text); /* the same for what is no fault */
 };
 
-enum vol_flags {
-	VOL_F_APPEND = 1,       /* WRITE: at the end of the file; `off` is ignored */
-	VOL_F_DSYNC = 2,        /* WRITE: flushed before the answer; FSYNC: data only */
-	VOL_F_SYNC = 4,
-	VOL_F_WRITEBACK = 8,    /* WRITE: dirty pages of a mapping; carried out even during a recall */
-	VOL_F_EXCL = 16,        /* CREATE */
-	VOL_F_WAIT = 32,        /* SETLK */
-	VOL_F_STANDBY = 1 << 28, /* ... by this server, until another one fails: no program waits */
-	VOL_F_CLAIM = 524288,   /* SETLK: the owner had it at another server; -ESTALE: somebody else had it */
-	                        /* since. F_UNLCK: the owner is not heard of, and may claim it later */
-	VOL_F_FLOCK = 64,       /* SETLK, GETLK */
-	VOL_F_MARKER = 1 << 27, /* SETLK, GETLK: of the flavour LOCK_MARKER */
-	VOL_F_KEEP_SIZE = 128,  /* FALLOCATE */
-	VOL_F_PUNCH = 256,
-	VOL_F_ZERO_RANGE = 512,
-	VOL_F_SEEK_DATA = 1024, /* SEEK; else SEEK_HOLE */
-	VOL_F_TRUNC = 2048,     /* OPEN */
-	VOL_F_KILL_SUID = 4096, /* WRITE, SETATTR size: clear setuid/setgid */
-	VOL_F_READ_ONLY = 8192, /* OPEN, CREATE: the handle does not allow writing; */
-	                        /* SETLK with VOL_F_CLAIM: nor does any open of that client */
-	VOL_F_BY_WRITER = 1 << 24, /* READ without a handle: the client has the file open for writing */
-	VOL_F_PLUS = 16384,     /* READDIR: with attributes */
-	VOL_F_READS = 32768,    /* GETATTR: a read of the file follows */
-	VOL_F_KEPT = 262144,    /* READ: what asked for it uses the answer without asking again, as a mapping */
-	VOL_F_LENT = 131072,    /* READ, SEEK by the volume itself: for another site, under the lease here */
-	VOL_F_UNDO = 65536,     /* SETATTR size: removes what a failed write has left, up to `len` at most */
-	VOL_F_AGAIN = 1 << 29,  /* a predecessor had it under this `id`, and may have carried it out */
-	VOL_F_REPLAY = 1 << 30, /* by the volume itself: an entry of the ledger */
-};
-
-#define VOL_XATTR_KILL_SGID 8 /* as in op_setxattr */
-
-/* What another server that holds the file sends along with attributes. A read that began before GETATTR can
- * have it: it was true since then. */
-struct vol_along {
-	uint64_t off;            /* GETATTR with VOL_F_READS: what will probably be read; len 0: no idea */
-	uint32_t len;
-	struct slice data;       /* that, up to the end of the file; one reference is the caller's */
-	uint64_t size;           /* of the file at that moment */
-	uint64_t seq;            /* for the volume */
-};
-
-enum vol_attr_valid { /* SETATTR; the first six are enum setattr_valid */
-	VOL_ATTR_SIZE = 64, VOL_ATTR_ATIME_NOW = 128, VOL_ATTR_MTIME_NOW = 256,
-};
-
-/* One operation. Inputs must stay unchanged until done() is called, and then the outputs are set. `rc` is 0
- * or a negative errno. Every operation may fail with -EIO on a lost handle, or -EINTR after
- * vol_interrupt(). */
-struct vol_req {
-	enum vol_op op;
-	unsigned flags;
-	uint64_t id;             /* not 0: it outlives the process, and so does a handle that it opens */
-	struct front *front;     /* whose it is; NULL: of none, nothing of the answer is remembered */
-	const uint8_t *client;   /* for statistics: the 16 address bytes of an NFS client; NULL: local */
-	uint64_t ino;            /* the file, or the directory of `name` */
-	uint64_t handle;         /* of the open file; 0: none (e.g. truncate by path) */
-	struct span name;        /* LOOKUP CREATE LINK UNLINK RMDIR RENAME *XATTR; CREATE of a file: */
-	                         /* may be empty: then the file exists until it is closed, unless a LINK gives
-	                          * it a name */
-	uint64_t new_ino;        /* LINK: the file to link; RENAME: the new directory */
-	struct span new_name;    /* RENAME */
-	uint32_t rename_flags;   /* RENAME_NOREPLACE, RENAME_EXCHANGE */
-	struct span value;       /* SETXATTR value; CREATE: symlink target */
-	uint32_t xattr_flags;    /* XATTR_CREATE, XATTR_REPLACE, VOL_XATTR_KILL_SGID */
-	uint32_t mode, uid, gid; /* CREATE, SETATTR */
-	uint32_t umask;          /* CREATE: taken from the mode, unless the directory has a default ACL */
-	uint64_t rdev;
-	unsigned valid;          /* SETATTR: bits of both enums */
-	uint64_t size, atime, mtime;
-	uint64_t off, len;       /* READ WRITE FALLOCATE SEEK(off) READDIR(off = cookie, len = bytes) */
-	struct vol_along along;  /* GETATTR, and then the READ of the same system call */
-	uint64_t since;          /* READ: the `stamp` of a request that came after its caller began; 0: none */
-	struct slice data;       /* WRITE: the volume takes its own reference */
-	struct {                 /* SETLK GETLK; also filled by GETLK */
-		uint64_t owner, start, end;
-		uint32_t pid;    /* with LOCK_PID_CLAIMABLE: the owner may claim it at another server */
-		uint8_t type;    /* F_RDLCK F_WRLCK F_UNLCK */
-	} lock;
-
-	void (*done)(struct vol_req *req);
-	int rc;
-	struct msg_r_inode attr; /* LOOKUP GETATTR SETATTR CREATE LINK: the present attributes; */
-	                         /* RENAME: only the number of what was moved, 0: nothing; UNLINK: number */
-	                         /* and state of what lost a name, 0: it is not known here */
-	nsec_t attr_valid;       /* how long the front end may believe it, <= 0.5 s */
-	nsec_t entry_valid;      /* LOOKUP (also when rc is -ENOENT), CREATE, LINK */
-	uint64_t out_handle;     /* OPEN, CREATE */
-	uint64_t out_len;        /* READ WRITE; SEEK: the offset; RENAME: the inode that lost its name */
-	                         /* by it, with its state in `attr`; 0: none that is known here */
-	uint64_t out_off;        /* WRITE: where the data went (VOL_F_APPEND); RENAME: the inode that it */
-	                         /* changed places with, 0: none */
-	uint64_t size_before;    /* FALLOCATE, and SETATTR or OPEN that set the size */
-	bool leaving;            /* READ, WRITE: the lease is being given up, or is gone: what the front */
-	                         /* end keeps of it may grow old unnoticed */
-	bool looked;             /* READ: another server holds the file, and may write it now. With */
-	                         /* attributes: each read of the file will cost a round trip to that server */
-	uint64_t stamp;          /* counts requests; set by vol_submit() */
-	uint64_t as_of;          /* READ without a lease: data and `attr` are not older than the request with */
-	                         /* this stamp; otherwise 0 */
-	bool stripped;           /* the change removed setuid, setgid or capabilities */
-	bool keep_cache;         /* OPEN: a data lease is held and was since the front end read what */
-	                         /* it has of the file: that is still good */
-	struct slice out;        /* READ data, READLINK, xattrs, dirents: one reference is the caller's */
-	struct msg_r_statfs statfs;
-	struct result *result;   /* for the volume, until vol_answered() */
-	void *backend[15];       /* for the volume */
-};
-
-/* READDIR output records, each: u64 ino, u64 next cookie, u32 type (mode bits), u16 name length,
- * name. r_dirents on the wire has the same form. */
-#define DIRENT_HEAD_BYTES 22
-/* READDIR with VOL_F_PLUS: behind each record. `len` counts what the kernel needs for an entry. */
-struct vol_dirent_plus {
-	struct msg_r_inode attr; /* ino 0: unknown; else the front end is told, as by a LOOKUP */
-	nsec_t attr_valid, entry_valid;
-};
-#define DIRENT_KERNEL_BYTES(name_len) (152 + ALIGN_UP((name_len), 8))
-
 struct volume *vol_new(struct env *env, struct session *session, const struct volume_config *c,
                        const struct volume_ops *ops, void *ctx);
 void vol_free(struct volume *v);
 
-void vol_submit(struct volume *v, struct vol_req *req); /* never calls done() itself */
-/* The caller is about to die, or does not want to wait for a lock any more. If the request is waiting (for a
- * session, lock or lease) it ends with -EINTR. */
-void vol_interrupt(struct volume *v, struct vol_req *req);
-bool vol_waits_for_room(const struct vol_req *req); /* a submitted one does: for the buffer, or for a limit */
-
-/* For a request with an id, after done(): its answer has been given, so no successor will get it again. */
-void vol_answered(struct volume *v, struct vol_req *req);
-
-/* --- for a successor, right after vol_new() --- */
-
-/* Goes on from the ledger. `front` has the handles, or is NULL. With `blame` the entries of a file are dropped
- * if the predecessor died while it replayed one; then it returns true. */
+/* For a successor, right after vol_new(): goes on from the ledger. `front` has the handles, or is NULL. With
+ * `blame` the entries of a file are dropped if the predecessor died while it replayed one; then it returns
+ * true. vol_resubmit_done() follows. */
 bool vol_inherit(struct volume *v, struct front *front, nsec_t died_at, bool blame);
-void vol_inherited(struct volume *v); /* all requests of the predecessor were submitted again */
-/* That one will be submitted again, perhaps only after vol_inherited(). True if it was carried out. */
-bool vol_expect(struct volume *v, uint64_t id);
-void vol_lose_writers(struct volume *v, uint64_t ino); /* the front end has dropped a write: its handles fail */
 
 /* Messages for the volume: answers of core servers, recalls and others. Answers to session requests go to the
  * session. */
@@ -214,10 +77,6 @@ extern const struct session_ops vol_session_ops;
  * `map` has there; map 0: the file's present one. from = to = 0: only the map changes. If the file is not
  * held here, its lease is taken for this. The catalog knows how it ends. False: not possible now. */
 bool vol_move(struct volume *v, uint64_t ino, uint16_t from, uint16_t to, uint64_t map);
-
-project_t vol_project(const struct volume *v); /* its root is project_root() of that */
-/* The project that NFS clients at this address get; 0: none, or it is not known yet. */
-project_t vol_exported_to(const struct volume *v, uint8_t family, const uint8_t addr[16]);
 
 /* The newest map that is in use here; NULL: none yet. */
 const struct map *vol_map(const struct volume *v);
@@ -260,23 +119,6 @@ void vol_get_stats(const struct volume *v, struct vol_stats *out);
 nsec_t vol_waiting(struct volume *v, uint64_t ino);
 /* How many bytes of the space that the core server promised are still needed here. */
 uint64_t vol_promised(const struct volume *v, server_id_t core);
-
-/* True if the file can be written here without asking anybody. */
-bool vol_holds(struct volume *v, uint64_t ino);
-/* The attributes if a lease makes them certain. False: others may have newer ones. */
-bool vol_get_attr(struct volume *v, uint64_t ino, struct msg_r_inode *out);
-
-/* The inode as others would be told it now, if nobody has to be asked for that; false: somebody has to. */
-bool vol_known_attr(struct volume *v, uint64_t ino, struct msg_r_inode *out);
-/* Every call on it gives -EIO until it is closed: another server took the file, or what was written is gone. */
-bool vol_handle_lost(struct volume *v, uint64_t handle);
-/* For a handle that stands for the opens of several clients: whether any of them allows writing. */
-bool vol_handle_writes(struct volume *v, uint64_t handle);
-void vol_handle_set_writes(struct volume *v, uint64_t handle, bool writes);
-/* After a crash mtime and ctime may be so much later than the last write. */
-#define VOL_TIMES_AHEAD (2 * NSEC_SEC)
-/* How often something may have been dropped that was written and not flushed. */
-uint64_t vol_losses(const struct volume *v);
 
 struct vol_file_stats {
 	uint64_t epoch, size, mtime;

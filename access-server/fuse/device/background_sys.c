@@ -59,7 +59,7 @@ static unsigned waiting(const struct fs *fs, uint64_t number)
 	DL_FOREACH(fs->calls, c) {
 		if (n == MOST)
 			break;
-		if (!is_background(c) || (c->number > number && !vol_waits_for_room(&c->req)))
+		if (!is_background(c) || (c->number > number && !vol_waits_for_buffer(&c->req)))
 			continue;
 		if (c->req.op == VOL_WRITE)
 			bytes += c->req.len;

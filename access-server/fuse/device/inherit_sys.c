@@ -117,7 +117,7 @@ static bool refuse_marked(struct fs *fs)
 	          ") crashes the server, and gets EIO. Report this, with the log",
 	          h->unique, h->opcode, h->nodeid, h->pid);
 	if (is_writeback(in->request[i]))
-		vol_lose_writers(fs->volume, h->nodeid);
+		vol_fail_writers(fs->volume, h->nodeid);
 	(void)answer_error(fs, h->unique, EIO);
 	saved_free(fs, in->request[i]);
 	in->request[i] = in->request[--in->n];
@@ -178,7 +178,7 @@ void inherit_begin(struct fs *fs, bool careful)
 	init_again(fs);
 	qsort(in->request, in->n, sizeof(struct saved *), by_unique);
 	for (size_t i = 0; i < in->n; i++)
-		(void)vol_expect(fs->volume, in->request[i]->unique);
+		(void)vol_will_resubmit(fs->volume, in->request[i]->unique);
 	in->careful_until = careful ? clock_boottime() + CAREFUL_FOR : 0;
 	(void)inherit_watch(fs, clock_boottime());
 }
@@ -204,7 +204,7 @@ nsec_t inherit_watch(struct fs *fs, nsec_t now)
 	m->marked = 0;
 	mem_free(in->request);
 	in->request = NULL;
-	vol_inherited(fs->volume);
+	vol_resubmit_done(fs->volume);
 	fs_start_threads(fs);
 	return now;
 }

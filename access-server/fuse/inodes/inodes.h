@@ -25,7 +25,7 @@ struct known {
 	pid_t changer;
 	pid_t reader;                /* remote_read_sys.c: asked for attributes last, to read */
 	struct newest newest;
-	uint64_t told_stamp;         /* the highest vol_req.stamp of the calls that were told attributes */
+	uint64_t told_seq;         /* the highest vol_req.seq of the calls that were told attributes */
 	struct tails {               /* page_tails_sys.c */
 		struct tail *list;
 		uint64_t shown;      /* the size that programs here know of, */
@@ -61,7 +61,7 @@ void known_add(struct call *c, struct msg_r_inode *a); /* the answer to `c` tell
 void known_forget(struct fs *fs, uint64_t ino, uint64_t lookups);
 void known_free(struct fs *fs);
 struct known *known_find(struct fs *fs, uint64_t ino); /* NULL: the kernel does not know it */
-bool known_has(void *ctx, uint64_t ino);               /* as front_ops.knows */
+bool known_has(void *ctx, uint64_t ino);               /* as front_ops.has_inode */
 nsec_t known_watch(struct fs *fs, nsec_t now);         /* lets some rest; when to call it again */
 
 /* forget_sys.c. The first on any thread, the others on the loop. */

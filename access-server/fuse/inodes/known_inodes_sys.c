@@ -167,7 +167,7 @@ static bool let_rest(struct fs *fs, struct known *k)
 {
 	struct rested *r;
 
-	if (!is_quiet(fs, k) || writeback_any(fs, k->ino) || !vol_rest(fs->volume, &fs->front, k->ino))
+	if (!is_quiet(fs, k) || writeback_any(fs, k->ino) || !vol_evict(fs->volume, &fs->front, k->ino))
 		return false;
 	r = names_rest(k);
 	r->ino = k->ino;
@@ -175,7 +175,7 @@ static bool let_rest(struct fs *fs, struct known *k)
 	r->type = (k->mode & S_IFMT) | (k->adopted ? ADOPTED : 0);
 	free_known(fs, k);
 	for (const uint8_t *p = r->names; p < r->names + r->names_bytes; p += REST_NAME_BYTES(p[8]))
-		vol_rest_name(fs->volume, get_u64le(p), (struct span){p + 9, p[8]});
+		vol_evict_name(fs->volume, get_u64le(p), (struct span){p + 9, p[8]});
 	resting_add(&fs->resting, r);
 	return true;
 }

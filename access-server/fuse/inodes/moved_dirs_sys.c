@@ -72,7 +72,7 @@ void place_listed(struct fs *fs, uint64_t dir, const char *name, uint64_t ino)
 void place_moved(struct call *c)
 {
 	const struct vol_req *r = &c->req;
-	struct known *moved = known_find(c->fs, r->attr.ino), *swapped = known_find(c->fs, r->out_off);
+	struct known *moved = known_find(c->fs, r->attr.ino), *swapped = known_find(c->fs, r->exchanged_ino);
 
 	if (moved && moved->name)
 		set_place(moved, r->new_ino, r->new_name);

@@ -47,7 +47,7 @@ void fs_raw_take(struct call *c)
 	c->saved = raw_saved;
 	c->req.id = raw_saved->unique;
 	/* a copy has one id for two calls */
-	c->req.flags |= raw_again && c->req.op != VOL_READ ? VOL_F_AGAIN : 0;
+	c->req.flags |= raw_again && c->req.op != VOL_READ ? VOL_F_RESUBMITTED : 0;
 	raw_saved = NULL;
 }
 

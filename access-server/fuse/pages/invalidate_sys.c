@@ -329,8 +329,8 @@ const struct front_ops fs_front_ops = {
 	.invalidate_entry = on_invalidate_entry,
 	.expire_entry = on_expire_entry,
 	.forget_unused = unused_forget,
-	.knows = known_has,
-	.uses_inodes = true,
+	.has_inode = known_has,
+	.pins_inodes = true,
 };
 
 int invalidators_start(struct fs *fs)

@@ -60,10 +60,10 @@ static void drop(struct fs *fs, struct bulk_read *r)
 
 void bulk_read_told(struct call *c)
 {
-	const bool reads = c->req.op == VOL_GETATTR && c->req.flags & VOL_F_READS;
+	const bool reads = c->req.op == VOL_GETATTR && c->req.flags & VOL_F_READ_FOLLOWS;
 	struct bulk_read *r = reads ? find(c, c->req.ino) : NULL;
 
-	if (!r && reads && c->req.looked) {
+	if (!r && reads && c->req.remote) {
 		r = mem_new(sizeof(*r));
 		r->ino = c->req.ino;
 		r->thread = c->thread;
@@ -72,7 +72,7 @@ void bulk_read_told(struct call *c)
 	if (!r)
 		return;
 	r->told_at = r->active_at = clock_boottime();
-	r->over = !c->req.looked;
+	r->over = !c->req.remote;
 	r->returned = false;
 	r->pauses = 0;
 	r->cpu_before = 0;
@@ -92,8 +92,8 @@ void bulk_read_begins(struct call *c)
 	if (!k)
 		return;
 	c->bulk_read_since = r->active_at = clock_boottime();
-	c->req.flags &= ~(unsigned)VOL_F_KEPT;
-	c->req.since = !r->pauses && r->active_at < r->told_at + KEPT_MAX ? k->told_stamp : 0;
+	c->req.flags &= ~(unsigned)VOL_F_NEEDS_LEASE;
+	c->req.since_seq = !r->pauses && r->active_at < r->told_at + KEPT_MAX ? k->told_seq : 0;
 	if (!c->cached)
 		return;
 	c->bulk_read = r;
@@ -107,13 +107,13 @@ bool bulk_read_is_late(struct call *c, const struct known *k)
 	const nsec_t now = clock_boottime();
 	const bool slow = c->bulk_read && c->fs->sizes.questions && now > c->bulk_read_since + SLOW;
 
-	if (req->as_of >= k->told_stamp && !slow)
+	if (req->as_of_seq >= k->told_seq && !slow)
 		return false;
 	iobuf_put(req->out.buf);
-	iobuf_put(req->along.data.buf);
-	req->out = req->along.data = (struct slice){0};
-	req->since = 0;
-	req->flags |= c->again++ >= AGAIN_MAX ? VOL_F_KEPT : 0;
+	iobuf_put(req->prefetch.data.buf);
+	req->out = req->prefetch.data = (struct slice){0};
+	req->since_seq = 0;
+	req->flags |= c->again++ >= AGAIN_MAX ? VOL_F_NEEDS_LEASE : 0;
 	c->bulk_read_since = now;
 	call_submit(c);
 	return true;
@@ -133,13 +133,13 @@ void bulk_read_answered(struct call *c)
 {
 	struct bulk_read *r = c->bulk_read;
 	struct known *k = known_find(c->fs, c->req.ino);
-	const bool leaves_pages = c->req.rc == 0 && c->req.as_of && !PLANTED(FS_BUG_LEFTOVERS);
+	const bool leaves_pages = c->req.rc == 0 && c->req.as_of_seq && !PLANTED(FS_BUG_LEFTOVERS);
 	const bool counts_on = leaves_pages && r->to == r->from;
 
 	c->bulk_read = NULL;
 	r->reads--;
 	r->active_at = clock_boottime();
-	r->over |= !c->req.as_of;
+	r->over |= !c->req.as_of_seq;
 	if (leaves_pages)
 		keep(r, &c->req);
 	if (r->returned)

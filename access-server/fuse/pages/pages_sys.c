@@ -188,10 +188,10 @@ static void answered(struct call *c)
 	k->cached_at = clock_boottime();
 	if (PLANTED(FS_BUG_STORE) && c->req.op == VOL_READ && c->req.out.len)
 		store_pages(c->fs, k->ino, c->req.off, c->req.out);
-	if (!c->req.leaving || (c->bulk_read && c->req.as_of) || PLANTED(FS_BUG_LEFTOVERS))
+	if (!c->req.no_cache || (c->bulk_read && c->req.as_of_seq) || PLANTED(FS_BUG_LEFTOVERS))
 		return;
 	k->leftovers++;
-	if (c->req.looked) {
+	if (c->req.remote) {
 		look_answered(c);
 		return;
 	}

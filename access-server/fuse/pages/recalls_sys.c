@@ -126,7 +126,7 @@ static void look(struct fs *fs, struct invalidation *in, nsec_t now)
 
 	if (!k || k->recall != in) {
 		leave(fs, in);
-	} else if (vol_holds(fs->volume, k->ino) || (!locked && !k->cutting)) {
+	} else if (vol_has_write_lease(fs->volume, k->ino) || (!locked && !k->cutting)) {
 		in->look_at = now + MAX(now - in->since, HELD_AFTER);
 	} else if (k->cutting) {
 		let_go(fs, k);

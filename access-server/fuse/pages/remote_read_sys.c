@@ -5,7 +5,7 @@
  * they go with the reader's next call, or after a moment. Attributes wait for that, and with them every other
  * read(2). A mapping reads without asking, and could keep them: it takes the lease.
  *
- * Before each read(2) the kernel asks for the size. The bytes that come along with it (vol_along) wait here
+ * Before each read(2) the kernel asks for the size. The bytes that come along with it (vol_prefetch) wait here
  * for the READ that follows at once, and serve no other call. */
 #include "access-server/fuse/fs_internal.h"
 
@@ -21,7 +21,7 @@ struct look {
 	pid_t reader;
 	nsec_t until;
 	bool awaits_read;            /* there are no pages yet; what it may have: */
-	struct vol_along along;
+	struct vol_prefetch prefetch;
 	uint64_t told;               /* known.newest.told, unless others were told something since */
 };
 
@@ -30,7 +30,7 @@ static void end(struct fs *fs, struct look *l)
 	struct known *k = known_find(fs, l->ino);
 
 	DL_DELETE(fs->looks, l);
-	iobuf_put(l->along.data.buf);
+	iobuf_put(l->prefetch.data.buf);
 	if (!l->awaits_read) {
 		if (k && k->reader == l->reader)
 			k->reader = 0;
@@ -53,7 +53,8 @@ static struct look *begin(struct call *c, nsec_t within)
 void look_begins(struct call *c)
 {
 	struct vol_req *r = &c->req;
-	bool asks = r->op == VOL_GETATTR && r->flags & VOL_F_READS, reads = r->op == VOL_READ && c->cached;
+	bool asks = r->op == VOL_GETATTR && r->flags & VOL_F_READ_FOLLOWS;
+	bool reads = r->op == VOL_READ && c->cached;
 	struct known *k = asks || reads ? known_find(c->fs, r->ino) : NULL;
 	struct look *l, *next;
 
@@ -61,16 +62,16 @@ void look_begins(struct call *c)
 		if (l->reader != c->thread)
 			continue;
 		if (l->awaits_read && reads && k && l->ino == r->ino && l->told == k->newest.told) {
-			r->along = l->along;
-			l->along.data = (struct slice){0};
+			r->prefetch = l->prefetch;
+			l->prefetch.data = (struct slice){0};
 		}
 		end(c->fs, l);
 	}
 	if (asks && k) {
 		k->reader = c->thread;
-		r->along.len = next_read_guess(&k->next_read, &r->along.off);
+		r->prefetch.len = next_read_guess(&k->next_read, &r->prefetch.off);
 	} else if (reads && (!k || k->reader != c->thread)) {
-		r->flags |= VOL_F_KEPT;
+		r->flags |= VOL_F_NEEDS_LEASE;
 	}
 	if (reads && k)
 		next_read_note(&k->next_read, r->off, r->len);
@@ -81,7 +82,7 @@ void look_begins(struct call *c)
 
 void look_told(struct call *c)
 {
-	const struct known *k = c->req.along.data.buf ? known_find(c->fs, c->req.ino) : NULL;
+	const struct known *k = c->req.prefetch.data.buf ? known_find(c->fs, c->req.ino) : NULL;
 	struct look *l;
 
 	bulk_read_told(c);
@@ -89,8 +90,8 @@ void look_told(struct call *c)
 		return;
 	l = begin(c, READS_WITHIN);
 	l->awaits_read = true;
-	l->along = c->req.along;
-	c->req.along.data = (struct slice){0};
+	l->prefetch = c->req.prefetch;
+	c->req.prefetch.data = (struct slice){0};
 	l->told = c->fs->stats.calls;
 }
 
@@ -98,15 +99,15 @@ void look_told(struct call *c)
 bool look_is_late(struct call *c)
 {
 	struct vol_req *r = &c->req;
-	const struct known *k = c->cached && r->looked ? known_find(c->fs, r->ino) : NULL;
+	const struct known *k = c->cached && r->remote ? known_find(c->fs, r->ino) : NULL;
 
-	if (k && r->as_of)
+	if (k && r->as_of_seq)
 		return bulk_read_is_late(c, k);
 	if (!k || k->newest.told < c->number)
 		return false;
 	iobuf_put(r->out.buf);
 	r->out = (struct slice){0};
-	r->flags |= VOL_F_KEPT;
+	r->flags |= VOL_F_NEEDS_LEASE;
 	call_submit(c);
 	return true;
 }
@@ -146,7 +147,7 @@ void looks_free(struct fs *fs)
 
 	DL_FOREACH_SAFE(fs->looks, l, next) {
 		DL_DELETE(fs->looks, l);
-		iobuf_put(l->along.data.buf);
+		iobuf_put(l->prefetch.data.buf);
 		mem_free(l);
 	}
 	bulk_reads_free(fs);

@@ -28,7 +28,7 @@ static void call_free(struct call *c)
 {
 	iobuf_put(c->req.data.buf);
 	iobuf_put(c->req.out.buf);
-	iobuf_put(c->req.along.data.buf);
+	iobuf_put(c->req.prefetch.data.buf);
 	pages_call_free(c);
 	mem_free(c);
 }
@@ -69,7 +69,7 @@ void call_finish(struct call *c)
 		saved_free(c->fs, c->saved);
 	if (c->fs->volume) {
 		vol_unpark(c->fs->volume, &c->req);
-		vol_answered(c->fs->volume, &c->req);
+		vol_reply_sent(c->fs->volume, &c->req);
 	}
 	unwatch(c);
 	size_changed(c);
@@ -119,7 +119,7 @@ static void on_done(struct vol_req *req)
 	call_answered(c);
 	if (c->failed && req->rc == -EINTR)
 		req->rc = -EIO;
-	if (req->stripped)
+	if (req->privs_cleared)
 		drop_attributes(c->fs, req->ino); /* after a write the kernel would go on with the old mode */
 	taking_limits(c);
 	held = tails_hold(c);

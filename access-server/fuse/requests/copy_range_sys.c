@@ -91,7 +91,7 @@ void op_copy_file_range(fuse_req_t fuse, fuse_ino_t ino, off_t off, struct fuse_
 		fuse_reply_err(fuse, EOPNOTSUPP);
 		return;
 	}
-	if (fs_raw_again() && vol_expect(fs->volume, fs_raw_saved()->unique)) {
+	if (fs_raw_again() && vol_will_resubmit(fs->volume, fs_raw_saved()->unique)) {
 		answer_again(fuse, &to, len);
 		return;
 	}

@@ -52,7 +52,8 @@ static void op_getattr(fuse_req_t fuse, fuse_ino_t ino, struct fuse_file_info *f
 
 	if (fi)
 		c->req.handle = fh_handle(fi->fh);
-	c->req.flags = fi && !fh_direct(fi->fh) ? VOL_F_READS : 0; /* stat(2) and fstat(2) name no handle */
+	/* stat(2) and fstat(2) name no handle */
+	c->req.flags = fi && !fh_direct(fi->fh) ? VOL_F_READ_FOLLOWS : 0;
 	call_post(c, reply_attr);
 }
 

@@ -77,7 +77,7 @@ void reply_rename(struct call *c)
 	if (r->rc == 0) {
 		place_moved(c);
 		names_told(c->fs, r->attr.ino, r->new_ino, r->new_name);
-		names_told(c->fs, r->out_off, r->ino, r->name); /* if they were exchanged */
+		names_told(c->fs, r->exchanged_ino, r->ino, r->name);
 	}
 	reply_none(c);
 }
@@ -198,7 +198,7 @@ void reply_attr(struct call *c)
 	look_told(c);
 	size_told(c, a);
 	st = stat_of(a);
-	if (c->req.looked)
+	if (c->req.remote)
 		st.st_blksize = BLKSIZE_AFAR;
 	k = c->req.op == VOL_SETATTR ? known_find(c->fs, a->ino) : NULL;
 	if (k)
@@ -354,5 +354,5 @@ void reply_lock(struct call *c)
 void reply_seek(struct call *c)
 {
 	if (!reply_error(c))
-		fuse_reply_lseek(c->fuse, (off_t)c->req.out_len);
+		fuse_reply_lseek(c->fuse, (off_t)c->req.seek_off);
 }

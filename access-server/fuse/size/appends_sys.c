@@ -116,7 +116,7 @@ static bool expect_undo(struct call *c, struct known *k)
 	bool within = k->size.known && c->req.off + c->req.len <= k->size.size;
 	struct msg_r_inode attr;
 
-	if (c->cached || within || !vol_get_attr(c->fs->volume, c->req.ino, &attr))
+	if (c->cached || within || !vol_leased_attr(c->fs->volume, c->req.ino, &attr))
 		return false;
 	k->undo = c->req.handle;
 	k->undo_thread = c->thread;

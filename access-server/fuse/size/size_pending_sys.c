@@ -53,7 +53,7 @@ static void limit(struct vol_req *r, struct taking *t)
 {
 	if (r->off + r->out_len <= t->size)
 		return;
-	r->leaving = true;
+	r->no_cache = true;
 	t->passed |= r->op == VOL_WRITE;
 	if (t->passed)
 		return;

@@ -200,7 +200,7 @@ static void read_reports(struct fs *fs);
 static bool attributes_for_asker(struct fs *fs, uint64_t ino, struct msg_r_inode *out)
 {
 	struct question *q = find(fs, ino);
-	bool here = vol_get_attr(fs->volume, ino, out);
+	bool here = vol_leased_attr(fs->volume, ino, out);
 
 	if (here && q)
 		renew(q, out);
@@ -285,7 +285,7 @@ void size_told(struct call *c, struct msg_r_inode *a)
 		k->mode = a->mode;
 	if (k && S_ISREG(a->mode)) {
 		newest_tell(&k->newest, c->number, fs->stats.calls, a);
-		k->told_stamp = MAX(k->told_stamp, c->req.stamp);
+		k->told_seq = MAX(k->told_seq, c->req.seq);
 		tails_size_told(c, k, a->size);
 	}
 	if (k)
@@ -305,7 +305,7 @@ void size_written(struct call *c, uint64_t end)
 		kernel_size_written(&k->size, end, c->grows);
 		tails_size_written(c, k, end);
 	}
-	if (q && vol_get_attr(c->fs->volume, r->ino, &attr))
+	if (q && vol_leased_attr(c->fs->volume, r->ino, &attr))
 		renew(q, &attr);
 }
 

@@ -74,7 +74,7 @@ struct nfs3_post_attr post_attr(const struct nfs *n, uint64_t ino)
 {
 	struct msg_r_inode a;
 
-	return vol_known_attr(n->v, ino, &a) ? post_attr_of(n, &a) : (struct nfs3_post_attr){0};
+	return vol_cached_attr(n->v, ino, &a) ? post_attr_of(n, &a) : (struct nfs3_post_attr){0};
 }
 
 /* Attributes from before a change would have to be taken together with it: they are left out. */

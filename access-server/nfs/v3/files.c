@@ -176,7 +176,7 @@ static void read_done(struct op *op, int rc)
 	c->keep[0] = op->req.out.buf;
 	op->req.out = (struct slice){0};
 	now = op->req.attr;
-	if (op->req.as_of || vol_known_attr(op->n->v, op->v3.ino, &now)) {
+	if (op->req.as_of_seq || vol_cached_attr(op->n->v, op->v3.ino, &now)) {
 		read_answer(op, &now);
 		return;
 	}
@@ -195,7 +195,7 @@ static int may_read(struct op *op)
 
 static void read_looked(struct op *op, int rc)
 {
-	const uint64_t since = op->req.stamp; /* of the question for its attributes, if there was one */
+	const uint64_t since = op->req.seq; /* of the question for its attributes, if there was one */
 
 	if (rc == 0 && !S_ISREG(op->v3.attr.mode))
 		rc = S_ISDIR(op->v3.attr.mode) ? -EISDIR : -EINVAL;
@@ -207,7 +207,7 @@ static void read_looked(struct op *op, int rc)
 	}
 	serve_start(op, VOL_READ, op->v3.ino, read_done);
 	op->req.flags = op->open.writes ? VOL_F_BY_WRITER : 0;
-	op->req.since = since;
+	op->req.since_seq = since;
 	op->req.off = op->c->args.nfs3.read.offset;
 	op->req.len = MIN(op->c->args.nfs3.read.count, IO_BYTES_MAX);
 	serve_submit(op);

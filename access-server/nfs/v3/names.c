@@ -186,8 +186,8 @@ static void rename_done(struct op *op, int rc)
 		serve_submit(op);
 		return;
 	}
-	if (rc == 0 && op->req.attr.state & INODE_ORPHAN)
-		writers_deleted(op->n, op->req.out_len);
+	if (rc == 0 && op->req.replaced_state & INODE_ORPHAN)
+		writers_deleted(op->n, op->req.replaced_ino);
 	if (rc < 0) {
 		rename_answer(op, rc);
 		return;

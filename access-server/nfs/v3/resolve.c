@@ -46,7 +46,7 @@ void v3_attrs(struct op *op, uint64_t ino, struct msg_r_inode *attr, void (*look
 	op->v3.acl = NULL;
 	op->v3.looked = looked;
 	op->v3.look_attr = attr;
-	if (vol_known_attr(op->n->v, ino, attr)) {
+	if (vol_cached_attr(op->n->v, ino, attr)) {
 		look_acl(op);
 		return;
 	}

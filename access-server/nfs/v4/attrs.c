@@ -48,7 +48,7 @@ struct nfs4_change change_after(const struct nfs *n, const struct nfs3_fh *dir)
 	uint32_t era;
 	uint64_t ino;
 
-	if (handle_read(n, dir, &ino, &era) == NFS3_OK && vol_known_attr(n->v, ino, &a))
+	if (handle_read(n, dir, &ino, &era) == NFS3_OK && vol_cached_attr(n->v, ino, &a))
 		c.after = change_of(&a);
 	return c;
 }

@@ -94,7 +94,7 @@ static void look(struct marker *m)
 	look_later(m);
 	if (writers_others_wrote(m->n, &m->addr, m->key.ino, m->since))
 		judge(m, true);
-	else if (m->held == SHARED || m->prompted || !vol_holds(m->n->v, m->key.ino))
+	else if (m->held == SHARED || m->prompted || !vol_has_write_lease(m->n->v, m->key.ino))
 		ask(m, VOL_GETLK, ALONE, false);
 }
 

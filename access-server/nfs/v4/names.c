@@ -225,7 +225,7 @@ bool compound_put_entry(struct op *op, struct xdr_out *list, uint64_t ino, uint6
 	if (is_dots(name))
 		return true;
 	fh = writers_handle(op->n, &op->c->from, ino);
-	if (!a.ino && !vol_known_attr(op->n->v, ino, &a)) {
+	if (!a.ino && !vol_cached_attr(op->n->v, ino, &a)) {
 		a = (struct msg_r_inode){.ino = ino};
 		want = without_inode(co);
 	}

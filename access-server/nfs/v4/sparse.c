@@ -24,7 +24,7 @@ static void on_sought(struct op *op, int rc)
 	const bool none = rc == -ENXIO && op->of->a.seek.offset < op->v3.attr.size;
 	const bool hole = rc == 0 && !(op->req.flags & VOL_F_SEEK_DATA);
 
-	r->offset = op->req.out_len;
+	r->offset = op->req.seek_off;
 	r->eof = none || (hole && r->offset == op->v3.attr.size);
 	serve_answer(op, none ? 0 : rc);
 }

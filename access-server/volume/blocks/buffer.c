@@ -187,7 +187,7 @@ bool buffer_waits(const struct file *f)
 	return f->blocks.no_room || space_waits(f);
 }
 
-bool vol_waits_for_room(const struct vol_req *req)
+bool vol_waits_for_buffer(const struct vol_req *req)
 {
 	const struct req_state *s = (const struct req_state *)(const void *)req->backend;
 

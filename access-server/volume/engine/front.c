@@ -40,7 +40,7 @@ struct file *fronts_find(struct volume *v, uint64_t ino)
 	unsigned bits = 0;
 
 	for (const struct front *front = v->engine.fronts; front; front = front->next)
-		if (front->ops && front->ops->knows && front->ops->knows(front->ctx, ino))
+		if (front->ops && front->ops->has_inode && front->ops->has_inode(front->ctx, ino))
 			bits |= front->bit;
 	if (!f && bits)
 		f = file_get(v, ino);
@@ -52,7 +52,7 @@ struct file *fronts_find(struct volume *v, uint64_t ino)
 bool fronts_use_inode(const struct file *f)
 {
 	for (const struct front *front = f->v->engine.fronts; front; front = front->next)
-		if (f->engine.known & front->bit && front->ops && front->ops->uses_inodes)
+		if (f->engine.known & front->bit && front->ops && front->ops->pins_inodes)
 			return true;
 	return false;
 }

@@ -151,7 +151,7 @@ void vol_handle_set_writes(struct volume *v, uint64_t handle, bool writes)
 	h->sync_fails &= !writes; /* as if it was opened now */
 }
 
-void vol_lose_writers(struct volume *v, uint64_t ino)
+void vol_fail_writers(struct volume *v, uint64_t ino)
 {
 	struct file *f = file_find(v, ino);
 

@@ -35,7 +35,7 @@ void result_set(struct volume *v, struct result *r, const struct row_result *row
 
 static void note(struct volume *v, struct vol_req *req, int rc, bool only_cut)
 {
-	const bool names = req->op == VOL_CREATE || req->op == VOL_RENAME;
+	const bool renames = req->op == VOL_RENAME, names = renames || req->op == VOL_CREATE;
 	const bool opens = rc == 0 && (req->op == VOL_CREATE || req->op == VOL_OPEN);
 
 	if (!req->id || !v->config.ledger || !changes_something(req, rc))
@@ -45,8 +45,9 @@ static void note(struct volume *v, struct vol_req *req, int rc, bool only_cut)
 	req->result->claimed = true;
 	result_set(v, req->result, &(struct row_result){
 		.request = req->id, .ino = names ? req->attr.ino : 0, .handle = opens ? req->out_handle : 0,
-		.off = req->out_off, .len = req->out_len, .size_before = req->size_before, .rc = rc,
-		.only_cut = only_cut});
+		.off = renames ? req->exchanged_ino : req->out_off,
+		.len = renames ? req->replaced_ino : req->out_len,
+		.size_before = req->size_before, .rc = rc, .only_cut = only_cut});
 }
 
 void result_note(struct volume *v, struct vol_req *req, int rc)
@@ -88,7 +89,7 @@ void result_claim(struct volume *v, struct vol_req *req)
 
 const struct row_result *result_before(const struct vol_req *req)
 {
-	return req->flags & VOL_F_AGAIN && req->result ? req->result->row : NULL;
+	return req->flags & VOL_F_RESUBMITTED && req->result ? req->result->row : NULL;
 }
 
 void result_free(struct volume *v, struct result *r)

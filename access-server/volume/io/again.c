@@ -9,9 +9,14 @@ static void take_outputs(struct vol_req *req, const struct row_result *r)
 {
 	req->attr.ino = r->ino;
 	req->out_handle = r->handle;
-	req->out_off = r->off;
-	req->out_len = r->len;
 	req->size_before = r->size_before;
+	if (req->op == VOL_RENAME) {
+		req->exchanged_ino = r->off;
+		req->replaced_ino = r->len;
+	} else {
+		req->out_off = r->off;
+		req->out_len = r->len;
+	}
 }
 
 /* The predecessor has not seen the catalog's answer, so there is no handle yet. */

@@ -5,8 +5,8 @@
  *
  * Invariants (P3, P4, trap A9):
  * - a read goes by versions and a size that the holder was asked for after the read had begun. Those that came
- *   with the answer to GETATTR serve the READ of the same system call (vol_req.since);
- * - the answer is `looked`: nobody may keep it. If a lease came meanwhile, the request starts again;
+ *   with the answer to GETATTR serve the READ of the same system call (vol_req.since_seq);
+ * - the answer is `remote`: nobody may keep it. If a lease came meanwhile, the request starts again;
  * - nothing is read this way while the file is open for writing here. That is a use, and is announced with the
  *   request for a lease.
  *
@@ -72,7 +72,7 @@ static bool versions_decode(const struct file *f, const struct msg *m, struct as
 {
 	const struct msg_peer_attr_reply *r = &m->peer_attr_reply;
 	const unsigned n = m->payload.len / PEER_VERSION_BYTES;
-	const bool bug = PLANTED(LEASELESS_BUG_SIZE) && f->io.leaseless->newest.at.stamp;
+	const bool bug = PLANTED(LEASELESS_BUG_SIZE) && f->io.leaseless->newest.at.seq;
 	const uint64_t size = bug ? f->io.leaseless->newest.size : r->size;
 
 	if (r->what != PEER_VERSIONS || n > VERSIONS_BLOCKS)
@@ -93,7 +93,7 @@ void leaseless_heard(struct file *f, const struct msg *answer, struct asked_at a
 	struct leaseless *l = f->io.leaseless;
 
 	f->io.declined = answer->peer_attr_reply.lends ? 0 : f->lease.grant + 1;
-	if (l && at.stamp >= l->newest.at.stamp && versions_decode(f, answer, at, &l->newest))
+	if (l && at.seq >= l->newest.at.seq && versions_decode(f, answer, at, &l->newest))
 		l->grant = f->lease.grant;
 }
 
@@ -112,11 +112,11 @@ static uint64_t read_end(const struct vol_req *req, uint64_t size)
 static bool newest_serves(struct file *f, const struct vol_req *req)
 {
 	const struct versions *n = &f->io.leaseless->newest;
-	const uint64_t begun = req->since ? req->since : req->stamp;
+	const uint64_t begun = req->since_seq ? req->since_seq : req->seq;
 	const uint64_t since = PLANTED(LEASELESS_BUG_EARLY) ? 1 : begun;
 	const uint64_t bytes = file_block_bytes(f), end = read_end(req, n->size);
 
-	return n->at.stamp >= since && undisturbed(f, n->at, f->io.leaseless->grant) &&
+	return n->at.seq >= since && undisturbed(f, n->at, f->io.leaseless->grant) &&
 	       (end == req->off || (req->off / bytes >= n->first && (end - 1) / bytes < n->first + n->blocks));
 }
 
@@ -178,8 +178,8 @@ void leaseless_read_done(struct leaseless_op *op)
 	req->out_len = op->end - req->off;
 	if (req->out_len > 0)
 		req->out = (struct slice){iobuf_get(op->out.buf), op->out.off + skip, (uint32_t)req->out_len};
-	req->looked = true;
-	req->as_of = op->at.stamp;
+	req->remote = true;
+	req->as_of_seq = op->at.seq;
 	op->f->v->stats.leaseless++;
 	op_end(op, 0);
 }
@@ -267,7 +267,7 @@ static void on_sought(void *ctx, const struct msg *answer, struct asked_at at UN
 	} else if (r->more) {
 		seek_from(op, r->pos);
 	} else {
-		op->req->out_len = r->pos;
+		op->req->seek_off = r->pos;
 		op_end(op, 0);
 	}
 }
@@ -291,7 +291,7 @@ bool leaseless_try(struct file *f, struct vol_req *req)
 {
 	const bool reads = req->op == VOL_READ && req->len > 0;
 
-	if ((!reads && req->op != VOL_SEEK) || req->flags & (VOL_F_KEPT | VOL_F_BY_WRITER) ||
+	if ((!reads && req->op != VOL_SEEK) || req->flags & (VOL_F_NEEDS_LEASE | VOL_F_BY_WRITER) ||
 	    rs(req)->step >= TRIES_MAX || !leaseless_may(f))
 		return false;
 	if (!holder_known(f))

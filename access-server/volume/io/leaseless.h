@@ -5,7 +5,7 @@
 
 /* One answer to PEER_VERSIONS: the file at one moment. */
 struct versions {
-	struct asked_at at; /* stamp 0: there is none */
+	struct asked_at at; /* seq 0: there is none */
 	uint64_t epoch;
 	uint64_t size, pages, mtime, ctime;
 	uint64_t cut;       /* where a pending truncate ends the file; UINT64_MAX: there is none */

@@ -71,7 +71,7 @@ void file_complete_attr(struct file *f, struct vol_req *req, int rc)
 	if (rc == 0) {
 		file_fill_attr(f, &req->attr);
 		req->attr_valid = file_attr_valid(f, req);
-		req->looked = file_held_remotely(f) && leaseless_may(f);
+		req->remote = file_held_remotely(f) && leaseless_may(f);
 	}
 	vol_complete(f->v, req, rc);
 }
@@ -143,7 +143,7 @@ bool getattr_try(struct file *f, struct vol_req *req)
 	/* A read follows, and its lease brings the attributes too, which saves a question. But a program that
 	 * only checks again and again whether the file has grown takes the lease from the writer just
 	 * once. */
-	if ((req->flags & VOL_F_READS) && file_regular(f) && f->lease.mode == LEASE_NONE &&
+	if ((req->flags & VOL_F_READ_FOLLOWS) && file_regular(f) && f->lease.mode == LEASE_NONE &&
 	    !f->io.read_awaited && !remote_may_read(f) && !leaseless_may(f)) {
 		f->io.read_awaited = true;
 		rs(req)->step = STEP_LEASE;

@@ -13,7 +13,7 @@
 
 /* When a question was sent. */
 struct asked_at {
-	uint64_t stamp; /* requests up to this vol_req.stamp had begun */
+	uint64_t seq; /* requests up to this vol_req.seq had begun */
 	ticket_t ticket;
 };
 /* Gets the holder's answer, or NULL if the holder is not known any more. */

@@ -6,7 +6,7 @@
  * answer, the leader is asked instead.
  *
  * A read that takes the lease costs the writer two handovers. So a file that is being written elsewhere is
- * read through its holder at first, and the kernel keeps none of that (vol_req.looked). Who reads more than a
+ * read through its holder at first, and the kernel keeps none of that (vol_req.remote). Who reads more than a
  * look goes to the replicas (leaseless.c); below LEVEL_LEASELESS it takes the lease.
  *
  * Linux asks for a file's size before each read(2). If the caller says what will be read, those bytes come
@@ -44,7 +44,8 @@ bool remote_may_read(const struct file *f)
 
 bool remote_takes(const struct file *f, const struct vol_req *read)
 {
-	return read->len > 0 && read->len <= LOOK_MAX && !(read->flags & VOL_F_KEPT) && remote_may_read(f);
+	return read->len > 0 && read->len <= LOOK_MAX && !(read->flags & VOL_F_NEEDS_LEASE) &&
+	       remote_may_read(f);
 }
 
 static void count(nsec_t now, uint64_t bytes, uint64_t *looked, nsec_t *since)
@@ -112,7 +113,7 @@ struct remote_ask *remote_question(struct file *f, const struct msg_peer_attr *q
 	a->then = then;
 	a->ctx = ctx;
 	a->id = rpc_new_id(v);
-	a->at = (struct asked_at){v->stamps, ticket_take(v)};
+	a->at = (struct asked_at){v->last_seq, ticket_take(v)};
 	a->what = q->what;
 	a->holder = f->names.holder;
 	a->timer.fire = on_timer;
@@ -140,9 +141,9 @@ void remote_ask(struct file *f, struct vol_req *req)
 		q.off = req->off;
 		q.len = (uint32_t)req->len;
 		count_read(f, req->len);
-	} else if (req->flags & VOL_F_READS && req->along.len <= LOOK_MAX && remote_may_read(f)) {
-		q.off = req->along.off;
-		q.len = req->along.len;
+	} else if (req->flags & VOL_F_READ_FOLLOWS && req->prefetch.len <= LOOK_MAX && remote_may_read(f)) {
+		q.off = req->prefetch.off;
+		q.len = req->prefetch.len;
 		q.along = 1;
 	} else {
 		leaseless_ask_ahead(f, &q);
@@ -165,7 +166,7 @@ static bool as_asked(const struct remote_ask *a, const struct msg *m)
 {
 	const struct msg_peer_attr_reply *r = &m->peer_attr_reply;
 	const struct vol_req *req = a->req;
-	const uint64_t wanted = !req ? LOOK_MAX : req->op == VOL_READ ? req->len : req->along.len;
+	const uint64_t wanted = !req ? LOOK_MAX : req->op == VOL_READ ? req->len : req->prefetch.len;
 
 	if (r->what != PEER_BYTES)
 		return r->what == a->what && (!req || r->bytes == 0);
@@ -193,7 +194,7 @@ static void complete_read(struct file *f, struct vol_req *req, struct slice data
 {
 	req->out = data;
 	req->out_len = data.len;
-	req->looked = true;
+	req->remote = true;
 	vol_complete(f->v, req, 0);
 }
 
@@ -207,9 +208,9 @@ static void complete(struct remote_ask *a, struct slice data, uint32_t bytes)
 		return;
 	}
 	if (bytes > 0) {
-		req->along.data = with_zeros(data, bytes);
-		req->along.size = f->inode.current.size;
-		req->along.seq = a->at.ticket;
+		req->prefetch.data = with_zeros(data, bytes);
+		req->prefetch.size = f->inode.current.size;
+		req->prefetch.ticket = a->at.ticket;
 	}
 	file_complete_attr(f, req, 0);
 }
@@ -217,11 +218,12 @@ static void complete(struct remote_ask *a, struct slice data, uint32_t bytes)
 /* With a lease here, or after a recall, the file may have changed since. */
 bool remote_came_along(struct file *f, struct vol_req *read)
 {
-	const struct vol_along *c = &read->along;
+	const struct vol_prefetch *c = &read->prefetch;
 	const uint64_t end = c->off + c->data.len, wants = MIN(read->off + read->len, c->size);
 
-	if (!c->data.buf || read->flags & VOL_F_KEPT || read->off < c->off || read->off >= end || wants > end ||
-	    !holder_known(f) || f->lease.phase != PHASE_IDLE || revoked_since(f->v, f->ino, c->seq))
+	if (!c->data.buf || read->flags & VOL_F_NEEDS_LEASE || read->off < c->off || read->off >= end ||
+	    wants > end || !holder_known(f) || f->lease.phase != PHASE_IDLE ||
+	    revoked_since(f->v, f->ino, c->ticket))
 		return false;
 	count_read(f, read->len);
 	iobuf_get(c->data.buf);

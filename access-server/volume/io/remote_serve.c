@@ -184,7 +184,7 @@ static bool take_result(struct file *f, struct lent_read *l)
 	struct holder_ask *a = &l->ask;
 
 	if (seeks(a)) {
-		a->pos = req->rc == -ENXIO ? UINT64_MAX : req->out_len;
+		a->pos = req->rc == -ENXIO ? UINT64_MAX : req->seek_off;
 		a->more = req->rc == -EAGAIN;
 		return req->rc == 0 || req->rc == -ENXIO || a->more;
 	}
@@ -227,7 +227,8 @@ static void lend_read(struct file *f, const struct holder_ask *ask, const struct
 	if (q->sums.len > 0)
 		memcpy(l->sums, q->sums.p, q->sums.len);
 	l->req = (struct vol_req){.op = seeks(ask) ? VOL_SEEK : VOL_READ, .ino = f->ino, .off = q->off,
-	                          .flags = VOL_F_LENT | (ask->what == PEER_SEEK_DATA ? VOL_F_SEEK_DATA : 0),
+	                          .flags = VOL_F_FOR_REMOTE |
+	                                   (ask->what == PEER_SEEK_DATA ? VOL_F_SEEK_DATA : 0),
 	                          .len = ask->what == PEER_COMPARE ? q->len : MIN(q->len, LOOK_MAX),
 	                          .done = on_read};
 	DL_APPEND(f->v->io.lent, l);

@@ -4,8 +4,8 @@
  * What programs look for is usually near: the first scan covers a few blocks, each further one twice as
  * many.
  *
- * For another site (VOL_F_LENT, leaseless.c) a block that has any page counts as data. The search for a hole
- * pauses after a few scans: it ends with -EAGAIN and the place to go on from.
+ * For another site (VOL_F_FOR_REMOTE, leaseless.c) a block that has any page counts as data. The search for a
+ * hole pauses after a few scans: it ends with -EAGAIN and the place to go on from.
  *
  * A write at its project's quota searches its range for a hole, and then starts again (trap J4). */
 #include "access-server/volume/io/ops.h"
@@ -27,7 +27,7 @@ static void finish(struct scan_op *op, int rc, uint64_t pos)
 		file_requeue(f, req);
 		return;
 	}
-	req->out_len = pos;
+	req->seek_off = pos;
 	vol_complete(f->v, req, rc);
 }
 
@@ -148,7 +148,7 @@ static void look(struct scan_op *op)
 {
 	struct file *f = op->f;
 	bool want = (op->req->flags & VOL_F_SEEK_DATA) != 0;
-	bool lent = (op->req->flags & VOL_F_LENT) != 0;
+	bool lent = (op->req->flags & VOL_F_FOR_REMOTE) != 0;
 	uint64_t bytes = file_block_bytes(f);
 
 	timer_stop(f->v, &op->timer);
@@ -220,7 +220,7 @@ bool seek_try(struct file *f, struct vol_req *req)
 	/* Of a block that waits for its servers nothing is known. A read of it waits or fails, but a program
 	 * would skip a hole. */
 	if (f->recovery.partial) {
-		req->out_len = req->flags & VOL_F_SEEK_DATA ? req->off : f->inode.current.size;
+		req->seek_off = req->flags & VOL_F_SEEK_DATA ? req->off : f->inode.current.size;
 		vol_complete(f->v, req, 0);
 		return true;
 	}

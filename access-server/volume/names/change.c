@@ -322,12 +322,13 @@ static void take_unlinked(struct name_op *op, const struct msg_r_inode *r)
 
 	if (f) {
 		file_take_change(op->v, r, op->ticket);
-		if (op->req && op->req->op == VOL_RENAME)
-			op->req->out_len = r->ino;
-		else if (op->req)
+		if (op->req && op->req->op == VOL_RENAME) {
+			op->req->replaced_ino = r->ino;
+			op->req->replaced_state = r->state;
+		} else if (op->req) {
 			op->req->attr.ino = r->ino;
-		if (op->req)
 			op->req->attr.state = r->state;
+		}
 		f->names.unlinked_at = r->state & INODE_ORPHAN && fronts_use_inode(f) ? op->v->now : 0;
 	}
 	drop_node_of(op->v, r->ino);
@@ -430,7 +431,7 @@ static void renamed(struct name_op *op, const struct msg *m)
 	take_moved(op->v, swapped, op->dir->ino, op->name);
 	if (op->req) {
 		op->req->attr.ino = moved;
-		op->req->out_off = swapped;
+		op->req->exchanged_ino = swapped;
 	}
 }
 

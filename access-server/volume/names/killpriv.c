@@ -51,7 +51,7 @@ static void on_stripped(struct file *f, struct vol_req *req, const struct msg *m
 		f->names.suid = f->names.caps = false; /* not ours to change, or gone: the change goes on */
 	if (!req)
 		return;
-	req->stripped = true;
+	req->privs_cleared = true;
 	file_requeue(f, req);
 }
 

@@ -162,8 +162,8 @@ bool limits_admit(struct volume *v, struct vol_req *req)
 	if ((req->op != VOL_READ && req->op != VOL_WRITE) || rs(req)->flags & REQ_CHARGED)
 		return true;
 	fill(l, v->now);
-	if ((l->known && !l->waiting && pause_of(l) == 0) || req->flags & (VOL_F_WRITEBACK | VOL_F_AGAIN) ||
-	    is_awaited(file_find(v, req->ino))) {
+	if ((l->known && !l->waiting && pause_of(l) == 0) ||
+	    req->flags & (VOL_F_WRITEBACK | VOL_F_RESUBMITTED) || is_awaited(file_find(v, req->ino))) {
 		charge(l, req);
 		return true;
 	}

@@ -178,7 +178,7 @@ static void on_done(struct vol_req *req)
 		return;
 	CHECK(cl->busy);
 	if (req->id)
-		vol_answered(cl->n->volume, req);
+		vol_reply_sent(cl->n->volume, req);
 	cl->busy = false;
 	cl->rc = req->rc;
 	cl->ops++;
@@ -210,7 +210,7 @@ void client_submit(struct client *cl, void (*after)(struct client *cl))
 	cl->req.front = &cl->n->front;
 	cl->req.rc = 0;
 	cl->req.id = cl->nfs ? 0 : ++cl->n->keeper.requests;
-	cl->req.flags &= ~(unsigned)VOL_F_AGAIN;
+	cl->req.flags &= ~(unsigned)VOL_F_RESUBMITTED;
 	world_trace(&cl->c->w, "client %u on %u: op %d ino %" PRIu64 " off %" PRIu64 " len %" PRIu64,
 	            cl->id, cl->n->id, (int)cl->req.op, cl->req.ino, cl->req.off, cl->req.len);
 	if (cl->nfs)

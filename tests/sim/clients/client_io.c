@@ -148,8 +148,8 @@ static void read_now(struct client *cl)
 /* The read may have what came along: it began before that was asked for. */
 static void size_known(struct client *cl)
 {
-	const struct vol_along along = cl->req.along;
-	const uint64_t since = cl->req.stamp;
+	const struct vol_prefetch along = cl->req.prefetch;
+	const uint64_t since = cl->req.seq;
 
 	cl->data = along.data.buf;
 	if (cl->rc != 0) {
@@ -157,8 +157,8 @@ static void size_known(struct client *cl)
 		return;
 	}
 	read_now(cl);
-	cl->req.along = along;
-	cl->req.since = since;
+	cl->req.prefetch = along;
+	cl->req.since_seq = since;
 	client_submit(cl, read_done);
 }
 
@@ -172,9 +172,9 @@ void client_read(struct client *cl, uint32_t file, uint32_t unit, uint32_t units
 	cl->next = after;
 	begin(cl, HIST_READ, unit, units, 0, false);
 	if (asks) {
-		req->flags = VOL_F_READS;
-		req->along.off = (uint64_t)(unit - MIN(unit, cl->ops % 2)) * unit_bytes(cl);
-		req->along.len = (units + 1) * unit_bytes(cl);
+		req->flags = VOL_F_READ_FOLLOWS;
+		req->prefetch.off = (uint64_t)(unit - MIN(unit, cl->ops % 2)) * unit_bytes(cl);
+		req->prefetch.len = (units + 1) * unit_bytes(cl);
 	} else {
 		read_now(cl);
 	}
@@ -186,10 +186,10 @@ static void seek_done(struct client *cl)
 {
 	struct hist_op *op = &cl->c->hist.op[cl->op];
 
-	if (cl->rc == 0 && cl->req.out_len < cl->req.off)
+	if (cl->rc == 0 && cl->req.seek_off < cl->req.off)
 		world_fail(&cl->c->w, "client %u on %u: SEEK_DATA goes backwards", cl->id, cl->n->id);
 	else if (cl->rc == 0)
-		op->units = MIN((uint32_t)((cl->req.out_len - cl->req.off) / unit_bytes(cl)), op->units);
+		op->units = MIN((uint32_t)((cl->req.seek_off - cl->req.off) / unit_bytes(cl)), op->units);
 	if (cl->rc == -ENXIO)
 		cl->rc = 0;
 	if (cl->rc == 0)

@@ -90,7 +90,7 @@ static void look(struct client *cl, uint32_t file, uint32_t unit, uint32_t units
 	uint64_t dice = draw(cl, 100);
 
 	if (dice < (cl->c->shape.seeks ? 5 : 40))
-		client_stat(cl, file, cl->ops & 1 ? VOL_F_READS : 0, data_done);
+		client_stat(cl, file, cl->ops & 1 ? VOL_F_READ_FOLLOWS : 0, data_done);
 	else if (dice < 20 && cl->c->shape.seeks && cl->read_only && !cl->nfs)
 		client_seek(cl, file, unit, units, data_done);
 	else if (dice < 90)
@@ -126,7 +126,7 @@ void client_step_data(struct client *cl)
 	else if (dice < 70)
 		client_read(cl, file, unit, units, data_done);
 	else if (dice < 74)
-		client_stat(cl, file, cl->ops & 1 ? VOL_F_READS : 0, data_done);
+		client_stat(cl, file, cl->ops & 1 ? VOL_F_READ_FOLLOWS : 0, data_done);
 	else if (dice < 91)
 		client_sync(cl, file, data_done);
 	else if (dice < 94)
@@ -152,7 +152,7 @@ void client_step_append(struct client *cl)
 	} else if (dice < 80) {
 		client_sync(cl, file, data_done);
 	} else if (dice < 90) {
-		client_stat(cl, file, cl->ops & 1 ? VOL_F_READS : 0, data_done);
+		client_stat(cl, file, cl->ops & 1 ? VOL_F_READ_FOLLOWS : 0, data_done);
 	} else {
 		client_read(cl, file, (uint32_t)draw(cl, cl->c->appends + 1), 4, data_done);
 	}

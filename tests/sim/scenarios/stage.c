@@ -201,7 +201,7 @@ int stage_stat(struct client *cl, uint32_t file, bool reads)
 {
 	if (!ready(cl))
 		return -ETIMEDOUT;
-	client_stat(cl, file, reads ? VOL_F_READS : 0, nothing);
+	client_stat(cl, file, reads ? VOL_F_READ_FOLLOWS : 0, nothing);
 	return result(cl);
 }
 

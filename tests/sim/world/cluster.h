@@ -61,7 +61,7 @@ struct shape {
 	uint64_t catalog_room;      /* that voters keep free; 0: so little that commits are small */
 	unsigned repairs_max;       /* of files in the background at once, by a mount; 0: as many as always */
 	unsigned exceptions_max;    /* of a CLOSE; 0: as many as always */
-	bool rests;                 /* mounts forget inodes while the kernel knows them: vol_rest() */
+	bool rests;                 /* mounts forget inodes while the kernel knows them: vol_evict() */
 	bool restarts;              /* access servers are killed while their keepers live */
 	bool nfs;                   /* some clients use it */
 	bool lists;                 /* directories are listed, in small pages */

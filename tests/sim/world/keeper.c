@@ -73,12 +73,12 @@ static void submit_again(struct client *cl)
 	}
 	iobuf_put(req->out.buf);
 	if (req->op == VOL_GETATTR)
-		iobuf_put(req->along.data.buf);
-	req->along = (struct vol_along){0};
+		iobuf_put(req->prefetch.data.buf);
+	req->prefetch = (struct vol_prefetch){0};
 	req->attr = (struct msg_r_inode){0};
-	req->since = req->out_handle = req->out_off = 0;
+	req->since_seq = req->out_handle = req->out_off = 0;
 	req->result = NULL;
-	req->flags |= VOL_F_AGAIN;
+	req->flags |= VOL_F_RESUBMITTED;
 	vol_submit(cl->n->volume, req);
 }
 
@@ -122,7 +122,7 @@ void keeper_after(struct node *n)
 	(void)vol_inherit(n->volume, &n->front, node_clock(n), false);
 	for (struct client *cl = next_waiting(n, 0, last); cl; cl = next_waiting(n, cl->req.id, last))
 		submit_again(cl);
-	vol_inherited(n->volume);
+	vol_resubmit_done(n->volume);
 	if (k->gap > 0 && n->paused_until < n->c->w.now + k->gap)
 		node_pause(n, n->c->w.now + k->gap);
 }

@@ -251,7 +251,7 @@ static void let_rest(struct node *n)
 		const struct client *cl = n->c->client[i];
 
 		if (cl->n == n && !cl->nfs && !cl->dead && !cl->busy && cl->req.ino)
-			(void)vol_rest(n->volume, &n->front, cl->req.ino);
+			(void)vol_evict(n->volume, &n->front, cl->req.ino);
 	}
 }
 

@@ -77,14 +77,14 @@ Test(fronts, an_inode_is_forgotten_when_all_have)
 Test(fronts, an_inode_rests_when_nothing_of_it_is_believed)
 {
 	know(1, "d", 5, DIR_MODE);
-	cr_assert_not(vol_rest(w.volume, &w.front, 5), "its name and its attributes are valid");
+	cr_assert_not(vol_evict(w.volume, &w.front, 5), "its name and its attributes are valid");
 	pass(NSEC_SEC);
 	expect("");
-	cr_assert_not(vol_rest(w.volume, &w.front, 5));
+	cr_assert_not(vol_evict(w.volume, &w.front, 5));
 	expect("kernel drops pages of 5\n");
-	cr_assert_not(vol_rest(w.volume, &w.front, 5), "it is not done yet");
+	cr_assert_not(vol_evict(w.volume, &w.front, 5), "it is not done yet");
 	settle();
-	cr_assert(vol_rest(w.volume, &w.front, 5));
+	cr_assert(vol_evict(w.volume, &w.front, 5));
 	recall_meta(5, 77);
 	pass(5 * NSEC_MSEC);
 	expect("kernel drops attributes of 5\n"

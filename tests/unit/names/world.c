@@ -178,7 +178,7 @@ void world_up(void)
 	static const struct volume_ops volume_ops = {.note = on_note};
 	static const struct front_ops front_ops = {
 		.invalidate = on_invalidate, .invalidate_entry = on_invalidate_entry,
-		.expire_entry = on_expire_entry, .uses_inodes = true};
+		.expire_entry = on_expire_entry, .pins_inodes = true};
 
 	rig_up(&(struct rig_script){.send = env_send,
 	                            .config = {.repair_every = 1000 * NSEC_SEC},

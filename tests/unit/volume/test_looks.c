@@ -91,25 +91,25 @@ Test(volume_looks, all_bytes_are_read)
 }
 
 /* Asks for the size before a read of 16 KiB, and is told it with `bytes` of the file. */
-static struct vol_along size_and(uint64_t handle, uint32_t bytes)
+static struct vol_prefetch size_and(uint64_t handle, uint32_t bytes)
 {
 	struct vol_req *req = request(VOL_GETATTR, handle);
 
-	req->flags = VOL_F_READS;
-	req->along.len = 16384;
+	req->flags = VOL_F_READ_FOLLOWS;
+	req->prefetch.len = 16384;
 	again(req);
 	other_tells(bytes, bytes);
 	cr_assert_eq(rc_of(req), 0, "%s", w.trace);
-	return req->along;
+	return req->prefetch;
 }
 
-static struct vol_req *reads_with(uint64_t handle, uint64_t off, struct vol_along along)
+static struct vol_req *reads_with(uint64_t handle, uint64_t off, struct vol_prefetch along)
 {
 	struct vol_req *req = request(VOL_READ, handle);
 
 	req->off = off;
 	req->len = 4096;
-	req->along = along;
+	req->prefetch = along;
 	again(req);
 	return req;
 }
@@ -117,11 +117,11 @@ static struct vol_req *reads_with(uint64_t handle, uint64_t off, struct vol_alon
 Test(volume_looks, bytes_that_came_with_the_size_need_no_question)
 {
 	const uint64_t handle = held_by_the_other();
-	const struct vol_along along = size_and(handle, 10000);
+	const struct vol_prefetch along = size_and(handle, 10000);
 	struct vol_req *req = reads_with(handle, 8192, along);
 
 	cr_assert_eq(rc_of(req), 0, "%s", w.trace);
-	cr_assert(req->looked);
+	cr_assert(req->remote);
 	cr_assert_eq(req->out.len, 10000 - 8192, "the file ends there");
 	iobuf_put(along.data.buf);
 }

@@ -664,7 +664,7 @@ Test(volume_write, a_seek_looks_further_and_further)
 	forget_trace();
 	again(seek);
 	cr_assert_eq(rc_of(seek), 0);
-	cr_assert_eq(seek->out_len, BLOCK + 1, "a hole");
+	cr_assert_eq(seek->seek_off, BLOCK + 1, "a hole");
 	cr_assert_null(strstr(w.trace, "from 257"), "%s", w.trace);
 	seek->flags = VOL_F_SEEK_DATA;
 	again(seek);

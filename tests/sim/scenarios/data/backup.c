@@ -40,7 +40,7 @@ static void writes(struct backup *b, uint32_t unit, uint32_t units, bool sync)
 static void reads(struct backup *b, uint32_t unit, uint32_t units)
 {
 	stage_expect(b->c, stage_read(b->reader, IMAGE, unit, units) == 0, "the backup reads");
-	stage_expect(b->c, b->reader->req.as_of != 0, "the backup needs no lease");
+	stage_expect(b->c, b->reader->req.as_of_seq != 0, "the backup needs no lease");
 }
 
 /* The first read is a look. After it the times that the holder tells are durable beforehand, so that answers
@@ -267,14 +267,14 @@ void scenario_backup(struct cluster *c)
 	/* Every other read is of the block that is being written. */
 	stage_expect(c, n >= 80 && crossed <= n / 2 * (2 * PAGE_BYTES + 512), "only what was written crosses");
 	stage_begin_seek(b.reader, IMAGE, 0, BLOCK);
-	stage_expect(c, stage_finish(b.reader, 6 * HALF) == 0 && b.reader->req.out_len == 0, "SEEK_DATA");
+	stage_expect(c, stage_finish(b.reader, 6 * HALF) == 0 && b.reader->req.seek_off == 0, "SEEK_DATA");
 	stage_expect(c, epoch(&b) == b.epoch, "the lease stays");
 
 	/* A backup that began while the guest was idle has a lease, and gives it up once. */
 	stage_wait(c, 6 * NSEC_SEC);
 	stage_expect(c, stage_read(b.reader, IMAGE, 0, BLOCK) == 0, "the backup reads an idle file");
 	asked = c->net.count[MSG_TYPE_peer_attr];
-	stage_expect(c, stage_read(b.reader, IMAGE, 0, BLOCK) == 0 && !b.reader->req.leaving &&
+	stage_expect(c, stage_read(b.reader, IMAGE, 0, BLOCK) == 0 && !b.reader->req.no_cache &&
 	                c->net.count[MSG_TYPE_peer_attr] == asked, "that is cached");
 	writes(&b, 0, 1, true);
 	b.epoch = epoch(&b);
