@@ -1,10 +1,12 @@
-foreach(dir volume fuse keeper nfs)
-	if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${dir}/CMakeLists.txt)
-		add_subdirectory(${dir})
-	endif()
+add_subdirectory(volume)
+add_subdirectory(keeper)
+# Each folder of a front end has a library dc_FOLDER_front, with its row of the table in front_ends.c.
+foreach(dir fuse nfs)
+	add_subdirectory(${dir})
+	list(APPEND front_ends dc_${dir}_front)
 endforeach()
-dc_library(dc_access access_uv.c nfs_uv.c floating_ip_uv.c stop_uv.c peer_shutdown.c admin.c admin_waits.c
+dc_library(dc_access access_uv.c front_ends.c stop_uv.c peer_shutdown.c admin.c admin_waits.c
 	kept_uv.c memory_sys.c report.c machine_sys.c
-	LIBS dc_keeper dc_fuse dc_nfs dc_nfs_listen dc_volume dc_server)
+	LIBS ${front_ends} dc_keeper dc_volume dc_server)
 dc_executable(distcloud-access main_uv.c LIBS dc_access)
 dc_install(distcloud-access distcloud-access.8)

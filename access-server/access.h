@@ -1,9 +1,9 @@
-/* The program distcloud-access: a volume behind a FUSE mount, on one libuv loop.
+/* The program distcloud-access: a volume behind its front ends, on one libuv loop.
  *
- * access_uv.c      session, volume and mount, wired together
+ * access_uv.c      session, volume and front ends, wired together
+ * front_ends.c     the table of front ends
  * kept_uv.c        what it gets from its keeper and predecessor, and leaves to its successor
- * nfs_uv.c         the NFS server, if there is one (floating_ip_uv.c: its floating IP)
- * stop_uv.c        the end: dirty data, leases, mount, connections, in that order
+ * stop_uv.c        the end: dirty data, leases, front ends, connections, in that order
  * peer_shutdown.c  whether core and hint servers that are told to end are needed here
  * admin.c          what `distcloud` may ask, answered in JSON
  * admin_waits.c    the requests that wait, for `distcloud why`
@@ -14,21 +14,19 @@
  * identity: an access server remembers nothing else. */
 #pragma once
 
-#include "access-server/fuse/fs.h"
+#include "access-server/front_ends.h"
 #include "access-server/keeper/keeper.h"
 #include "access-server/keeper/memory.h"
 #include "access-server/keeper/self.h"
-#include "access-server/nfs/listen/listen.h"
-#include "access-server/nfs/nfs.h"
 #include "access-server/volume/volume.h"
 #include "common/server/server_uv.h"
 
 enum stop_phase {
 	STOP_NOT,       /* serving */
-	STOP_QUIESCE,   /* the kernel writes its dirty pages */
+	STOP_FLUSH,     /* front ends write their dirty data */
 	STOP_SYNC,      /* the volume writes its own */
 	STOP_RELEASE,   /* leases go back */
-	STOP_MOUNT,     /* the mount and its threads end */
+	STOP_CLOSE,     /* front ends close */
 	STOP_NET,       /* connections close */
 	STOP_DONE,
 };
@@ -54,20 +52,29 @@ struct access_kept {
 	bool told_end;              /* serving_tell() was last called with 0 */
 };
 
+struct started_front {
+	const struct front_end *row;
+	void *self;
+};
+
+/* Over the started front ends that have this function. */
+#define FOR_EACH_FRONT(a, f, function) \
+	for (const struct started_front *f = (a)->front; f < (a)->front + (a)->fronts; f++) \
+		if (f->row->function)
+
 struct access {
 	struct server server;       /* the first member, see server_uv.h */
 	struct volume *volume;
 	struct access_kept kept;
-	struct fs *fs;              /* NULL: no mount */
-	struct nfs *nfs;            /* NULL: no NFS server */
-	struct nfs_listen *nfs_listen; /* NULL once its ports are closed */
-	char *nfs_clients;          /* as text, for showmount(8) */
-	struct access_service *service; /* NULL: no service address */
+	struct front_env front_env;
+	struct started_front front[FRONTS_MAX];
+	unsigned fronts;
 	bool net_gone;
 	unsigned maps_connected;    /* vol_maps() at our last connecting */
 	nsec_t fenced_since;        /* 0 if it is not fenced */
 
 	enum stop_phase phase;
+	unsigned stopping, flushing, closing; /* how many front ends have not finished that step */
 	nsec_t stop_by;             /* data that is not written by then is given up, */
 	nsec_t stop_latest;         /* which progress can put off until then */
 	nsec_t give_back_at;        /* when to look again for files that are held */
@@ -82,7 +89,7 @@ struct access {
 };
 
 /* --- access_uv.c --- */
-/* Connects, mounts, begins to serve. */
+/* Connects, starts the front ends, begins to serve. */
 MUST_CHECK int access_start(struct server *s, char *why, size_t why_size);
 nsec_t access_tick(struct server *s, nsec_t now);
 void access_recv(struct server *s, const struct msg *m);
@@ -100,25 +107,11 @@ void access_inherit(struct access *a); /* only a successor */
 void access_tell_standing(struct access *a, nsec_t now); /* the cluster's level, and whether it is reached */
 void access_leave_keeper(struct access *a);
 
-/* --- floating_ip_uv.c --- */
-MUST_CHECK int access_start_service(struct access *a); /* behind the NFS server's start */
-nsec_t access_tick_service(struct access *a, nsec_t now);
-void access_leave_service(struct access *a);
-void access_free_service(struct access *a);
-
 /* --- stop_uv.c --- */
 void access_stop(struct server *s);
 void access_stop_now(struct server *s); /* second signal: unwritten data is lost */
 /* Called from the loop after the ticks. Starts the next phase once the current one is complete. */
 void access_stop_step(struct access *a, nsec_t now);
-
-void access_end(struct access *a); /* once all connections are closed; until then nothing happens */
-
-/* --- nfs_uv.c --- */
-/* Returns as access_start(). */
-MUST_CHECK int access_start_nfs(struct access *a, char *why, size_t why_size);
-void access_stop_nfs(struct access *a); /* takes no more calls */
-void access_free_nfs(struct access *a);
 
 /* --- peer_shutdown.c --- */
 void access_asked_by_leaver(struct access *a, const struct msg *m);

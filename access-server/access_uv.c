@@ -1,14 +1,12 @@
 /* Connects the parts: messages go to the session or to the volume, and both get their ticks before the loop
  * sleeps. */
 #include "access-server/access.h"
-#include "access-server/fuse/bugs.h"
 #include "access-server/memory_sys.h"
-#include "access-server/volume/bugs.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/base/log.h"
+#include "common/config/front_keys.h"
 
 /* --- the volume's wishes --- */
 
@@ -58,12 +56,13 @@ static const struct volume_ops volume_ops = {
 static void on_up(void *ctx, session_id_t given, session_id_t before, const struct msg_r_session *r)
 {
 	struct access *a = ctx;
+	const struct config *c = &a->server.config;
 
 	if (given == before)
 		log_info("session.revived", "session %" PRIu64 " is valid again", given);
 	else
 		log_info("session.up", "session %" PRIu64 " opened: serving %s", given,
-		         a->server.config.mount[0] ? a->server.config.mount : "NFS");
+		         c->mount[0] ? c->mount : config_protocols(c).text);
 	if (vol_session_ops.up)
 		vol_session_ops.up(a->volume, given, before, r);
 }
@@ -200,11 +199,18 @@ static nsec_t obey_fence(struct access *a, nsec_t now)
 		a->fenced_since = now;
 	if (now - a->fenced_since < a->server.config.fence_wait)
 		return now + FENCE_LOOK;
-	if (a->fs)
-		fs_fail_waiting(a->fs);
-	if (a->nfs)
-		nfs_fail_waiting(a->nfs);
+	FOR_EACH_FRONT(a, f, fail_waiting)
+		f->row->fail_waiting(f->self);
 	return now + FENCE_LOOK;
+}
+
+static bool expects_request(const struct access *a, nsec_t now)
+{
+	FOR_EACH_FRONT(a, f, expects_request) {
+		if (f->row->expects_request(f->self, now))
+			return true;
+	}
+	return false;
 }
 
 nsec_t access_tick(struct server *s, nsec_t now)
@@ -215,85 +221,39 @@ nsec_t access_tick(struct server *s, nsec_t now)
 	if (a->phase < STOP_NET && a->volume) {
 		due = session_tick(s->session, now);
 		due = MIN(due, obey_fence(a, now));
-		due = MIN(due, a->fs ? fs_watch(a->fs, now) : NSEC_NEVER);
-		due = MIN(due, a->nfs ? nfs_tick(a->nfs, now) : NSEC_NEVER);
-		due = MIN(due, access_tick_service(a, now));
+		FOR_EACH_FRONT(a, f, tick)
+			due = MIN(due, f->row->tick(f->self, now));
 		due = MIN(due, vol_tick(a->volume, now));
-		due = MIN(due, a->fs ? fs_looks_until(a->fs) : NSEC_NEVER); /* answers to READ begin them */
+		FOR_EACH_FRONT(a, f, tick_after)
+			due = MIN(due, f->row->tick_after(f->self, now));
 		due = MIN(due, iobuf_shared_tick(now));
 		access_tell_standing(a, now);
 		connect_maps(a);
 	}
-	s->expects = a->phase == STOP_NOT && a->fs && fs_expects(a->fs, now);
+	s->expects = a->phase == STOP_NOT && expects_request(a, now);
 	access_stop_step(a, now);
 	return a->phase == STOP_NOT ? due : MIN(due, now + STOP_LOOK);
 }
 
-/* --- the mount --- */
+/* --- the start --- */
 
-static void on_unmounted(void *ctx)
+static int start_front_ends(struct access *a, char *why, size_t why_size)
 {
-	struct access *a = ctx;
+	const struct access_kept *k = &a->kept;
+	int rc = 0;
 
-	log_warn("mount.gone", "%s was unmounted by somebody else: stopping", a->server.config.mount);
-	server_stop(&a->server, EXIT_STOPPED);
-}
+	a->front_env = (struct front_env){.server = &a->server, .volume = a->volume,
+	                                  .has_keeper = k->socket >= 0, .restarted = k->successor,
+	                                  .previous_died = k->word.died_at, .kept_fd = k->fd,
+	                                  .saved_requests = k->memory.mount};
+	for (const struct front_end *const *row = front_ends; *row && rc == 0; row++) {
+		void *self = NULL;
 
-/* Bugs for testing the tests (fuse/bugs.h). Other builds have none. */
-static void plant_bugs(void)
-{
-#ifdef DC_PLANT_BUGS
-	const char *text = getenv("DISTCLOUD_FS_BUGS");
-	unsigned long bits = text ? strtoul(text, NULL, 0) : 0;
-
-	for (unsigned bug = FS_BUGS + 1; bits; bug++, bits >>= 1) {
-		if (bits & 1)
-			plant(bug);
+		if ((*row)->enabled(&a->server.config))
+			rc = (*row)->start(&a->front_env, &self, why, why_size);
+		if (self)
+			a->front[a->fronts++] = (struct started_front){*row, self};
 	}
-	if (PLANTED(FS_POISON))
-		plant(VOLUME_POISON);
-#endif
-}
-
-/* Requests wait for as long as the site is cut off. With such a limit the kernel then ends the whole mount. */
-static void warn_of_request_timeout(const char *name)
-{
-	char path[64], text[16] = "";
-	FILE *f;
-
-	snprintf(path, sizeof(path), "/proc/sys/fs/fuse/%s", name);
-	f = fopen(path, "re");
-	if (!f)
-		return;
-	if (fgets(text, sizeof(text), f) && strtoul(text, NULL, 10) > 0)
-		log_warn("mount.timeout",
-		         "sysctl fs.fuse.%s is %lu: the kernel ends the mount when a request waits that many "
-		         "seconds, as in a partition; set it to 0 and restart this server",
-		         name, strtoul(text, NULL, 10));
-	fclose(f);
-}
-
-static int start_mount(struct access *a, char *why, size_t why_size)
-{
-	static const struct fs_ops ops = {.unmounted = on_unmounted};
-	const struct config *given = &a->server.config;
-	struct fs_config config = {.mount = given->mount, .source = given->name,
-	                           .project = given->project, .project_name = given->project_name,
-	                           .as_glusterfs = given->mount_as_glusterfs,
-	                           .options = given->mount_options,
-	                           .memory = a->kept.memory.mount, .ledger = a->server.ledger,
-	                           .device = a->kept.fd[KEPT_DEVICE], .abort_file = a->kept.fd[KEPT_ABORT],
-	                           .kept = a->kept.socket >= 0};
-	const char *what = "the event loop takes no more handles";
-	int rc = fs_new(&a->fs, &a->server.loop, &config, &ops, a);
-
-	plant_bugs();
-	warn_of_request_timeout("default_request_timeout");
-	warn_of_request_timeout("max_request_timeout");
-	if (rc == 0)
-		rc = fs_start(a->fs, a->volume, &what);
-	if (rc < 0)
-		snprintf(why, why_size, "cannot mount %s: %s (%s)", a->server.config.mount, what, err_text(rc));
 	return rc;
 }
 
@@ -311,11 +271,7 @@ static int prepare(struct access *a, char *why, size_t why_size)
 		return rc;
 	server_start_session(s, 0, 0, &session_ops, a);
 	start_volume(a);
-	if (s->config.mount[0])
-		rc = start_mount(a, why, why_size);
-	if (rc == 0 && s->config.nfs)
-		rc = access_start_nfs(a, why, why_size);
-	return rc;
+	return start_front_ends(a, why, why_size);
 }
 
 int access_start(struct server *s, char *why, size_t why_size)
@@ -331,8 +287,8 @@ int access_start(struct server *s, char *why, size_t why_size)
 		access_tell_ready(a);
 	if (a->kept.successor)
 		access_inherit(a);
-	if (a->fs && fs_mounted(a->fs))
-		fs_serve(a->fs, a->kept.word.flags & KEEPER_CAREFUL);
+	FOR_EACH_FRONT(a, f, serve)
+		f->row->serve(f->self, a->kept.word.flags & KEEPER_CAREFUL);
 	if (rc < 0)
 		return rc;
 	log_info("access.up", "%s %s, %s%s", server_listening(s), s->config.listen,

@@ -1,11 +1,13 @@
 /* What `distcloud` may ask an access server, by a verb, answered as JSON:
  *
- *   stats       counters: what every server has, and those of the volume and the mount
+ *   stats       counters: what every server has, and those of the volume and the front ends
  *   file        {"ino": N}: the file as its holder has it now
  *   waits       {"path", "ino": N or 0}: the requests that wait (admin_waits.c)
- *   open-files  the files that programs and NFS clients have open
+ *   open-files  the files that programs and clients have open
  *   invalidate  {"ino": N}: the kernel drops what it caches of the inode */
 #include "access-server/access.h"
+
+#include <stdio.h>
 
 #include "access-server/volume/wait.h"
 #include "common/base/clock.h"
@@ -33,39 +35,14 @@ static json_t *volume_json(struct access *a)
 	return o;
 }
 
-static json_t *mount_json(struct access *a)
+static json_t *front_json(const struct started_front *f)
 {
-	struct fs_stats fs;
 	json_t *o = json_object();
 
-	fs_get_stats(a->fs, &fs);
-	admin_put_text(o, "on", a->server.config.mount);
-	admin_put_bool(o, "mounted", fs_mounted(a->fs));
-	admin_put(o, "calls", fs.calls);
-	admin_put(o, "in_flight", fs.in_flight);
-	admin_put(o, "inodes_known", fs.inodes_known);
-	admin_put(o, "sizes_told", fs.sizes_told);
-	admin_put(o, "invalidations", fs.invalidations);
-	admin_put(o, "interrupts", fs.interrupts);
-	return o;
-}
-
-static json_t *nfs_json(struct access *a)
-{
-	struct nfs_listen_stats listen = {0};
-	struct nfs_stats nfs;
-	json_t *o = json_object();
-
-	nfs_get_stats(a->nfs, &nfs);
-	if (a->nfs_listen)
-		nfs_listen_get_stats(a->nfs_listen, &listen);
-	admin_put(o, "connections", listen.conns);
-	admin_put(o, "refused", listen.refused);
-	admin_put(o, "calls", nfs.calls);
-	admin_put(o, "in_flight", nfs.under_way);
-	admin_put(o, "repeated", nfs.repeated);
-	admin_put(o, "stale", nfs.stale);
-	admin_put(o, "files_written", nfs.open_files);
+	if (f->row->connections)
+		admin_put(o, "connections", f->row->connections(f->self));
+	if (f->row->report)
+		f->row->report(f->self, o);
 	return o;
 }
 
@@ -87,10 +64,8 @@ void access_stats(struct server *s, json_t *o)
 	const struct map *map = vol_map(a->volume);
 
 	json_object_set_new(o, "volume", volume_json(a));
-	if (a->fs)
-		json_object_set_new(o, "mount", mount_json(a));
-	if (a->nfs)
-		json_object_set_new(o, "nfs", nfs_json(a));
+	FOR_EACH_FRONT(a, f, name)
+		json_object_set_new(o, f->row->name, front_json(f));
 	if (a->kept.socket >= 0)
 		json_object_set_new(o, "keeper", keeper_json(&a->kept.word));
 	admin_put(o, "map", map ? map->version : 0);
@@ -135,6 +110,18 @@ static json_t *run_file(void *ctx, const json_t *args, enum status *status)
 	return o;
 }
 
+/* Such as "nfs_connections", which is 0 if that front end is not enabled. */
+static void add_connections(const struct access *a, const struct front_end *row, json_t *o)
+{
+	uint64_t n = 0;
+	char key[64];
+
+	FOR_EACH_FRONT(a, f, connections)
+		n += f->row == row ? row->connections(f->self) : 0;
+	snprintf(key, sizeof(key), "%s_connections", row->name);
+	admin_put(o, key, n);
+}
+
 /* -> {"open": how many, "files": [{"ino", "path": "" if none is cached, "writing"}], "nfs_connections"} */
 static json_t *run_open_files(void *ctx, const json_t *args UNUSED, enum status *status UNUSED)
 {
@@ -142,7 +129,6 @@ static json_t *run_open_files(void *ctx, const json_t *args UNUSED, enum status 
 	struct vol_open_file file[OPEN_FILES_NAMED];
 	const unsigned open = vol_get_open_files(a->volume, file, OPEN_FILES_NAMED);
 	json_t *o = json_object(), *files = json_array();
-	struct nfs_listen_stats listen = {0};
 	char buffer[WAIT_PATH_BYTES];
 	size_t bytes = 0;
 
@@ -153,11 +139,11 @@ static json_t *run_open_files(void *ctx, const json_t *args UNUSED, enum status 
 		json_array_append_new(files, json_pack("{s:I, s:o, s:b}", "ino", (json_int_t)file[i].ino,
 		                                       "path", admin_path(path), "writing", file[i].writing));
 	}
-	if (a->nfs_listen)
-		nfs_listen_get_stats(a->nfs_listen, &listen);
 	admin_put(o, "open", open);
 	json_object_set_new(o, "files", files);
-	admin_put(o, "nfs_connections", listen.conns);
+	for (const struct front_end *const *row = front_ends; *row; row++)
+		if ((*row)->connections)
+			add_connections(a, *row, o);
 	return o;
 }
 
@@ -165,13 +151,17 @@ static json_t *run_invalidate(void *ctx, const json_t *args, enum status *status
 {
 	struct access *a = ctx;
 	uint64_t ino = (uint64_t)json_integer_value(json_object_get(args, "ino"));
+	bool caches = false;
 	json_t *o;
 
-	if (!a->fs)
+	FOR_EACH_FRONT(a, f, invalidate)
+		caches = true;
+	if (!caches)
 		return admin_refuse(status, STATUS_INVALID, "this server has no mount");
 	if (!ino)
 		return admin_refuse(status, STATUS_INVALID, "say which inode: {\"ino\": N}");
-	fs_invalidate(a->fs, ino);
+	FOR_EACH_FRONT(a, f, invalidate)
+		f->row->invalidate(f->self, ino);
 	o = json_object();
 	admin_put(o, "ino", ino);
 	return o;

@@ -154,8 +154,8 @@ void access_tell_ready(struct access *a)
 	}
 	memcpy(fd, k->fd, sizeof(fd));
 	fd[KEPT_LOCK] = a->server.dir.lock_fd;
-	if (a->fs)
-		fs_descriptors(a->fs, &fd[KEPT_DEVICE], &fd[KEPT_ABORT]);
+	FOR_EACH_FRONT(a, f, keep)
+		f->row->keep(f->self, fd);
 	say(a, SERVER_READY, fd);
 	CHECK(uv_poll_init(&a->server.loop, &k->poll, k->socket) == 0);
 	CHECK(uv_poll_start(&k->poll, UV_READABLE, on_word) == 0);
@@ -166,14 +166,20 @@ void access_inherit(struct access *a)
 {
 	const struct keeper_word *w = &a->kept.word;
 	const bool blame = w->flags & KEEPER_BLAME;
-	bool blamed = vol_inherit(a->volume, a->fs ? fs_front(a->fs) : NULL, w->died_at, blame);
+	const struct started_front *heir = NULL;
+	bool blamed;
 
-	if (a->fs)
-		blamed |= fs_inherit(a->fs, blame && !blamed);
+	FOR_EACH_FRONT(a, f, inherit) {
+		CHECK(!heir);
+		heir = f;
+	}
+	blamed = vol_inherit(a->volume, heir ? heir->row->handle_owner(heir->self) : NULL, w->died_at, blame);
+	if (heir)
+		blamed |= heir->row->inherit(heir->self, blame && !blamed);
 	iobuf_adopted();
 	if (blamed)
 		say(a, SERVER_BLAMED, NULL);
-	if (!a->fs)
+	if (!heir)
 		vol_resubmit_done(a->volume);
 }
 

@@ -161,6 +161,6 @@ void access_asked_by_leaver(struct access *a, const struct msg *m)
 	vol_note_paths(a->volume); /* while the paths are still known */
 	vol_get_stats(a->volume, &stats);
 	r.leaving_reply.unwritten = stats.buffered_bytes;
-	r.leaving_reply.needed = a->phase == STOP_NOT ? needed(a, l, now) : a->phase < STOP_MOUNT;
+	r.leaving_reply.needed = a->phase == STOP_NOT ? needed(a, l, now) : a->phase < STOP_CLOSE;
 	(void)a->server.env.send(&a->server.env, &r); /* if this is lost, the server asks again */
 }

@@ -33,8 +33,9 @@ bool access_report_host(struct server *s, unsigned index, struct host_report *r)
 	if (!vol_report_host(a->volume, index, r))
 		return false;
 	memcpy(&ip, r->client, sizeof(ip));
-	r->alive = !r->nfs || IN6_IS_ADDR_UNSPECIFIED(&ip) ||
-	           (a->nfs_listen && nfs_listen_has_client(a->nfs_listen, r->client));
+	r->alive = !r->nfs || IN6_IS_ADDR_UNSPECIFIED(&ip);
+	FOR_EACH_FRONT(a, f, has_client)
+		r->alive = r->alive || f->row->has_client(f->self, r->client);
 	if (!r->nfs)
 		machine_report(r);
 	else if (IN6_IS_ADDR_UNSPECIFIED(&ip))

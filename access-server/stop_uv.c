@@ -1,4 +1,4 @@
-/* Ending, in this order: the kernel's dirty pages, the volume's data, the leases, the mount, the connections.
+/* Ending, in this order: the front ends' dirty data, the volume's, the leases, the front ends, the connections.
  * Normally nothing is lost. If the cluster does not answer, the server gives up after STOP_WITHIN; the log
  * then names the files that lose data and how much, and the exit status says so too. */
 #include "access-server/access.h"
@@ -14,16 +14,54 @@
 #define RELEASE_WITHIN (3 * NSEC_SEC)
 #define GIVE_BACK_EVERY (100 * NSEC_MSEC)
 
-static void on_quiesced(void *ctx, bool free)
+static void end_if_done(struct access *a);
+static void close_fronts(struct access *a);
+
+static void on_stopped(void *ctx)
 {
 	struct access *a = ctx;
 
-	if (!free)
-		log_warn("mount.busy", "%s is in use: programs there will get errors", a->server.config.mount);
-	if (a->phase != STOP_QUIESCE)
+	a->stopping--;
+	end_if_done(a);
+}
+
+static void on_flushed(void *ctx)
+{
+	struct access *a = ctx;
+
+	if (--a->flushing > 0)
 		return;
 	a->phase = STOP_SYNC;
 	vol_end_changes(a->volume);
+}
+
+/* False: no front end has a cache to flush. */
+static bool flush_fronts(struct access *a)
+{
+	bool any = false;
+
+	a->flushing = 1; /* for this loop, as one may be done at once */
+	FOR_EACH_FRONT(a, f, flush) {
+		a->flushing++;
+		if (f->row->flush(f->self, on_flushed, a))
+			any = true;
+		else
+			a->flushing--;
+	}
+	if (!any)
+		return false;
+	a->phase = STOP_FLUSH;
+	on_flushed(a);
+	return true;
+}
+
+static uint64_t dirty_in_fronts(const struct access *a)
+{
+	uint64_t bytes = 0;
+
+	FOR_EACH_FRONT(a, f, dirty_bytes)
+		bytes += f->row->dirty_bytes(f->self);
+	return bytes;
 }
 
 static bool nothing_to_save(const struct access *a)
@@ -36,23 +74,22 @@ static bool nothing_to_save(const struct access *a)
 	return !stats.buffered_bytes && !session_valid(a->server.session);
 }
 
-static void stop_mount(struct access *a);
-
 void access_stop(struct server *s)
 {
 	struct access *a = (struct access *)s;
 
 	a->stop_by = clock_boottime() + STOP_WITHIN;
 	a->stop_latest = clock_boottime() + STOP_LATEST;
-	access_stop_nfs(a);
-	if (a->fs && fs_mounted(a->fs)) {
-		a->phase = STOP_QUIESCE;
-		fs_quiesce(a->fs, on_quiesced, a);
-	} else if (nothing_to_save(a)) {
-		stop_mount(a);
-	} else {
-		a->phase = STOP_SYNC;
+	FOR_EACH_FRONT(a, f, stop) {
+		a->stopping++;
+		f->row->stop(f->self, on_stopped, a);
 	}
+	if (flush_fronts(a))
+		return;
+	if (nothing_to_save(a))
+		close_fronts(a);
+	else
+		a->phase = STOP_SYNC;
 }
 
 void access_stop_now(struct server *s)
@@ -84,20 +121,22 @@ static void start_sync(struct access *a)
 	vol_submit(a->volume, &a->sync);
 }
 
-void access_end(struct access *a)
+static void end_if_done(struct access *a)
 {
 	struct server *s = &a->server;
 
-	if (!a->net_gone || a->nfs_listen)
+	if (!a->net_gone || a->stopping > 0)
 		return;
 	a->phase = STOP_DONE;
 	if (a->volume)
 		vol_free(a->volume);
-	access_free_nfs(a);
+	while (a->fronts > 0) {
+		const struct started_front *f = &a->front[--a->fronts];
+
+		f->row->free(f->self);
+	}
 	if (s->session)
 		session_free(s->session);
-	if (a->fs)
-		fs_free(a->fs);
 	if (s->ledger)
 		ledger_close(s->ledger);
 	access_leave_keeper(a);
@@ -109,13 +148,15 @@ static void on_net_gone(struct server *s)
 	struct access *a = (struct access *)s;
 
 	a->net_gone = true;
-	access_end(a);
+	end_if_done(a);
 }
 
-static void on_mount_gone(void *ctx)
+static void on_closed(void *ctx)
 {
 	struct access *a = ctx;
 
+	if (--a->closing > 0)
+		return;
 	a->phase = STOP_NET;
 	server_stop_net(&a->server, on_net_gone);
 }
@@ -169,28 +210,30 @@ static bool add_held(void *ctx, uint64_t ino, const char *path)
 static void tell_lost(struct access *a)
 {
 	struct lost l = {.len = 0};
-	uint64_t bytes, mapped;
+	uint64_t bytes, dirty;
 
 	if (!a->volume || a->told_lost)
 		return;
 	a->told_lost = true;
 	bytes = vol_each_unwritten(a->volume, add_lost, &l);
-	mapped = a->fs ? fs_unwritten(a->fs) : 0;
-	if (l.files == 0 && mapped == 0)
+	dirty = dirty_in_fronts(a);
+	if (l.files == 0 && dirty == 0)
 		return;
 	a->server.status = EXIT_FAILED;
 	log_error("stop.lost", "giving up %" PRIu64 " bytes of %u files, which are not in two sites yet: %s%s",
-	          bytes + mapped, l.files, l.names, l.unnamed ? " and others" : "");
+	          bytes + dirty, l.files, l.names, l.unnamed ? " and others" : "");
 }
 
-static void stop_mount(struct access *a)
+static void close_fronts(struct access *a)
 {
 	tell_lost(a);
-	a->phase = STOP_MOUNT;
-	if (a->fs)
-		fs_stop(a->fs, on_mount_gone, a);
-	else
-		on_mount_gone(a);
+	a->phase = STOP_CLOSE;
+	a->closing = 1; /* for this loop */
+	FOR_EACH_FRONT(a, f, close) {
+		a->closing++;
+		f->row->close(f->self, on_closed, a);
+	}
+	on_closed(a);
 }
 
 /* --- step by step --- */
@@ -213,19 +256,19 @@ static void sync_step(struct access *a, nsec_t now)
 {
 	see_progress(a, now);
 	if (now >= a->stop_by || nothing_to_save(a))
-		stop_mount(a);
-	else if (!a->syncing && !(a->fs && fs_unwritten(a->fs)))
+		close_fronts(a);
+	else if (!a->syncing && dirty_in_fronts(a) == 0)
 		start_sync(a);
 }
 
-static void quiesce_step(struct access *a, nsec_t now)
+static void flush_step(struct access *a, nsec_t now)
 {
 	see_progress(a, now);
-	/* The kernel waits for the volume, and the volume for the cluster. Ending the mount ends this, and
-	 * the quiescing thread too. */
-	if (now >= a->stop_by ||
-	    (nothing_to_save(a) && now >= a->stop_by - STOP_WITHIN + FENCED_STOP_WITHIN))
-		fs_abort(a->fs);
+	/* A cache waits for the volume, and the volume for the cluster. */
+	if (now < a->stop_by && !(nothing_to_save(a) && now >= a->stop_by - STOP_WITHIN + FENCED_STOP_WITHIN))
+		return;
+	FOR_EACH_FRONT(a, f, abort_flush)
+		f->row->abort_flush(f->self);
 }
 
 /* If a file is still held when the session ends, the next user of it starts its recovery. */
@@ -234,8 +277,8 @@ static void release_step(struct access *a, nsec_t now)
 	struct lost l = {.len = 0};
 	struct vol_stats stats;
 
-	if (vol_gave_back(a->volume) && !(a->fs && fs_unwritten(a->fs))) {
-		stop_mount(a);
+	if (vol_gave_back(a->volume) && dirty_in_fronts(a) == 0) {
+		close_fronts(a);
 		return;
 	}
 	if (now >= a->give_back_at) { /* pages of a mapping may have brought a file here again */
@@ -254,22 +297,19 @@ static void release_step(struct access *a, nsec_t now)
 	          "%" PRIu64 " files could not be given back: %s%s; others wait until this session has ended",
 	          stats.held, l.names, l.unnamed ? " and others" : "");
 	a->server.status = EXIT_FAILED;
-	stop_mount(a);
+	close_fronts(a);
 }
 
 void access_stop_step(struct access *a, nsec_t now)
 {
 	switch (a->phase) {
 	case STOP_NOT:
+	case STOP_CLOSE:
 	case STOP_NET:
 	case STOP_DONE:
 		return;
-	case STOP_MOUNT:
-		if (a->fs)
-			fs_kick(a->fs);
-		return;
-	case STOP_QUIESCE:
-		quiesce_step(a, now);
+	case STOP_FLUSH:
+		flush_step(a, now);
 		return;
 	case STOP_SYNC:
 		sync_step(a, now);

@@ -11,3 +11,4 @@ dc_library(dc_fuse
 	inodes/known_inodes_sys.c inodes/moved_dirs_sys.c
 	mount/guard_sys.c mount/mount_sys.c mount/session_sys.c mount/stop_sys.c
 	LIBS dc_volume dc_ledger dc_wire PkgConfig::UV PkgConfig::FUSE PkgConfig::URCU Threads::Threads)
+dc_library(dc_fuse_front front_uv.c LIBS dc_fuse dc_server)

@@ -14,3 +14,4 @@ dc_library(dc_nfs_listen failover/address_sys.c
 	listen/address_watch_uv.c listen/allowlist_uv.c listen/conn_uv.c listen/listen_uv.c listen/liveness.c
 	listen/rpcbind_sys.c
 	LIBS dc_nfs_wire dc_topology PkgConfig::UV)
+dc_library(dc_nfs_front front/floating_ip_uv.c front/front_uv.c LIBS dc_nfs_listen dc_nfs dc_server)

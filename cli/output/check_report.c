@@ -1,6 +1,7 @@
 #include "cli/output/check_report.h"
 
 #include "common/base/text.h"
+#include "common/config/front_keys.h"
 #include "common/server/admin.h"
 
 #include <stdio.h>
@@ -172,11 +173,13 @@ void report_server(struct report *r, const struct config *c)
 void report_server_here(struct report *r, const struct config *c, const char *name, const char *file)
 {
 	const bool own_file = strcmp(file, r->path) != 0;
+	char alone[sizeof(struct protocols) + sizeof(" alone")];
 
+	snprintf(alone, sizeof(alone), "%s alone", config_protocols(c).text);
 	add_server(r, c, name, file);
 	report_line(r, "%-9s id %" PRIu32 ", listens on %s, %s %s%s%s%s", name, c->id, c->listen,
 	            c->kind != SERVER_ACCESS ? "data in" : c->mount[0] ? "mounts" : "serves",
-	            c->kind != SERVER_ACCESS ? c->directory : c->mount[0] ? c->mount : "NFS alone",
+	            c->kind != SERVER_ACCESS ? c->directory : c->mount[0] ? c->mount : alone,
 	            own_file ? "; from " : "", own_file ? file : "", own_file ? " alone" : "");
 	say_advertised(r, c);
 }

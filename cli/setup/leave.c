@@ -4,6 +4,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/mem.h"
+#include "common/config/front_keys.h"
 #include "common/wire/level.h"
 #include "cli/host/ownership.h"
 
@@ -69,19 +70,24 @@ static bool mount_is_unused(const struct config *server)
 	                          "away first", pid, server->mount);
 }
 
-static bool nfs_is_unused(struct setup *s, const struct config *server, const char *name)
+static bool has_no_clients(struct setup *s, const struct config *server, const char *name,
+                           const struct front_key *front)
 {
 	json_t *stats = NULL;
 	const int rc =
 		ask(s->ctl.ask, server->id, server->listen, server->id, "stats", NULL, s->ctl.timeout, &stats);
-	const uint64_t n = ctl_number(json_object_get(stats, "nfs"), "connections");
+	const uint64_t n = ctl_number(json_object_get(stats, front->key), "connections");
 
 	json_decref(stats);
 	if (rc < 0)
-		return setup_fail("access server %" PRIu32 " does not say whether it has NFS clients: move "
-		                  "them away, and stop distcloud@%s", server->id, name);
-	return n == 0 ||
-	       setup_fail("access server %" PRIu32 " has %" PRIu64 " NFS connection%s: unmount it on the "
+		return setup_fail("access server %" PRIu32 " does not say whether it has %s clients: move "
+		                  "them away, and stop distcloud@%s", server->id, front->protocol, name);
+	if (n == 0)
+		return true;
+	if (strcmp(front->key, "nfs") != 0)
+		return setup_fail("access server %" PRIu32 " has %" PRIu64 " %s connection%s: disconnect its "
+		                  "clients first", server->id, n, front->protocol, n == 1 ? "" : "s");
+	return setup_fail("access server %" PRIu32 " has %" PRIu64 " NFS connection%s: unmount it on the "
 	                  "clients first; if they use a floating IP, stop distcloud@%s, and another server "
 	                  "takes them over", server->id, n, n == 1 ? "" : "s", name);
 }
@@ -90,12 +96,14 @@ static bool is_unused(struct setup *s)
 {
 	for (unsigned i = 0; i < s->config.servers; i++) {
 		const struct config *server = setup_server(s, i);
+		struct front_key front;
 
 		if (!server || (server->mount[0] && !mount_is_unused(server)))
 			return false;
-		if (server->kind == SERVER_ACCESS && server->nfs && files_in_use(server->directory) &&
-		    !nfs_is_unused(s, server, s->config.here[i].name))
-			return false;
+		for (unsigned k = 0; server->kind == SERVER_ACCESS && config_front_key(server, k, &front); k++)
+			if (files_in_use(server->directory) &&
+			    !has_no_clients(s, server, s->config.here[i].name, &front))
+				return false;
 	}
 	return true;
 }

@@ -1,6 +1,8 @@
 /* What must hold between the keys of a configuration, and what follows from them. */
 #include "common/config/parser.h"
 
+#include "common/config/front_keys.h"
+
 #define ACCESS_MEMORY_LEAST (128 * CONFIG_MiB)
 
 static void check_sites(struct parser *p)
@@ -121,8 +123,9 @@ int config_check_cache(struct parser *p)
 static void check_mount(struct parser *p)
 {
 	const struct config *c = p->c;
+	struct front_key other;
 
-	if (c->mount[0] != '\0' || c->nfs)
+	if (c->mount[0] != '\0' || config_front_key(c, 0, &other))
 		return;
 	for (unsigned i = 0; i < c->servers; i++) {
 		const struct config_here *here = &c->here[i];

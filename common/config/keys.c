@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "common/config/front_keys.h"
+
 #define SERVER_ANY 0
 
 #define VALUE(key, its_type, its_kind, its_default, ...) \
@@ -191,4 +193,33 @@ void config_check_limits(struct parser *p)
 	for (const struct config_key *k = keys; k < keys + ARRAY_LEN(keys); k++)
 		if (is_for(k, p->c->kind) && (!check_least(p, k) || (k->check && !k->check(p))))
 			return;
+}
+
+/* --- front ends --- */
+
+bool config_front_key(const struct config *c, unsigned index, struct front_key *out)
+{
+	for (const struct config_key *k = keys; k < keys + ARRAY_LEN(keys); k++) {
+		if (!k->protocol)
+			continue;
+		CHECK(k->type == KEY_YES_NO);
+		if (*(const bool *)((const char *)c + k->field) && index-- == 0) {
+			*out = (struct front_key){k->name, k->protocol};
+			return true;
+		}
+	}
+	return false;
+}
+
+struct protocols config_protocols(const struct config *c)
+{
+	struct protocols all = {""};
+	struct front_key f;
+
+	for (unsigned i = 0; config_front_key(c, i, &f); i++) {
+		const size_t len = strlen(all.text);
+
+		snprintf(all.text + len, sizeof(all.text) - len, "%s%s", i ? " and " : "", f.protocol);
+	}
+	return all;
 }

@@ -54,7 +54,7 @@
 	OWN(SERVER, mount_type, ACCESS, config_take_mount_type) \
 	OWN(SERVER, mount_options, ACCESS, config_take_mount_options, .others_ignore = true) \
 	OWN(SERVER, project, ACCESS, config_take_project) \
-	VALUE(nfs, YES_NO, ACCESS, false) \
+	VALUE(nfs, YES_NO, ACCESS, false, .protocol = "NFS") \
 	OWN(SERVER, nfs_clients, ACCESS, config_take_nfs_clients) \
 	OWN(SERVER, nfs_address, ACCESS, config_take_nfs_address) \
 	OWN(SERVER, nfs_version, ACCESS, config_take_nfs_version) \

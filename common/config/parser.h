@@ -86,6 +86,7 @@ struct config_key {
 	uint64_t least;          /* of a size or duration */
 	bool never;              /* the duration may be "never" */
 	config_check_key *check;
+	const char *protocol;    /* yes enables a front end, which messages call so (front_keys.h) */
 	bool from_machine;       /* a line of [machine] gives it, so [server NAME] must not */
 	bool others_ignore;      /* servers of another kind accept it, as earlier releases did */
 };

@@ -91,13 +91,14 @@ LAB_OF_FILE = {f"access-server/{name}.c": tests for names, tests in {
     "fuse/inodes/moved_dirs_sys fuse/inodes/deleted_inodes_sys": ("durable", "posix"),
     "fuse/requests/reply_sys fuse/pages/invalidate_sys": ("durable", "kernel_cache", "posix"),
     "fuse/pages/writeback_sys": ("durable", "full_disk", "posix"),
-    "fuse/mount/stop_sys fuse/mount/session_sys fuse/mount/mount_sys stop_uv": ("durable", "restart", "signals"),
+    "fuse/mount/stop_sys fuse/mount/session_sys fuse/mount/mount_sys fuse/front_uv stop_uv": ("durable", "restart", "signals"),
     "fuse/inodes/known_inodes_sys fuse/inodes/forget_sys": ("known_files",),
     "fuse/pages/recalls_sys fuse/mount/guard_sys fuse/pages/pages_sys": ("kernel_locked",),
     "fuse/size/size_uv fuse/size/stat_helper_sys fuse/size/size_pending_sys": ("size_seen",),
     "fuse/requests/call_sys fuse/requests/caller_sys": ("signals",),
     "fuse/pages/remote_read_sys": ("hypervisor_calls",),
-    "floating_ip_uv": ("nfs_address 4.2",),
+    "nfs/front/front_uv": ("nfs_session",),
+    "nfs/front/floating_ip_uv": ("nfs_address 4.2",),
 }.items() for name in names.split()}
 SERVERS = ("distcloud", "distcloud-access", "distcloud-core", "distcloud-hint", "access_with_bugs")
 CLIENTS = ("kernel_io", "nfs_session", "distcloud-wan")

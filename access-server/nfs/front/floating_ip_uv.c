@@ -1,5 +1,5 @@
 /* The service address of the NFS server: on this machine's network while failover.h says so. */
-#include "access-server/access.h"
+#include "access-server/nfs/front/private.h"
 
 #include <arpa/inet.h>
 
@@ -13,8 +13,8 @@
 #define TELL_TIMES 6  /* at first; packets may be lost */
 #define TELL_EVERY 30 /* later: switches forget */
 
-struct access_service {
-	struct access *a;
+struct service_address {
+	struct nfs_front *front;
 	struct floating_ip *service;
 	uint32_t ip;
 	unsigned bits;
@@ -23,7 +23,7 @@ struct access_service {
 	uint8_t clients[FLOATING_IP_CLIENTS_MAX * FLOATING_IP_CLIENT_BYTES];
 };
 
-static void tell_clients(const struct access_service *s, struct span clients)
+static void tell_clients(const struct service_address *s, struct span clients)
 {
 	for (uint32_t at = 0; at + FLOATING_IP_CLIENT_BYTES <= clients.len; at += FLOATING_IP_CLIENT_BYTES) {
 		uint32_t ip;
@@ -37,7 +37,7 @@ static void tell_clients(const struct access_service *s, struct span clients)
 
 static int on_here(void *ctx, unsigned times, struct span clients)
 {
-	struct access_service *s = ctx;
+	struct service_address *s = ctx;
 	int device = address_renew(s->ip, s->bits, LIFE_SEC);
 
 	if (device < 0) {
@@ -51,8 +51,8 @@ static int on_here(void *ctx, unsigned times, struct span clients)
 	s->refused = 0;
 	if (times == 0) {
 		log_info("nfs.address", "%s is served here now", s->text);
-		if (s->a->nfs_listen)
-			nfs_listen_took_over(s->a->nfs_listen);
+		if (s->front->listen)
+			nfs_listen_took_over(s->front->listen);
 	}
 	if (times < TELL_TIMES || times % TELL_EVERY == 0)
 		address_announce(s->ip, device);
@@ -63,7 +63,7 @@ static int on_here(void *ctx, unsigned times, struct span clients)
 
 static void on_gone(void *ctx)
 {
-	struct access_service *s = ctx;
+	struct service_address *s = ctx;
 
 	address_remove(s->ip, s->bits);
 	log_info("nfs.address", "%s is not served here any more", s->text);
@@ -71,57 +71,58 @@ static void on_gone(void *ctx)
 
 static struct span on_clients(void *ctx)
 {
-	struct access_service *s = ctx;
+	struct service_address *s = ctx;
 	unsigned n = 0;
 
-	if (s->a->nfs_listen)
-		n = nfs_listen_clients(s->a->nfs_listen, s->ip, s->clients, FLOATING_IP_CLIENTS_MAX);
+	if (s->front->listen)
+		n = nfs_listen_clients(s->front->listen, s->ip, s->clients, FLOATING_IP_CLIENTS_MAX);
 	return (struct span){s->clients, n * FLOATING_IP_CLIENT_BYTES};
 }
 
-int access_start_service(struct access *a)
+int service_address_start(struct nfs_front *f)
 {
 	static const struct floating_ip_ops ops = {.here = on_here, .gone = on_gone, .clients = on_clients};
-	const struct prefix *given = &a->server.config.nfs_address;
-	struct access_service *s;
+	struct server *server = f->env->server;
+	const struct prefix *given = &server->config.nfs_address;
+	struct service_address *s;
 	int rc;
 
 	if (!given->family)
 		return 0;
 	s = mem_new(sizeof(*s));
-	s->a = a;
+	s->front = f;
 	s->bits = given->bits;
 	memcpy(&s->ip, given->addr, 4);
 	(void)inet_ntop(AF_INET, &s->ip, s->text, sizeof(s->text));
-	a->service = s;
-	s->service = floating_ip_new(&a->server.env, a->volume, a->server.session, s->ip, &ops, s);
-	rc = nfs_listen_at(a->nfs_listen, s->text, NFS3_PORT);
+	f->address = s;
+	s->service = floating_ip_new(&server->env, f->env->volume, server->session, s->ip, &ops, s);
+	rc = nfs_listen_at(f->listen, s->text, NFS3_PORT);
 	if (rc == 0)
-		rc = nfs_listen_portmap(a->nfs_listen, s->text);
+		rc = nfs_listen_portmap(f->listen, s->text);
 	return rc;
 }
 
-nsec_t access_tick_service(struct access *a, nsec_t now)
+nsec_t service_address_tick(struct nfs_front *f, nsec_t now)
 {
-	return a->service ? floating_ip_tick(a->service->service, now) : NSEC_NEVER;
+	return f->address ? floating_ip_tick(f->address->service, now) : NSEC_NEVER;
 }
 
-void access_leave_service(struct access *a)
+void service_address_leave(struct nfs_front *f)
 {
-	struct access_service *s = a->service;
+	struct service_address *s = f->address;
 
 	if (!s)
 		return;
-	if (a->kept.successor && clock_boottime() < a->kept.word.died_at + LIFE_SEC * NSEC_SEC)
+	if (f->env->restarted && clock_boottime() < f->env->previous_died + LIFE_SEC * NSEC_SEC)
 		address_remove(s->ip, s->bits); /* the predecessor's, if this one has not claimed it yet */
 	floating_ip_leave(s->service);
 }
 
-void access_free_service(struct access *a)
+void service_address_free(struct nfs_front *f)
 {
-	if (!a->service)
+	if (!f->address)
 		return;
-	floating_ip_free(a->service->service);
-	mem_free(a->service);
-	a->service = NULL;
+	floating_ip_free(f->address->service);
+	mem_free(f->address);
+	f->address = NULL;
 }
