@@ -1,3 +1,3 @@
-dc_library(dc_store store.c format.c index.c space.c holes.c submit.c prepare.c record.c journal.c apply.c
-	checkpoint.c checkpoint_index.c checkpoint_pace.c read.c replay.c open.c walk.c throttle.c read_queue.c grow.c
+dc_library(dc_store store.c format/format.c index/index.c space/space.c space/holes.c write/submit.c write/prepare.c format/record.c write/commit.c index/apply.c
+	checkpoint/checkpoint.c index/save.c checkpoint/pace.c read/read.c open/replay.c open/open.c index/walk.c write/throttle.c read/read_queue.c space/grow.c
 	LIBS dc_wire dc_schedule dc_kv_mem)

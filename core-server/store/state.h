@@ -1,7 +1,7 @@
 /* What the parts of the store share. Private to core-server/store.
  *
  * A change passes: submit.c (order; throttle.c: admission) -> prepare.c (old pages read and merged, large data
- * written to new space) -> journal.c (one record and one sync for all that wait) -> apply.c (durable:
+ * written to new space) -> commit.c (one record and one sync for all that wait) -> apply.c (durable:
  * becomes the state that reads see) -> checkpoint.c (moves it to the data file and the kv). */
 #pragma once
 
@@ -13,10 +13,10 @@
 
 #include "common/base/mem.h"
 #include "core-server/store/bugs.h"
-#include "core-server/store/grow.h"
-#include "core-server/store/holes.h"
+#include "core-server/store/space/grow.h"
+#include "core-server/store/space/holes.h"
 #include "core-server/store/store.h"
-#include "core-server/store/throttle.h"
+#include "core-server/store/write/throttle.h"
 
 #define LEAF_SHIFT 6
 #define LEAF_PAGES (1u << LEAF_SHIFT)
@@ -429,7 +429,7 @@ void prepare_start(struct op *op);
 void prepare_drop(struct op *op);
 void prepare_free(struct op *op);
 
-/* journal.c */
+/* commit.c */
 void journal_push(struct op *op);
 void journal_data_written(struct op *op);
 void journal_start(struct store *s);
@@ -462,7 +462,7 @@ void change_fini(struct change *c);
 void apply_change(struct store *s, const struct change *c, struct jbuf *buf, uint8_t *pages);
 void apply_damage(struct store *s, const struct footprint *f);
 
-/* checkpoint_pace.c */
+/* checkpoint/pace.c */
 void pace_start(struct store *s, struct pace *p);
 /* How many of this many pages should be on their way home by now; `begun` are. */
 size_t pace_due(const struct store *s, struct pace *p, size_t pages, size_t begun);

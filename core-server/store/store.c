@@ -1,5 +1,5 @@
 /* Life of a store, failure, and answers that must wait for the loop. */
-#include "core-server/store/format.h"
+#include "core-server/store/format/format.h"
 
 #include <stdio.h>
 

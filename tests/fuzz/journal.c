@@ -5,7 +5,7 @@
  * u16 value. A record sealed again gets past the sums, to everything behind them. */
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
-#include "core-server/store/format.h"
+#include "core-server/store/format/format.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/store/rig.h"
 

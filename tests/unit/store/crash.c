@@ -9,7 +9,7 @@
 #include "common/base/planted.h"
 #include "common/base/random.h"
 #include "common/base/trace.h"
-#include "core-server/store/format.h"
+#include "core-server/store/format/format.h"
 #include "tests/unit/store/rig.h"
 
 #define FILES 3

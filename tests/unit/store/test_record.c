@@ -3,7 +3,7 @@
 
 #include "common/base/bytes.h"
 #include "common/base/random.h"
-#include "core-server/store/format.h"
+#include "core-server/store/format/format.h"
 
 static struct random rnd;
 

@@ -1,7 +1,7 @@
 /* The cache of file and block records. What is dirty or held stays; the rest goes, least recently
  * used first, when index_bytes is passed. A record that fails its checksum is damage: the block or
  * file counts for nothing and is rewritten as damaged by the next checkpoint. */
-#include "core-server/store/format.h"
+#include "core-server/store/format/format.h"
 
 #include "common/base/trace.h"
 

@@ -17,7 +17,7 @@
  *   H                      free pages of the data file that may have no blocks: runs (u32 location, u32 pages)
  *
  * A value that fails its sum is damage: ERR_CORRUPT here, a damaged block or file above. */
-#include "core-server/store/format.h"
+#include "core-server/store/format/format.h"
 
 #include <endian.h>
 

@@ -13,7 +13,7 @@
  * The list may name pages that have blocks after all, even pages in use: when the store is opened these
  * are left out, and the others cost a call that does nothing. If the list is lost, a new one names all
  * free pages. */
-#include "core-server/store/format.h"
+#include "core-server/store/format/format.h"
 
 #include "common/base/trace.h"
 

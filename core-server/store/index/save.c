@@ -3,9 +3,9 @@
  *
  * A large deleted file has more page tables than may be removed before the journal is cut: writers need
  * it. The rest waits for the next checkpoint, and a record in the kv says what the journal said. */
-#include "core-server/store/checkpoint_index.h"
+#include "core-server/store/index/save.h"
 
-#include "core-server/store/format.h"
+#include "core-server/store/format/format.h"
 
 #define REMOVE_LEAST 8 /* for one file at once, which suffices for many small ones */
 #define TURN_MAX (20 * NSEC_MSEC)

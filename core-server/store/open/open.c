@@ -7,7 +7,7 @@
  *
  * The index (superblock in the kv) and the journal's header carry the start counter: the header is
  * written first, so it is equal or one ahead. Anything else was put together from different times. */
-#include "core-server/store/replay.h"
+#include "core-server/store/open/replay.h"
 
 
 #include "common/base/bytes.h"

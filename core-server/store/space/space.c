@@ -7,7 +7,7 @@
  *
  * The file is grown when space is promised, not when it is used: what was promised is there. */
 #include "common/topology/capacity.h"
-#include "core-server/store/format.h"
+#include "core-server/store/format/format.h"
 
 static bool bit(const uint64_t *v, uint64_t i)
 {

@@ -8,7 +8,7 @@
  *
  * The search meets pages that nobody needs any more: one that cannot be read is taken for such. Where a record
  * is expected it ends the start instead, and nothing is changed: the next one may be able to read it. */
-#include "core-server/store/replay.h"
+#include "core-server/store/open/replay.h"
 
 #include "common/base/bytes.h"
 #include "common/base/trace.h"

@@ -2,7 +2,7 @@
  * journal). Gone once the store serves. */
 #pragma once
 
-#include "core-server/store/format.h"
+#include "core-server/store/format/format.h"
 
 #define REPLAY_WINDOW_BYTES ((uint64_t)1 << 20)
 #define REPLAY_UNREADABLE_MAX 16 /* with more in one window the whole disk is bad, not some sectors */

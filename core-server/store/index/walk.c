@@ -1,6 +1,6 @@
 /* A walk over the block records of a file. The first are looked up one by one, as most files have few. The rest
  * is read straight from the kv, or taken from memory if a checkpoint has yet to write it there. */
-#include "core-server/store/format.h"
+#include "core-server/store/format/format.h"
 
 #include <stdlib.h>
 

@@ -4,15 +4,15 @@
  *   cut      the dirty lists become the cut lists; from here changes dirty things for the next one.
  *            Overlay pages without a place get one, neighbours beside each other
  *   readers  wait until no read is older than the cut: places will be overwritten
- *   write    overlay pages go to their places, at leisure (checkpoint_pace.c); places in a row in one write
+ *   write    overlay pages go to their places, at leisure (checkpoint/pace.c); places in a row in one write
  *   sync     of the data file
  *   index    kv transactions of bounded size; the last one moves the journal's start to the cut
  *   commit   of each of them, while requests go on
  *   finish   written overlay pages are dropped, replaced space is given back
  *
- * What index writes (checkpoint_index.c) may be newer than the cut: replay from the cut ends in the same state
+ * What index writes (index/save.c) may be newer than the cut: replay from the cut ends in the same state
  * (apply.c). A block's record and page tables go into one transaction, with the allocator bits they imply. */
-#include "core-server/store/checkpoint_index.h"
+#include "core-server/store/index/save.h"
 
 #include <stdlib.h>
 
@@ -460,7 +460,7 @@ nsec_t checkpoint_tick(struct store *s, nsec_t now)
 void checkpoint_want(struct store *s)
 {
 	if (s->checkpoint && s->checkpoint->phase == PHASE_WRITE && !s->checkpoint->writing)
-		store_kick(s); /* it was slowed down (checkpoint_pace.c) */
+		store_kick(s); /* it was slowed down (checkpoint/pace.c) */
 	if (s->checkpoint || s->failed || !s->serving)
 		return;
 	s->checkpoint = mem_new(sizeof(*s->checkpoint));

@@ -1,4 +1,4 @@
-/* What a checkpoint writes into the kv (checkpoint_index.c). */
+/* What a checkpoint writes into the kv (index/save.c). */
 #pragma once
 
 #include "core-server/store/state.h"
