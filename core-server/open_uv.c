@@ -7,7 +7,7 @@
 #include "common/disk/disk_uring.h"
 #include "common/server/heap_sys.h"
 
-/* Page tables take about a hundredth of the data, files of one page an eighth (store/space/space.c); LMDB keeps
+/* Page tables take about a hundredth of the data, files of one page an eighth (space/capacity.c); LMDB keeps
  * old versions during a checkpoint. Twice that, so that never the index but the disk is full first. The file
  * is sparse: this is a bound, not a size, and a store that was made with a lower one grows beyond it. */
 static uint64_t kv_bytes(uint64_t data)

@@ -1,3 +1,11 @@
-dc_library(dc_store store.c format/format.c index/index.c space/space.c space/holes.c write/submit.c write/prepare.c format/record.c write/commit.c index/apply.c
-	checkpoint/checkpoint.c index/save.c checkpoint/pace.c read/read.c open/replay.c open/open.c index/walk.c write/throttle.c read/read_queue.c space/grow.c
+dc_library(dc_store store.c
+	engine/engine.c
+	format/format.c format/grains.c format/record.c
+	journal/journal.c
+	space/bitmap.c space/capacity.c space/grow.c space/holes.c space/reuse.c space/space.c
+	index/apply.c index/cut.c index/index.c index/save.c index/walk.c
+	read/read.c read/read_queue.c read/scrub.c
+	checkpoint/checkpoint.c checkpoint/pace.c
+	write/commit.c write/op.c write/prepare.c write/submit.c write/throttle.c
+	open/open.c open/replay.c
 	LIBS dc_wire dc_schedule dc_kv_mem)

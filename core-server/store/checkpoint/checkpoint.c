@@ -4,7 +4,7 @@
  *   cut      the dirty lists become the cut lists; from here changes dirty things for the next one.
  *            Overlay pages without a place get one, neighbours beside each other
  *   readers  wait until no read is older than the cut: places will be overwritten
- *   write    overlay pages go to their places, at leisure (checkpoint/pace.c); places in a row in one write
+ *   write    overlay pages go to their places, at leisure (pace.c); places in a row in one write
  *   sync     of the data file
  *   index    kv transactions of bounded size; the last one moves the journal's start to the cut
  *   commit   of each of them, while requests go on
@@ -12,7 +12,7 @@
  *
  * What index writes (index/save.c) may be newer than the cut: replay from the cut ends in the same state
  * (apply.c). A block's record and page tables go into one transaction, with the allocator bits they imply. */
-#include "core-server/store/index/save.h"
+#include "core-server/store/format/format.h"
 
 #include <stdlib.h>
 
@@ -22,15 +22,19 @@
 #define RUN_PAGES_MAX 64
 #define PACE_EVERY (2 * NSEC_MSEC)
 
-struct item {
-	struct blk *blk;
-	uint32_t page;
-	uint32_t loc;
-	uint8_t *mem;
-	struct jbuf *buf;
-};
-
 enum phase { PHASE_READERS, PHASE_WRITE, PHASE_SYNC, PHASE_INDEX, PHASE_COMMIT };
+
+/* A call of store_checkpoint(). */
+struct waiter {
+	struct store *store;
+	bool answered;             /* done() is on its way */
+	void (*done)(void *ctx, int rc);
+	void *ctx;
+	uint64_t seq;
+	struct later later;
+	int rc;
+	struct waiter *prev, *next;
+};
 
 struct home_write {
 	struct checkpoint *checkpoint;
@@ -45,21 +49,21 @@ struct checkpoint {
 	uint64_t guard_seq;
 	struct pace pace;
 	nsec_t step_at;
-	struct item *items;
+	struct home_page *items;
 	size_t items_n, items_max, next;
 	unsigned writing;
 	struct home_write writes[WRITES_MAX];
 	struct disk_req sync;
 	bool wrote;
 	bool syncing;
-	struct moved moved;
+	struct index_cursor cursor;
 	bool indexed;              /* the transaction under way is the last one */
 };
 
 /* A checkpoint with nothing to move would only run again and again. */
 bool checkpoint_useful(const struct store *s)
 {
-	return s->dirty_blks || s->dirty_files || s->journal.used;
+	return s->index.dirty_blks || s->index.dirty_files || s->journal.used;
 }
 
 /* Soon if the disk is full, since the space of deleted files is needed, or if much was deleted, since people
@@ -75,11 +79,11 @@ bool checkpoint_due(const struct store *s, nsec_t now)
 {
 	if (!checkpoint_useful(s))
 		return false;
-	if (s->overlay_bytes + s->dirty_bytes > s->config.cache_bytes / 2)
+	if (s->journal.memory + s->index.dirty_bytes > s->config.cache_bytes / 2)
 		return true;
 	if (s->journal.used > (s->journal.bytes - JOURNAL_FIRST) / 2)
 		return true;
-	return s->dirty_since && now - s->dirty_since >= checkpoint_interval(s);
+	return s->index.dirty_since && now - s->index.dirty_since >= checkpoint_interval(s);
 }
 
 static void add_items(struct checkpoint *c, struct blk *b, unsigned leaf)
@@ -94,8 +98,8 @@ static void add_items(struct checkpoint *c, struct blk *b, unsigned leaf)
 			c->items_max = c->items_max ? c->items_max * 2 : 256;
 			c->items = mem_resize(c->items, c->items_max, sizeof(*c->items));
 		}
-		l->overlay->buf[i]->refs++;
-		c->items[c->items_n++] = (struct item){
+		jbuf_get(l->overlay->buf[i]);
+		c->items[c->items_n++] = (struct home_page){
 			.blk = b,
 			.page = leaf * LEAF_PAGES + i,
 			.loc = l->loc[i],
@@ -103,11 +107,6 @@ static void add_items(struct checkpoint *c, struct blk *b, unsigned leaf)
 			.buf = l->overlay->buf[i],
 		};
 	}
-}
-
-static struct leaf *item_leaf(const struct item *it)
-{
-	return it->blk->leaves[it->page / LEAF_PAGES];
 }
 
 /* Gives places to the items of one block, [from, items_n). */
@@ -133,14 +132,14 @@ static void find_places(struct checkpoint *c, size_t from)
 		}
 		for (; got; got--, i++) {
 			c->items[i].loc = loc++;
-			item_leaf(&c->items[i])->loc[c->items[i].page % LEAF_PAGES] = c->items[i].loc;
+			index_place_page(c->items[i].blk, c->items[i].page, c->items[i].loc);
 		}
 	}
 }
 
 static int by_loc(const void *a, const void *b)
 {
-	const struct item *x = a, *y = b;
+	const struct home_page *x = a, *y = b;
 
 	return x->loc < y->loc ? -1 : x->loc > y->loc;
 }
@@ -148,31 +147,15 @@ static int by_loc(const void *a, const void *b)
 static void cut(struct checkpoint *c)
 {
 	struct store *s = c->store;
-	struct journal *j = &s->journal;
 	struct blk *b;
-	struct file *f;
 
-	j->cut_seq = j->seq;
-	j->cut_head = j->head;
-	j->cut_used = j->used;
-	s->dirty_since = 0;
+	journal_cut(s);
 	pace_start(s, &c->pace);
 	space_cut(s);
-	while ((f = s->dirty_files) != NULL) {
-		DL_DELETE2(s->dirty_files, f, dprev, dnext);
-		DL_APPEND2(s->cut_files, f, cprev, cnext);
-		f->dirty = false;
-		f->cut = true;
-	}
-	while ((b = s->dirty_blks) != NULL) {
+	index_cut(s, &c->cursor);
+	DL_FOREACH2(s->index.cut_blks, b, cnext) {
 		size_t from = c->items_n;
 
-		DL_DELETE2(s->dirty_blks, b, dprev, dnext);
-		DL_APPEND2(s->cut_blks, b, cprev, cnext);
-		b->dirty = false;
-		b->cut = true;
-		b->cut_leaves = b->dirty_leaves;
-		b->dirty_leaves = 0;
 		for (unsigned i = 0; i < b->leaves_n; i++)
 			if (b->cut_leaves >> i & 1)
 				add_items(c, b, i);
@@ -180,12 +163,13 @@ static void cut(struct checkpoint *c)
 	}
 	if (c->items_n)
 		qsort(c->items, c->items_n, sizeof(*c->items), by_loc);
-	c->guard_seq = s->read_seq;
-	c->moved = (struct moved){.blk = s->cut_blks, .file = s->cut_files};
-	TRACE("store.checkpoint.cut seq pages", j->cut_seq, c->items_n, 0, 0);
+	c->guard_seq = s->space.read_seq;
+	TRACE("store.checkpoint.cut seq pages", s->journal.cut_seq, c->items_n, 0, 0);
 }
 
 /* --- home writes --- */
+static void advance(struct store *s);
+
 static void on_home_written(struct disk_req *io)
 {
 	struct home_write *w = container_of(io, struct home_write, io);
@@ -200,13 +184,13 @@ static void on_home_written(struct disk_req *io)
 		store_fail(s, io->result, "writing %" PRIu64 " bytes at %" PRIu64
 		           " of the data file failed: %s; replace the disk", io->len, io->off,
 		           err_text(io->result));
-	checkpoint_step(s);
+	advance(s);
 }
 
 static void write_home(struct checkpoint *c, struct home_write *w)
 {
 	struct store *s = c->store;
-	const struct item *it = &c->items[c->next];
+	const struct home_page *it = &c->items[c->next];
 	size_t n = 1;
 	uint8_t *mem = it->mem;
 
@@ -230,7 +214,7 @@ static void write_home(struct checkpoint *c, struct home_write *w)
 static void on_home_synced(struct disk_req *io)
 {
 	struct store *s = io->owner;
-	struct checkpoint *c = s->checkpoint;
+	struct checkpoint *c = s->checkpoints.running;
 
 	c->syncing = false;
 	if (io->result < 0 && PLANTED(STORE_BUG_SYNC_RETRIED)) {
@@ -244,7 +228,7 @@ static void on_home_synced(struct disk_req *io)
 		           err_text(io->result));
 	else
 		c->phase = PHASE_INDEX;
-	checkpoint_step(s);
+	advance(s);
 }
 
 /* --- index --- */
@@ -259,10 +243,25 @@ static void on_index_committed(void *ctx, int rc)
 {
 	struct store *s = ctx;
 
-	s->checkpoint->phase = PHASE_INDEX;
+	s->checkpoints.running->phase = PHASE_INDEX;
 	if (rc < 0)
 		index_failed(s, rc);
 	store_kick(s);
+}
+
+/* With the last transaction: replay begins at the cut. */
+static int save_start(struct store *s)
+{
+	struct superblock sb;
+	int rc = format_get_super(s->kv, &sb);
+
+	if (rc < 0)
+		return rc;
+	sb.seq = s->journal.cut_seq;
+	sb.head = s->journal.cut_head;
+	sb.data_bytes = s->space.pages * PAGE_BYTES;
+	rc = holes_save(s);
+	return rc < 0 ? rc : format_put_super(s->kv, &sb);
 }
 
 /* One transaction. */
@@ -275,11 +274,11 @@ static void index_step(struct checkpoint *c)
 		index_failed(s, rc);
 		return;
 	}
-	rc = moved_put_some(s, &c->moved, &c->indexed);
+	rc = index_save_some(s, &c->cursor, &c->indexed);
 	if (!rc)
 		rc = space_save(s);
 	if (!rc && c->indexed)
-		rc = moved_put_start(s);
+		rc = save_start(s);
 	if (rc < 0) {
 		kv_abort(s->kv);
 		index_failed(s, rc);
@@ -295,49 +294,9 @@ static void index_step(struct checkpoint *c)
 }
 
 /* --- finish --- */
-static void drop_written(struct item *it)
+static void free_running(struct store *s)
 {
-	struct leaf *l = item_leaf(it);
-	unsigned i = it->page % LEAF_PAGES;
-
-	if (l && l->overlay && l->overlay->buf[i] == it->buf && l->overlay->page[i] == it->mem &&
-	    l->loc[i] == it->loc) {
-		jbuf_put(it->buf);
-		l->overlay->buf[i] = NULL;
-		l->overlay->mask &= ~(1ull << i);
-		if (!l->overlay->mask) {
-			mem_free(l->overlay);
-			l->overlay = NULL;
-		}
-	}
-}
-
-static void drop_cut_lists(struct store *s)
-{
-	struct blk *b;
-	struct file *f;
-
-	while ((b = s->cut_blks) != NULL) {
-		uint64_t clean = (uint64_t)__builtin_popcountll(b->cut_leaves & ~b->dirty_leaves) *
-		                 index_leaf_cost();
-
-		DL_DELETE2(s->cut_blks, b, cprev, cnext);
-		CHECK(s->dirty_bytes >= clean);
-		s->dirty_bytes -= clean;
-		b->cut = false;
-		b->cut_leaves = 0;
-	}
-	while ((f = s->cut_files) != NULL) {
-		DL_DELETE2(s->cut_files, f, cprev, cnext);
-		f->cut = f->cut_removed = false;
-		if (f->kv_dead)
-			index_dirty_file(s, f);
-	}
-}
-
-void checkpoint_free(struct store *s)
-{
-	struct checkpoint *c = s->checkpoint;
+	struct checkpoint *c = s->checkpoints.running;
 
 	if (!c)
 		return;
@@ -347,7 +306,7 @@ void checkpoint_free(struct store *s)
 		iobuf_put(c->writes[i].bounce);
 	mem_free(c->items);
 	mem_free(c);
-	s->checkpoint = NULL;
+	s->checkpoints.running = NULL;
 }
 
 static void on_waiter(struct later *l)
@@ -355,7 +314,7 @@ static void on_waiter(struct later *l)
 	struct waiter *w = container_of(l, struct waiter, later);
 	struct waiter copy = *w;
 
-	DL_DELETE(w->store->waiters, w);
+	DL_DELETE(w->store->checkpoints.waiters, w);
 	mem_free(w);
 	copy.done(copy.ctx, copy.rc);
 }
@@ -364,7 +323,7 @@ static void answer_waiters(struct store *s)
 {
 	struct waiter *w, *t;
 
-	DL_FOREACH_SAFE(s->waiters, w, t)
+	DL_FOREACH_SAFE(s->checkpoints.waiters, w, t)
 	{
 		if (w->answered || (!s->failed && w->seq > s->journal.cut_seq))
 			continue;
@@ -379,7 +338,7 @@ static bool waiting(const struct store *s)
 {
 	const struct waiter *w;
 
-	DL_FOREACH(s->waiters, w)
+	DL_FOREACH(s->checkpoints.waiters, w)
 		if (!w->answered)
 			return true;
 	return false;
@@ -388,32 +347,26 @@ static bool waiting(const struct store *s)
 static void finish(struct checkpoint *c)
 {
 	struct store *s = c->store;
-	struct journal *j = &s->journal;
-	bool left = c->moved.left;
+	bool left = c->cursor.left;
 
 	for (size_t i = 0; i < c->items_n; i++)
-		drop_written(&c->items[i]);
-	drop_cut_lists(s);
-	checkpoint_free(s);
-	CHECK(j->used >= j->cut_used);
-	j->tail = j->cut_head;
-	j->used -= j->cut_used;
-	j->full = false;
+		index_page_written(&c->items[i]);
+	index_cut_done(s);
+	free_running(s);
+	journal_cut_done(s);
 	holes_saved(s);
 	space_cut_done(s);
-	s->checkpoints += !left;
-	s->room.round++;
+	s->checkpoints.complete += !left;
+	s->checkpoints.ended++;
 	answer_waiters(s);
 	if (left || waiting(s) || checkpoint_due(s, s->config.now(s->config.ctx)))
 		checkpoint_want(s);
-	submit_retry_space(s);
-	submit_pump(s);
-	store_kick(s);
 }
 
-void checkpoint_step(struct store *s)
+/* All phases but the finish, which only checkpoint_step() does. */
+static void advance(struct store *s)
 {
-	struct checkpoint *c = s->checkpoint;
+	struct checkpoint *c = s->checkpoints.running;
 
 	if (s->failed) {
 		answer_waiters(s);
@@ -436,17 +389,26 @@ void checkpoint_step(struct store *s)
 		c->syncing = true;
 		store_io(s, &c->sync, DISK_SYNC, s->data, 0, NULL, 0, on_home_synced);
 	}
-	if (c->phase != PHASE_INDEX)
-		return;
-	if (c->indexed)
-		finish(c);
-	else if (!kv_committing(s->kv)) /* the index grows, or STORE_BUG_EARLY_CUT left one behind */
+	/* The kv is busy while the index grows, or if STORE_BUG_EARLY_CUT left a commit behind. */
+	if (c->phase == PHASE_INDEX && !c->indexed && !kv_committing(s->kv))
 		index_step(c);
+}
+
+bool checkpoint_step(struct store *s)
+{
+	struct checkpoint *c = s->checkpoints.running;
+
+	if (s->failed || !c || c->phase != PHASE_INDEX || !c->indexed) {
+		advance(s);
+		return false;
+	}
+	finish(c);
+	return true;
 }
 
 nsec_t checkpoint_tick(struct store *s, nsec_t now)
 {
-	struct checkpoint *c = s->checkpoint;
+	struct checkpoint *c = s->checkpoints.running;
 
 	if (!c || c->phase > PHASE_WRITE || c->writing)
 		return NSEC_NEVER;
@@ -459,13 +421,15 @@ nsec_t checkpoint_tick(struct store *s, nsec_t now)
 
 void checkpoint_want(struct store *s)
 {
-	if (s->checkpoint && s->checkpoint->phase == PHASE_WRITE && !s->checkpoint->writing)
-		store_kick(s); /* it was slowed down (checkpoint/pace.c) */
-	if (s->checkpoint || s->failed || !s->serving)
+	struct checkpoint *c = s->checkpoints.running;
+
+	if (c && c->phase == PHASE_WRITE && !c->writing)
+		store_kick(s); /* it was slowed down (pace.c) */
+	if (c || s->failed || !s->serving)
 		return;
-	s->checkpoint = mem_new(sizeof(*s->checkpoint));
-	s->checkpoint->store = s;
-	cut(s->checkpoint);
+	c = s->checkpoints.running = mem_new(sizeof(*c));
+	c->store = s;
+	cut(c);
 	store_kick(s);
 }
 
@@ -474,7 +438,34 @@ void store_checkpoint(struct store *s, void (*done)(void *ctx, int rc), void *ct
 	struct waiter *w = mem_new(sizeof(*w));
 
 	*w = (struct waiter){.store = s, .done = done, .ctx = ctx, .seq = s->journal.seq};
-	DL_APPEND(s->waiters, w);
+	DL_APPEND(s->checkpoints.waiters, w);
 	checkpoint_want(s);
 	store_kick(s);
+}
+
+uint64_t checkpoint_frees_at(const struct store *s)
+{
+	bool missed = s->checkpoints.running && s->journal.cut_seq < s->journal.seq;
+
+	return s->checkpoints.complete + (missed ? 2 : 1);
+}
+
+bool store_makes_room(const struct store *s, uint64_t *patience)
+{
+	if (*patience == 0)
+		*patience = checkpoint_frees_at(s);
+	return !s->failed && (s->space.limbo.n || s->space.holes.going.n || store_growing(s) ||
+	                      (s->checkpoints.running && s->checkpoints.complete < *patience));
+}
+
+void checkpoint_fini(struct store *s)
+{
+	struct waiter *w;
+
+	while ((w = s->checkpoints.waiters) != NULL) {
+		DL_DELETE(s->checkpoints.waiters, w);
+		mem_free(w);
+	}
+	kv_commit_forget(s->kv);
+	free_running(s);
 }

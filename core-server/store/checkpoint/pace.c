@@ -6,34 +6,40 @@
  * It yields to reads: while they come it takes a minute, and hurries only as far as new writes need room. */
 #include "core-server/store/state.h"
 
+#define KEPT_SHARE 8u /* of memory and journal is kept for changes that somebody waits for */
 #define LONGEST (5 * NSEC_SEC)
 #define LONGEST_YIELDING (60 * NSEC_SEC)
 #define READ_LATELY (20 * NSEC_MSEC)
 #define WRITTEN_LATELY (5 * NSEC_MSEC)
 
+uint64_t room_for_bulk(uint64_t bytes)
+{
+	return bytes - bytes / KEPT_SHARE;
+}
+
 /* Somebody waits for room. */
 static bool urgent(const struct store *s)
 {
-	return s->room.memory_full || s->journal.full || (s->no_space && !store_growing(s)) || s->waiters ||
-	       s->space.refused;
+	return s->writes.room.memory_full || s->journal.full || (s->writes.no_space && !store_growing(s)) ||
+	       s->checkpoints.waiters || s->space.refused;
 }
 
 /* Not if much was deleted: people look whether it is free. */
 static bool yields(const struct store *s, const struct pace *p, nsec_t now)
 {
-	nsec_t read_at = s->read_queue.waited_at;
+	nsec_t read_at = s->reads.waited_at;
 
 	return read_at && now - read_at < READ_LATELY && !p->frees_much && s->space.deleted < MUCH_DELETED;
 }
 
 static bool being_written(const struct store *s, nsec_t now)
 {
-	return s->ops_n || (!s->journal.sealed && now - s->journal.written < WRITTEN_LATELY);
+	return s->writes.ops_n || (!s->journal.sealed && now - s->journal.written < WRITTEN_LATELY);
 }
 
 static uint64_t memory_used(const struct store *s)
 {
-	return s->overlay_bytes + s->dirty_bytes;
+	return s->journal.memory + s->index.dirty_bytes;
 }
 
 void pace_start(struct store *s, struct pace *p)

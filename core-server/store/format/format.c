@@ -249,25 +249,25 @@ int format_put_deleted(struct kv *kv, file_id_t id)
 	return put_value(kv, &k, v, DELETED_GROUP / 8);
 }
 
-static int take_blk(struct cursor *c, struct blk *b)
+static int take_blk(struct cursor *c, struct blk *out)
 {
-	b->version = cursor_ver(c);
-	b->closed = cursor_u64(c);
-	b->shift = cursor_u8(c);
-	b->damaged = cursor_u8(c) & FLAG_DAMAGED;
-	b->pages = cursor_u32(c);
-	if (!cursor_done(c) || b->shift > BLOCK_SHIFT_MAX || (b->shift && b->shift < BLOCK_SHIFT_MIN))
+	out->version = cursor_ver(c);
+	out->closed = cursor_u64(c);
+	out->shift = cursor_u8(c);
+	out->damaged = cursor_u8(c) & FLAG_DAMAGED;
+	out->pages = cursor_u32(c);
+	if (!cursor_done(c) || out->shift > BLOCK_SHIFT_MAX || (out->shift && out->shift < BLOCK_SHIFT_MIN))
 		return ERR_CORRUPT;
 	return 0;
 }
 
-int format_get_blk(struct kv *kv, struct blk *b)
+int format_get_blk(struct kv *kv, struct blk *out)
 {
-	struct key k = make_key('B', b->key.file, b->key.block, 0);
+	struct key k = make_key('B', out->key.file, out->key.block, 0);
 	struct cursor c;
 	int rc = get_value(kv, &k, &c);
 
-	return rc < 0 ? rc : take_blk(&c, b);
+	return rc < 0 ? rc : take_blk(&c, out);
 }
 
 struct blk_walk {
@@ -313,7 +313,7 @@ int format_put_blk(struct kv *kv, const struct blk *b)
 	return put_value(kv, &k, v, 30);
 }
 
-int format_get_leaf(struct kv *kv, const struct block_key *bk, unsigned i, struct leaf *l)
+int format_get_leaf(struct kv *kv, const struct block_key *bk, unsigned i, struct leaf *out)
 {
 	struct key k = make_key('L', bk->file, bk->block, i);
 	struct cursor c;
@@ -322,21 +322,21 @@ int format_get_leaf(struct kv *kv, const struct block_key *bk, unsigned i, struc
 
 	if (rc < 0)
 		return rc;
-	l->present = cursor_u64(&c);
+	out->present = cursor_u64(&c);
 	for (unsigned p = 0; p < LEAF_PAGES; p++)
-		l->sum[p] = l->present >> p & 1 ? cursor_u64(&c) : 0;
+		out->sum[p] = out->present >> p & 1 ? cursor_u64(&c) : 0;
 	while (c.left && !c.bad) {
 		uint32_t loc = cursor_u32(&c);
 
 		for (unsigned n = cursor_u8(&c); n; n--, page++) {
-			while (page < LEAF_PAGES && !(l->present >> page & 1))
+			while (page < LEAF_PAGES && !(out->present >> page & 1))
 				page++;
 			if (page >= LEAF_PAGES)
 				return ERR_CORRUPT;
-			l->loc[page] = loc++;
+			out->loc[page] = loc++;
 		}
 	}
-	while (page < LEAF_PAGES && !(l->present >> page & 1))
+	while (page < LEAF_PAGES && !(out->present >> page & 1))
 		page++;
 	return cursor_done(&c) && page >= LEAF_PAGES ? 0 : ERR_CORRUPT;
 }

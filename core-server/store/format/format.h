@@ -24,12 +24,12 @@ MUST_CHECK int format_get_dead(struct kv *kv, file_id_t id);
 MUST_CHECK int format_put_dead(struct kv *kv, file_id_t id);
 bool format_get_deleted(struct kv *kv, file_id_t id); /* true also if the record cannot be read */
 MUST_CHECK int format_put_deleted(struct kv *kv, file_id_t id);
-MUST_CHECK int format_get_blk(struct kv *kv, struct blk *b);
+MUST_CHECK int format_get_blk(struct kv *kv, struct blk *out); /* of out->key */
 /* Blocks of the file from `from` on, until each() returns false: key, version, closed, pages, damaged. */
 typedef bool format_each_blk(void *ctx, const struct blk *b);
 MUST_CHECK int format_walk_blks(struct kv *kv, file_id_t file, uint64_t from, format_each_blk *each, void *ctx);
 MUST_CHECK int format_put_blk(struct kv *kv, const struct blk *b);
-MUST_CHECK int format_get_leaf(struct kv *kv, const struct block_key *k, unsigned i, struct leaf *l);
+MUST_CHECK int format_get_leaf(struct kv *kv, const struct block_key *k, unsigned i, struct leaf *out);
 MUST_CHECK int format_put_leaf(struct kv *kv, const struct block_key *k, unsigned i,
                                const struct leaf *l);
 MUST_CHECK int format_get_holes(struct kv *kv, struct grains *out);

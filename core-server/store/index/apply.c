@@ -14,10 +14,8 @@ static void drop_overlay(struct store *s, struct leaf *l, unsigned i)
 	jbuf_put(l->overlay->buf[i]);
 	l->overlay->buf[i] = NULL;
 	l->overlay->mask &= ~(1ull << i);
-	if (l->loc[i] != LOC_NONE)
-		return;
-	CHECK(s->space.reserved > 0);
-	s->space.reserved--;
+	if (l->loc[i] == LOC_NONE)
+		space_unreserve(s, 1);
 }
 
 static void set_overlay(struct store *s, struct leaf *l, unsigned i, struct jbuf *buf, uint8_t *page)
@@ -25,12 +23,12 @@ static void set_overlay(struct store *s, struct leaf *l, unsigned i, struct jbuf
 	drop_overlay(s, l, i);
 	if (!l->overlay)
 		l->overlay = mem_new(sizeof(*l->overlay));
-	buf->refs++;
+	jbuf_get(buf);
 	l->overlay->buf[i] = buf;
 	l->overlay->page[i] = page;
 	l->overlay->mask |= 1ull << i;
 	if (l->loc[i] == LOC_NONE)
-		s->space.reserved++;
+		space_reserve_page(s);
 }
 
 static void set_loc(struct store *s, struct leaf *l, unsigned i, uint32_t loc)
@@ -85,15 +83,14 @@ static void apply_runs(struct store *s, struct blk *b, const struct change *c, s
 
 static void end_exception(struct store *s, struct file *f, uint64_t block)
 {
-	struct store_file *r = &f->rec;
 	unsigned i = 0;
 
-	while (i < r->exceptions && r->exception[i] != block)
+	while (i < f->rec.exceptions && f->rec.exception[i] != block)
 		i++;
-	if (i == r->exceptions)
+	if (i == f->rec.exceptions)
 		return;
-	memmove(r->exception + i, r->exception + i + 1, (r->exceptions - i - 1) * 8);
-	r->exceptions--;
+	memmove(f->rec.exception + i, f->rec.exception + i + 1, (f->rec.exceptions - i - 1) * 8);
+	f->rec.exceptions--;
 	index_dirty_file(s, f);
 }
 
@@ -220,17 +217,17 @@ static void apply_delete(struct store *s, file_id_t file, bool noted)
 	struct file *f;
 
 	if (!s->replay)
-		s->space.deleted += some_pages(s, file);
+		space_note_deleted(s, some_pages(s, file));
 	f = index_file(s, file);
 	index_forget_blocks(s, f);
 	mem_free(f->rec.exception);
 	f->rec = (struct store_file){0};
 	if (!f->in_kv)
-		index_fresh_del(s->fresh_files, &s->fresh_n, f->id);
+		index_fresh_del(s->index.fresh_files, &s->index.fresh_n, f->id);
 	f->exists = f->in_kv = false;
 	f->all = (struct store_all){0};
 	f->all_loaded = true;
-	s->kv_dead += !f->kv_dead;
+	s->index.kv_dead += !f->kv_dead;
 	f->kv_dead = true;
 	f->note_deleted |= noted;
 	index_dirty_file(s, f);
@@ -253,22 +250,8 @@ void apply_change(struct store *s, const struct change *c, struct jbuf *buf, uin
 		apply_drop(s, c->file, c->block);
 		break;
 	}
-	if (!s->dirty_since)
-		s->dirty_since = s->config.now(s->config.ctx);
-}
-
-/* An acknowledged FILE is lost: its seal cannot be lower than what the footprint says, and what the
- * file's blocks are worth (closed, exceptions, complete) is not known any more. */
-static void damage_file(struct store *s, const struct footprint *fp)
-{
-	struct file *f = index_file(s, fp->file);
-
-	mem_free(f->rec.exception);
-	f->rec = (struct store_file){
-		.seal = MAX(f->exists ? f->rec.seal : 0, fp->seal), .map = f->rec.map, .damaged = true};
-	f->exists = true;
-	index_dirty_file(s, f);
-	s->damaged++;
+	if (!s->index.dirty_since)
+		s->index.dirty_since = s->config.now(s->config.ctx);
 }
 
 void apply_damage(struct store *s, const struct footprint *fp)
@@ -286,7 +269,7 @@ void apply_damage(struct store *s, const struct footprint *fp)
 		index_damage(s, index_blk(s, fp->file, fp->block));
 		break;
 	case STORE_FILE:
-		damage_file(s, fp);
+		index_damage_file(s, f, fp->seal);
 		break;
 	case STORE_DELETE:
 		apply_delete(s, fp->file, fp->block == STORE_DELETE_NOTED); /* all there was to know */

@@ -7,12 +7,6 @@
 
 #define FILE_COST 400
 #define BLK_COST 400
-#define LEAF_COST (sizeof(struct leaf) + 16)
-
-uint64_t index_leaf_cost(void)
-{
-	return LEAF_COST;
-}
 
 /* --- sorted arrays of new ids --- */
 static size_t lower_bound(const uint64_t *v, size_t n, uint64_t x)
@@ -58,8 +52,8 @@ void index_fresh_del(uint64_t *v, size_t *n, uint64_t x)
 /* --- files --- */
 static void touch_file(struct store *s, struct file *f)
 {
-	DL_DELETE(s->file_lru, f);
-	DL_APPEND(s->file_lru, f);
+	DL_DELETE(s->index.file_lru, f);
+	DL_APPEND(s->index.file_lru, f);
 }
 
 struct file *index_file(struct store *s, file_id_t id)
@@ -67,21 +61,22 @@ struct file *index_file(struct store *s, file_id_t id)
 	struct file *f;
 	int rc;
 
-	HASH_FIND(hh, s->files, &id, sizeof(id), f);
+	HASH_FIND(hh, s->index.files, &id, sizeof(id), f);
 	if (f) {
 		touch_file(s, f);
 		return f;
 	}
 	f = mem_new(sizeof(*f));
 	f->id = id;
-	HASH_ADD(hh, s->files, id, sizeof(id), f);
-	DL_APPEND(s->file_lru, f);
-	s->index_bytes += FILE_COST;
+	HASH_ADD(hh, s->index.files, id, sizeof(id), f);
+	DL_APPEND(s->index.file_lru, f);
+	s->index.bytes += FILE_COST;
 	rc = format_get_file(s->kv, id, &f->rec);
 	f->exists = f->in_kv = rc != -ENOENT;
 	if (rc == ERR_CORRUPT) {
 		f->rec = (struct store_file){.damaged = true};
-		apply_damage(s, &(struct footprint){STORE_FILE, id, 0, SEAL_UNKNOWN});
+		TRACE("store.damaged.record op file block", STORE_FILE, id, 0, 0);
+		index_damage_file(s, f, SEAL_UNKNOWN);
 	} else if (rc < 0 && rc != -ENOENT) {
 		store_fail(s, rc, "reading the record of file %" PRIu64 " failed: %s", id, err_text(rc));
 	}
@@ -90,21 +85,33 @@ struct file *index_file(struct store *s, file_id_t id)
 
 static void free_file(struct store *s, struct file *f)
 {
-	HASH_DEL(s->files, f);
-	DL_DELETE(s->file_lru, f);
+	HASH_DEL(s->index.files, f);
+	DL_DELETE(s->index.file_lru, f);
 	mem_free(f->rec.exception);
 	mem_free(f->fresh);
 	mem_free(f);
-	s->index_bytes -= FILE_COST;
+	s->index.bytes -= FILE_COST;
 }
 
 void index_dirty_file(struct store *s, struct file *f)
 {
 	if (!f->dirty)
-		DL_APPEND2(s->dirty_files, f, dprev, dnext);
+		DL_APPEND2(s->index.dirty_files, f, dprev, dnext);
 	f->dirty = true;
 	if (!f->in_kv && f->exists)
-		index_fresh_add(&s->fresh_files, &s->fresh_n, &s->fresh_max, f->id);
+		index_fresh_add(&s->index.fresh_files, &s->index.fresh_n, &s->index.fresh_max, f->id);
+}
+
+/* The record of the file is lost: its seal cannot be lower than `seal`, and what the
+ * file's blocks are worth (closed, exceptions, complete) is not known any more. */
+void index_damage_file(struct store *s, struct file *f, uint64_t seal)
+{
+	mem_free(f->rec.exception);
+	f->rec = (struct store_file){
+		.seal = MAX(f->exists ? f->rec.seal : 0, seal), .map = f->rec.map, .damaged = true};
+	f->exists = true;
+	index_dirty_file(s, f);
+	s->index.damaged++;
 }
 
 /* --- blocks --- */
@@ -116,7 +123,7 @@ void index_set_shift(struct store *s, struct blk *b, uint8_t shift)
 	b->shift = shift;
 	b->leaves_n = b->key.block == BLOCK_ATTR ? 1 : DIV_UP(blk_pages(b), LEAF_PAGES);
 	b->leaves = mem_new_array(b->leaves_n, sizeof(struct leaf *));
-	s->index_bytes += b->leaves_n * sizeof(struct leaf *);
+	s->index.bytes += b->leaves_n * sizeof(struct leaf *);
 }
 
 struct blk *index_blk(struct store *s, file_id_t file, uint64_t block)
@@ -126,20 +133,20 @@ struct blk *index_blk(struct store *s, file_id_t file, uint64_t block)
 	struct blk *b;
 	int rc;
 
-	HASH_FIND(hh, s->blks, &key, sizeof(key), b);
+	HASH_FIND(hh, s->index.blks, &key, sizeof(key), b);
 	if (b) {
-		DL_DELETE(s->blk_lru, b);
-		DL_APPEND(s->blk_lru, b);
+		DL_DELETE(s->index.blk_lru, b);
+		DL_APPEND(s->index.blk_lru, b);
 		return b;
 	}
 	f = index_file(s, file);
 	b = mem_new(sizeof(*b));
 	b->key = key;
 	b->file = f;
-	HASH_ADD(hh, s->blks, key, sizeof(key), b);
-	DL_APPEND(s->blk_lru, b);
+	HASH_ADD(hh, s->index.blks, key, sizeof(key), b);
+	DL_APPEND(s->index.blk_lru, b);
 	DL_APPEND2(f->blks, b, fprev, fnext);
-	s->index_bytes += BLK_COST;
+	s->index.bytes += BLK_COST;
 	rc = f->kv_dead ? -ENOENT : format_get_blk(s->kv, b);
 	b->exists = b->in_kv = rc != -ENOENT;
 	if (b->shift) {
@@ -154,7 +161,7 @@ struct blk *index_blk(struct store *s, file_id_t file, uint64_t block)
 		b->closed = 0;
 		b->pages = 0;
 		b->shift = 0;
-		s->damaged++;
+		s->index.damaged++;
 		TRACE("store.damaged.record file block", file, block, 0, 0);
 	} else if (rc < 0 && rc != -ENOENT) {
 		store_fail(s, rc, "reading the record of file %" PRIu64 " block %" PRIu64 " failed: %s",
@@ -172,10 +179,8 @@ static void free_overlay(struct store *s, struct leaf *l)
 		if (!l->overlay->buf[p])
 			continue;
 		jbuf_put(l->overlay->buf[p]);
-		if (l->loc[p] != LOC_NONE)
-			continue;
-		CHECK(s->space.reserved > 0);
-		s->space.reserved--;
+		if (l->loc[p] == LOC_NONE)
+			space_unreserve(s, 1);
 	}
 	mem_free(l->overlay);
 	l->overlay = NULL;
@@ -188,15 +193,15 @@ void index_drop_leaf(struct store *s, struct blk *b, unsigned i)
 	if (!l)
 		return;
 	if ((b->dirty_leaves | b->cut_leaves) >> i & 1) {
-		CHECK(s->dirty_bytes >= LEAF_COST);
-		s->dirty_bytes -= LEAF_COST;
+		CHECK(s->index.dirty_bytes >= LEAF_COST);
+		s->index.dirty_bytes -= LEAF_COST;
 	}
 	b->dirty_leaves &= ~(1ull << i);
 	b->cut_leaves &= ~(1ull << i);
 	free_overlay(s, l);
 	mem_free(l);
 	b->leaves[i] = NULL;
-	s->index_bytes -= LEAF_COST;
+	s->index.bytes -= LEAF_COST;
 }
 
 /* Forgets the places of the block's pages: they may be reused once nothing refers to them. */
@@ -229,7 +234,7 @@ void index_damage(struct store *s, struct blk *b)
 		f->exists = true;
 		index_dirty_file(s, f);
 	}
-	s->damaged++;
+	s->index.damaged++;
 	TRACE("store.damaged file block", b->key.file, b->key.block, 0, 0);
 }
 
@@ -243,7 +248,7 @@ struct leaf *index_leaf_new(struct store *s, struct blk *b, unsigned i)
 	l = mem_new(sizeof(*l));
 	memset(l->loc, 0xff, sizeof(l->loc));
 	b->leaves[i] = l;
-	s->index_bytes += LEAF_COST;
+	s->index.bytes += LEAF_COST;
 	return l;
 }
 
@@ -296,7 +301,7 @@ struct leaf *index_leaf(struct store *s, struct blk *b, unsigned i, bool make)
 		return NULL;
 	}
 	b->leaves[i] = l;
-	s->index_bytes += LEAF_COST;
+	s->index.bytes += LEAF_COST;
 	return l;
 }
 
@@ -304,10 +309,10 @@ static void free_blk(struct store *s, struct blk *b)
 {
 	for (unsigned i = 0; i < b->leaves_n; i++)
 		index_drop_leaf(s, b, i);
-	s->index_bytes -= BLK_COST + b->leaves_n * sizeof(struct leaf *);
+	s->index.bytes -= BLK_COST + b->leaves_n * sizeof(struct leaf *);
 	mem_free(b->leaves);
-	HASH_DEL(s->blks, b);
-	DL_DELETE(s->blk_lru, b);
+	HASH_DEL(s->index.blks, b);
+	DL_DELETE(s->index.blk_lru, b);
 	DL_DELETE2(b->file->blks, b, fprev, fnext);
 	mem_free(b);
 }
@@ -315,7 +320,7 @@ static void free_blk(struct store *s, struct blk *b)
 void index_dirty_head(struct store *s, struct blk *b)
 {
 	if (!b->dirty)
-		DL_APPEND2(s->dirty_blks, b, dprev, dnext);
+		DL_APPEND2(s->index.dirty_blks, b, dprev, dnext);
 	b->dirty = true;
 	if (!b->in_kv && b->exists)
 		index_fresh_add(&b->file->fresh, &b->file->fresh_n, &b->file->fresh_max, b->key.block);
@@ -324,7 +329,7 @@ void index_dirty_head(struct store *s, struct blk *b)
 void index_dirty(struct store *s, struct blk *b, unsigned leaf)
 {
 	if (!((b->dirty_leaves | b->cut_leaves) >> leaf & 1))
-		s->dirty_bytes += LEAF_COST;
+		s->index.dirty_bytes += LEAF_COST;
 	b->dirty_leaves |= 1ull << leaf;
 	index_dirty_head(s, b);
 }
@@ -342,6 +347,20 @@ void index_forget_blocks(struct store *s, struct file *f)
 	f->fresh_n = 0;
 }
 
+void index_hold(struct file *f, struct blk *b)
+{
+	f->refs++;
+	if (b)
+		b->refs++;
+}
+
+void index_release(struct file *f, struct blk *b)
+{
+	f->refs--;
+	if (b)
+		b->refs--;
+}
+
 static bool blk_idle(const struct blk *b)
 {
 	return !b->refs && !b->dirty && !b->cut && !b->inflight && !b->preparing;
@@ -353,21 +372,21 @@ void index_trim(struct store *s)
 	struct file *f, *ft;
 	unsigned budget = 64; /* for each call, since callers come often */
 
-	if (s->index_bytes - s->dirty_bytes <= s->config.index_bytes)
+	if (s->index.bytes - s->index.dirty_bytes <= s->config.index_bytes)
 		return;
-	DL_FOREACH_SAFE(s->blk_lru, b, bt)
+	DL_FOREACH_SAFE(s->index.blk_lru, b, bt)
 	{
-		if (!budget-- || s->index_bytes - s->dirty_bytes <= s->config.index_bytes)
+		if (!budget-- || s->index.bytes - s->index.dirty_bytes <= s->config.index_bytes)
 			break;
 		if (blk_idle(b)) {
 			free_blk(s, b);
 		} else {
-			DL_DELETE(s->blk_lru, b);
-			DL_APPEND(s->blk_lru, b);
+			DL_DELETE(s->index.blk_lru, b);
+			DL_APPEND(s->index.blk_lru, b);
 		}
 	}
 	budget = 16;
-	DL_FOREACH_SAFE(s->file_lru, f, ft)
+	DL_FOREACH_SAFE(s->index.file_lru, f, ft)
 	{
 		if (!budget--)
 			break;
@@ -384,11 +403,32 @@ void index_free(struct store *s)
 	struct blk *b, *bt;
 	struct file *f, *ft;
 
-	DL_FOREACH_SAFE(s->blk_lru, b, bt)
+	DL_FOREACH_SAFE(s->index.blk_lru, b, bt)
 		free_blk(s, b);
-	DL_FOREACH_SAFE(s->file_lru, f, ft)
+	DL_FOREACH_SAFE(s->index.file_lru, f, ft)
 		free_file(s, f);
-	mem_free(s->fresh_files);
+	mem_free(s->index.fresh_files);
+}
+
+void index_mark_space(struct store *s)
+{
+	struct blk *b;
+
+	DL_FOREACH(s->index.blk_lru, b)
+	{
+		for (unsigned i = 0; i < b->leaves_n; i++) {
+			struct leaf *l = b->leaves[i];
+
+			for (unsigned p = 0; l && p < LEAF_PAGES; p++) {
+				if (!(l->present >> p & 1))
+					continue;
+				if (loc_real(l->loc[p]))
+					space_mark(s, l->loc[p], 1);
+				else if (l->overlay && l->overlay->buf[p])
+					space_reserve_page(s);
+			}
+		}
+	}
 }
 
 /* --- what callers may ask --- */
@@ -396,7 +436,7 @@ bool store_has_deleted(struct store *s, file_id_t file)
 {
 	const struct file *f;
 
-	HASH_FIND(hh, s->files, &file, sizeof(file), f);
+	HASH_FIND(hh, s->index.files, &file, sizeof(file), f);
 	return (f && f->note_deleted) || format_get_deleted(s->kv, file);
 }
 
@@ -440,6 +480,11 @@ bool store_get_block(struct store *s, file_id_t file, uint64_t block, struct sto
 	return b->exists;
 }
 
+uint8_t store_block_shift(struct store *s, file_id_t file, uint64_t block)
+{
+	return index_blk(s, file, block)->shift;
+}
+
 bool store_next_block(struct store *s, file_id_t file, uint64_t from, uint64_t *block,
                       struct store_block *out)
 {
@@ -464,13 +509,13 @@ bool store_next_block(struct store *s, file_id_t file, uint64_t from, uint64_t *
 file_id_t store_next_file(struct store *s, file_id_t after)
 {
 	while (after != UINT64_MAX) {
-		size_t i = lower_bound(s->fresh_files, s->fresh_n, after + 1);
+		size_t i = lower_bound(s->index.fresh_files, s->index.fresh_n, after + 1);
 		file_id_t next = 0;
 		struct store_file rec;
 		bool found = format_next_file(s->kv, after + 1, &next);
 
-		if (i < s->fresh_n && (!found || s->fresh_files[i] < next)) {
-			next = s->fresh_files[i];
+		if (i < s->index.fresh_n && (!found || s->index.fresh_files[i] < next)) {
+			next = s->index.fresh_files[i];
 			found = true;
 		}
 		if (!found)
@@ -480,4 +525,31 @@ file_id_t store_next_file(struct store *s, file_id_t after)
 		after = next;
 	}
 	return 0;
+}
+
+uint64_t store_damaged(const struct store *s)
+{
+	return s->index.damaged;
+}
+
+static bool is_exception(const struct store_file *rec, uint64_t block)
+{
+	unsigned low = 0, high = rec->exceptions;
+
+	while (low < high) {
+		unsigned mid = low + (high - low) / 2;
+
+		if (rec->exception[mid] < block)
+			low = mid + 1;
+		else
+			high = mid;
+	}
+	return low < rec->exceptions && rec->exception[low] == block;
+}
+
+uint64_t store_closed_of(const struct store_file *rec, uint64_t block, const struct store_block *b)
+{
+	if (b->damaged)
+		return 0;
+	return is_exception(rec, block) ? b->closed : MAX(b->closed, rec->closed);
 }

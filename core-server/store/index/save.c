@@ -1,10 +1,8 @@
 /* What a checkpoint writes into the kv, as much at a time as a transaction may hold: deleted files go, changed
- * blocks come with their page tables and the allocator's bits, then files, and at last the journal's start.
+ * blocks come with their page tables and the allocator's bits, then files.
  *
  * A large deleted file has more page tables than may be removed before the journal is cut: writers need
  * it. The rest waits for the next checkpoint, and a record in the kv says what the journal said. */
-#include "core-server/store/index/save.h"
-
 #include "core-server/store/format/format.h"
 
 #define REMOVE_LEAST 8 /* for one file at once, which suffices for many small ones */
@@ -12,7 +10,7 @@
 
 /* Each page of the index that is not in memory makes the loop wait for the disk. So a transaction also ends
  * when it has taken long. */
-static bool late(const struct store *s, const struct moved *m)
+static bool late(const struct store *s, const struct index_cursor *m)
 {
 	return s->config.now(s->config.ctx) - m->began >= TURN_MAX;
 }
@@ -28,7 +26,7 @@ static bool made_anew(struct store *s, const struct block_key *k, unsigned i, un
 {
 	struct blk *b;
 
-	HASH_FIND(hh, s->blks, k, sizeof(*k), b);
+	HASH_FIND(hh, s->index.blks, k, sizeof(*k), b);
 	return b && i < b->leaves_n && b->leaves[i] && place_at(b->leaves[i], p) == loc;
 }
 
@@ -53,7 +51,8 @@ static int replace_table(struct store *s, const struct block_key *k, unsigned i,
 			space_commit(s, was, false);
 			if (new || !made_anew(s, k, i, p, was))
 				space_give_back(s, was, 1);
-			s->space.cutting -= new && s->space.cutting;
+			if (new)
+				space_cut_found(s);
 		}
 		if (is != LOC_NONE)
 			space_commit(s, is, true);
@@ -63,7 +62,7 @@ static int replace_table(struct store *s, const struct block_key *k, unsigned i,
 
 /* Removes what the kv has of a deleted file, some of it. 1: more is left. Each search begins at the last find:
  * one from the file's first key steps over all that this transaction has deleted. */
-static int remove_file(struct store *s, const struct moved *m, struct file *f, unsigned *budget)
+static int remove_file(struct store *s, const struct index_cursor *m, struct file *f, unsigned *budget)
 {
 	struct block_key k = {.file = f->id};
 	unsigned i = 0;
@@ -88,7 +87,7 @@ static int remove_file(struct store *s, const struct moved *m, struct file *f, u
 	if (!*budget)
 		return 1;
 	f->kv_dead = false;
-	s->kv_dead--;
+	s->index.kv_dead--;
 	rc = format_del_dead(s->kv, f->id);
 	if (rc == 0)
 		rc = format_del_all(s->kv, f->id);
@@ -97,11 +96,11 @@ static int remove_file(struct store *s, const struct moved *m, struct file *f, u
 
 /* 1: another transaction is needed. A file that exists again cannot be left to the next checkpoint, as its
  * new records would replace the old ones. */
-static int remove_files(struct store *s, struct moved *m, unsigned *budget)
+static int remove_files(struct store *s, struct index_cursor *m, unsigned *budget)
 {
 	int rc;
 
-	for (struct file *f = s->kv_dead ? s->cut_files : NULL; f; f = f->cnext) {
+	for (struct file *f = s->index.kv_dead ? s->index.cut_files : NULL; f; f = f->cnext) {
 		bool leave = m->removing >= s->config.remove_commits && !f->exists;
 		unsigned all = *budget, some = leave ? MIN(all, REMOVE_LEAST) : all;
 
@@ -173,27 +172,13 @@ static int put_file(struct store *s, struct file *f)
 	if (!f->exists)
 		return format_del_file(s->kv, f->id);
 	f->in_kv = true;
-	index_fresh_del(s->fresh_files, &s->fresh_n, f->id);
+	index_fresh_del(s->index.fresh_files, &s->index.fresh_n, f->id);
 	if (f->all.version.epoch)
 		rc = format_put_all(s->kv, f->id, &f->all);
 	return rc < 0 ? rc : format_put_file(s->kv, f->id, &f->rec);
 }
 
-int moved_put_start(struct store *s)
-{
-	struct superblock sb;
-	int rc = format_get_super(s->kv, &sb);
-
-	if (rc < 0)
-		return rc;
-	sb.seq = s->journal.cut_seq;
-	sb.head = s->journal.cut_head;
-	sb.data_bytes = s->space.pages * PAGE_BYTES;
-	rc = holes_save(s);
-	return rc < 0 ? rc : format_put_super(s->kv, &sb);
-}
-
-int moved_put_some(struct store *s, struct moved *m, bool *done)
+int index_save_some(struct store *s, struct index_cursor *m, bool *done)
 {
 	unsigned budget = s->config.commit_tables;
 	int rc;

@@ -100,9 +100,9 @@ void store_walk_blocks(struct store *s, file_id_t file, uint64_t first, uint64_t
 		return;
 	index_trim(s);
 	f = index_file(s, file);
-	DL_FOREACH2(s->dirty_blks, b, dnext)
+	DL_FOREACH2(s->index.dirty_blks, b, dnext)
 		add(&w, b, f, first);
-	DL_FOREACH2(s->cut_blks, b, cnext)
+	DL_FOREACH2(s->index.cut_blks, b, cnext)
 		if (!b->dirty)
 			add(&w, b, f, first);
 	if (w.n > 1)

@@ -62,7 +62,7 @@ static void serve(struct replay *r)
 	}
 	s->start = r->sb.start;
 	s->serving = true;
-	s->journal.written = s->config.now(s->config.ctx);
+	journal_note_written(s);
 	store_kick(s);
 	open_finish(r, 0);
 }
@@ -117,17 +117,15 @@ static void write_step(struct replay *r, unsigned step)
 void open_start(struct replay *r)
 {
 	struct store *s = r->store;
-	struct journal *j = &s->journal;
 
 	if (s->config.read_only) {
 		open_finish(r, s->failed);
 		return;
 	}
-	j->tail = r->sb.head;
-	j->used = j->head >= j->tail ? j->head - j->tail
-	                             : j->bytes - j->tail + j->head - JOURNAL_FIRST;
-	j->sealed = j->last_n == 0;
-	space_rebuild(s);
+	journal_replay_done(s, r->sb.head);
+	space_use_committed(s);
+	index_mark_space(s);
+	space_replay_done(s);
 	if (s->failed)
 		open_finish(r, s->failed);
 	else
@@ -180,7 +178,7 @@ static void check_headers(struct replay *r)
 static int open_files(struct replay *r)
 {
 	struct store *s = r->store;
-	int rc = s->disk->ops->open_file(s->disk, "journal", r->sb.journal_bytes, &s->journal.file);
+	int rc = journal_open(s, r->sb.journal_bytes);
 
 	if (rc < 0) {
 		store_fail(s, rc, "the journal file cannot be opened: %s", err_text(rc));
@@ -237,10 +235,7 @@ static int begin(struct replay *r)
 	rc = open_files(r);
 	if (rc < 0)
 		return rc;
-	s->journal.bytes = r->sb.journal_bytes;
-	s->journal.salt = r->sb.salt;
-	s->journal.seq = r->sb.seq;
-	s->journal.head = r->sb.head;
+	journal_replay_from(s, &r->sb);
 	space_init(s, s->disk->ops->size(s->data) / PAGE_BYTES);
 	rc = s->config.read_only ? 0 : space_load(s);
 	if (rc < 0)
@@ -307,7 +302,8 @@ void open_finish(struct replay *r, int rc)
 	void *ctx = r->ctx;
 
 	if (s->config.read_only && r->rc == 0) { /* every page is verified, so what there is can be used */
-		s->failed = rc = 0;
+		store_forget_failure(s);
+		rc = 0;
 		s->serving = true;
 	}
 	replay_free(s);

@@ -129,11 +129,6 @@ void replay_drop_last(struct replay *r)
 	r->last.seq = 0;
 }
 
-static struct footprint footprint_of(const struct change *c)
-{
-	return (struct footprint){c->op, c->file, c->block, c->seal};
-}
-
 /* Sums of the pages that are in the journal itself. */
 static bool pages_good(const struct change *c, const uint8_t *pages)
 {
@@ -163,26 +158,23 @@ static unsigned journal_pages(const struct change *c)
 static void apply_last(struct replay *r)
 {
 	struct store *s = r->store;
-	struct journal *j = &s->journal;
 	uint8_t *pages = r->buf ? r->buf->mem : NULL;
 
 	if (!r->last.seq)
 		return;
-	j->last = mem_resize(j->last, MAX(r->changes_n, 1), sizeof(*j->last));
-	j->last_n = r->changes_n;
+	journal_forget_last(s, r->changes_n);
 	for (unsigned i = 0; i < r->changes_n; i++) {
 		const struct change *c = &r->changes[i];
+		const struct footprint *footprint = journal_remember(s, c);
 
-		j->last[i] = footprint_of(c);
 		if (pages_good(c, pages))
 			apply_change(s, c, r->buf, pages);
 		else
-			apply_damage(s, &j->last[i]);
+			apply_damage(s, footprint);
 		if (pages)
 			pages += (size_t)journal_pages(c) * PAGE_BYTES;
 	}
-	j->seq = r->last.seq;
-	j->head = r->last.off + r->last.head_bytes + r->last.data_pages * PAGE_BYTES;
+	journal_replayed(s, &r->last);
 	replay_drop_last(r);
 	index_trim(s);
 }

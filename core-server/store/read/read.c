@@ -1,4 +1,4 @@
-/* Reads of durable state, and the scrubber.
+/* Reads of durable state.
  *
  * A read takes the block's page table as it is now: version, sums, places. Pages in the overlay are
  * copied at once; the others are read from the data file, whose pages do not change while the read
@@ -29,25 +29,6 @@ struct reading {
 	uint32_t *pages;           /* page numbers of the present ones */
 	struct reading *prev, *next;
 };
-
-void guard_begin(struct store *s, struct read_guard *g)
-{
-	g->seq = s->read_seq++;
-	DL_APPEND(s->reads, g);
-}
-
-void guard_end(struct store *s, struct read_guard *g)
-{
-	DL_DELETE(s->reads, g);
-	space_release(s);
-	if (s->checkpoint || s->no_space)
-		store_kick(s);
-}
-
-bool guard_clear(const struct store *s, uint64_t seq)
-{
-	return !s->reads || s->reads->seq >= seq;
-}
 
 /* What a disk has read is in no cache of the processor, whose own prefetching stops at the end of a page. */
 static void prefetch_page(const uint8_t *p)
@@ -91,7 +72,7 @@ static void end_read(struct reading *rd)
 		r->sums = NULL;
 		r->present_pages = 0;
 	}
-	DL_DELETE(s->readings, rd);
+	DL_DELETE(s->reads.readings, rd);
 	mem_free(rd->pages);
 	mem_free(rd->pieces);
 	mem_free(rd);
@@ -278,7 +259,7 @@ void read_start(struct store *s, struct store_read *r)
 	r->bad_page = 0;
 	r->at = (struct store_block){0};
 	memset(r->present, 0, sizeof(r->present));
-	DL_APPEND(s->readings, rd);
+	DL_APPEND(s->reads.readings, rd);
 	r->result = begin_read(rd);
 	if (r->result || !rd->pieces_n) {
 		rd->later.fn = on_read_later;
@@ -290,18 +271,13 @@ void read_start(struct store *s, struct store_read *r)
 	submit_pieces(rd);
 }
 
-uint8_t store_block_shift(struct store *s, file_id_t file, uint64_t block)
-{
-	return index_blk(s, file, block)->shift;
-}
-
 /* At close: nobody is called any more. */
 void read_free(struct store *s)
 {
 	struct reading *rd;
 
-	while ((rd = s->readings) != NULL) {
-		DL_DELETE(s->readings, rd);
+	while ((rd = s->reads.readings) != NULL) {
+		DL_DELETE(s->reads.readings, rd);
 		/* Whoever owns the request frees what is in it, too. */
 		iobuf_put(rd->r->data.buf);
 		rd->r->data = (struct slice){0};
@@ -311,96 +287,5 @@ void read_free(struct store *s)
 		mem_free(rd->pieces);
 		mem_free(rd);
 	}
-	mem_free(s->scrub);
-}
-
-/* --- scrub --- */
-struct scrub {
-	struct store *store;
-	file_id_t file;            /* cursor: the last block looked at */
-	uint64_t block;
-	bool started;              /* `block` is valid */
-	bool busy;
-	bool again;                /* `block` was not read for want of a buffer */
-	struct store_read read;
-	void (*done)(void *ctx, int rc, file_id_t file, uint64_t block, uint32_t bad_page);
-	void *ctx;
-	struct later later;
-};
-
-static void on_scrub_end(struct later *l)
-{
-	struct scrub *sc = container_of(l, struct scrub, later);
-
-	sc->busy = false;
-	sc->file = 0;
-	sc->started = false;
-	sc->done(sc->ctx, -ENOENT, 0, 0, 0);
-}
-
-static void on_scrub_read(struct store_read *r)
-{
-	struct scrub *sc = container_of(r, struct scrub, read);
-	int rc = r->result;
-
-	iobuf_put(r->data.buf);
-	mem_free(r->sums);
-	r->data = (struct slice){0};
-	r->sums = NULL;
-	sc->busy = false;
-	sc->again = rc == -EAGAIN;
-	sc->done(sc->ctx, rc, r->file, r->block, r->bad_page);
-}
-
-static bool scrub_advance(struct scrub *sc)
-{
-	struct store *s = sc->store;
-	struct store_block at;
-	uint64_t from = sc->started ? sc->block + 1 : 0;
-
-	if (!sc->file || (sc->started && sc->block == BLOCK_ATTR)) {
-		sc->file = store_next_file(s, sc->file);
-		from = 0;
-	}
-	while (sc->file) {
-		if (store_next_block(s, sc->file, from, &sc->block, &at)) {
-			sc->started = true;
-			return true;
-		}
-		sc->file = store_next_file(s, sc->file);
-		from = 0;
-	}
-	return false;
-}
-
-void store_scrub_next(struct store *s,
-                      void (*done)(void *ctx, int rc, file_id_t file, uint64_t block, uint32_t bad_page),
-                      void *ctx)
-{
-	struct scrub *sc = s->scrub;
-	struct blk *b;
-
-	if (!sc) {
-		sc = s->scrub = mem_new(sizeof(*sc));
-		sc->store = s;
-	}
-	CHECK(!sc->busy);
-	sc->busy = true;
-	sc->done = done;
-	sc->ctx = ctx;
-	if (!sc->again && !scrub_advance(sc)) {
-		sc->later.fn = on_scrub_end;
-		store_later(s, &sc->later);
-		return;
-	}
-	b = index_blk(s, sc->file, sc->block);
-	sc->read.file = sc->file;
-	sc->read.block = sc->block;
-	sc->read.block_shift = b->shift ? b->shift : BLOCK_SHIFT_DEFAULT;
-	sc->read.off = 0;
-	sc->read.len = b->shift ? blk_pages(b) * PAGE_BYTES : 0;
-	sc->read.sums_only = false;
-	sc->read.background = true;
-	sc->read.done = on_scrub_read;
-	store_read(s, &sc->read);
+	mem_free(s->reads.scrub);
 }

@@ -7,7 +7,7 @@
 
 struct queued_read {         /* in store_read.backend */
 	struct fair_item turn;
-	uint64_t bytes;      /* counted in read_queue.bytes; 0: it did not queue */
+	uint64_t bytes;      /* counted in reads.bytes; 0: it did not queue */
 	enum priority priority;
 };
 static_assert(sizeof(struct queued_read) <= sizeof(((struct store_read *)0)->backend), "fits");
@@ -25,7 +25,7 @@ static struct store_read *read_of(struct fair_item *turn)
 /* The background gets half of the window at most, since writes want the disk as well. */
 static struct fair_item *next(struct store *s)
 {
-	struct read_queue *q = &s->read_queue;
+	struct reads *q = &s->reads;
 	uint64_t background = q->bytes[PRIORITY_BACKGROUND], window = s->config.window_bytes;
 
 	if (q->bytes[PRIORITY_WAITED] + background >= window)
@@ -35,7 +35,7 @@ static struct fair_item *next(struct store *s)
 
 static void pump(struct store *s)
 {
-	struct read_queue *q = &s->read_queue;
+	struct reads *q = &s->reads;
 	struct fair_item *turn;
 
 	while ((turn = next(s)) != NULL) {
@@ -53,7 +53,7 @@ void store_read(struct store *s, struct store_read *r)
 
 	w->bytes = 0;
 	if (!r->background && !r->sums_only)
-		s->read_queue.waited_at = s->config.now(s->config.ctx);
+		s->reads.waited_at = s->config.now(s->config.ctx);
 	if (r->sums_only || (!r->background && r->len <= s->config.large_bytes)) {
 		read_start(s, r);
 		return;
@@ -62,7 +62,7 @@ void store_read(struct store *s, struct store_read *r)
 	r->sums = NULL;
 	w->bytes = MAX(r->len, DIV_UP(s->config.window_bytes, READ_LEAST_SHARE));
 	w->priority = r->background ? PRIORITY_BACKGROUND : PRIORITY_WAITED;
-	fair_add(&s->read_queue.queue, &w->turn, r->file, w->priority, w->bytes);
+	fair_add(&s->reads.queue, &w->turn, r->file, w->priority, w->bytes);
 	pump(s);
 }
 
@@ -72,13 +72,13 @@ void read_queue_done(struct store *s, struct store_read *r)
 
 	if (!w->bytes)
 		return;
-	s->read_queue.bytes[w->priority] -= w->bytes;
+	s->reads.bytes[w->priority] -= w->bytes;
 	pump(s);
 }
 
 void read_queue_free(struct store *s)
 {
-	struct fair_queue *q = &s->read_queue.queue;
+	struct fair_queue *q = &s->reads.queue;
 
 	while (!fair_empty(q))
 		fair_remove(q, fair_next(q));

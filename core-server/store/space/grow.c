@@ -4,12 +4,13 @@
  * it has to be known exactly what is left. */
 #include "core-server/store/state.h"
 
+#define GROW_BYTES ((uint64_t)256 << 20)
 #define AGAIN_AFTER NSEC_SEC
 #define INDEX_MORE ((uint64_t)1 << 20) /* what it needs goes on rising meanwhile */
 
 bool store_growing(const struct store *s)
 {
-	return s->growth.data || s->growth.index;
+	return s->space.growth.data || s->space.growth.index;
 }
 
 static nsec_t now_of(const struct store *s)
@@ -94,7 +95,7 @@ bool grow_data(struct store *s, uint64_t pages)
 static void on_data_grown(struct disk_req *io)
 {
 	struct store *s = io->owner;
-	struct growth *g = &s->growth;
+	struct growth *g = &s->space.growth;
 
 	if (!grown(s, io->result))
 		g->data_again = now_of(s) + AGAIN_AFTER;
@@ -111,7 +112,7 @@ static void on_data_grown(struct disk_req *io)
 bool grow_data_start(struct store *s, uint64_t pages)
 {
 	struct space *sp = &s->space;
-	struct growth *g = &s->growth;
+	struct growth *g = &s->space.growth;
 	uint64_t lacks = lacking(s, pages), room, more;
 
 	if (!lacks || g->data)
@@ -151,7 +152,7 @@ static int hold(struct kv *kv, void *pages)
 static void on_held(void *ctx, int rc)
 {
 	struct store *s = ctx;
-	struct growth *g = &s->growth;
+	struct growth *g = &s->space.growth;
 
 	if (rc < 0 || kv_held(s->kv) < g->index)
 		g->index_again = now_of(s) + AGAIN_AFTER;
@@ -163,7 +164,7 @@ static void on_held(void *ctx, int rc)
 /* Between two commits of a checkpoint. */
 void grow_step(struct store *s)
 {
-	struct growth *g = &s->growth;
+	struct growth *g = &s->space.growth;
 
 	if (!g->index || g->holding || kv_committing(s->kv))
 		return;
@@ -173,7 +174,7 @@ void grow_step(struct store *s)
 
 bool grow_index_start(struct store *s, uint64_t bytes)
 {
-	struct growth *g = &s->growth;
+	struct growth *g = &s->space.growth;
 
 	if (kv_held(s->kv) >= bytes || s->failed || now_of(s) < g->index_again)
 		return false;
@@ -185,5 +186,5 @@ bool grow_index_start(struct store *s, uint64_t bytes)
 
 void grow_fini(struct store *s)
 {
-	mem_free(s->growth.ranges);
+	mem_free(s->space.growth.ranges);
 }

@@ -22,28 +22,6 @@
 #define HOLES_MAX 4096u
 #define WORTH_IT 128u                       /* a smaller part of the free pages is not worth it */
 
-void grains_add(struct grains *g, uint32_t loc, uint32_t pages)
-{
-	g->pages += pages;
-	if (g->n && g->v[g->n - 1].loc + g->v[g->n - 1].pages == loc) {
-		g->v[g->n - 1].pages += pages;
-		return;
-	}
-	if (g->n == g->max) {
-		g->max = g->max ? g->max * 2 : 64;
-		g->v = mem_resize(g->v, g->max, sizeof(*g->v));
-	}
-	g->v[g->n++] = (struct grain){loc, pages};
-}
-
-void grains_move(struct grains *to, struct grains *from)
-{
-	for (size_t i = 0; i < from->n; i++)
-		grains_add(to, from->v[i].loc, from->v[i].pages);
-	from->n = 0;
-	from->pages = 0;
-}
-
 /* --- giving --- */
 
 /* Begins at the end of the file, where the fewest pages are in use. */
@@ -95,27 +73,26 @@ static void on_discarded(struct disk_req *io)
 	store_kick(s);
 }
 
-void holes_step(struct store *s)
+bool holes_step(struct store *s)
 {
 	struct holes *h = &s->space.holes;
-	const struct grain *g;
+	struct grain g;
 
 	if (!h->going.n || h->busy || s->failed)
-		return;
+		return false;
 	if (h->discarded == h->going.n) {
-		if (!s->growth.data) /* it may be filling the last of `given` */
+		if (!s->space.growth.data) /* it may be filling the last of `given` */
 			grains_move(&h->given, &h->going);
-		return;
+		return false;
 	}
-	if (!h->saved) {
-		checkpoint_want(s);
-		return;
-	}
-	g = &h->going.v[h->discarded];
+	if (!h->saved)
+		return true;
+	g = h->going.v[h->discarded];
 	h->busy = true;
 	h->io = (struct disk_req){0};
-	store_io(s, &h->io, DISK_DISCARD, s->data, (uint64_t)g->loc * PAGE_BYTES, NULL,
-	         (uint64_t)g->pages * PAGE_BYTES, on_discarded);
+	store_io(s, &h->io, DISK_DISCARD, s->data, (uint64_t)g.loc * PAGE_BYTES, NULL,
+	         (uint64_t)g.pages * PAGE_BYTES, on_discarded);
+	return false;
 }
 
 /* --- taking back --- */
@@ -137,15 +114,10 @@ struct disk_range *holes_last(const struct store *s, uint64_t pages, unsigned *n
 
 void holes_filled(struct store *s, const struct disk_range *v, unsigned n)
 {
-	struct grains *given = &s->space.holes.given;
-
 	for (unsigned i = 0; i < n; i++) {
-		struct grain *g = &given->v[given->n - 1];
 		uint32_t some = (uint32_t)(v[i].len / PAGE_BYTES);
 
-		g->pages -= some;
-		given->pages -= some;
-		given->n -= g->pages == 0;
+		grains_shorten(&s->space.holes.given, some);
 		space_unmark(s, (uint32_t)(v[i].off / PAGE_BYTES), some);
 		s->space.holes.changed = true;
 	}
@@ -186,8 +158,7 @@ int holes_load(struct store *s)
 
 	if (rc != ERR_CORRUPT)
 		return rc == -ENOENT ? 0 : rc;
-	given->n = 0;
-	given->pages = 0;
+	grains_clear(given);
 	grains_add(given, 0, (uint32_t)s->space.pages);
 	return 0;
 }

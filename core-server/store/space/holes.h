@@ -1,22 +1,10 @@
-/* Runs of pages of the data file, and those whose blocks the file system has back. */
+/* Pages of the data file whose blocks the file system has back (holes.c). */
 #pragma once
 
 #include "common/disk/disk.h"
+#include "core-server/store/format/grains.h"
 
 struct store;
-
-struct grain {
-	uint32_t loc;
-	uint32_t pages;
-};
-struct grains {
-	struct grain *v;
-	size_t n, max;
-	uint64_t pages;            /* of all of them */
-};
-
-void grains_add(struct grains *g, uint32_t loc, uint32_t pages);
-void grains_move(struct grains *to, struct grains *from);
 
 /* Their pages are `used`, so that nobody writes there. */
 struct holes {
@@ -33,7 +21,7 @@ struct holes {
 
 /* Chooses free pages to give back, if the index would run out of space before the data file does. */
 void holes_choose(struct store *s);
-void holes_step(struct store *s);        /* called from the loop */
+bool holes_step(struct store *s);        /* called from the loop. True: it needs a checkpoint */
 void holes_saved(struct store *s);       /* the checkpoint that saved them has ended */
 MUST_CHECK int holes_save(struct store *s);
 MUST_CHECK int holes_load(struct store *s);

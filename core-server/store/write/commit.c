@@ -1,11 +1,10 @@
-/* The journal: a circular file of records (record.c) behind two header blocks (open.c), and group
- * commit. One record is on its way at a time; whatever becomes ready meanwhile goes together into the
+/* Group commit. One record is on its way at a time; whatever becomes ready meanwhile goes together into the
  * next one, the files taking turns. A commit is: write the record, and wait for the large data of its
  * changes; then sync journal and, if it has large data, data file, in parallel; then all of it is durable.
  * Bulk is ready only when its data is written, so that no record waits for that. */
 #include "core-server/store/state.h"
 
-#include "common/base/trace.h"
+#define BATCH_BYTES_MAX (2u << 20) /* of gathered requests; a single one may be larger */
 
 static uint64_t journal_data_pages(const struct change *c)
 {
@@ -22,61 +21,46 @@ static void make_ready(struct store *s, struct file *f)
 
 	while ((op = f->writing) != NULL && (!op->writes_left || (op->room.little && !s->failed))) {
 		DL_DELETE(f->writing, op);
-		fair_add(&s->journal.ready, &op->turn, f->id, room_priority(op),
+		fair_add(&s->writes.ready, &op->turn, f->id, room_priority(op),
 		         record_change_bytes(&op->c) + journal_data_pages(&op->c) * PAGE_BYTES);
 		store_kick(s);
 	}
 }
 
-void journal_push(struct op *op)
+void batch_add(struct op *op)
 {
+	op_in_flight(op);
 	DL_APPEND(op->file->writing, op);
 	make_ready(op->store, op->file);
-}
-
-/* Where a record of `bytes` goes; false if the journal has no room for it. The page behind the last
- * record is never one that is still needed: opening clears it. */
-static bool place(const struct store *s, uint64_t bytes, uint64_t keep, uint64_t *off,
-                  uint64_t *waste)
-{
-	const struct journal *j = &s->journal;
-
-	*waste = 0;
-	*off = j->head;
-	if (j->head + bytes > j->bytes) {
-		*waste = j->bytes - j->head;
-		*off = JOURNAL_FIRST;
-	}
-	return j->used + *waste + bytes + keep <= j->bytes - JOURNAL_FIRST;
 }
 
 /* Takes what fits into one record from the queue. */
 static void gather(struct store *s, struct record *r)
 {
-	struct batch *b = &s->batch;
+	struct batch *b = &s->writes.batch;
 	struct op *op;
 	uint64_t data = 0;
 	enum priority lowest = PRIORITY_BACKGROUND;
 
-	s->journal.full = false;
+	journal_set_full(s, false);
 	r->last_n = s->journal.last_n;
 	r->body_bytes = record_footprint_bytes(r->last_n);
-	while ((op = op_of(fair_next_of(&s->journal.ready, lowest))) != NULL && b->ops_n < BATCH_OPS_MAX) {
+	while ((op = op_of(fair_next_of(&s->writes.ready, lowest))) != NULL && b->ops_n < BATCH_OPS_MAX) {
 		uint64_t body = r->body_bytes + record_change_bytes(&op->c);
-		uint64_t pages = data + journal_data_pages(&op->c), off, waste;
+		uint64_t pages = data + journal_data_pages(&op->c), off;
 		uint64_t bytes = ALIGN_UP(body + RECORD_HEAD_BYTES, PAGE_BYTES) + pages * PAGE_BYTES;
 
 		if (b->ops_n && bytes > MIN((uint64_t)BATCH_BYTES_MAX, s->journal.bytes / 8))
 			break;
-		if (!place(s, bytes, 2 * PAGE_BYTES + room_journal_kept(op), &off, &waste)) {
-			s->journal.full = true;
+		if (!journal_place(s, bytes, 2 * PAGE_BYTES + room_journal_kept(op), &off)) {
+			journal_set_full(s, true);
 			checkpoint_want(s);
 			if (lowest == PRIORITY_WAITED)
 				break;
 			lowest = PRIORITY_WAITED;
 			continue;
 		}
-		fair_served(&s->journal.ready, &op->turn, op->turn.left);
+		fair_served(&s->writes.ready, &op->turn, op->turn.left);
 		DL_APPEND(b->ops, op);
 		b->ops_n++;
 		r->body_bytes = body;
@@ -107,7 +91,7 @@ static uint8_t *put_pages(uint8_t *to, const struct op *op)
 
 static void encode(struct store *s, struct record *r)
 {
-	struct batch *b = &s->batch;
+	struct batch *b = &s->writes.batch;
 	uint8_t *p, *pages;
 	struct op *op;
 
@@ -120,8 +104,8 @@ static void encode(struct store *s, struct record *r)
 	{
 		p = record_put_change(p, &op->c);
 		pages = put_pages(pages, op);
-		CHECK(op->admitted && s->admitted_bytes >= op->cost);
-		s->admitted_bytes -= op->cost;
+		CHECK(op->admitted && s->writes.admitted_bytes >= op->cost);
+		s->writes.admitted_bytes -= op->cost;
 		op->admitted = false;
 	}
 	CHECK(p == b->buf->mem + RECORD_HEAD_BYTES + r->body_bytes);
@@ -135,8 +119,7 @@ static void on_synced(struct disk_req *io);
 
 static void write_batch(struct store *s, struct record *r)
 {
-	struct batch *b = &s->batch;
-	uint64_t waste;
+	struct batch *b = &s->writes.batch;
 	struct op *op;
 
 	b->busy = true;
@@ -144,7 +127,7 @@ static void write_batch(struct store *s, struct record *r)
 	b->head_bytes = r->head_bytes;
 	b->data = false;
 	b->bytes = r->head_bytes + r->data_pages * PAGE_BYTES;
-	CHECK(place(s, b->bytes, 0, &b->off, &waste));
+	CHECK(journal_place(s, b->bytes, 0, &b->off));
 	r->off = b->off;
 	r->salt = s->journal.salt;
 	r->seq = s->journal.seq + 1;
@@ -165,43 +148,39 @@ static void write_batch(struct store *s, struct record *r)
 		                 on_synced);
 }
 
-void journal_start(struct store *s)
+void batch_start(struct store *s)
 {
 	struct record r = {0};
 
-	if (s->batch.busy || fair_empty(&s->journal.ready) || s->failed || !s->serving)
+	if (s->writes.batch.busy || fair_empty(&s->writes.ready) || s->failed || !s->serving)
 		return;
 	gather(s, &r);
-	if (s->batch.ops_n)
+	if (s->writes.batch.ops_n)
 		write_batch(s, &r);
 }
 
 /* An empty record vouches for the one before it: from then on rot in that one is damage, not a torn
  * tail. Written when the journal has been quiet for a moment. */
-void journal_seal(struct store *s)
+void batch_seal(struct store *s)
 {
 	struct journal *j = &s->journal;
 	struct record r = {.last_n = j->last_n, .body_bytes = record_footprint_bytes(j->last_n)};
-	uint64_t off, waste;
+	uint64_t off;
 
-	if (s->batch.busy || !fair_empty(&j->ready) || j->sealed || s->failed)
+	if (s->writes.batch.busy || !fair_empty(&s->writes.ready) || j->sealed || s->failed)
 		return;
 	r.head_bytes = ALIGN_UP(r.body_bytes + RECORD_HEAD_BYTES, PAGE_BYTES);
-	if (place(s, r.head_bytes, PAGE_BYTES, &off, &waste))
+	if (journal_place(s, r.head_bytes, PAGE_BYTES, &off))
 		write_batch(s, &r);
 }
 
 static void remember(struct store *s)
 {
-	struct journal *j = &s->journal;
 	struct op *op;
 
-	j->last = mem_resize(j->last, MAX(s->batch.ops_n, 1), sizeof(*j->last));
-	j->last_n = 0;
-	DL_FOREACH(s->batch.ops, op)
-	{
-		j->last[j->last_n++] = (struct footprint){op->c.op, op->c.file, op->c.block, op->c.seal};
-	}
+	journal_forget_last(s, s->writes.batch.ops_n);
+	DL_FOREACH(s->writes.batch.ops, op)
+		journal_remember(s, &op->c);
 }
 
 static void finish_op(struct store *s, struct op *op)
@@ -209,7 +188,7 @@ static void finish_op(struct store *s, struct op *op)
 	struct store_req *req = op->req;
 	struct file *f = op->file;
 
-	space_spend(s, op);
+	op_spend_grant(op);
 	req->result = s->failed;
 	op_free(op);
 	if (req->op == STORE_DELETE) {
@@ -221,15 +200,13 @@ static void finish_op(struct store *s, struct op *op)
 
 static void apply_batch(struct store *s)
 {
-	struct batch *b = &s->batch;
+	struct batch *b = &s->writes.batch;
 	uint8_t *pages = b->buf->mem + b->head_bytes;
 	struct op *op;
 
 	DL_FOREACH(b->ops, op)
 	{
-		CHECK(s->space.reserved >= op->reserved);
-		s->space.reserved -= op->reserved;
-		op->reserved = 0;
+		op_unreserve(op);
 		apply_change(s, &op->c, b->buf, pages);
 		pages += journal_data_pages(&op->c) * PAGE_BYTES;
 	}
@@ -239,20 +216,12 @@ static void apply_batch(struct store *s)
 /* The batch is durable, or the store has failed: answers all of it, in order. */
 static void end_batch(struct store *s)
 {
-	struct batch *b = &s->batch;
-	struct journal *j = &s->journal;
+	struct batch *b = &s->writes.batch;
+	const struct journal *j = &s->journal;
 	struct op *op;
 
 	if (!s->failed) {
-		uint64_t waste = b->off < j->head ? j->bytes - j->head : 0;
-
-		j->seq++;
-		j->used += waste + b->bytes;
-		j->head = b->off + b->bytes;
-		CHECK(j->head <= j->bytes);
-		CHECK(j->used <= j->bytes - JOURNAL_FIRST);
-		j->sealed = b->ops_n == 0;
-		j->written = s->config.now(s->config.ctx);
+		journal_advance(s, b->off, b->bytes, b->ops_n == 0);
 		room_time_commit(s, j->written - b->began);
 		remember(s);
 		apply_batch(s);
@@ -266,7 +235,7 @@ static void end_batch(struct store *s)
 	}
 	b->ops_n = 0;
 	b->busy = false;
-	if (!s->checkpoint && checkpoint_due(s, j->written))
+	if (!s->checkpoints.running && checkpoint_due(s, j->written))
 		checkpoint_want(s);
 	submit_pump(s);
 	store_kick(s);
@@ -275,7 +244,7 @@ static void end_batch(struct store *s)
 static void on_synced(struct disk_req *io)
 {
 	struct store *s = io->owner;
-	struct batch *b = &s->batch;
+	struct batch *b = &s->writes.batch;
 
 	if (io->result < 0 && PLANTED(STORE_BUG_SYNC_RETRIED) && !s->failed) {
 		store_io(s, io, DISK_SYNC, io->file, 0, NULL, 0, on_synced);
@@ -293,7 +262,7 @@ static void on_synced(struct disk_req *io)
 
 static void part_written(struct store *s)
 {
-	struct batch *b = &s->batch;
+	struct batch *b = &s->writes.batch;
 
 	CHECK(b->busy && b->left > 0);
 	if (--b->left)
@@ -321,15 +290,10 @@ static void on_record_written(struct disk_req *io)
 	part_written(s);
 }
 
-void journal_data_written(struct op *op)
+void batch_data_written(struct op *op)
 {
 	if (op->in_batch)
 		part_written(op->store);
 	else
 		make_ready(op->store, op->file);
-}
-
-uint64_t store_journal_position(const struct store *s)
-{
-	return s->journal.seq;
 }

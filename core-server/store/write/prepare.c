@@ -130,15 +130,6 @@ void prepare_copy(struct op *op)
 		find_sources(op);
 }
 
-void prepare_free(struct op *op)
-{
-	iobuf_put(op->data);
-	iobuf_put(op->scratch);
-	iobuf_put(op->bounce);
-	mem_free(op->src);
-	mem_free(op->writes);
-}
-
 /* --- old pages --- */
 
 enum flight { FLIGHT_NONE, FLIGHT_HOLE, FLIGHT_LOST, FLIGHT_DATA };
@@ -277,7 +268,7 @@ static void on_data_written(struct disk_req *io)
 		           " of the data file failed: %s; replace the disk", io->len, io->off,
 		           err_text(io->result));
 	if (!op->writes_left)
-		journal_data_written(op);
+		batch_data_written(op);
 }
 
 /* The disk needs a request's pages contiguous and aligned in memory: copies them if they are not. */
@@ -334,7 +325,7 @@ static uint32_t place_of(struct op *op, uint32_t page, uint32_t want, uint32_t *
 	    l->present >> (page % LEAF_PAGES) & 1 && loc_real(l->loc[page % LEAF_PAGES])) {
 		*loc = l->loc[page % LEAF_PAGES];
 		op->reserved--;
-		op->store->space.reserved--;
+		space_unreserve(op->store, 1);
 		return 1;
 	}
 	want = space_alloc(op->store, want, loc);
@@ -393,7 +384,7 @@ static void prepare_finish(struct op *op)
 	}
 	if (op->large && op->c.data_pages)
 		write_large(op);
-	op_ready(op);
+	batch_add(op);
 }
 
 static void on_old_read(struct disk_req *io)
@@ -413,7 +404,7 @@ static void on_old_read(struct disk_req *io)
 	}
 	if (--op->reads_left)
 		return;
-	DL_DELETE(s->merging, op);
+	DL_DELETE(s->writes.merging, op);
 	prepare_finish(op);
 	submit_pump_file(s, f);
 }
@@ -466,6 +457,32 @@ static bool may_use_reserve(const struct op *op)
 	return op->c.op == STORE_INSTALL || op->c.block == BLOCK_ATTR;
 }
 
+/* The data file is growing: all later requests of the file wait, too. Or it is full, but checkpoints may free
+ * the space of replaced pages: the one after the next at the latest, which waits for reads that still use
+ * them. Later requests for the block wait meanwhile, and so do FILE and DELETE of its file. */
+static void wait_for_space(struct op *op)
+{
+	struct store *s = op->store;
+
+	if (s->failed) { /* the attempt to make space failed */
+		op_fail(op, s->failed);
+		return;
+	}
+	if (store_growing(s)) {
+		op->file->waits_growth = true;
+		DL_APPEND(s->writes.no_space, op);
+		return;
+	}
+	if (!op->patience)
+		op->patience = checkpoint_frees_at(s) + 1;
+	if (s->checkpoints.complete >= op->patience || !(space_coming(s) || s->checkpoints.running)) {
+		op_fail(op, -ENOSPC);
+		return;
+	}
+	DL_APPEND(s->writes.no_space, op);
+	checkpoint_want(s);
+}
+
 /* Leaves a hole where the block was, for writes that follow before the drop is durable. */
 void prepare_drop(struct op *op)
 {
@@ -478,7 +495,7 @@ void prepare_drop(struct op *op)
 	op->c.shift = b->shift;
 	if (b->shift)
 		add_run(&op->c, RUN_ZERO, 0, blk_pages(b), 0);
-	op_ready(op);
+	batch_add(op);
 }
 
 void prepare_start(struct op *op)
@@ -507,10 +524,10 @@ void prepare_start(struct op *op)
 		index_set_shift(s, b, op->c.shift);
 	need = pages_needed(op);
 	if (!space_reserve(s, need, may_use_reserve(op), op->grant)) {
-		submit_wait_space(op);
+		wait_for_space(op);
 		return;
 	}
-	space_spend(s, op); /* the promise is a reservation now, and must not count twice */
+	op_spend_grant(op); /* the promise is a reservation now, and must not count twice */
 	op->reserved = need;
 	op->reads_left = 1; /* one for this function: completions may arrive before the loop ends */
 	for (unsigned i = 0; i < op->old_n && !op->result; i++) {
@@ -524,5 +541,5 @@ void prepare_start(struct op *op)
 	if (--op->reads_left == 0)
 		prepare_finish(op);
 	else
-		DL_APPEND(s->merging, op);
+		DL_APPEND(s->writes.merging, op);
 }

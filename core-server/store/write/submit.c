@@ -1,6 +1,6 @@
 /* Order and admission of changes.
  *
- *   store.queue  all requests, in order within each file, until there is room (throttle.c, P8)
+ *   writes.queue all requests, in order within each file, until there is room (throttle.c, P8)
  *   file.waiting a file's requests, in order, until nothing before them must come first: a write waits
  *                while an earlier one of its block still merges old pages; FILE and DELETE wait
  *                until everything before them is in the journal's queue; what follows a DELETE
@@ -89,39 +89,38 @@ void store_submit(struct store *s, struct store_req *req)
 	op->store = s;
 	op->req = req;
 	op->grant = req->grant_bytes;
-	op->seq = ++s->submit_seq;
+	op->seq = ++s->writes.submit_seq;
 	req->result = 0;
 	op->cost = op_cost(op);
 	op->large = req->op == STORE_INSTALL || (req->op == STORE_WRITE && !req->zero)
 	                    ? req->data.len >= s->config.large_bytes
 	                    : false;
-	s->ops_n++;
+	s->writes.ops_n++;
 	op->file = index_file(s, req->file);
-	op->file->refs++;
-	if (req->op != STORE_FILE && req->op != STORE_DELETE) {
+	if (req->op != STORE_FILE && req->op != STORE_DELETE)
 		op->blk = index_blk(s, req->file, req->block);
-		op->blk->refs++;
-	}
-	if (s->ops_n > STORE_REQS_MAX || (!s->failed && !valid_shape(s, req, op->large ? 0 : op->cost))) {
-		op_fail(op, s->ops_n > STORE_REQS_MAX ? -EAGAIN : -EINVAL);
+	index_hold(op->file, op->blk);
+	if (s->writes.ops_n > STORE_REQS_MAX ||
+	    (!s->failed && !valid_shape(s, req, op->large ? 0 : op->cost))) {
+		op_fail(op, s->writes.ops_n > STORE_REQS_MAX ? -EAGAIN : -EINVAL);
 		return;
 	}
 	copy_request(op);
 	prepare_copy(op);
 	room_judge(op);
-	fair_add(&s->queue, &op->turn, req->file, room_priority(op), op->cost);
+	fair_add(&s->writes.queue, &op->turn, req->file, room_priority(op), op->cost);
 	submit_pump(s);
 }
 
 /* If the one whose turn it is has to wait, those that somebody waits for may still have room. */
 static struct op *admit_next(struct store *s)
 {
-	struct op *op = op_of(fair_next(&s->queue));
+	struct op *op = op_of(fair_next(&s->writes.queue));
 
-	s->room.memory_full = false;
+	s->writes.room.memory_full = false;
 	if (!op || s->failed || room_admit(op))
 		return op;
-	op = op_of(fair_next_of(&s->queue, PRIORITY_WAITED));
+	op = op_of(fair_next_of(&s->writes.queue, PRIORITY_WAITED));
 	return op && room_admit(op) ? op : NULL;
 }
 
@@ -129,19 +128,19 @@ void submit_pump(struct store *s)
 {
 	struct op *op;
 
-	if (s->pumping || (!s->serving && !s->failed))
+	if (s->writes.pumping || (!s->serving && !s->failed))
 		return; /* requests that come while the store opens wait */
-	s->pumping = true;
+	s->writes.pumping = true;
 	while ((op = admit_next(s)) != NULL) {
-		fair_served(&s->queue, &op->turn, op->cost);
+		fair_served(&s->writes.queue, &op->turn, op->cost);
 		if (!s->failed && op->req->op == STORE_WRITE && space_index_full(s))
 			op->result = -ENOSPC;
 		op->admitted = true;
-		s->admitted_bytes += op->cost;
+		s->writes.admitted_bytes += op->cost;
 		DL_APPEND(op->file->waiting, op);
 		submit_pump_file(s, op->file);
 	}
-	s->pumping = false;
+	s->writes.pumping = false;
 	index_trim(s);
 }
 
@@ -168,42 +167,16 @@ void submit_pump_file(struct store *s, struct file *f)
 				prepare_start(op);
 		} else {
 			f->deleting = op->c.op == STORE_DELETE;
-			op_ready(op);
+			batch_add(op);
 		}
 	}
 }
 
-/* The data file is growing: all later requests of the file wait, too. Or it is full, but checkpoints may free
- * the space of replaced pages: the one after the next at the latest, which waits for reads that still use
- * them. Later requests for the block wait meanwhile, and so do FILE and DELETE of its file. */
-void submit_wait_space(struct op *op)
-{
-	struct store *s = op->store;
-
-	if (s->failed) { /* the attempt to make space failed */
-		op_fail(op, s->failed);
-		return;
-	}
-	if (store_growing(s)) {
-		op->file->waits_growth = true;
-		DL_APPEND(s->no_space, op);
-		return;
-	}
-	if (!op->patience)
-		op->patience = space_back_at(s) + 1;
-	if (s->checkpoints >= op->patience || !space_coming(s)) {
-		op_fail(op, -ENOSPC);
-		return;
-	}
-	DL_APPEND(s->no_space, op);
-	checkpoint_want(s);
-}
-
 void submit_retry_space(struct store *s)
 {
-	struct op *op, *list = s->no_space;
+	struct op *op, *list = s->writes.no_space;
 
-	s->no_space = NULL;
+	s->writes.no_space = NULL;
 	while ((op = list) != NULL) {
 		struct file *f = op->file;
 
@@ -217,96 +190,78 @@ void submit_retry_space(struct store *s)
 	}
 }
 
-static void end_preparing(struct op *op)
+/* --- when the store fails or is closed --- */
+
+/* Takes any request out. NULL: there is none. */
+static struct op *take_op(struct fair_queue *q)
 {
-	if (!op->preparing)
-		return;
-	CHECK(op->file->preparing > 0);
-	op->preparing = false;
-	op->file->preparing--;
-	if (op->blk)
-		op->blk->preparing = false;
+	struct op *op = op_of(fair_next(q));
+
+	if (op)
+		fair_remove(q, &op->turn);
+	return op;
 }
 
-static bool makes_room(const struct op *op)
+static void fail_ready(struct store *s)
 {
-	for (unsigned i = 0; i < op->c.runs_n; i++)
-		if (op->c.runs[i].kind == RUN_ZERO || op->c.runs[i].kind == RUN_LOST)
-			return true;
-	return false;
-}
+	struct op *op;
 
-/* All old pages are merged and large data is on its way: passes the request to the journal. */
-void op_ready(struct op *op)
-{
-	struct blk *b = op->blk;
-
-	CHECK(op->reads_left == 0 && !op->in_batch);
-	end_preparing(op);
-	if (b) {
-		DL_APPEND2(b->inflight, op, bprev, bnext);
-		b->zeroing += makes_room(op);
+	while ((op = take_op(&s->writes.ready)) != NULL) {
+		if (op->writes_left) { /* the disk still uses its memory */
+			DL_APPEND(op->file->writing, op);
+			continue;
+		}
+		op_landed(op);
+		op_fail(op, s->failed);
 	}
-	journal_push(op);
 }
 
-void op_landed(struct op *op)
+void submit_fail_all(struct store *s)
 {
-	struct blk *b = op->blk;
+	struct file *f, *t;
+	struct op *op;
 
-	if (!b)
-		return;
-	DL_DELETE2(b->inflight, op, bprev, bnext);
-	b->zeroing -= makes_room(op);
+	fail_ready(s);
+	submit_retry_space(s);
+	while ((op = take_op(&s->writes.queue)) != NULL)
+		op_fail(op, s->failed);
+	DL_FOREACH_SAFE(s->index.file_lru, f, t)
+		submit_pump_file(s, f);
 }
 
-void op_free(struct op *op)
+static void free_ops(struct op **list)
 {
-	struct store *s = op->store;
+	struct op *op;
 
-	CHECK(s->ops_n > 0);
-	CHECK(!op->admitted || s->admitted_bytes >= op->cost);
-	if (op->admitted)
-		s->admitted_bytes -= op->cost;
-	room_leave(op);
-	s->ops_n--;
-	if (op->file)
-		op->file->refs--;
-	if (op->blk)
-		op->blk->refs--;
-	prepare_free(op);
-	change_fini(&op->c);
-	mem_free(op);
+	while ((op = *list) != NULL) {
+		DL_DELETE(*list, op);
+		op_free(op);
+	}
 }
 
-static void on_fail_later(struct later *l)
+static void free_queue(struct fair_queue *q)
 {
-	struct op *op = container_of(l, struct op, later);
-	struct store *s = op->store;
-	struct store_req *req = op->req;
+	struct op *op;
 
-	if (op->blk && op->result != -ECANCELED)
-		op->blk->fail_below = s->submit_seq + 1;
-	req->result = op->result;
-	space_spend(s, op);
-	DL_DELETE(s->failing, op);
-	op_free(op);
-	store_kick(s); /* it has made room */
-	req->done(req);
+	while ((op = take_op(q)) != NULL)
+		op_free(op);
 }
 
-/* Answers a request from the loop. It is in no list any more. */
-void op_fail(struct op *op, int rc)
+void submit_fini(struct store *s)
 {
-	struct store *s = op->store;
+	struct file *f;
 
-	end_preparing(op);
-	op->result = rc;
-	if (op->blk && rc != -ECANCELED)
-		op->blk->fail_below = UINT64_MAX;
-	s->space.reserved -= op->reserved;
-	op->reserved = 0;
-	DL_APPEND(s->failing, op);
-	op->later.fn = on_fail_later;
-	store_later(s, &op->later);
+	free_ops(&s->writes.failing);
+	free_queue(&s->writes.queue);
+	free_ops(&s->writes.no_space);
+	free_queue(&s->writes.ready);
+	free_ops(&s->writes.batch.ops);
+	free_ops(&s->writes.merging);
+	DL_FOREACH(s->index.file_lru, f)
+	{
+		free_ops(&f->waiting);
+		free_ops(&f->writing);
+	}
+	if (s->writes.batch.buf)
+		jbuf_put(s->writes.batch.buf);
 }

@@ -8,7 +8,6 @@
  *   leaves an eighth of both. A file can take no more of that than it leaves to others. */
 #include "core-server/store/state.h"
 
-#define KEPT_SHARE 8u
 #define LITTLE_SHARE 8u                /* of config.window_bytes */
 #define COMMIT_TIMES 8                 /* a commit beside bulk may take so many idle ones, ... */
 #define COMMIT_MORE (5 * NSEC_MSEC)    /* ... and this */
@@ -16,14 +15,9 @@
 #define ALONE_AFTER (10 * NSEC_SEC)    /* ... for so long */
 #define SMALL_RECORD (16 * PAGE_BYTES)
 
-uint64_t room_for_bulk(uint64_t bytes)
-{
-	return bytes - bytes / KEPT_SHARE;
-}
-
 static uint64_t memory_held(const struct store *s)
 {
-	return s->overlay_bytes + s->admitted_bytes + s->dirty_bytes;
+	return s->journal.memory + s->writes.admitted_bytes + s->index.dirty_bytes;
 }
 
 /* --- who is waited for --- */
@@ -44,9 +38,9 @@ static bool take_kept(struct op *op)
 
 	if (left == UINT64_MAX)
 		return true;
-	if (f->round != s->room.round)
+	if (f->round != s->checkpoints.ended)
 		f->taken = 0;
-	f->round = s->room.round;
+	f->round = s->checkpoints.ended;
 	if (f->taken > left)
 		return false;
 	f->taken += op->cost;
@@ -55,9 +49,9 @@ static bool take_kept(struct op *op)
 
 static void hurry(struct store *s, struct file *f)
 {
-	f->room.waited_seq = s->submit_seq;
-	fair_hurry(&s->queue, f->id);
-	fair_hurry(&s->journal.ready, f->id);
+	f->room.waited_seq = s->writes.submit_seq;
+	fair_hurry(&s->writes.queue, f->id);
+	fair_hurry(&s->writes.ready, f->id);
 }
 
 void room_judge(struct op *op)
@@ -75,15 +69,15 @@ void room_judge(struct op *op)
 		return;
 	op->room.little = true;
 	hurry(s, f);
-	if (s->room.flying[LANE_BULK])
-		s->room.shared_until = s->config.now(s->config.ctx) + ALONE_AFTER;
+	if (s->writes.room.flying[LANE_BULK])
+		s->writes.room.shared_until = s->config.now(s->config.ctx) + ALONE_AFTER;
 }
 
 void store_hurry(struct store *s, file_id_t file)
 {
 	struct file *f;
 
-	HASH_FIND(hh, s->files, &file, sizeof(file), f);
+	HASH_FIND(hh, s->index.files, &file, sizeof(file), f);
 	if (!f || !f->refs)
 		return;
 	hurry(s, f);
@@ -99,15 +93,17 @@ enum priority room_priority(const struct op *op)
 
 static uint64_t window_of(const struct store *s, enum lane lane)
 {
+	const struct room *r = &s->writes.room;
+
 	if (lane == LANE_WAITED)
 		return s->config.window_bytes;
-	return MAX(s->room.window, s->room.alone ? s->config.window_bytes : s->config.window_bytes / 2);
+	return MAX(r->window, r->alone ? s->config.window_bytes : s->config.window_bytes / 2);
 }
 
 /* Changes that wait for a full disk would keep the window shut for those that need no space, or free some. */
 static bool window_open(const struct store *s, enum lane lane)
 {
-	return s->room.flying[lane] < window_of(s, lane) || (s->no_space && !store_growing(s));
+	return s->writes.room.flying[lane] < window_of(s, lane) || (s->writes.no_space && !store_growing(s));
 }
 
 /* A change that is huge for the cache counts as less: beside others that come and go it would never fit. */
@@ -124,17 +120,17 @@ bool room_admit(struct op *op)
 	enum lane lane = room_priority(op) == PRIORITY_WAITED ? LANE_WAITED : LANE_BULK;
 
 	if (!window_open(s, lane)) {
-		s->room.window_full |= lane == LANE_BULK;
+		s->writes.room.window_full |= lane == LANE_BULK;
 		return false;
 	}
 	if (!memory_fits(s, lane, op->cost)) {
-		s->room.memory_full = true;
+		s->writes.room.memory_full = true;
 		if (checkpoint_useful(s))
 			checkpoint_want(s);
 		return false;
 	}
 	op->room.lane = lane;
-	s->room.flying[lane] += op->cost;
+	s->writes.room.flying[lane] += op->cost;
 	return true;
 }
 
@@ -143,7 +139,7 @@ void room_leave(struct op *op)
 	if (op->room.counted)
 		op->file->room.outstanding -= op->cost;
 	if (op->room.lane != LANE_NONE)
-		op->store->room.flying[op->room.lane] -= op->cost;
+		op->store->writes.room.flying[op->room.lane] -= op->cost;
 }
 
 uint64_t room_journal_kept(const struct op *op)
@@ -158,16 +154,16 @@ uint64_t room_journal_kept(const struct op *op)
 /* Alone, bulk has the window wider: each commit costs it a sync, and a spinning disk two seeks. */
 static bool alone(const struct store *s)
 {
-	nsec_t now = s->config.now(s->config.ctx), read_at = s->read_queue.waited_at;
+	nsec_t now = s->config.now(s->config.ctx), read_at = s->reads.waited_at;
 
-	return now >= s->room.shared_until && (!read_at || now - read_at >= ALONE_AFTER);
+	return now >= s->writes.room.shared_until && (!read_at || now - read_at >= ALONE_AFTER);
 }
 
 static bool batch_has_bulk(const struct store *s)
 {
 	const struct op *op;
 
-	DL_FOREACH(s->batch.ops, op)
+	DL_FOREACH(s->writes.batch.ops, op)
 		if (op->room.lane == LANE_BULK)
 			return true;
 	return false;
@@ -175,7 +171,7 @@ static bool batch_has_bulk(const struct store *s)
 
 void room_time_commit(struct store *s, nsec_t took)
 {
-	struct room *r = &s->room;
+	struct room *r = &s->writes.room;
 	nsec_t aim = COMMIT_TIMES * r->idle_commit + COMMIT_MORE;
 	uint64_t window = window_of(s, LANE_BULK);
 
@@ -189,7 +185,7 @@ void room_time_commit(struct store *s, nsec_t took)
 		r->window = MAX(window / 2, window * (uint64_t)aim / (uint64_t)took);
 	} else if (r->window_full && batch_has_bulk(s)) {
 		/* Records of small writes have a bound, so they tell nothing of a wider window. */
-		uint64_t most = s->batch.data ? s->config.cache_bytes / 2 : s->config.window_bytes;
+		uint64_t most = s->writes.batch.data ? s->config.cache_bytes / 2 : s->config.window_bytes;
 
 		r->window = MAX(window, MIN(window + window / 8, most));
 		r->window_full = false;

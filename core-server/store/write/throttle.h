@@ -19,7 +19,7 @@ struct op_room {
 struct file_room {
 	uint64_t outstanding;      /* cost of its changes that are not answered, without background ones */
 	uint64_t waited_seq;       /* somebody waits for its changes up to this one */
-	uint64_t taken, round;     /* bytes of the kept room, and room.round then */
+	uint64_t taken, round;     /* bytes of the kept room, and checkpoints.ended then */
 };
 
 struct room {
@@ -30,7 +30,6 @@ struct room {
 	bool memory_full;          /* a change waits for memory */
 	nsec_t idle_commit;        /* how long a small record takes without bulk data beside it */
 	nsec_t shared_until;       /* somebody has waited for a change beside bulk */
-	uint64_t round;            /* checkpoints that have ended */
 };
 
 /* Gives a new change its priority. */
@@ -44,5 +43,3 @@ void room_leave(struct op *op);
 uint64_t room_journal_kept(const struct op *op);
 /* The batch has become durable, and is not answered yet. */
 void room_time_commit(struct store *s, nsec_t took);
-/* What bulk may fill of so much memory or journal. */
-uint64_t room_for_bulk(uint64_t bytes);

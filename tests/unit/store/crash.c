@@ -469,7 +469,7 @@ static int settle(struct trial *t)
 
 	do
 		rc = rig_checkpoint(&t->g);
-	while (!rc && t->g.store->kv_dead);
+	while (!rc && t->g.store->index.kv_dead);
 	return rc;
 }
 

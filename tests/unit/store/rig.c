@@ -338,7 +338,7 @@ int rig_read_raw(struct rig *g, struct store_read *r)
 
 uint64_t rig_index_bytes(const struct rig *g)
 {
-	return g->store->index_bytes;
+	return g->store->index.bytes;
 }
 
 struct opening {

@@ -1,0 +1,120 @@
+/* How much can still be promised, by what the data file, the index and the file system have left. */
+#include "common/topology/capacity.h"
+#include "core-server/store/state.h"
+
+/* Pages by which the data file can grow, including blocks that it gave back and can take again. */
+static uint64_t more_pages(const struct store *s)
+{
+	const struct space *sp = &s->space;
+
+	return MIN(sp->pages_max - sp->pages + sp->holes.given.pages,
+	           s->disk->ops->free_bytes(s->disk) / PAGE_BYTES);
+}
+
+static uint64_t total_pages(const struct store *s)
+{
+	return s->space.pages - s->space.holes.given.pages + more_pages(s);
+}
+
+uint64_t space_kept_back(const struct store *s)
+{
+	return capacity_reserve(total_pages(s) * PAGE_BYTES) / PAGE_BYTES;
+}
+
+uint64_t space_pages_left(const struct store *s)
+{
+	const struct space *sp = &s->space;
+	uint64_t room = sp->free + more_pages(s);
+
+	return room > sp->reserved ? room - sp->reserved : 0;
+}
+
+uint64_t space_spare(const struct store *s)
+{
+	const struct space *sp = &s->space;
+	uint64_t kept = sp->reserved + space_kept_back(s) + DIV_UP(sp->granted, PAGE_BYTES);
+
+	return sp->free > kept ? sp->free - kept : 0;
+}
+
+/* --- what the index needs of the file system ---
+ *
+ * A promise must find its place in the index too: page tables, block and file records, half empty
+ * pages of the tree. Files of one page take the most: 494 bytes each in LMDB. */
+#define INDEX_SHARE 8u /* bytes of data per byte of index, at worst */
+#define INDEX_USABLE(total) ((total) - (total) / 10) /* of its bound: deletes and checkpoints need the rest */
+
+bool space_index_full(const struct store *s)
+{
+	uint64_t used, total;
+
+	kv_space(s->kv, &used, &total);
+	return total && used > INDEX_USABLE(total);
+}
+
+static uint64_t promised(const struct store *s)
+{
+	return s->space.granted + s->space.reserved * PAGE_BYTES;
+}
+
+uint64_t space_index_need(const struct store *s, uint64_t more)
+{
+	uint64_t used, total;
+
+	kv_space(s->kv, &used, &total);
+	return used + INDEX_SLACK + s->index.dirty_bytes + (promised(s) + more) / INDEX_SHARE;
+}
+
+/* Beyond INDEX_USABLE even promised writes are refused. */
+uint64_t space_index_allows(const struct store *s, uint64_t held)
+{
+	uint64_t need = space_index_need(s, 0), used, total;
+
+	kv_space(s->kv, &used, &total);
+	if (total)
+		held = MIN(held, INDEX_USABLE(total));
+	if (held >= UINT64_MAX / INDEX_SHARE)
+		return UINT64_MAX;
+	return held > need ? (held - need) * INDEX_SHARE : 0;
+}
+
+uint64_t space_index_lacks(const struct store *s, uint64_t pages)
+{
+	uint64_t need = space_index_need(s, pages * PAGE_BYTES), used, total;
+	uint64_t held = kv_held(s->kv), room = s->disk->ops->free_bytes(s->disk);
+
+	kv_space(s->kv, &used, &total);
+	if (total)
+		need = MIN(need, INDEX_USABLE(total));
+	return held < need && room < need - held ? DIV_UP(need - held - room, PAGE_BYTES) : 0;
+}
+
+/* --- the public side --- */
+
+void store_set_beside(struct store *s, uint64_t bytes)
+{
+	s->space.beside = DIV_UP(bytes, PAGE_BYTES);
+}
+
+/* Where the file system is the limit, its free space shows these pages already. */
+static uint64_t taken_beside(const struct store *s)
+{
+	const uint64_t unusable = s->space.pages_max - total_pages(s);
+
+	return s->space.beside - MIN(s->space.beside, unusable);
+}
+
+void store_get_space(struct store *s, struct store_space *out)
+{
+	const struct space *sp = &s->space;
+	uint64_t left = (space_pages_left(s) - MIN(space_pages_left(s), taken_beside(s))) * PAGE_BYTES;
+
+	out->total = total_pages(s) * PAGE_BYTES;
+	out->reserve = space_kept_back(s) * PAGE_BYTES;
+	out->granted = sp->granted;
+	out->free = left > out->reserve + sp->granted ? left - out->reserve - sp->granted : 0;
+	out->free = MIN(out->free, space_index_allows(s, kv_held(s->kv) + MIN(s->disk->ops->free_bytes(s->disk),
+	                                                                      UINT64_MAX - kv_held(s->kv))));
+	out->coming = (sp->superseded + sp->cutting + sp->next.pages + sp->cut.pages + sp->limbo.pages +
+	               sp->holes.going.pages) * PAGE_BYTES;
+}
