@@ -1,0 +1,266 @@
+#!/usr/bin/env python3
+"""Follows a page of docs/how-to on three bootstrapped machines with TLS, in the state that the page is for. Each of its
+commands runs on the machine that it names and says what it shows (pages.py), and the files are the same afterwards.
+The test itself does only what a page leaves to the reader's hands: disks, cables, new machines and guests.
+
+usage: how_to.py BINDIR DIRECTORY PAGE
+
+PAGE: replace-a-disk, replace-a-machine, site-is-gone, datastore-is-full or restore
+"""
+
+import os
+import pty
+import re
+import subprocess
+import sys
+
+import lab_paths  # noqa: F401
+import cities as world
+from cities import Writer, expect, tokens_in
+from cluster import Failure, wait_for
+from daily import Guest, state, stop
+from drill import netns
+from join import FOURTH, SITES, lose
+from pages import Page, shows
+
+QUESTION = "Go on? [y/N] "
+# These change nothing, so a reader repeats them until they say what the page shows. Their exit code is a verdict.
+LOOKS = re.compile(r"distcloud (status|why|rebalance status|server ok-to-stop)\b")
+IMAGES = "/datastore/images"
+
+
+class Reader:
+    """An administrator with a page, and the machines st1, st2 and st3, one in each site."""
+
+    def __init__(self, cities, name):
+        self.cities, self.page = cities, Page(f"how-to/{name}")
+        self.hosts, self.token, self.sums = {}, None, {}
+
+    def install(self, name, address):
+        host = self.hosts[name] = self.cities.installed(name, address)
+        for server in ("core", "hint"):     # so that its systemctl knows the servers that distcloud starts
+            host.run(f"ln -s distcloud/{server}.pid /run/distcloud@{server}.pid")
+        return host
+
+    def cluster(self, disk_size=None):
+        hosts = [self.install(f"st{n}", address) for n, address in enumerate(SITES.values(), 1)]
+        for host in hosts if disk_size else ():
+            mount_disk(host, "/srv/distcloud", disk_size)
+        sites = list(SITES)
+        tokens = tokens_in(hosts[0].run(f"distcloud bootstrap --site {sites[0]}"))
+        for host, token, site in zip(hosts[1:], tokens, sites[1:]):
+            host.run(f"distcloud join {token} --site {site}")
+        hosts[0].healthy(9)
+        hosts[0].run(f"mkdir {IMAGES}; sync /datastore")
+        for name in ("web", "db"):
+            self.store(hosts[0], name)
+        return hosts
+
+    def store(self, host, name):
+        path = f"{IMAGES}/{name}.img"
+        self.sums[path] = host.run(f"head -c 6M /dev/urandom | tee {path} | md5sum; sync {path}").split()[0]
+
+    def start_guest(self, host):
+        """It has synced new data to web.img, and keeps that open."""
+        guest = Guest(host, f"{IMAGES}/web.img")
+        self.sums[f"{IMAGES}/web.img"] = guest.sum.split()[0]
+        return guest
+
+    def compare(self, host):
+        host.write("/run/images", "".join(f"{md5}  {path}\n" for path, md5 in self.sums.items()))
+        host.run("md5sum --quiet -c /run/images")
+
+    def compare_disk(self, host, server, directory):
+        """That disk alone has every image. Its server stays stopped."""
+        stop(host, server)
+        found = host.run(f"rm -rf /run/rescued; distcloud rescue {directory} --to /run/rescued || true; "
+                         "find /run/rescued -type f -exec md5sum {} +")
+        expect(all(md5 in found for md5 in self.sums.values()), f"{directory} on {host.name} lacks some of {self.sums}:\n{found}")
+
+    def paste(self, host, commands):
+        """The exit code, and what a terminal shows if the answer to a question is yes."""
+        ours, theirs = pty.openpty()
+        os.write(ours, b"yes\n")
+        done = subprocess.run(host.argv(commands.replace("TOKEN", self.token or "TOKEN")), stdin=theirs,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=300)
+        os.close(ours)
+        os.close(theirs)
+        print(f"{host.name}# {commands}{done.stdout}", flush=True)
+        self.token = (tokens_in(done.stdout) or [self.token])[0]
+        return done.returncode, done.stdout.replace(QUESTION, f"{QUESTION}yes\n")
+
+    def look(self, step):
+        said = [""]
+
+        def as_shown():
+            said[0] = self.paste(self.hosts[step.place], step.commands)[1]
+            return shows(step.shown, said[0])
+        try:
+            wait_for("what the page shows", as_shown, 90, 1)
+        except Failure:
+            raise self.page.differs(step, said[0]) from None
+
+    def follow(self, *sections, exit_code=0):
+        for step in (step for section in sections for step in self.page.take(section)):
+            if LOOKS.match(step.commands):
+                self.look(step)
+                continue
+            code, said = self.paste(self.hosts[step.place], step.commands)
+            if code != exit_code or not shows(step.shown, said):
+                raise self.page.differs(step, f"{said}Its exit code is {code}.")
+
+    def repeat(self, section, place, host):
+        """With another machine in that place. Its output has other names."""
+        for step in self.page.take(section):
+            code, said = self.paste(host if step.place == place else self.hosts[step.place], step.commands)
+            expect(code == 0, f"{step.commands}fails when it is repeated for {host.name}:\n{said}")
+
+
+def mount_disk(host, directory, size):
+    host.run(f"mkdir -p {directory}; disk=$(mktemp /srv/disk.XXXX); mkfs.ext4 -qF $disk {size}; mount -o loop $disk {directory}")
+
+
+def link(how, *hosts):
+    netns.batch([f"link set dev {host.name} {how}" for host in hosts])
+
+
+def replace_a_disk(reader):
+    first, second, third = reader.cluster("1G")
+    writer = Writer(first, "w")
+    stop(second, "core")
+    wait_for("its heartbeats to be overdue", lambda: state(first, 21) != "up", 60, 0.5)
+    reader.follow("1.", "2.")
+    reader.store(first, "meanwhile")
+    mount_disk(second, "/srv/distcloud", "1G")
+    reader.follow("3.", "4.")
+    writer.finish(third)
+    reader.compare_disk(second, "core", "/srv/distcloud")
+
+    second.run("distcloud disk add --yes /srv/distcloud")   # starts it again
+    first.healthy(9)
+    mount_disk(second, "/srv/disk2", "1G")
+    reader.follow("If the old disk still works", "4.")
+    second.run("umount /srv/distcloud")
+    reader.compare(third)
+    reader.compare_disk(second, "core2", "/srv/disk2")
+
+
+def replace_a_machine(reader):
+    first, _, third = reader.cluster()
+    reader.start_guest(third)
+    lose(reader.cities, third, first)
+    writer = Writer(first, "w")
+    heir = reader.install("st4", "203.0.113.20")
+    reader.follow("1.", "2.", "3.", "4.")
+    writer.finish(heir)
+    reader.compare(heir)
+    first.run("rm /datastore/w*")
+
+    last = reader.install("st5", "203.0.113.30")
+    reader.hosts.update(st3=heir, st4=last)     # the heir is the old machine now
+    reader.token = first.invite()
+    reader.follow("If the old machine still runs")
+    heir.is_clean()
+    first.healthy(9)
+    expect(first.voters() == sorted(SITES), f"the votes are in {first.voters()}")
+    reader.compare_disk(last, "core", "/srv/distcloud")
+
+
+def one_site_returns(reader, first, third):
+    old_guest = subprocess.Popen(
+        third.argv(f"exec 3<>{IMAGES}/web.img; echo synced >&3; sync {IMAGES}/web.img; md5sum <{IMAGES}/web.img; read line; "
+                   "exec dd if=/dev/zero count=1 conv=fsync >&3"),
+        stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    reader.sums[f"{IMAGES}/web.img"] = old_guest.stdout.readline().split()[0]
+    link("down", third)
+    reader.follow("1.", "2.")
+    reader.compare(first)
+    reader.start_guest(first).end()
+    link("up", third)
+    reader.follow("3.")
+    said = old_guest.communicate("write\n", 120)[0]
+    expect("Input/output error" in said, f"the old guest gets no error: {said}")
+    reader.compare(third)
+
+
+def two_sites_fail(reader, first, second, third):
+    writer = Writer(first, "w")
+    link("down", second, third)
+    wait_for("the end of the session", lambda: first.run("distcloud quorate", (0, 1)).startswith("no"), 60, 0.5)
+    written = first.run("cat /run/sums")
+    reader.follow("If two of three sites fail")
+    expect(first.run("cat /run/sums") == written, "one site of three confirms writes")
+    link("up", second)
+    writer.finish(second)
+
+
+def site_is_gone(reader):
+    first, second, third = reader.cluster()
+    one_site_returns(reader, first, third)
+    two_sites_fail(reader, first, second, third)
+    lose(reader.cities, third, first)
+    reader.install("witness", FOURTH)
+    reader.follow("If it is lost for good")
+    reader.compare(second)
+
+
+def datastore_is_full(reader):
+    def fill(name):
+        first.says(f"dd if=/dev/zero of={IMAGES}/{name}.img bs=1M conv=fsync", "No space left on device", well=(1,))
+
+    def guest_goes_on():
+        reader.follow("5.")
+        reader.sums[f"{IMAGES}/db.img"] = first.run("head -c 8M /dev/urandom | tee /run/new | md5sum").split()[0]
+        write = f"dd if=/run/new of={IMAGES}/db.img bs=1M conv=notrunc,fsync status=none"
+        wait_for("space for the guest's write", lambda: not first.run(write, (0, 1)), 60, 1)
+        reader.compare(others[0])
+
+    first, *others = reader.cluster("512M")
+    fill("old")
+    reader.follow("1.")
+    reader.compare(others[1])
+    reader.follow("2.")
+    guest_goes_on()
+
+    fill("needed")
+    for host in (first, *others):
+        mount_disk(host, "/srv/disk2", "1G")
+    reader.follow("3.")
+    for host in others:
+        reader.repeat("3.", "st1", host)
+    reader.follow("4.")
+    guest_goes_on()
+
+
+def restore(reader):
+    """The hint server that is left has not heard of the youngest file."""
+    first, second, third = reader.cluster()
+    first.healthy(9)
+    first.firewall("tcp dport 7200 drop; tcp sport 7200 drop")
+    reader.store(third, "new")
+    for host in (second, third):
+        stop(host, "hint")
+        host.run("rm -r /var/lib/distcloud/hint")
+    wait_for("the end of the sessions", lambda: all(
+        host.run("distcloud quorate", (0, 1)).startswith("no") for host in (first, second, third)), 60, 0.5)
+    reader.follow("1.")
+    first.firewall()
+    reader.follow("2.", exit_code=1)
+    reader.follow("3.", "4.")
+    reader.repeat("4.", "st2", third)
+    reader.follow("5.", "6.", "7.")
+    reader.compare(second)
+    reader.store(third, "after")
+    reader.compare(first)
+
+
+def test(cities):
+    stories = {"replace-a-disk": replace_a_disk, "replace-a-machine": replace_a_machine, "site-is-gone": site_is_gone,
+               "datastore-is-full": datastore_is_full, "restore": restore}
+    reader = Reader(cities, sys.argv[3])
+    stories[sys.argv[3]](reader)
+    reader.page.check_all_taken()
+
+
+if __name__ == "__main__":
+    sys.exit(world.main(test))
