@@ -4,10 +4,7 @@ _distcloud() {
 
 	for ((i = 1; i < COMP_CWORD; i++)); do
 		case ${COMP_WORDS[i]} in
-		-c | --config | -t | --timeout | --since | --alone | --prefer | --to | --image) ((i++)) ;; # with its argument
-		--project | --quota | --files | --sites | --iops | --rate | --nfs) ((i++)) ;;
-		--site | --address | --advertise | --name | --data | --mount | --page | --valid) ((i++)) ;;
-		-*) ;;
+		-*) [[ $(LC_ALL=C distcloud --help "${COMP_WORDS[i]}" 2>&1) != *"requires an argument"* ]] || ((i++)) ;;
 		*) command+="${COMP_WORDS[i]} " ;;
 		esac
 	done

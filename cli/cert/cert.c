@@ -71,15 +71,15 @@ static bool get_mode(struct ctl *c, enum tls_mode *mode, bool *own)
 	struct tls_cert ca;
 
 	ca.len = admin_get_hex(certs, "ca", ca.der, sizeof(ca.der)).len;
-	for (*mode = TLS_DEMANDED; *mode > TLS_OFF && !cert_is(certs, "mode", tls_mode_name(*mode));)
+	for (*mode = TLS_DEMANDED; *mode > TLS_OFF && !ctl_is(certs, "mode", tls_mode_name(*mode));)
 		(*mode)--;
 	*own = ring->name.kind == SERVER_ADMIN && tls_cert_eq(&ca, &ring->trust.ca) &&
-	       !cert_is(cert_row(certs, ring->name.id), "state", "revoked");
+	       !ctl_is(cert_row(certs, ring->name.id), "state", "revoked");
 	json_decref(certs);
 	return certs != NULL;
 }
 
-enum ctl_exit ctl_cert_show(struct ctl *c, const char *unused UNUSED)
+static enum ctl_exit ctl_cert_show(struct ctl *c, const char *unused UNUSED)
 {
 	return conclude(c, ctl_cert_view(c), NULL);
 }
@@ -113,7 +113,7 @@ static bool make_ca(struct ctl *c)
 	return made;
 }
 
-enum ctl_exit ctl_cert_offer(struct ctl *c, const char *unused UNUSED)
+static enum ctl_exit ctl_cert_offer(struct ctl *c, const char *unused UNUSED)
 {
 	enum tls_mode mode;
 	enum ctl_exit code;
@@ -130,7 +130,7 @@ enum ctl_exit ctl_cert_offer(struct ctl *c, const char *unused UNUSED)
 	return code;
 }
 
-enum ctl_exit ctl_cert_demand(struct ctl *c, const char *unused UNUSED)
+static enum ctl_exit ctl_cert_demand(struct ctl *c, const char *unused UNUSED)
 {
 	enum tls_mode mode;
 	json_t *view;
@@ -164,7 +164,7 @@ static void drop_own(struct ctl *c)
 }
 
 /* A server that still demands TLS could not be told that there is none any more. */
-enum ctl_exit ctl_cert_withdraw(struct ctl *c, const char *unused UNUSED)
+static enum ctl_exit ctl_cert_withdraw(struct ctl *c, const char *unused UNUSED)
 {
 	enum tls_mode mode;
 	json_t *view;
@@ -229,18 +229,18 @@ static bool renew_all(struct ctl *c)
 	bool good = view != NULL;
 	size_t i;
 
-	if (cert_is(view, "mode", "off")) {
+	if (ctl_is(view, "mode", "off")) {
 		fputs("distcloud: the cluster has no CA: run distcloud cert offer\n", stderr);
 		good = false;
 	}
 	json_array_foreach(json_object_get(view, "certs"), i, row)
-		if (good && json_object_get(row, "server") && cert_is(row, "state", "valid"))
+		if (good && json_object_get(row, "server") && ctl_is(row, "state", "valid"))
 			good = order_for(c, "cert-renew", (server_id_t)ctl_number(row, "id"));
 	json_decref(view);
 	return good;
 }
 
-enum ctl_exit ctl_cert_renew(struct ctl *c, const char *whose)
+static enum ctl_exit ctl_cert_renew(struct ctl *c, const char *whose)
 {
 	const bool all = strcmp(whose, "all") == 0;
 	server_id_t id = 0;
@@ -254,7 +254,7 @@ enum ctl_exit ctl_cert_renew(struct ctl *c, const char *whose)
 	return conclude(c, await(c, cert_first_unready, false, "the renewal is not over yet"), NULL);
 }
 
-enum ctl_exit ctl_cert_revoke(struct ctl *c, const char *text)
+static enum ctl_exit ctl_cert_revoke(struct ctl *c, const char *text)
 {
 	const char *done = "it is revoked";
 	server_id_t id;
@@ -270,10 +270,98 @@ enum ctl_exit ctl_cert_revoke(struct ctl *c, const char *text)
 	if (!order_for(c, "cert-revoke", id))
 		return CTL_FAILED;
 	view = await(c, cert_first_unaware, false, "it is revoked, but not everywhere yet");
-	if (cert_is(view, "mode", "offered"))
+	if (ctl_is(view, "mode", "offered"))
 		done = "it is revoked, but can connect in the clear until distcloud cert demand";
 	else if (json_is_true(json_object_get(cert_row(view, id), "vote")))
 		done = "it is revoked. It had the CA's key: if that may be stolen, replace the CA "
 		       "(how-to/replace-the-ca.md in the manual)";
 	return conclude(c, view, done);
 }
+
+const struct command command_cert = {
+	.words = "cert",
+	.help = "usage: distcloud cert\n\n"
+	        "The same as distcloud cert show.\n",
+	.run = ctl_cert_show,
+};
+
+static const char cert_show_help[] =
+	"usage: distcloud cert show\n\n"
+	"Says whether TLS is off, offered or demanded. Lists the certificates of servers and administrators,\n"
+	"and how many connections of each server are encrypted. See reference/security.md in the manual.\n";
+
+const struct command command_cert_show = {
+	.words = "cert show",
+	.summary = "whether TLS is used, and every certificate",
+	.help = cert_show_help,
+	.run = ctl_cert_show,
+};
+
+static const char cert_offer_help[] =
+	"usage: distcloud cert offer\n\n"
+	"Makes the cluster's CA. Every server gets a certificate and changes to TLS, without a stop. So does\n"
+	"this command: repeat it on each machine where you use distcloud. Anybody may still connect, and get\n"
+	"a certificate, until distcloud cert demand.\n";
+
+const struct command command_cert_offer = {
+	.words = "cert offer",
+	.summary = "turn TLS on while everything runs: make a CA and certificates",
+	.help = cert_offer_help,
+	.run = ctl_cert_offer,
+};
+
+static const char cert_demand_help[] =
+	"usage: distcloud cert demand\n\n"
+	"Refuses whoever has no valid certificate from now on. Look at distcloud cert show first, and revoke\n"
+	"what you do not know. It is refused while a server of the cluster would be shut out.\n";
+
+const struct command command_cert_demand = {
+	.words = "cert demand",
+	.summary = "refuse whoever has no certificate",
+	.help = cert_demand_help,
+	.run = ctl_cert_demand,
+};
+
+static const char cert_withdraw_help[] =
+	"usage: distcloud cert withdraw\n\n"
+	"Goes one step back, without a stop. If TLS is demanded, it is only offered then. If it is offered,\n"
+	"the CA and all certificates are deleted, and the next distcloud cert offer makes new ones.\n";
+
+const struct command command_cert_withdraw = {
+	.words = "cert withdraw",
+	.summary = "undo cert demand, or cert offer",
+	.help = cert_withdraw_help,
+	.run = ctl_cert_withdraw,
+};
+
+static const char cert_renew_help[] =
+	"usage: distcloud cert renew ID | all | admin\n\n"
+	"Gives a server, all servers, or this command a new key and certificate, and revokes the old one.\n"
+	"Nothing stops. A server that is away renews when it is back. Certificates do not expire, so this is\n"
+	"never urgent. If a key is stolen, revoke it instead.\n";
+
+const struct command command_cert_renew = {
+	.words = "cert renew",
+	.operands = "ID",
+	.summary = "replace a server's key and certificate; also all, or admin",
+	.help = cert_renew_help,
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.run = ctl_cert_renew,
+};
+
+static const char cert_revoke_help[] =
+	"usage: distcloud cert revoke ID\n\n"
+	"Revokes all certificates of a server or an administrator. Its connections are closed, and its\n"
+	"session ends. Refused for a hint server without which there would be no majority. Only distcloud\n"
+	"cert issue lets it in again.\n";
+
+const struct command command_cert_revoke = {
+	.words = "cert revoke",
+	.operands = "ID",
+	.summary = "shut a server or an administrator out",
+	.help = cert_revoke_help,
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.run = ctl_cert_revoke,
+};

@@ -1,32 +1,10 @@
-/* distcloud cert, and the command's own certificate. It lies in admin-CLUSTER beside the configuration file. */
+/* distcloud cert, and certificates for the other commands. */
 #pragma once
 
-#include "common/tls/keyring.h"
-#include "cli/commands/commands.h"
-
-struct ctl_keys {
-	struct keyring ring;
-	char dir[CONFIG_PATH_MAX + 32];
-	char unread[CONFIG_PATH_MAX + 128]; /* why it cannot be loaded; "" */
-};
-
-/* The only project that this command may see; 0: it is an administrator's. */
-static inline project_t ctl_member_of(const struct ctl *c)
-{
-	return c->keys ? c->keys->ring.name.project : 0;
-}
-
-/* --- cert.c: the commands --- */
-enum ctl_exit ctl_cert_show(struct ctl *c, const char *unused);
-enum ctl_exit ctl_cert_offer(struct ctl *c, const char *unused);
-enum ctl_exit ctl_cert_demand(struct ctl *c, const char *unused);
-enum ctl_exit ctl_cert_withdraw(struct ctl *c, const char *unused);
-enum ctl_exit ctl_cert_renew(struct ctl *c, const char *whose);
-enum ctl_exit ctl_cert_revoke(struct ctl *c, const char *id);
+#include "cli/output/output.h"
+#include "cli/rpc/rpc.h"
 
 /* --- cert_issue.c --- */
-void ctl_load_keys(struct ctl *c); /* before the first question; mem_free() c->keys after ask_free() */
-enum ctl_exit ctl_cert_issue(struct ctl *c, const char *whose);
 void ctl_borrow_ca_key(struct ctl *c); /* a certificate for this run, if this machine's hint server can sign */
 bool ctl_take_cert(const json_t *answer, const struct tls_key *key, struct keyring *out); /* "cert", "trust" */
 /* These print why they fail. */
@@ -55,7 +33,6 @@ bool cert_restart(const struct ctl *c,
 json_t *ctl_cert_view(struct ctl *c);
 void ctl_print_certs(const json_t *view);
 json_t *cert_row(const json_t *view, server_id_t id); /* NULL: there is none */
-bool cert_is(const json_t *o, const char *key, const char *text);
 /* NULL, or a sentence, to be given to mem_free(), on the first server that does not use TLS as it could. */
 char *cert_first_unready(const json_t *view, bool absent_too);
 /* The same on the first one that has not stored the present trust. */

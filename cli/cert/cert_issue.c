@@ -19,19 +19,6 @@
 #define DIR_BYTES (CONFIG_PATH_MAX + 8)
 #define WHY_BYTES (CONFIG_PATH_MAX + 128)
 
-/* A cluster in the clear needs none, so a failure is told only to whom nobody answers (leader.c). */
-void ctl_load_keys(struct ctl *c)
-{
-	struct ctl_keys *k = mem_new(sizeof(*k));
-	char *path = mem_printf("%s", c->config_path);
-
-	snprintf(k->dir, sizeof(k->dir), "%s/admin-%" PRIu64, dirname(path), c->config->cluster);
-	mem_free(path);
-	c->keys = k;
-	if (keyring_load(&k->ring, k->dir, k->unread, sizeof(k->unread)) == 0)
-		ask_use_keys(c->ask, &k->ring, k->dir);
-}
-
 json_t *ctl_cert_order(struct ctl *c, const char *verb, json_t *args)
 {
 	json_t *reply = NULL;
@@ -280,7 +267,7 @@ static enum ctl_exit issue_by_leader(struct ctl *c, const json_t *row, const str
                                      const char *dir, struct keyring *ring, unsigned bad)
 {
 	const json_t *tls = json_object_get(row, "tls");
-	const uint64_t in_use = cert_is(row, "state", "revoked") ? 0 : ctl_number(tls, "generation");
+	const uint64_t in_use = ctl_is(row, "state", "revoked") ? 0 : ctl_number(tls, "generation");
 	const bool lost = bad || (json_is_true(json_object_get(tls, "ca_key")) && !ring->has_ca_key);
 	bool good;
 
@@ -316,7 +303,7 @@ static enum ctl_exit issue(struct ctl *c, const struct config *server, const cha
 	const unsigned bad = cert_inspect(c, server, dir, &ring);
 	const bool repairable = cert_is_repairable(server, &ring, bad);
 	json_t *view = !repairable || cert_has_leader(c) ? ctl_cert_view(c) : NULL;
-	const bool off = view ? cert_is(view, "mode", "off") : ring.trust.version && ring.trust.mode == TLS_OFF;
+	const bool off = view ? ctl_is(view, "mode", "off") : ring.trust.version && ring.trust.mode == TLS_OFF;
 	enum ctl_exit code = CTL_FAILED;
 	char why[WHY_BYTES];
 
@@ -336,7 +323,7 @@ static enum ctl_exit issue(struct ctl *c, const struct config *server, const cha
 	return code;
 }
 
-enum ctl_exit ctl_cert_issue(struct ctl *c, const char *whose)
+static enum ctl_exit ctl_cert_issue(struct ctl *c, const char *whose)
 {
 	static struct config server;
 	char why[WHY_BYTES], dir[DIR_BYTES];
@@ -354,3 +341,26 @@ enum ctl_exit ctl_cert_issue(struct ctl *c, const char *whose)
 	snprintf(dir, sizeof(dir), "%s/" KEYRING_BELOW, server.directory);
 	return issue(c, &server, dir);
 }
+
+static const char cert_issue_help[] =
+	"usage: distcloud cert issue SERVER | admin\n\n"
+	"Makes a key and a certificate for a server of this machine that is new, has a new directory or was\n"
+	"revoked. Its earlier certificates are revoked. SERVER is its id, a name such as core2, or its\n"
+	"configuration file. Run it after format, and start or restart the server.\n"
+	"\n"
+	"It also repairs key files that are damaged or lost. Without a leader, a voter's certificate is\n"
+	"signed with the CA's key in its directory, and the voter is restarted.\n"
+	"\n"
+	"With admin they are for this command, and lie in admin-CLUSTER beside the configuration file. On a\n"
+	"machine with a vote, root can always do that. Elsewhere, copy that directory from another machine\n"
+	"first.\n";
+
+const struct command command_cert_issue = {
+	.words = "cert issue",
+	.operands = "SERVER",
+	.summary = "a certificate for a new server here; admin: for this command",
+	.help = cert_issue_help,
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.run = ctl_cert_issue,
+};

@@ -1,5 +1,6 @@
 /* What the leader and the servers themselves say of certificates, side by side. */
 #include "cli/cert/cert.h"
+#include "cli/output/table.h"
 
 #include "common/base/mem.h"
 #include "common/server/admin.h"
@@ -8,11 +9,6 @@
 #include <time.h>
 
 #define KEY_DIGITS_SHOWN 8
-
-bool cert_is(const json_t *o, const char *key, const char *text)
-{
-	return strcmp(ctl_text(o, key), text) == 0;
-}
 
 json_t *cert_row(const json_t *view, server_id_t id)
 {
@@ -90,7 +86,7 @@ static char *about(const json_t *row, const char *what, const char *more)
 
 static bool counts(const json_t *row)
 {
-	return json_object_get(row, "server") && !cert_is(row, "state", "revoked");
+	return json_object_get(row, "server") && !ctl_is(row, "state", "revoked");
 }
 
 static bool lacks_ca_key(const json_t *row)
@@ -107,14 +103,14 @@ static char *unready(const json_t *row, bool absent_too)
 
 	if (json_object_get(tls, "failure"))
 		return about(row, "cannot keep its certificate: ", ctl_text(tls, "failure"));
-	if (!tls && absent_too && cert_is(row, "state", "none"))
+	if (!tls && absent_too && ctl_is(row, "state", "none"))
 		return about(row, "does not answer, and has no certificate: ",
 		             "start it, or leave it out with distcloud cert revoke");
-	if (!tls && absent_too && (cert_is(row, "state", "pending") || cert_is(row, "server", "up")))
+	if (!tls && absent_too && (ctl_is(row, "state", "pending") || ctl_is(row, "server", "up")))
 		return about(row, "does not answer: ", "start it, or leave it out with distcloud cert revoke");
 	if (!tls)
 		return NULL;
-	if (!cert_is(row, "state", "valid") || ctl_number(tls, "generation") != ctl_number(row, "generation"))
+	if (!ctl_is(row, "state", "valid") || ctl_number(tls, "generation") != ctl_number(row, "generation"))
 		return about(row, "has not got its certificate yet: ",
 		             "it has to reach the leader, and a hint server with the CA's key");
 	if (ctl_number(tls, "clear") + ctl_number(tls, "outdated") > 0)
@@ -131,7 +127,7 @@ char *cert_first_unready(const json_t *view, bool absent_too)
 
 	for (unsigned valid = 0; valid < 2; valid++)
 		json_array_foreach(json_object_get(view, "certs"), i, row)
-			if (!why && counts(row) && cert_is(row, "state", "valid") == valid)
+			if (!why && counts(row) && ctl_is(row, "state", "valid") == valid)
 				why = unready(row, absent_too);
 	return why;
 }
@@ -146,7 +142,7 @@ char *cert_first_unaware(const json_t *view, bool absent_too)
 
 		if (!counts(row))
 			continue;
-		if (!tls && absent_too && !cert_is(row, "state", "none"))
+		if (!tls && absent_too && !ctl_is(row, "state", "none"))
 			return about(row, "does not answer: ",
 			             "start it, or leave it out with distcloud cert revoke");
 		if (tls && ctl_number(tls, "stored_version") < ctl_number(view, "version"))
@@ -157,42 +153,61 @@ char *cert_first_unaware(const json_t *view, bool absent_too)
 
 /* --- showing --- */
 
-static void print_row(const json_t *row)
+static const char *cell_if_issued(const json_t *row, const char *key)
 {
-	const json_t *tls = json_object_get(row, "tls");
-	const time_t issued = (time_t)ctl_number(row, "issued");
-	char day[16] = "-";
+	return ctl_number(row, "issued") ? ctl_text(row, key) : "-";
+}
+
+static const char *cell_key(const json_t *row, const char *key)
+{
+	return cell_printf("%.*s", KEY_DIGITS_SHOWN, cell_if_issued(row, key));
+}
+
+static const char *cell_day(const json_t *row, const char *key)
+{
+	const time_t issued = (time_t)ctl_number(row, key);
+	static char day[16];
 	struct tm local;
 
-	if (issued && localtime_r(&issued, &local))
-		strftime(day, sizeof(day), "%Y-%m-%d", &local);
-	printf("%10" PRIu64 "  %-7s %-20s %-9s %3" PRIu64 "  %-10s  %-8.*s  ", ctl_number(row, "id"),
-	       ctl_text(row, "kind"), issued ? ctl_text(row, "machine") : "-", ctl_text(row, "state"),
-	       ctl_number(row, "generation"), day, KEY_DIGITS_SHOWN, issued ? ctl_text(row, "key") : "-");
-	if (tls)
-		printf("%" PRIu64 " encrypted, %" PRIu64 " clear%s", ctl_number(tls, "encrypted"),
-		       ctl_number(tls, "clear"),
-		       json_is_true(json_object_get(tls, "ca_key")) ? "; CA's key" : "");
-	else
-		fputs(json_object_get(row, "server") ? "no answer" : "-", stdout);
-	if (ctl_number(row, "project"))
-		printf("; only project number %" PRIu64, ctl_number(row, "project"));
-	putchar('\n');
+	if (!issued || !localtime_r(&issued, &local))
+		return "-";
+	strftime(day, sizeof(day), "%Y-%m-%d", &local);
+	return day;
 }
+
+static const char *cell_connections(const json_t *row, const char *key)
+{
+	const json_t *tls = json_object_get(row, key);
+	const char *text = json_object_get(row, "server") ? "no answer" : "-";
+
+	if (tls)
+		text = cell_printf("%" PRIu64 " encrypted, %" PRIu64 " clear%s", ctl_number(tls, "encrypted"),
+		                   ctl_number(tls, "clear"),
+		                   json_is_true(json_object_get(tls, "ca_key")) ? "; CA's key" : "");
+	if (ctl_number(row, "project"))
+		text = cell_printf("%s; only project number %" PRIu64, text, ctl_number(row, "project"));
+	return text;
+}
+
+static const struct column columns[] = {
+	{"ID", 10, 2, cell_number, "id"},
+	{"KIND", -7, 1, ctl_text, "kind"},
+	{"MACHINE", -20, 1, cell_if_issued, "machine"},
+	{"STATE", -9, 1, ctl_text, "state"},
+	{"GEN", 3, 2, cell_number, "generation"},
+	{"ISSUED", -10, 2, cell_day, "issued"},
+	{"KEY", -8, 2, cell_key, "key"},
+	{"CONNECTIONS", 0, 0, cell_connections, "tls"},
+	{0},
+};
 
 void ctl_print_certs(const json_t *view)
 {
-	json_t *row;
-	size_t i;
-
 	printf("tls:      %s\n", ctl_text(view, "mode"));
-	if (cert_is(view, "mode", "off"))
+	if (ctl_is(view, "mode", "off"))
 		return;
 	printf("ca:       SHA-256 %s\n\n", ctl_text(view, "ca"));
-	printf("%10s  %-7s %-20s %-9s %3s  %-10s  %-8s  %s\n", "ID", "KIND", "MACHINE", "STATE", "GEN",
-	       "ISSUED", "KEY", "CONNECTIONS");
-	json_array_foreach(json_object_get(view, "certs"), i, row)
-		print_row(row);
+	table_print(columns, json_object_get(view, "certs"));
 }
 
 /* --- status --- */
@@ -207,7 +222,7 @@ static void warn(json_t *status, const json_t *view)
 		PROBLEM_ADD(status, CERT_PENDING, .detail = why);
 	mem_free(why);
 	json_array_foreach(json_object_get(view, "certs"), i, row)
-		if (json_object_get(row, "server") && cert_is(row, "state", "revoked"))
+		if (json_object_get(row, "server") && ctl_is(row, "state", "revoked"))
 			PROBLEM_ADD(status, CERT_REVOKED, .server = (server_id_t)ctl_number(row, "id"));
 }
 
@@ -219,16 +234,16 @@ void ctl_add_tls(struct ctl *c, json_t *status)
 	size_t i;
 
 	json_array_foreach(json_object_get(status, "servers"), i, s)
-		has_ca |= json_object_get(s, "tls") && !cert_is(json_object_get(s, "tls"), "mode", "off");
+		has_ca |= json_object_get(s, "tls") && !ctl_is(json_object_get(s, "tls"), "mode", "off");
 	if (has_ca && ctl_number(status, "level") >= LEVEL_TLS && !(view = view_of(c, status)))
 		return;
 	admin_put_text(status, "tls", view ? ctl_text(view, "mode") : "off");
-	if (cert_is(status, "tls", "off"))
+	if (ctl_is(status, "tls", "off"))
 		PROBLEM_ADD(status, TLS_OFF,
 		            .detail = ctl_number(status, "level") < LEVEL_TLS ? "after the upgrade, " : "");
 	else
 		warn(status, view);
-	if (cert_is(status, "tls", "offered"))
+	if (ctl_is(status, "tls", "offered"))
 		PROBLEM_ADD(status, TLS_OFFERED);
 	json_decref(view);
 }

@@ -106,7 +106,7 @@ static enum ctl_exit verify_directory(const struct ctl *c, const char *dir, stru
 }
 
 /* It also works on a machine without a configuration. */
-enum ctl_exit ctl_catalog_verify(struct ctl *c, const char *path)
+static enum ctl_exit ctl_catalog_verify(struct ctl *c, const char *path)
 {
 	static struct config config;
 	struct catalog_image_reading r = {0};
@@ -270,7 +270,7 @@ static bool save(struct saving *s, const char *aside, struct catalog_image_readi
 }
 
 /* An earlier file of that name stays until the new one is verified and durable. */
-enum ctl_exit ctl_catalog_save(struct ctl *c, const char *path)
+static enum ctl_exit ctl_catalog_save(struct ctl *c, const char *path)
 {
 	struct catalog_image_reading r = {.cluster = c->config->cluster};
 	struct saving s = {.c = c, .path = path};
@@ -293,3 +293,37 @@ enum ctl_exit ctl_catalog_save(struct ctl *c, const char *path)
 	mem_free(aside);
 	return good ? show(c, path, "is saved", &r.image) : CTL_FAILED;
 }
+
+static const char catalog_save_help[] =
+	"usage: distcloud catalog save FILE\n\n"
+	"Writes an image of the catalog as it is now: names, owners and where the blocks lie, but no data.\n"
+	"It works on any machine, and without a leader. FILE is replaced only by an image that has been\n"
+	"verified. Core servers keep recent images anyway; see reference/catalog.md in the manual.\n";
+
+const struct command command_catalog_save = {
+	.words = "catalog save",
+	.operands = "FILE",
+	.summary = "write an image of the catalog, for a tape",
+	.help = catalog_save_help,
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.flags = COMMAND_WHOLE_CLUSTER,
+	.run = ctl_catalog_save,
+};
+
+static const char catalog_verify_help[] =
+	"usage: distcloud catalog verify FILE\n\n"
+	"Verifies every checksum of an image, and says of which cluster and how old it is. It asks no\n"
+	"server. Exit code 2 if it is damaged, truncated, or of another cluster than the configuration.\n"
+	"For a core server's directory, or a folder of images, it names the newest one that is sound.\n";
+
+const struct command command_catalog_verify = {
+	.words = "catalog verify",
+	.operands = "FILE",
+	.summary = "check such an image",
+	.help = catalog_verify_help,
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.flags = COMMAND_LOCAL,
+	.run = ctl_catalog_verify,
+};

@@ -4,8 +4,6 @@
 #include "hint-server/catalog/catalog_image.h"
 #include "cli/commands/commands.h"
 
-enum ctl_exit ctl_catalog_save(struct ctl *c, const char *path);
-enum ctl_exit ctl_catalog_verify(struct ctl *c, const char *path); /* asks no server */
 void ctl_print_backup(const json_t *status);
 
 /* Both live until the next call. */

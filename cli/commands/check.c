@@ -1,5 +1,6 @@
 /* check: what a configuration says, and what is wrong with it, without starting anything. */
-#include "cli/output/check_report.h"
+#include "cli/commands/commands.h"
+#include "cli/network/network.h"
 
 #include "common/base/mem.h"
 
@@ -189,3 +190,36 @@ enum ctl_exit ctl_check(const char *path, bool json)
 	check_machine(&r, &c, path);
 	return report_end(&r);
 }
+
+static const struct command_option option_network = {.name = "network"};
+
+static enum ctl_exit run_check(struct ctl *c, const char *path)
+{
+	if (path)
+		c->config_path = path;
+	if (ctl_has(c, &option_network))
+		return ctl_with_cluster(c, COMMAND_WHOLE_CLUSTER, ctl_check_network);
+	return ctl_check(c->config_path, c->json);
+}
+
+static const char check_help[] =
+	"usage: distcloud check [--network] [CONFIG]\n\n"
+	"Prints what the configuration file of a machine, of a server or of the cluster says, and everything\n"
+	"that is wrong with it. Nothing is started or asked. Exit code 1 if something in it is probably a\n"
+	"mistake, 2 if the file is refused.\n"
+	"\n"
+	"With --network it tries the ports of core and hint servers in both directions instead, measures\n"
+	"round trips, loss, MTU, clocks and the disks' sync latency, and says how often a database here can\n"
+	"commit. This machine's servers need not run. Exit code 1 if something should be better, 2 if a port\n"
+	"or a disk cannot be used.\n";
+
+const struct command command_check = {
+	.words = "check",
+	.operands = "[CONFIG]",
+	.summary = "what is wrong with a configuration; --network measures the network",
+	.help = check_help,
+	.arguments_max = 1,
+	.options = OPTIONS(&option_network),
+	.flags = COMMAND_LOCAL,
+	.run = run_check,
+};

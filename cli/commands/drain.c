@@ -47,7 +47,7 @@ static enum ctl_exit order(struct ctl *c, const char *verb, const char *what, js
 static enum ctl_exit drain(struct ctl *c, const char *what, json_t *args, bool away)
 {
 	(void)json_object_set_new(args, "drain", json_boolean(away));
-	(void)json_object_set_new(args, "confirm", json_boolean(c->less_safety));
+	(void)json_object_set_new(args, "confirm", json_boolean(ctl_has(c, &option_less_safety)));
 	return order(c, "drain", what, args, away ? drained : undrained);
 }
 
@@ -86,17 +86,17 @@ static enum ctl_exit drain_server(struct ctl *c, const char *id, bool away)
 	return args ? drain(c, what, args, away) : CTL_USAGE;
 }
 
-enum ctl_exit ctl_server_drain(struct ctl *c, const char *id)
+static enum ctl_exit ctl_server_drain(struct ctl *c, const char *id)
 {
 	return drain_server(c, id, true);
 }
 
-enum ctl_exit ctl_server_undrain(struct ctl *c, const char *id)
+static enum ctl_exit ctl_server_undrain(struct ctl *c, const char *id)
 {
 	return drain_server(c, id, false);
 }
 
-enum ctl_exit ctl_server_forget(struct ctl *c, const char *id)
+static enum ctl_exit ctl_server_forget(struct ctl *c, const char *id)
 {
 	char what[64];
 	json_t *args = server(id, "", what);
@@ -104,12 +104,93 @@ enum ctl_exit ctl_server_forget(struct ctl *c, const char *id)
 	return args ? order(c, "forget", what, args, forgotten) : CTL_USAGE;
 }
 
-enum ctl_exit ctl_site_remove(struct ctl *c, const char *name)
+static enum ctl_exit ctl_site_remove(struct ctl *c, const char *name)
 {
 	return site(c, name, true);
 }
 
-enum ctl_exit ctl_site_restore(struct ctl *c, const char *name)
+static enum ctl_exit ctl_site_restore(struct ctl *c, const char *name)
 {
 	return site(c, name, false);
 }
+
+static const char site_remove_help[] =
+	"usage: distcloud site remove [--accept-less-safety] NAME\n\n"
+	"Drains all core servers of a site, as server drain does with one. Its access servers go on working,\n"
+	"with data from other sites, and its hint servers keep their votes. Once server list calls all its\n"
+	"core servers drained, the site can be switched off, if the votes elsewhere are a majority.\n";
+
+const struct command command_site_remove = {
+	.words = "site remove",
+	.operands = "NAME",
+	.summary = "move all replicas out of a site, for good",
+	.help = site_remove_help,
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.options = OPTIONS(&option_less_safety),
+	.run = ctl_site_remove,
+};
+
+const struct command command_site_restore = {
+	.words = "site restore",
+	.operands = "NAME",
+	.summary = "undo site remove",
+	.help = "usage: distcloud site restore NAME\n\n"
+	        "Undoes site remove.\n",
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.run = ctl_site_restore,
+};
+
+static const char server_drain_help[] =
+	"usage: distcloud server drain [--accept-less-safety] ID\n\n"
+	"Takes a core server out of use while clients go on. New files are placed elsewhere. Its replicas\n"
+	"move in the background, to other core servers of its site or, if there are none, to other sites.\n"
+	"Once server list calls it drained it can be stopped and taken away. It may be dead already: its\n"
+	"replicas are then made from the others. Refused if it runs and its replicas cannot fit on the\n"
+	"others. If files would lie on fewer sites, machines or disks, it says what that costs, and needs\n"
+	"--accept-less-safety.\n";
+
+const struct command command_server_drain = {
+	.words = "server drain",
+	.operands = "ID",
+	.summary = "move all replicas off a core server",
+	.help = server_drain_help,
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.options = OPTIONS(&option_less_safety),
+	.run = ctl_server_drain,
+};
+
+static const char server_undrain_help[] =
+	"usage: distcloud server undrain ID\n\n"
+	"Undoes server drain: the core server gets replicas of new files again, and keeps those that have\n"
+	"not moved yet.\n";
+
+const struct command command_server_undrain = {
+	.words = "server undrain",
+	.operands = "ID",
+	.summary = "undo server drain",
+	.help = server_undrain_help,
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.run = ctl_server_undrain,
+};
+
+static const char server_forget_help[] =
+	"usage: distcloud server forget ID\n\n"
+	"Removes an access server that was stopped for good from status and server list. Files that it had\n"
+	"open for writing are recovered without waiting for it. This also works for a core server that is\n"
+	"drained. It is refused while the server runs. A server that is started again is listed again.\n"
+	"\n"
+	"It also lifts the ban on others that were started with this number while the server ran.\n";
+
+const struct command command_server_forget = {
+	.words = "server forget",
+	.operands = "ID",
+	.summary = "stop listing a server that was taken away for good",
+	.help = server_forget_help,
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.run = ctl_server_forget,
+};

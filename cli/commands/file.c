@@ -1,5 +1,6 @@
 /* file show: what the catalog and the core servers know of a file. */
 #include "cli/commands/commands.h"
+#include "cli/host/system.h"
 
 #include "common/base/mem.h"
 
@@ -178,7 +179,7 @@ static enum ctl_exit show(struct ctl *c, const char *given, const char *path)
 	return code;
 }
 
-enum ctl_exit ctl_file_show(struct ctl *c, const char *given)
+static enum ctl_exit ctl_file_show(struct ctl *c, const char *given)
 {
 	char *path = ctl_datastore_path(given);
 	enum ctl_exit code = show(c, given, path);
@@ -186,3 +187,19 @@ enum ctl_exit ctl_file_show(struct ctl *c, const char *given)
 	mem_free(path);
 	return code;
 }
+
+static const char file_show_help[] =
+	"usage: distcloud file show PATH\n\n"
+	"Shows one file: size, home, replica sites, lease holder and epoch, stale blocks, blocks per core\n"
+	"server. PATH is in a mount of the datastore on this machine, or counts from the root of the\n"
+	"datastore. The size of a file that is being written comes from its writer.\n";
+
+const struct command command_file_show = {
+	.words = "file show",
+	.operands = "PATH",
+	.summary = "one file: size, home, replica sites, lease, blocks per server, stale blocks",
+	.help = file_show_help,
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.run = ctl_file_show,
+};

@@ -1,109 +1,13 @@
+/* format, init: the directories of new servers. */
+#include "cli/commands/commands.h"
 #include "cli/host/system.h"
 
 #include "common/base/mem.h"
 #include "common/tls/keyring.h"
 
 #include <libgen.h>
-#include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <sys/wait.h>
 #include <unistd.h>
-
-int ctl_beside_program(char *out, size_t size, const char *name)
-{
-	char self[PATH_MAX];
-	ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 1);
-	char *slash;
-
-	if (n < 0)
-		return -errno;
-	self[n] = '\0';
-	slash = strrchr(self, '/');
-	*slash = '\0';
-	return snprintf(out, size, "%s/%s", self, name) < (int)size ? 0 : -ENAMETOOLONG;
-}
-
-static int program_path(char *out, size_t size, const char *kind)
-{
-	char name[32];
-
-	snprintf(name, sizeof(name), "distcloud-%s", kind);
-	return ctl_beside_program(out, size, name);
-}
-
-/* Whether env(1) would find it. */
-static bool has_program(const char *name)
-{
-	const char *at = getenv("PATH");
-	char path[PATH_MAX];
-
-	for (at = at ? at : "/bin:/usr/bin";; at++) {
-		int len = (int)strcspn(at, ":");
-
-		snprintf(path, sizeof(path), "%.*s%s%s", len, at, len ? "/" : "", name);
-		if (access(path, X_OK) == 0)
-			return true;
-		at += len;
-		if (!*at)
-			return false;
-	}
-}
-
-enum ctl_exit ctl_drill(char **argv)
-{
-	char program[PATH_MAX];
-
-	if (program_path(program, sizeof(program), "drill") < 0)
-		return CTL_FAILED;
-	if (!has_program("python3")) {
-		fprintf(stderr, "distcloud: the drills need the package python3: apt install python3\n");
-		return CTL_FAILED;
-	}
-	execv(program, argv);
-	fprintf(stderr, "distcloud: cannot run %s: %s; it is installed beside distcloud\n", program,
-	        err_text(-errno));
-	return CTL_FAILED;
-}
-
-/* `name` NULL: `file` is the server's own. */
-static enum ctl_exit run_program(const char *file, const char *name, enum server_kind kind, bool confined)
-{
-	char program[PATH_MAX];
-	int state;
-	pid_t pid;
-
-	if (program_path(program, sizeof(program), config_kind_name(kind)) < 0)
-		return CTL_FAILED;
-	pid = fork();
-	if (pid == 0) {
-		if (!confined || user_become())
-			execl(program, program, "--format", "--config", file, name ? "--name" : NULL, name,
-			      (char *)NULL);
-		fprintf(stderr, "distcloud: cannot run %s: %s; it is installed beside distcloud\n", program,
-		        err_text(-errno));
-		_exit(127);
-	}
-	if (pid < 0 || waitpid(pid, &state, 0) < 0 || !WIFEXITED(state) || WEXITSTATUS(state) != 0)
-		return CTL_FAILED;
-	return CTL_OK;
-}
-
-enum ctl_exit ctl_format_server(const char *file, const char *name, bool new_machine)
-{
-	static struct config c;
-	char why[512];
-
-	if (config_load_server(&c, file, name, 0, why, sizeof(why)) < 0) {
-		fprintf(stderr, "distcloud: %s\n", why);
-		return CTL_FAILED;
-	}
-	if (c.kind != SERVER_ACCESS)
-		return run_program(file, name, c.kind, user_confine(file, name, &c, new_machine));
-	fprintf(stderr, "distcloud: %s: an access server stores nothing and needs no format; start "
-	        "distcloud-access\n", file);
-	return CTL_FAILED;
-}
 
 /* True if the server has no data yet. A disk that is not mounted looks the same, so all servers are formatted
  * only if none has data. */
@@ -213,8 +117,10 @@ static bool may_have_two_sites(const struct config *c)
 	return hint && (c->sites == 2 || c->sites == 3);
 }
 
-enum ctl_exit ctl_format(const char *path, const char *server)
+/* `server`: one of the machine that the configuration describes, or its own file; NULL: all of that machine. */
+static enum ctl_exit ctl_format(struct ctl *c, const char *server)
 {
+	const char *path = c->config_path;
 	static struct config machine;
 	char why[512], file[CONFIG_PATH_MAX];
 	enum server_kind kind;
@@ -254,3 +160,28 @@ enum ctl_exit ctl_format(const char *path, const char *server)
 	        path);
 	return CTL_FAILED;
 }
+
+static const char format_help[] =
+	"usage: distcloud format [SERVER]\n\n"
+	"Makes the directories of this machine's core and hint servers, once, before their first start. If\n"
+	"one of them has data already nothing is done: name the new server, such as core2, or its\n"
+	"configuration file. A directory that has a server's data is left alone: exit code 2.\n";
+
+const struct command command_format = {
+	.words = "format",
+	.operands = "[SERVER]",
+	.summary = "make the directories of this machine's new servers (also: init)",
+	.help = format_help,
+	.arguments_max = 1,
+	.flags = COMMAND_LOCAL,
+	.run = ctl_format,
+};
+
+const struct command command_init = {
+	.words = "init",
+	.help = "usage: distcloud init [SERVER]\n\n"
+	        "The same as distcloud format.\n",
+	.arguments_max = 1,
+	.flags = COMMAND_LOCAL,
+	.run = ctl_format,
+};

@@ -137,18 +137,21 @@ static json_t *fetch(struct ctl *c, int64_t since_ms)
 	return all;
 }
 
-enum ctl_exit ctl_incidents(struct ctl *c, const char *unused UNUSED)
+static const struct command_option option_since = {.name = "since", .has_value = true};
+
+static enum ctl_exit ctl_incidents(struct ctl *c, const char *unused UNUSED)
 {
+	const char *since = ctl_value(c, &option_since);
 	enum ctl_exit code = CTL_OK;
 	int64_t since_ms = 0;
 	json_t *all, *one;
 	size_t i;
 
-	if (c->since && !ctl_parse_since(c->since, (int64_t)(clock_wall() / NSEC_MSEC), &since_ms)) {
+	if (since && !ctl_parse_since(since, (int64_t)(clock_wall() / NSEC_MSEC), &since_ms)) {
 		fprintf(stderr,
 		        "distcloud: --since %s: use an age such as 30m, 12h, 7d or 1w, today, yesterday, or a "
 		        "time such as 22:00, 2030-01-31, \"2030-01-31 22:00\" or 2030-01-31T13:00Z\n",
-		        ctl_shown(c->since));
+		        ctl_shown(since));
 		return CTL_USAGE;
 	}
 	if (!(all = fetch(c, since_ms)))
@@ -163,3 +166,18 @@ enum ctl_exit ctl_incidents(struct ctl *c, const char *unused UNUSED)
 	json_decref(all);
 	return code;
 }
+
+static const char incidents_help[] =
+	"usage: distcloud incidents [--since TIME]\n\n"
+	"Lists stalls and outages, the oldest first, each with its local times, its cause, the files that\n"
+	"waited longest, and whether anything was lost. TIME is an age such as 30m, 12h, 7d or 1w, today,\n"
+	"yesterday, a local time such as 22:00, 2030-01-31 or \"2030-01-31 22:00\", or one with Z or an\n"
+	"offset, such as 2030-01-31T22:00+09:00. It needs no leader.\n";
+
+const struct command command_incidents = {
+	.words = "incidents",
+	.summary = "stalls and outages, with their causes; --since TIME for the recent ones",
+	.help = incidents_help,
+	.options = OPTIONS(&option_since),
+	.run = ctl_incidents,
+};

@@ -1,4 +1,5 @@
 /* ok-to-stop: which servers are meant, the verdict (may_stop.c), and the files that are in use there. */
+#include "cli/commands/commands.h"
 #include "cli/rpc/machines.h"
 
 #include "common/base/mem.h"
@@ -51,7 +52,7 @@ static json_t *servers_with(const json_t *status, const char *site, server_id_t 
 	size_t i;
 
 	json_array_foreach(json_object_get(status, "servers"), i, server)
-		if (site ? cert_is(server, "site", site) : ctl_number(server, "id") == id)
+		if (site ? ctl_is(server, "site", site) : ctl_number(server, "id") == id)
 			json_array_append(found, server);
 	return found;
 }
@@ -266,17 +267,64 @@ static enum ctl_exit ok_to_stop(struct ctl *c, unsigned kinds)
 	return code;
 }
 
-enum ctl_exit ctl_ok_to_stop(struct ctl *c, const char *first UNUSED)
+static enum ctl_exit ctl_ok_to_stop(struct ctl *c, const char *first UNUSED)
 {
 	return ok_to_stop(c, SERVERS | MACHINES | SITES);
 }
 
-enum ctl_exit ctl_machine_ok_to_stop(struct ctl *c, const char *first UNUSED)
+static enum ctl_exit ctl_machine_ok_to_stop(struct ctl *c, const char *first UNUSED)
 {
 	return ok_to_stop(c, MACHINES);
 }
 
-enum ctl_exit ctl_site_ok_to_stop(struct ctl *c, const char *first UNUSED)
+static enum ctl_exit ctl_site_ok_to_stop(struct ctl *c, const char *first UNUSED)
 {
 	return ok_to_stop(c, SITES);
 }
+
+#define STOP_HELP \
+	"Exit code 1 if the others could not make up for them. Where a stop can never be harmless, as\n" \
+	"with an access server or the only vote, the exit code is 0 and the sentence says what will wait.\n" \
+	"It names the files that programs have open there, such as the images of running guests.\n"
+
+const struct command command_site_ok_to_stop = {
+	.words = "site ok-to-stop",
+	.operands = "NAME...",
+	.summary = "whether all servers of a site can be stopped now",
+	.help = "usage: distcloud site ok-to-stop NAME...\n\n"
+	        "Says whether all servers of these sites can be stopped now.\n"
+	        STOP_HELP,
+	.arguments_min = 1,
+	.arguments_max = ARGUMENTS_ANY,
+	.flags = COMMAND_WHOLE_CLUSTER,
+	.run = ctl_site_ok_to_stop,
+};
+
+static const char server_ok_to_stop_help[] =
+	"usage: distcloud server ok-to-stop ID...\n\n"
+	"Says whether these servers can be stopped together now. A machine or a site may stand for an ID.\n"
+	STOP_HELP;
+
+const struct command command_server_ok_to_stop = {
+	.words = "server ok-to-stop",
+	.operands = "ID...",
+	.summary = "whether these servers can be stopped together now without harm",
+	.help = server_ok_to_stop_help,
+	.arguments_min = 1,
+	.arguments_max = ARGUMENTS_ANY,
+	.flags = COMMAND_WHOLE_CLUSTER,
+	.run = ctl_ok_to_stop,
+};
+
+const struct command command_machine_ok_to_stop = {
+	.words = "machine ok-to-stop",
+	.operands = "NAME...",
+	.summary = "whether a machine can be stopped now, and which images it uses",
+	.help = "usage: distcloud machine ok-to-stop NAME...\n\n"
+	        "Says whether all servers of these machines can be stopped now. NAME may also be an address.\n"
+	        STOP_HELP,
+	.arguments_min = 1,
+	.arguments_max = ARGUMENTS_ANY,
+	.flags = COMMAND_WHOLE_CLUSTER,
+	.run = ctl_machine_ok_to_stop,
+};

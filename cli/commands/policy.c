@@ -3,6 +3,9 @@
 
 #include <stdio.h>
 
+static const struct command_option option_alone = {.name = "alone", .has_value = true};
+static const struct command_option option_prefer = {.name = "prefer", .has_value = true};
+
 const char ctl_two_sites_note[] =
 	"note: while exactly two sites have core servers, a new cluster lets one go on alone when the other is "
 	"away. Writes made while a site is away would be lost with the other site; see distcloud policy show";
@@ -28,9 +31,10 @@ static void print_policy(const json_t *policy)
 		puts("notice:   this has no effect now: it needs exactly two sites with core servers");
 }
 
-enum ctl_exit ctl_policy_show(struct ctl *c, const char *none UNUSED)
+static enum ctl_exit ctl_policy_show(struct ctl *c, const char *none UNUSED)
 {
-	json_t *args = json_pack("{s:s*, s:s*}", "alone", c->alone, "prefer", c->prefer), *reply = NULL;
+	const char *alone = ctl_value(c, &option_alone), *prefer = ctl_value(c, &option_prefer);
+	json_t *args = json_pack("{s:s*, s:s*}", "alone", alone, "prefer", prefer), *reply = NULL;
 	enum ctl_exit code = CTL_OK;
 	int rc;
 
@@ -52,10 +56,33 @@ enum ctl_exit ctl_policy_show(struct ctl *c, const char *none UNUSED)
 	return code;
 }
 
-enum ctl_exit ctl_policy_set(struct ctl *c, const char *none)
+static enum ctl_exit ctl_policy_set(struct ctl *c, const char *none)
 {
-	if (c->alone || c->prefer)
+	if (ctl_has(c, &option_alone) || ctl_has(c, &option_prefer))
 		return ctl_policy_show(c, none);
 	fputs("distcloud: policy set needs --alone or --prefer; see distcloud policy set --help\n", stderr);
 	return CTL_USAGE;
 }
+
+const struct command command_policy_show = {
+	.words = "policy show",
+	.summary = "whether one of two data sites goes on alone",
+	.help = "usage: distcloud policy show\n\n"
+	        "Says what happens when one of exactly two data sites is away.\n",
+	.run = ctl_policy_show,
+};
+
+static const char policy_set_help[] =
+	"usage: distcloud policy set [--alone go-on|wait] [--prefer SITE]\n\n"
+	"For a cluster with exactly two data sites. With go-on, one site confirms writes alone while the\n"
+	"other is away; those writes would be lost with it. With wait, fsync waits for both. If only the\n"
+	"link between the two is cut, the site goes on that files depend on already, or else the leader's,\n"
+	"or else the preferred one.\n";
+
+const struct command command_policy_set = {
+	.words = "policy set",
+	.summary = "change that, or which of them is preferred",
+	.help = policy_set_help,
+	.options = OPTIONS(&option_alone, &option_prefer),
+	.run = ctl_policy_set,
+};

@@ -11,26 +11,13 @@
 #define REFUSALS_END (150 * NSEC_MSEC) /* more than REFUSAL_HOLDS in access-server/volume/projects/quota.c */
 #define AMOUNT_MAX ((uint64_t)1 << 62)
 
-bool project_take_option(struct project_options *o, int option, const char *value)
-{
-	if (option < OPTION_QUOTA || option > OPTION_DELETE)
-		return false;
-	if (option == OPTION_DELETE)
-		return o->delete_files = true;
-	o->setting[option - OPTION_QUOTA] = value;
-	return o->settings = true;
-}
-
-const char *project_give_up_nfs(struct project_options *o)
-{
-	const char *value = o->setting[OPTION_NFS - OPTION_QUOTA];
-
-	o->setting[OPTION_NFS - OPTION_QUOTA] = NULL;
-	o->settings = false;
-	for (unsigned i = 0; i < ARRAY_LEN(o->setting); i++)
-		o->settings |= o->setting[i] != NULL;
-	return value;
-}
+static const struct command_option option_quota = {.name = "quota", .has_value = true};
+static const struct command_option option_files = {.name = "files", .has_value = true};
+static const struct command_option option_iops = {.name = "iops", .has_value = true};
+static const struct command_option option_rate = {.name = "rate", .has_value = true};
+static const struct command_option option_sites = {.name = "sites", .has_value = true};
+static const struct command_option option_nfs = {.name = "nfs", .has_value = true};
+static const struct command_option option_delete_files = {.name = "delete-files"};
 
 /* --- settings --- */
 
@@ -73,25 +60,26 @@ static json_t *words(const char *text, const char *nothing)
 	return list;
 }
 
-static bool add_settings(const struct project_options *o, json_t *args)
+static bool add_settings(const struct ctl *c, json_t *args)
 {
 	static const struct {
-		const char *option, *key;
+		const struct command_option *option;
+		const char *key;
 		uint64_t thousand;   /* 0: it is a list, */
 		const char *nothing; /* ... and this is the word for none */
 		const char *example;
-	} rows[ARRAY_LEN(o->setting)] = {
-		{"quota", "quota_bytes", 1024, "none",
+	} rows[] = {
+		{&option_quota, "quota_bytes", 1024, "none",
 		 "a whole number with K, M, G, T or P, such as 500G or 2T"},
-		{"files", "files_max", 1000, "none", "a whole number such as 5000 or 1M"},
-		{"iops", "iops", 1000, "none", "a whole number such as 20000 or 20K"},
-		{"rate", "rate", 1024, "none", "whole bytes a second, with K, M or G, such as 500M"},
-		{"sites", "sites", 0, "all", "names such as osaka,nara,sapporo"},
-		{"nfs", "nfs", 0, "none", "networks such as 10.7.0.0/24,10.8.0.0/24"},
+		{&option_files, "files_max", 1000, "none", "a whole number such as 5000 or 1M"},
+		{&option_iops, "iops", 1000, "none", "a whole number such as 20000 or 20K"},
+		{&option_rate, "rate", 1024, "none", "whole bytes a second, with K, M or G, such as 500M"},
+		{&option_sites, "sites", 0, "all", "names such as osaka,nara,sapporo"},
+		{&option_nfs, "nfs", 0, "none", "networks such as 10.7.0.0/24,10.8.0.0/24"},
 	};
 
 	for (unsigned i = 0; i < ARRAY_LEN(rows); i++) {
-		const char *text = o->setting[i];
+		const char *text = ctl_value(c, rows[i].option);
 
 		if (!text)
 			continue;
@@ -100,8 +88,8 @@ static bool add_settings(const struct project_options *o, json_t *args)
 
 		if (json_object_set_new(args, rows[i].key, value) == 0)
 			continue;
-		fprintf(stderr, "distcloud: --%s %s: use %s, or %s\n", rows[i].option, ctl_shown(text),
-		        rows[i].example, rows[i].nothing);
+		fprintf(stderr, "distcloud: --%s %s: use %s, or %s\n", rows[i].option->name,
+		        ctl_shown(text), rows[i].example, rows[i].nothing);
 		return false;
 	}
 	return true;
@@ -130,7 +118,7 @@ static enum ctl_exit order(struct ctl *c, enum project_word what, const char *na
 	       *reply;
 	int rc;
 
-	if (!add_settings(c->project, args)) {
+	if (!add_settings(c, args)) {
 		json_decref(args);
 		return CTL_USAGE;
 	}
@@ -139,7 +127,7 @@ static enum ctl_exit order(struct ctl *c, enum project_word what, const char *na
 	return rc == 0 ? CTL_OK : CTL_FAILED;
 }
 
-enum ctl_exit ctl_project_show(struct ctl *c, const char *name)
+static enum ctl_exit ctl_project_show(struct ctl *c, const char *name)
 {
 	enum ctl_exit code = CTL_OK;
 	json_t *project;
@@ -154,7 +142,7 @@ enum ctl_exit ctl_project_show(struct ctl *c, const char *name)
 	return code;
 }
 
-enum ctl_exit ctl_project_list(struct ctl *c, const char *unused UNUSED)
+static enum ctl_exit ctl_project_list(struct ctl *c, const char *unused UNUSED)
 {
 	json_t *reply = NULL;
 	const int rc = ctl_ask_leader(c, "project-list", NULL, &reply);
@@ -170,7 +158,7 @@ enum ctl_exit ctl_project_list(struct ctl *c, const char *unused UNUSED)
 	return code;
 }
 
-enum ctl_exit ctl_project_create(struct ctl *c, const char *name)
+static enum ctl_exit ctl_project_create(struct ctl *c, const char *name)
 {
 	const enum ctl_exit code = order(c, PROJECT_CREATE, name);
 
@@ -194,19 +182,19 @@ static void wait_for_members(struct ctl *c, const char *name)
 	}
 }
 
-enum ctl_exit ctl_project_set(struct ctl *c, const char *name)
+static enum ctl_exit ctl_project_set(struct ctl *c, const char *name)
 {
 	enum ctl_exit code;
 
-	if (!c->project->settings) {
+	if (!c->options[0].name) {
 		fputs("distcloud: project set needs a setting; see distcloud project set --help\n", stderr);
 		return CTL_USAGE;
 	}
 	code = order(c, PROJECT_SET, name);
-	if (code == CTL_OK && c->project->setting[OPTION_SITES - OPTION_QUOTA])
+	if (code == CTL_OK && ctl_has(c, &option_sites))
 		wait_for_members(c, name);
 	/* Access servers repeat ENOSPC for a moment, so a guest that is resumed next would pause again. */
-	if (code == CTL_OK && c->project->setting[0] /* --quota */)
+	if (code == CTL_OK && ctl_has(c, &option_quota))
 		ask_pause(c->ask, REFUSALS_END);
 	return code == CTL_OK ? ctl_project_show(c, name) : code;
 }
@@ -240,9 +228,9 @@ static enum ctl_exit wait_until_gone(struct ctl *c, const char *name)
 	}
 }
 
-enum ctl_exit ctl_project_remove(struct ctl *c, const char *name)
+static enum ctl_exit ctl_project_remove(struct ctl *c, const char *name)
 {
-	enum ctl_exit code = order(c, c->project->delete_files ? PROJECT_PURGE : PROJECT_REMOVE, name);
+	enum ctl_exit code = order(c, ctl_has(c, &option_delete_files) ? PROJECT_PURGE : PROJECT_REMOVE, name);
 	json_t *o;
 
 	if (code != CTL_OK || (code = wait_until_gone(c, name)) == CTL_FAILED)
@@ -255,3 +243,84 @@ enum ctl_exit ctl_project_remove(struct ctl *c, const char *name)
 	json_decref(o);
 	return code;
 }
+
+#define SETTINGS &option_quota, &option_files, &option_sites, &option_iops, &option_rate, &option_nfs
+
+#define PROJECT_HELP \
+	"  --quota SIZE    bytes that it may store, counted once, such as 2T; or none\n" \
+	"  --files NUMBER  files, directories and links, such as 1M; or none\n" \
+	"  --sites A,B,C   the only sites that store its data; or all\n" \
+	"  --iops NUMBER   reads and writes a second, on all its hypervisors together; or none\n" \
+	"  --rate SIZE     bytes a second, such as 500M; or none\n" \
+	"  --nfs NET,NET   networks whose NFS clients get this project as /; or none\n"
+
+static const char project_create_help[] =
+	"usage: distcloud project create NAME [OPTION...]\n\n"
+	"Makes the directory /NAME a new project. A name that exists is refused. Machines that join with\n"
+	"distcloud invite --project NAME see only that. See reference/projects.md in the manual.\n\n"
+	PROJECT_HELP;
+
+const struct command command_project_create = {
+	.words = "project create",
+	.operands = "NAME",
+	.summary = "a directory for a team, with its own hypervisors, quotas, sites and limits",
+	.help = project_create_help,
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.options = OPTIONS(SETTINGS),
+	.run = ctl_project_create,
+};
+
+static const char project_set_help[] =
+	"usage: distcloud project set NAME OPTION...\n\n"
+	"Changes a project while it is used. Replicas in a site that is no longer allowed are moved.\n\n"
+	PROJECT_HELP;
+
+const struct command command_project_set = {
+	.words = "project set",
+	.operands = "NAME",
+	.summary = "change its quotas, sites, limits or NFS networks",
+	.help = project_set_help,
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.options = OPTIONS(SETTINGS),
+	.run = ctl_project_set,
+};
+
+const struct command command_project_list = {
+	.words = "project list",
+	.summary = "the projects, and what they use",
+	.help = "usage: distcloud project list\n\n"
+	        "Lists the projects with their usage, throughput and sites.\n",
+	.run = ctl_project_list,
+};
+
+static const char project_show_help[] =
+	"usage: distcloud project show NAME\n\n"
+	"Shows a project's usage, quotas, limits, throttling, sites, members, and what a flush is worth.\n";
+
+const struct command command_project_show = {
+	.words = "project show",
+	.operands = "NAME",
+	.summary = "one project: usage, throttling, sites, members",
+	.help = project_show_help,
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.run = ctl_project_show,
+};
+
+static const char project_remove_help[] =
+	"usage: distcloud project remove [--delete-files] NAME\n\n"
+	"Removes a project, and shuts its hypervisors out. One that has files is refused, unless they are to\n"
+	"be deleted. Exit code 1 if deleting has not advanced within --timeout: the cluster goes on.\n";
+
+const struct command command_project_remove = {
+	.words = "project remove",
+	.operands = "NAME",
+	.summary = "remove an empty project; with --delete-files any",
+	.help = project_remove_help,
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.options = OPTIONS(&option_delete_files),
+	.run = ctl_project_remove,
+};

@@ -1,4 +1,3 @@
-/* Projects as text. */
 #include "cli/commands/project.h"
 
 #include <stdio.h>
@@ -19,14 +18,16 @@ static const char *part_of(char out[TEXT_BYTES], const json_t *p, const char *us
 	return out;
 }
 
-static void print_words(const json_t *list, const char *nothing)
+/* Lives as long as a cell of a table. */
+static const char *words(const json_t *list, const char *nothing)
 {
+	const char *text = json_array_size(list) ? "" : nothing;
 	const json_t *word;
 	size_t i;
 
 	json_array_foreach(list, i, word)
-		printf("%s%s", i ? "," : "", json_string_value(word));
-	puts(json_array_size(list) ? "" : nothing);
+		text = cell_printf("%s%s%s", text, i ? "," : "", json_string_value(word));
+	return text;
 }
 
 static void print_members(const json_t *p)
@@ -76,39 +77,56 @@ void project_print(const json_t *p)
 		printf("throttled: %.0f %% of the time now, %.1f s under this leader\n",
 		       (double)ctl_number(p, "throttled_permille") / 10,
 		       (double)ctl_number(p, "throttled_ms") / 1000);
-	fputs("sites:    ", stdout);
-	print_words(json_object_get(p, "sites"), "all");
+	printf("sites:    %s\n", words(json_object_get(p, "sites"), "all"));
 	printf("safety:   %s\n", ctl_text(p, "safety"));
-	if (json_array_size(json_object_get(p, "nfs")) > 0) {
-		fputs("NFS:      ", stdout);
-		print_words(json_object_get(p, "nfs"), "");
-	}
+	if (json_array_size(json_object_get(p, "nfs")) > 0)
+		printf("NFS:      %s\n", words(json_object_get(p, "nfs"), ""));
 	print_members(p);
 	print_notices(p);
 }
 
+static const char *cell_stored(const json_t *row, const char *key)
+{
+	static char text[TEXT_BYTES];
+
+	return part_of(text, row, key, "quota_bytes", true);
+}
+
+static const char *cell_files(const json_t *row, const char *key)
+{
+	static char text[TEXT_BYTES];
+
+	return part_of(text, row, key, "files_max", false);
+}
+
+static const char *cell_percent(const json_t *row, const char *key)
+{
+	return cell_printf("%.0f %%", (double)ctl_number(row, key) / 10);
+}
+
+static const char *cell_sites(const json_t *row, const char *key)
+{
+	return words(json_object_get(row, key), "all");
+}
+
+static const struct column columns[] = {
+	{"PROJECT", -16, 1, ctl_text, "name"},
+	{"NUMBER", 6, 1, cell_number, "number"},
+	{"STORED", 22, 1, cell_stored, "bytes"},
+	{"FILES", 18, 1, cell_files, "files"},
+	{"OPS/S", 8, 1, cell_number, "ops_per_second"},
+	{"BYTES/S", 11, 1, cell_size, "bytes_per_second"},
+	{"THROTTLED", 9, 2, cell_percent, "throttled_permille"},
+	{"SITES", 0, 0, cell_sites, "sites"},
+	{0},
+};
+
 void project_print_list(const json_t *projects)
 {
-	static const char row[] = "%-16s %6s %22s %18s %8s %11s %9s  ";
-	char text[5][TEXT_BYTES];
-	const json_t *p;
-	size_t i;
-
-	if (json_array_size(projects) == 0) {
+	if (json_array_size(projects) == 0)
 		puts("no projects; distcloud project create makes one");
-		return;
-	}
-	printf(row, "PROJECT", "NUMBER", "STORED", "FILES", "OPS/S", "BYTES/S", "THROTTLED");
-	puts("SITES");
-	json_array_foreach(projects, i, p) {
-		snprintf(text[4], TEXT_BYTES, "%.0f %%", (double)ctl_number(p, "throttled_permille") / 10);
-		printf(row, ctl_text(p, "name"), part_of(text[0], p, "number", "", false),
-		       part_of(text[1], p, "bytes", "quota_bytes", true),
-		       part_of(text[2], p, "files", "files_max", false),
-		       part_of(text[3], p, "ops_per_second", "", false),
-		       ctl_size_text(ctl_number(p, "bytes_per_second")), text[4]);
-		print_words(json_object_get(p, "sites"), "all");
-	}
+	else
+		table_print(columns, projects);
 }
 
 void project_print_status(const json_t *status)

@@ -74,7 +74,7 @@ static enum side ask_machine(struct ctl *c)
 	return side;
 }
 
-enum ctl_exit ctl_quorate(struct ctl *c, const char *none UNUSED)
+static enum ctl_exit ctl_quorate(struct ctl *c, const char *none UNUSED)
 {
 	const enum side side = c->config->kind ? ask_one(c, c->config, ALL_WITHIN) : ask_machine(c);
 	enum ctl_exit code = CTL_OK;
@@ -96,3 +96,17 @@ enum ctl_exit ctl_quorate(struct ctl *c, const char *none UNUSED)
 	json_decref(o);
 	return code == CTL_OK && side != SIDE_SERVES ? CTL_DEGRADED : code;
 }
+
+static const char quorate_help[] =
+	"usage: distcloud quorate\n\n"
+	"Says within 100 ms whether this machine's side serves, for corosync, keepalived or Pacemaker. It\n"
+	"asks only this machine's core and access servers. Exit code 0: it serves; 1: it does not, or none\n"
+	"of them answers; 2: the configuration has none, or the command lacks a certificate.\n";
+
+const struct command command_quorate = {
+	.words = "quorate",
+	.summary = "whether this machine's side serves, by exit code and at once",
+	.help = quorate_help,
+	.flags = COMMAND_NO_HINTS, /* it has no time for a slow disk */
+	.run = ctl_quorate,
+};

@@ -79,7 +79,7 @@ void ctl_print_moves(const json_t *moves, bool always)
 		               ? "; rebalancing is stopped, distcloud rebalance start allows it again" : "");
 }
 
-enum ctl_exit ctl_rebalance_status(struct ctl *c)
+static enum ctl_exit ctl_rebalance_status(struct ctl *c, const char *unused UNUSED)
 {
 	json_t *status = ctl_get_status(c);
 	const json_t *moves;
@@ -96,7 +96,7 @@ enum ctl_exit ctl_rebalance_status(struct ctl *c)
 	return code;
 }
 
-enum ctl_exit ctl_rebalance(struct ctl *c, bool start)
+static enum ctl_exit rebalance(struct ctl *c, bool start)
 {
 	json_t *args = json_pack("{s:b}", "start", start), *reply = NULL;
 	int rc = ctl_ask_leader(c, "rebalance", args, &reply);
@@ -120,3 +120,51 @@ enum ctl_exit ctl_rebalance(struct ctl *c, bool start)
 	json_decref(args);
 	return code;
 }
+
+static enum ctl_exit run_rebalance_start(struct ctl *c, const char *unused UNUSED)
+{
+	return rebalance(c, true);
+}
+
+static enum ctl_exit run_rebalance_stop(struct ctl *c, const char *unused UNUSED)
+{
+	return rebalance(c, false);
+}
+
+static const char rebalance_status_help[] =
+	"usage: distcloud rebalance status\n\n"
+	"Says how many files still have to move to other core servers of their sites, because some were\n"
+	"added, taken back or got larger disks; when that begins, how fast it is and how long it will take.\n"
+	"New files use all core servers at once. Files do not move to a new site by themselves.\n";
+
+const struct command command_rebalance_status = {
+	.words = "rebalance status",
+	.summary = "how many files still move to new core servers, and for how long",
+	.help = rebalance_status_help,
+	.flags = COMMAND_WHOLE_CLUSTER,
+	.run = ctl_rebalance_status,
+};
+
+static const char rebalance_start_help[] =
+	"usage: distcloud rebalance start\n\n"
+	"Starts moving files to core servers that were added now. Otherwise it starts by itself 10 minutes\n"
+	"after the last change (rebalance_after of the hint servers). Undoes rebalance stop.\n";
+
+const struct command command_rebalance_start = {
+	.words = "rebalance start",
+	.summary = "start moving them now, not 10 minutes after the last was added",
+	.help = rebalance_start_help,
+	.run = run_rebalance_start,
+};
+
+static const char rebalance_stop_help[] =
+	"usage: distcloud rebalance stop\n\n"
+	"Leaves files where they are, also when core servers are added later, until rebalance start. Files\n"
+	"still move off drained core servers.\n";
+
+const struct command command_rebalance_stop = {
+	.words = "rebalance stop",
+	.summary = "leave them where they are, until rebalance start",
+	.help = rebalance_stop_help,
+	.run = run_rebalance_stop,
+};

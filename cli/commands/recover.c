@@ -1,6 +1,7 @@
 /* file recover: what is left of a file that lost two of its three replicas, and the word that this is
  * accepted. */
 #include "cli/commands/commands.h"
+#include "cli/host/system.h"
 
 #include "common/base/mem.h"
 
@@ -142,25 +143,47 @@ static void say(const json_t *file, bool accept)
 		       "--accept-loss recovers it from what is left\n");
 }
 
-enum ctl_exit ctl_file_recover(struct ctl *c, const char *given)
+static enum ctl_exit ctl_file_recover(struct ctl *c, const char *given)
 {
+	const bool accept = ctl_has(c, &option_accept_loss);
 	char *path = ctl_datastore_path(given);
 	json_t *args = ctl_path_args(path), *file = NULL;
 	enum ctl_exit code = CTL_FAILED;
 	int rc;
 
-	json_object_set_new(args, "accept_loss", json_boolean(c->accept_loss));
+	json_object_set_new(args, "accept_loss", json_boolean(accept));
 	rc = ctl_ask_leader(c, "recover", args, &file);
 	if (rc == -EREMOTEIO)
 		fprintf(stderr, "distcloud: %s: %s\n", ctl_shown(given), ctl_text(file, "error"));
 	if (rc == 0)
 		add_lost_pages(c, file);
 	if (rc == 0 && !c->json)
-		say(file, c->accept_loss);
+		say(file, accept);
 	if (rc == 0 && (!c->json || ctl_print_json(file) == CTL_OK))
-		code = verdict(file, c->accept_loss);
+		code = verdict(file, accept);
 	json_decref(args);
 	json_decref(file);
 	mem_free(path);
 	return code;
 }
+
+static const char file_recover_help[] =
+	"usage: distcloud file recover [--accept-loss] PATH\n\n"
+	"If the writer of a file died, and its core servers in two of its three sites lost their disks, the\n"
+	"file is not recovered by itself, because data that was synced may be missing. status names such\n"
+	"files; this says what is left and what may be missing. With --accept-loss the file is recovered\n"
+	"from what is left, once the core servers of one more replica run again, on new disks. Data that\n"
+	"only the lost replicas had is gone then, even if they come back. Exit code 1 if --accept-loss is\n"
+	"needed, 2 if it was refused. With two sites the same holds for a file that was written in one site\n"
+	"alone, if that site is lost; the other site can then go on alone, by policy or after a drain.\n";
+
+const struct command command_file_recover = {
+	.words = "file recover",
+	.operands = "PATH",
+	.summary = "what is left of a file that lost its replicas; --accept-loss recovers that",
+	.help = file_recover_help,
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.options = OPTIONS(&option_accept_loss),
+	.run = ctl_file_recover,
+};

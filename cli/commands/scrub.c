@@ -21,7 +21,7 @@ static void add_start(struct ctl *c, const json_t *server, json_t *answer, void 
 		       ctl_text(server, "site"), answer ? "scrub started" : "no answer");
 }
 
-enum ctl_exit ctl_scrub(struct ctl *c)
+static enum ctl_exit ctl_scrub(struct ctl *c, const char *unused UNUSED)
 {
 	json_t *status = ctl_get_status(c);
 	struct scrub_start s = {json_array(), false};
@@ -54,23 +54,25 @@ static void add_report(struct ctl *c, const json_t *server, json_t *answer, void
 	r->attention = r->attention || !answer || ctl_number(answer, "bad_pages_now") > 0;
 }
 
-static void print_reports(const json_t *rows)
+static const char *cell_state(const json_t *row, const char *key)
 {
-	json_t *row;
-	size_t i;
-
-	printf("%6s  %-14s %-8s %10s %10s %10s %10s\n", "ID", "SITE", "SCRUB", "BLOCKS", "BAD FOUND",
-	       "REPAIRED", "BAD NOW");
-	json_array_foreach(rows, i, row)
-		printf("%6" PRIu64 "  %-*s %-8s %10" PRIu64 " %10" PRIu64 " %10" PRIu64 " %10" PRIu64 "\n",
-		       ctl_number(row, "server"), ctl_width(ctl_text(row, "site"), 14), ctl_text(row, "site"),
-		       !json_is_true(json_object_get(row, "answered")) ? "?" :
-		       json_is_true(json_object_get(row, "running")) ? "running" : "idle",
-		       ctl_number(row, "blocks_scrubbed"), ctl_number(row, "bad_pages_found"),
-		       ctl_number(row, "repaired"), ctl_number(row, "bad_pages_now"));
+	if (!json_is_true(json_object_get(row, "answered")))
+		return "?";
+	return json_is_true(json_object_get(row, key)) ? "running" : "idle";
 }
 
-enum ctl_exit ctl_scrub_status(struct ctl *c)
+static const struct column columns[] = {
+	{"ID", 6, 2, cell_number, "server"},
+	{"SITE", -14, 1, ctl_text, "site"},
+	{"SCRUB", -8, 1, cell_state, "running"},
+	{"BLOCKS", 10, 1, cell_number, "blocks_scrubbed"},
+	{"BAD FOUND", 10, 1, cell_number, "bad_pages_found"},
+	{"REPAIRED", 10, 1, cell_number, "repaired"},
+	{"BAD NOW", 10, 0, cell_number, "bad_pages_now"},
+	{0},
+};
+
+static enum ctl_exit ctl_scrub_status(struct ctl *c, const char *unused UNUSED)
 {
 	json_t *status = ctl_get_status(c);
 	struct scrub_report r = {json_array(), false};
@@ -82,8 +84,31 @@ enum ctl_exit ctl_scrub_status(struct ctl *c)
 	if (status && c->json)
 		code = ctl_print_json(r.rows);
 	else if (status)
-		print_reports(r.rows);
+		table_print(columns, r.rows);
 	json_decref(r.rows);
 	json_decref(status);
 	return code == CTL_OK && r.attention ? CTL_DEGRADED : code;
 }
+
+static const char scrub_help[] =
+	"usage: distcloud scrub\n\n"
+	"Makes every core server verify every page it stores, in the background. Bad pages are repaired\n"
+	"from the other sites. Exit code 1 if a server did not answer.\n";
+
+const struct command command_scrub = {
+	.words = "scrub",
+	.summary = "verify every stored page on every core server, in the background",
+	.help = scrub_help,
+	.flags = COMMAND_WHOLE_CLUSTER,
+	.run = ctl_scrub,
+};
+
+const struct command command_scrub_status = {
+	.words = "scrub status",
+	.summary = "how far that is, what it found and what waits for repair",
+	.help = "usage: distcloud scrub status\n\n"
+	        "Shows how far the scrub is on each core server, how many bad pages it found, how many were\n"
+	        "repaired and how many wait. Exit code 1 if pages wait or a server did not answer.\n",
+	.flags = COMMAND_WHOLE_CLUSTER,
+	.run = ctl_scrub_status,
+};

@@ -29,29 +29,43 @@ static char *ask_address(struct ctl *c, server_id_t id, bool *relay)
 	return addr;
 }
 
-static void print_value(const char *section, const char *key, const json_t *value)
+static const char *cell_value(const json_t *row, const char *key)
 {
-	if (json_is_object(value) || json_is_array(value))
-		return;
-	printf("%-10s %-16s ", section, key);
-	if (json_is_string(value))
-		puts(json_string_value(value));
-	else if (json_is_boolean(value))
-		puts(json_is_true(value) ? "yes" : "no");
-	else
-		printf("%" PRIu64 "\n", (uint64_t)json_integer_value(value));
+	const json_t *value = json_object_get(row, key);
+
+	if (json_is_boolean(value))
+		return json_is_true(value) ? "yes" : "no";
+	return json_is_string(value) ? ctl_text(row, key) : cell_number(row, key);
+}
+
+static const struct column columns[] = {
+	{NULL, -10, 1, ctl_text, "section"},
+	{NULL, -16, 1, ctl_text, "key"},
+	{NULL, 0, 0, cell_value, "value"},
+	{0},
+};
+
+static void add_counters(json_t *rows, const char *section, json_t *counters)
+{
+	const char *key;
+	json_t *value;
+
+	json_object_foreach(counters, key, value)
+		if (!json_is_object(value) && !json_is_array(value))
+			json_array_append_new(rows, json_pack("{s:s, s:s, s:O}", "section", section, "key", key,
+			                                      "value", value));
 }
 
 static void print_stats(json_t *stats)
 {
-	const char *key, *inner;
-	json_t *value, *v;
+	json_t *rows = json_array(), *counters;
+	const char *section;
 
-	json_object_foreach(stats, key, value)
-		print_value("", key, value);
-	json_object_foreach(stats, key, value)
-		json_object_foreach(value, inner, v)
-			print_value(key, inner, v);
+	add_counters(rows, "", stats);
+	json_object_foreach(stats, section, counters)
+		add_counters(rows, section, counters);
+	table_print(columns, rows);
+	json_decref(rows);
 }
 
 /* Asks again and again: the server may be busy, or just starting. */
@@ -95,7 +109,7 @@ static int ask_server(struct ctl *c, server_id_t id, char **addr, json_t **stats
 	return *addr ? ask_on(c, id, *addr, end, stats) : -ENOENT;
 }
 
-enum ctl_exit ctl_server_show(struct ctl *c, const char *text)
+static enum ctl_exit ctl_server_show(struct ctl *c, const char *text)
 {
 	char *end, *addr = NULL;
 	unsigned long id = strtoul(text, &end, 10);
@@ -123,3 +137,15 @@ enum ctl_exit ctl_server_show(struct ctl *c, const char *text)
 	free(addr);
 	return rc < 0 ? CTL_FAILED : CTL_OK;
 }
+
+const struct command command_server_show = {
+	.words = "server show",
+	.operands = "ID",
+	.summary = "one server's counters: loop, connections, buffers, log, its work",
+	.help = "usage: distcloud server show ID\n\n"
+	        "Shows one server's counters since its start. Hint servers answer without a leader.\n",
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.flags = COMMAND_WHOLE_CLUSTER,
+	.run = ctl_server_show,
+};

@@ -27,7 +27,7 @@ json_t *ctl_site_described(const struct config *c, const char *name)
 	return NULL;
 }
 
-enum ctl_exit ctl_site_add(struct ctl *c, const char *name)
+static enum ctl_exit ctl_site_add(struct ctl *c, const char *name)
 {
 	json_t *args = ctl_site_described(c->config, name), *reply = NULL;
 	enum ctl_exit code = CTL_OK;
@@ -90,7 +90,7 @@ static void print_formatted(const json_t *reply)
 	       ctl_number(reply, "session_ms"), ctl_number(reply, "shared_ms"));
 }
 
-enum ctl_exit ctl_site_formatted(struct ctl *c, const char *unused)
+static enum ctl_exit ctl_site_formatted(struct ctl *c, const char *unused)
 {
 	enum ctl_exit code = CTL_OK;
 	json_t *reply = NULL;
@@ -109,3 +109,35 @@ enum ctl_exit ctl_site_formatted(struct ctl *c, const char *unused)
 	json_decref(reply);
 	return code;
 }
+
+static const char site_add_help[] =
+	"usage: distcloud site add NAME\n\n"
+	"Adds a site that the cluster was not formatted with, as its section [site NAME] in the\n"
+	"configuration of this command describes it. Core and access servers can then be started there, with\n"
+	"a configuration that has this section. Running servers need not know of it, and the votes stay\n"
+	"where they are.\n";
+
+const struct command command_site_add = {
+	.words = "site add",
+	.operands = "NAME",
+	.summary = "add a site, as the configuration describes it",
+	.help = site_add_help,
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.run = ctl_site_add,
+};
+
+static const char site_formatted_help[] =
+	"usage: distcloud site formatted\n\n"
+	"Prints the [site] sections and the times that the hint servers were formatted with. A hint server\n"
+	"with a new directory has to be formatted with the same, even if sites were added or got other\n"
+	"prefixes since. It is started with the present configuration. This matters only until an upgrade\n"
+	"from 0.1.0 is finished.\n";
+
+const struct command command_site_formatted = {
+	.words = "site formatted",
+	.summary = "the sections that a replaced hint server has to be formatted with",
+	.help = site_formatted_help,
+	.flags = COMMAND_WHOLE_CLUSTER,
+	.run = ctl_site_formatted,
+};

@@ -5,22 +5,8 @@
 #include "cli/commands/backup.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 #define BAD_PAGES_SHOWN 20
-
-enum ctl_exit ctl_print_json(const json_t *value)
-{
-	char *text = json_dumps(value, JSON_INDENT(2) | JSON_SORT_KEYS);
-
-	if (!text) {
-		fprintf(stderr, "distcloud: the answer is no JSON\n");
-		return CTL_FAILED;
-	}
-	puts(text);
-	free(text);
-	return CTL_OK;
-}
 
 static void print_votes(const json_t *status)
 {
@@ -57,37 +43,39 @@ static void print_copy(const json_t *vote, uint64_t commit)
 		printf("copy:     hint server %" PRIu64 " is %" PRIu64 " changes behind\n", id, commit - log);
 }
 
-/* A leader of 0.2.0 knows only the machines of core servers. */
-static const char *host_of(const json_t *server)
+/* It is known only while the server is up. */
+static const char *cell_space(const json_t *row, const char *key)
 {
-	const char *host = ctl_text(server, json_object_get(server, "host") ? "host" : "machine");
+	if (!ctl_is(row, "kind", "core"))
+		return "-";
+	return ctl_number(row, "total") > 0 ? cell_size(row, key) : "?";
+}
+
+static const char *cell_stale(const json_t *row, const char *key)
+{
+	return ctl_is(row, "kind", "access") ? cell_number(row, key) : "-";
+}
+
+/* A leader of 0.2.0 knows only the machines of core servers. */
+static const char *cell_host(const json_t *row, const char *key)
+{
+	const char *host = ctl_text(row, json_object_get(row, key) ? key : "machine");
 
 	return *host ? host : "?";
 }
 
-static void print_servers(const json_t *servers)
-{
-	json_t *s;
-	size_t i;
-
-	printf("%6s  %-7s %-14s %-22s %-7s %10s %10s %7s  %s\n", "ID", "KIND", "SITE", "ADDRESS", "STATE",
-	       "TOTAL", "FREE", "STALE", "HOST");
-	json_array_foreach(servers, i, s) {
-		bool core = strcmp(ctl_text(s, "kind"), "core") == 0;
-		bool space = core && ctl_number(s, "total") > 0; /* known only while the server is up */
-
-		printf("%6" PRIu64 "  %-7s %-*s %-22s %-7s %10s %10s", ctl_number(s, "id"),
-		       ctl_text(s, "kind"), ctl_width(ctl_text(s, "site"), 14), ctl_text(s, "site"),
-		       ctl_text(s, "addr"), ctl_text(s, "state"),
-		       space ? ctl_size_text(ctl_number(s, "total")) : core ? "?" : "-",
-		       space ? ctl_size_text(ctl_number(s, "free")) : core ? "?" : "-");
-		if (strcmp(ctl_text(s, "kind"), "access") == 0)
-			printf(" %7" PRIu64, ctl_number(s, "stale_blocks"));
-		else
-			printf(" %7s", "-");
-		printf("  %s\n", host_of(s));
-	}
-}
+static const struct column server_columns[] = {
+	{"ID", 6, 2, cell_number, "id"},
+	{"KIND", -7, 1, ctl_text, "kind"},
+	{"SITE", -14, 1, ctl_text, "site"},
+	{"ADDRESS", -22, 1, ctl_text, "addr"},
+	{"STATE", -7, 1, ctl_text, "state"},
+	{"TOTAL", 10, 1, cell_space, "total"},
+	{"FREE", 10, 1, cell_space, "free"},
+	{"STALE", 7, 2, cell_stale, "stale_blocks"},
+	{"HOST", 0, 0, cell_host, "host"},
+	{0},
+};
 
 static void print_attention(const json_t *files)
 {
@@ -160,20 +148,17 @@ static json_t *summaries(const json_t *status)
 	return sites;
 }
 
-static void print_sites(const json_t *sites)
-{
-	json_t *s;
-	size_t i;
-
-	printf("%6s  %-14s %5s %7s %5s %4s %10s %10s\n", "ID", "SITE", "CORE", "ACCESS", "HINT", "UP",
-	       "TOTAL", "FREE");
-	json_array_foreach(sites, i, s)
-		printf("%6" PRIu64 "  %-*s %5" PRIu64 " %7" PRIu64 " %5" PRIu64 " %4" PRIu64 " %10s %10s\n",
-		       ctl_number(s, "id"), ctl_width(ctl_text(s, "name"), 14), ctl_text(s, "name"),
-		       ctl_number(s, "core_servers"), ctl_number(s, "access_servers"),
-		       ctl_number(s, "hint_servers"), ctl_number(s, "up"),
-		       ctl_size_text(ctl_number(s, "total")), ctl_size_text(ctl_number(s, "free")));
-}
+static const struct column site_columns[] = {
+	{"ID", 6, 2, cell_number, "id"},
+	{"SITE", -14, 1, ctl_text, "name"},
+	{"CORE", 5, 1, cell_number, "core_servers"},
+	{"ACCESS", 7, 1, cell_number, "access_servers"},
+	{"HINT", 5, 1, cell_number, "hint_servers"},
+	{"UP", 4, 1, cell_number, "up"},
+	{"TOTAL", 10, 1, cell_size, "total"},
+	{"FREE", 10, 0, cell_size, "free"},
+	{0},
+};
 
 static void print_old_programs(const json_t *status)
 {
@@ -262,10 +247,10 @@ static void print_status(const json_t *status)
 		printf("notice:   %s\n", json_string_value(w));
 	putchar('\n');
 	sites = summaries(status);
-	print_sites(sites);
+	table_print(site_columns, sites);
 	json_decref(sites);
 	putchar('\n');
-	print_servers(json_object_get(status, "servers"));
+	table_print(server_columns, json_object_get(status, "servers"));
 }
 
 /* Takes over `status`. */
@@ -281,7 +266,7 @@ static enum ctl_exit member_status(struct ctl *c, json_t *status)
 	return code;
 }
 
-enum ctl_exit ctl_status(struct ctl *c)
+static enum ctl_exit ctl_status(struct ctl *c, const char *unused UNUSED)
 {
 	json_t *status = ctl_get_status(c);
 	enum ctl_exit code = CTL_OK;
@@ -306,7 +291,7 @@ enum ctl_exit ctl_status(struct ctl *c)
 	return code == CTL_OK && !healthy ? CTL_DEGRADED : code;
 }
 
-enum ctl_exit ctl_server_list(struct ctl *c)
+static enum ctl_exit ctl_server_list(struct ctl *c, const char *unused UNUSED)
 {
 	json_t *status = ctl_get_status(c);
 	enum ctl_exit code = CTL_OK;
@@ -316,12 +301,12 @@ enum ctl_exit ctl_server_list(struct ctl *c)
 	if (c->json)
 		code = ctl_print_json(json_object_get(status, "servers"));
 	else
-		print_servers(json_object_get(status, "servers"));
+		table_print(server_columns, json_object_get(status, "servers"));
 	json_decref(status);
 	return code;
 }
 
-enum ctl_exit ctl_site_list(struct ctl *c)
+static enum ctl_exit ctl_site_list(struct ctl *c, const char *unused UNUSED)
 {
 	json_t *status = ctl_get_status(c), *sites;
 	enum ctl_exit code = CTL_OK;
@@ -332,8 +317,44 @@ enum ctl_exit ctl_site_list(struct ctl *c)
 	if (c->json)
 		code = ctl_print_json(sites);
 	else
-		print_sites(sites);
+		table_print(site_columns, sites);
 	json_decref(sites);
 	json_decref(status);
 	return code;
 }
+
+static const char status_help[] =
+	"usage: distcloud status\n\n"
+	"Shows the cluster as its leader sees it: whether it is healthy, or what is missing; the leader, its\n"
+	"term, map and incarnation; the votes, and how many more may fail; files by state, and the first\n"
+	"that are stale (a replica is behind) or have to be recovered (their writer died), with the epoch of\n"
+	"their lease; sites and servers with their space. Exit code 1 unless it is healthy.\n";
+
+const struct command command_status = {
+	.words = "status",
+	.summary = "the cluster: votes, leader, files, sites, servers, space",
+	.help = status_help,
+	.run = ctl_status,
+};
+
+const struct command command_site_list = {
+	.words = "site list",
+	.summary = "sites and their space",
+	.help = "usage: distcloud site list\n\n"
+	        "Lists the sites, their servers, how many of these are up, and their space.\n",
+	.flags = COMMAND_WHOLE_CLUSTER,
+	.run = ctl_site_list,
+};
+
+static const char server_list_help[] =
+	"usage: distcloud server list\n\n"
+	"Lists the servers and their state: up; draining, drained; lapsed (not heard in time, but its\n"
+	"session may come back); ended (without a session); blank (its disk lost what it had); silent (a\n"
+	"hint server that is not heard).\n";
+
+const struct command command_server_list = {
+	.words = "server list",
+	.summary = "servers and their state",
+	.help = server_list_help,
+	.run = ctl_server_list,
+};

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/base/mem.h"
 #include "common/stats/histogram.h"
 #include "cli/output/screen_sys.h"
 
@@ -18,15 +19,12 @@ static uint64_t io_number(const json_t *row, const char *kind, const char *key)
 	return ctl_number(json_object_get(json_object_get(row, "io"), kind), key);
 }
 
+/* Lives as long as a cell of a table. */
 static const char *latency_text(const json_t *row, const char *kind)
 {
-	static char text[3][32];
-	static unsigned turn;
 	const double ms = (double)io_number(row, kind, "latency_us") / 1000;
-	char *out = text[turn++ % 3];
 
-	snprintf(out, sizeof(text[0]), "%.*f ms", ms < 1 ? 2 : ms < 100, ms);
-	return io_number(row, kind, "ops") ? out : "-";
+	return io_number(row, kind, "ops") ? cell_printf("%.*f ms", ms < 1 ? 2 : ms < 100, ms) : "-";
 }
 
 static uint64_t ops_of(const json_t *row)
@@ -81,14 +79,35 @@ void ctl_add_overview(struct ctl *c, json_t *status)
 	}
 }
 
+static const char *cell_bytes(const json_t *row, const char *key)
+{
+	return ctl_size_text(io_number(row, key, "bytes"));
+}
+
+static const char *cell_ops(const json_t *row, const char *key UNUSED)
+{
+	return cell_printf("%" PRIu64, ops_of(row));
+}
+
+/* The name follows, in the room that the screen has left. */
+static const struct column columns[] = {
+	{"read/s", 9, 1, cell_bytes, "read"},
+	{"written/s", 9, 1, cell_bytes, "write"},
+	{"ops/s", 6, 1, cell_ops, NULL},
+	{"read", 7, 1, latency_text, "read"},
+	{"write", 7, 1, latency_text, "write"},
+	{"flush", 7, 2, latency_text, "flush"},
+	{0},
+};
+
 /* Returns how many rows the table may have, if so many more `tables` are to follow. */
 static size_t print_head(struct screen *s, const char *what, unsigned tables)
 {
 	const unsigned share = s->lines / (tables + 1);
-	char line[TEXT_BYTES];
+	char *titles = table_line(columns, NULL), line[TEXT_BYTES];
 
-	snprintf(line, sizeof(line), "%9s %9s %6s %7s %7s %7s  %s", "read/s", "written/s", "ops/s", "read",
-	         "write", "flush", what);
+	snprintf(line, sizeof(line), "%s%s", titles, what);
+	mem_free(titles);
 	screen_line(s, "");
 	screen_line(s, line);
 	return MIN(share > HEAD_LINES ? share - HEAD_LINES : 1, ROWS_MAX);
@@ -97,16 +116,13 @@ static size_t print_head(struct screen *s, const char *what, unsigned tables)
 /* The name gives way to the tail, but only so far. A path loses its beginning. */
 static void print_row(struct screen *s, const json_t *row, const char *name, const char *tail, bool path)
 {
-	char numbers[128], cut[TEXT_BYTES], line[3 * TEXT_BYTES];
+	char *numbers = table_line(columns, row), cut[TEXT_BYTES], line[3 * TEXT_BYTES];
 	unsigned room;
 
-	snprintf(numbers, sizeof(numbers), "%9s %9s %6" PRIu64 " %7s %7s %7s  ",
-	         ctl_size_text(io_number(row, "read", "bytes")),
-	         ctl_size_text(io_number(row, "write", "bytes")), ops_of(row), latency_text(row, "read"),
-	         latency_text(row, "write"), latency_text(row, "flush"));
 	room = s->columns - MIN(s->columns, screen_width(numbers));
 	room -= MIN(screen_width(tail), room - room / 5 * 3);
 	snprintf(line, sizeof(line), "%s%s%s", numbers, screen_cut(cut, sizeof(cut), name, room, path), tail);
+	mem_free(numbers);
 	screen_line(s, line);
 }
 
@@ -186,7 +202,7 @@ static void print_top(const json_t *o, bool terminal)
 	print_servers(&s, json_object_get(o, "servers"));
 }
 
-enum ctl_exit ctl_top(struct ctl *c, const char *unused UNUSED)
+static enum ctl_exit ctl_top(struct ctl *c, const char *unused UNUSED)
 {
 	const bool refreshes = !c->json && isatty(STDOUT_FILENO);
 	enum ctl_exit code = CTL_OK;
@@ -207,3 +223,16 @@ enum ctl_exit ctl_top(struct ctl *c, const char *unused UNUSED)
 	} while (refreshes && !screen_pause(c->ask, REFRESH));
 	return code;
 }
+
+static const char top_help[] =
+	"usage: distcloud top\n\n"
+	"Shows the busiest images, hypervisors and servers: bytes and operations a second, and the mean\n"
+	"latency of reads, writes and flushes. On a terminal it refreshes every 2 s until q or Ctrl-C;\n"
+	"otherwise, and with --json, it prints once. It needs no leader.\n";
+
+const struct command command_top = {
+	.words = "top",
+	.summary = "the busiest images, hypervisors and servers, refreshed",
+	.help = top_help,
+	.run = ctl_top,
+};

@@ -129,6 +129,22 @@ static const char *needs(const json_t *server, unsigned newest)
 	return json_object_get(server, "version") ? "-" : "?";
 }
 
+static const char *cell_release(const json_t *row, const char *key UNUSED)
+{
+	return ctl_release_text(row);
+}
+
+static const struct column columns[] = {
+	{"ID", 6, 2, cell_number, "id"},
+	{"KIND", -7, 1, ctl_text, "kind"},
+	{"SITE", -14, 1, ctl_text, "site"},
+	{"ADDRESS", -22, 1, ctl_text, "addr"},
+	{"STATE", -8, 1, ctl_text, "state"},
+	{"RELEASE", -16, 1, cell_release, NULL},
+	{"NEEDS", 0, 0, ctl_text, "needs"},
+	{0},
+};
+
 static void print_plan(const json_t *status, const struct plan *p)
 {
 	json_t *s;
@@ -147,12 +163,9 @@ static void print_plan(const json_t *status, const struct plan *p)
 		printf("done:     %s\n\n", p->why);
 	else
 		printf("safe now: %s, %s\n\n", p->safe ? "yes" : "no", p->why);
-	printf("%6s  %-7s %-14s %-22s %-8s %-16s %s\n", "ID", "KIND", "SITE", "ADDRESS", "STATE", "RELEASE",
-	       "NEEDS");
 	json_array_foreach(json_object_get(status, "servers"), i, s)
-		printf("%6" PRIu64 "  %-7s %-*s %-22s %-8s %-16s %s\n", ctl_number(s, "id"),
-		       ctl_text(s, "kind"), ctl_width(ctl_text(s, "site"), 14), ctl_text(s, "site"),
-		       ctl_text(s, "addr"), ctl_text(s, "state"), ctl_release_text(s), needs(s, p->newest));
+		json_object_set_new(s, "needs", json_string(needs(s, p->newest)));
+	table_print(columns, json_object_get(status, "servers"));
 }
 
 static enum ctl_exit show(const struct ctl *c, const json_t *status, const struct plan *p)
@@ -246,7 +259,9 @@ static enum ctl_exit finish(struct ctl *c, const json_t *status, const struct pl
 	return code;
 }
 
-enum ctl_exit ctl_upgrade(struct ctl *c)
+static const struct command_option option_finish = {.name = "finish"};
+
+static enum ctl_exit ctl_upgrade(struct ctl *c, const char *unused UNUSED)
 {
 	json_t *status = ctl_get_status(c);
 	enum ctl_exit code;
@@ -257,8 +272,24 @@ enum ctl_exit ctl_upgrade(struct ctl *c)
 	ctl_complete_problems(c, status);
 	ctl_add_releases(c, status);
 	plan = make_plan(status);
-	code = c->finish ? finish(c, status, &plan) : show(c, status, &plan);
+	code = ctl_has(c, &option_finish) ? finish(c, status, &plan) : show(c, status, &plan);
 	mem_free(plan.why);
 	json_decref(status);
 	return code;
 }
+
+static const char upgrade_help[] =
+	"usage: distcloud upgrade [--finish]\n\n"
+	"Shows the cluster's level, which release each server runs, the next step of an upgrade, and whether\n"
+	"it is safe now; exit code 1 if it is not. It restarts nothing. --finish raises the level once every\n"
+	"server runs the new release; no server can go back afterwards.\n"
+	"See how-to/upgrade.md in the manual.\n";
+
+const struct command command_upgrade = {
+	.words = "upgrade",
+	.summary = "who runs which release, and what to restart next; --finish ends it",
+	.help = upgrade_help,
+	.options = OPTIONS(&option_finish),
+	.flags = COMMAND_WHOLE_CLUSTER,
+	.run = ctl_upgrade,
+};

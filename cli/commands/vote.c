@@ -94,6 +94,8 @@ enum ctl_exit ctl_change_votes(struct ctl *c, const struct vote_wish_text *wish,
 
 /* --- the commands --- */
 
+static const struct command_option option_no_vote = {.name = "no-vote"};
+
 static void say_done(const json_t *done, const struct vote_wish_text *wish, unsigned n)
 {
 	const json_t *voters = json_object_get(done, "voters"), *id;
@@ -156,19 +158,66 @@ static enum ctl_exit vote(struct ctl *c, const char *first_goal, const char *oth
 	return code;
 }
 
-enum ctl_exit ctl_vote_add(struct ctl *c, const char *first UNUSED)
+static enum ctl_exit ctl_vote_add(struct ctl *c, const char *first UNUSED)
 {
-	const char *goal = c->no_vote ? "no-vote" : "vote";
+	const char *goal = ctl_has(c, &option_no_vote) ? "no-vote" : "vote";
 
 	return vote(c, goal, goal);
 }
 
-enum ctl_exit ctl_vote_remove(struct ctl *c, const char *first UNUSED)
+static enum ctl_exit ctl_vote_remove(struct ctl *c, const char *first UNUSED)
 {
 	return vote(c, "gone", "gone");
 }
 
-enum ctl_exit ctl_vote_move(struct ctl *c, const char *first UNUSED)
+static enum ctl_exit ctl_vote_move(struct ctl *c, const char *first UNUSED)
 {
 	return vote(c, "gone", "vote");
 }
+
+static const char vote_add_help[] =
+	"usage: distcloud vote add [--no-vote] ID...\n\n"
+	"Gives hint servers a vote while everything runs. A new one has to be formatted and started first,\n"
+	"and the configuration of this command needs its section [hint ID]. No other file needs it. It\n"
+	"gets a copy of the catalog, and then its vote. To go from one vote to three, name both servers at\n"
+	"once. With --no-vote a server keeps a copy only; one that has a vote loses it.\n"
+	"Exit code 1 if the change has not advanced within --timeout: the cluster goes on with it.\n";
+
+const struct command command_vote_add = {
+	.words = "vote add",
+	.operands = "ID...",
+	.summary = "give hint servers a vote; --no-vote keeps them without one",
+	.help = vote_add_help,
+	.arguments_min = 1,
+	.arguments_max = ARGUMENTS_ANY,
+	.options = OPTIONS(&option_no_vote),
+	.run = ctl_vote_add,
+};
+
+static const char vote_remove_help[] =
+	"usage: distcloud vote remove ID...\n\n"
+	"Takes hint servers out of the cluster, whether they run or not. Their ids are never used again.\n"
+	"Refused if no working majority would be left. Removing a server that still waits for its vote calls\n"
+	"that change off. Exit code 1 as with vote add.\n";
+
+const struct command command_vote_remove = {
+	.words = "vote remove",
+	.operands = "ID...",
+	.summary = "take hint servers out of the cluster, for good",
+	.help = vote_remove_help,
+	.arguments_min = 1,
+	.arguments_max = ARGUMENTS_ANY,
+	.run = ctl_vote_remove,
+};
+
+const struct command command_vote_move = {
+	.words = "vote move",
+	.operands = "OLD NEW",
+	.summary = "replace a hint server, running or lost, by another one",
+	.help = "usage: distcloud vote move OLD NEW\n\n"
+	        "Adds the hint server NEW as vote add does, and removes OLD once NEW votes. OLD may be lost,\n"
+	        "as long as the other votes are a majority. Exit code 1 as with vote add.\n",
+	.arguments_min = 2,
+	.arguments_max = 2,
+	.run = ctl_vote_move,
+};

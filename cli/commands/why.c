@@ -1,5 +1,6 @@
 /* why: in sentences, what stands in the way of those who use a file, and what to do. */
 #include "cli/commands/why.h"
+#include "cli/host/system.h"
 
 #include "common/base/mem.h"
 #include "common/server/admin.h"
@@ -397,7 +398,7 @@ static void say_without_catalog(struct ctl *c, bool leader, const char *path, js
 	json_decref(why);
 }
 
-enum ctl_exit ctl_why(struct ctl *c, const char *given)
+static enum ctl_exit ctl_why(struct ctl *c, const char *given)
 {
 	char *path = ctl_datastore_path(given);
 	json_t *args = ctl_path_args(path), *why = NULL;
@@ -428,3 +429,22 @@ enum ctl_exit ctl_why(struct ctl *c, const char *given)
 	mem_free(path);
 	return code;
 }
+
+static const char why_help[] =
+	"usage: distcloud why PATH\n\n"
+	"Says in sentences what keeps others from using a file, and what to do: core servers of its replicas\n"
+	"that do not answer, replicas that lag, who holds it for writing and how long somebody else has been\n"
+	"waiting, whose session ended while it was writing, and where open handles are lost, since when and\n"
+	"to whom. Access servers remember the last 64 losses since their start. It also says what each\n"
+	"hanging request waits for, on which access server and since when; without a leader, those of this\n"
+	"machine. PATH as in file show. Exit code 1 if something is wrong with the file.\n";
+
+const struct command command_why = {
+	.words = "why",
+	.operands = "PATH",
+	.summary = "what keeps a file from being used, and what to do",
+	.help = why_help,
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.run = ctl_why,
+};

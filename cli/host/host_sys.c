@@ -8,9 +8,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#define ACCESS_PORT 7300
-#define NFS_PORT 2049
-
 static const uint8_t *bytes_of(const struct sockaddr *sa)
 {
 	return sa->sa_family == AF_INET ? (const uint8_t *)&((const struct sockaddr_in *)sa)->sin_addr
@@ -135,6 +132,13 @@ bool host_has_address(const char *addr)
 	        search(ip, &found) > 0);
 }
 
+bool host_is_plain_name(const char *text)
+{
+	static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_";
+
+	return text[0] && !text[strspn(text, plain)] && strlen(text) < sizeof(((struct map_site *)0)->name);
+}
+
 bool host_find(const char *address, const char *towards, struct host *out)
 {
 	char name[256] = "", source[ADDR_TEXT_MAX];
@@ -142,7 +146,7 @@ bool host_find(const char *address, const char *towards, struct host *out)
 	(void)gethostname(name, sizeof(name) - 1);
 	name[MIN(strcspn(name, "."), sizeof(out->name) - 1)] = '\0';
 	*out = (struct host){.name = "site"};
-	if (plan_is_name(name) && strcmp(name, "localhost") != 0)
+	if (host_is_plain_name(name) && strcmp(name, "localhost") != 0)
 		memcpy(out->name, name, sizeof(out->name));
 	if (address && towards && is_loopback(address) && !(source_for(towards, source) && is_loopback(source)))
 		return setup_fail("%s is a loopback address, which no other machine reaches: name another one "
@@ -189,19 +193,10 @@ bool host_port_is_used(const char *address, unsigned port)
 	return try_port(address, port) == -EADDRINUSE;
 }
 
-static bool port_is_free(const struct host *h, unsigned port)
+bool host_port_is_free(const struct host *h, unsigned port)
 {
 	const int rc = try_port(h->address, port);
 
 	return rc == 0 || setup_fail("cannot listen at %s on port %u: %s%s", h->address, port, err_text(rc),
 	                             rc == -EADDRINUSE ? "; stop the program that does" : "");
-}
-
-bool host_ports_are_free(const struct host *h, const struct setup_options *o)
-{
-	for (unsigned i = 0; i < o->disks; i++)
-		if (!port_is_free(h, PLAN_CORE_PORT + i))
-			return false;
-	return port_is_free(h, PLAN_HINT_PORT) && ((!o->mount && !o->nfs) || port_is_free(h, ACCESS_PORT)) &&
-	       (!o->page || port_is_free(h, PLAN_PAGE_PORT)) && (!o->nfs || port_is_free(h, NFS_PORT));
 }

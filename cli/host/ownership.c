@@ -4,7 +4,7 @@
  * known. */
 #include "cli/host/ownership.h"
 
-#include "cli/setup/setup.h"
+#include "cli/host/system.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,7 +15,7 @@
 
 static bool may_run(const json_t *entry)
 {
-	return ctl_server_runs(entry) || cert_is(entry, "state", "blank");
+	return ctl_server_runs(entry) || ctl_is(entry, "state", "blank");
 }
 
 static bool is_same_process(const json_t *a, const json_t *b)
@@ -41,7 +41,7 @@ static bool answers_here(struct ctl *c, server_id_t id, const json_t *stats)
 static bool was_last_here(const struct config *server, const json_t *entry)
 {
 	return host_has_address(ctl_text(entry, "addr")) ||
-	       (cert_is(entry, "addr", server->advertise) && host_has_address(server->listen));
+	       (ctl_is(entry, "addr", server->advertise) && host_has_address(server->listen));
 }
 
 static enum ownership of_server(struct ctl *c, const struct config *server, const json_t *entry)
@@ -107,7 +107,7 @@ enum ownership ownership_of_machine(struct ctl *c, const json_t *status, char wh
 
 	for (const struct config_here *here = c->config->here; here < c->config->here + c->config->servers;
 	     here++) {
-		const json_t *entry = setup_entry(json_object_get(status, "servers"), here->id);
+		const json_t *entry = ctl_entry(json_object_get(status, "servers"), here->id);
 		char file[CONFIG_PATH_MAX];
 		struct finding *f;
 
@@ -132,7 +132,7 @@ bool ownership_check(struct ctl *c, const json_t *status)
 
 bool ownership_allows_cert(struct ctl *c, const json_t *status, const struct config *server)
 {
-	const json_t *entry = setup_entry(json_object_get(status, "servers"), server->id);
+	const json_t *entry = ctl_entry(json_object_get(status, "servers"), server->id);
 	const enum ownership owned = entry ? of_server(c, server, entry) : OWNED_HERE;
 
 	if (owned == OWNED_ELSEWHERE)

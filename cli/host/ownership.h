@@ -5,7 +5,7 @@
  * Nothing here changes anything. `status` is the leader's. */
 #pragma once
 
-#include "cli/commands/commands.h"
+#include "cli/rpc/rpc.h"
 
 #define OWNERSHIP_WHY_BYTES 768
 

@@ -1,6 +1,6 @@
 /* Which file of the datastore a path on this machine means. Only the text of the path is used: a call on a
  * mount whose cluster is away would hang. */
-#include "cli/commands/commands.h"
+#include "cli/host/system.h"
 
 #include "common/base/mem.h"
 #include "common/config/mount_type.h"

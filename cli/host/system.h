@@ -1,18 +1,26 @@
 /* This machine: its address, files, system user and services. What returns false has said why. */
 #pragma once
 
-#include "cli/setup/plan.h"
+#include "cli/output/output.h"
 
 #define SYSTEM_CONFIG_DIR "/etc/distcloud"
 #define SYSTEM_UNITS_DIR "/etc/systemd/system"
 #define DISK_FORMATTING ".formatting" /* these two: disk.h */
 #define DISK_REBUILDING ".rebuilding"
 
+struct host {
+	char name[32];               /* the first part of its host name */
+	char address[ADDR_TEXT_MAX]; /* without port */
+	char names[2][256];          /* for the page: its whole host name, and the canonical one; or "" */
+	struct prefix network;       /* of its interface */
+};
+
 /* --- host_sys.c --- */
 /* `address` NULL: the one that leads to `towards`, an address with port, or else that of the default route. */
 bool host_find(const char *address, const char *towards, struct host *out);
 bool host_has_address(const char *addr); /* with a port; silent. A wildcard counts, and a host name does not */
-bool host_ports_are_free(const struct host *h, const struct setup_options *o);
+bool host_port_is_free(const struct host *h, unsigned port);
+bool host_is_plain_name(const char *text); /* it can name a site or a cluster; silent */
 void host_find_names(struct host *h); /* may ask the resolver */
 bool host_port_is_used(const char *address, unsigned port); /* silent */
 
@@ -53,3 +61,16 @@ int services_run(const char *const argv[]); /* its exit code; standard output go
 bool service_start(const char *config_path, const char *name, const struct config *server);
 bool service_stop(const char *config_path, const char *name, const struct config *server);
 void service_say_log(const char *config_path, const char *name);
+
+/* --- programs_sys.c --- */
+MUST_CHECK int ctl_beside_program(char *out, size_t size, const char *name); /* a path from this program's */
+MUST_CHECK int ctl_program_path(char *out, size_t size, const char *kind);   /* that of distcloud-KIND */
+/* Formats one server of that file by running its program; name NULL: its only one. new_machine: as in
+ * user_confine(). */
+enum ctl_exit ctl_format_server(const char *file, const char *name, bool new_machine);
+
+/* --- path_sys.c --- */
+/* The path in the datastore that the user means: one below a mount of a datastore on this machine
+ * is taken from there (nothing is asked of the mount, it may hang); any other is one already.
+ * mem_free() it. */
+char *ctl_datastore_path(const char *path);

@@ -3,7 +3,6 @@
 
 #include "common/base/clock.h"
 #include "common/base/mem.h"
-#include "cli/cert/cert.h"
 
 #include <libgen.h>
 #include <stdatomic.h>
@@ -55,13 +54,13 @@ void network_plan_add_status(struct network_plan *p, const json_t *status)
 	json_array_foreach(json_object_get(status, "servers"), i, o) {
 		struct network_server s = {
 			.id = (server_id_t)ctl_number(o, "id"),
-			.kind = cert_is(o, "kind", "hint") ? SERVER_HINT : SERVER_CORE,
+			.kind = ctl_is(o, "kind", "hint") ? SERVER_HINT : SERVER_CORE,
 			.down = !ctl_server_runs(o),
 		};
 
 		snprintf(s.addr, sizeof(s.addr), "%s", ctl_text(o, "addr"));
 		snprintf(s.site, sizeof(s.site), "%s", ctl_text(o, "site"));
-		if (!cert_is(o, "kind", "access") && !(s.down && cert_is(o, "state", "drained")))
+		if (!ctl_is(o, "kind", "access") && !(s.down && ctl_is(o, "state", "drained")))
 			network_plan_add_other(p, &s);
 	}
 }

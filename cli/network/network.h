@@ -6,6 +6,7 @@
 
 #include "common/tls/keyring.h"
 #include "cli/output/check_report.h"
+#include "cli/rpc/rpc.h"
 
 #define NETWORK_SITE_BYTES 64
 

@@ -2,7 +2,7 @@
  * cases. */
 #pragma once
 
-#include "cli/commands/commands.h"
+#include "cli/output/output.h"
 
 enum report_level { REPORT_NOTICE, REPORT_WARNING, REPORT_ERROR };
 

@@ -1,40 +1,11 @@
-/* Names of files, sites and clusters stay text on a terminal, whatever bytes they have. */
-#include "cli/commands/commands.h"
+#include "cli/output/output.h"
 
-#include "common/base/mem.h"
 #include "common/base/text.h"
-#include "common/server/admin.h"
+
+#include <stdio.h>
+#include <stdlib.h>
 
 #define SHOWN_BYTES TEXT_ESCAPED_BYTES(4096)
-
-static void escape_string(json_t *string)
-{
-	const size_t len = json_string_length(string);
-	char *text = mem_new(TEXT_ESCAPED_BYTES(len));
-
-	json_string_set(string,
-	                text_escape_bytes(text, TEXT_ESCAPED_BYTES(len), json_string_value(string), len));
-	mem_free(text);
-}
-
-void ctl_escape_answer(const struct ctl *c, json_t *answer)
-{
-	json_t *left, *value, *inner;
-	const char *key;
-
-	if (c->json || !answer)
-		return;
-	left = json_pack("[O]", answer);
-	for (size_t i = 0; (value = json_array_get(left, i)); i++) {
-		if (json_is_string(value))
-			escape_string(value);
-		else if (json_is_array(value))
-			json_array_extend(left, value);
-		json_object_foreach(value, key, inner)
-			json_array_append(left, inner);
-	}
-	json_decref(left);
-}
 
 const char *ctl_shown(const char *text)
 {
@@ -44,10 +15,32 @@ const char *ctl_shown(const char *text)
 	return text_escape(shown[turn++ % 2], SHOWN_BYTES, text);
 }
 
-json_t *ctl_path_args(const char *path)
+const char *ctl_size_text(uint64_t bytes)
 {
-	json_t *args = json_object();
+	static const char *const unit[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB"};
+	static char text[4][32];
+	static unsigned turn;
+	char *out = text[turn++ % 4];
+	double value = (double)bytes;
+	unsigned i = 0;
 
-	admin_put_path(args, path);
-	return args;
+	while (value >= 1024 && i < ARRAY_LEN(unit) - 1) {
+		value /= 1024;
+		i++;
+	}
+	snprintf(out, sizeof(text[0]), i == 0 ? "%.0f %s" : "%.1f %s", value, unit[i]);
+	return out;
+}
+
+enum ctl_exit ctl_print_json(const json_t *value)
+{
+	char *text = json_dumps(value, JSON_INDENT(2) | JSON_SORT_KEYS);
+
+	if (!text) {
+		fprintf(stderr, "distcloud: the answer is no JSON\n");
+		return CTL_FAILED;
+	}
+	puts(text);
+	free(text);
+	return CTL_OK;
 }

@@ -39,7 +39,7 @@ struct entry {
 static bool written(const struct tree *tree, int rc)
 {
 	return rc >= 0 || report_fail(tree->r, "cannot write to %s: %s; what is in its report.txt was rescued",
-	                              ctl_shown(tree->r->c->to), err_text(rc));
+	                              ctl_shown(tree->r->to), err_text(rc));
 }
 
 static struct placed *find(struct placed *table, file_id_t ino)

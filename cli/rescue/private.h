@@ -17,7 +17,7 @@
 #include "hint-server/catalog/catalog.h"
 #include "hint-server/catalog/catalog_image.h"
 #include "cli/rescue/bare.h"
-#include "cli/rescue/rescue.h"
+#include "cli/commands/commands.h"
 #include "cli/rescue/target.h"
 
 enum verdict { CERTAIN, MAY_BE_OLD, INCOMPLETE, MISSING, VERDICTS };
@@ -132,6 +132,7 @@ struct plan {
 
 struct rescue {
 	struct ctl *c;
+	const char *to, *image_given; /* the options */
 	struct bare *disk;
 	struct tenure *tenure;  /* of each */
 	unsigned disks;

@@ -115,7 +115,7 @@ bool report_open(struct rescue *r)
 	r->listed = json_array();
 	r->report = target_report(&r->target);
 	if (!r->report)
-		return report_fail(r, "cannot write to %s: %s", ctl_shown(r->c->to), err_text(-errno));
+		return report_fail(r, "cannot write to %s: %s", ctl_shown(r->to), err_text(-errno));
 	print_sources(r, r->report, "# ");
 	fputs("# verdict\tpath\tinode\tremarks\n", r->report);
 	if (!r->c->json)
@@ -212,7 +212,7 @@ enum ctl_exit report_finish(struct rescue *r)
 	print_summary(r, r->report, "# ");
 	rc = fflush(r->report) != 0 || ferror(r->report) ? -EIO : target_sync(&r->target);
 	if (rc < 0) {
-		(void)report_fail(r, "cannot write to %s: %s", ctl_shown(r->c->to), err_text(rc));
+		(void)report_fail(r, "cannot write to %s: %s", ctl_shown(r->to), err_text(rc));
 		return CTL_FAILED;
 	}
 	if (r->c->json && print_json(r) != CTL_OK)
@@ -221,7 +221,7 @@ enum ctl_exit report_finish(struct rescue *r)
 		json_array_foreach(r->listed, i, line)
 			puts(json_string_value(line));
 		print_summary(r, stdout, "");
-		printf("report:   %s/report.txt has a line for each file\n", ctl_shown(r->c->to));
+		printf("report:   %s/report.txt has a line for each file\n", ctl_shown(r->to));
 	}
 	return r->catalog && r->count[CERTAIN] == files_done(r) ? CTL_OK : CTL_DEGRADED;
 }

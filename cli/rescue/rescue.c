@@ -6,22 +6,16 @@
 
 #define BUFFERS_BYTES ((uint64_t)1 << 40) /* no limit: the journals of all disks have to fit */
 
-bool rescue_take_option(struct ctl *c, int option, const char *value)
-{
-	if (option == RESCUE_TO)
-		c->to = value;
-	if (option == RESCUE_IMAGE)
-		c->image = value;
-	return option == RESCUE_TO || option == RESCUE_IMAGE;
-}
+static const struct command_option option_to = {.name = "to", .has_value = true, .required = true};
+static const struct command_option option_image = {.name = "image", .has_value = true};
 
 static bool open_target(struct rescue *r)
 {
-	const char *to = r->c->to;
+	const char *to = r->to;
 	int rc;
 
 	for (unsigned i = 0; i <= r->disks; i++) {
-		const char *dir = i < r->disks ? r->disk[i].dir : r->c->image;
+		const char *dir = i < r->disks ? r->disk[i].dir : r->image_given;
 
 		if (dir && target_would_be_in(to, dir))
 			return report_fail(r, "%s lies in %s, which must not be written to: use another disk",
@@ -33,7 +27,7 @@ static bool open_target(struct rescue *r)
 	return rc == 0 || report_fail(r, "cannot use %s: %s", ctl_shown(to), err_text(rc));
 }
 
-enum ctl_exit ctl_rescue(struct ctl *c, const char *first UNUSED)
+static enum ctl_exit ctl_rescue(struct ctl *c, const char *first UNUSED)
 {
 	struct rescue *r = mem_new(sizeof(*r));
 	enum ctl_exit code = CTL_FAILED;
@@ -42,6 +36,8 @@ enum ctl_exit ctl_rescue(struct ctl *c, const char *first UNUSED)
 	iobuf_budget_set(BUFFERS_BYTES);
 	bare_watch_indexes();
 	r->c = c;
+	r->to = ctl_value(c, &option_to);
+	r->image_given = ctl_value(c, &option_image);
 	r->pages.data = mem_new((size_t)1 << BLOCK_SHIFT_MAX);
 	if (sources_open(r) && open_target(r) && sources_load_catalog(r) && report_open(r) && names_rescue(r))
 		code = report_finish(r);
@@ -54,3 +50,24 @@ enum ctl_exit ctl_rescue(struct ctl *c, const char *first UNUSED)
 	mem_free(r);
 	return code;
 }
+
+static const char rescue_help[] =
+	"usage: distcloud rescue DIRECTORY... --to DIRECTORY [--image FILE]\n\n"
+	"Copies all files out of the directories of stopped core servers, and never writes to those. It\n"
+	"needs no cluster and no configuration. Give all disks that you have. The target has to be new or\n"
+	"empty. It gets files/, lost+found/ and report.txt, which says of each file whether it is certain,\n"
+	"may be old, is incomplete or is missing. Names come from the newest image of the catalog on the\n"
+	"disks, or from --image: an image, or the directory of a stopped hint server. Exit code 1 unless\n"
+	"all is certain.\n";
+
+const struct command command_rescue = {
+	.words = "rescue",
+	.operands = "DIRECTORY...",
+	.summary = "copy files out of core servers' disks, without a cluster; needs --to",
+	.help = rescue_help,
+	.arguments_min = 1,
+	.arguments_max = ARGUMENTS_ANY,
+	.options = OPTIONS(&option_to, &option_image),
+	.flags = COMMAND_LOCAL,
+	.run = ctl_rescue,
+};

@@ -131,12 +131,12 @@ bool sources_open(struct rescue *r)
 	for (unsigned i = 0; i < n; i++)
 		if (!open_disk(r, r->c->arguments[i]))
 			return false;
-	if (r->c->image && !take_given_image(r, r->c->image))
+	if (r->image_given && !take_given_image(r, r->image_given))
 		return false;
 	r->newer_image = r->image;
 	for (unsigned i = 0; i < n; i++) {
 		add_files(r, &r->disk[i]);
-		if (r->c->image)
+		if (r->image_given)
 			find_image(&r->disk[i], &r->newer_path, &r->newer_image);
 		else
 			find_image(&r->disk[i], &r->catalog_path, &r->image);
@@ -164,7 +164,7 @@ static bool unpack(struct rescue *r, const char *path, uint64_t bytes, struct kv
 	remove_in(scratch, "lock.mdb");
 	(void)rmdir(scratch);
 	if (rc < 0)
-		return report_fail(r, "cannot unpack the image in %s: %s", ctl_shown(r->c->to), err_text(rc));
+		return report_fail(r, "cannot unpack the image in %s: %s", ctl_shown(r->to), err_text(rc));
 	reading.into = *kv;
 	if (catalog_image_load(&reading, path) < 0)
 		return report_fail(r, "%s %s", ctl_shown(path), reading.why);

@@ -206,14 +206,14 @@ static bool append(const char *path, const char *text)
 /* The end of a [hint] section. Its site may be younger than the configuration, and then gets a section too. */
 static char *site_lines(const struct rejoin *j, server_id_t hint)
 {
-	const char *name = ctl_text(setup_entry(json_object_get(j->status, "votes"), hint), "site");
+	const char *name = ctl_text(ctl_entry(json_object_get(j->status, "votes"), hint), "site");
 	const json_t *site;
 	size_t i;
 
 	json_array_foreach(json_object_get(j->status, "sites"), i, site) {
 		const uint64_t id = ctl_number(site, "id");
 
-		if (!cert_is(site, "name", name))
+		if (!ctl_is(site, "name", name))
 			continue;
 		for (const struct map_site *s = j->server.site; s < j->server.site + j->server.sites; s++)
 			if (s->id == id || strcmp(s->name, name) == 0)
@@ -339,7 +339,7 @@ static bool admit(struct rejoin *j)
 
 static bool rejoin_server(struct rejoin *j)
 {
-	const json_t *entry = setup_entry(json_object_get(j->status, "servers"), j->server.id);
+	const json_t *entry = ctl_entry(json_object_get(j->status, "servers"), j->server.id);
 	const bool core = j->server.kind == SERVER_CORE;
 
 	if (j->name && !ownership_allows_cert(&j->c, j->status, &j->server))
@@ -388,7 +388,7 @@ static bool is_no_member(const struct ctl *c)
 	                                       "join anew with a token from distcloud invite --project");
 }
 
-enum ctl_exit ctl_catalog_rejoin(struct ctl *c, const char *token)
+static enum ctl_exit ctl_catalog_rejoin(struct ctl *c, const char *token)
 {
 	struct rejoin *j = mem_new(sizeof(*j));
 	enum ctl_exit code = CTL_FAILED;
@@ -415,3 +415,19 @@ enum ctl_exit ctl_catalog_rejoin(struct ctl *c, const char *token)
 	mem_free(j);
 	return code;
 }
+
+static const char catalog_rejoin_help[] =
+	"usage: distcloud catalog rejoin [TOKEN]\n\n"
+	"Changes this machine's servers over to a restored catalog, and restarts them. Core servers keep\n"
+	"their data. A hint server sets its old catalog aside, and becomes a member without a vote. With TLS\n"
+	"they get new certificates: every machine but that of the restore needs a token from distcloud\n"
+	"invite. Exit code 1 if it has to be repeated once a server runs.\n";
+
+const struct command command_catalog_rejoin = {
+	.words = "catalog rejoin",
+	.operands = "[TOKEN]",
+	.summary = "after that, change this machine's servers over to it",
+	.help = catalog_rejoin_help,
+	.arguments_max = ARGUMENTS_ANY,
+	.run = ctl_catalog_rejoin,
+};

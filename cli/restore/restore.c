@@ -16,8 +16,11 @@
 #define ASK_AGAIN_AFTER (5 * NSEC_MSEC)
 #define TRUST_VERSIONS_SKIPPED 65536
 
+static const struct command_option option_confirm = {.name = "confirm"};
+
 struct run {
 	struct ctl *c;
+	bool confirm;
 	struct config hint;         /* this machine's */
 	char file[CONFIG_PATH_MAX]; /* ... is configured there, */
 	const char *name;           /* ... under this name; NULL: the file is its own */
@@ -184,7 +187,7 @@ static bool make_stage(struct run *r)
 {
 	char why[CONFIG_PATH_MAX + 256];
 
-	if (!r->c->confirm)
+	if (!r->confirm)
 		return directory_make_stage(NULL, r->stage);
 	(void)user_confine(r->file, r->name, &r->hint, false);
 	if (state_dir_take(&r->dir, &r->hint, "catalog", true, why, sizeof(why)) < 0)
@@ -222,8 +225,8 @@ static bool rewrite(struct run *r)
 {
 	static const struct restore_ops ops = {on_ask, on_item, on_progress};
 	struct restore_order order = {
-		.confirmed = r->c->confirm,
-		.accept_loss = r->c->accept_loss,
+		.confirmed = r->confirm,
+		.accept_loss = ctl_has(r->c, &option_accept_loss),
 		.voter = {.id = r->hint.id, .site = r->hint.own_site},
 		.trust = r->ring.has_ca_key ? &r->ring.trust : NULL,
 		.wall = clock_wall(),
@@ -253,7 +256,7 @@ static bool restore(struct run *r, const char *source)
 	if (!make_authority(r) || !rewrite(r))
 		return false;
 	source_close(&r->source);
-	return !r->c->confirm ||
+	return !r->confirm ||
 	       directory_install(r->hint.directory, r->stage, r->result.incarnation, r->folder);
 }
 
@@ -261,7 +264,7 @@ static void say_what_follows(const struct run *r)
 {
 	const bool tls = r->ring.has_ca_key;
 
-	if (!r->c->confirm) {
+	if (!r->confirm) {
 		printf("\nNothing has been changed. With --confirm, hint server %" PRIu32 " gets this catalog "
 		       "and the only vote,\n%sand the core servers never serve the old catalog again.\n",
 		       r->hint.id, tls ? "the cluster gets a new certificate authority, " : "");
@@ -287,27 +290,28 @@ static enum ctl_exit say_done(const struct run *r)
 	if (!r->c->json) {
 		restore_say_result(&r->report, &r->result);
 		say_what_follows(r);
-		return r->c->confirm ? CTL_OK : CTL_DEGRADED;
+		return r->confirm ? CTL_OK : CTL_DEGRADED;
 	}
 	o = restore_result_json(&r->source, &r->result);
 	report = mem_printf("%s/" RESTORE_REPORT, r->folder);
-	admin_put_bool(o, "changed", r->c->confirm);
+	admin_put_bool(o, "changed", r->confirm);
 	admin_put_bool(o, "tls", r->ring.has_ca_key);
-	if (r->c->confirm)
+	if (r->confirm)
 		json_object_set_new(o, "report", admin_path(report));
 	code = ctl_print_json(o);
 	json_decref(o);
 	mem_free(report);
-	return code == CTL_OK && !r->c->confirm ? CTL_DEGRADED : code;
+	return code == CTL_OK && !r->confirm ? CTL_DEGRADED : code;
 }
 
-enum ctl_exit ctl_catalog_restore(struct ctl *c, const char *source)
+static enum ctl_exit ctl_catalog_restore(struct ctl *c, const char *source)
 {
 	struct run *r = mem_new(sizeof(*r));
 	enum ctl_exit code = CTL_FAILED;
 	bool good;
 
 	r->c = c;
+	r->confirm = ctl_has(c, &option_confirm);
 	r->dir.lock_fd = -1;
 	if (!keyring_has_valid_cert(&c->keys->ring))
 		ctl_borrow_ca_key(c);
@@ -325,7 +329,7 @@ enum ctl_exit ctl_catalog_restore(struct ctl *c, const char *source)
 	return code;
 }
 
-enum ctl_exit ctl_catalog_finish(struct ctl *c, const char *unused UNUSED)
+static enum ctl_exit ctl_catalog_finish(struct ctl *c, const char *unused UNUSED)
 {
 	json_t *reply = ctl_cert_order(c, "restored", json_pack("{s:b}", "finish", true));
 	enum ctl_exit code = reply ? CTL_OK : CTL_FAILED;
@@ -341,3 +345,36 @@ enum ctl_exit ctl_catalog_finish(struct ctl *c, const char *unused UNUSED)
 	json_decref(reply);
 	return code;
 }
+
+static const char catalog_restore_help[] =
+	"usage: distcloud catalog restore [--confirm] [--accept-loss] SOURCE\n\n"
+	"For a cluster that has lost the majority of its votes for good. Makes a new catalog from SOURCE and\n"
+	"from the disks of the core servers, which have to run. This machine's hint server gets it, with\n"
+	"the only vote. SOURCE is the directory of a stopped hint server or of a core server, or an image.\n"
+	"Without --confirm it only says what it would do, with exit code 1. --accept-loss goes on although\n"
+	"so many core servers are absent that synced data may be missing. If it is interrupted, repeat it.\n"
+	"Read how-to/restore.md in the manual first.\n";
+
+const struct command command_catalog_restore = {
+	.words = "catalog restore",
+	.operands = "SOURCE",
+	.summary = "when most votes are lost for good: a new catalog from a backup",
+	.help = catalog_restore_help,
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.options = OPTIONS(&option_confirm, &option_accept_loss),
+	.flags = COMMAND_WHOLE_CLUSTER,
+	.run = ctl_catalog_restore,
+};
+
+static const char catalog_finish_help[] =
+	"usage: distcloud catalog finish\n\n"
+	"Ends a restore. Core servers then delete the blocks that belong to no file, and deleting files\n"
+	"frees space again. Read the report first: until now another restore could still use those blocks.\n";
+
+const struct command command_catalog_finish = {
+	.words = "catalog finish",
+	.summary = "end a restore: core servers delete what belongs to no file",
+	.help = catalog_finish_help,
+	.run = ctl_catalog_finish,
+};

@@ -12,10 +12,6 @@
 #define RESTORE_PATH_BYTES (CONFIG_PATH_MAX + 64)
 #define RESTORE_FOLDER "restores" /* in a hint server's directory: for each incarnation, what it replaced */
 
-enum ctl_exit ctl_catalog_restore(struct ctl *c, const char *source);
-enum ctl_exit ctl_catalog_rejoin(struct ctl *c, const char *token); /* NULL: none */
-enum ctl_exit ctl_catalog_finish(struct ctl *c, const char *unused);
-
 /* --- restore.c --- */
 /* As restore_ops.ask; *answer is in `buffer`, which has INVENTORY_BYTES_MAX. Says why it fails. */
 int restore_ask_core(struct ctl *c, server_id_t id, const char *addr, struct span question, uint8_t *buffer,

@@ -1,5 +1,5 @@
 /* Questions to servers themselves, not to the leader. */
-#include "cli/cert/cert.h"
+#include "cli/rpc/rpc.h"
 
 #include "common/base/clock.h"
 #include "common/wire/level.h"

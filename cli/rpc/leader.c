@@ -1,4 +1,4 @@
-#include "cli/cert/cert.h"
+#include "cli/rpc/rpc.h"
 
 #include "common/base/clock.h"
 
@@ -188,40 +188,4 @@ json_t *ctl_get_status(struct ctl *c)
 		fprintf(stderr, "distcloud: status: %s\n", ctl_text(status, "error"));
 	json_decref(status);
 	return NULL;
-}
-
-const char *ctl_size_text(uint64_t bytes)
-{
-	static const char *const unit[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB"};
-	static char text[4][32];
-	static unsigned turn;
-	char *out = text[turn++ % 4];
-	double value = (double)bytes;
-	unsigned i = 0;
-
-	while (value >= 1024 && i < ARRAY_LEN(unit) - 1) {
-		value /= 1024;
-		i++;
-	}
-	snprintf(out, sizeof(text[0]), i == 0 ? "%.0f %s" : "%.1f %s", value, unit[i]);
-	return out;
-}
-
-int ctl_width(const char *text, int columns)
-{
-	for (; *text; text++)
-		columns += ((uint8_t)*text & 0xc0) == 0x80;
-	return columns;
-}
-
-const char *ctl_text(const json_t *object, const char *key)
-{
-	const char *text = json_string_value(json_object_get(object, key));
-
-	return text ? text : "";
-}
-
-uint64_t ctl_number(const json_t *object, const char *key)
-{
-	return (uint64_t)json_integer_value(json_object_get(object, key));
 }

@@ -1,6 +1,6 @@
 /* The [hint] sections may be out of date. The servers of this machine keep the cluster's list in their
  * directories, which the administrator may be allowed to read. */
-#include "cli/commands/commands.h"
+#include "cli/rpc/rpc.h"
 
 #include "common/base/blocking.h"
 #include "common/base/clock.h"

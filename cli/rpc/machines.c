@@ -2,8 +2,6 @@
 
 #include "common/base/mem.h"
 #include "hint-server/catalog/tokens.h"
-#include "cli/cert/cert.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -58,7 +56,7 @@ static bool same_text(const char *a, const char *b)
 
 static bool same_site(const struct member *a, const struct member *b)
 {
-	return cert_is(a->entry, "site", ctl_text(b->entry, "site"));
+	return ctl_is(a->entry, "site", ctl_text(b->entry, "site"));
 }
 
 /* --- grouping --- */
@@ -66,8 +64,8 @@ static bool same_site(const struct member *a, const struct member *b)
 /* Only core servers are sure to have the name of [machine]. The others may go by their host name. */
 static void take_name_of_core(struct member *m, const struct member *all, size_t n)
 {
-	for (const struct member *core = all; core < all + n && !cert_is(m->entry, "kind", "core"); core++)
-		if (cert_is(core->entry, "kind", "core") && same_site(core, m) && core->name[0] &&
+	for (const struct member *core = all; core < all + n && !ctl_is(m->entry, "kind", "core"); core++)
+		if (ctl_is(core->entry, "kind", "core") && same_site(core, m) && core->name[0] &&
 		    id_range(core->entry) == id_range(m->entry) &&
 		    (same_text(core->host, m->host) || same_text(core->name, m->name) ||
 		     same_text(core->host_name, m->host_name))) {

@@ -4,7 +4,7 @@
  * A machine is {"name": "" if unknown, "host_name": in certificates, "site", "servers": [of the status]}. */
 #pragma once
 
-#include "cli/commands/commands.h"
+#include "cli/rpc/rpc.h"
 
 /* Once a machine's ten ids are used, it gets the same again, raised by multiples of this. */
 #define MACHINE_IDS_AGAIN 10000

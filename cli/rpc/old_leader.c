@@ -1,7 +1,7 @@
 /* What the status of an earlier leader lacks. One of 0.2.0 has no codes. One of 0.1.0 has no list of problems,
  * and does not know that a core server has started again: it shows one as up until the session of the process
  * before has lapsed, even if the new one has an empty disk. */
-#include "cli/commands/commands.h"
+#include "cli/rpc/rpc.h"
 
 #include "common/server/admin.h"
 

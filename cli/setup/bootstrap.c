@@ -65,7 +65,7 @@ static bool has_ca(struct setup *s)
 	bool has = false;
 
 	while (!has && (certs = ctl_cert_order(&s->ctl, "certs", NULL))) {
-		has = cert_is(certs, "mode", "demanded");
+		has = ctl_is(certs, "mode", "demanded");
 		json_decref(certs);
 		if (!has && clock_boottime() > end)
 			return setup_fail("the catalog has not taken the certificate authority");
@@ -92,8 +92,7 @@ static enum ctl_exit finish(struct setup *s)
 {
 	char token[INVITATIONS][TOKEN_TEXT_BYTES];
 
-	if (!start(s) || !invite_make(&s->ctl, s->options->valid, token[0]) ||
-	    !invite_make(&s->ctl, s->options->valid, token[1])) {
+	if (!start(s) || !invite_make(&s->ctl, token[0]) || !invite_make(&s->ctl, token[1])) {
 		(void)setup_fail("bootstrap has not finished: repeat it, and it goes on");
 		return CTL_FAILED;
 	}
@@ -107,14 +106,42 @@ static enum ctl_exit finish(struct setup *s)
 	return setup_end(s, CTL_OK, true, json_pack("{s:[s, s]}", "tokens", token[0], token[1]));
 }
 
-enum ctl_exit ctl_bootstrap(struct ctl *c, const char *unused UNUSED)
+static const char *check_options(const struct ctl *c)
 {
+	struct setup_options options;
+
+	return setup_read_options(c, false, &options);
+}
+
+static enum ctl_exit ctl_bootstrap(struct ctl *c, const char *unused UNUSED)
+{
+	struct setup_options options;
 	struct setup *s = setup_open(c);
 	enum ctl_exit code;
 
 	if (!s)
 		return CTL_FAILED;
+	(void)setup_read_options(c, false, &options); /* check_options() has passed them */
+	s->options = &options;
 	code = begin(s) ? finish(s) : CTL_FAILED;
 	setup_close(s);
 	return code;
 }
+
+static const char bootstrap_help[] =
+	"usage: distcloud bootstrap [OPTION...]\n\n"
+	"Makes a new cluster on this machine: its certificates, configuration, directories, services and\n"
+	"mount. Prints the lines that add two more machines. A directory that is not empty is refused. If\n"
+	"it is interrupted, repeat it. About this machine:\n\n"
+	MACHINE_HELP
+	"  --name NAME     the cluster's name, which df shows\n";
+
+const struct command command_bootstrap = {
+	.words = "bootstrap",
+	.summary = "make a new cluster on this machine, and start it",
+	.help = bootstrap_help,
+	.options = OPTIONS(MACHINE_OPTIONS, &setup_name),
+	.flags = COMMAND_LOCAL,
+	.check = check_options,
+	.run = ctl_bootstrap,
+};

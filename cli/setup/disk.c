@@ -73,7 +73,7 @@ bool disk_find(const struct setup *s, const char *which, struct disk *out)
 
 const json_t *disk_entry(const json_t *status, const struct disk *d)
 {
-	return setup_entry(json_object_get(status, "servers"), d->server.id);
+	return ctl_entry(json_object_get(status, "servers"), d->server.id);
 }
 
 /* --- the directory --- */
@@ -110,7 +110,7 @@ void disk_warn_of_mount(const struct disk_work *w, const struct disk *d)
 
 		/* The disk of a server that is down may hang. */
 		if (!other || other->id == d->server.id ||
-		    !ctl_server_runs(setup_entry(json_object_get(w->status, "servers"), other->id)) ||
+		    !ctl_server_runs(ctl_entry(json_object_get(w->status, "servers"), other->id)) ||
 		    !files_share_device(dir, other->directory))
 			continue;
 		setup_say(s, "warning: %s is on the same file system as %s. Is the disk mounted?", dir,
@@ -171,7 +171,7 @@ static bool certify(struct disk_work *w)
 	const struct config *server = &w->disk.server;
 	char *dir = mem_printf("%s/" KEYRING_BELOW, server->directory), why[CONFIG_PATH_MAX + 128];
 	struct keyring *ring = mem_new(sizeof(*ring));
-	bool good = !json_object_get(w->certs, "mode") || cert_is(w->certs, "mode", "off") ||
+	bool good = !json_object_get(w->certs, "mode") || ctl_is(w->certs, "mode", "off") ||
 	            files_in_use(server->directory) ||
 	            (keyring_load(ring, dir, why, sizeof(why)) == 0 && keyring_has_valid_cert(ring));
 

@@ -39,8 +39,8 @@ static bool has_own_place(const struct setup *s, const char *dir)
 static bool id_is_taken(const struct disk_work *w, server_id_t id)
 {
 	const struct config *c = &w->s->config;
-	bool taken = setup_entry(json_object_get(w->status, "servers"), id) ||
-	             setup_entry(json_object_get(w->certs, "certs"), id);
+	bool taken = ctl_entry(json_object_get(w->status, "servers"), id) ||
+	             ctl_entry(json_object_get(w->certs, "certs"), id);
 
 	for (unsigned i = 0; i < c->servers; i++)
 		taken |= c->here[i].id == id;
@@ -130,7 +130,7 @@ bool disk_choose(struct disk_work *w, const char *dir)
 
 bool disk_is_in_use(const struct disk_work *w)
 {
-	return cert_is(disk_entry(w->status, &w->disk), "state", "up") &&
+	return ctl_is(disk_entry(w->status, &w->disk), "state", "up") &&
 	       files_in_use(w->disk.server.directory);
 }
 
@@ -266,7 +266,26 @@ static enum ctl_exit add(struct disk_work *w)
 	return setup_end(s, CTL_OK, true, NULL);
 }
 
-enum ctl_exit ctl_disk_add(struct ctl *c, const char *dir UNUSED)
+static enum ctl_exit ctl_disk_add(struct ctl *c, const char *dir UNUSED)
 {
 	return disk_command(c, add);
 }
+
+static const char disk_add_help[] =
+	"usage: distcloud disk add [--yes] DIRECTORY\n\n"
+	"Makes a core server for the empty disk that is mounted on DIRECTORY: checks its port, adds it to\n"
+	"the configuration, formats it, issues its certificate and starts it. A directory that has data\n"
+	"is refused.\n"
+	ASKS_HELP;
+
+const struct command command_disk_add = {
+	.words = "disk add",
+	.operands = "DIR",
+	.summary = "store data on one more disk of this machine",
+	.help = disk_add_help,
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.options = OPTIONS(&option_yes),
+	.flags = COMMAND_LOCAL,
+	.run = ctl_disk_add,
+};

@@ -36,7 +36,7 @@ static bool is_unwell(const json_t *status, const json_t *server)
 	size_t i;
 
 	json_array_foreach(json_object_get(status, "problems"), i, p)
-		if ((cert_is(p, "about", "data") || cert_is(p, "code", "disk-hangs")) &&
+		if ((ctl_is(p, "about", "data") || ctl_is(p, "code", "disk-hangs")) &&
 		    ctl_number(p, "server") == ctl_number(server, "id"))
 			return true;
 	return !ctl_server_runs(server);
@@ -49,8 +49,8 @@ static const json_t *too_few_copies(const json_t *status)
 	size_t i;
 
 	json_array_foreach(json_object_get(status, "problems"), i, p)
-		if (cert_is(p, "code", "files-growing") || cert_is(p, "code", "files-uncounted") ||
-		    cert_is(p, "code", "files-lost") || cert_is(p, "code", "disk-refilling"))
+		if (ctl_is(p, "code", "files-growing") || ctl_is(p, "code", "files-uncounted") ||
+		    ctl_is(p, "code", "files-lost") || ctl_is(p, "code", "disk-refilling"))
 			return p;
 	return NULL;
 }
@@ -63,9 +63,9 @@ static const json_t *other_core_down(const json_t *status, const json_t *own)
 	size_t i;
 
 	json_array_foreach(json_object_get(status, "servers"), i, server)
-		if (server != own && cert_is(server, "kind", "core") && is_unwell(status, server) &&
-		    !cert_is(server, "state", "drained") &&
-		    (one_site || !cert_is(server, "site", ctl_text(own, "site"))))
+		if (server != own && ctl_is(server, "kind", "core") && is_unwell(status, server) &&
+		    !ctl_is(server, "state", "drained") &&
+		    (one_site || !ctl_is(server, "site", ctl_text(own, "site"))))
 			return server;
 	return NULL;
 }
@@ -79,7 +79,7 @@ static char *find_risk(struct disk_work *w)
 	const char *site = ctl_text(own, "site");
 	char *why;
 
-	if (!own || cert_is(own, "state", "drained"))
+	if (!own || ctl_is(own, "state", "drained"))
 		return NULL;
 	if (ctl_number(safety, "copies") == 1)
 		return mem_printf("files have only one copy");
@@ -104,7 +104,7 @@ static bool may_give_up_old(struct disk_work *w)
 {
 	char *risk = find_risk(w);
 
-	if (risk && w->s->ctl.accept_loss)
+	if (risk && ctl_has(&w->s->ctl, &option_accept_loss))
 		setup_say(w->s, "accepted: the old disk may have the last copy of some data: %s", risk);
 	else if (risk)
 		(void)setup_fail("nothing is changed, since the old disk may have the last copy of some data: "
@@ -113,7 +113,7 @@ static bool may_give_up_old(struct disk_work *w)
 		                 "--accept-loss",
 		                 risk);
 	mem_free(risk);
-	return !risk || w->s->ctl.accept_loss;
+	return !risk || ctl_has(&w->s->ctl, &option_accept_loss);
 }
 
 /* --- in the same place --- */
@@ -125,10 +125,10 @@ static const json_t *data_problem(const json_t *status, server_id_t id, bool *fo
 	size_t i;
 
 	json_array_foreach(json_object_get(status, "problems"), i, p) {
-		if (!cert_is(p, "about", "data"))
+		if (!ctl_is(p, "about", "data"))
 			continue;
 		*foreign = (ctl_number(p, "server") != 0 && ctl_number(p, "server") != id) ||
-		           cert_is(p, "code", "pages-lost");
+		           ctl_is(p, "code", "pages-lost");
 		if (*foreign)
 			return p;
 		own = own ? own : p;
@@ -230,7 +230,7 @@ static bool costs_nothing(const struct disk_work *w, const json_t *old)
 	const json_t *safety = json_object_get(w->status, "safety");
 	const bool flushes_wait =
 		ctl_number(safety, "sites") == 2
-			? !cert_is(json_object_get(safety, "policy"), "alone", "go-on")
+			? !ctl_is(json_object_get(safety, "policy"), "alone", "go-on")
 			: ctl_number(safety, "sites") == 1 && ctl_number(safety, "machines") == 2;
 
 	return files_exist(w->disk.server.directory, DISK_REBUILDING) &&
@@ -304,7 +304,29 @@ static enum ctl_exit replace(struct disk_work *w)
 	return in_place(w);
 }
 
-enum ctl_exit ctl_disk_replace(struct ctl *c, const char *which UNUSED)
+static enum ctl_exit ctl_disk_replace(struct ctl *c, const char *which UNUSED)
 {
 	return disk_command(c, replace);
 }
+
+static const char disk_replace_help[] =
+	"usage: distcloud disk replace [--yes] [--accept-loss] DISK\n"
+	"       distcloud disk replace [--yes] [--accept-less-safety] DISK DIRECTORY\n\n"
+	"DISK is a core server of this machine: its name, such as core2, its id or its directory. In the\n"
+	"first form an empty disk is mounted in its place, and is rebuilt from the other replicas. That\n"
+	"needs --accept-loss if the old disk may have the last copy of some data. In the second form the\n"
+	"new disk is added in DIRECTORY, and the old one is drained and removed. A directory that has\n"
+	"data is refused.\n"
+	ASKS_HELP;
+
+const struct command command_disk_replace = {
+	.words = "disk replace",
+	.operands = "DISK [DIR]",
+	.summary = "replace a disk of this machine by one in its place, or in DIR",
+	.help = disk_replace_help,
+	.arguments_min = 1,
+	.arguments_max = 2,
+	.options = OPTIONS(&option_yes, &option_accept_loss, &option_less_safety),
+	.flags = COMMAND_LOCAL,
+	.run = ctl_disk_replace,
+};

@@ -6,6 +6,8 @@
 
 #include <stdio.h>
 
+#define ACCESS_PORT 7300
+#define NFS_PORT 2049
 #define UP_WITHIN (50 * NSEC_SEC) /* and the command's timeout */
 
 /* --- before anything is changed --- */
@@ -54,6 +56,17 @@ static bool has_no_file(const struct setup *s, const char *kind, unsigned number
 	       setup_fail("%s/%s configures a server already: remove it if that is gone", s->dir, name);
 }
 
+static bool ports_are_free(const struct host *h, const struct setup_options *o)
+{
+	for (unsigned i = 0; i < o->disks; i++)
+		if (!host_port_is_free(h, PLAN_CORE_PORT + i))
+			return false;
+	return host_port_is_free(h, PLAN_HINT_PORT) &&
+	       ((!o->mount && !o->nfs) || host_port_is_free(h, ACCESS_PORT)) &&
+	       (!o->page || host_port_is_free(h, PLAN_PAGE_PORT)) &&
+	       (!o->nfs || host_port_is_free(h, NFS_PORT));
+}
+
 bool install_prepare(struct setup *s, const char *towards, struct host *out)
 {
 	const struct setup_options *o = s->options;
@@ -75,7 +88,7 @@ bool install_prepare(struct setup *s, const char *towards, struct host *out)
 		return false;
 	if (o->page)
 		host_find_names(out);
-	return host_ports_are_free(out, o);
+	return ports_are_free(out, o);
 }
 
 /* --- the plan --- */
@@ -175,11 +188,11 @@ bool install_start(struct setup *s, bool hints)
 static const struct config_here *first_missing(const struct config *c, const json_t *status)
 {
 	for (const struct config_here *here = c->here; here < c->here + c->servers; here++) {
-		const json_t *entry = setup_entry(json_object_get(status, "servers"), here->id);
+		const json_t *entry = ctl_entry(json_object_get(status, "servers"), here->id);
 
 		/* Until a hint server has told its site, the leader goes by its address. */
-		if (!cert_is(entry, "state", "up") || (here->kind == SERVER_HINT && c->machine_site[0] &&
-		                                       !cert_is(entry, "site", c->machine_site)))
+		if (!ctl_is(entry, "state", "up") || (here->kind == SERVER_HINT && c->machine_site[0] &&
+		                                       !ctl_is(entry, "site", c->machine_site)))
 			return here;
 	}
 	return NULL;

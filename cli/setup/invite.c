@@ -4,7 +4,38 @@
 #include "common/server/admin.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/random.h>
+
+#define VALID_DEFAULT (3600 * NSEC_SEC)
+
+static const struct command_option option_valid = {.name = "valid", .has_value = true};
+static const struct command_option option_project = {.name = "project", .has_value = true};
+
+bool invite_parse_valid(const char *text, nsec_t *out)
+{
+	const size_t digits = strspn(text, "0123456789");
+	const nsec_t hours = strcmp(text + digits, "h") == 0 ? 1 : strcmp(text + digits, "d") == 0 ? 24 : 0;
+
+	if (!hours || digits == 0 || digits > 4)
+		return config_parse_duration(text, out) == 0;
+	*out = strtol(text, NULL, 10) * hours * 3600 * NSEC_SEC;
+	return true;
+}
+
+/* False: --valid is no duration. */
+static bool validity(const struct ctl *c, nsec_t *out)
+{
+	*out = VALID_DEFAULT;
+	return !ctl_has(c, &option_valid) || invite_parse_valid(ctl_value(c, &option_valid), out);
+}
+
+static const char *check_options(const struct ctl *c)
+{
+	nsec_t valid;
+
+	return validity(c, &valid) ? NULL : "--valid takes a duration such as 90s, 30min, 12h or 2d";
+}
 
 static bool make_token(struct ctl *c, nsec_t valid, char out[TOKEN_TEXT_BYTES], bool *restoring)
 {
@@ -20,8 +51,8 @@ static bool make_token(struct ctl *c, nsec_t valid, char out[TOKEN_TEXT_BYTES], 
 	token_hash(t.secret, hash);
 	args = json_pack("{s:I}", "valid_ms", (json_int_t)(valid / NSEC_MSEC));
 	admin_put_hex(args, "hash", hash, sizeof(hash));
-	if (c->setup && c->setup->project)
-		admin_put_text(args, "project", c->setup->project);
+	if (ctl_has(c, &option_project))
+		admin_put_text(args, "project", ctl_value(c, &option_project));
 	reply = ctl_cert_order(c, "invite", args);
 	if (!reply)
 		return false;
@@ -36,39 +67,55 @@ static bool make_token(struct ctl *c, nsec_t valid, char out[TOKEN_TEXT_BYTES], 
 	return true;
 }
 
-bool invite_make(struct ctl *c, nsec_t valid, char out[TOKEN_TEXT_BYTES])
+bool invite_make(struct ctl *c, char out[TOKEN_TEXT_BYTES])
 {
 	bool restoring;
 
-	return make_token(c, valid, out, &restoring);
+	return make_token(c, VALID_DEFAULT, out, &restoring);
 }
 
 /* Standard output has only the line, so that it can be piped. */
-enum ctl_exit ctl_invite(struct ctl *c, const char *unused UNUSED)
+static enum ctl_exit ctl_invite(struct ctl *c, const char *unused UNUSED)
 {
-	char token[TOKEN_TEXT_BYTES], valid[CONFIG_AMOUNT_BYTES];
+	const char *project = ctl_value(c, &option_project), *valid_given = ctl_value(c, &option_valid);
+	char token[TOKEN_TEXT_BYTES], valid_text[CONFIG_AMOUNT_BYTES];
 	bool restoring = false;
 	enum ctl_exit code;
+	nsec_t valid;
 	json_t *o;
 
-	if (!make_token(c, c->setup->valid, token, &restoring))
+	if (!validity(c, &valid) || !make_token(c, valid, token, &restoring))
 		return CTL_FAILED;
 	if (!c->json) {
-		config_format_duration(c->setup->valid, valid);
+		config_format_duration(valid, valid_text);
 		fprintf(stderr,
 		        "Run this as root on the new machine. It is good once, for %s, and opens %s%s: "
 		        "keep it secret.\n",
-		        c->setup->valid_text ? c->setup->valid_text : valid,
-		        c->setup->project ? "project " : "the whole cluster",
-		        c->setup->project ? c->setup->project : "");
-		if (restoring && !c->setup->project)
+		        valid_given ? valid_given : valid_text, project ? "project " : "the whole cluster",
+		        project ? project : "");
+		if (restoring && !project)
 			fputs("A restore is open. On a machine that is in the cluster already, use the token "
 			      "like this instead: distcloud catalog rejoin TOKEN\n", stderr);
 		printf("distcloud join %s\n", token);
 		return CTL_OK;
 	}
-	o = json_pack("{s:s, s:I}", "token", token, "valid_ms", (json_int_t)(c->setup->valid / NSEC_MSEC));
+	o = json_pack("{s:s, s:I}", "token", token, "valid_ms", (json_int_t)(valid / NSEC_MSEC));
 	code = ctl_print_json(o);
 	json_decref(o);
 	return code;
 }
+
+static const char invite_help[] =
+	"usage: distcloud invite [--valid TIME] [--project NAME]\n\n"
+	"Prints the line that adds one more machine. It is good once, and for an hour or TIME, such as\n"
+	"30min, 12h or 2d. It makes its user an administrator of the cluster, so keep it secret. With\n"
+	"--project the machine only mounts that project, and gets no vote, data or administrator's rights.\n";
+
+const struct command command_invite = {
+	.words = "invite",
+	.summary = "print the line that adds one more machine",
+	.help = invite_help,
+	.options = OPTIONS(&option_valid, &option_project),
+	.check = check_options,
+	.run = ctl_invite,
+};

@@ -215,7 +215,7 @@ static void say_what_follows(const struct setup *s, const json_t *status)
 	size_t i;
 
 	json_array_foreach(json_object_get(status, "servers"), i, server)
-		if (cert_is(server, "kind", "core") && !cert_is(server, "state", "drained"))
+		if (ctl_is(server, "kind", "core") && !ctl_is(server, "state", "drained"))
 			json_object_set_new(sites, ctl_text(server, "site"), json_true());
 	if (json_object_size(sites) == 2)
 		setup_say(s, "%s", ctl_two_sites_note);
@@ -303,8 +303,16 @@ static enum ctl_exit join(struct setup *s, const struct token *t)
 	return code;
 }
 
-enum ctl_exit ctl_join(struct ctl *c, const char *first UNUSED)
+static const char *check_options(const struct ctl *c)
 {
+	struct setup_options options;
+
+	return setup_read_options(c, true, &options);
+}
+
+static enum ctl_exit ctl_join(struct ctl *c, const char *first UNUSED)
+{
+	struct setup_options options;
 	struct token token;
 	enum ctl_exit code = join_read_token(c->arguments, &token);
 	struct setup *s;
@@ -313,7 +321,31 @@ enum ctl_exit ctl_join(struct ctl *c, const char *first UNUSED)
 		return code;
 	if (!(s = setup_open(c)))
 		return CTL_FAILED;
+	(void)setup_read_options(c, true, &options); /* check_options() has passed them */
+	s->options = &options;
 	code = join(s, &token);
 	setup_close(s);
 	return code;
 }
+
+static const char join_help[] =
+	"usage: distcloud join TOKEN [OPTION...]\n\n"
+	"Adds this machine to the cluster that made the token, starts its servers, and moves the votes\n"
+	"where they belong. With - for TOKEN it reads standard input. A directory that is not empty is\n"
+	"refused. If it is interrupted, repeat it, or undo it with leave. About this machine:\n\n"
+	MACHINE_HELP
+	"  --no-data       it only mounts the datastore\n"
+	"  --witness       it only votes, in a site of its own\n";
+
+const struct command command_join = {
+	.words = "join",
+	.operands = "TOKEN",
+	.summary = "add this machine: as a new site, to a site, or as a witness",
+	.help = join_help,
+	.arguments_min = 1,
+	.arguments_max = ARGUMENTS_ANY,
+	.options = OPTIONS(MACHINE_OPTIONS, &setup_no_data, &setup_witness),
+	.flags = COMMAND_LOCAL,
+	.check = check_options,
+	.run = ctl_join,
+};

@@ -31,7 +31,7 @@ static bool is_own(const struct setup *s, const json_t *server)
 
 static const json_t *entry_of(const json_t *status, const struct config_here *here)
 {
-	return setup_entry(json_object_get(status, "servers"), here->id);
+	return ctl_entry(json_object_get(status, "servers"), here->id);
 }
 
 /* --- what is against it --- */
@@ -139,7 +139,7 @@ static bool order_drain(struct setup *s, server_id_t id, bool drain)
 {
 	json_t *reply = ctl_cert_order(&s->ctl, "drain",
 	                               json_pack("{s:I, s:b, s:b}", "server", (json_int_t)id, "drain", drain,
-	                                         "confirm", s->ctl.less_safety));
+	                                         "confirm", ctl_has(&s->ctl, &option_less_safety)));
 
 	if (*ctl_text(reply, "costs"))
 		setup_say(s, "accepted: %s", ctl_text(reply, "costs"));
@@ -149,8 +149,8 @@ static bool order_drain(struct setup *s, server_id_t id, bool drain)
 
 static bool takes_data(const json_t *entry)
 {
-	return cert_is(entry, "kind", "core") && !cert_is(entry, "state", "draining") &&
-	       !cert_is(entry, "state", "drained");
+	return ctl_is(entry, "kind", "core") && !ctl_is(entry, "state", "draining") &&
+	       !ctl_is(entry, "state", "drained");
 }
 
 /* All of them or none. */
@@ -160,7 +160,7 @@ static bool begin_drains(struct setup *s, const json_t *status)
 		if (!takes_data(entry_of(status, here)) || order_drain(s, here->id, true))
 			continue;
 		for (const struct config_here *before = s->config.here; before < here; before++)
-			if (cert_is(entry_of(status, before), "state", "up") && before->kind == SERVER_CORE)
+			if (ctl_is(entry_of(status, before), "state", "up") && before->kind == SERVER_CORE)
 				(void)order_drain(s, before->id, false);
 		return setup_fail("core server %" PRIu32 " cannot be drained, so this machine stays", here->id);
 	}
@@ -171,7 +171,7 @@ static bool is_drained(const struct setup *s, const json_t *status)
 {
 	FOR_EACH_HERE(s, here)
 		if (here->kind == SERVER_CORE && entry_of(status, here) &&
-		    !cert_is(entry_of(status, here), "state", "drained"))
+		    !ctl_is(entry_of(status, here), "state", "drained"))
 			return false;
 	return true;
 }
@@ -337,7 +337,7 @@ static bool nothing_is_lost(struct setup *s)
 		                  "add a machine first, with distcloud invite, or delete all files and "
 		                  "directories");
 	FOR_EACH_HERE(s, here)
-		if (good && here->kind == SERVER_CORE && !cert_is(entry_of(status, here), "state", "up"))
+		if (good && here->kind == SERVER_CORE && !ctl_is(entry_of(status, here), "state", "up"))
 			good = setup_fail("the cluster would end with this machine, and core server %" PRIu32
 			                  " is not up, so it may have data: start it first", here->id);
 	json_decref(status);
@@ -409,7 +409,7 @@ static void revoke_keys(struct setup *s, bool heard)
 		return;
 	}
 	FOR_EACH_HERE(s, here)
-		if (setup_entry(json_object_get(certs, "certs"), here->id))
+		if (ctl_entry(json_object_get(certs, "certs"), here->id))
 			json_decref(ctl_cert_order(&s->ctl, "cert-revoke",
 			                           json_pack("{s:I}", "id", (json_int_t)here->id)));
 	json_decref(certs);
@@ -476,7 +476,7 @@ static enum ctl_exit leave(struct setup *s)
 	return good ? setup_end(s, CTL_OK, true, NULL) : CTL_FAILED;
 }
 
-enum ctl_exit ctl_leave(struct ctl *c, const char *unused UNUSED)
+static enum ctl_exit ctl_leave(struct ctl *c, const char *unused UNUSED)
 {
 	struct setup *s = setup_open(c);
 	enum ctl_exit code;
@@ -487,3 +487,21 @@ enum ctl_exit ctl_leave(struct ctl *c, const char *unused UNUSED)
 	setup_close(s);
 	return code;
 }
+
+static const char leave_help[] =
+	"usage: distcloud leave [--accept-less-safety]\n\n"
+	"Moves this machine's data and votes to the others, stops its servers, revokes its certificates and\n"
+	"empties its directories. The other machines go on meanwhile. Refused while programs use its mount\n"
+	"or NFS clients are connected, or if it has the last copy or the majority needs it. If files would\n"
+	"lie on fewer sites, machines or disks, it says what that costs, and needs --accept-less-safety. If\n"
+	"it is interrupted, repeat it. On the only machine of a cluster whose datastore is empty, it undoes\n"
+	"bootstrap.\n";
+
+const struct command command_leave = {
+	.words = "leave",
+	.summary = "take this machine out of its cluster",
+	.help = leave_help,
+	.options = OPTIONS(&option_less_safety),
+	.flags = COMMAND_LOCAL,
+	.run = ctl_leave,
+};

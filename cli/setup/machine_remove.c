@@ -87,8 +87,8 @@ static void find_admins(struct removal *r)
 	size_t i;
 
 	json_array_foreach(cert_list(r), i, cert) {
-		if (!name[0] || !cert_is(cert, "machine", name) || cert_is(cert, "state", "revoked") ||
-		    is_here(r, id_of(cert)) || setup_entry(r->servers, id_of(cert)))
+		if (!name[0] || !ctl_is(cert, "machine", name) || ctl_is(cert, "state", "revoked") ||
+		    is_here(r, id_of(cert)) || ctl_entry(r->servers, id_of(cert)))
 			continue;
 		if (ctl_number(cert, "kind") == SERVER_ADMIN)
 			json_array_append(r->admins, cert);
@@ -102,7 +102,7 @@ static void find_admins(struct removal *r)
 /* The status does not tell whether a drained server runs. */
 static void note_answer(struct ctl *c, const json_t *server, json_t *answer, void *ctx)
 {
-	const bool drained = cert_is(server, "state", "drained");
+	const bool drained = ctl_is(server, "state", "drained");
 	json_t *relayed = drained && !answer ? ctl_ask_relayed(c, id_of(server), "stats", NULL) : NULL;
 	const json_t **answers = ctx;
 
@@ -120,7 +120,7 @@ static bool is_silent(struct removal *r, const char *remedy)
 	size_t i;
 
 	json_array_foreach(json_object_get(status, "servers"), i, server)
-		if (setup_entry(r->servers, id_of(server)))
+		if (ctl_entry(r->servers, id_of(server)))
 			json_array_append(now, server);
 	ctl_ask_all(&r->s.ctl, now, NULL, "stats", NULL, note_answer, &answers);
 	if (answers)
@@ -138,7 +138,7 @@ static bool has_kind(const struct removal *r, const char *kind)
 	size_t i;
 
 	json_array_foreach(r->servers, i, server)
-		if (cert_is(server, "kind", kind))
+		if (ctl_is(server, "kind", kind))
 			return true;
 	return false;
 }
@@ -164,7 +164,7 @@ static bool may_go(struct removal *r)
 
 static bool goes(const struct setup *s, const json_t *vote)
 {
-	return setup_entry(container_of(s, const struct removal, s)->servers, id_of(vote)) != NULL;
+	return ctl_entry(container_of(s, const struct removal, s)->servers, id_of(vote)) != NULL;
 }
 
 static void say_plan(const struct removal *r)
@@ -179,8 +179,8 @@ static void say_plan(const struct removal *r)
 	json_array_foreach(r->servers, i, o)
 		setup_say(s, "  %s server %" PRIu32 " at %s: %s", ctl_text(o, "kind"), id_of(o),
 		          ctl_text(o, "addr"),
-		          cert_is(o, "kind", "core")     ? "its replicas are made anew from the others"
-		          : cert_is(o, "kind", "access") ? "files that it was writing are recovered"
+		          ctl_is(o, "kind", "core")     ? "its replicas are made anew from the others"
+		          : ctl_is(o, "kind", "access") ? "files that it was writing are recovered"
 		                                         : "it is removed");
 	if (has_kind(r, "hint"))
 		votes_say_plan(s, json_object_get(r->status, "votes"), goes);
@@ -217,7 +217,7 @@ static bool drop(struct removal *r, const char *kind)
 	size_t i;
 
 	json_array_foreach(r->servers, i, server) {
-		if (!cert_is(server, "kind", kind))
+		if (!ctl_is(server, "kind", kind))
 			continue;
 		if (!retire_revoke(&r->s, r->certs, id_of(server)) || !retire_forget(&r->s, id_of(server)))
 			return false;
@@ -280,13 +280,12 @@ static enum ctl_exit remove_machine(struct removal *r)
 	return r->s.ctl.json ? print_json(r) : CTL_OK;
 }
 
-enum ctl_exit ctl_machine_remove(struct ctl *c, const char *name)
+static enum ctl_exit ctl_machine_remove(struct ctl *c, const char *name)
 {
 	struct removal *r = mem_new(sizeof(*r));
 	enum ctl_exit code;
 
 	r->s.ctl = *c;
-	r->s.options = c->setup;
 	r->given = name;
 	r->admins = json_array();
 	code = remove_machine(r);
@@ -297,3 +296,24 @@ enum ctl_exit ctl_machine_remove(struct ctl *c, const char *name)
 	mem_free(r);
 	return code;
 }
+
+static const char machine_remove_help[] =
+	"usage: distcloud machine remove [--yes] [--accept-less-safety] NAME\n\n"
+	"Takes a dead machine out for good: makes its replicas anew on the others, moves its vote,\n"
+	"revokes its certificates and forgets its servers. NAME may also be its address, or the id of one\n"
+	"of its servers. A machine that answers is refused: run distcloud leave there. If files would lie\n"
+	"on fewer sites, machines or disks, it says what that costs, and needs --accept-less-safety: join\n"
+	"its successor first.\n"
+	ASKS_HELP;
+
+const struct command command_machine_remove = {
+	.words = "machine remove",
+	.operands = "NAME",
+	.summary = "take a dead machine out of the cluster",
+	.help = machine_remove_help,
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.options = OPTIONS(&option_yes, &option_less_safety),
+	.flags = COMMAND_WHOLE_CLUSTER,
+	.run = ctl_machine_remove,
+};

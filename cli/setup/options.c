@@ -1,46 +1,22 @@
 #include "cli/setup/options.h"
 
-#include "cli/setup/plan.h"
+#include "cli/host/system.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
-#define BIT(option) (1u << ((option) - SETUP_SITE))
-#define OF_BOTH \
-	(BIT(SETUP_SITE) | BIT(SETUP_ADDRESS) | BIT(SETUP_DATA) | BIT(SETUP_MOUNT) | BIT(SETUP_NO_MOUNT) | \
-	 BIT(SETUP_ADVERTISE) | BIT(SETUP_PAGE))
 #define PATH_BYTES_MAX 150 /* with its key it fits a line of the configuration */
-#define VALID_DEFAULT (3600 * NSEC_SEC)
 
-bool setup_take_option(struct setup_options *o, int option, const char *value)
-{
-	if (option < SETUP_SITE || option >= SETUP_OPTIONS_END)
-		return false;
-	o->given |= BIT(option);
-	o->site = option == SETUP_SITE ? value : o->site;
-	o->address = option == SETUP_ADDRESS ? value : o->address;
-	o->advertise = option == SETUP_ADVERTISE ? value : o->advertise;
-	o->name = option == SETUP_NAME ? value : o->name;
-	o->mount = option == SETUP_MOUNT ? value : o->mount;
-	o->valid_text = option == SETUP_VALID ? value : o->valid_text;
-	o->witness |= option == SETUP_WITNESS;
-	o->project = option == SETUP_PROJECT ? value : o->project;
-	o->page = option == SETUP_PAGE ? value : o->page;
-	o->yes |= option == SETUP_YES;
-	o->data_given |= option == SETUP_DATA;
-	if (option == SETUP_DATA && o->disks++ < SETUP_DISKS_MAX)
-		o->data[o->disks - 1] = value;
-	return true;
-}
-
-static unsigned allowed_for(const char *command)
-{
-	if (strcmp(command, "bootstrap") == 0)
-		return OF_BOTH | BIT(SETUP_NAME);
-	if (strcmp(command, "join") == 0)
-		return OF_BOTH | BIT(SETUP_NO_DATA) | BIT(SETUP_WITNESS);
-	return strcmp(command, "invite") == 0 ? BIT(SETUP_VALID) | BIT(SETUP_PROJECT) : 0;
-}
+const struct command_option setup_site = {.name = "site", .has_value = true};
+const struct command_option setup_address = {.name = "address", .has_value = true};
+const struct command_option setup_advertise = {.name = "advertise", .has_value = true};
+const struct command_option setup_data = {.name = "data", .has_value = true};
+const struct command_option setup_mount = {.name = "mount", .has_value = true};
+const struct command_option setup_no_mount = {.name = "no-mount"};
+const struct command_option setup_page = {.name = "page", .has_value = true};
+const struct command_option setup_nfs = {.name = "nfs", .has_value = true};
+const struct command_option setup_name = {.name = "name", .has_value = true};
+const struct command_option setup_no_data = {.name = "no-data"};
+const struct command_option setup_witness = {.name = "witness"};
 
 bool setup_is_plain_path(const char *path)
 {
@@ -79,13 +55,13 @@ static const char *check_paths(const struct setup_options *o)
 	return NULL;
 }
 
-static const char *check_advertise(const struct setup_options *o, const char *command)
+static const char *check_advertise(const struct setup_options *o, bool joins)
 {
 	char text[ADDR_TEXT_MAX];
 
 	if (!config_join_address(o->advertise, UINT16_MAX, text) || !config_is_address(text))
 		return "--advertise takes a host name or an IP address, without a port";
-	if (config_is_name(text) && !o->site && !o->witness && strcmp(command, "join") == 0)
+	if (config_is_name(text) && !o->site && !o->witness && joins)
 		return "a host name does not tell the site: add --site";
 	return NULL;
 }
@@ -104,25 +80,11 @@ static bool are_networks(const char *list)
 	return n > 0;
 }
 
-/* As in a configuration, or in hours or days. */
-static bool parse_valid(const char *text, nsec_t *out)
+const char *setup_finish_options(struct setup_options *o, bool joins)
 {
-	const size_t digits = strspn(text, "0123456789");
-	const nsec_t hours = strcmp(text + digits, "h") == 0 ? 1 : strcmp(text + digits, "d") == 0 ? 24 : 0;
+	const bool no_data = o->witness || o->no_data;
+	const bool no_mount = o->witness || o->no_mount;
 
-	if (!hours || digits == 0 || digits > 4)
-		return config_parse_duration(text, out) == 0;
-	*out = strtol(text, NULL, 10) * hours * 3600 * NSEC_SEC;
-	return true;
-}
-
-const char *setup_finish_options(struct setup_options *o, const char *command)
-{
-	const bool no_data = o->witness || (o->given & BIT(SETUP_NO_DATA));
-	const bool no_mount = o->witness || (o->given & BIT(SETUP_NO_MOUNT));
-
-	if (o->given & ~(allowed_for(command) | BIT(SETUP_YES)))
-		return "one of the options is for another command";
 	if ((no_data && o->disks) || (no_mount && o->mount))
 		return "--data and --mount contradict --no-data, --no-mount and --witness";
 	if ((o->page && !are_networks(o->page)) || (o->nfs && !are_networks(o->nfs)))
@@ -134,16 +96,32 @@ const char *setup_finish_options(struct setup_options *o, const char *command)
 		return "a machine without data and mount is a witness: say --witness";
 	if (o->disks > SETUP_DISKS_MAX)
 		return "--data may be given 7 times; add further disks afterwards, with distcloud disk add";
-	if ((o->site && !plan_is_name(o->site)) || (o->name && !plan_is_name(o->name)))
+	if ((o->site && !host_is_plain_name(o->site)) || (o->name && !host_is_plain_name(o->name)))
 		return "a name has 1 to 31 letters, digits, dots, hyphens or underscores";
-	if (o->advertise && check_advertise(o, command))
-		return check_advertise(o, command);
-	o->valid = VALID_DEFAULT;
-	if (o->valid_text && !parse_valid(o->valid_text, &o->valid))
-		return "--valid takes a duration such as 90s, 30min, 12h or 2d";
+	if (o->advertise && check_advertise(o, joins))
+		return check_advertise(o, joins);
 	if (!no_data && !o->disks)
 		o->data[o->disks++] = "/srv/distcloud";
 	if (!no_mount && !o->mount)
 		o->mount = "/datastore";
 	return check_paths(o);
+}
+
+const char *setup_read_options(const struct ctl *c, bool joins, struct setup_options *o)
+{
+	*o = (struct setup_options){
+		.site = ctl_value(c, &setup_site),
+		.address = ctl_value(c, &setup_address),
+		.advertise = ctl_value(c, &setup_advertise),
+		.name = ctl_value(c, &setup_name),
+		.mount = ctl_value(c, &setup_mount),
+		.page = ctl_value(c, &setup_page),
+		.nfs = ctl_value(c, &setup_nfs),
+		.witness = ctl_has(c, &setup_witness),
+		.no_data = ctl_has(c, &setup_no_data),
+		.no_mount = ctl_has(c, &setup_no_mount),
+		.data_given = ctl_has(c, &setup_data),
+	};
+	o->disks = ctl_values(c, &setup_data, o->data, SETUP_DISKS_MAX);
+	return setup_finish_options(o, joins);
 }

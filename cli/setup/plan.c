@@ -10,13 +10,6 @@
 #define HINT_DIGIT 8
 #define PAGE_NAMES_BYTES 180 /* with their key they fit a line of the configuration */
 
-bool plan_is_name(const char *text)
-{
-	static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_";
-
-	return text[0] && !text[strspn(text, plain)] && strlen(text) < sizeof(((struct map_site *)0)->name);
-}
-
 /* --- the site --- */
 
 static struct map_site *site_called(struct config *c, const char *name)
@@ -242,7 +235,7 @@ char *plan_text(const struct plan *p)
 	char prefix[PREFIX_TEXT_MAX];
 
 	if (c->name[0])
-		append(&text, plan_is_name(c->name) ? "name = %s\n" : "name = \"%s\"\n", c->name);
+		append(&text, host_is_plain_name(c->name) ? "name = %s\n" : "name = \"%s\"\n", c->name);
 	for (const struct map_site *s = c->site; s < c->site + c->sites; s++) {
 		append(&text, "\n[site %s]\nid = %u\n", s->name, s->id);
 		for (unsigned i = 0; i < s->prefixes; i++) {

@@ -13,11 +13,11 @@ static server_id_t id_of(const json_t *o)
 
 bool remains_is_predecessor(const struct setup *s, const json_t *server)
 {
-	if (json_is_true(json_object_get(server, "heard")) || cert_is(server, "state", "up"))
+	if (json_is_true(json_object_get(server, "heard")) || ctl_is(server, "state", "up"))
 		return false;
 	for (const struct config_here *here = s->config.here; here < s->config.here + s->config.servers; here++)
-		if (cert_is(server, "addr", here->advertise) &&
-		    (here->kind != SERVER_ACCESS || cert_is(server, "site", s->config.machine_site)))
+		if (ctl_is(server, "addr", here->advertise) &&
+		    (here->kind != SERVER_ACCESS || ctl_is(server, "site", s->config.machine_site)))
 			return here->id != id_of(server);
 	return false;
 }
@@ -28,7 +28,7 @@ static void say_command(const struct setup *s, const json_t *machines, const jso
 	const char *name = ctl_text(machine, "name"), *yes = isatty(STDIN_FILENO) ? "" : "--yes ";
 	json_t *namesakes = machines_called(machines, name);
 
-	if (json_array_size(namesakes) == 1 && plan_is_name(name) && name[0] != '-' &&
+	if (json_array_size(namesakes) == 1 && host_is_plain_name(name) && name[0] != '-' &&
 	    strcmp(name, s->ctl.keys->ring.name.machine) != 0)
 		setup_say(s, "  distcloud machine remove %s%s", yes, name);
 	else
@@ -45,7 +45,7 @@ static void say_silent_hint(const struct setup *s, const json_t *votes, const js
 
 	json_array_foreach(votes, i, v)
 		if (json_is_true(json_object_get(v, "heard")) && !json_is_true(json_object_get(v, "vote")) &&
-		    (!heir || cert_is(v, "site", ctl_text(old, "site"))))
+		    (!heir || ctl_is(v, "site", ctl_text(old, "site"))))
 			heir = v;
 	if (json_is_true(json_object_get(old, "vote")) && !heir)
 		return;
@@ -62,11 +62,11 @@ static void say_machine(const struct setup *s, const json_t *status, const json_
                         const json_t *machine)
 {
 	const json_t *votes = json_object_get(status, "votes"), *server, *silent = NULL;
-	bool runs = false, predecessor = false, matters = cert_is(machine, "site", s->config.machine_site);
+	bool runs = false, predecessor = false, matters = ctl_is(machine, "site", s->config.machine_site);
 	size_t i;
 
 	json_array_foreach(json_object_get(machine, "servers"), i, server) {
-		const json_t *vote = setup_entry(votes, id_of(server));
+		const json_t *vote = ctl_entry(votes, id_of(server));
 
 		runs |= ctl_server_runs(server);
 		predecessor |= remains_is_predecessor(s, server);

@@ -21,9 +21,10 @@ bool retire_drain(struct setup *s, const json_t *servers, bool made_up_for)
 	json_array_foreach(servers, i, server) {
 		json_t *reply;
 
-		if (!good || !cert_is(server, "kind", "core"))
+		if (!good || !ctl_is(server, "kind", "core"))
 			continue;
-		reply = order_drain(s, server, true, made_up_for || s->ctl.less_safety);
+		reply = order_drain(s, server, true,
+		                    made_up_for || ctl_has(&s->ctl, &option_less_safety));
 		good = reply != NULL;
 		if (!made_up_for && *ctl_text(reply, "costs"))
 			setup_say(s, "accepted: %s", ctl_text(reply, "costs"));
@@ -45,9 +46,9 @@ static const json_t *first_with_data(const json_t *status, const json_t *servers
 
 	json_array_foreach(servers, i, server) {
 		const json_t *now =
-			setup_entry(json_object_get(status, "servers"), (server_id_t)ctl_number(server, "id"));
+			ctl_entry(json_object_get(status, "servers"), (server_id_t)ctl_number(server, "id"));
 
-		if (cert_is(now, "kind", "core") && !cert_is(now, "state", "drained"))
+		if (ctl_is(now, "kind", "core") && !ctl_is(now, "state", "drained"))
 			return now;
 	}
 	return NULL;
@@ -90,10 +91,10 @@ bool retire_wait(struct setup *s, const json_t *servers)
 
 bool retire_revoke(struct setup *s, const json_t *certs, server_id_t id)
 {
-	const json_t *cert = setup_entry(json_object_get(certs, "certs"), id);
+	const json_t *cert = ctl_entry(json_object_get(certs, "certs"), id);
 	json_t *reply;
 
-	if (!cert || cert_is(cert, "state", "revoked"))
+	if (!cert || ctl_is(cert, "state", "revoked"))
 		return true;
 	reply = ctl_cert_order(&s->ctl, "cert-revoke", json_pack("{s:I}", "id", (json_int_t)id));
 	json_decref(reply);

@@ -61,7 +61,6 @@ struct setup *setup_open(const struct ctl *c)
 
 	s->ctl = *c;
 	s->ctl.config = &s->config;
-	s->options = c->setup;
 	s->lock = -1;
 	umask(022);
 	log_init("distcloud", LOG_ERROR);
@@ -141,7 +140,7 @@ bool setup_confirm(const struct setup *s)
 {
 	char line[64] = "";
 
-	if (s->options->yes)
+	if (ctl_has(&s->ctl, &option_yes))
 		return true;
 	if (!isatty(STDIN_FILENO))
 		return setup_fail("nothing is changed: there is no terminal to ask at, so add --yes");
@@ -179,17 +178,6 @@ const struct config *setup_server(const struct setup *s, unsigned i)
 	if (config_load_server(&server, file, s->config.here[i].name, 0, why, sizeof(why)) == 0)
 		return &server;
 	(void)setup_fail("%s", why);
-	return NULL;
-}
-
-const json_t *setup_entry(const json_t *list, server_id_t id)
-{
-	const json_t *entry;
-	size_t i;
-
-	json_array_foreach(list, i, entry)
-		if (ctl_number(entry, "id") == id)
-			return entry;
 	return NULL;
 }
 

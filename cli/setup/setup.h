@@ -12,6 +12,8 @@
 
 #include "common/tls/token.h"
 #include "cli/cert/cert.h"
+#include "cli/setup/plan.h"
+#include "cli/commands/commands.h"
 #include "cli/host/system.h"
 
 #define SETUP_MARK "unfinished"
@@ -22,9 +24,13 @@
 #define SETUP_WATCH_EVERY (300 * NSEC_MSEC) /* while data moves */
 #define SETUP_PATH_BYTES (CONFIG_PATH_MAX + 32)
 
+#define ASKS_HELP \
+	"It says what it will do, and asks; --yes answers for a script. Exit code 1 if the answer is no.\n" \
+	"If it is interrupted, repeat it.\n"
+
 struct setup {
 	struct ctl ctl; /* with `config` and the file that it is from */
-	const struct setup_options *options;
+	const struct setup_options *options; /* of bootstrap and join */
 	struct config config;
 	char dir[CONFIG_PATH_MAX];
 	char path[SETUP_PATH_BYTES], draft[SETUP_PATH_BYTES], leaving[SETUP_PATH_BYTES], mark[SETUP_PATH_BYTES];
@@ -52,7 +58,6 @@ void setup_unlock(struct setup *s);
 bool setup_load(struct setup *s, const char *path); /* with the command's keys, ready to ask */
 /* The configuration of s->config.here[i], until the next call; NULL: it is wrong. */
 const struct config *setup_server(const struct setup *s, unsigned i);
-const json_t *setup_entry(const json_t *list, server_id_t id); /* in a list of the status; NULL: none */
 bool setup_erase(struct setup *s); /* the servers' directories and sandboxes, and the command's keys */
 /* Prints the JSON, if that is wanted, and returns `code`. Takes over `more`, which may be NULL. */
 enum ctl_exit setup_end(const struct setup *s, enum ctl_exit code, bool changed, json_t *more);
@@ -94,7 +99,8 @@ bool remains_is_predecessor(const struct setup *s, const json_t *server);
 void remains_say(struct setup *s);
 
 /* --- invite.c --- */
-bool invite_make(struct ctl *c, nsec_t valid, char out[TOKEN_TEXT_BYTES]);
+bool invite_make(struct ctl *c, char out[TOKEN_TEXT_BYTES]); /* good for an hour */
+bool invite_parse_valid(const char *text, nsec_t *out);      /* as in a configuration, or in hours or days */
 
 /* --- join.c --- */
 /* The token may be broken into several words. "-": from standard input. */

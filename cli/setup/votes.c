@@ -21,7 +21,7 @@ static json_t *members(const json_t *votes, bool *settled)
 
 	*settled = true;
 	json_array_foreach(votes, i, v) {
-		*settled &= cert_is(v, "goal", is_true(v, "vote") ? "vote" : "no-vote");
+		*settled &= ctl_is(v, "goal", is_true(v, "vote") ? "vote" : "no-vote");
 		json_array_append_new(list, json_pack("[I, b, s]", (json_int_t)ctl_number(v, "id"),
 		                                      is_true(v, "vote"), ctl_text(v, "goal")));
 	}
@@ -74,7 +74,7 @@ bool votes_enter(struct setup *s)
 	for (unsigned i = 0; i < s->config.hints; i++)
 		wish.addr = s->config.hint[i].id == wish.id ? s->config.hint[i].addr : wish.addr;
 	for (entered = !wish.id; !entered && (votes = next_try(s, &tried)); json_decref(votes))
-		entered = setup_entry(votes, wish.id) || change(s, &wish, 1) == CTL_OK;
+		entered = ctl_entry(votes, wish.id) || change(s, &wish, 1) == CTL_OK;
 	json_decref(tried);
 	return entered;
 }

@@ -23,6 +23,7 @@ SYSTEM_HEADERS = re.compile(r'#include <(unistd|pthread|sys/(?!stat|types)[a-z_]
                             r'netdb)\.h>')
 SERVERS = ("core-server", "access-server", "hint-server")
 READS_STORES = ("cli/rescue/bare.h", "cli/rescue/bare_sys.c")  # distcloud rescue reads the disks of core servers
+CLI_LAYERS = ("base", "rpc", "output", "host", "cert", "network", "commands", "setup", "rescue", "restore")  # bottom up
 
 
 def listed(root, *what):
@@ -53,6 +54,12 @@ def is_dispatch(body):
     return sum("case " in line for line in body) * 4 >= len(body)
 
 
+def cli_layer(path):
+    """The files directly in cli/, and any other folder, stand above those of the list."""
+    folder = path.split("/")[1]
+    return CLI_LAYERS.index(folder) if folder in CLI_LAYERS else len(CLI_LAYERS)
+
+
 def check_layers(path, text, raw):
     name = os.path.basename(path)
     # a server's own folder holds its wiring: main, start and stop
@@ -68,6 +75,8 @@ def check_layers(path, text, raw):
         if not found:
             continue
         other = found.group(1).split("/")[0]
+        if top == other == "cli" and cli_layer(found.group(1)) > cli_layer(path):
+            yield number, "includes a header of a higher folder: see cli/README.md"
         if top == "common" and other in SERVERS:
             yield number, "common includes a server's header"
         if top in SERVERS and other in SERVERS and other != top:

@@ -182,6 +182,21 @@ def wrong_commands(c):
             c.problems.append(f"distcloud check names an address in no site more than once: {said}")
 
 
+def completion(c):
+    """The shell offers what --help lists, and knows which options are followed by a value."""
+    script = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../cli/distcloud.bash")
+    ask = '. "$0"; COMP_WORDS=(distcloud "$@"); COMP_CWORD=$#; _distcloud; printf "%s\\n" "${COMPREPLY[@]}"'
+    for words, wanted in ((["s"], "scrub server site status"),
+                          (["--json", "server", "u"], "undrain"),
+                          (["-t", "5s", "--since", "1h", "vote", ""], "add move remove"),
+                          (["disk", "replace", "--y"], "--yes")):
+        c.cases += 1
+        done = subprocess.run(["bash", "-c", ask, script, *words], text=True, capture_output=True, timeout=120,
+                              env={"PATH": f"{os.path.abspath(c.bindir)}:{os.environ['PATH']}"})
+        if sorted(set(done.stdout.split())) != wanted.split():
+            c.problems.append(f"{words} is not completed to {wanted}: {done.stdout}{done.stderr}")
+
+
 def main():
     with tempfile.TemporaryDirectory() as root:
         c = Checker(sys.argv[1], root)
@@ -193,6 +208,7 @@ def main():
         wrong_mount(c)
         check_output(c)
         wrong_commands(c)
+        completion(c)
         for kind in KEEPS_DATA:
             late_address(c, kind)
     print("\n".join(c.problems) or f"{c.cases} wrong calls, each refused with a reason")

@@ -1,10 +1,10 @@
 /* Exit codes of `distcloud`, on which scripts rely: with --json they are the same. */
 #include <criterion/criterion.h>
-#include <criterion/redirect.h>
 #include <stdio.h>
-#include <unistd.h>
 
 #include "cli/commands/commands.h"
+
+extern const struct command command_why, command_file_recover;
 
 static const struct config config = {.hints = 1, .hint = {{.id = 18, .addr = "127.1.0.8:7200", .vote = true}}};
 static const char *leader, *access_server; /* what they say */
@@ -62,48 +62,49 @@ int ask(struct ask *a, server_id_t via, const char *addr, server_id_t dst, const
 	return 0;
 }
 
-static void ends_with(enum ctl_exit code, enum ctl_exit (*command)(struct ctl *, const char *), bool accept)
+static void ends_with(enum ctl_exit code, const struct command *command, bool accept)
 {
-	struct ctl c = {.config = &config, .config_path = "x.conf", .timeout = NSEC_SEC, .accept_loss = accept};
+	struct given_option options[2] = {{.name = accept ? "accept-loss" : NULL}};
+	struct ctl c = {.config = &config, .config_path = "x.conf", .timeout = NSEC_SEC, .options = options};
 
-	cr_assert_eq(command(&c, "/f"), code, "as text");
+	cr_assert_eq(command->run(&c, "/f"), code, "as text");
 	c.json = true;
-	cr_assert_eq(command(&c, "/f"), code, "as JSON");
+	cr_assert_eq(command->run(&c, "/f"), code, "as JSON");
 }
 
 Test(codes, why_tells_whether_something_is_wrong)
 {
 	leader = "{\"path\": \"/f\", \"ino\": 2}";
 	access_server = "{}";
-	ends_with(CTL_OK, ctl_why, false);
+	ends_with(CTL_OK, &command_why, false);
 	access_server = "{\"lost\": {\"why\": \"it was taken\", \"handles\": 0}}";
-	ends_with(CTL_OK, ctl_why, false);
+	ends_with(CTL_OK, &command_why, false);
 	access_server = "{\"lost\": {\"why\": \"it was taken\", \"handles\": 2}}";
-	ends_with(CTL_DEGRADED, ctl_why, false);
+	ends_with(CTL_DEGRADED, &command_why, false);
 	access_server = "{}";
 	leader = "{\"path\": \"/f\", \"ino\": 2, \"unclean\": true}";
-	ends_with(CTL_DEGRADED, ctl_why, false);
+	ends_with(CTL_DEGRADED, &command_why, false);
 	leader = "{\"path\": \"/f\", \"ino\": 2, \"lost_two_disks\": true}";
-	ends_with(CTL_DEGRADED, ctl_why, false);
+	ends_with(CTL_DEGRADED, &command_why, false);
 	leader = "{\"path\": \"/f\", \"ino\": 2, \"damaged\": true}";
-	ends_with(CTL_DEGRADED, ctl_why, false);
+	ends_with(CTL_DEGRADED, &command_why, false);
 	leader = "{\"path\": \"/d\", \"ino\": 2, \"project\": {\"files\": 9, \"files_max\": 9}}";
-	ends_with(CTL_DEGRADED, ctl_why, false);
+	ends_with(CTL_DEGRADED, &command_why, false);
 	leader = "{\"path\": \"/f\", \"ino\": 2, \"project\": {\"bytes\": 9, \"throttled_permille\": 900}}";
-	ends_with(CTL_OK, ctl_why, false);
+	ends_with(CTL_OK, &command_why, false);
 }
 
 Test(codes, why_counts_a_long_wait_unless_it_is_for_a_lock)
 {
 	leader = "{\"path\": \"/f\", \"ino\": 2}";
 	access_server = "{\"waits\": [{\"reason\": \"catalog\", \"fault\": true, \"ms\": 1500}]}";
-	ends_with(CTL_OK, ctl_why, false);
+	ends_with(CTL_OK, &command_why, false);
 	access_server = "{\"waits\": [{\"reason\": \"catalog\", \"fault\": true, \"ms\": 9000}]}";
-	ends_with(CTL_DEGRADED, ctl_why, false);
+	ends_with(CTL_DEGRADED, &command_why, false);
 	access_server = "{\"waits\": [{\"reason\": \"lock\", \"fault\": false, \"ms\": 9000}]}";
-	ends_with(CTL_OK, ctl_why, false);
+	ends_with(CTL_OK, &command_why, false);
 	access_server = "{\"waiting_ms\": 9000}"; /* all that release 0.1.0 says */
-	ends_with(CTL_DEGRADED, ctl_why, false);
+	ends_with(CTL_DEGRADED, &command_why, false);
 }
 
 /* Two core servers report the same bad page. Returns the health. */
@@ -136,53 +137,9 @@ Test(codes, a_bad_page_is_lost_only_if_no_replica_is_left)
 Test(codes, file_recover_tells_whether_it_waits)
 {
 	leader = "{\"path\": \"/f\", \"ino\": 2}";
-	ends_with(CTL_DEGRADED, ctl_file_recover, false);
-	ends_with(CTL_OK, ctl_file_recover, true);
+	ends_with(CTL_DEGRADED, &command_file_recover, false);
+	ends_with(CTL_OK, &command_file_recover, true);
 	leader = "{\"path\": \"/f\", \"ino\": 2, \"refused\": \"nothing of it is lost\"}";
-	ends_with(CTL_OK, ctl_file_recover, false);
-	ends_with(CTL_FAILED, ctl_file_recover, true);
-}
-
-/* @ in `message` stands for the file's path. */
-static void check_says(const char *text, enum ctl_exit code, const char *message)
-{
-	char path[] = "/tmp/check-XXXXXX", said[600], *end = said;
-	int fd = mkstemp(path);
-
-	cr_assert_eq(write(fd, text, strlen(text)), (ssize_t)strlen(text));
-	close(fd);
-	for (const char *c = message; *c && end + sizeof(path) < said + sizeof(said); c++)
-		end = *c == '@' ? stpcpy(end, path) : (*end = *c, end + 1);
-	*end = '\0';
-	cr_redirect_stderr();
-	cr_assert_eq(ctl_check(path, false), code);
-	fflush(stderr);
-	unlink(path);
-	cr_assert_stderr_eq_str(said);
-}
-
-/* The address is one of RFC 5737, which no machine has. */
-Test(check, says_each_mistake_once)
-{
-	check_says("[cluster]\nid = 7\n[site nara]\nid = 3\nprefixes = 192.0.2.0/24\n"
-	           "[hint 38]\naddress = 192.0.2.8:7200\n[machine]\nhint = 38\naccess = 39\n", CTL_FAILED,
-	           "distcloud: @:10: access does not say where to mount the datastore: write access = 39 "
-	           "/datastore\n");
-}
-
-Test(check, asks_whether_the_file_is_for_another_machine)
-{
-	check_says("[cluster]\nid = 7\n[site nara]\nid = 3\nprefixes = 192.0.2.0/24\n"
-	           "[hint 38]\naddress = 192.0.2.8:7200\n[machine]\nhint = 38\n", CTL_OK,
-	           "distcloud: @: this machine does not have the address 192.0.2.8: is [machine] that of "
-	           "another one?\n");
-}
-
-Test(check, names_a_site_that_may_not_fail)
-{
-	check_says("[cluster]\nid = 7\n[site nara]\nid = 3\nprefixes = 127.3.0.0/16\n"
-	           "[site kanazawa]\nid = 2\nprefixes = 127.2.0.0/16\n[hint 28]\naddress = 127.2.0.8:7200\n"
-	           "[hint 38]\naddress = 127.3.0.8:7200\n[hint 39]\naddress = 127.3.0.9:7200\n", CTL_OK,
-	           "distcloud: site nara holds 2 of 3 votes: without it nobody decides; three sites with a "
-	           "vote each can do without any one\n");
+	ends_with(CTL_OK, &command_file_recover, false);
+	ends_with(CTL_FAILED, &command_file_recover, true);
 }

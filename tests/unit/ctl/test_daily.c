@@ -1,5 +1,6 @@
 /* Which servers are one machine, which may stop together, and how a disk's line comes and goes. */
 #include "cli/rpc/machines.h"
+#include "cli/commands/commands.h"
 
 #include "common/base/mem.h"
 #include "cli/setup/edit.h"

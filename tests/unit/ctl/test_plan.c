@@ -1,5 +1,5 @@
 /* What join makes of a machine, and where the votes go. */
-#include "cli/setup/plan.h"
+#include "cli/setup/setup.h"
 
 #include "common/base/mem.h"
 
@@ -33,7 +33,7 @@ static const char *planned(const char *name, const char *address, struct setup_o
 	snprintf(prefix, sizeof(prefix), "%s/24", address);
 	cr_assert_eq(prefix_parse(prefix, &h.network), 0);
 	h.network.addr[3] = 0;
-	cr_assert_null(setup_finish_options(&o, "join"));
+	cr_assert_null(setup_finish_options(&o, true));
 	cr_assert(plan_machine(&p, &o, &h, why), "%s", why);
 	text = plan_text(&p);
 	cr_assert_eq(config_parse(&read, text, p.config.here[0].name, "", why, sizeof(why)), 0, "%s", why);
@@ -74,9 +74,9 @@ Test(plan, a_hint_server_that_is_not_heard_does_not_count)
 
 static nsec_t valid(const char *text)
 {
-	struct setup_options o = {.valid_text = text};
+	nsec_t time;
 
-	return setup_finish_options(&o, "invite") ? -1 : o.valid / NSEC_SEC;
+	return invite_parse_valid(text, &time) ? time / NSEC_SEC : -1;
 }
 
 Test(plan, a_token_is_valid_for_minutes_hours_or_days)

@@ -15,8 +15,10 @@
 #include "common/wire/attr_record.h"
 #include "common/wire/msg.h"
 #include "core-server/store/store.h"
-#include "cli/rescue/rescue.h"
+#include "cli/base/command.h"
 #include "cli/rescue/target.h"
+
+extern const struct command command_rescue;
 
 #define FILE_ID 1000
 #define SHIFT BLOCK_SHIFT_MIN
@@ -138,8 +140,10 @@ static void write_record(struct attr_record a, struct version version, const str
 static void rescue(const char *first, const char *second)
 {
 	char *dirs[] = {(char *)first, (char *)second, NULL};
+	struct given_option options[] = {{"to", "to"}, {0}};
+	struct ctl c = {.arguments = dirs, .options = options};
 
-	cr_assert_eq(ctl_rescue(&(struct ctl){.arguments = dirs, .to = "to"}, first), CTL_DEGRADED);
+	cr_assert_eq(command_rescue.run(&c, first), CTL_DEGRADED);
 }
 
 static char byte_at(const char *path, off_t off)

@@ -1,0 +1,136 @@
+#include "cli/arguments.h"
+
+#include "cli/help.h"
+#include "cli/options.h"
+#include "cli/table.h"
+#include "common/base/mem.h"
+#include "common/base/program.h"
+
+#include <getopt.h>
+#include <stdio.h>
+
+static void say_wrong_usage(const char *what, const struct command *of)
+{
+	fprintf(stderr, "distcloud: %s; see distcloud%s%s --help\n", what, of ? " " : "", of ? of->words : "");
+}
+
+/* The command's second word, if it has two and `word` is the first; else NULL. */
+static const char *word_after(const struct command *command, const char *word)
+{
+	const char *space = strchr(command->words, ' ');
+	const size_t len = strlen(word);
+
+	return space == command->words + len && strncmp(command->words, word, len) == 0 ? space + 1 : NULL;
+}
+
+/* How many of the words are the command's; 0: they do not begin with it. */
+static unsigned words_matched(const struct command *command, char **words)
+{
+	const char *second = words[0] ? word_after(command, words[0]) : NULL;
+
+	if (second)
+		return words[1] && strcmp(words[1], second) == 0 ? 2 : 0;
+	return words[0] && !strchr(command->words, ' ') && strcmp(words[0], command->words) == 0;
+}
+
+/* The command that these words begin with. If there are two, the longer one. */
+static const struct command *find_command(char **words, bool unparsed)
+{
+	const struct command *found = NULL;
+	unsigned most = 0;
+
+	FOR_EACH_ROW(row) {
+		const unsigned n = words_matched(row->command, words);
+
+		if (n > most && !!(row->command->flags & COMMAND_UNPARSED) == unparsed) {
+			found = row->command;
+			most = n;
+		}
+	}
+	return found;
+}
+
+/* If the first word begins a command, says what can follow it. */
+static void say_no_command(char **words)
+{
+	unsigned n = 0;
+
+	FOR_EACH_ROW(row) {
+		const char *second = word_after(row->command, words[0]);
+
+		if (!second)
+			continue;
+		if (n++ > 0)
+			fprintf(stderr, ", %s", second);
+		else if (words[1])
+			fprintf(stderr, "distcloud: %s has no subcommand \"%s\"; it has %s", words[0], words[1],
+			        second);
+		else
+			fprintf(stderr, "distcloud: %s needs a subcommand: %s", words[0], second);
+	}
+	if (n == 0)
+		say_wrong_usage("there is no such command", NULL);
+	else
+		fputs("; see distcloud --help\n", stderr);
+}
+
+/* False, with a message, unless the command takes these arguments and options. */
+static bool fits(const struct ctl *c, const struct command *command)
+{
+	char *mistake = options_mistake(c, command);
+	const char *wrong = mistake;
+	unsigned n = 0;
+
+	while (c->arguments[n])
+		n++;
+	if (n < command->arguments_min)
+		wrong = "an argument is missing";
+	else if (n > command->arguments_max)
+		wrong = "an argument too many";
+	else if (!wrong && command->check)
+		wrong = command->check(c);
+	if (wrong)
+		say_wrong_usage(wrong, command);
+	mem_free(mistake);
+	return !wrong;
+}
+
+static const struct command *choose(char **words, struct ctl *c)
+{
+	const struct command *command = find_command(words, false);
+
+	if (!words[0])
+		say_wrong_usage("a command is missing", NULL);
+	else if (!command)
+		say_no_command(words);
+	if (!command)
+		return NULL;
+	c->arguments = words + words_matched(command, words);
+	return fits(c, command) ? command : NULL;
+}
+
+const struct command *arguments_parse(int argc, char **argv, struct ctl *c, enum ctl_exit *code)
+{
+	const struct command *unparsed = argc > 1 ? find_command(argv + 1, true) : NULL;
+
+	*code = CTL_USAGE;
+	if (unparsed) {
+		c->arguments = argv + 1;
+		return unparsed;
+	}
+	switch (options_read(argc, argv, c)) {
+	case OPTIONS_READ:
+		return choose(argv + optind, c);
+	case OPTIONS_HELP:
+		help_print(find_command(argv + optind, false));
+		*code = CTL_OK;
+		break;
+	case OPTIONS_VERSION:
+		printf("distcloud %s (%s)\n", this_release.version, this_release.commit);
+		*code = CTL_OK;
+		break;
+	case OPTIONS_WRONG:
+		break;
+	}
+	return NULL;
+}

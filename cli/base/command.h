@@ -1,0 +1,50 @@
+/* How a command describes itself. Its row in cli/table.c names this description, from which the parser, the
+ * messages about wrong usage, --help and the shell's completion follow. */
+#pragma once
+
+#include "cli/base/ctl.h"
+
+#include <limits.h>
+
+/* A long option. It may stand before the command, so a name takes a value in all commands or in none. */
+struct command_option {
+	const char *name; /* without the hyphens */
+	bool has_value;
+	bool required;
+};
+
+#define OPTIONS(...) ((const struct command_option *const[]){__VA_ARGS__, NULL})
+#define ARGUMENTS_ANY UINT_MAX
+
+/* Without flags, a command finds the configuration loaded, and can ask servers. */
+enum command_flag {
+	COMMAND_LOCAL = 1 << 0, /* it finds its configuration itself, or needs none */
+	/* Servers refuse what a project's member may not see, and it would draw wrong conclusions from that. */
+	COMMAND_WHOLE_CLUSTER = 1 << 1,
+	COMMAND_NO_HINTS = 1 << 2, /* it asks no hint server, so no disk is read to find more of them */
+	/* It has to be the first word, and parses the rest itself. c->arguments begins with that word. */
+	COMMAND_UNPARSED = 1 << 3,
+};
+
+struct command {
+	const char *words;    /* one or two: "server drain" */
+	const char *operands; /* for the list of commands: "ID"; NULL: none */
+	const char *summary;  /* its line in that list; NULL: it is another name for a command, and has none */
+	const char *help;     /* for COMMAND --help; begins with "usage: distcloud WORDS" */
+
+	unsigned arguments_min, arguments_max;
+	const struct command_option *const *options; /* OPTIONS(&one, &another); NULL: none */
+	unsigned flags;
+
+	/* What is wrong with the options' values, or NULL. Runs before anything is read. May be left out. */
+	const char *(*check)(const struct ctl *c);
+	enum ctl_exit (*run)(struct ctl *c, const char *argument); /* the first; NULL: there is none */
+};
+
+/* Consent, which is asked for in the same words by all commands. */
+extern const struct command_option option_yes, option_accept_loss, option_less_safety;
+
+bool ctl_has(const struct ctl *c, const struct command_option *option);
+const char *ctl_value(const struct ctl *c, const struct command_option *option); /* the last; NULL: none */
+/* Stores the first `max` values of an option that may be repeated. Returns how often it is given. */
+unsigned ctl_values(const struct ctl *c, const struct command_option *option, const char **out, unsigned max);

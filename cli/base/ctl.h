@@ -1,0 +1,39 @@
+/* What every part of `distcloud` knows: the exit codes, one run of a command, and the fields of an answer. */
+#pragma once
+
+#include "common/config/config.h"
+
+#include <jansson.h>
+
+/* Exit codes of the program, for scripts. */
+enum ctl_exit {
+	CTL_OK = 0,
+	CTL_DEGRADED = 1, /* status: the cluster works, but something wants attention */
+	CTL_FAILED = 2,   /* no answer, or the answer was an error */
+	CTL_USAGE = 64,
+};
+
+struct given_option {
+	const char *name;  /* in full, without the hyphens */
+	const char *value; /* NULL if it takes none */
+};
+
+struct ctl {
+	/* From the command line: */
+	const char *config_path;
+	bool config_given; /* by the option */
+	nsec_t timeout;    /* how long to look for a leader */
+	bool json;
+	char **arguments;             /* all of the command's; NULL behind the last */
+	struct given_option *options; /* its own, for ctl_has() and ctl_value(); the last has no name */
+
+	/* From ctl_with_cluster(); NULL if the command asks no server: */
+	const struct config *config;
+	struct ask *ask;
+	struct ctl_keys *keys;
+};
+
+const char *ctl_text(const json_t *object, const char *key); /* "" if absent */
+uint64_t ctl_number(const json_t *object, const char *key);  /* 0 if absent */
+bool ctl_is(const json_t *object, const char *key, const char *text);
+const json_t *ctl_entry(const json_t *list, server_id_t id); /* in a list of the status; NULL: none */

@@ -1,0 +1,68 @@
+/* The programs that are installed beside this one. */
+#include "cli/host/system.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+int ctl_beside_program(char *out, size_t size, const char *name)
+{
+	char self[PATH_MAX];
+	ssize_t n = readlink("/proc/self/exe", self, sizeof(self) - 1);
+	char *slash;
+
+	if (n < 0)
+		return -errno;
+	self[n] = '\0';
+	slash = strrchr(self, '/');
+	*slash = '\0';
+	return snprintf(out, size, "%s/%s", self, name) < (int)size ? 0 : -ENAMETOOLONG;
+}
+
+int ctl_program_path(char *out, size_t size, const char *kind)
+{
+	char name[32];
+
+	snprintf(name, sizeof(name), "distcloud-%s", kind);
+	return ctl_beside_program(out, size, name);
+}
+
+/* `name` NULL: `file` is the server's own. */
+static enum ctl_exit run_program(const char *file, const char *name, enum server_kind kind, bool confined)
+{
+	char program[PATH_MAX];
+	int state;
+	pid_t pid;
+
+	if (ctl_program_path(program, sizeof(program), config_kind_name(kind)) < 0)
+		return CTL_FAILED;
+	pid = fork();
+	if (pid == 0) {
+		if (!confined || user_become())
+			execl(program, program, "--format", "--config", file, name ? "--name" : NULL, name,
+			      (char *)NULL);
+		fprintf(stderr, "distcloud: cannot run %s: %s; it is installed beside distcloud\n", program,
+		        err_text(-errno));
+		_exit(127);
+	}
+	if (pid < 0 || waitpid(pid, &state, 0) < 0 || !WIFEXITED(state) || WEXITSTATUS(state) != 0)
+		return CTL_FAILED;
+	return CTL_OK;
+}
+
+enum ctl_exit ctl_format_server(const char *file, const char *name, bool new_machine)
+{
+	static struct config c;
+	char why[512];
+
+	if (config_load_server(&c, file, name, 0, why, sizeof(why)) < 0) {
+		fprintf(stderr, "distcloud: %s\n", why);
+		return CTL_FAILED;
+	}
+	if (c.kind != SERVER_ACCESS)
+		return run_program(file, name, c.kind, user_confine(file, name, &c, new_machine));
+	fprintf(stderr, "distcloud: %s: an access server stores nothing and needs no format; start "
+	        "distcloud-access\n", file);
+	return CTL_FAILED;
+}

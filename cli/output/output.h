@@ -1,0 +1,11 @@
+/* What the commands print: JSON, sizes, and users' text. Tables are in table.h. */
+#pragma once
+
+#include "cli/base/ctl.h"
+
+enum ctl_exit ctl_print_json(const json_t *value); /* CTL_OK, or CTL_FAILED with a message */
+
+/* An argument, escaped for a terminal; lives until the second call after. Servers' answers come escaped. */
+const char *ctl_shown(const char *text);
+/* 1536 -> "1.5 KiB", in a buffer that lives until the fourth call after. */
+const char *ctl_size_text(uint64_t bytes);

@@ -1,0 +1,85 @@
+/* Each row names a `struct command command_NAME`, which stands beside the command's code, and its group in
+ * --help. Commands are listed in the order of their rows, there and in messages. */
+#include "cli/table.h"
+
+#define COMMANDS(ROW) \
+	ROW(status, TASK_DAILY) \
+	ROW(top, TASK_DAILY) \
+	ROW(incidents, TASK_DAILY) \
+	ROW(why, TASK_DAILY) \
+	ROW(file_show, TASK_DAILY) \
+	ROW(file_recover, TASK_DISASTERS) \
+	ROW(project_create, TASK_PROJECTS) \
+	ROW(project_set, TASK_PROJECTS) \
+	ROW(project_list, TASK_PROJECTS) \
+	ROW(project_show, TASK_PROJECTS) \
+	ROW(project_remove, TASK_PROJECTS) \
+	ROW(site_list, TASK_DAILY) \
+	ROW(site_add, TASK_SERVERS) \
+	ROW(site_formatted, TASK_SERVERS) \
+	ROW(site_remove, TASK_SERVERS) \
+	ROW(site_restore, TASK_SERVERS) \
+	ROW(site_ok_to_stop, TASK_MAINTENANCE) \
+	ROW(server_list, TASK_DAILY) \
+	ROW(server_show, TASK_DAILY) \
+	ROW(server_drain, TASK_SERVERS) \
+	ROW(server_undrain, TASK_SERVERS) \
+	ROW(server_forget, TASK_SERVERS) \
+	ROW(server_ok_to_stop, TASK_MAINTENANCE) \
+	ROW(vote_add, TASK_SERVERS) \
+	ROW(vote_remove, TASK_SERVERS) \
+	ROW(vote_move, TASK_SERVERS) \
+	ROW(policy_show, TASK_TWO_SITES) \
+	ROW(policy_set, TASK_TWO_SITES) \
+	ROW(quorate, TASK_TWO_SITES) \
+	ROW(cert, TASK_TLS) \
+	ROW(cert_show, TASK_TLS) \
+	ROW(cert_offer, TASK_TLS) \
+	ROW(cert_demand, TASK_TLS) \
+	ROW(cert_withdraw, TASK_TLS) \
+	ROW(cert_issue, TASK_TLS) \
+	ROW(cert_renew, TASK_TLS) \
+	ROW(cert_revoke, TASK_TLS) \
+	ROW(catalog_save, TASK_DISASTERS) \
+	ROW(catalog_verify, TASK_DISASTERS) \
+	ROW(catalog_restore, TASK_DISASTERS) \
+	ROW(catalog_rejoin, TASK_DISASTERS) \
+	ROW(catalog_finish, TASK_DISASTERS) \
+	ROW(rescue, TASK_DISASTERS) \
+	ROW(drill, TASK_DISASTERS) \
+	ROW(bootstrap, TASK_MACHINES) \
+	ROW(invite, TASK_MACHINES) \
+	ROW(join, TASK_MACHINES) \
+	ROW(leave, TASK_MACHINES) \
+	ROW(disk_add, TASK_MACHINES) \
+	ROW(disk_replace, TASK_MACHINES) \
+	ROW(machine_remove, TASK_MACHINES) \
+	ROW(machine_ok_to_stop, TASK_MAINTENANCE) \
+	ROW(upgrade, TASK_MAINTENANCE) \
+	ROW(scrub, TASK_MAINTENANCE) \
+	ROW(scrub_status, TASK_MAINTENANCE) \
+	ROW(rebalance_status, TASK_MAINTENANCE) \
+	ROW(rebalance_start, TASK_MAINTENANCE) \
+	ROW(rebalance_stop, TASK_MAINTENANCE) \
+	ROW(check, TASK_CONFIGURATION) \
+	ROW(format, TASK_CONFIGURATION) \
+	ROW(init, TASK_CONFIGURATION)
+
+#define DECLARE(name, task) extern const struct command command_##name;
+#define ENTRY(name, task) {task, &command_##name},
+
+COMMANDS(DECLARE)
+
+const struct command_row command_table[] = {COMMANDS(ENTRY){0}};
+
+const char *const task_title[TASKS] = {
+	[TASK_DAILY] = "every day",
+	[TASK_MAINTENANCE] = "maintenance",
+	[TASK_MACHINES] = "machines and disks",
+	[TASK_PROJECTS] = "projects",
+	[TASK_SERVERS] = "sites, servers and votes",
+	[TASK_TWO_SITES] = "two data sites",
+	[TASK_TLS] = "TLS",
+	[TASK_DISASTERS] = "backups and disasters",
+	[TASK_CONFIGURATION] = "configuration by hand",
+};

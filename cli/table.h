@@ -1,0 +1,28 @@
+/* The table of all commands. */
+#pragma once
+
+#include "cli/base/command.h"
+
+/* The groups of distcloud --help, in its order. */
+enum task {
+	TASK_DAILY,
+	TASK_MAINTENANCE,
+	TASK_MACHINES,
+	TASK_PROJECTS,
+	TASK_SERVERS,
+	TASK_TWO_SITES,
+	TASK_TLS,
+	TASK_DISASTERS,
+	TASK_CONFIGURATION,
+	TASKS,
+};
+
+struct command_row {
+	enum task task;
+	const struct command *command;
+};
+
+extern const struct command_row command_table[]; /* the last row has no command */
+extern const char *const task_title[TASKS];
+
+#define FOR_EACH_ROW(row) for (const struct command_row *row = command_table; row->command; row++)
