@@ -114,6 +114,12 @@ static const struct config_here *find_here(const struct config *c, const char *p
 	const struct config_here *found = NULL;
 	unsigned n = 0, number;
 
+	if (kind == 0 && !name) {
+		snprintf(why, why_size,
+		         "%s: has no [server] section: name one server of [machine] instead, such as core2",
+		         path);
+		return NULL;
+	}
 	if (kind == 0 && config_parse_name(name, &kind, &number) < 0) {
 		snprintf(why, why_size,
 		         "no server is called %s: write hint, core or access, or with a number core2",

@@ -173,6 +173,9 @@ def wrong_commands(c):
     c.call(None, ["rebalance"], CTL_USAGE, "status, start, stop;")
     c.call(None, ["site", "delete", "nara"], CTL_USAGE, 'site has no subcommand "delete"; it has list, add')
     c.call(None, ["sites"], CTL_USAGE, "no such command")
+    path = write(f"{c.root}/machine.conf", f"{CLUSTER}[machine]\nhint = 18\n")
+    c.call(None, ["--config", path, "cert", "issue", "77"], CTL_FAILED, "names no server 77 on this machine")
+    c.call(None, ["--config", path, "cert", "issue", path], CTL_FAILED, path, "has no [server] section")
     servers = "core = 11\ncore2 = 12\naccess = 19 /datastore\n"
     for machine, where in ((f"address = 198.51.100.1\n{servers}", ":11: address 198.51.100.1 lies"),
                            (f"hint = 28\n{servers}[hint 28]\naddress = 198.51.100.1:7200\n", ": hint 28 at")):
