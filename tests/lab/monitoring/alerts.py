@@ -30,6 +30,7 @@ FASTER = {r"for: \w+": "for: 4s", r"\[5m\]": "[8s]", r"\[1d\], 7 \* 86400": "[15
 PROMETHEUS_PORT = 9090
 CALM_SECONDS = 30
 HISTORY_STEPS_SECONDS = 15      # in which the history has to be written several times
+OPTIONS = {"core": {"capacity": "1GiB", "journal": "8MiB"}, "hint": {"follow": "never"}}
 FIRED = set()
 
 
@@ -226,6 +227,26 @@ def quotas(cluster):
     cluster.distcloud("project", "set", "geo", "--files", "100")
 
 
+def room_alone(cluster):
+    """Of two rooms and a witness."""
+    serve_http(cluster)
+    try:
+        cluster.start()
+        cluster.distcloud("policy", "set", "--alone", "go-on")
+        cluster.wait_healthy()
+        writer = Writer(1, f"{cluster.mount(cluster.sites[0])}/alone", pace=0.05)
+        writer.start()
+        with prometheus(cluster):
+            core, = cluster.of("core", cluster.sites[1])
+            core.kill()
+            fires("OneSiteAlone")
+            core.start()
+            calms_down(cluster)
+        expect(writer.stop(), "the writer has failed")
+    finally:
+        cluster.kill_all()
+
+
 PARTS = (ordinary_load, slow_link, filling_disks, wrong_clock, failing_backups, quotas, dead_servers, hanging_disks)
 
 
@@ -247,11 +268,12 @@ def test(cluster):
     for server in cluster.servers:
         if os.path.ismount(server.directory):
             run(["umount", server.directory])
+    if not sys.argv[3:] or "room_alone" in sys.argv[3:]:
+        room_alone(Cluster(cluster.bindir, f"{cluster.root}/rooms", sites=2, cores=1, hints=(1, 1, 1), options=OPTIONS))
     silent = set(re.findall(r"alert: Distcloud(\w+)", rules())) - FIRED
     expect(sys.argv[3:] or not silent, f"nothing makes {silent} fire")
 
 
 if __name__ == "__main__":
     need("prometheus")
-    sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], cores=1, options={
-        "core": {"capacity": "1GiB", "journal": "8MiB"}, "hint": {"follow": "never"}})))
+    sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], cores=1, options=OPTIONS)))
