@@ -397,7 +397,7 @@ def older(cluster):
         says(said, "install this release", *(f"core server {s.id} at {s.address} runs an older release" for s in old))
         expect("whether the upgraded server is named", new.address in said, False)
     expect("the fences after the refusals", fences(cluster), before)
-    expect("whether a catalog was written", os.path.exists(f"{hint.directory}/catalog"), False)
+    expect("the files of a catalog", os.listdir(f"{hint.directory}/catalog"), [])
     for s in old:
         upgrade(s)
     says(at(hint, "catalog", "restore", "--confirm", image), "3 core servers take part\n")
