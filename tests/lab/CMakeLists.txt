@@ -53,7 +53,7 @@ function(lab_test name)
 endfunction()
 
 if(DC_SANITIZE STREQUAL "address")
-	lab_test(hostile SECONDS 40)
+	lab_test(hostile SECONDS 40 MEGABYTES 3400)
 elseif(NOT DC_SANITIZE)
 	lab_test(start SECONDS 5 MEGABYTES 1200 LABELS check QUICK fuse)
 	lab_test(restart SECONDS 35 MEGABYTES 1900 NEEDS loop)

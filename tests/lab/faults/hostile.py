@@ -134,4 +134,6 @@ def test(cluster):
 
 
 if __name__ == "__main__":
-    sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], cores=1)))
+    # A mad access server has all free space promised to it, which the core servers then allocate.
+    sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], cores=1,
+                                      options={"core": {"capacity": "1GiB", "journal": "16MiB"}})))
