@@ -52,12 +52,16 @@ static int start(const struct front_env *env, void **self, char *why, size_t why
 {
 	static const struct fs_ops ops = {.unmounted = on_unmounted};
 	const struct config *given = &env->server->config;
-	struct fs_config config = {.mount = given->mount, .source = given->name,
-	                           .project = given->project, .project_name = given->project_name,
+	struct fs_config config = {.mount = given->mount,
+	                           .source = given->name,
+	                           .project = given->project,
+	                           .project_name = given->project_name,
 	                           .as_glusterfs = given->mount_as_glusterfs,
 	                           .options = given->mount_options,
-	                           .memory = env->saved_requests, .ledger = env->server->ledger,
-	                           .device = env->kept_fd[KEPT_DEVICE], .abort_file = env->kept_fd[KEPT_ABORT],
+	                           .memory = env->saved_requests,
+	                           .ledger = env->server->ledger,
+	                           .device = env->kept_fd[KEPT_DEVICE],
+	                           .abort_file = env->kept_fd[KEPT_ABORT],
 	                           .kept = env->has_keeper};
 	const char *what = "the event loop takes no more handles";
 	struct fuse_front *f = mem_new(sizeof(*f));

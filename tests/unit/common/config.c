@@ -1,4 +1,5 @@
 #include "common/config/config.h"
+#include "common/config/front_keys.h"
 #include "common/config/mount_type.h"
 
 #include <criterion/criterion.h>
@@ -189,6 +190,24 @@ Test(config, takes_who_may_use_nfs)
 	snprintf(text, sizeof(text), access, "nfs = maybe");
 	cr_assert_lt(parse(text), 0);
 	cr_assert_not_null(strstr(why, "use yes or no"), "%s", why);
+}
+
+Test(config, names_the_front_ends_that_it_enables)
+{
+	const char *access = "[server]\nid = 19\nkind = access\nlisten = 127.1.0.9:1\ndirectory = /x\n%s\n";
+	struct front_key front;
+	char text[300];
+
+	snprintf(text, sizeof(text), access, "nfs = yes");
+	cr_assert_eq(parse(text), 0, "%s", why);
+	cr_assert(config_front_key(&c, 0, &front));
+	cr_assert_str_eq(front.key, "nfs");
+	cr_assert_not(config_front_key(&c, 1, &front));
+	cr_assert_eq(strcmp(config_protocols(&c).text, "NFS"), 0);
+	snprintf(text, sizeof(text), access, "mount = /m\nnfs = no");
+	cr_assert_eq(parse(text), 0, "%s", why);
+	cr_assert_not(config_front_key(&c, 0, &front));
+	cr_assert_eq(config_protocols(&c).text[0], '\0');
 }
 
 Test(config, a_mount_is_ours_by_type_and_source)
