@@ -99,6 +99,7 @@ function(dc_install program page)
 	install(FILES ${page} DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
 endfunction()
 install(DIRECTORY docs/ DESTINATION ${CMAKE_INSTALL_DOCDIR})
+include(common/package/old_pages.cmake)
 install(DIRECTORY common/package/templates DESTINATION ${CMAKE_INSTALL_DATADIR}/distcloud)
 
 set(parts common core-server hint-server access-server cli)

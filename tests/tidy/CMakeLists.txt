@@ -10,6 +10,8 @@ if(NOT DC_SANITIZE)
 		LABELS tidy check quick COMPUTES)
 	dc_test(guides COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/guides.py ${CMAKE_SOURCE_DIR}
 		LABELS tidy check quick COMPUTES)
+	dc_test(manual COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/manual.py ${CMAKE_SOURCE_DIR}
+		LABELS tidy check quick COMPUTES)
 	dc_test(problems COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/problems.py ${CMAKE_SOURCE_DIR}
 		LABELS tidy check quick COMPUTES)
 	dc_test(man COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/man.py ${CMAKE_SOURCE_DIR}
@@ -17,7 +19,7 @@ if(NOT DC_SANITIZE)
 	dc_test(usage COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/usage.py
 		${CMAKE_RUNTIME_OUTPUT_DIRECTORY} LABELS tidy check quick COMPUTES)
 	dc_test(types COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/types ${CMAKE_BINARY_DIR} LABELS tidy check COMPUTES)
-	dc_test(install COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/install.py ${CMAKE_BINARY_DIR}
+	dc_test(install COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/install.py ${CMAKE_BINARY_DIR}
 		LABELS tidy check quick COMPUTES)
 	dc_test(quick_covers COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/quick.py ${CMAKE_SOURCE_DIR}
 		${CMAKE_BINARY_DIR} LABELS tidy check quick COMPUTES)

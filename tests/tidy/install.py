@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """What `make install` brings: every program runs and has a manual page, the drills are whole, the configurations that the
-manual pages show are taken, and the paths that the manual names exist.
+manual pages show are taken, the paths that the manual names exist, and the pages of 0.2.0 lead to today's.
 
 usage: install.py BUILDDIR
 """
@@ -15,9 +15,13 @@ import subprocess
 import sys
 import tempfile
 
+from guides import LINK
+
 SERVERS = ("core", "hint", "access")
 UNITS = "lib/systemd/system"
 PROGRAM_OF = {"core": "core", "core2": "core", "hint": "hint", "access": "access"}   # by instance of the unit
+PAGES_OF_0_2_0 = ("by-hand design disaster formats hypervisors libvirt monitoring networks nfs operate page-cache posix "
+                  "postgresql projects promises recipes security setup traps two-rooms upgrade").split()
 
 
 def run(*args, **kw):
@@ -58,8 +62,8 @@ def check_units(prefix):
 
 
 def check_tunnel(prefix):
-    """With the drop-in of networks.md, systemd stops what uses the mount, then each server, and then the tunnel."""
-    with open(os.path.join(prefix, "share/doc/distcloud/reference/networks.md")) as f:
+    """With the drop-in of use-a-tunnel.md, systemd stops what uses the mount, then each server, and then the tunnel."""
+    with open(os.path.join(prefix, "share/doc/distcloud/how-to/use-a-tunnel.md")) as f:
         path, text = re.search(r"`/etc/systemd/system/(\S+\.conf)`.*?```ini\n(.*?)```", f.read(), re.S).groups()
     path = os.path.join(prefix, "etc", path)
     os.makedirs(os.path.dirname(path))
@@ -70,7 +74,7 @@ def check_tunnel(prefix):
             **os.environ, "SYSTEMD_LOG_LEVEL": "debug", "SYSTEMD_UNIT_PATH": f"{prefix}/etc:{prefix}/{UNITS}:"})[1]
         for order in ["After: wg-quick@wg0.service"] + ["Before: remote-fs.target"] * (name == "access"):
             if order not in said:
-                yield f"networks.md: distcloud@{name} lacks {order}"
+                yield f"use-a-tunnel.md: distcloud@{name} lacks {order}"
 
 
 def check_paths(prefix):
@@ -86,12 +90,27 @@ def check_paths(prefix):
                 yield f"{os.path.basename(page)} names /usr/{path}, which is not installed"
 
 
+def check_old_pages(prefix):
+    """Servers and alert rules of 0.2.0 go on naming them."""
+    manual = os.path.join(prefix, "share/doc/distcloud")
+    for name in PAGES_OF_0_2_0:
+        if not os.path.exists(f"{manual}/{name}.md"):
+            yield f"{name}.md of 0.2.0 is not installed"
+            continue
+        with open(f"{manual}/{name}.md") as f:
+            targets = set(LINK.findall(f.read()))
+        if targets <= {"README.md"}:
+            yield f"{name}.md leads to no page"
+        yield from (f"{name}.md leads to {to}, which is not installed" for to in targets
+                    if not os.path.isfile(f"{manual}/{to}"))
+
+
 def check_quorate(prefix):
     """Proxmox VE takes one word as a value in corosync.conf, and corosync gives its heuristics no environment."""
-    with open(os.path.join(prefix, "share/doc/distcloud/reference/small-clusters.md")) as f:
+    with open(os.path.join(prefix, "share/doc/distcloud/how-to/cluster-manager.md")) as f:
         command = re.search(r"^ *exec_\w+: (.*)$", f.read(), re.M).group(1)
     if " " in command:
-        yield f"two-rooms.md: Proxmox VE cannot read {command}"
+        yield f"cluster-manager.md: Proxmox VE cannot read {command}"
         return
     said = run(command.replace("/usr", prefix, 1), "--help", env={})
     if said != run(f"{prefix}/sbin/distcloud", "quorate", "--help"):
@@ -154,6 +173,7 @@ def check(prefix):
     yield from check_pages(prefix)
     yield from check_modules(prefix)
     yield from check_paths(prefix)
+    yield from check_old_pages(prefix)
     yield from check_quorate(prefix)
     with open(os.path.join(prefix, "share/doc/distcloud/how-to/set-up-by-hand.md")) as f:
         shared = re.search(r"^```ini\n(\[cluster\].*?)^```", f.read(), re.M | re.S).group(1)

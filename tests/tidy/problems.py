@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The manual has exactly the rows of the table of problems, the code adds each of them, and the alerts name no others.
+"""The manual lists exactly the rows of the table of problems, the code adds each of them, and the alerts name no others.
 
 usage: problems.py ROOT
 """
@@ -42,15 +42,15 @@ def faults(root):
     rows = [(*row[:4], *("".join(re.findall(r'"([^"]*)"', s)) for s in row[4:])) for row in ROW.findall(table)]
     if len(rows) != len(re.findall(r"\bX\(", table)):
         yield f"{TABLE}: a row cannot be read"
-    listed = {m[1]: re.sub(r" +", " ", m[0]) for m in re.finditer(r"(?m)^\| `([\w-]+)` \|.*", read(f"{root}/{MANUAL}"))}
+    listed = {m[1]: m[0] for m in re.finditer(r"(?m)^- \*\*`([\w-]+)`\*\*.*\n(  - To do: .*\n)?", read(f"{root}/{MANUAL}"))}
     source = "".join(read(path) for top in ("hint-server", "cli")
                      for path in glob.glob(f"{root}/{top}/**/*.c", recursive=True))
     for row in rows:
         name, code, severity, _, text, remedy = row
         yield from (f"{TABLE}: {code}: {why}" for why in check_row(*row))
-        line = re.sub(r" +", " ", f"| `{code}` | {severity.lower()} | {text.replace('|', '/')} | {remedy} |")
-        if not listed.get(code, "").startswith(line):
-            yield f"{MANUAL} needs this row, followed by its notes:\n{line}"
+        entry = f"- **`{code}`** ({severity.lower()}): {text.replace('|', '/')}\n" + (remedy and f"  - To do: {remedy}\n")
+        if listed.get(code) != entry:
+            yield f"{MANUAL} needs this entry, followed by its notes:\n{entry}"
         if not re.search(rf"\bPROBLEM_{name}\b|PROBLEM_ADD\(\w+, {name}\b", source):
             yield f"{TABLE}: nothing adds {code}"
     codes = {row[1] for row in rows}

@@ -26,9 +26,9 @@ def quick_labels(build):
 def main():
     root, build = sys.argv[1:]
     with open(os.path.join(root, "docs/reference/promises.md")) as f:
-        promises = re.findall(r"^\| \*\*(P\d+)\*\*", f.read(), re.M)
+        promises = re.findall(r"^## (P\d+)\. ", f.read(), re.M)
     if not promises:
-        sys.exit("docs/reference/promises.md has no table of promises")
+        sys.exit("docs/reference/promises.md has no promises")
     tests = quick_labels(build)
     wanted = [("sim", p) for p in promises] + [("lab", p) for p in (*promises, *FEATURES)]
     missing = [f"make test has no {kind} test for {what}: add it to QUICK in tests/{kind}/CMakeLists.txt"

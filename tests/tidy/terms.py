@@ -11,7 +11,7 @@ import re
 import subprocess
 import sys
 
-TERM = re.compile(r"\b(P[1-9]|P1[01]|A17[a-g]|[AB]\d{1,2}[a-c]?)\b")
+TERM = re.compile(r"\b(P[1-9]|P1[0-2]|A17[a-g]|[AB]\d{1,2}[a-c]?|[JR][1-9])\b")
 
 # Private words of this project, and what the manual says instead. Only those that cannot mean anything else.
 STANDARD = {
@@ -46,8 +46,8 @@ def read(*path):
 
 
 def defined(root):
-    terms = set(re.findall(r"^\| \*\*(P\d+)\*\*", read(root, "docs/reference/promises.md"), re.M))
-    for name, text in re.findall(r"^\*\*([AB]\d+)\.(.*?)(?=^\*\*|^## |\Z)", read(root, "docs/internals/traps.md"), re.M | re.S):
+    terms = set(re.findall(r"^## (P\d+)\. ", read(root, "docs/reference/promises.md"), re.M))
+    for name, text in re.findall(r"^\*\*([ABJR]\d+)\.(.*?)(?=^\*\*|^## |\Z)", read(root, "docs/internals/traps.md"), re.M | re.S):
         terms |= {name} | {name + letter for letter in re.findall(r"\(([a-g])\)", text)}
     return terms
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The recipes of docs/reference/small-clusters.md, taken from the installed page, on fresh machines with the package and Debian's
+"""The recipes of docs/how-to/cluster-manager.md, taken from the installed page, on fresh machines with the package and Debian's
 corosync, keepalived and Pacemaker. The link between two rooms is cut, and quorum, guest and address must go to the room
 that distcloud keeps. Left to themselves, all three programs would choose the other one.
 
@@ -115,7 +115,7 @@ class Rooms:
         for host in hosts:
             host.run("mount -t tmpfs shm /dev/shm; mkdir -p /var/log/distcloud /var/log/pacemaker /run/corosync-qnetd "
                      "/run/corosync-qdevice; chown hacluster /var/log/pacemaker")
-        self.page = self.osaka.run("cat /usr/share/doc/distcloud/reference/small-clusters.md")
+        self.page = self.osaka.run("cat /usr/share/doc/distcloud/how-to/cluster-manager.md")
         self.osaka.run("distcloud bootstrap --site osaka")
         self.nara.run(f"distcloud join {self.osaka.invite()} --site nara")
         self.witness.run(f"distcloud join {self.osaka.invite()} --witness")
