@@ -18,7 +18,7 @@ modprobe -d /run/r -a nfsv3 nfsv4
 cd /
 sh -e {script} >{out} 2>&1
 echo $? >{status}
-poweroff -f
+busybox poweroff -f
 """
 
 
