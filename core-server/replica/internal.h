@@ -33,7 +33,6 @@
 #define TIDY_MAPS 4
 #define TIDY_BLOCKS 1024 /* looked at in one tick */
 #define TIDY_REPAIRS 16
-#define SCRUB_EVERY (20 * NSEC_MSEC)  /* between two blocks */
 #define SCRUB_SHORT NSEC_SEC          /* after a read found no buffer: requests go first */
 #define DOUBT_BATCH 256
 #define TELL_EVERY (10 * NSEC_SEC)    /* about pages that stay bad */

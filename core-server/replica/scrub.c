@@ -1,4 +1,4 @@
-/* Scrub: reads every block and verifies its page checksums, one at a time and slowly.
+/* Scrub: reads every block and verifies its page checksums, at the pace that the store sets.
  *
  * Bad pages, found here or by a read, are remembered until a holder's install replaces them. This server
  * never repairs by itself, because only a lease holder knows which bytes are right. It tells the access
@@ -26,7 +26,10 @@ static void on_scrubbed(void *ctx, int rc, file_id_t file, uint64_t block, uint3
 	struct replica *r = ctx;
 
 	r->scrub.reading = false;
+	r->scrub.due = store_scrub_due(r->store);
 	switch (rc) {
+	case -EINPROGRESS:
+		break;
 	case 0:
 		r->stats.scrubbed++;
 		break;
@@ -110,7 +113,6 @@ static nsec_t read_tick(struct replica *r, nsec_t now)
 		return NSEC_NEVER;
 	if (now < r->scrub.due)
 		return r->scrub.due;
-	r->scrub.due = now + SCRUB_EVERY;
 	r->scrub.reading = true;
 	store_scrub_next(r->store, on_scrubbed, r);
 	return NSEC_NEVER;

@@ -14,4 +14,6 @@ enum store_bug {
 	STORE_BUG_RECORD_UNSYNCED, /* P1: a record counts as durable when it is written */
 	STORE_BUG_SECTOR_FINAL,    /* P7: a sector that cannot be read stops the server */
 	STORE_BUG_READ_BLIND,      /* P7: what the disk gives is sent with the sum it should have */
+	STORE_BUG_SCRUB_RESTLESS,  /* a scrub does not rest while others use the disk */
+	STORE_BUG_SCRUB_STARVES,   /* a scrub rests until the disk could be idle */
 };

@@ -1,5 +1,21 @@
-/* The scrubber: reads one block after the other, in the background. */
+/* The scrubber: reads one block after the other, in the background.
+ *
+ * What the disk has been given cannot be overtaken. So while others use it, the scrubber takes short steps, and
+ * rests after each for a multiple of the time that it took. That time includes the wait behind all other work, of
+ * other programs too: the slower or busier the disk, the longer the rest. The rest has a bound, so a pass ends. */
 #include "core-server/store/state.h"
+
+#define USED_LATELY (10 * NSEC_SEC) /* longer than the five seconds between a quiet guest's commits */
+#define REST_TIMES 9
+#define REST_MAX (250 * NSEC_MSEC)
+
+struct step_size {
+	uint32_t pages;
+	uint32_t runs;             /* of adjacent pages: each is a request, and a seek */
+};
+
+static const struct step_size step_shared = {.pages = 128, .runs = 4};
+static const struct step_size step_alone = {.pages = 256, .runs = 256};
 
 struct scrub {
 	struct store *store;
@@ -7,12 +23,50 @@ struct scrub {
 	uint64_t block;
 	bool started;              /* `block` is valid */
 	bool busy;
-	bool again;                /* `block` was not read for want of a buffer */
+	bool unfinished;           /* `block` goes on at `page` */
+	uint32_t page, pages;      /* ... and has so many */
+	nsec_t began, due;         /* of the last step, and of the next */
 	struct store_read read;
 	void (*done)(void *ctx, int rc, file_id_t file, uint64_t block, uint32_t bad_page);
 	void *ctx;
 	struct later later;
 };
+
+static bool disk_is_shared(const struct store *s, nsec_t now)
+{
+	return s->writes.ops_n || now - s->journal.written < USED_LATELY ||
+	       (s->reads.waited_at && now - s->reads.waited_at < USED_LATELY);
+}
+
+static nsec_t rest_after(const struct scrub *sc, nsec_t now)
+{
+	if (!disk_is_shared(sc->store, now) || PLANTED(STORE_BUG_SCRUB_RESTLESS))
+		return 0;
+	if (PLANTED(STORE_BUG_SCRUB_STARVES))
+		return USED_LATELY;
+	return MIN(REST_TIMES * (now - sc->began), REST_MAX);
+}
+
+/* The page at which a step from `first` ends. Holes cost nothing. */
+static uint32_t step_end(struct store *s, struct blk *b, uint32_t first, struct step_size left)
+{
+	const uint32_t end = b->shift ? blk_pages(b) : 0;
+	uint64_t adjacent = UINT64_MAX;
+
+	for (uint32_t p = first; p < end; p++) {
+		const struct leaf *l = index_leaf(s, b, p / LEAF_PAGES, false);
+		const unsigned i = p % LEAF_PAGES;
+
+		if (!l)
+			p |= LEAF_PAGES - 1;
+		if (!l || !(l->present >> i & 1))
+			continue;
+		if (left.pages-- == 0 || (l->loc[i] != adjacent && left.runs-- == 0))
+			return p;
+		adjacent = (uint64_t)l->loc[i] + 1;
+	}
+	return end;
+}
 
 static void on_scrub_end(struct later *l)
 {
@@ -27,6 +81,7 @@ static void on_scrub_end(struct later *l)
 static void on_scrub_read(struct store_read *r)
 {
 	struct scrub *sc = container_of(r, struct scrub, read);
+	const nsec_t now = sc->store->config.now(sc->store->config.ctx);
 	int rc = r->result;
 
 	iobuf_put(r->data.buf);
@@ -34,7 +89,12 @@ static void on_scrub_read(struct store_read *r)
 	r->data = (struct slice){0};
 	r->sums = NULL;
 	sc->busy = false;
-	sc->again = rc == -EAGAIN;
+	sc->due = now + rest_after(sc, now);
+	if (rc == 0) {
+		sc->page = (r->off + r->len) / PAGE_BYTES;
+		rc = sc->page < sc->pages ? -EINPROGRESS : 0;
+	}
+	sc->unfinished = rc == -EAGAIN || rc == -EINPROGRESS;
 	sc->done(sc->ctx, rc, r->file, r->block, r->bad_page);
 }
 
@@ -51,6 +111,7 @@ static bool scrub_advance(struct scrub *sc)
 	while (sc->file) {
 		if (store_next_block(s, sc->file, from, &sc->block, &at)) {
 			sc->started = true;
+			sc->page = 0;
 			return true;
 		}
 		sc->file = store_next_file(s, sc->file);
@@ -65,6 +126,7 @@ void store_scrub_next(struct store *s,
 {
 	struct scrub *sc = s->reads.scrub;
 	struct blk *b;
+	uint32_t end;
 
 	if (!sc) {
 		sc = s->reads.scrub = mem_new(sizeof(*sc));
@@ -74,19 +136,28 @@ void store_scrub_next(struct store *s,
 	sc->busy = true;
 	sc->done = done;
 	sc->ctx = ctx;
-	if (!sc->again && !scrub_advance(sc)) {
+	sc->began = s->config.now(s->config.ctx);
+	if (!sc->unfinished && !scrub_advance(sc)) {
 		sc->later.fn = on_scrub_end;
 		store_later(s, &sc->later);
 		return;
 	}
 	b = index_blk(s, sc->file, sc->block);
+	sc->pages = b->shift ? blk_pages(b) : 0;
+	sc->page = MIN(sc->page, sc->pages); /* the block may have gone since the last step */
+	end = step_end(s, b, sc->page, disk_is_shared(s, sc->began) ? step_shared : step_alone);
 	sc->read.file = sc->file;
 	sc->read.block = sc->block;
 	sc->read.block_shift = b->shift ? b->shift : BLOCK_SHIFT_DEFAULT;
-	sc->read.off = 0;
-	sc->read.len = b->shift ? blk_pages(b) * PAGE_BYTES : 0;
+	sc->read.off = sc->page * PAGE_BYTES;
+	sc->read.len = (end - sc->page) * PAGE_BYTES;
 	sc->read.sums_only = false;
 	sc->read.background = true;
 	sc->read.done = on_scrub_read;
 	store_read(s, &sc->read);
+}
+
+nsec_t store_scrub_due(const struct store *s)
+{
+	return s->reads.scrub ? s->reads.scrub->due : 0;
 }
