@@ -373,6 +373,23 @@ Test(replica_service, scrub_waits_for_buffers)
 	cr_assert_eq(stats().bad_pages, 1);
 }
 
+/* Each page is a run of its own, so the block takes two steps, and between them the write is recent. */
+Test(replica_service, scrub_keeps_the_pace_of_the_store_and_counts_whole_blocks)
+{
+	for (uint32_t i = 0; i < 8; i++) {
+		rig_write(0, i ? ver(1, i) : VERSION_NONE, ver(1, i + 1), 7 - i, 1, 'a');
+		drop_log();
+		checkpoint();
+	}
+	sim_disk_set_faults(rig.disk, &(struct sim_disk_faults){.read_ns = 10 * NSEC_MSEC});
+	replica_scrub(rig.replica);
+	rig_advance(90 * NSEC_MSEC);
+	cr_assert_eq(stats().scrubbed, 0);
+	rig_advance(NSEC_SEC);
+	cr_assert(!replica_scrubbing(rig.replica));
+	cr_assert_eq(stats().scrubbed, 1);
+}
+
 /* A13: a failed sync is final; nothing is acknowledged after it. */
 Test(replica_service, leaves_service_when_a_sync_fails)
 {
