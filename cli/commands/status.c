@@ -250,7 +250,7 @@ static void print_status(const json_t *status)
 	table_print(site_columns, sites);
 	json_decref(sites);
 	putchar('\n');
-	table_print(server_columns, json_object_get(status, "servers"));
+	table_print_widened(server_columns, json_object_get(status, "servers"), "addr");
 }
 
 /* Takes over `status`. */
@@ -301,7 +301,7 @@ static enum ctl_exit ctl_server_list(struct ctl *c, const char *unused UNUSED)
 	if (c->json)
 		code = ctl_print_json(json_object_get(status, "servers"));
 	else
-		table_print(server_columns, json_object_get(status, "servers"));
+		table_print_widened(server_columns, json_object_get(status, "servers"), "addr");
 	json_decref(status);
 	return code;
 }

@@ -165,7 +165,7 @@ static void print_plan(const json_t *status, const struct plan *p)
 		printf("safe now: %s, %s\n\n", p->safe ? "yes" : "no", p->why);
 	json_array_foreach(json_object_get(status, "servers"), i, s)
 		json_object_set_new(s, "needs", json_string(needs(s, p->newest)));
-	table_print(columns, json_object_get(status, "servers"));
+	table_print_widened(columns, json_object_get(status, "servers"), "addr");
 }
 
 static enum ctl_exit show(const struct ctl *c, const json_t *status, const struct plan *p)

@@ -3,7 +3,10 @@
 
 #include <arpa/inet.h>
 #include <ifaddrs.h>
+#include <linux/if_addr.h>
+#include <linux/in6.h>
 #include <net/if.h>
+#include <net/route.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -24,9 +27,10 @@ static struct addrinfo *look_up(const char *host, unsigned port, int flags)
 	return getaddrinfo(host, digits, &hints, &found) == 0 ? found : NULL;
 }
 
-/* Connecting a datagram socket only asks the routing table. */
+/* Connecting a datagram socket only asks the routing table. IPv6 would prefer a temporary address. */
 static bool source_for(const char *towards, char out[ADDR_TEXT_MAX])
 {
+	const int lasting = IPV6_PREFER_SRC_PUBLIC;
 	struct sockaddr_storage own = {0};
 	socklen_t len = sizeof(own);
 	struct addrinfo *to = NULL;
@@ -37,6 +41,8 @@ static bool source_for(const char *towards, char out[ADDR_TEXT_MAX])
 	if (config_split_address(towards, out, ADDR_TEXT_MAX, &port) < 0 || !(to = look_up(out, port, 0)))
 		return false;
 	fd = socket(to->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	if (fd >= 0 && to->ai_family == AF_INET6)
+		(void)setsockopt(fd, IPPROTO_IPV6, IPV6_ADDR_PREFERENCES, &lasting, sizeof(lasting));
 	found = fd >= 0 && connect(fd, to->ai_addr, to->ai_addrlen) == 0 &&
 	        getsockname(fd, (struct sockaddr *)&own, &len) == 0 &&
 	        inet_ntop(own.ss_family, bytes_of((struct sockaddr *)&own), out, ADDR_TEXT_MAX);
@@ -46,7 +52,68 @@ static bool source_for(const char *towards, char out[ADDR_TEXT_MAX])
 	return found;
 }
 
-/* "" if IPv4 has no default route. The kernel lists the best one first. */
+/* --- what only /proc tells of IPv6 --- */
+
+static bool parse_hex(const char *text, uint8_t out[16])
+{
+	for (unsigned i = 0; i < 16; i++)
+		if (sscanf(text + 2 * i, "%2hhx", &out[i]) != 1)
+			return false;
+	return true;
+}
+
+/* IFA_F_*; 0 for IPv4. */
+static unsigned flags_of(const struct sockaddr *sa)
+{
+	FILE *f = sa->sa_family == AF_INET6 ? fopen("/proc/net/if_inet6", "re") : NULL;
+	unsigned flags, found = 0;
+	char hex[33] = "";
+	uint8_t bytes[16];
+
+	while (f && fscanf(f, "%32s %*x %*x %*x %x %*s", hex, &flags) == 2)
+		if (parse_hex(hex, bytes) && memcmp(bytes, bytes_of(sa), sizeof(bytes)) == 0)
+			found = flags;
+	if (f)
+		fclose(f);
+	return found;
+}
+
+/* The interface of the best route to exactly this network; "" if there is none. */
+static void interface_to(const struct prefix *network, char out[IF_NAMESIZE])
+{
+	FILE *f = fopen("/proc/net/ipv6_route", "re");
+	unsigned bits, metric, flags, best = UINT32_MAX;
+	char hex[33] = "", name[IF_NAMESIZE];
+	uint8_t to[16];
+
+	out[0] = '\0';
+	while (f && fscanf(f, "%32s %x %*s %*x %*s %x %*x %*x %x %15s", hex, &bits, &metric, &flags, name) == 5) {
+		if (bits != network->bits || (flags & RTF_REJECT) || metric >= best || !parse_hex(hex, to) ||
+		    !prefix_holds(network, 6, to))
+			continue;
+		best = metric;
+		memcpy(out, name, sizeof(name));
+	}
+	if (f)
+		fclose(f);
+}
+
+/* An address from DHCPv6 has 128 bits, and a route tells the network of its link. That of a tunnel may span
+ * sites. */
+static void widen_to_link(const struct ifaddrs *a, struct prefix *network)
+{
+	struct prefix link = {.family = 6, .bits = 64};
+	char interface[IF_NAMESIZE];
+
+	memcpy(link.addr, network->addr, link.bits / 8);
+	interface_to(&link, interface);
+	if ((a->ifa_flags & IFF_BROADCAST) && strcmp(interface, a->ifa_name) == 0)
+		*network = link;
+}
+
+/* --- addresses --- */
+
+/* That of IPv4, for which the kernel lists the best route first, or else of IPv6. "": there is no default route. */
 static void default_interface(char out[IF_NAMESIZE])
 {
 	FILE *f = fopen("/proc/net/route", "re");
@@ -57,7 +124,7 @@ static void default_interface(char out[IF_NAMESIZE])
 		if (sscanf(line, "%15s %x %*x %*x %*d %*d %*d %x", out, &to, &mask) != 3)
 			to = 1;
 	if (to || mask)
-		out[0] = '\0';
+		interface_to(&(struct prefix){.family = 6}, out);
 	if (f)
 		fclose(f);
 }
@@ -72,6 +139,8 @@ static void describe(const struct ifaddrs *a, struct host *out)
 		out->network.addr[i] = own[i] & mask[i];
 		out->network.bits = (uint8_t)(out->network.bits + __builtin_popcount(mask[i]));
 	}
+	if (out->network.bits == 128)
+		widen_to_link(a, &out->network);
 	(void)inet_ntop(a->ifa_addr->sa_family, own, out->address, sizeof(out->address));
 }
 
@@ -89,7 +158,8 @@ static bool is_reachable(const struct ifaddrs *a)
 	const bool link_local = a->ifa_addr->sa_family == AF_INET ? own[0] == 169 && own[1] == 254
 	                                                          : own[0] == 0xfe && (own[1] & 0xc0) == 0x80;
 
-	return (a->ifa_flags & IFF_UP) && !(a->ifa_flags & IFF_LOOPBACK) && !link_local;
+	return (a->ifa_flags & IFF_UP) && !(a->ifa_flags & IFF_LOOPBACK) && !link_local &&
+	       !(flags_of(a->ifa_addr) & (IFA_F_TEMPORARY | IFA_F_DEPRECATED | IFA_F_DADFAILED));
 }
 
 /* How many addresses fit; *out is the first. With a default route, only the first of its interface does. */
@@ -139,6 +209,22 @@ bool host_is_plain_name(const char *text)
 	return text[0] && !text[strspn(text, plain)] && strlen(text) < sizeof(((struct map_site *)0)->name);
 }
 
+/* NULL: servers can keep it, as far as its kind tells. */
+static const char *why_unfit(const char *address)
+{
+	struct sockaddr_in6 six = {.sin6_family = AF_INET6};
+	char bare[ADDR_TEXT_MAX];
+
+	snprintf(bare, sizeof(bare), "%.*s", (int)strcspn(address, "%"), address);
+	if (inet_pton(AF_INET6, bare, &six.sin6_addr) != 1)
+		return NULL;
+	if (IN6_IS_ADDR_LINKLOCAL(&six.sin6_addr))
+		return "a link-local address, which no other network reaches";
+	if (flags_of((struct sockaddr *)&six) & IFA_F_TEMPORARY)
+		return "a temporary address, which this machine gives up within days";
+	return NULL;
+}
+
 bool host_find(const char *address, const char *towards, struct host *out)
 {
 	char name[256] = "", source[ADDR_TEXT_MAX];
@@ -153,6 +239,9 @@ bool host_find(const char *address, const char *towards, struct host *out)
 		                  "with --address, or leave that out", ctl_shown(address));
 	if (!address && towards && source_for(towards, source))
 		address = source;
+	if (address && why_unfit(address))
+		return setup_fail("%s is %s: name a lasting, routed one with --address", ctl_shown(address),
+		                  why_unfit(address));
 	if (search(address, out) == 1)
 		return true;
 	return address ? setup_fail("%s is no IP address of this machine", ctl_shown(address))

@@ -3,6 +3,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/mem.h"
+#include "common/config/host.h"
 
 #include <libgen.h>
 #include <stdatomic.h>
@@ -115,9 +116,11 @@ static void measure_disk(const char *directory, struct own_found *found)
 static struct machine_found *machine_of(struct network_found *f, const struct network_server *s)
 {
 	struct machine_found m = {.all = f, .asked = s};
+	char host[ADDR_TEXT_MAX] = "";
 	uint16_t port;
 
-	(void)!config_split_address(s->addr, m.host, sizeof(m.host), &port);
+	(void)!config_split_address(s->addr, host, sizeof(host), &port);
+	config_plain_host(host, m.host);
 	for (unsigned i = 0; i < f->machines; i++)
 		if (strcmp(f->machine[i].host, m.host) == 0 && strcmp(f->machine[i].asked->site, s->site) == 0)
 			return &f->machine[i];

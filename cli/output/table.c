@@ -47,6 +47,21 @@ void table_print(const struct column *columns, const json_t *rows)
 		print_line(columns, json_array_get(rows, i));
 }
 
+void table_print_widened(const struct column *columns, const json_t *rows, const char *key)
+{
+	struct column *widened;
+	size_t n = 0;
+
+	while (columns[n].cell)
+		n++;
+	widened = memcpy(mem_new_array(n + 1, sizeof(*widened)), columns, n * sizeof(*widened));
+	for (struct column *c = widened; c->cell; c++)
+		for (size_t i = 0; c->key && strcmp(c->key, key) == 0 && i < json_array_size(rows); i++)
+			c->width = MIN(c->width, -(int)strlen(c->cell(json_array_get(rows, i), key)));
+	table_print(widened, rows);
+	mem_free(widened);
+}
+
 const char *cell_printf(const char *fmt, ...)
 {
 	static char *cell;

@@ -1,6 +1,7 @@
 #include "cli/rpc/machines.h"
 
 #include "common/base/mem.h"
+#include "common/config/host.h"
 #include "hint-server/catalog/tokens.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,10 +28,12 @@ struct member {
 
 static void host_of(const json_t *server, char out[ADDR_TEXT_MAX])
 {
+	char host[ADDR_TEXT_MAX];
 	uint16_t port;
 
-	if (config_split_address(ctl_text(server, "addr"), out, ADDR_TEXT_MAX, &port) < 0)
-		out[0] = '\0';
+	if (config_split_address(ctl_text(server, "addr"), host, sizeof(host), &port) < 0)
+		host[0] = '\0';
+	config_plain_host(host, out);
 }
 
 static const json_t *find_id(const json_t *list, uint64_t id)
@@ -172,13 +175,14 @@ static bool is_called(const char *full, const char *name)
 
 static bool has_host(const json_t *machine, const char *name)
 {
-	char host[ADDR_TEXT_MAX];
+	char host[ADDR_TEXT_MAX], wanted[ADDR_TEXT_MAX];
 	const json_t *server;
 	size_t i;
 
+	config_plain_host(name, wanted);
 	json_array_foreach(json_object_get(machine, "servers"), i, server) {
 		host_of(server, host);
-		if (strcasecmp(host, name) == 0)
+		if (strcasecmp(host, wanted) == 0)
 			return true;
 	}
 	return is_called(ctl_text(machine, "name"), name) || is_called(ctl_text(machine, "host_name"), name);

@@ -89,7 +89,10 @@ const char *setup_finish_options(struct setup_options *o, bool joins)
 		return "--data and --mount contradict --no-data, --no-mount and --witness";
 	if ((o->page && !are_networks(o->page)) || (o->nfs && !are_networks(o->nfs)))
 		return "--page and --nfs take the networks of the clients, in up to 150 bytes, such as "
-		       "10.1.0.0/16,10.2.0.7/32";
+		       "10.1.0.0/16,10.2.0.7/32,2001:db8:1::/64";
+	if ((o->address && o->address[0] == '[') || (o->advertise && o->advertise[0] == '['))
+		return "--address and --advertise take an IPv6 address without brackets or port, such as "
+		       "2001:db8:1::10";
 	if (o->nfs && o->witness)
 		return "a witness serves no files: leave out --nfs";
 	if (no_data && no_mount && !o->witness && !o->nfs)

@@ -2,6 +2,7 @@
 
 #include "common/base/mem.h"
 #include "common/base/text.h"
+#include "common/config/host.h"
 #include "hint-server/catalog/tokens.h"
 
 #include <stdio.h>
@@ -188,10 +189,10 @@ bool plan_machine(struct plan *p, const struct setup_options *o, const struct ho
 
 	snprintf(c->machine, sizeof(c->machine), p->name_taken ? "%.20s-%" PRIu32 : "%s", h->name, p->number);
 	memcpy(c->address, h->address, sizeof(h->address));
-	snprintf(c->machine_advertise, ADDR_TEXT_MAX, "%s", o->advertise ? o->advertise : "");
+	config_plain_host(o->advertise ? o->advertise : "", c->machine_advertise);
 	if (c->project)
 		return plan_member(p, o, h, why);
-	CHECK(config_join_address(o->advertise ? o->advertise : h->address, PLAN_HINT_PORT, own.addr));
+	CHECK(config_join_address(o->advertise ? c->machine_advertise : h->address, PLAN_HINT_PORT, own.addr));
 	if (!choose_site(p, o, h, drop_hint_at(c, own.addr)))
 		return refuse(why, "the cluster has no site id left: name one of its sites with --site");
 	if ((o->witness || o->page) && hints == CONFIG_HINTS_MAX)

@@ -61,6 +61,8 @@ int config_take_address(struct parser *p, const char *key, const char *value, ch
 	    !config_copy(out, ADDR_TEXT_MAX, value))
 		return config_wrong(p, "%s \"%s\": use ADDRESS:PORT, such as 127.1.0.1:%u", key,
 		                    value, example);
+	if (config_is_link_local(host))
+		config_doubt(p, "%s \"%s\" " LINK_LOCAL, key, value);
 	if (p->section == SECTION_HINT && !config_is_address(value))
 		config_doubt(p, "%s \"%s\" of hint %u leads nowhere: use its host name or IP address, such as "
 		             "127.1.0.1:7100 or [fd00::1]:7100", key, value, p->hint->id);

@@ -32,6 +32,8 @@ int config_take_machine_address(struct parser *p, const char *value)
 {
 	char text[ADDR_TEXT_MAX] = "";
 
+	if (config_is_link_local(value))
+		return config_wrong(p, "address \"%s\" " LINK_LOCAL, value);
 	if (config_copy(p->c->address, ADDR_TEXT_MAX - 8, value)) {
 		(void)config_join_address(value, 1, text);
 		p->address_line = p->line;
@@ -40,7 +42,9 @@ int config_take_machine_address(struct parser *p, const char *value)
 	}
 	p->c->address[0] = '\0';
 	return config_wrong(p, "address \"%s\": use the IP address of this machine, without a port%s", value,
-	                    config_is_name(text) ? "; a name belongs in advertise" : "");
+	                    value[0] == '['        ? " and without brackets"
+	                    : config_is_name(text) ? "; a name belongs in advertise"
+	                                           : "");
 }
 
 int config_take_machine_name(struct parser *p, const char *value)

@@ -13,6 +13,7 @@
 #pragma once
 
 #include "common/config/config.h"
+#include "common/config/host.h"
 
 enum section { SECTION_CLUSTER, SECTION_SITE, SECTION_HINT, SECTION_MACHINE, SECTION_SERVER };
 
@@ -21,6 +22,7 @@ enum section { SECTION_CLUSTER, SECTION_SITE, SECTION_HINT, SECTION_MACHINE, SEC
 #define KEYS_MAX 56
 #define KEY_BYTES 16
 #define LINE_BYTES 200 /* inih's own limit */
+#define LINK_LOCAL "is link-local, so no other network reaches it: use a global or unique local address"
 
 struct seen_key {
 	char name[KEY_BYTES];

@@ -45,11 +45,14 @@ int config_take_machine_advertise(struct parser *p, const char *value)
 {
 	char text[ADDR_TEXT_MAX];
 
+	if (config_is_link_local(value))
+		return config_wrong(p, "advertise \"%s\" " LINK_LOCAL, value);
 	if (config_join_address(value, UINT16_MAX, text) && config_is_address(text) &&
 	    config_copy(p->c->machine_advertise, ADDR_TEXT_MAX, value))
 		return 1;
-	return config_wrong(p, "advertise \"%s\": use a host name or an IP address without a port, with %d "
-	                    "characters at most", value, ADDR_TEXT_MAX - 7);
+	return config_wrong(p, "advertise \"%s\": use a host name or an IP address without a port%s, with %d "
+	                    "characters at most", value, value[0] == '[' ? " and without brackets" : "",
+	                    ADDR_TEXT_MAX - 7);
 }
 
 /* --- sites --- */

@@ -2,6 +2,7 @@
 #include "common/config/config.h"
 
 #include "common/base/text.h"
+#include "common/config/host.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -82,6 +83,38 @@ bool config_is_ip(const char *text)
 		return false;
 	snprintf(alone, sizeof(alone), "%s/0", host);
 	return prefix_parse(alone, &one) == 0 && one.family == (text[0] == '[' ? 6 : 4);
+}
+
+static bool parse_ipv6(const char *text, struct prefix *out)
+{
+	const size_t len = strlen(text);
+	const bool brackets = len > 2 && text[0] == '[' && text[len - 1] == ']';
+	char alone[PREFIX_TEXT_MAX];
+
+	return snprintf(alone, sizeof(alone), "%.*s/128", (int)len - 2 * brackets, text + brackets) <
+	               (int)sizeof(alone) &&
+	       prefix_parse(alone, out) == 0;
+}
+
+void config_plain_host(const char *text, char out[ADDR_TEXT_MAX])
+{
+	char shortest[PREFIX_TEXT_MAX];
+	struct prefix one;
+
+	if (!parse_ipv6(text, &one)) {
+		snprintf(out, ADDR_TEXT_MAX, "%s", text);
+		return;
+	}
+	prefix_format(&one, shortest);
+	snprintf(out, ADDR_TEXT_MAX, "%.*s", (int)strcspn(shortest, "/"), shortest);
+}
+
+bool config_is_link_local(const char *host)
+{
+	static const struct prefix link_local = {.family = 6, .bits = 10, .addr = {0xfe, 0x80}};
+	struct prefix one;
+
+	return parse_ipv6(host, &one) && prefix_holds(&link_local, 6, one.addr);
 }
 
 bool config_is_name(const char *text)

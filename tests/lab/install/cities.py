@@ -1,9 +1,10 @@
-"""Machines (machine.py) with a network namespace each. The test's own namespace is the router between them: every /24
-is a bridge there, with the address that ends in 1."""
+"""Machines (machine.py) with a network namespace each. The test's own namespace is the router between them: every /24,
+or /64 of IPv6, is a bridge there, with the address that ends in 1."""
 
 import contextlib
 import glob
 import hashlib
+import ipaddress
 import json
 import os
 import re
@@ -26,6 +27,10 @@ SO_RCVBUFFORCE = 33
 def expect(ok, what):
     if not ok:
         raise Failure(what)
+
+
+def with_length(address):
+    return f"{address}/{64 if ':' in address else 24}"
 
 
 def tokens_in(text):
@@ -120,12 +125,13 @@ class Cities:
 
     def bridge(self, address):
         """Its name and its address."""
-        network = address.rpartition(".")[0]
-        name = "b" + hashlib.md5(network.encode()).hexdigest()[:8]
+        network = ipaddress.ip_interface(with_length(address)).network
+        name = "b" + hashlib.md5(str(network).encode()).hexdigest()[:8]
         if name not in self.bridges:
             self.bridges.add(name)
-            netns.batch([f"link add {name} type bridge", f"addr add {network}.1/24 dev {name}", f"link set {name} up"])
-        return name, f"{network}.1"
+            netns.batch([f"link add {name} type bridge", f"addr add {with_length(str(network[1]))} dev {name}",
+                         f"link set {name} up"])
+        return name, str(network[1])
 
     def add(self, name, lower="/"):
         self.hosts.append(Host(name, self.directory, lower))
@@ -135,7 +141,10 @@ class Cities:
         bridge, router = self.bridge(address)
         netns.batch([f"netns add {host.name}", f"link add name {host.name} type veth peer name eth0 netns {host.name}",
                      f"link set dev {host.name} master {bridge} up"])
-        netns.batch(["link set lo up", f"addr add {address}/24 dev eth0", "link set eth0 up",
+        six = ":" in address
+        if six:     # with a temporary address beside it, which the machine prefers
+            netns.sysctl(host.name, ["net.ipv6.conf.eth0.accept_dad=0", "net.ipv6.conf.eth0.use_tempaddr=2"])
+        netns.batch(["link set lo up", "link set eth0 up", f"addr add {with_length(address)} dev eth0{' mngtmpaddr' * six}",
                      f"route add default via {router}"], host.name)
         host.address = address
         run(netns.inside(host.name, ["ping", "-qc1", "-w10", router]))     # so that nobody keeps a predecessor's MAC address

@@ -63,6 +63,16 @@ Test(config_place, a_machine_advertises_its_core_and_hint_servers)
 	refused("[machine]\naddress = 0.0.0.0\ncore = 11\nsite = nara\n", "core", "nobody can connect");
 }
 
+Test(config_place, ipv6_addresses_that_cannot_work_are_explained)
+{
+	refused("[machine]\naddress = [fd00::1]\ncore = 11\nsite = nara\n", "", "without brackets");
+	refused("[machine]\naddress = FE80::1\ncore = 11\nsite = nara\n", "", "is link-local");
+	refused(CORE "advertise = [fd00::1]\n", "", "without brackets");
+	refused(CORE "advertise = fe80::1\n", "", "is link-local");
+	cr_assert_eq(parse(CORE "site = nara\n[server core]\nlisten = [fe80::1]:7100\n", "core"), 0, "%s", why);
+	cr_assert_not_null(strstr(c.doubt[c.doubts - 1], "is link-local"));
+}
+
 Test(config_place, a_name_decides_the_site)
 {
 	is(CORE "site = nara\n", "core", "192.168.1.10:7100", "192.168.1.10:7100", 3);

@@ -79,6 +79,17 @@ Test(machines, servers_without_a_name_go_by_their_address_within_a_site)
 	cr_assert_str_eq(called(servers, "10.0.0.9"), "5");
 }
 
+Test(machines, an_ipv6_address_is_the_same_in_every_spelling)
+{
+	static const char *const servers[] = {
+		"1 core a [fd00:0::A]:7100 -", "101 hint a [fd00::a]:7200 -", "2 core a [fd00::a:1]:7100 -", NULL,
+	};
+
+	cr_assert_str_eq(called(servers, "fd00::a"), "1 101");
+	cr_assert_str_eq(called(servers, "[FD00:0:0:0:0:0:0:000a]"), "1 101");
+	cr_assert_str_eq(called(servers, "fd00::"), "");
+}
+
 /* `which`: a bit for each line. */
 static bool may_stop(const char *const *lines, unsigned machines, unsigned which, const char *words)
 {
