@@ -87,7 +87,8 @@ static void interface_to(const struct prefix *network, char out[IF_NAMESIZE])
 	uint8_t to[16];
 
 	out[0] = '\0';
-	while (f && fscanf(f, "%32s %x %*s %*x %*s %x %*x %*x %x %15s", hex, &bits, &metric, &flags, name) == 5) {
+	while (f &&
+	       fscanf(f, "%32s %x %*s %*x %*s %x %*x %*x %x %15s", hex, &bits, &metric, &flags, name) == 5) {
 		if (bits != network->bits || (flags & RTF_REJECT) || metric >= best || !parse_hex(hex, to) ||
 		    !prefix_holds(network, 6, to))
 			continue;
@@ -113,7 +114,7 @@ static void widen_to_link(const struct ifaddrs *a, struct prefix *network)
 
 /* --- addresses --- */
 
-/* That of IPv4, for which the kernel lists the best route first, or else of IPv6. "": there is no default route. */
+/* That of IPv4, for which the kernel lists the best route first, or else of IPv6; "" if there is none. */
 static void default_interface(char out[IF_NAMESIZE])
 {
 	FILE *f = fopen("/proc/net/route", "re");

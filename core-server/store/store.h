@@ -226,9 +226,10 @@ uint64_t store_journal_position(const struct store *s); /* durable position; nev
  * VERSION_NONE, not complete, and the file's record loses `complete`. Count since open. */
 uint64_t store_damaged(const struct store *s);
 
-/* Scrub: verifies the next pages at or after the cursor in the background of reads; done(ctx, rc, file, block,
- * bad_page). rc 0: the block is good; ERR_CORRUPT: this is its first bad page; -EINPROGRESS: the next call goes
- * on in this block; -EAGAIN: no buffer, the next call reads the same pages; -ENOENT: end reached, cursor wraps. */
+/* Scrub: verifies the next pages at or after the cursor in the background of reads; done(ctx, rc, file,
+ * block, bad_page). rc 0: the block is good; ERR_CORRUPT: this is its first bad page; -EINPROGRESS: the next
+ * call goes on in this block; -EAGAIN: no buffer, the next call reads the same pages; -ENOENT: end reached,
+ * cursor wraps. */
 void store_scrub_next(struct store *s, void (*done)(void *ctx, int rc, file_id_t file,
                       uint64_t block, uint32_t bad_page), void *ctx);
 /* From done() on: a next call before this time would take too much of the disk from others. */

@@ -1,8 +1,9 @@
 /* The scrubber: reads one block after the other, in the background.
  *
- * What the disk has been given cannot be overtaken. So while others use it, the scrubber takes short steps, and
- * rests after each for a multiple of the time that it took. That time includes the wait behind all other work, of
- * other programs too: the slower or busier the disk, the longer the rest. The rest has a bound, so a pass ends. */
+ * What the disk has been given cannot be overtaken. So while others use it, the scrubber takes short steps,
+ * and rests after each for a multiple of the time that it took. That time includes the wait behind all other
+ * work, of other programs too: the slower or busier the disk, the longer the rest. The rest has a bound, so a
+ * pass ends. */
 #include "core-server/store/state.h"
 
 #define USED_LATELY (10 * NSEC_SEC) /* longer than the five seconds between a quiet guest's commits */

@@ -82,7 +82,8 @@ Test(machines, servers_without_a_name_go_by_their_address_within_a_site)
 Test(machines, an_ipv6_address_is_the_same_in_every_spelling)
 {
 	static const char *const servers[] = {
-		"1 core a [fd00:0::A]:7100 -", "101 hint a [fd00::a]:7200 -", "2 core a [fd00::a:1]:7100 -", NULL,
+		"1 core a [fd00:0::A]:7100 -", "101 hint a [fd00::a]:7200 -",
+		"2 core a [fd00::a:1]:7100 -", NULL,
 	};
 
 	cr_assert_str_eq(called(servers, "fd00::a"), "1 101");
