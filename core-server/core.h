@@ -40,7 +40,8 @@ struct core {
 	nsec_t valid_until;   /* as the replica was told */
 	uint64_t complete_from;
 	uint64_t map_seen;    /* newest version of the cluster map that the catalog reported */
-	bool full;            /* as logged */
+	bool full, starved;   /* as logged */
+	bool last_checkpoint; /* it is waited for */
 	bool ready_to_close, closed;
 };
 

@@ -35,6 +35,19 @@ static void tell_full(struct core *c, const struct store_space *space)
 	c->full = full;
 }
 
+static void tell_starved(struct core *c)
+{
+	const bool starved = store_starved(c->store);
+
+	if (starved && !c->starved)
+		log_warn("core.starved", "the file system of %s is so full that it refuses all writes; reads "
+		         "go on, and so does the rest once it has room: remove other files or snapshots there, "
+		         "or raise its quota", c->server.dir.path);
+	else if (!starved && c->starved)
+		log_info("core.writes", "the file system of %s takes writes again", c->server.dir.path);
+	c->starved = starved;
+}
+
 static void tell_hanging(struct core *c, bool hangs)
 {
 	if (hangs && !c->hangs)
@@ -54,7 +67,9 @@ static void on_stats(void *ctx, struct msg_heartbeat *hb)
 
 	store_get_space(c->store, &space);
 	space.free += space.coming;
-	tell_full(c, &space);
+	hb->starved = (uint8_t)replica_starved(c->replica);
+	if (!hb->starved)
+		tell_full(c, &space);
 	hb->start = replica_shown_start(c->replica);
 	hb->journal = store_journal_position(c->store);
 	hb->total = space.total;
@@ -62,7 +77,8 @@ static void on_stats(void *ctx, struct msg_heartbeat *hb)
 	hb->stale_blocks = replica_get_bad(c->replica, NULL, 0);
 	hb->map = c->map_seen;
 	hb->disk_ms = (uint32_t)(disk_oldest(c->disk, clock_boottime()) / NSEC_MSEC);
-	tell_hanging(c, hb->disk_ms * NSEC_MSEC >= DISK_HANGS_AFTER);
+	if (!hb->starved)
+		tell_hanging(c, hb->disk_ms * NSEC_MSEC >= DISK_HANGS_AFTER);
 }
 
 /* Each message names the map version it goes by. The number is only repeated in heartbeats. */
@@ -126,8 +142,8 @@ static int serve(struct core *c, char *why, size_t why_size)
 	notes_file_open(&c->notes, &c->server);
 	core_backups_start(&c->backups, &c->server);
 	c->replica = replica_new(&c->server.env, c->store, &config);
-	server_start_session(&c->server, store_start_counter(c->store), store_journal_position(c->store),
-	                     &session_ops, c);
+	server_start_session(&c->server, store_start_counter(c->store) + store_uncounted(c->store),
+	                     store_journal_position(c->store), &session_ops, c);
 	replica_set_catalog(c->replica, c->server.session);
 	c->inventory = (struct inventory){.store = c->store, .replica = c->replica,
 	                                  .session = c->server.session, .notes = &c->notes.notes};
@@ -208,7 +224,8 @@ static void on_net_gone(struct server *s)
 {
 	struct core *c = (struct core *)s;
 
-	if (s->status == EXIT_STOPPED && c->store_open)
+	c->last_checkpoint = s->status == EXIT_STOPPED && c->store_open;
+	if (c->last_checkpoint)
 		store_checkpoint(c->store, on_checkpoint, c);
 	else
 		c->ready_to_close = true;
@@ -226,12 +243,16 @@ nsec_t core_tick(struct server *s, nsec_t now)
 	struct core *c = (struct core *)s;
 	nsec_t due = NSEC_NEVER;
 
+	if (c->last_checkpoint && !c->ready_to_close && store_starved(c->store))
+		on_checkpoint(c, -ENOSPC);
 	if (c->ready_to_close) {
 		stop_store(c);
 		return NSEC_NEVER;
 	}
-	if (c->store != NULL)
+	if (c->store != NULL) {
 		due = store_tick(c->store, now);
+		tell_starved(c);
+	}
 	if (c->replica == NULL || s->stopping)
 		return due;
 	due = MIN(due, session_tick(s->session, now));

@@ -3,6 +3,7 @@
 #include "cli/network/network.h"
 
 #include "common/base/mem.h"
+#include "common/disk/file_system.h"
 
 #include <fcntl.h>
 #include <netdb.h>
@@ -122,6 +123,11 @@ static void check_mount(struct report *r, const struct config *c, const char *pa
 /* The server makes all directories of the path, so only a file can be in its way. */
 static void check_directory(struct report *r, const struct config *c, const char *path)
 {
+	char *advice = c->directory[0] && c->kind != SERVER_ACCESS ? file_system_advice(c->directory) : NULL;
+
+	if (advice)
+		report_say(r, REPORT_NOTICE, "%s", advice);
+	mem_free(advice);
 	if (c->directory[0] && find_directory(c->directory) == -ENOTDIR)
 		report_say(r, REPORT_NOTICE, "%s: this machine cannot keep data in %s: a file is in the way: "
 		           "name a directory, or a path that does not exist yet", path, c->directory);

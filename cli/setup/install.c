@@ -165,6 +165,8 @@ bool install_format(struct setup *s, const struct keyring *ca)
 		            ? !files_make_dir(server->directory, 0750) || !files_make_dir(server->mount, 0755)
 		            : ctl_format_server(s->draft, s->config.here[i].name, true) != CTL_OK)
 			return false;
+		if (server->kind != SERVER_ACCESS)
+			setup_say_file_system(s, server->directory);
 		if (!install_certify(s, server, ca))
 			return false;
 	}

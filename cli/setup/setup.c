@@ -2,6 +2,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/mem.h"
+#include "common/disk/file_system.h"
 
 #include <fcntl.h>
 #include <libgen.h>
@@ -207,4 +208,13 @@ enum ctl_exit setup_end(const struct setup *s, enum ctl_exit code, bool changed,
 		code = CTL_FAILED;
 	json_decref(o);
 	return code;
+}
+
+void setup_say_file_system(const struct setup *s, const char *dir)
+{
+	char *advice = file_system_advice(dir);
+
+	if (advice)
+		setup_say(s, "note: %s", advice);
+	mem_free(advice);
 }

@@ -3,7 +3,10 @@
  * Two backends: disk_uring_sys.c (io_uring, O_DIRECT where the file system has it) and the
  * simulator's (tests/sim: crashes lose, tear or reorder what was not synced; bit rot, full and
  * slow disks, failing fsyncs). One owner loop; completions are called from that loop, never from
- * inside disk_submit(). Offsets, lengths and memory are multiples of 4 KiB. */
+ * inside disk_submit(). Offsets, lengths and memory are multiples of 4 KiB.
+ *
+ * A write that the file system refuses for lack of space does not fail: it stays under way, and disk_tick()
+ * writes all of it again until there is room. Meanwhile the disk is *starved*. */
 #pragma once
 
 #include "common/base/base.h"
@@ -37,6 +40,8 @@ struct disk_req {
 	                                    /* read (past the end) is -ENODATA */
 	int result;
 	uint8_t era;            /* of struct disk */
+	bool refused;           /* ... which counts it in `starved` */
+	struct disk_req *next_waiting;
 	void *owner;            /* the caller's own */
 	void *backend[9];       /* the backend's own */
 };
@@ -57,7 +62,10 @@ struct disk_ops {
 	uint64_t (*size)(struct disk_file *f);
 	void (*close_file)(struct disk_file *f);
 	void (*submit)(struct disk *d, struct disk_req *req);
-	uint64_t (*free_bytes)(struct disk *d); /* of the file system beneath */
+	uint64_t (*free_bytes)(struct disk *d); /* of the file system beneath, less a margin if it needs one */
+	/* Only with `reserves_nothing`: for how many bytes of the file it has blocks. 0 when it is so full
+	 * that not even an overwrite is likely to work. */
+	uint64_t (*backed_bytes)(struct disk_file *f);
 	/* Afterwards done() is not called any more for anything submitted before, and the memory of those
 	 * requests may be freed. They may have taken effect or not, as after a crash. */
 	void (*abandon)(struct disk *d);
@@ -71,7 +79,26 @@ struct disk {
 	unsigned pending[2];
 	uint8_t era;
 	nsec_t era_began;
+	bool reserves_nothing;    /* resize() and allocate() take no blocks: only writes do */
+	unsigned starved;         /* writes that were refused, and are not complete */
+	struct disk_req *waiting; /* those of them that the backend does not have now */
+	unsigned waiting_n;
+	nsec_t again_at;          /* 0: not set */
 };
+
+/* The owner calls it after completions, and again at the time returned. */
+nsec_t disk_tick(struct disk *d, nsec_t now);
+
+static inline bool disk_starved(const struct disk *d)
+{
+	return d->starved > 0;
+}
+
+/* Nothing is under way but writes that wait for room, so the backend uses no memory of any request. */
+static inline bool disk_only_waits(const struct disk *d)
+{
+	return disk_starved(d) && d->waiting_n == d->pending[0] + d->pending[1];
+}
 
 /* How long the oldest request has been waiting, at least; exact to the time between two calls. */
 static inline nsec_t disk_oldest(struct disk *d, nsec_t now)
@@ -84,22 +111,15 @@ static inline nsec_t disk_oldest(struct disk *d, nsec_t now)
 }
 
 /* For backends: a request is complete; all requests are abandoned. */
-static inline void disk_complete(struct disk *d, struct disk_req *req)
-{
-	d->pending[req->era]--;
-	req->done(req);
-}
-
-static inline void disk_forget_pending(struct disk *d)
-{
-	d->pending[0] = d->pending[1] = 0;
-}
+void disk_complete(struct disk *d, struct disk_req *req);
+void disk_forget_pending(struct disk *d);
 
 /* A completed DISK_SYNC covers the writes completed before it was submitted, nothing else.
  * A failed one is final: the caller takes the disk out of service and never retries. */
 static inline void disk_submit(struct disk *d, struct disk_req *req)
 {
 	req->era = d->era;
+	req->refused = false;
 	d->pending[d->era]++;
 	d->ops->submit(d, req);
 }

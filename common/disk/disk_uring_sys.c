@@ -25,6 +25,7 @@
 #include "common/base/iobuf.h"
 #include "common/base/mem.h"
 #include "common/disk/blocks_sys.h"
+#include "common/disk/file_system.h"
 
 #define FREE_FOR (100 * NSEC_MSEC) /* how long an answer of statvfs() is used */
 #define BUSY_MAX (30 * NSEC_SEC)    /* a device that is busy for longer has failed */
@@ -51,7 +52,9 @@ struct disk_uring {
 	unsigned queued;           /* in the submission queue, not yet handed over */
 	struct list nops, waiting;
 	uint64_t generation;       /* incremented by every abandon() */
+	enum file_system file_system;
 	uint64_t free_bytes;
+	bool tight;                /* most of the margin is gone */
 	nsec_t free_again;
 	struct probe any, durable;
 	struct blocks_job job;
@@ -64,6 +67,8 @@ struct disk_file {
 	int job_fd;                /* Linux tells each descriptor once that a sync failed: the job must not take
 	                              that from the requests */
 	uint64_t bytes;
+	uint64_t backed;
+	nsec_t backed_again;
 };
 
 /* What a request keeps in `backend`. */
@@ -224,10 +229,27 @@ static uint64_t uring_free_bytes(struct disk *base)
 	nsec_t now = clock_boottime();
 
 	if (now >= d->free_again && fstatvfs(d->dir, &st) == 0) {
+		const uint64_t left = (uint64_t)st.f_bavail * st.f_frsize;
+		const uint64_t margin = file_system_margin(d->file_system, (uint64_t)st.f_blocks * st.f_frsize);
+
 		d->free_again = now + FREE_FOR;
-		d->free_bytes = (uint64_t)st.f_bavail * st.f_frsize;
+		d->free_bytes = left - MIN(left, margin);
+		d->tight = left < margin / 4;
 	}
 	return d->free_bytes;
+}
+
+static uint64_t uring_backed_bytes(struct disk_file *f)
+{
+	const nsec_t now = clock_boottime();
+	struct stat st;
+
+	if (now >= f->backed_again && fstat(f->fd, &st) == 0) {
+		f->backed_again = now + FREE_FOR;
+		f->backed = (uint64_t)st.st_blocks * 512;
+	}
+	(void)uring_free_bytes(&f->disk->base);
+	return f->disk->tight ? 0 : f->backed;
 }
 
 /* --- requests --- */
@@ -556,6 +578,7 @@ static const struct disk_ops ops = {
 	.close_file = uring_close_file,
 	.submit = uring_submit,
 	.free_bytes = uring_free_bytes,
+	.backed_bytes = uring_backed_bytes,
 	.abandon = uring_abandon,
 };
 
@@ -570,6 +593,8 @@ int disk_uring_open(struct disk **out, const char *dir)
 		rc = -errno;
 		goto out_free;
 	}
+	d->file_system = file_system_of(d->dir);
+	d->base.reserves_nothing = d->file_system == FILE_SYSTEM_ZFS;
 	rc = io_uring_queue_init(DISK_URING_DEPTH_MAX, &d->ring, 0);
 	if (rc < 0)
 		goto out_dir;

@@ -6,6 +6,7 @@
 #include "common/kv/kv.h"
 
 #include "common/base/mem.h"
+#include "common/disk/file_system.h"
 #include "common/kv/kv_ops.h"
 #include "common/kv/kv_view.h"
 
@@ -24,6 +25,7 @@
 #define META_PAGES 2
 /* More than LMDB writes at once, and the needs of the file system itself. */
 #define FULL_BYTES ((uint64_t)16 << 20)
+#define EXIT_START_AGAIN 75 /* RestartForceExitStatus of the service */
 #define SPARE_BYTES_MAX ((uint64_t)64 << 20)
 
 struct kv_lmdb {
@@ -56,6 +58,7 @@ static int translate(int rc)
 		return -ENOENT;
 	case MDB_MAP_FULL:
 	case MDB_TXN_FULL:
+	case EDQUOT:
 		return -ENOSPC;
 	case MDB_CORRUPTED:
 	case MDB_PAGE_NOTFOUND:
@@ -130,11 +133,14 @@ static int take_blocks(int fd, uint64_t bytes, bool grow)
  * there would raise SIGBUS. Done before LMDB locks the file: closing it drops the process's locks on it. */
 static int fill_lock_file(const struct kv_lmdb *l)
 {
-	int fd = open_file(l, "lock.mdb"), rc;
+	int fd = open_file(l, "lock.mdb"), rc = 0;
+	struct stat st;
 
 	if (fd < 0)
 		return fd;
-	rc = take_blocks(fd, LOCK_FILE_BYTES, true);
+	/* A full XFS refuses even blocks that the file has. */
+	if (fstat(fd, &st) < 0 || st.st_size != LOCK_FILE_BYTES || st.st_blocks * 512 < LOCK_FILE_BYTES)
+		rc = take_blocks(fd, LOCK_FILE_BYTES, true);
 	close(fd);
 	return rc;
 }
@@ -227,20 +233,60 @@ static int watch_mapping(const struct kv_lmdb *l)
 	return sigaction(SIGBUS, &action, NULL) < 0 ? -errno : 0;
 }
 
+static bool copies_on_write(const char *path)
+{
+	const int fd = open(path, O_PATH | O_CLOEXEC);
+	const bool copies = fd >= 0 && file_system_of(fd) != FILE_SYSTEM_IN_PLACE;
+
+	if (fd >= 0)
+		close(fd);
+	return copies;
+}
+
+/* Where overwrites take space, no blocks can be kept for the lock file. So LMDB gets a directory in memory,
+ * with a link to the data, for as long as it takes to open. Other processes are kept out by the lock of the
+ * server's directory. False: there is no such memory. */
+static bool open_from_memory(struct kv_lmdb *l, int *rc)
+{
+	char dir[] = "/dev/shm/distcloud-XXXXXX", real[PATH_MAX], *data, *link, *lock;
+
+	if (!realpath(l->path, real) || !mkdtemp(dir))
+		return false;
+	data = mem_printf("%s/data.mdb", real);
+	link = mem_printf("%s/data.mdb", dir);
+	lock = mem_printf("%s/lock.mdb", dir);
+	*rc = symlink(data, link) < 0 ? -errno : fill_lock_file(&(struct kv_lmdb){.path = dir});
+	if (*rc == 0)
+		*rc = mdb_env_open(l->env, dir, MDB_NOTLS, 0600);
+	unlink(lock);
+	unlink(link);
+	rmdir(dir);
+	mem_free(lock);
+	mem_free(link);
+	mem_free(data);
+	return true;
+}
+
+static int open_files(struct kv_lmdb *l)
+{
+	int rc;
+
+	if (copies_on_write(l->path) && open_from_memory(l, &rc))
+		return rc;
+	rc = fill_lock_file(l);
+	return rc < 0 ? rc : mdb_env_open(l->env, l->path, MDB_NOTLS, 0600);
+}
+
 static int open_env(struct kv_lmdb *l)
 {
 	MDB_txn *txn;
-	int rc;
+	int rc = mdb_env_create(&l->env);
 
-	rc = fill_lock_file(l);
-	if (rc < 0)
-		return rc;
-	rc = mdb_env_create(&l->env);
 	if (rc != 0)
 		return translate(rc);
 	rc = mdb_env_set_mapsize(l->env, l->map_bytes);
 	if (rc == 0)
-		rc = mdb_env_open(l->env, l->path, MDB_NOTLS, 0600);
+		rc = open_files(l);
 	if (rc == 0)
 		rc = mdb_txn_begin(l->env, NULL, 0, &txn);
 	if (rc == 0) {
@@ -284,9 +330,41 @@ static int lmdb_begin(struct kv *kv)
 	return translate(mdb_txn_begin(l->env, NULL, 0, &l->write));
 }
 
+/* A commit ends with a write of a meta page, and if that fails LMDB is of no use any more. So where space is
+ * short and overwrites take some, a byte of each is first written as it is. */
+static bool meta_pages_refused(const struct kv_lmdb *l)
+{
+	MDB_stat stat;
+	uint8_t byte;
+	int fd;
+
+	if (mdb_env_get_fd(l->env, &fd) != 0 || file_system_of(fd) == FILE_SYSTEM_IN_PLACE ||
+	    file_system_left(l) >= FULL_BYTES || mdb_env_stat(l->env, &stat) != 0)
+		return false;
+	for (off_t at = 0; at < (off_t)META_PAGES * stat.ms_psize; at += stat.ms_psize)
+		if (pread(fd, &byte, 1, at) == 1 && pwrite(fd, &byte, 1, at) < 0)
+			return errno == ENOSPC || errno == EDQUOT;
+	return false;
+}
+
+/* The space ran out within the commit even so. Only a new process can use the file again. */
+static void end_if_unusable(const struct kv_lmdb *l)
+{
+	static const char why[] = "distcloud: the file system became full while the index or the catalog "
+	                          "was written; nothing is lost: start the server again\n";
+	MDB_txn *txn;
+	const int rc = mdb_txn_begin(l->env, NULL, MDB_RDONLY, &txn);
+
+	if (rc == 0)
+		mdb_txn_abort(txn);
+	if (rc != MDB_PANIC)
+		return;
+	(void)!write(STDERR_FILENO, why, sizeof(why) - 1);
+	_exit(EXIT_START_AGAIN);
+}
+
 /* LMDB returns EIO when only a part of its pages could be written. Another try writes and syncs all of them
- * before anything refers to them, so the first try does no harm. A failure after that point is final within
- * LMDB itself. */
+ * before anything refers to them, so the first try does no harm. */
 static int lmdb_commit(struct kv *kv)
 {
 	struct kv_lmdb *l = lmdb_of(kv);
@@ -294,7 +372,13 @@ static int lmdb_commit(struct kv *kv)
 	int rc;
 
 	l->write = NULL;
+	if (meta_pages_refused(l)) {
+		mdb_txn_abort(txn);
+		return -ENOSPC;
+	}
 	rc = translate(mdb_txn_commit(txn));
+	if (rc == -ENOSPC)
+		end_if_unusable(l);
 	return rc == -EIO && file_system_left(l) < FULL_BYTES ? -ENOSPC : rc;
 }
 

@@ -3,6 +3,7 @@
 #include "common/base/bytes.h"
 #include "common/base/hash.h"
 #include "common/base/log.h"
+#include "common/disk/file_system.h"
 #include "common/tls/keyring.h"
 #include "common/topology/hint_list.h"
 
@@ -85,6 +86,15 @@ static int find_empty(const struct state_dir *d, char *why, size_t why_size)
 	if (dir)
 		closedir(dir);
 	return rc;
+}
+
+/* Without it the server works too, and `distcloud check` tells. */
+static void write_in_place(const char *path)
+{
+	const int rc = file_system_write_in_place(path);
+
+	if (rc < 0)
+		log_warn("server.directory", "cannot turn off copy-on-write in %s: %s", path, err_text(rc));
 }
 
 static int take_lock(struct state_dir *d, char *why, size_t why_size)
@@ -308,6 +318,10 @@ int state_dir_take(struct state_dir *d, const struct config *c, const char *belo
 		rc = take_lock(d, why, why_size);
 	if (rc < 0)
 		return rc;
+	if (format && below) {
+		write_in_place(d->path);
+		write_in_place(d->below);
+	}
 	rc = check_identity(d, c, why, why_size);
 	if (rc < 0)
 		state_dir_leave(d);

@@ -91,6 +91,7 @@ static int send_open(struct session *s)
 {
 	struct msg_heartbeat hb = get_stats(s);
 	const struct session_config *c = &s->config;
+	const bool uncounted = hb.starved == STARVED_AT_START;
 	struct msg m = {
 		.type = MSG_TYPE_op_session,
 		.dst = SERVER_LEADER,
@@ -103,7 +104,8 @@ static int send_open(struct session *s)
 			.boot = c->boot,
 			.disk = c->disk,
 			.opened = c->opened,
-			.start = MAX(hb.start, s->start),
+			.start = MAX(hb.start + uncounted, s->start),
+			.uncounted = uncounted,
 			/* Not the present position: a disk that was reset to an old image may have reached
 			 * that again. */
 			.journal = c->journal,
@@ -120,6 +122,8 @@ static int send_open(struct session *s)
 	};
 
 	s->unanswered++;
+	if (uncounted && s->env->levels.cluster < LEVEL_UNCOUNTED)
+		return 0; /* an earlier catalog would take the next start for a disk that was put back */
 	return session_send(s, &m, s->hint);
 }
 

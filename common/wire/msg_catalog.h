@@ -43,7 +43,8 @@
 #define MSG_OP_SESSION(X) \
 	OP_FIELDS(X) X(u32, server) X(u8, kind) X(u64, boot) X(u64, disk) X(u64, opened) X(u64, start) \
 	X(u64, journal) X(u64, total) X(span, addr) X(span, site) STATE_FIELDS(X) X(span, machine, 26) \
-	X(u64, receipt_key, 26) X(u16, project, 26) X(span, project_name, 26) /* access: 0 for all */
+	X(u64, receipt_key, 26) X(u16, project, 26) X(span, project_name, 26) /* access: 0 for all */ \
+	X(u8, uncounted, 27) /* core: its disk still has one less than `opened` and `start` */
 #define MSG_OP_SESSION_END(X) OP_FIELDS(X) X(u64, ended)
 /* lease: enum lease_mode wanted on the new file. value: a symlink's target. Without a name: a file that
  * goes when its creator closes it, unless op_link gave it one. umask: void under a default ACL. */

@@ -6,6 +6,9 @@
  * has seen. applied 0: none. */
 #define STATE_FIELDS(X) X(u64, timeline, 26) X(u64, applied, 26)
 
+/* A core server's file system refuses writes. AT_START: since before this start was counted on the disk. */
+enum starved { STARVED_NOT, STARVED_NOW, STARVED_AT_START };
+
 /* start, journal (core): start counter, durable journal position. wall: the time there, for status.
  * For health: disk_ms, the age of its oldest disk operation; wait_ms, of its oldest request, which is about
  * wait_ino; unreached, the first of unreached_n core servers to which it has no connection. hints:
@@ -15,7 +18,7 @@
 	X(u64, free) X(u64, stale_blocks) X(u64, dirty_bytes) X(u64, map) X(u64, wall) X(u32, disk_ms, 26) \
 	X(u32, wait_ms, 26) X(u64, wait_ino, 26) X(u32, unreached, 26) X(u16, unreached_n, 26) \
 	X(u64, hints, 26) X(u64, copies, 27) X(u8, setback, 27) X(u8, setback_moves, 27) \
-	X(u32, setback_server, 27) X(u64, setback_ino, 27)
+	X(u32, setback_server, 27) X(u64, setback_ino, 27) X(u8, starved, 27)
 /* OK, NO_SESSION, OTHER_CATALOG, OLDER_CATALOG: sent after a majority confirmed the term in a round begun after
  * the heartbeat arrived. shared_ms: how long shared leases are good after the heartbeat was sent; those
  * of an older term are void. NOT_LEADER: it is passed on should there be a leader soon. FENCED: the verdict is

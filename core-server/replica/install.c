@@ -90,6 +90,8 @@ static enum status judge(struct replica *r, struct file_state *f, const struct m
 			return STATUS_AHEAD;
 		if (r->n_changes >= CHANGES_MAX)
 			return STATUS_BUSY;
+		if (store_starved(r->store))
+			return STATUS_NO_SPACE;
 		accept_install(r, f, m);
 		return STATUS_PENDING;
 	}

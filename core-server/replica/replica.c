@@ -75,6 +75,13 @@ uint64_t replica_shown_start(const struct replica *r)
 	return r->joined ? store_start_counter(r->store) : 1;
 }
 
+enum starved replica_starved(const struct replica *r)
+{
+	if (store_uncounted(r->store))
+		return STARVED_AT_START;
+	return store_starved(r->store) ? STARVED_NOW : STARVED_NOT;
+}
+
 bool replica_fenced(const struct replica *r)
 {
 	return r->env->now(r->env) >= r->valid_until;

@@ -53,6 +53,7 @@ void replica_set_session(struct replica *r, nsec_t valid_until, uint64_t complet
  * answered to such a start. Otherwise a second start before the first registration would hide that the disk
  * is new (trap A8). */
 uint64_t replica_shown_start(const struct replica *r);
+enum starved replica_starved(const struct replica *r); /* for heartbeats */
 /* Returns when it wants to be called next. The store has its own store_tick(). */
 nsec_t replica_tick(struct replica *r, nsec_t now);
 

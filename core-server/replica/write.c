@@ -120,6 +120,8 @@ static enum status judge(struct replica *r, struct file_state *f, const struct m
 		return STATUS_AHEAD;
 	if (r->n_changes >= CHANGES_MAX)
 		return STATUS_BUSY;
+	if (store_starved(r->store)) /* it would only wait, and hold memory that reads need */
+		return STATUS_NO_SPACE;
 	accept_write(r, f, m);
 	return STATUS_PENDING;
 }

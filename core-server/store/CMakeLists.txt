@@ -8,4 +8,4 @@ dc_library(dc_store store.c
 	checkpoint/checkpoint.c checkpoint/pace.c
 	write/commit.c write/op.c write/prepare.c write/submit.c write/throttle.c
 	open/open.c open/replay.c
-	LIBS dc_wire dc_schedule dc_kv_mem)
+	LIBS dc_disk dc_wire dc_schedule dc_kv_mem)

@@ -37,5 +37,6 @@ struct store {
 	struct disk_file *data;
 	uint64_t start;
 	bool serving;
-	struct replay *replay;     /* NULL once the store is open */
+	struct early early;
+	struct replay *replay;     /* NULL once it serves */
 };

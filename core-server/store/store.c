@@ -146,13 +146,17 @@ uint64_t store_grant(struct store *s, uint64_t want)
 nsec_t store_tick(struct store *s, nsec_t now)
 {
 	struct journal *j = &s->journal;
-	nsec_t next = NSEC_NEVER;
+	nsec_t next = store_retry(s, now);
 
+	if (s->replay && store_starved(s))
+		open_early(s);
+	if (store_uncounted(s))
+		index_trim(s);
 	if (s->failed || !s->serving)
-		return NSEC_NEVER;
+		return next;
 	if (!s->checkpoints.running && checkpoint_due(s, now))
 		checkpoint_want(s);
-	next = checkpoint_tick(s, now);
+	next = MIN(next, checkpoint_tick(s, now));
 	if (!j->sealed && j->seq && !s->writes.batch.busy) {
 		if (now - j->written >= SEAL_AFTER)
 			batch_seal(s);

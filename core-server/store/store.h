@@ -15,7 +15,8 @@
  * Writes of one block are applied in the order submitted; a write's done() is called when it and
  * everything submitted before it for that block and file is durable. Changes of different files overtake
  * one another (throttle.c). Reads see durable data only.
- * A failed sync or journal write is final: the store answers ERR -EIO from then on (P1, A13). */
+ * A failed sync or journal write is final: the store answers ERR -EIO from then on (P1, A13). A write or a
+ * commit of the index that only lacks space waits for it: see store_starved(). */
 #pragma once
 
 #include "common/base/iobuf.h"
@@ -49,6 +50,8 @@ MUST_CHECK int store_format(struct disk *disk, struct kv *kv, uint64_t cluster, 
 /* Opens, replays the journal and raises the start counter. Asynchronous: done(ctx, rc) once it
  * serves. ERR_VERSION, ERR_CORRUPT, -EEXIST (foreign cluster or server), -EIO; `why` (static or in
  * the store) says what and where.
+ *
+ * If the file system refuses its first writes, done() comes as soon as it can be read: see store_uncounted().
  *
  * With read_only the journal is replayed in memory, and nothing is ever written; only getters and store_read()
  * may be called. Such a store also opens if its journal cannot be replayed to the end: store_why() then says
@@ -195,6 +198,11 @@ void store_read(struct store *s, struct store_read *r);
 /* --- space --- */
 /* For good, whatever failed: nothing can be promised any more. */
 bool store_failed(const struct store *s);
+/* The file system refuses even overwrites. Reads go on, changes wait until there is room, and nothing is
+ * promised. store_tick() tries again. */
+bool store_starved(const struct store *s);
+/* It has been starved since it was opened, and store_start_counter() is still that of the start before. */
+bool store_uncounted(const struct store *s);
 struct store_space {
 	uint64_t total, free;   /* free: after the reserve and what is promised */
 	uint64_t coming;        /* replaced, and free with the next checkpoints */

@@ -263,6 +263,10 @@
 	X(CORE_FULL, "core-full", CRITICAL, SPACE, \
 	  "{server} is full", \
 	  "add space in its site with distcloud disk add, or delete files") \
+	X(DISK_STARVED, "disk-starved", CRITICAL, DATA, \
+	  "the file system of {server} is so full that it refuses all writes, also deletes", \
+	  "remove other files or snapshots there, or raise its quota; the server then goes on by " \
+	  "itself") \
 	X(CORE_NEARLY_FULL, "core-nearly-full", ERROR, SPACE, \
 	  "{server} has {n} % of its space left", \
 	  "add space in its site with distcloud disk add, or delete files") \

@@ -189,10 +189,10 @@ void hint_recv(struct hint *h, const struct msg *m)
 
 nsec_t hint_tick(struct hint *h, nsec_t now)
 {
-	nsec_t next = NSEC_NEVER;
+	nsec_t next = disk_tick(h->disk, now);
 
 	if (h->node.failed || !h->started)
-		return NSEC_NEVER;
+		return next;
 	enter(h);
 	h->apply_rests = false;
 	node_woken(h, now);
@@ -229,7 +229,7 @@ nsec_t hint_tick(struct hint *h, nsec_t now)
 
 bool hint_disk_busy(const struct hint *h)
 {
-	return rlog_busy(voter_log(h->voter));
+	return rlog_busy(voter_log(h->voter)) && !disk_only_waits(h->disk);
 }
 
 void hint_stepdown(struct hint *h)

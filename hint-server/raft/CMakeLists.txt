@@ -6,4 +6,4 @@ endif()
 dc_library(dc_raft
 	image_sys.c log.c log_format.c log_load.c raft_change.c raft_wire.c read_index.c rejoin.c transfer_recv.c
 	transfer_send.c voter.c voter_elect.c voter_in.c voter_members.c voter_out.c voter_refill.c voter_start.c
-	LIBS dc_topology dc_kv_mem dc_wire dc_base PkgConfig::RAFT PkgConfig::XXHASH)
+	LIBS dc_disk dc_topology dc_kv_mem dc_wire dc_base PkgConfig::RAFT PkgConfig::XXHASH)

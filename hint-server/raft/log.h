@@ -1,8 +1,9 @@
 /* The voter's log on disk: entries, term and vote. Pure: all I/O through struct disk.
  *
  * Group commit: what is appended while one group is being written and synced goes with the next.
- * A failed write or sync is final (trap A13): the log never becomes durable again and failed() is
- * called once. All entries above the base are kept in memory, also those that the file no longer has
+ * A write waits for room (disk.h). A failed write or sync is final (trap A13): the log never becomes durable
+ * again and failed() is called once.
+ * All entries above the base are kept in memory, also those that the file no longer has
  * (rlog_release()).
  * One owner loop; formats stand at the top of log.c. */
 #pragma once

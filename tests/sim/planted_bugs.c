@@ -3,6 +3,7 @@
 #include "access-server/fuse/bugs.h"
 #include "access-server/nfs/bugs.h"
 #include "access-server/volume/bugs.h"
+#include "common/disk/bugs.h"
 #include "common/schedule/bugs.h"
 #include "common/wire/bugs.h"
 #include "core-server/replica/bugs.h"
@@ -425,6 +426,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(HINT_BUG_REFUSES_UNCONFIRMED), BY_SCENARIO("a16-innocent")},
         {"store-retries-sync", "A13: a failed fsync is tried again and believed",
          BUGS(STORE_BUG_SYNC_RETRIED), BY_SCENARIO("a13-sync")},
+        {"refused-only-synced", "A13: a write that lacked space is not written again",
+         BUGS(DISK_BUG_ONLY_SYNCED), BY_SCENARIO("p8-starved-two")},
         {"store-in-place", "A13: large writes go over committed pages",
          BUGS(STORE_BUG_IN_PLACE), BY_SCENARIO("a13")},
         {"store-no-data-sync", "A13: a commit does not wait for its data",

@@ -243,6 +243,8 @@ static void on_index_committed(void *ctx, int rc)
 {
 	struct store *s = ctx;
 
+	if (store_commit_waits(s, rc, on_index_committed))
+		return;
 	s->checkpoints.running->phase = PHASE_INDEX;
 	if (rc < 0)
 		index_failed(s, rc);
@@ -454,6 +456,8 @@ bool store_makes_room(const struct store *s, uint64_t *patience)
 {
 	if (*patience == 0)
 		*patience = checkpoint_frees_at(s);
+	if (store_starved(s))
+		return false;
 	return !s->failed && (s->space.limbo.n || s->space.holes.going.n || store_growing(s) ||
 	                      (s->checkpoints.running && s->checkpoints.complete < *patience));
 }

@@ -5,6 +5,8 @@
 
 #include "common/base/trace.h"
 
+#define COMMIT_AGAIN_AFTER NSEC_SEC
+
 /* Final: from here on everything is answered with the first error. */
 void store_fail(struct store *s, int rc, const char *fmt, ...)
 {
@@ -18,7 +20,7 @@ void store_fail(struct store *s, int rc, const char *fmt, ...)
 	(void)vsnprintf(s->why, sizeof(s->why), fmt, ap);
 	va_end(ap);
 	TRACE("store.failed rc", -rc, 0, 0, 0);
-	if (s->serving)
+	if (s->serving || store_uncounted(s))
 		store_kick(s);
 }
 
@@ -35,6 +37,42 @@ const char *store_why(const struct store *s)
 bool store_failed(const struct store *s)
 {
 	return s->failed != 0;
+}
+
+bool store_uncounted(const struct store *s)
+{
+	return s->early.told && !s->serving;
+}
+
+bool store_starved(const struct store *s)
+{
+	return disk_starved(s->disk) || kv_commit_left(s->kv) || store_uncounted(s);
+}
+
+bool store_commit_waits(struct store *s, int rc, void (*done)(void *store, int rc))
+{
+	if (rc != -ENOSPC || !kv_commit_left(s->kv))
+		return false;
+	s->engine.committed = done;
+	s->engine.commit_at = s->config.now(s->config.ctx) + COMMIT_AGAIN_AFTER;
+	return true;
+}
+
+nsec_t store_retry(struct store *s, nsec_t now)
+{
+	struct engine *e = &s->engine;
+	const nsec_t due = disk_tick(s->disk, now);
+	void (*done)(void *store, int rc) = e->committed;
+
+	if (!done || s->failed)
+		return due;
+	if (now < e->commit_at)
+		return MIN(due, e->commit_at);
+	if (kv_committing(s->kv)) /* the index grows */
+		return MIN(due, now + COMMIT_AGAIN_AFTER);
+	e->committed = NULL;
+	kv_commit_again(s->kv, done, s);
+	return due;
 }
 
 static void on_nop(struct disk_req *io)

@@ -6,7 +6,10 @@
  *   u64 XXH3 of the fields before
  *
  * The index (superblock in the kv) and the journal's header carry the start counter: the header is
- * written first, so it is equal or one ahead. Anything else was put together from different times. */
+ * written first, so it is equal or one ahead. Anything else was put together from different times.
+ *
+ * If these writes have to wait for room, the store is opened for reads meanwhile. Changes stay queued until
+ * they are done, so the disk is as after an interrupted start. */
 #include "core-server/store/open/replay.h"
 
 
@@ -42,29 +45,67 @@ static bool get_header(struct replay *r, const uint8_t *page, uint64_t *start)
 	return true;
 }
 
+static void on_counted(void *store, int rc)
+{
+	struct store *s = store;
+	struct replay *r = s->replay;
+
+	if (store_commit_waits(s, rc, on_counted))
+		return;
+	if (rc < 0)
+		store_fail(s, rc, "the start counter could not be written to the index: %s", err_text(rc));
+	if (s->failed) {
+		open_finish(r, rc < 0 ? rc : s->failed);
+		return;
+	}
+	s->start = r->sb.start + 1;
+	s->serving = true;
+	journal_note_written(s);
+	store_kick(s);
+	open_finish(r, 0);
+}
+
 static void serve(struct replay *r)
 {
 	struct store *s = r->store;
+	struct superblock sb = r->sb;
 	int rc = kv_begin(s->kv);
 
 	if (!rc) {
-		r->sb.start++;
-		rc = format_put_super(s->kv, &r->sb);
+		sb.start++;
+		rc = format_put_super(s->kv, &sb);
 		if (rc < 0)
 			kv_abort(s->kv);
 		else
 			rc = kv_commit(s->kv);
 	}
-	if (rc < 0) {
-		store_fail(s, rc, "the start counter could not be written to the index: %s", err_text(rc));
-		open_finish(r, rc);
+	on_counted(s, rc);
+}
+
+static void on_early_synced(struct disk_req *io)
+{
+	struct store *s = io->owner;
+	struct replay *r = s->replay;
+
+	if (io->result < 0)
+		store_fail(s, io->result, "a sync of the journal failed: %s", err_text(io->result));
+	if (!r)
 		return;
-	}
 	s->start = r->sb.start;
-	s->serving = true;
-	journal_note_written(s);
-	store_kick(s);
-	open_finish(r, 0);
+	s->early.told = true;
+	r->done(r->ctx, s->failed);
+}
+
+/* What was replayed may not be durable yet, if only the process had died. A disk that never was registered has
+ * nothing to serve. */
+void open_early(struct store *s)
+{
+	struct store_file book;
+
+	if (s->early.begun || !s->replay->sb.start || !store_get_file(s, FILE_BOOK, &book))
+		return;
+	s->early.begun = true;
+	store_io(s, &s->early.sync, DISK_SYNC, s->journal.file, 0, NULL, 0, on_early_synced);
 }
 
 /* The page where the next record may go, a zero page, then header block A, sync, header block B,
@@ -307,5 +348,6 @@ void open_finish(struct replay *r, int rc)
 		s->serving = true;
 	}
 	replay_free(s);
-	done(ctx, rc);
+	if (!s->early.told)
+		done(ctx, rc);
 }

@@ -213,7 +213,7 @@ static int begin_read(struct reading *rd)
 
 	if (s->failed)
 		return s->failed;
-	if (!s->serving)
+	if (!s->serving && !store_uncounted(s))
 		return -EAGAIN;
 	if (r->block_shift < BLOCK_SHIFT_MIN || r->block_shift > BLOCK_SHIFT_MAX)
 		return -EINVAL;

@@ -2,13 +2,35 @@
 #include "common/topology/capacity.h"
 #include "core-server/store/state.h"
 
+/* Bytes of the data file for which the file system has yet to find blocks. */
+static uint64_t owed(const struct store *s)
+{
+	const uint64_t bytes = (s->space.pages - s->space.holes.given.pages) * PAGE_BYTES;
+
+	return s->disk->reserves_nothing ? bytes - MIN(bytes, s->disk->ops->backed_bytes(s->data)) : 0;
+}
+
+uint64_t space_room(const struct store *s)
+{
+	const uint64_t left = s->disk->ops->free_bytes(s->disk), taken = owed(s);
+
+	return left - MIN(left, taken);
+}
+
+/* Pages of the data file that cannot be written, since others have taken the file system's space. */
+static uint64_t pages_without_room(const struct store *s)
+{
+	const uint64_t taken = owed(s);
+
+	return taken ? DIV_UP(taken - MIN(taken, s->disk->ops->free_bytes(s->disk)), PAGE_BYTES) : 0;
+}
+
 /* Pages by which the data file can grow, including blocks that it gave back and can take again. */
 static uint64_t more_pages(const struct store *s)
 {
 	const struct space *sp = &s->space;
 
-	return MIN(sp->pages_max - sp->pages + sp->holes.given.pages,
-	           s->disk->ops->free_bytes(s->disk) / PAGE_BYTES);
+	return MIN(sp->pages_max - sp->pages + sp->holes.given.pages, space_room(s) / PAGE_BYTES);
 }
 
 static uint64_t total_pages(const struct store *s)
@@ -81,7 +103,7 @@ uint64_t space_index_allows(const struct store *s, uint64_t held)
 uint64_t space_index_lacks(const struct store *s, uint64_t pages)
 {
 	uint64_t need = space_index_need(s, pages * PAGE_BYTES), used, total;
-	uint64_t held = kv_held(s->kv), room = s->disk->ops->free_bytes(s->disk);
+	uint64_t held = kv_held(s->kv), room = space_room(s);
 
 	kv_space(s->kv, &used, &total);
 	if (total)
@@ -107,14 +129,17 @@ static uint64_t taken_beside(const struct store *s)
 void store_get_space(struct store *s, struct store_space *out)
 {
 	const struct space *sp = &s->space;
-	uint64_t left = (space_pages_left(s) - MIN(space_pages_left(s), taken_beside(s))) * PAGE_BYTES;
+	const uint64_t unusable = taken_beside(s) + pages_without_room(s);
+	uint64_t left = (space_pages_left(s) - MIN(space_pages_left(s), unusable)) * PAGE_BYTES;
 
 	out->total = total_pages(s) * PAGE_BYTES;
 	out->reserve = space_kept_back(s) * PAGE_BYTES;
 	out->granted = sp->granted;
 	out->free = left > out->reserve + sp->granted ? left - out->reserve - sp->granted : 0;
-	out->free = MIN(out->free, space_index_allows(s, kv_held(s->kv) + MIN(s->disk->ops->free_bytes(s->disk),
+	out->free = MIN(out->free, space_index_allows(s, kv_held(s->kv) + MIN(space_room(s),
 	                                                                      UINT64_MAX - kv_held(s->kv))));
 	out->coming = (sp->superseded + sp->cutting + sp->next.pages + sp->cut.pages + sp->limbo.pages +
 	               sp->holes.going.pages) * PAGE_BYTES;
+	if (store_starved(s))
+		out->free = out->coming = 0;
 }

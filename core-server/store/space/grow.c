@@ -51,6 +51,12 @@ static uint64_t step_pages(const struct store *s, uint64_t lacks)
 	return MAX(MIN(most, MAX(s->space.pages, 256)), lacks);
 }
 
+/* A file system that reserves nothing refuses nothing, either. */
+static bool has_room(const struct store *s, uint64_t pages)
+{
+	return !s->disk->reserves_nothing || pages <= space_room(s) / PAGE_BYTES;
+}
+
 /* True if it got all. */
 static bool fill_holes(struct store *s, uint64_t pages)
 {
@@ -58,7 +64,8 @@ static bool fill_holes(struct store *s, uint64_t pages)
 	unsigned n;
 	struct disk_range *v = holes_last(s, pages, &n);
 
-	if (grown(s, s->disk->ops->allocate(s->data, v, n)))
+	if (has_room(s, MIN(pages, s->space.holes.given.pages)) &&
+	    grown(s, s->disk->ops->allocate(s->data, v, n)))
 		holes_filled(s, v, n);
 	else
 		all = false;
@@ -68,7 +75,8 @@ static bool fill_holes(struct store *s, uint64_t pages)
 
 static bool resize(struct store *s, uint64_t pages)
 {
-	if (s->failed || !grown(s, s->disk->ops->resize(s->data, pages * PAGE_BYTES)))
+	if (s->failed || !has_room(s, pages - s->space.pages) ||
+	    !grown(s, s->disk->ops->resize(s->data, pages * PAGE_BYTES)))
 		return false;
 	space_set_pages(s, pages);
 	return true;
@@ -117,7 +125,7 @@ bool grow_data_start(struct store *s, uint64_t pages)
 
 	if (!lacks || g->data)
 		return lacks > 0;
-	room = s->disk->ops->free_bytes(s->disk) / PAGE_BYTES;
+	room = space_room(s) / PAGE_BYTES;
 	if (s->failed || now_of(s) < g->data_again ||
 	    lacks > MIN(room, sp->pages_max - sp->pages + sp->holes.given.pages))
 		return false;

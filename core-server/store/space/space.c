@@ -113,7 +113,7 @@ bool store_grow_for(struct store *s, uint64_t want)
 	struct store_space now;
 	uint64_t give;
 
-	if (s->failed)
+	if (s->failed || store_starved(s))
 		return false;
 	store_get_space(s, &now);
 	if (now.free < want && store_growing(s))
@@ -128,7 +128,7 @@ uint64_t space_grant(struct store *s, uint64_t want)
 	struct store_space now;
 	uint64_t give;
 
-	if (s->failed)
+	if (s->failed || store_starved(s))
 		return 0;
 	store_get_space(s, &now);
 	give = MIN(want, now.free);

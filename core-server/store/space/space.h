@@ -66,6 +66,7 @@ void space_use_committed(struct store *s);
 
 /* --- capacity.c --- */
 
+uint64_t space_room(const struct store *s);       /* bytes that the file system can still give */
 uint64_t space_kept_back(const struct store *s);  /* pages of the reserve */
 uint64_t space_pages_left(const struct store *s); /* not used or reserved, if the file grows as far as it can */
 uint64_t space_spare(const struct store *s); /* free pages of the file that nobody was promised */

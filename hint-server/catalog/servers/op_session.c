@@ -195,6 +195,18 @@ static bool keeps_site(const struct catalog *c, const struct server_record *s, c
 	       op->disk == s->disk && !(s->flags & CATALOG_SERVER_DRAINED);
 }
 
+/* A start that the disk had no room to count is judged like any other, but not remembered: the next process may
+ * come with the same number. Heartbeats tell when the disk has it. */
+static void keep_counters(struct server_record *s, const struct msg_op_session *op, bool same_life)
+{
+	const bool uncounted = op->uncounted && op->kind == SERVER_CORE && op->start > 1 && op->opened > 1;
+
+	if (uncounted && same_life)
+		return;
+	s->opened = op->opened - uncounted;
+	s->start = op->start - uncounted;
+}
+
 /* Whether the server may have a session, from what is remembered; *s takes what it shows.
  *
  * A server without a disk has no counter of its own: it is told the one remembered here and comes
@@ -243,8 +255,7 @@ static enum status recognise(struct catalog *c, const struct msg_op_session *op,
 		s->site = find_site(c->map, op->site, addr);
 	s->boot = op->boot;
 	s->disk = op->disk;
-	s->opened = op->opened;
-	s->start = op->start;
+	keep_counters(s, op, same_life);
 	s->journal = same_life ? MAX(s->journal, op->journal) : op->journal;
 	s->total = op->total;
 	memcpy(s->addr, addr, sizeof(s->addr));

@@ -149,6 +149,8 @@ static void judge_server(struct hint *h, const struct catalog_server *s, json_t 
 		problem_add(status, &(struct problem){why_down(h, s), .server = s->id});
 	} else if (PLANTED(HINT_BUG_HEALTH_DEAF)) {
 		return;
+	} else if (sess->stats.starved) {
+		PROBLEM_ADD(status, DISK_STARVED, .server = s->id);
 	} else if (sess->stats.disk_ms * NSEC_MSEC >= DISK_HANGS_AFTER) {
 		PROBLEM_ADD(status, DISK_HANGS, .server = s->id, .n = sess->stats.disk_ms / 1000);
 	} else {

@@ -42,6 +42,8 @@ static void judge_space(struct hint *h, json_t *status)
 
 		if (s.kind != SERVER_CORE || total == 0 || left >= MAX(total / LOW_PART, FULL_BYTES))
 			continue;
+		if (sess->stats.starved) /* named for that: to delete files would not help */
+			continue;
 		struct problem p = {PROBLEM_CORE_SPACE_LOW, .server = s.id, .n = 100 * left / total};
 
 		if (!(s.flags & CATALOG_SERVER_DRAINED) && left < MAX(total / NEARLY_FULL_PART, FULL_BYTES))

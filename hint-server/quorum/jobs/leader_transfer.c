@@ -53,7 +53,7 @@ void leader_transfer(struct hint *h, uint16_t site, enum reserve worst)
 /* At once, since this server applies nothing and answers no heartbeats. */
 void leader_transfer_if_full(struct hint *h)
 {
-	if (reserve_stuck(h) && !reserve_busy(h) && !PLANTED(HINT_BUG_FULL_LEADS))
+	if (reserve_of(h) == RESERVE_NONE && !reserve_busy(h) && !PLANTED(HINT_BUG_FULL_LEADS))
 		leader_transfer(h, 0, RESERVE_LOW);
 }
 

@@ -5,7 +5,8 @@
  * answers to term checks. The leader refuses what makes the catalog grow while too few voters are left
  * that are not full: NO_SPACE. All else goes on, from the reserve. A commit that has no space even so is
  * kept and tried again: until then nothing more is applied here, and the voter lags as if its disk were slow;
- * if it leads it hands over. There is room again when the file system says so, or when enough was deleted. */
+ * if it leads it hands over. There is room again when the file system says so, or when enough was deleted.
+ * The same holds while a write of its log waits for room (common/disk/disk.h). */
 #include "hint-server/quorum/state.h"
 
 #include "common/base/trace.h"
@@ -23,6 +24,11 @@ bool reserve_busy(const struct hint *h)
 	return kv_committing(h->kv) || h->node.copies.install.step;
 }
 
+static bool has_none(const struct hint *h)
+{
+	return reserve_stuck(h) || disk_starved(h->disk);
+}
+
 static void judge(struct hint *h)
 {
 	uint64_t used, total, reserve = h->config.reserve_bytes;
@@ -30,11 +36,11 @@ static void judge(struct hint *h)
 
 	kv_space(h->kv, &used, &total);
 	used += h->node.batch.bytes + h->node.batch.committing_bytes; /* as it will be after the commits */
-	full = reserve_stuck(h) || (h->node.reserve.failed && MIN(kv_held(h->kv), total) < used + reserve);
+	full = has_none(h) || (h->node.reserve.failed && MIN(kv_held(h->kv), total) < used + reserve);
 	if (full != h->node.reserve.full)
 		TRACE("hint.full full used held", full, used, kv_held(h->kv), 0);
 	h->node.reserve.full = full;
-	voter_choke(h->voter, reserve_stuck(h));
+	voter_choke(h->voter, has_none(h));
 }
 
 static int hold(struct kv *kv, void *arg)
@@ -100,7 +106,7 @@ nsec_t reserve_tick(struct hint *h, nsec_t now)
 
 enum reserve reserve_of(const struct hint *h)
 {
-	return reserve_stuck(h) ? RESERVE_NONE : h->node.reserve.full ? RESERVE_LOW : RESERVE_ENOUGH;
+	return has_none(h) ? RESERVE_NONE : h->node.reserve.full ? RESERVE_LOW : RESERVE_ENOUGH;
 }
 
 bool reserve_full(const struct hint *h, const struct hint_voter *v)

@@ -6,7 +6,7 @@ replicas cannot hold the data and not before, fsync never for want of space, wha
 stays, reads and deletes go on, a server starts on a full disk, and once there is space everything
 goes on.
 
-usage: full_disk.py BINDIR DIRECTORY
+usage: [FILE_SYSTEM=xfs] [SECTOR=4096] full_disk.py BINDIR DIRECTORY
 """
 
 import errno
@@ -14,53 +14,21 @@ import itertools
 import mmap
 import os
 import shutil
-import subprocess
 import sys
 import time
 
 import lab_paths  # noqa: F401
-from cluster import Cluster, Failure, main_guard, run, wait_for
+from cluster import Cluster, Failure, main_guard, wait_for
+from file_systems import MIB, FileSystem
 from posix_calls import write_back
 
-MIB = 1 << 20
 
-
-class Disk:
-    """A file system of its own for one server, and somebody else who fills it."""
+class Disk(FileSystem):
+    """A file system of its own for one server."""
 
     def __init__(self, server, mib):
-        self.server = server
-        self.base = os.path.join(server.cluster.root + "-disks", str(server).replace("/", "-"))
-        self.mount, self.image = self.base + ".mnt", self.base + ".img"
+        super().__init__(os.path.join(server.cluster.root + "-disks", str(server).replace("/", "-")), mib)
         server.directory = os.path.join(self.mount, "server")
-        self.mib = mib
-
-    def make(self):
-        os.makedirs(self.mount)
-        with open(self.image, "wb") as f:
-            f.truncate(self.mib * MIB)
-        run(["mkfs.ext4", "-q", "-m", "0", self.image])
-        run(["mount", "-o", "loop", self.image, self.mount])
-
-    def remove(self):
-        subprocess.run(["umount", "-l", self.mount], stderr=subprocess.DEVNULL)
-
-    def fill(self):
-        """To the last block."""
-        fd = os.open(os.path.join(self.mount, "foreign"), os.O_WRONLY | os.O_CREAT)
-        size = os.fstat(fd).st_size
-        for step in (16 * MIB, MIB, 4096):
-            try:
-                while True:
-                    os.posix_fallocate(fd, size, step)
-                    size += step
-            except OSError as e:
-                if e.errno != errno.ENOSPC:
-                    raise
-        os.close(fd)
-
-    def free(self):
-        os.unlink(os.path.join(self.mount, "foreign"))
 
 
 class Writer:

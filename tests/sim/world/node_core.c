@@ -43,6 +43,7 @@ static void on_stats(void *ctx, struct msg_heartbeat *hb)
 	store_get_space(n->store, &space);
 	hb->start = replica_shown_start(n->replica);
 	hb->journal = store_journal_position(n->store);
+	hb->starved = (uint8_t)replica_starved(n->replica);
 	hb->disk_ms = (uint32_t)(disk_oldest(n->disk, node_clock(n)) / NSEC_MSEC);
 	hb->total = space.total + ((uint64_t)n->gib << 30);
 	hb->free = space.free + space.coming + ((uint64_t)n->gib << 30);
@@ -89,7 +90,7 @@ static void on_open(void *ctx, int rc)
 	n->serving = true;
 	node_session_config(n, &session);
 	session.disk = store_disk_id(n->store);
-	session.opened = store_start_counter(n->store);
+	session.opened = store_start_counter(n->store) + store_uncounted(n->store);
 	session.journal = store_journal_position(n->store);
 	session.seen = n->seen;
 	config.boot = session.boot;

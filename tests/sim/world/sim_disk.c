@@ -21,6 +21,7 @@
  * Bit rot. A bit of a page flips, as read and on the medium.
  * Full. Files grow within the size of the file system; past it resize gives -ENOSPC.
  * Discarded pages are the file system's again: a write there gives -ENOSPC.
+ * Starved. Nothing grows, and every write gives -ENOSPC or -EDQUOT, perhaps after its first pages.
  * Wipe, rollback. Between two stores: an empty disk, or the medium as it was at a snapshot.
  * Latency. A base per kind, plus bytes, plus jitter: so requests overtake one another. Or one at a time.
  *
@@ -82,7 +83,10 @@ struct sim_disk {
 	struct disk_file files[FILES_MAX];
 	struct sim_write *log;      /* unsynced writes, in order of submission */
 	struct sim_io *ios;
-	bool fail_next_sync, fail_next_write, fail_all;
+	bool fail_next_sync, fail_next_write, fail_all, starved;
+	uint64_t starve_at;
+	void (*starve)(void *ctx);
+	void *starve_ctx;
 	uint64_t crash_at;
 	void (*on_crash)(void *ctx);
 	void *crash_ctx;
@@ -196,7 +200,7 @@ static uint64_t sim_free_bytes(struct disk *base)
 	struct sim_disk *d = self(base);
 	uint64_t used = used_bytes(d);
 
-	return d->bytes > used ? d->bytes - used : 0;
+	return d->bytes > used && !d->starved ? d->bytes - used : 0;
 }
 
 static int sim_resize(struct disk_file *f, uint64_t bytes)
@@ -333,6 +337,11 @@ static bool sync_fails(struct sim_disk *d)
 	return fail;
 }
 
+static int sync_error(const struct sim_disk *d)
+{
+	return d->faults.syncs_lack_space ? -ENOSPC : -EIO;
+}
+
 /* The sync that is part of a durable write. */
 static int end_durable(struct sim_disk *d, struct sim_write *w)
 {
@@ -352,7 +361,17 @@ static int end_durable(struct sim_disk *d, struct sim_write *w)
 		if (!fail || e == w)
 			write_free(d, e);
 	}
-	return fail ? -EIO : 0;
+	return fail ? sync_error(d) : 0;
+}
+
+static int refuse_write(struct sim_disk *d, struct sim_write *w)
+{
+	w->len = PAGE_BYTES * random_below(&d->random, w->len / PAGE_BYTES);
+	w->answered = ++d->tickets;
+	pages_put(&w->file->seen, w->off, w->data, w->len);
+	if (!w->len)
+		write_free(d, w);
+	return random_below(&d->random, 2) ? -ENOSPC : -EDQUOT;
 }
 
 static int end_write(struct sim_disk *d, struct sim_io *io)
@@ -363,6 +382,8 @@ static int end_write(struct sim_disk *d, struct sim_io *io)
 		write_free(d, w);
 		return -ENOSPC;
 	}
+	if (d->starved)
+		return refuse_write(d, w);
 	if (d->fail_next_write) {
 		d->fail_next_write = false;
 		return -EIO; /* stays in the log unanswered: a crash decides what the medium has of it */
@@ -404,7 +425,7 @@ static int end_sync(struct sim_disk *d, struct sim_io *io)
 	bool fail = sync_fails(d);
 
 	sync_covers(d, io, !fail);
-	return fail ? -EIO : 0;
+	return fail ? sync_error(d) : 0;
 }
 
 /* The power goes instead of this answer. */
@@ -415,6 +436,8 @@ static bool crash_now(struct sim_disk *d, struct sim_io *io)
 	if (io->req->op != DISK_WRITE && io->req->op != DISK_SYNC)
 		return false;
 	d->ops++;
+	if (d->starve_at && !--d->starve_at)
+		d->starve(d->starve_ctx);
 	if (!d->crash_at || --d->crash_at)
 		return false;
 	if (io->req->op == DISK_SYNC && random_below(&d->random, 2))
@@ -701,6 +724,20 @@ uint64_t sim_disk_used(const struct disk *base)
 void sim_disk_set_bytes(struct disk *d, uint64_t bytes)
 {
 	self(d)->bytes = bytes;
+}
+
+void sim_disk_starve(struct disk *d, bool on)
+{
+	self(d)->starved = on;
+}
+
+void sim_disk_starve_at(struct disk *base, uint64_t n, void (*starve)(void *ctx), void *ctx)
+{
+	struct sim_disk *d = self(base);
+
+	d->starve_at = n;
+	d->starve = starve;
+	d->starve_ctx = ctx;
 }
 
 void sim_disk_set_faults(struct disk *d, const struct sim_disk_faults *f)

@@ -23,6 +23,7 @@ struct sim_disk_faults {
 	unsigned slow_sync_permille;        /* syncs that take slow_sync_ns */
 	nsec_t slow_sync_ns;
 	unsigned fail_sync_permille;        /* syncs that fail; what they should cover is dropped */
+	bool syncs_lack_space;              /* they fail with -ENOSPC instead of -EIO */
 	unsigned fail_read_permille;        /* reads that give -EIO */
 	unsigned lost_write_permille;       /* reported done, never reach the medium */
 	unsigned misdirected_write_permille; /* land a few pages away, in the same file */
@@ -59,6 +60,10 @@ void sim_disk_fail_next_write(struct disk *d); /* -EIO; some of it may be there 
 void sim_disk_fail_all(struct disk *d, bool on); /* every request gives -EIO */
 uint64_t sim_disk_used(const struct disk *d);  /* bytes of its files */
 void sim_disk_set_bytes(struct disk *d, uint64_t bytes); /* size of the file system: full when used */
+/* Somebody else has filled a file system that copies on write, or has made room again. */
+void sim_disk_starve(struct disk *d, bool on);
+/* Calls starve(ctx) just before the n-th write or sync from now is answered (0: never). */
+void sim_disk_starve_at(struct disk *d, uint64_t n, void (*starve)(void *ctx), void *ctx);
 void sim_disk_wipe(struct disk *d);            /* a new, empty disk; only between stores */
 void sim_disk_snapshot(struct disk *d);        /* remembers what is durable now ... */
 void sim_disk_rollback(struct disk *d);        /* ... and goes back to it; only between stores */

@@ -1,6 +1,7 @@
 #include "tests/sim/world/sim_kv.h"
 
 #include "common/kv/kv_behind.h"
+#include "common/kv/kv_ops.h"
 
 #define WRITTEN_MAX (30 * NSEC_MSEC)
 #define HEARD_MAX (2 * NSEC_MSEC)
@@ -100,6 +101,25 @@ void sim_kv_fini(struct sim_kv *s)
 void sim_kv_fill(struct sim_kv *s, uint64_t left)
 {
 	kv_mem_fill(s->below, left);
+}
+
+static int refuse(struct kv *below)
+{
+	below->ops->abort(below);
+	return -ENOSPC;
+}
+
+void sim_kv_starve(struct sim_kv *s, bool on)
+{
+	static const struct kv_ops *plain;
+	static struct kv_ops starved;
+
+	if (!plain) {
+		plain = s->below->ops;
+		starved = *plain;
+		starved.commit = refuse;
+	}
+	s->below->ops = on ? &starved : plain;
 }
 
 void sim_kv_crash(struct sim_kv *s)

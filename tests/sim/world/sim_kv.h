@@ -23,4 +23,5 @@ void sim_kv_init(struct sim_kv *s, uint64_t seed, const struct sim_disk_env *env
 void sim_kv_fini(struct sim_kv *s);
 void sim_kv_crash(struct sim_kv *s);
 void sim_kv_fill(struct sim_kv *s, uint64_t left); /* kv_mem_fill() */
+void sim_kv_starve(struct sim_kv *s, bool on);     /* every commit lacks space, however small */
 void sim_kv_wipe(struct sim_kv *s); /* an empty one; not while a server uses it */

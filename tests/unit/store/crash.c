@@ -49,6 +49,7 @@ struct trial {
 	unsigned inflight;
 	file_id_t resting;         /* deleted, and mostly not made anew at once */
 	uint64_t position;         /* of the journal, when last something was answered */
+	bool disk_starves, index_starves;
 	bool over;                 /* rot was found and said: nothing more to learn */
 	uint8_t *work, *got;
 	char error[256];
@@ -65,6 +66,7 @@ struct request {
 };
 
 static struct request *requests;
+struct crash_counts crash_counts;
 
 static void fail(struct trial *t, const char *what, const struct model_block *b, uint64_t x)
 {
@@ -498,6 +500,66 @@ static void verify(struct trial *t)
 		fail(t, "replay found damage where only power was cut", NULL, 0);
 }
 
+/* --- a file system without room --- */
+static void starve(struct trial *t, bool disk, bool index)
+{
+	t->disk_starves = disk;
+	t->index_starves = index;
+	sim_disk_starve(t->g.disk, disk);
+	sim_kv_starve(&t->g.index, index);
+}
+
+/* After a snapshot, btrfs refuses the writes to some files and takes those to others. */
+static void on_starve(void *ctx)
+{
+	struct trial *t = ctx;
+	const uint32_t which = t->o->starve_at ? 1 + 2 * below(t, 2) : 1 + below(t, 3);
+
+	crash_counts.starved++;
+	starve(t, which & 1, which & 2);
+}
+
+static void check_starved(struct trial *t)
+{
+	struct store_space space;
+
+	if (store_failed(t->g.store) && !t->o->sync_fails)
+		fail(t, "lack of space has ended the store", NULL, 0);
+	if (!store_starved(t->g.store))
+		return;
+	store_get_space(t->g.store, &space);
+	if (space.free || store_grant(t->g.store, PAGE_BYTES))
+		fail(t, "space is promised while nothing can be written", NULL, space.free);
+}
+
+/* Nothing but time has to pass. */
+static void make_room(struct trial *t)
+{
+	sim_disk_starve_at(t->g.disk, 0, NULL, NULL);
+	starve(t, false, false);
+	for (unsigned i = 0; i < 30 && !t->g.stopped && store_starved(t->g.store); i++)
+		rig_sleep(&t->g, 100 * NSEC_MSEC);
+	if (!t->g.stopped && !store_failed(t->g.store) && store_starved(t->g.store))
+		fail(t, "it does not notice that there is room", NULL, 0);
+}
+
+static int open_starved(struct trial *t)
+{
+	rig_open_begin(&t->g);
+	for (unsigned i = 0; i < 30 && !t->g.opened && !t->g.stopped; i++)
+		rig_sleep(&t->g, 20 * NSEC_MSEC);
+	crash_counts.opened_starved += t->g.opened && store_uncounted(t->g.store);
+	return t->g.opened ? t->g.open_rc : -EINTR;
+}
+
+/* As a server does when it has registered. */
+static void write_book(struct trial *t)
+{
+	const struct store_file book = {0};
+
+	CHECK(rig_do(&t->g, &(struct store_req){.op = STORE_FILE, .file = FILE_BOOK, .record = &book}) == 0);
+}
+
 /* --- rounds --- */
 static void on_crash(void *ctx)
 {
@@ -532,7 +594,7 @@ static void restart(struct trial *t)
 		t->g.stopped = false;
 		if (tries < 3 && random_below(&t->r, 4) == 0) /* a power cut while it opens */
 			sim_disk_crash_at(t->g.disk, 1 + random_below(&t->r, 8), on_crash, t);
-		rc = rig_open(&t->g);
+		rc = t->o->starves ? open_starved(t) : rig_open(&t->g);
 		if (!t->g.stopped)
 			break;
 	}
@@ -545,12 +607,16 @@ static void restart(struct trial *t)
 	}
 }
 
-static void round_of(struct trial *t)
+static void round_of(struct trial *t, unsigned round)
 {
 	unsigned depth = 1 + (unsigned)random_below(&t->r, 12);
 	unsigned steps = 10 + (unsigned)random_below(&t->r, 120);
 
-	if (random_below(&t->r, 8))
+	if (t->o->starve_at && round == 0)
+		sim_disk_starve_at(t->g.disk, t->o->starve_at, on_starve, t);
+	else if (t->o->starves)
+		sim_disk_starve_at(t->g.disk, 1 + below(t, steps), on_starve, t);
+	if (random_below(&t->r, 8) && !(t->o->starve_at && round == 0))
 		sim_disk_crash_at(t->g.disk, 1 + random_below(&t->r, steps * 2), on_crash, t);
 	if (t->o->sync_fails && random_below(&t->r, 2))
 		sim_disk_fail_next_sync(t->g.disk);
@@ -561,10 +627,16 @@ static void round_of(struct trial *t)
 			;
 		if (!t->g.stopped && random_below(&t->r, 20) == 0)
 			rig_sleep(&t->g, (nsec_t)random_below(&t->r, 100) * NSEC_MSEC);
+		if (t->o->starves && !t->g.stopped)
+			check_starved(t);
+		if ((t->disk_starves || t->index_starves) && !t->g.stopped && below(t, 40) == 0)
+			make_room(t);
 	}
 	if (t->g.stopped || t->error[0])
 		return;
 	if (random_below(&t->r, 2)) { /* quiet: all is answered, nothing may be lost */
+		if (t->o->starves)
+			make_room(t);
 		rig_run(&t->g);
 		if (!t->g.stopped && t->inflight)
 			fail(t, "requests are never answered", NULL, t->inflight);
@@ -584,7 +656,7 @@ static void setup(struct trial *t)
 		.commit_tables = t->o->seed % 2 ? 2 + t->o->seed / 2 % 8 : 0,
 		.remove_commits = 1,
 	};
-	struct sim_disk_faults f = {.jitter_percent = 100};
+	struct sim_disk_faults f = {.jitter_percent = 100, .syncs_lack_space = t->o->starves};
 	static const uint8_t shifts[FILES] = {16, 17, 19};
 
 	random_seed(&t->r, t->o->seed);
@@ -612,10 +684,13 @@ const char *crash_run(const struct crash_options *o)
 	plant_only(o->bug);
 	t->o = o;
 	trace_clear();
+	crash_counts = (struct crash_counts){0};
 	setup(t);
 	restart(t);
+	if (o->starves)
+		write_book(t);
 	for (unsigned i = 0; i < o->rounds && !t->error[0] && !t->over; i++) {
-		round_of(t);
+		round_of(t, i);
 		if (t->error[0])
 			break;
 		if (o->rot)
@@ -623,7 +698,11 @@ const char *crash_run(const struct crash_options *o)
 		restart(t);
 		if (!t->error[0] && !t->over)
 			verify(t);
-		if (!t->error[0] && !t->over && random_below(&t->r, 3) == 0 && settle(t) == 0)
+		if (t->error[0] || t->over || random_below(&t->r, 3))
+			continue;
+		if (o->starves)
+			make_room(t);
+		if (!t->error[0] && settle(t) == 0)
 			verify_index(t);
 	}
 	memcpy(error, t->error, sizeof(error));

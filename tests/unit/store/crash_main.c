@@ -1,4 +1,4 @@
-/* store_crash FIRST COUNT [BUG [full] [sync] [rot]]: runs seeds; prints those that break a promise.
+/* store_crash FIRST COUNT [BUG [full] [sync] [rot] [starve]]: runs seeds; prints those that break a promise.
  * BUG is a position in enum store_bug, from 1; 0: none. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,6 +19,7 @@ int main(int argc, char **argv)
 	for (int i = 4; i < argc; i++) {
 		o.full_disk = o.full_disk || strcmp(argv[i], "full") == 0;
 		o.sync_fails = o.sync_fails || strcmp(argv[i], "sync") == 0;
+		o.starves = o.starves || strcmp(argv[i], "starve") == 0;
 		o.rot = o.rot || strcmp(argv[i], "rot") == 0;
 	}
 	for (o.seed = first; o.seed < first + count; o.seed++) {

@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 #include <signal.h>
 
+#include "common/disk/bugs.h"
 #include "core-server/store/bugs.h"
 #include "core-server/store/store.h"
 #include "tests/unit/store/crash.h"
@@ -36,6 +37,31 @@ Test(store_crash, keeps_its_promises_when_syncs_fail)
 	cr_assert_eq(broken(20001, 200, (struct crash_options){.rounds = 4, .sync_fails = true}), 0);
 }
 
+Test(store_crash, keeps_its_promises_while_the_file_system_refuses_writes)
+{
+	cr_assert_eq(broken(40001, 100, (struct crash_options){.rounds = 4, .starves = true}), 0);
+	cr_assert_eq(broken(50001, 50, (struct crash_options){.rounds = 4, .starves = true,
+	                                                      .sync_fails = true}), 0);
+}
+
+Test(store_crash, may_run_out_of_room_at_every_operation)
+{
+	unsigned opened = 0, operations = 0;
+
+	for (uint64_t seed = 1; seed <= 3; seed++) {
+		struct crash_options o = {.rounds = 1, .starves = true};
+
+		do {
+			o.starve_at++;
+			cr_assert_eq(broken(seed, 1, o), 0, "at operation %" PRIu64, o.starve_at);
+			opened += crash_counts.opened_starved;
+			operations++;
+		} while (crash_counts.starved);
+	}
+	cr_assert_gt(operations, 100);
+	cr_assert_gt(opened, 10, "it is read after a start without room");
+}
+
 /* P7: what rotted is refused, named or shown by an older journal position, never returned. */
 Test(store_crash, returns_nothing_rotten)
 {
@@ -47,6 +73,18 @@ Test(store_crash, finds_a_failed_sync_tried_again)
 {
 	cr_assert_gt(broken(1, 20, (struct crash_options){.rounds = 4, .sync_fails = true,
 	                                                  .bug = STORE_BUG_SYNC_RETRIED}), 0);
+}
+
+Test(store_crash, finds_a_sync_that_waits_for_room)
+{
+	cr_assert_gt(broken(1, 40, (struct crash_options){.rounds = 4, .starves = true, .sync_fails = true,
+	                                                  .bug = DISK_BUG_SYNC_WAITS}), 0);
+}
+
+Test(store_crash, finds_a_refused_write_that_is_only_synced)
+{
+	cr_assert_gt(broken(1, 40, (struct crash_options){.rounds = 4, .starves = true,
+	                                                  .bug = DISK_BUG_ONLY_SYNCED}), 0);
 }
 
 Test(store_crash, finds_large_writes_in_place)

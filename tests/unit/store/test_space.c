@@ -284,3 +284,46 @@ Test(store_space, gives_much_deleted_space_back_within_seconds)
 	rig_sleep(&rig, 5 * NSEC_SEC);
 	cr_assert_eq(free_now(), before);
 }
+
+static uint64_t pool_left, data_backed;
+
+static uint64_t zfs_free_bytes(struct disk *d UNUSED)
+{
+	return pool_left;
+}
+
+static uint64_t zfs_backed_bytes(struct disk_file *f UNUSED)
+{
+	return data_backed;
+}
+
+/* As on ZFS, where a file can grow without taking anything. */
+Test(store_space, promises_only_what_is_left_if_the_file_system_reserves_nothing)
+{
+	static struct disk_ops ops;
+	struct store_space sp;
+	uint64_t granted = 0, more;
+
+	rig_fini(&rig);
+	rig_init(&rig, 1, 256u << 20, &config);
+	ops = *rig.disk->ops;
+	ops.free_bytes = zfs_free_bytes;
+	ops.backed_bytes = zfs_backed_bytes;
+	rig.disk->ops = &ops;
+	rig.disk->reserves_nothing = true;
+	pool_left = 20u << 20;
+	cr_assert_eq(rig_open(&rig), 0);
+	while ((more = store_grant(rig.store, 1u << 20)) > 0)
+		granted += more;
+	store_get_space(rig.store, &sp);
+	cr_assert_eq(sp.total, pool_left);
+	cr_assert_eq(granted, sp.total - sp.reserve);
+
+	store_grant_return(rig.store, granted);
+	pool_left = 0;
+	store_get_space(rig.store, &sp);
+	cr_assert_eq(sp.free, 0, "others have taken what the file never had");
+	data_backed = sp.total;
+	store_get_space(rig.store, &sp);
+	cr_assert_eq(sp.free, granted, "pages that were written once can be written again");
+}
