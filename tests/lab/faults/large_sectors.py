@@ -16,7 +16,7 @@ import isolate
 from file_systems import FileSystem
 
 TESTS = ["kill_all.py", "rescue.py", "restore.py"]
-SMALL = {"LAB_SMALL": "yes", "ROUNDS": "2", "FILES": "1000"}
+SMALL = {"LAB_SMALL": "yes", "ROUNDS": "2"}
 
 
 def refuses_small_sectors(directory):
