@@ -1,10 +1,11 @@
-/* policy show, policy set: what happens when one of two data sites is away. */
+/* policy show, policy set: what happens when one of two data sites is away, and compression between sites. */
 #include "cli/commands/commands.h"
 
 #include <stdio.h>
 
 static const struct command_option option_alone = {.name = "alone", .has_value = true};
 static const struct command_option option_prefer = {.name = "prefer", .has_value = true};
+static const struct command_option option_compression = {.name = "compression", .has_value = true};
 
 const char ctl_two_sites_note[] =
 	"note: while exactly two sites have core servers, a new cluster lets one go on alone when the other is "
@@ -28,21 +29,30 @@ static void print_policy(const json_t *policy)
 	if (*ctl_text(policy, "verdict"))
 		printf("verdict:  the link was cut, and %s goes on\n", ctl_text(policy, "verdict"));
 	if (!json_is_true(json_object_get(policy, "applies")))
-		puts("notice:   this has no effect now: it needs exactly two sites with core servers");
+		puts("notice:   alone and prefer have no effect now: they need exactly two sites with core "
+		     "servers");
+	if (strcmp(ctl_text(policy, "compression"), "on") == 0)
+		puts("compression: on: file data is compressed between sites, unless the link is too fast");
+	else
+		puts("compression: off");
 }
 
 static enum ctl_exit ctl_policy_show(struct ctl *c, const char *none UNUSED)
 {
 	const char *alone = ctl_value(c, &option_alone), *prefer = ctl_value(c, &option_prefer);
-	json_t *args = json_pack("{s:s*, s:s*}", "alone", alone, "prefer", prefer), *reply = NULL;
+	const char *compression = ctl_value(c, &option_compression);
+	json_t *args = json_pack("{s:s*, s:s*, s:s*}", "alone", alone, "prefer", prefer, "compression",
+	                         compression);
+	json_t *reply = NULL;
 	enum ctl_exit code = CTL_OK;
 	int rc;
 
 	if (!args) {
-		fputs("distcloud: --alone and --prefer take text; see distcloud policy set --help\n", stderr);
+		fputs("distcloud: --alone, --prefer and --compression take text; "
+		      "see distcloud policy set --help\n", stderr);
 		return CTL_USAGE;
 	}
-	rc = ctl_ask_leader(c, "policy", args, &reply);
+	rc = ctl_ask_leader(c, compression ? "policy-compression" : "policy", args, &reply);
 	if (rc == -EREMOTEIO)
 		fprintf(stderr, "distcloud: policy: %s\n", ctl_text(reply, "error"));
 	if (rc < 0)
@@ -58,31 +68,35 @@ static enum ctl_exit ctl_policy_show(struct ctl *c, const char *none UNUSED)
 
 static enum ctl_exit ctl_policy_set(struct ctl *c, const char *none)
 {
-	if (ctl_has(c, &option_alone) || ctl_has(c, &option_prefer))
+	if (ctl_has(c, &option_alone) || ctl_has(c, &option_prefer) || ctl_has(c, &option_compression))
 		return ctl_policy_show(c, none);
-	fputs("distcloud: policy set needs --alone or --prefer; see distcloud policy set --help\n", stderr);
+	fputs("distcloud: policy set needs --alone, --prefer or --compression; "
+	      "see distcloud policy set --help\n", stderr);
 	return CTL_USAGE;
 }
 
 const struct command command_policy_show = {
 	.words = "policy show",
-	.summary = "whether one of two data sites goes on alone",
+	.summary = "whether one of two sites goes on alone; compression",
 	.help = "usage: distcloud policy show\n\n"
-	        "Says what happens when one of exactly two data sites is away.\n",
+	        "Says what happens when one of exactly two data sites is away, and whether file data is\n"
+	        "compressed between sites.\n",
 	.run = ctl_policy_show,
 };
 
 static const char policy_set_help[] =
-	"usage: distcloud policy set [--alone go-on|wait] [--prefer SITE]\n\n"
-	"For a cluster with exactly two data sites. With go-on, one site confirms writes alone while the\n"
-	"other is away; those writes would be lost with it. With wait, fsync waits for both. If only the\n"
-	"link between the two is cut, the site goes on that files depend on already, or else the leader's,\n"
-	"or else the preferred one.\n";
+	"usage: distcloud policy set [--alone go-on|wait] [--prefer SITE] [--compression on|off]\n\n"
+	"--alone and --prefer are for a cluster with exactly two data sites. With go-on, one site confirms\n"
+	"writes alone while the other is away; those writes would be lost with it. With wait, fsync waits\n"
+	"for both. If only the link between the two is cut, the site goes on that files depend on already,\n"
+	"or else the leader's, or else the preferred one.\n\n"
+	"--compression on compresses file data between sites, however many there are. It is off by default:\n"
+	"the sizes of packets then reveal something about the content, even with TLS.\n";
 
 const struct command command_policy_set = {
 	.words = "policy set",
-	.summary = "change that, or which of them is preferred",
+	.summary = "change these, or which site is preferred",
 	.help = policy_set_help,
-	.options = OPTIONS(&option_alone, &option_prefer),
+	.options = OPTIONS(&option_alone, &option_prefer, &option_compression),
 	.run = ctl_policy_set,
 };

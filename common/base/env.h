@@ -22,4 +22,6 @@ struct env {
 	/* send() uses the cluster's level, and new behaviour asks for it. The session or the catalog raises
 	 * it. */
 	struct levels levels;
+	/* The cluster's policy: file data is compressed between sites. The session or the catalog sets it. */
+	bool compress;
 };

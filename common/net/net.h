@@ -9,6 +9,7 @@
 #include <uv.h>
 
 #include "common/base/env.h"
+#include "common/net/compressor.h"
 #include "common/wire/msg.h"
 
 struct net;
@@ -22,6 +23,8 @@ struct net_config {
 	uint64_t cluster;
 	uint64_t boot;
 	struct levels *levels;     /* the owner's; a dialed hint server's greeting raises it. May be NULL */
+	const bool *compress;      /* the owner's: file data for other sites is compressed. May be NULL */
+	uint16_t site;             /* its own; 0: none */
 	uint64_t identity;         /* of its directory, sent to peers; 0: none */
 	const char *addr;          /* where it is reached, sent to peers; may be NULL */
 	const char *bind_addr;     /* local address of outgoing connections: decides our site; NULL: any */
@@ -116,6 +119,7 @@ bool net_on_its_way(const struct net *n, server_id_t peer, file_id_t file, uint6
 struct net_stats {
 	uint64_t frames_in, frames_out, bytes_in, bytes_out, bad_frames, refused, reconnects;
 	uint64_t crowded_out; /* connections closed because there were too many */
+	struct compressor_stats compression;
 };
 void net_get_stats(const struct net *n, struct net_stats *out);
 struct report_link;

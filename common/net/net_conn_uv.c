@@ -31,7 +31,7 @@ struct conn *conn_new(struct net *n, bool dialed)
 	c->net = n;
 	c->dialed = dialed;
 	rx_init(&c->rx);
-	outbox_init(&c->out, n->config.server, n->config.levels);
+	outbox_init(&c->out, n->config.server, n->config.levels, &n->compressor);
 	c->heard = clock_boottime();
 	set_state(c, CONN_DIALING);
 	CHECK(uv_tcp_init(n->loop, &c->tcp) == 0);

@@ -148,6 +148,7 @@ struct net {
 	struct peer *peers;
 	struct shortcut *shortcuts;
 	struct net_keys keys;
+	struct compressor compressor;
 	struct net_stats stats;
 	uint64_t queued;        /* bytes, on all connections ever */
 };

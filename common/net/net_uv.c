@@ -174,6 +174,11 @@ static unsigned conns_max(void)
 	return (unsigned)MIN((rlim_t)NET_CONNS_MAX, MAX(files.rlim_cur / 2, (rlim_t)1));
 }
 
+static nsec_t stopwatch(const struct compressor *z UNUSED)
+{
+	return clock_boottime();
+}
+
 int net_new(struct net **out, uv_loop_t *loop, const struct net_config *c,
             const struct net_ops *ops, void *ctx)
 {
@@ -202,6 +207,7 @@ int net_new(struct net **out, uv_loop_t *loop, const struct net_config *c,
 		mem_free(n);
 		return -EIO;
 	}
+	n->compressor = (struct compressor){.on = c->compress, .site = c->site, .stopwatch = stopwatch};
 	n->keys.knocks.seed = uv_hrtime();
 	n->binds = c->bind_addr != NULL;
 	if (c->config_path)
@@ -226,6 +232,7 @@ void net_handle_closed(struct net *n)
 	peer_free_all(n);
 	names_free_shortcuts(n);
 	tls_context_free(n->keys.context);
+	compressor_fini(&n->compressor);
 	mem_free(n);
 }
 
@@ -366,4 +373,5 @@ bool net_on_its_way(const struct net *n, server_id_t peer, file_id_t file, uint6
 void net_get_stats(const struct net *n, struct net_stats *out)
 {
 	*out = n->stats;
+	out->compression = n->compressor.stats;
 }

@@ -3,9 +3,13 @@
  * Heartbeats, votes, acknowledgements and requests without data go out at once. File data waits in a fair
  * queue (common/schedule/fair.h) until the window (common/schedule/window.h) has room, and large payloads go
  * in parts, so that nothing stands behind more than a few milliseconds of other files' data. The requests
- * that change a file keep their order. Below LEVEL_PARTS everything goes out at once. */
+ * that change a file keep their order. Below LEVEL_PARTS everything goes out at once.
+ *
+ * File data is compressed as it leaves the queue, a part at a time. The window counts the bytes on the link,
+ * and the queue those of the files. */
 #pragma once
 
+#include "common/net/compressor.h"
 #include "common/net/tx.h"
 #include "common/schedule/fair.h"
 #include "common/schedule/window.h"
@@ -16,13 +20,15 @@ struct outbox {                    /* read-only outside outbox.c, but for `tx` a
 	struct tx tx;
 	server_id_t src, dst;          /* of the frames that it makes itself */
 	const struct levels *levels;
+	struct compressor *compressor; /* may be NULL */
+	uint16_t peer_site;            /* by its pongs, so 0 for a release that cannot expand */
 	struct fair_queue queue;
 	struct window window;
 	struct parcel *lane[WIRE_LANES]; /* those whose payload is sent in part */
 	uint64_t lane_bytes;           /* the size of these payloads */
 };
 
-void outbox_init(struct outbox *o, server_id_t src, const struct levels *levels);
+void outbox_init(struct outbox *o, server_id_t src, const struct levels *levels, struct compressor *z);
 void outbox_fini(struct outbox *o);
 
 /* 0, or -EAGAIN if about `limit` bytes are unsent. A file that has nothing waiting gets in up to twice that. */

@@ -2,6 +2,7 @@
 
 #include "common/base/iobuf_shared.h"
 #include "common/base/mem.h"
+#include "common/net/compressor.h"
 
 #define BUF_BYTES (64u << 10)
 /* From this size on, the rest of a payload is read directly into its buffer. */
@@ -40,6 +41,7 @@ void rx_fini(struct rx *rx)
 		if (rx->lanes[i].buf)
 			iobuf_put(lane_end(rx, &rx->lanes[i]));
 	mem_free(rx->lanes);
+	mem_free(rx->compressed);
 	iobuf_put(rx->payload);
 	mem_free(rx->buf);
 	*rx = (struct rx){0};
@@ -171,6 +173,8 @@ static int expect_part(struct rx *rx)
 		return rc;
 	if (m.part.lane >= WIRE_LANES || m.part.bytes == 0 || m.part.bytes > m.part.total)
 		return ERR_CORRUPT;
+	if (m.part.compressed && (m.part.bytes > PIECE_BYTES_MAX || m.part.compressed >= m.part.bytes))
+		return ERR_CORRUPT;
 	if (!rx->lanes)
 		rx->lanes = mem_new_array(WIRE_LANES, sizeof(*rx->lanes));
 	lane = &rx->lanes[m.part.lane];
@@ -179,9 +183,28 @@ static int expect_part(struct rx *rx)
 	if (m.part.total != lane->total || m.part.bytes > lane->total - lane->got)
 		return ERR_CORRUPT;
 	rx->filling = lane;
-	rx->to = lane->buf->data + lane->got;
-	rx->wanted = m.part.bytes;
-	lane->got += m.part.bytes;
+	rx->part = m.part;
+	if (m.part.compressed && !rx->compressed)
+		rx->compressed = mem_new(PIECE_BYTES_MAX);
+	rx->to = m.part.compressed ? rx->compressed : lane->buf->data + lane->got;
+	rx->wanted = m.part.compressed ? m.part.compressed : m.part.bytes;
+	return 0;
+}
+
+/* The bytes of a part are here. */
+static int take_part(struct rx *rx)
+{
+	const struct span compressed = {rx->compressed, rx->part.compressed};
+	struct rx_lane *lane = rx->filling;
+
+	if (compressed.len && piece_expand(compressed, lane->buf->data + lane->got, rx->part.bytes) < 0)
+		return ERR_CORRUPT;
+	lane->got += rx->part.bytes;
+	if (lane->got == lane->total)
+		rx->full = lane;
+	rx->filling = NULL;
+	rx->held = true;
+	release(rx);
 	return 0;
 }
 
@@ -254,11 +277,9 @@ int rx_next(struct rx *rx, struct msg *m)
 
 	release(rx);
 	while ((rc = complete(rx)) == 1 && rx->filling) {
-		if (rx->filling->got == rx->filling->total)
-			rx->full = rx->filling;
-		rx->filling = NULL;
-		rx->held = true;
-		release(rx);
+		rc = take_part(rx);
+		if (rc < 0)
+			return rc;
 	}
 	if (rc != 1)
 		return rc;

@@ -3,7 +3,7 @@
  *
  * Headers, bodies and small payloads arrive through a buffer, many frames by one read; of a large
  * payload the rest goes straight into the iobuf that is handed on. A payload that comes in parts (outbox.h)
- * is put together there, too: the owner sees whole frames only. */
+ * is put together there, too, and compressed parts are expanded: the owner sees whole frames only. */
 #pragma once
 
 #include "common/wire/msg.h"
@@ -30,6 +30,8 @@ struct rx {
 	struct rx_lane *filling;   /* the frame is a part for this one */
 	struct rx_lane *full;      /* the next frame is the one that this payload belongs to */
 	uint64_t lane_bytes;
+	struct msg_part part;      /* the one that fills it */
+	uint8_t *compressed;       /* PIECE_BYTES_MAX, from the first compressed part on */
 };
 
 void rx_init(struct rx *rx);

@@ -140,9 +140,14 @@ void tx_add_slice(struct tx *tx, struct slice s)
 	tx->added += s.len;
 }
 
-void tx_add(struct tx *tx, const struct msg *m)
+void tx_add_head(struct tx *tx, const struct msg *m)
 {
 	msg_encode(m, extend(tx, msg_head_bytes(m)));
+}
+
+void tx_add(struct tx *tx, const struct msg *m)
+{
+	tx_add_head(tx, m);
 	tx_add_slice(tx, m->payload);
 }
 

@@ -30,6 +30,7 @@ void tx_init(struct tx *tx);
 void tx_fini(struct tx *tx);
 void tx_set_chunk_bytes(struct tx *tx, size_t bytes); /* so many copied bytes need no new memory */
 void tx_add(struct tx *tx, const struct msg *m);
+void tx_add_head(struct tx *tx, const struct msg *m);           /* without its payload */
 void tx_add_bytes(struct tx *tx, const uint8_t *p, size_t len); /* copies them */
 void tx_add_slice(struct tx *tx, struct slice s);               /* takes a reference of its own */
 /* Seals the first `max` pieces at most and returns how many; they stay until consumed. */

@@ -36,7 +36,8 @@ static uint64_t env_random(struct env *env)
 
 void server_env_init(struct server *s)
 {
-	s->env = (struct env){env_now, env_wall, env_send, env_random, levels_at_start(this_release.level)};
+	s->env = (struct env){env_now, env_wall, env_send, env_random,
+	                      .levels = levels_at_start(this_release.level)};
 }
 
 /* --- messages --- */
@@ -311,6 +312,8 @@ int server_start_net(struct server *s, char *why, size_t why_size)
 		.cluster = s->config.cluster,
 		.boot = s->boot,
 		.levels = &s->env.levels,
+		.compress = &s->env.compress,
+		.site = s->config.own_site,
 		.identity = s->identity,
 		.addr = s->config.advertise,
 		.bind_addr = host,

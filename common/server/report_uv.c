@@ -49,6 +49,9 @@ static void fill_server(void *ctx, struct server_report *r)
 	net_get_stats(s->net, &net);
 	f->sent_bytes = net.bytes_out;
 	f->received_bytes = net.bytes_in;
+	f->compression_before = net.compression.before;
+	f->compression_after = net.compression.after;
+	f->compression_declined = net.compression.declined;
 	r->links = net_get_links(s->net, r->link, REPORT_LINKS_MAX);
 	if (s->ops->report)
 		s->ops->report(s, r);

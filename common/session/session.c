@@ -474,6 +474,7 @@ static void note_verdict(struct session *s, const struct msg_heartbeat_reply *r,
 		return;
 	s->outvoted = r->status == STATUS_FENCED;
 	s->outvoted_at = n->sent;
+	s->env->compress = r->compress != 0;
 }
 
 /* Replies may overtake each other. */

@@ -80,8 +80,12 @@ void code_server_report(struct coder *c, struct server_report *r)
 	}
 	if (!c->writes)
 		r->detailed = c->in.left > 0;
-	if (r->detailed)
-		code_details(c, &r->details);
+	if (!r->detailed)
+		return;
+	code_details(c, &r->details);
+	code_number(c, &r->figures.compression_before);
+	code_number(c, &r->figures.compression_after);
+	code_number(c, &r->figures.compression_declined);
 }
 
 void code_host_report(struct coder *c, struct host_report *r)

@@ -62,6 +62,7 @@ struct figures {
 #define X(name) uint64_t name;
 	FIGURES(X)
 #undef X
+	uint64_t compression_before, compression_after, compression_declined; /* sent with the details */
 	struct histogram loop;         /* iterations of the event loop */
 	struct io_meter io;            /* access: requests of programs; core and hint: of the disk */
 	unsigned reasons;

@@ -22,6 +22,7 @@
 #define LEVEL_NAMED_SITES 26 /* sites without a prefix of their own; a core server keeps its site */
 #define LEVEL_PARTS 26     /* common/net/outbox.c, READ_BACKGROUND, and the payload of snapshot_chunk */
 #define LEVEL_UNCOUNTED 27 /* a core server registers though it has no room to count its start */
+#define LEVEL_COMPRESSION 27 /* common/net/compressor.h */
 
 struct msg;
 

@@ -89,6 +89,7 @@
 #define MSG_OP_DRAIN(X) OP_FIELDS(X) X(u32, server) X(u8, drain) X(u8, confirmed, 26) /* drain 0: undo */
 #define MSG_OP_QUORUMS(X) OP_FIELDS(X) X(span, files) /* quorum_change.h; r_hold.first: the policy's number */
 #define MSG_OP_MACHINE(X) OP_FIELDS(X) X(span, machine) X(u64, receipt_key)
+#define MSG_OP_COMPRESSION(X) OP_FIELDS(X) X(u8, on)
 #define MSG_OP_POLICY(X) OP_FIELDS(X) X(u8, go_on) X(u16, prefer) /* as in struct catalog_policy */
 #define MSG_OP_SIDE(X) OP_FIELDS(X) X(u16, site) /* 0: the verdict is lifted */
 #define MSG_OP_BALANCE(X) OP_FIELDS(X) X(u64, map) X(u8, what) /* enum balance_word (catalog.h) */

@@ -11,11 +11,12 @@
 /* reason: enum hello_no_reason; cluster and wire_version: of the server that refuses. text: for people. */
 #define MSG_HELLO_NO(X) X(u8, reason) X(u64, cluster) X(u32, wire_version) X(span, text)
 
-/* At the level of its ping. arrived: when that did, by a clock of any origin. */
-#define MSG_PONG(X) X(u64, arrived, 26)
+/* At the level of its ping. arrived: when that did, by a clock of any origin. site: of who answers; 0: none. */
+#define MSG_PONG(X) X(u64, arrived, 26) X(u16, site, 27)
 /* `bytes` of a payload of `total` follow this frame, bare. After the last part of a lane comes the frame of
- * that `type` whose payload it is, with header and body only. */
-#define MSG_PART(X) X(u8, lane) X(u8, type) X(u32, total) X(u32, bytes)
+ * that `type` whose payload it is, with header and body only. compressed: if not 0, so many bytes follow
+ * instead, which are one zstd frame (common/net/compressor.h). */
+#define MSG_PART(X) X(u8, lane) X(u8, type) X(u32, total) X(u32, bytes) X(u32, compressed, 27)
 
 #define MSG_LEAVING_REPLY(X) X(u8, needed) X(u64, unwritten) /* bytes */
 

@@ -135,6 +135,7 @@ MUST_CHECK enum status hint_drain(struct hint *h, server_id_t server, enum drain
 MUST_CHECK enum status hint_drain_site(struct hint *h, uint16_t site, enum drain_word word);
 /* As in struct catalog_policy. NOT_LEADER, EXISTS. */
 MUST_CHECK enum status hint_set_policy(struct hint *h, bool go_on, uint16_t prefer);
+MUST_CHECK enum status hint_set_compression(struct hint *h, bool on); /* from LEVEL_COMPRESSION on */
 /* Lets garbage be collected again after a restore. NOT_LEADER; EXISTS: none is open. */
 MUST_CHECK enum status hint_end_restore(struct hint *h);
 /* Starts or stops moving files to core servers that were added or have grown. EXISTS, NOT_LEADER. */

@@ -20,6 +20,7 @@ function(dc_fuzz_target name)
 endfunction()
 
 dc_fuzz_target(frame LIBS dc_net_core)
+dc_fuzz_target(compressed LIBS dc_net_core)
 dc_fuzz_target(stranger LIBS dc_net)
 dc_fuzz_target(token LIBS dc_tls)
 dc_fuzz_target(map LIBS dc_topology)

@@ -3,7 +3,7 @@
  * op_quorums.c lists for flushes.
  *
  * The record: u8 go_on, u16 prefer, u16 verdict, u32 number. A cluster from before LEVEL_QUORUMS has none, and
- * waits. */
+ * waits. Compression is on while a second, empty record exists. */
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 
@@ -11,17 +11,18 @@
 
 int policy_read(struct catalog *c)
 {
-	const struct key k = key1('P', 0);
+	const struct key k = key1('P', 0), compress = key1('P', 1);
 	const uint8_t *p;
 	struct kv_span v;
 
-	c->policy = (struct catalog_policy){0};
+	c->policy = (struct catalog_policy){.compress = db_get(c, &compress, &v)};
 	if (!db_get(c, &k, &v))
 		return c->rc;
 	if (v.len != POLICY_BYTES)
 		return ERR_CORRUPT;
 	p = v.p;
-	c->policy = (struct catalog_policy){p[0] != 0, get_u16le(p + 1), get_u16le(p + 3), get_u32le(p + 5)};
+	c->policy = (struct catalog_policy){p[0] != 0, get_u16le(p + 1), get_u16le(p + 3), get_u32le(p + 5),
+	                                    c->policy.compress};
 	return 0;
 }
 
@@ -106,6 +107,23 @@ enum status op_policy(struct catalog *c, const struct msg *m, struct catalog_rep
 	if (!op->go_on)
 		c->policy.verdict = 0;
 	policy_changed(c);
+	return STATUS_OK;
+}
+
+enum status op_compression(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
+{
+	const struct key k = key1('P', 1);
+
+	(void)reply;
+	if (m->op_compression.on > 1)
+		return STATUS_INVALID;
+	if (m->op_compression.on == c->policy.compress)
+		return STATUS_EXISTS;
+	c->policy.compress = m->op_compression.on;
+	if (c->policy.compress)
+		db_mark(c, &k);
+	else
+		db_del(c, &k);
 	return STATUS_OK;
 }
 

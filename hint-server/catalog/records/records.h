@@ -24,7 +24,7 @@
  *   T, T id             the present timeline, earlier ones (op_timeline.c)
  *   q ino               its list of quorums, unless that is the usual one (op_quorums.c)
  *   Q site              how many of these lists have a quorum within the site
- *   P 0                 the policy and the verdict (op_policy.c)
+ *   P 0, P 1            the policy and the verdict; compression is on (op_policy.c)
  *   N server            the machine of a core server    K server    the keys of its receipts
  *   V 0, V server       the hint servers, one that was removed (hints.c)
  *   W 0, W number       how many projects there are, a project (op_project.c)

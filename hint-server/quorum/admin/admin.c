@@ -263,6 +263,7 @@ static const struct admin_verb verbs[] = {
 	{"forget", run_forget, 0},
 	{"rebalance", run_rebalance, 0},
 	{"policy", policy_run, LEVEL_QUORUMS},
+	{"policy-compression", policy_run_compression, LEVEL_COMPRESSION},
 	{"why", run_why, 0},
 	{"rival", run_rival, 0},
 	{"certs", certs_run_list, LEVEL_TLS},

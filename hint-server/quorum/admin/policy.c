@@ -1,4 +1,5 @@
-/* The operator's choice of what happens when one of two data sites is away (catalog/placement/op_policy.c). */
+/* The operator's choice of what happens when one of two data sites is away, and of compression
+ * (catalog/placement/op_policy.c). */
 #include "common/server/admin.h"
 #include "hint-server/quorum/admin/private.h"
 
@@ -26,6 +27,18 @@ enum status hint_set_policy(struct hint *h, bool go_on, uint16_t prefer)
 	return STATUS_OK;
 }
 
+enum status hint_set_compression(struct hint *h, bool on)
+{
+	const struct msg op = {.type = MSG_TYPE_op_compression, .op_compression = {.slot = 0xffff, .on = on}};
+
+	if (!h->leader->elected || !h->leader->ready)
+		return STATUS_NOT_LEADER;
+	if (catalog_policy(h->catalog).compress == on)
+		return STATUS_EXISTS;
+	order_propose(h, &op);
+	return STATUS_OK;
+}
+
 static json_t *to_json(struct hint *h, struct catalog_policy policy)
 {
 	uint16_t two[2];
@@ -36,6 +49,7 @@ static json_t *to_json(struct hint *h, struct catalog_policy policy)
 	admin_put_text(o, "prefer", hint_site_name(h, applies ? two[policy.prefer == two[1]] : policy.prefer));
 	admin_put_text(o, "verdict", hint_site_name(h, policy.verdict));
 	admin_put_bool(o, "applies", applies);
+	admin_put_text(o, "compression", policy.compress ? "on" : "off");
 	return o;
 }
 
@@ -70,5 +84,21 @@ json_t *policy_run(void *ctx, const json_t *args, enum status *status)
 		return admin_refuse(status, s, "this hint server does not lead");
 	o = to_json(h, policy);
 	admin_put_bool(o, "changed", s == STATUS_OK);
+	return o;
+}
+
+/* A verb of its own, because an older leader would ignore another argument of "policy". */
+json_t *policy_run_compression(void *ctx, const json_t *args, enum status *status)
+{
+	const char *word = json_string_value(json_object_get(args, "compression"));
+	json_t *o;
+
+	if (!word || (strcmp(word, "on") != 0 && strcmp(word, "off") != 0))
+		return admin_refuse(status, STATUS_INVALID, "--compression is on or off");
+	o = policy_run(ctx, args, status);
+	if (*status == STATUS_OK && hint_set_compression(ctx, strcmp(word, "on") == 0) == STATUS_OK) {
+		admin_put_text(o, "compression", word);
+		admin_put_bool(o, "changed", true);
+	}
 	return o;
 }

@@ -43,6 +43,8 @@ void file_add_quorums(struct hint *h, json_t *root, const struct catalog_inode *
 uint16_t hint_site_called(const struct hint *h, const char *name); /* 0: none is */
 /* The verb "policy": {"alone": "go-on"|"wait", "prefer": name}, both optional -> policy_json(), "changed". */
 json_t *policy_run(void *ctx, const json_t *args, enum status *status);
+/* The verb "policy-compression": the same, and {"compression": "on"|"off"}. */
+json_t *policy_run_compression(void *ctx, const json_t *args, enum status *status);
 json_t *policy_json(struct hint *h);
 
 /* --- project.c, project_show.c --- */

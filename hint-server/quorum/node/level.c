@@ -14,6 +14,7 @@
 void level_follow(struct hint *h)
 {
 	levels_learn(&h->env->levels, catalog_level(h->catalog));
+	h->env->compress = catalog_policy(h->catalog).compress;
 }
 
 bool level_admits(const struct hint *h, const struct msg *m)

@@ -313,7 +313,7 @@ bool copies_needed(const struct hint *h); /* another voter gets one, or did and 
 nsec_t copies_tick(struct hint *h, nsec_t now);
 
 /* --- level.c --- */
-void level_follow(struct hint *h);         /* takes the level from the catalog, which has changed */
+void level_follow(struct hint *h);         /* takes level and compression from the changed catalog */
 /* False: the message is dropped. Its source is too old for the cluster, or it is a request in a form that
  * the log may not have yet. */
 bool level_admits(const struct hint *h, const struct msg *m);

@@ -234,6 +234,7 @@ def lose_all(cluster, files, image):
     guests = dict(start_guest(cluster, number) for number in range(3))
     mount = cluster.mount(cluster.sites[0])
     append(f"{mount}/grown", b"old")
+    cluster.distcloud("policy", "set", "--compression", "on")
     at(cluster.of("hint")[0], "catalog", "save", image)
     closed = close_unsynced(mount)
     guests.update([start_guest(cluster, 3)])
@@ -284,6 +285,7 @@ def all_lost(cluster):
     step(f"the datastore is back after {took:.0f} s")
 
     says(cluster.distcloud("status", well=(1,)), "is not finished")
+    says(cluster.distcloud("policy", "show"), "compression: on")
     says(lost_votes.report_of(first), "Names, owners and modes are as of")
     report, mount, before = lost_votes.lines_of(lost_votes.report_of(first)), cluster.mount(cluster.sites[2]), collected(cluster)
     append(f"{mount}/garbage", b"stays")

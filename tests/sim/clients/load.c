@@ -194,6 +194,8 @@ struct load *load_start_in(struct node *n, uint64_t dir, const struct load_kind 
 	l->source = iobuf_new_shared_reserve(SOURCE_PAGES * PAGE_BYTES);
 	for (uint32_t i = 0; i < SOURCE_PAGES * PAGE_BYTES; i += 8)
 		memcpy(l->source->data + i, &(uint64_t){random_u64(r)}, 8);
+	for (uint32_t i = 0; n->c->shape.loads_shrink && i < SOURCE_PAGES * PAGE_BYTES; i += 256)
+		memset(l->source->data + i, 0, 141);
 	made = run(l, n, (struct vol_req){.op = VOL_CREATE, .ino = dir, .name = name_of(l),
 	                                  .mode = S_IFREG | 0644, .flags = VOL_F_EXCL});
 	l->ino = made->attr.ino;

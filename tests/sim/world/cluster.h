@@ -73,6 +73,7 @@ struct shape {
 	unsigned hold_after;        /* files made in a row until a directory is wanted alone; 0: as always */
 	unsigned load_max;          /* names of it that are fetched at a time; 0: as always */
 	nsec_t hold_rest;           /* and when again; 0: as always */
+	bool loads_shrink;          /* the data of load.h compresses as a system's image does */
 	bool reports;               /* servers report to the hint servers, which have monitors */
 	bool notes;                 /* core servers note the maps, for a restore */
 	bool old_programs;          /* all servers begin with an earlier release: */

@@ -159,7 +159,7 @@ void node_init(struct node *n, struct cluster *c, server_id_t id, enum server_ki
 	struct world *w = &c->w;
 
 	memset(n, 0, sizeof(*n));
-	n->env = (struct env){env_now, env_wall, env_send, env_random, {0}};
+	n->env = (struct env){env_now, env_wall, env_send, env_random, .levels = {0}};
 	n->installed = (uint8_t)shape_first_level(&c->shape);
 	n->c = c;
 	n->index = c->nodes++;

@@ -10,6 +10,7 @@
 #define IDLE_PING (200 * NSEC_MSEC)
 #define FIRST_PING (25 * NSEC_MSEC) /* at the latest: the next tick of common/net */
 #define LINK_SITES 4
+#define BYTE_TAKES 5 /* ns, to compress it. The world's time stands still meanwhile */
 
 /* One direction of a connection. */
 struct stream {
@@ -29,6 +30,7 @@ struct simlink {
 		uint64_t carried;
 	} router[LINK_SITES + 1][LINK_SITES + 1];
 	struct stream *stream[NODES_MAX][NODES_MAX];
+	struct compressor compressor[NODES_MAX];
 };
 
 struct segment {
@@ -55,6 +57,8 @@ void simlink_free(struct simlink *l)
 {
 	for (unsigned i = 0; l && i < NODES_MAX * NODES_MAX; i++)
 		stream_drop(l, i / NODES_MAX, i % NODES_MAX);
+	for (unsigned i = 0; l && i < NODES_MAX; i++)
+		compressor_fini(&l->compressor[i]);
 	mem_free(l);
 }
 
@@ -71,7 +75,7 @@ static struct stream *stream_get(struct simlink *l, struct node *from, struct no
 		return s;
 	s = l->stream[from->index][to->index] = mem_new(sizeof(*s));
 	*s = (struct stream){.from = from, .to = to, .number = ++l->streams};
-	outbox_init(&s->out, from->id, &from->env.levels);
+	outbox_init(&s->out, from->id, &from->env.levels, &l->compressor[from->index]);
 	s->out.dst = to->id;
 	rx_init(&s->rx);
 	rx_set_limits(&s->rx, WIRE_BODY_BYTES_MAX, WIRE_PAYLOAD_BYTES_MAX);
@@ -196,6 +200,11 @@ void simlink_connected(struct simlink *l, struct node *a, struct node *b)
 	world_at(&l->c->w, l->c->w.now + FIRST_PING, &first->e);
 }
 
+static nsec_t stopwatch(const struct compressor *z)
+{
+	return (nsec_t)z->tried * BYTE_TAKES;
+}
+
 void simlink_start(struct cluster *c, uint64_t rate)
 {
 	struct pings *pings = mem_new(sizeof(*pings));
@@ -204,6 +213,9 @@ void simlink_start(struct cluster *c, uint64_t rate)
 	c->net.links = mem_new(sizeof(struct simlink));
 	c->net.links->c = c;
 	c->net.links->rate = rate;
+	for (const struct node *n = c->node; n < c->node + c->nodes; n++)
+		c->net.links->compressor[n->index] =
+		        (struct compressor){.on = &n->env.compress, .site = n->site, .stopwatch = stopwatch};
 	*pings = (struct pings){.e = {.fire = ping_all, .drop = drop_pings}, .l = c->net.links};
 	ping_all(&pings->e);
 }
@@ -254,4 +266,9 @@ bool simlink_on_its_way(struct simlink *l, const struct node *from, const struct
 uint64_t simlink_carried(const struct simlink *l, unsigned from_site, unsigned to_site)
 {
 	return l->router[from_site][to_site].carried;
+}
+
+const struct compressor *simlink_compressor(const struct simlink *l, const struct node *n)
+{
+	return &l->compressor[n->index];
 }

@@ -5,6 +5,7 @@
 
 #include "tests/sim/world/node.h"
 
+struct compressor;
 struct simlink;
 
 /* From now on every link carries so many bytes a second in each direction. */
@@ -23,3 +24,4 @@ bool simlink_on_its_way(struct simlink *l, const struct node *from, const struct
                         uint64_t position);
 
 uint64_t simlink_carried(const struct simlink *l, unsigned from_site, unsigned to_site); /* bytes so far */
+const struct compressor *simlink_compressor(const struct simlink *l, const struct node *n);

@@ -88,7 +88,8 @@ static void setup_as(enum server_kind kind)
 	};
 
 	memset(&w, 0, sizeof(w));
-	w.env = (struct env){world_now, world_wall, world_send, world_random, levels_at_start(WIRE_LEVEL)};
+	w.env = (struct env){world_now, world_wall, world_send, world_random,
+	                     .levels = levels_at_start(WIRE_LEVEL)};
 	w.now = MS(1000);
 	w.s = session_new(&w.env, &c, &ops, NULL);
 }

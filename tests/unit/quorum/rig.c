@@ -290,7 +290,8 @@ void rig_init(struct rig *g, unsigned hints, unsigned clients, uint64_t seed)
 
 		n->rig = g;
 		n->id = i + 1;
-		n->env = (struct env){env_now, env_wall, env_send, env_random, levels_at_start(WIRE_LEVEL)};
+		n->env = (struct env){env_now, env_wall, env_send, env_random,
+		                      .levels = levels_at_start(WIRE_LEVEL)};
 		n->disk = sim_disk_new(seed * 31 + i, 64 << 20, &disk_env);
 		sim_kv_init(&n->kv, seed * 37 + i, &disk_env);
 		g->config.server = n->id;

@@ -83,7 +83,7 @@ void rig_up(const struct rig_script *script)
 	volume.server = RIG_ACCESS;
 	volume.site = 1;
 	memset(&w, 0, sizeof(w));
-	w.env = (struct env){env_now, env_wall, script->send, env_random, script->levels};
+	w.env = (struct env){env_now, env_wall, script->send, env_random, .levels = script->levels};
 	w.now = NSEC_SEC;
 	w.wall = 1000;
 	w.session_ms = SESSION_MS;

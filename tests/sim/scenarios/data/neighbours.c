@@ -2,6 +2,7 @@
  * are those of `make bench-neighbours`, in virtual time. */
 #include "tests/sim/scenarios/scenarios.h"
 
+#include "common/net/compressor.h"
 #include "hint-server/quorum/hint.h"
 #include "tests/sim/clients/load.h"
 #include "tests/sim/operators/mover.h"
@@ -288,6 +289,85 @@ void scenario_neighbour_refill(struct cluster *c)
 	            "the refill");
 	expect_unharmed(c, guest, alone, "a refill");
 	load_end(old, stage_access(c, 1));
+	load_end(guest, stage_access(c, 1));
+	stage_end(c);
+}
+
+void shape_compressed(struct shape *s)
+{
+	shape_neighbours(s);
+	s->loads_shrink = true;
+}
+
+static void set_compression(struct cluster *c, bool on)
+{
+	struct node *leader = stage_need_leader(c);
+
+	stage_expect(c, hint_set_compression(leader->hint, on) == STATUS_OK, "the policy changes");
+	node_after(leader);
+	stage_wait(c, NSEC_SEC / 2);
+}
+
+/* File data that all servers have sent to other sites while compression was on. */
+static uint64_t before_compression(struct cluster *c)
+{
+	uint64_t bytes = 0;
+
+	for (unsigned i = 0; i < c->nodes; i++)
+		bytes += simlink_compressor(c->net.links, &c->node[i])->stats.before;
+	return bytes;
+}
+
+/* The switch is turned off while payloads are half sent. */
+void scenario_neighbour_compressed(struct cluster *c)
+{
+	struct load *guest, *copy;
+	uint64_t before;
+	nsec_t alone;
+
+	begin(c, THIN);
+	set_compression(c, true);
+	stage_reboot(c, stage_need_leader(c)->id, true);
+	stage_reboot(c, cluster_access_id(1), false);
+	stage_wait(c, 5 * NSEC_SEC);
+	alone = begin_guest(c, &guest_kind, &guest);
+	copy = load_start(stage_access(c, 1), &copy_kind);
+	stage_wait(c, NSEC_SEC);
+	before = before_compression(c);
+	stage_wait(c, NSEC_SEC);
+	expect_rate(c, (before_compression(c) - before) / 2, THIN * 18 / 10, "a compressed copy");
+	expect_unharmed(c, guest, alone, "a compressed copy");
+	set_compression(c, false);
+	before = before_compression(c);
+	load_end(copy, stage_access(c, 2));
+	stage_expect(c, before_compression(c) == before, "nothing is compressed any more");
+	load_end(guest, stage_access(c, 3));
+	stage_end(c);
+}
+
+/* Site 2 gets new disks. */
+void scenario_neighbour_compressed_refill(struct cluster *c)
+{
+	static const struct load_kind small = {PAGE_BYTES, 1, true, 1, MIB / 8};
+	struct load *guest, *old;
+	uint64_t before;
+	nsec_t alone;
+
+	begin(c, THIN);
+	set_compression(c, true);
+	old = at_rest(c);
+	alone = begin_guest(c, &small, &guest);
+	for (unsigned i = 0; i < c->shape.cores_per_site; i++)
+		stage_replace_disk(c, cluster_core_id(2, i));
+	before = before_compression(c);
+	for (unsigned n = 0; n < 2000 && before_compression(c) < before + 4 * MIB; n++)
+		stage_wait(c, 10 * NSEC_MSEC);
+	load_lap(guest);
+	before = before_compression(c);
+	stage_wait(c, NSEC_SEC / 2);
+	expect_rate(c, (before_compression(c) - before) * 2, THIN * 18 / 10, "a compressed refill");
+	expect_unharmed(c, guest, alone, "a compressed refill");
+	load_end(old, stage_access(c, 2));
 	load_end(guest, stage_access(c, 1));
 	stage_end(c);
 }

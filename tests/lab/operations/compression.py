@@ -1,0 +1,195 @@
+#!/usr/bin/env python3
+"""policy set --compression: writes, remote reads and repair cross the links smaller and arrive the same, and the
+metrics say so. The setting outlives the leader and a restart of all servers.
+
+usage: compression.py BINDIR DIRECTORY [COMMIT]
+
+COMMIT: instead, during the upgrade from that release, with its real programs.
+"""
+
+import json
+import os
+import random
+import subprocess
+import sys
+
+import lab_paths
+from cluster import PROGRAM, Cluster, main_guard, run, wait_for
+from watching import expect, scrape, serve_http, total
+
+MIB = 1 << 20
+SIZE = 6 * MIB
+
+
+def slow_links(cluster):
+    """Loopback would be too fast for compression."""
+    run(["tc", "qdisc", "add", "dev", "lo", "root", "handle", "1:", "htb"])
+    run(["tc", "class", "add", "dev", "lo", "parent", "1:", "classid", "1:1", "htb", "rate", "60mbit"])
+    every = "{ " + ", ".join(map(cluster.prefix, cluster.sites)) + " }"
+    rules = "".join(f"ip saddr {own} ip daddr {every} ip daddr != {own} meta priority set 0x10001; "
+                    for own in map(cluster.prefix, cluster.sites))
+    run(["nft", f"table ip slow {{ chain out {{ type filter hook postrouting priority 0; {rules}}}; }}"])
+
+
+def text(seed):
+    dice = random.Random(seed)
+    return b"".join(dice.randbytes(128) + b"." * 384 for _ in range(SIZE // 512))
+
+
+def write(cluster, name, data):
+    with open(f"{cluster.mount(cluster.sites[0])}/{name}", "wb") as f:
+        f.write(data)
+        f.flush()
+        os.fsync(f.fileno())
+
+
+def compare(cluster, site, name, data):
+    with open(f"{cluster.mount(site)}/{name}", "rb") as f:
+        expect(f.read() == data, f"{name} has other data in {site}")
+
+
+def setting(cluster):
+    return json.loads(cluster.distcloud("--json", "policy", "show"))["compression"]
+
+
+def switch(cluster, word):
+    """Returns when the first site's access server has had two more heartbeats answered, and so have the others."""
+    def answered(s):
+        return json.loads(cluster.distcloud("--json", "server", "show", str(s.id)))["session"]["answered"]
+    said = cluster.distcloud("policy", "set", "--compression", word)
+    expect(f"compression: {word}" in said and setting(cluster) == word, said)
+    for s, before in [(s, answered(s)) for s in cluster.of("access") + cluster.of("core")]:
+        wait_for(f"{s} to hear of it", lambda: answered(s) >= before + 2)
+
+
+class Counted:
+    """What servers with these labels send from now on."""
+
+    def __init__(self, cluster, **labels):
+        self.hint, self.labels = cluster.of("hint")[0], labels
+        self.began = self.now()
+
+    def now(self):
+        samples = scrape(self.hint)
+        return [total(samples, name, **self.labels) for name in
+                ("compression_before_bytes_total", "compression_after_bytes_total", "server_sent_bytes_total",
+                 "compression_skipped_bytes_total")]
+
+    def until(self, what, index, least):
+        def enough():
+            since = [now - began for now, began in zip(self.now(), self.began)]
+            return since[index] >= least and since
+        since = wait_for(f"{what} to be counted", enough, 120, 0.2)
+        print(f"{what}: {since[0] / MIB:.1f} MiB before, {since[1] / MIB:.1f} after, {since[2] / MIB:.1f} sent in all", flush=True)
+        return since
+
+    def shrinks(self, what, size):
+        """Some is skipped: by a connection that does not know yet that its link is slow, and on a busy machine."""
+        before, after, sent, skipped = self.until(what, 0, size)
+        expect(skipped < 0.9 * before and 0 < after - skipped < (before - skipped) / 3,
+               f"{what}: {before} bytes became {after}, and {skipped} were skipped")
+        return before, after, sent
+
+
+def writes(cluster, name):
+    counted = Counted(cluster, kind="access", site=cluster.sites[0])
+    write(cluster, name, text(name))
+    before, after, sent = counted.shrinks(f"writing {name}", 2 * SIZE)
+    expect(before < 2.5 * SIZE, "the replica in the writer's own site counts, too")
+    expect(sent < SIZE + after + MIB, f"the sockets took {sent} bytes")
+
+
+def stays_plain(cluster, name):
+    counted = Counted(cluster, kind="access", site=cluster.sites[0])
+    write(cluster, name, text(name))
+    expect(counted.until(f"writing {name}", 2, 3 * SIZE)[0] == 0, "it is compressed")
+
+
+def start(cluster):
+    serve_http(cluster)
+    slow_links(cluster)
+    cluster.start()
+    cluster.wait_healthy()
+
+
+def test(cluster):
+    away = cluster.sites[2]
+    start(cluster)
+    expect(setting(cluster) == "off" and "compression: off" in cluster.distcloud("policy", "show"), "it is not off at first")
+    for words, reason in ((("--compression", "yes"), "on or off"), (("--compression", "on", "--alone", "x"), "go-on or wait")):
+        expect(reason in cluster.distcloud("policy", "set", *words, well=(2,)) and setting(cluster) == "off", f"{words} is taken")
+    switch(cluster, "on")
+    cluster.leader().kill()
+    wait_for("another leader", cluster.leader)
+    expect(setting(cluster) == "on", "the next leader has it off")
+    cluster.stop()
+    cluster.start()
+    cluster.wait_healthy()
+    writes(cluster, "written")
+    compare(cluster, away, "written", text("written"))
+
+    core, = cluster.of("core", away)
+    core.kill()
+    counted = Counted(cluster, kind="access")
+    write(cluster, "missed", text("missed"))
+    counted.shrinks("writing without a site", SIZE)
+    counted = Counted(cluster, kind="core")
+    compare(cluster, away, "missed", text("missed"))
+    counted.shrinks("remote reads", SIZE)
+    wait_for("its replica to be stale", lambda: json.loads(cluster.distcloud("--json", "file", "show", "/missed"))["stale_runs"], 120, 0.3)
+    counted = Counted(cluster)
+    core.start()
+    cluster.wait_healthy()
+    counted.shrinks("repair", SIZE)
+    compare(cluster, away, "missed", text("missed"))
+
+    switch(cluster, "off")
+    stays_plain(cluster, "plain")
+
+
+def mixed(cluster):
+    def use(server, programs):
+        server.program = lambda: os.path.join(programs, PROGRAM[server.kind])
+
+    def upgrade(servers):
+        for s in servers:
+            s.stop()
+            use(s, cluster.bindir)
+            if s.kind == "access":
+                s.prepare_mount()
+            s.start()
+        cluster.wait_mounted()
+        cluster.wait_healthy()
+
+    def refused(reason):
+        said = cluster.distcloud("policy", "set", "--compression", "on", "--alone", "wait", well=(2,))
+        expect(reason in said and "distcloud upgrade" in said, said)
+        said = cluster.distcloud("policy", "show")
+        expect("compression: off" in said and "go-on:" in said, said)
+
+    for s in cluster.servers:
+        use(s, OLD)
+    start(cluster)
+    refused("older release")
+    first = [s for s in cluster.servers if s.kind == "hint" or s.site == cluster.sites[0]]
+    upgrade(first)
+    refused("needs level 27")
+    said = run([os.path.join(OLD, "distcloud"), *cluster.distcloud_argv("policy", "show")[1:]])
+    expect("go-on:" in said, f"the earlier command says {said}")
+    stays_plain(cluster, "mixed")
+    compare(cluster, cluster.sites[2], "mixed", text("mixed"))
+    upgrade([s for s in cluster.servers if s not in first])
+    cluster.distcloud("upgrade", "--finish")
+    switch(cluster, "on")
+    writes(cluster, "upgraded")     # over the connections that were made at the earlier level
+    compare(cluster, cluster.sites[2], "upgraded", text("upgraded"))
+
+
+if __name__ == "__main__":
+    if sys.argv[3:]:
+        built = subprocess.run([os.path.join(lab_paths.TESTS, "released", "build"), sys.argv[3]], stdout=subprocess.PIPE, text=True)
+        if built.returncode:
+            sys.exit(built.returncode)
+        OLD = built.stdout.strip()
+    sys.exit(main_guard(mixed if sys.argv[3:] else test, Cluster(sys.argv[1], sys.argv[2], cores=1, options={
+        "core": {"capacity": "256MiB", "journal": "32MiB"}, "hint": {"follow": "never"}})))
