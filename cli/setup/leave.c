@@ -264,9 +264,12 @@ static enum ctl_exit withdraw_member(struct setup *s, bool *heard)
 static enum ctl_exit withdraw(struct setup *s, const json_t *status)
 {
 	enum ctl_exit code;
-	bool good = votes_can_go(s, status) && is_unused(s) && begin_drains(s, status);
+	bool good;
 
-	if (!good)
+	if (!votes_can_go(s, status) || !is_unused(s))
+		return CTL_FAILED;
+	votes_warn_of_one(s, json_object_get(status, "votes"), is_own);
+	if (!begin_drains(s, status))
 		return CTL_FAILED;
 	setup_say(s, "this machine leaves: its data and votes move to the others, then its servers stop, and "
 	             "their directories are emptied. If this is interrupted, repeat it");

@@ -149,8 +149,9 @@ static bool plan_member(struct plan *p, const struct setup_options *o, const str
 	return true;
 }
 
-/* Each site has a hint server that answers, so that a vote can move there, and the cluster has three. */
-static bool lacks_hint(const struct plan *p)
+/* Each site has a hint server that answers, so that a vote can move there, and the cluster has three. A machine
+ * with data may be a voter's successor, so it is the spare of a site whose hint servers all vote. */
+static bool lacks_hint(const struct plan *p, bool has_data)
 {
 	const struct config *c = &p->config;
 	unsigned in_all = 0, in_site = 0;
@@ -161,7 +162,7 @@ static bool lacks_hint(const struct plan *p)
 		for (unsigned i = 0; i < ARRAY_LEN(p->silent); i++)
 			heard &= p->silent[i] != h->id;
 		in_all += heard;
-		in_site += heard && h->site == c->own_site;
+		in_site += heard && h->site == c->own_site && !(has_data && h->vote);
 	}
 	return in_all < VOTES_USUAL || in_site == 0;
 }
@@ -197,7 +198,8 @@ bool plan_machine(struct plan *p, const struct setup_options *o, const struct ho
 		return refuse(why, "the cluster has no site id left: name one of its sites with --site");
 	if ((o->witness || o->page) && hints == CONFIG_HINTS_MAX)
 		return refuse(why, "the cluster takes no more hint servers: see distcloud vote remove");
-	if (hints < CONFIG_HINTS_MAX && (o->witness || o->page || c->hints < hints || lacks_hint(p))) {
+	if (hints < CONFIG_HINTS_MAX &&
+	    (o->witness || o->page || c->hints < hints || lacks_hint(p, o->disks > 0))) {
 		own.site = c->own_site;
 		c->hint[c->hints++] = own;
 		add_server(p, SERVER_HINT, 1, HINT_DIGIT, "");

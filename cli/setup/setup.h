@@ -85,6 +85,9 @@ enum ctl_exit votes_place(struct setup *s, bool (*goes)(const struct setup *s, c
 /* Says what that would do with the status' "votes". */
 void votes_say_plan(const struct setup *s, const json_t *votes,
                     bool (*goes)(const struct setup *s, const json_t *vote));
+/* The same, with a remedy, and only if three votes or more would become one. */
+void votes_warn_of_one(const struct setup *s, const json_t *votes,
+                       bool (*goes)(const struct setup *s, const json_t *vote));
 
 /* --- retire.c: `servers` are entries of the status, of which only core servers count --- */
 /* All of them or none. made_up_for: others were added in their stead, so files end as safe as they were. */

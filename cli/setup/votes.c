@@ -129,6 +129,24 @@ void votes_say_plan(const struct setup *s, const json_t *votes,
 	say(s, seat, plan_seats(s, votes, goes, seat), true);
 }
 
+void votes_warn_of_one(const struct setup *s, const json_t *votes,
+                       bool (*goes)(const struct setup *s, const json_t *vote))
+{
+	struct seat seat[CONFIG_HINTS_MAX];
+	const unsigned n = plan_seats(s, votes, goes, seat);
+	unsigned before = 0, after = 0;
+
+	for (const struct seat *at = seat; at < seat + n; at++) {
+		before += at->vote;
+		after += at->chosen;
+	}
+	if (before < 3 || after != 1)
+		return;
+	setup_say(s, "warning: too few hint servers are left for three votes, and two survive no failure:");
+	say(s, seat, n, true);
+	setup_say(s, "  for three, join a machine with data or a witness, now or later: distcloud invite");
+}
+
 static enum ctl_exit place(struct setup *s, const json_t *votes,
                            bool (*goes)(const struct setup *s, const json_t *vote))
 {

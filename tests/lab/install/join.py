@@ -166,7 +166,7 @@ def leaves(first, others):
     expect(others[0].voters() == sorted([*SITES][1:] + [others[-1].name]), f"the votes are in {others[0].voters()}")
     expect(len(others[0].members()[2]) == 12, f"certificates are left: {others[0].members()}")
     first.says("distcloud leave", "in no cluster")
-    others[1].says("distcloud leave", "--accept-less-safety", well=FAILED)
+    others[1].says("distcloud leave", "--accept-less-safety", "will have the only vote", "join a machine", well=FAILED)
     others[1].healthy(9)
 
 

@@ -15,6 +15,7 @@ static const char three_sites[] = "[cluster]\nid = 1\n"
                                   "[hint 38]\naddress = 10.3.0.1:7200\n";
 
 static server_id_t silent; /* a hint server that the leader does not hear */
+static server_id_t spare;  /* one without a vote */
 
 /* The site with its first prefix and the servers, as read back from the text. */
 static const char *planned(const char *name, const char *address, struct setup_options o)
@@ -28,6 +29,8 @@ static const char *planned(const char *name, const char *address, struct setup_o
 
 	p = (struct plan){.number = 4, .silent = {silent}};
 	cr_assert_eq(config_parse(&p.config, three_sites, "", "", why, sizeof(why)), 0);
+	for (unsigned i = 0; i < p.config.hints; i++)
+		p.config.hint[i].vote = p.config.hint[i].id != spare;
 	snprintf(h.name, sizeof(h.name), "%s", name);
 	snprintf(h.address, sizeof(h.address), "%s", address);
 	snprintf(prefix, sizeof(prefix), "%s/24", address);
@@ -52,9 +55,10 @@ Test(plan, the_site_follows_from_the_network_unless_it_is_named)
 	const struct setup_options usual = {0};
 
 	cr_assert_str_eq(planned("d", "10.4.0.1", usual), "d 10.4.0.0/24 48 41 49");
-	cr_assert_str_eq(planned("d", "10.2.0.2", usual), "b 10.2.0.0/16 41 49");
+	cr_assert_str_eq(planned("d", "10.2.0.2", usual), "b 10.2.0.0/16 48 41 49");
 	cr_assert_str_eq(planned("b", "10.4.0.1", usual), "b-4 10.4.0.0/24 48 41 49");
-	cr_assert_str_eq(planned("d", "10.4.0.1", (struct setup_options){.site = "b"}), "b 10.2.0.0/16 41 49");
+	cr_assert_str_eq(planned("d", "10.4.0.1", (struct setup_options){.site = "b"}),
+	                 "b 10.2.0.0/16 48 41 49");
 	cr_assert_str_eq(planned("d", "10.2.0.2", (struct setup_options){.site = "e"}),
 	                 "e - 48 41 49");
 	cr_assert_str_eq(planned("d", "10.2.0.2", (struct setup_options){.witness = true}), "d - 48");
@@ -65,11 +69,21 @@ Test(plan, the_site_follows_from_the_network_unless_it_is_named)
 
 Test(plan, a_hint_server_that_is_not_heard_does_not_count)
 {
-	const struct setup_options usual = {0};
+	const struct setup_options hypervisor = {.no_data = true};
 
 	silent = 28;
-	cr_assert_str_eq(planned("d", "10.2.0.2", usual), "b 10.2.0.0/16 48 41 49");
+	cr_assert_str_eq(planned("d", "10.2.0.2", hypervisor), "b 10.2.0.0/16 48 49");
+	cr_assert_str_eq(planned("d", "10.3.0.2", hypervisor), "c 10.3.0.0/16 48 49");
+}
+
+Test(plan, a_site_with_a_vote_gets_one_spare_hint_server_on_a_machine_with_data)
+{
+	const struct setup_options usual = {0}, hypervisor = {.no_data = true};
+
+	spare = 28;
 	cr_assert_str_eq(planned("d", "10.3.0.2", usual), "c 10.3.0.0/16 48 41 49");
+	cr_assert_str_eq(planned("d", "10.3.0.2", hypervisor), "c 10.3.0.0/16 49");
+	cr_assert_str_eq(planned("d", "10.2.0.2", usual), "b 10.2.0.0/16 41 49");
 }
 
 static nsec_t valid(const char *text)
