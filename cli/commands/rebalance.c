@@ -148,7 +148,8 @@ const struct command command_rebalance_status = {
 static const char rebalance_start_help[] =
 	"usage: distcloud rebalance start\n\n"
 	"Starts moving files to core servers that were added now. Otherwise it starts by itself 10 minutes\n"
-	"after the last change (rebalance_after of the hint servers). Undoes rebalance stop.\n";
+	"after the last change (rebalance_after of the hint servers), or at once if a core server is full.\n"
+	"Undoes rebalance stop.\n";
 
 const struct command command_rebalance_start = {
 	.words = "rebalance start",

@@ -3,7 +3,8 @@
  * Files leave drained core servers at once, since that was an operator's order, and files become
  * safer at once where the map has more sites, machines or disks for them. Files that are only spread
  * over new or larger core servers wait until the map has been the same for `rebalance_after`, or for the
- * operator's order (catalog/placement/op_balance.c), and come after the others.
+ * operator's order (catalog/placement/op_balance.c), and come after the others. They do not wait while a core
+ * server is full, since writes to its files fail until some have left it.
  *
  * After each change of the map the leader walks over all inodes, a few at a time and for a tenth of its
  * time at most, again and again until a whole walk finds none to move. It gives what it finds to access
@@ -182,12 +183,14 @@ static nsec_t start_spreading(struct hint *h, nsec_t now)
 {
 	struct moves *m = &h->leader->jobs.moves;
 	struct msg op = {.type = MSG_TYPE_op_balance};
+	nsec_t after = h->config.rebalance_after;
 
-	if (m->left.spread == 0 || h->config.rebalance_after == NSEC_NEVER ||
-	    catalog_balance(h->catalog) != CATALOG_BALANCE_WAITS)
+	if (m->left.spread == 0 || after == NSEC_NEVER || catalog_balance(h->catalog) != CATALOG_BALANCE_WAITS)
 		return NSEC_NEVER;
-	if (now < m->map_since + h->config.rebalance_after)
-		return m->map_since + h->config.rebalance_after;
+	if (space_full_sites(h).some)
+		after = MIN(after, WALK_PAUSE);
+	if (now < m->map_since + after)
+		return m->map_since + after;
 	op.op_balance.slot = 0xffff;
 	op.op_balance.map = m->map;
 	op.op_balance.what = BALANCE_DUE;
