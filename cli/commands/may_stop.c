@@ -114,6 +114,35 @@ static const char *several_places(const json_t *status, const json_t *stopped)
 	return count(stopped, "addr") > 1 && count(stopped, "addr") < count(all, "addr") ? "disk" : NULL;
 }
 
+static bool is_out_of_service(const json_t *status, const json_t *server)
+{
+	json_t *p;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "problems"), i, p)
+		if (ctl_number(p, "server") == ctl_number(server, "id") &&
+		    (ctl_is(p, "code", "core-down") || ctl_is(p, "code", "core-down-draining") ||
+		     ctl_is(p, "code", "disk-blank") || ctl_is(p, "code", "disk-hangs")))
+			return true;
+	return false;
+}
+
+/* Writers go on without a dead disk, so replicas are stale until it is replaced: waiting does not help. */
+static bool only_misses_writes(const json_t *status, const json_t *stopped)
+{
+	json_t *o;
+	size_t i;
+
+	json_array_foreach(stopped, i, o)
+		if (has_data(o) && !is_out_of_service(status, o))
+			return false;
+	json_array_foreach(json_object_get(status, "problems"), i, o)
+		if (ctl_is(o, "about", "data") && !is_among(stopped, ctl_number(o, "server")) &&
+		    !ctl_is(o, "code", "blocks-stale") && !ctl_is(o, "code", "files-stale"))
+			return false;
+	return true;
+}
+
 /* mem_free() it. */
 static char *what_waits(const json_t *status, const json_t *stopped, const char *site)
 {
@@ -150,6 +179,7 @@ static char *what_waits(const json_t *status, const json_t *stopped, const char 
 static bool cores_may_stop(const json_t *status, const json_t *stopped, char **why)
 {
 	const char *other = other_problem(status, "data", stopped), *place = several_places(status, stopped);
+	const bool dead = other && only_misses_writes(status, stopped);
 	const char *site = NULL;
 	json_t *s;
 	size_t i;
@@ -161,11 +191,14 @@ static bool cores_may_stop(const json_t *status, const json_t *stopped, char **w
 	else if (place)
 		*why = mem_printf("some data would be left with one copy or none: stop one %s at a time",
 		                  place);
+	else if (dead)
+		*why = mem_printf("it is out of service already, so no further replica is lost; keep its disk "
+		                  "until the cluster is healthy");
 	else if (other)
 		*why = mem_printf("some data might be left with one copy or none: %s", other);
 	else
 		*why = what_waits(status, stopped, site);
-	return !site || (!place && !other);
+	return !site || (!place && (!other || dead));
 }
 
 /* --- the whole --- */

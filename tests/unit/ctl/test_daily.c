@@ -141,6 +141,41 @@ Test(may_stop, servers_are_judged_together)
 	cr_assert(may_stop(alone, 1, 0x7, "all reads and writes wait"));
 }
 
+static void add_problem(json_t *status, const char *code, int server)
+{
+	json_array_append_new(json_object_get(status, "problems"),
+	                      json_pack("{s:s, s:s, s:s, s:i}", "code", code, "text", code, "about", "data",
+	                                "server", server));
+}
+
+static bool core_may_stop(const json_t *status, server_id_t id)
+{
+	char *why;
+	const bool ok = ctl_may_stop(status, ctl_entry(json_object_get(status, "servers"), id), &why);
+
+	mem_free(why);
+	return ok;
+}
+
+Test(may_stop, a_dead_disk_need_not_wait_for_its_own_repair)
+{
+	static const char *const cores[] = {
+		"11 core a 10.1.0.1:7100 a1", "21 core b 10.2.0.1:7100 b1", "31 core c 10.3.0.1:7100 c1", NULL,
+	};
+	json_t *status = status_of(cores, 3);
+
+	add_problem(status, "blocks-stale", 0);
+	add_problem(status, "files-stale", 0);
+	add_problem(status, "core-unreachable", 21);
+	cr_assert_not(core_may_stop(status, 21), "it serves, and another replica may be the stale one");
+	add_problem(status, "disk-hangs", 21);
+	cr_assert(core_may_stop(status, 21));
+	cr_assert_not(core_may_stop(status, 11));
+	add_problem(status, "core-down", 31);
+	cr_assert_not(core_may_stop(status, 21), "it may be needed");
+	json_decref(status);
+}
+
 #define HEAD                                                                                                   \
 	"[cluster]\r\nid = 1\r[site a]\nid = 1\nprefixes = 10.0.0.0/8\n[hint 18]\naddress = 10.0.0.1:7200\n"
 
