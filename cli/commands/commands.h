@@ -13,6 +13,10 @@
  * only: if not 0, only the file with this inode gets "path", "lost" and a problem. */
 void ctl_add_bad_pages(struct ctl *c, json_t *status, uint64_t only);
 
+/* --- format_sys.c --- */
+/* The lines that name a voter of the status in configuration `c`. mem_free() them. */
+char *ctl_voter_sections(const struct config *c, const json_t *status, server_id_t id, const char *addr);
+
 /* --- may_stop.c --- */
 /* Whether that entry of the status' servers may be stopped now, by its "problems". *why is a sentence;
  * mem_free() it. */

@@ -80,6 +80,113 @@ static void say_formatted(const char *file, const char *name)
 		       "first\n", name, name);
 }
 
+/* --- a hint server that is formatted again --- */
+
+/* The end of a [hint] section. Its site may be younger than the configuration, and then gets a section too. */
+static char *site_lines(const struct config *c, const json_t *status, server_id_t hint)
+{
+	const char *name = ctl_text(ctl_entry(json_object_get(status, "votes"), hint), "site");
+	const json_t *site;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "sites"), i, site) {
+		const uint64_t id = ctl_number(site, "id");
+
+		if (!ctl_is(site, "name", name))
+			continue;
+		for (const struct map_site *s = c->site; s < c->site + c->sites; s++)
+			if (s->id == id || strcmp(s->name, name) == 0)
+				return mem_printf("site = %s\n", s->name);
+		return mem_printf("site = %s\n\n[site %s]\nid = %" PRIu64 "\n", name, name, id);
+	}
+	return mem_printf("%s", "");
+}
+
+char *ctl_voter_sections(const struct config *c, const json_t *status, server_id_t id, const char *addr)
+{
+	char *site = site_lines(c, status, id);
+	char *lines = mem_printf("\n[hint %" PRIu32 "]\naddress = %s\nvote = yes\n%s", id, addr, site);
+
+	mem_free(site);
+	return lines;
+}
+
+static bool has_other_voter(const struct config *c, server_id_t own)
+{
+	for (const struct config_hint *h = c->hint; h < c->hint + c->hints; h++)
+		if (h->vote && h->id != own)
+			return true;
+	return false;
+}
+
+static bool has_section(const struct config *c, server_id_t id)
+{
+	for (const struct config_hint *h = c->hint; h < c->hint + c->hints; h++)
+		if (h->id == id)
+			return true;
+	return false;
+}
+
+/* The file is changed once, since one that names a single other voter would look finished. */
+static enum ctl_exit name_voters(struct ctl *c, const char *name)
+{
+	static struct config server;
+	char file[CONFIG_PATH_MAX], why[512], *text;
+	json_t *status = ctl_get_status(c), *v;
+	bool good;
+	size_t i;
+
+	if (!status) {
+		(void)setup_fail("%s is not formatted, since it would become a cluster of its own: start the "
+		                 "other voters. If most of them are lost, see how-to/restore.md in the manual",
+		                 name);
+		return CTL_FAILED;
+	}
+	config_find_file(c->config_path, name, file);
+	snprintf(why, sizeof(why), "it cannot be read");
+	text = files_read(file);
+	good = text && config_parse(&server, text, name, file, why, sizeof(why)) == 0;
+	json_array_foreach(json_object_get(status, "votes"), i, v) {
+		const server_id_t id = (server_id_t)ctl_number(v, "id");
+		char *before = text, *lines;
+
+		if (!good || !json_is_true(json_object_get(v, "vote")) || has_section(&server, id))
+			continue;
+		lines = ctl_voter_sections(&server, status, id, ctl_text(v, "addr"));
+		text = mem_printf("%s%s", before, lines);
+		good = config_parse(&server, text, name, file, why, sizeof(why)) == 0;
+		mem_free(lines);
+		mem_free(before);
+	}
+	if (good && !has_other_voter(&server, server.id)) {
+		snprintf(why, sizeof(why), "their sections say vote = no");
+		good = false;
+	}
+	good = good ? files_replace(file, text)
+	            : setup_fail("%s is not formatted, since the other voters cannot be added to %s: %s",
+	                         name, file, why);
+	if (good)
+		printf("%s now names the cluster's other voters\n", file);
+	mem_free(text);
+	json_decref(status);
+	return good ? CTL_OK : CTL_FAILED;
+}
+
+/* The file of a bootstrap has only its own vote, and a directory that is formatted so is a new cluster. The
+ * machine's other servers know whether there are more by now. */
+static bool lacks_voters(const char *path, const char *file, const char *name)
+{
+	static struct config server, machine;
+	char why[512];
+
+	if (config_load_server(&server, file, name, SERVER_HINT, why, sizeof(why)) < 0 ||
+	    has_other_voter(&server, server.id) || files_exist(server.directory, "identity") ||
+	    config_load(&machine, path, why, sizeof(why)) < 0)
+		return false;
+	ctl_add_learned_hints(&machine, path);
+	return has_other_voter(&machine, server.id);
+}
+
 /* --- the command --- */
 
 static enum ctl_exit format_machine(const char *path, const struct config *machine)
@@ -128,6 +235,9 @@ static enum ctl_exit ctl_format(struct ctl *c, const char *server)
 
 	if (server && access(server, F_OK) < 0 && config_parse_name(server, &kind, &number) == 0) {
 		config_find_file(path, server, file);
+		if (kind == SERVER_HINT && lacks_voters(path, file, server) &&
+		    ctl_with_cluster(c, 0, name_voters) != CTL_OK)
+			return CTL_FAILED;
 		if (ctl_format_server(file, server, false) != CTL_OK)
 			return CTL_FAILED;
 		say_formatted(file, server);

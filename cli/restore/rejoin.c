@@ -203,33 +203,13 @@ static bool append(const char *path, const char *text)
 	return f && fclose(f) == 0 && good;
 }
 
-/* The end of a [hint] section. Its site may be younger than the configuration, and then gets a section too. */
-static char *site_lines(const struct rejoin *j, server_id_t hint)
-{
-	const char *name = ctl_text(ctl_entry(json_object_get(j->status, "votes"), hint), "site");
-	const json_t *site;
-	size_t i;
-
-	json_array_foreach(json_object_get(j->status, "sites"), i, site) {
-		const uint64_t id = ctl_number(site, "id");
-
-		if (!ctl_is(site, "name", name))
-			continue;
-		for (const struct map_site *s = j->server.site; s < j->server.site + j->server.sites; s++)
-			if (s->id == id || strcmp(s->name, name) == 0)
-				return mem_printf("site = %s\n", s->name);
-		return mem_printf("site = %s\n\n[site %s]\nid = %" PRIu64 "\n", name, name, id);
-	}
-	return mem_printf("%s", "");
-}
-
 /* With a configuration in which it alone votes, a new directory would be a cluster of its own. The machine of
  * the bootstrap has such a one. */
 static bool name_other_voter(struct rejoin *j)
 {
 	const struct hint_entry *voter = j->hints.entry;
 	bool named = false, good;
-	char why[512], *lines, *site;
+	char why[512], *lines;
 
 	for (const struct config_hint *h = j->server.hint; h < j->server.hint + j->server.hints; h++)
 		if (h->vote && h->id != j->server.id)
@@ -238,9 +218,7 @@ static bool name_other_voter(struct rejoin *j)
 		voter = e->vote && e->id != j->server.id ? e : voter;
 	for (const struct config_hint *h = j->server.hint; h < j->server.hint + j->server.hints; h++)
 		named |= h->id == voter->id;
-	site = site_lines(j, voter->id);
-	lines = mem_printf("\n[hint %" PRIu32 "]\naddress = %s\nvote = yes\n%s", voter->id, voter->addr, site);
-	mem_free(site);
+	lines = ctl_voter_sections(&j->server, j->status, voter->id, voter->addr);
 	good = j->name && !named && append(j->file, lines);
 	if (good)
 		say(j, "gets the lines of hint server %" PRIu32 " in %s", voter->id, ctl_shown(j->file));

@@ -9,6 +9,7 @@ PART instead:  replace   disk replace, in the same place and in another one
                remove    machine remove, with a successor
                reinstall the same, when the successor has the same name and address
                plain     a cluster without TLS and with one copy; a disk beyond the machine's ten ids
+               hint      the first machine's hint server is formatted again
                growing   disk replace refuses while files have fewer copies than new ones get
 """
 
@@ -24,6 +25,7 @@ import urllib.request
 import lab_paths  # noqa: F401
 import cities as world
 from cities import Writer, expect, tokens_in
+from clone import START
 from cluster import wait_for
 from join import FAILED, killed_when, lose, three
 
@@ -292,6 +294,27 @@ def reinstall(cities):
     expect(again.run("md5sum </datastore/web.img") == guest.sum, "the image differs")
 
 
+# --- hint ---
+
+def hint(cities):
+    """The hint server of the bootstrap loses its directory. Its configuration has no other voter, and no other site."""
+    first, *others = cluster(cities)
+    before = first.run(f"cat {CONFIG}")
+    stop(first, "hint")
+    first.run("rm -r /var/lib/distcloud/hint/*")
+    for host in others:
+        host.firewall(f"ip saddr {first.address} tcp dport 7200 reject with tcp reset")
+    first.says("distcloud --timeout 1s format hint", "a cluster of its own", well=FAILED)
+    expect(first.run(f"cat {CONFIG}; ls /var/lib/distcloud/hint") == before, "a refusal has changed something")
+    for host in others:
+        host.firewall()
+    first.says("distcloud format hint", "now names the cluster's other voters")
+    first.run(f"distcloud cert issue hint; {START.format('hint')}; distcloud check")
+    first.healthy(9)
+    stop(others[0], "hint")
+    first.run("echo mine | dd of=/datastore/file conv=fsync status=none")   # which needs its vote
+
+
 # --- growing ---
 
 def growing(cities):
@@ -336,5 +359,5 @@ def plain(cities):
 
 if __name__ == "__main__":
     parts = {"": story, "replace": replace, "remove": remove, "reinstall": reinstall, "plain": plain,
-             "growing": growing}
+             "growing": growing, "hint": hint}
     sys.exit(world.main(parts["".join(sys.argv[3:])]))
