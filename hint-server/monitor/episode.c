@@ -171,6 +171,7 @@ static void note_breaks(struct monitor *m, struct member *s, const struct server
 				continue;
 			e->ended = e->news = m->now;
 			s->part[e->slot].broke = peer->part[e->slot].broke = true;
+			peer->part[e->slot].dialled = true;
 		}
 	}
 }
@@ -179,6 +180,7 @@ static void note_counters(struct monitor *m, struct member *s, const struct figu
                           const struct figures *f)
 {
 	struct member *expired = member_find(m, f->expired_server);
+	const bool retired = expired && expired->shown.drained;
 	struct episode *e;
 
 	if (f->fencings > old->fencings)
@@ -186,7 +188,7 @@ static void note_counters(struct monitor *m, struct member *s, const struct figu
 	FOR_EACH_EPISODE(m, open)
 		if (f->fenced && s->part[open->slot].fenced && open->ended >= s->heard)
 			trouble(m, open, m->now, m->now, false);
-	if (f->sessions_expired > old->sessions_expired) {
+	if (f->sessions_expired > old->sessions_expired + retired) {
 		e = effect(m, expired, m->now, true);
 		if (expired)
 			expired->part[e->slot].expired = true;
@@ -304,6 +306,15 @@ static void make_record(const struct monitor *m, const struct episode *e, bool o
 	                                                       : WITNESS_WHOLE;
 }
 
+/* A server is stopped as soon as it is drained, and others may report that before the leader says why. */
+static bool is_planned(const struct monitor *m, const struct episode *e)
+{
+	FOR_EACH_MEMBER(m, s)
+		if (s->part[e->slot].dialled && !s->shown.drained)
+			return false;
+	return e->rough && e->breaks && !e->files;
+}
+
 static int newest_first(const void *a, const void *b)
 {
 	const struct incident *x = a, *y = b;
@@ -316,6 +327,8 @@ unsigned episode_ongoing(const struct monitor *m, struct incident out[EPISODES_M
 	unsigned n = 0;
 
 	FOR_EACH_EPISODE(m, e) {
+		if (is_planned(m, e))
+			continue;
 		make_record(m, e, false, &out[n]);
 		if (m->now - e->ended <= SILENT_MS || !journal_has(m->journal, &out[n]))
 			out[n++].ended_ms = 0;
@@ -325,7 +338,7 @@ unsigned episode_ongoing(const struct monitor *m, struct incident out[EPISODES_M
 }
 
 /* The others get the record at once, since several may be made within a second. */
-static void close_episode(struct monitor *m, struct episode *e)
+static void record(struct monitor *m, const struct episode *e)
 {
 	struct coder c = coder_writer();
 	struct incident i;
@@ -334,6 +347,12 @@ static void close_episode(struct monitor *m, struct episode *e)
 	journal_add(m->journal, &i, i.ended_ms);
 	code_incident(&c, &i);
 	reporter_send(m->reporter, REPORT_INCIDENT, &c);
+}
+
+static void close_episode(struct monitor *m, struct episode *e)
+{
+	if (!is_planned(m, e))
+		record(m, e);
 	FOR_EACH_MEMBER(m, s) {
 		struct part *p = &s->part[e->slot];
 

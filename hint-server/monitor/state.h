@@ -27,6 +27,7 @@ struct part {
 	bool away;             /* its present silence is that of this episode */
 	bool anew;             /* it restarted, and may lack what its predecessor had in memory */
 	bool broke, stalled;   /* one of its connections, or of its requests */
+	bool dialled;          /* another server's connection to it broke */
 	unsigned restarts;
 	int64_t silent_ms;     /* its longest silence */
 	int64_t disk_ms;       /* its disk did not answer for so long */

@@ -13,6 +13,7 @@ import pty
 import re
 import subprocess
 import sys
+import time
 
 import lab_paths  # noqa: F401
 import cities as world
@@ -142,10 +143,14 @@ def replace_a_disk(reader):
     second.run("distcloud disk add --yes /srv/distcloud")   # starts it again
     first.healthy(9)
     mount_disk(second, "/srv/disk2", "1G")
-    reader.follow("If the old disk still works", "4.")
+    reader.follow("If the old disk still works")
+    stopped = time.time() - 7   # the command has waited for the end of its session
+    reader.follow("4.")
     second.run("umount /srv/distcloud")
     reader.compare(third)
     reader.compare_disk(second, "core2", "/srv/disk2")
+    wrong = [i for i in first.json("incidents") if i["began_ms"] > stopped * 1000 and "core server 21" in i["text"].lower()]
+    expect(not wrong, f"the planned stop is an incident: {wrong}")
 
 
 def replace_a_machine(reader):
