@@ -143,6 +143,20 @@ static bool has_kind(const struct removal *r, const char *kind)
 	return false;
 }
 
+/* Its drain would never end. */
+static bool is_not_needed(const struct removal *r)
+{
+	const json_t *p;
+	size_t i;
+
+	json_array_foreach(json_object_get(r->status, "problems"), i, p)
+		if (ctl_is(p, "code", "restore-needs-disk") &&
+		    ctl_entry(r->servers, (server_id_t)ctl_number(p, "server")))
+			return setup_fail("%s cannot be removed yet: %s. To do: %s", machine_label(r->machine),
+			                  ctl_text(p, "text"), ctl_text(p, "remedy"));
+	return true;
+}
+
 static bool may_go(struct removal *r)
 {
 	const json_t *server;
@@ -266,7 +280,7 @@ static enum ctl_exit remove_machine(struct removal *r)
 	if (!(r->status = ctl_get_status(&r->s.ctl)) || !(r->certs = ctl_get_certs(&r->s.ctl)))
 		return CTL_FAILED;
 	r->machines = machines_of(r->status, cert_list(r));
-	if (!find_machine(r) || !may_go(r))
+	if (!find_machine(r) || !may_go(r) || !is_not_needed(r))
 		return CTL_FAILED;
 	find_admins(r);
 	say_plan(r);

@@ -303,6 +303,10 @@
 	  "{server} took no part in the restore", \
 	  "start it and run distcloud catalog rejoin on its machine; if its disk is lost: distcloud " \
 	  "disk replace {id} there, or distcloud server drain {id}") \
+	X(RESTORE_NEEDS_DISK, "restore-needs-disk", CRITICAL, DATA, \
+	  "{server} took no part in the restore, nor did one of another site: files on both wait", \
+	  "start it and run distcloud catalog rejoin on its machine; if it is lost, format a new disk " \
+	  "in its site under the id {id}, as how-to/two-sites-lost.md says: a drain cannot end before") \
 	X(FILES_DAMAGED, "files-damaged", ERROR, PLACEMENT, \
 	  "{n}{or_more} {file has|files have} gaps since the restore, and cannot be read", \
 	  "the restore's report names them: delete them, or let distcloud file recover " \

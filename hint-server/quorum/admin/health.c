@@ -143,7 +143,7 @@ static void judge_server(struct hint *h, const struct catalog_server *s, json_t 
 {
 	const struct sess *sess = sessions_of_server(h, s->id);
 
-	if (strcmp(hint_server_state(h, s), "drained") == 0)
+	if (strcmp(hint_server_state(h, s), "drained") == 0 || restored_needs(h, s->id))
 		return;
 	if (!is_well(h, s)) {
 		problem_add(status, &(struct problem){why_down(h, s), .server = s->id});

@@ -15,7 +15,7 @@ static void judge(struct hint *h, json_t *status, bool moves)
 	const struct setback s = stalls_find(h, moves);
 	char path[HEALTH_PATH_BYTES];
 
-	if (s.cause == SETBACK_NONE)
+	if (s.cause == SETBACK_NONE || (s.cause == SETBACK_UNREACHED && restored_needs(h, s.server)))
 		return;
 	problem_add(status, &(const struct problem){codes[s.cause], .server = s.server, .kind = "core",
 	                                            .ino = s.ino, .name = health_path(h, s.ino, path),

@@ -96,6 +96,8 @@ bool hint_file_lost(struct hint *h, const struct catalog_inode *i);
 json_t *restored_run(void *ctx, const json_t *args, enum status *status);
 /* Adds "restore" to the status of a catalog that was restored, and what is left to do as problems. */
 void restored_judge(struct hint *h, json_t *status, unsigned files_max);
+/* True if restored_judge() says that this core server has to return, or be replaced under its id. */
+bool restored_needs(struct hint *h, server_id_t id);
 
 /* --- status.c --- */
 const char *hint_server_state(const struct hint *h, const struct catalog_server *s);

@@ -8,6 +8,29 @@ static bool is_awaited(const struct catalog_server *s)
 	return s->flags & CATALOG_SERVER_ABSENT;
 }
 
+static bool is_missed(const struct hint *h, const struct catalog_server *s)
+{
+	return is_awaited(s) && strcmp(hint_server_state(h, s), "drained") != 0;
+}
+
+/* A file with three sites is recovered, and moves, only with two of them. */
+bool restored_needs(struct hint *h, server_id_t id)
+{
+	struct catalog_server own, s = {0};
+	uint64_t sites = 0;
+	bool second = false;
+
+	if (!catalog_server(h->catalog, id, &own) || !is_missed(h, &own))
+		return false;
+	while (catalog_server_next(h->catalog, s.id, &s)) {
+		if (s.kind != SERVER_CORE || !s.site)
+			continue;
+		sites |= (uint64_t)1 << (s.site - 1);
+		second |= s.site != own.site && is_missed(h, &s);
+	}
+	return second && __builtin_popcountll(sites) >= REPLICAS;
+}
+
 static json_t *restored_json(struct hint *h)
 {
 	const struct catalog_restored r = catalog_restored(h->catalog);
@@ -85,7 +108,9 @@ void restored_judge(struct hint *h, json_t *status, unsigned files_max)
 	if (r.open)
 		PROBLEM_ADD(status, RESTORE_OPEN, .n = r.server);
 	while (catalog_server_next(h->catalog, s.id, &s))
-		if (is_awaited(&s) && !(s.flags & CATALOG_SERVER_DRAINED))
+		if (restored_needs(h, s.id))
+			PROBLEM_ADD(status, RESTORE_NEEDS_DISK, .server = s.id);
+		else if (is_awaited(&s) && !(s.flags & CATALOG_SERVER_DRAINED))
 			PROBLEM_ADD(status, RESTORE_ABSENT, .server = s.id);
 	judge_damaged(h, status, files_max);
 }

@@ -5,7 +5,7 @@ The test itself does only what a page leaves to the reader's hands: disks, cable
 
 usage: how_to.py BINDIR DIRECTORY PAGE
 
-PAGE: replace-a-disk, replace-a-machine, site-is-gone, datastore-is-full or restore
+PAGE: replace-a-disk, replace-a-machine, site-is-gone, two-sites-lost, datastore-is-full or restore
 """
 
 import os
@@ -110,10 +110,13 @@ class Reader:
             if code != exit_code or not shows(step.shown, said):
                 raise self.page.differs(step, f"{said}Its exit code is {code}.")
 
-    def repeat(self, section, place, host):
-        """With another machine in that place. Its output has other names."""
+    def repeat(self, section, place, host, words=None):
+        """With another machine in that place, and other words in the commands. Its output has other names."""
         for step in self.page.take(section):
-            code, said = self.paste(host if step.place == place else self.hosts[step.place], step.commands)
+            commands = step.commands
+            for old, new in (words or {}).items():
+                commands = commands.replace(old, new)
+            code, said = self.paste(host if step.place == place else self.hosts[step.place], commands)
             expect(code == 0, f"{step.commands}fails when it is repeated for {host.name}:\n{said}")
 
 
@@ -212,6 +215,27 @@ def site_is_gone(reader):
     reader.compare(second)
 
 
+def two_sites_lost(reader):
+    first, second, third = reader.cluster()
+    reader.start_guest(third)
+    first.healthy(9)    # so that it has all that was synced
+    for host in (second, third):
+        reader.cities.destroy(host)
+    wait_for("the end of the session", lambda: first.run("distcloud quorate", (0, 1)).startswith("no"), 60, 0.5)
+    reader.follow("1.")
+    heir, last = reader.install("st4", "198.51.100.20"), reader.install("st5", "203.0.113.20")
+    reader.follow("2.")
+    said = first.says("distcloud status", "under the id 21", "under the id 31", well=(1,))
+    expect("server drain" not in said, said)
+    first.says("distcloud machine remove --yes --accept-less-safety st2", "cannot be removed yet", well=(2,))
+    reader.follow("3.")
+    for section in ("2.", "3."):
+        reader.repeat(section, "st4", last, {"kanazawa": "nara", "= 21": "= 31"})
+    reader.follow("4.", "5.")
+    reader.compare(last)
+    reader.compare_disk(heir, "core", "/srv/distcloud")
+
+
 def datastore_is_full(reader):
     def fill(name):
         first.says(f"dd if=/dev/zero of={IMAGES}/{name}.img bs=1M conv=fsync", "No space left on device", well=(1,))
@@ -264,7 +288,7 @@ def restore(reader):
 
 def test(cities):
     stories = {"replace-a-disk": replace_a_disk, "replace-a-machine": replace_a_machine, "site-is-gone": site_is_gone,
-               "datastore-is-full": datastore_is_full, "restore": restore}
+               "two-sites-lost": two_sites_lost, "datastore-is-full": datastore_is_full, "restore": restore}
     reader = Reader(cities, sys.argv[3])
     stories[sys.argv[3]](reader)
     reader.page.check_all_taken()
