@@ -111,6 +111,7 @@ void core_report(struct server *s, struct server_report *r)
 	report_bad_pages(c, r);
 	core_backups_report(&c->backups, f);
 	f->backup_failed |= c->notes.failed;
+	f->backup_full |= c->notes.full;
 	f->replica_reads = stats.reads;
 	f->replica_writes = stats.writes;
 }

@@ -36,6 +36,7 @@ static void on_written(uv_work_t *work, int status UNUSED)
 	if (f->rc < 0 && !f->failed)
 		warn(f, "write", f->rc);
 	f->failed = f->rc < 0;
+	f->full = f->rc == -ENOSPC || f->rc == -EDQUOT;
 	f->notes.changed |= f->failed;
 	f->retry_at = f->failed ? clock_boottime() + RETRY : 0;
 	mem_free(f->bytes);

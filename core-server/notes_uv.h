@@ -12,6 +12,7 @@ struct notes_file {
 	struct server *server;
 	nsec_t retry_at;
 	bool failed;    /* the last write, which was logged */
+	bool full;      /* ... for lack of space */
 
 	uint8_t *bytes; /* not NULL: these, and the rest, belong to a worker thread */
 	size_t len;

@@ -162,7 +162,8 @@
 	  "see its log, and check its disk") \
 	X(BACKUP_NO_SPACE, "backup-no-space", WARNING, NOTHING, \
 	  "{server}{more} cannot write backups of the catalog", \
-	  "free space on its disk") \
+	  "free space in its file system; if the datastore has filled that, delete files or add a " \
+	  "disk: a core server returns only an eighth of its free space") \
 	X(BACKUP_OLD, "backup-old", WARNING, NOTHING, \
 	  "the backup of the catalog on {server}{more} is old or missing", \
 	  "check that its hint server hears the leader and writes backups; distcloud catalog save " \
