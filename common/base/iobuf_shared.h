@@ -9,10 +9,11 @@
 
 #include "common/base/iobuf.h"
 
-#define IOBUF_SHARED_SIZES 11 /* powers of two, from a page on; each has a part of the region */
+#define IOBUF_SHARED_SIZES 11 /* powers of two, from 4 KiB on; each has a part of the region */
 #define IOBUF_SHARED_MAX (4u << 20)
 
-/* Once, before any thread starts. The region has IOBUF_SHARED_SIZES parts, each larger than the budget. */
+/* Once, before any thread starts. The region has IOBUF_SHARED_SIZES parts, each larger than the budget and
+ * aligned to the machine's pages. */
 void iobuf_share(void *region, uint64_t part_bytes);
 /* As iobuf_new() and iobuf_new_reserve(), which they are without a region or above IOBUF_SHARED_MAX. */
 struct iobuf *iobuf_new_shared(uint32_t size);

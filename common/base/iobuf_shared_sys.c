@@ -1,9 +1,13 @@
 /* A free buffer is *warm* while its pages are there, and *cold* once they were returned. The newest warm one is
- * used first, since it is still in the processor's cache. */
+ * used first, since it is still in the processor's cache.
+ *
+ * The kernel takes back whole pages, and one of 16 KiB holds four of the smallest buffers. So memory is
+ * returned by *frames*: a buffer or a page, whichever is larger. */
 #include "common/base/iobuf_shared.h"
 
 #include <pthread.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #define SHIFT_MIN 12
 #define ANSWER_SHARED_FROM (32u << 10)
@@ -14,6 +18,8 @@ struct part {
 	uint8_t *memory;
 	struct iobuf *buffer; /* one for each place; only those below `made` were touched */
 	uint64_t made;
+	uint32_t frame_bytes;
+	uint8_t *not_cold;    /* for each frame: how many of its buffers are warm or in use */
 	struct iobuf *warm, *cold;
 	uint64_t warm_n;
 	uint64_t least_n;     /* the fewest that were warm since the last look, */
@@ -35,6 +41,14 @@ static uint32_t size_of(const struct part *p)
 	return (uint32_t)1 << (SHIFT_MIN + (p - shared.part));
 }
 
+static void *sparse_table(uint64_t bytes)
+{
+	void *p = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+
+	CHECK(p != MAP_FAILED);
+	return p;
+}
+
 void iobuf_share(void *region, uint64_t part_bytes)
 {
 	CHECK(!shared.memory);
@@ -44,10 +58,17 @@ void iobuf_share(void *region, uint64_t part_bytes)
 		struct part *p = &shared.part[i];
 
 		p->memory = shared.memory + i * part_bytes;
-		p->buffer = mmap(NULL, part_bytes / size_of(p) * sizeof(struct iobuf), PROT_READ | PROT_WRITE,
-		                 MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-		CHECK(p->buffer != MAP_FAILED);
+		p->frame_bytes = MAX(size_of(p), (uint32_t)getpagesize());
+		CHECK((uintptr_t)p->memory % (uintptr_t)getpagesize() == 0);
+		CHECK(p->frame_bytes / size_of(p) <= UINT8_MAX);
+		p->buffer = sparse_table(part_bytes / size_of(p) * sizeof(struct iobuf));
+		p->not_cold = sparse_table(part_bytes / p->frame_bytes);
 	}
+}
+
+static uint64_t frame_of(const struct part *p, const struct iobuf *b)
+{
+	return (uint64_t)(b->data - p->memory) / p->frame_bytes;
 }
 
 static struct iobuf *make(struct part *p)
@@ -57,7 +78,27 @@ static struct iobuf *make(struct part *p)
 	CHECK(p->made < shared.part_bytes / size_of(p));
 	b->size = size_of(p);
 	b->data = p->memory + p->made++ * b->size;
+	p->not_cold[frame_of(p, b)]++;
 	return b;
+}
+
+static struct iobuf *take_cold(struct part *p)
+{
+	struct iobuf *b = p->cold;
+
+	p->cold = b->next;
+	p->not_cold[frame_of(p, b)]++;
+	return b;
+}
+
+static void put_cold(struct part *p, struct iobuf *b)
+{
+	const uint64_t frame = frame_of(p, b);
+
+	b->next = p->cold;
+	p->cold = b;
+	if (--p->not_cold[frame] == 0)
+		(void)madvise(p->memory + frame * p->frame_bytes, p->frame_bytes, MADV_REMOVE);
 }
 
 static struct iobuf *take_warm(struct part *p)
@@ -90,9 +131,7 @@ struct iobuf *iobuf_new_shared_reserve(uint32_t size)
 	while (size_of(p) < size)
 		p++;
 	pthread_mutex_lock(&shared.lock);
-	b = p->warm ? take_warm(p) : p->cold ? p->cold : make(p);
-	if (b == p->cold)
-		p->cold = b->next;
+	b = p->warm ? take_warm(p) : p->cold ? take_cold(p) : make(p);
 	pthread_mutex_unlock(&shared.lock);
 	b->next = NULL;
 	b->refs = 1;
@@ -179,16 +218,11 @@ static bool cool(void)
 
 	for (struct part *p = shared.part + IOBUF_SHARED_SIZES; p-- > shared.part;) {
 		while (p->warm && (p->spare_n > 0 || over_budget())) {
-			struct iobuf *b;
-
 			if (bytes >= COOLED_AT_ONCE)
 				return false;
 			p->spare_n -= p->spare_n > 0;
-			b = take_warm(p);
-			(void)madvise(b->data, b->size, MADV_REMOVE);
-			b->next = p->cold;
-			p->cold = b;
-			bytes += MAX(b->size, 16u << 10);
+			put_cold(p, take_warm(p));
+			bytes += MAX(size_of(p), 16u << 10);
 		}
 	}
 	return true;
@@ -198,7 +232,7 @@ static bool cool(void)
 static void look(void)
 {
 	for (struct part *p = shared.part; p < shared.part + IOBUF_SHARED_SIZES; p++) {
-		const uint64_t made = p->made * size_of(p);
+		const uint64_t made = ALIGN_UP(p->made * size_of(p), (uint64_t)p->frame_bytes);
 
 		p->spare_n = DIV_UP(p->least_n, 4);
 		p->least_n = p->warm_n;
