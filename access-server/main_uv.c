@@ -7,6 +7,8 @@
 #include "access-server/fuse/bugs.h"
 #include "access-server/fuse/pages/notifier_sys.h"
 #include "access-server/volume/bugs.h"
+#include "common/base/log.h"
+#include "common/server/platform_sys.h"
 
 static const char usage[] =
 	"usage: distcloud-access [--config FILE] [--name NAME]\n"
@@ -68,6 +70,7 @@ int main(int argc, char **argv)
 {
 	static struct access access;
 	const char *socket = getenv(KEEPER_SOCKET); /* "none" is for debuggers */
+	char why[256];
 
 	/* Dirty pages of others are written through this process, so it must never wait for them when it
 	 * needs memory. Threads inherit this. Without CAP_SYS_RESOURCE it is refused, and the server runs all
@@ -77,6 +80,10 @@ int main(int argc, char **argv)
 		notifier_main();
 	if (argc == 3 && strcmp(argv[1], "--reload") == 0)
 		return keeper_reload(argv[2]);
+	if (platform_check_pages(why, sizeof(why)) < 0) { /* the keeper needs a heap, too */
+		log_plain(LOG_ERROR, "%s: %s", ops.program, why);
+		return EXIT_FAILED;
+	}
 	if (!socket)
 		return keeper_main(argv);
 	(void)prctl(PR_SET_NAME, ops.program); /* it was started by its descriptor */

@@ -55,9 +55,7 @@ static int open_parts(struct core *c, char *why, size_t why_size)
 		return rc;
 	rc = disk_uring_open(&c->disk, c->server.dir.path);
 	if (rc < 0)
-		snprintf(why, why_size, "cannot use io_uring in %s: %s%s", c->server.dir.path, err_text(rc),
-		         rc == -ENOSYS || rc == -EPERM ?
-		                 "; this server needs a kernel with io_uring allowed" : "");
+		snprintf(why, why_size, "cannot use io_uring in %s: %s", c->server.dir.path, err_text(rc));
 	return rc;
 }
 

@@ -105,9 +105,7 @@ static int open_parts(struct hint_server *h, char *why, size_t why_size)
 	}
 	rc = disk_uring_open(&h->disk, dir->path);
 	if (rc)
-		snprintf(why, why_size, "cannot use io_uring in %s: %s%s", dir->path, err_text(rc),
-		         rc == -ENOSYS || rc == -EPERM ? "; this server needs a kernel with io_uring allowed"
-		                                       : "");
+		snprintf(why, why_size, "cannot use io_uring in %s: %s", dir->path, err_text(rc));
 	return rc;
 }
 

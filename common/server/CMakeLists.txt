@@ -5,8 +5,8 @@ dc_library(dc_sync_time sync_time_sys.c LIBS dc_base)
 dc_library(dc_polling polling.c LIBS dc_base)
 dc_library(dc_server program_uv.c loop_uv.c leave_uv.c connect_uv.c hints_uv.c stats_uv.c turns_sys.c heap_sys.c
 	backups_sys.c keys_uv.c polling_uv.c report_uv.c rebuild_uv.c LIBS dc_stats dc_polling dc_release dc_service dc_admin dc_state_dir dc_net dc_session dc_config PkgConfig::UV)
-target_sources(dc_server PRIVATE probe_uv.c)
-target_link_libraries(dc_server PUBLIC dc_sync_time)
+target_sources(dc_server PRIVATE probe_uv.c platform_sys.c)
+target_link_libraries(dc_server PUBLIC dc_sync_time PkgConfig::URING)
 if(NOT DC_SANITIZE) # the sanitizers have their own allocator
 	target_compile_definitions(dc_server PRIVATE DC_JEMALLOC)
 	target_link_libraries(dc_server PUBLIC PkgConfig::JEMALLOC)

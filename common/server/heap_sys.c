@@ -79,7 +79,19 @@ uint64_t heap_used(void)
 	(void)mallctl("stats.allocated", &bytes, &size, NULL, 0);
 	return bytes;
 }
+
+bool heap_works(void)
+{
+	size_t page = 0, size = sizeof(page);
+
+	return mallctl("arenas.page", &page, &size, NULL, 0) == 0 && page >= (size_t)sysconf(_SC_PAGESIZE);
+}
 #else
+bool heap_works(void)
+{
+	return true;
+}
+
 uint64_t heap_used(void)
 {
 	return 0;

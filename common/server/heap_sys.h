@@ -11,5 +11,8 @@
  * more than `keep` bytes, it is returned each time the process has grown by `grown`. */
 void heap_watch(uint64_t keep, uint64_t grown);
 
+/* False if the allocator has refused to start: it was built for smaller pages than the machine has. */
+bool heap_works(void);
+
 /* Bytes that are allocated, without the free memory that the heap keeps. 0: not known. */
 uint64_t heap_used(void);

@@ -10,6 +10,7 @@
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/base/program.h"
+#include "common/server/platform_sys.h"
 
 struct options {
 	const char *config;
@@ -144,6 +145,8 @@ int server_main(struct server *s, const struct server_ops *ops, int argc, char *
 	if (status >= 0)
 		return status;
 	s->ops = ops;
+	if (platform_check_pages(why, sizeof(why)) < 0)
+		return fail(s, EXIT_FAILED, why);
 	log_never_block();
 	if (load_config(s, &options, file, why, sizeof(why)) < 0)
 		return fail(s, EXIT_USAGE, why);
@@ -152,6 +155,8 @@ int server_main(struct server *s, const struct server_ops *ops, int argc, char *
 	status = ops->configured ? ops->configured(s) : -1;
 	if (status >= 0)
 		return status;
+	if (ops->kind != SERVER_ACCESS && platform_check_io_uring(why, sizeof(why)) < 0)
+		return fail(s, EXIT_FAILED, why);
 	raise_files_limit();
 	iobuf_budget_set(s->config.memory);
 	if (uv_random(NULL, NULL, &s->boot, sizeof(s->boot), 0, NULL) < 0 ||
