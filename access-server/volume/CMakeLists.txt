@@ -4,7 +4,7 @@ dc_library(dc_volume
 	rpc/catalog_call.c rpc/credits.c rpc/maps.c rpc/peers.c
 	blocks/block.c blocks/block_list.c blocks/blocks.c blocks/buffer.c blocks/coalesce.c blocks/lag.c
 	blocks/placement.c blocks/read_reply.c blocks/scan.c blocks/unreadable.c blocks/usage.c
-	blocks/writer.c blocks/writer_acks.c
+	blocks/sums.c blocks/writer.c blocks/writer_acks.c
 	ledger/entries.c ledger/files.c
 	inode/attr_record.c inode/attrs.c inode/inode.c inode/note.c inode/report.c inode/trim.c
 	locks/locks.c locks/locks_held.c locks/locks_inherit.c

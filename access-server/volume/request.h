@@ -109,6 +109,7 @@ struct vol_req {
 	/* --- optional arguments --- */
 	uint64_t id;             /* not 0: the request, and a handle that it opens, survive a restart */
 	const uint8_t *client;   /* for statistics: the client's IPv6 or IPv4-mapped address; NULL: local */
+	uint64_t data_sum;       /* WRITE: hash64() of `data` as it arrived; 0: as it is when submitted */
 	struct vol_prefetch prefetch; /* GETATTR, and then READ */
 	uint64_t since_seq;      /* READ: the `seq` of an earlier request of the same system call. The data */
 	                         /* need only be as new as that request, which can save a round trip */
@@ -143,6 +144,7 @@ struct vol_req {
 
 	/* --- private to the volume --- */
 	struct result *result;   /* until vol_reply_sent() */
+	uint64_t sum;            /* WRITE: hash64() that `data` must have when it becomes records */
 	void *backend[15];       /* a struct req_state; engine/engine.h asserts that it fits */
 };
 

@@ -76,7 +76,7 @@ struct row_entry {
 	uint32_t skip;     /* where its data begins in the buffer that the row keeps */
 	uint16_t kind;
 	uint16_t owed;     /* a program may have been told that it is done */
-	uint8_t data[];    /* without a buffer */
+	uint8_t data[];    /* without a buffer. With one: hash64() of its data, or nothing (0.2.0) */
 };
 
 struct row_handle {

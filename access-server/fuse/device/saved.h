@@ -20,7 +20,12 @@ struct saved {
 	uint64_t unique;     /* stored last; 0: the slot is free */
 	uint64_t place; /* of the buffer with the rest, which is all the data of a write; 0: there is none */
 	uint32_t len, head_len;
-	uint8_t head[232];
+	uint8_t head[232];   /* behind the head of a write there may be a struct saved_sum */
+};
+
+struct saved_sum {
+	uint64_t sum;  /* hash64() of the data */
+	uint64_t mark; /* ~unique; otherwise there is no sum, as with 0.2.0 */
 };
 
 struct saved_mount {

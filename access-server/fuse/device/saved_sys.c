@@ -7,6 +7,7 @@
 #include <sys/uio.h>
 #include <time.h>
 
+#include "common/base/hash.h"
 #include "common/base/mem.h"
 
 #define WRITE_HEAD_BYTES (sizeof(struct fuse_in_header) + sizeof(struct fuse_write_in))
@@ -86,6 +87,21 @@ static struct iobuf *write_buffer(struct fs *fs, uint32_t bytes)
 	return b;
 }
 
+static struct saved_sum *sum_in(const struct saved *write)
+{
+	return (struct saved_sum *)((uintptr_t)write->head + WRITE_HEAD_BYTES);
+}
+
+uint64_t saved_sum(const struct saved *write)
+{
+	return sum_in(write)->mark == ~write->unique ? sum_in(write)->sum : 0;
+}
+
+void saved_forget_sum(struct saved *write)
+{
+	store(&sum_in(write)->mark, 0);
+}
+
 /* The data of a write is copied here, and nowhere else (trap B8). */
 struct saved *saved_put(struct fs *fs, const struct fuse_in_header *in)
 {
@@ -112,6 +128,9 @@ struct saved *saved_put(struct fs *fs, const struct fuse_in_header *in)
 	slot->len = in->len;
 	slot->head_len = head_len;
 	memcpy(slot->head, in, head_len);
+	if (write)
+		*sum_in(slot) = (struct saved_sum){hash64((const uint8_t *)in + head_len, in->len - head_len),
+		                                   ~in->unique};
 	store(&slot->unique, in->unique);
 	return slot;
 }

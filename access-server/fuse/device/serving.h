@@ -80,6 +80,8 @@ ssize_t saved_answer(int device, const struct iovec *iov, int n); /* as writev(2
 void saved_prepare(struct fs *fs, unsigned reader);
 int saved_serve_one(struct fs *fs, unsigned reader); /* returns as fuse_session_receive_buf() */
 struct saved *saved_put(struct fs *fs, const struct fuse_in_header *in); /* NULL: no call will answer it */
+uint64_t saved_sum(const struct saved *write); /* of its data when it was read; 0: not known */
+void saved_forget_sum(struct saved *write);    /* before its data is changed */
 void saved_free(struct fs *fs, struct saved *slot);
 void saved_list_free(struct fs *fs, struct saved *slot); /* one that is free already */
 

@@ -17,6 +17,7 @@
  * (settle()). */
 #include "access-server/fuse/fs_internal.h"
 
+#include "common/base/hash.h"
 #include "common/base/mem.h"
 
 /* A cached write keeps its last page locked if that was not in the cache, which is not known here. */
@@ -196,6 +197,21 @@ static void restore(struct vol_req *writeback, const struct tail *t)
 	}
 }
 
+/* Damaged data keeps its checksum, so that the volume refuses it. */
+static void restore_all(struct call *c, const struct known *k)
+{
+	struct vol_req *r = &c->req;
+	const struct tail *t;
+
+	if (!k->tails.list || (r->data_sum && r->data_sum != hash64(slice_data(r->data), r->data.len)))
+		return;
+	r->data_sum = 0;
+	if (c->saved)
+		saved_forget_sum(c->saved);
+	DL_FOREACH(k->tails.list, t)
+		restore(r, t);
+}
+
 /* From now on zeros in [off, end) may be the file's. */
 static void forget_bytes(struct known *k, uint64_t off, uint64_t end)
 {
@@ -216,7 +232,6 @@ void tails_begin(struct call *c)
 	const bool empties = r->op == VOL_OPEN && r->flags & VOL_F_TRUNC;
 	const bool concerns = reads || empties || c->changes || call_is_writeback(c);
 	struct known *k = concerns ? known_find(c->fs, r->ino) : NULL;
-	const struct tail *t;
 
 	if (!k || PLANTED(FS_BUG_TAILS))
 		return;
@@ -225,8 +240,7 @@ void tails_begin(struct call *c)
 		return;
 	}
 	if (call_is_writeback(c)) {
-		DL_FOREACH(k->tails.list, t)
-			restore(r, t);
+		restore_all(c, k);
 		return;
 	}
 	callers_returned(c->fs, k); /* this one has the inode's lock */

@@ -55,6 +55,7 @@ static void op_write(fuse_req_t fuse, fuse_ino_t ino, const char *data UNUSED, s
 	r->len = size;
 	if (size)
 		r->data = (struct slice){iobuf_get(iobuf_at(fs_raw_saved()->place)), 0, (uint32_t)size};
+	r->data_sum = saved_sum(fs_raw_saved());
 	if (fi->writepage)
 		r->flags = VOL_F_WRITEBACK;
 	else

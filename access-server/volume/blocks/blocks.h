@@ -186,11 +186,11 @@ struct record {
 	uint8_t op;
 	uint32_t off, len;
 	struct slice data;
-	uint64_t *sums;
-	unsigned sums_n;
+	uint64_t *sums;                 /* of its part of each page that it touches (sums.c) */
 	uint64_t charged;               /* how much it takes of the write buffer */
 	uint32_t paid[REPLICAS];        /* how much it takes of the space that each replica promised */
 	bool flushed;
+	bool damaged;                   /* its data has changed in memory: it is sent to nobody any more */
 	bool owed;                      /* it has data or a size that a program was told is written */
 	uint8_t sent;                   /* bits: replicas it was sent to; then it does not change any more */
 	struct version floor[REPLICAS]; /* the version that each replica had when it was first sent */
@@ -226,6 +226,14 @@ void block_send(struct block *b);
 void block_settle(struct block *b);
 void file_settle(struct file *f); /* all blocks with records */
 uint64_t block_cost(uint32_t off, uint32_t len);
+
+/* --- sums.c: data that has changed in memory --- */
+
+uint64_t slice_sum(struct slice data);
+/* Checks the pages that [from, to) of the block touches. A record that fails ends the lease, unless enough
+ * replicas have it already. */
+bool record_intact(struct record *r, uint32_t from, uint32_t to);
+void damage_log(struct file *f, uint64_t off, uint32_t len);
 
 /* --- buffer.c: writes that wait for buffer space, or for space on the replicas --- */
 

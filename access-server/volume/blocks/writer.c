@@ -48,25 +48,6 @@ bool file_flushed(const struct file *f, uint64_t n)
 
 /* --- making records --- */
 
-static void record_sums(struct record *r)
-{
-	uint32_t first = DIV_UP(r->off, PAGE_BYTES), end = (r->off + r->len) / PAGE_BYTES;
-	const uint8_t *data = slice_data(r->data);
-
-	mem_free(r->sums);
-	r->sums = NULL;
-	r->sums_n = 0;
-	if (r->op != WRITE_DATA || end <= first)
-		return;
-	r->sums_n = end - first;
-	r->sums = mem_new_array(r->sums_n, sizeof(*r->sums));
-	for (uint32_t p = first; p < end; p++) {
-		uint64_t sum = page_sum(r->b->f->ino, r->b->no, p, data + (p * PAGE_BYTES - r->off));
-
-		put_u64le((uint8_t *)&r->sums[p - first], sum);
-	}
-}
-
 static void pay(struct record *r, const struct new_record *w)
 {
 	const struct block *b = r->b;
@@ -87,6 +68,8 @@ static bool merge(struct block *b, uint32_t off, uint32_t len, struct slice data
 
 	if (!open || r->op != WRITE_DATA || r->gate || off < r->off || off > r->off + r->len)
 		return false;
+	if (!record_intact(r, off, off + len))
+		return false;
 	total = MAX(r->len, off + len - r->off);
 	both = total > COALESCE_RECORD ? NULL : iobuf_new(total);
 	if (!both)
@@ -98,7 +81,7 @@ static bool merge(struct block *b, uint32_t off, uint32_t len, struct slice data
 	r->data = (struct slice){both, 0, total};
 	charge_to(r, MAX(charge(r->data), r->charged));
 	r->len = total;
-	record_sums(r);
+	record_sum(r, off, off + len);
 	return true;
 }
 
@@ -150,7 +133,7 @@ void writer_add(struct block *b, const struct new_record *w)
 	r->len = len;
 	r->data = w->data;
 	charge_to(r, charge(w->data));
-	record_sums(r);
+	record_sum(r, off, off + len);
 	pay(r, w);
 	if (!b->records)
 		block_make_dirty(b);
@@ -192,6 +175,8 @@ static int record_send(struct block *b, unsigned i, struct record *r)
 	    .type = MSG_TYPE_write, .dst = b->server[i], .id = rpc_new_id(v), .payload = r->data};
 	int rc;
 
+	if (!record_sendable(r, i))
+		return -EIO;
 	m.priority = record_priority(r);
 	m.write.file = f->ino;
 	m.write.map = file_placement(f, m.dst);
@@ -205,7 +190,7 @@ static int record_send(struct block *b, unsigned i, struct record *r)
 	m.write.version = r->version;
 	m.write.all = all_older(f);
 	m.write.paid = r->paid[i];
-	m.write.sums = (struct span){(const uint8_t *)r->sums, r->sums_n * 8};
+	m.write.sums = record_page_sums(r);
 	rc = v->env->send(v->env, &m);
 	if (rc < 0)
 		return rc;
@@ -428,7 +413,7 @@ static bool give_up_on(struct block *b, unsigned i)
 	const struct peer *peer = peer_get(v, b->server[i]);
 	nsec_t since = MAX(peer->heard, b->records->flushed_at);
 
-	if (b->want_stale >> i & 1)
+	if (b->want_stale >> i & 1 || b->records->damaged)
 		return true;
 	if (f->lease.phase == PHASE_SETTLE && (peer->down || v->now >= settle_until(f, peer)))
 		return true;
@@ -457,8 +442,11 @@ static uint8_t mark_laggards(struct block *b, uint8_t stale)
 	for (unsigned i = 0; i < REPLICAS; i++) {
 		if ((stale >> i & 1) || acked(b, i, b->records) || !give_up_on(b, i))
 			continue;
-		if (!can_spare(b, i, stale) || !lag_mark_stale(f, b->no, i))
+		if (!can_spare(b, i, stale) || !lag_mark_stale(f, b->no, i)) {
+			if (b->records->damaged)
+				file_report(f, OUTCOME_DAMAGED);
 			continue;
+		}
 		stale |= (uint8_t)(1u << i);
 		resync_schedule(f, NSEC_SEC);
 	}

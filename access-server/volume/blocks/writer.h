@@ -25,5 +25,10 @@ void block_coalesced(struct block *b); /* none of its records waits any more */
 void writer_push(struct volume *v);    /* sends all records that are being coalesced */
 enum priority record_priority(const struct record *r);
 
+/* --- sums.c --- */
+void record_sum(struct record *r, uint32_t from, uint32_t to); /* [from, to) of the block has new data */
+bool record_sendable(struct record *r, unsigned i);            /* to replica i: it is intact */
+struct span record_page_sums(const struct record *r);          /* for a write message */
+
 /* --- usage.c --- */
 void usage_written(struct block *b, enum write_op op, uint32_t off, uint32_t len);

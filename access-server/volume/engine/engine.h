@@ -191,6 +191,7 @@ enum outcome {
 	OUTCOME_ACQUIRE = 1 << 9,         /* background work needs the exclusive lease, */
 	OUTCOME_RELEASE = 1 << 10,        /* ... or is done with it */
 	OUTCOME_DOWNGRADE = 1 << 11,      /* nobody writes the file: open handles keep a shared lease */
+	OUTCOME_DAMAGED = 1 << 12,        /* a record that cannot be spared has changed in memory */
 };
 
 void file_wake(struct file *f);

@@ -49,6 +49,7 @@ struct read_op {
 	struct slice out;
 	uint32_t len;
 	unsigned left, pieces;
+	bool damaged; /* it has met a record that is */
 	struct read_piece piece[];
 };
 
@@ -132,6 +133,12 @@ static void op_finish(struct read_op *op)
 		file_requeue(f, req);
 		return;
 	}
+	if (op->damaged) {
+		op_free(op);
+		vol_complete(f->v, req, -EIO);
+		file_wake(f);
+		return;
+	}
 	end_at_size(op);
 	req->out = op->out;
 	req->out_len = op->len;
@@ -180,6 +187,7 @@ static void lay_over(struct read_piece *p, const struct block *b)
 			memset(out + (from - p->off), 0, to - from);
 		else
 			memcpy(out + (from - p->off), slice_data(r->data) + (from - r->off), to - from);
+		p->op->damaged |= !record_intact(r, from, to);
 	}
 }
 

@@ -204,6 +204,18 @@ static void write_now(struct file *f, struct vol_req *req, struct slice data, ui
 		vol_complete(v, req, 0);
 }
 
+/* A write that is damaged stays so. */
+static void shorten(struct vol_req *req, uint64_t len)
+{
+	uint64_t damage;
+
+	if (len >= req->data.len)
+		return;
+	damage = req->sum ^ slice_sum(req->data);
+	req->data.len = (uint32_t)len;
+	req->sum = slice_sum(req->data) ^ damage;
+}
+
 bool write_try(struct file *f, struct vol_req *req)
 {
 	struct volume *v = f->v;
@@ -215,10 +227,9 @@ bool write_try(struct file *f, struct vol_req *req)
 
 	/* The kernel writes a page up to the size that it has, which another site may have cut since. */
 	if (req->flags & VOL_F_WRITEBACK)
-		req->data.len =
-		    (uint32_t)MIN(req->data.len, f->inode.current.size - MIN(off, f->inode.current.size));
-	if (off < FILE_BYTES_MAX && req->data.len > FILE_BYTES_MAX - off) /* writes as much as fits */
-		req->data.len = (uint32_t)(FILE_BYTES_MAX - off);
+		shorten(req, f->inode.current.size - MIN(off, f->inode.current.size));
+	if (off < FILE_BYTES_MAX) /* writes as much as fits */
+		shorten(req, FILE_BYTES_MAX - off);
 	if (req->data.len == 0 || __builtin_add_overflow(off, req->data.len, &end) || end > FILE_BYTES_MAX) {
 		vol_complete(v, req, req->data.len == 0 ? 0 : -EFBIG);
 		return true;
@@ -246,6 +257,12 @@ bool write_try(struct file *f, struct vol_req *req)
 		return space_wait(f, req);
 	if (!buffer_has_room(f, req) || !own_data(v, req->data, &data)) {
 		buffer_wait(f, req);
+		return true;
+	}
+	if (slice_sum(data) != req->sum) {
+		iobuf_put(data.buf);
+		damage_log(f, off, data.len);
+		vol_complete(v, req, -EIO);
 		return true;
 	}
 	/* Nobody is told of a durable write before it is flushed, and it can be done again (reclaim.c). */

@@ -24,7 +24,9 @@ void lease_act_on(struct file *f, unsigned outcomes)
 {
 	if (outcomes & OUTCOME_DELETED)
 		file_deleted(f);
-	if (outcomes & OUTCOME_UNWRITABLE && f->lease.mode == LEASE_EXCLUSIVE)
+	if (outcomes & OUTCOME_DAMAGED && f->lease.mode == LEASE_EXCLUSIVE)
+		lease_log_loss(f, "its unflushed writes were damaged in memory", 0);
+	if (outcomes & (OUTCOME_UNWRITABLE | OUTCOME_DAMAGED) && f->lease.mode == LEASE_EXCLUSIVE)
 		give_up_writing(f);
 	if (outcomes & OUTCOME_RECOVERED && f->recovery.run)
 		recovered(f);

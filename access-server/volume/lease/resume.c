@@ -79,6 +79,10 @@ static void fill_write(struct vol_req *out, struct row_entry *e)
 	                           (uint32_t)e->len};
 	if (!b)
 		memcpy(out->data.buf->data, e->data, e->len);
+	if (b && ledger_row_bytes(e) >= sizeof(*e) + sizeof(uint64_t))
+		out->sum = get_u64le(e->data);
+	else
+		out->sum = slice_sum(out->data);
 }
 
 static void replay_next(struct file *f)

@@ -32,6 +32,7 @@ void entry_new(struct file *f, struct vol_req *req, struct row_entry head, struc
 {
 	struct ledger *l = f->v->config.ledger;
 	const uint32_t inline_bytes = data.len <= ENTRY_INLINE_MAX ? data.len : 0;
+	const size_t bytes = inline_bytes == data.len ? inline_bytes : sizeof(req->sum);
 	struct row_entry *row;
 
 	if (!l || req->flags & VOL_F_REPLAY)
@@ -40,11 +41,13 @@ void entry_new(struct file *f, struct vol_req *req, struct row_entry head, struc
 	head.ino = f->ino;
 	head.request = req->id;
 	head.skip = data.off;
-	row = ledger_put(l, ROW_ENTRY, &head, sizeof(head), sizeof(head) + inline_bytes);
-	if (inline_bytes > 0)
+	row = ledger_put(l, ROW_ENTRY, &head, sizeof(head), sizeof(head) + bytes);
+	if (inline_bytes > 0) {
 		memcpy(row->data, slice_data(data), inline_bytes);
-	else if (data.len > 0)
+	} else if (data.len > 0) {
+		put_u64le(row->data, req->sum);
 		ledger_hold(l, row, data.buf);
+	}
 	(void)append(f, row);
 	if (head.kind == ENTRY_RESIZE)
 		result_note_cut(f->v, req);
