@@ -4,6 +4,10 @@ add_subdirectory(nfs)
 # Everything a stranger may send, to servers that a sanitizer watches.
 dc_executable(hostile_peer faults/hostile_peer_sys.c ${CMAKE_SOURCE_DIR}/tests/sim/faults/hostile.c LIBS dc_wire)
 
+add_library(page_size MODULE faults/page_size_sys.c)
+target_link_libraries(page_size PRIVATE dc_flags)
+set_target_properties(page_size PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
+
 # Today's servers as they would be if they knew only an earlier level: `make test` needs no history to have an earlier
 # release. They lie in bin/previous-level and bin/oldest-level.
 function(earlier_servers which level)
@@ -62,6 +66,8 @@ elseif(NOT DC_SANITIZE)
 	lab_test(quorate SECONDS 20 MEGABYTES 400 QUICK quorate)
 	lab_test(quorate_two_sites SCRIPT quorate WORDS two SECONDS 15 MEGABYTES 500)
 	lab_test(crash_loop SECONDS 15)
+	lab_test(damaged_buffer SECONDS 15 MEGABYTES 1200)
+	lab_test(unfit_kernel SECONDS 5 MEGABYTES 400)
 	lab_test(identity SECONDS 30)
 	foreach(kept 4a15d32-stopped 4a15d32-killed 9ff12d6-killed 8171c3a-stopped b82d76bf-stopped)
 		lab_test(released_${kept} SCRIPT released WORDS ${kept} SECONDS 15 MEGABYTES 300)

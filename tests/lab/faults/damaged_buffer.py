@@ -1,0 +1,117 @@
+#!/usr/bin/env python3
+"""Written data is zeroed in an access server's memory while its core servers are away. The program gets an error, another
+site sees what was synced before, and the file can be written again. Also if the server is replaced in between.
+
+usage: damaged_buffer.py BINDIR DIRECTORY
+"""
+
+import contextlib
+import errno
+import glob
+import os
+import signal
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+import lab_paths  # noqa: F401
+from cluster import Cluster, main_guard, wait_for
+from posix_calls import expect, fails, read
+from successors import kill, log_of
+
+OLD = b"o" * 65536
+BUFFERS_FROM = 4 << 30      # in the keeper's memory; the copies before that are not used any more
+
+
+def places_of(fd, mark):
+    found, at = [], BUFFERS_FROM
+    with contextlib.suppress(OSError):      # no more data
+        while True:
+            at = os.lseek(fd, at, os.SEEK_DATA)
+            data = os.pread(fd, os.lseek(fd, at, os.SEEK_HOLE) - at, at)
+            found += [at + data.index(mark)] if mark in data else []
+            at += len(data)
+    return found
+
+
+def damage(server, data):
+    """Zeroes the start of it."""
+    def names(path):
+        with contextlib.suppress(OSError):
+            return "distcloud-ledger" in os.readlink(path)
+    with open(next(filter(names, glob.glob(f"/proc/{server.main_pid()}/fd/*"))), "r+b", buffering=0) as memory:
+        for at in wait_for("the write to arrive", lambda: places_of(memory.fileno(), data)):
+            os.pwrite(memory.fileno(), bytes(16), at)
+
+
+def stand_still(server):
+    os.kill(server.pid(), signal.SIGSTOP)
+    wait_for(f"{server} to stand still", lambda: b"\nState:\tT" in read(f"/proc/{server.pid()}/status"), 30, 0.005)
+
+
+def synced_file(cluster, name):
+    fd = os.open(f"{cluster.mount(cluster.sites[0])}/{name}", os.O_RDWR | os.O_CREAT)
+    os.write(fd, OLD)
+    os.fsync(fd)
+    return fd
+
+
+def was_refused(cluster, name, fd):
+    here, there = (f"{cluster.mount(site)}/{name}" for site in cluster.sites[:2])
+    logged = f"volume.damaged: file={os.stat(there).st_ino} "
+    wait_for(f"the damage of {name} in the log", lambda: logged in log_of(cluster.of("access")[0]))
+    with contextlib.suppress(OSError):
+        os.close(fd)
+    expect(f"{name}, in another site", read(there) == OLD, True)
+    with open(here, "r+b", buffering=0) as f:
+        f.write(b"new")
+        os.fsync(f.fileno())
+    expect(f"{name}, written again", read(there) == b"new" + OLD[3:], True)
+
+
+def accepted_writes(cluster, prefix, between):
+    server = cluster.of("access")[0]
+    cases = {f"{prefix}-pages": (4096, os.urandom(8192)), f"{prefix}-part": (100, os.urandom(2000))}
+    files = {name: synced_file(cluster, name) for name in cases}
+    for core in cluster.of("core"):
+        stand_still(core)
+    for name, (at, data) in cases.items():
+        os.pwrite(files[name], data, at)
+    for _, data in cases.values():
+        damage(server, data)
+    for core in cluster.of("core"):     # with the intact copies in their sockets
+        core.kill()
+    between(server)
+    for core in cluster.of("core"):
+        core.start()
+    for name, fd in files.items():
+        fails(errno.EIO, f"the fsync of {name}", os.fsync, fd)
+        was_refused(cluster, name, fd)
+
+
+def waiting_write(cluster, name, between):
+    """It waits for the lease, which a server has that stands still."""
+    server, other = cluster.of("access")[:2]
+    fd, data = synced_file(cluster, name), os.urandom(4096)
+    with open(f"{other.mount}/{name}", "r+b", buffering=0) as f, ThreadPoolExecutor(1) as pool:
+        f.write(OLD)
+        os.fsync(f.fileno())
+        stand_still(other)
+        try:
+            write = pool.submit(os.pwrite, fd, data, 0)
+            damage(server, data)
+            between(server)
+        finally:
+            os.kill(other.pid(), signal.SIGCONT)
+        fails(errno.EIO, f"the write to {name}", write.result)
+    was_refused(cluster, name, fd)
+
+
+def test(cluster):
+    cluster.start()
+    for name, between in (("plain", lambda server: None), ("restarted", kill)):
+        waiting_write(cluster, f"{name}-waiting", between)
+        accepted_writes(cluster, name, between)
+
+
+if __name__ == "__main__":
+    sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], cores=1)))
