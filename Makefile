@@ -39,8 +39,9 @@ install: programs
 	@$(SUDO) env DESTDIR="$(DESTDIR)" cmake --install $(BUILD) >/dev/null
 
 # A Debian package in build/, for the release that runs here; SUITE=trixie or SUITE=bookworm: for that one.
+# ARCH=arm64 or ARCH=amd64: for such machines.
 package:
-	@common/package/build $(SUITE)
+	@common/package/build "$(SUITE)" "$(ARCH)"
 
 asan: deps
 	@cmake -S . -B $(ASAN) $(CMAKE_FLAGS) -DDC_SANITIZE=address >/dev/null
