@@ -2,9 +2,10 @@
 """The Debian package for the release that runs here: what lintian says of it, what it carries, and what it tells an
 administrator who comes from an earlier release or goes back to it.
 
-usage: package.py BINDIR DIRECTORY         exit status 77: this machine has no lintian
+usage: package.py BINDIR DIRECTORY [COMMIT]        exit status 77: this machine has no lintian
 
-The machines are those of setup.py. The earlier releases are built from the repository's history.
+The machines are those of setup.py. The earlier releases are built from the repository's history. COMMIT names the one
+whose package is upgraded, by default 0.1.0.
 """
 
 import filecmp
@@ -19,7 +20,8 @@ from cluster import Failure, run, wait_for
 from setup import RESTART, ROOT, Follower, follow
 
 SKIPPED = 77
-PREVIOUS, WITHOUT_LEVELS = "8171c3a", "4a15d32"
+FIRST_PACKAGE, WITHOUT_LEVELS = "8171c3a", "4a15d32"
+PREVIOUS = sys.argv[3] if len(sys.argv) > 3 else FIRST_PACKAGE
 FULL_STOP = "needs one full stop"
 DIRECTORIES = "/etc/distcloud /var/lib/distcloud /var/lib/distcloud/hint /srv/distcloud"
 SERVERS = "cat /run/distcloud@*.pid; pgrep -o -x distcloud-hint; pgrep -o -x distcloud-core"
@@ -106,8 +108,12 @@ class Upgrader(Follower):
 
     def go_back(self, m):
         said = self.install_over_servers(m, self.old)
-        restarts = re.findall("^  (systemctl restart .*)", said, re.M)
-        expect("--finish" in said and "new protocol" not in said and len(restarts) == 3, f"going back:\n{said}")
+        if PREVIOUS == FIRST_PACKAGE:
+            restarts = re.findall("^  (systemctl restart .*)", said, re.M)
+            expect("--finish" in said and "new protocol" not in said and len(restarts) == 3, f"going back:\n{said}")
+        else:
+            restarts = [f"systemctl restart distcloud@{kind}" for kind in ("access", "core", "hint")]
+            expect(RESTART in said and FULL_STOP not in said, f"going back:\n{said}")
         for command in restarts:
             m.run(command)
             wait_for(f"health after {command}", lambda: self.healthy(m), 120, 0.5)

@@ -228,7 +228,7 @@ int handle_store(struct handle *h, uint64_t off, const void *data, size_t len)
 
 int handle_msync(struct handle *h, uint64_t off, size_t len)
 {
-	uint64_t page = ALIGN_DOWN(off, 4096u);
+	uint64_t page = ALIGN_DOWN(off, (uint64_t)getpagesize());
 
 	return msync(h->map + page, off + len - page, MS_SYNC) < 0 ? -errno : 0;
 }

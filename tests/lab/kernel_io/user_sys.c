@@ -9,7 +9,7 @@
 #include "common/base/mem.h"
 #include "common/base/random.h"
 
-#define PAGE 4096u
+#define PAGE ((uint64_t)getpagesize())
 #define FILE_BYTES_MAX ((uint64_t)1 << 46) /* a write from there on fails */
 
 struct user {
