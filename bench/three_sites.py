@@ -51,6 +51,11 @@ def triangle(rtt_ms, cores=2):
     return t
 
 
+def tell_congestion(used):
+    """Beside the table, which goes to standard output."""
+    print(f"TCP between the sites: {used}", file=sys.stderr, flush=True)
+
+
 @contextlib.contextmanager
 def servers(directory, bindir, of_build, rtt_ms, cores, options):
     with net.Network(triangle(rtt_ms, cores), directory, bindir) as network:
@@ -61,6 +66,7 @@ def servers(directory, bindir, of_build, rtt_ms, cores, options):
             cluster.start(60)
             cluster.wait_healthy(120)
             yield cluster
+            tell_congestion(network.congestion())
             if cluster.crashed():
                 raise Failure("ended by themselves: " + "\n".join(cluster.crashed()))
         finally:

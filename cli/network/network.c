@@ -165,6 +165,7 @@ void network_check(const struct network_plan *given, struct report *r)
 	CHECK(p.owns <= CONFIG_HERE_MAX);
 	for (unsigned i = 0; i < p.owns; i++)
 		measure_disk(p.own[i].directory, &f.own[i]);
+	tcp_get_settings(&f.tcp);
 	ports_open(&f);
 	if (!can_dial_from(&f))
 		p.from[0] = '\0';

@@ -1,7 +1,8 @@
 /* Inside of check --network: network.c makes the plan and runs the steps, network_probe.c asks other machines,
- * network_ports.c stands in for this machine's servers, and network_report.c judges. */
+ * network_ports.c stands in for this machine's servers, and network_report.c and network_tcp.c judge. */
 #pragma once
 
+#include "common/net/tcp_sys.h"
 #include "common/server/sync_time_sys.h"
 #include "cli/network/network.h"
 
@@ -38,11 +39,13 @@ struct machine_found {
 	unsigned mtu;            /* the largest packet that gets through; 0: unknown */
 	bool black_hole;         /* larger ones vanish without a word */
 	nsec_t sync;             /* 0: unknown */
+	struct tcp_settings tcp; /* `congestion`: of its connection to here. Zero before 0.3.0 */
 	int reach_rc[CONFIG_HERE_MAX]; /* of each own server, from there */
 };
 
 struct network_found {
 	const struct network_plan *plan;
+	struct tcp_settings tcp; /* of this machine */
 	struct own_found *own;
 	struct other_found *other;
 	unsigned machines;
@@ -57,6 +60,9 @@ bool probe_runs_here(const struct network_plan *p, const struct network_server *
 /* --- network_ports.c --- */
 void ports_open(struct network_found *f);
 void ports_close(struct network_found *f); /* sets ELSEWHERE for each ticket that has not arrived */
+
+/* --- network_tcp.c --- */
+void network_judge_tcp(const struct network_found *f, json_t *network, struct report *r);
 
 /* --- network_report.c --- */
 void network_report(const struct network_found *f, struct report *r);

@@ -156,6 +156,10 @@ static void measure_loss(struct machine_found *m, struct line *l, struct reach_p
 		m->lost[0] = path->lost;
 		m->packets[1] = ctl_number(reply, "packets");
 		m->lost[1] = ctl_number(reply, "lost");
+		m->tcp.send_bytes = ctl_number(reply, "send_buffer");
+		m->tcp.receive_bytes = ctl_number(reply, "receive_buffer");
+		if (json_is_string(json_object_get(reply, "congestion")))
+			snprintf(m->tcp.congestion, TCP_NAME_BYTES, "%s", ctl_text(reply, "congestion"));
 		json_decref(reply);
 	}
 }

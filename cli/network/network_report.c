@@ -368,6 +368,7 @@ void network_report(const struct network_found *f, struct report *r)
 	for (unsigned i = 0; i < f->plan->owns; i++)
 		say_own(f, i, new_row(network, "own"), r);
 	say_nat(f, r);
+	network_judge_tcp(f, network, r);
 	judge_clocks(f, r);
 	say_commits(f, network, r);
 }

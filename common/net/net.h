@@ -63,6 +63,8 @@ struct net_ops { /* all may be NULL */
 	void (*in_use)(void *ctx, const char *why);
 	/* The address that net_listen() waited for is there now, but cannot be used: -EADDRINUSE ... */
 	void (*deaf)(void *ctx, int rc);
+	/* True if that IP address and port are in this server's site. Others get BBR. NULL: none do. */
+	bool (*in_site)(void *ctx, const char *addr);
 	/* The one message of a peer without a certificate, over TLS and of 4 KiB at most. *reply is zero.
 	 * Its bytes are copied right after the call. NULL: strangers are refused. */
 	void (*stranger)(void *ctx, const char *addr, const struct msg_join *m, struct msg_join_reply *reply);
@@ -123,5 +125,5 @@ struct net_stats {
 };
 void net_get_stats(const struct net *n, struct net_stats *out);
 struct report_link;
-/* Round trip, bytes sent and broken connections of each peer that is a server; returns how many. */
+/* Round trip, traffic, loss and broken connections of each peer that is a server; returns how many. */
 unsigned net_get_links(struct net *n, struct report_link *out, unsigned max);

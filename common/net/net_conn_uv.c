@@ -62,7 +62,7 @@ void conn_close(struct conn *c)
 	struct net *n = c->net;
 
 	CHECK(c->state != CONN_CLOSING);
-	c->stuck |= c->state == CONN_UP && stuck_is(c);
+	c->stuck |= c->state == CONN_UP && far_counts(c).stalled;
 	c->ungreeted = c->state == CONN_GREETING;
 	set_state(c, CONN_CLOSING);
 	if (c->dirty)
@@ -132,7 +132,9 @@ static void take_pong(struct conn *c, const struct msg *m)
 	nsec_t rtt = (nsec_t)age;
 
 	if (c->state == CONN_UP) {
-		outbox_answered(&c->out, m, clock_boottime(), clock_wall(), stuck_resent(c));
+		const struct tcp_counts tcp = far_counts(c);
+
+		outbox_answered(&c->out, m, clock_boottime(), clock_wall(), tcp.resent_bytes, tcp.queued);
 		conn_queued(c);
 	}
 	if (!p || age == 0 || age > (uint64_t)(60 * NSEC_SEC))
@@ -397,17 +399,7 @@ void conn_go_on(struct net *n)
 
 /* --- setting up --- */
 
-static int open_stream(struct conn *c)
-{
-	int rc = uv_tcp_nodelay(&c->tcp, 1);
-
-	if (rc < 0)
-		return rc;
-	set_state(c, CONN_GREETING);
-	return uv_read_start(stream_of(c), on_alloc, on_read);
-}
-
-static void name_peer(struct conn *c)
+static void name_peer(const struct conn *c, char addr[NET_ADDR_MAX])
 {
 	struct sockaddr_storage sa;
 	int len = sizeof(sa);
@@ -419,12 +411,25 @@ static void name_peer(struct conn *c)
 	if (sa.ss_family == AF_INET6) {
 		uv_ip6_name((struct sockaddr_in6 *)&sa, host, sizeof(host));
 		port = ntohs(((struct sockaddr_in6 *)&sa)->sin6_port);
-		snprintf(c->addr, sizeof(c->addr), "[%s]:%u", host, port);
+		snprintf(addr, NET_ADDR_MAX, "[%s]:%u", host, port);
 	} else {
 		uv_ip4_name((struct sockaddr_in *)&sa, host, sizeof(host));
 		port = ntohs(((struct sockaddr_in *)&sa)->sin_port);
-		snprintf(c->addr, sizeof(c->addr), "%s:%u", host, port);
+		snprintf(addr, NET_ADDR_MAX, "%s:%u", host, port);
 	}
+}
+
+static int open_stream(struct conn *c)
+{
+	char addr[NET_ADDR_MAX] = "";
+	int rc = uv_tcp_nodelay(&c->tcp, 1);
+
+	if (rc < 0)
+		return rc;
+	set_state(c, CONN_GREETING);
+	name_peer(c, addr);
+	far_begin(c, addr);
+	return uv_read_start(stream_of(c), on_alloc, on_read);
 }
 
 int conn_accept(struct conn *c, uv_stream_t *listener)
@@ -433,7 +438,7 @@ int conn_accept(struct conn *c, uv_stream_t *listener)
 
 	if (rc < 0)
 		return rc;
-	name_peer(c);
+	name_peer(c, c->addr);
 	return open_stream(c);
 }
 
@@ -586,6 +591,7 @@ void conn_tick(struct conn *c, nsec_t now)
 		return;
 	}
 	conn_pace(c, now);
+	far_tick(c, now);
 	if (now + NET_TICK / 2 >= next_ping(c)) {
 		c->pinged = now;
 		outbox_ping(&c->out, clock_boottime());

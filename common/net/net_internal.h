@@ -2,7 +2,7 @@
  * net_peer_uv.c says which connection stands for a peer, net_conn_uv.c is one connection and
  * net_send_uv.c what it sends: these two alone touch its stream. net_tls_uv.c encrypts for them, and
  * net_keys_uv.c says what certificates permit. net_stuck_uv.c gets through where large packets are lost.
- * net_names_uv.c finds where to dial. */
+ * net_names_uv.c finds where to dial, and net_far_uv.c looks after TCP between sites. */
 #pragma once
 
 #include "common/net/knocks.h"
@@ -10,6 +10,7 @@
 #include "common/net/outbox.h"
 #include "common/net/pace_sys.h"
 #include "common/net/rx.h"
+#include "common/net/tcp_sys.h"
 #include "common/tls/link.h"
 
 #include <uthash.h>
@@ -43,6 +44,12 @@ struct conn_tls {
 	nsec_t outdated_since;
 };
 
+struct conn_far {
+	bool lacks_bbr;         /* it leads to another site, and has not got it */
+	nsec_t ask_at;
+	uint32_t packets, lost; /* TCP's, as far as they are in the peer's */
+};
+
 struct conn {
 	uv_tcp_t tcp;
 	uv_connect_t connect;
@@ -73,6 +80,7 @@ struct conn {
 	uint8_t knows;      /* the newest level that the peer speaks */
 	uint64_t arrived;   /* of out.tx.added, known to be acknowledged */
 	struct conn_tls tls;
+	struct conn_far far;
 	struct rx rx;
 	struct outbox out;
 	struct pace pace;
@@ -99,7 +107,7 @@ struct peer {
 	nsec_t next_dial, backoff;
 	struct conn *active, *dialing;
 	nsec_t rtt;
-	uint64_t sent_bytes, breaks;
+	uint64_t sent_bytes, breaks, packets, lost;
 	UT_hash_handle hh;
 };
 
@@ -131,6 +139,8 @@ struct net {
 	bool binds;
 	struct sockaddr_storage bind_addr;
 	unsigned segment_bytes; /* 0: as large as they get through */
+	nsec_t no_bbr_until;    /* the kernel lacks it, and is not asked */
+	bool told_no_bbr;
 	struct net_ops ops;
 	void *ctx;
 	uv_timer_t timer;
@@ -220,8 +230,12 @@ bool keys_tick(struct conn *c, nsec_t now); /* false: it is closed */
 
 /* --- net_stuck_uv.c --- */
 MUST_CHECK int stuck_dial_small(struct conn *c, int family); /* before it is bound */
-bool stuck_is(const struct conn *c); /* What it sent last was repeated, and has not arrived yet. */
-uint64_t stuck_resent(const struct conn *c); /* about how many bytes TCP has retransmitted so far */
+
+/* --- net_far_uv.c --- */
+void far_begin(struct conn *c, const char *addr); /* TCP has connected it with that IP address and port */
+void far_tick(struct conn *c, nsec_t now);
+struct tcp_counts far_counts(const struct conn *c);
+void far_count_loss(struct conn *c, struct peer *p); /* adds what is new */
 
 /* --- net_names_uv.c --- */
 bool names_valid(const char *addr); /* an IP address or a host name, with a port */

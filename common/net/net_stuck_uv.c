@@ -44,28 +44,3 @@ void net_get_path(const struct net *n, server_id_t peer, struct reach_path *out)
 	if (p && p->active && uv_fileno((const uv_handle_t *)&p->active->tcp, &fd) == 0)
 		reach_get_path(fd, out);
 }
-
-/* All zero if the kernel does not tell. */
-static struct tcp_info info_of(const struct conn *c)
-{
-	struct tcp_info info = {0};
-	socklen_t len = sizeof(info);
-	int fd;
-
-	if (uv_fileno((const uv_handle_t *)&c->tcp, &fd) < 0 ||
-	    getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) < 0)
-		return (struct tcp_info){0};
-	return info;
-}
-
-bool stuck_is(const struct conn *c)
-{
-	return info_of(c).tcpi_retransmits > 0;
-}
-
-uint64_t stuck_resent(const struct conn *c)
-{
-	const struct tcp_info info = info_of(c);
-
-	return (uint64_t)info.tcpi_total_retrans * info.tcpi_snd_mss;
-}

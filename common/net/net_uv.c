@@ -333,9 +333,17 @@ unsigned net_get_links(struct net *n, struct report_link *out, unsigned max)
 		if (p->active) {
 			p->sent_bytes += p->active->sent_bytes;
 			p->active->sent_bytes = 0;
+			far_count_loss(p->active, p);
 		}
-		out[found++] = (struct report_link){p->id, p->active ? (uint64_t)p->rtt : 0, p->sent_bytes,
-		                                    p->dial ? p->breaks : 0};
+		out[found++] = (struct report_link){
+			.peer = p->id,
+			.rtt_ns = p->active ? (uint64_t)p->rtt : 0,
+			.sent_bytes = p->sent_bytes,
+			.breaks = p->dial ? p->breaks : 0,
+			.packets = p->packets,
+			.lost = p->lost,
+			.lacks_bbr = p->active && p->active->far.lacks_bbr,
+		};
 	}
 	return found;
 }

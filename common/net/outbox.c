@@ -377,9 +377,10 @@ void outbox_answer(struct outbox *o, const struct msg *ping, nsec_t now)
 	tx_add(&o->tx, &m);
 }
 
-void outbox_answered(struct outbox *o, const struct msg *pong, nsec_t now, uint64_t wall, uint64_t resent)
+void outbox_answered(struct outbox *o, const struct msg *pong, nsec_t now, uint64_t wall, uint64_t resent,
+                     nsec_t queued)
 {
-	const struct window_answer answer = {(nsec_t)pong->id, pong->pong.arrived, now, wall, resent};
+	const struct window_answer answer = {(nsec_t)pong->id, pong->pong.arrived, now, wall, resent, queued};
 
 	if (pong->pong.site)
 		o->peer_site = pong->pong.site;

@@ -37,8 +37,9 @@ MUST_CHECK int outbox_send(struct outbox *o, const struct msg *m, uint64_t limit
 void outbox_hurry(struct outbox *o, file_id_t file, nsec_t now);
 void outbox_ping(struct outbox *o, nsec_t now);
 void outbox_answer(struct outbox *o, const struct msg *ping, nsec_t now);
-/* `resent`: the bytes that TCP has retransmitted on this connection so far. */
-void outbox_answered(struct outbox *o, const struct msg *pong, nsec_t now, uint64_t wall, uint64_t resent);
+/* `resent` and `queued` are TCP's, as in struct window_answer. */
+void outbox_answered(struct outbox *o, const struct msg *pong, nsec_t now, uint64_t wall, uint64_t resent,
+                     nsec_t queued);
 /* Sends everything, whatever the window says: the connection is about to end. */
 void outbox_empty(struct outbox *o);
 

@@ -135,4 +135,5 @@ void reach_get_path(int fd, struct reach_path *out)
 	out->packet_bytes = info.tcpi_snd_mss + out->header_bytes +
 	                    (info.tcpi_options & TCPI_OPT_TIMESTAMPS ? TIMESTAMPS_BYTES : 0);
 	out->route_mtu = info.tcpi_pmtu;
+	tcp_get_congestion(fd, out->congestion);
 }

@@ -2,7 +2,7 @@
  * Addresses are "HOST:PORT". A host is a name or an IP address, with brackets around IPv6. */
 #pragma once
 
-#include "common/base/base.h"
+#include "common/net/tcp_sys.h"
 
 #include <sys/socket.h>
 
@@ -31,5 +31,6 @@ struct reach_path { /* of what this end sends */
 	unsigned packet_bytes; /* its largest, with all headers */
 	unsigned route_mtu;
 	unsigned header_bytes; /* of IP and TCP, without options */
+	char congestion[TCP_NAME_BYTES];
 };
 void reach_get_path(int fd, struct reach_path *out); /* all zero if the kernel does not tell */

@@ -14,7 +14,10 @@
  *   On a slow link the smallest windows make such a delay themselves. It then grows with them, which ends that.
  * - Heavy loss means that the router's queue overflows, as when the link has just become slower. Its delay then
  *   says too little, and rounds take too long: other connections lose their heartbeats again and again, and TCP
- *   waits twice as long each time. So the window falls at once to what arrives, and tolerates no delay. */
+ *   waits twice as long each time. So the window falls at once to what arrives, and tolerates no delay.
+ * - Light loss is no sign of a queue, but looks like one: all marks behind a lost packet wait a round trip for
+ *   its repetition, and the link idles unless the window covers that time, too. So the more rounds lose a
+ *   packet, the more of the marks' delay is excused, but never the part that TCP has measured itself. */
 #include "common/schedule/window.h"
 
 #include "common/schedule/bugs.h"
@@ -44,6 +47,8 @@
 #define FOREIGN_MAX (500 * NSEC_MSEC)
 #define OVERFLOW_SHARE 8 /* one in so many bytes of a round was lost, ... */
 #define OVERFLOW_BYTES (8u << 10) /* ... and more than a few packets */
+#define LOSSY_ALL 256u
+#define LOSSY_ROUNDS 8 /* over which that share is smoothed */
 #define CLOCK_BITS (((uint64_t)1 << 61) - 1) /* of the peer's: differences must not overflow */
 #define PERIOD (8 * NSEC_SEC)
 #define BASE_PERIOD (4 * PERIOD) /* the pings of an idle connection miss some drains */
@@ -196,10 +201,19 @@ static void watch_foreign(struct window *w, bool shrank, nsec_t delay)
 	}
 }
 
+/* The queueing delay of the round that ends, without the wait for lost packets. */
+static nsec_t excuse_loss(struct window *w, nsec_t delay)
+{
+	const unsigned lost = w->resent > w->round.resent ? LOSSY_ALL : 0;
+
+	w->lossy = (w->lossy * (LOSSY_ROUNDS - 1) + lost) / LOSSY_ROUNDS;
+	return MIN(delay, MAX(delay - base_of(w).round * w->lossy / LOSSY_ALL, w->queued));
+}
+
 static void end_round(struct window *w)
 {
 	const struct window_round *r = &w->round;
-	nsec_t delay = delay_of(w, r->least), floor = floor_of(w) + w->foreign;
+	nsec_t delay = excuse_loss(w, delay_of(w, r->least)), floor = floor_of(w) + w->foreign;
 	uint64_t up = r->limited ? step_up(w, delay < floor * 3 / 4) : 0, down = 0;
 	bool busy = r->peak >= w->bytes / 2; /* otherwise it is not the cause of a queue */
 
@@ -241,7 +255,7 @@ static void brake(struct window *w, const struct window_mark *m, struct window_t
 
 	w->bytes = w->largest = MAX(MIN(w->bytes, arrives), BYTES_MIN);
 	w->foreign = 0;
-	w->calm = w->yielding = 0;
+	w->calm = w->yielding = w->lossy = 0;
 	w->drain = (struct window_drain){0};
 }
 
@@ -340,6 +354,7 @@ void window_answered(struct window *w, const struct window_answer *a)
 	if (a->wall / PERIOD != w->period)
 		begin_period(w, a->wall / PERIOD);
 	w->resent = a->resent;
+	w->queued = a->queued;
 	if (overflows(w))
 		brake(w, mark, trip);
 	if (w->queues && (nsec_t)(a->wall % PERIOD) < DRAIN + 2 * MIN(w->rtt, FOREIGN_MAX)) {

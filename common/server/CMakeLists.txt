@@ -24,4 +24,5 @@ set(DC_UNIT_RELOAD "ExecReload=/bin/sh -c 'exec ${CMAKE_INSTALL_FULL_SBINDIR}/di
 configure_file(distcloud@.service.in distcloud@access.service @ONLY)
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/distcloud@.service ${CMAKE_CURRENT_BINARY_DIR}/distcloud@access.service
 	DESTINATION lib/systemd/system)
+install(FILES modules.conf DESTINATION lib/modules-load.d RENAME distcloud.conf)
 install(FILES sandbox.conf DESTINATION ${CMAKE_INSTALL_DATADIR}/distcloud)

@@ -280,6 +280,19 @@ static void say_deaf(const struct server *s, int rc, char *why, size_t why_size)
 	                           : "");
 }
 
+/* Where the site has no prefixes, only this machine is known to be in it. */
+static bool on_in_site(void *ctx, const char *addr)
+{
+	const struct config *c = &((const struct server *)ctx)->config;
+	char own[ADDR_TEXT_MAX], other[ADDR_TEXT_MAX];
+	uint16_t port;
+
+	if (c->own_site && map_site_of(c->site, c->sites, addr) == c->own_site)
+		return true;
+	return config_split_address(c->listen, own, sizeof(own), &port) == 0 &&
+	       config_split_address(addr, other, sizeof(other), &port) == 0 && strcmp(own, other) == 0;
+}
+
 static void on_deaf(void *ctx, int rc)
 {
 	struct server *s = ctx;
@@ -302,6 +315,7 @@ int server_start_net(struct server *s, char *why, size_t why_size)
 		.too_old = on_too_old,
 		.in_use = on_in_use,
 		.deaf = on_deaf,
+		.in_site = on_in_site,
 		.stranger = s->ops->stranger ? on_stranger : NULL,
 	};
 	char host[ADDR_TEXT_MAX];

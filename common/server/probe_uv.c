@@ -1,6 +1,7 @@
 /* This end of `distcloud check --network`.
  *
- *   probe      {"want": bytes}           -> {"wall_us", "packets", "lost", "packet_bytes", "pad"}
+ *   probe      {"want": bytes}           -> {"wall_us", "packets", "lost", "packet_bytes", "pad",
+ *                                            "congestion", "send_buffer", "receive_buffer"}
  *   reach      {"ticket", "addr", "say"} -> {"done", "errno"}: connects to that port
  *   sync-time  {"ticket"}                -> {"done", "errno", "sync_us"}: of its own disk
  *
@@ -51,13 +52,18 @@ static json_t *run_probe(void *ctx, const json_t *args, enum status *status UNUS
 	const size_t want = (size_t)MIN(number(args, "want"), (uint64_t)PAD_BYTES_MAX);
 	char *pad = memset(mem_new(want + 1), '.', want);
 	json_t *o = json_object();
+	struct tcp_settings tcp;
 	struct reach_path path;
 
+	tcp_get_settings(&tcp);
 	net_get_path(q->server->net, q->via, &path);
 	admin_put(o, "wall_us", clock_wall() / 1000);
 	admin_put(o, "packets", path.packets);
 	admin_put(o, "lost", path.lost);
 	admin_put(o, "packet_bytes", path.packet_bytes);
+	admin_put_text(o, "congestion", path.congestion);
+	admin_put(o, "send_buffer", tcp.send_bytes);
+	admin_put(o, "receive_buffer", tcp.receive_bytes);
 	admin_put_text(o, "pad", pad);
 	mem_free(pad);
 	return o;

@@ -86,6 +86,11 @@ void code_server_report(struct coder *c, struct server_report *r)
 	code_number(c, &r->figures.compression_before);
 	code_number(c, &r->figures.compression_after);
 	code_number(c, &r->figures.compression_declined);
+	for (struct report_link *l = r->link; l < r->link + r->links; l++) {
+		code_number(c, &l->packets);
+		code_number(c, &l->lost);
+		code_flag(c, &l->lacks_bbr);
+	}
 }
 
 void code_host_report(struct coder *c, struct host_report *r)

@@ -77,6 +77,9 @@ struct report_link {
 	uint64_t rtt_ns;               /* 0: unknown, or not connected */
 	uint64_t sent_bytes;
 	uint64_t breaks;               /* a connection that this server dials ended, or was silent for 0.7 s */
+	/* These travel with the details. */
+	uint64_t packets, lost;        /* sent with data; of those, what TCP had to repeat */
+	bool lacks_bbr;                /* the peer is in another site, and the kernel refuses BBR */
 };
 
 /* A file whose request waited long, or that was lost. It is repeated for some seconds. */

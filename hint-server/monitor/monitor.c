@@ -267,8 +267,10 @@ static void take_links(struct monitor *m, struct member *s, const struct server_
 
 		for (unsigned tried = 0; tried < s->links && s->link[k].peer != now->peer; tried++)
 			k = (k + 1) % s->links;
-		if (peer && peer->shown.site != NO_SITE && s->link[k].peer == now->peer &&
-		    now->sent_bytes > s->link[k].sent_bytes)
+		if (!peer || peer->shown.site == NO_SITE || s->link[k].peer != now->peer)
+			continue;
+		link_take_loss(&m->links.between[s->shown.site][peer->shown.site], &s->link[k], now);
+		if (now->sent_bytes > s->link[k].sent_bytes)
 			m->traffic[s->shown.site][peer->shown.site].sent_bytes +=
 			    now->sent_bytes - s->link[k].sent_bytes;
 	}

@@ -81,10 +81,18 @@ struct episode {
 	} file[EPISODE_FILES_MAX];
 };
 
+#define LOSS_SLICES 6
+
 struct site_link {
 	uint64_t rtt_ns;       /* the median of the connections; 0: there is none */
 	uint64_t least_ns[2];  /* of the last period and of this one; 0: unknown */
 	int64_t slow_since;    /* 0: it is not */
+	uint64_t packets, lost; /* since this hint server started */
+	struct loss_slice {
+		uint64_t packets, lost;
+		uint64_t harm; /* `lost`, weighted by what a loss costs its sender */
+	} filling, slice[LOSS_SLICES]; /* some seconds each, the newest first */
+	bool lossy;            /* so that it slows the cluster */
 };
 
 struct monitor {
@@ -123,7 +131,7 @@ struct monitor {
 	} paths;
 
 	struct {               /* links.c */
-		int64_t period;
+		int64_t period, sliced;
 		struct site_link between[SITES_MAX][SITES_MAX];
 	} links;
 
@@ -179,6 +187,9 @@ struct episode *belong_wait(struct monitor *m, const struct member *s, const str
 void links_tick(struct monitor *m);
 uint64_t link_usual_ns(const struct site_link *l);
 bool link_is_slow(const struct monitor *m, const struct site_link *l); /* and has been for a while */
+void link_take_loss(struct site_link *l, const struct report_link *before, const struct report_link *now);
+double link_loss_percent(const struct site_link *l); /* of late */
+bool link_loses_without_bbr(const struct monitor *m, const struct member *s); /* it sends over a lossy one */
 
 /* --- paths.c --- */
 void paths_complete(struct monitor *m, uint64_t ino, char path[REPORT_PATH_BYTES]); /* replaces "inode N" */

@@ -60,9 +60,11 @@ static void copy_links(const struct monitor *m, struct view *v)
 	for (unsigned i = 0; i < pairs; i++) {
 		const unsigned a = i / m->sites, b = i % m->sites;
 		const uint64_t *before = m->traffic[a][b].before;
+		const struct site_link *l = &m->links.between[a][b];
 
-		v->link[i] = (struct view_link){m->links.between[a][b].rtt_ns, m->traffic[a][b].sent_bytes,
-		                                ms ? (before[RATE_REPORTS - 1] - before[0]) * 1000 / ms : 0};
+		v->link[i] = (struct view_link){l->rtt_ns, m->traffic[a][b].sent_bytes,
+		                                ms ? (before[RATE_REPORTS - 1] - before[0]) * 1000 / ms : 0,
+		                                l->packets, l->lost};
 	}
 }
 
@@ -112,6 +114,28 @@ static void warn_of_link(const struct monitor *m, json_t *status, unsigned a, un
 	PROBLEM_ADD(status, LINK_SLOW, .name = m->site[a], .other = m->site[b], .detail = times);
 }
 
+static void warn_of_loss(const struct monitor *m, json_t *status)
+{
+	char way[2 * REPORT_SITE_BYTES + sizeof(" to ")], share[32];
+	server_id_t first = 0;
+	unsigned n = 0;
+
+	FOR_EACH_MEMBER(m, s)
+		if (link_loses_without_bbr(m, s) && n++ == 0)
+			first = s->shown.id;
+	if (n > 0)
+		warn_of_server(m, status, (struct problem){.code = PROBLEM_NO_BBR, .more = n - 1}, first);
+	for (unsigned i = 0; i < m->sites * m->sites; i++) {
+		const unsigned a = i / m->sites, b = i % m->sites;
+
+		if (a == b || !m->links.between[a][b].lossy)
+			continue;
+		snprintf(way, sizeof(way), "%s to %s", m->site[a], m->site[b]);
+		snprintf(share, sizeof(share), "%.2f", link_loss_percent(&m->links.between[a][b]));
+		PROBLEM_ADD(status, LINK_LOSSY, .name = way, .detail = share);
+	}
+}
+
 static void add_warnings(const struct monitor *m, struct view *v)
 {
 	json_t *status = json_object();
@@ -127,6 +151,7 @@ static void add_warnings(const struct monitor *m, struct view *v)
 	for (unsigned a = 0; a < m->sites; a++)
 		for (unsigned b = a + 1; b < m->sites; b++)
 			warn_of_link(m, status, a, b);
+	warn_of_loss(m, status);
 	checks_take(&v->warnings, status, SEVERITY_WARNING, SEVERITY_WARNING);
 	json_decref(status);
 }

@@ -23,6 +23,7 @@ struct view_link {             /* from the servers of one site to those of anoth
 	uint64_t rtt_ns;       /* the median of their connections; 0: there is none */
 	uint64_t sent_bytes;   /* since this hint server started */
 	uint64_t rate;
+	uint64_t packets, lost; /* since this hint server started */
 };
 
 struct view_host {

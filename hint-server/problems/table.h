@@ -41,6 +41,13 @@
 	X(LINK_SLOW, "link-slow", WARNING, NOTHING, \
 	  "the link between {name} and {other} is slow, with a round trip of {detail}", \
 	  "look for a detour or for other load on it") \
+	X(LINK_LOSSY, "link-lossy", WARNING, NOTHING, \
+	  "the link from {name} loses {detail} % of its packets, which slows copies and commits", \
+	  "see whether it is full or faulty; distcloud check --network measures each machine's path") \
+	X(NO_BBR, "no-bbr", WARNING, NOTHING, \
+	  "{server}{more} cannot use BBR, so a lossy link carries only a fraction of its rate", \
+	  "run modprobe tcp_bbr on its machine; if that does not help, run distcloud check --network " \
+	  "there") \
 	X(LINK_UNCHECKED, "link-unchecked", NOTICE, NOTHING, \
 	  "{name} has no hint server: if only the link between the two sites is cut, neither goes " \
 	  "on", \

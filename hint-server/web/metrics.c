@@ -225,17 +225,20 @@ static void put_servers(struct out *o)
 
 /* --- the cluster --- */
 
-static void put_links(struct out *o, bool rtt)
+/* `field`: the offset of a number in struct view_link. */
+static void put_links(struct out *o, size_t field, double per_unit)
 {
 	const struct view *v = o->v;
 
 	for (unsigned i = 0; i < v->sites * v->sites; i++) {
+		uint64_t n;
+
 		if (!v->link[i].rtt_ns)
 			continue;
 		o->labels_len = 0;
 		label(o, "from", v->site[i / v->sites]);
-		sample_with(o, "to", v->site[i % v->sites],
-		            rtt ? (double)v->link[i].rtt_ns / 1e9 : (double)v->link[i].sent_bytes);
+		memcpy(&n, (const char *)&v->link[i] + field, sizeof(n));
+		sample_with(o, "to", v->site[i % v->sites], (double)n / per_unit);
 	}
 }
 
@@ -246,10 +249,14 @@ static void put_cluster(struct out *o)
 	unsigned votes = 0;
 
 	number_family(o, "link_round_trip_seconds", "Median round trip of the connections between two sites.");
-	put_links(o, true);
+	put_links(o, offsetof(struct view_link, rtt_ns), 1e9);
 	number_family(o, "link_sent_bytes_total",
 	              "Bytes sent between two sites since this hint server started.");
-	put_links(o, false);
+	put_links(o, offsetof(struct view_link, sent_bytes), 1);
+	number_family(o, "link_sent_packets_total", "TCP packets with data that were sent between two sites.");
+	put_links(o, offsetof(struct view_link, packets), 1);
+	number_family(o, "link_lost_packets_total", "Those of them that TCP had to repeat.");
+	put_links(o, offsetof(struct view_link, lost), 1);
 	if (v->state == VIEW_STARTING || v->state == VIEW_OLD_LEVEL)
 		return;
 	single(o, "has_leader", v->led, "1 if this hint server hears a leader.");

@@ -12,7 +12,7 @@ import sys
 
 import lab_paths
 from cluster import Failure, wait_for
-from drill import guard, net, netns, run_id, topology
+from drill import guard, hosts, net, netns, run_id, stream, topology
 from drill.cleanup import cleanup
 from drill.guard import expect, says, step
 
@@ -48,6 +48,9 @@ def bad_files(root):
         ("two of a name", good.replace("[site nara]", "[site gw-nara]"), ["gw-nara", "router"]),
         ("a long name", good.replace("[site nara]", "[site nara-the-ancient]"), ["nara-the-ancient"]),
         ("an island", good + far, ["far-site"]),
+        ("tiny buffers", good + "[hosts]\nbuffers = 1KiB\n", ["buffers", "128KiB"]),
+        ("a tiny MTU", good + "[hosts]\nmtu = 68\n", ["mtu", "1280"]),
+        ("no algorithm", good + "[hosts]\ncongestion = lock bbr\n", ["congestion", "cubic"]),
         ("the routers' own prefix", good.replace("10.3.0.0/24", "10.254.1.0/24"), ["10.254.0.0/15"]),
     ]
     for what, text, words in cases:
@@ -83,6 +86,40 @@ def comes_up(name, bindir, root):
         expect(f"all runs: {n.broken()}", not n.broken())
     expect(f"nothing is left of {name}: {netns.names()}", not netns.names())
     step(f"{name}: {len(t.sites)} sites reach one another")
+
+
+def tcp_of(text, bindir, root):
+    """With that section: a plain socket's algorithm, the largest buffers, slow start after idle, the MTU."""
+    path = os.path.join(root, "hosts.conf")
+    with open(shipped("triangle")) as f, open(path, "w") as out:
+        out.write(f.read() + text)
+    with net.Network(topology.load(path), os.path.join(root, "hosts"), bindir) as n:
+        n.wait_converged(60)
+        n.set_links(rate=1e6)
+        ends = stream.begin(n, "nara", "hiroshima", 60)
+        wait_for("a connection", lambda: n.congestion() != "no connection")
+        found = (n.congestion(), *(int(hosts.setting(n.namespace("nara"), f"tcp_{key}")[-1])
+                                   for key in ("wmem", "rmem", "slow_start_after_idle")),
+                 {i["mtu"] for where in n.places() for i in n.ip_json(where, "link", "show")
+                  if i["ifname"].startswith(("to-", "uplink"))})
+        for process in ends:
+            process.kill()
+            process.communicate()
+        return found
+
+
+def hosts_have_defaults(bindir, root):
+    """Whatever this machine has."""
+    with open("/proc/sys/net/ipv4/tcp_available_congestion_control") as f:
+        usual = "cubic" if "cubic" in f.read().split() else "reno"
+    for text, wanted in (("", (usual, 4 << 20, 6 << 20, 1, {1500})),
+                         ("[hosts]\ncongestion = reno\nbuffers = 16MiB\nslow_start_after_idle = no\nmtu = 9000\n",
+                          ("reno", 16 << 20, 16 << 20, 0, {9000}))):
+        found = tcp_of(text, bindir, root)
+        expect(f"hosts have {wanted}, not {found}", found == wanted)
+    says("an algorithm that the kernel lacks", ["congestion = nosuch", "reno", "modprobe"],
+         lambda: tcp_of("[hosts]\ncongestion = nosuch\n", bindir, root))
+    step("hosts have Linux' defaults, or what the file says")
 
 
 def forwarder(bindir, root):
@@ -228,6 +265,7 @@ def test(bindir, root):
     bad_files(root)
     for name in ("triangle", "access8", "national12"):
         comes_up(name, bindir, root)
+    hosts_have_defaults(bindir, root)
     forwarder(bindir, root)
     finds_new_processes()
     try:

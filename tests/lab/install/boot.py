@@ -4,6 +4,7 @@ starts, and stays until that service has ended. What the service wrote last, uns
 The journal has the servers' names and priorities, and needrestart restarts none of them. A program keeps its open
 file, lock and unsynced data through restart, reload, a kill and a broken upgrade of the access server; a stop unmounts.
 The servers of two sites are root's, as earlier releases formatted them; those of the third have a sandbox.
+All use BBR between the sites, while the machine's default stays CUBIC.
 
 usage: boot.py BINDIR DIRECTORY [SUITE]         exit status 77: this machine has no QEMU or no debootstrap
 
@@ -86,6 +87,16 @@ for name in hint core hint3 core3; do
 	say "$name runs as $(stat -c %U $process)"
 	[ $(($(cut -d ' ' -f 9 $process/stat) & 0x80000)) = 0 ] || say "$name waits for no writeback" # PF_MEMALLOC_NOIO
 done
+far() { ss -HtinO state established src 127.3.0.1 and not dst 127.3.0.0/16 and sport $1 :7200; }
+all_bbr() { far $1 | grep -q ' bbr ' && ! far $1 | grep -qv ' bbr '; }
+soon() { for second in $(seq 30); do "$@" && return; sleep 1; done; false; }
+soon all_bbr gt && soon all_bbr le && say "a sandbox has BBR on what it dials and accepts"
+say "other programs have $(cat /proc/sys/net/ipv4/tcp_congestion_control)"
+allow() { echo "$*" >/proc/sys/net/ipv4/tcp_allowed_congestion_control; }
+allow reno cubic
+systemctl restart distcloud@core3
+soon has distcloud-core3 4 net.no_bbr && ! all_bbr gt && allow reno cubic bbr && soon all_bbr gt &&
+	say "a server gets BBR once it is allowed"
 servers=$(started 'distcloud@*') idle=$(started idle)
 for program in /usr/sbin/distcloud-core /usr/sbin/distcloud-hint /usr/sbin/distcloud-access /usr/bin/sleep; do
 	cp $program $program.new && mv $program.new $program
@@ -124,6 +135,7 @@ findmnt /datastore >/dev/null || { systemctl start $access && cmp /datastore/kep
 LOOKED = ["the journal has names and priorities", "needrestart leaves the servers alone", "a stop unmounts",
           "hint runs as root", "core runs as root", "hint3 runs as distcloud", "core3 runs as distcloud",
           "core waits for no writeback", "core3 waits for no writeback", "a sandbox is made beside a mount that hangs",
+          "a sandbox has BBR on what it dials and accepts", "a server gets BBR once it is allowed", "other programs have cubic",
           *(f"a program outlives {what}" for what in ("systemctl restart distcloud@access", "systemctl reload distcloud@access",
                                                       "kill_server", "broken_restart", "broken_reload", "repaired_reload"))]
 POWER_OFF = """[Unit]
@@ -165,7 +177,7 @@ def install(machine, package):
     with open("/etc/resolv.conf") as f:
         machine.write("/etc/resolv.conf", f.read())
     machine.run("rm /usr/local/bin/systemctl; apt-get -q update", seconds=600)
-    machine.run("DEBIAN_FRONTEND=noninteractive apt-get -qy --no-install-recommends install systemd-sysv needrestart "
+    machine.run("DEBIAN_FRONTEND=noninteractive apt-get -qy --no-install-recommends install systemd-sysv needrestart kmod iproute2 "
                 "/root/distcloud_*.deb", seconds=900)
     machine.write(FILE, config(TYPES[0]))
     machine.write("/usr/local/bin/user", USER_PROGRAM, 0o755)
@@ -197,6 +209,13 @@ class Disk:
         run(["tar", "-C", files, "-x"], stdin=pack.stdout)
         if pack.wait() != 0:
             raise Failure("the machine's files cannot be packed")
+        # Not in the initramfs: it is the package that has to load BBR. The other one is for ss.
+        modules_of = glob.glob(f"{kernel}/lib/modules/*")[0]
+        paths = guest_image.module_files(modules_of, ["tcp_bbr", "tcp_diag"])
+        for path in paths + glob.glob("modules.*", root_dir=modules_of):
+            copy = f"{files}/usr/lib/modules/{os.path.basename(modules_of)}/{path}"
+            os.makedirs(os.path.dirname(copy), exist_ok=True)
+            shutil.copy(f"{modules_of}/{path}", copy)
         shutil.copy(glob.glob(f"{kernel}/boot/vmlinuz-*")[0], f"{self.directory}/vmlinuz")
         guest_image.make_initramfs(kernel, self.directory, INIT, modules)
         run(["mkfs.ext4", "-q", "-d", files, self.image, "6G"])

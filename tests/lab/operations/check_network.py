@@ -40,7 +40,8 @@ address = 10.2.0.1:7200
 address = 10.3.0.1:7200
 """
 NEW = SHARED + "[hint 48]\naddress = 10.4.0.1:7200\nvote = no\n"
-BUSY = ("for a sync", "a round trip to")    # a test machine may be
+BUSY = ("for a sync", "a round trip to",    # a test machine may be; its round trips then outgrow Linux' default buffers
+        "tcp_wmem from 4194304", "tcp_rmem from 6291456")
 
 
 def check(machine, **kw):

@@ -117,7 +117,7 @@ static void take(struct simlink *l, struct stream *s, struct msg *m)
 	if (m->type == MSG_TYPE_ping) {
 		outbox_answer(&back->out, m, node_clock(s->to));
 	} else if (m->type == MSG_TYPE_pong) {
-		outbox_answered(&back->out, m, node_clock(s->to), s->to->env.wall(&s->to->env), 0);
+		outbox_answered(&back->out, m, node_clock(s->to), s->to->env.wall(&s->to->env), 0, 0);
 	} else {
 		simnet_arrived(&l->c->net, s->from, s->to, m);
 	}

@@ -132,7 +132,7 @@ static void round_trip(void)
 	pong.id = last_ping;
 	pong.pong.arrived = (uint64_t)now;
 	pong.pong.site = peer_site;
-	outbox_answered(&out, &pong, now, (uint64_t)now, 0);
+	outbox_answered(&out, &pong, now, (uint64_t)now, 0, 0);
 }
 
 static void until_empty(void)

@@ -15,7 +15,7 @@ struct sender {
 	uint64_t before, resent;
 	nsec_t clock;                 /* of its peer, less ours */
 	struct {
-		nsec_t id, arrives, answered;
+		nsec_t id, arrives, answered, queued;
 	} mark[WINDOW_MARKS];
 	unsigned first, marks;
 };
@@ -46,6 +46,7 @@ static void mark(struct sender *s, nsec_t arrives)
 		net.last_arrives = MAX(net.last_arrives,
 		                       arrives + (nsec_t)random_below(&net.random, (uint64_t)net.late));
 	arrives = MAX(arrives, net.last_arrives);
+	s->mark[i].queued = MAX(arrives - net.now - net.rtt / 2, 0);
 	s->mark[i].id = window_mark(&s->w, net.now);
 	s->mark[i].arrives = arrives + (nsec_t)random_below(&net.random, (uint64_t)net.jitter + 1);
 	s->mark[i].answered = s->mark[i].arrives + net.rtt / 2 + net.back;
@@ -63,7 +64,8 @@ static void turn(struct sender *s)
 
 		at += s->clock + at / 1000000 * net.drift_ppm;
 		window_answered(&s->w, &(struct window_answer){s->mark[s->first].id, (uint64_t)at, net.now,
-		                                               (uint64_t)net.now, s->resent});
+		                                               (uint64_t)net.now, s->resent,
+		                                               s->mark[s->first].queued});
 		s->first = (s->first + 1) % WINDOW_MARKS;
 	}
 	for (;;) {
@@ -291,7 +293,7 @@ Test(window, takes_any_answer)
 		window_sent(&w, window_admits(&w, false) ? w.limit : 0, 0);
 		id = random_chance(&net.random, 900) ? id : (nsec_t)odd[now / NSEC_MSEC % 5];
 		window_answered(&w, &(struct window_answer){id, odd[now / NSEC_MSEC / 7 % 5], now,
-		                                            (uint64_t)now, odd[now / NSEC_SEC % 5]});
+		                                            (uint64_t)now, odd[now / NSEC_SEC % 5], 0});
 		cr_assert(w.limit >= 1024 && w.limit <= 1u << 30);
 	}
 }

@@ -226,6 +226,22 @@ def parse_incident(words, _drill):
     return look, ""
 
 
+def parse_warning(words, drill):
+    words, span = window(words, drill)
+    if len(words) < 2 or words[0] != "says":
+        raise ValueError
+    wanted = " ".join(words[1:])
+
+    def look(story, rnd):
+        begin, end = span(story, rnd)
+        seen = [(s["time"], text) for s in story.samples if begin <= s["time"] < end for text in s.get("warnings", [])]
+        for at, text in seen:
+            if wanted in text:
+                return True, f"after {seconds(at - begin)}: {text}"
+        return False, f"the last was: {seen[-1][1]}" if seen else "there is none"
+    return look, ""
+
+
 register("gap", """
 gap WORKER under TIME [in EVENT|after EVENT]  the longest time between two completed operations
 """, parse_gap)
@@ -266,3 +282,6 @@ healthy within TIME  after the round, as status says
 register("incident", """
 incident says WORDS  distcloud incidents has one of this round with these words
 """, parse_incident)
+register("warning", """
+warning says WORDS [in EVENT|after EVENT]  distcloud status has one with these words
+""", parse_warning)

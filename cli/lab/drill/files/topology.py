@@ -81,6 +81,15 @@ class Link:
 
 
 @dataclass
+class Hosts:
+    """Of all sites. These are Linux' defaults."""
+    congestion: str = ""         # "": CUBIC, or Reno in a kernel without it
+    buffers: int = 0             # bytes to which those of a socket may grow; 0: the default
+    slow_start_after_idle: bool = True
+    mtu: int = 1500              # also of routers
+
+
+@dataclass
 class Topology:
     path_name: str
     sites: dict = field(default_factory=dict)
@@ -88,6 +97,7 @@ class Topology:
     links: dict = field(default_factory=dict)
     hold: float = 9.0            # BGP
     bfd: tuple = (0.3, 3)        # interval in seconds, how many may be missed; None: off
+    hosts: Hosts = field(default_factory=Hosts)
 
     def links_of(self, router):
         return [link for link in self.links.values() if router in link.ends]
@@ -174,6 +184,26 @@ def parse_bfd(text):
     if not x:
         raise ValueError("write interval and how many may be missed, such as 300ms x 3, or off")
     return (units.duration(interval), number_from(2, 50)(times))
+
+
+def parse_congestion(text):
+    if not re.fullmatch(r"[a-z][a-z0-9_]{0,14}", text):
+        raise ValueError("write the name of a congestion control, such as cubic, reno or bbr")
+    return text
+
+
+def parse_buffers(text):
+    if not 128 << 10 <= units.size(text) <= 1 << 30:
+        raise ValueError("write a size from 128KiB to 1GiB")
+    return units.size(text)
+
+
+def read_hosts(section, before):
+    section.only("congestion", "buffers", "slow_start_after_idle", "mtu")
+    return Hosts(section.get("congestion", parse_congestion, before.congestion),
+                 section.get("buffers", parse_buffers, before.buffers),
+                 section.get("slow_start_after_idle", units.yes_no, before.slow_start_after_idle),
+                 section.get("mtu", number_from(1280, 9000), before.mtu))
 
 
 def add_router(t, section, taken):
@@ -263,10 +293,12 @@ def load(path, sections=None):
             if t.hold < 3:
                 raise section.bad("a hold time is at least 3s", "hold")
             t.bfd = section.get("bfd", parse_bfd, t.bfd)
+        elif section.kind == "hosts" and not section.names:
+            t.hosts = read_hosts(section, t.hosts)
         elif section.kind == "router":
             add_router(t, section, taken)
         elif section.kind not in ("site", "link"):
-            raise section.bad(f"[{section}]: there are [network], [router NAME], [site NAME] and "
+            raise section.bad(f"[{section}]: there are [network], [hosts], [router NAME], [site NAME] and "
                               "[link ROUTER ROUTER]")
     for section in sections:    # now that all routers are known
         if section.kind == "site":

@@ -24,6 +24,8 @@ and BGP (bird) in the routers, and links that distcloud-wan delays and drops.
                             ends with "unreachable" or "loop" where they do not lead there
     .state()                all of it for a report, as JSON could have it: links with their conditions
                             and counters, routes, BGP sessions, interfaces, active faults
+    .congestion()           the algorithms of the TCP connections between sites, as "bbr" or "bbr, cubic"
+    .set_links(**conditions)    of all links, in both directions; wan.py names the conditions
     .broken()               sentences about what ended of itself; a run without any was a good one
     .faults                 the ledger of active faults: .active(), .clear(); faults.py makes them
 
@@ -42,7 +44,7 @@ from signal import SIG_IGN, SIGINT, signal
 from cluster import Failure
 
 from . import breakable  # noqa: F401 - the ledger knows its kinds
-from . import bird, cleanup, ledger, netns, packages, run_id, topology, wan, ways
+from . import bird, cleanup, hosts, ledger, netns, packages, run_id, topology, wan, ways
 
 PINGS_AT_ONCE = 40
 OWNER_FILE = "network.json"
@@ -172,11 +174,12 @@ class Network(ways.Ways):
         """Addresses, default routes and what a router needs to be one."""
         name, site = self.namespace(where), self.topology.sites.get(where)
         settings = ["net.ipv6.conf.all.disable_ipv6=1", "net.ipv6.conf.default.disable_ipv6=1"]
-        lines = ["link set lo up"]
+        lines, up = ["link set lo up"], f"mtu {self.topology.hosts.mtu} up"
         if site:
             length = site.prefix.prefixlen
             lines += [f"addr add {a}/{length} dev uplink" for a in self.addresses(where).values()]
-            lines += ["link set uplink up", f"route add default via {site.gateway}"]
+            lines += [f"link set uplink {up}",
+                      f"route add default via {site.gateway} {hosts.configure(name, self.topology.hosts)}"]
         else:
             # An answer may take another way than the question.
             settings += ["net.ipv4.ip_forward=1", "net.ipv4.conf.all.rp_filter=0",
@@ -184,14 +187,19 @@ class Network(ways.Ways):
             lines.append(f"addr add {self.address(where)}/32 dev lo")
             for s in self.topology.sites_of(where):
                 lines += [f"addr add {s.gateway}/{s.prefix.prefixlen} dev to-{s.name}",
-                          f"link set to-{s.name} up"]
+                          f"link set to-{s.name} {up}"]
             for link in self.topology.links_of(where):
                 device = f"to-{link.other(where)}"
                 # A long queue: what the forwarder has not read yet because it was busy is not lost.
                 lines += [f"addr add {link.address(link.ends.index(where))}/31 dev {device}",
-                          f"link set {device} txqueuelen 5000 up"]
+                          f"link set {device} txqueuelen 5000 {up}"]
         netns.sysctl(name, settings)
         netns.batch(lines, name)
+
+    def set_links(self, **conditions):
+        for link in self.topology.links:
+            for direction in (0, 1):
+                self.wan.set(link, direction, **conditions)
 
     def start_bird(self, router):
         self.birds[router] = bird.start(self, router)
@@ -241,6 +249,12 @@ class Network(ways.Ways):
         except Failure as e:
             said.append(str(e))
         return said
+
+    def congestion(self):
+        used = set()
+        for site in self.topology.sites.values():
+            used |= hosts.algorithms(self.namespace(site.name), "not", "dst", str(site.prefix))
+        return ", ".join(sorted(used)) or "no connection"
 
     def start_ping(self, a, b, count, timeout):
         argv = ["ping", "-n", "-q", "-c", count, "-i", 0.2, "-W", timeout, "-I", self.address(a),

@@ -1,7 +1,7 @@
 """Watches a drill: every second what each site's administrator would see, and whole states when asked to.
 
-A sample is what one site sees: {"time", "site", "leader": id or 0, "health", "heard": votes, "servers": {(site,
-name): state}}; one more a second has "paths": {(site, site): routers}. Times are monotonic."""
+A sample is what one site sees: {"time", "site", "leader": id or 0, "health", "warnings", "heard": votes,
+"servers": {(site, name): state}}; one more a second has "paths": {(site, site): routers}. Times are monotonic."""
 
 import json
 import subprocess
@@ -75,7 +75,7 @@ class Recorder:
         if 2 * sum(v["heard"] for v in votes) <= len(votes):
             status = {}
         return {"time": time.monotonic(), "site": site, "leader": status.get("leader", 0),
-                "health": status.get("health", "no leader"),
+                "health": status.get("health", "no leader"), "warnings": status.get("warnings", []),
                 "heard": sum(v["heard"] for v in status.get("votes", [])),
                 "servers": {names[s["id"]]: s["state"] for s in status.get("servers", []) if s["id"] in names}}
 

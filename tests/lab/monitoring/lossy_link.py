@@ -1,0 +1,140 @@
+#!/usr/bin/env python3
+"""Servers choose BBR between sites, on machines whose default is another. status and the metrics name the links that
+lose packets, and the server that cannot get BBR; they name neither a busy link that is clean nor that to a dead
+machine, and the warnings end with the loss. check --network names the cost of lacking BBR and of small buffers.
+
+usage: lossy_link.py BINDIR DIRECTORY
+"""
+
+import contextlib
+import json
+import os
+import re
+import sys
+import threading
+
+import lab_paths  # noqa: F401
+from check_network import SHARED, check, says
+from cluster import main_guard, run, wait_for
+from drill import hosts, netns
+from machines import expect, no_cluster, world_of
+
+LOSSY = {"hiroshima to kanazawa", "hiroshima to nara", "kanazawa to hiroshima", "kanazawa to nara"}
+FETCH = ("import http.client as h; c = h.HTTPConnection('10.3.0.1', 7280); c.request('GET', '/metrics'); "
+         "print(c.getresponse().read().decode())")
+
+
+@contextlib.contextmanager
+def writing(machine):
+    """Up to 1 MiB a second."""
+    done = threading.Event()
+
+    def write():
+        with open(f"{machine.mount}/{machine.name}", "wb", buffering=0) as f:
+            while not done.wait(0.25):
+                os.pwrite(f.fileno(), os.urandom(256 << 10), 0)
+                os.fdatasync(f.fileno())
+    thread = threading.Thread(target=write, daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        done.set()
+        thread.join(30)
+
+
+def chooses_bbr(a, b):
+    for way in ("sport", "le", ":7200"), ("dport", "le", ":7200"):
+        used = hosts.algorithms(a.name, "not", "dst", a.address, "and", *way)
+        expect(used == {"bbr"}, f"connections with {way} use {used}")
+    expect(hosts.algorithms(a.name, "dst", a.address) == {"reno"}, "the machine's default is not left alone in the site")
+    expect(hosts.algorithms(b.name, "not", "dst", b.address) == {"reno"}, "the route's lock does not hold")
+    expect("net.no_bbr" not in a.log("core") and b.log("core").count("net.no_bbr") == 1, b.log("core"))
+
+
+def warned(machine):
+    """{culprit: text}, of which none may be about a link that is not lossy."""
+    found = {c["culprit"]: c["text"] for c in machine.json("status", well=(0, 1, 2)).get("checks", [])
+             if c["code"] in ("link-lossy", "no-bbr")}
+    expect(all(who in LOSSY or re.match(r"\w+ server 2\d", who) for who in found), f"wrongly blamed: {found}")
+    return found
+
+
+def names_loss(a, b, c, dead):
+    """b loses so little that only its lack of BBR makes it matter."""
+    dead.link(loss=1)
+    a.link(there={"loss": 0.02})
+    b.link(there={"loss": 0.003})
+    with writing(a), writing(b), writing(c):
+        wait_for("status to name four ways and a server", lambda: len(warned(c)) == len(LOSSY) + 1, 120, 1)
+        found = warned(c)
+        metrics = run(netns.inside(c.name, [sys.executable, "-c", FETCH]))
+    print(*found.values(), sep="\n")
+    percent = float(re.search(r"loses ([\d.]+) %", found["hiroshima to nara"]).group(1))
+    expect(0.5 < percent < 4, f"it loses 2 %: {found}")
+    for labels in ('code="link-lossy"', 'culprit="hiroshima to nara"'), ('code="no-bbr"', "modprobe tcp_bbr"):
+        expect(any(line.startswith("distcloud_problem{") and all(label in line for label in labels)
+                   for line in metrics.splitlines()), f"no problem with {labels} in\n{metrics}")
+
+    def share(sender):
+        lost, sent = (float(re.search(f'^distcloud_link_{what}_packets_total{{from="{sender}",to="kanazawa"}} (.*)',
+                                      metrics, re.M).group(1)) for what in ("lost", "sent"))
+        return lost / sent
+    expect(share("nara") < 0.0025 and 0.005 < share("hiroshima") < 0.04, f"{share('nara')}, {share('hiroshima')}")
+    a.link(loss=0)
+    b.link(loss=0)
+
+
+def warnings_with_lists(machine, allowed, available):
+    """The kernel's lists are the whole machine's, so the command is shown others."""
+    script = ""
+    for name, text in ("allowed", allowed), ("available", available):
+        with open(f"{machine.root}/{name}", "w") as f:
+            f.write(text + "\n")
+        script += f"mount --bind {machine.root}/{name} /proc/sys/net/ipv4/tcp_{name}_congestion_control; "
+    said = run(netns.inside(machine.name, ["unshare", "--mount", "sh", "-ec", script + '"$@" 2>/dev/null || true', "sh",
+                                           f"{machine.world.bindir}/distcloud", "--config", machine.config, "--json",
+                                           "check", "--network"]))
+    return json.loads(said)["warnings"]
+
+
+def names_costs(a, c):
+    for machine, key in (a, "tcp_wmem"), (c, "tcp_rmem"):
+        netns.sysctl(machine.name, [f"net.ipv4.{key}=4096 65536 131072"])
+    found = check(c)
+    print(*found["warnings"], sep="\n")
+    says(found, "warnings", ("servers of 10.2.0.1 in kanazawa use reno", "Mbit/s", "modprobe tcp_bbr there"),
+         ("buffers on 10.1.0.1 in hiroshima", "Mbit/s", "tcp_wmem from 131072 to"),
+         ("buffers on this machine", "Mbit/s", "tcp_rmem from 131072 to"))
+    expect([found["network"]["congestion"], *(found["sites"][s]["congestion"] for s in ("hiroshima", "kanazawa"))] ==
+           ["bbr", "bbr", "reno"], f"{found}")
+    for available, remedy in ("reno cubic", "run modprobe tcp_bbr"), ("reno cubic bbr", "add bbr to net.ipv4.tcp_allowed"):
+        warnings = warnings_with_lists(c, "reno cubic", available)
+        expect(any("servers of this machine use reno" in w and remedy in w for w in warnings), f"{warnings}")
+
+
+def test(cluster):
+    with world_of(cluster) as world:
+        a, b, c, dead = (world.machine(name, f"10.{i + 1}.0.1") for i, name in enumerate(("a", "b", "c", "dead")))
+        for i, m in enumerate(world.machines):
+            netns.sysctl(m.name, ["net.ipv4.tcp_congestion_control=reno"])
+            m.configure(SHARED, i + 1, hint=f"http = {m.address}:7280\nhttp_clients = 10.0.0.0/8\n")
+            m.link(delay=0.005)
+        netns.batch(["route replace default dev wan congctl lock reno"], b.name)
+        for m in a, b, c:
+            m.distcloud("format")
+            m.start()
+        with open(dead.config, "w") as f:
+            f.write(f"{SHARED}[machine]\naddress = {dead.address}\naccess = 49 {dead.mount}\n"
+                    f"[server access]\ndirectory = {dead.root}/access\n")
+        dead.start("access")
+        a.wait_healthy(10)
+        wait_for("the mounts", lambda: all(os.path.ismount(m.mount) for m in world.machines))
+        chooses_bbr(a, b)
+        names_loss(a, b, c, dead)
+        names_costs(a, c)
+        wait_for("the warnings to end", lambda: not warned(c), 120, 1)
+
+
+if __name__ == "__main__":
+    sys.exit(main_guard(test, no_cluster(*sys.argv[1:3])))
