@@ -114,17 +114,24 @@ static const char *several_places(const json_t *status, const json_t *stopped)
 	return count(stopped, "addr") > 1 && count(stopped, "addr") < count(all, "addr") ? "disk" : NULL;
 }
 
-static bool is_out_of_service(const json_t *status, const json_t *server)
+static bool has_problem(const json_t *status, const json_t *server, const char *code)
 {
 	json_t *p;
 	size_t i;
 
 	json_array_foreach(json_object_get(status, "problems"), i, p)
-		if (ctl_number(p, "server") == ctl_number(server, "id") &&
-		    (ctl_is(p, "code", "core-down") || ctl_is(p, "code", "core-down-draining") ||
-		     ctl_is(p, "code", "disk-blank") || ctl_is(p, "code", "disk-hangs")))
+		if (ctl_number(p, "server") == ctl_number(server, "id") && ctl_is(p, "code", code))
 			return true;
 	return false;
+}
+
+/* A disk whose writes wait for room still serves reads. */
+static bool is_out_of_service(const json_t *status, const json_t *server)
+{
+	return has_problem(status, server, "core-down") || has_problem(status, server, "core-down-draining") ||
+	       has_problem(status, server, "disk-blank") ||
+	       (has_problem(status, server, "disk-hangs") && !has_problem(status, server, "core-full") &&
+	        !has_problem(status, server, "disk-starved"));
 }
 
 /* Writers go on without a dead disk, so replicas are stale until it is replaced: waiting does not help. */
@@ -137,8 +144,9 @@ static bool only_misses_writes(const json_t *status, const json_t *stopped)
 		if (has_data(o) && !is_out_of_service(status, o))
 			return false;
 	json_array_foreach(json_object_get(status, "problems"), i, o)
-		if (ctl_is(o, "about", "data") && !is_among(stopped, ctl_number(o, "server")) &&
-		    !ctl_is(o, "code", "blocks-stale") && !ctl_is(o, "code", "files-stale"))
+		if ((ctl_is(o, "about", "data") || ctl_is(o, "code", "disk-hangs")) &&
+		    !is_among(stopped, ctl_number(o, "server")) && !ctl_is(o, "code", "blocks-stale") &&
+		    !ctl_is(o, "code", "files-stale"))
 			return false;
 	return true;
 }

@@ -144,8 +144,8 @@ Test(may_stop, servers_are_judged_together)
 static void add_problem(json_t *status, const char *code, int server)
 {
 	json_array_append_new(json_object_get(status, "problems"),
-	                      json_pack("{s:s, s:s, s:s, s:i}", "code", code, "text", code, "about", "data",
-	                                "server", server));
+	                      json_pack("{s:s, s:s, s:s, s:i}", "code", code, "text", code, "about",
+	                                strcmp(code, "disk-hangs") == 0 ? "server" : "data", "server", server));
 }
 
 static bool core_may_stop(const json_t *status, server_id_t id)
@@ -173,6 +173,14 @@ Test(may_stop, a_dead_disk_need_not_wait_for_its_own_repair)
 	cr_assert_not(core_may_stop(status, 11));
 	add_problem(status, "core-down", 31);
 	cr_assert_not(core_may_stop(status, 21), "it may be needed");
+	json_array_clear(json_object_get(status, "problems"));
+	add_problem(status, "blocks-stale", 0);
+	add_problem(status, "disk-hangs", 21);
+	add_problem(status, "disk-hangs", 31);
+	cr_assert_not(core_may_stop(status, 21), "another disk hangs, too");
+	json_array_remove(json_object_get(status, "problems"), 2);
+	add_problem(status, "core-full", 21);
+	cr_assert_not(core_may_stop(status, 21), "it only waits for room");
 	json_decref(status);
 }
 
