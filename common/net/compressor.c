@@ -45,7 +45,7 @@ bool compressor_ready(struct compressor *z, uint64_t rate, nsec_t now)
 	return z->spent < BURST && (MAX(rate, all) <= limit || now - z->tried_at >= MEASURE_EVERY);
 }
 
-/* One piece counts as twice the usual at most: the process may have been interrupted. */
+/* One piece counts as twice the usual at most: caches may have been cold. */
 static void measure(struct compressor *z, uint32_t bytes, nsec_t took)
 {
 	const nsec_t usual = mib_takes(z), seen = MIN(MIN(took, NSEC_SEC) * MIB / bytes, 2 * usual);

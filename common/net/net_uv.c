@@ -174,9 +174,13 @@ static unsigned conns_max(void)
 	return (unsigned)MIN((rlim_t)NET_CONNS_MAX, MAX(files.rlim_cur / 2, (rlim_t)1));
 }
 
+/* Processor time: while other programs run instead, compression costs nothing. */
 static nsec_t stopwatch(const struct compressor *z UNUSED)
 {
-	return clock_boottime();
+	struct timespec t;
+
+	CHECK(clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t) == 0);
+	return t.tv_sec * NSEC_SEC + t.tv_nsec;
 }
 
 int net_new(struct net **out, uv_loop_t *loop, const struct net_config *c,
