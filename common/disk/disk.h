@@ -80,6 +80,7 @@ struct disk {
 	uint8_t era;
 	nsec_t era_began;
 	bool reserves_nothing;    /* resize() and allocate() take no blocks: only writes do */
+	bool in_place;            /* overwrites take no new blocks, so reserved space is a promise */
 	unsigned starved;         /* writes that were refused, and are not complete */
 	struct disk_req *waiting; /* those of them that the backend does not have now */
 	unsigned waiting_n;

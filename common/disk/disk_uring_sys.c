@@ -595,6 +595,7 @@ int disk_uring_open(struct disk **out, const char *dir)
 	}
 	d->file_system = file_system_of(d->dir);
 	d->base.reserves_nothing = d->file_system == FILE_SYSTEM_ZFS;
+	d->base.in_place = d->file_system == FILE_SYSTEM_IN_PLACE;
 	rc = io_uring_queue_init(DISK_URING_DEPTH_MAX, &d->ring, 0);
 	if (rc < 0)
 		goto out_dir;

@@ -49,9 +49,10 @@ bool store_starved(const struct store *s)
 	return disk_starved(s->disk) || kv_commit_left(s->kv) || store_uncounted(s);
 }
 
+/* Where the index has its blocks reserved, this error may be a failed sync on a disk that is nearly full. */
 bool store_commit_waits(struct store *s, int rc, void (*done)(void *store, int rc))
 {
-	if (rc != -ENOSPC || !kv_commit_left(s->kv))
+	if (rc != -ENOSPC || s->disk->in_place || !kv_commit_left(s->kv))
 		return false;
 	s->engine.committed = done;
 	s->engine.commit_at = s->config.now(s->config.ctx) + COMMIT_AGAIN_AFTER;
