@@ -236,12 +236,12 @@ def lose_all(cluster, files, image):
     append(f"{mount}/grown", b"old")
     cluster.distcloud("policy", "set", "--compression", "on")
     at(cluster.of("hint")[0], "catalog", "save", image)
-    closed = close_unsynced(mount)
     guests.update([start_guest(cluster, 3)])
     changes = Changes(cluster.mount(cluster.sites[1]), files)
     wait_for("changes", lambda: changes.done > CHANGES or changes.error, 300)
     wait_for("deleted files to be collected", lambda: collected(cluster) > 30, 300, 0.3)
-    files.update(sync_later(cluster, mount, closed))
+    # Not earlier: if a server stalls between close and sync, the lease is released and no path is recorded.
+    files.update(sync_later(cluster, mount, close_unsynced(mount)))
     drained = cluster.of("core")[-1].id
     cluster.distcloud("server", "drain", str(drained))
     done = changes.done
