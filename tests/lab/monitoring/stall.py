@@ -45,11 +45,13 @@ def repair(cluster):
     serve_http(cluster)
     cluster.start()
     away = cluster.of("core", cluster.sites[2])
+    writer, *others = cluster.of("access")
+    for access in others:   # first: one that stops just as it takes the file is waited for, which is no stall
+        access.stop(60)
     for core in away:
         core.kill()
-    put(f"{cluster.mount(cluster.sites[0])}/image", os.urandom(1 << 20))
-    for access in cluster.of("access"):
-        access.stop(60)
+    put(f"{cluster.mount(writer.site)}/image", os.urandom(1 << 20))
+    writer.stop(60)
     for core in away:
         core.start()
     wait_for("the stall", lambda: any(c["code"] == "stall-untaken" for c in cluster.status()["checks"]), 150, 2)
