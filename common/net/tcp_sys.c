@@ -27,7 +27,9 @@ static struct tcp_info info_of(int fd)
 	struct tcp_info info = {0};
 	socklen_t len = sizeof(info);
 
-	return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) < 0 ? (struct tcp_info){0} : info;
+	if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) < 0)
+		info = (struct tcp_info){0};
+	return info;
 }
 
 nsec_t tcp_least_rtt(int fd)
