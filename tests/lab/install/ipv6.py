@@ -136,12 +136,12 @@ def story(cities):
     writer = Writer(third, "w")
     second.says("distcloud disk add --yes /srv/two", "is in use as core server 22")
     neighbour = neighbour_joins(cities, third)
-    first.healthy(12)
+    first.healthy(13)   # with a spare hint server on the neighbour
     for spelling in (FIRST, f"[{FIRST}]", "2001:0DB8:1:1:0:0:0:10"):
         third.says(f"distcloud machine ok-to-stop '{spelling}'", "servers: core server 11", well=(0, 1))
     writer.finish(neighbour)
     cities.destroy(neighbour)
-    wait_for("the neighbour's silence", lambda: sum(s["state"] != "up" for s in first.json("status")["servers"]) == 2, 60, 0.5)
+    wait_for("the neighbour's silence", lambda: sum(s["state"] != "up" for s in first.json("status")["servers"]) == 3, 60, 0.5)
     second.says(f"distcloud machine remove --yes {NEIGHBOUR}", "machine h2 is removed")
     second.says("distcloud leave --accept-less-safety", "has left")
     second.is_clean()
