@@ -75,9 +75,12 @@ class Counted:
                 ("compression_before_bytes_total", "compression_after_bytes_total", "server_sent_bytes_total",
                  "compression_skipped_bytes_total")]
 
+    def since(self):
+        return [now - began for now, began in zip(self.now(), self.began)]
+
     def until(self, what, index, least):
         def enough():
-            since = [now - began for now, began in zip(self.now(), self.began)]
+            since = self.since()
             return since[index] >= least and since
         since = wait_for(f"{what} to be counted", enough, 120, 0.2)
         print(f"{what}: {since[0] / MIB:.1f} MiB before, {since[1] / MIB:.1f} after, {since[2] / MIB:.1f} sent in all", flush=True)
@@ -92,11 +95,15 @@ class Counted:
 
 
 def writes(cluster, name):
+    """A replica that is slow gets some blocks twice, so there is no upper limit to what is sent."""
+    def beside_the_compressor():
+        _, after, sent, _ = counted.since()
+        return sent - after >= SIZE
     counted = Counted(cluster, kind="access", site=cluster.sites[0])
     write(cluster, name, text(name))
-    before, after, sent = counted.shrinks(f"writing {name}", 2 * SIZE)
-    expect(before < 2.5 * SIZE, "the replica in the writer's own site counts, too")
-    expect(sent < SIZE + after + MIB, f"the sockets took {sent} bytes")
+    before, _, sent = counted.shrinks(f"writing {name}", 2 * SIZE)
+    expect(sent < before + SIZE, f"the sockets took {sent} bytes, as if nothing were compressed")
+    wait_for("the replica in the writer's own site to get its data uncompressed", beside_the_compressor, 60, 0.2)
 
 
 def stays_plain(cluster, name):
