@@ -34,7 +34,8 @@ static nsec_t mib_takes(const struct compressor *z)
 }
 
 /* What it can compress in half of the time is the limit, for this connection and for all together. Beyond it
- * the processor is likely to be the bottleneck. A piece now and then shows whether that is still so. */
+ * the processor is likely to be the bottleneck. A piece now and then shows whether that is still so.
+ * All together count by their plain bytes, or compressing would itself keep a fast link below the limit. */
 bool compressor_ready(struct compressor *z, uint64_t rate, nsec_t now)
 {
 	const uint64_t limit = (uint64_t)MIB * NSEC_SEC / (uint64_t)mib_takes(z) / 2;
@@ -84,7 +85,7 @@ void compressor_sent(struct compressor *z, const struct compressor_stats *bytes,
 	z->stats.before += bytes->before;
 	z->stats.after += bytes->after;
 	z->stats.declined += bytes->declined;
-	meter_add(&z->sent, bytes->after, RATE_PERIOD, now);
+	meter_add(&z->sent, bytes->before, RATE_PERIOD, now);
 }
 
 /* Exactly one frame of today's format: the library's decoders for older ones allocate what a frame asks for. */

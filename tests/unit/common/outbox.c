@@ -406,6 +406,18 @@ Test(outbox, a_link_that_is_faster_than_the_compressor_gets_plain_data)
 	cr_expect_gt(compressor.stats.declined, 16 * MIB);
 }
 
+Test(outbox, compressing_does_not_make_fast_links_look_slow)
+{
+	static const uint8_t zeros[16 * KIB];
+	const nsec_t began = now;
+
+	byte_takes = 5; /* 200 MB/s */
+	for (; now < began + NSEC_SEC; now += 5 * NSEC_MSEC)
+		compressor_sent(&compressor, &(struct compressor_stats){MIB, MIB / 4, 0}, now);
+	(void)compressor_run(&compressor, (struct span){zeros, sizeof(zeros)}, now);
+	cr_expect_not(compressor_ready(&compressor, MIB, now));
+}
+
 Test(outbox, the_compressor_takes_half_of_the_time_at_most_and_never_long)
 {
 	static const uint8_t zeros[16 * KIB];
