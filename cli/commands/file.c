@@ -94,6 +94,8 @@ static void print_data(const json_t *file)
 	else if (json_object_get(file, "loss_accepted_in_epoch"))
 		printf("loss accepted:  when it is recovered next\n");
 	print_stale(json_object_get(file, "stale_runs"));
+	if (ctl_number(file, "holder"))
+		printf("                by the catalog; its writer may know of more, which status counts\n");
 	json_array_foreach(json_object_get(file, "blocks"), i, b) {
 		printf("core server %-4" PRIu64 "%s: ", ctl_number(b, "server"), ctl_text(b, "site"));
 		if (json_is_null(json_object_get(b, "blocks")))
