@@ -135,6 +135,7 @@ static void take_pong(struct conn *c, const struct msg *m)
 		const struct tcp_counts tcp = far_counts(c);
 
 		outbox_answered(&c->out, m, clock_boottime(), clock_wall(), tcp.resent_bytes, tcp.queued);
+		far_watch_loss(c);
 		conn_queued(c);
 	}
 	if (!p || age == 0 || age > (uint64_t)(60 * NSEC_SEC))

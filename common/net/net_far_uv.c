@@ -5,10 +5,14 @@
  * a route may name an algorithm that replaces an earlier choice. Within a site the machine's default stays. */
 #include "common/net/net_internal.h"
 
+#include "common/base/clock.h"
 #include "common/base/log.h"
+
+#include <utlist.h>
 
 #define NEAR_RTT NSEC_MSEC /* a router that forwards a port may lend its address to a peer from afar */
 #define ASK_AGAIN (5 * NSEC_SEC)
+#define WATCH_EVERY_MS 3
 
 static int fd_of(const struct conn *c)
 {
@@ -59,6 +63,35 @@ struct tcp_counts far_counts(const struct conn *c)
 
 	tcp_get_counts(fd_of(c), &counts);
 	return counts;
+}
+
+static bool is_watched(const struct conn *c)
+{
+	return c->state == CONN_UP && c->out.window.lossy && !fair_empty(&c->out.queue);
+}
+
+/* The kernel has no event for packets that arrive behind a lost one. */
+static void on_loss_timer(uv_timer_t *timer)
+{
+	struct net *n = container_of(timer, struct net, loss_timer);
+	struct conn *c;
+
+	clock_awake();
+	DL_FOREACH(n->conns, c) {
+		if (!is_watched(c))
+			continue;
+		outbox_hold(&c->out, far_counts(c).held_bytes, clock_boottime());
+		conn_queued(c);
+		far_watch_loss(c);
+	}
+}
+
+void far_watch_loss(struct conn *c)
+{
+	uv_timer_t *timer = &c->net->loss_timer;
+
+	if (is_watched(c) && !c->net->stopping && !uv_is_active((uv_handle_t *)timer))
+		CHECK(uv_timer_start(timer, on_loss_timer, WATCH_EVERY_MS, 0) == 0);
 }
 
 /* What is sent to a dead peer never counts: its connection ends while it is stalled. */

@@ -144,6 +144,7 @@ struct net {
 	struct net_ops ops;
 	void *ctx;
 	uv_timer_t timer;
+	uv_timer_t loss_timer;  /* runs while data waits for a connection that loses packets */
 	uv_prepare_t prepare;   /* sends what callbacks have queued, before the loop waits */
 	uv_idle_t idle;         /* the loop does not wait while something is queued, or rests */
 	bool idle_on;
@@ -234,6 +235,7 @@ MUST_CHECK int stuck_dial_small(struct conn *c, int family); /* before it is bou
 /* --- net_far_uv.c --- */
 void far_begin(struct conn *c, const char *addr); /* TCP has connected it with that IP address and port */
 void far_tick(struct conn *c, nsec_t now);
+void far_watch_loss(struct conn *c); /* after a pong */
 struct tcp_counts far_counts(const struct conn *c);
 void far_count_loss(struct conn *c, struct peer *p); /* adds what is new */
 

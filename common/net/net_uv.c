@@ -158,7 +158,8 @@ static void start_handles(struct net *n)
 	CHECK(uv_timer_init(n->loop, &n->timer) == 0);
 	CHECK(uv_prepare_init(n->loop, &n->prepare) == 0);
 	CHECK(uv_idle_init(n->loop, &n->idle) == 0);
-	n->handles = 3;
+	CHECK(uv_timer_init(n->loop, &n->loss_timer) == 0);
+	n->handles = 4;
 	net_hurry(n);
 	CHECK(uv_prepare_start(&n->prepare, on_prepare) == 0);
 }
@@ -240,6 +241,11 @@ void net_handle_closed(struct net *n)
 	mem_free(n);
 }
 
+static void on_loss_timer_closed(uv_handle_t *h)
+{
+	net_handle_closed(container_of(h, struct net, loss_timer));
+}
+
 static void on_timer_closed(uv_handle_t *h)
 {
 	net_handle_closed(container_of(h, struct net, timer));
@@ -268,6 +274,7 @@ void net_stop(struct net *n, void (*done)(void *ctx))
 	}
 	listen_stop(n);
 	uv_close((uv_handle_t *)&n->timer, on_timer_closed);
+	uv_close((uv_handle_t *)&n->loss_timer, on_loss_timer_closed);
 	uv_close((uv_handle_t *)&n->prepare, on_prepare_closed);
 	uv_close((uv_handle_t *)&n->idle, on_idle_closed);
 }

@@ -388,6 +388,12 @@ void outbox_answered(struct outbox *o, const struct msg *pong, nsec_t now, uint6
 	pump(o, now);
 }
 
+void outbox_hold(struct outbox *o, uint64_t bytes, nsec_t now)
+{
+	window_hold(&o->window, bytes);
+	pump(o, now);
+}
+
 uint64_t outbox_unsent(const struct outbox *o)
 {
 	return o->tx.bytes + o->queue.bytes;

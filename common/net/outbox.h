@@ -40,6 +40,7 @@ void outbox_answer(struct outbox *o, const struct msg *ping, nsec_t now);
 /* `resent` and `queued` are TCP's, as in struct window_answer. */
 void outbox_answered(struct outbox *o, const struct msg *pong, nsec_t now, uint64_t wall, uint64_t resent,
                      nsec_t queued);
+void outbox_hold(struct outbox *o, uint64_t bytes, nsec_t now); /* as window_hold() */
 /* Sends everything, whatever the window says: the connection is about to end. */
 void outbox_empty(struct outbox *o);
 

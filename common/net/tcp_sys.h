@@ -23,6 +23,7 @@ struct tcp_counts { /* of what this end has sent; zero if the kernel does not te
 	uint32_t packets, lost; /* they wrap. `lost` falls when a packet turns out to have been late */
 	bool stalled;           /* a retransmission has timed out, and nothing has arrived since */
 	uint64_t resent_bytes;  /* roughly */
+	uint64_t held_bytes;    /* have arrived, and wait there for a lost packet */
 	nsec_t queued;          /* by how much its smoothed round trip exceeds the shortest */
 };
 void tcp_get_counts(int fd, struct tcp_counts *out);

@@ -16,8 +16,8 @@
  *   says too little, and rounds take too long: other connections lose their heartbeats again and again, and TCP
  *   waits twice as long each time. So the window falls at once to what arrives, and tolerates no delay.
  * - Light loss is no sign of a queue, but looks like one: all marks behind a lost packet wait a round trip for
- *   its repetition, and the link idles unless the window covers that time, too. So the more rounds lose a
- *   packet, the more of the marks' delay is excused, but never the part that TCP has measured itself. */
+ *   its repetition. So the more rounds lose a packet, the more of the marks' delay is excused, but never what
+ *   TCP has measured itself. What has arrived behind the gap frees the window, or the link would idle. */
 #include "common/schedule/window.h"
 
 #include "common/schedule/bugs.h"
@@ -49,6 +49,7 @@
 #define OVERFLOW_BYTES (8u << 10) /* ... and more than a few packets */
 #define LOSSY_ALL 256u
 #define LOSSY_ROUNDS 8 /* over which that share is smoothed */
+#define HELD_WINDOWS 2 /* a repetition may be lost, too */
 #define CLOCK_BITS (((uint64_t)1 << 61) - 1) /* of the peer's: differences must not overflow */
 #define PERIOD (8 * NSEC_SEC)
 #define BASE_PERIOD (4 * PERIOD) /* the pings of an idle connection miss some drains */
@@ -65,9 +66,14 @@ void window_init(struct window *w)
 
 /* --- sending --- */
 
+void window_hold(struct window *w, uint64_t bytes)
+{
+	w->held = w->lossy ? MIN(MIN(bytes, w->sent - w->acked), HELD_WINDOWS * w->limit) : 0;
+}
+
 bool window_admits(struct window *w, bool urgent)
 {
-	uint64_t on_way = w->sent - w->acked;
+	uint64_t on_way = w->sent - w->acked - w->held;
 
 	if (on_way < w->limit || PLANTED(SCHEDULE_BUG_NO_WINDOW))
 		return true;
@@ -255,6 +261,7 @@ static void brake(struct window *w, const struct window_mark *m, struct window_t
 
 	w->bytes = w->largest = MAX(MIN(w->bytes, arrives), BYTES_MIN);
 	w->foreign = 0;
+	w->held = 0;
 	w->calm = w->yielding = w->lossy = 0;
 	w->drain = (struct window_drain){0};
 }
@@ -347,6 +354,7 @@ void window_answered(struct window *w, const struct window_answer *a)
 	const struct window_mark *mark = acknowledge(w, a->id);
 	struct window_trip trip;
 
+	w->held -= MIN(w->held, w->acked - acked);
 	if (!mark || a->arrived == 0)
 		return;
 	trip = (struct window_trip){MAX(a->now - a->id, 1), (nsec_t)(a->arrived & CLOCK_BITS) - a->id};

@@ -18,6 +18,7 @@ struct window_trip {
 struct window {                  /* read-only outside window.c */
 	uint64_t bytes;              /* its size */
 	uint64_t limit;              /* what may be on its way now: less while the queue is drained */
+	uint64_t held;               /* of that, what has arrived and waits behind a lost packet */
 	uint64_t sent, marked, acked; /* bytes so far */
 	struct window_mark {
 		nsec_t at;
@@ -58,6 +59,10 @@ struct window {                  /* read-only outside window.c */
 };
 
 void window_init(struct window *w);
+
+/* No mark is answered while TCP repairs a loss. So if the window is `lossy`, the owner tells it every few
+ * milliseconds how many bytes have arrived behind the gap, and sends as many more. */
+void window_hold(struct window *w, uint64_t bytes);
 
 /* True if more may be sent now. A small message that somebody waits for may exceed the window a little. */
 bool window_admits(struct window *w, bool urgent);

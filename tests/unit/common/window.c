@@ -14,8 +14,11 @@ struct sender {
 	struct window w;
 	uint64_t before, resent;
 	nsec_t clock;                 /* of its peer, less ours */
+	nsec_t repaired;              /* when the last packet that was lost arrives after all */
 	struct {
 		nsec_t id, arrives, answered, queued;
+		nsec_t noticed;       /* when TCP hears that it has arrived, in order or not */
+		uint64_t sent;
 	} mark[WINDOW_MARKS];
 	unsigned first, marks;
 };
@@ -30,6 +33,7 @@ static struct {
 	nsec_t depth;                 /* of the router's queue; 0: endless. TCP resends what does not fit */
 	nsec_t overflowed;            /* for so long in all */
 	unsigned loss_permille;       /* by chance */
+	bool in_order;                /* what follows such a loss waits for its repetition */
 	nsec_t last_arrives;
 	int drift_ppm;
 	struct sender sender[SENDERS_MAX];
@@ -45,8 +49,10 @@ static void mark(struct sender *s, nsec_t arrives)
 	for (uint64_t n = 0; net.late && n <= MIN((s->w.sent - s->w.marked) / 1500, 20u); n++)
 		net.last_arrives = MAX(net.last_arrives,
 		                       arrives + (nsec_t)random_below(&net.random, (uint64_t)net.late));
-	arrives = MAX(arrives, net.last_arrives);
-	s->mark[i].queued = MAX(arrives - net.now - net.rtt / 2, 0);
+	s->mark[i].noticed = arrives + net.rtt / 2;
+	s->mark[i].sent = s->w.sent;
+	arrives = MAX(MAX(arrives, net.last_arrives), s->repaired);
+	s->mark[i].queued = MAX(net.free_at - net.now, 0);
 	s->mark[i].id = window_mark(&s->w, net.now);
 	s->mark[i].arrives = arrives + (nsec_t)random_below(&net.random, (uint64_t)net.jitter + 1);
 	s->mark[i].answered = s->mark[i].arrives + net.rtt / 2 + net.back;
@@ -60,16 +66,19 @@ static bool overflows(void)
 static void turn(struct sender *s)
 {
 	for (; s->marks > 0 && s->mark[s->first].answered <= net.now; s->marks--) {
-		nsec_t at = s->mark[s->first].arrives;
+		nsec_t at = s->mark[s->first].arrives, queued = s->mark[s->first].queued;
 
 		at += s->clock + at / 1000000 * net.drift_ppm;
 		window_answered(&s->w, &(struct window_answer){s->mark[s->first].id, (uint64_t)at, net.now,
-		                                               (uint64_t)net.now, s->resent,
-		                                               s->mark[s->first].queued});
+		                                               (uint64_t)net.now, s->resent, queued});
 		s->first = (s->first + 1) % WINDOW_MARKS;
 	}
+	for (unsigned n = 0; net.in_order && n < s->marks; n++)
+		if (s->mark[(s->first + n) % WINDOW_MARKS].noticed <= net.now)
+			window_hold(&s->w, s->mark[(s->first + n) % WINDOW_MARKS].sent - s->w.acked);
 	for (;;) {
 		uint32_t bytes = window_chunk(&s->w);
+		const uint64_t resent = s->resent;
 
 		if (window_wants_mark(&s->w, true))
 			mark(s, MAX(net.free_at, net.now) + net.rtt / 2);
@@ -80,6 +89,8 @@ static void turn(struct sender *s)
 			if (overflows() || (net.loss_permille && random_chance(&net.random, net.loss_permille)))
 				s->resent += PACKET;
 		net.free_at = MAX(net.free_at, net.now + net.foreign) + (nsec_t)(bytes * NSEC_SEC / net.rate);
+		if (net.in_order && s->resent > resent)
+			s->repaired = net.free_at + net.rtt * 3 / 2;
 	}
 }
 
@@ -276,6 +287,20 @@ Test(window, takes_random_loss_for_no_overflow)
 		net.loss_permille = 30;
 		run(2);
 		cr_expect_geq(run(8), 93);
+	}
+}
+
+Test(window, takes_the_wait_for_a_lost_packet_for_no_queue)
+{
+	for (unsigned permille = 1; permille <= 10; permille *= 10) {
+		begin(200, 30, 2);
+		net.loss_permille = permille;
+		net.in_order = true;
+		run(4);
+		cr_expect_geq(run(16), 80, "%u of 1000 are lost", permille);
+		net.loss_permille = 0;
+		run(2);
+		expect_full_and_short(8, 8 * NSEC_MSEC);
 	}
 }
 
