@@ -127,6 +127,18 @@ static void report_stalls(struct volume *v, struct server_report *r)
 	m->stalls = kept;
 }
 
+static void report_damage(struct volume *v, struct report_damage *out)
+{
+	const struct vol_damage *d = &v->blocks.damage;
+
+	if (d->times == 0)
+		return;
+	out->times = d->times;
+	out->ms_ago = (v->env->now(v->env) - d->at) / NSEC_MSEC;
+	out->ino = d->ino;
+	meter_path(v, d->ino, out->path);
+}
+
 /* --- requests --- */
 
 void meter_answered(struct volume *v, struct vol_req *req)
@@ -152,6 +164,7 @@ void vol_report(struct volume *v, struct server_report *r)
 
 	note_losses(v);
 	report_stalls(v, r);
+	report_damage(v, &r->details.damage);
 	f->io = v->meter.io;
 	f->buffered_bytes = v->blocks.buffered;
 	f->stale_blocks = v->stale_blocks;

@@ -89,33 +89,20 @@ static bool counts(const json_t *row)
 	return json_object_get(row, "server") && !ctl_is(row, "state", "revoked");
 }
 
-static bool lacks_ca_key(const json_t *row)
-{
-	const json_t *tls = json_object_get(row, "tls");
-
-	return tls && json_is_true(json_object_get(row, "vote")) &&
-	       !json_is_true(json_object_get(tls, "ca_key"));
-}
-
 static char *unready(const json_t *row, bool absent_too)
 {
 	const json_t *tls = json_object_get(row, "tls");
+	char *lack, *why;
 
-	if (json_object_get(tls, "failure"))
-		return about(row, "cannot keep its certificate: ", ctl_text(tls, "failure"));
 	if (!tls && absent_too && ctl_is(row, "state", "none"))
 		return about(row, "does not answer, and has no certificate: ",
 		             "start it, or leave it out with distcloud cert revoke");
 	if (!tls && absent_too && (ctl_is(row, "state", "pending") || ctl_is(row, "server", "up")))
 		return about(row, "does not answer: ", "start it, or leave it out with distcloud cert revoke");
-	if (!tls)
-		return NULL;
-	if (!ctl_is(row, "state", "valid") || ctl_number(tls, "generation") != ctl_number(row, "generation"))
-		return about(row, "has not got its certificate yet: ",
-		             "it has to reach the leader, and a hint server with the CA's key");
-	if (ctl_number(tls, "clear") + ctl_number(tls, "outdated") > 0)
-		return about(row, "still has connections in the clear, or with an earlier certificate", "");
-	return lacks_ca_key(row) ? about(row, "has not got the CA's key yet", "") : NULL;
+	lack = problem_cert_lack(row);
+	why = lack ? about(row, lack, "") : NULL;
+	mem_free(lack);
+	return why;
 }
 
 /* A server without a certificate is named before those that it keeps in the clear. */
@@ -212,20 +199,6 @@ void ctl_print_certs(const json_t *view)
 
 /* --- status --- */
 
-static void warn(json_t *status, const json_t *view)
-{
-	char *why = cert_first_unready(view, false);
-	json_t *row;
-	size_t i;
-
-	if (why)
-		PROBLEM_ADD(status, CERT_PENDING, .detail = why);
-	mem_free(why);
-	json_array_foreach(json_object_get(view, "certs"), i, row)
-		if (json_object_get(row, "server") && ctl_is(row, "state", "revoked"))
-			PROBLEM_ADD(status, CERT_REVOKED, .server = (server_id_t)ctl_number(row, "id"));
-}
-
 /* Without a CA at any server the leader is not asked: it may be of a release that knows none. */
 void ctl_add_tls(struct ctl *c, json_t *status)
 {
@@ -242,7 +215,7 @@ void ctl_add_tls(struct ctl *c, json_t *status)
 		PROBLEM_ADD(status, TLS_OFF,
 		            .detail = ctl_number(status, "level") < LEVEL_TLS ? "after the upgrade, " : "");
 	else
-		warn(status, view);
+		problems_of_certs(status, json_object_get(view, "certs"));
 	if (ctl_is(status, "tls", "offered"))
 		PROBLEM_ADD(status, TLS_OFFERED);
 	json_decref(view);

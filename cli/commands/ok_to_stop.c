@@ -197,9 +197,10 @@ static void print_details(const struct question *q)
 			printf("in use:  %s", ctl_text(file, "path"));
 		else
 			printf("in use:  inode %" PRIu64, ctl_number(file, "ino"));
-		printf(", open for %s on access server %" PRIu64 "\n",
+		printf(", open for %s on access server %" PRIu64 "%s\n",
 		       json_is_true(json_object_get(file, "writing")) ? "writing" : "reading",
-		       ctl_number(file, "server"));
+		       ctl_number(file, "server"),
+		       ctl_place(problem_server(q->status, ctl_number(file, "server"))));
 	}
 	if (q->open > i)
 		printf("in use:  %" PRIu64 " more\n", q->open - i);

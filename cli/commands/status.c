@@ -95,8 +95,9 @@ static void print_attention(const json_t *files)
 		printf("file:     and others\n");
 }
 
-static void print_bad_pages(const json_t *pages)
+static void print_bad_pages(const json_t *status)
 {
+	const json_t *pages = json_object_get(status, "bad_pages");
 	json_t *b;
 	size_t i;
 
@@ -108,8 +109,9 @@ static void print_bad_pages(const json_t *pages)
 			break;
 		}
 		printf("bad page: %s, inode %" PRIu64 ", block %" PRIu64 ", page %" PRIu64
-		       ", on core server %" PRIu64 "\n", *path ? path : "(no name known)", ctl_number(b, "ino"),
-		       ctl_number(b, "block"), ctl_number(b, "page"), ctl_number(b, "server"));
+		       ", on core server %" PRIu64 "%s\n", *path ? path : "(no name known)",
+		       ctl_number(b, "ino"), ctl_number(b, "block"), ctl_number(b, "page"),
+		       ctl_number(b, "server"), ctl_place(problem_server(status, ctl_number(b, "server"))));
 	}
 }
 
@@ -160,16 +162,13 @@ static const struct column site_columns[] = {
 	{0},
 };
 
-static void print_old_programs(const json_t *status)
+static void judge_old_programs(json_t *status)
 {
-	json_t *old = json_object_get(status, "old_programs"), *id;
-	size_t i;
+	const json_t *old = json_object_get(status, "old_programs");
 
-	json_array_foreach(old, i, id)
-		printf("%s %" PRIu64, i ? "," : "warning:  a new version waits for a restart of server",
-		       (uint64_t)json_integer_value(id));
 	if (json_array_size(old) > 0)
-		puts("\nnotice:   distcloud upgrade says which one to restart next");
+		PROBLEM_ADD(status, RESTART_PENDING, .more = (unsigned)json_array_size(old) - 1,
+		            .server = (server_id_t)json_integer_value(json_array_get(old, 0)));
 }
 
 /* Each release once, with the number of its servers if there are several. */
@@ -239,10 +238,9 @@ static void print_status(const json_t *status)
 		printf("safety:   %s\n", ctl_text(json_object_get(status, "safety"), "text"));
 	print_attention(files);
 	ctl_print_moves(json_object_get(status, "moves"), false);
-	print_bad_pages(json_object_get(status, "bad_pages"));
+	print_bad_pages(status);
 	json_array_foreach(json_object_get(status, "warnings"), i, w)
 		printf("warning:  %s\n", json_string_value(w));
-	print_old_programs(status);
 	json_array_foreach(json_object_get(status, "notices"), i, w)
 		printf("notice:   %s\n", json_string_value(w));
 	putchar('\n');
@@ -283,6 +281,7 @@ static enum ctl_exit ctl_status(struct ctl *c, const char *unused UNUSED)
 	ctl_add_tls(c, status);
 	ctl_add_overview(c, status);
 	problems_of_servers(status);
+	judge_old_programs(status);
 	if (c->json)
 		code = ctl_print_json(status);
 	else

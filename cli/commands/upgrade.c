@@ -153,10 +153,10 @@ static void print_plan(const json_t *status, const struct plan *p)
 	printf("level:    %u (distcloud %s)%s\n", p->level, level_version(p->level),
 	       p->level < p->newest ? "; any server can go back until the upgrade is finished" : "");
 	if (p->action == ACTION_RESTART)
-		printf("next:     %srestart %s server %" PRIu64 " at %s in %s\n",
+		printf("next:     %srestart %s server %" PRIu64 " at %s%s\n",
 		       is_replaced(p->server) ? "" : "install the new package, then ",
 		       ctl_text(p->server, "kind"), ctl_number(p->server, "id"), ctl_text(p->server, "addr"),
-		       ctl_text(p->server, "site"));
+		       ctl_place(p->server));
 	else
 		printf("next:     %s\n", p->action == ACTION_FINISH ? "distcloud upgrade --finish" : "nothing");
 	if (p->action == ACTION_NONE)

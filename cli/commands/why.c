@@ -51,8 +51,8 @@ static bool say_replica(const json_t *replica, struct verdict *v)
 			continue;
 		all = false;
 		v->wrong++;
-		tell(v, "- core server %" PRIu64 " in %s is %s: its part of the file cannot be reached; start "
-		     "it, or see its log\n", ctl_number(s, "id"), ctl_text(replica, "site"),
+		tell(v, "- core server %" PRIu64 "%s is %s: its part of the file cannot be reached; start "
+		     "it, or see its log\n", ctl_number(s, "id"), ctl_place(s),
 		     strcmp(ctl_text(s, "state"), "blank") == 0 ? "blank" : "down");
 	}
 	if (json_is_true(json_object_get(replica, "stale"))) {
@@ -123,8 +123,8 @@ static void say_holder(const json_t *why, struct verdict *v)
 
 	if (!holder)
 		return;
-	tell(v, "- access server %" PRIu64 " in %s holds it for writing, in epoch %" PRIu64 "\n",
-	     ctl_number(holder, "id"), ctl_text(holder, "site"), ctl_number(why, "epoch"));
+	tell(v, "- access server %" PRIu64 "%s holds it for writing, in epoch %" PRIu64 "\n",
+	     ctl_number(holder, "id"), ctl_place(holder), ctl_number(why, "epoch"));
 	if (!is_up(holder)) {
 		v->wrong++;
 		tell(v, "- that server has no session (%s): others have the file as soon as its lease has "
@@ -142,7 +142,7 @@ static void say_lock(const json_t *lock, struct verdict *v)
 	const json_t *holder = json_object_get(lock, "holder");
 	uint64_t start = ctl_number(lock, "start"), end = ctl_number(lock, "end");
 
-	tell(v, "- access server %" PRIu64 " in %s has ", ctl_number(holder, "id"), ctl_text(holder, "site"));
+	tell(v, "- access server %" PRIu64 "%s has ", ctl_number(holder, "id"), ctl_place(holder));
 	if (start == 0 && end == INT64_MAX)
 		tell(v, "all of it");
 	else if (end == INT64_MAX)
@@ -180,10 +180,10 @@ static void say_unclean(const json_t *why, struct verdict *v)
 		return;
 	v->wrong++;
 	if (by)
-		tell(v, "- access server %" PRIu64 " in %s held it for writing when its session ended, and may "
+		tell(v, "- access server %" PRIu64 "%s held it for writing when its session ended, and may "
 		     "come back to it: opening the file recovers it at once, otherwise that happens in "
 		     "%.0f s\n",
-		     ctl_number(by, "id"), ctl_text(by, "site"), seconds(why, "recovered_in_ms"));
+		     ctl_number(by, "id"), ctl_place(by), seconds(why, "recovered_in_ms"));
 	else
 		tell(v, "- its writer's session ended: opening the file recovers it at once, otherwise that "
 		     "happens in the background\n");
@@ -245,11 +245,11 @@ static void say_lost(const json_t *lost, struct verdict *v)
 {
 	uint64_t by = ctl_number(lost, "by"), handles = ctl_number(lost, "handles");
 
-	tell(v, "- access server %" PRIu64 " in %s lost it %.1f s ago, in epoch %" PRIu64 ": %s",
-	     ctl_number(lost, "id"), ctl_text(lost, "site"), seconds(lost, "ms_ago"),
+	tell(v, "- access server %" PRIu64 "%s lost it %.1f s ago, in epoch %" PRIu64 ": %s",
+	     ctl_number(lost, "id"), ctl_place(lost), seconds(lost, "ms_ago"),
 	     ctl_number(lost, "epoch"), ctl_text(lost, "why"));
 	if (by)
-		tell(v, " (access server %" PRIu64 ")", by);
+		tell(v, " (access server %" PRIu64 "%s)", by, ctl_place(json_object_get(lost, "taker")));
 	if (handles == 0) {
 		tell(v, "; no handle of then is open any more\n");
 		return;
@@ -264,8 +264,8 @@ static void say_lost(const json_t *lost, struct verdict *v)
 static void say_waiting(const json_t *waiting, struct verdict *v)
 {
 	v->wrong++;
-	tell(v, "- a program on access server %" PRIu64 " in %s has been waiting for it for %.1f s\n",
-	     ctl_number(waiting, "id"), ctl_text(waiting, "site"), seconds(waiting, "ms"));
+	tell(v, "- a program on access server %" PRIu64 "%s has been waiting for it for %.1f s\n",
+	     ctl_number(waiting, "id"), ctl_place(waiting), seconds(waiting, "ms"));
 }
 
 static void say_problem(const json_t *problem, struct verdict *v)
@@ -304,6 +304,30 @@ static void ask_access_servers(struct ctl *c, const json_t *status, json_t *why)
 	json_object_set_new(why, "lost", lost);
 	json_object_set_new(why, "waiting", waiting);
 	json_decref(which);
+}
+
+static void add_places(const json_t *status, json_t *why)
+{
+	json_t *one, *s;
+	size_t i, k;
+
+	json_array_foreach(json_object_get(why, "replicas"), i, one)
+		json_array_foreach(json_object_get(one, "servers"), k, s) {
+			json_object_set(s, "site", json_object_get(one, "site"));
+			why_add_place(s, status);
+		}
+	json_array_foreach(json_object_get(why, "locks"), i, one)
+		why_add_place(json_object_get(one, "holder"), status);
+	json_array_foreach(json_object_get(why, "waiting"), i, one)
+		why_add_place(one, status);
+	json_array_foreach(json_object_get(why, "lost"), i, one) {
+		why_add_place(one, status);
+		if (ctl_number(one, "by"))
+			json_object_set_new(one, "taker", json_pack("{s:O}", "id", json_object_get(one, "by")));
+		why_add_place(json_object_get(one, "taker"), status);
+	}
+	why_add_place(json_object_get(why, "holder"), status);
+	why_add_place(json_object_get(why, "lost_by"), status);
 }
 
 /* True if the list has that server, and it has a session: what else may be wrong with it was not said yet. */
@@ -412,6 +436,7 @@ static enum ctl_exit ctl_why(struct ctl *c, const char *given)
 
 		ask_access_servers(c, status, why);
 		why_ask_all(c, status, args, why);
+		add_places(status, why);
 		/* A healthy cluster has no bad page, and a member may not ask for them. */
 		if (json_array_size(json_object_get(status, "problems")) > 0 &&
 		    !json_object_get(status, "project"))

@@ -8,14 +8,14 @@
 
 #include <stdio.h>
 
-static void add_site(json_t *culprit, const json_t *status)
+void why_add_place(json_t *server, const json_t *status)
 {
-	json_t *s;
-	size_t i;
+	const json_t *s = problem_server(status, ctl_number(server, "id"));
 
-	json_array_foreach(json_object_get(status, "servers"), i, s)
-		if (ctl_number(s, "id") == ctl_number(culprit, "id"))
-			json_object_set(culprit, "site", json_object_get(s, "site"));
+	if (!server || !s)
+		return;
+	json_object_set(server, "site", json_object_get(s, "site"));
+	json_object_set(server, "host", json_object_get(s, json_object_get(s, "host") ? "host" : "machine"));
 }
 
 /* The access server that waits for a lease may not know who has it, or may remember an earlier holder. */
@@ -40,9 +40,10 @@ static void take_waits(json_t *why, const char *key, const json_t *answer, const
 	json_array_foreach(json_object_get(answer, key), i, wait) {
 		json_object_set(wait, "id", json_object_get(server, "id"));
 		json_object_set(wait, "site", json_object_get(server, "site"));
+		why_add_place(wait, status);
 		name_holder(wait, why);
 		json_array_foreach(json_object_get(wait, "servers"), k, culprit)
-			add_site(culprit, status);
+			why_add_place(culprit, status);
 		json_array_append(json_object_get(why, key), wait);
 	}
 }
@@ -124,10 +125,8 @@ void why_ask_here(struct ctl *c, json_t *args, json_t *why)
 
 static void print_culprit(const json_t *culprit, bool first)
 {
-	printf("%s %s server %" PRIu64, first ? ":" : ",", ctl_text(culprit, "kind"),
-	       ctl_number(culprit, "id"));
-	if (*ctl_text(culprit, "site"))
-		printf(" in %s", ctl_text(culprit, "site"));
+	printf("%s %s server %" PRIu64 "%s", first ? ":" : ",", ctl_text(culprit, "kind"),
+	       ctl_number(culprit, "id"), ctl_place(culprit));
 	if (*ctl_text(culprit, "state"))
 		printf(" (%s)", ctl_text(culprit, "state"));
 }
@@ -143,8 +142,8 @@ static void print_wait(const json_t *wait)
 		printf(" of %s", ctl_text(wait, "path"));
 	else if (ctl_number(wait, "ino"))
 		printf(" of inode %" PRIu64, ctl_number(wait, "ino"));
-	printf(" on access server %" PRIu64 " in %s has waited %.1f s", ctl_number(wait, "id"),
-	       ctl_text(wait, "site"), (double)ctl_number(wait, "ms") / 1000);
+	printf(" on access server %" PRIu64 "%s has waited %.1f s", ctl_number(wait, "id"), ctl_place(wait),
+	       (double)ctl_number(wait, "ms") / 1000);
 	if (requests > 1)
 		printf(" (the oldest of %" PRIu64 " requests)", requests);
 	printf("\n  %s: it waits for %s", ctl_text(wait, "reason"), ctl_text(wait, "text"));

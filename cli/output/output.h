@@ -7,5 +7,7 @@ enum ctl_exit ctl_print_json(const json_t *value); /* CTL_OK, or CTL_FAILED with
 
 /* An argument, escaped for a terminal; lives until the second call after. Servers' answers come escaped. */
 const char *ctl_shown(const char *text);
+/* " on alpha in nara", as far as the server has "host" and "site"; lives until the second call after. */
+const char *ctl_place(const json_t *server);
 /* 1536 -> "1.5 KiB", in a buffer that lives until the fourth call after. */
 const char *ctl_size_text(uint64_t bytes);

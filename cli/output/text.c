@@ -44,3 +44,16 @@ enum ctl_exit ctl_print_json(const json_t *value)
 	free(text);
 	return CTL_OK;
 }
+
+/* A leader of 0.2.0 knows only the machines of core servers. */
+const char *ctl_place(const json_t *server)
+{
+	static char places[2][1024];
+	static unsigned next;
+	const char *host = ctl_text(server, json_object_get(server, "host") ? "host" : "machine");
+	const char *site = ctl_text(server, "site");
+	char *out = places[next++ % ARRAY_LEN(places)];
+
+	snprintf(out, sizeof(places[0]), "%s%s%s%s", *host ? " on " : "", host, *site ? " in " : "", site);
+	return out;
+}

@@ -55,15 +55,27 @@ static const json_t *too_few_copies(const json_t *status)
 	return NULL;
 }
 
+static bool is_rebuilding(const json_t *status, const json_t *server)
+{
+	const json_t *id;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "rebuilding"), i, id)
+		if ((uint64_t)json_integer_value(id) == ctl_number(server, "id"))
+			return true;
+	return false;
+}
+
 /* A replica's other copies lie in other sites, unless there is only one. */
-static const json_t *other_core_down(const json_t *status, const json_t *own)
+static const json_t *other_core(const json_t *status, const json_t *own,
+                                bool (*fails)(const json_t *status, const json_t *server))
 {
 	const bool one_site = ctl_number(json_object_get(status, "safety"), "sites") <= 1;
 	const json_t *server;
 	size_t i;
 
 	json_array_foreach(json_object_get(status, "servers"), i, server)
-		if (server != own && ctl_is(server, "kind", "core") && is_unwell(status, server) &&
+		if (server != own && ctl_is(server, "kind", "core") && fails(status, server) &&
 		    !ctl_is(server, "state", "drained") &&
 		    (one_site || !ctl_is(server, "site", ctl_text(own, "site"))))
 			return server;
@@ -75,7 +87,8 @@ static const json_t *other_core_down(const json_t *status, const json_t *own)
 static char *find_risk(struct disk_work *w)
 {
 	const json_t *safety = json_object_get(w->status, "safety"), *own = disk_entry(w->status, &w->disk);
-	const json_t *down = other_core_down(w->status, own), *few = too_few_copies(w->status);
+	const json_t *down = other_core(w->status, own, is_unwell), *few = too_few_copies(w->status);
+	const json_t *rebuilding = other_core(w->status, own, is_rebuilding);
 	const char *site = ctl_text(own, "site");
 	char *why;
 
@@ -86,8 +99,11 @@ static char *find_risk(struct disk_work *w)
 	if (ctl_number(json_object_get(safety, "alone"), site) > 0)
 		return mem_printf("files depend on %s alone", site);
 	if (down)
-		return mem_printf("core server %" PRIu64 " in %s does not serve either", ctl_number(down, "id"),
-		                  ctl_text(down, "site"));
+		return mem_printf("core server %" PRIu64 "%s does not serve either", ctl_number(down, "id"),
+		                  ctl_place(down));
+	if (rebuilding)
+		return mem_printf("the new disk of core server %" PRIu64 "%s is still being rebuilt",
+		                  ctl_number(rebuilding, "id"), ctl_place(rebuilding));
 	if (few)
 		return mem_printf("%s", ctl_text(few, "text"));
 	if (is_only_site_of_project(w, site))

@@ -5,7 +5,8 @@
  * remembers a question, so whatever is lost or killed is simply repeated, if need be with another key.
  *
  * A trust counts at once. A certificate is used only once it is stored: using it revokes the one before. Files
- * are written by another thread, since the disk may be busy or hang. */
+ * are written by another thread, since the disk may be busy or hang. It also reads them back now and then, so
+ * that damage is known before the next start. */
 #include "common/server/server_uv.h"
 
 #include <stdio.h>
@@ -13,10 +14,12 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
+#include "common/base/text.h"
 #include "common/tls/keyring.h"
 
 #define ASK_SOON (50 * NSEC_MSEC) /* after a change; then half as often each time */
 #define ASK_EVERY NSEC_SEC
+#define AUDIT_EVERY (10 * NSEC_SEC)
 
 struct server_keys {
 	struct server *server;
@@ -39,6 +42,16 @@ struct server_keys {
 		int rc;
 		char why[WHY_BYTES];
 	} job;
+
+	nsec_t audit_at;
+	char damage[WHY_BYTES];  /* "": the files are good */
+	struct {                 /* the other thread's while `runs`; never beside `job` */
+		uv_work_t work;
+		bool runs;
+		struct keyring found;
+		int rc;
+		char why[WHY_BYTES];
+	} audit;
 };
 
 static void changed(struct server_keys *k)
@@ -87,6 +100,8 @@ static void on_stored(uv_work_t *work, int status UNUSED)
 		return;
 	}
 	k->failure[0] = '\0';
+	if (parts == KEYRING_ALL)
+		k->damage[0] = '\0';
 	k->stored_version = k->job.ring.trust.version;
 	if (k->next.len > 0 && tls_cert_eq(&k->next, &k->job.ring.cert))
 		use_next(k);
@@ -97,7 +112,7 @@ static nsec_t store_tick(struct server_keys *k, nsec_t now)
 {
 	if (k->unstored && k->server->dir.foreign)
 		snprintf(k->failure, sizeof(k->failure), "%.300s is another server's now", k->dir);
-	if (!k->unstored || k->job.parts || k->server->dir.foreign)
+	if (!k->unstored || k->job.parts || k->audit.runs || k->server->dir.foreign)
 		return NSEC_NEVER;
 	if (now < k->store_at)
 		return k->store_at;
@@ -113,6 +128,91 @@ static nsec_t store_tick(struct server_keys *k, nsec_t now)
 bool server_keys_stored(const struct server *s)
 {
 	return !s->keys->unstored && !s->keys->job.parts;
+}
+
+/* --- reading --- */
+
+static bool is_own(const struct server *s, const struct tls_name *name)
+{
+	return name->cluster == s->config.cluster && name->id == s->config.id && name->kind == s->config.kind;
+}
+
+/* *out is empty after a failure. */
+static int load(const struct server *s, const char *dir, struct keyring *out, char what[WHY_BYTES])
+{
+	const int rc = keyring_load(out, dir, what, WHY_BYTES);
+
+	if (rc < 0 || out->cert.len == 0 || is_own(s, &out->name))
+		return rc;
+	snprintf(what, WHY_BYTES, "%.300s has the certificate of %s %" PRIu32 " of cluster %" PRIu64, dir,
+	         tls_kind_name(out->name.kind), out->name.id, out->name.cluster);
+	memset(out, 0, sizeof(*out));
+	return -EINVAL;
+}
+
+static void audit(uv_work_t *work)
+{
+	struct server_keys *k = container_of(work, struct server_keys, audit.work);
+
+	k->audit.rc = load(k->server, k->dir, &k->audit.found, k->audit.why);
+}
+
+/* What readable files lack of the keys in use; NULL: nothing. distcloud cert issue writes newer ones. */
+static const char *lack_of(const struct keyring *found, const struct keyring *ring)
+{
+	if (ring->trust.mode == TLS_OFF)
+		return NULL;
+	if (found->trust.version == 0)
+		return "trust is missing";
+	if (found->cert.len == 0)
+		return "cert.pem is missing, or is not signed by the cluster's CA";
+	if (found->name.generation < ring->name.generation)
+		return "cert.pem is an earlier certificate";
+	return ring->has_ca_key && !found->has_ca_key ? "ca.pem is missing, or is not the CA's key" : NULL;
+}
+
+/* A server without a valid certificate is named for that, and gets all files anew with its next one. */
+static bool can_audit(const struct server_keys *k)
+{
+	return server_keys_stored(k->server) && k->ring.trust.version > 0 &&
+	       (k->ring.trust.mode == TLS_OFF || keyring_has_valid_cert(&k->ring));
+}
+
+static void on_audited(uv_work_t *work, int status UNUSED)
+{
+	struct server_keys *k = container_of(work, struct server_keys, audit.work);
+	const char *lack = lack_of(&k->audit.found, &k->ring);
+	const bool known = k->damage[0];
+
+	clock_awake();
+	k->audit.runs = false;
+	k->damage[0] = '\0';
+	if (can_audit(k) && k->audit.rc < 0)
+		memcpy(k->damage, k->audit.why, sizeof(k->damage));
+	else if (can_audit(k) && lack)
+		snprintf(k->damage, sizeof(k->damage), "%.300s/%s", k->dir, lack);
+	if (k->damage[0] && !known)
+		log_warn("tls.damaged", "%s; distcloud status has the remedy", k->damage);
+	k->audit_at = clock_boottime() + (k->damage[0] ? ASK_EVERY : AUDIT_EVERY);
+	server_wake(k->server);
+}
+
+static nsec_t audit_tick(struct server_keys *k, nsec_t now)
+{
+	if (k->audit.runs || !can_audit(k))
+		return NSEC_NEVER;
+	if (now < k->audit_at)
+		return k->audit_at;
+	k->audit.runs = true;
+	CHECK(uv_queue_work(&k->server->loop, &k->audit.work, audit, on_audited) == 0);
+	return NSEC_NEVER;
+}
+
+static nsec_t files_tick(struct server_keys *k, nsec_t now)
+{
+	const nsec_t store_at = store_tick(k, now), audit_at = audit_tick(k, now);
+
+	return MIN(store_at, audit_at);
 }
 
 /* --- what hint servers say --- */
@@ -157,11 +257,6 @@ static void take_trust(struct server *s, struct span bytes)
 	if (trust_decode(bytes, t) == 0)
 		server_set_trust(s, t);
 	mem_free(t);
-}
-
-static bool is_own(const struct server *s, const struct tls_name *name)
-{
-	return name->cluster == s->config.cluster && name->id == s->config.id && name->kind == s->config.kind;
 }
 
 static void take_cert(struct server_keys *k, struct span der)
@@ -255,7 +350,7 @@ nsec_t server_keys_tick(struct server *s, nsec_t now)
 	if (!k || s->stopping)
 		return NSEC_NEVER;
 	if (k->ring.trust.mode == TLS_OFF || s->env.levels.cluster < LEVEL_TLS)
-		return store_tick(k, now);
+		return files_tick(k, now);
 	if (now >= k->ask_at) {
 		if (!keyring_has_valid_cert(&k->ring))
 			want(k);
@@ -263,7 +358,7 @@ nsec_t server_keys_tick(struct server *s, nsec_t now)
 		k->ask_after = MIN(2 * k->ask_after, ASK_EVERY);
 		ask(s);
 	}
-	return MIN(store_tick(k, now), k->ask_at);
+	return MIN(files_tick(k, now), k->ask_at);
 }
 
 /* --- life --- */
@@ -281,19 +376,6 @@ static void say_remedy(const struct server *s, const char *what, bool runs, char
 	else
 		snprintf(why, why_size, "%.400s; distcloud cert issue %" PRIu32 " makes these files anew", what,
 		         s->config.id);
-}
-
-/* *out is empty after a failure. */
-static int load(const struct server *s, const char *dir, struct keyring *out, char what[WHY_BYTES])
-{
-	const int rc = keyring_load(out, dir, what, WHY_BYTES);
-
-	if (rc < 0 || out->cert.len == 0 || is_own(s, &out->name))
-		return rc;
-	snprintf(what, WHY_BYTES, "%.300s has the certificate of %s %" PRIu32 " of cluster %" PRIu64, dir,
-	         tls_kind_name(out->name.kind), out->name.id, out->name.cluster);
-	memset(out, 0, sizeof(*out));
-	return -EINVAL;
 }
 
 /* k->ring has what the files say, which may be newer: from distcloud cert issue. Where they are behind the
@@ -324,6 +406,7 @@ int server_keys_open(struct server *s, char *why, size_t why_size)
 	s->keys = k;
 	k->server = s;
 	k->ask_after = ASK_SOON;
+	k->audit_at = clock_boottime() + AUDIT_EVERY;
 	snprintf(k->dir, sizeof(k->dir), "%s/" KEYRING_BELOW, s->config.directory);
 	keyring_machine(k->machine);
 	rc = load(s, k->dir, &k->ring, what);
@@ -367,6 +450,22 @@ void server_keys_close(struct server *s)
 {
 	mem_free(s->keys);
 	s->keys = NULL;
+}
+
+void server_keys_report(const struct server *s, struct report_keys *out)
+{
+	const struct server_keys *k = s->keys;
+	struct net_secured secured;
+
+	if (!k)
+		return;
+	net_get_secured(s->net, &secured);
+	out->in_use = k->ring.trust.mode != TLS_OFF;
+	out->generation = keyring_has_valid_cert(&k->ring) ? k->ring.name.generation : 0;
+	out->outdated = secured.clear + secured.outdated;
+	out->ca_key = out->in_use && k->ring.has_ca_key;
+	text_escape(out->failure, sizeof(out->failure), k->failure);
+	text_escape(out->damage, sizeof(out->damage), can_audit(k) ? k->damage : "");
 }
 
 json_t *server_keys_json(const struct server *s)

@@ -28,6 +28,7 @@ static void fill_details(const struct server *s, struct report_details *d)
 	FOR_EACH_HINT(&s->hints.list, e)
 		if (!d->unreached_hint && e->id != s->config.id && !net_is_up(s->net, e->id))
 			d->unreached_hint = e->id;
+	server_keys_report(s, &d->keys);
 }
 
 static void fill_server(void *ctx, struct server_report *r)

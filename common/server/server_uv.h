@@ -220,6 +220,7 @@ void server_keys_close(struct server *s);                      /* the loop has e
 bool server_keys_recv(struct server *s, const struct msg *m);  /* false: it is not for this part */
 nsec_t server_keys_tick(struct server *s, nsec_t now);
 json_t *server_keys_json(const struct server *s);
+void server_keys_report(const struct server *s, struct report_keys *out);
 /* For hint servers. What is set here is stored in the background; server_keyring() has it at once. */
 const struct keyring *server_keyring(const struct server *s);
 bool server_keys_stored(const struct server *s);

@@ -43,6 +43,24 @@ static void code_figures(struct coder *c, struct figures *f)
 	}
 }
 
+static void code_keys(struct coder *c, struct report_keys *k)
+{
+	code_flag(c, &k->in_use);
+	code_id(c, &k->generation);
+	code_number(c, &k->outdated);
+	code_flag(c, &k->ca_key);
+	CODE_TEXT(c, k->failure);
+	CODE_TEXT(c, k->damage);
+}
+
+static void code_damage(struct coder *c, struct report_damage *d)
+{
+	code_number(c, &d->times);
+	code_ms(c, &d->ms_ago);
+	code_number(c, &d->ino);
+	CODE_TEXT(c, d->path);
+}
+
 static void code_details(struct coder *c, struct report_details *d)
 {
 	CODE_TEXT(c, d->host);
@@ -50,6 +68,8 @@ static void code_details(struct coder *c, struct report_details *d)
 	code_number(c, &d->crashes);
 	code_ms(c, &d->crashed_ms_ago);
 	code_flag(c, &d->runs_previous);
+	code_keys(c, &d->keys);
+	code_damage(c, &d->damage);
 	code_count(c, &d->bad_pages, REPORT_BAD_PAGES_MAX);
 	for (struct report_page *p = d->bad_page; p < d->bad_page + d->bad_pages; p++) {
 		code_number(c, &p->ino);

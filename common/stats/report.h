@@ -20,6 +20,7 @@ enum report_what {
 
 #define REPORT_PATH_BYTES 160
 #define REPORT_SITE_BYTES 128 /* a site's name, escaped */
+#define REPORT_WHY_BYTES 400
 #define REPORT_REASONS_MAX 32
 #define REPORT_LINKS_MAX 256
 #define REPORT_STALLS_MAX 32
@@ -97,6 +98,24 @@ struct report_page {
 	uint32_t page;
 };
 
+/* Texts are escaped, and name the file. */
+struct report_keys {
+	bool in_use;                   /* it knows of a CA */
+	uint32_t generation;           /* of its certificate; 0: it has no valid one */
+	uint64_t outdated;             /* connections in the clear, or with an earlier certificate */
+	bool ca_key;
+	char failure[REPORT_WHY_BYTES]; /* why it cannot store them; "": it can */
+	char damage[REPORT_WHY_BYTES]; /* why its next start would not find them; "": it would */
+};
+
+/* Written data that has changed in an access server's memory. */
+struct report_damage {
+	uint64_t times;                /* the rest is of the last time */
+	int64_t ms_ago;
+	uint64_t ino;
+	char path[REPORT_PATH_BYTES];
+};
+
 /* What the leader needs to name a server's machine and its problems. All zero below LEVEL_PROBLEMS. */
 struct report_details {
 	char host[72];                 /* its host name */
@@ -104,6 +123,8 @@ struct report_details {
 	uint64_t crashes;              /* access: that its mount has survived, */
 	int64_t crashed_ms_ago;        /* ... the last of them */
 	bool runs_previous;            /* access: a new program or configuration has failed */
+	struct report_keys keys;
+	struct report_damage damage;
 	unsigned bad_pages;            /* core: the first of those that await repair */
 	struct report_page bad_page[REPORT_BAD_PAGES_MAX];
 };

@@ -6,6 +6,7 @@
 #include "common/base/mem.h"
 #include "common/base/text.h"
 
+#define NAMED_EVERY 16 /* reports */
 #define TICK_MS 500
 #define SUMMARY_MS 1000
 #define STOOD_STILL_MS 1500  /* between two ticks */
@@ -287,6 +288,17 @@ static bool has_long_wait(const struct server_report *r)
 	return false;
 }
 
+/* The catalog may have another name than the report, and may get it later. */
+static void take_machine(const struct monitor *m, struct member *s)
+{
+	char name[HOST_BYTES];
+
+	if (s->samples > NAMED_EVERY && s->samples % NAMED_EVERY)
+		return;
+	hint_machine_of(m->hint, s->shown.id, name);
+	text_escape(s->machine, sizeof(s->machine), name[0] ? name : s->details.host);
+}
+
 static void take_server(struct monitor *m, server_id_t id, const struct server_report *r)
 {
 	const struct figures *f = &r->figures;
@@ -311,6 +323,7 @@ static void take_server(struct monitor *m, server_id_t id, const struct server_r
 	s->details = r->details;
 	s->waits = has_long_wait(r);
 	s->heard = m->now;
+	take_machine(m, s);
 	s->clock_ms = f->wall_ms - (int64_t)(m->env->wall(m->env) / NSEC_MSEC);
 }
 
@@ -323,6 +336,7 @@ static void recv_server(struct monitor *m, server_id_t id, struct span bytes)
 	if (cursor_done(&c.in)) {
 		for (unsigned i = 0; i < r->stalls; i++)
 			paths_complete(m, r->stall[i].ino, r->stall[i].path);
+		paths_complete(m, r->details.damage.ino, r->details.damage.path);
 		take_server(m, id, r);
 	}
 	mem_free(r);

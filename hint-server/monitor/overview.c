@@ -187,9 +187,10 @@ static json_t *checks_json(const struct checks *checks)
 	json_t *list = json_array();
 
 	for (const struct check *k = checks->check; k < checks->check + checks->n; k++)
-		json_array_append_new(list, json_pack("{ssssssssss}", "code", k->code, "severity",
+		json_array_append_new(list, json_pack("{sssssssssssI}", "code", k->code, "severity",
 		                                      severity_name(k->severity), "culprit", k->culprit, "text",
-		                                      k->text, "remedy", k->remedy));
+		                                      k->text, "remedy", k->remedy, "server",
+		                                      (json_int_t)k->server));
 	return list;
 }
 

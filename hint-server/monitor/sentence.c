@@ -34,18 +34,26 @@ static void say_site(struct words *w, unsigned site)
 		w->sites |= (uint64_t)1 << site;
 }
 
+/* Where the server runs. What it belongs to began at `at`, and may begin a sentence. */
+static void say_place(struct words *w, const struct member *s, size_t at)
+{
+	if (at == 0 || (at >= 2 && w->text[at - 2] == '.'))
+		w->text[at] = (char)toupper(w->text[at]);
+	if (s && s->machine[0])
+		say(w, " on %s", s->machine);
+	if (s && s->shown.site != NO_SITE) {
+		say(w, " in ");
+		say_site(w, s->shown.site);
+	}
+}
+
 static void say_server(struct words *w, server_id_t id)
 {
 	const struct member *s = member_find(w->m, id);
 	const size_t at = w->len;
 
 	say(w, "%s%sserver %" PRIu32, s ? view_kind(s->shown.kind) : "", s ? " " : "", id);
-	if (at == 0 || (at >= 2 && w->text[at - 2] == '.'))
-		w->text[at] = (char)toupper(w->text[at]);
-	if (s && s->shown.site != NO_SITE) {
-		say(w, " in ");
-		say_site(w, s->shown.site);
-	}
+	say_place(w, s, at);
 }
 
 /* Before item `i` of a list of `n`. False: the list has been ended with their number instead. */
@@ -74,17 +82,89 @@ static bool in_sites(const struct member *s, uint64_t sites)
 
 typedef bool member_test(const struct words *w, const struct member *s);
 
-/* Names the servers outside `but` for which the test holds. Returns how many. */
+static bool counts(const struct member *s)
+{
+	return s->shown.site != NO_SITE && s->heard && !s->given_up && !s->shown.drained;
+}
+
+static bool same_machine(const struct member *a, const struct member *b)
+{
+	return a->shown.site == b->shown.site && a->machine[0] && strcmp(a->machine, b->machine) == 0;
+}
+
+/* The first server of its machine, if that has several and the test holds for all of them; otherwise NULL. */
+static const struct member *whole_machine(const struct words *w, member_test *test, const struct member *s)
+{
+	const struct member *first = NULL;
+	unsigned n = 0;
+
+	FOR_EACH_MEMBER(w->m, other) {
+		if (!same_machine(s, other) || (!counts(other) && !test(w, other)))
+			continue;
+		if (!test(w, other))
+			return NULL;
+		first = n++ ? first : other;
+	}
+	return n > 1 ? first : NULL;
+}
+
+static bool is_named(const struct words *w, member_test *test, uint64_t but, const struct member *s)
+{
+	const struct member *first;
+
+	if (!test(w, s) || in_sites(s, but))
+		return false;
+	first = whole_machine(w, test, s);
+	return !first || first == s;
+}
+
+/* Names the servers outside `but` for which the test holds, and all of a machine as one. Returns how many. */
 static unsigned say_names(struct words *w, member_test *test, uint64_t but)
+{
+	unsigned servers = 0, n = 0, i = 0;
+
+	FOR_EACH_MEMBER(w->m, s) {
+		servers += test(w, s) && !in_sites(s, but);
+		n += is_named(w, test, but, s);
+	}
+	FOR_EACH_MEMBER(w->m, s) {
+		if (!is_named(w, test, but, s) || !say_joint(w, i++, n))
+			continue;
+		const size_t at = w->len;
+
+		if (whole_machine(w, test, s)) {
+			say(w, "the servers");
+			say_place(w, s, at);
+		} else {
+			say_server(w, s->shown.id);
+		}
+	}
+	return servers;
+}
+
+static bool begins_machine(const struct words *w, const struct member *s, uint64_t sites)
+{
+	if (!counts(s) || !in_sites(s, sites) || !s->machine[0])
+		return false;
+	for (const struct member *other = w->m->members; other != s; other = other->hh.next)
+		if (counts(other) && same_machine(s, other))
+			return false;
+	return true;
+}
+
+static void say_machines_of(struct words *w, uint64_t sites)
 {
 	unsigned n = 0, i = 0;
 
 	FOR_EACH_MEMBER(w->m, s)
-		n += test(w, s) && !in_sites(s, but);
+		n += begins_machine(w, s, sites);
+	if (n == 0)
+		return;
+	say(w, n == 1 ? "That is the machine " : "Those are the machines ");
 	FOR_EACH_MEMBER(w->m, s)
-		if (test(w, s) && !in_sites(s, but) && say_joint(w, i++, n))
-			say_server(w, s->shown.id);
-	return n;
+		if (begins_machine(w, s, sites) && say_joint(w, i++, n))
+			say(w, "%s", s->machine);
+	say(w, ". ");
 }
 
 /* The same as a whole sentence. */
@@ -143,7 +223,7 @@ static uint64_t whole_sites(const struct words *w, member_test *test)
 	uint64_t some = 0, not_all = 0;
 
 	FOR_EACH_MEMBER(w->m, s) {
-		if (s->shown.site == NO_SITE || !s->heard || s->given_up || s->shown.drained)
+		if (!counts(s))
 			continue;
 		*(test(w, s) ? &some : &not_all) |= (uint64_t)1 << s->shown.site;
 	}
@@ -196,6 +276,7 @@ static void say_cause(struct words *w)
 	} else if (silent) {
 		say_sites(w, silent);
 		say(w, " did not answer. ");
+		say_machines_of(w, silent);
 	}
 	say_servers(w, only_silent, silent, "did not answer", NULL);
 	if ((late = say_servers(w, restarted_late, 0, "restarted", NULL))) {

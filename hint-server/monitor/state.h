@@ -37,6 +37,7 @@ struct member {
 	UT_hash_handle hh;
 	struct view_server shown;
 	struct report_details details;
+	char machine[HOST_BYTES]; /* as the status names it, escaped; "": unknown */
 	int64_t heard;         /* 0: never */
 	int64_t listed;        /* when the leader last named it */
 	bool leader_misses;    /* ... and not as up */

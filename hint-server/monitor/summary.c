@@ -19,6 +19,7 @@ static void code_checks(struct coder *c, struct checks *list)
 	for (struct check *k = list->check; k < list->check + list->n; k++) {
 		CODE_TEXT(c, k->code);
 		code_count(c, &k->severity, SEVERITY_CRITICAL);
+		code_id(c, &k->server);
 		CODE_TEXT(c, k->culprit);
 		CODE_TEXT(c, k->text);
 		CODE_TEXT(c, k->remedy);
@@ -87,6 +88,7 @@ static const char *text(const json_t *o, const char *key)
 static void take_check(struct check *out, const json_t *check)
 {
 	out->severity = problem_severity(check);
+	out->server = (server_id_t)number(check, "server");
 	text_escape(out->code, sizeof(out->code), text(check, "code"));
 	text_escape(out->culprit, sizeof(out->culprit), text(check, "culprit"));
 	text_escape(out->text, sizeof(out->text), text(check, "text"));

@@ -13,6 +13,7 @@
 struct check {
 	char code[32];
 	unsigned severity;               /* enum severity */
+	server_id_t server;
 	char culprit[200], text[640], remedy[320];
 };
 

@@ -76,7 +76,7 @@ static void warn_of_server(const struct monitor *m, json_t *status, struct probl
 
 	json_object_set_new(status, "servers",
 	                    json_pack("[{s:I, s:s, s:s, s:s}]", "id", (json_int_t)id, "kind",
-	                              view_kind(s->shown.kind), "site", site, "host", s->details.host));
+	                              view_kind(s->shown.kind), "site", site, "host", s->machine));
 	p.server = id;
 	problem_add(status, &p);
 }
@@ -136,10 +136,30 @@ static void warn_of_loss(const struct monitor *m, json_t *status)
 	}
 }
 
+static void warn_of_damage(const struct monitor *m, json_t *status, const struct member *s)
+{
+	const struct report_keys *keys = &s->details.keys;
+	const struct report_damage *d = &s->details.damage;
+	char times[24];
+	const struct problem of_keys = {keys->in_use ? PROBLEM_KEYS_DAMAGED : PROBLEM_KEYS_DAMAGED_UNUSED,
+	                                .detail = keys->damage};
+	const struct problem of_data = {PROBLEM_BUFFER_DAMAGED, .name = d->path,
+	                                .n = (uint64_t)d->ms_ago / 60000, .detail = times};
+
+	snprintf(times, sizeof(times), "%" PRIu64, d->times);
+	if (d->times > 0 && of_data.n < EVENT_SHOWN_MINUTES)
+		warn_of_server(m, status, of_data, s->shown.id);
+	if (keys->damage[0])
+		warn_of_server(m, status, of_keys, s->shown.id);
+}
+
 static void add_warnings(const struct monitor *m, struct view *v)
 {
 	json_t *status = json_object();
 
+	FOR_EACH_MEMBER(m, s)
+		if (member_heard(m, s))
+			warn_of_damage(m, status, s);
 	warn_of_backups(m, v, status, true);
 	warn_of_backups(m, v, status, false);
 	for (const struct view_server *s = v->server; s < v->server + v->servers; s++) {
@@ -183,7 +203,7 @@ static void say_too_few_copies(const struct monitor *m, struct view *v)
 		if (!member_core_down(m, s) || i++ >= NAMED_MAX)
 			continue;
 		add(v, "%score server %u%s%s%s%s", i == 1 ? "" : i == n ? " and " : ", ", s->shown.id,
-		    s->details.host[0] ? " on " : "", s->details.host, s->shown.site == NO_SITE ? "" : " in ",
+		    s->machine[0] ? " on " : "", s->machine, s->shown.site == NO_SITE ? "" : " in ",
 		    view_site(v, s->shown.site));
 	}
 	if (n > NAMED_MAX)

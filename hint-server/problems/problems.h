@@ -16,6 +16,7 @@
 #include "hint-server/problems/table.h"
 
 #define HEALTH_DEGRADED "degraded: "
+#define EVENT_SHOWN_MINUTES (24 * 60) /* the warning of something that is over */
 
 enum severity { SEVERITY_NOTICE, SEVERITY_WARNING, SEVERITY_ERROR, SEVERITY_CRITICAL };
 
@@ -70,6 +71,12 @@ enum severity problem_severity(const json_t *check);
 const char *severity_name(enum severity s);
 const json_t *problem_server(const json_t *status, uint64_t id); /* its entry of "servers"; NULL: none */
 void problems_sum_up(json_t *status); /* sets "health" after "checks" was changed directly */
+
+/* --- certs.c --- */
+/* A row is {"id", "state" and "generation" of its certificate in the catalog, "vote", "tls": what that server
+ * says of its keys, if it answers}. */
+void problems_of_certs(json_t *status, const json_t *rows);
+char *problem_cert_lack(const json_t *row); /* NULL, or what follows the server's name; mem_free() it */
 
 /* --- merge.c --- */
 /* Replaces the checks of servers that are down by one for their site or machine, if all of its servers are. */

@@ -4,7 +4,6 @@
 
 #include <stdio.h>
 
-#define CRASH_SHOWN_MINUTES (24 * 60)
 #define CONNECTED_SECONDS 5 /* after a start, servers have found each other by then */
 
 /* One hint server is enough for a core or access server, until that one fails. */
@@ -34,7 +33,7 @@ static void judge_keeper(json_t *status, const json_t *keeper, server_id_t id)
 	snprintf(crashes, sizeof(crashes), "%" PRIu64, number_of(keeper, "crashes"));
 	if (json_is_true(json_object_get(keeper, "runs_previous")))
 		PROBLEM_ADD(status, ACCESS_FELL_BACK, .server = id);
-	if (number_of(keeper, "crashes") > 0 && minutes < CRASH_SHOWN_MINUTES)
+	if (number_of(keeper, "crashes") > 0 && minutes < EVENT_SHOWN_MINUTES)
 		PROBLEM_ADD(status, ACCESS_CRASHED, .server = id, .n = minutes, .detail = crashes);
 }
 

@@ -99,6 +99,10 @@
 	X(ACCESS_FELL_BACK, "access-fell-back", WARNING, NOTHING, \
 	  "{server} runs its previous program and configuration, because the new ones have failed", \
 	  "see its log") \
+	X(BUFFER_DAMAGED, "buffer-damaged", WARNING, NOTHING, \
+	  "written data of {name} has changed in the memory of {server} {n} min ago, and was not " \
+	  "stored (times so far: {detail})", \
+	  "move the guests off that machine, test its memory, and restart programs that got EIO") \
 	X(CORE_OTHER_SITE, "core-other-site", WARNING, NOTHING, \
 	  "{server} stays in {name}, where its replicas were placed, but is configured for {other}", \
 	  "write site = {name} there, or if it has moved, drain it, restart it and undrain it") \
@@ -324,8 +328,14 @@
 	  "{server} has a revoked certificate", \
 	  "see distcloud cert issue --help, or take the server away") \
 	X(CERT_PENDING, "cert-pending", WARNING, NOTHING, \
-	  "{detail}", \
+	  "{server} {detail}", \
 	  "see distcloud cert show") \
+	X(KEYS_DAMAGED, "keys-damaged", WARNING, NOTHING, \
+	  "{server} will not find its keys at its next start: {detail}", \
+	  "while it still runs, let it write new ones: distcloud cert renew {id}") \
+	X(KEYS_DAMAGED_UNUSED, "keys-damaged-unused", WARNING, NOTHING, \
+	  "{server} will fail at its next start: {detail}", \
+	  "delete the directory tls of that server: it needs no keys while TLS is off") \
 	X(TLS_OFF, "tls-off", NOTICE, NOTHING, \
 	  "servers talk in the clear, and believe whoever connects", \
 	  "{detail}distcloud cert offer turns TLS on") \
@@ -335,6 +345,9 @@
 	X(RELEASE_REFUSED, "release-refused", WARNING, NOTHING, \
 	  "{server} runs an older release and is refused", \
 	  "install distcloud {detail} on its machine and restart it") \
+	X(RESTART_PENDING, "restart-pending", NOTICE, NOTHING, \
+	  "a new version waits for a restart of {server}{more}", \
+	  "distcloud upgrade says which one to restart next") \
 	X(NO_EVIDENCE, "no-evidence", NOTICE, NOTHING, \
 	  "until the upgrade is finished, servers do not report hanging disks, blocked links or " \
 	  "long waits", \

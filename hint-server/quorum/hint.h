@@ -176,6 +176,8 @@ struct hint_report {
 /* find() returns false if that server has sent none. */
 void hint_use_reports(struct hint *h, bool (*find)(void *ctx, server_id_t id, struct hint_report *out),
                       void *ctx);
+#define HOST_BYTES 72
+void hint_machine_of(const struct hint *h, server_id_t id, char out[HOST_BYTES]); /* as in the status, or "" */
 /* Cluster status for `distcloud status`; complete only on the leader. A new object:
  * {"health": "healthy" or "degraded: what ...; ...", "leader": id, "term", "commit", "applied",
  *  "map", "level", "margin": how many more voters may fail, "warnings": [text],

@@ -50,7 +50,15 @@ struct file_blocks {
 	unsigned unreadable_n;
 };
 
+/* How often written data has changed in memory, and the last time. */
+struct vol_damage {
+	uint64_t times;
+	nsec_t at;
+	uint64_t ino;
+};
+
 struct vol_blocks {
+	struct vol_damage damage;
 	uint64_t buffered;
 	struct block *dirty; /* blocks with records */
 	unsigned dirty_n;

@@ -13,6 +13,9 @@ uint64_t slice_sum(struct slice data)
 
 void damage_log(struct file *f, uint64_t off, uint32_t len)
 {
+	struct vol_damage *d = &f->v->blocks.damage;
+
+	*d = (struct vol_damage){d->times + 1, f->v->now, f->ino};
 	vol_log(f->v, "volume.damaged", "file=%" PRIu64 " offset=%" PRIu64 " length=%" PRIu32
 	        ": written data has changed in memory, and is not stored; test this machine's memory",
 	        f->ino, off, len);

@@ -3,6 +3,7 @@
 
 #include "common/server/admin.h"
 #include "common/wire/senders.h"
+#include "hint-server/problems/problems.h"
 #include "hint-server/quorum/admin/private.h"
 
 static uint64_t number(const json_t *args, const char *key)
@@ -58,6 +59,45 @@ json_t *certs_run_list(void *ctx, const json_t *args UNUSED, enum status *status
 		(void)json_array_append_new(certs, cert_json(&cert));
 	(void)json_object_set_new(o, "certs", certs);
 	return o;
+}
+
+static json_t *keys_json(const struct report_keys *k)
+{
+	json_t *o = json_object();
+
+	admin_put(o, "generation", k->generation);
+	admin_put(o, "outdated", k->outdated);
+	admin_put_bool(o, "ca_key", k->ca_key);
+	if (k->failure[0])
+		admin_put_text(o, "failure", k->failure);
+	return o;
+}
+
+void certs_warn(struct hint *h, json_t *status)
+{
+	struct catalog_tls tls = {.mode = TLS_OFF};
+	json_t *rows, *server;
+	size_t i;
+
+	if (hint_certs(h))
+		catalog_tls(h->catalog, &tls);
+	if (tls.mode == TLS_OFF)
+		return;
+	rows = json_array();
+	json_array_foreach(json_object_get(status, "servers"), i, server) {
+		const server_id_t id = (server_id_t)number(server, "id");
+		struct catalog_cert cert;
+		json_t *row = catalog_cert(h->catalog, id, &cert) ? cert_json(&cert) : json_object();
+		struct hint_report r;
+
+		admin_put(row, "id", id);
+		admin_put_bool(row, "vote", hint_has_vote(h, id));
+		if (report_of(h, id, &r) && r.recent && r.details->keys.in_use)
+			(void)json_object_set_new(row, "tls", keys_json(&r.details->keys));
+		(void)json_array_append_new(rows, row);
+	}
+	problems_of_certs(status, rows);
+	json_decref(rows);
 }
 
 /* {"mode": enum tls_mode, one step from the present one; "ca": to leave TLS_OFF} -> {} */

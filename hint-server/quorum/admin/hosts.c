@@ -58,6 +58,16 @@ void hint_host_of(const struct hint *h, server_id_t id, const char *addr, char o
 	}
 }
 
+void hint_machine_of(const struct hint *h, server_id_t id, char out[HOST_BYTES])
+{
+	const struct hint_voter *v = voters_find(h, id);
+	struct catalog_server s;
+
+	out[0] = '\0';
+	if (h->started && !h->node.failed)
+		hint_host_of(h, id, v ? v->addr : catalog_server(h->catalog, id, &s) ? s.addr : "", out);
+}
+
 static void add_reported(json_t *server, const struct hint_report *r)
 {
 	const struct report_details *d = r->details;

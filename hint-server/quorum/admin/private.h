@@ -19,6 +19,7 @@ json_t *hint_sites_json(const struct map *map); /* [{"id", "name", "prefixes"}] 
 json_t *hint_formatted_json(void *hint, const json_t *args, enum status *status);
 
 /* --- certs.c: the verbs "certs", "cert-mode" and so on --- */
+void certs_warn(struct hint *h, json_t *status); /* by the catalog and the servers' reports */
 json_t *certs_run_list(void *ctx, const json_t *args, enum status *status);
 json_t *certs_run_mode(void *ctx, const json_t *args, enum status *status);
 json_t *certs_run_issue(void *ctx, const json_t *args, enum status *status);
@@ -77,7 +78,6 @@ bool certs_leads(struct hint *h); /* it leads, and may propose changes of certif
 void certs_propose(struct hint *h, const struct msg *op); /* or drops it, if too many are on their way */
 
 /* --- hosts.c --- */
-#define HOST_BYTES 72
 bool report_of(const struct hint *h, server_id_t id, struct hint_report *out); /* false: it has sent none */
 /* The machine of the server with that id and address; "" if it is not known. */
 void hint_host_of(const struct hint *h, server_id_t id, const char *addr, char out[HOST_BYTES]);
@@ -86,6 +86,10 @@ void reports_add(const struct hint *h, json_t *servers); /* the keys that proble
 /* --- join.c --- */
 /* The verb "invite": {"hash": of the token's secret, "valid_ms", "project": a name} -> {"ca", "hints"} */
 json_t *join_run_invite(void *ctx, const json_t *args, enum status *status);
+
+/* --- rebuilds.c --- */
+/* Adds "rebuilding": the ids of the core servers whose new disks have not got all their data yet. */
+void rebuilds_add(struct hint *h, json_t *status);
 
 /* --- recover.c --- */
 /* True if too many of its replicas are on new disks, so that what is left may be incomplete. */

@@ -373,7 +373,11 @@ static json_t *status_json(struct hint *h, unsigned files_max)
 
 json_t *hint_status_json(struct hint *h)
 {
-	return status_json(h, FILES_COUNTED_MAX);
+	json_t *status = status_json(h, FILES_COUNTED_MAX);
+
+	if (h->started)
+		rebuilds_add(h, status);
+	return status;
 }
 
 json_t *hint_brief_json(struct hint *h)
@@ -385,5 +389,6 @@ json_t *hint_brief_json(struct hint *h)
 	status = status_json(h, FILES_COUNTED_BRIEFLY);
 	reports_add(h, json_object_get(status, "servers"));
 	problems_of_servers(status);
+	certs_warn(h, status);
 	return status;
 }

@@ -13,6 +13,7 @@ import xml.etree.ElementTree as ElementTree
 
 import lab_paths
 from drill import drillfile, faults, oplog, origin, plain, plot, report, sitemap, topology, verdict
+from drill.expect import parse_incident
 from drill.guard import expect, step
 from drill.story import Round, Story
 
@@ -206,12 +207,22 @@ def words():
     step("all faults are told in plain words")
 
 
+def incidents():
+    rnd = Round(0, incidents=["Core server 21 on st2 in nara restarted."])
+    for said, well in (("server 21 on st2 in nara", True), ("server 21 in nara restarted", True), ("server 21 on st3", False),
+                       ("server 21 in tokyo", False)):
+        look, _ = parse_incident(["says", *said.split()], None)
+        expect(f"'incident says {said}' is {well}", look(None, rnd)[0] == well)
+    step("a drill may name a server's machine, or leave it out")
+
+
 def main():
     root = os.path.abspath(sys.argv[1])
     shutil.rmtree(root, ignore_errors=True)
     for test in (summary, ended_early, clocks, readable, edge):
         test(root)
     words()
+    incidents()
     shutil.rmtree(root)
 
 

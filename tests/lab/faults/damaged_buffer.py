@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Written data is zeroed in an access server's memory while its core servers are away. The program gets an error, another
-site sees what was synced before, and the file can be written again. Also if the server is replaced in between.
+site sees what was synced before, and the file can be written again. Also if the server is replaced in between. A
+warning names the machine and the file, and fires an alert.
 
 usage: damaged_buffer.py BINDIR DIRECTORY
 """
@@ -14,9 +15,11 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import lab_paths  # noqa: F401
+from alarms import warns
 from cluster import Cluster, main_guard, wait_for
 from posix_calls import expect, fails, read
 from successors import kill, log_of
+from watching import need, serve_http
 
 OLD = b"o" * 65536
 BUFFERS_FROM = 4 << 30      # in the keeper's memory; the copies before that are not used any more
@@ -107,11 +110,14 @@ def waiting_write(cluster, name, between):
 
 
 def test(cluster):
+    serve_http(cluster)
     cluster.start()
     for name, between in (("plain", lambda server: None), ("restarted", kill)):
         waiting_write(cluster, f"{name}-waiting", between)
+        warns(cluster, "buffer-damaged", cluster.of("access")[0], f"/{name}-waiting")
         accepted_writes(cluster, name, between)
 
 
 if __name__ == "__main__":
+    need("promtool")
     sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], cores=1)))

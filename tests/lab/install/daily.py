@@ -11,6 +11,7 @@ PART instead:  replace   disk replace, in the same place and in another one
                plain     a cluster without TLS and with one copy; a disk beyond the machine's ten ids
                hint      the first machine's hint server is formatted again
                growing   disk replace refuses while files have fewer copies than new ones get
+               rebuilding  ... and while other disks are being rebuilt
 """
 
 import os
@@ -202,7 +203,7 @@ def in_place(first, second, third):
     second.says("distcloud disk add --yes /srv/distcloud", "distcloud disk replace core", well=FAILED)
     stop(third, "core")
     wait_for("the loss of a second disk", lambda: state(first, 31) != "up")
-    second.says("distcloud disk replace --yes core", "core server 31 in n1 does not serve either", "--accept-loss", well=FAILED)
+    second.says("distcloud disk replace --yes core", "core server 31 on n1 in n1 does not serve either", "--accept-loss", well=FAILED)
     first.says("distcloud machine ok-to-stop h1", "no: ", well=NO)
     third.says("distcloud disk add --yes /srv/distcloud", "starting core server 31")
     second.says("distcloud disk replace core", "replaces the disk of core server 21", "add --yes", well=NO)
@@ -329,6 +330,35 @@ def growing(cities):
     host.run("rmdir /srv/distcloud; mv /srv/away /srv/distcloud; distcloud disk add --yes /srv/distcloud")
 
 
+def lose_disk(host):
+    stop(host, "core")
+    host.run("mv /srv/distcloud /srv/away; mkdir /srv/distcloud")
+
+
+def rebuilding(cities):
+    """One other disk is new and empty, and then two are."""
+    first, second, third = hosts = cluster(cities)
+    first.run("echo mine | dd of=/datastore/file conv=fsync status=none")
+    second.run("grep -q mine /datastore/file")      # the writer tells which replicas lag
+    first.healthy(9)
+    for host in hosts:      # nobody copies
+        host.run("p=$(cat /run/distcloud/access.pid); kill $p; while grep -qs . /proc/$p/cmdline; do sleep 0.05; done")
+    command = "distcloud disk replace --yes core"
+    for host, options, new in (first, "", [11]), (third, "--accept-loss", [11, 31]):
+        lose_disk(host)
+        killed_after(host, f"{command} {options}", "rebuilding: ")
+        wait_for(f"only {new} to be new", lambda: sorted(second.json("status").get("rebuilding", [])) == new)
+        lose_disk(second)
+        wait_for("the refusal to name the rebuild", lambda: "the new disk of core server 11 on h1 in h1 is still being rebuilt"
+                 in second.says("distcloud disk replace core", "--accept-loss", well=FAILED))
+        second.run("rmdir /srv/distcloud; mv /srv/away /srv/distcloud; distcloud disk add --yes /srv/distcloud")
+    for host in hosts:
+        host.run(START.format("access"))
+    first.healthy(9)
+    wait_for("the end of the rebuilds", lambda: first.json("status").get("rebuilding") == [])
+    third.run("grep -q mine /datastore/file")
+
+
 # --- plain ---
 
 def plain(cities):
@@ -359,5 +389,5 @@ def plain(cities):
 
 if __name__ == "__main__":
     parts = {"": story, "replace": replace, "remove": remove, "reinstall": reinstall, "plain": plain,
-             "growing": growing, "hint": hint}
+             "growing": growing, "rebuilding": rebuilding, "hint": hint}
     sys.exit(world.main(parts["".join(sys.argv[3:])]))

@@ -12,6 +12,7 @@ and removed on one of them.
 import glob
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -24,7 +25,7 @@ from machine import Machine
 ROOT = lab_paths.SOURCE
 FILE = "/etc/distcloud/distcloud.conf"
 HEALTHY = "health:   healthy"
-WAITING = "a new version waits for a restart of server"
+WAITING = "a new version waits for a restart of"
 RESTART = "'distcloud upgrade' tells what to restart next"
 
 
@@ -155,7 +156,7 @@ class Follower:
         m = self.machines["nara"]
         m.run("cd /usr/local/sbin; cp distcloud-core new; mv new distcloud-core")
         said = m.run("distcloud status")
-        if f"{WAITING} 31\n" not in said:
+        if not re.search(rf"{WAITING} core server 31 on \S+: ", said):
             raise Failure(f"core server 31 runs an old program, which status does not say:\n{said}")
 
     def restart_as_told(self):

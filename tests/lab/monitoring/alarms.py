@@ -2,19 +2,20 @@
 """Whatever stops or endangers guests is named by status and top, and fires a shipped alert with its culprit: promtool
 gets the real metrics as if they had lasted for 20 minutes. A project at its own rate limit fires none.
 
-usage: alarms.py BINDIR DIRECTORY [PART...]
+usage: alarms.py BINDIR DIRECTORY [PART...]     the parts with TLS run only if they are named
 """
 
 import errno
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import time
 
 import lab_paths  # noqa: F401
-from cluster import Cluster, main_guard, wait_for
+from cluster import Cluster, main_guard, run, wait_for
 from health import firewall, may_stop, put
 from rot import PAGE, page, spoil
 from watching import WEB, Writer, expect, host, need, request, scrape, serve_http, total
@@ -55,9 +56,9 @@ def rings(cluster, alert, code, culprit):
     wait_for(f"the metrics to have {code} of {culprit}", lambda: all(
         total(scrape(hint), "problem", code=code, culprit=culprit) for hint in cluster.of("hint") if hint.running()), 60, 0.3)
     status = wait_for(f"status to have {code} of {culprit}", has_it, 60, 0.3)
-    alerts = firing(cluster)
-    expect((f"Distcloud{alert}", code, culprit) in alerts, f"{code} of {culprit} fires only {alerts}")
-    expect("All is well" not in headline(cluster), f"all is well beside {code}")
+    alerts = wait_for(f"{code} of {culprit} to fire Distcloud{alert}",
+                      lambda: (f"Distcloud{alert}", code, culprit) in (found := firing(cluster)) and found, 60, 1)
+    wait_for(f"top not to say that all is well beside {code}", lambda: "All is well" not in headline(cluster), 60, 0.3)
     return status, alerts
 
 
@@ -137,6 +138,12 @@ def die(cluster, servers, code, culprit):
     expect(all(s["host"] for s in status["servers"]), f"a dead server has lost its name: {status['servers']}")
 
 
+def has_incident(cluster, pattern):
+    def texts():
+        return [i["text"] for i in json.loads(cluster.distcloud("--json", "incidents"))]
+    wait_for(f"an incident with '{pattern}'", lambda: any(re.search(pattern, text) for text in texts()), 60, 0.3)
+
+
 def start(cluster, servers):
     for s in servers:
         s.start()
@@ -153,6 +160,7 @@ def machine_dies(cluster):
     cores = cluster.of("core", cluster.sites[1])
     expect(all(re.search(rf"(?m)^ *{s.id} .* {SHELF}$", cluster.distcloud("server", "list")) for s in cores), "no host names")
     die(cluster, cores, "machine-down", SHELF)
+    has_incident(cluster, f"he servers on {SHELF} in {cluster.sites[1]} |the machines .*{SHELF}")     # a stall silences whole sites
     start(cluster, cores)
 
 
@@ -160,11 +168,86 @@ def leaders_site_dies(cluster):
     leader = cluster.status()["leader"]
     site, = (s.site for s in cluster.of("hint") if s.id == leader)
     die(cluster, cluster.of(site=site), "site-down", site)
+    has_incident(cluster, f"{site}.* did not answer.* the machines? .*{re.escape(HOST)}|on {re.escape(HOST)} in {site}.* did not answer")
     expect(not any(may_stop(cluster, s) for s in cluster.servers if s.site != site and s.kind != "access"),
            "a server of another site may be stopped")
     start(cluster, cluster.of(site=site))
 
 
+def find_check(cluster, code, server, words):
+    return next((c for c in cluster.status()["checks"] if (c["code"], c["server"]) == (code, server.id) and words in c["text"]), None)
+
+
+def warns(cluster, code, server, words):
+    """In the metrics, the status and the page. Returns the remedy."""
+    def on_page():
+        overview = json.loads(request(host(cluster.of("hint")[0]), "/overview.json")[1] or "{}")
+        return any(f"server {server.id} on " in text and words in text
+                   for text in overview.get("warnings", []) + overview.get("monitor_warnings", []))
+    rings(cluster, "Warning", code, f"{server.kind} server {server.id} on {server.options.get('machine', HOST)}")
+    wait_for(f"{code} with '{words}' on the page", on_page, 60, 0.3)
+    return wait_for(f"{code} with '{words}' in the status", lambda: find_check(cluster, code, server, words), 60, 0.3)["remedy"]
+
+
+def garble(path):
+    with open(path, "r+b") as f:
+        f.write(bytes(64))
+
+
+def key_files_are_damaged(cluster):
+    cluster.demand_tls()
+    core, access, hint = cluster.of("core", cluster.sites[1])[0], cluster.of("access")[0], cluster.of("hint")[1]
+    other = cluster.of("core")[0]
+    cases = ((core, "cert.pem", garble), (other, "cert.pem", os.unlink), (access, "trust", garble), (hint, "ca.pem", os.unlink))
+    for server, name, damage in cases:
+        damage(f"{server.directory}/tls/{name}")
+    remedies = [warns(cluster, "keys-damaged", server, f"{server.directory}/tls/{name}") for server, name, _ in cases]
+    for remedy in remedies:     # each changes the trust, which all servers then write anew
+        cluster.distcloud(*remedy.partition("distcloud ")[2].split())
+    calms_down(cluster)
+    expect(os.path.exists(f"{hint.directory}/tls/ca.pem"), "the CA's key is not written again")
+    core.stop()
+    core.start()
+
+
+def certificate_cannot_be_stored(cluster):
+    cluster.demand_tls()
+    access = cluster.of("access")[0]
+    keys = f"{access.directory}/tls"
+
+    def is_ordered():
+        cluster.distcloud("--timeout", "2s", "cert", "renew", str(access.id), well=(1, 2))
+        return find_check(cluster, "cert-pending", access, "cannot keep")
+    run(["mount", "--bind", "-o", "ro", keys, keys])
+    try:
+        wait_for("the order to renew", is_ordered, 120)
+        warns(cluster, "cert-pending", access, f"cannot write to {keys}")
+    finally:
+        run(["umount", "--lazy", keys])
+
+
+def certificate_is_revoked(cluster):
+    cluster.demand_tls()
+    core = cluster.of("core")[0]
+    cluster.distcloud("cert", "revoke", str(core.id))
+    warns(cluster, "cert-revoked", core, "has a revoked certificate")
+    core.stop()
+    cluster.distcloud("cert", "issue", core.config)
+    core.start()
+
+
+def unused_keys_are_damaged(cluster):
+    cluster.demand_tls()
+    cluster.distcloud("cert", "withdraw")
+    cluster.distcloud("cert", "withdraw")
+    core = cluster.of("core")[0]
+    wait_for("the keys to be deleted", lambda: not os.path.exists(f"{core.directory}/tls/cert.pem"))
+    garble(f"{core.directory}/tls/trust")
+    expect("delete the directory tls" in warns(cluster, "keys-damaged-unused", core, "/tls/trust"), "another remedy")
+    shutil.rmtree(f"{core.directory}/tls")
+
+
+TLS_PARTS = (key_files_are_damaged, certificate_cannot_be_stored, certificate_is_revoked, unused_keys_are_damaged)
 PARTS = (no_core_server_is_reached, quota_is_used_up, rate_limit_is_reached, page_is_lost, access_server_dies, machine_dies,
          leaders_site_dies)
 
@@ -175,10 +258,15 @@ def test(cluster):
         core.options["machine"] = SHELF
     cluster.start()
     calms_down(cluster)
-    alerts = firing(cluster)
-    expect(not alerts, f"in a healthy cluster: {alerts}")
-    for part in PARTS:
-        if part.__name__ in sys.argv[3:] or not sys.argv[3:]:
+
+    def is_quiet():     # one slow round trip on a busy machine counts as if it had lasted
+        alerts = firing(cluster)
+        if alerts:
+            print(f"in a healthy cluster: {alerts}", flush=True)
+        return not alerts
+    wait_for("no alert in a healthy cluster", is_quiet, 120, 1)
+    for part in PARTS + TLS_PARTS:
+        if part.__name__ in sys.argv[3:] or (not sys.argv[3:] and part in PARTS):
             part(cluster)
             calms_down(cluster)
             print(part.__name__.replace("_", " "), flush=True)

@@ -6,6 +6,7 @@ usage: incidents.py BINDIR DIRECTORY
 """
 
 import json
+import os
 import signal
 import sys
 import time
@@ -14,6 +15,7 @@ import lab_paths  # noqa: F401
 from cluster import Cluster, main_guard, wait_for
 from watching import Writer, expect
 
+HOST = os.uname().nodename
 RELOADS = 5
 EXACT_TO = 2    # seconds
 
@@ -44,10 +46,10 @@ def test(cluster):
         began = time.time()
         access.process.send_signal(signal.SIGHUP)
         wait_for(f"reload {number} to be an incident of its own",
-                 lambda: len(incidents(cluster, f"Access server {access.id} in {access.site} restarted.")) == number)
+                 lambda: len(incidents(cluster, f"Access server {access.id} on {HOST} in {access.site} restarted.")) == number)
         reloads.append((began, time.time()))
     core.start()
-    wait_for("the core server's return", lambda: incidents(cluster, f"Core server {core.id} in {core.site} restarted"))
+    wait_for("the core server's return", lambda: incidents(cluster, f"Core server {core.id} on {HOST} in {core.site} restarted"))
     back = time.time()
 
     wait_for("all records", lambda: all(i["ended_ms"] for i in incidents(cluster, "")))

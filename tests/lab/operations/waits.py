@@ -7,6 +7,7 @@ usage: waits.py BINDIR DIRECTORY
 
 import contextlib
 import json
+import os
 import re
 import subprocess
 import sys
@@ -14,6 +15,7 @@ import sys
 import lab_paths  # noqa: F401
 from cluster import Cluster, Failure, main_guard, run, wait_for
 
+HOST = os.uname().nodename
 NAME = "vm\nhealth"     # must stay on one line, in the log and in the text of why
 SHOWN = "/dir/vm\\nhealth"
 
@@ -91,8 +93,8 @@ def flush_and_lock(cluster):
         expect(one["ms"] >= 5000 and {(s["id"], s["site"]) for s in one["servers"]} == {(s.id, s.site) for s in cores},
                one)
         code, said = why(cluster, path)
-        expect(code == 1 and f"- fsync of {SHOWN} on access server {here.id} in {a} has waited" in said and
-               f"core server {cores[0].id} in {b} (" in said and "to do: start these core servers" in said, said)
+        expect(code == 1 and f"- fsync of {SHOWN} on access server {here.id} on {HOST} in {a} has waited" in said and
+               f"core server {cores[0].id} on {HOST} in {b} (" in said and "to do: start these core servers" in said, said)
         expect(not waits(cluster, "/dir"), "a wait for one file is shown for another")
     writer.finish()
     one_line(here, "volume.wait_over", "op=fsync reason=flush", "goes on after")
@@ -101,7 +103,7 @@ def flush_and_lock(cluster):
     cluster.wait_healthy()
     code, said = why(cluster, "/locked")
     expect(code == 0 and "another program to release its lock" in said and
-           f"access server {here.id} in {a} has all of it locked" in said, said)
+           f"access server {here.id} on {HOST} in {a} has all of it locked" in said, said)
     locker.begin("f.close()").finish()
     second.finish()
     one_line(there, "volume.lock_wait_over", "goes on after")

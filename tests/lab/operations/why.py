@@ -18,6 +18,8 @@ import time
 import lab_paths  # noqa: F401
 from cluster import Cluster, Failure, main_guard, wait_for
 
+HOST = os.uname().nodename
+
 
 def why(cluster, path, code, *words):
     """The command ends with the code and says all the words, once the last write or recovery is over."""
@@ -47,7 +49,7 @@ def lost_handle(cluster):
     mine, other = (cluster.of("access", site)[0] for site in (a, b))
     fd = os.open(f"{cluster.mount(a)}/disk", os.O_RDWR | os.O_CREAT)
     put(fd, b"first")
-    why(cluster, "/disk", 0, f"access server {mine.id} in {a} holds it for writing", "nothing is wrong")
+    why(cluster, "/disk", 0, f"access server {mine.id} on {HOST} in {a} holds it for writing", "nothing is wrong")
     mine.signal(signal.SIGSTOP)
     try:
         with open(f"{cluster.mount(b)}/disk", "r+b", buffering=0) as f:
@@ -57,7 +59,7 @@ def lost_handle(cluster):
     taken = time.monotonic()
     wait_for("the handle to be lost", lambda: fails(fd), 30)
     wait_for("why to say so", lambda: "open handles give EIO" in cluster.distcloud("why", "/disk", well=(0, 1)), 60)
-    said = why(cluster, "/disk", 1, f"access server {mine.id} in {a} lost it", f"(access server {other.id})",
+    said = why(cluster, "/disk", 1, f"access server {mine.id} on {HOST} in {a} lost it", f"(access server {other.id} on {HOST} in {other.site})",
                "1 open handles give EIO", "end or restart")
     ago = float(said.split("lost it ")[1].split(" s ago")[0])
     if ago > time.monotonic() - taken + 1:
@@ -132,7 +134,7 @@ def out_of_reach(cluster):
     for core in cluster.of("core", b):
         core.kill()
     core = cluster.of("core", b)[0]
-    wait_for("why to miss a core server", lambda: f"core server {core.id} in {b} is" in
+    wait_for("why to miss a core server", lambda: f"core server {core.id} on {HOST} in {b} is" in
              cluster.distcloud("why", "/disk2", well=(0, 1)), 60)
     why(cluster, f"{cluster.mount(a)}/disk2", 1, "start it", "it can be read and written")
     for core in cluster.of("core", c):
@@ -151,11 +153,11 @@ def out_of_reach(cluster):
     put(fd, b"x")
     fcntl.lockf(fd, fcntl.LOCK_EX, 100, 100)
     holder = cluster.of("access", a)[0]
-    why(cluster, "/disk3", 0, f"access server {holder.id} in {a} has its bytes 100 to 199 locked for writing")
+    why(cluster, "/disk3", 0, f"access server {holder.id} on {HOST} in {a} has its bytes 100 to 199 locked for writing")
     holder.kill()
     wait_for("why to tell of the dead writer", lambda: "that server has no session" in
              cluster.distcloud("why", "/disk3", well=(0, 1)), 60)
-    why(cluster, "/disk3", 1, f"access server {holder.id} in {a} holds it for writing", "others have the file")
+    why(cluster, "/disk3", 1, f"access server {holder.id} on {HOST} in {a} holds it for writing", "others have the file")
     with open(f"{cluster.mount(b)}/disk3", "rb") as f:
         wait_for("who asks about the dead writer's lock to hear that it is free", lambda: is_free(f), 30)
         if f.read() != b"x":

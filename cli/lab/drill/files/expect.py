@@ -6,6 +6,7 @@
 story: what happened, see story.py. register() adds one, as faults.register() does."""
 
 import math
+import re
 from dataclasses import dataclass
 from typing import Callable
 
@@ -221,7 +222,8 @@ def parse_incident(words, _drill):
     cause = " ".join(words[1:])
 
     def look(_story, rnd):
-        found = [text for text in rnd.incidents if cause in text]
+        # The words may leave out a server's machine.
+        found = [text for text in rnd.incidents if cause in text or cause in re.sub(r"(server \d+) on \S+", r"\1", text)]
         return bool(found), " ".join(found or rnd.incidents) or "there is none"
     return look, ""
 
