@@ -85,7 +85,7 @@ static void say_replicas(const json_t *why, struct verdict *v)
 	}
 	if (json_is_true(json_object_get(why, "lost_two_disks"))) {
 		v->wrong++;
-		tell(v, "- %s lost: distcloud file recover says what is left\n",
+		tell(v, "- %s lost: distcloud file recover PATH says what is left\n",
 		     json_array_size(list) == REPLICAS ? "two of its three disks are"
 		                                       : "a disk that it needs is");
 		return;
@@ -195,7 +195,7 @@ static void say_damaged(const json_t *why, struct verdict *v)
 		return;
 	v->wrong++;
 	tell(v, "- it has gaps since the catalog was restored, so reading it gives EIO: delete it, or have an "
-	        "administrator turn the gaps into holes with distcloud file recover --accept-loss\n");
+	        "administrator turn the gaps into holes with distcloud file recover --accept-loss PATH\n");
 }
 
 /* --- its project --- */
@@ -216,14 +216,14 @@ static void say_quotas(const json_t *project, struct verdict *v)
 		v->wrong++;
 		tell(v, "- project %s has used %s of its quota of %s, and at the limit a write that needs a "
 		        "new page gets ENOSPC: delete files, or raise it with distcloud project set %s "
-		        "--quota\n", name, ctl_size_text(ctl_number(project, "bytes")),
+		        "--quota SIZE\n", name, ctl_size_text(ctl_number(project, "bytes")),
 		     ctl_size_text(ctl_number(project, "quota_bytes")), name);
 	}
 	if (is_nearly_used(project, "files", "files_max")) {
 		v->wrong++;
 		tell(v, "- project %s has %" PRIu64 " of its %" PRIu64 " files, and at the limit a new one "
-		        "gets ENOSPC: delete files, or raise it with distcloud project set %s --files\n", name,
-		     ctl_number(project, "files"), ctl_number(project, "files_max"), name);
+		        "gets ENOSPC: delete files, or raise it with distcloud project set %s --files NUMBER\n",
+		     name, ctl_number(project, "files"), ctl_number(project, "files_max"), name);
 	}
 }
 

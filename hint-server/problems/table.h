@@ -51,7 +51,7 @@
 	X(LINK_UNCHECKED, "link-unchecked", NOTICE, NOTHING, \
 	  "{name} has no hint server: if only the link between the two sites is cut, neither goes " \
 	  "on", \
-	  "add one with distcloud vote add") \
+	  "start one there, as how-to/change-the-votes.md says, and run distcloud vote add --no-vote ID") \
 	/* --- core and access servers --- */ \
 	X(CORE_DOWN, "core-down", ERROR, DATA, \
 	  "{server} is down", \
@@ -105,7 +105,8 @@
 	  "move the guests off that machine, test its memory, and restart programs that got EIO") \
 	X(CORE_OTHER_SITE, "core-other-site", WARNING, NOTHING, \
 	  "{server} stays in {name}, where its replicas were placed, but is configured for {other}", \
-	  "write site = {name} there, or if it has moved, drain it, restart it and undrain it") \
+	  "write site = {name} there and restart it; if it has moved, run distcloud server drain {id}, " \
+	  "restart it once it is drained, and run distcloud server undrain {id}") \
 	X(DUPLICATE_ID, "duplicate-id", WARNING, NOTHING, \
 	  "a server at {name} was started with the id of server {id}, which ran at {other}, and is " \
 	  "refused", \
@@ -120,8 +121,9 @@
 	/* --- hint servers and the catalog --- */ \
 	X(HINT_DOWN, "hint-down", ERROR, VOTES, \
 	  "{server} is down", \
-	  "start it and see its log, or repair its network; if its disk is lost, replace it; if it " \
-	  "is gone for good: distcloud vote move, or distcloud vote remove {id}") \
+	  "start it and see its log, or repair its network; if its disk is lost, mount a new one and " \
+	  "run distcloud format hint on its machine; if it is gone for good: distcloud vote move {id} " \
+	  "NEW, or distcloud vote remove {id}") \
 	X(HINT_FAILED, "hint-failed", ERROR, VOTES, \
 	  "{server} is out of service: {detail}", \
 	  "see its log, fix the cause and start it again") \
@@ -130,8 +132,8 @@
 	  "ask the leader; if there is none, start the missing hint servers") \
 	X(HINT_FOREIGN, "hint-foreign", ERROR, VOTES, \
 	  "{server} was formatted as a cluster of its own", \
-	  "stop it, empty its directory, write [hint] sections for the other hint servers into its " \
-	  "configuration, and format it again") \
+	  "stop it, empty its directory, and run distcloud format hint on its machine; if that machine " \
+	  "has no other server, first write [hint] sections for the other voters into its configuration") \
 	X(HINT_NEW, "hint-new", ERROR, VOTES, \
 	  "{server} has a new directory and no vote yet", \
 	  "wait until it has the catalog, and replace no other hint server meanwhile") \
@@ -157,10 +159,10 @@
 	  "stop none until another vote counts") \
 	X(VOTES_EVEN, "votes-even", WARNING, NOTHING, \
 	  "{n} votes are no better than {detail}", \
-	  "use an odd number") \
+	  "use an odd number: distcloud vote add ID, or distcloud vote add --no-vote ID") \
 	X(VOTES_IN_ONE_SITE, "votes-in-one-site", WARNING, NOTHING, \
 	  "site {name} holds {detail} votes: without it nobody decides", \
-	  "spread the votes over three sites with distcloud vote move") \
+	  "spread the votes over three sites with distcloud vote move OLD NEW") \
 	X(VOTES_CHANGING, "votes-changing", NOTICE, NOTHING, \
 	  "the votes are changing: {detail}", \
 	  "") \
@@ -177,7 +179,7 @@
 	  "disk: a core server returns only an eighth of its free space") \
 	X(BACKUP_OLD, "backup-old", WARNING, NOTHING, \
 	  "the backup of the catalog on {server}{more} is old or missing", \
-	  "check that its hint server hears the leader and writes backups; distcloud catalog save " \
+	  "check that its hint server hears the leader and writes backups; distcloud catalog save FILE " \
 	  "makes one now") \
 	X(HTTP_FAILED, "http-failed", WARNING, NOTHING, \
 	  "{server} cannot serve HTTP", \
@@ -205,7 +207,7 @@
 	  "overwrite the page that distcloud why PATH names") \
 	X(STALL_NO_SPACE, "stall-no-space", ERROR, PLACEMENT, \
 	  "the {other} of {name} makes no progress: {server} has no space for it", \
-	  "add a disk in that site, or delete files") \
+	  "add space in its site with distcloud disk add DIRECTORY, or delete files") \
 	X(STALL_UNREACHED, "stall-unreached", ERROR, PLACEMENT, \
 	  "the {other} of {name} makes no progress: it needs {server}, which is down or out of reach", \
 	  "start it, or repair its network; if it is gone for good: distcloud server drain {id}") \
@@ -217,7 +219,8 @@
 	  "fix the other problems; distcloud why PATH names the replica") \
 	X(STALL_NO_PLACE, "stall-no-place", ERROR, PLACEMENT, \
 	  "the {other} of {name} makes no progress: no core server can take it, or none has space", \
-	  "add core servers or space, delete files, or undrain") \
+	  "add space with distcloud disk add DIRECTORY, delete files, or call a drain off with " \
+	  "distcloud server undrain ID") \
 	X(STALL_DAMAGED, "stall-damaged", ERROR, PLACEMENT, \
 	  "the {other} of {name} makes no progress: it has gaps since the restore", \
 	  "delete it, or accept them with distcloud file recover --accept-loss PATH") \
@@ -256,10 +259,11 @@
 	  "upgrade is finished") \
 	X(TOO_FEW_CORES, "too-few-cores", CRITICAL, PLACEMENT, \
 	  "no file can be stored: {detail}", \
-	  "add disks with distcloud disk add") \
+	  "add disks with distcloud disk add DIRECTORY") \
 	X(SITES_EMPTY, "sites-empty", WARNING, NOTHING, \
 	  "{detail} sites have core servers", \
-	  "add one in another site: files then get their copies there") \
+	  "run distcloud disk add DIRECTORY on a machine in another site: files then get their copies " \
+	  "there") \
 	X(SITES_EMPTY_OLD, "sites-empty-old", WARNING, NOTHING, \
 	  "{detail} sites have core servers: new files get several replicas in one site, and keep " \
 	  "them there", \
@@ -274,17 +278,17 @@
 	/* --- space and projects --- */ \
 	X(CORE_FULL, "core-full", CRITICAL, SPACE, \
 	  "{server} is full", \
-	  "add space in its site with distcloud disk add, or delete files") \
+	  "add space in its site with distcloud disk add DIRECTORY, or delete files") \
 	X(DISK_STARVED, "disk-starved", CRITICAL, DATA, \
 	  "the file system of {server} is so full that it refuses all writes, also deletes", \
 	  "remove other files or snapshots there, or raise its quota; the server then goes on by " \
 	  "itself") \
 	X(CORE_NEARLY_FULL, "core-nearly-full", ERROR, SPACE, \
 	  "{server} has {n} % of its space left", \
-	  "add space in its site with distcloud disk add, or delete files") \
+	  "add space in its site with distcloud disk add DIRECTORY, or delete files") \
 	X(CORE_SPACE_LOW, "core-space-low", WARNING, NOTHING, \
 	  "{server} has {n} % of its space left", \
-	  "add space in its site with distcloud disk add, or delete files") \
+	  "add space in its site with distcloud disk add DIRECTORY, or delete files") \
 	X(PROJECT_FULL, "project-full", WARNING, NOTHING, \
 	  "project {name} has used {n} % of its quota of {detail}, and gets ENOSPC", \
 	  "delete files, or raise it with distcloud project set {name} --{other}") \
@@ -321,8 +325,8 @@
 	  "in its site under the id {id}, as how-to/two-sites-lost.md says: a drain cannot end before") \
 	X(FILES_DAMAGED, "files-damaged", ERROR, PLACEMENT, \
 	  "{n}{or_more} {file has|files have} gaps since the restore, and cannot be read", \
-	  "the restore's report names them: delete them, or let distcloud file recover " \
-	  "--accept-loss fill the gaps") \
+	  "the restore's report names them: delete them, or fill the gaps with distcloud file recover " \
+	  "--accept-loss PATH") \
 	/* --- certificates and releases --- */ \
 	X(CERT_REVOKED, "cert-revoked", WARNING, NOTHING, \
 	  "{server} has a revoked certificate", \

@@ -14,11 +14,25 @@ ROW = re.compile(rf'X\((\w+),\s*"([^"]+)",\s*(\w+),\s*(\w+),\s*{STRINGS},\s*{STR
 STEADY = {"server", "peer", "id", "host", "retire", "site", "name", "other", "detail"}
 FIELDS = STEADY | {"n", "more", "or_more"}
 CODE_BYTES = 32     # struct check
+AFTER_COMMAND = "and|ends|makes|measures|names|on|or|says|tells|there|turns"
 
 
 def read(path):
     with open(path) as f:
         return f.read()
+
+
+def table_of(root):
+    return read(f"{root}/{TABLE}").split("#define PROBLEMS(X)")[1].replace("\\\n", "\n")
+
+
+def rows_of(table):
+    return [(*row[:4], *("".join(re.findall(r'"([^"]*)"', s)) for s in row[4:])) for row in ROW.findall(table)]
+
+
+def commands(remedy):
+    """Each ends at a punctuation mark, or at a word of AFTER_COMMAND."""
+    return re.findall(rf"(?<!install )distcloud .*?(?=[,;:)]|$| (?:{AFTER_COMMAND})\b)", remedy)
 
 
 def check_row(name, code, severity, about, text, remedy):
@@ -38,8 +52,8 @@ def check_row(name, code, severity, about, text, remedy):
 
 
 def faults(root):
-    table = read(f"{root}/{TABLE}").split("#define PROBLEMS(X)")[1].replace("\\\n", "\n")
-    rows = [(*row[:4], *("".join(re.findall(r'"([^"]*)"', s)) for s in row[4:])) for row in ROW.findall(table)]
+    table = table_of(root)
+    rows = rows_of(table)
     if len(rows) != len(re.findall(r"\bX\(", table)):
         yield f"{TABLE}: a row cannot be read"
     listed = {m[1]: m[0] for m in re.finditer(r"(?m)^- \*\*`([\w-]+)`\*\*.*\n(  - To do: .*\n)?", read(f"{root}/{MANUAL}"))}

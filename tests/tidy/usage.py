@@ -7,10 +7,13 @@ usage: usage.py BINDIR
 import fcntl
 import json
 import os
+import re
 import socket
 import subprocess
 import sys
 import tempfile
+
+import problems
 
 CLUSTER = """[cluster]
 id = 1
@@ -185,6 +188,15 @@ def wrong_commands(c):
             c.problems.append(f"distcloud check names an address in no site more than once: {said}")
 
 
+def remedies(c):
+    """Each command in the table of problems lacks nothing but a configuration. Words in capitals are the reader's to fill in."""
+    fields = {"{retire}": "server forget 19", "{other}": "quota SIZE"}
+    for _, code, *_, remedy in problems.rows_of(problems.table_of(os.path.join(os.path.dirname(__file__), "../.."))):
+        for command in problems.commands(remedy):
+            words = re.sub(r"\b[A-Z]+\b", "18", re.sub(r"{\w+}", lambda field: fields.get(field[0], "19"), command)).split()
+            c.call(None, ["--config", f"{c.root}/{code}.conf", *words[1:]], 0 if "--help" in words else CTL_FAILED)
+
+
 def completion(c):
     """The shell offers what --help lists, and knows which options are followed by a value."""
     script = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../cli/distcloud.bash")
@@ -211,6 +223,7 @@ def main():
         wrong_mount(c)
         check_output(c)
         wrong_commands(c)
+        remedies(c)
         completion(c)
         for kind in KEEPS_DATA:
             late_address(c, kind)

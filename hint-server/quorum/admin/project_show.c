@@ -156,8 +156,8 @@ static void warn_of_quota(json_t *status, struct problem p, uint64_t used, uint6
 
 static void warn(struct hint *h, const struct catalog_project *p, json_t *status, bool full)
 {
-	const struct problem bytes = {.name = p->name, .detail = "bytes", .other = "quota"};
-	const struct problem files = {.name = p->name, .detail = "files", .other = "files"};
+	const struct problem bytes = {.name = p->name, .detail = "bytes", .other = "quota SIZE"};
+	const struct problem files = {.name = p->name, .detail = "files", .other = "files NUMBER"};
 	struct project_usage u;
 
 	catalog_usage(h->catalog, p->number, &u);

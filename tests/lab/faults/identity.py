@@ -111,6 +111,9 @@ def test_copies(cluster, copies, clone):
     if took > 4:    # a session is good for 5 s, on an idle machine this takes 0.3 s
         raise Failure(f"a server that crashed waited {took:.1f} s for its place")
     check_warned(cluster, [core, *hints])
+    for copy in core, *hints:
+        cluster.distcloud("server", "forget", str(copy.server.id))
+    check_warned(cluster, [])
     cluster.wait_healthy()
 
 

@@ -34,6 +34,8 @@ def test(cluster):
     said = cluster.distcloud("status", well=(1,))
     expect("the move of /image makes no progress: a page of it is bad" in said and "a second: about" not in said, said)
     expect(status["moves"]["stalled"] and not status["moves"]["bytes_a_second"], status["moves"])
+    said = cluster.distcloud("why", "/image", well=(1,))
+    expect(f"the first at byte {7 * PAGE}" in said, f"why does not name the page:\n{said}")
     with open(f"{mount}/image", "r+b", buffering=0) as f:
         os.pwrite(f.fileno(), pages[7], 7 * PAGE)
         os.fsync(f.fileno())

@@ -85,6 +85,7 @@ def they_fail(cluster):
             wait_for("a warning of old images", lambda: warned(cluster, "is old or missing"))
             wait_for("the metrics", lambda: total(scrape(hint), "backup_overdue") and total(scrape(hint), "backup_failed"))
         run(["umount", "-l", folder])
+        cluster.distcloud("catalog", "save", f"{cluster.root}/now.img")
         wait_for("the warnings to end", lambda: not warned(cluster, "backup"))
 
 
