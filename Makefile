@@ -104,6 +104,7 @@ fresh:
 # `tests/soak --list` names the parts.
 SECONDS ?= 28800
 soak: build
+	@.ci/install-packages --soak
 	@$(SUDO) tests/soak $(BUILD)/bin $(BUILD)/soak $(SECONDS) $(PART)
 
 # Small faults in the servers' own code, one at a time, and which test notices them first: those of

@@ -226,6 +226,6 @@ def test(cities):
 if __name__ == "__main__":
     missing = [name for name in NEEDED if not shutil.which(name, path=os.environ["PATH"] + ":/usr/sbin:/sbin")]
     if missing:
-        print(f"not installed: {', '.join(missing)}")
+        print(f"not installed: {', '.join(missing)}; .ci/install-packages --soak brings what this needs")
         sys.exit(SKIPPED)
     sys.exit(world.main(test, prepare))
