@@ -179,9 +179,7 @@ static void inherit_rows(struct volume *v)
 
 	for (size_t i = 0; i < rows.n; i++)
 		resume_inherit(file_get(v, ((struct row_file *)rows.row[i])->ino), rows.row[i]);
-	rows = ledger_inherited(v->config.ledger, ROW_ENTRY);
-	for (size_t i = 0; i < rows.n; i++)
-		entry_inherit(file_get(v, ((struct row_entry *)rows.row[i])->ino), rows.row[i]);
+	entries_inherit(v);
 	rows = ledger_inherited(v->config.ledger, ROW_RESULT);
 	for (size_t i = 0; i < rows.n; i++)
 		(void)result_new(v, ((struct row_result *)rows.row[i])->request, rows.row[i]);

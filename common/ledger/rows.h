@@ -76,7 +76,15 @@ struct row_entry {
 	uint32_t skip;     /* where its data begins in the buffer that the row keeps */
 	uint16_t kind;
 	uint16_t owed;     /* a program may have been told that it is done */
-	uint8_t data[];    /* without a buffer. With one: hash64() of its data, or nothing (0.2.0) */
+	uint8_t data[];    /* without a buffer; then struct entry_sums, unaligned (not from 0.2.0) */
+};
+
+#define ENTRY_NO_BUFFER UINT32_MAX /* as `skip`. 0.2.0 has a smaller number there, which it does not read */
+
+struct entry_sums {
+	uint64_t data; /* hash64() of the data of a write */
+	uint32_t head; /* ... and the low half of that of struct row_entry */
+	uint32_t ino;  /* its low half once more: whose entry it was, if the rest is damaged */
 };
 
 struct row_handle {
@@ -132,5 +140,6 @@ struct row_undo {
 
 static_assert(sizeof(struct row_session) == 104 && sizeof(struct row_volume) == 24, "LEDGER_FORMAT");
 static_assert(sizeof(struct row_file) == 96 && sizeof(struct row_entry) == 40, "LEDGER_FORMAT");
+static_assert(sizeof(struct entry_sums) == 16, "LEDGER_FORMAT");
 static_assert(sizeof(struct row_handle) == 24 && sizeof(struct row_result) == 56, "LEDGER_FORMAT");
 static_assert(sizeof(struct row_lock_change) == 64 && sizeof(struct row_undo) == 40, "LEDGER_FORMAT");

@@ -11,6 +11,8 @@
 
 #include <inttypes.h>
 
+#include "common/ledger/entry_row.h"
+
 #define AT_ONCE 16
 #define AT_ONCE_ENDING 200 /* the server is about to end, and has to give them all back */
 
@@ -70,21 +72,6 @@ void resume_granted(struct file *f)
 
 /* --- the replay --- */
 
-static void fill_write(struct vol_req *out, struct row_entry *e)
-{
-	struct iobuf *b = ledger_held(e);
-
-	out->op = VOL_WRITE;
-	out->data = (struct slice){b ? iobuf_get(b) : iobuf_new_reserve(PAGE_BYTES), b ? e->skip : 0,
-	                           (uint32_t)e->len};
-	if (!b)
-		memcpy(out->data.buf->data, e->data, e->len);
-	if (b && ledger_row_bytes(e) >= sizeof(*e) + sizeof(uint64_t))
-		out->sum = get_u64le(e->data);
-	else
-		out->sum = slice_sum(out->data);
-}
-
 static void replay_next(struct file *f)
 {
 	struct row_entry *e = f->ledger.unapplied->row;
@@ -94,7 +81,8 @@ static void replay_next(struct file *f)
 		.op = VOL_FALLOCATE, .flags = VOL_F_REPLAY, .ino = f->ino, .off = e->off, .len = e->len};
 	switch ((enum entry_kind)e->kind) {
 	case ENTRY_WRITE:
-		fill_write(&r->req, e);
+		r->req.op = VOL_WRITE;
+		r->req.data = entry_row_data(e, &r->req.sum);
 		break;
 	case ENTRY_RESIZE:
 		r->req.op = VOL_SETATTR;
@@ -133,7 +121,7 @@ void replay_prepare(struct file *f)
 {
 	const uint64_t bytes = file_block_bytes(f);
 
-	for (const struct entry *e = f->ledger.unapplied; e; e = e->next) {
+	for (const struct entry *e = f->ledger.unapplied; e && entry_row_intact(e->row); e = e->next) {
 		const struct row_entry *w = e->row;
 
 		for (uint64_t no = w->off / bytes; w->kind == ENTRY_WRITE && no * bytes < w->off + w->len; no++)
@@ -172,10 +160,14 @@ static void replay_step(struct file *f)
 		return;
 	}
 	replay_stop(f);
-	if (f->ledger.unapplied)
-		replay_next(f);
-	else
+	if (!f->ledger.unapplied) {
 		replay_ends(f);
+	} else if (entry_row_intact(f->ledger.unapplied->row)) {
+		replay_next(f);
+	} else {
+		damage_log(f, 0, 0);
+		resume_give_up(f, "they were damaged in memory");
+	}
 }
 
 void resume_step(struct file *f)

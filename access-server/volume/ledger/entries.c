@@ -7,6 +7,7 @@
  * Replaying all entries over any state that a recovery can find gives the same file: each byte that they touch
  * ends as the last of them leaves it, and the others have not changed. */
 #include "access-server/volume/state.h"
+#include "common/ledger/entry_row.h"
 
 #define OVERHEAD 192      /* row and struct entry */
 #define UNSIZED_SHARE 16  /* of the write buffer */
@@ -15,11 +16,12 @@
 static struct entry *append(struct file *f, struct row_entry *row)
 {
 	const struct iobuf *b = ledger_held(row);
+	const uint64_t bytes = row->kind == ENTRY_WRITE ? MIN(row->len, (uint64_t)ENTRY_INLINE_MAX) : 0;
 	struct entry *e = mem_new(sizeof(*e));
 
 	e->row = row;
 	e->n = NOT_KNOWN;
-	e->charged = OVERHEAD + (b ? b->size : 2 * (uint32_t)(ledger_row_bytes(row) - sizeof(*row)));
+	e->charged = OVERHEAD + (b ? b->size : 2 * (uint32_t)bytes);
 	DL_APPEND(f->ledger.entries, e);
 	if (!f->ledger.unapplied)
 		f->ledger.unapplied = e;
@@ -31,24 +33,13 @@ static struct entry *append(struct file *f, struct row_entry *row)
 void entry_new(struct file *f, struct vol_req *req, struct row_entry head, struct slice data)
 {
 	struct ledger *l = f->v->config.ledger;
-	const uint32_t inline_bytes = data.len <= ENTRY_INLINE_MAX ? data.len : 0;
-	const size_t bytes = inline_bytes == data.len ? inline_bytes : sizeof(req->sum);
-	struct row_entry *row;
 
 	if (!l || req->flags & VOL_F_REPLAY)
 		return;
 	CHECK(f->ledger.row && !f->ledger.inherited && !f->ledger.unapplied);
 	head.ino = f->ino;
 	head.request = req->id;
-	head.skip = data.off;
-	row = ledger_put(l, ROW_ENTRY, &head, sizeof(head), sizeof(head) + bytes);
-	if (inline_bytes > 0) {
-		memcpy(row->data, slice_data(data), inline_bytes);
-	} else if (data.len > 0) {
-		put_u64le(row->data, req->sum);
-		ledger_hold(l, row, data.buf);
-	}
-	(void)append(f, row);
+	(void)append(f, entry_row_put(l, head, data, req->sum, data.len > ENTRY_INLINE_MAX));
 	if (head.kind == ENTRY_RESIZE)
 		result_note_cut(f->v, req);
 	else
@@ -56,10 +47,31 @@ void entry_new(struct file *f, struct vol_req *req, struct row_entry head, struc
 	ledger_commit(l);
 }
 
-void entry_inherit(struct file *f, struct row_entry *row)
+/* One whose file is not known any more may have been of any. So each gets one that cannot be replayed. */
+void entries_inherit(struct volume *v)
 {
-	CHECK(f->ledger.inherited);
-	(void)append(f, row);
+	struct ledger *l = v->config.ledger;
+	const struct ledger_rows rows = ledger_inherited(l, ROW_ENTRY);
+	bool stray = false;
+	struct file *f;
+
+	for (size_t i = 0; i < rows.n; i++) {
+		struct row_entry *row = rows.row[i];
+
+		if (entry_row_names_its_file(row)) {
+			f = file_get(v, row->ino);
+			CHECK(f->ledger.inherited);
+			(void)append(f, row);
+		} else {
+			ledger_drop(l, row);
+			stray = true;
+		}
+	}
+	if (!stray)
+		return;
+	FILES_ACTIVE(v, f)
+		if (f->ledger.inherited)
+			(void)append(f, entry_row_put_damaged(l, f->ino));
 }
 
 /* --- waiting for the size --- */

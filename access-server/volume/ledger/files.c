@@ -3,6 +3,7 @@
  * Without the row a successor would ask for the lease, get the same epoch without a recovery, and use the
  * numbers of that epoch a second time. */
 #include "access-server/volume/state.h"
+#include "common/ledger/entry_row.h"
 
 void ledger_room_init(struct volume *v)
 {
@@ -156,7 +157,7 @@ bool file_inherited_owes(const struct file *f)
 	if (!f->ledger.inherited)
 		return false;
 	for (const struct entry *e = f->ledger.entries; e; e = e->next)
-		if (e->row->owed)
+		if (e->row->owed || !entry_row_intact(e->row))
 			return true;
 	return f->ledger.row->times_set;
 }

@@ -51,7 +51,7 @@ void entries_leave(struct file *f); /* those that are durable; before anybody is
 /* All go. `lost`: not because they are durable, so requests without an answer have to run again. */
 void entries_drop(struct file *f, bool lost);
 void entries_rewind(struct file *f); /* their records are gone: all are replayed once more */
-void entry_inherit(struct file *f, struct row_entry *row);
+void entries_inherit(struct volume *v); /* after the rows of the files */
 /* While too much waits only for its size: the file that should record it now. Otherwise NULL. */
 struct file *entries_pressing(struct volume *v);
 bool entries_press(const struct volume *v);

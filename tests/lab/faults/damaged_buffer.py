@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Written data is zeroed in an access server's memory while its core servers are away. The program gets an error, another
-site sees what was synced before, and the file can be written again. Also if the server is replaced in between. A
-warning names the machine and the file, and fires an alert.
+site sees what was synced before, and the file can be written again. Also if the server is replaced in between, and if the
+length, offset or file of a write has changed in the ledger. A warning names the machine and the file, and fires an alert.
 
 usage: damaged_buffer.py BINDIR DIRECTORY
 """
@@ -10,7 +10,9 @@ import contextlib
 import errno
 import glob
 import os
+import re
 import signal
+import struct
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
@@ -23,27 +25,45 @@ from watching import need, serve_http
 
 OLD = b"o" * 65536
 BUFFERS_FROM = 4 << 30      # in the keeper's memory; the copies before that are not used any more
+INLINE_MAX = 952            # ... but for those of writes up to this length, in the ledger
+NO_BUFFER = 0xffffffff
+FIELDS = {"file": (-16, 1), "offset": (0, 4096), "length": (8, 1 << 50)}     # where, from `off`, and which bit changes
 
 
-def places_of(fd, mark):
-    found, at = [], BUFFERS_FROM
+def places_of(fd, mark, at):
+    found = []
     with contextlib.suppress(OSError):      # no more data
         while True:
             at = os.lseek(fd, at, os.SEEK_DATA)
             data = os.pread(fd, os.lseek(fd, at, os.SEEK_HOLE) - at, at)
-            found += [at + data.index(mark)] if mark in data else []
+            found += [at + place.start() for place in re.finditer(re.escape(mark), data)]
             at += len(data)
     return found
 
 
-def damage(server, data):
-    """Zeroes the start of it."""
+def memory_of(server):
     def names(path):
         with contextlib.suppress(OSError):
             return "distcloud-ledger" in os.readlink(path)
-    with open(next(filter(names, glob.glob(f"/proc/{server.main_pid()}/fd/*"))), "r+b", buffering=0) as memory:
-        for at in wait_for("the write to arrive", lambda: places_of(memory.fileno(), data)):
+    return open(next(filter(names, glob.glob(f"/proc/{server.main_pid()}/fd/*"))), "r+b", buffering=0)
+
+
+def damage(server, data):
+    """Zeroes the start of it."""
+    first = 0 if len(data) <= INLINE_MAX else BUFFERS_FROM
+    with memory_of(server) as memory:
+        for at in wait_for("the write to arrive", lambda: places_of(memory.fileno(), data, first)):
             os.pwrite(memory.fileno(), bytes(16), at)
+
+
+def damage_field(server, at, data, field):
+    """In the write's struct row_entry, which is known by the fields from `off` on."""
+    place, bit = FIELDS[field]
+    with memory_of(server) as memory:
+        known = (struct.pack("QQIHH", at, len(data), skip, 0, 1) for skip in (0, NO_BUFFER))
+        (off,) = (found for mark in known for found in places_of(memory.fileno(), mark, 0))
+        (value,) = struct.unpack("Q", os.pread(memory.fileno(), 8, off + place))
+        os.pwrite(memory.fileno(), struct.pack("Q", value ^ bit), off + place)
 
 
 def stand_still(server):
@@ -71,16 +91,24 @@ def was_refused(cluster, name, fd):
     expect(f"{name}, written again", read(there) == b"new" + OLD[3:], True)
 
 
-def accepted_writes(cluster, prefix, between):
+def data_cases(prefix):
+    return {f"{prefix}-pages": (4096, 8192, None), f"{prefix}-part": (100, 2000, None), f"{prefix}-small": (100, 500, None)}
+
+
+def accepted_writes(cluster, cases, between):
+    """cases: {name: (offset, length, the field to damage, or None for the data)}"""
     server = cluster.of("access")[0]
-    cases = {f"{prefix}-pages": (4096, os.urandom(8192)), f"{prefix}-part": (100, os.urandom(2000))}
+    written = {name: os.urandom(length) for name, (_, length, _) in cases.items()}
     files = {name: synced_file(cluster, name) for name in cases}
     for core in cluster.of("core"):
         stand_still(core)
-    for name, (at, data) in cases.items():
-        os.pwrite(files[name], data, at)
-    for _, data in cases.values():
-        damage(server, data)
+    for name, (at, _, _) in cases.items():
+        os.pwrite(files[name], written[name], at)
+    for name, (at, _, field) in cases.items():
+        if field:
+            damage_field(server, at, written[name], field)
+        else:
+            damage(server, written[name])
     for core in cluster.of("core"):     # with the intact copies in their sockets
         core.kill()
     between(server)
@@ -115,7 +143,11 @@ def test(cluster):
     for name, between in (("plain", lambda server: None), ("restarted", kill)):
         waiting_write(cluster, f"{name}-waiting", between)
         warns(cluster, "buffer-damaged", cluster.of("access")[0], f"/{name}-waiting")
-        accepted_writes(cluster, name, between)
+        accepted_writes(cluster, data_cases(name), between)
+    # Only a successor reads these.
+    accepted_writes(cluster, {f"{field}-{length}": (at, length, field) for field, at in (("length", 12345), ("offset", 23456))
+                              for length in (300, 3000)}, kill)
+    accepted_writes(cluster, {"stray": (34567, 3000, "file")}, kill)
 
 
 if __name__ == "__main__":

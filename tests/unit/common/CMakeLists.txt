@@ -1,5 +1,6 @@
 dc_unit_test(unit_base base.c text.c LIBS dc_base)
 dc_unit_test(unit_iobuf_shared iobuf_shared.c LIBS dc_base)
+dc_unit_test(unit_entry_row entry_row.c LIBS dc_ledger)
 dc_unit_test(unit_log log.c log_queue.c LIBS dc_base)
 dc_unit_test(unit_wire scope.c wire.c wire_values.c LIBS dc_wire)
 dc_unit_test(unit_stale stale.c LIBS dc_wire)

@@ -39,6 +39,85 @@ static void nothing_was_sent(void)
 	cr_assert_null(strstr(w.trace, " write 0 "), "%s", w.trace);
 }
 
+static void sends_fail(bool fail)
+{
+	w.down[11] = w.down[21] = w.down[31] = fail;
+}
+
+static void it_fails_unsent(uint64_t h)
+{
+	struct vol_req *sync;
+
+	sends_fail(false);
+	sync = op(VOL_FSYNC, h);
+	pass(5 * NSEC_SEC);
+	nothing_was_sent();
+	cr_assert_eq(rc_of(sync), -EIO);
+	cr_assert(strstr(w.logged, "damaged in memory"), "%s", w.logged);
+}
+
+Test(volume_damage, a_write_that_waits_for_the_lease_fails_alone)
+{
+	const uint64_t h = opened();
+	struct vol_req *bad, *good;
+
+	w.busy_leases = 1;
+	bad = writes(h, 0, 4096, 1, 0);
+	cr_assert_eq(rc_of(bad), PENDING_RC);
+	damage(bad, 100);
+	pass(2 * NSEC_SEC);
+	cr_assert_eq(rc_of(bad), -EIO);
+	cr_assert(strstr(w.logged, "has changed in memory"), "%s", w.logged);
+	nothing_was_sent();
+	good = writes(h, 0, 4096, 1, 0);
+	settle();
+	cr_assert_eq(rc_of(good), 0);
+}
+
+Test(volume_damage, so_does_a_writeback_that_is_cut_at_the_end_of_the_file)
+{
+	struct vol_req *bad;
+	uint64_t h;
+
+	w.size = 1000;
+	h = opened();
+	w.busy_leases = 1;
+	bad = writes(h, 0, 4096, 1, VOL_F_WRITEBACK);
+	damage(bad, 100);
+	pass(2 * NSEC_SEC);
+	cr_assert_eq(rc_of(bad), -EIO);
+	nothing_was_sent();
+}
+
+/* Core servers have no checksum for these. */
+Test(volume_damage, the_start_of_a_record_within_a_page_is_checked_before_it_is_sent)
+{
+	const uint64_t h = written_once();
+
+	sends_fail(true);
+	damage(writes(h, 4000, 96 + 4096, 2, 0), 0);
+	it_fails_unsent(h);
+}
+
+Test(volume_damage, and_so_is_its_end)
+{
+	const uint64_t h = written_once();
+
+	sends_fail(true);
+	damage(writes(h, 0, 4096 + 96, 2, 0), 4096 + 95);
+	it_fails_unsent(h);
+}
+
+Test(volume_damage, a_merge_does_not_make_it_good)
+{
+	const uint64_t h = written_once();
+
+	sends_fail(true);
+	damage(writes(h, 0, 2048, 2, 0), 7);
+	writes(h, 2048, 2048, 3, 0);
+	it_fails_unsent(h);
+}
+
 Test(volume_damage, a_record_that_all_refuse_is_not_sent_for_ever)
 {
 	const uint64_t h = written_once();

@@ -1,0 +1,59 @@
+#!/usr/bin/env python3
+"""Changes that only an access server's ledger has are taken over from the previous release, and by it.
+
+usage: upgrade_unsynced.py BINDIR DIRECTORY RELEASE     # as for upgrade.py
+"""
+
+import filecmp
+import os
+import sys
+
+import lab_paths  # noqa: F401
+import successors
+import upgrade
+from cluster import Cluster, main_guard
+from damaged_buffer import INLINE_MAX, OLD, stand_still, synced_file
+from posix_calls import read
+from upgrade import expect
+
+WRITES = ((3, 1), (100, 16), (200, INLINE_MAX), (2000, INLINE_MAX + 1), (8192, 8192), (9000, 32), (len(OLD) - 10, 50))
+
+
+def change(fd):
+    """Returns what the file is then."""
+    wanted = bytearray(OLD)
+    for at, length in WRITES:
+        wanted[at:at + length] = data = os.urandom(length)
+        os.pwrite(fd, data, at)
+    os.ftruncate(fd, len(wanted) + 5000)
+    return wanted + bytes(5000)
+
+
+def takes_over(cluster, which):
+    server, fd = cluster.of("access")[0], synced_file(cluster, which)
+    upgrade.install(server, which)
+    for core in cluster.of("core"):
+        stand_still(core)
+    wanted = change(fd)
+    for core in cluster.of("core"):     # with the copies in their sockets
+        core.kill()
+    said = successors.reload(server, server.program())
+    expect(not said, said)
+    expect(filecmp.cmp(f"/proc/{server.pid()}/exe", server.program(), shallow=False), f"the {which} program does not run")
+    for core in cluster.of("core"):
+        core.start()
+    os.fsync(fd)
+    os.close(fd)
+    expect(read(f"{cluster.mount(cluster.sites[1])}/{which}") == wanted, f"the {which} program has stored other data")
+
+
+def test(cluster):
+    for server in cluster.servers:
+        upgrade.install(server, "old")
+    cluster.start()
+    for which in ("new", "old"):
+        takes_over(cluster, which)
+
+
+if __name__ == "__main__":
+    sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], cores=1), upgrade.find_programs))
