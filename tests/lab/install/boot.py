@@ -8,8 +8,8 @@ All use BBR between the sites, while the machine's default stays CUBIC.
 
 usage: boot.py BINDIR DIRECTORY [SUITE]         exit status 77: this machine has no QEMU or no debootstrap
 
-The machine is a fresh Debian, bookworm unless said otherwise, with the package and a kernel from apt. It is three sites by
-itself, and boots with each mount_type.
+The machine is a fresh Debian, bookworm unless said otherwise, with the package, and a kernel of that release's series. It is
+three sites by itself, and boots with each mount_type.
 """
 
 import glob
@@ -28,6 +28,7 @@ ROOT = lab_paths.SOURCE
 FILE = "/etc/distcloud/distcloud.conf"
 SKIPPED = 77
 NEEDED = ("qemu-system-x86_64", "debootstrap", "mkfs.ext4", "debugfs")
+KERNELS = {"bookworm": guest_image.CLOUD_KERNEL, "trixie": "linux-image-6.12-cloud-amd64"}     # as Debian 12 offers them
 BOOT_SECONDS = 1800     # from the kernel's start to power off, without KVM
 SITES = ("hiroshima", "kanazawa", "nara")
 TYPES = ("fuse.glusterfs", "fuse.distcloud", "fuse.glusterfs")  # of one boot after the other
@@ -262,7 +263,7 @@ class Boots:
         """With the machine's network: apt needs it."""
         shutil.rmtree(self.directory, ignore_errors=True)
         package = run(["make", "-s", "-C", ROOT, "package", f"SUITE={self.suite}"]).split()[-1]
-        kernel = guest_image.fetch_kernel(f"{self.directory}-kernel")
+        kernel = guest_image.fetch_kernel(f"{self.directory}-kernel", KERNELS[self.suite])
         machine = Machine("one", self.directory, run([f"{ROOT}/common/package/system", self.suite]).strip())
         try:
             install(machine, os.path.join(ROOT, package))
