@@ -33,7 +33,8 @@ struct machine_found {
 	char host[ADDR_TEXT_MAX];
 	uint64_t ticket;         /* for its disk; the next ones are for the own servers */
 	bool measured;
-	nsec_t rtt;
+	nsec_t rtt;              /* of a question: includes the waits for both machines' processors */
+	nsec_t least_rtt;        /* of the link alone, as TCP has seen it */
 	nsec_t clock_ahead;      /* of its clock, compared with the one here */
 	uint64_t packets[2], lost[2]; /* there, and back */
 	unsigned mtu;            /* the largest packet that gets through; 0: unknown */

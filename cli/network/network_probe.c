@@ -261,6 +261,7 @@ void probe_machine(void *machine_found)
 	m->measured = measure_times(m, l);
 	if (m->measured) {
 		measure_loss(m, l, &path);
+		m->least_rtt = path.least_rtt ? path.least_rtt : m->rtt;
 		run_jobs(m, l);
 	}
 	line_close(l);

@@ -222,6 +222,7 @@ static void say_machine(const struct machine_found *m, json_t *row, struct repor
 		return;
 	}
 	admin_put(row, "rtt_us", (uint64_t)m->rtt / 1000);
+	admin_put(row, "least_rtt_us", (uint64_t)m->least_rtt / 1000);
 	admin_put(row, "packets_to", m->packets[0]);
 	admin_put(row, "lost_to", m->lost[0]);
 	admin_put(row, "packets_from", m->packets[1]);

@@ -17,7 +17,7 @@
 
 static double rate_of(uint64_t on_way, const struct machine_found *m)
 {
-	return 8.0 * (double)on_way * NSEC_SEC / (double)MAX(m->rtt, 1);
+	return 8.0 * (double)on_way * NSEC_SEC / (double)MAX(m->least_rtt, 1);
 }
 
 static enum report_level level_of(double rate)
@@ -47,9 +47,9 @@ static void judge_buffer(const char *whose, const char *key, uint64_t bytes, con
 	while (enough < BUFFER_ADVISED_MAX && rate_of(enough / BUFFER_PER_BYTE, m) < 2 * RATE_FAST)
 		enough *= 2;
 	report_say(r, level_of(rate), "TCP's buffers on %s hold a connection between here and %s to about %.0f "
-	           "Mbit/s: if the link is faster, raise the last number of net.ipv4.%s from %" PRIu64 " to "
-	           "%" PRIu64 ", by sysctl and in /etc/sysctl.d", whose, m->asked->site, rate / 1e6, key, bytes,
-	           enough);
+	           "Mbit/s, at a round trip of %.1f ms: if the link is faster, raise the last number of "
+	           "net.ipv4.%s from %" PRIu64 " to %" PRIu64 ", by sysctl and in /etc/sysctl.d", whose,
+	           m->asked->site, rate / 1e6, (double)(m->least_rtt / 1000) / 1000, key, bytes, enough);
 }
 
 static void judge_buffers(const char *whose, const struct tcp_settings *tcp, const struct machine_found *m,
@@ -91,7 +91,7 @@ void network_judge_tcp(const struct network_found *f, json_t *network, struct re
 		if (!m->measured || strcmp(m->asked->site, f->plan->site) == 0)
 			continue;
 		judge_other(m, r);
-		if (!farthest || m->rtt > farthest->rtt)
+		if (!farthest || m->least_rtt > farthest->least_rtt)
 			farthest = m;
 	}
 	if (!farthest)

@@ -131,6 +131,7 @@ void reach_get_path(int fd, struct reach_path *out)
 	out->packets = info.tcpi_data_segs_out;
 	/* What the other end has got twice was late, not lost. */
 	out->lost = info.tcpi_total_retrans - MIN(info.tcpi_total_retrans, info.tcpi_dsack_dups);
+	out->least_rtt = tcp_least_rtt(fd);
 	out->header_bytes = family == AF_INET6 ? 60 : 40;
 	out->packet_bytes = info.tcpi_snd_mss + out->header_bytes +
 	                    (info.tcpi_options & TCPI_OPT_TIMESTAMPS ? TIMESTAMPS_BYTES : 0);

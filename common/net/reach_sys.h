@@ -28,6 +28,7 @@ MUST_CHECK int reach_listen(const char *addr);
 
 struct reach_path { /* of what this end sends */
 	uint64_t packets, lost;
+	nsec_t least_rtt;
 	unsigned packet_bytes; /* its largest, with all headers */
 	unsigned route_mtu;
 	unsigned header_bytes; /* of IP and TCP, without options */

@@ -106,6 +106,10 @@ def names_costs(a, c):
     says(found, "warnings", ("servers of 10.2.0.1 in kanazawa use reno", "Mbit/s", "modprobe tcp_bbr there"),
          ("buffers on 10.1.0.1 in hiroshima", "Mbit/s", "tcp_wmem from 131072 to"),
          ("buffers on this machine", "Mbit/s", "tcp_rmem from 131072 to"))
+    far = found["sites"]["hiroshima"]
+    least = far["least_rtt_us"]
+    expect(0 < least <= far["rtt_us"], f"TCP's round trip is not below that of a question: {far}")
+    says(found, "warnings", ("buffers on 10.1.0.1", f"{8 * 65536 / least:.0f} Mbit/s, at a round trip of {least / 1000:.1f} ms"))
     expect([found["network"]["congestion"], *(found["sites"][s]["congestion"] for s in ("hiroshima", "kanazawa"))] ==
            ["bbr", "bbr", "reno"], f"{found}")
     for available, remedy in ("reno cubic", "run modprobe tcp_bbr"), ("reno cubic bbr", "add bbr to net.ipv4.tcp_allowed"):
