@@ -181,6 +181,17 @@ static void plan_page(struct config *c, const struct setup_options *o, const str
 			                        len ? " " : "", name[i]);
 }
 
+/* Whether a list of networks has one of the family of the machine's address. */
+static bool can_reach(const char *networks, const struct host *h)
+{
+	const bool six = strchr(h->address, ':') != NULL;
+
+	for (const char *at = networks; *(at += strspn(at, " ,")); at += strcspn(at, " ,"))
+		if ((memchr(at, ':', strcspn(at, " ,")) != NULL) == six)
+			return true;
+	return false;
+}
+
 bool plan_machine(struct plan *p, const struct setup_options *o, const struct host *h,
                   char why[PLAN_WHY_BYTES])
 {
@@ -193,6 +204,13 @@ bool plan_machine(struct plan *p, const struct setup_options *o, const struct ho
 	config_plain_host(o->advertise ? o->advertise : "", c->machine_advertise);
 	if (c->project)
 		return plan_member(p, o, h, why);
+	if ((o->page && !can_reach(o->page, h)) || (o->nfs && !can_reach(o->nfs, h))) {
+		const unsigned family = strchr(h->address, ':') ? 6 : 4;
+
+		snprintf(why, PLAN_WHY_BYTES, "this machine serves only at %s, so --page and --nfs need the "
+		         "clients' IPv%u networks", h->address, family);
+		return false;
+	}
 	CHECK(config_join_address(o->advertise ? c->machine_advertise : h->address, PLAN_HINT_PORT, own.addr));
 	if (!choose_site(p, o, h, drop_hint_at(c, own.addr)))
 		return refuse(why, "the cluster has no site id left: name one of its sites with --site");

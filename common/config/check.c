@@ -44,8 +44,24 @@ int config_check_session(struct parser *p)
 	return 1;
 }
 
+/* A server that listens on one address gets only clients of that family. */
+static void doubt_family(struct parser *p, const char *key, const struct prefix *client, unsigned n,
+                         const char *listen)
+{
+	const unsigned family = listen[0] == '[' ? 6 : 4;
+	bool some = n == 0 || strncmp(listen, "[::]:", strlen("[::]:")) == 0;
+
+	for (unsigned i = 0; i < n; i++)
+		some |= client[i].family == family;
+	if (!some)
+		config_doubt(p, "%s lets nobody in, since the server listens on IPv%u only: add the clients' "
+		                "IPv%u networks", key, family, family);
+}
+
 static void check_nfs(struct parser *p)
 {
+	if (!p->c->nfs_address.family)
+		doubt_family(p, "nfs_clients", p->c->nfs_client, p->c->nfs_clients, p->c->listen);
 	if (p->c->nfs_clients > 0 && !p->c->nfs)
 		config_wrong(p,
 		             "nfs_clients is given, but there is no NFS server: add nfs = yes, or take it out");
@@ -84,6 +100,8 @@ static void check_http(struct parser *p)
 		config_wrong(p, "http = %s needs http_clients, since the page shows file names without a "
 		             "password: add the networks that may read it, such as http_clients = 10.1.0.0/16",
 		             c->http);
+	if (c->http[0])
+		doubt_family(p, "http_clients", c->http_client, c->http_clients, c->http);
 	if (c->http[0] && strcmp(c->http, c->listen) == 0)
 		config_wrong(p, "http and listen are both %s: give http a port of its own", c->http);
 }

@@ -42,6 +42,8 @@ def wrong_addresses_are_refused(host):
         host.says(f"distcloud bootstrap --address {address}", words, well=FAILED)
     for option in ("address", "advertise"):
         host.says(f"distcloud bootstrap --{option} '[{FIRST}]'", "without brackets", well=USAGE)
+    for option in ("page", "nfs"):
+        host.says(f"distcloud bootstrap --{option} 10.0.0.0/8", "the clients' IPv6 networks", well=FAILED)
     host.is_clean()
 
 

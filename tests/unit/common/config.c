@@ -137,6 +137,9 @@ Test(config, the_page_answers_only_to_its_names)
 	snprintf(text, sizeof(text), hint, "http_names = ", "st1");
 	cr_assert_lt(parse(text), 0);
 	cr_assert_not_null(strstr(why, "without http"), "%s", why);
+	snprintf(text, sizeof(text), hint, "http_clients = 10.0.0.0/8\nhttp = ", "[fd00::8]:7280");
+	cr_assert_eq(parse(text), 0, "%s", why);
+	cr_assert_not_null(strstr(c.doubt[0], "http_clients lets nobody in"), "%s", c.doubt[0]);
 	snprintf(text, sizeof(text), hint, "http = ", "127.1.0.8:7280");
 	cr_assert_eq(parse(text), 0, "%s", why);
 	cr_assert_eq(c.doubts, 0);
@@ -156,6 +159,9 @@ Test(config, takes_who_may_use_nfs)
 	cr_assert_eq(c.nfs_clients, 2);
 	cr_assert_eq(c.nfs_squash, NFS_SQUASH_ROOT);
 	cr_assert_eq(c.doubts, 0);
+	snprintf(text, sizeof(text), access, "nfs = yes\nnfs_clients = fd00:1::/32");
+	cr_assert_eq(parse(text), 0, "%s", why);
+	cr_assert_not_null(strstr(c.doubt[0], "nfs_clients lets nobody in"), "%s", c.doubt[0]);
 	snprintf(text, sizeof(text), access, "nfs = yes");
 	cr_assert_eq(parse(text), 0, "%s", why);
 	cr_assert_eq(c.nfs_clients, 0);
@@ -184,6 +190,9 @@ Test(config, takes_who_may_use_nfs)
 	snprintf(text, sizeof(text), access, "nfs = yes\nnfs_address = 10.1.0.50");
 	cr_assert_lt(parse(text), 0);
 	cr_assert_not_null(strstr(why, "such as 10.1.0.50/24"), "%s", why);
+	snprintf(text, sizeof(text), access, "nfs = yes\nnfs_address = 2001:db8:1::50/64");
+	cr_assert_lt(parse(text), 0);
+	cr_assert_not_null(strstr(why, "cannot be IPv6"), "%s", why);
 	snprintf(text, sizeof(text), access, "mount = /m\nnfs_address = 10.1.0.50/24");
 	cr_assert_lt(parse(text), 0);
 	cr_assert_not_null(strstr(why, "add nfs = yes"), "%s", why);
