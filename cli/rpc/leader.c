@@ -55,6 +55,13 @@ static void say_nobody(const struct ctl *c, const struct outcome *outcome)
 		        config->hint[i].addr, verdict(&outcome[i]));
 	if (c->keys && c->keys->unread[0])
 		fprintf(stderr, "this command has no certificate: %s\n", c->keys->unread);
+	for (unsigned i = 0; i < config->hints; i++) {
+		if (outcome[i].rc != -EPERM || outcome[i].reason != HELLO_NO_REVOKED)
+			continue;
+		fputs("if this machine was removed from the cluster, see the end of "
+		      "how-to/replace-a-machine.md\n", stderr);
+		return;
+	}
 	if (all_refuse(outcome, config->hints) &&
 	    (outcome[0].reason == HELLO_NO_RELEASE || ask_blames_cert(outcome[0].reason)))
 		return; /* they run, and have said what to do */

@@ -269,6 +269,25 @@ static bool is_no_clone(struct setup *s)
 	return good;
 }
 
+/* A machine that was removed while it was off still has its configuration. */
+static bool is_not_shut_out(struct setup *s)
+{
+	int rc = -EHOSTUNREACH;
+
+	for (unsigned i = 0; i < s->ctl.config->hints && rc < 0; i++) {
+		const struct config_hint *h = &s->ctl.config->hint[i];
+		json_t *reply = NULL;
+
+		rc = ask(s->ctl.ask, h->id, h->addr, h->id, "stats", NULL, NSEC_SEC, &reply);
+		json_decref(reply);
+		if (rc == -EPERM && ask_reason(s->ctl.ask) == HELLO_NO_REVOKED)
+			return setup_fail("this machine is configured for that cluster, which has revoked its "
+			                  "certificate, and the token is not used. If the machine was removed, "
+			                  "empty it first: see the end of how-to/replace-a-machine.md");
+	}
+	return true;
+}
+
 static bool begin(struct setup *s, const struct token *t)
 {
 	struct joining *j = mem_new(sizeof(*j));
@@ -288,6 +307,8 @@ static enum ctl_exit join(struct setup *s, const struct token *t)
 	if (configured && (!setup_load(s, s->path) || !is_same_cluster(s, t) || !is_no_clone(s)))
 		return CTL_FAILED;
 	if (configured && !files_exist(s->mark, NULL)) {
+		if (!is_not_shut_out(s))
+			return CTL_FAILED;
 		setup_say(s, "this machine is in that cluster already: nothing is changed, and the token is "
 		             "not used");
 		return setup_end(s, CTL_OK, false, NULL);

@@ -17,6 +17,8 @@ struct removal {
 	bool admins_unsure; /* they may be those of another machine with that host name */
 };
 
+static const char switch_off[] = "switch it off, and repeat this command";
+
 static server_id_t id_of(const json_t *o)
 {
 	return (server_id_t)ctl_number(o, "id");
@@ -157,12 +159,32 @@ static bool is_not_needed(const struct removal *r)
 	return true;
 }
 
+/* An interrupted removal has revoked the certificate that leave would need there. */
+static bool can_leave(const struct removal *r)
+{
+	const char *name = ctl_text(r->machine, "host_name");
+	bool revoked = false;
+	const json_t *cert;
+	size_t i;
+
+	json_array_foreach(cert_list(r), i, cert) {
+		if (!ctl_is(cert, "machine", name) || ctl_number(cert, "kind") != SERVER_ADMIN)
+			continue;
+		if (!ctl_is(cert, "state", "revoked"))
+			return true;
+		revoked = true;
+	}
+	return !revoked;
+}
+
 static bool may_go(struct removal *r)
 {
+	static const char leave[] =
+		"run distcloud leave there. If only a disk is dead, see distcloud disk replace";
 	const json_t *server;
 	size_t i;
 
-	if (!is_silent(r, "run distcloud leave there. If only a disk is dead, see distcloud disk replace"))
+	if (!is_silent(r, can_leave(r) ? leave : switch_off))
 		return false;
 	json_array_foreach(r->servers, i, server)
 		if (is_here(r, id_of(server)))
@@ -244,15 +266,14 @@ static bool drop(struct removal *r, const char *kind)
  * forgotten. Core servers keep their certificates to the end: their disks may yet be needed. */
 static enum ctl_exit carry_out(struct removal *r)
 {
-	static const char again[] = "switch it off, and repeat this command";
 	enum ctl_exit code = CTL_FAILED;
 
-	if (!is_silent(r, again) || !retire_drain(&r->s, r->servers, false))
+	if (!is_silent(r, switch_off) || !retire_drain(&r->s, r->servers, false))
 		return CTL_FAILED;
 	if (revoke_admins(r))
 		code = has_kind(r, "hint") ? votes_place(&r->s, goes) : CTL_OK;
-	if (code == CTL_OK &&
-	    !(drop(r, "access") && retire_wait(&r->s, r->servers) && is_silent(r, again) && drop(r, "core")))
+	if (code == CTL_OK && !(drop(r, "access") && retire_wait(&r->s, r->servers) &&
+	                        is_silent(r, switch_off) && drop(r, "core")))
 		code = CTL_FAILED;
 	if (code != CTL_OK)
 		(void)setup_fail("machine remove has not finished: repeat it, and it goes on");

@@ -173,6 +173,16 @@ def format_misses_certificate(host):
     host.run(f"cp /run/before {CONFIG}; rm -r /srv/two")
 
 
+def shut_out(first, third):
+    """As when a machine comes back whose removal has begun."""
+    (admin,) = [c["id"] for c in first.json("cert show")["certs"] if c["kind"] == "admin" and c["machine"] == "n1"]
+    first.run(f"distcloud cert revoke {admin}")
+    first.says("distcloud machine remove --yes n1", "answers: switch it off", well=FAILED)
+    command = f"distcloud join {first.invite()}"
+    wait_for("join's refusal", lambda: "has revoked its certificate" in third.run(command, (0, *FAILED)), 120, 0.5)
+    wait_for("leave's remedy", lambda: "replace-a-machine.md" in third.run("distcloud --timeout 2s leave", FAILED), 120, 0.5)
+
+
 def story(cities):
     first, second, third = cluster(cities, ("--page 192.0.2.0/24", "--nfs 198.51.100.0/24,10.0.0.0/8", "--site far"))
     serves_page_and_nfs(first, second)
@@ -189,6 +199,7 @@ def story(cities):
     second.run("rmdir /srv/two /srv/three")
     writer.finish(third)
     expect(valid_certs(first) == [11, 18, 19, 31, 38, 39], f"leave has left {valid_certs(first)}")
+    shut_out(first, third)
 
 
 # --- replace ---
