@@ -171,7 +171,7 @@ int state_dir_write(const char *dir, const char *name, const void *bytes, size_t
 /* Length of the text in buf, which gets a NUL behind it; a negative errno. */
 static int read_identity(const char *path, char buf[IDENTITY_BYTES])
 {
-	int fd = open(path, O_RDONLY | O_CLOEXEC), rc;
+	int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC), rc;
 
 	if (fd < 0)
 		return -errno;
@@ -343,7 +343,7 @@ int state_dir_read_hints(const char *dir, struct hint_list *out)
 
 	*out = (struct hint_list){0};
 	snprintf(path, sizeof(path), "%s/hints", dir);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
+	fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 	if (fd < 0)
 		return -errno;
 	n = (int)read(fd, bytes, sizeof(bytes));

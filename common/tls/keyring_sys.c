@@ -71,7 +71,7 @@ static int load_file(struct keyring *k, const char *dir, const struct file *f)
 {
 	char *path = mem_printf("%s/%s", dir, f->name);
 	uint8_t *bytes = mem_new(PART_BYTES_MAX);
-	const int fd = open(path, O_RDONLY | O_CLOEXEC);
+	const int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC); /* a pipe would wait for a writer */
 	const ssize_t len = fd < 0 ? -1 : read(fd, bytes, PART_BYTES_MAX);
 	const int rc = len < 0 ? -errno : parse(k, f->part, (struct span){bytes, (uint32_t)len});
 

@@ -35,6 +35,11 @@ def delete(path):
     (shutil.rmtree if os.path.isdir(path) else os.remove)(path)
 
 
+def pipe(path):
+    os.mkfifo(f"{path}.pipe")
+    os.rename(f"{path}.pipe", path)
+
+
 def reloaded(server):
     expect("a reload", reload(server), "")
 
@@ -46,7 +51,7 @@ def goes_on(writer, what):
 
 
 def contents(server):
-    return [os.path.exists(path) and read(path) for path in (f"{server.directory}/{name}" for name in NEEDED)]
+    return [os.path.isfile(path) and read(path) for path in (f"{server.directory}/{name}" for name in NEEDED)]
 
 
 def previous_release(cluster, server, writer):
@@ -71,6 +76,7 @@ def previous_release(cluster, server, writer):
 def each_file(server, writer):
     before = contents(server)
     cases = [(name, damage) for name in (*NEEDED, "hints") for damage in (empty, garble, delete)]
+    cases += [(name, pipe) for name in (*NEEDED, "hints")]
     for i, (name, damage) in enumerate([*cases, ("tls", delete), ("tls", delete), ("lock", delete), ("", delete), ("", delete)]):
         wait_for(f"the file {name}", lambda: os.path.exists(f"{server.directory}/{name}"))
         damage(f"{server.directory}/{name}")
