@@ -376,6 +376,13 @@ static void recv_projects(struct monitor *m, struct span bytes)
 	m->projects_heard = m->now;
 }
 
+/* A silent server that the leader's summary no longer names was removed, so its outage ends here. */
+static void give_up_removed(struct monitor *m)
+{
+	FOR_EACH_MEMBER(m, s)
+		s->given_up |= s->listed != m->now && !is_hint(m, s->shown.id) && !member_heard(m, s);
+}
+
 static void recv_summary(struct monitor *m, struct span bytes)
 {
 	struct summary summary;
@@ -398,6 +405,7 @@ static void recv_summary(struct monitor *m, struct span bytes)
 			s->leader_misses = !e->up;
 			s->listed = m->now;
 		}
+		give_up_removed(m);
 	}
 	mem_free(roster);
 }

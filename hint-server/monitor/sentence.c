@@ -215,7 +215,8 @@ MEMBER_TEST(fenced, p->fenced && !p->silent)
 MEMBER_TEST(expired, p->expired && !p->silent && !p->restarts && !p->fenced)
 MEMBER_TEST(disk_slow, p->disk_ms > 0)
 MEMBER_TEST(started_unseen, w->e->hints_down && s->heard && s->heard - s->shown.figures.up_ms > w->e->began)
-MEMBER_TEST(writer_gone, s->shown.kind == SERVER_ACCESS && (p->anew || p->away || started_unseen(w, s)))
+MEMBER_TEST(writer_gone, s->shown.kind == SERVER_ACCESS &&
+                         (p->anew || p->away || (p->expired && !member_heard(w->m, s)) || started_unseen(w, s)))
 
 /* The sites for all of whose servers the test holds. */
 static uint64_t whole_sites(const struct words *w, member_test *test)

@@ -55,7 +55,7 @@ struct member {
 	/* episode.c */
 	struct part part[EPISODES_MAX]; /* by the episode's slot */
 	int64_t closed;        /* its waits that ended before have their record */
-	bool given_up;         /* an episode has ended without its return */
+	bool given_up;         /* an episode has ended without its return, or it was removed */
 };
 
 /* An incident that has no record yet: one cause, and what follows from it. */

@@ -327,6 +327,37 @@ void scenario_reports_apart(struct cluster *c)
 	stage_end(c);
 }
 
+static void forget(struct cluster *c, struct client *a, server_id_t id)
+{
+	struct node *leader = stage_need_leader(c);
+	bool pardoned;
+
+	stage_expect(c, hint_forget(leader->hint, id, &pardoned) == STATUS_OK, "it can be forgotten");
+	node_after(leader);
+	work(c, a, 2 * SETTLED);
+}
+
+/* One hypervisor is removed while its incident goes on, and one long after that has its record. */
+void scenario_reports_removed(struct cluster *c)
+{
+	struct client *a = begin(c);
+	struct view *v;
+
+	stage_crash(c, cluster_access_id(2), true);
+	work(c, a, 20 * NSEC_SEC);
+	forget(c, a, cluster_access_id(2));
+	expect_incidents(c, 1, "Access server 251 in site2 did not answer.", LOSS_UNKNOWN);
+	v = monitor_view(stage_hint(c, 1)->monitor);
+	stage_expect(c, v->servers == c->nodes - 1, "the page and the metrics no longer have it");
+	view_free(v);
+
+	stage_crash(c, cluster_access_id(3), true);
+	stage_wait(c, 620 * NSEC_SEC);
+	expect_incidents(c, 2, "Access server 351 in site3 did not answer.", LOSS_UNKNOWN);
+	forget(c, a, cluster_access_id(3));
+	expect_incidents(c, 3, "Access server 351 in site3 had its session expired.", LOSS_UNKNOWN);
+}
+
 /* First one after the other, which is no outage of all. */
 void scenario_reports_hints_down(struct cluster *c)
 {
