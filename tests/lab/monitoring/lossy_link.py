@@ -45,8 +45,8 @@ def writing(machine):
 
 def chooses_bbr(a, b):
     for way in ("sport", "le", ":7200"), ("dport", "le", ":7200"):
-        used = hosts.algorithms(a.name, "not", "dst", a.address, "and", *way)
-        expect(used == {"bbr"}, f"connections with {way} use {used}")
+        wait_for(f"all connections with {way} to use BBR",     # one that is not accepted yet has the default
+                 lambda: hosts.algorithms(a.name, "not", "dst", a.address, "and", *way) == {"bbr"})
     expect(hosts.algorithms(a.name, "dst", a.address) == {"reno"}, "the machine's default is not left alone in the site")
     expect(hosts.algorithms(b.name, "not", "dst", b.address) == {"reno"}, "the route's lock does not hold")
     expect("net.no_bbr" not in a.log("core") and b.log("core").count("net.no_bbr") == 1, b.log("core"))
@@ -60,21 +60,25 @@ def warned(machine):
     return found
 
 
+def metrics_with_problems(machine):
+    """None while one is missing. Each hint server judges the links at its own times, and status asks the leader."""
+    metrics = run(netns.inside(machine.name, [sys.executable, "-c", FETCH]))
+    problems = [line for line in metrics.splitlines() if line.startswith("distcloud_problem{")]
+    wanted = ('code="link-lossy"', 'culprit="hiroshima to nara"'), ('code="no-bbr"', "modprobe tcp_bbr")
+    return metrics if all(any(code in line and words in line for line in problems) for code, words in wanted) else None
+
+
 def names_loss(a, b, c, dead):
     """b loses so little that only its lack of BBR makes it matter."""
     dead.link(loss=1)
     a.link(there={"loss": 0.02})
     b.link(there={"loss": 0.003})
     with writing(a), writing(b), writing(c):
-        wait_for("status to name four ways and a server", lambda: len(warned(c)) == len(LOSSY) + 1, 120, 1)
-        found = warned(c)
-        metrics = run(netns.inside(c.name, [sys.executable, "-c", FETCH]))
+        found = wait_for("status to name four ways and a server", lambda: len(w := warned(c)) == len(LOSSY) + 1 and w, 120, 1)
+        metrics = wait_for("the metrics to name a way and the remedy for the server", lambda: metrics_with_problems(c), 60, 1)
     print(*found.values(), sep="\n")
     percent = float(re.search(r"loses ([\d.]+) %", found["hiroshima to nara"]).group(1))
     expect(0.5 < percent < 4, f"it loses 2 %: {found}")
-    for labels in ('code="link-lossy"', 'culprit="hiroshima to nara"'), ('code="no-bbr"', "modprobe tcp_bbr"):
-        expect(any(line.startswith("distcloud_problem{") and all(label in line for label in labels)
-                   for line in metrics.splitlines()), f"no problem with {labels} in\n{metrics}")
 
     def share(sender):
         lost, sent = (float(re.search(f'^distcloud_link_{what}_packets_total{{from="{sender}",to="kanazawa"}} (.*)',
@@ -103,13 +107,13 @@ def names_costs(a, c):
         netns.sysctl(machine.name, [f"net.ipv4.{key}=4096 65536 131072"])
     found = check(c)
     print(*found["warnings"], sep="\n")
-    says(found, "warnings", ("servers of 10.2.0.1 in kanazawa use reno", "Mbit/s", "modprobe tcp_bbr there"),
-         ("buffers on 10.1.0.1 in hiroshima", "Mbit/s", "tcp_wmem from 131072 to"),
-         ("buffers on this machine", "Mbit/s", "tcp_rmem from 131072 to"))
     far = found["sites"]["hiroshima"]
     least = far["least_rtt_us"]
     expect(0 < least <= far["rtt_us"], f"TCP's round trip is not below that of a question: {far}")
-    says(found, "warnings", ("buffers on 10.1.0.1", f"{8 * 65536 / least:.0f} Mbit/s, at a round trip of {least / 1000:.1f} ms"))
+    limit = f"{8 * 65536 / least:.0f} Mbit/s, at a round trip of {least / 1000:.1f} ms"
+    says(found, "warnings", ("servers of 10.2.0.1 in kanazawa use reno", "Mbit/s", "modprobe tcp_bbr there"),
+         ("buffers on 10.1.0.1 in hiroshima", limit, "tcp_wmem from 131072 to"),
+         ("buffers on this machine", "Mbit/s", "tcp_rmem from 131072 to"))
     expect([found["network"]["congestion"], *(found["sites"][s]["congestion"] for s in ("hiroshima", "kanazawa"))] ==
            ["bbr", "bbr", "reno"], f"{found}")
     for available, remedy in ("reno cubic", "run modprobe tcp_bbr"), ("reno cubic bbr", "add bbr to net.ipv4.tcp_allowed"):
