@@ -7,12 +7,12 @@ usage: incidents.py BINDIR DIRECTORY
 
 import json
 import os
-import signal
 import sys
 import time
 
 import lab_paths  # noqa: F401
 from cluster import Cluster, main_guard, wait_for
+from successors import reload
 from watching import Writer, expect
 
 HOST = os.uname().nodename
@@ -44,7 +44,8 @@ def test(cluster):
     reloads = []
     for number in range(1, RELOADS + 1):
         began = time.time()
-        access.process.send_signal(signal.SIGHUP)
+        said = reload(access)   # until it has ended, the keeper refuses the next one
+        expect(not said, said)
         wait_for(f"reload {number} to be an incident of its own",
                  lambda: len(incidents(cluster, f"Access server {access.id} on {HOST} in {access.site} restarted.")) == number)
         reloads.append((began, time.time()))
