@@ -83,9 +83,10 @@ def quota_is_used_up(cluster):
     cluster.distcloud("project", "create", "full", "--quota", "8M")
     path = f"{cluster.mount(cluster.sites[0])}/full/image"
     subprocess.run(["dd", "if=/dev/urandom", f"of={path}", "bs=1M", "count=20", "conv=fsync"], stderr=subprocess.DEVNULL)
-    status, _ = rings(cluster, "ProjectAtQuota", "project-full", "full")
-    expect(status["health"] == "healthy", f"one project makes the cluster {status['health']}")
-    expect("project full has used 100 %" in headline(cluster), f"top says: {headline(cluster)}")
+    rings(cluster, "ProjectAtQuota", "project-full", "full")
+    wait_for("a healthy cluster with a full project",   # a replica that was slow for a moment is repaired first
+             lambda: (s := cluster.status())["health"] == "healthy" and any(c["code"] == "project-full" for c in s["checks"]), 60, 0.3)
+    wait_for("top to name the project", lambda: "project full has used 100 %" in headline(cluster), 60, 0.3)
     cluster.distcloud("project", "set", "full", "--quota", "8400K")
     rings(cluster, "Warning", "project-nearly-full", "full")
     os.unlink(path)
