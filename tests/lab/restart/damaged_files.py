@@ -5,6 +5,7 @@ on its mount meets no error, and the files are written again. While no server ca
 usage: damaged_files.py BINDIR DIRECTORY [COMMIT]     COMMIT: a release whose keeper and server come first
 """
 
+import json
 import os
 import shutil
 import signal
@@ -54,6 +55,19 @@ def contents(server):
     return [os.path.isfile(path) and read(path) for path in (f"{server.directory}/{name}" for name in NEEDED)]
 
 
+def wait_for_trust(cluster):
+    """A new certificate revokes the one before only once it is used. All servers then write their trust anew."""
+    def is_stored():
+        view = json.loads(cluster.distcloud("--json", "cert", "show"))
+        return all(c["state"] == "valid" and c.get("tls", {}).get("stored_version") == view["version"]
+                   for c in view["certs"] if c["kind"] != "admin")
+    wait_for("all servers to store the trust", is_stored)
+
+
+def wait_for_status(cluster, words):
+    wait_for(f"status to say '{words}'", lambda: words in cluster.distcloud("status", well=(0, 1)))
+
+
 def previous_release(cluster, server, writer):
     """It passes nothing on, so the new program needs the files. Each remedy is followed."""
     install(server, f"{cluster.bindir}/distcloud-access")
@@ -69,6 +83,7 @@ def previous_release(cluster, server, writer):
             write(f"{server.directory}/identity", identity)
         else:
             cluster.distcloud("cert", "issue", server.config)
+            wait_for_trust(cluster)
         goes_on(writer, f"a refused reload without {name}")
     reloaded(server)
 
@@ -82,12 +97,14 @@ def each_file(server, writer):
         damage(f"{server.directory}/{name}")
         (kill if i % 2 else reloaded)(server)
         goes_on(writer, f"{damage.__name__} {name}")
-        wait_for(f"the files after {damage.__name__} {name}", lambda: contents(server) == before)
+        wait_for(f"the files after {damage.__name__} {name}",
+                 lambda: contents(server) == before and os.path.isfile(f"{server.directory}/hints"))
 
 
 def other_contents(cluster, server, writer):
     stale = contents(server)
     cluster.distcloud("cert", "renew", str(server.id))
+    wait_for_trust(cluster)
     for name, old in zip(NEEDED, stale):    # a backup is put back, whose certificate is revoked
         write(f"{server.directory}/{name}", old)
     kill(server)
@@ -100,7 +117,7 @@ def other_contents(cluster, server, writer):
     reloaded(server)
     goes_on(writer, "another server's files")
     expect("another server's files", contents(server), contents(core))
-    says("status", cluster.distcloud("status", well=(0, 1)), "is another server's now")
+    wait_for_status(cluster, "is another server's now")
     for name, text in zip(NEEDED, own):
         write(f"{server.directory}/{name}", text)
 
@@ -111,8 +128,8 @@ def read_only(server, writer):
     run(["mount", "--bind", "-o", "ro", server.directory, server.directory])
     kill(server)
     goes_on(writer, "a read-only directory")
-    says("status", server.cluster.distcloud("status", well=(0, 1)), "cannot keep its certificate")
-    run(["umount", server.directory])
+    wait_for_status(server.cluster, "cannot keep its certificate")
+    run(["umount", "--lazy", server.directory])     # the server keeps trying to write there
     empty(server.config)
     kill(server)
     goes_on(writer, "an empty configuration")
