@@ -15,11 +15,12 @@ import time
 import lab_paths  # noqa: F401
 from cluster import Cluster, Failure, main_guard, wait_for
 from posix_calls import expect
-from successors import kill, reload
+from successors import kill, reload, stats
 
 TWO = "two" in sys.argv[3:]
 VALID_FOR = 4.5
 SILENT_FOR = 1.0 if TWO else VALID_FOR
+YES_FOR = 0.9 if TWO else VALID_FOR / 2     # at least, after a heartbeat was answered
 SIGNAL_TAKES = 0.1      # and an answer that was on its way
 
 
@@ -64,7 +65,7 @@ def until_no(server, since, limit, meanwhile=lambda: None):
     answers = during(server, go_on) + [quorate(server)]
     expect("late answers with yes", [round(began - since, 2) for began, _, yes in answers
                                      if yes and began > since + limit + SIGNAL_TAKES], [])
-    return min(ended for _, ended, yes in answers if not yes) - since
+    return min(ended for _, ended, yes in answers if not yes)
 
 
 def restarts(server):
@@ -78,11 +79,13 @@ def restarts(server):
 
 
 def no_successor(server):
+    began, answered = time.monotonic(), stats(server)["session"]["answered"]
+    wait_for("two more heartbeats", lambda: stats(server)["session"]["answered"] >= answered + 2, every=0.01)
     os.kill(server.main_pid(), signal.SIGSTOP)
     os.kill(server.pid(), signal.SIGKILL)
-    first_no = until_no(server, time.monotonic(), SILENT_FOR)
+    first_no = until_no(server, time.monotonic(), SILENT_FOR) - began
     os.kill(server.main_pid(), signal.SIGCONT)
-    if first_no < SILENT_FOR / 3:
+    if first_no < YES_FOR:
         raise Failure(f"no after {first_no:.2f} s, while the session was valid")
     serves(server)
 
