@@ -118,8 +118,8 @@ int config_take_nfs_address(struct parser *p, const char *value)
 	if (prefix_parse(value, a) == 0 && a->family == 4 && a->bits > 0 && a->bits < 32)
 		return 1;
 	if (strchr(value, ':') != strrchr(value, ':'))
-		return config_wrong(p, "nfs_address \"%s\": a floating IP cannot be IPv6; take the line out, and "
-		                    "let clients mount a server's own address", value);
+		return config_wrong(p, "nfs_address \"%s\": a floating IP cannot be IPv6; take the line "
+		                    "out, and let clients mount a server's own address", value);
 	return config_wrong(p, "nfs_address \"%s\": use an IPv4 address with the length of its network, such "
 	                    "as 10.1.0.50/24", value);
 }

@@ -36,7 +36,8 @@ TestSuite(entry_row, .init = up, .fini = down);
 
 static struct row_entry head_of(uint32_t len)
 {
-	return (struct row_entry){.ino = INO, .request = 5, .off = 9000, .len = len, .skip = SKIP, .owed = true};
+	return (struct row_entry){
+		.ino = INO, .request = 5, .off = 9000, .len = len, .skip = SKIP, .owed = true};
 }
 
 static struct row_entry *write_row(uint32_t len, bool hold)
