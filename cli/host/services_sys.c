@@ -92,7 +92,9 @@ static void become_server(const char *config_path, const char *name, const struc
 	dup2(nothing, STDIN_FILENO);
 	dup2(log, STDOUT_FILENO);
 	dup2(log, STDERR_FILENO);
-	closefrom(STDERR_FILENO + 1);
+	/* The command's lock lasts until this is the server, or a repeated command would start a second one. */
+	if (close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_CLOEXEC) < 0)
+		closefrom(STDERR_FILENO + 1);
 	snprintf(file, sizeof(file), PID_DIR "/%s.pid", name);
 	snprintf(text, sizeof(text), "%d\n", getpid());
 	/* A core server asks for this itself, but only root may. It lasts through exec. */
