@@ -201,7 +201,7 @@ def main(test, prepare=None):
         try:
             test(cities)
         except Failure as e:
-            raise Failure(f"{cities.logs()}\n{e}") from None
+            raise Failure(f"{e}\n--- the servers' logs\n{cities.logs()}") from None
     try:
         code = main_guard(guarded, Cluster(sys.argv[1], sys.argv[2], sites=0), prepare and (lambda _: prepare(cities)))
     finally:

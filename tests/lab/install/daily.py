@@ -59,9 +59,7 @@ def answered(host, command, answer):
 
 
 def killed_after(host, command, words):
-    host.run("rm -f /run/said")
-    host.run(f"{command} >/run/said 2>&1 & until grep -qs '{words}' /run/said; do kill -0 $! || grep '{words}' /run/said || "
-             "{ cat /run/said; exit 1; }; sleep 0.005; done; kill -9 $! || true")
+    killed_when(host, command, f"grep -q '{words}' /run/said")
 
 
 def stop(host, name):

@@ -127,7 +127,11 @@ def strange_files_stay(new, token):
 
 
 def killed_when(host, command, condition):
-    host.run(f"{command} >/dev/null 2>&1 & until {condition}; do kill -0 $!; done; kill -9 $!")
+    """strace stops the command after each sync and each wait for a child, so it cannot run away from a shell that is late.
+    Its output is in /run/said."""
+    host.run(f": >/run/said; strace -D -qq -o /dev/null -e trace=fsync,wait4 -e inject=fsync,wait4:signal=STOP env {command} "
+             f">/run/said 2>&1 & until {condition}; do kill -CONT $! || {condition} || {{ cat /run/said; exit 1; }}; "
+             "sleep 0.005; done; kill -9 $! || true")
 
 
 def faketime():

@@ -20,6 +20,7 @@ mount -t overlay machine -o lowerdir={lower},upperdir={base}/changes/upper,workd
 cd {base}/root
 mount -t proc proc proc
 mount --rbind /dev dev
+mount -t tmpfs shm dev/shm     # names there have process ids, which other machines use too
 mount -t tmpfs run run
 PATH=$PATH:/usr/sbin mkfs.ext4 -q -E lazy_itable_init,lazy_journal_init,nodiscard {base}/data.img {size}
 mount -o loop,noinit_itable {base}/data.img {base}/data
