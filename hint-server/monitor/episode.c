@@ -294,6 +294,15 @@ static void judge_start(struct monitor *m)
 
 /* --- records --- */
 
+/* The outage of a server that this one has never heard began before it started. */
+static bool missed_beginning(const struct monitor *m, const struct episode *e)
+{
+	FOR_EACH_MEMBER(m, s)
+		if (s->part[e->slot].expired && !s->heard)
+			return true;
+	return m->awake_since > e->began - SILENT_MS;
+}
+
 static void make_record(const struct monitor *m, const struct episode *e, bool over, struct incident *out)
 {
 	const int64_t offset = monitor_wall_ms(m) - m->now;
@@ -301,9 +310,7 @@ static void make_record(const struct monitor *m, const struct episode *e, bool o
 	*out = (struct incident){
 		.began_ms = e->began + offset, .ended_ms = e->ended + offset, .author = m->self};
 	sentence_write(m, e, over, out);
-	out->witness = e->cut_off                              ? WITNESS_CUT_OFF
-	               : m->awake_since > e->began - SILENT_MS ? WITNESS_PARTLY
-	                                                       : WITNESS_WHOLE;
+	out->witness = e->cut_off ? WITNESS_CUT_OFF : missed_beginning(m, e) ? WITNESS_PARTLY : WITNESS_WHOLE;
 }
 
 /* A server is stopped as soon as it is drained, and others may report that before the leader says why. */

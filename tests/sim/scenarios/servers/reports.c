@@ -358,6 +358,24 @@ void scenario_reports_removed(struct cluster *c)
 	expect_incidents(c, 3, "Access server 351 in site3 had its session expired.", LOSS_UNKNOWN);
 }
 
+/* As when the successor of a dead machine joins before that is removed. */
+void scenario_reports_newcomer(struct cluster *c)
+{
+	struct client *a = begin(c);
+	const server_id_t late = stage_hint(c, stage_need_leader(c) == stage_hint(c, 1) ? 3 : 1)->id;
+	const struct incident *list[JOURNAL_SLOTS];
+
+	stage_crash(c, cluster_access_id(2), true);
+	work(c, a, 20 * NSEC_SEC);
+	stage_reboot(c, late, false);
+	work(c, a, 20 * NSEC_SEC);
+	forget(c, a, cluster_access_id(2));
+	expect_incidents(c, 2, "restarted.", LOSS_NONE);
+	if (journal_list(stage_hint(c, 2)->journal, 0, list) == 2)
+		stage_expect(c, list[1]->loss == LOSS_UNKNOWN && strstr(list[1]->text, "did not answer"),
+		             "the outage keeps its record");
+}
+
 /* First one after the other, which is no outage of all. */
 void scenario_reports_hints_down(struct cluster *c)
 {
