@@ -13,7 +13,8 @@ struct row_entry *entry_row_put_damaged(struct ledger *l, uint64_t ino);
 
 /* Its fields are as they were put, and its data lies within its memory. The data itself is not checked. */
 bool entry_row_intact(const struct row_entry *row);
-bool entry_row_names_its_file(const struct row_entry *row); /* `ino` is right, whatever else is damaged */
+/* The low half of `ino` is right, whatever else is damaged. The caller has to know that file. */
+bool entry_row_names_its_file(const struct row_entry *row);
 
 /* Of an intact write: its data, with a reference, and the hash64() which that should have. */
 struct slice entry_row_data(const struct row_entry *row, uint64_t *sum);

@@ -58,9 +58,8 @@ void entries_inherit(struct volume *v)
 	for (size_t i = 0; i < rows.n; i++) {
 		struct row_entry *row = rows.row[i];
 
-		if (entry_row_names_its_file(row)) {
-			f = file_get(v, row->ino);
-			CHECK(f->ledger.inherited);
+		f = entry_row_names_its_file(row) ? file_find(v, row->ino) : NULL;
+		if (f && f->ledger.inherited) {
 			(void)append(f, row);
 		} else {
 			ledger_drop(l, row);

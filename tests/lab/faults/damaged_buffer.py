@@ -27,7 +27,8 @@ OLD = b"o" * 65536
 BUFFERS_FROM = 4 << 30      # in the keeper's memory; the copies before that are not used any more
 INLINE_MAX = 952            # ... but for those of writes up to this length, in the ledger
 NO_BUFFER = 0xffffffff
-FIELDS = {"file": (-16, 1), "offset": (0, 4096), "length": (8, 1 << 50)}     # where, from `off`, and which bit changes
+# Where, from `off`, and which bit changes.
+FIELDS = {"file": (-16, 1), "file-high": (-16, 1 << 40), "offset": (0, 4096), "length": (8, 1 << 50)}
 
 
 def places_of(fd, mark, at):
@@ -147,7 +148,8 @@ def test(cluster):
     # Only a successor reads these.
     accepted_writes(cluster, {f"{field}-{length}": (at, length, field) for field, at in (("length", 12345), ("offset", 23456))
                               for length in (300, 3000)}, kill)
-    accepted_writes(cluster, {"stray": (34567, 3000, "file")}, kill)
+    for field, at in ("file", 34567), ("file-high", 45678):
+        accepted_writes(cluster, {f"stray-{field}": (at, 3000, field)}, kill)
 
 
 if __name__ == "__main__":
