@@ -1,8 +1,13 @@
 /* server drain, server undrain, site remove, site restore; server forget. */
 #include "cli/commands/commands.h"
 
+#include "common/base/clock.h"
+
 #include <stdio.h>
 #include <stdlib.h>
+
+#define ASK_EVERY (200 * NSEC_MSEC)
+#define SESSION_ENDS_WITHIN (60 * NSEC_SEC)
 
 static const char drained[] = "its replicas move to other core servers in the background, and clients go on; "
                               "distcloud status says how many files are left, distcloud server list when it "
@@ -23,12 +28,27 @@ static void say_changed(const char *what, const json_t *reply, const char *done)
 		printf("%s: %s\n", what, pardoned);
 }
 
+/* A server that the status calls down keeps its session for some seconds. */
+static int ask_after_session(struct ctl *c, const char *verb, json_t *args, json_t **reply)
+{
+	const nsec_t end = clock_boottime() + c->timeout + SESSION_ENDS_WITHIN;
+	int rc;
+
+	while ((rc = ctl_ask_leader(c, verb, args, reply)) == -EREMOTEIO &&
+	       json_is_true(json_object_get(*reply, "silent")) && clock_boottime() < end) {
+		json_decref(*reply);
+		*reply = NULL;
+		ask_pause(c->ask, ASK_EVERY);
+	}
+	return rc;
+}
+
 /* Sends an order to the leader. `args` are released; `done` is printed on success. */
 static enum ctl_exit order(struct ctl *c, const char *verb, const char *what, json_t *args, const char *done)
 {
 	enum ctl_exit code = CTL_OK;
 	json_t *reply = NULL;
-	int rc = ctl_ask_leader(c, verb, args, &reply);
+	int rc = ask_after_session(c, verb, args, &reply);
 
 	if (rc < 0) {
 		if (rc == -EREMOTEIO)
@@ -181,7 +201,8 @@ static const char server_forget_help[] =
 	"usage: distcloud server forget ID\n\n"
 	"Removes an access server that was stopped for good from status and server list. Files that it had\n"
 	"open for writing are recovered without waiting for it. This also works for a core server that is\n"
-	"drained. It is refused while the server runs. A server that is started again is listed again.\n"
+	"drained. It is refused while the server runs, and waits for the session of one that has just\n"
+	"stopped. A server that is started again is listed again.\n"
 	"\n"
 	"It also lifts the ban on others that were started with this number while the server ran.\n";
 

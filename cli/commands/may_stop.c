@@ -129,6 +129,7 @@ static bool has_problem(const json_t *status, const json_t *server, const char *
 static bool is_out_of_service(const json_t *status, const json_t *server)
 {
 	return has_problem(status, server, "core-down") || has_problem(status, server, "core-down-draining") ||
+	       has_problem(status, server, "disk-replaced") ||
 	       has_problem(status, server, "disk-blank") ||
 	       (has_problem(status, server, "disk-hangs") && !has_problem(status, server, "core-full") &&
 	        !has_problem(status, server, "disk-starved"));

@@ -127,8 +127,9 @@ static void say_holder(const json_t *why, struct verdict *v)
 	     ctl_number(holder, "id"), ctl_place(holder), ctl_number(why, "epoch"));
 	if (!is_up(holder)) {
 		v->wrong++;
-		tell(v, "- that server has no session (%s): others have the file as soon as its lease has "
-		     "ended, in a few seconds\n", ctl_text(holder, "state"));
+		tell(v, "- that server has no session (%s): others have the file as soon as they open it, "
+		     "which recovers it; if that server is gone for good: distcloud server forget %" PRIu64
+		     "\n", ctl_text(holder, "state"), ctl_number(holder, "id"));
 	}
 	if (json_object_get(why, "asked_back_ms")) {
 		v->wrong += ctl_number(why, "asked_back_ms") > 1000;

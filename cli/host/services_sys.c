@@ -15,6 +15,7 @@
 #define PID_DIR "/run/distcloud"
 #define LOOK_EVERY_US 20000
 #define LOOKS (300 * 50) /* five minutes, as in the units */
+#define KILLED_WITHIN_S 10u
 
 /* The units know only one file. */
 bool services_by_systemd(const char *config_path)
@@ -177,4 +178,47 @@ bool service_stop(const char *config_path, const char *name, const struct config
 		usleep(LOOK_EVERY_US);
 	return !files_in_use(server->directory) ||
 	       setup_fail("%s still runs: stop it, and repeat this command", name);
+}
+
+/* The stop job goes on when systemctl no longer waits for it. */
+static bool end_unit(const char *name, unsigned seconds)
+{
+	char unit[64], limit[16];
+	const char *const disable[] = {"systemctl", "--quiet", "disable", unit, NULL};
+	const char *const stop[] = {"timeout", limit, "systemctl", "--quiet", "stop", unit, NULL};
+	const char *const force[] = {"systemctl", "--quiet", "kill", "--signal=KILL", unit, NULL};
+
+	snprintf(unit, sizeof(unit), "distcloud@%s", name);
+	snprintf(limit, sizeof(limit), "%u", seconds);
+	(void)services_run(disable); /* it says itself why it fails */
+	if (services_run(stop) == 0)
+		return true;
+	(void)services_run(force);
+	snprintf(limit, sizeof(limit), "%u", KILLED_WITHIN_S);
+	return services_run(stop) == 0;
+}
+
+static bool ends_by(int signal, const char *config_path, const char *name, const struct config *server,
+                    unsigned seconds)
+{
+	const pid_t pid = started(config_path, name);
+
+	if (pid)
+		(void)kill(pid, signal);
+	for (unsigned i = 0; started(config_path, name) || files_in_use(server->directory); i++) {
+		if (i == seconds * (1000000 / LOOK_EVERY_US))
+			return false;
+		usleep(LOOK_EVERY_US);
+	}
+	return true;
+}
+
+bool service_end(const char *config_path, const char *name, const struct config *server, unsigned seconds)
+{
+	if (services_by_systemd(config_path) && !end_unit(name, seconds))
+		return false;
+	if (!started(config_path, name))
+		files_stop_server(server->directory);
+	return ends_by(SIGTERM, config_path, name, server, seconds) ||
+	       ends_by(SIGKILL, config_path, name, server, KILLED_WITHIN_S);
 }

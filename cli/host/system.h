@@ -60,6 +60,9 @@ int services_run(const char *const argv[]); /* its exit code; standard output go
 /* Both wait, and do nothing if it is so already. */
 bool service_start(const char *config_path, const char *name, const struct config *server);
 bool service_stop(const char *config_path, const char *name, const struct config *server);
+/* For a core server whose disk is given up: it is killed if it has not stopped after so long. False, without a
+ * message, if even that does not end it, as when it hangs on its disk. It is disabled either way. */
+bool service_end(const char *config_path, const char *name, const struct config *server, unsigned seconds);
 void service_say_log(const char *config_path, const char *name);
 
 /* --- programs_sys.c --- */

@@ -325,8 +325,9 @@ static bool rejoin_server(struct rejoin *j)
 	if (j->server.kind == SERVER_HINT)
 		return rejoin_hint(j);
 	if (core && !files_exist(j->server.directory, "identity"))
-		return setup_fail("%s has no core server: mount its disk, or format a new one",
-		                  j->server.directory);
+		return setup_fail("%s has no core server: mount its disk. If that is lost, mount a new "
+		                  "one, and run distcloud %s %s", j->server.directory,
+		                  j->name ? "disk replace" : "format", j->name ? j->name : j->file);
 	if (ctl_server_runs(entry))
 		return true;
 	/* A core server needs no restart to ask a hint server that it knows. */

@@ -8,6 +8,8 @@
 #include <stdio.h>
 
 #define REPEAT "disk replace has not finished: repeat it, and it goes on"
+#define STOPS_WITHIN_S 60u
+#define UNWELL_STOPS_WITHIN_S 2u
 
 /* --- what the old disk may be needed for --- */
 
@@ -132,6 +134,17 @@ static bool may_give_up_old(struct disk_work *w)
 	return !risk || ctl_has(&w->s->ctl, &option_accept_loss);
 }
 
+/* False if its process is left. It keeps its port, too. */
+static bool end_old(const struct disk_work *w)
+{
+	const struct disk *old = &w->old;
+	const bool unwell = is_unwell(w->status, disk_entry(w->status, old));
+
+	setup_say(w->s, "stopping core server %" PRIu32, old->server.id);
+	return service_end(w->s->path, old->name, &old->server,
+	                   unwell ? UNWELL_STOPS_WITHIN_S : STOPS_WITHIN_S);
+}
+
 /* --- in the same place --- */
 
 /* The first problem with data that the rebuild does not end, or else one that it does; NULL: none. */
@@ -219,8 +232,14 @@ static enum ctl_exit in_place(struct disk_work *w)
 		return CTL_FAILED;
 	if (!setup_confirm(s))
 		return CTL_DEGRADED;
-	if ((earlier || service_stop(s->path, d->name, &d->server)) && disk_format(w, true) &&
-	    disk_start(w)) {
+	if (!earlier && !end_old(w)) {
+		(void)setup_fail("nothing is formatted, since core server %" PRIu32 " hangs on its old disk "
+		                 "and cannot be ended. Mount the new disk on another directory, and run "
+		                 "distcloud disk replace %s DIRECTORY. Or reboot this machine, and repeat "
+		                 "the command", d->server.id, d->name);
+		return CTL_FAILED;
+	}
+	if (disk_format(w, true) && disk_start(w)) {
 		setup_unlock(s);
 		code = watch_rebuild(w);
 	}
@@ -254,7 +273,7 @@ static bool costs_nothing(const struct disk_work *w, const json_t *old)
 }
 
 /* The lock is given up meanwhile, since the drain may need a further disk. */
-static bool retire_old(struct disk_work *w)
+static bool retire_old(struct disk_work *w, bool *hangs)
 {
 	const struct disk *old = &w->old;
 	const json_t *entry = disk_entry(w->status, old);
@@ -264,8 +283,9 @@ static bool retire_old(struct disk_work *w)
 
 	setup_unlock(s);
 	setup_say(s, "draining core server %" PRIu32, old->server.id);
-	good = retire_drain(s, servers, costs_nothing(w, entry)) && retire_wait(s, servers) && setup_lock(s) &&
-	       service_stop(s->path, old->name, &old->server) && retire_revoke(s, w->certs, old->server.id) &&
+	good = retire_drain(s, servers, costs_nothing(w, entry)) && retire_wait(s, servers) && setup_lock(s);
+	*hangs = good && !end_old(w);
+	good = good && retire_revoke(s, w->certs, old->server.id) &&
 	       (!entry || retire_forget(s, old->server.id)) && disk_remove_line(s, old);
 	json_decref(servers);
 	return good;
@@ -275,6 +295,7 @@ static enum ctl_exit in_other_place(struct disk_work *w, const char *dir)
 {
 	const struct disk *old = &w->old;
 	struct setup *s = w->s;
+	bool hangs;
 
 	if (!disk_choose(w, dir))
 		return CTL_FAILED;
@@ -289,13 +310,17 @@ static enum ctl_exit in_other_place(struct disk_work *w, const char *dir)
 		return CTL_DEGRADED;
 	if (!disk_is_in_use(w) && !disk_add(w, true))
 		return CTL_FAILED;
-	if (!retire_old(w)) {
+	if (!retire_old(w, &hangs)) {
 		(void)setup_fail(REPEAT);
 		return CTL_FAILED;
 	}
 	files_remove(w->disk.server.directory, DISK_REBUILDING);
-	setup_say(s, "the disk is replaced: %s can be unmounted. Its old data is not erased",
-	          old->server.directory);
+	if (hangs)
+		setup_say(s, "the disk is replaced, but the old server hangs on %s: that can be unmounted once "
+		          "it answers, or after a reboot. Its old data is not erased", old->server.directory);
+	else
+		setup_say(s, "the disk is replaced: %s can be unmounted. Its old data is not erased",
+		          old->server.directory);
 	install_say_without_systemd(s);
 	return setup_end(s, CTL_OK, true, NULL);
 }

@@ -247,6 +247,17 @@ static void tell_if_removed(const struct conn *c, const struct msg_hello *h, enu
 	}
 }
 
+/* A new disk's certificate revokes that of the old one. A hint server should know that the old one has come. */
+static void show_revoked_core(const struct conn *c, const struct msg_hello *h)
+{
+	const struct tls_name *name = keys_of_peer(c);
+	enum hello_no_reason unused;
+
+	if (name && name->cluster == c->net->config.cluster && name->kind == SERVER_CORE &&
+	    h->kind == SERVER_CORE && name->id == h->server && c->net->ops.object)
+		(void)c->net->ops.object(c->net->ctx, h, &unused);
+}
+
 /* False if the greeting is accepted, otherwise says why not. */
 static bool objection(const struct conn *c, const struct msg *m, enum hello_no_reason *reason,
                       char why[REASON_BYTES])
@@ -260,6 +271,7 @@ static bool objection(const struct conn *c, const struct msg *m, enum hello_no_r
 		if (m->knows >= LEVEL_REASONS)
 			*reason = keys_reason(c);
 		tell_if_removed(c, h, reason, why);
+		show_revoked_core(c, h);
 		return true;
 	}
 	if (h->cluster != n->config.cluster) {

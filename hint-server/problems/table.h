@@ -68,10 +68,14 @@
 	  "the disk of {server} has lost data", \
 	  "empty its directory or mount a new disk there, and run distcloud disk replace {id} on " \
 	  "its machine") \
+	X(DISK_REPLACED, "disk-replaced", ERROR, DATA, \
+	  "{server} was started on a disk that has been replaced, and is refused", \
+	  "stop it, mount the disk that replaced that one, and start it; if that disk is lost, mount an " \
+	  "empty one and run distcloud disk replace {id} on its machine") \
 	X(DISK_HANGS, "disk-hangs", ERROR, SERVER, \
 	  "the disk of {server} has not answered for {n} s", \
-	  "check that disk and the kernel's log there; if it stays so, stop the server, mount a new " \
-	  "disk and run distcloud disk replace {id} on its machine") \
+	  "check that disk and the kernel's log there; if it stays so, leave it mounted, mount a new " \
+	  "disk on another directory and run distcloud disk replace {id} DIRECTORY on its machine") \
 	X(CORE_UNREACHABLE, "core-unreachable", CRITICAL, DATA, \
 	  "{server} cannot reach {peer} at {detail}{more}", \
 	  "open the core servers' ports to that machine, and check routes and NAT; its log has the " \
@@ -132,8 +136,9 @@
 	  "ask the leader; if there is none, start the missing hint servers") \
 	X(HINT_FOREIGN, "hint-foreign", ERROR, VOTES, \
 	  "{server} was formatted as a cluster of its own", \
-	  "stop it, empty its directory, and run distcloud format hint on its machine; if that machine " \
-	  "has no other server, first write [hint] sections for the other voters into its configuration") \
+	  "stop it, empty its directory, run distcloud format hint on its machine, and start it; if " \
+	  "that machine has no other server, first write [hint] sections for the other voters into its " \
+	  "configuration") \
 	X(HINT_NEW, "hint-new", ERROR, VOTES, \
 	  "{server} has a new directory and no vote yet", \
 	  "wait until it has the catalog, and replace no other hint server meanwhile") \
@@ -310,19 +315,23 @@
 	/* --- after a restore --- */ \
 	X(RESTORE_OPEN, "restore-open", ERROR, SPACE, \
 	  "the restore on hint server {n} is not finished, so deleting frees no space", \
-	  "run distcloud catalog rejoin on every machine, read the report in that server's " \
-	  "directory, then run distcloud catalog finish") \
+	  "run distcloud catalog rejoin TOKEN on every other machine (each with a token from distcloud " \
+	  "invite, or none without TLS), read the report in that server's directory, then run distcloud " \
+	  "catalog finish") \
 	X(NOT_REJOINED, "not-rejoined", ERROR, SERVER, \
 	  "{server} has not changed over to the restored catalog", \
-	  "run distcloud catalog rejoin on its machine; if that is lost: distcloud {retire}") \
+	  "run distcloud catalog rejoin TOKEN on its machine (with a token from distcloud invite, or " \
+	  "none without TLS); if that is lost: distcloud {retire}") \
 	X(RESTORE_ABSENT, "restore-absent", ERROR, PLACEMENT, \
 	  "{server} took no part in the restore", \
-	  "start it and run distcloud catalog rejoin on its machine; if its disk is lost: distcloud " \
-	  "disk replace {id} there, or distcloud server drain {id}") \
+	  "start it and run distcloud catalog rejoin TOKEN on its machine (with a token from distcloud " \
+	  "invite, or none without TLS); if its disk is lost, then also distcloud disk replace {id} " \
+	  "there, or distcloud server drain {id}") \
 	X(RESTORE_NEEDS_DISK, "restore-needs-disk", CRITICAL, DATA, \
 	  "{server} took no part in the restore, nor did one of another site: files on both wait", \
-	  "start it and run distcloud catalog rejoin on its machine; if it is lost, format a new disk " \
-	  "in its site under the id {id}, as how-to/two-sites-lost.md says: a drain cannot end before") \
+	  "start it and run distcloud catalog rejoin TOKEN on its machine (with a token from distcloud " \
+	  "invite, or none without TLS); if it is lost, format a new disk in its site under the id " \
+	  "{id}, as how-to/two-sites-lost.md says: a drain cannot end before") \
 	X(FILES_DAMAGED, "files-damaged", ERROR, PLACEMENT, \
 	  "{n}{or_more} {file has|files have} gaps since the restore, and cannot be read", \
 	  "the restore's report names them: delete them, or fill the gaps with distcloud file recover " \
@@ -330,7 +339,7 @@
 	/* --- certificates and releases --- */ \
 	X(CERT_REVOKED, "cert-revoked", WARNING, NOTHING, \
 	  "{server} has a revoked certificate", \
-	  "see distcloud cert issue --help, or take the server away") \
+	  "run distcloud cert issue {id} on its machine, and restart it; or take the server away") \
 	X(CERT_PENDING, "cert-pending", WARNING, NOTHING, \
 	  "{server} {detail}", \
 	  "see distcloud cert show") \

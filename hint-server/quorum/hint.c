@@ -198,6 +198,7 @@ nsec_t hint_tick(struct hint *h, nsec_t now)
 	node_woken(h, now);
 	next = MIN(next, voter_tick(h->voter, now));
 	voters_tick(h, now);
+	next = MIN(next, members_tick(h, now));
 	next = MIN(next, copies_tick(h, now));
 	next = MIN(next, relay_tick(h, now));
 	next = MIN(next, link_checks_tick(h, now));

@@ -212,8 +212,20 @@ static json_t *run_site_add(void *ctx, const json_t *args, enum status *status)
 	return hint_add_site_json(ctx, args, status);
 }
 
+static json_t *refuse_running(const struct hint *h, server_id_t server, enum status *status)
+{
+	const struct sess *s = sessions_of_server(h, server);
+	const bool silent = s && (relay_lost(h, server) || !evidence_alive(h, s));
+	json_t *o = admin_refuse(status, STATUS_BUSY,
+	                         silent ? "it is not heard, but its session still runs: wait some seconds"
+	                                : "it runs: stop it first");
+
+	admin_put_bool(o, "silent", silent);
+	return o;
+}
+
 /* {"server": id} -> {"changed": false if it is so already, "pardoned": some were refused under that id, and may
- * come again, "missed": the server itself still is} */
+ * come again, "missed": the server itself still is}. A refusal has "silent" if only its session is left. */
 static json_t *run_forget(void *ctx, const json_t *args, enum status *status)
 {
 	server_id_t server = (server_id_t)json_integer_value(json_object_get(args, "server"));
@@ -230,7 +242,7 @@ static json_t *run_forget(void *ctx, const json_t *args, enum status *status)
 		return admin_refuse(status, s, "it may have replicas of files: distcloud server drain, then "
 		                    "wait until it is drained");
 	if (s == STATUS_BUSY)
-		return admin_refuse(status, s, "it runs: stop it first, and wait some seconds");
+		return refuse_running(ctx, server, status);
 	if (s != STATUS_OK && s != STATUS_EXISTS)
 		return admin_refuse(status, s, "this hint server does not lead");
 	o = json_object();

@@ -42,7 +42,7 @@ static void judge_voter(const struct hint *h, const struct hint_voter *v, json_t
 	struct problem p = {.server = id, .kind = "hint", .n = (uint64_t)(hint_log_stuck(h, v) / NSEC_SEC)};
 	uint64_t done, total;
 
-	if (hint_is_foreign(h, v)) {
+	if (hint_is_foreign(v)) {
 		p.code = PROBLEM_HINT_FOREIGN;
 	} else if (!hint_is_there(h, v)) {
 		p.code = is_revoked(h, id) ? PROBLEM_SERVER_REVOKED : PROBLEM_HINT_DOWN;
@@ -126,11 +126,14 @@ static bool has_to_rejoin(const struct hint *h, const struct catalog_server *s)
 	return s->kind == SERVER_ACCESS ? !s->ended[0] : !s->boot || s->flags & CATALOG_SERVER_ABSENT;
 }
 
-static enum problem_code why_down(const struct hint *h, const struct catalog_server *s)
+static enum problem_code why_down(struct hint *h, const struct catalog_server *s)
 {
 	if (!(s->flags & CATALOG_SERVER_DRAINED) && is_revoked(h, s->id))
 		return PROBLEM_SERVER_REVOKED;
-	if (s->flags & CATALOG_SERVER_REFUSED)
+	/* A disk that has lost data counts as replaced too, but then no other one is registered. */
+	if (s->disk && !(s->flags & CATALOG_SERVER_DRAINED) && duplicates_on_replaced_disk(h, s->id))
+		return PROBLEM_DISK_REPLACED;
+	if (s->flags & CATALOG_SERVER_REFUSED || positions_refuse(h, s->id))
 		return PROBLEM_DISK_BLANK;
 	if (has_to_rejoin(h, s) && !(s->flags & CATALOG_SERVER_DRAINED))
 		return PROBLEM_NOT_REJOINED;
@@ -221,7 +224,7 @@ void health_judge(struct hint *h, json_t *status, unsigned files_max)
 		judge_refused(h, status);
 		judge_servers(h, status);
 		health_judge_pages(h, status);
-	health_judge_stalls(h, status);
+		health_judge_stalls(h, status);
 		health_judge_data(h, status, files_max);
 		safety_judge(h, status);
 	}

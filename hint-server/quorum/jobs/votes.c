@@ -63,7 +63,7 @@ static const char *flaw(const struct hint *h, const struct hint_voter *v)
 {
 	if (v->self)
 		return NULL;
-	if (hint_is_foreign(h, v))
+	if (hint_is_foreign(v))
 		return "was formatted as a cluster of its own";
 	if (!hint_is_there(h, v))
 		return "is not heard";

@@ -7,6 +7,8 @@
 
 #include <stdio.h>
 
+#define ANSWER_LEAVES_WITHIN (500 * NSEC_MSEC)
+
 /* --- as configured --- */
 
 bool members_config_ok(const struct hint_config *c, const char **why)
@@ -165,10 +167,22 @@ static void meet_foreigner(struct hint *h, const struct msg *m)
 	if (m->type != MSG_TYPE_term_check)
 		return;
 	relay_reply(h, &r, m);
-	if (h->node.voters.n == 1 && m->term_check.term)
+	if (h->node.voters.n == 1 && m->term_check.term && !h->node.members.ends_at) {
+		h->node.members.ends_at = hint_now(h) + ANSWER_LEAVES_WITHIN;
+		hint_wake(h, h->node.members.ends_at);
+	}
+}
+
+/* What is not sent when the server ends is dropped, and the other leader needs the answer for its status. */
+nsec_t members_tick(struct hint *h, nsec_t now)
+{
+	const nsec_t at = h->node.members.ends_at;
+
+	if (at && now >= at)
 		hint_fail(h, -EINVAL, "it was formatted as a cluster of its own, but another one with the "
 		          "same id counts it as a member: empty its directory, write [hint] sections for that "
 		          "cluster's hint servers, and format it again");
+	return at > now ? at : NSEC_NEVER;
 }
 
 bool members_admit(struct hint *h, const struct msg *m)

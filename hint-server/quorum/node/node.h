@@ -82,6 +82,7 @@ struct members {
 	uint64_t recorded_by;           /* an index up to which the catalog has some; 0: it has none */
 	struct hint_list followed;      /* what the voter table was made of */
 	unsigned serial;                /* rises whenever hint_servers_since() has news */
+	nsec_t ends_at;                 /* it has learned that it is a cluster of its own; 0: not so */
 };
 
 #define FOR_EACH_VOTER(h, v) \
@@ -222,6 +223,7 @@ struct span members_tell(const struct hint *h, uint64_t tag, uint8_t out[HINT_LI
 bool members_durable(const struct hint *h);             /* a snapshot made now would have them */
 /* False: a message between hint servers is dropped. Its sender was removed, or is of another origin. */
 bool members_admit(struct hint *h, const struct msg *m);
+nsec_t members_tick(struct hint *h, nsec_t now);
 /* True, with a sentence, if the server must not connect. */
 bool members_refuse(struct hint *h, const struct msg_hello *hello, char *why, size_t size);
 
@@ -239,7 +241,7 @@ server_id_t voters_unreached(const struct hint *h);     /* the first without a c
 bool hint_hears(const struct hint *h, const struct hint_voter *v);    /* it was heard lately */
 bool hint_is_there(const struct hint *h, const struct hint_voter *v); /* ... and is still connected */
 bool hint_is_new(const struct hint *h, const struct hint_voter *v);   /* new directory, no vote yet */
-bool hint_is_foreign(const struct hint *h, const struct hint_voter *v); /* formatted as another cluster */
+bool hint_is_foreign(const struct hint_voter *v); /* formatted as another cluster */
 /* For how long it has failed to store in time what is committed; 0: not long enough to matter. */
 nsec_t hint_log_stuck(const struct hint *h, const struct hint_voter *v);
 nsec_t clock_ahead(const struct hint *h, uint64_t wall); /* how far `wall` is ahead of the clock here */

@@ -199,9 +199,10 @@ bool hint_is_new(const struct hint *h, const struct hint_voter *v)
 	return v->unproven && hint_now(h) - v->unproven < NEW_WITHIN;
 }
 
-bool hint_is_foreign(const struct hint *h, const struct hint_voter *v)
+/* Such a server ends as soon as it learns it, so this holds until it is heard as a member. */
+bool hint_is_foreign(const struct hint_voter *v)
 {
-	return v->foreign > v->heard && hint_now(h) - v->foreign < HEARD_WITHIN;
+	return v->foreign > v->heard;
 }
 
 nsec_t hint_log_stuck(const struct hint *h, const struct hint_voter *v)

@@ -12,12 +12,14 @@
 
 #define SHOWN_EVERY (200 * NSEC_MSEC)
 #define SHOWN_WAIT NSEC_SEC
+#define REFUSED_SHOWN_FOR (3 * NSEC_SEC) /* a refused server asks several times a second */
 
 /* The furthest position that one process of a core server has shown. */
 struct disk_position {
 	UT_hash_handle hh;
 	server_id_t server;
 	uint64_t boot, start, journal;
+	nsec_t refused_until; /* another process shows less, and this one has not been heard since */
 };
 
 static struct disk_position *find(struct hint *h, server_id_t server)
@@ -50,6 +52,7 @@ bool positions_note(struct hint *h, const struct catalog_session *c, const struc
 	if (s->boot != c->boot)
 		s->start = s->journal = 0;
 	s->boot = c->boot;
+	s->refused_until = 0;
 	s->start = MAX(s->start, b->hb.start);
 	s->journal = MAX(s->journal, b->hb.journal);
 	if (remembered(h, s))
@@ -123,7 +126,15 @@ bool positions_went_back(struct hint *h, const struct msg_op_session *op)
 		return false;
 	TRACE("shown.refused server start journal was", op->server, op->start, op->journal,
 	      s->journal);
+	s->refused_until = hint_now(h) + REFUSED_SHOWN_FOR;
 	return true;
+}
+
+bool positions_refuse(struct hint *h, server_id_t server)
+{
+	const struct disk_position *s = find(h, server);
+
+	return s && hint_now(h) < s->refused_until;
 }
 
 void positions_drop(struct hint *h)

@@ -198,6 +198,32 @@ nsec_t duplicates_tick(struct hint *h, nsec_t now)
 
 /* --- greetings --- */
 
+static void note_disk(struct hint *h, const struct msg_hello *hello, bool replaced)
+{
+	struct duplicate *r;
+
+	for (unsigned i = 0; i < DUPLICATES_MAX; i++)
+		if (h->sessions.duplicates[i].server == hello->server)
+			h->sessions.duplicates[i].replaced = false;
+	if (!replaced)
+		return;
+	r = find(h, hello->server, hello->identity);
+	r->replaced = true;
+	r->at = hint_now(h);
+}
+
+/* Without TLS it greets once, and stays connected. With TLS it is refused, and comes again and again. */
+bool duplicates_on_replaced_disk(const struct hint *h, server_id_t server)
+{
+	for (unsigned i = 0; i < DUPLICATES_MAX; i++) {
+		const struct duplicate *r = &h->sessions.duplicates[i];
+
+		if (r->server == server && r->replaced)
+			return hint_now(h) < r->at + TOLD_FOR || relay_direct(h, server);
+	}
+	return false;
+}
+
 static void refused_text(struct hint *h, const struct msg_hello *hello, char *why, size_t size)
 {
 	struct catalog_server s;
@@ -211,6 +237,7 @@ static void refused_text(struct hint *h, const struct msg_hello *hello, char *wh
 
 enum hint_greeting hint_greeting(struct hint *h, const struct msg_hello *hello, char *why, size_t size)
 {
+	enum catalog_identity known;
 	struct catalog_server s;
 
 	if (!h->node.failed && members_refuse(h, hello, why, size))
@@ -219,7 +246,10 @@ enum hint_greeting hint_greeting(struct hint *h, const struct msg_hello *hello, 
 		voters_met(h, hello);
 	if (!hello->identity || !h->started || h->node.failed)
 		return HINT_GREETING_GOOD;
-	switch (catalog_identity(h->catalog, hello->server, hello->identity)) {
+	known = catalog_identity(h->catalog, hello->server, hello->identity);
+	if (hello->kind == SERVER_CORE)
+		note_disk(h, hello, known == CATALOG_IDENTITY_REPLACED);
+	switch (known) {
 	case CATALOG_IDENTITY_REFUSED:
 		refused_text(h, hello, why, size);
 		return HINT_GREETING_REFUSED;

@@ -44,6 +44,7 @@ struct duplicate {
 	unsigned beats;           /* heartbeats that came so much later that they prove that it is alive */
 	bool decided;
 	bool successor;           /* it came with a new directory, which may be the known one by now */
+	bool replaced;            /* a core server on an earlier disk; no other disk has come since */
 	char addr[ADDR_TEXT_MAX]; /* the address of the newcomer */
 };
 
@@ -101,6 +102,8 @@ void duplicates_heard(struct hint *h, const struct sess *s, uint64_t nonce, nsec
 /* A process came with another directory than the registered one, whose server may still be alive. */
 void duplicates_add(struct hint *h, server_id_t server, uint64_t identity, struct span addr);
 void duplicates_forget(struct hint *h, server_id_t server);
+/* True if that core server was last seen with a disk that has been replaced. */
+bool duplicates_on_replaced_disk(const struct hint *h, server_id_t server);
 void duplicates_shift(struct hint *h, nsec_t late);
 nsec_t duplicates_tick(struct hint *h, nsec_t now);
 void duplicates_warn(struct hint *h, json_t *status);
@@ -112,6 +115,7 @@ void positions_log(struct hint *h);                      /* proposes values that
 void positions_logged(struct hint *h);                   /* ... and they were applied */
 /* True if this registration of a core server reports less than its heartbeats did. */
 bool positions_went_back(struct hint *h, const struct msg_op_session *op);
+bool positions_refuse(struct hint *h, server_id_t server); /* that was so a moment ago */
 void positions_drop(struct hint *h);
 
 /* --- timeline.c: refuses servers that have seen another catalog, or a later state of this one (A16) --- */

@@ -12,6 +12,7 @@ PART instead:  replace   disk replace, in the same place and in another one
                hint      the first machine's hint server is formatted again
                growing   disk replace refuses while files have fewer copies than new ones get
                rebuilding  ... and while other disks are being rebuilt
+               old       a replaced disk is mounted again, and a disk hangs: the remedies of status
 """
 
 import os
@@ -368,6 +369,51 @@ def rebuilding(cities):
     third.run("grep -q mine /datastore/file")
 
 
+# --- old ---
+
+def remedy(host, code, server):
+    """The first command of that problem's remedy."""
+    check = wait_for(f"{code} of server {server}", lambda: next(
+        (c for c in host.json("status").get("checks", []) if (c["code"], c["server"]) == (code, server)), None), 90, 0.3)
+    return re.search("distcloud .*?(?= on its machine)", check["remedy"])[0]
+
+
+def old_disk_returns(first, second):
+    lose_disk(second)
+    second.run("distcloud disk replace --yes core")
+    stop(second, "core")
+    second.run(f"mv /srv/distcloud /srv/new; mv /srv/away /srv/distcloud; {START.format('core')}")
+    remedy(first, "disk-replaced", 21)
+    stop(second, "core")
+    second.run(f"rm -r /srv/distcloud; mv /srv/new /srv/distcloud; {START.format('core')}")
+    first.healthy(9)
+    stop(second, "core")
+    remedy(first, "core-down", 21)
+    second.run(START.format("core"))
+    first.healthy(9)
+
+
+def disk_hangs(first, third):
+    third.run("mkdir /srv/frozen /srv/new; mkfs.ext4 -qF /srv/disk 1G; mount -o loop /srv/disk /srv/frozen; "
+              "distcloud disk replace --yes core /srv/frozen")
+    writer = Writer(first, "w")
+    third.run("fsfreeze -f /srv/frozen")
+    try:
+        command = remedy(first, "disk-hangs", 32)
+        third.says(f"{command.replace('DIRECTORY', '/srv/new')} --yes", "the disk is replaced")
+        writer.finish(third)
+        first.healthy(9)
+    finally:
+        third.run("fsfreeze -u /srv/frozen")
+    wait_for("the old disk to be free", lambda: not third.run("umount /srv/frozen", (0, 32)), 60, 0.3)
+
+
+def old(cities):
+    first, second, third = cluster(cities)
+    old_disk_returns(first, second)
+    disk_hangs(first, third)
+
+
 # --- plain ---
 
 def plain(cities):
@@ -398,5 +444,5 @@ def plain(cities):
 
 if __name__ == "__main__":
     parts = {"": story, "replace": replace, "remove": remove, "reinstall": reinstall, "plain": plain,
-             "growing": growing, "rebuilding": rebuilding, "hint": hint}
+             "growing": growing, "rebuilding": rebuilding, "hint": hint, "old": old}
     sys.exit(world.main(parts["".join(sys.argv[3:])]))

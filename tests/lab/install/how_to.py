@@ -278,7 +278,10 @@ def restore(reader):
     reader.follow("1.")
     first.firewall()
     reader.follow("2.", exit_code=1)
-    reader.follow("3.", "4.")
+    reader.follow("3.")
+    said = {c["code"]: c["remedy"] for c in first.json("status")["checks"]}
+    expect(all("distcloud catalog rejoin TOKEN" in said.get(code, "") for code in ("restore-open", "not-rejoined")), str(said))
+    reader.follow("4.")
     reader.repeat("4.", "st2", third)
     reader.follow("5.", "6.", "7.")
     reader.compare(second)

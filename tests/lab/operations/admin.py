@@ -231,8 +231,8 @@ def retired_access(cluster):
     server.stop()
     wait_for("the stopped access server in the status",
              lambda: f"server {server.id} on {os.uname().nodename} is down" in call(cluster, "status")[1])
-    wait_for("its session to lapse", lambda: any(s["id"] == server.id and s["state"] != "up" for s in cluster.status()["servers"]))
-    expect("it is forgotten", call(cluster, *words)[0] == 0, "not")
+    said = call(cluster, *words)    # its session has not lapsed yet
+    expect("it is forgotten", said[0] == 0, said)
     cluster.wait_healthy()
     start_as_service(server)
     expect("it is known again", server.id in [s["id"] for s in get_json(cluster, "server", "list")], "not")

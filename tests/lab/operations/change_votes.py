@@ -142,8 +142,13 @@ def first_is_replaced(cluster, first, others):
     alone = Newcomer(cluster, first.site, 3, [])
     alone.start()
     wait_for(f"{alone} to lead", lambda: " server.hints: " in log_of(alone))
+    term = cluster.status()["term"]
     cluster.vote("move", "--timeout", "1s", first.id, alone.id, well=(1,))
     ends_with(cluster, alone, 1, "it was formatted as a cluster of its own")
+    time.sleep(2)       # longer than a server counts as heard
+    status = cluster.status()
+    expect("hint-foreign" in [c["code"] for c in status["checks"] if c["server"] == alone.id]
+           or status["term"] != term, f"status says {status['checks']}")    # a later leader may not have met it
     cluster.vote("remove", alone.id)
     new = Newcomer(cluster, first.site, 2, others[:1])
     new.start()

@@ -157,7 +157,8 @@ def out_of_reach(cluster):
     holder.kill()
     wait_for("why to tell of the dead writer", lambda: "that server has no session" in
              cluster.distcloud("why", "/disk3", well=(0, 1)), 60)
-    why(cluster, "/disk3", 1, f"access server {holder.id} on {HOST} in {a} holds it for writing", "others have the file")
+    why(cluster, "/disk3", 1, f"access server {holder.id} on {HOST} in {a} holds it for writing", "as soon as they open it",
+        f"distcloud server forget {holder.id}")
     with open(f"{cluster.mount(b)}/disk3", "rb") as f:
         wait_for("who asks about the dead writer's lock to hear that it is free", lambda: is_free(f), 30)
         if f.read() != b"x":

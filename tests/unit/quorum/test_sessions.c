@@ -1,5 +1,6 @@
 /* Sessions on the leader: who is alive, and who is not let in any more. */
 #include <criterion/criterion.h>
+#include <jansson.h>
 
 #include "hint-server/quorum/bugs.h"
 #include "tests/unit/quorum/leases.h"
@@ -144,6 +145,15 @@ Test(sessions, status_calls_no_session_ended_behind_an_election)
 	cr_assert_not(memmem(r->admin_reply.json.p, r->admin_reply.json.len, "\"ended\"", 7));
 }
 
+static bool health_says(const char *words)
+{
+	json_t *status = hint_status_json(g.node[rig_leader(&g)].hint);
+	const bool says = strstr(json_string_value(json_object_get(status, "health")), words) != NULL;
+
+	json_decref(status);
+	return says;
+}
+
 /* A8b: a core server whose disk went back shows less than its heartbeats did. */
 Test(sessions, a_disk_that_went_back_gets_no_session)
 {
@@ -157,7 +167,10 @@ Test(sessions, a_disk_that_went_back_gets_no_session)
 	core->start = 2;
 	core->journal = 20;
 	cr_assert_eq(rig_register(&g, 3), STATUS_DISK);
+	rig_run(&g, 4 * NSEC_SEC);
+	cr_assert_not(health_says("has lost data"), "one such word may be a late one");
 	cr_assert_eq(rig_register(&g, 3), STATUS_DISK);
+	cr_assert(health_says("has lost data"));
 	core->journal = 51;
 	cr_assert_eq(rig_register(&g, 3), STATUS_OK);
 	/* A new disk knows that it knows nothing. */
