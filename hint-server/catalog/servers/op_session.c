@@ -154,18 +154,6 @@ static void push(uint64_t *past, unsigned n, uint64_t id)
 	past[0] = id;
 }
 
-/* True if the process that sent the request is dead. Of two processes with the same disk, the one that opened
- * it later is alive. But a disk may have been reset to when it was new: that is believed if the server has no
- * session. */
-static bool is_dead(const struct server_record *s, const struct msg_op_session *op)
-{
-	if (op->kind != SERVER_CORE || op->disk != s->disk || op->boot == s->boot)
-		return among(s->past, SERVER_PAST_BOOTS, op->boot);
-	if (op->opened > s->opened)
-		return false;
-	return among(s->past, SERVER_PAST_BOOTS, op->boot) || (op->start <= 1 && s->session != 0);
-}
-
 /* A8: every start raises the counter, and the journal only grows, so a lower value means that the disk forgot
  * something. So does a disk that was replaced and comes back, however far it had been. A disk that is new, or
  * still at its first start, knows that it has nothing. */
@@ -178,6 +166,19 @@ static bool shows_less(const struct server_record *s, const struct msg_op_sessio
 	if (op->start < s->start || op->journal < s->journal)
 		return true;
 	return op->start == s->start && op->boot != s->boot;
+}
+
+/* True if the process that sent the request is dead. Of two processes with the same disk, the one that opened
+ * it later is alive. But a disk may have been reset to when it was new: that is believed if the server has no
+ * session. Starts that were not counted share a number: one that was taken up before, and shows less now, was
+ * followed by a process that has written. */
+static bool is_dead(const struct server_record *s, const struct msg_op_session *op)
+{
+	if (op->kind != SERVER_CORE || op->disk != s->disk || op->boot == s->boot)
+		return among(s->past, SERVER_PAST_BOOTS, op->boot);
+	if (op->opened > s->opened)
+		return op->uncounted && among(s->past, SERVER_PAST_BOOTS, op->boot) && shows_less(s, op);
+	return among(s->past, SERVER_PAST_BOOTS, op->boot) || (op->start <= 1 && s->session != 0);
 }
 
 /* True if no process ever served from this disk: it remembers no registration, although it has lost nothing.

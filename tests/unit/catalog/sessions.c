@@ -366,6 +366,37 @@ Test(catalog_sessions, what_heartbeats_showed_is_remembered)
 	cr_assert_eq(apply(&bad), STATUS_INVALID);
 }
 
+/* A process whose disk had no room to count its start. */
+static enum status register_uncounted(uint64_t boot, uint64_t start, uint64_t journal)
+{
+	return apply(&(struct msg){
+		.type = MSG_TYPE_op_session,
+		.op_session = {.slot = 0xffff, .server = 1, .kind = SERVER_CORE, .boot = boot, .disk = 7,
+		               .opened = start, .start = start, .journal = journal, .uncounted = 1,
+		               .total = (uint64_t)100 << 30, .addr = text("127.1.0.1:7000")},
+	});
+}
+
+Test(catalog_sessions, a_late_word_of_an_uncounted_start_does_not_refuse_the_disk)
+{
+	session_id_t lives;
+
+	cr_assert_eq(register_core(1, 2001, 5, 900), STATUS_OK);
+	cr_assert_eq(register_uncounted(2002, 6, 900), STATUS_OK);
+	cr_assert_eq(register_uncounted(2003, 6, 900), STATUS_OK, "the next process has the same number");
+	cr_assert_eq(register_uncounted(2002, 6, 900), STATUS_OK, "so nobody knows which of them lives");
+	cr_assert_eq(register_uncounted(2003, 6, 900), STATUS_OK, "and the one that does gets back in");
+	lives = server(1).session;
+	cr_assert_eq(show(1, 2003, 0, 950), STATUS_OK, "it has room, and a holder tells of a write");
+	cr_assert_eq(register_uncounted(2002, 6, 900), STATUS_NO_SESSION);
+	cr_assert_eq(show(1, 2003, 6, 950), STATUS_OK, "its heartbeat shows that the start is counted");
+	cr_assert_eq(register_uncounted(2002, 6, 950), STATUS_NO_SESSION);
+	cr_assert_not(server(1).flags & CATALOG_SERVER_REFUSED);
+	cr_assert_eq(server(1).session, lives);
+	cr_assert_eq(register_uncounted(2004, 6, 950), STATUS_DISK, "a new process with the disk as it was");
+	cr_assert(server(1).flags & CATALOG_SERVER_REFUSED);
+}
+
 /* What a server acknowledged after its last answered heartbeat is known from who it acknowledged to. */
 Test(catalog_sessions, what_was_acknowledged_to_a_holder_is_remembered)
 {
