@@ -52,8 +52,8 @@ void kv_commit_start(struct kv *kv, void (*done)(void *ctx, int rc), void *ctx);
  * open. */
 MUST_CHECK int kv_task_start(struct kv *kv, int (*fn)(struct kv *kv, void *arg), void *arg,
                              void (*done)(void *ctx, int rc), void *ctx);
-/* True after a commit that failed with -ENOSPC in a store that keeps its changes (kv_behind.h): reads still
- * see them, and kv_commit_again() must write them before the next commit. */
+/* True after a commit failed with -ENOSPC or -EFBIG in a store that keeps its changes (kv_behind.h):
+ * reads still see them, and kv_commit_again() must write them before the next commit. */
 bool kv_commit_left(const struct kv *kv);
 void kv_commit_again(struct kv *kv, void (*done)(void *ctx, int rc), void *ctx);
 bool kv_committing(const struct kv *kv); /* a commit or a task is under way */
@@ -69,7 +69,7 @@ void kv_copy_wait(struct kv *kv);     /* done() is called before it returns */
 
 /* 0, or -ENOENT. *value is valid until the next write, commit or abort. */
 MUST_CHECK int kv_get(struct kv *kv, struct kv_span key, struct kv_span *value);
-/* Inside a transaction only. -ENOSPC when the map is full. */
+/* Inside a transaction only. -EFBIG, also from a commit: the map is full. -ENOSPC: the disk is. */
 MUST_CHECK int kv_put(struct kv *kv, struct kv_span key, struct kv_span value);
 MUST_CHECK int kv_del(struct kv *kv, struct kv_span key); /* -ENOENT if absent */
 

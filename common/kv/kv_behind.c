@@ -175,7 +175,7 @@ static void finish(struct kv_behind *b)
 
 	if (b->below->ops->refresh)
 		b->below->ops->refresh(b->below);
-	b->base.left = b->writing && (b->tasking ? b->base.left : b->rc == -ENOSPC);
+	b->base.left = b->writing && (b->tasking ? b->base.left : b->rc == -ENOSPC || b->rc == -EFBIG);
 	if (!b->base.left)
 		drop_writing(b);
 	b->tasking = false;
@@ -255,7 +255,7 @@ static int behind_commit(struct kv *kv)
 	if (kv->left) {
 		kv_close(b->open);
 		b->open = NULL;
-		return -ENOSPC;
+		return b->rc;
 	}
 	kv->committing = true;
 	behind_commit_start(kv);

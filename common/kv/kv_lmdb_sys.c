@@ -58,6 +58,7 @@ static int translate(int rc)
 		return -ENOENT;
 	case MDB_MAP_FULL:
 	case MDB_TXN_FULL:
+		return -EFBIG;
 	case EDQUOT:
 		return -ENOSPC;
 	case MDB_CORRUPTED:

@@ -46,12 +46,16 @@ bool store_uncounted(const struct store *s)
 
 bool store_starved(const struct store *s)
 {
-	return disk_starved(s->disk) || kv_commit_left(s->kv) || store_uncounted(s);
+	return disk_starved(s->disk) || (kv_commit_left(s->kv) && !s->failed) || store_uncounted(s);
 }
 
-/* Where the index has its blocks reserved, this error may be a failed sync on a disk that is nearly full. */
+/* Where the index has its blocks reserved, -ENOSPC may be a failed sync on a disk that is nearly full.
+ * Its bound is set at the start, so no waiting helps against that. */
 bool store_commit_waits(struct store *s, int rc, void (*done)(void *store, int rc))
 {
+	if (rc == -EFBIG)
+		store_fail(s, rc, "the index has reached its bound, a quarter of the capacity; nothing is "
+		           "lost: raise capacity in the server's configuration, and start it again");
 	if (rc != -ENOSPC || s->disk->in_place || !kv_commit_left(s->kv))
 		return false;
 	s->engine.committed = done;

@@ -29,7 +29,7 @@ static void on_committed(void *ctx, int rc)
 {
 	struct hint *h = ctx;
 
-	if (rc == -ENOSPC && reserve_stuck(h))
+	if (rc && reserve_stuck(h))
 		reserve_refused(h);
 	else if (rc)
 		hint_fail(h, rc, "the catalog's store failed");

@@ -560,7 +560,7 @@ Test(kv, names_the_disk_that_cannot_be_read)
 	remove_kv(LMDB, kv);
 }
 
-/* P8: a full map says ENOSPC and the store lives on. */
+/* P8: a full map is not taken for a full disk, and the store lives on. */
 Test(kv, full_lmdb_says_so)
 {
 	struct kv *kv = open_kv(LMDB);
@@ -574,10 +574,29 @@ Test(kv, full_lmdb_says_so)
 		snprintf(key, sizeof(key), "k%u", i);
 		rc = kv_put(kv, text(key), (struct kv_span){big, sizeof(big)});
 	}
-	cr_assert_eq(rc, -ENOSPC);
+	cr_assert_eq(rc, -EFBIG);
 	kv_abort(kv);
 	cr_assert_eq(kv_begin(kv), 0);
 	cr_assert_eq(kv_put(kv, text("x"), text("1")), 0);
 	cr_assert_eq(kv_commit(kv), 0);
+	remove_kv(LMDB, kv);
+}
+
+/* A hint server waits with such a commit, and answers from it. */
+Test(kv, behind_keeps_a_commit_that_is_beyond_the_bound)
+{
+	struct hands hands = {NULL, NULL};
+	struct kv *kv = kv_new_behind(open_kv(LMDB), &by_hand, &hands);
+	void *big = mem_new(17 << 20);
+
+	cr_assert_eq(kv_begin(kv), 0);
+	cr_assert_eq(kv_put(kv, text("big"), (struct kv_span){big, 17 << 20}), 0);
+	cr_assert_eq(kv_put(kv, text("k"), text("v")), 0);
+	cr_assert_eq(kv_commit(kv), -EFBIG);
+	cr_assert(kv_commit_left(kv));
+	cr_assert(has(kv, "k", "v"));
+	cr_assert_eq(kv_begin(kv), 0);
+	cr_assert_eq(kv_commit(kv), -EFBIG);
+	mem_free(big);
 	remove_kv(LMDB, kv);
 }

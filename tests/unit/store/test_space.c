@@ -1,7 +1,9 @@
 /* P8: how much space there is, who was promised it, and when it comes back. */
 #include <criterion/criterion.h>
+#include <unistd.h>
 
 #include "common/base/mem.h"
+#include "common/kv/kv_behind.h"
 #include "common/kv/kv_ops.h"
 #include "tests/unit/store/suite.h"
 
@@ -326,4 +328,102 @@ Test(store_space, promises_only_what_is_left_if_the_file_system_reserves_nothing
 	data_backed = sp.total;
 	store_get_space(rig.store, &sp);
 	cr_assert_eq(sp.free, granted, "pages that were written once can be written again");
+}
+
+static void run_at_once(void *ctx UNUSED, void (*job)(void *arg), void *arg)
+{
+	job(arg);
+}
+
+static void has_run(void *ctx UNUSED)
+{
+}
+
+static bool copy_entry(void *to, struct kv_span key, struct kv_span value)
+{
+	return kv_put(to, key, value) == 0;
+}
+
+static void remove_index(const char *dir)
+{
+	static const char *const names[] = {"data.mdb", "lock.mdb"};
+
+	for (unsigned i = 0; i < ARRAY_LEN(names); i++) {
+		char *path = mem_printf("%s/%s", dir, names[i]);
+
+		(void)unlink(path);
+		mem_free(path);
+	}
+	cr_assert_eq(rmdir(dir), 0);
+}
+
+/* Gives the rig's store an index in LMDB. */
+static void open_over_lmdb(const char *dir, uint64_t bound)
+{
+	static const struct kv_behind_ops ops = {run_at_once, has_run, run_at_once, has_run};
+	struct kv *lmdb;
+
+	cr_assert_eq(kv_open_lmdb(&lmdb, dir, bound), 0);
+	rig.kv = kv_new_behind(lmdb, &ops, NULL);
+}
+
+static void checkpoint_ends(void *result, int rc)
+{
+	*(int *)result = rc;
+}
+
+static int checkpoint_within(unsigned seconds)
+{
+	static int result;
+
+	result = -ETIMEDOUT;
+	store_checkpoint(rig.store, checkpoint_ends, &result);
+	for (unsigned i = 0; i < seconds * 10 && result == -ETIMEDOUT; i++) {
+		rig_sleep(&rig, NSEC_SEC / 10);
+		kv_behind_done(rig.kv);
+	}
+	return result;
+}
+
+/* Where a commit waits for room in the file system, it must not wait for what no room can give. */
+Test(store_space, ends_if_the_index_is_at_its_bound_and_goes_on_with_a_higher_one)
+{
+	enum { FILES = 500 };
+	char *dir = mem_printf("%s/dc-index-XXXXXX", getenv("TMPDIR") ? getenv("TMPDIR") : "/tmp");
+	struct store_block at;
+	uint8_t found[PAGE_BYTES];
+
+	cr_assert_not_null(mkdtemp(dir));
+	cr_assert_not(rig.disk->in_place);
+	for (unsigned i = 0; i < FILES; i++)
+		cr_assert_eq(rig_write_sync(&rig, FILE + i, 0, 0, page, 16, 1), 0);
+	rig_close(&rig);
+	open_over_lmdb(dir, 64 << 20);
+	cr_assert_eq(kv_begin(rig.kv), 0);
+	cr_assert_eq(kv_walk(rig.index.kv, (struct kv_span){"", 0}, 0, copy_entry, rig.kv), 0);
+	cr_assert_eq(kv_commit(rig.kv), 0);
+	cr_assert_eq(rig_open(&rig), 0);
+	rig_close(&rig);
+	kv_close(rig.kv);
+
+	open_over_lmdb(dir, 1); /* LMDB raises it to what the file has */
+	if (rig_open(&rig) == 0)
+		cr_assert_eq(checkpoint_within(30), -EFBIG);
+	cr_assert(store_failed(rig.store));
+	cr_assert_not(store_starved(rig.store), "the file system is not to blame");
+	cr_assert_not_null(strstr(store_why(rig.store), "raise capacity"), "%s", store_why(rig.store));
+	rig_close(&rig);
+	kv_close(rig.kv);
+
+	open_over_lmdb(dir, 64 << 20);
+	cr_assert_eq(rig_open(&rig), 0);
+	cr_assert_eq(checkpoint_within(30), 0);
+	for (unsigned i = 0; i < FILES; i++) {
+		cr_assert_eq(rig_read(&rig, FILE + i, 0, 0, found, sizeof(found), &at), 0);
+		cr_assert_arr_eq(found, page, 16);
+	}
+	rig_close(&rig);
+	kv_close(rig.kv);
+	remove_index(dir);
+	mem_free(dir);
 }
