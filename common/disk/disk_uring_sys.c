@@ -314,6 +314,8 @@ static bool may_sleep(struct disk_uring *d, const struct disk_req *r)
 
 	if (r->op != DISK_READ && r->op != DISK_WRITE)
 		return false;
+	if (d->file_system == FILE_SYSTEM_ZFS)
+		return true; /* it does all within that call, and near a quota waits for seconds there */
 	now = clock_boottime();
 	probe_begin(&d->any, r, now);
 	if (r->durable)

@@ -119,13 +119,25 @@ static int open_file(const struct kv_lmdb *l, const char *name)
 	return fd < 0 ? -errno : fd;
 }
 
+/* ZFS takes no blocks in advance. It only compares the length of a request with its free space, even if the
+ * file has those bytes already. */
+static uint64_t size_on_zfs(int fd)
+{
+	struct stat st;
+
+	return file_system_of(fd) == FILE_SYSTEM_ZFS && fstat(fd, &st) == 0 ? (uint64_t)st.st_size : 0;
+}
+
 /* Takes blocks for the first `bytes` of the file, whose size stays as it is unless `grow`. */
 static int take_blocks(int fd, uint64_t bytes, bool grow)
 {
+	const uint64_t from = size_on_zfs(fd);
 	int rc;
 
+	if (bytes <= from)
+		return 0;
 	do {
-		rc = fallocate(fd, grow ? 0 : FALLOC_FL_KEEP_SIZE, 0, (off_t)bytes);
+		rc = fallocate(fd, grow ? 0 : FALLOC_FL_KEEP_SIZE, (off_t)from, (off_t)(bytes - from));
 	} while (rc < 0 && errno == EINTR);
 	return rc == 0 || errno == EOPNOTSUPP ? 0 : -errno;
 }
@@ -150,12 +162,14 @@ static uint64_t measure(const struct kv_lmdb *l)
 {
 	int fd = open_file(l, "data.mdb");
 	struct stat st = {0};
+	uint64_t bytes;
 
 	if (fd < 0)
 		return 0;
 	(void)fstat(fd, &st);
+	bytes = MAX((uint64_t)st.st_blocks * 512, size_on_zfs(fd)); /* which may have compressed it */
 	close(fd);
-	return (uint64_t)st.st_blocks * 512;
+	return bytes;
 }
 
 static uint64_t file_system_left(const struct kv_lmdb *l)

@@ -10,9 +10,21 @@ static uint64_t owed(const struct store *s)
 	return s->disk->reserves_nothing ? bytes - MIN(bytes, s->disk->ops->backed_bytes(s->data)) : 0;
 }
 
+/* The same of what the index holds in advance. */
+static uint64_t owed_to_index(const struct store *s)
+{
+	const uint64_t held = kv_held(s->kv);
+	uint64_t used, total;
+
+	if (!s->disk->reserves_nothing || held == UINT64_MAX)
+		return 0;
+	kv_space(s->kv, &used, &total);
+	return held - MIN(held, used);
+}
+
 uint64_t space_room(const struct store *s)
 {
-	const uint64_t left = s->disk->ops->free_bytes(s->disk), taken = owed(s);
+	const uint64_t left = s->disk->ops->free_bytes(s->disk), taken = owed(s) + owed_to_index(s);
 
 	return left - MIN(left, taken);
 }
@@ -66,6 +78,15 @@ uint64_t space_spare(const struct store *s)
 #define INDEX_SHARE 8u /* bytes of data per byte of index, at worst */
 #define INDEX_USABLE(total) ((total) - (total) / 10) /* of its bound: deletes and checkpoints need the rest */
 
+/* What it holds, and what it can still get. What it holds where nothing is reserved may be gone. */
+static uint64_t index_can_have(const struct store *s)
+{
+	const uint64_t held = kv_held(s->kv), unreserved = owed_to_index(s);
+	const uint64_t left = s->disk->ops->free_bytes(s->disk), room = left - MIN(left, owed(s));
+
+	return held - unreserved + MIN(room, UINT64_MAX - held);
+}
+
 bool space_index_full(const struct store *s)
 {
 	uint64_t used, total;
@@ -103,12 +124,12 @@ uint64_t space_index_allows(const struct store *s, uint64_t held)
 uint64_t space_index_lacks(const struct store *s, uint64_t pages)
 {
 	uint64_t need = space_index_need(s, pages * PAGE_BYTES), used, total;
-	uint64_t held = kv_held(s->kv), room = space_room(s);
+	const uint64_t has = index_can_have(s);
 
 	kv_space(s->kv, &used, &total);
 	if (total)
 		need = MIN(need, INDEX_USABLE(total));
-	return held < need && room < need - held ? DIV_UP(need - held - room, PAGE_BYTES) : 0;
+	return has < need ? DIV_UP(need - has, PAGE_BYTES) : 0;
 }
 
 /* --- the public side --- */
@@ -136,8 +157,7 @@ void store_get_space(struct store *s, struct store_space *out)
 	out->reserve = space_kept_back(s) * PAGE_BYTES;
 	out->granted = sp->granted;
 	out->free = left > out->reserve + sp->granted ? left - out->reserve - sp->granted : 0;
-	out->free = MIN(out->free, space_index_allows(s, kv_held(s->kv) + MIN(space_room(s),
-	                                                                      UINT64_MAX - kv_held(s->kv))));
+	out->free = MIN(out->free, space_index_allows(s, index_can_have(s)));
 	out->coming = (sp->superseded + sp->cutting + sp->next.pages + sp->cut.pages + sp->limbo.pages +
 	               sp->holes.going.pages) * PAGE_BYTES;
 	if (store_starved(s))

@@ -42,13 +42,15 @@ static uint64_t lacking(const struct store *s, uint64_t pages)
 	return need > s->space.free ? need - s->space.free : 0;
 }
 
-/* The file doubles, by GROW_BYTES at most. A small store takes smaller steps. */
+/* The file doubles, by GROW_BYTES at most. A small store takes smaller steps. No step takes what is to be left
+ * free, although the file system would give it. */
 static uint64_t step_pages(const struct store *s, uint64_t lacks)
 {
 	const uint64_t large = GROW_BYTES / PAGE_BYTES;
 	const uint64_t most = MIN(MAX(large / 16, s->space.pages_max / 64), large);
+	const uint64_t step = MAX(MIN(most, MAX(s->space.pages, 256)), lacks);
 
-	return MAX(MIN(most, MAX(s->space.pages, 256)), lacks);
+	return step <= space_room(s) / PAGE_BYTES ? step : lacks;
 }
 
 /* A file system that reserves nothing refuses nothing, either. */
@@ -129,7 +131,7 @@ bool grow_data_start(struct store *s, uint64_t pages)
 	if (s->failed || now_of(s) < g->data_again ||
 	    lacks > MIN(room, sp->pages_max - sp->pages + sp->holes.given.pages))
 		return false;
-	more = step_pages(s, lacks) <= room ? step_pages(s, lacks) : lacks;
+	more = step_pages(s, lacks);
 	g->io = (struct disk_req){.file = s->data, .done = on_data_grown, .owner = s};
 	if (sp->holes.given.n) {
 		g->io.op = DISK_ALLOCATE;

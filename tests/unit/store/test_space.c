@@ -330,6 +330,63 @@ Test(store_space, promises_only_what_is_left_if_the_file_system_reserves_nothing
 	cr_assert_eq(sp.free, granted, "pages that were written once can be written again");
 }
 
+Test(store_space, leaves_room_for_the_index_if_the_file_system_reserves_nothing)
+{
+	static struct disk_ops ops;
+	struct store_space sp;
+
+	rig_fini(&rig);
+	rig_init(&rig, 1, 256u << 20, &config);
+	ops = *rig.disk->ops;
+	ops.free_bytes = zfs_free_bytes;
+	ops.backed_bytes = zfs_backed_bytes;
+	rig.disk->ops = &ops;
+	rig.disk->reserves_nothing = true;
+	pool_left = 60u << 20;
+	sim_kv_fill(&rig.index, pool_left);
+	cr_assert_eq(rig_open(&rig), 0);
+	while (store_grant(rig.store, 1u << 20) > 0)
+		;
+	store_get_space(rig.store, &sp);
+	cr_assert_gt(sp.granted, pool_left / 2);
+	cr_assert_leq(kv_held(rig.kv), pool_left - sp.granted);
+
+	store_grant_return(rig.store, sp.granted);
+	data_backed = sp.total;
+	pool_left = 1u << 20;
+	store_get_space(rig.store, &sp);
+	cr_assert_eq(sp.free, 0, "others have taken what the index seemed to hold");
+}
+
+#define MARGIN ((uint64_t)45 << 20)
+
+static const struct disk_ops *without_margin;
+
+static uint64_t btrfs_free_bytes(struct disk *d)
+{
+	const uint64_t left = without_margin->free_bytes(d);
+
+	return left - MIN(left, MARGIN);
+}
+
+/* As on btrfs, which gives more than the disk says that it has. */
+Test(store_space, grows_into_no_margin)
+{
+	static struct disk_ops ops;
+
+	rig_fini(&rig);
+	rig_init(&rig, 1, 256u << 20, &config);
+	without_margin = rig.disk->ops;
+	ops = *without_margin;
+	rig.disk->ops = &ops;
+	cr_assert_eq(rig_open(&rig), 0);
+	ops.free_bytes = btrfs_free_bytes; /* only now, or doubling the file would end just at the margin */
+	while (store_grant(rig.store, 1u << 20) > 0)
+		;
+	cr_assert_geq(without_margin->free_bytes(rig.disk), MARGIN);
+	cr_assert_lt(without_margin->free_bytes(rig.disk), MARGIN + (1u << 20));
+}
+
 static void run_at_once(void *ctx UNUSED, void (*job)(void *arg), void *arg)
 {
 	job(arg);
