@@ -55,7 +55,7 @@ def advice(host):
 
 def full_at_last_write(story, server):
     last_write.refuse_last_write(story, server, server.pid(), lambda command: run(["sh", "-c", command]),
-                                 f"{server.base}.trace")
+                                 server.directory, f"{server.base}.trace")
     wait_for(f"{server} to end", lambda: not server.running(), 60)
     last_write.check_end(server, server.process.returncode)
     server.start()

@@ -72,4 +72,7 @@ class FileSystem:
     def free(self):
         os.unlink(os.path.join(self.mount, "foreign"))
         if self.kind != "ext4":     # the others free a file's blocks later
-            run(["sync", "--file-system", self.mount])
+            self.commit()
+
+    def commit(self):
+        run(["sync", "--file-system", self.mount])

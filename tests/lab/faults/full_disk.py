@@ -19,7 +19,7 @@ import time
 
 import lab_paths  # noqa: F401
 from cluster import Cluster, Failure, main_guard, wait_for
-from file_systems import MIB, FileSystem
+from file_systems import FILE_SYSTEM, MIB, FileSystem
 from posix_calls import write_back
 
 
@@ -335,6 +335,20 @@ def foreign(lab):
     lab.say("space again: all goes on, healthy")
 
 
+def taken_again(lab, taken):
+    """btrfs frees an extent only when all of it is a hole, and at its next commit. So df may show far less than is
+    taken, and the rest of one extent, which has up to a fifth of these disks, may be of no use."""
+    f = lab.new_file()
+
+    def enough():
+        for core in lab.cores:
+            lab.disk[core].commit()
+        f.write(taken)
+        return len(f.content) > taken * MIB * 0.7
+    wait_for(f"room for most of the {taken} MiB that were deleted", enough, 300, 1)
+    lab.say(f"disks filled with {taken} MiB of data and emptied: {len(f.content) // MIB} MiB are taken again")
+
+
 def emptied(lab):
     """Once all is deleted there is as much room as before, though data had taken the disks to the last block."""
     mount = lab.cluster.mount(lab.cluster.sites[0])
@@ -350,6 +364,10 @@ def emptied(lab):
     remove_all()
     taken = lab.until_full(400)
     remove_all()
+    if FILE_SYSTEM == "btrfs":
+        taken_again(lab, taken)
+        remove_all()
+        return
     wait_for(f"room for the {taken} MiB that were deleted", lambda: room() > taken * 0.9, 30, 0.2)
     lab.say(f"disks filled with {taken} MiB of data and emptied: df shows {room()} MiB")
 

@@ -7,10 +7,10 @@ START_AGAIN = 75
 SAYS = "nothing is lost: start the server again"
 
 
-def refuse_last_write(story, server, pid, shell, trace):
-    """shell(command) runs it where the server is, and returns its output. `trace` is a new file there.
-    Afterwards story.disk is full."""
-    database = shell(f"ls {server.directory}/*/data.mdb").strip()
+def refuse_last_write(story, server, pid, shell, directory, trace):
+    """shell(command) runs it where the server is, and returns its output. There `directory` is the server's, and
+    `trace` a new file. Afterwards story.disk is full."""
+    database = shell(f"ls {directory}/*/data.mdb").strip()
     shell(f": >{trace}; strace -f -qq -o {trace} -p {pid} -P {database} -e trace=fdatasync "
           f"-e inject=fdatasync:signal=STOP:when=1 </dev/null >/dev/null 2>&1 & echo $! >{trace}.pid")
 
