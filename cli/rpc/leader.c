@@ -62,6 +62,10 @@ static void say_nobody(const struct ctl *c, const struct outcome *outcome)
 		      "how-to/replace-a-machine.md\n", stderr);
 		return;
 	}
+	if (all_refuse(outcome, config->hints) && outcome[0].reason == HELLO_NO_UNCERTIFIED && c->keys &&
+	    keyring_has_valid_cert(&c->keys->ring))
+		fprintf(stderr, "if the cluster's TLS was turned off on purpose, delete this command's keys, "
+		        "which still demand it: %s\n", c->keys->dir);
 	if (all_refuse(outcome, config->hints) &&
 	    (outcome[0].reason == HELLO_NO_RELEASE || ask_blames_cert(outcome[0].reason)))
 		return; /* they run, and have said what to do */

@@ -212,7 +212,8 @@
 	  "overwrite the page that distcloud why PATH names") \
 	X(STALL_NO_SPACE, "stall-no-space", ERROR, PLACEMENT, \
 	  "the {other} of {name} makes no progress: {server} has no space for it", \
-	  "add space in its site with distcloud disk add DIRECTORY, or delete files") \
+	  "add space in its site with distcloud disk add DIRECTORY, or delete files; if a new disk does " \
+	  "not end this: distcloud server drain {id}") \
 	X(STALL_UNREACHED, "stall-unreached", ERROR, PLACEMENT, \
 	  "the {other} of {name} makes no progress: it needs {server}, which is down or out of reach", \
 	  "start it, or repair its network; if it is gone for good: distcloud server drain {id}") \

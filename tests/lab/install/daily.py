@@ -12,7 +12,7 @@ PART instead:  replace   disk replace, in the same place and in another one
                hint      the first machine's hint server is formatted again
                growing   disk replace refuses while files have fewer copies than new ones get
                rebuilding  ... and while other disks are being rebuilt
-               old       a replaced disk is mounted again, and a disk hangs: the remedies of status
+               old       the remedies for a replaced disk that is mounted again, one that hangs, and keys that outlast TLS
 """
 
 import os
@@ -408,10 +408,19 @@ def disk_hangs(first, third):
     wait_for("the old disk to be free", lambda: not third.run("umount /srv/frozen", (0, 32)), 60, 0.3)
 
 
+def old_keys_stay(first, second):
+    first.run("distcloud cert withdraw; distcloud cert withdraw")
+    said = wait_for("the command to name its keys", lambda: re.search(
+        r"which still demand it: (\S+)", second.run("distcloud status", range(3))), 90, 0.3)
+    second.run(f"rm -r {said[1]}")
+    second.healthy(9)
+
+
 def old(cities):
     first, second, third = cluster(cities)
     old_disk_returns(first, second)
     disk_hangs(first, third)
+    old_keys_stay(first, second)
 
 
 # --- plain ---
