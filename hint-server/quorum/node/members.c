@@ -168,16 +168,18 @@ static void meet_foreigner(struct hint *h, const struct msg *m)
 		return;
 	relay_reply(h, &r, m);
 	if (h->node.voters.n == 1 && m->term_check.term && !h->node.members.ends_at) {
-		h->node.members.ends_at = hint_now(h) + ANSWER_LEAVES_WITHIN;
-		hint_wake(h, h->node.members.ends_at);
+		h->node.members.ends_at = NSEC_NEVER; /* until the next tick, after which the answer leaves */
+		hint_wake(h, hint_now(h));
 	}
 }
 
 /* What is not sent when the server ends is dropped, and the other leader needs the answer for its status. */
 nsec_t members_tick(struct hint *h, nsec_t now)
 {
-	const nsec_t at = h->node.members.ends_at;
+	nsec_t at = h->node.members.ends_at;
 
+	if (at == NSEC_NEVER)
+		at = h->node.members.ends_at = now + ANSWER_LEAVES_WITHIN;
 	if (at && now >= at)
 		hint_fail(h, -EINVAL, "it was formatted as a cluster of its own, but another one with the "
 		          "same id counts it as a member: empty its directory, write [hint] sections for that "

@@ -27,7 +27,7 @@ import urllib.request
 import lab_paths  # noqa: F401
 import cities as world
 from cities import Writer, expect, tokens_in
-from clone import START
+from clone import START, stop as stop_in_order
 from cluster import wait_for
 from join import FAILED, killed_when, lose, three
 
@@ -381,13 +381,13 @@ def remedy(host, code, server):
 def old_disk_returns(first, second):
     lose_disk(second)
     second.run("distcloud disk replace --yes core")
-    stop(second, "core")
+    stop_in_order(second, "core")
     second.run(f"mv /srv/distcloud /srv/new; mv /srv/away /srv/distcloud; {START.format('core')}")
     remedy(first, "disk-replaced", 21)
-    stop(second, "core")
+    stop_in_order(second, "core")
     second.run(f"rm -r /srv/distcloud; mv /srv/new /srv/distcloud; {START.format('core')}")
     first.healthy(9)
-    stop(second, "core")
+    stop_in_order(second, "core")
     remedy(first, "core-down", 21)
     second.run(START.format("core"))
     first.healthy(9)
