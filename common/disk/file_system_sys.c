@@ -91,8 +91,8 @@ char *file_system_advice(const char *dir)
 		return NULL;
 	if (kind_of(&fs) == FILE_SYSTEM_ZFS)
 		return mem_printf("%s is on ZFS, where a server cannot write once others fill the pool: give "
-		                  "it a dataset without snapshots, with refquota and refreservation of one "
-		                  "size%s" SEE_MANUAL,
+		                  "it a dataset without snapshots, with a refquota and a reservation "
+		                  "that is 1 GiB larger%s" SEE_MANUAL,
 		                  dir, fs.f_bsize > ZFS_RECORD_BYTES ? ", and recordsize=16K" : "");
 	if (is_copied_on_write(dir, "journal") || is_copied_on_write(dir, "votes.log"))
 		return mem_printf("%s is on btrfs, and its files are copied on write, so the server cannot "

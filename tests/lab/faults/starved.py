@@ -76,8 +76,7 @@ class Story:
     def without_room(self):
         self.wait_named("disk-starved", self.core, self.keep_busy)
         self.wait_named("hint-full", self.hint, self.keep_busy)
-        if not said_since_start(self.core, "core.starved"):
-            raise Failure(f"the log of {self.core} does not say what is wrong")
+        wait_for(f"the log of {self.core} to say what is wrong", lambda: said_since_start(self.core, "core.starved"), 60, 0.3)
         print("status and log name the servers; writes go on", flush=True)
 
     def restarts(self, old):

@@ -38,8 +38,6 @@ mount -t tmpfs shm /dev/shm
 for m in {modules}; do modprobe $m; done
 exec </dev/ttyS0 >/dev/ttyS0 2>&1
 stty -echo
-# Near a quota ZFS takes a 24th of what is left before it commits. With datasets this small that would be very slow.
-echo 4 >/sys/module/zfs/parameters/spa_asize_inflation
 ip link set lo up
 ip link set eth0 up
 serve() {{	# as the package's unit does
@@ -202,10 +200,10 @@ def advice(machine):
     machine.do("mkdir -p /etc /run /var/lib; hostname zfs1; echo distcloud:x:999:999::/:/bin/false >/etc/passwd; "
                "echo distcloud:x:999: >/etc/group; zfs create -o mountpoint=/srv pool/srv")
     says(machine, "distcloud --timeout 120s bootstrap --no-mount --address 10.1.0.1 || ! tail /var/log/distcloud/*",
-         "note: /srv/distcloud is on ZFS", "refquota and refreservation", "recordsize=16K", "how-to/zfs-and-btrfs.md")
+         "note: /srv/distcloud is on ZFS", "a refquota and a reservation", "recordsize=16K", "how-to/zfs-and-btrfs.md")
     says(machine, "distcloud check", "/srv/distcloud is on ZFS", "recordsize=16K")
     machine.do("zfs set recordsize=16K pool/srv")
-    says(machine, "distcloud check", "/srv/distcloud is on ZFS", "refquota and refreservation", never="recordsize")
+    says(machine, "distcloud check", "/srv/distcloud is on ZFS", "a refquota and a reservation", never="recordsize")
     machine.do("for pid in $(cat /run/distcloud/*.pid); do kill -9 $pid; while [ -s /proc/$pid/exe ]; do sleep 0.1; done; done; "
                "until zfs destroy pool/srv; do sleep 1; done; rm -r /etc/distcloud /var/lib/distcloud")
     print("bootstrap and check say what to set", flush=True)
@@ -241,15 +239,17 @@ def own_data(story):
 
 
 def reserved(story):
-    """As the manual recommends."""
+    """As the manual recommends. With a reservation no larger than the quota, ZFS refuses writes here."""
     other = story.cluster.of("core")[2]
-    story.disk.do(f"zfs set refreservation={QUOTA_MIB}M pool/core1 && zfs set refquota=96M refreservation=96M pool/hint")
+    story.disk.do(f"zfs set refquota={QUOTA_MIB}M reservation={QUOTA_MIB + 16}M pool/core1 pool/hint")
     story.disk.fill()
     other.kill()
     story.write(4)
     other.start()
     story.cluster.wait_healthy(SLOW_SECONDS)
-    story.disk.do("zfs set refreservation=none pool/core1 pool/hint")
+    if "core.starved" in story.core.log_tail(1000):
+        raise Failure("ZFS has refused writes in spite of the reservation")
+    story.disk.do("zfs set reservation=none pool/core1 pool/hint")
     print("with reservations a full pool changes nothing", flush=True)
 
 
@@ -295,6 +295,7 @@ def test(cluster):
     story.without_room()
     story.restarts(old)
     cluster.machine.free()
+    cluster.machine.do("zfs set refquota=none pool/core1")      # the test writes for as long as it waits
     cluster.wait_healthy(SLOW_SECONDS)
     full_at_last_write(story, story.core)
     full_at_last_write(story, story.hint)
