@@ -2,6 +2,7 @@
 #include "cli/host/system.h"
 
 #include "common/base/mem.h"
+#include "common/server/dir_lock.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -167,15 +168,25 @@ bool files_dir_is_empty(const char *path, char one[256])
 	return !one[0];
 }
 
-bool files_in_use(const char *dir)
+static bool is_locked(const char *dir, bool wait)
 {
 	char path[PATH_BYTES];
 	const int fd = open(below(dir, "lock", path), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-	const bool held = fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) < 0;
+	const bool held = fd >= 0 && (wait ? dir_lock_take(fd, LOCK_SH) : flock(fd, LOCK_SH | LOCK_NB)) < 0;
 
 	if (fd >= 0)
 		close(fd);
 	return held;
+}
+
+bool files_in_use(const char *dir)
+{
+	return is_locked(dir, false);
+}
+
+bool files_stay_in_use(const char *dir)
+{
+	return is_locked(dir, true);
 }
 
 /* Asks no file system's server: any of them may hang. */

@@ -157,7 +157,7 @@ bool service_start(const char *config_path, const char *name, const struct confi
 {
 	if (services_by_systemd(config_path))
 		return systemctl("enable", name);
-	return started(config_path, name) || files_in_use(server->directory) ||
+	return started(config_path, name) || files_stay_in_use(server->directory) ||
 	       spawn(config_path, name, server);
 }
 

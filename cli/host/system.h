@@ -41,6 +41,7 @@ bool files_within(const char *inner, const char *outer); /* or the same */
 bool files_share_device(const char *a, const char *b);
 bool files_have_identity(const struct config *server); /* its directory says that it is this server's */
 bool files_in_use(const char *dir); /* a server holds its lock */
+bool files_stay_in_use(const char *dir); /* ... also after the time that a killed one needs to end */
 void files_stop_server(const char *dir); /* whoever has started the one that holds it; waits for its end */
 int files_opened_by(const char *mount); /* a process with an open file there, in any namespace; 0: none */
 /* Deletes what this server has stored, and nothing else. False if it runs. */

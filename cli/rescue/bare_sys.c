@@ -12,6 +12,7 @@
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/kv/kv_view.h"
+#include "common/server/dir_lock.h"
 
 struct disk_file {
 	int fd; /* negative: the file is missing, and nothing of it can be read */
@@ -34,7 +35,7 @@ int bare_lock(const char *dir)
 {
 	const int fd = open_in(dir, "lock");
 
-	if (fd < 0 || flock(fd, LOCK_SH | LOCK_NB) == 0 || errno != EWOULDBLOCK)
+	if (fd < 0 || dir_lock_take(fd, LOCK_SH) != -EWOULDBLOCK)
 		return fd;
 	close(fd);
 	return -EBUSY;

@@ -46,7 +46,7 @@ static bool copy_directory(struct restore_source *s, const char *copy, const str
 	struct kv *kv;
 	int rc;
 
-	if (!is_same(s->path, hint->directory) && files_in_use(s->path)) /* this command may hold its own */
+	if (!is_same(s->path, hint->directory) && files_stay_in_use(s->path)) /* we may hold our own */
 		return setup_fail("a hint server runs on %s: stop it first", ctl_shown(s->path));
 	below(s->path, CATALOG, from);
 	rc = stat(below(from, "data.mdb", data), &st) < 0 ? -errno : kv_open_read_only(&kv, from);

@@ -138,7 +138,7 @@ static bool stop(struct rejoin *j)
 {
 	if (j->name)
 		return service_stop(j->c.config_path, j->name, &j->server);
-	return !files_in_use(j->server.directory) ||
+	return !files_stay_in_use(j->server.directory) ||
 	       setup_fail("server %" PRIu32 " runs: stop it, and repeat this command", j->server.id);
 }
 

@@ -179,7 +179,7 @@ static bool find_hint(struct run *r)
 	if (config_load_server(&r->hint, r->file, r->name, SERVER_HINT, why, sizeof(why)) < 0)
 		return setup_fail("%s; a restore runs on the machine of the hint server that is to have the "
 		                  "vote", why);
-	return !files_in_use(r->hint.directory) ||
+	return !files_stay_in_use(r->hint.directory) ||
 	       setup_fail("hint server %" PRIu32 " runs on this machine: stop it first", r->hint.id);
 }
 

@@ -4,6 +4,7 @@
 #include "common/base/hash.h"
 #include "common/base/log.h"
 #include "common/disk/file_system.h"
+#include "common/server/dir_lock.h"
 #include "common/tls/keyring.h"
 #include "common/topology/hint_list.h"
 
@@ -114,9 +115,9 @@ static int take_lock(struct state_dir *d, char *why, size_t why_size)
 		         path, err_text(rc));
 		return rc;
 	}
-	if (flock(d->lock_fd, LOCK_EX | LOCK_NB) == 0)
+	rc = dir_lock_take(d->lock_fd, LOCK_EX);
+	if (rc == 0)
 		return 0;
-	rc = -errno;
 	if (rc == -EWOULDBLOCK)
 		snprintf(why, why_size, "%s is in use by another process; stop that one first, or wait "
 		         "until it has ended if it is stopping", d->path);

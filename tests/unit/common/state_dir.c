@@ -1,6 +1,7 @@
 /* The directory of a server: one process, one server, and a sentence for everything else. */
 #include <criterion/criterion.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -88,6 +89,22 @@ Test(state_dir, belongs_to_one_process)
 	cr_assert_eq(state_dir_take(&second, &config, "index", false, why, sizeof(why)), -EWOULDBLOCK);
 	says("in use by another process");
 	state_dir_leave(&dir);
+	cr_assert_eq(state_dir_take(&second, &config, "index", false, why, sizeof(why)), 0, "%s", why);
+	state_dir_leave(&second);
+}
+
+static void holder_ends(int signum UNUSED)
+{
+	close(dir.lock_fd);
+}
+
+Test(state_dir, is_taken_from_a_process_that_is_ending)
+{
+	struct state_dir second = {0};
+
+	cr_assert_eq(take(true), 0, "%s", why);
+	signal(SIGALRM, holder_ends);
+	ualarm(100000, 0);
 	cr_assert_eq(state_dir_take(&second, &config, "index", false, why, sizeof(why)), 0, "%s", why);
 	state_dir_leave(&second);
 }
