@@ -70,7 +70,7 @@ def has_ended(pid):
 
 
 class Server:
-    dying = 0   # the process that served when its keeper was killed
+    dying = ()  # processes that were told to end, and are not our children
 
     def __init__(self, cluster, site, kind, number):
         self.cluster, self.site, self.kind, self.number = cluster, site, kind, number
@@ -164,6 +164,7 @@ class Server:
         return subprocess.Popen(argv, start_new_session=True, **kw)
 
     def start(self):
+        self.dying = ()
         with open(self.base + ".log", "a") as log:
             self.process = self.popen([self.program(), "--config", self.config], stdin=subprocess.DEVNULL,
                                       stdout=log, stderr=log)
@@ -189,7 +190,9 @@ class Server:
         if sig in (signal.SIGSTOP, signal.SIGCONT, signal.SIGABRT):
             pid = self.pid() or pid
         elif sig == signal.SIGKILL and self.kind == "access":
-            self.dying = self.pid() or self.dying
+            self.dying += (self.pid(),)
+        if self.process is None and sig in (signal.SIGTERM, signal.SIGKILL):
+            self.dying += (pid,)
         if pid:
             try:
                 os.kill(pid, sig)
@@ -197,8 +200,8 @@ class Server:
                 pass
 
     def wait_gone(self, seconds=20):
-        wait_for(f"{self} to end", lambda: not self.running() and has_ended(self.dying), seconds)
-        self.process, self.dying = None, 0
+        wait_for(f"{self} to end", lambda: not self.running() and all(map(has_ended, self.dying)), seconds)
+        self.process, self.dying = None, ()
 
     def kill(self):
         """As a power cut of this one server: no warning, at once."""

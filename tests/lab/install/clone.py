@@ -28,7 +28,7 @@ def copy(original, clone):
 
 
 def stop(host, name):
-    host.run(f"p=$(cat /run/distcloud/{name}.pid); kill $p; while [ -e /proc/$p ]; do sleep 0.05; done")
+    host.stop(name)
 
 
 def cluster_of(first):

@@ -64,7 +64,7 @@ def killed_after(host, command, words):
 
 
 def stop(host, name):
-    host.run(f"p=$(cat /run/distcloud/{name}.pid); kill -9 $p; while grep -qs . /proc/$p/cmdline; do sleep 0.05; done")
+    host.stop(name, "KILL")
 
 
 def state(host, server):
@@ -352,7 +352,7 @@ def rebuilding(cities):
     second.run("grep -q mine /datastore/file")      # the writer tells which replicas lag
     first.healthy(9)
     for host in hosts:      # nobody copies
-        host.run("p=$(cat /run/distcloud/access.pid); kill $p; while grep -qs . /proc/$p/cmdline; do sleep 0.05; done")
+        stop_in_order(host, "access")
     command = "distcloud disk replace --yes core"
     for host, options, new in (first, "", [11]), (third, "--accept-loss", [11, 31]):
         lose_disk(host)

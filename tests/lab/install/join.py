@@ -399,7 +399,7 @@ def restore(cities):
     member.run("echo own | dd of=/datastore/own conv=fsync status=none")
     third.run("echo young | dd of=/datastore/young conv=fsync status=none")
     for host in hosts:
-        host.run("kill -9 $(cat /run/distcloud/hint.pid)")
+        host.stop("hint", "KILL")
     for host in hosts[1:]:
         host.run("rm -r /var/lib/distcloud/hint")
 

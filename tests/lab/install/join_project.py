@@ -72,7 +72,7 @@ def after_restore(first, member):
     def ids():
         return [m["id"] for m in first.json("project show geo")["members"]]
     old = ids()
-    first.run("kill -9 $(cat /run/distcloud/hint.pid)")
+    first.stop("hint", "KILL")
     first.run("distcloud catalog restore --confirm /root/early.img; distcloud catalog rejoin")
     said = member.says("distcloud leave", "has left", "look for machine guest")
     expect(not re.search(r"cert revoke \d", said) and said.count("no leader") == 1, f"leave says:\n{said}")

@@ -92,6 +92,12 @@ class Machine:
             raise Failure(f"{self.name}: {command}\nended with {done.returncode}:\n{done.stdout}")
         return done.stdout
 
+    def stop(self, name, how="TERM"):
+        """A server that distcloud has started, with its children. A process that ends loses its command line before its
+        locks and ports, so this waits until they are reaped."""
+        self.run(f"p=$(cat /run/distcloud/{name}.pid); all=\"$p $(cat /proc/$p/task/$p/children)\"; kill -{how} $p; "
+                 "for p in $all; do while [ -e /proc/$p ]; do sleep 0.05; done; done")
+
     def write(self, path, text, mode=0o644):
         subprocess.run(self.argv(f"mkdir -p {os.path.dirname(path)}; cat >{path}; chmod {mode:o} {path}"), input=text,
                        text=True, check=True, timeout=60)

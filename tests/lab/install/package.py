@@ -91,7 +91,8 @@ class Upgrader(Follower):
                 self.install(m, before)
             said = self.install(m, self.new)
             expect(FULL_STOP in said and RESTART not in said, f"over a server of {WITHOUT_LEVELS}:\n{said}")
-        m.run("kill -9 $(cat core.pid); rm -r /usr/local/sbin/distcloud-core /srv/old; dpkg -P distcloud")
+        m.run("p=$(cat core.pid); kill -9 $p; while [ -e /proc/$p ]; do sleep 0.05; done; "
+              "rm -r /usr/local/sbin/distcloud-core /srv/old; dpkg -P distcloud")
 
     def over_make_install(self, m):
         """Its servers keep their sandbox when its files are removed."""
