@@ -128,6 +128,12 @@ class Harness(unittest.TestCase):
         with tarfile.open(self.lab / "messy-failed.tar.gz") as kept:
             self.assertEqual(kept.getnames(), ["messy/server.log"])
 
+    def test_the_last_lines_say_why_a_test_failed(self):
+        lab = "seq 400000; echo FAILED: no moon; echo at night; echo --- logs; seq 100; exit 1"
+        text = said(self.suite(("lab", lab, ""), ("unit", "seq 100; echo no sun; exit 1", "")))[1]
+        end = text.partition("at their peak.\n")[2]
+        self.assertRegex(end, r"^Why lab failed:\n    FAILED: no moon\n    at night\nWhy unit failed:\n(    \d+\n){13}    no sun\n")
+
     def test_ctrl_c_leaves_nothing(self):
         run = subprocess.Popen(self.suite(("messy", MESS + "sleep 1000", "")), start_new_session=True,
                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)

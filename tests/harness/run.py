@@ -6,6 +6,7 @@ Each test declares the disk that it takes (tests/suite.cmake). As many run at on
 import argparse
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -17,6 +18,8 @@ import leftovers
 
 SLOT_BYTES = 100_000_000    # as in tests/suite.cmake
 MARGIN_BYTES = 300_000_000  # for logs, temporary files and the rest of the machine
+CAUSE_LINES = 7             # from each end of what a test says about its failure
+CAUSE_WIDTH = 300
 
 
 def arguments():
@@ -73,9 +76,18 @@ def run(argv, suite):
     return (None if interrupted else ctest.returncode), before - least
 
 
+def cause(output):
+    """What a lab test says between "FAILED:" and its logs, or else the last lines."""
+    told = re.search(r"^FAILED: .*?(?=^--- |\Z)", output, re.M | re.S)
+    lines = [line[:CAUSE_WIDTH] for line in (told[0] if told else output).splitlines() if line.strip()]
+    if len(lines) <= 2 * CAUSE_LINES:
+        return lines
+    return [*lines[:CAUSE_LINES], "...", *lines[-CAUSE_LINES:]] if told else lines[-2 * CAUSE_LINES:]
+
+
 def outcomes(report):
-    """The names of the tests that passed, of those that failed, and {reason: names} of those that were skipped."""
-    passed, failed, skipped = [], [], {}
+    """The names of the tests that passed, {name: cause} of those that failed, and {reason: names} of the skipped ones."""
+    passed, failed, skipped = [], {}, {}
     for case in ElementTree.parse(report).iter("testcase"):
         skip = case.find("skipped")
         if case.get("status") == "run":
@@ -84,7 +96,7 @@ def outcomes(report):
             said = (case.findtext("system-out") or "").strip().splitlines()
             skipped.setdefault(said[-1] if said else "no reason given", []).append(case.get("name"))
         else:       # also one whose program is missing
-            failed.append(case.get("name"))
+            failed[case.get("name")] = cause(case.findtext("system-out") or "")
     return passed, failed, skipped
 
 
@@ -93,6 +105,8 @@ def count(report, no_skips):
     passed, failed, skipped = outcomes(report)
     for reason, names in skipped.items():
         print(f"Skipped, {reason}\n    {' '.join(sorted(names))}")
+    for name, lines in sorted(failed.items()):
+        print(f"Why {name} failed:", *lines or ["it said nothing"], sep="\n    ")
     if failed:
         print(f"Failed: {' '.join(sorted(failed))}")
     skips = sum(map(len, skipped.values()))
@@ -118,7 +132,8 @@ def main():
 
     leftovers.adopt_orphans()
     began = time.monotonic()
-    code, peak = run([*ctest, "--output-on-failure", "--no-label-summary", "--output-junit", report], args.suite)
+    code, peak = run([*ctest, "--output-on-failure", "--no-label-summary", "--output-junit", report,
+                      "--test-output-truncation", "head"], args.suite)
     stuck = leftovers.end_processes()
     for build in args.builds:
         leftovers.remove_clusters(os.path.join(build, "lab"))
