@@ -173,18 +173,21 @@ static enum ctl_exit name_voters(struct ctl *c, const char *name)
 }
 
 /* The file of a bootstrap has only its own vote, and a directory that is formatted so is a new cluster. The
- * machine's other servers know whether there are more by now. */
+ * machine's other servers know whether there are more by now. They learn of a vote a heartbeat after it is
+ * given, so one that they know as a spare may have it. */
 static bool lacks_voters(const char *path, const char *file, const char *name)
 {
 	static struct config server, machine;
+	unsigned configured;
 	char why[512];
 
 	if (config_load_server(&server, file, name, SERVER_HINT, why, sizeof(why)) < 0 ||
 	    has_other_voter(&server, server.id) || files_exist(server.directory, "identity") ||
 	    config_load(&machine, path, why, sizeof(why)) < 0)
 		return false;
+	configured = machine.hints;
 	ctl_add_learned_hints(&machine, path);
-	return has_other_voter(&machine, server.id);
+	return machine.hints > configured || has_other_voter(&machine, server.id);
 }
 
 /* --- the command --- */

@@ -308,11 +308,18 @@ def reinstall(cities):
 # --- hint ---
 
 def hint(cities):
-    """The hint server of the bootstrap loses its directory. Its configuration has no other voter, and no other site."""
-    first, *others = cluster(cities)
+    """The hint server of the bootstrap loses its directory. Its configuration has no other voter, and no other site.
+    The other servers of its machine have not heard of the votes yet, as for a heartbeat after the third join."""
+    first, *others = three(cities)
+    tokens = tokens_in(first.run("distcloud bootstrap"))
+    others[0].run(f"distcloud join {tokens[0]}")
+    wait_for("the spare to be stored", lambda: first.run(f"grep -lF {others[0].address} /srv/distcloud/hints", (0, 1)))
+    first.run("cp /srv/distcloud/hints /run/early")
+    others[1].run(f"distcloud join {tokens[1]}")
+    first.healthy(9)
     before = first.run(f"cat {CONFIG}")
     stop(first, "hint")
-    first.run("rm -r /var/lib/distcloud/hint/*")
+    first.run("rm -r /var/lib/distcloud/hint/*; tee /srv/distcloud/hints </run/early >/var/lib/distcloud/access/hints")
     for host in others:
         host.firewall(f"ip saddr {first.address} tcp dport 7200 reject with tcp reset")
     first.says("distcloud --timeout 1s format hint", "a cluster of its own", well=FAILED)
