@@ -146,8 +146,9 @@ def replace_a_disk(reader):
     second.run("distcloud disk add --yes /srv/distcloud")   # starts it again
     first.healthy(9)
     mount_disk(second, "/srv/disk2", "1G")
+    began = time.time()
     reader.follow("If the old disk still works")
-    stopped = time.time() - 7   # the command has waited for the end of its session
+    stopped = max(began, time.time() - 7)   # the command has waited for the end of its session
     reader.follow("4.")
     second.run("umount /srv/distcloud")
     reader.compare(third)
