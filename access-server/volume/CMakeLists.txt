@@ -2,7 +2,7 @@ dc_library(dc_volume
 	engine/files.c engine/front.c engine/front_cache.c engine/handle.c engine/idle_files.c
 	engine/operations.c engine/request.c engine/results.c engine/revoke.c engine/server.c engine/timer.c engine/wake.c
 	rpc/catalog_call.c rpc/credits.c rpc/maps.c rpc/peers.c
-	blocks/block.c blocks/block_list.c blocks/blocks.c blocks/buffer.c blocks/coalesce.c blocks/lag.c
+	blocks/block.c blocks/block_list.c blocks/blocks.c blocks/buffer.c blocks/coalesce.c blocks/gate.c blocks/lag.c
 	blocks/placement.c blocks/read_reply.c blocks/scan.c blocks/unreadable.c blocks/usage.c
 	blocks/sums.c blocks/writer.c blocks/writer_acks.c
 	ledger/entries.c ledger/files.c
@@ -14,8 +14,9 @@ dc_library(dc_volume
 	names/name_cache.c names/names.c names/query.c names/readdirplus.c names/statahead.c names/xattr.c
 	projects/account.c projects/exports.c projects/limits.c projects/quota.c
 	quorums/ask.c quorums/narrow.c quorums/quorums.c
+	local/changes.c local/listing.c local/ring.c
 	recovery/copy.c recovery/copy_salvage.c recovery/recovery.c recovery/recovery_decide.c
-	recovery/recovery_list.c recovery/recovery_quorums.c
+	recovery/recovery_list.c recovery/recovery_log.c recovery/recovery_quorums.c
 	repair/background.c repair/bad_pages.c repair/move.c repair/move_fill.c repair/move_plan.c repair/repair.c
 	repair/repair_poll.c repair/setback.c
 	io/again.c io/close.c io/flush.c io/leaseless.c io/leaseless_read.c io/mmap_conflict.c io/ops.c io/read.c
@@ -24,6 +25,7 @@ dc_library(dc_volume
 	lease/held.c lease/lease.c lease/lease_step.c lease/loss.c lease/orphans.c lease/phase.c
 	lease/recall.c lease/reclaim.c lease/release.c lease/release_batch.c lease/resume.c lease/stale_report.c
 	lease/trim_shared.c lease/uses.c
-	check.c deliver.c evict.c evidence.c file.c front_notify.c inherit.c inspect.c meter.c meter_images.c
+	check.c deliver.c evict.c evidence.c file.c front_notify.c inherit.c inspect.c inspect_local.c
+	meter.c meter_images.c
 	release_all.c rights.c step.c unwritten.c volume.c wait.c wait_log.c
 	LIBS dc_stats dc_schedule dc_session dc_wire dc_topology dc_base)

@@ -9,7 +9,8 @@ static void check_without_exclusive(const struct file *f)
 	CHECK(!f->blocks.n && !f->blocks.gate);
 	CHECK(!f->inode.size_dirty && !f->inode.times_dirty && !f->inode.times_set);
 	CHECK(f->inode.trim_from == UINT64_MAX);
-	CHECK(!f->recovery.partial);
+	CHECK(!f->recovery.partial && !f->recovery.log_waits);
+	CHECK(f->local.phase == LOG_OFF && (!f->blocks.log.own || f->ledger.inherited));
 	CHECK(!f->quorums.granted || f->lease.phase == PHASE_RECOVER);
 	CHECK(!f->repair.run && !f->repair.fill);
 	CHECK(!f->io.asks_n);
@@ -37,6 +38,7 @@ static void check_nothing_due(const struct file *f)
 
 	CHECK(!f->engine.woken_prev && !f->engine.outcomes);
 	CHECK(!f->blocks.gate || !file_flushed(f, f->blocks.gate));
+	CHECK(!f->blocks.log.held || gate_state(f, f->blocks.log.held->ticket) != GATE_OPEN);
 	CHECK(!flush || !file_flushed(f, rs(flush)->n) || f->names.in_doubt ||
 	      !deleg_written_back(f->v, deleg_changes(f->v)));
 	CHECK(l->phase != PHASE_IDLE || !l->recalled || l->timer.slot);

@@ -6,6 +6,7 @@ void file_init(struct file *f)
 	blocks_file_init(f, repair_on_timer);
 	inode_init(f, releases_on_attr_timer);
 	quorums_file_init(f);
+	local_file_init(f);
 	lease_init(f);
 }
 
@@ -17,6 +18,7 @@ void file_destroy(struct file *f)
 	repair_lease_ends(f);
 	lease_fini(f);
 	quorums_lease_ends(f);
+	local_lease_ends(f);
 	blocks_file_free(f);
 	inode_lease_ends(f);
 	note_free(f);

@@ -117,6 +117,7 @@ static void on_answer(struct session_call *call, const struct msg *m)
 			resume_granted(file_get(v, m->r_lease.ino));
 		break;
 	case MSG_TYPE_op_quorums: /* the grant of the next epoch has the list */
+	case MSG_TYPE_op_log:
 	case MSG_TYPE_op_use:
 	case MSG_TYPE_op_usage:
 	case MSG_TYPE_op_move:

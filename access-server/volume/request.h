@@ -52,6 +52,7 @@ enum vol_flags {
 	/* only for the volume's own requests */
 	VOL_F_FOR_REMOTE = 1 << 17, /* READ, SEEK: for another server, under this server's lease */
 	VOL_F_REPLAY = 1 << 30,     /* a change that is replayed from the ledger */
+	VOL_F_NOT_LOCAL = 1 << 20,  /* FSYNC: the intent log does not do */
 };
 
 #define VOL_XATTR_KILL_SGID 8 /* in `xattr_flags`: clear setgid as well */

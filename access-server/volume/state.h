@@ -13,6 +13,7 @@
 #include "access-server/volume/io/io.h"
 #include "access-server/volume/lease/lease.h"
 #include "access-server/volume/ledger/ledger.h"
+#include "access-server/volume/local/local.h"
 #include "access-server/volume/locks/locks.h"
 #include "access-server/volume/meter.h"
 #include "access-server/volume/names/names.h"
@@ -35,6 +36,7 @@ struct file {
 	struct file_names names;
 	struct file_projects projects;
 	struct file_quorums quorums;
+	struct file_local local;
 	struct file_recovery recovery;
 	struct file_repair repair;
 	struct file_io io;
@@ -58,6 +60,7 @@ struct volume {
 	struct vol_names names;
 	struct vol_projects projects;
 	struct vol_quorums quorums;
+	struct vol_local local;
 	struct vol_recovery recovery;
 	struct vol_repair repair;
 	struct vol_io io;

@@ -93,14 +93,17 @@ static void file_step(struct file *f, unsigned outcomes)
 	CHECK(!f->engine.idle);
 	if (outcomes)
 		act_on(f, outcomes);
+	local_confirm(f);
 	entries_leave(f);
 	if (f->io.asks_n > 0) /* other sites are about to be told */
 		session_commit(f->v->session);
 	flush_check(f);
 	writer_ungate(f);
+	gate_step(f);
 	trim_progress(f);
 	holder_attr_progress(f);
 	file_try_waiting(f, run_one);
+	local_step(f);
 	lease_step(f);
 	if (file_project(f->ino)) {
 		quota_step(f);

@@ -121,7 +121,7 @@ static uint64_t bytes_of(struct volume *v, const struct file *f)
 	DL_FOREACH2(f->blocks.unflushed, r, unext) {
 		uint64_t start = r->b->no * file_block_bytes(f) + r->off;
 
-		if (r->b->no != BLOCK_ATTR && r->op == WRITE_DATA && start < safe)
+		if (r->b->no < BLOCK_LOG && r->op == WRITE_DATA && start < safe)
 			part[n++] = (struct part){start, MIN(start + r->len, safe)};
 	}
 	bytes = covered(part, n) + f->inode.current.size - safe;

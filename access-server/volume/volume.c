@@ -1,5 +1,6 @@
 /* Entry points: dispatch of operations and messages, the tick, the session's events. */
 #include "access-server/volume/evidence.h"
+#include "access-server/volume/inspect_local.h"
 #include "access-server/volume/top.h"
 #include "common/config/keys.h"
 #include "common/topology/capacity.h"
@@ -80,6 +81,7 @@ void vol_free(struct volume *v)
 		holder_forget(f); /* nobody is asked anything any more */
 	HASH_ITER(hh, v->engine.files, f, next)
 		file_destroy(f);
+	gates_fini(v);
 	fronts_fini(v);
 	inherit_fini(v);
 	deleg_fini(v);
@@ -157,6 +159,8 @@ static void vol_dispatch(struct volume *v, struct vol_req *req)
 	if (v->inherit.successor && inherit_takes(v, req))
 		return;
 	if (file_project(req->ino) && !limits_admit(v, req))
+		return;
+	if (local_holds_back(v, req))
 		return;
 	switch (vol_op_route(req->op)) {
 	case ROUTE_FILE:
@@ -398,6 +402,8 @@ nsec_t vol_tick(struct volume *v, nsec_t now UNUSED)
 	timers_run(v, vol_step);
 	if (v->blocks.crowded || v->blocks.unpromised)
 		buffer_retry(v, vol_step);
+	local_tick(v);
+	vol_step(v);
 	vol_sync_check(v);
 	wait_log_tick(v);
 	meter_tick(v);
@@ -433,6 +439,7 @@ static void on_up(void *ctx, session_id_t given, session_id_t before, const stru
 		before = 0;
 	v->valid_session = given;
 	if (before && before != given) {
+		groups_new_session(v);
 		deleg_lost(v);
 		vol_shared_void(v);
 		lease_session_ended(v, before);
@@ -467,6 +474,7 @@ static void on_stats(void *ctx, struct msg_heartbeat *hb)
 	hb->dirty_bytes = v->blocks.buffered;
 	evidence_report(v, hb);
 	setback_report(v, hb);
+	hb->behind_ms = (uint32_t)DIV_UP(vol_behind(v, &hb->behind_group), NSEC_MSEC);
 	hb->map = v->rpc.newest ? v->rpc.newest->version : 0;
 }
 

@@ -87,6 +87,20 @@ unsigned vol_maps(const struct volume *v);
 const struct map *vol_map_next(const struct volume *v, const struct map *after);
 bool vol_knows_server(const struct volume *v, server_id_t core);
 
+/* Why a flush of a file with local durability has to wait for another site. */
+enum local_obstacle {
+	LOCAL_NONE,
+	LOCAL_NO_REPLICA, /* the file has none in this site */
+	LOCAL_NOT_NEEDED, /* this site confirms alone anyway */
+	LOCAL_HOME_STALE, /* a replica in this site is down or lags */
+	LOCAL_NO_SPACE,
+	LOCAL_TOO_MANY,   /* files of its group have a log */
+	LOCAL_GROWS,      /* its size has changed, or its times were set */
+	LOCAL_BULK,       /* too much was written since the last flush */
+	LOCAL_OTHER_FILE, /* of its group is using the log */
+	LOCAL_SLOW_LINK,  /* the other sites do not keep up */
+};
+
 struct vol_stats {
 	uint64_t files, buffered_bytes, stale_blocks, repairs, recoveries, hedged, lost_handles;
 	uint64_t lost_pages; /* pages that no replica can read */
@@ -95,6 +109,7 @@ struct vol_stats {
 	uint64_t held; /* files */
 	uint64_t moves; /* moves asked for and completed here */
 	uint64_t acknowledged; /* records that core servers acknowledged */
+	uint64_t logged; /* records of intent logs */
 };
 /* --- for a server that is about to end --- */
 

@@ -63,6 +63,11 @@ static const struct wait_name names[WAIT_REASONS] = {
 	[WAIT_QUOTA] = {"quota", SERVER_HINT, "the leader to lend more of the project's quota", CHECK_LEADER},
 	[WAIT_LIMIT] = {"limit", 0, "its turn under the project's limit of operations or bytes a second",
 	                "nothing is wrong with the cluster; distcloud project set changes the limits"},
+	[WAIT_GROUP] = {"group", SERVER_CORE, "earlier commits with local durability to reach another site",
+	                CHECK_CORES},
+	[WAIT_HOME] = {"home", SERVER_CORE, "the file's last commits, which only its home may have",
+	               "start these core servers, and nothing is lost; or give those commits up: "
+	               "distcloud durability takeover"},
 };
 
 const struct wait_name *vol_wait_name(enum wait_reason reason)
@@ -190,8 +195,32 @@ static enum wait_reason for_replies(struct file *f, const struct vol_req *req, e
 	return reason;
 }
 
+static enum wait_reason for_home(struct file *f, struct wait_culprits *c)
+{
+	server_id_t server[REPLICAS];
+
+	for (unsigned i = 0; c && i < REPLICAS && file_place(f, BLOCK_LOG, server); i++)
+		if (f->recovery.log_home >> i & 1)
+			blame_core(c, f->v, server[i], f->recovery.log_waits == LOG_WAITS_BLANK ? "blank" : "pending");
+	return WAIT_HOME;
+}
+
+/* `keeper` has the intent log that is waited for; NULL: it has none any more. */
+static enum wait_reason for_group(const struct file *keeper, struct wait_culprits *c)
+{
+	const struct block *log = keeper ? block_find((struct file *)(uintptr_t)keeper, BLOCK_LOG) : NULL;
+
+	if (keeper && keeper->recovery.log_waits && keeper->recovery.log_home)
+		return for_home((struct file *)(uintptr_t)keeper, c);
+	if (log && log->records)
+		blame_record(c, log->records->prev);
+	return WAIT_GROUP;
+}
+
 static enum wait_reason for_recovery(struct file *f, struct wait_culprits *c)
 {
+	if (f->recovery.log_waits && f->recovery.log_home)
+		return for_home(f, c);
 	for (unsigned k = 0; c && f->recovery.run && k < f->recovery.run->servers; k++)
 		if (f->recovery.run->server[k].state == REC_BLANK)
 			blame(c, f->recovery.run->server[k].id, "blank");
@@ -310,6 +339,8 @@ static enum wait_reason not_admitted(struct file *f, const struct vol_req *req, 
 		f->ledger.inherited && (f->lease.phase == PHASE_IDLE || f->lease.phase == PHASE_ASK);
 	const enum wait_reason phase = resumes ? WAIT_RESTART : in_phase(f, req, c);
 
+	if (resumes && f->recovery.log_waits)
+		return for_recovery(f, c);
 	if (phase != WAIT_UNKNOWN)
 		return phase;
 	if (needs_missing_servers(f, req))
@@ -341,6 +372,8 @@ static enum wait_reason not_flushed(struct file *f, uint64_t n, struct wait_culp
 		return for_leader(f->v, WAIT_RECLAIM, c);
 	if (awaits_list(f))
 		return for_leader(f->v, WAIT_CATALOG, c);
+	if (f->blocks.unflushed->held)
+		return for_group(gate_keeper(f), c);
 	blame_record(c, f->blocks.unflushed);
 	return WAIT_FLUSH;
 }
@@ -458,6 +491,8 @@ enum wait_reason vol_wait_reason(struct volume *v, const struct vol_req *given, 
 	if (limits_hold(v, req))
 		return account_find(v, file_project(req->ino))->limits.known ? WAIT_LIMIT
 		                                                             : for_leader(v, WAIT_CATALOG, c);
+	if (s->list == &v->local.waiting)
+		return for_group(file_peek(v, req->ino) ? gate_keeper(file_peek(v, req->ino)) : NULL, c);
 	if (s->list == &v->inherit.waiting)
 		return WAIT_RESTART;
 	if (s->list == &v->engine.done)

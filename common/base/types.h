@@ -17,6 +17,7 @@ typedef uint64_t session_id_t; /* given by the catalog, never reused; 0 is none 
 #define BLOCK_SHIFT_DEFAULT 22
 #define BLOCK_PAGES_MAX (1u << (BLOCK_SHIFT_MAX - PAGE_SHIFT))
 #define BLOCK_ATTR UINT64_MAX /* the block number of a file's attribute record: one page */
+#define BLOCK_LOG (BLOCK_ATTR - 1) /* ... and of its intent log. Blocks below it have data */
 #define FILE_BYTES_MAX ((uint64_t)64 << 40)
 #define REPLICAS 3
 #define SITES_MAX 64

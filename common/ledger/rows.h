@@ -62,7 +62,12 @@ struct row_file {
 	uint16_t use;        /* enum file_use, as announced */
 	uint32_t sized;      /* the rest is what programs see; it is changed in place */
 	uint64_t size, pages, atime, mtime, ctime;
-	uint64_t times_set;  /* by a program, and they are not durable yet */
+	uint64_t times_set;  /* enum row_unsafe */
+};
+
+enum row_unsafe {
+	ROW_TIMES_SET = 1, /* by a program, and they are not durable yet */
+	ROW_LOGGED = 2,    /* the file's intent log is not flushed; only at level 27 */
 };
 
 enum entry_kind { ENTRY_WRITE, ENTRY_RESIZE, ENTRY_GROW, ENTRY_ZERO, ENTRY_ZERO_AND_GROW };

@@ -360,7 +360,7 @@ void session_adopt(struct session *s, struct catalog_seen seen)
 {
 	CHECK(s->config.kind == SERVER_CORE && !session_valid(s));
 	s->seen = seen;
-	s->term = s->policy = 0;
+	s->term = s->policy = s->settings = 0;
 	s->refusal = STATUS_OK;
 	s->silent = s->outvoted = false;
 	levels_learn(&s->env->levels, LEVEL_TIMELINES);
@@ -469,6 +469,7 @@ static void name_machine(struct session *s)
 static void note_verdict(struct session *s, const struct msg_heartbeat_reply *r, const struct session_nonce *n)
 {
 	s->policy = MAX(s->policy, r->policy);
+	s->settings = MAX(s->settings, r->settings);
 	s->exports = MAX(s->exports, r->exports);
 	if (n->sent < s->outvoted_at)
 		return;
@@ -556,7 +557,8 @@ bool session_recv(struct session *s, const struct msg *m)
 			recv_opened(s, m);
 		}
 	} else if ((m->type >= MSG_TYPE_r_status && m->type <= MSG_TYPE_r_hold) ||
-	           m->type == MSG_TYPE_r_share || m->type == MSG_TYPE_r_loan) {
+	           m->type == MSG_TYPE_r_share || m->type == MSG_TYPE_r_loan ||
+	           m->type == MSG_TYPE_r_durability) {
 		if (!s->refusal)
 			calls_recv(s, m, &ended);
 		if (ended)
@@ -615,6 +617,11 @@ bool session_outvoted(const struct session *s)
 uint32_t session_exports(const struct session *s)
 {
 	return s->exports;
+}
+
+uint32_t session_settings(const struct session *s)
+{
+	return s->settings;
 }
 
 uint32_t session_policy(const struct session *s)

@@ -121,6 +121,7 @@ server_id_t session_leader(const struct session *s);     /* who answered it */
 /* True while the link between two sites is cut, and the verdict is for the other one. The session then runs
  * out. */
 bool session_outvoted(const struct session *s);
+uint32_t session_settings(const struct session *s); /* the highest heartbeat_reply.settings in this session */
 uint32_t session_policy(const struct session *s); /* the highest catalog_policy.number that it has heard of */
 uint32_t session_exports(const struct session *s); /* the same of catalog_projects.exports */
 struct catalog_seen session_seen(const struct session *s);

@@ -65,7 +65,7 @@ struct session {
 
 	bool outvoted;
 	nsec_t outvoted_at; /* when the heartbeat was sent whose answer said so, or not */
-	uint32_t policy;
+	uint32_t policy, settings;
 	uint32_t exports;
 	struct session_call naming; /* op_machine; under way if done is set */
 

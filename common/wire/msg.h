@@ -22,6 +22,7 @@
 #include "common/wire/msg_catalog.h"
 #include "common/wire/msg_connection.h"
 #include "common/wire/msg_data.h"
+#include "common/wire/msg_durability.h"
 #include "common/wire/msg_hints.h"
 #include "common/wire/msg_projects.h"
 #include "common/wire/msg_sessions.h"
@@ -99,7 +100,7 @@
 	MSG_QUERIES(M) \
 	MSG_CHANGES(M, M) \
 	/* --- catalog: replies --- */ \
-	MSG_PROJECT_REPLIES(M) \
+	MSG_PROJECT_REPLIES(M) MSG_DURABILITY_REPLIES(M) \
 	M(r_status, 130, MSG_R_STATUS) \
 	M(r_inode, 131, MSG_R_INODE) \
 	M(r_dirents, 132, MSG_R_BYTES) \
@@ -112,7 +113,7 @@
 
 /* Questions to the catalog (catalog_requests.h). The leader answers them. */
 #define MSG_QUERIES(M) \
-	MSG_PROJECT_QUERIES(M) \
+	MSG_PROJECT_QUERIES(M) MSG_DURABILITY_QUERIES(M) \
 	M(q_lookup, 80, MSG_DIR_NAME) /* -> r_inode */ \
 	M(q_inode, 81, MSG_INO) /* -> r_inode */ \
 	M(q_readdir, 82, MSG_READDIR) /* -> r_dirents; "." and ".." come first, next 0 at the end */ \
@@ -154,7 +155,7 @@
 	M(op_releases, 121, MSG_OP_RELEASES) /* -> r_hold: many releases that nobody waits for */ \
 	L(op_site, 122, MSG_OP_SITE) /* a site that the cluster was not formatted with */ \
 	L(op_forget, 123, MSG_OP_FORGET) /* an access server is not to come back */ \
-	MSG_TLS_CHANGES(L) MSG_PROJECT_CHANGES(M, L) MSG_RESTORE_CHANGES(L) \
+	MSG_TLS_CHANGES(L) MSG_PROJECT_CHANGES(M, L) MSG_RESTORE_CHANGES(L) MSG_DURABILITY_CHANGES(M, L) \
 	L(op_identity, 124, MSG_OP_IDENTITY) /* whose a server's id is */ \
 	L(op_level, 125, MSG_OP_LEVEL, 26) /* raises the cluster's level */ \
 	M(op_use, 126, MSG_OP_USE, 26) /* -> r_status: a use that the lease was not asked for */ \

@@ -5,12 +5,13 @@
  * being holes; as of the last release, like the size. Times are ns since 1970 (wall clock of the
  * access server that made the change: shown to users, never decides anything). moved: the number of the
  * file's move that brought the replica to its site, 0: it was made there. watched: a client that is away
- * may return to the file, so reads through handles open for writing need an op_use first. */
+ * may return to the file, so reads through handles open for writing need an op_use first. generation:
+ * how many takeovers the file has had. */
 #define INODE_FIELDS(X) \
 	X(u64, ino) X(u32, mode) X(u32, uid) X(u32, gid) X(u32, nlink) X(u64, rdev) X(u64, size) \
 	X(u64, pages) X(u64, atime) X(u64, mtime) X(u64, ctime) X(u64, epoch) X(u64, map) \
 	X(u16, site0) X(u16, site1) X(u16, site2) X(u32, moved0) X(u32, moved1) X(u32, moved2) \
-	X(u8, block_shift) X(u8, state) X(u8, watched, 26)
+	X(u8, block_shift) X(u8, state) X(u8, watched, 26) X(u16, generation, 27)
 /* state: bits of enum inode_state */
 
 /* First fields of every request to the catalog, and of every reply from it. slot/seq give
@@ -139,7 +140,8 @@
  * older. taken_by: with LOST, the server that was granted something of the file last. told: see op_release. */
 #define MSG_R_LEASE(X) \
 	REPLY_FIELDS(X) X(u8, granted) X(u8, recover) X(u64, grant) X(u32, taken_by) X(ver, told) \
-	INODE_FIELDS(X) X(span, stale) X(u16, quorums, 26) /* the file's list; 0: the usual one */
+	INODE_FIELDS(X) X(span, stale) X(u16, quorums, 26) /* the file's list; 0: the usual one */ \
+	DURABILITY_FIELDS(X) /* with an exclusive lease, and in each answer to a reclaim */
 #define MSG_R_LOCK(X) REPLY_FIELDS(X) X(u64, start) X(u64, end) X(u32, pid) X(u8, type)
 /* no_room: neither used nor free, as the rest of a quota for which the core servers have no space. */
 #define MSG_R_STATFS(X) \

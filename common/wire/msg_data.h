@@ -8,10 +8,11 @@
  * ZERO: no payload; pages wholly inside become holes. `prev` is the version the block must have.
  * `all`, if not 0: all replicas of every block have what was written before (epoch, all); see LIST_NEWER.
  * `paid`: bytes of the sender's grant that this write uses up; a write without a promise must not use up what
- * was promised meanwhile for others. */
+ * was promised meanwhile for others. `again`: from the intent log, so `version` is of an earlier epoch. */
 #define MSG_WRITE(X) \
 	X(u64, file) X(u64, map) X(u64, epoch) X(u64, block) X(u8, block_shift) X(u8, op) \
-	X(u32, off) X(u32, len) X(ver, prev) X(ver, version) X(u64, all) X(u32, paid) X(span, sums)
+	X(u32, off) X(u32, len) X(ver, prev) X(ver, version) X(u64, all) X(u32, paid) X(span, sums) \
+	X(u8, again, 27)
 /* Sent when durable (or refused). `durable`: the block's version on this server's disk; with OK
  * everything up to it is durable. `seal`: the file's seal there. `space`: bytes of new grant.
  * `journal`: the durable journal position, and `boot` the process, as in op_session. `pages`: of the

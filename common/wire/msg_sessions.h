@@ -18,16 +18,17 @@ enum starved { STARVED_NOT, STARVED_NOW, STARVED_AT_START };
 	X(u64, free) X(u64, stale_blocks) X(u64, dirty_bytes) X(u64, map) X(u64, wall) X(u32, disk_ms, 26) \
 	X(u32, wait_ms, 26) X(u64, wait_ino, 26) X(u32, unreached, 26) X(u16, unreached_n, 26) \
 	X(u64, hints, 26) X(u64, copies, 27) X(u8, setback, 27) X(u8, setback_moves, 27) \
-	X(u32, setback_server, 27) X(u64, setback_ino, 27) X(u8, starved, 27)
+	X(u32, setback_server, 27) X(u64, setback_ino, 27) X(u8, starved, 27) \
+	X(u32, behind_ms, 27) X(u64, behind_group, 27) /* its oldest commit that only the home has */
 /* OK, NO_SESSION, OTHER_CATALOG, OLDER_CATALOG: sent after a majority confirmed the term in a round begun after
  * the heartbeat arrived. shared_ms: how long shared leases are good after the heartbeat was sent; those
  * of an older term are void. NOT_LEADER: it is passed on should there be a leader soon. FENCED: the verdict is
  * for the other site, and nothing is renewed. policy: catalog_policy.number. exports: see q_exports.
- * compress: catalog_policy.compress. */
+ * compress: catalog_policy.compress. settings: see DURABILITY_FIELDS. */
 #define MSG_HEARTBEAT_REPLY(X) \
 	X(u16, status) X(u64, session) X(u64, nonce) X(u64, term) X(u32, session_ms) X(u32, shared_ms) \
 	X(u64, map) X(span, recalls) STATE_FIELDS(X) X(u32, policy, 26) X(span, hints, 26) X(u32, exports, 26) \
-	X(u8, compress, 27)
+	X(u8, compress, 27) X(u32, settings, 27)
 
 /* what: enum recall_what. to: enum lease_mode. id tells recalls of one file apart. */
 #define MSG_RECALL(X) X(u64, ino) X(u8, what) X(u8, to) X(u64, id)

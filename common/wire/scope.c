@@ -68,18 +68,19 @@ static bool new_are_own(project_t p, struct span files)
 	S(q_inodes, ALL_OWN(inos, 8)) S(q_readdir, OWN(dir)) S(q_readlink, OWN(ino)) S(q_getxattr, OWN(ino)) \
 	S(q_listxattr, OWN(ino)) S(q_getlk, OWN(ino)) S(q_repair, OWN(ino)) S(q_statfs, OWN(ino)) \
 	S(q_stale, OWN(ino)) S(q_move, NO_FILE) S(q_share, ITS_PROJECT) S(q_exports, NO_FILE) \
+	S(q_durability, OWN(ino)) \
 	/* --- catalog: changes; those of the leader need no row --- */ \
 	S(op_create, OWN(dir)) S(op_link, OWN(ino) && OWN(dir)) S(op_unlink, OWN(dir)) \
 	S(op_rename, OWN(dir) && OWN(new_dir)) S(op_setattr, OWN(ino)) S(op_setxattr, OWN(ino)) \
 	S(op_lease, OWN(ino)) S(op_release, OWN(ino)) S(op_releases, ALL_OWN(files, RELEASE_BYTES)) \
 	S(op_reclaim, OWN(ino)) S(op_lock, OWN(ino)) S(op_move, OWN(ino)) S(op_hold, OWN(ino)) \
 	S(op_creates, new_are_own(p, m->files) && ALL_OWN(back, 8)) S(op_use, OWN(ino)) \
-	S(op_quorums, ALL_OWN(files, QUORUM_CHANGE_BYTES)) S(op_machine, NEVER) \
+	S(op_quorums, ALL_OWN(files, QUORUM_CHANGE_BYTES)) S(op_machine, NEVER) S(op_log, OWN(ino)) \
 	S(op_usage, ITS_PROJECT && ALL_OWN(files, USAGE_BYTES)) \
 	/* --- catalog: replies --- */ \
 	S(r_status, NEVER) S(r_inode, NEVER) S(r_dirents, NEVER) S(r_bytes, NEVER) S(r_session, NEVER) \
 	S(r_lease, NEVER) S(r_lock, NEVER) S(r_statfs, NEVER) S(r_hold, NEVER) S(r_share, NEVER) \
-	S(r_loan, NEVER)
+	S(r_loan, NEVER) S(r_durability, NEVER)
 
 #define ROW(name, rule) \
 	static bool scope_of_##name(const struct msg_##name *m UNUSED, project_t p UNUSED) \

@@ -46,16 +46,17 @@ enum {
 	S(q_lookup, ACCESS) S(q_inode, ACCESS) S(q_inodes, ACCESS) S(q_readdir, ACCESS) \
 	S(q_readlink, ACCESS) S(q_getxattr, ACCESS) S(q_listxattr, ACCESS) S(q_getlk, ACCESS) \
 	S(q_repair, ACCESS) S(q_statfs, ACCESS) S(q_stale, ACCESS) S(q_move, ACCESS) \
-	S(q_share, ACCESS) S(q_exports, ACCESS) \
+	S(q_share, ACCESS) S(q_exports, ACCESS) S(q_durability, ACCESS) \
 	/* --- catalog: changes; those of the leader need no row --- */ \
 	S(op_create, ACCESS) S(op_link, ACCESS) S(op_unlink, ACCESS) S(op_rename, ACCESS) \
 	S(op_setattr, ACCESS) S(op_setxattr, ACCESS) S(op_lease, ACCESS) S(op_release, ACCESS) \
 	S(op_releases, ACCESS) S(op_reclaim, ACCESS) S(op_lock, ACCESS) S(op_move, ACCESS) \
 	S(op_hold, ACCESS) S(op_creates, ACCESS) S(op_use, ACCESS) S(op_quorums, ACCESS) S(op_machine, CORE) \
-	S(op_usage, ACCESS) \
+	S(op_usage, ACCESS) S(op_log, ACCESS) \
 	/* --- catalog: replies --- */ \
 	S(r_status, HINT) S(r_inode, HINT) S(r_dirents, HINT) S(r_bytes, HINT) S(r_session, HINT) \
-	S(r_lease, HINT) S(r_lock, HINT) S(r_statfs, HINT) S(r_hold, HINT) S(r_share, HINT) S(r_loan, HINT)
+	S(r_lease, HINT) S(r_lock, HINT) S(r_statfs, HINT) S(r_hold, HINT) S(r_share, HINT) S(r_loan, HINT) \
+	S(r_durability, HINT)
 
 #define ROW(name, kinds) SENDERS_OF_##name = (kinds),
 #define LEADERS(name, ...) SENDERS_OF_##name = NOBODY,

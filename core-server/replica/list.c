@@ -82,7 +82,7 @@ static bool on_block(void *ctx, uint64_t block, const struct store_block *b)
 		return false;
 	excepted = l->exception < l->rec->exceptions && l->rec->exception[l->exception] == block;
 	l->exception += excepted;
-	if (!l->leaves_out || excepted || b->damaged || block == BLOCK_ATTR ||
+	if (!l->leaves_out || excepted || b->damaged || block >= BLOCK_LOG ||
 	    version_cmp(b->version, l->all) > 0) {
 		put_entry(l, block, b);
 		return true;

@@ -15,7 +15,7 @@ static uint64_t count_blocks(struct replica *r, file_id_t file)
 	uint64_t n = 0, block;
 
 	for (uint64_t from = 0; n < COUNT_MAX; from = block + 1) {
-		if (!store_next_block(r->store, file, from, &block, &b) || block == BLOCK_ATTR)
+		if (!store_next_block(r->store, file, from, &block, &b) || block >= BLOCK_LOG)
 			break;
 		n++;
 	}

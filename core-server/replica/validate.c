@@ -11,7 +11,7 @@ bool check_block(uint64_t block, uint8_t shift)
 {
 	if (shift < BLOCK_SHIFT_MIN || shift > BLOCK_SHIFT_MAX)
 		return false;
-	return block == BLOCK_ATTR || block < FILE_BYTES_MAX >> shift;
+	return block >= BLOCK_LOG || block < FILE_BYTES_MAX >> shift;
 }
 
 uint32_t block_bytes(uint64_t block, uint8_t shift)
@@ -40,7 +40,7 @@ bool check_write(const struct msg *m)
 		return false;
 	if (!range_fits(w->block, w->block_shift, w->off, w->len))
 		return false;
-	if (w->version.epoch != w->epoch || w->version.n == 0 ||
+	if ((w->again ? w->version.epoch >= w->epoch : w->version.epoch != w->epoch) || w->version.n == 0 ||
 	    version_cmp(w->prev, w->version) >= 0)
 		return false;
 	if (w->op == WRITE_ZERO)

@@ -10,6 +10,7 @@ dc_library(dc_catalog
 	placement/op_balance.c placement/op_drain.c placement/op_move.c placement/op_policy.c
 	placement/op_quorums.c placement/op_reshape.c placement/op_site.c placement/rebalance.c
 	placement/refill.c
+	local/op_durability.c local/op_log.c
 	projects/op_project.c projects/op_usage.c
 	restore/op_restore.c
 	LIBS dc_trust dc_wire dc_receipt dc_topology dc_kv_mem)

@@ -138,6 +138,9 @@ void catalog_abort(struct catalog *c);
  *   op_site       EXISTS: it is there just so. BUSY: another site has its number, its name or a prefix of it.
  *                 NO_SPACE: there are too many.
  *   op_create     EXISTS carries the existing inode's fields in r_inode.
+ *   op_rename     MOVED: a directory would enter or leave a group of local durability.
+ *   op_durability EXISTS: it is so.
+ *   op_takeover   NOT_FOUND: none of these logs waits for one.
  *   op_hold       BUSY: another session holds the directory.
  *   op_creates    OK also when some of the files are refused: r_hold names them.
  *   op_releases   the same, each file as by an op_release of its own.

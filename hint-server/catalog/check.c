@@ -2,6 +2,7 @@
  * tests, the simulator and `distcloud`; reads everything. */
 #include "hint-server/catalog/leases/leases.h"
 #include "hint-server/catalog/leases/locks.h"
+#include "hint-server/catalog/local/local.h"
 #include "hint-server/catalog/names/acl.h"
 #include "hint-server/catalog/names/names.h"
 #include "hint-server/catalog/placement/placement.h"
@@ -429,6 +430,29 @@ static void check_accepted(struct checker *k)
 										"gone", number(&key, 0));
 }
 
+/* A log that nobody holds has to be found by a recovery. */
+static void check_local(struct checker *k)
+{
+	struct catalog_group g = {0};
+	uint64_t logs = 0;
+
+	for (size_t n = 0; n < k->n; n++) {
+		const struct inode *i = &k->seen[n].i;
+		struct catalog_log log;
+
+		if (!(i->flags & INO_LOG))
+			continue;
+		logs++;
+		EXPECT(k, catalog_log(k->c, i->ino, &log) && has(k, key2('H', log.group, i->ino)),
+		       "file %" PRIu64 ": its intent log", i->ino);
+		EXPECT(k, i->holder || i->flags & (INO_UNCLEAN | INO_DAMAGED),
+		       "file %" PRIu64 ": an intent log, but it is clean", i->ino);
+	}
+	EXPECT(k, count(k, 'L') == logs && count(k, 'H') == logs, "intent logs");
+	while (catalog_group_next(k->c, g.ino, &g))
+		EXPECT(k, find(k, g.ino), "group %" PRIu64 ", which is gone", g.ino);
+}
+
 /* --- servers, sessions, maps --- */
 
 static void check_sessions(struct checker *k)
@@ -576,6 +600,7 @@ int catalog_check(struct catalog *c, char *why, size_t size)
 	check_names(&k, &totals);
 	check_inodes(&k, &totals);
 	check_accepted(&k);
+	check_local(&k);
 	check_locks(&k, &totals);
 	check_left(&k, 'g');
 	check_left(&k, 'G');

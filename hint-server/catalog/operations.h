@@ -32,7 +32,7 @@ enum operation_slot { NO_SLOT, SLOT };
 	OP(op_link,        r_inode,   SLOT,    always,     link_names,   touch_link,   NULL, \
 	   .applied = link_applied, .grant = grant_attributes) \
 	OP(op_unlink,      r_inode,   SLOT,    NULL,       unlink_names, touch_names,  NULL) \
-	OP(op_rename,      r_inode,   SLOT,    NULL,       rename_names, touch_names,  NULL) \
+	OP(op_rename,      r_inode,   SLOT,    NULL,       rename_names, touch_rename, NULL) \
 	OP(op_setattr,     r_inode,   SLOT,    NULL,       NULL,         touch_attr,   NULL, \
 	   .urgent = setattr_by_holder, .grant = grant_attributes) \
 	OP(op_setxattr,    r_status,  SLOT,    sets_xattr, NULL,         touch_xattr,  NULL) \
@@ -69,6 +69,10 @@ enum operation_slot { NO_SLOT, SLOT };
 	OP(op_drain,       r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_balance,     r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_site,        r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
+	/* --- local durability --- */ \
+	OP(op_log,         r_durability, SLOT, NULL,       NULL,         NULL,         NULL) \
+	OP(op_durability,  r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
+	OP(op_takeover,    r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	/* --- projects --- */ \
 	OP(op_usage,       r_loan,    SLOT,    NULL,       NULL,         NULL,         NULL, \
 	   .urgent = always) \

@@ -1,4 +1,5 @@
 /* Answers to q_*: nothing here changes anything. */
+#include "hint-server/catalog/local/local.h"
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 
@@ -349,6 +350,7 @@ static const struct {
 	[MSG_TYPE_q_statfs] = {q_statfs, MSG_TYPE_r_statfs},
 	[MSG_TYPE_q_stale] = {q_stale, MSG_TYPE_r_bytes},
 	[MSG_TYPE_q_exports] = {q_exports, MSG_TYPE_r_bytes},
+	[MSG_TYPE_q_durability] = {q_durability, MSG_TYPE_r_durability},
 };
 
 int catalog_query(struct catalog *c, const struct msg *q, struct catalog_reply *reply)

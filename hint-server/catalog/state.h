@@ -38,6 +38,7 @@ struct catalog {
 		uint64_t ino;         /* done up to this */
 	} swept;
 	struct catalog_policy policy;
+	uint32_t settings;     /* catalog_settings() */
 	struct catalog_projects projects;
 	struct catalog_restored restored;
 	bool refilling;        /* files of new disks still have to be marked stale */

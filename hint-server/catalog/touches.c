@@ -1,9 +1,11 @@
 /* What a change touches: the leader recalls leases on that before it proposes the change, so that no cache
  * shows the old state once the change is acknowledged (A14). Also the names that it changes, and whether the
  * catalog grows: three columns of operations.h. */
+#include "hint-server/catalog/local/local.h"
 #include "hint-server/catalog/names/names.h"
 #include "hint-server/catalog/records/db.h"
 
+#include <stdio.h>
 #include <sys/stat.h>
 
 /* --- growth --- */
@@ -169,8 +171,18 @@ static void touch_hold(struct touches *t, const struct msg *m)
 		touch(t, m->op_hold.ino, RECALL_META);
 }
 
+/* The holder of a file has to learn that a name in `dir` puts it into another group. */
+static void touch_group(struct touches *t, uint64_t ino, uint64_t dir)
+{
+	struct inode i;
+
+	if (t->c->settings && inode_load(t->c, ino, &i) && inode_is(&i, S_IFREG) && group_changes(t->c, &i, dir))
+		touch_data(t, ino, RECALL_META | RECALL_DATA, t->mine);
+}
+
 static void touch_link(struct touches *t, const struct msg *m)
 {
+	touch_group(t, m->op_link.ino, m->op_link.dir);
 	touch(t, m->op_link.dir, RECALL_META);
 	touch(t, m->op_link.ino, RECALL_META);
 	touch_links(t, m->op_link.ino);
@@ -182,6 +194,20 @@ static void touch_names(struct touches *t, const struct msg *m)
 
 	for (unsigned i = 0, n = catalog_names(m, names); i < n; i++)
 		touch_name(t, names[i].dir, names[i].name);
+}
+
+static void touch_rename(struct touches *t, const struct msg *m)
+{
+	const struct msg_op_rename *op = &m->op_rename;
+	uint64_t ino;
+
+	touch_names(t, m);
+	if (!t->c->settings)
+		return;
+	if (catalog_lookup(t->c, op->dir, op->name, &ino))
+		touch_group(t, ino, op->new_dir);
+	if (op->flags == RENAME_EXCHANGE && catalog_lookup(t->c, op->new_dir, op->new_name, &ino))
+		touch_group(t, ino, op->dir);
 }
 
 /* The old placement must not be used any more, not even by the asker. */

@@ -6,7 +6,8 @@ dc_library(dc_quorum
 	admin/certs.c admin/enrol.c admin/join.c admin/vote.c admin/why.c
 	admin/project.c admin/project_show.c admin/purge.c admin/rebuilds.c
 	jobs/jobs.c jobs/leader_placement.c jobs/leader_transfer.c jobs/moves.c jobs/orphans.c
-	jobs/removed_files.c jobs/repairs.c jobs/retire.c jobs/shares.c jobs/stalls.c jobs/verdict.c jobs/votes.c
+	jobs/removed_files.c jobs/repairs.c jobs/retire.c jobs/shares.c jobs/stalls.c jobs/takeovers.c
+	jobs/verdict.c jobs/votes.c
 	leases/claims.c leases/grace.c leases/lease_drain.c leases/leases.c leases/lock_waits.c
 	leases/mmap_conflict.c leases/reap.c leases/trim.c
 	node/catalog_copy.c node/commit.c node/leader.c node/level.c node/members.c node/node.c node/propose.c

@@ -221,7 +221,7 @@ static void learn_next(struct learn *l)
 	l->asking = order[i];
 	m.dst = server[l->asking];
 	m.list.first = l->no;
-	m.list.last = l->no == BLOCK_ATTR ? BLOCK_ATTR : MIN(l->no + LEARN_AHEAD - 1, BLOCK_ATTR - 1);
+	m.list.last = l->no >= BLOCK_LOG ? l->no : l->no + LEARN_AHEAD - 1;
 	m.list.max = LEARN_AHEAD;
 	l->rpc = file_rpc(f, &m, on_learn_list, l, 0);
 	timer_set(f->v, &l->timer, f->v->now + MAX(4 * peer_rtt(f->v, m.dst), 100 * NSEC_MSEC));

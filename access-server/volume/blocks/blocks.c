@@ -15,6 +15,7 @@ void blocks_init(struct volume *v)
 {
 	v->blocks.pressure.fire = on_pressure;
 	v->blocks.push.fire = on_push;
+	v->blocks.gates = (struct vol_gates){.ticket = TICKET_INHERITED, .era = 1};
 }
 
 void blocks_file_init(struct file *f, void (*on_resync)(struct volume *v, struct vol_timer *t))
@@ -25,6 +26,7 @@ void blocks_file_init(struct file *f, void (*on_resync)(struct volume *v, struct
 
 void blocks_file_free(struct file *f)
 {
+	gate_open(f);
 	writer_drop(f);
 	blocks_lease_ends(f);
 	stale_fini(&f->blocks.stale);
@@ -60,4 +62,7 @@ void blocks_lease_ends(struct file *f)
 	f->blocks.unsynced_n = 0;
 	f->blocks.disk_lost = false;
 	f->blocks.n = f->blocks.flush_asked = f->blocks.hurried = f->blocks.gate = 0;
+	f->blocks.log.flushed = f->blocks.log.confirmed = 0;
+	f->blocks.log.dropped = false;
+	group_forget(f); /* others may rename it */
 }

@@ -5,6 +5,7 @@
  * replica is out of sync; repair/ mends that. */
 #pragma once
 
+#include "access-server/volume/blocks/gate.h"
 #include "access-server/volume/rpc/rpc.h"
 #include "common/schedule/backlog.h"
 #include "common/wire/stale.h"
@@ -29,6 +30,7 @@ struct file_blocks {
 	uint64_t flush_asked;     /* the last record for which a flush was asked; 0: none */
 	uint64_t hurried;         /* the last record that anybody has waited for */
 	uint64_t gate;            /* records wait until all up to this are flushed (truncate.c), or 0 */
+	struct file_gate log;     /* ... or for an intent log */
 	struct record *unflushed; /* records not yet on a quorum, by number */
 	struct record *kept;      /* records not yet on all replicas that are not stale, by number */
 	unsigned records;
@@ -59,6 +61,7 @@ struct vol_damage {
 
 struct vol_blocks {
 	struct vol_damage damage;
+	struct vol_gates gates;
 	uint64_t buffered;
 	struct block *dirty; /* blocks with records */
 	unsigned dirty_n;
@@ -186,10 +189,12 @@ struct record {
 	struct record *prev, *next;     /* in block.records */
 	struct record *uprev, *unext;   /* in file_blocks.unflushed */
 	struct record *kprev, *knext;   /* in file_blocks.kept */
+	struct record *hprev, *hnext;   /* in file_gate.held, if `held` */
 	struct block *b;
 	uint64_t n;
 	uint64_t gate;                  /* not to be sent before everything up to this is flushed */
 	nsec_t due;                     /* ... nor before this time */
+	uint64_t ticket;                /* of a log record, or of one that is held (gate.h); else 0 */
 	struct version before, version;
 	uint8_t op;
 	uint32_t off, len;
@@ -198,6 +203,8 @@ struct record {
 	uint64_t charged;               /* how much it takes of the write buffer */
 	uint32_t paid[REPLICAS];        /* how much it takes of the space that each replica promised */
 	bool flushed;
+	bool held;
+	bool logged;                    /* the intent log has it, so it does not change any more */
 	bool damaged;                   /* its data has changed in memory: it is sent to nobody any more */
 	bool owed;                      /* it has data or a size that a program was told is written */
 	uint8_t sent;                   /* bits: replicas it was sent to; then it does not change any more */
@@ -211,6 +218,7 @@ struct new_record {
 	struct slice data; /* the reference becomes the record's */
 	uint64_t gate;
 	nsec_t due;
+	struct version again; /* it is from the intent log, and keeps this version; epoch 0: it is new */
 	bool unowed;       /* no program is told that it is written before it is flushed */
 	bool reserved;     /* it uses up space that the replicas have reserved */
 	void (*on_flushed)(struct file *f, struct slice data); /* may be NULL */
@@ -229,7 +237,9 @@ MUST_CHECK struct sealed writer_recv(struct volume *v, const struct msg *m);
 void writer_peer_up(struct volume *v, server_id_t peer);
 void writer_drop(struct file *f);   /* drops all records, sent or not */
 void writer_ungate(struct file *f); /* a flush has ended: sends records that waited for it */
-struct version block_ungated(const struct block *b); /* its newest version that does not wait at the gate */
+struct version block_ungated(const struct block *b); /* its newest version that waits at no gate */
+uint64_t file_ungated(const struct file *f);         /* no record up to this one does */
+void record_logged(struct record *r);
 void block_send(struct block *b);
 void block_settle(struct block *b);
 void file_settle(struct file *f); /* all blocks with records */

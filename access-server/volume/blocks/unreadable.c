@@ -58,7 +58,7 @@ bool unreadable_in_part(const struct file *f, uint64_t off, uint64_t end)
 		uint64_t at = f->blocks.unreadable[i].no * file_block_bytes(f) +
 		              (uint64_t)f->blocks.unreadable[i].page * PAGE_BYTES;
 
-		if (f->blocks.unreadable[i].no == BLOCK_ATTR || at >= end || at + PAGE_BYTES <= off)
+		if (f->blocks.unreadable[i].no >= BLOCK_LOG || at >= end || at + PAGE_BYTES <= off)
 			continue;
 		if (off > at || end < at + PAGE_BYTES)
 			return true;

@@ -22,7 +22,7 @@ static uint32_t after_zeros(const struct block *b, uint32_t pages, uint32_t off,
 static uint32_t after(const struct block *b, uint32_t pages, enum write_op op, uint32_t off, uint32_t len)
 {
 	if (op == WRITE_ZERO)
-		return after_zeros(b, pages, off, len);
+		return b->no == BLOCK_LOG ? 0 : after_zeros(b, pages, off, len);
 	return (uint32_t)MIN(pages + block_cost(off, len) / PAGE_BYTES,
 	                     file_block_bytes(b->f) / PAGE_BYTES);
 }
@@ -31,7 +31,7 @@ static void set(struct block *b, uint32_t pages)
 {
 	uint64_t others = b->f->blocks.pages - MIN(b->f->blocks.pages, b->pages);
 
-	if (b->no != BLOCK_ATTR)
+	if (b->no < BLOCK_LOG)
 		b->f->blocks.pages = others + pages;
 	b->pages = pages;
 }

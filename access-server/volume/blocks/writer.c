@@ -59,7 +59,7 @@ static void pay(struct record *r, const struct new_record *w)
 }
 
 /* Adds the write to the newest record of the block, if that was not sent to any replica yet. */
-static bool merge(struct block *b, uint32_t off, uint32_t len, struct slice data)
+static bool merge(struct block *b, uint32_t off, uint32_t len, struct slice data, uint64_t ticket)
 {
 	struct record *r = b->records ? b->records->prev : NULL;
 	bool open = r && (!r->sent || (PLANTED(VOLUME_BUG_MERGE_SENT) && !r->flushed));
@@ -68,7 +68,7 @@ static bool merge(struct block *b, uint32_t off, uint32_t len, struct slice data
 
 	if (!open || r->op != WRITE_DATA || r->gate || off < r->off || off > r->off + r->len)
 		return false;
-	if (!record_intact(r, off, off + len))
+	if (r->logged || r->ticket != ticket || !record_intact(r, off, off + len))
 		return false;
 	total = MAX(r->len, off + len - r->off);
 	both = total > COALESCE_RECORD ? NULL : iobuf_new(total);
@@ -103,6 +103,8 @@ void writer_add(struct block *b, const struct new_record *w)
 	const uint32_t off = w->off, len = w->len;
 	struct file *f = b->f;
 	struct volume *v = f->v;
+	const bool of_log = b->no == BLOCK_LOG || w->again.epoch;
+	const uint64_t ticket = of_log ? 0 : gate_ticket(f);
 	struct record *r;
 
 	CHECK(b->known);
@@ -112,7 +114,7 @@ void writer_add(struct block *b, const struct new_record *w)
 	usage_written(b, w->op, off, len);
 	if (f->blocks.unreadable_n)
 		unreadable_written(f, b->no, off, len);
-	if (w->op == WRITE_DATA && merge(b, off, len, w->data)) {
+	if (w->op == WRITE_DATA && !of_log && merge(b, off, len, w->data, ticket)) {
 		b->records->prev->owed |= !w->unowed;
 		pay(b->records->prev, w);
 		block_coalesce(b, b->records->prev, len);
@@ -126,7 +128,8 @@ void writer_add(struct block *b, const struct new_record *w)
 	r->on_flushed = w->on_flushed;
 	r->owed = !w->unowed;
 	r->before = b->version;
-	r->version = b->version = (struct version){f->lease.epoch, r->n};
+	r->version = b->version = w->again.epoch ? w->again : (struct version){f->lease.epoch, r->n};
+	r->logged = w->again.epoch != 0;
 	fill_note_write(f, b->no);
 	r->op = (uint8_t)w->op;
 	r->off = off;
@@ -141,9 +144,19 @@ void writer_add(struct block *b, const struct new_record *w)
 	DL_APPEND2(f->blocks.unflushed, r, uprev, unext);
 	DL_APPEND2(f->blocks.kept, r, kprev, knext);
 	f->blocks.records++;
+	r->ticket = ticket;
+	if (ticket)
+		gate_hold(r);
+	else if (b->no == BLOCK_LOG && w->op == WRITE_DATA)
+		gate_logged(r);
 	block_coalesce(b, r, len);
 	if (v->blocks.buffered > v->config.buffer_bytes / 2)
 		timer_set_sooner(v, &v->blocks.pressure, v->now + 20 * NSEC_MSEC);
+}
+
+void record_logged(struct record *r)
+{
+	r->logged = true;
 }
 
 void writer_set_gate(struct file *f)
@@ -163,6 +176,8 @@ void writer_skip_number(struct file *f)
 static uint64_t all_older(const struct file *f)
 {
 	if (!f->blocks.kept || !stale_empty(&f->blocks.stale) || f->blocks.unsynced_n || f->blocks.unclean)
+		return 0;
+	if (f->blocks.kept->version.epoch != f->lease.epoch) /* from the intent log, so older than any number */
 		return 0;
 	return f->blocks.kept->n + PLANTED(VOLUME_BUG_ALL_HIGH);
 }
@@ -188,6 +203,7 @@ static int record_send(struct block *b, unsigned i, struct record *r)
 	m.write.len = r->len;
 	m.write.prev = r->before;
 	m.write.version = r->version;
+	m.write.again = r->version.epoch != f->lease.epoch;
 	m.write.all = all_older(f);
 	m.write.paid = r->paid[i];
 	m.write.sums = record_page_sums(r);
@@ -213,13 +229,18 @@ static struct record *first_unsent(const struct block *b, unsigned i)
 	return first;
 }
 
+static bool gated(const struct record *r)
+{
+	return r->held || (r->gate && !file_flushed(r->b->f, r->gate));
+}
+
 void block_send_to(struct block *b, unsigned i)
 {
 	struct volume *v = b->f->v;
 	struct record *r;
 
 	for (r = first_unsent(b, i); r; r = r->next) {
-		if (r->gate && !file_flushed(b->f, r->gate))
+		if (gated(r))
 			break;
 		if (r->due > v->now) {
 			b->held_until = r->due;
@@ -294,7 +315,7 @@ static void probe(struct block *b, unsigned i)
 	DL_FOREACH(b->records, r)
 		if (!acked(b, i, r))
 			break;
-	if (!r || (r->gate && !file_flushed(b->f, r->gate)))
+	if (!r || gated(r))
 		return;
 	if (r->n > b->sent[i]) {
 		block_send_to(b, i);
@@ -341,10 +362,17 @@ void writer_peer_up(struct volume *v, server_id_t peer)
 
 struct version block_ungated(const struct block *b)
 {
-	for (const struct record *r = b->f->blocks.gate ? b->records : NULL; r; r = r->next)
-		if (r->gate && !file_flushed(b->f, r->gate))
+	for (const struct record *r = b->f->blocks.gate || b->f->blocks.log.held ? b->records : NULL; r; r = r->next)
+		if (gated(r))
 			return r->before;
 	return b->version;
+}
+
+uint64_t file_ungated(const struct file *f)
+{
+	const uint64_t n = f->blocks.gate ? f->blocks.gate : f->blocks.n;
+
+	return f->blocks.log.held ? MIN(n, f->blocks.log.held->n - 1) : n;
 }
 
 void writer_ungate(struct file *f)
@@ -459,6 +487,8 @@ static void record_free(struct record *r)
 
 	CHECK(f->blocks.records > 0);
 	CHECK(f->v->blocks.buffered >= r->charged);
+	if (r->held)
+		gate_leave(r);
 	DL_DELETE(r->b->records, r);
 	if (!r->flushed)
 		DL_DELETE2(f->blocks.unflushed, r, uprev, unext);
@@ -497,6 +527,8 @@ static bool settle(struct block *b)
 		backlog_flushed(&f->blocks.backlog, r->charged, f->v->now);
 		if (r->on_flushed)
 			r->on_flushed(f, r->data);
+		if (r->ticket)
+			gate_flushed(r);
 		DL_DELETE2(f->blocks.unflushed, r, uprev, unext);
 		progress = true;
 	}
@@ -558,6 +590,7 @@ void writer_drop(struct file *f)
 {
 	struct block *b, *next;
 
+	gate_records_dropped(f);
 	HASH_ITER(hh, f->blocks.table, b, next) {
 		if (!b->records)
 			continue;

@@ -25,6 +25,14 @@ void block_coalesced(struct block *b); /* none of its records waits any more */
 void writer_push(struct volume *v);    /* sends all records that are being coalesced */
 enum priority record_priority(const struct record *r);
 
+/* --- gate.c --- */
+uint64_t gate_ticket(const struct file *f); /* for a new record; 0: it may pass */
+void gate_hold(struct record *r);
+void gate_leave(struct record *r);
+void gate_logged(struct record *log);        /* it is new, */
+void gate_flushed(const struct record *log); /* ... and then flushed */
+void gate_records_dropped(struct file *f);   /* just before they are */
+
 /* --- sums.c --- */
 void record_sum(struct record *r, uint32_t from, uint32_t to); /* [from, to) of the block has new data */
 bool record_sendable(struct record *r, unsigned i);            /* to replica i: it is intact */

@@ -28,6 +28,8 @@ static void on_durable(struct block *b, unsigned i, struct version durable)
 		stale_clear(&f->blocks.stale, b->no, b->no, i);
 	if (b->probing & bit)
 		block_resend(b, i);
+	if (b->no == BLOCK_LOG)
+		file_wake(f); /* the home alone may confirm */
 }
 
 /* The record `asked` does not follow the version that the replica has. `late`: an answer that it gave after
@@ -203,6 +205,15 @@ static void on_reply(struct block *b, unsigned i, const struct msg *m)
 		block_settle(b);
 }
 
+/* A record from the intent log keeps its version. What a server said of that before this epoch's seal may not be
+ * true any more. */
+static bool of_this_epoch(const struct block *b, const struct msg_write_reply *r)
+{
+	const uint64_t epoch = b->f->lease.epoch;
+
+	return r->asked.epoch == epoch || (b->records && b->records->version.epoch < epoch && r->seal >= epoch);
+}
+
 struct sealed writer_recv(struct volume *v, const struct msg *m)
 {
 	const struct msg_write_reply *r = &m->write_reply;
@@ -214,7 +225,7 @@ struct sealed writer_recv(struct volume *v, const struct msg *m)
 	b = f && f->lease.mode == LEASE_EXCLUSIVE ? block_find(f, r->block) : NULL;
 	while (b && i < REPLICAS && b->server[i] != m->src)
 		i++;
-	if (!b || i == REPLICAS || r->asked.epoch != f->lease.epoch)
+	if (!b || i == REPLICAS || !of_this_epoch(b, r))
 		return (struct sealed){0};
 	if (r->seal > f->lease.epoch)
 		return (struct sealed){f, r->seal};

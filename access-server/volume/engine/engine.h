@@ -128,6 +128,7 @@ enum req_flag {
 	REQ_OVERWRITES = 32, /* a write at the quota: all its pages are stored, */
 	REQ_GROWS = 64,      /* ... or some is not */
 	REQ_THROTTLED = 128, /* those limits have just let it go */
+	REQ_GATED = 256,     /* it has come to the gate of its group (local/changes.c) */
 };
 static_assert(sizeof(struct req_state) <= sizeof(((struct vol_req *)0)->backend), "fits");
 static inline struct req_state *rs(struct vol_req *req)
@@ -192,6 +193,7 @@ enum outcome {
 	OUTCOME_RELEASE = 1 << 10,        /* ... or is done with it */
 	OUTCOME_DOWNGRADE = 1 << 11,      /* nobody writes the file: open handles keep a shared lease */
 	OUTCOME_DAMAGED = 1 << 12,        /* a record that cannot be spared has changed in memory */
+	OUTCOME_BEHIND_LOSS = 1 << 13,    /* a record waits for a log record that was dropped */
 };
 
 void file_wake(struct file *f);

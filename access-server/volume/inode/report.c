@@ -1,9 +1,10 @@
 /* Reports of size and times to the catalog, with a release or without one. */
 #include "access-server/volume/inode/copies.h"
 
+/* A size must not pass the gate by way of the catalog. */
 bool report_suffices(const struct file *f)
 {
-	return !f->blocks.unclean && !f->lease.again && !f->recovery.partial &&
+	return !f->blocks.unclean && !f->lease.again && !f->recovery.partial && !gate_shut(f) &&
 	       f->inode.trim_from == UINT64_MAX && !(f->inode.size_dirty && f->inode.ends_in_hole);
 }
 

@@ -5,10 +5,13 @@
  * handles: file_fail() answers EIO, now and to every later call (trap A9a). */
 #include "access-server/volume/io/ops.h"
 
-/* True if everything up to `n` is flushed, and the file is in the catalog. */
-static bool durable(const struct file *f, uint64_t n)
+/* True if everything up to the request's point is flushed, or in the home's intent log, and the file is in the
+ * catalog. */
+static bool durable(const struct file *f, struct vol_req *req)
 {
-	return file_flushed(f, n) && !f->names.in_doubt &&
+	const bool local = local_confirms(f) && !(req->flags & VOL_F_NOT_LOCAL);
+
+	return (local ? file_confirmed(f, rs(req)->n) : file_flushed(f, rs(req)->n)) && !f->names.in_doubt &&
 	       (deleg_in_catalog(f->v, f->ino) || PLANTED(VOLUME_BUG_UNENTERED));
 }
 
@@ -17,13 +20,19 @@ void flush_wait(struct file *f, struct vol_req *req, uint64_t n)
 	CHECK(n <= f->blocks.n);
 	rs(req)->n = n;
 	writer_flush_asked(f, n);
-	if (durable(f, n)) {
+	if (durable(f, req)) {
 		f->io.synced_at = f->v->now;
 		vol_complete(f->v, req, 0);
 		return;
 	}
 	req_push(&f->io.flushing, req);
+	local_flush_waits(f);
 	file_hurry(f);
+}
+
+bool flush_takes_times(const struct file *f)
+{
+	return f->inode.times_dirty && (f->inode.times_set || !local_confirms(f));
 }
 
 void flush_check(struct file *f)
@@ -33,7 +42,7 @@ void flush_check(struct file *f)
 	/* Requests are almost always in the order of their numbers. */
 	for (req = f->io.flushing; req; req = next) {
 		next = rs(req)->next;
-		if (!durable(f, rs(req)->n))
+		if (!durable(f, req))
 			break;
 		req_remove(req);
 		f->io.synced_at = f->v->now;
@@ -70,7 +79,7 @@ void flush_repeat(struct file *f)
 bool fsync_try(struct file *f, struct vol_req *req)
 {
 	bool attr = f->inode.size_dirty || f->inode.unrecorded ||
-	            (f->inode.times_dirty && !(req->flags & VOL_F_DSYNC));
+	            (flush_takes_times(f) && !(req->flags & VOL_F_DSYNC));
 	const struct handle *h = req->handle ? handle_find(f->v, req->handle) : NULL;
 
 	f->v->stats.flushes++;

@@ -19,6 +19,7 @@ void setattr_after_truncate(struct file *f, struct vol_req *req, int rc);
 void setattr_goes_on(struct vol_req *req, bool only_cut); /* behind what a predecessor has done of it */
 void file_complete_attr(struct file *f, struct vol_req *req, int rc); /* completes it with attributes */
 void flush_wait(struct file *f, struct vol_req *req, uint64_t n);
+bool flush_takes_times(const struct file *f); /* with local durability, not the times of a write */
 void mapped_written(struct file *f);
 void holder_file_free(struct file *f);
 void leaseless_file_free(struct file *f);

@@ -151,7 +151,7 @@ static void write_pieces(struct file *f, struct slice data, uint64_t off, uint64
 /* A durable write sends the attribute record at the same time, so that both take one round trip. */
 static void write_done(struct file *f, struct vol_req *req, bool unowed)
 {
-	if (f->inode.size_dirty || ((req->flags & VOL_F_SYNC) && f->inode.times_dirty))
+	if (f->inode.size_dirty || ((req->flags & VOL_F_SYNC) && flush_takes_times(f)))
 		attr_write_with(f, unowed);
 	flush_wait(f, req, f->blocks.n);
 }

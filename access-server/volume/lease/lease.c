@@ -124,6 +124,8 @@ static void take_grant(struct file *f, const struct msg_r_lease *r)
 	inode_granted(f, r);
 	quorums_lease_ends(f);
 	quorums_from_catalog(f, r->granted == LEASE_EXCLUSIVE ? r->quorums : 0);
+	if (r->granted == LEASE_EXCLUSIVE)
+		group_told(f, r->settings, r->group, r->lag_ms);
 	killpriv_known(f);
 	f->lease.epoch = r->epoch;
 	if (f->lease.epoch > f->lease.above)
@@ -143,7 +145,9 @@ static void take_grant(struct file *f, const struct msg_r_lease *r)
 static void begin_recovery(struct file *f, const struct msg_r_lease *r)
 {
 	lag_set_unclean(f, true);
-	recovery_ordered(f, r->recover == RECOVER_ACCEPT);
+	recovery_ordered(f, r);
+	if (f->blocks.log.own && r->log && (!r->home || r->recover == RECOVER_ACCEPT))
+		resume_taken_over(f);
 	lease_move(f, PHASE_RECOVER, LEASE_NONE);
 	f->lease.asked = r->granted;
 	f->lease.granted_at = f->v->now;
@@ -401,6 +405,7 @@ static void drop(struct file *f)
 	recovery_lease_ends(f);
 	repair_lease_ends(f);
 	quorums_lease_ends(f);
+	local_lease_ends(f);
 	scans_abort(f);
 	reads_abort(f);
 	blocks_lease_ends(f);
@@ -418,6 +423,7 @@ void lease_drop(struct file *f)
 {
 	replay_stop(f);
 	entries_drop(f, false);
+	gate_drop(f);
 	file_inherited_no_more(f);
 	drop(f);
 }

@@ -16,6 +16,7 @@ static void recovered(struct file *f)
 
 	lease_granted(f, LEASE_EXCLUSIVE);
 	recovery_apply(r);
+	local_recovered(f);
 	if (f->ledger.inherited)
 		replay_prepare(f);
 }
@@ -26,7 +27,10 @@ void lease_act_on(struct file *f, unsigned outcomes)
 		file_deleted(f);
 	if (outcomes & OUTCOME_DAMAGED && f->lease.mode == LEASE_EXCLUSIVE)
 		lease_log_loss(f, "its unflushed writes were damaged in memory", 0);
-	if (outcomes & (OUTCOME_UNWRITABLE | OUTCOME_DAMAGED) && f->lease.mode == LEASE_EXCLUSIVE)
+	if (outcomes & OUTCOME_BEHIND_LOSS && f->lease.mode == LEASE_EXCLUSIVE)
+		lease_log_loss(f, "earlier commits to another file of its group may be lost", 0);
+	if (outcomes & (OUTCOME_UNWRITABLE | OUTCOME_DAMAGED | OUTCOME_BEHIND_LOSS) &&
+	    f->lease.mode == LEASE_EXCLUSIVE)
 		give_up_writing(f);
 	if (outcomes & OUTCOME_RECOVERED && f->recovery.run)
 		recovered(f);

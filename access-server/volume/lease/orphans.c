@@ -37,6 +37,7 @@ void file_deleted(struct file *f)
 {
 	f->lease.gone = true;
 	if (!f->engine.handles) {
+		gate_open(f);
 		writer_drop(f);
 		lease_none(f);
 	} else if (f->lease.mode == LEASE_EXCLUSIVE && f->lease.phase != PHASE_RECLAIM) {

@@ -166,6 +166,8 @@ static void on_reclaim(struct session_call *c, const struct msg *m)
 
 	if (!f || !m)
 		return; /* the next session asks again */
+	if (m->type == MSG_TYPE_r_lease && m->r_lease.settings)
+		group_told(f, m->r_lease.settings, m->r_lease.group, m->r_lease.lag_ms);
 	if (m->r_status.status == STATUS_BUSY || m->r_status.status == STATUS_NOT_LEADER) {
 		timer_set(f->v, &f->lease.timer, f->v->now + ASK_AGAIN);
 		return;

@@ -124,7 +124,7 @@ void release_step(struct file *f)
 	if (PLANTED(VOLUME_BUG_NO_THIRD) && !f->blocks.unflushed)
 		writer_drop(f);
 	file_hurry(f);
-	if (f->blocks.records ||
+	if (local_release_waits(f) || f->blocks.records ||
 	    (f->inode.trim_from != UINT64_MAX && !f->recovery.partial && f->inode.trim_n != TRIM_DROPPED))
 		return;
 	if (f->lease.again || resume_must_keep(f))

@@ -35,7 +35,7 @@ void resume_inherit(struct file *f, struct row_file *row)
 
 bool resume_must_keep(const struct file *f)
 {
-	return f->ledger.inherited && (f->ledger.entries || f->ledger.row->times_set);
+	return f->ledger.inherited && (f->ledger.entries || f->ledger.row->times_set || f->blocks.log.own);
 }
 
 /* The catalog has to know the file, and this server whether it still holds it. */
@@ -135,7 +135,7 @@ static void replay_ends(struct file *f)
 	const struct row_file was = *f->ledger.row;
 
 	if (was.sized)
-		attr_restore_times(f, &(struct sizes){0, was.atime, was.mtime, was.ctime}, was.times_set);
+		attr_restore_times(f, &(struct sizes){0, was.atime, was.mtime, was.ctime}, was.times_set & ROW_TIMES_SET);
 	file_inherited_no_more(f);
 	file_wake(f);
 }
@@ -147,6 +147,13 @@ void resume_give_up(struct file *f, const char *why)
 	loss_note(f, why, 0);
 	file_fail(f);
 	file_wake(f);
+}
+
+/* Trap L6: the guest would go on without its last commits. */
+void resume_taken_over(struct file *f)
+{
+	gate_drop(f);
+	resume_give_up(f, "a takeover may have dropped its last commits");
 }
 
 static void replay_step(struct file *f)
@@ -176,6 +183,8 @@ void resume_step(struct file *f)
 		file_want(f);
 	if (f->lease.phase != PHASE_IDLE)
 		return;
+	if (f->lease.mode == LEASE_EXCLUSIVE && f->blocks.log.own)
+		return; /* its intent log waits for the home */
 	if (f->lease.mode == LEASE_EXCLUSIVE)
 		replay_step(f);
 	else if (f->ledger.wanted)

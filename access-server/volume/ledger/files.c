@@ -33,9 +33,12 @@ static bool is_held(const struct file *f)
 	       (l->again && l->above > l->epoch);
 }
 
-static bool times_unsafe(const struct file *f, const struct row_file *old)
+static uint64_t unsafe(const struct file *f, const struct row_file *old)
 {
-	return f->inode.times_set || (old && old->times_set && !file_flushed(f, f->inode.durable.firm_n));
+	const bool times = f->inode.times_set ||
+	                   (old && old->times_set & ROW_TIMES_SET && !file_flushed(f, f->inode.durable.firm_n));
+
+	return (times ? ROW_TIMES_SET : 0u) | (f->blocks.log.own ? ROW_LOGGED : 0u);
 }
 
 static void fill_sizes(const struct file *f, struct row_file *out)
@@ -50,7 +53,7 @@ static void fill_sizes(const struct file *f, struct row_file *out)
 	out->atime = s->atime;
 	out->mtime = s->mtime;
 	out->ctime = s->ctime;
-	out->times_set = times_unsafe(f, f->ledger.row);
+	out->times_set = unsafe(f, f->ledger.row);
 }
 
 void file_keep(struct file *f)
@@ -98,7 +101,7 @@ void file_keep_sizes(struct file *f)
 	ledger_store(l, &row->atime, f->inode.current.atime);
 	ledger_store(l, &row->mtime, f->inode.current.mtime);
 	ledger_store(l, &row->ctime, f->inode.current.ctime);
-	ledger_store(l, &row->times_set, times_unsafe(f, row));
+	ledger_store(l, &row->times_set, unsafe(f, row));
 }
 
 void file_sizes_lost(struct file *f)
@@ -121,6 +124,8 @@ void file_inherit(struct file *f, struct row_file *row)
 	if (!row->epoch)
 		return;
 	f->ledger.inherited = true;
+	if (row->times_set & ROW_LOGGED)
+		gate_inherit(f);
 	DL_APPEND2(f->v->ledger.unwanted, f, ledger.prev, ledger.next);
 	f->v->ledger.inherited_n++;
 }

@@ -33,7 +33,7 @@ static struct item *set_entry(struct name_op *op, struct node *dir, struct span 
 	return known ? i : NULL;
 }
 
-static uint64_t cached_ino(struct volume *v, uint64_t dir, struct span name)
+uint64_t cached_ino(struct volume *v, uint64_t dir, struct span name)
 {
 	struct item *i = item_find(v, dir, ITEM_ENTRY, name);
 
@@ -86,6 +86,8 @@ static struct file *take_created(struct name_op *op, const struct msg_r_inode *r
 	struct file *f = r->lease == LEASE_EXCLUSIVE ? file_created_with_lease(op->v, r, op->ticket)
 	                                             : file_take_change(op->v, r, op->ticket);
 
+	if (op->dir && !group_known(f))
+		group_as_of(f, file_find(op->v, op->dir->ino));
 	if (r->meta && f->names.meta)
 		node_begin_new(op->v, r->ino, S_ISDIR(r->mode), !(r->state & (INODE_ACL | INODE_DEFAULT_ACL)));
 	return f;
@@ -266,6 +268,7 @@ static void on_link(struct name_op *op, const struct msg *m)
 	take_dir_attr(op, r, leased);
 	f = file_take_change(op->v, r, op->ticket);
 	note_renamed(f, op->dir->ino, op->name);
+	group_forget(f);
 	if (req && file_held_remotely(f)) {
 		/* The catalog has an old size, and the kernel would cut the file to it. */
 		rs(req)->names[2] = op->req = NULL;
@@ -399,8 +402,10 @@ static void take_moved(struct volume *v, uint64_t ino, uint64_t dir, struct span
 	if (!ino)
 		return;
 	names_touch(v, ino);
-	if (f)
+	if (f) {
 		note_renamed(f, dir, name);
+		group_forget(f);
+	}
 	if (!n)
 		return;
 	node_hold(v, n);
@@ -450,7 +455,7 @@ static void on_rename(struct name_op *op, const struct msg *m)
 		if (replaced)
 			take_unlinked(op, r);
 	}
-	op_end(op, vol_status_errno(m->r_status.status));
+	op_end(op, m->r_status.status == STATUS_MOVED ? -EXDEV : vol_status_errno(m->r_status.status));
 }
 
 static void on_synced(struct vol_req *sync)
@@ -504,6 +509,6 @@ void names_rename(struct volume *v, struct vol_req *req)
 		send_change(op);
 		return;
 	}
-	op->sync = (struct vol_req){.op = VOL_FSYNC, .ino = op->moved, .done = on_synced};
+	op->sync = (struct vol_req){.op = VOL_FSYNC, .flags = VOL_F_NOT_LOCAL, .ino = op->moved, .done = on_synced};
 	file_enqueue(file_get(v, op->moved), &op->sync);
 }

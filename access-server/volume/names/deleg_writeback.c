@@ -391,6 +391,10 @@ bool deleg_may_go(void *ctx, const struct msg *m)
 		return deleg_in_catalog(v, m->op_reclaim.ino);
 	case REQUEST_op_use:
 		return deleg_in_catalog(v, m->op_use.ino);
+	case REQUEST_op_log:
+		return deleg_in_catalog(v, m->op_log.ino);
+	case REQUEST_q_durability:
+		return deleg_in_catalog(v, m->q_durability.ino);
 	case REQUEST_op_move:
 		return deleg_in_catalog(v, m->op_move.ino);
 	case REQUEST_q_inodes:

@@ -44,6 +44,7 @@ void names_submit(struct volume *v, struct vol_req *req); /* in a valid session,
 bool names_interrupt(struct volume *v, struct vol_req *req); /* true if the request was here: it has ended */
 /* True for an unknown inode that may be one this server is creating: its number is in an answer under way. */
 bool names_may_be_ours(struct volume *v, uint64_t ino);
+uint64_t cached_ino(struct volume *v, uint64_t dir, struct span name); /* 0: none, or it is not known */
 /* A recall of the metadata lease: drops attributes and entries, has the front ends drop them, and then sends
  * recall_ack. */
 void names_recall_meta(struct volume *v, uint64_t ino, uint64_t id);

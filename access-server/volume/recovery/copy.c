@@ -38,7 +38,7 @@ static uint32_t bytes_needed(const struct file *f, uint64_t no)
 	uint32_t bytes = block_len(f, no);
 	uint64_t start = no * file_block_bytes(f);
 
-	if (no == BLOCK_ATTR || start >= f->inode.current.size)
+	if (no >= BLOCK_LOG || start >= f->inode.current.size)
 		return bytes;
 	return (uint32_t)MIN(f->inode.current.size - start, bytes);
 }

@@ -5,6 +5,7 @@
  *           server gets 150 ms; when some do, the others go on without them after 300 ms.
  *   COPY    per block the highest rank among the servers that count; if those that have it
  *           contain no quorum, it is copied whole to another (recovery_decide.c)
+ *   LOG     the intent log, if the file has one (recovery_log.c)
  *   ATTR    the attribute record: size, times, the pending trim
  *   CLOSE   `closed` = E durable on them, except for blocks on which a server is not proven equal, and
  *           for every block below the size that waits, with a record or without
@@ -119,7 +120,7 @@ static bool too_large(struct recovery *r, uint64_t size)
 
 		blocks = MAX(blocks, s->left);
 		for (unsigned i = s->n; i > 0 && rec_counts(s); i--)
-			if (s->entry[i - 1].no != BLOCK_ATTR) {
+			if (s->entry[i - 1].no < BLOCK_LOG) {
 				blocks = MAX(blocks, s->entry[i - 1].no + 1);
 				break;
 			}
@@ -175,6 +176,8 @@ void rec_consider(struct recovery *r)
 	} else if (all) {
 		timer_stop(v, &r->patience);
 		rec_decide(r);
+	} else if (rec_log_expects_home(r) && !rec_some_wait(r, false)) {
+		timer_set_sooner(v, &r->patience, v->now + PATIENCE_ACCEPT);
 	} else if (!rec_some_wait(r, false)) {
 		timer_set_sooner(v, &r->patience, v->now + PATIENCE);
 	} else if (!r->patience.slot && !r->f->recovery.whole && !too_large(r, 0)) {
@@ -242,8 +245,8 @@ static void log_accepted(struct recovery *r)
 	uint64_t blocks = 0, alone = 0;
 
 	HASH_ITER(hh, r->blocks, rb, next) {
-		blocks += rb->no != BLOCK_ATTR;
-		alone += rb->no != BLOCK_ATTR && (rb->left & (rb->left - 1)) == 0;
+		blocks += rb->no < BLOCK_LOG;
+		alone += rb->no < BLOCK_LOG && (rb->left & (rb->left - 1)) == 0;
 	}
 	vol_log(f->v, "volume.loss_accepted",
 	        "file=%" PRIu64 " epoch=%" PRIu64 ": recovered from what is left, by the operator's word: %"
@@ -270,7 +273,9 @@ struct recovery *recovery_adopt(struct file *f)
 				lag_add_unsynced(f, rb->server[i]);
 	f->recovery.run = NULL;
 	f->recovery.whole = f->recovery.attr_wait_all = false;
-	f->recovery.partial = f->recovery.refused_n > 0 || (rec_some_wait(r, true) && !rec_sites_sealed(r));
+	f->recovery.log_waits = (uint8_t)rec_log_waits(r);
+	f->recovery.partial = f->recovery.refused_n > 0 || f->recovery.log_waits ||
+	                      (rec_some_wait(r, true) && !rec_sites_sealed(r));
 	lag_set_unclean(f, f->recovery.partial);
 	inode_recovered(f, &r->attr);
 	return r;
@@ -284,7 +289,7 @@ void recovery_apply(struct recovery *r)
 	struct rec_block *rb, *next;
 
 	HASH_ITER(hh, r->blocks, rb, next) {
-		if (rb->no != BLOCK_ATTR)
+		if (rb->no < BLOCK_LOG)
 			pages += rb->pages;
 		if (!rb->waits)
 			block_learnt(block_get(f, rb->no), rb->winner.version, rb->pages);
@@ -292,8 +297,9 @@ void recovery_apply(struct recovery *r)
 	usage_set(f, pages);
 	if (!f->recovery.partial && !rec_left(r, 0))
 		blocks_all_known(f);
+	rec_log_replay(r);
 	HASH_ITER(hh, r->blocks, rb, next)
-	if (!rb->waits && rb->no != BLOCK_ATTR && !rb->holes &&
+	if (!rb->waits && !f->recovery.log_waits && rb->no < BLOCK_LOG && !rb->holes &&
 	    !version_eq(rb->winner.version, VERSION_NONE))
 		zero_block(f, rb, a);
 	/* If this server dies too, the next recovery must not find a larger size while old data beyond the
@@ -348,7 +354,7 @@ static void attr_found(struct recovery *r, struct version at)
 		at = f->inode.reported;
 	}
 	HASH_ITER(hh, r->blocks, rb, next)
-		if (rb->no != BLOCK_ATTR && !rb->waits && rb->pages > 0 &&
+		if (rb->no < BLOCK_LOG && !rb->waits && rb->pages > 0 &&
 		    version_cmp(rb->winner.version, at) > 0)
 			r->attr.size = MAX(r->attr.size, (rb->no + 1) * file_block_bytes(f));
 	vol_log(f->v, "volume.attr_record",
@@ -573,6 +579,8 @@ static void rec_close(struct recovery *r)
 void rec_copied(struct recovery *r)
 {
 	r->phase = REC_ATTR;
+	if (rec_log_reads(r))
+		return;
 	if (r->attr_known)
 		rec_close(r);
 	else
@@ -644,6 +652,7 @@ void recovery_free(struct recovery *r)
 	timer_stop(r->f->v, &r->turn);
 	timer_stop(r->f->v, &r->widen);
 	rpc_cancel(r->attr_rpc);
+	rec_log_free(r);
 	while (r->copies) {
 		struct copy *c = r->copies;
 
@@ -672,15 +681,18 @@ void recovery_abort(struct file *f)
 		recovery_free(r);
 }
 
-void recovery_ordered(struct file *f, bool accept_loss)
+void recovery_ordered(struct file *f, const struct msg_r_lease *grant)
 {
-	f->recovery.accept = accept_loss;
+	f->recovery.accept = grant->recover == RECOVER_ACCEPT;
+	f->recovery.log = grant->log;
+	f->recovery.log_home = grant->home & SLOTS_ALL;
 }
 
 void recovery_lease_ends(struct file *f)
 {
 	recovery_abort(f);
 	f->recovery.partial = false;
+	f->recovery.log_waits = LOG_WAITS_NOT;
 }
 
 void recovery_file_free(struct file *f)
@@ -714,7 +726,7 @@ bool recovery_block_waits(struct file *f, uint64_t no)
 	for (unsigned i = 0; i < REPLICAS && server[i]; i++)
 		if (!lag_unsynced(f, server[i]))
 			mask |= 1u << i;
-	return !rec_decides(f, mask) || is_refused(f, no);
+	return !rec_decides(f, mask) || is_refused(f, no) || f->recovery.log_waits;
 }
 
 bool recovery_refuses(const struct file *f, uint64_t off, uint64_t end)

@@ -18,6 +18,9 @@ struct file_recovery {
 	bool accept;          /* recovery may take what is left: the operator accepts the loss */
 	bool attr_wait_all;   /* the next recovery waits for all servers that may have an attribute record */
 	bool whole;           /* too many blocks would wait: recovery needs all servers */
+	bool log;             /* the grant says that it has an intent log, */
+	uint8_t log_home;     /* ... and one of these slots has to tell of it */
+	uint8_t log_waits;    /* enum log_wait: none did, so all data waits */
 };
 
 struct vol_recovery {
@@ -28,7 +31,7 @@ struct vol_recovery {
 	nsec_t copies_paid;  /* until then background copies have used up their rate */
 };
 
-void recovery_ordered(struct file *f, bool accept_loss); /* by a grant */
+void recovery_ordered(struct file *f, const struct msg_r_lease *grant);
 /* Ends with OUTCOME_RECOVERED or OUTCOME_RECOVERY_FAILED. Does nothing while the file's map is missing. */
 void recovery_start(struct file *f);
 /* After OUTCOME_RECOVERED. The first sets size, times and stale replicas. Then the lease is granted, and the

@@ -5,7 +5,7 @@
 #define COPYING_MAX 8
 #define TURN_PAUSE (NSEC_MSEC / 10)
 
-static struct rec_block *block_of(struct recovery *r, uint64_t no)
+struct rec_block *block_of(struct recovery *r, uint64_t no)
 {
 	struct rec_block *rb;
 
@@ -57,7 +57,7 @@ static void judge(struct recovery *r, struct rec_block *rb)
 		}
 		first = false;
 	}
-	rb->waits = !rec_decides(r->f, takers(r, rb));
+	rb->waits = !rec_decides(r->f, takers(r, rb)) || (rb->no == BLOCK_LOG && !rec_log_met(r, rb->known));
 	if (rb->waits && rec_sites_sealed(r))
 		rb->waits = false;
 	/* Replicas with the same version have the same bytes, since these are fixed before a record is
@@ -83,6 +83,8 @@ static bool passed_over(struct recovery *r, struct rec_block *rb, unsigned from)
 
 	if (!tells || rb->good != 1u << from || may_have_flushed(r, rb->good))
 		return false;
+	if (rb->no == BLOCK_LOG && rec_log_confirmed(r, rb->good))
+		return false;
 	r->attr_doubt = r->attr_doubt || rb->known != file_slots(r->f);
 	rb->unreadable |= 1u << from;
 	judge(r, rb);
@@ -93,6 +95,10 @@ static bool passed_over(struct recovery *r, struct rec_block *rb, unsigned from)
  * three servers. The rest of the file can be used. */
 static bool refused(struct recovery *r, struct rec_block *rb)
 {
+	if (rb->no == BLOCK_LOG) {
+		rb->waits = r->log.bad = true;
+		return true;
+	}
 	if (rb->no == BLOCK_ATTR || rb->known == file_slots(r->f) || r->f->recovery.refused_n == REFUSED_MAX)
 		return false;
 	rb->waits = true;
@@ -196,6 +202,8 @@ static void copy_block(struct recovery *r, struct rec_block *rb)
 	 * are kept as long as that is uncertain. */
 	c->spare = (uint8_t)(file_slots(r->f) & ~(1u << c->from | 1u << c->to));
 	c->may_lose = slots_count(rb->good) > 1 || may_have_flushed(r, rb->good);
+	if (rb->no == BLOCK_LOG) /* reading it fails then */
+		c->may_lose = r->f->recovery.accept;
 	c->closed = PLANTED(VOLUME_BUG_NO_CLOSE) ? 0 : r->f->lease.epoch;
 	c->done = on_copied;
 	c->ctx = r;
@@ -287,5 +295,7 @@ void rec_decide(struct recovery *r)
 		r->server[k].rpc = NULL;
 	}
 	block_of(r, BLOCK_ATTR);
+	if (r->f->recovery.log)
+		block_of(r, BLOCK_LOG);
 	decide_some(r);
 }

@@ -259,7 +259,7 @@ bool rec_note_left_out(struct recovery *r, const struct rec_block *rb)
 {
 	bool any = false;
 
-	for (unsigned i = 0; i < REPLICAS && rb->no != BLOCK_ATTR; i++) {
+	for (unsigned i = 0; i < REPLICAS && rb->no < BLOCK_LOG; i++) {
 		struct rec_server *s = rec_server(r, rb->server[i]);
 
 		if (!s || !rec_open(s) || s->left <= rb->no || rec_find(s, rb->no))

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "access-server/volume/recovery/copy.h"
+#include "common/wire/intent_log.h"
 
 enum rec_state {
 	REC_SEALING,
@@ -86,6 +87,14 @@ struct recovery {
 	unsigned attr_tried;
 	bool attr_doubt;            /* a newer one was passed over, which may have been flushed */
 	bool attr_lost;             /* the newest one cannot be read: `attr` is older, or the catalog's */
+	struct rec_log {
+		struct rpc *rpc;
+		unsigned slot, tried; /* the replica that is being read; bits: those that have a bad page */
+		uint32_t at;          /* how far that has come, */
+		struct span pages;    /* ... and what it has brought */
+		bool read, bad;
+		struct intents intents;
+	} log;
 };
 
 /* Sealed and listed, but not closed yet. */
@@ -108,6 +117,17 @@ bool rec_some_wait(struct recovery *r, bool closed);
 /* Before the decision. True while it has to wait for another quorum; rec_consider() is called again. */
 bool rec_widens(struct recovery *r);
 
+/* --- recovery_log.c --- */
+
+bool rec_log_met(const struct recovery *r, unsigned slots); /* these have all that the log has confirmed */
+bool rec_log_confirmed(const struct recovery *r, unsigned slots); /* what only they have may be among that */
+bool rec_log_expects_home(struct recovery *r); /* before the decision: it has not answered, but still may */
+/* After the copies. True: the log is being read, and rec_copied() is called again. */
+bool rec_log_reads(struct recovery *r);
+enum log_wait rec_log_waits(struct recovery *r);
+void rec_log_replay(struct recovery *r); /* the versions of the blocks are known, and nothing else is written */
+void rec_log_free(struct recovery *r);
+
 /* --- recovery_list.c --- */
 void rec_list(struct rec_server *s);   /* calls rec_consider() when the server has told its blocks */
 const struct rec_entry *rec_find(const struct rec_server *s, uint64_t no);
@@ -126,6 +146,7 @@ bool rec_list_rest(struct recovery *r, uint64_t from);
 void rec_consider(struct recovery *r); /* decides, if enough servers have told their blocks */
 bool rec_partial(struct recovery *r);  /* some blocks would have to wait for missing servers */
 struct rec_server *rec_server(struct recovery *r, server_id_t id);
+struct rec_block *block_of(struct recovery *r, uint64_t no); /* makes it, if no list had it */
 void rec_decide(struct recovery *r);   /* takes over the lists, decides the blocks, and starts copying */
 void rec_decide_more(struct recovery *r); /* the same for blocks that were listed since */
 void rec_copy_some(struct recovery *r);

@@ -448,8 +448,9 @@ static unsigned slots_whole(struct file *f, uint64_t no, unsigned clean)
 {
 	const struct block *b = PLANTED(VOLUME_BUG_PROVEN_EXPOSED) ? NULL : block_find(f, no);
 	const struct record *newest = NULL;
+	const uint64_t confirmed = no == BLOCK_LOG ? f->blocks.log.confirmed : 0; /* perhaps by that disk alone */
 
-	for (const struct record *w = b ? b->records : NULL; w && w->flushed; w = w->next)
+	for (const struct record *w = b ? b->records : NULL; w && (w->flushed || w->n <= confirmed); w = w->next)
 		newest = w;
 	return newest ? record_slots(newest) : clean;
 }
@@ -470,6 +471,8 @@ static bool except(struct repair *r, uint64_t no)
 			return false;
 		clean = SLOTS_ALL & ~(unsigned)stale_mask(f, no, server);
 		whole = slots_whole(f, no, clean);
+		if (no == BLOCK_LOG && clean && !whole)
+			return false;
 		if (!file_list_varies(f))
 			r->alone |= whole != clean || (r->blank && slots_count(clean) < REPLICAS - 1 &&
 			                               !PLANTED(VOLUME_BUG_PROVEN_ALONE));
@@ -501,7 +504,7 @@ static bool differs(const struct repair *r, const struct scan_entry *e)
 	const struct block *b = block_find(r->f, e->no);
 
 	return !version_eq(has, e->version) &&
-	       (!b || !b->records || !r->f->blocks.gate || !version_eq(has, block_ungated(b)));
+	       (!b || !b->records || file_ungated(r->f) == r->f->blocks.n || !version_eq(has, block_ungated(b)));
 }
 
 static bool is_filling(const struct repair *r)
@@ -580,6 +583,11 @@ static bool on_prove_seal(struct rpc *rpc, const struct msg *m)
 		return false;
 	r->rpc = NULL;
 	rpc_cancel(rpc);
+	if (f->recovery.log_waits && f->recovery.log_waits != LOG_WAITS_SILENT && !m->seal_reply.complete) {
+		prove_end(r); /* a new disk knows nothing of the intent log */
+		r->turn++;
+		return true;
+	}
 	/* Some blocks wait for this server, and have to be decided by rank. So the file is recovered again,
 	 * with it. */
 	if (f->recovery.partial) {
@@ -592,7 +600,7 @@ static bool on_prove_seal(struct rpc *rpc, const struct msg *m)
 	if (r->blank)
 		lag_note_lost_disk(f);
 	/* Records at the gate were sent to nobody, and no copy brings them. */
-	r->n_before = f->blocks.gate ? f->blocks.gate : f->blocks.n;
+	r->n_before = file_ungated(f);
 	r->scan = scan_start(f, 0, BLOCK_ATTR, on_prove_scan, r);
 	listing_start(&r->listing, f, r->server, on_prove_listed, r);
 	return true;

@@ -15,6 +15,7 @@
  * Shared leases are the leader's own and never stored: nobody may have one while a file is held or
  * unclean, so none is ever lost in a way that a later grant could not tell. */
 #include "hint-server/catalog/leases/leases.h"
+#include "hint-server/catalog/local/local.h"
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 #include "hint-server/catalog/servers/servers.h"
@@ -34,6 +35,8 @@ static enum status grant_reply(struct catalog *c, const struct inode *i, enum le
 	reply_lease(r, i);
 	r->granted = (uint8_t)mode;
 	r->quorums = quorums_load(c, i);
+	if (mode == LEASE_EXCLUSIVE)
+		log_tell(c, i, r);
 	if (mode == LEASE_EXCLUSIVE && i->flags & INO_RECOVER)
 		r->recover = accept_asked(c, i->ino) ? RECOVER_ACCEPT : RECOVER;
 	if (mode != LEASE_NONE && i->flags & INO_STALE)
@@ -124,6 +127,8 @@ static void end_hold(struct catalog *c, struct inode *i, const struct msg_op_rel
 
 	if (!op->clean)
 		i->flags |= INO_UNCLEAN;
+	else
+		log_remove(c, i);
 	i->flags &= (uint16_t)~INO_RECOVER;
 	inode_set_holder(c, i, 0);
 	if (moves && op->from == SITE_FITTED && catalog_level(c) >= LEVEL_QUORUMS) {
@@ -228,6 +233,8 @@ static bool is_fenced(struct catalog *c, const struct inode *i, const struct msg
 {
 	const bool taken = uses_taken(i, c->session.server, ended), writer = op->role == RECLAIM_WRITER;
 
+	if (writer && taken_over_since(c, i, ended)) /* its guest may have lost commits to another file */
+		return true;
 	if (op->role == RECLAIM_ANY || !uses_known(c))
 		return taken;
 	return uses_fence(i, c->session.server, ended, writer) || (taken && locks_passed_on(c, op)) ||
@@ -251,6 +258,7 @@ enum status op_reclaim(struct catalog *c, const struct msg *m, struct catalog_re
 		return STATUS_STALE;
 	reply->m.r_lease.taken_by = i.taken_by;
 	reply->m.r_lease.told = (struct version){i.told_epoch, i.told_n};
+	log_tell(c, &i, &reply->m.r_lease);
 	ended = server_load(c, c->session.server, &server) ?
 		ended_at(&server, op->old_session, i.lost_by, &exclusive) : 0;
 	if (PLANTED(CATALOG_BUG_LAST_SESSION) && server.ended[0].id != op->old_session)

@@ -1,4 +1,5 @@
 /* Names that go or move: unlink, rmdir, rename (POSIX, renameat2). */
+#include "hint-server/catalog/local/local.h"
 #include "hint-server/catalog/records/db.h"
 
 #include <stdio.h>
@@ -110,6 +111,12 @@ static enum status check_exchange(struct catalog *c, const struct side *from, co
 	return would_loop(c, from, to) || would_loop(c, to, from) ? STATUS_LOOP : STATUS_OK;
 }
 
+/* Nobody could recall the leases of a whole tree. */
+static bool tree_changes_group(struct catalog *c, const struct side *moved, const struct side *to)
+{
+	return is_dir(moved) && group_changes(c, &moved->inode, to->dir->ino);
+}
+
 /* The inode of `s` now lives in `dir`. */
 static void adopt(struct side *s, struct inode *dir, uint64_t now)
 {
@@ -193,6 +200,8 @@ enum status op_rename(struct catalog *c, const struct msg *m, struct catalog_rep
 	status = swap ? check_exchange(c, &from, &to) : check_replace(c, &from, &to, op->flags);
 	if (status != STATUS_OK)
 		return status;
+	if (tree_changes_group(c, &from, &to) || (swap && tree_changes_group(c, &to, &from)))
+		return STATUS_MOVED;
 	if (swap)
 		exchange(c, &from, &to, op->now);
 	else

@@ -1,4 +1,5 @@
 #include "hint-server/catalog/leases/leases.h"
+#include "hint-server/catalog/local/local.h"
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/projects/usage.h"
 #include "hint-server/catalog/records/db.h"
@@ -35,6 +36,7 @@ bool inode_load(struct catalog *c, uint64_t ino, struct inode *out)
 		take_uses(out, &cur);
 	else
 		uses_assume(out);
+	out->generation = cur.left > 0 ? cursor_u16(&cur) : 0;
 	if (!cursor_done(&cur) || out->ino != ino) {
 		db_corrupt(c);
 		return false;
@@ -97,8 +99,12 @@ void inode_store(struct catalog *c, struct inode *i)
 	set_repair(c, i, wants_repair(i));
 	i->state = inode_state(i);
 	end = put_inode(i, bytes);
-	if (!uses_assumed(i))
+	if (!uses_assumed(i) || i->generation)
 		end = put_uses(i, end);
+	if (i->generation) {
+		put_u16le(end, i->generation);
+		end += 2;
+	}
 	db_put(c, &k, bytes, (size_t)(end - bytes));
 }
 
@@ -210,6 +216,8 @@ void inode_remove(struct catalog *c, struct inode *i)
 	set_repair(c, i, false);
 	inode_set_damaged(c, i, false);
 	quorums_store(c, i, 0);
+	log_remove(c, i);
+	group_remove(c, i->ino);
 	remove_xattrs(c, i->ino);
 	locks_drop_all(c, i->ino);
 	if (inode_is(i, S_IFREG)) {

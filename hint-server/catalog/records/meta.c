@@ -1,5 +1,6 @@
 /* Identity, counters and the applied index: one record, written once per batch. */
 #include "hint-server/catalog/leases/leases.h"
+#include "hint-server/catalog/local/local.h"
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/projects/usage.h"
 #include "hint-server/catalog/records/db.h"
@@ -199,6 +200,8 @@ int catalog_reload(struct catalog *c)
 		rc = refill_read(c);
 	if (rc == 0)
 		rc = policy_read(c);
+	if (rc == 0)
+		rc = groups_read(c);
 	if (rc == 0)
 		rc = projects_read(c);
 	if (rc == 0)

@@ -29,6 +29,8 @@
  *   V 0, V server       the hint servers, one that was removed (hints.c)
  *   W 0, W number       how many projects there are, a project (op_project.c)
  *   X number, Y number session  what a project uses, a loan of its quota (op_usage.c)
+ *   S 0, S ino          how often local durability was set; a group (op_durability.c)
+ *   L ino, H group ino  the file's intent log, and the logs of a group (op_log.c)
  *   R 0, D ino          the last restore; a file in which it found gaps (op_restore.c) */
 #pragma once
 
@@ -91,6 +93,7 @@ struct meta {
 struct inode {
 	INODE_RECORD(X)
 	INODE_USES(X)
+	uint16_t generation; /* follows in the record, unless it is 0 */
 };
 struct session_record {
 	SESSION_RECORD(X)
@@ -121,6 +124,7 @@ enum inode_flag { /* of struct inode */
 	INO_QUORUMS = 1024, /* has a list of quorums */
 	INO_DAMAGED = 2048,
 	INO_UNWRITTEN = 4096, /* its last holder took it to restore a replica, and announced no write */
+	INO_LOG = 8192,       /* has an intent log */
 };
 
 struct entry {

@@ -19,6 +19,7 @@ nsec_t jobs_tick(struct hint *h, nsec_t now)
 	removed_files_tell(h);
 	verdict_tick(h, now);
 	stalls_tick(h, now);
+	takeovers_tick(h, now);
 	next = MIN(next, moves_tick(h, now));
 	next = MIN(next, votes_tick(h, now));
 	next = MIN(next, h->jobs.retire.until ? retire_tick(h, now) : placement_tick(h, now));
@@ -30,4 +31,5 @@ void jobs_drop(struct hint *h)
 	orphans_clear(h);
 	repairs_drop(h);
 	shares_drop(h);
+	takeovers_drop(h);
 }

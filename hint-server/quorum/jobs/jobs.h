@@ -7,6 +7,7 @@
 #pragma once
 
 #include "common/wire/setback.h"
+#include "hint-server/catalog/durability.h"
 #include "hint-server/quorum/leases/leases.h"
 
 #define REPAIRS_MAX 64                  /* files in one answer */
@@ -108,6 +109,12 @@ struct verdict {
 	nsec_t not_before; /* of the next proposal */
 };
 
+struct takeovers {
+	struct home_server *servers;    /* when each core server last served */
+	struct stuck_log *stuck;        /* what recoveries have found lately */
+	nsec_t since, looked_at;        /* this leader has looked without a pause from the first to the second */
+};
+
 struct votes {
 	struct hint_list ordered;       /* waits to be appended; n == 0: nothing does */
 	nsec_t ask_at;
@@ -133,6 +140,7 @@ struct jobs_term {
 	struct placement placement;
 	struct stalled_log stalled;
 	struct verdict verdict;
+	struct takeovers takeovers;
 	struct votes votes;
 	struct project_load *loads;     /* shares.c, by project */
 };
@@ -177,6 +185,29 @@ void shares_answer(struct hint *h, const struct msg *q, struct msg *reply); /* q
 void shares_activity(struct hint *h, project_t number, struct project_activity *out);
 void shares_forget(struct hint *h, project_t number);
 void shares_drop(struct hint *h);
+
+/* --- takeovers.c: intent logs whose home is lost --- */
+enum log_state {
+	LOG_IN_USE,      /* its writer has a session */
+	LOG_RECOVERABLE, /* a recovery needs nothing that is missing at the home, or there was a takeover */
+	LOG_HOME_SILENT, /* from here on it waits for its home, or for a takeover */
+	LOG_HOME_BLANK,
+	LOG_BAD_PAGE,
+};
+struct log_finding {
+	enum log_state state;
+	server_id_t server[REPLICAS]; /* the home's, and then zeros */
+	nsec_t silent;                /* for how long none of them has served, while this leader did */
+	session_id_t writer;          /* has lapsed, and has to end before a takeover; else 0 */
+};
+struct log_finding takeovers_find(struct hint *h, const struct catalog_log *log);
+/* Makes the entry for the group's logs that wait, if `silent` is 0, or whose home has been silent for so long.
+ * Returns how many it names; the caller frees op->op_takeover.files. -EAGAIN: their writer's session is being
+ * ended, ask again soon. */
+int takeovers_prepare(struct hint *h, uint64_t group, nsec_t silent, struct msg *op);
+void takeovers_asked(struct hint *h, const struct msg_q_durability *q); /* may propose a timed takeover */
+void takeovers_tick(struct hint *h, nsec_t now); /* needs no timer: heartbeats bring it */
+void takeovers_drop(struct hint *h);
 
 /* --- votes.c --- */
 void votes_order(struct hint *h, const struct hint_list *with_goals);

@@ -39,6 +39,7 @@ static void answer(struct hint *h, const struct queued_beat *b, enum status stat
 		r->recalls = (struct span){recalls, n * RECALL_RECORD_BYTES};
 		r->hints = members_tell(h, b->beat.hb.hints, hints);
 		r->exports = catalog_projects(h->catalog).exports;
+		r->settings = catalog_settings(h->catalog);
 		sess_renew(h, s, b->beat.arrived);
 		leases_renew(h, s, b->beat.arrived);
 	}

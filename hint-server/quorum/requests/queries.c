@@ -431,6 +431,8 @@ bool query_run(struct hint *h, struct request *r)
 	}
 	if (question_waits(h, r))
 		return false;
+	if (r->m.type == MSG_TYPE_q_durability)
+		takeovers_asked(h, &r->m.q_durability);
 	if (r->m.type == MSG_TYPE_q_files)
 		end_makers(h, r->m.q_files.inos);
 	rc = catalog_query(h->catalog, &r->m, &h->requests.scratch);

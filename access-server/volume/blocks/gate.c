@@ -1,0 +1,284 @@
+#include "access-server/volume/blocks/writer.h"
+
+/* --- which group an inode is in --- */
+
+bool group_known(const struct file *f)
+{
+	return f->blocks.log.era == f->v->blocks.gates.era;
+}
+
+static void doubt_all(struct volume *v)
+{
+	struct file *f;
+
+	v->blocks.gates.era++;
+	DL_FOREACH2(v->blocks.gates.holding, f, blocks.log.next)
+		file_wake(f);
+}
+
+void groups_settings(struct volume *v, uint32_t settings)
+{
+	if (settings <= v->blocks.gates.settings)
+		return;
+	v->blocks.gates.settings = settings;
+	doubt_all(v);
+}
+
+/* After a restore the number may be lower. */
+void groups_new_session(struct volume *v)
+{
+	v->blocks.gates.settings = 0;
+	doubt_all(v);
+}
+
+static bool applies(const struct log_gate *g, const struct file *f)
+{
+	if (g->f == f || !group_known(f))
+		return true;
+	return f->blocks.log.group && (!g->known || g->group == f->blocks.log.group);
+}
+
+static void wake_behind(struct volume *v, const struct log_gate *g)
+{
+	struct file *f;
+
+	DL_FOREACH2(v->blocks.gates.holding, f, blocks.log.next)
+		if (applies(g, f))
+			file_wake(f);
+}
+
+void group_told(struct file *f, uint32_t settings, uint64_t group, uint32_t lag_ms)
+{
+	struct file_gate *l = &f->blocks.log;
+	const struct vol_gates *all = &f->v->blocks.gates;
+
+	groups_settings(f->v, settings);
+	if (l->own && !l->own->known) {
+		wake_behind(f->v, l->own);
+		l->own->known = true;
+		l->own->group = group;
+	}
+	if (settings < all->settings)
+		return;
+	l->group = group;
+	l->lag_ms = lag_ms;
+	l->era = all->era;
+}
+
+void group_as_of(struct file *f, const struct file *dir)
+{
+	if (dir && group_known(dir))
+		group_told(f, f->v->blocks.gates.settings, dir->blocks.log.group, dir->blocks.log.lag_ms);
+}
+
+void group_forget(struct file *f)
+{
+	f->blocks.log.era = 0;
+	f->blocks.log.doubts++;
+}
+
+/* --- what waits --- */
+
+enum gate_state gate_state(const struct file *f, uint64_t ticket)
+{
+	enum gate_state state = GATE_OPEN;
+
+	for (const struct log_gate *g = f->v->blocks.gates.all; g; g = g->next) {
+		if (ticket < g->first || ticket > g->last || !applies(g, f))
+			continue;
+		if (!g->f && group_known(f))
+			return GATE_DROPPED;
+		state = GATE_SHUT;
+	}
+	return state;
+}
+
+uint64_t gate_ticket(const struct file *f)
+{
+	const struct vol_gates *all = &f->v->blocks.gates;
+	const uint64_t ticket = f->ledger.inherited ? TICKET_INHERITED : all->ticket;
+
+	return f->blocks.log.held || (all->all && gate_state(f, ticket) != GATE_OPEN) ? ticket : 0;
+}
+
+bool gate_shut(const struct file *f)
+{
+	return gate_ticket(f) != 0;
+}
+
+const struct file *gate_keeper(const struct file *f)
+{
+	for (const struct log_gate *g = f->v->blocks.gates.all; g; g = g->next)
+		if (g->f && g->f != f && applies(g, f))
+			return g->f;
+	return f->blocks.log.own ? f : NULL;
+}
+
+/* Records behind a gate that was dropped must not reach a replica by way of the log either. */
+bool gate_of_another(const struct file *f)
+{
+	const struct file *keeper = gate_keeper(f);
+	const struct record *oldest = f->blocks.log.held;
+
+	return (keeper && keeper != f) || (oldest && gate_state(f, oldest->ticket) == GATE_DROPPED);
+}
+
+void gate_hold(struct record *r)
+{
+	struct file *f = r->b->f;
+
+	if (!f->blocks.log.held)
+		DL_APPEND2(f->v->blocks.gates.holding, f, blocks.log.prev, blocks.log.next);
+	DL_APPEND2(f->blocks.log.held, r, hprev, hnext);
+	r->held = true;
+	if (!group_known(f))
+		file_wake(f); /* its step asks */
+}
+
+void gate_leave(struct record *r)
+{
+	struct file *f = r->b->f;
+
+	DL_DELETE2(f->blocks.log.held, r, hprev, hnext);
+	if (!f->blocks.log.held)
+		DL_DELETE2(f->v->blocks.gates.holding, f, blocks.log.prev, blocks.log.next);
+	r->held = false;
+	r->ticket = 0;
+}
+
+void gate_step(struct file *f)
+{
+	struct record *r;
+
+	while ((r = f->blocks.log.held)) {
+		const enum gate_state state = gate_state(f, r->ticket);
+		struct block *b = r->b;
+
+		if (state == GATE_DROPPED && f->lease.phase != PHASE_RECLAIM)
+			file_report(f, OUTCOME_BEHIND_LOSS);
+		if (state != GATE_OPEN)
+			return;
+		gate_leave(r);
+		r = f->blocks.log.held;
+		if (!r || r->b != b || gate_state(f, r->ticket) != GATE_OPEN)
+			block_send(b);
+	}
+}
+
+/* --- the file's own log --- */
+
+static void gate_new(struct file *f, uint64_t ticket, bool known)
+{
+	struct log_gate *g = mem_new(sizeof(*g));
+
+	*g = (struct log_gate){
+		.f = f, .group = f->blocks.log.group, .known = known, .first = ticket, .last = UINT64_MAX};
+	DL_APPEND(f->v->blocks.gates.all, g);
+	f->blocks.log.own = g;
+}
+
+void gate_inherit(struct file *f)
+{
+	gate_new(f, TICKET_INHERITED, false);
+}
+
+void gate_logged(struct record *log)
+{
+	struct file *f = log->b->f;
+
+	log->ticket = ++f->v->blocks.gates.ticket;
+	if (!f->blocks.log.own)
+		gate_new(f, log->ticket, true);
+}
+
+static void gate_free(struct volume *v, struct log_gate *g)
+{
+	wake_behind(v, g);
+	DL_DELETE(v->blocks.gates.all, g);
+	mem_free(g);
+}
+
+void gate_open(struct file *f)
+{
+	if (f->blocks.log.own)
+		gate_free(f->v, f->blocks.log.own);
+	f->blocks.log.own = NULL;
+}
+
+void gate_flushed(const struct record *log)
+{
+	struct file *f = log->b->f;
+
+	f->blocks.log.flushed = log->n;
+	if (!log->next || !log->next->ticket) {
+		gate_open(f);
+	} else if (f->blocks.log.own) {
+		f->blocks.log.own->first = log->next->ticket;
+		wake_behind(f->v, f->blocks.log.own);
+	}
+}
+
+void gate_drop(struct file *f)
+{
+	struct log_gate *g = f->blocks.log.own;
+
+	if (!g || !g->known) { /* nobody can tell which files depend on it */
+		gate_open(f);
+		return;
+	}
+	g->f = NULL;
+	g->last = f->v->blocks.gates.ticket++;
+	f->blocks.log.own = NULL;
+	wake_behind(f->v, g);
+}
+
+void gate_records_dropped(struct file *f)
+{
+	const struct record *r = f->blocks.unflushed;
+
+	while (r && !r->logged && r->b->no != BLOCK_LOG)
+		r = r->unext;
+	f->blocks.log.confirmed = 0;
+	if (!r)
+		return;
+	f->blocks.log.dropped = f->blocks.unclean = true;
+	gate_drop(f);
+	file_report(f, OUTCOME_RELEASE);
+}
+
+void gate_confirm(struct file *f, uint64_t n)
+{
+	f->blocks.log.confirmed = n;
+}
+
+bool file_confirmed(const struct file *f, uint64_t n)
+{
+	return n <= f->blocks.log.confirmed || file_flushed(f, n);
+}
+
+/* --- the end --- */
+
+static bool holds_back(const struct volume *v, const struct log_gate *g)
+{
+	const struct file *f;
+
+	DL_FOREACH2(v->blocks.gates.holding, f, blocks.log.next)
+		if (f->blocks.log.held->ticket <= g->last)
+			return true;
+	return g->first == TICKET_INHERITED && v->ledger.inherited_n > 0;
+}
+
+void gates_tidy(struct volume *v)
+{
+	struct log_gate *g, *next;
+
+	DL_FOREACH_SAFE(v->blocks.gates.all, g, next)
+		if (!g->f && !holds_back(v, g))
+			gate_free(v, g);
+}
+
+void gates_fini(struct volume *v)
+{
+	while (v->blocks.gates.all)
+		gate_free(v, v->blocks.gates.all);
+}

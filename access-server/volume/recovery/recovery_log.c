@@ -1,0 +1,194 @@
+/* Recovery, the intent log (docs/internals/local-durability.md).
+ *
+ * The log is decided and copied like any block, but it also needs a replica of the home (traps L2, L7). Without
+ * one it waits, and all data waits with it: only size and times are served, which are never logged. The blocks
+ * are closed all the same, and keep their versions until a later recovery has the log.
+ *
+ * An intent is written again if its block has the version that it follows (trap L3). It keeps its own version,
+ * so a recovery that dies half way hides nothing from the next one (trap L4). The file need not wait for these
+ * records: the log is closed on a quorum, and stays until they are flushed. */
+#include "access-server/volume/recovery/recovery_run.h"
+
+#define READ_BYTES (1u << 20)
+
+static unsigned home(const struct recovery *r)
+{
+	return r->f->recovery.accept ? 0 : r->f->recovery.log_home;
+}
+
+bool rec_log_met(const struct recovery *r, unsigned slots)
+{
+	return !home(r) || slots & home(r);
+}
+
+bool rec_log_confirmed(const struct recovery *r, unsigned slots)
+{
+	return home(r) && (slots & home(r)) == home(r);
+}
+
+/* The slots of the log whose servers are in that state. */
+static unsigned slots_in(struct recovery *r, enum rec_state state)
+{
+	server_id_t server[REPLICAS];
+	unsigned slots = 0;
+
+	CHECK(file_place(r->f, BLOCK_LOG, server));
+	for (unsigned i = 0; i < REPLICAS && server[i]; i++)
+		slots |= (unsigned)(rec_server(r, server[i])->state == state) << i;
+	return slots;
+}
+
+bool rec_log_expects_home(struct recovery *r)
+{
+	server_id_t server[REPLICAS];
+	bool any = false;
+
+	if (!home(r) || rec_log_met(r, slots_in(r, REC_READY)))
+		return false;
+	CHECK(file_place(r->f, BLOCK_LOG, server));
+	for (unsigned i = 0; i < REPLICAS; i++)
+		if ((home(r) & ~slots_in(r, REC_BLANK)) >> i & 1)
+			any = any || !peer_get(r->f->v, server[i])->down;
+	return any;
+}
+
+enum log_wait rec_log_waits(struct recovery *r)
+{
+	if (!r->f->recovery.log || !block_of(r, BLOCK_LOG)->waits)
+		return LOG_WAITS_NOT;
+	if (r->log.bad)
+		return LOG_WAITS_BAD_PAGE;
+	return rec_log_confirmed(r, slots_in(r, REC_BLANK)) ? LOG_WAITS_BLANK : LOG_WAITS_SILENT;
+}
+
+/* --- reading it --- */
+
+static void read_more(struct recovery *r);
+
+static void drop_pages(struct rec_log *l)
+{
+	mem_free((void *)(uintptr_t)l->pages.p);
+	l->pages = (struct span){0};
+	l->at = 0;
+}
+
+/* The lists may have left out the blocks that it names. */
+static void read_all(struct recovery *r)
+{
+	struct rec_log *l = &r->log;
+
+	intents_read(&l->intents, l->pages, r->f->inode.catalog.block_shift);
+	drop_pages(l);
+	l->read = true;
+	for (size_t k = 0; k < l->intents.n; k++)
+		(void)block_of(r, l->intents.all[k].block);
+	rec_decide_more(r);
+}
+
+static void unreadable(struct recovery *r)
+{
+	struct file *f = r->f;
+
+	vol_log(f->v, "volume.intent_log", "file=%" PRIu64 ": no replica can read its intent log; %s", f->ino,
+	        f->recovery.accept ? "its last commits are lost" : "the file waits");
+	r->log.read = r->log.bad = true;
+	block_of(r, BLOCK_LOG)->waits = !f->recovery.accept;
+	rec_copied(r);
+}
+
+static void read_nearest(struct recovery *r)
+{
+	const struct rec_block *rb = block_of(r, BLOCK_LOG);
+	struct rec_log *l = &r->log;
+	struct volume *v = r->f->v;
+
+	drop_pages(l);
+	l->slot = REPLICAS;
+	for (unsigned i = 0; i < REPLICAS; i++)
+		if ((rb->good & ~l->tried) >> i & 1 &&
+		    (l->slot == REPLICAS || peer_rtt(v, rb->server[i]) < peer_rtt(v, rb->server[l->slot])))
+			l->slot = i;
+	if (l->slot == REPLICAS)
+		unreadable(r);
+	else
+		read_more(r);
+}
+
+static bool on_read(struct rpc *rpc, const struct msg *m)
+{
+	struct recovery *r = rpc->ctx;
+	struct rec_log *l = &r->log;
+	const struct msg_read_reply *reply = &m->read_reply;
+	uint8_t *pages;
+
+	if (reply->status != STATUS_BAD_PAGE &&
+	    (reply->status != STATUS_OK || reply->off != l->at || reply->len != rpc->m.read.len ||
+	     !version_eq(reply->version, rpc->m.read.min)))
+		return false;
+	l->rpc = NULL;
+	l->at += rpc->m.read.len;
+	rpc_cancel(rpc);
+	rec_progress(r);
+	if (reply->status != STATUS_OK || !read_reply_good(r->f, reply, m->payload)) {
+		l->tried |= 1u << l->slot;
+		read_nearest(r);
+		return true;
+	}
+	pages = mem_resize((void *)(uintptr_t)l->pages.p, (size_t)l->pages.len + m->payload.len + 1, 1);
+	if (m->payload.len > 0)
+		memcpy(pages + l->pages.len, slice_data(m->payload), m->payload.len);
+	l->pages = (struct span){pages, l->pages.len + m->payload.len};
+	if (l->at < intent_log_bytes(r->f->inode.catalog.block_shift))
+		read_more(r);
+	else
+		read_all(r);
+	return true;
+}
+
+static void read_more(struct recovery *r)
+{
+	const struct rec_block *rb = block_of(r, BLOCK_LOG);
+	struct msg m = {.type = MSG_TYPE_read, .dst = rb->server[r->log.slot]};
+
+	m.read.block = BLOCK_LOG;
+	m.read.off = r->log.at;
+	m.read.len = MIN(intent_log_bytes(r->f->inode.catalog.block_shift), READ_BYTES);
+	m.read.min = rb->winner.version;
+	r->log.rpc = file_rpc(r->f, &m, on_read, r, 0);
+}
+
+bool rec_log_reads(struct recovery *r)
+{
+	if (!r->f->recovery.log || r->log.read || block_of(r, BLOCK_LOG)->waits ||
+	    block_of(r, BLOCK_LOG)->pages == 0)
+		return false;
+	read_nearest(r);
+	return true;
+}
+
+/* --- writing it again --- */
+
+void rec_log_replay(struct recovery *r)
+{
+	for (const struct intent *i = r->log.intents.all; i < r->log.intents.all + r->log.intents.n; i++) {
+		struct new_record w = {.op = i->op, .off = i->off, .len = i->len, .again = i->version, .unowed = true};
+		struct rec_block *rb = block_of(r, i->block);
+
+		if (rb->waits || !version_eq(rb->winner.version, i->prev) || i->version.epoch >= r->f->lease.epoch)
+			continue;
+		if (i->op == WRITE_DATA) {
+			w.data = (struct slice){iobuf_new_reserve(i->len), 0, i->len};
+			memcpy(w.data.buf->data, i->data, i->len);
+		}
+		writer_add(block_find(r->f, i->block), &w);
+		rb->winner.version = i->version;
+		rb->holes = false;
+	}
+}
+
+void rec_log_free(struct recovery *r)
+{
+	rpc_cancel(r->log.rpc);
+	drop_pages(&r->log);
+	intents_free(&r->log.intents);
+}
