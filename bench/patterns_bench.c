@@ -6,7 +6,7 @@
  *
  * SIZE and RECORD are in bytes, and SIZE is a multiple of RECORD. All is read and written with
  * O_DIRECT, but what goes through stdio (fwrite, fread). That begins with an empty cache, too: the
- * kernel is told to drop the file. The time of a write has the fsync behind it; FILE.new is made
+ * kernel is told to drop the file. The time includes fsync and close; FILE.new is made
  * and removed by patterns that begin with an empty file. */
 #include <errno.h>
 #include <fcntl.h>
@@ -174,11 +174,11 @@ static void measure(const struct bench *b, const struct pattern *p)
 	}
 	if (unsynced)
 		sync_all(b, fd, file);
+	if (file ? fclose(file) != 0 : close(fd) < 0)
+		fail(b->path, "close");
 	printf("%s %" PRIu64 " %.6f %u\n", p->name, i * b->record,
 	       (double)(clock_boottime() - begun) / (double)NSEC_SEC, had);
 	fflush(stdout);
-	if (file ? fclose(file) != 0 : close(fd) < 0)
-		fail(b->path, "close");
 	if (p->how & NEW_FILE && unlink(b->new_path) < 0)
 		fail(b->new_path, "unlink");
 }
