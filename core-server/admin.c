@@ -134,7 +134,7 @@ static json_t *file_json(struct core *c, const json_t *args)
 	admin_put(o, "map", rec.map);
 	admin_put_bool(o, "complete", rec.complete);
 	admin_put(o, "exceptions", rec.exceptions);
-	for (; store_next_block(c->store, file, from, &block, &b) && block != BLOCK_ATTR; from = block + 1) {
+	for (; store_next_block(c->store, file, from, &block, &b) && block < BLOCK_LOG; from = block + 1) {
 		if (blocks == FILE_COUNT_MAX) {
 			admin_put(o, "next", block);
 			break;

@@ -66,7 +66,7 @@ static void judge_file(struct ctl *c, json_t *status, const json_t *list, const 
 		if (!same(row, first, "ino"))
 			continue;
 		const uint64_t block = ctl_number(row, "block"), page = ctl_number(row, "page");
-		const bool lost = replicas > 0 && block != BLOCK_ATTR && servers_with(list, row) >= replicas;
+		const bool lost = replicas > 0 && block < BLOCK_LOG && servers_with(list, row) >= replicas;
 
 		json_object_set(row, "path", file ? json_object_get(file, "path") : json_null());
 		json_object_set_new(row, "lost", json_boolean(lost));

@@ -63,7 +63,7 @@ static uint64_t first_lost(const json_t *file, const json_t *bad, unsigned repli
 		const uint64_t block = ctl_number(page, "block"), no = ctl_number(page, "page");
 		unsigned copies = 0;
 
-		if (ctl_number(page, "ino") != ctl_number(file, "ino") || block == BLOCK_ATTR)
+		if (ctl_number(page, "ino") != ctl_number(file, "ino") || block >= BLOCK_LOG)
 			continue;
 		json_array_foreach(bad, k, other) copies +=
 			ctl_number(other, "ino") == ctl_number(file, "ino") &&

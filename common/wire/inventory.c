@@ -89,7 +89,7 @@ void inventory_take_block(struct cursor *c, struct inventory_block *out)
 	out->shift = cursor_u8(c);
 	out->damaged = cursor_u8(c);
 	c->bad |= out->shift > BLOCK_SHIFT_MAX || (out->shift && out->shift < BLOCK_SHIFT_MIN) ||
-	          (out->no != BLOCK_ATTR && out->no > FILE_BYTES_MAX >> BLOCK_SHIFT_MIN);
+	          (out->no < BLOCK_LOG && out->no > FILE_BYTES_MAX >> BLOCK_SHIFT_MIN);
 }
 
 void inventory_put_page(struct inventory_bytes *b, const struct inventory_page *p)

@@ -58,6 +58,7 @@ struct checkpoint {
 	bool syncing;
 	struct index_cursor cursor;
 	bool indexed;              /* the transaction under way is the last one */
+	bool logs;                 /* ... and says that the store may have intent logs */
 };
 
 /* A checkpoint with nothing to move would only run again and again. */
@@ -262,6 +263,8 @@ static int save_start(struct store *s)
 	sb.seq = s->journal.cut_seq;
 	sb.head = s->journal.cut_head;
 	sb.data_bytes = s->space.pages * PAGE_BYTES;
+	sb.logs = sb.logs || s->checkpoints.logs_wanted;
+	s->checkpoints.running->logs = sb.logs;
 	rc = holes_save(s);
 	return rc < 0 ? rc : format_put_super(s->kv, &sb);
 }
@@ -354,6 +357,7 @@ static void finish(struct checkpoint *c)
 	for (size_t i = 0; i < c->items_n; i++)
 		index_page_written(&c->items[i]);
 	index_cut_done(s);
+	s->checkpoints.logs_allowed = c->logs;
 	free_running(s);
 	journal_cut_done(s);
 	holes_saved(s);
@@ -450,6 +454,17 @@ uint64_t checkpoint_frees_at(const struct store *s)
 	bool missed = s->checkpoints.running && s->journal.cut_seq < s->journal.seq;
 
 	return s->checkpoints.complete + (missed ? 2 : 1);
+}
+
+bool checkpoint_allows_logs(struct store *s)
+{
+	struct checkpoints *c = &s->checkpoints;
+	struct superblock sb;
+
+	if (!c->logs_wanted)
+		c->logs_allowed = format_get_super(s->kv, &sb) == 0 && sb.logs;
+	c->logs_wanted = true;
+	return c->logs_allowed;
 }
 
 bool store_makes_room(const struct store *s, uint64_t *patience)

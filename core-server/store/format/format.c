@@ -27,6 +27,7 @@
 
 #define SUPER_MAGIC 0x65726f7473646364ull /* "dcdstore" */
 #define FORMAT_VERSION 1
+#define FORMAT_WITH_LOGS 2 /* the same, but a block may be BLOCK_LOG, which 0.2.0 would take for data */
 #define FLAG_COMPLETE 1
 #define FLAG_DAMAGED 2
 #define FLAG_TIDY 4
@@ -94,14 +95,17 @@ int format_get_super(struct kv *kv, struct superblock *out)
 {
 	struct key k = make_key('S', 0, 0, 0);
 	struct cursor c;
+	uint32_t format;
 	int rc = get_value(kv, &k, &c);
 
 	if (rc < 0)
 		return rc;
 	if (cursor_u64(&c) != SUPER_MAGIC)
 		return ERR_CORRUPT;
-	if (cursor_u32(&c) != FORMAT_VERSION)
+	format = cursor_u32(&c);
+	if (format != FORMAT_VERSION && format != FORMAT_WITH_LOGS)
 		return ERR_VERSION;
+	out->logs = format == FORMAT_WITH_LOGS;
 	out->cluster = cursor_u64(&c);
 	out->server = cursor_u32(&c);
 	out->salt = cursor_u64(&c);
@@ -119,7 +123,7 @@ int format_put_super(struct kv *kv, const struct superblock *sb)
 	uint8_t v[80];
 
 	put_u64le(v, SUPER_MAGIC);
-	put_u32le(v + 8, FORMAT_VERSION);
+	put_u32le(v + 8, sb->logs ? FORMAT_WITH_LOGS : FORMAT_VERSION);
 	put_u64le(v + 12, sb->cluster);
 	put_u32le(v + 20, sb->server);
 	put_u64le(v + 24, sb->salt);

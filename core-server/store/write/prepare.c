@@ -520,6 +520,11 @@ void prepare_start(struct op *op)
 		op_fail(op, ERR_CORRUPT);
 		return;
 	}
+	if (op->c.block == BLOCK_LOG && !s->failed && !checkpoint_allows_logs(s)) { /* trap L11 */
+		DL_APPEND(s->writes.no_space, op);
+		checkpoint_want(s);
+		return;
+	}
 	if (op->c.shift)
 		index_set_shift(s, b, op->c.shift);
 	need = pages_needed(op);

@@ -74,7 +74,7 @@ struct writes {
 	struct room room;
 	struct op *failing;        /* answer is on its way */
 	struct op *merging;        /* old pages are being read */
-	struct op *no_space;       /* wait for the data file to grow, or for a checkpoint to give space back */
+	struct op *no_space;       /* wait for the data file to grow, or for a checkpoint */
 	struct fair_queue ready;   /* prepared, waiting for a batch */
 	struct batch batch;
 	bool pumping;

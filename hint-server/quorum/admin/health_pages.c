@@ -38,13 +38,14 @@ static struct report_page *collect(struct hint *h, size_t *n)
 	return all;
 }
 
-/* An attribute record is never lost: a recovery makes a new one. */
+/* An attribute record is never lost: a recovery makes a new one. Nor is an intent log, which only
+ * repeats writes. */
 static bool judge_page(struct hint *h, json_t *status, const struct report_page *p, size_t servers)
 {
 	char path[HEALTH_PATH_BYTES];
 	struct catalog_inode i;
 
-	if (p->block == BLOCK_ATTR || !catalog_inode(h->catalog, p->ino, &i) ||
+	if (p->block >= BLOCK_LOG || !catalog_inode(h->catalog, p->ino, &i) ||
 	    servers < 1u + (i.fields.site1 != 0) + (i.fields.site2 != 0))
 		return false;
 	PROBLEM_ADD(status, PAGES_LOST, .ino = p->ino, .name = health_path(h, p->ino, path),
