@@ -64,6 +64,7 @@ struct figures {
 	FIGURES(X)
 #undef X
 	uint64_t compression_before, compression_after, compression_declined; /* sent with the details */
+	uint64_t local_behind_ms, local_commits; /* access, likewise: of local durability */
 	struct histogram loop;         /* iterations of the event loop */
 	struct io_meter io;            /* access: requests of programs; core and hint: of the disk */
 	unsigned reasons;

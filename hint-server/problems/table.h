@@ -281,6 +281,21 @@
 	  "programs in {site} and {other} store to mappings of {name}, and lose each other's " \
 	  "changes", \
 	  "use it from one site at a time") \
+	/* --- local durability --- */ \
+	X(HOME_AWAY, "home-away", CRITICAL, DATA, \
+	  "{n} {file waits|files wait} for {other}, which alone may have the last commits of {name}{more}", \
+	  "bring its core servers back, which loses nothing; or run distcloud durability takeover PATH, " \
+	  "which gives up at most the last {detail} of commits") \
+	X(HOME_LOST, "home-lost", CRITICAL, DATA, \
+	  "{n} {file waits|files wait} for a takeover: the disk in {other} that had the last commits of " \
+	  "{name}{more} is new or damaged", \
+	  "run distcloud durability takeover PATH, which gives up at most the last {detail} of commits") \
+	X(COMMITS_BEHIND, "commits-behind", CRITICAL, DATA, \
+	  "commits of {name} on {server} have not reached another site for {n} s, so its flushes wait", \
+	  "repair the links or the core servers of the other sites, and stop nothing in {other} meanwhile") \
+	X(TAKEN_OVER, "taken-over", WARNING, NOTHING, \
+	  "{name}{more} may have lost commits in a takeover from {other} {n} min ago", \
+	  "see distcloud durability show, and tell those who rely on that data") \
 	/* --- space and projects --- */ \
 	X(CORE_FULL, "core-full", CRITICAL, SPACE, \
 	  "{server} is full", \

@@ -108,10 +108,13 @@ void group_remove(struct catalog *c, uint64_t ino)
 void group_store(struct catalog *c, const struct catalog_group *g)
 {
 	const struct key k = key1('S', g->ino);
+	struct catalog_group stored = *g;
 	uint8_t bytes[RECORD_BYTES_MAX];
+	uint64_t ino;
 
+	stored.bound_ms = db_next2(c, 'H', g->ino, 0, &ino) ? MAX(g->bound_ms, g->lag_ms) : g->lag_ms;
 	if (g->taken_index || in_force(c, g))
-		db_put(c, &k, bytes, (size_t)(put_catalog_group(g, bytes) - bytes));
+		db_put(c, &k, bytes, (size_t)(put_catalog_group(&stored, bytes) - bytes));
 	else
 		db_del(c, &k);
 }

@@ -64,7 +64,7 @@ void log_remove(struct catalog *c, struct inode *i)
 	k = key2('H', log.group, i->ino);
 	db_del(c, &k);
 	i->flags &= (uint16_t)~INO_LOG;
-	if (catalog_group(c, log.group, &g) && !g.lag_ms)
+	if (catalog_group(c, log.group, &g) && (!g.lag_ms || g.bound_ms != g.lag_ms))
 		group_store(c, &g);
 }
 
@@ -187,17 +187,26 @@ enum status op_takeover(struct catalog *c, const struct msg *m, struct catalog_r
 	const struct msg_op_takeover *op = &m->op_takeover;
 	struct catalog_group g = {.ino = op->group};
 	const bool exists = catalog_group(c, op->group, &g);
+	uint64_t first[3] = {0};
 	uint32_t files = 0;
 
 	if (op->files.len % TAKEOVER_FILE_BYTES != 0 || op->files.len > GROUP_LOGS_MAX * TAKEOVER_FILE_BYTES)
 		return STATUS_INVALID;
-	for (uint32_t at = 0; at < op->files.len; at += TAKEOVER_FILE_BYTES)
-		files += take_over(c, &g, get_u64le(op->files.p + at), get_u64le(op->files.p + at + 8));
+	for (uint32_t at = 0; at < op->files.len; at += TAKEOVER_FILE_BYTES) {
+		const uint64_t ino = get_u64le(op->files.p + at);
+
+		if (take_over(c, &g, ino, get_u64le(op->files.p + at + 8)) && files++ < ARRAY_LEN(first))
+			first[files - 1] = ino;
+	}
 	if (!files)
 		return STATUS_NOT_FOUND;
 	g.taken_index = c->index;
 	g.taken_wall = op->wall;
 	g.taken_files = files;
+	g.taken_ino0 = first[0];
+	g.taken_ino1 = first[1];
+	g.taken_ino2 = first[2];
+	g.taken_bound_ms = g.bound_ms;
 	g.taken_timed = op->timed;
 	if (exists)
 		group_store(c, &g);
