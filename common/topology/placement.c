@@ -25,16 +25,31 @@ static uint64_t minus_log2(uint64_t x)
 	return ((uint64_t)(zeros + 1) << FRACTION_BITS) - log;
 }
 
-/* Cost of `who` for (file, block): the lowest wins. -ln(h) / w with h uniform in (0, 1) gives each
- * a share in proportion to its weight, and a change of one weight moves only what it must. */
-static uint64_t cost(uint64_t who, uint32_t weight, file_id_t file, uint64_t block)
+static inline uint64_t draw(uint64_t who, file_id_t file, uint64_t block)
 {
 	uint8_t key[24];
 
 	put_u64le(key, who);
 	put_u64le(key + 8, file);
 	put_u64le(key + 16, block);
-	return (minus_log2(XXH3_64bits(key, sizeof(key)) | 1) << 24) / weight;
+	return XXH3_64bits(key, sizeof(key)) | 1;
+}
+
+/* Cost of `who` for (file, block): the lowest wins. -ln(h) / w with h uniform in (0, 1) gives each
+ * a share in proportion to its weight, and a change of one weight moves only what it must. */
+static uint64_t cost(uint64_t who, uint32_t weight, file_id_t file, uint64_t block)
+{
+	return (minus_log2(draw(who, file, block)) << 24) / weight;
+}
+
+/* Never more than cost(), and close to it where that is low: -log2(h) >= (1 - h) / ln 2, and 1 / ln 2 > 1.44.
+ * minus_log2() only errs upwards, and the margin covers any rounding. An integer division would take longer than
+ * the hash. */
+static uint64_t cost_floor(uint64_t who, uint32_t weight, file_id_t file, uint64_t block)
+{
+	const uint32_t rest = (uint32_t)(~draw(who, file, block) >> FRACTION_BITS);
+
+	return (uint64_t)(int64_t)(rest * (1.44 * (1 << 24)) / weight);
 }
 
 /* Weight of a site: its core servers' together; 0 when it has none. */
@@ -150,30 +165,74 @@ int map_choose_sites(const struct map *m, file_id_t file, uint16_t home, uint16_
 
 /* --- the servers of a block --- */
 
-/* The best server of the site beside the `n` chosen ones, on another machine if there is one. */
-static const struct map_server *next_best(const struct map *m, uint16_t site, file_id_t file, uint64_t block,
-                                          const struct map_server *const *chosen, unsigned n)
+/* One more replica of a block in a site. */
+struct choice {
+	uint16_t site;
+	file_id_t file;
+	uint64_t block;
+	const struct map_server *const *chosen;
+	unsigned n;
+};
+
+enum fitness { OWN_MACHINE, SHARED_MACHINE, UNFIT };
+
+static inline enum fitness fitness(const struct choice *c, const struct map_server *s)
+{
+	enum fitness fit = s->site == c->site ? OWN_MACHINE : UNFIT;
+
+	for (unsigned k = 0; k < c->n && fit != UNFIT; k++)
+		if (s == c->chosen[k])
+			fit = UNFIT;
+		else if (map_same_machine(s, c->chosen[k]))
+			fit = SHARED_MACHINE;
+	return fit;
+}
+
+/* Of the fittest servers, the one with the lowest cost_floor(). *others: no other one of them costs less. */
+static const struct map_server *favourite(const struct map *m, const struct choice *c, uint64_t *others)
 {
 	const struct map_server *best = NULL;
-	uint64_t best_cost = UINT64_MAX;
-	bool best_shares = true;
+	enum fitness best_fit = SHARED_MACHINE;
+	uint64_t least = UINT64_MAX;
 
+	*others = UINT64_MAX;
 	for (const struct map_server *s = m->server; s < m->server + m->servers; s++) {
-		bool taken = s->site != site, shares = false;
+		const enum fitness fit = fitness(c, s);
+		uint64_t floor;
 
-		for (unsigned k = 0; k < n && !taken; k++) {
-			taken = s == chosen[k];
-			shares = shares || map_same_machine(s, chosen[k]);
-		}
-		if (taken || shares > best_shares)
+		if (fit > best_fit)
 			continue;
+		if (fit < best_fit)
+			*others = least = UINT64_MAX;
+		best_fit = fit;
+		floor = cost_floor(s->id, s->weight, c->file, c->block);
+		*others = MIN(*others, MAX(floor, least));
+		best = floor < least ? s : best;
+		least = MIN(least, floor);
+	}
+	return best;
+}
 
-		uint64_t c = cost(s->id, s->weight, file, block);
+/* The server of the lowest cost, on another machine if there is one; of equal ones the first. The logarithm
+ * takes as long as dozens of hashes, so it is taken only for those that can still win. */
+static const struct map_server *next_best(const struct map *m, const struct choice *c)
+{
+	uint64_t others, least;
+	const struct map_server *first = favourite(m, c, &others), *best = first;
 
-		if (!best || shares < best_shares || c < best_cost) {
+	if (!first)
+		return NULL;
+	least = cost(first->id, first->weight, c->file, c->block);
+	for (const struct map_server *s = m->server; others <= least && s < m->server + m->servers; s++) {
+		uint64_t its;
+
+		if (s == first || fitness(c, s) != fitness(c, first) ||
+		    cost_floor(s->id, s->weight, c->file, c->block) > least)
+			continue;
+		its = cost(s->id, s->weight, c->file, c->block);
+		if (its < least || (its == least && s < best)) {
 			best = s;
-			best_cost = c;
-			best_shares = shares;
+			least = its;
 		}
 	}
 	return best;
@@ -212,7 +271,7 @@ int map_place(const struct map *m, const uint16_t sites[REPLICAS], file_id_t fil
 		if (!sites[i] || out[i])
 			continue;
 		for (n = 0; n < slots_count(slots); n++) {
-			chosen[n] = next_best(m, sites[i], file, block, chosen, n);
+			chosen[n] = next_best(m, &(struct choice){sites[i], file, block, chosen, n});
 			if (!chosen[n])
 				return -ENOENT;
 		}
