@@ -5,7 +5,7 @@ foreach(dir fuse nfs)
 	add_subdirectory(${dir})
 	list(APPEND front_ends dc_${dir}_front)
 endforeach()
-dc_library(dc_access access_uv.c front_ends.c stop_uv.c peer_shutdown.c admin.c admin_waits.c
+dc_library(dc_access access_uv.c front_ends.c stop_uv.c peer_shutdown.c admin.c admin_local.c admin_waits.c
 	kept_uv.c memory_sys.c report.c machine_sys.c
 	LIBS ${front_ends} dc_keeper dc_volume dc_server)
 dc_executable(distcloud-access main_uv.c LIBS dc_access)

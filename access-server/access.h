@@ -117,9 +117,12 @@ void access_stop_step(struct access *a, nsec_t now);
 void access_asked_by_leaver(struct access *a, const struct msg *m);
 
 /* --- admin.c --- */
-#define ACCESS_VERBS 5
+#define ACCESS_VERBS 6
 extern const struct admin_verb access_verbs[ACCESS_VERBS];
 void access_stats(struct server *s, json_t *o);
+
+/* --- admin_local.c --- */
+json_t *access_run_local_files(void *ctx, const json_t *args, enum status *status);
 
 /* --- admin_waits.c --- */
 json_t *access_run_waits(void *ctx, const json_t *args, enum status *status);

@@ -4,6 +4,7 @@
  *   file        {"ino": N}: the file as its holder has it now
  *   waits       {"path", "ino": N or 0}: the requests that wait (admin_waits.c)
  *   open-files  the files that programs and clients have open
+ *   local-files those that are written with local durability (admin_local.c)
  *   invalidate  {"ino": N}: the kernel drops what it caches of the inode */
 #include "access-server/access.h"
 
@@ -32,6 +33,7 @@ static json_t *volume_json(struct access *a)
 	admin_put(o, "writes", v.writes);
 	admin_put(o, "reads", v.reads);
 	admin_put(o, "flushes", v.flushes);
+	admin_put(o, "logged", v.logged);
 	return o;
 }
 
@@ -172,5 +174,6 @@ const struct admin_verb access_verbs[ACCESS_VERBS] = {
 	{"file", run_file, 0},
 	{"waits", access_run_waits, 0},
 	{"open-files", run_open_files, 0},
+	{"local-files", access_run_local_files, 0},
 	{"invalidate", run_invalidate, 0},
 };

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "access-server/machine_sys.h"
+#include "access-server/volume/inspect_local.h"
 #include "access-server/volume/meter.h"
 #include "common/base/clock.h"
 
@@ -18,8 +19,10 @@ static void report_keeper(const struct keeper_word *w, struct report_details *d)
 void access_report(struct server *s, struct server_report *r)
 {
 	struct access *a = (struct access *)s;
+	uint64_t group;
 
 	vol_report(a->volume, r);
+	r->figures.local_behind_ms = (uint64_t)DIV_UP(vol_behind(a->volume, &group), NSEC_MSEC);
 	if (a->kept.socket >= 0)
 		report_keeper(&a->kept.word, &r->details);
 	r->figures.project = s->config.project;

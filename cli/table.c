@@ -14,6 +14,9 @@
 	ROW(project_list, TASK_PROJECTS) \
 	ROW(project_show, TASK_PROJECTS) \
 	ROW(project_remove, TASK_PROJECTS) \
+	ROW(durability_set, TASK_DURABILITY) \
+	ROW(durability_show, TASK_DURABILITY) \
+	ROW(durability_takeover, TASK_DURABILITY) \
 	ROW(site_list, TASK_DAILY) \
 	ROW(site_add, TASK_SERVERS) \
 	ROW(site_formatted, TASK_SERVERS) \
@@ -77,6 +80,7 @@ const char *const task_title[TASKS] = {
 	[TASK_MAINTENANCE] = "maintenance",
 	[TASK_MACHINES] = "machines and disks",
 	[TASK_PROJECTS] = "projects",
+	[TASK_DURABILITY] = "local durability",
 	[TASK_SERVERS] = "sites, servers and votes",
 	[TASK_TWO_SITES] = "two data sites, and compression",
 	[TASK_TLS] = "TLS",

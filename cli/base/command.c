@@ -1,8 +1,34 @@
 #include "cli/base/command.h"
 
+#include <stdio.h>
+#include <strings.h>
+#include <unistd.h>
+
 const struct command_option option_yes = {.name = "yes"};
 const struct command_option option_accept_loss = {.name = "accept-loss"};
 const struct command_option option_less_safety = {.name = "accept-less-safety"};
+
+/* A script's standard input may be the script itself, so only a terminal is read. */
+bool ctl_confirm(const struct ctl *c)
+{
+	char line[64] = "";
+
+	if (ctl_has(c, &option_yes))
+		return true;
+	fflush(stdout);
+	if (!isatty(STDIN_FILENO)) {
+		fputs("distcloud: nothing is changed: there is no terminal to ask at, so add --yes\n", stderr);
+		return false;
+	}
+	fputs("Go on? [y/N] ", stderr);
+	if (!fgets(line, sizeof(line), stdin))
+		fputc('\n', stderr);
+	line[strcspn(line, " \r\n")] = '\0';
+	if (strcasecmp(line, "y") == 0 || strcasecmp(line, "yes") == 0)
+		return true;
+	fputs("distcloud: nothing is changed\n", stderr);
+	return false;
+}
 
 unsigned ctl_values(const struct ctl *c, const struct command_option *option, const char **out, unsigned max)
 {

@@ -43,6 +43,7 @@ struct command {
 
 /* Consent, which is asked for in the same words by all commands. */
 extern const struct command_option option_yes, option_accept_loss, option_less_safety;
+bool ctl_confirm(const struct ctl *c); /* asks at the terminal, unless --yes is given; says why not */
 
 bool ctl_has(const struct ctl *c, const struct command_option *option);
 const char *ctl_value(const struct ctl *c, const struct command_option *option); /* the last; NULL: none */

@@ -54,7 +54,7 @@ static bool is_listed(const json_t *status, const json_t *page)
 }
 
 /* Adds "path" and "lost" to the rows of the file of `first`. An attribute record is never lost: a recovery
- * makes a new one. */
+ * makes a new one. One that cannot read an intent log says so. */
 static void judge_file(struct ctl *c, json_t *status, const json_t *list, const json_t *first)
 {
 	json_t *file = file_of(c, ctl_number(first, "ino")), *row;

@@ -23,6 +23,9 @@ char *ctl_voter_sections(const struct config *c, const json_t *status, server_id
 bool ctl_may_stop(const json_t *status, const json_t *server, char **why);
 /* The same for an array of entries that stop together. It says nothing of the programs on their mounts. */
 bool ctl_may_stop_all(const json_t *status, const json_t *servers, char **why);
+/* The files with local durability whose last commits no running core server but these may have. key: "in_use"
+ * counts those whose writer is heard, and "unrecovered" the others. */
+uint64_t ctl_logs_only_on(const json_t *status, const json_t *servers, const char *key);
 
 /* --- site.c --- */
 json_t *ctl_site_described(const struct config *c, const char *name); /* for the verb; NULL: it has none */

@@ -1,5 +1,5 @@
 /* file show: what the catalog and the core servers know of a file. */
-#include "cli/commands/commands.h"
+#include "cli/commands/durability.h"
 #include "cli/host/system.h"
 
 #include "common/base/mem.h"
@@ -110,6 +110,7 @@ static void print_file(const json_t *file)
 {
 	printf("path:           %s\n", ctl_text(file, "path"));
 	printf("inode:          %" PRIu64 " (%s)\n", ctl_number(file, "ino"), ctl_text(file, "type"));
+	durability_print_file(json_object_get(file, "group"));
 	if (!json_object_get(file, "block_bytes"))
 		return;
 	print_size(file);

@@ -210,6 +210,54 @@ static bool cores_may_stop(const json_t *status, const json_t *stopped, char **w
 	return !site || (!place && (!other || dead));
 }
 
+/* --- intent logs --- */
+
+static bool is_left(const json_t *status, const json_t *stopped, uint64_t id)
+{
+	return !is_among(stopped, id) && ctl_server_runs(problem_server(status, id));
+}
+
+uint64_t ctl_logs_only_on(const json_t *status, const json_t *stopped, const char *key)
+{
+	const json_t *home, *id;
+	uint64_t n = 0;
+	size_t i, k;
+
+	json_array_foreach(json_object_get(json_object_get(status, "durability"), "homes"), i, home) {
+		bool here = false, elsewhere = false;
+
+		json_array_foreach(json_object_get(home, "servers"), k, id) {
+			here |= is_among(stopped, (uint64_t)json_integer_value(id));
+			elsewhere |= is_left(status, stopped, (uint64_t)json_integer_value(id));
+		}
+		n += here && !elsewhere ? ctl_number(home, key) : 0;
+	}
+	return n;
+}
+
+static bool is_needed_for_logs(const json_t *status, const json_t *stopped, char **why)
+{
+	const uint64_t n = ctl_logs_only_on(status, stopped, "unrecovered");
+
+	if (n > 0)
+		*why = mem_printf("it alone may have the last commits of %" PRIu64 " %s with local durability, whose "
+		                  "writer is gone: see distcloud durability show", n, n == 1 ? "file" : "files");
+	return n > 0;
+}
+
+/* A writer that lives has these commits too, and sends them on. */
+static void add_logs_in_use(const json_t *status, const json_t *stopped, char **why)
+{
+	const uint64_t n = ctl_logs_only_on(status, stopped, "in_use");
+	char *before = *why;
+
+	if (n == 0)
+		return;
+	*why = mem_printf("%s; %" PRIu64 " %s with local durability will commit more slowly, and must wait for "
+	                  "it if the writer is killed with it", before, n, n == 1 ? "file" : "files");
+	mem_free(before);
+}
+
 /* --- the whole --- */
 
 static bool is_needed_alone(const json_t *status, const json_t *server, char **why)
@@ -231,6 +279,8 @@ bool ctl_may_stop_all(const json_t *status, const json_t *servers, char **why)
 	json_t *s;
 	size_t i;
 
+	if (is_needed_for_logs(status, servers, why))
+		return false;
 	json_array_foreach(servers, i, s) {
 		if (is_needed_alone(status, s, why))
 			return false;
@@ -245,6 +295,8 @@ bool ctl_may_stop_all(const json_t *status, const json_t *servers, char **why)
 		*why = mem_printf("%s", !cores || !votes_ok ? of_votes : of_data);
 	else
 		*why = mem_printf("no other server depends on it");
+	if (votes_ok && data_ok)
+		add_logs_in_use(status, servers, why);
 	mem_free(of_votes);
 	mem_free(of_data);
 	return votes_ok && data_ok;

@@ -1,5 +1,7 @@
 #include "cli/commands/project.h"
 
+#include "cli/commands/durability.h"
+
 #include <stdio.h>
 
 #define TEXT_BYTES 64
@@ -139,5 +141,6 @@ void project_print_status(const json_t *status)
 		printf("problem:  %s: %s\n", ctl_text(one, "text"), ctl_text(one, "remedy"));
 	json_array_foreach(json_object_get(status, "warnings"), i, one)
 		printf("warning:  %s\n", json_string_value(one));
+	durability_print_status(status);
 	project_print(json_object_get(status, "project"));
 }

@@ -1,6 +1,6 @@
 /* file recover: what is left of a file that lost two of its three replicas, and the word that this is
  * accepted. */
-#include "cli/commands/commands.h"
+#include "cli/commands/durability.h"
 #include "cli/host/system.h"
 
 #include "common/base/mem.h"
@@ -95,12 +95,32 @@ static void add_lost_pages(struct ctl *c, json_t *file)
 		                                "backup, or overwrite all 4096 bytes of each such page"));
 }
 
+static const json_t *waiting_log(const json_t *file)
+{
+	const json_t *log = json_object_get(json_object_get(file, "group"), "log");
+
+	return ctl_is(log, "state", "waits") ? log : NULL;
+}
+
+/* Where more than the log is missing, a takeover does not help. */
+static void say_log(const json_t *file)
+{
+	char *state = durability_log_state(waiting_log(file));
+	char *choices = durability_choices(json_object_get(file, "group"), waiting_log(file));
+
+	printf("- %s\n", state);
+	if (*ctl_text(file, "refused"))
+		printf("- %s\n", choices);
+	mem_free(choices);
+	mem_free(state);
+}
+
 /* False if the replicas that are whole and in reach may lack synced data. Only regular files have any. */
 static bool is_complete(const json_t *file)
 {
 	const unsigned whole = whole_replicas(file);
 
-	if (json_object_get(file, "lost_page_at"))
+	if (json_object_get(file, "lost_page_at") || waiting_log(file))
 		return false;
 	if (whole == 1)
 		return !json_is_true(json_object_get(file, "unclean")) &&
@@ -121,6 +141,8 @@ static void say(const json_t *file, bool accept)
 
 	printf("%s, inode %" PRIu64 ":\n", ctl_text(file, "path"), ctl_number(file, "ino"));
 	say_replicas(file);
+	if (waiting_log(file))
+		say_log(file);
 	if (json_object_get(file, "lost_page_at"))
 		printf("- it has pages that are bad on every replica in reach, the first at byte %" PRIu64 "\n",
 		       ctl_number(file, "lost_page_at"));

@@ -3,6 +3,7 @@
 #include "cli/commands/project.h"
 
 #include "cli/commands/backup.h"
+#include "cli/commands/durability.h"
 
 #include <stdio.h>
 
@@ -108,9 +109,12 @@ static void print_bad_pages(const json_t *status)
 			printf("bad page: and %zu others\n", json_array_size(pages) - i);
 			break;
 		}
-		printf("bad page: %s, inode %" PRIu64 ", block %" PRIu64 ", page %" PRIu64
-		       ", on core server %" PRIu64 "%s\n", *path ? path : "(no name known)",
-		       ctl_number(b, "ino"), ctl_number(b, "block"), ctl_number(b, "page"),
+		printf("bad page: %s, inode %" PRIu64 ", ", *path ? path : "(no name known)", ctl_number(b, "ino"));
+		if (ctl_number(b, "block") == BLOCK_LOG)
+			printf("intent log");
+		else
+			printf("block %" PRIu64, ctl_number(b, "block"));
+		printf(", page %" PRIu64 ", on core server %" PRIu64 "%s\n", ctl_number(b, "page"),
 		       ctl_number(b, "server"), ctl_place(problem_server(status, ctl_number(b, "server"))));
 	}
 }
@@ -236,6 +240,7 @@ static void print_status(const json_t *status)
 		ctl_print_io(status);
 	if (json_object_get(status, "safety"))
 		printf("safety:   %s\n", ctl_text(json_object_get(status, "safety"), "text"));
+	durability_print_status(status);
 	print_attention(files);
 	ctl_print_moves(json_object_get(status, "moves"), false);
 	print_bad_pages(status);

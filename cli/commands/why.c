@@ -1,5 +1,6 @@
 /* why: in sentences, what stands in the way of those who use a file, and what to do. */
 #include "cli/commands/why.h"
+#include "cli/commands/durability.h"
 #include "cli/host/system.h"
 
 #include "common/base/mem.h"
@@ -34,6 +35,11 @@ static bool is_up(const json_t *server)
 	const char *state = ctl_text(server, "state");
 
 	return strcmp(state, "up") == 0 || strcmp(state, "draining") == 0 || strcmp(state, "drained") == 0;
+}
+
+static bool log_waits(const json_t *why)
+{
+	return ctl_is(json_object_get(json_object_get(why, "group"), "log"), "state", "waits");
 }
 
 /* --- replicas --- */
@@ -102,6 +108,8 @@ static void say_replicas(const json_t *why, struct verdict *v)
 	}
 	if (json_array_size(list) == 0 || good == json_array_size(list))
 		return;
+	if (log_waits(why) && (good >= 2 || (good > 0 && json_is_true(json_object_get(why, "goes_on")))))
+		return;
 	if (good > 0 && several_sites && json_is_true(json_object_get(why, "goes_on")))
 		tell(v, "- its replicas in %s can be reached: by policy, one site goes on alone\n", reached);
 	else if (good < 2)
@@ -125,7 +133,7 @@ static void say_holder(const json_t *why, struct verdict *v)
 		return;
 	tell(v, "- access server %" PRIu64 "%s holds it for writing, in epoch %" PRIu64 "\n",
 	     ctl_number(holder, "id"), ctl_place(holder), ctl_number(why, "epoch"));
-	if (!is_up(holder)) {
+	if (!is_up(holder) && !log_waits(why)) {
 		v->wrong++;
 		tell(v, "- that server has no session (%s): others have the file as soon as they open it, "
 		     "which recovers it; if that server is gone for good: distcloud server forget %" PRIu64
@@ -177,7 +185,7 @@ static void say_unclean(const json_t *why, struct verdict *v)
 {
 	const json_t *by = json_object_get(why, "lost_by");
 
-	if (!json_is_true(json_object_get(why, "unclean")))
+	if (!json_is_true(json_object_get(why, "unclean")) || log_waits(why))
 		return;
 	v->wrong++;
 	if (by)
@@ -197,6 +205,24 @@ static void say_damaged(const json_t *why, struct verdict *v)
 	v->wrong++;
 	tell(v, "- it has gaps since the catalog was restored, so reading it gives EIO: delete it, or have an "
 	        "administrator turn the gaps into holes with distcloud file recover --accept-loss PATH\n");
+}
+
+static void say_durability(const json_t *why, struct verdict *v)
+{
+	const json_t *group = json_object_get(why, "group"), *log = json_object_get(group, "log");
+	char *text;
+
+	if (!log)
+		return;
+	text = durability_log_state(log);
+	tell(v, "- it has local durability, by %s: %s\n", ctl_text(group, "path"), text);
+	mem_free(text);
+	if (!log_waits(why))
+		return;
+	v->wrong++;
+	text = durability_choices(group, log);
+	tell(v, "- %s\n", text);
+	mem_free(text);
 }
 
 /* --- its project --- */
@@ -385,6 +411,7 @@ static enum ctl_exit say(const json_t *why, bool silent)
 	say_holder(why, &v);
 	say_locks(why, &v);
 	say_unclean(why, &v);
+	say_durability(why, &v);
 	json_array_foreach(json_object_get(why, "lost"), i, one)
 		say_lost(one, &v);
 	json_array_foreach(json_object_get(why, "waiting"), i, one)

@@ -254,7 +254,7 @@ static enum ctl_exit add(struct disk_work *w)
 		return setup_end(s, CTL_OK, false, NULL);
 	}
 	disk_say_plan(w);
-	if (!setup_confirm(s))
+	if (!ctl_confirm(&s->ctl))
 		return CTL_DEGRADED;
 	if (!disk_add(w, false))
 		return CTL_FAILED;

@@ -118,6 +118,23 @@ static char *find_risk(struct disk_work *w)
 	return NULL;
 }
 
+/* A takeover is the smaller loss, so that is what this advises. */
+static bool has_no_last_commits(struct disk_work *w)
+{
+	json_t *own = json_pack("[O*]", disk_entry(w->status, &w->disk));
+	const uint64_t n = ctl_logs_only_on(w->status, own, "unrecovered");
+
+	json_decref(own);
+	if (n > 0 && ctl_has(&w->s->ctl, &option_accept_loss))
+		setup_say(w->s, "accepted: files with local durability will wait for a takeover");
+	else if (n > 0)
+		return setup_fail("nothing is changed, since only the old disk may have the last commits of %" PRIu64
+		                  " %s with local durability. Mount it again and start its server, which loses "
+		                  "nothing. If it is lost for good, run distcloud durability takeover PATH first",
+		                  n, n == 1 ? "file" : "files");
+	return true;
+}
+
 static bool may_give_up_old(struct disk_work *w)
 {
 	char *risk = find_risk(w);
@@ -157,7 +174,7 @@ static const json_t *data_problem(const json_t *status, server_id_t id, bool *fo
 		if (!ctl_is(p, "about", "data"))
 			continue;
 		*foreign = (ctl_number(p, "server") != 0 && ctl_number(p, "server") != id) ||
-		           ctl_is(p, "code", "pages-lost");
+		           ctl_is(p, "code", "pages-lost") || ctl_is(p, "code", "home-lost");
 		if (*foreign)
 			return p;
 		own = own ? own : p;
@@ -208,7 +225,8 @@ static bool plan_in_place(struct disk_work *w)
 			"the new disk elsewhere, and run distcloud disk replace %s DIRECTORY. Or stop "
 			"distcloud@%s, mount the new disk in this place, and repeat the command",
 			dir, d->server.id, d->name, d->name);
-	if (!begun && (!disk_may_format(d, "mount an empty disk there") || !may_give_up_old(w)))
+	if (!begun &&
+	    (!disk_may_format(d, "mount an empty disk there") || !has_no_last_commits(w) || !may_give_up_old(w)))
 		return false;
 	setup_say(w->s, "%s %s the disk of core server %" PRIu32 ", the service distcloud@%s:", dir,
 	          begun ? "was formatted by an earlier run, and replaces" : "replaces", d->server.id, d->name);
@@ -230,7 +248,7 @@ static enum ctl_exit in_place(struct disk_work *w)
 
 	if (!plan_in_place(w))
 		return CTL_FAILED;
-	if (!setup_confirm(s))
+	if (!ctl_confirm(&s->ctl))
 		return CTL_DEGRADED;
 	if (!earlier && !end_old(w)) {
 		(void)setup_fail("nothing is formatted, since core server %" PRIu32 " hangs on its old disk "
@@ -306,7 +324,7 @@ static enum ctl_exit in_other_place(struct disk_work *w, const char *dir)
 	          old->server.directory, w->disk.server.id, w->disk.server.directory);
 	setup_say(s, "  its replicas move to the other core servers of its site");
 	setup_say(s, "  then it is stopped, and taken out of the cluster and of %s", s->path);
-	if (!setup_confirm(s))
+	if (!ctl_confirm(&s->ctl))
 		return CTL_DEGRADED;
 	if (!disk_is_in_use(w) && !disk_add(w, true))
 		return CTL_FAILED;

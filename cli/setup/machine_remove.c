@@ -148,9 +148,15 @@ static bool has_kind(const struct removal *r, const char *kind)
 /* Its drain would never end. */
 static bool is_not_needed(const struct removal *r)
 {
+	const uint64_t logs = ctl_logs_only_on(r->status, r->servers, "unrecovered");
 	const json_t *p;
 	size_t i;
 
+	if (logs > 0)
+		return setup_fail("%s cannot be removed yet: it alone may have the last commits of %" PRIu64 " %s "
+		                  "with local durability. Give those up first with distcloud durability takeover "
+		                  "PATH; distcloud durability show names them",
+		                  machine_label(r->machine), logs, logs == 1 ? "file" : "files");
 	json_array_foreach(json_object_get(r->status, "problems"), i, p)
 		if (ctl_is(p, "code", "restore-needs-disk") &&
 		    ctl_entry(r->servers, (server_id_t)ctl_number(p, "server")))
@@ -305,7 +311,7 @@ static enum ctl_exit remove_machine(struct removal *r)
 		return CTL_FAILED;
 	find_admins(r);
 	say_plan(r);
-	if (!setup_confirm(&r->s))
+	if (!ctl_confirm(&r->s.ctl))
 		return CTL_DEGRADED;
 	code = carry_out(r);
 	if (code != CTL_OK)

@@ -60,7 +60,8 @@ const json_t *setup_stall(const json_t *status)
 	size_t i;
 
 	json_array_foreach(json_object_get(status, "problems"), i, p)
-		if (strncmp(ctl_text(p, "code"), "stall-", strlen("stall-")) == 0)
+		if (strncmp(ctl_text(p, "code"), "stall-", strlen("stall-")) == 0 ||
+		    ctl_is(p, "code", "home-away") || ctl_is(p, "code", "home-lost"))
 			return p;
 	return NULL;
 }

@@ -136,22 +136,6 @@ void setup_undivert(int out)
 	close(out);
 }
 
-/* A script's standard input may be the script itself, so only a terminal is read. */
-bool setup_confirm(const struct setup *s)
-{
-	char line[64] = "";
-
-	if (ctl_has(&s->ctl, &option_yes))
-		return true;
-	if (!isatty(STDIN_FILENO))
-		return setup_fail("nothing is changed: there is no terminal to ask at, so add --yes");
-	fputs("Go on? [y/N] ", stderr);
-	if (!fgets(line, sizeof(line), stdin))
-		fputc('\n', stderr);
-	line[strcspn(line, " \r\n")] = '\0';
-	return strcasecmp(line, "y") == 0 || strcasecmp(line, "yes") == 0 || setup_fail("nothing is changed");
-}
-
 bool setup_load(struct setup *s, const char *path)
 {
 	char why[512];

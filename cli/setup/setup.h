@@ -53,7 +53,6 @@ void setup_say_file_system(const struct setup *s, const char *dir); /* what to s
 /* Sends standard output where setup_say() writes, until setup_undivert() gets the result. */
 int setup_divert(const struct setup *s);
 void setup_undivert(int out);
-bool setup_confirm(const struct setup *s); /* asks at the terminal, unless --yes is given */
 bool setup_lock(struct setup *s);          /* setup_open() has done that */
 void setup_unlock(struct setup *s);
 bool setup_load(struct setup *s, const char *path); /* with the command's keys, ready to ask */

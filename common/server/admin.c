@@ -185,7 +185,9 @@ char *admin_answer_with(json_t *out, enum status status, struct msg *reply)
 static bool is_for_members(const char *verb)
 {
 	static const char *const open[] = {"status", "project-list", "project-show", "why", "file-show", "file",
-	                                   "waits", "overview", "incidents", "forget", "cert-revoke", "stats"};
+	                                   "waits", "overview", "incidents", "forget", "cert-revoke", "stats",
+	                                   "durability-set", "durability-show", "durability-takeover",
+	                                   "local-files"};
 
 	for (unsigned i = 0; i < ARRAY_LEN(open); i++)
 		if (strcmp(verb, open[i]) == 0)

@@ -27,6 +27,8 @@ void code_incident(struct coder *c, struct incident *i)
 		CODE_TEXT(c, i->file[k]);
 	for (unsigned k = 0; k < i->files && (c->writes || c->in.left > 0); k++) /* older records lack them */
 		code_id(c, &i->file_project[k]);
+	if (c->writes ? i->takeover != 0 : c->in.left > 0)
+		code_id(c, &i->takeover);
 }
 
 void journal_load(struct journal *j, unsigned slot, const uint8_t *bytes)
@@ -76,6 +78,8 @@ static bool same_incident(const struct incident *a, const struct incident *b)
 {
 	const struct incident *first = a->began_ms <= b->began_ms ? a : b, *second = first == a ? b : a;
 
+	if (a->takeover || b->takeover)
+		return a->takeover == b->takeover && a->began_ms == b->began_ms;
 	if (a->author == b->author)
 		return a->began_ms == b->began_ms;
 	if (first->witness == WITNESS_CUT_OFF || second->witness != WITNESS_WHOLE)

@@ -29,6 +29,7 @@ struct incident {
 	char site[INCIDENT_SITES_MAX][REPORT_SITE_BYTES];
 	char file[INCIDENT_FILES_MAX][REPORT_PATH_BYTES];
 	uint32_t file_project[INCIDENT_FILES_MAX];
+	uint32_t takeover;          /* not 0: it records one, and this tells it from all other incidents */
 };
 
 struct journal {

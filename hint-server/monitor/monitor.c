@@ -533,6 +533,7 @@ nsec_t monitor_tick(struct monitor *m, nsec_t now)
 	follow_hints(m);
 	follow_leader(m);
 	episode_tick(m);
+	takeovers_record(m);
 	if (m->now - m->summarised >= SUMMARY_MS) {
 		m->summarised = m->now;
 		forget(m);

@@ -19,12 +19,14 @@ bool incident_narrow(struct incident *i, project_t project)
 	}
 	i->files = own;
 	snprintf(i->text, sizeof(i->text), "%s%s%s%s",
-	         own ? "Files of this project waited, or were lost. " : "",
+	         !own          ? ""
+	         : i->takeover ? "Files of this project were taken over, and may have lost their last commits. "
+	                       : "Files of this project waited, or were lost. ",
 	         i->sites ? "There was trouble in " : "", i->sites ? i->site[0] : "",
 	         i->sites > 1 ? " and elsewhere."
 	         : i->sites   ? "."
 	                      : "An administrator can tell why.");
-	return own > 0 || i->sites > 0;
+	return own > 0 || (i->sites > 0 && !i->takeover);
 }
 
 static bool is_member(const struct view *v, server_id_t id, project_t project)
@@ -94,6 +96,7 @@ void view_narrow(struct view *v, project_t project)
 			memmove(&v->incident[n++], &v->incident[i], sizeof(v->incident[i]));
 	v->incidents = n;
 	v->summary.problems = 0;
+	v->summary.local_groups = 0;
 	v->summary.listed = v->summary.warnings = v->warnings = (struct checks){0};
 	v->waiting = false;
 	if (v->state == VIEW_WELL && warns) /* perhaps of other projects */

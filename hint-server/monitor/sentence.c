@@ -454,6 +454,10 @@ static enum loss_verdict say_loss(struct words *w)
 		say(w, "Writes that were not flushed may be lost.");
 		return LOSS_SOME;
 	}
+	if (w->m->summary.local_waiting) {
+		say(w, "Files with local durability wait for their last commits: see distcloud status.");
+		return LOSS_UNKNOWN;
+	}
 	if (any_member(w, writer_gone)) {
 		say(w, "Whether writes that were not flushed are lost is not known.");
 		return LOSS_UNKNOWN;

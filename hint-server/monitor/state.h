@@ -121,6 +121,7 @@ struct monitor {
 	int64_t projects_heard;
 	server_id_t leader;    /* the last that was known, and its term */
 	uint64_t term, leader_changes;
+	uint64_t recorded_to;  /* takeovers.c: the last log entry that it has looked at */
 
 	struct {               /* paths.c */
 		int64_t searched;
@@ -195,6 +196,9 @@ bool link_loses_without_bbr(const struct monitor *m, const struct member *s); /*
 /* --- paths.c --- */
 void paths_complete(struct monitor *m, uint64_t ino, char path[REPORT_PATH_BYTES]); /* replaces "inode N" */
 bool paths_is_directory(const struct monitor *m, uint64_t ino);
+
+/* --- takeovers.c --- */
+void takeovers_record(struct monitor *m);
 
 /* --- sentence.c --- */
 /* Fills in text, sites, files and loss. `over`: the episode ends with this record. */

@@ -63,6 +63,15 @@ static void code_summary(struct coder *c, struct summary *s)
 	code_old_checks(c, &s->warnings, true);
 }
 
+static void code_since_problems(struct coder *c, struct summary *s)
+{
+	code_checks(c, &s->listed);
+	code_checks(c, &s->warnings);
+	code_number(c, &s->local_groups);
+	code_number(c, &s->local_waiting);
+	code_number(c, &s->local_behind_ms);
+}
+
 static void code_entry(struct coder *c, struct roster_entry *e)
 {
 	code_id(c, &e->id);
@@ -138,7 +147,7 @@ static void fill_summary(struct summary *s, const json_t *status)
 {
 	const json_t *files = json_object_get(status, "files"), *catalog = json_object_get(status, "catalog");
 	const json_t *problems = json_object_get(status, "problems");
-	const json_t *safety = json_object_get(status, "safety");
+	const json_t *safety = json_object_get(status, "safety"), *local = json_object_get(status, "durability");
 
 	*s = (struct summary){
 		.leader = number(status, "leader"), .term = number(status, "term"),
@@ -151,6 +160,8 @@ static void fill_summary(struct summary *s, const json_t *status)
 		.verdict = *text(json_object_get(safety, "policy"), "verdict") != '\0',
 		.partial = json_is_true(json_object_get(files, "partial")),
 		.catalog_used = number(catalog, "used"), .catalog_bytes = number(catalog, "total"),
+		.local_groups = number(local, "groups"), .local_waiting = number(local, "waiting_files"),
+		.local_behind_ms = number(local, "behind_ms"),
 	};
 	text_escape(s->safety, sizeof(s->safety), text(safety, "text"));
 }
@@ -203,8 +214,7 @@ void summary_write(struct coder *c, const json_t *status, unsigned level)
 	if (level < LEVEL_PROBLEMS)
 		return;
 	take_checks(&s, status);
-	code_checks(c, &s.listed);
-	code_checks(c, &s.warnings);
+	code_since_problems(c, &s);
 }
 
 struct roster_entry *summary_read(struct span bytes, struct summary *out, unsigned *entries)
@@ -220,8 +230,7 @@ struct roster_entry *summary_read(struct span bytes, struct summary *out, unsign
 	for (unsigned i = 0; i < *entries; i++)
 		code_entry(&c, &roster[i]);
 	if (c.in.left > 0) {
-		code_checks(&c, &out->listed);
-		code_checks(&c, &out->warnings);
+		code_since_problems(&c, out);
 	} else if (out->listed.n == OLD_PROBLEMS_MAX && out->problems > OLD_PROBLEMS_MAX) {
 		out->listed.unlisted = (unsigned)(out->problems - OLD_PROBLEMS_MAX);
 	}

@@ -34,6 +34,7 @@ struct summary {
 #define X(name) uint64_t name;
 	SUMMARY_NUMBERS(X)
 #undef X
+	uint64_t local_groups, local_waiting, local_behind_ms; /* of local durability; sent with the checks */
 	char safety[400]; /* what the next failure would cost */
 	struct checks listed;   /* the problems, with one for a dead machine or site */
 	struct checks warnings;

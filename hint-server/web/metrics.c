@@ -156,6 +156,10 @@ static const struct figure {
 	FIGURE("repair_stale_blocks", stale_blocks, ACCESS, 1, "Blocks of held files with a stale replica."),
 	FIGURE("lost_pages_total", lost_pages, ACCESS, 1, "Pages that no replica could read."),
 	FIGURE("files_fenced_total", files_fenced, ACCESS, 1, "Files in use that another host took over."),
+	FIGURE("local_behind_seconds", local_behind_ms, ACCESS, 1e-3,
+	       "Age of its oldest commit with local durability that no other site has."),
+	FIGURE("local_log_records_total", local_commits, ACCESS, 1,
+	       "Records of intent logs. Each lets one or more flushes return from the writer's site."),
 	FIGURE("backup_time_seconds", backup_ms, CORE | HINT, 1e-3,
 	       "Time of its newest image of the catalog since 1970; 0 if it has none."),
 	FIGURE("backup_size_bytes", backup_bytes, CORE | HINT, 1, "Space that its images of the catalog take."),
@@ -279,6 +283,8 @@ static void put_cluster(struct out *o)
 	       "Reachable replicas of the blocks that are worst off.");
 	single(o, "replicas_wanted", s->copies, "Replicas that a new file gets.");
 	single(o, "files_alone", s->files_alone, "Files with confirmed writes that only one site has.");
+	single(o, "local_groups", s->local_groups, "Files and directories with local durability.");
+	single(o, "local_waiting_files", s->local_waiting, "Files that wait for their home, or for a takeover.");
 	single(o, "files_growing", s->files_growing, "Files that are not yet as safe as new files.");
 	single(o, "link_verdict", s->verdict,
 	       "1 while one of two sites is stopped because their link was cut.");

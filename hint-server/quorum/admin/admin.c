@@ -56,6 +56,27 @@ static bool asker_sees(struct hint *h, const json_t *args, const char *path)
 	       (catalog_path(h->catalog, text, &ino) == 0 && project_sees(admin_asker(args), ino));
 }
 
+bool admin_knows_sessions(struct hint *h)
+{
+	return h->leader->elected && h->leader->ready && evidence_complete(h);
+}
+
+json_t *admin_find_path(struct hint *h, const json_t *args, struct catalog_inode *out, enum status *status)
+{
+	char bytes[PATH_SHOWN_BYTES];
+	const char *path = admin_get_path(args, bytes, sizeof(bytes));
+	uint64_t ino;
+
+	if (!path)
+		return admin_refuse(status, STATUS_INVALID, "no path given");
+	if (!h->leader->elected || !h->leader->ready)
+		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
+	if (catalog_path(h->catalog, (struct span){(const uint8_t *)path, (uint32_t)strlen(path)}, &ino) ||
+	    !project_sees(admin_asker(args), ino) || !catalog_inode(h->catalog, ino, out))
+		return admin_refuse(status, STATUS_NOT_FOUND, no_such_path);
+	return NULL;
+}
+
 #define ENTRIES_OF_ONE 1000000u /* takes half a second, and only for whoever asks for this name */
 
 static json_t *run_file_show(void *ctx, const json_t *args, enum status *status)
@@ -164,7 +185,7 @@ static json_t *drain_refused(enum status *status, enum status s, const char *nam
 	return admin_refuse(status, s, "this hint server does not lead");
 }
 
-static json_t *refuse_with(enum status *status, enum status s, char *text)
+json_t *admin_refuse_with(enum status *status, enum status s, char *text)
 {
 	json_t *o = admin_refuse(status, s, text);
 
@@ -187,12 +208,12 @@ static json_t *run_drain(void *ctx, const json_t *args, enum status *status)
 	json_t *o;
 
 	if (text || (drain && (text = drain_does_not_fit(h, server, site))))
-		return refuse_with(status, STATUS_NO_SPACE, text);
+		return admin_refuse_with(status, STATUS_NO_SPACE, text);
 	text = drain ? safety_drain_costs(h, server, site) : NULL;
 	word = !drain ? DRAIN_UNDO : text ? DRAIN_CONFIRMED : DRAIN_SAFE;
 	if (text && !json_is_true(json_object_get(args, "confirm"))) {
-		o = refuse_with(status, STATUS_NO_SPACE, mem_printf("too little would be left: %s. Add core "
-		                "servers first, or repeat the command with --accept-less-safety", text));
+		o = admin_refuse_with(status, STATUS_NO_SPACE, mem_printf("too little would be left: %s. Add "
+		                      "core servers first, or repeat the command with --accept-less-safety", text));
 		mem_free(text);
 		return o;
 	}
@@ -288,6 +309,9 @@ static const struct admin_verb verbs[] = {
 	{"project-list", project_run_list, LEVEL_PROJECTS},
 	{"project-show", project_run_show, LEVEL_PROJECTS},
 	{"recover", run_recover, 0},
+	{"durability-set", durability_run_set, LEVEL_LOCAL},
+	{"durability-show", durability_run_show, LEVEL_LOCAL},
+	{"durability-takeover", durability_run_takeover, LEVEL_LOCAL},
 	{"restored", restored_run, 0},
 	{"upgrade-finish", level_run_finish, 0},
 	{"vote", vote_run, LEVEL_VOTES},

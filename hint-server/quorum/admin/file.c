@@ -143,5 +143,6 @@ json_t *hint_file_json(struct hint *h, struct span path)
 	add_state(root, &i);
 	if (S_ISREG(i.fields.mode))
 		add_data(h, root, &i);
+	durability_add_file(h, root, ino);
 	return root;
 }

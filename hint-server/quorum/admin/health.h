@@ -18,6 +18,10 @@ const char *health_path(struct hint *h, uint64_t ino, char out[HEALTH_PATH_BYTES
 void health_judge_data(struct hint *h, json_t *status, unsigned files_max);
 bool health_serves(const char *state); /* of hint_server_state() */
 
+/* --- health_local.c; project 0: of the whole cluster --- */
+void health_judge_local(struct hint *h, json_t *status, project_t project); /* also adds "durability" */
+const char *health_local_exception(struct hint *h, project_t project); /* to follow a text on safety; or "" */
+
 /* --- health_pages.c, health_stalls.c --- */
 void health_judge_stalls(struct hint *h, json_t *status);
 void health_judge_pages(struct hint *h, json_t *status);

@@ -10,6 +10,10 @@ void order_propose(struct hint *h, const struct msg *op);
 void order_request(struct hint *h, const struct msg *op, const char *(*explain)(enum status status));
 /* True if an administrator asks, or a member of the project that this server or command belongs to. */
 bool asker_owns(struct hint *h, const json_t *args, server_id_t id);
+bool admin_knows_sessions(struct hint *h); /* it leads, and takes no session for ended or silent that is not */
+/* The inode of the verb's "path". Returns NULL, or the refusal. */
+json_t *admin_find_path(struct hint *h, const json_t *args, struct catalog_inode *out, enum status *status);
+json_t *admin_refuse_with(enum status *status, enum status s, char *text); /* takes over `text` */
 
 /* --- add_site.c, sites.c --- */
 json_t *hint_add_site_json(struct hint *h, const json_t *args, enum status *status);
@@ -32,6 +36,22 @@ void safety_judge_verdict(struct hint *h, json_t *status); /* the problem of a l
  * to mem_free(), if their replicas cannot fit on those that stay. NULL: they may fit, or the drain is refused
  * for another reason. */
 char *drain_does_not_fit(struct hint *h, server_id_t server, uint16_t site);
+
+/* --- durability.c, durability_show.c --- */
+/* The verb "durability-set": {"path", "local": bool, "confirm": bool}, and "lag_ms" and "takeover_s" if they are
+ * to change -> the setting, and "changed". Without "confirm" it changes nothing, and adds what is at stake. */
+json_t *durability_run_set(void *ctx, const json_t *args, enum status *status);
+/* "durability-takeover": {"ino": the group, "after": the "index" of its last takeover} -> {"files"}, or
+ * {"again": true} while the writer's session is being ended. A repeated order does nothing. */
+json_t *durability_run_takeover(void *ctx, const json_t *args, enum status *status);
+/* "durability-show": {"path", "after"}, both optional -> {"groups", "next": the next "after", if any} */
+json_t *durability_run_show(void *ctx, const json_t *args, enum status *status);
+void durability_add_file(struct hint *h, json_t *o, uint64_t ino); /* "group" with its "log", if it has them */
+struct catalog_group local_group(struct hint *h, uint64_t ino); /* also one that is deleted, and has logs left */
+bool local_in_force(struct hint *h, const struct catalog_group *g); /* it has the setting, or logs */
+bool local_lies_in(struct hint *h, uint64_t ino, uint64_t top); /* or is that inode */
+const struct sess *local_writer(struct hint *h, const struct catalog_log *log); /* NULL: it holds it no more */
+json_t *local_servers_json(const struct log_finding *found);
 
 /* --- file.c --- */
 

@@ -102,7 +102,8 @@ static json_t *full_json(struct hint *h, const struct catalog_project *p)
 		(void)json_array_append_new(networks, admin_text(text));
 	}
 	admin_put(o, "data_sites", map_safety_in(catalog_map(h->catalog), allowed).sites);
-	admin_put_text(o, "safety", safety_in(h, allowed));
+	(void)json_object_set_new(o, "safety", json_sprintf("%s%s", safety_in(h, allowed),
+	                                                    health_local_exception(h, p->number)));
 	admin_put(o, "outside", catalog_outside(h->catalog, p->number));
 	admin_put_bool(o, "old_sites_in_use", catalog_places_by_old_sites(h->catalog, p->number));
 	admin_put_bool(o, "isolated", tls.mode == TLS_DEMANDED);
@@ -215,6 +216,7 @@ json_t *project_status_json(struct hint *h, project_t number, enum status *statu
 	root = json_pack("{s:o, s:o}", "project", full_json(h, &p), "servers", servers_json(h, number, true));
 	problems_begin(root);
 	judge_project(h, number, root);
+	health_judge_local(h, root, number);
 	warn(h, &p, root, true);
 	warn(h, &p, root, false);
 	if (json_array_size(json_object_get(root, "problems")) > 0)

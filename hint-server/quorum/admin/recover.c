@@ -136,11 +136,14 @@ static void add_older(json_t *o, const struct stale_map *stale, unsigned whole)
 	(void)json_object_set_new(o, "older", list);
 }
 
+static const char two_are_whole[] = "two of its replicas are whole and in reach: nothing of it is lost";
+static const char all_in_reach[] = "what is in reach of it has every confirmed write: nothing of it is lost";
+
 /* Why the operator's order is refused; NULL: it is not. */
 static const char *refusal(const unsigned n[3], bool two)
 {
 	if (n[LEFT_WHOLE] >= 2)
-		return "two of its replicas are whole and in reach: nothing of it is lost";
+		return two_are_whole;
 	if (n[LEFT_WHOLE] == 1 && !two)
 		return "what is left of it is all there was: the others are made whole from it in the "
 		       "background, once they are in reach";
@@ -174,7 +177,7 @@ static const char *refusal_by_list(struct hint *h, const struct catalog_inode *i
 	if (left & slot_set(0))
 		return refusal((unsigned[3]){0}, true);
 	if (slot_sets_meet(left, file.quorums))
-		return "what is in reach of it has every confirmed write: nothing of it is lost";
+		return all_in_reach;
 	return NULL;
 }
 
@@ -217,6 +220,17 @@ static const char *report(struct hint *h, json_t *o, const struct catalog_inode 
 	return why;
 }
 
+/* A file whose intent log waits is not whole, whatever its replicas are. */
+static const char *refusal_with_log(struct hint *h, uint64_t ino, const char *why)
+{
+	struct catalog_log log;
+
+	if (!why || !catalog_log(h->catalog, ino, &log) || takeovers_find(h, &log).state < LOG_HOME_SILENT ||
+	    (why != two_are_whole && why != all_in_reach))
+		return why;
+	return "only its last commits are missing, and --accept-loss is not for those: a takeover gives up less";
+}
+
 json_t *hint_recover_json(struct hint *h, uint64_t ino, bool accept, const char **why)
 {
 	struct msg op = {.type = MSG_TYPE_op_accept};
@@ -238,7 +252,8 @@ json_t *hint_recover_json(struct hint *h, uint64_t ino, bool accept, const char 
 	admin_put_bool(o, "unclean", i.unclean || i.recovering || holder_gone(h, &i));
 	if (catalog_accepted(h->catalog, ino, &epoch))
 		admin_put(o, "accepted_in_epoch", epoch);
-	*why = report(h, o, &i);
+	*why = refusal_with_log(h, ino, report(h, o, &i));
+	durability_add_file(h, o, ino);
 	admin_put_bool(o, "damaged", i.damaged);
 	if (i.damaged)
 		*why = NULL;

@@ -184,7 +184,8 @@ static char *sum_up(struct hint *h, struct map_safety n, const json_t *problems)
 	}
 	FOR_EACH_VOTER(h, v)
 		votes += v->vote;
-	return mem_printf("%s%s%s%s", shape, first ? ". At present it is less: " : "", first ? first : "",
+	return mem_printf("%s%s%s%s%s", shape, health_local_exception(h, 0),
+	                  first ? ". At present it is less: " : "", first ? first : "",
 	                  votes == 1 ? ". One machine has the only vote: while it is down nothing is served, "
 	                               "and with its catalog all names are lost" : "");
 }

@@ -176,5 +176,6 @@ json_t *hint_why_json(struct hint *h, uint64_t ino)
 	add_lease(h, o, &i);
 	add_locks(h, o, ino);
 	add_project(h, o, &i);
+	durability_add_file(h, o, ino);
 	return o;
 }

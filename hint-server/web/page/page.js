@@ -42,6 +42,16 @@ function showProjects({ projects }) {
   ]), "");
 }
 
+function showDurability({ durability }) {
+  document.getElementById("durability").hidden = !durability;
+  if (!durability) return;
+  const { groups, waiting_files: waiting, behind_ms: behind } = durability;
+  show("durability", `${groups} ${groups === 1 ? "group of files has" : "groups of files have"} local durability: `
+    + "a flush returns when the writer's own site has it. "
+    + (waiting ? `${waiting} ${waiting === 1 ? "file waits" : "files wait"} for that site, or for a takeover.`
+      : `The other sites are ${behind} ms behind.`));
+}
+
 function showIncidents(incidents) {
   const time = (ms) => new Date(ms).toLocaleTimeString([], { hourCycle: "h23" });
   const day = (ms) => new Date(ms).toLocaleDateString([], { dateStyle: "medium" });
@@ -62,6 +72,7 @@ async function update() {
   const warns = view.state === "well" && view.warnings.length + view.monitor_warnings.length > 0;
   showVerdict(warns ? "warning" : view.state, view.sentence, details(view));
   showSites(view);
+  showDurability(view);
   showNow(view.io);
   showImages(view);
   showProjects(view);
