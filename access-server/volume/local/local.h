@@ -4,6 +4,7 @@
  *
  * Invariants:
  * - the log confirms only while the catalog lists it for certain;
+ * - ... and only once one of its records is flushed, so that a rescue or restore without the home sees it;
  * - a log record is overwritten or freed only when it is flushed, and so is all that it repeats;
  * - the catalog hears that the log is gone only when its zeros are flushed;
  * - of the files of a group, one at most has log records that are not flushed. */
@@ -37,6 +38,7 @@ struct file_local {
 	struct log_slot *unflushed;  /* ... the first that is not flushed, */
 	struct log_slot *unconfirmed;
 	uint64_t unflushed_bytes;
+	bool on_quorum;              /* one of them was flushed */
 	struct meter flushed;        /* bytes of log records */
 };
 

@@ -29,6 +29,7 @@ void ring_clear(struct file *f)
 		mem_free(s);
 	l->ring = l->unflushed = l->unconfirmed = NULL;
 	l->unflushed_bytes = 0;
+	l->on_quorum = false;
 }
 
 /* --- confirming --- */
@@ -62,9 +63,10 @@ void local_confirm(struct file *f)
 		return;
 	for (; (s = l->unflushed) && s->n <= f->blocks.log.flushed; l->unflushed = s->next) {
 		l->unflushed_bytes -= s->bytes;
+		l->on_quorum = true;
 		meter_add(&l->flushed, s->bytes, lag(f) / 2, f->v->now);
 	}
-	for (; (s = l->unconfirmed); l->unconfirmed = s->next) {
+	for (; (s = l->unconfirmed) && l->on_quorum; l->unconfirmed = s->next) {
 		if (s->n > f->blocks.log.flushed && (!home_has(f, s->n) || local_behind(f) > lag(f)))
 			break;
 		s->confirmed_at = f->v->now;
