@@ -70,18 +70,22 @@ static bool read_page(struct copying *c, struct block_name name, uint32_t page)
 	return false;
 }
 
-/* The chosen block, into r->pages. Returns one past the last page that could not be read; 0: all could. */
+/* The chosen block with its intents, into r->pages. Returns one past the last page that could not be read; 0: all
+ * could. */
 static uint32_t read_block(struct copying *c, uint64_t block)
 {
 	const struct block_name name = {c->p->ino, block, c->p->shift};
+	const struct candidate *best = c->r->choice.candidate;
 	const uint32_t n = block_pages(c->p);
 	uint32_t bad = 0;
 
-	if (bare_read(c->r->choice.candidate[0].disk, name, 0, n, &c->r->pages))
-		return 0;
-	for (uint32_t page = 0; page < n; page++)
-		if (!read_page(c, name, page))
-			bad = page + 1;
+	if (!best->pages)
+		memset(c->r->pages.present, 0, n * sizeof(bool));
+	else if (!bare_read(best->disk, name, 0, n, &c->r->pages))
+		for (uint32_t page = 0; page < n; page++)
+			if (!read_page(c, name, page))
+				bad = page + 1;
+	(void)intents_apply(c->p, block, best->rank.version, &c->r->pages);
 	return bad;
 }
 
@@ -115,8 +119,7 @@ static bool may_reach_further(const struct copying *c)
 {
 	const struct choice *choice = &c->r->choice;
 
-	return choice->n && choice->candidate[0].pages &&
-	       valid_until(c->p, choice->candidate[0].rank.version) > c->p->attr.size;
+	return choice->has_data && valid_until(c->p, choice->version) > c->p->attr.size;
 }
 
 /* A file that was closed without fsync has told its size to the catalog alone. So what was written after the
@@ -192,12 +195,12 @@ static int copy_block(struct copying *c, uint64_t block)
 	if (!choice->sure)
 		p->outcome.remarks |= REMARK_FEW_REPLICAS;
 	c->by_default |= choice->by_default;
-	c->changed |= version_cmp(best->rank.version, p->inode.told) > 0;
+	c->changed |= version_cmp(choice->version, p->inode.told) > 0;
 	c->pages += best->pages;
-	if (!best->pages)
+	if (!choice->has_data)
 		return 0;
 	(void)read_block(c, block);
-	return write_block(c, start, MIN(c->size, valid_until(p, best->rank.version)));
+	return write_block(c, start, MIN(c->size, valid_until(p, choice->version)));
 }
 
 /* Returns the first block that is still to be copied. */

@@ -112,7 +112,7 @@ static void add_moves_to(struct plan *p, const struct map *m)
 	add_layout(w, m, site);
 	for (unsigned i = 0; i < before; i++) {
 		if (sites_distinct(w->layout[i].site) && sites_distinct(site))
-			continue; /* see may_have_roamed() */
+			continue; /* see sites_unseen() */
 		map_fit_sites(m, p->ino, w->layout[i].site, site);
 		add_layout(w, m, site);
 	}
@@ -238,15 +238,15 @@ static slot_sets_t seen_slots(const struct seeing *s, const struct layout *l, co
 	return slot_set(slots);
 }
 
-/* A file with three sites can move to any other. True if two of the map's sites may have it unseen. */
-static bool may_have_roamed(const struct seeing *s, const struct map *m, const uint64_t *block)
+/* A file with three sites can move to any other. How many of the map's sites may have it unseen. */
+static unsigned sites_unseen(const struct seeing *s, const struct map *m, const uint64_t *block)
 {
 	unsigned unseen = 0;
 
 	for (const struct map_site *site = m->site; site < m->site + m->sites; site++)
 		if (map_site_servers(m, site->id) > 0 && map_allows_site(m, s->p->ino, site->id))
 			unseen += seen_slots(s, &(struct layout){m, {site->id}}, block) & slot_set(0);
-	return unseen > 1;
+	return unseen;
 }
 
 bool layouts_are_seen(const struct rescue *r, const struct plan *p, const uint64_t *block)
@@ -256,7 +256,19 @@ bool layouts_are_seen(const struct rescue *r, const struct plan *p, const uint64
 
 	for (const struct layout *l = w->layout; l < w->layout + w->layouts; l++)
 		if (!slot_sets_meet(seen_slots(&s, l, block), quorums_of(&s, l)) ||
-		    (w->roams && sites_distinct(l->site) && may_have_roamed(&s, l->map, block)))
+		    (w->roams && sites_distinct(l->site) && sites_unseen(&s, l->map, block) > 1))
+			return false;
+	return w->layouts > 0;
+}
+
+bool layouts_are_all_seen(const struct rescue *r, const struct plan *p, uint64_t block)
+{
+	const struct whereabouts *w = &p->where;
+	const struct seeing s = {r, p, true};
+
+	for (const struct layout *l = w->layout; l < w->layout + w->layouts; l++)
+		if (seen_slots(&s, l, &block) != slot_set(slots_used(l->site)) ||
+		    (w->roams && sites_distinct(l->site) && sites_unseen(&s, l->map, &block) > 0))
 			return false;
 	return w->layouts > 0;
 }

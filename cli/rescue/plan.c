@@ -40,7 +40,7 @@ static uint64_t next_of(const struct plan *p, struct holding *h, uint64_t from)
 
 bool plan_next_block(struct rescue *r, struct plan *p, uint64_t from, uint64_t *block)
 {
-	*block = BLOCK_ATTR;
+	*block = intents_next_block(p, from);
 	for (unsigned i = 0; i < r->disks; i++)
 		*block = MIN(*block, next_of(p, &p->holding[i], from));
 	return *block < FILE_BYTES_MAX >> p->shift;
@@ -133,6 +133,8 @@ void plan_choose(struct rescue *r, struct plan *p, uint64_t block)
 	for (unsigned i = 0; i < r->disks; i++)
 		consider(r, p, &p->holding[i], block, seen);
 	c->sure = p->where.layouts ? seen && is_placed(c) : has_two_witnesses(r, p);
+	c->version = c->n ? intents_apply(p, block, c->candidate[0].rank.version, NULL) : VERSION_NONE;
+	c->has_data = c->n && (c->candidate[0].pages || !version_eq(c->version, c->candidate[0].rank.version));
 }
 
 void plan_choose_absent(struct rescue *r, const struct plan *p)
@@ -192,7 +194,7 @@ static bool may_be_resized(struct rescue *r, struct plan *p)
 	if (p->seal <= MAX(p->sized_at.epoch, p->inode.fields.epoch))
 		return false;
 	plan_choose(r, p, (MAX(p->attr.size, (uint64_t)1) - 1) >> p->shift);
-	last = r->choice.n ? r->choice.candidate[0].rank.version : VERSION_NONE;
+	last = r->choice.version;
 	return !notes || (version_cmp(last, p->sized_at) > 0 && version_cmp(last, p->latest.told) > 0);
 }
 
@@ -234,6 +236,7 @@ void plan_make(struct rescue *r, struct plan *p, file_id_t ino)
 	(void)read_record(r, p); /* its note may say which replicas count, also of the record itself */
 	layouts_find(r, p);
 	find_shift(r, p);
+	intents_find(r, p);
 	find_size(r, p);
 }
 
@@ -243,4 +246,5 @@ void plan_free(const struct rescue *r, struct plan *p)
 		mem_free(p->holding[i].rec.exception);
 	mem_free(p->holding);
 	mem_free(p->where.layout);
+	intents_free(&p->intents);
 }

@@ -5,6 +5,7 @@
  *   tenure.c    which disks were still in use at the end
  *   layouts.c   where one file may lie, and whether enough of that was seen
  *   plan.c      what is known of one file, and which replica of a block counts
+ *   intents.c   its intent log
  *   content.c   one file's bytes
  *   names.c     the tree
  *   report.c    verdicts, progress and the summary
@@ -14,6 +15,7 @@
 
 #include "common/topology/quorums.h"
 #include "common/wire/attr_record.h"
+#include "common/wire/intent_log.h"
 #include "hint-server/catalog/catalog.h"
 #include "hint-server/catalog/catalog_image.h"
 #include "cli/rescue/bare.h"
@@ -39,6 +41,8 @@ enum remark {
 	REMARK_NAME_NOTED = 1 << 12,
 	REMARK_NAME_TAKEN = 1 << 13,
 	REMARK_MAYBE_DELETED = 1 << 14,
+	REMARK_HOME_UNSEEN = 1 << 15,
+	REMARK_LOG_DAMAGED = 1 << 16,
 };
 
 #define GAPS_LISTED 16
@@ -106,6 +110,8 @@ enum belonging {
 struct choice {
 	struct candidate *candidate;
 	unsigned n;
+	struct version version; /* of the first, once the intent log is applied to it */
+	bool has_data;          /* ... and it may have pages then */
 	bool sure;              /* no replica that was not seen can have a newer state that was synced */
 	bool by_default;        /* it is a hole only because no disk has a record of the file there */
 };
@@ -127,6 +133,7 @@ struct plan {
 	bool sized;             /* `attr` is known: */
 	struct attr_record attr;
 	struct version sized_at; /* ... and is newer than all changes up to this one */
+	struct intents intents; /* by block, then by version */
 	struct outcome outcome;
 };
 
@@ -183,6 +190,7 @@ bool tenure_is_listed(const struct rescue *r, server_id_t id); /* the newest cat
 void layouts_find(struct rescue *r, struct plan *p); /* sets p->where, and judges the holdings */
 /* True if no disk that is missing can have a newer state of the block that was synced. NULL: of any block. */
 bool layouts_are_seen(const struct rescue *r, const struct plan *p, const uint64_t *block);
+bool layouts_are_all_seen(const struct rescue *r, const struct plan *p, uint64_t block); /* each replica of it */
 /* Only for a file that has a layout. */
 enum belonging layouts_place(struct rescue *r, const struct plan *p, const struct holding *h, uint64_t block);
 /* True if all servers of one of its sites have it completely. *recorded: ... and have a record of it. */
@@ -196,6 +204,12 @@ void plan_choose(struct rescue *r, struct plan *p, uint64_t block);
 /* The same for all blocks at once that no disk has. n 0: some may be on other disks. No candidate is set. */
 void plan_choose_absent(struct rescue *r, const struct plan *p);
 bool plan_next_block(struct rescue *r, struct plan *p, uint64_t from, uint64_t *block); /* of any disk */
+
+/* --- intents.c --- */
+void intents_find(struct rescue *r, struct plan *p);              /* sets p->intents, and remarks on them */
+uint64_t intents_next_block(const struct plan *p, uint64_t from); /* that one names; BLOCK_ATTR: none */
+/* The version that they give a block which has `version`. to: its pages, or NULL. */
+struct version intents_apply(const struct plan *p, uint64_t block, struct version version, struct pages *to);
 
 /* --- content.c --- */
 /* Writes the file to `fd`, and fills in p->outcome. 0, or an error of the target. */

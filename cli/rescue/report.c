@@ -29,6 +29,8 @@ static const struct {
 	{REMARK_MAYBE_HOLES, INCOMPLETE, "blocks that were not found may be holes, or on other disks"},
 	{REMARK_FEWER_PAGES, INCOMPLETE, "the catalog knew of more data than these disks have"},
 	{REMARK_FEW_REPLICAS, MAY_BE_OLD, "too few replicas were seen, and another disk may have newer data"},
+	{REMARK_HOME_UNSEEN, MAY_BE_OLD, "with local durability, another disk alone may have its last commits"},
+	{REMARK_LOG_DAMAGED, MAY_BE_OLD, "its intent log is damaged, so its last commits may be missing"},
 	{REMARK_OLDER_PAGES, MAY_BE_OLD, "damaged pages were taken from an older replica"},
 	{REMARK_SIZE_GUESSED, MAY_BE_OLD, "its size is a guess: the end of the last page that was written"},
 	{REMARK_SIZE_OLD, MAY_BE_OLD, "its size and times may have changed later"},
