@@ -8,8 +8,11 @@
  *   contain no usual quorum: no recovery can then do without them;
  * - the size, if it was told to the catalog alone. The end of the last page that was written stands in for it.
  *
+ * If the disks have pages of an intent log, the recovery is told to read that as well (trap L11).
+ *
  * An absent server may have anything, so all its files are recovered, and it is compared when it returns. */
 #include "hint-server/catalog/leases/leases.h"
+#include "hint-server/catalog/local/local.h"
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 #include "hint-server/catalog/restore/restore_private.h"
@@ -55,8 +58,8 @@ static struct survey survey(const struct restore *r, const struct restore_file *
 
 	for (const struct inventory_block *b = f->best; b < f->best + f->blocks; b++) {
 		place_view(r, f, l, b->no, &v);
-		s.pages += b->no == BLOCK_ATTR ? 0 : v.winner.pages;
-		s.discards |= b->no != BLOCK_ATTR && version_cmp(v.winner.rank.version, told(&f->i)) > 0 &&
+		s.pages += b->no >= BLOCK_LOG ? 0 : v.winner.pages;
+		s.discards |= b->no < BLOCK_LOG && version_cmp(v.winner.rank.version, told(&f->i)) > 0 &&
 		              v.winner.pages < 1u << (f->i.block_shift - PAGE_SHIFT);
 		s.equal &= v.holding == slots_used(l->site);
 		if (version_cmp(v.winner.rank.version, s.newest) > 0)
@@ -136,7 +139,7 @@ static void want_tail(const struct restore *r, struct restore_file *f)
 		f->record = NULL;
 	}
 	for (size_t n = f->blocks; n-- > 0 && !f->tail.untried;) {
-		if (f->best[n].no == BLOCK_ATTR)
+		if (f->best[n].no >= BLOCK_LOG)
 			continue;
 		if ((f->best[n].no + 1) << f->i.block_shift <= f->i.size)
 			return;
@@ -153,7 +156,7 @@ static bool is_being_cut(const struct restore_file *f)
 
 	if (!f->record || attr_record_decode(f->record, PAGE_BYTES, &a) < 0)
 		return false;
-	for (const struct inventory_block *b = f->best; b < f->best + f->blocks && b->no != BLOCK_ATTR; b++)
+	for (const struct inventory_block *b = f->best; b < f->best + f->blocks && b->no < BLOCK_LOG; b++)
 		if (b->pages > 0 && (b->no + 1) << f->i.block_shift > a.trim_from &&
 		    version_cmp(b->rank.version, a.trim_at) < 0)
 			return true;
@@ -180,6 +183,38 @@ static void guess_size(struct restore_file *f, struct version newest, struct res
 	}
 	f->i.told_epoch = newest.epoch;
 	f->i.told_n = newest.n;
+}
+
+/* --- the intent log --- */
+
+/* No log confirms anything before a quorum has pages of it. */
+static bool has_log(const struct restore_file *f)
+{
+	for (size_t n = f->blocks; n-- > 0 && f->best[n].no >= BLOCK_LOG;)
+		if (f->best[n].no == BLOCK_LOG && (f->best[n].pages > 0 || f->best[n].damaged))
+			return true;
+	return f->i.flags & INO_LOG;
+}
+
+/* It is listed without a home: if one site alone has its end, survey() has made that a quorum. The disks do not
+ * say which site confirmed by it, so any replica that is not here may have had more. A server that does not know
+ * the file may stand in for such a one. */
+static unsigned list_log(struct restore *r, struct restore_file *f)
+{
+	struct catalog_log log = {.ino = f->i.ino, .group = f->i.ino};
+	struct catalog_group g;
+	struct block_view v;
+
+	if (!catalog_log(r->c, f->i.ino, &log) && group_find(r->c, &f->i, &g))
+		log.group = g.ino;
+	log.epoch = incarnation_first_epoch(r->out->incarnation);
+	log.home = 0;
+	log_store(r->c, &f->i, &log);
+	place_view(r, f, &f->layout, BLOCK_LOG, &v);
+	if (v.counting == slots_used(f->layout.site) && !(v.unaware && r->out->absents))
+		return 0;
+	f->i.generation++; /* as in a takeover */
+	return FINDING(ACCEPTED);
 }
 
 /* --- the inode --- */
@@ -308,6 +343,8 @@ static void leave_to_recovery(struct restore *r, struct restore_file *f)
 	quorums_store(r->c, &f->i, 0);
 	f->i.flags &= (uint16_t)~(INO_UNCLEAN | INO_RECOVER | INO_REFILL);
 	e.findings |= judge_loss(r, f, &st);
+	if (has_log(f))
+		e.findings |= list_log(r, f);
 	if (e.findings & FINDING(DAMAGED))
 		inode_set_damaged(r->c, &f->i, true);
 	else
@@ -404,7 +441,7 @@ static bool settle(struct restore *r, struct restore_file *f, uint64_t ino)
 		report(r, &(struct restore_entry){.ino = ino, .size = f->i.size, .findings = FINDING(DELETED)});
 		return true;
 	}
-	if (!f->unchanged || f->i.nlink == 0 || st.blank ||
+	if (!f->unchanged || f->i.nlink == 0 || st.blank || has_log(f) ||
 	    f->i.flags & (INO_STALE | INO_REFILL | INO_QUORUMS | INO_DAMAGED) ||
 	    (st.absent && !PLANTED(CATALOG_BUG_ABSENT_CLEAN)))
 		return false;
