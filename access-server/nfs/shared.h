@@ -44,6 +44,8 @@ struct op {
 	bool hurried, failed;         /* it was interrupted: for JUKEBOX, or for an error */
 	bool left;                    /* serve_abandon() */
 	bool changed;                 /* serve_note_change() */
+	uint64_t stale_ino;           /* serve_stale_from() */
+	uint32_t stale_from;
 	void (*waits)(struct op *op); /* serve_park(); NULL: it is not parked */
 	void (*then)(struct op *op, int rc); /* runs when `req` is done */
 	void (*ends)(struct op *op);

@@ -66,6 +66,10 @@ static bool run_one(struct file *f, struct vol_req *req)
 		req->off = f->inode.current.size;
 	if (!lease_admits(f, req, need))
 		return deferred_without_session(v, req); /* it may have expired since the check above */
+	if (req->stale_from && f->inode.catalog.generation >= req->stale_from) { /* trap L6 */
+		vol_complete(v, req, -ESTALE);
+		return true;
+	}
 	if (!uses_admit(f, req, &taken))
 		return taken;
 	if (f->lease.mode == LEASE_EXCLUSIVE)

@@ -1,9 +1,10 @@
 /* File handles, the same from every access server: 28 bytes.
  *
- *   u8 version, u8 0, u16 export (0: all there is), u32 era (writers.c), u64 cluster, u64 inode, u32 check
+ *   u8 version, u8 0, u16 generation, u32 era (writers.c), u64 cluster, u64 inode, u32 check
  *
- * Inode numbers are never reused, so they need no generation. The check is no secret: an inode's number tells
- * its project, and a client can reach every file of its project by its path as well. */
+ * Inode numbers are never reused. The generation counts the file's takeovers (trap L6), and is 0 in version 4. The
+ * check is no secret: an inode's number tells its project, and a client can reach every file of its project by
+ * its path as well. */
 #include "access-server/nfs/shared.h"
 #include "common/base/bytes.h"
 #include "common/base/hash.h"
@@ -25,6 +26,18 @@ struct nfs3_fh handle_make(const struct nfs *n, uint64_t ino, uint32_t era)
 	put_u64le(fh.data + 16, ino);
 	put_u32le(fh.data + 24, (uint32_t)hash64(fh.data, BYTES - 4));
 	return fh;
+}
+
+struct nfs3_fh handle_with_generation(struct nfs3_fh fh, uint16_t generation)
+{
+	put_u16le(fh.data + 2, generation);
+	put_u32le(fh.data + 24, (uint32_t)hash64(fh.data, BYTES - 4));
+	return fh;
+}
+
+uint16_t handle_generation(const struct nfs3_fh *fh)
+{
+	return get_u16le(fh->data + 2);
 }
 
 enum nfs3_status handle_read(const struct nfs *n, const struct nfs3_fh *fh, uint64_t *ino, uint32_t *era)

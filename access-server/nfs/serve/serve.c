@@ -111,6 +111,17 @@ void serve_start(struct op *op, enum vol_op what, uint64_t ino, void (*then)(str
 	op->then = then;
 }
 
+void serve_stale_from(struct op *op, uint64_t ino, uint32_t generation)
+{
+	op->stale_ino = ino;
+	op->stale_from = generation;
+}
+
+bool serve_is_stale(const struct op *op, const struct msg_r_inode *attr)
+{
+	return op->stale_from && attr->ino == op->stale_ino && attr->generation >= op->stale_from;
+}
+
 void serve_note_change(struct op *op)
 {
 	op->changed = true;
@@ -129,6 +140,7 @@ void serve_submit(struct op *op)
 		return;
 	}
 	inode_lru_touch(op->n, op->req.ino);
+	op->req.stale_from = op->req.ino == op->stale_ino ? op->stale_from : 0;
 	op->submitted = true;
 	vol_submit(op->n->v, &op->req);
 }

@@ -33,6 +33,7 @@ struct step {
 		bool allows;      /* it permits this step, whatever the file's mode has become */
 		bool writes;      /* it permits writing */
 		bool good_reader; /* it only reads, and is not fenced */
+		uint32_t stale_from; /* as in vol_req */
 	} open;
 };
 
@@ -44,6 +45,9 @@ struct op *serve_new(struct nfs *n, struct nfs_call *c, const struct step *step,
 void serve_start(struct op *op, enum vol_op what, uint64_t ino, void (*then)(struct op *op, int rc));
 /* `then` gets -EINTR if the op is abandoned or has waited too long. */
 void serve_submit(struct op *op);
+/* From now on its requests for that file have this vol_req.stale_from. */
+void serve_stale_from(struct op *op, uint64_t ino, uint32_t generation);
+bool serve_is_stale(const struct op *op, const struct msg_r_inode *attr); /* by that */
 /* The procedure has changed something, so the client can no longer be told to retry. */
 void serve_note_change(struct op *op);
 /* The op waits for something other than the volume, until serve_resume(), serve_end() or its timeout. */
@@ -74,6 +78,8 @@ void serve_drop_all(struct nfs *n);                   /* at shutdown: no replies
 
 /* --- filehandle.c --- */
 struct nfs3_fh handle_make(const struct nfs *n, uint64_t ino, uint32_t era);
+struct nfs3_fh handle_with_generation(struct nfs3_fh fh, uint16_t generation);
+uint16_t handle_generation(const struct nfs3_fh *fh);
 project_t handle_project(const struct nfs *n, const struct nfs_call *origin); /* all that this client sees */
 enum nfs3_status handle_read(const struct nfs *n, const struct nfs3_fh *fh, uint64_t *ino, uint32_t *era);
 

@@ -39,7 +39,7 @@ static void made(struct op *op, int rc)
 	res->create.wcc = wcc(op->n, op->v3.ino);
 	if (rc == 0) {
 		res->create.file.known = true;
-		res->create.file.fh = writers_handle(op->n, &op->c->from, op->v3.found.ino);
+		res->create.file.fh = v3_handle(op, &op->v3.found);
 		res->create.attr = post_attr(op->n, op->v3.found.ino);
 	}
 	serve_answer(op, rc);

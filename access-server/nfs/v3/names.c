@@ -31,7 +31,7 @@ static void lookup_done(struct op *op, int rc)
 
 	res->lookup.dir_attr = post_attr(op->n, op->v3.ino);
 	if (rc == 0) {
-		res->lookup.file = writers_handle(op->n, &op->c->from, op->req.attr.ino);
+		res->lookup.file = v3_handle(op, &op->req.attr);
 		/* The catalog has an old size of what others are writing: whoever needs it asks for it. */
 		res->lookup.attr = S_ISREG(op->req.attr.mode) ? post_attr(op->n, op->req.attr.ino)
 		                                              : post_attr_of(op->n, &op->req.attr);

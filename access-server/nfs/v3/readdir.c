@@ -38,6 +38,18 @@ static void end(struct op *op, bool eof)
 	serve_end(op, NFS3_OK);
 }
 
+/* Without the attributes its generation is not known, unless no file has ever had local durability. */
+static void describe(struct op *op, struct nfs3_entry *e, struct msg_r_inode attr)
+{
+	if (attr.ino || vol_cached_attr(op->n->v, e->fileid, &attr))
+		e->attr = post_attr_of(op->n, &attr);
+	else
+		attr = (struct msg_r_inode){.ino = e->fileid};
+	e->fh.known = e->attr.known || !session_settings(op->n->session);
+	if (e->fh.known)
+		e->fh.fh = v3_handle(op, &attr);
+}
+
 /* False: there is no room for it. */
 static bool put(struct op *op, const uint8_t *record, uint16_t name_len, const struct vol_dirent_plus *plus)
 {
@@ -50,11 +62,8 @@ static bool put(struct op *op, const uint8_t *record, uint16_t name_len, const s
 		op->v3.cookie = e.cookie;
 		return true;
 	}
-	if (plus) {
-		e.fh.known = true;
-		e.fh.fh = writers_handle(op->n, &op->c->from, e.fileid);
-		e.attr = plus->attr.ino ? post_attr_of(op->n, &plus->attr) : post_attr(op->n, e.fileid);
-	}
+	if (plus)
+		describe(op, &e, plus->attr);
 	if (!nfs3_put_entry(&op->v3.entries, &e, plus != NULL))
 		return false;
 	op->v3.cookie = e.cookie;

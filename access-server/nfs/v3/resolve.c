@@ -21,6 +21,8 @@ static void look_acl(struct op *op)
 	if (op->v3.look_attr->state & INODE_ORPHAN) {
 		writers_deleted(op->n, op->v3.look_attr->ino);
 		op->v3.looked(op, -ESTALE);
+	} else if (serve_is_stale(op, op->v3.look_attr)) {
+		op->v3.looked(op, -ESTALE);
 	} else if (op->who.uid == 0 || !(op->v3.look_attr->state & INODE_ACL)) {
 		op->v3.looked(op, 0);
 	} else {
@@ -63,11 +65,20 @@ bool v3_inode(struct op *op, const struct nfs3_fh *fh, uint64_t *ino)
 		status = NFS3_STALE;
 	if (status == NFS3_OK && !writers_admit(op->n, &op->c->from, *ino, era))
 		status = op->of ? compound_refusal(op->of, *ino, era) : NFS3_STALE;
-	if (status != NFS3_OK)
+	if (status != NFS3_OK) {
 		serve_end(op, status);
-	else
-		op->v3.era = era;
-	return status == NFS3_OK;
+		return false;
+	}
+	op->v3.era = era;
+	serve_stale_from(op, *ino, op->of ? op->open.stale_from : handle_generation(fh) + 1u);
+	return true;
+}
+
+struct nfs3_fh v3_handle(struct op *op, const struct msg_r_inode *attr)
+{
+	const struct nfs3_fh fh = writers_handle(op->n, &op->c->from, attr->ino);
+
+	return op->of || !attr->generation ? fh : handle_with_generation(fh, attr->generation);
 }
 
 bool v3_file(struct op *op, const struct nfs3_fh *fh)

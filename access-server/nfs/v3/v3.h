@@ -54,8 +54,11 @@ uint64_t nfs_verifier(const struct nfs *n);         /* changes whenever unstable
 /* Decodes a handle and checks that it is not fenced. False: the call is answered. */
 bool v3_inode(struct op *op, const struct nfs3_fh *fh, uint64_t *ino);
 bool v3_file(struct op *op, const struct nfs3_fh *fh); /* the same, into op->v3.ino */
+/* The handle that the client gets. In version 3 a takeover ends it, as nothing else says that the client began
+ * before that. */
+struct nfs3_fh v3_handle(struct op *op, const struct msg_r_inode *attr);
 /* Fetches the attributes, and what rights_check() needs (op->v3.dir). -ESTALE: the inode has no name any
- * more. */
+ * more, or was taken over. */
 void v3_attrs(struct op *op, uint64_t ino, struct msg_r_inode *attr, void (*looked)(struct op *op, int rc));
 /* v3_file(), then v3_attrs() into op->v3.attr. */
 void v3_file_attrs(struct op *op, const struct nfs3_fh *fh, void (*then)(struct op *op, int rc));

@@ -86,7 +86,7 @@ static void go_on(struct compound *co)
 	co->ops_left--;
 	co->r = (struct nfs4_res){0};
 	co->opened = co->by_writer = co->by_reader = co->again = co->created = co->denied = false;
-	co->open = 0;
+	co->open = co->stale_from = 0;
 	co->holder = (struct nfs4_denied){0};
 	status = nfs4_get_op(&co->in, co->call->args.nfs4.head.minor, &co->op, &co->a);
 	if (status == NFS4_OK)
@@ -185,7 +185,8 @@ void compound_step_alone(struct compound *co, enum nfs3_proc like, void (*proc)(
 	step->resent = is_resent(co);
 	step->done = on_step;
 	step->res = (__typeof__(step->res)){0};
-	v3_step(co->n, step, &(struct step){co, co->call, {co->opened, co->by_writer, co->by_reader}}, proc);
+	v3_step(co->n, step,
+	        &(struct step){co, co->call, {co->opened, co->by_writer, co->by_reader, co->stale_from}}, proc);
 }
 
 void compound_step(struct compound *co, enum nfs3_proc like, void (*proc)(struct op *op),

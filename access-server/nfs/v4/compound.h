@@ -35,6 +35,7 @@ struct compound {
 	bool by_writer;                /* ... and that open allows writing */
 	bool by_reader;                /* ... or is that of a reader that is not fenced */
 	uint64_t open;                 /* ... its number; 0: none */
+	uint32_t stale_from;           /* ... and its state.stale_from */
 	struct marker *marker;         /* that the operation waits for; put when it is done */
 
 	struct nfs3_fh fh, saved_fh;   /* len 0: none */
@@ -169,6 +170,7 @@ struct state {
 	uint32_t pid;                  /* ... and of their owner, with LOCK_PID_CLAIMABLE */
 	uint32_t era;                  /* of the file handle that it was opened by, or last locked by */
 	struct marker *marker;         /* an open that allows writing */
+	uint32_t stale_from;           /* ... and was claimed: the next takeover ends it, as in vol_req */
 	enum locker {                  /* an open that has locks, or has lost them */
 		LOCKER_NONE,
 		LOCKER_READS,

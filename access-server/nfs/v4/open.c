@@ -45,6 +45,8 @@ static void remember(struct compound *co)
 	}
 	state_share(co->n, s, s->access | access_of(co), s->deny | deny);
 	s->era = era;
+	if (!s->stale_from)
+		s->stale_from = co->stale_from;
 	if (co->marker && !s->marker) {
 		s->marker = co->marker;
 		co->marker = NULL;
@@ -63,10 +65,29 @@ static void on_opened(struct op *op, int rc)
 	serve_answer(op, rc);
 }
 
+static void on_generation(struct op *op, int rc)
+{
+	if (rc < 0) {
+		serve_answer(op, rc);
+		return;
+	}
+	op->of->stale_from = op->req.attr.generation + 1u;
+	writers_open(op, op->v3.ino, on_opened);
+}
+
+/* The commits that a claiming client made at its former server may yet be lost in a takeover (trap L6). After
+ * one the catalog refuses the claim. A lookup of "." asks the catalog, and waits for no holder. */
 static void proc_open_to_write(struct op *op)
 {
-	if (v3_file(op, &op->c->args.nfs3.getattr.file))
+	if (!v3_file(op, &op->c->args.nfs3.getattr.file))
+		return;
+	if (op->of->a.open.claim.type != NFS4_CLAIM_PREVIOUS || !session_settings(op->n->session)) {
 		writers_open(op, op->v3.ino, on_opened);
+		return;
+	}
+	serve_start(op, VOL_LOOKUP, op->v3.ino, on_generation);
+	op->req.name = (struct span){(const uint8_t *)".", 1};
+	serve_submit(op);
 }
 
 static void opened(struct compound *co, enum nfs4_status status)

@@ -117,6 +117,7 @@ enum nfs4_status state_allows(struct compound *co, const struct nfs4_stateid *id
 		return status;
 	*opened = (s->access & access) != 0;
 	co->open = s->number;
+	co->stale_from = s->stale_from;
 	co->by_reader = state_is_good_reader(co->n, s);
 	co->by_writer = (s->access & NFS4_SHARE_WRITE) != 0;
 	return *opened || access == NFS4_SHARE_READ ? NFS4_OK : NFS4_OPENMODE;

@@ -16,6 +16,7 @@
  * of any kind, without owners. A conflicting grant removes them, and there an absent record refuses. */
 #include "hint-server/catalog/leases/leases.h"
 #include "hint-server/catalog/leases/locks.h"
+#include "hint-server/catalog/local/local.h"
 #include "hint-server/catalog/records/db.h"
 
 #include <fcntl.h>
@@ -144,8 +145,19 @@ static uint64_t end_of(struct catalog *c, session_id_t session)
 	return 0;
 }
 
+/* A takeover after the end of a marker's session may have dropped commits of its client (trap L6). */
+static bool lost_commits(struct catalog *c, const struct inode *i, const struct catalog_lock *left)
+{
+	struct session_record s;
+
+	return left->flavour == LOCK_MARKER && c->settings && !session_load(c, left->session, &s) &&
+	       taken_over_since(c, i, MAX(end_of(c, left->session), left->end));
+}
+
 static bool refuses(struct catalog *c, const struct inode *i, const struct catalog_lock *left, bool writer)
 {
+	if (lost_commits(c, i, left))
+		return true;
 	if (left->pid == LEFT_UNWATCHED)
 		return uses_known(c) && uses_fence(i, 0, end_of(c, left->session), writer);
 	return left->pid == PASSED_ON || (left->pid == READ_SINCE && writer);
