@@ -258,6 +258,7 @@ void answer_inode(enum msg_type type, enum status status, uint64_t ino, uint32_t
 	m.r_inode.nlink = 1;
 	m.r_inode.state = w.state;
 	m.r_inode.size = w.size;
+	m.r_inode.generation = w.generation;
 	m.r_inode.meta = meta;
 	m.r_inode.block_shift = 22;
 	m.r_inode.map = 1;

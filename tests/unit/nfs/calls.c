@@ -25,6 +25,10 @@ static void on_done(struct nfs_call *c)
 	s->done = true;
 	if (!s->compound) {
 		s->res = c->res.nfs3;
+		if (c->rpc.prog == NFS3_PROGRAM && c->rpc.proc == NFS3_PROC_readdirplus && s->res.status == NFS3_OK) {
+			s->answer = mem_dup(s->res.readdirplus.entries.p, s->res.readdirplus.entries.len);
+			s->in = xdr_in(s->answer, s->res.readdirplus.entries.len);
+		}
 	} else if (c->status == RPC_SUCCESS) {
 		s->answer = mem_new(xdr_out_bytes(&c->res.nfs4));
 		xdr_out_copy(&c->res.nfs4, s->answer);

@@ -11,7 +11,7 @@ struct sent {
 	enum nfs4_status status; /* the rest is for compounds */
 	uint32_t results;
 	uint8_t *answer;
-	struct xdr_in in;        /* of it: what the results follow in */
+	struct xdr_in in;        /* of it: what the results follow in. Also the entries of READDIRPLUS */
 };
 
 extern struct nfs *server;

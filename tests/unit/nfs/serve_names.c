@@ -269,3 +269,82 @@ Test(nfs_names, who_has_lost_a_file_at_another_server_is_refused)
 	cr_assert_eq(getattr(4, 5, 0)->res.status, NFS3_OK, "another client");
 	calls_from = 1;
 }
+
+/* --- handles after a takeover (trap L6) --- */
+
+#define TAKEN ((uint64_t)5)
+
+/* The root has one entry, "f", of that type and of generation 2. */
+static const struct sent *with_taken(uint32_t type, enum nfs3_proc proc, union nfs3_args a)
+{
+	static unsigned number;
+	const struct sent *s = call_nfs(++number, proc, &a);
+	uint8_t page[32];
+
+	for (unsigned i = 0; i < 10 && !s->done; i++) {
+		const struct asked *inode = find_asked(MSG_TYPE_q_inode), *list = find_asked(MSG_TYPE_q_readdir);
+		const bool of_root = inode && inode->m.q_inode.ino == FILE_ROOT;
+
+		w.generation = of_root ? 0 : 2;
+		if (inode)
+			answer_inode(MSG_TYPE_q_inode, STATUS_OK, inode->m.q_inode.ino,
+			             of_root ? DIR_MODE : type | 0644, true);
+		else if (list)
+			answer_bytes(MSG_TYPE_q_readdir, STATUS_OK, page,
+			             list->m.q_readdir.cookie ? 0 : put_dirent(page, TAKEN, 3, "f"), true, 0);
+		else if (find_asked(MSG_TYPE_q_lookup))
+			answer_inode(MSG_TYPE_q_lookup, STATUS_OK, TAKEN, type | 0644, true);
+		else if (find_asked(MSG_TYPE_q_inodes))
+			answer_bytes(MSG_TYPE_q_inodes, STATUS_OK, page, 0, false, 0);
+		settle();
+	}
+	cr_assert(s->done, "%s", w.trace);
+	cr_assert_eq(s->res.status, NFS3_OK);
+	return s;
+}
+
+static struct nfs3_entry listed(uint32_t type)
+{
+	struct xdr_in in =
+		with_taken(type, NFS3_PROC_readdirplus, (union nfs3_args){.readdirplus = {.dir = root(), .count = 4096}})->in;
+	struct nfs3_entry e;
+
+	cr_assert(nfs3_get_entry(&in, &e, true));
+	cr_assert_eq(e.fileid, TAKEN);
+	return e;
+}
+
+static void expect_generation(struct nfs3_fh fh, uint16_t generation)
+{
+	const struct nfs3_fh want = handle_with_generation(handle_make(server, TAKEN, 0), generation);
+
+	cr_assert_eq(fh.len, want.len);
+	cr_assert_arr_eq(fh.data, want.data, want.len);
+}
+
+static void look_up_taken(uint32_t type)
+{
+	const union nfs3_args a = {.lookup = {.dir = root(), .name = name_of("f")}};
+
+	expect_generation(with_taken(type, NFS3_PROC_lookup, a)->res.lookup.file, 2);
+}
+
+Test(nfs_names, lookup_and_create_give_a_handle_of_the_files_generation)
+{
+	const union nfs3_args a = {.create = {.dir = root(), .name = name_of("f")}};
+
+	w.state = INODE_CLEAN;
+	look_up_taken(S_IFREG);
+	expect_generation(with_taken(S_IFREG, NFS3_PROC_create, a)->res.create.file.fh, 2);
+}
+
+/* The attributes of a FIFO are cached without a lease on data. */
+Test(nfs_names, a_listing_gives_that_handle_or_none)
+{
+	expect_generation(listed(S_IFIFO).fh.fh, 0); /* no file can have had a takeover */
+	w.settings = 1;
+	pass(NSEC_SEC);
+	cr_assert_not(listed(S_IFIFO).fh.known);
+	look_up_taken(S_IFIFO);
+	expect_generation(listed(S_IFIFO).fh.fh, 2);
+}

@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "common/kv/kv_ops.h"
+#include "core-server/store/format/format.h"
 #include "tests/unit/store/suite.h"
 
 #define FILE 42
@@ -228,4 +229,42 @@ Test(store_files, remembers_the_deletions_that_it_is_to_note)
 	}
 	cr_assert_not(store_has_deleted(rig.store, FILE + 1));
 	cr_assert_not(store_has_deleted(rig.store, FILE + 1024));
+}
+
+static bool may_have_logs(void)
+{
+	struct superblock sb;
+
+	cr_assert_eq(format_get_super(rig.kv, &sb), 0);
+	return sb.logs;
+}
+
+/* L11: 0.2.0 would take the log for data. The power fails after each step of the first write of one. */
+Test(store_files, takes_another_format_before_its_first_intent_log)
+{
+	struct store_block at;
+	bool answered = false;
+
+	for (unsigned steps = 0; !answered; steps++) {
+		struct rig_write *log;
+
+		suite_teardown();
+		suite_setup();
+		cr_assert_eq(rig_write_sync(&rig, FILE, BLOCK_ATTR, 0, page, 4096, 1), 0);
+		cr_assert_eq(rig_checkpoint(&rig), 0);
+		cr_assert_eq(rig_write_sync(&rig, FILE, 0, 0, page, 4096, 2), 0);
+		cr_assert_not(may_have_logs());
+		log = rig_write(&rig, FILE, BLOCK_LOG, 0, page, 4096, 3);
+		for (unsigned i = 0; i < steps && !log->answered; i++)
+			cr_assert(rig_step(&rig));
+		answered = log->answered;
+		cr_assert_eq(rig_crash(&rig), 0);
+		mem_free(log);
+		if (store_get_block(rig.store, FILE, BLOCK_LOG, &at))
+			cr_assert(may_have_logs(), "after %u steps", steps);
+		else
+			cr_assert_not(answered);
+	}
+	cr_assert_eq(rig_checkpoint(&rig), 0);
+	cr_assert(may_have_logs());
 }

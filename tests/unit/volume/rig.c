@@ -131,6 +131,7 @@ struct msg rig_heartbeat_reply(const struct msg *asked, bool valid)
 	                                        .session = asked->heartbeat.session,
 	                                        .nonce = asked->heartbeat.nonce,
 	                                        .term = 1,
+	                                        .settings = w.settings,
 	                                        .session_ms = w.session_ms,
 	                                        .shared_ms = w.shared_ms}};
 }

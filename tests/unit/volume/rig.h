@@ -40,6 +40,8 @@ struct world {
 	uint32_t shared_ms;      /* the same */
 	uint8_t state;           /* of inodes in answers */
 	uint64_t size;           /* the same */
+	uint16_t generation;     /* the same */
+	uint32_t settings;       /* of local durability; not 0: the file of volume/world.c is a group */
 	char trace[32768];
 	size_t len;
 
@@ -48,6 +50,10 @@ struct world {
 	uint16_t site[3];        /* of the file */
 	uint64_t epoch;          /* of the next grant */
 	bool recover;            /* in it */
+	bool log;                /* ... its intent log is listed, */
+	uint8_t home;            /* ... with these slots */
+	bool log_waits, writer_waits; /* as q_durability said last */
+	bool recovers;           /* seals and closes are answered by themselves, too */
 	bool held;               /* exclusively by this server, says the catalog, whatever it is asked for */
 	struct stale_run stale;  /* in it, if its mask is not 0 */
 	bool lost;               /* op_reclaim is refused */

@@ -44,6 +44,26 @@ static void put_inode(struct msg_r_inode *r)
 	r->site2 = w.site[2];
 	r->block_shift = w.block_shift ? w.block_shift : 16;
 	r->state = w.state;
+	r->generation = w.generation;
+}
+
+static struct msg_r_durability durability(void)
+{
+	return (struct msg_r_durability){.settings = w.settings, .group = w.settings ? w.ino : 0,
+	                                 .lag_ms = w.settings ? 1000 : 0, .log = w.log, .home = w.home};
+}
+
+static void leader_durability(const struct msg *m, struct msg *reply)
+{
+	if (m->type == MSG_TYPE_op_log) {
+		w.home = m->op_log.home;
+		w.log = w.home != 0;
+	} else {
+		w.log_waits = m->q_durability.waits;
+		w.writer_waits = m->q_durability.writer;
+	}
+	reply->type = MSG_TYPE_r_durability;
+	reply->r_durability = durability();
 }
 
 static void give_map(struct msg *reply)
@@ -98,6 +118,9 @@ static void leader_lease(const struct msg *m, struct msg *reply)
 	put_inode(&inode);
 #define X(kind, name, ...) r->name = inode.name;
 	INODE_FIELDS(X)
+#undef X
+#define X(kind, name, ...) r->name = durability().name;
+	DURABILITY_FIELDS(X)
 #undef X
 	r->told = w.told_before;
 	r->granted = m->type == MSG_TYPE_op_reclaim || w.held ? LEASE_EXCLUSIVE : m->op_lease.mode;
@@ -175,6 +198,10 @@ static void leader(const struct msg *m)
 		break;
 	case MSG_TYPE_op_setattr:
 		leader_setattr(m, &reply);
+		break;
+	case MSG_TYPE_op_log:
+	case MSG_TYPE_q_durability:
+		leader_durability(m, &reply);
 		break;
 	case MSG_TYPE_op_lease:
 	case MSG_TYPE_op_reclaim:
@@ -291,6 +318,13 @@ static void answer_empty(const struct msg *m)
 		r.read_reply.off = m->read.off;
 		r.read_reply.len = m->read.len;
 		r.read_reply.present = (struct span){none, DIV_UP(m->read.len / PAGE_BYTES, 8)};
+	} else if (m->type == MSG_TYPE_seal && w.recovers) {
+		r.type = MSG_TYPE_seal_reply;
+		r.seal_reply = (struct msg_seal_reply){
+			.file = w.ino, .epoch = m->seal.epoch, .seal = m->seal.epoch, .complete = true};
+	} else if (m->type == MSG_TYPE_close && w.recovers) {
+		r.type = MSG_TYPE_close_reply;
+		r.close_reply = (struct msg_close_reply){.file = w.ino, .epoch = m->close.epoch, .seal = m->close.epoch};
 	} else {
 		return;
 	}
