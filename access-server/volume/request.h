@@ -111,7 +111,7 @@ struct vol_req {
 	uint64_t id;             /* not 0: the request, and a handle that it opens, survive a restart */
 	const uint8_t *client;   /* for statistics: the client's IPv6 or IPv4-mapped address; NULL: local */
 	uint64_t data_sum;       /* WRITE: hash64() of `data` as it arrived; 0: as it is when submitted */
-	uint32_t stale_from;     /* ROUTE_FILE, not 0: -ESTALE if the file has that `generation` or a later one */
+	uint32_t stale_from;     /* ROUTE_FILE, not 0: -ESTALE from this `generation` of the file on */
 	struct vol_prefetch prefetch; /* GETATTR, and then READ */
 	uint64_t since_seq;      /* READ: the `seq` of an earlier request of the same system call. The data */
 	                         /* need only be as new as that request, which can save a round trip */

@@ -70,8 +70,8 @@ static bool read_page(struct copying *c, struct block_name name, uint32_t page)
 	return false;
 }
 
-/* The chosen block with its intents, into r->pages. Returns one past the last page that could not be read; 0: all
- * could. */
+/* The chosen block with its intents, into r->pages. Returns one past the last page that could not be read;
+ * 0: all could. */
 static uint32_t read_block(struct copying *c, uint64_t block)
 {
 	const struct block_name name = {c->p->ino, block, c->p->shift};

@@ -1,8 +1,9 @@
 /* A file's intent log (trap L11): writes that were confirmed, and that its data blocks may lack.
  *
- * The log is chosen like any block, and applied as a recovery does (recovery_log.c in the access server). But one
- * site confirms by it alone, and the disks do not say which. So all its replicas have to be seen. No log confirms
- * anything before a quorum has pages of it, so a file without such a sign needs no more disks than usual. */
+ * The log is chosen like any block, and applied as a recovery does (recovery_log.c in the access server). But
+ * one site confirms by it alone, and the disks do not say which. So all its replicas have to be seen. No log
+ * confirms anything before a quorum has pages of it, so a file without a sign of one needs no more disks than
+ * usual. */
 #include "cli/rescue/private.h"
 
 #include <stdlib.h>
@@ -40,9 +41,10 @@ static int by_block(const void *a, const void *b)
 /* All or nothing: what follows a bad page may depend on it. */
 static bool read_from(struct rescue *r, struct plan *p, struct bare *disk)
 {
+	const struct block_name name = {p->ino, BLOCK_LOG, p->shift};
 	const uint32_t bytes = intent_log_bytes(p->shift);
 
-	if (!bare_read(disk, (struct block_name){p->ino, BLOCK_LOG, p->shift}, 0, bytes / PAGE_BYTES, &r->pages))
+	if (!bare_read(disk, name, 0, bytes / PAGE_BYTES, &r->pages))
 		return false;
 	for (uint32_t at = 0; at < bytes; at += PAGE_BYTES)
 		if (!r->pages.present[at / PAGE_BYTES])

@@ -190,7 +190,7 @@ bool tenure_is_listed(const struct rescue *r, server_id_t id); /* the newest cat
 void layouts_find(struct rescue *r, struct plan *p); /* sets p->where, and judges the holdings */
 /* True if no disk that is missing can have a newer state of the block that was synced. NULL: of any block. */
 bool layouts_are_seen(const struct rescue *r, const struct plan *p, const uint64_t *block);
-bool layouts_are_all_seen(const struct rescue *r, const struct plan *p, uint64_t block); /* each replica of it */
+bool layouts_are_all_seen(const struct rescue *r, const struct plan *p, uint64_t block); /* each replica */
 /* Only for a file that has a layout. */
 enum belonging layouts_place(struct rescue *r, const struct plan *p, const struct holding *h, uint64_t block);
 /* True if all servers of one of its sites have it completely. *recorded: ... and have a record of it. */

@@ -28,7 +28,8 @@ static void repeat(const struct intent *i)
 
 	intent_put(&w, i);
 	intents_read(&again, (struct span){pages, bytes}, SHIFT);
-	CHECK(again.n == 1 && again.all->block == i->block && again.all->off == i->off && again.all->len == i->len);
+	CHECK(again.n == 1 && again.all->block == i->block);
+	CHECK(again.all->off == i->off && again.all->len == i->len);
 	CHECK(i->op == WRITE_ZERO || memcmp(again.all->data, i->data, i->len) == 0);
 	intents_free(&again);
 	mem_free(pages);
@@ -41,7 +42,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct intents found;
 
 	for (size_t k = 0; k < count; k++)
-		memcpy(pages + k * PAGE_BYTES, data + k * PIECE_BYTES, MIN(size - k * PIECE_BYTES, (size_t)PIECE_BYTES));
+		memcpy(pages + k * PAGE_BYTES, data + k * PIECE_BYTES,
+		       MIN(size - k * PIECE_BYTES, (size_t)PIECE_BYTES));
 	intents_read(&found, (struct span){pages, (uint32_t)(count * PAGE_BYTES)}, SHIFT);
 	check(&found, count * PAGE_BYTES);
 	for (size_t k = 0; k < found.n; k++)

@@ -38,7 +38,7 @@ nsec_t checkpoint_tick(struct store *s, nsec_t now); /* also makes it continue, 
 /* The value of `complete` from which all that is deleted by now is free, except for what reads still use.
  * The running checkpoint may have missed the last of it. */
 uint64_t checkpoint_frees_at(const struct store *s);
-/* True if the superblock says durably that the store may have intent logs. Otherwise checkpoints write that from
- * now on. */
+/* True if the superblock says durably that the store may have intent logs. Otherwise checkpoints write that
+ * from now on. */
 bool checkpoint_allows_logs(struct store *s);
 void checkpoint_fini(struct store *s);

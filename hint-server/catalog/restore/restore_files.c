@@ -197,8 +197,8 @@ static bool has_log(const struct restore_file *f)
 }
 
 /* It is listed without a home: if one site alone has its end, survey() has made that a quorum. The disks do not
- * say which site confirmed by it, so any replica that is not here may have had more. A server that does not know
- * the file may stand in for such a one. */
+ * say which site confirmed by it, so any replica that is not here may have had more. A server that does not
+ * know the file may stand in for such a one. */
 static unsigned list_log(struct restore *r, struct restore_file *f)
 {
 	struct catalog_log log = {.ino = f->i.ino, .group = f->i.ino};

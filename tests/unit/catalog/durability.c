@@ -70,7 +70,7 @@ static enum status take_over(uint64_t group, uint64_t ino, uint64_t epoch)
 	put_u64le(file, ino);
 	put_u64le(file + 8, epoch);
 	return apply(&(struct msg){.type = MSG_TYPE_op_takeover,
-	                           .op_takeover = {.group = group, .files = {file, sizeof(file)}, .wall = NOW}});
+	                           .op_takeover = {.group = group, .files = {file, sizeof(file)}}});
 }
 
 /* The first server's session ends, and it gets another. Returns the old one. */
@@ -149,7 +149,8 @@ Test(catalog_durability, setting_and_log_go_with_their_file)
 static bool rename_recalls(uint64_t new_dir, const char *new_name)
 {
 	const struct msg op = {.type = MSG_TYPE_op_rename, .op_rename = {
-		.session = w.b, .dir = vm, .name = text("disk"), .new_dir = new_dir, .new_name = text(new_name)}};
+		.session = w.b, .dir = vm, .name = text("disk"), .new_dir = new_dir,
+		.new_name = text(new_name)}};
 	struct catalog_touch touch[CATALOG_TOUCH_MAX];
 
 	for (unsigned n = catalog_touches(w.cat, &op, touch); n > 0; n--)
@@ -171,7 +172,8 @@ Test(catalog_durability, a_file_that_crosses_a_border_is_recalled)
 
 Test(catalog_durability, a_directory_crosses_no_border_unless_it_is_a_group)
 {
-	const uint64_t inner = make(w.a, vm, "inner", S_IFDIR), other = make(w.a, FILE_ROOT, "other", S_IFDIR);
+	const uint64_t inner = make(w.a, vm, "inner", S_IFDIR);
+	const uint64_t other = make(w.a, FILE_ROOT, "other", S_IFDIR);
 
 	cr_assert_eq(move(w.a, vm, "inner", FILE_ROOT, "inner", 0), STATUS_MOVED);
 	cr_assert_eq(move(w.a, FILE_ROOT, "other", vm, "other", 0), STATUS_MOVED);
@@ -263,7 +265,8 @@ Test(catalog_durability, a_takeover_needs_the_writers_end_and_is_used_once)
 	cr_assert_eq(take_over(outside, disk, epoch), STATUS_NOT_FOUND);
 	cr_assert_eq(take_over(vm, disk, epoch), STATUS_OK);
 	cr_assert(catalog_group(w.cat, vm, &g));
-	cr_assert(g.taken_index == w.index && g.taken_files == 1 && g.taken_site == inode_of(disk).fields.site0);
+	cr_assert(g.taken_index == w.index && g.taken_files == 1);
+	cr_assert_eq(g.taken_site, inode_of(disk).fields.site0);
 	cr_assert_eq(take_over(vm, disk, epoch), STATUS_NOT_FOUND);
 	cr_assert_eq(lease(w.b, disk, LEASE_EXCLUSIVE), STATUS_OK);
 	cr_assert(w.reply.m.r_lease.log && !w.reply.m.r_lease.home, "the log is still read");

@@ -57,7 +57,8 @@ static size_t read_pages(unsigned pages)
 
 static void expect_same(const struct intent *got, struct intent want)
 {
-	cr_assert(got->block == want.block && got->off == want.off && got->len == want.len && got->op == want.op);
+	cr_assert_eq(got->block, want.block);
+	cr_assert(got->off == want.off && got->len == want.len && got->op == want.op);
 	cr_assert(version_eq(got->prev, want.prev) && version_eq(got->version, want.version));
 	cr_assert(want.op == WRITE_ZERO || memcmp(got->data, want.data, want.len) == 0);
 }
@@ -66,8 +67,8 @@ static void expect_same(const struct intent *got, struct intent want)
 Test(intent_log, intents_come_back_wherever_a_page_ends)
 {
 	for (uint32_t len = PAGE_BYTES - 200; len <= PAGE_BYTES; len++) {
-		const struct intent all[] = {
-			write_of(1, len), {9, VERSION_NONE, {4, 2}, 0, 1 << SHIFT, WRITE_ZERO, NULL}, write_of(3, 1)};
+		const struct intent zeros = {9, VERSION_NONE, {4, 2}, 0, 1 << SHIFT, WRITE_ZERO, NULL};
+		const struct intent all[] = {write_of(1, len), zeros, write_of(3, 1)};
 
 		memset(ring, 0xff, sizeof(ring));
 		put(0, all, ARRAY_LEN(all));

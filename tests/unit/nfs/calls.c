@@ -25,7 +25,8 @@ static void on_done(struct nfs_call *c)
 	s->done = true;
 	if (!s->compound) {
 		s->res = c->res.nfs3;
-		if (c->rpc.prog == NFS3_PROGRAM && c->rpc.proc == NFS3_PROC_readdirplus && s->res.status == NFS3_OK) {
+		if (c->rpc.prog == NFS3_PROGRAM && c->rpc.proc == NFS3_PROC_readdirplus &&
+		    s->res.status == NFS3_OK) {
 			s->answer = mem_dup(s->res.readdirplus.entries.p, s->res.readdirplus.entries.len);
 			s->in = xdr_in(s->answer, s->res.readdirplus.entries.len);
 		}

@@ -282,7 +282,8 @@ static const struct sent *with_taken(uint32_t type, enum nfs3_proc proc, union n
 	uint8_t page[32];
 
 	for (unsigned i = 0; i < 10 && !s->done; i++) {
-		const struct asked *inode = find_asked(MSG_TYPE_q_inode), *list = find_asked(MSG_TYPE_q_readdir);
+		const struct asked *inode = find_asked(MSG_TYPE_q_inode);
+		const struct asked *list = find_asked(MSG_TYPE_q_readdir);
 		const bool of_root = inode && inode->m.q_inode.ino == FILE_ROOT;
 
 		w.generation = of_root ? 0 : 2;
@@ -305,8 +306,8 @@ static const struct sent *with_taken(uint32_t type, enum nfs3_proc proc, union n
 
 static struct nfs3_entry listed(uint32_t type)
 {
-	struct xdr_in in =
-		with_taken(type, NFS3_PROC_readdirplus, (union nfs3_args){.readdirplus = {.dir = root(), .count = 4096}})->in;
+	const union nfs3_args a = {.readdirplus = {.dir = root(), .count = 4096}};
+	struct xdr_in in = with_taken(type, NFS3_PROC_readdirplus, a)->in;
 	struct nfs3_entry e;
 
 	cr_assert(nfs3_get_entry(&in, &e, true));

@@ -93,13 +93,15 @@ static bool ends_by_the_home(const struct sent *s)
 
 Test(nfs_takeover, stable_writes_and_commits_return_from_the_home)
 {
+	const union nfs3_args commit = {.commit.file = handle(0)};
+
 	for (unsigned i = 0; i < 4; i++)
 		cr_assert(served(write3(handle(0), NFS3_FILE_SYNC))->done);
 	cr_assert(ends_by_the_home(write3(handle(0), NFS3_FILE_SYNC)));
 	cr_assert(ends_by_the_home(write3(handle(0), NFS3_DATA_SYNC)));
 	(void)write3(handle(0), NFS3_UNSTABLE);
 	settle();
-	cr_assert(ends_by_the_home(call_nfs(++number, NFS3_PROC_commit, &(union nfs3_args){.commit.file = handle(0)})));
+	cr_assert(ends_by_the_home(call_nfs(++number, NFS3_PROC_commit, &commit)));
 }
 
 /* A rescue or restore without the home would see no sign of the log. */
@@ -150,10 +152,15 @@ Test(nfs_takeover, a_write_that_waits_for_the_takeover_does_not_happen)
 
 /* --- version 4 --- */
 
+static struct sent *on_file(struct task task)
+{
+	return served(SEND(TASK(putfh, .fh = fh_of(INO)), task));
+}
+
 static struct nfs4_stateid opened4(uint32_t access, enum nfs4_claim_type claim)
 {
-	struct sent *s = served(SEND(TASK(putfh, .fh = fh_of(INO)),
-	                             TASK(open, .access = access, .owner = owner_named("a"), .claim = {.type = claim})));
+	struct sent *s = on_file((struct task)TASK(open, .access = access, .owner = owner_named("a"),
+	                                           .claim = {.type = claim}));
 
 	cr_assert_eq(s->status, NFS4_OK);
 	return result(s, 2).open.stateid;
@@ -161,12 +168,12 @@ static struct nfs4_stateid opened4(uint32_t access, enum nfs4_claim_type claim)
 
 static struct sent *read4(struct nfs4_stateid id)
 {
-	return served(SEND(TASK(putfh, .fh = fh_of(INO)), TASK(read, .stateid = id, .offset = PAGE_BYTES, .count = 1)));
+	return on_file((struct task)TASK(read, .stateid = id, .offset = PAGE_BYTES, .count = 1));
 }
 
 static struct sent *write4(struct nfs4_stateid id)
 {
-	return served(SEND(TASK(putfh, .fh = fh_of(INO)), TASK(write, .stateid = id, .data = {data, sizeof(data)})));
+	return on_file((struct task)TASK(write, .stateid = id, .data = {data, sizeof(data)}));
 }
 
 static void causes_it_and_goes_on(struct sent *(*first)(struct nfs4_stateid id))

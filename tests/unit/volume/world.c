@@ -324,7 +324,8 @@ static void answer_empty(const struct msg *m)
 			.file = w.ino, .epoch = m->seal.epoch, .seal = m->seal.epoch, .complete = true};
 	} else if (m->type == MSG_TYPE_close && w.recovers) {
 		r.type = MSG_TYPE_close_reply;
-		r.close_reply = (struct msg_close_reply){.file = w.ino, .epoch = m->close.epoch, .seal = m->close.epoch};
+		r.close_reply = (struct msg_close_reply){
+			.file = w.ino, .epoch = m->close.epoch, .seal = m->close.epoch};
 	} else {
 		return;
 	}
