@@ -53,7 +53,7 @@ static bool new_are_own(project_t p, struct span files)
 	/* --- administration, where struct admin_verb decides the rest; sessions --- */ \
 	S(admin, ITS_PROJECT) S(admin_reply, NO_FILE) S(report, NO_FILE) \
 	S(backup, NEVER) S(backup_reply, NEVER) \
-	S(heartbeat, NO_FILE) /* wait_ino is for administrators */ \
+	S(heartbeat, OWN(behind_group)) /* wait_ino is for administrators */ \
 	S(heartbeat_reply, NEVER) S(op_session, ITS_PROJECT) \
 	/* --- between hint servers --- */ \
 	S(raft, NEVER) S(term_check, NEVER) S(term_check_reply, NEVER) \
