@@ -118,6 +118,28 @@ static void find_servers(struct hint *h, const struct catalog_inode *i, unsigned
 	out->silent = t->looked_at - MIN(served_at, t->looked_at);
 }
 
+/* No recovery finds that out until somebody needs the file. */
+static bool home_is_new(struct hint *h, const struct catalog_inode *i, unsigned home, const server_id_t *server)
+{
+	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
+	const unsigned slot = (unsigned)__builtin_ctz(home);
+	bool all = server[0] && i->fields.state & INODE_STALE;
+	struct catalog_server s;
+	struct stale_map stale;
+
+	if (!all)
+		return false;
+	stale_init(&stale);
+	(void)catalog_stale(h->catalog, i->fields.ino, &stale);
+	for (unsigned k = 0; all && k < REPLICAS && server[k]; k++)
+		all = !sites_distinct(site) ? catalog_is_blank(h->catalog, i->fields.ino, &stale, server[k])
+		                            : (i->refill & home || stale_whole(&stale, slot)) &&
+		                                      catalog_server(h->catalog, server[k], &s) &&
+		                                      s.complete_from >= file_order(i->fields.ino);
+	stale_fini(&stale);
+	return all;
+}
+
 struct log_finding takeovers_find(struct hint *h, const struct catalog_log *log)
 {
 	const struct stuck_log *stuck = stuck_find(&h->leader->jobs.takeovers, log->ino);
@@ -136,6 +158,8 @@ struct log_finding takeovers_find(struct hint *h, const struct catalog_log *log)
 	found.writer = writer ? writer->id : 0;
 	if (stuck && stuck->epoch == log->epoch)
 		found.state = stuck->state;
+	else if (home_is_new(h, &i, log->home, found.server))
+		found.state = LOG_HOME_BLANK;
 	else if (found.silent > SERVES_WITHIN)
 		found.state = LOG_HOME_SILENT;
 	return found;
@@ -150,7 +174,8 @@ int takeovers_prepare(struct hint *h, uint64_t group, nsec_t silent, struct msg 
 	bool ending = false;
 	uint32_t len = 0;
 
-	while (len < GROUP_LOGS_MAX * TAKEOVER_FILE_BYTES && catalog_log_next(h->catalog, group, log.ino, &log)) {
+	while (len < GROUP_LOGS_MAX * TAKEOVER_FILE_BYTES &&
+	       catalog_log_next(h->catalog, group, log.ino, &log)) {
 		const struct log_finding found = takeovers_find(h, &log);
 
 		if (found.state < LOG_HOME_SILENT || found.silent < silent)
