@@ -52,19 +52,23 @@ char *durability_log_state(const json_t *log)
 
 	if (ctl_is(log, "state", "in-use"))
 		return mem_printf("access server %" PRIu64 " has its commits confirmed on %s in %s (%s)",
-		                  ctl_number(log, "writer"), disks == 1 ? "one disk" : "two disks", home, servers);
+		                  ctl_number(log, "writer"), disks == 1 ? "one disk" : "two disks", home,
+		                  servers);
 	if (ctl_is(log, "state", "taken-over"))
 		return mem_printf("taken over from %s; it is recovered when it is opened, or in the background",
 		                  home);
 	if (!ctl_is(log, "state", "waits"))
-		return mem_printf("its writer is gone; it is recovered with %s in %s, which loses nothing",
-		                  servers, home);
+		return mem_printf(
+			"its writer is gone, and its last commits may be only on %s in %s: reading it "
+			"recovers them",
+			servers, home);
 	if (ctl_is(log, "cause", "silent"))
-		return mem_printf("it waits for %s in %s, silent for %" PRIu64 " s: its last commits may be only "
-		                  "there", servers, home, ctl_number(log, "silent_ms") / 1000);
-	return mem_printf("it waits for a takeover: its last commits may have been only on %s in %s, where %s",
-	                  servers, home,
-	                  ctl_is(log, "cause", "new-disk") ? "the disk is new" : "its intent log has a bad page");
+		return mem_printf("it waits for %s in %s, silent for %" PRIu64
+		                  " s: its last commits may be only there",
+		                  servers, home, ctl_number(log, "silent_ms") / 1000);
+	return mem_printf(
+		"it waits for a takeover: its last commits may have been only on %s in %s, where %s", servers,
+		home, ctl_is(log, "cause", "new-disk") ? "the disk is new" : "its intent log has a bad page");
 }
 
 char *durability_choices(const json_t *group, const json_t *log)
@@ -73,7 +77,8 @@ char *durability_choices(const json_t *group, const json_t *log)
 	char timed[96] = "";
 
 	if (silent && ctl_number(group, "takeover_s"))
-		snprintf(timed, sizeof(timed), "; after %" PRIu64 " s of silence an open for writing does that too",
+		snprintf(timed, sizeof(timed),
+		         "; after %" PRIu64 " s of silence an open for writing does that too",
 		         ctl_number(group, "takeover_s"));
 	return mem_printf("%s%s%srun distcloud durability takeover PATH, which gives up at most the last %s of "
 	                  "commits%s", silent ? "bring " : "", silent ? home_servers(log) : "",
@@ -141,13 +146,13 @@ void durability_print_group(const json_t *group)
 {
 	const json_t *files = json_object_get(group, "files"), *file;
 	const uint64_t logs = ctl_number(group, "logs");
-	bool in_use = false;
+	bool all_in_use = true;
 	size_t i;
 
 	print_line("group:", mem_printf("%s", ctl_text(group, "path")));
 	print_line("durability:", durability_setting(group));
 	json_array_foreach(files, i, file) {
-		in_use |= ctl_is(file, "state", "in-use");
+		all_in_use &= ctl_is(file, "state", "in-use");
 		print_member(file, durability_log_state(file));
 	}
 	if (logs > i)
@@ -156,13 +161,15 @@ void durability_print_group(const json_t *group)
 		print_member(file, mem_printf("access server %" PRIu64 " writes it without an intent log%s",
 		                              ctl_number(file, "writer"),
 		                              *ctl_text(file, "obstacle") ? "" : " so far"));
-	if (in_use && ctl_number(group, "behind_ms"))
-		print_line("other sites:", mem_printf("%s behind", durability_span(ctl_number(group, "behind_ms"))));
-	else if (logs == 0 || (in_use && !ctl_number(group, "waiting") && !json_object_get(group, "unheard")))
+	if (ctl_number(group, "behind_ms"))
+		print_line("other sites:",
+		           mem_printf("%s behind", durability_span(ctl_number(group, "behind_ms"))));
+	else if (all_in_use && !json_object_get(group, "unheard"))
 		print_line("other sites:", mem_printf("they have every commit"));
-	else if (in_use && json_object_get(group, "unheard"))
-		print_line("other sites:", mem_printf("not known, since access server %" PRIu64 " does not answer",
-		                                      ctl_number(group, "unheard")));
+	else if (all_in_use)
+		print_line("other sites:",
+		           mem_printf("not known, since access server %" PRIu64 " does not answer",
+		                      ctl_number(group, "unheard")));
 	if (ctl_number(group, "waiting"))
 		print_line("to do:", durability_choices(group, json_array_get(files, 0)));
 	print_line("last takeover:", durability_last_takeover(group));
@@ -185,16 +192,21 @@ void durability_print_file(const json_t *group)
 
 void durability_print_status(const json_t *status)
 {
-	const json_t *d = json_object_get(status, "durability"), *group;
+	const json_t *d = json_object_get(status, "durability"), *group, *home;
 	const uint64_t groups = ctl_number(d, "groups"), logs = ctl_number(d, "logs");
+	uint64_t in_use = 0;
 	size_t i;
 
 	if (groups == 0 && logs == 0)
 		return;
 	printf("local:    %" PRIu64 " %s local durability, and %" PRIu64 " %s an intent log", groups,
 	       groups == 1 ? "group has" : "groups have", logs, logs == 1 ? "file" : "files");
-	if (logs > ctl_number(d, "waiting_files"))
+	json_array_foreach(json_object_get(d, "homes"), i, home)
+		in_use += ctl_number(home, "in_use");
+	if (in_use > 0)
 		printf("; the other sites are %s behind", durability_span(ctl_number(d, "behind_ms")));
+	if (logs > in_use + ctl_number(d, "waiting_files"))
+		printf("; %" PRIu64 " to recover", logs - in_use - ctl_number(d, "waiting_files"));
 	putchar('\n');
 	json_array_foreach(json_object_get(d, "waiting"), i, group)
 		printf("local:    %s waits for its home %s, or for a takeover\n", ctl_text(group, "path"),

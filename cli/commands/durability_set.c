@@ -77,21 +77,28 @@ static void say_stakes(FILE *out, const char *given, const json_t *plan)
 	        json_is_true(json_object_get(plan, "directory")) ? "below" : "of", ctl_shown(given));
 	fprintf(out, "- If that site is lost, a takeover gives up its last commits, %s of them at most, and "
 	        "leaves the files as a power cut could have.\n", durability_span(ctl_number(plan, "lag_ms")));
-	fprintf(out, "- A commit is at first on %s: losing that together with the writer costs as much as "
-	        "losing the site.\n", ctl_number(plan, "data_sites") == REPLICAS
-	                                      ? "one disk" : "one disk, or on two if the file has two replicas there");
-	say_sites(out, "- There is only one machine with data in ", json_object_get(plan, "one_machine"),
-	          ", so there its loss is enough.\n");
+	fprintf(out,
+	        "- A commit is at first on %s: losing that together with the writer costs as much as "
+	        "losing the site.\n",
+	        ctl_number(plan, "data_sites") == REPLICAS
+	                ? "one disk"
+	                : "one disk, or on two if the file has two replicas there");
+	say_sites(out, "- In ", json_object_get(plan, "one_machine"),
+	          " one machine has all the site's data, so losing that machine is losing the site.\n");
 	if (json_is_true(json_object_get(plan, "goes_on")))
-		fputs("- What a site writes while it goes on alone has no such bound: see distcloud policy show.\n",
+		fputs("- What a site writes while it goes on alone has no such bound: see distcloud policy "
+		      "show.\n",
 		      out);
 	if (takeover_s)
-		fprintf(out, "- The takeover happens by itself once the site has been silent for %" PRIu64 " s and a "
-		        "program opens a file for writing. A mere outage of that length, such as a reboot or a cut "
-		        "link, then loses those commits too.\n", takeover_s);
+		fprintf(out,
+		        "- The takeover happens by itself once the site has been silent for %" PRIu64
+		        " s and a program opens a file for writing. A mere outage of that length, such as a "
+		        "power cut or a broken link, then loses those commits too.\n",
+		        takeover_s);
 	else
-		fputs("- While the site is down, these guests cannot start elsewhere by themselves: they wait for it, "
-		      "or for distcloud durability takeover. --takeover 60s changes that.\n", out);
+		fputs("- While the site is down, these guests cannot start elsewhere by themselves: they wait "
+		      "for it, or for distcloud durability takeover. --takeover 60s changes that.\n",
+		      out);
 }
 
 /* --- when it gains nothing --- */
@@ -134,12 +141,14 @@ static void say_written(struct ctl *c, FILE *out, const json_t *written)
 
 static void say_gain(struct ctl *c, FILE *out, const json_t *plan)
 {
-	fputs("- A file that grows with each commit gains nothing. Raw images and preallocated logs gain most.\n",
+	fputs("- A file that grows with each commit gains nothing. Raw images and preallocated logs gain "
+	      "most.\n",
 	      out);
 	say_sites(out, "- Writers in ", json_object_get(plan, "no_replica"),
 	          " gain nothing, since no replica can be there.\n");
 	if (json_is_true(json_object_get(plan, "directory")))
-		fputs("- Files of one group that sync at once take turns, so give each guest its own group.\n", out);
+		fputs("- Files of one group that sync at once take turns, so give each guest its own group.\n",
+		      out);
 	say_written(c, out, json_object_get(plan, "written"));
 }
 
@@ -166,11 +175,12 @@ static char *waits_for(const json_t *group)
 	char *detail, *text;
 
 	if (ctl_is(log, "state", "in-use"))
-		return mem_printf("waiting until the last commits of %s are in another site, and access server %"
-		                  PRIu64 " gives its intent log up; distcloud status says more",
-		                  ctl_text(log, "path"), ctl_number(log, "writer"));
+		return mem_printf(
+			"waiting until the last commits of %s are in another site, and access server %" PRIu64
+			" gives its intent log up; distcloud status says more",
+			ctl_text(log, "path"), ctl_number(log, "writer"));
 	if (!ctl_is(log, "state", "waits"))
-		return mem_printf("waiting for the recovery of %s; opening it starts that at once",
+		return mem_printf("waiting for the recovery of %s, whose writer is gone: read it to start that",
 		                  ctl_text(log, "path"));
 	detail = durability_choices(group, log);
 	text = mem_printf("waiting for %s, whose last commits only %s may have: %s", ctl_text(log, "path"),
@@ -203,7 +213,8 @@ static enum ctl_exit wait_for_logs(struct ctl *c, const char *given, uint64_t in
 
 		code = group ? CTL_FAILED : CTL_OK;
 		if (ctl_is(group, "durability", "local"))
-			fprintf(stderr, "distcloud: %s: somebody has set it to local again\n", ctl_shown(given));
+			fprintf(stderr, "distcloud: %s: somebody has set it to local again\n",
+			        ctl_shown(given));
 		if (!ctl_is(group, "durability", "default"))
 			break;
 		text = asks >= QUIET_ASKS ? waits_for(group) : NULL;

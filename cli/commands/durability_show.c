@@ -57,7 +57,6 @@ static json_t *with_ino(const json_t *list, uint64_t ino)
 	return NULL;
 }
 
-/* The leader has the lag of a heartbeat, and only for one group of each server. */
 static void note_writer(json_t *group, uint64_t server, bool answers)
 {
 	const json_t *file;
@@ -76,8 +75,9 @@ static void take_file(json_t *group, uint64_t server, const json_t *told)
 	admin_put(group, "told_ms", MAX(ctl_number(group, "told_ms"), ctl_number(told, "behind_ms")));
 	if (!file && !json_is_true(json_object_get(told, "confirms")) && ctl_is(group, "durability", "local")) {
 		file = json_pack("{s:o, s:O, s:I}", "path",
-		                 *ctl_text(told, "path") ? json_string(ctl_text(told, "path"))
-		                                         : json_sprintf("inode %" PRIu64, ctl_number(told, "ino")),
+		                 *ctl_text(told, "path")
+		                         ? json_string(ctl_text(told, "path"))
+		                         : json_sprintf("inode %" PRIu64, ctl_number(told, "ino")),
 		                 "ino", json_object_get(told, "ino"), "writer", (json_int_t)server);
 		json_array_append_new(json_object_get(group, "unlogged"), file);
 	}
@@ -99,6 +99,7 @@ static void take_answer(struct ctl *c UNUSED, const json_t *server, json_t *answ
 			take_file(group, ctl_number(server, "id"), told);
 }
 
+/* The leader has the lag only as of a heartbeat, and for one group of each server. */
 static bool ask_writers(struct ctl *c, json_t *groups)
 {
 	json_t *status = ctl_get_status(c), *running, *o;

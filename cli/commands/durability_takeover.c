@@ -26,14 +26,16 @@ static void say_why_not(const char *given, const json_t *groups)
 
 	fprintf(stderr, "distcloud: %s: nothing is taken over, since ", ctl_shown(given));
 	if (in_use)
-		fprintf(stderr, "access server %" PRIu64 ", which writes %s, still has its session. If it has just "
-		        "died, repeat the command in some seconds\n", ctl_number(in_use, "writer"),
-		        ctl_text(in_use, "path"));
+		fprintf(stderr,
+		        "access server %" PRIu64 ", which writes %s, still has its session. If it has just "
+		        "died, repeat the command in some seconds\n",
+		        ctl_number(in_use, "writer"), ctl_text(in_use, "path"));
 	else if (left)
 		fprintf(stderr, "the home of %s answers: opening it recovers it without a loss\n",
 		        ctl_text(left, "path"));
 	else if (json_array_size(groups) > 0)
-		fputs("no file of it waits for its home. If one cannot be used, see distcloud why PATH\n", stderr);
+		fputs("no file of it waits for its home. If one cannot be used, see distcloud why PATH\n",
+		      stderr);
 	else
 		fputs("it has no local durability. If a file cannot be used, see distcloud why PATH\n", stderr);
 }
@@ -43,8 +45,8 @@ static void say_cost(FILE *out, const json_t *group)
 	const json_t *file;
 	size_t i, named = 0;
 
-	fprintf(out, "A takeover of %s gives up its last commits, %s of them at most:\n", ctl_text(group, "path"),
-	        durability_span(ctl_number(group, "bound_ms")));
+	fprintf(out, "A takeover of %s gives up its last commits, %s of them at most:\n",
+	        ctl_text(group, "path"), durability_span(ctl_number(group, "bound_ms")));
 	json_array_foreach(json_object_get(group, "files"), i, file) {
 		char *state = durability_log_state(file);
 
@@ -69,7 +71,8 @@ static bool consent(const struct ctl *c, const json_t *waiting)
 		may_return |= ctl_is(json_array_get(json_object_get(group, "files"), 0), "cause", "silent");
 	}
 	fprintf(out, "The files are then as a power cut could have left them.%s\n",
-	        may_return ? " Those commits stay lost if the home comes back; waiting for it loses nothing." : "");
+	        may_return ? " Those commits stay lost if the home comes back; waiting for it loses nothing."
+	                   : "");
 	return ctl_confirm(c);
 }
 
@@ -92,7 +95,8 @@ static uint64_t take_over(struct ctl *c, const json_t *group)
 	files = rc == 0 ? ctl_number(reply, "files") : 0;
 	if (files == 0 && (rc == 0 || rc == -EREMOTEIO))
 		fprintf(stderr, "distcloud: %s is not taken over: %s\n", ctl_text(group, "path"),
-		        rc ? ctl_text(reply, "error") : "its writer's session has not ended yet; repeat the command");
+		        rc ? ctl_text(reply, "error")
+		           : "its writer's session has not ended yet; repeat the command");
 	json_decref(reply);
 	json_decref(args);
 	return files;
@@ -111,11 +115,13 @@ static enum ctl_exit take_all(struct ctl *c, const json_t *waiting)
 			code = CTL_FAILED;
 			continue;
 		}
-		json_array_append_new(done, json_pack("{s:O, s:O, s:O, s:I}", "path", json_object_get(group, "path"),
-		                                      "ino", json_object_get(group, "ino"), "bound_ms",
-		                                      json_object_get(group, "bound_ms"), "files", (json_int_t)files));
+		json_array_append_new(
+			done, json_pack("{s:O, s:O, s:O, s:I}", "path", json_object_get(group, "path"), "ino",
+		                        json_object_get(group, "ino"), "bound_ms",
+		                        json_object_get(group, "bound_ms"), "files", (json_int_t)files));
 		if (!c->json)
-			printf("%s is taken over: its guest can start in another site\n", ctl_text(group, "path"));
+			printf("%s is taken over: its guest can start in another site\n",
+			       ctl_text(group, "path"));
 	}
 	if (c->json && ctl_print_json(o) != CTL_OK)
 		code = CTL_FAILED;

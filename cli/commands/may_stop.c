@@ -240,8 +240,10 @@ static bool is_needed_for_logs(const json_t *status, const json_t *stopped, char
 	const uint64_t n = ctl_logs_only_on(status, stopped, "unrecovered");
 
 	if (n > 0)
-		*why = mem_printf("it alone may have the last commits of %" PRIu64 " %s with local durability, whose "
-		                  "writer is gone: see distcloud durability show", n, n == 1 ? "file" : "files");
+		*why = mem_printf("it alone may have the last commits of %" PRIu64
+		                  " %s with local durability, whose writer is gone: "
+		                  "distcloud durability show says what to do",
+		                  n, n == 1 ? "file" : "files");
 	return n > 0;
 }
 

@@ -109,7 +109,8 @@ static void print_bad_pages(const json_t *status)
 			printf("bad page: and %zu others\n", json_array_size(pages) - i);
 			break;
 		}
-		printf("bad page: %s, inode %" PRIu64 ", ", *path ? path : "(no name known)", ctl_number(b, "ino"));
+		printf("bad page: %s, inode %" PRIu64 ", ", *path ? path : "(no name known)",
+		       ctl_number(b, "ino"));
 		if (ctl_number(b, "block") == BLOCK_LOG)
 			printf("intent log");
 		else

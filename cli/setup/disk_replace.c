@@ -128,10 +128,11 @@ static bool has_no_last_commits(struct disk_work *w)
 	if (n > 0 && ctl_has(&w->s->ctl, &option_accept_loss))
 		setup_say(w->s, "accepted: files with local durability will wait for a takeover");
 	else if (n > 0)
-		return setup_fail("nothing is changed, since only the old disk may have the last commits of %" PRIu64
-		                  " %s with local durability. Mount it again and start its server, which loses "
-		                  "nothing. If it is lost for good, run distcloud durability takeover PATH first",
-		                  n, n == 1 ? "file" : "files");
+		return setup_fail(
+			"nothing is changed, since only the old disk may have the last commits of %" PRIu64
+			" %s with local durability. Mount it again and start its server, which loses "
+			"nothing. If it is lost for good, run distcloud durability takeover PATH first",
+			n, n == 1 ? "file" : "files");
 	return true;
 }
 
@@ -225,8 +226,8 @@ static bool plan_in_place(struct disk_work *w)
 			"the new disk elsewhere, and run distcloud disk replace %s DIRECTORY. Or stop "
 			"distcloud@%s, mount the new disk in this place, and repeat the command",
 			dir, d->server.id, d->name, d->name);
-	if (!begun &&
-	    (!disk_may_format(d, "mount an empty disk there") || !has_no_last_commits(w) || !may_give_up_old(w)))
+	if (!begun && (!disk_may_format(d, "mount an empty disk there") || !has_no_last_commits(w) ||
+	               !may_give_up_old(w)))
 		return false;
 	setup_say(w->s, "%s %s the disk of core server %" PRIu32 ", the service distcloud@%s:", dir,
 	          begun ? "was formatted by an earlier run, and replaces" : "replaces", d->server.id, d->name);

@@ -153,10 +153,11 @@ static bool is_not_needed(const struct removal *r)
 	size_t i;
 
 	if (logs > 0)
-		return setup_fail("%s cannot be removed yet: it alone may have the last commits of %" PRIu64 " %s "
-		                  "with local durability. Give those up first with distcloud durability takeover "
-		                  "PATH; distcloud durability show names them",
-		                  machine_label(r->machine), logs, logs == 1 ? "file" : "files");
+		return setup_fail(
+			"%s cannot be removed yet: it alone may have the last commits of %" PRIu64 " %s "
+			"with local durability. Give those up first with distcloud durability takeover "
+			"PATH; distcloud durability show names the files",
+			machine_label(r->machine), logs, logs == 1 ? "file" : "files");
 	json_array_foreach(json_object_get(r->status, "problems"), i, p)
 		if (ctl_is(p, "code", "restore-needs-disk") &&
 		    ctl_entry(r->servers, (server_id_t)ctl_number(p, "server")))

@@ -210,8 +210,8 @@ static void add_summary(const struct summary *s, json_t *o)
 	admin_put(o, "margin", s->margin);
 	if (s->local_groups > 0)
 		json_object_set_new(o, "durability",
-		                    json_pack("{sIsIsI}", "groups", (json_int_t)s->local_groups, "waiting_files",
-		                              (json_int_t)s->local_waiting, "behind_ms",
+		                    json_pack("{sIsIsI}", "groups", (json_int_t)s->local_groups,
+		                              "waiting_files", (json_int_t)s->local_waiting, "behind_ms",
 		                              (json_int_t)s->local_behind_ms));
 	admin_put(o, "problem_count", s->problems);
 	admin_put(o, "problems_unlisted", s->listed.unlisted);

@@ -147,7 +147,8 @@ static void fill_summary(struct summary *s, const json_t *status)
 {
 	const json_t *files = json_object_get(status, "files"), *catalog = json_object_get(status, "catalog");
 	const json_t *problems = json_object_get(status, "problems");
-	const json_t *safety = json_object_get(status, "safety"), *local = json_object_get(status, "durability");
+	const json_t *safety = json_object_get(status, "safety");
+	const json_t *local = json_object_get(status, "durability");
 
 	*s = (struct summary){
 		.leader = number(status, "leader"), .term = number(status, "term"),

@@ -284,7 +284,8 @@ static void put_cluster(struct out *o)
 	single(o, "replicas_wanted", s->copies, "Replicas that a new file gets.");
 	single(o, "files_alone", s->files_alone, "Files with confirmed writes that only one site has.");
 	single(o, "local_groups", s->local_groups, "Files and directories with local durability.");
-	single(o, "local_waiting_files", s->local_waiting, "Files that wait for their home, or for a takeover.");
+	single(o, "local_waiting_files", s->local_waiting,
+	       "Files that wait for their home, or for a takeover.");
 	single(o, "files_growing", s->files_growing, "Files that are not yet as safe as new files.");
 	single(o, "link_verdict", s->verdict,
 	       "1 while one of two sites is stopped because their link was cut.");

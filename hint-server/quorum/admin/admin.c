@@ -212,8 +212,9 @@ static json_t *run_drain(void *ctx, const json_t *args, enum status *status)
 	text = drain ? safety_drain_costs(h, server, site) : NULL;
 	word = !drain ? DRAIN_UNDO : text ? DRAIN_CONFIRMED : DRAIN_SAFE;
 	if (text && !json_is_true(json_object_get(args, "confirm"))) {
-		o = admin_refuse_with(status, STATUS_NO_SPACE, mem_printf("too little would be left: %s. Add "
-		                      "core servers first, or repeat the command with --accept-less-safety", text));
+		o = admin_refuse_with(status, STATUS_NO_SPACE,
+		                      mem_printf("too little would be left: %s. Add core servers first, or "
+		                                 "repeat the command with --accept-less-safety", text));
 		mem_free(text);
 		return o;
 	}

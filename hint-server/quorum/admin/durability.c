@@ -38,10 +38,11 @@ static char *overlaps(struct hint *h, uint64_t ino)
 	char path[HEALTH_PATH_BYTES];
 	struct catalog_group g = {0};
 
-	if (catalog_group_of(h->catalog, ino, &g))
-		return g.ino == ino ? NULL
-		                    : mem_printf("it lies in the group %s, whose setting holds for all its files: "
-		                                 "change that one", health_path(h, g.ino, path));
+	if (catalog_group_of(h->catalog, ino, &g) && g.ino == ino)
+		return NULL;
+	if (g.ino)
+		return mem_printf("it lies in the group %s, whose setting holds for all its files: "
+		                  "change that one", health_path(h, g.ino, path));
 	while (catalog_group_next(h->catalog, g.ino, &g))
 		if (local_in_force(h, &g) && file_project(g.ino) == file_project(ino) &&
 		    local_lies_in(h, g.ino, ino))
@@ -55,7 +56,8 @@ static char *refusal(struct hint *h, const struct catalog_inode *i, uint64_t lag
 	char *why;
 
 	if (!S_ISREG(i->fields.mode) && !S_ISDIR(i->fields.mode))
-		return mem_printf("it is no regular file or directory; if it is a symbolic link, name its target");
+		return mem_printf(
+			"it is no regular file or directory; if it is a symbolic link, name its target");
 	if (lag_ms > GROUP_LAG_MS_MAX || takeover_s > UINT32_MAX)
 		return mem_printf("the lag or the time of the takeover is too long");
 	why = lag_ms ? wrong_shape(h, i->fields.ino) : NULL;
@@ -74,7 +76,7 @@ static bool has_access_server(struct hint *h, uint16_t site, uint64_t ino)
 	return false;
 }
 
-/* "one_machine": the sites that may store it, and have only one. "no_replica": those that may not, but write. */
+/* "one_machine": the sites that may store it, on only one. "no_replica": those that may not, but write. */
 static void add_shape(struct hint *h, json_t *o, uint64_t ino)
 {
 	const struct map *map = catalog_map(h->catalog);
@@ -82,7 +84,8 @@ static void add_shape(struct hint *h, json_t *o, uint64_t ino)
 	const struct map_server *machine[REPLICAS];
 
 	for (const struct map_site *s = map->site; s < map->site + map->sites; s++) {
-		const unsigned n = map_allows_site(map, ino, s->id) ? map_site_machines(map, s->id, machine) : 0;
+		const unsigned n =
+			map_allows_site(map, ino, s->id) ? map_site_machines(map, s->id, machine) : 0;
 
 		if (n == 1 || (n == 0 && has_access_server(h, s->id, ino)))
 			(void)json_array_append_new(n ? one : none, admin_text(s->name));

@@ -96,10 +96,11 @@ static void judge_logs(struct hint *h, json_t *status, json_t *o, project_t proj
 			continue;
 		(void)note_waiting(h, found.state == LOG_HOME_SILENT ? &away : &lost, &log);
 		if (note_waiting(h, &all, &log) && json_array_size(named) < GROUPS_NAMED_MAX)
-			(void)json_array_append_new(
-				named, json_pack("{s:o, s:I, s:o}", "path", admin_path(health_path(h, log.group, path)),
-				                 "ino", (json_int_t)log.group, "home",
-				                 admin_text(hint_site_name(h, log.site))));
+			(void)json_array_append_new(named,
+			                            json_pack("{s:o, s:I, s:o}", "path",
+			                                      admin_path(health_path(h, log.group, path)),
+			                                      "ino", (json_int_t)log.group, "home",
+			                                      admin_text(hint_site_name(h, log.site))));
 	}
 	judge_waiting(h, status, &away, PROBLEM_HOME_AWAY);
 	judge_waiting(h, status, &lost, PROBLEM_HOME_LOST);
@@ -177,8 +178,8 @@ const char *health_local_exception(struct hint *h, project_t project)
 
 	while (group_next(h, project, &g))
 		if (local_in_force(h, &g))
-			return ". Files with local durability are the exception: their last commits are only in "
-			       "the writer's site, often on one disk";
+			return ". Files with local durability are the exception: their last commits are only "
+			       "in the writer's site, often on one disk";
 	return "";
 }
 

@@ -38,8 +38,8 @@ void safety_judge_verdict(struct hint *h, json_t *status); /* the problem of a l
 char *drain_does_not_fit(struct hint *h, server_id_t server, uint16_t site);
 
 /* --- durability.c, durability_show.c --- */
-/* The verb "durability-set": {"path", "local": bool, "confirm": bool}, and "lag_ms" and "takeover_s" if they are
- * to change -> the setting, and "changed". Without "confirm" it changes nothing, and adds what is at stake. */
+/* The verb "durability-set": {"path", "local": bool, "confirm": bool}, and "lag_ms" and "takeover_s" if they
+ * are to change -> the setting, and "changed". Without "confirm" it only adds what is at stake. */
 json_t *durability_run_set(void *ctx, const json_t *args, enum status *status);
 /* "durability-takeover": {"ino": the group, "after": the "index" of its last takeover} -> {"files"}, or
  * {"again": true} while the writer's session is being ended. A repeated order does nothing. */
@@ -47,7 +47,7 @@ json_t *durability_run_takeover(void *ctx, const json_t *args, enum status *stat
 /* "durability-show": {"path", "after"}, both optional -> {"groups", "next": the next "after", if any} */
 json_t *durability_run_show(void *ctx, const json_t *args, enum status *status);
 void durability_add_file(struct hint *h, json_t *o, uint64_t ino); /* "group" with its "log", if it has them */
-struct catalog_group local_group(struct hint *h, uint64_t ino); /* also one that is deleted, and has logs left */
+struct catalog_group local_group(struct hint *h, uint64_t ino); /* also a deleted one that has logs left */
 bool local_in_force(struct hint *h, const struct catalog_group *g); /* it has the setting, or logs */
 bool local_lies_in(struct hint *h, uint64_t ino, uint64_t top); /* or is that inode */
 const struct sess *local_writer(struct hint *h, const struct catalog_log *log); /* NULL: it holds it no more */

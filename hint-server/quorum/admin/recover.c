@@ -228,7 +228,8 @@ static const char *refusal_with_log(struct hint *h, uint64_t ino, const char *wh
 	if (!why || !catalog_log(h->catalog, ino, &log) || takeovers_find(h, &log).state < LOG_HOME_SILENT ||
 	    (why != two_are_whole && why != all_in_reach))
 		return why;
-	return "only its last commits are missing, and --accept-loss is not for those: a takeover gives up less";
+	return "only its last commits are missing, and --accept-loss is not for those: a takeover gives up "
+	       "less";
 }
 
 json_t *hint_recover_json(struct hint *h, uint64_t ino, bool accept, const char **why)
