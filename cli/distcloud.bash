@@ -10,7 +10,8 @@ _distcloud() {
 	done
 	case "$command,$last" in
 	*,-c | *,--config | check\ ,* | format\ ,* | why\ ,* | rescue\ * | catalog\ save\ ,* | catalog\ verify\ ,* |\
-		catalog\ restore\ ,* | file\ show\ ,* | file\ recover\ ,* | drill\ run\ ,* | drill\ check\ ,*)
+		catalog\ restore\ ,* | file\ show\ ,* | file\ recover\ ,* | drill\ run\ ,* | drill\ check\ ,* |\
+		durability\ set\ ,* | durability\ show\ ,* | durability\ takeover\ ,*)
 		mapfile -t COMPREPLY < <(compgen -f -- "$word")
 		return
 		;;
@@ -20,6 +21,7 @@ _distcloud() {
 			return
 		fi
 		;;
+	durability\ set\ *,*) words="local default" ;;
 	drill\ ,*) words=$(distcloud drill --help | sed -n 's/.* distcloud drill \([a-z]*\) .*/\1/p') ;;
 	*) words=$(distcloud --help | sed -n "s/^  $command\([a-z-]*\) .*/\1/p") ;;
 	esac
