@@ -1,0 +1,82 @@
+#!/usr/bin/env python3
+"""A writer with local durability fails with its disk, and later with its machine. disk replace and machine remove ask for
+the takeover first. A project's member sets, sees and takes over only its own groups.
+
+usage: lost_home.py BINDIR DIRECTORY
+"""
+
+import sys
+
+import lab_paths  # noqa: F401
+import cities as world
+from cities import expect, tokens_in
+from cluster import wait_for
+from daily import stop
+from join import FOURTH, SITES
+
+FAILED = (2,)
+COMMITS = "while dd if=/dev/urandom of={} bs=4k count=1 conv=fsync,notrunc status=none; do sleep 0.1; done"
+
+
+def wait_for_state(host, path, state):
+    wait_for(f"{path} to be {state}", lambda: [state] == [
+        f["state"] for g in host.json(f"durability show {path}").get("groups", []) for f in g["files"]], 60, 0.3)
+
+
+def commit(host, directory):
+    host.run(f"({COMMITS.format(f'/datastore{directory}/disk')}) >/dev/null 2>&1 &")
+    wait_for_state(host, directory, "in-use")
+
+
+def member_keeps_to_its_own(first, member):
+    first.run("distcloud durability set --yes /other local")
+    member.says("distcloud durability set --yes /datastore/vm local", "is now local")
+    expect([g["path"] for g in member.json("durability show")["groups"]] == ["/geo/vm"], "the member sees another group")
+    member.says("distcloud status", "1 group has local durability", "are the exception", well=(0, 1))
+    for command in ("set /other default", "show /other", "takeover --yes /other", "set --yes / local"):
+        member.says(f"distcloud durability {command}", "no such file", well=FAILED)
+
+
+def disk_is_lost(first, home):
+    commit(home, "/other")
+    wait_for("ok-to-stop to name the log", lambda: "will commit more slowly" in
+             first.run("distcloud server ok-to-stop 21", (0, 1)), 60, 0.3)
+    stop(home, "access")
+    stop(home, "core")
+    wait_for_state(first, "/other", "waits")
+    home.run("find /srv/distcloud -mindepth 1 -delete")
+    home.says("distcloud disk replace --yes 21", "run distcloud durability takeover", well=FAILED)
+    first.run("distcloud durability takeover --yes /other; cat /datastore/other/disk >/dev/null")
+    home.says("distcloud disk replace --yes 21", "has its data again")
+
+
+def machine_is_lost(cities, first, home, member):
+    commit(home, "/geo/vm")
+    cities.destroy(home)
+    wait_for_state(member, "/datastore/vm", "waits")
+    member.says("distcloud status", "/geo/vm waits for its home", well=(1,))
+    first.says(f"distcloud machine remove --yes --accept-less-safety {home.name}", "durability takeover", well=FAILED)
+    member.says("distcloud durability takeover --yes /datastore", "/geo/vm is taken over")
+    member.run("cat /datastore/vm/disk >/dev/null")
+    wait_for("the member's incident", lambda: "were taken over" in member.run("distcloud incidents"), 60, 0.3)
+    expect("/other" not in member.run("distcloud incidents; distcloud status", (0, 1)), "the member learns of /other")
+    first.says(f"distcloud machine remove --yes --accept-less-safety {home.name}", "is removed")
+
+
+def story(cities):
+    first, second, third = (cities.installed(f"st{n}", address) for n, address in enumerate(SITES.values(), 1))
+    member, sites = cities.installed("guest", FOURTH), list(SITES)
+    tokens = tokens_in(first.run(f"distcloud bootstrap --site {sites[0]}"))
+    first.says("distcloud durability set --yes / local", "only one copy", well=FAILED)
+    for host, token, site in zip((second, third), tokens, sites[1:]):
+        host.run(f"distcloud join {token} --site {site}")
+    first.healthy(9)
+    first.run("distcloud project create geo; mkdir /datastore/geo/vm /datastore/other; sync /datastore")
+    member.run(f"distcloud join {first.invite('--project geo')} --site {sites[0]}")
+    member_keeps_to_its_own(first, member)
+    disk_is_lost(first, second)
+    machine_is_lost(cities, first, third, member)
+
+
+if __name__ == "__main__":
+    sys.exit(world.main(story))
