@@ -93,6 +93,33 @@ enum volume_bug {
 	VOLUME_BUG_GRANT_FORGOTTEN,  /* P8: a lease that the predecessor had asked for is ignored */
 	VOLUME_BUG_SUCCESSOR_WAITS,  /* P10: all requests wait until the kernel's attributes have expired */
 	VOLUME_BUG_ASKS_SELDOM,      /* P6: after one refusal, a room asks to go on alone only seconds later */
+	VOLUME_BUG_NO_GATE,          /* L1: a write does not wait for its file's log */
+	VOLUME_BUG_GATE_OWN,         /* L1: ... or for that of another file of its group */
+	VOLUME_BUG_TWO_LOGS,         /* L1: two files of a group have unflushed log records */
+	VOLUME_BUG_LOGS_GROWTH,      /* P14: the log confirms a write whose size is not flushed */
+	VOLUME_BUG_HOME_UNMET,       /* L2: a recovery does without the home */
+	VOLUME_BUG_LOGS_UNLISTED,    /* L2: the log confirms before the catalog lists it */
+	VOLUME_BUG_REPLAYS_ANY,      /* L3: an intent is written again whatever its block has */
+	VOLUME_BUG_MERGES_LOGGED,    /* L3: a write is merged into a record that is logged */
+	VOLUME_BUG_RENUMBERS,        /* L4: intents get new versions */
+	VOLUME_BUG_RING_OVERRUN,     /* L4: a log record is overwritten before what it repeats is flushed */
+	VOLUME_BUG_LOG_FREED_EARLY,  /* L4: ... or the log is freed */
+	VOLUME_BUG_LOG_FREED_PARTLY, /* L4: ... or while a block waits */
+	VOLUME_BUG_ENTRIES_STAY,     /* L5: entries stay in the ledger after their flush has returned */
+	VOLUME_BUG_HEIR_UNGATED,     /* L5: a successor replays entries before the group's logs are recovered */
+	VOLUME_BUG_LOG_UNOWED,       /* L6: handles go on although log records were dropped */
+	VOLUME_BUG_GATE_FORGIVES,    /* L6: what waits for dropped log records goes on */
+	VOLUME_BUG_GROUP_GOES_ON,    /* L6: ... or the other writers of their group do */
+	VOLUME_BUG_HEIR_GOES_ON,     /* L6: a successor's handles outlive a takeover */
+	VOLUME_BUG_LOG_PASSED_OVER,  /* L7: an unreadable log that only the home has counts as unconfirmed */
+	VOLUME_BUG_BLANK_HOME,       /* L7: a new disk stands for the home */
+	VOLUME_BUG_HOME_PROVEN,      /* L7: ... or counts while no replica has what the old one confirmed */
+	VOLUME_BUG_NAMES_UNGATED,    /* L9: a change of names does not wait at the gate */
+	VOLUME_BUG_TOLD_CONFIRMED,   /* L10: other sites are told what only the home has */
+	VOLUME_BUG_LOG_IS_DATA,      /* L11: a recovery cuts the log off, as data beyond the size */
+	VOLUME_BUG_DEAD_HOME,        /* L12: a log stays listed although its home is down */
+	VOLUME_BUG_NO_LAG,           /* P14: the log confirms however far the other sites are behind */
+	VOLUME_BUG_NO_WINDOW,        /* P14: ... and however little the links carry */
 	VOLUME_POISON,               /* for the test of crash loops: a write of "poison" fails a CHECK */
 };
 

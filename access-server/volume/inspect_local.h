@@ -7,7 +7,7 @@ struct vol_local_file {
 	uint64_t ino, group;
 	bool confirms;                /* its intent log is in use */
 	unsigned home_replicas;       /* ... and confirms on so many disks */
-	nsec_t behind;                /* the age of its oldest commit that no other site has; 0: there is none */
+	nsec_t behind;                /* the age of its oldest commit that no other site has; 0: none */
 	enum local_obstacle obstacle; /* what last kept a flush from the log */
 };
 

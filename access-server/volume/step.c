@@ -97,6 +97,8 @@ static void file_step(struct file *f, unsigned outcomes)
 	CHECK(!f->engine.idle);
 	if (outcomes)
 		act_on(f, outcomes);
+	if (gate_fails_writers(f))
+		lease_act_on(f, OUTCOME_BEHIND_LOSS);
 	local_confirm(f);
 	entries_leave(f);
 	if (f->io.asks_n > 0) /* other sites are about to be told */

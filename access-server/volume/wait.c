@@ -201,7 +201,8 @@ static enum wait_reason for_home(struct file *f, struct wait_culprits *c)
 
 	for (unsigned i = 0; c && i < REPLICAS && file_place(f, BLOCK_LOG, server); i++)
 		if (f->recovery.log_home >> i & 1)
-			blame_core(c, f->v, server[i], f->recovery.log_waits == LOG_WAITS_BLANK ? "blank" : "pending");
+			blame_core(c, f->v, server[i],
+			           f->recovery.log_waits == LOG_WAITS_BLANK ? "blank" : "pending");
 	return WAIT_HOME;
 }
 

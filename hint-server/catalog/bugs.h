@@ -46,4 +46,7 @@ enum catalog_bug {
 	CATALOG_BUG_ABSENT_CLEAN,     /* A19: files stay clean although a server of theirs is absent */
 	CATALOG_BUG_NOTES_UNREAD,     /* A19: the name in the attribute record is not used */
 	CATALOG_BUG_PROJECT_FORGOTTEN, /* A19: a project that is younger than the copy is not made again */
+	CATALOG_BUG_GROUP_UNFENCED,   /* L6: the old writer goes on after a takeover */
+	CATALOG_BUG_CONSENT_STAYS,    /* L8: a takeover holds for logs that are listed after it */
+	CATALOG_BUG_ANY_LOG_EPOCH,    /* L8: ... or were listed while its entry was under way */
 };

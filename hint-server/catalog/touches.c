@@ -176,7 +176,8 @@ static void touch_group(struct touches *t, uint64_t ino, uint64_t dir)
 {
 	struct inode i;
 
-	if (t->c->settings && inode_load(t->c, ino, &i) && inode_is(&i, S_IFREG) && group_changes(t->c, &i, dir))
+	if (t->c->settings && inode_load(t->c, ino, &i) && inode_is(&i, S_IFREG) &&
+	    group_changes(t->c, &i, dir))
 		touch_data(t, ino, RECALL_META | RECALL_DATA, t->mine);
 }
 

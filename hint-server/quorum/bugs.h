@@ -64,4 +64,7 @@ enum hint_bug {
 	HINT_BUG_ANY_PROJECT,         /* J1: a member may name files of other projects */
 	HINT_BUG_MEMBERS_STAY,        /* a dead member of a removed project keeps its session */
 	HINT_BUG_WHOLE_LIMIT,         /* each access server gets all of a project's limit */
+	HINT_BUG_READER_TAKES_OVER,   /* L8: a read causes a timed takeover */
+	HINT_BUG_OUTAGE_COUNTS,       /* P14: its time runs while no majority serves */
+	HINT_BUG_OUTVOTED_SERVES,     /* P14: ... or does not while the home has lost the verdict */
 };

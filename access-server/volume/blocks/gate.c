@@ -31,11 +31,21 @@ void groups_new_session(struct volume *v)
 	doubt_all(v);
 }
 
+/* The setting may end while a gate is still shut, if that waits for a recovery or a reclaim. */
+static bool is_of(const struct file_gate *l, uint64_t group)
+{
+	return group && (l->group == group || l->former == group);
+}
+
 static bool applies(const struct log_gate *g, const struct file *f)
 {
-	if (g->f == f || !group_known(f))
+	if (g->f == f)
+		return !PLANTED(VOLUME_BUG_NO_GATE);
+	if (PLANTED(VOLUME_BUG_GATE_OWN))
+		return false;
+	if (!group_known(f))
 		return true;
-	return f->blocks.log.group && (!g->known || g->group == f->blocks.log.group);
+	return g->known ? is_of(&f->blocks.log, g->group) : f->blocks.log.group != 0;
 }
 
 static void wake_behind(struct volume *v, const struct log_gate *g)
@@ -60,9 +70,13 @@ void group_told(struct file *f, uint32_t settings, uint64_t group, uint32_t lag_
 	}
 	if (settings < all->settings)
 		return;
+	if (l->group && l->group != group)
+		l->former = l->group;
 	l->group = group;
 	l->lag_ms = lag_ms;
 	l->era = all->era;
+	if (l->held)
+		file_wake(f);
 }
 
 void group_as_of(struct file *f, const struct file *dir)
@@ -73,6 +87,8 @@ void group_as_of(struct file *f, const struct file *dir)
 
 void group_forget(struct file *f)
 {
+	if (!f->blocks.log.held && !handles_write(f))
+		f->blocks.log.group = f->blocks.log.former = 0;
 	f->blocks.log.era = 0;
 	f->blocks.log.doubts++;
 }
@@ -120,7 +136,8 @@ bool gate_of_another(const struct file *f)
 	const struct file *keeper = gate_keeper(f);
 	const struct record *oldest = f->blocks.log.held;
 
-	return (keeper && keeper != f) || (oldest && gate_state(f, oldest->ticket) == GATE_DROPPED);
+	return (keeper && keeper != f && !PLANTED(VOLUME_BUG_TWO_LOGS)) ||
+	       (oldest && gate_state(f, oldest->ticket) == GATE_DROPPED);
 }
 
 void gate_hold(struct record *r)
@@ -179,7 +196,8 @@ static void gate_new(struct file *f, uint64_t ticket, bool known)
 
 void gate_inherit(struct file *f)
 {
-	gate_new(f, TICKET_INHERITED, false);
+	if (!PLANTED(VOLUME_BUG_HEIR_UNGATED))
+		gate_new(f, TICKET_INHERITED, false);
 }
 
 void gate_logged(struct record *log)
@@ -218,14 +236,41 @@ void gate_flushed(const struct record *log)
 	}
 }
 
+/* Their guest does not know yet that it has lost commits, and could write what depends on them. */
+static void warn_writers(const struct file *lost, uint64_t group)
+{
+	struct file *f;
+
+	FILES_ACTIVE(lost->v, f)
+		if (f != lost && handles_write(f) && (!group_known(f) || is_of(&f->blocks.log, group))) {
+			f->blocks.log.lost_group = group;
+			file_wake(f);
+		}
+}
+
+/* An exclusive lease has told the file's group, and no write comes before that. */
+bool gate_fails_writers(struct file *f)
+{
+	struct file_gate *l = &f->blocks.log;
+	const bool fails = is_of(l, l->lost_group) && handles_write(f);
+
+	if (l->lost_group && handles_write(f) &&
+	    (f->lease.mode != LEASE_EXCLUSIVE || f->lease.phase == PHASE_RECLAIM))
+		return false;
+	l->lost_group = 0;
+	return fails && !PLANTED(VOLUME_BUG_GROUP_GOES_ON);
+}
+
 void gate_drop(struct file *f)
 {
 	struct log_gate *g = f->blocks.log.own;
 
-	if (!g || !g->known) { /* nobody can tell which files depend on it */
+	/* Without its group nobody can tell which files depend on it. */
+	if (!g || !g->known || PLANTED(VOLUME_BUG_GATE_FORGIVES)) {
 		gate_open(f);
 		return;
 	}
+	warn_writers(f, g->group);
 	g->f = NULL;
 	g->last = f->v->blocks.gates.ticket++;
 	f->blocks.log.own = NULL;

@@ -1,9 +1,10 @@
 /* The gate of local durability (trap L1): a record that is made after a log record goes to no replica before
  * that log record is flushed. So no site has a write without those that were confirmed before it.
  *
- * A file has a gate while it has log records that are not flushed. The gate holds back all files of its group on
- * this server, and those whose group is not known for certain. *Tickets* order log records and other records
- * across files. If log records are dropped, their gate stays shut for what was made behind it (trap L6). */
+ * A file has a gate while it has log records that are not flushed. The gate holds back all files of its group
+ * on this server, and those whose group is not known for certain. *Tickets* order log records and other records
+ * across files. If log records are dropped, their gate stays shut for what was made behind it, and all
+ * handles fail that the group has open for writing here (trap L6). */
 #pragma once
 
 #include "access-server/volume/engine/engine.h"
@@ -24,12 +25,14 @@ struct file_gate {
 	uint64_t group;       /* as in DURABILITY_FIELDS, */
 	uint32_t lag_ms;
 	uint32_t era;         /* ... if this is vol_gates.era */
+	uint64_t former;      /* its group before that one, whose gates still hold it back */
 	uint32_t doubts;      /* counts group_forget(): an answer from before it may be wrong */
 	struct log_gate *own; /* NULL: all its log records are flushed */
 	uint64_t flushed;     /* the newest log record that is */
 	uint64_t confirmed;   /* a recovery with the home finds all data up to this record */
 	bool dropped;         /* records were dropped that the log has: only a recovery may free it */
-	struct record *held;  /* records that wait at a gate, oldest first; then the file is in vol_gates.holding */
+	uint64_t lost_group;  /* log records of that group were dropped while this file was open for writing */
+	struct record *held;  /* at a gate, oldest first; then the file is in vol_gates.holding */
 	struct file *prev, *next;
 };
 
@@ -59,9 +62,10 @@ bool gate_of_another(const struct file *f);   /* ... for the log of another file
 const struct file *gate_keeper(const struct file *f); /* whose log a new record would wait for; may be NULL */
 void gate_step(struct file *f);               /* sends the records that may pass */
 void gate_confirm(struct file *f, uint64_t n);
-bool file_confirmed(const struct file *f, uint64_t n); /* all data up to n is flushed, or is in the home's log */
+bool file_confirmed(const struct file *f, uint64_t n); /* all up to n is flushed, or in the home's log */
 void gate_inherit(struct file *f); /* the predecessor had log records that were not flushed */
 void gate_open(struct file *f);    /* its log is flushed, or nobody needs it */
 void gate_drop(struct file *f);    /* ... or may never be */
-void gates_tidy(struct volume *v); /* no request waits at a gate: frees the dropped ones that hold nothing back */
+bool gate_fails_writers(struct file *f); /* true once after that, for the other files of its group */
+void gates_tidy(struct volume *v); /* no request waits at one: frees the dropped ones that hold nothing back */
 void gates_fini(struct volume *v);

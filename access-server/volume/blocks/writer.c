@@ -68,7 +68,8 @@ static bool merge(struct block *b, uint32_t off, uint32_t len, struct slice data
 
 	if (!open || r->op != WRITE_DATA || r->gate || off < r->off || off > r->off + r->len)
 		return false;
-	if (r->logged || r->ticket != ticket || !record_intact(r, off, off + len))
+	if (((r->logged || r->ticket != ticket) && !PLANTED(VOLUME_BUG_MERGES_LOGGED)) ||
+	    !record_intact(r, off, off + len))
 		return false;
 	total = MAX(r->len, off + len - r->off);
 	both = total > COALESCE_RECORD ? NULL : iobuf_new(total);
@@ -362,7 +363,8 @@ void writer_peer_up(struct volume *v, server_id_t peer)
 
 struct version block_ungated(const struct block *b)
 {
-	for (const struct record *r = b->f->blocks.gate || b->f->blocks.log.held ? b->records : NULL; r; r = r->next)
+	for (const struct record *r = b->f->blocks.gate || b->f->blocks.log.held ? b->records : NULL; r;
+	     r = r->next)
 		if (gated(r))
 			return r->before;
 	return b->version;

@@ -205,8 +205,8 @@ static void on_reply(struct block *b, unsigned i, const struct msg *m)
 		block_settle(b);
 }
 
-/* A record from the intent log keeps its version. What a server said of that before this epoch's seal may not be
- * true any more. */
+/* A record from the intent log keeps its version. What a server said of that before this epoch's seal may not
+ * be true any more. */
 static bool of_this_epoch(const struct block *b, const struct msg_write_reply *r)
 {
 	const uint64_t epoch = b->f->lease.epoch;

@@ -143,7 +143,8 @@ void holder_attr_progress(struct file *f)
 		struct holder_ask *a = &f->io.asks[i];
 
 		if (ask_taken(f, a) &&
-		    (file_flushed(f, a->n) || PLANTED(VOLUME_BUG_TOLD_UNSYNCED)))
+		    (file_flushed(f, a->n) || PLANTED(VOLUME_BUG_TOLD_UNSYNCED) ||
+		     (PLANTED(VOLUME_BUG_TOLD_CONFIRMED) && file_confirmed(f, a->n))))
 			holder_reply(f, a);
 		else
 			f->io.asks[left++] = *a;

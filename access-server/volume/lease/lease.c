@@ -146,7 +146,8 @@ static void begin_recovery(struct file *f, const struct msg_r_lease *r)
 {
 	lag_set_unclean(f, true);
 	recovery_ordered(f, r);
-	if (f->blocks.log.own && r->log && (!r->home || r->recover == RECOVER_ACCEPT))
+	if (f->blocks.log.own && r->log && (!r->home || r->recover == RECOVER_ACCEPT) &&
+	    !PLANTED(VOLUME_BUG_HEIR_GOES_ON))
 		resume_taken_over(f);
 	lease_move(f, PHASE_RECOVER, LEASE_NONE);
 	f->lease.asked = r->granted;

@@ -35,7 +35,7 @@ bool reclaim_sealed(struct file *f);
 
 bool resume_may_ask(const struct file *f);
 void resume_step(struct file *f);
-void resume_taken_over(struct file *f); /* its intent log was not flushed, and the grant does without the home */
+void resume_taken_over(struct file *f); /* its log was not flushed, and the grant does without the home */
 void replay_prepare(struct file *f); /* it was recovered just now */
 void replay_stop(struct file *f);
 

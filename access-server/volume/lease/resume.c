@@ -135,7 +135,8 @@ static void replay_ends(struct file *f)
 	const struct row_file was = *f->ledger.row;
 
 	if (was.sized)
-		attr_restore_times(f, &(struct sizes){0, was.atime, was.mtime, was.ctime}, was.times_set & ROW_TIMES_SET);
+		attr_restore_times(f, &(struct sizes){0, was.atime, was.mtime, was.ctime},
+		                   was.times_set & ROW_TIMES_SET);
 	file_inherited_no_more(f);
 	file_wake(f);
 }

@@ -143,7 +143,8 @@ static void entry_free(struct file *f, struct entry *e)
 
 static bool is_durable(const struct file *f, const struct entry *e)
 {
-	return e && e->n != NOT_KNOWN && file_confirmed(f, e->n);
+	return e && e->n != NOT_KNOWN &&
+	       (PLANTED(VOLUME_BUG_ENTRIES_STAY) ? file_flushed(f, e->n) : file_confirmed(f, e->n));
 }
 
 void entries_leave(struct file *f)

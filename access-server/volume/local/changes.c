@@ -1,5 +1,6 @@
-/* Changes of names, modes and extended attributes go to the catalog, which outlives the home. So they wait at the
- * gate too (trap L9): a database removes a log segment once the checkpoint that replaces it is confirmed. */
+/* Changes of names, modes and extended attributes go to the catalog, which outlives the home. So they wait at
+ * the gate too (trap L9): a database removes a log segment once the checkpoint that replaces it is
+ * confirmed. */
 #include "access-server/volume/state.h"
 
 static bool changes_catalog(const struct vol_req *req)
@@ -47,7 +48,8 @@ bool local_holds_back(struct volume *v, struct vol_req *req)
 {
 	struct req_state *s = rs(req);
 
-	if (!v->blocks.gates.all || s->flags & REQ_GATED || !changes_catalog(req))
+	if (!v->blocks.gates.all || s->flags & REQ_GATED || !changes_catalog(req) ||
+	    PLANTED(VOLUME_BUG_NAMES_UNGATED))
 		return false;
 	s->flags |= REQ_GATED;
 	s->n = req->flags & VOL_F_RESUBMITTED ? TICKET_INHERITED : v->blocks.gates.ticket;

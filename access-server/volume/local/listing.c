@@ -42,7 +42,7 @@ static void listing_answered(struct file *f, const struct msg_r_durability *r)
 	struct file_local *l = &f->local;
 	const bool ok = r && r->status == STATUS_OK;
 
-	if (l->phase == LOG_FREED && ok) {
+	if (l->phase == LOG_FREED && ok && !r->log) { /* a release may have overtaken the listing */
 		l->phase = LOG_OFF;
 	} else if (l->phase == LOG_ASKED && ok) {
 		l->phase = LOG_ON;
@@ -89,7 +89,8 @@ static void ask(struct file *f, const struct msg *m)
 {
 	struct local_call *c = mem_new(sizeof(*c));
 
-	*c = (struct local_call){.call.done = on_answer, .f = f, .type = m->type, .doubts = f->blocks.log.doubts};
+	*c = (struct local_call){.call.done = on_answer, .f = f, .type = m->type,
+	                         .doubts = f->blocks.log.doubts};
 	f->local.call = c;
 	file_op_begins(f);
 	session_call(f->v->session, &c->call, m);
@@ -134,7 +135,7 @@ void local_recovered(struct file *f)
 		gate_open(f); /* the log is closed on a quorum */
 	if (!f->recovery.log)
 		return;
-	f->local.phase = f->recovery.partial ? LOG_KEPT : LOG_DRAINING;
+	f->local.phase = f->recovery.partial && !PLANTED(VOLUME_BUG_LOG_FREED_PARTLY) ? LOG_KEPT : LOG_DRAINING;
 	f->local.newest = f->blocks.n;
 }
 
@@ -186,7 +187,8 @@ static void begin(struct file *f)
 	l->obstacle = (uint8_t)home_obstacle(f, home);
 	if (l->obstacle != LOCAL_NONE)
 		return;
-	l->phase = LOG_ASKED;
+	l->phase = PLANTED(VOLUME_BUG_LOGS_UNLISTED) ? LOG_ON : LOG_ASKED;
+	l->group = f->blocks.log.group;
 	l->home = home;
 	(void)block_known(f, BLOCK_LOG);
 	ask_log(f, home);
@@ -194,7 +196,8 @@ static void begin(struct file *f)
 
 static bool is_over(struct file *f)
 {
-	const enum local_obstacle home = home_obstacle(f, f->local.home);
+	const enum local_obstacle home =
+		PLANTED(VOLUME_BUG_DEAD_HOME) ? LOCAL_NONE : home_obstacle(f, f->local.home);
 
 	if (home != LOCAL_NONE)
 		f->local.obstacle = (uint8_t)home;
@@ -217,7 +220,8 @@ static void drain(struct file *f)
 {
 	const struct new_record zeros = {
 		.op = WRITE_ZERO, .len = (uint32_t)file_block_bytes(f), .unowed = true};
-	struct block *b = file_flushed(f, f->local.newest) ? block_known(f, BLOCK_LOG) : NULL;
+	const bool drained = file_flushed(f, f->local.newest) || PLANTED(VOLUME_BUG_LOG_FREED_EARLY);
+	struct block *b = drained ? block_known(f, BLOCK_LOG) : NULL;
 
 	if (!b || f->lease.phase == PHASE_RECLAIM)
 		return;
@@ -226,6 +230,12 @@ static void drain(struct file *f)
 	ring_clear(f);
 	f->local.newest = b->records ? b->records->prev->n : 0;
 	f->local.phase = LOG_FREED;
+}
+
+static void unlist(struct file *f)
+{
+	if (f->local.phase == LOG_FREED && file_flushed(f, f->local.newest) && may_ask(f))
+		ask_log(f, 0);
 }
 
 static void advance(struct file *f)
@@ -251,15 +261,15 @@ void local_step(struct file *f)
 	if (f->blocks.log.held)
 		local_ask_group(f);
 	advance(f);
-	if (l->phase == LOG_FREED && file_flushed(f, l->newest) && f->lease.phase != PHASE_SETTLE && may_ask(f))
-		ask_log(f, 0);
+	if (f->lease.phase != PHASE_SETTLE)
+		unlist(f);
 	if (f->recovery.log_waits)
 		ask_for_takeover(f);
 	if (l->phase != LOG_OFF || (f->blocks.log.held && !group_known(f)))
 		timer_set_sooner(f->v, &l->timer, f->v->now + LOOK_EVERY);
 }
 
-/* A clean release removes the listing. */
+/* A clean release removes the listing. After another the next recovery would need the home for nothing. */
 bool local_release_waits(struct file *f)
 {
 	struct file_local *l = &f->local;
@@ -268,7 +278,9 @@ bool local_release_waits(struct file *f)
 		l->phase = l->phase == LOG_ON ? LOG_DRAINING : LOG_FREED;
 	if (l->phase != LOG_OFF)
 		advance(f);
-	return l->phase == LOG_DRAINING;
+	if (f->blocks.unclean)
+		unlist(f);
+	return l->phase == LOG_DRAINING || (l->phase == LOG_FREED && f->blocks.unclean);
 }
 
 void local_lease_ends(struct file *f)

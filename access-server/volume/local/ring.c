@@ -67,12 +67,15 @@ void local_confirm(struct file *f)
 		meter_add(&l->flushed, s->bytes, lag(f) / 2, f->v->now);
 	}
 	for (; (s = l->unconfirmed) && l->on_quorum; l->unconfirmed = s->next) {
-		if (s->n > f->blocks.log.flushed && (!home_has(f, s->n) || local_behind(f) > lag(f)))
+		const bool too_far = local_behind(f) > lag(f) && !PLANTED(VOLUME_BUG_NO_LAG);
+
+		if (s->n > f->blocks.log.flushed && (!home_has(f, s->n) || too_far))
 			break;
 		s->confirmed_at = f->v->now;
 		gate_confirm(f, s->n);
 	}
-	while ((s = l->ring) && file_flushed(f, s->n)) {
+	while ((s = l->ring) &&
+	       (file_flushed(f, s->n) || (s->n <= f->blocks.log.flushed && PLANTED(VOLUME_BUG_RING_OVERRUN)))) {
 		DL_DELETE(l->ring, s);
 		mem_free(s);
 	}
@@ -122,7 +125,7 @@ static bool link_has_room(const struct file *f, uint32_t bytes)
 {
 	const struct file_local *l = &f->local;
 
-	return !l->unflushed ||
+	return !l->unflushed || PLANTED(VOLUME_BUG_NO_WINDOW) ||
 	       l->unflushed_bytes + bytes <= MAX(meter_read(l->flushed, lag(f) / 2, f->v->now), WINDOW_MIN);
 }
 
@@ -133,13 +136,14 @@ static bool encode(struct file *f, struct record *first, struct slice out)
 		intent_record_begin(out.buf->data, out.len, (struct version){f->lease.epoch, f->blocks.n + 1});
 
 	for (struct record *r = first; r; r = r->unext) {
+		record_logged(r); /* an attribute record too: a new size must get a new number */
 		if (r->b->no >= BLOCK_LOG)
 			continue;
 		if (!record_intact(r, r->off, r->off + r->len))
 			return false;
 		intent_put(&w, &(struct intent){r->b->no, r->before, r->version, r->off, r->len,
-		                                (enum write_op)r->op, r->data.buf ? slice_data(r->data) : NULL});
-		record_logged(r);
+		                                (enum write_op)r->op,
+		                                r->data.buf ? slice_data(r->data) : NULL});
 	}
 	return true;
 }
@@ -154,7 +158,8 @@ static void append(struct file *f, struct block *b, struct record *first, uint32
 		iobuf_put(data.buf);
 		return;
 	}
-	writer_add(b, &(struct new_record){.op = WRITE_DATA, .off = off, .len = bytes, .data = data, .reserved = true});
+	writer_add(b, &(struct new_record){.op = WRITE_DATA, .off = off, .len = bytes, .data = data,
+	                                   .reserved = true, .unowed = PLANTED(VOLUME_BUG_LOG_UNOWED)});
 	s = mem_new(sizeof(*s));
 	*s = (struct log_slot){.n = f->blocks.n, .off = off, .bytes = bytes};
 	DL_APPEND(l->ring, s);
@@ -175,7 +180,7 @@ enum local_obstacle ring_append(struct file *f)
 	uint64_t intents, bytes;
 	uint32_t off;
 
-	if (!size_is_flushed(f))
+	if (!size_is_flushed(f) && !PLANTED(VOLUME_BUG_LOGS_GROWTH))
 		return LOCAL_GROWS;
 	if (gate_of_another(f))
 		return LOCAL_OTHER_FILE;

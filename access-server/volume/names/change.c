@@ -509,6 +509,7 @@ void names_rename(struct volume *v, struct vol_req *req)
 		send_change(op);
 		return;
 	}
-	op->sync = (struct vol_req){.op = VOL_FSYNC, .flags = VOL_F_NOT_LOCAL, .ino = op->moved, .done = on_synced};
+	op->sync = (struct vol_req){.op = VOL_FSYNC, .flags = VOL_F_NOT_LOCAL, .ino = op->moved,
+	                            .done = on_synced};
 	file_enqueue(file_get(v, op->moved), &op->sync);
 }

@@ -299,9 +299,10 @@ void recovery_apply(struct recovery *r)
 		blocks_all_known(f);
 	rec_log_replay(r);
 	HASH_ITER(hh, r->blocks, rb, next)
-	if (!rb->waits && !f->recovery.log_waits && rb->no < BLOCK_LOG && !rb->holes &&
-	    !version_eq(rb->winner.version, VERSION_NONE))
-		zero_block(f, rb, a);
+		if (!rb->waits && !f->recovery.log_waits && !rb->holes &&
+		    rb->no < (PLANTED(VOLUME_BUG_LOG_IS_DATA) ? BLOCK_ATTR : BLOCK_LOG) &&
+		    !version_eq(rb->winner.version, VERSION_NONE))
+			zero_block(f, rb, a);
 	/* If this server dies too, the next recovery must not find a larger size while old data beyond the
 	 * size is still there. So no record with a larger size is sent before these zeros are flushed. The
 	 * price: the first fsync of a file that grows right after a recovery takes one more round trip. */

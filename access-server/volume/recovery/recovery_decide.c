@@ -57,7 +57,8 @@ static void judge(struct recovery *r, struct rec_block *rb)
 		}
 		first = false;
 	}
-	rb->waits = !rec_decides(r->f, takers(r, rb)) || (rb->no == BLOCK_LOG && !rec_log_met(r, rb->known));
+	rb->waits = !rec_decides(r->f, takers(r, rb)) ||
+	            (rb->no == BLOCK_LOG && !rec_log_decides(r, rb->known | rb->unreadable));
 	if (rb->waits && rec_sites_sealed(r))
 		rb->waits = false;
 	/* Replicas with the same version have the same bytes, since these are fixed before a record is
@@ -83,7 +84,7 @@ static bool passed_over(struct recovery *r, struct rec_block *rb, unsigned from)
 
 	if (!tells || rb->good != 1u << from || may_have_flushed(r, rb->good))
 		return false;
-	if (rb->no == BLOCK_LOG && rec_log_confirmed(r, rb->good))
+	if (rb->no == BLOCK_LOG && rec_log_confirmed(r, rb->good) && !PLANTED(VOLUME_BUG_LOG_PASSED_OVER))
 		return false;
 	r->attr_doubt = r->attr_doubt || rb->known != file_slots(r->f);
 	rb->unreadable |= 1u << from;

@@ -16,9 +16,9 @@ static unsigned home(const struct recovery *r)
 	return r->f->recovery.accept ? 0 : r->f->recovery.log_home;
 }
 
-bool rec_log_met(const struct recovery *r, unsigned slots)
+static bool met(const struct recovery *r, unsigned slots)
 {
-	return !home(r) || slots & home(r);
+	return !home(r) || slots & home(r) || PLANTED(VOLUME_BUG_HOME_UNMET);
 }
 
 bool rec_log_confirmed(const struct recovery *r, unsigned slots)
@@ -38,12 +38,17 @@ static unsigned slots_in(struct recovery *r, enum rec_state state)
 	return slots;
 }
 
+bool rec_log_decides(struct recovery *r, unsigned slots)
+{
+	return met(r, slots | (PLANTED(VOLUME_BUG_BLANK_HOME) ? slots_in(r, REC_BLANK) : 0));
+}
+
 bool rec_log_expects_home(struct recovery *r)
 {
 	server_id_t server[REPLICAS];
 	bool any = false;
 
-	if (!home(r) || rec_log_met(r, slots_in(r, REC_READY)))
+	if (!home(r) || met(r, slots_in(r, REC_READY)))
 		return false;
 	CHECK(file_place(r->f, BLOCK_LOG, server));
 	for (unsigned i = 0; i < REPLICAS; i++)
@@ -171,11 +176,16 @@ bool rec_log_reads(struct recovery *r)
 void rec_log_replay(struct recovery *r)
 {
 	for (const struct intent *i = r->log.intents.all; i < r->log.intents.all + r->log.intents.n; i++) {
-		struct new_record w = {.op = i->op, .off = i->off, .len = i->len, .again = i->version, .unowed = true};
+		struct new_record w =
+			{.op = i->op, .off = i->off, .len = i->len, .again = i->version, .unowed = true};
 		struct rec_block *rb = block_of(r, i->block);
+		const bool follows = version_eq(rb->winner.version, i->prev);
 
-		if (rb->waits || !version_eq(rb->winner.version, i->prev) || i->version.epoch >= r->f->lease.epoch)
+		if (rb->waits || (!follows && !PLANTED(VOLUME_BUG_REPLAYS_ANY)) ||
+		    i->version.epoch >= r->f->lease.epoch)
 			continue;
+		if (!follows || PLANTED(VOLUME_BUG_RENUMBERS))
+			w.again = VERSION_NONE;
 		if (i->op == WRITE_DATA) {
 			w.data = (struct slice){iobuf_new_reserve(i->len), 0, i->len};
 			memcpy(w.data.buf->data, i->data, i->len);

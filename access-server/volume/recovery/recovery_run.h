@@ -119,7 +119,7 @@ bool rec_widens(struct recovery *r);
 
 /* --- recovery_log.c --- */
 
-bool rec_log_met(const struct recovery *r, unsigned slots); /* these have all that the log has confirmed */
+bool rec_log_decides(struct recovery *r, unsigned slots); /* these have all that the log has confirmed */
 bool rec_log_confirmed(const struct recovery *r, unsigned slots); /* what only they have may be among that */
 bool rec_log_expects_home(struct recovery *r); /* before the decision: it has not answered, but still may */
 /* After the copies. True: the log is being read, and rec_copied() is called again. */

@@ -448,9 +448,10 @@ static unsigned slots_whole(struct file *f, uint64_t no, unsigned clean)
 {
 	const struct block *b = PLANTED(VOLUME_BUG_PROVEN_EXPOSED) ? NULL : block_find(f, no);
 	const struct record *newest = NULL;
-	const uint64_t confirmed = no == BLOCK_LOG ? f->blocks.log.confirmed : 0; /* perhaps by that disk alone */
+	const uint64_t confirmed = no == BLOCK_LOG ? f->blocks.log.confirmed : 0; /* perhaps by it alone */
 
-	for (const struct record *w = b ? b->records : NULL; w && (w->flushed || w->n <= confirmed); w = w->next)
+	for (const struct record *w = b ? b->records : NULL; w && (w->flushed || w->n <= confirmed);
+	     w = w->next)
 		newest = w;
 	return newest ? record_slots(newest) : clean;
 }
@@ -471,7 +472,7 @@ static bool except(struct repair *r, uint64_t no)
 			return false;
 		clean = SLOTS_ALL & ~(unsigned)stale_mask(f, no, server);
 		whole = slots_whole(f, no, clean);
-		if (no == BLOCK_LOG && clean && !whole)
+		if (no == BLOCK_LOG && clean && !whole && !PLANTED(VOLUME_BUG_HOME_PROVEN))
 			return false;
 		if (!file_list_varies(f))
 			r->alone |= whole != clean || (r->blank && slots_count(clean) < REPLICAS - 1 &&
@@ -504,7 +505,8 @@ static bool differs(const struct repair *r, const struct scan_entry *e)
 	const struct block *b = block_find(r->f, e->no);
 
 	return !version_eq(has, e->version) &&
-	       (!b || !b->records || file_ungated(r->f) == r->f->blocks.n || !version_eq(has, block_ungated(b)));
+	       (!b || !b->records || file_ungated(r->f) == r->f->blocks.n ||
+	        !version_eq(has, block_ungated(b)));
 }
 
 static bool is_filling(const struct repair *r)

@@ -8,6 +8,8 @@
 
 int groups_read(struct catalog *c);
 bool group_find(struct catalog *c, const struct inode *i, struct catalog_group *out); /* catalog_group_of() */
+/* True if its group has had a takeover after that entry. */
+bool taken_over_since(struct catalog *c, const struct inode *i, uint64_t index);
 /* True if the inode would be in another group with a name in that directory. */
 bool group_changes(struct catalog *c, const struct inode *i, uint64_t dir);
 void group_store(struct catalog *c, const struct catalog_group *g); /* or deletes it, if it says nothing */
@@ -18,5 +20,4 @@ void group_remove(struct catalog *c, uint64_t ino);                 /* with its 
 void log_store(struct catalog *c, struct inode *i, const struct catalog_log *log);
 void log_remove(struct catalog *c, struct inode *i); /* if it has one */
 void log_tell(struct catalog *c, const struct inode *i, struct msg_r_lease *r); /* DURABILITY_FIELDS */
-bool taken_over_since(struct catalog *c, const struct inode *i, uint64_t index); /* its group, after that entry */
 enum status q_durability(struct catalog *c, const struct msg *q, struct catalog_reply *reply);

@@ -1,8 +1,8 @@
 /* Groups: the files and directories that ask for local durability.
  *
- * A setting recalls nothing. It raises a number that heartbeats bring to all access servers, and these doubt what
- * they knew (access-server/volume/blocks/gate.c). Otherwise an inode changes its group only by a new name: a
- * file's lease is recalled for that, and a directory is refused. */
+ * A setting recalls nothing. It raises a number that heartbeats bring to all access servers, and these doubt
+ * what they knew (access-server/volume/blocks/gate.c). Otherwise an inode changes its group only by a new name:
+ * a file's lease is recalled for that, and a directory is refused. */
 #include "hint-server/catalog/local/local.h"
 #include "hint-server/catalog/path.h"
 #include "hint-server/catalog/records/db.h"
@@ -62,18 +62,32 @@ static bool in_force(struct catalog *c, const struct catalog_group *g)
 	return g->lag_ms || db_next2(c, 'H', g->ino, 0, &ino);
 }
 
-bool group_find(struct catalog *c, const struct inode *i, struct catalog_group *out)
+/* The nearest group from the inode upwards that is in force, or has had a takeover after that entry. */
+static bool find(struct catalog *c, const struct inode *i, uint64_t taken_after, struct catalog_group *out)
 {
 	struct inode at = *i;
 
 	for (unsigned depth = 0; c->settings && depth < CATALOG_PATH_DEPTH_MAX; depth++) {
-		if (catalog_group(c, at.ino, out) && in_force(c, out))
+		if (catalog_group(c, at.ino, out) && (out->taken_index > taken_after || in_force(c, out)))
 			return true;
 		if (at.ino == FILE_ROOT || file_is_project(at.ino) || !inode_load(c, at.parent, &at))
 			break;
 	}
 	*out = (struct catalog_group){0};
 	return false;
+}
+
+bool group_find(struct catalog *c, const struct inode *i, struct catalog_group *out)
+{
+	return find(c, i, UINT64_MAX, out);
+}
+
+/* The setting may have ended since. */
+bool taken_over_since(struct catalog *c, const struct inode *i, uint64_t index)
+{
+	struct catalog_group g;
+
+	return find(c, i, index, &g) && g.taken_index > index && !PLANTED(CATALOG_BUG_GROUP_UNFENCED);
 }
 
 bool catalog_group_of(struct catalog *c, uint64_t ino, struct catalog_group *out)

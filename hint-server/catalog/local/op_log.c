@@ -1,8 +1,8 @@
 /* Which files have an intent log, and which slots confirm flushes by it.
  *
- * Only the holder lists a log, and it confirms by it only after the answer. So each later grant tells a recovery
- * that it has to meet the home (trap L2). The log goes when its holder says that it is empty, or with a clean
- * release. A takeover keeps it, and strikes only the home. */
+ * Only the holder lists a log, and it confirms by it only after the answer. So each later grant tells a
+ * recovery that it has to meet the home (trap L2). The log goes when its holder says that it is empty, or with
+ * a clean release. A takeover keeps it, and strikes only the home. */
 #include "hint-server/catalog/local/local.h"
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
@@ -130,6 +130,8 @@ static enum status list(struct catalog *c, struct inode *i, unsigned home)
 	db_walk(c, &first, first.len, count_log, &logs);
 	if (logs >= GROUP_LOGS_MAX)
 		return STATUS_NO_SPACE;
+	if (g.taken_index && PLANTED(CATALOG_BUG_CONSENT_STAYS))
+		home = 0;
 	log_store(c, i, &(struct catalog_log){i->ino, g.ino, i->epoch, site, (uint8_t)home});
 	return STATUS_OK;
 }
@@ -156,13 +158,6 @@ enum status op_log(struct catalog *c, const struct msg *m, struct catalog_reply 
 
 /* --- takeovers --- */
 
-bool taken_over_since(struct catalog *c, const struct inode *i, uint64_t index)
-{
-	struct catalog_group g;
-
-	return group_find(c, i, &g) && g.taken_index > index;
-}
-
 /* The consent is for the log of one epoch, and for no later one (trap L8). Its writer must not be able to
  * confirm any more, nor to return (trap L6). */
 static bool take_over(struct catalog *c, struct catalog_group *g, uint64_t ino, uint64_t epoch)
@@ -171,7 +166,7 @@ static bool take_over(struct catalog *c, struct catalog_group *g, uint64_t ino, 
 	struct inode i;
 
 	if (!inode_load(c, ino, &i) || !catalog_log(c, ino, &log) || log.group != g->ino || !log.home ||
-	    log.epoch != epoch || (i.holder && i.epoch == log.epoch))
+	    (log.epoch != epoch && !PLANTED(CATALOG_BUG_ANY_LOG_EPOCH)) || (i.holder && i.epoch == log.epoch))
 		return false;
 	g->taken_site = log.site;
 	log.home = 0;
