@@ -2,13 +2,14 @@
 
 # Checkers: they know histories, never a core.
 dc_library(dc_sim_check history/check_register.c history/check_names.c history/check_listing.c history/check_prefix.c
-	history/check_sizes.c history/check_tree.c history/history.c LIBS dc_base)
+	history/check_cut.c history/check_sizes.c history/check_tree.c history/history.c LIBS dc_base)
 
 dc_unit_test(sim_check_register history/check_register_test.c LIBS dc_sim_check)
 dc_unit_test(sim_check_prefix history/check_prefix_test.c LIBS dc_sim_check)
 dc_unit_test(sim_check_sizes history/check_sizes_test.c LIBS dc_sim_check)
 dc_unit_test(sim_check_names history/check_names_test.c LIBS dc_sim_check)
 dc_unit_test(sim_check_listing history/check_listing_test.c LIBS dc_sim_check)
+dc_unit_test(sim_check_cut history/check_cut_test.c LIBS dc_sim_check)
 
 # The simulated disk, also for the unit tests of whatever stands on struct disk.
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/world/sim_disk.c AND NOT TARGET dc_sim_disk)
@@ -38,10 +39,10 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		world/simlink.c world/simnet.c world/world.c
 		clients/client.c clients/client_io.c clients/client_kinds.c clients/client_lists.c clients/client_names.c
 		clients/client_nfs.c clients/client_nfs3.c clients/client_nfs4.c clients/client_nfs4_answers.c clients/client_tree.c
-		clients/content.c clients/guests.c clients/load.c clients/tenants.c
+		clients/content.c clients/guests.c clients/load.c clients/tenants.c clients/vm.c clients/vm_boot.c clients/vm_work.c
 		faults/faults.c faults/faults_clients.c faults/faults_disk.c faults/hostile.c faults/lasting.c
 		operators/issuing.c operators/mover.c operators/renting.c operators/restorer.c operators/shapes.c operators/upgrader.c
-		operators/voting.c
+		operators/takeover.c operators/voting.c
 		history/history_check.c
 		checks/check_catalogs.c checks/check_deleted.c checks/check_fence.c checks/check_health.c checks/check_level.c
 		checks/check_projects.c checks/check_refused.c checks/check_replicas.c checks/check_restore.c checks/check_returns.c
@@ -50,6 +51,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		scenarios/data/backup.c scenarios/data/data.c scenarios/data/ended.c scenarios/data/handles.c
 		scenarios/data/neighbours.c scenarios/data/promises.c scenarios/data/recovery.c scenarios/data/restart.c
 		scenarios/data/returns.c scenarios/data/space.c scenarios/data/told.c scenarios/data/waiting.c
+		scenarios/local/promise.c scenarios/local/random.c scenarios/local/steps.c scenarios/local/traps.c
 		scenarios/names/catalog.c scenarios/names/creates.c scenarios/names/distance.c scenarios/names/links.c
 		scenarios/names/lists.c scenarios/names/metadata.c scenarios/names/removes.c scenarios/names/unused.c
 		scenarios/replicas/checks.c scenarios/replicas/grown.c scenarios/replicas/healing.c scenarios/replicas/lagging.c
@@ -123,6 +125,9 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_seeds(restore 24 SECONDS 5 CHECKS P12 --scenario restore)
 		sim_seeds(restore_projects 8 SECONDS 2 --scenario restore-projects)
 		sim_seeds(restore_small 10 SECONDS 3 --scenario restore-small)
+		sim_seeds(local 80 SECONDS 16 CHECKS P14 --scenario local)
+		sim_seeds(local_rooms 40 SECONDS 8 --scenario local-rooms)
+		sim_seeds(local_all 24 SECONDS 8 --local)
 		sim_test(replays_exactly QUICK SECONDS 1 --seed 3 --twice)
 		# `make test-all` runs the scenarios with sanitizers too, and `make soak` with more seeds.
 		sim_scenarios(QUICK SECONDS 25 CHECKS P6 --seeds 2-2)

@@ -16,6 +16,7 @@
 #include "tests/sim/operators/renting.h"
 #include "tests/sim/scenarios/scenario.h"
 #include "tests/sim/operators/shapes.h"
+#include "tests/sim/operators/takeover.h"
 #include "tests/sim/operators/upgrader.h"
 #include "tests/sim/operators/voting.h"
 
@@ -72,6 +73,18 @@ static void shape_lasting(struct shape *s, const struct run_options *o)
 	s->old_programs = s->moves = s->added = s->lone_writers = false;
 	s->disk_left = s->full_sites = s->requests_max = 0;
 	s->think *= 4;
+}
+
+/* A file has a log only if one site keeps it for a while. */
+static void shape_durability(struct shape *s, const struct run_options *o)
+{
+	if (!o->local)
+		return;
+	s->old_programs = s->upgrade = s->projects = false;
+	s->writing_site = o->seed % 4 ? 1 : 0;
+	s->appends &= !s->writing_site;
+	s->locks &= !s->writing_site;
+	s->think /= 2;
 }
 
 void run_shape(struct shape *s, const struct run_options *o)
@@ -143,6 +156,7 @@ void run_shape(struct shape *s, const struct run_options *o)
 	renting_draw(s, o);
 	shape_previous(s, o);
 	shape_lasting(s, o);
+	shape_durability(s, o);
 }
 
 static bool all_serving(struct cluster *c)
@@ -289,20 +303,29 @@ static void start_clients(struct cluster *c)
 }
 
 /* Where a lost disk may have had the only copy of a flush, unclean files would wait for it for ever. */
-static unsigned allowed(const struct cluster *c)
+static unsigned allowed(const struct cluster *c, bool local)
 {
 	const bool survives = c->shape.small ? shapes_survive_disk(&c->shape) : c->shape.sites > 2;
 
-	return survives ? FAULT_ALL : FAULT_ALL & ~(FAULT_WIPE | FAULT_ROLLBACK | FAULT_ROT);
+	return survives && !local ? FAULT_ALL : FAULT_ALL & ~(FAULT_WIPE | FAULT_ROLLBACK | FAULT_ROT);
 }
 
-static void random_run(struct cluster *c)
+static bool all_local(struct cluster *c)
+{
+	return takeover_set(c, "/", NSEC_SEC, 0);
+}
+
+static void random_run(struct cluster *c, bool local)
 {
 	struct faults f;
-	unsigned classes = faults_draw(c, allowed(c));
+	unsigned classes = faults_draw(c, allowed(c, local));
 
 	if (!run_until_made(c))
 		return;
+	if (local && !cluster_wait(c, START_MAX, all_local)) {
+		world_fail(&c->w, "liveness: local durability cannot be set");
+		return;
+	}
 	c->calm = classes == 0 && !c->shape.lone_writers && c->shape.drift_ppm == 0 &&
 	          c->shape.full_sites == 0 && !c->shape.upgrade;
 	renting_start(c, classes);
@@ -321,7 +344,7 @@ static void random_run(struct cluster *c)
 	if (upgrader_finish(c) && renting_finish(c) && voting_finish(c) && run_heal(c) && renting_check(c) &&
 	    run_converge(c))
 		run_go_on(c);
-	if (!c->shape.projects && world_chance(&c->w, STREAM_OPERATOR, 500))
+	if (!c->shape.projects && !local && world_chance(&c->w, STREAM_OPERATOR, 500))
 		guests_run(c, classes & FAULT_ROT);
 }
 
@@ -397,7 +420,7 @@ void run(const struct run_options *o, struct run_result *out)
 	else if (o->hostile)
 		hostile_run(c);
 	else
-		random_run(c);
+		random_run(c, o->local);
 	if (!o->hostile)
 		judge(c);
 	*out = (struct run_result){

@@ -16,6 +16,7 @@ struct run_options {
 	bool upgrade;                /* servers are upgraded, and the level is raised, under the faults */
 	bool votes;                  /* in every run the votes change, under the faults */
 	bool projects;               /* every run has projects (renting.h) */
+	bool local;                  /* all files have local durability, and no disk lies: nobody takes over */
 	bool lasting;                /* faults that last, and what status says of them (lasting.h) */
 	bool hostile;                /* mad peers instead (hostile.h); only crashes fail */
 	enum world_tracing tracing;

@@ -7,12 +7,13 @@
 #define FEW 8
 #define PAUSE_PER_REQUEST (NSEC_MSEC / 4)
 
-/* The holder of a lease is not always known, and a recall or recovery may be between two steps. */
+/* The holder of a lease is not always known, and a recall or recovery may be between two steps, also
+ * that of a log at whose gate others wait. */
 static bool needs_culprit(enum wait_reason reason)
 {
 	return vol_wait_name(reason)->kind && reason != WAIT_LEASE && reason != WAIT_HOLDER &&
 	       reason != WAIT_RECALL && reason != WAIT_RECOVERY && reason != WAIT_BUFFER &&
-	       reason != WAIT_SPACE;
+	       reason != WAIT_SPACE && reason != WAIT_GROUP;
 }
 
 static void check_request(struct node *n, const struct vol_req *req, bool again)

@@ -7,7 +7,7 @@
 
 struct wire_key {
 	uint64_t file;
-	uint64_t with;    /* server, or epoch */
+	uint64_t with;    /* server, or epoch, or the id of a write */
 };
 
 struct wire_seal {
@@ -23,9 +23,9 @@ struct wire_grant {
 	UT_hash_handle hh;
 };
 
-static struct wire_seal *seal_of(struct check_wire *w, uint64_t file, server_id_t server)
+static struct wire_seal *seal_of(struct check_wire *w, uint64_t file, uint64_t with)
 {
-	struct wire_key key = {file, server};
+	struct wire_key key = {file, with};
 	struct wire_seal *s;
 
 	HASH_FIND(hh, w->seals, &key, sizeof(key), s);
@@ -84,6 +84,16 @@ static void on_lease(struct cluster *c, const struct msg *m)
 		history_takeover(&c->hist, r->ino, r->epoch);
 }
 
+/* A write from the intent log has the version of an earlier epoch than its own. */
+static uint64_t epoch_asked(const struct check_wire *w, const struct msg *m)
+{
+	const struct wire_key key = {m->write_reply.file, m->id};
+	const struct wire_seal *again;
+
+	HASH_FIND(hh, w->seals, &key, sizeof(key), again);
+	return again ? again->seal : m->write_reply.asked.epoch;
+}
+
 static void on_ack(struct cluster *c, const struct msg *m)
 {
 	const struct msg_write_reply *r = &m->write_reply;
@@ -93,7 +103,7 @@ static void on_ack(struct cluster *c, const struct msg *m)
 		return;
 	c->wire.acks++;
 	s = seal_of(&c->wire, r->file, m->src);
-	if (r->asked.epoch < s->seal)
+	if (r->asked.epoch < s->seal && epoch_asked(&c->wire, m) < s->seal)
 		world_fail(&c->w, "P2: server %u acknowledges epoch %" PRIu64 " of file %" PRIu64
 		           " block %" PRIu64 " after its seal at %" PRIu64, m->src, r->asked.epoch,
 		           r->file, r->block, s->seal);
@@ -133,6 +143,8 @@ void check_wire_sent(struct cluster *c, const struct node *from, const struct ms
 		on_session(c, m);
 	} else if (m->type == MSG_TYPE_r_lease) {
 		on_lease(c, m);
+	} else if (m->type == MSG_TYPE_write && m->write.again) {
+		seal_of(&c->wire, m->write.file, m->id)->seal = m->write.epoch;
 	} else if (m->type == MSG_TYPE_write_reply && from->kind == SERVER_CORE) {
 		on_ack(c, m);
 	} else if (m->type == MSG_TYPE_seal_reply && m->seal_reply.status == STATUS_OK) {

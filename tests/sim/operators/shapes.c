@@ -26,7 +26,7 @@ void shapes_draw(struct shape *s, const struct run_options *o)
 	random_seed(&r, o->seed ^ 0x5a11);
 	s->go_on = !o->scenario && random_chance(&r, 700);
 	s->small = o->shapes || (o->seed > SMALL_FROM_SEED && random_chance(&r, 700));
-	s->small &= !o->scenario && !o->sites && !o->lasting;
+	s->small &= !o->scenario && !o->sites && !o->lasting && !o->local;
 	if (!s->small)
 		return;
 	s->sites = s->hints = SMALL_SITES;

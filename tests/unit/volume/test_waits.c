@@ -200,6 +200,46 @@ Test(volume_waits, a_recovery_names_the_servers_that_are_missing)
 	waits_for(read, "recovery 21:blank 31:disconnected");
 }
 
+Test(volume_waits, a_change_of_the_catalog_names_the_replicas_that_lack_its_groups_log)
+{
+	struct vol_req *chmod;
+	uint64_t h;
+
+	w.settings = 1;
+	w.env.levels.cluster = LEVEL_LOCAL;
+	h = opened();
+	for (unsigned i = 0; i < 4; i++) {
+		writes(h, 0, 4096, 1, VOL_F_DSYNC);
+		settle();
+		for (server_id_t s = 11; s <= 31; s += 10)
+			ack(s);
+		settle();
+	}
+	waits_for(writes(h, 0, 4096, 2, VOL_F_DSYNC), "flush 11:pending 21:pending 31:pending");
+	ack(11);
+	settle();
+	chmod = request(VOL_SETATTR, h);
+	chmod->valid = SETATTR_MODE;
+	again(chmod);
+	waits_for(chmod, "group 21:pending 31:pending");
+	ack(21);
+	settle();
+	waits_for(chmod, "none");
+}
+
+Test(volume_waits, a_recovery_names_the_home_of_its_log)
+{
+	struct vol_req *read;
+
+	w.settings = w.home = 1;
+	w.recover = w.recovers = w.log = true;
+	w.size = 4096;
+	disconnect(11);
+	read = reads(opened(), 0, 4096);
+	pass(NSEC_SEC);
+	waits_for(read, "home 11:disconnected");
+}
+
 Test(volume_waits, the_holder_is_named_to_readers_and_to_the_next_writer)
 {
 	uint64_t h;
