@@ -77,7 +77,8 @@ static void fill(struct msg *m)
 		m->write.map = MAP;
 		m->write.file = some_file();
 		m->write.op = random_below(&rnd, 20) ? (uint8_t)random_below(&rnd, 2) : 2;
-		m->write.epoch = m->write.version.epoch;
+		m->write.again = random_chance(&rnd, 200);
+		m->write.epoch = m->write.version.epoch + m->write.again;
 		if (random_chance(&rnd, 500))
 			m->write.prev = VERSION_NONE;
 		if (random_chance(&rnd, 900))
