@@ -263,6 +263,7 @@ struct handle {
 	struct file *f;
 	bool lost; /* every call through it gives -EIO */
 	bool read_only;
+	bool probes;     /* its last read was the first of QEMU's two probes (io/read.c) */
 	bool sync_fails; /* it only reads, and goes on; but data was dropped while it was open */
 	struct row_handle *row; /* NULL: it ends with the process */
 };

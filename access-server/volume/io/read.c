@@ -527,6 +527,21 @@ static void pieces_cut(struct read_op *op, uint64_t off, uint64_t end)
 	}
 }
 
+/* With cache=none QEMU first opens an image read-only, and tries which alignment O_DIRECT needs: it reads one
+ * byte at offset 0, and then one page. If these waited for the home, it would never come to the open for
+ * writing that a timed takeover needs (trap L8). It wants no data, and takes any error but EINVAL for a yes. */
+static bool probe_fails(struct file *f, const struct vol_req *req)
+{
+	struct handle *h = f->recovery.log_waits && req->handle ? handle_find(f->v, req->handle) : NULL;
+	bool second;
+
+	if (!h || !h->read_only || req->off != 0)
+		return false;
+	second = h->probes && req->len == PAGE_BYTES;
+	h->probes = req->len == 1;
+	return h->probes || second;
+}
+
 bool read_try(struct file *f, struct vol_req *req)
 {
 	uint64_t bytes = file_block_bytes(f), end;
@@ -542,6 +557,10 @@ bool read_try(struct file *f, struct vol_req *req)
 	end = MIN(f->inode.current.size, req->off + MIN(req->len, (uint64_t)1 << BLOCK_SHIFT_MAX));
 	if (recovery_refuses(f, req->off, end)) {
 		vol_complete(f->v, req, -EIO);
+		return true;
+	}
+	if (probe_fails(f, req)) {
+		vol_complete(f->v, req, -EBUSY);
 		return true;
 	}
 	pieces = (unsigned)(DIV_UP(end, bytes) - req->off / bytes);
