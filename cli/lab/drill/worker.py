@@ -3,7 +3,7 @@
 
 usage: worker.py    the first line of its input is a JSON object; ends in good order when its input ends
 
-{"kind": "writer" | "reader" | "creator" | "collector" | "preparer" | "verifier", "log": PATH, ...}: see the classes.
+{"kind": "writer" | "reader" | "creator" | "collector" | "heir" | "preparer" | "verifier", "log": PATH, ...}: see the classes.
 An error is logged, the file opened again, and the work goes on. What it logs to its output ("log": "-") has the time
 of its machine; it tells that time whenever a byte comes in."""
 
@@ -205,6 +205,8 @@ class Verifier(Worker):
 
     names: of the files in the directory `path`, each of one page, the name is its slot; null: the pages of a file"""
 
+    flags = os.O_RDONLY
+
     def run(self):
         if self.spec["names"] is None:
             self.verify(self.path, None)
@@ -215,7 +217,7 @@ class Verifier(Worker):
     def verify(self, path, name):
         begin, at = time.monotonic(), 0
         try:
-            with self.opened(path, os.O_RDONLY) as fd:
+            with self.opened(path, self.flags) as fd:
                 page = os.read(fd, PAGE)
                 while page or at == 0:
                     self.page(page, at, at if name is None else name, begin)
@@ -231,6 +233,15 @@ class Verifier(Worker):
             found, code = (0, 0, 0), BAD_CONTENT
         self.log.add(oplog.ERROR if code else oplog.DONE, begin, time.monotonic(), slot, found[1], PAGE, found[0],
                      code)
+
+
+class Heir(Verifier):
+    """Reads once the file of a writer whose site is lost. Only a program that opens it for writing causes a takeover."""
+
+    flags = os.O_RDWR
+
+    def run(self) -> None:
+        self.verify(self.path, None)
 
 
 def main():

@@ -12,10 +12,11 @@ import sys
 import xml.etree.ElementTree as ElementTree
 
 import lab_paths
-from drill import drillfile, faults, oplog, origin, plain, plot, report, sitemap, topology, verdict
+from drill import drillfile, faults, losses, oplog, origin, plain, plot, report, sitemap, topology, verdict
 from drill.expect import parse_incident
 from drill.guard import expect, step
 from drill.story import Round, Story
+from drill.summary import taken_over
 
 BEGAN = 5000.0          # of the work, by the machine's clock; the round begins 3 s later
 TITLE = "<script>alert(1)</script> & \"広島が切れた\" \x1b[31m"
@@ -216,10 +217,40 @@ def incidents():
     step("a drill may name a server's machine, or leave it out")
 
 
+def inherited(root, name, there, taken_over=True):
+    """The writer made 500 writes of 10 ms in turn to 64 slots. Its heir finds those that are `there`, 11 s after the event."""
+    directory = os.path.join(root, name)
+    os.makedirs(directory)
+    story = Story(drillfile.load(os.path.join(lab_paths.DRILL, "drills", "home-lost.drill")))
+    story.logs = {w: os.path.join(directory, w + ".log") for w in ("local", "successor")}
+    writer, heir = map(oplog.Log, story.logs.values())
+    for seq in range(1, 501):
+        for kind, took in ((oplog.START, 0), (oplog.DONE, 0.009)):
+            writer.add(kind, BEGAN + seq / 100, BEGAN + seq / 100 + took, seq % 64, seq, 4096, 1)
+    for slot, seq in {seq % 64: seq for seq in there}.items():
+        heir.add(oplog.DONE, BEGAN + 6, BEGAN + 16, slot, seq, 4096, 1)
+    story.rounds = [Round(BEGAN, BEGAN + 35, {"fire": (BEGAN + 5, BEGAN + 30)},
+                          collected={"successor": (BEGAN + 6, story.logs["successor"], BEGAN + 16)})]
+    losses.measure(story, story.rounds[0], story.drill.workers["successor"], taken_over)
+    return story
+
+
+def takeovers(root):
+    story = inherited(root, "bounded", range(1, 496))
+    expect(f"a loss within the lag is no breach: {story.breaches}", not story.breaches)
+    says({"summary": taken_over(story)},
+         "Kanazawa had taken the file over after 11 s. That cost the last 40 ms of local's work, 5 acknowledged writes.")
+    for words, there, taken in (("more than the lag", range(1, 390), True), ("without a takeover", range(1, 496), False),
+                                ("write 498 of local is there, and 496 is not", [*range(1, 496), 498], True)):
+        found = inherited(root, words, there, taken).breaches
+        expect(f"{words!r} is the breach in {found}", len(found) == 1 and words in found[0])
+    step("a takeover may drop the last writes, within the lag, and no others")
+
+
 def main():
     root = os.path.abspath(sys.argv[1])
     shutil.rmtree(root, ignore_errors=True)
-    for test in (summary, ended_early, clocks, readable, edge):
+    for test in (summary, ended_early, clocks, readable, edge, takeovers):
         test(root)
     words()
     incidents()

@@ -25,12 +25,14 @@ PACE = {"every": (units.duration, 0.0), "begin": (units.duration, 0.0)}
 WORKERS: dict[str, dict[str, tuple]] = {
     "file": {"size": (units.size, None)},
     "writer": {"file": (str, ""), "size": (units.size, PAGE), "slots": (units.count, 64), "sync": (units.count, 1),
-               **PACE},
+               "group": (str, ""), **PACE},
     "reader": {"of": (str, None), "cached": (units.yes_no, True), **PACE},
     "creator": {"sync": (units.yes_no, True), **PACE},
     "vm": {"to": (str, ""), "at": (units.duration, 0.0)},
     "collector": {"of": (str, None), "at": (units.duration, None)},
+    "heir": {"of": (str, None), "at": (units.duration, None)},
 }
+VISITORS = ("collector", "heir")    # they work once in each round
 FILE_SLOT = 1 << 20     # of a [file]; its size is a multiple of it
 PROJECT_KEYS = ("quota", "files", "sites", "iops", "rate")     # options of distcloud project create
 
@@ -57,6 +59,13 @@ class Event:
 
 
 @dataclass
+class Group:
+    """A directory with local durability. Times are in seconds."""
+    lag: float
+    takeover: float
+
+
+@dataclass
 class Drill:
     path_name: str
     title: str
@@ -69,6 +78,7 @@ class Drill:
     events: dict = field(default_factory=dict)
     expectations: list = field(default_factory=list)
     projects: dict[str, dict[str, str]] = field(default_factory=dict)   # by name: their settings
+    groups: dict[str, Group] = field(default_factory=dict)
 
     @property
     def name(self):
@@ -98,9 +108,11 @@ def load(path, sections=None):
             add_options(drill, section)
         elif section.kind == "project":
             add_project(drill, section)
+        elif section.kind == "group":
+            add_group(drill, section)
         elif section.kind != "expect":
             raise section.bad(f"[{section}]: there is no such section; write [servers KIND], [event NAME], [random NAME], [expect], "
-                              "[project NAME], " +
+                              "[project NAME], [group NAME], " +
                               ", ".join(f"[{kind} NAME]" for kind in WORKERS))
         if len(drill.events) > EVENTS_MAX:
             raise section.bad(f"too many events: a round has at most {EVENTS_MAX:,}")
@@ -141,6 +153,31 @@ def name_of(section, taken):
 def add_project(drill: Drill, section: ini.Section) -> None:
     section.only(*PROJECT_KEYS)
     drill.projects[name_of(section, drill.projects)] = {key: section.get(key) for key in section.values}
+
+
+def add_group(drill: Drill, section: ini.Section) -> None:
+    section.only("lag", "takeover")
+    drill.groups[name_of(section, drill.groups)] = Group(section.get("lag", units.duration, 1.0),
+                                                         section.get("takeover", units.duration))
+
+
+def in_group(drill: Drill, worker: Worker, path: str) -> str:
+    group = worker.values["group"]
+    if group and group not in drill.groups:
+        raise worker.section.bad(f"there is no [group {group}]", "group")
+    if group and "project" in worker.section.values:
+        raise worker.section.bad("a writer works in a group or in a project, not in both", "group")
+    return os.path.join(group, path)
+
+
+def connect_heir(drill: Drill, worker: Worker) -> None:
+    of = of_kind(drill, worker, "writer")
+    writers = [w for w in drill.workers.values() if w.kind == "writer"]
+    for writer in writers:
+        connect(drill, writer)
+    if not of.values["group"] or sum(w.path == of.path for w in writers) > 1:
+        raise worker.section.bad(f"{of.name} must work in a [group NAME], and be the only writer of its file", "of")
+    worker.path = of.path
 
 
 def in_project(drill: Drill, worker: Worker, path: str) -> str:
@@ -185,7 +222,7 @@ def connect(drill, worker):
     elif worker.kind == "writer":
         if not PAGE <= values["size"] <= SLOT_MAX or values["size"] % PAGE:
             raise section.bad("a multiple of 4KiB up to 16MiB", "size")
-        worker.path = in_project(drill, worker, values["file"] or worker.name)
+        worker.path = in_project(drill, worker, in_group(drill, worker, values["file"] or worker.name))
         worker.slots, worker.pages = values["slots"], values["size"] // PAGE
         for other in drill.workers.values():
             if other.kind == "writer" and other.path == worker.path and \
@@ -199,11 +236,13 @@ def connect(drill, worker):
         of = of_kind(drill, worker, "writer", "file")
         connect(drill, of)
         worker.path, worker.slots, worker.pages = of.path, of.slots, of.pages
+    elif worker.kind == "heir":
+        connect_heir(drill, worker)
     else:
         of = of_kind(drill, worker, "creator")
         worker.path = in_project(drill, of, of.name)
-        if values["at"] >= drill.length:
-            raise section.bad("it would begin after the round", "at")
+    if worker.kind in VISITORS and values["at"] >= drill.length:
+        raise section.bad("it would begin after the round", "at")
 
 
 def add_event(drill, section):

@@ -8,7 +8,7 @@ story: what happened, see story.py. register() adds one, as faults.register() do
 import math
 import re
 from dataclasses import dataclass
-from typing import Callable
+from typing import Any, Callable
 
 from . import oplog, units
 from .faults import known
@@ -167,6 +167,32 @@ def parse_done(words, drill):
     return look, name
 
 
+def heir(name: str, drill: Any) -> str:
+    return known("heir", name, [w.name for w in drill.workers.values() if w.kind == "heir"])
+
+
+def parse_loss(words: list[str], drill: Any) -> tuple[Callable, str]:
+    name, time = literal(words, None, "under", None)
+    name, limit = heir(name, drill), units.duration(time)
+
+    def look(_story: Any, rnd: Any) -> tuple[bool, str]:
+        loss = rnd.losses.get(name)
+        if not loss:
+            return False, "the file was not read"
+        return loss.span < limit, f"{units.several(len(loss.writes), 'acknowledged write')} in {seconds(loss.span)}"
+    return look, name
+
+
+def parse_recovered(words: list[str], drill: Any) -> tuple[Callable, str]:
+    name, limit, event = time_and_event(words, drill, None, "within", None, "of", None)
+    heir(name, drill)
+
+    def look(story: Any, rnd: Any) -> tuple[bool, str]:
+        took = story.took(rnd.events[event][0], rnd.losses[name].recovered) if name in rnd.losses else math.inf
+        return took < limit, f"after {seconds(took)}"
+    return look, name
+
+
 # --- the cluster and the network ---
 
 def parse_fenced(words, drill):
@@ -269,6 +295,12 @@ rate WORKER at least SIZE/s|NUMBER/s [in EVENT|after EVENT]
 register("done", """
 done COLLECTOR within TIME  it has read all files
 """, parse_done)
+register("loss", """
+loss HEIR under TIME  the acknowledged writes that it misses span less
+""", parse_loss)
+register("recovered", """
+recovered HEIR within TIME of EVENT  it has read the whole file
+""", parse_recovered)
 register("fenced", """
 fenced SITE within TIME of EVENT  all its core and access servers have no session any more
 """, parse_fenced)

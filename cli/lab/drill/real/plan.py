@@ -254,6 +254,9 @@ def check(drill, conf):
     if drill.projects:
         raise Failure(f"{drill.path_name}: [project {next(iter(drill.projects))}] is for the lab: a drill makes no "
                       "project in a real cluster")
+    if drill.groups:
+        raise Failure(f"{drill.path_name}: [group {next(iter(drill.groups))}] is for the lab: a drill causes no "
+                      "takeover in a real cluster")
     for worker in drill.workers.values():
         if worker.kind == "vm":
             raise worker.section.bad("a virtual machine works in the lab only, not in a real cluster")

@@ -49,6 +49,13 @@ class File:
                 write.end, write.acked = op.end, op.kind == oplog.DONE
             pending = []
 
+    def take_back(self, lost: set[tuple[int, int]]) -> None:
+        """These (writer, seq) count as never acknowledged."""
+        for slot, writes in self.slots.items():
+            for key in lost & writes.keys():
+                writes[key].acked = False
+            self.acked[slot] = self.replaced_by(writes.values())
+
     @staticmethod
     def replaced_by(writes):
         """(ends, begins): of the writes acknowledged up to ends[i], begins[i] is the latest begin."""

@@ -13,7 +13,7 @@ import os
 import re
 import shutil
 
-from . import checks, oplog, plain, sitemap, summary, timeline
+from . import checks, losses, oplog, plain, sitemap, summary, timeline
 from .plot import escape, show_seconds
 from .units import several
 
@@ -63,6 +63,9 @@ def result(story, lines, well):
                     "healthy_after": r.healthy if r.healthy < float("inf") else None} for r in story.rounds],
         "moves": [{"machine": s.name, "begin": relative(story, s.begin), "end": relative(story, s.end)}
                   for s in plain.spans(story) if s.moves],
+        "takeovers": [{"round": loss.round, "writer": loss.writer.name, "heir": loss.heir.name, "lost_writes": len(loss.writes),
+                       "lost_seconds": round(loss.span, 3), "recovered_after": round(story.took(loss.since, loss.recovered), 3)}
+                      for loss in losses.of(story) if loss.taken_over],
         "expectations": [{"sentence": e.sentence, "words": e.words, "well": e.well,
                           "measured": [text for _, text in e.measured]} for e in lines],
     }

@@ -23,6 +23,7 @@ class Round:
     collected: dict = field(default_factory=dict)   # collector: (when it began, its log)
     healthy: float = math.inf                       # seconds from its end until status said so
     incidents: list = field(default_factory=list)   # the cluster's sentences about it
+    losses: dict = field(default_factory=dict)      # heir: what it missed (losses.py)
 
     @property
     def first_event(self):

@@ -5,16 +5,17 @@
 
 import math
 
-from . import oplog, plain
+from . import losses, oplog, plain
 from .plot import show_seconds
 from .story import Story
+from .units import several
 
 TOLD = 3            # more kinds of faults than these are counted
 LONG = 1.0          # seconds: who waits longer was concerned
 
 
 def sentences(story: Story) -> list[str]:
-    return [*broken(story), *moved(story), *kept(story), *waited(story)]
+    return [*broken(story), *moved(story), *taken_over(story), *kept(story), *waited(story)]
 
 
 def times(durations: list[float]) -> str:
@@ -48,6 +49,19 @@ def moved(story: Story) -> list[str]:
     return said
 
 
+def taken_over(story: Story) -> list[str]:
+    """The worst of each heir's rounds."""
+    said = []
+    for name in dict.fromkeys(loss.heir.name for loss in losses.of(story) if loss.taken_over):
+        found = [loss for loss in losses.of(story) if loss.heir.name == name and loss.taken_over]
+        worst, most = max(found, key=lambda loss: (loss.span, len(loss.writes))), "at most " * (len(found) > 1)
+        took = max(story.took(loss.since, loss.recovered) for loss in found)
+        cost = f"{most}the last {show_seconds(worst.span)} of {worst.writer.name}'s work, " \
+               f"{several(len(worst.writes), 'acknowledged write')}" if worst.writes else "nothing"
+        said.append(f"{plain.place(worst.heir.site)} had taken the file over after {most}{show_seconds(took)}. That cost {cost}.")
+    return said
+
+
 def kept(story: Story) -> list[str]:
     """What became of the promises."""
     if story.breaches:
@@ -55,7 +69,8 @@ def kept(story: Story) -> list[str]:
         return [f"A promise was broken: {story.breaches[0]}.{more}"]
     if not story.verified:
         return ["Whether acknowledged writes were lost was not looked at, since the drill ended early."]
-    return ["No acknowledged write was lost."]
+    other = "other " * any(loss.writes for loss in losses.of(story))
+    return [f"No {other}acknowledged write was lost."]
 
 
 def waited(story: Story) -> list[str]:

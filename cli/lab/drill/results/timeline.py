@@ -26,7 +26,7 @@ class Timeline:
     def __init__(self, story: Story):
         self.story, self.picture = story, Picture()
         self.workers = [w for w in story.drill.workers.values()
-                        if w.kind not in ("file", "collector") and w.name in story.logs]
+                        if w.kind not in ("file", "collector", "heir") and w.name in story.logs]
         self.sites: list[str] = list(story.drill.topology.sites)
         self.begin = max(story.began, story.rounds[0].begin - EARLIER) if story.rounds else story.began
         self.operations = {w.name: [op for op in story.operations(w.name) if op[1] >= self.begin] for w in self.workers}

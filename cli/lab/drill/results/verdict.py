@@ -54,6 +54,8 @@ def errors_line(story):
 
 def promise_line(story):
     sentence, said = "nothing acknowledged is lost, nothing read is stale", story.breaches[:BREACHES_SHOWN]
+    if story.drill.groups:
+        sentence = "nothing acknowledged is lost but what a takeover may drop, nothing read is stale"
     if len(story.breaches) > BREACHES_SHOWN:
         said.append(f"... and {len(story.breaches) - BREACHES_SHOWN} more")
     if said:

@@ -15,7 +15,8 @@ import time
 
 from cluster import Failure, wait_for
 
-from . import checks, disks, evidence, net, oplog, origin, plain, vm
+from . import checks, disks, evidence, losses, net, oplog, origin, plain, vm
+from .drillfile import VISITORS, Worker
 from .faults import parse as parse_fault
 from .progress import Progress
 from .recorder import Recorder
@@ -65,6 +66,10 @@ class Engine:
         self.say(f"{len(self.cluster.servers)} servers in {len(self.drill.topology.sites)} sites run")
         for name, settings in self.drill.projects.items():
             self.cluster.distcloud("project", "create", name, *(f"--{key}={value}" for key, value in settings.items()))
+        for name, group in self.drill.groups.items():
+            os.mkdir(os.path.join(self.cluster.mount(self.cluster.sites[0]), name))
+            self.cluster.distcloud("durability", "set", self.cluster.full_name(name), "local", "--yes",
+                                   f"--lag={group.lag * 1e3:.0f}ms", f"--takeover={group.takeover * 1e3:.0f}ms")
         for worker in self.drill.workers.values():
             if worker.kind == "file":
                 self.prepare(worker)
@@ -73,10 +78,10 @@ class Engine:
         self.story.began = time.monotonic()
         with Recorder(self.network, self.cluster, self.story, self.watched_pairs()) as self.recorder:
             for worker in self.drill.workers.values():
-                if worker.kind not in ("file", "vm", "collector") and not worker.values["begin"]:
+                if worker.kind not in ("file", "vm", *VISITORS) and not worker.values["begin"]:
                     self.start(worker.name, self.spec(worker))
             self.progress = Progress({w.name: self.log_of(w.name) for w in self.drill.workers.values()
-                                      if w.kind not in ("file", "collector")})
+                                      if w.kind not in ("file", *VISITORS)})
             for number in range(1, self.drill.rounds + 1):
                 self.sleep_until(time.monotonic() + self.drill.settle)
                 self.round(number)
@@ -180,6 +185,7 @@ class Engine:
         rnd, drill = Round(time.monotonic()), self.drill
         self.story.rounds.append(rnd)
         self.snapshot(f"before round {number}")
+        takeovers = {w.name: self.last_takeover(w) for w in drill.workers.values() if w.kind == "heir"}
         rnd.begin = time.monotonic()
         self.tell(rnd.begin, f"round {number} of {drill.rounds}")
         actions = []
@@ -188,7 +194,7 @@ class Engine:
                         (event.until, 0, event.name, lambda e=event: self.undo(rnd, e)),
                         ((event.at + event.until) / 2, 2, event.name, lambda e=event: self.snapshot_beside(f"in {e.name}"))]
         for worker in drill.workers.values():
-            if worker.kind == "collector":
+            if worker.kind in VISITORS:
                 actions.append((worker.values["at"], 3, worker.name, lambda w=worker: self.collect(rnd, w, number)))
             elif worker.values.get("to"):
                 actions.append((worker.values["at"], 3, worker.name, lambda w=worker: self.move(w)))
@@ -211,6 +217,13 @@ class Engine:
             self.end(f"{name}-{number}")
             ops = oplog.read(log)
             rnd.collected[name] = (began, log, ops[-1].end if ops else began)
+        for name, before in takeovers.items():
+            losses.measure(self.story, rnd, drill.workers[name], self.last_takeover(drill.workers[name]) != before)
+
+    def last_takeover(self, heir: Worker) -> object:
+        group = self.drill.workers[heir.values["of"]].values["group"]
+        shown = self.cluster.distcloud("--json", "durability", "show", self.cluster.full_name(group), well=(0, 1))
+        return json.loads(shown)["groups"][0].get("last_takeover")
 
     def begin(self, rnd, event):
         began = time.monotonic()
@@ -285,6 +298,7 @@ class Engine:
             if w.kind in ("file", "writer", "creator"):
                 shown.setdefault(w.path, []).append(w)
         files = {path: checks.File([story.ops_as_logged(w.name) for w in ws]) for path, ws in shown.items()}
+        losses.forgive(story, files)
         for site in self.cluster.sites:
             for path, ws in shown.items():
                 self.verify_in(site, path, ws, files[path])
