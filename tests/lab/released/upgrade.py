@@ -2,7 +2,7 @@
 """A cluster of the previous release is upgraded server by server, as `distcloud upgrade` says, while a writer in
 each site syncs continuously. It goes back once, is upgraded again and finished. No writer meets an error and
 nothing is lost. Only a writer whose access server has no keeper, or goes back to a release without, opens its
-file again.
+file again. Local durability is refused before the finish, and works after it on the same mount.
 
 usage: upgrade.py BINDIR DIRECTORY             # the previous release is BINDIR/previous-level
        upgrade.py BINDIR DIRECTORY oldest      # ... BINDIR/oldest-level
@@ -249,6 +249,24 @@ def new_disk_is_not_safe(cluster, load):
     load.goes_on()
 
 
+def set_local(cluster, load, server, well=(0,)):
+    path = load.writers[server.site].path
+    return cluster.distcloud("durability", "set", "/" + os.path.basename(path), "local", "--yes", well=well)
+
+
+def local_durability_works(cluster, load, server):
+    """For a file that has been open since before the upgrade, if the server has a keeper."""
+    def logs():
+        (group,) = json.loads(cluster.distcloud("--json", "durability", "show", well=(0, 1)))["groups"]
+        return [(f["state"], f["home"]) for f in group["files"]] == [("in-use", server.site)]
+    set_local(cluster, load, server)
+    wait_for(f"{server.site} to confirm flushes by itself", logs, 60, 0.2)
+    if HAS_KEEPER:
+        survives_kill(load, server, "old")
+        wait_for(f"{server.site} to confirm flushes again", logs, 60, 0.2)
+    cluster.distcloud("durability", "set", "/" + os.path.basename(load.writers[server.site].path), "default")
+
+
 def start_old(cluster):
     for server in cluster.servers:
         install(server, "old")
@@ -295,6 +313,7 @@ def rolling(cluster):
     follow(cluster, load)
 
     expect(safe_plan(cluster)["next"] == "finish", "upgrade does not say to finish")
+    expect("finish the upgrade" in set_local(cluster, load, kept, well=(2,)), "local durability is not refused")
     expect(f"is at level {NEW_LEVEL}" in cluster.distcloud("upgrade", "--finish"), "not finished")
     expect("nothing to do" in cluster.distcloud("upgrade", "--finish"), "finished twice")
     for server in cluster.servers:
@@ -310,6 +329,7 @@ def rolling(cluster):
     cluster.wait_healthy()
     old_servers_are_refused(cluster, load)
     cluster.wait_healthy()
+    local_durability_works(cluster, load, kept)     # last: an old core server would not even open a store that had a log
     load.verify()
 
 
