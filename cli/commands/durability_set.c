@@ -34,9 +34,7 @@ static const char *check(const struct ctl *c)
 {
 	const char *lag = ctl_value(c, &option_lag), *takeover = ctl_value(c, &option_takeover);
 
-	if (!is_local(c) && strcmp(c->arguments[1], "default") != 0)
-		return "the durability is local or default, and follows the path";
-	if (!is_local(c) && (lag || takeover))
+	if (strcmp(c->arguments[1], "default") == 0 && (lag || takeover))
 		return "--lag and --takeover go only with local";
 	if (lag && !duration(lag, GROUP_LAG_MS_MAX * NSEC_MSEC))
 		return "--lag takes a time from 1ms to 60s, in whole numbers such as 500ms or 2s";
@@ -242,7 +240,7 @@ static void print_result(const char *given, const json_t *done)
 	mem_free(setting);
 }
 
-static enum ctl_exit run(struct ctl *c, const char *given)
+static enum ctl_exit set(struct ctl *c, const char *given)
 {
 	json_t *args = arguments(c), *done = NULL;
 	enum ctl_exit code = is_local(c) ? consent(c, given, args) : CTL_OK;
@@ -259,6 +257,15 @@ static enum ctl_exit run(struct ctl *c, const char *given)
 	json_decref(done);
 	json_decref(args);
 	return code;
+}
+
+static enum ctl_exit run(struct ctl *c, const char *given)
+{
+	if (is_local(c) || strcmp(c->arguments[1], "default") == 0)
+		return set(c, given);
+	fputs("distcloud: the durability is local or default, and follows the path; "
+	      "see distcloud durability set --help\n", stderr);
+	return CTL_USAGE;
 }
 
 static const char help[] =

@@ -9,11 +9,11 @@
 /* A file or directory that has the setting, had it and still has logs, or has had a takeover.
  * lag_ms 0: it has the default. takeover_s 0: only the operator takes over. taken_*: its last takeover, if
  * taken_index is not 0: the log entry, its time, the home, how many files it had, the first three of them,
- * whether it was timed, and its bound. bound_ms: the largest lag that one of its logs may have been used with. */
+ * whether it was timed, and its bound. bound_ms: the largest lag that one of its logs may have had. */
 #define GROUP_RECORD(X) \
-	X(u64, ino) X(u32, lag_ms) X(u32, takeover_s) X(u64, taken_index) X(u64, taken_wall) X(u16, taken_site) \
-	X(u32, taken_files) X(u64, taken_ino0) X(u64, taken_ino1) X(u64, taken_ino2) X(u8, taken_timed) \
-	X(u32, taken_bound_ms) X(u32, bound_ms)
+	X(u64, ino) X(u32, lag_ms) X(u32, takeover_s) X(u64, taken_index) X(u64, taken_wall) \
+	X(u16, taken_site) X(u32, taken_files) X(u64, taken_ino0) X(u64, taken_ino1) X(u64, taken_ino2) \
+	X(u8, taken_timed) X(u32, taken_bound_ms) X(u32, bound_ms)
 
 /* A file whose recovery has to read BLOCK_LOG. epoch: in which that was listed. home: the slots that confirm by
  * it, all in `site`, one of which a recovery needs; 0 after a takeover. */
