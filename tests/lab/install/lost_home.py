@@ -52,6 +52,7 @@ def disk_is_lost(first, home):
 
 def machine_is_lost(cities, first, home, member):
     commit(home, "/geo/vm")
+    stop(home, "access")    # first, or it might give up its log
     cities.destroy(home)
     wait_for_state(member, "/datastore/vm", "waits")
     member.says("distcloud status", "/geo/vm waits for its home", well=(1,))

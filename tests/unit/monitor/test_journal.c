@@ -65,6 +65,21 @@ Test(journal, a_short_incident_does_not_displace_the_long_one_around_it)
 	cr_assert_eq(list[1]->began_ms, NOW - 60000);
 }
 
+Test(journal, a_takeover_merges_only_with_itself)
+{
+	struct incident taken = {NOW - 59000, NOW - 59000, 2, WITNESS_WHOLE, LOSS_SOME, .takeover = 7};
+
+	add(1, WITNESS_WHOLE, NOW - 60000, 50000);
+	journal_add(&j, &taken, NOW);
+	taken.author = 3;
+	journal_add(&j, &taken, NOW);
+	taken.takeover = 8;
+	journal_add(&j, &taken, NOW);
+	cr_assert_eq(restart(), 3);
+	cr_assert_eq(list[0]->takeover + list[1]->takeover, 7 + 8);
+	cr_assert_eq(list[2]->takeover, 0);
+}
+
 Test(journal, skips_a_torn_slot)
 {
 	add(1, WITNESS_WHOLE, NOW - 2 * DAY, 5000);
