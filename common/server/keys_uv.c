@@ -30,6 +30,7 @@ struct server_keys {
 	struct tls_key next_key;
 	struct tls_cert next;    /* ... which has come, and is not stored yet */
 	nsec_t ask_at, ask_after;
+	bool votes;              /* at the last tick */
 
 	unsigned unstored;       /* parts of `ring` */
 	uint64_t stored_version;
@@ -343,6 +344,19 @@ static void ask(struct server *s)
 		s->ops->recv(s, &m);
 }
 
+/* Until a new voter has the CA's key, a single disk may have it. */
+static void follow_vote(struct server_keys *k)
+{
+	const struct hint_entry *own = server_hint(k->server, k->server->config.id);
+	const bool votes = own && own->vote;
+
+	if (votes && !k->votes) {
+		k->ask_at = 0;
+		k->ask_after = ASK_SOON;
+	}
+	k->votes = votes;
+}
+
 nsec_t server_keys_tick(struct server *s, nsec_t now)
 {
 	struct server_keys *k = s->keys;
@@ -351,6 +365,7 @@ nsec_t server_keys_tick(struct server *s, nsec_t now)
 		return NSEC_NEVER;
 	if (k->ring.trust.mode == TLS_OFF || s->env.levels.cluster < LEVEL_TLS)
 		return files_tick(k, now);
+	follow_vote(k);
 	if (now >= k->ask_at) {
 		if (!keyring_has_valid_cert(&k->ring))
 			want(k);

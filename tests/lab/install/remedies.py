@@ -122,6 +122,7 @@ def three(cities):
     for host in others:
         host.run(f"distcloud join {first.invite()} --no-mount")
     first.run("echo kept | dd of=/datastore/kept conv=fsync status=none")
+    first.voters_have_key()
 
     for name, damage in (("hint", f": >{HINT}/tls/ca.pem"), ("access", f"echo x >{ACCESS}/tls/trust")):
         first.run(damaged(first, name, damage, ISSUE)[0])
