@@ -48,6 +48,15 @@ class Host(Machine):
         expect(all(w in said for w in words), f"{self.name}: {command}\ndoes not say {words}:\n{said}")
         return said
 
+    def soon_says(self, command, *words, well=(0,)):
+        """For a command that changes nothing, and whose answer a late heartbeat or a lagging replica may change."""
+        def does():
+            with contextlib.suppress(Failure):
+                return self.says(command, *words, well=well)
+        with contextlib.suppress(Failure):
+            return wait_for(command, does, 60, 0.3)
+        return self.says(command, *words, well=well)
+
     def json(self, words):
         return json.loads(self.run(f"distcloud --json {words} 2>/dev/null", (0, 1, 2)) or "{}")
 
@@ -73,6 +82,11 @@ class Host(Machine):
             wait_for(f"a healthy cluster of {servers} servers", well, 90, 0.3)
         except Failure as e:
             raise Failure(f"{e}:\n{self.run('distcloud status', range(256))}") from None
+
+    def voters_have_key(self):
+        """A voter fetches the CA's key only once it votes."""
+        wait_for("all voters to have the CA's key", lambda: {
+            c.get("tls", {}).get("ca_key") for c in self.json("cert show").get("certs", []) if c.get("vote")} == {True}, 60, 0.2)
 
     def is_clean(self):
         left = self.run("find /etc/distcloud /srv /var/lib/distcloud /etc/systemd/system/distcloud* ! -type d "

@@ -15,6 +15,7 @@ PART instead:  replace   disk replace, in the same place and in another one
                old       the remedies for a replaced disk that is mounted again, one that hangs, and keys that outlast TLS
 """
 
+import json
 import os
 import pty
 import re
@@ -114,17 +115,17 @@ def serves_page_and_nfs(first, second):
 
 def may_stop(first, second, third):
     ask = "distcloud server ok-to-stop"
-    first.says("distcloud machine ok-to-stop k1", "yes: machine k1", "2 of 3 votes remain", "no file is open",
-               "core server 21", "hint server 28", "access server 29")
+    first.soon_says("distcloud machine ok-to-stop k1", "yes: machine k1", "2 of 3 votes remain", "no file is open",
+                    "core server 21", "hint server 28", "access server 29")
     guest = Guest(second, "/datastore/web.img")
     for what in ("k1", second.address, "29"):
-        first.says(f"{ask} {what}", "yes: ", "1 file is in use", "/web.img, open for writing on access server 29")
-    answer = first.json("site ok-to-stop far")
+        first.soon_says(f"{ask} {what}", "yes: ", "1 file is in use", "/web.img, open for writing on access server 29")
+    answer = json.loads(first.soon_says("distcloud --json site ok-to-stop far 2>/dev/null"))
     expect(answer["ok"] and sorted(answer["servers"]) == [31, 38, 39] and not answer["in_use"], str(answer))
     answer = first.json("server ok-to-stop 29")
     expect(answer["server"] == 29 and [f["path"] for f in answer["in_use"]] == ["/web.img"], str(answer))
-    first.says(f"{ask} 21 31", "no: ", "one site at a time", well=NO)
-    first.says(f"{ask} 28 38", "only 1 of 3 votes", well=NO)
+    first.soon_says(f"{ask} 21 31", "no: ", "one site at a time", well=NO)
+    first.soon_says(f"{ask} 28 38", "only 1 of 3 votes", well=NO)
     first.says(f"{ask} k1 far", "no: machine k1 and site far", well=NO)
     first.says(f"{ask} nowhere", "nowhere is no", well=USAGE)
     first.says("distcloud machine ok-to-stop far", "far is no machine", well=FAILED)
@@ -155,7 +156,7 @@ def adds(host):
     host.healthy(10)
     expect(host.json("disk add /srv/two")["changed"] is False, "a repetition changes something")
     expect(host.run("ps -o user:20= $(cat /run/distcloud/core2.pid)").strip() == "distcloud", "it runs as root")
-    host.says("distcloud machine ok-to-stop k1", "yes: ", "core server 21, core server 22")
+    host.soon_says("distcloud machine ok-to-stop k1", "yes: ", "core server 21, core server 22")
 
 
 def clone_is_refused(cities, original):
@@ -317,6 +318,7 @@ def hint(cities):
     first.run("cp /srv/distcloud/hints /run/early")
     others[1].run(f"distcloud join {tokens[1]}")
     first.healthy(9)
+    first.voters_have_key()
     before = first.run(f"cat {CONFIG}")
     stop(first, "hint")
     first.run("rm -r /var/lib/distcloud/hint/*; tee /srv/distcloud/hints </run/early >/var/lib/distcloud/access/hints")
@@ -436,7 +438,7 @@ def plain(cities):
     host = three(cities)[0]
     host.run("distcloud bootstrap; distcloud cert withdraw; distcloud cert withdraw")
     host.run("echo mine | dd of=/datastore/file conv=fsync status=none")
-    host.says("distcloud machine ok-to-stop h1", "yes: ", "cannot do without it", "the only copy")
+    host.soon_says("distcloud machine ok-to-stop h1", "yes: ", "cannot do without it", "the only copy")
     stop(host, "core")
     host.run("mv /srv/distcloud /srv/away")
     host.says("distcloud disk replace --yes core", "only one copy", "--accept-loss", well=FAILED)
@@ -454,7 +456,7 @@ def plain(cities):
     host.run("distcloud disk replace --yes 11 /srv/d")
     host.healthy(3)
     expect(valid_certs(host) == [18, 19, 10011], f"the servers are {valid_certs(host)}")
-    host.says("distcloud machine ok-to-stop h1", "core server 10011")
+    host.soon_says("distcloud machine ok-to-stop h1", "core server 10011")
     host.run("grep -q mine /datastore/file")
 
 

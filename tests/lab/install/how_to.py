@@ -134,7 +134,7 @@ def replace_a_disk(reader):
     stop(second, "core")
     wait_for("its heartbeats to be overdue", lambda: state(first, 21) != "up", 60, 0.5)
     wait_for("writes that it has missed", lambda: re.search("for repair|stale replica", first.json("status")["health"]), 60, 0.5)
-    first.says("distcloud server ok-to-stop 21", "yes: ")
+    first.soon_says("distcloud server ok-to-stop 21", "yes: ")
     first.says("distcloud server ok-to-stop 31", "no: ", well=(1,))
     reader.follow("1.", "2.")
     reader.store(first, "meanwhile")

@@ -25,7 +25,9 @@ def incidents(cluster, words):
 
 
 def has_times(incident, began, ended):
-    return abs(incident["began_ms"] / 1000 - began) < EXACT_TO and abs(incident["ended_ms"] / 1000 - ended) < EXACT_TO
+    """Of each the test knows a time before and one after, which a busy machine moves apart."""
+    return all(before - EXACT_TO < incident[key] / 1000 < after + EXACT_TO
+               for key, (before, after) in (("began_ms", began), ("ended_ms", ended)))
 
 
 def test(cluster):
@@ -37,8 +39,9 @@ def test(cluster):
     wait_for("the hint servers to have the figures", lambda: "/image" in cluster.distcloud("top", well=(0, 1, 2)))
     time.sleep(3)       # what happens within seconds of a hint server's start counts as one incident
 
-    away = time.time()
+    began = time.time()
     core.kill()
+    away = began, time.time()
     wait_for("the outage to be noticed", lambda: incidents(cluster, f"ore server {core.id} "))
     time.sleep(3)       # nor is a server that fails with it told apart
     reloads = []
@@ -48,10 +51,11 @@ def test(cluster):
         expect(not said, said)
         wait_for(f"reload {number} to be an incident of its own",
                  lambda: len(incidents(cluster, f"Access server {access.id} on {HOST} in {access.site} restarted.")) == number)
-        reloads.append((began, time.time()))
+        reloads.append(((began, time.time()),) * 2)
+    began = time.time()
     core.start()
     wait_for("the core server's return", lambda: incidents(cluster, f"Core server {core.id} on {HOST} in {core.site} restarted"))
-    back = time.time()
+    back = began, time.time()
 
     wait_for("all records", lambda: all(i["ended_ms"] for i in incidents(cluster, "")))
     print(cluster.distcloud("incidents"), flush=True)

@@ -40,7 +40,8 @@ def test(cluster):
         os.pwrite(f.fileno(), pages[7], 7 * PAGE)
         os.fsync(f.fileno())
     wait_for("the drain to end", lambda: state(cluster, spoiled[0]) == "drained", 90, 0.3)
-    expect(not any(c["code"].startswith("stall-") for c in cluster.status()["checks"]), "the problem outlasts the drain")
+    wait_for("the problem to end with the drain",
+             lambda: not any(c["code"].startswith("stall-") for c in cluster.status()["checks"]), 10, 0.3)
 
 
 def repair(cluster):

@@ -107,6 +107,8 @@ def writes(cluster, name):
 
 
 def stays_plain(cluster, name):
+    for _ in range(2):      # the first may have been on its way
+        Counted(cluster, kind="access", site=cluster.sites[0]).until("a new report", 2, 1)
     counted = Counted(cluster, kind="access", site=cluster.sites[0])
     write(cluster, name, text(name))
     expect(counted.until(f"writing {name}", 2, 3 * SIZE)[0] == 0, "it is compressed")
