@@ -64,6 +64,16 @@ def killed_after(host, command, words):
     killed_when(host, command, f"grep -q '{words}' /run/said")
 
 
+def killed_at(host, command, words):
+    """For a command that syncs nothing, which killed_after() cannot hold back. strace stops it after each line that it
+    prints, and it goes on only once that line has been read."""
+    host.run(": >/run/said; : >/run/stops; seen=0; "
+             f"strace -D -qq -o /run/stops -P /run/said -e trace=write -e inject=write:signal=STOP {command} >/run/said 2>&1 & "
+             f"until stops=$(grep -c 'stopped by SIGSTOP' /run/stops); grep -q '{words}' /run/said; do "
+             "kill -0 $! || { cat /run/said; exit 1; }; [ $stops = $seen ] || kill -CONT $!; seen=$stops; sleep 0.02; done; "
+             "kill -9 $!")
+
+
 def stop(host, name):
     host.stop(name, "KILL")
 
@@ -283,8 +293,8 @@ def remove(cities):
     first.says("distcloud server ok-to-stop n1", "distcloud site ok-to-stop n1", well=USAGE)
     command = "distcloud machine remove --yes n1"
     writer = Writer(first, "w")
-    killed_after(heir, command, "is revoked$")
-    killed_after(second, command, "the votes are with")
+    killed_at(heir, command, "is revoked$")
+    killed_at(second, command, "the votes are with")
     code, said = answered(heir, "distcloud machine remove n1", "y")
     expect(code == 0 and "machine n1 is removed" in said, said)
     only_these_are_left(first, [11, 18, 19, 21, 28, 29, 41, 48, 49])
