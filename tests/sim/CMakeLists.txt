@@ -51,7 +51,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		scenarios/data/backup.c scenarios/data/data.c scenarios/data/ended.c scenarios/data/handles.c
 		scenarios/data/neighbours.c scenarios/data/promises.c scenarios/data/recovery.c scenarios/data/restart.c
 		scenarios/data/returns.c scenarios/data/space.c scenarios/data/told.c scenarios/data/waiting.c
-		scenarios/local/promise.c scenarios/local/random.c scenarios/local/steps.c scenarios/local/traps.c
+		scenarios/local/promise.c scenarios/local/random.c scenarios/local/restore.c scenarios/local/steps.c scenarios/local/traps.c
 		scenarios/names/catalog.c scenarios/names/creates.c scenarios/names/distance.c scenarios/names/links.c
 		scenarios/names/lists.c scenarios/names/metadata.c scenarios/names/removes.c scenarios/names/unused.c
 		scenarios/replicas/checks.c scenarios/replicas/grown.c scenarios/replicas/healing.c scenarios/replicas/lagging.c
