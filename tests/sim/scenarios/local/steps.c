@@ -30,8 +30,10 @@ static bool matches(const struct withheld *w, const struct msg *m)
 
 	if ((write ? m->write.file : m->install.file) != vm_ino(w->file) || !(w->parts & part))
 		return false;
-	return !write || ((!w->unit || m->write.off == w->unit % VM_BLOCK_UNITS * VM_UNIT_BYTES) &&
-	                  !(w->but_intents && m->write.again));
+	if (!write)
+		return true;
+	return (!w->unit || m->write.off == w->unit % VM_BLOCK_UNITS * VM_UNIT_BYTES) && !w->but_writes &&
+	       !(w->but_intents && m->write.again);
 }
 
 static enum simnet_verdict judge(void *ctx UNUSED, struct node *from UNUSED, struct node *to,

@@ -41,7 +41,7 @@ struct withheld {
 	uint32_t file;
 	unsigned parts, sites;
 	uint32_t unit; /* only writes that begin there; 0: all */
-	bool but_intents;
+	bool but_intents, but_writes;
 };
 
 void withhold(struct withheld w);

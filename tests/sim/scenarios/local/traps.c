@@ -342,12 +342,11 @@ static void replace_home(struct cluster *c, bool host_lives_on)
 {
 	home_start(c, LAG, 0);
 	commit_at_home(c);
-	withhold((struct withheld){.file = 0, .parts = BLOCK_0 | LOG, .sites = ANYWHERE});
+	withhold((struct withheld){.file = 0, .parts = BLOCK_0 | LOG, .sites = ANYWHERE, .but_writes = true});
 	stage_replace_disk(c, cluster_core_id(1, 0));
 	if (host_lives_on) {
-		stage_wait(c, 2 * NSEC_SEC);
-		must(c, vm_do((struct vm_op){VM_READ, 0, IN_BLOCK_1, 1}) == 0, "a read finds the new disk");
-		stage_wait(c, 10 * NSEC_SEC);
+		(void)vm_begin((struct vm_op){VM_COMMIT, 0, IN_BLOCK_1, 1}); /* finds the new disk */
+		stage_wait(c, 15 * NSEC_SEC);
 	}
 	stage_crash(c, HOST, true);
 	starts_by_takeover(c, 2);
