@@ -16,7 +16,7 @@ void vol_each_local(struct volume *v, void (*each)(void *ctx, const struct vol_l
 		                                    .behind = local_behind(f),
 		                                    .obstacle = (enum local_obstacle)l->obstacle};
 
-		if (file.group && l->flushes > 0)
+		if (file.group && l->flushes > 0 && (f->blocks.log.lag_ms || l->phase != LOG_OFF))
 			each(ctx, &file);
 	}
 }

@@ -31,12 +31,6 @@ void groups_new_session(struct volume *v)
 	doubt_all(v);
 }
 
-/* The setting may end while a gate is still shut, if that waits for a recovery or a reclaim. */
-static bool is_of(const struct file_gate *l, uint64_t group)
-{
-	return group && (l->group == group || l->former == group);
-}
-
 static bool applies(const struct log_gate *g, const struct file *f)
 {
 	if (g->f == f)
@@ -45,7 +39,7 @@ static bool applies(const struct log_gate *g, const struct file *f)
 		return false;
 	if (!group_known(f))
 		return true;
-	return g->known ? is_of(&f->blocks.log, g->group) : f->blocks.log.group != 0;
+	return f->blocks.log.group && (!g->known || g->group == f->blocks.log.group);
 }
 
 static void wake_behind(struct volume *v, const struct log_gate *g)
@@ -70,8 +64,6 @@ void group_told(struct file *f, uint32_t settings, uint64_t group, uint32_t lag_
 	}
 	if (settings < all->settings)
 		return;
-	if (l->group && l->group != group)
-		l->former = l->group;
 	l->group = group;
 	l->lag_ms = lag_ms;
 	l->era = all->era;
@@ -87,8 +79,6 @@ void group_as_of(struct file *f, const struct file *dir)
 
 void group_forget(struct file *f)
 {
-	if (!f->blocks.log.held && !handles_write(f))
-		f->blocks.log.group = f->blocks.log.former = 0;
 	f->blocks.log.era = 0;
 	f->blocks.log.doubts++;
 }
@@ -242,7 +232,7 @@ static void warn_writers(const struct file *lost, uint64_t group)
 	struct file *f;
 
 	FILES_ACTIVE(lost->v, f)
-		if (f != lost && handles_write(f) && (!group_known(f) || is_of(&f->blocks.log, group))) {
+		if (f != lost && handles_write(f) && (!group_known(f) || f->blocks.log.group == group)) {
 			f->blocks.log.lost_group = group;
 			file_wake(f);
 		}
@@ -252,7 +242,7 @@ static void warn_writers(const struct file *lost, uint64_t group)
 bool gate_fails_writers(struct file *f)
 {
 	struct file_gate *l = &f->blocks.log;
-	const bool fails = is_of(l, l->lost_group) && handles_write(f);
+	const bool fails = l->lost_group && l->lost_group == l->group && handles_write(f);
 
 	if (l->lost_group && handles_write(f) &&
 	    (f->lease.mode != LEASE_EXCLUSIVE || f->lease.phase == PHASE_RECLAIM))

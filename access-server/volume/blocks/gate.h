@@ -25,7 +25,6 @@ struct file_gate {
 	uint64_t group;       /* as in DURABILITY_FIELDS, */
 	uint32_t lag_ms;
 	uint32_t era;         /* ... if this is vol_gates.era */
-	uint64_t former;      /* its group before that one, whose gates still hold it back */
 	uint32_t doubts;      /* counts group_forget(): an answer from before it may be wrong */
 	struct log_gate *own; /* NULL: all its log records are flushed */
 	uint64_t flushed;     /* the newest log record that is */

@@ -8,6 +8,8 @@
 
 int groups_read(struct catalog *c);
 bool group_find(struct catalog *c, const struct inode *i, struct catalog_group *out); /* catalog_group_of() */
+/* Or else one that has ended after a takeover: its old writer may still hold changes back (trap L6). */
+bool group_to_tell(struct catalog *c, const struct inode *i, struct catalog_group *out);
 /* True if its group has had a takeover after that entry. */
 bool taken_over_since(struct catalog *c, const struct inode *i, uint64_t index);
 /* True if the inode would be in another group with a name in that directory. */

@@ -82,6 +82,11 @@ bool group_find(struct catalog *c, const struct inode *i, struct catalog_group *
 	return find(c, i, UINT64_MAX, out);
 }
 
+bool group_to_tell(struct catalog *c, const struct inode *i, struct catalog_group *out)
+{
+	return group_find(c, i, out) || find(c, i, 0, out);
+}
+
 /* The setting may have ended since. */
 bool taken_over_since(struct catalog *c, const struct inode *i, uint64_t index)
 {

@@ -75,7 +75,7 @@ static void tell(struct catalog *c, const struct inode *i, struct msg_r_durabili
 	struct catalog_log log = {0};
 	struct catalog_group g;
 
-	(void)group_find(c, i, &g);
+	(void)group_to_tell(c, i, &g);
 	r->settings = c->settings;
 	r->group = g.ino;
 	r->lag_ms = g.lag_ms;

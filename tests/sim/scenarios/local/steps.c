@@ -275,6 +275,12 @@ void home_end(struct cluster *c, bool disk_lost)
 	home_set(c, 0, 0);
 	must(c, cluster_wait(c, END_MAX, has_no_logs), "P14: the logs go with the setting");
 	vm_halt();
+	stage_wait(c, A_WHILE);
+	for (uint32_t file = 0; file < VM_FILES; file++) { /* the host gives its leases back */
+		struct client *reader = vm_peek(vm_site() % c->shape.sites + 1, file, 0, true);
+
+		must(c, !reader || stage_finish(reader, END_MAX) == 0, "another site reads when all is well");
+	}
 	must(c, cluster_wait(c, END_MAX, all_settled),
 	     "the guest's replicas become equal, and its logs are freed");
 	stage_end(c);

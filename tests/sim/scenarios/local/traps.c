@@ -289,6 +289,7 @@ void scenario_l6_default(struct cluster *c)
 	commit_at_home(c);
 	writes(c, 1, 1, 1);
 	simnet_cut_site(&c->net, 1, true);
+	(void)vm_begin((struct vm_op){VM_RENAME, 0, VM_LINKS, VM_LINKS + 1});
 	take_over(c);
 	home_set(c, 0, 0);
 	withhold_nothing();
