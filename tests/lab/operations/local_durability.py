@@ -96,7 +96,7 @@ def start_guest(cluster, name, *options):
 
 
 @contextlib.contextmanager
-def only_home_commits(cluster, name, home):
+def only_home_commits(cluster, name, home, writer):
     """Its sessions go on, but nothing reaches a core server of another site. A machine that stalls makes the writer give
     up its log, and if that is so at the cut, the next flush just waits."""
     def outcome():
@@ -107,6 +107,8 @@ def only_home_commits(cluster, name, home):
     for _ in range(10):
         cluster.wait_healthy()
         wait_for_state(cluster, f"/{name}", "in-use")
+        before = len(writer.commits())     # a new log confirms only once a record of it is in two sites
+        wait_for("commits by the log", lambda: len(writer.commits()) > before + 3, 60)
         with firewall(f"ip saddr {host(access)} ip daddr != {cluster.prefix(home)} tcp dport 7100"):
             if wait_for("the other sites to fall behind", outcome, 60, 0.2) == "behind":
                 yield access
@@ -170,7 +172,7 @@ def lost_home(cluster):
     hint, = cluster.of("hint", other)
     says(cluster, 0, [f"one disk in {home}"], "durability", "show", "/vm/disk")
     expect("local durability are the exception" in cluster.status()["safety"]["text"], "safety names no exception")
-    with only_home_commits(cluster, "vm", home) as access:
+    with only_home_commits(cluster, "vm", home, writer) as access:
         rings(cluster, "Critical", "commits-behind", f"access server {access.id} on {HOST}")
         samples = scrape(hint)
         expect(total(samples, "local_behind_seconds") > LAG and total(samples, "local_log_records_total") > 0, "no metrics")
@@ -208,7 +210,7 @@ def lost_home(cluster):
 def home_returns(cluster):
     """Nothing is lost, and the way back to the default waits for that."""
     home, other, writer = start_guest(cluster, "back")
-    with only_home_commits(cluster, "back", home):
+    with only_home_commits(cluster, "back", home, writer):
         lose(cluster, home, writer)
     wait_for_state(cluster, "/back", "waits")
     with subprocess.Popen(cluster.distcloud_argv("durability", "set", "/back", "default"), stderr=subprocess.PIPE, text=True) as back:
@@ -223,7 +225,7 @@ def timed(cluster):
     """An open for writing causes the takeover, and a look at the file does not."""
     home, other, writer = start_guest(cluster, "timed", "--takeover", "2s")
     path = f"{cluster.mount(other)}/timed/disk"
-    with only_home_commits(cluster, "timed", home):
+    with only_home_commits(cluster, "timed", home, writer):
         lose(cluster, home, writer)
         wait_for_state(cluster, "/timed", "waits")
         subprocess.run(["ls", "-l", os.path.dirname(path)], check=True, timeout=300)
@@ -246,7 +248,7 @@ def new_disk(cluster):
     """The home comes back without its data."""
     home, other, writer = start_guest(cluster, "blank")
     core, = cluster.of("core", home)
-    with only_home_commits(cluster, "blank", home):
+    with only_home_commits(cluster, "blank", home, writer):
         lose(cluster, home, writer)
         shutil.rmtree(core.directory)
         core.format()
