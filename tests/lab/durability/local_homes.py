@@ -23,7 +23,7 @@ from drain import state
 from drill.guard import expect, step
 
 LAG = 10
-TRIES = 10      # for a takeover that loses something
+TRIES = 20      # for a takeover that loses something
 
 
 def begin(group, server, path):
