@@ -66,8 +66,9 @@ struct row_file {
 };
 
 enum row_unsafe {
-	ROW_TIMES_SET = 1, /* by a program, and they are not durable yet */
-	ROW_LOGGED = 2,    /* the file's intent log is not flushed; only at level 27 */
+	ROW_TIMES_SET = 1,   /* by a program, and they are not durable yet */
+	ROW_LOGGED = 2,      /* the file's intent log is not flushed; only at level 27 */
+	ROW_BEHIND_LOSS = 4, /* its writers fail if it is in a group: another file has lost log records */
 };
 
 enum entry_kind { ENTRY_WRITE, ENTRY_RESIZE, ENTRY_GROW, ENTRY_ZERO, ENTRY_ZERO_AND_GROW };

@@ -1,5 +1,7 @@
 #include "access-server/volume/blocks/writer.h"
 
+#define ANY_GROUP UINT64_MAX
+
 /* --- which group an inode is in --- */
 
 bool group_known(const struct file *f)
@@ -190,6 +192,11 @@ void gate_inherit(struct file *f)
 		gate_new(f, TICKET_INHERITED, false);
 }
 
+void gate_inherit_loss(struct file *f)
+{
+	f->blocks.log.lost_group = ANY_GROUP;
+}
+
 void gate_logged(struct record *log)
 {
 	struct file *f = log->b->f;
@@ -226,14 +233,20 @@ void gate_flushed(const struct record *log)
 	}
 }
 
+static bool has_writer(const struct file *f)
+{
+	return handles_write(f) || f->ledger.entries;
+}
+
 /* Their guest does not know yet that it has lost commits, and could write what depends on them. */
 static void warn_writers(const struct file *lost, uint64_t group)
 {
 	struct file *f;
 
 	FILES_ACTIVE(lost->v, f)
-		if (f != lost && handles_write(f) && (!group_known(f) || f->blocks.log.group == group)) {
+		if (f != lost && has_writer(f) && (!group_known(f) || f->blocks.log.group == group)) {
 			f->blocks.log.lost_group = group;
+			file_keep_loss(f);
 			file_wake(f);
 		}
 }
@@ -242,10 +255,10 @@ static void warn_writers(const struct file *lost, uint64_t group)
 bool gate_fails_writers(struct file *f)
 {
 	struct file_gate *l = &f->blocks.log;
-	const bool fails = l->lost_group && l->lost_group == l->group && handles_write(f);
+	const bool warned = l->lost_group && has_writer(f);
+	const bool fails = warned && l->group && (l->lost_group == l->group || l->lost_group == ANY_GROUP);
 
-	if (l->lost_group && handles_write(f) &&
-	    (f->lease.mode != LEASE_EXCLUSIVE || f->lease.phase == PHASE_RECLAIM))
+	if (warned && (f->lease.mode != LEASE_EXCLUSIVE || f->lease.phase == PHASE_RECLAIM))
 		return false;
 	l->lost_group = 0;
 	return fails && !PLANTED(VOLUME_BUG_GROUP_GOES_ON);

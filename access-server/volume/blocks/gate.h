@@ -63,6 +63,7 @@ void gate_step(struct file *f);               /* sends the records that may pass
 void gate_confirm(struct file *f, uint64_t n);
 bool file_confirmed(const struct file *f, uint64_t n); /* all up to n is flushed, or in the home's log */
 void gate_inherit(struct file *f); /* the predecessor had log records that were not flushed */
+void gate_inherit_loss(struct file *f); /* ... or had dropped some, perhaps of this file's group */
 void gate_open(struct file *f);    /* its log is flushed, or nobody needs it */
 void gate_drop(struct file *f);    /* ... or may never be */
 bool gate_fails_writers(struct file *f); /* true once after that, for the other files of its group */

@@ -38,7 +38,8 @@ static uint64_t unsafe(const struct file *f, const struct row_file *old)
 	const bool times = f->inode.times_set ||
 	                   (old && old->times_set & ROW_TIMES_SET && !file_flushed(f, f->inode.durable.firm_n));
 
-	return (times ? ROW_TIMES_SET : 0u) | (f->blocks.log.own ? ROW_LOGGED : 0u);
+	return (times ? ROW_TIMES_SET : 0u) | (f->blocks.log.own ? ROW_LOGGED : 0u) |
+	       (f->blocks.log.lost_group ? ROW_BEHIND_LOSS : 0u);
 }
 
 static void fill_sizes(const struct file *f, struct row_file *out)
@@ -104,6 +105,15 @@ void file_keep_sizes(struct file *f)
 	ledger_store(l, &row->times_set, unsafe(f, row));
 }
 
+/* The row of the file that has lost its log records may go before this one knows its group. */
+void file_keep_loss(struct file *f)
+{
+	struct row_file *row = f->ledger.row;
+
+	if (row)
+		ledger_store(f->v->config.ledger, &row->times_set, row->times_set | ROW_BEHIND_LOSS);
+}
+
 void file_sizes_lost(struct file *f)
 {
 	struct row_file row;
@@ -126,6 +136,8 @@ void file_inherit(struct file *f, struct row_file *row)
 	f->ledger.inherited = true;
 	if (row->times_set & ROW_LOGGED)
 		gate_inherit(f);
+	if (row->times_set & ROW_BEHIND_LOSS)
+		gate_inherit_loss(f);
 	DL_APPEND2(f->v->ledger.unwanted, f, ledger.prev, ledger.next);
 	f->v->ledger.inherited_n++;
 }

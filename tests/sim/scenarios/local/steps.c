@@ -257,6 +257,8 @@ static void start_at_last(struct cluster *c, bool disk_lost)
 			if (disk_lost)
 				(void)takeover_order(c, vm_group());
 		}
+		for (uint32_t file = 0; file < VM_FILES && vm_state() == VM_RUNS; file++)
+			must(c, vm_do((struct vm_op){VM_COMMIT, file, 0, 1}) != -ETIMEDOUT, "a commit ends");
 		if (vm_state() == VM_RUNS)
 			return;
 	}
@@ -270,8 +272,6 @@ void home_end(struct cluster *c, bool disk_lost)
 	faults_heal(&(struct faults){.c = c});
 	c->quiet = true;
 	start_at_last(c, disk_lost);
-	for (uint32_t file = 0; file < VM_FILES; file++)
-		must(c, vm_do((struct vm_op){VM_COMMIT, file, 0, 1}) == 0, "the guest writes when all is well");
 	home_set(c, 0, 0);
 	must(c, cluster_wait(c, END_MAX, has_no_logs), "P14: the logs go with the setting");
 	vm_halt();
