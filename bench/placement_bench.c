@@ -1,4 +1,4 @@
-/* placement_bench: the time of one placement in three sites, by the number of core servers. Every read has one. */
+/* placement_bench: the time of one placement in three sites, by the number of core servers. */
 #include <stdio.h>
 
 #include "common/base/clock.h"
@@ -16,8 +16,9 @@ static double measure(unsigned servers)
 	nsec_t least = NSEC_NEVER;
 
 	for (; m->servers < servers; m->servers++)
-		m->server[m->servers] = (struct map_server){
-			.id = m->servers + 1, .site = sites[m->servers % REPLICAS], .weight = 900 << m->servers % 4};
+		m->server[m->servers] = (struct map_server){.id = m->servers + 1,
+		                                            .site = sites[m->servers % REPLICAS],
+		                                            .weight = 900u << m->servers % 4};
 	for (unsigned turn = 0; turn < TURNS; turn++) {
 		const nsec_t began = clock_boottime();
 

@@ -43,8 +43,8 @@ static uint64_t cost(uint64_t who, uint32_t weight, file_id_t file, uint64_t blo
 }
 
 /* Never more than cost(), and close to it where that is low: -log2(h) >= (1 - h) / ln 2, and 1 / ln 2 > 1.44.
- * minus_log2() only errs upwards, and the margin covers any rounding. An integer division would take longer than
- * the hash. */
+ * minus_log2() only errs upwards, and the margin covers any rounding. An integer division would take longer
+ * than the hash. */
 static uint64_t cost_floor(uint64_t who, uint32_t weight, file_id_t file, uint64_t block)
 {
 	const uint32_t rest = (uint32_t)(~draw(who, file, block) >> FRACTION_BITS);

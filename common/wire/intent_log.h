@@ -7,7 +7,7 @@
  *
  * Behind their heads the pages hold the record's intents, and then zeros. An intent repeats one write message:
  *
- *   0 u64 block   8 version prev   24 version   40 u32 off   44 u32 len   48 u8 op   49 with WRITE_DATA: data */
+ *   0 u64 block   8 version prev   24 version   40 u32 off   44 u32 len   48 u8 op   49 its data, if any */
 #pragma once
 
 #include "common/base/types.h"

@@ -112,7 +112,7 @@ struct verdict {
 struct takeovers {
 	struct home_server *servers;    /* when each core server last served */
 	struct stuck_log *stuck;        /* what recoveries have found lately */
-	nsec_t since, looked_at;        /* this leader has looked without a pause from the first to the second */
+	nsec_t since, looked_at;        /* this leader has looked without a pause between the two */
 };
 
 struct votes {

@@ -1,4 +1,4 @@
-/* Blocks lie where earlier releases put them. The reference takes the logarithm for every server, as they did. */
+/* Blocks lie where earlier releases put them. The reference takes every server's logarithm, as they did. */
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -6,7 +6,7 @@
 
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
-#include "common/topology/map.h"
+#include "common/topology/quorums.h"
 
 #define FILE_ID 77
 
@@ -41,12 +41,13 @@ static uint64_t reference(const struct map *m, uint16_t site, unsigned n, uint64
 		unsigned __int128 least = ~(unsigned __int128)0;
 
 		for (unsigned i = 0; i < m->servers; i++) {
+			const struct map_server *s = &m->server[i];
 			unsigned __int128 shares = 0;
 
 			for (unsigned k = 0; k < m->servers; k++)
-				shares |= chosen >> k & 1 && strcmp(m->server[k].machine, m->server[i].machine) == 0;
-			if (m->server[i].site == site && !(chosen >> i & 1))
-				least = MIN(least, (shares << 64 | reference_cost(&m->server[i], block)) << 8 | i);
+				shares |= chosen >> k & 1 && strcmp(m->server[k].machine, s->machine) == 0;
+			if (s->site == site && !(chosen >> i & 1))
+				least = MIN(least, (shares << 64 | reference_cost(s, block)) << 8 | i);
 		}
 		chosen |= (uint64_t)1 << (least & 0xff);
 	}
@@ -60,14 +61,12 @@ static void compare(const struct map *m, const uint16_t sites[REPLICAS], uint64_
 
 	cr_assert_eq(map_place(m, sites, FILE_ID, block, out), 0);
 	for (unsigned k = 0; k < REPLICAS && sites[k]; k++) {
-		const unsigned n = (unsigned)((sites[0] == sites[k]) + (sites[1] == sites[k]) + (sites[2] == sites[k]));
-
 		placed |= (uint64_t)1 << (map_find_server(m, out[k]) - m->server);
-		wanted |= reference(m, sites[k], n, block);
+		wanted |= reference(m, sites[k], slots_count(slots_in_site(sites, sites[k])), block);
 	}
 	if (placed != wanted)
-		cr_assert_fail("block %" PRIu64 " among %u servers: %" PRIx64 ", not %" PRIx64, block, m->servers, placed,
-		               wanted);
+		cr_assert_fail("block %" PRIu64 " among %u servers: %" PRIx64 ", not %" PRIx64, block,
+		               m->servers, placed, wanted);
 }
 
 Test(placement, is_that_of_the_reference)
@@ -81,9 +80,11 @@ Test(placement, is_that_of_the_reference)
 		for (m->servers = 0; m->servers < servers; m->servers++) {
 			struct map_server *s = &m->server[m->servers];
 
-			*s = (struct map_server){.id = 10 * m->servers + 1, .site = (uint16_t)(m->servers % 3 + 1)};
+			s->id = 10 * m->servers + 1;
+			s->site = (uint16_t)(m->servers % 3 + 1);
 			s->weight = weights[(servers + m->servers % (servers / 9)) % ARRAY_LEN(weights)];
-			snprintf(s->machine, sizeof(s->machine), "m%u-%u", s->site, m->servers / 3 % (servers % 4 + 1));
+			snprintf(s->machine, sizeof(s->machine), "m%u-%u", s->site,
+			         m->servers / 3 % (servers % 4 + 1));
 		}
 		for (uint64_t block = 0; block < 300; block++)
 			compare(m, shapes[block % ARRAY_LEN(shapes)], block);
@@ -100,7 +101,9 @@ static int by_cost(const void *p, const void *q)
 {
 	const struct drawn *a = p, *b = q;
 
-	return a->cost != b->cost ? (a->cost > b->cost) - (a->cost < b->cost) : (a->id > b->id) - (a->id < b->id);
+	if (a->cost != b->cost)
+		return a->cost < b->cost ? -1 : 1;
+	return a->id < b->id ? -1 : a->id > b->id;
 }
 
 /* Among very many ids, some have the same cost for one block. */
