@@ -84,7 +84,7 @@ elseif(NOT DC_SANITIZE)
 	lab_test(upgrade_unsynced WORDS b82d76bf SECONDS 10 MEGABYTES 1200)
 	lab_test(damaged_files_b82d76bf SCRIPT damaged_files WORDS b82d76bf SECONDS 20)
 	lab_test(compression_b82d76bf SCRIPT compression WORDS b82d76bf SECONDS 30 MEGABYTES 300 NEEDS tc nft)
-	lab_test(rescue_local WORDS b82d76bf SECONDS 20 MEGABYTES 600)
+	lab_test(rescue_local WORDS b82d76bf SECONDS 30 MEGABYTES 600)
 	set_tests_properties(build_b82d76bf PROPERTIES FIXTURES_SETUP b82d76bf)
 	set_tests_properties(lab_upgrade_b82d76bf lab_upgrade_unfinished lab_damaged_files_b82d76bf lab_compression_b82d76bf
 		lab_upgrade_unsynced lab_rescue_local PROPERTIES FIXTURES_REQUIRED b82d76bf)

@@ -58,6 +58,7 @@ class Disk:
             self.commit(0, self.flushed[:PAGE])
         for core in cluster.of("core")[1:]:
             core.signal(signal.SIGSTOP)
+            wait_for(f"{core} to stop", lambda: read(f"/proc/{core.pid()}/stat").rpartition(b")")[2].split()[0] == b"T")
         for off, size in ((0, PAGE), (100, 50), (BLOCK - 3000, 6000), (hole + 5000, 100), (hole + 5050, PAGE)):
             self.commit(off, self.dice.randbytes(size))
         fallocate(self.fd, PUNCH, data + 10, 2 * PAGE)
@@ -160,4 +161,5 @@ def test(cluster):
 
 if __name__ == "__main__":
     sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], cores=1, hints=(1, 0, 0), options={
-        "core": {"capacity": "1GiB", "journal": "8MiB"}, "access": {"block": "1MiB"}, "hint": {"session": "30s"}})))
+        "core": {"capacity": "1GiB", "journal": "8MiB"}, "access": {"block": "1MiB", "stale_after": "30s"},
+        "hint": {"session": "30s"}})))
