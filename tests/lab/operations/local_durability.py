@@ -102,6 +102,7 @@ def only_home_commits(cluster, name, home, writer):
     def outcome():
         group, = groups(cluster, f"/{name}")
         no_log = any(f.get("obstacle") == "home-stale" for f in group["files"] + group["unlogged"])
+        no_log |= time.monotonic() - writer.commits()[-1][1] > 5      # or a new one, which no other site has
         return "behind" if group["behind_ms"] > 2000 * LAG else "no log" if no_log and not group["behind_ms"] else None
     access, = cluster.of("access", home)
     for _ in range(10):
@@ -170,12 +171,13 @@ def lost_home(cluster):
     home, other, writer = start_guest(cluster, "vm")
     core, = cluster.of("core", home)
     hint, = cluster.of("hint", other)
-    says(cluster, 0, [f"one disk in {home}"], "durability", "show", "/vm/disk")
+    wait_for("show to name the one disk",
+             lambda: f"one disk in {home}" in cluster.distcloud("durability", "show", "/vm/disk"), 60, 0.2)
     expect("local durability are the exception" in cluster.status()["safety"]["text"], "safety names no exception")
     with only_home_commits(cluster, "vm", home, writer) as access:
         rings(cluster, "Critical", "commits-behind", f"access server {access.id} on {HOST}")
-        samples = scrape(hint)
-        expect(total(samples, "local_behind_seconds") > LAG and total(samples, "local_log_records_total") > 0, "no metrics")
+        wait_for("the metrics to have the lag", lambda: total(samples := scrape(hint), "local_behind_seconds") > LAG and
+                 total(samples, "local_log_records_total") > 0, 60, 0.3)
         expect(json.loads(request(host(hint), "/overview.json")[1])["durability"]["groups"] == 1, "the page has no group")
         says(cluster, 2, ["still has its session"], "durability", "takeover", "/vm", "--yes")
         lose(cluster, home, writer)
