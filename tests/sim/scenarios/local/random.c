@@ -1,4 +1,5 @@
 /* The guest at work under random faults, while its home is lost now and then, and an operator takes over. */
+#include "access-server/volume/inspect_local.h"
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/operators/mover.h"
 #include "tests/sim/operators/shapes.h"
@@ -20,6 +21,12 @@ struct story {
 	nsec_t patience;          /* then it is started elsewhere */
 };
 
+/* These runs have few other faults, and lose the home mostly while it alone has commits. */
+static bool is_aimed(const struct shape *s)
+{
+	return s->seed % 5 == 1 || s->seed % 5 == 3;
+}
+
 static unsigned draw(const struct story *s, unsigned below)
 {
 	return (unsigned)random_below(&s->c->w.stream[STREAM_OPERATOR], below);
@@ -38,7 +45,7 @@ static void boot(struct story *s)
 		return;
 	vm_boot(site);
 	s->called_at = s->c->w.now;
-	s->patience = NSEC_SEC + draw(s, 6000) * NSEC_MSEC;
+	s->patience = NSEC_SEC + draw(s, is_aimed(&s->c->shape) ? 2000 : 6000) * NSEC_MSEC;
 }
 
 static void watch_guest(struct story *s)
@@ -76,15 +83,28 @@ static void kill_home(struct story *s)
 		cut_off(s, false);
 }
 
+static bool is_due(const struct story *s)
+{
+	uint64_t group;
+
+	if (s->home || vm_state() != VM_RUNS)
+		return false;
+	if (is_aimed(&s->c->shape))
+		return vol_behind(stage_access(s->c, vm_site())->volume, &group) > 0 && draw(s, 8) == 0;
+	return s->c->w.now < s->called_at + 2 * TURN && draw(s, 100) == 0;
+}
+
 static void watch_home(struct story *s)
 {
 	const nsec_t now = s->c->w.now;
 
-	if (!s->home && vm_state() == VM_RUNS && now < s->called_at + 2 * TURN && draw(s, 100) == 0) {
+	if (is_due(s)) {
 		s->home = vm_site();
 		s->dies_at = draw(s, 4) ? in(s, draw(s, 2) ? 3 * TURN : 2 * s->lag) : NSEC_NEVER;
 		s->back_at = in(s, 6 * NSEC_SEC) + NSEC_SEC;
-		if (draw(s, 4))
+		if (is_aimed(&s->c->shape))
+			s->back_at = in(s, NSEC_SEC) + 3 * NSEC_SEC;
+		if (draw(s, 4) || is_aimed(&s->c->shape))
 			cut_off(s, true);
 	}
 	if (s->home && now >= s->dies_at)
@@ -118,6 +138,11 @@ void shape_local_any(struct shape *s)
 	s->restarts = s->seed % 3 == 1;
 	s->lone_writers &= s->seed % 8 == 3;
 	s->moves &= s->seed % 5 == 0;
+	if (!is_aimed(s))
+		return;
+	s->lone_writers = false;
+	s->session_timeout = 2 * s->shared_timeout;
+	s->sites = 3;
 }
 
 void shape_local_rooms(struct shape *s)
@@ -144,6 +169,8 @@ void scenario_local(struct cluster *c)
 	s.lag = draw(&s, 2) ? NSEC_SEC : (1 + draw(&s, 300)) * NSEC_MSEC;
 	s.takeover_s = draw(&s, 4) == 0;
 	s.takes_over = draw(&s, 5) > 0;
+	s.takes_over |= is_aimed(&c->shape);
+	classes &= is_aimed(&c->shape) ? FAULT_PACKETS | FAULT_CUT | FAULT_WIPE | FAULT_ROT : FAULT_ALL;
 	stage_start(c);
 	home_install(c, s.lag, s.takeover_s);
 	vm_work((4 + draw(&s, 30)) * NSEC_MSEC);
