@@ -194,19 +194,19 @@ void vm_halt(void)
 
 static void peek_step(void *ctx);
 
+/* It may see a call of the last guest that took effect after the next one had read the cell. */
 static void on_peeked(struct client *cl)
 {
 	struct vm_reader *r = &vm.reader[cl->n->site];
-	const uint32_t file = r->op.file;
+	const uint32_t file = r->op.file, cell = file * FILE_CELLS + r->op.unit;
 
 	if (cl->req.op == VOL_OPEN)
 		r->handle[file] = cl->rc == 0 ? cl->req.out_handle : 0;
 	r->reads = cl->rc == 0 && cl->req.op != VOL_READ;
 	if (r->reads)
 		peek_step(r);
-	else if (cl->rc == 0 && r->of == vm.ran)
-		cut_read(&vm_history, file * FILE_CELLS + r->op.unit, vm_unit_read(cl, file, r->op.unit),
-		         r->begun);
+	else if (cl->rc == 0 && r->of == vm.ran && !vm.unknown[cell])
+		cut_read(&vm_history, cell, vm_unit_read(cl, file, r->op.unit), r->begun);
 }
 
 static void peek_step(void *ctx)
