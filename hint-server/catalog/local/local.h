@@ -14,6 +14,7 @@ bool group_to_tell(struct catalog *c, const struct inode *i, struct catalog_grou
 bool taken_over_since(struct catalog *c, const struct inode *i, uint64_t index);
 /* True if the inode would be in another group with a name in that directory. */
 bool group_changes(struct catalog *c, const struct inode *i, uint64_t dir);
+bool group_would_nest(struct catalog *c, const struct inode *i, const struct inode *dir); /* it is a group */
 void group_store(struct catalog *c, const struct catalog_group *g); /* or deletes it, if it says nothing */
 void group_remove(struct catalog *c, uint64_t ino);                 /* with its inode */
 

@@ -116,6 +116,14 @@ bool group_changes(struct catalog *c, const struct inode *i, uint64_t dir)
 	return before.ino != after.ino;
 }
 
+bool group_would_nest(struct catalog *c, const struct inode *i, const struct inode *dir)
+{
+	struct catalog_group g;
+
+	return i->parent != dir->ino && catalog_group(c, i->ino, &g) && in_force(c, &g) &&
+	       group_find(c, dir, &g);
+}
+
 void group_remove(struct catalog *c, uint64_t ino)
 {
 	const struct key k = key1('S', ino);

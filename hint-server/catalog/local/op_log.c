@@ -195,15 +195,21 @@ enum status op_takeover(struct catalog *c, const struct msg *m, struct catalog_r
 	}
 	if (!files)
 		return STATUS_NOT_FOUND;
+	if (!exists) { /* its files were moved out, and it was removed: the first of them keeps the record */
+		const uint16_t site = g.taken_site;
+
+		g.ino = first[0];
+		(void)catalog_group(c, g.ino, &g);
+		g.taken_site = site;
+	}
 	g.taken_index = c->index;
 	g.taken_wall = op->wall;
 	g.taken_files = files;
 	g.taken_ino0 = first[0];
 	g.taken_ino1 = first[1];
 	g.taken_ino2 = first[2];
-	g.taken_bound_ms = g.bound_ms;
+	g.taken_bound_ms = exists ? g.bound_ms : GROUP_LAG_MS_MAX;
 	g.taken_timed = op->timed;
-	if (exists)
-		group_store(c, &g);
+	group_store(c, &g);
 	return STATUS_OK;
 }

@@ -111,10 +111,11 @@ static enum status check_exchange(struct catalog *c, const struct side *from, co
 	return would_loop(c, from, to) || would_loop(c, to, from) ? STATUS_LOOP : STATUS_OK;
 }
 
-/* Nobody could recall the leases of a whole tree. */
-static bool tree_changes_group(struct catalog *c, const struct side *moved, const struct side *to)
+/* Nobody could recall the leases of a whole tree, and groups do not nest. */
+static bool crosses_groups(struct catalog *c, const struct side *moved, const struct side *to)
 {
-	return is_dir(moved) && group_changes(c, &moved->inode, to->dir->ino);
+	return (is_dir(moved) && group_changes(c, &moved->inode, to->dir->ino)) ||
+	       group_would_nest(c, &moved->inode, to->dir);
 }
 
 /* The inode of `s` now lives in `dir`. */
@@ -200,7 +201,7 @@ enum status op_rename(struct catalog *c, const struct msg *m, struct catalog_rep
 	status = swap ? check_exchange(c, &from, &to) : check_replace(c, &from, &to, op->flags);
 	if (status != STATUS_OK)
 		return status;
-	if (tree_changes_group(c, &from, &to) || (swap && tree_changes_group(c, &to, &from)))
+	if (crosses_groups(c, &from, &to) || (swap && crosses_groups(c, &to, &from)))
 		return STATUS_MOVED;
 	if (swap)
 		exchange(c, &from, &to, op->now);

@@ -15,7 +15,7 @@ from daily import stop
 from join import FOURTH, SITES
 
 FAILED = (2,)
-COMMITS = "while dd if=/dev/urandom of={} bs=4k count=1 conv=fsync,notrunc status=none; do sleep 0.1; done"
+COMMITS = "while dd if=/dev/urandom of={} bs=4k count=1 conv=fsync,notrunc status=none; do echo >>/run/commits; sleep 0.1; done"
 
 
 def wait_for_state(host, path, state):
@@ -25,6 +25,9 @@ def wait_for_state(host, path, state):
 
 def commit(host, directory):
     host.run(f"({COMMITS.format(f'/datastore{directory}/disk')}) >/dev/null 2>&1 &")
+    wait_for_state(host, directory, "in-use")
+    host.run(": >/run/commits")     # a store's first log record may take so long that the log ends and begins again
+    wait_for("more commits", lambda: int(host.run("wc -l </run/commits")) > 20, 120, 0.3)
     wait_for_state(host, directory, "in-use")
 
 

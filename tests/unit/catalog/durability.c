@@ -180,6 +180,8 @@ Test(catalog_durability, a_directory_crosses_no_border_unless_it_is_a_group)
 	cr_assert_eq(move(w.a, FILE_ROOT, "outside", vm, "inner", RENAME_EXCHANGE), STATUS_MOVED);
 	cr_assert_eq(move(w.a, FILE_ROOT, "vm", other, "vm", 0), STATUS_OK);
 	cr_assert_eq(group_of(inner), vm);
+	cr_assert_eq(set(outside, 1000, 0), STATUS_OK);
+	cr_assert_eq(move(w.a, FILE_ROOT, "outside", vm, "outside", 0), STATUS_MOVED, "groups do not nest");
 }
 
 /* --- logs --- */

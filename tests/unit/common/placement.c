@@ -49,7 +49,7 @@ static uint64_t reference(const struct map *m, uint16_t site, unsigned n, uint64
 			if (s->site == site && !(chosen >> i & 1))
 				least = MIN(least, (shares << 64 | reference_cost(s, block)) << 8 | i);
 		}
-		chosen |= (uint64_t)1 << (least & 0xff);
+		chosen |= (uint64_t)1 << (least & 63);
 	}
 	return chosen;
 }
