@@ -38,7 +38,8 @@ static void check_nothing_due(const struct file *f)
 
 	CHECK(!f->engine.woken_prev && !f->engine.outcomes);
 	CHECK(!f->blocks.gate || !file_flushed(f, f->blocks.gate));
-	CHECK(!f->blocks.log.held || gate_state(f, f->blocks.log.held->ticket) != GATE_OPEN);
+	CHECK(!f->blocks.log.held || f->blocks.log.own ||
+	      gate_state(f, f->blocks.log.held->ticket) != GATE_OPEN);
 	CHECK(!flush || !file_flushed(f, rs(flush)->n) || f->names.in_doubt ||
 	      !deleg_written_back(f->v, deleg_changes(f->v)));
 	CHECK(l->phase != PHASE_IDLE || !l->recalled || l->timer.slot);

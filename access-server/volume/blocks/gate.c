@@ -1,5 +1,7 @@
 #include "access-server/volume/blocks/writer.h"
 
+#define PASS_EVERY (8 * NSEC_MSEC)
+
 #define ANY_GROUP UINT64_MAX
 
 /* --- which group an inode is in --- */
@@ -155,10 +157,14 @@ void gate_leave(struct record *r)
 	r->ticket = 0;
 }
 
+/* While the file commits, its records pass in batches, so that one sync on each replica serves many. The flush
+ * of its next log record wakes it again. */
 void gate_step(struct file *f)
 {
 	struct record *r;
 
+	if (f->blocks.log.own && f->v->now < f->blocks.log.passed_at + PASS_EVERY)
+		return;
 	while ((r = f->blocks.log.held)) {
 		const enum gate_state state = gate_state(f, r->ticket);
 		struct block *b = r->b;
@@ -168,6 +174,7 @@ void gate_step(struct file *f)
 		if (state != GATE_OPEN)
 			return;
 		gate_leave(r);
+		f->blocks.log.passed_at = f->v->now;
 		r = f->blocks.log.held;
 		if (!r || r->b != b || gate_state(f, r->ticket) != GATE_OPEN)
 			block_send(b);

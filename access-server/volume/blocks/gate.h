@@ -31,6 +31,7 @@ struct file_gate {
 	uint64_t confirmed;   /* a recovery with the home finds all data up to this record */
 	bool dropped;         /* records were dropped that the log has: only a recovery may free it */
 	uint64_t lost_group;  /* log records of that group were dropped while this file was open for writing */
+	nsec_t passed_at;     /* when a record last left a gate */
 	struct record *held;  /* at a gate, oldest first; then the file is in vol_gates.holding */
 	struct file *prev, *next;
 };

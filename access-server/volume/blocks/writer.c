@@ -235,15 +235,21 @@ static bool gated(const struct record *r)
 	return r->held || (r->gate && !file_flushed(r->b->f, r->gate));
 }
 
+static bool in_this_site(const struct block *b, unsigned i)
+{
+	return b->f->blocks.site[i] == b->f->v->config.site;
+}
+
+/* A log record waits for its time only on the way to another site, and takes later ones along. */
 void block_send_to(struct block *b, unsigned i)
 {
 	struct volume *v = b->f->v;
-	struct record *r;
+	struct record *first = first_unsent(b, i);
 
-	for (r = first_unsent(b, i); r; r = r->next) {
+	for (struct record *r = first; r; r = r->next) {
 		if (gated(r))
 			break;
-		if (r->due > v->now) {
+		if (r->due > v->now && (b->no != BLOCK_LOG || (r == first && !in_this_site(b, i)))) {
 			b->held_until = r->due;
 			break;
 		}

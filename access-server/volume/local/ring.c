@@ -7,6 +7,7 @@
 
 #define RECORD_SHARE 4 /* of the ring, at most: bulk writes are not stored twice */
 #define WINDOW_MIN (128u << 10)
+#define GATHER_FOR (4 * NSEC_MSEC) /* behind others in flight, log records go to other sites together */
 
 struct log_slot {
 	struct log_slot *prev, *next;
@@ -159,6 +160,7 @@ static void append(struct file *f, struct block *b, struct record *first, uint32
 		return;
 	}
 	writer_add(b, &(struct new_record){.op = WRITE_DATA, .off = off, .len = bytes, .data = data,
+	                                   .due = l->unflushed ? f->v->now + GATHER_FOR : 0,
 	                                   .reserved = true, .unowed = PLANTED(VOLUME_BUG_LOG_UNOWED)});
 	s = mem_new(sizeof(*s));
 	*s = (struct log_slot){.n = f->blocks.n, .off = off, .bytes = bytes};
