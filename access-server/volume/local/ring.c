@@ -65,7 +65,7 @@ void local_confirm(struct file *f)
 	for (; (s = l->unflushed) && s->n <= f->blocks.log.flushed; l->unflushed = s->next) {
 		l->unflushed_bytes -= s->bytes;
 		l->on_quorum = true;
-		meter_add(&l->flushed, s->bytes, lag(f) / 2, f->v->now);
+		meter_add(&l->flushed, s->bytes, lag(f) / 4, f->v->now);
 	}
 	for (; (s = l->unconfirmed) && l->on_quorum; l->unconfirmed = s->next) {
 		const bool too_far = local_behind(f) > lag(f) && !PLANTED(VOLUME_BUG_NO_LAG);
@@ -120,14 +120,14 @@ static bool find_place(const struct file *f, uint32_t bytes, uint32_t *off)
 	return *off + bytes <= oldest->off;
 }
 
-/* No more is on its way than the links have carried in half of the lag. Otherwise a burst would be confirmed at
- * once, and take many times the lag to cross a slow link. */
+/* No more is on its way than the links have carried in a quarter of the lag. Otherwise a burst would be
+ * confirmed at once, and take many times the lag to cross a slow link. */
 static bool link_has_room(const struct file *f, uint32_t bytes)
 {
 	const struct file_local *l = &f->local;
 
 	return !l->unflushed || PLANTED(VOLUME_BUG_NO_WINDOW) ||
-	       l->unflushed_bytes + bytes <= MAX(meter_read(l->flushed, lag(f) / 2, f->v->now), WINDOW_MIN);
+	       l->unflushed_bytes + bytes <= MAX(meter_read(l->flushed, lag(f) / 4, f->v->now), WINDOW_MIN);
 }
 
 /* False: one of the records is damaged. */
