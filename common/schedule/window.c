@@ -42,7 +42,7 @@
 #define CALM_MAX 16
 #define EASED_MAX 8 /* halved by each round in which the window holds something back */
 #define FLOWS_MAX 64u
-#define FOREIGN_ROUNDS 8
+#define FOREIGN_ROUNDS 16 /* with copies both ways, a queue of our own often outlasts half as many */
 #define FOREIGN_ROUNDS_SLOW 32
 #define FOREIGN_MAX (500 * NSEC_MSEC)
 #define OVERFLOW_SHARE 8 /* one in so many bytes of a round was lost, ... */
