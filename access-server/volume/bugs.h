@@ -121,6 +121,21 @@ enum volume_bug {
 	VOLUME_BUG_NO_LAG,           /* P14: the log confirms however far the other sites are behind */
 	VOLUME_BUG_NO_WINDOW,        /* P14: ... and however little the links carry */
 	VOLUME_POISON,               /* for the test of crash loops: a write of "poison" fails a CHECK */
+	VOLUME_BUG_COPIES_LIVE,      /* S5: a copy brings only the live pages */
+	VOLUME_BUG_STEP_CLOSES,      /* S6: each step of a copy has the `closed` of the last one */
+	VOLUME_BUG_STAMPS_UNSEEN,    /* S7: a copy compares only checksums */
+	VOLUME_BUG_NEWEST_KEEP,      /* S8: a copy names the newest pin, whatever it installs */
+	VOLUME_BUG_STEP_UNLOGGED,    /* L3: no intent follows a block that a copy has left at a pin */
+	VOLUME_BUG_BASE_STALE,       /* P13: a stale replica serves a snapshot */
+	VOLUME_BUG_PART_OF_PAGE,     /* S20: a part of an inherited page is written like any other */
+	VOLUME_BUG_PUNCH_SKIPS,      /* S21: a punch leaves out blocks that a clone has never written */
+	VOLUME_BUG_LIMIT_STAYS,      /* S21: a truncate leaves the limit of a clone's base */
+	VOLUME_BUG_LIMIT_FORGOTTEN,  /* S21: ... or a recovery does */
+	VOLUME_BUG_SEEKS_OWN,        /* S22: SEEK_DATA finds nothing in the base */
+	VOLUME_BUG_STAMPS_UNSENT,    /* S23: a reply without stamps is taken for one of an unwritten clone */
+	VOLUME_BUG_RETAINS_FREE,     /* S24: a page that is retained counts for no quota */
+	VOLUME_BUG_HOLES_UNCHANGED,  /* S25: changed ranges leave out punched pages */
+	VOLUME_BUG_LIMITS_EQUAL,     /* S25: ... or what a clone's truncate has hidden */
 };
 
 /* Reads without a lease. */

@@ -558,7 +558,8 @@ bool session_recv(struct session *s, const struct msg *m)
 		}
 	} else if ((m->type >= MSG_TYPE_r_status && m->type <= MSG_TYPE_r_hold) ||
 	           m->type == MSG_TYPE_r_share || m->type == MSG_TYPE_r_loan ||
-	           m->type == MSG_TYPE_r_durability) {
+	           m->type == MSG_TYPE_r_durability || m->type == MSG_TYPE_r_base ||
+	           m->type == MSG_TYPE_r_snapshot) {
 		if (!s->refusal)
 			calls_recv(s, m, &ended);
 		if (ended)

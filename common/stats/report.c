@@ -108,6 +108,7 @@ void code_server_report(struct coder *c, struct server_report *r)
 	code_number(c, &r->figures.compression_declined);
 	code_number(c, &r->figures.local_behind_ms);
 	code_number(c, &r->figures.local_commits);
+	code_number(c, &r->figures.retained_bytes);
 	for (struct report_link *l = r->link; l < r->link + r->links; l++) {
 		code_number(c, &l->packets);
 		code_number(c, &l->lost);

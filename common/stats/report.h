@@ -65,6 +65,7 @@ struct figures {
 #undef X
 	uint64_t compression_before, compression_after, compression_declined; /* sent with the details */
 	uint64_t local_behind_ms, local_commits; /* access, likewise: of local durability */
+	uint64_t retained_bytes; /* core, likewise: what only snapshots and clones see */
 	struct histogram loop;         /* iterations of the event loop */
 	struct io_meter io;            /* access: requests of programs; core and hint: of the disk */
 	unsigned reasons;

@@ -4,6 +4,8 @@
 
 #define MAGIC 0x72746164u /* "datr" */
 #define NOTE_MAGIC 0x746f6e64u /* "dnot" */
+#define CLONE_MAGIC 0x6e6c6364u /* "dcln" */
+#define BASE_AT (PAGE_BYTES - 1 - CLONE_DEPTH_MAX * LAYER_BYTES)
 #define PATH_AT (PAGE_BYTES - ATTR_PATH_BYTES_MAX)
 #define STEP_HEAD_BYTES 9
 
@@ -53,13 +55,38 @@ void attr_note_encode(const struct attr_note *n, uint8_t page[PAGE_BYTES])
 	put_u16le(page + PATH_AT - 2, 0);
 }
 
+static bool has_base(const uint8_t page[PAGE_BYTES])
+{
+	return get_u32le(page + ATTR_RECORD_BYTES) == CLONE_MAGIC;
+}
+
+void attr_base_encode(const struct base *b, uint8_t page[PAGE_BYTES])
+{
+	uint8_t bytes[LAYERS_MAX * LAYER_BYTES];
+	const struct span layers = base_encode(b, bytes);
+
+	CHECK(b->layers > 0 && b->layers <= CLONE_DEPTH_MAX);
+	put_u32le(page + ATTR_RECORD_BYTES, CLONE_MAGIC);
+	page[BASE_AT] = (uint8_t)b->layers;
+	memcpy(page + BASE_AT + 1, layers.p, layers.len);
+}
+
+int attr_base_decode(const uint8_t page[PAGE_BYTES], struct base *out)
+{
+	if (!has_base(page))
+		return -ENOENT;
+	if (page[BASE_AT] == 0 || page[BASE_AT] > CLONE_DEPTH_MAX)
+		return ERR_CORRUPT;
+	return base_decode((struct span){page + BASE_AT + 1, (uint32_t)page[BASE_AT] * LAYER_BYTES}, out);
+}
+
 bool attr_note_add_step(uint8_t page[PAGE_BYTES], struct attr_step step)
 {
 	const uint32_t used = get_u16le(page + PATH_AT - 2), len = used + STEP_HEAD_BYTES + step.name.len;
 	uint8_t *p = page + PATH_AT + used;
 
 	CHECK(step.name.len <= NAME_BYTES_MAX);
-	if (len > ATTR_PATH_BYTES_MAX)
+	if (len > (has_base(page) ? BASE_AT - PATH_AT : ATTR_PATH_BYTES_MAX))
 		return false;
 	put_u64le(p, step.dir);
 	p[8] = (uint8_t)step.name.len;
@@ -73,7 +100,7 @@ int attr_note_decode(const uint8_t page[PAGE_BYTES], struct attr_note *out)
 	struct cursor c = {page + ATTR_RECORD_BYTES, PAGE_BYTES - ATTR_RECORD_BYTES, false};
 	const uint32_t magic = cursor_u32(&c);
 
-	if (magic != NOTE_MAGIC)
+	if (magic != NOTE_MAGIC && magic != CLONE_MAGIC)
 		return magic ? ERR_CORRUPT : -ENOENT;
 	out->map = cursor_u64(&c);
 	for (unsigned i = 0; i < REPLICAS; i++)

@@ -10,10 +10,14 @@
  *
  * The path is a list of steps from the file upwards, each u64 directory, u8 length, name: the file's name in
  * its directory, that directory's name in its parent, and so on. It ends at the root, or where the writer knew
- * no more. A note says what its writer believed when it wrote the record, and no running cluster acts on it. */
+ * no more. A note says what its writer believed when it wrote the record, and no running cluster acts on it.
+ *
+ * The note of a clone has another magic and a shorter path. The page then ends with the clone's base: u8 layers,
+ * and room for CLONE_DEPTH_MAX of them (snapshot.h). A recovery takes the limit from there. */
 #pragma once
 
 #include "common/base/types.h"
+#include "common/wire/snapshot.h"
 
 #define LEVEL_NOTES 26 /* also core-server/notes.h */
 #define ATTR_RECORD_BYTES 60
@@ -43,6 +47,9 @@ MUST_CHECK int attr_record_decode(const uint8_t *p, size_t len, struct attr_reco
 
 /* After attr_record_encode(). n->path is not used: the steps are added one by one. */
 void attr_note_encode(const struct attr_note *n, uint8_t page[PAGE_BYTES]);
+void attr_base_encode(const struct base *b, uint8_t page[PAGE_BYTES]); /* after the note, before its steps */
+/* -ENOENT: the file is no clone. ERR_CORRUPT. */
+MUST_CHECK int attr_base_decode(const uint8_t page[PAGE_BYTES], struct base *out);
 bool attr_note_add_step(uint8_t page[PAGE_BYTES], struct attr_step step); /* false: there is no room */
 /* -ENOENT: the record has none. ERR_CORRUPT. */
 MUST_CHECK int attr_note_decode(const uint8_t page[PAGE_BYTES], struct attr_note *out);

@@ -26,6 +26,7 @@
 #include "common/wire/msg_hints.h"
 #include "common/wire/msg_projects.h"
 #include "common/wire/msg_sessions.h"
+#include "common/wire/msg_snapshots.h"
 #include "common/wire/msg_tls.h"
 #include "common/wire/status.h"
 #include "common/wire/values.h"
@@ -96,11 +97,11 @@
 	M(mapped_elsewhere, 70, MSG_MAPPED_ELSEWHERE) /* and so does a program on another server */ \
 	M(spare_check, 71, MSG_INOS) /* are the shared leases on these needed? SPARE_CHECK_MAX at most */ \
 	M(spare_answer, 72, MSG_INOS) /* those that were given up */ \
-	MSG_TLS(M) MSG_BACKUPS(M) \
+	MSG_TLS(M) MSG_BACKUPS(M) MSG_SNAPSHOTS(M) \
 	MSG_QUERIES(M) \
 	MSG_CHANGES(M, M) \
 	/* --- catalog: replies --- */ \
-	MSG_PROJECT_REPLIES(M) MSG_DURABILITY_REPLIES(M) \
+	MSG_PROJECT_REPLIES(M) MSG_DURABILITY_REPLIES(M) MSG_SNAPSHOT_REPLIES(M) \
 	M(r_status, 130, MSG_R_STATUS) \
 	M(r_inode, 131, MSG_R_INODE) \
 	M(r_dirents, 132, MSG_R_BYTES) \
@@ -113,7 +114,7 @@
 
 /* Questions to the catalog (catalog_requests.h). The leader answers them. */
 #define MSG_QUERIES(M) \
-	MSG_PROJECT_QUERIES(M) MSG_DURABILITY_QUERIES(M) \
+	MSG_PROJECT_QUERIES(M) MSG_DURABILITY_QUERIES(M) MSG_SNAPSHOT_QUERIES(M) \
 	M(q_lookup, 80, MSG_DIR_NAME) /* -> r_inode */ \
 	M(q_inode, 81, MSG_INO) /* -> r_inode */ \
 	M(q_readdir, 82, MSG_READDIR) /* -> r_dirents; "." and ".." come first, next 0 at the end */ \
@@ -156,6 +157,7 @@
 	L(op_site, 122, MSG_OP_SITE) /* a site that the cluster was not formatted with */ \
 	L(op_forget, 123, MSG_OP_FORGET) /* an access server is not to come back */ \
 	MSG_TLS_CHANGES(L) MSG_PROJECT_CHANGES(M, L) MSG_RESTORE_CHANGES(L) MSG_DURABILITY_CHANGES(M, L) \
+	MSG_SNAPSHOT_CHANGES(M) \
 	L(op_identity, 124, MSG_OP_IDENTITY) /* whose a server's id is */ \
 	L(op_level, 125, MSG_OP_LEVEL, 26) /* raises the cluster's level */ \
 	M(op_use, 126, MSG_OP_USE, 26) /* -> r_status: a use that the lease was not asked for */ \

@@ -6,12 +6,14 @@
  * access server that made the change: shown to users, never decides anything). moved: the number of the
  * file's move that brought the replica to its site, 0: it was made there. watched: a client that is away
  * may return to the file, so reads through handles open for writing need an op_use first. generation:
- * how many takeovers the file has had. */
+ * how many takeovers and rollbacks the file has had. sharing: enum sharing. inherited: at most so many pages
+ * of a snapshot or clone are stored by its base. */
 #define INODE_FIELDS(X) \
 	X(u64, ino) X(u32, mode) X(u32, uid) X(u32, gid) X(u32, nlink) X(u64, rdev) X(u64, size) \
 	X(u64, pages) X(u64, atime) X(u64, mtime) X(u64, ctime) X(u64, epoch) X(u64, map) \
 	X(u16, site0) X(u16, site1) X(u16, site2) X(u32, moved0) X(u32, moved1) X(u32, moved2) \
-	X(u8, block_shift) X(u8, state) X(u8, watched, 26) X(u16, generation, 27)
+	X(u8, block_shift) X(u8, state) X(u8, watched, 26) X(u16, generation, 27) \
+	X(u8, sharing, 27) X(u64, inherited, 27)
 /* state: bits of enum inode_state */
 
 /* First fields of every request to the catalog, and of every reply from it. slot/seq give
@@ -76,7 +78,8 @@
 #define MSG_OP_RELEASE(X) \
 	OP_FIELDS(X) X(u64, ino) X(u64, epoch) X(u8, to) X(u8, clean) X(u64, size) X(u64, pages) \
 	X(u64, atime) X(u64, mtime) X(u64, ctime) X(ver, told) X(span, stale) X(span, shown) \
-	X(u16, from) X(u16, move_to) X(u64, map)
+	X(u16, from) X(u16, move_to) X(u64, map) \
+	X(u8, stamped, 27) X(u64, retained, 27) X(u64, limit, 27) /* limit: of a clone's base, as of `told` */
 /* locks: those the old session held here, CATALOG_RECLAIM_LOCK_BYTES each (catalog.h): u64 owner,
  * u64 start, u64 end, u32 pid, u8 type, u8 flavour. epoch 0: no exclusive lease was held. role: enum
  * reclaim_role. */
@@ -141,7 +144,7 @@
 #define MSG_R_LEASE(X) \
 	REPLY_FIELDS(X) X(u8, granted) X(u8, recover) X(u64, grant) X(u32, taken_by) X(ver, told) \
 	INODE_FIELDS(X) X(span, stale) X(u16, quorums, 26) /* the file's list; 0: the usual one */ \
-	DURABILITY_FIELDS(X) /* with an exclusive lease, and in each answer to a reclaim */
+	PINNING_FIELDS(X) DURABILITY_FIELDS(X) /* with an exclusive lease, and in each answer to a reclaim */
 #define MSG_R_LOCK(X) REPLY_FIELDS(X) X(u64, start) X(u64, end) X(u32, pid) X(u8, type)
 /* no_room: neither used nor free, as the rest of a quota for which the core servers have no space. */
 #define MSG_R_STATFS(X) \

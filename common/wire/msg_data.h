@@ -8,28 +8,42 @@
  * ZERO: no payload; pages wholly inside become holes. `prev` is the version the block must have.
  * `all`, if not 0: all replicas of every block have what was written before (epoch, all); see LIST_NEWER.
  * `paid`: bytes of the sender's grant that this write uses up; a write without a promise must not use up what
- * was promised meanwhile for others. `again`: from the intent log, so `version` is of an earlier epoch. */
+ * was promised meanwhile for others. `again`: from the intent log, so `version` is of an earlier epoch.
+ *
+ * stamped: enum stamping. The data pages that a stamped write touches get the stamp version.epoch. keep: the
+ * newest pinned epoch below that, or 0. A page or hole with a stamp below `keep` is retained first. ZERO leaves
+ * holes as they are, with one exception: in a clone, one with stamp 0 that lies wholly inside is stamped.
+ * inherited: so many bytes of a clone's block show its base; DATA for a part of a page with stamp 0 that begins
+ * below them is INVALID. So is a change without `stamped` of a block that has stamps. */
 #define MSG_WRITE(X) \
 	X(u64, file) X(u64, map) X(u64, epoch) X(u64, block) X(u8, block_shift) X(u8, op) \
 	X(u32, off) X(u32, len) X(ver, prev) X(ver, version) X(u64, all) X(u32, paid) X(span, sums) \
-	X(u8, again, 27)
+	X(u8, again, 27) X(u8, stamped, 27) X(u64, keep, 27) X(u32, inherited, 27)
 /* Sent when durable (or refused). `durable`: the block's version on this server's disk; with OK
  * everything up to it is durable. `seal`: the file's seal there. `space`: bytes of new grant.
  * `journal`: the durable journal position, and `boot` the process, as in op_session. `pages`: of the
  * block at `durable` that are stored, no holes. `receipt`: for `journal`, if the file is a project's. */
 #define MSG_WRITE_REPLY(X) \
 	X(u16, status) X(u64, file) X(u64, block) X(ver, asked) X(ver, durable) X(u64, closed) \
-	X(u64, seal) X(u64, space) X(u32, pages) X(u64, boot) X(u64, journal) X(u64, receipt, 26)
+	X(u64, seal) X(u64, space) X(u32, pages) X(u64, boot) X(u64, journal) X(u64, receipt, 26) \
+	X(u32, retained, 27) /* pages with data of the block that only pinned epochs see */
 /* Whole pages covering [off, off+len) (multiples of PAGE_BYTES). flags: enum read_flags.
- * min: refuse with GAP below this version. epoch: the reader's lease epoch. */
+ * min: refuse with GAP below this version. epoch: the reader's lease epoch.
+ *
+ * at, not 0: the pages as that pinned epoch sees them. With epoch 0 it needs no lease: the seal is not compared.
+ * GAP: the block is an exception of the last close, and its version is older than `at`; not with READ_REPAIR.
+ * NOT_FOUND: a page was overwritten since, and is not retained. */
 #define MSG_READ(X) \
 	X(u64, file) X(u64, map) X(u64, epoch) X(u64, block) X(u8, block_shift) X(u8, flags) \
-	X(u32, off) X(u32, len) X(ver, min)
+	X(u32, off) X(u32, len) X(ver, min) X(u64, at, 27)
 /* present: one bit per page asked for, bit 0 of byte 0 first; sums: 8 bytes and [payload] PAGE_BYTES
- * for each present page, in order. Absent pages are zeros. */
+ * for each present page, in order. Absent pages are zeros. version, closed: of the live block, also with `at`.
+ * With READ_STAMPS: `stamps` of all pages asked for (snapshot.h), and with `at` also `next`, the lowest stamp
+ * above it that any of these pages has, live or retained; 0: none. at: repeats the request's. */
 #define MSG_READ_REPLY(X) \
 	X(u16, status) X(u64, file) X(u64, block) X(u32, off) X(u32, len) X(ver, version) \
-	X(u64, closed) X(u64, seal) X(span, present) X(span, sums)
+	X(u64, closed) X(u64, seal) X(span, present) X(span, sums) \
+	X(span, stamps, 27) X(u64, next, 27) X(u64, at, 27)
 #define MSG_SEAL(X) X(u64, file) X(u64, map) X(u64, epoch)
 /* closed: the file record's; blocks: how many the server has of the file (without ATTR), up to 64. */
 #define MSG_SEAL_REPLY(X) \
@@ -44,14 +58,21 @@
  * told 0: nothing was left out; left: one past the last block that was; pages: of all those, if known. */
 #define MSG_LIST_REPLY(X) \
 	X(u16, status) X(u64, file) X(u64, seal) X(u64, closed) X(u64, next) X(u8, more) X(u8, told) \
-	X(u64, left) X(u64, pages) X(span, entries)
+	X(u64, left) X(u64, pages) X(span, entries) \
+	X(span, retained, 27) /* a u32 for each entry, as in write_reply; empty if all are 0 */
 /* Repair or recovery copy, by the holder of `epoch`. Only if the block still has (old, old_closed):
  * pages with a bit in `set` come from [payload] with `sums`, pages with a bit in `zero` become
  * holes, others stay; the block becomes `version`, `closed`. `lost`: of `set`, pages that no replica can
- * read any more; their payload is filler, and reads give BAD_PAGE until they are written anew. */
+ * read any more; their payload is filler, and reads give BAD_PAGE until they are written anew.
+ *
+ * stamped, keep: as in a write. stamps: of the whole block; they count for the pages in `set` and `zero`. A page
+ * is retained if its stamp is below `keep` and the new one is above. step: the copy goes on, so `closed` and the
+ * block's exception stay as they are. mend, not 0: only replaces the bytes of the pages in `set` that this
+ * epoch sees under the same sums. Versions and `closed` are ignored then; MOVED: none matches. */
 #define MSG_INSTALL(X) \
 	X(u64, file) X(u64, map) X(u64, epoch) X(u64, block) X(u8, block_shift) X(ver, old) \
-	X(u64, old_closed) X(ver, version) X(u64, closed) X(span, set) X(span, zero) X(span, lost) X(span, sums)
+	X(u64, old_closed) X(ver, version) X(u64, closed) X(span, set) X(span, zero) X(span, lost) X(span, sums) \
+	X(u8, stamped, 27) X(u64, keep, 27) X(span, stamps, 27) X(u8, step, 27) X(u64, mend, 27)
 /* closed := epoch for every block of the file on this server but exceptions (8 bytes each,
  * ascending), blocks without a record included. complete = 1: the server now holds the file
  * completely. */
@@ -62,5 +83,6 @@
 /* A hint that these files, 8 bytes each, are gone: the server asks the catalog before it deletes anything. */
 #define MSG_FORGET(X) X(span, files)
 /* A page here fails its checksum, and no holder has repaired it yet. Sent now and then, to one after the
- * other of the access servers that ask for data here. */
-#define MSG_BAD_PAGE(X) X(u64, file) X(u64, block) X(u32, page)
+ * other of the access servers that ask for data here. keep, not 0: it is retained for the epochs in
+ * (stamp, keep]. */
+#define MSG_BAD_PAGE(X) X(u64, file) X(u64, block) X(u32, page) X(u64, stamp, 27) X(u64, keep, 27)

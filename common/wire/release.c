@@ -3,7 +3,7 @@
 bool release_is_plain(const struct msg_op_release *r)
 {
 	return r->to != LEASE_SHARED && r->clean && r->told.epoch == r->epoch && r->stale.len == 0 && !r->map &&
-	       !r->from && !r->move_to;
+	       !r->from && !r->move_to && !r->stamped;
 }
 
 void release_put(const struct msg_op_release *r, uint8_t p[RELEASE_BYTES])

@@ -4,6 +4,7 @@
 #include "common/wire/new_file.h"
 #include "common/wire/quorum_change.h"
 #include "common/wire/release.h"
+#include "common/wire/snapshot.h"
 
 /* 0 is no file. */
 static bool is_own(project_t p, file_id_t id)
@@ -32,6 +33,17 @@ static bool new_are_own(project_t p, struct span files)
 	return !c.bad;
 }
 
+static bool sources_are_own(project_t p, struct span files)
+{
+	struct snapshot_file file[SNAPSHOT_FILES_MAX];
+	const unsigned n = snapshot_files_take(files, file);
+
+	for (unsigned i = 0; i < n; i++)
+		if (!is_own(p, file[i].source))
+			return false;
+	return n > 0 || files.len == 0;
+}
+
 #define NEVER false  /* neither an access server nor a command sends it */
 #define NO_FILE true /* it names none, and its answer is the same for all or is filtered */
 #define OWN(field) is_own(p, m->field)
@@ -49,7 +61,8 @@ static bool new_are_own(project_t p, struct span files)
 	S(close, OWN(file)) S(space, NO_FILE) \
 	S(write_reply, NEVER) S(read_reply, NEVER) S(seal_reply, NEVER) S(list_reply, NEVER) \
 	S(install_reply, NEVER) S(close_reply, NEVER) S(space_reply, NEVER) S(forget, NEVER) \
-	S(bad_page, NEVER) \
+	S(bad_page, NEVER) S(pins, OWN(file)) S(changes, OWN(file)) S(pins_reply, NEVER) \
+	S(changes_reply, NEVER) \
 	/* --- administration, where struct admin_verb decides the rest; sessions --- */ \
 	S(admin, ITS_PROJECT) S(admin_reply, NO_FILE) S(report, NO_FILE) \
 	S(backup, NEVER) S(backup_reply, NEVER) \
@@ -63,12 +76,13 @@ static bool new_are_own(project_t p, struct span files)
 	S(orphan_check, NEVER) S(orphan_answer, ALL_OWN(inos, 8)) S(lock_ready, NEVER) \
 	S(peer_attr, OWN(ino)) S(peer_attr_reply, OWN(ino)) S(mapped, OWN(ino)) S(mapped_elsewhere, NEVER) \
 	S(spare_check, NEVER) S(spare_answer, ALL_OWN(inos, 8)) \
+	S(open_check, NEVER) S(open_answer, OWN(ino)) \
 	/* --- catalog: queries --- */ \
 	S(q_map, NO_FILE) S(q_files, NEVER) S(q_lookup, OWN(dir)) S(q_inode, OWN(ino)) \
 	S(q_inodes, ALL_OWN(inos, 8)) S(q_readdir, OWN(dir)) S(q_readlink, OWN(ino)) S(q_getxattr, OWN(ino)) \
 	S(q_listxattr, OWN(ino)) S(q_getlk, OWN(ino)) S(q_repair, OWN(ino)) S(q_statfs, OWN(ino)) \
 	S(q_stale, OWN(ino)) S(q_move, NO_FILE) S(q_share, ITS_PROJECT) S(q_exports, NO_FILE) \
-	S(q_durability, OWN(ino)) \
+	S(q_durability, OWN(ino)) S(q_base, OWN(ino)) \
 	/* --- catalog: changes; those of the leader need no row --- */ \
 	S(op_create, OWN(dir)) S(op_link, OWN(ino) && OWN(dir)) S(op_unlink, OWN(dir)) \
 	S(op_rename, OWN(dir) && OWN(new_dir)) S(op_setattr, OWN(ino)) S(op_setxattr, OWN(ino)) \
@@ -76,11 +90,12 @@ static bool new_are_own(project_t p, struct span files)
 	S(op_reclaim, OWN(ino)) S(op_lock, OWN(ino)) S(op_move, OWN(ino)) S(op_hold, OWN(ino)) \
 	S(op_creates, new_are_own(p, m->files) && ALL_OWN(back, 8)) S(op_use, OWN(ino)) \
 	S(op_quorums, ALL_OWN(files, QUORUM_CHANGE_BYTES)) S(op_machine, NEVER) S(op_log, OWN(ino)) \
-	S(op_usage, ITS_PROJECT && ALL_OWN(files, USAGE_BYTES)) \
+	S(op_usage, ITS_PROJECT && ALL_OWN(files, USAGE_BYTES)) S(op_pinned, OWN(ino)) \
+	S(op_snapshot, OWN(dir) && sources_are_own(p, m->files)) S(op_fence, OWN(ino)) \
 	/* --- catalog: replies --- */ \
 	S(r_status, NEVER) S(r_inode, NEVER) S(r_dirents, NEVER) S(r_bytes, NEVER) S(r_session, NEVER) \
 	S(r_lease, NEVER) S(r_lock, NEVER) S(r_statfs, NEVER) S(r_hold, NEVER) S(r_share, NEVER) \
-	S(r_loan, NEVER) S(r_durability, NEVER)
+	S(r_loan, NEVER) S(r_durability, NEVER) S(r_base, NEVER) S(r_snapshot, NEVER)
 
 #define ROW(name, rule) \
 	static bool scope_of_##name(const struct msg_##name *m UNUSED, project_t p UNUSED) \

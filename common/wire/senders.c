@@ -28,6 +28,7 @@ enum {
 	S(seal, ACCESS) S(seal_reply, CORE) S(list, ACCESS) S(list_reply, CORE) \
 	S(install, ACCESS) S(install_reply, CORE) S(close, ACCESS) S(close_reply, CORE) \
 	S(space, ACCESS) S(space_reply, CORE) S(forget, HINT) S(bad_page, CORE) \
+	S(pins, ACCESS) S(pins_reply, CORE) S(changes, ACCESS) S(changes_reply, CORE) \
 	/* --- administration --- */ \
 	S(admin, ADMIN | HINT) S(admin_reply, SERVERS) S(report, SERVERS) \
 	S(backup, CORE) S(backup_reply, HINT) \
@@ -40,23 +41,24 @@ enum {
 	S(recall, HINT) S(recall_ack, ACCESS) S(holder_attr, HINT) S(holder_attr_reply, ACCESS) \
 	S(orphan_check, HINT) S(orphan_answer, ACCESS) S(lock_ready, HINT) \
 	S(peer_attr, ACCESS) S(peer_attr_reply, ACCESS) S(mapped, ACCESS) S(mapped_elsewhere, HINT) \
-	S(spare_check, HINT) S(spare_answer, ACCESS) \
+	S(spare_check, HINT) S(spare_answer, ACCESS) S(open_check, HINT) S(open_answer, ACCESS) \
 	/* --- catalog: queries --- */ \
 	S(q_map, CORE | ACCESS) S(q_files, CORE) \
 	S(q_lookup, ACCESS) S(q_inode, ACCESS) S(q_inodes, ACCESS) S(q_readdir, ACCESS) \
 	S(q_readlink, ACCESS) S(q_getxattr, ACCESS) S(q_listxattr, ACCESS) S(q_getlk, ACCESS) \
 	S(q_repair, ACCESS) S(q_statfs, ACCESS) S(q_stale, ACCESS) S(q_move, ACCESS) \
-	S(q_share, ACCESS) S(q_exports, ACCESS) S(q_durability, ACCESS) \
+	S(q_share, ACCESS) S(q_exports, ACCESS) S(q_durability, ACCESS) S(q_base, ACCESS) \
 	/* --- catalog: changes; those of the leader need no row --- */ \
 	S(op_create, ACCESS) S(op_link, ACCESS) S(op_unlink, ACCESS) S(op_rename, ACCESS) \
 	S(op_setattr, ACCESS) S(op_setxattr, ACCESS) S(op_lease, ACCESS) S(op_release, ACCESS) \
 	S(op_releases, ACCESS) S(op_reclaim, ACCESS) S(op_lock, ACCESS) S(op_move, ACCESS) \
 	S(op_hold, ACCESS) S(op_creates, ACCESS) S(op_use, ACCESS) S(op_quorums, ACCESS) S(op_machine, CORE) \
-	S(op_usage, ACCESS) S(op_log, ACCESS) \
+	S(op_usage, ACCESS) S(op_log, ACCESS) S(op_snapshot, ACCESS) S(op_pinned, ACCESS) \
+	S(op_fence, ACCESS) \
 	/* --- catalog: replies --- */ \
 	S(r_status, HINT) S(r_inode, HINT) S(r_dirents, HINT) S(r_bytes, HINT) S(r_session, HINT) \
 	S(r_lease, HINT) S(r_lock, HINT) S(r_statfs, HINT) S(r_hold, HINT) S(r_share, HINT) S(r_loan, HINT) \
-	S(r_durability, HINT)
+	S(r_durability, HINT) S(r_base, HINT) S(r_snapshot, HINT)
 
 #define ROW(name, kinds) SENDERS_OF_##name = (kinds),
 #define LEADERS(name, ...) SENDERS_OF_##name = NOBODY,

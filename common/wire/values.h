@@ -29,6 +29,7 @@ enum read_flags {
 	READ_SUMS_ONLY = 1,
 	READ_REPAIR = 2,
 	READ_BACKGROUND = 4, /* nobody waits for it; from LEVEL_PARTS on */
+	READ_STAMPS = 8,     /* from LEVEL_SNAPSHOTS on */
 };
 enum lease_mode { LEASE_NONE = 0, LEASE_SHARED = 1, LEASE_EXCLUSIVE = 2 };
 #define LEVEL_USES 26 /* from this level on the catalog tells uses apart */
@@ -49,6 +50,7 @@ enum recall_what {
 	RECALL_DATA = 2,
 	RECALL_HELD = 4, /* with DATA: the exclusive lease */
 	RECALL_DIR = 8,  /* with HELD: of a directory (op_hold) */
+	RECALL_PLACE = 16, /* alone: where the file lies, for readers of its snapshots and clones */
 };
 enum lock_flavour {
 	LOCK_POSIX = 0,

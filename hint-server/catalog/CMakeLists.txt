@@ -13,6 +13,7 @@ dc_library(dc_catalog
 	local/op_durability.c local/op_log.c
 	projects/op_project.c projects/op_usage.c
 	restore/op_restore.c
+	snapshots/op_fence.c snapshots/op_snapshot.c snapshots/pins.c snapshots/q_base.c
 	LIBS dc_trust dc_wire dc_receipt dc_topology dc_kv_mem)
 dc_library(dc_restore
 	restore/restore.c restore/restore_cores.c restore/restore_files.c restore/restore_maps.c

@@ -32,7 +32,7 @@ static struct handler handler_of(const struct msg *op)
 /* --- slots --- */
 
 /* Slot record: u32 seq, the reply's body (msg.h) at the catalog's level. A stale map is left out: it can be
- * large, and as long as the asker holds the lease it is the file's. */
+ * large, and as long as the asker holds the lease it is the file's. So are pins and base. */
 static void slot_store(struct catalog *c, const struct msg *op, const struct msg *reply)
 {
 	struct key k = key2('r', op->request.session, op->request.slot);
@@ -42,7 +42,7 @@ static void slot_store(struct catalog *c, const struct msg *op, const struct msg
 
 	kept.level = PLANTED(CATALOG_BUG_SLOTS_NEWEST) ? WIRE_LEVEL : (uint8_t)catalog_level(c);
 	if (kept.type == MSG_TYPE_r_lease)
-		kept.r_lease.stale = (struct span){0};
+		kept.r_lease.stale = kept.r_lease.pins = kept.r_lease.base = (struct span){0};
 	len = 4 + msg_body_bytes(&kept);
 	bytes = catalog_scratch(c, len);
 	put_u32le(bytes, op->request.seq);
@@ -78,7 +78,7 @@ static void slot_answer(struct catalog *c, struct cursor cur, struct catalog_rep
 	}
 	if (reply->m.type == MSG_TYPE_r_lease && r->granted == LEASE_EXCLUSIVE &&
 	    inode_load(c, r->ino, &i) && i.holder == r->session && i.epoch == r->epoch)
-		reply_stale(c, reply, r->ino);
+		reply_spans(c, reply, &i);
 	reply_derive(c, &reply->m);
 }
 

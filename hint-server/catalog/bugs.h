@@ -49,4 +49,16 @@ enum catalog_bug {
 	CATALOG_BUG_GROUP_UNFENCED,   /* L6: the old writer goes on after a takeover */
 	CATALOG_BUG_CONSENT_STAYS,    /* L8: a takeover holds for logs that are listed after it */
 	CATALOG_BUG_ANY_LOG_EPOCH,    /* L8: ... or were listed while its entry was under way */
+	CATALOG_BUG_MOVES_UNSEEN,     /* S10: an origin moves while readers of its snapshots keep the old place */
+	CATALOG_BUG_UNCLEAN_MAP,      /* S11: an unclean release replaces the stale map that those readers use */
+	CATALOG_BUG_DOUBT_UNTOLD,     /* S11: they use that of a restored file before it is recovered */
+	CATALOG_BUG_TAKES_HELD,       /* S13: a snapshot does not wait for the holders of all its files */
+	CATALOG_BUG_LOSS_UNMARKED,    /* S14: an accepted loss damages no snapshot */
+	CATALOG_BUG_RESTORE_PINS_LOST,    /* S15: a restore drops pins that only the disks know */
+	CATALOG_BUG_RESTORE_BASE_LOST,    /* S15: ... or the base of a young clone */
+	CATALOG_BUG_RESTORE_DROPS_ORIGIN, /* S17: ... or an origin without a name */
+	CATALOG_BUG_RESTORE_DROPS_BASED,  /* S17: ... or a snapshot or clone that no disk has */
+	CATALOG_BUG_PINNED_GOES,      /* S19: a deleted file is collected although it has pins */
+	CATALOG_BUG_BASE_UNCOUNTED,   /* S22: st_blocks leaves out the base */
+	CATALOG_BUG_CLONE_UNNOTED,    /* P13: a clone shares the epoch of an earlier one in spite of writes */
 };

@@ -258,7 +258,7 @@ struct catalog_touch {
 	session_id_t holder;   /* the session that has to give back its exclusive lease first, or 0 */
 };
 
-#define CATALOG_TOUCH_MAX 6
+#define CATALOG_TOUCH_MAX 33 /* a directory and SNAPSHOT_FILES_MAX */
 
 /* Inodes whose cached attributes, entries (META) or data `op` would change, as far as known from
  * the state now. Returns how many; 0 for ops that need no recall. op.session's own are included. */
@@ -355,6 +355,11 @@ struct catalog_inode {
 	struct msg_r_inode fields;   /* reply fields zero, INODE_FIELDS set */
 	uint64_t parent;             /* directory: its parent; others: where a link was made last */
 	session_id_t holder;         /* of the exclusive lease; 0: nobody */
+	bool in_use;            /* it has a name, or snapshots or clones that need it */
+	bool pins_due;          /* a holder has to see to its pins, */
+	bool pins_untold;       /* ... and the present one does not know that */
+	bool doubted;           /* readers of its snapshots wait for a clean release */
+	uint64_t retained;      /* pages that only they see */
 	bool unclean;                /* the next grant has to be a recovery */
 	bool damaged;                /* a restore found gaps in it: nobody gets its lease */
 	session_id_t lost_by;        /* the session that held it when it ended, and may reclaim it; or 0 */
@@ -411,6 +416,9 @@ bool catalog_orphan_next(struct catalog *c, uint64_t after, uint64_t *ino);
 /* Files unclean or with stale replicas, held or not. What an ended session held appears here within
  * the next entries: a session may have held very many files, and one entry must not take long. */
 bool catalog_repair_next(struct catalog *c, uint64_t after, uint64_t *ino);
+bool catalog_work_next(struct catalog *c, uint64_t after, uint64_t *ino); /* those, and files with pins_due */
+/* The snapshots and clones that read from the file. */
+bool catalog_user_next(struct catalog *c, uint64_t origin, uint64_t after, uint64_t *ino);
 /* Files of a core server's new disk still have to be marked stale there: a few with each entry. */
 bool catalog_refilling(const struct catalog *c);
 

@@ -8,6 +8,7 @@
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/projects/usage.h"
 #include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/snapshots/snapshots.h"
 #include "hint-server/catalog/servers/servers.h"
 
 #include "common/base/mem.h"
@@ -210,6 +211,11 @@ static void check_names(struct checker *k, struct totals *t)
 
 /* --- inodes --- */
 
+static bool is_orphan(const struct inode *i)
+{
+	return i->nlink == 0 && !(i->pinning & PIN_KEPT);
+}
+
 static void check_links(struct checker *k, const struct seen *s)
 {
 	const struct inode *i = &s->i;
@@ -223,8 +229,7 @@ static void check_links(struct checker *k, const struct seen *s)
 		       "directory %" PRIu64 ": %" PRIu64 " names", i->ino, s->links);
 		EXPECT(k, i->size == s->entries, "directory %" PRIu64 ": wrong size", i->ino);
 	}
-	EXPECT(k, (i->nlink == 0) == has(k, key1('o', i->ino)), "inode %" PRIu64 ": orphan index",
-	       i->ino);
+	EXPECT(k, is_orphan(i) == has(k, key1('o', i->ino)), "inode %" PRIu64 ": orphan index", i->ino);
 }
 
 static void check_stale(struct checker *k, const struct inode *i)
@@ -324,7 +329,7 @@ static void check_inodes(struct checker *k, struct totals *t)
 		check_flag(k, &s->i, XATTR_ACL, INO_ACL);
 		check_flag(k, &s->i, XATTR_DEFAULT_ACL, INO_DEFAULT_ACL);
 		t->holders += s->i.holder != 0;
-		t->orphans += s->i.nlink == 0;
+		t->orphans += is_orphan(&s->i);
 		t->damaged += (s->i.flags & INO_DAMAGED) != 0;
 		t->stale += (s->i.flags & INO_STALE) != 0;
 		check_quorums(k, &s->i, t);
@@ -451,6 +456,48 @@ static void check_local(struct checker *k)
 	EXPECT(k, count(k, 'L') == logs && count(k, 'H') == logs, "intent logs");
 	while (catalog_group_next(k->c, g.ino, &g))
 		EXPECT(k, find(k, g.ino), "group %" PRIu64 ", which is gone", g.ino);
+}
+
+/* Returns how many layers it has. */
+static unsigned check_base(struct checker *k, const struct inode *i)
+{
+	struct base b;
+
+	if (!base_load(k->c, i, &b, NULL))
+		return 0;
+	EXPECT(k, inode_is(i, S_IFREG) && b.layer[0].limit <= i->size, "file %" PRIu64 ": its limit", i->ino);
+	for (const struct layer *l = b.layer; l < b.layer + b.layers; l++) {
+		const struct seen *origin = find(k, l->origin);
+
+		EXPECT(k, origin && origin->i.sharing & SHARING_STAMPED && origin->i.epoch >= l->epoch &&
+		          origin->i.block_shift == i->block_shift && file_project(l->origin) == file_project(i->ino),
+		       "file %" PRIu64 ": its origin %" PRIu64, i->ino, l->origin);
+		EXPECT(k, has(k, key2('p', l->origin, l->epoch)) && has(k, key2('U', l->origin, i->ino)),
+		       "file %" PRIu64 ": its base is not pinned", i->ino);
+	}
+	return b.layers;
+}
+
+static void check_snapshots(struct checker *k)
+{
+	uint64_t bases = 0, layers = 0, users = 0, due = 0;
+	struct key key = letter('p');
+	struct kv_span v;
+
+	for (size_t n = 0; n < k->n; n++) {
+		const struct inode *i = &k->seen[n].i;
+		const unsigned has_layers = check_base(k, i);
+
+		bases += has_layers > 0;
+		layers += has_layers;
+		due += (i->pinning & (PIN_DUE | PIN_FREE)) != 0;
+		EXPECT(k, !(i->pinning & PIN_KEPT) || (i->nlink == 0 && inode_pinned(k->c, i)),
+		       "file %" PRIu64 " is kept for nothing", i->ino);
+	}
+	for (; scan(k, &key, &v); advance(&key))
+		users += v.len >= 4 ? get_u32le(v.p) : 0;
+	EXPECT(k, count(k, 'B') == bases && count(k, 'U') == layers && users == layers, "bases and pins");
+	EXPECT(k, count(k, 'w') == due, "files whose pins are due");
 }
 
 /* --- servers, sessions, maps --- */
@@ -601,6 +648,7 @@ int catalog_check(struct catalog *c, char *why, size_t size)
 	check_inodes(&k, &totals);
 	check_accepted(&k);
 	check_local(&k);
+	check_snapshots(&k);
 	check_locks(&k, &totals);
 	check_left(&k, 'g');
 	check_left(&k, 'G');

@@ -1,6 +1,7 @@
 /* Look-ups for the leader and for administrators' commands. */
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/snapshots/snapshots.h"
 
 void catalog_get_times(const struct catalog *c, struct catalog_seed *out)
 {
@@ -83,6 +84,11 @@ bool catalog_inode(struct catalog *c, uint64_t ino, struct catalog_inode *out)
 	*out = (struct catalog_inode){
 		.parent = i.parent,
 		.holder = i.holder,
+		.in_use = inode_in_use(c, &i),
+		.pins_due = i.pinning & (PIN_DUE | PIN_FREE),
+		.pins_untold = i.pinning & PIN_UNTOLD,
+		.doubted = i.pinning & PIN_DOUBTED,
+		.retained = i.retained,
 		.unclean = i.flags & INO_UNCLEAN,
 		.damaged = i.flags & INO_DAMAGED,
 		.lost_by = i.lost_by,

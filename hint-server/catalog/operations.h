@@ -45,7 +45,7 @@ enum operation_slot { NO_SLOT, SLOT };
 	/* --- leases and locks --- */ \
 	OP(op_lease,       r_lease,   SLOT,    NULL,       NULL,         touch_lease,  NULL, \
 	   .urgent = lease_by_holder, .busy = lease_by_loser) \
-	OP(op_release,     r_status,  SLOT,    NULL,       NULL,         NULL,         NULL, \
+	OP(op_release,     r_status,  SLOT,    NULL,       NULL,         touch_release, NULL, \
 	   .urgent = always, .proposed = lease_release_proposed, .applied = release_applied, \
 	   .grant = grant_kept) \
 	OP(op_releases,    r_hold,    SLOT,    NULL,       NULL,         NULL,         read_releases, \
@@ -65,7 +65,7 @@ enum operation_slot { NO_SLOT, SLOT };
 	OP(op_policy,      r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_compression, r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_side,        r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
-	OP(op_accept,      r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
+	OP(op_accept,      r_status,  NO_SLOT, NULL,       NULL,         touch_accept, NULL) \
 	OP(op_drain,       r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_balance,     r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_site,        r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
@@ -73,6 +73,12 @@ enum operation_slot { NO_SLOT, SLOT };
 	OP(op_log,         r_durability, SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_durability,  r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
 	OP(op_takeover,    r_status,  NO_SLOT, NULL,       NULL,         NULL,         NULL) \
+	/* --- snapshots and clones --- */ \
+	OP(op_snapshot,    r_snapshot, SLOT,   always,     NULL,         touch_snapshot, NULL, \
+	   .waits = snapshot_waits) \
+	OP(op_pinned,      r_status,  SLOT,    NULL,       NULL,         NULL,         NULL) \
+	OP(op_fence,       r_snapshot, SLOT,   NULL,       NULL,         touch_fence,  NULL, \
+	   .waits = fence_waits) \
 	/* --- projects --- */ \
 	OP(op_usage,       r_loan,    SLOT,    NULL,       NULL,         NULL,         NULL, \
 	   .urgent = always) \

@@ -2,6 +2,7 @@
 #include "hint-server/catalog/local/local.h"
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/snapshots/snapshots.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -350,6 +351,7 @@ static const struct {
 	[MSG_TYPE_q_statfs] = {q_statfs, MSG_TYPE_r_statfs},
 	[MSG_TYPE_q_stale] = {q_stale, MSG_TYPE_r_bytes},
 	[MSG_TYPE_q_exports] = {q_exports, MSG_TYPE_r_bytes},
+	[MSG_TYPE_q_base] = {q_base, MSG_TYPE_r_base},
 	[MSG_TYPE_q_durability] = {q_durability, MSG_TYPE_r_durability},
 };
 

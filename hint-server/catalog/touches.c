@@ -4,6 +4,7 @@
 #include "hint-server/catalog/local/local.h"
 #include "hint-server/catalog/names/names.h"
 #include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/snapshots/snapshots.h"
 
 #include <stdio.h>
 #include <sys/stat.h>
@@ -214,7 +215,49 @@ static void touch_rename(struct touches *t, const struct msg *m)
 /* The old placement must not be used any more, not even by the asker. */
 static void touch_move(struct touches *t, const struct msg *m)
 {
-	touch_data(t, m->op_move.ino, RECALL_META | RECALL_DATA, 0);
+	touch_data(t, m->op_move.ino, RECALL_META | RECALL_DATA | RECALL_PLACE, 0);
+}
+
+/* Readers of its snapshots have to let go of a place that the file leaves (trap S10). */
+static void touch_release(struct touches *t, const struct msg *m)
+{
+	struct inode i;
+
+	if (m->op_release.map && inode_load(t->c, m->op_release.ino, &i) && inode_pinned(t->c, &i) &&
+	    !PLANTED(CATALOG_BUG_MOVES_UNSEEN))
+		touch(t, i.ino, RECALL_PLACE);
+}
+
+/* ... and to learn that they are damaged. */
+static void touch_accept(struct touches *t, const struct msg *m)
+{
+	struct inode i;
+
+	if (inode_load(t->c, m->op_accept.ino, &i) && inode_pinned(t->c, &i))
+		touch(t, i.ino, RECALL_PLACE);
+}
+
+/* The asker's own leases end too, so its caches need no word in the reply. Readers of the sources go on. */
+static void touch_snapshot(struct touches *t, const struct msg *m)
+{
+	struct snapshot_file file[SNAPSHOT_FILES_MAX];
+	const unsigned n = m->op_snapshot.refusal ? 0 : snapshot_files_take(m->op_snapshot.files, file);
+	struct inode i;
+
+	t->mine = 0;
+	if (n > 0)
+		touch(t, m->op_snapshot.dir, RECALL_META);
+	for (unsigned k = 0; k < (PLANTED(CATALOG_BUG_TAKES_HELD) ? MIN(n, 1u) : n); k++)
+		if (inode_load(t->c, file[k].source, &i) && inode_is(&i, S_IFREG) &&
+		    !(i.sharing & SHARING_SNAPSHOT) && file_project(i.ino) == file_project(m->op_snapshot.dir) &&
+		    (i.uid == m->op_snapshot.uid || m->op_snapshot.flags & SNAPSHOT_PRIVILEGED))
+			touch_data(t, i.ino, 0, 0);
+}
+
+static void touch_fence(struct touches *t, const struct msg *m)
+{
+	if (!m->op_fence.open_at)
+		touch_data(t, m->op_fence.ino, RECALL_META | RECALL_DATA, 0);
 }
 
 /* --- the table --- */

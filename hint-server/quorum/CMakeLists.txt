@@ -14,7 +14,7 @@ dc_library(dc_quorum
 	node/catalog_copy.c node/commit.c node/leader.c node/level.c node/members.c node/node.c node/propose.c
 	node/relay.c node/reserve.c node/site_links.c node/topology.c node/voters.c
 	requests/alone.c requests/applied.c requests/changes.c requests/heartbeats.c requests/hooks.c
-	requests/lease_read.c requests/queries.c requests/register.c requests/requests.c
+	requests/lease_read.c requests/queries.c requests/register.c requests/requests.c requests/snapshots.c
 	requests/time_slice.c
 	sessions/clock_skew.c sessions/data_space.c sessions/disk_positions.c sessions/duplicate_ids.c
 	sessions/evidence.c sessions/reclaim_grace.c sessions/sessions.c sessions/timeline.c

@@ -67,4 +67,6 @@ enum hint_bug {
 	HINT_BUG_READER_TAKES_OVER,   /* L8: a read causes a timed takeover */
 	HINT_BUG_OUTAGE_COUNTS,       /* P14: its time runs while no majority serves */
 	HINT_BUG_OUTVOTED_SERVES,     /* P14: ... or does not while the home has lost the verdict */
+	HINT_BUG_SNAPSHOT_INSISTS,    /* S12: a snapshot recalls a holder that is silent, or cannot flush */
+	HINT_BUG_FENCE_UNASKED,       /* a rollback does not ask who has the file open */
 };

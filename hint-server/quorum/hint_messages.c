@@ -99,6 +99,9 @@ static void recv_for_leader(struct hint *h, const struct msg *m)
 	case MSG_TYPE_mapped:
 		mmap_conflict_arrived(h, m);
 		break;
+	case MSG_TYPE_open_answer:
+		fence_answer(h, m);
+		break;
 	case MSG_TYPE_orphan_answer:
 		orphans_answer(h, m);
 		break;

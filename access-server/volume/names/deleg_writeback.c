@@ -401,6 +401,12 @@ bool deleg_may_go(void *ctx, const struct msg *m)
 		return inodes_entered(v, m->q_inodes.inos, 8);
 	case REQUEST_op_usage:
 		return inodes_entered(v, m->op_usage.files, USAGE_BYTES);
+	case REQUEST_q_base:
+		return deleg_in_catalog(v, m->q_base.ino);
+	case REQUEST_op_pinned:
+		return deleg_in_catalog(v, m->op_pinned.ino);
+	case REQUEST_op_snapshot:
+	case REQUEST_op_fence:
 	case REQUEST_op_rename:
 		return all_entered(v);
 	/* These concern no such file, or are the messages that enter them. */

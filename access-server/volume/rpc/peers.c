@@ -160,7 +160,7 @@ uint64_t rpc_new_id(struct volume *v)
 	return ++v->rpc.next_id;
 }
 
-#define RPC_SPANS_MAX 4
+#define RPC_SPANS_MAX 5
 
 /* The spans of a message. They come from the lists in msg.h, so that a new one cannot be forgotten. */
 static unsigned rpc_spans(struct msg *m, struct span *out[RPC_SPANS_MAX])

@@ -6,6 +6,7 @@
  * clean. Then the record says in which epoch that was, for as long as the file exists. */
 #include "hint-server/catalog/leases/leases.h"
 #include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/snapshots/snapshots.h"
 #include "hint-server/catalog/restore/restored.h"
 
 #include <sys/stat.h>
@@ -73,14 +74,17 @@ enum status op_accept(struct catalog *c, const struct msg *m, struct catalog_rep
 	struct inode i;
 
 	(void)reply;
-	if (!inode_load(c, m->op_accept.ino, &i) || i.nlink == 0)
+	if (!inode_load(c, m->op_accept.ino, &i) || !inode_in_use(c, &i))
 		return STATUS_STALE;
 	if (!inode_is(&i, S_IFREG))
 		return STATUS_INVALID;
-	accept_ask(c, i.ino);
 	inode_set_damaged(c, &i, false);
-	if (i.holder == 0)
-		i.flags |= INO_UNCLEAN;
+	if (!(i.sharing & SHARING_SNAPSHOT)) { /* which has nothing to recover */
+		accept_ask(c, i.ino);
+		pins_lose(c, &i);
+		if (i.holder == 0)
+			i.flags |= INO_UNCLEAN;
+	}
 	inode_store(c, &i);
 	return STATUS_OK;
 }

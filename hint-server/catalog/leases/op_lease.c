@@ -18,6 +18,7 @@
 #include "hint-server/catalog/local/local.h"
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/snapshots/snapshots.h"
 #include "hint-server/catalog/servers/servers.h"
 
 #include "common/wire/release.h"
@@ -39,8 +40,8 @@ static enum status grant_reply(struct catalog *c, const struct inode *i, enum le
 		log_tell(c, i, r);
 	if (mode == LEASE_EXCLUSIVE && i->flags & INO_RECOVER)
 		r->recover = accept_asked(c, i->ino) ? RECOVER_ACCEPT : RECOVER;
-	if (mode != LEASE_NONE && i->flags & INO_STALE)
-		reply_stale(c, reply, i->ino);
+	if (mode != LEASE_NONE)
+		reply_spans(c, reply, i);
 	return STATUS_OK;
 }
 
@@ -58,6 +59,13 @@ static void grant(struct catalog *c, struct inode *i, uint64_t above, enum file_
 	else if (catalog_level(c) >= LEVEL_ONE_COPY && refill_wanted(c, i) &&
 	         !PLANTED(CATALOG_BUG_REPAIRER_WRITES))
 		i->flags |= INO_UNWRITTEN; /* until uses_note() hears of a write */
+	if (i->sharing & SHARING_SNAPSHOT && !recover)
+		i->flags |= INO_UNWRITTEN;
+	if (recover) {
+		i->same = 0;
+		pins_due(c, i); /* the holder counts the retained pages with that */
+	}
+	i->pinning &= (uint8_t)~PIN_UNTOLD;
 	/* the recovery finds out by itself which disks are new */
 	if (recover && accept_asked(c, i->ino))
 		i->flags &= (uint16_t)~INO_REFILL;
@@ -102,12 +110,13 @@ enum status op_lease(struct catalog *c, const struct msg *m, struct catalog_repl
 
 /* Size and times only count if they are newer than those known. While a holder keeps the lease, its reports
  * may arrive out of order, or be about something else. */
-static void take_attributes(struct inode *i, const struct msg_op_release *op)
+static void take_attributes(struct catalog *c, struct inode *i, const struct msg_op_release *op)
 {
 	int newer = version_cmp(op->told, (struct version){i->told_epoch, i->told_n});
 
-	if (newer < 0 || (newer == 0 && op->to == LEASE_EXCLUSIVE))
+	if (newer < 0 || (newer == 0 && op->to == LEASE_EXCLUSIVE) || i->sharing & SHARING_SNAPSHOT)
 		return;
+	base_set_limit(c, i, op->stamped ? MIN(op->limit, op->size) : op->size);
 	i->told_epoch = op->told.epoch;
 	i->told_n = op->told.n;
 	i->size = op->size;
@@ -167,10 +176,11 @@ enum status op_release(struct catalog *c, const struct msg *m, struct catalog_re
 	if (!op->clean)
 		refill_keep(c, &i); /* the holder knew less about new disks than the catalog does */
 	refill_carry(c, &i, &stale);
-	inode_set_stale(c, &i, &stale);
+	if (op->clean || !inode_pinned(c, &i) || PLANTED(CATALOG_BUG_UNCLEAN_MAP)) /* trap S11 */
+		inode_set_stale(c, &i, &stale);
 	stale_fini(&stale);
 	i.flags &= (uint16_t)~INO_UNWRITTEN;
-	take_attributes(&i, op);
+	take_attributes(c, &i, op);
 	if (file_project(i.ino) && i.flags & INO_RECOVER) /* the dead holder's loan is free from now on */
 		i.pages = MAX(i.pages, MIN(op->pages, FILE_BYTES_MAX / PAGE_BYTES));
 	if (op->clean) {
@@ -179,6 +189,8 @@ enum status op_release(struct catalog *c, const struct msg *m, struct catalog_re
 	}
 	if (op->to != LEASE_EXCLUSIVE)
 		end_hold(c, &i, op);
+	if (i.sharing & SHARING_STAMPED)
+		pins_released(c, &i, op);
 	inode_store(c, &i);
 	return STATUS_OK;
 }

@@ -54,6 +54,7 @@ void uses_note(struct catalog *c, struct inode *i, enum file_use use)
 	if (use == USE_WRITE) {
 		mark(c, &i->wrote_by, &i->wrote_index, &i->wrote_other);
 		i->flags &= (uint16_t)~INO_UNWRITTEN;
+		i->same = PLANTED(CATALOG_BUG_CLONE_UNNOTED) ? i->same : 0;
 	}
 	i->watched = 0;
 	if (uses_known(c))

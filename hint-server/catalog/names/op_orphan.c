@@ -1,5 +1,6 @@
 /* The end of files that nobody has open any more. */
 #include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/snapshots/snapshots.h"
 
 enum status op_orphan_gone(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
 {
@@ -9,8 +10,15 @@ enum status op_orphan_gone(struct catalog *c, const struct msg *m, struct catalo
 	(void)reply;
 	if (inos.len % 8 != 0)
 		return STATUS_INVALID;
-	for (uint32_t at = 0; at < inos.len; at += 8)
-		if (inode_load(c, get_u64le(inos.p + at), &i) && i.nlink == 0)
+	for (uint32_t at = 0; at < inos.len; at += 8) {
+		if (!inode_load(c, get_u64le(inos.p + at), &i) || i.nlink > 0 || i.pinning & PIN_KEPT)
+			continue;
+		if (inode_pinned(c, &i) && !PLANTED(CATALOG_BUG_PINNED_GOES)) {
+			pins_keep(c, &i);
+			inode_store(c, &i);
+		} else {
 			inode_remove(c, &i);
+		}
+	}
 	return STATUS_OK;
 }

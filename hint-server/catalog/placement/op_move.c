@@ -11,6 +11,7 @@
  * another home. */
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/snapshots/snapshots.h"
 
 #include <sys/stat.h>
 
@@ -123,7 +124,7 @@ enum status op_move(struct catalog *c, const struct msg *m, struct catalog_reply
 	int k, t;
 
 	(void)reply;
-	if (!inode_load(c, op->ino, &i) || i.nlink == 0)
+	if (!inode_load(c, op->ino, &i) || !inode_in_use(c, &i))
 		return STATUS_STALE;
 	if (!inode_is(&i, S_IFREG) || (op->from == 0) != (op->to == 0))
 		return STATUS_INVALID;
@@ -163,7 +164,7 @@ void move_released(struct catalog *c, struct inode *i, const struct msg_op_relea
 	struct stale_map none;
 
 	if (!map || map->version < i->map || k < 0 || (t >= 0 && t != k) || op->move_to == 0 ||
-	    last == UINT32_MAX || i->nlink == 0 || !inode_is(i, S_IFREG) ||
+	    last == UINT32_MAX || !inode_in_use(c, i) || !inode_is(i, S_IFREG) ||
 	    (op->from != op->move_to && !sites_distinct(sites)) ||
 	    !can_place(c, i, map, k, op->move_to) || others_lag(c, i, k)) {
 		stays(i, sites, op);

@@ -6,6 +6,7 @@
  * have such a block contain no usual quorum, they are listed as one: a recovery has to meet them. */
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/snapshots/snapshots.h"
 
 #include <sys/stat.h>
 
@@ -39,7 +40,7 @@ static bool reshape(struct catalog *c, struct inode *i, const struct map *map)
 	struct inode next = *i;
 	slot_sets_t usual, list, in_sync;
 
-	if (map->version <= i->map || map->servers == 0 || last == UINT32_MAX || i->nlink == 0 ||
+	if (map->version <= i->map || map->servers == 0 || last == UINT32_MAX || !inode_in_use(c, i) ||
 	    catalog_refilling(c) || i->flags & INO_REFILL)
 		return false;
 	map_fit_sites(map, i->ino, INODE_SITES(i), site);

@@ -12,6 +12,7 @@
  * that its project may not use any more. Its own map allows its sites, so only files with old maps can be. */
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/snapshots/snapshots.h"
 
 #include <sys/stat.h>
 
@@ -199,8 +200,9 @@ static bool wanted(struct catalog *c, uint64_t ino, struct catalog_move *out, st
 	const struct sites sites = sites_of(i);
 
 	compare(c, by, file_project(ino));
-	*out = (struct catalog_move){.ino = ino, .nameless = i->nlink == 0 || i->flags & INO_DAMAGED,
-	                             .damaged = i->nlink > 0 && i->flags & INO_DAMAGED, .pages = i->pages};
+	*out = (struct catalog_move){.ino = ino, .nameless = !inode_in_use(c, i) || i->flags & INO_DAMAGED,
+	                             .damaged = i->flags & INO_DAMAGED && inode_in_use(c, i),
+	                             .pages = i->pages + i->retained};
 	if ((c->compared.left | ~c->compared.has_sites) & bits_of(&sites, 1))
 		return true;
 	out->grows = grows(c, &sites);
@@ -342,7 +344,7 @@ void catalog_count_crowded(struct catalog *c, uint64_t after, unsigned inodes_ma
 			continue;
 		if (sites_distinct((uint16_t[]){i.site0, i.site1, i.site2}))
 			return;
-		if (i.nlink > 0 && out->files++ == 0)
+		if (inode_in_use(c, &i) && out->files++ == 0)
 			out->first = ino;
 	}
 }

@@ -12,6 +12,7 @@
 #include "hint-server/catalog/names/names.h"
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/snapshots/snapshots.h"
 
 #include <sys/stat.h>
 
@@ -190,8 +191,11 @@ static void mark(struct catalog *c, uint64_t ino, const struct server_record *s)
 {
 	struct inode i;
 
-	if (!inode_load(c, ino, &i) || !inode_is(&i, S_IFREG) || (i.nlink == 0 && !inode_nameless(c, &i)))
+	if (!inode_load(c, ino, &i) || !inode_is(&i, S_IFREG) || i.sharing & SHARING_SNAPSHOT ||
+	    (!inode_in_use(c, &i) && !inode_nameless(c, &i)))
 		return;
+	i.whole = 0;
+	pins_due(c, &i);
 	if (names_servers(c, &i))
 		name_server(c, &i, s->id);
 	else

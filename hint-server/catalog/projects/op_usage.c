@@ -17,6 +17,7 @@
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/projects/usage.h"
 #include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/snapshots/snapshots.h"
 
 #include <sys/stat.h>
 
@@ -73,7 +74,7 @@ void usage_add(struct project_usage *u, const struct inode *i, int sign)
 	if (file_is_project(i->ino))
 		return;
 	u->files += one;
-	u->pages += one * i->pages;
+	u->pages += one * (i->pages + i->retained);
 	for (unsigned k = 0; k < REPLICAS && inode_is(i, S_IFREG); k++)
 		if (slots_first_in_site(INODE_SITES(i), k) && INODE_SITES(i)[k] - 1u < SITES_MAX)
 			u->in_site[INODE_SITES(i)[k] - 1] += one;
@@ -102,8 +103,8 @@ void usage_follow(struct catalog *c, uint64_t ino, const struct inode *next)
 	 * have used its old loan, too. */
 	if (is & INO_UNCLEAN || is != was || (existed && before.holder && !held))
 		set_uncounted(c, ino, is || (was & INO_UNCLEAN && held));
-	if (existed && next && before.pages == next->pages && before.site0 == next->site0 &&
-	    before.site1 == next->site1 && before.site2 == next->site2)
+	if (existed && next && before.pages + before.retained == next->pages + next->retained &&
+	    before.site0 == next->site0 && before.site1 == next->site1 && before.site2 == next->site2)
 		return;
 	catalog_usage(c, file_project(ino), &u);
 	if (existed)
@@ -128,7 +129,7 @@ uint64_t catalog_outside(struct catalog *c, project_t number)
 /* --- files --- */
 
 /* How many more inodes the project may get; UINT64_MAX: any number. */
-static uint64_t files_room(struct catalog *c, project_t number)
+static uint64_t files_room(struct catalog *c, project_t number, unsigned beyond)
 {
 	struct catalog_project p;
 	struct project_usage u;
@@ -142,17 +143,22 @@ static uint64_t files_room(struct catalog *c, project_t number)
 		return UINT64_MAX;
 	catalog_usage(c, number, &u);
 	taken = u.files + ids_of_project(c, number);
-	return p.files_max - MIN(p.files_max, taken);
+	return p.files_max - MIN(p.files_max, taken - MIN(taken, (uint64_t)beyond));
+}
+
+bool quota_takes_files(struct catalog *c, project_t number, unsigned n, unsigned beyond)
+{
+	return files_room(c, number, beyond) >= n && (!number || project_takes(meta_last_file(&c->meta) + n));
 }
 
 bool quota_takes_file(struct catalog *c, project_t number)
 {
-	return files_room(c, number) > 0 && (!number || project_takes(meta_last_file(&c->meta) + 1));
+	return quota_takes_files(c, number, 1, 0);
 }
 
 uint64_t quota_ids(struct catalog *c, project_t number, uint64_t want)
 {
-	const uint64_t n = MIN(want, files_room(c, number) / IDS_OF_ROOM);
+	const uint64_t n = MIN(want, files_room(c, number, 0) / IDS_OF_ROOM);
 
 	return n < IDS_LEAST || (number && !project_takes(meta_last_file(&c->meta) + n + 1)) ? 0 : n;
 }
@@ -239,7 +245,7 @@ static uint64_t lend(struct catalog *c, const struct catalog_project *p, const s
 }
 
 /* The file may still wait for its reclaim. */
-static void take_pages(struct catalog *c, project_t number, const uint8_t *p)
+static void take_pages(struct catalog *c, project_t number, const uint8_t *p, const uint8_t *retained)
 {
 	struct inode i;
 
@@ -248,6 +254,8 @@ static void take_pages(struct catalog *c, project_t number, const uint8_t *p)
 	    (i.holder ? i.holder != c->session.id : !i.lost_by))
 		return;
 	i.pages = MIN(get_u64le(p + 16), FILE_BYTES_MAX / PAGE_BYTES);
+	if (retained && i.sharing & SHARING_STAMPED)
+		i.retained = MIN(get_u64le(retained), PINS_MAX * (FILE_BYTES_MAX / PAGE_BYTES));
 	inode_store(c, &i);
 	if (i.holder && !(i.flags & INO_UNCLEAN))
 		set_uncounted(c, i.ino, false);
@@ -258,10 +266,12 @@ enum status op_usage(struct catalog *c, const struct msg *m, struct catalog_repl
 	const struct msg_op_usage *op = &m->op_usage;
 	struct catalog_project p;
 
-	if (!op->project || op->files.len % USAGE_BYTES != 0)
+	if (!op->project || op->files.len % USAGE_BYTES != 0 ||
+	    (op->retained.len && op->retained.len != op->files.len / USAGE_BYTES * 8))
 		return STATUS_INVALID;
 	for (uint32_t at = 0; at < op->files.len; at += USAGE_BYTES)
-		take_pages(c, op->project, op->files.p + at);
+		take_pages(c, op->project, op->files.p + at,
+		           op->retained.len ? op->retained.p + at / USAGE_BYTES * 8 : NULL);
 	if (op->used && op->project == c->session.project)
 		ids_used(c, op->used - 1);
 	reply->m.r_loan.has_quota = true;

@@ -44,6 +44,7 @@ void inode_set_holder(struct catalog *c, struct inode *i, session_id_t holder);
 /* A new file becomes an orphan that may still get a name, once (O_TMPFILE). */
 void inode_make_nameless(struct catalog *c, struct inode *i);
 bool inode_nameless(struct catalog *c, const struct inode *i);
+void inode_mark_orphan(struct catalog *c, const struct inode *i);
 void inode_unmark_orphan(struct catalog *c, const struct inode *i); /* it gets a name */
 /* One link less; at zero it becomes an orphan. A directory loses all. */
 void inode_drop_link(struct catalog *c, struct inode *i, uint64_t now);
@@ -59,8 +60,8 @@ void reply_lease(struct msg_r_lease *r, const struct inode *i);
 /* Adds to the inode's state in a reply what the first release did not store. Slots keep the reply without
  * it, as voters of level 25 do. */
 void reply_derive(struct catalog *c, struct msg *reply);
-/* r->stale := the file's stale runs. */
-void reply_stale(struct catalog *c, struct catalog_reply *reply, uint64_t ino);
+/* The spans of a grant: the file's stale runs, and with an exclusive lease its PINNING_FIELDS. */
+void reply_spans(struct catalog *c, struct catalog_reply *reply, const struct inode *i);
 
 /* --- entry.c: names in directories --- */
 

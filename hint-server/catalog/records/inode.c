@@ -3,6 +3,7 @@
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/projects/usage.h"
 #include "hint-server/catalog/records/db.h"
+#include "hint-server/catalog/snapshots/snapshots.h"
 #include "hint-server/catalog/restore/restored.h"
 
 #include "hint-server/catalog/records/record.h"
@@ -22,6 +23,20 @@ static void take_uses(struct inode *r, struct cursor *c)
 	INODE_USES(RECORD_TAKE)
 }
 
+static uint8_t *put_sharing(const struct inode *r, uint8_t *p)
+{
+	INODE_SHARING(RECORD_PUT)
+	return p;
+}
+
+static void take_sharing(struct inode *r, struct cursor *c)
+{
+	struct cursor none = {0}; /* reads as zeros */
+
+	c = c->left > 0 ? c : &none;
+	INODE_SHARING(RECORD_TAKE)
+}
+
 bool inode_load(struct catalog *c, uint64_t ino, struct inode *out)
 {
 	struct key k = key1('i', ino);
@@ -37,6 +52,7 @@ bool inode_load(struct catalog *c, uint64_t ino, struct inode *out)
 	else
 		uses_assume(out);
 	out->generation = cur.left > 0 ? cursor_u16(&cur) : 0;
+	take_sharing(out, &cur);
 	if (!cursor_done(&cur) || out->ino != ino) {
 		db_corrupt(c);
 		return false;
@@ -97,14 +113,17 @@ void inode_store(struct catalog *c, struct inode *i)
 	if (file_project(i->ino))
 		usage_follow(c, i->ino, i);
 	set_repair(c, i, wants_repair(i));
+	pins_follow(c, i, true);
 	i->state = inode_state(i);
 	end = put_inode(i, bytes);
-	if (!uses_assumed(i) || i->generation)
+	if (!uses_assumed(i) || i->generation || i->sharing)
 		end = put_uses(i, end);
-	if (i->generation) {
+	if (i->generation || i->sharing) {
 		put_u16le(end, i->generation);
 		end += 2;
 	}
+	if (i->sharing)
+		end = put_sharing(i, end);
 	db_put(c, &k, bytes, (size_t)(end - bytes));
 }
 
@@ -136,6 +155,11 @@ static void mark_orphan(struct catalog *c, const struct inode *i, const char *ma
 	meta_changed(c);
 	if (c->watch && c->watch->orphaned)
 		c->watch->orphaned(c->watch_ctx, i->ino);
+}
+
+void inode_mark_orphan(struct catalog *c, const struct inode *i)
+{
+	mark_orphan(c, i, "");
 }
 
 void inode_drop_link(struct catalog *c, struct inode *i, uint64_t now)
@@ -214,6 +238,8 @@ void inode_remove(struct catalog *c, struct inode *i)
 	k = key1('a', i->ino);
 	db_del(c, &k);
 	set_repair(c, i, false);
+	pins_follow(c, i, false);
+	base_remove(c, i);
 	inode_set_damaged(c, i, false);
 	quorums_store(c, i, 0);
 	log_remove(c, i);
@@ -224,7 +250,7 @@ void inode_remove(struct catalog *c, struct inode *i)
 		map_count(c, i->map, -1);
 		c->meta.files--;
 	}
-	c->meta.orphans--;
+	c->meta.orphans -= !(i->pinning & PIN_KEPT);
 	c->meta.inodes--;
 	meta_changed(c);
 	if (c->watch && c->watch->removed)
@@ -264,15 +290,21 @@ void reply_derive(struct catalog *c, struct msg *reply)
 		*state |= INODE_XATTRS;
 }
 
-void reply_stale(struct catalog *c, struct catalog_reply *reply, uint64_t ino)
+void reply_spans(struct catalog *c, struct catalog_reply *reply, const struct inode *i)
 {
-	struct key k = key1('t', ino);
+	struct msg_r_lease *r = &reply->m.r_lease;
+	const bool pins = i->sharing & SHARING_STAMPED && r->granted == LEASE_EXCLUSIVE;
+	const struct key k = key1('t', i->ino);
 	struct kv_span v;
 	uint8_t *bytes;
 
-	if (!db_get(c, &k, &v))
+	if (!(i->flags & INO_STALE) || !db_get(c, &k, &v))
+		v = (struct kv_span){"", 0};
+	if (v.len == 0 && !pins)
 		return;
-	bytes = reply_bytes(reply, v.len);
+	bytes = reply_bytes(reply, v.len + (pins ? PINNING_BYTES_MAX : 0));
 	memcpy(bytes, v.p, v.len);
-	reply->m.r_lease.stale = (struct span){bytes, (uint32_t)v.len};
+	r->stale = (struct span){bytes, (uint32_t)v.len};
+	if (pins)
+		pins_tell(c, i, r, bytes + v.len);
 }

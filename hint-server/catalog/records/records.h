@@ -31,7 +31,10 @@
  *   X number, Y number session  what a project uses, a loan of its quota (op_usage.c)
  *   S 0, S ino          how often local durability was set; a group (op_durability.c)
  *   L ino, H group ino  the file's intent log, and the logs of a group (op_log.c)
- *   R 0, D ino          the last restore; a file in which it found gaps (op_restore.c) */
+ *   B ino             the base of a snapshot or clone  p origin epoch a pin (pins.c)
+ *   U origin ino      that file uses a pin of it     w ino          its pins are due at the core servers
+ *   R 0, D ino          the last restore; a file in which it found gaps (op_restore.c), or that
+ *                     is a snapshot or clone of one whose loss was accepted */
 #pragma once
 
 #include "common/base/bytes.h"
@@ -79,6 +82,12 @@ struct key {
 	X(u32, wrote_by) X(u64, wrote_index) X(u64, wrote_other) \
 	X(u32, used_by) X(u64, used_index) X(u64, used_other) X(u8, watched)
 
+/* It ends with these if it has any `sharing` (snapshots/pins.c). pinning: enum inode_pinning. whole: the pins up
+ * to this epoch were on all replicas, and no disk was replaced since. same: the pinned epoch since which it was
+ * not written; 0: none. */
+#define INODE_SHARING(X) \
+	X(u8, sharing) X(u8, pinning) X(u64, inherited) X(u64, retained) X(u64, whole) X(u64, same)
+
 #define SESSION_RECORD(X) X(u64, id) X(u32, server) X(u8, kind) X(u64, boot) X(u64, index)
 
 /* began: the journal when the present boot registered; UINT64_MAX: on a new disk. */
@@ -94,6 +103,7 @@ struct inode {
 	INODE_RECORD(X)
 	INODE_USES(X)
 	uint16_t generation; /* follows in the record, unless it is 0 */
+	INODE_SHARING(X)
 };
 struct session_record {
 	SESSION_RECORD(X)
@@ -125,6 +135,15 @@ enum inode_flag { /* of struct inode */
 	INO_DAMAGED = 2048,
 	INO_UNWRITTEN = 4096, /* its last holder took it to restore a replica, and announced no write */
 	INO_LOG = 8192,       /* has an intent log */
+};
+
+enum inode_pinning {
+	PIN_DUE = 1,     /* not all core servers are known to have its list of pins */
+	PIN_UNTOLD = 2,  /* that list has changed since the last exclusive grant */
+	PIN_KEPT = 4,    /* it was deleted and nobody has it open: it stays only for its pins, and is no orphan */
+	PIN_FREE = 8,    /* ... and its live pages are still to be freed */
+	PIN_DOUBTED = 16, /* its stale map may lack something until a holder has reported it clean (trap S11) */
+	PIN_LISTED = 32, /* in index 'w'; inode_store()'s own */
 };
 
 struct entry {

@@ -176,16 +176,22 @@ static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 
 	if (!catalog_inode(h->catalog, ino, &c) || c.damaged)
 		return false;
+	if (c.holder && c.pins_untold && evidence_can_release(h, &c))
+		lease_ask_back(h, ino, c.holder); /* its next grant has the new list */
+	if (c.pins_untold && !c.holder && !c.unclean) /* the servers that are up get the new list at once */
+		return true;
+	if (!c.unclean && !c.quorums && !(c.fields.state & INODE_STALE) && c.pins_due) /* nothing else is wrong */
+		return !c.holder && slots_alive(h, &c.fields) == SLOTS_ALL;
 	if (c.holder == asker) {
 		/* It may be the only access server that sees the file, and has to learn of a new disk, too. */
-		if (c.refill && c.fields.nlink > 0)
+		if (c.refill && c.in_use)
 			lease_ask_back(h, ino, asker);
 		return false;
 	}
 	s = c.holder ? sess_find(h, c.holder) : NULL;
 	/* The holder may not know about a new disk. It is asked for the file once, and its next grant tells
 	 * it. */
-	if (s && !sess_lapsed(h, s) && (!c.refill || c.fields.nlink == 0))
+	if (s && !sess_lapsed(h, s) && (!c.refill || !c.in_use))
 		return false;
 	if ((c.unclean && c.lost_by && !reclaim_grace_over(h, c.lost_by)) ||
 	    (s && sess_lapsed(h, s) && !reclaim_grace_over(h, c.holder)))
@@ -241,7 +247,7 @@ void repairs_answer(struct hint *h, const struct msg *q, struct msg *reply)
 	bool more = true;
 
 	for (; n < max && looked < SCAN_MAX; looked++) {
-		more = catalog_repair_next(h->catalog, ino, &ino) && ino <= last;
+		more = catalog_work_next(h->catalog, ino, &ino) && ino <= last;
 		if (!more)
 			break;
 		if (given(h, ino, hint_now(h)) || awaited(h, ino) || !wanted(h, ino, ask->session))

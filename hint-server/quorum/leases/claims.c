@@ -105,7 +105,7 @@ static bool clear_shared(struct hint *h, struct ilease *il, unsigned what, sessi
 		}
 		clear = false;
 		hint_wake(h, s->shared_until);
-		if (d->what == RECALL_META || !too_fresh(h, d->granted_at))
+		if (d->what != RECALL_DATA || !too_fresh(h, d->granted_at))
 			recall_hold(h, d);
 	}
 	return clear;
@@ -144,7 +144,9 @@ static bool clear_touch(struct hint *h, struct claim *c, unsigned i)
 	struct ilease *il = c->touched[i];
 	session_id_t mine = c->m->request.session;
 	bool lease = c->m->type == MSG_TYPE_op_lease;
-	bool move = c->m->type == MSG_TYPE_op_move; /* the asker, too, has to learn the new placement */
+	/* The asker's own leases end too: it has to learn the new placement, epoch or generation. */
+	bool move = c->m->type == MSG_TYPE_op_move || c->m->type == MSG_TYPE_op_snapshot ||
+	            c->m->type == MSG_TYPE_op_fence || t->what == RECALL_PLACE;
 	bool clear = true;
 
 	if (il->claim && il->claim != c && il->claim->arrival < c->arrival &&

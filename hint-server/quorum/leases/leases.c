@@ -153,6 +153,19 @@ bool lease_may_grant(struct hint *h, const struct sess *s, uint64_t ino)
 	return !il || (!il->claim && !il->changes);
 }
 
+/* Writers that wait for each other do not hold up the readers of snapshots. */
+bool lease_may_place(struct hint *h, const struct sess *s, uint64_t ino)
+{
+	const struct ilease *il = lease_find(h, ino);
+
+	if (!s || s->ending || sess_lapsed(h, s) || (il && il->changes))
+		return false;
+	for (const struct hold *d = il ? il->holds : NULL; d; d = d->next)
+		if (d->what == RECALL_PLACE && d->recall && hint_now(h) < d->lessee->shared_until)
+			return false;
+	return true;
+}
+
 static struct hold *hold_find(struct ilease *il, const struct lessee *s, unsigned what)
 {
 	struct hold *d;
@@ -181,7 +194,7 @@ static void note(struct hint *h, struct lessee *s, uint64_t ino, unsigned what)
 {
 	struct ilease *il = lease_get(h, ino);
 
-	for (unsigned w = RECALL_META; w <= RECALL_DATA; w <<= 1) {
+	for (unsigned w = RECALL_META; w <= RECALL_PLACE; w <<= 1) {
 		struct hold *d;
 
 		if (!(what & w))
@@ -303,6 +316,13 @@ void recall_exclusive(struct hint *h, struct ilease *il, const struct sess *s, u
 	hint_wake(h, il->ex_resend_at);
 	TRACE("lease.recall_exclusive ino session id", il->ino, s->id, il->ex_id, 0);
 	send_recall(h, s->server, il->ino, il->ex_what, to, il->ex_id);
+}
+
+void claim_withdraw(struct hint *h, struct claim *c)
+{
+	for (unsigned i = 0; i < c->touches; i++)
+		if (c->touched[i])
+			ex_clear(h, c->touched[i]); /* whoever else waits for it recalls it again */
 }
 
 void lease_ask_back(struct hint *h, uint64_t ino, session_id_t holder)

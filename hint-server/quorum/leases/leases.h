@@ -89,6 +89,7 @@ struct leases_term {
 /* --- leases.c --- */
 struct ilease *lease_find(const struct hint *h, uint64_t ino); /* NULL: nothing is known */
 bool lease_may_grant(struct hint *h, const struct sess *s, uint64_t ino);
+bool lease_may_place(struct hint *h, const struct sess *s, uint64_t ino); /* the same for RECALL_PLACE */
 /* Records shared leases. False, with nothing recorded, at the session's limit. */
 bool lease_grant(struct hint *h, const struct sess *s, uint64_t ino, unsigned what);
 /* The same if the log has granted them already: at the limit others are recalled. */
@@ -120,6 +121,7 @@ void claim_find(struct hint *h, struct claim *c, const struct msg *m, uint64_t a
  * `changes`: it is more than a shared lease, so it also waits for leases of earlier leaders. */
 bool claim_clear(struct hint *h, struct claim *c, bool changes);
 bool claim_collides(struct hint *h, struct claim *c);    /* true: it waits for a change that is proposed */
+void claim_withdraw(struct hint *h, struct claim *c); /* it is given up: holders need not obey its recalls */
 void claim_proposed(struct hint *h, struct claim *c);
 void claim_end(struct hint *h, struct claim *c);         /* in any state, and more than once */
 

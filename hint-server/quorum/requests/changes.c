@@ -150,6 +150,8 @@ void change_run(struct hint *h, struct request *r)
 		refuse(h, r, STATUS_BUSY);
 		return;
 	}
+	if (hooks_of(&r->m)->waits && hooks_of(&r->m)->waits(h, r))
+		return;
 	claim_find(h, &r->claim, &r->m, r->arrival);
 	shared = shared_suffices(h, r, &inode);
 	if (!claim_clear(h, &r->claim, !shared || PLANTED(HINT_BUG_GRACE_FOR_ALL)))

@@ -28,11 +28,15 @@ struct request {
 	struct claim claim;             /* of a change; leases/ writes it */
 	uint64_t attr_id;               /* id of the question to a holder about attributes */
 	nsec_t attr_resend_at, attr_since;
+	nsec_t since;                   /* snapshots.c: when it was first looked at */
+	session_id_t *closed;           /* ... and who has said that the file is not open there */
+	unsigned closed_n;
 };
 
 /* --- requests.c --- */
 bool request_confirmed(struct hint *h, struct request *r); /* joins a round if it has none yet */
 bool request_strays(struct hint *h, const struct request *r); /* it names what its session may not see */
+void request_amend(struct hint *h, struct request *r); /* r->m was changed, and claims nothing any more */
 void request_propose(struct hint *h, struct request *r);
 void request_finish(struct hint *h, struct request *r, struct msg *reply);
 void request_finish_status(struct hint *h, struct request *r, enum status status);
@@ -46,6 +50,8 @@ struct op_hooks {
 	bool (*urgent)(struct hint *h, const struct msg *m);
 	/* True if it has to be refused with BUSY now. */
 	bool (*busy)(struct hint *h, const struct msg *m);
+	/* True if it waits for more than leases. The leader may amend it, with request_amend(). */
+	bool (*waits)(struct hint *h, struct request *r);
 	/* It is about to go to the log, and the leader writes its own findings into the request's spans. */
 	void (*judge)(struct hint *h, const struct msg *m);
 	/* A server's request goes to the log. */
@@ -61,6 +67,12 @@ const struct op_hooks *hooks_of(const struct msg *m); /* all NULL for a message 
 /* --- alone.c --- */
 
 void alone_judge(struct hint *h, const struct msg *m); /* op_quorums */
+
+/* --- snapshots.c --- */
+
+bool snapshot_waits(struct hint *h, struct request *r); /* op_snapshot */
+bool fence_waits(struct hint *h, struct request *r);    /* op_fence */
+void base_grant(struct hint *h, struct msg_r_base *reply); /* the leases on its places, or BUSY */
 
 /* --- changes.c --- */
 void change_run(struct hint *h, struct request *r);      /* proposes it, answers it, or leaves it waiting */

@@ -450,6 +450,8 @@ bool query_run(struct hint *h, struct request *r)
 		grant_dirents(h, r, &reply->r_dirents);
 	} else if (reply->type == MSG_TYPE_r_bytes) {
 		grant_bytes(h, r, &reply->r_bytes);
+	} else if (reply->type == MSG_TYPE_r_base) {
+		base_grant(h, &reply->r_base);
 	} else if (reply->type == MSG_TYPE_r_statfs && !tell_space(h, &r->m.q_statfs, &reply->r_statfs)) {
 		return false;
 	}

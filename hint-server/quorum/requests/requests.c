@@ -57,6 +57,7 @@ static void request_free(struct hint *h, struct request *r)
 	h->leader->requests.n--;
 	h->leader->requests.own -= r->own;
 	mem_free(r->body);
+	mem_free(r->closed);
 	mem_free(r);
 }
 
@@ -206,6 +207,22 @@ bool request_confirmed(struct hint *h, struct request *r)
 }
 
 /* --- proposing --- */
+
+void request_amend(struct hint *h, struct request *r)
+{
+	const struct msg m = r->m;
+	uint8_t *old = r->body;
+
+	claim_end(h, &r->claim);
+	r->body_len = msg_body_bytes(&m);
+	r->body = mem_new(r->body_len);
+	msg_encode_body(&m, r->body);
+	CHECK(msg_decode_body(r->body, r->body_len, &r->m) == 0);
+	r->m.src = m.src;
+	r->m.via = m.via;
+	r->m.id = m.id;
+	mem_free(old);
+}
 
 void request_propose(struct hint *h, struct request *r)
 {

@@ -57,3 +57,4 @@ void beats_drop(struct hint *h, bool tell);              /* as requests_drop() *
 /* False: `until` came before the entry's files were read, and it has to be applied in a later iteration. */
 bool slice_fits_entry(struct hint *h, const struct rlog_entry *e, uint64_t index, nsec_t until);
 nsec_t slice_ends(struct hint *h, nsec_t now);           /* returns when the next iteration is needed */
+void fence_answer(struct hint *h, const struct msg *m); /* an open_answer */

@@ -1,6 +1,8 @@
 /* Evidence that a server works, beyond a session that has not expired. */
 #include "hint-server/quorum/state.h"
 
+#include <sys/stat.h>
+
 #define HEARD_WITHIN (1500 * NSEC_MSEC)
 #define FIRST_HEARD_WITHIN (500 * NSEC_MSEC) /* by a new leader: two heartbeats */
 
@@ -42,6 +44,32 @@ bool evidence_site_silent(const struct hint *h, uint16_t site, nsec_t lasting)
 		if (map->server[i].site == site && !evidence_silent(h, &map->server[i], lasting))
 			return false;
 	return true;
+}
+
+struct silence {
+	const struct hint *h;
+	const struct map *map;
+};
+
+static bool is_silent(const void *ctx, server_id_t id)
+{
+	const struct silence *s = ctx;
+
+	return evidence_silent(s->h, map_find_server(s->map, id), HEARD_WITHIN);
+}
+
+bool evidence_can_release(struct hint *h, const struct catalog_inode *i)
+{
+	const struct sess *s = sess_find(h, i->holder);
+	struct catalog_layout file;
+
+	if (!s || s->ending || sess_lapsed(h, s) || hint_now(h) - MAX(s->heard_at, s->since) >= HEARD_WITHIN ||
+	    evidence_outvoted(h, s->server))
+		return false;
+	if (!S_ISREG(i->fields.mode) || !catalog_layout(h->catalog, i, &file))
+		return true;
+	return slot_sets_contain(slots_left((struct map_layout){file.map, file.site}, is_silent,
+	                                    &(struct silence){h, file.map}), file.quorums);
 }
 
 bool evidence_outvoted(struct hint *h, server_id_t server)

@@ -150,6 +150,8 @@ bool evidence_silent(const struct hint *h, const struct map_server *core, nsec_t
 bool evidence_site_silent(const struct hint *h, uint16_t site, nsec_t lasting); /* all its core servers are */
 /* True if the verdict is for the other data site than this server's. */
 bool evidence_outvoted(struct hint *h, server_id_t server);
+/* Neither the holder of the inode nor too many of its core servers are silent. */
+bool evidence_can_release(struct hint *h, const struct catalog_inode *i);
 
 /* --- clock_skew.c --- */
 /* On the leader: adds a warning that names the servers with wrong clocks. */

@@ -1,0 +1,77 @@
+/* The ioctls of a mount, by which `distcloud` takes snapshots and asks about them. Files are named by st_ino.
+ *
+ * A call that returns 0 may still have been refused: `refusal` (enum snapshot_refusal) says why, and nothing
+ * has changed then. Other failures are errnos. After EINTR or EIO a change may or may not have happened.
+ * ENOTTY: this is no mount of distcloud, or one of a release without snapshots. */
+#pragma once
+
+#include "common/wire/snapshot.h"
+
+#include <linux/ioctl.h>
+
+/* On the directory that gets the new names; the caller must be allowed to create files there, and must own the
+ * sources or be root. All files are made, or none, and P1 holds for them when it returns. A snapshot has its
+ * source's owner and mtime, and the read bits of its mode. A clone belongs to the caller. */
+struct ioctl_snapshot {
+	uint32_t flags;       /* SNAPSHOT_CLONES, SNAPSHOT_SPARE */
+	uint32_t mode, umask; /* of clones */
+	uint32_t files;
+	uint32_t refusal;     /* out */
+	uint32_t which;       /* out: the file that caused it */
+	uint32_t server;      /* out: the access server that holds that file; 0: none */
+	uint32_t unused;
+	struct {
+		uint64_t source;
+		char name[NAME_BYTES_MAX + 1];
+	} file[SNAPSHOT_FILES_MAX];
+};
+
+/* A moment of a file. No two snapshots of a cluster have the same origin and epoch. */
+struct ioctl_point {
+	uint64_t origin, epoch; /* later snapshots have higher epochs */
+	uint64_t limit;         /* if the origin is a clone: how far its base showed through then */
+};
+
+/* On any regular file, or on a directory to learn `refusal` only. It recalls no lease. */
+struct ioctl_origin {
+	uint32_t refusal;         /* REFUSED_LEVEL */
+	uint32_t sharing;         /* enum sharing */
+	uint32_t depth;           /* of a clone, or of the clone that a snapshot shows; else 0 */
+	uint32_t damaged;
+	struct ioctl_point point; /* what a snapshot shows, or what a clone was made from */
+	uint64_t taken;           /* when that was done, in ns since 1970 */
+	/* These are of the file itself, or of a snapshot's origin, even if that was deleted. */
+	uint64_t snapshots;
+	uint64_t retained_bytes;  /* that only its snapshots and clones see; some seconds old */
+};
+
+#define IOCTL_RANGES_MAX 512
+
+/* On a snapshot: where it differs from an earlier one of the same origin, in whole pages up to its size. Beyond
+ * its own size the earlier one counts as zeros. With since.origin 0: all that may hold data. No data is read.
+ * Call it again until `off` has reached the size; a call may bring no range. */
+struct ioctl_changes {
+	struct ioctl_point since;
+	uint64_t off;     /* in: where to begin, a multiple of PAGE_BYTES. out: where to go on */
+	uint32_t refusal; /* out: REFUSED_UNRELATED, REFUSED_DAMAGED */
+	uint32_t ranges;  /* out: ascending and disjoint */
+	struct ioctl_range {
+		uint64_t off, len;
+		uint64_t hole; /* 1: it reads as zeros in this snapshot */
+	} range[IOCTL_RANGES_MAX];
+};
+
+/* On a file that the caller owns, before a rollback. REFUSED_OPEN if it is open or locked through any other
+ * descriptor, front end or access server. Otherwise all handles that NFS 3 clients have of it are stale from
+ * now on. It does not keep anybody from opening the file later. */
+struct ioctl_fence {
+	uint32_t refusal;
+	uint32_t server; /* the access server that has it open */
+};
+
+#define IOCTL_SNAPSHOT _IOWR(0xDC, 0x40, struct ioctl_snapshot)
+#define IOCTL_ORIGIN _IOR(0xDC, 0x41, struct ioctl_origin)
+#define IOCTL_CHANGES _IOWR(0xDC, 0x42, struct ioctl_changes)
+#define IOCTL_FENCE _IOR(0xDC, 0x43, struct ioctl_fence)
+
+static_assert(sizeof(struct ioctl_snapshot) == 8480 && sizeof(struct ioctl_changes) == 12328, "a format");
