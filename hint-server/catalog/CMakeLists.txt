@@ -2,7 +2,7 @@ dc_library(dc_catalog
 	apply.c catalog_image.c catalog_image_sys.c check.c getters.c path.c prefetch.c query.c touches.c
 	records/db.c records/entry.c records/inode.c records/meta.c records/registry.c records/reply.c
 	names/acl.c names/op_attr.c names/op_create.c names/op_delegation.c names/op_orphan.c names/op_rename.c
-	names/op_xattr.c
+	names/op_xattr.c names/schedules.c
 	leases/expired_leases.c leases/locks.c leases/markers.c leases/op_accept_loss.c leases/op_lease.c
 	leases/op_lock.c leases/reclaimable_locks.c leases/uses.c
 	servers/hints.c servers/op_cert.c servers/op_disk_position.c servers/op_identity.c servers/op_level.c

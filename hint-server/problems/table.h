@@ -296,6 +296,18 @@
 	X(TAKEN_OVER, "taken-over", WARNING, NOTHING, \
 	  "{name}{more} may have lost commits in a takeover from {other} {n} min ago", \
 	  "see distcloud durability show, and tell those who rely on that data") \
+	/* --- snapshots --- */ \
+	X(SCHEDULE_FAILED, "schedule-failed", WARNING, NOTHING, \
+	  "the schedule of {name}{more} has failed: {detail}", \
+	  "fix the cause, and run distcloud snapshot run PATH or wait for the timer") \
+	X(SCHEDULE_SKIPPED, "schedule-skipped", WARNING, NOTHING, \
+	  "the schedule of {name}{more} takes no snapshots: {detail}", \
+	  "delete snapshots or files, add a disk, or raise the quota; distcloud snapshot list PATH says " \
+	  "what snapshots hold") \
+	X(SCHEDULE_STOPPED, "schedule-stopped", WARNING, NOTHING, \
+	  "the schedule of {name}{more} has stopped: it is due every {other}, and has not run for {n} h", \
+	  "start the machine with its timer, or set it again on another one; to end it, run distcloud " \
+	  "snapshot unschedule PATH") \
 	/* --- space and projects --- */ \
 	X(CORE_FULL, "core-full", CRITICAL, SPACE, \
 	  "{server} is full", \

@@ -149,6 +149,7 @@ static const struct figure {
 	FIGURE("disk_oldest_operation_seconds", disk_oldest_ms, CORE, 1e-3, "Age of the oldest disk request."),
 	FIGURE("space_size_bytes", space_bytes, CORE, 1, "Capacity for replicas."),
 	FIGURE("space_free_bytes", free_bytes, CORE, 1, "Free space for replicas."),
+	FIGURE("space_retained_bytes", retained_bytes, CORE, 1, "Old pages that snapshots and clones hold."),
 	FIGURE("repair_bad_pages", bad_pages, CORE, 1, "Pages that fail their checksum and await repair."),
 	FIGURE("replica_reads_total", replica_reads, CORE, 1, "Read requests from access servers."),
 	FIGURE("replica_writes_total", replica_writes, CORE, 1, "Write requests from access servers."),

@@ -37,6 +37,10 @@ bool mode_gives_rights(const struct inode *i, uint32_t mode);
  * knows about them from its lease: so they can only be set while nobody else holds one. */
 bool held_by_other(const struct inode *i, session_id_t session);
 
+/* --- schedules.c --- */
+
+void schedules_follow(struct catalog *c, uint64_t ino, struct span name); /* that attribute has changed */
+
 /* --- op_xattr.c --- */
 
 #define XATTR_CAPS "security.capability"

@@ -198,6 +198,8 @@ enum status op_setxattr(struct catalog *c, const struct msg *m, struct catalog_r
 		(void)xattr_remove(c, &i, op->name);
 	else
 		xattr_put(c, &i, op->name, op->value);
+	if (inode_is(&i, S_IFDIR))
+		schedules_follow(c, i.ino, op->name);
 	i.ctime = op->now;
 	inode_store(c, &i);
 	return STATUS_OK;

@@ -218,6 +218,8 @@ static void remove_xattrs(struct catalog *c, uint64_t ino)
 
 	while (db_seek(c, &k, 9, &v)) /* from where it is: before lie those just deleted */
 		db_del(c, &k);
+	k = key1('E', ino);
+	db_del(c, &k);
 }
 
 void inode_remove(struct catalog *c, struct inode *i)

@@ -224,6 +224,7 @@ void health_judge(struct hint *h, json_t *status, unsigned files_max)
 		judge_refused(h, status);
 		judge_servers(h, status);
 		health_judge_local(h, status, 0);
+		health_judge_snapshots(h, status, 0);
 		health_judge_pages(h, status);
 		health_judge_stalls(h, status);
 		health_judge_data(h, status, files_max);

@@ -22,6 +22,9 @@ bool health_serves(const char *state); /* of hint_server_state() */
 void health_judge_local(struct hint *h, json_t *status, project_t project); /* also adds "durability" */
 const char *health_local_exception(struct hint *h, project_t project); /* to follow a text on safety; or "" */
 
+/* --- health_snapshots.c; likewise --- */
+void health_judge_snapshots(struct hint *h, json_t *status, project_t project); /* also adds "snapshots" */
+
 /* --- health_pages.c, health_stalls.c --- */
 void health_judge_stalls(struct hint *h, json_t *status);
 void health_judge_pages(struct hint *h, json_t *status);

@@ -1,0 +1,92 @@
+/* Snapshots in the status: the space that they hold, and the schedules that take none. */
+#include "common/server/admin.h"
+#include "hint-server/catalog/schedules.h"
+#include "hint-server/quorum/admin/health.h"
+#include "hint-server/quorum/admin/private.h"
+
+#include <stdio.h>
+
+#define SCHEDULES_NAMED_MAX 20u
+#define SCHEDULE_PATH_BYTES (HEALTH_PATH_BYTES + NAME_BYTES_MAX + 1)
+
+struct tally {
+	struct hint *h;
+	uint64_t now_s;
+	unsigned n[SCHEDULE_STOPPED + 1], all;
+	struct schedule first[SCHEDULE_STOPPED + 1];
+	json_t *named;
+};
+
+static const char *path_of(struct hint *h, const struct schedule *s, char out[SCHEDULE_PATH_BYTES])
+{
+	char dir[HEALTH_PATH_BYTES];
+
+	health_path(h, s->dir, dir);
+	snprintf(out, SCHEDULE_PATH_BYTES, "%s%s%s", dir, s->file[0] && strcmp(dir, "/") != 0 ? "/" : "",
+	         s->file);
+	return out;
+}
+
+static void count(void *ctx, const struct schedule *s)
+{
+	struct tally *t = ctx;
+	const enum schedule_state state = schedule_state_at(s, t->now_s);
+	char path[SCHEDULE_PATH_BYTES];
+	struct catalog_inode dir;
+
+	if (state != SCHEDULE_OK && (!catalog_inode(t->h->catalog, s->dir, &dir) || dir.fields.nlink == 0))
+		return;
+	t->all++;
+	if (t->n[state]++ == 0)
+		t->first[state] = *s;
+	if (state == SCHEDULE_OK || json_array_size(t->named) == SCHEDULES_NAMED_MAX)
+		return;
+	(void)json_array_append_new(t->named, json_pack("{s:o, s:s, s:s, s:o}", "path",
+	                                                admin_path(path_of(t->h, s, path)), "every",
+	                                                schedule_period_word(s->period), "state",
+	                                                schedule_state_word(state), "why", admin_text(s->why)));
+}
+
+static void judge(json_t *status, const struct tally *t, enum schedule_state state, enum problem_code code)
+{
+	const struct schedule *s = &t->first[state];
+	char path[SCHEDULE_PATH_BYTES];
+
+	if (t->n[state] > 0)
+		problem_add(status, &(const struct problem){code, .name = path_of(t->h, s, path),
+		                                            .more = t->n[state] - 1, .detail = s->why,
+		                                            .other = schedule_period_word(s->period),
+		                                            .n = (t->now_s - MIN(t->now_s, s->turn_s)) / 3600});
+}
+
+/* With all copies, on the core servers that report. */
+static uint64_t retained(struct hint *h)
+{
+	struct catalog_server s = {0};
+	struct hint_report r;
+	uint64_t bytes = 0;
+
+	while (catalog_server_next(h->catalog, s.id, &s))
+		if (s.kind == SERVER_CORE && report_of(h, s.id, &r) && r.recent)
+			bytes += r.figures->retained_bytes;
+	return bytes;
+}
+
+void health_judge_snapshots(struct hint *h, json_t *status, project_t project)
+{
+	struct tally t = {.h = h, .now_s = h->env->wall(h->env) / (uint64_t)NSEC_SEC};
+	json_t *o;
+
+	if (catalog_level(h->catalog) < LEVEL_SNAPSHOTS)
+		return;
+	t.named = json_array();
+	catalog_schedules(h->catalog, project, FILES_COUNTED_MAX, count, &t);
+	judge(status, &t, SCHEDULE_FAILED, PROBLEM_SCHEDULE_FAILED);
+	judge(status, &t, SCHEDULE_SKIPPED, PROBLEM_SCHEDULE_SKIPPED);
+	judge(status, &t, SCHEDULE_STOPPED, PROBLEM_SCHEDULE_STOPPED);
+	o = json_pack("{s:o}", "attention", t.named);
+	admin_put(o, "schedules", t.all);
+	if (!project)
+		admin_put(o, "retained_bytes", retained(h));
+	(void)json_object_set_new(status, "snapshots", o);
+}
