@@ -15,6 +15,14 @@ _distcloud() {
 		mapfile -t COMPREPLY < <(compgen -f -- "$word")
 		return
 		;;
+	snapshot\ [a-z]* | clone\ *)
+		if [[ $last = --every ]]; then
+			words="hour day"
+		elif [[ $word != -* ]]; then
+			mapfile -t COMPREPLY < <(compgen -f -- "$word")
+			return
+		fi
+		;;
 	*,--data | *,--mount | disk\ add\ ,* | disk\ replace\ *)
 		if [[ $word != -* ]]; then
 			mapfile -t COMPREPLY < <(compgen -d -- "$word")

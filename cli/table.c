@@ -9,6 +9,16 @@
 	ROW(why, TASK_DAILY) \
 	ROW(file_show, TASK_DAILY) \
 	ROW(file_recover, TASK_DISASTERS) \
+	ROW(snapshot_create, TASK_SNAPSHOTS) \
+	ROW(snapshot_list, TASK_SNAPSHOTS) \
+	ROW(snapshot_delete, TASK_SNAPSHOTS) \
+	ROW(snapshot_rollback, TASK_SNAPSHOTS) \
+	ROW(snapshot_diff, TASK_SNAPSHOTS) \
+	ROW(snapshot_export, TASK_SNAPSHOTS) \
+	ROW(snapshot_schedule, TASK_SNAPSHOTS) \
+	ROW(snapshot_unschedule, TASK_SNAPSHOTS) \
+	ROW(snapshot_run, TASK_SNAPSHOTS) \
+	ROW(clone, TASK_SNAPSHOTS) \
 	ROW(project_create, TASK_PROJECTS) \
 	ROW(project_set, TASK_PROJECTS) \
 	ROW(project_list, TASK_PROJECTS) \
@@ -77,6 +87,7 @@ const struct command_row command_table[] = {COMMANDS(ENTRY){0}};
 
 const char *const task_title[TASKS] = {
 	[TASK_DAILY] = "every day",
+	[TASK_SNAPSHOTS] = "snapshots and clones",
 	[TASK_MAINTENANCE] = "maintenance",
 	[TASK_MACHINES] = "machines and disks",
 	[TASK_PROJECTS] = "projects",

@@ -6,6 +6,7 @@
 /* The groups of distcloud --help, in its order. */
 enum task {
 	TASK_DAILY,
+	TASK_SNAPSHOTS,
 	TASK_MAINTENANCE,
 	TASK_MACHINES,
 	TASK_PROJECTS,

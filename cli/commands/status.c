@@ -203,6 +203,15 @@ static void print_releases(const json_t *status)
 	json_decref(count);
 }
 
+static void print_snapshots(const json_t *snapshots)
+{
+	const uint64_t bytes = ctl_number(snapshots, "retained_bytes"), n = ctl_number(snapshots, "schedules");
+
+	if (bytes || n)
+		printf("retained: %s for snapshots and clones, with all copies; %" PRIu64 " schedule%s\n",
+		       ctl_size_text(bytes), n, n == 1 ? "" : "s");
+}
+
 static void print_remedies(const json_t *status)
 {
 	json_t *p;
@@ -242,6 +251,7 @@ static void print_status(const json_t *status)
 	if (json_object_get(status, "safety"))
 		printf("safety:   %s\n", ctl_text(json_object_get(status, "safety"), "text"));
 	durability_print_status(status);
+	print_snapshots(json_object_get(status, "snapshots"));
 	print_attention(files);
 	ctl_print_moves(json_object_get(status, "moves"), false);
 	print_bad_pages(status);

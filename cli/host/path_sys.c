@@ -65,6 +65,13 @@ static size_t mount_length(const char *path, char root[PROJECT_NAME_BYTES + 1])
 	return ours ? longest : 0;
 }
 
+bool ctl_is_on_mount(const char *real)
+{
+	char root[PROJECT_NAME_BYTES + 1];
+
+	return mount_length(real, root) > 0;
+}
+
 char *ctl_datastore_path(const char *path)
 {
 	char *whole = absolute(path), *out, root[PROJECT_NAME_BYTES + 1] = "";

@@ -78,3 +78,4 @@ enum ctl_exit ctl_format_server(const char *file, const char *name, bool new_mac
  * is taken from there (nothing is asked of the mount, it may hang); any other is one already.
  * mem_free() it. */
 char *ctl_datastore_path(const char *path);
+bool ctl_is_on_mount(const char *real); /* of a datastore, by FUSE; the path is absolute, and without links */

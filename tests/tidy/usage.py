@@ -201,7 +201,7 @@ def completion(c):
     """The shell offers what --help lists, and knows which options are followed by a value."""
     script = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../cli/distcloud.bash")
     ask = '. "$0"; COMP_WORDS=(distcloud "$@"); COMP_CWORD=$#; _distcloud; printf "%s\\n" "${COMPREPLY[@]}"'
-    for words, wanted in ((["s"], "scrub server site status"),
+    for words, wanted in ((["s"], "scrub server site snapshot status"),
                           (["--json", "server", "u"], "undrain"),
                           (["-t", "5s", "--since", "1h", "vote", ""], "add move remove"),
                           (["disk", "replace", "--y"], "--yes")):

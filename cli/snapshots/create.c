@@ -1,0 +1,269 @@
+/* snapshot create and clone. */
+#include "cli/snapshots/private.h"
+
+#include <ctype.h>
+
+#define NAME_LONGEST 128
+#define TRIES 3 /* another command may remove the directory while it is empty */
+
+static bool is_good_name(const char *name)
+{
+	for (const char *at = name; *at; at++)
+		if (!isalnum((unsigned char)*at) && *at != '_' && (at == name || !strchr(".:+@-", *at)))
+			return false;
+	return *name && strlen(name) <= NAME_LONGEST;
+}
+
+static bool is_rolling_back(const char *name)
+{
+	const char *dot = strrchr(name, '.');
+
+	return dot && strcmp(dot, ROLLBACK_ENDING) == 0;
+}
+
+/* --- the files --- */
+
+/* The inode comes from the directory, since stat() would ask the file's writer. */
+static bool add_file(const struct place *p, const struct dirent *e, struct ioctl_snapshot *request)
+{
+	if (is_rolling_back(e->d_name))
+		return fail("%s is amid a rollback; repeat distcloud snapshot rollback first, or rename the "
+		            "file if it only has such a name", shown(p->dir, e->d_name));
+	if (request->files == SNAPSHOT_FILES_MAX)
+		return fail("%s has more than %u files, the most of one snapshot; give each guest a directory",
+		            shown(p->given, NULL), SNAPSHOT_FILES_MAX);
+	request->file[request->files].source = e->d_ino;
+	snprintf(request->file[request->files++].name, NAME_BYTES_MAX + 1, "%s", e->d_name);
+	return true;
+}
+
+static bool find_all(const struct place *p, struct ioctl_snapshot *request, bool tells)
+{
+	struct names names;
+	const int rc = names_read(p->fd, &names);
+	bool good = rc == 0 || fail("%s: %s", shown(p->given, NULL), err_text(rc));
+
+	for (unsigned i = 0; good && i < names.n; i++) {
+		const struct dirent *e = names.entry[i];
+
+		if (e->d_type == DT_REG)
+			good = add_file(p, e, request);
+		else if (tells && strcmp(e->d_name, SNAPSHOTS_DIR) != 0)
+			fprintf(stderr, "distcloud: notice: %s is left out, since it is not a regular file\n",
+			        shown(p->dir, e->d_name));
+	}
+	names_free(&names);
+	return good && (request->files > 0 || fail("%s has no files; a snapshot does not take subdirectories",
+	                                           shown(p->given, NULL)));
+}
+
+static bool find_files(const struct place *p, struct ioctl_snapshot *request, bool tells)
+{
+	const int rc = call_level(p->fd);
+	struct dirent one = {0};
+	struct stat st;
+
+	if (rc < 0)
+		return fail("no snapshot of %s: %s", shown(p->given, NULL), call_why(rc));
+	if (!p->file)
+		return find_all(p, request, tells);
+	if (fstatat(p->fd, p->file, &st, AT_SYMLINK_NOFOLLOW) < 0)
+		return fail("%s: %s", shown(p->given, NULL), err_text(-errno));
+	one.d_ino = st.st_ino;
+	snprintf(one.d_name, sizeof(one.d_name), "%s", p->file);
+	return S_ISREG(st.st_mode) ? add_file(p, &one, request)
+	                           : fail("%s is not a regular file", shown(p->given, NULL));
+}
+
+bool snapshot_is_possible(const struct place *p)
+{
+	struct ioctl_snapshot request = {0};
+
+	return find_files(p, &request, true);
+}
+
+/* --- a snapshot --- */
+
+/* It is like the place's own, so that root's snapshot does not lock the owner out. */
+static int make_dir(const struct place *p, int in, const char *name)
+{
+	const mode_t mask = umask(0);
+	const int rc = mkdirat(in, name, p->st.st_mode & 07777) < 0 ? -errno : 0;
+	const int fd = rc == 0 || rc == -EEXIST ? openat(in, name, OPEN_DIR) : -1;
+	const int result = fd >= 0 ? fd : rc == 0 || rc == -EEXIST ? -errno : rc;
+
+	umask(mask);
+	if (rc == 0 && fd >= 0 && (p->st.st_uid != geteuid() || p->st.st_gid != getegid()) &&
+	    fchown(fd, geteuid() == 0 ? p->st.st_uid : (uid_t)-1, p->st.st_gid) < 0 && errno != EPERM)
+		fail("notice: %s keeps its owner: %s", shown(name, NULL), err_text(-errno));
+	return result;
+}
+
+static int take(const struct place *p, const char *name, struct ioctl_snapshot *request)
+{
+	const int all = make_dir(p, p->fd, SNAPSHOTS_DIR), dir = all < 0 ? all : make_dir(p, all, name);
+	const int rc = dir < 0 ? dir : call_snapshot(dir, request);
+
+	shut(dir);
+	shut(all);
+	return rc;
+}
+
+static const char *held_by(const struct ioctl_snapshot *request)
+{
+	static char text[48];
+
+	snprintf(text, sizeof(text), " (access server %u has it)", request->server);
+	return request->server ? text : "";
+}
+
+bool snapshot_take(const struct place *p, const char *name)
+{
+	const bool scheduled = schedule_owns(name);
+	struct ioctl_snapshot request = {0};
+	int rc = -ENOENT;
+
+	if (!find_files(p, &request, !scheduled))
+		return false;
+	for (unsigned i = 0; i < TRIES && (rc == -ENOENT || rc == -ESTALE); i++)
+		rc = take(p, name, &request);
+	if (rc == 0 || (scheduled && rc == REFUSAL(REFUSED_EXISTS))) /* by another host's timer */
+		return true;
+	place_tidy(p, name);
+	if (rc > REFUSAL(0))
+		return fail("cannot take the snapshot %s of %s: %s", name, shown(p->given, NULL), call_why(rc));
+	return fail("no snapshot %s of %s%s: %s", name, shown(p->dir, request.file[request.which].name),
+	            held_by(&request), call_why(rc));
+}
+
+static enum ctl_exit create(struct ctl *c, const struct place *p)
+{
+	const char *name = c->arguments[1];
+	enum ctl_exit code = CTL_FAILED;
+	struct taken t = {0};
+
+	if (!snapshot_take(p, name))
+		return CTL_FAILED;
+	if (!c->json) {
+		char *path = place_path(p, name, p->file);
+
+		printf("the snapshot is %s\n", shown(path, NULL));
+		mem_free(path);
+		return CTL_OK;
+	}
+	if (taken_find(p, name, &t)) {
+		json_t *o = taken_json(p, &t);
+
+		code = ctl_print_json(o);
+		json_decref(o);
+	}
+	taken_free(&t);
+	return code;
+}
+
+static enum ctl_exit run_create(struct ctl *c, const char *path)
+{
+	if (c->arguments[1] || ctl_has(c, &option_every))
+		return place_run(c, path, c->arguments[1] ? create : schedule_turn_now);
+	fail("a name is missing; see distcloud snapshot create --help");
+	return CTL_USAGE;
+}
+
+static const char *check_create(const struct ctl *c)
+{
+	const char *name = c->arguments[1];
+
+	if (name && ctl_has(c, &option_every))
+		return "a schedule names its snapshots itself, so give either a name or --every";
+	if (name && !is_good_name(name))
+		return "a name has up to 128 letters, digits and signs of _.:+@-, and begins with a letter, a "
+		       "digit or _";
+	if (name && schedule_owns(name))
+		return "schedules make and delete snapshots of such names, so choose another";
+	return schedule_check(c);
+}
+
+/* --- a clone --- */
+
+static enum ctl_exit report_clone(const struct ctl *c, const struct place *p, const struct stat *source)
+{
+	json_t *o = json_pack("{s:o, s:o, s:I}", "path", admin_path(p->given), "source",
+	                      admin_path(c->arguments[0]), "size", (json_int_t)source->st_size);
+	const enum ctl_exit code = c->json ? ctl_print_json(o) : CTL_OK;
+
+	if (!c->json)
+		printf("%s is a clone of %s\n", shown(p->given, NULL), shown(c->arguments[0], NULL));
+	json_decref(o);
+	return code;
+}
+
+static bool clone_file(const struct ctl *c, const struct place *p, int source, struct stat *st)
+{
+	const char *from = c->arguments[0];
+	struct ioctl_snapshot request = {.flags = SNAPSHOT_CLONES, .files = 1, .umask = umask(0)};
+	int rc;
+
+	umask(request.umask);
+	if (!p->file)
+		return fail("%s is a directory; give the clone's own name", shown(p->given, NULL));
+	if (strlen(p->file) > NAME_BYTES_MAX || fstat(source, st) < 0)
+		return fail("%s: %s", shown(p->given, NULL), err_text(-ENAMETOOLONG));
+	if (st->st_dev != p->st.st_dev)
+		return fail("%s and %s are on different mounts", shown(from, NULL), shown(p->given, NULL));
+	request.mode = (st->st_mode & 0777) | S_IWUSR; /* a snapshot or template is read-only */
+	request.file[0].source = st->st_ino;
+	snprintf(request.file[0].name, sizeof(request.file[0].name), "%s", p->file);
+	rc = call_snapshot(p->fd, &request);
+	return rc == 0 || fail("cannot clone %s%s to %s: %s", shown(from, NULL), held_by(&request),
+	                       shown(p->given, NULL), call_why(rc));
+}
+
+static enum ctl_exit clone_to(struct ctl *c, const struct place *p)
+{
+	struct facts facts;
+	struct stat st = {0};
+	int source;
+	const bool good = file_open(c->arguments[0], &source, &facts) && clone_file(c, p, source, &st);
+
+	shut(source);
+	return good ? report_clone(c, p, &st) : CTL_FAILED;
+}
+
+static enum ctl_exit run_clone(struct ctl *c, const char *source UNUSED)
+{
+	return place_run(c, c->arguments[1], clone_to);
+}
+
+static const char create_help[] =
+	"usage: distcloud snapshot create PATH NAME\n"
+	"       distcloud snapshot create --every hour|day --keep NUMBER PATH\n\n"
+	"Takes a snapshot of a file, or of all files of a directory at one instant, while they are in use.\n"
+	"That of DIRECTORY/FILE is the read-only file DIRECTORY/.snapshots/NAME/FILE. PATH is on a FUSE\n"
+	"mount, and the files are yours. When the command returns, the snapshot is as durable as a flush.\n\n"
+	"With --every it sets a schedule and runs it once, for a timer of your own. See snapshot schedule.\n";
+
+const struct command command_snapshot_create = {
+	.words = "snapshot create",
+	.operands = "PATH NAME",
+	.summary = "take a snapshot of a file, or of a guest's directory",
+	.help = create_help,
+	.arguments_min = 1,
+	.arguments_max = 2,
+	.options = OPTIONS(&option_every, &option_keep),
+	.flags = COMMAND_LOCAL,
+	.check = check_create,
+	.run = run_create,
+};
+
+const struct command command_clone = {
+	.words = "clone",
+	.operands = "SOURCE TARGET",
+	.summary = "a writable copy at once, which stores only its changes",
+	.help = "usage: distcloud clone SOURCE TARGET\n\n"
+	        "Makes TARGET a writable copy of a snapshot or any other file of the same project, at once.\n"
+	        "It takes space only for what is written to it. SOURCE may then be changed or deleted.\n",
+	.arguments_min = 2,
+	.arguments_max = 2,
+	.flags = COMMAND_LOCAL,
+	.run = run_clone,
+};

@@ -1,0 +1,322 @@
+/* Paths and names, and what lies below .snapshots. */
+#include "cli/snapshots/private.h"
+
+#include "common/base/text.h"
+
+#include <stdlib.h>
+#include <time.h>
+
+#define MESSAGE_BYTES (4 * PATH_MAX)
+
+static char failure[MESSAGE_BYTES];
+
+bool fail(const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(failure, sizeof(failure), fmt, ap);
+	va_end(ap);
+	fflush(stdout);
+	fprintf(stderr, "distcloud: %s\n", failure);
+	return false;
+}
+
+const char *last_failure(void)
+{
+	return failure;
+}
+
+const char *shown(const char *dir, const char *name)
+{
+	static char text[4][MESSAGE_BYTES];
+	static unsigned turn;
+	char *path = mem_printf("%s%s%s", dir, name && strcmp(dir, "/") != 0 ? "/" : "", name ? name : "");
+	const char *out = text_escape(text[turn++ % ARRAY_LEN(text)], MESSAGE_BYTES, path);
+
+	mem_free(path);
+	return out;
+}
+
+const char *time_text(uint64_t ms)
+{
+	static char text[48];
+	const time_t seconds = (time_t)(ms / 1000);
+	struct tm tm;
+
+	if (!localtime_r(&seconds, &tm) || !strftime(text, sizeof(text), "%F %T %Z", &tm))
+		return "?";
+	return text;
+}
+
+void shut(int fd)
+{
+	if (fd >= 0)
+		close(fd);
+}
+
+/* --- places --- */
+
+static bool is_on_mount(const char *real, const char *given)
+{
+	return ctl_is_on_mount(real) ||
+	       fail("%s is not on a FUSE mount of a datastore; run this on a machine that has one, with a path "
+	            "below it", shown(given, NULL));
+}
+
+static bool resolve(struct place *p)
+{
+	char real[PATH_MAX], *slash, *path;
+	struct stat st;
+	bool found = realpath(p->given, real) && stat(real, &st) == 0;
+
+	if (!found && (errno != ENOENT || !*p->given))
+		return fail("%s: %s", shown(p->given, NULL), err_text(-errno));
+	if (found && S_ISDIR(st.st_mode)) {
+		p->dir = mem_printf("%s", real);
+		return true;
+	}
+	path = mem_printf("%s%s", found || strchr(p->given, '/') ? "" : "./", found ? real : p->given);
+	slash = strrchr(path, '/');
+	p->file = mem_printf("%s", slash + 1);
+	slash[1] = '\0';
+	found = realpath(path, real) || fail("%s: %s", shown(p->given, NULL), err_text(-errno));
+	p->dir = found ? mem_printf("%s", real) : NULL;
+	mem_free(path);
+	return found;
+}
+
+static bool place_open(struct place *p, const char *given)
+{
+	*p = (struct place){.given = given, .fd = -1};
+	if (!resolve(p) || !is_on_mount(p->dir, given))
+		return false;
+	p->fd = open(p->dir, OPEN_DIR);
+	return (p->fd >= 0 && fstat(p->fd, &p->st) == 0) ||
+	       fail("%s: %s", shown(p->dir, NULL), err_text(-errno));
+}
+
+enum ctl_exit place_run(struct ctl *c, const char *given,
+                        enum ctl_exit (*run)(struct ctl *c, const struct place *p))
+{
+	struct place p;
+	const enum ctl_exit code = place_open(&p, given) ? run(c, &p) : CTL_FAILED;
+
+	shut(p.fd);
+	mem_free(p.dir);
+	mem_free(p.file);
+	return code;
+}
+
+int place_snapshots(const struct place *p)
+{
+	const int fd = openat(p->fd, SNAPSHOTS_DIR, OPEN_DIR);
+
+	return fd < 0 ? -errno : fd;
+}
+
+int place_taken(const struct place *p, const char *name)
+{
+	const int all = place_snapshots(p), fd = all < 0 ? all : openat(all, name, OPEN_DIR);
+	const int rc = all >= 0 && fd < 0 ? -errno : fd;
+
+	shut(all);
+	return rc;
+}
+
+char *place_path(const struct place *p, const char *name, const char *file)
+{
+	return mem_printf("%s/" SNAPSHOTS_DIR "/%s%s%s", p->dir, name, file ? "/" : "", file ? file : "");
+}
+
+void place_tidy(const struct place *p, const char *name)
+{
+	const int all = place_snapshots(p);
+
+	if (all >= 0 && (unlinkat(all, name, AT_REMOVEDIR) == 0 || errno == ENOENT))
+		(void)unlinkat(p->fd, SNAPSHOTS_DIR, AT_REMOVEDIR); /* unless it has others */
+	shut(all);
+}
+
+bool file_open(const char *path, int *fd, struct facts *out)
+{
+	char real[PATH_MAX];
+	struct stat st;
+	int rc;
+
+	*fd = -1;
+	if (!realpath(path, real) || stat(real, &st) < 0)
+		return fail("%s: %s", shown(path, NULL), err_text(-errno));
+	if (!S_ISREG(st.st_mode))
+		return fail("%s is not a regular file; name one disk, as in "
+		            "DIRECTORY/" SNAPSHOTS_DIR "/NAME/FILE", shown(path, NULL));
+	if (!is_on_mount(real, path))
+		return false;
+	*fd = open(real, O_RDONLY | O_DIRECT | OPEN_FILE);
+	rc = *fd < 0 ? -errno : call_facts(*fd, out);
+	return rc == 0 || fail("%s: %s", shown(path, NULL), call_why(rc));
+}
+
+/* --- directories --- */
+
+static int is_entry(const struct dirent *e)
+{
+	return strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0;
+}
+
+int names_read(int dir, struct names *out)
+{
+	struct dirent **entry = NULL;
+	const int n = scandirat(dir, ".", &entry, is_entry, alphasort);
+
+	*out = (struct names){entry, (unsigned)MAX(n, 0)};
+	return n < 0 ? -errno : 0;
+}
+
+void names_free(struct names *names)
+{
+	while (names->n > 0)
+		free(names->entry[--names->n]);
+	free(names->entry);
+}
+
+/* --- snapshots --- */
+
+static int read_member(int dir, const char *name, struct taken *t)
+{
+	const int fd = openat(dir, name, O_RDONLY | OPEN_FILE);
+	struct facts facts = {0};
+	const int rc = fd < 0 ? -errno : call_facts(fd, &facts);
+
+	shut(fd);
+	if (rc < 0)
+		return rc == -ENOENT ? 0 : rc;
+	t->more |= !facts.snapshot;
+	if (!facts.snapshot)
+		return 0;
+	t->time_ms = t->n ? MIN(t->time_ms, facts.taken_ms) : facts.taken_ms;
+	t->file[t->n++] = (struct member){mem_printf("%s", name), facts};
+	return 0;
+}
+
+/* Any thread may call it. What another command deletes meanwhile is left out. */
+static void read_taken(const struct place *p, struct taken *t)
+{
+	const int dir = place_taken(p, t->name);
+	struct names names = {0};
+
+	t->rc = dir < 0 ? dir : names_read(dir, &names);
+	t->file = mem_new_array(names.n + 1, sizeof(*t->file));
+	for (unsigned i = 0; i < names.n && t->rc == 0; i++) {
+		const struct dirent *e = names.entry[i];
+
+		if (e->d_type == DT_REG && (!p->file || strcmp(e->d_name, p->file) == 0))
+			t->rc = read_member(dir, e->d_name, t);
+		else
+			t->more = true;
+	}
+	if (t->rc == -ENOENT || t->rc == -ESTALE)
+		t->rc = 0;
+	names_free(&names);
+	shut(dir);
+}
+
+static bool is_read(const struct place *p, const struct taken *t)
+{
+	char *path = place_path(p, t->name, NULL);
+
+	if (t->rc < 0)
+		fail("cannot read the snapshot %s: %s", shown(path, NULL), call_why(t->rc));
+	mem_free(path);
+	return t->rc == 0;
+}
+
+bool taken_read(const struct place *p, const char *name, struct taken *out)
+{
+	*out = (struct taken){.name = mem_printf("%s", name)};
+	if (!strchr(name, '/') && strcmp(name, ".") != 0 && strcmp(name, "..") != 0)
+		read_taken(p, out);
+	return is_read(p, out);
+}
+
+bool taken_find(const struct place *p, const char *name, struct taken *out)
+{
+	return taken_read(p, name, out) &&
+	       (out->n > 0 || fail("%s has no snapshot \"%s\"; distcloud snapshot list shows its snapshots",
+	                           shown(p->given, NULL), shown(name, NULL)));
+}
+
+struct reading {
+	const struct place *place;
+	struct taken *all;
+};
+
+static void read_one(void *ctx, unsigned i)
+{
+	const struct reading *r = ctx;
+
+	read_taken(r->place, &r->all[i]);
+}
+
+static int by_age(const void *a, const void *b)
+{
+	const struct taken *x = a, *y = b;
+
+	if (x->time_ms != y->time_ms)
+		return x->time_ms < y->time_ms ? -1 : 1;
+	return strcmp(x->name, y->name);
+}
+
+bool taken_all(const struct place *p, struct taken **out, unsigned *n)
+{
+	const int dir = place_snapshots(p);
+	struct names names = {0};
+	const int rc = dir < 0 ? dir : names_read(dir, &names);
+	struct reading r = {p, mem_new_array(names.n + 1, sizeof(*r.all))};
+	bool good = rc == 0 || rc == -ENOENT || fail("%s: %s", shown(p->dir, SNAPSHOTS_DIR), err_text(rc));
+	unsigned found = 0;
+
+	for (unsigned i = 0; i < names.n; i++)
+		if (names.entry[i]->d_type == DT_DIR)
+			r.all[found++].name = mem_printf("%s", names.entry[i]->d_name);
+	work_on_each(found, read_one, &r);
+	*n = 0;
+	for (unsigned i = 0; i < found; i++) {
+		good = good && is_read(p, &r.all[i]);
+		if (r.all[i].n > 0)
+			r.all[(*n)++] = r.all[i];
+		else
+			taken_free(&r.all[i]);
+	}
+	qsort(r.all, *n, sizeof(*r.all), by_age);
+	*out = r.all;
+	names_free(&names);
+	shut(dir);
+	return good;
+}
+
+void taken_free(struct taken *t)
+{
+	for (unsigned i = 0; i < t->n; i++)
+		mem_free(t->file[i].name);
+	mem_free(t->file);
+	mem_free(t->name);
+}
+
+json_t *taken_json(const struct place *p, const struct taken *t)
+{
+	json_t *files = json_array();
+
+	for (const struct member *m = t->file; m < t->file + t->n; m++) {
+		char *path = place_path(p, t->name, m->name);
+
+		json_array_append_new(files,
+		                      json_pack("{s:o, s:o, s:I, s:I, s:b, s:b}", "name", admin_path(m->name),
+		                                "path", admin_path(path), "size", (json_int_t)m->facts.size,
+		                                "time_ms", (json_int_t)m->facts.taken_ms, "damaged",
+		                                m->facts.damaged, "export_base", export_is_base(p, &m->facts)));
+		mem_free(path);
+	}
+	return json_pack("{s:o, s:I, s:b, s:o}", "name", admin_path(t->name), "time_ms", (json_int_t)t->time_ms,
+	                 "scheduled", schedule_owns(t->name), "files", files);
+}

@@ -1,0 +1,160 @@
+/* The commands for snapshots and clones. They work on a FUSE mount of this machine with their caller's rights,
+ * and need neither configuration nor keys. The snapshot NAME of DIR/FILE is DIR/.snapshots/NAME/FILE.
+ *
+ * What returns false has said why. What returns an int returns a negative errno or REFUSAL(), and
+ * is silent. */
+#pragma once
+
+#include "cli/base/command.h"
+#include "cli/host/system.h"
+#include "common/base/mem.h"
+#include "common/server/admin.h"
+#include "common/wire/ioctls.h"
+#include "hint-server/catalog/schedules.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define SNAPSHOTS_DIR ".snapshots"
+#define ROLLBACK_ENDING ".rollback"
+#define OPEN_FILE (O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC) /* root works in users' directories */
+#define OPEN_DIR (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
+
+/* --- ranges.c --- */
+
+struct range {
+	uint64_t off, len;
+	bool data; /* else it reads as zeros, and takes no space */
+};
+
+struct ranges { /* ascending, and without overlaps */
+	struct range *at;
+	size_t n, capacity;
+};
+
+void ranges_add(struct ranges *r, uint64_t off, uint64_t len, bool data); /* joins it to the last if it can */
+uint64_t ranges_bytes(const struct ranges *r, bool data);
+uint64_t ranges_common_data(const struct ranges *a, const struct ranges *b);
+
+/* --- calls_sys.c: the ioctls --- */
+
+#define REFUSAL(refusal) (-2000 - (refusal)) /* an enum snapshot_refusal as an error */
+
+struct facts {
+	uint64_t ino, size;
+	struct ioctl_point point; /* these two of a snapshot */
+	uint64_t taken_ms;
+	uint64_t snapshots, retained; /* of the file, or of a snapshot's origin; the second in bytes */
+	bool snapshot, damaged;
+};
+
+/* Where a snapshot has data. It is asked piece by piece, as far as somebody wants to know. */
+struct content {
+	int fd;
+	uint64_t size;
+	uint64_t known; /* `ranges` has all data between the last question and this offset */
+	struct ranges ranges;
+	size_t next;
+};
+
+const char *call_why(int rc); /* completes "cannot do that to the file: " */
+MUST_CHECK int call_level(int dir);
+MUST_CHECK int call_facts(int fd, struct facts *out);
+MUST_CHECK int call_snapshot(int dir, struct ioctl_snapshot *request);
+MUST_CHECK int call_fence(int fd, server_id_t *open_at);
+/* old NULL: all that may hold data. The last range ends at the size. */
+MUST_CHECK int call_diff(int fd, const struct facts *new, const struct facts *old, struct ranges *out);
+/* The first range from `off` on, up to `end`, which is at most the size. Offsets must not go back. */
+MUST_CHECK int content_at(struct content *c, uint64_t off, uint64_t end, struct range *out);
+
+/* --- place.c --- */
+
+/* What PATH means: a directory's files, or one of them, which need not exist. */
+struct place {
+	const char *given;
+	char *dir;  /* absolute, and without links */
+	char *file; /* NULL: all */
+	int fd;     /* of `dir` */
+	struct stat st;
+};
+
+/* A file of a snapshot. */
+struct member {
+	char *name;
+	struct facts facts;
+};
+
+/* A directory below .snapshots, as far as the place is concerned. */
+struct taken {
+	char *name;
+	struct member *file;
+	unsigned n;
+	bool more;        /* it has other entries as well */
+	uint64_t time_ms; /* of its oldest file */
+	int rc;           /* of reading it */
+};
+
+struct names {
+	struct dirent **entry; /* sorted, without "." and ".." */
+	unsigned n;
+};
+
+PRINTF(1, 2) bool fail(const char *fmt, ...); /* prints the sentence, and returns false */
+const char *last_failure(void);
+const char *shown(const char *dir, const char *name); /* both as one path; lives until the fourth call after */
+void shut(int fd);                                    /* if it is one */
+
+enum ctl_exit place_run(struct ctl *c, const char *given,
+                        enum ctl_exit (*run)(struct ctl *c, const struct place *p));
+int place_snapshots(const struct place *p);              /* opens .snapshots */
+int place_taken(const struct place *p, const char *name); /* opens .snapshots/NAME */
+char *place_path(const struct place *p, const char *name, const char *file); /* mem_free() it */
+void place_tidy(const struct place *p, const char *name); /* removes both if they are empty */
+bool file_open(const char *path, int *fd, struct facts *out); /* a regular file on a mount, for reading */
+
+MUST_CHECK int names_read(int dir, struct names *out);
+void names_free(struct names *names);
+
+bool taken_read(const struct place *p, const char *name, struct taken *out); /* taken_free() it in any case */
+bool taken_find(const struct place *p, const char *name, struct taken *out); /* false also if it has no file */
+/* All that have a file, the oldest first. taken_free() each, and mem_free() the array. */
+bool taken_all(const struct place *p, struct taken **out, unsigned *n);
+void taken_free(struct taken *t);
+json_t *taken_json(const struct place *p, const struct taken *t);
+const char *time_text(uint64_t ms); /* lives until the next call */
+
+/* --- work_sys.c: many requests at a time, since each may take a round trip --- */
+
+void work_on_each(unsigned n, void (*each)(void *ctx, unsigned i), void *ctx);
+
+struct copying {
+	const char *what;  /* for the progress on standard error */
+	int from, to;
+	const struct ranges *ranges;
+	bool packed;       /* the data goes to `at`, range after range; else to its own offset, and holes too */
+	uint64_t at;
+	bool failed_write; /* the error is that of `to` */
+};
+MUST_CHECK int work_copy(struct copying *job);
+
+/* --- create.c, delete.c --- */
+
+bool snapshot_is_possible(const struct place *p); /* it has files, and the cluster has the level */
+bool snapshot_take(const struct place *p, const char *name);
+bool snapshot_remove(const struct place *p, const struct taken *t);
+
+/* --- export.c --- */
+
+bool export_is_base(const struct place *p, const struct facts *snapshot); /* of its origin's last export */
+
+/* --- schedule.c --- */
+
+extern const struct command_option option_every, option_keep;
+const char *schedule_check(const struct ctl *c); /* of these two */
+enum ctl_exit schedule_turn_now(struct ctl *c, const struct place *p);
+bool schedule_owns(const char *name);
+json_t *schedules_json(const struct place *p);

@@ -1,0 +1,206 @@
+#include "cli/snapshots/qcow2.h"
+
+#include "common/base/bytes.h"
+
+#define MAGIC 0x514649fbu
+#define HEADER_BYTES 104u
+#define EXTENSION_BACKING_FORMAT 0xe2792acau
+#define EXTENSION_LABEL 0xdc5a9e01u
+#define LABEL_BYTES 24u
+#define REFCOUNT_ORDER 4 /* 16 bits */
+#define ENTRY_COPIED ((uint64_t)1 << 63)
+#define ENTRY_ZERO 1u
+
+/* A cluster is a page where possible, so that an image has no more than has changed. QEMU takes a refcount
+ * table of at most 8 MiB, which then reaches 8 TiB, and four times as far with each further bit. */
+static unsigned cluster_bits(uint64_t size)
+{
+	unsigned bits = 12;
+
+	while (size > (uint64_t)1 << (2 * bits + 18))
+		bits++;
+	return bits;
+}
+
+uint64_t qcow2_cluster_bytes(uint64_t size)
+{
+	return (uint64_t)1 << cluster_bits(size);
+}
+
+/* How much of the disk an L2 table maps. */
+static uint64_t table_span(const struct qcow2 *q)
+{
+	return (uint64_t)1 << (2 * q->bits - 3);
+}
+
+static uint64_t l1_entries(const struct qcow2 *q)
+{
+	return DIV_UP(q->label.size, table_span(q));
+}
+
+static uint64_t count_l2_tables(const struct qcow2 *q)
+{
+	uint64_t tables = 0, next = 0;
+
+	for (size_t i = 0; i < q->ranges->n; i++) {
+		const struct range *r = &q->ranges->at[i];
+		const uint64_t end = DIV_UP(r->off + r->len, table_span(q));
+
+		tables += end - MAX(next, r->off / table_span(q));
+		next = end;
+	}
+	return tables;
+}
+
+void qcow2_plan(struct qcow2 *q)
+{
+	const uint64_t cluster = qcow2_cluster_bytes(q->label.size);
+	uint64_t blocks = 0, before;
+
+	q->bits = cluster_bits(q->label.size);
+	q->l2_at = 1 + DIV_UP(l1_entries(q) * 8, cluster);
+	q->table_at = q->l2_at + count_l2_tables(q);
+	do { /* the refcount blocks count themselves, too */
+		before = blocks;
+		q->blocks_at = q->table_at + DIV_UP(blocks * 8, cluster);
+		q->data_at = q->blocks_at + blocks;
+		q->end = q->data_at + DIV_UP(ranges_bytes(q->ranges, true), cluster);
+		blocks = DIV_UP(q->end, cluster / 2);
+	} while (blocks != before);
+}
+
+/* --- writing --- */
+
+struct out {
+	const struct qcow2 *q;
+	int fd, rc; /* the first error stays */
+};
+
+static void put(struct out *o, uint64_t cluster, const uint8_t *bytes, uint64_t len)
+{
+	for (uint64_t done = 0; o->rc == 0 && done < len;) {
+		const off_t at = (off_t)((cluster << o->q->bits) + done);
+		const ssize_t n = pwrite(o->fd, bytes + done, len - done, at);
+
+		if (n <= 0)
+			o->rc = n < 0 ? -errno : -EIO;
+		else
+			done += (uint64_t)n;
+	}
+}
+
+static void put_mapping(struct out *o)
+{
+	const struct qcow2 *q = o->q;
+	const uint64_t cluster = (uint64_t)1 << q->bits, span = table_span(q);
+	uint8_t *l1 = mem_new_array(l1_entries(q) + 1, 8), *l2 = mem_new(cluster);
+	uint64_t table = q->l2_at - 1, data = q->data_at, index = UINT64_MAX;
+
+	for (size_t i = 0; i < q->ranges->n; i++) {
+		const struct range *r = &q->ranges->at[i];
+
+		for (uint64_t off = r->off; off < r->off + r->len; off += cluster) {
+			if (off / span != index) {
+				put(o, table++, l2, index == UINT64_MAX ? 0 : cluster);
+				memset(l2, 0, cluster);
+				index = off / span;
+				put_u64be(l1 + 8 * index, table << q->bits | ENTRY_COPIED);
+			}
+			put_u64be(l2 + 8 * (off % span >> q->bits),
+			          r->data ? data++ << q->bits | ENTRY_COPIED : ENTRY_ZERO);
+		}
+	}
+	put(o, table, l2, index == UINT64_MAX ? 0 : cluster);
+	CHECK(table + 1 == q->table_at && data == q->end);
+	put(o, 1, l1, 8 * l1_entries(q));
+	mem_free(l2);
+	mem_free(l1);
+}
+
+/* Every cluster of the file is used once. */
+static void put_refcounts(struct out *o)
+{
+	const struct qcow2 *q = o->q;
+	const uint64_t cluster = (uint64_t)1 << q->bits, blocks = q->data_at - q->blocks_at;
+	uint8_t *table = mem_new_array(blocks, 8), *block = mem_new(cluster);
+
+	for (uint64_t b = 0; b < blocks; b++) {
+		for (uint64_t i = 0; i < cluster / 2; i++)
+			block[2 * i + 1] = b * (cluster / 2) + i < q->end;
+		put(o, q->blocks_at + b, block, cluster);
+		put_u64be(table + 8 * b, (q->blocks_at + b) << q->bits);
+	}
+	put(o, q->table_at, table, 8 * blocks);
+	mem_free(block);
+	mem_free(table);
+}
+
+static void put_pair(uint8_t *at, uint64_t first, uint64_t second)
+{
+	put_u64be(at, first << 32 | second);
+}
+
+static void put_header(struct out *o)
+{
+	const struct qcow2 *q = o->q;
+	const size_t backing = q->backing ? strlen(q->backing) : 0;
+	uint8_t h[PAGE_BYTES] = {0}, *at = h + HEADER_BYTES;
+
+	CHECK(backing <= QCOW2_BACKING_MAX);
+	put_pair(h, MAGIC, 3);
+	put_pair(h + 16, backing, q->bits);
+	put_u64be(h + 24, ALIGN_UP(q->label.size, QCOW2_SECTOR_BYTES));
+	put_pair(h + 32, 0, l1_entries(q));
+	put_u64be(h + 40, l1_entries(q) ? (uint64_t)1 << q->bits : 0);
+	put_u64be(h + 48, q->table_at << q->bits);
+	put_pair(h + 56, q->blocks_at - q->table_at, 0);
+	put_pair(h + 96, REFCOUNT_ORDER, HEADER_BYTES);
+	put_pair(at, EXTENSION_LABEL, LABEL_BYTES);
+	put_u64be(at + 8, q->label.ino);
+	put_u64be(at + 16, q->label.taken_ms);
+	put_u64be(at + 24, q->label.size);
+	at += 8 + LABEL_BYTES;
+	if (backing) {
+		put_pair(at, EXTENSION_BACKING_FORMAT, 5);
+		memcpy(at + 8, "qcow2", 6);
+		at += 16 + 8; /* eight zeros end the extensions */
+		put_u64be(h + 8, (uint64_t)(at - h));
+		memcpy(at, q->backing, backing + 1);
+	}
+	put(o, 0, h, sizeof(h));
+}
+
+int qcow2_finish(const struct qcow2 *q, int fd)
+{
+	struct out o = {.q = q, .fd = fd};
+
+	put_mapping(&o);
+	put_refcounts(&o);
+	if (o.rc == 0 && (ftruncate(fd, (off_t)(q->end << q->bits)) < 0 || fsync(fd) < 0))
+		return -errno;
+	put_header(&o);
+	return o.rc == 0 && fsync(fd) < 0 ? -errno : o.rc;
+}
+
+/* --- reading: QEMU keeps the extension, but may move it --- */
+
+bool qcow2_read_label(int fd, struct qcow2_label *out)
+{
+	uint8_t h[PAGE_BYTES];
+
+	if (pread(fd, h, sizeof(h), 0) != (ssize_t)sizeof(h) || get_u64be(h) != ((uint64_t)MAGIC << 32 | 3))
+		return false;
+	for (uint64_t at = (uint32_t)get_u64be(h + 96); at + 8 + LABEL_BYTES <= sizeof(h);) {
+		const uint64_t head = get_u64be(h + at);
+
+		if (head == ((uint64_t)EXTENSION_LABEL << 32 | LABEL_BYTES)) {
+			*out = (struct qcow2_label){get_u64be(h + at + 8), get_u64be(h + at + 16),
+			                            get_u64be(h + at + 24)};
+			return true;
+		}
+		if (head >> 32 == 0)
+			break;
+		at += 8 + ALIGN_UP(head & UINT32_MAX, 8);
+	}
+	return false;
+}

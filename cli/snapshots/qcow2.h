@@ -1,0 +1,29 @@
+/* Writes a qcow2 image of version 3 whose content is known beforehand, as QEMU's specification of the format
+ * describes it. The header comes last, so a file that lacks anything is no image. */
+#pragma once
+
+#include "cli/snapshots/private.h"
+
+#define QCOW2_SECTOR_BYTES 512u   /* QEMU knows no other sizes of a disk than multiples of it */
+#define QCOW2_BACKING_MAX 1023u
+
+/* Which snapshot an image shows. It is an extension of the header, which other programs pass over. */
+struct qcow2_label {
+	uint64_t ino, taken_ms, size;
+};
+
+/* The order in the file: header, L1 table, L2 tables, refcount table, refcount blocks, data. */
+struct qcow2 {
+	struct qcow2_label label;
+	const char *backing;         /* NULL: none */
+	const struct ranges *ranges; /* whole clusters; the last may end at the size */
+	/* From qcow2_plan(), in clusters: */
+	unsigned bits;
+	uint64_t l2_at, table_at, blocks_at, data_at, end;
+};
+
+uint64_t qcow2_cluster_bytes(uint64_t size);
+void qcow2_plan(struct qcow2 *q);
+/* The caller writes the data of the ranges from data_at on, without gaps. This adds the rest, and syncs. */
+MUST_CHECK int qcow2_finish(const struct qcow2 *q, int fd);
+bool qcow2_read_label(int fd, struct qcow2_label *out); /* false: it has none; silent */

@@ -1,0 +1,456 @@
+/* snapshot rollback: writes the changed ranges back into the file, which keeps its inode and its snapshots.
+ *
+ * All disks are renamed to FILE.rollback before the first write, and get their names back after the last is
+ * durable. That is the only state. What an interrupted run has written is just a further change, so the command
+ * can be repeated, also with another snapshot. */
+#include "cli/snapshots/private.h"
+
+#include "common/base/clock.h"
+
+#include <signal.h>
+#include <sys/statvfs.h>
+
+#define CLOSED_WITHIN (2 * NSEC_SEC)  /* the kernel reports a close some time after it has returned */
+#define UNPINNED_WITHIN (60 * NSEC_SEC)
+#define ASK_EVERY_US 50000
+
+struct disk {
+	const struct member *member;
+	char *hidden;       /* its name meanwhile */
+	bool was_hidden;    /* by an earlier run */
+	bool is_hidden;
+	int snapshot, live; /* the second is read-only until the disk is hidden */
+	struct ranges plan;
+	uint64_t pins;      /* how many snapshots it had before our own */
+};
+
+struct rollback {
+	const struct place *place;
+	const struct taken *taken;
+	struct disk *disk;
+	int all; /* .snapshots */
+	bool begun; /* a disk has changed */
+};
+
+#define FOR_EACH_DISK(r, d) for (struct disk *d = (r)->disk; d < (r)->disk + (r)->taken->n; d++)
+
+static bool refuse(const struct rollback *r, const struct disk *d, const char *why)
+{
+	return fail("cannot roll %s back: %s", shown(r->place->dir, d->member->name), why);
+}
+
+static bool waits_until(nsec_t end)
+{
+	return clock_boottime() < end && usleep(ASK_EVERY_US) == 0;
+}
+
+/* --- finding the disks --- */
+
+static int open_origin(const struct rollback *r, const struct disk *d, const char *name, int flags)
+{
+	const int fd = openat(r->place->fd, name, flags | OPEN_FILE);
+	struct stat st;
+
+	if (fd < 0)
+		return -errno;
+	if (fstat(fd, &st) == 0 && st.st_ino == d->member->facts.point.origin)
+		return fd;
+	close(fd);
+	return -EEXIST;
+}
+
+static bool find_disk(struct rollback *r, struct disk *d, int dir)
+{
+	const char *name = d->member->name;
+	int hidden, named;
+
+	if (d->member->facts.damaged)
+		return refuse(r, d, "its snapshot is damaged; distcloud file recover says what is left");
+	d->snapshot = openat(dir, name, O_RDONLY | O_DIRECT | OPEN_FILE);
+	if (d->snapshot < 0)
+		return refuse(r, d, err_text(-errno));
+	hidden = open_origin(r, d, d->hidden, O_RDONLY);
+	named = open_origin(r, d, name, O_RDONLY);
+	d->was_hidden = d->is_hidden = hidden >= 0;
+	d->live = d->is_hidden ? hidden : named;
+	if (d->is_hidden)
+		shut(named);
+	if (hidden != -ENOENT && named != -ENOENT)
+		return refuse(r, d, hidden == -ENAMETOOLONG ? "its name is too long to get the ending .rollback"
+		                    : "there is a file with its name and one with the ending .rollback; rename "
+		                      "the one that is not this disk");
+	if (d->live == -ENOENT || d->live == -EEXIST)
+		return refuse(r, d, "the file of that snapshot was deleted, renamed or replaced; give it its "
+		                    "name back, or make a new one from the snapshot with distcloud clone");
+	if (d->live < 0 || faccessat(r->place->fd, d->is_hidden ? d->hidden : name, W_OK, AT_EACCESS) < 0)
+		return refuse(r, d, err_text(d->live < 0 ? d->live : -errno));
+	return true;
+}
+
+/* QEMU's locks show before anything is asked or fenced. */
+static bool is_unlocked(const struct rollback *r, const struct disk *d)
+{
+	const nsec_t end = clock_boottime() + CLOSED_WITHIN;
+
+	do {
+		struct flock lock = {.l_type = F_WRLCK};
+
+		if (fcntl(d->live, F_OFD_GETLK, &lock) < 0)
+			return refuse(r, d, err_text(-errno));
+		if (lock.l_type == F_UNLCK)
+			return true;
+	} while (waits_until(end));
+	return refuse(r, d, "it is locked; stop its guest first. distcloud why names the host");
+}
+
+static bool find_disks(struct rollback *r)
+{
+	const int dir = place_taken(r->place, r->taken->name);
+	bool good = true;
+
+	FOR_EACH_DISK(r, d)
+		good = good && find_disk(r, d, dir) && is_unlocked(r, d);
+	shut(dir);
+	return good;
+}
+
+static bool is_disk(const struct rollback *r, const char *name)
+{
+	FOR_EACH_DISK(r, d)
+		if (strcmp(name, d->member->name) == 0 || strcmp(name, d->hidden) == 0)
+			return true;
+	return false;
+}
+
+static bool consent(const struct ctl *c, const struct rollback *r)
+{
+	FILE *out = c->json ? stderr : stdout;
+	struct names names = {0};
+
+	fprintf(out, "This destroys all that was written since the snapshot %s, taken %s, unless another "
+	        "snapshot has it:\n", shown(r->taken->name, NULL), time_text(r->taken->time_ms));
+	FOR_EACH_DISK(r, d)
+		fprintf(out, "- in %s\n", shown(r->place->dir, d->member->name));
+	if (!r->place->file && names_read(r->place->fd, &names) == 0)
+		for (unsigned i = 0; i < names.n; i++)
+			if (names.entry[i]->d_type == DT_REG && !is_disk(r, names.entry[i]->d_name))
+				fprintf(out, "%s is not in that snapshot, and stays as it is.\n",
+				        shown(r->place->dir, names.entry[i]->d_name));
+	names_free(&names);
+	fputs("A guest that still runs by NFS 3 cannot be seen, and loses these disks.\n", out);
+	return ctl_confirm(c);
+}
+
+/* --- taking them out of use, and back --- */
+
+static bool fence(const struct rollback *r)
+{
+	const nsec_t end = clock_boottime() + CLOSED_WITHIN;
+	char why[128];
+
+	FOR_EACH_DISK(r, d) {
+		server_id_t server;
+		int rc;
+
+		do
+			rc = call_fence(d->live, &server);
+		while (rc == REFUSAL(REFUSED_OPEN) && waits_until(end));
+		snprintf(why, sizeof(why), "it is open or locked at access server %u; stop its guest first",
+		         server);
+		if (rc < 0)
+			return refuse(r, d, rc == REFUSAL(REFUSED_OPEN) && server ? why : call_why(rc));
+	}
+	return true;
+}
+
+/* Only SIGKILL or a crash gets between two renames. The disks that have their names are then all as they were,
+ * or all rolled back. */
+static bool rename_all(struct rollback *r, bool hide, bool finished)
+{
+	const int dir = r->place->fd;
+	sigset_t all, before;
+	bool good = true;
+
+	sigfillset(&all);
+	sigprocmask(SIG_BLOCK, &all, &before);
+	FOR_EACH_DISK(r, d) {
+		const char *from = hide ? d->member->name : d->hidden, *to = hide ? d->hidden : d->member->name;
+
+		if (d->is_hidden == hide || (!hide && !finished && d->was_hidden))
+			continue;
+		if (renameat2(dir, from, dir, to, RENAME_NOREPLACE) == 0)
+			d->is_hidden = hide;
+		else
+			good = fail("cannot rename %s to %s: %s", shown(r->place->dir, from), shown(to, NULL),
+			            err_text(-errno));
+	}
+	sigprocmask(SIG_SETMASK, &before, NULL);
+	return good && (fsync(dir) == 0 || fail("%s: %s", shown(r->place->dir, NULL), err_text(-errno)));
+}
+
+/* The read recovers a disk whose writer has died, which a snapshot never does. */
+static bool open_to_write(const struct rollback *r, struct disk *d)
+{
+	const int fd = open_origin(r, d, d->hidden, O_RDWR | O_DIRECT);
+	struct flock lock = {.l_type = F_WRLCK};
+	char byte;
+
+	if (fd < 0)
+		return refuse(r, d, err_text(fd));
+	close(d->live);
+	d->live = fd;
+	if (fcntl(fd, F_OFD_SETLK, &lock) < 0)
+		return refuse(r, d, errno == EAGAIN ? call_why(REFUSAL(REFUSED_OPEN)) : err_text(-errno));
+	return pread(fd, &byte, 1, 0) >= 0 || errno == EIO || refuse(r, d, err_text(-errno));
+}
+
+/* --- what has to be written --- */
+
+/* A snapshot of the disk as it is, without a name; or an error. The last one may not be gone yet. */
+static int snapshot_now(const struct rollback *r, const struct disk *d)
+{
+	struct ioctl_snapshot request = {.flags = SNAPSHOT_SPARE, .files = 1};
+	const nsec_t end = clock_boottime() + UNPINNED_WITHIN;
+	char *name = request.file[0].name;
+	int rc, fd;
+
+	request.file[0].source = d->member->facts.point.origin;
+	snprintf(name, sizeof(request.file[0].name), ROLLBACK_ENDING "-%" PRIu64, request.file[0].source);
+	(void)unlinkat(r->all, name, 0); /* of an interrupted run */
+	do
+		rc = call_snapshot(r->all, &request);
+	while ((rc == REFUSAL(REFUSED_LIMIT) || rc == REFUSAL(REFUSED_SLOW) ||
+	        rc == REFUSAL(REFUSED_UNCLEAN)) &&
+	       waits_until(end));
+	if (rc < 0)
+		return rc;
+	fd = openat(r->all, name, O_RDONLY | OPEN_FILE);
+	rc = fd < 0 ? -errno : fd;
+	(void)unlinkat(r->all, name, 0);
+	return rc;
+}
+
+/* is_data: what the disk has there now. */
+static int plan_range(struct disk *d, struct content *wanted, uint64_t off, uint64_t end, bool is_data)
+{
+	for (end = MIN(end, wanted->size); off < end;) {
+		struct range r;
+		const int rc = content_at(wanted, off, end, &r);
+
+		if (rc < 0)
+			return rc;
+		if (r.data || is_data)
+			ranges_add(&d->plan, r.off, r.len, r.data);
+		off += r.len;
+	}
+	return 0;
+}
+
+static int plan_disk(struct disk *d, int now, const struct facts *facts)
+{
+	struct content wanted = {.fd = d->snapshot, .size = d->member->facts.size};
+	const uint64_t tail = ALIGN_DOWN(facts->size, PAGE_BYTES); /* from here on, what has grown is unknown */
+	struct ranges changes = {0};
+	int rc = call_diff(now, facts, &d->member->facts, &changes);
+
+	for (size_t i = 0; rc == 0 && i < changes.n; i++) {
+		const struct range *c = &changes.at[i];
+
+		rc = plan_range(d, &wanted, c->off, MIN(c->off + c->len, tail), c->data);
+	}
+	if (rc == 0)
+		rc = plan_range(d, &wanted, tail, ALIGN_UP(facts->size, PAGE_BYTES), true);
+	if (rc == 0)
+		rc = plan_range(d, &wanted, ALIGN_UP(facts->size, PAGE_BYTES), wanted.size, false);
+	mem_free(wanted.ranges.at);
+	mem_free(changes.at);
+	return rc;
+}
+
+/* The planned data that replaces pages which no snapshot sees, and so takes no further space. */
+static uint64_t overwritten(const struct rollback *r, const struct disk *d, int now, const struct facts *facts)
+{
+	struct facts newest = d->member->facts;
+	struct ranges unseen = {0};
+	struct taken *all;
+	uint64_t bytes = 0;
+	unsigned n;
+	const bool listed = taken_all(r->place, &all, &n);
+
+	for (; n > 0; taken_free(&all[--n]))
+		for (const struct member *m = all[n - 1].file; m < all[n - 1].file + all[n - 1].n; m++)
+			if (m->facts.point.origin == newest.point.origin &&
+			    m->facts.point.epoch > newest.point.epoch)
+				newest = m->facts;
+	if (listed && call_diff(now, facts, &newest, &unseen) == 0)
+		bytes = ranges_common_data(&d->plan, &unseen);
+	mem_free(unseen.at);
+	mem_free(all);
+	return bytes;
+}
+
+/* Until then a write would keep the old page for our own snapshot. */
+static void wait_unpinned(const struct disk *d)
+{
+	const nsec_t end = clock_boottime() + UNPINNED_WITHIN;
+	struct facts facts;
+
+	while (call_facts(d->live, &facts) == 0 && facts.snapshots > d->pins && waits_until(end))
+		continue;
+}
+
+static bool plan(struct rollback *r)
+{
+	struct statvfs fs;
+	const uint64_t available = fstatvfs(r->place->fd, &fs) == 0 ? fs.f_bavail * fs.f_frsize : 0;
+	uint64_t most = 0, needed = 0;
+
+	FOR_EACH_DISK(r, d) {
+		const int now = snapshot_now(r, d);
+		struct facts facts = {0};
+		int rc = now < 0 ? now : call_facts(now, &facts);
+
+		if (rc == 0)
+			rc = plan_disk(d, now, &facts);
+		d->pins = facts.snapshots - 1;
+		most += ranges_bytes(&d->plan, true);
+		needed += ranges_bytes(&d->plan, true);
+		if (rc == 0 && most > available / r->taken->n)
+			needed -= overwritten(r, d, now, &facts);
+		shut(now);
+		if (rc < 0)
+			return refuse(r, d, call_why(rc));
+	}
+	if (needed > available)
+		return fail("the rollback of %s needs %s, and %s are free; delete snapshots or files, or "
+		            "raise the quota. A clone of the snapshot needs no space",
+		            shown(r->place->given, NULL), ctl_size_text(needed), ctl_size_text(available));
+	if (most > available / 2)
+		FOR_EACH_DISK(r, d)
+			wait_unpinned(d);
+	return true;
+}
+
+/* --- writing --- */
+
+/* Under local durability fsync reaches only this site. A snapshot returns when P1 holds for its content. */
+static bool write_back(struct rollback *r, const struct disk *d)
+{
+	char *what = mem_printf("%s", shown(d->member->name, NULL));
+	struct copying job = {.what = what, .from = d->snapshot, .to = d->live, .ranges = &d->plan};
+	int rc;
+
+	r->begun = true;
+	rc = ftruncate(d->live, (off_t)d->member->facts.size) < 0 ? -errno : work_copy(&job);
+	if (rc == 0 && fsync(d->live) < 0)
+		rc = -errno;
+	if (rc == 0)
+		shut(rc = snapshot_now(r, d));
+	mem_free(what);
+	return rc >= 0 || refuse(r, d, call_why(rc));
+}
+
+/* The second fence finds whoever has opened a disk just before it lost its name. */
+static bool roll_back(struct rollback *r)
+{
+	bool good = fence(r) && rename_all(r, true, false) && fence(r);
+
+	FOR_EACH_DISK(r, d)
+		good = good && open_to_write(r, d);
+	good = good && plan(r);
+	FOR_EACH_DISK(r, d)
+		good = good && write_back(r, d);
+	FOR_EACH_DISK(r, d) {
+		struct flock none = {.l_type = F_UNLCK};
+
+		(void)fcntl(d->live, F_OFD_SETLK, &none); /* a close would release it too late for a guest */
+	}
+	if (good || !r->begun)
+		good = rename_all(r, false, good) && good;
+	FOR_EACH_DISK(r, d)
+		if (d->is_hidden)
+			fail("%s stays out of use until this command has run to its end",
+			     shown(r->place->dir, d->hidden));
+	return good;
+}
+
+/* --- the command --- */
+
+static enum ctl_exit report(const struct ctl *c, const struct rollback *r)
+{
+	json_t *files = json_array();
+	json_t *o = json_pack("{s:o, s:o}", "name", admin_path(r->taken->name), "files", files);
+	enum ctl_exit code = CTL_OK;
+
+	FOR_EACH_DISK(r, d)
+		json_array_append_new(files, json_pack("{s:o, s:I, s:I}", "name", admin_path(d->member->name),
+		                                       "size", (json_int_t)d->member->facts.size, "data_bytes",
+		                                       (json_int_t)ranges_bytes(&d->plan, true)));
+	if (c->json)
+		code = ctl_print_json(o);
+	else
+		printf("%s is as in the snapshot %s\n", shown(r->place->given, NULL),
+		       shown(r->taken->name, NULL));
+	json_decref(o);
+	return code;
+}
+
+static enum ctl_exit ask_and_roll_back(const struct ctl *c, const struct place *p, const struct taken *t)
+{
+	struct rollback r = {p, t, mem_new_array(t->n, sizeof(*r.disk)), .all = place_snapshots(p)};
+	enum ctl_exit code;
+
+	for (unsigned i = 0; i < t->n; i++)
+		r.disk[i] = (struct disk){&t->file[i], mem_printf("%s" ROLLBACK_ENDING, t->file[i].name),
+		                          .snapshot = -1, .live = -1};
+	if (!find_disks(&r))
+		code = CTL_FAILED;
+	else if (!consent(c, &r))
+		code = CTL_DEGRADED;
+	else
+		code = roll_back(&r) ? report(c, &r) : CTL_FAILED;
+	FOR_EACH_DISK(&r, d) {
+		shut(d->live);
+		shut(d->snapshot);
+		mem_free(d->plan.at);
+		mem_free(d->hidden);
+	}
+	shut(r.all);
+	mem_free(r.disk);
+	return code;
+}
+
+static enum ctl_exit find_and_roll_back(struct ctl *c, const struct place *p)
+{
+	struct taken t;
+	const bool found = taken_find(p, c->arguments[1], &t);
+	const enum ctl_exit code = found ? ask_and_roll_back(c, p, &t) : CTL_FAILED;
+
+	taken_free(&t);
+	return code;
+}
+
+static enum ctl_exit run(struct ctl *c, const char *path)
+{
+	return place_run(c, path, find_and_roll_back);
+}
+
+static const char help[] =
+	"usage: distcloud snapshot rollback [--yes] PATH NAME\n\n"
+	"Makes a file, or the files of a directory, as they were in the snapshot NAME, by writing back what\n"
+	"has changed. All snapshots stay, also later ones. It refuses a file that is open or locked\n"
+	"anywhere, and if the space does not suffice. It says what is lost, and asks; --yes answers for a\n"
+	"script. Exit code 1 if the answer is no. Meanwhile each file is called FILE.rollback. If it is\n"
+	"interrupted, repeat it.\n";
+
+const struct command command_snapshot_rollback = {
+	.words = "snapshot rollback",
+	.operands = "PATH NAME",
+	.summary = "return a stopped guest's disks to one",
+	.help = help,
+	.arguments_min = 2,
+	.arguments_max = 2,
+	.options = OPTIONS(&option_yes),
+	.flags = COMMAND_LOCAL,
+	.run = run,
+};
