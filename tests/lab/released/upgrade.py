@@ -2,7 +2,7 @@
 """A cluster of the previous release is upgraded server by server, as `distcloud upgrade` says, while a writer in
 each site syncs continuously. It goes back once, is upgraded again and finished. No writer meets an error and
 nothing is lost. Only a writer whose access server has no keeper, or goes back to a release without, opens its
-file again. Local durability is refused before the finish, and works after it on the same mount.
+file again. Local durability, snapshots and clones are refused before the finish, and work after it on the same mount.
 
 usage: upgrade.py BINDIR DIRECTORY             # the previous release is BINDIR/previous-level
        upgrade.py BINDIR DIRECTORY oldest      # ... BINDIR/oldest-level
@@ -11,6 +11,7 @@ usage: upgrade.py BINDIR DIRECTORY             # the previous release is BINDIR/
        upgrade.py BINDIR DIRECTORY 4a15d32     # the release without levels: one full stop
 """
 
+import copy
 import filecmp
 import json
 import os
@@ -267,6 +268,30 @@ def local_durability_works(cluster, load, server):
     cluster.distcloud("durability", "set", "/" + os.path.basename(load.writers[server.site].path), "default")
 
 
+def snapshots_are_refused(cluster, load, server):
+    path = load.writers[server.site].path
+    for words in (("snapshot", "create", path, "early"), ("clone", path, path + ".clone"),
+                  ("snapshot", "create", path, "--every", "day", "--keep", "1")):
+        said = cluster.distcloud(*words, well=(2,))
+        expect("finish the upgrade" in said, f"{words}: {said}")
+    expect(all(name.startswith("image-") and "." not in name for name in os.listdir(server.mount)) and
+           not os.listxattr(server.mount), "a refused command has left something")
+
+
+def snapshots_work(cluster, load, server):
+    """Of a file that is as old as the cluster, and in use."""
+    writer = load.writers[server.site]
+    taken = f"{cluster.mount(cluster.sites[-1])}/.snapshots/late/{os.path.basename(writer.path)}"
+    before = copy.copy(writer)
+    before.acked = dict(writer.acked)
+    cluster.distcloud("snapshot", "create", writer.path, "late")
+    before.started = dict(writer.started)
+    load.goes_on()
+    cluster.distcloud("clone", taken, taken + ".clone")
+    problems = workload.check(taken, before) + workload.check(taken + ".clone", before)
+    expect(not problems, "\n".join(problems))
+
+
 def start_old(cluster):
     for server in cluster.servers:
         install(server, "old")
@@ -303,10 +328,12 @@ def rolling(cluster):
         survives_kill(load, kept, "old")
         stop_and_start(cluster, load, remounted)
 
+    snapshots_are_refused(cluster, load, kept)
     back = cluster.servers if RELEASE else cluster.of(site=wait_for("a leader", cluster.leader).site)
     go_back(cluster, load, back)
     if RELEASE and HAS_KEEPER:
         survives_kill(load, remounted, "new")
+    snapshots_are_refused(cluster, load, kept)
     finish_is_refused(cluster, back[0])
     for server in back:
         install(server, "new")
@@ -330,6 +357,7 @@ def rolling(cluster):
     old_servers_are_refused(cluster, load)
     cluster.wait_healthy()
     local_durability_works(cluster, load, kept)     # last: an old core server would not even open a store that had a log
+    snapshots_work(cluster, load, kept)
     load.verify()
 
 

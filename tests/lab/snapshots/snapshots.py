@@ -1,0 +1,599 @@
+#!/usr/bin/env python3
+"""Snapshots and clones with real servers (P13). Every one is compared with a whole copy.
+
+usage: snapshots.py BINDIR DIRECTORY [PART...]
+
+PART:  daily      (the default) two sites write in turn while a third takes snapshots; each command once; a power cut
+       errors     wrong names, limits and other people's files change nothing
+       exports    chains of seven are restored by qemu-img alone; an export that is killed
+       rollbacks  open and locked disks, NFS, a rollback that is killed, and one at the limit of snapshots
+       schedules  what they keep and delete, their timer, and what status and metrics say
+       space      a quota, and a full datastore
+       faults     a new disk, a drain, and a takeover under local durability
+"""
+
+import errno
+import fcntl
+import os
+import re
+import shlex
+import shutil
+import signal
+import struct
+import sys
+import threading
+import time
+
+import lab_paths
+import commits
+import homes
+import workload
+from cluster import Cluster, Failure, main_guard, run, wait_for
+from drain import state
+from drill.guard import expect, step
+from images import MIB, PAGE, Image, command, dies_at, in_snapshot, names, read, refused, same, snapshot
+from projects import NFS, STALE, NfsClient, opaque
+from two_rooms import start_apart
+from watching import host, request, serve_http
+
+SLOTS = 16
+NOBODY = 65534
+READ, WRITE, FILE_SYNC = 6, 7, 2
+
+
+def mount(cluster, site=0):
+    return cluster.mount(cluster.sites[site])
+
+
+def metrics(cluster):
+    return request(host(wait_for("a leader", cluster.leader)), "/metrics")[1]
+
+
+def fails_with(codes, call):
+    try:
+        call()
+    except OSError as e:
+        return e.errno in codes
+    return False
+
+
+# --- daily ---
+
+class Turns(threading.Thread):
+    """Writes odd numbers to one file and even ones to another, each after the last has returned, and never syncs."""
+
+    def __init__(self, paths):
+        super().__init__(daemon=True)
+        self.paths, self.begun, self.done, self.error, self.ends = paths, 0, 0, None, threading.Event()
+        start_apart(self)
+
+    def run(self):
+        try:
+            with open(self.paths[0], "r+b", buffering=0) as even, open(self.paths[1], "r+b", buffering=0) as odd:
+                while not self.ends.wait(0.001):
+                    n = self.begun = self.done + 1
+                    os.pwrite((even, odd)[n % 2].fileno(), workload.record(1, n, 0), n // 2 % SLOTS * PAGE)
+                    self.done = n
+        except OSError as e:
+            self.error = e
+
+    def goes_on(self):
+        wanted = self.done + 4 * SLOTS
+        wait_for("the writes to go on", lambda: self.done >= wanted or self.error, 120)
+        expect(f"no write fails: {self.error}", not self.error)
+
+    @staticmethod
+    def content(last, file):
+        pages = {n // 2 % SLOTS: n for n in range(1, last + 1) if n % 2 == file}
+        return b"".join(workload.record(1, pages[slot], 0) for slot in range(SLOTS))
+
+
+def one_instant(cluster):
+    files = [Image(cluster, f"/busy/{n}", SLOTS * PAGE) for n in range(2)]
+    turns, lasts = Turns([file.at(site) for site, file in enumerate(files)]), {}
+    for name in ("a", "b", "c"):
+        turns.goes_on()
+        before = turns.done
+        command(cluster, "snapshot", "create", mount(cluster, 2) + "/busy", name)
+        after, both = turns.begun, b"".join(read(file.of(name, 2)) for file in files)
+        lasts[name] = max(workload.parse(both[at:at + PAGE])[1] for at in range(0, len(both), PAGE))
+        expect(f"write {lasts[name]} is between {before} and {after}", before <= lasts[name] <= after)
+    turns.goes_on()
+    turns.ends.set()
+    turns.join()
+    for n, file in enumerate(files):
+        file.bytes, file.taken = Turns.content(turns.done, n), {name: Turns.content(last, n) for name, last in lasts.items()}
+        file.check(1 - n)
+    return files
+
+
+def export(cluster, disk, name, since, directory):
+    """Restores it, too."""
+    target, restored = f"{directory}/{name}.qcow2", f"{directory}/restored"
+    said = snapshot(cluster, "export", disk.of(name, 1), *(["--since", disk.of(since, 1)] if since else []), "--to", target,
+                    says="(100 %)")
+    run(["qemu-img", "check", target])
+    run(["qemu-img", "convert", "-O", "raw", target, restored])
+    same(restored, disk.taken[name] + bytes(-len(disk.taken[name]) % 512))
+    return said
+
+
+def daily(cluster):
+    busy = one_instant(cluster)
+    disk = Image(cluster, "/vm/disk", 10 * MIB, 6 * MIB)
+    disk.take("monday")
+    disk.write(PAGE + 10, 20)
+    disk.punch(MIB, MIB)
+    disk.write(9 * MIB, 2 * PAGE, site=1)
+    disk.take("tuesday")
+    expect("a snapshot cannot be written", fails_with((errno.EPERM, errno.EROFS), lambda: open(disk.of("monday"), "r+b")) and
+           fails_with((errno.EPERM, errno.EROFS), lambda: os.truncate(disk.of("monday"), 0)))
+    ranges = [(r["offset"], r["length"], r["data"]) for r in snapshot(cluster, "diff", disk.of("monday"), disk.of("tuesday"))["ranges"]]
+    expect(f"the changes are exact: {ranges}", ranges == [(PAGE, PAGE, True), (MIB, MIB, False), (9 * MIB, 2 * PAGE, True)])
+    wait_for("list to tell what the snapshots hold", lambda: disk.retained() == MIB + PAGE, 60, 0.2)
+    wait_for("status to tell it", lambda: cluster.status()["snapshots"]["retained_bytes"] >= 3 * (MIB + PAGE), 60, 0.2)
+    expect("so does its text", "retained: " in cluster.distcloud("status", well=(0, 1)))
+    wait_for("the metrics to tell it", lambda: sum(map(float, re.findall(r"(?m)^distcloud_space_retained_bytes{.*} (\S+)$",
+                                                                          metrics(cluster)))) >= 3 * (MIB + PAGE), 60, 0.2)
+    export(cluster, disk, "monday", None, cluster.root)
+    expect("only changes are exported", export(cluster, disk, "tuesday", "monday", cluster.root)["data_bytes"] == 3 * PAGE)
+    disk.scribble()
+    disk.roll_back("monday", site=2)
+    clone = disk.clone("tuesday", "/other/disk")
+    clone.scribble()
+    clone.take("first")
+    disk.delete("tuesday")
+    expect("the other one is left", names(cluster, mount(cluster) + "/vm") == ["monday"])
+    cluster.kill_all()
+    cluster.start()
+    for image in (*busy, disk, clone):
+        image.check(2)
+    disk.delete("monday")
+    os.unlink(disk.at())
+    os.rmdir(os.path.dirname(disk.at()))
+    clone.scribble()
+    clone.check(1)
+
+
+# --- errors ---
+
+def tree(directory):
+    return sorted(os.path.join(at, name) for at, dirs, files in os.walk(directory) for name in dirs + files)
+
+
+def errors(cluster):
+    top, disk = mount(cluster) + "/errors", Image(cluster, "/errors/vm/disk", MIB)
+    vm, deepest = os.path.dirname(disk.at()), disk
+    disk.take("a")
+    disk.take("b")
+    for n in range(4):
+        deepest = deepest.clone(None, f"/errors/deep/{n}")
+        deepest.scribble(2)
+    for name in ("empty", "many"):
+        os.mkdir(f"{top}/{name}")
+    for n in range(33):
+        open(f"{top}/many/{n}", "w").close()
+    odd = Image(cluster, "/errors/odd/a\x1b[2J\nb", PAGE)
+    odd.take("a")
+    os.chmod(f"{top}/empty", 0o777)
+    cluster.distcloud("project", "create", "other")
+    before = tree(top)
+    for name in ("", "a/b", "..", ".hidden", "a b", "x" * 129):
+        refused(cluster, "a name has", "create", vm, name, well=64)
+    refused(cluster, "choose another", "create", vm, "daily-2020-01-01", well=64)
+    refused(cluster, "hour or day", "create", vm, "--every", "week", "--keep", 1, well=64)
+    refused(cluster, "from 1 to 250", "schedule", vm, "--every", "day", "--keep", 0, well=64)
+    for says, *words in (("that name exists", "create", vm, "a"), ("No such file", "create", f"{vm}/none", "c"),
+                         ("has no files", "create", f"{top}/empty", "c"), ("more than 32", "create", f"{top}/many", "c"),
+                         ("is a snapshot itself", "create", disk.of("a"), "c"), ("not on a FUSE mount", "list", cluster.root),
+                         ("has no snapshot", "delete", vm, "c", "--yes"), ("has no snapshot", "delete", vm, "..", "--yes"),
+                         ("has no snapshot", "rollback", vm, "c", "--yes"), ("is no snapshot", "diff", disk.of("a"), disk.at()),
+                         ("is newer", "diff", disk.of("b"), disk.of("a")), ("unrelated", "diff", disk.of("a"), odd.of("a"))):
+        refused(cluster, says, *words)
+    for verb in ("delete", "rollback"):
+        refused(cluster, "add --yes", verb, vm, "a", well=1)
+    for says, source, target in (("four deep", deepest.at(), f"{vm}/new"), ("that name exists", disk.of("a"), disk.at()),
+                                 ("different projects", disk.at(), mount(cluster) + "/other/new"), ("is a directory", disk.at(), vm)):
+        command(cluster, "clone", source, target, well=2, says=says)
+    command(cluster, "clone", disk.at(), f"{top}/empty/new", well=2, says="only its owner", user=NOBODY, cwd="/")
+    command(cluster, "snapshot", "delete", vm, "a", "--yes", well=2, says="Permission denied", user=NOBODY, cwd="/")
+    expect("nothing has changed", tree(top) == before)
+    expect("a name does not steer the terminal", "a\\x1b[2J\\nb" in command(cluster, "snapshot", "list", f"{top}/odd"))
+    deepest.check(1)
+
+    own = Image(cluster, "/errors/own/disk", MIB)
+    for path in (own.at(), os.path.dirname(own.at())):
+        os.chown(path, NOBODY, NOBODY)
+    own.take("by-root")
+    own.scribble()
+    for words in (("create", own.at(), "mine"), ("rollback", own.at(), "by-root", "--yes"), ("delete", own.at(), "by-root", "--yes")):
+        command(cluster, "snapshot", *words, user=NOBODY, cwd="/")
+    same(own.at(), own.taken["by-root"])
+
+
+# --- exports ---
+
+def chain(cluster, disk, change):
+    directory = f"{cluster.root}/backups{os.path.dirname(disk.path)}"
+    os.makedirs(directory)
+    for n in range(7):
+        change(n)
+        disk.take(f"day{n}")
+        export(cluster, disk, f"day{n}", n and f"day{n - 1}", directory)
+        if n > 1:
+            disk.delete(f"day{n - 1}")
+    return directory
+
+
+def huge(cluster):
+    """Its image has clusters of more than a page."""
+    path, far = mount(cluster) + "/huge", 4 << 40
+    with open(path, "wb", buffering=0) as f:
+        f.truncate(far + (1 << 30))
+        for name, off, byte in (("a", far, b"a"), ("b", far + PAGE, b"b")):
+            os.pwrite(f.fileno(), byte * 2 * PAGE, off)
+            command(cluster, "snapshot", "create", path, name)
+            command(cluster, "snapshot", "export", in_snapshot(path, name), "--to", f"{cluster.root}/huge-{name}",
+                    *(["--since", in_snapshot(path, "a")] if name == "b" else []))
+    reads = [f"-cread -P {byte} {far + page * PAGE} {PAGE}" for page, byte in enumerate(b"\0abb\0", -1)]
+    run(["qemu-io", "-r", "-f", "qcow2", *reads, f"{cluster.root}/huge-b"])
+    run(["qemu-img", "check", f"{cluster.root}/huge-b"])
+
+
+def exports(cluster):
+    raw = Image(cluster, "/raw/disk", 10 * MIB, 7 * MIB)
+    backups = chain(cluster, raw, lambda n: raw.scribble())
+
+    def resize(n):
+        for size in ([], [13 * MIB], [3 * MIB + 700], [9 * MIB], [MIB + 512, 9 * MIB], [0, 5 * MIB], [12 * MIB])[n]:
+            resized.resize(size)
+        resized.scribble(3)
+    resized = Image(cluster, "/resized/disk", 10 * MIB)
+    chain(cluster, resized, resize)
+    resized = raw.clone("day0", "/clone/disk")
+    chain(cluster, resized, resize)
+
+    def as_guest(n):
+        run(["qemu-io", "-f", "qcow2", f"-cwrite -P {n} {n}M 300k", f"-cdiscard {n // 2}M 64k", inner.at()] if n else
+            ["qemu-img", "create", "-f", "qcow2", inner.at(), "64M"])
+        inner.bytes = read(inner.at())
+    inner = Image(cluster, "/qcow2/disk", 0)
+    run(["qemu-img", "check", "-f", "qcow2", chain(cluster, inner, as_guest) + "/restored"])
+    huge(cluster)
+
+    new, target = raw.of("day6"), f"{backups}/again.qcow2"
+    refused(cluster, "unrelated", "export", new, "--since", resized.of("day0"), "--to", target)
+    refused(cluster, "exists", "export", new, "--to", f"{backups}/day0.qcow2")
+    refused(cluster, "--backing", "export", new, "--since", raw.of("day0"), "--to", f"{cluster.root}/alone.qcow2")
+    refused(cluster, "was not exported from", "export", new, "--since", raw.of("day0"), "--backing", "day1.qcow2", "--to", target, well=1)
+    command(cluster, "snapshot", "export", new, "--to", target, well=-signal.SIGXFSZ, preexec_fn=dies_at(3 * MIB))
+    expect("a killed export has no name, and is no image", not os.path.exists(target) and
+           "not in qcow2 format" in run(["qemu-img", "info", "-f", "qcow2", target + ".part"], well=(1,)))
+    command(cluster, "snapshot", "export", new, "--to", target)
+    run(["qemu-img", "compare", target, f"{backups}/day6.qcow2"])
+
+    run(["qemu-img", "commit", "-b", f"{backups}/day0.qcow2", f"{backups}/day3.qcow2"])   # as the how-to shortens a chain
+    run(["qemu-img", "rebase", "-u", "-F", "qcow2", "-b", "day0.qcow2", f"{backups}/day4.qcow2"])
+    for n in (1, 2, 3):
+        os.unlink(f"{backups}/day{n}.qcow2")
+    run(["qemu-img", "compare", target, f"{backups}/day6.qcow2"])
+
+
+# --- rollbacks ---
+
+def nfs_call(client, procedure, arguments):
+    return wait_for("NFS to answer", lambda: (said := client.call(NFS, 3, procedure, arguments))[0] != commits.JUKEBOX and said, 120)
+
+
+def nfs_write(client, handle, data):
+    return nfs_call(client, WRITE, opaque(handle) + struct.pack(">QII", 0, len(data), FILE_SYNC) + opaque(data))[0]
+
+
+def by_nfs(cluster, disk):
+    client = NfsClient(cluster.of("access")[1], commits.CLIENT)
+    old = client.lookup(wait_for("an export", lambda: client.mount("/guest/.snapshots/good"), 60), "a")
+    for off in range(0, len(disk.taken["good"]), 256 << 10):
+        status, rest = nfs_call(client, READ, opaque(old) + struct.pack(">QI", off, 256 << 10))
+        expect(f"NFS reads a snapshot at {off}", status == 0 and rest.endswith(opaque(disk.taken["good"][off:off + (256 << 10)])))
+    expect("NFS does not write it", nfs_write(client, old, b"no") != 0)
+    directory = client.mount("/guest")
+    handle = client.lookup(directory, "a")
+    expect("NFS writes the disk", nfs_write(client, handle, b"ghost") == 0)
+    disk.roll_back("good")
+    expect("the old handle is stale", nfs_write(client, handle, b"ghost") == STALE)
+    disk.check()
+    expect("a new one works", nfs_write(client, client.lookup(directory, "a"), b"heir") == 0)
+    disk.bytes[:4] = b"heir"
+
+    opened = struct.pack(">4IQ", 18, 0, 3, 0, 0) + opaque(b"owner") + struct.pack(">II", 0, 0) + opaque(b"a")
+    expect("no state is reclaimed", client.status4(struct.pack(">II", 58, 0)) == 0)
+    expect("NFS 4 opens the disk", client.status4(struct.pack(">I", 24), struct.pack(">I", 15) + opaque(b"guest"), opened) == 0)
+    refused(cluster, "stop its guest", "rollback", disk.at(), "good", "--yes")
+    disk.check()
+
+
+def at_the_limit(cluster):
+    disk = Image(cluster, "/limit/disk", 8 * PAGE)
+    for n in range(256):
+        disk.write(n % 8 * PAGE, PAGE)
+        disk.take(f"n{n}")
+    refused(cluster, "at most 256", "create", disk.at(), "more")
+    disk.roll_back("n3")
+    disk.check(1)
+    expect("all are listed", names(cluster, disk.at()) == sorted(disk.taken))
+
+
+def rollbacks(cluster):
+    guest = mount(cluster) + "/guest"
+    disks = a, b = [Image(cluster, f"/guest/{name}", 9 * MIB, 7 * MIB) for name in "ab"]
+    command(cluster, "snapshot", "create", guest, "good")
+    for disk in disks:
+        disk.note("good")
+    a.write(PAGE, MIB)
+    b.scribble()
+    b.write(6 * MIB, 2 * MIB)
+    b.take("later")
+    for site, mode, lock in ((0, "rb", False), (1, "rb", False), (2, "r+b", False), (1, "r+b", True)):
+        with open(b.at(site), mode) as f:
+            if lock:
+                fcntl.lockf(f, fcntl.LOCK_SH, 1, 100)
+            refused(cluster, "stop its guest", "rollback", guest, "good", "--yes")
+            expect("its user reads on", f.read(PAGE) == b.bytes[:PAGE])
+    for disk in disks:
+        disk.check(2)
+
+    with open(a.at()) as f:
+        inode = os.fstat(f.fileno()).st_ino
+    a.resize(2 * MIB)
+    a.resize(9 * MIB)
+    a.write(5 * MIB, PAGE)
+    command(cluster, "snapshot", "rollback", guest, "good", "--yes", well=-signal.SIGXFSZ, preexec_fn=dies_at(6 * MIB))
+    expect("no disk has its name", not any(os.path.exists(disk.at(site)) for disk in disks for site in range(3)))
+    expect("list tells", snapshot(cluster, "list", guest)["rolling_back"] == ["a", "b"])
+    refused(cluster, "amid a rollback", "create", guest, "mixed")
+    command(cluster, "snapshot", "rollback", mount(cluster, 1) + "/guest", "good", "--yes")
+    for disk in disks:
+        disk.bytes = bytearray(disk.taken["good"])
+        disk.check(2)
+    expect("it is the same file, and holes are holes", os.stat(a.at()).st_ino == inode and os.stat(b.at()).st_blocks * 512 <= 7 * MIB)
+    expect("nothing is left over", sorted(os.listdir(f"{guest}/.snapshots")) == ["good", "later"])
+
+    for image in (b, b.clone("good", "/guest-clone/disk")):
+        image.take("whole")
+        for size in (MIB + 700, 12 * MIB):
+            image.resize(size)
+            image.scribble()
+            image.take(f"size{size}")
+        for name in (f"size{MIB + 700}", "whole", f"size{12 * MIB}", "whole"):
+            image.roll_back(name)
+            same(image.at(1), image.bytes)
+        image.check(2)
+    by_nfs(cluster, a)
+    os.rename(b.at(), b.at() + "2")
+    refused(cluster, "distcloud clone", "rollback", b.at(), "good", "--yes")
+    at_the_limit(cluster)
+
+
+# --- schedules ---
+
+def warns(cluster, code, culprit):
+    """In status, and in the metric that the alert DistcloudWarning watches."""
+    wait_for(f"status to say {code}", lambda: (code, culprit) in [(c["code"], c["culprit"]) for c in cluster.status()["checks"]], 60, 0.2)
+    wait_for(f"the metric of {code}", lambda: f'distcloud_problem{{code="{code}",severity="warning",culprit="{culprit}"' in
+             metrics(cluster), 60, 0.2)
+
+
+def is_quiet(cluster):
+    wait_for("no warning of a schedule", lambda: not any(c["code"].startswith("schedule-") for c in cluster.status()["checks"]), 60, 0.2)
+
+
+def earlier_turn(cluster, disk, day):
+    """A turn, whose snapshot then gets the name of that day."""
+    disk.scribble(2)
+    vm, name = os.path.dirname(disk.at()), f"daily-2020-01-{day:02}"
+    (turn,) = snapshot(cluster, "run", vm)
+    os.rename(f"{vm}/.snapshots/{turn['taken']}", f"{vm}/.snapshots/{name}")
+    disk.note(name)
+    for gone in turn["deleted"]:
+        del disk.taken[gone]
+    return name
+
+
+def timer(cluster, vm, *words, **kw):
+    """What the command asks of systemd, which is not in this test's namespace."""
+    log = f"{cluster.root}/systemctl.log"
+    with open(f"{cluster.root}/systemctl", "w") as f:
+        f.write(f'#!/bin/sh\nprintf "%s\\n" "$*" >{shlex.quote(log)}\n')
+    os.chmod(f.name, 0o755)
+    command(cluster, "snapshot", *words, vm, env={"PATH": cluster.root}, **kw)
+    return read(log).decode().split()
+
+
+def schedules(cluster):
+    disk = Image(cluster, "/my vm-1/disk", MIB)
+    vm = os.path.dirname(disk.at())
+    run(["mount", "-t", "tmpfs", "none", "/run"])
+    refused(cluster, "cron", "schedule", vm, "--every", "day", "--keep", 2, well=1)
+    os.makedirs("/run/systemd/system")
+    *asked, unit = timer(cluster, vm, "schedule", "--every", "day", "--keep", 2)
+    expect(f"the timer is started: {asked}", asked[-2:] == ["enable", "--now"])
+    if shutil.which("systemd-escape"):
+        expect(f"{unit} names the path", unit == run(["systemd-escape", "--path", "--template=distcloud-snapshot@.timer", vm]).strip())
+    refused(cluster, "has a schedule", "schedule", disk.at(), "--every", "day", "--keep", 1)
+    disk.take("manual")
+    base = earlier_turn(cluster, disk, 1)
+    export(cluster, disk, base, None, cluster.root)
+    days = [earlier_turn(cluster, disk, day) for day in (2, 3, 4)]
+    expect("the newest, the manual one and the export's base are left", names(cluster, vm) == [base, *days[1:], "manual"])
+    export(cluster, disk, days[1], base, cluster.root)
+    days += [earlier_turn(cluster, disk, day) for day in (5, 6)]
+    expect("only the last export's base is kept", names(cluster, vm) == [days[1], *days[3:], "manual"])
+    disk.check(1)
+    is_quiet(cluster)
+
+    os.rename(disk.at(), disk.at() + ".rollback")
+    refused(cluster, "amid a rollback", "run", vm)
+    warns(cluster, "schedule-failed", "/my vm-1")
+    expect("a failed turn deletes nothing", names(cluster, vm) == sorted(disk.taken))
+    os.rename(disk.at() + ".rollback", disk.at())
+    service = read(f"{lab_paths.SOURCE}/cli/distcloud-snapshot@.service.in").decode()
+    command(cluster, *[vm if word == "%f" else word for word in re.search(r"(?m)^ExecStart=\S+ (.*)$", service)[1].split()])
+    is_quiet(cluster)
+
+    attribute = "user.distcloud.schedule.day"
+    inode, keep, last, rest = os.getxattr(vm, attribute).split(b" ", 3)
+    os.setxattr(vm, attribute, b" ".join([inode, keep, b"%d" % (int(last) - 25 * 3600), rest]))     # as if no timer had run since
+    warns(cluster, "schedule-stopped", "/my vm-1")
+    expect("the timer is stopped", timer(cluster, vm, "unschedule")[-3:] == ["disable", "--now", unit])
+    is_quiet(cluster)
+    refused(cluster, "has no schedule", "run", vm, well=1)
+
+    turns = [snapshot(cluster, "create", disk.at(site), "--every", "hour", "--keep", 24)[0] for site in (0, 1)]
+    expect("two hosts take one snapshot in an hour", turns[0]["taken"] and
+           (not turns[1]["taken"] or turns[0]["time_ms"] // 3600_000 != turns[1]["time_ms"] // 3600_000))
+    os.unlink(disk.at())
+    shutil.rmtree(f"{vm}/.snapshots")
+    refused(cluster, "No such file", "run", disk.at())
+    warns(cluster, "schedule-failed", disk.path)
+    os.rmdir(vm)
+    is_quiet(cluster)
+
+
+# --- space ---
+
+def fill(path, off=0):
+    """Writes new data until that is refused. How far it came."""
+    fd = os.open(path, os.O_WRONLY | os.O_CREAT)
+    try:
+        while True:
+            off += os.pwrite(fd, b"\xff" * MIB, off)
+    except OSError as e:
+        expect(f"it ends with ENOSPC, not {e}", e.errno == errno.ENOSPC)
+        os.fsync(fd)
+        return off
+    finally:
+        os.close(fd)
+
+
+def free(path):
+    found = os.statvfs(path)
+    return found.f_bavail * found.f_frsize
+
+
+def quota(cluster):
+    cluster.distcloud("project", "create", "geo", "--quota", "200M")
+    disk, vm = Image(cluster, "/geo/vm/disk", 40 * MIB), mount(cluster) + "/geo/vm"
+    disk.take("old")
+    disk.write(0, 30 * MIB)
+    disk.take("new")
+    wait_for("snapshots to count against the quota", lambda: 128 * MIB <= free(vm) <= 130 * MIB, 60, 0.2)
+    cluster.distcloud("project", "set", "geo", "--quota", "75M")
+    wait_for("the new quota", lambda: free(vm) <= 5 * MIB, 60, 0.2)
+    refused(cluster, "less than 10 %", "create", vm, "--every", "hour", "--keep", 1, well=1)
+    warns(cluster, "schedule-skipped", "/geo/vm")
+    refused(cluster, "needs 30.0 MiB", "rollback", vm, "old", "--yes")
+    expect("neither has left anything", sorted(os.listdir(f"{vm}/.snapshots")) == ["new", "old"])
+    disk.check(1)
+    disk.delete("new")
+    disk.roll_back("old")       # no snapshot sees the pages that it replaces
+    disk.take("again")
+    expect("overwrites that retain pages stop at the quota", fill(disk.at()) < 40 * MIB)
+    for name in ("old", "again"):
+        same(disk.of(name), disk.taken[name])
+        disk.delete(name)
+    wait_for("the quota to be free again", lambda: free(vm) >= 30 * MIB, 120, 0.2)
+    command(cluster, "snapshot", "run", vm)
+    is_quiet(cluster)
+    shutil.rmtree(vm)
+
+
+def space(cluster):
+    quota(cluster)
+    disk = Image(cluster, "/full/disk", 48 * MIB)
+    disk.take("old")
+    disk.write(0, 48 * MIB)
+    disk.take("new")
+    fill(mount(cluster) + "/filler")
+    before = wait_for("df to show it", lambda: [n] if (n := free(disk.at())) < 24 * MIB else None, 120, 0.2)[0]
+    disk.check(1)
+    disk.delete("old")
+    wait_for("the space to be back", lambda: free(disk.at()) >= before + 24 * MIB, 180, 0.2)
+    disk.write(0, 4 * MIB)
+    disk.check(2)
+    os.unlink(mount(cluster) + "/filler")
+
+
+# --- faults ---
+
+def faults(cluster):
+    disk = Image(cluster, "/faults/disk", 14 * MIB, 11 * MIB)
+    for name in "abc":
+        disk.take(name)
+        disk.scribble()
+    disk.resize(6 * MIB)
+    template = Image(cluster, "/faults/template", 9 * MIB)
+    images = [disk, disk.clone("b", "/faults/clone"), template.clone(None, "/faults/heir")]
+    os.unlink(template.at())
+    for image in images[1:]:
+        image.scribble()
+        image.take("own")
+        image.scribble()
+    cluster.wait_healthy()
+    for core in cluster.of("core", cluster.sites[1]):
+        core.stop()
+        shutil.rmtree(core.directory)
+        os.makedirs(core.directory)
+        core.format()
+        core.start()
+        wait_for(f"{core} to be up", lambda: state(cluster, core) == "up", 120, 0.2)
+        cluster.wait_healthy()
+    drained = cluster.of("core", cluster.sites[2])[0]
+    cluster.distcloud("server", "drain", str(drained.id))
+    wait_for("the drain to end", lambda: state(cluster, drained) == "drained", 180, 0.2)
+    cluster.wait_healthy()
+    drained.kill()
+    step("one site has only new disks, and another has drained one")
+
+    commits.make_files(mount(cluster) + "/local")
+    group = homes.Group(cluster, "/local", 10)
+    committer, bounds = commits.Committer(cluster.of("access")[0], "/local"), {}
+    for name in ("x", "y"):
+        committer.goes_on()
+        committer.goes_on()
+        group.wait_logs(cluster.sites[0], count=commits.FILES)
+        before = max(committer.confirmed.copy())
+        command(cluster, "snapshot", "create", mount(cluster) + "/local", name)
+        bounds[name] = before, max(committer.confirmed.copy()) + 1
+    committer.goes_on()
+    group.wait_logs(cluster.sites[0])
+    homes.kill(cluster.of(site=cluster.sites[0]))
+    committer.end()
+    group.take_over()
+    for site in (1, 2):
+        for name, (least, most) in bounds.items():
+            last = commits.last_left(f"{mount(cluster, site)}/local/.snapshots/{name}")
+            expect(f"after a takeover, commit {last} is between {least} and {most}", least <= last <= most)
+        for image in images:
+            image.check(site)
+
+
+PARTS = {part.__name__: part for part in (daily, errors, exports, rollbacks, schedules, space, faults)}
+WANTED = sys.argv[3:] or ["daily"]
+
+
+def test(cluster):
+    serve_http(cluster)
+    cluster.of("access")[1].options = dict(commits.EXPORT)
+    cluster.start()
+    cluster.wait_healthy()
+    for name in WANTED:
+        began = time.monotonic()
+        PARTS[name](cluster)
+        step(f"{name}: {time.monotonic() - began:.0f} s")
+
+
+if __name__ == "__main__":
+    if set(WANTED) - PARTS.keys():
+        raise Failure(f"the parts are {', '.join(PARTS)}")
+    OPTIONS = {"hint": {"recover_after": "1s"}, "core": {"capacity": "256MiB", "journal": "8MiB"}}
+    sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], cores=2 if "faults" in WANTED else 1, options=OPTIONS)))
