@@ -8,6 +8,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#define ASK_EVERY (250 * NSEC_MSEC)
+#define ASKS_MAX 20
+
 static void say_replicas(const json_t *file)
 {
 	json_t *r, *id;
@@ -135,12 +138,47 @@ static enum ctl_exit verdict(const json_t *file, bool accept)
 	return accept ? CTL_OK : CTL_DEGRADED;
 }
 
+static void say_dependents(const json_t *file)
+{
+	const json_t *all = json_object_get(file, "dependents"), *paths = json_object_get(all, "paths");
+	json_t *path;
+	size_t i;
+
+	if (all && !*ctl_text(file, "refused"))
+		printf("- snapshots and clones that read from it: %" PRIu64 ". With the loss, those that may "
+		       "lack data become damaged, and each then needs its own --accept-loss\n",
+		       ctl_number(all, "total"));
+	json_array_foreach(paths, i, path)
+		printf("- %s reads from it, and is damaged\n", json_string_value(path));
+	if (ctl_number(all, "damaged") > i)
+		printf("- so are %" PRIu64 " more\n", ctl_number(all, "damaged") - i);
+}
+
+/* The leader answers before its entry has marked them. */
+static void add_damaged_dependents(struct ctl *c, json_t *args, json_t *file)
+{
+	bool marked = !json_object_get(file, "dependents") || *ctl_text(file, "refused");
+
+	json_object_set_new(args, "accept_loss", json_false());
+	for (unsigned asks = 0; !marked && asks < ASKS_MAX; asks++) {
+		json_t *now = NULL;
+
+		ask_pause(c->ask, ASK_EVERY);
+		marked = ctl_ask_leader(c, "recover", args, &now) < 0 ||
+		         json_object_get(now, "accepted_in_epoch");
+		if (json_object_get(now, "dependents"))
+			json_object_set(file, "dependents", json_object_get(now, "dependents"));
+		json_decref(now);
+	}
+}
+
 static void say(const json_t *file, bool accept)
 {
 	const char *refused = ctl_text(file, "refused");
 
 	printf("%s, inode %" PRIu64 ":\n", ctl_text(file, "path"), ctl_number(file, "ino"));
 	say_replicas(file);
+	say_dependents(file);
 	if (waiting_log(file))
 		say_log(file);
 	if (json_object_get(file, "lost_page_at"))
@@ -148,6 +186,12 @@ static void say(const json_t *file, bool accept)
 		       ctl_number(file, "lost_page_at"));
 	if (*refused) {
 		printf("- %s\n", refused);
+		return;
+	}
+	if (json_is_true(json_object_get(file, "damaged")) &&
+	    json_is_true(json_object_get(file, "has_origin"))) {
+		printf("- data of it or of its origin was lost: %s, with older data, zeros or EIO\n",
+		       accept ? "it can be read again" : "with --accept-loss it can be read again");
 		return;
 	}
 	if (json_is_true(json_object_get(file, "damaged"))) {
@@ -177,6 +221,8 @@ static enum ctl_exit ctl_file_recover(struct ctl *c, const char *given)
 	rc = ctl_ask_leader(c, "recover", args, &file);
 	if (rc == -EREMOTEIO)
 		fprintf(stderr, "distcloud: %s: %s\n", ctl_shown(given), ctl_text(file, "error"));
+	if (rc == 0 && accept)
+		add_damaged_dependents(c, args, file);
 	if (rc == 0)
 		add_lost_pages(c, file);
 	if (rc == 0 && !c->json)

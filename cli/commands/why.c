@@ -203,8 +203,9 @@ static void say_damaged(const json_t *why, struct verdict *v)
 	if (!json_is_true(json_object_get(why, "damaged")))
 		return;
 	v->wrong++;
-	tell(v, "- it has gaps since the catalog was restored, so reading it gives EIO: delete it, or have an "
-	        "administrator turn the gaps into holes with distcloud file recover --accept-loss PATH\n");
+	tell(v, "- it has gaps since the catalog was restored or its origin lost data, so reading it gives "
+	        "EIO: delete it, or have an administrator turn the gaps into holes with "
+	        "distcloud file recover --accept-loss PATH\n");
 }
 
 static void say_durability(const json_t *why, struct verdict *v)

@@ -20,8 +20,8 @@ const char *call_why(int rc)
 	case REFUSED_EXISTS: return "that name exists; choose another, or delete what has it";
 	case REFUSED_SNAPSHOT: return "it is a snapshot itself, and never changes";
 	case REFUSED_LIMIT:
-		return "a file has at most 256 snapshots, and at most 1024 moments of it are kept for "
-		       "snapshots and clones; delete some";
+		return "a file has at most 256 snapshots, and at most 512 of its states are kept for "
+		       "clones; delete some";
 	case REFUSED_DEPTH: return "clones are at most four deep; copy it with cp instead";
 	case REFUSED_QUOTA:
 		return "its project has no file left in its quota, or no core server; see distcloud status";

@@ -48,7 +48,9 @@ struct facts {
 	uint64_t ino, size;
 	struct ioctl_point point; /* these two of a snapshot */
 	uint64_t taken_ms;
-	uint64_t snapshots, retained; /* of the file, or of a snapshot's origin; the second in bytes */
+	/* Of the file, or of a snapshot's origin: */
+	uint64_t snapshots; /* also those that are deleted, but not gone yet */
+	uint64_t retained;  /* bytes */
 	bool snapshot, damaged;
 };
 

@@ -21,7 +21,6 @@ struct disk {
 	bool is_hidden;
 	int snapshot, live; /* the second is read-only until the disk is hidden */
 	struct ranges plan;
-	uint64_t pins;      /* how many snapshots it had before our own */
 };
 
 struct rollback {
@@ -29,6 +28,8 @@ struct rollback {
 	const struct taken *taken;
 	struct disk *disk;
 	int all; /* .snapshots */
+	struct taken *listed; /* all snapshots of the place, if space is short */
+	unsigned n_listed;
 	bool begun; /* a disk has changed */
 };
 
@@ -206,7 +207,7 @@ static bool open_to_write(const struct rollback *r, struct disk *d)
 
 /* --- what has to be written --- */
 
-/* A snapshot of the disk as it is, without a name; or an error. The last one may not be gone yet. */
+/* A snapshot of the disk as it is, without a name; or an error. */
 static int snapshot_now(const struct rollback *r, const struct disk *d)
 {
 	struct ioctl_snapshot request = {.flags = SNAPSHOT_SPARE, .files = 1};
@@ -219,9 +220,7 @@ static int snapshot_now(const struct rollback *r, const struct disk *d)
 	(void)unlinkat(r->all, name, 0); /* of an interrupted run */
 	do
 		rc = call_snapshot(r->all, &request);
-	while ((rc == REFUSAL(REFUSED_LIMIT) || rc == REFUSAL(REFUSED_SLOW) ||
-	        rc == REFUSAL(REFUSED_UNCLEAN)) &&
-	       waits_until(end));
+	while ((rc == REFUSAL(REFUSED_SLOW) || rc == REFUSAL(REFUSED_UNCLEAN)) && waits_until(end));
 	if (rc < 0)
 		return rc;
 	fd = openat(r->all, name, O_RDONLY | OPEN_FILE);
@@ -267,36 +266,50 @@ static int plan_disk(struct disk *d, int now, const struct facts *facts)
 	return rc;
 }
 
-/* The planned data that replaces pages which no snapshot sees, and so takes no further space. */
-static uint64_t overwritten(const struct rollback *r, const struct disk *d, int now, const struct facts *facts)
+/* Returns how many snapshots the disk has beside it. */
+static unsigned find_newest(struct rollback *r, const struct disk *d, struct facts *newest)
 {
-	struct facts newest = d->member->facts;
-	struct ranges unseen = {0};
-	struct taken *all;
-	uint64_t bytes = 0;
-	unsigned n;
-	const bool listed = taken_all(r->place, &all, &n);
+	unsigned n = 0;
 
-	for (; n > 0; taken_free(&all[--n]))
-		for (const struct member *m = all[n - 1].file; m < all[n - 1].file + all[n - 1].n; m++)
-			if (m->facts.point.origin == newest.point.origin &&
-			    m->facts.point.epoch > newest.point.epoch)
-				newest = m->facts;
-	if (listed && call_diff(now, facts, &newest, &unseen) == 0)
+	*newest = d->member->facts;
+	if (!r->listed)
+		(void)taken_all(r->place, &r->listed, &r->n_listed);
+	for (const struct taken *t = r->listed; t < r->listed + r->n_listed; t++)
+		for (const struct member *m = t->file; m < t->file + t->n; m++) {
+			if (m->facts.point.origin != newest->point.origin)
+				continue;
+			n++;
+			if (m->facts.point.epoch > newest->point.epoch)
+				*newest = m->facts;
+		}
+	return n;
+}
+
+/* The planned data that replaces pages which no snapshot sees, and so takes no further space. */
+static uint64_t overwritten(struct rollback *r, const struct disk *d, int now, const struct facts *facts)
+{
+	struct ranges unseen = {0};
+	struct facts newest;
+	uint64_t bytes = 0;
+
+	if (find_newest(r, d, &newest) > 0 && call_diff(now, facts, &newest, &unseen) == 0)
 		bytes = ranges_common_data(&d->plan, &unseen);
 	mem_free(unseen.at);
-	mem_free(all);
 	return bytes;
 }
 
 /* Until then a write would keep the old page for our own snapshot. */
-static void wait_unpinned(const struct disk *d)
+static void wait_unpinned(struct rollback *r)
 {
 	const nsec_t end = clock_boottime() + UNPINNED_WITHIN;
-	struct facts facts;
 
-	while (call_facts(d->live, &facts) == 0 && facts.snapshots > d->pins && waits_until(end))
-		continue;
+	FOR_EACH_DISK(r, d) {
+		struct facts facts;
+		const unsigned named = find_newest(r, d, &facts);
+
+		while (call_facts(d->live, &facts) == 0 && facts.snapshots > named && waits_until(end))
+			continue;
+	}
 }
 
 static bool plan(struct rollback *r)
@@ -309,13 +322,14 @@ static bool plan(struct rollback *r)
 		const int now = snapshot_now(r, d);
 		struct facts facts = {0};
 		int rc = now < 0 ? now : call_facts(now, &facts);
+		uint64_t bytes;
 
 		if (rc == 0)
 			rc = plan_disk(d, now, &facts);
-		d->pins = facts.snapshots - 1;
-		most += ranges_bytes(&d->plan, true);
-		needed += ranges_bytes(&d->plan, true);
-		if (rc == 0 && most > available / r->taken->n)
+		bytes = ranges_bytes(&d->plan, true);
+		most += bytes;
+		needed += bytes;
+		if (rc == 0 && bytes > available / r->taken->n)
 			needed -= overwritten(r, d, now, &facts);
 		shut(now);
 		if (rc < 0)
@@ -326,8 +340,7 @@ static bool plan(struct rollback *r)
 		            "raise the quota. A clone of the snapshot needs no space",
 		            shown(r->place->given, NULL), ctl_size_text(needed), ctl_size_text(available));
 	if (most > available / 2)
-		FOR_EACH_DISK(r, d)
-			wait_unpinned(d);
+		wait_unpinned(r);
 	return true;
 }
 
@@ -415,6 +428,9 @@ static enum ctl_exit ask_and_roll_back(const struct ctl *c, const struct place *
 		mem_free(d->plan.at);
 		mem_free(d->hidden);
 	}
+	while (r.n_listed > 0)
+		taken_free(&r.listed[--r.n_listed]);
+	mem_free(r.listed);
 	shut(r.all);
 	mem_free(r.disk);
 	return code;

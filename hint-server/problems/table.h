@@ -297,6 +297,10 @@
 	  "{name}{more} may have lost commits in a takeover from {other} {n} min ago", \
 	  "see distcloud durability show, and tell those who rely on that data") \
 	/* --- snapshots --- */ \
+	X(SNAPSHOTS_DAMAGED, "snapshots-damaged", ERROR, PLACEMENT, \
+	  "{name}{more} cannot be read, and may lack data: a loss of its origin was accepted", \
+	  "delete such snapshots and clones, or take each as it is with distcloud file recover " \
+	  "--accept-loss PATH") \
 	X(SCHEDULE_FAILED, "schedule-failed", WARNING, NOTHING, \
 	  "the schedule of {name}{more} has failed: {detail}", \
 	  "fix the cause, and run distcloud snapshot run PATH or wait for the timer") \

@@ -55,7 +55,7 @@ static enum snapshot_refusal judge_limits(struct catalog *c, const struct msg_op
 		return REFUSED_NOT;
 	if (pins_count(c, source->ino) + twice >= (is_clones(op) ? PINS_OF_CLONES : PINS_MAX - 1 + spare))
 		return REFUSED_LIMIT;
-	if (!is_clones(op) && snapshots_count(c, source->ino) + twice >= SNAPSHOTS_MAX + spare)
+	if (!is_clones(op) && snapshots_count(c, source->ino, false) + twice >= SNAPSHOTS_MAX + spare)
 		return REFUSED_LIMIT;
 	return REFUSED_NOT;
 }

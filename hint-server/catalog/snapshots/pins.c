@@ -81,7 +81,7 @@ bool catalog_user_next(struct catalog *c, uint64_t origin, uint64_t after, uint6
 	return db_next2(c, 'U', origin, after, ino);
 }
 
-unsigned snapshots_count(struct catalog *c, uint64_t origin)
+unsigned snapshots_count(struct catalog *c, uint64_t origin, bool also_deleted)
 {
 	unsigned n = 0;
 	struct kv_span v;
@@ -91,7 +91,7 @@ unsigned snapshots_count(struct catalog *c, uint64_t origin)
 		const struct key k = key2('U', origin, ino);
 
 		if (db_get(c, &k, &v) && v.len == 1 && *(const uint8_t *)v.p && inode_load(c, ino, &i))
-			n += i.nlink > 0;
+			n += i.nlink > 0 || also_deleted;
 	}
 	return n;
 }

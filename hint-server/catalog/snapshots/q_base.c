@@ -71,7 +71,7 @@ enum status q_base(struct catalog *c, const struct msg *q, struct catalog_reply 
 		memcpy(out + r->base.len, places, len);
 	mem_free(places);
 	if (!q->q_base.placed && (!(i.sharing & SHARING_SNAPSHOT) || inode_load(c, b.layer[0].origin, &i))) {
-		r->snapshots = snapshots_count(c, i.ino);
+		r->snapshots = snapshots_count(c, i.ino, true);
 		r->retained = i.retained;
 	}
 	return found ? STATUS_OK : STATUS_STALE;

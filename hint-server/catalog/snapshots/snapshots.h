@@ -17,7 +17,7 @@ bool inode_pinned(struct catalog *c, const struct inode *i);
 bool inode_in_use(struct catalog *c, const struct inode *i); /* as in struct catalog_inode */
 bool pin_find(struct catalog *c, uint64_t origin, uint64_t after, struct pin *out); /* the next above `after` */
 unsigned pins_count(struct catalog *c, uint64_t origin);
-unsigned snapshots_count(struct catalog *c, uint64_t origin); /* that have a name */
+unsigned snapshots_count(struct catalog *c, uint64_t origin, bool also_deleted); /* which still pin */
 void pins_follow(struct catalog *c, struct inode *i, bool exists); /* index 'w', for inode_store() */
 void pins_due(struct catalog *c, struct inode *i); /* if it has any: some core server may lack their list */
 void pins_keep(struct catalog *c, struct inode *i); /* an orphan that nobody has open stays for its pins */

@@ -1,5 +1,6 @@
 /* What `distcloud file show` prints of one file, as JSON. Complete only on the leader. */
 #include "common/server/admin.h"
+#include "common/wire/snapshot.h"
 #include "hint-server/catalog/path.h"
 #include "hint-server/quorum/admin/private.h"
 
@@ -20,6 +21,8 @@ static void add_state(json_t *root, const struct catalog_inode *i)
 		{i->fields.state & INODE_ORPHAN, "orphan"},
 		{i->unclean, "unclean"},
 		{i->recovering, "recovering"},
+		{i->fields.sharing & SHARING_SNAPSHOT, "snapshot"},
+		{i->fields.sharing & SHARING_CLONE, "clone"},
 	};
 
 	for (size_t k = 0; k < ARRAY_LEN(states); k++)

@@ -1,4 +1,4 @@
-/* Snapshots in the status: the space that they hold, and the schedules that take none. */
+/* Snapshots in the status: the space that they hold, those that are damaged, and schedules that take none. */
 #include "common/server/admin.h"
 #include "hint-server/catalog/schedules.h"
 #include "hint-server/quorum/admin/health.h"
@@ -59,6 +59,23 @@ static void judge(json_t *status, const struct tally *t, enum schedule_state sta
 		                                            .n = (t->now_s - MIN(t->now_s, s->turn_s)) / 3600});
 }
 
+/* After a restore, restored_judge() counts them with the other damaged files. */
+static void judge_damaged(struct hint *h, json_t *status, project_t project)
+{
+	uint64_t ino = project ? project_root(project) : 0, first = 0;
+	char path[HEALTH_PATH_BYTES];
+	unsigned n = 0;
+
+	if (catalog_restored(h->catalog).server)
+		return;
+	while (n < FILES_COUNTED_MAX && catalog_damaged_next(h->catalog, ino, &ino) &&
+	       project_sees(project, ino))
+		first = n++ ? first : ino;
+	if (n > 0)
+		PROBLEM_ADD(status, SNAPSHOTS_DAMAGED, .ino = first, .name = health_path(h, first, path),
+		            .more = n - 1);
+}
+
 /* With all copies, on the core servers that report. */
 static uint64_t retained(struct hint *h)
 {
@@ -79,6 +96,7 @@ void health_judge_snapshots(struct hint *h, json_t *status, project_t project)
 
 	if (catalog_level(h->catalog) < LEVEL_SNAPSHOTS)
 		return;
+	judge_damaged(h, status, project);
 	t.named = json_array();
 	catalog_schedules(h->catalog, project, FILES_COUNTED_MAX, count, &t);
 	judge(status, &t, SCHEDULE_FAILED, PROBLEM_SCHEDULE_FAILED);

@@ -1,9 +1,12 @@
 /* A file that lost too many replicas (distcloud file recover): what is left of it, what may be
  * missing, and the operator's consent to that (catalog/leases/op_accept_loss.c). */
 #include "common/server/admin.h"
+#include "common/wire/snapshot.h"
+#include "hint-server/quorum/admin/health.h"
 #include "hint-server/quorum/admin/private.h"
 
 #define RANGES_SHOWN_MAX 64
+#define DEPENDENTS_NAMED_MAX 64
 
 enum left {
 	LEFT_WHOLE, /* all its servers can be reached, with their disks */
@@ -232,6 +235,24 @@ static const char *refusal_with_log(struct hint *h, uint64_t ino, const char *wh
 	       "less";
 }
 
+/* The snapshots and clones that read from it. */
+static void add_dependents(struct hint *h, json_t *o, uint64_t origin)
+{
+	json_t *named = json_array();
+	char path[HEALTH_PATH_BYTES];
+	unsigned all = 0, damaged = 0;
+	struct catalog_inode i;
+	uint64_t ino = 0;
+
+	for (; all < FILES_COUNTED_MAX && catalog_user_next(h->catalog, origin, ino, &ino); all++)
+		if (catalog_inode(h->catalog, ino, &i) && i.damaged && damaged++ < DEPENDENTS_NAMED_MAX)
+			(void)json_array_append_new(named, admin_path(health_path(h, ino, path)));
+	if (all > 0)
+		(void)json_object_set_new(o, "dependents", json_pack("{s:i, s:i, s:O}", "total", (int)all,
+		                                                     "damaged", (int)damaged, "paths", named));
+	json_decref(named);
+}
+
 json_t *hint_recover_json(struct hint *h, uint64_t ino, bool accept, const char **why)
 {
 	struct msg op = {.type = MSG_TYPE_op_accept};
@@ -253,7 +274,12 @@ json_t *hint_recover_json(struct hint *h, uint64_t ino, bool accept, const char 
 	admin_put_bool(o, "unclean", i.unclean || i.recovering || holder_gone(h, &i));
 	if (catalog_accepted(h->catalog, ino, &epoch))
 		admin_put(o, "accepted_in_epoch", epoch);
-	*why = refusal_with_log(h, ino, report(h, o, &i));
+	if (i.fields.sharing & SHARING_SNAPSHOT)
+		*why = "it is a snapshot, whose data is in the replicas of its origin: ask about that file";
+	else
+		*why = refusal_with_log(h, ino, report(h, o, &i));
+	admin_put_bool(o, "has_origin", i.fields.sharing & (SHARING_SNAPSHOT | SHARING_CLONE));
+	add_dependents(h, o, ino);
 	durability_add_file(h, o, ino);
 	admin_put_bool(o, "damaged", i.damaged);
 	if (i.damaged)
