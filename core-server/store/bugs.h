@@ -1,4 +1,4 @@
-/* Planted bugs of the block store. Each breaks one rule of trap A13, or P7, and a test must find it. */
+/* Planted bugs of the block store. Each breaks one rule of trap A13, P7 or P13, and a test must find it. */
 #pragma once
 
 #include "common/base/planted.h"
@@ -16,4 +16,15 @@ enum store_bug {
 	STORE_BUG_READ_BLIND,      /* P7: what the disk gives is sent with the sum it should have */
 	STORE_BUG_SCRUB_RESTLESS,  /* a scrub does not rest while others use the disk */
 	STORE_BUG_SCRUB_STARVES,   /* a scrub rests until the disk could be idle */
+	STORE_BUG_PLACE_SHARED,    /* S1: a small write keeps the place of the page that it retains */
+	STORE_BUG_NOT_RELOGGED,    /* S1: a page that is only in the journal is retained by its place */
+	STORE_BUG_FREES_RETAINED,  /* S2: every place that leaves a page table is freed */
+	STORE_BUG_REPLAY_DECIDES,  /* S2: replay retains what the index has, whatever the record says */
+	STORE_BUG_RETAINS_FREELY,  /* S3: an overwrite that retains a page reserves none */
+	STORE_BUG_PRUNE_RESERVES,  /* S3: pruning needs space */
+	STORE_BUG_NO_HORIZON,      /* S4: a late list of pins prunes the pages of newer snapshots */
+	STORE_BUG_STEP_MENDS,      /* S6: the first step of a copy ends a block's damage */
+	STORE_BUG_CLONE_FILLS,     /* S20: the rest of an inherited page is filled with zeros */
+	STORE_BUG_UNSTAMPED_TAKEN, /* S23: a stamped block takes a change without stamps */
+	STORE_BUG_FORMAT_STAYS,    /* stamped records are written into a store that 0.2.0 would open */
 };

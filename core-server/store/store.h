@@ -10,7 +10,8 @@
  *   ones go to newly allocated space at once and their record commits them;
  * - index.c, format.c: block records (places, page checksums, version, closed) and file records in
  *   the kv, moved there by checkpoint.c;
- * - space.c: allocator, grants, reserve.
+ * - space.c: allocator, grants, reserve;
+ * - retain.c, retained.c: replaced pages that snapshots still see (docs/internals/snapshots.md).
  *
  * Writes of one block are applied in the order submitted; a write's done() is called when it and
  * everything submitted before it for that block and file is durable. Changes of different files overtake
@@ -23,6 +24,7 @@
 #include "common/base/types.h"
 #include "common/disk/disk.h"
 #include "common/kv/kv.h"
+#include "common/wire/snapshot.h"
 #include "common/wire/stale.h"
 
 struct store;
@@ -92,6 +94,19 @@ struct store_block {
 	uint8_t shift;             /* of the block's size; 0: it has never had a page */
 	bool damaged;              /* lost here: VERSION_NONE, counts for nothing, reads ERR_CORRUPT,
 	                              until an INSTALL of the whole block, a DROP or a DELETE */
+	bool partial;              /* with `damaged`: steps of a copy have brought it to `version`, and it stays
+	                              damaged until the last INSTALL, which need not be whole */
+	bool stamped, clone;       /* a change has said so */
+	uint32_t retained;         /* pages that are no holes and that only snapshots see */
+};
+
+#define STAMP_ABSENT UINT64_MAX
+
+/* The snapshots of a file, as the holder of `epoch` knew them. */
+struct store_pins {
+	uint64_t epoch;            /* 0: nobody has told any */
+	bool clone;
+	struct span list;          /* as pins_valid() wants it */
 };
 
 /* Every replica of the file has all writes up to `version`, as the holder said of the placement `map`. */
@@ -109,6 +124,7 @@ bool store_get_file(struct store *s, file_id_t file, struct store_file *out);
 bool store_get_block(struct store *s, file_id_t file, uint64_t block, struct store_block *out);
 /* The `closed` that counts for a block: its file's also does, unless the block is an exception. */
 uint64_t store_closed_of(const struct store_file *rec, uint64_t block, const struct store_block *b);
+bool store_is_exception(const struct store_file *rec, uint64_t block);
 uint8_t store_block_shift(struct store *s, file_id_t file, uint64_t block); /* 0: not known */
 /* First block record of the file at or after `from` (ATTR comes last); false at the end. */
 bool store_next_block(struct store *s, file_id_t file, uint64_t from, uint64_t *block,
@@ -122,6 +138,26 @@ void store_walk_blocks(struct store *s, file_id_t file, uint64_t first, uint64_t
 bool store_has_deleted(struct store *s, file_id_t file);
 /* First file with a record above `after`; 0 at the end. */
 file_id_t store_next_file(struct store *s, file_id_t after);
+/* The list points into the store, until its next call. */
+struct store_pins store_get_pins(struct store *s, file_id_t file);
+/* True if a STORE_PRUNE of the block would find something to remove. */
+bool store_prunable(struct store *s, file_id_t file, uint64_t block);
+/* Finds the next such block: 0; -EAGAIN: it has looked for long enough; -ENOENT: the end. */
+struct store_prune_walk { /* all zero at first; mem_free() cached */
+	bool begun;
+	uint64_t *cached;
+	size_t n;
+	uint64_t next;
+};
+MUST_CHECK int store_next_prunable(struct store *s, file_id_t file, struct store_prune_walk *walk,
+                                   uint64_t *block);
+/* Of each page of the block as the epoch sees it: its stamp, STAMP_ABSENT if that page is not here, and a bit
+ * if it is no hole. False: the block is damaged. */
+bool store_get_stamps(struct store *s, file_id_t file, uint64_t block, uint64_t epoch, uint64_t *stamps,
+                      uint8_t *present);
+/* The lowest epoch above `after` up to which the block retains a page; 0: none. */
+uint64_t store_next_keep(struct store *s, file_id_t file, uint64_t block, uint64_t after);
+uint64_t store_retained_pages(const struct store *s); /* of all files */
 
 /* --- changes: each is one atomic, durable journal transaction --- */
 enum store_op {
@@ -132,6 +168,12 @@ enum store_op {
 	STORE_FILE,    /* replaces the file record */
 	STORE_DELETE,  /* forgets the file and all its blocks */
 	STORE_DROP,    /* forgets one block, with its version */
+	STORE_PINS,    /* replaces the file's pins; also raises its seal */
+	STORE_RETAIN,  /* no request: the part of a WRITE or INSTALL that retains what it replaces */
+	STORE_MEND,    /* writes the pages in `set` anew where the epoch `keep` sees them with these sums;
+	                  -ESTALE if it sees none so. Nothing else changes */
+	STORE_PRUNE,   /* removes retained pages of a block that none of the file's pins sees and whose `keep`
+	                  is below the pins' epoch; perhaps not all. It needs no space */
 };
 
 /* As the `block` of a DELETE: the store keeps one bit that says so. Only from LEVEL_DELETIONS on. */
@@ -156,6 +198,14 @@ struct store_req {
 	uint64_t map;           /* WRITE, INSTALL: recorded when the file is new here */
 	uint64_t all;           /* WRITE, if not 0: all replicas have what is older, see store_all */
 	const struct store_file *record; /* FILE. Copied. */
+	const struct store_pins *pins;   /* PINS. Copied. */
+	bool stamped;           /* WRITE, INSTALL: pages get stamps. A stamped block takes no others: -EINVAL */
+	bool clone;             /* ... and a hole with stamp 0 can be zeroed. Other holes stay as they are */
+	uint32_t inherited;     /* WRITE: no page with stamp 0 below this byte takes data in part: -EINVAL */
+	bool step;              /* stamped INSTALL: not a copy's last; `closed` and the exception stay */
+	uint64_t keep;          /* stamped: a page with a lower stamp is retained if the new one is higher */
+	const uint64_t *stamps; /* stamped INSTALL: for each page of the block. Copied. A WRITE stamps its pages
+	                           with the epoch of its version */
 	uint64_t grant_bytes;   /* this much of what store_grant() gave is spent with this write, needed
 	                           or not, successful or not */
 	void (*done)(struct store_req *req); /* durable, or `result` says why not: -ENOSPC, -EIO, */
@@ -175,6 +225,10 @@ void store_submit(struct store *s, struct store_req *req);
 void store_hurry(struct store *s, file_id_t file);
 
 /* --- reads --- */
+struct store_range { /* a page is retained for the epochs in (stamp, keep]; both 0: it is live */
+	uint64_t stamp, keep;
+};
+
 struct store_read {
 	file_id_t file;
 	uint64_t block;
@@ -182,7 +236,14 @@ struct store_read {
 	uint32_t off, len;      /* multiples of PAGE_BYTES */
 	bool sums_only;
 	bool background;        /* nobody waits for it */
+	uint64_t epoch;         /* not 0: the pages that a snapshot of that epoch sees; -ENODATA with bad_page
+	                           if one of them is not here */
+	uint64_t keep;          /* for the scrubber: only the pages that are retained up to this epoch */
+	uint64_t *stamps;       /* not NULL: gets the stamp of each page asked for, holes included */
 	/* filled in: */
+	uint64_t next;          /* with `epoch` and `stamps`: the lowest stamp above it that one of these pages
+	                           has or had; 0: none */
+	struct store_range bad; /* with ERR_CORRUPT: of the bad page */
 	struct store_block at;  /* the version these pages belong to: one atomic state */
 	struct slice data;      /* present pages in order; the caller drops data.buf's reference */
 	uint8_t present[BLOCK_PAGES_MAX / 8];
@@ -235,10 +296,11 @@ uint64_t store_journal_position(const struct store *s); /* durable position; nev
 uint64_t store_damaged(const struct store *s);
 
 /* Scrub: verifies the next pages at or after the cursor in the background of reads; done(ctx, rc, file,
- * block, bad_page). rc 0: the block is good; ERR_CORRUPT: this is its first bad page; -EINPROGRESS: the next
- * call goes on in this block; -EAGAIN: no buffer, the next call reads the same pages; -ENOENT: end reached,
- * cursor wraps. */
+ * block, bad_page). rc 0: the block is good; ERR_CORRUPT: this is its first bad page, or the first of a table
+ * of retained ones; -EINPROGRESS: the next call goes on in this block; -EAGAIN: no buffer, the next call reads
+ * the same pages; -ENOENT: end reached, cursor wraps. */
 void store_scrub_next(struct store *s, void (*done)(void *ctx, int rc, file_id_t file,
                       uint64_t block, uint32_t bad_page), void *ctx);
+struct store_range store_scrub_bad(const struct store *s); /* of that page */
 /* From done() on: a next call before this time would take too much of the disk from others. */
 nsec_t store_scrub_due(const struct store *s);

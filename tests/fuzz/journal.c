@@ -44,6 +44,33 @@ static void journal_io(struct rig *g, enum disk_op op)
 	g->disk->ops->close_file(io.file);
 }
 
+/* Pages of file 1 are retained from the journal and from the data file, mended, and pruned. */
+static void make_history(struct rig *g, const uint8_t *data)
+{
+	const uint64_t sum = page_sum(1, 4, 0, data), stamps[16] = {5, 5, 3};
+	const struct store_pins pins = {.epoch = 7};
+	struct store_req r = {.op = STORE_WRITE, .file = 1, .block_shift = 16, .len = 4 * PAGE_BYTES,
+	                      .zero = true, .version = {3, 1}, .stamped = true, .keep = 2};
+
+	CHECK(rig_do(g, &r) == 0);
+	r.block = 4;
+	CHECK(rig_do(g, &r) == 0);
+	r = (struct store_req){.op = STORE_MEND, .file = 1, .block = 4, .block_shift = 16, .keep = 2,
+	                       .set = {(const uint8_t[]){1}, 1}, .sums = (const uint8_t *)&sum,
+	                       .data = {rig_data(data, PAGE_BYTES), 0, PAGE_BYTES}};
+	CHECK(rig_do(g, &r) == 0);
+	r.op = STORE_INSTALL;
+	r.zeroed = (struct span){(const uint8_t[]){6}, 1};
+	r.version = (struct version){5, 1};
+	r.stamped = r.step = true;
+	r.stamps = stamps;
+	r.keep = 4;
+	CHECK(rig_do(g, &r) == 0);
+	iobuf_put(r.data.buf);
+	CHECK(rig_do(g, &(struct store_req){.op = STORE_PINS, .file = 1, .pins = &pins}) == 0);
+	CHECK(rig_do(g, &(struct store_req){.op = STORE_PRUNE, .file = 1, .block_shift = 16}) == 0);
+}
+
 /* Small and large writes, a hole, a file record, a delete: every kind of change. */
 static void make_journal(struct rig *g)
 {
@@ -61,6 +88,7 @@ static void make_journal(struct rig *g)
 	CHECK(rig_write_sync(g, 1, 0, 4096, NULL, 8192, 8) == 0);
 	CHECK(rig_do(g, &file) == 0);
 	CHECK(rig_do(g, &gone) == 0);
+	make_history(g, data);
 	rig_close(g);
 	journal_io(g, DISK_READ);
 }
@@ -117,6 +145,7 @@ static void serve(struct rig *g)
 
 		for (unsigned k = 0; k < 100 && store_next_block(g->store, file, block, &block, &b); k++) {
 			(void)rig_read(g, file, block, 0, to, 1 << 16, &b);
+			(void)rig_read_epoch(g, file, block, 16, 2, to);
 			if (block++ == BLOCK_ATTR)
 				break;
 		}

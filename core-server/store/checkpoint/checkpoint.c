@@ -58,7 +58,6 @@ struct checkpoint {
 	bool syncing;
 	struct index_cursor cursor;
 	bool indexed;              /* the transaction under way is the last one */
-	bool logs;                 /* ... and says that the store may have intent logs */
 };
 
 /* A checkpoint with nothing to move would only run again and again. */
@@ -87,9 +86,9 @@ bool checkpoint_due(const struct store *s, nsec_t now)
 	return s->index.dirty_since && now - s->index.dirty_since >= checkpoint_interval(s);
 }
 
-static void add_items(struct checkpoint *c, struct blk *b, unsigned leaf)
+static void add_items(struct checkpoint *c, struct blk *b, struct table_id id)
 {
-	struct leaf *l = b->leaves[leaf];
+	struct leaf *l = index_table(b, id);
 	uint64_t mask = l && l->overlay ? l->overlay->mask : 0;
 
 	for (; mask; mask &= mask - 1) {
@@ -102,7 +101,8 @@ static void add_items(struct checkpoint *c, struct blk *b, unsigned leaf)
 		jbuf_get(l->overlay->buf[i]);
 		c->items[c->items_n++] = (struct home_page){
 			.blk = b,
-			.page = leaf * LEAF_PAGES + i,
+			.keep = id.keep,
+			.page = id.leaf * LEAF_PAGES + i,
 			.loc = l->loc[i],
 			.mem = l->overlay->page[i],
 			.buf = l->overlay->buf[i],
@@ -133,7 +133,7 @@ static void find_places(struct checkpoint *c, size_t from)
 		}
 		for (; got; got--, i++) {
 			c->items[i].loc = loc++;
-			index_place_page(c->items[i].blk, c->items[i].page, c->items[i].loc);
+			index_place_page(&c->items[i]);
 		}
 	}
 }
@@ -159,7 +159,9 @@ static void cut(struct checkpoint *c)
 
 		for (unsigned i = 0; i < b->leaves_n; i++)
 			if (b->cut_leaves >> i & 1)
-				add_items(c, b, i);
+				add_items(c, b, (struct table_id){i, 0});
+		for (unsigned i = 0; i < b->tables_n; i++)
+			add_items(c, b, b->tables[i]->id);
 		find_places(c, from);
 	}
 	if (c->items_n)
@@ -263,8 +265,6 @@ static int save_start(struct store *s)
 	sb.seq = s->journal.cut_seq;
 	sb.head = s->journal.cut_head;
 	sb.data_bytes = s->space.pages * PAGE_BYTES;
-	sb.logs = sb.logs || s->checkpoints.logs_wanted;
-	s->checkpoints.running->logs = sb.logs;
 	rc = holes_save(s);
 	return rc < 0 ? rc : format_put_super(s->kv, &sb);
 }
@@ -296,6 +296,68 @@ static void index_step(struct checkpoint *c)
 		c->phase = PHASE_INDEX;
 		store_kick(s);
 	}
+}
+
+/* --- the format: a transaction of its own, since the first write after a snapshot waits for it --- */
+
+static void on_raised(void *ctx, int rc)
+{
+	struct store *s = ctx;
+
+	if (store_commit_waits(s, rc, on_raised))
+		return;
+	s->checkpoints.raise = RAISE_WRITTEN;
+	if (rc < 0)
+		index_failed(s, rc);
+	store_kick(s);
+}
+
+static void raise_format(struct store *s)
+{
+	struct superblock sb;
+	int rc = format_get_super(s->kv, &sb);
+
+	if (rc == 0)
+		rc = kv_begin(s->kv);
+	if (rc < 0) {
+		index_failed(s, rc);
+		return;
+	}
+	sb.raised = true;
+	rc = format_put_super(s->kv, &sb);
+	if (rc < 0) {
+		kv_abort(s->kv);
+		index_failed(s, rc);
+		return;
+	}
+	s->checkpoints.raise = RAISE_WRITING;
+	kv_commit_start(s->kv, on_raised, s);
+}
+
+/* True: it has become durable. */
+static bool raise_step(struct store *s)
+{
+	const struct checkpoint *c = s->checkpoints.running;
+
+	if (s->checkpoints.raise == RAISE_WANTED && !kv_committing(s->kv) && !(c && c->phase == PHASE_COMMIT))
+		raise_format(s);
+	if (s->checkpoints.raise != RAISE_WRITTEN)
+		return false;
+	s->checkpoints.raise = RAISE_DONE;
+	return true;
+}
+
+bool checkpoint_raise_format(struct store *s)
+{
+	struct superblock sb;
+
+	if (s->checkpoints.raise == RAISE_UNKNOWN) {
+		const bool raised = format_get_super(s->kv, &sb) == 0 && sb.raised;
+
+		s->checkpoints.raise = raised ? RAISE_DONE : RAISE_WANTED;
+		store_kick(s);
+	}
+	return s->checkpoints.raise == RAISE_DONE;
 }
 
 /* --- finish --- */
@@ -357,7 +419,6 @@ static void finish(struct checkpoint *c)
 	for (size_t i = 0; i < c->items_n; i++)
 		index_page_written(&c->items[i]);
 	index_cut_done(s);
-	s->checkpoints.logs_allowed = c->logs;
 	free_running(s);
 	journal_cut_done(s);
 	holes_saved(s);
@@ -396,17 +457,19 @@ static void advance(struct store *s)
 		store_io(s, &c->sync, DISK_SYNC, s->data, 0, NULL, 0, on_home_synced);
 	}
 	/* The kv is busy while the index grows, or if STORE_BUG_EARLY_CUT left a commit behind. */
-	if (c->phase == PHASE_INDEX && !c->indexed && !kv_committing(s->kv))
+	if (c->phase == PHASE_INDEX && !c->indexed && !kv_committing(s->kv) &&
+	    s->checkpoints.raise != RAISE_WRITING)
 		index_step(c);
 }
 
 bool checkpoint_step(struct store *s)
 {
 	struct checkpoint *c = s->checkpoints.running;
+	const bool raised = !s->failed && raise_step(s);
 
 	if (s->failed || !c || c->phase != PHASE_INDEX || !c->indexed) {
 		advance(s);
-		return false;
+		return raised;
 	}
 	finish(c);
 	return true;
@@ -454,17 +517,6 @@ uint64_t checkpoint_frees_at(const struct store *s)
 	bool missed = s->checkpoints.running && s->journal.cut_seq < s->journal.seq;
 
 	return s->checkpoints.complete + (missed ? 2 : 1);
-}
-
-bool checkpoint_allows_logs(struct store *s)
-{
-	struct checkpoints *c = &s->checkpoints;
-	struct superblock sb;
-
-	if (!c->logs_wanted)
-		c->logs_allowed = format_get_super(s->kv, &sb) == 0 && sb.logs;
-	c->logs_wanted = true;
-	return c->logs_allowed;
 }
 
 bool store_makes_room(const struct store *s, uint64_t *patience)

@@ -8,7 +8,7 @@ struct checkpoints {
 	struct waiter *waiters;
 	uint64_t ended;
 	uint64_t complete;         /* ... and left nothing of deleted files for the next one */
-	bool logs_wanted, logs_allowed; /* see checkpoint_allows_logs() */
+	enum raise { RAISE_UNKNOWN, RAISE_WANTED, RAISE_WRITING, RAISE_WRITTEN, RAISE_DONE } raise;
 };
 
 struct pace {
@@ -32,13 +32,13 @@ bool checkpoint_useful(const struct store *s);
 bool checkpoint_due(const struct store *s, nsec_t now);
 nsec_t checkpoint_interval(const struct store *s);
 void checkpoint_want(struct store *s);
-/* Called from the loop. True: a checkpoint has ended, so changes that wait for room may go on. */
+/* Called from the loop. True: a checkpoint has ended or the format was raised; changes that wait may go on. */
 bool checkpoint_step(struct store *s);
 nsec_t checkpoint_tick(struct store *s, nsec_t now); /* also makes it continue, if nothing else does */
 /* The value of `complete` from which all that is deleted by now is free, except for what reads still use.
  * The running checkpoint may have missed the last of it. */
 uint64_t checkpoint_frees_at(const struct store *s);
-/* True if the superblock says durably that the store may have intent logs. Otherwise checkpoints write that
- * from now on. */
-bool checkpoint_allows_logs(struct store *s);
+/* True if the superblock says durably that the store may have what 0.2.0 would misread. Otherwise that is
+ * written now, beside any checkpoint. */
+bool checkpoint_raise_format(struct store *s);
 void checkpoint_fini(struct store *s);

@@ -7,13 +7,18 @@
  *                          the journal, checkpointed position (sequence number, offset),
  *                          bytes of the data file
  *   F file                 seal, closed, map, flags (1 complete, 2 damaged, 4 tidy), exceptions n, n x block
- *   B file block           epoch, n, closed, shift, flags (2 damaged), present pages
+ *   B file block           epoch, n, closed, shift, flags (2 damaged, 8 stamped, 16 clone, 32 partial),
+ *                          present pages; if stamped: retained pages, a bit for each leaf that has stamps
  *   L file block leaf(1)   present bits, sum per present page, runs (u32 location, u8 pages) covering
- *                          the present pages in order
+ *                          the present pages in order. With stamps: a run of no pages, then runs (u64 stamp,
+ *                          u8 pages) covering all pages
+ *   R file block leaf(1) keep   pages that are retained up to that epoch, as in L; STAMP_ABSENT: no such page
+ *   P file                 its pins: the epoch of their sender, flags (16 clone), the list as it was sent
+ *   T                      retained pages of all files
  *   N file                 epoch, n, map: what all replicas have (store_req.all)
- *   D file                 the file is deleted; some of its F, B and L records are still to be removed
+ *   D file                 the file is deleted; some of its other records are still to be removed
  *   G group                bit per file that was deleted here, for DELETED_GROUP ids in a row; from level 27 on
- *   A chunk                bit per page of the data file that F/B/L records refer to
+ *   A chunk                bit per page of the data file that L and R records refer to
  *   H                      free pages of the data file that may have no blocks: runs (u32 location, u32 pages)
  *
  * A value that fails its sum is damage: ERR_CORRUPT here, a damaged block or file above. */
@@ -27,15 +32,18 @@
 
 #define SUPER_MAGIC 0x65726f7473646364ull /* "dcdstore" */
 #define FORMAT_VERSION 1
-#define FORMAT_WITH_LOGS 2 /* the same, but a block may be BLOCK_LOG, which 0.2.0 would take for data */
+#define FORMAT_RAISED 2 /* it may have stamps, pins and intent logs, which 0.2.0 would misread */
 #define FLAG_COMPLETE 1
 #define FLAG_DAMAGED 2
 #define FLAG_TIDY 4
+#define FLAG_STAMPED 8
+#define FLAG_CLONE 16
+#define FLAG_PARTIAL 32
 #define DELETED_GROUP 1024
-#define LEAF_VALUE_MAX (8 + LEAF_PAGES * (8 + 5) + 8)
+#define LEAF_VALUE_MAX (8 + LEAF_PAGES * (8 + 5) + 5 + LEAF_PAGES * 9 + 8)
 
 struct key {
-	uint8_t b[18];
+	uint8_t b[26];
 	size_t len;
 };
 
@@ -43,11 +51,11 @@ static struct key make_key(char kind, uint64_t a, uint64_t b, unsigned leaf)
 {
 	struct key k = {.b = {(uint8_t)kind}, .len = 1};
 
-	if (kind == 'S' || kind == 'H')
+	if (kind == 'S' || kind == 'H' || kind == 'T')
 		return k;
 	put_u64be(k.b + 1, a);
 	k.len = 9;
-	if (kind == 'F' || kind == 'N' || kind == 'D' || kind == 'G' || kind == 'A')
+	if (kind == 'F' || kind == 'N' || kind == 'D' || kind == 'G' || kind == 'A' || kind == 'P')
 		return k;
 	put_u64be(k.b + 9, b);
 	k.len = 17;
@@ -55,6 +63,15 @@ static struct key make_key(char kind, uint64_t a, uint64_t b, unsigned leaf)
 		return k;
 	k.b[17] = (uint8_t)leaf;
 	k.len = 18;
+	return k;
+}
+
+static struct key retained_key(const struct block_key *bk, struct table_id id)
+{
+	struct key k = make_key('R', bk->file, bk->block, id.leaf);
+
+	put_u64be(k.b + k.len, id.keep);
+	k.len += 8;
 	return k;
 }
 
@@ -103,9 +120,9 @@ int format_get_super(struct kv *kv, struct superblock *out)
 	if (cursor_u64(&c) != SUPER_MAGIC)
 		return ERR_CORRUPT;
 	format = cursor_u32(&c);
-	if (format != FORMAT_VERSION && format != FORMAT_WITH_LOGS)
+	if (format != FORMAT_VERSION && format != FORMAT_RAISED)
 		return ERR_VERSION;
-	out->logs = format == FORMAT_WITH_LOGS;
+	out->raised = format == FORMAT_RAISED;
 	out->cluster = cursor_u64(&c);
 	out->server = cursor_u32(&c);
 	out->salt = cursor_u64(&c);
@@ -123,7 +140,7 @@ int format_put_super(struct kv *kv, const struct superblock *sb)
 	uint8_t v[80];
 
 	put_u64le(v, SUPER_MAGIC);
-	put_u32le(v + 8, sb->logs ? FORMAT_WITH_LOGS : FORMAT_VERSION);
+	put_u32le(v + 8, sb->raised ? FORMAT_RAISED : FORMAT_VERSION);
 	put_u64le(v + 12, sb->cluster);
 	put_u32le(v + 20, sb->server);
 	put_u64le(v + 24, sb->salt);
@@ -255,11 +272,19 @@ int format_put_deleted(struct kv *kv, file_id_t id)
 
 static int take_blk(struct cursor *c, struct blk *out)
 {
+	uint8_t flags;
+
 	out->version = cursor_ver(c);
 	out->closed = cursor_u64(c);
 	out->shift = cursor_u8(c);
-	out->damaged = cursor_u8(c) & FLAG_DAMAGED;
+	flags = cursor_u8(c);
+	out->damaged = flags & FLAG_DAMAGED;
+	out->stamped = flags & FLAG_STAMPED;
+	out->clone = flags & FLAG_CLONE;
+	out->partial = flags & FLAG_PARTIAL;
 	out->pages = cursor_u32(c);
+	out->retained = out->stamped ? cursor_u32(c) : 0;
+	out->stamped_leaves = out->stamped ? cursor_u64(c) : 0;
 	if (!cursor_done(c) || out->shift > BLOCK_SHIFT_MAX || (out->shift && out->shift < BLOCK_SHIFT_MIN))
 		return ERR_CORRUPT;
 	return 0;
@@ -292,6 +317,7 @@ static bool walk_blk(void *ctx, struct kv_span key, struct kv_span value)
 	b.key = (struct block_key){get_u64be(k.b + 1), get_u64be(k.b + 9)};
 	if (check_value(&k, value, &c) < 0 || take_blk(&c, &b) < 0)
 		b = (struct blk){.key = b.key, .damaged = true};
+	b.exists = true;
 	return w->each(w->ctx, &b);
 }
 
@@ -306,23 +332,38 @@ int format_walk_blks(struct kv *kv, file_id_t file, uint64_t from, format_each_b
 int format_put_blk(struct kv *kv, const struct blk *b)
 {
 	struct key k = make_key('B', b->key.file, b->key.block, 0);
-	uint8_t v[48];
+	uint8_t v[50];
 
 	put_u64le(v, b->version.epoch);
 	put_u64le(v + 8, b->version.n);
 	put_u64le(v + 16, b->closed);
 	v[24] = b->shift;
-	v[25] = b->damaged ? FLAG_DAMAGED : 0;
+	v[25] = (uint8_t)((b->damaged ? FLAG_DAMAGED : 0) | (b->stamped ? FLAG_STAMPED : 0) |
+	                  (b->clone ? FLAG_CLONE : 0) | (b->partial ? FLAG_PARTIAL : 0));
 	put_u32le(v + 26, b->pages);
-	return put_value(kv, &k, v, 30);
+	put_u32le(v + 30, b->retained);
+	put_u64le(v + 34, b->stamped_leaves);
+	return put_value(kv, &k, v, b->stamped ? 42 : 30);
 }
 
-int format_get_leaf(struct kv *kv, const struct block_key *bk, unsigned i, struct leaf *out)
+static void take_stamps(struct cursor *c, uint64_t *out)
 {
-	struct key k = make_key('L', bk->file, bk->block, i);
+	for (unsigned page = 0; page < LEAF_PAGES && !c->bad;) {
+		const uint64_t stamp = cursor_u64(c);
+		unsigned n = cursor_u8(c);
+
+		c->bad |= n == 0 || n > LEAF_PAGES - page;
+		for (; n && !c->bad; n--, page++)
+			if (out)
+				out[page] = stamp;
+	}
+}
+
+static int get_table(struct kv *kv, const struct key *k, struct leaf *out)
+{
 	struct cursor c;
 	unsigned page = 0;
-	int rc = get_value(kv, &k, &c);
+	int rc = get_value(kv, k, &c);
 
 	if (rc < 0)
 		return rc;
@@ -331,8 +372,11 @@ int format_get_leaf(struct kv *kv, const struct block_key *bk, unsigned i, struc
 		out->sum[p] = out->present >> p & 1 ? cursor_u64(&c) : 0;
 	while (c.left && !c.bad) {
 		uint32_t loc = cursor_u32(&c);
+		unsigned n = cursor_u8(&c);
 
-		for (unsigned n = cursor_u8(&c); n; n--, page++) {
+		if (!n)
+			take_stamps(&c, out->stamp);
+		for (; n; n--, page++) {
 			while (page < LEAF_PAGES && !(out->present >> page & 1))
 				page++;
 			if (page >= LEAF_PAGES)
@@ -345,11 +389,32 @@ int format_get_leaf(struct kv *kv, const struct block_key *bk, unsigned i, struc
 	return cursor_done(&c) && page >= LEAF_PAGES ? 0 : ERR_CORRUPT;
 }
 
+static uint8_t *put_stamps(uint8_t *q, const uint64_t *stamp)
+{
+	memset(q, 0, 5);
+	q += 5;
+	for (unsigned p = 0; p < LEAF_PAGES; p++) {
+		if (p == 0 || stamp[p] != stamp[p - 1]) {
+			put_u64le(q, stamp[p]);
+			q[8] = 0;
+			q += 9;
+		}
+		q[-1]++;
+	}
+	return q;
+}
+
+static int del(struct kv *kv, const struct key *k)
+{
+	int rc = kv_del(kv, key_span(k));
+
+	return rc == -ENOENT ? 0 : rc;
+}
+
 /* Pages that have no place in the data file yet are left out. Their records are behind the cut of this
  * checkpoint, so replay restores them. */
-int format_put_leaf(struct kv *kv, const struct block_key *bk, unsigned i, const struct leaf *l)
+static int put_table(struct kv *kv, const struct key *k, const struct leaf *l, const uint64_t *stamp)
 {
-	struct key k = make_key('L', bk->file, bk->block, i);
 	uint8_t v[LEAF_VALUE_MAX];
 	uint8_t *q = v + 8, *runs = NULL;
 	uint64_t present = 0;
@@ -362,8 +427,8 @@ int format_put_leaf(struct kv *kv, const struct block_key *bk, unsigned i, const
 		put_u64le(q, l->sum[p]);
 		q += 8;
 	}
-	if (!present)
-		return format_del_leaf(kv, bk, i);
+	if (!present && !stamp)
+		return del(kv, k);
 	for (unsigned p = 0; p < LEAF_PAGES; p++) {
 		if (!(present >> p & 1))
 			continue;
@@ -376,8 +441,117 @@ int format_put_leaf(struct kv *kv, const struct block_key *bk, unsigned i, const
 		runs[4]++;
 		next = l->loc[p] + 1;
 	}
+	if (stamp)
+		q = put_stamps(q, stamp);
 	put_u64le(v, present);
-	return put_value(kv, &k, v, (size_t)(q - v));
+	return put_value(kv, k, v, (size_t)(q - v));
+}
+
+int format_get_leaf(struct kv *kv, const struct block_key *bk, unsigned i, struct leaf *out)
+{
+	const struct key k = make_key('L', bk->file, bk->block, i);
+
+	return get_table(kv, &k, out);
+}
+
+int format_put_leaf(struct kv *kv, const struct block_key *bk, unsigned i, const struct leaf *l)
+{
+	const struct key k = make_key('L', bk->file, bk->block, i);
+
+	return put_table(kv, &k, l, l->stamp);
+}
+
+int format_get_retained(struct kv *kv, const struct block_key *bk, struct table_id id, struct leaf *out)
+{
+	const struct key k = retained_key(bk, id);
+
+	return get_table(kv, &k, out);
+}
+
+int format_put_retained(struct kv *kv, const struct block_key *bk, struct table_id id, const struct leaf *l)
+{
+	const struct key k = retained_key(bk, id);
+	uint64_t stamp[LEAF_PAGES];
+	bool any = false;
+
+	for (unsigned p = 0; p < LEAF_PAGES; p++) {
+		stamp[p] = l->present >> p & 1 && l->loc[p] == LOC_NONE ? STAMP_ABSENT : l->stamp[p];
+		any = any || stamp[p] != STAMP_ABSENT;
+	}
+	return any ? put_table(kv, &k, l, stamp) : del(kv, &k);
+}
+
+struct retained_walk {
+	format_each_retained *each;
+	void *ctx;
+};
+
+static bool walk_retained(void *ctx, struct kv_span key, struct kv_span value UNUSED)
+{
+	const struct retained_walk *w = ctx;
+	const uint8_t *k = key.p;
+
+	return key.len != 26 || w->each(w->ctx, get_u64be(k + 9), get_u64be(k + 18));
+}
+
+int format_walk_retained(struct kv *kv, file_id_t file, uint64_t from, format_each_retained *each, void *ctx)
+{
+	const struct key k = retained_key(&(struct block_key){file, from}, (struct table_id){0});
+	struct retained_walk w = {each, ctx};
+
+	return kv_walk(kv, key_span(&k), 9, walk_retained, &w);
+}
+
+uint64_t format_get_retained_pages(struct kv *kv)
+{
+	const struct key k = make_key('T', 0, 0, 0);
+	struct cursor c;
+
+	return get_value(kv, &k, &c) == 0 ? cursor_u64(&c) : 0;
+}
+
+int format_put_retained_pages(struct kv *kv, uint64_t pages)
+{
+	const struct key k = make_key('T', 0, 0, 0);
+	uint8_t v[16];
+
+	put_u64le(v, pages);
+	return put_value(kv, &k, v, 8);
+}
+
+int format_get_pins(struct kv *kv, file_id_t id, struct store_pins *out)
+{
+	const struct key k = make_key('P', id, 0, 0);
+	struct store_pins got;
+	struct cursor c;
+	const int rc = get_value(kv, &k, &c);
+
+	*out = (struct store_pins){0};
+	if (rc < 0)
+		return rc;
+	got.epoch = cursor_u64(&c);
+	got.clone = cursor_u8(&c) & FLAG_CLONE;
+	got.list = (struct span){c.p, (uint32_t)c.left};
+	if (c.bad || !pins_valid(got.list))
+		return ERR_CORRUPT;
+	*out = pins_copy(&got);
+	return 0;
+}
+
+int format_put_pins(struct kv *kv, file_id_t id, const struct store_pins *pins)
+{
+	const struct key k = make_key('P', id, 0, 0);
+	const size_t len = 9 + (size_t)pins->list.len;
+	uint8_t *v = mem_new(len + 8);
+	int rc;
+
+	put_u64le(v, pins->epoch);
+	v[8] = pins->clone ? FLAG_CLONE : 0;
+	if (pins->list.len > 0)
+		memcpy(v + 9, pins->list.p, pins->list.len);
+	rc = put_value(kv, &k, v, len);
+	mem_free(v);
+	return rc;
 }
 
 int format_get_chunk(struct kv *kv, uint64_t chunk, uint64_t *bits)
@@ -485,11 +659,29 @@ bool format_next_leaf(struct kv *kv, struct block_key *bk, unsigned *i)
 	return true;
 }
 
-static int del(struct kv *kv, const struct key *k)
+bool format_next_retained(struct kv *kv, struct block_key *bk, struct table_id *id, bool any_block)
 {
-	int rc = kv_del(kv, key_span(k));
+	struct key k = retained_key(bk, *id);
 
-	return rc == -ENOENT ? 0 : rc;
+	if (!next_key(kv, &k, any_block ? 8 : 16, &k))
+		return false;
+	bk->block = get_u64be(k.b + 9);
+	*id = (struct table_id){k.b[17], get_u64be(k.b + 18)};
+	return true;
+}
+
+int format_del_retained(struct kv *kv, const struct block_key *bk, struct table_id id)
+{
+	struct key k = retained_key(bk, id);
+
+	return del(kv, &k);
+}
+
+int format_del_pins(struct kv *kv, file_id_t id)
+{
+	struct key k = make_key('P', id, 0, 0);
+
+	return del(kv, &k);
 }
 
 int format_del_file(struct kv *kv, file_id_t id)

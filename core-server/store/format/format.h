@@ -10,7 +10,7 @@ struct superblock {
 	uint64_t journal_bytes;
 	uint64_t seq, head;    /* checkpointed: replay begins here */
 	uint64_t data_bytes;   /* size of the data file then, at least */
-	bool logs;             /* it may have intent logs */
+	bool raised;           /* it may have intent logs, stamps and pins */
 };
 MUST_CHECK int format_get_super(struct kv *kv, struct superblock *out);
 MUST_CHECK int format_put_super(struct kv *kv, const struct superblock *sb);
@@ -30,9 +30,27 @@ MUST_CHECK int format_get_blk(struct kv *kv, struct blk *out); /* of out->key */
 typedef bool format_each_blk(void *ctx, const struct blk *b);
 MUST_CHECK int format_walk_blks(struct kv *kv, file_id_t file, uint64_t from, format_each_blk *each, void *ctx);
 MUST_CHECK int format_put_blk(struct kv *kv, const struct blk *b);
+/* Stamps only if out->stamp has room for them. */
 MUST_CHECK int format_get_leaf(struct kv *kv, const struct block_key *k, unsigned i, struct leaf *out);
 MUST_CHECK int format_put_leaf(struct kv *kv, const struct block_key *k, unsigned i,
                                const struct leaf *l);
+/* Tables of retained pages. One that has none is removed. */
+MUST_CHECK int format_get_retained(struct kv *kv, const struct block_key *k, struct table_id id,
+                                   struct leaf *out);
+MUST_CHECK int format_put_retained(struct kv *kv, const struct block_key *k, struct table_id id,
+                                   const struct leaf *l);
+MUST_CHECK int format_del_retained(struct kv *kv, const struct block_key *k, struct table_id id);
+/* The first one at or after (k->block, *id), in both: of that block, or of any of the file. */
+bool format_next_retained(struct kv *kv, struct block_key *k, struct table_id *id, bool any_block);
+/* Those of the file from that block on, until each() returns false. */
+typedef bool format_each_retained(void *ctx, uint64_t block, uint64_t keep);
+MUST_CHECK int format_walk_retained(struct kv *kv, file_id_t file, uint64_t from, format_each_retained *each,
+                                    void *ctx);
+uint64_t format_get_retained_pages(struct kv *kv);
+MUST_CHECK int format_put_retained_pages(struct kv *kv, uint64_t pages);
+MUST_CHECK int format_get_pins(struct kv *kv, file_id_t id, struct store_pins *out); /* see pins_fini() */
+MUST_CHECK int format_put_pins(struct kv *kv, file_id_t id, const struct store_pins *pins);
+MUST_CHECK int format_del_pins(struct kv *kv, file_id_t id);
 MUST_CHECK int format_get_holes(struct kv *kv, struct grains *out);
 MUST_CHECK int format_put_holes(struct kv *kv, const struct grains *g);
 MUST_CHECK int format_get_chunk(struct kv *kv, uint64_t chunk, uint64_t *bits);

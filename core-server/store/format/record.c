@@ -7,11 +7,16 @@
  *     body: footprints of the record before (u8 op, u64 file, u64 block, u64 seal), then changes
  *   data pages of RUN_JOURNAL runs, in the order of the changes
  *
- *   change: u8 op | u8 flags (1 repairs) | u8 block shift | u64 file | u64 block | version | u64 closed
- *           u64 seal | u64 map | u16 runs | runs (u16 first, u16 pages, u8 kind, u32 location)
- *           u64 sum per data page | FILE: u64 seal, closed, map, u8 flags (1 complete, 2 tidy),
- *           u32 n, n x u64
+ *   change: u8 op | u8 flags (1 repairs, 2 stamped, 4 clone, 8 step, 16 partial) | u8 block shift
+ *           u64 file | u64 block | version | u64 closed | u64 seal | u64 map
+ *           u16 runs | runs (u16 first, u16 pages, u8 kind, u32 location; RETAIN, MEND, PRUNE: u64 keep)
+ *           u64 sum per data page
+ *           stamped, and no WRITE: (u32 pages, u64 stamp) until all pages of the runs have one
+ *           FILE: u64 seal, closed, map, u8 flags (1 complete, 2 tidy), u32 n, n x u64
+ *           PINS: u64 epoch, u8 clone, u32 bytes, the list
  *
+ * A RETAIN stands right before the change that replaces its pages. A page of a RUN_MOVED run has a sum, and
+ * its data stays in the place that the live page had. A PRUNE sets its pages to STAMP_ABSENT.
  * A page of a RUN_LOST run has a sum and no data: its bytes were lost on every replica (INSTALL).
  * Data pages are covered by their page sums, so no byte is summed twice. Only one record is on its
  * way at any time: a valid record with sequence number n says that all below n was durable (that is
@@ -31,11 +36,40 @@
 #define RUN_BYTES 9
 #define FILE_BYTES (8 + 8 + 8 + 1 + 4)
 #define FOOTPRINT_BYTES 25
+#define SAME_STAMPS_BYTES 12
+#define STAMPS_MAX 65536 /* in one change */
+
+enum { FLAG_REPAIRS = 1, FLAG_STAMPED = 2, FLAG_CLONE = 4, FLAG_STEP = 8, FLAG_PARTIAL = 16 };
+
+static size_t stamps_listed(const struct change *c)
+{
+	size_t n = 0;
+
+	for (unsigned i = 0; c->stamped && c->op != STORE_WRITE && i < c->runs_n; i++)
+		n += c->runs[i].pages;
+	return n;
+}
+
+/* How many of the n stamps, from `at` on, are equal. */
+static uint32_t same_stamps(const struct change *c, size_t at, size_t n)
+{
+	uint32_t same = 1;
+
+	while (at + same < n && c->stamps[at + same] == c->stamps[at])
+		same++;
+	return same;
+}
 
 size_t record_change_bytes(const struct change *c)
 {
-	return CHANGE_BYTES + (size_t)c->runs_n * RUN_BYTES + (size_t)c->data_pages * 8 +
-	       (c->op == STORE_FILE ? FILE_BYTES + (size_t)c->record.exceptions * 8 : 0);
+	const size_t run_bytes = RUN_BYTES + (is_of_history(c->op) ? 8u : 0u);
+	size_t bytes = CHANGE_BYTES + c->runs_n * run_bytes + (size_t)c->data_pages * 8;
+
+	for (size_t at = 0, n = stamps_listed(c); at < n; at += same_stamps(c, at, n))
+		bytes += SAME_STAMPS_BYTES;
+	if (c->op == STORE_PINS)
+		bytes += 13 + (size_t)c->pins.list.len;
+	return bytes + (c->op == STORE_FILE ? FILE_BYTES + (size_t)c->record.exceptions * 8 : 0);
 }
 
 static uint8_t *put8(uint8_t *p, uint8_t v)
@@ -50,10 +84,25 @@ static uint8_t *put64(uint8_t *p, uint64_t v)
 	return p + 8;
 }
 
+static uint8_t *put32(uint8_t *p, uint32_t v)
+{
+	put_u32le(p, v);
+	return p + 4;
+}
+
+static uint8_t *put_pins(uint8_t *p, const struct store_pins *pins)
+{
+	p = put32(put8(put64(p, pins->epoch), pins->clone), pins->list.len);
+	if (pins->list.len > 0)
+		memcpy(p, pins->list.p, pins->list.len);
+	return p + pins->list.len;
+}
+
 uint8_t *record_put_change(uint8_t *p, const struct change *c)
 {
 	p = put8(p, (uint8_t)c->op);
-	p = put8(p, c->repairs);
+	p = put8(p, (uint8_t)(c->repairs * FLAG_REPAIRS | c->stamped * FLAG_STAMPED | c->clone * FLAG_CLONE |
+	                      c->step * FLAG_STEP | c->partial * FLAG_PARTIAL));
 	p = put8(p, c->shift);
 	p = put64(p, c->file);
 	p = put64(p, c->block);
@@ -64,14 +113,20 @@ uint8_t *record_put_change(uint8_t *p, const struct change *c)
 	p = put64(p, c->map);
 	put_u16le(p, (uint16_t)c->runs_n);
 	p += 2;
-	for (unsigned i = 0; i < c->runs_n; i++, p += RUN_BYTES) {
+	for (unsigned i = 0; i < c->runs_n; i++) {
 		put_u16le(p, c->runs[i].first);
 		put_u16le(p + 2, c->runs[i].pages);
 		p[4] = (uint8_t)c->runs[i].kind;
-		put_u32le(p + 5, c->runs[i].loc);
+		p = put32(p + 5, c->runs[i].loc);
+		if (is_of_history(c->op))
+			p = put64(p, c->runs[i].keep);
 	}
 	for (unsigned i = 0; i < c->data_pages; i++)
 		p = put64(p, c->sums[i]);
+	for (size_t at = 0, n = stamps_listed(c); at < n; at += same_stamps(c, at, n))
+		p = put64(put32(p, same_stamps(c, at, n)), c->stamps[at]);
+	if (c->op == STORE_PINS)
+		return put_pins(p, &c->pins);
 	if (c->op != STORE_FILE)
 		return p;
 	p = put64(p, c->record.seal);
@@ -104,11 +159,12 @@ bool record_take_footprint(struct cursor *c, struct footprint *f)
 	f->file = cursor_u64(c);
 	f->block = cursor_u64(c);
 	f->seal = cursor_u64(c);
-	return !c->bad && f->op <= STORE_DROP;
+	return !c->bad && f->op <= STORE_PRUNE;
 }
 
 static bool take_runs(struct cursor *c, struct change *out)
 {
+	const bool history = is_of_history(out->op); /* its runs are of several tables, in any order */
 	uint32_t next = 0;
 
 	out->runs = mem_new_array(out->runs_n, sizeof(*out->runs));
@@ -119,7 +175,8 @@ static bool take_runs(struct cursor *c, struct change *out)
 		r->pages = cursor_u16(c);
 		r->kind = cursor_u8(c);
 		r->loc = cursor_u32(c);
-		if (c->bad || r->kind > RUN_LOST || r->first < next ||
+		r->keep = history ? cursor_u64(c) : 0;
+		if (c->bad || r->kind > (history ? RUN_MOVED : RUN_LOST) || (r->first < next && !history) ||
 		    r->first + (uint32_t)r->pages > BLOCK_PAGES_MAX || !r->pages)
 			return false;
 		next = r->first + (uint32_t)r->pages;
@@ -128,12 +185,59 @@ static bool take_runs(struct cursor *c, struct change *out)
 	return true;
 }
 
+static bool take_stamps(struct cursor *c, struct change *out)
+{
+	const size_t n = stamps_listed(out);
+
+	if (n > STAMPS_MAX)
+		return false;
+	if (n)
+		out->stamps = mem_new_array(n, 8);
+	for (size_t at = 0; at < n;) {
+		uint32_t pages = cursor_u32(c);
+		const uint64_t stamp = cursor_u64(c);
+
+		if (c->bad || !pages || pages > n - at)
+			return false;
+		while (pages--)
+			out->stamps[at++] = stamp;
+	}
+	return true;
+}
+
+struct store_pins pins_copy(const struct store_pins *pins)
+{
+	struct store_pins copy = *pins;
+
+	copy.list.p = pins->list.len ? mem_dup(pins->list.p, pins->list.len) : NULL;
+	return copy;
+}
+
+void pins_fini(struct store_pins *out)
+{
+	mem_free((void *)(uintptr_t)out->list.p);
+	*out = (struct store_pins){0};
+}
+
+static bool take_pins(struct cursor *c, struct store_pins *out)
+{
+	out->epoch = cursor_u64(c);
+	out->clone = cursor_u8(c) & 1;
+	*out = pins_copy(&(struct store_pins){out->epoch, out->clone, cursor_span(c)});
+	return !c->bad && pins_valid(out->list);
+}
+
 bool record_take_change(struct cursor *c, struct change *out)
 {
 	uint8_t flags;
 
 	*out = (struct change){.op = cursor_u8(c)};
-	out->repairs = cursor_u8(c) & 1;
+	flags = cursor_u8(c);
+	out->repairs = flags & FLAG_REPAIRS;
+	out->stamped = flags & FLAG_STAMPED;
+	out->clone = flags & FLAG_CLONE;
+	out->step = flags & FLAG_STEP;
+	out->partial = flags & FLAG_PARTIAL;
 	out->shift = cursor_u8(c);
 	out->file = cursor_u64(c);
 	out->block = cursor_u64(c);
@@ -142,18 +246,22 @@ bool record_take_change(struct cursor *c, struct change *out)
 	out->seal = cursor_u64(c);
 	out->map = cursor_u64(c);
 	out->runs_n = cursor_u16(c);
-	if (c->bad || out->op > STORE_DROP)
+	if (c->bad || out->op > STORE_PRUNE || (is_of_history(out->op) && !out->stamped))
 		return false;
-	if (out->op <= STORE_INSTALL &&
+	if ((out->op <= STORE_INSTALL || is_of_history(out->op)) &&
 	    (out->shift < BLOCK_SHIFT_MIN || out->shift > BLOCK_SHIFT_MAX) &&
-	    (out->op != STORE_INSTALL || out->shift || out->runs_n)) /* version and closed alone */
+	    (out->op != STORE_INSTALL || out->shift || out->runs_n || out->stamped)) /* version, closed alone */
 		return false;
-	if (out->runs_n && !take_runs(c, out))
+	if (out->runs_n && (!take_runs(c, out) || out->data_pages > c->left / 8))
 		return false;
 	if (out->data_pages)
 		out->sums = mem_new_array(out->data_pages, 8);
 	for (unsigned i = 0; i < out->data_pages; i++)
 		out->sums[i] = cursor_u64(c);
+	if (!take_stamps(c, out))
+		return false;
+	if (out->op == STORE_PINS)
+		return take_pins(c, &out->pins);
 	if (out->op != STORE_FILE)
 		return !c->bad;
 	out->record.seal = cursor_u64(c);
@@ -179,6 +287,9 @@ void change_fini(struct change *c)
 	mem_free(c->runs);
 	mem_free(c->sums);
 	mem_free(c->record.exception);
+	mem_free(c->stamps);
+	pins_fini(&c->pins);
+	c->stamps = NULL;
 	c->runs = NULL;
 	c->sums = NULL;
 	c->record.exception = NULL;

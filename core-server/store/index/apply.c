@@ -40,27 +40,67 @@ static void set_loc(struct store *s, struct leaf *l, unsigned i, uint32_t loc)
 
 static uint32_t new_loc(const struct run *run, uint32_t n)
 {
-	if (run->kind == RUN_EXTENT)
+	if (run->kind == RUN_EXTENT || run->kind == RUN_MOVED)
 		return run->loc + n;
 	return run->kind == RUN_LOST ? LOC_LOST : LOC_NONE;
+}
+
+/* Trap S1: the live page gives its place to the retained one, and the next change replaces it. In a replay it
+ * may have another place already. Returns the place to retain. */
+static uint32_t give_up_place(struct store *s, struct blk *b, uint32_t page, uint32_t loc)
+{
+	struct leaf *l = index_leaf(s, b, page / LEAF_PAGES, true);
+	const unsigned i = page % LEAF_PAGES;
+
+	if (PLANTED(STORE_BUG_REPLAY_DECIDES) && l && loc_real(l->loc[i]))
+		loc = l->loc[i];
+	if (!l || l->loc[i] != loc || PLANTED(STORE_BUG_PLACE_SHARED))
+		return loc;
+	drop_overlay(s, l, i);
+	b->pages -= (uint32_t)(l->present >> i & 1);
+	l->present &= ~(1ull << i);
+	l->loc[i] = LOC_NONE;
+	index_dirty(s, b, page / LEAF_PAGES);
+	return loc;
+}
+
+/* NULL: it is damaged, and so is the block now. */
+static struct leaf *table_to_change(struct store *s, struct blk *b, struct table_id id, bool stamped)
+{
+	struct leaf *l;
+
+	if (b->damaged)
+		return NULL;
+	if (id.keep)
+		return retained_change(s, b, id);
+	l = index_leaf(s, b, id.leaf, true);
+	if (l && stamped)
+		index_stamp_leaf(s, b, id.leaf);
+	if (l)
+		index_dirty(s, b, id.leaf);
+	return l;
 }
 
 static void apply_runs(struct store *s, struct blk *b, const struct change *c, struct jbuf *buf,
                        uint8_t *pages)
 {
-	unsigned k = 0;
+	const uint64_t *sum = c->sums, *stamp = c->stamps;
 
 	for (unsigned r = 0; r < c->runs_n; r++) {
 		const struct run *run = &c->runs[r];
 
 		for (uint32_t n = 0; n < run->pages; n++) {
-			uint32_t page = run->first + n;
-			struct leaf *l = index_leaf(s, b, page / LEAF_PAGES, true);
-			unsigned i = page % LEAF_PAGES;
+			uint32_t page = run->first + n, loc = new_loc(run, n);
+			const unsigned i = page % LEAF_PAGES;
+			struct leaf *l;
+			int more;
 
+			if (run->kind == RUN_MOVED)
+				loc = give_up_place(s, b, page, loc);
+			l = table_to_change(s, b, (struct table_id){page / LEAF_PAGES, run->keep}, c->stamped);
 			if (!l)
-				return; /* its table is damaged, and so is the block now */
-			b->pages -= (uint32_t)(l->present >> i & 1);
+				return;
+			more = (run->kind != RUN_ZERO) - (int)(l->present >> i & 1);
 			l->present &= ~(1ull << i);
 			if (run->kind == RUN_JOURNAL) {
 				if (l->loc[i] == LOC_LOST)
@@ -69,14 +109,18 @@ static void apply_runs(struct store *s, struct blk *b, const struct change *c, s
 				pages += PAGE_BYTES;
 			} else {
 				drop_overlay(s, l, i);
-				set_loc(s, l, i, new_loc(run, n));
+				set_loc(s, l, i, loc);
 			}
 			if (run->kind != RUN_ZERO) {
 				l->present |= 1ull << i;
-				l->sum[i] = c->sums[k++];
-				b->pages++;
+				l->sum[i] = *sum++;
 			}
-			index_dirty(s, b, page / LEAF_PAGES);
+			if (l->stamp)
+				l->stamp[i] = stamp ? *stamp++ : c->stamped ? c->version.epoch : 0;
+			if (run->keep)
+				retained_count(s, b, more);
+			else
+				b->pages += (uint32_t)more;
 		}
 	}
 }
@@ -127,6 +171,10 @@ static void apply_block(struct store *s, const struct change *c, struct jbuf *bu
 	raise_all(s, b->file, c);
 	if (c->shift)
 		index_set_shift(s, b, c->shift);
+	if (c->repairs && (b->damaged || c->stamped))
+		retained_forget(s, b);
+	b->stamped |= c->stamped;
+	b->clone |= c->clone;
 	if (c->repairs && b->damaged) {
 		b->damaged = false;
 		for (unsigned i = 0; i < b->leaves_n; i++)
@@ -138,17 +186,44 @@ static void apply_block(struct store *s, const struct change *c, struct jbuf *bu
 	}
 	if (!b->damaged) {
 		b->version = c->version;
-		if (c->op == STORE_INSTALL)
+		if (c->op == STORE_INSTALL && c->shift)
+			b->partial = c->partial;
+		if (c->op == STORE_INSTALL && !c->step)
 			b->closed = c->closed;
 	}
 	if (c->op == STORE_INSTALL) {
-		end_exception(s, b->file, c->block);
+		if (!c->step)
+			end_exception(s, b->file, c->block);
 		if (b->file->rec.tidy)
 			index_dirty_file(s, b->file);
 		b->file->rec.tidy = false;
 	}
 	index_dirty_head(s, b);
 	b->refs--;
+}
+
+static void apply_history(struct store *s, const struct change *c, struct jbuf *buf, uint8_t *pages)
+{
+	struct blk *b = index_blk(s, c->file, c->block);
+	const uint32_t retained = b->retained;
+
+	b->refs++;
+	index_set_shift(s, b, c->shift);
+	b->stamped |= c->op == STORE_RETAIN;
+	apply_runs(s, b, c, buf, pages);
+	if (!s->replay && b->retained < retained)
+		space_note_deleted(s, retained - b->retained);
+	b->refs--;
+}
+
+static void apply_pins(struct store *s, const struct change *c)
+{
+	struct file *f = index_file(s, c->file);
+
+	raise_file(s, f, c);
+	index_set_pins(s, f, &c->pins);
+	f->pins_new = true;
+	index_dirty_file(s, f);
 }
 
 static void forget_pages(struct store *s, struct blk *b)
@@ -170,6 +245,8 @@ static void apply_drop(struct store *s, file_id_t file, uint64_t block)
 		apply_runs(s, b, &(struct change){.runs = &all, .runs_n = 1}, NULL, NULL);
 	if (b->damaged) /* also if the damage was found by this call */
 		forget_pages(s, b);
+	retained_forget(s, b);
+	index_unstamp(s, b);
 	b->version = VERSION_NONE;
 	b->closed = 0;
 	b->exists = false;
@@ -204,7 +281,7 @@ static uint64_t some_pages(struct store *s, file_id_t file)
 	for (unsigned n = 0; n < BLOCKS_COUNTED && pages < MUCH_DELETED; n++) {
 		if (!store_next_block(s, file, from, &block, &at))
 			break;
-		pages += at.pages;
+		pages += at.pages + at.retained;
 		if (block == BLOCK_ATTR)
 			break;
 		from = block + 1;
@@ -227,6 +304,8 @@ static void apply_delete(struct store *s, file_id_t file, bool noted)
 	f->exists = f->in_kv = false;
 	f->all = (struct store_all){0};
 	f->all_loaded = true;
+	index_set_pins(s, f, &(struct store_pins){0});
+	f->pins_new = false;
 	s->index.kv_dead += !f->kv_dead;
 	f->kv_dead = true;
 	f->note_deleted |= noted;
@@ -249,6 +328,14 @@ void apply_change(struct store *s, const struct change *c, struct jbuf *buf, uin
 	case STORE_DROP:
 		apply_drop(s, c->file, c->block);
 		break;
+	case STORE_PINS:
+		apply_pins(s, c);
+		break;
+	case STORE_RETAIN:
+	case STORE_MEND:
+	case STORE_PRUNE:
+		apply_history(s, c, buf, pages);
+		break;
 	}
 	if (!s->index.dirty_since)
 		s->index.dirty_since = s->config.now(s->config.ctx);
@@ -262,6 +349,9 @@ void apply_damage(struct store *s, const struct footprint *fp)
 	switch (fp->op) {
 	case STORE_WRITE:
 	case STORE_INSTALL:
+	case STORE_RETAIN:
+	case STORE_MEND:
+	case STORE_PRUNE:
 		f->rec.seal = MAX(f->rec.seal, fp->seal);
 		f->rec.complete = f->rec.tidy = false;
 		f->exists = true;
@@ -276,6 +366,9 @@ void apply_damage(struct store *s, const struct footprint *fp)
 		break;
 	case STORE_DROP:
 		apply_drop(s, fp->file, fp->block);
+		break;
+	case STORE_PINS: /* the list before it is only a late one */
+		raise_file(s, f, &(struct change){.seal = fp->seal});
 		break;
 	}
 }

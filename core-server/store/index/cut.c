@@ -21,18 +21,27 @@ void index_cut(struct store *s, struct index_cursor *cursor)
 		b->cut = true;
 		b->cut_leaves = b->dirty_leaves;
 		b->dirty_leaves = 0;
+		for (unsigned i = 0; i < b->tables_n; i++)
+			b->tables[i]->dirty = false;
 	}
 	*cursor = (struct index_cursor){.blk = s->index.cut_blks, .file = s->index.cut_files};
 }
 
-void index_place_page(struct blk *b, uint32_t page, uint32_t loc)
+static struct leaf *table_of(const struct home_page *it)
 {
-	b->leaves[page / LEAF_PAGES]->loc[page % LEAF_PAGES] = loc;
+	return index_table(it->blk, (struct table_id){it->page / LEAF_PAGES, it->keep});
+}
+
+void index_place_page(const struct home_page *it)
+{
+	struct leaf *l = table_of(it);
+
+	l->loc[it->page % LEAF_PAGES] = it->loc;
 }
 
 void index_page_written(const struct home_page *it)
 {
-	struct leaf *l = it->blk->leaves[it->page / LEAF_PAGES];
+	struct leaf *l = table_of(it);
 	unsigned i = it->page % LEAF_PAGES;
 
 	if (l && l->overlay && l->overlay->buf[i] == it->buf && l->overlay->page[i] == it->mem &&
@@ -60,6 +69,7 @@ void index_cut_done(struct store *s)
 		s->index.dirty_bytes -= clean;
 		b->cut = false;
 		b->cut_leaves = 0;
+		retained_uncache(s, b, false);
 	}
 	while ((f = s->index.cut_files) != NULL) {
 		DL_DELETE2(s->index.cut_files, f, cprev, cnext);

@@ -83,8 +83,18 @@ struct file *index_file(struct store *s, file_id_t id)
 	return f;
 }
 
+void index_set_pins(struct store *s, struct file *f, const struct store_pins *pins)
+{
+	s->index.bytes -= f->pins.list.len;
+	s->index.bytes += pins->list.len;
+	pins_fini(&f->pins);
+	f->pins = pins_copy(pins);
+	f->pins_loaded = true;
+}
+
 static void free_file(struct store *s, struct file *f)
 {
+	index_set_pins(s, f, &(struct store_pins){0});
 	HASH_DEL(s->index.files, f);
 	DL_DELETE(s->index.file_lru, f);
 	mem_free(f->rec.exception);
@@ -159,19 +169,22 @@ struct blk *index_blk(struct store *s, file_id_t file, uint64_t block)
 		b->damaged = true;
 		b->version = VERSION_NONE;
 		b->closed = 0;
-		b->pages = 0;
+		b->pages = b->retained = 0;
 		b->shift = 0;
+		b->stamped_leaves = 0;
+		b->partial = false;
 		s->index.damaged++;
 		TRACE("store.damaged.record file block", file, block, 0, 0);
 	} else if (rc < 0 && rc != -ENOENT) {
 		store_fail(s, rc, "reading the record of file %" PRIu64 " block %" PRIu64 " failed: %s",
 		           file, block, err_text(rc));
 	}
+	b->retained_saved = b->retained;
 	return b;
 }
 
 /* Pages without a place in the data file held a reservation for one. */
-static void free_overlay(struct store *s, struct leaf *l)
+void index_free_overlay(struct store *s, struct leaf *l)
 {
 	if (!l->overlay)
 		return;
@@ -186,6 +199,42 @@ static void free_overlay(struct store *s, struct leaf *l)
 	l->overlay = NULL;
 }
 
+static void free_stamps(struct store *s, struct leaf *l)
+{
+	s->index.bytes -= l->stamp ? STAMPS_COST : 0;
+	mem_free(l->stamp);
+	l->stamp = NULL;
+}
+
+static void add_stamps(struct store *s, struct leaf *l)
+{
+	l->stamp = mem_new(STAMPS_COST);
+	s->index.bytes += STAMPS_COST;
+}
+
+void index_stamp_leaf(struct store *s, struct blk *b, unsigned i)
+{
+	if (!b->leaves[i]->stamp)
+		add_stamps(s, b->leaves[i]);
+	b->stamped_leaves |= 1ull << i;
+}
+
+void index_unstamp(struct store *s, struct blk *b)
+{
+	for (unsigned i = 0; i < b->leaves_n; i++)
+		if (b->leaves[i])
+			free_stamps(s, b->leaves[i]);
+	b->stamped = b->clone = b->partial = false;
+	b->stamped_leaves = 0;
+}
+
+void index_supersede(struct store *s, const struct leaf *l)
+{
+	for (unsigned p = 0; l && p < LEAF_PAGES; p++)
+		if (l->present >> p & 1 && loc_real(l->loc[p]))
+			space_supersede(s, l->loc[p]);
+}
+
 void index_drop_leaf(struct store *s, struct blk *b, unsigned i)
 {
 	struct leaf *l = b->leaves[i];
@@ -198,7 +247,8 @@ void index_drop_leaf(struct store *s, struct blk *b, unsigned i)
 	}
 	b->dirty_leaves &= ~(1ull << i);
 	b->cut_leaves &= ~(1ull << i);
-	free_overlay(s, l);
+	index_free_overlay(s, l);
+	free_stamps(s, l);
 	mem_free(l);
 	b->leaves[i] = NULL;
 	s->index.bytes -= LEAF_COST;
@@ -208,13 +258,12 @@ void index_drop_leaf(struct store *s, struct blk *b, unsigned i)
 static void drop_pages(struct store *s, struct blk *b)
 {
 	for (unsigned i = 0; i < b->leaves_n; i++) {
-		struct leaf *l = b->leaves[i];
-
-		for (unsigned p = 0; l && p < LEAF_PAGES; p++)
-			if (l->present >> p & 1 && loc_real(l->loc[p]))
-				space_supersede(s, l->loc[p]);
+		index_supersede(s, b->leaves[i]);
 		index_drop_leaf(s, b, i);
 	}
+	retained_forget(s, b);
+	b->stamped_leaves = 0;
+	b->partial = false;
 	b->version = VERSION_NONE;
 	b->closed = 0;
 	b->pages = 0;
@@ -261,7 +310,7 @@ static bool lost_tables(struct store *s, struct blk *b)
 	if (b->whole || format_get_blk(s->kv, &rec) < 0)
 		return false;
 	for (unsigned i = 0; i < b->leaves_n && pages < rec.pages; i++) {
-		struct leaf l;
+		struct leaf l = {0};
 
 		if (format_get_leaf(s->kv, &b->key, i, &l) == 0)
 			pages += (uint32_t)__builtin_popcountll(l.present);
@@ -283,10 +332,14 @@ struct leaf *index_leaf(struct store *s, struct blk *b, unsigned i, bool make)
 	memset(l->loc, 0xff, sizeof(l->loc));
 	rc = -ENOENT;
 	if (b->in_kv && !b->damaged && !b->file->kv_dead) {
+		if (b->stamped_leaves >> i & 1)
+			add_stamps(s, l);
 		rc = format_get_leaf(s->kv, &b->key, i, l);
-		if (rc == -ENOENT && lost_tables(s, b))
+		if (rc == -ENOENT && (l->stamp || lost_tables(s, b)))
 			rc = ERR_CORRUPT;
 	}
+	if (rc < 0)
+		free_stamps(s, l);
 	if (rc == ERR_CORRUPT) {
 		mem_free(l);
 		index_damage(s, b);
@@ -309,6 +362,7 @@ static void free_blk(struct store *s, struct blk *b)
 {
 	for (unsigned i = 0; i < b->leaves_n; i++)
 		index_drop_leaf(s, b, i);
+	retained_uncache(s, b, true);
 	s->index.bytes -= BLK_COST + b->leaves_n * sizeof(struct leaf *);
 	mem_free(b->leaves);
 	HASH_DEL(s->index.blks, b);
@@ -342,7 +396,10 @@ void index_forget_blocks(struct store *s, struct file *f)
 	DL_FOREACH2(f->blks, b, fnext)
 	{
 		drop_pages(s, b);
+		index_unstamp(s, b);
 		b->exists = b->in_kv = b->damaged = false;
+		s->index.retained_unsaved += b->retained_saved; /* they go with the file's tables in the kv */
+		b->retained_saved = 0;
 	}
 	f->fresh_n = 0;
 }
@@ -410,24 +467,28 @@ void index_free(struct store *s)
 	mem_free(s->index.fresh_files);
 }
 
+static void mark_table(struct store *s, const struct leaf *l)
+{
+	for (unsigned p = 0; l && p < LEAF_PAGES; p++) {
+		if (!(l->present >> p & 1))
+			continue;
+		if (loc_real(l->loc[p]))
+			space_mark(s, l->loc[p], 1);
+		else if (leaf_memory(l, p))
+			space_reserve_page(s);
+	}
+}
+
 void index_mark_space(struct store *s)
 {
 	struct blk *b;
 
 	DL_FOREACH(s->index.blk_lru, b)
 	{
-		for (unsigned i = 0; i < b->leaves_n; i++) {
-			struct leaf *l = b->leaves[i];
-
-			for (unsigned p = 0; l && p < LEAF_PAGES; p++) {
-				if (!(l->present >> p & 1))
-					continue;
-				if (loc_real(l->loc[p]))
-					space_mark(s, l->loc[p], 1);
-				else if (l->overlay && l->overlay->buf[p])
-					space_reserve_page(s);
-			}
-		}
+		for (unsigned i = 0; i < b->leaves_n; i++)
+			mark_table(s, b->leaves[i]);
+		for (unsigned i = 0; i < b->tables_n; i++)
+			mark_table(s, &b->tables[i]->leaf);
 	}
 }
 
@@ -468,15 +529,7 @@ bool store_get_block(struct store *s, file_id_t file, uint64_t block, struct sto
 
 	index_trim(s);
 	b = index_blk(s, file, block);
-	*out = (struct store_block){
-		.version = b->version,
-		.closed = b->closed,
-		.exists = b->exists,
-		.holes = b->exists && !b->damaged && !b->pages,
-		.pages = b->pages,
-		.shift = b->shift,
-		.damaged = b->damaged,
-	};
+	*out = blk_told(b);
 	return b->exists;
 }
 
@@ -532,7 +585,7 @@ uint64_t store_damaged(const struct store *s)
 	return s->index.damaged;
 }
 
-static bool is_exception(const struct store_file *rec, uint64_t block)
+bool store_is_exception(const struct store_file *rec, uint64_t block)
 {
 	unsigned low = 0, high = rec->exceptions;
 
@@ -551,5 +604,5 @@ uint64_t store_closed_of(const struct store_file *rec, uint64_t block, const str
 {
 	if (b->damaged)
 		return 0;
-	return is_exception(rec, block) ? b->closed : MAX(b->closed, rec->closed);
+	return store_is_exception(rec, block) ? b->closed : MAX(b->closed, rec->closed);
 }

@@ -15,6 +15,7 @@
 #define LEAF_PAGES (1u << LEAF_SHIFT)
 #define SEAL_UNKNOWN UINT64_MAX  /* the record is lost: nothing may be accepted */
 #define LEAF_COST (sizeof(struct leaf) + 16)
+#define STAMPS_COST (LEAF_PAGES * sizeof(uint64_t))
 
 struct jbuf;
 
@@ -31,6 +32,22 @@ struct leaf {
 	uint32_t loc[LEAF_PAGES];  /* LOC_NONE: only in the overlay yet; LOC_LOST */
 	uint64_t sum[LEAF_PAGES];
 	struct overlay *overlay;
+	uint64_t *stamp;           /* of each page, holes included; NULL: all have 0 */
+};
+
+/* Names a page table of a block. */
+struct table_id {
+	unsigned leaf;
+	uint64_t keep;             /* 0: the live one */
+};
+
+/* A table of pages that were replaced, and that the epochs in (stamp, id.keep] see. No two tables have the
+ * same place. It is in the cache only while the kv lacks some of it. */
+struct retained {
+	struct table_id id;
+	bool dirty;                /* since the last cut */
+	struct leaf leaf;          /* its stamps are those below */
+	uint64_t stamp[LEAF_PAGES];
 };
 
 struct block_key {
@@ -53,6 +70,13 @@ struct blk {
 	uint32_t pages;            /* present ones */
 	uint64_t dirty_leaves, cut_leaves;
 	struct leaf **leaves;      /* NULL: not loaded */
+	bool stamped, clone, partial; /* see struct store_block */
+	bool retained_dead;        /* the retained tables in the kv do not count, and are still to be removed */
+	uint64_t stamped_leaves;   /* these have a record in the kv, even if they have only holes */
+	uint32_t retained;         /* present pages of retained tables */
+	uint32_t retained_saved;   /* ... by its record in the kv */
+	struct retained **tables;  /* in the order of leaf and keep */
+	unsigned tables_n, tables_max;
 	struct blk *fprev, *fnext; /* of the file */
 	struct blk *dprev, *dnext; /* dirty or cut list */
 	struct blk *cprev, *cnext;
@@ -72,6 +96,9 @@ struct file {
 	bool in_kv;
 	struct store_all all;
 	bool all_loaded;           /* ... and not older than what the kv has */
+	struct store_pins pins;    /* owns the list */
+	bool pins_loaded;
+	bool pins_new;             /* the kv has others */
 	bool kv_dead;              /* what the kv has of it is deleted, not removed yet */
 	bool note_deleted;         /* with kv_dead: the kv has yet to get its bit (store_has_deleted) */
 	bool dirty, cut, cut_removed;
@@ -104,11 +131,41 @@ struct index {
 	nsec_t dirty_since;
 	size_t kv_dead;            /* files of which that is true */
 	uint64_t damaged;          /* see store_damaged() */
+	int64_t retained_saved;    /* pages, as the kv counts them */
+	int64_t retained_unsaved;  /* ... and what the cache adds to that */
 };
 
 static inline unsigned blk_pages(const struct blk *b)
 {
 	return b->key.block == BLOCK_ATTR ? 1 : 1u << (b->shift - PAGE_SHIFT);
+}
+
+static inline uint64_t leaf_stamp(const struct leaf *l, unsigned i)
+{
+	return l && l->stamp ? l->stamp[i] : 0;
+}
+
+/* The page's bytes, if they are in memory. */
+static inline uint8_t *leaf_memory(const struct leaf *l, unsigned i)
+{
+	return l->overlay && l->overlay->buf[i] ? l->overlay->page[i] : NULL;
+}
+
+static inline struct store_block blk_told(const struct blk *b)
+{
+	return (struct store_block){
+		.version = b->version,
+		.closed = b->closed,
+		.exists = b->exists,
+		.holes = b->exists && !b->damaged && !b->partial && !b->pages,
+		.pages = b->pages,
+		.shift = b->shift,
+		.damaged = b->damaged || b->partial,
+		.partial = b->partial,
+		.stamped = b->stamped,
+		.clone = b->clone,
+		.retained = b->retained,
+	};
 }
 
 /* --- index.c: everything returned lives in the cache --- */
@@ -124,6 +181,11 @@ void index_dirty_file(struct store *s, struct file *f);
 void index_trim(struct store *s);
 void index_free(struct store *s);
 void index_drop_leaf(struct store *s, struct blk *b, unsigned i);
+void index_free_overlay(struct store *s, struct leaf *l);
+void index_supersede(struct store *s, const struct leaf *l); /* all its places */
+void index_stamp_leaf(struct store *s, struct blk *b, unsigned i); /* it has stamps from now on */
+void index_unstamp(struct store *s, struct blk *b);
+void index_set_pins(struct store *s, struct file *f, const struct store_pins *pins);
 void index_forget_blocks(struct store *s, struct file *f);
 void index_fresh_add(uint64_t **v, size_t *n, size_t *max, uint64_t x);
 void index_fresh_del(uint64_t *v, size_t *n, uint64_t x);
@@ -134,6 +196,25 @@ void index_hold(struct file *f, struct blk *b);
 void index_release(struct file *f, struct blk *b);
 /* After replay: marks the pages that page tables in memory refer to, and reserves for those without a place. */
 void index_mark_space(struct store *s);
+
+/* --- retained.c --- */
+
+void index_load(struct store *s); /* when the store opens */
+const struct store_pins *index_pins(struct store *s, struct file *f);
+/* Moves *out to the block's first retained table at or after it; false at the end. */
+bool retained_seek(struct store *s, const struct blk *b, struct table_id *out);
+/* From the cache, or read into `room`. NULL: there is none, or the block is damaged now. */
+const struct leaf *retained_get(struct store *s, struct blk *b, struct table_id id, struct retained *room);
+/* In the cache, to be changed. NULL: the block is damaged now. */
+struct leaf *retained_change(struct store *s, struct blk *b, struct table_id id);
+struct leaf *index_table(const struct blk *b, struct table_id id); /* live or retained; NULL: not cached */
+void retained_count(struct store *s, struct blk *b, int pages);    /* so many more are present */
+void retained_forget(struct store *s, struct blk *b);              /* all of them; their places go */
+void retained_uncache(struct store *s, struct blk *b, bool dirty_too);
+/* The first table at or after *out that has pages to prune, with a bit for each in the result; 0: none. */
+uint64_t retained_unseen(struct store *s, struct blk *b, struct table_id *out);
+/* The block is damaged if its tables have fewer pages than it counts. */
+void retained_verify(struct store *s, struct blk *b);
 
 /* --- apply.c --- */
 
@@ -146,6 +227,7 @@ void apply_damage(struct store *s, const struct footprint *f);
 /* A page of an overlay on its way to its place in the data file. */
 struct home_page {
 	struct blk *blk;
+	uint64_t keep;             /* of its table */
 	uint32_t page;
 	uint32_t loc;
 	uint8_t *mem;
@@ -162,7 +244,7 @@ struct index_cursor {
 };
 
 void index_cut(struct store *s, struct index_cursor *cursor);
-void index_place_page(struct blk *b, uint32_t page, uint32_t loc);
+void index_place_page(const struct home_page *it);
 /* Within a transaction. *done: this was the rest. */
 MUST_CHECK int index_save_some(struct store *s, struct index_cursor *m, bool *done);
 void index_page_written(const struct home_page *it); /* it leaves the overlay, unless it was changed since */

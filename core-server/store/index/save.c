@@ -27,37 +27,47 @@ static bool made_anew(struct store *s, const struct block_key *k, unsigned i, un
 	struct blk *b;
 
 	HASH_FIND(hh, s->index.blks, k, sizeof(*k), b);
-	return b && i < b->leaves_n && b->leaves[i] && place_at(b->leaves[i], p) == loc;
+	if (!b || i >= b->leaves_n)
+		return false;
+	for (unsigned t = 0; t < b->tables_n; t++)
+		if (b->tables[t]->id.leaf == i && place_at(&b->tables[t]->leaf, p) == loc)
+			return true;
+	return b->leaves[i] && place_at(b->leaves[i], p) == loc;
 }
 
-/* Pages that the old table has and the new one (NULL: none) lacks are freed with this checkpoint. */
-static int replace_table(struct store *s, const struct block_key *k, unsigned i, const struct leaf *new)
+/* What the kv has; empty if that is damaged. */
+static int old_table(struct store *s, const struct block_key *k, struct table_id id, struct leaf *out)
 {
-	struct leaf old;
 	int rc;
 
-	memset(&old, 0, sizeof(old));
-	memset(old.loc, 0xff, sizeof(old.loc));
-	rc = format_get_leaf(s->kv, k, i, &old);
-	if (rc < 0 && rc != -ENOENT && rc != ERR_CORRUPT)
+	memset(out, 0, sizeof(*out));
+	rc = id.keep ? format_get_retained(s->kv, k, id, out) : format_get_leaf(s->kv, k, id.leaf, out);
+	if (rc < 0)
+		out->present = 0;
+	return rc == -ENOENT || rc == ERR_CORRUPT ? 0 : rc;
+}
+
+/* Of a deleted file. Its pages are freed with this checkpoint. */
+static int remove_table(struct store *s, const struct block_key *k, struct table_id id)
+{
+	struct leaf old;
+	const int rc = old_table(s, k, id, &old);
+
+	if (rc < 0)
 		return rc;
 	for (unsigned p = 0; p < LEAF_PAGES; p++) {
-		uint32_t was = rc == 0 ? place_at(&old, p) : LOC_NONE;
-		uint32_t is = new ? place_at(new, p) : LOC_NONE;
+		const uint32_t was = place_at(&old, p);
 
-		if (was == is)
+		if (was == LOC_NONE)
 			continue;
-		if (was != LOC_NONE) {
-			space_commit(s, was, false);
-			if (new || !made_anew(s, k, i, p, was))
-				space_give_back(s, was, 1);
-			if (new)
-				space_cut_found(s);
-		}
-		if (is != LOC_NONE)
-			space_commit(s, is, true);
+		space_commit(s, was, false);
+		if (!made_anew(s, k, id.leaf, p, was))
+			space_give_back(s, was, 1);
 	}
-	return new ? format_put_leaf(s->kv, k, i, new) : format_del_leaf(s->kv, k, i);
+	if (!id.keep)
+		return format_del_leaf(s->kv, k, id.leaf);
+	s->index.retained_saved -= __builtin_popcountll(old.present);
+	return format_del_retained(s->kv, k, id);
 }
 
 /* Removes what the kv has of a deleted file, some of it. 1: more is left. Each search begins at the last find:
@@ -65,6 +75,7 @@ static int replace_table(struct store *s, const struct block_key *k, unsigned i,
 static int remove_file(struct store *s, const struct index_cursor *m, struct file *f, unsigned *budget)
 {
 	struct block_key k = {.file = f->id};
+	struct table_id id = {0};
 	unsigned i = 0;
 	int rc = f->note_deleted ? format_put_deleted(s->kv, f->id) : 0;
 
@@ -73,7 +84,14 @@ static int remove_file(struct store *s, const struct index_cursor *m, struct fil
 	f->note_deleted = false;
 	while (*budget && format_next_leaf(s->kv, &k, &i)) {
 		*budget = late(s, m) ? 0 : *budget - 1;
-		rc = replace_table(s, &k, i, NULL);
+		rc = remove_table(s, &k, (struct table_id){i, 0});
+		if (rc < 0)
+			return rc;
+	}
+	k.block = 0;
+	while (*budget && format_next_retained(s->kv, &k, &id, true)) {
+		*budget = late(s, m) ? 0 : *budget - 1;
+		rc = remove_table(s, &k, id);
 		if (rc < 0)
 			return rc;
 	}
@@ -91,6 +109,8 @@ static int remove_file(struct store *s, const struct index_cursor *m, struct fil
 	rc = format_del_dead(s->kv, f->id);
 	if (rc == 0)
 		rc = format_del_all(s->kv, f->id);
+	if (rc == 0)
+		rc = format_del_pins(s->kv, f->id);
 	return rc < 0 ? rc : format_del_file(s->kv, f->id);
 }
 
@@ -134,24 +154,104 @@ static unsigned unplaced(const struct leaf *l)
 	return n;
 }
 
-/* All page tables that differ from the kv's, those dirtied after the cut too, so that the record's
- * number of pages is that of the tables. */
+/* Places that leave the tables of a block in the kv, and that enter them. */
+struct moves {
+	struct grains gone, come;
+};
+
+static int replace_table(struct store *s, const struct blk *b, struct table_id id, const struct leaf *new,
+                         struct moves *m)
+{
+	struct leaf old;
+	const int rc = old_table(s, &b->key, id, &old);
+
+	if (rc < 0)
+		return rc;
+	for (unsigned p = 0; p < LEAF_PAGES; p++) {
+		const uint32_t was = place_at(&old, p), is = new ? place_at(new, p) : LOC_NONE;
+
+		if (was != is && was != LOC_NONE)
+			grains_add(&m->gone, was, 1);
+		if (was != is && is != LOC_NONE)
+			grains_add(&m->come, is, 1);
+	}
+	if (!id.keep)
+		return format_put_leaf(s->kv, &b->key, id.leaf, new);
+	return new ? format_put_retained(s->kv, &b->key, id, new) : format_del_retained(s->kv, &b->key, id);
+}
+
+static void commit_all(struct store *s, const struct grains *g, bool on)
+{
+	for (size_t i = 0; i < g->n; i++)
+		for (uint32_t p = 0; p < g->v[i].pages; p++)
+			space_commit(s, g->v[i].loc + p, on);
+}
+
+/* Trap S2: a place is freed with this checkpoint only if no other table of the block has got it. */
+static void settle(struct store *s, const struct moves *m)
+{
+	commit_all(s, &m->gone, false);
+	commit_all(s, &m->come, true);
+	if (PLANTED(STORE_BUG_FREES_RETAINED))
+		commit_all(s, &m->gone, false);
+	for (size_t i = 0; i < m->gone.n; i++) {
+		for (uint32_t p = 0; p < m->gone.v[i].pages; p++) {
+			if (space_committed(s, m->gone.v[i].loc + p))
+				continue;
+			space_give_back(s, m->gone.v[i].loc + p, 1);
+			space_cut_found(s);
+		}
+	}
+}
+
+/* All page tables that differ from the kv's, those dirtied after the cut too, so that the numbers of pages in
+ * `rec` are those of the tables. */
+static int put_tables(struct store *s, const struct blk *b, struct blk *out, unsigned *budget)
+{
+	struct block_key key = b->key;
+	struct table_id id = {0};
+	struct moves m = {0};
+	int rc = 0;
+
+	while (!rc && b->retained_dead && format_next_retained(s->kv, &key, &id, false)) {
+		*budget -= *budget > 1;
+		rc = replace_table(s, b, id, NULL, &m);
+	}
+	for (unsigned i = 0; !rc && i < b->tables_n; i++) {
+		out->retained -= unplaced(&b->tables[i]->leaf);
+		*budget -= *budget > 1;
+		rc = replace_table(s, b, b->tables[i]->id, &b->tables[i]->leaf, &m);
+	}
+	for (unsigned i = 0; !rc && i < b->leaves_n; i++) {
+		if (!((b->dirty_leaves | b->cut_leaves) >> i & 1))
+			continue;
+		out->pages -= unplaced(b->leaves[i]);
+		*budget -= *budget > 1;
+		rc = replace_table(s, b, (struct table_id){i, 0}, b->leaves[i], &m);
+	}
+	if (!rc)
+		settle(s, &m);
+	mem_free(m.gone.v);
+	mem_free(m.come.v);
+	return rc;
+}
+
 static int put_blk(struct store *s, struct blk *b, unsigned *budget)
 {
 	struct blk rec = *b;
+	int64_t more;
 	int rc;
 
 	if (b->file->kv_dead)
 		return 0;
-	for (unsigned i = 0; i < b->leaves_n; i++) {
-		if (!((b->dirty_leaves | b->cut_leaves) >> i & 1))
-			continue;
-		rec.pages -= unplaced(b->leaves[i]);
-		*budget -= *budget > 1;
-		rc = replace_table(s, &b->key, i, b->leaves[i]);
-		if (rc < 0)
-			return rc;
-	}
+	rc = put_tables(s, b, &rec, budget);
+	if (rc < 0)
+		return rc;
+	more = (int64_t)rec.retained - b->retained_saved;
+	s->index.retained_saved += more;
+	s->index.retained_unsaved -= more;
+	b->retained_saved = rec.retained;
+	b->retained_dead = false;
 	if (!b->exists) { /* dropped, or never there */
 		rc = b->in_kv ? format_del_blk(s->kv, &b->key) : 0;
 		b->in_kv = false;
@@ -175,10 +275,13 @@ static int put_file(struct store *s, struct file *f)
 	index_fresh_del(s->index.fresh_files, &s->index.fresh_n, f->id);
 	if (f->all.version.epoch)
 		rc = format_put_all(s->kv, f->id, &f->all);
+	if (rc == 0 && f->pins_new)
+		rc = format_put_pins(s->kv, f->id, &f->pins);
+	f->pins_new = false;
 	return rc < 0 ? rc : format_put_file(s->kv, f->id, &f->rec);
 }
 
-int index_save_some(struct store *s, struct index_cursor *m, bool *done)
+static int save_some(struct store *s, struct index_cursor *m, bool *done)
 {
 	unsigned budget = s->config.commit_tables;
 	int rc;
@@ -196,4 +299,15 @@ int index_save_some(struct store *s, struct index_cursor *m, bool *done)
 		rc = put_file(s, m->file);
 	*done = !rc && !m->blk && !m->file;
 	return rc;
+}
+
+int index_save_some(struct store *s, struct index_cursor *m, bool *done)
+{
+	const int64_t before = s->index.retained_saved;
+	const int rc = save_some(s, m, done);
+
+	if (rc < 0 || s->index.retained_saved == before)
+		return rc;
+	s->index.retained_saved = MAX(s->index.retained_saved, 0); /* a damaged record may have misled it */
+	return format_put_retained_pages(s->kv, (uint64_t)s->index.retained_saved);
 }

@@ -15,22 +15,9 @@ struct walk {
 	bool ended;
 };
 
-static struct store_block told(const struct blk *b)
-{
-	return (struct store_block){
-		.version = b->version,
-		.closed = b->closed,
-		.exists = true,
-		.holes = !b->damaged && !b->pages,
-		.pages = b->pages,
-		.shift = b->shift,
-		.damaged = b->damaged,
-	};
-}
-
 static bool tell(struct walk *w, const struct blk *b)
 {
-	struct store_block at = told(b);
+	struct store_block at = blk_told(b);
 
 	w->ended = w->ended || b->key.block > w->last || !w->each(w->ctx, b->key.block, &at);
 	return !w->ended;

@@ -277,6 +277,7 @@ static int begin(struct replay *r)
 	if (rc < 0)
 		return rc;
 	journal_replay_from(s, &r->sb);
+	index_load(s);
 	space_init(s, s->disk->ops->size(s->data) / PAGE_BYTES);
 	rc = s->config.read_only ? 0 : space_load(s);
 	if (rc < 0)

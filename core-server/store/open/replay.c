@@ -363,7 +363,7 @@ static bool replaced_later(const struct replay *r, unsigned change, uint32_t pag
 	for (unsigned i = change + 1; i < r->changes_n; i++) {
 		const struct change *e = &r->changes[i];
 
-		if (e->file != c->file)
+		if (e->file != c->file || is_of_history(e->op))
 			continue;
 		if (e->op == STORE_DELETE || (e->op == STORE_DROP && e->block == c->block))
 			return true;
@@ -404,7 +404,7 @@ static void check_large(struct replay *r)
 		}
 		run = &c->runs[r->check_run];
 		if (run->kind != RUN_EXTENT || r->check_page >= run->pages) {
-			r->check_sum += run->kind == RUN_JOURNAL || run->kind == RUN_LOST ? run->pages : 0;
+			r->check_sum += run->kind != RUN_ZERO && run->kind != RUN_EXTENT ? run->pages : 0;
 			r->check_run++;
 			r->check_page = 0;
 			continue;

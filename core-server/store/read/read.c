@@ -26,7 +26,7 @@ struct reading {
 	bool guarded;
 	bool failed;               /* one of the pieces could not be read */
 	bool singly;               /* ... and is read again, page by page */
-	uint32_t *pages;           /* page numbers of the present ones */
+	struct spot *spots;        /* of the present pages */
 	struct reading *prev, *next;
 };
 
@@ -35,6 +35,12 @@ static void prefetch_page(const uint8_t *p)
 {
 	for (unsigned at = 0; at < PAGE_BYTES; at += CACHE_LINE_BYTES)
 		__builtin_prefetch(p + at);
+}
+
+static void note_bad(struct reading *rd, size_t k)
+{
+	rd->r->bad_page = rd->spots[k].page;
+	rd->r->bad = rd->spots[k].range;
 }
 
 static void verify(struct reading *rd)
@@ -48,10 +54,10 @@ static void verify(struct reading *rd)
 
 		if (k + 1 < r->present_pages)
 			prefetch_page(p + PAGE_BYTES);
-		if (page_sum(r->file, r->block, rd->pages[k], p) == r->sums[k])
+		if (page_sum(r->file, r->block, rd->spots[k].page, p) == r->sums[k])
 			continue;
 		r->result = ERR_CORRUPT;
-		r->bad_page = rd->pages[k];
+		note_bad(rd, k);
 		return;
 	}
 }
@@ -73,7 +79,7 @@ static void end_read(struct reading *rd)
 		r->present_pages = 0;
 	}
 	DL_DELETE(s->reads.readings, rd);
-	mem_free(rd->pages);
+	mem_free(rd->spots);
 	mem_free(rd->pieces);
 	mem_free(rd);
 	read_queue_done(s, r);
@@ -134,7 +140,7 @@ static void note_unreadable(struct reading *rd)
 		r->result = io->result == -ENOMEM ? -EAGAIN : ERR_CORRUPT;
 		if (PLANTED(STORE_BUG_SECTOR_FINAL))
 			r->result = io->result;
-		r->bad_page = rd->pages[((uint8_t *)io->iov[0].p - r->data.buf->data) / PAGE_BYTES];
+		note_bad(rd, (size_t)((uint8_t *)io->iov[0].p - r->data.buf->data) / PAGE_BYTES);
 		TRACE("store.unreadable file block page rc", r->file, r->block, r->bad_page, -io->result);
 	}
 }
@@ -156,15 +162,15 @@ static void on_piece(struct disk_req *io)
 }
 
 /* One present page: from memory, or appended to a piece to read. */
-static void add_page(struct reading *rd, const struct leaf *l, unsigned i, uint32_t k)
+static void add_page(struct reading *rd, uint32_t k)
 {
 	struct store_read *r = rd->r;
 	uint8_t *to = r->data.buf->data + (size_t)k * PAGE_BYTES;
-	uint64_t off = (uint64_t)l->loc[i] * PAGE_BYTES;
+	uint64_t off = (uint64_t)rd->spots[k].loc * PAGE_BYTES;
 	struct piece *last = rd->pieces_n ? &rd->pieces[rd->pieces_n - 1] : NULL;
 
-	if (l->overlay && l->overlay->buf[i]) {
-		memcpy(to, l->overlay->page[i], PAGE_BYTES);
+	if (rd->spots[k].mem) {
+		memcpy(to, rd->spots[k].mem, PAGE_BYTES);
 		return;
 	}
 	if (last && last->io.off + last->io.len == off &&
@@ -176,40 +182,13 @@ static void add_page(struct reading *rd, const struct leaf *l, unsigned i, uint3
 	add_piece(rd, off, to);
 }
 
-/* Pages present in the range, from the page tables. */
-static uint32_t count_present(struct store *s, struct blk *b, struct store_read *r, uint32_t *pages,
-                              uint64_t *sums)
-{
-	uint32_t first = r->off / PAGE_BYTES, n = 0;
-
-	for (uint32_t p = first; p < first + r->len / PAGE_BYTES; p++) {
-		struct leaf *l = index_leaf(s, b, p / LEAF_PAGES, false);
-		unsigned i = p % LEAF_PAGES;
-
-		if (!l) {
-			p |= LEAF_PAGES - 1;
-			continue;
-		}
-		if (!(l->present >> i & 1))
-			continue;
-		r->present[(p - first) / 8] |= (uint8_t)(1u << ((p - first) % 8));
-		pages[n] = p;
-		sums[n++] = l->sum[i];
-	}
-	return n;
-}
-
-static bool page_lost(const struct blk *b, uint32_t page)
-{
-	return b->leaves[page / LEAF_PAGES]->loc[page % LEAF_PAGES] == LOC_LOST;
-}
-
 static int begin_read(struct reading *rd)
 {
 	struct store *s = rd->store;
 	struct store_read *r = rd->r;
 	struct blk *b;
 	uint32_t bytes;
+	int rc;
 
 	if (s->failed)
 		return s->failed;
@@ -224,17 +203,15 @@ static int begin_read(struct reading *rd)
 	b = index_blk(s, r->file, r->block);
 	if (b->shift && b->shift != r->block_shift)
 		return -EINVAL;
-	rd->pages = mem_new_array(r->len / PAGE_BYTES + 1, sizeof(*rd->pages));
+	rd->spots = mem_new_array(r->len / PAGE_BYTES + 1, sizeof(*rd->spots));
 	r->sums = mem_new_array(r->len / PAGE_BYTES + 1, sizeof(*r->sums));
 	r->bad_page = r->off / PAGE_BYTES;
-	r->present_pages = count_present(s, b, r, rd->pages, r->sums);
-	if (b->damaged)
-		return ERR_CORRUPT;
-	if (r->sums_only || !r->present_pages)
-		return 0;
+	rc = find_pages(s, b, r, rd->spots);
+	if (rc < 0 || r->sums_only || !r->present_pages)
+		return rc;
 	for (uint32_t k = 0; k < r->present_pages; k++)
-		if (page_lost(b, rd->pages[k])) {
-			r->bad_page = rd->pages[k];
+		if (rd->spots[k].loc == LOC_LOST) {
+			note_bad(rd, k);
 			return ERR_CORRUPT;
 		}
 	r->data.buf = iobuf_new(r->present_pages * PAGE_BYTES);
@@ -243,7 +220,7 @@ static int begin_read(struct reading *rd)
 	r->data.len = r->present_pages * PAGE_BYTES;
 	rd->pieces = mem_new_array(r->present_pages, sizeof(*rd->pieces));
 	for (uint32_t k = 0; k < r->present_pages; k++)
-		add_page(rd, b->leaves[rd->pages[k] / LEAF_PAGES], rd->pages[k] % LEAF_PAGES, k);
+		add_page(rd, k);
 	return 0;
 }
 
@@ -257,6 +234,8 @@ void read_start(struct store *s, struct store_read *r)
 	r->sums = NULL;
 	r->present_pages = 0;
 	r->bad_page = 0;
+	r->bad = (struct store_range){0};
+	r->next = 0;
 	r->at = (struct store_block){0};
 	memset(r->present, 0, sizeof(r->present));
 	DL_APPEND(s->reads.readings, rd);
@@ -283,7 +262,7 @@ void read_free(struct store *s)
 		rd->r->data = (struct slice){0};
 		mem_free(rd->r->sums);
 		rd->r->sums = NULL;
-		mem_free(rd->pages);
+		mem_free(rd->spots);
 		mem_free(rd->pieces);
 		mem_free(rd);
 	}

@@ -12,6 +12,20 @@ struct reads {
 	struct scrub *scrub;
 };
 
+struct blk;
+
+/* Where a read finds a page that is no hole. */
+struct spot {
+	uint32_t page, loc;
+	const uint8_t *mem;        /* not NULL: its bytes, until the store changes */
+	struct store_range range;
+};
+
+/* --- find.c --- */
+
+/* Fills in what the page tables tell of the read, and a spot for each present page. -ENODATA, ERR_CORRUPT. */
+MUST_CHECK int find_pages(struct store *s, struct blk *b, struct store_read *r, struct spot *spots);
+
 /* --- read.c --- */
 
 void read_start(struct store *s, struct store_read *r);

@@ -1,4 +1,5 @@
-/* The scrubber: reads one block after the other, in the background.
+/* The scrubber: reads one block after the other, in the background: its live pages, then one table of retained
+ * pages after the other.
  *
  * What the disk has been given cannot be overtaken. So while others use it, the scrubber takes short steps,
  * and rests after each for a multiple of the time that it took. That time includes the wait behind all other
@@ -26,6 +27,8 @@ struct scrub {
 	bool busy;
 	bool unfinished;           /* `block` goes on at `page` */
 	uint32_t page, pages;      /* ... and has so many */
+	struct table_id table;     /* behind those: the next retained one */
+	bool verified;             /* none of these is missing */
 	nsec_t began, due;         /* of the last step, and of the next */
 	struct store_read read;
 	void (*done)(void *ctx, int rc, file_id_t file, uint64_t block, uint32_t bad_page);
@@ -79,6 +82,20 @@ static void on_scrub_end(struct later *l)
 	sc->done(sc->ctx, -ENOENT, 0, 0, 0);
 }
 
+/* True: the block has more. A repair compares all live pages, so one that is bad ends their turn. */
+static bool step_done(struct scrub *sc, int rc)
+{
+	const struct store_read *r = &sc->read;
+
+	if (r->keep)
+		sc->table.keep++;
+	else
+		sc->page = rc == 0 ? (r->off + r->len) / PAGE_BYTES : sc->pages;
+	return sc->page < sc->pages ||
+	       (r->at.retained && !r->at.damaged &&
+	        retained_seek(sc->store, index_blk(sc->store, sc->file, sc->block), &sc->table));
+}
+
 static void on_scrub_read(struct store_read *r)
 {
 	struct scrub *sc = container_of(r, struct scrub, read);
@@ -91,11 +108,11 @@ static void on_scrub_read(struct store_read *r)
 	r->sums = NULL;
 	sc->busy = false;
 	sc->due = now + rest_after(sc, now);
-	if (rc == 0) {
-		sc->page = (r->off + r->len) / PAGE_BYTES;
-		rc = sc->page < sc->pages ? -EINPROGRESS : 0;
-	}
-	sc->unfinished = rc == -EAGAIN || rc == -EINPROGRESS;
+	sc->unfinished = rc == -EAGAIN;
+	if (rc == 0 || rc == ERR_CORRUPT)
+		sc->unfinished = step_done(sc, rc);
+	if (rc == 0 && sc->unfinished)
+		rc = -EINPROGRESS;
 	sc->done(sc->ctx, rc, r->file, r->block, r->bad_page);
 }
 
@@ -113,6 +130,8 @@ static bool scrub_advance(struct scrub *sc)
 		if (store_next_block(s, sc->file, from, &sc->block, &at)) {
 			sc->started = true;
 			sc->page = 0;
+			sc->table = (struct table_id){0};
+			sc->verified = false;
 			return true;
 		}
 		sc->file = store_next_file(s, sc->file);
@@ -144,6 +163,9 @@ void store_scrub_next(struct store *s,
 		return;
 	}
 	b = index_blk(s, sc->file, sc->block);
+	if (!sc->verified && b->retained)
+		retained_verify(s, b);
+	sc->verified = true;
 	sc->pages = b->shift ? blk_pages(b) : 0;
 	sc->page = MIN(sc->page, sc->pages); /* the block may have gone since the last step */
 	end = step_end(s, b, sc->page, disk_is_shared(s, sc->began) ? step_shared : step_alone);
@@ -152,10 +174,21 @@ void store_scrub_next(struct store *s,
 	sc->read.block_shift = b->shift ? b->shift : BLOCK_SHIFT_DEFAULT;
 	sc->read.off = sc->page * PAGE_BYTES;
 	sc->read.len = (end - sc->page) * PAGE_BYTES;
+	sc->read.keep = 0;
+	if (sc->page == sc->pages && retained_seek(s, b, &sc->table)) {
+		sc->read.keep = sc->table.keep;
+		sc->read.off = sc->table.leaf * LEAF_PAGES * PAGE_BYTES;
+		sc->read.len = MIN(sc->pages, LEAF_PAGES) * PAGE_BYTES;
+	}
 	sc->read.sums_only = false;
 	sc->read.background = true;
 	sc->read.done = on_scrub_read;
 	store_read(s, &sc->read);
+}
+
+struct store_range store_scrub_bad(const struct store *s)
+{
+	return s->reads.scrub->read.bad;
 }
 
 nsec_t store_scrub_due(const struct store *s)

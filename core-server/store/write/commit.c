@@ -15,6 +15,22 @@ static uint64_t journal_data_pages(const struct change *c)
 	return n;
 }
 
+/* The three count what the request retains, too. */
+static unsigned op_changes(const struct op *op)
+{
+	return op->retain.runs_n ? 2 : 1;
+}
+
+static uint64_t op_body_bytes(const struct op *op)
+{
+	return record_change_bytes(&op->c) + (op->retain.runs_n ? record_change_bytes(&op->retain) : 0);
+}
+
+static uint64_t op_journal_pages(const struct op *op)
+{
+	return journal_data_pages(&op->c) + journal_data_pages(&op->retain);
+}
+
 static void make_ready(struct store *s, struct file *f)
 {
 	struct op *op;
@@ -22,7 +38,7 @@ static void make_ready(struct store *s, struct file *f)
 	while ((op = f->writing) != NULL && (!op->writes_left || (op->room.little && !s->failed))) {
 		DL_DELETE(f->writing, op);
 		fair_add(&s->writes.ready, &op->turn, f->id, room_priority(op),
-		         record_change_bytes(&op->c) + journal_data_pages(&op->c) * PAGE_BYTES);
+		         op_body_bytes(op) + op_journal_pages(op) * PAGE_BYTES);
 		store_kick(s);
 	}
 }
@@ -45,9 +61,10 @@ static void gather(struct store *s, struct record *r)
 	journal_set_full(s, false);
 	r->last_n = s->journal.last_n;
 	r->body_bytes = record_footprint_bytes(r->last_n);
-	while ((op = op_of(fair_next_of(&s->writes.ready, lowest))) != NULL && b->ops_n < BATCH_OPS_MAX) {
-		uint64_t body = r->body_bytes + record_change_bytes(&op->c);
-		uint64_t pages = data + journal_data_pages(&op->c), off;
+	while ((op = op_of(fair_next_of(&s->writes.ready, lowest))) != NULL &&
+	       b->ops_n + op_changes(op) <= BATCH_OPS_MAX) {
+		uint64_t body = r->body_bytes + op_body_bytes(op);
+		uint64_t pages = data + op_journal_pages(op), off;
 		uint64_t bytes = ALIGN_UP(body + RECORD_HEAD_BYTES, PAGE_BYTES) + pages * PAGE_BYTES;
 
 		if (b->ops_n && bytes > MIN((uint64_t)BATCH_BYTES_MAX, s->journal.bytes / 8))
@@ -62,7 +79,7 @@ static void gather(struct store *s, struct record *r)
 		}
 		fair_served(&s->writes.ready, &op->turn, op->turn.left);
 		DL_APPEND(b->ops, op);
-		b->ops_n++;
+		b->ops_n += op_changes(op);
 		r->body_bytes = body;
 		data = pages;
 	}
@@ -74,8 +91,12 @@ static void gather(struct store *s, struct record *r)
 /* Copies the pages of RUN_JOURNAL runs. From now on they are the overlay. */
 static uint8_t *put_pages(uint8_t *to, const struct op *op)
 {
+	const size_t relogged = journal_data_pages(&op->retain) * PAGE_BYTES;
 	unsigned k = 0;
 
+	if (relogged)
+		memcpy(to, op->relogged->data, relogged);
+	to += relogged;
 	for (unsigned i = 0; i < op->c.runs_n; i++) {
 		const struct run *r = &op->c.runs[i];
 
@@ -102,6 +123,8 @@ static void encode(struct store *s, struct record *r)
 		p = record_put_footprint(p, &s->journal.last[i]);
 	DL_FOREACH(b->ops, op)
 	{
+		if (op->retain.runs_n)
+			p = record_put_change(p, &op->retain);
 		p = record_put_change(p, &op->c);
 		pages = put_pages(pages, op);
 		CHECK(op->admitted && s->writes.admitted_bytes >= op->cost);
@@ -179,8 +202,11 @@ static void remember(struct store *s)
 	struct op *op;
 
 	journal_forget_last(s, s->writes.batch.ops_n);
-	DL_FOREACH(s->writes.batch.ops, op)
+	DL_FOREACH(s->writes.batch.ops, op) {
+		if (op->retain.runs_n)
+			journal_remember(s, &op->retain);
 		journal_remember(s, &op->c);
+	}
 }
 
 static void finish_op(struct store *s, struct op *op)
@@ -207,6 +233,9 @@ static void apply_batch(struct store *s)
 	DL_FOREACH(b->ops, op)
 	{
 		op_unreserve(op);
+		if (op->retain.runs_n)
+			apply_change(s, &op->retain, b->buf, pages);
+		pages += journal_data_pages(&op->retain) * PAGE_BYTES;
 		apply_change(s, &op->c, b->buf, pages);
 		pages += journal_data_pages(&op->c) * PAGE_BYTES;
 	}
@@ -237,6 +266,7 @@ static void end_batch(struct store *s)
 	b->busy = false;
 	if (!s->checkpoints.running && checkpoint_due(s, j->written))
 		checkpoint_want(s);
+	submit_retry_behind(s);
 	submit_pump(s);
 	store_kick(s);
 }

@@ -26,7 +26,7 @@ static void end_preparing(struct op *op)
 
 static bool makes_room(const struct op *op)
 {
-	for (unsigned i = 0; i < op->c.runs_n; i++)
+	for (unsigned i = 0; i < op->c.runs_n && !is_of_history(op->c.op); i++)
 		if (op->c.runs[i].kind == RUN_ZERO || op->c.runs[i].kind == RUN_LOST)
 			return true;
 	return false;
@@ -71,7 +71,14 @@ void op_free(struct op *op)
 	mem_free(op->src);
 	mem_free(op->writes);
 	change_fini(&op->c);
+	retain_fini(op);
 	mem_free(op);
+}
+
+/* Later changes of its block build on it. */
+static bool breaks_chain(const struct op *op)
+{
+	return op->blk && op->result != -ECANCELED && !is_of_history(op->req->op);
 }
 
 static void on_fail_later(struct later *l)
@@ -80,7 +87,7 @@ static void on_fail_later(struct later *l)
 	struct store *s = op->store;
 	struct store_req *req = op->req;
 
-	if (op->blk && op->result != -ECANCELED)
+	if (breaks_chain(op))
 		op->blk->fail_below = s->writes.submit_seq + 1;
 	req->result = op->result;
 	op_spend_grant(op);
@@ -97,7 +104,7 @@ void op_fail(struct op *op, int rc)
 
 	end_preparing(op);
 	op->result = rc;
-	if (op->blk && rc != -ECANCELED)
+	if (breaks_chain(op))
 		op->blk->fail_below = UINT64_MAX;
 	op_unreserve(op);
 	DL_APPEND(s->writes.failing, op);

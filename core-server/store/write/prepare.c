@@ -11,7 +11,7 @@ static struct run *add_run(struct change *c, enum run_kind kind, uint32_t first,
                            uint32_t loc)
 {
 	c->runs = mem_resize(c->runs, c->runs_n + 1, sizeof(*c->runs));
-	c->runs[c->runs_n] = (struct run){(uint16_t)first, (uint16_t)pages, kind, loc};
+	c->runs[c->runs_n] = (struct run){(uint16_t)first, (uint16_t)pages, kind, loc, 0};
 	return &c->runs[c->runs_n++];
 }
 
@@ -25,7 +25,7 @@ static uint32_t op_block_pages(const struct op *op)
 	return op->c.block == BLOCK_ATTR ? 1 : 1u << (op->c.shift - PAGE_SHIFT);
 }
 
-/* INSTALL: runs from the bit maps. */
+/* INSTALL, MEND: runs from the bit maps. */
 static void shape_install(struct op *op)
 {
 	const struct store_req *r = op->req;
@@ -33,12 +33,16 @@ static void shape_install(struct op *op)
 	uint32_t pages = op_block_pages(op), touched = 0;
 	struct run *last = NULL;
 
+	if (c->stamped && c->op == STORE_INSTALL)
+		c->stamps = mem_new_array(pages, sizeof(*c->stamps));
 	for (uint32_t p = 0; p < pages; p++) {
 		bool set = get_bit(r->set, p), zero = !set && get_bit(r->zeroed, p);
 		enum run_kind kind = !set ? RUN_ZERO : get_bit(r->lost, p) ? RUN_LOST : RUN_JOURNAL;
 
 		if (!set && !zero)
 			continue;
+		if (c->stamps)
+			c->stamps[touched] = r->stamps[p];
 		touched++;
 		c->data_pages += set;
 		if (last && last->kind == kind && last->first + last->pages == p)
@@ -46,7 +50,7 @@ static void shape_install(struct op *op)
 		else
 			last = add_run(c, kind, p, 1, 0);
 	}
-	c->repairs = touched == pages;
+	op->whole = c->repairs = touched == pages && c->op == STORE_INSTALL;
 }
 
 /* WRITE: at most a partial page, whole pages, a partial page. */
@@ -109,7 +113,7 @@ static void find_sources(struct op *op)
 
 			if (old)
 				op->src[k] = old;
-			else if (c->op == STORE_INSTALL)
+			else if (c->op != STORE_WRITE)
 				op->src[k] = data + (size_t)k * PAGE_BYTES;
 			else
 				op->src[k] = data + ((size_t)p * PAGE_BYTES - r->off);
@@ -124,7 +128,7 @@ void prepare_copy(struct op *op)
 {
 	if (op->c.op == STORE_WRITE)
 		shape_write(op);
-	else if (op->c.op == STORE_INSTALL && op->c.shift)
+	else if ((op->c.op == STORE_INSTALL && op->c.shift) || op->c.op == STORE_MEND)
 		shape_install(op);
 	if (op->c.data_pages)
 		find_sources(op);
@@ -139,7 +143,7 @@ static enum flight page_in_flight(const struct op *op, uint32_t page, const uint
 {
 	unsigned k = 0;
 
-	for (unsigned i = 0; i < op->c.runs_n; i++) {
+	for (unsigned i = 0; i < op->c.runs_n && !is_of_history(op->c.op); i++) {
 		const struct run *r = &op->c.runs[i];
 
 		if (page >= r->first && page < r->first + (uint32_t)r->pages) {
@@ -192,6 +196,8 @@ static int fetch_old(struct op *op, struct old_page *o)
 	l = index_leaf(s, b, o->page / LEAF_PAGES, false);
 	if (b->damaged)
 		return ERR_CORRUPT;
+	if (o->page * PAGE_BYTES < op->req->inherited && !leaf_stamp(l, i) && !PLANTED(STORE_BUG_CLONE_FILLS))
+		return -EINVAL; /* trap S20: the rest of the page is its base's */
 	if (!l || !(l->present >> i & 1)) {
 		memset(o->mem, 0, PAGE_BYTES);
 		return 0;
@@ -498,46 +504,161 @@ void prepare_drop(struct op *op)
 	batch_add(op);
 }
 
+/* A hole keeps its stamp, so that zeroing it again is no change and retains nothing. But a clone's hole with
+ * stamp 0 shows the base. */
+static bool zero_changes(struct op *op, uint32_t page, bool part)
+{
+	const uint8_t *p;
+	const enum flight flight = newest_in_flight(op->blk, page, &p);
+	const struct leaf *l;
+
+	if (flight != FLIGHT_NONE)
+		return flight != FLIGHT_HOLE;
+	l = index_leaf(op->store, op->blk, page / LEAF_PAGES, false);
+	if (l && l->present >> (page % LEAF_PAGES) & 1)
+		return true;
+	return op->c.clone && !part && !leaf_stamp(l, page % LEAF_PAGES);
+}
+
+static void shape_stamped_zero(struct op *op)
+{
+	const struct store_req *r = op->req;
+	struct change *c = &op->c;
+
+	c->runs_n = c->data_pages = op->old_n = 0;
+	for (uint32_t p = r->off / PAGE_BYTES; p < DIV_UP(r->off + r->len, PAGE_BYTES); p++) {
+		const bool part = p * PAGE_BYTES < r->off || (p + 1) * PAGE_BYTES > r->off + r->len;
+		const enum run_kind kind = part ? RUN_JOURNAL : RUN_ZERO;
+		struct run *last = c->runs_n ? &c->runs[c->runs_n - 1] : NULL;
+
+		if (!zero_changes(op, p, part))
+			continue;
+		if (part) {
+			op->old[op->old_n].mem = op->scratch->data + op->old_n * PAGE_BYTES;
+			op->old[op->old_n++].page = p;
+			c->data_pages++;
+		}
+		if (last && last->kind == kind && last->first + last->pages == p)
+			last->pages++;
+		else
+			add_run(c, kind, p, 1, 0);
+	}
+	mem_free(op->src);
+	mem_free(c->sums);
+	find_sources(op);
+}
+
+/* Mending and pruning do not wait for space: a repair comes again, and pruning needs none (trap S3). */
+static void prepare_history(struct op *op)
+{
+	int rc = 0;
+
+	if (op->c.op == STORE_MEND)
+		rc = retain_shape_mend(op);
+	else
+		retain_shape_prune(op);
+	if (!rc && op->c.op == STORE_PRUNE && PLANTED(STORE_BUG_PRUNE_RESERVES)) {
+		rc = space_reserve(op->store, 1, false, 0) ? 0 : -ENOSPC;
+		op->reserved = !rc;
+	} else if (!rc) {
+		rc = space_reserve(op->store, op->c.data_pages, true, 0) ? 0 : -ENOSPC;
+		op->reserved = rc ? 0 : op->c.data_pages;
+	}
+	op->result = rc;
+	prepare_finish(op);
+}
+
+/* Trap S23: stamps and `keep` may have been left out on the way. */
+static bool lacks_stamps(const struct op *op)
+{
+	const struct op *last = op->blk->inflight ? op->blk->inflight->bprev : NULL;
+
+	if (op->c.stamped || !op->c.shift || PLANTED(STORE_BUG_UNSTAMPED_TAKEN))
+		return false;
+	return last && last->c.shift ? last->c.stamped : op->blk->stamped;
+}
+
+/* Why the change cannot be made; 0: it can. */
+static int refusal(const struct op *op)
+{
+	const struct blk *b = op->blk;
+
+	if (op->seq < b->fail_below && !is_of_history(op->c.op))
+		return -ECANCELED;
+	if (op->result)
+		return op->result;
+	if ((b->shift && op->c.shift && b->shift != op->c.shift) || lacks_stamps(op))
+		return -EINVAL;
+	if (is_of_history(op->c.op) && !b->shift)
+		return -ESTALE;
+	return b->damaged && !op->whole ? ERR_CORRUPT : 0;
+}
+
+/* False: nothing is reserved. */
+static bool reserve(struct op *op, struct retain_need retain)
+{
+	struct store *s = op->store;
+	const uint64_t need = pages_needed(op) + retain.more;
+
+	if (!space_reserve(s, need, may_use_reserve(op), op->grant))
+		return false;
+	op->reserved = need;
+	if (space_reserve(s, retain.traded, true, op->grant)) {
+		op->reserved += retain.traded;
+		return true;
+	}
+	op_unreserve(op);
+	return false;
+}
+
+/* A block that was damaged has no history. So it counts for nothing until a copy has brought all of it. */
+static void note_damage(struct op *op)
+{
+	if (op->c.op != STORE_INSTALL || !op->c.stamped)
+		return;
+	op->c.repairs = op->whole && op->blk->damaged;
+	op->c.partial = op->c.step && (op->blk->damaged || op->blk->partial) && !PLANTED(STORE_BUG_STEP_MENDS);
+}
+
 void prepare_start(struct op *op)
 {
 	struct store *s = op->store;
 	struct blk *b = op->blk;
-	uint64_t need;
+	struct retain_need retain;
+	int rc = s->failed;
 
-	if (op->seq < b->fail_below) {
-		op_fail(op, -ECANCELED);
+	if (!rc && retain_must_wait(op)) {
+		DL_APPEND(s->writes.behind, op);
 		return;
 	}
-	if (op->result) {
-		op_fail(op, op->result);
-		return;
-	}
-	if (b->shift && op->c.shift && b->shift != op->c.shift) {
-		op_fail(op, -EINVAL);
-		return;
-	}
-	if (b->damaged && !op->c.repairs) {
-		op_fail(op, ERR_CORRUPT);
-		return;
-	}
-	if (op->c.block == BLOCK_LOG && !s->failed && !checkpoint_allows_logs(s)) { /* trap L11 */
-		DL_APPEND(s->writes.no_space, op);
-		checkpoint_want(s);
+	rc = rc ? rc : refusal(op);
+	if (rc) {
+		op_fail(op, rc);
 		return;
 	}
 	if (op->c.shift)
 		index_set_shift(s, b, op->c.shift);
-	need = pages_needed(op);
-	if (!space_reserve(s, need, may_use_reserve(op), op->grant)) {
+	if (is_of_history(op->c.op)) {
+		prepare_history(op);
+		return;
+	}
+	if (op->c.op == STORE_WRITE && op->c.stamped && op->req->zero)
+		shape_stamped_zero(op);
+	retain = retain_decide(op);
+	note_damage(op);
+	if (retain.checkpoint) {
+		DL_APPEND(s->writes.no_space, op);
+		checkpoint_want(s);
+		return;
+	}
+	if (!reserve(op, retain)) {
 		wait_for_space(op);
 		return;
 	}
 	op_spend_grant(op); /* the promise is a reservation now, and must not count twice */
-	op->reserved = need;
 	op->reads_left = 1; /* one for this function: completions may arrive before the loop ends */
 	for (unsigned i = 0; i < op->old_n && !op->result; i++) {
-		int rc = fetch_old(op, &op->old[i]);
-
+		rc = fetch_old(op, &op->old[i]);
 		if (rc < 0) {
 			op->result = rc;
 			op->req->bad_page = op->old[i].page;

@@ -2,7 +2,7 @@
  *
  *   writes.queue all requests, in order within each file, until there is room (throttle.c, P8)
  *   file.waiting a file's requests, in order, until nothing before them must come first: a write waits
- *                while an earlier one of its block still merges old pages; FILE and DELETE wait
+ *                while an earlier one of its block still merges old pages; FILE, DELETE and PINS wait
  *                until everything before them is in the journal's queue; what follows a DELETE
  *                waits until that is done, as it may not merge with pages from before
  *
@@ -16,11 +16,15 @@ static uint64_t op_cost(const struct op *op)
 	case STORE_WRITE:
 		return op->req->zero ? 2 * PAGE_BYTES : ALIGN_UP(op->req->len, PAGE_BYTES) + PAGE_BYTES;
 	case STORE_INSTALL:
+	case STORE_MEND:
 		return op->req->data.len + PAGE_BYTES;
 	case STORE_FILE:
 		return op->req->record->exceptions * 8ull + PAGE_BYTES;
 	case STORE_DELETE:
 	case STORE_DROP:
+	case STORE_PINS:
+	case STORE_RETAIN:
+	case STORE_PRUNE:
 		break;
 	}
 	return PAGE_BYTES;
@@ -35,6 +39,17 @@ static unsigned bits_in(struct span s)
 	return n;
 }
 
+static bool valid_stamps(const struct store_req *r)
+{
+	if (is_of_history(r->op))
+		return r->block < BLOCK_LOG && !r->zeroed.len && !r->lost.len;
+	if (!r->stamped)
+		return !r->clone && !r->step && !r->keep;
+	if (r->block >= BLOCK_LOG || r->keep == UINT64_MAX || r->version.epoch == STAMP_ABSENT)
+		return false;
+	return r->op == STORE_WRITE ? !r->step && r->keep < r->version.epoch : r->stamps != NULL;
+}
+
 static bool valid_shape(const struct store *s, const struct store_req *r, uint64_t cost)
 {
 	uint32_t bytes;
@@ -43,12 +58,18 @@ static bool valid_shape(const struct store *s, const struct store_req *r, uint64
 		return false;
 	if (r->op == STORE_FILE || r->op == STORE_DELETE || r->op == STORE_DROP)
 		return true;
+	if (r->op == STORE_PINS)
+		return pins_valid(r->pins->list);
+	if (r->op == STORE_RETAIN || !valid_stamps(r))
+		return false;
 	if (r->op == STORE_INSTALL && r->block_shift == 0) /* version and closed alone */
-		return !r->data.len && !bits_in(r->set) && !bits_in(r->zeroed);
+		return !r->stamped && !r->data.len && !bits_in(r->set) && !bits_in(r->zeroed);
 	if (r->block_shift < BLOCK_SHIFT_MIN || r->block_shift > BLOCK_SHIFT_MAX)
 		return false;
 	bytes = r->block == BLOCK_ATTR ? PAGE_BYTES : 1u << r->block_shift;
-	if (r->op == STORE_INSTALL)
+	if (r->op == STORE_PRUNE)
+		return true;
+	if (r->op != STORE_WRITE)
 		return r->set.len <= DIV_UP(bytes / PAGE_BYTES, 8) &&
 		       r->zeroed.len <= DIV_UP(bytes / PAGE_BYTES, 8) &&
 		       r->lost.len <= r->set.len && r->data.len == bits_in(r->set) * PAGE_BYTES;
@@ -71,14 +92,19 @@ static void copy_request(struct op *op)
 		.seal = r->seal,
 		.map = r->map,
 		.all = r->op == STORE_WRITE ? r->all : 0,
+		.stamped = r->op <= STORE_INSTALL ? r->stamped : is_of_history(r->op),
+		.clone = r->clone,
+		.step = r->step,
 	};
+	if (r->op == STORE_PINS)
+		c->pins = pins_copy(r->pins);
 	if (r->op == STORE_FILE) {
 		c->record = *r->record;
 		c->record.exception =
 			mem_dup(r->record->exception, (size_t)r->record->exceptions * 8);
 		c->seal = r->record->seal;
 	}
-	if ((r->op == STORE_WRITE && !r->zero) || r->op == STORE_INSTALL)
+	if ((r->op == STORE_WRITE && !r->zero) || r->op == STORE_INSTALL || r->op == STORE_MEND)
 		op->data = r->data.buf ? iobuf_get(r->data.buf) : NULL;
 }
 
@@ -97,7 +123,7 @@ void store_submit(struct store *s, struct store_req *req)
 	                    : false;
 	s->writes.ops_n++;
 	op->file = index_file(s, req->file);
-	if (req->op != STORE_FILE && req->op != STORE_DELETE)
+	if (req->op != STORE_FILE && req->op != STORE_DELETE && req->op != STORE_PINS)
 		op->blk = index_blk(s, req->file, req->block);
 	index_hold(op->file, op->blk);
 	if (s->writes.ops_n > STORE_REQS_MAX ||
@@ -144,6 +170,19 @@ void submit_pump(struct store *s)
 	index_trim(s);
 }
 
+/* No record that 0.2.0 would misread is written before it refuses the store (trap L11). */
+static bool waits_for_format(struct op *op)
+{
+	const bool stamps = (op->c.stamped || op->c.op == STORE_PINS) && !PLANTED(STORE_BUG_FORMAT_STAYS);
+
+	if (!stamps && !(op->blk && op->c.block == BLOCK_LOG))
+		return false;
+	if (checkpoint_raise_format(op->store))
+		return false;
+	op->store->writes.unraised = true;
+	return true;
+}
+
 void submit_pump_file(struct store *s, struct file *f)
 {
 	struct op *op;
@@ -154,7 +193,8 @@ void submit_pump_file(struct store *s, struct file *f)
 			op_fail(op, s->failed);
 			continue;
 		}
-		if (f->deleting || f->waits_growth || (op->blk ? op->blk->preparing : f->preparing != 0))
+		if (f->deleting || f->waits_growth || (op->blk ? op->blk->preparing : f->preparing != 0) ||
+		    waits_for_format(op))
 			break;
 		DL_DELETE(f->waiting, op);
 		f->preparing++;
@@ -172,22 +212,37 @@ void submit_pump_file(struct store *s, struct file *f)
 	}
 }
 
-void submit_retry_space(struct store *s)
+static void retry(struct store *s, struct op **waiting, bool for_space)
 {
-	struct op *op, *list = s->writes.no_space;
+	struct op *op, *list = *waiting;
 
-	s->writes.no_space = NULL;
+	*waiting = NULL;
 	while ((op = list) != NULL) {
 		struct file *f = op->file;
 
 		DL_DELETE(list, op);
-		f->waits_growth = false;
-		if (s->failed)
-			op_fail(op, s->failed);
-		else
-			prepare_start(op);
+		if (for_space)
+			f->waits_growth = false;
+		prepare_start(op);
 		submit_pump_file(s, f);
 	}
+}
+
+void submit_retry_behind(struct store *s)
+{
+	retry(s, &s->writes.behind, false);
+}
+
+void submit_retry_space(struct store *s)
+{
+	struct file *f, *t;
+
+	retry(s, &s->writes.no_space, true);
+	if (!s->writes.unraised)
+		return;
+	s->writes.unraised = false;
+	HASH_ITER(hh, s->index.files, f, t)
+		submit_pump_file(s, f);
 }
 
 /* --- when the store fails or is closed --- */
@@ -223,6 +278,7 @@ void submit_fail_all(struct store *s)
 
 	fail_ready(s);
 	submit_retry_space(s);
+	submit_retry_behind(s);
 	while ((op = take_op(&s->writes.queue)) != NULL)
 		op_fail(op, s->failed);
 	DL_FOREACH_SAFE(s->index.file_lru, f, t)
@@ -254,6 +310,7 @@ void submit_fini(struct store *s)
 	free_ops(&s->writes.failing);
 	free_queue(&s->writes.queue);
 	free_ops(&s->writes.no_space);
+	free_ops(&s->writes.behind);
 	free_queue(&s->writes.ready);
 	free_ops(&s->writes.batch.ops);
 	free_ops(&s->writes.merging);

@@ -1,5 +1,6 @@
 /* Changes on their way to the journal: submit.c (order; throttle.c: admission) -> prepare.c (old pages read and
- * merged, large data written to new space) -> commit.c (one record and one sync for all that wait). */
+ * merged, large data written to new space; retain.c: what snapshots keep of them) -> commit.c (one record and
+ * one sync for all that wait). */
 #pragma once
 
 #include "core-server/store/engine/engine.h"
@@ -20,10 +21,12 @@ struct old_page {
 /* A request on its way to the journal. */
 struct op {
 	struct change c;
+	struct change retain;      /* goes before it, if it has runs */
+	struct iobuf *relogged;    /* the pages of its RUN_JOURNAL runs */
 	struct store *store;
 	struct store_req *req;
 	struct file *file;
-	struct blk *blk;           /* NULL: FILE, DELETE */
+	struct blk *blk;           /* NULL: FILE, DELETE, PINS */
 	uint64_t seq;              /* order of submission */
 	struct iobuf *data;
 	const uint8_t **src;       /* data pages, in order */
@@ -32,6 +35,7 @@ struct op {
 	uint64_t reserved;         /* pages promised by space.c */
 	uint64_t grant;            /* of req->grant_bytes, what is not spent yet */
 	bool large;
+	bool whole;                /* an INSTALL of every page */
 	bool admitted, preparing, in_batch;
 	struct op_room room;
 	struct fair_item turn;     /* in writes.queue, later in writes.ready */
@@ -58,7 +62,7 @@ struct batch {
 	bool data;                 /* the data file must be synced too */
 	nsec_t began;
 	struct op *ops;
-	unsigned ops_n;
+	unsigned ops_n;            /* changes: a request that retains pages has two */
 	struct jbuf *buf;
 	uint64_t off, bytes;       /* in the journal */
 	uint64_t head_bytes;
@@ -75,9 +79,11 @@ struct writes {
 	struct op *failing;        /* answer is on its way */
 	struct op *merging;        /* old pages are being read */
 	struct op *no_space;       /* wait for the data file to grow, or for a checkpoint */
+	struct op *behind;         /* wait for changes of their block to become durable */
 	struct fair_queue ready;   /* prepared, waiting for a batch */
 	struct batch batch;
 	bool pumping;
+	bool unraised;             /* some requests wait for the format to be raised */
 };
 
 static inline struct op *op_of(struct fair_item *turn)
@@ -107,10 +113,26 @@ void prepare_copy(struct op *op); /* copies what the request only lends */
 void prepare_start(struct op *op);
 void prepare_drop(struct op *op);
 
+/* --- retain.c --- */
+
+/* Pages that retaining needs beyond those of the change itself. */
+struct retain_need {
+	uint64_t more;
+	uint64_t traded;           /* as many others become free */
+	bool checkpoint;           /* too much of it is only in the journal: a checkpoint has to come first */
+};
+
+bool retain_must_wait(const struct op *op); /* for changes of the block that are not durable */
+struct retain_need retain_decide(struct op *op);
+MUST_CHECK int retain_shape_mend(struct op *op);
+void retain_shape_prune(struct op *op);
+void retain_fini(struct op *op);
+
 /* --- submit.c --- */
 
 void submit_pump(struct store *s);
 void submit_pump_file(struct store *s, struct file *f);
 void submit_retry_space(struct store *s);
+void submit_retry_behind(struct store *s);
 void submit_fail_all(struct store *s); /* the store has failed: answers all that no disk request uses */
 void submit_fini(struct store *s);

@@ -1,6 +1,7 @@
 /* The model: for each block the list of changes submitted since the last restart, on top of the
  * content then. After a power cut the block must be at the state behind one of them: not older than
- * the last one acknowledged, and exactly that state in every byte (P1, P4). */
+ * the last one acknowledged, and exactly that state in every byte (P1, P4). Each snapshot is a full copy of
+ * the block, which takes the changes of earlier epochs only (P13). */
 #include "tests/unit/store/crash.h"
 
 #include <stdio.h>
@@ -16,6 +17,7 @@
 #define BLOCKS 4
 #define BLOCK_BYTES_MAX (1u << 19)
 #define CHANGES_MAX 512
+#define SNAPSHOTS 6
 #define LEAVES (BLOCK_BYTES_MAX / PAGE_BYTES / LEAF_PAGES)
 
 struct change_made {
@@ -23,7 +25,7 @@ struct change_made {
 	uint32_t off, len;
 	bool zero;
 	uint64_t seed;
-	uint64_t n;
+	uint64_t epoch, n;
 	uint8_t set[16], zeroed[16]; /* INSTALL */
 	bool acked, failed;
 };
@@ -35,6 +37,7 @@ struct model_block {
 	uint32_t bytes;
 	uint8_t *base;             /* content at the last restart */
 	uint64_t base_n;           /* 0: no record */
+	uint8_t *copy[SNAPSHOTS];  /* what the snapshots had of that content */
 	struct change_made changes[CHANGES_MAX];
 	unsigned n;
 };
@@ -46,6 +49,9 @@ struct trial {
 	struct model_block blocks[FILES * BLOCKS];
 	uint64_t seal_asked[FILES], seal_acked[FILES];
 	uint64_t version;          /* of the file operations */
+	unsigned snapshots;        /* of all files; number k has the epoch 2k + 2 */
+	unsigned deleted;          /* a bit for each */
+	unsigned deleted_before[SNAPSHOTS + 1]; /* ... when there were so many */
 	unsigned inflight;
 	file_id_t resting;         /* deleted, and mostly not made anew at once */
 	uint64_t position;         /* of the journal, when last something was answered */
@@ -59,7 +65,7 @@ struct request {
 	struct trial *run;
 	struct store_req req;
 	struct store_file record;
-	struct model_block *block; /* NULL: FILE, DELETE */
+	struct model_block *block; /* NULL: FILE, DELETE, and what changes no content */
 	unsigned first[BLOCKS];    /* index of the change; DELETE: in each block of the file */
 	unsigned file;
 	struct request *prev, *next;
@@ -93,6 +99,16 @@ static void fill(uint8_t *p, uint32_t len, uint64_t seed)
 	}
 }
 
+static uint64_t epoch_of(unsigned snapshot)
+{
+	return 2 * (uint64_t)snapshot + 2;
+}
+
+static uint64_t epoch_now(const struct trial *t)
+{
+	return epoch_of(t->snapshots) - 1;
+}
+
 /* --- what a change does to the content --- */
 static void play(struct model_block *b, const struct change_made *c, uint8_t *to)
 {
@@ -121,6 +137,10 @@ static void play(struct model_block *b, const struct change_made *c, uint8_t *to
 		memset(to, 0, b->bytes);
 		break;
 	case STORE_FILE:
+	case STORE_PINS:
+	case STORE_RETAIN:
+	case STORE_MEND:
+	case STORE_PRUNE:
 		break;
 	}
 }
@@ -130,7 +150,7 @@ static struct change_made *add_change(struct trial *t, struct model_block *b, en
 	struct change_made *c = &b->changes[b->n++];
 
 	CHECK(b->n <= CHANGES_MAX);
-	*c = (struct change_made){.op = op, .seed = random_u64(&t->r)};
+	*c = (struct change_made){.op = op, .seed = random_u64(&t->r), .epoch = epoch_now(t)};
 	c->n = op == STORE_DELETE || op == STORE_DROP ? 0 : ++t->version;
 	return c;
 }
@@ -153,6 +173,11 @@ static void on_answer(struct store_req *req)
 		c->failed = rc == -ENOSPC || rc == -ECANCELED;
 		if (rc && !c->failed && !t->o->sync_fails)
 			fail(t, "a write failed", q->block, (uint64_t)-rc);
+	} else if (req->op >= STORE_PINS) {
+		crash_counts.pruned += !rc && req->op == STORE_PRUNE;
+		crash_counts.mended += !rc && req->op == STORE_MEND;
+		if (rc && rc != -ESTALE && !t->o->sync_fails && !(rc == -ENOSPC && req->op == STORE_MEND))
+			fail(t, "pruning or mending failed", NULL, (uint64_t)-rc);
 	} else if (!rc && req->op == STORE_FILE) {
 		t->seal_acked[q->file] = MAX(t->seal_acked[q->file], q->record.seal);
 	} else if (!rc) {
@@ -186,9 +211,13 @@ static struct request *block_request(struct trial *t, struct model_block *b, enu
 	                            .file = b->file,
 	                            .block = b->block,
 	                            .block_shift = b->shift,
-	                            .version = {1, c->n},
+	                            .version = {c->epoch, c->n},
 	                            .seal = 1,
 	                            .map = 1};
+	q->req.stamped = t->snapshots > 0 && b->block != BLOCK_ATTR && op != STORE_DROP;
+	for (unsigned k = 0; q->req.stamped && k < t->snapshots; k++)
+		if (!(t->deleted >> k & 1))
+			q->req.keep = epoch_of(k);
 	return q;
 }
 
@@ -240,12 +269,14 @@ static void do_install(struct trial *t, struct model_block *b)
 	uint32_t n = 0, pages = b->bytes / PAGE_BYTES;
 	uint64_t kind = random_below(&t->r, 3);
 	uint64_t *sums = mem_new_array(pages, 8);
+	uint64_t stamps[BLOCK_BYTES_MAX / PAGE_BYTES];
 	struct store_req *r = &q->req;
 
 	r->data.buf = iobuf_new_reserve(b->bytes);
 	for (uint32_t p = 0; p < pages; p++) {
 		uint64_t what = kind == 2 ? 0 : random_below(&t->r, 4);
 
+		stamps[p] = c->epoch;
 		if (what == 0) {
 			c->set[p / 8] |= (uint8_t)(1u << (p % 8));
 			fill(r->data.buf->data + (size_t)n * PAGE_BYTES, PAGE_BYTES, c->seed + n);
@@ -260,6 +291,8 @@ static void do_install(struct trial *t, struct model_block *b)
 	r->set = (struct span){c->set, DIV_UP(pages, 8)};
 	r->zeroed = (struct span){c->zeroed, DIV_UP(pages, 8)};
 	r->closed = 1;
+	r->stamps = stamps;
+	r->step = r->stamped && below(t, 2);
 	submit(t, q);
 	mem_free(sums);
 }
@@ -303,6 +336,74 @@ static void on_checkpoint(void *ctx, int rc)
 	(void)rc;
 }
 
+/* --- snapshots: changes may still be on their way, as on a replica that lags --- */
+static void take_snapshot(struct trial *t)
+{
+	for (struct model_block *b = t->blocks; b < t->blocks + FILES * BLOCKS; b++)
+		b->copy[t->snapshots] = mem_dup(b->base, b->bytes);
+	t->deleted_before[t->snapshots++] = t->deleted;
+}
+
+/* As the holder knew them when there were so many. */
+static void do_pins(struct trial *t, unsigned file, unsigned snapshots)
+{
+	const unsigned deleted = snapshots == t->snapshots ? t->deleted : t->deleted_before[snapshots];
+	struct request *q = mem_new(sizeof(*q));
+	uint8_t list[SNAPSHOTS * PIN_BYTES];
+	struct store_pins pins = {.epoch = epoch_of(snapshots) - 1, .list = {list, 0}};
+
+	for (unsigned k = 0; k < snapshots; k++) {
+		if (deleted >> k & 1)
+			continue;
+		pin_put(list + pins.list.len, &(struct pin){.epoch = epoch_of(k)});
+		pins.list.len += PIN_BYTES;
+	}
+	q->req = (struct store_req){.op = STORE_PINS, .file = 1 + file, .pins = &pins, .seal = 1, .map = 1};
+	submit(t, q);
+}
+
+static struct request *history_request(const struct model_block *b, enum store_op op)
+{
+	struct request *q = mem_new(sizeof(*q));
+
+	q->req = (struct store_req){.op = op, .file = b->file, .block = b->block, .block_shift = b->shift};
+	return q;
+}
+
+static void do_mend(struct trial *t, struct model_block *b, unsigned k)
+{
+	struct request *q = history_request(b, STORE_MEND);
+	const uint32_t page = below(t, b->bytes / PAGE_BYTES);
+	const uint8_t *bytes = b->copy[k] + (size_t)page * PAGE_BYTES;
+	const uint64_t sum = page_sum(b->file, b->block, page, bytes);
+	uint8_t set[BLOCK_BYTES_MAX / PAGE_BYTES / 8] = {0};
+
+	set[page / 8] = (uint8_t)(1u << page % 8);
+	q->req.set = (struct span){set, page / 8 + 1};
+	q->req.data = (struct slice){rig_data(bytes, PAGE_BYTES), 0, PAGE_BYTES};
+	q->req.sums = (const uint8_t *)&sum;
+	q->req.keep = epoch_of(k);
+	submit(t, q);
+}
+
+static void snapshot_step(struct trial *t, struct model_block *b)
+{
+	const uint32_t what = below(t, 16);
+
+	if (what < 2 && t->snapshots < SNAPSHOTS)
+		take_snapshot(t);
+	else if (t->snapshots == 0 || b->block == BLOCK_ATTR)
+		return;
+	else if (what == 2)
+		t->deleted |= 1u << below(t, t->snapshots);
+	else if (what < 7)
+		do_pins(t, (unsigned)b->file - 1, what == 6 ? below(t, t->snapshots) : t->snapshots);
+	else if (what < 13)
+		submit(t, history_request(b, STORE_PRUNE));
+	else
+		do_mend(t, b, below(t, t->snapshots));
+}
+
 static void step(struct trial *t)
 {
 	struct model_block *b = &t->blocks[random_below(&t->r, FILES * BLOCKS)];
@@ -312,6 +413,10 @@ static void step(struct trial *t)
 		return;
 	if ((b->file == t->resting || 1 + file == t->resting) && random_below(&t->r, 30))
 		return;
+	if (t->o->snapshots && below(t, 4) == 0) {
+		snapshot_step(t, b);
+		return;
+	}
 	switch (random_below(&t->r, 40)) {
 	case 0:
 		if (!t->inflight) /* so that seals are easy to follow */
@@ -341,6 +446,26 @@ static void step(struct trial *t)
 }
 
 /* --- checks --- */
+
+/* Of the changes, the first `survived` have. A deleted snapshot, which a restore may bring back, is right or
+ * refused (trap S16). */
+static void verify_snapshot(struct trial *t, struct model_block *b, unsigned k, unsigned survived)
+{
+	int rc;
+
+	for (const struct change_made *c = b->changes; c < b->changes + survived; c++)
+		if (!c->failed && (c->epoch < epoch_of(k) || c->op == STORE_DELETE || c->op == STORE_DROP))
+			play(b, c, b->copy[k]);
+	rc = rig_read_epoch(&t->g, b->file, b->block, b->shift, epoch_of(k), t->work);
+	crash_counts.compared += rc == 0;
+	crash_counts.refused += rc == -ENODATA;
+	if (rc == ERR_CORRUPT && t->o->rot)
+		t->over = true;
+	else if (rc && !(rc == -ENODATA && t->deleted >> k & 1))
+		fail(t, "a snapshot cannot be read", b, (uint64_t)-rc);
+	else if (!rc && memcmp(t->work, b->copy[k], b->bytes) != 0)
+		fail(t, "a snapshot has changed", b, epoch_of(k));
+}
 
 /* Does `now` (content and version) equal the state behind change i (-1: the base)? */
 static bool verify_block(struct trial *t, struct model_block *b)
@@ -380,6 +505,8 @@ static bool verify_block(struct trial *t, struct model_block *b)
 	}
 	if (at.damaged)
 		fail(t, "damage where there was none", b, 0);
+	for (unsigned k = 0; k < t->snapshots && b->block != BLOCK_ATTR; k++)
+		verify_snapshot(t, b, k, (unsigned)(found + 1));
 	memcpy(b->base, t->got, b->bytes);
 	b->base_n = at.version.n;
 	b->n = 0;
@@ -440,27 +567,49 @@ static uint32_t count_pages(struct trial *t, const struct model_block *b, uint64
 	return pages;
 }
 
+static uint32_t count_retained(struct trial *t, const struct model_block *b, uint64_t *seen)
+{
+	struct block_key key = {b->file, b->block};
+	uint32_t pages = 0;
+
+	for (struct table_id id = {0}; format_next_retained(t->g.kv, &key, &id, false); id.keep++) {
+		struct leaf l = {0};
+
+		CHECK(format_get_retained(t->g.kv, &key, id, &l) == 0);
+		for (uint64_t left = l.present; left; left &= left - 1, pages++)
+			count_page(t, b, l.loc[__builtin_ctzll(left)], seen);
+	}
+	return pages;
+}
+
 /* The kv after a checkpoint: every page is referred to once, the allocator knows exactly those, and
  * a block's record counts them. */
 static void verify_index(struct trial *t)
 {
 	struct store *s = t->g.store;
 	uint64_t *seen = mem_new_array(s->space.pages / 64 + 1, 8);
-	uint64_t committed = 0, referred = 0;
+	uint64_t committed = 0, referred = 0, all_retained = 0;
 
 	for (unsigned i = 0; i < FILES * BLOCKS; i++) {
 		const struct model_block *b = &t->blocks[i];
 		struct blk rec = {.key = {b->file, b->block}};
-		uint32_t pages = count_pages(t, b, seen);
+		uint32_t pages = count_pages(t, b, seen), retained = count_retained(t, b, seen);
 
-		referred += pages;
+		referred += pages + retained;
+		all_retained += retained;
 		if (format_get_blk(t->g.kv, &rec) == 0 ? rec.pages != pages : pages != 0)
 			fail(t, "a block record counts its pages wrongly", b, rec.pages);
+		if (rec.retained != retained)
+			fail(t, "a block record counts its retained pages wrongly", b, rec.retained);
 	}
 	for (uint64_t i = 0; i < s->space.pages; i++)
 		committed += space_committed(s, (uint32_t)i);
 	if (committed != referred)
 		fail(t, "pages of the data file are lost", NULL, committed - referred);
+	if (store_retained_pages(s) != all_retained || format_get_retained_pages(t->g.kv) != all_retained)
+		fail(t, "the store counts its retained pages wrongly", NULL, store_retained_pages(s));
+	if (s->space.reserved || s->index.dirty_bytes)
+		fail(t, "pages stay reserved, or tables dirty", NULL, s->space.reserved);
 	mem_free(seen);
 }
 
@@ -616,7 +765,9 @@ static void round_of(struct trial *t, unsigned round)
 		sim_disk_starve_at(t->g.disk, t->o->starve_at, on_starve, t);
 	else if (t->o->starves)
 		sim_disk_starve_at(t->g.disk, 1 + below(t, steps), on_starve, t);
-	if (random_below(&t->r, 8) && !(t->o->starve_at && round == 0))
+	if (t->o->crash_at && round == 0)
+		sim_disk_crash_at(t->g.disk, t->o->crash_at, on_crash, t);
+	else if (random_below(&t->r, 8) && !(t->o->starve_at && round == 0))
 		sim_disk_crash_at(t->g.disk, 1 + random_below(&t->r, steps * 2), on_crash, t);
 	if (t->o->sync_fails && random_below(&t->r, 2))
 		sim_disk_fail_next_sync(t->g.disk);
@@ -632,6 +783,7 @@ static void round_of(struct trial *t, unsigned round)
 		if ((t->disk_starves || t->index_starves) && !t->g.stopped && below(t, 40) == 0)
 			make_room(t);
 	}
+	crash_counts.cut_at |= round == 0 && t->g.stopped;
 	if (t->g.stopped || t->error[0])
 		return;
 	if (random_below(&t->r, 2)) { /* quiet: all is answered, nothing may be lost */
@@ -640,6 +792,9 @@ static void round_of(struct trial *t, unsigned round)
 		rig_run(&t->g);
 		if (!t->g.stopped && t->inflight)
 			fail(t, "requests are never answered", NULL, t->inflight);
+		sim_disk_crash_at(t->g.disk, 0, NULL, NULL);
+		if (!t->g.stopped && t->o->snapshots && !store_failed(t->g.store) && !t->o->rot)
+			verify(t); /* also what no replay has made */
 	}
 	if (!t->g.stopped)
 		on_crash(t);
@@ -708,8 +863,11 @@ const char *crash_run(const struct crash_options *o)
 	memcpy(error, t->error, sizeof(error));
 	rig_fini(&t->g);
 	forget_requests(t);
-	for (unsigned i = 0; i < FILES * BLOCKS; i++)
+	for (unsigned i = 0; i < FILES * BLOCKS; i++) {
 		mem_free(t->blocks[i].base);
+		for (unsigned k = 0; k < t->snapshots; k++)
+			mem_free(t->blocks[i].copy[k]);
+	}
 	mem_free(t->work);
 	mem_free(t->got);
 	mem_free(t);

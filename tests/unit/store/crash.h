@@ -12,6 +12,8 @@ struct crash_options {
 	bool starves;         /* the file system refuses writes at times, and failing syncs lack space */
 	uint64_t starve_at;   /* ... first at this write or sync of the first round; 0: at any */
 	bool rot;             /* pages rot while the power is off */
+	bool snapshots;       /* they are taken, deleted and pruned, and compared with full copies */
+	uint64_t crash_at;    /* the power fails at this write or sync of the first round; 0: at any */
 };
 
 /* NULL: every promise held. Else what broke; static storage. */
@@ -19,5 +21,7 @@ const char *crash_run(const struct crash_options *o);
 /* Of the last run. */
 struct crash_counts {
 	unsigned starved, opened_starved;
+	bool cut_at;          /* the first round has come as far as crash_at */
+	unsigned compared, refused, pruned, mended; /* blocks of snapshots */
 };
 extern struct crash_counts crash_counts;

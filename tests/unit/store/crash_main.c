@@ -1,5 +1,5 @@
-/* store_crash FIRST COUNT [BUG [full] [sync] [rot] [starve]]: runs seeds; prints those that break a promise.
- * BUG is a position in enum store_bug, from 1; 0: none. */
+/* store_crash FIRST COUNT [BUG [full] [sync] [rot] [starve] [snapshots]]: runs seeds; prints those that break a
+ * promise. BUG is a position in enum store_bug, from 1; 0: none. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,6 +21,7 @@ int main(int argc, char **argv)
 		o.sync_fails = o.sync_fails || strcmp(argv[i], "sync") == 0;
 		o.starves = o.starves || strcmp(argv[i], "starve") == 0;
 		o.rot = o.rot || strcmp(argv[i], "rot") == 0;
+		o.snapshots = o.snapshots || strcmp(argv[i], "snapshots") == 0;
 	}
 	for (o.seed = first; o.seed < first + count; o.seed++) {
 		const char *error = crash_run(&o);

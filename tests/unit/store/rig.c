@@ -307,6 +307,14 @@ int rig_read_block(struct rig *g, file_id_t file, uint64_t block, uint8_t shift,
 	return read_range(g, &op, to, at);
 }
 
+int rig_read_epoch(struct rig *g, file_id_t file, uint64_t block, uint8_t shift, uint64_t epoch, void *to)
+{
+	struct read_op op = {
+		.r = {.file = file, .block = block, .block_shift = shift, .len = 1u << shift, .epoch = epoch}};
+
+	return read_range(g, &op, to, NULL);
+}
+
 static struct store_read *ended;
 
 static void on_raw(struct store_read *r)

@@ -64,6 +64,8 @@ int rig_read(struct rig *g, file_id_t file, uint64_t block, uint32_t off, void *
              struct store_block *at);
 int rig_read_block(struct rig *g, file_id_t file, uint64_t block, uint8_t shift, uint32_t len,
                    void *to, struct store_block *at);
+/* ... as that epoch sees it. */
+int rig_read_epoch(struct rig *g, file_id_t file, uint64_t block, uint8_t shift, uint64_t epoch, void *to);
 int rig_read_raw(struct rig *g, struct store_read *r); /* the caller frees what it got */
 void rig_read_begin(struct rig *g, struct store_read *r);
 int rig_read_end(struct rig *g, struct store_read *r);

@@ -2,6 +2,9 @@
  * bug must be found. */
 #include <criterion/criterion.h>
 #include <signal.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include "common/disk/bugs.h"
 #include "core-server/store/bugs.h"
@@ -68,6 +71,54 @@ Test(store_crash, returns_nothing_rotten)
 	cr_assert_eq(broken(30001, 200, (struct crash_options){.rounds = 4, .rot = true}), 0);
 }
 
+/* P13: every snapshot equals a full copy. */
+Test(store_crash, keeps_every_snapshot)
+{
+	struct crash_options o = {.rounds = 4, .snapshots = true};
+	struct crash_counts sum = {0};
+
+	for (uint64_t seed = 60001; seed <= 60100; seed++) {
+		cr_assert_eq(broken(seed, 1, o), 0);
+		sum.compared += crash_counts.compared;
+		sum.refused += crash_counts.refused;
+		sum.pruned += crash_counts.pruned;
+		sum.mended += crash_counts.mended;
+	}
+	cr_assert(sum.compared > 1000 && sum.refused > 20 && sum.pruned > 100 && sum.mended > 10, "%u %u %u %u",
+	          sum.compared, sum.refused, sum.pruned, sum.mended);
+}
+
+Test(store_crash, keeps_every_snapshot_on_a_bad_disk)
+{
+	const struct crash_options bad[] = {{.full_disk = true}, {.full_disk = true}, {.starves = true},
+	                                    {.sync_fails = true}, {.rot = true}};
+
+	for (unsigned i = 0; i < ARRAY_LEN(bad); i++) {
+		struct crash_options o = bad[i];
+
+		o.rounds = 4;
+		o.snapshots = true;
+		cr_assert_eq(broken(61001 + 1000 * i, 20, o), 0);
+	}
+}
+
+Test(store_crash, keeps_every_snapshot_if_cut_off_at_every_operation)
+{
+	unsigned operations = 0, compared = 0;
+
+	for (uint64_t seed = 1; operations < 300; seed++) {
+		struct crash_options o = {.rounds = 1, .snapshots = true};
+
+		do {
+			o.crash_at++;
+			cr_assert_eq(broken(seed, 1, o), 0, "at operation %" PRIu64, o.crash_at);
+			compared += crash_counts.compared;
+			operations++;
+		} while (crash_counts.cut_at);
+	}
+	cr_assert_gt(compared, 1000);
+}
+
 /* The tests of the test. */
 Test(store_crash, finds_a_failed_sync_tried_again)
 {
@@ -103,4 +154,46 @@ Test(store_crash, finds_a_commit_without_its_data)
 Test(store_crash, finds_a_journal_cut_before_the_index_is_durable, .signal = SIGABRT)
 {
 	broken(1, 200, (struct crash_options){.rounds = 4, .bug = STORE_BUG_EARLY_CUT});
+}
+
+/* A place that is used twice may trip a CHECK before the model sees it, so each seed has a process. */
+static bool is_found(enum store_bug bug, bool full_disk)
+{
+	const struct crash_options o = {.rounds = 4, .snapshots = true, .full_disk = full_disk, .bug = bug};
+	int status = 0;
+
+	for (uint64_t seed = 1; seed <= 100 && status == 0; seed++) {
+		const pid_t child = fork();
+
+		if (child == 0) {
+			(void)prctl(PR_SET_DUMPABLE, 0);
+			(void)close(STDERR_FILENO);
+			_exit((int)broken(seed, 1, o));
+		}
+		cr_assert_eq(waitpid(child, &status, 0), child);
+	}
+	return WIFEXITED(status) ? WEXITSTATUS(status) == 1 : WTERMSIG(status) == SIGABRT;
+}
+
+Test(store_crash, finds_a_retained_page_that_is_overwritten_or_dropped)
+{
+	cr_assert(is_found(STORE_BUG_PLACE_SHARED, false));
+	cr_assert(is_found(STORE_BUG_NOT_RELOGGED, false));
+}
+
+Test(store_crash, finds_a_retained_page_that_is_freed_or_mistaken)
+{
+	cr_assert(is_found(STORE_BUG_FREES_RETAINED, false));
+	cr_assert(is_found(STORE_BUG_REPLAY_DECIDES, false));
+}
+
+Test(store_crash, finds_retaining_without_space_and_pruning_that_needs_some)
+{
+	cr_assert(is_found(STORE_BUG_RETAINS_FREELY, true));
+	cr_assert(is_found(STORE_BUG_PRUNE_RESERVES, true));
+}
+
+Test(store_crash, finds_a_late_list_that_prunes_a_newer_snapshot)
+{
+	cr_assert(is_found(STORE_BUG_NO_HORIZON, false));
 }

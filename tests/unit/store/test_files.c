@@ -236,7 +236,7 @@ static bool may_have_logs(void)
 	struct superblock sb;
 
 	cr_assert_eq(format_get_super(rig.kv, &sb), 0);
-	return sb.logs;
+	return sb.raised;
 }
 
 /* L11: 0.2.0 would take the log for data. The power fails after each step of the first write of one. */

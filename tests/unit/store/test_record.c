@@ -9,7 +9,8 @@ static struct random rnd;
 
 static struct change some_change(void)
 {
-	struct change c = {.op = (enum store_op)random_below(&rnd, 5), .shift = 22};
+	struct change c = {.op = (enum store_op)random_below(&rnd, STORE_PRUNE + 1), .shift = 22};
+	uint8_t pin[PIN_BYTES];
 	uint16_t at = 0;
 
 	c.file = random_u64(&rnd);
@@ -19,14 +20,22 @@ static struct change some_change(void)
 	c.seal = random_u64(&rnd);
 	c.map = random_u64(&rnd);
 	c.repairs = random_below(&rnd, 2);
-	if (c.op == STORE_WRITE || c.op == STORE_INSTALL) {
+	if (c.op == STORE_WRITE || c.op == STORE_INSTALL || is_of_history(c.op)) {
+		c.stamped = is_of_history(c.op) || random_below(&rnd, 2);
+		c.clone = random_below(&rnd, 2);
+		c.step = random_below(&rnd, 2);
+		c.partial = random_below(&rnd, 2);
+		c.stamps = mem_new_array(100, 8);
+		for (unsigned i = 0; i < 100; i++)
+			c.stamps[i] = random_below(&rnd, 8) / 7;
 		c.runs_n = (unsigned)random_below(&rnd, 5);
 		c.runs = mem_new_array(c.runs_n + 1, sizeof(*c.runs));
 		for (unsigned i = 0; i < c.runs_n; i++) {
 			c.runs[i] = (struct run){
 				.first = at,
 				.pages = (uint16_t)(1 + random_below(&rnd, 20)),
-				.kind = (enum run_kind)random_below(&rnd, 4),
+				.kind = (enum run_kind)random_below(&rnd, is_of_history(c.op) ? 5 : 4),
+				.keep = random_u64(&rnd),
 				.loc = (uint32_t)random_u64(&rnd),
 			};
 			at = (uint16_t)(at + c.runs[i].pages + random_below(&rnd, 3));
@@ -36,6 +45,9 @@ static struct change some_change(void)
 		for (unsigned i = 0; i < c.data_pages; i++)
 			c.sums[i] = random_u64(&rnd);
 	}
+	pin_put(pin, &(struct pin){3, 4, 5});
+	if (c.op == STORE_PINS)
+		c.pins = pins_copy(&(struct store_pins){7, true, {pin, random_below(&rnd, 2) ? PIN_BYTES : 0}});
 	if (c.op == STORE_FILE) {
 		c.record = (struct store_file){.seal = 1, .closed = 2, .map = 3, .complete = true,
 		                                .tidy = random_below(&rnd, 2)};
