@@ -108,6 +108,7 @@ void core_report(struct server *s, struct server_report *r)
 	f->disk_oldest_ms = (uint64_t)(disk_oldest(c->disk, clock_boottime()) / NSEC_MSEC);
 	f->space_bytes = space.total;
 	f->free_bytes = space.free + space.coming;
+	f->retained_bytes = store_retained_pages(c->store) * PAGE_BYTES;
 	report_bad_pages(c, r);
 	core_backups_report(&c->backups, f);
 	f->backup_failed |= c->notes.failed;

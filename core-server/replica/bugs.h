@@ -22,4 +22,7 @@ enum replica_bug {
 	REPLICA_BUG_OLD_LEASES,      /* A19: leases of the catalog before a restore are served */
 	REPLICA_BUG_DELETES_UNNOTED, /* A19: it denies that it has deleted a file */
 	REPLICA_BUG_OLD_MOVES,       /* A19: a move from before a restore outranks later ones */
+	REPLICA_BUG_STEP_ENDS_EXCEPTION,       /* S6: a step of a copy ends the block's exception */
+	REPLICA_BUG_EXCEPTION_SERVES,  /* S9: a block that was never copied here serves a snapshot */
+	REPLICA_BUG_STAMPS_TOO_EARLY, /* S23: it answers about stamps at a level that cannot carry them */
 };

@@ -1,7 +1,7 @@
 /* Accepted changes: from the hand-over to the store until they are durable. */
 #include "core-server/replica/internal.h"
 
-struct change *change_new(struct replica *r, struct file_state *f, enum change_kind kind)
+struct change *change_new(struct replica *r, struct file_state *f, enum accepted_kind kind)
 {
 	struct change *c = mem_new(sizeof(*c));
 
@@ -19,6 +19,10 @@ static void unlink_change(struct change *c)
 	CHECK(c->r->n_changes > 0 && c->file->busy > 0);
 	c->r->n_changes--;
 	c->file->busy--;
+	if (c->kind >= CHANGE_MEND) {
+		DL_DELETE(c->file->asides, c);
+		return;
+	}
 	if (b == NULL) {
 		DL_DELETE(c->file->changes, c);
 		return;
@@ -65,6 +69,13 @@ static void finish(struct change *c)
 	case CHANGE_DROP:
 		c->r->stats.blocks_dropped += result == 0;
 		break;
+	case CHANGE_MEND:
+		replica_mend_done(c);
+		break;
+	case CHANGE_PINS:
+	case CHANGE_PRUNE:
+		pins_change_done(c);
+		break;
 	}
 	if (result != 0)
 		(void)replica_disk_status(r, result);
@@ -105,6 +116,11 @@ void change_submit(struct change *c, uint64_t block)
 		return;
 	}
 	c->req.block = block;
+	if (c->kind >= CHANGE_MEND) {
+		DL_APPEND(f->asides, c);
+		store_submit(c->r->store, &c->req);
+		return;
+	}
 	b = block_find(f, block);
 	if (b == NULL) {
 		b = mem_new(sizeof(*b));

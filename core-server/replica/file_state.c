@@ -186,6 +186,12 @@ void file_ensure_record(struct replica *r, struct file_state *f, uint64_t map, u
 	(void)file_submit_record(r, f);
 }
 
+bool block_may_lag(const struct file_state *f, uint64_t block, struct version version, uint64_t epoch)
+{
+	return version.epoch < epoch && store_is_exception(&f->rec, block) &&
+	       !PLANTED(REPLICA_BUG_EXCEPTION_SERVES);
+}
+
 struct block_state *block_find(const struct file_state *f, uint64_t block)
 {
 	struct block_state *b;

@@ -8,7 +8,8 @@
  *   its rank is higher   AHEAD: nothing ever repairs a replica that is ahead
  *   otherwise            MOVED: the holder starts again from what the reply says
  *
- * A block lost to damage takes a copy of all its pages, or none: BAD_PAGE.
+ * A block lost to damage takes a copy of all its pages, or none: BAD_PAGE. If that is a step of the block's
+ * history, it counts as damaged until the copy's last install (trap S6).
  *
  * An install does not say whether somebody waits for it. But each copy begins by reading the checksums here,
  * and that read does. */
@@ -20,9 +21,20 @@ static bool in_recovery(const struct file_state *f, uint64_t epoch)
 	return !f->copied_behind && !f->only_written && f->rec.complete && f->rec.closed < epoch;
 }
 
-static void accept_install(struct replica *r, struct file_state *f, const struct msg *m)
+static void add_stamps(struct store_req *req, const struct msg_install *i, uint64_t *stamps)
+{
+	CHECK(stamps_decode(i->stamps, block_bytes(i->block, i->block_shift) / PAGE_BYTES, stamps) == 0);
+	req->stamped = true;
+	req->clone = i->stamped == STAMP_CLONE;
+	req->step = i->step;
+	req->keep = i->keep;
+	req->stamps = stamps;
+}
+
+static void accept_install(struct replica *r, struct file_state *f, const struct msg *m, struct store_block tip)
 {
 	const struct msg_install *i = &m->install;
+	uint64_t stamps[BLOCK_PAGES_MAX];
 	struct change *c;
 
 	file_ensure_record(r, f, i->map, i->epoch);
@@ -42,10 +54,14 @@ static void accept_install(struct replica *r, struct file_state *f, const struct
 	c->req.zeroed = i->zero;
 	c->req.lost = i->lost;
 	c->req.version = i->version;
-	c->req.closed = i->closed;
+	c->req.closed = i->step ? tip.closed : i->closed;
 	c->req.seal = i->epoch;
 	c->req.map = i->map;
+	if (has_stamps(i->block, i->stamped))
+		add_stamps(&c->req, i, stamps);
 	r->stats.installs++;
+	if (tip.damaged && tip.stamped)
+		scrub_note_dropped(r, f->file, i->block);
 	scrub_note_fixed(r, m);
 	TRACE("install.accept file block epoch n", f->file, i->block, i->version.epoch, i->version.n);
 	change_submit(c, i->block);
@@ -53,6 +69,7 @@ static void accept_install(struct replica *r, struct file_state *f, const struct
 		store_hurry(r->store, f->file);
 	c->req.data = (struct slice){0}; /* the store has its own reference */
 	c->req.sums = NULL;
+	c->req.stamps = NULL;
 	c->req.set = c->req.zeroed = c->req.lost = (struct span){0};
 }
 
@@ -77,11 +94,11 @@ static enum status judge(struct replica *r, struct file_state *f, const struct m
 	const struct msg_install *i = &m->install;
 	struct store_block tip = block_tip(r, f, i->block);
 	struct rank now = {closed_of(&f->rec, i->block, &tip), tip.version};
-	struct rank sent = {i->closed, i->version};
+	struct rank sent = {i->step ? now.closed : i->closed, i->version};
 	struct change *last = newest_change(f, i->block);
 	bool blind = PLANTED(REPLICA_BUG_INSTALL_BLIND);
 
-	if (tip.damaged && !is_whole(i))
+	if (tip.damaged && !tip.partial && !is_whole(i))
 		return STATUS_BAD_PAGE;
 	if (block_broken(f, i->block))
 		return STATUS_BUSY;
@@ -92,10 +109,10 @@ static enum status judge(struct replica *r, struct file_state *f, const struct m
 			return STATUS_BUSY;
 		if (store_starved(r->store))
 			return STATUS_NO_SPACE;
-		accept_install(r, f, m);
+		accept_install(r, f, m, tip);
 		return STATUS_PENDING;
 	}
-	if (version_eq(now.version, i->version) && now.closed >= i->closed) {
+	if (version_eq(now.version, i->version) && now.closed >= sent.closed) {
 		if (last == NULL)
 			return STATUS_OK;
 		if (last->kind == CHANGE_INSTALL)
@@ -103,6 +120,49 @@ static enum status judge(struct replica *r, struct file_state *f, const struct m
 		return STATUS_PENDING;
 	}
 	return rank_cmp(sent, now) < 0 ? STATUS_AHEAD : STATUS_MOVED;
+}
+
+/* --- the bytes of pages that a snapshot sees --- */
+
+static enum status accept_mend(struct replica *r, struct file_state *f, const struct msg *m)
+{
+	const struct msg_install *i = &m->install;
+	struct change *c;
+
+	if (r->n_changes >= CHANGES_MAX)
+		return STATUS_BUSY;
+	if (store_starved(r->store))
+		return STATUS_NO_SPACE;
+	for (uint32_t at = 0; at < i->lost.len; at++)
+		if (i->lost.p[at])
+			return STATUS_INVALID;
+	c = change_new(r, f, CHANGE_MEND);
+	c->from = origin_of(m);
+	c->req.op = STORE_MEND;
+	c->req.block_shift = i->block_shift;
+	c->req.data = m->payload;
+	c->req.sums = i->sums.p;
+	c->req.set = i->set;
+	c->req.keep = i->mend;
+	c->req.version = i->version;
+	r->stats.installs++;
+	scrub_note_fixed(r, m);
+	TRACE("mend.accept file block epoch", f->file, i->block, i->mend, 0);
+	change_submit(c, i->block);
+	c->req.data = (struct slice){0};
+	c->req.sums = NULL;
+	c->req.set = (struct span){0};
+	return STATUS_PENDING;
+}
+
+void replica_mend_done(struct change *c)
+{
+	enum status s = replica_disk_status(c->r, c->req.result);
+
+	if (s == STATUS_BAD_PAGE && c->req.bad_given)
+		s = replica_refuse(c->r, STATUS_INVALID);
+	replica_answer_write(c->r, c->from, MSG_TYPE_install_reply, s, c->file->file, c->req.block,
+	                     c->req.version);
 }
 
 void replica_install(struct replica *r, const struct msg *m)
@@ -113,8 +173,10 @@ void replica_install(struct replica *r, const struct msg *m)
 
 	if (check_install(m))
 		s = replica_admit(r, i->file, i->map, i->epoch, false, &f);
+	if (s == STATUS_OK && (i->stamped || i->mend) && !replica_knows_stamps(r))
+		s = STATUS_FENCED;
 	if (s == STATUS_OK)
-		s = judge(r, f, m);
+		s = i->mend ? accept_mend(r, f, m) : judge(r, f, m);
 	if (f != NULL) {
 		file_check(f);
 		file_put_idle(r, f);

@@ -50,22 +50,26 @@ struct origin {
 	uint64_t id;
 };
 
-enum change_kind {
+enum accepted_kind {
 	CHANGE_WRITE,    /* MSG_WRITE; answered */
 	CHANGE_INSTALL,  /* MSG_INSTALL; answered */
 	CHANGE_KEEP,     /* keeps a block's `closed` from falling with a new file record */
 	CHANGE_RECORD,   /* the file record; `close` says whether a MSG_CLOSE waits for it */
 	CHANGE_DELETE,
 	CHANGE_DROP,     /* of a block that lies elsewhere: of no epoch, every seal waits for it */
+	/* These change no version and no record, so no seal waits for them: */
+	CHANGE_MEND,     /* MSG_INSTALL with `mend`; answered */
+	CHANGE_PINS,
+	CHANGE_PRUNE,
 };
 
-/* An accepted change. In the list of its file (RECORD, DELETE) or block. */
+/* An accepted change. In a list of its file or block. */
 struct change {
 	struct store_req req;
 	struct replica *r;
 	struct file_state *file;
 	struct block_state *block; /* NULL: of the file */
-	enum change_kind kind;
+	enum accepted_kind kind;
 	uint64_t epoch;            /* of the request */
 	uint64_t number;           /* in the order accepted, over all files */
 	struct origin from;
@@ -104,6 +108,9 @@ struct file_state {
 	unsigned older;           /* ... those in epochs below the seal */
 	struct block_state *blocks;
 	struct change *changes;   /* RECORD and DELETE */
+	struct change *asides;    /* MEND, PINS and PRUNE */
+	struct pruning *pruning;  /* pins.c; it keeps the file busy */
+	uint64_t pruned;          /* the epoch of the list for which that has ended */
 	struct seal_wait *seal_waits;
 	unsigned n_seal_waits;
 	UT_hash_handle hh;
@@ -160,6 +167,7 @@ struct replica {
 	struct read_state *reading, *parked;
 
 	struct peer *peers;
+	struct pruning *prunings;
 
 	struct {                  /* disk_rollback.c */
 		bool on;
@@ -219,6 +227,9 @@ void replica_reply(struct replica *r, struct origin to, struct msg *m);
 /* Checks common to all requests for a file. OK, with *out set; otherwise *out may be NULL. */
 enum status replica_admit(struct replica *r, file_id_t file, uint64_t map, uint64_t epoch,
                           bool serves_fenced, struct file_state **out);
+#define EPOCH_ANY UINT64_MAX /* for that: the reader of a snapshot has no lease */
+/* Trap S23: a reply at an older level would leave out the stamps. */
+bool replica_knows_stamps(const struct replica *r);
 /* Counts a refusal; returns the status. */
 enum status replica_refuse(struct replica *r, enum status s);
 /* A result of the store as a verdict. */
@@ -251,6 +262,9 @@ void file_end_exception(struct file_state *f, uint64_t block);
 /* True while changes of the block are failing: no later one may be accepted. */
 bool block_broken(const struct file_state *f, uint64_t block);
 
+/* Trap S9: the block may never have been copied here, so it cannot tell what that epoch sees. */
+bool block_may_lag(const struct file_state *f, uint64_t block, struct version version, uint64_t epoch);
+
 struct block_state *block_find(const struct file_state *f, uint64_t block);
 /* Version and own `closed` of a block after all accepted changes. */
 struct store_block block_tip(const struct replica *r, const struct file_state *f, uint64_t block);
@@ -268,7 +282,7 @@ bool file_durable(const struct replica *r, file_id_t file, struct store_file *ou
 struct durable block_durable(const struct replica *r, file_id_t file, uint64_t block);
 
 /* --- change.c --- */
-struct change *change_new(struct replica *r, struct file_state *f, enum change_kind kind);
+struct change *change_new(struct replica *r, struct file_state *f, enum accepted_kind kind);
 void change_submit(struct change *c, uint64_t block); /* block ignored for file changes */
 
 /* --- one file per request --- */
@@ -286,6 +300,12 @@ void replica_list(struct replica *r, const struct msg *m);
 void replica_install(struct replica *r, const struct msg *m);
 void replica_close(struct replica *r, const struct msg *m);
 void replica_close_done(struct change *c);
+void replica_mend_done(struct change *c);
+void replica_changed_pages(struct replica *r, const struct msg *m);
+void replica_pins(struct replica *r, const struct msg *m);
+void pins_change_done(struct change *c); /* PINS and PRUNE */
+nsec_t pins_tick(struct replica *r, nsec_t now);
+void pins_stop(struct replica *r);
 void replica_space(struct replica *r, const struct msg *m);
 uint64_t space_use(struct replica *r, server_id_t peer, uint64_t bytes);
 nsec_t space_tick(struct replica *r, nsec_t now);
@@ -300,7 +320,8 @@ void tidy_note_install(struct replica *r, file_id_t file);
 nsec_t tidy_tick(struct replica *r, nsec_t now);
 void tidy_stop(struct replica *r);
 nsec_t scrub_tick(struct replica *r, nsec_t now);
-void scrub_note_bad(struct replica *r, file_id_t file, uint64_t block, uint32_t page);
+void scrub_note_bad(struct replica *r, file_id_t file, uint64_t block, uint32_t page, struct store_range range);
+void scrub_note_pruned(struct replica *r, file_id_t file);
 /* The message replaces pages of the block: they are not bad any more. */
 void scrub_note_fixed(struct replica *r, const struct msg *m);
 /* A peer asked for data: it may be the next one to hear of bad pages. */
@@ -322,3 +343,4 @@ bool check_write(const struct msg *m);
 bool check_read(const struct msg *m);
 bool check_install(const struct msg *m);
 bool check_exceptions(struct span s);
+bool has_stamps(uint64_t block, uint8_t stamped); /* only blocks of data do */

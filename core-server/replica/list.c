@@ -23,7 +23,8 @@ struct list {
 	struct version all;        /* blocks up to it are left out, */
 	bool leaves_out;           /* ... if this is true */
 	struct msg_list_reply *reply;
-	uint8_t *entries;
+	uint8_t *entries, *retained;
+	bool retains;              /* one of those numbers is not 0 */
 	uint32_t n, room, max;
 	unsigned exception;        /* the next one to come */
 	unsigned looks;
@@ -36,7 +37,10 @@ static void put_entry(struct list *l, uint64_t block, const struct store_block *
 	if (l->n == l->room) {
 		l->room = MIN(l->max, l->room == 0 ? 64 : l->room * 2);
 		l->entries = mem_resize(l->entries, l->room, LIST_ENTRY_BYTES);
+		l->retained = mem_resize(l->retained, l->room, 4);
 	}
+	put_u32le(l->retained + (size_t)l->n * 4, b->retained);
+	l->retains = l->retains || b->retained > 0;
 	p = l->entries + (size_t)l->n++ * LIST_ENTRY_BYTES;
 	put_u64le(p, block);
 	put_u64le(p + 8, b->version.epoch);
@@ -192,10 +196,15 @@ void replica_list(struct replica *r, const struct msg *m)
 	if (reply->left > 0 && !f->rec.tidy)
 		reply->pages = UINT64_MAX; /* not known: some of them may belong elsewhere */
 	reply->entries = (struct span){l.entries, l.n * LIST_ENTRY_BYTES};
+	if (l.retains)
+		reply->retained = (struct span){l.retained, l.n * 4};
+	if (l.retains && !replica_knows_stamps(r))
+		*reply = (struct msg_list_reply){.status = STATUS_FENCED, .file = q->file};
 	if (reply->status != STATUS_OK)
 		(void)replica_refuse(r, (enum status)reply->status);
 	replica_reply(r, origin_of(m), &out);
 	mem_free(l.entries);
+	mem_free(l.retained);
 	mem_free(rec.exception);
 	file_put_idle(r, NULL);
 }

@@ -1,7 +1,8 @@
 /* Reads: durable state only, with the version of the very state the pages come from.
  *
  * A read that names a version which is accepted but not durable waits for it a little: the holder
- * reads its own writes. The reply carries the seal; a reader of a lower epoch is refused (A10). */
+ * reads its own writes. The reply carries the seal; a reader of a lower epoch is refused (A10). The reader of a
+ * snapshot has no epoch: what it sees never changes. */
 #include "core-server/replica/internal.h"
 
 static void answer(struct read_state *s, enum status status)
@@ -11,6 +12,7 @@ static void answer(struct read_state *s, enum status status)
 	struct durable d = {0};
 	struct msg m = {.type = MSG_TYPE_read_reply, .priority = s->priority};
 	struct msg_read_reply *reply = &m.read_reply;
+	uint8_t *stamps = NULL;
 
 	if (status != STATUS_DISK && status != STATUS_INVALID)
 		d = block_durable(r, rd->file, rd->block);
@@ -23,6 +25,7 @@ static void answer(struct read_state *s, enum status status)
 		.version = d.block.version,
 		.closed = d.closed,
 		.seal = d.seal,
+		.at = rd->epoch,
 	};
 	if (status == STATUS_BAD_PAGE) {
 		reply->off = rd->bad_page * PAGE_BYTES;
@@ -35,11 +38,18 @@ static void answer(struct read_state *s, enum status status)
 		reply->sums = (struct span){(const uint8_t *)rd->sums, 8 * rd->present_pages};
 		if (!rd->sums_only)
 			m.payload = rd->data;
+		if (rd->stamps) {
+			stamps = mem_new_array(rd->len / PAGE_BYTES, STAMP_RUN_BYTES);
+			reply->stamps.p = stamps;
+			reply->stamps.len = stamps_encode(rd->stamps, rd->len / PAGE_BYTES, stamps);
+			reply->next = rd->next;
+		}
 		r->stats.reads++;
 	} else {
 		(void)replica_refuse(r, status);
 	}
 	replica_reply(r, s->from, &m);
+	mem_free(stamps);
 }
 
 static void read_free(struct read_state *s)
@@ -48,7 +58,13 @@ static void read_free(struct read_state *s)
 	s->r->n_reads--;
 	iobuf_put(s->rd.data.buf);
 	free(s->rd.sums); /* made by the store with malloc */
+	mem_free(s->rd.stamps);
 	mem_free(s);
+}
+
+static bool lags(const struct read_state *s, const struct file_state *f, struct version version)
+{
+	return !s->repair && block_may_lag(f, s->rd.block, version, s->rd.epoch);
 }
 
 /* Session, seal and map may have changed while the disk was busy. */
@@ -59,8 +75,8 @@ static enum status judge_result(struct read_state *s)
 	enum status status = replica_read_status(r, s->rd.result);
 
 	if (status == STATUS_BAD_PAGE)
-		scrub_note_bad(r, s->rd.file, s->rd.block, s->rd.bad_page);
-	if (status != STATUS_OK)
+		scrub_note_bad(r, s->rd.file, s->rd.block, s->rd.bad_page, s->rd.bad);
+	if (status != STATUS_OK && status != STATUS_NOT_FOUND)
 		return status;
 	if (replica_fenced(r) && !PLANTED(REPLICA_BUG_SERVES_FENCED))
 		return STATUS_FENCED;
@@ -73,7 +89,7 @@ static enum status judge_result(struct read_state *s)
 		return STATUS_SEALED;
 	if (!file_complete(r, f) && !(s->repair && s->rd.at.exists))
 		return STATUS_UNKNOWN;
-	return version_cmp(s->rd.at.version, s->min) < 0 ? STATUS_GAP : STATUS_OK;
+	return version_cmp(s->rd.at.version, s->min) < 0 || lags(s, f, s->rd.at.version) ? STATUS_GAP : status;
 }
 
 static void on_read(struct store_read *rd)
@@ -119,7 +135,7 @@ static struct read_state *read_new(struct replica *r, const struct msg *m)
 	r->n_reads++;
 	s->r = r;
 	s->from = origin_of(m);
-	s->epoch = q->epoch;
+	s->epoch = q->at && !q->epoch ? EPOCH_ANY : q->epoch;
 	s->min = q->min;
 	s->repair = (q->flags & READ_REPAIR) != 0;
 	s->priority = q->flags & READ_BACKGROUND ? PRIORITY_BACKGROUND : PRIORITY_WAITED;
@@ -129,6 +145,7 @@ static struct read_state *read_new(struct replica *r, const struct msg *m)
 	s->rd.block_shift = q->block_shift;
 	s->rd.off = q->off;
 	s->rd.len = q->len;
+	s->rd.epoch = q->at;
 	s->rd.sums_only = (q->flags & READ_SUMS_ONLY) != 0;
 	s->rd.background = s->priority == PRIORITY_BACKGROUND;
 	return s;
@@ -142,7 +159,7 @@ void replica_read(struct replica *r, const struct msg *m)
 	enum status status = STATUS_INVALID;
 
 	if (check_read(m))
-		status = replica_admit(r, q->file, q->map, q->epoch,
+		status = replica_admit(r, q->file, q->map, s->epoch,
 		                       PLANTED(REPLICA_BUG_SERVES_FENCED), &f);
 	if (status == STATUS_OK && s->repair && s->rd.sums_only)
 		f->copied_behind = s->rd.background;
@@ -150,11 +167,18 @@ void replica_read(struct replica *r, const struct msg *m)
 		status = STATUS_UNKNOWN;
 	if (status == STATUS_OK && r->n_reads > READS_MAX)
 		status = STATUS_BUSY;
+	if (status == STATUS_OK && (q->at || q->flags & READ_STAMPS) && !replica_knows_stamps(r))
+		status = STATUS_FENCED;
+	/* Also now: the copy that ends the exception may overtake the read. */
+	if (status == STATUS_OK && q->at && lags(s, f, block_durable(r, q->file, q->block).block.version))
+		status = STATUS_GAP;
 	if (status != STATUS_OK) {
 		answer(s, status);
 		read_free(s);
 		return;
 	}
+	if (q->flags & READ_STAMPS)
+		s->rd.stamps = mem_new_array(q->len / PAGE_BYTES, sizeof(*s->rd.stamps));
 	consider(s, f);
 	file_put_idle(r, f);
 }

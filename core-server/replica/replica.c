@@ -36,6 +36,7 @@ void replica_free(struct replica *r)
 		return;
 	collect_stop(r);
 	tidy_stop(r);
+	pins_stop(r);
 	replica_reads_free(r);
 	space_free(r);
 	HASH_ITER(hh, r->files, f, next_f) {
@@ -45,6 +46,7 @@ void replica_free(struct replica *r)
 			mem_free(b);
 		}
 		free_changes(f->changes);
+		free_changes(f->asides);
 		f->busy = 0;
 		file_free(r, f);
 	}
@@ -123,6 +125,10 @@ enum status replica_disk_status(struct replica *r, int result)
 		return STATUS_GAP;
 	case -EINVAL: /* the block is known with another size, for example */
 		return STATUS_INVALID;
+	case -ESTALE: /* there is no such page to mend */
+		return STATUS_MOVED;
+	case -ENODATA: /* ... or for that epoch */
+		return STATUS_NOT_FOUND;
 	case -ENOMEM: /* of the buffer budget */
 		return STATUS_BUSY;
 	default:
@@ -145,6 +151,11 @@ static bool is_of_old_catalog(const struct replica *r, file_id_t file, uint64_t 
 
 	return incarnation > 1 && incarnation_of(file) < incarnation &&
 	       epoch < incarnation_first_epoch(incarnation) && !PLANTED(REPLICA_BUG_OLD_LEASES);
+}
+
+bool replica_knows_stamps(const struct replica *r)
+{
+	return r->env->levels.cluster >= LEVEL_SNAPSHOTS || PLANTED(REPLICA_BUG_STAMPS_TOO_EARLY);
 }
 
 enum status replica_admit(struct replica *r, file_id_t file, uint64_t map, uint64_t epoch,
@@ -188,6 +199,8 @@ void replica_recv(struct replica *r, const struct msg *m)
 		[MSG_TYPE_close] = replica_close,
 		[MSG_TYPE_space] = replica_space,
 		[MSG_TYPE_forget] = replica_forget,
+		[MSG_TYPE_pins] = replica_pins,
+		[MSG_TYPE_changes] = replica_changed_pages,
 	};
 
 	if ((unsigned)m->type >= MSG_TYPE_MAX || handler[m->type] == NULL) {
@@ -207,6 +220,7 @@ nsec_t replica_tick(struct replica *r, nsec_t now)
 	due = MIN(due, doubt_tick(r, now));
 	due = MIN(due, collect_tick(r, now));
 	due = MIN(due, tidy_tick(r, now));
+	due = MIN(due, pins_tick(r, now));
 	due = MIN(due, scrub_tick(r, now));
 	return due;
 }

@@ -12,6 +12,7 @@
  * - UNKNOWN to a read, list or write: the file is not held completely. INSTALL and SEAL work, a READ with
  *   READ_REPAIR is answered for blocks that have a record, and CLOSE with complete = 1 ends that state;
  * - bad_page, unasked: a page here waits for the repair that only a holder can do;
+ * - FENCED to all that is about stamps, until it has learned that the cluster is at LEVEL_SNAPSHOTS;
  * - MOVED to a CLOSE: its epoch is not the one the file is sealed at here: seal first. */
 #pragma once
 
@@ -80,6 +81,7 @@ struct replica_bad {              /* a page that failed its checksum and was not
 	file_id_t file;
 	uint64_t block;
 	uint32_t page;
+	struct store_range range;
 	uint8_t told, wait;       /* how often access servers heard of it; rounds to skip until the next time */
 };
 /* Up to `max` of them; returns how many are known. */

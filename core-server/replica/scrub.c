@@ -35,7 +35,7 @@ static void on_scrubbed(void *ctx, int rc, file_id_t file, uint64_t block, uint3
 		break;
 	case ERR_CORRUPT:
 		r->stats.scrubbed++;
-		scrub_note_bad(r, file, block, bad_page);
+		scrub_note_bad(r, file, block, bad_page, store_scrub_bad(r->store));
 		break;
 	case -EAGAIN:
 		r->scrub.due = r->env->now(r->env) + SCRUB_SHORT;
@@ -101,8 +101,9 @@ static nsec_t tell_tick(struct replica *r, nsec_t now)
 		/* What is still bad after that can perhaps not be repaired: report it less and less often. */
 		b->told = (uint8_t)MIN(b->told + 1, TOLD_MAX);
 		b->wait = (uint8_t)((1u << b->told) - 2);
-		m.bad_page = (struct msg_bad_page){b->file, b->block, b->page};
-		replica_reply(r, to, &m);
+		m.bad_page = (struct msg_bad_page){b->file, b->block, b->page, b->range.stamp, b->range.keep};
+		if (!b->range.keep || replica_knows_stamps(r))
+			replica_reply(r, to, &m);
 	}
 	return r->scrub.tell_due;
 }
@@ -125,13 +126,13 @@ nsec_t scrub_tick(struct replica *r, nsec_t now)
 	return r->disk_failed ? NSEC_NEVER : MIN(due, tell_tick(r, now));
 }
 
-void scrub_note_bad(struct replica *r, file_id_t file, uint64_t block, uint32_t page)
+void scrub_note_bad(struct replica *r, file_id_t file, uint64_t block, uint32_t page, struct store_range range)
 {
 	TRACE("bad_page file block page", file, block, page, 0);
 	for (unsigned i = 0; i < r->scrub.n_bad; i++) {
 		const struct replica_bad *b = &r->scrub.bad[i];
 
-		if (b->file == file && b->block == block && b->page == page)
+		if (b->file == file && b->block == block && b->page == page && b->range.keep == range.keep)
 			return;
 	}
 	r->stats.bad_pages++;
@@ -141,7 +142,8 @@ void scrub_note_bad(struct replica *r, file_id_t file, uint64_t block, uint32_t 
 	 * others. */
 	if (r->scrub.n_bad == 0)
 		r->scrub.tell_due = r->env->now(r->env) + NSEC_SEC;
-	r->scrub.bad[r->scrub.n_bad++] = (struct replica_bad){.file = file, .block = block, .page = page};
+	r->scrub.bad[r->scrub.n_bad++] =
+		(struct replica_bad){.file = file, .block = block, .page = page, .range = range};
 }
 
 static void drop_bad(struct replica *r, unsigned i)
@@ -160,6 +162,11 @@ static bool replaces(const struct msg *m, const struct replica_bad *b)
 	const struct msg_write *w = &m->write;
 	uint64_t at = (uint64_t)b->page * PAGE_BYTES;
 
+	if (m->type == MSG_TYPE_install && i->mend)
+		return b->file == i->file && b->block == i->block && has_bit(i->set, b->page) &&
+		       b->range.stamp < i->mend && i->mend <= b->range.keep;
+	if (b->range.keep)
+		return false;
 	if (m->type == MSG_TYPE_install)
 		return b->file == i->file && b->block == i->block && !has_bit(i->lost, b->page) &&
 		       (has_bit(i->set, b->page) || has_bit(i->zero, b->page));
@@ -194,6 +201,21 @@ void scrub_note_dropped(struct replica *r, file_id_t file, uint64_t block)
 {
 	for (unsigned i = 0; i < r->scrub.n_bad;) {
 		if (r->scrub.bad[i].file == file && r->scrub.bad[i].block == block)
+			drop_bad(r, i);
+		else
+			i++;
+	}
+}
+
+void scrub_note_pruned(struct replica *r, file_id_t file)
+{
+	const struct store_pins pins = store_get_pins(r->store, file);
+
+	for (unsigned i = 0; i < r->scrub.n_bad;) {
+		const struct replica_bad *b = &r->scrub.bad[i];
+
+		if (b->file == file && b->range.keep && b->range.keep < pins.epoch &&
+		    pin_below(pins.list, b->range.keep + 1) <= b->range.stamp)
 			drop_bad(r, i);
 		else
 			i++;

@@ -19,6 +19,11 @@ uint32_t block_bytes(uint64_t block, uint8_t shift)
 	return block == BLOCK_ATTR ? PAGE_BYTES : 1u << shift;
 }
 
+bool has_stamps(uint64_t block, uint8_t stamped)
+{
+	return stamped != STAMP_NONE && block < BLOCK_LOG;
+}
+
 static bool range_fits(uint64_t block, uint8_t shift, uint32_t off, uint32_t len)
 {
 	return len > 0 && (uint64_t)off + len <= block_bytes(block, shift);
@@ -43,6 +48,8 @@ bool check_write(const struct msg *m)
 	if ((w->again ? w->version.epoch >= w->epoch : w->version.epoch != w->epoch) || w->version.n == 0 ||
 	    version_cmp(w->prev, w->version) >= 0)
 		return false;
+	if (w->stamped > STAMP_CLONE || (has_stamps(w->block, w->stamped) && w->keep >= w->version.epoch))
+		return false;
 	if (w->op == WRITE_ZERO)
 		return m->payload.len == 0 && w->sums.len == 0;
 	return w->op == WRITE_DATA && m->payload.len == w->len &&
@@ -55,10 +62,28 @@ bool check_read(const struct msg *m)
 
 	if (!check_file(q->file) || !check_block(q->block, q->block_shift))
 		return false;
-	if (q->off % PAGE_BYTES != 0 || q->len % PAGE_BYTES != 0)
+	if (q->off % PAGE_BYTES != 0 || q->len % PAGE_BYTES != 0 || q->at == STAMP_ABSENT)
 		return false;
 	return range_fits(q->block, q->block_shift, q->off, q->len) &&
-	       (q->flags & ~(unsigned)(READ_SUMS_ONLY | READ_REPAIR | READ_BACKGROUND)) == 0;
+	       (q->flags & ~(unsigned)(READ_SUMS_ONLY | READ_REPAIR | READ_BACKGROUND | READ_STAMPS)) == 0;
+}
+
+static bool check_history(const struct msg_install *i, uint32_t pages)
+{
+	struct cursor c = {i->stamps.p, i->stamps.len, false};
+
+	if (i->stamped > STAMP_CLONE || i->step > 1 || i->keep > i->epoch)
+		return false;
+	if (i->mend)
+		return i->block < BLOCK_LOG && i->mend != STAMP_ABSENT;
+	if (!has_stamps(i->block, i->stamped))
+		return !i->step;
+	if (stamps_decode(i->stamps, pages, NULL) != 0)
+		return false;
+	while (cursor_u16(&c) > 0)
+		if (cursor_u64(&c) > MIN(i->epoch, STAMP_ABSENT - 1))
+			return false;
+	return true;
 }
 
 bool check_install(const struct msg *m)
@@ -72,7 +97,7 @@ bool check_install(const struct msg *m)
 		return false;
 	pages = block_bytes(i->block, i->block_shift) / PAGE_BYTES;
 	bytes = DIV_UP(pages, 8);
-	if (i->set.len > bytes || i->zero.len > bytes || i->lost.len > i->set.len)
+	if (i->set.len > bytes || i->zero.len > bytes || i->lost.len > i->set.len || !check_history(i, pages))
 		return false;
 	for (uint32_t at = 0; at < bytes; at++) {
 		uint8_t set = at < i->set.len ? i->set.p[at] : 0;

@@ -39,6 +39,7 @@ void replica_answer_write(struct replica *r, struct origin to, enum msg_type typ
 		.boot = r->config.boot,
 		.journal = store_journal_position(r->store),
 		.pages = d.block.pages,
+		.retained = d.block.retained,
 	};
 	if (file_project(file))
 		reply->receipt = receipt_make(r->config.receipt_key, reply->boot, reply->journal);
@@ -81,6 +82,12 @@ static void accept_write(struct replica *r, struct file_state *f, const struct m
 	c->req.seal = w->epoch;
 	c->req.map = w->map;
 	c->req.all = w->all;
+	if (has_stamps(w->block, w->stamped)) {
+		c->req.stamped = true;
+		c->req.clone = w->stamped == STAMP_CLONE;
+		c->req.keep = w->keep;
+		c->req.inherited = c->req.clone && !c->req.zero ? w->inherited : 0;
+	}
 	if (w->op == WRITE_DATA)
 		c->req.grant_bytes = space_use(r, m->src, w->paid);
 	r->stats.writes++;
@@ -136,6 +143,8 @@ void replica_write(struct replica *r, const struct msg *m)
 		s = replica_admit(r, w->file, w->map, w->epoch, false, &f);
 	if (s == STATUS_OK && !file_complete(r, f))
 		s = STATUS_UNKNOWN;
+	if (s == STATUS_OK && w->stamped && !replica_knows_stamps(r))
+		s = STATUS_FENCED;
 	if (s == STATUS_OK)
 		s = judge(r, f, m);
 	if (f != NULL) {
@@ -159,7 +168,7 @@ void replica_write_done(struct change *c)
 
 	if (s == STATUS_OK) {
 		f->seal_durable = MAX(f->seal_durable, c->epoch);
-		if (install)
+		if (install && (!c->req.step || PLANTED(REPLICA_BUG_STEP_ENDS_EXCEPTION)))
 			file_end_exception(f, c->req.block);
 		if (c->epoch < f->rec.seal && !PLANTED(REPLICA_BUG_ACK_AFTER_SEAL))
 			s = replica_refuse(r, STATUS_SEALED);
@@ -168,7 +177,7 @@ void replica_write_done(struct change *c)
 	} else if (s == STATUS_BAD_PAGE && c->req.bad_given) {
 		s = replica_refuse(r, STATUS_INVALID);
 	} else if (s == STATUS_BAD_PAGE) {
-		scrub_note_bad(r, f->file, c->req.block, c->req.bad_page);
+		scrub_note_bad(r, f->file, c->req.block, c->req.bad_page, (struct store_range){0});
 	}
 	replica_answer_write(r, c->from, install ? MSG_TYPE_install_reply : MSG_TYPE_write_reply, s,
 	                     f->file, c->req.block, c->req.version);

@@ -125,6 +125,14 @@ static void deliver(void *arg)
 	mem_free(h);
 }
 
+static void leave_out(char *line, const char *text)
+{
+	char *at = strstr(line, text);
+
+	if (at != NULL)
+		memmove(at, at + strlen(text), strlen(at + strlen(text)) + 1);
+}
+
 static int env_send(struct env *env, const struct msg *m)
 {
 	char line[1024];
@@ -139,7 +147,11 @@ static int env_send(struct env *env, const struct msg *m)
 		disk_after(NULL, 0, deliver, h);
 		return 0;
 	}
+	if (rig.heard)
+		rig.heard(m);
 	msg_print(m, line, sizeof(line));
+	leave_out(line, " stamps=[0] next=0 at=0"); /* as for every file without snapshots */
+	leave_out(line, " retained=[0]");
 	/* Where the journal is depends on how the store gathered writes: not part of the trace. */
 	if (m->type == MSG_TYPE_write_reply || m->type == MSG_TYPE_install_reply) {
 		cr_assert_eq(m->write_reply.journal, store_journal_position(rig.store));
@@ -315,6 +327,8 @@ void rig_send(struct msg *m)
 	m->src = PEER;
 	m->dst = 1;
 	m->id = ++rig.next_id;
+	if (rig.before)
+		rig.before(m);
 	replica_recv(rig.replica, m);
 }
 

@@ -28,6 +28,8 @@ extern struct rig {
 	struct session *session;
 	uint64_t next_id;
 	uint64_t all;         /* told with writes */
+	void (*before)(struct msg *m);      /* may change a request */
+	void (*heard)(const struct msg *m); /* sees each reply */
 	char log[65536];
 	size_t log_len;
 	struct iobuf *payload; /* of the last message with one */

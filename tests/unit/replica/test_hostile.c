@@ -65,11 +65,48 @@ FILLER(install, MSG_INSTALL)
 FILLER(close, MSG_CLOSE)
 FILLER(space, MSG_SPACE)
 FILLER(forget, MSG_FORGET)
+FILLER(pins, MSG_PINS)
+FILLER(changes, MSG_CHANGES_GET)
 #undef X
+
+static uint8_t some_stamping(void)
+{
+	return random_chance(&rnd, 500) ? STAMP_NONE : (uint8_t)random_below(&rnd, STAMP_CLONE + 2);
+}
+
+static void fill_history(struct msg_install *i)
+{
+	static uint8_t runs[BLOCK_BYTES / PAGE_BYTES * STAMP_RUN_BYTES];
+	const uint64_t stamps[BLOCK_BYTES / PAGE_BYTES] = {some_u64(), some_u64() % 3};
+
+	i->stamped = some_stamping();
+	i->step = i->stamped && random_chance(&rnd, 300);
+	i->keep = i->stamped ? i->keep : 0;
+	i->mend = random_chance(&rnd, 100) ? i->mend : 0;
+	if (random_chance(&rnd, 900))
+		i->stamps = (struct span){runs, stamps_encode(stamps, ARRAY_LEN(stamps), runs)};
+}
+
+static void fill_about_snapshots(struct msg *m)
+{
+	if (random_chance(&rnd, 500)) {
+		m->type = MSG_TYPE_pins;
+		fill_pins(&m->pins);
+		m->pins = (struct msg_pins){some_file(), MAP, m->pins.epoch % 6, some_stamping(), m->pins.pins};
+		return;
+	}
+	m->type = MSG_TYPE_changes;
+	fill_changes(&m->changes);
+	m->changes.file = some_file();
+	m->changes.map = MAP;
+}
 
 static void fill(struct msg *m)
 {
-	switch (random_below(&rnd, 8)) {
+	switch (random_below(&rnd, 9)) {
+	case 8:
+		fill_about_snapshots(m);
+		break;
 	case 0:
 	case 1:
 		m->type = MSG_TYPE_write;
@@ -78,6 +115,7 @@ static void fill(struct msg *m)
 		m->write.file = some_file();
 		m->write.op = random_below(&rnd, 20) ? (uint8_t)random_below(&rnd, 2) : 2;
 		m->write.again = random_chance(&rnd, 200);
+		m->write.stamped = some_stamping();
 		m->write.epoch = m->write.version.epoch + m->write.again;
 		if (random_chance(&rnd, 500))
 			m->write.prev = VERSION_NONE;
@@ -88,6 +126,9 @@ static void fill(struct msg *m)
 	case 2:
 		m->type = MSG_TYPE_read;
 		fill_read(&m->read);
+		if (random_chance(&rnd, 500))
+			m->read = (struct msg_read){some_file(), MAP, 0, m->read.block, SHIFT, READ_STAMPS, 0,
+			                            m->read.len, VERSION_NONE, m->read.at};
 		break;
 	case 3:
 		m->type = MSG_TYPE_seal;
@@ -103,6 +144,7 @@ static void fill(struct msg *m)
 	case 5:
 		m->type = MSG_TYPE_install;
 		fill_install(&m->install);
+		fill_history(&m->install);
 		m->install.map = MAP;
 		m->install.file = some_file();
 		m->install.epoch %= 6;
@@ -141,6 +183,7 @@ Test(replica_hostile, messages_never_break_it, .init = rig_start)
 	struct replica_stats stats;
 
 	random_seed(&rnd, 7);
+	rig.env.levels = (struct levels){WIRE_LEVEL, WIRE_LEVEL};
 	bulk = iobuf_new(BLOCK_BYTES);
 	memset(bulk->data, 'h', bulk->size);
 	for (unsigned i = 0; i < MESSAGES; i++) {
