@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #define LIST_RECORDS 8192 /* some tens of milliseconds, and at most a third of INVENTORY_BYTES_MAX */
+#define RECORD_BYTES 32   /* a history counts as so many records */
 
 static uint64_t incarnation(const struct inventory *v)
 {
@@ -64,6 +65,9 @@ struct list {
 	unsigned records;
 	bool full;
 	uint64_t next; /* the block that did not fit */
+	bool stamped, clone;          /* some of its blocks are */
+	uint64_t pins_epoch;
+	struct inventory_bytes young; /* those that were changed after that */
 };
 
 static bool put_block(struct list *l, uint64_t no, const struct store_block *b)
@@ -73,9 +77,14 @@ static bool put_block(struct list *l, uint64_t no, const struct store_block *b)
 
 	l->full = l->records++ >= LIST_RECORDS;
 	l->next = no;
-	if (!l->full)
-		inventory_put_block(l->out, &k);
-	return !l->full;
+	if (l->full)
+		return false;
+	inventory_put_block(l->out, &k);
+	l->stamped |= b->stamped;
+	l->clone |= b->clone;
+	if (b->stamped && b->version.epoch > l->pins_epoch)
+		inventory_put_u64(&l->young, no);
+	return true;
 }
 
 /* One without a record is listed too, or it would count as a hole that the file's close covers. */
@@ -95,6 +104,37 @@ static bool list_block(void *ctx, uint64_t no, const struct store_block *b)
 	return list_exceptions(ctx, no, true) && put_block(ctx, no, b);
 }
 
+static void add_keep(struct inventory_bytes *keeps, uint64_t keep)
+{
+	for (size_t at = 0; at < keeps->len; at += 8)
+		if (get_u64le(keeps->p + at) == keep)
+			return;
+	if (keeps->len / 8 < PINS_MAX)
+		inventory_put_u64(keeps, keep);
+}
+
+/* A snapshot may be younger than the list of pins. */
+static void list_history(struct inventory *v, struct list *l, file_id_t file)
+{
+	struct inventory_bytes keeps = {0};
+	struct store_pins pins;
+
+	for (size_t at = 0; at < l->young.len; at += 8)
+		for (uint64_t keep = l->pins_epoch;
+		     (keep = store_next_keep(v->store, file, get_u64le(l->young.p + at), keep)) != 0;)
+			add_keep(&keeps, keep);
+	pins = store_get_pins(v->store, file);
+	if (l->stamped || pins.epoch) {
+		inventory_put_history(l->out, &(struct inventory_history){
+			l->clone || pins.clone, pins.epoch, pins.list, {keeps.p, (uint32_t)keeps.len}});
+		l->records += 1 + (pins.list.len + (unsigned)keeps.len) / RECORD_BYTES;
+	}
+	mem_free(keeps.p);
+	mem_free(l->young.p);
+	l->young = (struct inventory_bytes){0};
+	l->stamped = l->clone = false;
+}
+
 static void list_file(struct inventory *v, struct list *l, file_id_t file, uint64_t from)
 {
 	const struct store_file *rec = &l->file;
@@ -106,8 +146,10 @@ static void list_file(struct inventory *v, struct list *l, file_id_t file, uint6
 	                   &(struct inventory_file){file, rec->seal, rec->closed, rec->map, rec->complete});
 	for (l->exception = 0; l->exception < rec->exceptions && rec->exception[l->exception] < from;)
 		l->exception++;
+	l->pins_epoch = store_get_pins(v->store, file).epoch;
 	store_walk_blocks(v->store, file, from, BLOCK_ATTR, list_block, l);
 	(void)list_exceptions(l, BLOCK_ATTR, false);
+	list_history(v, l, file);
 	mem_free(l->file.exception);
 }
 

@@ -1,6 +1,7 @@
 #include "common/wire/inventory.h"
 
 #include "common/base/mem.h"
+#include "common/wire/snapshot.h"
 
 uint8_t *inventory_grow(struct inventory_bytes *b, size_t len)
 {
@@ -25,6 +26,13 @@ static void put_u32(struct inventory_bytes *b, uint32_t n)
 void inventory_put_u64(struct inventory_bytes *b, uint64_t n)
 {
 	put_u64le(inventory_grow(b, 8), n);
+}
+
+static void put_span(struct inventory_bytes *b, struct span s)
+{
+	put_u32(b, s.len);
+	if (s.len > 0)
+		memcpy(inventory_grow(b, s.len), s.p, s.len);
 }
 
 void inventory_put_disk(struct inventory_bytes *b, const struct inventory_disk *d)
@@ -92,14 +100,30 @@ void inventory_take_block(struct cursor *c, struct inventory_block *out)
 	          (out->no < BLOCK_LOG && out->no > FILE_BYTES_MAX >> BLOCK_SHIFT_MIN);
 }
 
+void inventory_put_history(struct inventory_bytes *b, const struct inventory_history *h)
+{
+	put_u8(b, INVENTORY_HISTORY);
+	put_u8(b, h->clone);
+	inventory_put_u64(b, h->epoch);
+	put_span(b, h->pins);
+	put_span(b, h->keeps);
+}
+
+void inventory_take_history(struct cursor *c, struct inventory_history *out)
+{
+	out->clone = cursor_u8(c);
+	out->epoch = cursor_u64(c);
+	out->pins = cursor_span(c);
+	out->keeps = cursor_span(c);
+	c->bad |= !pins_valid(out->pins) || out->keeps.len % 8 != 0 || out->keeps.len / 8 > PINS_MAX;
+}
+
 void inventory_put_page(struct inventory_bytes *b, const struct inventory_page *p)
 {
 	put_u8(b, p->readable);
 	put_u32(b, p->end);
 	put_u32(b, p->used);
-	put_u32(b, p->bytes.len);
-	if (p->bytes.len > 0)
-		memcpy(inventory_grow(b, p->bytes.len), p->bytes.p, p->bytes.len);
+	put_span(b, p->bytes);
 }
 
 void inventory_take_page(struct cursor *c, struct inventory_page *out)

@@ -9,7 +9,8 @@
  *   LOOK   u64 file, block; several          for each a struct inventory_page
  *   DELETED  u64 file; several               for each a byte: 1 if it has deleted that since LEVEL_DELETIONS
  *
- * In a list the record of a file comes before those of its blocks, and again if they go on in the next list. */
+ * In a list the record of a file comes before those of its blocks, and again if they go on in the next list.
+ * A file with stamps or pins has a record of its history behind those. */
 #pragma once
 
 #include "common/base/bytes.h"
@@ -28,7 +29,7 @@ enum inventory_word {
 	INVENTORY_LOOK,
 	INVENTORY_DELETED,
 };
-enum inventory_tag { INVENTORY_FILE = 1, INVENTORY_BLOCK };
+enum inventory_tag { INVENTORY_FILE = 1, INVENTORY_BLOCK, INVENTORY_HISTORY };
 
 /* Of a file's or a session's id. */
 static inline uint64_t incarnation_of(uint64_t id)
@@ -71,6 +72,14 @@ struct inventory_block {
 	bool damaged;
 };
 
+/* What the file's record and the blocks just listed say of its snapshots (trap S15). */
+struct inventory_history {
+	bool clone;
+	uint64_t epoch;    /* of the holder that sent `pins`; 0: none has */
+	struct span pins;  /* as in MSG_PINS */
+	struct span keeps; /* 8 bytes each: later epochs for which pages are retained */
+};
+
 /* The last page that a block has. */
 struct inventory_page {
 	bool readable;
@@ -89,10 +98,12 @@ void inventory_put_u64(struct inventory_bytes *b, uint64_t n);
 void inventory_put_disk(struct inventory_bytes *b, const struct inventory_disk *d);
 void inventory_put_file(struct inventory_bytes *b, const struct inventory_file *f);     /* with its tag */
 void inventory_put_block(struct inventory_bytes *b, const struct inventory_block *k);   /* the same */
+void inventory_put_history(struct inventory_bytes *b, const struct inventory_history *h); /* the same */
 void inventory_put_page(struct inventory_bytes *b, const struct inventory_page *p);
 
 /* What cannot be makes the cursor bad. The caller has taken the tag. */
 void inventory_take_disk(struct cursor *c, struct inventory_disk *out);
 void inventory_take_file(struct cursor *c, struct inventory_file *out);
 void inventory_take_block(struct cursor *c, struct inventory_block *out);
+void inventory_take_history(struct cursor *c, struct inventory_history *out);
 void inventory_take_page(struct cursor *c, struct inventory_page *out);

@@ -17,5 +17,5 @@ dc_library(dc_catalog
 	LIBS dc_trust dc_wire dc_receipt dc_topology dc_kv_mem)
 dc_library(dc_restore
 	restore/restore.c restore/restore_cores.c restore/restore_files.c restore/restore_maps.c
-	restore/restore_names.c restore/restore_place.c restore/restore_projects.c
+	restore/restore_names.c restore/restore_place.c restore/restore_projects.c restore/restore_snapshots.c
 	LIBS dc_catalog)

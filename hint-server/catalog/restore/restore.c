@@ -7,6 +7,7 @@
 #include "hint-server/catalog/servers/servers.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #define MACHINES_SKIPPED 100 /* numbers of machines that may have joined since the copy, in each incarnation */
 #define OWN_KEYS 0xff        /* records that a hint server keeps beside the catalog */
@@ -21,6 +22,36 @@ void restore_fail(struct restore *r, int rc, const char *fmt, ...)
 	va_start(ap, fmt);
 	vsnprintf(r->out->why, sizeof(r->out->why), fmt, ap);
 	va_end(ap);
+}
+
+void entries_add(struct restore *r, const struct restore_entry *e)
+{
+	if (r->entries == r->entries_max) {
+		r->entries_max = 2 * r->entries_max + 64;
+		r->entry = mem_resize(r->entry, r->entries_max, sizeof(*e));
+	}
+	r->entry[r->entries++] = *e;
+}
+
+static int by_inode(const void *a, const void *b)
+{
+	const uint64_t x = ((const struct restore_entry *)a)->ino, y = ((const struct restore_entry *)b)->ino;
+
+	return x < y ? -1 : x > y;
+}
+
+void entries_sort(struct restore *r)
+{
+	if (r->entries > 0)
+		qsort(r->entry, r->entries, sizeof(*r->entry), by_inode);
+	r->sorted = r->entries;
+}
+
+struct restore_entry *entries_find(const struct restore *r, uint64_t ino)
+{
+	const struct restore_entry key = {.ino = ino};
+
+	return r->sorted ? bsearch(&key, r->entry, r->sorted, sizeof(key), by_inode) : NULL;
 }
 
 /* --- may it begin? --- */
@@ -217,6 +248,7 @@ static void rewrite(struct restore *r)
 	if (r->rc < 0)
 		return;
 	begin_incarnation(r);
+	snapshots_restore(r);
 	names_restore(r);
 	maps_release(r);
 	c->restored = (struct catalog_restored){
@@ -270,8 +302,10 @@ int catalog_restore(struct catalog *c, const struct restore_order *order, const 
 		mem_free(r.core[i].list.p);
 	for (unsigned i = 0; i < r.maps; i++)
 		map_free(r.map[i].map);
-	for (size_t i = 0; i < r.entries; i++)
+	for (size_t i = 0; i < r.entries; i++) {
 		mem_free(r.entry[i].path);
+		history_free(r.entry[i].history);
+	}
 	mem_free(r.core);
 	mem_free(r.map);
 	mem_free(r.given);

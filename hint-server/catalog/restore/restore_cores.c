@@ -212,14 +212,23 @@ static bool take_block(struct restore_core *k, struct holding *h)
 }
 
 /* Takes the blocks of k->head, and stops at the next file. */
-static void read_on(struct restore *r, struct restore_core *k, struct holding *h)
+static void read_on(struct restore *r, struct restore_core *k, struct restore_file *f, struct holding *h)
 {
+	struct inventory_history history;
+
 	*h = (struct holding){.core = k, .file = k->head};
 	while (has_more(r, k)) {
 		const enum inventory_tag tag = (enum inventory_tag)cursor_u8(&k->at);
 
 		if (tag == INVENTORY_BLOCK) {
 			check_answer(r, k, take_block(k, h));
+			continue;
+		}
+		if (tag == INVENTORY_HISTORY) {
+			inventory_take_history(&k->at, &history);
+			check_answer(r, k, f && !k->at.bad);
+			if (r->rc == 0)
+				history_add(f, &history);
 			continue;
 		}
 		inventory_take_file(&k->at, &k->head);
@@ -236,7 +245,7 @@ void cores_begin_lists(struct restore *r)
 
 	for (struct restore_core *k = r->core; k < r->core + r->cores; k++) {
 		k->next_file = k->present ? 1 : 0;
-		read_on(r, k, &none);
+		read_on(r, k, NULL, &none);
 	}
 }
 
@@ -256,7 +265,7 @@ void cores_take_file(struct restore *r, struct restore_file *f, file_id_t file)
 		if (k->head.file != file)
 			continue;
 		f->holding = mem_resize(f->holding, f->holdings + 1, sizeof(*f->holding));
-		read_on(r, k, &f->holding[f->holdings++]);
+		read_on(r, k, f, &f->holding[f->holdings++]);
 	}
 }
 

@@ -10,6 +10,9 @@
  *
  * If the disks have pages of an intent log, the recovery is told to read that as well (trap L11).
  *
+ * Bases and pins are left alone here, since origins wait in the window. The entry of each file that has any
+ * carries what the disks say of them to restore_snapshots.c.
+ *
  * An absent server may have anything, so all its files are recovered, and it is compared when it returns. */
 #include "hint-server/catalog/leases/leases.h"
 #include "hint-server/catalog/local/local.h"
@@ -17,6 +20,7 @@
 #include "hint-server/catalog/records/db.h"
 #include "hint-server/catalog/restore/restore_private.h"
 #include "hint-server/catalog/restore/restored.h"
+#include "hint-server/catalog/snapshots/snapshots.h"
 
 #include <sys/stat.h>
 
@@ -219,13 +223,60 @@ static unsigned list_log(struct restore *r, struct restore_file *f)
 
 /* --- the inode --- */
 
-static void report(struct restore *r, const struct restore_entry *e)
+static void report(struct restore *r, struct restore_file *f, struct restore_entry e)
 {
-	if (r->entries == r->entries_max) {
-		r->entries_max = 2 * r->entries_max + 64;
-		r->entry = mem_resize(r->entry, r->entries_max, sizeof(*e));
+	e.history = f->history;
+	f->history = NULL;
+	e.hidden = f->i.nlink == 0;
+	if (e.findings || e.history)
+		entries_add(r, &e);
+}
+
+/* It has no name, and stays for its snapshots and clones (trap S17). */
+static bool is_kept(const struct restore *r, const struct restore_file *f)
+{
+	return f->known && f->i.nlink == 0 && inode_pinned(r->c, &f->i) &&
+	       !PLANTED(CATALOG_BUG_RESTORE_DROPS_ORIGIN);
+}
+
+/* Before the file gets its new epoch. */
+static void note_history(struct restore_file *f)
+{
+	struct history_found *h = f->history;
+
+	if (!h)
+		return;
+	h->known = f->known;
+	h->stored = f->holdings > 0;
+	h->copy_epoch = f->i.epoch;
+	h->most = MAX(h->most, f->i.size);
+	for (const struct inventory_block *b = f->best; b < f->best + f->blocks && b->no < BLOCK_LOG; b++)
+		h->most = MAX(h->most, MIN((b->no + 1) << f->i.block_shift, FILE_BYTES_MAX));
+	if (!(f->i.sharing & SHARING_SNAPSHOT))
+		f->i.sharing |= SHARING_STAMPED; /* trap S16 */
+}
+
+/* A truncate may have lowered a clone's limit. Returns the findings: it is not known how far. */
+static unsigned take_base(struct restore *r, struct restore_file *f)
+{
+	const bool unreadable = !f->record && version_cmp(f->attr.view.winner.rank.version, told(&f->i)) > 0;
+	struct base b;
+
+	if (f->record && attr_base_decode(f->record, &b) == 0) {
+		history_of(f)->base = b;
+		note_history(f);
+		base_set_limit(r->c, &f->i, b.layer[0].limit);
 	}
-	r->entry[r->entries++] = *e;
+	base_set_limit(r->c, &f->i, f->i.size);
+	return unreadable && f->i.sharing & SHARING_CLONE ? FINDING(DAMAGED) : 0;
+}
+
+/* A deleted origin is freed while its snapshots live, so its size shows no gap in them. */
+static unsigned findings_of_users(const struct restore_file *f, const struct standing *st, unsigned findings)
+{
+	if (findings & FINDING(ACCEPTED) || (f->history && st->unaware && !f->intact)) /* traps S14, S16 */
+		findings |= FINDING(DAMAGED);
+	return findings & ~(FINDING(FOUND) | FINDING(GUESSED) | FINDING(EMPTY));
 }
 
 /* It gets its name later (restore_names.c). */
@@ -327,8 +378,9 @@ static void leave_to_recovery(struct restore *r, struct restore_file *f)
 	struct restore_entry e = {.ino = f->i.ino, .findings = s.findings};
 	struct stale_map none;
 
+	e.findings |= take_base(r, f);
 	guess_size(f, s.newest, &e);
-	if (!f->known || f->i.nlink == 0)
+	if (!f->known || (f->i.nlink == 0 && !is_kept(r, f)))
 		adopt(r, f, &e);
 	else if (f->holdings == 0 && f->i.size == 0 && f->i.flags & (INO_UNCLEAN | INO_RECOVER))
 		e.findings |= FINDING(EMPTY);
@@ -336,16 +388,17 @@ static void leave_to_recovery(struct restore *r, struct restore_file *f)
 	     !PLANTED(CATALOG_BUG_GAPS_READ)) ||
 	    emptied || f->i.flags & INO_DAMAGED) {
 		e.findings |= FINDING(DAMAGED);
-		e.moves |= short_of_pages;
+		e.moves |= short_of_pages && f->i.nlink > 0;
 	}
 	stale_init(&none);
 	inode_set_stale(r->c, &f->i, &none);
 	quorums_store(r->c, &f->i, 0);
 	f->i.flags &= (uint16_t)~(INO_UNCLEAN | INO_RECOVER | INO_REFILL);
 	e.findings |= judge_loss(r, f, &st);
+	e.passed_on = findings_of_users(f, &st, e.findings);
 	if (has_log(f))
 		e.findings |= list_log(r, f);
-	if (e.findings & FINDING(DAMAGED))
+	if (e.findings & FINDING(DAMAGED) && f->i.nlink > 0) /* nobody could name the others to accept that */
 		inode_set_damaged(r->c, &f->i, true);
 	else
 		f->i.flags |= INO_UNCLEAN;
@@ -358,8 +411,7 @@ static void leave_to_recovery(struct restore *r, struct restore_file *f)
 		inode_store(r->c, &f->i);
 	}
 	e.size = f->i.size;
-	if (e.findings)
-		report(r, &e);
+	report(r, f, e);
 }
 
 /* --- one file after the other --- */
@@ -407,6 +459,8 @@ static bool load(struct restore *r, struct restore_file *f, uint64_t ino)
 	const uint64_t now = r->order->wall;
 
 	f->known = inode_load(r->c, ino, &f->i);
+	if (f->known && f->i.sharing)
+		history_of(f)->known = true;
 	if (!f->known) {
 		projects_meet(r, file_project(ino));
 		f->i = (struct inode){.ino = ino, .mode = S_IFREG | 0600, .block_shift = shift_on_disks(f),
@@ -415,11 +469,36 @@ static bool load(struct restore *r, struct restore_file *f, uint64_t ino)
 	}
 	if (!inode_is(&f->i, S_IFREG))
 		return false;
-	if (f->i.nlink > 0 || (inode_nameless(r->c, &f->i) && shift_on_disks(f) &&
-	                       catalog_project_lives(r->c, file_project(ino))))
+	if (f->i.nlink > 0 || is_kept(r, f) ||
+	    (inode_nameless(r->c, &f->i) && shift_on_disks(f) &&
+	     catalog_project_lives(r->c, file_project(ino))))
 		return true;
-	inode_remove(r->c, &f->i);
+	if (f->i.sharing) /* its pins go first */
+		report(r, f, (struct restore_entry){.ino = ino, .passed_on = FINDING(DELETED)});
+	else
+		inode_remove(r->c, &f->i);
 	return false;
+}
+
+/* What only its base has is not missed on its own disks (trap S17). */
+static bool had_pages(const struct inode *i)
+{
+	return i->pages > 0 || i->retained > 0 ||
+	       (i->inherited > 0 && PLANTED(CATALOG_BUG_RESTORE_DROPS_BASED));
+}
+
+/* It has no blocks, so there is nothing to recover. */
+static void store_snapshot(struct restore *r, struct restore_file *f)
+{
+	struct stale_map none;
+
+	stale_init(&none);
+	inode_set_stale(r->c, &f->i, &none);
+	quorums_store(r->c, &f->i, 0);
+	f->i.flags &= (uint16_t)~(INO_UNCLEAN | INO_RECOVER | INO_REFILL);
+	store(r, f);
+	report(r, f, (struct restore_entry){.ino = f->i.ino, .size = f->i.size,
+	                                    .findings = f->i.flags & INO_DAMAGED ? FINDING(DAMAGED) : 0});
 }
 
 /* False: it needs its pages, and a recovery. */
@@ -436,12 +515,19 @@ static bool settle(struct restore *r, struct restore_file *f, uint64_t ino)
 		restore_fail(r, ERR_CORRUPT, "no map has a place for file %" PRIu64, ino);
 		return true;
 	}
+	note_history(f);
 	st = place_standing(r, f, &f->layout);
-	if (f->holdings == 0 && f->i.pages > 0 && st.decides && !PLANTED(CATALOG_BUG_DELETED_STAY)) {
-		report(r, &(struct restore_entry){.ino = ino, .size = f->i.size, .findings = FINDING(DELETED)});
+	if (f->holdings == 0 && had_pages(&f->i) && st.decides && !PLANTED(CATALOG_BUG_DELETED_STAY)) {
+		report(r, f, (struct restore_entry){.ino = ino, .size = f->i.size, .findings = FINDING(DELETED),
+		                                    .passed_on = FINDING(DELETED)});
 		return true;
 	}
-	if (!f->unchanged || f->i.nlink == 0 || st.blank || has_log(f) ||
+	if (f->i.sharing & SHARING_SNAPSHOT) {
+		store_snapshot(r, f);
+		return true;
+	}
+	if (!f->unchanged || (f->i.nlink == 0 && !is_kept(r, f)) || st.blank || has_log(f) ||
+	    (st.unaware && inode_pinned(r->c, &f->i)) ||
 	    f->i.flags & (INO_STALE | INO_REFILL | INO_QUORUMS | INO_DAMAGED) ||
 	    (st.absent && !PLANTED(CATALOG_BUG_ABSENT_CLEAN)))
 		return false;
@@ -449,6 +535,7 @@ static bool settle(struct restore *r, struct restore_file *f, uint64_t ino)
 	if ((!s.equal && !st.absent) || s.pages < f->i.pages)
 		return false;
 	store(r, f);
+	report(r, f, (struct restore_entry){.ino = ino, .size = f->i.size});
 	return true;
 }
 
@@ -459,14 +546,18 @@ static void file_fini(struct restore_file *f)
 	mem_free(f->holding);
 	mem_free(f->best);
 	mem_free(f->record);
+	history_free(f->history);
 	*f = (struct restore_file){0};
 }
 
 /* True if the core servers' word on its deletion is needed, and counts. A file with an id that a session had
- * may have come and gone before they began to note that. */
+ * may have come and gone before they began to note that. One with stamps or a base cannot. */
 static bool may_prove_intact(const struct restore *r, const struct restore_file *f)
 {
-	return r->deletions_noted && !f->unchanged && (f->known || !was_given(r, f->i.ino)) &&
+	struct base b;
+	const bool stamped = f->history || (f->record && attr_base_decode(f->record, &b) == 0);
+
+	return (stamped || (r->deletions_noted && !f->unchanged && (f->known || !was_given(r, f->i.ino)))) &&
 	       place_standing(r, f, &f->layout).unaware && !PLANTED(CATALOG_BUG_HOLES_DOUBTED);
 }
 

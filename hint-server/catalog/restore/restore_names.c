@@ -31,7 +31,7 @@ static struct span span_of(const char *text)
 	return (struct span){(const uint8_t *)text, (uint32_t)strlen(text)};
 }
 
-/* Both kinds of element begin with the inode's number. */
+/* The element and the key begin with the inode's number. */
 static int by_inode(const void *a, const void *b)
 {
 	const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
@@ -46,8 +46,7 @@ static bool collect(void *ctx, struct kv_span key, struct kv_span value)
 	const uint64_t ino = cursor_u64(&c);
 	const bool dir = cursor_u8(&c) == S_IFDIR >> 12;
 
-	if (c.bad || key.len != 17 ||
-	    (!dir && !bsearch(&ino, all->r->entry, all->r->entries, sizeof(*all->r->entry), by_inode)))
+	if (c.bad || key.len != 17 || (!dir && !entries_find(all->r, ino)))
 		return true;
 	if (all->n == all->max) {
 		all->max *= 2;
@@ -99,6 +98,20 @@ static char *noted_path(const struct names *all, const struct restore_entry *e)
 		dir = step.dir;
 	}
 	return below_directory(all, dir, path);
+}
+
+/* Where the command has put a snapshot of that file, under a name that is not known. */
+static char *snapshot_path(const struct names *all, uint64_t origin)
+{
+	const struct name *n = bsearch(&origin, all->name, all->n, sizeof(*n), by_inode);
+	char *of = n ? path_of(all, n) : noted_path(all, entries_find(all->r, origin)), *path;
+	const char *last = strrchr(of, '/');
+
+	if (!last)
+		return of;
+	path = mem_printf("%.*s/.snapshots/?%s", (int)(last - of), of, last);
+	mem_free(of);
+	return path;
 }
 
 /* --- changes --- */
@@ -205,7 +218,9 @@ static void restore_entry(struct names *all, const struct restore_entry *e, cons
 	if (!inode_load(all->r->c, e->ino, &i))
 		return;
 	if (e->moves) {
-		path = n > 0 ? path_of(all, name) : noted_path(all, e);
+		path = n > 0       ? path_of(all, name)
+		       : e->origin ? snapshot_path(all, e->origin)
+		                   : noted_path(all, e);
 		moved = put_in_folder(all, &i, path);
 		if (n == 0)
 			tell(all, e, moved, path);
@@ -233,12 +248,14 @@ void names_restore(struct restore *r)
 	if (r->entries == 0)
 		return;
 	all.name = mem_new_array(all.max, sizeof(*all.name));
-	qsort(r->entry, r->entries, sizeof(*r->entry), by_inode);
+	entries_sort(r);
 	db_walk(r->c, &(struct key){.bytes = {'c'}, .len = 1}, 1, collect, &all);
 	qsort(all.name, all.n, sizeof(*all.name), by_inode);
 	for (const struct restore_entry *e = r->entry; e < r->entry + r->entries && r->rc == 0; e++) {
 		size_t n = 0;
 
+		if (!e->findings || e->hidden)
+			continue;
 		while (at < all.n && all.name[at].ino < e->ino)
 			at++;
 		while (at + n < all.n && all.name[at + n].ino == e->ino)

@@ -63,6 +63,18 @@ struct wanted_page {
 	uint32_t end, used;
 };
 
+/* What the disks say of a file's snapshots, and of its base. */
+struct history_found {
+	bool clone;                   /* a disk has it marked so */
+	struct base base;             /* by its attribute record */
+	uint64_t list_epoch;          /* of the newest list of pins; 0: there is none */
+	struct inventory_bytes list;
+	struct inventory_bytes keeps; /* 8 bytes each, in no order */
+	uint64_t copy_epoch;          /* the file's in the copy: later pins are younger than that */
+	uint64_t most;                /* bytes: it has never had data beyond */
+	bool known, stored;           /* the copy has the file; some disk has */
+};
+
 struct restore_file {
 	struct inode i;
 	bool known;     /* the copy has it */
@@ -70,6 +82,7 @@ struct restore_file {
 	bool intact;    /* no core server that is here has ever deleted it; false if they cannot tell */
 	struct holding *holding;
 	unsigned holdings;
+	struct history_found *history; /* NULL: it is no snapshot, and not stamped */
 	struct inventory_block *best; /* of each block the highest rank on any disk; ascending */
 	size_t blocks;
 	struct layout layout;
@@ -84,6 +97,10 @@ struct restore_entry { /* of the report */
 	bool moves;    /* to lost+found */
 	uint8_t *path; /* of its attribute record */
 	uint32_t path_len;
+	unsigned passed_on; /* findings that are also true of its snapshots and clones */
+	bool hidden;        /* it stays without a name, for their sake */
+	struct history_found *history;
+	uint64_t origin;    /* of a snapshot that was found */
 };
 
 struct restore {
@@ -106,10 +123,14 @@ struct restore {
 	bool had_two_sites;        /* by any map: then one of them may have gone on alone */
 	struct restore_entry *entry;
 	size_t entries, entries_max;
+	size_t sorted;             /* so many of them are in the order of their inodes */
 };
 
 /* --- restore.c --- */
 PRINTF(3, 4) void restore_fail(struct restore *r, int rc, const char *fmt, ...);
+void entries_add(struct restore *r, const struct restore_entry *e);
+void entries_sort(struct restore *r);
+struct restore_entry *entries_find(const struct restore *r, uint64_t ino); /* among the sorted ones; or NULL */
 
 /* --- restore_cores.c --- */
 void cores_meet(struct restore *r); /* and learns their maps */
@@ -145,6 +166,12 @@ struct standing place_standing(const struct restore *r, const struct restore_fil
 
 /* --- restore_files.c --- */
 void files_restore(struct restore *r);
+
+/* --- restore_snapshots.c --- */
+struct history_found *history_of(struct restore_file *f); /* makes one, if it has none */
+void history_add(struct restore_file *f, const struct inventory_history *told);
+void history_free(struct history_found *h);
+void snapshots_restore(struct restore *r); /* once all files are stored, and new ones can be made */
 
 /* --- restore_projects.c --- */
 void projects_restore(struct restore *r);
