@@ -23,12 +23,14 @@ struct bare {
 struct pages {
 	uint8_t *data;
 	bool present[BLOCK_PAGES_MAX];
+	bool made[BLOCK_PAGES_MAX]; /* it has data or a stamp, so no base shows there */
 };
 
 struct block_name {
 	file_id_t file;
 	uint64_t block;
 	uint8_t shift;
+	uint64_t epoch; /* not 0: as a snapshot sees it */
 };
 
 /* Keeps a server from starting on the directory: a descriptor to close, -EBUSY if one runs, or another error if
@@ -44,5 +46,5 @@ void bare_close(struct bare *b);
 /* NULL, or why it may lack changes that its server had confirmed. */
 const char *bare_trouble(const struct bare *b);
 file_id_t bare_next_file(struct bare *b, file_id_t after); /* 0 at the end */
-/* Reads and verifies `n` pages from `first` on into their places. False: at least one is bad. */
+/* Reads and verifies `n` pages from `first` on into their places. False: one is bad, or not kept. */
 bool bare_read(struct bare *b, struct block_name name, uint32_t first, uint32_t n, struct pages *out);

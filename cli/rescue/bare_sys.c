@@ -262,12 +262,15 @@ static void on_read(struct store_read *r UNUSED)
 
 bool bare_read(struct bare *b, struct block_name name, uint32_t first, uint32_t n, struct pages *out)
 {
+	static uint64_t stamps[BLOCK_PAGES_MAX];
 	struct store_read r = {
 		.file = name.file,
 		.block = name.block,
 		.block_shift = name.shift,
 		.off = first * PAGE_BYTES,
 		.len = n * PAGE_BYTES,
+		.epoch = name.epoch,
+		.stamps = stamps,
 		.done = on_read,
 	};
 	const uint8_t *from;
@@ -277,6 +280,7 @@ bool bare_read(struct bare *b, struct block_name name, uint32_t first, uint32_t 
 	from = slice_data(r.data);
 	for (uint32_t i = 0; r.result == 0 && i < n; i++) {
 		out->present[first + i] = r.present[i / 8] >> i % 8 & 1;
+		out->made[first + i] = out->present[first + i] || stamps[i];
 		if (!out->present[first + i])
 			continue;
 		memcpy(out->data + (size_t)(first + i) * PAGE_BYTES, from, PAGE_BYTES);

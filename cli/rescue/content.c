@@ -21,7 +21,7 @@ static uint32_t block_pages(const struct plan *p)
 	return 1u << (p->shift - PAGE_SHIFT);
 }
 
-static void note_gap(struct copying *c, uint64_t start, uint64_t end, enum remark why)
+static void note_gap(struct copying *c, uint64_t start, uint64_t end, unsigned why)
 {
 	struct outcome *o = &c->p->outcome;
 
@@ -66,27 +66,44 @@ static bool read_page(struct copying *c, struct block_name name, uint32_t page)
 		return true;
 	}
 	c->r->pages.present[page] = false;
+	c->r->pages.made[page] = true;
 	note_gap(c, start, start + PAGE_BYTES, REMARK_BAD_PAGES);
 	return false;
 }
 
-/* The chosen block with its intents, into r->pages. Returns one past the last page that could not be read;
- * 0: all could. */
+static void clear_pages(struct copying *c)
+{
+	memset(c->r->pages.present, 0, block_pages(c->p) * sizeof(bool));
+	memset(c->r->pages.made, 0, block_pages(c->p) * sizeof(bool));
+}
+
+/* The chosen block, into r->pages. Returns one past the last page that could not be read; 0: all could. */
 static uint32_t read_block(struct copying *c, uint64_t block)
 {
-	const struct block_name name = {c->p->ino, block, c->p->shift};
+	const struct block_name name = {c->p->ino, block, c->p->shift, 0};
 	const struct candidate *best = c->r->choice.candidate;
+	const bool may_hide = c->p->base.layers && !version_eq(best->rank.version, VERSION_NONE); /* by holes */
 	const uint32_t n = block_pages(c->p);
 	uint32_t bad = 0;
 
-	if (!best->pages)
-		memset(c->r->pages.present, 0, n * sizeof(bool));
+	if (!best->pages && !may_hide)
+		clear_pages(c);
 	else if (!bare_read(best->disk, name, 0, n, &c->r->pages))
 		for (uint32_t page = 0; page < n; page++)
 			if (!read_page(c, name, page))
 				bad = page + 1;
-	(void)intents_apply(c->p, block, best->rank.version, &c->r->pages);
 	return bad;
+}
+
+static void add_base(struct copying *c, uint64_t block)
+{
+	const uint64_t start = block << c->p->shift;
+	bool lacking[BLOCK_PAGES_MAX];
+	const unsigned why = base_fill(c->r, c->p, block, lacking);
+
+	for (uint64_t page = 0; why && page < block_pages(c->p); page++)
+		if (lacking[page])
+			note_gap(c, start + page * PAGE_BYTES, start + (page + 1) * PAGE_BYTES, why);
 }
 
 /* --- the size --- */
@@ -105,6 +122,7 @@ static uint64_t reach_of(struct copying *c, uint64_t block)
 	uint32_t n = block_pages(c->p);
 	uint64_t end;
 
+	(void)intents_apply(c->p, block, c->r->choice.candidate->rank.version, &c->r->pages);
 	while (n > bad && !pages->present[n - 1])
 		n--;
 	end = start + (uint64_t)n * PAGE_BYTES;
@@ -185,7 +203,13 @@ static int copy_block(struct copying *c, uint64_t block)
 	const struct candidate *best = choice->candidate;
 	struct plan *p = c->p;
 	const uint64_t start = block << p->shift;
+	struct version version;
 
+	if (p->snapshot) {
+		clear_pages(c);
+		add_base(c, block);
+		return write_block(c, start, c->size);
+	}
 	plan_choose(c->r, p, block);
 	if (choice->n == 0) {
 		note_gap(c, start, start + ((uint64_t)1 << p->shift),
@@ -197,10 +221,14 @@ static int copy_block(struct copying *c, uint64_t block)
 	c->by_default |= choice->by_default;
 	c->changed |= version_cmp(choice->version, p->inode.told) > 0;
 	c->pages += best->pages;
-	if (!choice->has_data)
+	if (!choice->has_data && !p->base.layers)
 		return 0;
+	version = best->rank.version;
 	(void)read_block(c, block);
-	return write_block(c, start, MIN(c->size, valid_until(p, choice->version)));
+	if (p->base.layers)
+		add_base(c, block);
+	version = intents_apply(p, block, version, &c->r->pages);
+	return write_block(c, start, MIN(c->size, valid_until(p, version)));
 }
 
 /* Returns the first block that is still to be copied. */
@@ -209,11 +237,18 @@ static uint64_t skip_long_run(struct copying *c, uint64_t block)
 	const struct choice *choice = &c->r->choice;
 	struct plan *p = c->p;
 	uint64_t next;
+	unsigned why;
 
 	(void)plan_next_block(c->r, p, block, &next);
+	next = MIN(next, base_next_block(c->r, p, block));
 	next = MIN(next, DIV_UP(c->size, (uint64_t)1 << p->shift));
 	if (next <= block + LONG_RUN)
 		return block;
+	why = base_absent(c->r, p, block);
+	if (why)
+		note_gap(c, block << p->shift, next << p->shift, why);
+	if (why || p->snapshot)
+		return next;
 	plan_choose_absent(c->r, p);
 	if (choice->n == 0)
 		note_gap(c, block << p->shift, next << p->shift, REMARK_MAYBE_HOLES);
@@ -244,7 +279,7 @@ int content_copy(struct rescue *r, struct plan *p, int fd)
 		o->remarks = REMARK_NOWHERE;
 		return 0;
 	}
-	c.size = find_size(&c);
+	c.size = p->snapshot ? p->attr.size : find_size(&c);
 	rc = ftruncate(fd, (off_t)c.size) < 0 ? -errno : 0;
 	for (uint64_t block = 0; rc == 0 && (block = skip_long_run(&c, block)) << p->shift < c.size; block++) {
 		report_progress(r, block << p->shift, c.size);
@@ -252,6 +287,8 @@ int content_copy(struct rescue *r, struct plan *p, int fd)
 	}
 	if (!o->lacking && lacks_pages(&c))
 		o->remarks |= REMARK_FEWER_PAGES;
+	if (p->marked && !p->in_catalog && !p->base.layers) /* trap S18 */
+		o->remarks |= REMARK_NO_BASE;
 	if (!c.written && (report_verdict(o) == INCOMPLETE || !p->sized))
 		*o = (struct outcome){.remarks = REMARK_NOWHERE | (o->remarks & REMARK_BAD_PAGES)};
 	return rc;

@@ -41,7 +41,7 @@ static int by_block(const void *a, const void *b)
 /* All or nothing: what follows a bad page may depend on it. */
 static bool read_from(struct rescue *r, struct plan *p, struct bare *disk)
 {
-	const struct block_name name = {p->ino, BLOCK_LOG, p->shift};
+	const struct block_name name = {p->ino, BLOCK_LOG, p->shift, 0};
 	const uint32_t bytes = intent_log_bytes(p->shift);
 
 	if (!bare_read(disk, name, 0, bytes / PAGE_BYTES, &r->pages))
@@ -110,12 +110,19 @@ static void apply(const struct intent *i, struct pages *to)
 	}
 }
 
+/* A copy that has stopped at a pin has left the state that the first later intent follows. */
+static bool follows(const struct intent *i, struct version version)
+{
+	return version_eq(i->prev, version) ||
+	       (version.n == 0 && i->prev.epoch < version.epoch && version.epoch < i->version.epoch);
+}
+
 struct version intents_apply(const struct plan *p, uint64_t block, struct version version, struct pages *to)
 {
 	for (size_t at = first_from(p, block); at < p->intents.n && p->intents.all[at].block == block; at++) {
 		const struct intent *i = &p->intents.all[at];
 
-		if (!version_eq(i->prev, version))
+		if (!follows(i, version))
 			continue;
 		if (to)
 			apply(i, to);

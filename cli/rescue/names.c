@@ -1,4 +1,5 @@
 /* Builds the tree: first the catalog's directories, then the files that it has no name for, then the rest.
+ * Snapshots that only the disks know come last, in lost+found.
  *
  * Files that are younger than the catalog get the path in their note. They come first, the youngest before the
  * others, so a file that has replaced another one gets the name, and the other one gets a suffix. */
@@ -187,6 +188,16 @@ static bool link_again(struct tree *tree, const struct entry *e, const struct pl
 	return finish(tree, &e->dir->folder, e->w, o, NULL);
 }
 
+static bool leave_out(struct tree *tree, const struct folder *in, struct wanted_name w)
+{
+	char *name = mem_printf("%.*s", (int)w.name.len, w.name.p), *path = target_path(in, name);
+
+	report_left_out(tree->r, path, w.ino);
+	mem_free(name);
+	mem_free(path);
+	return true;
+}
+
 static bool take_leaf(struct tree *tree, const struct entry *e)
 {
 	const struct placed *first = find(tree->links, e->w.ino);
@@ -201,6 +212,8 @@ static bool take_leaf(struct tree *tree, const struct entry *e)
 		return link_again(tree, e, first);
 	if (!sources_inode(tree->r, e->w.ino, &inode))
 		return finish(tree, &e->dir->folder, e->w, (struct outcome){.remarks = REMARK_NOWHERE}, NULL);
+	if (inode.fields.sharing & SHARING_SNAPSHOT && !tree->r->snapshots)
+		return leave_out(tree, &e->dir->folder, e->w);
 	if (S_ISREG(inode.fields.mode)) {
 		plan_make(tree->r, &plan, e->w.ino);
 		good = copy_file(tree, &plan);
@@ -343,7 +356,9 @@ static bool is_unnamed(struct rescue *r, file_id_t ino)
 {
 	struct catalog_inode inode;
 
-	return !sources_inode(r, ino, &inode) || inode.fields.nlink == 0;
+	if (!sources_inode(r, ino, &inode))
+		return true;
+	return inode.fields.nlink == 0 && !inode.in_use && !(inode.fields.sharing & SHARING_SNAPSHOT);
 }
 
 static bool place_unnamed(struct tree *tree, struct plan *p)
@@ -387,6 +402,39 @@ static bool take_unnamed(struct tree *tree)
 	return good;
 }
 
+static bool take_snapshot(struct tree *tree, file_id_t origin, struct pin pin)
+{
+	struct folder *lost = lost_folder(tree, origin);
+	char name[64];
+	const int len = snprintf(name, sizeof(name), "inode-%" PRIu64 "@%" PRIu64, origin, pin.epoch);
+	const struct wanted_name w = {{(const uint8_t *)name, (uint32_t)len}, origin, NULL};
+	struct plan plan;
+	bool good;
+
+	tree->r->expected++;
+	if (!lost || !tree->r->snapshots)
+		return lost && leave_out(tree, lost, w);
+	base_plan_snapshot(tree->r, &plan, origin, pin);
+	good = copy_file(tree, &plan) && finish(tree, lost, w, plan.outcome, NULL);
+	plan_free(tree->r, &plan);
+	return good;
+}
+
+static bool take_young_snapshots(struct tree *tree)
+{
+	bool good = true;
+
+	for (size_t i = 0; good && i < tree->r->files; i++) {
+		uint8_t *list;
+		const struct span pins = base_young_pins(tree->r, tree->r->file[i], &list);
+
+		for (unsigned n = 0; good && n < pins.len / PIN_BYTES; n++)
+			good = take_snapshot(tree, tree->r->file[i], pin_at(pins, n));
+		mem_free(list);
+	}
+	return good;
+}
+
 static void free_all(struct placed *table)
 {
 	struct placed *p = table, *next;
@@ -409,7 +457,7 @@ bool names_rescue(struct rescue *r)
 	if (good) {
 		root->listed = r->catalog != NULL;
 		good = each_entry(&tree, take_dir) && take_unnamed(&tree) && each_entry(&tree, take_leaf) &&
-		       finish_dirs(&tree);
+		       take_young_snapshots(&tree) && finish_dirs(&tree);
 	}
 	target_discard(tree.t);
 	free_all(tree.dirs);

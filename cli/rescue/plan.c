@@ -14,6 +14,7 @@ static void take_record(struct plan *p, struct holding *h)
 
 	bare_uses_index(h->disk->dir);
 	h->recorded = store_get_file(h->disk->store, p->ino, rec);
+	p->was_deleted |= !h->recorded && store_has_deleted(h->disk->store, p->ino);
 	bare_uses_index(NULL);
 	rec->exception = rec->exceptions ? mem_dup(rec->exception, rec->exceptions * sizeof(uint64_t)) : NULL;
 	p->recorded |= h->recorded;
@@ -87,7 +88,7 @@ static bool is_placed(const struct choice *c)
 	return false;
 }
 
-static void look_up(const struct plan *p, struct holding *h, uint64_t block)
+static void look_up(struct plan *p, struct holding *h, uint64_t block)
 {
 	h->at = (struct store_block){0};
 	if (!h->recorded || next_of(p, h, block) != block)
@@ -95,6 +96,7 @@ static void look_up(const struct plan *p, struct holding *h, uint64_t block)
 	bare_uses_index(h->disk->dir);
 	(void)store_get_block(h->disk->store, p->ino, block, &h->at);
 	bare_uses_index(NULL);
+	p->marked |= h->at.clone;
 }
 
 static void consider(struct rescue *r, const struct plan *p, const struct holding *h, uint64_t block, bool seen)
@@ -165,7 +167,7 @@ static struct version read_record(struct rescue *r, struct plan *p)
 	plan_choose(r, p, BLOCK_ATTR);
 	p->has_note = false;
 	for (const struct candidate *c = r->choice.candidate; c < r->choice.candidate + r->choice.n; c++) {
-		struct block_name name = {p->ino, BLOCK_ATTR, 0};
+		struct block_name name = {p->ino, BLOCK_ATTR, 0, 0};
 
 		if (!c->pages && c == r->choice.candidate)
 			break;
@@ -223,7 +225,7 @@ static void find_size(struct rescue *r, struct plan *p)
 		p->outcome.remarks |= REMARK_SIZE_OLD;
 }
 
-void plan_make(struct rescue *r, struct plan *p, file_id_t ino)
+void plan_make_origin(struct rescue *r, struct plan *p, file_id_t ino)
 {
 	*p = (struct plan){.ino = ino, .holding = mem_new_array(r->disks, sizeof(*p->holding))};
 	p->in_catalog = sources_inode(r, ino, &p->inode);
@@ -236,14 +238,26 @@ void plan_make(struct rescue *r, struct plan *p, file_id_t ino)
 	(void)read_record(r, p); /* its note may say which replicas count, also of the record itself */
 	layouts_find(r, p);
 	find_shift(r, p);
+}
+
+void plan_make(struct rescue *r, struct plan *p, file_id_t ino)
+{
+	plan_make_origin(r, p, ino);
 	intents_find(r, p);
 	find_size(r, p);
+	p->snapshot = p->inode.fields.sharing & SHARING_SNAPSHOT;
+	if (p->snapshot) /* the disks have nothing of it */
+		p->outcome.remarks = 0;
+	base_find(r, p);
 }
 
 void plan_free(const struct rescue *r, struct plan *p)
 {
 	for (unsigned i = 0; i < r->disks; i++)
 		mem_free(p->holding[i].rec.exception);
+	for (unsigned i = 0; i < p->base.layers; i++)
+		plan_free(r, &p->origin[i]);
+	mem_free(p->origin);
 	mem_free(p->holding);
 	mem_free(p->where.layout);
 	intents_free(&p->intents);

@@ -6,6 +6,7 @@
  *   layouts.c   where one file may lie, and whether enough of that was seen
  *   plan.c      what is known of one file, and which replica of a block counts
  *   intents.c   its intent log
+ *   base.c      what a snapshot or clone reads from, and snapshots that only the disks know
  *   content.c   one file's bytes
  *   names.c     the tree
  *   report.c    verdicts, progress and the summary
@@ -43,6 +44,10 @@ enum remark {
 	REMARK_MAYBE_DELETED = 1 << 14,
 	REMARK_HOME_UNSEEN = 1 << 15,
 	REMARK_LOG_DAMAGED = 1 << 16,
+	REMARK_NO_BASE = 1 << 17,
+	REMARK_BASE_PAGES = 1 << 18,
+	REMARK_LOSS_ACCEPTED = 1 << 19,
+	REMARK_SNAPSHOT_FOUND = 1 << 20,
 };
 
 #define GAPS_LISTED 16
@@ -134,12 +139,19 @@ struct plan {
 	struct attr_record attr;
 	struct version sized_at; /* ... and is newer than all changes up to this one */
 	struct intents intents; /* by block, then by version */
+
+	bool snapshot;          /* it has no blocks */
+	bool marked;            /* a block that was looked at is a clone's */
+	bool was_deleted;       /* some disk has deleted it, or has given it up after a move */
+	struct base base;
+	struct plan *origin;    /* of each layer */
 	struct outcome outcome;
 };
 
 struct rescue {
 	struct ctl *c;
 	const char *to, *image_given; /* the options */
+	bool snapshots;
 	struct bare *disk;
 	struct tenure *tenure;  /* of each */
 	unsigned disks;
@@ -162,10 +174,11 @@ struct rescue {
 
 	struct target target;
 	struct choice choice;
-	struct pages pages;
+	struct pages pages, below; /* of the file, and of one layer of its base */
 
 	FILE *report;
 	uint64_t count[VERDICTS], expected, bytes;
+	uint64_t left_out;      /* snapshots */
 	json_t *listed;         /* the first files that are not certain */
 	nsec_t progress_at;
 	bool progress_open;     /* a line on the terminal is to be overwritten */
@@ -181,6 +194,7 @@ void sources_latest_inode(struct rescue *r, file_id_t ino, struct catalog_inode 
 bool sources_deleted(struct rescue *r, file_id_t ino); /* before the catalog's time; it has no such inode */
 /* The bytes of the answer, until the next question; *next may be NULL. */
 bool sources_ask(struct rescue *r, const struct msg *q, struct span *bytes, uint64_t *next);
+bool sources_base(struct rescue *r, file_id_t ino, struct base *out);
 
 /* --- tenure.c --- */
 void tenure_judge(struct rescue *r); /* once the catalogs are loaded */
@@ -198,6 +212,7 @@ bool layouts_have_whole_site(const struct rescue *r, const struct plan *p, bool 
 
 /* --- plan.c --- */
 void plan_make(struct rescue *r, struct plan *p, file_id_t ino);
+void plan_make_origin(struct rescue *r, struct plan *p, file_id_t ino); /* without size, intents and base */
 void plan_free(const struct rescue *r, struct plan *p);
 /* Sets r->choice. Fastest for ascending blocks. */
 void plan_choose(struct rescue *r, struct plan *p, uint64_t block);
@@ -211,6 +226,17 @@ uint64_t intents_next_block(const struct plan *p, uint64_t from); /* that one na
 /* The version that they give a block which has `version`. to: its pages, or NULL. */
 struct version intents_apply(const struct plan *p, uint64_t block, struct version version, struct pages *to);
 
+/* --- base.c --- */
+void base_find(struct rescue *r, struct plan *p); /* sets p->base and p->origin, once the size is known */
+uint64_t base_next_block(struct rescue *r, struct plan *p, uint64_t from); /* on any disk; BLOCK_ATTR: none */
+/* Fills in the pages of r->pages that are not made. Returns remarks on those that it marks as `lacking`. */
+unsigned base_fill(struct rescue *r, struct plan *p, uint64_t block, bool *lacking);
+/* The remark for blocks from there on that no disk has, if they may be more than holes; or 0. */
+unsigned base_absent(struct rescue *r, struct plan *p, uint64_t block);
+/* The pins of a file that are younger than the catalog. *list is to be freed. */
+struct span base_young_pins(struct rescue *r, file_id_t origin, uint8_t **list);
+void base_plan_snapshot(struct rescue *r, struct plan *p, file_id_t origin, struct pin pin);
+
 /* --- content.c --- */
 /* Writes the file to `fd`, and fills in p->outcome. 0, or an error of the target. */
 MUST_CHECK int content_copy(struct rescue *r, struct plan *p, int fd);
@@ -223,5 +249,6 @@ bool report_fail(struct rescue *r, const char *fmt, ...) PRINTF(2, 3); /* false 
 bool report_open(struct rescue *r);
 enum verdict report_verdict(const struct outcome *o);
 void report_file(struct rescue *r, const char *path, file_id_t ino, const struct outcome *o);
+void report_left_out(struct rescue *r, const char *path, file_id_t ino); /* a snapshot */
 void report_progress(struct rescue *r, uint64_t done, uint64_t size); /* of the present file */
 enum ctl_exit report_finish(struct rescue *r);

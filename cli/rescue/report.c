@@ -28,6 +28,9 @@ static const struct {
 	{REMARK_BAD_PAGES, INCOMPLETE, "pages are damaged on all these disks"},
 	{REMARK_MAYBE_HOLES, INCOMPLETE, "blocks that were not found may be holes, or on other disks"},
 	{REMARK_FEWER_PAGES, INCOMPLETE, "the catalog knew of more data than these disks have"},
+	{REMARK_NO_BASE, INCOMPLETE, "these disks lack all or some of the file that it was made from"},
+	{REMARK_BASE_PAGES, INCOMPLETE, "pages of its base are damaged, or were freed when it was deleted"},
+	{REMARK_LOSS_ACCEPTED, MAY_BE_OLD, "it was marked as damaged, and may lack data"},
 	{REMARK_FEW_REPLICAS, MAY_BE_OLD, "too few replicas were seen, and another disk may have newer data"},
 	{REMARK_HOME_UNSEEN, MAY_BE_OLD, "with local durability, another disk alone may have its last commits"},
 	{REMARK_LOG_DAMAGED, MAY_BE_OLD, "its intent log is damaged, so its last commits may be missing"},
@@ -36,6 +39,7 @@ static const struct {
 	{REMARK_SIZE_OLD, MAY_BE_OLD, "its size and times may have changed later"},
 	{REMARK_MAYBE_DELETED, MAY_BE_OLD, "it was open for writing and has no data: it may have been deleted"},
 	{REMARK_DELETED, CERTAIN, "it had no name any more, or not yet"},
+	{REMARK_SNAPSHOT_FOUND, CERTAIN, "it is a snapshot of that inode, or what a clone of it began with"},
 	{REMARK_NAMELESS, CERTAIN, "its name is not known"},
 	{REMARK_NAME_NOTED, CERTAIN, "its name is the one it had when it was last written"},
 	{REMARK_NAME_TAKEN, CERTAIN, "a younger file has its name, or the target refuses that"},
@@ -169,6 +173,13 @@ void report_file(struct rescue *r, const char *path, file_id_t ino, const struct
 		json_array_append_new(r->listed, json_sprintf("%-11s %s", verdict_text[verdict], path));
 }
 
+void report_left_out(struct rescue *r, const char *path, file_id_t ino)
+{
+	r->left_out++;
+	r->expected--;
+	fprintf(r->report, "snapshot\t%s\t%" PRIu64 "\tnot copied without --snapshots\n", path, ino);
+}
+
 /* --- the end --- */
 
 static const char *is_or_are(uint64_t n)
@@ -184,6 +195,9 @@ static void print_summary(const struct rescue *r, FILE *f, const char *before)
 	        " %s incomplete, %" PRIu64 " %s missing\n", before, ctl_size_text(r->bytes), n[CERTAIN],
 	        n[CERTAIN] == 1 ? "file is" : "files are", n[MAY_BE_OLD], n[INCOMPLETE],
 	        is_or_are(n[INCOMPLETE]), n[MISSING], is_or_are(n[MISSING]));
+	if (r->left_out)
+		fprintf(f, "%sleft out: %" PRIu64 " %s; --snapshots makes a full copy of each\n", before,
+		        r->left_out, r->left_out == 1 ? "snapshot" : "snapshots");
 	if (r->target.unset)
 		fprintf(f, "%swarning:  %" PRIu64 " owners, modes or extended attributes could not be set: "
 		        "that needs root, and a file system that has them\n", before, r->target.unset);
@@ -197,6 +211,7 @@ static enum ctl_exit print_json(const struct rescue *r)
 	for (unsigned v = 0; v < VERDICTS; v++)
 		admin_put(o, verdict_key[v], r->count[v]);
 	admin_put(o, "bytes", r->bytes);
+	admin_put(o, "snapshots_left_out", r->left_out);
 	admin_put(o, "attributes_unset", r->target.unset);
 	json_object_set_new(o, "image", r->catalog ? admin_path(r->catalog_path) : json_null());
 	code = ctl_print_json(o);

@@ -8,6 +8,7 @@
 
 static const struct command_option option_to = {.name = "to", .has_value = true, .required = true};
 static const struct command_option option_image = {.name = "image", .has_value = true};
+static const struct command_option option_snapshots = {.name = "snapshots"};
 
 static bool open_target(struct rescue *r)
 {
@@ -38,7 +39,9 @@ static enum ctl_exit ctl_rescue(struct ctl *c, const char *first UNUSED)
 	r->c = c;
 	r->to = ctl_value(c, &option_to);
 	r->image_given = ctl_value(c, &option_image);
+	r->snapshots = ctl_has(c, &option_snapshots);
 	r->pages.data = mem_new((size_t)1 << BLOCK_SHIFT_MAX);
+	r->below.data = mem_new((size_t)1 << BLOCK_SHIFT_MAX);
 	if (sources_open(r) && open_target(r) && sources_load_catalog(r) && report_open(r) && names_rescue(r))
 		code = report_finish(r);
 	if (r->report)
@@ -47,18 +50,20 @@ static enum ctl_exit ctl_rescue(struct ctl *c, const char *first UNUSED)
 	target_close(&r->target);
 	sources_close(r);
 	mem_free(r->pages.data);
+	mem_free(r->below.data);
 	mem_free(r);
 	return code;
 }
 
 static const char rescue_help[] =
-	"usage: distcloud rescue DIRECTORY... --to DIRECTORY [--image FILE]\n\n"
+	"usage: distcloud rescue DIRECTORY... --to DIRECTORY [--image FILE] [--snapshots]\n\n"
 	"Copies all files out of the directories of stopped core servers, and never writes to those. It\n"
 	"needs no cluster and no configuration. Give all disks that you have. The target has to be new or\n"
 	"empty. It gets files/, lost+found/ and report.txt, which says of each file whether it is certain,\n"
 	"may be old, is incomplete or is missing. Names come from the newest image of the catalog on the\n"
 	"disks, or from --image: an image, or the directory of a stopped hint server. Exit code 1 unless\n"
-	"all is certain.\n";
+	"all is certain. Clones are written out whole. Snapshots are only listed; with --snapshots each\n"
+	"becomes a full copy.\n";
 
 const struct command command_rescue = {
 	.words = "rescue",
@@ -67,7 +72,7 @@ const struct command command_rescue = {
 	.help = rescue_help,
 	.arguments_min = 1,
 	.arguments_max = ARGUMENTS_ANY,
-	.options = OPTIONS(&option_to, &option_image),
+	.options = OPTIONS(&option_to, &option_image, &option_snapshots),
 	.flags = COMMAND_LOCAL,
 	.run = ctl_rescue,
 };

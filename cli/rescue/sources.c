@@ -283,3 +283,11 @@ bool sources_ask(struct rescue *r, const struct msg *q, struct span *bytes, uint
 		*next = answer->next;
 	return true;
 }
+
+bool sources_base(struct rescue *r, file_id_t ino, struct base *out)
+{
+	const struct msg q = {.type = MSG_TYPE_q_base, .q_base.ino = ino};
+
+	return catalog_query(r->catalog, &q, &r->reply) == 0 && r->reply.m.r_base.status == STATUS_OK &&
+	       base_decode(r->reply.m.r_base.base, out) == 0;
+}

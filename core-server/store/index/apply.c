@@ -174,7 +174,7 @@ static void apply_block(struct store *s, const struct change *c, struct jbuf *bu
 	if (c->repairs && (b->damaged || c->stamped))
 		retained_forget(s, b);
 	b->stamped |= c->stamped;
-	b->clone |= c->clone;
+	b->clone |= c->clone && !PLANTED(STORE_BUG_CLONE_UNMARKED);
 	if (c->repairs && b->damaged) {
 		b->damaged = false;
 		for (unsigned i = 0; i < b->leaves_n; i++)

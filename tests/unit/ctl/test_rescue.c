@@ -14,6 +14,7 @@
 #include "common/disk/disk_uring.h"
 #include "common/wire/attr_record.h"
 #include "common/wire/msg.h"
+#include "core-server/store/bugs.h"
 #include "core-server/store/store.h"
 #include "cli/base/command.h"
 #include "cli/rescue/target.h"
@@ -30,6 +31,8 @@ static struct disk *disk;
 static struct kv *kv;
 static struct store *store;
 static int result;
+static struct store_req usual = {.file = FILE_ID}; /* whose the next changes are, and how they are stamped */
+static struct base base;                           /* for the next attribute record */
 
 static void setup(void)
 {
@@ -74,7 +77,12 @@ static void await(void)
 
 static void submit(struct store_req req)
 {
-	req.file = FILE_ID;
+	req.file = usual.file;
+	if (req.op == STORE_WRITE && req.block != BLOCK_ATTR) {
+		req.stamped = usual.stamped;
+		req.clone = usual.clone;
+		req.keep = usual.keep;
+	}
 	req.done = on_done;
 	store_submit(store, &req);
 	await();
@@ -111,7 +119,7 @@ static void write_page(uint64_t block, const uint8_t *page, struct version versi
 	uint8_t sum[8];
 
 	memcpy(data.buf->data, page, PAGE_BYTES);
-	put_u64le(sum, page_sum(FILE_ID, block, 0, page));
+	put_u64le(sum, page_sum(usual.file, block, 0, page));
 	submit((struct store_req){.op = STORE_WRITE, .block = block, .block_shift = SHIFT, .len = PAGE_BYTES,
 	                          .data = data, .sums = sum, .version = version, .seal = 1, .map = 1});
 	iobuf_put(data.buf);
@@ -132,6 +140,8 @@ static void write_record(struct attr_record a, struct version version, const str
 	attr_record_encode(&a, page);
 	attr_note_encode(&(struct attr_note){.map = 1, .site = {1, 2, 3}, .block_shift = SHIFT, .mode = 0100600,
 	                                     .uid = getuid(), .gid = getgid()}, page);
+	if (base.layers)
+		attr_base_encode(&base, page);
 	for (unsigned i = 0; i < n; i++)
 		cr_assert(attr_note_add_step(page, step[i]));
 	write_page(BLOCK_ATTR, page, version);
@@ -215,6 +225,58 @@ Test(rescue, a_path_on_the_disk_leads_nowhere_else)
 	rescue("1", NULL);
 	cr_assert_eq(byte_at("to/lost+found/inode-7/b/f", 0), 'x');
 	cr_assert_eq(entries("."), 2);
+}
+
+/* The origin was "oo" in epoch 2, and has changed since. The clone has written its second block. */
+static void make_clone(bool with_origin, bool with_record)
+{
+	const struct attr_step name = {FILE_ROOT, TEXT("clone")};
+
+	begin_disk(1, 0);
+	for (unsigned block = 0; with_origin && block < 2; block++) {
+		usual = (struct store_req){.file = FILE_ID};
+		write_data(block, 'o', (struct version){1, 1 + block});
+		usual = (struct store_req){.file = FILE_ID, .stamped = true, .keep = 2};
+		write_data(block, 'n', (struct version){3, 1 + block});
+	}
+	usual = (struct store_req){.file = FILE_ID + 1, .stamped = true, .clone = true};
+	base = (struct base){1, {{FILE_ID, 2, 100}}};
+	if (with_record)
+		write_record((struct attr_record){.size = 2 * BLOCK, .trim_from = UINT64_MAX},
+		             (struct version){1, 1}, &name, 1);
+	submit((struct store_req){.op = STORE_WRITE, .block_shift = SHIFT, .off = PAGE_BYTES, .len = PAGE_BYTES,
+	                          .zero = true, .version = {1, 2}});
+	write_data(1, 'c', (struct version){1, 3});
+	end_disk();
+	rescue("1", NULL);
+}
+
+Test(rescue, a_clone_gets_its_base_as_it_was_and_up_to_its_limit)
+{
+	make_clone(true, true);
+	cr_assert_eq(byte_at("to/files/clone", 99), 'o');
+	cr_assert_eq(byte_at("to/files/clone", 100), 0);
+	cr_assert_eq(byte_at("to/files/clone", BLOCK), 'c');
+}
+
+/* S18 */
+Test(rescue, a_clone_without_its_origin_is_incomplete)
+{
+	make_clone(false, true);
+	cr_assert_eq(byte_at("to/files/clone.incomplete", BLOCK), 'c');
+}
+
+Test(rescue, a_clone_without_its_record_is_incomplete)
+{
+	make_clone(true, false);
+	cr_assert_eq(access("to/lost+found/inode-1001.incomplete", F_OK), 0);
+}
+
+Test(rescue, an_unmarked_clone_would_pass_for_complete)
+{
+	plant(STORE_BUG_CLONE_UNMARKED);
+	make_clone(true, false);
+	cr_assert_eq(access("to/lost+found/inode-1001", F_OK), 0);
 }
 
 /* An image has checksums, but whoever can write it can correct them. */
