@@ -74,33 +74,30 @@ static void end_run(struct search *s)
 	s->run.pages = 0;
 }
 
-static void add_pages(struct search *s, uint64_t block, uint32_t page, uint32_t pages, uint8_t kind)
+static void on_page(void *ctx, uint32_t page, uint64_t stamp, bool present)
 {
+	const uint8_t kind = stamp == STAMP_ABSENT ? CHANGE_NOT_KEPT : present ? CHANGE_DATA : CHANGE_HOLE;
+	struct search *s = ctx;
+
 	if (s->run.kind != kind || s->run.page + s->run.pages != page)
 		end_run(s);
 	if (s->run.pages == 0)
-		s->run = (struct change_run){block, (uint16_t)page, 0, kind};
-	s->run.pages = (uint16_t)(s->run.pages + pages);
+		s->run = (struct change_run){s->run.block, (uint16_t)page, 0, kind};
+	s->run.pages++;
 }
 
 static void add_block(struct search *s, const struct candidate *c)
 {
-	uint64_t stamp[BLOCK_PAGES_MAX];
-	uint8_t present[BLOCK_PAGES_MAX / 8];
+	const struct msg_changes *q = s->q;
+	const uint32_t before = s->runs_n;
 
-	if (c->b.damaged || block_may_lag(s->f, c->block, c->b.version, s->q->at) ||
-	    !store_get_stamps(s->r->store, s->q->file, c->block, s->q->at, stamp, present)) {
-		add_pages(s, c->block, 0, s->pages, CHANGE_UNKNOWN);
-		return;
+	s->run = (struct change_run){.block = c->block};
+	if (block_may_lag(s->f, c->block, c->b.version, q->at) ||
+	    !store_walk_changed(s->r->store, q->file, c->block, q->at, q->since, on_page, s)) {
+		s->runs_n = before;
+		s->run = (struct change_run){c->block, 0, (uint16_t)s->pages, CHANGE_UNKNOWN};
 	}
-	for (uint32_t p = 0; c->b.shift && p < s->pages; p++) {
-		const bool data = present[p / 8] >> p % 8 & 1;
-
-		if (stamp[p] == STAMP_ABSENT)
-			add_pages(s, c->block, p, 1, CHANGE_NOT_KEPT);
-		else if (stamp[p] > s->q->since || (data && s->q->since == 0))
-			add_pages(s, c->block, p, 1, data ? CHANGE_DATA : CHANGE_HOLE);
-	}
+	end_run(s);
 }
 
 static enum status search(struct search *s)
@@ -123,7 +120,6 @@ static enum status search(struct search *s)
 			break;
 		}
 		add_block(s, c);
-		end_run(s);
 	}
 	return store_failed(s->r->store) ? STATUS_DISK : STATUS_OK;
 }

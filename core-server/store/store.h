@@ -151,10 +151,11 @@ struct store_prune_walk { /* all zero at first; mem_free() cached */
 };
 MUST_CHECK int store_next_prunable(struct store *s, file_id_t file, struct store_prune_walk *walk,
                                    uint64_t *block);
-/* Of each page of the block as the epoch sees it: its stamp, STAMP_ABSENT if that page is not here, and a bit
- * if it is no hole. False: the block is damaged. */
-bool store_get_stamps(struct store *s, file_id_t file, uint64_t block, uint64_t epoch, uint64_t *stamps,
-                      uint8_t *present);
+/* Calls each() in order for the pages of the block that the epoch sees with a stamp above `since`, and with
+ * since 0 for all that have data. STAMP_ABSENT: that page is not here. False: the block is damaged. */
+typedef void store_each_page(void *ctx, uint32_t page, uint64_t stamp, bool present);
+bool store_walk_changed(struct store *s, file_id_t file, uint64_t block, uint64_t epoch, uint64_t since,
+                        store_each_page *each, void *ctx);
 /* The lowest epoch above `after` up to which the block retains a page; 0: none. */
 uint64_t store_next_keep(struct store *s, file_id_t file, uint64_t block, uint64_t after);
 uint64_t store_retained_pages(const struct store *s); /* of all files */

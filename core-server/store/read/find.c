@@ -114,8 +114,8 @@ int find_pages(struct store *s, struct blk *b, struct store_read *r, struct spot
 	return b->damaged || b->partial ? ERR_CORRUPT : s->failed;
 }
 
-bool store_get_stamps(struct store *s, file_id_t file, uint64_t block, uint64_t epoch, uint64_t *stamps,
-                      uint8_t *present)
+bool store_walk_changed(struct store *s, file_id_t file, uint64_t block, uint64_t epoch, uint64_t since,
+                        store_each_page *each, void *ctx)
 {
 	struct store_read r = {.epoch = epoch};
 	struct blk *b;
@@ -123,16 +123,21 @@ bool store_get_stamps(struct store *s, file_id_t file, uint64_t block, uint64_t 
 
 	index_trim(s);
 	b = index_blk(s, file, block);
-	for (v.leaf = 0; v.leaf < b->leaves_n && !b->damaged; v.leaf++) {
+	for (v.leaf = 0; v.leaf < b->leaves_n && !b->damaged && !b->partial; v.leaf++) {
 		const unsigned n = MIN(blk_pages(b), LEAF_PAGES);
 
+		if (since > 0 && !(b->stamped_leaves >> v.leaf & 1))
+			continue;
 		v.missing = UINT64_MAX >> (LEAF_PAGES - n);
 		v.present = 0;
 		view_epoch(s, b, &r, &v);
-		for (unsigned i = 0; i < n; i++)
-			*stamps++ = v.missing >> i & 1 ? STAMP_ABSENT : v.stamp[i];
-		for (unsigned i = 0; i < n; i += 8)
-			*present++ = (uint8_t)(v.present >> i);
+		for (unsigned i = 0; i < n; i++) {
+			const uint64_t stamp = v.missing >> i & 1 ? STAMP_ABSENT : v.stamp[i];
+			const bool present = v.present >> i & 1;
+
+			if (stamp > since || (present && since == 0))
+				each(ctx, v.leaf * LEAF_PAGES + i, stamp, present);
+		}
 	}
 	return !b->damaged && !b->partial && !s->failed;
 }

@@ -514,7 +514,7 @@ static bool zero_changes(struct op *op, uint32_t page, bool part)
 
 	if (flight != FLIGHT_NONE)
 		return flight != FLIGHT_HOLE;
-	l = index_leaf(op->store, op->blk, page / LEAF_PAGES, false);
+	l = index_leaf(op->store, op->blk, page / LEAF_PAGES, true);
 	if (l && l->present >> (page % LEAF_PAGES) & 1)
 		return true;
 	return op->c.clone && !part && !leaf_stamp(l, page % LEAF_PAGES);

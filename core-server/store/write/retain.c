@@ -22,7 +22,8 @@ static void add_page(struct builder *b, struct run run, const struct leaf *l, un
 	struct run *last = c->runs_n ? &c->runs[c->runs_n - 1] : NULL;
 
 	if (last && last->kind == run.kind && last->keep == run.keep &&
-	    last->first + last->pages == run.first && (run.kind != RUN_MOVED || last->loc + last->pages == run.loc))
+	    last->first + last->pages == run.first &&
+	    (run.kind != RUN_MOVED || last->loc + last->pages == run.loc))
 		last->pages++;
 	else
 		last = NULL;
@@ -81,7 +82,7 @@ static enum run_kind kind_of(const struct leaf *l, unsigned i)
 /* Returns how it is retained; RUN_ZERO also if it is not. `stamp` is that of the new page. */
 static enum run_kind retain_page(struct op *op, struct builder *b, uint32_t page, uint64_t stamp)
 {
-	const struct leaf *l = index_leaf(op->store, op->blk, page / LEAF_PAGES, false);
+	const struct leaf *l = index_leaf(op->store, op->blk, page / LEAF_PAGES, true);
 	const unsigned i = page % LEAF_PAGES;
 	const uint64_t keep = op->req->keep;
 	const enum run_kind kind = kind_of(l, i);
