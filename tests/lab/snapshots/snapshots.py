@@ -10,6 +10,7 @@ PART:  daily      (the default) two sites write in turn while a third takes snap
        schedules  what they keep and delete, their timer, and what status and metrics say
        space      a quota, and a full datastore
        faults     a new disk, a drain, and a takeover under local durability
+       loss       an accepted loss damages a snapshot that only the lost disks had
 """
 
 import errno
@@ -525,6 +526,13 @@ def space(cluster):
 
 # --- faults ---
 
+def start_empty(core):
+    shutil.rmtree(core.directory)
+    os.makedirs(core.directory)
+    core.format()
+    core.start()
+
+
 def faults(cluster):
     disk = Image(cluster, "/faults/disk", 14 * MIB, 11 * MIB)
     for name in "abc":
@@ -541,10 +549,7 @@ def faults(cluster):
     cluster.wait_healthy()
     for core in cluster.of("core", cluster.sites[1]):
         core.stop()
-        shutil.rmtree(core.directory)
-        os.makedirs(core.directory)
-        core.format()
-        core.start()
+        start_empty(core)
         wait_for(f"{core} to be up", lambda: state(cluster, core) == "up", 120, 0.2)
         cluster.wait_healthy()
     drained = cluster.of("core", cluster.sites[2])[0]
@@ -577,7 +582,32 @@ def faults(cluster):
             image.check(site)
 
 
-PARTS = {part.__name__: part for part in (daily, errors, exports, rollbacks, schedules, space, faults)}
+def loss(cluster):
+    disk, (*lost, left) = Image(cluster, "/loss/disk", MIB), cluster.of("core")
+    cluster.wait_healthy()
+    left.stop()
+    disk.write(0, PAGE)
+    disk.take("late")
+    disk.write(0, PAGE)
+    homes.kill([cluster.of("access")[0], *lost])
+    for core in lost:
+        start_empty(core)
+    left.start()
+    wait_for("file recover to ask for consent", lambda: "needs its own --accept-loss" in
+             cluster.distcloud("file", "recover", disk.path, well=(0, 1)), 120, 0.3)
+    late = in_snapshot(disk.path, "late")
+    expect("it names the snapshot", f"{late} reads from it, and is damaged" in cluster.distcloud("file", "recover", "--accept-loss", disk.path))
+    expect("so does status", ("snapshots-damaged", late) in [(c["code"], c["culprit"]) for c in cluster.status()["checks"]])
+    expect("it gives no older data", fails_with((errno.EIO,), lambda: read(disk.of("late", 2))))
+    expect("list tells", "(damaged)" in command(cluster, "snapshot", "list", disk.at(2)))
+    refused(cluster, "damaged", "rollback", disk.at(2), "late", "--yes")
+    refused(cluster, "damaged", "export", disk.of("late", 2), "--to", f"{cluster.root}/late.qcow2")
+    command(cluster, "snapshot", "delete", disk.at(2), "late", "--yes")
+    homes.start(cluster.of("access")[:1])
+    cluster.wait_healthy()
+
+
+PARTS = {part.__name__: part for part in (daily, errors, exports, rollbacks, schedules, space, faults, loss)}
 WANTED = sys.argv[3:] or ["daily"]
 
 
