@@ -228,7 +228,7 @@ static int see_key(struct parser *p, const char *key)
 			                    p->key[i].line);
 	/* Longer names belong to unknown keys. */
 	if (p->seen < KEYS_MAX && strlen(key) < KEY_BYTES) {
-		snprintf(p->key[p->seen].name, KEY_BYTES, "%s", key);
+		memcpy(p->key[p->seen].name, key, strlen(key) + 1);
 		p->key[p->seen++].line = p->line;
 	}
 	return 1;

@@ -389,7 +389,7 @@ void moves_answer(struct hint *h, const struct msg *q, struct msg *reply)
 	const struct msg_q_move *ask = &q->q_move;
 	const struct full_sites full = m->n ? space_full_sites(h) : (struct full_sites){0};
 	uint8_t *p = m->answer;
-	struct catalog_move move;
+	struct catalog_move move = {0};
 
 	for (unsigned n = 0; n < MIN(ask->max, Q_MOVE_MAX) && find(h, full, ask->session, &move); n++) {
 		put_u64le(p, move.ino);
