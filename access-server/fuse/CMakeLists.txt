@@ -1,6 +1,6 @@
 dc_library(dc_fuse
 	requests/call_sys.c requests/caller_sys.c requests/copy_range_sys.c requests/dirents_sys.c
-	requests/ops_data_sys.c requests/ops_sys.c requests/reply_sys.c
+	requests/ioctl_sys.c requests/ops_data_sys.c requests/ops_sys.c requests/reply_sys.c
 	device/background_sys.c device/inherit_sys.c device/mailbox_uv.c device/saved_sys.c device/serving_uv.c
 	pages/invalidate_sys.c pages/leaseless_sys.c pages/next_read.c pages/notifier_sys.c
 	pages/page_tails_sys.c pages/pages_sys.c pages/recalls_sys.c pages/remote_read_sys.c

@@ -60,7 +60,7 @@ struct nfs *nfs_new(struct env *env, struct volume *v, const struct session *ses
 	n->config = *c;
 	n->config.shared_for = c->shared_for ? c->shared_for : 300 * NSEC_SEC;
 	n->boot = env->random(env);
-	serve_init(n);
+	serve_init(n, writers_have_open);
 	return n;
 }
 

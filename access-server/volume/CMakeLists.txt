@@ -3,25 +3,26 @@ dc_library(dc_volume
 	engine/operations.c engine/request.c engine/results.c engine/revoke.c engine/server.c engine/timer.c engine/wake.c
 	rpc/catalog_call.c rpc/credits.c rpc/maps.c rpc/peers.c
 	blocks/block.c blocks/block_list.c blocks/blocks.c blocks/buffer.c blocks/coalesce.c blocks/gate.c blocks/lag.c
-	blocks/placement.c blocks/read_reply.c blocks/scan.c blocks/unreadable.c blocks/usage.c
+	blocks/pinned.c blocks/placement.c blocks/read_reply.c blocks/scan.c blocks/unreadable.c blocks/usage.c
 	blocks/sums.c blocks/writer.c blocks/writer_acks.c
 	ledger/entries.c ledger/files.c
 	inode/attr_record.c inode/attrs.c inode/inode.c inode/note.c inode/report.c inode/trim.c
+	snapshots/base_read.c snapshots/survey.c snapshots/view.c
 	locks/locks.c locks/locks_held.c locks/locks_inherit.c
 	names/change.c names/deleg.c names/deleg_acquire.c names/deleg_inherit.c names/deleg_load.c names/deleg_move.c
 	names/deleg_prefetch.c names/deleg_private.c names/deleg_remove.c names/deleg_setattr.c
 	names/deleg_writeback.c names/dirents.c names/killpriv.c names/meta_lease.c names/meta_recall.c
-	names/name_cache.c names/names.c names/query.c names/readdirplus.c names/statahead.c names/xattr.c
+	names/name_cache.c names/names.c names/query.c names/readdirplus.c names/snapshot.c names/statahead.c names/xattr.c
 	projects/account.c projects/exports.c projects/limits.c projects/quota.c
 	quorums/ask.c quorums/narrow.c quorums/quorums.c
 	local/changes.c local/listing.c local/ring.c
-	recovery/copy.c recovery/copy_salvage.c recovery/recovery.c recovery/recovery_decide.c
+	recovery/copy.c recovery/copy_history.c recovery/copy_salvage.c recovery/recovery.c recovery/recovery_decide.c
 	recovery/recovery_list.c recovery/recovery_log.c recovery/recovery_quorums.c
 	repair/background.c repair/bad_pages.c repair/move.c repair/move_fill.c repair/move_plan.c repair/repair.c
-	repair/repair_poll.c repair/setback.c
+	repair/mend.c repair/pins.c repair/repair_poll.c repair/setback.c
 	io/again.c io/close.c io/flush.c io/leaseless.c io/leaseless_read.c io/mmap_conflict.c io/ops.c io/read.c
 	io/remote_read.c io/remote_serve.c io/remote_serve_data.c io/scan_op.c io/seek.c io/truncate.c
-	io/write.c
+	io/changes.c io/lift.c io/write.c
 	lease/held.c lease/lease.c lease/lease_step.c lease/loss.c lease/orphans.c lease/phase.c
 	lease/recall.c lease/reclaim.c lease/release.c lease/release_batch.c lease/resume.c lease/stale_report.c
 	lease/trim_shared.c lease/uses.c

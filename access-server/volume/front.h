@@ -17,6 +17,8 @@ struct volume;
 struct front {
 	const struct front_ops *ops; /* NULL: it caches nothing, and gets no invalidations */
 	void *ctx;                   /* for the ops */
+	/* If its handles outlive what clients have open: whether one has that file open or locked. Or NULL. */
+	bool (*has_open)(struct front *front, uint64_t ino);
 	struct front *next;          /* private to the volume */
 	unsigned bit;                /* the same */
 };

@@ -49,6 +49,8 @@ static void request_answered(struct inherited_call *c, const struct msg *m)
 
 	if (!c->request || (m && m->r_status.status != STATUS_OK) || (!c->claimed && c->v->inherit.submitted))
 		return;
+	if (m && m->type == MSG_TYPE_r_snapshot && m->r_snapshot.refusal)
+		return;
 	if (inode && c->type == MSG_TYPE_op_create)
 		row.ino = m->r_inode.ino;
 	if (inode && c->type == MSG_TYPE_op_rename) {
@@ -120,6 +122,7 @@ static void on_answer(struct session_call *call, const struct msg *m)
 	case MSG_TYPE_op_log:
 	case MSG_TYPE_op_use:
 	case MSG_TYPE_op_usage:
+	case MSG_TYPE_op_pinned:
 	case MSG_TYPE_op_move:
 		break;
 	default: /* of names or attributes: what was cached meanwhile may be from before it */

@@ -48,6 +48,10 @@ enum vol_trait {
 	X(SETLK, "setlk", ROUTE_LOCKS, 0) \
 	X(FALLOCATE, "fallocate", ROUTE_FILE, TRAIT_CHANGES_DATA) \
 	X(SEEK, "seek", ROUTE_FILE, TRAIT_READS_DATA) \
+	X(SNAPSHOT,    "snapshot",    ROUTE_NAMES,  TRAIT_CHANGES_NAME | TRAIT_ONCE) \
+	X(ORIGIN,      "origin",      ROUTE_NAMES,  0) \
+	X(CHANGES,     "changes",     ROUTE_FILE,   TRAIT_READS_DATA) \
+	X(FENCE,       "fence",       ROUTE_NAMES,  0) \
 	X(SYNC, "sync", ROUTE_SYNC, 0)
 
 enum vol_op {

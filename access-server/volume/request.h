@@ -10,6 +10,7 @@
 
 struct front;
 struct result;
+struct who;
 
 /* Each comment begins with the operations that take the flag. */
 enum vol_flags {
@@ -97,6 +98,7 @@ struct vol_req {
 	uint32_t xattr_flags;    /* XATTR_CREATE, XATTR_REPLACE, VOL_XATTR_KILL_SGID */
 	uint32_t mode, uid, gid; /* CREATE, SETATTR */
 	uint32_t umask;          /* CREATE: applied to `mode`, unless the directory has a default ACL */
+	const struct who *who;       /* SNAPSHOT, FENCE: the caller (rights.h) */
 	uint64_t rdev;           /* CREATE of a device */
 	unsigned valid;          /* SETATTR: enum vol_attr_valid */
 	uint64_t size, atime, mtime; /* SETATTR; times in ns since 1970 */
@@ -149,6 +151,16 @@ struct vol_req {
 	uint64_t sum;            /* WRITE: hash64() that `data` must have when it becomes records */
 	void *backend[15];       /* a struct req_state; engine/engine.h asserts that it fits */
 };
+
+/* These carry out the ioctls of common/wire/ioctls.h. `out_len` is an enum snapshot_refusal, and `out_off` has
+ * the file and the server that caused it.
+ *
+ *   SNAPSHOT   ino: the directory. value: as op_snapshot.files. valid: enum snapshot_flag. who, mode, umask
+ *   ORIGIN     out: a struct ioctl_origin
+ *   CHANGES    off; value: a struct ioctl_point. out: struct ioctl_range each. seek_off: where to go on
+ *   FENCE      handle: the one that may stay open. who */
+#define VOL_REFUSED_WHICH(req) ((uint32_t)((req)->out_off >> 32))
+#define VOL_REFUSED_SERVER(req) ((uint32_t)(req)->out_off)
 
 /* READDIR returns records of this form: u64 ino, u64 cookie of the next record, u32 file type (S_IFMT bits),
  * u16 length of the name, the name. r_dirents on the wire is the same. */

@@ -22,6 +22,7 @@
 #include "access-server/volume/recovery/recovery.h"
 #include "access-server/volume/repair/repair.h"
 #include "access-server/volume/rpc/rpc.h"
+#include "access-server/volume/snapshots/snapshots.h"
 
 /* An inode that is known here. */
 struct file {
@@ -32,6 +33,7 @@ struct file {
 	struct file_blocks blocks;
 	struct file_ledger ledger;
 	struct file_inode inode;
+	struct file_snapshots snapshots;
 	struct file_locks locks;
 	struct file_names names;
 	struct file_projects projects;
@@ -56,6 +58,7 @@ struct volume {
 	struct vol_rpc rpc;
 	struct vol_blocks blocks;
 	struct vol_ledger ledger;
+	struct vol_snapshots snapshots;
 	struct vol_locks locks;
 	struct vol_names names;
 	struct vol_projects projects;
@@ -106,6 +109,16 @@ static inline bool names_own_root(const struct volume *v, uint64_t *ino, struct 
 static inline bool file_regular(const struct file *f)
 {
 	return (f->inode.catalog.mode & 0170000) == 0100000;
+}
+
+static inline bool file_is_snapshot(const struct file *f)
+{
+	return f->inode.catalog.sharing & SHARING_SNAPSHOT;
+}
+
+static inline bool file_has_base(const struct file *f)
+{
+	return f->inode.catalog.sharing & (SHARING_SNAPSHOT | SHARING_CLONE);
 }
 
 static inline uint64_t file_block_bytes(const struct file *f)

@@ -21,6 +21,11 @@ static bool replay_try(struct file *f, struct vol_req *req)
 	return taken;
 }
 
+static bool changes_data(const struct file *f, const struct vol_req *req)
+{
+	return op_need(f, req) == NEED_EXCLUSIVE || (req->op == VOL_OPEN && !(req->flags & VOL_F_READ_ONLY));
+}
+
 /* Tries to run a waiting request. Returns false if it has to wait longer. */
 static bool run_one(struct file *f, struct vol_req *req)
 {
@@ -51,6 +56,10 @@ static bool run_one(struct file *f, struct vol_req *req)
 		return again_try(f, req);
 	if (!f->inode.known && req->op != VOL_GETATTR) {
 		inode_ask(f, req, file_requeue);
+		return true;
+	}
+	if (file_is_snapshot(f) && changes_data(f, req)) {
+		vol_complete(v, req, -EPERM);
 		return true;
 	}
 	if (req->op == VOL_READ && remote_came_along(f, req))
@@ -111,6 +120,8 @@ static void file_step(struct file *f, unsigned outcomes)
 	file_try_waiting(f, run_one);
 	local_step(f);
 	lease_step(f);
+	if (f->blocks.pinned)
+		pins_step(f);
 	if (file_project(f->ino)) {
 		quota_step(f);
 		limits_step(f);

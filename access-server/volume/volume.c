@@ -275,10 +275,14 @@ void vol_forget(struct volume *v, struct front *front, uint64_t ino)
 
 static void recall(struct volume *v, uint64_t ino, unsigned what, unsigned to, uint64_t id)
 {
-	if (!inherit_defers_recall(v, ino, what))
+	if (what == RECALL_PLACE) {
+		views_recalled(v, ino);
+		vol_send_recall_ack(v, ino, what, to, id);
+	} else if (!inherit_defers_recall(v, ino, what)) {
 		recall_arrived(v, ino, what, to, id);
-	else if (what & RECALL_HELD && v->now < v->inherit.believed_until) /* or its session could end */
+	} else if (what & RECALL_HELD && v->now < v->inherit.believed_until) { /* or its session could end */
 		vol_send_recall_ack(v, ino, RECALL_DATA | RECALL_HELD, to, id);
+	}
 }
 
 static void end_if_sealed(struct sealed s)
@@ -300,6 +304,8 @@ void vol_recv(struct volume *v, const struct msg *m)
 	case MSG_TYPE_install_reply:
 	case MSG_TYPE_close_reply:
 	case MSG_TYPE_space_reply:
+	case MSG_TYPE_pins_reply:
+	case MSG_TYPE_changes_reply:
 		end_if_sealed(rpc_recv(v, m));
 		break;
 	case MSG_TYPE_recall:
@@ -322,6 +328,9 @@ void vol_recv(struct volume *v, const struct msg *m)
 	case MSG_TYPE_spare_check:
 		if (v->now >= v->inherit.believed_until)
 			spare_check_arrived(v, m);
+		break;
+	case MSG_TYPE_open_check:
+		open_check_arrived(v, &m->open_check);
 		break;
 	case MSG_TYPE_lock_ready:
 		locks_ready(v, &m->lock_ready);

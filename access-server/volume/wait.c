@@ -68,6 +68,7 @@ static const struct wait_name names[WAIT_REASONS] = {
 	[WAIT_HOME] = {"home", SERVER_CORE, "the file's last commits, which only its home may have",
 	               "start these core servers, and nothing is lost; or give those commits up: "
 	               "distcloud durability takeover"},
+	[WAIT_BASE] = {"base", SERVER_CORE, "the file that this snapshot or clone was made from", CHECK_CORES},
 };
 
 const struct wait_name *vol_wait_name(enum wait_reason reason)
@@ -193,6 +194,14 @@ static enum wait_reason for_replies(struct file *f, const struct vol_req *req, e
 	if (c && c->n == 0) /* all have refused, and are asked again after a pause */
 		blame_replicas(c, f, first_block(f, req));
 	return reason;
+}
+
+static enum wait_reason for_base(struct file *f, struct wait_culprits *c)
+{
+	for (const struct rpc *rpc = f->v->rpc.rpcs; c && rpc; rpc = rpc->hh.next)
+		if (view_names(f, rpc->m.type == MSG_TYPE_changes ? rpc->m.changes.file : file_asked_about(&rpc->m)))
+			blame_core(c, f->v, rpc->m.dst, "pending");
+	return WAIT_BASE;
 }
 
 static enum wait_reason for_home(struct file *f, struct wait_culprits *c)
@@ -355,11 +364,18 @@ static enum wait_reason not_admitted(struct file *f, const struct vol_req *req, 
 		blame_record(c, f->blocks.unflushed);
 		return WAIT_TRUNCATE;
 	}
+	if (vol_op_has(req->op, TRAIT_READS_DATA) && view_busy(f))
+		return for_base(f, c);
 	if (f->blocks.learns)
 		return for_version(f, req, c);
-	if (state_of(req)->flags & REQ_GROWS && !file_flushed(f, MIN(state_of(req)->n, f->blocks.n))) {
+	if (state_of(req)->flags & (REQ_GROWS | REQ_PORTION) &&
+	    !file_flushed(f, MIN(state_of(req)->n, f->blocks.n))) {
 		blame_record(c, f->blocks.unflushed);
 		return WAIT_FLUSH;
+	}
+	if (f->io.reads && clone_limit(f)) { /* a page is being lifted */
+		blame_asked(c, f);
+		return for_base(f, c);
 	}
 	return req->op == VOL_WRITE && quota_waits(f) ? for_leader(f->v, WAIT_QUOTA, c) : WAIT_UNKNOWN;
 }
@@ -398,6 +414,8 @@ static enum wait_reason running(struct file *f, const struct vol_req *req, struc
 
 	if (s->flags & REQ_IN_CALL)
 		return for_leader(f->v, WAIT_CATALOG, c);
+	if (s->op && req->op == VOL_READ && read_waits_for_base(req))
+		return for_base(f, c);
 	if (s->op)
 		return for_replies(f, req, req->op == VOL_READ ? WAIT_READ : WAIT_SCAN, c);
 	for (const struct leaseless_op *op = f->io.leaseless ? f->io.leaseless->ops : NULL; op; op = op->next)

@@ -1,5 +1,7 @@
 #include "common/wire/msg_check.h"
 
+#include "common/wire/snapshot.h"
+
 static bool is_file(uint32_t mode)
 {
 	return (mode & 0170000) == 0100000;
@@ -20,6 +22,13 @@ bool msg_inode_ok(const struct msg_r_inode *r)
 	return r->status != STATUS_OK || (r->lease <= LEASE_EXCLUSIVE && FIELDS_OK(r));
 }
 
+static bool pinning_ok(const struct msg_r_lease *l)
+{
+	struct base b;
+
+	return pins_valid(l->pins) && base_decode(l->base, &b) == 0 && b.layers <= CLONE_DEPTH_MAX;
+}
+
 bool msg_reply_ok(const struct msg *m)
 {
 	const struct msg_r_lease *l = &m->r_lease;
@@ -28,6 +37,6 @@ bool msg_reply_ok(const struct msg *m)
 		return msg_inode_ok(&m->r_inode);
 	if (m->type == MSG_TYPE_r_lease)
 		return l->status != STATUS_OK ||
-		       (l->granted <= LEASE_EXCLUSIVE && is_file(l->mode) && FIELDS_OK(l));
+		       (l->granted <= LEASE_EXCLUSIVE && is_file(l->mode) && FIELDS_OK(l) && pinning_ok(l));
 	return true;
 }

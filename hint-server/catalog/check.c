@@ -471,7 +471,7 @@ static unsigned check_base(struct checker *k, const struct inode *i)
 
 	if (!base_load(k->c, i, &b, NULL))
 		return 0;
-	EXPECT(k, inode_is(i, S_IFREG) && b.layer[0].limit <= i->size, "file %" PRIu64 ": its limit", i->ino);
+	EXPECT(k, inode_is(i, S_IFREG), "inode %" PRIu64 " has a base", i->ino);
 	for (const struct layer *l = b.layer; l < b.layer + b.layers; l++) {
 		const struct seen *origin = find(k, l->origin);
 

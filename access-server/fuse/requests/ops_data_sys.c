@@ -172,21 +172,6 @@ static void op_lseek(fuse_req_t fuse, fuse_ino_t ino, off_t off, int whence,
 	call_post(c, reply_seek);
 }
 
-static void op_ioctl(fuse_req_t fuse, fuse_ino_t ino, unsigned cmd, void *arg,
-                     struct fuse_file_info *fi, unsigned flags, const void *in, size_t in_len,
-                     size_t out_len)
-{
-	(void)ino;
-	(void)cmd;
-	(void)arg;
-	(void)fi;
-	(void)flags;
-	(void)in;
-	(void)in_len;
-	(void)out_len;
-	fuse_reply_err(fuse, ENOTTY);
-}
-
 void fs_fill_data_ops(struct fuse_lowlevel_ops *ops)
 {
 	ops->open = op_open;

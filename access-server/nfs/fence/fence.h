@@ -64,6 +64,7 @@ bool writers_others_wrote(const struct nfs *n, const struct nfs_client_addr *cli
 /* Adds the files of which the client is the only writer. */
 void writers_alone(struct nfs *n, const struct nfs_client_addr *client, struct away *a);
 
+bool writers_have_open(struct front *front, uint64_t ino); /* a client of NFS 4 has; as front.has_open */
 void writers_tick(struct nfs *n, nsec_t now);
 unsigned writers_count(const struct nfs *n);
 void writers_free(struct nfs *n);

@@ -512,3 +512,10 @@ void writers_free(struct nfs *n)
 		forget(n, n->fence.written);
 	}
 }
+
+bool writers_have_open(struct front *front, uint64_t ino)
+{
+	const struct written *w = find(container_of(front, struct nfs, serve.front), ino);
+
+	return w && w->holds > 0;
+}

@@ -260,8 +260,9 @@ void serve_resume(struct op *op)
 
 /* --- start and shutdown --- */
 
-void serve_init(struct nfs *n)
+void serve_init(struct nfs *n, bool (*has_open)(struct front *front, uint64_t ino))
 {
+	n->serve.front.has_open = has_open;
 	vol_front_add(n->v, &n->serve.front);
 }
 

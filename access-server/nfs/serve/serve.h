@@ -69,7 +69,7 @@ static inline bool wants_no_jukebox(const struct nfs_call *c)
 }
 
 /* For nfs.c. */
-void serve_init(struct nfs *n);
+void serve_init(struct nfs *n, bool (*has_open)(struct front *front, uint64_t ino));
 struct op *serve_find(const struct nfs *n, const struct nfs_call *origin); /* NULL: none */
 void serve_abandon(struct op *op);                    /* it submits nothing more, except to sync a change */
 void serve_interrupt_slow(struct nfs *n, nsec_t now); /* slow ops that can be retried get JUKEBOX */

@@ -40,7 +40,7 @@ void blocks_evict(struct volume *v)
 	for (unsigned n = 0; v->blocks.clean_n > BLOCKS_CLEAN_MAX && n < EVICT_MAX && kept < EVICT_KEPT; n++) {
 		struct block *b = v->blocks.clean_lru;
 
-		if (b->f->blocks.learns || b->f->blocks.scans || b->retain) {
+		if (b->f->blocks.learns || b->f->blocks.scans || b->retain || b->lifts) {
 			DL_DELETE(v->blocks.clean_lru, b);
 			DL_APPEND(v->blocks.clean_lru, b);
 			kept++;
@@ -99,6 +99,7 @@ void block_drop(struct block *b)
 	DL_DELETE(v->blocks.clean_lru, b);
 	v->blocks.clean_n--;
 	HASH_DEL(b->f->blocks.table, b);
+	mem_free(b->own);
 	mem_free(b);
 }
 
@@ -132,6 +133,7 @@ void block_learnt(struct block *b, struct version version, uint32_t pages)
 	b->known = true;
 	b->version = b->freed = b->pages_at = version;
 	b->pages = pages;
+	b->retained_known |= version_eq(version, VERSION_NONE);
 }
 
 /* Takes over versions from the answer of server `s` about blocks first to last. This includes blocks that
@@ -145,21 +147,24 @@ static void take_list(struct file *f, server_id_t s, uint64_t first, uint64_t la
 		const uint8_t *e = r->entries.p + at;
 		struct version version = VERSION_NONE;
 		server_id_t server[REPLICAS];
-		uint32_t pages = 0;
+		uint32_t pages = 0, retained = 0;
 
 		if (r->more && no >= r->next)
 			break;
 		if (at + LIST_ENTRY_BYTES <= r->entries.len && get_u64le(e) == no) {
 			version = (struct version){get_u64le(e + 8), get_u64le(e + 16)};
 			pages = get_u32le(e + 33);
+			retained = listed_retained(r, at);
 			at += LIST_ENTRY_BYTES;
 		}
 		if (file_place(f, no, server)) {
 			uint8_t mask = stale_mask(f, no, server);
 
 			for (unsigned i = 0; i < REPLICAS; i++)
-				if (server[i] == s && !(mask >> i & 1))
+				if (server[i] == s && !(mask >> i & 1)) {
 					block_learnt(block_get(f, no), version, pages);
+					retained_listed(block_get(f, no), version, retained);
+				}
 		}
 		if (no == last)
 			break;

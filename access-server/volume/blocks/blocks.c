@@ -58,6 +58,7 @@ void blocks_lease_ends(struct file *f)
 	learns_cancel(f);
 	buffer_leave(f);
 	blocks_drop(f);
+	pinned_end(f);
 	lag_reset(f);
 	f->blocks.unsynced_n = 0;
 	f->blocks.disk_lost = false;

@@ -10,9 +10,24 @@
 #include "common/schedule/backlog.h"
 #include "common/wire/stale.h"
 
+#include "common/wire/snapshot.h"
+
 #define BLOCKS_CLEAN_MAX 262144
 #define UNREADABLE_MAX 1024 /* pages that are remembered per file */
 #define PAGE_UNKNOWN UINT32_MAX
+
+/* A stamped file under an exclusive lease, or in its recovery (pinned.c). */
+struct pinned {
+	enum stamping stamped;
+	struct span pins;     /* as the grant had them: none is added while the file is held */
+	uint64_t keep;        /* the newest of them; 0: none */
+	uint8_t due;          /* enum pins_due */
+	struct base base;     /* of a clone, with the limits that truncates have left */
+	bool noted;           /* its attribute record is flushed before all later records */
+	uint64_t granted;     /* retained pages, as the grant had them, */
+	uint64_t retained;    /* ... as the replicas have told since, */
+	uint64_t retaining;   /* ... and the most that unacknowledged records add */
+};
 
 struct file_blocks {
 	uint16_t site[REPLICAS];  /* 0: the slot is empty */
@@ -22,6 +37,7 @@ struct file_blocks {
 
 	struct block *table; /* by number */
 	bool all_known;      /* blocks that are not in the table were never written */
+	struct pinned *pinned;         /* NULL: the file is not stamped, or not held */
 	struct learn *learns;
 	struct scan *scans;
 	uint64_t pages; /* how many pages are stored, without holes (usage.c) */
@@ -117,6 +133,11 @@ struct block {
 	struct version version;         /* the newest one that was written or found */
 	uint32_t pages;                 /* stored at `version`; only an upper bound if */
 	struct version pages_at;        /* ... this is older: the version for which a replica told the number */
+	uint32_t retained, retaining;      /* its part of those in struct pinned, */
+	bool retained_known;               /* ... if that is known */
+	bool retained_fresh;               /* a replica has told it since they were last counted */
+	unsigned lifts;                    /* pages of a clone that are being read from its base, to be written */
+	uint8_t *own;                      /* bits: pages of a clone that are known not to be inherited, or NULL */
 	struct version freed;           /* the newest version that all replicas have, except stale ones */
 	struct version durable[REPLICAS]; /* what each replica acknowledged */
 	struct record *records;         /* those that are not settled, oldest first */
@@ -270,6 +291,27 @@ void usage_set(struct file *f, uint64_t pages); /* of the whole file */
 /* A replica has reported the number of pages. */
 void usage_reported(struct block *b, struct version at, uint32_t pages);
 
+#define RETAINED_UNKNOWN UINT32_MAX
+uint32_t listed_retained(const struct msg_list_reply *r, uint32_t at); /* of the entry at that offset */
+void retained_listed(struct block *b, struct version at, uint32_t retained); /* by a replica at that version */
+void retained_reported(struct block *b, uint32_t retained); /* in an acknowledgement */
+uint64_t file_retained(const struct file *f);
+void retained_count_begins(struct file *f);
+void retained_counted(struct file *f, const struct scan *s); /* of all blocks, by scan_start_listed() */
+
+/* --- pinned.c: stamps, pins and a clone's base --- */
+
+void pinned_begin(struct file *f, const struct msg_r_lease *grant); /* of any kind, on any file */
+void pinned_end(struct file *f);
+bool block_is_stamped(const struct file *f, uint64_t no);
+uint64_t clone_limit(const struct file *f); /* 0 for a file that is no clone */
+void clone_lower(struct file *f, uint64_t limit);
+void block_lifts(struct block *b, int change); /* it is not forgotten while a page of it is being lifted */
+void clone_noted(struct file *f);
+bool block_owns(const struct block *b, uint32_t page); /* b may be NULL */
+void block_own(struct block *b, uint32_t first, uint32_t end);
+void block_own_written(struct block *b, enum write_op op, uint32_t off, uint32_t len);
+
 /* --- unreadable.c: pages that no replica can read --- */
 
 void unreadable_add(struct file *f, uint64_t no, uint32_t page);
@@ -283,6 +325,7 @@ void unreadable_forget(struct file *f);
 
 /* Checks a read reply against the page sums. */
 bool read_reply_good(struct file *f, const struct msg_read_reply *r, struct slice payload);
+bool read_reply_of(file_id_t file, const struct msg_read_reply *r, struct slice payload); /* the same */
 unsigned bits_count(struct span bits, unsigned n);
 static inline bool bit_get(struct span bits, unsigned i)
 {
@@ -300,6 +343,7 @@ struct scan_entry {
 	bool holes;
 	uint32_t pages;
 	struct version version;
+	uint32_t retained; /* or RETAINED_UNKNOWN */
 };
 struct scan {
 	struct scan *prev, *next;
@@ -316,6 +360,7 @@ struct scan {
 	void *ctx;
 };
 struct scan *scan_start(struct file *f, uint64_t first, uint64_t last, void (*done)(struct scan *s), void *ctx);
+struct scan *scan_start_listed(struct file *f, void (*done)(struct scan *s), void *ctx); /* all, and it asks */
 void scan_free(struct scan *s);
 unsigned file_servers(struct file *f, server_id_t *out, unsigned max, int site_index);
 /* The block, with the version that was found. */

@@ -58,7 +58,7 @@ static bool is_short(const struct file *f, uint64_t first, uint64_t last)
 static void add_known(struct scan *s, const struct block *b)
 {
 	if (b && b->no >= s->first && b->no <= s->last && b->known && !version_eq(b->version, VERSION_NONE))
-		entry_add(s, (struct scan_entry){b->no, false, b->pages, b->version});
+		entry_add(s, (struct scan_entry){b->no, false, b->pages, b->version, RETAINED_UNKNOWN});
 }
 
 /* Keeps one entry per block, the newest. If this server knows the version itself, that is the right one. */
@@ -82,6 +82,8 @@ static void merge_entries(struct scan *s)
 			s->entry[n++] = s->entry[i];
 			continue;
 		}
+		/* A server that was away may not have pruned yet. */
+		s->entry[i].retained = s->entry[n - 1].retained = MIN(s->entry[i].retained, s->entry[n - 1].retained);
 		if (version_cmp(s->entry[i].version, s->entry[n - 1].version) >= 0) {
 			bool holes = s->entry[i].holes && s->entry[n - 1].holes;
 
@@ -163,7 +165,7 @@ static void take_entries(struct scan_server *ss, const struct msg_list_reply *r)
 			if (server[i] == ss->id && !(mask >> i & 1))
 				entry_add(s, (struct scan_entry){
 						     no, e[32] & 1, get_u32le(e + 33),
-						     {get_u64le(e + 8), get_u64le(e + 16)}});
+						     {get_u64le(e + 8), get_u64le(e + 16)}, listed_retained(r, at)});
 	}
 }
 
@@ -227,8 +229,8 @@ static bool knows_all(struct file *f, uint64_t first, uint64_t last)
 	return true;
 }
 
-/* The result may be there at once (finished); done() is then not called. */
-struct scan *scan_start(struct file *f, uint64_t first, uint64_t last, void (*done)(struct scan *s), void *ctx)
+static struct scan *start(struct file *f, uint64_t first, uint64_t last, bool asks, void (*done)(struct scan *s),
+                          void *ctx)
 {
 	struct scan *s = mem_new(sizeof(*s));
 	unsigned n = f->blocks.map->servers;
@@ -240,7 +242,7 @@ struct scan *scan_start(struct file *f, uint64_t first, uint64_t last, void (*do
 	s->done = done;
 	s->ctx = ctx;
 	DL_APPEND(f->blocks.scans, s);
-	if (knows_all(f, first, last)) {
+	if (!asks) {
 		merge_entries(s);
 		s->finished = true;
 		return s;
@@ -263,6 +265,17 @@ struct scan *scan_start(struct file *f, uint64_t first, uint64_t last, void (*do
 	return s;
 }
 
+/* The result may be there at once (finished); done() is then not called. */
+struct scan *scan_start(struct file *f, uint64_t first, uint64_t last, void (*done)(struct scan *s), void *ctx)
+{
+	return start(f, first, last, !knows_all(f, first, last), done, ctx);
+}
+
+struct scan *scan_start_listed(struct file *f, void (*done)(struct scan *s), void *ctx)
+{
+	return start(f, 0, BLOCK_LOG - 1, true, done, ctx);
+}
+
 void scan_free(struct scan *s)
 {
 	quiet(s);
@@ -277,5 +290,6 @@ struct block *scan_block(struct file *f, const struct scan_entry *e)
 	struct block *b = block_get(f, e->no);
 
 	block_learnt(b, e->version, e->pages);
+	retained_listed(b, e->version, e->retained);
 	return b;
 }

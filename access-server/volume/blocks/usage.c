@@ -36,25 +36,108 @@ static void set(struct block *b, uint32_t pages)
 	b->pages = pages;
 }
 
+/* The most pages that a record retains, which takes the block from `before` to `pages`. Each page that it writes
+ * is new or retained at worst, and each that it zeroes is retained (trap S24). */
+static uint32_t retains(const struct block *b, uint32_t before, uint32_t pages, enum write_op op, uint32_t off,
+                        uint32_t len)
+{
+	const uint32_t all = before + (op == WRITE_DATA ? (uint32_t)(block_cost(off, len) / PAGE_BYTES) : 0);
+
+	return block_is_stamped(b->f, b->no) && b->f->blocks.pinned->keep ? all - MIN(all, pages) : 0;
+}
+
+static void set_retaining(struct block *b, uint32_t pages)
+{
+	pages = MIN(pages, (uint32_t)(file_block_bytes(b->f) / PAGE_BYTES));
+	if (b->f->blocks.pinned)
+		b->f->blocks.pinned->retaining += (uint64_t)pages - b->retaining;
+	b->retaining = pages;
+}
+
 void usage_written(struct block *b, enum write_op op, uint32_t off, uint32_t len)
 {
-	set(b, after(b, b->pages, op, off, len));
+	const uint32_t pages = after(b, b->pages, op, off, len);
+
+	set_retaining(b, b->retaining + retains(b, b->pages, pages, op, off, len));
+	set(b, pages);
 }
 
 void usage_reported(struct block *b, struct version at, uint32_t pages)
 {
+	uint32_t retaining = 0, before;
 	struct record *r;
 
 	if (version_cmp(at, b->pages_at) <= 0)
 		return;
 	b->pages_at = at;
-	DL_FOREACH(b->records, r)
-		if (version_cmp(r->version, at) > 0)
-			pages = after(b, pages, (enum write_op)r->op, r->off, r->len);
+	DL_FOREACH(b->records, r) {
+		if (version_cmp(r->version, at) <= 0)
+			continue;
+		before = pages;
+		pages = after(b, pages, (enum write_op)r->op, r->off, r->len);
+		retaining += retains(b, before, pages, (enum write_op)r->op, r->off, r->len);
+	}
+	set_retaining(b, retaining);
 	set(b, pages);
 }
 
 void usage_set(struct file *f, uint64_t pages)
 {
 	f->blocks.pages = pages;
+}
+
+/* --- retained pages. Only pruning makes them fewer, and the holder counts them again after that. --- */
+
+uint32_t listed_retained(const struct msg_list_reply *r, uint32_t at)
+{
+	at = at / LIST_ENTRY_BYTES * 4;
+	return at + 4 <= r->retained.len ? get_u32le(r->retained.p + at) : 0;
+}
+
+void retained_listed(struct block *b, struct version at, uint32_t retained)
+{
+	if (b->retained_known || retained == RETAINED_UNKNOWN || !version_eq(at, b->version))
+		return;
+	b->retained = retained;
+	b->retained_known = true;
+}
+
+void retained_reported(struct block *b, uint32_t retained)
+{
+	if (!block_is_stamped(b->f, b->no))
+		return;
+	if (b->retained_known && retained > b->retained)
+		b->f->blocks.pinned->retained += retained - b->retained;
+	b->retained = b->retained_fresh || b->retained_known ? MAX(b->retained, retained) : retained;
+	b->retained_known = b->retained_fresh = true;
+}
+
+uint64_t file_retained(const struct file *f)
+{
+	const struct pinned *p = f->blocks.pinned;
+
+	return p && !PLANTED(VOLUME_BUG_RETAINS_FREE) ? p->retained + p->retaining : 0;
+}
+
+void retained_count_begins(struct file *f)
+{
+	for (struct block *b = f->blocks.table; b; b = b->hh.next)
+		b->retained_known = b->retained_fresh = false;
+}
+
+void retained_counted(struct file *f, const struct scan *s)
+{
+	uint64_t all = 0;
+
+	for (const struct scan_entry *e = s->entry; e < s->entry + s->n; e++) {
+		struct block *b = block_find(f, e->no);
+		uint32_t retained = e->retained == RETAINED_UNKNOWN ? 0 : e->retained;
+
+		if (b) {
+			b->retained = retained = b->retained_fresh ? MAX(b->retained, retained) : retained;
+			b->retained_known = true;
+		}
+		all += retained;
+	}
+	f->blocks.pinned->retained = all;
 }

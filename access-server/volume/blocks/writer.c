@@ -106,6 +106,7 @@ void writer_add(struct block *b, const struct new_record *w)
 	struct volume *v = f->v;
 	const bool of_log = b->no == BLOCK_LOG || w->again.epoch;
 	const uint64_t ticket = of_log ? 0 : gate_ticket(f);
+	const bool of_clone = f->blocks.pinned && f->blocks.pinned->stamped == STAMP_CLONE && b->no < BLOCK_LOG;
 	struct record *r;
 
 	CHECK(b->known);
@@ -113,6 +114,8 @@ void writer_add(struct block *b, const struct new_record *w)
 	CHECK(f->lease.phase != PHASE_RELEASE); /* that has told size and times already */
 	CHECK(len <= file_block_bytes(f) && off <= file_block_bytes(f) - len);
 	usage_written(b, w->op, off, len);
+	if (of_clone && b->no * file_block_bytes(f) < clone_limit(f))
+		block_own_written(b, w->op, off, len);
 	if (f->blocks.unreadable_n)
 		unreadable_written(f, b->no, off, len);
 	if (w->op == WRITE_DATA && !of_log && merge(b, off, len, w->data, ticket)) {
@@ -124,7 +127,8 @@ void writer_add(struct block *b, const struct new_record *w)
 	r = mem_new(sizeof(*r));
 	r->b = b;
 	r->n = ++f->blocks.n;
-	r->gate = w->gate;
+	/* It may count on a limit that only the attribute record before the gate has (traps S15, S21). */
+	r->gate = of_clone ? f->blocks.gate : w->gate;
 	r->due = w->due;
 	r->on_flushed = w->on_flushed;
 	r->owed = !w->unowed;
@@ -183,6 +187,17 @@ static uint64_t all_older(const struct file *f)
 	return f->blocks.kept->n + PLANTED(VOLUME_BUG_ALL_HIGH);
 }
 
+static void stamp(struct msg_write *w, const struct file *f)
+{
+	const uint64_t start = w->block * file_block_bytes(f), limit = clone_limit(f);
+
+	w->stamped = (uint8_t)f->blocks.pinned->stamped;
+	if (w->block >= BLOCK_LOG)
+		return;
+	w->keep = pin_below(f->blocks.pinned->pins, w->version.epoch);
+	w->inherited = (uint32_t)MIN(limit - MIN(limit, start), file_block_bytes(f));
+}
+
 static int record_send(struct block *b, unsigned i, struct record *r)
 {
 	struct file *f = b->f;
@@ -208,6 +223,8 @@ static int record_send(struct block *b, unsigned i, struct record *r)
 	m.write.all = all_older(f);
 	m.write.paid = r->paid[i];
 	m.write.sums = record_page_sums(r);
+	if (f->blocks.pinned)
+		stamp(&m.write, f);
 	rc = v->env->send(v->env, &m);
 	if (rc < 0)
 		return rc;

@@ -196,6 +196,7 @@ static void on_reply(struct block *b, unsigned i, const struct msg *m)
 		peer_wrote(v, m->src, r);
 		on_durable(b, i, r->durable);
 		usage_reported(b, r->durable, r->pages);
+		retained_reported(b, r->retained);
 	} else if (!on_refusal(b, i, r)) {
 		return;
 	}

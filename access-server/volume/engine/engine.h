@@ -128,6 +128,7 @@ enum req_flag {
 	REQ_OVERWRITES = 32, /* a write at the quota: all its pages are stored, */
 	REQ_GROWS = 64,      /* ... or some is not */
 	REQ_THROTTLED = 128, /* those limits have just let it go */
+	REQ_PORTION = 512,    /* a large punch of a clone: it waits until its last portion is flushed */
 	REQ_GATED = 256,     /* it has come to the gate of its group (local/changes.c) */
 };
 static_assert(sizeof(struct req_state) <= sizeof(((struct vol_req *)0)->backend), "fits");
@@ -261,6 +262,7 @@ struct handle {
 	struct handle *prev, *next; /* in file_engine.handles */
 	uint64_t id;
 	struct file *f;
+	const struct front *front; /* that opened it; NULL: a predecessor's */
 	bool lost; /* every call through it gives -EIO */
 	bool read_only;
 	bool probes;     /* its last read was the first of QEMU's two probes (io/read.c) */
@@ -269,6 +271,7 @@ struct handle {
 };
 void handle_open(struct volume *v, struct file *f, struct vol_req *req); /* sets req->out_handle */
 bool handles_write(const struct file *f); /* true if one of them allows writing and is not lost */
+bool file_open_here(struct volume *v, uint64_t ino, uint64_t but); /* or locked, except through that handle */
 struct handle *handle_find(struct volume *v, uint64_t id); /* NULL: no such handle */
 void handle_close(struct volume *v, struct handle *h);
 void handle_lose(struct handle *h);

@@ -46,6 +46,7 @@ void handle_open(struct volume *v, struct file *f, struct vol_req *req)
 {
 	struct handle *h = handle_new(f, ++v->engine.next_handle, req->flags & VOL_F_READ_ONLY);
 
+	h->front = req->front;
 	if (req->id && v->config.ledger) {
 		ledger_store(v->config.ledger, &v->ledger.row->last_handle, h->id);
 		keep(h);
@@ -60,6 +61,19 @@ bool handles_write(const struct file *f)
 
 	DL_FOREACH(f->engine.handles, h)
 		if (!h->read_only && !h->lost)
+			return true;
+	return false;
+}
+
+bool file_open_here(struct volume *v, uint64_t ino, uint64_t but)
+{
+	const struct file *f = file_find(v, ino);
+
+	for (struct front *front = v->engine.fronts; front; front = front->next)
+		if (front->has_open && front->has_open(front, ino))
+			return true;
+	for (const struct handle *h = f ? f->engine.handles : NULL; h; h = h->next)
+		if (h->id != but && !h->lost && !(h->front && h->front->has_open))
 			return true;
 	return false;
 }

@@ -123,3 +123,21 @@ bool attr_write_ahead(struct file *f)
 
 	return record(f, ahead ? VOL_TIMES_AHEAD : 0, false);
 }
+
+bool attr_note_base(struct file *f)
+{
+	const struct pinned *p = f->blocks.pinned;
+	const struct block *b;
+
+	if (!p || !p->base.layers || p->noted)
+		return true;
+	b = block_known(f, BLOCK_ATTR);
+	if (!b || (version_eq(b->version, VERSION_NONE) && !attr_write(f)))
+		return false;
+	if (version_eq(b->freed, VERSION_NONE) && !f->blocks.gate) {
+		writer_set_gate(f);
+		file_hurry(f);
+	}
+	clone_noted(f);
+	return true;
+}

@@ -9,6 +9,14 @@ void inode_init(struct file *f, void (*on_timer)(struct volume *v, struct vol_ti
 	f->inode.timer.fire = on_timer;
 }
 
+/* Such an inode may come before the heartbeat's reply that tells the level. Below that level stamps would be
+ * left out of all requests (trap S23). */
+static void see_sharing(struct file *f)
+{
+	if (f->inode.catalog.sharing && !PLANTED(VOLUME_BUG_STAMPS_UNSENT))
+		levels_learn(&f->v->env->levels, LEVEL_SNAPSHOTS);
+}
+
 static void use_catalog(struct file *f)
 {
 	const struct msg_r_inode *c = &f->inode.catalog;
@@ -63,6 +71,7 @@ void inode_from_catalog(struct file *f, const struct msg_r_inode *r, bool sizes)
 		f->inode.catalog.moved2 = old.moved2;
 	}
 	f->inode.known = true;
+	see_sharing(f);
 	/* Nobody else changes size and times under a lease. A recovery needs those that came with the lease. */
 	if (f->lease.mode == LEASE_NONE && f->lease.phase != PHASE_RELEASE && f->lease.phase != PHASE_RECOVER)
 		use_catalog(f);
@@ -75,6 +84,7 @@ void inode_granted(struct file *f, const struct msg_r_lease *r)
 	INODE_FIELDS(X)
 #undef X
 	f->inode.known = true;
+	see_sharing(f);
 	f->inode.reported = r->told;
 	use_catalog(f);
 	file_set_placement(f);

@@ -100,6 +100,8 @@ void trim_progress(struct file *f);
 bool attr_write(struct file *f);
 bool attr_write_with(struct file *f, bool unowed); /* the same for a durable write: see new_record.unowed */
 bool attr_write_ahead(struct file *f);             /* the same if no program waits for it */
+/* Before a record of a clone: its base goes to the replicas first (trap S15). False: as attr_write(). */
+bool attr_note_base(struct file *f);
 bool attr_safe(struct file *f); /* size and times would not go back if this server died now */
 
 /* --- note.c: what attribute records say for the day when there is no catalog --- */

@@ -94,6 +94,8 @@ void note_encode(struct file *f, uint8_t page[PAGE_BYTES])
 	if (f->v->env->levels.cluster < LEVEL_NOTES)
 		return;
 	attr_note_encode(&note, page);
+	if (f->blocks.pinned && f->blocks.pinned->base.layers)
+		attr_base_encode(&f->blocks.pinned->base, page);
 	f->inode.noted = true;
 	for (const struct file *at = f; at && at->inode.name; at = parent_of(at)) {
 		const struct known_name *n = at->inode.name;

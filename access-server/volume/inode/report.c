@@ -18,6 +18,12 @@ void report_fill(const struct file *f, enum report what, struct msg_op_release *
 	m->ino = f->ino;
 	m->epoch = f->lease.epoch;
 	m->clean = !f->blocks.unclean;
+	if (f->blocks.pinned) {
+		m->stamped = (uint8_t)f->blocks.pinned->stamped;
+		m->retained = file_retained(f);
+		/* The truncate that has lowered it may be lost. */
+		m->limit = current && m->clean && f->inode.trim_from == UINT64_MAX ? clone_limit(f) : UINT64_MAX;
+	}
 	m->size = s->size;
 	m->pages = current || file_project(f->ino) ? f->blocks.pages : c->pages;
 	m->atime = s->atime;

@@ -29,4 +29,5 @@ void io_file_free(struct file *f)
 	leaseless_file_free(f);
 	reads_abort(f);
 	scans_abort(f);
+	view_end(f);
 }

@@ -1,5 +1,5 @@
-/* I/O: the operations on a file. GETATTR SETATTR OPEN CLOSE READ WRITE FSYNC FLUSH FALLOCATE SEEK and SYNC; and
- * reads of a file that another access server holds, on both sides.
+/* I/O: the operations on a file. GETATTR SETATTR OPEN CLOSE READ WRITE FSYNC FLUSH FALLOCATE SEEK CHANGES and SYNC;
+ * and reads of a file that another access server holds, on both sides.
  *
  * This room asks for no lease. op_need() says which one a request needs, and op_try() is called once it is
  * there. When the lease ends, running operations are aborted and start again under the next one. */
@@ -62,6 +62,7 @@ bool again_try(struct file *f, struct vol_req *req);
 
 void reads_abort(struct file *f);                     /* the requests wait again */
 bool reads_since(const struct file *f, nsec_t since); /* a read has been under way since then */
+bool read_waits_for_base(const struct vol_req *req); /* it is running, and waits for nothing else */
 bool read_interrupt(struct file *f, struct vol_req *req);
 void scans_abort(struct file *f);
 bool scan_op_interrupt(struct file *f, struct vol_req *req);

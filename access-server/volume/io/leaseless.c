@@ -26,6 +26,8 @@
 
 bool leaseless_may(const struct file *f)
 {
+	if (file_has_base(f)) /* its replicas have only a part of it */
+		return false;
 	if (f->v->env->levels.cluster < LEVEL_LEASELESS || !file_regular(f) || f->lease.mode != LEASE_NONE ||
 	    f->lease.phase != PHASE_IDLE || handles_write(f) || f->io.declined == f->lease.grant + 1)
 		return false;

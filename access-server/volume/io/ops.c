@@ -51,6 +51,7 @@ static bool (*const tries[])(struct file *f, struct vol_req *req) = {
         [VOL_FSYNC] = fsync_try,
         [VOL_FALLOCATE] = fallocate_try,
         [VOL_SEEK] = seek_try,
+        [VOL_CHANGES] = changes_try,
 };
 
 bool op_try(struct file *f, struct vol_req *req)

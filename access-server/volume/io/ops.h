@@ -12,6 +12,7 @@ bool fsync_try(struct file *f, struct vol_req *req);
 bool read_try(struct file *f, struct vol_req *req);
 bool truncate_try(struct file *f, struct vol_req *req); /* SETATTR of the size, or OPEN with VOL_F_TRUNC */
 bool fallocate_try(struct file *f, struct vol_req *req);
+bool changes_try(struct file *f, struct vol_req *req);
 bool seek_try(struct file *f, struct vol_req *req);
 void seek_hole_under(struct file *f, struct vol_req *write); /* sets REQ_OVERWRITES or REQ_GROWS */
 
@@ -23,6 +24,13 @@ bool flush_takes_times(const struct file *f); /* with local durability, not the 
 void mapped_written(struct file *f);
 void holder_file_free(struct file *f);
 void leaseless_file_free(struct file *f);
+
+/* lift.c. True if [off, end) of a clone may be written or punched now. Otherwise *taken is as op_try() says. */
+bool lift_edges(struct file *f, struct vol_req *req, uint64_t off, uint64_t end, bool *taken);
+/* read.c reads that page of a clone, unless that is under way, and calls lift_read(). */
+void read_to_lift(struct file *f, struct block *b, uint32_t page);
+/* data: of an inherited page; without a buffer, the clone has the page itself, or rc says why it failed. */
+void lift_read(struct file *f, uint64_t no, uint32_t page, struct slice data, int rc);
 
 /* An operation that begins with a scan. run() is called with the result, if the lease is still the same. It
  * ends the operation with scan_op_end(). */
@@ -36,6 +44,7 @@ struct scan_op {
 	/* seek.c: */
 	unsigned at, tried;
 	uint64_t pos;
+	uint64_t base_at; /* a clone's base has its next data there */
 	struct rpc *rpc;
 	struct vol_timer timer;
 };

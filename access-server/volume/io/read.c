@@ -7,6 +7,7 @@
  *   over, oldest first (laying a record over a page that has it already does no harm);
  * - a reply is given only under a lease that is valid at that moment; otherwise the request starts again
  *   under the next one;
+ * - of a clone, a page comes from the base only if it has no stamp in that answer, and no record has it;
  * - a reply that shows a seal above our epoch ends the lease, whatever the clock says (trap A10c). */
 #include "access-server/volume/io/ops.h"
 
@@ -38,6 +39,9 @@ struct read_piece {
 	nsec_t patience;     /* ... and hedge_after() at that time */
 	struct vol_timer timer;
 	bool done;
+	struct base_read *base;            /* of a snapshot or clone; NULL: it is not needed */
+	bool base_done;
+	uint8_t *own;                      /* with it: bits of the pages in the block that are not inherited */
 };
 
 struct read_op {
@@ -49,6 +53,8 @@ struct read_op {
 	struct slice out;
 	uint32_t len;
 	unsigned left, pieces;
+	int base_error;
+	struct block *lifts;               /* it has no request, and reads a page of this block for lift.c */
 	bool damaged; /* it has met a record that is */
 	struct read_piece piece[];
 };
@@ -68,8 +74,13 @@ static void piece_quiet(struct read_piece *p)
 
 static void op_free(struct read_op *op)
 {
-	for (unsigned i = 0; i < op->pieces; i++)
+	for (unsigned i = 0; i < op->pieces; i++) {
 		piece_quiet(&op->piece[i]);
+		base_read_free(op->piece[i].base);
+		mem_free(op->piece[i].own);
+	}
+	if (op->lifts)
+		block_lifts(op->lifts, -1);
 	DL_DELETE(op->f->io.reads, op);
 	if (op->req)
 		rs(op->req)->op = NULL;
@@ -84,7 +95,9 @@ void reads_abort(struct file *f)
 		struct vol_req *req = op->req;
 
 		op_free(op);
-		file_requeue(f, req);
+		if (req)
+			file_requeue(f, req);
+		file_wake(f);
 	}
 }
 
@@ -123,19 +136,37 @@ static bool lease_holds(const struct read_op *op)
 	return file_lease_good(op->f, LEASE_SHARED) && op->f->lease.epoch == op->epoch;
 }
 
+static void lift_ends(struct read_op *op, int rc)
+{
+	const struct read_piece *p = &op->piece[0];
+	const uint32_t page = p->off / PAGE_BYTES;
+	const bool inherited = p->done && p->own && !bit_get((struct span){p->own, page / 8 + 1}, page);
+
+	if (lease_holds(op))
+		lift_read(op->f, p->no, page, inherited ? op->out : (struct slice){0}, rc);
+	file_wake(op->f);
+	op_free(op);
+}
+
 static void op_finish(struct read_op *op)
 {
 	struct file *f = op->f;
 	struct vol_req *req = op->req;
 
+	if (op->lifts) {
+		lift_ends(op, op->base_error);
+		return;
+	}
 	if (!lease_holds(op)) {
 		op_free(op);
 		file_requeue(f, req);
 		return;
 	}
-	if (op->damaged) {
+	if (op->damaged || op->base_error) {
+		const int rc = op->damaged ? -EIO : op->base_error;
+
 		op_free(op);
-		vol_complete(f->v, req, -EIO);
+		vol_complete(f->v, req, rc);
 		file_wake(f);
 		return;
 	}
@@ -158,12 +189,97 @@ static uint8_t *op_out(struct read_op *op)
 	return op->out.buf->data;
 }
 
+/* --- what a piece inherits --- */
+
+static bool is_own(const struct read_piece *p, uint32_t off)
+{
+	return p->own[off / PAGE_BYTES / 8] >> off / PAGE_BYTES % 8 & 1;
+}
+
+static uint32_t pages_inherited(const struct read_piece *p)
+{
+	uint32_t n = 0;
+
+	for (uint32_t off = ALIGN_DOWN(p->off, PAGE_BYTES); off < p->end; off += PAGE_BYTES)
+		n += !is_own(p, off);
+	return n;
+}
+
+static void inherit(struct read_piece *p)
+{
+	struct read_op *op = p->op;
+	const uint32_t from = ALIGN_DOWN(p->off, PAGE_BYTES), end = p->off + p->len;
+	const struct slice whole = base_read_whole(p->base);
+
+	if (op->pieces == 1 && !op->lifts && whole.buf && pages_inherited(p) == (p->end - from) / PAGE_BYTES) {
+		iobuf_put(op->out.buf);
+		op->out = (struct slice){iobuf_get(whole.buf), whole.off + (p->off - from), p->len};
+		return;
+	}
+	for (uint32_t off = p->off, to; off < end && !op->base_error; off = to) {
+		to = MIN(ALIGN_DOWN(off, PAGE_BYTES) + PAGE_BYTES, end);
+		if (!is_own(p, off))
+			op->base_error = base_read_copy(p->base, off, to - off, op_out(op) + p->out_off + (off - p->off));
+	}
+}
+
+/* Its own pages are in the answer. */
 static void piece_done(struct read_piece *p)
 {
 	piece_quiet(p);
 	p->done = true;
-	if (--p->op->left == 0)
+	if (p->base && pages_inherited(p) > 0) {
+		if (!p->base_done)
+			return;
+		if (lease_holds(p->op))
+			inherit(p);
+	}
+	base_read_free(p->base);
+	p->base = NULL;
+	if (--p->op->left == 0) {
+		op_out(p->op);
 		op_finish(p->op);
+	}
+}
+
+static void on_base(void *ctx)
+{
+	struct read_piece *p = ctx;
+
+	p->base_done = true;
+	if (p->done)
+		piece_done(p);
+}
+
+/* Notes which of the pages [from, to) the clone has, by a reply or by its records. False: the reply has no
+ * stamps (trap S23). */
+static bool note_own(struct read_piece *p, const struct msg_read_reply *r)
+{
+	struct file *f = p->op->f;
+	const uint32_t first = p->from / PAGE_BYTES, pages = (p->to - p->from) / PAGE_BYTES;
+	uint64_t *stamp = r ? mem_new_array(pages, sizeof(*stamp)) : NULL;
+	const bool good = !r || stamps_decode(r->stamps, pages, stamp) == 0 || PLANTED(VOLUME_BUG_STAMPS_UNSENT);
+	struct block *b = block_find(f, p->no);
+
+	for (uint32_t i = 0; good && i < pages; i++) {
+		if (!block_owns(b, first + i) && !(r && (stamp[i] || bit_get(r->present, i))))
+			continue;
+		bit_set(p->own, first + i);
+		if (f->lease.mode == LEASE_EXCLUSIVE && f->blocks.pinned)
+			block_own(b = block_get(f, p->no), first + i, first + i + 1);
+	}
+	mem_free(stamp);
+	return good;
+}
+
+bool read_waits_for_base(const struct vol_req *req)
+{
+	const struct read_op *op = ((const struct req_state *)(const void *)req->backend)->op;
+
+	for (unsigned i = 0; i < op->pieces; i++)
+		if (!op->piece[i].done)
+			return false;
+	return true;
 }
 
 /* --- putting a piece together --- */
@@ -276,14 +392,15 @@ static bool on_read(struct rpc *rpc, const struct msg *m)
 	peer_answered(v, m, r->status);
 	if (r->status == STATUS_OK && r->off == p->from && r->len == p->to - p->from &&
 	    !(b && version_cmp(r->version, b->freed) < 0)) {
-		if (read_reply_good(f, r, m->payload)) {
+		if (!read_reply_good(f, r, m->payload)) {
+			vol_log(v, "volume.checksum", "file=%" PRIu64 " block=%" PRIu64 " server=%u",
+			        f->ino, p->no, m->src);
+			lag_note_bad(f, p->no, m->src, PAGE_UNKNOWN);
+		} else if (!p->own || note_own(p, r)) {
 			peer_read_answered(v, rpc);
 			piece_take(p, r, m->payload);
 			return true;
 		}
-		vol_log(v, "volume.checksum", "file=%" PRIu64 " block=%" PRIu64 " server=%u",
-			f->ino, p->no, m->src);
-		lag_note_bad(f, p->no, m->src, PAGE_UNKNOWN);
 	} else if (r->status == STATUS_BAD_PAGE) {
 		p->bad |= 1u << i;
 		lag_note_bad(f, p->no, m->src, r->off / PAGE_BYTES);
@@ -307,6 +424,7 @@ static void ask(struct read_piece *p, unsigned i)
 	p->asked_at = f->v->now;
 	p->tried |= 1u << i;
 	m.read.block = p->no;
+	m.read.flags = p->own ? READ_STAMPS : 0;
 	m.read.off = p->from;
 	m.read.len = p->to - p->from;
 	m.read.min = b ? b->freed : VERSION_NONE;
@@ -396,6 +514,10 @@ static void op_fail(struct read_op *op)
 	struct file *f = op->f;
 	struct vol_req *req = op->req;
 
+	if (op->lifts) {
+		lift_ends(op, -EIO);
+		return;
+	}
 	if (!lease_holds(op)) {
 		op_finish(op);
 		return;
@@ -414,6 +536,8 @@ static void piece_bad(struct read_piece *p)
 	if (!p->single) {
 		page_ask(p, p->from);
 	} else if (page_covered(p)) {
+		if (p->own)
+			(void)note_own(p, NULL);
 		lay_over(p, block_find(f, p->no));
 		page_next(p);
 	} else {
@@ -488,17 +612,35 @@ static bool hole(struct file *f, const struct block *b)
 	return b->known && !b->records && version_eq(b->version, VERSION_NONE);
 }
 
+/* The base is asked at the same time as the clone's own replicas, unless it cannot show through. */
+static void base_start(struct read_piece *p)
+{
+	struct file *f = p->op->f;
+
+	if (f->blocks.pinned && p->no * file_block_bytes(f) + p->from >= clone_limit(f))
+		return;
+	p->own = mem_new(file_block_bytes(f) / PAGE_BYTES / 8);
+	(void)note_own(p, NULL);
+	if (pages_inherited(p) > 0) {
+		p->base = base_read_start(f, p->no, p->from, p->to, on_base, p);
+		return;
+	}
+	mem_free(p->own);
+	p->own = NULL;
+}
+
 static void piece_start(struct read_piece *p)
 {
 	struct file *f = p->op->f;
 	struct block *b = block_find(f, p->no);
 
-	if (hole(f, b)) {
-		op_out(p->op);
+	if (file_has_base(f))
+		base_start(p);
+	if (hole(f, b) || file_is_snapshot(f)) {
 		piece_done(p);
 		return;
 	}
-	if (b && b->records && covered(p, b)) {
+	if (b && b->records && covered(p, b) && !p->base) {
 		lay_over(p, b);
 		piece_done(p);
 		return;
@@ -525,6 +667,35 @@ static void pieces_cut(struct read_op *op, uint64_t off, uint64_t end)
 		p->timer.fire = on_piece_timer;
 		at = to;
 	}
+}
+
+static struct read_op *op_new(struct file *f, uint64_t off, uint64_t end)
+{
+	const unsigned pieces = (unsigned)(DIV_UP(end, file_block_bytes(f)) - off / file_block_bytes(f));
+	struct read_op *op = mem_new(sizeof(*op) + pieces * sizeof(op->piece[0]));
+
+	op->f = f;
+	op->epoch = f->lease.epoch;
+	op->begun = f->v->now;
+	op->len = (uint32_t)(end - off);
+	op->pieces = op->left = pieces;
+	DL_APPEND(f->io.reads, op);
+	pieces_cut(op, off, end);
+	return op;
+}
+
+void read_to_lift(struct file *f, struct block *b, uint32_t page)
+{
+	const uint64_t off = b->no * file_block_bytes(f) + page * PAGE_BYTES;
+	struct read_op *op;
+
+	for (op = b->lifts ? f->io.reads : NULL; op; op = op->next)
+		if (op->lifts == b && op->piece[0].off == page * PAGE_BYTES)
+			return;
+	op = op_new(f, off, off + PAGE_BYTES);
+	op->lifts = b;
+	block_lifts(b, 1);
+	piece_start(&op->piece[0]);
 }
 
 /* With cache=none QEMU first opens an image read-only, and tries which alignment O_DIRECT needs: it reads one
@@ -567,16 +738,9 @@ bool read_try(struct file *f, struct vol_req *req)
 	for (uint64_t no = req->off / bytes; no * bytes < end; no++)
 		if (recovery_block_waits(f, no))
 			return false;
-	op = mem_new(sizeof(*op) + pieces * sizeof(op->piece[0]));
-	op->f = f;
+	op = op_new(f, req->off, end);
 	op->req = req;
-	op->epoch = f->lease.epoch;
-	op->begun = f->v->now;
-	op->len = (uint32_t)(end - req->off);
-	op->pieces = op->left = pieces;
 	rs(req)->op = op;
-	DL_APPEND(f->io.reads, op);
-	pieces_cut(op, req->off, end);
 	f->v->stats.reads++;
 	for (i = 0; i < pieces; i++)
 		piece_start(&op->piece[i]); /* after the last piece `op` may be freed */

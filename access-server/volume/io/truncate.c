@@ -12,10 +12,11 @@ static void zero_part(struct file *f, const struct scan_entry *e, uint64_t off, 
 	uint64_t bytes = file_block_bytes(f), start = e->no * bytes;
 	uint64_t from = MAX(off, start), to = MIN(end, start + bytes);
 	struct block *b = scan_block(f, e);
+	const bool inherits = from < clone_limit(f) && !PLANTED(VOLUME_BUG_PUNCH_SKIPS);
 	const struct new_record zeros = {
 	        .op = WRITE_ZERO, .off = (uint32_t)(from - start), .len = (uint32_t)(to - from), .gate = gate};
 
-	if (from < to && !(e->holes && !b->records))
+	if (from < to && !(e->holes && !b->records && !inherits))
 		writer_add(b, &zeros);
 }
 
@@ -31,6 +32,7 @@ static void cut(struct scan_op *op)
 	struct vol_req *req = op->req;
 	struct scan *s = op->scan;
 	uint64_t size = req->op == VOL_OPEN ? 0 : req->size, bytes = file_block_bytes(f);
+	const bool hides = size < clone_limit(f) && !PLANTED(VOLUME_BUG_LIMIT_STAYS);
 
 	if (f->inode.trim_from != UINT64_MAX || f->blocks.gate || !block_known(f, BLOCK_ATTR) ||
 	    size >= f->inode.current.size) {
@@ -41,7 +43,9 @@ static void cut(struct scan_op *op)
 	resize_begins(f, req, size);
 	attr_resize(f, size);
 	attr_touch(f);
-	if (s->n > 0 && !PLANTED(VOLUME_BUG_NO_TRIM)) {
+	if (hides)
+		clone_lower(f, size);
+	if ((s->n > 0 || hides) && !PLANTED(VOLUME_BUG_NO_TRIM)) {
 		trim_begin(f);
 		for (unsigned i = 0; i < s->n; i++)
 			zero_part(f, &s->entry[i], size, (s->entry[i].no + 1) * bytes, f->blocks.gate);
@@ -105,20 +109,61 @@ static uint64_t range_end(const struct vol_req *req)
 	return __builtin_add_overflow(req->off, req->len, &end) ? UINT64_MAX : end;
 }
 
+/* In a clone a punch also writes to blocks that have no record, or the base would show through (trap S21). Their
+ * number is not bounded by anything stored. So all but the last PORTION are written before the request proper,
+ * each portion once the one before is flushed. vol_req.seek_off says how far that has come. */
+#define PORTION 4096
+
+static uint64_t range_start(const struct vol_req *req)
+{
+	return MAX(req->off, req->seek_off);
+}
+
+static void zero_range(struct file *f, const struct scan *s, uint64_t off, uint64_t end)
+{
+	const uint64_t bytes = file_block_bytes(f);
+	const uint64_t below = PLANTED(VOLUME_BUG_PUNCH_SKIPS) ? 0 : MIN(end, clone_limit(f));
+	const struct scan_entry *e = s->entry;
+
+	for (uint64_t no = off / bytes; off < below && no * bytes < below; no++) {
+		const bool listed = e < s->entry + s->n && e->no == no;
+
+		zero_part(f, listed ? e++ : &(struct scan_entry){.no = no}, off, end, 0);
+	}
+	for (; e < s->entry + s->n; e++)
+		zero_part(f, e, off, end, 0);
+}
+
+static void punch_portion(struct scan_op *op)
+{
+	struct file *f = op->f;
+	struct vol_req *req = op->req;
+	const uint64_t end = (op->scan->last + 1) * file_block_bytes(f);
+
+	zero_range(f, op->scan, range_start(req), end);
+	attr_touch(f);
+	file_hurry(f);
+	req->seek_off = end;
+	rs(req)->n = f->blocks.n;
+	rs(req)->flags |= REQ_PORTION;
+	scan_op_end(op);
+	file_requeue(f, req);
+}
+
 /* `zeroed`: the blocks in its range; NULL if none is to be zeroed. */
 static void allocate(struct file *f, struct vol_req *req, const struct scan *zeroed)
 {
-	const uint64_t end = range_end(req);
+	const uint64_t off = range_start(req), end = range_end(req);
 	const bool grows = !(req->flags & (VOL_F_KEEP_SIZE | VOL_F_PUNCH)) && end > f->inode.current.size;
 	const enum entry_kind kind = !zeroed ? ENTRY_GROW : grows ? ENTRY_ZERO_AND_GROW : ENTRY_ZERO;
 
 	req->size_before = f->inode.current.size;
 	if (zeroed || grows)
 		entry_new(f, req,
-		          (struct row_entry){.kind = kind, .off = req->off, .len = req->len, .owed = true},
+		          (struct row_entry){.kind = kind, .off = off, .len = end - off, .owed = true},
 		          (struct slice){0});
-	for (unsigned i = 0; zeroed && i < zeroed->n; i++)
-		zero_part(f, &zeroed->entry[i], req->off, end, 0);
+	if (zeroed)
+		zero_range(f, zeroed, off, end);
 	if (grows)
 		attr_resize(f, end);
 	if (grows || (zeroed && end > ALIGN_DOWN(f->inode.current.size - 1, PAGE_BYTES)))
@@ -170,7 +215,8 @@ static bool asks_for_room(struct file *f, struct vol_req *req)
 
 bool fallocate_try(struct file *f, struct vol_req *req)
 {
-	uint64_t end = range_end(req), bytes = file_block_bytes(f);
+	uint64_t off = range_start(req), end = range_end(req), bytes = file_block_bytes(f);
+	bool taken;
 
 	if (req->len == 0 || end > FILE_BYTES_MAX) {
 		vol_complete(f->v, req, req->len == 0 ? -EINVAL : -EFBIG);
@@ -181,9 +227,17 @@ bool fallocate_try(struct file *f, struct vol_req *req)
 	/* Blocks that recovery has not decided yet cannot be zeroed upon. */
 	if (f->recovery.partial)
 		return false;
-	if ((req->flags & (VOL_F_PUNCH | VOL_F_ZERO_RANGE)) && req->off < f->inode.current.size)
-		scan_op_start(f, req, req->off / bytes, (MIN(end, f->inode.current.size) - 1) / bytes, punch);
-	else
+	if (!(req->flags & (VOL_F_PUNCH | VOL_F_ZERO_RANGE)) || off >= f->inode.current.size) {
 		allocate(f, req, NULL);
+		return true;
+	}
+	if (rs(req)->flags & REQ_PORTION && !file_flushed(f, MIN(rs(req)->n, f->blocks.n)))
+		return false;
+	if (f->blocks.pinned && !lift_edges(f, req, off, end, &taken))
+		return taken;
+	if (MIN(end, clone_limit(f)) > (off / bytes + PORTION) * bytes)
+		scan_op_start(f, req, off / bytes, off / bytes + PORTION - 1, punch_portion);
+	else
+		scan_op_start(f, req, off / bytes, (MIN(end, f->inode.current.size) - 1) / bytes, punch);
 	return true;
 }

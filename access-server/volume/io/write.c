@@ -68,6 +68,10 @@ static uint64_t pages_added(struct file *f, uint64_t off, uint64_t end)
 	for (uint64_t no = off / bytes; no * bytes < end; no++) {
 		const struct piece p = piece_of(f, no, off, end);
 
+		if (f->blocks.pinned && f->blocks.pinned->keep && !PLANTED(VOLUME_BUG_RETAINS_FREE)) {
+			pages += block_cost(p.off, p.len) / PAGE_BYTES; /* new or retained (trap S24) */
+			continue;
+		}
 		pages += MIN(block_cost(p.off, p.len) / PAGE_BYTES,
 		             bytes / PAGE_BYTES - MIN(bytes / PAGE_BYTES, block_find(f, no)->pages));
 	}
@@ -255,6 +259,8 @@ bool write_try(struct file *f, struct vol_req *req)
 		return taken;
 	if (!room)
 		return space_wait(f, req);
+	if (f->blocks.pinned && !lift_edges(f, req, off, end, &taken))
+		return taken;
 	if (!buffer_has_room(f, req) || !own_data(v, req->data, &data)) {
 		buffer_wait(f, req);
 		return true;

@@ -65,7 +65,7 @@ bool file_unused(const struct file *f)
 bool file_may_idle(const struct file *f)
 {
 	if (!file_unused(f) || f->engine.inval_cookie || f->lease.recalled || f->locks.held ||
-	    f->blocks.learns || f->repair.run || f->repair.fill)
+	    f->blocks.learns || f->repair.run || f->repair.fill || view_busy(f))
 		return false;
 	if (f->lease.timer.slot || f->inode.timer.slot || f->blocks.resync_timer.slot || f->quorums.timer.slot)
 		return false;

@@ -122,6 +122,7 @@ static void take_grant(struct file *f, const struct msg_r_lease *r)
 	lag_reset(f);
 	placement_new(f, r);
 	inode_granted(f, r);
+	pinned_begin(f, r);
 	quorums_lease_ends(f);
 	quorums_from_catalog(f, r->granted == LEASE_EXCLUSIVE ? r->quorums : 0);
 	if (r->granted == LEASE_EXCLUSIVE)
@@ -138,7 +139,8 @@ static void take_grant(struct file *f, const struct msg_r_lease *r)
 	}
 	f->lease.again = false;
 	f->lease.stale_reported = r->stale.len > 0;
-	f->lease.recovery_untold = r->recover && file_project(f->ino) && !PLANTED(VOLUME_BUG_HEIR_SILENT);
+	f->lease.recovery_untold = r->recover && (file_project(f->ino) || f->blocks.pinned) &&
+	                           !PLANTED(VOLUME_BUG_HEIR_SILENT);
 	uses_granted(f, (enum lease_mode)r->granted, r->watched);
 }
 
@@ -409,6 +411,7 @@ static void drop(struct file *f)
 	local_lease_ends(f);
 	scans_abort(f);
 	reads_abort(f);
+	view_end(f);
 	blocks_lease_ends(f);
 	inode_lease_ends(f);
 	deleg_doubt_ends(f);

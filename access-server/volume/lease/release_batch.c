@@ -197,7 +197,7 @@ bool releases_tell(struct file *f)
 	if (f->inode.reporting || f->engine.handles || f->lease.recalled || f->lease.call ||
 	    !file_quiescent(f) || !report_suffices(f) || !stale_empty(&f->blocks.stale) ||
 	    f->lease.stale_reported || f->blocks.unsynced_n || deleg_find_new(f->v, f->ino) ||
-	    !vol_session_valid(f->v))
+	    f->blocks.pinned || !vol_session_valid(f->v))
 		return false;
 	report_fill(f, REPORT_CURRENT, &m);
 	add(f, &m, GATHER);

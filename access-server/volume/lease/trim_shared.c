@@ -28,6 +28,7 @@ static bool give_up(struct volume *v, uint64_t ino)
 		file_expire(f);
 	if (n)
 		node_drop(v, n);
+	views_recalled(v, ino);
 	return true;
 }
 

@@ -222,6 +222,9 @@ bool names_next_inode(struct cursor *c, struct msg *out);
 void names_getxattr(struct volume *v, struct vol_req *req);
 void names_listxattr(struct volume *v, struct vol_req *req);
 void names_setxattr(struct volume *v, struct vol_req *req);
+void names_snapshot(struct volume *v, struct vol_req *req);
+void names_origin(struct volume *v, struct vol_req *req);
+void names_fence(struct volume *v, struct vol_req *req);
 void names_create(struct volume *v, struct vol_req *req);
 /* For a file that was created here: completes the request as if the catalog had answered with `r`. */
 void names_made(struct volume *v, struct vol_req *req, const struct msg_r_inode *r);

@@ -332,6 +332,9 @@ static void (*const submits[])(struct volume *v, struct vol_req *req) = {
         [VOL_LISTXATTR] = names_listxattr,
         [VOL_SETXATTR] = names_setxattr,
         [VOL_REMOVEXATTR] = names_setxattr,
+        [VOL_SNAPSHOT] = names_snapshot,
+        [VOL_ORIGIN] = names_origin,
+        [VOL_FENCE] = names_fence,
 };
 
 void names_submit(struct volume *v, struct vol_req *req)

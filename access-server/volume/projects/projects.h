@@ -10,8 +10,9 @@
 struct file_projects {
 	bool counted;        /* it is held exclusively, under this file_lease.grant: */
 	uint32_t grant;
-	uint64_t pages;      /* file_blocks.pages when it was last looked at, */
+	uint64_t pages;      /* live and retained ones when it was last looked at, */
 	uint64_t told;       /* ... and as the catalog has them, or will */
+	uint64_t retained;   /* of `pages` */
 	bool recovered;      /* or reclaimed: an ended session's loan waits for a report, even of no change */
 	struct file **list;  /* quota.unreported, quota.reported or NULL */
 	struct file *prev, *next;

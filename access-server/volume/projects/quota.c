@@ -69,7 +69,7 @@ static void on_loan(struct session_call *call, const struct msg *m)
 }
 
 /* Returns the growth that it has put into `out`. */
-static uint64_t take_files(struct quota *q, uint8_t *out, uint32_t *len)
+static uint64_t take_files(struct quota *q, uint8_t *out, uint8_t *retained, uint32_t *len)
 {
 	uint64_t pages = 0;
 	struct file *f;
@@ -77,7 +77,8 @@ static uint64_t take_files(struct quota *q, uint8_t *out, uint32_t *len)
 	for (*len = 0; (f = q->unreported) && *len < REPORT_FILES_MAX * USAGE_BYTES; *len += USAGE_BYTES) {
 		put_u64le(out + *len, f->ino);
 		put_u64le(out + *len + 8, f->lease.epoch);
-		put_u64le(out + *len + 16, f->projects.pages);
+		put_u64le(out + *len + 16, f->projects.pages - f->projects.retained);
+		put_u64le(retained + *len / USAGE_BYTES * 8, f->projects.retained);
 		pages += growth(f);
 		f->projects.told = f->projects.pages;
 		list_move(f, &q->reported);
@@ -95,9 +96,10 @@ static void report(struct account *a)
 	struct msg m = {.type = MSG_TYPE_op_usage};
 	struct quota *q = &a->quota;
 	struct volume *v = a->v;
-	uint8_t *files = mem_new(REPORT_FILES_MAX * USAGE_BYTES);
+	uint8_t *files = mem_new(REPORT_FILES_MAX * (USAGE_BYTES + 8));
+	uint8_t *retained = files + REPORT_FILES_MAX * USAGE_BYTES;
 	uint32_t len;
-	const uint64_t told = take_files(q, files, &len) + q->released;
+	const uint64_t told = take_files(q, files, retained, &len) + q->released;
 
 	CHECK(told <= q->spent);
 	q->spent -= told;
@@ -105,7 +107,8 @@ static void report(struct account *a)
 	q->asked_need = q->need ? q->need + q->spent : 0;
 	q->ids_asked = ids_used(a);
 	m.op_usage = (struct msg_op_usage){.project = a->project, .keep = q->loan, .need = q->asked_need,
-	                                   .want = q->want, .used = q->ids_asked, .files = {files, len}};
+	                                   .want = q->want, .used = q->ids_asked, .files = {files, len},
+	                                   .retained = {retained, len / USAGE_BYTES * 8}};
 	q->released = q->need = 0;
 	q->shrunk = false;
 	q->asked_at = v->now;
@@ -153,6 +156,8 @@ void quota_step(struct file *f)
 {
 	const bool reclaims = f->lease.phase == PHASE_RECLAIM;
 	struct file_projects *p = &f->projects;
+	const uint64_t pages = f->blocks.pages + file_retained(f);
+	const uint64_t retained = f->blocks.pinned ? f->blocks.pinned->granted : 0;
 	struct account *a;
 
 	if (!file_project(f->ino))
@@ -163,15 +168,16 @@ void quota_step(struct file *f)
 	if (f->lease.mode != LEASE_EXCLUSIVE)
 		return;
 	if (!p->counted)
-		*p = (struct file_projects){true, f->lease.grant, f->inode.catalog.pages,
-		                            .told = f->inode.catalog.pages, .recovered = p->recovered};
-	if (p->pages == f->blocks.pages && (!p->recovered || reclaims))
+		*p = (struct file_projects){true, f->lease.grant, f->inode.catalog.pages + retained,
+		                            f->inode.catalog.pages + retained, retained, .recovered = p->recovered};
+	if (p->pages == pages && p->retained == file_retained(f) && (!p->recovered || reclaims))
 		return;
 	p->recovered = reclaims;
 	a = account_use(f->v, file_project(f->ino));
-	a->quota.shrunk |= f->blocks.pages < MIN(p->pages, p->told);
+	a->quota.shrunk |= pages < MIN(p->pages, p->told);
 	a->quota.spent -= growth(f);
-	p->pages = f->blocks.pages;
+	p->pages = pages;
+	p->retained = file_retained(f);
 	a->quota.spent += growth(f);
 	list_move(f, &a->quota.unreported);
 	if (a->quota.spent > a->quota.loan / 2 && !a->quota.refused_at)

@@ -64,7 +64,7 @@ nsec_t copy_pause(const struct volume *v, unsigned busy_copies)
 void copy_pay(const struct copy *c)
 {
 	struct volume *v = c->f->v;
-	uint64_t rate = v->config.copy_rate, bytes = (uint64_t)c->pages * PAGE_BYTES;
+	uint64_t rate = v->config.copy_rate, bytes = ((uint64_t)c->pages + c->sent) * PAGE_BYTES;
 
 	if (!rate && v->env->levels.cluster < LEVEL_PARTS)
 		rate = RATE_UNSCHEDULED;
@@ -96,6 +96,7 @@ void copy_free(struct copy *c)
 	for (unsigned k = 0; k < 2; k++) {
 		mem_free(c->present[k]);
 		mem_free(c->sums[k]);
+		mem_free(c->stamps[k]);
 	}
 	iobuf_put(c->data);
 	mem_free(c->page);
@@ -134,6 +135,8 @@ static void tell_pages(struct block *b, const struct msg_read_reply *r)
 
 bool copy_same_sum(const struct copy *c, uint32_t p)
 {
+	if (c->stamps[SOURCE] && c->stamps[SOURCE][p] != c->stamps[TARGET][p] && !PLANTED(VOLUME_BUG_STAMPS_UNSEEN))
+		return false;
 	return memcmp(c->sums[SOURCE] + p * 8, c->sums[TARGET] + p * 8, 8) == 0;
 }
 
@@ -157,7 +160,9 @@ static bool on_installed(struct rpc *rpc, const struct msg *m)
 	if (status == STATUS_OK)
 		peer_acknowledged(c->f->v, m->src, r);
 	space_copy_answered(c->f->v, m->src, status);
-	if (status == STATUS_OK)
+	if (status == STATUS_OK && c->step)
+		history_goes_on(c, true);
+	else if (status == STATUS_OK)
 		copy_end(c, COPY_DONE);
 	else if (status == STATUS_AHEAD)
 		copy_end(c, COPY_AHEAD);
@@ -212,7 +217,10 @@ void copy_install(struct copy *c)
 	m.install.sums = (struct span){sums, n * 8};
 	if (n > 0)
 		m.payload = (struct slice){c->data, 0, n * PAGE_BYTES};
+	if (f->blocks.pinned)
+		history_install(c, &m.install);
 	c->rpc = file_rpc(f, &m, on_installed, c, 0);
+	mem_free((void *)(uintptr_t)m.install.stamps.p);
 	mem_free(set);
 	mem_free(zero);
 	mem_free(lost);
@@ -229,6 +237,9 @@ void copy_read(struct copy *c, unsigned replica, unsigned flags, uint32_t first,
 
 	if (c->priority == PRIORITY_BACKGROUND && f->v->env->levels.cluster >= LEVEL_PARTS)
 		flags |= READ_BACKGROUND;
+	if (block_is_stamped(f, c->no))
+		flags |= READ_STAMPS;
+	m.read.at = c->step;
 	m.read.block = c->no;
 	m.read.flags = (uint8_t)flags;
 	m.read.off = first * PAGE_BYTES;
@@ -319,17 +330,44 @@ static void got_pages(struct copy *c, struct slice data)
 	c->page_at = c->page_end;
 }
 
-/* The block was written between the two steps. Checksums and data are now read together, because a block that
- * is written all the time could never be copied in two steps. */
-static void read_overtaken(struct copy *c)
+static void forget_source(struct copy *c)
 {
-	c->again = c->at_once = true;
 	iobuf_put(c->data);
 	mem_free(c->page);
 	mem_free(c->fits);
 	c->data = NULL;
 	c->page = c->fits = NULL;
+	c->first = c->pages = 0;
+}
+
+/* The block was written between the two steps. Checksums and data are now read together, because a block that
+ * is written all the time could never be copied in two steps. */
+static void read_overtaken(struct copy *c)
+{
+	c->again = c->at_once = true;
+	forget_source(c);
 	read_source(c);
+}
+
+static nsec_t time_for(const struct copy *c)
+{
+	return GIVE_UP + (nsec_t)(c->bytes * NSEC_SEC / RATE_LEAST);
+}
+
+void copy_read_source(struct copy *c)
+{
+	forget_source(c);
+	c->at_once = c->again = c->unasked = c->newer = c->bad = false;
+	c->spare = c->spares;
+	c->began = c->f->v->now;
+	timer_set(c->f->v, &c->timer, c->began + time_for(c));
+	read_source(c);
+}
+
+/* What a pin sees never changes. */
+static bool same_state(const struct copy *c, const struct msg_read_reply *r)
+{
+	return c->step ? r->status != STATUS_OK || r->at == c->step : version_eq(r->version, c->at);
 }
 
 static bool on_data(struct rpc *rpc, const struct msg *m)
@@ -340,15 +378,15 @@ static bool on_data(struct rpc *rpc, const struct msg *m)
 
 	if (!copy_take(rpc, m, &finished))
 		return finished;
-	if (r->status == STATUS_BAD_PAGE && version_eq(r->version, c->at) && bad_page_told(c, r->off)) {
+	if (r->status == STATUS_BAD_PAGE && same_state(c, r) && bad_page_told(c, r->off)) {
 		read_more(c);
 		return true;
 	}
-	if (r->status == STATUS_OK && !version_eq(r->version, c->at) && !c->again) {
+	if (r->status == STATUS_OK && !same_state(c, r) && !c->again) {
 		read_overtaken(c);
 	} else if (r->status == STATUS_BAD_PAGE) {
 		copy_end(c, COPY_BAD);
-	} else if (r->status != STATUS_OK || !version_eq(r->version, c->at)) {
+	} else if (r->status != STATUS_OK || !same_state(c, r)) {
 		copy_end(c, COPY_AGAIN);
 	} else if (!read_reply_good(c->f, r, m->payload) || !as_listed(c, r)) {
 		copy_end(c, COPY_BAD);
@@ -399,6 +437,27 @@ static void take_all(struct copy *c, struct slice data)
 	c->page_at = c->first + c->pages;
 }
 
+static bool any_differs(const struct copy *c)
+{
+	for (uint32_t p = 0; p < block_len(c->f, c->no) / PAGE_BYTES; p++)
+		if (c->page[p] != PAGE_LEAVE)
+			return true;
+	return false;
+}
+
+static void step_compare(struct copy *c, const struct msg_read_reply *r)
+{
+	c->at = (struct version){c->step, 0};
+	spread(c, SOURCE, r);
+	differences(c);
+	if (c->pages > 0)
+		read_more(c);
+	else if (any_differs(c))
+		copy_install(c);
+	else
+		history_goes_on(c, false);
+}
+
 static bool on_source_sums(struct rpc *rpc, const struct msg *m)
 {
 	struct copy *c = rpc->ctx;
@@ -417,8 +476,17 @@ static bool on_source_sums(struct rpc *rpc, const struct msg *m)
 	}
 	if (r->status == STATUS_UNKNOWN && c->f->lease.mode == LEASE_EXCLUSIVE)
 		lag_note_blank(c->f, m->src);
-	if (r->status != STATUS_OK || (b && version_cmp(r->version, b->freed) < 0)) {
+	if (c->step && r->status == STATUS_NOT_FOUND) {
+		history_lacks(c);
+		return true;
+	}
+	if (r->status != STATUS_OK || (b && version_cmp(r->version, b->freed) < 0) ||
+	    !history_take_stamps(c, SOURCE, r)) {
 		copy_end(c, r->status == STATUS_BAD_PAGE ? COPY_BAD : COPY_AGAIN);
+		return true;
+	}
+	if (c->step) {
+		step_compare(c, r);
 		return true;
 	}
 	c->at = r->version;
@@ -431,11 +499,14 @@ static bool on_source_sums(struct rpc *rpc, const struct msg *m)
 		copy_end(c, COPY_AHEAD);
 		return true;
 	}
+	if (history_begins(c))
+		return true;
 	spread(c, SOURCE, r);
 	tell_pages(b, r);
 	/* Nothing to copy. But if `closed` has to rise on the target, INSTALL is needed all the same (trap
-	 * A1). */
-	if (version_eq(c->at, c->old) && !c->whole && c->closed == 0 && c->old_closed >= c->at_closed) {
+	 * A1). A stamped block may be an exception there, and serves no later snapshot as long as it is. */
+	if (version_eq(c->at, c->old) && !c->whole && c->closed == 0 && c->old_closed >= c->at_closed &&
+	    !c->stamps[SOURCE]) {
 		copy_end(c, COPY_DONE);
 		return true;
 	}
@@ -458,7 +529,8 @@ static bool on_target_sums(struct rpc *rpc, const struct msg *m)
 	if (!copy_take(rpc, m, &finished))
 		return finished;
 	/* A blank server has no record of the block. One with a bad page gets all pages. */
-	if (r->status != STATUS_OK && r->status != STATUS_UNKNOWN && r->status != STATUS_BAD_PAGE) {
+	if ((r->status != STATUS_OK && r->status != STATUS_UNKNOWN && r->status != STATUS_BAD_PAGE) ||
+	    !history_take_stamps(c, TARGET, r)) {
 		copy_end(c, COPY_AGAIN);
 		return true;
 	}
@@ -469,7 +541,7 @@ static bool on_target_sums(struct rpc *rpc, const struct msg *m)
 	spread(c, TARGET, &(struct msg_read_reply){0});
 	if (r->status == STATUS_OK)
 		spread(c, TARGET, r);
-	c->at_once = c->bytes <= AT_ONCE_BYTES || version_eq(c->old, VERSION_NONE);
+	c->at_once = (c->bytes <= AT_ONCE_BYTES || version_eq(c->old, VERSION_NONE)) && !history_may_differ(c);
 	read_source(c);
 	return true;
 }
@@ -496,7 +568,8 @@ void copy_start(struct copy *c)
 	f->v->recovery.copy_bytes += c->bytes;
 	c->timer.fire = on_copy_timer;
 	c->began = f->v->now;
-	timer_set(f->v, &c->timer, c->began + GIVE_UP + (nsec_t)(c->bytes * NSEC_SEC / RATE_LEAST));
+	timer_set(f->v, &c->timer, c->began + time_for(c));
+	c->spares = c->spare;
 	CHECK(file_place(f, c->no, c->server));
 	if (c->into)
 		c->server[c->to] = c->into;

@@ -43,6 +43,14 @@ struct copy {
 	uint64_t at_closed, old_closed;
 	uint8_t *present[2];           /* bits: which pages the source has, and the target */
 	uint8_t *sums[2];
+	uint64_t *stamps[2];               /* of each page, if the file is stamped */
+	uint64_t step;                     /* the pin whose pages are being copied; 0: the live ones */
+	uint64_t live;                     /* with it: the epoch of the source's version */
+	uint64_t next_stamp;               /* ... and the lowest stamp above the step; 0: none */
+	uint64_t replayed;                 /* the target has the history of the pins up to this epoch, */
+	uint64_t missed;                   /* ... except from this one on, which the source lacks; or 0 */
+	uint8_t spares;                    /* `spare`, for each step anew */
+	uint32_t sent;                     /* pages of earlier steps */
 	bool comparable;               /* the target could tell its checksums */
 	uint8_t *page;                 /* enum page_state of each */
 	uint32_t first, pages;         /* the range of pages to be read; `data` has room for it */
@@ -84,4 +92,16 @@ void copy_read(struct copy *c, unsigned replica, unsigned flags, uint32_t first,
 bool copy_take(struct rpc *rpc, const struct msg *m, bool *finished);
 void copy_got_page(struct copy *c, uint32_t p, const uint8_t *data);
 void copy_install(struct copy *c);  /* the last step: sends everything to the target */
+void copy_read_source(struct copy *c); /* forgets what was read of it, and begins with its checksums */
+
+/* --- copy_history.c --- */
+
+bool history_take_stamps(struct copy *c, unsigned which, const struct msg_read_reply *r); /* false: it has none */
+bool history_may_differ(const struct copy *c);  /* some pin is newer than the target */
+bool history_begins(struct copy *c);            /* true: a step comes before the source's live pages */
+void history_goes_on(struct copy *c, bool installed); /* the target has the state of the step */
+void history_lacks(struct copy *c);             /* the source has not */
+/* Fills in what a stamped file needs. The caller frees m->stamps. */
+void history_install(const struct copy *c, struct msg_install *m);
+
 void copy_bad_pages(struct copy *c); /* looks for them elsewhere, then calls copy_install() or copy_end() */

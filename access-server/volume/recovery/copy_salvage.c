@@ -19,7 +19,7 @@ static bool any(const struct copy *c, enum page_state state)
 
 void copy_note_lost(const struct copy *c)
 {
-	for (uint32_t p = c->first; c->bad && p < c->first + c->pages; p++)
+	for (uint32_t p = c->first; c->bad && !c->step && p < c->first + c->pages; p++)
 		if (c->page[p] == PAGE_BAD || c->page[p] == PAGE_KEPT)
 			unreadable_add(c->f, c->no, p);
 }
@@ -133,7 +133,7 @@ static bool on_spare_sums(struct rpc *rpc, const struct msg *m)
 	memset(c->fits, 0, DIV_UP(pages, 8));
 	/* A server without a session cannot answer, so it counts as missing. */
 	c->unasked = c->unasked || (r->status != STATUS_OK && r->status != STATUS_UNKNOWN);
-	c->newer = c->newer || (r->status == STATUS_OK &&
+	c->newer = c->newer || (r->status == STATUS_OK && !c->step &&
 	                        rank_cmp((struct rank){r->closed, r->version},
 	                                 (struct rank){c->at_closed, c->at}) > 0);
 	for (uint32_t p = 0; p < pages && r->status == STATUS_OK; p++)

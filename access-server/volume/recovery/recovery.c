@@ -278,6 +278,7 @@ struct recovery *recovery_adopt(struct file *f)
 	                      (rec_some_wait(r, true) && !rec_sites_sealed(r));
 	lag_set_unclean(f, f->recovery.partial);
 	inode_recovered(f, &r->attr);
+	clone_lower(f, r->attr.size);
 	return r;
 }
 
@@ -378,6 +379,7 @@ static bool on_attr(struct rpc *rpc, const struct msg *m)
 	struct recovery *r = rpc->ctx;
 	struct file *f = r->f;
 	const struct msg_read_reply *reply = &m->read_reply;
+	struct base base;
 
 	/* A server whose store has failed starts again, and may have the only copy. */
 	if (reply->status == STATUS_FENCED || reply->status == STATUS_BUSY ||
@@ -394,6 +396,8 @@ static bool on_attr(struct rpc *rpc, const struct msg *m)
 		return true;
 	}
 	note_recovered(f, slice_data(m->payload));
+	if (attr_base_decode(slice_data(m->payload), &base) == 0 && !PLANTED(VOLUME_BUG_LIMIT_FORGOTTEN))
+		clone_lower(f, base.layer[0].limit);
 	attr_end(r, r->attr_lost || r->attr_doubt, reply->version);
 	return true;
 }

@@ -173,13 +173,21 @@ bool rec_log_reads(struct recovery *r)
 
 /* --- writing it again --- */
 
+/* A copy that has stopped half way leaves the state of a pin under the version (pin, 0). The first write after
+ * the pin follows that, too. */
+static bool intent_follows(const struct intent *i, struct version has)
+{
+	return version_eq(has, i->prev) || (has.n == 0 && i->prev.epoch < has.epoch && has.epoch < i->version.epoch &&
+	                                    !PLANTED(VOLUME_BUG_STEP_UNLOGGED));
+}
+
 void rec_log_replay(struct recovery *r)
 {
 	for (const struct intent *i = r->log.intents.all; i < r->log.intents.all + r->log.intents.n; i++) {
 		struct new_record w =
 			{.op = i->op, .off = i->off, .len = i->len, .again = i->version, .unowed = true};
 		struct rec_block *rb = block_of(r, i->block);
-		const bool follows = version_eq(rb->winner.version, i->prev);
+		const bool follows = intent_follows(i, rb->winner.version);
 
 		if (rb->waits || (!follows && !PLANTED(VOLUME_BUG_REPLAYS_ANY)) ||
 		    i->version.epoch >= r->f->lease.epoch)

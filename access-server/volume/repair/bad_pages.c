@@ -2,24 +2,33 @@
  * servers that come there for data. One that can get the file's lease copies the whole block. */
 #include "access-server/volume/repair/work.h"
 
+static void note(struct file *f, const struct bad_page *p)
+{
+	if (p->keep)
+		mend_add(f, p);
+	else
+		lag_note_bad(f, p->block, p->server, p->page);
+}
+
 void bad_page_reported(struct volume *v, const struct msg *m)
 {
 	const struct msg_bad_page *q = &m->bad_page;
+	const struct bad_page page = {q->file, q->block, m->src, q->page, q->stamp, q->keep};
 	struct file *f = file_find(v, q->file);
 
 	if (f && f->lease.mode == LEASE_EXCLUSIVE && f->lease.phase == PHASE_IDLE && f->blocks.map) {
-		lag_note_bad(f, q->block, m->src, q->page);
+		note(f, &page);
 		return;
 	}
 	if (!project_sees(v->config.project, q->file))
 		return;
 	for (unsigned i = 0; i < v->repair.bad_pages; i++)
 		if (v->repair.bad_page[i].ino == q->file && v->repair.bad_page[i].block == q->block &&
-		    v->repair.bad_page[i].server == m->src)
+		    v->repair.bad_page[i].server == m->src && v->repair.bad_page[i].keep == q->keep &&
+		    (!q->keep || v->repair.bad_page[i].page == q->page))
 			return;
 	if (v->repair.bad_pages < BAD_PAGES_MAX)
-		v->repair.bad_page[v->repair.bad_pages++] =
-		    (struct bad_page){q->file, q->block, m->src, q->page};
+		v->repair.bad_page[v->repair.bad_pages++] = page;
 }
 
 bool bad_pages_pending(const struct file *f)
@@ -36,8 +45,7 @@ void bad_pages_take(struct file *f)
 
 	for (unsigned i = 0; i < v->repair.bad_pages; i++)
 		if (v->repair.bad_page[i].ino == f->ino)
-			lag_note_bad(f, v->repair.bad_page[i].block, v->repair.bad_page[i].server,
-			                v->repair.bad_page[i].page);
+			note(f, &v->repair.bad_page[i]);
 	bad_pages_forget(v, f->ino);
 }
 

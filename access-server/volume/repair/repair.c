@@ -157,6 +157,8 @@ void repair_stop(struct file *f)
 void repair_lease_ends(struct file *f)
 {
 	repair_stop(f);
+	pins_stop(f);
+	mend_stop(f);
 	fill_stop(f);
 	f->repair.repaired_at = 0;
 	f->repair.only = f->repair.to_move.wanted = false;
@@ -785,6 +787,10 @@ static void repair_run(struct file *f)
 	if (f->lease.recalled && f->lease.phase == PHASE_IDLE) { /* its turn is over */
 		repair_stop(f);
 		file_wake(f);
+		return;
+	}
+	if (f->repair.only && (pins_busy(f) || f->repair.mend)) {
+		resync_schedule(f, LOOK_AGAIN);
 		return;
 	}
 	if (move_go(f))

@@ -24,6 +24,8 @@ struct file_repair {
 		uint16_t from, to; /* sites, as in op_move */
 		uint64_t map;
 	} to_move;           /* a move that begins when all replicas are in sync (move.c) */
+	struct pins_work *pins;        /* pins.c; NULL: the file is not stamped, or not held */
+	struct mend *mend;             /* mend.c; NULL: no retained page is known to be bad */
 	struct fill *fill;   /* move_fill.c */
 	nsec_t follow_after; /* its home is not moved here before */
 };
@@ -43,6 +45,7 @@ struct vol_repair {
 		uint64_t ino, block;
 		server_id_t server;
 		uint32_t page;
+		uint64_t stamp, keep; /* keep 0: it is a live page */
 	} bad_page[BAD_PAGES_MAX];
 	unsigned bad_pages;
 	struct session_call move_call;
@@ -74,6 +77,10 @@ bool bad_pages_pending(const struct file *f);
 void background_goes_on(struct file *f, bool goes_on); /* under the next lease, or not: it was refused */
 void background_ended(struct file *f); /* its lease was released */
 void background_used(struct file *f);  /* a program here uses the file: its lease becomes an ordinary one */
+
+/* --- pins.c --- */
+
+void pins_step(struct file *f); /* of a stamped file */
 
 /* --- setback.c --- */
 

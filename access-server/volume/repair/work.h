@@ -16,6 +16,12 @@ enum setback_cause setback_of_server(struct volume *v, server_id_t server); /* t
 void bad_pages_take(struct file *f); /* marks them as stale; needs the exclusive lease */
 void bad_pages_forget(struct volume *v, uint64_t ino);
 
+/* --- pins.c, mend.c --- */
+bool pins_busy(const struct file *f); /* a background lease is kept for that */
+void pins_stop(struct file *f);
+void mend_add(struct file *f, const struct bad_page *page); /* a retained one; needs the exclusive lease */
+void mend_stop(struct file *f);
+
 /* --- background.c --- */
 /* Holds a file for background work. NULL: it is in use here, or too many are held. */
 struct file *background_add(struct volume *v, struct background *t, uint64_t ino);

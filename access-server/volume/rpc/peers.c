@@ -289,6 +289,9 @@ struct rpc *rpc_start_leased(struct file *f, uint64_t placement, const struct ms
 	case MSG_TYPE_list:
 		ADDRESS(list);
 		break;
+	case MSG_TYPE_pins:
+		ADDRESS(pins);
+		break;
 	case MSG_TYPE_seal:
 		ADDRESS(seal);
 		break;
@@ -336,6 +339,8 @@ static struct reply_head head_of(const struct rpc *rpc, const struct msg *m)
 		return HEAD(MSG_TYPE_list, m->list_reply, true);
 	case MSG_TYPE_seal_reply:
 		return HEAD(MSG_TYPE_seal, m->seal_reply, m->seal_reply.epoch == epoch);
+	case MSG_TYPE_pins_reply:
+		return HEAD(MSG_TYPE_pins, m->pins_reply, m->pins_reply.epoch == epoch);
 	case MSG_TYPE_close_reply:
 		return HEAD(MSG_TYPE_close, m->close_reply, m->close_reply.epoch == epoch);
 	default:

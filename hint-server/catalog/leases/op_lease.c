@@ -65,7 +65,10 @@ static void grant(struct catalog *c, struct inode *i, uint64_t above, enum file_
 		i->same = 0;
 		pins_due(c, i); /* the holder counts the retained pages with that */
 	}
-	i->pinning &= (uint8_t)~PIN_UNTOLD;
+	if (!c->restored.open)
+		i->pinning &= (uint8_t)~PIN_UNTOLD;
+	else if (i->pinning & (PIN_DUE | PIN_FREE))
+		i->pinning |= PIN_UNTOLD;
 	/* the recovery finds out by itself which disks are new */
 	if (recover && accept_asked(c, i->ino))
 		i->flags &= (uint16_t)~INO_REFILL;
@@ -116,7 +119,8 @@ static void take_attributes(struct catalog *c, struct inode *i, const struct msg
 
 	if (newer < 0 || (newer == 0 && op->to == LEASE_EXCLUSIVE) || i->sharing & SHARING_SNAPSHOT)
 		return;
-	base_set_limit(c, i, op->stamped ? MIN(op->limit, op->size) : op->size);
+	if (op->stamped)
+		base_set_limit(c, i, op->limit);
 	i->told_epoch = op->told.epoch;
 	i->told_n = op->told.n;
 	i->size = op->size;

@@ -7,6 +7,7 @@
 /* --- op_durability.c --- */
 
 int groups_read(struct catalog *c);
+void settings_raise(struct catalog *c); /* catalog_settings() */
 bool group_find(struct catalog *c, const struct inode *i, struct catalog_group *out); /* catalog_group_of() */
 /* Or else one that has ended after a takeover: its old writer may still hold changes back (trap L6). */
 bool group_to_tell(struct catalog *c, const struct inode *i, struct catalog_group *out);

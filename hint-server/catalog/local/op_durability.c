@@ -26,6 +26,15 @@ int groups_read(struct catalog *c)
 	return 0;
 }
 
+void settings_raise(struct catalog *c)
+{
+	const struct key k = key1('S', 0);
+	uint8_t bytes[4];
+
+	put_u32le(bytes, ++c->settings);
+	db_put(c, &k, bytes, sizeof(bytes));
+}
+
 uint32_t catalog_settings(const struct catalog *c)
 {
 	return c->settings;
@@ -149,9 +158,7 @@ void group_store(struct catalog *c, const struct catalog_group *g)
 enum status op_durability(struct catalog *c, const struct msg *m, struct catalog_reply *reply UNUSED)
 {
 	const struct msg_op_durability *op = &m->op_durability;
-	const struct key number = key1('S', 0);
 	struct catalog_group g = {.ino = op->ino};
-	uint8_t bytes[4];
 	struct inode i;
 
 	if (!inode_load(c, op->ino, &i) || i.nlink == 0)
@@ -164,8 +171,7 @@ enum status op_durability(struct catalog *c, const struct msg *m, struct catalog
 		return STATUS_EXISTS;
 	g.lag_ms = op->lag_ms;
 	g.takeover_s = op->takeover_s;
-	put_u32le(bytes, ++c->settings);
-	db_put(c, &number, bytes, sizeof(bytes));
+	settings_raise(c);
 	group_store(c, &g);
 	return STATUS_OK;
 }

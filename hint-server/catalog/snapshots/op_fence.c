@@ -1,5 +1,6 @@
 /* Prepares a rollback. The leader has asked all other access servers whether they have the file open. Clients
  * of NFS 3 open nothing, so their handles end with the file's generation, as after a takeover. */
+#include "hint-server/catalog/local/local.h"
 #include "hint-server/catalog/records/db.h"
 #include "hint-server/catalog/snapshots/snapshots.h"
 
@@ -43,6 +44,8 @@ enum status op_fence(struct catalog *c, const struct msg *m, struct catalog_repl
 		return STATUS_OK;
 	if (i.holder)
 		return STATUS_BUSY;
+	if (!c->settings) /* NFS servers learn from that number that generations are in use */
+		settings_raise(c);
 	i.generation++;
 	inode_store(c, &i);
 	return STATUS_OK;

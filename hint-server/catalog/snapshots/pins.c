@@ -115,7 +115,8 @@ void pins_follow(struct catalog *c, struct inode *i, bool exists)
 bool catalog_work_next(struct catalog *c, uint64_t after, uint64_t *ino)
 {
 	uint64_t due;
-	const bool pins = db_next(c, 'w', after, &due), repair = catalog_repair_next(c, after, ino);
+	const bool pins = !c->restored.open && db_next(c, 'w', after, &due);
+	const bool repair = catalog_repair_next(c, after, ino);
 
 	if (pins && (!repair || due < *ino))
 		*ino = due;
@@ -256,6 +257,8 @@ void pins_tell(struct catalog *c, const struct inode *i, struct msg_r_lease *r, 
 		r->base = base_encode(&b, out + r->pins.len);
 	r->retained = i->retained;
 	r->due = (i->pinning & PIN_DUE ? DUE_PINS : 0) | (i->pinning & PIN_FREE ? DUE_FREE : 0);
+	if (c->restored.open) /* nothing is pruned until the administrator has ended the restore */
+		r->due = 0;
 }
 
 void pins_released(struct catalog *c, struct inode *i, const struct msg_op_release *op)

@@ -223,7 +223,7 @@ static bool inode_leased(struct hint *h, struct request *r, uint64_t ino, struct
 	q.q_inode.ino = ino;
 	if (catalog_query(h->catalog, &q, found) || found->m.r_inode.status != STATUS_OK)
 		return false;
-	*out = (struct msg){.type = MSG_TYPE_r_inode, .level = r->m.level, .r_inode = found->m.r_inode};
+	out->r_inode = found->m.r_inode;
 	grant_inode(h, r, &out->r_inode);
 	if (!out->r_inode.meta)
 		ask_ahead(h, &out->r_inode);
@@ -233,7 +233,9 @@ static bool inode_leased(struct hint *h, struct request *r, uint64_t ino, struct
 static void answer_inodes(struct hint *h, struct request *r)
 {
 	const struct span inos = r->m.q_inodes.inos;
-	struct msg reply = {.type = MSG_TYPE_r_bytes}, one = {.type = MSG_TYPE_r_inode, .level = r->m.level};
+	/* The question may be older than the level, and than a clone that it names (trap S23). */
+	const uint8_t level = r->m.level ? (uint8_t)MAX((unsigned)r->m.level, catalog_level(h->catalog)) : 0;
+	struct msg reply = {.type = MSG_TYPE_r_bytes}, one = {.type = MSG_TYPE_r_inode, .level = level};
 	size_t each = 2 + msg_body_bytes(&one);
 	uint32_t n = MIN(inos.len / 8, (uint32_t)Q_INODES_MAX), used = 0;
 	uint8_t *p = mem_new(n * each + 1);
