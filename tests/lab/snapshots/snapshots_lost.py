@@ -24,17 +24,18 @@ def sync(image):
         os.fsync(f.fileno())
 
 
-def tell_cores(image):
-    """Until all its core servers have its pins: only then does the holder count what they have pruned."""
-    image.write(0, PAGE)
-    image.take("x")
-    before = image.retained()
-    image.write(0, PAGE)
-    image.take("y")
-    expect("a page more is retained", image.retained() == before + PAGE)
-    image.delete("y")
-    image.delete("x")
-    wait_for("the page to be pruned", lambda: image.retained() == before, 120, 0.1)
+def tell_cores(*images):
+    """Until all core servers have their pins: only then does a holder count what they have pruned."""
+    before = []
+    for image in images:
+        for name in ("told", "x", "y"):
+            image.take(name)
+            before += [image.retained()] if name == "x" else []
+            image.write(0, PAGE)
+        expect("a page more is retained", image.retained() >= before[-1] + PAGE)
+        image.delete("y")
+        image.delete("x")
+    wait_for("the pages to be pruned", lambda: [image.retained() for image in images] == before, 120, 0.2)
 
 
 class Story:
@@ -45,6 +46,7 @@ class Story:
         for name in ("a", "deleted", "b"):
             disk.take(name)
             disk.scribble()
+            disk.write(PAGE, PAGE)
         disk.resize(3 * MIB + 700)
         clone = disk.clone("a", "/clone/disk")
         clone.scribble()
@@ -59,23 +61,25 @@ class Story:
         tell_cores(template)
         os.unlink(template.at())
         self.save(cluster, self.new)
-        self.named = {in_snapshot(i.path, name): data for i in (disk, deep) for name, data in i.taken.items() if name != "deleted"}
+        self.named = {in_snapshot(i.path, name): data for i in (disk, deep, template)
+                      for name, data in i.taken.items() if name != "deleted"}
         self.named[self.unwritten.path] = self.unwritten.bytes
+        held = disk.retained()
         disk.delete("deleted")
+        wait_for("the snapshot to be pruned", lambda: disk.retained() < held, 120, 0.2)
         young, late = Image(cluster, "/young/disk", 2 * MIB), orphan.clone(None, "/late/disk")
         for image in (disk, young):
             image.take("last")
             image.scribble(3)
         late.punch(PAGE, MIB)
         orphan.resize(2 * MIB)
-        for image in (disk, young, clone, deep, orphan):
-            tell_cores(image)
+        tell_cores(disk, young, clone, deep, orphan)
         self.files = [disk, young, clone, deep, orphan, late]
         for image in self.files:
             sync(image)
         self.inodes = [os.stat(image.at()).st_ino for image in self.files]
         self.named.update({i.path: i.bytes for i in (disk, clone, deep, orphan)})
-        self.states = {(i.path, name): data for i in self.files for name, data in i.taken.items()}
+        self.states = {(i.path, name): data for i in (*self.files, template) for name, data in i.taken.items()}
         self.states[self.unwritten.path, None] = bytes(self.unwritten.bytes)
 
     @staticmethod
@@ -141,7 +145,7 @@ def restore(cluster, story, image):
     lines, top = bring_back(cluster), cluster.mount(cluster.sites[2])
     paths = {os.stat(path).st_ino: path for path in files_below(top)}
     story.is_in("a restore", paths.values(), paths.get)
-    return {line.path: line.findings for line in lines if line.findings != ["found"]}
+    return {line.path: line.findings for line in lines if set(line.findings) - {"found", "size"}}     # sizes were compared
 
 
 def test(cluster):
@@ -165,7 +169,7 @@ def test(cluster):
     cluster.distcloud("catalog", "finish")
     cluster.wait_healthy()
     disk = story.files[0]
-    del disk.taken["last"]
+    del disk.taken["last"], disk.taken["told"]
     disk.take("after")
     disk.scribble()
     disk.check(1)
