@@ -120,6 +120,12 @@ struct block {
 	struct version freed;           /* the newest version that all replicas have, except stale ones */
 	struct version durable[REPLICAS]; /* what each replica acknowledged */
 	struct record *records;         /* those that are not settled, oldest first */
+	struct record *unflushed;       /* the oldest of them that is not flushed */
+	struct block_unreported {       /* those that are newer than `pages_at` (usage.c) */
+		struct record *first;
+		uint64_t pages;             /* that their data touches */
+		unsigned zeros;             /* how many of them make holes */
+	} unreported;
 	uint64_t sent[REPLICAS];        /* number of the newest record sent to each replica */
 	nsec_t sent_at[REPLICAS];
 	uint64_t end[REPLICAS];         /* peer_sent() after that */

@@ -41,16 +41,56 @@ void usage_written(struct block *b, enum write_op op, uint32_t off, uint32_t len
 	set(b, after(b, b->pages, op, off, len));
 }
 
+static uint64_t touched(const struct record *r, uint32_t len)
+{
+	return r->op == WRITE_ZERO ? 0 : block_cost(r->off, len) / PAGE_BYTES;
+}
+
+void usage_record_added(struct record *r)
+{
+	struct block_unreported *u = &r->b->unreported;
+
+	if (!u->first)
+		u->first = r;
+	u->pages += touched(r, r->len);
+	u->zeros += r->op == WRITE_ZERO;
+}
+
+/* Only the newest record grows. */
+void usage_record_grows(struct record *r, uint32_t len)
+{
+	if (r->b->unreported.first)
+		r->b->unreported.pages += touched(r, len) - touched(r, r->len);
+}
+
+static void drop_first(struct block_unreported *u)
+{
+	u->pages -= touched(u->first, u->first->len);
+	u->zeros -= u->first->op == WRITE_ZERO;
+	u->first = u->first->next;
+	CHECK(u->first || (u->pages == 0 && u->zeros == 0));
+}
+
+void usage_record_freed(struct record *r)
+{
+	if (r->b->unreported.first == r)
+		drop_first(&r->b->unreported);
+}
+
+/* A block may have thousands of records, and each is acknowledged. They are walked only if one makes a hole. */
 void usage_reported(struct block *b, struct version at, uint32_t pages)
 {
-	struct record *r;
+	struct block_unreported *u = &b->unreported;
 
 	if (version_cmp(at, b->pages_at) <= 0)
 		return;
 	b->pages_at = at;
-	DL_FOREACH(b->records, r)
-		if (version_cmp(r->version, at) > 0)
-			pages = after(b, pages, (enum write_op)r->op, r->off, r->len);
+	while (u->first && version_cmp(u->first->version, at) <= 0)
+		drop_first(u);
+	if (u->first && u->zeros == 0)
+		pages = (uint32_t)MIN(pages + u->pages, file_block_bytes(b->f) / PAGE_BYTES);
+	for (const struct record *r = u->zeros ? u->first : NULL; r; r = r->next)
+		pages = after(b, pages, (enum write_op)r->op, r->off, r->len);
 	set(b, pages);
 }
 

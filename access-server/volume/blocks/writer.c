@@ -81,6 +81,7 @@ static bool merge(struct block *b, uint32_t off, uint32_t len, struct slice data
 	iobuf_put(data.buf);
 	r->data = (struct slice){both, 0, total};
 	charge_to(r, MAX(charge(r->data), r->charged));
+	usage_record_grows(r, total);
 	r->len = total;
 	record_sum(r, off, off + len);
 	return true;
@@ -142,6 +143,9 @@ void writer_add(struct block *b, const struct new_record *w)
 	if (!b->records)
 		block_make_dirty(b);
 	DL_APPEND(b->records, r);
+	if (!b->unflushed)
+		b->unflushed = r;
+	usage_record_added(r);
 	DL_APPEND2(f->blocks.unflushed, r, uprev, unext);
 	DL_APPEND2(f->blocks.kept, r, kprev, knext);
 	f->blocks.records++;
@@ -497,6 +501,9 @@ static void record_free(struct record *r)
 	CHECK(f->v->blocks.buffered >= r->charged);
 	if (r->held)
 		gate_leave(r);
+	if (r->b->unflushed == r)
+		r->b->unflushed = r->next;
+	usage_record_freed(r);
 	DL_DELETE(r->b->records, r);
 	if (!r->flushed)
 		DL_DELETE2(f->blocks.unflushed, r, uprev, unext);
@@ -510,18 +517,6 @@ static void record_free(struct record *r)
 	mem_free(r);
 }
 
-/* The oldest record that is not flushed. The ones before it only wait for the third replica. */
-static struct record *first_unflushed(const struct block *b)
-{
-	struct record *r = b->records ? b->records->prev : NULL, *first = NULL;
-
-	while (r && !r->flushed) {
-		first = r;
-		r = r == b->records ? NULL : r->prev;
-	}
-	return first;
-}
-
 static bool settle(struct block *b)
 {
 	struct file *f = b->f;
@@ -529,7 +524,8 @@ static bool settle(struct block *b)
 	struct record *r;
 	bool progress = false;
 
-	for (r = first_unflushed(b); r && quorum_has(b, r, stale); r = r->next) {
+	while ((r = b->unflushed) && quorum_has(b, r, stale)) {
+		b->unflushed = r->next;
 		r->flushed = true;
 		r->flushed_at = f->v->now;
 		backlog_flushed(&f->blocks.backlog, r->charged, f->v->now);

@@ -40,3 +40,6 @@ struct span record_page_sums(const struct record *r);          /* for a write me
 
 /* --- usage.c --- */
 void usage_written(struct block *b, enum write_op op, uint32_t off, uint32_t len);
+void usage_record_added(struct record *r);
+void usage_record_grows(struct record *r, uint32_t len); /* before it has that length */
+void usage_record_freed(struct record *r);
