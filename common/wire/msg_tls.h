@@ -3,8 +3,10 @@
 #pragma once
 
 #define LEVEL_TLS 26
+#define LEVEL_LOCAL_HOP 27 /* common/net/net_local_uv.c */
 
 #define MSG_TLS(M) \
+	M(local_hop, 9, MSG_LOCAL_HOP, 27) /* before hello on a unix socket: the sender's last frame in TLS */ \
 	M(redial, 150, MSG_NONE, 26) /* the sender has another certificate: replace this connection */ \
 	M(join, 151, MSG_JOIN, 26) /* instead of hello, by a machine without a certificate */ \
 	M(join_reply, 152, MSG_JOIN_REPLY, 26) /* the connection ends */ \
@@ -17,6 +19,7 @@
 	L(op_trust, 158, MSG_OP_TRUST, 26) /* TLS is offered, demanded or withdrawn */ \
 	L(op_cert, 159, MSG_OP_CERT, 26) /* what becomes of the certificate of one id */
 
+#define MSG_LOCAL_HOP(X) X(u32, user) /* that the sender runs as */
 #define MSG_JOIN(X) X(span, bytes) /* common/tls/token.h */
 #define MSG_JOIN_REPLY(X) X(u16, status) X(span, bytes) /* JSON: hint_join() */
 #define MSG_TRUST(X) X(span, bytes) /* common/tls/trust.h */

@@ -42,7 +42,7 @@ static bool new_are_own(project_t p, struct span files)
 	/* --- connection, certificates --- */ \
 	S(hello, NO_FILE) S(hello_ok, NO_FILE) S(hello_no, NO_FILE) S(ping, NO_FILE) S(pong, NO_FILE) \
 	S(part, NO_FILE) S(leaving, NEVER) S(leaving_reply, NO_FILE) \
-	S(redial, NO_FILE) S(join, NEVER) S(join_reply, NEVER) \
+	S(local_hop, NO_FILE) S(redial, NO_FILE) S(join, NEVER) S(join_reply, NEVER) \
 	S(trust, NEVER) S(enrol, NO_FILE) S(enrol_reply, NEVER) \
 	/* --- data path --- */ \
 	S(write, OWN(file)) S(read, OWN(file)) S(seal, OWN(file)) S(list, OWN(file)) S(install, OWN(file)) \

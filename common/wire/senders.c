@@ -21,7 +21,7 @@ enum {
 	S(part, MEMBERS) /* the frame that it belongs to is checked */ \
 	S(leaving, CORE | HINT) S(leaving_reply, ACCESS) \
 	/* --- certificates --- */ \
-	S(redial, SERVERS) S(join, STRANGER) S(join_reply, HINT) \
+	S(local_hop, CORE | ACCESS) S(redial, SERVERS) S(join, STRANGER) S(join_reply, HINT) \
 	S(trust, HINT) S(enrol, SERVERS) S(enrol_reply, HINT) \
 	/* --- data path --- */ \
 	S(write, ACCESS) S(write_reply, CORE) S(read, ACCESS) S(read_reply, CORE) \

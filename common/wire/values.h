@@ -25,10 +25,12 @@ enum lease_recover {
 	RECOVER_ACCEPT = 2, /* the operator accepts that what the lost replicas had may be missing */
 };
 enum write_op { WRITE_DATA = 0, WRITE_ZERO = 1 };
+#define LEVEL_UNCHECKED 27
 enum read_flags {
 	READ_SUMS_ONLY = 1,
 	READ_REPAIR = 2,
 	READ_BACKGROUND = 4, /* nobody waits for it; from LEVEL_PARTS on */
+	READ_UNCHECKED = 8,  /* only the reader checks the pages' sums; from LEVEL_UNCHECKED on */
 };
 enum lease_mode { LEASE_NONE = 0, LEASE_SHARED = 1, LEASE_EXCLUSIVE = 2 };
 #define LEVEL_USES 26 /* from this level on the catalog tells uses apart */

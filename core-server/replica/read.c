@@ -130,6 +130,7 @@ static struct read_state *read_new(struct replica *r, const struct msg *m)
 	s->rd.off = q->off;
 	s->rd.len = q->len;
 	s->rd.sums_only = (q->flags & READ_SUMS_ONLY) != 0;
+	s->rd.unchecked = (q->flags & READ_UNCHECKED) != 0;
 	s->rd.background = s->priority == PRIORITY_BACKGROUND;
 	return s;
 }

@@ -58,7 +58,7 @@ bool check_read(const struct msg *m)
 	if (q->off % PAGE_BYTES != 0 || q->len % PAGE_BYTES != 0)
 		return false;
 	return range_fits(q->block, q->block_shift, q->off, q->len) &&
-	       (q->flags & ~(unsigned)(READ_SUMS_ONLY | READ_REPAIR | READ_BACKGROUND)) == 0;
+	       (q->flags & ~(unsigned)(READ_SUMS_ONLY | READ_REPAIR | READ_BACKGROUND | READ_UNCHECKED)) == 0;
 }
 
 bool check_install(const struct msg *m)

@@ -182,6 +182,7 @@ struct store_read {
 	uint32_t off, len;      /* multiples of PAGE_BYTES */
 	bool sums_only;
 	bool background;        /* nobody waits for it */
+	bool unchecked;         /* the pages are not compared with their sums */
 	/* filled in: */
 	struct store_block at;  /* the version these pages belong to: one atomic state */
 	struct slice data;      /* present pages in order; the caller drops data.buf's reference */

@@ -30,6 +30,7 @@ struct read_piece {
 	unsigned order[REPLICAS], replicas;
 	unsigned tried;      /* bits: replicas that were asked */
 	unsigned bad;        /* bits: replicas that said a page is bad */
+	unsigned doubted;    /* bits: replicas that are to check the pages themselves */
 	uint32_t end;        /* end of all pages; `to` is less if they are read one by one */
 	bool single;
 	struct rpc *rpc[REPLICAS];
@@ -263,6 +264,21 @@ static void piece_take(struct read_piece *p, const struct msg_read_reply *r, str
 
 /* --- asking replicas --- */
 
+/* A replica that has not checked the pages is asked again, so that it finds and reports the bad one. */
+static void note_mismatch(struct read_piece *p, const struct rpc *rpc)
+{
+	struct file *f = p->op->f;
+
+	if (rpc->m.read.flags & READ_UNCHECKED) {
+		p->doubted |= 1u << rpc->tag;
+		p->tried &= ~(1u << rpc->tag);
+		return;
+	}
+	vol_log(f->v, "volume.checksum", "file=%" PRIu64 " block=%" PRIu64 " server=%u", f->ino, p->no,
+	        rpc->m.dst);
+	lag_note_bad(f, p->no, rpc->m.dst, PAGE_UNKNOWN);
+}
+
 /* An answer of replica rpc->tag. If it does not help another replica is asked. */
 static bool on_read(struct rpc *rpc, const struct msg *m)
 {
@@ -281,9 +297,7 @@ static bool on_read(struct rpc *rpc, const struct msg *m)
 			piece_take(p, r, m->payload);
 			return true;
 		}
-		vol_log(v, "volume.checksum", "file=%" PRIu64 " block=%" PRIu64 " server=%u",
-			f->ino, p->no, m->src);
-		lag_note_bad(f, p->no, m->src, PAGE_UNKNOWN);
+		note_mismatch(p, rpc);
 	} else if (r->status == STATUS_BAD_PAGE) {
 		p->bad |= 1u << i;
 		lag_note_bad(f, p->no, m->src, r->off / PAGE_BYTES);
@@ -310,6 +324,8 @@ static void ask(struct read_piece *p, unsigned i)
 	m.read.off = p->from;
 	m.read.len = p->to - p->from;
 	m.read.min = b ? b->freed : VERSION_NONE;
+	if (f->v->env->levels.cluster >= LEVEL_UNCHECKED && !(p->doubted >> i & 1) && !p->single)
+		m.read.flags = READ_UNCHECKED;
 	p->rpc[i] = file_rpc(f, &m, on_read, p, i);
 }
 

@@ -2,7 +2,7 @@
  *
  * A read takes the block's page table as it is now: version, sums, places. Pages in the overlay are
  * copied at once; the others are read from the data file, whose pages do not change while the read
- * guard is held. Every page is verified. */
+ * guard is held. Every page is verified, unless the reader does that itself. */
 #include "core-server/store/state.h"
 
 #include "common/base/trace.h"
@@ -41,7 +41,7 @@ static void verify(struct reading *rd)
 {
 	struct store_read *r = rd->r;
 
-	if (PLANTED(STORE_BUG_READ_BLIND))
+	if (r->unchecked || PLANTED(STORE_BUG_READ_BLIND))
 		return;
 	for (uint32_t k = 0; k < r->present_pages && !r->sums_only; k++) {
 		const uint8_t *p = slice_data(r->data) + (size_t)k * PAGE_BYTES;

@@ -44,6 +44,41 @@ static unsigned hedged_after(void)
 	return ms;
 }
 
+static void near_answers_wrong_sum(unsigned flags)
+{
+	static const uint8_t present = 1, sum[8] = {1};
+	struct msg *q = asked(MSG_TYPE_read, 11), r = {.type = MSG_TYPE_read_reply};
+
+	cr_assert(q && q->read.flags == flags && !asked(MSG_TYPE_read, 21));
+	r.read_reply = (struct msg_read_reply){.file = INO, .len = PAGE_BYTES, .present = {&present, 1},
+	                                       .sums = {sum, sizeof(sum)}};
+	r.payload = (struct slice){iobuf_new(PAGE_BYTES), 0, PAGE_BYTES};
+	memset(r.payload.buf->data, 7, PAGE_BYTES);
+	answer(q, &r);
+	iobuf_put(r.payload.buf);
+	pass(NSEC_MSEC);
+}
+
+/* P7: so that the replica finds its bad page, and reports it. */
+Test(volume_hedge, a_replica_checks_pages_itself_only_after_a_mismatch)
+{
+	struct vol_req *req;
+
+	w.env.levels.cluster = LEVEL_UNCHECKED;
+	req = reads(handle, 0, PAGE_BYTES);
+	near_answers_wrong_sum(READ_UNCHECKED);
+	near_answers_wrong_sum(0);
+	cr_assert(asked(MSG_TYPE_read, 21) && rc_of(req) == PENDING_RC);
+}
+
+Test(volume_hedge, replicas_of_an_earlier_level_always_check)
+{
+	w.env.levels.cluster = LEVEL_UNCHECKED - 1;
+	reads(handle, 0, PAGE_BYTES);
+	near_answers_wrong_sum(0);
+	cr_assert(asked(MSG_TYPE_read, 21));
+}
+
 Test(volume_hedge, a_small_read_is_hedged_soon)
 {
 	reads(handle, 0, PAGE_BYTES);
