@@ -105,20 +105,16 @@ static json_t *run_file_show(void *ctx, const json_t *args, enum status *status)
 /* {"path"} -> hint_why_json(), with the path */
 static json_t *run_why(void *ctx, const json_t *args, enum status *status)
 {
-	struct hint *h = ctx;
 	char bytes[PATH_SHOWN_BYTES];
-	const char *path = admin_get_path(args, bytes, sizeof(bytes));
-	json_t *o;
-	uint64_t ino;
+	struct catalog_inode inode;
+	json_t *o = admin_find_path(ctx, args, &inode, status);
 
-	if (!path)
-		return admin_refuse(status, STATUS_INVALID, "no path given");
-	if (!h->leader->elected || !h->leader->ready)
-		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
-	if (catalog_path(h->catalog, (struct span){(const uint8_t *)path, (uint32_t)strlen(path)}, &ino) ||
-	    !project_sees(admin_asker(args), ino) || !(o = hint_why_json(h, ino)))
+	if (o)
+		return o;
+	o = hint_why_json(ctx, inode.fields.ino);
+	if (!o)
 		return admin_refuse(status, STATUS_NOT_FOUND, no_such_path);
-	json_object_set_new(o, "path", admin_path(path));
+	json_object_set_new(o, "path", admin_path(admin_get_path(args, bytes, sizeof(bytes))));
 	return o;
 }
 
