@@ -243,13 +243,15 @@ static int start_front_ends(struct access *a, char *why, size_t why_size)
 	int rc = 0;
 
 	a->front_env = (struct front_env){.server = &a->server, .volume = a->volume,
-	                                  .has_keeper = k->socket >= 0, .restarted = k->successor,
+	                                  .has_keeper = k->socket >= 0, .keeper_flags = k->word.flags,
+	                                  .restarted = k->successor,
 	                                  .previous_died = k->word.died_at, .kept_fd = k->fd,
 	                                  .saved_requests = k->memory.mount};
 	for (const struct front_end *const *row = front_ends; *row && rc == 0; row++) {
 		void *self = NULL;
 
-		if ((*row)->enabled(&a->server.config))
+		if ((*row)->enabled(&a->server.config) ||
+		    ((*row)->has_remains && (*row)->has_remains(&a->front_env)))
 			rc = (*row)->start(&a->front_env, &self, why, why_size);
 		if (self)
 			a->front[a->fronts++] = (struct started_front){*row, self};

@@ -15,6 +15,7 @@ struct front_env {
 	struct volume *volume;
 	/* For a restart without downtime (keeper/keeper.h): */
 	bool has_keeper;        /* a parent process holds descriptors and memory for the next server */
+	unsigned keeper_flags;  /* enum keeper_flag */
 	bool restarted;         /* this process has taken over from another, */
 	nsec_t previous_died;   /* ... which ended then */
 	const int *kept_fd;     /* what the keeper held, by enum kept; -1: nothing */
@@ -36,7 +37,12 @@ struct front_end {
 	/* The last call. The volume is gone, and its unfinished requests will get no done(). */
 	void (*free)(void *self);
 
-	/* --- all others may be NULL. While it serves: --- */
+	/* --- all others may be NULL --- */
+
+	/* True if it has to start although it is not enabled, to end what its predecessor has left. */
+	bool (*has_remains)(const struct front_env *env);
+
+	/* --- while it serves --- */
 
 	/* Before the loop sleeps, and before the volume's tick. Returns when to call it at the latest, or
 	 * NSEC_NEVER. */
@@ -58,6 +64,9 @@ struct front_end {
 	uint64_t (*connections)(void *self);
 	/* Whether the client with this address (vol_req.client) is connected and responds. */
 	bool (*has_client)(void *self, const uint8_t address[16]);
+	/* Complete the reports to the hint servers: that of the server, and that of its machine. */
+	void (*report_server)(void *self, struct server_report *r);
+	void (*report_machine)(void *self, struct host_report *r);
 
 	/* --- shutdown, in this order --- */
 
@@ -79,8 +88,8 @@ struct front_end {
 
 	/* Fills in the descriptors that the keeper is to hold, by enum kept. */
 	void (*keep)(void *self, int fd[KEPT_KINDS]);
-	/* Returns the front that gets the previous process's open handles. The ledger does not record who
-	 * opened a handle, so only one front end may have this and the next function. */
+	/* Returns the front that may have cached the files of the previous process's handles. Only one front
+	 * end may have this and the next function. Another one notes its handles in rows of its own. */
 	struct front *(*handle_owner)(void *self);
 	/* Takes over the saved requests, and later calls vol_resubmit_done(). With `blame` it fails the one at
 	 * which the previous process crashed, and returns true if there was one. */

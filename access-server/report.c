@@ -26,6 +26,8 @@ void access_report(struct server *s, struct server_report *r)
 	if (a->kept.socket >= 0)
 		report_keeper(&a->kept.word, &r->details);
 	r->figures.project = s->config.project;
+	FOR_EACH_FRONT(a, f, report_server)
+		f->row->report_server(f->self, r);
 }
 
 bool access_report_host(struct server *s, unsigned index, struct host_report *r)
@@ -39,6 +41,9 @@ bool access_report_host(struct server *s, unsigned index, struct host_report *r)
 	r->alive = !r->nfs || IN6_IS_ADDR_UNSPECIFIED(&ip);
 	FOR_EACH_FRONT(a, f, has_client)
 		r->alive = r->alive || f->row->has_client(f->self, r->client);
+	FOR_EACH_FRONT(a, f, report_machine)
+		if (!r->nfs)
+			f->row->report_machine(f->self, r);
 	if (!r->nfs)
 		machine_report(r);
 	else if (IN6_IS_ADDR_UNSPECIFIED(&ip))

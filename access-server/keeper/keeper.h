@@ -19,6 +19,8 @@ enum kept {
 	KEPT_ABORT,   /* ends the connection; there is none without root */
 	KEPT_CONFIG,  /* a copy of the file that the server has read */
 	KEPT_PROGRAM, /* only from one keeper to the next */
+	KEPT_NBD_IN,  /* the two ends of a socket in whose queue the listening sockets of NBD lie */
+	KEPT_NBD_OUT,
 	KEPT_KINDS,
 };
 
@@ -43,6 +45,7 @@ enum keeper_flag {
 	KEEPER_BLAME = 2,   /* the predecessor was careful, and has crashed */
 	KEEPER_REFUSED = 4, /* this is the previous program, because the new one has failed */
 	KEEPER_IN_TOUCH = 8, /* the last word of a server was SERVER_IN_TOUCH */
+	KEEPER_HOLDS_NBD = 16, /* it knows KEPT_NBD_IN and KEPT_NBD_OUT; that of 0.2.0 does not */
 };
 
 struct keeper_word {

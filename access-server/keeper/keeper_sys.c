@@ -225,6 +225,7 @@ static void start_server(struct keeper *k)
 
 	k->start_at = 0;
 	word.says = KEEPER_START;
+	word.flags |= KEEPER_HOLDS_NBD;
 	if (k->replacing)
 		word.flags &= ~(unsigned)KEEPER_REFUSED;
 	child_start(k, &k->server, k->replacing ? &k->next : &k->good, word);
@@ -359,6 +360,12 @@ static void on_ready(struct keeper *k, const struct keeper_word *word, int fd[KE
 			fd[i] = -1;
 		}
 		k->guard = guard_start(k->kept[KEPT_ABORT]);
+	}
+	for (unsigned i = KEPT_NBD_IN; i <= KEPT_NBD_OUT; i++) { /* any server may be the first with NBD */
+		if (k->kept[i] >= 0)
+			continue;
+		k->kept[i] = fd[i];
+		fd[i] = -1;
 	}
 	snprintf(name, sizeof(name), "access %" PRIu32, word->server);
 	log_init(name, LOG_INFO);

@@ -93,6 +93,8 @@ enum volume_bug {
 	VOLUME_BUG_GRANT_FORGOTTEN,  /* P8: a lease that the predecessor had asked for is ignored */
 	VOLUME_BUG_SUCCESSOR_WAITS,  /* P10: all requests wait until the kernel's attributes have expired */
 	VOLUME_BUG_ASKS_SELDOM,      /* P6: after one refusal, a room asks to go on alone only seconds later */
+	VOLUME_BUG_INVALIDATES_EACH, /* N1: once the mount has seen a file, each other write waits for it */
+	VOLUME_BUG_COPY_UNPACED,     /* N2: a guest's commits wait behind half a second of its own copy */
 	VOLUME_BUG_NO_GATE,          /* L1: a write does not wait for its file's log */
 	VOLUME_BUG_GATE_OWN,         /* L1: ... or for that of another file of its group */
 	VOLUME_BUG_TWO_LOGS,         /* L1: two files of a group have unflushed log records */

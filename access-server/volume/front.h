@@ -52,6 +52,8 @@ bool vol_handle_lost(struct volume *v, uint64_t handle);
 /* For a handle that several clients share: whether any of them has the file open for writing. */
 bool vol_handle_writes(struct volume *v, uint64_t handle);
 void vol_handle_set_writes(struct volume *v, uint64_t handle, bool writes);
+/* From the ledger's next commit on it survives a restart, like one that was opened by a request with `id`. */
+void vol_handle_keep(struct volume *v, uint64_t handle);
 /* Grows whenever unflushed writes may have been dropped. NFS makes its write verifier from it. */
 uint64_t vol_losses(const struct volume *v);
 

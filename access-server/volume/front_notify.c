@@ -28,12 +28,17 @@ static bool others_remember(const struct volume *v, const struct front *but)
 	return false;
 }
 
+/* For a front end without a cache, the others drop all that they have of the file. So its next changes wait for
+ * nobody, until they have been given something again. */
 static unsigned changed_data(struct telling *t, uint64_t ino, uint64_t off, uint64_t len)
 {
-	const struct file *f = file_find(t->v, ino);
+	struct file *f = file_find(t->v, ino);
 
 	if (!f || !(f->engine.cached || f->engine.inval_cookie))
 		return 0;
+	if (!front_remembers(t->req) && f->lease.phase == PHASE_IDLE && !f->engine.inval_cookie &&
+	    !PLANTED(VOLUME_BUG_INVALIDATES_EACH))
+		cache_invalidate(f);
 	return others_invalidate(t->v, t->req->front, ino, off, len, t->cookie);
 }
 

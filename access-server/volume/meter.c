@@ -152,7 +152,7 @@ void meter_answered(struct volume *v, struct vol_req *req)
 		return;
 	if (v->now - s->since >= SLOW && !evidence_may_wait(v, req))
 		(void)note_stall(v, req->ino, false, s->since, v->now);
-	if (kind == IO_FLUSH && req->op != VOL_FSYNC)
+	if ((kind == IO_FLUSH && req->op != VOL_FSYNC) || (req->in_epoch && req->rc == -EAGAIN))
 		return;
 	io_meter_add(&v->meter.io, kind, bytes, took);
 	images_add(v, req, kind, bytes, took);

@@ -112,6 +112,10 @@ struct vol_req {
 	const uint8_t *client;   /* for statistics: the client's IPv6 or IPv4-mapped address; NULL: local */
 	uint64_t data_sum;       /* WRITE: hash64() of `data` as it arrived; 0: as it is when submitted */
 	uint32_t stale_from;     /* ROUTE_FILE, not 0: -ESTALE from this `generation` of the file on */
+	uint64_t in_epoch;       /* WRITE, FALLOCATE, not 0: only under the lease of this epoch. Otherwise */
+	                         /* -EAGAIN, with the epoch of the lease that it has taken in `attr` */
+	uint64_t seek_end;       /* SEEK, not 0: it may stop at or behind this offset, as if it had found it */
+	bool beside_flushes;     /* WRITE: its client writes on while it waits for a flush (blocks/buffer.c) */
 	struct vol_prefetch prefetch; /* GETATTR, and then READ */
 	uint64_t since_seq;      /* READ: the `seq` of an earlier request of the same system call. The data */
 	                         /* need only be as new as that request, which can save a round trip */

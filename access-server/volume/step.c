@@ -70,6 +70,11 @@ static bool run_one(struct file *f, struct vol_req *req)
 		vol_complete(v, req, -ESTALE);
 		return true;
 	}
+	if (req->in_epoch && req->in_epoch != f->lease.epoch) {
+		req->attr.epoch = f->lease.epoch;
+		vol_complete(v, req, -EAGAIN);
+		return true;
+	}
 	if (!uses_admit(f, req, &taken))
 		return taken;
 	if (f->lease.mode == LEASE_EXCLUSIVE)

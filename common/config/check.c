@@ -80,6 +80,13 @@ static void check_nfs(struct parser *p)
 		       "networks of the clients, such as nfs_clients = 10.1.0.0/16");
 }
 
+static void check_nbd(struct parser *p)
+{
+	if (!p->c->nbd && (p->c->nbd_group[0] || p->c->nbd_directory[0]))
+		config_doubt(p, "%s has no effect, as there is no NBD server: add nbd = yes, or take it out",
+		             p->c->nbd_group[0] ? "nbd_group" : "nbd_directory");
+}
+
 static bool is_loopback(const char *address)
 {
 	const struct map_site loopback = {
@@ -180,6 +187,7 @@ static void check_server(struct parser *p)
 	if (c->kind == SERVER_ACCESS) {
 		check_mount(p);
 		check_nfs(p);
+		check_nbd(p);
 	}
 	if (c->kind == SERVER_HINT)
 		check_http(p);

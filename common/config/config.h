@@ -47,6 +47,8 @@
 #define CONFIG_NAME_MAX 16
 #define CONFIG_SITE_NAME_MAX sizeof(((struct map_site *)0)->name)
 #define CONFIG_NFS_CLIENTS_MAX 64 /* also of http_clients */
+#define CONFIG_NBD_DIRECTORY "/run/distcloud-nbd"
+#define CONFIG_NBD_DIRECTORY_MAX 76 /* a socket's path has 107 bytes at most */
 
 struct config_hint {
 	server_id_t id;
@@ -106,6 +108,8 @@ struct config {
 	struct prefix nfs_address;  /* with its host part; family 0: none */
 	unsigned nfs_clients;
 	struct prefix nfs_client[CONFIG_NFS_CLIENTS_MAX];
+	char nbd_group[64];         /* a name or a number; "": only root may connect */
+	char nbd_directory[CONFIG_NBD_DIRECTORY_MAX]; /* "": CONFIG_NBD_DIRECTORY */
 	char http[ADDR_TEXT_MAX];   /* "": it serves none */
 	unsigned http_clients;
 	struct prefix http_client[CONFIG_NFS_CLIENTS_MAX];

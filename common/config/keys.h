@@ -59,6 +59,9 @@
 	OWN(SERVER, nfs_address, ACCESS, config_take_nfs_address) \
 	OWN(SERVER, nfs_version, ACCESS, config_take_nfs_version) \
 	OWN(SERVER, nfs_squash, ACCESS, config_take_nfs_squash) \
+	VALUE(nbd, YES_NO, ACCESS, false, .protocol = "NBD") \
+	OWN(SERVER, nbd_group, ACCESS, config_take_nbd_group) \
+	OWN(SERVER, nbd_directory, ACCESS, config_take_nbd_directory) \
 	OWN(SERVER, block, ACCESS, config_take_block) \
 	OWN(SERVER, on_fence, ACCESS, config_take_on_fence) \
 	VALUE(buffer, SIZE, ACCESS, 0, .check = config_check_buffer) /* write buffer; 0: half of memory */ \

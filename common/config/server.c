@@ -145,6 +145,22 @@ int config_take_nfs_squash(struct parser *p, const char *value)
 	return config_wrong(p, "nfs_squash \"%s\": use none, root or all", value);
 }
 
+int config_take_nbd_group(struct parser *p, const char *value)
+{
+	if (!strpbrk(value, " \t,:") && config_copy(p->c->nbd_group, sizeof(p->c->nbd_group), value))
+		return 1;
+	return config_wrong(p, "nbd_group \"%s\": use the name or number of one group, such as libvirt-qemu",
+	                    value);
+}
+
+int config_take_nbd_directory(struct parser *p, const char *value)
+{
+	if (value[0] == '/' && config_copy(p->c->nbd_directory, sizeof(p->c->nbd_directory), value))
+		return 1;
+	return config_wrong(p, "nbd_directory \"%s\": use an absolute path of at most %d bytes, below /run",
+	                    value, CONFIG_NBD_DIRECTORY_MAX - 1);
+}
+
 int config_take_block(struct parser *p, const char *value)
 {
 	uint64_t bytes;

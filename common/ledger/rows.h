@@ -26,6 +26,7 @@ enum row_kind {
 	ROW_DIRECTORY,
 	ROW_WRITEBACK_ERROR,
 	ROW_UNDO,
+	ROW_NBD_CLIENT, /* only at level 27: 0.2.0 cannot take over a ledger that has one */
 	ROW_KINDS,
 };
 
@@ -144,8 +145,24 @@ struct row_undo {
 	uint64_t ino, handle, size, kernel_size, written_to;
 };
 
+enum row_nbd_state { ROW_NBD_OPENING, ROW_NBD_OPEN, ROW_NBD_CLOSING, ROW_NBD_LEAVING /* in order */ };
+
+/* A process that has an image open by NBD (access-server/nbd/clients.c). */
+struct row_nbd_client {
+	uint64_t pid, started;
+	uint64_t ino, handle;
+	uint64_t size;     /* as it was told */
+	uint64_t id;       /* of a writer: the owner of its locks */
+	uint64_t source;   /* the id of the writer from which it migrates, if it may give the image back */
+	uint64_t fences;   /* the same id, until that writer is known to be fenced */
+	uint32_t uid;
+	uint16_t seat, state;
+	char name[];       /* of the export, with its NUL */
+};
+
 static_assert(sizeof(struct row_session) == 104 && sizeof(struct row_volume) == 24, "LEDGER_FORMAT");
 static_assert(sizeof(struct row_file) == 96 && sizeof(struct row_entry) == 40, "LEDGER_FORMAT");
 static_assert(sizeof(struct entry_sums) == 16, "LEDGER_FORMAT");
 static_assert(sizeof(struct row_handle) == 24 && sizeof(struct row_result) == 56, "LEDGER_FORMAT");
 static_assert(sizeof(struct row_lock_change) == 64 && sizeof(struct row_undo) == 40, "LEDGER_FORMAT");
+static_assert(sizeof(struct row_nbd_client) == 72, "LEDGER_FORMAT");

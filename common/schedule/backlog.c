@@ -4,6 +4,7 @@
 
 #define HORIZON (500 * NSEC_MSEC)
 #define PATIENCE (150 * NSEC_MSEC)
+#define AHEAD_OF_COMMITS_LEAST (10 * NSEC_MSEC) /* without distance, the disks take longer than the link */
 
 bool backlog_outruns(const struct backlog *b)
 {
@@ -15,6 +16,14 @@ static void count(struct backlog *b, uint64_t bytes, nsec_t now)
 	meter_add(&b->done, bytes, MAX(b->horizon, HORIZON), now);
 }
 
+/* The write that reaches this limit passes, however large it is. */
+static bool delays_commits(const struct backlog *b, const struct backlog_ask *ask, uint64_t per_horizon)
+{
+	const double share = (double)MAX(2 * ask->rtt, AHEAD_OF_COMMITS_LEAST) / (double)b->horizon;
+
+	return ask->commits && b->unflushed >= MAX(ask->least / 8, (uint64_t)((double)per_horizon * share));
+}
+
 nsec_t backlog_wait(struct backlog *b, const struct backlog_ask *ask, nsec_t now)
 {
 	nsec_t patient_until;
@@ -23,6 +32,8 @@ nsec_t backlog_wait(struct backlog *b, const struct backlog_ask *ask, nsec_t now
 	b->horizon = MAX(HORIZON, 2 * ask->rtt); /* twice the bandwidth-delay product */
 	b->replica_down = ask->replica_down;
 	bound = MAX(ask->least, meter_read(b->done, b->horizon, now));
+	if (delays_commits(b, ask, bound))
+		return NSEC_NEVER;
 	if (ask->sought)
 		bound = MAX(ask->least / 2, bound / (uint64_t)MIN(b->horizon / MAX(2 * ask->rtt, 1), 4));
 	if (b->unsettled == 0 || b->unsettled + ask->bytes <= bound || PLANTED(SCHEDULE_BUG_NO_BACKLOG))

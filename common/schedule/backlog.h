@@ -25,6 +25,7 @@ struct backlog_ask {
 	nsec_t rtt;                /* to the farthest replica */
 	bool replica_down;         /* one is known not to answer */
 	bool sought;               /* another site looks at the file and may take it: a quarter is enough */
+	bool commits;              /* flushes will wait behind this write: two round trips are enough */
 };
 
 /* 0: the write may be added now. Otherwise when to ask again at the latest, or NSEC_NEVER: after the next

@@ -70,6 +70,9 @@ static void code_details(struct coder *c, struct report_details *d)
 	code_flag(c, &d->runs_previous);
 	code_keys(c, &d->keys);
 	code_damage(c, &d->damage);
+	CODE_TEXT(c, d->nbd.failure);
+	code_flag(c, &d->nbd.old_keeper);
+	code_damage(c, &d->nbd.lost);
 	code_count(c, &d->bad_pages, REPORT_BAD_PAGES_MAX);
 	for (struct report_page *p = d->bad_page; p < d->bad_page + d->bad_pages; p++) {
 		code_number(c, &p->ino);
@@ -108,6 +111,10 @@ void code_server_report(struct coder *c, struct server_report *r)
 	code_number(c, &r->figures.compression_declined);
 	code_number(c, &r->figures.local_behind_ms);
 	code_number(c, &r->figures.local_commits);
+	code_number(c, &r->figures.nbd_clients);
+	code_number(c, &r->figures.nbd_connections);
+	code_number(c, &r->figures.nbd_refused);
+	code_number(c, &r->figures.nbd_reconnects);
 	for (struct report_link *l = r->link; l < r->link + r->links; l++) {
 		code_number(c, &l->packets);
 		code_number(c, &l->lost);
@@ -135,6 +142,11 @@ void code_host_report(struct coder *c, struct host_report *r)
 		code_sums(c, &i->total);
 		code_sums(c, &i->rate);
 	}
+	if (c->writes ? r->nbd_clients == 0 : c->in.left == 0)
+		return;
+	code_number(c, &r->nbd_clients);
+	for (struct report_image *i = r->image; i < r->image + r->images; i++)
+		code_flag(c, &i->nbd);
 }
 
 void report_path(char out[REPORT_PATH_BYTES], const char *path, uint64_t ino)

@@ -65,6 +65,7 @@ struct figures {
 #undef X
 	uint64_t compression_before, compression_after, compression_declined; /* sent with the details */
 	uint64_t local_behind_ms, local_commits; /* access, likewise: of local durability */
+	uint64_t nbd_clients, nbd_connections, nbd_refused, nbd_reconnects; /* access, likewise */
 	struct histogram loop;         /* iterations of the event loop */
 	struct io_meter io;            /* access: requests of programs; core and hint: of the disk */
 	unsigned reasons;
@@ -117,6 +118,13 @@ struct report_damage {
 	char path[REPORT_PATH_BYTES];
 };
 
+/* Of an access server with nbd = yes. */
+struct report_nbd {
+	char failure[REPORT_WHY_BYTES]; /* why it cannot serve all that it should; "": it can */
+	bool old_keeper;               /* which does not hold the sockets */
+	struct report_damage lost;     /* writers that were refused, since their server had stopped */
+};
+
 /* What the leader needs to name a server's machine and its problems. All zero below LEVEL_PROBLEMS. */
 struct report_details {
 	char host[72];                 /* its host name */
@@ -126,6 +134,7 @@ struct report_details {
 	bool runs_previous;            /* access: a new program or configuration has failed */
 	struct report_keys keys;
 	struct report_damage damage;
+	struct report_nbd nbd;
 	unsigned bad_pages;            /* core: the first of those that await repair */
 	struct report_page bad_page[REPORT_BAD_PAGES_MAX];
 };
@@ -144,6 +153,7 @@ struct report_image {
 	char path[REPORT_PATH_BYTES];
 	struct io_sums total;          /* since it became one of the busiest */
 	struct io_sums rate;
+	bool nbd;                      /* an NBD client has it open */
 };
 
 /* A hypervisor: the machine of an access server, or one of its NFS clients. */
@@ -158,6 +168,7 @@ struct host_report {
 	unsigned guests, images;
 	char guest[REPORT_GUESTS_MAX][64];
 	struct report_image image[REPORT_IMAGES_MAX]; /* the busiest first */
+	uint64_t nbd_clients;          /* from level 27 on; if 0, it and the images' `nbd` are not sent */
 };
 
 /* To read one, pass it zeroed, and ask cursor_done(&c->in) afterwards. */

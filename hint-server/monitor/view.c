@@ -153,13 +153,31 @@ static void warn_of_damage(const struct monitor *m, json_t *status, const struct
 		warn_of_server(m, status, of_keys, s->shown.id);
 }
 
+static void warn_of_nbd(const struct monitor *m, json_t *status, const struct member *s)
+{
+	const struct report_nbd *nbd = &s->details.nbd;
+	const struct problem lost = {PROBLEM_NBD_WRITER_LOST, .name = nbd->lost.path,
+	                             .n = (uint64_t)nbd->lost.ms_ago / 60000};
+
+	if (nbd->failure[0])
+		warn_of_server(m, status, (struct problem){PROBLEM_NBD_FAILED, .detail = nbd->failure},
+		               s->shown.id);
+	if (nbd->old_keeper)
+		warn_of_server(m, status, (struct problem){.code = PROBLEM_NBD_OLD_KEEPER}, s->shown.id);
+	if (nbd->lost.times > 0 && lost.n < EVENT_SHOWN_MINUTES)
+		warn_of_server(m, status, lost, s->shown.id);
+}
+
 static void add_warnings(const struct monitor *m, struct view *v)
 {
 	json_t *status = json_object();
 
-	FOR_EACH_MEMBER(m, s)
-		if (member_heard(m, s))
-			warn_of_damage(m, status, s);
+	FOR_EACH_MEMBER(m, s) {
+		if (!member_heard(m, s))
+			continue;
+		warn_of_damage(m, status, s);
+		warn_of_nbd(m, status, s);
+	}
 	warn_of_backups(m, v, status, true);
 	warn_of_backups(m, v, status, false);
 	for (const struct view_server *s = v->server; s < v->server + v->servers; s++) {

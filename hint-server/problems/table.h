@@ -107,6 +107,16 @@
 	  "written data of {name} has changed in the memory of {server} {n} min ago, and was not " \
 	  "stored (times so far: {detail})", \
 	  "move the guests off that machine, test its memory, and restart programs that got EIO") \
+	X(NBD_FAILED, "nbd-failed", WARNING, NOTHING, \
+	  "{server} cannot serve its NBD clients: {detail}", \
+	  "remove that cause, and run systemctl reload distcloud@access on its machine") \
+	X(NBD_OLD_KEEPER, "nbd-old-keeper", WARNING, NOTHING, \
+	  "NBD needs a newer keeper on {server}: until then its clients pause for a second or more " \
+	  "whenever that server is replaced", \
+	  "run systemctl restart distcloud@access on its machine, which guests outlive") \
+	X(NBD_WRITER_LOST, "nbd-writer-lost", WARNING, NOTHING, \
+	  "{server} has refused an NBD client {n} min ago, which wrote {name} before that server stopped", \
+	  "restart the guest or program: it has lost its lock, and perhaps writes that it had not flushed") \
 	X(CORE_OTHER_SITE, "core-other-site", WARNING, NOTHING, \
 	  "{server} stays in {name}, where its replicas were placed, but is configured for {other}", \
 	  "write site = {name} there and restart it; if it has moved, run distcloud server drain {id}, " \

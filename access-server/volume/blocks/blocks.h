@@ -37,6 +37,7 @@ struct file_blocks {
 	struct backlog backlog;   /* what they are charged */
 	uint32_t acked;           /* acknowledgements of replicas so far */
 	struct vol_req *no_room;  /* writes that wait for buffer space (buffer.c) */
+	uint32_t passed;          /* bytes of small writes that have gone before the first of these */
 	struct file *crowded_prev, *crowded_next; /* in vol_blocks.crowded, if `crowded_prev` is set */
 
 	struct stale_map stale;

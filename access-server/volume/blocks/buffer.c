@@ -3,6 +3,9 @@
  * their arrival; among files, the one that has least in the buffer goes first. The last eighth of the buffer is
  * only for files that have little in it.
  *
+ * A mount lets no write begin during a flush, but other clients go on. While such a client flushes often, its
+ * large writes are kept to two round trips of unflushed data, and its small ones may pass them (trap N2).
+ *
  * A recall waits for the kernel, and the kernel for its writebacks. So these are not bound by their file's
  * backlog, and may exceed the buffer by a quarter. */
 #include "access-server/volume/blocks/writer.h"
@@ -10,6 +13,9 @@
 
 #define LITTLE_SHARE 256 /* of the buffer */
 #define SOUGHT_FOR (2 * NSEC_SEC)
+#define COMMITS_WITHIN (250 * NSEC_MSEC)
+#define SMALL_WRITE (32u << 10)
+#define PASSED_MAX (512u << 10)
 /* How long servers may take to promise space, before a stale replica is repaired for it. */
 #define PROMISES_TAKE (100 * NSEC_MSEC)
 
@@ -86,17 +92,30 @@ static bool buffer_takes(const struct file *f, const struct vol_req *req)
 	return used == 0 || used + req->data.len <= limit;
 }
 
+static bool beside_commits(const struct file *f, const struct vol_req *req)
+{
+	return req->beside_flushes && !PLANTED(VOLUME_BUG_COPY_UNPACED) &&
+	       (f->io.flushing || (f->io.synced_at && f->v->now < f->io.synced_at + COMMITS_WITHIN));
+}
+
+static bool may_pass(const struct file *f, const struct vol_req *req)
+{
+	return beside_commits(f, req) && req->data.len <= SMALL_WRITE &&
+	       f->blocks.no_room->data.len > SMALL_WRITE && f->blocks.passed < PASSED_MAX;
+}
+
 static bool backlog_takes(struct file *f, const struct vol_req *req)
 {
 	struct volume *v = f->v;
 	struct backlog_ask ask = {.bytes = req->data.len, .least = v->config.backlog_bytes,
-	                          .sought = f->io.sought_at && v->now < f->io.sought_at + SOUGHT_FOR};
+	                          .sought = f->io.sought_at && v->now < f->io.sought_at + SOUGHT_FOR,
+	                          .commits = req->data.len > SMALL_WRITE && beside_commits(f, req)};
 	nsec_t again;
 
 	if (PLANTED(SCHEDULE_BUG_BUFFER_FIFO) && v->blocks.crowded && v->blocks.crowded != f &&
 	    v->blocks.crowded->blocks.no_room)
 		return false;
-	if (f->blocks.backlog.unsettled + ask.bytes <= ask.least / 2 || !f->blocks.kept ||
+	if ((f->blocks.backlog.unsettled + ask.bytes <= ask.least / 2 && !ask.commits) || !f->blocks.kept ||
 	    req->flags & VOL_F_WRITEBACK || PLANTED(VOLUME_BUG_UNBOUNDED))
 		return true;
 	for (unsigned i = 0; i < REPLICAS && f->blocks.site[i]; i++) {
@@ -113,7 +132,11 @@ bool buffer_has_room(struct file *f, const struct vol_req *req)
 {
 	if (PLANTED(VOLUME_BUG_ALL_WAIT) && f->v->blocks.unpromised)
 		return false;
-	if (f->blocks.no_room && req != f->v->blocks.given_room && !(req->flags & VOL_F_WRITEBACK))
+	if (!f->blocks.no_room || req == f->v->blocks.given_room)
+		f->blocks.passed = 0;
+	else if (may_pass(f, req))
+		f->blocks.passed += req->data.len;
+	else if (!(req->flags & VOL_F_WRITEBACK))
 		return false;
 	return backlog_takes(f, req) && buffer_takes(f, req);
 }

@@ -42,14 +42,20 @@ void handles_inherit(struct volume *v)
 	}
 }
 
+void vol_handle_keep(struct volume *v, uint64_t handle)
+{
+	if (!v->config.ledger)
+		return;
+	ledger_store(v->config.ledger, &v->ledger.row->last_handle, v->engine.next_handle);
+	keep(handle_find(v, handle));
+}
+
 void handle_open(struct volume *v, struct file *f, struct vol_req *req)
 {
 	struct handle *h = handle_new(f, ++v->engine.next_handle, req->flags & VOL_F_READ_ONLY);
 
-	if (req->id && v->config.ledger) {
-		ledger_store(v->config.ledger, &v->ledger.row->last_handle, h->id);
-		keep(h);
-	}
+	if (req->id)
+		vol_handle_keep(v, h->id);
 	front_knows(f, req);
 	req->out_handle = h->id;
 }

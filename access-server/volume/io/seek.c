@@ -156,7 +156,8 @@ static void look(struct scan_op *op)
 		struct scan *s = op->scan;
 		uint64_t no = op->pos / bytes;
 
-		if (op->req->op == VOL_WRITE && op->pos >= op->req->off + op->req->data.len) {
+		if (op->req->op == VOL_WRITE ? op->pos >= op->req->off + op->req->data.len
+		                             : op->req->seek_end && op->pos >= op->req->seek_end) {
 			finish(op, 0, op->pos);
 			return;
 		}
