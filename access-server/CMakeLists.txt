@@ -1,7 +1,7 @@
 add_subdirectory(volume)
 add_subdirectory(keeper)
 # Each folder of a front end has a library dc_FOLDER_front, with its row of the table in front_ends.c.
-foreach(dir fuse nfs)
+foreach(dir fuse nfs nbd)
 	add_subdirectory(${dir})
 	list(APPEND front_ends dc_${dir}_front)
 endforeach()

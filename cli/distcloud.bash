@@ -11,7 +11,7 @@ _distcloud() {
 	case "$command,$last" in
 	*,-c | *,--config | check\ ,* | format\ ,* | why\ ,* | rescue\ * | catalog\ save\ ,* | catalog\ verify\ ,* |\
 		catalog\ restore\ ,* | file\ show\ ,* | file\ recover\ ,* | drill\ run\ ,* | drill\ check\ ,* |\
-		durability\ set\ ,* | durability\ show\ ,* | durability\ takeover\ ,*)
+		durability\ set\ ,* | durability\ show\ ,* | durability\ takeover\ ,* | nbd\ ?*,[!-]*)
 		mapfile -t COMPREPLY < <(compgen -f -- "$word")
 		return
 		;;

@@ -45,7 +45,8 @@ static const struct {
 	{{"quota", "files", "iops", "rate", "sites", "nfs"},
          "one of the options is for project create and project set"},
 	{{"delete-files"}, NULL},
-	{{"to", "image"}, "--to and --image are for rescue"},
+	{{"to"}, NULL},
+	{{"image"}, NULL},
 };
 
 #define FOR_EACH_OPTION(command, o)                                                                            \

@@ -17,6 +17,9 @@
 	ROW(durability_set, TASK_DURABILITY) \
 	ROW(durability_show, TASK_DURABILITY) \
 	ROW(durability_takeover, TASK_DURABILITY) \
+	ROW(nbd_uri, TASK_NBD) \
+	ROW(nbd_xml, TASK_NBD) \
+	ROW(nbd_migrate, TASK_NBD) \
 	ROW(site_list, TASK_DAILY) \
 	ROW(site_add, TASK_SERVERS) \
 	ROW(site_formatted, TASK_SERVERS) \
@@ -81,6 +84,7 @@ const char *const task_title[TASKS] = {
 	[TASK_MACHINES] = "machines and disks",
 	[TASK_PROJECTS] = "projects",
 	[TASK_DURABILITY] = "local durability",
+	[TASK_NBD] = "disks by NBD",
 	[TASK_SERVERS] = "sites, servers and votes",
 	[TASK_TWO_SITES] = "two data sites, and compression",
 	[TASK_TLS] = "TLS",

@@ -134,7 +134,8 @@ static void print_images(struct screen *s, const json_t *images)
 	for (size_t i = 0; i < MIN(json_array_size(images), rows); i++) {
 		const json_t *image = json_array_get(images, i);
 
-		snprintf(tail, sizeof(tail), " on %s", ctl_text(image, "hypervisor"));
+		snprintf(tail, sizeof(tail), " on %s%s", ctl_text(image, "hypervisor"),
+		         json_is_true(json_object_get(image, "nbd")) ? ", by NBD" : "");
 		print_row(s, image, ctl_text(image, "path"), tail, true);
 	}
 }
@@ -156,6 +157,9 @@ static void print_hypervisors(struct screen *s, const json_t *hypervisors)
 			snprintf(tail, sizeof(tail), ", load %.1f, %zu guests",
 			         (double)ctl_number(h, "load_milli") / 1000,
 			         json_array_size(json_object_get(h, "guests")));
+		if (ctl_number(h, "nbd_clients"))
+			snprintf(tail + strlen(tail), sizeof(tail) - strlen(tail), ", %" PRIu64 " NBD disks",
+			         ctl_number(h, "nbd_clients"));
 		print_row(s, h, name, tail, false);
 	}
 }

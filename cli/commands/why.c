@@ -4,6 +4,7 @@
 #include "cli/host/system.h"
 
 #include "common/base/mem.h"
+#include "common/nbd/protocol.h"
 #include "common/server/admin.h"
 
 #include <stdarg.h>
@@ -146,12 +147,10 @@ static void say_holder(const json_t *why, struct verdict *v)
 	}
 }
 
-static void say_lock(const json_t *lock, struct verdict *v)
+static void say_range(const json_t *lock, struct verdict *v)
 {
-	const json_t *holder = json_object_get(lock, "holder");
 	uint64_t start = ctl_number(lock, "start"), end = ctl_number(lock, "end");
 
-	tell(v, "- access server %" PRIu64 "%s has ", ctl_number(holder, "id"), ctl_place(holder));
 	if (start == 0 && end == INT64_MAX)
 		tell(v, "all of it");
 	else if (end == INT64_MAX)
@@ -161,6 +160,17 @@ static void say_lock(const json_t *lock, struct verdict *v)
 	tell(v, " locked for %s, by %s of process %" PRIu64 " there\n",
 	     json_is_true(json_object_get(lock, "write")) ? "writing" : "reading", ctl_text(lock, "kind"),
 	     ctl_number(lock, "pid"));
+}
+
+static void say_lock(const json_t *lock, struct verdict *v)
+{
+	const json_t *holder = json_object_get(lock, "holder");
+
+	tell(v, "- access server %" PRIu64 "%s has ", ctl_number(holder, "id"), ctl_place(holder));
+	if (nbd_is_seat(ctl_number(lock, "start")))
+		tell(v, "it open for writing by NBD, for process %" PRIu64 " there\n", ctl_number(lock, "pid"));
+	else
+		say_range(lock, v);
 	if (is_up(holder))
 		return;
 	v->wrong++;

@@ -65,6 +65,19 @@ static size_t mount_length(const char *path, char root[PROJECT_NAME_BYTES + 1])
 	return ours ? longest : 0;
 }
 
+char *ctl_mount_of(const char *path)
+{
+	char *whole = absolute(path), root[PROJECT_NAME_BYTES + 1];
+	const size_t len = whole ? mount_length(whole, root) : 0;
+
+	if (len > 0) {
+		whole[len] = '\0';
+		return whole;
+	}
+	mem_free(whole);
+	return NULL;
+}
+
 char *ctl_datastore_path(const char *path)
 {
 	char *whole = absolute(path), *out, root[PROJECT_NAME_BYTES + 1] = "";

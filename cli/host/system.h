@@ -78,3 +78,4 @@ enum ctl_exit ctl_format_server(const char *file, const char *name, bool new_mac
  * is taken from there (nothing is asked of the mount, it may hang); any other is one already.
  * mem_free() it. */
 char *ctl_datastore_path(const char *path);
+char *ctl_mount_of(const char *path); /* that mount's place; NULL: there is none. mem_free() it */

@@ -168,6 +168,9 @@ void report_server(struct report *r, const struct config *c)
 		report_line(r, "mount     %s", c->mount);
 	if (c->nfs)
 		report_line(r, "NFS       for %u networks", c->nfs_clients);
+	if (c->nbd)
+		report_line(r, "NBD       in %s, for root%s%s", c->nbd_directory[0] ? c->nbd_directory :
+		            CONFIG_NBD_DIRECTORY, c->nbd_group[0] ? " and the group " : "", c->nbd_group);
 }
 
 void report_server_here(struct report *r, const struct config *c, const char *name, const char *file)

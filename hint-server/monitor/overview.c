@@ -143,12 +143,14 @@ static json_t *row_json(const struct view *v, const struct row *row)
 	if (row->image) {
 		admin_put_text(o, "path", row->image->path);
 		admin_put(o, "ino", row->image->ino);
+		admin_put_bool(o, "nbd", row->image->nbd);
 		return o;
 	}
 	admin_put_bool(o, "nfs", h->nfs);
 	admin_put_bool(o, "up", h->alive);
 	if (h->nfs)
 		return o;
+	admin_put(o, "nbd_clients", h->nbd_clients);
 	admin_put(o, "load_milli", h->load_milli);
 	admin_put(o, "memory_bytes", h->memory_bytes);
 	admin_put(o, "available_bytes", h->available_bytes);

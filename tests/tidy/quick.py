@@ -11,7 +11,7 @@ import subprocess
 import sys
 import tempfile
 
-FEATURES = ("fuse", "nfs", "migration", "upgrade", "drill")
+FEATURES = ("fuse", "nfs", "nbd", "migration", "upgrade", "drill")
 
 
 def quick_labels(build):

@@ -1,0 +1,273 @@
+/* nbd uri, nbd xml and nbd migrate: what a hypervisor needs to reach an image by NBD. They ask the access
+ * server of this machine through its socket, with the caller's own rights. */
+#include "cli/commands/commands.h"
+
+#include "cli/host/nbd.h"
+#include "cli/host/system.h"
+#include "common/base/mem.h"
+#include "common/server/admin.h"
+
+#include <glob.h>
+#include <stdio.h>
+
+#define RECONNECT_SECONDS 120
+#define LIBVIRT_RECONNECTS 9002 /* from this version on */
+#define HOOKS "/etc/libvirt/hooks/qemu.d"
+
+static const struct command_option option_format = {.name = "format", .has_value = true};
+static const struct command_option option_read_only = {.name = "read-only"};
+static const struct command_option option_target = {.name = "target", .has_value = true};
+static const struct command_option option_to = {.name = "to", .has_value = true};
+
+static const char *check(const struct ctl *c)
+{
+	const char *format = ctl_value(c, &option_format), *target = ctl_value(c, &option_target);
+	const char *host = ctl_value(c, &option_to);
+
+	if (format && strcmp(format, "raw") != 0 && strcmp(format, "qcow2") != 0)
+		return "--format is raw or qcow2";
+	if (target && (strncmp(target, "vd", 2) != 0 || !target[2] ||
+	               target[strspn(target, "abcdefghijklmnopqrstuvwxyz")]))
+		return "--target is the name of a virtio disk, such as vdb";
+	if (host && (!*host || strlen(host) > NBD_HOST_MAX))
+		return "--to is a host name, the id of an access server, or here";
+	return NULL;
+}
+
+/* --- uri and xml --- */
+
+static const char *format_of(const struct nbd_image *image)
+{
+	return nbd_export_of(image->export).qcow2 ? "qcow2" : "raw";
+}
+
+static json_t *describe(const struct nbd_image *image, const char *socket)
+{
+	char *uri = nbd_image_uri(image, socket);
+	json_t *o = json_pack("{s:s, s:o, s:o, s:s, s:b, s:i}", "uri", uri, "socket", admin_path(socket),
+	                      "export", admin_path(image->export), "format", format_of(image), "read_only",
+	                      nbd_export_of(image->export).read_only, "reconnect_delay", RECONNECT_SECONDS);
+
+	mem_free(uri);
+	return o;
+}
+
+/* Calls print() with the image's own socket. */
+static enum ctl_exit with_socket(struct ctl *c, const char *given,
+                                 enum ctl_exit (*print)(const struct ctl *c, const struct nbd_image *image,
+                                                        const char *socket))
+{
+	const char *format = ctl_value(c, &option_format), *dot = strrchr(given, '.');
+	enum ctl_exit code = CTL_FAILED;
+	struct nbd_image image;
+	char *socket;
+
+	if (!nbd_image_find(c, given, format ? format : "raw", ctl_has(c, &option_read_only), &image))
+		return CTL_FAILED;
+	socket = nbd_image_ask(c, &image, NBD_OPT_SOCKET, "");
+	if (socket && !format && dot && strcmp(dot, ".qcow2") == 0)
+		fprintf(stderr, "distcloud: %s is exported as a raw disk; if it is qcow2, add --format qcow2\n",
+		        ctl_shown(given));
+	if (socket)
+		code = print(c, &image, socket);
+	mem_free(socket);
+	nbd_image_free(&image);
+	return code;
+}
+
+static enum ctl_exit print_value(const struct ctl *c, json_t *o, const char *key)
+{
+	enum ctl_exit code = CTL_OK;
+
+	if (c->json)
+		code = ctl_print_json(o);
+	else
+		puts(ctl_text(o, key));
+	json_decref(o);
+	return code;
+}
+
+static enum ctl_exit print_uri(const struct ctl *c, const struct nbd_image *image, const char *socket)
+{
+	if (!c->json)
+		fprintf(stderr,
+		        "distcloud: a client with only this URI does not reconnect, and fails when the access "
+		        "server is replaced; give QEMU file.reconnect-delay=%d, or use distcloud nbd xml\n",
+		        RECONNECT_SECONDS);
+	return print_value(c, describe(image, socket), "uri");
+}
+
+/* NULL: XML cannot have this text. mem_free() it. */
+static char *attribute(const char *text)
+{
+	json_t *utf8 = json_string(text);
+	char *out = mem_new(6 * strlen(text) + 1), *at = out;
+	bool fits = utf8;
+
+	json_decref(utf8);
+	for (const char *p = text; *p; p++) {
+		fits &= (uint8_t)*p >= ' ';
+		at += snprintf(at, 7, strchr("<>&'\"", *p) ? "&#%d;" : "%c", *p);
+	}
+	if (fits)
+		return out;
+	mem_free(out);
+	return NULL;
+}
+
+static bool hook_is_installed(void)
+{
+	glob_t found;
+	const bool is = glob(HOOKS "/" "*distcloud*", 0, NULL, &found) == 0;
+
+	if (is)
+		globfree(&found);
+	return is;
+}
+
+static void warn_of_libvirt(void)
+{
+	const unsigned version =
+		nbd_client_version((const char *const[]){"libvirtd", "virtqemud", "virsh", NULL});
+	char hook[PATH_MAX];
+
+	if (version && version < LIBVIRT_RECONNECTS)
+		fprintf(stderr,
+		        "distcloud: libvirt %u.%u ignores the reconnect delay, so the guest gets I/O errors "
+		        "when the access server is replaced; use libvirt 9.2 or later, or the mount\n",
+		        version / 1000, version % 1000);
+	if (!hook_is_installed() && ctl_beside_program(hook, sizeof(hook), "distcloud-libvirt-hook") == 0)
+		fprintf(stderr,
+		        "distcloud: without its hook the guest neither migrates nor starts after a reboot; "
+		        "link %s to " HOOKS "/distcloud, and restart libvirt\n",
+		        ctl_shown(hook));
+}
+
+static enum ctl_exit print_xml(const struct ctl *c, const struct nbd_image *image, const char *socket)
+{
+	const char *target = ctl_value(c, &option_target);
+	char *name = attribute(image->export), *path = attribute(socket), *xml = NULL;
+	enum ctl_exit code = CTL_FAILED;
+
+	if (name && path) {
+		json_t *o = describe(image, socket);
+
+		xml = mem_printf("<disk type='network' device='disk'>\n"
+		                 "  <driver name='qemu' type='%s' cache='none' discard='unmap'/>\n"
+		                 "  <source protocol='nbd' name='%s'>\n"
+		                 "    <host transport='unix' socket='%s'/>\n"
+		                 "    <reconnect delay='%d'/>\n"
+		                 "  </source>\n"
+		                 "  <backingStore/>\n"
+		                 "  <target dev='%s' bus='virtio'/>\n"
+		                 "%s</disk>",
+		                 format_of(image), name, path, RECONNECT_SECONDS, target ? target : "vda",
+		                 nbd_export_of(image->export).read_only ? "  <readonly/>\n" : "");
+		admin_put_text(o, "xml", xml);
+		warn_of_libvirt();
+		code = print_value(c, o, "xml");
+	} else {
+		(void)setup_fail("%s has a control character or is not UTF-8, which XML cannot hold: rename it",
+		                 ctl_shown(name ? socket : nbd_export_of(image->export).path));
+	}
+	mem_free(name);
+	mem_free(path);
+	mem_free(xml);
+	return code;
+}
+
+static enum ctl_exit run_uri(struct ctl *c, const char *given)
+{
+	return with_socket(c, given, print_uri);
+}
+
+static enum ctl_exit run_xml(struct ctl *c, const char *given)
+{
+	return with_socket(c, given, print_xml);
+}
+
+/* --- migrate --- */
+
+static bool announce(const struct ctl *c, const char *given, const char *host, json_t *images)
+{
+	struct nbd_image image;
+	char *answer;
+
+	if (!nbd_image_find(c, given, "raw", false, &image))
+		return false;
+	answer = nbd_image_ask(c, &image, NBD_OPT_ANNOUNCE, strcmp(host, "here") == 0 ? "" : host);
+	nbd_image_free(&image);
+	if (!answer)
+		return false;
+	json_array_append_new(images,
+	                      json_pack("{s:o, s:b}", "path", admin_path(given), "announced", answer[0]));
+	if (!c->json && answer[0])
+		printf("%s: within 5 minutes, one more writer may open it %s%s\n", ctl_shown(given),
+		       strcmp(host, "here") == 0 ? "" : "on ", ctl_shown(host));
+	else if (!c->json)
+		printf("%s: nobody writes it by NBD, so there is nothing to announce\n", ctl_shown(given));
+	mem_free(answer);
+	return true;
+}
+
+static enum ctl_exit run_migrate(struct ctl *c, const char *first UNUSED)
+{
+	const char *host = ctl_has(c, &option_to) ? ctl_value(c, &option_to) : "here";
+	json_t *images = json_array(), *o = json_pack("{s:o, s:o}", "to", admin_text(host), "images", images);
+	enum ctl_exit code = CTL_OK;
+
+	for (char **given = c->arguments; *given && code == CTL_OK; given++)
+		code = announce(c, *given, host, images) ? CTL_OK : CTL_FAILED;
+	if (c->json && code == CTL_OK)
+		code = ctl_print_json(o);
+	json_decref(o);
+	return code;
+}
+
+const struct command command_nbd_uri = {
+	.words = "nbd uri",
+	.operands = "PATH",
+	.summary = "the URI of an image, for QEMU and libnbd's tools",
+	.help = "usage: distcloud nbd uri [--format raw|qcow2] [--read-only] PATH\n\n"
+	        "Has this machine's access server make a socket that opens only this image, and prints its\n"
+	        "URI. The socket lasts until the machine restarts. The format is raw unless it is named; a\n"
+	        "qcow2 file grows as it is written. An export has one writer; --read-only takes no lock.\n",
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.options = OPTIONS(&option_format, &option_read_only),
+	.flags = COMMAND_LOCAL,
+	.check = check,
+	.run = run_uri,
+};
+
+const struct command command_nbd_xml = {
+	.words = "nbd xml",
+	.operands = "PATH",
+	.summary = "the same as a disk for libvirt",
+	.help = "usage: distcloud nbd xml [--format raw|qcow2] [--read-only] [--target DEVICE] PATH\n\n"
+	        "Prints the <disk> element for an image, with a socket of its own and a reconnect delay. The\n"
+	        "device is vda unless it is named. A qcow2 image must have no backing file. See\n"
+	        "how-to/use-nbd.md for libvirt's hook.\n",
+	.arguments_min = 1,
+	.arguments_max = 1,
+	.options = OPTIONS(&option_format, &option_read_only, &option_target),
+	.flags = COMMAND_LOCAL,
+	.check = check,
+	.run = run_xml,
+};
+
+const struct command command_nbd_migrate = {
+	.words = "nbd migrate",
+	.operands = "PATH...",
+	.summary = "announce a guest's live migration",
+	.help = "usage: distcloud nbd migrate [--to HOST] PATH...\n\n"
+	        "Lets one more writer open each image by NBD, on HOST and within 5 minutes. Its first write\n"
+	        "fences the present writer. HOST is a host name, the id of an access server, or here, which\n"
+	        "is the default. libvirt's hook runs this by itself.\n",
+	.arguments_min = 1,
+	.arguments_max = ARGUMENTS_ANY,
+	.options = OPTIONS(&option_to),
+	.flags = COMMAND_LOCAL,
+	.check = check,
+	.run = run_migrate,
+};
