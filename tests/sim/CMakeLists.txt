@@ -33,13 +33,15 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 	sim_isolate(dc_session session_)
 	sim_isolate(dc_volume vol_)
 	sim_isolate(dc_nfs nfs_)
+	sim_isolate(dc_nbd nbd_)
 	dc_executable(sim
 		jobs_sys.c planted_bugs.c run.c sim_main.c
 		world/cluster.c world/keeper.c world/node.c world/node_access.c world/node_core.c world/node_hint.c world/node_report.c
-		world/simlink.c world/simnet.c world/world.c
+		world/machine.c world/simlink.c world/simnet.c world/world.c
 		clients/client.c clients/client_io.c clients/client_kinds.c clients/client_lists.c clients/client_names.c
 		clients/client_nfs.c clients/client_nfs3.c clients/client_nfs4.c clients/client_nfs4_answers.c clients/client_tree.c
-		clients/content.c clients/guests.c clients/load.c clients/tenants.c clients/vm.c clients/vm_boot.c clients/vm_work.c
+		clients/content.c clients/guests.c clients/load.c clients/qemu.c
+		clients/tenants.c clients/vm.c clients/vm_boot.c clients/vm_work.c
 		faults/faults.c faults/faults_clients.c faults/faults_disk.c faults/hostile.c faults/lasting.c
 		operators/issuing.c operators/mover.c operators/renting.c operators/restorer.c operators/shapes.c operators/upgrader.c
 		operators/takeover.c operators/voting.c
@@ -54,6 +56,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		scenarios/local/promise.c scenarios/local/random.c scenarios/local/restore.c scenarios/local/steps.c scenarios/local/traps.c
 		scenarios/names/catalog.c scenarios/names/creates.c scenarios/names/distance.c scenarios/names/links.c
 		scenarios/names/lists.c scenarios/names/metadata.c scenarios/names/removes.c scenarios/names/unused.c
+		scenarios/nbd/image.c scenarios/nbd/random.c scenarios/nbd/traps.c
 		scenarios/replicas/checks.c scenarios/replicas/grown.c scenarios/replicas/healing.c scenarios/replicas/lagging.c
 		scenarios/replicas/moves.c scenarios/replicas/quorums.c scenarios/replicas/regain.c scenarios/replicas/repair.c
 		scenarios/replicas/rooms.c scenarios/replicas/stalls.c
@@ -64,7 +67,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		scenarios/projects/limits.c scenarios/projects/projects.c scenarios/projects/restore_projects.c
 		${CMAKE_SOURCE_DIR}/access-server/volume/rights.c ${CMAKE_SOURCE_DIR}/core-server/inventory.c
 		${CMAKE_SOURCE_DIR}/core-server/notes.c ${SIM_OBJECTS}
-		LIBS dc_ledger dc_net_core dc_schedule dc_nfs_wire dc_sim_check dc_sim_disk dc_store dc_monitor dc_stats dc_quorum dc_restore dc_catalog dc_topology dc_wire dc_kv_mem
+		LIBS dc_ledger dc_net_core dc_schedule dc_nfs_wire dc_nbd_parse dc_sim_check dc_sim_disk dc_store dc_monitor dc_stats dc_quorum dc_restore dc_catalog dc_topology dc_wire dc_kv_mem
 		dc_base PkgConfig::XXHASH)
 
 	# sim_test(name [QUICK] SECONDS n words...): the simulator with these words. Each run is a process of its own: with
@@ -128,6 +131,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_seeds(local 80 SECONDS 16 CHECKS P14 --scenario local)
 		sim_seeds(local_rooms 40 SECONDS 8 --scenario local-rooms)
 		sim_seeds(local_all 24 SECONDS 8 --local)
+		sim_seeds(nbd 24 SECONDS 4 --scenario nbd)
 		sim_test(replays_exactly QUICK SECONDS 1 --seed 3 --twice)
 		# `make test-all` runs the scenarios with sanitizers too, and `make soak` with more seeds.
 		sim_scenarios(QUICK SECONDS 25 CHECKS P6 --seeds 2-2)

@@ -64,6 +64,7 @@ struct shape {
 	bool rests;                 /* mounts forget inodes while the kernel knows them: vol_evict() */
 	bool restarts;              /* access servers are killed while their keepers live */
 	bool nfs;                   /* some clients use it */
+	bool nbd;                   /* access servers serve it (machine.h) */
 	bool lists;                 /* directories are listed, in small pages */
 	bool long_names;            /* few fit into a page */
 	nsec_t turn;                /* clients take turns with writing a file, for so long; 0: all at once */

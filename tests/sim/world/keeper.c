@@ -4,6 +4,7 @@
 
 #include "access-server/fuse/device/saved.h"
 #include "tests/sim/clients/client.h"
+#include "tests/sim/world/machine.h"
 
 #define LEDGER_BYTES ((size_t)1 << 30)
 #define PART_BYTES ((uint64_t)1 << 30)
@@ -123,6 +124,7 @@ void keeper_after(struct node *n)
 	for (struct client *cl = next_waiting(n, 0, last); cl; cl = next_waiting(n, cl->req.id, last))
 		submit_again(cl);
 	vol_resubmit_done(n->volume);
+	machine_server_inherits(n);
 	if (k->gap > 0 && n->paused_until < n->c->w.now + k->gap)
 		node_pause(n, n->c->w.now + k->gap);
 }

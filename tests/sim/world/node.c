@@ -7,6 +7,7 @@
 #include "hint-server/quorum/hint.h"
 #include "tests/sim/checks/check_catalogs.h"
 #include "tests/sim/world/cluster.h"
+#include "tests/sim/world/machine.h"
 #include "tests/sim/world/sim_disk.h"
 
 #define TICKS_PER_INSTANT_MAX 10000
@@ -186,6 +187,7 @@ void node_fini(struct node *n)
 		node_crash(n, false);
 	for (unsigned i = 0; i < n->helds; i++)
 		n->held[i]->drop(n->held[i]);
+	machine_free(n);
 	mem_free(n->held);
 	notes_free(&n->notes);
 	free(n->image);

@@ -69,6 +69,7 @@ struct node {
 	struct front front;
 	struct keeper keeper;
 	struct nfs *nfs;           /* NULL: it serves none */
+	struct machine *machine;   /* NULL: it serves no NBD */
 	struct hint *hint;
 	struct reporter reporter;  /* these three: only with shape.reports */
 	struct monitor *monitor;

@@ -5,6 +5,7 @@
 #include "tests/sim/checks/check_waits.h"
 #include "tests/sim/clients/client.h"
 #include "tests/sim/world/cluster.h"
+#include "tests/sim/world/machine.h"
 #include "tests/sim/world/simlink.h"
 #include "tests/sim/clients/tenants.h"
 
@@ -188,6 +189,7 @@ void access_begin(struct node *n)
 	vol_front_add(n->volume, &n->front);
 	if (n->c->shape.nfs)
 		n->nfs = nfs_new(&n->env, n->volume, n->session, &nfs);
+	machine_server_begins(n);
 }
 
 void access_start(struct node *n)
@@ -212,6 +214,7 @@ void access_end(struct node *n)
 	if (n->nfs)
 		nfs_free(n->nfs);
 	n->nfs = NULL;
+	machine_server_ends(n);
 	session_free(n->session);
 	n->volume = NULL;
 	n->session = NULL;
@@ -257,11 +260,13 @@ static void let_rest(struct node *n)
 
 nsec_t access_tick(struct node *n, nsec_t now)
 {
-	nsec_t a = session_tick(n->session, now), b = vol_tick(n->volume, now);
-	nsec_t nfs;
+	nsec_t a = session_tick(n->session, now), b, nfs;
 
+	machine_before_tick(n);
+	b = vol_tick(n->volume, now);
 	check_waits(n, b <= now);
 	nfs = n->nfs ? nfs_tick(n->nfs, now) : NSEC_NEVER;
+	a = MIN(a, machine_tick(n, now));
 	vol_check(n->volume);
 	let_rest(n);
 	if (vol_maps(n->volume) != n->maps_seen) {
