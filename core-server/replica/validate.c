@@ -65,7 +65,8 @@ bool check_read(const struct msg *m)
 	if (q->off % PAGE_BYTES != 0 || q->len % PAGE_BYTES != 0 || q->at == STAMP_ABSENT)
 		return false;
 	return range_fits(q->block, q->block_shift, q->off, q->len) &&
-	       (q->flags & ~(unsigned)(READ_SUMS_ONLY | READ_REPAIR | READ_BACKGROUND | READ_STAMPS)) == 0;
+	       (q->flags & ~(unsigned)(READ_SUMS_ONLY | READ_REPAIR | READ_BACKGROUND | READ_UNCHECKED |
+	                               READ_STAMPS)) == 0;
 }
 
 static bool check_history(const struct msg_install *i, uint32_t pages)

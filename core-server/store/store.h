@@ -237,6 +237,7 @@ struct store_read {
 	uint32_t off, len;      /* multiples of PAGE_BYTES */
 	bool sums_only;
 	bool background;        /* nobody waits for it */
+	bool unchecked;         /* the pages are not compared with their sums */
 	uint64_t epoch;         /* not 0: the pages that a snapshot of that epoch sees; -ENODATA with bad_page
 	                           if one of them is not here */
 	uint64_t keep;          /* for the scrubber: only the pages that are retained up to this epoch */

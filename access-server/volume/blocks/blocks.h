@@ -53,6 +53,7 @@ struct file_blocks {
 	struct backlog backlog;   /* what they are charged */
 	uint32_t acked;           /* acknowledgements of replicas so far */
 	struct vol_req *no_room;  /* writes that wait for buffer space (buffer.c) */
+	uint32_t passed;          /* bytes of small writes that have gone before the first of these */
 	struct file *crowded_prev, *crowded_next; /* in vol_blocks.crowded, if `crowded_prev` is set */
 
 	struct stale_map stale;
@@ -141,6 +142,12 @@ struct block {
 	struct version freed;           /* the newest version that all replicas have, except stale ones */
 	struct version durable[REPLICAS]; /* what each replica acknowledged */
 	struct record *records;         /* those that are not settled, oldest first */
+	struct record *unflushed;       /* the oldest of them that is not flushed */
+	struct block_unreported {       /* those that are newer than `pages_at` (usage.c) */
+		struct record *first;
+		uint64_t pages;             /* that their data touches */
+		unsigned zeros;             /* how many of them make holes */
+	} unreported;
 	uint64_t sent[REPLICAS];        /* number of the newest record sent to each replica */
 	nsec_t sent_at[REPLICAS];
 	uint64_t end[REPLICAS];         /* peer_sent() after that */

@@ -31,6 +31,7 @@ struct read_piece {
 	unsigned order[REPLICAS], replicas;
 	unsigned tried;      /* bits: replicas that were asked */
 	unsigned bad;        /* bits: replicas that said a page is bad */
+	unsigned doubted;    /* bits: replicas that are to check the pages themselves */
 	uint32_t end;        /* end of all pages; `to` is less if they are read one by one */
 	bool single;
 	struct rpc *rpc[REPLICAS];
@@ -379,6 +380,21 @@ static void piece_take(struct read_piece *p, const struct msg_read_reply *r, str
 
 /* --- asking replicas --- */
 
+/* A replica that has not checked the pages is asked again, so that it finds and reports the bad one. */
+static void note_mismatch(struct read_piece *p, const struct rpc *rpc)
+{
+	struct file *f = p->op->f;
+
+	if (rpc->m.read.flags & READ_UNCHECKED) {
+		p->doubted |= 1u << rpc->tag;
+		p->tried &= ~(1u << rpc->tag);
+		return;
+	}
+	vol_log(f->v, "volume.checksum", "file=%" PRIu64 " block=%" PRIu64 " server=%u", f->ino, p->no,
+	        rpc->m.dst);
+	lag_note_bad(f, p->no, rpc->m.dst, PAGE_UNKNOWN);
+}
+
 /* An answer of replica rpc->tag. If it does not help another replica is asked. */
 static bool on_read(struct rpc *rpc, const struct msg *m)
 {
@@ -393,9 +409,7 @@ static bool on_read(struct rpc *rpc, const struct msg *m)
 	if (r->status == STATUS_OK && r->off == p->from && r->len == p->to - p->from &&
 	    !(b && version_cmp(r->version, b->freed) < 0)) {
 		if (!read_reply_good(f, r, m->payload)) {
-			vol_log(v, "volume.checksum", "file=%" PRIu64 " block=%" PRIu64 " server=%u",
-			        f->ino, p->no, m->src);
-			lag_note_bad(f, p->no, m->src, PAGE_UNKNOWN);
+			note_mismatch(p, rpc);
 		} else if (!p->own || note_own(p, r)) {
 			peer_read_answered(v, rpc);
 			piece_take(p, r, m->payload);
@@ -428,6 +442,8 @@ static void ask(struct read_piece *p, unsigned i)
 	m.read.off = p->from;
 	m.read.len = p->to - p->from;
 	m.read.min = b ? b->freed : VERSION_NONE;
+	if (f->v->env->levels.cluster >= LEVEL_UNCHECKED && !(p->doubted >> i & 1) && !p->single)
+		m.read.flags |= READ_UNCHECKED;
 	p->rpc[i] = file_rpc(f, &m, on_read, p, i);
 }
 
