@@ -279,6 +279,17 @@ static void round_to_clusters(struct ranges *r, uint64_t size)
 	*r = whole;
 }
 
+/* If a disk was cut amid a sector, the backing file must not show through behind its end. */
+static void add_last_page(struct export *e)
+{
+	const uint64_t size = e->new.facts.size;
+	const struct range *last = e->ranges.n ? &e->ranges.at[e->ranges.n - 1] : NULL;
+	const uint64_t from = MAX(ALIGN_DOWN(size, PAGE_BYTES), last ? last->off + last->len : 0);
+
+	if (size < e->old.facts.size)
+		ranges_add(&e->ranges, from, size - from, true);
+}
+
 static bool plan(struct export *e)
 {
 	const struct facts *new = &e->new.facts;
@@ -294,6 +305,7 @@ static bool plan(struct export *e)
 			rc = add_hole(e, &old, changes.at[i].off, changes.at[i].off + changes.at[i].len);
 	mem_free(old.ranges.at);
 	mem_free(changes.at);
+	add_last_page(e);
 	round_to_clusters(&e->ranges, new->size);
 	e->image = (struct qcow2){{new->ino, new->taken_ms, new->size}, e->backing, .ranges = &e->ranges};
 	qcow2_plan(&e->image);

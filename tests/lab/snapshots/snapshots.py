@@ -292,6 +292,7 @@ def nfs_write(client, handle, data):
 
 def by_nfs(cluster, disk):
     client = NfsClient(cluster.of("access")[1], commits.CLIENT)
+    client.socket.settimeout(None)      # or a long reply comes in parts
     old = client.lookup(wait_for("an export", lambda: client.mount("/guest/.snapshots/good"), 60), "a")
     for off in range(0, len(disk.taken["good"]), 256 << 10):
         status, rest = nfs_call(client, READ, opaque(old) + struct.pack(">QI", off, 256 << 10))
