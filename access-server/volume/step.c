@@ -59,7 +59,7 @@ static bool run_one(struct file *f, struct vol_req *req)
 		return true;
 	}
 	if (file_is_snapshot(f) && changes_data(f, req)) {
-		vol_complete(v, req, -EPERM);
+		vol_complete(v, req, -EROFS); /* after EPERM, losetup would not try to read it */
 		return true;
 	}
 	if (req->op == VOL_READ && remote_came_along(f, req))
