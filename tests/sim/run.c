@@ -6,6 +6,7 @@
 #include "common/base/mem.h"
 #include "tests/sim/checks/check_catalogs.h"
 #include "tests/sim/checks/check_deleted.h"
+#include "tests/sim/checks/check_images.h"
 #include "tests/sim/checks/check_replicas.h"
 #include "tests/sim/checks/check_space.h"
 #include "tests/sim/clients/client.h"
@@ -87,6 +88,20 @@ static void shape_durability(struct shape *s, const struct run_options *o)
 	s->think /= 2;
 }
 
+/* Their names are in the root, which listings expect to stay as it is. */
+static void shape_snapshots(struct shape *s, const struct run_options *o)
+{
+	const bool drawn = o->seed > 700000000 && o->seed / 30 % 2 && !s->old_programs && !o->scenario && !o->lasting &&
+	                   !o->lists && !o->hostile;
+
+	if (!o->snapshots && !drawn)
+		return;
+	s->snapshots = true;
+	s->lists = s->long_names = false;
+	s->old_programs &= s->upgrade;
+	s->previous &= s->upgrade;
+}
+
 void run_shape(struct shape *s, const struct run_options *o)
 {
 	struct random r;
@@ -157,6 +172,7 @@ void run_shape(struct shape *s, const struct run_options *o)
 	shape_previous(s, o);
 	shape_lasting(s, o);
 	shape_durability(s, o);
+	shape_snapshots(s, o);
 }
 
 static bool all_serving(struct cluster *c)
@@ -255,7 +271,7 @@ bool run_heal(struct cluster *c)
 		tell_stuck(c, "reading everything");
 		return false;
 	}
-	return true;
+	return images_verify(c);
 }
 
 bool run_converge(struct cluster *c)
@@ -268,7 +284,7 @@ bool run_converge(struct cluster *c)
 		return false;
 	}
 	replicas_check(c);
-	if (!c->w.failed && !cluster_wait(c, CATALOGS_MAX, catalogs_settled)) {
+	if (images_end(c) && !cluster_wait(c, CATALOGS_MAX, catalogs_settled)) {
 		catalogs_tell(c, text, sizeof(text));
 		world_fail(&c->w, "liveness: voters stay apart: %s", text);
 		return false;

@@ -17,6 +17,7 @@ struct run_options {
 	bool votes;                  /* in every run the votes change, under the faults */
 	bool projects;               /* every run has projects (renting.h) */
 	bool local;                  /* all files have local durability, and no disk lies: nobody takes over */
+	bool snapshots;              /* every run takes snapshots and clones (images.h) */
 	bool lasting;                /* faults that last, and what status says of them (lasting.h) */
 	bool hostile;                /* mad peers instead (hostile.h); only crashes fail */
 	enum world_tracing tracing;

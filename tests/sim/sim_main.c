@@ -32,6 +32,7 @@ static const char usage[] =
         "  --votes       hint servers are added, removed and lost, as in every fifth run above seed 8000000\n"
         "  --projects    every run has projects, as about every third one above seed 7400000\n"
         "  --local       all files have local durability, and nobody takes over\n"
+        "  --snapshots   every run takes snapshots and clones, as half of those above seed 700000000\n"
         "  --lasting     one or two faults that last; what status says is checked all the time\n"
         "  --hostile     peers send senseless messages: nothing may crash, nothing else is checked\n"
         "  --twice       runs the seed twice: the replay must be exact\n";
@@ -119,7 +120,8 @@ static void parse_share(struct command *cmd, const char *text)
 enum { OPT_SEED = 1, OPT_SEEDS, OPT_SOAK, OPT_SCENARIO, OPT_SITES, OPT_UNTIL, OPT_BUG, OPT_TRACE,
        OPT_JOBS, OPT_LIST, OPT_BUGS, OPT_TWICE, OPT_SCENARIOS, OPT_KEPT, OPT_HOSTILE, OPT_NFS,
        OPT_LISTS, OPT_RESTARTS, OPT_BACKUPS,
-	OPT_SHAPES, OPT_UPGRADE, OPT_VOTES, OPT_PROJECTS, OPT_LASTING, OPT_LOCAL, OPT_SHARE, OPT_HELP };
+	OPT_SHAPES, OPT_UPGRADE, OPT_VOTES, OPT_PROJECTS, OPT_LASTING, OPT_LOCAL, OPT_SNAPSHOTS,
+	OPT_SHARE, OPT_HELP };
 
 static const struct option options[] = {
         {"seed", required_argument, NULL, OPT_SEED},
@@ -146,6 +148,7 @@ static const struct option options[] = {
         {"upgrade", no_argument, NULL, OPT_UPGRADE},
         {"votes", no_argument, NULL, OPT_VOTES},
         {"projects", no_argument, NULL, OPT_PROJECTS},
+        {"snapshots", no_argument, NULL, OPT_SNAPSHOTS},
         {"local", no_argument, NULL, OPT_LOCAL},
         {"lasting", no_argument, NULL, OPT_LASTING},
         {"help", no_argument, NULL, OPT_HELP},
@@ -238,6 +241,9 @@ static void parse_one(struct command *cmd, int opt)
 		break;
 	case OPT_LOCAL:
 		r->local = true;
+		break;
+	case OPT_SNAPSHOTS:
+		r->snapshots = true;
 		break;
 	case OPT_HOSTILE:
 		r->hostile = true;

@@ -123,6 +123,7 @@ void replicas_differ(struct cluster *c, char *out, size_t size)
 struct block_read {
 	struct store_read r;    /* first */
 	struct node *n;
+	uint64_t stamps[(1u << FILE_BLOCK_SHIFT) / PAGE_BYTES];
 	bool done;
 };
 
@@ -131,7 +132,7 @@ static void on_read(struct store_read *r)
 	((struct block_read *)r)->done = true;
 }
 
-static void start_read(struct block_read *b, struct node *n, uint64_t ino, uint64_t block)
+static void start_read(struct block_read *b, struct node *n, uint64_t ino, uint64_t block, uint64_t epoch)
 {
 	memset(b, 0, sizeof(*b));
 	b->n = n;
@@ -140,6 +141,8 @@ static void start_read(struct block_read *b, struct node *n, uint64_t ino, uint6
 	b->r.block_shift = FILE_BLOCK_SHIFT;
 	b->r.len = block == BLOCK_ATTR ? PAGE_BYTES : 1u << FILE_BLOCK_SHIFT;
 	b->r.sums_only = true;
+	b->r.epoch = epoch;
+	b->r.stamps = block == BLOCK_ATTR ? NULL : b->stamps;
 	b->r.done = on_read;
 	store_read(n->store, &b->r);
 	node_after(n);
@@ -153,6 +156,8 @@ static void end_read(struct block_read *b)
 
 static bool same_bytes(const struct store_read *a, const struct store_read *b)
 {
+	if (a->stamps && memcmp(a->stamps, b->stamps, a->len / PAGE_BYTES * sizeof(*a->stamps)) != 0)
+		return false;
 	if (a->present_pages != b->present_pages)
 		return false;
 	if (memcmp(a->present, b->present, a->len / PAGE_BYTES / 8 + 1) != 0)
@@ -160,7 +165,7 @@ static bool same_bytes(const struct store_read *a, const struct store_read *b)
 	return a->present_pages == 0 || memcmp(a->sums, b->sums, 8 * a->present_pages) == 0;
 }
 
-static void check_block(struct cluster *c, unsigned file, uint64_t block)
+static void check_block(struct cluster *c, unsigned file, uint64_t block, uint64_t epoch)
 {
 	static struct block_read r[REPLICAS];
 	struct node *n[REPLICAS];
@@ -170,18 +175,22 @@ static void check_block(struct cluster *c, unsigned file, uint64_t block)
 	if (!find_replicas(c, file, block, n))
 		return;
 	for (unsigned i = 0; i < REPLICAS; i++)
-		start_read(&r[i], n[i], ino, block);
+		start_read(&r[i], n[i], ino, block, epoch);
 	while (!(r[0].done && r[1].done && r[2].done) && c->w.now < until && !c->w.failed)
 		world_run(&c->w, c->w.now + NSEC_MSEC);
 	if (c->w.failed)
 		return;
 	CHECK(r[0].done && r[1].done && r[2].done);
+	for (unsigned i = 0; i < REPLICAS && epoch; i++)
+		if (r[i].r.result == -ENODATA && !version_eq(version_at(n[i], ino, block), VERSION_NONE))
+			world_fail(&c->w, "P13: file %u block %" PRIu64 ": server %u lacks pages of epoch %" PRIu64,
+			           file, block, n[i]->id, epoch);
 	for (unsigned i = 1; i < REPLICAS && !r[0].r.result; i++) {
 		if (r[i].r.result == 0 && version_eq(r[i].r.at.version, r[0].r.at.version) &&
 		    !same_bytes(&r[0].r, &r[i].r))
 			world_fail(&c->w, "P3: file %u block %" PRIu64 ": servers %u and %u hold different"
-			           " bytes under version (%" PRIu64 ",%" PRIu64 ")", file, block, n[0]->id,
-			           n[i]->id, r[0].r.at.version.epoch, r[0].r.at.version.n);
+			           " bytes under version (%" PRIu64 ",%" PRIu64 "), for epoch %" PRIu64, file,
+			           block, n[0]->id, n[i]->id, r[0].r.at.version.epoch, r[0].r.at.version.n, epoch);
 	}
 	for (unsigned i = 0; i < REPLICAS; i++)
 		end_read(&r[i]);
@@ -235,7 +244,7 @@ static void check_pages(struct cluster *c, unsigned file)
 			stored += at.pages;
 	}
 	req = (struct vol_req){.ino = ino};
-	if (ask_attr(c, &req) && req.attr.pages != stored)
+	if (ask_attr(c, &req) && (c->hist.file[file].first ? req.attr.pages < stored : req.attr.pages != stored))
 		world_fail(&c->w, "file %u (%" PRIu64 "): stat tells of %" PRIu64 " pages, the replicas"
 		           " hold %" PRIu64, file, ino, req.attr.pages, stored);
 }
@@ -252,8 +261,14 @@ void replicas_check(struct cluster *c)
 {
 	for (unsigned f = 0; f < c->hist.files && !c->w.failed; f++) {
 		for (unsigned b = 0; b < BLOCKS && !c->hist.file[f].gone && goes_on(c); b++)
-			check_block(c, f, block_number(b));
+			check_block(c, f, block_number(b), 0);
 		if (!c->hist.file[f].gone && goes_on(c))
 			check_pages(c, f);
 	}
+}
+
+void replicas_check_epoch(struct cluster *c, unsigned file, uint64_t epoch)
+{
+	for (unsigned b = 0; b < BLOCKS - 1 && goes_on(c); b++)
+		check_block(c, file, b, epoch);
 }

@@ -10,3 +10,5 @@ bool replicas_settled(struct cluster *c);
 void replicas_differ(struct cluster *c, char *out, size_t size);
 /* Compares the bytes (page checksums) too; calls world_fail(). To be called once settled. */
 void replicas_check(struct cluster *c);
+/* The same for what a pinned epoch sees of one file, which may have been deleted. */
+void replicas_check_epoch(struct cluster *c, unsigned file, uint64_t epoch);

@@ -47,9 +47,11 @@ void check_space(const struct client *cl)
 
 	if (cl->rc != -ENOSPC)
 		return;
-	if ((cl->req.op == VOL_CREATE || cl->req.op == VOL_LINK) && voter_full(cl))
+	if ((cl->req.op == VOL_CREATE || cl->req.op == VOL_LINK || cl->req.op == VOL_SNAPSHOT) &&
+	    voter_full(cl))
 		return;
-	if (cl->req.op != VOL_WRITE) {
+	/* A cut through a page that a clone has inherited writes that page. */
+	if (cl->req.op != VOL_WRITE && !(client_changes(cl) && h->file[cl->file].first)) {
 		world_fail(&cl->c->w, "P8: client %u on %u: op %d of inode %" PRIu64 " fails with ENOSPC,"
 		           " which is for writes", cl->id, cl->n->id, (int)cl->req.op, cl->req.ino);
 		return;

@@ -13,7 +13,7 @@ static bool needs_culprit(enum wait_reason reason)
 {
 	return vol_wait_name(reason)->kind && reason != WAIT_LEASE && reason != WAIT_HOLDER &&
 	       reason != WAIT_RECALL && reason != WAIT_RECOVERY && reason != WAIT_BUFFER &&
-	       reason != WAIT_SPACE && reason != WAIT_GROUP;
+	       reason != WAIT_SPACE && reason != WAIT_GROUP && reason != WAIT_BASE;
 }
 
 static void check_request(struct node *n, const struct vol_req *req, bool again)

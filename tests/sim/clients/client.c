@@ -4,6 +4,7 @@
 
 #include "common/base/mem.h"
 #include "tests/sim/checks/check_space.h"
+#include "tests/sim/clients/images.h"
 
 /* Works also when the others are quiet, until it has done what it is there for. */
 static bool has_task(const struct client *cl)
@@ -33,6 +34,9 @@ static void step(struct client *cl)
 		break;
 	case CLIENT_LIST:
 		client_step_list(cl);
+		break;
+	case CLIENT_IMAGES:
+		client_step_images(cl);
 		break;
 	case CLIENT_VERIFY:
 		client_step_verify(cl);
@@ -102,6 +106,7 @@ void clients_start(struct cluster *c, struct node *n)
 	start_kind(c, n, CLIENT_APPEND, c->shape.appends);
 	start_kind(c, n, CLIENT_LOCK, c->shape.locks);
 	start_kind(c, n, CLIENT_LIST, c->shape.lists ? 1 + c->shape.nfs : 0);
+	start_kind(c, n, CLIENT_IMAGES, c->shape.snapshots && n->site <= 3);
 }
 
 void clients_die(struct cluster *c, struct node *n)
@@ -141,6 +146,8 @@ void clients_free(struct cluster *c)
 		mem_free(c->client[i]);
 	}
 	c->clients = 0;
+	images_free(c->images);
+	c->images = NULL;
 }
 
 /* --- one operation --- */

@@ -14,6 +14,7 @@ enum client_kind {
 	CLIENT_APPEND,   /* appends to one file */
 	CLIENT_LOCK,     /* locks, and works under the lock */
 	CLIENT_LIST,     /* lists directories, with attributes or without, and looks at what is there */
+	CLIENT_IMAGES,   /* takes, reads and deletes snapshots and clones */
 	CLIENT_VERIFY,   /* reads everything, once */
 	CLIENT_GO_ON,    /* writes to every file, once, when all is well again */
 	CLIENT_SCRIPT,   /* a scenario drives it */

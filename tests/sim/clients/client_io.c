@@ -103,8 +103,8 @@ static uint64_t unit_value(struct client *cl, uint64_t off)
 		uint64_t pos = off + at, v = 0;
 
 		if (pos + CHUNK_BYTES <= end)
-			v = content_read(slice_data(cl->req.out) + (pos - cl->req.off), cl->file,
-			                 append ? 0 : pos / CHUNK_BYTES);
+			v = content_read(slice_data(cl->req.out) + (pos - cl->req.off),
+			                 hist_family(&cl->c->hist, cl->file), append ? 0 : pos / CHUNK_BYTES);
 		if (v == CONTENT_GARBAGE) {
 			world_fail(&cl->c->w, "P7: client %u on %u reads bytes nobody wrote at %" PRIu64
 			           " of file %u", cl->id, cl->n->id, pos, cl->file);
@@ -215,7 +215,8 @@ static void fill(struct client *cl, uint64_t off, uint32_t len, uint64_t value)
 {
 	cl->data = iobuf_new_reserve(ALIGN_UP(len, PAGE_BYTES));
 	for (uint32_t at = 0; at < len; at += CHUNK_BYTES)
-		content_fill(cl->data->data + at, value, cl->file, (off + at) / CHUNK_BYTES);
+		content_fill(cl->data->data + at, value, hist_family(&cl->c->hist, cl->file),
+		             (off + at) / CHUNK_BYTES);
 	cl->req.data = (struct slice){cl->data, 0, len};
 	cl->req.len = len;
 }

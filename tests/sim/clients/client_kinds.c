@@ -46,7 +46,7 @@ static void data_done(struct client *cl)
 {
 	if (cl->rc == 0)
 		cl->errors = 0;
-	else
+	else if (!cl->c->hist.file[cl->file].gone || !cl->c->shape.snapshots)
 		client_failed(cl, "data operation");
 	client_rest(cl);
 }
@@ -107,11 +107,26 @@ static bool may_write(const struct client *cl, uint32_t file)
 	return !cl->read_only && (!turn || ((uint64_t)(cl->c->w.now / turn) + file) % 4 == who % 4);
 }
 
+/* Clones come after the file for appends. */
+static uint32_t draw_file(struct client *cl)
+{
+	const uint32_t file = (uint32_t)draw(cl, cl->c->shape.snapshots ? cl->c->hist.files - 1 : DATA_FILES);
+
+	return file + (file >= DATA_FILES);
+}
+
 void client_step_data(struct client *cl)
 {
-	uint32_t file = (uint32_t)draw(cl, DATA_FILES), unit, units;
+	uint32_t file = draw_file(cl), unit, units;
 	uint64_t dice = draw(cl, 100);
 
+	if (cl->c->hist.file[file].gone && cl->c->shape.snapshots) {
+		if (cl->handle[file])
+			client_close(cl, file, data_done);
+		else
+			client_rest(cl);
+		return;
+	}
 	if (needs_handle(cl, file))
 		return;
 	draw_range(cl, file, &unit, &units);

@@ -14,6 +14,8 @@ void history_fini(struct history *h)
 {
 	for (uint32_t i = 0; i < h->ops; i++)
 		mem_free(h->op[i].values);
+	for (unsigned i = 0; i < h->files; i++)
+		mem_free(h->file[i].first);
 	mem_free(h->op);
 	mem_free(h->event);
 	mem_free(h->takeover);

@@ -9,6 +9,7 @@ struct world;
 
 #define FILES_MAX 256
 #define FILE_BLOCK_SHIFT 16u
+#define MOUNT_OF_IMAGES 0x7fffffffu          /* takes snapshots and clones (images.h) */
 #define FILE_BYTES (3u << FILE_BLOCK_SHIFT) /* clients stay below */
 
 enum hist_type { HIST_READ, HIST_WRITE, HIST_SYNC, HIST_STAT };
@@ -24,6 +25,8 @@ struct hist_op {
 	uint64_t *values;            /* READ: one per unit */
 	bool sync;
 	bool read_only;              /* its handle */
+	uint32_t follows;            /* READ: it takes effect after this later op has begun; 0: none */
+	bool leads;                  /* some read follows it */
 	int rc;
 	nsec_t begun, ended;
 };
@@ -42,6 +45,8 @@ struct hist_file {
 	uint16_t site[3];            /* where it lives */
 	bool gone;                   /* unlinked */
 	bool guessed;                /* a restore has reported its size as a guess */
+	uint64_t *first;             /* of a clone: the value of each unit at first; else NULL */
+	uint32_t family;             /* ... and the file that it descends from */
 };
 
 struct hist_takeover {
@@ -73,6 +78,12 @@ struct history {
 	struct name_event *name_event;
 	uint32_t name_events, name_events_capacity;
 };
+
+/* The file for which content.h makes and reads the bytes of this one. */
+static inline uint32_t hist_family(const struct history *h, uint32_t file)
+{
+	return h->file[file].first ? h->file[file].family : file;
+}
 
 void history_fini(struct history *h);
 uint32_t history_stamp(const struct history *h);

@@ -21,6 +21,14 @@ struct scratch {
 	bool touched;
 };
 
+/* Registers begin as 0. So in a clone that stands for what the unit was at first, and zeros get that one's value. */
+static uint64_t register_value(const struct hist_file *f, uint32_t unit, uint64_t value)
+{
+	if (!f->first)
+		return value;
+	return value == f->first[unit] ? 0 : value == 0 ? f->first[unit] : value;
+}
+
 static void take_op(const struct history *h, struct scratch *s, uint32_t i, uint32_t unit)
 {
 	const struct hist_op *o = &h->op[i];
@@ -44,6 +52,7 @@ static void take_op(const struct history *h, struct scratch *s, uint32_t i, uint
 		CHECK(!"no unit is concerned");
 		break;
 	}
+	r->value = register_value(&h->file[o->file], unit, r->value);
 	s->touched |= o->type != HIST_SYNC;
 	s->index[i] = ++s->ops;
 }
@@ -60,6 +69,12 @@ static void add(struct scratch *s, enum register_event_type type, uint32_t arg, 
 	s->event[s->events++] = (struct register_event){type, arg, stamp};
 }
 
+static void invoke(const struct history *h, struct scratch *s, uint32_t op, uint32_t unit, uint32_t stamp)
+{
+	take_op(h, s, op, unit);
+	add(s, REG_INVOKE, s->index[op] - 1, stamp);
+}
+
 static void collect(const struct history *h, struct scratch *s, uint32_t file, uint32_t unit)
 {
 	s->ops = s->events = 0;
@@ -69,10 +84,11 @@ static void collect(const struct history *h, struct scratch *s, uint32_t file, u
 
 		switch (e->type) {
 		case HIST_INVOKE:
-			if (!concerns(&h->op[e->arg], file, unit))
-				break;
-			take_op(h, s, e->arg, unit);
-			add(s, REG_INVOKE, s->index[e->arg] - 1, i);
+			if (concerns(&h->op[e->arg], file, unit) && !h->op[e->arg].follows)
+				invoke(h, s, e->arg, unit, i);
+			for (uint32_t op = 0; h->op[e->arg].leads && op < e->arg; op++)
+				if (h->op[op].follows == e->arg && concerns(&h->op[op], file, unit))
+					invoke(h, s, op, unit, i);
 			break;
 		case HIST_RETURN:
 		case HIST_FAIL:

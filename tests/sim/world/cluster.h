@@ -13,6 +13,7 @@
 #include "tests/sim/operators/voting.h"
 
 struct client;
+struct images;
 struct tenants;
 
 #define CLUSTER_ID 0xd157c10dULL
@@ -34,6 +35,7 @@ struct shape {
 	unsigned clients;           /* per access server, of each kind below */
 	unsigned members;           /* more access servers in each site, which come later, for projects */
 	bool projects;              /* a random run has some (renting.h) */
+	bool snapshots;             /* a random run has some, and clones (images.h) */
 	bool names, appends, locks; /* run these kinds of clients too */
 	nsec_t faults_for;          /* length of the first phase */
 	nsec_t session_timeout, shared_timeout;
@@ -103,6 +105,7 @@ struct cluster {
 	struct voting voting;
 	struct check_returns returns;
 	struct tenants *tenants;    /* NULL: the run has no projects */
+	struct images *images;      /* NULL: it has no snapshots or clones */
 	struct node node[NODES_MAX];
 	unsigned nodes;
 	struct map_site site[SITES_MAX];  /* as configured */

@@ -1,5 +1,6 @@
 /* The guest at work under random faults, while its home is lost now and then, and an operator takes over. */
 #include "access-server/volume/inspect_local.h"
+#include "tests/sim/clients/images.h"
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/operators/mover.h"
 #include "tests/sim/operators/shapes.h"
@@ -158,6 +159,15 @@ void shape_local_rooms(struct shape *s)
 	s->moves = false;
 }
 
+/* No takeover may change a snapshot of the guest's files. */
+static void start_images(struct cluster *c)
+{
+	images_of(c)->other = vm_ino;
+	images_of(c)->others = VM_FILES;
+	for (unsigned site = 1; site <= c->shape.sites; site++)
+		clients_start(c, stage_access(c, site));
+}
+
 void scenario_local(struct cluster *c)
 {
 	const bool survives = !c->shape.small || shapes_survive_disk(&c->shape);
@@ -175,6 +185,8 @@ void scenario_local(struct cluster *c)
 	home_install(c, s.lag, s.takeover_s);
 	vm_work((4 + draw(&s, 30)) * NSEC_MSEC);
 	s.called_at = c->w.now;
+	if (c->shape.snapshots)
+		start_images(c);
 	faults_start(&f, c, classes);
 	mover_start(c);
 	for (const nsec_t until = c->w.now + FAULTS_FOR; c->w.now < until && !c->w.failed;

@@ -1,0 +1,92 @@
+/* Traps S20 to S22 and S25: what shows through a clone, and what has changed. */
+#include "tests/sim/scenarios/snapshots/shots.h"
+
+/* The units of file 0 are 512 bytes. */
+void scenario_s20(struct cluster *c)
+{
+	struct client *a = stage_start_at(c, 1);
+	uint32_t clone;
+
+	shots_write(a, 0, 0, 200);
+	clone = shots_clone(a, 0, NULL);
+	shots_write(a, clone, 3, 1);
+	shots_write(a, clone, 14, 20);
+	shots_need(c, stage_punch(a, clone, 66, 3) == 0 && stage_truncate(a, clone, 131) == 0, "a punch and a cut");
+	shots_write(a, clone, 170, 1);
+	shots_read_file(a, clone);
+	stage_end(c);
+}
+
+void scenario_s21(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES), *b = stage_client(c, 2);
+	const uint32_t clone = shots_clone(a, 1, NULL);
+
+	shots_need(c, stage_punch(a, clone, 3, 20) == 0, "a punch where it has no block");
+	shots_read_file(a, clone);
+	shots_need(c, stage_truncate(a, clone, 36) == 0, "a truncate");
+	shots_write(a, clone, 44, 1);
+	shots_read_file(b, clone);
+	shots_need(c, stage_truncate(a, clone, 28) == 0, "a truncate that no release reports");
+	shots_write(a, clone, 45, 1);
+	stage_crash(c, cluster_access_id(1), true);
+	shots_read_file(b, clone);
+	stage_end(c);
+}
+
+static void seek_all(struct client *cl, uint32_t file)
+{
+	shots_need(cl->c, cl->handle[file] || stage_open(cl, file) == 0, "open");
+	for (uint32_t page = 0; page < ALL_PAGES; page += 11) {
+		stage_begin_seek(cl, file, page, ALL_PAGES - page);
+		shots_need(cl->c, stage_finish(cl, STAGE_OP_MAX) == 0, "a seek");
+	}
+	shots_need(cl->c, stage_stat(cl, file, false) == 0 && cl->req.attr.pages >= 10, "S22: stat counts the base");
+}
+
+void scenario_s22(struct cluster *c)
+{
+	struct client *a = stage_start_at(c, 1), *b = stage_client(c, 2);
+	uint32_t clone;
+
+	b->read_only = true;
+	shots_write(a, 1, 20, 10);
+	shots_read(b, shots_snapshot(a, 1));
+	clone = shots_clone(a, 1, NULL);
+	shots_write(a, clone, 40, 1);
+	seek_all(a, clone);
+	seek_all(b, clone);
+	stage_end(c);
+}
+
+static void expect_changed(struct client *cl, struct image *i, const struct image *since, unsigned pages)
+{
+	unsigned told = 0;
+
+	shots_read(cl, i);
+	shots_need(cl->c, shots_examine(cl, i, since) == 0, "the changes are told");
+	for (unsigned page = 0; page < ALL_PAGES; page++)
+		told += image_job(cl)->changed[page] != PAGE_SAME;
+	if (told != pages)
+		world_fail(&cl->c->w, "P13: %u pages are told as changed, and %u have", told, pages);
+}
+
+void scenario_s25(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES);
+	struct image *old = shots_snapshot(a, 1), *new;
+	uint32_t clone;
+
+	shots_read(a, old);
+	shots_write(a, 1, 1, 2);
+	shots_need(c, stage_punch(a, 1, 14, 4) == 0, "a punch");
+	expect_changed(a, shots_snapshot(a, 1), old, 6);
+	clone = shots_clone(a, 1, NULL);
+	old = shots_snapshot(a, clone);
+	shots_read(a, old);
+	shots_need(c, stage_truncate(a, clone, 30) == 0, "a truncate");
+	shots_write(a, clone, ALL_PAGES - 1, 1);
+	new = shots_snapshot(a, clone);
+	expect_changed(a, new, old, ALL_PAGES - 30);
+	stage_end(c);
+}

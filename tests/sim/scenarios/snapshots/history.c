@@ -1,0 +1,216 @@
+/* Traps S4 to S11: every replica that a reader may ask has the pages of a snapshot. */
+#include "hint-server/catalog/catalog.h"
+#include "tests/sim/operators/mover.h"
+#include "tests/sim/scenarios/snapshots/shots.h"
+
+#define THIRD cluster_core_id(3, 0)
+
+/* The lists of pins that the core servers have are older than the second snapshot. */
+void scenario_s4(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES);
+	struct image *first = shots_snapshot(a, 1), *second;
+
+	shots_write(a, 1, 0, 4);
+	shots_read(a, first);
+	shots_delete(a, first);
+	stage_wait(c, 4 * NSEC_SEC);
+	stage_drop(c, MSG_TYPE_pins, 0, 0);
+	second = shots_snapshot(a, 1);
+	shots_write(a, 1, 2, 20);
+	for (unsigned site = 1; site <= 3; site++) {
+		stage_reboot(c, cluster_core_id(site, 0), false);
+		stage_wait(c, 6 * NSEC_SEC);
+	}
+	shots_read(a, second);
+	stage_end(c);
+}
+
+/* Three snapshots, of which site 3 has seen nothing. Block 1 ends as holes, and block 2 beyond the size. */
+static void three_unseen(struct client *a, struct image *shot[3])
+{
+	struct cluster *c = a->c;
+
+	stage_wait(c, NSEC_SEC / 2);
+	stage_pass_by(c, 1, 3);
+	stage_drop(c, MSG_TYPE_install, 0, THIRD);
+	shots_write(a, 1, 2, 40);
+	shot[0] = shots_snapshot(a, 1);
+	shots_write(a, 1, 4, 30);
+	shot[1] = shots_snapshot(a, 1);
+	shot[2] = shots_snapshot(a, 1);
+	shots_write(a, 1, 0, 6);
+	shots_need(c, stage_punch(a, 1, BLOCK_PAGES, BLOCK_PAGES) == 0 && stage_truncate(a, 1, 32) == 0 &&
+	              stage_sync(a, 1) == 0, "a punch and a truncate");
+}
+
+void scenario_s5(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES);
+	struct image *shot[3];
+
+	three_unseen(a, shot);
+	shots_need(c, stage_close(a, 1) == 0, "close");
+	stage_lift(c);
+	shots_await_repair(c, 1);
+	for (unsigned site = 1; site <= 2; site++) {
+		stage_replace_disk(c, cluster_core_id(site, 0));
+		stage_wait(c, 5 * NSEC_SEC);
+		shots_await_repair(c, 1);
+	}
+	for (unsigned i = 0; i < 3; i++)
+		shots_read(a, shot[i]);
+	stage_end(c);
+}
+
+/* A recovery gets site 3 as far as the snapshot, and dies. The next one must not take that for the newest. */
+void scenario_s6(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES), *b = stage_client(c, 2), *d;
+	struct image *shot;
+
+	shots_need(c, stage_open(b, 1) == 0, "open");
+	stage_wait(c, NSEC_SEC / 2);
+	stage_pass_by(c, 1, 3);
+	stage_drop(c, MSG_TYPE_install, 0, THIRD);
+	shots_write(a, 1, 0, 4);
+	shot = shots_snapshot(a, 1);
+	shots_write(a, 1, 2, 4);
+	stage_lose_site(c, 1);
+	stage_lift(c);
+	shots_withhold_last(c, 0);
+	stage_begin_read(b, 1, 0, 8);
+	stage_wait(c, 5 * NSEC_SEC);
+	stage_crash(c, cluster_access_id(2), true);
+	stage_crash(c, cluster_access_id(3), true);
+	stage_wait(c, NSEC_SEC);
+	shots_withhold_nothing();
+	stage_restart(c, cluster_access_id(3));
+	stage_wait(c, NSEC_SEC);
+	d = stage_client(c, 3);
+	shots_read_file(d, 1);
+	shots_read(d, shot);
+	stage_end(c);
+}
+
+/* Site 3 misses the punch of an inherited page, which has no checksum before and after. */
+void scenario_s7(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES), *d = stage_client(c, 3);
+	const uint32_t clone = shots_clone(a, 1, NULL);
+
+	shots_write(a, clone, 0, 1);
+	stage_wait(c, NSEC_SEC / 2);
+	stage_pass_by(c, 1, 3);
+	shots_need(c, stage_punch(a, clone, 3, 2) == 0 && stage_sync(a, clone) == 0, "a punch");
+	shots_read_file(stage_client(c, 2), clone);
+	stage_wait(c, 3 * NSEC_SEC);
+	stage_lift(c);
+	shots_await_repair(c, clone);
+	shots_read_file(d, clone);
+	stage_end(c);
+}
+
+/* The block that site 3 gets was last written before the snapshot, so the page that it replaces is nobody's. */
+void scenario_s8(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES), *d = stage_client(c, 3);
+	struct image *shot;
+
+	stage_wait(c, NSEC_SEC / 2);
+	stage_pass_by(c, 1, 3);
+	stage_drop(c, MSG_TYPE_install, 0, THIRD);
+	shots_write(a, 1, 0, 4);
+	shot = shots_snapshot(a, 1);
+	stage_lift(c);
+	shots_await_repair(c, 1);
+	shots_write(a, 1, 0, 4);
+	shots_read(d, shot);
+	stage_end(c);
+}
+
+/* D knows where the snapshot lies from before its site's disk was replaced. The new disk gets no copy, or only
+ * what the first snapshot sees. */
+static void new_disk(struct cluster *c, bool steps)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES), *d = stage_client(c, 3);
+	struct image *shot;
+
+	(void)shots_snapshot(a, 1);
+	shots_write(a, 1, 0, 40);
+	shot = shots_snapshot(a, 1);
+	stage_wait(c, NSEC_SEC);
+	shots_read(d, shot);
+	if (steps)
+		shots_withhold_last(c, THIRD);
+	else
+		stage_drop(c, MSG_TYPE_install, 0, THIRD);
+	stage_replace_disk(c, THIRD);
+	for (unsigned i = 0; i < 16; i++) {
+		stage_wait(c, NSEC_SEC / 2);
+		shots_read(d, shot);
+	}
+	shots_withhold_nothing();
+	stage_end(c);
+}
+
+void scenario_s9(struct cluster *c)
+{
+	new_disk(c, false);
+}
+
+void scenario_s6_exception(struct cluster *c)
+{
+	new_disk(c, true);
+}
+
+void scenario_s10(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES), *d;
+	struct image *shot = shots_snapshot(a, 1);
+	uint16_t from, to;
+
+	shots_write(a, 1, 0, 20);
+	shots_need(c, stage_close(a, 1) == 0 && mover_look(c), "close");
+	d = stage_client(c, c->hist.file[1].site[1]);
+	shots_read(d, shot);
+	for (unsigned slot = 0; slot < REPLICAS; slot++) {
+		from = c->hist.file[1].site[slot];
+		to = mover_spare(c, 1);
+		for (unsigned i = 0; i < 30 && mover_look(c) && mover_spare(c, 1) == to; i++) {
+			mover_ask(c, 1, from, to);
+			stage_wait(c, NSEC_SEC);
+		}
+		shots_need(c, mover_spare(c, 1) == from, "a replica moves");
+		for (unsigned i = 0; i < 8; i++) {
+			shots_read(d, shot);
+			stage_wait(c, 2 * NSEC_SEC);
+		}
+	}
+	stage_end(c);
+}
+
+/* Site 3 lags and is read from, also after a recovery that did not reach it was given up. */
+void scenario_s11(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES), *b = stage_client(c, 2);
+	struct image *shot[3];
+
+	shots_need(c, stage_open(b, 1) == 0, "open");
+	three_unseen(a, shot);
+	shots_read(stage_client(c, 3), shot[0]);
+	stage_crash(c, cluster_access_id(1), true);
+	stage_drop(c, MSG_TYPE_install, 0, 0);
+	stage_drop(c, MSG_TYPE_seal, cluster_access_id(2), 0);
+	stage_begin_read(b, 1, 0, 8);
+	stage_wait(c, 4 * NSEC_SEC);
+	stage_drop(c, MSG_TYPE_seal, 0, 0);
+	stage_restart(c, cluster_access_id(1));
+	stage_wait(c, NSEC_SEC);
+	a = stage_client(c, 1);
+	shots_need(c, stage_open(a, 1) == 0, "open");
+	stage_begin_write(a, 1, 0, 1, true);
+	stage_wait(c, 15 * NSEC_SEC);
+	shots_read(stage_client(c, 3), shot[1]);
+	stage_end(c);
+}

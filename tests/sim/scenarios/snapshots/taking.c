@@ -1,0 +1,250 @@
+/* Traps S12 to S14, S19, S23 and S24: when a snapshot or clone is made, and what it keeps alive. */
+#include <sys/stat.h>
+
+#include "access-server/volume/rights.h"
+#include "hint-server/catalog/catalog.h"
+#include "hint-server/quorum/hint.h"
+#include "tests/sim/checks/check_projects.h"
+#include "tests/sim/clients/tenants.h"
+#include "tests/sim/scenarios/snapshots/shots.h"
+
+static const struct who root = {0};
+
+static void expect_refused(struct client *cl, uint32_t file, enum snapshot_refusal why)
+{
+	const nsec_t began = cl->c->w.now;
+
+	(void)shots_try(cl, &(struct image_source){.file = file}, 1, false);
+	if (image_job(cl)->refusal != why || cl->c->w.now > began + 4 * NSEC_SEC)
+		world_fail(&cl->c->w, "S12: refusal %u after %" PRId64 " ms, and %u was due",
+		           image_job(cl)->refusal, (cl->c->w.now - began) / NSEC_MSEC, why);
+}
+
+/* A is cut off for less than its session lasts, and then for longer. */
+void scenario_s12(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, 8), *b = stage_client(c, 2);
+
+	stage_cut_hints(c, cluster_access_id(1), true);
+	expect_refused(b, 1, REFUSED_SILENT);
+	stage_cut_hints(c, cluster_access_id(1), false);
+	shots_write(a, 1, 0, 2);
+	stage_cut_hints(c, cluster_access_id(1), true);
+	stage_wait(c, c->shape.session_timeout + 2 * NSEC_SEC);
+	expect_refused(b, 1, REFUSED_UNCLEAN);
+	stage_cut_hints(c, cluster_access_id(1), false);
+	stage_wait(c, 3 * NSEC_SEC);
+	shots_write(a, 1, 2, 2);
+	shots_read(b, shots_snapshot(b, 1));
+	stage_end(c);
+}
+
+void shape_s12(struct shape *s)
+{
+	shape_shots_patient(s);
+	s->recover_after = 0;
+}
+
+/* A writes X, and then B writes Y, again and again. */
+void scenario_s13(struct cluster *c)
+{
+	const struct image_source both[] = {{.file = 1}, {.file = 2}};
+	struct client *a = stage_start_written(c, 8), *b = stage_client(c, 2), *d = stage_client(c, 3);
+	struct image *shots;
+
+	for (unsigned round = 0; round < 4; round++) {
+		shots_write(b, 2, 0, 8);
+		shots_write(a, 1, 0, 8);
+		shots = images_take(d, both, 2, false, client_rest);
+		node_after(d->n);
+		for (unsigned i = 0; i < 10; i++) {
+			shots_need(c, stage_write(a, 1, i, 1, false) == 0 && stage_write(b, 2, i, 1, false) == 0,
+			           "X and Y are written");
+			stage_wait(c, NSEC_MSEC * (1 + round));
+		}
+		shots_need(c, stage_finish(d, STAGE_OP_MAX) == 0 && stage_sync(b, 2) == 0, "both are taken");
+		shots_read(d, shots);
+		shots_read(d, shots + 1);
+	}
+	stage_end(c);
+}
+
+static void accept_loss(struct cluster *c, uint64_t ino)
+{
+	struct node *leader = stage_need_leader(c);
+	const char *why = NULL;
+
+	json_decref(hint_recover_json(leader->hint, ino, true, &why));
+	node_after(leader);
+	stage_wait(c, NSEC_SEC);
+}
+
+/* Room 1 writes and takes a snapshot alone, and burns. The history knows of no accepted loss, so the run
+ * ends before the lost write is missed. */
+void scenario_s14(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, 8), *b;
+	struct image *early, *late;
+
+	stage_wait(c, NSEC_SEC);
+	early = shots_snapshot(a, 1);
+	shots_read(a, early);
+	rooms_lose_data(c, 2);
+	stage_wait(c, 8 * NSEC_SEC);
+	shots_write(a, 1, 0, 4);
+	late = shots_snapshot(a, 1);
+	shots_read(a, late);
+	rooms_lose_data(c, 1);
+	stage_restart(c, cluster_core_id(2, 0));
+	stage_restart(c, cluster_access_id(2));
+	stage_wait(c, 8 * NSEC_SEC);
+	accept_loss(c, c->hist.file[1].ino);
+	b = stage_client(c, 2);
+	shots_need(c, stage_open(b, 1) == 0 && stage_write(b, 1, 20, 1, true) == 0, "room 2 goes on");
+	stage_wait(c, 3 * NSEC_SEC);
+	shots_read(b, early);
+	stage_expect(c, shots_examine(b, late, NULL) == -EIO, "S14: the later snapshot is refused");
+}
+
+/* The template and a clone of it are deleted, and their clone lives on. */
+void scenario_s19(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES), *b = stage_client(c, 2);
+	struct image *middle;
+	const uint32_t first = shots_clone(a, 1, &middle);
+	uint32_t second;
+
+	shots_write(a, 1, 0, 20);
+	shots_write(a, first, 10, 10);
+	second = shots_clone(b, first, NULL);
+	shots_write(a, first, 12, 20);
+	shots_need(c, stage_close(a, 1) == 0 && stage_close(a, first) == 0 && stage_unlink_file(a, 1) == 0,
+	           "the template is deleted");
+	c->hist.file[1].gone = true;
+	shots_delete(a, middle);
+	stage_wait(c, 40 * NSEC_SEC);
+	stage_replace_disk(c, cluster_core_id(3, 0));
+	stage_wait(c, 10 * NSEC_SEC);
+	shots_read_file(stage_client(c, 3), second);
+	stage_end(c);
+}
+
+/* Clones share a pin only while the template is not written. */
+void scenario_shared_pin(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES);
+	struct image *one, *two;
+
+	(void)shots_clone(a, 1, &one);
+	(void)shots_clone(a, 1, &two);
+	stage_expect(c, one->point.epoch == two->point.epoch, "both have one pin");
+	shots_write(a, 1, 0, 20);
+	(void)shots_clone(a, 1, NULL);
+	stage_end(c);
+}
+
+/* It has not heard yet that the level was raised. */
+static void falls_behind(struct cluster *c, struct node *n)
+{
+	stage_drop(c, MSG_TYPE_heartbeat, n->id, 0);
+	stage_wait(c, NSEC_SEC / 10);
+	n->env.levels.cluster = LEVEL_SNAPSHOTS - 1;
+}
+
+void scenario_s23(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES), *b = stage_client(c, 2);
+	struct image *shot = shots_snapshot(a, 1);
+
+	falls_behind(c, b->n);
+	stage_expect(c, stage_open(b, 1) == 0, "open");
+	stage_begin_write(b, 1, 0, 20, true);
+	stage_wait(c, NSEC_SEC / 4);
+	stage_lift(c);
+	shots_need(c, stage_finish(b, STAGE_OP_MAX) == 0, "B writes");
+	shots_read(a, shot);
+	stage_end(c);
+}
+
+void scenario_s23_core(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES), *d = stage_client(c, 3);
+	const uint32_t clone = shots_clone(a, 1, NULL);
+
+	shots_need(c, stage_punch(a, clone, 3, 2) == 0 && stage_close(a, clone) == 0, "a punch");
+	shots_write(d, clone, 0, 1);
+	falls_behind(c, stage_core(c, 3, 0));
+	shots_read_file(d, clone);
+	stage_end(c);
+}
+
+static int write_pages(struct node *n, struct vol_req file, uint64_t page, uint64_t pages)
+{
+	file.op = VOL_WRITE;
+	file.off = page * PAGE_BYTES;
+	file.len = pages * PAGE_BYTES;
+	file.flags = VOL_F_DSYNC;
+	return tenants_call(n, file)->rc;
+}
+
+/* The quota is 256 pages, and the file has 160. */
+void scenario_s24(struct cluster *c)
+{
+	const struct span name = {(const uint8_t *)"shot", 4};
+	uint8_t list[SNAPSHOT_FILE_BYTES_MAX], *end;
+	const struct vol_req *r;
+	struct vol_req file;
+	struct node *n;
+	uint64_t dir, page = 0;
+
+	tenants_begin(c, 0);
+	dir = project_root(tenants_create(c, "geo", "'quota_bytes': 1048576"));
+	n = tenants_join(c, 0, file_project(dir), "geo");
+	r = tenants_call(n, (struct vol_req){.op = VOL_CREATE, .ino = dir, .name = {(const uint8_t *)"f", 1},
+	                                     .mode = S_IFREG | 0644});
+	file = (struct vol_req){.ino = r->attr.ino, .handle = r->out_handle};
+	while (page < 160)
+		shots_need(c, write_pages(n, file, page++, 1) == 0, "the file is filled");
+	end = snapshot_file_put(list, &(struct snapshot_file){file.ino, name});
+	r = tenants_call(n, (struct vol_req){.op = VOL_SNAPSHOT, .ino = dir, .who = &root,
+	                                     .value = {list, (uint32_t)(end - list)}});
+	shots_need(c, r->rc == 0 && r->out_len == 0, "a snapshot");
+	for (page = 0; page < 160 && write_pages(n, file, page, 1) == 0;)
+		page++;
+	if (page != 96)
+		world_fail(&c->w, "P11: %" PRIu64 " pages were overwritten, with room to retain 96", page);
+	stage_expect(c, write_pages(n, file, 5, 1) == 0, "a page that no snapshot sees is overwritten");
+	r = tenants_call(n, (struct vol_req){.op = VOL_UNLINK, .ino = dir, .name = name});
+	shots_need(c, r->rc == 0, "the snapshot is deleted");
+	stage_wait(c, 15 * NSEC_SEC);
+	for (page = 96; page < 256; page++)
+		shots_need(c, write_pages(n, file, page, 1) == 0, "its room is free again");
+	file.op = VOL_CLOSE;
+	(void)tenants_call(n, file);
+	stage_end(c);
+}
+
+static unsigned fence(struct client *cl)
+{
+	cl->req = (struct vol_req){.op = VOL_FENCE, .ino = cl->c->hist.file[1].ino, .handle = cl->handle[1],
+	                           .who = &root};
+	client_submit(cl, client_rest);
+	node_after(cl->n);
+	shots_need(cl->c, stage_finish(cl, STAGE_OP_MAX) == 0, "the fence is answered");
+	return (unsigned)cl->req.out_len;
+}
+
+void scenario_rollback_fence(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, 8), *b = stage_client(c, 2), *near = stage_client(c, 1);
+
+	b->read_only = true;
+	shots_need(c, stage_open(b, 1) == 0, "open");
+	stage_expect(c, fence(a) == REFUSED_OPEN, "P13: no rollback while another site has the file open");
+	shots_need(c, stage_close(b, 1) == 0 && stage_open(near, 1) == 0, "open");
+	stage_expect(c, fence(a) == REFUSED_OPEN, "P13: nor while another program has");
+	shots_need(c, stage_close(near, 1) == 0, "close");
+	stage_expect(c, fence(a) == REFUSED_NOT, "then it may go on");
+	shots_write(a, 1, 0, 2);
+	stage_end(c);
+}
