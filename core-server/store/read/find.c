@@ -68,6 +68,8 @@ static void view_epoch(struct store *s, struct blk *b, struct store_read *r, str
 		take(v, l, r->epoch, id.keep);
 		changed = note_next(r, l, changed);
 	}
+	if (PLANTED(STORE_BUG_LIVE_INSTEAD))
+		take(v, index_leaf(s, b, v->leaf, false), STAMP_ABSENT, 0);
 }
 
 static void view(struct store *s, struct blk *b, struct store_read *r, struct view *v)

@@ -68,11 +68,12 @@ static bool some_disk_has_rotted(const struct cluster *c)
 }
 
 /* A deleted or unfinished file may return, also shorter. What it has has to be right, but its last copy may
- * have rotted. So may the only one that an unsynced write ever had. */
+ * have rotted. So may the only one that an unsynced write ever had. A clone's base may be pruned (trap S16). */
 static void check_returned(struct restorer *r, struct client *cl, uint32_t f, uint64_t size)
 {
 	const uint32_t units = (uint32_t)(size / r->c->hist.file[f].unit_bytes);
-	const bool lone = HAS(r, f, THIN) || (some_disk_has_rotted(r->c) && !has_synced_data(&r->c->hist, f));
+	const bool lone = HAS(r, f, THIN) || r->c->hist.file[f].first ||
+	                  (some_disk_has_rotted(r->c) && !has_synced_data(&r->c->hist, f));
 	int rc = 0;
 
 	if (units > 0 &&

@@ -23,6 +23,7 @@ void restorer_free(struct restorer *r)
 {
 	mem_free(r->image);
 	mem_free(r->answer.p);
+	mem_free(r->item);
 	mem_free(r);
 }
 
@@ -131,6 +132,9 @@ static void on_item(void *ctx, const struct restore_item *item)
 
 	world_trace(&r->c->w, "report: file %" PRIu64 " findings %#x size %" PRIu64 " %s %s", item->ino,
 	            item->findings, item->size, item->path, item->was);
+	r->item = mem_resize(r->item, r->items + 1, sizeof(*r->item));
+	r->item[r->items] = (struct restored_item){item->ino, item->size, item->findings, "", false};
+	snprintf(r->item[r->items++].path, sizeof(r->item->path), "%s", item->path);
 	if (item->findings & (1u << RESTORE_WAITS | 1u << RESTORE_DAMAGED))
 		restorer_note_unusable(r, item->ino, item->path);
 	for (unsigned f = 0; f < r->c->hist.files; f++) {
@@ -159,7 +163,7 @@ int restorer_try(struct restorer *r, bool confirmed)
 
 	memcpy(order.voter.addr, n->addr, sizeof(order.voter.addr));
 	memset(r->file, 0, sizeof(r->file));
-	r->unusables = 0;
+	r->unusables = r->items = 0;
 	restorer_lose(r, n);
 	reading.into = n->kv.below;
 	CHECK(catalog_image_decode(&reading, r->image, r->image_bytes) == 0);
@@ -255,6 +259,8 @@ bool restorer_restore(struct restorer *r)
 	c->shape.clients = clients;
 	if (!c->w.failed)
 		check_restore(r);
+	if (!c->w.failed && c->images)
+		check_restore_images(r);
 	return !c->w.failed;
 }
 

@@ -17,6 +17,13 @@ struct restorer {
 		unsigned findings;
 		char path[48], was[16];
 	} file[FILES_MAX];            /* the report, by the files of the history */
+	struct restored_item {
+		uint64_t ino, size;
+		unsigned findings;
+		char path[48];
+		bool taken;           /* for one of the run's snapshots or clones */
+	} *item;                      /* all of the report */
+	unsigned items;
 	struct unusable_file {
 		uint64_t ino;
 		char name[48];
@@ -49,3 +56,7 @@ void check_restore(struct restorer *r);      /* once the restored catalog serves
 /* Deletes the files that cannot be used, unless they were promised. They would hold up a drain. */
 void check_restore_tidy(struct restorer *r);
 void check_restore_open(struct restorer *r); /* just before the restore is ended */
+
+/* --- check_restore_images.c --- */
+void check_restore_images(struct restorer *r); /* also gives snapshots and clones their names back */
+unsigned restorer_findings(const struct restorer *r, uint64_t ino);
