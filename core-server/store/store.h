@@ -243,8 +243,7 @@ struct store_read {
 	uint64_t keep;          /* for the scrubber: only the pages that are retained up to this epoch */
 	uint64_t *stamps;       /* not NULL: gets the stamp of each page asked for, holes included */
 	/* filled in: */
-	uint64_t next;          /* with `epoch` and `stamps`: the lowest stamp above it that one of these pages
-	                           has or had; 0: none */
+	uint64_t next;          /* with `epoch`: the last that surely sees the same pages; 0: all are live */
 	struct store_range bad; /* with ERR_CORRUPT: of the bad page */
 	struct store_block at;  /* the version these pages belong to: one atomic state */
 	struct slice data;      /* present pages in order; the caller drops data.buf's reference */

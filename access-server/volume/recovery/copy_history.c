@@ -50,7 +50,7 @@ bool history_begins(struct copy *c)
 	return true;
 }
 
-/* The pins up to the next stamp see the same pages. */
+/* The source has told up to which epoch pins see the same pages. */
 void history_goes_on(struct copy *c, bool installed)
 {
 	uint64_t *stamps = c->stamps[TARGET];

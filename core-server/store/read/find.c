@@ -36,37 +36,21 @@ static void take(struct view *v, const struct leaf *l, uint64_t epoch, uint64_t 
 	}
 }
 
-/* Lowers r->next to the stamps above r->epoch among these pages. Returns the pages that have none. */
-static uint64_t note_next(struct store_read *r, const struct leaf *l, uint64_t pages)
-{
-	for (uint64_t left = pages; left; left &= left - 1) {
-		const uint64_t stamp = l->stamp[first_of(left)];
-
-		if (stamp <= r->epoch || stamp == STAMP_ABSENT)
-			continue;
-		r->next = r->next ? MIN(r->next, stamp) : stamp;
-		pages &= ~(1ull << first_of(left));
-	}
-	return pages;
-}
-
 static void view_epoch(struct store *s, struct blk *b, struct store_read *r, struct view *v)
 {
-	const struct leaf *l = index_leaf(s, b, v->leaf, false);
 	struct table_id id = {v->leaf, r->epoch};
 	struct retained room;
-	uint64_t changed;
 
-	take(v, l, r->epoch, 0);
-	changed = r->stamps ? v->missing : 0; /* since the epoch: when first? */
-	if (changed)
-		(void)note_next(r, l, changed);
-	for (; (v->missing || changed) && retained_seek(s, b, &id) && id.leaf == v->leaf; id.keep++) {
-		l = retained_get(s, b, id, &room);
+	take(v, index_leaf(s, b, v->leaf, false), r->epoch, 0);
+	for (; v->missing && retained_seek(s, b, &id) && id.leaf == v->leaf; id.keep++) {
+		const struct leaf *l = retained_get(s, b, id, &room);
+		const uint64_t missing = v->missing;
+
 		if (!l)
 			break;
 		take(v, l, r->epoch, id.keep);
-		changed = note_next(r, l, changed);
+		if (v->missing != missing && (!r->next || id.keep < r->next))
+			r->next = id.keep;
 	}
 	if (PLANTED(STORE_BUG_LIVE_INSTEAD))
 		take(v, index_leaf(s, b, v->leaf, false), STAMP_ABSENT, 0);

@@ -153,12 +153,12 @@ Test(replica_snapshots, reads_each_epoch_without_a_lease)
 {
 	history();
 	rig_reopen(true);
-	cr_assert(seen(0, 0, 2) == 'a' && got.stamp[0] == 0 && got.next == 3);
-	cr_assert(seen(0, 0, 4) == 'b' && got.stamp[0] == 3 && got.next == 5);
+	cr_assert(seen(0, 0, 2) == 'a' && got.stamp[0] == 0 && got.next == 2);
+	cr_assert(seen(0, 0, 4) == 'b' && got.stamp[0] == 3 && got.next == 4);
 	cr_assert(seen(0, 0, 6) == 'c' && got.stamp[0] == 5 && got.next == 0);
 	cr_assert(seen(0, 1, 2) == 'a' && seen(0, 1, 4) == 0 && got.stamp[0] == 3);
 	cr_assert(seen(0, 2, 2) == 'a' && got.next == 0);
-	cr_assert(seen(3, 4, 2) == 0 && got.next == 5 && seen(3, 4, 0) == 'c');
+	cr_assert(seen(3, 4, 2) == 0 && got.next == 4 && seen(3, 4, 0) == 'c');
 	rig_list(5, 0, 0, 1);
 	cr_assert_eq(got.retained, 3);
 }
