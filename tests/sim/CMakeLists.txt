@@ -135,6 +135,10 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_seeds(local_rooms 40 SECONDS 8 --scenario local-rooms)
 		sim_seeds(local_all 24 SECONDS 8 --local)
 		sim_seeds(nbd 24 SECONDS 4 --scenario nbd)
+		sim_seeds(snapshots 32 SECONDS 16 CHECKS P13 --snapshots)
+		sim_test(snapshots_rooms SECONDS 6 --snapshots --shapes --seeds 101-115 --jobs 1)
+		sim_test(snapshots_upgrade SECONDS 5 --snapshots --upgrade --seeds 201-206 --jobs 1)
+		sim_test(snapshots_takeovers SECONDS 6 --snapshots --scenario local --seeds 1-12 --jobs 1)
 		sim_test(replays_exactly QUICK SECONDS 1 --seed 3 --twice)
 		# `make test-all` runs the scenarios with sanitizers too, and `make soak` with more seeds.
 		sim_scenarios(QUICK SECONDS 25 CHECKS P6 --seeds 2-2)

@@ -98,6 +98,7 @@ static void shape_snapshots(struct shape *s, const struct run_options *o)
 		return;
 	s->snapshots = true;
 	s->lists = s->long_names = false;
+	s->holds_max = s->holds_max ? 16 : 0; /* a reader needs one for each layer */
 	s->old_programs &= s->upgrade;
 	s->previous &= s->upgrade;
 }

@@ -253,11 +253,35 @@ static void add_dependents(struct hint *h, json_t *o, uint64_t origin)
 	json_decref(named);
 }
 
+/* A deleted origin has no path, so its snapshots and clones stand for it. 0: none of them has a loss to accept. */
+static uint64_t lost_origin(struct hint *h, uint64_t ino)
+{
+	const struct msg q = {.type = MSG_TYPE_q_base, .q_base.ino = ino};
+	struct catalog_reply reply = {0};
+	struct catalog_inode i;
+	uint64_t lost = 0;
+	struct base b;
+
+	if (catalog_query(h->catalog, &q, &reply) < 0 || reply.m.type != MSG_TYPE_r_base ||
+	    base_decode(reply.m.r_base.base, &b) < 0)
+		b.layers = 0;
+	catalog_reply_fini(&reply);
+	for (const struct layer *l = b.layer; l < b.layer + b.layers && !lost; l++) {
+		json_t *unshown = json_object();
+
+		if (catalog_inode(h->catalog, l->origin, &i) && i.fields.nlink == 0 &&
+		    (i.damaged || !report(h, unshown, &i)))
+			lost = l->origin;
+		json_decref(unshown);
+	}
+	return lost;
+}
+
 json_t *hint_recover_json(struct hint *h, uint64_t ino, bool accept, const char **why)
 {
 	struct msg op = {.type = MSG_TYPE_op_accept};
 	struct catalog_inode i;
-	uint64_t epoch;
+	uint64_t epoch, origin;
 	json_t *o;
 
 	*why = NULL;
@@ -284,6 +308,10 @@ json_t *hint_recover_json(struct hint *h, uint64_t ino, bool accept, const char 
 	admin_put_bool(o, "damaged", i.damaged);
 	if (i.damaged)
 		*why = NULL;
+	if (*why && i.fields.sharing & (SHARING_SNAPSHOT | SHARING_CLONE) && (origin = lost_origin(h, ino))) {
+		json_decref(o);
+		return hint_recover_json(h, origin, accept, why);
+	}
 	if (!accept || *why)
 		return o;
 	op.op_accept.slot = 0xffff;

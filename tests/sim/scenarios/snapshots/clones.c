@@ -20,14 +20,15 @@ void scenario_s20(struct cluster *c)
 void scenario_s21(struct cluster *c)
 {
 	struct client *a = stage_start_written(c, ALL_PAGES), *b = stage_client(c, 2);
-	const uint32_t clone = shots_clone(a, 1, NULL);
+	uint32_t clone = shots_clone(a, 1, NULL);
 
 	shots_need(c, stage_punch(a, clone, 3, 20) == 0, "a punch where it has no block");
 	shots_read_file(a, clone);
 	shots_need(c, stage_truncate(a, clone, 36) == 0, "a truncate");
 	shots_write(a, clone, 44, 1);
 	shots_read_file(b, clone);
-	shots_need(c, stage_truncate(a, clone, 28) == 0, "a truncate that no release reports");
+	clone = shots_clone(a, 1, NULL);
+	shots_need(c, stage_truncate(a, clone, 2) == 0, "a truncate that no release reports");
 	shots_write(a, clone, 45, 1);
 	stage_crash(c, cluster_access_id(1), true);
 	shots_read_file(b, clone);

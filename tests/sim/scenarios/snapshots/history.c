@@ -5,23 +5,24 @@
 
 #define THIRD cluster_core_id(3, 0)
 
-/* The lists of pins that the core servers have are older than the second snapshot. */
+/* Site 3 gets the empty list of pins together with the writes that follow the next snapshot. */
 void scenario_s4(struct cluster *c)
 {
 	struct client *a = stage_start_written(c, ALL_PAGES);
 	struct image *first = shots_snapshot(a, 1), *second;
+	const struct stage_rule *list;
 
 	shots_write(a, 1, 0, 4);
 	shots_read(a, first);
-	shots_delete(a, first);
 	stage_wait(c, 4 * NSEC_SEC);
+	list = stage_delay(c, MSG_TYPE_pins, 0, THIRD, 5 * NSEC_MSEC);
+	shots_delete(a, first);
+	shots_need(c, stage_await_hit(c, list, 20000, NSEC_MSEC), "the list is sent");
+	node_pause(cluster_find(c, THIRD), c->w.now + NSEC_SEC / 3);
 	stage_drop(c, MSG_TYPE_pins, 0, 0);
 	second = shots_snapshot(a, 1);
-	shots_write(a, 1, 2, 20);
-	for (unsigned site = 1; site <= 3; site++) {
-		stage_reboot(c, cluster_core_id(site, 0), false);
-		stage_wait(c, 6 * NSEC_SEC);
-	}
+	shots_write(a, 1, 2, 40);
+	stage_wait(c, 3 * NSEC_SEC);
 	shots_read(a, second);
 	stage_end(c);
 }
@@ -111,21 +112,21 @@ void scenario_s7(struct cluster *c)
 	stage_end(c);
 }
 
-/* The block that site 3 gets was last written before the snapshot, so the page that it replaces is nobody's. */
+/* The page that site 3 has is older than what the last snapshot sees. */
 void scenario_s8(struct cluster *c)
 {
 	struct client *a = stage_start_written(c, ALL_PAGES), *d = stage_client(c, 3);
-	struct image *shot;
+	struct image *shot[3];
 
-	stage_wait(c, NSEC_SEC / 2);
-	stage_pass_by(c, 1, 3);
-	stage_drop(c, MSG_TYPE_install, 0, THIRD);
-	shots_write(a, 1, 0, 4);
-	shot = shots_snapshot(a, 1);
+	(void)shots_snapshot(a, 1);
+	shots_write(a, 1, 0, 8);
+	shots_read(a, shots_snapshot(a, 1));
+	three_unseen(a, shot);
 	stage_lift(c);
 	shots_await_repair(c, 1);
-	shots_write(a, 1, 0, 4);
-	shots_read(d, shot);
+	shots_write(a, 1, 0, 8);
+	for (unsigned i = 0; i < 3; i++)
+		shots_read(d, shot[i]);
 	stage_end(c);
 }
 

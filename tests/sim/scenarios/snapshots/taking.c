@@ -31,7 +31,8 @@ void scenario_s12(struct cluster *c)
 	shots_write(a, 1, 0, 2);
 	stage_cut_hints(c, cluster_access_id(1), true);
 	stage_wait(c, c->shape.session_timeout + 2 * NSEC_SEC);
-	expect_refused(b, 1, REFUSED_UNCLEAN);
+	(void)shots_try(b, &(struct image_source){.file = 1}, 1, false);
+	stage_expect(c, b->rc == -EAGAIN, "S12: refused again");
 	stage_cut_hints(c, cluster_access_id(1), false);
 	stage_wait(c, 3 * NSEC_SEC);
 	shots_write(a, 1, 2, 2);
@@ -81,7 +82,7 @@ static void accept_loss(struct cluster *c, uint64_t ino)
 
 /* Room 1 writes and takes a snapshot alone, and burns. The history knows of no accepted loss, so the run
  * ends before the lost write is missed. */
-void scenario_s14(struct cluster *c)
+static void room_burns(struct cluster *c, bool deleted)
 {
 	struct client *a = stage_start_written(c, 8), *b;
 	struct image *early, *late;
@@ -94,16 +95,32 @@ void scenario_s14(struct cluster *c)
 	shots_write(a, 1, 0, 4);
 	late = shots_snapshot(a, 1);
 	shots_read(a, late);
+	shots_need(c, !deleted || (stage_close(a, 1) == 0 && stage_unlink_file(a, 1) == 0), "the origin is deleted");
+	stage_wait(c, deleted ? 5 * NSEC_SEC : 0);
 	rooms_lose_data(c, 1);
 	stage_restart(c, cluster_core_id(2, 0));
 	stage_restart(c, cluster_access_id(2));
 	stage_wait(c, 8 * NSEC_SEC);
-	accept_loss(c, c->hist.file[1].ino);
+	shots_need(c, hint_drain_site(stage_need_leader(c)->hint, 1, DRAIN_CONFIRMED) == STATUS_OK, "room 1 is given up");
+	node_after(stage_need_leader(c));
+	stage_wait(c, 3 * NSEC_SEC);
+	accept_loss(c, deleted ? late->ino : c->hist.file[1].ino);
 	b = stage_client(c, 2);
-	shots_need(c, stage_open(b, 1) == 0 && stage_write(b, 1, 20, 1, true) == 0, "room 2 goes on");
+	if (!deleted)
+		shots_write(b, 1, 20, 1);
 	stage_wait(c, 3 * NSEC_SEC);
 	shots_read(b, early);
 	stage_expect(c, shots_examine(b, late, NULL) == -EIO, "S14: the later snapshot is refused");
+}
+
+void scenario_s14(struct cluster *c)
+{
+	room_burns(c, false);
+}
+
+void scenario_s14_deleted(struct cluster *c)
+{
+	room_burns(c, true);
 }
 
 /* The template and a clone of it are deleted, and their clone lives on. */
@@ -178,12 +195,16 @@ void scenario_s23_core(struct cluster *c)
 	stage_end(c);
 }
 
+/* A refusal of the quota holds for a moment, also one that was only meant for a loan in advance. */
 static int write_pages(struct node *n, struct vol_req file, uint64_t page, uint64_t pages)
 {
 	file.op = VOL_WRITE;
 	file.off = page * PAGE_BYTES;
 	file.len = pages * PAGE_BYTES;
 	file.flags = VOL_F_DSYNC;
+	if (tenants_call(n, file)->rc == 0)
+		return 0;
+	stage_wait(n->c, NSEC_SEC / 5);
 	return tenants_call(n, file)->rc;
 }
 
