@@ -199,7 +199,8 @@ static enum wait_reason for_replies(struct file *f, const struct vol_req *req, e
 static enum wait_reason for_base(struct file *f, struct wait_culprits *c)
 {
 	for (const struct rpc *rpc = f->v->rpc.rpcs; c && rpc; rpc = rpc->hh.next)
-		if (view_names(f, rpc->m.type == MSG_TYPE_changes ? rpc->m.changes.file : file_asked_about(&rpc->m)))
+		if (view_names(f, rpc->m.type == MSG_TYPE_changes ? rpc->m.changes.file
+		                                                  : file_asked_about(&rpc->m)))
 			blame_core(c, f->v, rpc->m.dst, "pending");
 	return WAIT_BASE;
 }

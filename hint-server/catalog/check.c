@@ -476,7 +476,8 @@ static unsigned check_base(struct checker *k, const struct inode *i)
 		const struct seen *origin = find(k, l->origin);
 
 		EXPECT(k, origin && origin->i.sharing & SHARING_STAMPED && origin->i.epoch >= l->epoch &&
-		          origin->i.block_shift == i->block_shift && file_project(l->origin) == file_project(i->ino),
+		          origin->i.block_shift == i->block_shift &&
+		          file_project(l->origin) == file_project(i->ino),
 		       "file %" PRIu64 ": its origin %" PRIu64, i->ino, l->origin);
 		EXPECT(k, has(k, key2('p', l->origin, l->epoch)) && has(k, key2('U', l->origin, i->ino)),
 		       "file %" PRIu64 ": its base is not pinned", i->ino);

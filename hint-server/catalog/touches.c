@@ -249,7 +249,8 @@ static void touch_snapshot(struct touches *t, const struct msg *m)
 		touch(t, m->op_snapshot.dir, RECALL_META);
 	for (unsigned k = 0; k < (PLANTED(CATALOG_BUG_TAKES_HELD) ? MIN(n, 1u) : n); k++)
 		if (inode_load(t->c, file[k].source, &i) && inode_is(&i, S_IFREG) &&
-		    !(i.sharing & SHARING_SNAPSHOT) && file_project(i.ino) == file_project(m->op_snapshot.dir) &&
+		    !(i.sharing & SHARING_SNAPSHOT) &&
+		    file_project(i.ino) == file_project(m->op_snapshot.dir) &&
 		    (i.uid == m->op_snapshot.uid || m->op_snapshot.flags & SNAPSHOT_PRIVILEGED))
 			touch_data(t, i.ino, 0, 0);
 }

@@ -91,8 +91,8 @@ static void shape_durability(struct shape *s, const struct run_options *o)
 /* Their names are in the root, which listings expect to stay as it is. */
 static void shape_snapshots(struct shape *s, const struct run_options *o)
 {
-	const bool drawn = o->seed > 700000000 && o->seed / 30 % 2 && !s->old_programs && !o->scenario && !o->lasting &&
-	                   !o->lists && !o->hostile;
+	const bool drawn = o->seed > 700000000 && o->seed / 30 % 2 && !s->old_programs && !o->scenario &&
+	                   !o->lasting && !o->lists && !o->hostile;
 
 	if (!o->snapshots && !drawn)
 		return;

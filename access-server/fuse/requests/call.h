@@ -90,8 +90,8 @@ void fs_fill_data_ops(struct fuse_lowlevel_ops *ops);
 void op_copy_file_range(fuse_req_t fuse, fuse_ino_t ino, off_t off, struct fuse_file_info *fi,
                         fuse_ino_t to_ino, off_t to_off, struct fuse_file_info *to_fi, size_t len,
                         int flags); /* copy_range_sys.c */
-void op_ioctl(fuse_req_t fuse, fuse_ino_t ino, unsigned cmd, void *arg, struct fuse_file_info *fi, unsigned flags,
-              const void *in, size_t in_len, size_t out_len); /* ioctl_sys.c */
+void op_ioctl(fuse_req_t fuse, fuse_ino_t ino, unsigned cmd, void *arg, struct fuse_file_info *fi,
+              unsigned flags, const void *in, size_t in_len, size_t out_len); /* ioctl_sys.c */
 /* The raw request that this thread is processing: libfuse hides some of its flags. */
 const struct fuse_in_header *fs_raw_request(void);
 bool fs_raw_nameless(void); /* a FUSE_CREATE that was a FUSE_TMPFILE */

@@ -3,8 +3,8 @@
  *   u8 version, u8 0, u16 generation, u32 era (writers.c), u64 cluster, u64 inode, u32 check
  *
  * Inode numbers are never reused. The generation counts the file's takeovers (trap L6) and rollbacks, and is 0
- * in version 4. The check is no secret: an inode's number tells its project, and a client can reach every file of its
- * project by its path as well. */
+ * in version 4. The check is no secret: an inode's number tells its project, and a client can reach every file
+ * of its project by its path as well. */
 #include "access-server/nfs/shared.h"
 #include "common/base/bytes.h"
 #include "common/base/hash.h"

@@ -38,7 +38,8 @@ static void end(struct op *op, bool eof)
 	serve_end(op, NFS3_OK);
 }
 
-/* Without the attributes its generation is not known. All are 0 until the catalog's number of settings rises. */
+/* Without the attributes its generation is not known. All are 0 until the catalog's number of settings
+ * rises. */
 static void describe(struct op *op, struct nfs3_entry *e, struct msg_r_inode attr)
 {
 	if (attr.ino || vol_cached_attr(op->n->v, e->fileid, &attr))

@@ -83,7 +83,8 @@ static void merge_entries(struct scan *s)
 			continue;
 		}
 		/* A server that was away may not have pruned yet. */
-		s->entry[i].retained = s->entry[n - 1].retained = MIN(s->entry[i].retained, s->entry[n - 1].retained);
+		s->entry[i].retained = s->entry[n - 1].retained = MIN(s->entry[i].retained,
+		                                                      s->entry[n - 1].retained);
 		if (version_cmp(s->entry[i].version, s->entry[n - 1].version) >= 0) {
 			bool holes = s->entry[i].holes && s->entry[n - 1].holes;
 
@@ -165,7 +166,8 @@ static void take_entries(struct scan_server *ss, const struct msg_list_reply *r)
 			if (server[i] == ss->id && !(mask >> i & 1))
 				entry_add(s, (struct scan_entry){
 						     no, e[32] & 1, get_u32le(e + 33),
-						     {get_u64le(e + 8), get_u64le(e + 16)}, listed_retained(r, at)});
+						     {get_u64le(e + 8), get_u64le(e + 16)},
+						     listed_retained(r, at)});
 	}
 }
 
@@ -229,8 +231,8 @@ static bool knows_all(struct file *f, uint64_t first, uint64_t last)
 	return true;
 }
 
-static struct scan *start(struct file *f, uint64_t first, uint64_t last, bool asks, void (*done)(struct scan *s),
-                          void *ctx)
+static struct scan *start(struct file *f, uint64_t first, uint64_t last, bool asks,
+                          void (*done)(struct scan *s), void *ctx)
 {
 	struct scan *s = mem_new(sizeof(*s));
 	unsigned n = f->blocks.map->servers;

@@ -36,8 +36,8 @@ static void set(struct block *b, uint32_t pages)
 	b->pages = pages;
 }
 
-/* The most pages that a record retains, which takes the block from `before` to `pages`. Each page that it writes
- * is new or retained at worst, and each that it zeroes is retained (trap S24). */
+/* The most pages that a record retains, which takes the block from `before` to `pages`. Each page that it
+ * writes is new or retained at worst, and each that it zeroes is retained (trap S24). */
 static uint32_t retains(const struct block *b, uint32_t before, uint32_t pages, enum write_op op, uint32_t off,
                         uint32_t len)
 {

@@ -22,7 +22,8 @@ void report_fill(const struct file *f, enum report what, struct msg_op_release *
 		m->stamped = (uint8_t)f->blocks.pinned->stamped;
 		m->retained = file_retained(f);
 		/* The truncate that has lowered it may be lost. */
-		m->limit = current && m->clean && f->inode.trim_from == UINT64_MAX ? clone_limit(f) : UINT64_MAX;
+		m->limit =
+			current && m->clean && f->inode.trim_from == UINT64_MAX ? clone_limit(f) : UINT64_MAX;
 	}
 	m->size = s->size;
 	m->pages = current || file_project(f->ino) ? f->blocks.pages : c->pages;

@@ -64,7 +64,8 @@ bool changes_try(struct file *f, struct vol_req *req)
 	struct ioctl_point since;
 	struct base b;
 
-	if (!file_is_snapshot(f) || req->value.len != sizeof(since) || (req->off % PAGE_BYTES && req->off < a.size))
+	if (!file_is_snapshot(f) || req->value.len != sizeof(since) ||
+	    (req->off % PAGE_BYTES && req->off < a.size))
 		return refuse(f, req, file_is_snapshot(f) ? REFUSED_NOT : REFUSED_UNRELATED,
 		              file_is_snapshot(f) ? -EINVAL : 0);
 	memcpy(&since, req->value.p, sizeof(since));
@@ -73,7 +74,8 @@ bool changes_try(struct file *f, struct vol_req *req)
 		                             : refuse(f, req, REFUSED_NOT, view_error(f));
 	if (!view_base(f, &b))
 		return false;
-	if (since.origin && (since.origin != b.layer[0].origin || !since.epoch || since.epoch > b.layer[0].epoch))
+	if (since.origin &&
+	    (since.origin != b.layer[0].origin || !since.epoch || since.epoch > b.layer[0].epoch))
 		return refuse(f, req, REFUSED_UNRELATED, 0);
 	if (a.pos < a.size && !(all = survey_at(f, since.origin ? since.epoch : 0, a.pos)))
 		return false;

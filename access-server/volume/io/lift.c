@@ -1,6 +1,6 @@
-/* Before a part of a clone's page is written or punched, the page is lifted: if it is inherited, it is read from
- * the base and written whole (trap S20). That changes nothing that a program could see, so it needs no entry in
- * the ledger, and a replay lifts the page again. */
+/* Before a part of a clone's page is written or punched, the page is lifted: if it is inherited, it is read
+ * from the base and written whole (trap S20). That changes nothing that a program could see, so it needs no
+ * entry in the ledger, and a replay lifts the page again. */
 #include "access-server/volume/io/ops.h"
 
 static uint64_t start_of(const struct file *f, const struct vol_req *req)
@@ -49,7 +49,8 @@ static bool has_edge_in(const struct file *f, const struct vol_req *req, uint64_
 	const uint64_t off = start_of(f, req), end = off + (req->op == VOL_WRITE ? req->data.len : req->len);
 
 	return vol_op_has(req->op, TRAIT_CHANGES_DATA) &&
-	       ((off % PAGE_BYTES && off / PAGE_BYTES == page) || (end % PAGE_BYTES && end / PAGE_BYTES == page));
+	       ((off % PAGE_BYTES && off / PAGE_BYTES == page) ||
+	        (end % PAGE_BYTES && end / PAGE_BYTES == page));
 }
 
 static void fail_waiting(struct file *f, uint64_t page, int rc)
@@ -81,7 +82,8 @@ void lift_read(struct file *f, uint64_t no, uint32_t page, struct slice data, in
 		block_own(b, page, page + 1);
 	} else {
 		iobuf_get(data.buf);
-		writer_add(b, &(struct new_record){.op = WRITE_DATA, .off = page * PAGE_BYTES, .len = PAGE_BYTES,
-		                                   .data = data, .unowed = true, .reserved = true});
+		writer_add(b, &(struct new_record){.op = WRITE_DATA, .off = page * PAGE_BYTES,
+		                                   .len = PAGE_BYTES, .data = data, .unowed = true,
+		                                   .reserved = true});
 	}
 }

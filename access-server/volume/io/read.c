@@ -220,7 +220,8 @@ static void inherit(struct read_piece *p)
 	for (uint32_t off = p->off, to; off < end && !op->base_error; off = to) {
 		to = MIN(ALIGN_DOWN(off, PAGE_BYTES) + PAGE_BYTES, end);
 		if (!is_own(p, off))
-			op->base_error = base_read_copy(p->base, off, to - off, op_out(op) + p->out_off + (off - p->off));
+			op->base_error = base_read_copy(p->base, off, to - off,
+			                                op_out(op) + p->out_off + (off - p->off));
 	}
 }
 
@@ -259,7 +260,8 @@ static bool note_own(struct read_piece *p, const struct msg_read_reply *r)
 	struct file *f = p->op->f;
 	const uint32_t first = p->from / PAGE_BYTES, pages = (p->to - p->from) / PAGE_BYTES;
 	uint64_t *stamp = r ? mem_new_array(pages, sizeof(*stamp)) : NULL;
-	const bool good = !r || stamps_decode(r->stamps, pages, stamp) == 0 || PLANTED(VOLUME_BUG_STAMPS_UNSENT);
+	const bool good =
+		!r || stamps_decode(r->stamps, pages, stamp) == 0 || PLANTED(VOLUME_BUG_STAMPS_UNSENT);
 	struct block *b = block_find(f, p->no);
 
 	for (uint32_t i = 0; good && i < pages; i++) {

@@ -91,14 +91,16 @@ static bool look_in(struct scan_op *op, uint64_t no, struct span present)
 }
 
 /* For a write at the quota, a page that it would retain is as bad as a hole (trap S24). */
-static bool hide_retained(const struct file *f, const struct msg_read_reply *r, uint8_t bits[BLOCK_PAGES_MAX / 8])
+static bool hide_retained(const struct file *f, const struct msg_read_reply *r,
+                          uint8_t bits[BLOCK_PAGES_MAX / 8])
 {
 	const uint32_t pages = r->len / PAGE_BYTES;
 	uint64_t *stamp = mem_new_array(pages, sizeof(*stamp));
 	const bool good = stamps_decode(r->stamps, pages, stamp) == 0;
 
 	for (uint32_t p = 0; good && p < pages; p++)
-		if (bit_get(r->present, p) && (stamp[p] > f->blocks.pinned->keep || PLANTED(VOLUME_BUG_RETAINS_FREE)))
+		if (bit_get(r->present, p) &&
+		    (stamp[p] > f->blocks.pinned->keep || PLANTED(VOLUME_BUG_RETAINS_FREE)))
 			bit_set(bits, p);
 	mem_free(stamp);
 	return good;
@@ -228,8 +230,8 @@ static void look(struct scan_op *op)
 		finish(op, 0, f->inode.current.size);
 }
 
-/* A SEEK keeps its progress in its results: up to `seek_off` there is no hole, and from there up to `out_len` the
- * base has no data. */
+/* A SEEK keeps its progress in its results: up to `seek_off` there is no hole, and from there up to `out_len`
+ * the base has no data. */
 static uint64_t from_of(const struct vol_req *req)
 {
 	return MAX(req->off, req->seek_off);

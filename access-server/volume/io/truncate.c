@@ -109,9 +109,9 @@ static uint64_t range_end(const struct vol_req *req)
 	return __builtin_add_overflow(req->off, req->len, &end) ? UINT64_MAX : end;
 }
 
-/* In a clone a punch also writes to blocks that have no record, or the base would show through (trap S21). Their
- * number is not bounded by anything stored. So all but the last PORTION are written before the request proper,
- * each portion once the one before is flushed. vol_req.seek_off says how far that has come. */
+/* In a clone a punch also writes to blocks that have no record, or the base would show through (trap S21).
+ * Their number is not bounded by anything stored. So all but the last PORTION are written before the request
+ * proper, each portion once the one before is flushed. vol_req.seek_off says how far that has come. */
 #define PORTION 4096
 
 static uint64_t range_start(const struct vol_req *req)

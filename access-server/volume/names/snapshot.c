@@ -67,7 +67,8 @@ static void take(struct name_op *op)
 
 static void take_if_allowed(struct name_op *op, struct span acl)
 {
-	const int rc = rights_check(op->req->who, &(struct secured){&op->req->attr, acl}, RIGHT_WRITE | RIGHT_EXECUTE);
+	const int rc = rights_check(op->req->who, &(struct secured){&op->req->attr, acl},
+	                            RIGHT_WRITE | RIGHT_EXECUTE);
 
 	if (rc < 0)
 		op_end(op, rc);
@@ -154,7 +155,8 @@ static void on_origin(struct name_op *op, const struct msg *m)
 		.point = {b.layer[0].origin, b.layer[0].epoch, b.layer[1].limit},
 		.taken = r->taken,
 		.snapshots = r->snapshots,
-		.retained_bytes = (held && held->blocks.pinned ? held->blocks.pinned->retained : r->retained) * PAGE_BYTES,
+		.retained_bytes =
+			(held && held->blocks.pinned ? held->blocks.pinned->retained : r->retained) * PAGE_BYTES,
 	};
 	names_give_bytes(op->req, (struct span){(const uint8_t *)&out, sizeof(out)});
 	op_end(op, 0);
@@ -186,7 +188,8 @@ void names_fence(struct volume *v, struct vol_req *req)
 	}
 	op = op_new(v, req, on_changed);
 	op->ask.type = MSG_TYPE_op_fence;
-	op->ask.op_fence = (struct msg_op_fence){.ino = req->ino, .flags = privilege(req), .uid = req->who->uid};
+	op->ask.op_fence = (struct msg_op_fence){.ino = req->ino, .flags = privilege(req),
+	                                         .uid = req->who->uid};
 	op_send(op);
 }
 

@@ -169,7 +169,8 @@ void quota_step(struct file *f)
 		return;
 	if (!p->counted)
 		*p = (struct file_projects){true, f->lease.grant, f->inode.catalog.pages + retained,
-		                            f->inode.catalog.pages + retained, retained, .recovered = p->recovered};
+		                            f->inode.catalog.pages + retained, retained,
+		                            .recovered = p->recovered};
 	if (p->pages == pages && p->retained == file_retained(f) && (!p->recovered || reclaims))
 		return;
 	p->recovered = reclaims;

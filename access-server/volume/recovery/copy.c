@@ -135,7 +135,8 @@ static void tell_pages(struct block *b, const struct msg_read_reply *r)
 
 bool copy_same_sum(const struct copy *c, uint32_t p)
 {
-	if (c->stamps[SOURCE] && c->stamps[SOURCE][p] != c->stamps[TARGET][p] && !PLANTED(VOLUME_BUG_STAMPS_UNSEEN))
+	if (c->stamps[SOURCE] && c->stamps[SOURCE][p] != c->stamps[TARGET][p] &&
+	    !PLANTED(VOLUME_BUG_STAMPS_UNSEEN))
 		return false;
 	return memcmp(c->sums[SOURCE] + p * 8, c->sums[TARGET] + p * 8, 8) == 0;
 }

@@ -20,7 +20,8 @@ bool history_take_stamps(struct copy *c, unsigned which, const struct msg_read_r
 	mem_free(c->stamps[which]);
 	c->stamps[which] = mem_new_array(pages, sizeof(uint64_t));
 	c->next_stamp = r->next;
-	return r->status != STATUS_OK || (r->at == c->step && stamps_decode(r->stamps, pages, c->stamps[which]) == 0);
+	return r->status != STATUS_OK ||
+	       (r->at == c->step && stamps_decode(r->stamps, pages, c->stamps[which]) == 0);
 }
 
 static uint64_t next_pin(const struct copy *c)

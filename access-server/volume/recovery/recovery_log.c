@@ -177,8 +177,9 @@ bool rec_log_reads(struct recovery *r)
  * the pin follows that, too. */
 static bool intent_follows(const struct intent *i, struct version has)
 {
-	return version_eq(has, i->prev) || (has.n == 0 && i->prev.epoch < has.epoch && has.epoch < i->version.epoch &&
-	                                    !PLANTED(VOLUME_BUG_STEP_UNLOGGED));
+	return version_eq(has, i->prev) ||
+	       (has.n == 0 && i->prev.epoch < has.epoch && has.epoch < i->version.epoch &&
+	        !PLANTED(VOLUME_BUG_STEP_UNLOGGED));
 }
 
 void rec_log_replay(struct recovery *r)

@@ -68,8 +68,9 @@ static bool on_read(struct rpc *rpc, const struct msg *reply)
 		return true;
 	}
 	bit_set(set, p->page);
-	install.install = (struct msg_install){.block = p->block, .set = {set, p->page / 8 + 1}, .sums = r->sums,
-	                                       .stamped = (uint8_t)m->f->blocks.pinned->stamped, .mend = m->at};
+	install.install = (struct msg_install){
+		.block = p->block, .set = {set, p->page / 8 + 1}, .sums = r->sums,
+		.stamped = (uint8_t)m->f->blocks.pinned->stamped, .mend = m->at};
 	rpc_cancel(rpc);
 	m->rpc = file_rpc(m->f, &install, on_installed, m, 0);
 	return true;
@@ -93,7 +94,8 @@ static void read_next(struct mend *m)
 		return;
 	}
 	read.dst = server[order[m->tried++]];
-	read.read = (struct msg_read){.block = p->block, .off = p->page * PAGE_BYTES, .len = PAGE_BYTES, .at = m->at};
+	read.read = (struct msg_read){.block = p->block, .off = p->page * PAGE_BYTES, .len = PAGE_BYTES,
+	                              .at = m->at};
 	m->rpc = file_rpc(f, &read, on_read, m, 0);
 	timer_set(f->v, &m->timer, f->v->now + PATIENCE);
 }
@@ -110,8 +112,8 @@ void mend_add(struct file *f, const struct bad_page *page)
 	if (!block_is_stamped(f, page->block) || page->page >= file_block_bytes(f) / PAGE_BYTES ||
 	    (m && m->n == BAD_PAGES_MAX))
 		return;
-	vol_log(f->v, "volume.bad_page", "file=%" PRIu64 " block=%" PRIu64 " server=%u: a retained page", f->ino,
-	        page->block, page->server);
+	vol_log(f->v, "volume.bad_page", "file=%" PRIu64 " block=%" PRIu64 " server=%u: a retained page",
+	        f->ino, page->block, page->server);
 	if (!m) {
 		m = f->repair.mend = mem_new(sizeof(*m));
 		m->f = f;

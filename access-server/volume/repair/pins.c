@@ -5,7 +5,8 @@
  *   COUNT   a scan counts the retained pages that are left
  *   IDLE    the catalog is told that, and from then on every few seconds how their number has grown
  *
- * Servers that are away are not waited for. The list stays due, and if they answer later it is counted again. */
+ * Servers that are away are not waited for. The list stays due, and if they answer later it is counted
+ * again. */
 #include "access-server/volume/repair/work.h"
 
 #define PATIENCE (3 * NSEC_SEC)
@@ -86,7 +87,8 @@ static bool may_free(const struct file *f)
 static bool free_live(struct pins_work *w)
 {
 	struct file *f = w->f;
-	const struct new_record zeros = {.op = WRITE_ZERO, .len = (uint32_t)file_block_bytes(f), .unowed = true};
+	const struct new_record zeros = {.op = WRITE_ZERO, .len = (uint32_t)file_block_bytes(f),
+	                                 .unowed = true};
 
 	if (!w->zeroed && !w->scan && !may_free(f))
 		return true;
@@ -161,7 +163,8 @@ static unsigned send_pins(struct pins_work *w)
 			look_again(w, w->sent + ASK_AGAIN);
 			continue;
 		}
-		m.pins = (struct msg_pins){.stamped = (uint8_t)f->blocks.pinned->stamped, .pins = f->blocks.pinned->pins};
+		m.pins = (struct msg_pins){.stamped = (uint8_t)f->blocks.pinned->stamped,
+		                           .pins = f->blocks.pinned->pins};
 		l->rpc = file_rpc(f, &m, on_pins, w, k);
 		w->sent = f->v->now;
 	}

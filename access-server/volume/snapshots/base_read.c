@@ -1,7 +1,8 @@
-/* Reads pages of a base. All layers are asked at once, each at its nearest replica that is not stale, and at the
- * next one if that is slow or refuses. A page comes from the first layer that has data or a stamp for it.
+/* Reads pages of a base. All layers are asked at once, each at its nearest replica that is not stale, and at
+ * the next one if that is slow or refuses. A page comes from the first layer that has data or a stamp for it.
  *
- * If no replica can give a layer's range, its pages are read one by one, so that only the bad ones fail (P7). */
+ * If no replica can give a layer's range, its pages are read one by one, so that only the bad ones fail
+ * (P7). */
 #include "access-server/volume/snapshots/view.h"
 
 #define HEDGE_MIN (10 * NSEC_MSEC)
@@ -158,7 +159,8 @@ static bool take_pages(struct part *p, const struct msg *m)
 	else if (next && !p->data.buf)
 		p->data = (struct slice){iobuf_new_reserve(r->pages * PAGE_BYTES), 0, r->pages * PAGE_BYTES};
 	for (uint32_t i = 0; i < pages; i++) {
-		p->found[p->at + i] = bit_get(reply->present, i) ? FOUND_DATA : stamp[i] ? FOUND_HOLE : FOUND_NOTHING;
+		p->found[p->at + i] =
+			bit_get(reply->present, i) ? FOUND_DATA : stamp[i] ? FOUND_HOLE : FOUND_NOTHING;
 		if (whole || !next || p->found[p->at + i] != FOUND_DATA)
 			continue;
 		memcpy(p->data.buf->data + (p->at + i) * PAGE_BYTES, next, PAGE_BYTES);
@@ -185,8 +187,8 @@ static bool on_read(struct rpc *rpc, const struct msg *m)
 	}
 	if (r->status == STATUS_OK && r->at == q->at && r->off == q->off && r->len == q->len) {
 		if (!read_reply_of(q->file, r, m->payload)) {
-			vol_log(w->f->v, "volume.checksum", "file=%" PRIu64 " block=%" PRIu64 " server=%u", q->file,
-			        q->block, m->src);
+			vol_log(w->f->v, "volume.checksum", "file=%" PRIu64 " block=%" PRIu64 " server=%u",
+			        q->file, q->block, m->src);
 		} else if (take_pages(p, m)) {
 			peer_read_answered(w->f->v, rpc);
 			part_goes_on(p);
@@ -330,7 +332,8 @@ static void begin(struct base_read *r)
 		struct part *p = &r->part[n];
 		const uint64_t below = DIV_UP(view_layer_limit(w, n) - start, PAGE_BYTES);
 
-		*p = (struct part){r, n, .last = (uint32_t)MIN(below, (uint64_t)r->pages), .timer.fire = on_part_timer};
+		*p = (struct part){r, n, .last = (uint32_t)MIN(below, (uint64_t)r->pages),
+		                   .timer.fire = on_part_timer};
 		p->end = p->last;
 		p->found = mem_new(r->pages);
 		memset(p->found + p->last, FOUND_NOTHING, r->pages - p->last);

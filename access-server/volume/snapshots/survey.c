@@ -2,7 +2,8 @@
  * read. One survey covers as many blocks as their replies do, and its result is kept until the next one.
  *
  * Layer after layer, the servers of the nearest site are asked, and all others if these are slow or not enough:
- * each block needs the reply of a replica that is not stale. A page about which one cannot tell counts as data. */
+ * each block needs the reply of a replica that is not stale. A page about which one cannot tell counts as
+ * data. */
 #include "access-server/volume/snapshots/view.h"
 
 #include <stdlib.h>
@@ -215,8 +216,9 @@ static void ask(struct survey *s, bool near)
 
 		if (s->server[k].near != near)
 			continue;
-		m.changes = (struct msg_changes){l->origin, view_placement(s->view, s->layer, m.dst), l->epoch, s->since,
-		                                 f->inode.catalog.block_shift, s->first, s->end - 1, RUNS_MAX};
+		m.changes = (struct msg_changes){
+			l->origin, view_placement(s->view, s->layer, m.dst), l->epoch, s->since,
+			f->inode.catalog.block_shift, s->first, s->end - 1, RUNS_MAX};
 		s->server[k].rpc = rpc_start(f->v, &m, on_changes, s, k);
 	}
 	s->widened = !near;
@@ -247,7 +249,8 @@ static void layer_begin(struct survey *s)
 	s->server = mem_new_array(p->map->servers + 1, sizeof(*s->server));
 	for (const struct map_server *m = p->map->server; m < p->map->server + p->map->servers; m++)
 		if (slots_in_site(p->site, m->site) && !stale_has_server(&p->stale, m->id))
-			s->server[s->servers++] = (struct asked){.id = m->id, .near = near && m->site == near->site};
+			s->server[s->servers++] =
+				(struct asked){.id = m->id, .near = near && m->site == near->site};
 	ask(s, true);
 }
 

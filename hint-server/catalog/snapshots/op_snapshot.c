@@ -25,7 +25,8 @@ static bool pin_is_there(struct catalog *c, const struct msg_op_snapshot *op, co
 	       pin.epoch == source->same;
 }
 
-/* The base of the new file, with the source's next epoch if it needs one. Layers that show nothing are left out. */
+/* The base of the new file, with the source's next epoch if it needs one. Layers that show nothing are left
+ * out. */
 static void base_of(struct catalog *c, const struct msg_op_snapshot *op, const struct inode *source,
                     struct base *out)
 {
@@ -35,7 +36,8 @@ static void base_of(struct catalog *c, const struct msg_op_snapshot *op, const s
 	*out = (struct base){0};
 	if (!(source->sharing & SHARING_SNAPSHOT))
 		out->layer[out->layers++] = (struct layer){
-			source->ino, pin_is_there(c, op, source) ? source->same : source->epoch + 1, source->size};
+			source->ino, pin_is_there(c, op, source) ? source->same : source->epoch + 1,
+			source->size};
 	for (unsigned n = 0; n < own.layers && (out->layers == 0 || own.layer[n].limit > 0); n++)
 		out->layer[out->layers++] = own.layer[n];
 	base_lower(out, source->size);
@@ -182,7 +184,8 @@ enum status op_snapshot(struct catalog *c, const struct msg *m, struct catalog_r
 	if (n == 0 || op->which >= n || status != STATUS_OK)
 		return status == STATUS_OK ? STATUS_INVALID : status;
 	if (catalog_level(c) < LEVEL_SNAPSHOTS || op->refusal)
-		return refuse(c, r, op->refusal ? op->refusal : REFUSED_LEVEL, op->which, file[op->which].source);
+		return refuse(c, r, op->refusal ? op->refusal : REFUSED_LEVEL, op->which,
+		              file[op->which].source);
 	if (!inode_load(c, op->dir, &dir))
 		return STATUS_STALE;
 	if (!inode_is(&dir, S_IFDIR))
@@ -195,7 +198,8 @@ enum status op_snapshot(struct catalog *c, const struct msg *m, struct catalog_r
 		if (refusal)
 			return refuse(c, r, refusal, k, file[k].source);
 	}
-	if (!quota_takes_files(c, file_project(op->dir), n, op->flags & SNAPSHOT_SPARE ? SNAPSHOT_FILES_MAX : 0) ||
+	if (!quota_takes_files(c, file_project(op->dir), n,
+	                       op->flags & SNAPSHOT_SPARE ? SNAPSHOT_FILES_MAX : 0) ||
 	    !(r->ino = make(c, op, &file[0], &dir)))
 		return refuse(c, r, REFUSED_QUOTA, 0, 0);
 	for (unsigned k = 1; k < n; k++)

@@ -6,7 +6,8 @@
  *   w ino            it has PIN_DUE or PIN_FREE
  *
  * Each layer of each base is pinned, from the entry that makes the file to the one that removes it. A file with
- * pins is never removed (trap S19): it is kept without a name, and becomes an orphan again with its last pin. */
+ * pins is never removed (trap S19): it is kept without a name, and becomes an orphan again with its last
+ * pin. */
 #include "hint-server/catalog/snapshots/snapshots.h"
 
 #include "hint-server/catalog/records/db.h"
@@ -251,7 +252,8 @@ void pins_tell(struct catalog *c, const struct inode *i, struct msg_r_lease *r, 
 	struct base b;
 
 	r->pins = (struct span){out, 0};
-	for (; r->pins.len < PINS_MAX * PIN_BYTES && pin_find(c, i->ino, pin.epoch, &pin); r->pins.len += PIN_BYTES)
+	for (; r->pins.len < PINS_MAX * PIN_BYTES && pin_find(c, i->ino, pin.epoch, &pin);
+	     r->pins.len += PIN_BYTES)
 		pin_put(out + r->pins.len, &pin);
 	if (base_load(c, i, &b, NULL))
 		r->base = base_encode(&b, out + r->pins.len);
@@ -286,7 +288,8 @@ void pins_lose(struct catalog *c, const struct inode *i)
 	struct inode user;
 	struct base b;
 
-	for (uint64_t ino = 0; !PLANTED(CATALOG_BUG_LOSS_UNMARKED) && catalog_user_next(c, i->ino, ino, &ino);) {
+	for (uint64_t ino = 0;
+	     !PLANTED(CATALOG_BUG_LOSS_UNMARKED) && catalog_user_next(c, i->ino, ino, &ino);) {
 		if (!inode_load(c, ino, &user) || !base_load(c, &user, &b, NULL))
 			continue;
 		for (const struct layer *l = b.layer; l < b.layer + b.layers; l++)

@@ -253,7 +253,8 @@ static void add_dependents(struct hint *h, json_t *o, uint64_t origin)
 	json_decref(named);
 }
 
-/* A deleted origin has no path, so its snapshots and clones stand for it. 0: none of them has a loss to accept. */
+/* A deleted origin has no path, so its snapshots and clones stand for it. 0: none of them has a loss to
+ * accept. */
 static uint64_t lost_origin(struct hint *h, uint64_t ino)
 {
 	const struct msg q = {.type = MSG_TYPE_q_base, .q_base.ino = ino};

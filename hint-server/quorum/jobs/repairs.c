@@ -180,7 +180,8 @@ static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 		lease_ask_back(h, ino, c.holder); /* its next grant has the new list */
 	if (c.pins_untold && !c.holder && !c.unclean) /* the servers that are up get the new list at once */
 		return true;
-	if (!c.unclean && !c.quorums && !(c.fields.state & INODE_STALE) && c.pins_due) /* nothing else is wrong */
+	/* nothing else is wrong */
+	if (!c.unclean && !c.quorums && !(c.fields.state & INODE_STALE) && c.pins_due)
 		return !c.holder && slots_alive(h, &c.fields) == SLOTS_ALL;
 	if (c.holder == asker) {
 		/* It may be the only access server that sees the file, and has to learn of a new disk, too. */

@@ -67,7 +67,8 @@ static bool has_closed(const struct request *r, session_id_t id)
 	return false;
 }
 
-/* A server whose session has expired is not waited for: the rollback's writes take the file from it (trap A9). */
+/* A server whose session has expired is not waited for: the rollback's writes take the file from it (trap
+ * A9). */
 bool fence_waits(struct hint *h, struct request *r)
 {
 	const struct msg_op_fence *op = &r->m.op_fence;
@@ -107,8 +108,8 @@ void fence_answer(struct hint *h, const struct msg *m)
 	struct request *r;
 
 	DL_FOREACH(h->leader->requests.waiting, r) {
-		if (r->m.type != MSG_TYPE_op_fence || r->attr_id != a->id || r->m.op_fence.ino != a->ino || !s ||
-		    s->server != m->src || has_closed(r, s->id))
+		if (r->m.type != MSG_TYPE_op_fence || r->attr_id != a->id || r->m.op_fence.ino != a->ino ||
+		    !s || s->server != m->src || has_closed(r, s->id))
 			continue;
 		r->closed = mem_resize(r->closed, r->closed_n + 1, sizeof(*r->closed));
 		r->closed[r->closed_n++] = s->id;

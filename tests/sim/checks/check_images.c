@@ -153,9 +153,11 @@ void check_image_changes(struct client *cl, const struct image_job *job)
 
 	for (unsigned page = 0; (uint64_t)page * PAGE_BYTES < i->size; page++) {
 		const size_t at = (size_t)page * PAGE_BYTES, len = MIN(i->size - at, PAGE_BYTES);
-		const bool same = since ? memcmp(i->bytes + at, since->bytes + at, len) == 0 : page_is_zero(i, page);
+		const bool same =
+			since ? memcmp(i->bytes + at, since->bytes + at, len) == 0 : page_is_zero(i, page);
 
-		if (job->changed[page] == PAGE_SAME ? !same : job->changed[page] == PAGE_HOLE && !page_is_zero(i, page))
+		if (job->changed[page] == PAGE_SAME ? !same
+		                                    : job->changed[page] == PAGE_HOLE && !page_is_zero(i, page))
 			world_fail(&cl->c->w, "P13: changes of %s since %s: page %u is told as %u", i->name,
 			           since ? since->name : "the beginning", page, job->changed[page]);
 	}
@@ -172,8 +174,8 @@ static int finish(struct client *cl)
 {
 	node_after(cl->n);
 	if (stage_finish(cl, 3 * STAGE_OP_MAX) == -ETIMEDOUT && cl->busy)
-		world_fail(&cl->c->w, "liveness: client %u on %u waits for op %d on %" PRIu64, cl->id, cl->n->id,
-		           (int)cl->req.op, cl->req.ino);
+		world_fail(&cl->c->w, "liveness: client %u on %u waits for op %d on %" PRIu64, cl->id,
+		           cl->n->id, (int)cl->req.op, cl->req.ino);
 	return cl->c->w.failed ? 0 : cl->rc;
 }
 

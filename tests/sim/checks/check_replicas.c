@@ -183,14 +183,16 @@ static void check_block(struct cluster *c, unsigned file, uint64_t block, uint64
 	CHECK(r[0].done && r[1].done && r[2].done);
 	for (unsigned i = 0; i < REPLICAS && epoch; i++)
 		if (r[i].r.result == -ENODATA && !version_eq(version_at(n[i], ino, block), VERSION_NONE))
-			world_fail(&c->w, "P13: file %u block %" PRIu64 ": server %u lacks pages of epoch %" PRIu64,
+			world_fail(&c->w,
+			           "P13: file %u block %" PRIu64 ": server %u lacks pages of epoch %" PRIu64,
 			           file, block, n[i]->id, epoch);
 	for (unsigned i = 1; i < REPLICAS && !r[0].r.result; i++) {
 		if (r[i].r.result == 0 && version_eq(r[i].r.at.version, r[0].r.at.version) &&
 		    !same_bytes(&r[0].r, &r[i].r))
 			world_fail(&c->w, "P3: file %u block %" PRIu64 ": servers %u and %u hold different"
 			           " bytes under version (%" PRIu64 ",%" PRIu64 "), for epoch %" PRIu64, file,
-			           block, n[0]->id, n[i]->id, r[0].r.at.version.epoch, r[0].r.at.version.n, epoch);
+			           block, n[0]->id, n[i]->id, r[0].r.at.version.epoch, r[0].r.at.version.n,
+			           epoch);
 	}
 	for (unsigned i = 0; i < REPLICAS; i++)
 		end_read(&r[i]);
@@ -244,7 +246,8 @@ static void check_pages(struct cluster *c, unsigned file)
 			stored += at.pages;
 	}
 	req = (struct vol_req){.ino = ino};
-	if (ask_attr(c, &req) && (c->hist.file[file].first ? req.attr.pages < stored : req.attr.pages != stored))
+	if (ask_attr(c, &req) &&
+	    (c->hist.file[file].first ? req.attr.pages < stored : req.attr.pages != stored))
 		world_fail(&c->w, "file %u (%" PRIu64 "): stat tells of %" PRIu64 " pages, the replicas"
 		           " hold %" PRIu64, file, ino, req.attr.pages, stored);
 }

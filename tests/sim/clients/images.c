@@ -88,7 +88,9 @@ static void begin_read(struct client *cl, struct image *i)
 
 static uint64_t source_ino(const struct cluster *c, const struct image_source *from)
 {
-	return from->image ? from->image->ino : from->file != NO_FILE ? c->hist.file[from->file].ino : from->ino;
+	if (from->image)
+		return from->image->ino;
+	return from->file != NO_FILE ? c->hist.file[from->file].ino : from->ino;
 }
 
 struct image *images_take(struct client *cl, const struct image_source *from, unsigned n, bool clones,

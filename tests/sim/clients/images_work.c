@@ -15,7 +15,8 @@ static bool is_excused(struct client *cl)
 	const struct image_job *job = image_job(cl);
 
 	if (cl->req.op != VOL_SNAPSHOT)
-		return job->image->state != IMAGE_MADE || (cl->rc == -ENOENT && !cl->req.handle && !cl->c->calm);
+		return job->image->state != IMAGE_MADE ||
+		       (cl->rc == -ENOENT && !cl->req.handle && !cl->c->calm);
 	return cl->rc == -EAGAIN;
 }
 
@@ -25,7 +26,8 @@ static void rest(struct client *cl)
 		cl->errors = 0;
 	else if (!is_excused(cl))
 		client_failed(cl, "work with a snapshot or clone");
-	client_wake(cl, world_between(&cl->c->w, STREAM_CLIENT, 0, draw(cl, 3) ? cl->c->shape.think * 4 : NSEC_SEC) +
+	client_wake(cl, world_between(&cl->c->w, STREAM_CLIENT, 0,
+	                              draw(cl, 3) ? cl->c->shape.think * 4 : NSEC_SEC) +
 	                        (cl->errors ? 20 * NSEC_MSEC : 0));
 }
 

@@ -21,7 +21,8 @@ struct scratch {
 	bool touched;
 };
 
-/* Registers begin as 0. So in a clone that stands for what the unit was at first, and zeros get that one's value. */
+/* Registers begin as 0. So in a clone that stands for what the unit was at first, and zeros get that one's
+ * value. */
 static uint64_t register_value(const struct hist_file *f, uint32_t unit, uint64_t value)
 {
 	if (!f->first)

@@ -11,7 +11,8 @@ void scenario_s20(struct cluster *c)
 	clone = shots_clone(a, 0, NULL);
 	shots_write(a, clone, 3, 1);
 	shots_write(a, clone, 14, 20);
-	shots_need(c, stage_punch(a, clone, 66, 3) == 0 && stage_truncate(a, clone, 131) == 0, "a punch and a cut");
+	shots_need(c, stage_punch(a, clone, 66, 3) == 0 && stage_truncate(a, clone, 131) == 0,
+	           "a punch and a cut");
 	shots_write(a, clone, 170, 1);
 	shots_read_file(a, clone);
 	stage_end(c);
@@ -42,7 +43,8 @@ static void seek_all(struct client *cl, uint32_t file)
 		stage_begin_seek(cl, file, page, ALL_PAGES - page);
 		shots_need(cl->c, stage_finish(cl, STAGE_OP_MAX) == 0, "a seek");
 	}
-	shots_need(cl->c, stage_stat(cl, file, false) == 0 && cl->req.attr.pages >= 10, "S22: stat counts the base");
+	shots_need(cl->c, stage_stat(cl, file, false) == 0 && cl->req.attr.pages >= 10,
+	           "S22: stat counts the base");
 }
 
 void scenario_s22(struct cluster *c)

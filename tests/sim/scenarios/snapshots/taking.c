@@ -59,8 +59,8 @@ void scenario_s13(struct cluster *c)
 		shots = images_take(d, both, 2, false, client_rest);
 		node_after(d->n);
 		for (unsigned i = 0; i < 10; i++) {
-			shots_need(c, stage_write(a, 1, i, 1, false) == 0 && stage_write(b, 2, i, 1, false) == 0,
-			           "X and Y are written");
+			shots_need(c, stage_write(a, 1, i, 1, false) == 0 &&
+			           stage_write(b, 2, i, 1, false) == 0, "X and Y are written");
 			stage_wait(c, NSEC_MSEC * (1 + round));
 		}
 		shots_need(c, stage_finish(d, STAGE_OP_MAX) == 0 && stage_sync(b, 2) == 0, "both are taken");
@@ -95,13 +95,15 @@ static void room_burns(struct cluster *c, bool deleted)
 	shots_write(a, 1, 0, 4);
 	late = shots_snapshot(a, 1);
 	shots_read(a, late);
-	shots_need(c, !deleted || (stage_close(a, 1) == 0 && stage_unlink_file(a, 1) == 0), "the origin is deleted");
+	shots_need(c, !deleted || (stage_close(a, 1) == 0 && stage_unlink_file(a, 1) == 0),
+	           "the origin is deleted");
 	stage_wait(c, deleted ? 5 * NSEC_SEC : 0);
 	rooms_lose_data(c, 1);
 	stage_restart(c, cluster_core_id(2, 0));
 	stage_restart(c, cluster_access_id(2));
 	stage_wait(c, 8 * NSEC_SEC);
-	shots_need(c, hint_drain_site(stage_need_leader(c)->hint, 1, DRAIN_CONFIRMED) == STATUS_OK, "room 1 is given up");
+	shots_need(c, hint_drain_site(stage_need_leader(c)->hint, 1, DRAIN_CONFIRMED) == STATUS_OK,
+	           "room 1 is given up");
 	node_after(stage_need_leader(c));
 	stage_wait(c, 3 * NSEC_SEC);
 	accept_loss(c, deleted ? late->ino : c->hist.file[1].ino);
