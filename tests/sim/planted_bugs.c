@@ -666,6 +666,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_STEP_CLOSES), BY_SCENARIO("s6")},
         {"step-ends-exception", "S6: or ends the exception of a new disk",
          BUGS(REPLICA_BUG_STEP_ENDS_EXCEPTION), BY_SCENARIO("s6-exception")},
+        {"step-unlogged", "S6: an intent is not written over a step",
+         BUGS(VOLUME_BUG_STEP_UNLOGGED), BY_SCENARIO("s6-log")},
         {"stamps-unseen", "S7: a copy compares checksums only",
          BUGS(VOLUME_BUG_STAMPS_UNSEEN), BY_SCENARIO("s7")},
         {"newest-keep", "S8: a copy names the newest pin",

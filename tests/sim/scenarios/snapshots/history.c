@@ -1,6 +1,7 @@
 /* Traps S4 to S11: every replica that a reader may ask has the pages of a snapshot. */
 #include "hint-server/catalog/catalog.h"
 #include "tests/sim/operators/mover.h"
+#include "tests/sim/operators/takeover.h"
 #include "tests/sim/scenarios/snapshots/shots.h"
 
 #define THIRD cluster_core_id(3, 0)
@@ -91,6 +92,54 @@ void scenario_s6(struct cluster *c)
 	d = stage_client(c, 3);
 	shots_read_file(d, 1);
 	shots_read(d, shot);
+	stage_end(c);
+}
+
+static enum simnet_verdict misses_home(void *ctx, struct node *from, struct node *to, const struct msg *m,
+                                       nsec_t *delay)
+{
+	(void)ctx, (void)delay;
+	return m->type == MSG_TYPE_write && m->write.block == 0 && from->site == 1 && from->life == 1 &&
+	       to->site == 1 && m->write.stamped ? SIMNET_DROP : SIMNET_PASS;
+}
+
+static bool is_local(struct cluster *c)
+{
+	return takeover_set(c, "/", 5 * NSEC_SEC, 0);
+}
+
+/* The same with local durability. A commit is in the home's log and in site 2, which is lost. Then the newest
+ * version is the step that site 3 has got, and the intent has to be written over that. */
+void scenario_s6_log(struct cluster *c)
+{
+	struct client *a = stage_start_at(c, 1), *b = stage_client(c, 2);
+
+	shots_need(c, cluster_wait(c, 5 * NSEC_SEC, is_local) && stage_open(b, 1) == 0, "local durability");
+	shots_write(a, 1, 0, ALL_PAGES);
+	stage_wait(c, NSEC_SEC / 2);
+	stage_pass_by(c, 1, 3);
+	stage_drop(c, MSG_TYPE_install, 0, THIRD);
+	shots_write(a, 1, 0, 4);
+	(void)shots_snapshot(a, 1);
+	for (unsigned i = 0; i < 8; i++) {
+		shots_write(a, 1, 40, 1);
+		stage_wait(c, NSEC_SEC / 10);
+	}
+	simnet_add_hook(&c->net, &(struct simnet_hook){misses_home, NULL});
+	shots_write(a, 1, 2, 1);
+	stage_wait(c, NSEC_SEC / 20);
+	stage_crash(c, cluster_access_id(1), true);
+	stage_lift(c);
+	shots_withhold_last(c, 0);
+	stage_begin_read(b, 1, 0, 8);
+	stage_wait(c, 5 * NSEC_SEC);
+	stage_lose_site(c, 2);
+	stage_crash(c, cluster_access_id(3), true);
+	stage_wait(c, NSEC_SEC);
+	shots_withhold_nothing();
+	stage_restart(c, cluster_access_id(3));
+	stage_wait(c, NSEC_SEC);
+	shots_read_file(stage_client(c, 3), 1);
 	stage_end(c);
 }
 
