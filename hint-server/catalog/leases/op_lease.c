@@ -154,6 +154,14 @@ static void end_hold(struct catalog *c, struct inode *i, const struct msg_op_rel
 	refill_apply(c, i);
 }
 
+/* Each snapshot leaves its origin clean, also if only a lost room had its blocks. A holder that was trying to
+ * repair these has not brought them back. */
+static bool consent_stays(struct catalog *c, const struct inode *i)
+{
+	return i->sharing & SHARING_STAMPED && (i->flags & (INO_STALE | INO_RECOVER)) == INO_STALE &&
+	       accept_asked(c, i->ino);
+}
+
 enum status op_release(struct catalog *c, const struct msg *m, struct catalog_reply *reply)
 {
 	const struct msg_op_release *op = &m->op_release;
@@ -187,7 +195,9 @@ enum status op_release(struct catalog *c, const struct msg *m, struct catalog_re
 	take_attributes(c, &i, op);
 	if (file_project(i.ino) && i.flags & INO_RECOVER) /* the dead holder's loan is free from now on */
 		i.pages = MAX(i.pages, MIN(op->pages, FILE_BYTES_MAX / PAGE_BYTES));
-	if (op->clean) {
+	if (op->clean && consent_stays(c, &i)) {
+		i.flags |= op->to == LEASE_EXCLUSIVE ? 0 : INO_UNCLEAN;
+	} else if (op->clean) {
 		i.flags &= (uint16_t)~(INO_UNCLEAN | INO_RECOVER);
 		accept_done(c, &i);
 	}
