@@ -134,7 +134,7 @@ bool attr_note_base(struct file *f)
 	b = block_known(f, BLOCK_ATTR);
 	if (!b || (version_eq(b->version, VERSION_NONE) && !attr_write(f)))
 		return false;
-	if (version_eq(b->freed, VERSION_NONE) && !f->blocks.gate) {
+	if (version_eq(b->freed, VERSION_NONE) && !f->blocks.gate && !file_flushed(f, f->blocks.n)) {
 		writer_set_gate(f);
 		file_hurry(f);
 	}
