@@ -31,6 +31,7 @@ void scenario_s21(struct cluster *c)
 	clone = shots_clone(a, 1, NULL);
 	shots_need(c, stage_truncate(a, clone, 2) == 0, "a truncate that no release reports");
 	shots_write(a, clone, 45, 1);
+	shots_need(c, stage_sync(a, clone) == 0, "a sync");
 	stage_crash(c, cluster_access_id(1), true);
 	shots_read_file(b, clone);
 	stage_end(c);

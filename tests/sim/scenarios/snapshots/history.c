@@ -95,12 +95,13 @@ void scenario_s6(struct cluster *c)
 	stage_end(c);
 }
 
-static enum simnet_verdict misses_home(void *ctx, struct node *from, struct node *to, const struct msg *m,
+/* Block 0 does not get from site 1 to the home, nor after the snapshot to site 3. */
+static enum simnet_verdict misses(void *ctx, struct node *from, struct node *to, const struct msg *m,
                                        nsec_t *delay)
 {
 	(void)ctx, (void)delay;
 	return m->type == MSG_TYPE_write && m->write.block == 0 && from->site == 1 && from->life == 1 &&
-	       to->site == 1 && m->write.stamped ? SIMNET_DROP : SIMNET_PASS;
+	       (to->site == 1 || (to->site == 3 && m->write.stamped)) ? SIMNET_DROP : SIMNET_PASS;
 }
 
 static bool is_local(struct cluster *c)
@@ -109,7 +110,7 @@ static bool is_local(struct cluster *c)
 }
 
 /* The same with local durability. A commit is in the home's log and in site 2, which is lost. Then the newest
- * version is the step that site 3 has got, and the intent has to be written over that. */
+ * version is the step that the home has got, and the intent has to be written over that. */
 void scenario_s6_log(struct cluster *c)
 {
 	struct client *a = stage_start_at(c, 1), *b = stage_client(c, 2);
@@ -117,15 +118,14 @@ void scenario_s6_log(struct cluster *c)
 	shots_need(c, cluster_wait(c, 5 * NSEC_SEC, is_local) && stage_open(b, 1) == 0, "local durability");
 	shots_write(a, 1, 0, ALL_PAGES);
 	stage_wait(c, NSEC_SEC / 2);
-	stage_pass_by(c, 1, 3);
-	stage_drop(c, MSG_TYPE_install, 0, THIRD);
+	simnet_add_hook(&c->net, &(struct simnet_hook){misses, NULL});
+	stage_drop(c, MSG_TYPE_install, 0, 0);
 	shots_write(a, 1, 0, 4);
 	(void)shots_snapshot(a, 1);
 	for (unsigned i = 0; i < 8; i++) {
 		shots_write(a, 1, 40, 1);
 		stage_wait(c, NSEC_SEC / 10);
 	}
-	simnet_add_hook(&c->net, &(struct simnet_hook){misses_home, NULL});
 	shots_write(a, 1, 2, 1);
 	stage_wait(c, NSEC_SEC / 20);
 	stage_crash(c, cluster_access_id(1), true);
