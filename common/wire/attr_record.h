@@ -12,8 +12,8 @@
  * its directory, that directory's name in its parent, and so on. It ends at the root, or where the writer knew
  * no more. A note says what its writer believed when it wrote the record, and no running cluster acts on it.
  *
- * The note of a clone has another magic and a shorter path. The page then ends with the clone's base: u8 layers,
- * and room for CLONE_DEPTH_MAX of them (snapshot.h). A recovery takes the limit from there. */
+ * The note of a clone has another magic and a shorter path. The page then ends with the clone's base: u8
+ * layers, and room for CLONE_DEPTH_MAX of them (snapshot.h). A recovery takes the limit from there. */
 #pragma once
 
 #include "common/base/types.h"

@@ -30,7 +30,7 @@
 /* Whole pages covering [off, off+len) (multiples of PAGE_BYTES). flags: enum read_flags.
  * min: refuse with GAP below this version. epoch: the reader's lease epoch.
  *
- * at, not 0: the pages as that pinned epoch sees them. With epoch 0 it needs no lease: the seal is not compared.
+ * at, not 0: the pages as that pinned epoch sees them. With epoch 0 it needs no lease, and ignores the seal.
  * GAP: the block is an exception of the last close, and its version is older than `at`; not with READ_REPAIR.
  * NOT_FOUND: a page was overwritten since, and is not retained. */
 #define MSG_READ(X) \
@@ -38,8 +38,8 @@
 	X(u32, off) X(u32, len) X(ver, min) X(u64, at, 27)
 /* present: one bit per page asked for, bit 0 of byte 0 first; sums: 8 bytes and [payload] PAGE_BYTES
  * for each present page, in order. Absent pages are zeros. version, closed: of the live block, also with `at`.
- * With READ_STAMPS: `stamps` of all pages asked for (snapshot.h), and with `at` also `next`, the lowest stamp
- * above it that any of these pages has, live or retained; 0: none. at: repeats the request's. */
+ * With READ_STAMPS: `stamps` of all pages asked for (snapshot.h), and with `at` also `next`, the last epoch
+ * that surely sees the same pages; 0: they are all live. at: repeats the request's. */
 #define MSG_READ_REPLY(X) \
 	X(u16, status) X(u64, file) X(u64, block) X(u32, off) X(u32, len) X(ver, version) \
 	X(u64, closed) X(u64, seal) X(span, present) X(span, sums) \
@@ -65,14 +65,14 @@
  * holes, others stay; the block becomes `version`, `closed`. `lost`: of `set`, pages that no replica can
  * read any more; their payload is filler, and reads give BAD_PAGE until they are written anew.
  *
- * stamped, keep: as in a write. stamps: of the whole block; they count for the pages in `set` and `zero`. A page
- * is retained if its stamp is below `keep` and the new one is above. step: the copy goes on, so `closed` and the
- * block's exception stay as they are. mend, not 0: only replaces the bytes of the pages in `set` that this
- * epoch sees under the same sums. Versions and `closed` are ignored then; MOVED: none matches. */
+ * stamped, keep: as in a write. stamps: of the whole block; they count for the pages in `set` and `zero`. A
+ * page is retained if its stamp is below `keep` and the new one is above. step: the copy goes on, so `closed`
+ * and the block's exception stay as they are. mend, not 0: only replaces the bytes of the pages in `set` that
+ * this epoch sees under the same sums. Versions and `closed` are ignored then; MOVED: none matches. */
 #define MSG_INSTALL(X) \
 	X(u64, file) X(u64, map) X(u64, epoch) X(u64, block) X(u8, block_shift) X(ver, old) \
-	X(u64, old_closed) X(ver, version) X(u64, closed) X(span, set) X(span, zero) X(span, lost) X(span, sums) \
-	X(u8, stamped, 27) X(u64, keep, 27) X(span, stamps, 27) X(u8, step, 27) X(u64, mend, 27)
+	X(u64, old_closed) X(ver, version) X(u64, closed) X(span, set) X(span, zero) X(span, lost) \
+	X(span, sums) X(u8, stamped, 27) X(u64, keep, 27) X(span, stamps, 27) X(u8, step, 27) X(u64, mend, 27)
 /* closed := epoch for every block of the file on this server but exceptions (8 bytes each,
  * ascending), blocks without a record included. complete = 1: the server now holds the file
  * completely. */

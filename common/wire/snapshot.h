@@ -25,7 +25,7 @@ enum pins_due {
 
 enum snapshot_flag {
 	SNAPSHOT_CLONES = 1,     /* the new files are clones */
-	SNAPSHOT_SPARE = 2,      /* for a rollback: one beyond the limits of snapshots and of files is allowed */
+	SNAPSHOT_SPARE = 2, /* for a rollback: one beyond the limits of snapshots and of files is allowed */
 	SNAPSHOT_PRIVILEGED = 4, /* the caller need not own the sources */
 };
 

@@ -49,8 +49,8 @@ enum catalog_bug {
 	CATALOG_BUG_GROUP_UNFENCED,   /* L6: the old writer goes on after a takeover */
 	CATALOG_BUG_CONSENT_STAYS,    /* L8: a takeover holds for logs that are listed after it */
 	CATALOG_BUG_ANY_LOG_EPOCH,    /* L8: ... or were listed while its entry was under way */
-	CATALOG_BUG_MOVES_UNSEEN,     /* S10: an origin moves while readers of its snapshots keep the old place */
-	CATALOG_BUG_UNCLEAN_MAP,      /* S11: an unclean release replaces the stale map that those readers use */
+	CATALOG_BUG_MOVES_UNSEEN, /* S10: an origin moves while readers of its snapshots keep the old place */
+	CATALOG_BUG_UNCLEAN_MAP, /* S11: an unclean release replaces the stale map that those readers use */
 	CATALOG_BUG_DOUBT_UNTOLD,     /* S11: they use that of a restored file before it is recovered */
 	CATALOG_BUG_TAKES_HELD,       /* S13: a snapshot does not wait for the holders of all its files */
 	CATALOG_BUG_LOSS_UNMARKED,    /* S14: an accepted loss damages no snapshot */

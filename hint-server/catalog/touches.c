@@ -257,7 +257,10 @@ static void touch_snapshot(struct touches *t, const struct msg *m)
 
 static void touch_fence(struct touches *t, const struct msg *m)
 {
-	if (!m->op_fence.open_at)
+	struct inode i;
+
+	if (!m->op_fence.open_at && inode_load(t->c, m->op_fence.ino, &i) &&
+	    (i.uid == m->op_fence.uid || m->op_fence.flags & SNAPSHOT_PRIVILEGED))
 		touch_data(t, m->op_fence.ino, RECALL_META | RECALL_DATA, 0);
 }
 

@@ -137,8 +137,8 @@ struct block {
 	uint32_t retained, retaining;      /* its part of those in struct pinned, */
 	bool retained_known;               /* ... if that is known */
 	bool retained_fresh;               /* a replica has told it since they were last counted */
-	unsigned lifts;                    /* pages of a clone that are being read from its base, to be written */
-	uint8_t *own;                      /* bits: pages of a clone that are known not to be inherited, or NULL */
+	unsigned lifts; /* pages of a clone that are being read from its base, to be written */
+	uint8_t *own; /* bits: pages of a clone that are known not to be inherited, or NULL */
 	struct version freed;           /* the newest version that all replicas have, except stale ones */
 	struct version durable[REPLICAS]; /* what each replica acknowledged */
 	struct record *records;         /* those that are not settled, oldest first */

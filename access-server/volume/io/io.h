@@ -1,5 +1,5 @@
-/* I/O: the operations on a file. GETATTR SETATTR OPEN CLOSE READ WRITE FSYNC FLUSH FALLOCATE SEEK CHANGES and SYNC;
- * and reads of a file that another access server holds, on both sides.
+/* I/O: the operations on a file. GETATTR SETATTR OPEN CLOSE READ WRITE FSYNC FLUSH FALLOCATE SEEK CHANGES and
+ * SYNC; and reads of a file that another access server holds, on both sides.
  *
  * This room asks for no lease. op_need() says which one a request needs, and op_try() is called once it is
  * there. When the lease ends, running operations are aborted and start again under the next one. */

@@ -148,6 +148,8 @@ static void on_origin(struct name_op *op, const struct msg *m)
 		return;
 	}
 	held = file_find(op->v, r->sharing & SHARING_SNAPSHOT ? b.layer[0].origin : op->req->ino);
+	if (held && held->inode.catalog.nlink == 0) /* its live pages count, too */
+		held = NULL;
 	out = (struct ioctl_origin){
 		.sharing = r->sharing,
 		.depth = b.layers - (r->sharing & SHARING_SNAPSHOT && b.layers > 0),
@@ -156,7 +158,8 @@ static void on_origin(struct name_op *op, const struct msg *m)
 		.taken = r->taken,
 		.snapshots = r->snapshots,
 		.retained_bytes =
-			(held && held->blocks.pinned ? held->blocks.pinned->retained : r->retained) * PAGE_BYTES,
+			(held &&
+			 held->blocks.pinned ? held->blocks.pinned->retained : r->retained) * PAGE_BYTES,
 	};
 	names_give_bytes(op->req, (struct span){(const uint8_t *)&out, sizeof(out)});
 	op_end(op, 0);

@@ -46,7 +46,7 @@ struct copy {
 	uint64_t *stamps[2];               /* of each page, if the file is stamped */
 	uint64_t step;                     /* the pin whose pages are being copied; 0: the live ones */
 	uint64_t live;                     /* with it: the epoch of the source's version */
-	uint64_t next_stamp;               /* ... and the lowest stamp above the step; 0: none */
+	uint64_t same_until;               /* ... and the last epoch that sees the same; 0: all do */
 	uint64_t replayed;                 /* the target has the history of the pins up to this epoch, */
 	uint64_t missed;                   /* ... except from this one on, which the source lacks; or 0 */
 	uint8_t spares;                    /* `spare`, for each step anew */
@@ -96,7 +96,8 @@ void copy_read_source(struct copy *c); /* forgets what was read of it, and begin
 
 /* --- copy_history.c --- */
 
-bool history_take_stamps(struct copy *c, unsigned which, const struct msg_read_reply *r); /* false: it has none */
+/* False: the reply has none. */
+bool history_take_stamps(struct copy *c, unsigned which, const struct msg_read_reply *r);
 bool history_may_differ(const struct copy *c);  /* some pin is newer than the target */
 bool history_begins(struct copy *c);            /* true: a step comes before the source's live pages */
 void history_goes_on(struct copy *c, bool installed); /* the target has the state of the step */

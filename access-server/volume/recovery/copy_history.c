@@ -19,7 +19,7 @@ bool history_take_stamps(struct copy *c, unsigned which, const struct msg_read_r
 		return true;
 	mem_free(c->stamps[which]);
 	c->stamps[which] = mem_new_array(pages, sizeof(uint64_t));
-	c->next_stamp = r->next;
+	c->same_until = r->next;
 	return r->status != STATUS_OK ||
 	       (r->at == c->step && stamps_decode(r->stamps, pages, c->stamps[which]) == 0);
 }
@@ -64,7 +64,7 @@ void history_goes_on(struct copy *c, bool installed)
 	c->comparable = true;
 	c->whole = false;
 	c->missed = 0;
-	c->replayed = c->next_stamp ? c->next_stamp : UINT64_MAX;
+	c->replayed = c->same_until ? c->same_until : UINT64_MAX;
 	c->sent += c->pages;
 	(void)step_next(c);
 	copy_read_source(c);

@@ -53,8 +53,9 @@ struct extents {
 	size_t n;
 };
 
-/* The extents around `pos`, which is below the limit. since 0: where any layer has data. Otherwise what the first
- * layer has changed after that epoch. NULL: they are being asked for, and the file is woken afterwards; or see
- * view_error(). The result is valid until the next event. */
+/* The extents around `pos`, which is below the limit. since 0: where any layer has data. Otherwise what the
+ * first layer has changed after that epoch. NULL: they are being asked for, and the file is woken afterwards;
+ * or see view_error(). The result is valid until the next event. */
 const struct extents *survey_at(struct file *f, uint64_t since, uint64_t pos);
-const struct extent *extent_from(const struct extents *e, uint64_t pos); /* the first that ends above it, or NULL */
+/* The first that ends above `pos`, or NULL. */
+const struct extent *extent_from(const struct extents *e, uint64_t pos);

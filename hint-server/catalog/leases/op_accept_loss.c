@@ -78,6 +78,8 @@ enum status op_accept(struct catalog *c, const struct msg *m, struct catalog_rep
 		return STATUS_STALE;
 	if (!inode_is(&i, S_IFREG))
 		return STATUS_INVALID;
+	if (i.flags & INO_DAMAGED)
+		base_renew(c, &i);
 	inode_set_damaged(c, &i, false);
 	if (!(i.sharing & SHARING_SNAPSHOT)) { /* which has nothing to recover */
 		accept_ask(c, i.ino);

@@ -82,9 +82,9 @@ struct key {
 	X(u32, wrote_by) X(u64, wrote_index) X(u64, wrote_other) \
 	X(u32, used_by) X(u64, used_index) X(u64, used_other) X(u8, watched)
 
-/* It ends with these if it has any `sharing` (snapshots/pins.c). pinning: enum inode_pinning. whole: the pins up
- * to this epoch were on all replicas, and no disk was replaced since. same: the pinned epoch since which it was
- * not written; 0: none. */
+/* It ends with these if it has any `sharing` (snapshots/pins.c). pinning: enum inode_pinning. whole: the pins
+ * up to this epoch were on all replicas, and no disk was replaced since. same: the pinned epoch since which it
+ * was not written; 0: none. */
 #define INODE_SHARING(X) \
 	X(u8, sharing) X(u8, pinning) X(u64, inherited) X(u64, retained) X(u64, whole) X(u64, same)
 
@@ -140,7 +140,7 @@ enum inode_flag { /* of struct inode */
 enum inode_pinning {
 	PIN_DUE = 1,     /* not all core servers are known to have its list of pins */
 	PIN_UNTOLD = 2,  /* that list has changed since the last exclusive grant */
-	PIN_KEPT = 4,    /* it was deleted and nobody has it open: it stays only for its pins, and is no orphan */
+	PIN_KEPT = 4, /* it was deleted and nobody has it open: it stays only for its pins, and is no orphan */
 	PIN_FREE = 8,    /* ... and its live pages are still to be freed */
 	PIN_DOUBTED = 16, /* its stale map may lack something until a holder has reported it clean (trap S11) */
 	PIN_LISTED = 32, /* in index 'w'; inode_store()'s own */

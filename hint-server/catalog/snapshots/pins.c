@@ -151,7 +151,7 @@ enum status op_pinned(struct catalog *c, const struct msg *m, struct catalog_rep
 		i.retained = MIN(op->retained, PINS_MAX * (FILE_BYTES_MAX / PAGE_BYTES));
 	if (op->done & DUE_PINS && !(i.pinning & PIN_UNTOLD))
 		i.pinning &= (uint8_t)~PIN_DUE;
-	if (op->done & DUE_FREE)
+	if (op->done & DUE_FREE && !(i.pinning & PIN_UNTOLD))
 		i.pinning &= (uint8_t)~PIN_FREE;
 	inode_store(c, &i);
 	return STATUS_OK;
@@ -218,6 +218,15 @@ void base_set_limit(struct catalog *c, const struct inode *i, uint64_t limit)
 	base_store(c, i->ino, &b, taken);
 }
 
+void base_renew(struct catalog *c, const struct inode *i)
+{
+	uint64_t taken;
+	struct base b;
+
+	if (base_load(c, i, &b, &taken))
+		base_store(c, i->ino, &b, taken + NSEC_MSEC);
+}
+
 void base_remove(struct catalog *c, struct inode *i)
 {
 	const struct key base = key1('B', i->ino);
@@ -239,6 +248,8 @@ void base_remove(struct catalog *c, struct inode *i)
 		if (origin.pinning & PIN_KEPT && !inode_pinned(c, &origin)) {
 			origin.pinning &= PIN_LISTED;
 			inode_mark_orphan(c, &origin);
+		} else if (origin.pinning & PIN_KEPT) {
+			origin.pinning |= PIN_FREE; /* perhaps only this pin saw its live pages */
 		}
 		inode_store(c, &origin);
 	}

@@ -72,7 +72,7 @@ enum status q_base(struct catalog *c, const struct msg *q, struct catalog_reply 
 	mem_free(places);
 	if (!q->q_base.placed && (!(i.sharing & SHARING_SNAPSHOT) || inode_load(c, b.layer[0].origin, &i))) {
 		r->snapshots = snapshots_count(c, i.ino, true);
-		r->retained = i.retained;
+		r->retained = i.retained + (i.nlink == 0 ? i.pages : 0);
 	}
 	return found ? STATUS_OK : STATUS_STALE;
 }

@@ -6,11 +6,14 @@
 
 /* --- pins.c. The caller stores `i`. Its origins are loaded and stored here, so keep no copy of one. --- */
 
-bool base_load(struct catalog *c, const struct inode *i, struct base *out, uint64_t *taken); /* taken may be NULL */
+/* `taken` may be NULL. */
+bool base_load(struct catalog *c, const struct inode *i, struct base *out, uint64_t *taken);
 /* Makes `i` a snapshot or a clone (SHARING_SNAPSHOT, SHARING_CLONE), and pins all layers. Their origins must
  * exist. A pin that is new takes its size and limit from `b`. */
 void base_give(struct catalog *c, struct inode *i, enum sharing kind, const struct base *b, uint64_t taken);
 void base_set_limit(struct catalog *c, const struct inode *i, uint64_t limit); /* of a clone; it never rises */
+/* What it shows may have changed. Exports know it by the time of its making, so that moves. */
+void base_renew(struct catalog *c, const struct inode *i);
 void base_remove(struct catalog *c, struct inode *i); /* if it has one; with its pins */
 
 bool inode_pinned(struct catalog *c, const struct inode *i);

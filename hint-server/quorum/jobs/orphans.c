@@ -7,7 +7,10 @@
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
 #include "common/base/trace.h"
+#include "common/wire/snapshot.h"
 #include "hint-server/quorum/state.h"
+
+#include <sys/stat.h>
 
 #define ROUND_FILES_MAX 256
 #define ROUND_TIME (3 * NSEC_SEC)
@@ -95,6 +98,24 @@ static bool has_answered(const struct orphans *o, unsigned asker)
 	return false;
 }
 
+/* Schedules delete snapshots, and their directories, by themselves. That must not cost a server which is only
+ * partitioned its session (trap S12). */
+static bool can_wait(struct hint *h)
+{
+	const struct orphans *o = &h->leader->jobs.orphans;
+	struct catalog_inode i;
+	bool any = false;
+
+	for (unsigned k = 0; k < o->n; k++) {
+		if (!catalog_inode(h->catalog, o->ino[k], &i) || S_ISDIR(i.fields.mode))
+			continue;
+		if (!(i.fields.sharing & SHARING_SNAPSHOT))
+			return false;
+		any = true;
+	}
+	return any && !PLANTED(HINT_BUG_SNAPSHOT_INSISTS);
+}
+
 static void ask(struct hint *h)
 {
 	struct orphans *o = &h->leader->jobs.orphans;
@@ -108,7 +129,8 @@ static void ask(struct hint *h)
 		if (!s || has_answered(o, a))
 			continue;
 		if (sess_lapsed(h, s)) {
-			sess_end(h, s);
+			if (!can_wait(h) || reclaim_grace_over(h, s->id))
+				sess_end(h, s);
 			continue;
 		}
 		for (unsigned i = 0; i < o->n; i++) {

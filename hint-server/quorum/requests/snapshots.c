@@ -67,15 +67,19 @@ static bool has_closed(const struct request *r, session_id_t id)
 	return false;
 }
 
-/* A server whose session has expired is not waited for: the rollback's writes take the file from it (trap
- * A9). */
+/* An expired session is ended, so that its server cannot go on with the file after the rollback (trap A9). Only
+ * the file's owner can cause that. */
 bool fence_waits(struct hint *h, struct request *r)
 {
 	const struct msg_op_fence *op = &r->m.op_fence;
 	const bool asks = hint_now(h) >= r->attr_resend_at;
 	struct sess *s, *next;
+	struct catalog_inode i;
 	bool waits = false;
 
+	if (!catalog_inode(h->catalog, op->ino, &i) ||
+	    (i.fields.uid != op->uid && !(op->flags & SNAPSHOT_PRIVILEGED)))
+		return false;
 	if (op->open_at || PLANTED(HINT_BUG_FENCE_UNASKED))
 		return false;
 	r->attr_id = r->attr_id ? r->attr_id : hint_new_id(h);

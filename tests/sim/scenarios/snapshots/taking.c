@@ -2,6 +2,7 @@
 #include <sys/stat.h>
 
 #include "access-server/volume/rights.h"
+#include "core-server/store/store.h"
 #include "hint-server/catalog/catalog.h"
 #include "hint-server/quorum/hint.h"
 #include "tests/sim/checks/check_projects.h"
@@ -9,6 +10,19 @@
 #include "tests/sim/scenarios/snapshots/shots.h"
 
 static const struct who root = {0};
+
+static unsigned fence(struct client *cl, uint32_t uid)
+{
+	static struct who who;
+
+	who.uid = uid;
+	cl->req = (struct vol_req){.op = VOL_FENCE, .ino = cl->c->hist.file[1].ino, .handle = cl->handle[1],
+	                           .who = &who};
+	client_submit(cl, client_rest);
+	node_after(cl->n);
+	shots_need(cl->c, stage_finish(cl, STAGE_OP_MAX) == 0, "the fence is answered");
+	return (unsigned)cl->req.out_len;
+}
 
 static void expect_refused(struct client *cl, uint32_t file, enum snapshot_refusal why)
 {
@@ -24,6 +38,8 @@ static void expect_refused(struct client *cl, uint32_t file, enum snapshot_refus
 void scenario_s12(struct cluster *c)
 {
 	struct client *a = stage_start_written(c, 8), *b = stage_client(c, 2);
+	struct image *old = shots_snapshot(b, 2);
+	struct catalog_inode i;
 
 	stage_cut_hints(c, cluster_access_id(1), true);
 	expect_refused(b, 1, REFUSED_SILENT);
@@ -33,6 +49,10 @@ void scenario_s12(struct cluster *c)
 	stage_wait(c, c->shape.session_timeout + 2 * NSEC_SEC);
 	(void)shots_try(b, &(struct image_source){.file = 1}, 1, false);
 	stage_expect(c, b->rc == -EAGAIN, "S12: refused again");
+	shots_delete(b, old);
+	shots_need(c, fence(b, 1000) == REFUSED_OWNER, "only the owner may fence");
+	stage_wait(c, 5 * NSEC_SEC);
+	stage_expect(c, stage_inode(c, 1, &i) && i.holder && !i.unclean, "S12: A has kept its session");
 	stage_cut_hints(c, cluster_access_id(1), false);
 	stage_wait(c, 3 * NSEC_SEC);
 	shots_write(a, 1, 2, 2);
@@ -80,12 +100,26 @@ static void accept_loss(struct cluster *c, uint64_t ino)
 	stage_wait(c, NSEC_SEC);
 }
 
+static uint64_t taken(struct cluster *c, const struct image *i)
+{
+	const struct msg q = {.type = MSG_TYPE_q_base, .q_base.ino = i->ino};
+	struct catalog_reply reply = {0};
+	uint64_t at;
+
+	shots_need(c, stage_catalog(c) &&
+	           catalog_query(stage_catalog(c), &q, &reply) == 0, "the catalog answers");
+	at = reply.m.r_base.taken;
+	catalog_reply_fini(&reply);
+	return at;
+}
+
 /* Room 1 writes and takes a snapshot alone, and burns. The history knows of no accepted loss, so the run
  * ends before the lost write is missed. */
 static void room_burns(struct cluster *c, bool deleted)
 {
 	struct client *a = stage_start_written(c, 8), *b;
 	struct image *early, *late;
+	uint64_t before;
 
 	stage_wait(c, NSEC_SEC);
 	early = shots_snapshot(a, 1);
@@ -113,6 +147,9 @@ static void room_burns(struct cluster *c, bool deleted)
 	stage_wait(c, 3 * NSEC_SEC);
 	shots_read(b, early);
 	stage_expect(c, shots_examine(b, late, NULL) == -EIO, "S14: the later snapshot is refused");
+	before = taken(c, late);
+	accept_loss(c, late->ino);
+	stage_expect(c, taken(c, late) != before, "S14: once accepted, it is another one for exports");
 }
 
 void scenario_s14(struct cluster *c)
@@ -145,6 +182,29 @@ void scenario_s19(struct cluster *c)
 	stage_replace_disk(c, cluster_core_id(3, 0));
 	stage_wait(c, 10 * NSEC_SEC);
 	shots_read_file(stage_client(c, 3), second);
+	stage_end(c);
+}
+
+/* The live pages of a deleted file go with the last snapshot that sees them. */
+void scenario_s19_freed(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, 4);
+	struct image *first = shots_snapshot(a, 1), *second;
+	struct store_block at;
+
+	shots_write(a, 1, 0, BLOCK_PAGES);
+	second = shots_snapshot(a, 1);
+	shots_need(c, stage_close(a, 1) == 0 && stage_unlink_file(a, 1) == 0, "the origin is deleted");
+	c->hist.file[1].gone = true;
+	stage_wait(c, 15 * NSEC_SEC);
+	shots_read(a, second);
+	shots_delete(a, second);
+	stage_wait(c, 15 * NSEC_SEC);
+	if (!store_get_block(stage_core(c, 2, 0)->store, c->hist.file[1].ino, 0, &at) ||
+	    at.pages + at.retained != 4)
+		world_fail(&c->w, "P8: %u live and %u retained pages, of which 4 are seen", at.pages,
+		           at.retained);
+	shots_read(a, first);
 	stage_end(c);
 }
 
@@ -247,27 +307,17 @@ void scenario_s24(struct cluster *c)
 	stage_end(c);
 }
 
-static unsigned fence(struct client *cl)
-{
-	cl->req = (struct vol_req){.op = VOL_FENCE, .ino = cl->c->hist.file[1].ino, .handle = cl->handle[1],
-	                           .who = &root};
-	client_submit(cl, client_rest);
-	node_after(cl->n);
-	shots_need(cl->c, stage_finish(cl, STAGE_OP_MAX) == 0, "the fence is answered");
-	return (unsigned)cl->req.out_len;
-}
-
 void scenario_rollback_fence(struct cluster *c)
 {
 	struct client *a = stage_start_written(c, 8), *b = stage_client(c, 2), *near = stage_client(c, 1);
 
 	b->read_only = true;
 	shots_need(c, stage_open(b, 1) == 0, "open");
-	stage_expect(c, fence(a) == REFUSED_OPEN, "P13: no rollback while another site has the file open");
+	stage_expect(c, fence(a, 0) == REFUSED_OPEN, "P13: no rollback while another site has the file open");
 	shots_need(c, stage_close(b, 1) == 0 && stage_open(near, 1) == 0, "open");
-	stage_expect(c, fence(a) == REFUSED_OPEN, "P13: nor while another program has");
+	stage_expect(c, fence(a, 0) == REFUSED_OPEN, "P13: nor while another program has");
 	shots_need(c, stage_close(near, 1) == 0, "close");
-	stage_expect(c, fence(a) == REFUSED_NOT, "then it may go on");
+	stage_expect(c, fence(a, 0) == REFUSED_NOT, "then it may go on");
 	shots_write(a, 1, 0, 2);
 	stage_end(c);
 }
