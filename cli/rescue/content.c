@@ -275,7 +275,7 @@ int content_copy(struct rescue *r, struct plan *p, int fd)
 	struct outcome *o = &p->outcome;
 	int rc;
 
-	if (!p->recorded && p->inode.fields.pages) {
+	if (p->freed || (!p->recorded && p->inode.fields.pages)) {
 		o->remarks = REMARK_NOWHERE;
 		return 0;
 	}

@@ -370,7 +370,7 @@ static bool place_unnamed(struct tree *tree, struct plan *p)
 	struct placed *dir;
 	const bool noted = p->has_note && next_step(&path, p->ino, &step);
 	/* An orphan in the catalog may be a temporary file that has got its name since. */
-	const bool deleted = p->in_catalog || sources_deleted(tree->r, p->ino);
+	const bool deleted = p->in_catalog || p->freed || sources_deleted(tree->r, p->ino);
 
 	if (deleted && report_verdict(&p->outcome) == MISSING) {
 		target_discard(tree->t);

@@ -4,6 +4,8 @@
  * belongs there and the disk has the file completely (traps A4, A8). layouts.c says whether that is sure. */
 #include "cli/rescue/private.h"
 
+#include <sys/stat.h>
+
 #include "common/base/mem.h"
 
 /* --- one disk --- */
@@ -245,6 +247,7 @@ void plan_make(struct rescue *r, struct plan *p, file_id_t ino)
 	plan_make_origin(r, p, ino);
 	intents_find(r, p);
 	find_size(r, p);
+	p->freed = p->has_note && !(p->note.mode & S_IFMT);
 	p->snapshot = p->inode.fields.sharing & SHARING_SNAPSHOT;
 	if (p->snapshot) /* the disks have nothing of it */
 		p->outcome.remarks = 0;

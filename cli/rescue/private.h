@@ -141,6 +141,7 @@ struct plan {
 	struct intents intents; /* by block, then by version */
 
 	bool snapshot;          /* it has no blocks */
+	bool freed;             /* it was deleted, and only what its snapshots see is kept */
 	bool marked;            /* a block that was looked at is a clone's */
 	bool was_deleted;       /* some disk has deleted it, or has given it up after a move */
 	struct base base;

@@ -6,7 +6,9 @@
  * - a file is synced and then renamed under the same lease. That is how programs replace a file, and its new
  *   content would be known only by the temporary name;
  * - a file is synced after its size was reported to the catalog, as by `cp` and then `sync FILE`;
- * - a file may end in a hole, so that its last page does not tell its size. */
+ * - a file may end in a hole, so that its last page does not tell its size.
+ *
+ * A mode without a file type says that the file was deleted, and stays only for its pins (repair/pins.c). */
 #include "access-server/volume/inode/copies.h"
 
 struct known_name {
@@ -81,12 +83,13 @@ static const struct file *parent_of(const struct file *f)
 void note_encode(struct file *f, uint8_t page[PAGE_BYTES])
 {
 	const struct msg_r_inode *c = &f->inode.catalog;
+	const bool freed = f->blocks.pinned && f->blocks.pinned->due & DUE_FREE;
 	const struct attr_note note = {
 		.map = c->map,
 		.site = {c->site0, c->site1, c->site2},
 		.moved = {c->moved0, c->moved1, c->moved2},
 		.block_shift = c->block_shift,
-		.mode = c->mode,
+		.mode = freed ? c->mode & 07777 : c->mode,
 		.uid = c->uid,
 		.gid = c->gid,
 	};

@@ -1,6 +1,7 @@
 /* The holder's duties for the pins of a stamped file, as its grant names them:
  *
- *   FREE    the file was deleted: its blocks are zeroed, so that only what pins see is left
+ *   FREE    the file was deleted: its attribute record says so, for a restore. Then its blocks are zeroed, so
+ *           that only what pins see is left
  *   SEND    each core server gets the list of pins, and prunes by it
  *   COUNT   a scan counts the retained pages that are left
  *   IDLE    the catalog is told that, and from then on every few seconds how their number has grown
@@ -19,7 +20,7 @@ struct pins_work {
 	struct file *f;
 	enum pins_phase phase;
 	struct scan *scan;
-	bool zeroed;
+	bool noted, zeroed;
 	struct listener {
 		server_id_t id;
 		bool has;
@@ -90,8 +91,14 @@ static bool free_live(struct pins_work *w)
 	const struct new_record zeros = {.op = WRITE_ZERO, .len = (uint32_t)file_block_bytes(f),
 	                                 .unowed = true};
 
-	if (!w->zeroed && !w->scan && !may_free(f))
+	if (!w->noted && !may_free(f))
 		return true;
+	if (!w->noted && attr_write_with(f, true)) {
+		w->noted = true;
+		file_hurry(f);
+	}
+	if (!w->noted || (!w->zeroed && !w->scan && f->blocks.records))
+		return false;
 	if (!w->zeroed && !w->scan)
 		w->scan = scan_start(f, 0, BLOCK_LOG - 1, on_scanned, w);
 	if (!w->zeroed && w->scan->finished) {

@@ -271,6 +271,14 @@ static unsigned take_base(struct restore *r, struct restore_file *f)
 	return unreadable && f->i.sharing & SHARING_CLONE ? FINDING(DAMAGED) : 0;
 }
 
+/* Its holder has begun to zero what no snapshot sees (inode/note.c in the access server). */
+static bool is_freed(const struct restore_file *f)
+{
+	struct attr_note note;
+
+	return f->history && f->record && attr_note_decode(f->record, &note) == 0 && !(note.mode & S_IFMT);
+}
+
 /* A deleted origin is freed while its snapshots live, so its size shows no gap in them. */
 static unsigned findings_of_users(const struct restore_file *f, const struct standing *st, unsigned findings)
 {
@@ -398,6 +406,11 @@ static void leave_to_recovery(struct restore *r, struct restore_file *f)
 	e.passed_on = findings_of_users(f, &st, e.findings);
 	if (has_log(f))
 		e.findings |= list_log(r, f);
+	e.freed = f->i.nlink > 0 && is_freed(f);
+	if (e.freed) {
+		e.findings = FINDING(DELETED);
+		e.moves = false;
+	}
 	if (e.findings & FINDING(DAMAGED) && f->i.nlink > 0) /* nobody could name the others to accept that */
 		inode_set_damaged(r->c, &f->i, true);
 	else

@@ -5,6 +5,7 @@
  * has a lost+found of its own. */
 #include "hint-server/catalog/records/db.h"
 #include "hint-server/catalog/restore/restore_private.h"
+#include "hint-server/catalog/snapshots/snapshots.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -234,8 +235,13 @@ static void restore_entry(struct names *all, const struct restore_entry *e, cons
 		mem_free(path);
 	}
 	mem_free(moved);
-	if (e->findings & FINDING(DELETED)) {
-		inode_make_nameless(all->r->c, &i);
+	if (!(e->findings & FINDING(DELETED)))
+		return;
+	inode_make_nameless(all->r->c, &i);
+	if (e->freed && inode_pinned(all->r->c, &i)) {
+		pins_keep(all->r->c, &i);
+		inode_store(all->r->c, &i);
+	} else {
 		inode_remove(all->r->c, &i);
 	}
 }
@@ -261,6 +267,8 @@ void names_restore(struct restore *r)
 		while (at + n < all.n && all.name[at + n].ino == e->ino)
 			n++;
 		restore_entry(&all, e, all.name + at, n);
+		if (e->freed && n == 0) /* it came and went after the copy */
+			continue;
 		r->out->reported++;
 		for (unsigned k = 0; k < RESTORE_FINDINGS_N; k++)
 			r->out->count[k] += e->findings >> k & 1;

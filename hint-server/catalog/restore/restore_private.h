@@ -99,6 +99,7 @@ struct restore_entry { /* of the report */
 	uint32_t path_len;
 	unsigned passed_on; /* findings that are also true of its snapshots and clones */
 	bool hidden;        /* it stays without a name, for their sake */
+	bool freed;         /* it was deleted after the copy, and is to stay in that way */
 	struct history_found *history;
 	uint64_t origin;    /* of a snapshot that was found */
 };

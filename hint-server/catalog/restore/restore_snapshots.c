@@ -286,9 +286,9 @@ static void restore_file(struct restore *r, size_t at)
 		return;
 	findings = h->known ? judge_known_base(r, &i, e) : give_found_base(r, &i, h);
 	e = &r->entry[at]; /* they may have moved */
-	e->findings = findings & FINDING(DELETED) ? FINDING(DELETED) : e->findings | findings;
+	e->findings = findings & FINDING(DELETED) || e->freed ? FINDING(DELETED) : e->findings | findings;
 	e->passed_on |= h->known ? findings & FINDING(DELETED) : findings & FINDING(DAMAGED);
-	if (findings & FINDING(DAMAGED) && i.nlink > 0) {
+	if (findings & FINDING(DAMAGED) && i.nlink > 0 && !e->freed) {
 		inode_set_damaged(r->c, &i, true);
 		i.flags &= (uint16_t)~INO_UNCLEAN;
 	}

@@ -59,7 +59,9 @@ class Story:
         orphan, self.unwritten = template.clone(None, "/orphan/disk"), template.clone(None, "/unwritten/disk")
         orphan.scribble(2)
         tell_cores(template)
+        sync(template)
         os.unlink(template.at())
+        self.template = template
         self.save(cluster, self.new)
         self.named = {in_snapshot(i.path, name): data for i in (disk, deep, template)
                       for name, data in i.taken.items() if name != "deleted"}
@@ -94,6 +96,10 @@ class Story:
         lacking = [key for key, data in self.states.items() if data not in contents]
         expect(f"{what} has every snapshot: {lacking}", not lacking)
 
+    def is_gone_or_whole(self, top):
+        if os.path.exists(top + self.template.path):
+            same(top + self.template.path, self.template.bytes)
+
     def has_names(self, top):
         for path, data in self.named.items():
             same(top + path, data)
@@ -118,7 +124,9 @@ def rescues(cluster, story):
     for image in (story.old, story.new):
         whole = Rescue(cluster, cores, "--image", image, "--snapshots")
         story.is_in("a rescue", files_below(whole.to), lambda ino: own_path(whole, ino))
-        doubts = [line[:2] for lines in whole.lines.values() for line in lines if line[0] != "certain"]
+        doubts = [line[:2] for lines in whole.lines.values() for line in lines
+                  if line[0] != "certain" and line[:2] != ("missing", "files" + story.template.path)]
+        story.is_gone_or_whole(whole.files)
         expect(f"only a deleted snapshot is uncertain:\n{whole.doubts()}",
                doubts == ([("incomplete", gone + ".incomplete")] if image == story.new else []))
     story.has_names(whole.files)
@@ -145,7 +153,9 @@ def restore(cluster, story, image):
     lines, top = bring_back(cluster), cluster.mount(cluster.sites[2])
     paths = {os.stat(path).st_ino: path for path in files_below(top)}
     story.is_in("a restore", paths.values(), paths.get)
-    return {line.path: line.findings for line in lines if set(line.findings) - {"found", "size"}}     # sizes were compared
+    story.is_gone_or_whole(top)
+    return {line.path: line.findings for line in lines      # sizes were compared
+            if set(line.findings) - {"found", "size"} and (line.path, line.findings) != (story.template.path, ["deleted"])}
 
 
 def test(cluster):

@@ -166,6 +166,24 @@ void scenario_s17(struct cluster *c)
 	restorer_end(r);
 }
 
+/* Or the copy has its name, and the disks have zeros where it was written after the snapshot. */
+void scenario_s17_freed(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES);
+	struct restorer *r = copy_now(c);
+	struct image *shot = read_snapshot(a, 1);
+
+	shots_write(a, 1, BLOCK_PAGES, 4);
+	c->hist.file[1].gone = true;
+	shots_need(c, stage_close(a, 1) == 0 && stage_unlink_file(a, 1) == 0, "the origin is deleted");
+	stage_wait(c, PRUNED_AFTER);
+	if (lose_and_restore(r)) {
+		expect_findings(r, shot, FINDING(FOUND));
+		stage_expect(c, r->file[1].findings == FINDING(DELETED), "P12: a freed origin stays deleted");
+	}
+	restorer_end(r);
+}
+
 static void nothing(struct client *cl)
 {
 	(void)cl;
