@@ -514,14 +514,27 @@ static void store_snapshot(struct restore *r, struct restore_file *f)
 	                                    .findings = f->i.flags & INO_DAMAGED ? FINDING(DAMAGED) : 0});
 }
 
+/* Clones of it may have been written. Its own attribute record would have come before its first write. */
+static void note_blank_clone(struct restore *r, struct restore_file *f)
+{
+	if (f->known || !f->history || !f->history->clone || shift_on_disks(f) || r->out->needs_accept)
+		return;
+	f->intact = true;
+	cores_check_intact(r, f, 1);
+	if (f->intact)
+		report(r, f, (struct restore_entry){.ino = f->i.ino, .blank = true});
+}
+
 /* False: it needs its pages, and a recovery. */
 static bool settle(struct restore *r, struct restore_file *f, uint64_t ino)
 {
 	struct standing st;
 	struct survey s;
 
-	if (!load(r, f, ino))
+	if (!load(r, f, ino)) {
+		note_blank_clone(r, f);
 		return true;
+	}
 	f->unchanged = is_unchanged(f);
 	place_file(r, f);
 	if (!f->layout.map) {

@@ -100,6 +100,7 @@ struct restore_entry { /* of the report */
 	unsigned passed_on; /* findings that are also true of its snapshots and clones */
 	bool hidden;        /* it stays without a name, for their sake */
 	bool freed;         /* it was deleted after the copy, and is to stay in that way */
+	bool blank;         /* a young clone that was never written: there is nothing to restore of it */
 	struct history_found *history;
 	uint64_t origin;    /* of a snapshot that was found */
 };

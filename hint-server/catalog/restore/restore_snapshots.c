@@ -230,6 +230,20 @@ static bool cut_base(struct restore *r, const struct inode *i, struct base *b)
 	return false;
 }
 
+/* All their pages are those of the next layer, whose limit is no higher. */
+static void drop_blank_layers(const struct restore *r, struct base *b)
+{
+	unsigned kept = 0;
+
+	for (unsigned n = 0; n < b->layers; n++) {
+		const struct restore_entry *e = entries_find(r, b->layer[n].origin);
+
+		if (!e || !e->blank || n + 1 == b->layers)
+			b->layer[kept++] = b->layer[n];
+	}
+	b->layers = kept;
+}
+
 /* Returns the findings. */
 static unsigned give_found_base(struct restore *r, struct inode *i, const struct history_found *h)
 {
@@ -240,6 +254,7 @@ static unsigned give_found_base(struct restore *r, struct inode *i, const struct
 	if (PLANTED(CATALOG_BUG_RESTORE_BASE_LOST))
 		return 0;
 	base_lower(&b, i->size);
+	drop_blank_layers(r, &b);
 	lost = b.layers ? cut_base(r, i, &b) : h->clone;
 	for (unsigned n = b.layers; n-- > 0;) {
 		const struct layer *l = &b.layer[n];

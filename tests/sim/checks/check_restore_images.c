@@ -70,15 +70,19 @@ static struct restored_item *found_snapshot(struct restorer *r, const struct ima
 	return NULL;
 }
 
-/* True if a core server that has taken part has the pin in its list, or retains a page for it. */
+/* True if a core server that has taken part has the pin in its list, or retains a page for it. A young
+ * clone that was never written is only what it was made from. */
 static bool disks_know(const struct restorer *r, const struct image *i)
 {
 	const uint64_t origin = i->point.origin, epoch = i->point.epoch;
+	struct store_block at;
+	uint64_t first;
 
 	for (const struct node *n = r->c->node; n < r->c->node + r->c->nodes; n++) {
 		if (n->kind != SERVER_CORE || !n->serving || !session_valid(n->session))
 			continue;
-		if (pin_below(store_get_pins(n->store, origin).list, epoch + 1) == epoch)
+		if (pin_below(store_get_pins(n->store, origin).list, epoch + 1) == epoch &&
+		    store_next_block(n->store, origin, 0, &first, &at))
 			return true;
 		for (uint64_t block = 0; block < FILE_BYTES >> FILE_BLOCK_SHIFT; block++)
 			if (store_next_keep(n->store, origin, block, epoch - 1) == epoch)

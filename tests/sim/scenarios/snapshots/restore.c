@@ -91,6 +91,20 @@ void scenario_s15_clone(struct cluster *c)
 	restorer_end(r);
 }
 
+/* The clone between the two has no block anywhere. */
+void scenario_s15_blank(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES);
+	struct restorer *r = copy_now(c);
+	struct image *last;
+
+	shots_write(a, shots_clone(a, shots_clone(a, 1, NULL), &last), 20, 2);
+	stage_wait(c, 3 * NSEC_SEC);
+	if (lose_and_restore(r))
+		expect_findings(r, last, FINDING(FOUND));
+	restorer_end(r);
+}
+
 /* No disk can read the young clone's attribute record. */
 void scenario_s15_unmarked(struct cluster *c)
 {
