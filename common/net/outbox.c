@@ -394,6 +394,11 @@ void outbox_hold(struct outbox *o, uint64_t bytes, nsec_t now)
 	pump(o, now);
 }
 
+void outbox_link_empty(struct outbox *o)
+{
+	window_link_empty(&o->window);
+}
+
 uint64_t outbox_unsent(const struct outbox *o)
 {
 	return o->tx.bytes + o->queue.bytes;

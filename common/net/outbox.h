@@ -41,6 +41,7 @@ void outbox_answer(struct outbox *o, const struct msg *ping, nsec_t now);
 void outbox_answered(struct outbox *o, const struct msg *pong, nsec_t now, uint64_t wall, uint64_t resent,
                      nsec_t queued);
 void outbox_hold(struct outbox *o, uint64_t bytes, nsec_t now); /* as window_hold() */
+void outbox_link_empty(struct outbox *o);                       /* as window_link_empty() */
 /* Sends everything, whatever the window says: the connection is about to end. */
 void outbox_empty(struct outbox *o);
 

@@ -22,6 +22,7 @@ void tcp_get_settings(struct tcp_settings *out);
 struct tcp_counts { /* of what this end has sent; zero if the kernel does not tell */
 	uint32_t packets, lost; /* they wrap. `lost` falls when a packet turns out to have been late */
 	bool stalled;           /* a retransmission has timed out, and nothing has arrived since */
+	bool delivers;          /* something is not sent or not acknowledged yet */
 	uint64_t resent_bytes;  /* roughly */
 	uint64_t held_bytes;    /* have arrived, and wait there for a lost packet */
 	nsec_t queued;          /* by how much its smoothed round trip exceeds the shortest */

@@ -17,7 +17,9 @@
  *   waits twice as long each time. So the window falls at once to what arrives, and tolerates no delay.
  * - Light loss is no sign of a queue, but looks like one: all marks behind a lost packet wait a round trip for
  *   its repetition. So the more rounds lose a packet, the more of the marks' delay is excused, but never what
- *   TCP has measured itself. What has arrived behind the gap frees the window, or the link would idle. */
+ *   TCP has measured itself. What has arrived behind the gap frees the window, or the link would idle.
+ * - Over a short way, a peer that waits for a processor delays the marks more than any router. A smaller window
+ *   would only cost it more time for each byte. The sign is a link that runs empty while marks are open. */
 #include "common/schedule/window.h"
 
 #include "common/schedule/bugs.h"
@@ -69,6 +71,11 @@ void window_init(struct window *w)
 void window_hold(struct window *w, uint64_t bytes)
 {
 	w->held = w->lossy ? MIN(MIN(bytes, w->sent - w->acked), HELD_WINDOWS * w->limit) : 0;
+}
+
+void window_link_empty(struct window *w)
+{
+	w->round.emptied |= w->marks > 1;
 }
 
 bool window_admits(struct window *w, bool urgent)
@@ -216,10 +223,16 @@ static nsec_t excuse_loss(struct window *w, nsec_t delay)
 	return MIN(delay, MAX(delay - base_of(w).round * w->lossy / LOSSY_ALL, w->queued));
 }
 
+static bool peer_is_busy(const struct window *w)
+{
+	return w->round.emptied && base_of(w).round < NEAR && w->bytes < BYTES_FIRST_NEAR;
+}
+
 static void end_round(struct window *w)
 {
 	const struct window_round *r = &w->round;
-	nsec_t delay = excuse_loss(w, delay_of(w, r->least)), floor = floor_of(w) + w->foreign;
+	nsec_t delay = excuse_loss(w, peer_is_busy(w) ? 0 : delay_of(w, r->least));
+	nsec_t floor = floor_of(w) + w->foreign;
 	uint64_t up = r->limited ? step_up(w, delay < floor * 3 / 4) : 0, down = 0;
 	bool busy = r->peak >= w->bytes / 2; /* otherwise it is not the cause of a queue */
 

@@ -39,6 +39,7 @@ struct window {                  /* read-only outside window.c */
 		uint64_t acked, resent;  /* when it began */
 		unsigned flows;          /* the most that window_sent() was told */
 		bool limited;            /* the window held something back */
+		bool emptied;            /* the link had none of its data, while marks waited at the peer */
 	} round;
 	bool queues;                 /* it had its part in a queue in the last round */
 	unsigned eased;              /* not 0: of late it was busy for a round, and held nothing back */
@@ -63,6 +64,9 @@ void window_init(struct window *w);
 /* No mark is answered while TCP repairs a loss. So if the window is `lossy`, the owner tells it every few
  * milliseconds how many bytes have arrived behind the gap, and sends as many more. */
 void window_hold(struct window *w, uint64_t bytes);
+
+/* An answer has come, and TCP has nothing left to deliver. Before window_answered(). */
+void window_link_empty(struct window *w);
 
 /* True if more may be sent now. A small message that somebody waits for may exceed the window a little. */
 bool window_admits(struct window *w, bool urgent);

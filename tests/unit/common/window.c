@@ -28,6 +28,7 @@ static struct {
 	nsec_t rtt, now, free_at;
 	nsec_t foreign;               /* others keep the queue so long, and take whatever is left of the rate */
 	nsec_t back;                  /* a queue on the way back */
+	nsec_t busy;                  /* the peer reads what has arrived so much later */
 	nsec_t jitter;                /* of answers */
 	nsec_t late;                  /* packets take up to so much longer, and hold up those behind them */
 	nsec_t depth;                 /* of the router's queue; 0: endless. TCP resends what does not fit */
@@ -51,7 +52,7 @@ static void mark(struct sender *s, nsec_t arrives)
 		                       arrives + (nsec_t)random_below(&net.random, (uint64_t)net.late));
 	s->mark[i].noticed = arrives + net.rtt / 2;
 	s->mark[i].sent = s->w.sent;
-	arrives = MAX(MAX(arrives, net.last_arrives), s->repaired);
+	arrives = MAX(MAX(arrives, net.last_arrives), s->repaired) + net.busy;
 	s->mark[i].queued = MAX(net.free_at - net.now, 0);
 	s->mark[i].id = window_mark(&s->w, net.now);
 	s->mark[i].arrives = arrives + (nsec_t)random_below(&net.random, (uint64_t)net.jitter + 1);
@@ -69,6 +70,8 @@ static void turn(struct sender *s)
 		nsec_t at = s->mark[s->first].arrives, queued = s->mark[s->first].queued;
 
 		at += s->clock + at / 1000000 * net.drift_ppm;
+		if (net.free_at + net.rtt <= net.now)
+			window_link_empty(&s->w);
 		window_answered(&s->w, &(struct window_answer){s->mark[s->first].id, (uint64_t)at, net.now,
 		                                               (uint64_t)net.now, s->resent, queued});
 		s->first = (s->first + 1) % WINDOW_MARKS;
@@ -321,4 +324,25 @@ Test(window, takes_any_answer)
 		                                            (uint64_t)now, odd[now / NSEC_SEC % 5], 0});
 		cr_assert(w.limit >= 1024 && w.limit <= 1u << 30);
 	}
+}
+
+Test(window, a_busy_peer_nearby_is_not_taken_for_a_queue)
+{
+	begin(25000, 0, 1);
+	net.rtt = 2 * STEP;
+	(void)run(1);
+	net.busy = 5 * NSEC_MSEC;
+	for (const nsec_t end = net.now + NSEC_SEC; net.now < end; net.now += STEP) {
+		turn(&net.sender[0]);
+		cr_assert_geq(net.sender[0].w.bytes, 512u << 10);
+	}
+}
+
+Test(window, a_slow_link_nearby_keeps_a_short_queue)
+{
+	begin(100, 0, 4);
+	net.rtt = 2 * STEP;
+	(void)run(2);
+	cr_assert_geq(run(2), 90);
+	cr_assert_leq(net.queue, 5 * NSEC_MSEC);
 }
