@@ -166,10 +166,12 @@ static const char *cell_connections(const json_t *row, const char *key)
 {
 	const json_t *tls = json_object_get(row, key);
 	const char *text = json_object_get(row, "server") ? "no answer" : "-";
+	const uint64_t local = ctl_number(tls, "local");
 
 	if (tls)
-		text = cell_printf("%" PRIu64 " encrypted, %" PRIu64 " clear%s", ctl_number(tls, "encrypted"),
+		text = cell_printf("%" PRIu64 " encrypted, %" PRIu64 " clear%s%s", ctl_number(tls, "encrypted"),
 		                   ctl_number(tls, "clear"),
+		                   local ? cell_printf(", %" PRIu64 " local", local) : "",
 		                   json_is_true(json_object_get(tls, "ca_key")) ? "; CA's key" : "");
 	if (ctl_number(row, "project"))
 		text = cell_printf("%s; only project number %" PRIu64, text, ctl_number(row, "project"));

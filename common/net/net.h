@@ -30,7 +30,9 @@ struct net_config {
 	const char *bind_addr;     /* local address of outgoing connections: decides our site; NULL: any */
 	uint64_t queue_bytes_max;  /* per connection, unsent; default 64 MiB: past it send says -EAGAIN */
 	nsec_t idle_ping;          /* default 200 ms; a peer silent for `dead_after` is disconnected */
-	nsec_t dead_after;         /* default 1 s */
+	nsec_t dead_after;         /* default 1 s; also how often unused connections may ping */
+	unsigned threads;          /* for busy connections, at most; default: by the processors */
+	uint64_t busy_rate;        /* bytes a second that a busy connection sends; default 16 MiB */
 	bool quiet;                /* a command's net: connections are not logged */
 	const char *config_path;   /* named when a peer refuses this server; may be NULL */
 	uint64_t rekey_bytes;      /* a connection changes its key after so many; default 64 GiB */
@@ -79,6 +81,8 @@ void net_stop(struct net *n, void (*done)(void *ctx));
 /* "127.1.0.1:7000"; -EADDRINUSE ... If this machine does not have the address yet that is no error: it is
  * tried again for as long as it takes, and logged now and then. */
 MUST_CHECK int net_listen(struct net *n, const char *addr);
+/* Access servers of this machine may replace their TLS connections by unencrypted ones on a unix socket. */
+MUST_CHECK int net_listen_locally(struct net *n);
 bool net_listens(const struct net *n); /* at every address that was asked for */
 /* Keeps a connection to `peer` open, reconnecting with back-off (50 ms to 1 s). Idempotent; a new address
  * closes the old connection. It may have a host name. Text that is not an address is logged and ignored. */
@@ -99,7 +103,8 @@ MUST_CHECK int net_set_keys(struct net *n, const struct keyring *k);
 const struct tls_name *net_peer_cert(const struct net *n, server_id_t peer);
 struct net_secured { /* connections with servers */
 	unsigned clear, encrypted;
-	unsigned outdated; /* of the encrypted ones: with an earlier certificate of this server */
+	unsigned local;    /* on a unix socket: certified, and not encrypted */
+	unsigned outdated; /* of these two kinds: with an earlier certificate of this server */
 	uint64_t rekeyed;
 };
 void net_get_secured(const struct net *n, struct net_secured *out);
@@ -121,6 +126,7 @@ bool net_on_its_way(const struct net *n, server_id_t peer, file_id_t file, uint6
 struct net_stats {
 	uint64_t frames_in, frames_out, bytes_in, bytes_out, bad_frames, refused, reconnects;
 	uint64_t crowded_out; /* connections closed because there were too many */
+	uint64_t bytes_by_threads; /* of bytes_in and bytes_out: not on the loop */
 	struct compressor_stats compression;
 };
 void net_get_stats(const struct net *n, struct net_stats *out);

@@ -24,7 +24,7 @@ static void set_state(struct conn *c, enum conn_state state)
 
 /* --- life --- */
 
-struct conn *conn_new(struct net *n, bool dialed)
+static struct conn *without_handle(struct net *n, bool dialed)
 {
 	struct conn *c = mem_new(sizeof(*c));
 
@@ -34,11 +34,28 @@ struct conn *conn_new(struct net *n, bool dialed)
 	outbox_init(&c->out, n->config.server, n->config.levels, &n->compressor);
 	c->heard = clock_boottime();
 	set_state(c, CONN_DIALING);
-	CHECK(uv_tcp_init(n->loop, &c->tcp) == 0);
 	n->handles++;
 	n->conns_n++;
 	n->accepted_n += !dialed;
 	DL_APPEND(n->conns, c);
+	return c;
+}
+
+struct conn *conn_new(struct net *n, bool dialed)
+{
+	struct conn *c = without_handle(n, dialed);
+
+	CHECK(uv_tcp_init(n->loop, &c->tcp) == 0);
+	return c;
+}
+
+struct conn *conn_new_local(struct net *n, bool dialed)
+{
+	struct conn *c = without_handle(n, dialed);
+
+	c->local.is = true;
+	snprintf(c->addr, sizeof(c->addr), "a unix socket");
+	CHECK(uv_pipe_init(n->loop, &c->pipe, 0) == 0);
 	return c;
 }
 
@@ -65,6 +82,7 @@ void conn_close(struct conn *c)
 	c->stuck |= c->state == CONN_UP && far_counts(c).stalled;
 	c->ungreeted = c->state == CONN_GREETING;
 	set_state(c, CONN_CLOSING);
+	threads_drop(c);
 	if (c->dirty)
 		DL_DELETE2(n->dirty, c, dirty_prev, dirty_next);
 	n->starved_n -= c->starved;
@@ -113,6 +131,8 @@ void conn_introduce(struct conn *c)
 
 	if (c->tls.link && keys_dialed_objection(c, why, sizeof(why))) {
 		peer_insecure(c, HELLO_NO_CERT, why);
+	} else if (c->local.is && !c->tls.ended) {
+		hop_offer(c);
 	} else if (c->net->config.join_ca) {
 		m.level = LEVEL_TLS;
 		m.join.bytes = c->net->config.join;
@@ -134,6 +154,8 @@ static void take_pong(struct conn *c, const struct msg *m)
 	if (c->state == CONN_UP) {
 		const struct tcp_counts tcp = far_counts(c);
 
+		if (!tcp.delivers && conn_unwritten(c) == 0)
+			outbox_link_empty(&c->out);
 		outbox_answered(&c->out, m, clock_boottime(), clock_wall(), tcp.resent_bytes, tcp.queued);
 		far_watch_loss(c);
 		conn_queued(c);
@@ -172,6 +194,10 @@ static void handle_greeting(struct conn *c, const struct msg *m)
 {
 	struct net *n = c->net;
 
+	if (c->local.is && !c->tls.ended) {
+		hop_agree(c, m);
+		return;
+	}
 	if (answer_stranger(c, m))
 		return;
 	if (n->config.join_ca && m->type == MSG_TYPE_join_reply) {
@@ -225,7 +251,7 @@ static void handle(struct conn *c, struct msg *m)
 		c->answered = c->heard;
 	} else if (m->type == MSG_TYPE_pong) {
 		take_pong(c, m);
-	} else if (m->type <= MSG_TYPE_hello_no) {
+	} else if (m->type <= MSG_TYPE_hello_no || m->type == MSG_TYPE_local_hop) {
 		bad_frame(c, "a second greeting");
 	} else if (m->level > n->config.levels->known) {
 		bad_frame(c, "it speaks a later release's level");
@@ -233,6 +259,7 @@ static void handle(struct conn *c, struct msg *m)
 		keys_peer_changed(c);
 	} else {
 		m->via = c->peer;
+		c->used = MAX(c->used, c->heard);
 		if (n->ops.recv)
 			n->ops.recv(n->ctx, m);
 	}
@@ -247,7 +274,7 @@ static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *buf)
 
 	clock_awake();
 	(void)suggested;
-	if (c->state != CONN_REFUSED && c->tls.link)
+	if (c->state != CONN_REFUSED && secure_encrypts(c))
 		tls_space(c->tls.link, &p, &len);
 	else if (c->state != CONN_REFUSED)
 		rx_space(&c->rx, &p, &len);
@@ -272,7 +299,7 @@ static void rest(struct conn *c)
 /* True if it is worth looking for a frame again. No event comes for what waits in the link. */
 static bool decrypt(struct conn *c)
 {
-	const int rc = c->tls.link ? secure_pull(c) : 0;
+	const int rc = !secure_encrypts(c) ? 0 : c->thread.pump ? threads_pull(c) : secure_pull(c);
 
 	if (rc == -EBUSY)
 		rest(c);
@@ -321,10 +348,12 @@ static bool take_bytes(struct conn *c, const uint8_t *p, size_t len)
 		              "its machine");
 		return false;
 	}
-	if (c->tls.link)
+	if (secure_encrypts(c)) {
 		tls_filled(c->tls.link, len);
-	else
+		threads_heard(c, len);
+	} else {
 		rx_filled(&c->rx, len);
+	}
 	return true;
 }
 
@@ -353,15 +382,25 @@ static void on_read(uv_stream_t *stream, ssize_t nread, const uv_buf_t *buf)
 		drain(c);
 }
 
+static bool is_halted(const struct conn *c)
+{
+	return c->net->stopping || c->state == CONN_CLOSING || c->starved || c->rests;
+}
+
+void conn_read_on(struct conn *c)
+{
+	if (!is_halted(c))
+		drain(c);
+	if (!is_halted(c) && !threads_read(c) && uv_read_start(stream_of(c), on_alloc, on_read) < 0)
+		conn_close(c);
+}
+
 /* It has stopped reading before its last frame. */
 static void resume(struct conn *c)
 {
-	drain(c);
-	if (c->net->stopping || c->state == CONN_CLOSING || c->starved || c->rests)
-		return;
-	c->heard = clock_boottime();
-	if (uv_read_start(stream_of(c), on_alloc, on_read) < 0)
-		conn_close(c);
+	conn_read_on(c);
+	if (!is_halted(c))
+		c->heard = clock_boottime();
 }
 
 void conn_retry_starved(struct net *n)
@@ -423,13 +462,16 @@ static void name_peer(const struct conn *c, char addr[NET_ADDR_MAX])
 static int open_stream(struct conn *c)
 {
 	char addr[NET_ADDR_MAX] = "";
-	int rc = uv_tcp_nodelay(&c->tcp, 1);
+	int rc = c->local.is ? 0 : uv_tcp_nodelay(&c->tcp, 1);
 
 	if (rc < 0)
 		return rc;
 	set_state(c, CONN_GREETING);
-	name_peer(c, addr);
-	far_begin(c, addr);
+	if (!c->local.is) {
+		name_peer(c, addr);
+		far_begin(c, addr);
+		hop_consider(c, addr);
+	}
 	return uv_read_start(stream_of(c), on_alloc, on_read);
 }
 
@@ -439,8 +481,18 @@ int conn_accept(struct conn *c, uv_stream_t *listener)
 
 	if (rc < 0)
 		return rc;
-	name_peer(c, c->addr);
+	if (!c->local.is)
+		name_peer(c, c->addr);
 	return open_stream(c);
+}
+
+void conn_open_local(struct conn *c, int fd)
+{
+	CHECK(uv_pipe_open(&c->pipe, fd) == 0);
+	if (open_stream(c) < 0)
+		conn_close(c);
+	else
+		drain(c); /* begins the handshake */
 }
 
 static void on_connect(uv_connect_t *req, int status)
@@ -483,6 +535,7 @@ void conn_set_up(struct conn *c)
 	if (!c->dialed)
 		greet(c, MSG_TYPE_hello_ok);
 	c->pinged = c->answered = 0;
+	c->used = c->since;
 }
 
 void conn_retire(struct conn *c)
@@ -529,12 +582,35 @@ static nsec_t patience(const struct conn *c)
 	return c->dialed && c->state == CONN_DIALING ? MIN(most, c->dial_for) : most;
 }
 
-/* Who answers a ping is heard and hears, so one side is enough: that with the lower id. Access servers go by
- * distances, and measure them themselves. So does whoever waits for its window, in case a pong was left out. */
-static nsec_t next_ping(const struct conn *c)
+#define UNUSED_AFTER 10 /* ping intervals without a frame of the owner */
+
+/* Most connections of an access server are unused at any time, and nothing depends on them then. Sessions and
+ * elections depend on those of hint servers. The first frame brings the pings back, so whoever needs a peer
+ * learns of its death no later than if it had just died. */
+static bool pings_seldom(const struct conn *c, nsec_t now)
 {
 	const struct net_config *config = &c->net->config;
 
+	return config->levels->cluster >= LEVEL_FEWER_PINGS && config->kind != SERVER_HINT &&
+	       c->kind != SERVER_HINT && now - c->used > UNUSED_AFTER * config->idle_ping &&
+	       c->pinged < c->heard && outbox_unsent(&c->out) == 0;
+}
+
+nsec_t conn_silence(const struct conn *c, nsec_t now)
+{
+	return now - MAX(c->heard, c->excused);
+}
+
+/* Who answers a ping is heard and hears, so one side is enough: that with the lower id. Access servers go by
+ * distances, and measure them themselves. So does whoever waits for its window, in case a pong was left out. */
+static nsec_t next_ping(const struct conn *c, bool seldom)
+{
+	const struct net_config *config = &c->net->config;
+
+	if (seldom && config->kind == SERVER_ACCESS)
+		return c->pinged + config->dead_after;
+	if (seldom)
+		return MAX(c->pinged, c->answered) + config->dead_after + config->idle_ping;
 	if (config->kind == SERVER_ACCESS || !c->pinged || !fair_empty(&c->out.queue))
 		return c->pinged + config->idle_ping;
 	return MAX(c->pinged, c->answered) + config->idle_ping +
@@ -548,7 +624,7 @@ static void count_gap(struct conn *c, nsec_t now)
 {
 	struct peer *p;
 
-	if (c->starved || c->rests || now - c->heard < GAP || c->gap_counted == c->heard)
+	if (c->starved || c->rests || conn_silence(c, now) < GAP || c->gap_counted == c->heard)
 		return;
 	c->gap_counted = c->heard;
 	if ((p = peer_find(c->net, c->peer)))
@@ -558,6 +634,7 @@ static void count_gap(struct conn *c, nsec_t now)
 void conn_tick(struct conn *c, nsec_t now)
 {
 	const struct net_config *config = &c->net->config;
+	const bool seldom = pings_seldom(c, now);
 
 	if (!keys_tick(c, now))
 		return;
@@ -583,8 +660,10 @@ void conn_tick(struct conn *c, nsec_t now)
 		conn_close(c);
 		return;
 	}
+	if (seldom)
+		c->excused = now - config->idle_ping / 2;
 	count_gap(c, now);
-	if (!c->starved && !c->rests && now - c->heard > config->dead_after) {
+	if (!c->starved && !c->rests && conn_silence(c, now) > config->dead_after) {
 		if (!config->quiet)
 			log_info("net.silent", "server %u at %s is silent: disconnected", c->peer, c->addr);
 		c->stuck = true;
@@ -593,7 +672,7 @@ void conn_tick(struct conn *c, nsec_t now)
 	}
 	conn_pace(c, now);
 	far_tick(c, now);
-	if (now + NET_TICK / 2 >= next_ping(c)) {
+	if (now + NET_TICK / 2 >= next_ping(c, seldom)) {
 		c->pinged = now;
 		outbox_ping(&c->out, clock_boottime());
 		conn_queued(c);

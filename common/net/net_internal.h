@@ -2,13 +2,15 @@
  * net_peer_uv.c says which connection stands for a peer, net_conn_uv.c is one connection and
  * net_send_uv.c what it sends: these two alone touch its stream. net_tls_uv.c encrypts for them, and
  * net_keys_uv.c says what certificates permit. net_stuck_uv.c gets through where large packets are lost.
- * net_names_uv.c finds where to dial, and net_far_uv.c looks after TCP between sites. */
+ * net_names_uv.c finds where to dial, and net_far_uv.c looks after TCP between sites.
+ * net_local_uv.c replaces TCP by a unix socket, and net_threads_uv.c lends busy connections to threads. */
 #pragma once
 
 #include "common/net/knocks.h"
 #include "common/net/net.h"
 #include "common/net/outbox.h"
 #include "common/net/pace_sys.h"
+#include "common/net/pump_sys.h"
 #include "common/net/rx.h"
 #include "common/net/tcp_sys.h"
 #include "common/tls/link.h"
@@ -37,6 +39,7 @@ struct conn_tls {
 	struct tls_link *link;  /* NULL: the connection is in the clear */
 	struct tx wire;         /* encrypted, and not sent yet */
 	bool shaken;            /* the handshake is over */
+	bool ended;             /* on a unix socket: the link only tells who the peer is */
 	bool peer_changed;      /* the peer has another certificate by now */
 	unsigned account;       /* in net_keys.knocks */
 	uint64_t keys;          /* net_keys.changes when the link was made, ... */
@@ -50,8 +53,31 @@ struct conn_far {
 	uint32_t packets, lost; /* TCP's, as far as they are in the peer's */
 };
 
+struct conn_local {
+	bool is;                /* it is a unix socket */
+	nsec_t dial_at, again;  /* otherwise: when to try one, and how long after that; 0: never */
+};
+
+struct surplus {            /* bytes beyond a rate, which drain away at that rate */
+	uint64_t bytes;
+	nsec_t at;
+};
+
+struct conn_thread {
+	struct pump *pump;      /* stays after `lent` until what it has decrypted is taken */
+	bool lent;              /* a thread writes. With encryption it also reads, and has link and wire */
+	bool busy, ended;
+	struct surplus surplus;
+	uint64_t flushed;       /* out.tx.added at the last flush */
+	uint64_t unwritten;     /* as the pump said last */
+	struct conn *prev, *next; /* net_threads.lent */
+};
+
 struct conn {
-	uv_tcp_t tcp;
+	union {
+		uv_tcp_t tcp;       /* also as a handle or stream of either kind */
+		uv_pipe_t pipe;
+	};
 	uv_connect_t connect;
 	uv_write_t write;
 	uv_shutdown_t shutdown;
@@ -78,9 +104,12 @@ struct conn {
 	server_id_t peer;   /* dialed: expected; accepted: 0 until greeted */
 	uint64_t boot, identity;
 	uint8_t knows;      /* the newest level that the peer speaks */
+	uint8_t kind;       /* the peer's */
 	uint64_t arrived;   /* of out.tx.added, known to be acknowledged */
 	struct conn_tls tls;
 	struct conn_far far;
+	struct conn_local local;
+	struct conn_thread thread;
 	struct rx rx;
 	struct outbox out;
 	struct pace pace;
@@ -88,6 +117,8 @@ struct conn {
 	nsec_t dial_for;    /* dialing ends after so long, and starts again */
 	nsec_t gap_counted; /* `heard` when a long silence was last counted in the peer's breaks */
 	nsec_t heard, pinged, answered; /* answered: the peer's ping */
+	nsec_t used;        /* by a frame of the owner, in either direction */
+	nsec_t excused;     /* until then the peer had no reason to send anything */
 	char addr[NET_ADDR_MAX];
 	struct conn *prev, *next;             /* net->conns */
 	struct conn *dirty_prev, *dirty_next;
@@ -112,7 +143,10 @@ struct peer {
 };
 
 struct listener {
-	uv_tcp_t tcp;
+	union {
+		uv_tcp_t tcp;
+		uv_pipe_t pipe;
+	};
 	struct net *net;
 	struct sockaddr_storage at;
 	char addr[NET_ADDR_MAX];
@@ -128,6 +162,13 @@ struct net_keys {
 	uint64_t changes;            /* of these two */
 	unsigned shook;              /* in this turn of the loop: bit 0 as the acceptor, bit 1 as the dialer */
 	struct knocks knocks;
+};
+
+struct net_threads {
+	struct pumps *pumps;         /* NULL until a connection is busy */
+	uv_async_t news;
+	struct conn *lent;
+	struct surplus received;     /* by all connections */
 };
 
 struct net {
@@ -159,6 +200,7 @@ struct net {
 	struct peer *peers;
 	struct shortcut *shortcuts;
 	struct net_keys keys;
+	struct net_threads threads;
 	struct compressor compressor;
 	struct net_stats stats;
 	uint64_t queued;        /* bytes, on all connections ever */
@@ -182,6 +224,8 @@ void listen_stop(struct net *n);
 
 /* --- net_conn_uv.c --- */
 struct conn *conn_new(struct net *n, bool dialed);
+struct conn *conn_new_local(struct net *n, bool dialed);
+void conn_open_local(struct conn *c, int fd); /* takes a socket that is connected, after secure_begin() */
 MUST_CHECK int conn_dial(struct conn *c, const struct sockaddr_storage *to); /* with TLS after secure_begin() */
 MUST_CHECK int conn_accept(struct conn *c, uv_stream_t *listener);
 void conn_introduce(struct conn *c); /* a dialed one is ready for its first frame */
@@ -193,6 +237,8 @@ void conn_give_up(struct conn *c); /* the same without a frame */
 bool conn_is_stranger(const struct conn *c);
 /* Ends it at once. The peer's owner learns of it through peer_lost(). */
 void conn_close(struct conn *c);
+void conn_read_on(struct conn *c); /* its stream is not being read; a thread may have frames for it */
+nsec_t conn_silence(const struct conn *c, nsec_t now); /* for how long the peer should have been heard */
 void conn_retry_starved(struct net *n);
 void conn_go_on(struct net *n);        /* those that rest */
 void conn_tick(struct conn *c, nsec_t now);
@@ -217,6 +263,25 @@ bool secure_accept(struct conn *c, const uint8_t *first, size_t len);
  * the next turn of the loop; -EPROTO. */
 MUST_CHECK int secure_pull(struct conn *c);
 MUST_CHECK int secure_push(struct conn *c); /* encrypts the next frames into c->tls.wire; -EPROTO */
+MUST_CHECK int secure_end(struct conn *c);  /* the same, and they are the last ones in either direction */
+bool secure_encrypts(const struct conn *c);
+
+/* --- net_local_uv.c --- */
+MUST_CHECK int hop_bind(const struct net *n);            /* a socket, or an error */
+void hop_consider(struct conn *c, const char *addr);     /* as far_begin() */
+void hop_tick(struct net *n, struct peer *p, nsec_t now); /* it is connected, and not being dialed */
+void hop_offer(struct conn *c);                          /* the handshake is over */
+void hop_agree(struct conn *c, const struct msg *m);     /* the first frame; may close the connection */
+
+/* --- net_threads_uv.c --- */
+void threads_heard(struct conn *c, uint64_t bytes); /* so many encrypted ones were read at once */
+bool threads_flush(struct conn *c);                 /* false: the loop has to write */
+bool threads_read(const struct conn *c);            /* false: the loop has to read */
+MUST_CHECK int threads_pull(struct conn *c);        /* as secure_pull(), while there is a pump */
+void threads_drop(struct conn *c);                  /* it closes */
+void threads_turn(struct net *n);                   /* takes in what they have, and connections back */
+void threads_prepare(struct net *n);                /* before the loop waits */
+void threads_stop(struct net *n);                   /* all connections are closing */
 
 /* --- net_keys_uv.c --- */
 bool keys_demanded(const struct net *n);

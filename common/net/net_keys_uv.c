@@ -181,7 +181,8 @@ void net_get_secured(const struct net *n, struct net_secured *out)
 		if ((c->state != CONN_UP && c->state != CONN_RETIRED) || c->peer >= ADMIN_ID_FIRST)
 			continue;
 		out->clear += !c->tls.link;
-		out->encrypted += c->tls.link != NULL;
+		out->encrypted += secure_encrypts(c);
+		out->local += c->tls.ended;
 		out->outdated += uses_old_keys(c);
 		out->rekeyed += c->tls.link ? tls_rekeyed(c->tls.link) : 0;
 	}

@@ -51,7 +51,7 @@ static void on_connection(uv_stream_t *stream, int status)
 		log_warn("net.accept", "cannot accept a connection: %s", uv_strerror(status));
 		return;
 	}
-	c = conn_new(l->net, false);
+	c = stream->type == UV_NAMED_PIPE ? conn_new_local(l->net, false) : conn_new(l->net, false);
 	rc = conn_accept(c, stream);
 	if (rc < 0) {
 		log_warn("net.accept", "cannot accept a connection: %s", uv_strerror(rc));
@@ -123,6 +123,27 @@ int net_listen(struct net *n, const char *addr)
 	}
 	LL_PREPEND(n->listeners, l);
 	return 0;
+}
+
+int net_listen_locally(struct net *n)
+{
+	const int fd = hop_bind(n);
+	struct listener *l;
+	int rc;
+
+	if (fd < 0)
+		return fd;
+	l = mem_new(sizeof(*l));
+	l->net = n;
+	CHECK(uv_pipe_init(n->loop, &l->pipe, 0) == 0);
+	CHECK(uv_pipe_open(&l->pipe, fd) == 0);
+	n->handles++;
+	rc = uv_listen((uv_stream_t *)&l->pipe, BACKLOG, on_connection);
+	if (rc < 0)
+		uv_close((uv_handle_t *)&l->pipe, on_listener_closed);
+	else
+		LL_PREPEND(n->listeners, l);
+	return rc;
 }
 
 bool net_listens(const struct net *n)

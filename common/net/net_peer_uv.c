@@ -4,7 +4,8 @@
  * the server with the lower id stays; both sides see both, so both choose the same. The other one
  * retires: it sends what it has and is read to its end, nothing is lost. A connection of a new
  * process (`boot`) or a second one dialed by the same side replaces the old one, which is dead,
- * unless its greeting says that it comes for the sake of a certificate: then the old one retires, too. */
+ * unless its greeting says that it comes for the sake of a certificate or of the local hop: then the old one
+ * retires, too. */
 #include "common/net/net_internal.h"
 
 #include "common/base/clock.h"
@@ -116,7 +117,11 @@ void peer_tick(struct net *n, nsec_t now)
 	struct peer *p, *next;
 
 	HASH_ITER(hh, n->peers, p, next) {
-		if (p->dial && !p->dialing && now >= p->next_dial && needs_connection(p))
+		if (!p->dial || p->dialing)
+			continue;
+		if (!needs_connection(p))
+			hop_tick(n, p, now);
+		else if (now >= p->next_dial)
 			dial(n, p, now);
 	}
 }
@@ -506,7 +511,7 @@ bool peer_greeted(struct conn *c, const struct msg *m)
 	c->knows = m->knows;
 	c->peer = h->server;
 	p = peer_add(n, h->server);
-	p->kind = h->kind;
+	p->kind = c->kind = h->kind;
 	c->boot = h->boot;
 	c->identity = h->identity;
 	if (p->dialing == c)
@@ -543,13 +548,13 @@ void peer_lost(struct conn *c)
 		return;
 	if (was_active)
 		p->active = NULL;
-	if (c->dialed && c->ungreeted && !p->active)
+	if (c->dialed && c->ungreeted && !p->active && !c->local.is)
 		p->clear = c->tls.link != NULL;
 	if (p->dialing == c) {
 		p->dialing = NULL;
 		p->failures += !(c->ungreeted && p->clear && !keys_demanded(n)); /* once more, in the clear */
 	}
-	if (c->stuck)
+	if (c->stuck && !c->local.is)
 		p->small = !c->small;
 	if (was_active) {
 		n->stats.reconnects += p->dial;

@@ -1,6 +1,6 @@
 /* Sending over one connection: frames leave the outbox through its `tx`; the loop's prepare callback
  * writes what a round of callbacks has queued with one writev, and hands the kernel's refusal to uv_write(),
- * one at a time. With TLS they are encrypted just before that. */
+ * one at a time. With TLS they are encrypted just before that. A thread may do both instead. */
 #include "common/net/net_internal.h"
 
 #include "common/base/clock.h"
@@ -30,12 +30,12 @@ void conn_will_flush(struct conn *c)
 /* What goes to the socket. */
 static struct tx *wire_of(struct conn *c)
 {
-	return c->tls.link ? &c->tls.wire : &c->out.tx;
+	return secure_encrypts(c) || c->tls.wire.bytes > 0 ? &c->tls.wire : &c->out.tx;
 }
 
 uint64_t conn_unwritten(const struct conn *c)
 {
-	return c->out.tx.bytes + c->tls.wire.bytes;
+	return c->out.tx.bytes + (c->thread.lent ? c->thread.unwritten : c->tls.wire.bytes);
 }
 
 static void on_written(uv_write_t *req, int status);
@@ -75,7 +75,7 @@ static void sent(struct conn *c, size_t bytes)
 
 static bool has_bytes(struct conn *c)
 {
-	if (c->tls.link)
+	if (secure_encrypts(c))
 		c->broken = secure_push(c);
 	return !c->broken && wire_of(c)->bytes > 0;
 }
@@ -85,6 +85,8 @@ void conn_flush(struct conn *c)
 {
 	uv_buf_t bufs[PIECES_MAX];
 
+	if (threads_flush(c))
+		return;
 	while (!c->writing && !c->broken && has_bytes(c)) {
 		size_t total;
 		unsigned n = get_bufs(c, bufs, &total);
@@ -193,7 +195,8 @@ int conn_send(struct conn *c, const struct msg *m)
 	int rc;
 
 	CHECK(c->state == CONN_UP);
-	rc = outbox_send(&c->out, m, c->net->config.queue_bytes_max, clock_boottime());
+	c->used = clock_boottime();
+	rc = outbox_send(&c->out, m, c->net->config.queue_bytes_max, c->used);
 	if (rc < 0) {
 		c->full = true;
 		return rc;

@@ -7,8 +7,6 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 
-#define AHEAD_BYTES (128u << 10) /* encrypted before the socket takes them */
-
 /* --- the handshake --- */
 
 static void on_output(void *ctx, const uint8_t *p, size_t len)
@@ -16,7 +14,8 @@ static void on_output(void *ctx, const uint8_t *p, size_t len)
 	struct conn *c = ctx;
 
 	tx_add_bytes(&c->tls.wire, p, len);
-	conn_will_flush(c);
+	if (!c->thread.lent)
+		conn_will_flush(c);
 }
 
 void secure_begin(struct conn *c)
@@ -41,7 +40,8 @@ static unsigned account_of(const struct conn *c)
 	struct span address = {(const uint8_t *)&((const struct sockaddr_in *)&sa)->sin_addr, 4};
 	int len = sizeof(sa);
 
-	if (uv_tcp_getpeername(&c->tcp, (struct sockaddr *)&sa, &len) == 0 && sa.ss_family == AF_INET6)
+	if (!c->local.is && uv_tcp_getpeername(&c->tcp, (struct sockaddr *)&sa, &len) == 0 &&
+	    sa.ss_family == AF_INET6)
 		address = IN6_IS_ADDR_V4MAPPED(six) ? (struct span){six->s6_addr + 12, 4}
 		                                    : (struct span){six->s6_addr, 8};
 	return knocks_account(&c->net->keys.knocks, address);
@@ -88,7 +88,7 @@ static int shake(struct conn *c)
 		return rc;
 	c->tls.shaken = true;
 	if (tls_peer(c->tls.link))
-		tx_set_chunk_bytes(&c->tls.wire, AHEAD_BYTES + 2 * TLS_RECORD_BYTES);
+		tx_set_chunk_bytes(&c->tls.wire, RECORDS_AHEAD_BYTES + 2 * TLS_RECORD_BYTES);
 	if (c->dialed)
 		conn_introduce(c);
 	return 1;
@@ -111,36 +111,23 @@ int secure_pull(struct conn *c)
 	return MIN(got, 1);
 }
 
-/* Small pieces share a record. */
-static int encrypt_record(struct conn *c)
+int secure_push(struct conn *c)
 {
-	const uint64_t rekey_bytes = c->net->config.rekey_bytes;
-	struct tx *plain = &c->out.tx;
-	const size_t len = (size_t)MIN(plain->bytes, (uint64_t)TLS_RECORD_BYTES);
-	uint8_t gathered[TLS_RECORD_BYTES];
-	const uint8_t *p = tx_piece(plain, 0)->p;
-	int rc;
+	if (!c->tls.shaken)
+		return 0;
+	return records_encrypt(c->tls.link, &c->out.tx, &c->tls.wire, c->net->config.rekey_bytes);
+}
 
-	if (tx_piece(plain, 0)->len < len) {
-		for (size_t at = 0, i = 0; at < len; i++) {
-			const struct tx_piece *piece = tx_piece(plain, (unsigned)i);
-			const size_t n = MIN(piece->len, len - at);
+int secure_end(struct conn *c)
+{
+	const int rc = secure_push(c);
 
-			memcpy(gathered + at, piece->p, n);
-			at += n;
-		}
-		p = gathered;
-	}
-	rc = tls_write(c->tls.link, p, len, rekey_bytes);
-	tx_consume(plain, len);
+	CHECK(c->local.is);
+	c->tls.ended = true;
 	return rc;
 }
 
-int secure_push(struct conn *c)
+bool secure_encrypts(const struct conn *c)
 {
-	int rc = 0;
-
-	while (rc == 0 && c->tls.shaken && c->out.tx.bytes > 0 && c->tls.wire.bytes < AHEAD_BYTES)
-		rc = encrypt_record(c);
-	return rc;
+	return c->tls.link && !c->tls.ended;
 }

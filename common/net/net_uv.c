@@ -14,6 +14,7 @@
 #define IDLE_PING_DEFAULT (200 * NSEC_MSEC)
 #define DEAD_AFTER_DEFAULT NSEC_SEC
 #define REKEY_BYTES_DEFAULT ((uint64_t)64 << 30) /* AES-GCM is good for 360 GiB (RFC 8446, 5.5) */
+#define BUSY_RATE_DEFAULT ((uint64_t)16 << 20)
 #define TICK_QUIET (100 * NSEC_MSEC) /* while all peers are connected and heard */
 
 /* --- addresses --- */
@@ -71,7 +72,7 @@ static bool is_quiet(const struct net *n, nsec_t now)
 	const struct peer *p, *next;
 
 	DL_FOREACH(n->conns, c)
-		if (c->state != CONN_UP || now - c->heard > 2 * n->config.idle_ping)
+		if (c->state != CONN_UP || conn_silence(c, now) > 2 * n->config.idle_ping)
 			return false;
 	HASH_ITER(hh, n->peers, p, next)
 		if (p->dial && !p->active)
@@ -89,6 +90,9 @@ static void on_timer(uv_timer_t *timer)
 
 	clock_awake();
 	n->ticked = now;
+	threads_turn(n);
+	if (n->stopping)
+		return;
 	DL_FOREACH_SAFE(n->conns, c, next) {
 		/* If this process did not run for a while, that the peer was not heard means nothing. */
 		if (late > n->config.idle_ping)
@@ -140,6 +144,7 @@ static void on_prepare(uv_prepare_t *prepare)
 
 	if (n->starved_n > 0)
 		conn_retry_starved(n);
+	threads_prepare(n);
 	conn_flush_dirty(n);
 	if (!n->resting_n) /* otherwise those that rest come first: conn_go_on() */
 		n->keys.shook = 0;
@@ -204,6 +209,10 @@ int net_new(struct net **out, uv_loop_t *loop, const struct net_config *c,
 		n->config.dead_after = DEAD_AFTER_DEFAULT;
 	if (!n->config.rekey_bytes)
 		n->config.rekey_bytes = REKEY_BYTES_DEFAULT;
+	if (!n->config.threads)
+		n->config.threads = pumps_threads_wanted();
+	if (!n->config.busy_rate)
+		n->config.busy_rate = BUSY_RATE_DEFAULT;
 	if (c->bind_addr && parse_bind(c->bind_addr, &n->bind_addr) < 0) {
 		mem_free(n);
 		return -EINVAL;
@@ -273,6 +282,7 @@ void net_stop(struct net *n, void (*done)(void *ctx))
 			conn_close(c);
 	}
 	listen_stop(n);
+	threads_stop(n);
 	uv_close((uv_handle_t *)&n->timer, on_timer_closed);
 	uv_close((uv_handle_t *)&n->loss_timer, on_loss_timer_closed);
 	uv_close((uv_handle_t *)&n->prepare, on_prepare_closed);

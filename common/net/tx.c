@@ -140,6 +140,13 @@ void tx_add_slice(struct tx *tx, struct slice s)
 	tx->added += s.len;
 }
 
+void tx_add_borrowed(struct tx *tx, const struct tx_piece *p)
+{
+	add_piece(tx, p->p, p->len);
+	tx->bytes += p->len;
+	tx->added += p->len;
+}
+
 void tx_add_head(struct tx *tx, const struct msg *m)
 {
 	msg_encode(m, extend(tx, msg_head_bytes(m)));

@@ -33,6 +33,7 @@ void tx_add(struct tx *tx, const struct msg *m);
 void tx_add_head(struct tx *tx, const struct msg *m);           /* without its payload */
 void tx_add_bytes(struct tx *tx, const uint8_t *p, size_t len); /* copies them */
 void tx_add_slice(struct tx *tx, struct slice s);               /* takes a reference of its own */
+void tx_add_borrowed(struct tx *tx, const struct tx_piece *p);  /* its bytes stay with their owner */
 /* Seals the first `max` pieces at most and returns how many; they stay until consumed. */
 unsigned tx_seal(struct tx *tx, unsigned max);
 const struct tx_piece *tx_piece(const struct tx *tx, unsigned i);

@@ -345,6 +345,9 @@ int server_start_net(struct server *s, char *why, size_t why_size)
 		say_deaf(s, rc, why, why_size);
 		return rc;
 	}
+	if (s->config.kind == SERVER_CORE && (rc = net_listen_locally(s->net)) < 0)
+		log_warn("net.no_local", "cannot listen on a unix socket: %s; access servers of this machine "
+		         "use TCP, which costs more with TLS", err_text(rc));
 	for (const struct config_here *h = s->config.here; h < s->config.here + s->config.servers; h++)
 		net_add_shortcut(s->net, h->id, h->advertise, h->listen);
 	server_hints_start(s);

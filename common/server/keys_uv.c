@@ -496,6 +496,7 @@ json_t *server_keys_json(const struct server *s)
 	admin_put_bool(o, "ca_key", k->ring.has_ca_key && k->ring.trust.mode != TLS_OFF);
 	admin_put(o, "encrypted", secured.encrypted);
 	admin_put(o, "clear", secured.clear);
+	admin_put(o, "local", secured.local);
 	admin_put(o, "outdated", secured.outdated);
 	if (k->failure[0])
 		admin_put_text(o, "failure", k->failure);

@@ -27,6 +27,7 @@ static json_t *net_json(const struct net *net)
 	net_get_stats(net, &n);
 	admin_put(o, "bytes_in", n.bytes_in);
 	admin_put(o, "bytes_out", n.bytes_out);
+	admin_put(o, "bytes_by_threads", n.bytes_by_threads);
 	admin_put(o, "frames_in", n.frames_in);
 	admin_put(o, "frames_out", n.frames_out);
 	admin_put(o, "bad_frames", n.bad_frames);

@@ -293,7 +293,7 @@ int tls_write(struct tls_link *l, const uint8_t *p, size_t len, uint64_t rekey_b
 
 	if (l->written >= rekey_bytes && SSL_key_update(l->ssl, SSL_KEY_UPDATE_NOT_REQUESTED)) {
 		l->written = 0;
-		l->rekeyed++;
+		__atomic_add_fetch(&l->rekeyed, 1, __ATOMIC_RELAXED);
 	}
 	/* It is records that wear a key out (RFC 8446, 5.5), so a short one counts in full. */
 	l->written += ALIGN_UP(len, (size_t)TLS_RECORD_BYTES);
@@ -305,7 +305,7 @@ int tls_write(struct tls_link *l, const uint8_t *p, size_t len, uint64_t rekey_b
 
 uint64_t tls_rekeyed(const struct tls_link *l)
 {
-	return l->rekeyed;
+	return __atomic_load_n(&l->rekeyed, __ATOMIC_RELAXED);
 }
 
 bool tls_blames_cert(const struct tls_link *l)

@@ -1,7 +1,9 @@
 /* TLS 1.3 for one connection, on memory: the owner moves the encrypted bytes. No I/O, and no clock decides.
  *
  * AES-128-GCM, X25519 and Ed25519 only, without resumption. The dialed side always shows a certificate. The
- * dialing side may have none, and is a stranger then. Revocations and names are the owner's business. */
+ * dialing side may have none, and is a stranger then. Revocations and names are the owner's business.
+ *
+ * One thread at a time uses a link. After the handshake, any other may call tls_peer() and tls_rekeyed(). */
 #pragma once
 
 #include "common/tls/cert.h"

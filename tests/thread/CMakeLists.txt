@@ -15,6 +15,7 @@ dc_thread_test(mailbox LIBS dc_fuse)
 dc_thread_test(queue LIBS dc_fuse)
 dc_thread_test(kick LIBS dc_fuse)
 dc_thread_test(log LIBS dc_base)
+dc_thread_test(net LIBS dc_net)
 dc_thread_test(kv_worker LIBS dc_kv_worker dc_kv_lmdb)
 
 if(DC_SANITIZE STREQUAL "thread")

@@ -2,6 +2,7 @@
 """A cluster in the clear gets TLS while a writer in each site syncs continuously: no connection breaks, and a capture
 then shows no name and no content. Whoever has no certificate, a revoked one, another cluster's or another server's
 gets nothing, and is logged. Certificates are renewed, revoked and issued, the CA is replaced, and no clock matters.
+The last site's access server has its core server's address: only these two use the local hop, until a revocation.
 
 usage: tls.py BINDIR DIRECTORY
        tls.py BINDIR DIRECTORY 8171c3a     # that release makes the cluster, which is upgraded under the same load; no
@@ -40,6 +41,14 @@ def logged(server, before, *words):
 
 def broken_connections(cluster):
     return {str(s): successors.stats(s)["net"]["reconnects"] for s in cluster.servers}
+
+
+def local_hop_is(cluster, used):
+    """At both ends, and nowhere else."""
+    pair = [s for s in cluster.of(site=cluster.sites[-1]) if s.kind != "hint"]
+    wanted = {s.id: int(used and s in pair) for s in cluster.servers if used or s is not pair[0]}
+    wait_for(f"these local connections: {wanted}", lambda: wanted == {
+        s.id: successors.stats(s)["tls"]["local"] for s in cluster.servers if s.id in wanted})
 
 
 def on_the_wire(cluster, tag):
@@ -85,7 +94,10 @@ def turn_on(cluster, load):
     status = cluster.status()
     expect(status["tls"] == "demanded" and not any("TLS" in n for n in status["notices"]), str(status["notices"]))
     expect(on_the_wire(cluster, "tls") == (False, False), "the capture shows a name or content")
+    local_hop_is(cluster, True)
     cluster.distcloud("cert", "renew", "all")
+    local_hop_is(cluster, True)
+    expect(" 0 clear, 1 local" in cluster.distcloud("cert", "show"), "cert show does not tell of the local hop")
     rows = [certs(cluster)["certs"][s.id] for s in cluster.servers]
     expect(all((r["generation"], r["state"], r["tls"]["clear"]) == (2, "valid", 0) for r in rows), str(rows))
     expect(all(r["tls"]["ca_key"] == (r["kind"] == "hint") for r in rows), f"the CA's key: {rows}")
@@ -166,6 +178,8 @@ def servers_come_and_go(cluster, load):
     cluster.distcloud("cert", "revoke", str(core.id))
     logged(witness, before, "net.closed", f"server {core.id} ", "revoked")
     logged(core, 0, "net.refused_by", "revoked")
+    logged(cluster.of("access")[-1], 0, "net.closed", f"server {core.id} at a unix socket", "revoked")
+    local_hop_is(cluster, False)
 
     hint.stop()
     expect("no majority" in cluster.distcloud("cert", "revoke", str(witness.id), well=(2,)), "the majority may go")
@@ -187,6 +201,7 @@ def servers_come_and_go(cluster, load):
     core.start()
     wait_for("the CA's key at the new voter", lambda: os.path.exists(hint.directory + "/tls/ca.pem"))
     cluster.wait_healthy()
+    local_hop_is(cluster, True)
 
 
 def ca_is_replaced(cluster, load):
@@ -283,4 +298,5 @@ def test(cluster):
 
 if __name__ == "__main__":
     CLUSTER = Cluster(sys.argv[1], sys.argv[2], cores=1, options={"core": {"capacity": "1GiB", "journal": "8MiB"}})
+    CLUSTER.of("access")[-1].address = CLUSTER.of("core")[-1].address.replace(":7100", ":7300")
     sys.exit(main_guard(test, CLUSTER, upgrade.find_programs))

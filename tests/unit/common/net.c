@@ -230,6 +230,95 @@ Test(net, access_servers_ask_as_seldom)
 	cr_assert_lt(one.frames_in + other.frames_in, 25);
 }
 
+/* --- unused connections --- */
+
+#define PING (20 * NSEC_MSEC)
+
+static struct levels newest = {WIRE_LEVEL, WIRE_LEVEL};
+
+/* a is an access server. Without traffic it would take an hour to ping, or to give up. */
+static void join_unused(enum server_kind other, struct levels *levels)
+{
+	struct net_config config = config_of(11);
+	nsec_t until;
+
+	config.kind = SERVER_ACCESS;
+	config.levels = levels;
+	config.idle_ping = PING;
+	config.dead_after = 3600 * NSEC_SEC;
+	start_with(&a, &config);
+	config.server = 21;
+	config.kind = other;
+	start_with(&b, &config);
+	join(&a, &b);
+	until = clock_boottime() + 11 * PING;
+	RUN_UNTIL(clock_boottime() > until);
+}
+
+static uint64_t frames(void)
+{
+	return stats_of(&a).frames_in + stats_of(&b).frames_in;
+}
+
+static void pings_go_on(void)
+{
+	const uint64_t before = frames();
+
+	RUN_UNTIL(frames() > before + 20);
+}
+
+Test(net, an_unused_connection_pings_seldom)
+{
+	uint64_t before;
+	nsec_t until;
+
+	join_unused(SERVER_CORE, &newest);
+	before = frames();
+	until = clock_boottime() + 20 * PING;
+	RUN_UNTIL(clock_boottime() > until);
+	cr_assert_leq(frames(), before + 6); /* those that were on their way */
+	before = frames();
+	cr_assert_eq(send_to(&a, &b, 1, 0), 0);
+	RUN_UNTIL(frames() > before + 1);
+}
+
+Test(net, connections_of_hint_servers_always_ping)
+{
+	join_unused(SERVER_HINT, &newest);
+	pings_go_on();
+}
+
+Test(net, unused_connections_of_an_earlier_level_ping_as_before)
+{
+	static struct levels earlier = {WIRE_LEVEL, LEVEL_FEWER_PINGS - 1};
+
+	join_unused(SERVER_CORE, &earlier);
+	pings_go_on();
+}
+
+/* It answers for a while, by pongs alone. */
+Test(net, gives_up_an_unused_peer_that_falls_silent)
+{
+	const struct msg pong = {.type = MSG_TYPE_pong, .src = 55, .dst = 21};
+	struct net_config config = config_of(21);
+	nsec_t until;
+	size_t got = 0;
+	int fd;
+
+	config.levels = &newest;
+	config.idle_ping = PING;
+	start_with(&b, &config);
+	fd = raw_connect(b.addr);
+	raw_hello(fd, 55, CLUSTER);
+	RUN_UNTIL(b.ups == 1);
+	for (until = clock_boottime() + 20 * PING; clock_boottime() < until; uv_run(&loop, UV_RUN_ONCE)) {
+		raw_send(fd, &pong);
+		usleep(5000);
+	}
+	RUN_UNTIL(b.downs == 1 && raw_ended(fd, &got));
+	close(fd);
+}
+
 /* It is dialed all the time. */
 Test(net, a_server_that_is_away_is_told_of_once)
 {

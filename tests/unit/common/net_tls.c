@@ -15,7 +15,8 @@
 
 static struct keyring ca, keys_a, keys_b;
 static struct levels levels = {WIRE_LEVEL, WIRE_LEVEL};
-static uint64_t issued;
+static uint64_t issued, busy_rate;
+static const char *dials_from;
 
 static void found(struct keyring *k, enum tls_mode mode)
 {
@@ -41,6 +42,10 @@ static void start_kind(struct node *n, server_id_t id, enum server_kind kind)
 	config.kind = kind;
 	config.levels = &levels;
 	config.rekey_bytes = 1u << 20;
+	config.boot += (uint64_t)getpid() << 32; /* names its unix socket */
+	config.bind_addr = dials_from;
+	config.threads = 2;
+	config.busy_rate = busy_rate;
 	start_with(n, &config);
 }
 
@@ -319,6 +324,180 @@ Test(net, tls_comes_changes_and_goes_without_a_lost_frame)
 	send_until(0, 0, &sent);
 	RUN_UNTIL(b.received == sent);
 	cr_assert_eq(a.downs + b.downs + b.bad_payloads, 0);
+}
+
+/* --- the local hop --- */
+
+/* They are connected by TCP, at a level without the local hop. */
+static void join_on_one_machine(bool same_address)
+{
+	static char host[64];
+
+	make_addr(host, 0);
+	*strchr(host, ':') = '\0';
+	dials_from = same_address ? host : NULL;
+	levels.cluster = LEVEL_LOCAL_HOP - 1;
+	join_both();
+	cr_assert_eq(net_listen_locally(b.net), 0);
+}
+
+static bool only_local(void)
+{
+	return secured(&a).local == 1 && secured(&b).local == 1 &&
+	       secured(&a).encrypted + secured(&b).encrypted == 0;
+}
+
+static void stays_encrypted(void)
+{
+	const uint64_t before = stats_of(&a).frames_in;
+
+	RUN_UNTIL(stats_of(&a).frames_in > before + 3 || secured(&a).local > 0);
+	cr_assert(secured(&a).local + secured(&b).local == 0 && secured(&a).encrypted == 1);
+	cr_assert_eq(a.downs + b.downs, 0);
+}
+
+Test(net, local_hop_comes_with_its_level_and_loses_no_frame)
+{
+	unsigned sent = 0;
+
+	join_on_one_machine(true);
+	stays_encrypted();
+	levels.cluster = LEVEL_LOCAL_HOP;
+	for (uint32_t generation = 2; generation <= 3; generation++) {
+		RUN_UNTIL((sent > b.received + 8 || send_to(&a, &b, ++sent, 70000) == 0) && only_local() &&
+		          net_peer_cert(a.net, CORE));
+		issue(&keys_b, CORE, SERVER_CORE, generation);
+		use(&b, &keys_b);
+		RUN_UNTIL(net_peer_cert(a.net, CORE)->generation == generation);
+	}
+	RUN_UNTIL(b.received == sent);
+	cr_assert_eq(a.downs + b.downs + b.bad_payloads, 0);
+}
+
+Test(net, local_hop_is_not_for_emulated_machines)
+{
+	join_on_one_machine(false);
+	levels.cluster = LEVEL_LOCAL_HOP;
+	stays_encrypted();
+}
+
+Test(net, local_hop_keeps_the_rules_of_certificates)
+{
+	const struct msg seal = {.type = MSG_TYPE_seal, .dst = ACCESS};
+
+	join_on_one_machine(true);
+	levels.cluster = LEVEL_LOCAL_HOP;
+	RUN_UNTIL(only_local());
+	cr_assert_eq(net_send(b.net, &seal), 0);
+	RUN_UNTIL(a.downs == 1 && b.downs == 1 && only_local());
+	revoke_below(&keys_b, ACCESS, 2);
+	use(&b, &keys_b);
+	RUN_UNTIL(b.downs == 2 && a.refused[0]);
+	cr_assert(a.received == 0 && secured(&a).local + secured(&b).local == 0);
+}
+
+#define OTHER_USER 12345
+
+/* The kernel reports the user who has listened or connected, as it would that of a process in between. */
+Test(net, local_hop_needs_the_core_servers_user)
+{
+	char host[64];
+
+	if (geteuid() != 0)
+		cr_skip_test("only root can be two users");
+	make_addr(host, 0);
+	*strchr(host, ':') = '\0';
+	dials_from = host;
+	start_both(TLS_DEMANDED);
+	cr_assert(seteuid(OTHER_USER) == 0 && net_listen_locally(b.net) == 0 && seteuid(0) == 0);
+	use(&a, &keys_a);
+	use(&b, &keys_b);
+	join(&a, &b);
+	RUN_UNTIL(stats_of(&a).refused > 0);
+	stays_encrypted();
+}
+
+static int lowest_free_fd(void)
+{
+	const int fd = dup(STDERR_FILENO);
+
+	close(fd);
+	return fd;
+}
+
+Test(net, local_hop_needs_the_access_servers_user)
+{
+	int before;
+
+	if (geteuid() != 0)
+		cr_skip_test("only root can be two users");
+	join_on_one_machine(true);
+	before = lowest_free_fd();
+	levels.cluster = LEVEL_LOCAL_HOP;
+	cr_assert_eq(seteuid(OTHER_USER), 0);
+	RUN_UNTIL(lowest_free_fd() != before);
+	cr_assert_eq(seteuid(0), 0);
+	RUN_UNTIL(stats_of(&b).refused == 1);
+	cr_assert_eq(secured(&a).local + secured(&b).local, 0);
+	RUN_UNTIL(only_local()); /* at the next try */
+	cr_assert_eq(a.downs + b.downs, 0);
+}
+
+Test(net, local_hop_is_not_agreed_over_tcp)
+{
+	const struct msg hop = {.type = MSG_TYPE_local_hop, .dst = CORE, .local_hop.user = geteuid()};
+
+	join_both();
+	cr_assert_eq(net_send(a.net, &hop), 0);
+	RUN_UNTIL(b.downs == 1);
+	cr_assert_eq(b.received, 0);
+}
+
+/* --- threads; tests/thread/net.c has more --- */
+
+static unsigned sent_to_b;
+
+/* Until both ends have had a thread. */
+static void keep_busy(void)
+{
+	const uint64_t of_a = stats_of(&a).bytes_by_threads, of_b = stats_of(&b).bytes_by_threads;
+
+	RUN_UNTIL((sent_to_b > b.received + 8 || send_to(&a, &b, ++sent_to_b, 300000) == 0) &&
+	          stats_of(&a).bytes_by_threads > of_a + (4u << 20) &&
+	          stats_of(&b).bytes_by_threads > of_b + (4u << 20));
+}
+
+static bool small_frame_needs_no_thread(void)
+{
+	const uint64_t before = stats_of(&a).bytes_by_threads + stats_of(&b).bytes_by_threads;
+
+	cr_assert_eq(send_to(&a, &b, ++sent_to_b, 4096), 0);
+	RUN_UNTIL(b.received == sent_to_b);
+	return stats_of(&a).bytes_by_threads + stats_of(&b).bytes_by_threads == before;
+}
+
+Test(net, threads_take_a_connection_only_while_it_has_large_batches)
+{
+	busy_rate = 64u << 10;
+	join_both();
+	for (unsigned i = 0; i < 300; i++)
+		cr_assert(small_frame_needs_no_thread());
+	for (unsigned i = 0; i < 2; i++) {
+		keep_busy();
+		RUN_UNTIL(small_frame_needs_no_thread());
+	}
+	cr_assert(b.in_order && a.downs + b.downs + b.bad_payloads == 0 && secured(&a).rekeyed >= 8);
+}
+
+Test(net, threads_do_not_outlast_a_revocation_or_the_peer)
+{
+	busy_rate = 64u << 10;
+	join_both();
+	keep_busy();
+	revoke_below(&keys_b, ACCESS, 2);
+	use(&b, &keys_b);
+	RUN_UNTIL(a.downs == 1 && b.downs == 1);
+	cr_assert_eq(b.bad_payloads, 0);
 }
 
 /* --- strangers --- */
