@@ -165,10 +165,10 @@ struct host_report {
 	uint64_t load_milli, memory_bytes, available_bytes; /* not of NFS clients, nor are the guests */
 	struct io_sums rate;           /* of all images */
 	struct io_sums rest;           /* total of all I/O that no listed image has counted */
+	uint64_t nbd_clients;          /* from level 27 on; if 0, it and the images' `nbd` are not sent */
 	unsigned guests, images;
 	char guest[REPORT_GUESTS_MAX][64];
-	struct report_image image[REPORT_IMAGES_MAX]; /* the busiest first */
-	uint64_t nbd_clients;          /* from level 27 on; if 0, it and the images' `nbd` are not sent */
+	struct report_image image[REPORT_IMAGES_MAX]; /* the busiest first; last, since copies end behind them */
 };
 
 /* To read one, pass it zeroed, and ask cursor_done(&c->in) afterwards. */
