@@ -134,12 +134,13 @@ static bool lies_here(const struct replica *r, const struct tidy *t, const struc
 	return server[0] == r->config.server || server[1] == r->config.server || server[2] == r->config.server;
 }
 
-/* The catalog's answer is still true, and nobody counts on what is here. */
+/* The catalog's answer is still true, and nobody counts on what is here. The file need not be complete here: a
+ * move that has filled this disk goes on only when what a newer map has elsewhere is gone. */
 static bool may_drop(const struct tidy *t, const struct file_state *f)
 {
 	if (PLANTED(REPLICA_BUG_DROPS_COUNTED))
 		return !f->gone && f->exists;
-	return !f->gone && f->exists && f->rec.complete && f->rec.seal == t->seal && f->rec.map == t->map &&
+	return !f->gone && f->exists && f->rec.seal == t->seal && f->rec.map == t->map &&
 	       (!t->held || f->only_written);
 }
 

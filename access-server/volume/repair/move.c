@@ -88,8 +88,9 @@ bool move_go(struct file *f)
 		return true;
 	case FILL_FAILED:
 		f->repair.to_move.wanted = false;
-		/* The copies go when this epoch ends. Their site may be one that the project has lost. */
-		leaves_copies = f->repair.fill && file_project(f->ino);
+		/* The copies go when this epoch ends. Their site may be one that the project has lost, or the
+		 * next attempt needs their space. */
+		leaves_copies = (f->repair.fill && file_project(f->ino)) || fill_needs_tidying(f);
 		fill_stop(f);
 		if (leaves_copies)
 			file_report(f, OUTCOME_RELEASE);

@@ -43,6 +43,7 @@ struct fill {
 	unsigned targets, at;     /* `at` is the one that is being filled */
 	unsigned pass, failures;
 	enum setback_cause cause; /* of the latest failure that has a known one */
+	bool strays;              /* the target has blocks that belong there neither now nor after the move */
 	nsec_t progress_at;       /* when a target began, or a copy last succeeded */
 	struct listing listing;
 	struct scan *scan;
@@ -331,6 +332,24 @@ static bool lags_there(struct fill *fill, uint64_t no, struct version here)
 	return i < REPLICAS && (stale_get(&fill->f->blocks.stale, no) >> i & 1);
 }
 
+static bool is_stray(struct fill *fill, uint64_t no)
+{
+	const server_id_t id = target(fill)->id;
+	server_id_t then[REPLICAS], now[REPLICAS];
+
+	return map_place(fill->plan.map, fill->plan.site, fill->f->ino, no, then) == 0 &&
+	       find_server(then, id) == REPLICAS && file_place(fill->f, no, now) &&
+	       find_server(now, id) == REPLICAS;
+}
+
+bool fill_needs_tidying(const struct file *f)
+{
+	const struct fill *fill = f->repair.fill;
+
+	return fill && fill->cause == SETBACK_NO_SPACE && fill->strays &&
+	       fill->plan.map->version == f->v->rpc.newest->version;
+}
+
 /* True if the blocks that differ are few enough to be copied after the move, and the target has space for
  * those that it does not have at all. A file that keeps growing has to move in the end, too. */
 static bool leaves_to_repair(struct fill *fill, unsigned absent)
@@ -352,6 +371,7 @@ static void compare(struct fill *fill)
 	unsigned i = 0, j = 0, old = 0, absent = 0, leaves;
 	bool lags = false;
 
+	fill->strays = false;
 	while (i < s->n || j < l->n) {
 		uint64_t no = i == s->n || (j < l->n && l->list[j].no < s->entry[i].no) ? l->list[j].no
 		                                                                        : s->entry[i].no;
@@ -362,6 +382,7 @@ static void compare(struct fill *fill)
 		i += ours;
 		j += theirs;
 		lags |= lags_there(fill, no, here);
+		fill->strays = fill->strays || (theirs && is_stray(fill, no));
 		if (version_eq(here, there) || !comes(fill, no, target(fill)->id, &leaves))
 			continue;
 		fill->differs = mem_resize(fill->differs, fill->n + 1, sizeof(*fill->differs));

@@ -52,6 +52,8 @@ enum fill_state { FILL_RUNS, FILL_READY, FILL_FAILED };
 /* continues; calls resync_schedule() when it has to be called again */
 enum fill_state fill_run(struct file *f);
 bool fill_ready(const struct file *f);
+/* It has failed for lack of space, on a server that holds copies for a move by an older map. */
+bool fill_needs_tidying(const struct file *f);
 void fill_note_setback(struct file *f); /* if a target is being filled */
 
 void fill_pause(struct file *f); /* stops it; if it is ready, writes are still noted */

@@ -292,11 +292,25 @@ static void put_answer(const struct catalog *c, uint8_t *out, const struct inode
 	put_u16le(out + 28, i->site2);
 }
 
+/* True if the server is to get blocks of one in its site that has left the map. */
+static bool inherits(const struct catalog *c, const struct map *by, const struct sites *sites, server_id_t id)
+{
+	const unsigned k = replica_at(c->map, id, sites);
+
+	for (const struct map_server *s = by->server; k < REPLICAS && s < by->server + by->servers; s++)
+		if (s->site == sites->at[k] && !map_find_server(c->map, s->id))
+			return true;
+	return false;
+}
+
 /* A core server may delete what it has of a file that is complete elsewhere: everything, if no replica of the
  * file belongs there, or single blocks (core-server/replica/collect_moved.c). It must not while somebody
  * creates a replica there. That happens in an epoch in which the file is sealed there, and ends with the lease
  * of that epoch. Where the newest map has the file, blocks from an earlier epoch are kept for the next holder
- * to go on with. */
+ * to go on with.
+ *
+ * Nothing goes while a replica lags, unless the asker inherits from a drained server. If that one is dead the
+ * lag ends only with the move, which may need the space. */
 bool placing_may_go(struct catalog *c, const uint8_t *asked, server_id_t asker, uint8_t *answer)
 {
 	const uint64_t seal = get_u64le(asked + 8), tidy = get_u64le(asked + 16);
@@ -306,7 +320,7 @@ bool placing_may_go(struct catalog *c, const uint8_t *asked, server_id_t asker, 
 	bool held;
 
 	if (!inode_load(c, get_u64le(asked), &i) || !inode_is(&i, S_IFREG) ||
-	    i.flags & (INO_UNCLEAN | INO_RECOVER | INO_STALE | INO_REFILL))
+	    i.flags & (INO_UNCLEAN | INO_RECOVER | INO_REFILL))
 		return false;
 	by = map_cached(c, i.map);
 	if (!by || i.epoch < seal)
@@ -314,6 +328,8 @@ bool placing_may_go(struct catalog *c, const uint8_t *asked, server_id_t asker, 
 	held = i.epoch == seal && i.holder != 0;
 	const struct sites sites = sites_of(&i);
 
+	if (i.flags & INO_STALE && !inherits(c, by, &sites, asker))
+		return false;
 	now = replica_at(by, asker, &sites);
 	next = replica_at(c->map, asker, &sites);
 	if (now == REPLICAS && next == REPLICAS) {

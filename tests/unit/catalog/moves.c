@@ -271,6 +271,21 @@ Test(catalog_moves, spread_and_say_what_may_go)
 	world_check();
 }
 
+/* The lag may be that of the drained server, and end only with the move. */
+Test(catalog_moves, the_heir_of_a_drained_server_may_tidy_a_file_that_lags)
+{
+	uint64_t f = make_held(w.a, "f"), epoch = inode_of(f).fields.epoch;
+	unsigned what = 9;
+
+	cr_assert_eq(release_to(f, 0, 0, 0, replica_in(f, 1)), STATUS_OK);
+	cr_assert_eq(register_core(7, 70, 1, 0), STATUS_OK);
+	cr_assert_not(may_go(7, f, epoch, 0, &what));
+	drain(1, true);
+	cr_assert(may_go(7, f, epoch, 0, &what));
+	cr_assert_eq(what, Q_FILES_PLACED);
+	cr_assert_not(may_go(1, f, epoch, 0, &what), "the drained one keeps all");
+}
+
 /* An O_TMPFILE may get a name after its core server got a new disk. */
 Test(catalog_moves, a_nameless_file_is_refilled_like_others)
 {
