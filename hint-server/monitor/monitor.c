@@ -404,6 +404,8 @@ static void recv_summary(struct monitor *m, struct span bytes)
 			s->shown.drained = e->drained;
 			s->leader_misses = !e->up;
 			s->listed = m->now;
+			if (!s->heard)
+				take_machine(m, s);
 		}
 		give_up_removed(m);
 	}

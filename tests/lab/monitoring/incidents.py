@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Reloads of an access server in quick succession are an incident each, with their own times, and lose nothing. A core
-server that is away meanwhile has one incident around them all.
+server that is away meanwhile has one incident around them all. One that no hint server has heard is named with its machine.
 
 usage: incidents.py BINDIR DIRECTORY
 """
@@ -12,6 +12,7 @@ import time
 
 import lab_paths  # noqa: F401
 from cluster import Cluster, main_guard, wait_for
+from health import put
 from successors import reload
 from watching import Writer, expect
 
@@ -30,7 +31,21 @@ def has_times(incident, began, ended):
                for key, (before, after) in (("began_ms", began), ("ended_ms", ended)))
 
 
+def never_heard(cluster, access):
+    """Its session ends when somebody wants its file."""
+    hints = cluster.of("hint")
+    put(f"{access.mount}/held", b"data")
+    for server in [*hints, access]:
+        server.kill()
+    for server in hints:
+        server.start()
+    put(f"{cluster.mount(cluster.sites[1])}/held", b"more")
+    wait_for("an incident with the machine", lambda: incidents(
+        cluster, f"ccess server {access.id} on {HOST} in {access.site} had its session expired"), 60, 0.3)
+
+
 def test(cluster):
+    cluster.of("access")[0].address = cluster.of("core")[0].address.replace(":7100", ":7300")     # the catalog knows its machine
     cluster.start()
     cluster.wait_healthy()
     access, core = cluster.of("access")[0], cluster.of("core")[2]
@@ -66,6 +81,7 @@ def test(cluster):
     for incident, times in zip(found, reloads):
         expect(has_times(incident, *times) and "not flushed" not in incident["text"], f"at {times}, not {incident}")
     expect(any("Nothing was lost." in incident["text"] for incident in found), "no reload is known to be harmless")
+    never_heard(cluster, access)
 
 
 if __name__ == "__main__":
