@@ -68,6 +68,28 @@ static bool is_rebuilding(const json_t *status, const json_t *server)
 	return false;
 }
 
+/* If more files await repair than the status looks at, it names every disk that was ever new. It stays so if
+ * the leader does not answer. */
+static void settle_rebuilding(struct disk_work *w)
+{
+	json_t *ids = json_array();
+	json_int_t after = 0;
+	int rc;
+
+	do {
+		json_t *args = json_pack("{s:I}", "after", after), *reply = NULL;
+
+		rc = ctl_ask_leader(&w->s->ctl, "rebuilds", args, &reply);
+		json_array_extend(ids, json_object_get(reply, "rebuilding"));
+		after = json_integer_value(json_object_get(reply, "next"));
+		json_decref(reply);
+		json_decref(args);
+	} while (rc == 0 && after != 0);
+	if (rc == 0)
+		json_object_set(w->status, "rebuilding", ids);
+	json_decref(ids);
+}
+
 /* A replica's other copies lie in other sites, unless there is only one. */
 static const json_t *other_core(const json_t *status, const json_t *own,
                                 bool (*fails)(const json_t *status, const json_t *server))
@@ -138,8 +160,11 @@ static bool has_no_last_commits(struct disk_work *w)
 
 static bool may_give_up_old(struct disk_work *w)
 {
-	char *risk = find_risk(w);
+	char *risk;
 
+	if (json_array_size(json_object_get(w->status, "rebuilding")) > 0)
+		settle_rebuilding(w);
+	risk = find_risk(w);
 	if (risk && ctl_has(&w->s->ctl, &option_accept_loss))
 		setup_say(w->s, "accepted: the old disk may have the last copy of some data: %s", risk);
 	else if (risk)

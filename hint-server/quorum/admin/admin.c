@@ -292,6 +292,7 @@ static const struct admin_verb verbs[] = {
 	{"formatted", hint_formatted_json, 0},
 	{"forget", run_forget, 0},
 	{"rebalance", run_rebalance, 0},
+	{"rebuilds", rebuilds_run, 0},
 	{"policy", policy_run, LEVEL_QUORUMS},
 	{"policy-compression", policy_run_compression, LEVEL_COMPRESSION},
 	{"why", run_why, 0},

@@ -108,8 +108,11 @@ void reports_add(const struct hint *h, json_t *servers); /* the keys that proble
 json_t *join_run_invite(void *ctx, const json_t *args, enum status *status);
 
 /* --- rebuilds.c --- */
-/* Adds "rebuilding": the ids of the core servers whose new disks have not got all their data yet. */
+/* Adds "rebuilding": the ids of the core servers whose new disks may not have all their data yet. */
 void rebuilds_add(struct hint *h, json_t *status);
+/* The verb "rebuilds", which tells for certain, by some files at a time: {"after": 0, or the last "next"} ->
+ * {"rebuilding", "next": 0 at the end} */
+json_t *rebuilds_run(void *ctx, const json_t *args, enum status *status);
 
 /* --- recover.c --- */
 /* True if too many of its replicas are on new disks, so that what is left may be incomplete. */

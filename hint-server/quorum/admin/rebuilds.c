@@ -21,14 +21,15 @@ static bool lacks(struct hint *h, const struct catalog_inode *i, const struct st
 	       (sites_distinct(site) || i->refill);
 }
 
-void rebuilds_add(struct hint *h, json_t *status)
+/* Appends to `ids` the new disks that lack one of the next files to repair after *ino. That becomes the last
+ * one looked at, or 0 if no other matters. `or_rest`: the others count too, if files are left. */
+static void find_lacking(struct hint *h, uint64_t *ino, bool or_rest, json_t *ids)
 {
 	struct catalog_server *fresh = NULL, s = {0};
-	json_t *ids = json_array();
 	struct catalog_inode i;
 	struct stale_map stale;
-	unsigned n = 0, looked = 0;
-	uint64_t ino = 0;
+	unsigned n = 0;
+	bool more = true;
 
 	while (catalog_server_next(h->catalog, s.id, &s)) {
 		if (!(s.flags & CATALOG_SERVER_BLANK))
@@ -36,21 +37,46 @@ void rebuilds_add(struct hint *h, json_t *status)
 		fresh = mem_resize(fresh, n + 1, sizeof(*fresh));
 		fresh[n++] = s;
 	}
-	while (n > 0 && catalog_repair_next(h->catalog, ino, &ino)) {
-		const bool too_many = ++looked > FILES_COUNTED_MAX; /* any may lack one of the rest */
-
-		if (!catalog_inode(h->catalog, ino, &i))
+	for (unsigned looked = 0; n > 0 && looked < FILES_COUNTED_MAX; looked++) {
+		if (!(more = catalog_repair_next(h->catalog, *ino, ino)))
+			break;
+		if (!catalog_inode(h->catalog, *ino, &i))
 			continue;
 		stale_init(&stale);
-		(void)catalog_stale(h->catalog, ino, &stale);
+		(void)catalog_stale(h->catalog, *ino, &stale);
 		for (unsigned k = n; k-- > 0;) {
-			if (!too_many && !lacks(h, &i, &stale, &fresh[k]))
+			if (!lacks(h, &i, &stale, &fresh[k]))
 				continue;
 			(void)json_array_append_new(ids, json_integer(fresh[k].id));
 			fresh[k] = fresh[--n];
 		}
 		stale_fini(&stale);
 	}
-	(void)json_object_set_new(status, "rebuilding", ids);
+	if (!more || n == 0)
+		*ino = 0;
+	while (or_rest && *ino && n > 0)
+		(void)json_array_append_new(ids, json_integer(fresh[--n].id));
 	mem_free(fresh);
+}
+
+void rebuilds_add(struct hint *h, json_t *status)
+{
+	json_t *ids = json_array();
+	uint64_t ino = 0;
+
+	find_lacking(h, &ino, true, ids);
+	(void)json_object_set_new(status, "rebuilding", ids);
+}
+
+json_t *rebuilds_run(void *ctx, const json_t *args, enum status *status)
+{
+	struct hint *h = ctx;
+	uint64_t ino = (uint64_t)json_integer_value(json_object_get(args, "after"));
+	json_t *ids;
+
+	if (!h->leader->elected || !h->leader->ready)
+		return admin_refuse(status, STATUS_NOT_LEADER, "this hint server does not lead");
+	ids = json_array();
+	find_lacking(h, &ino, false, ids);
+	return json_pack("{s:o, s:I}", "rebuilding", ids, "next", (json_int_t)ino);
 }

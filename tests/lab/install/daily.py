@@ -12,6 +12,7 @@ PART instead:  replace   disk replace, in the same place and in another one
                hint      the first machine's hint server is formatted again
                growing   disk replace refuses while files have fewer copies than new ones get
                rebuilding  ... and while other disks are being rebuilt
+               backlog   ... but not because 20,000 files wait for this disk itself
                old       the remedies for a replaced disk that is mounted again, one that hangs, and keys that outlast TLS
 """
 
@@ -327,8 +328,8 @@ def hint(cities):
     wait_for("the spare to be stored", lambda: first.run(f"grep -lF {others[0].address} /srv/distcloud/hints", (0, 1)))
     first.run("cp /srv/distcloud/hints /run/early")
     others[1].run(f"distcloud join {tokens[1]}")
-    first.healthy(9)
     first.voters_have_key()
+    first.healthy(9)
     before = first.run(f"cat {CONFIG}")
     stop(first, "hint")
     first.run("rm -r /var/lib/distcloud/hint/*; tee /srv/distcloud/hints </run/early >/var/lib/distcloud/access/hints")
@@ -386,6 +387,24 @@ def rebuilding(cities):
     first.healthy(9)
     wait_for("the end of the rebuilds", lambda: first.json("status").get("rebuilding") == [])
     third.run("grep -q mine /datastore/file")
+
+
+def backlog(cities):
+    """More files than status looks at wait for this disk alone. Another disk has been new once."""
+    first, second, _ = hosts = cluster(cities)
+    first.run("echo mine | dd of=/datastore/file conv=fsync status=none")
+    lose_disk(first)
+    first.run("distcloud disk replace --yes --accept-loss core")
+    first.run("cd /datastore; seq 20100 | xargs touch; sync .", seconds=600)
+    for host in hosts:
+        stop_in_order(host, "access")
+    lose_disk(second)
+    second.run(f"distcloud format core; distcloud cert issue core; {START.format('core')}")
+    wait_for("all files to wait", lambda: (s := first.json("status")).get("files", {}).get("stale") == 20000 and
+             not any(c["code"] == "disk-refilling" for c in s["checks"]), 120, 2)
+    second.run("rm -r /srv/away")
+    lose_disk(second)
+    second.soon_says("distcloud --timeout 60s disk replace core", "replaces the disk of core server 21", "add --yes", well=NO)
 
 
 # --- old ---
@@ -472,5 +491,5 @@ def plain(cities):
 
 if __name__ == "__main__":
     parts = {"": story, "replace": replace, "remove": remove, "reinstall": reinstall, "plain": plain,
-             "growing": growing, "rebuilding": rebuilding, "hint": hint, "old": old}
+             "growing": growing, "rebuilding": rebuilding, "backlog": backlog, "hint": hint, "old": old}
     sys.exit(world.main(parts["".join(sys.argv[3:])]))
