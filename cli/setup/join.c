@@ -3,7 +3,9 @@
  * certificates of a member instead, and no order is needed. */
 #include "cli/setup/setup.h"
 
+#include "common/base/clock.h"
 #include "common/base/mem.h"
+#include "cli/cert/cert.h"
 #include "cli/network/network.h"
 #include "cli/host/ownership.h"
 
@@ -11,6 +13,7 @@
 #include <unistd.h>
 
 #define SITE_ATTEMPTS 20 /* others that join at the same time may take the site's id */
+#define CA_KEY_WITHIN (20 * NSEC_SEC) /* and the command's timeout */
 
 /* --- token and key --- */
 
@@ -222,6 +225,39 @@ static void say_what_follows(const struct setup *s, const json_t *status)
 	json_decref(sites);
 }
 
+/* A voter that answers and lacks the CA's key, while another one has it; 0: none. */
+static uint64_t voter_without_key(struct setup *s)
+{
+	json_t *view = ctl_cert_view(&s->ctl), *row;
+	uint64_t id = 0;
+	bool some = false;
+	size_t i;
+
+	json_array_foreach(json_object_get(view, "certs"), i, row) {
+		const json_t *tls = json_object_get(row, "tls");
+
+		if (json_is_true(json_object_get(tls, "ca_key")))
+			some = true;
+		else if (tls && json_is_true(json_object_get(row, "vote")))
+			id = ctl_number(row, "id");
+	}
+	json_decref(view);
+	return some ? id : 0;
+}
+
+/* A hint server gets the key only once it votes. Until then the key may have a single copy. */
+static void wait_for_ca_key(struct setup *s)
+{
+	const nsec_t end = clock_boottime() + s->ctl.timeout + CA_KEY_WITHIN;
+	uint64_t id;
+
+	while ((id = voter_without_key(s)) && clock_boottime() < end)
+		ask_pause(s->ctl.ask, SETUP_ASK_EVERY);
+	if (id)
+		setup_say(s, "warning: hint server %" PRIu64 " has not got the CA's key yet: stop no other "
+		             "voter until distcloud cert show says that it has", id);
+}
+
 static enum ctl_exit finish(struct setup *s)
 {
 	const bool member = ctl_member_of(&s->ctl);
@@ -231,8 +267,10 @@ static enum ctl_exit finish(struct setup *s)
 	if (install_start(s, true) && (member || votes_enter(s)) && install_start(s, false) &&
 	    (status = install_wait(s)))
 		code = member ? CTL_OK : votes_place(s, remains_is_predecessor);
-	if (code == CTL_OK && !member)
+	if (code == CTL_OK && !member) {
+		wait_for_ca_key(s);
 		say_what_follows(s, status);
+	}
 	if (code == CTL_OK)
 		install_finish(s);
 	if (code == CTL_OK && !member)

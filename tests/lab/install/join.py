@@ -52,6 +52,7 @@ def follow_page(hosts):
     expect(hosts[0].voters() == ["hiroshima"], "two machines have two votes")
     hosts[2].run(joins[1].replace("TOKEN", tokens[1]))
     joined = time.monotonic()
+    hosts[2].voters_have_key()
     expect(hosts[0].voters() == sorted(SITES), f"the votes are in {hosts[0].voters()}")
     said = [host.run(line) for line, host in zip(use, hosts[1:])]
     expect(said[-1] == "hello\n", f"{use[-1]} says {said[-1]!r}")

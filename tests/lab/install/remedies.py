@@ -121,8 +121,8 @@ def three(cities):
     first.run("distcloud bootstrap")
     for host in others:
         host.run(f"distcloud join {first.invite()} --no-mount")
-    first.run("echo kept | dd of=/datastore/kept conv=fsync status=none")
     first.voters_have_key()
+    first.run("echo kept | dd of=/datastore/kept conv=fsync status=none")
 
     for name, damage in (("hint", f": >{HINT}/tls/ca.pem"), ("access", f"echo x >{ACCESS}/tls/trust")):
         first.run(damaged(first, name, damage, ISSUE)[0])
