@@ -138,8 +138,8 @@ static enum ctl_exit name_voters(struct ctl *c, const char *name)
 
 	if (!status) {
 		(void)setup_fail("%s is not formatted, since it would become a cluster of its own: start the "
-		                 "other voters. If most of them are lost, see how-to/restore.md in the manual",
-		                 name);
+		                 "other voters. If half of all voters or more are lost, see how-to/restore.md "
+		                 "in the manual", name);
 		return CTL_FAILED;
 	}
 	config_find_file(c->config_path, name, file);

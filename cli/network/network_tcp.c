@@ -72,7 +72,8 @@ static void judge_other(const struct machine_found *m, struct report *r)
 
 	if (m->tcp.congestion[0] && strcmp(m->tcp.congestion, TCP_BBR) != 0)
 		say_no_bbr(whose, m->tcp.congestion, m, "run modprobe tcp_bbr there, and see that neither "
-		           "net.ipv4.tcp_allowed_congestion_control nor a route's congctl lock forbids it", r);
+		           "net.ipv4.tcp_allowed_congestion_control nor a route's congctl lock forbids it; "
+		           "after a lock, restart its servers", r);
 	judge_buffers(whose, &m->tcp, m, r);
 	mem_free(whose);
 }

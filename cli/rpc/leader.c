@@ -71,7 +71,7 @@ static void say_nobody(const struct ctl *c, const struct outcome *outcome)
 		return; /* they run, and have said what to do */
 	fprintf(stderr, "%u of %u votes must run and reach each other; start the missing servers, their "
 	        "logs say more. One with a new directory votes only once it has met all others, or a leader: "
-	        "format none while there is no leader. If most are lost for good, "
+	        "format none while there is no leader. If half or more are lost for good, "
 	        "see how-to/restore.md\n",
 	        votes / 2 + 1, votes);
 }

@@ -47,7 +47,7 @@
 	X(NO_BBR, "no-bbr", WARNING, NOTHING, \
 	  "{server}{more} cannot use BBR, so a lossy link carries only a fraction of its rate", \
 	  "run modprobe tcp_bbr on its machine; if that does not help, run distcloud check --network " \
-	  "there") \
+	  "there and in another site") \
 	X(LINK_UNCHECKED, "link-unchecked", NOTICE, NOTHING, \
 	  "{name} has no hint server: if only the link between the two sites is cut, neither goes " \
 	  "on", \
@@ -128,7 +128,7 @@
 	X(DUPLICATE_DIRECTORY, "duplicate-directory", WARNING, NOTHING, \
 	  "a server at {name} was started with a copy of the directory of server {id}, which runs " \
 	  "at {other}", \
-	  "format it under an id of its own") \
+	  "stop it, and set it up anew with an empty directory and an id of its own") \
 	X(CLOCK_SKEW, "clock-skew", WARNING, NOTHING, \
 	  "clocks differ from most others: of {detail}", \
 	  "let NTP set them, files get wrong times") \
@@ -154,8 +154,8 @@
 	  "wait until it has the catalog, and replace no other hint server meanwhile") \
 	X(HINT_NEW_OF_TWO, "hint-new-of-two", ERROR, VOTES, \
 	  "{server} has a new directory and no vote yet", \
-	  "one of two votes does not come back by itself: run distcloud vote add --no-vote {id}, " \
-	  "then distcloud vote add {id}") \
+	  "one of two votes does not come back, and no leader stays without it: restore the catalog " \
+	  "from the other's directory, as how-to/restore.md says") \
 	X(HINT_FULL, "hint-full", ERROR, VOTES, \
 	  "{server} has no space for the catalog: its file system is full, or the catalog as large " \
 	  "as it may be", \
@@ -190,8 +190,8 @@
 	  "see its log, and check its disk") \
 	X(BACKUP_NO_SPACE, "backup-no-space", WARNING, NOTHING, \
 	  "{server}{more} cannot write backups of the catalog", \
-	  "free space in its file system; if the datastore has filled that, delete files or add a " \
-	  "disk: a core server returns only an eighth of its free space") \
+	  "free space in its file system; if the datastore has filled that, delete files, or add " \
+	  "space as for core-full: a core server returns only an eighth of its free space") \
 	X(BACKUP_OLD, "backup-old", WARNING, NOTHING, \
 	  "the backup of the catalog on {server}{more} is old or missing", \
 	  "check that its hint server hears the leader and writes backups; distcloud catalog save FILE " \
@@ -309,17 +309,17 @@
 	/* --- space and projects --- */ \
 	X(CORE_FULL, "core-full", CRITICAL, SPACE, \
 	  "{server} is full", \
-	  "add space in its site with distcloud disk add DIRECTORY, or delete files") \
+	  "add space in its site with distcloud disk {detail} DIRECTORY, or delete files") \
 	X(DISK_STARVED, "disk-starved", CRITICAL, DATA, \
 	  "the file system of {server} is so full that it refuses all writes, also deletes", \
 	  "remove other files or snapshots there, or raise its quota; the server then goes on by " \
 	  "itself") \
 	X(CORE_NEARLY_FULL, "core-nearly-full", ERROR, SPACE, \
 	  "{server} has {n} % of its space left", \
-	  "add space in its site with distcloud disk add DIRECTORY, or delete files") \
+	  "add space in its site with distcloud disk {detail} DIRECTORY, or delete files") \
 	X(CORE_SPACE_LOW, "core-space-low", WARNING, NOTHING, \
 	  "{server} has {n} % of its space left", \
-	  "add space in its site with distcloud disk add DIRECTORY, or delete files") \
+	  "add space in its site with distcloud disk {detail} DIRECTORY, or delete files") \
 	X(PROJECT_FULL, "project-full", WARNING, NOTHING, \
 	  "project {name} has used {n} % of its quota of {detail}, and gets ENOSPC", \
 	  "delete files, or raise it with distcloud project set {name} --{other}") \

@@ -190,7 +190,7 @@ def wrong_commands(c):
 
 def remedies(c):
     """Each command in the table of problems lacks nothing but a configuration. Words in capitals are the reader's to fill in."""
-    fields = {"{retire}": "server forget 19", "{other}": "quota SIZE"}
+    fields = {"{retire}": "server forget 19", "{other}": "quota SIZE", "{detail}": "add"}
     for _, code, *_, remedy in problems.rows_of(problems.table_of(os.path.join(os.path.dirname(__file__), "../.."))):
         for command in problems.commands(remedy):
             words = re.sub(r"\b[A-Z]+\b", "18", re.sub(r"{\w+}", lambda field: fields.get(field[0], "19"), command)).split()

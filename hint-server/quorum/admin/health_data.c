@@ -31,10 +31,13 @@ static void judge_repairs(struct hint *h, json_t *status)
 		PROBLEM_ADD(status, DISK_REFILLING);
 }
 
-/* Reported before writers get errors, also for those who only look at exit codes. */
+/* Reported before writers get errors, also for those who only look at exit codes. Each of a cluster's first
+ * three disks has all data, so until then only a larger disk helps. */
 static void judge_space(struct hint *h, json_t *status)
 {
+	const bool few = catalog_map(h->catalog)->servers < REPLICAS;
 	struct catalog_server s = {0};
+	char replace[32];
 
 	while (catalog_server_next(h->catalog, s.id, &s)) {
 		const struct sess *sess = sessions_of_server(h, s.id);
@@ -46,6 +49,8 @@ static void judge_space(struct hint *h, json_t *status)
 			continue;
 		struct problem p = {PROBLEM_CORE_SPACE_LOW, .server = s.id, .n = 100 * left / total};
 
+		snprintf(replace, sizeof(replace), "replace %" PRIu32, s.id);
+		p.detail = few && !(s.flags & CATALOG_SERVER_DRAINED) ? replace : "add";
 		if (!(s.flags & CATALOG_SERVER_DRAINED) && left < MAX(total / NEARLY_FULL_PART, FULL_BYTES))
 			p.code = left < FULL_BYTES ? PROBLEM_CORE_FULL : PROBLEM_CORE_NEARLY_FULL;
 		problem_add(status, &p);

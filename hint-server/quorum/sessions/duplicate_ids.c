@@ -303,6 +303,20 @@ static void add_refused(struct hint *h, json_t *status)
 	(void)json_object_set_new(status, "refused", list);
 }
 
+/* The copy has been set up anew. */
+static bool has_other_server(struct hint *h, const struct duplicate *r)
+{
+	struct catalog_server s = {0};
+
+	FOR_EACH_VOTER(h, v)
+		if (v->id != r->server && strcmp(v->addr, r->addr) == 0 && hint_is_there(h, v))
+			return true;
+	while (catalog_server_next(h->catalog, s.id, &s))
+		if (s.id != r->server && s.session && strcmp(s.addr, r->addr) == 0)
+			return true;
+	return false;
+}
+
 /* Two processes with the same directory: a copy, or a machine that was reset. Nothing shows which one is
  * right. */
 void duplicates_warn(struct hint *h, json_t *status)
@@ -314,7 +328,7 @@ void duplicates_warn(struct hint *h, json_t *status)
 		const struct duplicate *r = &h->sessions.duplicates[i];
 
 		if (r->server && !r->successor && hint_now(h) < r->at + TOLD_FOR &&
-		    hint_owns(h, r->server, r->identity))
+		    hint_owns(h, r->server, r->identity) && !has_other_server(h, r))
 			PROBLEM_ADD(status, DUPLICATE_DIRECTORY, .server = r->server, .name = r->addr,
 			            .other = address_of(h, r->server, &s));
 	}

@@ -73,6 +73,19 @@ def check_warned(cluster, copies):
             raise Failure(f"status does not warn of the copy of {copy.server}: {status['warnings']}")
 
 
+def set_up_anew(cluster, clone):
+    def remedies():
+        return [c["remedy"] for c in cluster.status()["checks"] if c["code"] == "duplicate-directory"]
+
+    if not any("an empty directory and an id of its own" in remedy for remedy in remedies()):
+        raise Failure(f"the remedy for a clone is {remedies()}")
+    clone.end()
+    shutil.rmtree(clone.server.directory + "2")
+    copy_of(clone.server, "2", mount=clone.mount, id=99)
+    clone.start()
+    wait_for("the warning of the clone to end", lambda: not remedies(), 60, 0.3)
+
+
 def test_copies(cluster, copies, clone):
     access, core, *hints = copies
     for copy in [*copies, clone]:
@@ -82,6 +95,7 @@ def test_copies(cluster, copies, clone):
     check_warned(cluster, copies)
     if not any(f"copy of the directory of server {clone.server.id}" in w for w in cluster.status()["warnings"]):
         raise Failure(f"status does not warn of a clone of {clone.server}")
+    set_up_anew(cluster, clone)
     cluster.wait_healthy()
     access.server.stop()
     core.server.stop()

@@ -7,6 +7,7 @@ usage: [FILES=20000] [SEED=n] restore.py BINDIR DIRECTORY [PART]
 PART instead:  survivor  with TLS, from the one hint server that is left, while a site is away; and what is refused
                older     core servers of the previous release are refused, until they are upgraded
                thin      a trimmed thin image is whole, though some of its core servers have no block of it
+               gaps      files with gaps block a drain, until the remedies of status are followed
                far       over 30 ms of round trip, within 15 minutes
 """
 
@@ -26,6 +27,7 @@ import lab_paths
 import isolate
 import workload
 from cluster import DISK, PROGRAM, Cluster, Failure, main_guard, run, wait_for
+from drain import state
 from drill import guard, lost_votes, net, topology
 from drill.servers import NetCluster
 from drill.lost_votes import at
@@ -189,9 +191,9 @@ def start_guest(cluster, number):
     return os.stat(guest.path).st_ino, guest
 
 
-def collected(cluster):
+def collected(cluster, but=None):
     return sum(json.loads(cluster.distcloud("--json", "server", "show", str(s.id)))["replica"]["files_deleted"]
-               for s in cluster.of("core"))
+               for s in cluster.of("core") if s is not but)
 
 
 def says(said, *words):
@@ -426,6 +428,42 @@ def thin(cluster):
            read(f"{cluster.mount(cluster.sites[2])}/thin") == data[:BLOCK].ljust(size, b"\0"), True)
 
 
+def gaps(cluster):
+    """Two files are deleted after the image, while one disk of a site is away. Only that one keeps its blocks of them."""
+    def stall():
+        return next((c for c in cluster.status()["checks"] if c["code"] == "stall-damaged"), None)
+
+    cluster.start()
+    cluster.wait_healthy()
+    hint, away, image = cluster.of("hint")[0], cluster.of("core")[0], f"{cluster.root}/saved.img"
+    mount, data = cluster.mount(cluster.sites[0]), random.Random(SEED).randbytes(32 * BLOCK)
+    for name in ("one", "two"):
+        append(f"{mount}/{name}", data)
+        read(f"{cluster.mount(cluster.sites[1])}/{name}")     # its writer gives it back
+    cluster.wait_healthy()
+    at(hint, "catalog", "save", image)
+    away.stop()
+    for name in ("one", "two"):
+        os.unlink(f"{mount}/{name}")
+    wait_for("the others to delete them", lambda: collected(cluster, but=away) == 2 * (len(cluster.of("core")) - 1), 120, 0.5)
+    lost_votes.destroy(cluster.of("hint"))
+    away.start()
+    wait_for("the core server to start", lambda: read(f"{away.base}.log").count(b" core.up: ") == 2)
+    at(hint, "catalog", "restore", "--confirm", image)
+    expect("damaged files", [line.was for line in bring_back(cluster) if "damaged" in line.findings], ["/one", "/two"])
+    cluster.distcloud("server", "drain", str(away.id))
+    found = wait_for("the stall", stall, 120, 0.5)
+    says(found["remedy"], "delete it, or accept them with distcloud ")
+    os.unlink(mount + found["culprit"])
+    found = wait_for("the other file's stall", lambda: (c := stall()) and c["culprit"] != found["culprit"] and c, 120, 0.5)
+    cluster.distcloud(*found["remedy"].partition("distcloud ")[2].replace("PATH", found["culprit"]).split())
+    wait_for("the drain to end", lambda: state(cluster, away) == "drained", 120, 0.5)
+    expect("the problems", {c["code"] for c in cluster.status()["checks"]} & {"stall-damaged", "files-damaged"}, set())
+    left = read(mount + found["culprit"])
+    expect("whether blocks are as written, or zeros", {left[n:n + BLOCK] == data[n:n + BLOCK] for n in range(0, len(data), BLOCK)
+                                                       if any(left[n:n + BLOCK])}, {True})
+
+
 def far(bindir, root):
     with net.Network(topology.load(os.path.join(lab_paths.TOPOLOGIES, "triangle-30ms.conf")), root, bindir) as network:
         network.wait_converged(60)
@@ -445,6 +483,6 @@ if __name__ == "__main__":
         sys.exit(main_guard(survivor, Cluster(*sys.argv[1:3], cores=1, options={**OPTIONS, "hint": {"backup_every": "500ms"}})))
     if sys.argv[3:] == ["older"]:
         sys.exit(main_guard(older, Cluster(*sys.argv[1:3], cores=1, options=OPTIONS)))
-    if sys.argv[3:] == ["thin"]:
-        sys.exit(main_guard(thin, Cluster(*sys.argv[1:3], options=OPTIONS)))
+    if sys.argv[3:] in (["thin"], ["gaps"]):
+        sys.exit(main_guard(thin if sys.argv[3] == "thin" else gaps, Cluster(*sys.argv[1:3], options=OPTIONS)))
     sys.exit(main_guard(all_lost, Cluster(*sys.argv[1:3], options=OPTIONS)))

@@ -89,6 +89,14 @@ def names_loss(a, b, c, dead):
     b.link(loss=0)
 
 
+def lock_is_lifted(b):
+    """As check --network in another site has advised. bbr_module.py has the other remedy of no-bbr."""
+    netns.batch(["route replace default dev wan"], b.name)
+    b.kill()
+    b.start()
+    wait_for("all connections to use BBR", lambda: hosts.algorithms(b.name, "not", "dst", b.address) == {"bbr"}, 60, 0.3)
+
+
 def warnings_with_lists(machine, allowed, available):
     """The kernel's lists are the whole machine's, so the command is shown others."""
     script = ""
@@ -111,7 +119,7 @@ def names_costs(a, c):
     least = far["least_rtt_us"]
     expect(0 < least <= far["rtt_us"], f"TCP's round trip is not below that of a question: {far}")
     limit = f"{8 * 65536 / least:.0f} Mbit/s, at a round trip of {least / 1000:.1f} ms"
-    says(found, "warnings", ("servers of 10.2.0.1 in kanazawa use reno", "Mbit/s", "modprobe tcp_bbr there"),
+    says(found, "warnings", ("servers of 10.2.0.1 in kanazawa use reno", "Mbit/s", "modprobe tcp_bbr there", "lock, restart"),
          ("buffers on 10.1.0.1 in hiroshima", limit, "tcp_wmem from 131072 to"),
          ("buffers on this machine", "Mbit/s", "tcp_rmem from 131072 to"))
     expect([found["network"]["congestion"], *(found["sites"][s]["congestion"] for s in ("hiroshima", "kanazawa"))] ==
@@ -142,6 +150,7 @@ def test(cluster):
         names_loss(a, b, c, dead)
         names_costs(a, c)
         wait_for("the warnings to end", lambda: not warned(c), 120, 1)
+        lock_is_lifted(b)
 
 
 if __name__ == "__main__":
