@@ -2,10 +2,15 @@
 """A writer with local durability fails with its disk, and later with its machine. disk replace and machine remove ask for
 the takeover first. A project's member sets, sees and takes over only its own groups.
 
-usage: lost_home.py BINDIR DIRECTORY
+usage: lost_home.py BINDIR DIRECTORY [leave]
+
+With `leave`: the machines of the home leave, one under the writer, and one with the only copy of its last commits.
+That one waits until the file is recovered.
 """
 
 import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
 
 import lab_paths  # noqa: F401
 import cities as world
@@ -13,9 +18,13 @@ from cities import expect, tokens_in
 from cluster import wait_for
 from daily import stop
 from join import FOURTH, SITES
+from status_remedies import told
 
 FAILED = (2,)
 COMMITS = "while dd if=/dev/urandom of={} bs=4k count=1 conv=fsync,notrunc status=none; do echo >>/run/commits; sleep 0.1; done"
+SLOTS = 64
+NUMBERED = ("exec 3<>/datastore/vm/disk; n=0; while n=$((n+1)); printf %4096d $n | dd of=/datastore/vm/disk bs=4k iflag=fullblock "
+            f"seek=$((n % {SLOTS})) conv=fdatasync,notrunc status=none; do echo $n >>/run/commits; sleep 0.05; done")
 
 
 def wait_for_state(host, path, state):
@@ -82,5 +91,56 @@ def story(cities):
     machine_is_lost(cities, first, third, member)
 
 
+def confirmed(writer):
+    return len(writer.run("cat /run/commits").split())
+
+
+def goes_on(writer):
+    wanted = confirmed(writer) + 20
+    wait_for("more commits", lambda: confirmed(writer) > wanted, 120, 0.3)
+    wait_for_state(writer, "/vm", "in-use")
+
+
+def runs_ahead(writer, others):
+    """Until the home alone has confirmed something. A flush may be on its way that waits for the others."""
+    for host in others:
+        host.firewall()
+    goes_on(writer)
+    for host in others:
+        host.firewall(f"ip saddr {writer.address} tcp dport 7100 drop")
+    before = confirmed(writer)
+    time.sleep(1)
+    return confirmed(writer) > before + 1
+
+
+def home_leaves(cities):
+    first, *others = [cities.installed(f"st{n}", address) for n, address in enumerate(SITES.values(), 1)]
+    beside, writer = cities.installed("beside", "192.0.2.20"), cities.installed("guest", "192.0.2.30")
+    for host, token in zip(others, tokens_in(first.run("distcloud bootstrap --site home"))):
+        host.run(f"distcloud join {token}")
+    beside.run(f"distcloud join {first.invite()} --site home --no-mount")
+    writer.run(f"distcloud join {first.invite()} --site home --no-data")
+    writer.run(f"mkdir /datastore/vm; for n in $(seq {SLOTS}); do printf %4096d 0; done | dd of=/datastore/vm/disk conv=fsync status=none; "
+               f"distcloud durability set --yes /vm local --lag 60s; : >/run/commits; ({NUMBERED}) >/dev/null 2>&1 &")
+    goes_on(writer)
+    first.says("distcloud leave", "has left")
+    goes_on(writer)
+
+    wait_for("commits that only the home has", lambda: runs_ahead(writer, others), 300)
+    stop(writer, "access")
+    for host in others:
+        host.firewall()
+    with ThreadPoolExecutor(1) as pool:
+        leave = pool.submit(beside.run, "distcloud leave --accept-less-safety", seconds=600)
+        told(others[0], "stall-unclean", "open it")
+        others[0].run("head -c 1 /datastore/vm/disk")
+        expect("has left" in leave.result(), leave.result())
+    beside.is_clean()
+    found, last = sorted(map(int, others[0].run("tr -s ' ' </datastore/vm/disk").split())), confirmed(writer)
+    wanted = [[max(n, 0) for n in range(end - SLOTS + 1, end + 1)] for end in (last, last + 1)]
+    expect(found in wanted, f"commit {last} was confirmed, and the file has {found}")
+    expect("last_takeover" not in others[0].json("durability show /vm")["groups"][0], "there was a takeover")
+
+
 if __name__ == "__main__":
-    sys.exit(world.main(story))
+    sys.exit(world.main(home_leaves if sys.argv[3:] == ["leave"] else story))
