@@ -15,12 +15,12 @@ import sys
 
 import lab_paths
 import cities as world
-from cities import Host, Writer, expect, tokens_in
+from cities import Host, Writer, expect
 from cluster import run, wait_for
 from daily import remedy
 from drill import netns
 from how_to import IMAGES, Reader
-from join import SITES, SKIPPED
+from join import SKIPPED
 from machine import die_with_parent
 from pages import Page
 from rooms_recipes import Rooms

@@ -6,7 +6,6 @@ usage: bbr_module.py BINDIR DIRECTORY
 """
 
 import os
-import sys
 
 import lab_paths  # noqa: F401
 import nfs_client
