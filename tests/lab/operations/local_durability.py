@@ -179,6 +179,8 @@ def lost_home(cluster):
         wait_for("the metrics to have the lag", lambda: total(samples := scrape(hint), "local_behind_seconds") > LAG and
                  total(samples, "local_log_records_total") > 0, 60, 0.3)
         expect(json.loads(request(host(hint), "/overview.json")[1])["durability"]["groups"] == 1, "the page has no group")
+        wait_for("the page to have the lag", lambda: json.loads(request(host(hint), "/overview.json")[1] or "{}").get(
+            "durability", {}).get("behind_ms", 0) > 1000 * LAG, 60, 0.3)
         says(cluster, 2, ["still has its session"], "durability", "takeover", "/vm", "--yes")
         lose(cluster, home, writer)
         wait_for_state(cluster, "/vm", "waits")
