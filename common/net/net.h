@@ -32,7 +32,8 @@ struct net_config {
 	nsec_t idle_ping;          /* default 200 ms; a peer silent for `dead_after` is disconnected */
 	nsec_t dead_after;         /* default 1 s; also how often unused connections may ping */
 	unsigned threads;          /* for busy connections, at most; default: by the processors */
-	uint64_t busy_rate;        /* bytes a second that a busy connection sends; default 16 MiB */
+	uint64_t busy_rate;        /* bytes a second that a busy connection sends, default 16 MiB, ... */
+	uint64_t busy_batch;       /* ... at least so many at a time, default 48 KiB */
 	bool quiet;                /* a command's net: connections are not logged */
 	const char *config_path;   /* named when a peer refuses this server; may be NULL */
 	uint64_t rekey_bytes;      /* a connection changes its key after so many; default 64 GiB */

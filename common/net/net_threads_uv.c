@@ -11,7 +11,6 @@
 
 #include <utlist.h>
 
-#define BATCH_BYTES (48u << 10)
 #define RECEIVED_TIMES 8
 /* A surplus, in shares of a second at its rate. */
 #define BUSY_FROM 8
@@ -32,7 +31,9 @@ static uint64_t add_surplus(struct surplus *s, uint64_t bytes, uint64_t rate)
 	const nsec_t now = clock_boottime();
 	const uint64_t drained = rate * (uint64_t)MIN(now - s->at, NSEC_SEC) / NSEC_SEC;
 
-	*s = (struct surplus){MIN(s->bytes - MIN(s->bytes, drained) + bytes, rate / SURPLUS_MAX), now};
+	s->bytes = MIN(s->bytes - MIN(s->bytes, drained) + bytes, rate / SURPLUS_MAX);
+	if (drained > 0)
+		s->at = now;
 	return s->bytes;
 }
 
@@ -46,7 +47,7 @@ static void judge(struct conn *c, uint64_t bytes)
 
 static bool counts(const struct conn *c, uint64_t bytes)
 {
-	return bytes >= BATCH_BYTES && c->net->config.threads > 0;
+	return bytes >= c->net->config.busy_batch && c->net->config.threads > 0;
 }
 
 void threads_heard(struct conn *c, uint64_t bytes)

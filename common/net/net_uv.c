@@ -15,6 +15,7 @@
 #define DEAD_AFTER_DEFAULT NSEC_SEC
 #define REKEY_BYTES_DEFAULT ((uint64_t)64 << 30) /* AES-GCM is good for 360 GiB (RFC 8446, 5.5) */
 #define BUSY_RATE_DEFAULT ((uint64_t)16 << 20)
+#define BUSY_BATCH_DEFAULT (48u << 10)
 #define TICK_QUIET (100 * NSEC_MSEC) /* while all peers are connected and heard */
 
 /* --- addresses --- */
@@ -213,6 +214,8 @@ int net_new(struct net **out, uv_loop_t *loop, const struct net_config *c,
 		n->config.threads = pumps_threads_wanted();
 	if (!n->config.busy_rate)
 		n->config.busy_rate = BUSY_RATE_DEFAULT;
+	if (!n->config.busy_batch)
+		n->config.busy_batch = BUSY_BATCH_DEFAULT;
 	if (c->bind_addr && parse_bind(c->bind_addr, &n->bind_addr) < 0) {
 		mem_free(n);
 		return -EINVAL;

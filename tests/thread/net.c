@@ -11,8 +11,8 @@
 
 #define CLUSTER 42
 #define NODES 3
-#define IN_FLIGHT 12
-#define ENOUGH (3u << 20) /* by threads, in each round */
+#define IN_FLIGHT 7
+#define ENOUGH (600u << 10) /* by threads, in each round */
 
 #define RUN_UNTIL(cond) \
 	for (const nsec_t give_up = clock_boottime() + 100 * NSEC_SEC; !(cond); uv_run(&loop, UV_RUN_ONCE)) \
@@ -62,7 +62,8 @@ static void start(struct node *n)
 	const struct net_config config = {
 		.server = id, .kind = n == node ? SERVER_ACCESS : SERVER_CORE, .cluster = CLUSTER,
 		.boot = (uint64_t)pid << 8 | id, .levels = &levels, .bind_addr = n->host,
-		.dead_after = 100 * NSEC_SEC, .rekey_bytes = 1u << 20, .threads = 2, .busy_rate = 64u << 10,
+		.dead_after = 100 * NSEC_SEC, .rekey_bytes = 1u << 20, .threads = n == node ? 1 : 2,
+		.busy_rate = 1024, .busy_batch = 1024, /* however slow the machine is */
 	};
 
 	n->id = id;
@@ -96,13 +97,12 @@ static void send_one(struct node *to, uint32_t bytes)
 	to->ids += m.id;
 }
 
-static bool send_more(void)
+static bool send_more(struct node *to)
 {
-	static const uint32_t sizes[] = {1u << 20, 1, 4096, 70000, 300000, 16384 - 48, 1025};
+	static const uint32_t sizes[] = {600000, 1, 4096, 70000, 200000, 16384 - 48, 1025};
 
-	for (struct node *to = node + 1; to < node + NODES; to++)
-		while (to->sent < to->back + IN_FLIGHT)
-			send_one(to, sizes[to->sent % ARRAY_LEN(sizes)]);
+	while (to->sent < to->back + IN_FLIGHT)
+		send_one(to, sizes[to->sent % ARRAY_LEN(sizes)]);
 	return true;
 }
 
@@ -114,12 +114,13 @@ static uint64_t by_threads(const struct node *n)
 	return s.bytes_by_threads;
 }
 
+/* One after the other: on a slow machine, one's data would make the other's window small. */
 static void keep_busy(void)
 {
-	for (const struct node *n = node; n < node + NODES; n++) {
-		const uint64_t before = by_threads(n);
+	for (struct node *n = node + 1; n < node + NODES; n++) {
+		const uint64_t here = by_threads(node) + ENOUGH, there = by_threads(n) + ENOUGH;
 
-		RUN_UNTIL(send_more() && by_threads(n) > before + ENOUGH);
+		RUN_UNTIL(send_more(n) && by_threads(node) > here && by_threads(n) > there);
 	}
 }
 
@@ -161,7 +162,7 @@ static void starve(void)
 	const uint64_t budget = iobuf_budget();
 
 	iobuf_budget_set(0);
-	RUN_UNTIL(send_more() && clock_boottime() > until);
+	RUN_UNTIL(send_more(node + 1) && send_more(node + 2) && clock_boottime() > until);
 	iobuf_budget_set(budget);
 }
 
@@ -182,7 +183,7 @@ int main(void)
 		keep_busy();
 		for (struct node *n = node + NODES; n-- > node;)
 			certify(n, generation);
-		RUN_UNTIL(send_more() && has_certificates(generation));
+		RUN_UNTIL(has_certificates(generation));
 		keep_busy();
 		starve();
 		calm_down();

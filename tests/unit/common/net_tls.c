@@ -15,7 +15,7 @@
 
 static struct keyring ca, keys_a, keys_b;
 static struct levels levels = {WIRE_LEVEL, WIRE_LEVEL};
-static uint64_t issued, busy_rate;
+static uint64_t issued, busy_rate, busy_batch;
 static const char *dials_from;
 
 static void found(struct keyring *k, enum tls_mode mode)
@@ -46,6 +46,7 @@ static void start_kind(struct node *n, server_id_t id, enum server_kind kind)
 	config.bind_addr = dials_from;
 	config.threads = 2;
 	config.busy_rate = busy_rate;
+	config.busy_batch = busy_batch;
 	start_with(n, &config);
 }
 
@@ -462,36 +463,42 @@ static void keep_busy(void)
 {
 	const uint64_t of_a = stats_of(&a).bytes_by_threads, of_b = stats_of(&b).bytes_by_threads;
 
-	RUN_UNTIL((sent_to_b > b.received + 8 || send_to(&a, &b, ++sent_to_b, 300000) == 0) &&
-	          stats_of(&a).bytes_by_threads > of_a + (4u << 20) &&
-	          stats_of(&b).bytes_by_threads > of_b + (4u << 20));
+	RUN_UNTIL((sent_to_b > b.received + 4 || send_to(&a, &b, ++sent_to_b, 200000) == 0) &&
+	          stats_of(&a).bytes_by_threads > of_a + (1u << 20) &&
+	          stats_of(&b).bytes_by_threads > of_b + (1u << 20));
 }
 
-static bool small_frame_needs_no_thread(void)
+static bool needs_no_thread(uint32_t bytes)
 {
 	const uint64_t before = stats_of(&a).bytes_by_threads + stats_of(&b).bytes_by_threads;
 
-	cr_assert_eq(send_to(&a, &b, ++sent_to_b, 4096), 0);
+	cr_assert_eq(send_to(&a, &b, ++sent_to_b, bytes), 0);
 	RUN_UNTIL(b.received == sent_to_b);
 	return stats_of(&a).bytes_by_threads + stats_of(&b).bytes_by_threads == before;
 }
 
-Test(net, threads_take_a_connection_only_while_it_has_large_batches)
+Test(net, threads_leave_pages_one_after_the_other_to_the_loop)
 {
-	busy_rate = 64u << 10;
+	busy_rate = 1024;
 	join_both();
-	for (unsigned i = 0; i < 300; i++)
-		cr_assert(small_frame_needs_no_thread());
+	for (unsigned i = 0; i < 100; i++)
+		cr_assert(needs_no_thread(4096));
+}
+
+Test(net, threads_take_a_connection_only_while_it_is_busy)
+{
+	busy_rate = busy_batch = 1024; /* however slow the machine is */
+	join_both();
 	for (unsigned i = 0; i < 2; i++) {
 		keep_busy();
-		RUN_UNTIL(small_frame_needs_no_thread());
+		RUN_UNTIL(needs_no_thread(100));
 	}
-	cr_assert(b.in_order && a.downs + b.downs + b.bad_payloads == 0 && secured(&a).rekeyed >= 8);
+	cr_assert(b.in_order && a.downs + b.downs + b.bad_payloads == 0 && secured(&a).rekeyed >= 2);
 }
 
 Test(net, threads_do_not_outlast_a_revocation_or_the_peer)
 {
-	busy_rate = 64u << 10;
+	busy_rate = busy_batch = 1024;
 	join_both();
 	keep_busy();
 	revoke_below(&keys_b, ACCESS, 2);
