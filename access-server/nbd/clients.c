@@ -308,6 +308,19 @@ static void on_opened(struct step *s)
 		writer_lock(cl);
 }
 
+bool clients_have_room(const struct question *q)
+{
+	const struct nbd *n = q->c->n;
+	unsigned own = 0, of_export = 0;
+	const struct client *cl;
+
+	DL_FOREACH(n->clients, cl) {
+		own += cl->is->pid == q->c->peer.process.pid;
+		of_export += strcmp(cl->is->name, q->name) == 0;
+	}
+	return n->stats.clients < NBD_CLIENTS_MAX && own < NBD_PER_PROCESS_MAX && of_export < NBD_PER_IMAGE_MAX;
+}
+
 void client_open(const struct question *q)
 {
 	struct row_nbd_client *is = mem_new(row_bytes(q->name));

@@ -2,12 +2,18 @@
  *
  * Input is taken only while the connection may hold more, so a client that reads no replies, or whose writes
  * wait for the buffer, is not read either. A connection outlives its socket until the volume has answered all
- * that it has begun. */
+ * that it has begun.
+ *
+ * All connections share a part of the server's buffers. When that is used up, each process has one piece at a
+ * time, and connections that sit on replies or on half a write are closed. */
 #include "access-server/nbd/state.h"
 
 #define HELD_MAX 128
-#define LOAD_MAX (32u << 20)
-#define ALL_LOAD_MAX (128u << 20) /* beyond that, each connection has one piece at a time */
+#define ALL_SHARE 4u /* of the budget of buffers, for all connections, */
+#define OWN_SHARE 4u /* ... and of that, for one */
+#define CROWDED_AGAIN (5 * NSEC_MSEC)
+#define STUCK_FOR (5 * NSEC_SEC)
+#define KEPT_FOR_CLIENTS 128 /* connections, so that they can reconnect */
 
 static_assert(INPUT_BYTES >= NBD_OPTION_BYTES + NBD_OPTION_MAX, "any message fits");
 
@@ -41,9 +47,49 @@ void conn_set_due(struct nbd_conn *c, nsec_t due)
 
 /* --- what it holds --- */
 
-bool conn_may_hold_more(const struct nbd_conn *c)
+static bool is_crowded(const struct nbd *n)
 {
-	return c->held == 0 || (c->held < HELD_MAX && c->load < LOAD_MAX && c->n->load < ALL_LOAD_MAX);
+	return n->load >= iobuf_budget() / ALL_SHARE;
+}
+
+static bool process_holds_data(const struct nbd_conn *c)
+{
+	const struct nbd_conn *other;
+
+	DL_FOREACH(c->n->conns, other)
+		if (other->load > 0 && other->peer.process.pid == c->peer.process.pid)
+			return true;
+	return false;
+}
+
+bool conn_may_hold_more(struct nbd_conn *c)
+{
+	struct nbd *n = c->n;
+
+	if (c->held >= HELD_MAX || c->load >= iobuf_budget() / ALL_SHARE / OWN_SHARE)
+		return false;
+	if (!is_crowded(n))
+		return true;
+	if (!n->sweep_at)
+		n->sweep_at = nbd_now(n);
+	n->due = MIN(n->due, n->sweep_at);
+	if (!c->client || !process_holds_data(c))
+		return c->held == 0 || c->client;
+	if (c->held == 0) /* nothing of its own will wake it */
+		conn_set_due(c, nbd_now(n) + CROWDED_AGAIN);
+	return false;
+}
+
+void conns_sweep(struct nbd *n)
+{
+	struct nbd_conn *c;
+
+	n->sweep_at = is_crowded(n) ? nbd_now(n) + STUCK_FOR : 0;
+	DL_FOREACH(n->conns, c) {
+		if (c->stuck && n->sweep_at && !c->mute)
+			conn_malformed(c, "it takes no replies or sends no data, and others need the memory");
+		c->stuck = n->sweep_at && (c->replies || c->filling);
+	}
 }
 
 void conn_charge(struct nbd_conn *c, uint32_t bytes)
@@ -91,6 +137,7 @@ static void drop_reply(struct nbd_conn *c)
 {
 	struct reply *r = c->replies;
 
+	c->stuck = false;
 	DL_DELETE(c->replies, r);
 	conn_discharge(c, reply_bytes(r));
 	iobuf_put(r->data.buf);
@@ -202,7 +249,7 @@ static void take_input(struct nbd_conn *c)
 			starves = c->cutting->is.command == NBD_CMD_WRITE && conn_input(c).len == 0;
 			break;
 		}
-		if (!conn_may_hold_more(c))
+		if (conn_input(c).len > 0 && !conn_may_hold_more(c))
 			break;
 		starves = !take_message(c);
 		if (starves)
@@ -245,12 +292,18 @@ void nbd_conn_received(struct nbd_conn *c, size_t bytes)
 
 static bool is_one_too_many(const struct nbd *n, const struct nbd_peer *peer)
 {
+	unsigned own = 0, of_socket = 0, room = NBD_CONNECTIONS_MAX - KEPT_FOR_CLIENTS;
 	const struct nbd_conn *c;
-	unsigned own = 0;
+	const struct client *cl;
 
-	DL_FOREACH(n->conns, c)
+	DL_FOREACH(n->conns, c) {
 		own += c->peer.process.pid == peer->process.pid;
-	return n->stats.connections >= NBD_CONNECTIONS_MAX || own >= NBD_PROCESS_CONNECTIONS_MAX;
+		of_socket += peer->confined && c->peer.confined == peer->confined;
+	}
+	DL_FOREACH(n->clients, cl)
+		if (cl->is->pid == peer->process.pid && cl->conns == 0)
+			room = NBD_CONNECTIONS_MAX;
+	return n->stats.connections >= room || own >= NBD_PER_PROCESS_MAX || of_socket >= NBD_PER_IMAGE_MAX;
 }
 
 struct nbd_conn *nbd_accept(struct nbd *n, const struct nbd_peer *peer, void *socket)
@@ -260,8 +313,8 @@ struct nbd_conn *nbd_accept(struct nbd *n, const struct nbd_peer *peer, void *so
 
 	if (is_one_too_many(n, peer)) {
 		n->stats.refused++;
-		nbd_log(n, "nbd.refused", "process %" PRIu64 ": the server takes %d connections, and %d of one "
-		        "process", peer->process.pid, NBD_CONNECTIONS_MAX, NBD_PROCESS_CONNECTIONS_MAX);
+		nbd_log(n, "nbd.refused", "process %" PRIu64 ": it, its socket or this server has too many "
+		        "connections: see reference/nbd.md", peer->process.pid);
 		return NULL;
 	}
 	c = mem_new(sizeof(*c));

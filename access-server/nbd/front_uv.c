@@ -11,6 +11,7 @@
 #include "access-server/nbd/peers.h"
 #include "access-server/nbd/sockets.h"
 #include "common/base/clock.h"
+#include "common/base/hash.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/base/text.h"
@@ -180,7 +181,8 @@ static void welcome(struct endpoint *listener, int fd)
 	struct nbd_peer peer;
 	const char *no = objection(f, peer_of_socket(fd, &peer), &peer);
 
-	peer.confined = strcmp(e->name, NBD_COMMON_SOCKET) != 0;
+	if (strcmp(e->name, NBD_COMMON_SOCKET) != 0)
+		peer.confined = hash64(e->name, sizeof(e->name)) | 1;
 	if (no) {
 		f->strangers++;
 		log_warn("nbd.refused", "process %" PRIu64 " of user %" PRIu32 ": %s", peer.process.pid,

@@ -90,7 +90,9 @@ static void run_timers(struct nbd *n, nsec_t now)
 	struct client *cl, *next;
 	struct nbd_conn *c;
 
-	n->due = NSEC_NEVER;
+	if (n->sweep_at && now >= n->sweep_at)
+		conns_sweep(n);
+	n->due = n->sweep_at ? n->sweep_at : NSEC_NEVER;
 	DL_FOREACH(n->conns, c) {
 		if (c->due <= now)
 			conn_wake(c);

@@ -9,8 +9,9 @@
 
 #define LEVEL_NBD 27
 #define NBD_CONNECTIONS_MAX 1024
-#define NBD_PROCESS_CONNECTIONS_MAX 256
 #define NBD_CLIENTS_MAX 1024
+#define NBD_PER_PROCESS_MAX 256 /* connections, and clients */
+#define NBD_PER_IMAGE_MAX 64    /* connections of an image's socket, and clients of one export */
 #define NBD_SOCKET_PATH_BYTES 108
 
 /* No two of one machine are equal. */
@@ -21,7 +22,7 @@ struct nbd_process {
 struct nbd_peer {
 	struct nbd_process process;
 	struct who who;
-	bool confined; /* it has come through an image's own socket */
+	uint64_t confined; /* tells the image's own socket through which it has come; 0: the common one */
 };
 
 /* `socket` is what nbd_accept() was given. Only changed() may call back, and only about its connection. */

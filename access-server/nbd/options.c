@@ -24,8 +24,10 @@ void question_free(struct question *q)
 	if (q->walk.step.then)
 		iobuf_put(q->walk.step.req.out.buf);
 	q->c->question = NULL;
-	if (!q->c->client)
-		conn_set_due(q->c, nbd_now(q->c->n) + HANDSHAKE_WITHIN);
+	if (!q->c->client && q->c->due == NSEC_NEVER) { /* its time ran out while the server looked */
+		conn_set_due(q->c, nbd_now(q->c->n) + (q->c->overdue ? 0 : HANDSHAKE_WITHIN));
+		q->c->overdue = true;
+	}
 	conn_wake(q->c);
 	walk_fini(&q->walk);
 	mem_free(q);
@@ -135,9 +137,10 @@ static void open_found(struct question *q)
 	const struct nbd *n = q->c->n;
 
 	if (!client_for(n, q->c->peer.process, q->name)) {
-		if (n->stats.clients >= NBD_CLIENTS_MAX) {
-			question_refuse(q, NBD_REP_ERR_POLICY, "this server has %d images open by NBD already",
-			                NBD_CLIENTS_MAX);
+		if (!clients_have_room(q)) {
+			question_refuse(q, NBD_REP_ERR_POLICY,
+			                "too many opens: the limits are %d, %d a process and %d an export",
+			                NBD_CLIENTS_MAX, NBD_PER_PROCESS_MAX, NBD_PER_IMAGE_MAX);
 			return;
 		}
 		client_open(q);

@@ -241,6 +241,7 @@ static bool fill(struct nbd_conn *c)
 	if (c->filled < p->bytes)
 		return false;
 	c->filling = NULL;
+	c->stuck = false;
 	writer_change(p);
 	return true;
 }

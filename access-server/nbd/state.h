@@ -11,7 +11,7 @@
 #define PIECE_MAX (1u << 20) /* of a read or write, in one request to the volume */
 #define INPUT_BYTES (68u << 10)
 #define WHY_MAX 512
-#define HANDSHAKE_WITHIN (30 * NSEC_SEC) /* since the server last answered a question */
+#define HANDSHAKE_WITHIN (30 * NSEC_SEC)
 #define EPOCH_NONE UINT64_MAX /* no lease has it */
 
 struct nbd {
@@ -24,6 +24,7 @@ struct nbd {
 	struct client *clients;
 	uint64_t load;      /* the bytes that all connections are charged */
 	nsec_t due;         /* no timer of a connection or client is earlier */
+	nsec_t sweep_at;    /* of conns_sweep(); 0: there is enough memory */
 	bool submitted;     /* since nbd_tick() began */
 	struct nbd_stats stats;
 	char *lost_path;
@@ -120,6 +121,8 @@ struct nbd_conn {
 	bool no_zeroes, structured, allocation;
 	bool at_end;  /* of the input */
 	bool mute, orderly;
+	bool stuck;   /* it has moved no whole piece since the last sweep */
+	bool overdue; /* its handshake has been given more time once */
 	struct question *question;
 	struct client *client;
 
@@ -154,7 +157,8 @@ void conn_malformed(struct nbd_conn *c, const char *why);
 bool conn_is_dying(const struct nbd_conn *c);
 void conn_free(struct nbd_conn *c);
 struct span conn_input(const struct nbd_conn *c);
-bool conn_may_hold_more(const struct nbd_conn *c);
+bool conn_may_hold_more(struct nbd_conn *c); /* if not, it is woken later */
+void conns_sweep(struct nbd *n);
 void conn_charge(struct nbd_conn *c, uint32_t bytes);
 void conn_discharge(struct nbd_conn *c, uint32_t bytes);
 /* Queues `head`, then the data, whose reference it takes, then up to PIECE_MAX zeros. */
@@ -187,6 +191,7 @@ void piece_end(struct piece *p, int rc);
 
 struct client *client_for(const struct nbd *n, struct nbd_process p, const char *name);
 void client_open(const struct question *q); /* for the file that its walk has found */
+bool clients_have_room(const struct question *q);
 uint64_t client_size(struct nbd_export e, uint64_t file_size); /* as a client is told it */
 void client_attach(struct client *cl, struct nbd_conn *c);
 void client_detach(struct nbd_conn *c);

@@ -213,9 +213,9 @@ void machine_before_tick(struct node *n)
 		struct nbd_room room[2] = {0};
 
 		if (!s->conn && !s->server_closed) {
-			s->conn =
-				nbd_accept(n->machine->nbd,
-			                   &(struct nbd_peer){.process = {s->pid, 1}, .confined = s->only}, s);
+			const struct nbd_peer peer = {.process = {s->pid, 1}, .confined = s->only != NULL};
+
+			s->conn = nbd_accept(n->machine->nbd, &peer, s);
 			CHECK(s->conn);
 		}
 		for (; is_readable(s, room); room[1].len = 0)
