@@ -16,6 +16,7 @@ PORT = 16509
 USER, USER_ID = "libvirt-qemu", 64055
 SYSTEM = """set -e
 mount --make-rprivate /
+{first}
 mount --bind {datastore} /mnt
 mount --bind {base}/libvirt /etc/libvirt
 for x in hosts passwd group; do mount --bind {base}/$x /etc/$x; done
@@ -23,6 +24,7 @@ mount --bind {base}/var /var
 mount -t tmpfs run /run
 mkdir /run/lock
 hostname {name}
+{last}
 libvirtd --listen >/var/log/libvirtd.log 2>&1 &
 while :; do sleep 1000 & wait; done
 """
@@ -43,8 +45,9 @@ def others(path):
 
 
 class Hypervisor:
-    def __init__(self, name, hosts, base, datastore, within=(), qemu_conf=()):
-        """hosts: {name: address} of all that are to know each other; within: a command line that leads to its network."""
+    def __init__(self, name, hosts, base, datastore, within=(), qemu_conf=(), first="", last=""):
+        """hosts: {name: address} of all that are to know each other; within: a command line that leads to its network;
+        first, last: shell commands before and after its mounts."""
         self.name, self.base, self.within = name, os.path.join(os.path.abspath(base), name), list(within)
         for directory in ("libvirt/qemu", "var/lib/libvirt", "var/cache/libvirt", "var/log/libvirt", "var/tmp"):
             os.makedirs(os.path.join(self.base, directory))
@@ -57,7 +60,7 @@ class Hypervisor:
                    'auth_unix_rw = "none"', 'unix_sock_group = "root"', f'listen_addr = "{hosts[name]}"',
                    f'host_uuid = "{uuid.uuid4()}"')
         self.write("libvirt/qemu.conf", "cgroup_controllers = [ ]", 'stdio_handler = "file"', 'security_driver = "none"', *qemu_conf)
-        self.write("system", SYSTEM.format(datastore=datastore, base=self.base, name=name))
+        self.write("system", SYSTEM.format(datastore=datastore, base=self.base, name=name, first=first, last=last))
         self.process = subprocess.Popen(
             [*self.within, "unshare", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc",
              "bash", f"{self.base}/system"], stdin=subprocess.DEVNULL, stderr=subprocess.STDOUT,

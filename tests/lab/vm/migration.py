@@ -37,12 +37,12 @@ class Guest:
         self.name, self.form = name, form
         self.xml = DOMAIN.format(name=name, form=form, datastore=DATASTORE, cache=f" cache='{cache}'" if cache else "")
         self.safe, self.said, self.gap = {}, [], 0.0
-        self.last, self.newest = None, 0
+        self.last, self.newest, self.console = None, 0, None
 
     def listen(self, host):
         """Its console there, from when QEMU has made it; the socket to speak to it."""
         door = os.open(host.outside("/var/tmp"), os.O_PATH)
-        console = socket.socket(socket.AF_UNIX)
+        console = self.console = socket.socket(socket.AF_UNIX)
 
         def connected():
             try:
