@@ -62,9 +62,10 @@ def guest_rows(server: Any, directory: str, scratch: str) -> Iterator[str]:
             for way, disk in WAYS.items():
                 for jobs in ROWS.values():
                     guest.send(f"{server.cluster.bindir}/guest_load /dev/{disk} {GUEST_MS} {jobs}")
-                    found.setdefault((way, jobs), []).append(float(guest.expect("rates ").split()[1]))
-                    if guest.expect("done ") != "done 0":
+                    said = guest.expect(("rates ", "done "), 60)
+                    if said.startswith("done ") or guest.expect("done ") != "done 0":
                         raise Failure(f"the guest's I/O has failed:\n{guest.console()}")
+                    found.setdefault((way, jobs), []).append(float(said.split()[1]))
     finally:
         guest.kill()
     for name, jobs in ROWS.items():
