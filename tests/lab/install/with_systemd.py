@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Three containers with systemd and the package follow the pages reboot-a-machine.md and uninstall.md. In between all are
-switched off with unsynced data, and disk replace ends a core server that hangs on its disk.
+switched off with unsynced data, and disk replace ends a core server that hangs on its disk. Core servers offer the local hop
+from their sandbox.
 
 usage: [PACKAGE=FILE] with_systemd.py BINDIR DIRECTORY      exit status 77: no systemd-nspawn or no debootstrap
 
@@ -8,6 +9,7 @@ Without PACKAGE it builds the package.
 """
 
 import contextlib
+import json
 import os
 import shutil
 import subprocess
@@ -104,6 +106,17 @@ class Container(Host):
         wait_for(f"the processes of {self.name} to end", lambda: all(map(removed, self.cgroups)), 60)
 
 
+def local_hop(reader, host):
+    sandbox = host.run("systemctl show -P User -P ProtectSystem -P PrivateTmp distcloud@core").split()
+    expect(sorted(sandbox) == ["distcloud", "strict", "yes"], f"the core server has no sandbox: {sandbox}")
+
+    def counts():
+        rows = json.loads(host.run("distcloud --json cert show"))["certs"]
+        return {row.get("tls", {}).get("local") for row in rows if row["kind"] in ("core", "access")}
+    wait_for("each access server to reach its machine's core server by the local hop", lambda: counts() == {1}, 60, 0.5)
+    reader.compare(host)
+
+
 def reboot(reader, first, second):
     writer, guest = Writer(first, "w"), reader.start_guest(second)
     reader.follow("1.")
@@ -198,6 +211,7 @@ class Systems:
         reader.install = lambda name, address: reader.hosts.setdefault(name, Container(cities, name, address, self.system))
         try:
             first, second, third = hosts = reader.cluster()
+            local_hop(reader, second)
             reboot(reader, first, second)
             all_off(reader, hosts)
             disk_hangs(reader, first, second)
