@@ -79,7 +79,8 @@ def guest_rows(server: Any, directory: str, scratch: str) -> Iterator[str]:
 def many(targets: list[list[str]]) -> tuple[float, float]:
     """Requests a second, and the median read in ms."""
     jobs = [word for i, target in enumerate(targets) for word in (f"--name={i}", *target)]
-    said = run(["fio", "--output-format=json", "--group_reporting", "--time_based", f"--runtime={FIO_SECONDS}s", "--rw=randrw",
+    # Threads: the first process of fio connects too, and a second process would be a second writer.
+    said = run(["fio", "--thread", "--output-format=json", "--group_reporting", "--time_based", f"--runtime={FIO_SECONDS}s", "--rw=randrw",
                 "--rwmixread=70", "--bs=4k", "--iodepth=4", "--fsync=16", f"--size={IMAGE_BYTES}", *jobs])
     job = json.JSONDecoder().raw_decode(said[said.index("{"):])[0]["jobs"][0]
     return job["read"]["iops"] + job["write"]["iops"], job["read"]["clat_ns"]["percentile"]["50.000000"] / 1e6
