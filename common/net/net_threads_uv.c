@@ -12,6 +12,7 @@
 #include <utlist.h>
 
 #define RECEIVED_TIMES 8
+#define THREADS_IN_THE_CLEAR 2u /* a cluster without TLS gains too little to share its last processor */
 /* A surplus, in shares of a second at its rate. */
 #define BUSY_FROM 8
 #define SURPLUS_MAX 4
@@ -47,7 +48,9 @@ static void judge(struct conn *c, uint64_t bytes)
 
 static bool counts(const struct conn *c, uint64_t bytes)
 {
-	return bytes >= c->net->config.busy_batch && c->net->config.threads > 0;
+	const struct net_config *config = &c->net->config;
+
+	return bytes >= config->busy_batch && config->threads >= (c->tls.link ? 1 : THREADS_IN_THE_CLEAR);
 }
 
 void threads_heard(struct conn *c, uint64_t bytes)

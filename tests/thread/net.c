@@ -62,7 +62,7 @@ static void start(struct node *n)
 	const struct net_config config = {
 		.server = id, .kind = n == node ? SERVER_ACCESS : SERVER_CORE, .cluster = CLUSTER,
 		.boot = (uint64_t)pid << 8 | id, .levels = &levels, .bind_addr = n->host,
-		.dead_after = 100 * NSEC_SEC, .rekey_bytes = 1u << 20, .threads = n == node ? 1 : 2,
+		.dead_after = 100 * NSEC_SEC, .rekey_bytes = 1u << 20, .threads = 2,
 		.busy_rate = 1024, .busy_batch = 1024, /* however slow the machine is */
 	};
 
