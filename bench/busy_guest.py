@@ -62,9 +62,10 @@ def guest_rows(server: Any, directory: str, scratch: str) -> Iterator[str]:
             for way, disk in WAYS.items():
                 for jobs in ROWS.values():
                     guest.send(f"{server.cluster.bindir}/guest_load /dev/{disk} {GUEST_MS} {jobs}")
-                    found.setdefault((way, jobs), []).append(float(guest.expect("rates ").split()[1]))
-                    if guest.expect("done ") != "done 0":
+                    said = guest.expect(("rates ", "done "), 60)
+                    if said.startswith("done ") or guest.expect("done ") != "done 0":
                         raise Failure(f"the guest's I/O has failed:\n{guest.console()}")
+                    found.setdefault((way, jobs), []).append(float(said.split()[1]))
     finally:
         guest.kill()
     for name, jobs in ROWS.items():
@@ -78,7 +79,8 @@ def guest_rows(server: Any, directory: str, scratch: str) -> Iterator[str]:
 def many(targets: list[list[str]]) -> tuple[float, float]:
     """Requests a second, and the median read in ms."""
     jobs = [word for i, target in enumerate(targets) for word in (f"--name={i}", *target)]
-    said = run(["fio", "--output-format=json", "--group_reporting", "--time_based", f"--runtime={FIO_SECONDS}s", "--rw=randrw",
+    # Threads: the first process of fio connects too, and a second process would be a second writer.
+    said = run(["fio", "--thread", "--output-format=json", "--group_reporting", "--time_based", f"--runtime={FIO_SECONDS}s", "--rw=randrw",
                 "--rwmixread=70", "--bs=4k", "--iodepth=4", "--fsync=16", f"--size={IMAGE_BYTES}", *jobs])
     job = json.JSONDecoder().raw_decode(said[said.index("{"):])[0]["jobs"][0]
     return job["read"]["iops"] + job["write"]["iops"], job["read"]["clat_ns"]["percentile"]["50.000000"] / 1e6
