@@ -263,6 +263,13 @@ static enum ctl_exit say_issued(const struct ctl *c, const struct tls_name *name
 	return code;
 }
 
+/* It has not told of its keys in time, but the leader hears it. A new certificate would cut it off. */
+static bool runs_unheard(const json_t *row, const struct config *server)
+{
+	return !json_object_get(row, "tls") && ctl_is(row, "state", "valid") && ctl_is(row, "server", "up") &&
+	       files_in_use(server->directory);
+}
+
 static enum ctl_exit issue_by_leader(struct ctl *c, const json_t *row, const struct config *server,
                                      const char *dir, struct keyring *ring, unsigned bad)
 {
@@ -273,7 +280,7 @@ static enum ctl_exit issue_by_leader(struct ctl *c, const json_t *row, const str
 
 	if (in_use && lost && files_in_use(server->directory) && host_has_address(server->listen)) {
 		good = renew_into(c, server, dir, in_use, ring);
-	} else if (in_use) {
+	} else if (in_use || (!lost && runs_unheard(row, server))) {
 		good = setup_fail("server %" PRIu32
 		                  " runs with a valid certificate: distcloud cert renew %" PRIu32
 		                  " replaces that",
