@@ -1,0 +1,111 @@
+package Distcloud::Proxmox::Copies;
+
+# The directory guests/ of a storage, which only root can read:
+#
+#   cluster     the Proxmox cluster that the storage belongs to
+#   VMID.json   a guest's configuration and firewall rules, and where its storages are
+#   VMID.move   a move of that guest to another cluster (Move.pm)
+#
+# A copy stays for as long as the guest has a disk here, whatever becomes of its cluster.
+
+use v5.36;
+
+use Digest::SHA qw(sha256_hex);
+use File::Path qw(make_path);
+use File::Spec;
+
+use PVE::Cluster;
+use PVE::INotify;
+
+use Distcloud::Proxmox::Disks;
+use Distcloud::Proxmox::Guard;
+use Distcloud::Proxmox::System qw(json names_in read_file trusted write_file);
+
+sub cluster_name () {
+    return trusted(PVE::Cluster::get_clinfo()->{cluster}{name} // PVE::INotify::nodename());
+}
+
+# Names of clusters need not differ, but their certificate authorities do.
+sub cluster_id () {
+    my $path = '/etc/pve/pve-root-ca.pem';
+    return trusted(sha256_hex(read_file($path) // die "$path is missing\n"));
+}
+
+# A configuration can name programs that root runs, so nothing is read that another user could have written.
+sub directory ($storage) {
+    my $path = "$storage/guests";
+    my (undef, undef, $mode, undef, $owner) = lstat($path);
+    die "$path must be a directory of root with mode 0700\n" if defined($mode) && (!-d _ || $owner || $mode & oct(77));
+    return $path;
+}
+
+# Returns undef if there is no such record.
+sub load ($storage, $name) {
+    my $path = directory($storage) . "/$name";
+    my $text = read_file($path) // return;
+    return eval { json()->decode(trusted($text)) } // die "$path is damaged: remove it\n";
+}
+
+sub save ($storage, $name, $content) {
+    return write_file(directory($storage) . "/$name", json()->encode($content));
+}
+
+sub guests ($storage) {
+    my @numbers = sort { $a <=> $b } map { /\A(\d+)[.]json\z/a } names_in(directory($storage));
+    return @numbers;
+}
+
+# Dies if the storage's directory is another cluster's.
+sub claim ($storage) {
+    make_path($storage, { error => \my $ignored });
+    mkdir("$storage/guests", oct(700)) or $!{EEXIST} or die "cannot create $storage/guests: $!\n";
+    my $owner = load($storage, 'cluster');
+    return save($storage, 'cluster', { id => cluster_id(), name => cluster_name() }) if !$owner;
+    return if $owner->{id} eq cluster_id();
+    die "$storage belongs to another Proxmox cluster, called $owner->{name}. Give each cluster its own --path. "
+        . "If that one is gone for good, remove $storage/guests/cluster\n";
+}
+
+sub forget ($storage, $vmid) {
+    my $path = "$storage/guests/$vmid.json";
+    unlink($path) or $!{ENOENT} or die "cannot remove $path: $!\n";
+    return;
+}
+
+# Where each storage is, as seen from this one: another cluster may mount the datastore elsewhere.
+sub _relative ($storages, $from) {
+    my %relative;
+    for my $id (keys %$storages) {
+        $relative{$id} = { map { $_ => File::Spec->abs2rel($storages->{$id}{$_}, $from) } qw(path images) };
+    }
+    return \%relative;
+}
+
+# Copies the configurations of this node's guests that have disks in the storage. $storages has {path, images} of
+# all storages of our type.
+sub refresh ($storeid, $storages) {
+    return if !PVE::Cluster::check_cfs_quorum(1);    # another node may have the guests by now
+    my ($storage, $images) = $storages->{$storeid}->@{qw(path images)};
+    my $node = trusted(PVE::INotify::nodename());
+    claim($storage);
+    for my $type (qw(qemu-server lxc)) {
+        for my $vmid (map { /\A(\d+)[.]conf\z/a } names_in("/etc/pve/nodes/$node/$type")) {
+            next if !Distcloud::Proxmox::Disks::names("$images/$vmid");
+            my $config = read_file("/etc/pve/nodes/$node/$type/$vmid.conf") // next;
+            my $text = json()->encode({
+                type => $type,
+                config => $config,
+                firewall => scalar(read_file("/etc/pve/firewall/$vmid.fw")),
+                storages => _relative($storages, $storage),
+            });
+            my $path = "$storage/guests/$vmid.json";
+            write_file($path, $text) if $text ne (read_file($path) // '');
+            Distcloud::Proxmox::Guard::progress();
+        }
+    }
+    # The last disk may have gone while its guest's copy was written.
+    forget($storage, $_) for grep { !-e "$images/$_" && $!{ENOENT} } guests($storage);
+    return;
+}
+
+1;

@@ -1,0 +1,484 @@
+package PVE::Storage::Custom::DistcloudPlugin;
+
+# The storage type distcloud: a directory storage whose raw disks have the datastore's snapshots and clones.
+# Other formats keep what the directory storage does for them. Later versions of the API add arguments at the end.
+
+use v5.36;
+
+use File::Basename qw(basename dirname);
+use File::Path qw(make_path);
+use Filesys::Df ();
+use List::Util qw(any first min);
+
+use PVE::INotify;
+
+use Distcloud::Proxmox::Copies;
+use Distcloud::Proxmox::Disks;
+use Distcloud::Proxmox::Guard;
+use Distcloud::Proxmox::System qw(distcloud mount_of mounts names_in trusted);
+
+use parent qw(PVE::Storage::DirPlugin);
+
+my $API_NEWEST = 15;
+
+# Seconds without an answer. A task outwaits an election, and the status daemon does not.
+my %PATIENCE = (poll => 3, query => 10, task => 30, copy => 60);
+my $NBD_SMALLEST = 16 << 20;    # the state of a TPM is smaller, and is opened twice during a backup
+
+# --- configuration ---
+
+sub api (@) {
+    return min(PVE::Storage::APIVER(), $API_NEWEST);
+}
+
+sub type (@) {
+    return 'distcloud';
+}
+
+# The GUI chooses qcow2 wherever it is offered, so only a storage with `format qcow2` offers it.
+sub plugindata ($class, @) {
+    return { $class->SUPER::plugindata()->%*, format => [{ raw => 1 }, 'raw'] };
+}
+
+sub decode_value ($class, $type, $key, $value) {
+    return $key eq 'format' ? $value : $class->SUPER::decode_value($type, $key, $value);
+}
+
+sub get_formats ($class, $scfg, @) {
+    my $default = $scfg->{format} // 'raw';
+    return { default => $default, valid => { raw => 1, $default => 1 } };
+}
+
+# All plug-ins share one space of names, and a name that two define keeps Proxmox VE from starting.
+sub properties (@) {
+    return {
+        'distcloud-nbd' => {
+            description => 'Guests reach their disks by NBD instead of the mount, from their next start.',
+            type => 'boolean',
+            default => 0,
+        },
+        'distcloud-durability' => {
+            description => "With 'local', a guest's flush waits only for its own site. Applies at its next start.",
+            type => 'string',
+            enum => [qw(default local)],
+        },
+        'distcloud-lag' => {
+            description => 'With local durability, the most that a takeover can lose, in milliseconds.',
+            type => 'integer',
+            minimum => 1,
+            maximum => 60_000,
+            default => 1000,
+        },
+        'distcloud-takeover' => {
+            description => "With local durability, a guest may start elsewhere once its site has been silent for this"
+                . " many seconds. Without it, that takes 'distcloud durability takeover'.",
+            type => 'integer',
+            minimum => 1,
+            maximum => 86_400,
+        },
+    };
+}
+
+sub options ($class, @) {
+    return {
+        $class->SUPER::options()->%*,
+        path => { fixed => 1, optional => 1 },
+        map { $_ => { optional => 1 } } keys $class->properties()->%*,
+    };
+}
+
+# Also called whenever storage.cfg is read, so it must not depend on the node.
+sub check_config ($class, $storeid, $config, $create, @more) {
+    my $has_path = defined($config->{path});
+    my %config = ($create ? (path => '/later', shared => 1) : (), %$config);
+    my $scfg = $class->SUPER::check_config($storeid, \%config, $create, @more);
+    delete $scfg->{path} if !$has_path;
+    return $scfg;
+}
+
+sub _check_options ($class, $options) {
+    die "distcloud-nbd needs Proxmox VE 9\n" if $options->{'distcloud-nbd'} && $class->api() < 12;
+    die "a distcloud storage is always shared\n" if !($options->{shared} // 1);
+    return;
+}
+
+sub _default_path ($storeid) {
+    my @mounts = mounts();
+    die "no datastore is mounted on this node: see systemctl status distcloud\@access\n" if !@mounts;
+    die "this node has several datastores (@mounts): choose a directory with --path\n" if @mounts > 1;
+    return join('/', $mounts[0], 'proxmox', Distcloud::Proxmox::Copies::cluster_name(), $storeid);
+}
+
+sub on_add_hook ($class, $storeid, $scfg, @) {
+    $class->_check_options($scfg);
+    my $path = $scfg->{path} //= _default_path($storeid);
+    # Otherwise the first node that uses the storage claims it.
+    return if $scfg->{disable} || ($scfg->{nodes} && !$scfg->{nodes}{ PVE::INotify::nodename() });
+    _guarded($storeid, $scfg, 'query', 'task', sub { Distcloud::Proxmox::Copies::claim($path) });
+    return;
+}
+
+sub on_update_hook ($class, $storeid, $changes, @) {
+    return $class->_check_options($changes);
+}
+
+# --- calls that must not hang ---
+
+# The slots of a $kind are shared by the storages of one mount.
+sub _guarded ($storeid, $scfg, $kind, $patience, $work) {
+    my $path = $scfg->{path} // die "storage '$storeid' has no path in storage.cfg\n";
+    my $mount = mount_of($path)
+        // die "storage '$storeid': $path is not on a mounted datastore; see systemctl status distcloud\@access\n";
+    my $seconds = $PATIENCE{$patience};
+    my $values = !Distcloud::Proxmox::Guard::hangs("probe-$mount->{device}", $seconds)
+        && Distcloud::Proxmox::Guard::call("$kind-$mount->{device}", $seconds, $work);
+    die "storage '$storeid': the datastore at $mount->{path} does not answer; see distcloud status\n" if !$values;
+    return @$values;
+}
+
+# For what the GUI waits for.
+sub _query ($storeid, $scfg, $work) {
+    return $work->() if Distcloud::Proxmox::Guard::is_task() || Distcloud::Proxmox::Guard::inside();
+    return _guarded($storeid, $scfg, 'query', 'query', $work);
+}
+
+sub _space ($path) {
+    my $df = Filesys::Df::df($path, 1) // die "cannot use $path: $!; see systemctl status distcloud\@access\n";
+    return $df->@{qw(blocks bavail used)};
+}
+
+sub activate_storage ($class, $storeid, $scfg, $cache = {}, @) {
+    my $probe = sub {
+        _space(mount_of($scfg->{path})->{path});    # never answered from a cache
+        $class->SUPER::activate_storage($storeid, $scfg, {});
+        return _space($scfg->{path});
+    };
+    my $patience = Distcloud::Proxmox::Guard::is_task() ? 'task' : 'poll';
+    $cache->{distcloud}{space}{$storeid} = [_guarded($storeid, $scfg, 'probe', $patience, $probe)];
+    return;
+}
+
+# {path, images} by id, of all storages of our type.
+sub storages ($class) {
+    my $all = PVE::Storage::config()->{ids};
+    my @ours = grep { ($all->{$_}{type} // '') eq $class->type() && $all->{$_}{path} } keys %$all;
+    return { map { $_ => { path => $all->{$_}{path}, images => $class->get_subdir($all->{$_}, 'images') } } @ours };
+}
+
+# The status daemon calls this every ten seconds on each node, which makes it the timer of the copies, too.
+sub status ($class, $storeid, $scfg, $cache = {}, @) {
+    $class->activate_storage($storeid, $scfg, $cache) if !$cache->{distcloud}{space}{$storeid};
+    my $storages = $class->storages();
+    my $error = $storages->{$storeid} && Distcloud::Proxmox::Guard::in_background(
+        'copy-' . trusted($storeid), $PATIENCE{copy}, sub { Distcloud::Proxmox::Copies::refresh($storeid, $storages) });
+    warn("storage '$storeid': the guests' configurations are not copied: " . $error =~ s/\n\z//r . "\n") if $error;
+    return ($cache->{distcloud}{space}{$storeid}->@*, 1);
+}
+
+sub list_volumes ($class, $storeid, $scfg, @more) {
+    return (_query($storeid, $scfg, sub { $class->SUPER::list_volumes($storeid, $scfg, @more) }))[0];
+}
+
+sub get_volume_attribute ($class, $scfg, $storeid, @more) {
+    return (_query($storeid, $scfg, sub { scalar($class->SUPER::get_volume_attribute($scfg, $storeid, @more)) }))[0];
+}
+
+sub update_volume_attribute ($class, $scfg, $storeid, @more) {
+    _query($storeid, $scfg, sub { $class->SUPER::update_volume_attribute($scfg, $storeid, @more) });
+    return;
+}
+
+sub get_import_metadata ($class, $scfg, $volname, $storeid, @) {
+    return (_query($storeid, $scfg, sub { $class->SUPER::get_import_metadata($scfg, $volname, $storeid) }))[0];
+}
+
+sub _size_info ($class, $scfg, $storeid, $volname, $timeout) {
+    return $class->SUPER::volume_size_info($scfg, $storeid, $volname, $timeout) if !$class->_is_raw($volname);
+    my @stat = stat($class->filesystem_path($scfg, $volname)) or return;
+    my ($size, $ctime, $blocks) = map { int(trusted($_)) } @stat[7, 10, 12];
+    return ($size, 'raw', $blocks * 512, undef, $ctime);
+}
+
+sub volume_size_info ($class, $scfg, $storeid, $volname, $timeout = undef, @) {
+    my @info = _query($storeid, $scfg, sub { $class->_size_info($scfg, $storeid, $volname, $timeout) });
+    return wantarray ? @info : $info[0];
+}
+
+sub _list_guest ($class, $storeid, $scfg, $vmid) {
+    my @images;
+    for my $name (Distcloud::Proxmox::Disks::names($class->_directory($scfg, $vmid))) {
+        next if $name =~ /\Asnap-.*[.]qcow2\z/;    # a part of a volume chain
+        my ($size, $format, $used, $parent, $ctime) = eval { $class->_size_info($scfg, $storeid, "$vmid/$name", undef) };
+        warn("cannot read $storeid:$vmid/$name: " . $@ =~ s/\n\z//r . "\n") if $@;
+        Distcloud::Proxmox::Guard::progress();
+        next if !defined($size);
+        my $base = ($parent // '') =~ m{\A[.][.]/(\d+/[^/]+)\z} ? "$1/" : '';
+        push(@images, {
+            volid => "$storeid:$base$vmid/$name",
+            vmid => $vmid,
+            format => $format,
+            size => $size,
+            used => $used,
+            parent => $parent,
+            ctime => $ctime,
+        });
+    }
+    return @images;
+}
+
+# All formats, also those that are not offered for new disks. A raw disk costs a stat, and no process.
+sub list_images ($class, $storeid, $scfg, $vmid = undef, $volids = undef, @) {
+    my $list = sub {
+        my @guests = grep { /\A\d+\z/a } names_in($class->get_subdir($scfg, 'images'));
+        @guests = grep { $_ eq $vmid } @guests if defined($vmid) && !$volids;
+        return map { $class->_list_guest($storeid, $scfg, $_) } @guests;
+    };
+    my %wanted = map { $_ => 1 } ($volids // [])->@*;
+    return [grep { !$volids || $wanted{ $_->{volid} } } _query($storeid, $scfg, $list)];
+}
+
+# --- disks ---
+
+sub _is_raw ($class, $volname) {
+    my ($vtype, $format) = ($class->parse_volname($volname))[0, 6];
+    return $vtype eq 'images' && $format eq 'raw';
+}
+
+sub _directory ($class, $scfg, $vmid) {
+    my ($number) = $vmid =~ /\A(\d+)\z/a or die "'$vmid' is not the number of a guest\n";
+    return $class->get_subdir($scfg, 'images') . "/$number";
+}
+
+# The name of a disk in the same family as $volname: that of a qcow2 overlay begins with its backing file's.
+sub _volname ($class, $volname, $vmid, $name) {
+    my ($basename, $basevmid) = ($class->parse_volname($volname))[3, 4];
+    return ($basename ? "$basevmid/$basename/" : '') . "$vmid/$name";
+}
+
+sub filesystem_path ($class, $scfg, $volname, $snapshot = undef, @) {
+    return $class->SUPER::filesystem_path($scfg, $volname, $snapshot) if !$class->_is_raw($volname);
+    my ($path, @more) = $class->SUPER::filesystem_path($scfg, $volname);
+    $path = Distcloud::Proxmox::Disks::snapshot_path($path, $snapshot) if length($snapshot);
+    return wantarray ? ($path, @more) : $path;
+}
+
+# A name stays taken while it has snapshots, or a rollback hides its disk.
+sub find_free_diskname ($class, $storeid, $scfg, $vmid, $format = undef, $with_suffix = undef, @) {
+    my $directory = $class->_directory($scfg, $vmid);
+    my @names = (names_in($directory), map { basename($_) } Distcloud::Proxmox::Disks::all_snapshots($directory));
+    my %taken = map { /-$vmid-disk-(\d+)/ ? ($1 => 1) : () } @names;
+    my $number = first { !$taken{$_} } 0 .. @names;
+    return (($format // '') eq 'subvol' ? 'subvol' : 'vm') . "-$vmid-disk-$number" . ($with_suffix ? ".$format" : '');
+}
+
+sub alloc_image ($class, $storeid, $scfg, $vmid, @more) {
+    my $volname = $class->SUPER::alloc_image($storeid, $scfg, $vmid, @more);
+    Distcloud::Proxmox::Disks::settle($class->_directory($scfg, $vmid));
+    return $volname;
+}
+
+sub _after_removal ($class, $scfg, $vmid) {
+    my $directory = $class->_directory($scfg, $vmid);
+    Distcloud::Proxmox::Disks::settle($directory);
+    Distcloud::Proxmox::Copies::forget($scfg->{path}, $vmid) if !Distcloud::Proxmox::Disks::names($directory);
+    return;
+}
+
+# The snapshots go first, so that an interrupted call can be repeated. No template is immutable here.
+sub free_image ($class, $storeid, $scfg, $volname, $is_base = undef, @more) {
+    my ($path, $vmid, $vtype) = $class->filesystem_path($scfg, $volname);
+    return $class->SUPER::free_image($storeid, $scfg, $volname, $is_base, @more) if $vtype ne 'images';
+    for my $rest (Distcloud::Proxmox::Disks::snapshots($path), Distcloud::Proxmox::Disks::rollback_remains($path)) {
+        unlink($rest) or $!{ENOENT} or die "cannot remove $rest: $!\n";
+    }
+    $class->SUPER::free_image($storeid, $scfg, $volname, 0, @more);
+    return $class->_after_removal($scfg, $vmid);
+}
+
+sub create_base ($class, $storeid, $scfg, $volname, @) {
+    my ($vtype, $name, $vmid, undef, undef, $is_base, $format) = $class->parse_volname($volname);
+    return $class->SUPER::create_base($storeid, $scfg, $volname) if $format eq 'subvol';
+    die "$volname cannot become a template\n" if $vtype ne 'images' || $is_base || $name !~ /\Avm-/;
+    my $base = $class->_volname($volname, $vmid, $name =~ s/\Avm-/base-/r);
+    my $path = $class->filesystem_path($scfg, $base);
+    Distcloud::Proxmox::Disks::rename_disk(scalar($class->filesystem_path($scfg, $volname)), $path);
+    chmod(oct(444), $path) or warn "cannot make $path read-only: $!\n";
+    return $base;
+}
+
+# The clone's name has no parent, so the template can be deleted.
+sub clone_image ($class, $scfg, $storeid, $volname, $vmid, $snapshot = undef, @) {
+    die "$volname has no linked clones\n" if !$class->volume_has_feature($scfg, 'clone', $storeid, $volname, $snapshot);
+    my $name = $class->find_free_diskname($storeid, $scfg, $vmid, ($class->parse_volname($volname))[6], 1);
+    my $directory = $class->_directory($scfg, $vmid);
+    make_path($directory);
+    my $error = eval {
+        distcloud('clone', scalar($class->filesystem_path($scfg, $volname, $snapshot)), "$directory/$name");
+        chmod(oct(640), "$directory/$name") or warn "cannot set the mode of $directory/$name: $!\n";
+        '';
+    } // $@;
+    Distcloud::Proxmox::Disks::settle($directory);
+    die($error =~ s/\n\z//r . "\n") if $error;
+    return $class->_volname($volname, $vmid, $name);
+}
+
+sub rename_volume ($class, $scfg, $storeid, $volname, $vmid, $name = undef, @) {
+    my ($from, $old_vmid) = $class->filesystem_path($scfg, $volname);
+    die "$volname has snapshots as a volume chain: delete them first\n"
+        if Distcloud::Proxmox::Disks::backing_file($from) =~ /\Asnap-/;
+    $name ||= $class->find_free_diskname($storeid, $scfg, $vmid, ($class->parse_volname($volname))[6], 1);
+    my $renamed = $class->_volname($volname, $vmid, $name);
+    Distcloud::Proxmox::Disks::rename_disk($from, scalar($class->filesystem_path($scfg, $renamed)));
+    $class->_after_removal($scfg, $old_vmid);
+    return "$storeid:$renamed";
+}
+
+sub volume_resize ($class, $scfg, $storeid, $volname, $size, $running = undef, @more) {
+    die "$volname is a raw disk that the guest reaches by NBD, which cannot grow while it is open: stop the guest first\n"
+        if $running
+        && $class->_is_raw($volname)
+        && Distcloud::Proxmox::Disks::is_exported(scalar($class->filesystem_path($scfg, $volname)));
+    return $class->SUPER::volume_resize($scfg, $storeid, $volname, $size, $running, @more);
+}
+
+sub volume_has_feature ($class, $scfg, $feature, $storeid, $volname, $snapshot = undef, @more) {
+    my ($vtype, $is_base, $format) = ($class->parse_volname($volname))[0, 5, 6];
+    if ($vtype eq 'images') {
+        return 1 if $feature eq 'clone' && ($snapshot ? $format eq 'raw' : $is_base && $format ne 'subvol');
+        return 1 if $format eq 'raw' && ($feature eq 'copy' || ($feature eq 'snapshot' && !$is_base));
+    }
+    return scalar($class->SUPER::volume_has_feature($scfg, $feature, $storeid, $volname, $snapshot, @more));
+}
+
+# --- snapshots ---
+
+sub _paths ($class, $scfg, $volname, $snapshot) {
+    my $disk = $class->filesystem_path($scfg, $volname);
+    my $path = Distcloud::Proxmox::Disks::snapshot_path($disk, $snapshot);
+    return ($disk, basename(dirname($path)), $path);
+}
+
+# A container's snapshot is mounted without replaying its journal.
+sub volume_snapshot_needs_fsfreeze (@) {
+    return 1;
+}
+
+sub volume_snapshot ($class, $scfg, $storeid, $volname, $snapshot, @more) {
+    return $class->SUPER::volume_snapshot($scfg, $storeid, $volname, $snapshot, @more) if !$class->_is_raw($volname);
+    my ($disk, $name) = $class->_paths($scfg, $volname, $snapshot);
+    Distcloud::Proxmox::Disks::touch($disk, 0);    # a snapshot recovers no file (trap S12)
+    distcloud('snapshot', 'create', $disk, $name);
+    return;
+}
+
+# Proxmox VE asks this for all disks before it stops the guest.
+sub volume_rollback_is_possible ($class, $scfg, $storeid, $volname, $snapshot, @more) {
+    return $class->SUPER::volume_rollback_is_possible($scfg, $storeid, $volname, $snapshot, @more)
+        if !$class->_is_raw($volname);
+    my $path = $class->filesystem_path($scfg, $volname, $snapshot);
+    my ($found) = _query($storeid, $scfg, sub { -e $path ? 1 : 0 });
+    return $found || die "$volname has no snapshot '$snapshot'\n";
+}
+
+sub volume_snapshot_rollback ($class, $scfg, $storeid, $volname, $snapshot, @more) {
+    return $class->SUPER::volume_snapshot_rollback($scfg, $storeid, $volname, $snapshot, @more)
+        if !$class->_is_raw($volname);
+    my ($disk, $name) = $class->_paths($scfg, $volname, $snapshot);
+    Distcloud::Proxmox::Disks::fence($disk) if -e $disk;    # the guest has only just been stopped
+    distcloud('snapshot', 'rollback', '--yes', $disk, $name);
+    return;
+}
+
+# Also called to clean up after a snapshot that has failed.
+sub volume_snapshot_delete ($class, $scfg, $storeid, $volname, $snapshot, @more) {
+    return $class->SUPER::volume_snapshot_delete($scfg, $storeid, $volname, $snapshot, @more)
+        if !$class->_is_raw($volname);
+    my ($disk, $name, $path) = $class->_paths($scfg, $volname, $snapshot);
+    distcloud('snapshot', 'delete', '--yes', $disk, $name) if -e $path || !$!{ENOENT};
+    return Distcloud::Proxmox::Disks::settle(dirname($disk));
+}
+
+# --- starting a guest ---
+
+# Set on the target of a live migration, and nowhere else.
+sub _is_migration () {
+    return length($ENV{PVE_MIGRATED_FROM} // '') > 0;
+}
+
+# Each guest is a group of its own. A guest that cannot get its setting starts with the one that it has.
+sub _set_durability ($scfg, $directory) {
+    my @how = $scfg->{'distcloud-durability'} // return;
+    my ($lag, $takeover) = $scfg->@{qw(distcloud-lag distcloud-takeover)};
+    push(@how, '--yes', '--lag', ($lag // 1000) . 'ms', '--takeover', $takeover ? "${takeover}s" : 'manual')
+        if $how[0] eq 'local';
+    eval { distcloud('durability', 'set', $directory, map { trusted($_) } @how); 1 }
+        or warn("the durability of $directory stays as it is: " . $@ =~ s/\n\z//r . "\n");
+    return;
+}
+
+sub _why_missing ($scfg, $vmid, $path) {
+    return ': its rollback was interrupted, so roll back again' if -e "$path.rollback";
+    my $move = Distcloud::Proxmox::Copies::load($scfg->{path}, "$vmid.move") // return '';
+    return '' if !any { basename($_->[0]) eq basename($path) } $move->{renames}->@*;
+    return ": the guest was moved to the Proxmox cluster $move->{cluster}, as $move->{vmid}";
+}
+
+sub activate_volume ($class, $storeid, $scfg, $volname, $snapshot = undef, $cache = undef, @) {
+    my ($path, $vmid, $vtype) = $class->filesystem_path($scfg, $volname, $snapshot);
+    my ($is_base, $format) = ($class->parse_volname($volname))[5, 6];
+    my $written = $vtype eq 'images' && !$snapshot && !$is_base && $format ne 'subvol';
+    my $first = $written && !$cache->{distcloud}{guests}{ dirname($path) }++;
+    my $activate = sub {
+        if (!-e $path) {
+            die "cannot use $path: $!\n" if !$!{ENOENT};
+            die "volume '$storeid:$volname' does not exist" . ($written ? _why_missing($scfg, $vmid, $path) : '') . "\n";
+        }
+        # Proxmox VE reads a disk before QEMU opens it, and a reader would wait for the lost site for ever.
+        Distcloud::Proxmox::Disks::touch($path, 1) if $written && $scfg->{'distcloud-takeover'} && !_is_migration();
+        _set_durability($scfg, dirname($path)) if $first;
+        return;
+    };
+    _query($storeid, $scfg, $activate);
+    return;
+}
+
+# Other disks are opened by others too, or name files that QEMU cannot find behind NBD.
+sub _suits_nbd ($class, $scfg, $volname, $options) {
+    my ($vtype, $name, undef, $basename, undef, $is_base, $format) = $class->parse_volname($volname);
+    return 0 if $vtype ne 'images' || $basename || $is_base || $name =~ /\Avm-\d+-(?:cloudinit|fleece-|state-)/;
+    return 0 if $options->{'snapshot-name'} || $options->{hints}{'efi-disk'};
+    return $format eq 'raw' || ($format eq 'qcow2' && !$scfg->{'snapshot-as-volume-chain'});
+}
+
+sub _nbd_options ($path, $format) {
+    my $export = distcloud('nbd', 'uri', '--format', $format, $path);
+    return {
+        driver => 'nbd',
+        server => { type => 'unix', path => $export->{socket} },
+        export => $export->{export},
+        'reconnect-delay' => $export->{reconnect_delay},
+    };
+}
+
+# A running guest keeps its front end, whatever the storage's option says by now. So does one that is started a
+# second time: it is not announced, and the export refuses it.
+sub qemu_blockdev_options ($class, $scfg, $storeid, $volname, $machine, $options = {}, @) {
+    my $choose = sub {
+        my $file = $class->SUPER::qemu_blockdev_options($scfg, $storeid, $volname, $machine, $options);
+        return $file if !$class->_suits_nbd($scfg, $volname, $options);
+        my ($path, $format) = ($file->{filename}, ($class->parse_volname($volname))[6]);
+        if (Distcloud::Proxmox::Disks::is_exported($path)) {
+            my $nbd = _nbd_options($path, $format);
+            distcloud('nbd', 'migrate', $path, '--to', 'here') if _is_migration();
+            return $nbd;
+        }
+        return $file if _is_migration() || !$scfg->{'distcloud-nbd'};
+        return $file if $class->volume_size_info($scfg, $storeid, $volname) < $NBD_SMALLEST;
+        my $nbd = eval { _nbd_options($path, $format) };
+        warn("$storeid:$volname is opened as a file, not by NBD: " . $@ =~ s/\n\z//r . "\n") if !$nbd;
+        return $nbd // $file;
+    };
+    return (_query($storeid, $scfg, $choose))[0];
+}
+
+1;
