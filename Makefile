@@ -43,6 +43,11 @@ install: programs
 package:
 	@common/package/build "$(SUITE)" "$(ARCH)"
 
+# The plug-in for Proxmox VE 8 and 9, in build/.
+.PHONY: package-proxmox
+package-proxmox:
+	@cli/proxmox/package build
+
 asan: deps
 	@cmake -S . -B $(ASAN) $(CMAKE_FLAGS) -DDC_SANITIZE=address >/dev/null
 	@cmake --build $(ASAN) -j $(JOBS)
@@ -105,7 +110,7 @@ fresh:
 SECONDS ?= 28800
 soak: build
 	@.ci/install-packages --soak
-	@$(SUDO) tests/soak $(BUILD)/bin $(BUILD)/soak $(SECONDS) $(PART)
+	@$(SUDO) env PVE_SOURCES="$$(echo $(PVE_SOURCES))" tests/soak $(BUILD)/bin $(BUILD)/soak $(SECONDS) $(PART)
 
 # Small faults in the servers' own code, one at a time, and which test notices them first: those of
 # tests/mutants/chosen.txt and COUNT others. DIRECTORY keeps the results and a tree of its own.

@@ -18,6 +18,7 @@ if(NOT DC_SANITIZE)
 		${CMAKE_RUNTIME_OUTPUT_DIRECTORY} LABELS tidy check quick COMPUTES NEEDS mandoc)
 	dc_test(usage COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/usage.py
 		${CMAKE_RUNTIME_OUTPUT_DIRECTORY} LABELS tidy check quick COMPUTES)
+	dc_test(perlcritic COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/perlcritic LABELS tidy COMPUTES NEEDS perlcritic mandoc)
 	dc_test(types COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/types ${CMAKE_BINARY_DIR} LABELS tidy check COMPUTES)
 	dc_test(install COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/install.py ${CMAKE_BINARY_DIR}
 		LABELS tidy check quick COMPUTES)

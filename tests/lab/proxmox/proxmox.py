@@ -1,0 +1,59 @@
+#!/usr/bin/env python3
+"""The plug-in for Proxmox VE on a real cluster, called in the order in which Proxmox VE calls it. pve_nodes.py says
+what the nodes are made of. The Proxmox cluster east has nodes in two sites, and west has one in the third, without NBD.
+
+usage: proxmox.py BINDIR DIRECTORY [PART...]    (all parts, if none is named)
+"""
+
+import sys
+
+import lab_paths  # noqa: F401
+import nbd_lab
+import pve_disks
+import pve_guests
+import pve_moves
+import pve_storages
+from cluster import Cluster, main_guard
+from guest import kernel
+from pve_nodes import Node
+
+PARTS = {part.__name__: part for part in (
+    pve_storages.defaults, pve_storages.package, pve_storages.quota, pve_storages.conversion, pve_storages.durability,
+    pve_disks.snapshots, pve_disks.interrupted_rollback, pve_disks.templates, pve_disks.other_storages,
+    pve_disks.other_content, pve_disks.container, pve_disks.odd_names,
+    pve_moves.copies, pve_moves.move, pve_moves.refused, pve_moves.interrupted, pve_moves.partitioned,
+    pve_moves.high_availability, pve_guests.by_file, pve_guests.by_nbd, pve_guests.qcow2_by_nbd,
+    pve_storages.hung, pve_storages.unmounted)}
+NAMES = sys.argv[3:] or list(PARTS)
+
+
+class Lab:
+    def __init__(self, cluster):
+        self.cluster = cluster
+        self.nodes = [Node(cluster, *node, site) for node, site in
+                      zip((("east", "east1"), ("east", "east2"), ("west", "west1")), cluster.sites)]
+        self.east1, self.east2, self.west = self.nodes
+        self.east1.add("dc")
+        self.west.add("pool")
+
+
+def test(cluster):
+    nbd_lab.turn_on(cluster)
+    cluster.of("access")[2].options.clear()
+    cluster.start()
+    cluster.wait_healthy()
+    lab = Lab(cluster)
+    try:
+        for name in NAMES:
+            PARTS[name](lab)
+            print(name, flush=True)
+    finally:
+        for node in lab.nodes:
+            node.end()
+
+
+if __name__ == "__main__":
+    if len(sys.argv) < 3 or not set(NAMES) <= set(PARTS):
+        sys.exit(f"{__doc__}\nparts: {' '.join(PARTS)}")
+    sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], cores=1),
+                        prepare=kernel if any("by_" in name for name in NAMES) else None))

@@ -1,0 +1,213 @@
+"""Nodes of Proxmox VE, as far as storage goes. Each has a mount namespace and a host name, in which our package is
+installed beside a storage layer, and one site's datastore is mounted. The nodes of a cluster share /etc/pve.
+The test has a /run of its own.
+
+The storage layer is the stand-in of this folder. With PVE_VERSION=8 or 9 it is the real one, from the checkouts
+$PVE_SOURCES/$PVE_VERSION/pve-storage and pve-common."""
+
+import contextlib
+import json
+import os
+import re
+import shutil
+import subprocess
+
+import lab_paths
+from cluster import Failure, mounts, run, wait_for
+from qemu import die_with_parent
+from watching import expect
+
+HERE = os.path.dirname(os.path.realpath(__file__))
+VERSION = int(os.environ.get("PVE_VERSION", 9))
+IS_REAL = "PVE_VERSION" in os.environ
+# What the real storage layer loads, and a directory storage never calls.
+UNUSED = ("APIClient::LWP", "DataCenterConfig", "RADOS", "RPCEnvironment", "SSHInfo", "Systemd")
+
+ENTER = """set -e
+hostname "$NAME"
+mount --move "$MOUNT" "$DATASTORE"
+for other in $OTHERS; do umount --lazy --no-canonicalize --no-mtab "$other" || true; done    # in this namespace alone
+mount -t overlay -o "lowerdir=$TREE/usr:/usr" usr /usr
+mount -t overlay -o "lowerdir=$TREE/etc:/etc" etc /etc
+mount --bind "$PVE" /etc/pve
+mount --bind "$CONFIG" /etc/distcloud
+mkdir -p /run/distcloud-proxmox
+mount -t tmpfs -o mode=700 run /run/distcloud-proxmox
+exec perl -T "$DAEMON"
+"""
+
+
+def install(cluster, tree):
+    """Fills the tree that lies over a node's /usr and /etc."""
+    package = run([f"{lab_paths.SOURCE}/cli/proxmox/package", cluster.root]).strip()
+    run(["dpkg-deb", "--raw-extract", package, tree])
+    perl = f"{tree}/usr/share/perl5/PVE"
+    layers = [f"{HERE}/standin/PVE"]
+    if IS_REAL:
+        sources = f"{os.environ.get('PVE_SOURCES') or '$PVE_SOURCES'}/{VERSION}"
+        layers = [f"{sources}/{name}/src/PVE" for name in ("pve-common", "pve-storage")]
+        expect(all(map(os.path.isdir, layers)), f"{sources} must have pve-common and pve-storage: see cli/proxmox/README.md")
+    for layer in (*layers, f"{HERE}/pmxcfs/PVE"):
+        shutil.copytree(layer, perl, dirs_exist_ok=True)
+    for module in UNUSED if IS_REAL else ():
+        write(f"{perl}/{module.replace('::', '/')}.pm", f"package PVE::{module};\n1;\n")
+    os.symlink("/bin/true", f"{tree}/usr/sbin/udevadm")     # the real layer waits for udev whenever a device has changed
+    os.symlink(f"{cluster.bindir}/distcloud", f"{tree}/usr/sbin/distcloud")
+    os.makedirs(f"{tree}/etc/pve")
+    os.makedirs(f"{tree}/etc/distcloud")
+
+
+def write(path, text):
+    os.makedirs(os.path.dirname(path), exist_ok=True)
+    with open(path + ".new", "w", encoding="latin-1") as f:
+        f.write(text)
+    os.rename(path + ".new", path)
+
+
+def read(path):
+    with contextlib.suppress(FileNotFoundError), open(path, encoding="latin-1") as f:
+        return f.read()
+    return None
+
+
+class Node:
+    def __init__(self, cluster, pve, name, site):
+        """pve: the name of its Proxmox cluster."""
+        self.name, self.site, self.mount = name, site, cluster.mount(site)
+        self.pve, self.etc = pve, f"{cluster.root}/pve-{pve}"
+        self.datastore, self.tree = f"{cluster.root}/datastore", f"{cluster.root}/tree"
+        if not os.path.exists(self.tree):
+            install(cluster, self.tree)
+            os.mkdir(self.datastore)
+        write(f"{self.etc}/pve-root-ca.pem", f"the authority of {pve}\n")
+        config = read(cluster.of("access", site)[0].config).replace(f"mount = {self.mount}", f"mount = {self.datastore}")
+        write(f"{cluster.root}/etc-{name}/distcloud.conf", config)
+        self.set_quorate(True)
+        for kind in "qemu-server", "lxc":
+            os.makedirs(f"{self.etc}/nodes/{name}/{kind}", exist_ok=True)
+        self.process = subprocess.Popen(
+            ["unshare", "--mount", "--uts", "sh", "-c", ENTER], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+            preexec_fn=die_with_parent,
+            env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "NAME": name, "MOUNT": self.mount, "DATASTORE": self.datastore,
+                 "OTHERS": " ".join(place for place, _ in mounts() if place != self.mount), "TREE": self.tree,
+                 "PVE": self.etc, "CONFIG": f"{cluster.root}/etc-{name}", "DAEMON": f"{HERE}/daemon.pl"})
+        self.within = ["nsenter", "--target", str(self.process.pid), "--mount", "--uts"]
+        self.ask("volume_has_feature", "copy", "/")     # it has started
+
+    def set_quorate(self, quorate, name=None):
+        write(f"{self.etc}/.members", json.dumps({"cluster": {"name": name or self.pve, "quorate": int(quorate)}}))
+
+    def begin(self, name, *arguments, task=True, migrated_from=None):
+        """task: as a task of Proxmox VE calls, and not as its status daemon or a request of the GUI."""
+        print(json.dumps({"name": name, "arguments": arguments, "task": int(task), "migrated_from": migrated_from}),
+              file=self.process.stdin, flush=True)
+
+    def answer(self):
+        line = self.process.stdout.readline()
+        expect(line, f"the daemon of {self.name} has ended")
+        return json.loads(line)
+
+    def ask(self, *call, **how):
+        """{result, error, warnings}"""
+        self.begin(*call, **how)
+        return self.answer()
+
+    def __call__(self, *call, **how):
+        answer = self.ask(*call, **how)
+        expect(not answer["error"] and not answer["warnings"], f"{self.name}: {call} gives {answer}")
+        return answer["result"]
+
+    def refuses(self, why, *call, **how):
+        answer = self.ask(*call, **how)
+        expect(re.search(why, answer["error"]), f"{self.name}: {call} should fail with '{why}', but gives {answer}")
+
+    def patiently(self, *call):
+        """As the GUI calls, again if a busy machine has been too slow."""
+        def answered():
+            answer = self.ask(*call, task=False)
+            return "does not answer" not in str(answer) and answer
+        answer = wait_for(f"an answer to {call}", answered, 120)
+        expect(not answer["error"] and not answer["warnings"], f"{self.name}: {call} gives {answer}")
+        return answer["result"]
+
+    def poll(self):
+        return self.patiently("storage_info", None, 1)
+
+    def add(self, storage, **options):
+        self("create", {"storage": storage, "type": "distcloud", **options})
+        return self.directory(storage)
+
+    def directory(self, storage):
+        return re.search(rf"^\w+: {storage}\n(?:\t.*\n)*?\tpath (.*)", read(f"{self.etc}/storage.cfg"), re.M).group(1)
+
+    def outside(self, path):
+        """Where the test finds a path of this node."""
+        expect(path.startswith(self.datastore + "/"), f"{path} is not on the datastore")
+        return self.mount + path[len(self.datastore):]
+
+    def file(self, volid, snapshot=None):
+        return self.outside(self("path", volid, snapshot))
+
+    def config_path(self, vmid, kind="qemu-server"):
+        return f"{self.etc}/nodes/{self.name}/{kind}/{vmid}.conf"
+
+    def configure(self, vmid, text, storage, kind="qemu-server"):
+        """Writes a guest's configuration, and polls until the storage has a copy."""
+        write(self.config_path(vmid, kind), text)
+        copy = self.outside(f"{self.directory(storage)}/guests/{vmid}.json")
+        wait_for(f"a copy of guest {vmid}", lambda: self.poll() and json.loads(read(copy) or "{}").get("config") == text, 120, 0.2)
+
+    def run(self, *argv, well=(0,)):
+        return run([*self.within, *map(str, argv)], well)
+
+    def command(self, *arguments, refused=None):
+        said = self.run("/usr/sbin/distcloud-proxmox", *arguments, well=(1, 64) if refused else (0,))
+        if refused and not re.search(refused, said):
+            raise Failure(f"distcloud-proxmox {arguments} should fail with '{refused}', but says: {said}")
+        expect(" line " not in said, f"Perl complains: {said}")
+        return said
+
+    def processes(self):
+        """The ids of all on this node, by command line."""
+        found = {}
+        own = os.readlink(f"/proc/{self.process.pid}/ns/uts")
+        for pid in filter(str.isdigit, os.listdir("/proc")):
+            with contextlib.suppress(OSError):
+                if os.readlink(f"/proc/{pid}/ns/uts") == own:
+                    found[int(pid)] = read(f"/proc/{pid}/cmdline")
+        return found
+
+    def wait_idle(self):
+        wait_for("the plug-in's processes to end", lambda: len(self.processes()) == 1, 60)
+
+    def end(self):
+        self.process.kill()
+        self.process.wait()
+
+
+def tree_of(directory):
+    return sorted(os.path.relpath(os.path.join(at, name), directory)
+                  for at, directories, files in os.walk(directory) for name in directories + files)
+
+
+class Content:
+    """What a raw disk should hold. Each write puts new bytes at its start, its end and somewhere between."""
+
+    def __init__(self, size, data=None):
+        self.data = bytearray(data or size)
+
+    def copy(self):
+        return Content(0, self.data)
+
+    def write(self, path):
+        size = len(self.data)
+        with open(path, "r+b", buffering=0) as f:
+            for at in 0, int.from_bytes(os.urandom(4), "big") % (size - 9000), size - 9000:
+                self.data[at:at + 9000] = os.urandom(9000)
+                os.pwrite(f.fileno(), self.data[at:at + 9000], at)
+            os.fsync(f.fileno())
+        return self
+
+    def check(self, path):
+        with open(path, "rb") as f:
+            expect(f.read() == self.data, f"{path} has other content")
