@@ -213,7 +213,7 @@ static unsigned fill_from(struct rescue *r, struct plan *p, unsigned layer, uint
 	unsigned why = 0;
 	bool found, read;
 
-	if (!memchr(r->pages.made, false, pages))
+	if (!memchr(r->pages.made, 0, pages))
 		return 0;
 	plan_choose(r, &p->origin[layer], block);
 	found = !is_lacking(r, p, &p->origin[layer], r->choice.version.epoch >= l->epoch);

@@ -17,6 +17,11 @@ static unsigned first_of(uint64_t pages)
 	return (unsigned)__builtin_ctzll(pages);
 }
 
+static uint64_t first_pages(unsigned n)
+{
+	return n < LEAF_PAGES ? (1ull << n) - 1 : UINT64_MAX;
+}
+
 /* Takes the missing pages whose stamps are below `epoch`. NULL is a table of holes. */
 static void take(struct view *v, const struct leaf *l, uint64_t epoch, uint64_t keep)
 {
@@ -79,7 +84,7 @@ int find_pages(struct store *s, struct blk *b, struct store_read *r, struct spot
 		const uint32_t n = MIN(end - p, LEAF_PAGES - p % LEAF_PAGES);
 
 		v.leaf = p / LEAF_PAGES;
-		v.missing = UINT64_MAX >> (LEAF_PAGES - n) << p % LEAF_PAGES;
+		v.missing = first_pages(n) << p % LEAF_PAGES;
 		v.present = 0;
 		view(s, b, r, &v);
 		if (v.missing && !b->damaged) {
@@ -114,7 +119,7 @@ bool store_walk_changed(struct store *s, file_id_t file, uint64_t block, uint64_
 
 		if (since > 0 && !(b->stamped_leaves >> v.leaf & 1))
 			continue;
-		v.missing = UINT64_MAX >> (LEAF_PAGES - n);
+		v.missing = first_pages(n);
 		v.present = 0;
 		view_epoch(s, b, &r, &v);
 		for (unsigned i = 0; i < n; i++) {
