@@ -75,7 +75,7 @@ def boot(directory, told=None):
     guest = Guest(f"{directory}/{DISKS[0]}", "raw", ["-drive", f"file={directory}/{DISKS[1]},if=virtio,format=raw,cache=none"], told=told)
     code = int(guest.expect("fsck ", SECONDS).split()[1])
     expect(f"fsck ends with 0 or 1, not {code}", code <= 1)
-    guest.expect("guest ready")
+    guest.expect("guest ready", SECONDS)
     guest.command(MOUNT, SECONDS)
     return guest
 

@@ -6,7 +6,7 @@ usage: snapshots.py BINDIR DIRECTORY [PART...]
 PART:  daily      (the default) two sites write in turn while a third takes snapshots; each command once; a power cut
        errors     wrong names, limits and other people's files change nothing
        exports    chains of seven are restored by qemu-img alone; an export that is killed
-       rollbacks  open and locked disks, NFS, a rollback that is killed, and one at the limit of snapshots
+       rollbacks  open and locked disks, NFS, NBD, a rollback that is killed, and one at the limit of snapshots
        schedules  what they keep and delete, their timer, and what status and metrics say
        space      a quota, and a full datastore
        faults     a new disk, a drain, and a takeover under local durability
@@ -28,6 +28,7 @@ import time
 import lab_paths
 import commits
 import homes
+import nbd_lab
 import workload
 from cluster import Cluster, Failure, main_guard, run, wait_for
 from drain import state
@@ -314,6 +315,18 @@ def by_nfs(cluster, disk):
     disk.check()
 
 
+def by_nbd(cluster, disk):
+    server = cluster.of("access")[2]
+    old = nbd_lab.export(server, in_snapshot(disk.path, "good")[1:], "--read-only")
+    run(["qemu-img", "convert", "-f", "raw", old["uri"], f"{cluster.root}/by-nbd"])
+    same(f"{cluster.root}/by-nbd", disk.taken["good"])
+    for options in ((), ("--read-only",)):
+        image = nbd_lab.export(server, disk.path[1:], *options)
+        with nbd_lab.Raw(image["socket"], image["export"]).socket:
+            refused(cluster, "stop its guest", "rollback", disk.at(), "good", "--yes")
+    disk.check()
+
+
 def at_the_limit(cluster):
     disk = Image(cluster, "/limit/disk", 8 * PAGE)
     for n in range(256):
@@ -371,6 +384,7 @@ def rollbacks(cluster):
             same(image.at(1), image.bytes)
         image.check(2)
     by_nfs(cluster, a)
+    by_nbd(cluster, b)
     os.rename(b.at(), b.at() + "2")
     refused(cluster, "distcloud clone", "rollback", b.at(), "good", "--yes")
     at_the_limit(cluster)
@@ -414,7 +428,6 @@ def timer(cluster, vm, *words, **kw):
 def schedules(cluster):
     disk = Image(cluster, "/my vm-1/disk", MIB)
     vm = os.path.dirname(disk.at())
-    run(["mount", "-t", "tmpfs", "none", "/run"])
     refused(cluster, "cron", "schedule", vm, "--every", "day", "--keep", 2, well=1)
     os.makedirs("/run/systemd/system")
     *asked, unit = timer(cluster, vm, "schedule", "--every", "day", "--keep", 2)
@@ -615,6 +628,7 @@ WANTED = sys.argv[3:] or ["daily"]
 def test(cluster):
     serve_http(cluster)
     cluster.of("access")[1].options = dict(commits.EXPORT)
+    nbd_lab.turn_on(cluster)
     cluster.start()
     cluster.wait_healthy()
     for name in WANTED:
