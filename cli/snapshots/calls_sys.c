@@ -57,7 +57,7 @@ int call_facts(int fd, struct facts *out)
 		*out = (struct facts){.ino = st.st_ino, .size = (uint64_t)st.st_size, .point = o.point,
 		                      .taken_ms = o.taken / NSEC_MSEC, .retained = o.retained_bytes,
 		                      .snapshots = o.snapshots, .snapshot = o.sharing & SHARING_SNAPSHOT,
-		                      .damaged = o.damaged};
+		                      .damaged = o.damaged, .stored = (uint64_t)st.st_blocks * 512};
 	return rc;
 }
 

@@ -2,6 +2,7 @@
 #include "cli/snapshots/private.h"
 
 #include <ctype.h>
+#include <sys/fsuid.h>
 
 #define NAME_LONGEST 128
 #define TRIES 3 /* another command may remove the directory while it is empty */
@@ -37,42 +38,32 @@ static bool add_file(const struct place *p, const struct dirent *e, struct ioctl
 	return true;
 }
 
-static bool find_all(const struct place *p, struct ioctl_snapshot *request, bool tells)
+static bool find_files(const struct place *p, struct ioctl_snapshot *request, bool tells)
 {
-	struct names names;
-	const int rc = names_read(p->fd, &names);
-	bool good = rc == 0 || fail("%s: %s", shown(p->given, NULL), err_text(rc));
+	struct names names = {0};
+	int rc = call_level(p->fd);
+	bool good;
 
+	if (rc == 0)
+		rc = p->is_missing ? -ENOENT : names_read(p->fd, &names);
+	good = rc == 0 || fail("no snapshot of %s: %s", shown(p->given, NULL), call_why(rc));
 	for (unsigned i = 0; good && i < names.n; i++) {
 		const struct dirent *e = names.entry[i];
 
+		if (p->file && strcmp(e->d_name, p->file) != 0)
+			continue;
 		if (e->d_type == DT_REG)
 			good = add_file(p, e, request);
-		else if (tells && strcmp(e->d_name, SNAPSHOTS_DIR) != 0)
+		else if (tells && !p->file && strcmp(e->d_name, SNAPSHOTS_DIR) != 0)
 			fprintf(stderr, "distcloud: notice: %s is left out, since it is not a regular file\n",
 			        shown(p->dir, e->d_name));
 	}
 	names_free(&names);
-	return good && (request->files > 0 || fail("%s has no files; a snapshot does not take subdirectories",
-	                                           shown(p->given, NULL)));
-}
-
-static bool find_files(const struct place *p, struct ioctl_snapshot *request, bool tells)
-{
-	const int rc = call_level(p->fd);
-	struct dirent one = {0};
-	struct stat st;
-
-	if (rc < 0)
-		return fail("no snapshot of %s: %s", shown(p->given, NULL), call_why(rc));
-	if (!p->file)
-		return find_all(p, request, tells);
-	if (fstatat(p->fd, p->file, &st, AT_SYMLINK_NOFOLLOW) < 0)
-		return fail("%s: %s", shown(p->given, NULL), err_text(-errno));
-	one.d_ino = st.st_ino;
-	snprintf(one.d_name, sizeof(one.d_name), "%s", p->file);
-	return S_ISREG(st.st_mode) ? add_file(p, &one, request)
-	                           : fail("%s is not a regular file", shown(p->given, NULL));
+	if (good && request->files == 0)
+		return fail("%s %s", shown(p->given, NULL),
+		            p->file ? "is not a regular file"
+		                    : "has no files; a snapshot takes no subdirectories");
+	return good;
 }
 
 bool snapshot_is_possible(const struct place *p)
@@ -84,19 +75,30 @@ bool snapshot_is_possible(const struct place *p)
 
 /* --- a snapshot --- */
 
+static int mkdir_as(uid_t uid, gid_t gid, int in, const char *name, mode_t mode)
+{
+	const int group = setfsgid(gid), user = setfsuid(uid); /* they change nothing unless this is root */
+	const mode_t mask = umask(0);
+	const int rc = mkdirat(in, name, mode) < 0 ? -errno : 0;
+
+	umask(mask);
+	setfsuid((uid_t)user);
+	setfsgid((gid_t)group);
+	return rc;
+}
+
 /* It is like the place's own, so that root's snapshot does not lock the owner out. */
 static int make_dir(const struct place *p, int in, const char *name)
 {
-	const mode_t mask = umask(0);
-	const int rc = mkdirat(in, name, p->st.st_mode & 07777) < 0 ? -errno : 0;
-	const int fd = rc == 0 || rc == -EEXIST ? openat(in, name, OPEN_DIR) : -1;
-	const int result = fd >= 0 ? fd : rc == 0 || rc == -EEXIST ? -errno : rc;
+	const mode_t mode = (p->st.st_mode & 07777) | S_IRWXU;
+	int rc = mkdir_as(p->st.st_uid, p->st.st_gid, in, name, mode), fd;
 
-	umask(mask);
-	if (rc == 0 && fd >= 0 && (p->st.st_uid != geteuid() || p->st.st_gid != getegid()) &&
-	    fchown(fd, geteuid() == 0 ? p->st.st_uid : (uid_t)-1, p->st.st_gid) < 0 && errno != EPERM)
-		fail("notice: %s keeps its owner: %s", shown(name, NULL), err_text(-errno));
-	return result;
+	if (rc == -EACCES)
+		rc = mkdir_as(geteuid(), getegid(), in, name, mode);
+	if (rc < 0 && rc != -EEXIST)
+		return rc;
+	fd = openat(in, name, OPEN_DIR);
+	return fd < 0 ? -errno : fd;
 }
 
 static int take(const struct place *p, const char *name, struct ioctl_snapshot *request)
@@ -117,23 +119,25 @@ static const char *held_by(const struct ioctl_snapshot *request)
 	return request->server ? text : "";
 }
 
-bool snapshot_take(const struct place *p, const char *name)
+int snapshot_take(const struct place *p, const char *name)
 {
 	const bool scheduled = schedule_owns(name);
 	struct ioctl_snapshot request = {0};
 	int rc = -ENOENT;
 
 	if (!find_files(p, &request, !scheduled))
-		return false;
+		return -EINVAL;
 	for (unsigned i = 0; i < TRIES && (rc == -ENOENT || rc == -ESTALE); i++)
 		rc = take(p, name, &request);
 	if (rc == 0 || (scheduled && rc == REFUSAL(REFUSED_EXISTS))) /* by another host's timer */
-		return true;
+		return 0;
 	place_tidy(p, name);
 	if (rc > REFUSAL(0))
-		return fail("cannot take the snapshot %s of %s: %s", name, shown(p->given, NULL), call_why(rc));
-	return fail("no snapshot %s of %s%s: %s", name, shown(p->dir, request.file[request.which].name),
-	            held_by(&request), call_why(rc));
+		fail("cannot take the snapshot %s of %s: %s", name, shown(p->given, NULL), call_why(rc));
+	else
+		fail("no snapshot %s of %s%s: %s", name, shown(p->dir, request.file[request.which].name),
+		     held_by(&request), call_why(rc));
+	return rc;
 }
 
 static enum ctl_exit create(struct ctl *c, const struct place *p)
@@ -142,7 +146,7 @@ static enum ctl_exit create(struct ctl *c, const struct place *p)
 	enum ctl_exit code = CTL_FAILED;
 	struct taken t = {0};
 
-	if (!snapshot_take(p, name))
+	if (snapshot_take(p, name) < 0)
 		return CTL_FAILED;
 	if (!c->json) {
 		char *path = place_path(p, name, p->file);

@@ -312,20 +312,26 @@ static bool plan(struct export *e)
 	return good && (rc == 0 || fail("%s: %s", shown(e->old.path, NULL), call_why(rc)));
 }
 
-/* One that an interrupted export has left is used again. */
+/* Always a new file: what lies there is from an interrupted export, or belongs to somebody else. */
 static bool open_part(struct export *e)
 {
 	struct stat st;
+	bool busy;
+	int left;
 
 	e->part = mem_printf("%s.part", e->name);
-	e->fd = openat(e->dir, e->part, O_WRONLY | O_CREAT | OPEN_FILE, 0600);
-	if (e->fd < 0)
+	left = openat(e->dir, e->part, O_WRONLY | OPEN_FILE);
+	busy = left >= 0 && flock(left, LOCK_EX | LOCK_NB) < 0 && errno == EWOULDBLOCK;
+	if (left >= 0 && !busy)
+		(void)unlinkat(e->dir, e->part, 0); /* or the open says why not */
+	shut(left);
+	e->fd = busy ? -1 : openat(e->dir, e->part, O_WRONLY | O_CREAT | O_EXCL | OPEN_FILE, 0600);
+	if (e->fd < 0 && !busy)
 		return fail("%s.part: %s", shown(e->to, NULL), err_text(-errno));
-	if (flock(e->fd, LOCK_EX | LOCK_NB) < 0 && errno == EWOULDBLOCK)
+	if (busy || (flock(e->fd, LOCK_EX | LOCK_NB) < 0 && errno == EWOULDBLOCK) || fstat(e->fd, &st) < 0 ||
+	    st.st_nlink == 0)
 		return fail("another export is writing %s.part", shown(e->to, NULL));
-	if (fstat(e->fd, &st) < 0 || st.st_nlink != 1 || fstatat(e->dir, e->name, &st, 0) == 0)
-		return fail("%s or its .part is in the way", shown(e->to, NULL));
-	return ftruncate(e->fd, 0) == 0 || fail("%s.part: %s", shown(e->to, NULL), err_text(-errno));
+	return true;
 }
 
 /* NFS and some others rename only without flags. */

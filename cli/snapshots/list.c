@@ -124,9 +124,8 @@ static enum ctl_exit list(const struct ctl *c, const struct place *p, const stru
 		json_array_append_new(snapshots, taken_json(p, &all[i]));
 	o = json_pack("{s:o, s:o, s:o, s:o, s:o}", "path", admin_path(p->given), "snapshots", snapshots,
 	              "files", files, "schedules", schedules_json(p), "rolling_back", hidden_json(p, files));
-	if (n == 0 && json_array_size(json_object_get(o, "schedules")) == 0 && p->file &&
-	    faccessat(p->fd, p->file, F_OK, 0) < 0) {
-		fail("%s: %s", shown(p->given, NULL), err_text(-errno));
+	if (n == 0 && json_array_size(json_object_get(o, "schedules")) == 0 && p->is_missing) {
+		fail("%s: %s", shown(p->given, NULL), err_text(-ENOENT));
 		code = CTL_FAILED;
 	} else if (c->json) {
 		code = ctl_print_json(o);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#define LINKS_MAX 40
 #define MESSAGE_BYTES (4 * PATH_MAX)
 
 static char failure[MESSAGE_BYTES];
@@ -64,26 +65,58 @@ static bool is_on_mount(const char *real, const char *given)
 	            "below it", shown(given, NULL));
 }
 
+/* The type that the directory has for that name; DT_UNKNOWN: it has none, or cannot be read. */
+static unsigned entry_type(const char *dir, const char *name)
+{
+	DIR *d = opendir(dir);
+	const struct dirent *e = NULL;
+	unsigned type;
+
+	while (d && (e = readdir(d)) && strcmp(e->d_name, name) != 0)
+		continue;
+	type = e ? e->d_type : DT_UNKNOWN;
+	if (d)
+		closedir(d);
+	return type;
+}
+
+/* Takes over `path`, which has a slash. Returns the one that its last part links to; NULL: there is none. */
+static char *resolve_once(struct place *p, char *path, int *rc)
+{
+	char real[PATH_MAX], link[PATH_MAX] = "", *name = strrchr(path, '/') + 1, *next = NULL;
+	char *parent = mem_printf("%.*s", (int)(name - path), path);
+	const unsigned type = entry_type(parent, name);
+	struct stat st;
+
+	if (type == DT_LNK && readlink(path, link, sizeof(link) - 1) > 0) {
+		next = mem_printf("%s%s", link[0] == '/' ? "" : parent, link);
+	} else if (type != DT_REG && realpath(path, real) && stat(real, &st) == 0 && S_ISDIR(st.st_mode)) {
+		p->dir = mem_printf("%s", real);
+	} else if (realpath(parent, real)) {
+		p->dir = mem_printf("%s", real);
+		p->file = mem_printf("%s", name);
+		p->is_missing = type == DT_UNKNOWN;
+	} else {
+		*rc = -errno;
+	}
+	mem_free(parent);
+	mem_free(path);
+	return next;
+}
+
+/* A disk is never looked up: that would take it from a writer that is only cut off for a while (trap S12). */
 static bool resolve(struct place *p)
 {
-	char real[PATH_MAX], *slash, *path;
-	struct stat st;
-	bool found = realpath(p->given, real) && stat(real, &st) == 0;
+	char *path = mem_printf("%s%s", strchr(p->given, '/') ? "" : "./", p->given);
+	int rc = *p->given ? 0 : -ENOENT;
 
-	if (!found && (errno != ENOENT || !*p->given))
-		return fail("%s: %s", shown(p->given, NULL), err_text(-errno));
-	if (found && S_ISDIR(st.st_mode)) {
-		p->dir = mem_printf("%s", real);
-		return true;
-	}
-	path = mem_printf("%s%s", found || strchr(p->given, '/') ? "" : "./", found ? real : p->given);
-	slash = strrchr(path, '/');
-	p->file = mem_printf("%s", slash + 1);
-	slash[1] = '\0';
-	found = realpath(path, real) || fail("%s: %s", shown(p->given, NULL), err_text(-errno));
-	p->dir = found ? mem_printf("%s", real) : NULL;
+	for (unsigned links = 0; path && rc == 0; links++)
+		if (links < LINKS_MAX)
+			path = resolve_once(p, path, &rc);
+		else
+			rc = -ELOOP;
 	mem_free(path);
-	return found;
+	return rc == 0 || fail("%s: %s", shown(p->given, NULL), err_text(rc));
 }
 
 static bool place_open(struct place *p, const char *given)

@@ -45,7 +45,7 @@ uint64_t ranges_common_data(const struct ranges *a, const struct ranges *b);
 #define REFUSAL(refusal) (-2000 - (refusal)) /* an enum snapshot_refusal as an error */
 
 struct facts {
-	uint64_t ino, size;
+	uint64_t ino, size, stored; /* the last at most, in bytes */
 	struct ioctl_point point; /* these two of a snapshot */
 	uint64_t taken_ms;
 	/* Of the file, or of a snapshot's origin: */
@@ -80,6 +80,7 @@ struct place {
 	const char *given;
 	char *dir;  /* absolute, and without links */
 	char *file; /* NULL: all */
+	bool is_missing; /* that file */
 	int fd;     /* of `dir` */
 	struct stat st;
 };
@@ -146,7 +147,7 @@ MUST_CHECK int work_copy(struct copying *job);
 /* --- create.c, delete.c --- */
 
 bool snapshot_is_possible(const struct place *p); /* it has files, and the cluster has the level */
-bool snapshot_take(const struct place *p, const char *name);
+MUST_CHECK int snapshot_take(const struct place *p, const char *name); /* this one says why not */
 bool snapshot_remove(const struct place *p, const struct taken *t);
 
 /* --- export.c --- */

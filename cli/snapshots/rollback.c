@@ -70,8 +70,8 @@ static bool find_disk(struct rollback *r, struct disk *d, int dir)
 	d->snapshot = openat(dir, name, O_RDONLY | O_DIRECT | OPEN_FILE);
 	if (d->snapshot < 0)
 		return refuse(r, d, err_text(-errno));
-	hidden = open_origin(r, d, d->hidden, O_RDONLY);
-	named = open_origin(r, d, name, O_RDONLY);
+	hidden = open_origin(r, d, d->hidden, O_RDONLY | O_DIRECT);
+	named = open_origin(r, d, name, O_RDONLY | O_DIRECT);
 	d->was_hidden = d->is_hidden = hidden >= 0;
 	d->live = d->is_hidden ? hidden : named;
 	if (d->is_hidden)
@@ -189,12 +189,10 @@ static bool rename_all(struct rollback *r, bool hide, bool finished)
 	return good && (fsync(dir) == 0 || fail("%s: %s", shown(r->place->dir, NULL), err_text(-errno)));
 }
 
-/* The read recovers a disk whose writer has died, which a snapshot never does. */
 static bool open_to_write(const struct rollback *r, struct disk *d)
 {
 	const int fd = open_origin(r, d, d->hidden, O_RDWR | O_DIRECT);
 	struct flock lock = {.l_type = F_WRLCK};
-	char byte;
 
 	if (fd < 0)
 		return refuse(r, d, err_text(fd));
@@ -202,7 +200,7 @@ static bool open_to_write(const struct rollback *r, struct disk *d)
 	d->live = fd;
 	if (fcntl(fd, F_OFD_SETLK, &lock) < 0)
 		return refuse(r, d, errno == EAGAIN ? call_why(REFUSAL(REFUSED_OPEN)) : err_text(-errno));
-	return pread(fd, &byte, 1, 0) >= 0 || errno == EIO || refuse(r, d, err_text(-errno));
+	return true;
 }
 
 /* --- what has to be written --- */
@@ -218,9 +216,14 @@ static int snapshot_now(const struct rollback *r, const struct disk *d)
 	request.file[0].source = d->member->facts.point.origin;
 	snprintf(name, sizeof(request.file[0].name), ROLLBACK_ENDING "-%" PRIu64, request.file[0].source);
 	(void)unlinkat(r->all, name, 0); /* of an interrupted run */
-	do
+	do {
+		char byte;
+
 		rc = call_snapshot(r->all, &request);
-	while ((rc == REFUSAL(REFUSED_SLOW) || rc == REFUSAL(REFUSED_UNCLEAN)) && waits_until(end));
+		/* A read recovers a disk whose writer has died, which a snapshot never does. */
+		if (rc == REFUSAL(REFUSED_UNCLEAN) && pread(d->live, &byte, 1, 0) < 0 && errno != EIO)
+			return -errno;
+	} while ((rc == REFUSAL(REFUSED_SLOW) || rc == REFUSAL(REFUSED_UNCLEAN)) && waits_until(end));
 	if (rc < 0)
 		return rc;
 	fd = openat(r->all, name, O_RDONLY | OPEN_FILE);
@@ -312,10 +315,16 @@ static void wait_unpinned(struct rollback *r)
 	}
 }
 
-static bool plan(struct rollback *r)
+static uint64_t space_available(const struct rollback *r)
 {
 	struct statvfs fs;
-	const uint64_t available = fstatvfs(r->place->fd, &fs) == 0 ? fs.f_bavail * fs.f_frsize : 0;
+
+	return fstatvfs(r->place->fd, &fs) == 0 ? fs.f_bavail * fs.f_frsize : 0;
+}
+
+static bool plan(struct rollback *r)
+{
+	const uint64_t available = space_available(r);
 	uint64_t most = 0, needed = 0;
 
 	FOR_EACH_DISK(r, d) {
@@ -324,6 +333,7 @@ static bool plan(struct rollback *r)
 		int rc = now < 0 ? now : call_facts(now, &facts);
 		uint64_t bytes;
 
+		d->plan.n = 0;
 		if (rc == 0)
 			rc = plan_disk(d, now, &facts);
 		bytes = ranges_bytes(&d->plan, true);
@@ -342,6 +352,16 @@ static bool plan(struct rollback *r)
 	if (most > available / 2)
 		wait_unpinned(r);
 	return true;
+}
+
+/* Before anything is fenced. The plan that counts is made when nobody can write any more. */
+static bool has_space(struct rollback *r)
+{
+	uint64_t stored = 0;
+
+	FOR_EACH_DISK(r, d)
+		stored += d->member->facts.stored;
+	return stored <= space_available(r) || plan(r);
 }
 
 /* --- writing --- */
@@ -366,7 +386,7 @@ static bool write_back(struct rollback *r, const struct disk *d)
 /* The second fence finds whoever has opened a disk just before it lost its name. */
 static bool roll_back(struct rollback *r)
 {
-	bool good = fence(r) && rename_all(r, true, false) && fence(r);
+	bool good = has_space(r) && fence(r) && rename_all(r, true, false) && fence(r);
 
 	FOR_EACH_DISK(r, d)
 		good = good && open_to_write(r, d);

@@ -165,6 +165,10 @@ static bool set(const struct ctl *c, const struct place *p, struct schedule *s)
 			good = fail("%s has a schedule for every %s already; end it first with distcloud "
 			            "snapshot unschedule", shown(p->dir, other->file[0] ? other->file : NULL),
 			            schedule_period_word(s->period));
+		else if (other->period != s->period && other->keep + s->keep > KEEP_MAX &&
+		         (!other->file[0] || !s->file[0] || is_for(p, other)))
+			good = fail("%s keeps %u snapshots by another schedule, and both may keep %u in all",
+			            shown(p->given, NULL), other->keep, KEEP_MAX);
 	mem_free(all.at);
 	return good && store(p, s, true);
 }
@@ -228,13 +232,26 @@ static bool prune(const struct place *p, const struct schedule *s, const char *n
 	for (unsigned i = names.n, seen = 0; i-- > 0;) {
 		const char *name = names.entry[i]->d_name;
 
-		if (is_of_period(name, s->period) && strcmp(name, newest) <= 0 && exists(p, name) &&
-		    ++seen > s->keep)
-			good &= prune_one(p, name, deleted);
+		if (!is_of_period(name, s->period) || strcmp(name, newest) > 0)
+			continue;
+		if (exists(p, name))
+			good &= ++seen <= s->keep || prune_one(p, name, deleted);
+		else if (seen > 0)
+			(void)unlinkat(dir, name, AT_REMOVEDIR); /* if a killed turn has left it empty */
 	}
 	names_free(&names);
 	shut(dir);
 	return good;
+}
+
+/* After --keep was lowered, there may be a surplus that is in the way of the limit of snapshots. */
+static bool take(const struct place *p, const struct schedule *s, const char *name, json_t *deleted)
+{
+	const int rc = snapshot_take(p, name);
+
+	if (rc != REFUSAL(REFUSED_LIMIT))
+		return rc == 0;
+	return prune(p, s, name, deleted) && json_array_size(deleted) > 0 && snapshot_take(p, name) == 0;
 }
 
 static void name_now(enum schedule_period period, uint64_t now, char out[32])
@@ -263,7 +280,7 @@ static enum ctl_exit turn(const struct place *p, struct schedule *s, json_t *tur
 	s->state = SCHEDULE_OK;
 	if (due && !has_space(p))
 		s->state = SCHEDULE_SKIPPED;
-	else if ((due && !snapshot_take(p, name)) || !prune(p, s, name, deleted))
+	else if ((due && !take(p, s, name, deleted)) || !prune(p, s, name, deleted))
 		s->state = SCHEDULE_FAILED;
 	s->turn_s = now;
 	text_escape(s->why, sizeof(s->why), s->state == SCHEDULE_OK ? "" : last_failure());

@@ -10,11 +10,13 @@ PART:  daily      (the default) two sites write in turn while a third takes snap
        schedules  what they keep and delete, their timer, and what status and metrics say
        space      a quota, and a full datastore
        faults     a new disk, a drain, and a takeover under local durability
+       partition  no command takes a disk from a writer whose site is cut off
        loss       an accepted loss damages a snapshot that only the lost disks had
 """
 
 import errno
 import fcntl
+import json
 import os
 import re
 import shlex
@@ -36,7 +38,7 @@ from drill.guard import expect, step
 from images import MIB, PAGE, Image, command, dies_at, in_snapshot, names, read, refused, same, snapshot
 from projects import NFS, STALE, NfsClient, opaque
 from two_rooms import start_apart
-from watching import host, request, serve_http
+from watching import Writer, cut_off, host, request, serve_http
 
 SLOTS = 16
 NOBODY = 65534
@@ -271,7 +273,9 @@ def exports(cluster):
     command(cluster, "snapshot", "export", new, "--to", target, well=-signal.SIGXFSZ, preexec_fn=dies_at(3 * MIB))
     expect("a killed export has no name, and is no image", not os.path.exists(target) and
            "not in qcow2 format" in run(["qemu-img", "info", "-f", "qcow2", target + ".part"], well=(1,)))
+    os.chown(target + ".part", NOBODY, NOBODY)
     command(cluster, "snapshot", "export", new, "--to", target)
+    expect("it is nobody else's", os.stat(target).st_uid == 0)
     run(["qemu-img", "compare", target, f"{backups}/day6.qcow2"])
 
     run(["qemu-img", "commit", "-b", f"{backups}/day0.qcow2", f"{backups}/day3.qcow2"])   # as the how-to shortens a chain
@@ -336,6 +340,10 @@ def at_the_limit(cluster):
     disk.roll_back("n3")
     disk.check(1)
     expect("all are listed", names(cluster, disk.at()) == sorted(disk.taken))
+    for n in (1, 2):
+        os.rename(os.path.dirname(disk.of(f"n{n}")), os.path.dirname(disk.of(f"daily-2020-01-0{n}")))
+    (turn,) = snapshot(cluster, "create", disk.at(), "--every", "day", "--keep", 1)
+    expect("a schedule that keeps fewer gets below the limit", turn["taken"] and len(turn["deleted"]) == 2)
 
 
 def rollbacks(cluster):
@@ -435,6 +443,7 @@ def schedules(cluster):
     if shutil.which("systemd-escape"):
         expect(f"{unit} names the path", unit == run(["systemd-escape", "--path", "--template=distcloud-snapshot@.timer", vm]).strip())
     refused(cluster, "has a schedule", "schedule", disk.at(), "--every", "day", "--keep", 1)
+    refused(cluster, "250 in all", "schedule", vm, "--every", "hour", "--keep", 249)
     disk.take("manual")
     base = earlier_turn(cluster, disk, 1)
     export(cluster, disk, base, None, cluster.root)
@@ -596,6 +605,32 @@ def faults(cluster):
             image.check(site)
 
 
+def partition(cluster):
+    disk = Image(cluster, "/cut/disk", MIB)
+    there, vm = disk.at(1), os.path.dirname(disk.at(1))
+    command(cluster, "snapshot", "create", there, "--every", "day", "--keep", 1)
+    (name,) = names(cluster, there)
+    os.rename(f"{vm}/.snapshots/{name}", f"{vm}/.snapshots/old")
+    disk.note("old")
+    access, writer = cluster.of("access")[0], Writer(1, disk.at(), 0.002)
+
+    def file():
+        return json.loads(cluster.distcloud("--json", "file", "show", disk.path))
+    writer.start()
+    wait_for("the writer to have the disk", lambda: file()["holder"] == access.id, 120)
+    with cut_off(cluster, access.site):
+        wait_for("its session to lapse", lambda: (leader := cluster.leader()) and leader.site != access.site and
+                 state(cluster, access) == "lapsed", 120, 0.2)
+        for words in (("create", there, "new"), ("create", vm, "new"), ("run", there)):
+            refused(cluster, "do not answer", *words)
+        expect("list works", names(cluster, there) == ["old"])
+        same(disk.of("old", 1), disk.taken["old"])
+        expect("the writer still has the disk", file()["holder"] == access.id)
+    cluster.wait_healthy()
+    command(cluster, "snapshot", "run", there)
+    expect("it has met no error", writer.stop())
+
+
 def loss(cluster):
     disk, (*lost, left) = Image(cluster, "/loss/disk", MIB), cluster.of("core")
     cluster.wait_healthy()
@@ -621,7 +656,7 @@ def loss(cluster):
     cluster.wait_healthy()
 
 
-PARTS = {part.__name__: part for part in (daily, errors, exports, rollbacks, schedules, space, faults, loss)}
+PARTS = {part.__name__: part for part in (daily, errors, exports, rollbacks, schedules, space, faults, partition, loss)}
 WANTED = sys.argv[3:] or ["daily"]
 
 
@@ -640,5 +675,5 @@ def test(cluster):
 if __name__ == "__main__":
     if set(WANTED) - PARTS.keys():
         raise Failure(f"the parts are {', '.join(PARTS)}")
-    OPTIONS = {"hint": {"recover_after": "1s"}, "core": {"capacity": "256MiB", "journal": "8MiB"}}
+    OPTIONS = {"hint": {"recover_after": "60min" if "partition" in WANTED else "1s"}, "core": {"capacity": "256MiB", "journal": "8MiB"}}
     sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], cores=2 if "faults" in WANTED else 1, options=OPTIONS)))
