@@ -52,9 +52,13 @@ static void on_written(uv_work_t *work, int status UNUSED)
 	if (f->writing)
 		f->slot_failed = f->rc != 0;
 	f->working = false;
-	mem_free(f->writing);
+	if (f->writing && f->rc && !f->changed[f->slot])
+		f->changed[f->slot] = f->writing; /* tried again after the next touch */
+	else
+		mem_free(f->writing);
 	f->writing = NULL;
-	write_next(f);
+	if (!f->rc)
+		write_next(f);
 }
 
 static void start(struct incidents_file *f, uv_work_cb job)
@@ -72,9 +76,12 @@ void incidents_touch(struct incidents_file *f, nsec_t now)
 	start(f, touch_work);
 }
 
+/* Slots take turns, so that one which cannot be written holds up no other. */
 static void write_next(struct incidents_file *f)
 {
-	for (unsigned slot = 0; slot < JOURNAL_SLOTS && !f->working; slot++) {
+	for (unsigned i = 1; i <= JOURNAL_SLOTS && !f->working; i++) {
+		const unsigned slot = (f->slot + i) % JOURNAL_SLOTS;
+
 		if (!f->changed[slot])
 			continue;
 		f->slot = slot;
@@ -117,6 +124,8 @@ void incidents_close(struct incidents_file *f)
 {
 	if (f->touch_at)
 		(void)touch(f);
+	for (unsigned slot = 0; slot < JOURNAL_SLOTS; slot++)
+		mem_free(f->changed[slot]);
 	journal_free(&f->journal);
 	mem_free(f->path);
 }
