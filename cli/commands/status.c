@@ -86,10 +86,11 @@ static void print_attention(const json_t *files)
 	json_array_foreach(json_object_get(files, "attention"), i, f) {
 		const char *path = ctl_text(f, "path");
 
-		printf("file:     %s, inode %" PRIu64 ", epoch %" PRIu64 ":%s%s%s\n",
+		printf("file:     %s, inode %" PRIu64 ", epoch %" PRIu64 ":%s%s%s%s\n",
 		       *path ? path : "(no name known)", ctl_number(f, "ino"), ctl_number(f, "epoch"),
 		       json_is_true(json_object_get(f, "stale")) ? " stale" : "",
 		       json_is_true(json_object_get(f, "unclean")) ? " to recover" : "",
+		       json_is_true(json_object_get(f, "alone")) ? " (written in one site alone)" : "",
 		       json_is_true(json_object_get(f, "lost")) ? ", two of its three disks are lost" : "");
 	}
 	if (ctl_number(files, "stale") + ctl_number(files, "unclean") > i && i > 0)

@@ -249,6 +249,16 @@ static void add_catalog(const struct hint *h, json_t *root)
 
 /* --- files --- */
 
+static bool is_alone(const struct catalog_inode *i)
+{
+	const uint16_t site[REPLICAS] = {i->fields.site0, i->fields.site1, i->fields.site2};
+
+	for (unsigned k = 0; k < REPLICAS && i->quorums; k++)
+		if (quorums_depend_on(i->quorums, site, site[k]))
+			return true;
+	return false;
+}
+
 /* Names a file that needs attention, up to a limit. If it is in a large directory only the inode is shown:
  * searching for its name each time would take too much of the leader's time. */
 static void name_file(struct hint *h, json_t *list, const struct catalog_inode *i, bool lost,
@@ -259,6 +269,10 @@ static void name_file(struct hint *h, json_t *list, const struct catalog_inode *
 
 	if (json_array_size(list) >= FILES_NAMED_MAX)
 		return;
+	for (size_t k = 0; k < json_array_size(list); k++)
+		if (json_integer_value(json_object_get(json_array_get(list, k), "ino")) ==
+		    (json_int_t)i->fields.ino)
+			return;
 	o = json_object();
 	name = catalog_path_of(h->catalog, i->fields.ino, path, sizeof(path), entries) ? NULL
 	                                                                              : admin_path(path);
@@ -268,6 +282,7 @@ static void name_file(struct hint *h, json_t *list, const struct catalog_inode *
 	admin_put_bool(o, "stale", i->fields.state & INODE_STALE);
 	admin_put_bool(o, "unclean", i->unclean);
 	admin_put_bool(o, "lost", lost);
+	admin_put_bool(o, "alone", is_alone(i));
 	(void)json_array_append_new(list, o);
 }
 
@@ -296,9 +311,18 @@ static void add_files(struct hint *h, json_t *root, unsigned files_max)
 	if (files_max < FILES_COUNTED_MAX && n > files_max)
 		admin_put_bool(o, "partial", true);
 	n = 0;
-	while (catalog_session_next(h->catalog, s.id, &s))
-		for (ino = 0; n < files_max && catalog_lease_next(h->catalog, s.id, ino, &ino); n++)
-			held += catalog_inode(h->catalog, ino, &i) && S_ISREG(i.fields.mode);
+	while (catalog_session_next(h->catalog, s.id, &s)) {
+		const struct sess *holder = sess_find(h, s.id);
+		const bool names = files_max == FILES_COUNTED_MAX && holder && sess_lapsed(h, holder);
+
+		for (ino = 0; n < files_max && catalog_lease_next(h->catalog, s.id, ino, &ino); n++) {
+			if (!catalog_inode(h->catalog, ino, &i) || !S_ISREG(i.fields.mode))
+				continue;
+			held++;
+			if (names && is_alone(&i)) /* its holder could not report it as stale */
+				name_file(h, named, &i, false, &entries);
+		}
+	}
 	admin_put(o, "total", st.files);
 	admin_put(o, "inodes", st.inodes); /* of all types, with the root */
 	admin_put(o, "stale", stale);
