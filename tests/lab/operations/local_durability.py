@@ -9,6 +9,7 @@ import contextlib
 import json
 import multiprocessing
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -16,9 +17,10 @@ import time
 
 import lab_paths  # noqa: F401
 from alarms import HOST, rings
+from browser import Browser
 from cluster import Cluster, main_guard, wait_for
 from health import firewall
-from watching import expect, host, need, request, scrape, serve_http, total
+from watching import PORT, expect, host, need, request, scrape, serve_http, total
 
 PAGE, PAGES = 4096, 256
 LAG = 1.0
@@ -264,11 +266,27 @@ def new_disk(cluster):
     bring_back(cluster, home)
 
 
+def lag_on_page(cluster):
+    """In Chromium, the lag rises beyond the bound while the other sites are cut off, and falls again."""
+    def shown():
+        text = browser.value("(e => e.checkVisibility() ? e.innerText : '')(document.getElementById('durability'))")
+        found = re.search(r"^1 group of files has local durability.* The other sites are (\d+) ms behind", text)
+        return [int(found[1])] if found else []
+    need("chromium", "chromedriver")
+    home, other, writer = start_guest(cluster, "shown")
+    with Browser(cluster.root) as browser:
+        browser.open(f"http://{host(cluster.of('hint', other)[0])}:{PORT}/")
+        with only_home_commits(cluster, "shown", home, writer):
+            wait_for("the page to show the lag", lambda: any(ms > 1000 * LAG for ms in shown()), 60, 0.3)
+        wait_for("the lag on the page to fall", lambda: any(ms < 1000 * LAG for ms in shown()), 60, 0.3)
+    writer.end()
+
+
 def test(cluster):
     serve_http(cluster)
     cluster.start()
     cluster.wait_healthy()
-    for part in (refusals, lost_home, home_returns, timed, new_disk):
+    for part in (refusals, lost_home, home_returns, timed, new_disk, lag_on_page):
         if part.__name__ in (sys.argv[3:] or ("refusals", "lost_home")):
             part(cluster)
             print(part.__name__.replace("_", " "), flush=True)
