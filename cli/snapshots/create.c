@@ -131,7 +131,9 @@ int snapshot_take(const struct place *p, const char *name)
 		rc = take(p, name, &request);
 	if (rc == 0 || (scheduled && rc == REFUSAL(REFUSED_EXISTS))) /* by another host's timer */
 		return 0;
-	place_tidy(p, name);
+	/* Before it forgets a directory, the leader may end the session of the silent writer (trap S12). */
+	if (rc != REFUSAL(REFUSED_SILENT) && rc != REFUSAL(REFUSED_SLOW))
+		place_tidy(p, name);
 	if (rc > REFUSAL(0))
 		fail("cannot take the snapshot %s of %s: %s", name, shown(p->given, NULL), call_why(rc));
 	else

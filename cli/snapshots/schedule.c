@@ -237,7 +237,7 @@ static bool prune(const struct place *p, const struct schedule *s, const char *n
 		if (exists(p, name))
 			good &= ++seen <= s->keep || prune_one(p, name, deleted);
 		else if (seen > 0)
-			(void)unlinkat(dir, name, AT_REMOVEDIR); /* if a killed turn has left it empty */
+			(void)unlinkat(dir, name, AT_REMOVEDIR); /* if a failed turn has left it empty */
 	}
 	names_free(&names);
 	shut(dir);

@@ -172,8 +172,8 @@ static void ask_ahead(struct hint *h, const struct msg_r_inode *i)
 
 	if (!is_file(i) || !catalog_inode(h->catalog, i->ino, &c) || !c.holder || c.holder == i->session)
 		return;
-	holder = holder_lives(h, c.holder);
-	if (!holder)
+	holder = sess_find(h, c.holder);
+	if (!holder || holder->ending || sess_lapsed(h, holder)) /* a listing ends no session (trap S12) */
 		return;
 	m.dst = holder->server;
 	m.holder_attr = (struct msg_holder_attr){i->ino, 0};

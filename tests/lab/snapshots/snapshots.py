@@ -617,6 +617,11 @@ def partition(cluster):
     def file():
         return json.loads(cluster.distcloud("--json", "file", "show", disk.path))
     writer.start()
+    if (hint := wait_for("a leader", cluster.leader)).site == access.site:     # or each question would wait for it
+        hint.stop()
+        wait_for("another leader", lambda: cluster.leader() not in (None, hint), 120, 0.2)
+        hint.start()
+        cluster.wait_healthy()
     wait_for("the writer to have the disk", lambda: file()["holder"] == access.id, 120)
     with cut_off(cluster, access.site):
         wait_for("its session to lapse", lambda: (leader := cluster.leader()) and leader.site != access.site and
