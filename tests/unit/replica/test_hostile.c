@@ -101,6 +101,26 @@ static void fill_about_snapshots(struct msg *m)
 	m->changes.map = MAP;
 }
 
+static void fill_some_install(struct msg *m)
+{
+	m->type = MSG_TYPE_install;
+	fill_install(&m->install);
+	fill_history(&m->install);
+	m->install.map = MAP;
+	m->install.file = some_file();
+	m->install.epoch %= 6;
+	m->install.closed %= 3;
+	if (random_chance(&rnd, 500)) {
+		m->install.old = VERSION_NONE;
+		m->install.old_closed = 0;
+	}
+	m->install.zero.len = 0;
+	m->install.sums.len = 0;
+	for (uint32_t i = 0; i < m->install.set.len; i++)
+		m->install.sums.len += 8 * (uint32_t)__builtin_popcount(bytes[i]);
+	m->payload = (struct slice){bulk, 0, MIN(m->install.sums.len * 512, bulk->size)};
+}
+
 static void fill(struct msg *m)
 {
 	switch (random_below(&rnd, 9)) {
@@ -142,22 +162,7 @@ static void fill(struct msg *m)
 		fill_list(&m->list);
 		break;
 	case 5:
-		m->type = MSG_TYPE_install;
-		fill_install(&m->install);
-		fill_history(&m->install);
-		m->install.map = MAP;
-		m->install.file = some_file();
-		m->install.epoch %= 6;
-		m->install.closed %= 3;
-		if (random_chance(&rnd, 500)) {
-			m->install.old = VERSION_NONE;
-			m->install.old_closed = 0;
-		}
-		m->install.zero.len = 0;
-		m->install.sums.len = 0;
-		for (uint32_t i = 0; i < m->install.set.len; i++)
-			m->install.sums.len += 8 * (uint32_t)__builtin_popcount(bytes[i]);
-		m->payload = (struct slice){bulk, 0, MIN(m->install.sums.len * 512, bulk->size)};
+		fill_some_install(m);
 		break;
 	case 6:
 		m->type = MSG_TYPE_close;

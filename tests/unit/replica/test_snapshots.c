@@ -48,10 +48,10 @@ static void print_runs(const struct msg_changes_reply *r)
 
 	got.runs[0] = '\0';
 	while (change_run_take(&c, &run))
-		len += sprintf(got.runs + len, "%" PRIu64 ":%u+%u%c ", run.block, run.page, run.pages,
-		               "dh?!"[run.kind]);
+		len += snprintf(got.runs + len, sizeof(got.runs) - (size_t)len, "%" PRIu64 ":%u+%u%c ",
+		                run.block, run.page, run.pages, "dh?!"[run.kind]);
 	if (r->more)
-		sprintf(got.runs + len, "next %" PRIu64, r->next);
+		snprintf(got.runs + len, sizeof(got.runs) - (size_t)len, "next %" PRIu64, r->next);
 }
 
 static void heard(const struct msg *m)
