@@ -120,6 +120,7 @@ void mend_add(struct file *f, const struct bad_page *page)
 		m->timer.fire = on_timer;
 		timer_set(f->v, &m->timer, f->v->now);
 	}
-	memmove(m->page + 1, m->page, m->n++ * sizeof(*page));
+	for (unsigned i = m->n++; i > 0; i--)
+		m->page[i] = m->page[i - 1];
 	m->page[0] = *page;
 }
