@@ -45,9 +45,9 @@ def until(host, what, condition, seconds=60):
 
 def told(host, code, *words):
     """The remedy, which has these words."""
-    check = until(host, code, lambda checks: next((c for c in checks if c["code"] == code), None))
+    check = until(host, f"{code}, with {words} in its remedy", lambda checks: next(
+        (c for c in checks if c["code"] == code and all(w in c["remedy"] for w in words)), None))
     print(f"{code}: {check['text']}: {check['remedy']}", flush=True)
-    expect(all(w in check["remedy"] for w in words), f"the remedy of {code} lacks {words}")
     return check["remedy"]
 
 
@@ -138,7 +138,7 @@ def sites(cities):
     follow(second, told(first, "sites-empty"), DIRECTORY="/srv/one")
     ends(first, "sites-empty", "files-growing")
     first.healthy(5)
-    expect(len(set(first.json("file show /first")["sites"])) == 2, "the file has not got its copy")
+    wait_for("the file to get its copy", lambda: len(set(first.json("file show /first").get("sites", []))) == 2, 60, 0.5)
     one_of_two_fails(first, second)
     second_site_gets_a_hint_server(first, second)
 

@@ -12,6 +12,7 @@ import os
 import socket
 import struct
 import sys
+import time
 import xml.etree.ElementTree as ElementTree
 
 import lab_paths  # noqa: F401
@@ -22,6 +23,7 @@ from cluster import main_guard, run, wait_for
 from nbd_lab import EINVAL, ENOSPC, EPERM, GROUP, MIB, QemuIo, Raw, expect, expect_in, export, refusal
 
 USER, TEAM = 1234, 2345
+LAG = 1     # second
 
 
 def common(server):
@@ -178,8 +180,9 @@ def monitoring(cluster, server):
                                         for name in ("nbd_clients", "nbd_reconnects_total")), 60, 0.2)
     writer.do("flush")
     with watching.cut_off(cluster, server.site):
+        earlier = len(successors.log_of(server))    # a busy machine has had other waits
         writer.do("aio_write -f 0 4k")
-        wait_for("the wait in the log", lambda: " volume.wait: " in successors.log_of(server), 60)
+        wait_for("the wait in the log", lambda: " volume.wait: " in successors.log_of(server)[earlier:], 60)
     writer.do("aio_flush")
     wait_for("its incident", lambda: "/seen" in cluster.distcloud("--json", "incidents"), 90, 0.5)
     writer.quit()
@@ -251,11 +254,14 @@ def local_durability(cluster, home, other):
         return [f["home"] for f in group()["files"] if f["state"] == "in-use"] == [home.site]
     commits = []
     lab.make_file(home, "fast", MIB, b"\0" * MIB)
-    cluster.distcloud("durability", "set", "/fast", "local", "--takeover", "2s", "--yes")
+    cluster.distcloud("durability", "set", "/fast", "local", "--lag", f"{LAG}s", "--takeover", "2s", "--yes")
     client = Raw(common(home), "fast")
     wait_for("commits by the log", commit, 120)
     cluster.wait_healthy()
     wait_for("the other sites to have them", lambda: commit() and group()["behind_ms"] == 0, 120)
+    # That figure may be older than the last commit. A later commit proves that they have all from before the lag bound.
+    time.sleep(2 * LAG)
+    expect("a later commit", (client.write(4096, b"later"), client.call(lab.FLUSH)), (0, 0))
     for server in cluster.of(site=home.site):
         server.kill()
     e = wait_for("the other site to answer", lambda: lab.command(other, "--json", "nbd", "uri", "/fast", well=(0, 2)).stdout, 120)

@@ -87,7 +87,9 @@ def one_writer(here, there, third):
 
 
 def outlives(writer, server, elsewhere):
-    for n, replace in enumerate((successors.kill, successors.reload), 7):
+    def reload(server):
+        wait_for(f"a reload of {server}", successors.Killer(server, 0).reloaded)
+    for n, replace in enumerate((successors.kill, reload), 7):
         writer.do(f"write -P {n} {n}M 1M")
         replace(server)
         writer.do(f"read -P {n} {n}M 1M")

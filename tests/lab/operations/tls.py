@@ -97,7 +97,7 @@ def turn_on(cluster, load):
     local_hop_is(cluster, True)
     cluster.distcloud("cert", "renew", "all")
     local_hop_is(cluster, True)
-    expect(" 0 clear, 1 local" in cluster.distcloud("cert", "show"), "cert show does not tell of the local hop")
+    wait_for("cert show to tell of the local hop", lambda: " 0 clear, 1 local" in cluster.distcloud("cert", "show"), 60, 0.2)
     rows = [certs(cluster)["certs"][s.id] for s in cluster.servers]
     expect(all((r["generation"], r["state"], r["tls"]["clear"]) == (2, "valid", 0) for r in rows), str(rows))
     expect(all(r["tls"]["ca_key"] == (r["kind"] == "hint") for r in rows), f"the CA's key: {rows}")

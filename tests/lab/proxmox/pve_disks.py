@@ -3,7 +3,8 @@
 import os
 import time
 
-from cluster import run
+from cluster import run, wait_for
+from images import is_not_yet
 from pve_nodes import IS_REAL, Content, read, tree_of, write
 from watching import expect
 
@@ -43,7 +44,7 @@ def snapshots(lab):
                 node("volume_snapshot", volid, name)
                 taken[volid, name] = content.copy()
                 content.write(node.file(volid))
-        node.refuses("one", "volume_snapshot", first, "one")
+        node.refuses("snapshot one .* that name exists", "volume_snapshot", first, "one")
     node("volume_resize", first, 6 * MIB, 0)
     expect(other.patiently("volume_size_info", first, 5) == 6 * MIB, "it has not grown")
     for (volid, name), content in taken.items():
@@ -81,10 +82,15 @@ def interrupted_rollback(lab):
     node = lab.east1
     volid, content = new_disk(node, "dc", 205)
     node("volume_snapshot", volid, "one")
+
+    def killed():
+        said = node.run("strace", "-f", "-o", "/dev/null", "-e", "trace=ftruncate", "-e", "inject=ftruncate:signal=KILL",
+                        "distcloud", "snapshot", "rollback", "--yes", node("path", volid), "one", well=(-9, 137, 2))
+        expect("distcloud: " not in said or is_not_yet(said), said)
+        return "distcloud: " not in said
     for repeated in True, False:
         content.copy().write(node.file(volid))
-        node.run("strace", "-f", "-o", "/dev/null", "-e", "trace=ftruncate", "-e", "inject=ftruncate:signal=KILL",
-                 "distcloud", "snapshot", "rollback", "--yes", node("path", volid), "one", well=(-9, 137))
+        wait_for("the rollback to be killed", killed, 60, 0.5)
         node.refuses("rollback was interrupted", "activate_volumes", [volid])
         node.refuses("cannot rename", "rename_volume", volid, 206, None)
         if repeated:

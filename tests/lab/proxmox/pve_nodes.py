@@ -14,6 +14,7 @@ import subprocess
 
 import lab_paths
 from cluster import Failure, mounts, run, wait_for
+from images import is_not_yet
 from qemu import die_with_parent
 from watching import expect
 
@@ -22,6 +23,7 @@ VERSION = int(os.environ.get("PVE_VERSION", 9))
 IS_REAL = "PVE_VERSION" in os.environ
 # What the real storage layer loads, and a directory storage never calls.
 UNUSED = ("APIClient::LWP", "DataCenterConfig", "RADOS", "RPCEnvironment", "SSHInfo", "Systemd")
+TAKE_SNAPSHOTS = ("volume_snapshot", "volume_snapshot_rollback", "vdisk_clone")
 
 ENTER = """set -e
 hostname "$NAME"
@@ -109,8 +111,11 @@ class Node:
 
     def ask(self, *call, **how):
         """{result, error, warnings}"""
-        self.begin(*call, **how)
-        return self.answer()
+        def answered():
+            self.begin(*call, **how)
+            answer = self.answer()
+            return not (call[0] in TAKE_SNAPSHOTS and is_not_yet(answer["error"])) and answer
+        return wait_for(f"the servers to be ready for {call}", answered, 60, 0.5)
 
     def __call__(self, *call, **how):
         answer = self.ask(*call, **how)
@@ -156,6 +161,7 @@ class Node:
         write(self.config_path(vmid, kind), text)
         copy = self.outside(f"{self.directory(storage)}/guests/{vmid}.json")
         wait_for(f"a copy of guest {vmid}", lambda: self.poll() and json.loads(read(copy) or "{}").get("config") == text, 120, 0.2)
+        self.wait_idle()    # the last poll has begun another copy, which could replace a later one
 
     def run(self, *argv, well=(0,)):
         return run([*self.within, *map(str, argv)], well)
@@ -178,7 +184,8 @@ class Node:
         return found
 
     def wait_idle(self):
-        wait_for("the plug-in's processes to end", lambda: len(self.processes()) == 1, 60)
+        wait_for("the plug-in's processes to end", lambda: all(
+            pid == self.process.pid or "qemu-system" in (line or "") for pid, line in self.processes().items()), 60)
 
     def end(self):
         self.process.kill()

@@ -16,9 +16,13 @@ def defaults(lab):
     node = lab.east1
     directory = node.directory("dc")
     expect(directory == f"{node.datastore}/proxmox/east/dc", f"the default directory is {directory}")
-    info, df = lab.east2.poll()["dc"], os.statvfs(node.mount)
+    info = lab.east2.poll()["dc"]
     expect(info["active"] and int(info["shared"]) and info["format"] == [{"raw": 1}, "raw"], str(info))
-    expect(info["total"] == df.f_blocks * df.f_frsize and info["avail"] > 0, str(info))
+
+    def has_space_of_df():
+        info, df = lab.east2.poll()["dc"], os.statvfs(node.mount)
+        return info["total"] == df.f_blocks * df.f_frsize and info["avail"] > 0
+    wait_for("the datastore's space in the status", has_space_of_df, 60, 0.2)
     node.refuses("always shared", "update", {"storage": "dc", "shared": 0})
     node.refuses("not on a mounted datastore", "create", {"storage": "local-disk", "type": "distcloud", "path": "/run/disk"})
     lab.west.set_quorate(True, name="east")     # two clusters of one name

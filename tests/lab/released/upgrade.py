@@ -20,6 +20,7 @@ import subprocess
 import sys
 
 import lab_paths
+import images
 import successors
 import workload
 from cluster import PROGRAM, Cluster, Failure, main_guard, run, wait_for
@@ -284,10 +285,10 @@ def snapshots_work(cluster, load, server):
     taken = f"{cluster.mount(cluster.sites[-1])}/.snapshots/late/{os.path.basename(writer.path)}"
     before = copy.copy(writer)
     before.acked = dict(writer.acked)
-    cluster.distcloud("snapshot", "create", writer.path, "late")
+    images.command(cluster, "snapshot", "create", writer.path, "late")
     before.started = dict(writer.started)
     load.goes_on()
-    cluster.distcloud("clone", taken, taken + ".clone")
+    images.command(cluster, "clone", taken, taken + ".clone")
     problems = workload.check(taken, before) + workload.check(taken + ".clone", before)
     expect(not problems, "\n".join(problems))
 

@@ -8,20 +8,34 @@ import resource
 import subprocess
 
 import lab_paths  # noqa: F401
-from cluster import Failure
+from cluster import Failure, wait_for
 from drill.guard import expect
 
 PAGE, MIB = 4096, 1 << 20
 PUNCH_HOLE = 3      # with FALLOC_FL_KEEP_SIZE
+# A server that stands still for two seconds is taken for silent, or has not yet seen a close.
+NOT_YET = ("its core servers do not answer", "has not paused in time", "stop its guest first")
+
+
+def is_not_yet(said):
+    """True for a refusal that a busy machine can cause, and that ends by itself."""
+    late = any(words in said for words in NOT_YET)
+    if late:
+        print(f"waiting, since: {said.strip()}", flush=True)
+    return late
 
 
 def command(cluster, *words, well=0, says="", **kw):
     """Its standard output. It gets no configuration, since it must need none."""
-    done = subprocess.run([f"{cluster.bindir}/distcloud", "--config", "/nowhere", *map(str, words)], stdin=subprocess.DEVNULL,
-                          capture_output=True, text=True, timeout=600, **kw)
-    if done.returncode != well or says not in done.stderr + done.stdout:
+    def answered():
+        done = subprocess.run([f"{cluster.bindir}/distcloud", "--config", "/nowhere", *map(str, words)], stdin=subprocess.DEVNULL,
+                              capture_output=True, text=True, timeout=600, **kw)
+        if done.returncode == well and says in done.stderr + done.stdout:
+            return done
+        if done.returncode == 2 and is_not_yet(done.stderr):
+            return None
         raise Failure(f"{words} should end with {well} and say {says!r}; it ends with {done.returncode}:\n{done.stdout}{done.stderr}")
-    return done.stdout
+    return wait_for(f"the servers to be ready for {words}", answered, 60, 0.5).stdout
 
 
 def snapshot(cluster, *words, **kw):

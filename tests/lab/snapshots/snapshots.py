@@ -326,8 +326,10 @@ def by_nbd(cluster, disk):
     same(f"{cluster.root}/by-nbd", disk.taken["good"])
     for options in ((), ("--read-only",)):
         image = nbd_lab.export(server, disk.path[1:], *options)
-        with nbd_lab.Raw(image["socket"], image["export"]).socket:
-            refused(cluster, "stop its guest", "rollback", disk.at(), "good", "--yes")
+        client = nbd_lab.Raw(image["socket"], image["export"])
+        refused(cluster, "stop its guest", "rollback", disk.at(), "good", "--yes")
+        client.leave()      # or it would be the one that refuses the next rollback
+        nbd_lab.wait_clients(server, 0)
     disk.check()
 
 
