@@ -22,6 +22,7 @@ static const char no_file[] =
 	" lost machine map mtime name need new_name nonce now off old_closed old_session opened ops owner"
 	" pages paid pos project_name rdev receipt_key session set shown site size stale stale_blocks start"
 	" sums text these timeline total trust unused unwritten used value verb wall want zero disk"
+	" at limit mend pins retained since stamps" /* epochs, sizes and counts of snapshots */
 	" setback_ino" /* which the leader ignores unless it is the sender's own (stalls.c) */
 	" wait_ino "; /* which only administrators are shown */
 
