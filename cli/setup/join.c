@@ -225,7 +225,7 @@ static void say_what_follows(const struct setup *s, const json_t *status)
 	json_decref(sites);
 }
 
-/* A voter that answers and lacks the CA's key, while another one has it; 0: none. */
+/* A voter that is up and has not said that it has the CA's key, while another one has it; 0: none. */
 static uint64_t voter_without_key(struct setup *s)
 {
 	json_t *view = ctl_cert_view(&s->ctl), *row;
@@ -238,7 +238,7 @@ static uint64_t voter_without_key(struct setup *s)
 
 		if (json_is_true(json_object_get(tls, "ca_key")))
 			some = true;
-		else if (tls && json_is_true(json_object_get(row, "vote")))
+		else if ((tls || ctl_is(row, "server", "up")) && json_is_true(json_object_get(row, "vote")))
 			id = ctl_number(row, "id");
 	}
 	json_decref(view);

@@ -223,7 +223,8 @@ static int snapshot_now(const struct rollback *r, const struct disk *d)
 		/* A read recovers a disk whose writer has died, which a snapshot never does. */
 		if (rc == REFUSAL(REFUSED_UNCLEAN) && pread(d->live, &byte, 1, 0) < 0 && errno != EIO)
 			return -errno;
-	} while ((rc == REFUSAL(REFUSED_SLOW) || rc == REFUSAL(REFUSED_UNCLEAN)) && waits_until(end));
+	} while ((rc == REFUSAL(REFUSED_SLOW) || rc == REFUSAL(REFUSED_SILENT) ||
+	          rc == REFUSAL(REFUSED_UNCLEAN)) && waits_until(end));
 	if (rc < 0)
 		return rc;
 	fd = openat(r->all, name, O_RDONLY | OPEN_FILE);
