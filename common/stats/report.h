@@ -168,7 +168,7 @@ struct host_report {
 	uint64_t nbd_clients;          /* from level 27 on; if 0, it and the images' `nbd` are not sent */
 	unsigned guests, images;
 	char guest[REPORT_GUESTS_MAX][64];
-	struct report_image image[REPORT_IMAGES_MAX]; /* the busiest first; last, since copies end behind them */
+	struct report_image image[REPORT_IMAGES_MAX]; /* the busiest first; last: copies end behind them */
 };
 
 /* To read one, pass it zeroed, and ask cursor_done(&c->in) afterwards. */

@@ -191,7 +191,7 @@ void hint_machine_of(const struct hint *h, server_id_t id, char out[HOST_BYTES])
  *               "up"|"lapsed"|"ended"|"blank"|"draining"|"drained", of hint servers "up"|"silent"; not of
  *               these: "total", "free", "stale_blocks", "session"}],
  *  "files": {"total", "stale", "unclean", "orphans", "held", "attention": [{"path" or null, "ino",
- *            "epoch", "stale": bool, "unclean": bool}], the first 20 that are stale or unclean},
+ *            "epoch", "stale", "unclean", "alone": bool}], the first 20 that need repair or a lost site},
  *  "moves": {"files_left": that have to leave drained servers, "files_stuck": of them without a place to go to,
  *            "counted": false as long as these are not known}; absent if there are none}
  * Also "restore" (restored.c), and the lists of problems/problems.h. */
