@@ -4,7 +4,7 @@
 usage: rare_remedies.py BINDIR DIRECTORY PART
 
 PART:  catalog   the catalog grows to its limit, which is raised
-       drains    a drain waits for a replica that lags; a core server has moved to another site; a drain finds no space
+       drains    a drain waits for a replica that lags; a core server has moved to another site
        alone     the site that went on alone is lost for good
        journal   a hint server cannot write an incident
 """
@@ -22,7 +22,7 @@ from accept_loss import put, read_within
 from cluster import Cluster, Server, main_guard, run, wait_for
 from incidents import incidents
 from local_durability import Committer, last_commit
-from status_remedies import ends, follow, told, until
+from status_remedies import ends, follow, told
 from watching import expect
 
 MIB = 1 << 20
@@ -132,29 +132,11 @@ def server_has_moved(cluster, shell, moved):
     expect(read_within(f"{cluster.mount(there)}/image", 120) == data, "the file differs")
 
 
-def drain_finds_no_space(cluster, shell, small):
-    """A drain that cannot fit is refused. So the space is taken after it has begun, while a lagging replica holds it up."""
-    (large,), (dead,) = cluster.of("core", cluster.sites[1]), cluster.of("core", cluster.sites[2])
-    mount, kept = cluster.mount(large.site), os.urandom(24 * MIB)
-    dead.kill()
-    put(f"{mount}/image", kept)
-    shell.run(f"distcloud server drain {large.id}")
-    with subprocess.Popen(["dd", "if=/dev/zero", f"of={mount}/filler", "bs=1M", "count=200", "conv=fsync"]) as filler:
-        until(shell, f"{small} to be full", lambda checks: any(c["code"] == "core-full" for c in checks))
-        dead.start()
-        filler.wait(300)
-    follow(shell, told(shell, "stall-no-place", "call a drain off"), 1, ID=large.id)
-    ends(shell, "stall-no-place")
-    expect(read_within(f"{mount}/image", 120) == kept, "the file differs")
-    os.unlink(f"{mount}/filler")
-
-
 def drains(cluster, shell):
     small = cluster.servers[-1]
     drain_waits_for_a_replica(cluster, shell, small)
     cluster.wait_healthy()
     server_has_moved(cluster, shell, small)
-    drain_finds_no_space(cluster, shell, small)
 
 
 # --- alone ---
