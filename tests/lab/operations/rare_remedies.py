@@ -5,6 +5,7 @@ usage: rare_remedies.py BINDIR DIRECTORY PART
 
 PART:  catalog   the catalog grows to its limit, which is raised
        drains    a drain waits for a replica that lags; a core server has moved to another site
+       space     a drain finds no space, and is called off
        alone     the site that went on alone is lost for good
        journal   a hint server cannot write an incident
 """
@@ -139,6 +140,31 @@ def drains(cluster, shell):
     server_has_moved(cluster, shell, small)
 
 
+def space(cluster, shell):
+    """A drain that cannot fit is refused. So the space is taken after it has begun, while its file has no name and stays."""
+    def is_short():
+        now = shell.json(f"server show {small.id}")["space"]
+        if now["free"] < now["total"] * 0.04:
+            return True
+        put(f"{mount}/filler", bytes(MIB), os.path.getsize(f"{mount}/filler"))
+        return False
+    large, small = cluster.of("core", cluster.sites[0])
+    mount, data = cluster.mount(large.site), os.urandom(48 * MIB)
+    with open(os.open(mount, os.O_TMPFILE | os.O_RDWR, 0o644), "wb") as f:
+        f.write(data)
+        f.flush()
+        os.fsync(f.fileno())
+        shell.run(f"distcloud server drain {large.id}")
+        put(f"{mount}/filler", b"x")
+        wait_for(f"{small} to be short of space", is_short, 120, 0)
+        run(["ln", "-L", f"/proc/{os.getpid()}/fd/{f.fileno()}", f"{mount}/image"])
+    follow(shell, told(shell, "stall-no-place", "call a drain off"), 1, ID=large.id)
+    ends(shell, "stall-no-place")
+    expect(entry(shell, large)["state"] == "up" and not shell.json("status")["moves"]["files_left"], "the drain goes on")
+    expect(read_within(f"{mount}/image", 120) == data, "the file differs")
+    os.unlink(f"{mount}/filler")
+
+
 # --- alone ---
 
 def alone(cluster, shell):
@@ -195,7 +221,7 @@ def make_cluster(part):
     shape = {catalog: {"sites": 1, "hints": (3,)}, alone: {"sites": 2, "hints": (1, 1, 1)}, journal: {"sites": 1, "cores": 3}}
     cluster = Cluster(sys.argv[1], sys.argv[2], **{"cores": 1, **shape.get(part, {})}, options={
         "core": {"capacity": "1GiB", "journal": "8MiB"}, "hint": {"catalog": "256MiB", "follow": "never"}})
-    if part is drains:
+    if part in (drains, space):
         cluster.servers.append(Server(cluster, cluster.sites[0], "core", 2))
         cluster.servers[-1].options["capacity"] = "128MiB"
     return cluster
@@ -210,5 +236,5 @@ def test(cluster):
 
 
 if __name__ == "__main__":
-    PART = {part.__name__: part for part in (catalog, drains, alone, journal)}[sys.argv[3]]
+    PART = {part.__name__: part for part in (catalog, drains, space, alone, journal)}[sys.argv[3]]
     sys.exit(main_guard(test, make_cluster(PART)))
