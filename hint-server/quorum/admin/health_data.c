@@ -15,6 +15,13 @@ bool health_serves(const char *state)
 	return strcmp(state, "up") == 0 || strcmp(state, "draining") == 0 || strcmp(state, "drained") == 0;
 }
 
+bool health_is_full(struct hint *h, server_id_t core)
+{
+	const struct sess *sess = sessions_of_server(h, core);
+
+	return sess && sess->stats.total > 0 && sess->stats.free < FULL_BYTES;
+}
+
 static void judge_repairs(struct hint *h, json_t *status)
 {
 	struct catalog_server s = {0};

@@ -12,11 +12,13 @@ static const enum problem_code codes[] = {
 
 static void judge(struct hint *h, json_t *status, bool moves)
 {
-	const struct setback s = stalls_find(h, moves);
+	struct setback s = stalls_find(h, moves);
 	char path[HEALTH_PATH_BYTES];
 
 	if (s.cause == SETBACK_NONE || (s.cause == SETBACK_UNREACHED && restored_needs(h, s.server)))
 		return;
+	if (s.cause == SETBACK_REFUSED && health_is_full(h, s.server)) /* copies ask for no space first */
+		s.cause = SETBACK_NO_SPACE;
 	problem_add(status, &(const struct problem){codes[s.cause], .server = s.server, .kind = "core",
 	                                            .ino = s.ino, .name = health_path(h, s.ino, path),
 	                                            .other = moves ? "move" : "repair"});

@@ -132,3 +132,19 @@ void scenario_stall_refused(struct cluster *c)
 	drain(c, bad);
 	expect_end(c);
 }
+
+/* Others fill the new disk before it has got its copies. */
+void scenario_stall_full(struct cluster *c)
+{
+	char words[80];
+
+	begin(c);
+	const server_id_t full = replica(c, 2);
+
+	stage_replace_disk(c, full);
+	core_fill(cluster_find(c, full), 0);
+	snprintf(words, sizeof(words), "makes no progress: core server %u", full);
+	expect_named(c, "stall-no-space", words);
+	core_unfill(cluster_find(c, full));
+	expect_end(c);
+}
