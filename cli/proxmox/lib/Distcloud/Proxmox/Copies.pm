@@ -39,11 +39,14 @@ sub directory ($storage) {
     return $path;
 }
 
-# Returns undef if there is no such record.
-sub load ($storage, $name) {
-    my $path = directory($storage) . "/$name";
+sub _decode ($path) {
     my $text = read_file($path) // return;
     return eval { json()->decode(trusted($text)) } // die "$path is damaged: remove it\n";
+}
+
+# Returns undef if there is no such record.
+sub load ($storage, $name) {
+    return _decode(directory($storage) . "/$name");
 }
 
 sub save ($storage, $name, $content) {
@@ -55,15 +58,21 @@ sub guests ($storage) {
     return @numbers;
 }
 
-# Dies if the storage's directory is another cluster's.
+# Dies if the storage's directory is another cluster's, and returns whether it is ours. A wrong mode of guests/ must not
+# stop the guests, and this file can only make us refuse.
+sub check_owner ($storage) {
+    my $owner = _decode("$storage/guests/cluster") // return 0;
+    return 1 if $owner->{id} eq cluster_id();
+    die "$storage belongs to another Proxmox cluster, called $owner->{name}. Give each cluster its own --path. "
+        . "If that one is gone for good, remove $storage/guests/cluster\n";
+}
+
 sub claim ($storage) {
     make_path($storage, { error => \my $ignored });
     mkdir("$storage/guests", oct(700)) or $!{EEXIST} or die "cannot create $storage/guests: $!\n";
-    my $owner = load($storage, 'cluster');
-    return save($storage, 'cluster', { id => cluster_id(), name => cluster_name() }) if !$owner;
-    return if $owner->{id} eq cluster_id();
-    die "$storage belongs to another Proxmox cluster, called $owner->{name}. Give each cluster its own --path. "
-        . "If that one is gone for good, remove $storage/guests/cluster\n";
+    directory($storage);
+    return if check_owner($storage);
+    return save($storage, 'cluster', { id => cluster_id(), name => cluster_name() });
 }
 
 sub forget ($storage, $vmid) {

@@ -95,9 +95,10 @@ sub _answer ($pipe, $seconds) {
     return $frozen ? thaw($frozen) : { warnings => [], error => "the process that asks the datastore has died\n" };
 }
 
-# A task of Proxmox VE may wait for the datastore, since it can be stopped. So may our command.
+# A task of Proxmox VE may wait for the datastore, since it can be stopped. So may our command, and the hook that
+# mounts a container's disks, which LXC starts on behalf of a task.
 sub is_task () {
-    return $is_command || PVE::RESTEnvironment->is_worker();
+    return $is_command || length($ENV{LXC_NAME} // '') || PVE::RESTEnvironment->is_worker();
 }
 
 sub become_task () {

@@ -7,15 +7,18 @@ package Distcloud::Proxmox::Move;
 #   3. Record the plan in the source (VMID.move). From here a repeated command goes on with it.
 #   4. Rename the files one by one. Renaming their directory would take along calls that wait in a partitioned
 #      site, such as an unlink, since these name the directory by its inode.
-#   5. Fence again, since the guest may have been started meanwhile. If it was, undo everything.
+#   5. Fence again, since the guest may have been started meanwhile. If it was, or has changed, undo everything.
 #      Otherwise take the disks from hosts that are away.
 #   6. Write the configuration.
+#
+# Until then the record has all that any cluster needs to cancel the move.
 
 use v5.36;
 
 use Fcntl qw(:flock O_CREAT O_EXCL O_RDWR O_WRONLY);
 use File::Basename qw(basename dirname);
 use File::Path qw(make_path);
+use File::Spec;
 use List::Util qw(any first uniq);
 
 use PVE::Cluster;
@@ -24,9 +27,10 @@ use PVE::Storage;
 
 use Distcloud::Proxmox::Copies;
 use Distcloud::Proxmox::Disks;
-use Distcloud::Proxmox::System qw(mount_of names_in read_file trusted);
+use Distcloud::Proxmox::System qw(json mount_of names_in read_file sync_directory trusted);
 
 my $DISK_KEY = join('|', qw(rootfs vmstate), map { "$_\\d+" } qw(efidisk ide mp sata scsi tpmstate unused virtio));
+my $RESERVED = '#being moved here from guest';
 
 # --- the plan ---
 
@@ -106,11 +110,17 @@ sub _volume ($self, $plan, $key, $volume, $is_cdrom) {
         return 'none';
     }
     push($plan->{ $key =~ /\Aunused/ ? 'notes' : 'missing' }->@*, "$key ($volume) stays behind");
+    $plan->{leaves_disks} = 1;
     return;
 }
 
 sub _line ($self, $plan, $line) {
     return if $line =~ /\Afleecing-images:/;
+    if (my ($storeid) = $line =~ /\Avmstatestorage:\s*(\S+)/) {
+        return "vmstatestorage: $self->{storeid}" if $plan->{storages}{$storeid};
+        push($plan->{notes}->@*, "vmstatestorage is not set now: $storeid is a storage of the other cluster");
+        return;
+    }
     my ($key, $value) = $line =~ /\A($DISK_KEY):\s*(.*\S)/ or return $line;
     my @parts = split(/,/, $value);
     my $at = first { $parts[$_] =~ /\A(?:file=|volume=|[^=]*(?:[:\/]|\z))/ } 0 .. $#parts;
@@ -122,6 +132,7 @@ sub _line ($self, $plan, $line) {
 
 sub _plan ($self, $copy, $disks, $number) {
     my $plan = { vmid => $number, names => $self->_names($disks, $number), notes => [], missing => [] };
+    $plan->{storages} = $copy->{storages};
     my $config = join('', map { "$_\n" } map { $self->_line($plan, $_) } split(/\n/, $copy->{config}));
     my @renames;
     for my $volid (sort keys %$disks) {
@@ -136,13 +147,14 @@ sub _plan ($self, $copy, $disks, $number) {
         cluster_id => Distcloud::Proxmox::Copies::cluster_id(),
         node => $self->{node},
         source => $self->{source},
+        target => $self->{target},
         storage => $self->{storeid},
         vmid => $number,
         type => $copy->{type},
+        copy => $copy,
         config => $config,
-        firewall => $copy->{firewall},
         renames => \@renames,
-        copies => [map { _join($self->{source}, $_->{path}) } values $copy->{storages}->%*],
+        leaves_disks => $plan->{leaves_disks},
         notes => [uniq($plan->{notes}->@*)],
         missing => [uniq($plan->{missing}->@*)],
     };
@@ -154,9 +166,33 @@ sub _config_path ($type, $node, $number) {
     return "/etc/pve/nodes/$node/$type/$number.conf";
 }
 
+# Escaped as Proxmox VE escapes a description, so it stays the same if that rewrites the file.
+sub _comment ($self) {
+    return "$RESERVED $self->{vmid} of $self->{source}" =~ s/([^ -~]|[%:])/sprintf('%%%02X', ord($1))/ger . "\n";
+}
+
 # Proxmox VE neither starts nor destroys a locked guest.
 sub _placeholder ($self) {
-    return "#being moved here from guest $self->{vmid} of $self->{source}\nlock: create\n";
+    return $self->_comment() . "lock: create\n";
+}
+
+# Also after `qm unlock`.
+sub _is_placeholder ($self, $text) {
+    return defined($text) && ($text eq $self->_placeholder() || $text eq $self->_comment());
+}
+
+# True for the configuration that a move has written, whatever the user has changed since.
+sub _has_arrived ($move, $text) {
+    return 0 if $move->{state} ne 'renamed' || $text =~ /\A\Q$RESERVED\E/;
+    return 1 if $text eq $move->{config};
+    return any { index($text, "$move->{storage}:$move->{vmid}/" . basename($_)) >= 0 } _images(_paths($move, 1));
+}
+
+# The configuration that has the move's number, on any node. Undef if there is none.
+sub _occupant ($move) {
+    PVE::Cluster::cfs_update(1);
+    my $guest = PVE::Cluster::get_vmlist()->{ids}{ $move->{vmid} } // return;
+    return read_file(_config_path($guest->{type} eq 'lxc' ? 'lxc' : 'qemu-server', trusted($guest->{node}), $move->{vmid}));
 }
 
 # The cluster file system refuses a number that exists on any node.
@@ -176,7 +212,7 @@ sub _replace ($path, $text) {
 sub _number ($self, $type) {
     PVE::Cluster::cfs_update(1);
     my $guests = PVE::Cluster::get_vmlist()->{ids} // {};
-    my $reserved = first { (read_file(_config_path($type, $self->{node}, $_)) // '') eq $self->_placeholder() }
+    my $reserved = first { $self->_is_placeholder(scalar(read_file(_config_path($type, $self->{node}, $_)))) }
         map { trusted($_) } keys %$guests;
     return $reserved if $reserved;
     my $is_free = sub ($number) { !$guests->{$number} && !-e "$self->{images}/$number" };
@@ -188,18 +224,32 @@ sub _number ($self, $type) {
     return $number;
 }
 
+sub _how_to_cancel ($self) {
+    return "distcloud-proxmox cancel $self->{source} $self->{vmid}";
+}
+
 sub _reserve ($self, $move) {
     my $path = _config_path($move->@{qw(type node vmid)});
-    my $text = read_file($path) // return _create($path, $self->_placeholder());
-    die "another guest has taken the number $move->{vmid}: remove it, and repeat the command\n"
-        if $text ne $self->_placeholder();
-    return;
+    return _create($path, $self->_placeholder()) if !defined(_occupant($move));
+    my $text = read_file($path);
+    die "another guest has taken the number $move->{vmid}. Do not destroy it, since that can delete moved disks. "
+        . 'Run ' . $self->_how_to_cancel() . ", and repeat the command\n"
+        if !$self->_is_placeholder($text);
+    return $text eq $self->_placeholder() || _replace($path, $self->_placeholder());
 }
 
 # --- the steps ---
 
 sub _save ($self, $move) {
     return Distcloud::Proxmox::Copies::save($self->{source}, "$self->{vmid}.move", $move);
+}
+
+# Another cluster may have mounted the datastore elsewhere.
+sub _load ($self) {
+    my $move = Distcloud::Proxmox::Copies::load($self->{source}, "$self->{vmid}.move") // return;
+    my $here = sub ($path) { _join($self->{source}, trusted(File::Spec->abs2rel($path, $move->{source}))) };
+    my @renames = map { [$here->($_->[0]), $here->($_->[1])] } $move->{renames}->@*;
+    return { %$move, source => $self->{source}, target => $here->($move->{target}), renames => \@renames };
 }
 
 # $side is 0 for the old names and 1 for the new.
@@ -221,6 +271,10 @@ sub _settle ($move) {
 sub _begin ($self, $done) {
     my $copy = Distcloud::Proxmox::Copies::load($self->{source}, "$self->{vmid}.json");
     return $done // die "$self->{source} has no copy of guest $self->{vmid}: see distcloud-proxmox guests\n" if !$copy;
+    if (my ($vmid, $source) = $copy->{config} =~ /\A\Q$RESERVED\E (\d+) of (.*)/) {
+        die "guest $self->{vmid} has not arrived in $self->{source}: it is guest $vmid of $source. "
+            . "Repeat or cancel that move\n";
+    }
     my $disks = $self->_disks($copy);
     # A start of the guest that was left behind makes a new cloud-init drive.
     return $done // die "guest $self->{vmid} has no disk in $self->{source}\n" if !any { !/-cloudinit/ } keys %$disks;
@@ -242,72 +296,135 @@ sub _begin ($self, $done) {
     return $move;
 }
 
+# The guest can be used in its old cluster until its first disk is renamed, which may be long after the plan was made.
+# That cluster drops its copy when the last disk has gone.
+sub _check_plan ($self, $move) {
+    my $copy = Distcloud::Proxmox::Copies::load($self->{source}, "$self->{vmid}.json") // $move->{copy};
+    my @snapshots = map { Distcloud::Proxmox::Disks::snapshots($_) } _images(_paths($move, 0));
+    my $change = first { basename($_) !~ /-cloudinit/ } values($self->_disks($copy)->%*), @snapshots;
+    $change //= 'its configuration' if json()->encode($copy) ne json()->encode($move->{copy});
+    die "guest $self->{vmid} has changed since the move began ($change), so repeat the command\n" if $change;
+    return;
+}
+
+sub _undo ($self, $move) {
+    Distcloud::Proxmox::Disks::rename_back($move->{renames}->@*);
+    _settle($move);
+    Distcloud::Proxmox::Copies::save($self->{source}, "$self->{vmid}.json", $move->{copy})
+        if !Distcloud::Proxmox::Copies::load($self->{source}, "$self->{vmid}.json");
+    Distcloud::Proxmox::Copies::forget($move->{target}, $move->{vmid})
+        if !Distcloud::Proxmox::Disks::names(dirname((_images(_paths($move, 1)))[0]));
+    my $path = _config_path($move->@{qw(type node vmid)});
+    unlink("/etc/pve/firewall/$move->{vmid}.fw", $path)
+        if $move->{cluster_id} eq Distcloud::Proxmox::Copies::cluster_id() && $self->_is_placeholder(scalar(read_file($path)));
+    unlink("$self->{source}/guests/$self->{vmid}.move") or die "cannot remove the record of the move: $!\n";
+    return sync_directory("$self->{source}/guests");
+}
+
 sub _rename ($self, $move) {
     $self->_reserve($move);
     my $error = eval {
         Distcloud::Proxmox::Disks::rename_all($move->{renames}->@*);
         Distcloud::Proxmox::Disks::fence(_paths($move, 1));
+        $self->_check_plan($move);
         Distcloud::Proxmox::Disks::take($_) for _images(_paths($move, 1));
         '';
     } // $@;
-    Distcloud::Proxmox::Disks::rename_back($move->{renames}->@*) if $error;
-    _settle($move);
     if ($error) {
-        unlink("$self->{source}/guests/$self->{vmid}.move") or die "cannot remove the record of the move: $!\n";
-        unlink(_config_path($move->@{qw(type node vmid)}));
+        $self->_undo($move);
         die($error =~ s/\n\z//r . "; the move is undone\n");
     }
-    return $self->_save({ %$move, state => 'renamed' });
+    _settle($move);
+    $move->{state} = 'renamed';
+    return $self->_save($move);
 }
 
-# A configuration that is no longer the placeholder is the user's by now.
+# $config is what the target has. If that is not what was planned, the record keeps the planned one.
+sub _close ($self, $move, $config) {
+    my @storages = map { _join($self->{source}, $_->{path}) } values $move->{copy}{storages}->%*;
+    Distcloud::Proxmox::Copies::forget($_, $self->{vmid}) for grep { $self->_is_on_datastore($_) } @storages;
+    return $self->_save({ %$move, state => 'done', $config eq $move->{config} ? (config => undef, copy => undef) : () });
+}
+
 sub _finish ($self, $move) {
-    my $path = _config_path($move->@{qw(type node vmid)});
-    if ((read_file($path) // '') eq $self->_placeholder()) {
-        my $rules = "/etc/pve/firewall/$move->{vmid}.fw";
-        make_path(dirname($rules));
-        defined($move->{firewall}) ? _replace($rules, $move->{firewall}) : unlink($rules);
-        _replace($path, $move->{config});
+    my $config = _occupant($move) // '';
+    if (!_has_arrived($move, $config)) {
+        $self->_reserve($move);
+        my ($path, $rules) = ("/etc/pve/firewall/$move->{vmid}.fw", $move->{copy}{firewall});
+        make_path(dirname($path));
+        defined($rules) ? _replace($path, $rules) : unlink($path);
+        _replace(_config_path($move->@{qw(type node vmid)}), $config = $move->{config});
+        push($move->{notes}->@*, map { "$_ has been deleted meanwhile" } grep { !-e } _paths($move, 1));
     }
     # At no moment is the datastore without a copy.
     Distcloud::Proxmox::Copies::refresh($move->{storage}, PVE::Storage::Custom::DistcloudPlugin->storages());
-    Distcloud::Proxmox::Copies::forget($_, $self->{vmid}) for grep { $self->_is_on_datastore($_) } $move->{copies}->@*;
-    return $self->_save({ %$move, state => 'done', config => undef, firewall => undef });
+    return $self->_close($move, $config);
 }
 
-# %arguments: source (a storage's directory), vmid, storeid, and perhaps number and force.
-sub new ($class, %arguments) {
-    my $self = bless({ %arguments, node => trusted(PVE::INotify::nodename()) }, $class);
+sub _check_target ($self) {
     my $config = PVE::Storage::config();
     my $scfg = $config->{ids}{ $self->{storeid} };
     die "this cluster has no distcloud storage '$self->{storeid}'\n" if !$scfg || $scfg->{type} ne 'distcloud';
     PVE::Cluster::check_cfs_quorum();
     PVE::Storage::activate_storage($config, $self->{storeid});
     $self->{images} = PVE::Storage::get_image_dir($config, $self->{storeid});
-    $self->{content} = $scfg->{content};
-    $self->{mount} = mount_of($scfg->{path})->{path};
-    die "$self->{source} is not on the datastore at $self->{mount}\n" if !$self->_is_on_datastore($self->{source});
+    $self->@{qw(content target)} = $scfg->@{qw(content path)};
+    die "storage '$self->{storeid}' is not on the datastore at $self->{mount}\n" if !$self->_is_on_datastore($scfg->{path});
+    die "$self->{source} is a storage of this cluster: migrate the guest instead\n"
+        if $self->{owner} eq Distcloud::Proxmox::Copies::cluster_id();
+    return;
+}
+
+# Held until the handle is dropped.
+sub _lock ($self) {
+    my $path = "$self->{source}/guests/$self->{vmid}.lock";
+    sysopen(my $lock, $path, O_RDWR | O_CREAT, oct(600)) or die "cannot create $path: $!\n";
+    flock($lock, LOCK_EX) or die "cannot lock $path: $!\n";
+    return $lock;
+}
+
+# %arguments: source (a storage's directory) and vmid. run() also needs storeid, and takes number and force.
+sub new ($class, %arguments) {
+    my $self = bless({ %arguments, node => trusted(PVE::INotify::nodename()) }, $class);
+    $self->{mount} = (mount_of($self->{source}) // die "$self->{source} is not on a mounted datastore\n")->{path};
     my $owner = Distcloud::Proxmox::Copies::load($self->{source}, 'cluster')
         // die "$self->{source} is not the directory of a distcloud storage\n";
-    die "$self->{source} is a storage of this cluster: migrate the guest instead\n"
-        if $owner->{id} eq Distcloud::Proxmox::Copies::cluster_id();
+    $self->{owner} = $owner->{id};
     return $self;
 }
 
 # Returns the record of the move.
 sub run ($self) {
-    my $path = "$self->{source}/guests/$self->{vmid}.lock";
-    sysopen(my $lock, $path, O_RDWR | O_CREAT, oct(600)) or die "cannot create $path: $!\n";
-    flock($lock, LOCK_EX) or die "cannot lock $path: $!\n";
-    my $move = Distcloud::Proxmox::Copies::load($self->{source}, "$self->{vmid}.move");
+    $self->_check_target();
+    my $lock = $self->_lock();
+    my $move = $self->_load();
     $move = $self->_begin($move) if !$move || $move->{state} eq 'done';
     my $is_done = $move->{state} eq 'done';
-    if ($move->{cluster_id} ne Distcloud::Proxmox::Copies::cluster_id() || (!$is_done && $move->{source} ne $self->{source})) {
+    if ($move->{cluster_id} ne Distcloud::Proxmox::Copies::cluster_id()) {
         die "guest $self->{vmid} was moved to the cluster $move->{cluster}, as $move->{vmid}\n" if $is_done;
-        die "guest $self->{vmid} is being moved to the cluster $move->{cluster}: repeat the command on $move->{node}\n";
+        die "guest $self->{vmid} is being moved to the cluster $move->{cluster}: repeat the command on $move->{node}. "
+            . 'If that cluster is lost, run ' . $self->_how_to_cancel() . "\n";
     }
     $self->_rename($move) if $move->{state} eq 'renaming';
     $self->_finish($move) if !$is_done;
+    return $move;
+}
+
+# Gives the disks of an unfinished move back, in any cluster. Returns the record that the move had.
+sub cancel ($self) {
+    my $lock = $self->_lock();
+    my $move = $self->_load() // die "guest $self->{vmid} of $self->{source} is not being moved\n";
+    my $copy = Distcloud::Proxmox::Copies::load($move->{target}, "$move->{vmid}.json");
+    my $has_arrived = $copy && _has_arrived($move, $copy->{config});
+    $self->_close($move, $copy->{config}) if $has_arrived;
+    die "guest $self->{vmid} has arrived in the cluster $move->{cluster}: move it on as guest $move->{vmid} of $move->{target}\n"
+        if $has_arrived || $move->{state} eq 'done';
+    my @moved = map { $_->[1] } grep { -e $_->[1] && !-e $_->[0] } $move->{renames}->@*;
+    Distcloud::Proxmox::Disks::touch($_, 1) for _images(@moved);
+    Distcloud::Proxmox::Disks::fence(@moved);
+    Distcloud::Proxmox::Disks::take($_) for _images(@moved);
+    $self->_save({ %$move, state => 'renaming' });    # true of whatever an interruption leaves
+    $self->_undo($move);
     return $move;
 }
 

@@ -147,10 +147,21 @@ sub _space ($path) {
     return $df->@{qw(blocks bavail used)};
 }
 
+# The directory storage waits only 2 s for its path, which is less than our callers do.
+sub _activate_directory ($class, $storeid, $scfg) {
+    my $activate = sub { $class->SUPER::activate_storage($storeid, $scfg, {}); 1 };
+    return if eval { local $SIG{__WARN__} = sub (@) { }; $activate->() };
+    _space($scfg->{path}) if -e $scfg->{path};
+    return $activate->();
+}
+
 sub activate_storage ($class, $storeid, $scfg, $cache = {}, @) {
     my $probe = sub {
         _space(mount_of($scfg->{path})->{path});    # never answered from a cache
-        $class->SUPER::activate_storage($storeid, $scfg, {});
+        my $is_claimed = Distcloud::Proxmox::Copies::check_owner($scfg->{path});
+        Distcloud::Proxmox::Guard::progress();
+        $class->_activate_directory($storeid, $scfg);
+        Distcloud::Proxmox::Copies::claim($scfg->{path}) if !$is_claimed;
         return _space($scfg->{path});
     };
     my $patience = Distcloud::Proxmox::Guard::is_task() ? 'task' : 'poll';
@@ -420,6 +431,8 @@ sub _why_missing ($scfg, $vmid, $path) {
     return ': its rollback was interrupted, so roll back again' if -e "$path.rollback";
     my $move = Distcloud::Proxmox::Copies::load($scfg->{path}, "$vmid.move") // return '';
     return '' if !any { basename($_->[0]) eq basename($path) } $move->{renames}->@*;
+    return ": the guest is being moved to the Proxmox cluster $move->{cluster}; see distcloud-proxmox --help"
+        if $move->{state} ne 'done';
     return ": the guest was moved to the Proxmox cluster $move->{cluster}, as $move->{vmid}";
 }
 
