@@ -191,9 +191,10 @@ elseif(NOT DC_SANITIZE)
 	lab_test(proxmox WORDS defaults snapshots move SECONDS 10 MEGABYTES 600 QUICK proxmox)
 	lab_test(proxmox_storages SCRIPT proxmox SECONDS 30 MEGABYTES 600 NEEDS loop strace WORDS package quota conversion
 		durability interrupted_rollback templates other_storages container odd_names hung unmounted)
-	lab_test(proxmox_moves SCRIPT proxmox SECONDS 60 MEGABYTES 600 NEEDS nft strace
-		WORDS copies refused interrupted partitioned high_availability)
-	lab_test(proxmox_guests SCRIPT proxmox WORDS by_file by_nbd SECONDS 50 LIMIT 1200 NEEDS qemu-system-x86_64 syslinux)
+	lab_test(proxmox_moves SCRIPT proxmox SECONDS 75 MEGABYTES 600 NEEDS nft strace
+		WORDS copies refused interrupted disturbed partitioned high_availability)
+	lab_test(proxmox_guests SCRIPT proxmox WORDS by_file by_nbd qcow2_by_nbd SECONDS 70 LIMIT 1200
+		NEEDS qemu-system-x86_64 syslinux)
 	lab_test(guest SECONDS 60 LIMIT 1200)
 	lab_test(first_guest SECONDS 40 LIMIT 1200 NEEDS qemu-system-x86_64 syslinux)
 	lab_test(nfs SECONDS 45 QUICK nfs NEEDS tun)

@@ -26,6 +26,7 @@ while (my $line = <STDIN>) {
     my @warnings;
     local $SIG{__WARN__} = sub ($text) { push(@warnings, "$text") };
     local $ENV{PVE_MIGRATED_FROM} = $call->{migrated_from} // '';
+    local $ENV{LXC_NAME} = $call->{container} // '';
     no warnings 'redefine';
     local *PVE::RESTEnvironment::is_worker = sub (@) { $call->{task} };
     my $result = eval { perform($call->{name}, $call->{arguments}->@*) };

@@ -5,9 +5,10 @@ what the nodes are made of. The Proxmox cluster east has nodes in two sites, and
 usage: proxmox.py BINDIR DIRECTORY [PART...]    (all parts, if none is named)
 """
 
+import re
 import sys
 
-import lab_paths  # noqa: F401
+import lab_paths
 import nbd_lab
 import pve_disks
 import pve_guests
@@ -15,14 +16,15 @@ import pve_moves
 import pve_storages
 from cluster import Cluster, main_guard
 from guest import kernel
-from pve_nodes import Node
+from pve_nodes import Node, read
+from watching import expect
 
 PARTS = {part.__name__: part for part in (
     pve_storages.defaults, pve_storages.package, pve_storages.quota, pve_storages.conversion, pve_storages.durability,
     pve_disks.snapshots, pve_disks.interrupted_rollback, pve_disks.templates, pve_disks.other_storages,
     pve_disks.other_content, pve_disks.container, pve_disks.odd_names,
-    pve_moves.copies, pve_moves.move, pve_moves.refused, pve_moves.interrupted, pve_moves.partitioned,
-    pve_moves.high_availability, pve_guests.by_file, pve_guests.by_nbd, pve_guests.qcow2_by_nbd,
+    pve_moves.copies, pve_moves.move, pve_moves.refused, pve_moves.interrupted, pve_moves.disturbed,
+    pve_moves.partitioned, pve_moves.high_availability, pve_guests.by_file, pve_guests.by_nbd, pve_guests.qcow2_by_nbd,
     pve_storages.hung, pve_storages.unmounted)}
 NAMES = sys.argv[3:] or list(PARTS)
 
@@ -38,6 +40,8 @@ class Lab:
 
 
 def test(cluster):
+    in_suite = " ".join(re.findall(r"lab_test\(proxmox[^)]*", read(f"{lab_paths.TESTS}/CMakeLists.txt"))).split()
+    expect(set(PARTS) - set(in_suite) == {"other_content"}, "the manual says that only other_content is left to the soak")
     nbd_lab.turn_on(cluster)
     cluster.of("access")[2].options.clear()
     cluster.start()

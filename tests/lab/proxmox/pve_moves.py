@@ -4,6 +4,7 @@ import errno
 import itertools
 import json
 import os
+import re
 import subprocess
 import sys
 import time
@@ -21,6 +22,7 @@ parent: monday
 scsi0: {storage}:{number}/vm-{number}-disk-0.raw,iothread=1,size=4M
 scsi1: backup=0,file={second}
 scsihw: virtio-scsi-single
+vmstatestorage: {storage}
 
 [monday]
 scsi0: {storage}:{number}/vm-{number}-disk-0.raw,size=4M
@@ -50,7 +52,8 @@ class Guest:
         for volid, content in self.disks.items():
             content.check(self.east.file(volid))
         self.monday.check(self.east.file(self.first, "monday"))
-        left = [p for p in tree_of(self.west.etc) + tree_of(self.west.outside(self.west.directory("pool"))) if str(self.vmid) in p]
+        paths = tree_of(self.west.etc) + tree_of(self.west.outside(self.west.directory("pool")))
+        left = [p for p in paths if re.search(rf"\b{self.vmid}\b", p)]
         expect(not left, f"west has {left}")
 
     def is_in_west(self, number):
@@ -126,7 +129,7 @@ def move(lab):
     began = time.monotonic()
     said = lab.west.command(*guest.move)
     print(f"moved in {time.monotonic() - began:.1f} s", flush=True)
-    expect("is now 101 on west1" in said and "ide2 is empty now" in said, said)
+    expect("is now 101 on west1" in said and "ide2 is empty now" in said and "also deletes" not in said, said)
     guest.east_is_powerless()
     lab.east1("vdisk_alloc", "dc", 310, "raw", "vm-310-cloudinit.raw", 4096)    # as an attempt to start it does
     lab.east1.configure(310, guest.config, "dc")
@@ -152,10 +155,12 @@ def refused(lab):
         lab.west.command(*guest.move, refused="monday/vm-320-disk-0.raw.* open")
     lab.east1.configure(320, "lock: backup\n" + guest.config, "dc")
     lab.west.command(*guest.move, refused=r"locked \(backup\)")
-    lab.east1.configure(320, "efidisk0: local-lvm:vm-320-disk-0,size=4M\nunused0: local:1/x.raw\n" + guest.config, "dc")
+    lab.east1.configure(320, "efidisk0: local-lvm:vm-320-disk-0,size=4M\nunused0: local:1/x.raw\n" + guest.config +
+                        "vmstatestorage: local\n", "dc")
     lab.west.command(*guest.move, refused=r"efidisk0 \(local-lvm:vm-320-disk-0\) stays behind")
     guest.is_in_east()
-    lab.west.command(*guest.move, "--force")
+    said = lab.west.command(*guest.move, "--force")
+    expect("also deletes the disks that stay behind" in said and "vmstatestorage is not set now" in said, said)
     guest.is_in_west(320)
 
 
@@ -187,6 +192,56 @@ def interrupted(lab):
         n = 2 if after != before else n + 1
     expect(kills >= 8, f"only {kills} kills")
     guest.is_in_west(330)
+    guest.east_is_powerless()
+
+
+def disturbed(lab):
+    """Things happen between an interruption and the next command. A whole move renames the record, five files, the
+    record, the firewall rules and the configuration."""
+    guest, east, west = Guest(lab, 360), lab.east1, lab.west
+    record, placeholder = west.outside(f"{guest.source}/guests/360.move"), west.config_path(360)
+
+    def stops_in(state, n):
+        expect(killed_at(guest, n) and json.loads(read(record))["state"] == state, f"the record is {read(record)}")
+
+    stops_in("renaming", 2)
+    east("volume_snapshot", guest.first, "tuesday")
+    west.command(*guest.move, refused="has changed.*tuesday.*undone")
+    east("volume_snapshot_delete", guest.first, "tuesday", 0)
+    stops_in("renaming", 2)
+    added, _ = new_disk(east, "dc", 360)
+    west.command(*guest.move, refused="has changed.*disk-2.*undone")
+    east("vdisk_free", added)
+    stops_in("renaming", 2)
+    east.configure(360, "memory: 64\n" + guest.config, "dc")
+    west.command(*guest.move, refused="has changed.*its configuration.*undone")
+    east.configure(360, guest.config, "dc")
+
+    stops_in("renaming", 5)
+    write(placeholder, read(placeholder).replace("lock: create\n", ""))     # qm unlock
+    stops_in("renamed", 5)
+    west.configure(360, read(placeholder), "pool")
+    expect("lock: create" in read(placeholder), "it is not locked again")
+
+    # West is lost, and east has dropped its copy of a guest without disks.
+    wait_for("east's copy to go", lambda: east.poll() and not read(east.outside(f"{guest.source}/guests/360.json")), 120, 0.2)
+    east.wait_idle()
+    east.refuses("is being moved to the Proxmox cluster west", "activate_volumes", [guest.first])
+    east.command("move", west.directory("pool"), 360, "--storage", "dc", "--force", refused="has not arrived")
+    expect("has its disks back" in lab.east2.command("cancel", guest.source, 360), "it is not cancelled")
+    east("activate_volumes", list(guest.disks))
+    for path in placeholder, f"{west.etc}/firewall/360.fw.moving", west.outside(f"{west.directory('pool')}/guests/360.lock"):
+        os.unlink(path)
+    guest.is_in_east()
+
+    stops_in("renamed", 8)
+    write(placeholder, "name: another\n")
+    west.command(*guest.move, refused="has taken the number 360.*cancel")
+    os.unlink(placeholder)      # qm destroy
+    stops_in("renamed", 3)
+    west.configure(360, read(placeholder), "pool")
+    east.command("cancel", guest.source, 360, refused="has arrived in the cluster west")
+    guest.is_in_west(360)
     guest.east_is_powerless()
 
 

@@ -99,10 +99,11 @@ class Node:
     def set_quorate(self, quorate, name=None):
         write(f"{self.etc}/.members", json.dumps({"cluster": {"name": name or self.pve, "quorate": int(quorate)}}))
 
-    def begin(self, name, *arguments, task=True, migrated_from=None):
-        """task: as a task of Proxmox VE calls, and not as its status daemon or a request of the GUI."""
-        print(json.dumps({"name": name, "arguments": arguments, "task": int(task), "migrated_from": migrated_from}),
-              file=self.process.stdin, flush=True)
+    def begin(self, name, *arguments, task=True, migrated_from=None, container=None):
+        """task: as a task of Proxmox VE calls, and not as its status daemon or a request of the GUI.
+        container: as the hook does that LXC runs at the start of this one."""
+        print(json.dumps({"name": name, "arguments": arguments, "task": int(task), "migrated_from": migrated_from,
+                          "container": container}), file=self.process.stdin, flush=True)
 
     def answer(self):
         line = self.process.stdout.readline()
@@ -171,7 +172,7 @@ class Node:
         if refused and not re.search(refused, said):
             raise Failure(f"distcloud-proxmox {arguments} should fail with '{refused}', but says: {said}")
         expect(" line " not in said, f"Perl complains: {said}")
-        return said
+        return re.sub(r"(?m)^still waiting for the datastore.*\n", "", said)     # a busy machine
 
     def processes(self):
         """The ids of all on this node, by command line."""

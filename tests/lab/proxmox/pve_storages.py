@@ -27,6 +27,16 @@ def defaults(lab):
     node.refuses("not on a mounted datastore", "create", {"storage": "local-disk", "type": "distcloud", "path": "/run/disk"})
     lab.west.set_quorate(True, name="east")     # two clusters of one name
     lab.west.refuses("belongs to another Proxmox cluster", "create", {"storage": "dc", "type": "distcloud"})
+    before = read(f"{lab.west.etc}/storage.cfg")
+    lab.west.add("dc", disable=1)
+    lab.west("update", {"storage": "dc", "disable": 0})
+    volid = node("vdisk_alloc", "dc", 105, "raw", None, 4096)
+    for call in ("volume_list", "dc"), ("vdisk_free", volid), ("vdisk_alloc", "dc", 105, "raw", None, 4096):
+        lab.west.refuses("belongs to another Proxmox cluster", *call)
+    expect(not lab.west.ask("storage_info")["result"]["dc"]["active"], "two clusters use one directory")
+    expect(os.listdir(os.path.dirname(node.file(volid))) == ["vm-105-disk-0.raw"], "west has changed east's disks")
+    node("vdisk_free", volid)
+    write(f"{lab.west.etc}/storage.cfg", before)
     lab.west.set_quorate(True)
     if VERSION < 9:
         node.refuses("needs Proxmox VE 9", "update", {"storage": "dc", "distcloud-nbd": 1})
@@ -141,9 +151,11 @@ def hung(lab):
     node.add("two")
     volid = node("vdisk_alloc", "one", 140, "raw", None, 4096)
     node.configure(140, f"scsi0: {volid}\n", "one")
-    node.wait_idle()
+    other = Node(lab.cluster, "south", "south2", node.site)
     access.signal(signal.SIGSTOP)
     try:
+        stopped = time.monotonic()
+        other.begin("activate_volumes", [volid], task=False, container=140)
         for n in range(100):
             began = time.monotonic()
             answer = node.ask("storage_info", task=False)
@@ -161,6 +173,10 @@ def hung(lab):
             expect(os.readlink(f"/proc/{node.process.pid}/fd/0") not in held, f"{pid} keeps the daemon's files open: {held}")
     finally:
         access.signal(signal.SIGCONT)
+    error = other.answer()["error"]
+    expect(not error or time.monotonic() - stopped >= 30, f"a container's start waits less than 30 s: {error}")
+    other.wait_idle()
+    other.end()
     expect(node.poll()["one"]["active"], "the storage has not returned")
     expect([v["volid"] for v in node.patiently("volume_list", "one")] == [volid], "another list")
     node.wait_idle()

@@ -19,7 +19,7 @@ sub type ($class) {
 }
 
 sub options ($class) {
-    return { map { $_ => {} } qw(content format is_mountpoint path shared) };
+    return { map { $_ => {} } qw(content disable format is_mountpoint path shared) };
 }
 
 sub get_formats ($class, @) {

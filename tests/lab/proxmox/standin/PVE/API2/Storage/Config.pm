@@ -12,7 +12,7 @@ sub create ($class, $parameters) {
     my $plugin = PVE::Storage::plugin($type);
     my $scfg = $config->{ids}{$id} = $plugin->check_config($id, $parameters, 1, 1);
     $plugin->on_add_hook($id, $scfg);
-    PVE::Storage::activate_storage($config, $id);
+    PVE::Storage::activate_storage($config, $id) if !$scfg->{disable};
     return PVE::Storage::write_config($config);
 }
 
