@@ -7,6 +7,7 @@
 
 #define NAMED_WITHIN (60 * NSEC_SEC)
 #define WHOLE_MAX (60 * NSEC_SEC)
+#define NEARLY_NOTHING (1u << 20)
 
 void shape_stalls(struct shape *s)
 {
@@ -133,7 +134,7 @@ void scenario_stall_refused(struct cluster *c)
 	expect_end(c);
 }
 
-/* Others fill the new disk before it has got its copies. */
+/* The same failures, at a server that says that it is full. */
 void scenario_stall_full(struct cluster *c)
 {
 	char words[80];
@@ -141,10 +142,12 @@ void scenario_stall_full(struct cluster *c)
 	begin(c);
 	const server_id_t full = replica(c, 2);
 
+	stage_drop(c, MSG_TYPE_install, 0, full);
 	stage_replace_disk(c, full);
-	core_fill(cluster_find(c, full), 0);
+	core_fill(cluster_find(c, full), NEARLY_NOTHING);
 	snprintf(words, sizeof(words), "makes no progress: core server %u", full);
 	expect_named(c, "stall-no-space", words);
 	core_unfill(cluster_find(c, full));
+	stage_lift(c);
 	expect_end(c);
 }
