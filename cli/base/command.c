@@ -13,9 +13,9 @@ bool ctl_confirm(const struct ctl *c)
 {
 	char line[64] = "";
 
+	fflush(stdout);
 	if (ctl_has(c, &option_yes))
 		return true;
-	fflush(stdout);
 	if (!isatty(STDIN_FILENO)) {
 		fputs("distcloud: nothing is changed: there is no terminal to ask at, so add --yes\n", stderr);
 		return false;

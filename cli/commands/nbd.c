@@ -4,6 +4,7 @@
 
 #include "cli/host/nbd.h"
 #include "cli/host/system.h"
+#include "cli/snapshots/files.h"
 #include "common/base/mem.h"
 #include "common/server/admin.h"
 
@@ -52,6 +53,27 @@ static json_t *describe(const struct nbd_image *image, const char *socket)
 	return o;
 }
 
+/* Without a mount only its place tells a snapshot. */
+static bool lies_in_snapshots(const char *path)
+{
+	const char *all = strstr(path, "/.snapshots/");
+	const char *file = all ? strchr(strchr(all + 1, '/') + 1, '/') : NULL;
+
+	return file && !strchr(file + 1, '/');
+}
+
+static bool suits_its_mode(const char *given, const struct nbd_image *image)
+{
+	const char *path = nbd_export_of(image->export).path;
+
+	if (nbd_export_of(image->export).read_only)
+		return true;
+	if (image->ino ? file_is_snapshot(given) : lies_in_snapshots(path))
+		return setup_fail("%s is a snapshot, which cannot be written; add --read-only, or use "
+		                  "distcloud clone", ctl_shown(given));
+	return file_is_whole(path);
+}
+
 /* Calls print() with the image's own socket. */
 static enum ctl_exit with_socket(struct ctl *c, const char *given,
                                  enum ctl_exit (*print)(const struct ctl *c, const struct nbd_image *image,
@@ -64,7 +86,7 @@ static enum ctl_exit with_socket(struct ctl *c, const char *given,
 
 	if (!nbd_image_find(c, given, format ? format : "raw", ctl_has(c, &option_read_only), &image))
 		return CTL_FAILED;
-	socket = nbd_image_ask(c, &image, NBD_OPT_SOCKET, "");
+	socket = suits_its_mode(given, &image) ? nbd_image_ask(c, &image, NBD_OPT_SOCKET, "") : NULL;
 	if (socket && !format && dot && strcmp(dot, ".qcow2") == 0)
 		fprintf(stderr, "distcloud: %s is exported as a raw disk; if it is qcow2, add --format qcow2\n",
 		        ctl_shown(given));

@@ -116,6 +116,10 @@ static bool choose(const struct ctl *c, const char *given, struct choice *ch)
 		                  " serves no NBD: write nbd = yes into its section of the "
 		                  "configuration, and reload it",
 		                  ch->off);
+	if (ch->servers == 0 && access(CONFIG_NBD_DIRECTORY "/" NBD_COMMON_SOCKET, F_OK) < 0 && errno == ENOENT)
+		return setup_fail("%s: found no configuration of its access server by %s, and no socket in the "
+		                  "default directory " CONFIG_NBD_DIRECTORY "; name that server's file with "
+		                  "--config", ctl_shown(given), ctl_shown(c->config_path));
 	if (ch->servers > 1)
 		return setup_fail(
 			"%s: several access servers here serve NBD; name the image on the mount of one",

@@ -15,21 +15,17 @@ static bool is_good_name(const char *name)
 	return *name && strlen(name) <= NAME_LONGEST;
 }
 
-static bool is_rolling_back(const char *name)
-{
-	const char *dot = strrchr(name, '.');
-
-	return dot && strcmp(dot, ROLLBACK_ENDING) == 0;
-}
-
 /* --- the files --- */
 
 /* The inode comes from the directory, since stat() would ask the file's writer. */
 static bool add_file(const struct place *p, const struct dirent *e, struct ioctl_snapshot *request)
 {
-	if (is_rolling_back(e->d_name))
-		return fail("%s is amid a rollback; repeat distcloud snapshot rollback first, or rename the "
-		            "file if it only has such a name", shown(p->dir, e->d_name));
+	char *path = mem_printf("%s/%s", strcmp(p->dir, "/") == 0 ? "" : p->dir, e->d_name);
+	const bool whole = file_is_whole(path);
+
+	mem_free(path);
+	if (!whole)
+		return false;
 	if (request->files == SNAPSHOT_FILES_MAX)
 		return fail("%s has more than %u files, the most of one snapshot; give each guest a directory",
 		            shown(p->given, NULL), SNAPSHOT_FILES_MAX);
@@ -134,6 +130,8 @@ int snapshot_take(const struct place *p, const char *name)
 	/* Before it forgets a directory, the leader may end the session of the silent writer (trap S12). */
 	if (rc != REFUSAL(REFUSED_SILENT) && rc != REFUSAL(REFUSED_SLOW))
 		place_tidy(p, name);
+	if (place_denies(p, name, rc))
+		return rc;
 	if (rc > REFUSAL(0))
 		fail("cannot take the snapshot %s of %s: %s", name, shown(p->given, NULL), call_why(rc));
 	else

@@ -32,6 +32,8 @@ bool snapshot_remove(const struct place *p, const struct taken *t)
 		place_tidy(p, name);
 	}
 	shut(dir);
+	if (place_denies(p, t->name, rc))
+		return false;
 	return rc == 0 || rc == -ENOENT || fail("cannot delete the snapshot %s of %s: %s", shown(t->name, NULL),
 	                                        shown(p->given, NULL), err_text(rc));
 }

@@ -167,17 +167,18 @@ static bool open_directory(struct export *e)
 	return e->dir >= 0;
 }
 
-enum kinship { KIN_ABSENT, KIN_OTHER, KIN_BASE };
+enum kinship { KIN_ABSENT, KIN_OTHER, KIN_CHANGED, KIN_BASE };
 
 static enum kinship kinship(const struct export *e, const char *name)
 {
 	const int fd = openat(e->dir, name, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
 	struct qcow2_label label;
 	const bool is = fd >= 0 && qcow2_read_label(fd, &label) && label.ino == e->old.facts.ino &&
-	                label.taken_ms == e->old.facts.taken_ms;
+	                label.taken_ms == e->old.facts.taken_ms && label.size == e->old.facts.size;
+	const enum kinship kin = !is ? KIN_OTHER : qcow2_is_unchanged(fd, &label) ? KIN_BASE : KIN_CHANGED;
 
 	shut(fd);
-	return fd < 0 ? KIN_ABSENT : is ? KIN_BASE : KIN_OTHER;
+	return fd < 0 ? KIN_ABSENT : kin;
 }
 
 static bool is_part(const char *name)
@@ -197,21 +198,30 @@ static bool name_backing(struct export *e, const char *name)
 
 static bool find_backing(struct export *e)
 {
+	const char *changed = NULL;
 	struct names names;
 	bool good = names_read(e->dir, &names) == 0;
 
 	for (unsigned i = 0; good && !e->backing && i < names.n; i++) {
 		const struct dirent *entry = names.entry[i];
 		const unsigned type = entry->d_type;
+		enum kinship kin = KIN_OTHER;
 
-		if ((type == DT_REG || type == DT_LNK || type == DT_UNKNOWN) && !is_part(entry->d_name) &&
-		    kinship(e, entry->d_name) == KIN_BASE)
+		if ((type == DT_REG || type == DT_LNK || type == DT_UNKNOWN) && !is_part(entry->d_name))
+			kin = kinship(e, entry->d_name);
+		if (kin == KIN_BASE)
 			good = name_backing(e, entry->d_name);
+		if (kin == KIN_CHANGED)
+			changed = entry->d_name;
 	}
+	if (!e->backing && changed)
+		fail("%s has been written to since it was exported from %s; leave --since out to begin a new "
+		     "chain", shown(changed, NULL), shown(e->old.path, NULL));
+	else if (!e->backing)
+		fail("there is no export of %s beside %s; name it with --backing, or leave --since out",
+		     shown(e->old.path, NULL), shown(e->to, NULL));
 	names_free(&names);
-	return e->backing ? good
-	                  : fail("there is no export of %s beside %s; name it with --backing, or leave --since "
-	                         "out", shown(e->old.path, NULL), shown(e->to, NULL));
+	return e->backing && good;
 }
 
 static enum ctl_exit choose_backing(const struct ctl *c, struct export *e)
@@ -230,7 +240,9 @@ static enum ctl_exit choose_backing(const struct ctl *c, struct export *e)
 	        "%s, seen from the directory of %s, %s %s. Unless it has exactly the content of that "
 	        "snapshot, a restore gives a corrupt disk.\n",
 	        shown(given, NULL), shown(e->to, NULL),
-	        kin == KIN_ABSENT ? "cannot be compared with" : "was not exported from",
+	        kin == KIN_ABSENT ? "cannot be compared with"
+	        : kin == KIN_CHANGED ? "has been written to since it was exported from"
+	        : "was not exported from",
 	        shown(e->old.path, NULL));
 	return ctl_confirm(c) ? CTL_OK : CTL_DEGRADED;
 }
@@ -384,7 +396,7 @@ static enum ctl_exit report(const struct ctl *c, const struct export *e)
 static enum ctl_exit export(const struct ctl *c, struct export *e)
 {
 	enum ctl_exit code;
-	bool noted;
+	bool written, noted;
 
 	if (!pair_open(&e->old, &e->new) || !open_directory(e))
 		return CTL_FAILED;
@@ -395,7 +407,11 @@ static enum ctl_exit export(const struct ctl *c, struct export *e)
 	code = choose_backing(c, e);
 	if (code != CTL_OK)
 		return code;
-	if (!plan(e) || !open_part(e) || !write_image(e))
+	work_if_interrupted("nothing is exported; repeat the command, which replaces %s.part, or delete that "
+	                    "file", shown(e->to, NULL));
+	written = plan(e) && open_part(e) && write_image(e);
+	work_is_over();
+	if (!written)
 		return CTL_FAILED;
 	noted = note_base(&e->new);
 	code = report(c, e);

@@ -171,6 +171,49 @@ void place_tidy(const struct place *p, const char *name)
 	shut(all);
 }
 
+bool place_denies(const struct place *p, const char *name, int rc)
+{
+	char *dir[] = {name ? place_path(p, name, NULL) : NULL, mem_printf("%s/" SNAPSHOTS_DIR, p->dir),
+	               mem_printf("%s", p->dir)};
+	bool denies = false, settled = rc != -EACCES;
+
+	for (unsigned i = 0; i < ARRAY_LEN(dir); i++) { /* the innermost that is in sight */
+		if (!settled && dir[i] && faccessat(AT_FDCWD, dir[i], F_OK, AT_EACCESS) == 0) {
+			settled = true;
+			denies = faccessat(AT_FDCWD, dir[i], W_OK | X_OK, AT_EACCESS) < 0;
+			if (denies)
+				fail("cannot write in %s: %s; ask its owner or root for that right",
+				     shown(dir[i], NULL), err_text(rc));
+		}
+		mem_free(dir[i]);
+	}
+	return denies;
+}
+
+/* --- files --- */
+
+bool file_is_whole(const char *path)
+{
+	const char *dot = strrchr(path, '.');
+
+	return !dot || strcmp(dot, ROLLBACK_ENDING) != 0 ||
+	       fail("%s is amid a rollback; repeat distcloud snapshot rollback first, or rename the file if it "
+	            "only has such a name", shown(path, NULL));
+}
+
+/* A disk that can be written is not opened. */
+bool file_is_snapshot(const char *path)
+{
+	struct stat st;
+	const bool may_be = stat(path, &st) == 0 && S_ISREG(st.st_mode) && !(st.st_mode & 0222);
+	const int fd = may_be ? open(path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC) : -1;
+	struct facts facts = {0};
+	const bool is = fd >= 0 && call_facts(fd, &facts) == 0 && facts.snapshot;
+
+	shut(fd);
+	return is;
+}
+
 bool file_open(const char *path, int *fd, struct facts *out)
 {
 	char real[PATH_MAX];
@@ -183,7 +226,7 @@ bool file_open(const char *path, int *fd, struct facts *out)
 	if (!S_ISREG(st.st_mode))
 		return fail("%s is not a regular file; name one disk, as in "
 		            "DIRECTORY/" SNAPSHOTS_DIR "/NAME/FILE", shown(path, NULL));
-	if (!is_on_mount(real, path))
+	if (!is_on_mount(real, path) || !file_is_whole(real))
 		return false;
 	*fd = open(real, O_RDONLY | O_DIRECT | OPEN_FILE);
 	rc = *fd < 0 ? -errno : call_facts(*fd, out);

@@ -7,6 +7,7 @@
 
 #include "cli/base/command.h"
 #include "cli/host/system.h"
+#include "cli/snapshots/files.h"
 #include "common/base/mem.h"
 #include "common/server/admin.h"
 #include "common/wire/ioctls.h"
@@ -117,6 +118,9 @@ int place_snapshots(const struct place *p);              /* opens .snapshots */
 int place_taken(const struct place *p, const char *name); /* opens .snapshots/NAME */
 char *place_path(const struct place *p, const char *name, const char *file); /* mem_free() it */
 void place_tidy(const struct place *p, const char *name); /* removes both if they are empty */
+/* True, after saying so, if `rc` comes from a directory in which the caller may not write: the place's own,
+ * .snapshots or, unless it is NULL, .snapshots/NAME. */
+bool place_denies(const struct place *p, const char *name, int rc);
 bool file_open(const char *path, int *fd, struct facts *out); /* a regular file on a mount, for reading */
 
 MUST_CHECK int names_read(int dir, struct names *out);
@@ -143,6 +147,10 @@ struct copying {
 	bool failed_write; /* the error is that of `to` */
 };
 MUST_CHECK int work_copy(struct copying *job);
+
+/* Until work_is_over(), SIGINT and SIGTERM print this before they end the program. */
+PRINTF(1, 2) void work_if_interrupted(const char *fmt, ...);
+void work_is_over(void);
 
 /* --- create.c, delete.c --- */
 

@@ -8,8 +8,9 @@
 #define EXTENSION_LABEL 0xdc5a9e01u
 #define LABEL_BYTES 24u
 #define REFCOUNT_ORDER 4 /* 16 bits */
-#define ENTRY_COPIED ((uint64_t)1 << 63)
 #define ENTRY_ZERO 1u
+#define SNAPSHOT_ID "1"
+#define SNAPSHOT_NAME "exported"
 
 /* A cluster is a page where possible, so that an image has no more than has changed. QEMU takes a refcount
  * table of at most 8 MiB, which then reaches 8 TiB, and four times as far with each further bit. */
@@ -58,7 +59,9 @@ void qcow2_plan(struct qcow2 *q)
 	uint64_t blocks = 0, before;
 
 	q->bits = cluster_bits(q->label.size);
-	q->l2_at = 1 + DIV_UP(l1_entries(q) * 8, cluster);
+	q->copy_at = 1 + DIV_UP(l1_entries(q) * 8, cluster);
+	q->entry_at = q->copy_at + DIV_UP(l1_entries(q) * 8, cluster);
+	q->l2_at = q->entry_at + 1;
 	q->table_at = q->l2_at + count_l2_tables(q);
 	do { /* the refcount blocks count themselves, too */
 		before = blocks;
@@ -104,20 +107,27 @@ static void put_mapping(struct out *o)
 				put(o, table++, l2, index == UINT64_MAX ? 0 : cluster);
 				memset(l2, 0, cluster);
 				index = off / span;
-				put_u64be(l1 + 8 * index, table << q->bits | ENTRY_COPIED);
+				put_u64be(l1 + 8 * index, table << q->bits);
 			}
 			put_u64be(l2 + 8 * (off % span >> q->bits),
-			          r->data ? data++ << q->bits | ENTRY_COPIED : ENTRY_ZERO);
+			          r->data ? data++ << q->bits : ENTRY_ZERO);
 		}
 	}
 	put(o, table, l2, index == UINT64_MAX ? 0 : cluster);
 	CHECK(table + 1 == q->table_at && data == q->end);
 	put(o, 1, l1, 8 * l1_entries(q));
+	put(o, q->copy_at, l1, 8 * l1_entries(q));
 	mem_free(l2);
 	mem_free(l1);
 }
 
-/* Every cluster of the file is used once. */
+static uint8_t refcount(const struct qcow2 *q, uint64_t cluster)
+{
+	if (cluster >= q->end)
+		return 0;
+	return cluster >= q->data_at || (cluster >= q->l2_at && cluster < q->table_at) ? 2 : 1;
+}
+
 static void put_refcounts(struct out *o)
 {
 	const struct qcow2 *q = o->q;
@@ -126,7 +136,7 @@ static void put_refcounts(struct out *o)
 
 	for (uint64_t b = 0; b < blocks; b++) {
 		for (uint64_t i = 0; i < cluster / 2; i++)
-			block[2 * i + 1] = b * (cluster / 2) + i < q->end;
+			block[2 * i + 1] = refcount(q, b * (cluster / 2) + i);
 		put(o, q->blocks_at + b, block, cluster);
 		put_u64be(table + 8 * b, (q->blocks_at + b) << q->bits);
 	}
@@ -138,6 +148,20 @@ static void put_refcounts(struct out *o)
 static void put_pair(uint8_t *at, uint64_t first, uint64_t second)
 {
 	put_u64be(at, first << 32 | second);
+}
+
+static void put_snapshot(struct out *o)
+{
+	const struct qcow2 *q = o->q;
+	uint8_t e[80] = {0};
+
+	put_u64be(e, l1_entries(q) ? q->copy_at << q->bits : 0);
+	put_pair(e + 8, l1_entries(q), strlen(SNAPSHOT_ID) << 16 | strlen(SNAPSHOT_NAME));
+	put_pair(e + 16, q->label.taken_ms / 1000, 0);
+	put_pair(e + 32, 0, 16); /* two more fields: the sizes of the machine's state, and of the disk */
+	put_u64be(e + 48, ALIGN_UP(q->label.size, QCOW2_SECTOR_BYTES));
+	memcpy(e + 56, SNAPSHOT_ID SNAPSHOT_NAME, sizeof(SNAPSHOT_ID SNAPSHOT_NAME));
+	put(o, q->entry_at, e, sizeof(e));
 }
 
 static void put_header(struct out *o)
@@ -153,7 +177,8 @@ static void put_header(struct out *o)
 	put_pair(h + 32, 0, l1_entries(q));
 	put_u64be(h + 40, l1_entries(q) ? (uint64_t)1 << q->bits : 0);
 	put_u64be(h + 48, q->table_at << q->bits);
-	put_pair(h + 56, q->blocks_at - q->table_at, 0);
+	put_pair(h + 56, q->blocks_at - q->table_at, 1);
+	put_u64be(h + 64, q->entry_at << q->bits);
 	put_pair(h + 96, REFCOUNT_ORDER, HEADER_BYTES);
 	put_pair(at, EXTENSION_LABEL, LABEL_BYTES);
 	put_u64be(at + 8, q->label.ino);
@@ -175,6 +200,7 @@ int qcow2_finish(const struct qcow2 *q, int fd)
 	struct out o = {.q = q, .fd = fd};
 
 	put_mapping(&o);
+	put_snapshot(&o);
 	put_refcounts(&o);
 	if (o.rc == 0 && (ftruncate(fd, (off_t)(q->end << q->bits)) < 0 || fsync(fd) < 0))
 		return -errno;
@@ -203,4 +229,29 @@ bool qcow2_read_label(int fd, struct qcow2_label *out)
 		at += 8 + ALIGN_UP(head & UINT32_MAX, 8);
 	}
 	return false;
+}
+
+static bool get(int fd, uint8_t *bytes, uint64_t len, uint64_t off)
+{
+	return pread(fd, bytes, len, (off_t)off) == (ssize_t)len;
+}
+
+bool qcow2_is_unchanged(int fd, const struct qcow2_label *label)
+{
+	const struct qcow2 q = {.label = *label, .bits = cluster_bits(label->size)};
+	const uint64_t bytes = 8 * l1_entries(&q);
+	uint8_t h[HEADER_BYTES], entry[8], now[PAGE_BYTES], then[PAGE_BYTES];
+
+	if (!get(fd, h, sizeof(h), 0) || get_u64be(h + 24) != ALIGN_UP(label->size, QCOW2_SECTOR_BYTES) ||
+	    (uint32_t)get_u64be(h + 56) != 1 || !get(fd, entry, sizeof(entry), get_u64be(h + 64)) ||
+	    get_u64be(entry) != (bytes ? (1 + DIV_UP(bytes, (uint64_t)1 << q.bits)) << q.bits : 0))
+		return false;
+	for (uint64_t at = 0; at < bytes; at += sizeof(now)) {
+		const uint64_t len = MIN(bytes - at, sizeof(now));
+
+		if (!get(fd, now, len, get_u64be(h + 40) + at) || !get(fd, then, len, get_u64be(entry) + at) ||
+		    memcmp(now, then, len) != 0)
+			return false;
+	}
+	return true;
 }

@@ -1,5 +1,8 @@
 /* Writes a qcow2 image of version 3 whose content is known beforehand, as QEMU's specification of the format
- * describes it. The header comes last, so a file that lacks anything is no image. */
+ * describes it. The header comes last, so a file that lacks anything is no image.
+ *
+ * An internal snapshot shares all L2 tables and data. So QEMU writes nothing in place, and each change shows in
+ * the L1 table. */
 #pragma once
 
 #include "cli/snapshots/private.h"
@@ -12,14 +15,15 @@ struct qcow2_label {
 	uint64_t ino, taken_ms, size;
 };
 
-/* The order in the file: header, L1 table, L2 tables, refcount table, refcount blocks, data. */
+/* The order in the file: header, L1 table, the internal snapshot's L1 table and its entry, L2 tables, refcount
+ * table, refcount blocks, data. */
 struct qcow2 {
 	struct qcow2_label label;
 	const char *backing;         /* NULL: none */
 	const struct ranges *ranges; /* whole clusters; the last may end at the size */
 	/* From qcow2_plan(), in clusters: */
 	unsigned bits;
-	uint64_t l2_at, table_at, blocks_at, data_at, end;
+	uint64_t copy_at, entry_at, l2_at, table_at, blocks_at, data_at, end;
 };
 
 uint64_t qcow2_cluster_bytes(uint64_t size);
@@ -27,3 +31,4 @@ void qcow2_plan(struct qcow2 *q);
 /* The caller writes the data of the ranges from data_at on, without gaps. This adds the rest, and syncs. */
 MUST_CHECK int qcow2_finish(const struct qcow2 *q, int fd);
 bool qcow2_read_label(int fd, struct qcow2_label *out); /* false: it has none; silent */
+bool qcow2_is_unchanged(int fd, const struct qcow2_label *label); /* since qcow2_finish(); reads no data */

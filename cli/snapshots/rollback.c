@@ -81,8 +81,10 @@ static bool find_disk(struct rollback *r, struct disk *d, int dir)
 		                    : "there is a file with its name and one with the ending .rollback; rename "
 		                      "the one that is not this disk");
 	if (d->live == -ENOENT || d->live == -EEXIST)
-		return refuse(r, d, "the file of that snapshot was deleted, renamed or replaced; give it its "
-		                    "name back, or make a new one from the snapshot with distcloud clone");
+		return fail("cannot roll %s back: the file of that snapshot was deleted, renamed or replaced; "
+		            "give it its name back, or make a new one from the snapshot with distcloud clone%s",
+		            shown(r->place->dir, name),
+		            r->taken->n > 1 ? ", and roll the others back one by one" : "");
 	if (d->live < 0 || faccessat(r->place->fd, d->is_hidden ? d->hidden : name, W_OK, AT_EACCESS) < 0)
 		return refuse(r, d, err_text(d->live < 0 ? d->live : -errno));
 	return true;
@@ -344,7 +346,7 @@ static bool plan(struct rollback *r)
 			needed -= overwritten(r, d, now, &facts);
 		shut(now);
 		if (rc < 0)
-			return refuse(r, d, call_why(rc));
+			return !place_denies(r->place, NULL, rc) && refuse(r, d, call_why(rc));
 	}
 	if (needed > available)
 		return fail("the rollback of %s needs %s, and %s are free; delete snapshots or files, or "
@@ -387,8 +389,11 @@ static bool write_back(struct rollback *r, const struct disk *d)
 /* The second fence finds whoever has opened a disk just before it lost its name. */
 static bool roll_back(struct rollback *r)
 {
-	bool good = has_space(r) && fence(r) && rename_all(r, true, false) && fence(r);
+	bool good;
 
+	work_if_interrupted("repeat the command; until it has run to its end, the disks of %s may be half "
+	                    "written, and keep the ending " ROLLBACK_ENDING, shown(r->place->given, NULL));
+	good = has_space(r) && fence(r) && rename_all(r, true, false) && fence(r);
 	FOR_EACH_DISK(r, d)
 		good = good && open_to_write(r, d);
 	good = good && plan(r);
@@ -401,6 +406,7 @@ static bool roll_back(struct rollback *r)
 	}
 	if (good || !r->begun)
 		good = rename_all(r, false, good) && good;
+	work_is_over();
 	FOR_EACH_DISK(r, d)
 		if (d->is_hidden)
 			fail("%s stays out of use until this command has run to its end",

@@ -4,6 +4,7 @@
 #include "common/base/clock.h"
 
 #include <pthread.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 
@@ -157,4 +158,37 @@ int work_copy(struct copying *job)
 	if (c.terminal || c.total > 0)
 		say_progress(&c, true);
 	return c.rc;
+}
+
+/* --- an interruption --- */
+
+static const int interruptions[] = {SIGINT, SIGTERM};
+static struct sigaction usual[ARRAY_LEN(interruptions)];
+static char hint[2 * PATH_MAX];
+
+static void on_interruption(int number)
+{
+	(void)!write(STDERR_FILENO, hint, strlen(hint));
+	(void)raise(number);
+}
+
+void work_if_interrupted(const char *fmt, ...)
+{
+	const struct sigaction action = {.sa_handler = on_interruption, .sa_flags = (int)SA_RESETHAND};
+	char text[sizeof(hint) - 32];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	snprintf(hint, sizeof(hint), "%sdistcloud: interrupted: %s\n", isatty(STDERR_FILENO) ? "\n" : "", text);
+	for (unsigned i = 0; i < ARRAY_LEN(interruptions); i++)
+		if (sigaction(interruptions[i], NULL, &usual[i]) == 0 && usual[i].sa_handler != SIG_IGN)
+			(void)sigaction(interruptions[i], &action, NULL);
+}
+
+void work_is_over(void)
+{
+	for (unsigned i = 0; i < ARRAY_LEN(interruptions); i++)
+		(void)sigaction(interruptions[i], &usual[i], NULL);
 }

@@ -107,6 +107,8 @@ def outlives(writer, server, elsewhere):
 def test(cluster):
     here, there, third = lab.start(cluster)
     scratch = f"{cluster.root}/scratch"
+    lab.make_file(here, "e.raw", MIB)
+    expect_in("another mount's configuration", "--config", lab.command(there, "nbd", "uri", f"{here.mount}/e.raw", well=(2,)).stderr)
     libnbd(here, there, scratch)
     qemu(here, there, scratch)
     outlives(one_writer(here, there, third), there, third)

@@ -1,11 +1,14 @@
 """Disks on the datastore with a copy of their content in memory, and the commands for their snapshots."""
 
 import ctypes
+import fcntl
 import json
 import os
 import random
 import resource
+import signal
 import subprocess
+import time
 
 import lab_paths  # noqa: F401
 from cluster import Failure, wait_for
@@ -60,6 +63,25 @@ def dies_at(offset):
         resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
         resource.setrlimit(resource.RLIMIT_FSIZE, (offset, offset))
     return limit
+
+
+def interrupted(cluster, sign, *words):
+    """What a snapshot command says at Ctrl-C, once it has made the file `sign`. A full pipe holds it at its first line."""
+    def attempt():
+        reader, writer = os.pipe()
+        filler = os.write(writer, bytes(fcntl.fcntl(writer, fcntl.F_GETPIPE_SZ)))
+        process = subprocess.Popen([f"{cluster.bindir}/distcloud", "snapshot", *words], stdout=subprocess.DEVNULL, stderr=writer,
+                                   preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL))
+        os.close(writer)
+        end = time.monotonic() + 30         # that line may be a refusal of a busy machine
+        while not (begun := os.path.exists(sign)) and time.monotonic() < end:
+            time.sleep(0.05)
+        process.send_signal(signal.SIGINT)
+        with open(reader, "rb") as f:
+            said = f.read()[filler:].decode()
+        expect(f"the signal ends it: {said}", process.wait() == -signal.SIGINT)
+        return begun and [said]
+    return wait_for(f"{words} to make {sign}", attempt, 180)[0]
 
 
 def read(path):

@@ -35,7 +35,7 @@ import workload
 from cluster import Cluster, Failure, main_guard, run, wait_for
 from drain import state
 from drill.guard import expect, step
-from images import MIB, PAGE, Image, command, dies_at, in_snapshot, names, read, refused, same, snapshot
+from images import MIB, PAGE, Image, command, dies_at, in_snapshot, interrupted, names, read, refused, same, snapshot
 from projects import NFS, STALE, NfsClient, opaque
 from two_rooms import start_apart
 from watching import Writer, cut_off, host, request, serve_http
@@ -213,6 +213,14 @@ def errors(cluster):
     for words in (("create", own.at(), "mine"), ("rollback", own.at(), "by-root", "--yes"), ("delete", own.at(), "by-root", "--yes")):
         command(cluster, "snapshot", *words, user=NOBODY, cwd="/")
     same(own.at(), own.taken["by-root"])
+    snapshots = f"{top}/own/.snapshots"
+    for path in (snapshots, f"{snapshots}/mine"):
+        os.chown(path, 0, 0)
+        os.chmod(path, 0o755)
+    for path, *words in ((snapshots, "create", own.at(), "more"), (snapshots, "rollback", own.at(), "mine", "--yes"),
+                         (f"{snapshots}/mine", "delete", own.at(), "mine", "--yes")):
+        command(cluster, "snapshot", *words, well=2, says=f"cannot write in {path}: Permission denied", user=NOBODY, cwd="/")
+    same(own.at(), own.taken["by-root"])
 
 
 # --- exports ---
@@ -242,6 +250,45 @@ def huge(cluster):
     reads = [f"-cread -P {byte} {far + page * PAGE} {PAGE}" for page, byte in enumerate(b"\0abb\0", -1)]
     run(["qemu-io", "-r", "-f", "qcow2", *reads, f"{cluster.root}/huge-b"])
     run(["qemu-img", "check", f"{cluster.root}/huge-b"])
+
+
+def shortened(cluster):
+    """By the how-to's own lines, after the disk has shrunk and grown."""
+    disk, backups = Image(cluster, "/short/disk", 4 * MIB), f"{cluster.root}/short"
+    os.mkdir(backups)
+    days = [f"disk0-{day}" for day in ("monday", "tuesday", "wednesday", "thursday")]
+    for day, since, size in zip(days, [None, *days], (4 * MIB, 3 * MIB, MIB, 5 * MIB)):
+        disk.resize(size)
+        disk.scribble(3)
+        disk.take(day)
+        export(cluster, disk, day, since, backups)
+    how_to = read(f"{lab_paths.SOURCE}/docs/how-to/back-up-a-guest.md").decode()
+    recipe = re.search(r"(?s)## Shorten a chain.*?    cd /backup/101\n(.*?)\n\n", how_to)[1]
+    run(["sh", "-ec", f"cd {shlex.quote(backups)}\n{recipe}"])
+    expect("two files are left", sorted(os.listdir(backups)) == sorted([f"{days[2]}.qcow2", f"{days[3]}.qcow2", "restored"]))
+    snapshot(cluster, "export", disk.of(days[3]), "--since", disk.of(days[2]), "--backing", f"{days[2]}.qcow2", "--yes",
+             "--to", f"{backups}/next.qcow2")
+    for name, day in ((days[2], days[2]), (days[3], days[3]), ("next", days[3])):
+        run(["qemu-img", "convert", "-O", "raw", f"{backups}/{name}.qcow2", f"{backups}/restored"])
+        same(f"{backups}/restored", disk.taken[day])
+
+
+def changed_base(cluster):
+    """The commit only overwrites data that the base has."""
+    disk, backups = Image(cluster, "/changed/disk", MIB), f"{cluster.root}/changed"
+    os.mkdir(backups)
+    for n in (1, 2, 3):
+        disk.write(n * PAGE, PAGE)
+        disk.take(f"s{n}")
+    export(cluster, disk, "s1", None, backups)
+    export(cluster, disk, "s3", "s1", backups)
+    shutil.copyfile(f"{backups}/s1.qcow2", f"{cluster.root}/copy")
+    run(["qemu-img", "commit", "-b", f"{backups}/s1.qcow2", f"{backups}/s3.qcow2"])
+    words = "export", disk.of("s2"), "--since", disk.of("s1"), "--to", f"{backups}/s2.qcow2"
+    refused(cluster, "s1.qcow2 has been written to", *words)
+    refused(cluster, "has been written to", *words, "--backing", "s1.qcow2", well=1)
+    os.rename(f"{cluster.root}/copy", f"{backups}/the-copy")
+    expect("a copy serves", export(cluster, disk, "s2", "s1", backups)["backing"] == "the-copy")
 
 
 def exports(cluster):
@@ -278,11 +325,10 @@ def exports(cluster):
     expect("it is nobody else's", os.stat(target).st_uid == 0)
     run(["qemu-img", "compare", target, f"{backups}/day6.qcow2"])
 
-    run(["qemu-img", "commit", "-b", f"{backups}/day0.qcow2", f"{backups}/day3.qcow2"])   # as the how-to shortens a chain
-    run(["qemu-img", "rebase", "-u", "-F", "qcow2", "-b", "day0.qcow2", f"{backups}/day4.qcow2"])
-    for n in (1, 2, 3):
-        os.unlink(f"{backups}/day{n}.qcow2")
-    run(["qemu-img", "compare", target, f"{backups}/day6.qcow2"])
+    said = interrupted(cluster, f"{backups}/late.part", "export", new, "--to", f"{backups}/late")
+    expect(f"Ctrl-C tells what to do: {said}", "repeat the command" in said and f"{backups}/late.part" in said)
+    shortened(cluster)
+    changed_base(cluster)
 
 
 # --- rollbacks ---
@@ -319,7 +365,14 @@ def by_nfs(cluster, disk):
     disk.check()
 
 
+def nbd_refuses(cluster, path, says):
+    server = cluster.of("access")[2]
+    for verb, given in (("uri", server.mount + path), ("xml", server.mount + path), ("uri", path)):
+        nbd_lab.expect_in(f"nbd {verb} {given}", says, nbd_lab.command(server, "nbd", verb, given, well=(2,)).stderr)
+
+
 def by_nbd(cluster, disk):
+    nbd_refuses(cluster, in_snapshot(disk.path, "good"), "--read-only")
     server = cluster.of("access")[2]
     old = nbd_lab.export(server, in_snapshot(disk.path, "good")[1:], "--read-only")
     run(["qemu-img", "convert", "-f", "raw", old["uri"], f"{cluster.root}/by-nbd"])
@@ -372,10 +425,14 @@ def rollbacks(cluster):
     a.resize(2 * MIB)
     a.resize(9 * MIB)
     a.write(5 * MIB, PAGE)
-    command(cluster, "snapshot", "rollback", guest, "good", "--yes", well=-signal.SIGXFSZ, preexec_fn=dies_at(6 * MIB))
+    command(cluster, "snapshot", "rollback", guest, "good", "--yes", well=-signal.SIGXFSZ, preexec_fn=dies_at(6 * MIB),
+            says="This destroys")       # so that has not waited in a buffer
     expect("no disk has its name", not any(os.path.exists(disk.at(site)) for disk in disks for site in range(3)))
     expect("list tells", snapshot(cluster, "list", guest)["rolling_back"] == ["a", "b"])
-    refused(cluster, "amid a rollback", "create", guest, "mixed")
+    for path in (guest, a.at() + ".rollback"):
+        refused(cluster, "amid a rollback", "create", path, "mixed")
+    command(cluster, "clone", a.at() + ".rollback", f"{guest}/mixed", well=2, says="amid a rollback")
+    nbd_refuses(cluster, a.path + ".rollback", "amid a rollback")
     command(cluster, "snapshot", "rollback", mount(cluster, 1) + "/guest", "good", "--yes")
     for disk in disks:
         disk.bytes = bytearray(disk.taken["good"])
@@ -397,6 +454,16 @@ def rollbacks(cluster):
     by_nbd(cluster, b)
     os.rename(b.at(), b.at() + "2")
     refused(cluster, "distcloud clone", "rollback", b.at(), "good", "--yes")
+    os.unlink(a.at())
+    refused(cluster, "roll the others back one by one", "rollback", guest, "good", "--yes")
+
+    disk = Image(cluster, "/stopped/disk", MIB)
+    disk.take("good")
+    disk.scribble()
+    said = interrupted(cluster, disk.at() + ".rollback", "rollback", disk.at(), "good", "--yes")
+    expect(f"Ctrl-C tells what to do: {said}", "repeat the command" in said)
+    disk.roll_back("good")
+    disk.check(1)
     at_the_limit(cluster)
 
 
