@@ -4,12 +4,16 @@
 
 #include "cli/host/nbd.h"
 #include "cli/host/system.h"
-#include "cli/snapshots/files.h"
 #include "common/base/mem.h"
 #include "common/server/admin.h"
+#include "common/wire/ioctls.h"
 
+#include <fcntl.h>
 #include <glob.h>
 #include <stdio.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #define RECONNECT_SECONDS 120
 #define LIBVIRT_RECONNECTS 9002 /* from this version on */
@@ -53,6 +57,20 @@ static json_t *describe(const struct nbd_image *image, const char *socket)
 	return o;
 }
 
+/* A disk that can be written is not opened. */
+static bool is_snapshot(const char *path)
+{
+	struct stat st;
+	const bool may_be = stat(path, &st) == 0 && S_ISREG(st.st_mode) && !(st.st_mode & 0222);
+	const int fd = may_be ? open(path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC) : -1;
+	struct ioctl_origin o = {0};
+	const bool is = fd >= 0 && ioctl(fd, IOCTL_ORIGIN, &o) == 0 && (o.sharing & SHARING_SNAPSHOT);
+
+	if (fd >= 0)
+		close(fd);
+	return is;
+}
+
 /* Without a mount only its place tells a snapshot. */
 static bool lies_in_snapshots(const char *path)
 {
@@ -64,14 +82,17 @@ static bool lies_in_snapshots(const char *path)
 
 static bool suits_its_mode(const char *given, const struct nbd_image *image)
 {
-	const char *path = nbd_export_of(image->export).path;
+	const char *path = nbd_export_of(image->export).path, *dot = strrchr(path, '.');
 
 	if (nbd_export_of(image->export).read_only)
 		return true;
-	if (image->ino ? file_is_snapshot(given) : lies_in_snapshots(path))
+	if (image->ino ? is_snapshot(given) : lies_in_snapshots(path))
 		return setup_fail("%s is a snapshot, which cannot be written; add --read-only, or use "
 		                  "distcloud clone", ctl_shown(given));
-	return file_is_whole(path);
+	if (dot && strcmp(dot, ".rollback") == 0)
+		return setup_fail("%s is amid a rollback; repeat distcloud snapshot rollback first, or rename "
+		                  "the file if it only has such a name", ctl_shown(given));
+	return true;
 }
 
 /* Calls print() with the image's own socket. */

@@ -201,19 +201,6 @@ bool file_is_whole(const char *path)
 	            "only has such a name", shown(path, NULL));
 }
 
-/* A disk that can be written is not opened. */
-bool file_is_snapshot(const char *path)
-{
-	struct stat st;
-	const bool may_be = stat(path, &st) == 0 && S_ISREG(st.st_mode) && !(st.st_mode & 0222);
-	const int fd = may_be ? open(path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC) : -1;
-	struct facts facts = {0};
-	const bool is = fd >= 0 && call_facts(fd, &facts) == 0 && facts.snapshot;
-
-	shut(fd);
-	return is;
-}
-
 bool file_open(const char *path, int *fd, struct facts *out)
 {
 	char real[PATH_MAX];
