@@ -178,13 +178,24 @@ static bool bears_two_faults(const struct cluster *c, struct catalog *catalog)
 	       (c->shape.sites == REPLICAS || !c->shape.follow_writer);
 }
 
+/* A file whose writer died earlier, and that nobody has opened since, would need --accept-loss after two. */
+static bool some_unclean(struct catalog *catalog)
+{
+	struct catalog_inode i;
+
+	for (uint64_t ino = 0; catalog_repair_next(catalog, ino, &ino);)
+		if (catalog_inode(catalog, ino, &i) && i.unclean)
+			return true;
+	return false;
+}
+
 static void break_some(struct guests *g)
 {
 	struct catalog *catalog = hint_catalog(stage_leader(g->c)->hint);
 	const struct map *map = catalog_map(catalog);
 	struct node *n = bears_fault(g, catalog) ? any_core(g, map, 0) : NULL;
 	const bool two = n && !g->rot && bears_two_faults(g->c, catalog) && draw(g, 3) == 0;
-	struct node *second = two ? any_core(g, map, n->site) : NULL;
+	struct node *second = two && !some_unclean(catalog) ? any_core(g, map, n->site) : NULL;
 	const unsigned restarts = second ? 0 : draw(g, RESTARTS_MAX + 1), drain_at = draw(g, restarts + 1);
 
 	if (!n)
