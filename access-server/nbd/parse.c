@@ -25,7 +25,9 @@ static struct span take_text(struct cursor *c, uint64_t len, uint32_t max)
 	const uint8_t *p = cursor_take(c, len);
 
 	c->bad = c->bad || len > max || memchr(p, 0, len);
-	return c->bad ? (struct span){0} : (struct span){p, (uint32_t)len};
+	if (c->bad)
+		return (struct span){0};
+	return (struct span){p, (uint32_t)len};
 }
 
 static struct span take_name(struct cursor *c)
