@@ -332,7 +332,7 @@ enum ctl_exit schedule_turn_now(struct ctl *c, const struct place *p)
 static bool timer_name(const struct place *p, char out[UNIT_NAME_MAX + 1])
 {
 	char *path = mem_printf("%s%s%s", p->dir + 1, p->file ? "/" : "", p->file ? p->file : "");
-	char escaped[UNIT_NAME_MAX + 8];
+	char escaped[UNIT_NAME_MAX + 8] = "";
 	size_t len = 0;
 
 	for (const char *at = path; *at && len < UNIT_NAME_MAX; at++) {
