@@ -8,6 +8,8 @@ import time
 PREFIX = "dc-"
 VARIABLE = "DISTCLOUD_DRILL"
 PF_KTHREAD = 0x200000
+ENV_END = 48    # of the fields of /proc/PID/stat behind the name
+EXEC_SECONDS = 5
 
 
 def start_of(pid):
@@ -39,14 +41,16 @@ def environment(run, base=None):
 def read_environment(pid):
     """While a process takes on another program, as nsenter does, its environment reads as empty: of one that is no
     zombie and no part of the kernel it is read again."""
-    for _ in range(20):
+    tries, end = 20, time.monotonic() + EXEC_SECONDS
+    while True:
         with open(f"/proc/{pid}/environ", "rb") as f:
             found = f.read()
         if found:
             break
         with open(f"/proc/{pid}/stat") as f:
             fields = f.read().rpartition(")")[2].split()
-        if fields[0] in "ZX" or int(fields[6]) & PF_KTHREAD:
+        tries -= fields[ENV_END] != "0"     # 0: it is still loaded, which takes long on a busy machine
+        if fields[0] in "ZX" or int(fields[6]) & PF_KTHREAD or not tries or time.monotonic() > end:
             break
         time.sleep(0.001)
     return found
