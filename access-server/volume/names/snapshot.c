@@ -200,7 +200,7 @@ void open_check_arrived(struct volume *v, const struct msg_open_check *q)
 {
 	struct msg m = {.type = MSG_TYPE_open_answer, .dst = SERVER_LEADER};
 
-	if (q->session != session_id(v->session))
+	if (q->session != session_id(v->session) || v->env->levels.cluster < LEVEL_SNAPSHOTS)
 		return;
 	m.open_answer = (struct msg_open_answer){q->session, q->ino, q->id, file_open_here(v, q->ino, 0)};
 	vol_send(v, &m);
