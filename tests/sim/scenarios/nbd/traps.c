@@ -112,10 +112,11 @@ static nsec_t commit_beside(struct qemu *q, unsigned *copy, nsec_t time)
 
 	for (unsigned step = 0; (w->now < until || step % 2) && !w->failed; step++) {
 		const struct qemu_op write = {NBD_CMD_WRITE, 0, 0, 1, .value = image_model[0]};
+		const struct qemu_op flush = {.command = NBD_CMD_FLUSH};
 		struct qemu_op *op;
 
 		begun = step % 2 ? begun : w->now;
-		op = qemu_begin(q, step % 2 ? (struct qemu_op){.command = NBD_CMD_FLUSH} : write);
+		op = qemu_begin(q, step % 2 ? flush : write);
 		while (op->busy && !w->failed) {
 			unsigned busy = 0;
 
