@@ -88,6 +88,7 @@ static size_t record_bytes(const struct field *f)
 {
 	return f->type == MSG_TYPE_op_releases ? RELEASE_BYTES
 	       : f->type == MSG_TYPE_op_quorums ? QUORUM_CHANGE_BYTES
+	       : f->type == MSG_TYPE_op_snapshot ? 10 /* with a name of one letter */
 	       : f->type == MSG_TYPE_op_usage ? USAGE_BYTES : 8;
 }
 
@@ -100,6 +101,10 @@ static bool may_name(const struct field *f, file_id_t id)
 
 	put_u64le(list, project_root(OWN));
 	put_u64le(list + record_bytes(f), id);
+	for (size_t at = 8; f->type == MSG_TYPE_op_snapshot && at < span.len; at += record_bytes(f)) {
+		list[at] = 1;
+		list[at + 1] = 'n';
+	}
 	if (strcmp(f->kind, "u64") == 0)
 		set(&m, f, &id, sizeof(id));
 	else
