@@ -112,6 +112,16 @@ soak: build
 	@.ci/install-packages --soak
 	@$(SUDO) env PVE_SOURCES="$$(echo $(PVE_SOURCES))" tests/soak $(BUILD)/bin $(BUILD)/soak $(SECONDS) $(PART)
 
+# Each part of the soak once, AT_ONCE at a time. SOAK_NOTES says what has passed, and where to go on.
+# PART='nfs-* upgrade': only these. AGAIN='nfs-* upgrade': these, also if they have passed. TURN: seconds of open-ended parts.
+SOAK_NOTES ?= $(CACHE)/distcloud-soak/notes
+.PHONY: soak-once
+soak-once: build
+	@.ci/install-packages --soak
+	@$(SUDO) env PVE_SOURCES="$$(echo $(PVE_SOURCES))" tests/soak --once "$(SOAK_NOTES)" $(BUILD)/bin $(BUILD)/soak \
+		$(if $(AT_ONCE),--at-once $(AT_ONCE)) $(if $(TURN),--turn $(TURN)) $(if $(AGAIN),--again) \
+		$(foreach pattern,$(or $(AGAIN),$(PART)),'$(pattern)')
+
 # Small faults in the servers' own code, one at a time, and which test notices them first: those of
 # tests/mutants/chosen.txt and COUNT others. DIRECTORY keeps the results and a tree of its own.
 COUNT ?= 40

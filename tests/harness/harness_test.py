@@ -144,6 +144,40 @@ class Harness(unittest.TestCase):
         self.assertEqual(run.returncode, 130, text)
         self.assert_nothing_left()
 
+    def parts_once(self, *parts):
+        """parts: (name, shell script, alone, shares). Each adds its name to the file `ran`."""
+        parts = [(name, ["sh", "-c", f"cd {self.top}; echo {name} >>ran; {script}"], f"{self.lab}/{name}", *rest)
+                 for name, script, *rest in parts]
+        program = (f"import once, sys; notes = once.Notes('{self.top}/notes'); parts = [once.Part(*p) for p in {parts!r}]\n"
+                   "once.run(parts, notes, 3); sys.exit(not once.summary([p.name for p in parts], notes))")
+        return subprocess.Popen([sys.executable, "-B", "-c", program], cwd=HERE, start_new_session=True, text=True,
+                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                                preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL))
+
+    def test_a_soak_goes_on_with_what_has_not_passed(self):
+        parts = (("good", "true", False, None), ("bad", "echo no moon; test -e fixed", False, None),
+                 ("unfit", "exit 77", False, None), ("long", "test -e fixed || { touch waits; sleep 1000; }", True, None))
+        run = self.parts_once(*parts)
+        while not (self.top / "waits").exists() and run.poll() is None:
+            time.sleep(0.05)
+        os.killpg(run.pid, signal.SIGINT)
+        run.communicate(timeout=120)
+        noted = sorted(line.split()[:2] for line in (self.top / "notes").read_text().splitlines())
+        self.assertEqual(noted, [["bad", "FAILED"], ["good", "passed"], ["unfit", "skipped"]])
+        self.assertIn("\nno moon\n", (self.top / "bad.log").read_text())
+        (self.top / "ran").rename(self.top / "fixed")
+        run = self.parts_once(*parts)
+        self.assertIn("3 passed, 0 failed, 1 were skipped and 0 are left", run.communicate(timeout=120)[0])
+        self.assertEqual(sorted((self.top / "ran").read_text().split()), ["bad", "long", "unfit"])
+
+    def test_parts_of_a_soak_run_side_by_side_unless_they_must_not(self):
+        turn = "mkdir turn && sleep 0.3 && rmdir turn"
+        meets = "touch {0}; until test -e {1}; do sleep 0.05; done; sleep 0.3; touch {0}.over"
+        run = self.parts_once(("alone", f"test -e a.over -a -e b.over && {turn}", True, None),
+                              ("one", turn, False, "package"), ("two", turn, False, "package"),
+                              ("a", meets.format("a", "b"), False, None), ("b", meets.format("b", "a"), False, None))
+        self.assertIn("5 passed", run.communicate(timeout=120)[0])
+
 
 if __name__ == "__main__":
     for inherited in ("MAKEFLAGS", "TEST_COSTS"):
