@@ -187,7 +187,8 @@ static struct version read_record(struct rescue *r, struct plan *p)
 }
 
 /* True if a later holder may have told another size to the catalog alone. Once records have notes, a size that
- * was not recorded shows in a later write at the file's end. */
+ * was not recorded shows in a later write at the file's end. A file of whole pages can only have grown by a
+ * further page, and content.c looks for that. */
 static bool may_be_resized(struct rescue *r, struct plan *p)
 {
 	const bool notes = p->has_note || (p->in_catalog && catalog_level(r->catalog) >= LEVEL_NOTES);
@@ -195,7 +196,8 @@ static bool may_be_resized(struct rescue *r, struct plan *p)
 
 	if (version_cmp(p->latest.told, p->sized_at) > 0 && p->latest.fields.size != p->attr.size)
 		return true;
-	if (p->seal <= MAX(p->sized_at.epoch, p->inode.fields.epoch))
+	if (p->seal <= MAX(p->sized_at.epoch, p->inode.fields.epoch) ||
+	    (notes && p->attr.size % PAGE_BYTES == 0))
 		return false;
 	plan_choose(r, p, (MAX(p->attr.size, (uint64_t)1) - 1) >> p->shift);
 	last = r->choice.version;

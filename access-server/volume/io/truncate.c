@@ -51,6 +51,8 @@ static void cut(struct scan_op *op)
 			zero_part(f, &s->entry[i], size, (s->entry[i].no + 1) * bytes, f->blocks.gate);
 		trim_zeroed(f);
 		file_hurry(f);
+	} else {
+		note_hole(f); /* no block shows that it has become shorter */
 	}
 	entry_applied(f);
 	scan_op_end(op);

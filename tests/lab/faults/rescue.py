@@ -70,6 +70,19 @@ class Story:
         write(f"{self.top}/grown", b", and more" * 1000, "ab")
         self.ino["unsynced"] = os.stat(f"{self.top}/unsynced").st_ino
 
+    def under_later_leases(self):
+        """Another site changes two synced images without a sync. What it has shown to others is durable."""
+        other = f"{self.cluster.mount(self.cluster.sites[1])}/story"
+        self.add("overwritten", pattern(2 * PAGE, 4))
+        with Opened(f"{self.top}/cut", os.O_WRONLY | os.O_CREAT, 0o644) as fd:
+            os.ftruncate(fd, MIB)
+            os.fsync(fd)
+            self.ino["cut"] = os.fstat(fd).st_ino
+        write(f"{other}/overwritten", pattern(2 * PAGE, 5), "r+b")
+        os.truncate(f"{other}/cut", 3 * PAGE)
+        for name in ("overwritten", "cut"):
+            read(f"{self.top}/{name}")
+
     def tell(self):
         cluster = self.cluster
         os.mkdir(f"{cluster.root}/twins")
@@ -79,6 +92,7 @@ class Story:
             tree.round()
         self.before_image()
         self.after_image()
+        self.under_later_leases()
         refused(cluster, [cluster.of("core")[0].directory, "--to", f"{cluster.root}-targets/no"], "is in use by a server")
         for core in cluster.of("core", cluster.sites[2]):
             core.kill()
@@ -176,6 +190,9 @@ def without_image(cluster, story):
     bare.says(story.ino["spread"], "certain", "files/story/spread")
     expect("whether a file is found by its note", read(f"{bare.files}/story/spread") == SPREAD, True)
     expect("a new path", read(f"{bare.files}/story/new/deep/file"), b"noted")
+    bare.says(story.ino["overwritten"], "certain", "files/story/overwritten")
+    expect("an image whose last page was overwritten", read(f"{bare.files}/story/overwritten"), pattern(2 * PAGE, 5))
+    expect("the size of an image that lost an empty end", os.path.getsize(f"{bare.files}/story/cut"), 3 * PAGE)
     disk = cluster.of("core")[2].directory
     refused(cluster, [disk, "--to", bare.to], "is not empty")
     refused(cluster, [disk, "--to", f"{disk}/index/here"], "must not be written to")
