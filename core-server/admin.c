@@ -6,6 +6,7 @@
  *   scrub-report  how far it is, and the pages that wait for repair
  *   file          {"ino": N, "from": BLOCK}: what this server holds of the file. Where that is many blocks it
  *                 counts some, and "next" is the one to go on from
+ *   drill-wake    starts this machine's part of a drill
  *   inventory     {"bytes": a question of common/wire/inventory.h} -> {"bytes"}, {"again"} or {"busy"} */
 #include "core-server/core.h"
 
@@ -207,4 +208,5 @@ const struct admin_verb core_verbs[CORE_VERBS] = {
 	{"scrub-report", run_scrub_report, 0},
 	{"file", run_file, 0},
 	{"inventory", run_inventory, 0},
+	{"drill-wake", server_run_drill_wake, LEVEL_DRILLS},
 };

@@ -23,6 +23,7 @@ static const struct admin_verb verbs[] = {
 	{"overview", hint_server_run_overview, LEVEL_REPORTS},
 	{"ca-new", authority_run_new, LEVEL_TLS},
 	{"ca-sign", authority_run_sign, LEVEL_TLS},
+	{"drill-wake", server_run_drill_wake, LEVEL_DRILLS},
 	{"backup", backup_run, 0},
 	{"incidents", hint_server_run_incidents, LEVEL_REPORTS},
 };

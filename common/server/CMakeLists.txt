@@ -5,14 +5,16 @@ dc_library(dc_sync_time sync_time_sys.c LIBS dc_base)
 dc_library(dc_polling polling.c LIBS dc_base)
 dc_library(dc_server program_uv.c loop_uv.c leave_uv.c connect_uv.c hints_uv.c stats_uv.c turns_sys.c heap_sys.c
 	backups_sys.c keys_uv.c polling_uv.c report_uv.c rebuild_uv.c LIBS dc_stats dc_polling dc_release dc_service dc_admin dc_state_dir dc_net dc_session dc_config PkgConfig::UV)
-target_sources(dc_server PRIVATE probe_uv.c platform_sys.c)
+target_sources(dc_server PRIVATE drill_uv.c probe_uv.c platform_sys.c)
 target_link_libraries(dc_server PUBLIC dc_sync_time PkgConfig::URING)
 if(NOT DC_SANITIZE) # the sanitizers have their own allocator
 	target_compile_definitions(dc_server PRIVATE DC_JEMALLOC)
 	target_link_libraries(dc_server PUBLIC PkgConfig::JEMALLOC)
 endif()
 set(DC_UNIT_ORDER "# The access server writes to the others while it stops: they end after it.
-Before=distcloud@access.service")
+Before=distcloud@access.service
+# Idle, unless an administrator has ordered a drill.
+Wants=distcloud-fault.socket")
 set(DC_UNIT_RELOAD "")
 configure_file(distcloud@.service.in distcloud@.service @ONLY)
 set(DC_UNIT_ORDER "# Virtual machines, users' sessions and what else needs the mount come after it, and end before it.

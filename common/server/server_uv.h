@@ -204,6 +204,9 @@ void server_poll(struct server *s);
 /* The verb "stats"; ctx is the server. */
 json_t *server_run_stats(void *ctx, const json_t *args, enum status *status);
 
+/* --- drill_uv.c --- */
+json_t *server_run_drill_wake(void *ctx, const json_t *args, enum status *status); /* the verb "drill-wake" */
+
 /* --- probe_uv.c --- */
 char *server_probe_answer(struct server *s, const struct msg *m, struct msg *reply); /* NULL: it is no probe */
 void server_probes_close(struct server *s);

@@ -23,6 +23,7 @@
 #define LEVEL_PARTS 26     /* common/net/outbox.c, READ_BACKGROUND, and the payload of snapshot_chunk */
 #define LEVEL_UNCOUNTED 27 /* a core server registers though it has no room to count its start */
 #define LEVEL_COMPRESSION 27 /* common/net/compressor.h */
+#define LEVEL_DRILLS 27 /* hint-server/catalog/drills.h */
 
 struct msg;
 

@@ -94,6 +94,8 @@
 #define MSG_OP_QUORUMS(X) OP_FIELDS(X) X(span, files) /* quorum_change.h; r_hold.first: the policy's number */
 #define MSG_OP_MACHINE(X) OP_FIELDS(X) X(span, machine) X(u64, receipt_key)
 #define MSG_OP_COMPRESSION(X) OP_FIELDS(X) X(u8, on)
+/* version: of the state that this one replaces; MOVED if that is another by now. report: empty for none. */
+#define MSG_OP_DRILL(X) OP_FIELDS(X) X(u64, version) X(span, state) X(span, report)
 #define MSG_OP_POLICY(X) OP_FIELDS(X) X(u8, go_on) X(u16, prefer) /* as in struct catalog_policy */
 #define MSG_OP_SIDE(X) OP_FIELDS(X) X(u16, site) /* 0: the verdict is lifted */
 #define MSG_OP_BALANCE(X) OP_FIELDS(X) X(u64, map) X(u8, what) /* enum balance_word (catalog.h) */

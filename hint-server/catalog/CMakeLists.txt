@@ -6,7 +6,7 @@ dc_library(dc_catalog
 	leases/expired_leases.c leases/locks.c leases/markers.c leases/op_accept_loss.c leases/op_lease.c
 	leases/op_lock.c leases/reclaimable_locks.c leases/uses.c
 	servers/hints.c servers/op_cert.c servers/op_disk_position.c servers/op_identity.c servers/op_level.c
-	servers/op_session.c servers/op_timeline.c servers/op_token.c
+	servers/op_drill.c servers/op_session.c servers/op_timeline.c servers/op_token.c
 	placement/op_balance.c placement/op_drain.c placement/op_move.c placement/op_policy.c
 	placement/op_quorums.c placement/op_reshape.c placement/op_site.c placement/rebalance.c
 	placement/refill.c

@@ -206,6 +206,18 @@ static json_t *sentences_json(const struct checks *checks)
 	return list;
 }
 
+static json_t *drills_json(const struct summary_drills *d)
+{
+	json_t *o = json_object();
+
+	admin_put_bool(o, "scheduled", d->scheduled);
+	admin_put_bool(o, "running", d->running);
+	admin_put(o, "passed_ms", d->passed_ms);
+	admin_put(o, "stall_ms", d->stall_ms);
+	admin_put(o, "recovery_ms", d->recovery_ms);
+	return o;
+}
+
 static void add_summary(const struct summary *s, json_t *o)
 {
 	admin_put(o, "leader", s->leader);
@@ -215,6 +227,8 @@ static void add_summary(const struct summary *s, json_t *o)
 		                    json_pack("{sIsIsI}", "groups", (json_int_t)s->local_groups,
 		                              "waiting_files", (json_int_t)s->local_waiting, "behind_ms",
 		                              (json_int_t)s->local_behind_ms));
+	if (s->drills.scheduled || s->drills.running || s->drills.passed_ms)
+		json_object_set_new(o, "drills", drills_json(&s->drills));
 	admin_put(o, "problem_count", s->problems);
 	admin_put(o, "problems_unlisted", s->listed.unlisted);
 	json_object_set_new(o, "problems", checks_json(&s->listed));

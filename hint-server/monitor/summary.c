@@ -70,6 +70,11 @@ static void code_since_problems(struct coder *c, struct summary *s)
 	code_number(c, &s->local_groups);
 	code_number(c, &s->local_waiting);
 	code_number(c, &s->local_behind_ms);
+	code_number(c, &s->drills.scheduled);
+	code_number(c, &s->drills.running);
+	code_number(c, &s->drills.passed_ms);
+	code_number(c, &s->drills.stall_ms);
+	code_number(c, &s->drills.recovery_ms);
 }
 
 static void code_entry(struct coder *c, struct roster_entry *e)
@@ -149,6 +154,7 @@ static void fill_summary(struct summary *s, const json_t *status)
 	const json_t *problems = json_object_get(status, "problems");
 	const json_t *safety = json_object_get(status, "safety");
 	const json_t *local = json_object_get(status, "durability");
+	const json_t *drill = json_object_get(status, "drill"), *passed = json_object_get(drill, "passed");
 
 	*s = (struct summary){
 		.leader = number(status, "leader"), .term = number(status, "term"),
@@ -163,6 +169,9 @@ static void fill_summary(struct summary *s, const json_t *status)
 		.catalog_used = number(catalog, "used"), .catalog_bytes = number(catalog, "total"),
 		.local_groups = number(local, "groups"), .local_waiting = number(local, "waiting_files"),
 		.local_behind_ms = number(local, "behind_ms"),
+		.drills = {!!json_object_get(drill, "schedule"), !!json_object_get(drill, "running"),
+		           number(passed, "time_ms"), number(passed, "stall_ms"),
+		           number(passed, "recovery_ms")},
 	};
 	text_escape(s->safety, sizeof(s->safety), text(safety, "text"));
 }

@@ -30,11 +30,17 @@ struct checks {
 	X(partial) /* 1: files that were not looked at may have further problems */ \
 	X(catalog_used) X(catalog_bytes)
 
+struct summary_drills {
+	uint64_t scheduled, running;                /* 1 or 0 */
+	uint64_t passed_ms, stall_ms, recovery_ms; /* of the last one that has passed; 0: none has */
+};
+
 struct summary {
 #define X(name) uint64_t name;
 	SUMMARY_NUMBERS(X)
 #undef X
 	uint64_t local_groups, local_waiting, local_behind_ms; /* of local durability; sent with the checks */
+	struct summary_drills drills;                          /* likewise */
 	char safety[400]; /* what the next failure would cost */
 	struct checks listed;   /* the problems, with one for a dead machine or site */
 	struct checks warnings;

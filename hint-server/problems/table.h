@@ -322,6 +322,21 @@
 	  "the schedule of {name}{more} has stopped: it is due every {other}, and has not run for {n} h", \
 	  "start the machine with its timer, or set it again on another one; to end it, run distcloud " \
 	  "snapshot unschedule PATH") \
+	/* --- drills --- */ \
+	X(DRILL_RUNNING, "drill-running", NOTICE, NOTHING, \
+	  "a drill is running, from {name} ({detail})", \
+	  "stop no server until it has ended") \
+	X(DRILL_FAILED, "drill-failed", WARNING, NOTHING, \
+	  "the last drill ({name}) has failed: {detail}", \
+	  "see distcloud drill reports, fix the cause, and repeat it with distcloud drill now") \
+	X(DRILL_SKIPPED, "drill-skipped", WARNING, NOTHING, \
+	  "the last drill from {name} was {other}: {detail}", \
+	  "fix the cause, and run distcloud drill now or wait for the next one; to do without drills, " \
+	  "run distcloud drill unschedule") \
+	X(DRILL_OVERDUE, "drill-overdue", WARNING, NOTHING, \
+	  "the drills from {name} have stopped: they are due at {other}, and none has run for {n} h", \
+	  "start that machine and its distcloud-drill.timer, or run distcloud drill schedule on another " \
+	  "one; to do without drills, run distcloud drill unschedule") \
 	/* --- space and projects --- */ \
 	X(CORE_FULL, "core-full", CRITICAL, SPACE, \
 	  "{server} is full", \

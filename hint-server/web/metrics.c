@@ -251,6 +251,18 @@ static void put_links(struct out *o, size_t field, double per_unit)
 	}
 }
 
+static void put_drills(struct out *o, const struct summary_drills *d)
+{
+	single(o, "drill_scheduled", d->scheduled, "1 if drills run by calendar.");
+	single(o, "drill_running", d->running, "1 during a drill.");
+	single(o, "drill_passed_time_seconds", d->passed_ms / 1000,
+	       "Start of the last drill that has passed, since 1970; 0 if none has.");
+	number_family(o, "drill_stall_seconds", "The longest stall in that drill.");
+	sample(o, (double)d->stall_ms / 1000);
+	number_family(o, "drill_recovery_seconds", "Time from the end of its fault to a healthy cluster.");
+	sample(o, (double)d->recovery_ms / 1000);
+}
+
 static void put_cluster(struct out *o)
 {
 	const struct view *v = o->v;
@@ -301,6 +313,7 @@ static void put_cluster(struct out *o)
 	single(o, "files_to_move", s->files_to_move, "Files that have to leave drained core servers.");
 	single(o, "catalog_used_bytes", s->catalog_used, "Size of the catalog.");
 	single(o, "catalog_limit_bytes", s->catalog_bytes, "The size that the catalog may reach.");
+	put_drills(o, &s->drills);
 }
 
 /* --- problems --- */

@@ -310,6 +310,8 @@ static const struct admin_verb verbs[] = {
 	{"durability-set", durability_run_set, LEVEL_LOCAL},
 	{"durability-show", durability_run_show, LEVEL_LOCAL},
 	{"durability-takeover", durability_run_takeover, LEVEL_LOCAL},
+	{"drill", drill_run, LEVEL_DRILLS},
+	{"drill-reports", drill_run_reports, LEVEL_DRILLS},
 	{"restored", restored_run, 0},
 	{"upgrade-finish", level_run_finish, 0},
 	{"vote", vote_run, LEVEL_VOTES},

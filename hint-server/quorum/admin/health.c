@@ -231,4 +231,6 @@ void health_judge(struct hint *h, json_t *status, unsigned files_max)
 		safety_judge(h, status);
 	}
 	problems_merge(status);
+	if (h->started)
+		health_judge_drills(h, status);
 }

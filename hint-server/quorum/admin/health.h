@@ -26,6 +26,10 @@ const char *health_local_exception(struct hint *h, project_t project); /* to fol
 /* --- health_snapshots.c; likewise --- */
 void health_judge_snapshots(struct hint *h, json_t *status, project_t project); /* also adds "snapshots" */
 
+/* --- health_drill.c --- */
+/* Comes last. Adds "drill", and gives "drill": true to the problems that a drill has caused. */
+void health_judge_drills(struct hint *h, json_t *status);
+
 /* --- health_pages.c, health_stalls.c --- */
 void health_judge_stalls(struct hint *h, json_t *status);
 void health_judge_pages(struct hint *h, json_t *status);

@@ -37,6 +37,14 @@ void safety_judge_verdict(struct hint *h, json_t *status); /* the problem of a l
  * for another reason. */
 char *drain_does_not_fit(struct hint *h, server_id_t server, uint16_t site);
 
+/* --- drill.c; drill.h describes the state --- */
+/* The verb "drill" -> the state. With "step" it changes that first:
+ *   "schedule" {"schedule"}, "unschedule", "begin" {"id", "drill"}, "end" {"id", "report": optional},
+ *   "note" {"id", and any of "renew": bool, "ready": [id], "phase", "why"}
+ * The step has to be repeated if the answer has "again", or is refused as MOVED. */
+json_t *drill_run(void *ctx, const json_t *args, enum status *status);
+json_t *drill_run_reports(void *ctx, const json_t *args, enum status *status); /* -> {"reports"} */
+
 /* --- durability.c, durability_show.c --- */
 /* The verb "durability-set": {"path", "local": bool, "confirm": bool}, and "lag_ms" and "takeover_s" if they
  * are to change -> the setting, and "changed". Without "confirm" it only adds what is at stake. */

@@ -1,6 +1,6 @@
 // Asks the hint server every other second, and shows what it says.
 import { showHistory, showNow } from "./charts.js";
-import { ask, bytes, html, latency, rate, show, table } from "./format.js";
+import { ask, bytes, duration, html, latency, rate, show, table } from "./format.js";
 import { showSites } from "./sites.js";
 
 const EVERY_MS = 2000, INCIDENTS_SHOWN = 8;
@@ -52,9 +52,19 @@ function showDurability({ durability }) {
       : `The other sites are ${behind} ms behind.`));
 }
 
+const time = (ms) => new Date(ms).toLocaleTimeString([], { hourCycle: "h23" });
+const day = (ms) => new Date(ms).toLocaleDateString([], { dateStyle: "medium" });
+
+function showDrills({ drills }) {
+  document.getElementById("drills").hidden = !drills;
+  if (!drills) return;
+  const { running, passed_ms: passed, stall_ms: stall, recovery_ms: recovery } = drills;
+  show("drills", (running ? "A drill is running: servers are stopped on purpose. " : "")
+    + (passed ? `The last drill that passed was on ${day(passed)}, ${time(passed)}. Its longest stall was `
+      + `${duration(stall / 1000)}, and the cluster recovered in ${duration(recovery / 1000)}.` : "No drill has passed yet."));
+}
+
 function showIncidents(incidents) {
-  const time = (ms) => new Date(ms).toLocaleTimeString([], { hourCycle: "h23" });
-  const day = (ms) => new Date(ms).toLocaleDateString([], { dateStyle: "medium" });
   const items = incidents.slice(0, INCIDENTS_SHOWN).map((i) => html("li", {},
     html("b", {}, `${day(i.began_ms)}, ${time(i.began_ms)} to ${i.ended_ms ? time(i.ended_ms) : "now"}: `),
     i.text, html("small", {}, i.files.join(", "))));
@@ -73,6 +83,7 @@ async function update() {
   showVerdict(warns ? "warning" : view.state, view.sentence, details(view));
   showSites(view);
   showDurability(view);
+  showDrills(view);
   showNow(view.io);
   showImages(view);
   showProjects(view);
