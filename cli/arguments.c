@@ -114,7 +114,7 @@ const struct command *arguments_parse(int argc, char **argv, struct ctl *c, enum
 	const struct command *unparsed = argc > 1 ? find_command(argv + 1, true) : NULL;
 
 	*code = CTL_USAGE;
-	if (unparsed) {
+	if (unparsed && !find_command(argv + 1, false)) {
 		c->arguments = argv + 1;
 		return unparsed;
 	}

@@ -62,7 +62,15 @@
 	ROW(catalog_rejoin, TASK_DISASTERS) \
 	ROW(catalog_finish, TASK_DISASTERS) \
 	ROW(rescue, TASK_DISASTERS) \
-	ROW(drill, TASK_DISASTERS) \
+	ROW(drill, TASK_DRILLS) \
+	ROW(drill_now, TASK_DRILLS) \
+	ROW(drill_schedule, TASK_DRILLS) \
+	ROW(drill_unschedule, TASK_DRILLS) \
+	ROW(drill_reports, TASK_DRILLS) \
+	ROW(drill_stop, TASK_DRILLS) \
+	ROW(drill_hold, TASK_DRILLS) \
+	ROW(drill_target, TASK_DRILLS) \
+	ROW(drill_revive, TASK_DRILLS) \
 	ROW(bootstrap, TASK_MACHINES) \
 	ROW(invite, TASK_MACHINES) \
 	ROW(join, TASK_MACHINES) \
@@ -100,5 +108,6 @@ const char *const task_title[TASKS] = {
 	[TASK_TWO_SITES] = "two data sites, and compression",
 	[TASK_TLS] = "TLS",
 	[TASK_DISASTERS] = "backups and disasters",
+	[TASK_DRILLS] = "drills",
 	[TASK_CONFIGURATION] = "configuration by hand",
 };

@@ -22,7 +22,8 @@ enum command_flag {
 	/* Servers refuse what a project's member may not see, and it would draw wrong conclusions from that. */
 	COMMAND_WHOLE_CLUSTER = 1 << 1,
 	COMMAND_NO_HINTS = 1 << 2, /* it asks no hint server, so no disk is read to find more of them */
-	/* It has to be the first word, and parses the rest itself. c->arguments begins with that word. */
+	/* It has to be the first word, and parses the rest itself, unless that is another command's second
+	 * word. c->arguments begins with its own word. */
 	COMMAND_UNPARSED = 1 << 3,
 };
 

@@ -3,6 +3,7 @@
 #include "cli/commands/project.h"
 
 #include "cli/commands/backup.h"
+#include "cli/commands/drill.h"
 #include "cli/commands/durability.h"
 
 #include <stdio.h>
@@ -231,6 +232,7 @@ static void print_status(const json_t *status)
 
 	printf("health:   %s\n", ctl_text(status, "health"));
 	print_remedies(status);
+	drill_print_status(status);
 	printf("leader:   hint server %" PRIu64 ", term %" PRIu64 ", log committed to %" PRIu64
 	       ", map %" PRIu64 ", incarnation %" PRIu64 "\n", ctl_number(status, "leader"),
 	       ctl_number(status, "term"), ctl_number(status, "commit"), ctl_number(status, "map"),

@@ -222,3 +222,40 @@ bool service_end(const char *config_path, const char *name, const struct config 
 	return ends_by(SIGTERM, config_path, name, server, seconds) ||
 	       ends_by(SIGKILL, config_path, name, server, KILLED_WITHIN_S);
 }
+
+/* --- for drills --- */
+
+static bool tell_unit(const char *verb, const char *option, const char *name)
+{
+	char unit[64];
+	const char *const argv[] = {"systemctl", "--quiet", verb, option, unit, NULL};
+
+	snprintf(unit, sizeof(unit), "distcloud@%s", name);
+	return services_run(argv) == 0 || setup_fail("systemctl %s %s %s has failed", verb, option, unit);
+}
+
+/* systemd would restart a killed server after a second, unless it is stopped by then. */
+bool service_signal(const char *config_path, const char *name, int signal)
+{
+	const pid_t pid = started(config_path, name);
+	char option[32];
+
+	if (!services_by_systemd(config_path))
+		return (pid && kill(pid, signal) == 0) || setup_fail("distcloud has not started %s", name);
+	snprintf(option, sizeof(option), "--signal=%d", signal);
+	return tell_unit("kill", option, name) && (signal != SIGKILL || tell_unit("stop", "--no-block", name));
+}
+
+bool service_start_again(const char *config_path, const char *name, const struct config *server)
+{
+	return services_by_systemd(config_path) ? tell_unit("start", "--no-block", name)
+	                                        : service_start(config_path, name, server);
+}
+
+void services_end_fault(const char *config_path)
+{
+	const char *const argv[] = {"systemctl", "--quiet", "stop", "distcloud-fault.service", NULL};
+
+	if (services_by_systemd(config_path) && files_exist(DRILL_BROKEN, NULL))
+		(void)services_run(argv);
+}

@@ -5,6 +5,10 @@
 
 #define SYSTEM_CONFIG_DIR "/etc/distcloud"
 #define SYSTEM_UNITS_DIR "/etc/systemd/system"
+#define DRILL_TIMER "distcloud-drill.timer"
+#define DRILL_TIMER_DIR SYSTEM_UNITS_DIR "/" DRILL_TIMER ".d"
+#define DRILL_TIMER_TIME DRILL_TIMER_DIR "/when.conf"
+#define DRILL_BROKEN "/run/distcloud-fault" /* a drill's fault, and the names of its servers */
 #define DISK_FORMATTING ".formatting" /* these two: disk.h */
 #define DISK_REBUILDING ".rebuilding"
 
@@ -65,6 +69,17 @@ bool service_stop(const char *config_path, const char *name, const struct config
  * message, if even that does not end it, as when it hangs on its disk. It is disabled either way. */
 bool service_end(const char *config_path, const char *name, const struct config *server, unsigned seconds);
 void service_say_log(const char *config_path, const char *name);
+/* For drills: SIGSTOP, SIGCONT or SIGKILL. A killed server stays down until it is started again, or until the
+ * next boot. Neither waits for systemd, so a service may call them. */
+bool service_signal(const char *config_path, const char *name, int signal);
+bool service_start_again(const char *config_path, const char *name, const struct config *server);
+void services_end_fault(const char *config_path); /* of a drill, if this machine has one now */
+
+/* --- timers_sys.c: systemd's, for the schedules of snapshots and drills --- */
+bool timers_are_possible(void); /* silent */
+bool timer_switch(const char *verb, const char *unit); /* "enable" or "disable", and at once */
+void timer_forget_time(void); /* removes the drop-in of the drills' timer */
+void timers_end(void);        /* all of this machine */
 
 /* --- programs_sys.c --- */
 MUST_CHECK int ctl_beside_program(char *out, size_t size, const char *name); /* a path from this program's */

@@ -460,6 +460,7 @@ static enum ctl_exit leave(struct setup *s)
 	    (!s->config.servers && !setup_fail("%s has no [machine] with this machine's servers", s->path)) ||
 	    !files_agree(s) || (last == s->draft && !install_never_ran(s)))
 		return CTL_FAILED;
+	services_end_fault(s->path);
 	if (member && (code = end_membership(s, &heard)) != CTL_OK)
 		return code;
 	if (last == s->draft && !draft_is_own(s, &heard) && !spare_keys(s))
@@ -467,6 +468,8 @@ static enum ctl_exit leave(struct setup *s)
 	s->ctl.config_path = last;
 	if (last == s->leaving && (!stop(s, SERVER_CORE) || !stop(s, SERVER_HINT))) /* of the only machine */
 		return CTL_FAILED;
+	if (services_by_systemd(s->path))
+		timers_end();
 	revoke_keys(s, heard);
 	kept = mem_printf("%s.left", s->path);
 	files_remove(s->mark, NULL);

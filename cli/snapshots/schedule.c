@@ -350,14 +350,7 @@ static bool timer_name(const struct place *p, char out[UNIT_NAME_MAX + 1])
 
 static bool can_have_timer(const struct place *p, char unit[UNIT_NAME_MAX + 1])
 {
-	return geteuid() == 0 && files_exist("/run/systemd/system", NULL) && timer_name(p, unit);
-}
-
-static bool switch_timer(const char *verb, const char *unit)
-{
-	const char *const argv[] = {"systemctl", "--quiet", verb, "--now", unit, NULL};
-
-	return services_run(argv) == 0 || fail("systemctl %s --now '%s' has failed", verb, unit);
+	return timers_are_possible() && timer_name(p, unit);
 }
 
 /* --- the commands --- */
@@ -371,7 +364,7 @@ static enum ctl_exit schedule(struct ctl *c, const struct place *p)
 
 	if (!set(c, p, &s))
 		return CTL_FAILED;
-	timed = can_have_timer(p, unit) && switch_timer("enable", unit);
+	timed = can_have_timer(p, unit) && timer_switch("enable", unit);
 	o = schedule_json(p, &s);
 	json_object_set_new(o, "timer", timed ? json_string(unit) : json_null());
 	if (c->json)
@@ -407,7 +400,7 @@ static enum ctl_exit unschedule(struct ctl *c, const struct place *p)
 			            err_text(-errno));
 	}
 	if (good && !left && can_have_timer(p, unit))
-		good = switch_timer("disable", unit);
+		good = timer_switch("disable", unit);
 	if (good && c->json)
 		good = ctl_print_json(ended) == CTL_OK;
 	else if (good)

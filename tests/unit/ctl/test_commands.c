@@ -93,13 +93,14 @@ Test(commands, a_mistake_is_named, .init = cr_redirect_stderr)
 		"distcloud: an argument is missing; see distcloud why --help\n"
 		"distcloud: an argument too many; see distcloud why --help\n"
 		"distcloud: --yes is for snapshot delete, snapshot rollback, snapshot export, durability set, "
-		"durability takeover, disk add, disk replace and machine remove; "
+		"durability takeover, drill now, disk add, disk replace and machine remove; "
 		"see distcloud top --help\n"
 		"distcloud: one of the options is for another command; see distcloud top --help\n"
 		"distcloud: --to is missing; see distcloud rescue --help\n"
 		"distcloud: --valid takes a duration such as 90s, 30min, 12h or 2d; see distcloud invite "
 		"--help\n"
-		"distcloud: there is no such command; see distcloud --help\n");
+		"distcloud: drill needs a subcommand: now, schedule, unschedule, reports, stop, hold, target, "
+		"revive; see distcloud --help\n");
 }
 
 Test(table, counts_characters_and_cuts_no_cell, .init = cr_redirect_stdout)

@@ -17,6 +17,7 @@ from . import ssh
 from .remote_worker import RemoteWorker
 
 STATUS_SECONDS = 30
+HOLD_SECONDS = 35   # the hold of a dead drill ends sooner
 MOUNTED = """mountpoint -q {0} || {{ echo "nothing is mounted at {0}" >&2; exit 1; }}
 command -v python3 >/dev/null || {{ echo "has no python3" >&2; exit 1; }}"""
 
@@ -39,7 +40,7 @@ class RealCluster:
         self.servers = [Server(self.conf, s.name, name, self.root) for s in sites for name in s.addresses()]
         self.sites = [s.name for s in sites if s.servers["access"]]
         self.directory = f"drill-{drill.name}-{time.strftime('%Y%m%d-%H%M%S')}-{secrets.token_hex(2)}"
-        self.made, self.workers = False, []
+        self.made, self.workers, self.holder = False, [], None
         if not re.fullmatch(r"[A-Za-z0-9._-]+", self.directory):
             raise Failure(f"{drill.path_name}: the name becomes that of a directory: letters, digits, - and _")
 
@@ -49,9 +50,18 @@ class RealCluster:
     def start(self, _seconds):
         """It runs already."""
         self.look()
+        self.hold()
         first = self.sites[0]
         self.connections.ask(self.site(first).login, f"mkdir {shlex.quote(self.mount(first))}")
         self.made = True
+
+    def hold(self) -> None:
+        """No other drill begins while that command has its input. A cluster below level 27 cannot promise that."""
+        argv = self.distcloud_in(self.sites[0], "--timeout", f"{HOLD_SECONDS}s", "drill", "hold")
+        self.holder = holder = subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                                stderr=subprocess.DEVNULL, start_new_session=True)
+        if holder.stdout and not holder.stdout.readline() and holder.wait() == 1:
+            raise Failure("another drill is running, so nothing is broken; distcloud status names it")
 
     def pauses(self):
         """Nobody knows when its machines stand still."""
@@ -120,6 +130,11 @@ class RealCluster:
         for worker in self.workers:
             worker.kill()
             worker.wait()
+        if self.holder:
+            try:
+                self.holder.communicate(timeout=STATUS_SECONDS)
+            except subprocess.TimeoutExpired:
+                self.holder.kill()
 
     def kept(self):
         return f"What the drill wrote is kept in the datastore: {self.directory}."

@@ -1,0 +1,8 @@
+/* Drills on the real cluster, in words. hint-server/quorum/admin/drill.h describes the objects. */
+#pragma once
+
+#include "cli/commands/commands.h"
+
+void drill_print_report(const json_t *report);
+void drill_print_schedule(const char *before, const json_t *schedule);
+void drill_print_status(const json_t *status);

@@ -1,0 +1,79 @@
+#include "cli/commands/drill.h"
+
+#include <stdio.h>
+#include <time.h>
+
+static const char *date_of(const json_t *o, const char *key)
+{
+	static char text[48];
+	const time_t seconds = (time_t)(ctl_number(o, key) / 1000);
+	struct tm tm;
+
+	if (!seconds || !localtime_r(&seconds, &tm) || !strftime(text, sizeof(text), "%F %T %Z", &tm))
+		return "now";
+	return text;
+}
+
+static double seconds_of(const json_t *o, const char *key)
+{
+	return (double)ctl_number(o, key) / 1000;
+}
+
+static void print_data(const json_t *report)
+{
+	printf("    data:          %s; %" PRIu64 " confirmed writes", ctl_text(report, "data"),
+	       ctl_number(report, "writes"));
+	if (ctl_is(report, "data", "intact"))
+		printf(" were read back");
+	if (ctl_number(report, "whole_replicas"))
+		printf(", and %" PRIu64 " sites have them all", ctl_number(report, "whole_replicas"));
+	putchar('\n');
+}
+
+void drill_print_report(const json_t *report)
+{
+	printf("%s %s: %s, from %s\n", date_of(report, "time_ms"), ctl_text(report, "result"),
+	       ctl_text(report, "what"), ctl_text(report, "host"));
+	if (*ctl_text(report, "why"))
+		printf("    why:           %s\n", ctl_text(report, "why"));
+	if (!json_object_get(report, "fault_ms"))
+		return;
+	printf("    fault:         %.1f s\n", seconds_of(report, "fault_ms"));
+	printf("    longest stall: %.3f s\n", seconds_of(report, "stall_ms"));
+	if (json_object_get(report, "recovery_ms"))
+		printf("    recovery:      %.1f s\n", seconds_of(report, "recovery_ms"));
+	print_data(report);
+}
+
+void drill_print_schedule(const char *before, const json_t *schedule)
+{
+	const json_t *settings = json_object_get(schedule, "settings");
+	const char *at = ctl_text(schedule, "at");
+
+	printf("%severy %s%s from %s: %s of ", before, strchr(at, ' ') ? "" : "day at ", at,
+	       ctl_text(schedule, "host"), ctl_text(settings, "fault"));
+	if (json_object_get(settings, "site"))
+		printf("the core and hint servers in %s", ctl_text(settings, "site"));
+	else if (json_object_get(settings, "server"))
+		printf("server %" PRIu64, ctl_number(settings, "server"));
+	else
+		printf("each core and hint server in turn");
+	printf(", for %g s\n", seconds_of(settings, "length_ms"));
+}
+
+void drill_print_status(const json_t *status)
+{
+	const json_t *drill = json_object_get(status, "drill"), *running = json_object_get(drill, "running");
+	const json_t *schedule = json_object_get(drill, "schedule"), *passed = json_object_get(drill, "passed");
+
+	if (running)
+		printf("drill:    running since %s: %s%s\n", date_of(running, "began_ms"),
+		       ctl_text(running, "what"),
+		       ctl_is(running, "phase", "recovery") ? "; its fault is over" : "");
+	if (passed)
+		printf("drill:    last passed %s: longest stall %.3f s, recovery %.1f s\n",
+		       date_of(passed, "time_ms"), seconds_of(passed, "stall_ms"),
+		       seconds_of(passed, "recovery_ms"));
+	if (schedule)
+		drill_print_schedule(passed ? "drill:    " : "drill:    none has passed yet; ", schedule);
+}

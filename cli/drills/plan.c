@@ -1,0 +1,292 @@
+/* Which servers a drill breaks, and all reasons why it must not. */
+#include "cli/drills/private.h"
+
+#include "cli/rpc/machines.h"
+#include "common/server/admin.h"
+#include "common/wire/level.h"
+
+#include <unistd.h>
+
+#define LENGTH_LEAST_MS 5000u /* the cluster has to notice it */
+#define LENGTH_USUAL_MS 30000u
+#define STALL_USUAL_MS 5000u
+#define DATA_SITES 3u
+
+const struct command_option option_drill_site = {.name = "site", .has_value = true};
+const struct command_option option_server = {.name = "server", .has_value = true};
+const struct command_option option_fault = {.name = "fault", .has_value = true};
+const struct command_option option_length = {.name = "length", .has_value = true};
+const struct command_option option_stall = {.name = "stall", .has_value = true};
+
+/* --- settings --- */
+
+/* 0: it is no duration. */
+static uint64_t ms_of(const char *text)
+{
+	nsec_t time;
+
+	return config_parse_duration(text, &time) == 0 ? (uint64_t)(time / NSEC_MSEC) : 0;
+}
+
+const char *settings_check(const struct ctl *c)
+{
+	const char *server = ctl_value(c, &option_server), *fault = ctl_value(c, &option_fault);
+	const char *length = ctl_value(c, &option_length), *stall = ctl_value(c, &option_stall);
+
+	if (ctl_values(c, &option_server, NULL, 0) + ctl_values(c, &option_drill_site, NULL, 0) > 1)
+		return "a drill has one --server or one --site";
+	if (server && !machine_parse_id(server))
+		return "--server takes the number of a core or hint server";
+	if (fault && strcmp(fault, "pause") != 0 && strcmp(fault, "kill") != 0)
+		return "--fault takes pause or kill";
+	if (length && (ms_of(length) < LENGTH_LEAST_MS || ms_of(length) > LENGTH_MOST_MS))
+		return "--length takes a duration from 5s to 2min";
+	return stall && !ms_of(stall) ? "--stall takes a duration such as 500ms or 5s" : NULL;
+}
+
+json_t *settings_given(const struct ctl *c, const json_t *base)
+{
+	const char *site = ctl_value(c, &option_drill_site), *server = ctl_value(c, &option_server);
+	const char *fault = ctl_value(c, &option_fault), *length = ctl_value(c, &option_length);
+	const char *stall = ctl_value(c, &option_stall);
+	json_t *o = json_is_object(base) ? json_deep_copy(base)
+	                                 : json_pack("{s:s, s:i, s:i}", "fault", "pause", "length_ms",
+	                                             LENGTH_USUAL_MS, "stall_limit_ms", STALL_USUAL_MS);
+
+	if (site || server)
+		(void)json_object_del(o, site ? "server" : "site");
+	if (site)
+		admin_put_text(o, "site", site);
+	if (server)
+		admin_put(o, "server", machine_parse_id(server));
+	if (fault)
+		admin_put_text(o, "fault", fault);
+	if (length)
+		admin_put(o, "length_ms", ms_of(length));
+	if (stall)
+		admin_put(o, "stall_limit_ms", ms_of(stall));
+	return o;
+}
+
+/* --- the cluster --- */
+
+static bool find_mount(const struct ctl *c, struct drill_plan *p)
+{
+	static struct config server;
+	char file[CONFIG_PATH_MAX], why[512];
+
+	for (const struct config_here *here = c->config->here; here < c->config->here + c->config->servers;
+	     here++) {
+		config_find_file(c->config_path, here->name, file);
+		if (here->kind != SERVER_ACCESS ||
+		    config_load_server(&server, file, here->name, 0, why, sizeof(why)) < 0 || !server.mount[0])
+			continue;
+		p->access = here->id;
+		memcpy(p->mount, server.mount, sizeof(p->mount));
+		return true;
+	}
+	return say_why(p->why, "this machine does not mount the datastore by its [machine], so it cannot "
+	                       "measure: use another one");
+}
+
+static bool is_upgraded(const json_t *status)
+{
+	const uint64_t level = ctl_number(status, "level");
+	const json_t *s;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "servers"), i, s)
+		if (ctl_number(s, "level_known") > level || json_is_true(json_object_get(s, "old_program")))
+			return false;
+	return level >= WIRE_LEVEL;
+}
+
+static bool cluster_allows(const json_t *status, char why[WHY_BYTES])
+{
+	const json_t *running = json_object_get(json_object_get(status, "drill"), "running"), *o;
+	const uint64_t sites = ctl_number(json_object_get(status, "safety"), "sites");
+	size_t i;
+
+	if (!is_upgraded(status))
+		return say_why(why, "an upgrade is not finished; distcloud upgrade says what to do next");
+	if (running)
+		return say_why(why, "another drill is running, from %s", ctl_text(running, "host"));
+	if (sites < DATA_SITES)
+		return say_why(why, "it needs three sites with data, and the cluster has %" PRIu64, sites);
+	if (!ctl_is(status, "health", "healthy"))
+		return say_why(why, "the cluster is not healthy: %s",
+		               ctl_text(json_array_get(json_object_get(status, "problems"), 0), "text"));
+	json_array_foreach(json_object_get(status, "servers"), i, o)
+		if (ctl_is(o, "state", "draining"))
+			return say_why(why, "core server %" PRIu64 " is being drained", ctl_number(o, "id"));
+	json_array_foreach(json_object_get(status, "checks"), i, o)
+		if (problem_is(o, PROBLEM_VOTES_CHANGING))
+			return say_why(why, "%s", ctl_text(o, "text"));
+	return true;
+}
+
+/* --- the targets --- */
+
+bool is_in_a_home(const json_t *status, uint64_t server)
+{
+	const char *site = ctl_text(problem_server(status, server), "site");
+	const json_t *home, *id;
+	size_t i, k;
+
+	json_array_foreach(json_object_get(json_object_get(status, "durability"), "homes"), i, home)
+		json_array_foreach(json_object_get(home, "servers"), k, id)
+			if (ctl_is(problem_server(status, (uint64_t)json_integer_value(id)), "site", site))
+				return true;
+	return false;
+}
+
+static bool keeps_majority(const json_t *status, const json_t *targets)
+{
+	unsigned votes = 0, left = 0;
+	const json_t *v;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "votes"), i, v) {
+		const bool vote = json_is_true(json_object_get(v, "vote"));
+
+		votes += vote;
+		left += vote && !ctl_entry(targets, (server_id_t)ctl_number(v, "id"));
+	}
+	return left > votes / 2;
+}
+
+/* ok-to-stop also says yes to a stop that can never be harmless. Nobody has to have a drill. */
+static bool targets_allow(const json_t *status, const json_t *targets, char why[WHY_BYTES])
+{
+	const json_t *narrow = json_object_get(json_object_get(status, "safety"), "narrow_projects"), *s;
+	char *verdict;
+	const bool ok = ctl_may_stop_all(status, targets, &verdict) || say_why(why, "%s", verdict);
+	size_t i;
+
+	mem_free(verdict);
+	if (!ok)
+		return false;
+	if (!keeps_majority(status, targets))
+		return say_why(why, "the other hint servers have no majority of the votes");
+	json_array_foreach(targets, i, s) {
+		const char *site = ctl_text(s, "site");
+
+		if (is_in_a_home(status, ctl_number(s, "id")))
+			return say_why(why, "%s is a home of local durability", site);
+		if (ctl_is(s, "kind", "core") && *ctl_text(narrow, site))
+			return say_why(why, "project %s has fewer than three sites, and needs %s",
+			               ctl_text(narrow, site), site);
+	}
+	return true;
+}
+
+static bool is_breakable(const json_t *server)
+{
+	return !ctl_is(server, "kind", "access") && ctl_is(server, "state", "up");
+}
+
+static bool choose_named(const json_t *settings, struct drill_plan *p)
+{
+	const char *site = ctl_text(settings, "site");
+	json_t *s;
+	size_t i;
+
+	json_array_foreach(json_object_get(p->status, "servers"), i, s)
+		if (is_breakable(s) && (json_object_get(settings, "site")
+		                                ? ctl_is(s, "site", ctl_shown(site)) || ctl_is(s, "site", site)
+		                                : ctl_number(s, "id") == ctl_number(settings, "server")))
+			json_array_append(p->targets, s);
+	if (json_array_size(p->targets) > 0)
+		return targets_allow(p->status, p->targets, p->why);
+	if (json_object_get(settings, "site"))
+		return say_why(p->why, "no site %s has core or hint servers; see distcloud site list", site);
+	return say_why(p->why, "%" PRIu64 " is no core or hint server in use; see distcloud server list",
+	               ctl_number(settings, "server"));
+}
+
+/* The one that may be broken and comes next after the last drill's, by their ids. */
+static bool choose_next(struct drill_plan *p)
+{
+	const json_t *last = json_object_get(json_object_get(p->status, "drill"), "last");
+	const server_id_t after =
+		(server_id_t)json_integer_value(json_array_get(json_object_get(last, "targets"), 0));
+	json_t *s, *best = NULL;
+	size_t i;
+
+	json_array_foreach(json_object_get(p->status, "servers"), i, s) {
+		json_t *one = json_pack("[O]", s);
+
+		if (is_breakable(s) && targets_allow(p->status, one, p->why) &&
+		    (!best || (server_id_t)(ctl_number(s, "id") - after - 1) <
+		                      (server_id_t)(ctl_number(best, "id") - after - 1)))
+			best = s;
+		json_decref(one);
+	}
+	if (!best)
+		return false;
+	p->why[0] = '\0';
+	json_array_append(p->targets, best);
+	return true;
+}
+
+static void describe(const json_t *settings, struct drill_plan *p)
+{
+	const json_t *first = json_array_get(p->targets, 0);
+	const char *fault = ctl_text(settings, "fault");
+	char what[WHY_BYTES];
+
+	if (json_object_get(settings, "site"))
+		say_why(what, "%s of the core and hint servers in %s", fault, ctl_text(settings, "site"));
+	else if (first)
+		say_why(what, "%s of %s server %" PRIu64 "%s", fault, ctl_text(first, "kind"),
+		        ctl_number(first, "id"), ctl_place(first));
+	else
+		say_why(what, "%s of a server", fault);
+	snprintf(p->what, sizeof(p->what), "%.199s", what);
+}
+
+/* --- the whole --- */
+
+void drill_plan_free(struct drill_plan *p)
+{
+	json_decref(p->targets);
+	json_decref(p->status);
+	*p = (struct drill_plan){0};
+}
+
+bool drill_plan(struct ctl *c, const json_t *settings, struct drill_plan *p)
+{
+	bool good;
+
+	drill_plan_free(p);
+	(void)gethostname(p->host, sizeof(p->host) - 1);
+	p->host[strcspn(p->host, ".")] = '\0';
+	p->targets = json_array();
+	p->status = ctl_get_status(c);
+	if (p->status)
+		ctl_add_releases(c, p->status);
+	good = (p->status || say_why(p->why, "the leader does not answer")) &&
+	       cluster_allows(p->status, p->why) && find_mount(c, p) &&
+	       (json_object_get(settings, "site") || json_object_get(settings, "server")
+	                ? choose_named(settings, p)
+	                : choose_next(p));
+	describe(settings, p);
+	return good;
+}
+
+bool drill_wake(struct ctl *c, const json_t *server, char why[WHY_BYTES])
+{
+	const server_id_t id = (server_id_t)ctl_number(server, "id");
+	json_t *reply = NULL;
+	const int rc = ask(c->ask, id, ctl_text(server, "addr"), id, "drill-wake", NULL, LEADER_WITHIN, &reply);
+
+	if (rc == -EREMOTEIO)
+		say_why(why, "%s server %" PRIu32 "%s takes no part in drills (%s); run systemctl start "
+		             "distcloud-fault.socket there", ctl_text(server, "kind"), id, ctl_place(server),
+		        ctl_text(reply, "error"));
+	else if (rc < 0)
+		say_why(why, "%s server %" PRIu32 "%s does not answer this machine", ctl_text(server, "kind"),
+		        id, ctl_place(server));
+	json_decref(reply);
+	return rc == 0;
+}

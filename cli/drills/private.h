@@ -1,0 +1,94 @@
+/* Drills on the real cluster that need nobody awake. README.md has the steps, and
+ * hint-server/quorum/admin/drill.h the state that the leader keeps. */
+#pragma once
+
+#include "cli/commands/drill.h"
+#include "cli/host/system.h"
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+
+#include <stdio.h>
+
+#define LENGTH_MOST_MS 120000u /* below the five minutes of the alerts, and the limit of the unit */
+#define PREPARE_WITHIN (30 * NSEC_SEC)
+#define LOOK_EVERY (250 * NSEC_MSEC)
+#define LEADER_WITHIN (4 * NSEC_SEC)  /* an election takes less */
+#define TROUBLE_LASTS NSEC_SEC        /* a server finds a new way to the leader sooner */
+#define WHY_BYTES 480
+
+/* --- plan.c: what is to be broken, and whether it may be --- */
+
+extern const struct command_option option_drill_site, option_server, option_fault, option_length, option_stall;
+#define SETTINGS_OPTIONS &option_drill_site, &option_server, &option_fault, &option_length, &option_stall
+#define SETTINGS_HELP \
+	"  --site NAME         all core and hint servers of that site\n" \
+	"  --server ID         that core or hint server. Without either, they all take turns\n" \
+	"  --fault pause|kill  default pause\n" \
+	"  --length TIME       of the fault, from 5s to 2min; default 30s\n" \
+	"  --stall TIME        a longer stall fails the drill; default 5s\n"
+
+const char *settings_check(const struct ctl *c);
+/* A new {"site" or "server", "fault", "length_ms", "stall_limit_ms"}: the options, over `base` if not NULL. */
+json_t *settings_given(const struct ctl *c, const json_t *base);
+
+struct drill_plan {
+	json_t *status;  /* NULL: there is no leader */
+	json_t *targets; /* entries of its servers */
+	char what[200];  /* "pause of core server 21 on st2" */
+	char host[256];  /* this machine */
+	server_id_t access;
+	char mount[CONFIG_PATH_MAX];
+	char why[WHY_BYTES]; /* it is refused; "": it is not */
+};
+
+/* Begin with zeros. It may be called again. False if the drill is refused. */
+bool drill_plan(struct ctl *c, const json_t *settings, struct drill_plan *p);
+void drill_plan_free(struct drill_plan *p);
+bool drill_wake(struct ctl *c, const json_t *server, char why[WHY_BYTES]); /* that machine's target.c */
+bool is_in_a_home(const json_t *status, uint64_t server); /* its site is one of local durability */
+
+/* --- order.c: what the runner and the targets share --- */
+
+PRINTF(2, 3) bool say_why(char why[WHY_BYTES], const char *fmt, ...); /* returns false */
+uint64_t drill_new_id(void);
+bool drill_lists(const json_t *o, const char *key, uint64_t id);
+/* Takes over `args`, which may be NULL. Returns the state of drills, or NULL and why. */
+json_t *drill_step(struct ctl *c, const char *step, uint64_t id, json_t *args, char why[WHY_BYTES]);
+bool drill_note(struct ctl *c, uint64_t id, json_t *args); /* the step "note" */
+void drill_renew(struct ctl *c, uint64_t id, nsec_t *due); /* if it is due */
+const json_t *drill_running(const json_t *state, uint64_t id); /* NULL unless it is that one */
+void drill_catch_signals(void);
+bool drill_is_interrupted(void);
+
+struct watch {
+	uint64_t id;
+	nsec_t since; /* there has been trouble; 0: there is none */
+};
+
+/* Looks at the cluster once. Returns its status, or NULL without a leader. Sets `why` if the drill has to end:
+ * for a problem that is not its own and has lasted so long, or because somebody has ended it. */
+json_t *watch_look(struct ctl *c, struct watch *w, nsec_t lasting, char why[WHY_BYTES]);
+
+/* --- load_sys.c: a child process that works on the mount, so that the runner never waits for that --- */
+
+#define LOAD_FILE ".distcloud-drill"
+
+enum load_state { LOAD_STARTS, LOAD_WORKS, LOAD_CHECKED, LOAD_FAILED };
+
+struct load_figures {
+	enum load_state state;
+	uint64_t ino, pages; /* of its file; each page was confirmed by an fsync */
+	nsec_t stall;        /* the longest operation since load_measure(), also one that still lasts */
+	const char *stalled; /* which kind it was */
+	char why[WHY_BYTES]; /* it has failed */
+};
+
+struct load *load_start(const char *mount, uint64_t seed);
+void load_measure(struct load *l);
+void load_check(struct load *l); /* it stops writing, and reads everything back */
+void load_get(struct load *l, struct load_figures *out);
+void load_end(struct load *l, bool keep_file);
+
+/* --- schedule.c --- */
+
+bool timer_remove(void); /* this machine's, if it has one */

@@ -1,0 +1,433 @@
+/* drill now: the runner. It plans, measures and reports, and breaks nothing itself. */
+#include "cli/drills/private.h"
+
+#include "common/server/admin.h"
+
+#define ASK_AGAIN_AFTER NSEC_SEC
+#define RECOVER_WITHIN (600 * NSEC_SEC)
+#define RETURN_WITHIN (60 * NSEC_SEC)    /* after an abort, for the targets alone */
+#define HEALTHY_FOR (2 * NSEC_SEC)       /* writers take a second to tell what a server has missed */
+#define RECOVERY_TROUBLE (30 * NSEC_SEC) /* nothing is left to undo, and connections come back slowly */
+#define CHECK_WITHIN (120 * NSEC_SEC)
+
+static const struct command_option option_scheduled = {.name = "scheduled"};
+
+struct run {
+	struct ctl *c;
+	json_t *settings;
+	struct drill_plan plan;
+	struct watch watch;
+	struct load *load;
+	nsec_t renew_at, broke_at, undone_at;
+	json_t *down;       /* the ids of the targets that the cluster has missed */
+	json_t *report;
+	const char *result; /* NULL: it may still pass */
+	char why[WHY_BYTES];
+};
+
+/* The first reason stays, but a failure outweighs an abort. */
+static bool ends(struct run *r, const char *result, const char *why)
+{
+	if (!r->result || (strcmp(result, "failed") == 0 && strcmp(r->result, "aborted") == 0)) {
+		r->result = result;
+		say_why(r->why, "%s", why);
+	}
+	return false;
+}
+
+static PRINTF(2, 3) void tell(const struct run *r, const char *fmt, ...)
+{
+	va_list ap;
+
+	if (r->c->json)
+		return;
+	va_start(ap, fmt);
+	vprintf(fmt, ap);
+	va_end(ap);
+	putchar('\n');
+	fflush(stdout);
+}
+
+static void put_ms(struct run *r, const char *key, nsec_t time)
+{
+	admin_put(r->report, key, (uint64_t)(MAX(time, 0) / NSEC_MSEC));
+}
+
+static void rest(struct run *r)
+{
+	drill_renew(r->c, r->watch.id, &r->renew_at);
+	ask_pause(r->c->ask, LOOK_EVERY);
+}
+
+/* --- before the fault --- */
+
+/* A heartbeat that is late at this very moment should not cost the week's drill. */
+static bool is_allowed(struct run *r)
+{
+	const nsec_t end = clock_boottime() + (ctl_has(r->c, &option_scheduled) ? r->c->timeout : 0);
+
+	while (!drill_plan(r->c, r->settings, &r->plan) && clock_boottime() < end && !drill_is_interrupted())
+		ask_pause(r->c->ask, ASK_AGAIN_AFTER);
+	return !r->plan.why[0] || ends(r, "skipped", r->plan.why);
+}
+
+static void describe(struct run *r)
+{
+	json_t *ids = json_array(), *s;
+	size_t i;
+
+	json_array_foreach(r->plan.targets, i, s)
+		json_array_append(ids, json_object_get(s, "id"));
+	r->report = json_pack("{s:o, s:o, s:o, s:s, s:b}", "what", admin_text(r->plan.what), "host",
+	                      admin_text(r->plan.host), "targets", ids, "fault", ctl_text(r->settings, "fault"),
+	                      "scheduled", ctl_has(r->c, &option_scheduled));
+	admin_put(r->report, "length_ms", ctl_number(r->settings, "length_ms"));
+	admin_put(r->report, "stall_limit_ms", ctl_number(r->settings, "stall_limit_ms"));
+}
+
+static bool begin(struct run *r)
+{
+	char why[WHY_BYTES];
+	json_t *state = drill_step(r->c, "begin", r->watch.id, json_pack("{s:O}", "drill", r->report), why);
+
+	json_decref(state);
+	return state || ends(r, "skipped", why);
+}
+
+/* True once the load works and every target is ready. Otherwise `lacks` says what is missing. */
+static bool is_prepared(struct run *r, const json_t *status, char lacks[WHY_BYTES])
+{
+	const json_t *running = drill_running(json_object_get(status, "drill"), r->watch.id), *s;
+	struct load_figures load;
+	bool ready = true;
+	size_t i;
+
+	load_get(r->load, &load);
+	if (load.state == LOAD_FAILED)
+		return ends(r, "skipped", load.why);
+	if (load.state != LOAD_WORKS)
+		return say_why(lacks, "its first write to %s has not returned", r->plan.mount);
+	json_array_foreach(r->plan.targets, i, s) {
+		if (drill_lists(running, "ready", ctl_number(s, "id")))
+			continue;
+		if (!drill_wake(r->c, s, lacks))
+			return ends(r, "skipped", lacks);
+		ready = say_why(lacks, "the machine of %s server %" PRIu64 "%s has not joined in; see "
+		                       "journalctl -u distcloud-fault there", ctl_text(s, "kind"),
+		                ctl_number(s, "id"), ctl_place(s));
+	}
+	return ready && (!r->watch.since || say_why(lacks, "the cluster does not stay healthy"));
+}
+
+static bool prepare(struct run *r)
+{
+	const nsec_t end = clock_boottime() + PREPARE_WITHIN;
+
+	for (;; rest(r)) {
+		char why[WHY_BYTES] = "", lacks[WHY_BYTES] = "the leader does not answer";
+		json_t *status = watch_look(r->c, &r->watch, TROUBLE_LASTS, why);
+		const bool ready = status && !why[0] && is_prepared(r, status, lacks);
+
+		json_decref(status);
+		if (ready)
+			return true;
+		if (r->result || why[0] || clock_boottime() > end)
+			return ends(r, "skipped", why[0] ? why : lacks);
+	}
+}
+
+/* --- the fault --- */
+
+static void judge_load(struct run *r)
+{
+	const nsec_t limit = (nsec_t)ctl_number(r->settings, "stall_limit_ms") * NSEC_MSEC;
+	struct load_figures load;
+	char why[WHY_BYTES];
+
+	load_get(r->load, &load);
+	put_ms(r, "stall_ms", load.stall);
+	admin_put_text(r->report, "stalled", load.stalled);
+	say_why(why, "%s has stalled for more than %g s", load.stalled, (double)limit / NSEC_SEC);
+	if (load.state == LOAD_FAILED)
+		ends(r, "failed", load.why);
+	else if (load.stall > limit && !r->result) /* with a real fault, a stall proves nothing */
+		ends(r, "failed", why);
+}
+
+static bool has_problem(const json_t *status, const json_t *server)
+{
+	const json_t *p;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "problems"), i, p)
+		if (ctl_number(p, "server") == ctl_number(server, "id"))
+			return true;
+	return false;
+}
+
+/* Returns a target that was down, and is well again. */
+static const json_t *note_down(struct run *r, const json_t *status)
+{
+	const json_t *s, *back = NULL;
+	size_t i;
+
+	json_array_foreach(status ? r->plan.targets : NULL, i, s) {
+		const bool known = ctl_entry(r->down, (server_id_t)ctl_number(s, "id"));
+
+		if (has_problem(status, s) && !known)
+			json_array_append_new(r->down, json_deep_copy(s));
+		else if (known && !has_problem(status, s))
+			back = s;
+	}
+	return back;
+}
+
+static void watch_fault(struct run *r)
+{
+	const nsec_t end = r->broke_at + (nsec_t)ctl_number(r->settings, "length_ms") * NSEC_MSEC;
+	nsec_t all_down_at = r->broke_at;
+
+	for (; !r->result && clock_boottime() < end; rest(r)) {
+		char why[WHY_BYTES] = "";
+		json_t *status = watch_look(r->c, &r->watch, TROUBLE_LASTS, why);
+		const json_t *back = note_down(r, status);
+
+		all_down_at = back ? all_down_at : clock_boottime();
+		if (!why[0] && back && clock_boottime() - all_down_at > HEALTHY_FOR)
+			say_why(why, "%s server %" PRIu64 " has come back before its time",
+			        ctl_text(back, "kind"), ctl_number(back, "id"));
+		if (why[0])
+			ends(r, "aborted", why);
+		judge_load(r);
+		json_decref(status);
+	}
+	r->undone_at = MIN(clock_boottime(), end);
+	if (!r->result && json_array_size(r->down) < json_array_size(r->plan.targets))
+		ends(r, "failed", "the cluster has not noticed the fault, or it was never made");
+}
+
+/* If this does not arrive, the targets end the fault by themselves. */
+static void order_undo(struct run *r)
+{
+	(void)drill_note(r->c, r->watch.id, json_pack("{s:s, s:s}", "phase", "recovery", "why", r->why));
+	put_ms(r, "fault_ms", r->undone_at - r->broke_at);
+	tell(r, "the fault is being undone%s%s", r->result ? ": " : "", r->why);
+}
+
+/* --- after it --- */
+
+static bool targets_are_back(const struct run *r, const json_t *status)
+{
+	const json_t *s;
+	size_t i;
+
+	json_array_foreach(r->plan.targets, i, s)
+		if (!status || has_problem(status, s))
+			return false;
+	return true;
+}
+
+/* True if the cluster is healthy again. After an abort it need not become so. */
+static bool wait_for_recovery(struct run *r)
+{
+	nsec_t healthy_at = 0;
+
+	for (;; rest(r)) {
+		char why[WHY_BYTES] = "";
+		json_t *status = watch_look(r->c, &r->watch, RECOVERY_TROUBLE, why);
+		const nsec_t now = clock_boottime();
+		bool over = false;
+
+		healthy_at = !ctl_is(status, "health", "healthy") ? 0 : healthy_at ? healthy_at : now;
+		if (why[0])
+			ends(r, "aborted", why);
+		judge_load(r);
+		if (!healthy_at && r->result && strcmp(r->result, "aborted") == 0) {
+			over = targets_are_back(r, status) || now - r->undone_at > RETURN_WITHIN;
+		} else if (!healthy_at && now - r->undone_at > RECOVER_WITHIN) {
+			say_why(why, "the cluster has not recovered in 10 min: %s", ctl_text(status, "health"));
+			over = !ends(r, "failed", why);
+		}
+		json_decref(status);
+		if (healthy_at && now - healthy_at >= HEALTHY_FOR) {
+			put_ms(r, "recovery_ms", healthy_at - r->undone_at);
+			return true;
+		}
+		if (over || (!healthy_at && drill_is_interrupted()))
+			return false;
+	}
+}
+
+static void add_bytes(struct ctl *c UNUSED, const json_t *server, json_t *answer, void *ctx)
+{
+	const char *site = ctl_text(server, "site");
+
+	admin_put(ctx, site, ctl_number(ctx, site) + ctl_number(answer, "bytes"));
+}
+
+/* A read is served by one replica. The core servers themselves say whether each site has all pages. */
+static bool replicas_are_whole(struct run *r, const struct load_figures *load, char why[WHY_BYTES])
+{
+	json_t *args = json_pack("{s:I}", "ino", (json_int_t)load->ino), *bytes = json_object(), *file = NULL;
+	bool whole = ctl_ask_leader(r->c, "file-show", args, &file) == 0 ||
+	             say_why(why, "the leader does not show /" LOAD_FILE);
+	const json_t *site;
+	size_t i;
+
+	ctl_ask_all(r->c, json_object_get(r->plan.status, "servers"), "core", "file", args, add_bytes, bytes);
+	json_array_foreach(json_object_get(file, "sites"), i, site) {
+		const uint64_t has = ctl_number(bytes, json_string_value(site)) / PAGE_BYTES;
+
+		if (has < load->pages)
+			whole = say_why(why, "%s has only %" PRIu64 " of the %" PRIu64 " pages of /" LOAD_FILE,
+			                json_string_value(site), has, load->pages);
+	}
+	if (whole)
+		admin_put(r->report, "whole_replicas", i);
+	json_decref(file);
+	json_decref(bytes);
+	json_decref(args);
+	return whole;
+}
+
+static void check_data(struct run *r, bool recovered)
+{
+	const nsec_t end = clock_boottime() + (recovered ? CHECK_WITHIN : PREPARE_WITHIN);
+	char why[WHY_BYTES] = "reading its data back takes too long";
+	struct load_figures load;
+	bool good = false;
+
+	load_check(r->load);
+	do {
+		rest(r);
+		load_get(r->load, &load);
+		good = load.state == LOAD_CHECKED && (!recovered || replicas_are_whole(r, &load, why));
+	} while (!good && load.state != LOAD_FAILED && clock_boottime() < end);
+	admin_put(r->report, "writes", load.pages);
+	admin_put_text(r->report, "data", good ? "intact" : load.state == LOAD_WORKS ? "unchecked" : "wrong");
+	if (load.state == LOAD_FAILED)
+		ends(r, "failed", load.why);
+	else if (!good && recovered)
+		ends(r, "failed", why);
+}
+
+/* --- the whole --- */
+
+static void carry_out(struct run *r)
+{
+	r->c->timeout = LEADER_WITHIN;
+	r->load = load_start(r->plan.mount, r->watch.id);
+	if (prepare(r)) {
+		load_measure(r->load);
+		/* Without an answer it may have begun all the same, which the watch finds out. */
+		(void)drill_note(r->c, r->watch.id, json_pack("{s:s}", "phase", "fault"));
+		r->broke_at = clock_boottime();
+		tell(r, "the fault begins: %s", r->plan.what);
+		watch_fault(r);
+		order_undo(r);
+		check_data(r, wait_for_recovery(r));
+	}
+	load_end(r->load, ctl_is(r->report, "data", "wrong"));
+}
+
+static enum ctl_exit hand_in(struct run *r)
+{
+	char why[WHY_BYTES];
+	json_t *state;
+
+	admin_put_text(r->report, "result", r->result ? r->result : "passed");
+	admin_put_text(r->report, "why", r->why);
+	state = drill_step(r->c, "end", r->watch.id, json_pack("{s:O}", "report", r->report), why);
+	if (ctl_number(json_object_get(state, "last"), "id") == r->watch.id)
+		json_object_update(r->report, json_object_get(state, "last"));
+	json_decref(state);
+	if (r->c->json)
+		(void)ctl_print_json(r->report);
+	else
+		drill_print_report(r->report);
+	if (!state && !setup_fail("this report is not kept: %s", why))
+		return CTL_FAILED;
+	return r->result ? CTL_DEGRADED : CTL_OK;
+}
+
+static bool is_agreed(const struct run *r)
+{
+	if (r->result)
+		return setup_fail("no drill now: %s", r->why);
+	if (!ctl_has(r->c, &option_yes))
+		fprintf(stderr, "This breaks the real cluster for %g s: %s.\n",
+		        (double)ctl_number(r->settings, "length_ms") / 1000, r->plan.what);
+	return ctl_confirm(r->c);
+}
+
+/* A person hears a refusal, so only the timer's are reported. */
+static enum ctl_exit run_drill(struct run *r)
+{
+	const nsec_t timeout = r->c->timeout;
+	const bool scheduled = ctl_has(r->c, &option_scheduled);
+
+	(void)is_allowed(r);
+	if (!scheduled && !is_agreed(r))
+		return CTL_DEGRADED;
+	/* The answer may have taken long. */
+	if (!scheduled && !ctl_has(r->c, &option_yes) && !is_allowed(r) && !is_agreed(r))
+		return CTL_DEGRADED;
+	drill_catch_signals();
+	describe(r);
+	if (!r->result && begin(r))
+		carry_out(r);
+	else if (!scheduled && !is_agreed(r))
+		return CTL_DEGRADED;
+	r->c->timeout = MAX(timeout, PREPARE_WITHIN);
+	return hand_in(r);
+}
+
+static bool is_here(const struct ctl *c, uint64_t id)
+{
+	for (unsigned i = 0; i < c->config->servers; i++)
+		if (c->config->here[i].id == id)
+			return true;
+	return false;
+}
+
+static enum ctl_exit ctl_drill_now(struct ctl *c, const char *unused UNUSED)
+{
+	struct run r = {.c = c, .watch = {.id = drill_new_id()}};
+	json_t *state = drill_step(c, NULL, 0, NULL, r.why);
+	const json_t *schedule = json_object_get(state, "schedule");
+	enum ctl_exit code;
+
+	if (!state && !setup_fail("no drill now: %s", r.why))
+		return CTL_FAILED;
+	if (ctl_has(c, &option_scheduled) && !is_here(c, ctl_number(schedule, "access"))) {
+		tell(&r, "no drills are scheduled on this machine any more, so its timer ends");
+		code = timer_remove() ? CTL_OK : CTL_FAILED;
+	} else {
+		r.settings = settings_given(c, json_object_get(schedule, "settings"));
+		r.down = json_array();
+		code = run_drill(&r);
+	}
+	json_decref(r.report);
+	json_decref(r.down);
+	json_decref(r.settings);
+	drill_plan_free(&r.plan);
+	json_decref(state);
+	return code;
+}
+
+static const char now_help[] =
+	"usage: distcloud drill now [--site NAME | --server ID] [--fault pause|kill] [--length TIME]\n"
+	"                           [--stall TIME] [--yes] [--scheduled]\n\n"
+	"Pauses or kills servers of the real cluster, measures on this machine's mount, and keeps a report.\n"
+	"It asks first; --yes answers for a script. Settings that are left out are those of the schedule.\n"
+	"--scheduled is for the timer. Exit code 1 unless the drill has passed.\n\n" SETTINGS_HELP;
+
+const struct command command_drill_now = {
+	.words = "drill now",
+	.summary = "pause or kill servers of the real cluster, and report",
+	.help = now_help,
+	.options = OPTIONS(SETTINGS_OPTIONS, &option_yes, &option_scheduled),
+	.flags = COMMAND_WHOLE_CLUSTER,
+	.check = settings_check,
+	.run = ctl_drill_now,
+};

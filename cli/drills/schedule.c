@@ -1,0 +1,180 @@
+/* drill schedule, drill unschedule. The cluster has one schedule, which names the machine with the timer. The
+ * timer of any other machine ends itself when it fires. */
+#include "cli/drills/private.h"
+
+#include "common/server/admin.h"
+
+#include <strings.h>
+
+#define DAY_S (24 * 3600)
+#define AT_USUAL "Sun 03:00"
+
+static const struct command_option option_at = {.name = "at", .has_value = true};
+
+struct when {
+	char text[16]; /* as systemd takes it */
+	unsigned period_s;
+};
+
+static bool parse_at(const char *text, struct when *out)
+{
+	static const char *const days[] = {"Mon ", "Tue ", "Wed ", "Thu ", "Fri ", "Sat ", "Sun "};
+	char hour[3], minute[3];
+	const char *day = "";
+	int len = 0;
+
+	for (unsigned i = 0; i < ARRAY_LEN(days); i++)
+		day = strncasecmp(text, days[i], strlen(days[i])) == 0 ? days[i] : day;
+	text += strlen(day);
+	if (sscanf(text, "%2[0-9]:%2[0-9]%n", hour, minute, &len) != 2 || text[len] || !minute[1] ||
+	    strcmp(minute, "59") > 0 || (hour[1] && strcmp(hour, "23") > 0))
+		return false;
+	snprintf(out->text, sizeof(out->text), "%s%s%s:%s", day, hour[1] ? "" : "0", hour, minute);
+	out->period_s = *day ? 7 * DAY_S : DAY_S;
+	return true;
+}
+
+static const char *at_given(const struct ctl *c)
+{
+	return ctl_has(c, &option_at) ? ctl_value(c, &option_at) : AT_USUAL;
+}
+
+static const char *check_schedule(const struct ctl *c)
+{
+	struct when when;
+
+	return parse_at(at_given(c), &when) ? settings_check(c)
+	                                    : "--at takes a time such as 03:00, or 'Sun 03:00' for once a week";
+}
+
+/* --- the timer --- */
+
+static bool timer_install(const struct when *when)
+{
+	const char *const reload[] = {"systemctl", "daemon-reload", NULL};
+	char text[128];
+	const int len = snprintf(text, sizeof(text), "# Written by distcloud drill schedule.\n[Timer]\n"
+	                                             "OnCalendar=\nOnCalendar=%s\n", when->text);
+
+	/* One that runs would catch up on a time that has passed since it was started. */
+	return timer_switch("disable", DRILL_TIMER) && files_make_dir(DRILL_TIMER_DIR, 0755) &&
+	       files_write(DRILL_TIMER_TIME, text, (size_t)len, 0644) && services_run(reload) == 0 &&
+	       timer_switch("enable", DRILL_TIMER);
+}
+
+bool timer_remove(void)
+{
+	if (!timers_are_possible() || !files_exist(DRILL_TIMER_TIME, NULL))
+		return true;
+	if (!timer_switch("disable", DRILL_TIMER))
+		return false;
+	timer_forget_time();
+	return true;
+}
+
+/* --- the commands --- */
+
+/* Better now than in the night. Without a drill, a machine that is woken does nothing. */
+static bool all_take_part(struct ctl *c, const json_t *settings, struct drill_plan *p)
+{
+	const bool named = json_object_get(settings, "site") || json_object_get(settings, "server");
+	const json_t *s;
+	size_t i;
+
+	json_array_foreach(named ? p->targets : json_object_get(p->status, "servers"), i, s)
+		if (!ctl_is(s, "kind", "access") && ctl_is(s, "state", "up") && !drill_wake(c, s, p->why))
+			return false;
+	return true;
+}
+
+static json_t *store(struct ctl *c, json_t *settings, const struct when *when, struct drill_plan *p)
+{
+	json_t *schedule;
+
+	if (!drill_plan(c, settings, p) || !all_take_part(c, settings, p))
+		return NULL;
+	schedule = json_pack("{s:s, s:i, s:o, s:I, s:O}", "at", when->text, "period_s", (int)when->period_s,
+	                     "host", admin_text(p->host), "access", (json_int_t)p->access, "settings",
+	                     settings);
+	return drill_step(c, "schedule", 0, json_pack("{s:o}", "schedule", schedule), p->why);
+}
+
+static enum ctl_exit ctl_drill_schedule(struct ctl *c, const char *unused UNUSED)
+{
+	json_t *settings = settings_given(c, NULL), *state, *schedule;
+	enum ctl_exit code = CTL_FAILED;
+	struct drill_plan plan = {0};
+	struct when when;
+
+	CHECK(parse_at(at_given(c), &when));
+	state = store(c, settings, &when, &plan);
+	schedule = json_object_get(state, "schedule");
+	if (!state) {
+		(void)setup_fail("nothing is scheduled: %s", plan.why);
+	} else {
+		const bool timed = timers_are_possible() && services_by_systemd(c->config_path) &&
+		                   timer_install(&when);
+
+		json_object_set_new(schedule, "timer", timed ? json_string(DRILL_TIMER) : json_null());
+		if (c->json)
+			(void)ctl_print_json(schedule);
+		else
+			drill_print_schedule("drills run ", schedule);
+		if (!timed)
+			(void)setup_fail("no timer runs them yet, since that needs root, systemd and the usual "
+			                 "configuration file: let cron call distcloud drill now --scheduled");
+		code = timed ? CTL_OK : CTL_DEGRADED;
+	}
+	drill_plan_free(&plan);
+	json_decref(state);
+	json_decref(settings);
+	return code;
+}
+
+/* The timer goes first: that works without a leader. */
+static enum ctl_exit ctl_drill_unschedule(struct ctl *c, const char *unused UNUSED)
+{
+	const bool removed = timer_remove();
+	char why[WHY_BYTES];
+	json_t *state = drill_step(c, "unschedule", 0, NULL, why);
+
+	if (!state)
+		(void)setup_fail("the schedule stays: %s", why);
+	else if (c->json)
+		(void)ctl_print_json(state);
+	else
+		printf("no drills are scheduled now, and the reports stay%s\n",
+		       json_object_get(state, "running") ? "; distcloud drill stop ends the present one" : "");
+	json_decref(state);
+	return state && removed ? CTL_OK : CTL_FAILED;
+}
+
+static const char schedule_help[] =
+	"usage: distcloud drill schedule [--at WHEN] [--site NAME | --server ID] [--fault pause|kill]\n"
+	"                                [--length TIME] [--stall TIME]\n\n"
+	"Lets a systemd timer on this machine run distcloud drill now on the real cluster. It replaces any\n"
+	"earlier schedule, also that of another machine, and is refused if a drill would be refused now. A\n"
+	"drill that fails, is skipped or is overdue is a warning in distcloud status. Exit code 1 if no\n"
+	"timer could be started.\n\n"
+	"  --at WHEN           03:00 for every day, or 'Sun 03:00', the default; in this machine's time\n"
+	SETTINGS_HELP;
+
+const struct command command_drill_schedule = {
+	.words = "drill schedule",
+	.summary = "do that every week or night, with nobody awake",
+	.help = schedule_help,
+	.options = OPTIONS(&option_at, SETTINGS_OPTIONS),
+	.flags = COMMAND_WHOLE_CLUSTER,
+	.check = check_schedule,
+	.run = ctl_drill_schedule,
+};
+
+const struct command command_drill_unschedule = {
+	.words = "drill unschedule",
+	.summary = "end that",
+	.help = "usage: distcloud drill unschedule\n\n"
+	        "Ends the cluster's schedule of drills, from any machine, and the warnings about them. The\n"
+	        "reports stay.\n",
+	.flags = COMMAND_WHOLE_CLUSTER,
+	.run = ctl_drill_unschedule,
+};
