@@ -193,6 +193,9 @@ def uninstall(reader, first, third):
 
 
 class Systems:
+    def __init__(self, packages=""):
+        self.packages = packages
+
     def prepare(self, cities):
         """With this machine's network: apt needs it."""
         package = os.environ.get("PACKAGE") or os.path.join(
@@ -202,7 +205,7 @@ class Systems:
         with open("/etc/resolv.conf") as f:
             image.write("/etc/resolv.conf", f.read())
         image.run("rm /usr/local/bin/systemctl; apt-get -q update; DEBIAN_FRONTEND=noninteractive apt-get -qy "
-                  "--no-install-recommends install systemd-sysv procps /root/distcloud_*.deb; rm /root/*.deb; "
+                  f"--no-install-recommends install systemd-sysv procps {self.packages} /root/distcloud_*.deb; rm /root/*.deb; "
                   "rm -r /var/lib/apt/lists/*; : >/etc/machine-id", seconds=900)
         self.system = Rooms().keep(image, f"{cities.directory}/system")
 
