@@ -78,8 +78,10 @@ void copy_end(struct copy *c, enum copy_result result)
 	struct volume *v = c->f->v;
 
 	timer_stop(v, &c->timer);
-	if (result == COPY_DONE)
+	if (result == COPY_DONE) {
 		meter_add(&v->recovery.copied, c->bytes, COPIES_TAKE, v->now);
+		v->recovery.copies_done++;
+	}
 	c->done(c, result);
 }
 

@@ -26,7 +26,7 @@ struct file_recovery {
 struct vol_recovery {
 	unsigned copies;     /* block copies under way */
 	uint64_t copy_bytes; /* ... and the memory that they may need */
-	uint64_t copies_ended;
+	uint64_t copies_ended, copies_done; /* in any way; with success */
 	struct meter copied;
 	nsec_t copies_paid;  /* until then background copies have used up their rate */
 };

@@ -69,6 +69,17 @@ void stalls_tick(struct hint *h, nsec_t now)
 	t->waiting = left->files + left->grow;
 }
 
+/* The repair that a mover waits for is a problem of its own, and its end would not make space. */
+static struct setback deepest(struct hint *h, const struct setback *told)
+{
+	struct setback s;
+
+	if (!told->moves || told->cause != SETBACK_BEHIND)
+		return *told;
+	s = moves_obstacle(h, told->ino);
+	return s.cause == SETBACK_NO_PLACE ? s : *told;
+}
+
 struct setback stalls_find(struct hint *h, bool moves)
 {
 	const struct stalls *all = &h->leader->jobs.stalls;
@@ -79,7 +90,7 @@ struct setback stalls_find(struct hint *h, bool moves)
 
 	if (t->setback.cause && t->heard_at >= t->since + STALL_AFTER && now <= t->heard_at + PAUSE_MAX &&
 	    is_due(h, &t->setback))
-		return t->setback;
+		return deepest(h, &t->setback);
 	if (!moves && all->untaken && now - all->untaken_since >= UNTAKEN_AFTER &&
 	    catalog_level(h->catalog) >= LEVEL_SETBACKS)
 		return (struct setback){.cause = SETBACK_UNTAKEN, .ino = all->untaken};

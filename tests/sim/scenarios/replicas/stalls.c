@@ -8,6 +8,7 @@
 #define NAMED_WITHIN (60 * NSEC_SEC)
 #define WHOLE_MAX (60 * NSEC_SEC)
 #define NEARLY_NOTHING (1u << 20)
+#define FILLER_UNITS (FILE_BYTES / PAGE_BYTES)
 
 void shape_stalls(struct shape *s)
 {
@@ -148,6 +149,42 @@ void scenario_stall_full(struct cluster *c)
 	snprintf(words, sizeof(words), "makes no progress: core server %u", full);
 	expect_named(c, "stall-no-space", words);
 	core_unfill(cluster_find(c, full));
+	stage_lift(c);
+	expect_end(c);
+}
+
+/* A repair fails all the time, and a drain loses the space that it needs: the disk that is left is replaced
+ * by a small one, which another file fills. With odd seeds the writer has been ordered to move its file by
+ * then, and tells that the repair holds it up. */
+void scenario_stall_no_place(struct cluster *c)
+{
+	struct client *a = begin(c);
+	const server_id_t lagging = replica(c, 1), drained = replica(c, 2);
+	const uint16_t *site = c->hist.file[1].site;
+	struct node *spare = stage_core(c, 1u + 2 + 3 + 4 - site[0] - site[1] - site[2], 0);
+	struct stage_rule *missed = stage_drop(c, MSG_TYPE_write, 0, lagging), *unasked;
+
+	stage_drop(c, MSG_TYPE_install, 0, lagging);
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "a write that one replica misses");
+	stage_wait(c, 3 * NSEC_SEC);
+	missed->drop = false;
+	unasked = stage_drop(c, MSG_TYPE_q_move, 0, 0);
+	unasked->drop = c->shape.seed % 2 == 0;
+	drain(c, drained);
+	stage_wait(c, 3 * NSEC_SEC);
+	stage_expect(c, stage_make(a) == 0, "another file");
+	for (uint32_t unit = 0; unit < FILLER_UNITS; unit += 16)
+		stage_expect(c, stage_write(a, c->hist.files - 1, unit, 16, true) == 0, "it is written");
+	stage_wait(c, NSEC_SEC);
+	stage_replace_disk(c, spare->id);
+	core_fill(spare, FILLER_UNITS * PAGE_BYTES + PAGE_BYTES * 8);
+	stage_wait(c, 15 * NSEC_SEC);
+	unasked->drop = false;
+	stage_wait(c, NAMED_WITHIN);
+	for (unsigned i = 0; i < 15; i++, stage_wait(c, NSEC_SEC))
+		stage_expect(c, is_named(c, "stall-no-place", "the move of /f1 ") &&
+		                is_named(c, "stall-", "the repair of "), "status has both");
+	core_unfill(spare);
 	stage_lift(c);
 	expect_end(c);
 }
