@@ -740,6 +740,13 @@ static void end_repair(struct file *f)
 		resync_schedule(f, GIVE_BACK_AFTER);
 }
 
+/* A background recovery went on alone, and the list still has the quorums of those who are away. No release
+ * removes them, so the file would seem to depend on these servers until somebody uses it. */
+static bool list_narrows(const struct file *f)
+{
+	return f->quorums.granted && f->quorums.list & ~f->quorums.granted && !f->blocks.unclean;
+}
+
 static void repair_run(struct file *f)
 {
 	struct repair *r = f->repair.run;
@@ -799,7 +806,7 @@ static void repair_run(struct file *f)
 		setback_move(f, SETBACK_BEHIND, 0);
 	if (!stale_empty(&f->blocks.stale) || f->blocks.unsynced_n) {
 		resync_schedule(f, LOOK_AGAIN);
-		if (!f->repair.only)
+		if (!f->repair.only || list_narrows(f))
 			return;
 	} else {
 		repair_stop(f);

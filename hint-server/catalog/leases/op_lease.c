@@ -154,11 +154,11 @@ static void end_hold(struct catalog *c, struct inode *i, const struct msg_op_rel
 	refill_apply(c, i);
 }
 
-/* Each snapshot leaves its origin clean, also if only a lost room had its blocks. A holder that was trying to
- * repair these has not brought them back. */
+/* A file may be clean although only lost replicas had some of its blocks. A holder that was trying to repair or
+ * move these has not brought them back. */
 static bool consent_stays(struct catalog *c, const struct inode *i)
 {
-	return i->sharing & SHARING_STAMPED && (i->flags & (INO_STALE | INO_RECOVER)) == INO_STALE &&
+	return catalog_level(c) >= LEVEL_ONE_COPY && (i->flags & (INO_STALE | INO_RECOVER)) == INO_STALE &&
 	       accept_asked(c, i->ino);
 }
 

@@ -318,6 +318,9 @@ json_t *hint_recover_json(struct hint *h, uint64_t ino, bool accept, const char 
 	op.op_accept.slot = 0xffff;
 	op.op_accept.ino = ino;
 	order_propose(h, &op);
-	lease_ask_back(h, ino, i.holder);
+	if (holder_gone(h, &i) && sess_find(h, i.holder))
+		sess_end(h, sess_find(h, i.holder)); /* or the file would wait until somebody needs it */
+	else
+		lease_ask_back(h, ino, i.holder);
 	return o;
 }

@@ -148,20 +148,26 @@ static bool is_down_for_now(const void *hint, server_id_t id)
 	return is_down(h, id) && map_find_server(catalog_map(h->catalog), id);
 }
 
+static bool loss_is_accepted(struct hint *h, uint64_t ino)
+{
+	uint64_t epoch;
+
+	return catalog_accepted(h->catalog, ino, &epoch) && epoch == 0;
+}
+
 /* For a file whose quorums vary. A recovery in the background lets it depend on fewer servers only if
  * the others are drained. */
 static bool servers_suffice(struct hint *h, const struct catalog_inode *i)
 {
 	struct catalog_layout file;
 	struct map_layout l;
-	uint64_t epoch;
 
 	if (!catalog_layout(h->catalog, i, &file))
 		return false;
 	l = (struct map_layout){file.map, file.site};
 	if (!i->unclean && !i->holder)
 		return slots_left(l, is_down, h) == slot_set(slots_used(file.site));
-	if (catalog_accepted(h->catalog, i->fields.ino, &epoch) && epoch == 0)
+	if (loss_is_accepted(h, i->fields.ino))
 		return true;
 	return slot_sets_meet(slots_left(l, is_down, h), file.quorums) &&
 	       slot_sets_contain(slots_left(l, is_down_for_now, h), file.quorums | quorums_usual(l));
@@ -194,8 +200,8 @@ static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 	 * it. */
 	if (s && !sess_lapsed(h, s) && (!c.refill || !c.in_use))
 		return false;
-	if ((c.unclean && c.lost_by && !reclaim_grace_over(h, c.lost_by)) ||
-	    (s && sess_lapsed(h, s) && !reclaim_grace_over(h, c.holder)))
+	if (((c.unclean && c.lost_by && !reclaim_grace_over(h, c.lost_by)) ||
+	     (s && sess_lapsed(h, s) && !reclaim_grace_over(h, c.holder))) && !loss_is_accepted(h, ino))
 		return false;
 	if (catalog_level(h->catalog) >= LEVEL_QUORUMS &&
 	    (c.quorums || !sites_distinct((uint16_t[]){c.fields.site0, c.fields.site1, c.fields.site2})))

@@ -183,8 +183,8 @@ def alone(cluster, shell):
     said = shell.run("distcloud file recover /image", (1,))
     expect(f"{left.site}, core server {left.id}: whole" in said and "may be missing" in said and "--accept-loss" in said, said)
     shell.run("distcloud file recover --accept-loss /image")
-    expect(read_within(f"{cluster.mount(left.site)}/image", 120) == old, "the file is not what the other site had")
     ends(shell, "alone-site-down")
+    expect(read_within(f"{cluster.mount(left.site)}/image", 120) == old, "the file is not what the other site had")
     put(f"{cluster.mount(left.site)}/image", b"on")
 
 

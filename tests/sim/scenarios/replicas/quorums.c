@@ -237,3 +237,69 @@ void scenario_r9(struct cluster *c)
 	}
 	stage_end(c);
 }
+
+/* --- an accepted loss. The history knows of none, so these runs end before the lost write is missed --- */
+
+void shape_rooms_accept(struct shape *s)
+{
+	shape_rooms(s);
+	s->recover_after = 600 * NSEC_SEC;
+}
+
+static void burn_room_1(struct cluster *c)
+{
+	rooms_lose_data(c, 1);
+	stage_restart(c, CORE_2);
+	stage_wait(c, 8 * NSEC_SEC);
+	stage_expect(c, files_alone(c, 1) == 1, "the file depends on room 1");
+}
+
+static void accept_and_see_it_end(struct cluster *c, struct client *b)
+{
+	struct node *leader = stage_need_leader(c);
+	const char *why = NULL;
+
+	json_decref(hint_recover_json(leader->hint, c->hist.file[1].ino, true, &why));
+	node_after(leader);
+	stage_expect(c, !why, "the loss is accepted");
+	stage_wait(c, 100 * NSEC_MSEC);
+	stage_lift(c);
+	stage_wait(c, 30 * NSEC_SEC);
+	stage_expect(c, files_alone(c, 1) == 0, "nothing waits for room 1, although nobody has used the file");
+	stage_expect(c, stage_write(b, 1, 0, 1, true) == 0 && stage_read(b, 1, 0, 1) == 0, "room 2 goes on");
+}
+
+void scenario_rooms_accept(struct cluster *c)
+{
+	struct client *a, *b;
+
+	begin_without_2(c, &a, &b);
+	write_alone(a, 0);
+	stage_wait(c, 3 * NSEC_SEC);
+	burn_room_1(c);
+	accept_and_see_it_end(c, b);
+}
+
+/* The consent arrives while the file is held for that. Its release is clean, and has repaired nothing. */
+void scenario_rooms_accept_held(struct cluster *c)
+{
+	struct catalog_inode i;
+	struct client *a, *b, *d;
+
+	begin_without_2(c, &a, &b);
+	write_alone(a, 0);
+	d = stage_client(c, 3);
+	stage_expect(c, stage_close(a, 1) == 0 && stage_open(d, 1) == 0 && stage_read(d, 1, 0, 1) == 0,
+	             "it is given back");
+	burn_room_1(c);
+	stage_drop(c, MSG_TYPE_op_release, 0, 0);
+	stage_drop(c, MSG_TYPE_op_releases, 0, 0);
+	c->shape.moves = true;
+	stage_expect(c, hint_drain_site(stage_need_leader(c)->hint, 1, DRAIN_CONFIRMED) == STATUS_OK,
+	             "room 1 is given up");
+	node_after(stage_need_leader(c));
+	for (unsigned n = 0; n < 600 && !(stage_inode(c, 1, &i) && i.holder); n++)
+		stage_wait(c, 100 * NSEC_MSEC);
+	stage_expect(c, stage_inode(c, 1, &i) && i.holder && !i.recovering, "it is held in the background");
+	accept_and_see_it_end(c, b);
+}
