@@ -533,7 +533,7 @@ static void report_server(void *self, struct server_report *r)
 	text_escape(d->failure, sizeof(d->failure), f->failure);
 	d->old_keeper = keeper_is_old(f);
 	for (unsigned i = 0; i < r->stalls; i++)
-		(void)name_image(f, r->stall[i].ino, r->stall[i].path);
+		r->stall[i].nbd = name_image(f, r->stall[i].ino, r->stall[i].path);
 	if (s.lost_writers == 0)
 		return;
 	d->lost.times = s.lost_writers;

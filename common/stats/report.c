@@ -121,6 +121,8 @@ void code_server_report(struct coder *c, struct server_report *r)
 		code_number(c, &l->lost);
 		code_flag(c, &l->lacks_bbr);
 	}
+	for (struct report_stall *s = r->stall; s < r->stall + r->stalls; s++)
+		code_flag(c, &s->nbd);
 }
 
 void code_host_report(struct coder *c, struct host_report *r)

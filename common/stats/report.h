@@ -92,6 +92,7 @@ struct report_stall {
 	char path[REPORT_PATH_BYTES];
 	int64_t ago_ms, waited_ms;     /* it began so long before the report, and has lasted so long */
 	bool fenced;                   /* no wait: the file was lost */
+	bool nbd;                      /* an NBD client has it open; this travels with the details */
 	server_id_t culprit;           /* the first server that it waited for, or that took the file; 0: none */
 	char reason[96];               /* completes "waited for"; "": unknown */
 };

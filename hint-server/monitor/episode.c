@@ -102,8 +102,12 @@ static void note_file(struct monitor *m, struct episode *e, server_id_t server,
 	} else if (f == e->file + e->files) {
 		e->files++;
 	}
-	if (stall->fenced || (!f->stall.fenced && stall->waited_ms >= f->stall.waited_ms))
+	if (stall->fenced || (!f->stall.fenced && stall->waited_ms >= f->stall.waited_ms)) {
+		const bool was_nbd = f->stall.ino == stall->ino && f->stall.nbd; /* its client may have left */
+
 		*f = (struct episode_file){server, *stall, paths_is_directory(m, stall->ino)};
+		f->stall.nbd |= was_nbd;
+	}
 }
 
 static void note_stalls(struct monitor *m, struct member *s, const struct server_report *r)

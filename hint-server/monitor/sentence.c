@@ -314,16 +314,20 @@ static const struct episode_file *longest(const struct episode *e, bool lost, ui
 
 static void say_files(struct words *w, bool lost, unsigned n)
 {
-	unsigned directories = 0;
+	unsigned directories = 0, nbd = 0;
 
-	for (const struct episode_file *f = w->e->file; f < w->e->file + w->e->files; f++)
+	for (const struct episode_file *f = w->e->file; f < w->e->file + w->e->files; f++) {
 		directories += f->stall.fenced == lost && f->directory;
+		nbd += f->stall.fenced == lost && f->stall.nbd && !f->directory;
+	}
 	say(w, "%s", w->e->more_files ? "At least " : "");
 	if (n > directories)
-		say(w, "%u image%s%s", n - directories, n - directories == 1 ? "" : "s",
-		    directories ? " and " : "");
+		say(w, "%u image%s", n - directories, n - directories == 1 ? "" : "s");
+	if (nbd)
+		say(w, " (%u by NBD)", nbd);
 	if (directories)
-		say(w, "%u director%s", directories, directories == 1 ? "y" : "ies");
+		say(w, "%s%u director%s", n > directories ? " and " : "", directories,
+		    directories == 1 ? "y" : "ies");
 }
 
 /* An access server times a request from when it takes it, so one that stands still misses the wait. One that

@@ -20,6 +20,7 @@ import nbd_lab as lab
 import successors
 import watching
 from cluster import main_guard, run, wait_for
+from incidents import incidents
 from nbd_lab import EINVAL, ENOSPC, EPERM, GROUP, MIB, QemuIo, Raw, expect, expect_in, export, refusal
 
 USER, TEAM = 1234, 2345
@@ -100,6 +101,14 @@ def paths(server):
     source = ElementTree.fromstring(lab.command(server, "nbd", "xml", f"{server.mount}/{name}").stdout).find("source")
     expect("the export in XML", refusal(source.find("host").get("socket"), source.get("name")), "")
     expect_in("the warning of uri", "does not reconnect", lab.command(server, "nbd", "uri", "/link").stderr)
+    programs = f"{server.cluster.root}/programs"
+    os.mkdir(programs)
+    for version, warns in ("9.1.0", True), ("9.2.0", False), ("11.3.0", False):
+        with open(f"{programs}/libvirtd", "w") as f:
+            f.write(f"#!/bin/sh\necho 'libvirtd (libvirt) {version}'\n")
+        os.chmod(f.name, 0o755)
+        said = lab.command(server, "nbd", "xml", "/link", env={"PATH": programs}).stderr
+        expect(f"the warning of xml for libvirt {version}: {said}", "ignores the reconnect delay" in said, warns)
 
 
 def bad_input(server):
@@ -184,7 +193,8 @@ def monitoring(cluster, server):
         writer.do("aio_write -f 0 4k")
         wait_for("the wait in the log", lambda: " volume.wait: " in successors.log_of(server)[earlier:], 60)
     writer.do("aio_flush")
-    wait_for("its incident", lambda: "/seen" in cluster.distcloud("--json", "incidents"), 90, 0.5)
+    wait_for("its incident", lambda: any("/seen" in json.dumps(i) and "(1 by NBD)" in i["text"]
+                                         for i in incidents(cluster, "")), 90, 0.5)
     writer.quit()
 
 
