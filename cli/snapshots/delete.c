@@ -63,18 +63,9 @@ static enum ctl_exit delete(const struct ctl *c, const struct place *p, const st
 	return code;
 }
 
-static enum ctl_exit find_and_delete(struct ctl *c, const struct place *p)
-{
-	struct taken t;
-	const enum ctl_exit code = taken_find(p, c->arguments[1], &t) ? delete(c, p, &t) : CTL_FAILED;
-
-	taken_free(&t);
-	return code;
-}
-
 static enum ctl_exit run(struct ctl *c, const char *path)
 {
-	return place_run(c, path, find_and_delete);
+	return taken_run(c, path, c->arguments[1], delete);
 }
 
 static const char help[] =

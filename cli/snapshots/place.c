@@ -129,15 +129,20 @@ static bool place_open(struct place *p, const char *given)
 	       fail("%s: %s", shown(p->dir, NULL), err_text(-errno));
 }
 
+static void place_close(struct place *p)
+{
+	shut(p->fd);
+	mem_free(p->dir);
+	mem_free(p->file);
+}
+
 enum ctl_exit place_run(struct ctl *c, const char *given,
                         enum ctl_exit (*run)(struct ctl *c, const struct place *p))
 {
 	struct place p;
 	const enum ctl_exit code = place_open(&p, given) ? run(c, &p) : CTL_FAILED;
 
-	shut(p.fd);
-	mem_free(p.dir);
-	mem_free(p.file);
+	place_close(&p);
 	return code;
 }
 
@@ -307,6 +312,19 @@ bool taken_find(const struct place *p, const char *name, struct taken *out)
 	return taken_read(p, name, out) &&
 	       (out->n > 0 || fail("%s has no snapshot \"%s\"; distcloud snapshot list shows its snapshots",
 	                           shown(p->given, NULL), shown(name, NULL)));
+}
+
+enum ctl_exit taken_run(const struct ctl *c, const char *given, const char *name,
+                        enum ctl_exit (*run)(const struct ctl *c, const struct place *p, const struct taken *t))
+{
+	struct taken t = {0};
+	struct place p;
+	const bool found = place_open(&p, given) && taken_find(&p, name, &t);
+	const enum ctl_exit code = found ? run(c, &p, &t) : CTL_FAILED;
+
+	taken_free(&t);
+	place_close(&p);
+	return code;
 }
 
 struct reading {

@@ -20,7 +20,6 @@
 #include <unistd.h>
 
 #define SNAPSHOTS_DIR ".snapshots"
-#define ROLLBACK_ENDING ".rollback"
 #define OPEN_FILE (O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC) /* root works in users' directories */
 #define OPEN_DIR (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
 
@@ -128,6 +127,9 @@ void names_free(struct names *names);
 
 bool taken_read(const struct place *p, const char *name, struct taken *out); /* taken_free() it in any case */
 bool taken_find(const struct place *p, const char *name, struct taken *out); /* false also if it has no file */
+enum ctl_exit taken_run(const struct ctl *c, const char *given, const char *name, /* as place_run() */
+                        enum ctl_exit (*run)(const struct ctl *c, const struct place *p,
+                                             const struct taken *t));
 /* All that have a file, the oldest first. taken_free() each, and mem_free() the array. */
 bool taken_all(const struct place *p, struct taken **out, unsigned *n);
 void taken_free(struct taken *t);

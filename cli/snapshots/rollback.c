@@ -9,6 +9,7 @@
 
 #include <signal.h>
 #include <sys/statvfs.h>
+#include <sys/xattr.h>
 
 #define CLOSED_WITHIN (2 * NSEC_SEC)  /* the kernel reports a close some time after it has returned */
 #define UNPINNED_WITHIN (60 * NSEC_SEC)
@@ -140,7 +141,8 @@ static bool consent(const struct ctl *c, const struct rollback *r)
 				fprintf(out, "%s is not in that snapshot, and stays as it is.\n",
 				        shown(r->place->dir, names.entry[i]->d_name));
 	names_free(&names);
-	fputs("A guest that still runs by NFS 3 cannot be seen, and loses these disks.\n", out);
+	fputs("A guest that still runs by NFS 3, or on a partitioned host, cannot be seen, and loses these "
+	      "disks.\n", out);
 	return ctl_confirm(c);
 }
 
@@ -166,6 +168,18 @@ static bool fence(const struct rollback *r)
 	return true;
 }
 
+/* Only `status` needs it (catalog/schedules.h), so a directory that takes no attribute stops no rollback. */
+static void note(const struct rollback *r, const struct disk *d, bool begins)
+{
+	char name[sizeof(ROLLBACK_XATTR) + 20];
+
+	snprintf(name, sizeof(name), ROLLBACK_XATTR "%" PRIu64, d->member->facts.point.origin);
+	if (begins)
+		(void)fsetxattr(r->place->fd, name, d->member->name, strlen(d->member->name), 0);
+	else if (!d->is_hidden)
+		(void)fremovexattr(r->place->fd, name);
+}
+
 /* Only SIGKILL or a crash gets between two renames. The disks that have their names are then all as they were,
  * or all rolled back. */
 static bool rename_all(struct rollback *r, bool hide, bool finished)
@@ -174,6 +188,9 @@ static bool rename_all(struct rollback *r, bool hide, bool finished)
 	sigset_t all, before;
 	bool good = true;
 
+	FOR_EACH_DISK(r, d)
+		if (hide)
+			note(r, d, true);
 	sigfillset(&all);
 	sigprocmask(SIG_BLOCK, &all, &before);
 	FOR_EACH_DISK(r, d) {
@@ -187,6 +204,9 @@ static bool rename_all(struct rollback *r, bool hide, bool finished)
 			good = fail("cannot rename %s to %s: %s", shown(r->place->dir, from), shown(to, NULL),
 			            err_text(-errno));
 	}
+	FOR_EACH_DISK(r, d)
+		if (!hide)
+			note(r, d, false);
 	sigprocmask(SIG_SETMASK, &before, NULL);
 	return good && (fsync(dir) == 0 || fail("%s: %s", shown(r->place->dir, NULL), err_text(-errno)));
 }
@@ -463,19 +483,9 @@ static enum ctl_exit ask_and_roll_back(const struct ctl *c, const struct place *
 	return code;
 }
 
-static enum ctl_exit find_and_roll_back(struct ctl *c, const struct place *p)
-{
-	struct taken t;
-	const bool found = taken_find(p, c->arguments[1], &t);
-	const enum ctl_exit code = found ? ask_and_roll_back(c, p, &t) : CTL_FAILED;
-
-	taken_free(&t);
-	return code;
-}
-
 static enum ctl_exit run(struct ctl *c, const char *path)
 {
-	return place_run(c, path, find_and_roll_back);
+	return taken_run(c, path, c->arguments[1], ask_and_roll_back);
 }
 
 static const char help[] =

@@ -1,6 +1,6 @@
 /* Schedules of snapshots. `distcloud snapshot` keeps each in an extended attribute of the directory, and notes
  * every turn there. The catalog only has an index of these directories, so that the leader can tell which
- * schedule has failed or stopped. */
+ * schedule has failed or stopped. Rollbacks that have begun are noted in the same way. */
 #pragma once
 
 #include "hint-server/catalog/catalog.h"
@@ -37,3 +37,11 @@ bool schedule_parse(uint64_t dir, struct span name, struct span value, struct sc
 /* Calls each() for the schedules of that project; 0: of all. Looks at `most` attributes. */
 void catalog_schedules(struct catalog *c, project_t project, unsigned most,
                        void (*each)(void *ctx, const struct schedule *s), void *ctx);
+
+/* The attribute's name goes on with the disk's inode. Its value is the disk's name, without the ending. */
+#define ROLLBACK_XATTR "user.distcloud.rollback."
+#define ROLLBACK_ENDING ".rollback"
+
+/* The same for those disks that still have the ending. Any user may have written the attribute. */
+void catalog_rollbacks(struct catalog *c, project_t project, unsigned most,
+                       void (*each)(void *ctx, uint64_t dir, const char *file, uint64_t ino), void *ctx);

@@ -311,6 +311,10 @@
 	  "{name}{more} cannot be read, and may lack data: a loss of its origin was accepted", \
 	  "delete such snapshots and clones, or take each as it is with distcloud file recover " \
 	  "--accept-loss PATH") \
+	X(ROLLBACK_INTERRUPTED, "rollback-interrupted", WARNING, NOTHING, \
+	  "the rollback of {name}{more} was interrupted, so its guest cannot start", \
+	  "repeat distcloud snapshot rollback PATH NAME on any machine, or delete the file that ends in " \
+	  ".rollback") \
 	X(SCHEDULE_FAILED, "schedule-failed", WARNING, NOTHING, \
 	  "the schedule of {name}{more} has failed: {detail}", \
 	  "fix the cause, and run distcloud snapshot run PATH or wait for the timer") \

@@ -10,7 +10,8 @@
 #define PREFIX_BYTES (sizeof(SCHEDULE_XATTR) - 1)
 #define KEY_HEAD 9 /* letter and inode */
 
-static const struct span prefix = {(const uint8_t *)SCHEDULE_XATTR, PREFIX_BYTES};
+static const struct span of_schedule = {(const uint8_t *)SCHEDULE_XATTR, PREFIX_BYTES};
+static const struct span of_rollback = {(const uint8_t *)ROLLBACK_XATTR, sizeof(ROLLBACK_XATTR) - 1};
 
 const char *schedule_period_word(enum schedule_period period)
 {
@@ -50,9 +51,9 @@ size_t schedule_value(const struct schedule *s, char out[SCHEDULE_VALUE_BYTES])
 	                        s->turn_s, (unsigned)s->state, s->why);
 }
 
-static bool has_prefix(struct span name)
+static bool has_prefix(struct span name, struct span prefix)
 {
-	return name.len >= PREFIX_BYTES && memcmp(name.p, SCHEDULE_XATTR, PREFIX_BYTES) == 0;
+	return name.len >= prefix.len && memcmp(name.p, prefix.p, prefix.len) == 0;
 }
 
 static bool parse_name(struct span name, struct schedule *out)
@@ -60,7 +61,7 @@ static bool parse_name(struct span name, struct schedule *out)
 	char text[NAME_BYTES_MAX + 1] = "", again[NAME_BYTES_MAX + 1];
 	const char *slash;
 
-	if (name.len > NAME_BYTES_MAX || !has_prefix(name))
+	if (name.len > NAME_BYTES_MAX || !has_prefix(name, of_schedule))
 		return false;
 	memcpy(text, name.p, name.len);
 	slash = strchr(text, '/');
@@ -99,32 +100,95 @@ bool schedule_parse(uint64_t dir, struct span name, struct span value, struct sc
 
 /* --- the index --- */
 
-void schedules_follow(struct catalog *c, uint64_t ino, struct span name)
+static bool has_any(struct catalog *c, uint64_t ino, struct span kind)
 {
-	struct key any = key_name('x', ino, prefix), index = key1('E', ino);
+	struct key any = key_name('x', ino, kind);
 	struct kv_span v;
 
-	if (!has_prefix(name) || catalog_level(c) < LEVEL_SNAPSHOTS)
+	return db_seek(c, &any, KEY_HEAD + kind.len, &v);
+}
+
+void schedules_follow(struct catalog *c, uint64_t ino, struct span name)
+{
+	const struct key index = key1('E', ino);
+
+	if ((!has_prefix(name, of_schedule) && !has_prefix(name, of_rollback)) ||
+	    catalog_level(c) < LEVEL_SNAPSHOTS)
 		return;
-	if (db_seek(c, &any, KEY_HEAD + PREFIX_BYTES, &v))
+	if (has_any(c, ino, of_schedule) || has_any(c, ino, of_rollback))
 		db_mark(c, &index);
 	else
 		db_del(c, &index);
 }
 
+/* Over the attributes of one kind. */
+struct walk {
+	project_t project;
+	struct span kind;
+	unsigned most; /* attributes, and directories that have only others */
+	uint64_t dir;
+	struct key key;
+	struct span name, value;
+};
+
+static bool walk_on(struct catalog *c, struct walk *w)
+{
+	const size_t common = KEY_HEAD + w->kind.len;
+	bool found = false;
+	struct kv_span v;
+
+	if (w->dir) {
+		w->key.bytes[w->key.len++] = 0;
+		found = db_seek(c, &w->key, common, &v);
+	} else if (w->project) {
+		w->dir = project_root(w->project) - 1;
+	}
+	for (; w->most > 0 && !found; w->most -= !found) {
+		if (!db_next(c, 'E', w->dir, &w->dir) || !project_sees(w->project, w->dir))
+			return false;
+		w->key = key_name('x', w->dir, w->kind);
+		found = db_seek(c, &w->key, common, &v);
+	}
+	if (w->most == 0 || !found)
+		return false;
+	w->most--;
+	w->name = (struct span){w->key.bytes + KEY_HEAD, (uint32_t)(w->key.len - KEY_HEAD)};
+	w->value = (struct span){v.p, (uint32_t)v.len};
+	return true;
+}
+
 void catalog_schedules(struct catalog *c, project_t project, unsigned most,
                        void (*each)(void *ctx, const struct schedule *s), void *ctx)
 {
-	uint64_t dir = project ? project_root(project) - 1 : 0;
+	struct schedule s;
 
-	while (most > 0 && db_next(c, 'E', dir, &dir) && project_sees(project, dir)) {
-		struct key k = key_name('x', dir, prefix);
-		struct schedule s;
-		struct kv_span v;
+	for (struct walk w = {.project = project, .kind = of_schedule, .most = most}; walk_on(c, &w);)
+		if (schedule_parse(w.dir, w.name, w.value, &s))
+			each(ctx, &s);
+}
 
-		for (; most > 0 && db_seek(c, &k, KEY_HEAD + PREFIX_BYTES, &v); most--, k.bytes[k.len++] = 0)
-			if (schedule_parse(dir, (struct span){k.bytes + KEY_HEAD, (uint32_t)(k.len - KEY_HEAD)},
-			                   (struct span){v.p, (uint32_t)v.len}, &s))
-				each(ctx, &s);
-	}
+/* A copy of the directory with all attributes has other inodes. */
+static bool find_hidden(struct catalog *c, const struct walk *w, char file[NAME_BYTES_MAX + 1], uint64_t *ino)
+{
+	char text[NAME_BYTES_MAX + sizeof(ROLLBACK_ENDING)];
+	int len;
+
+	snprintf(file, NAME_BYTES_MAX + 1, "%.*s", (int)w->value.len, (const char *)w->value.p);
+	len = snprintf(text, sizeof(text), "%s" ROLLBACK_ENDING, file);
+	if (len > NAME_BYTES_MAX ||
+	    !catalog_lookup(c, w->dir, (struct span){(const uint8_t *)text, (uint32_t)len}, ino))
+		return false;
+	len = snprintf(text, sizeof(text), ROLLBACK_XATTR "%" PRIu64, *ino);
+	return w->name.len == (uint32_t)len && memcmp(w->name.p, text, w->name.len) == 0;
+}
+
+void catalog_rollbacks(struct catalog *c, project_t project, unsigned most,
+                       void (*each)(void *ctx, uint64_t dir, const char *file, uint64_t ino), void *ctx)
+{
+	char file[NAME_BYTES_MAX + 1];
+	uint64_t ino;
+
+	for (struct walk w = {.project = project, .kind = of_rollback, .most = most}; walk_on(c, &w);)
+		if (w.value.len > 0 && find_hidden(c, &w, file, &ino))
+			each(ctx, w.dir, file, ino);
 }

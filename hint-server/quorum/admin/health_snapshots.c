@@ -1,4 +1,5 @@
-/* Snapshots in the status: the space that they hold, those that are damaged, and schedules that take none. */
+/* Snapshots in the status: the space that they hold, those that are damaged, schedules that take none, and
+ * rollbacks that were interrupted. */
 #include "common/server/admin.h"
 #include "hint-server/catalog/schedules.h"
 #include "hint-server/quorum/admin/health.h"
@@ -17,13 +18,12 @@ struct tally {
 	json_t *named;
 };
 
-static const char *path_of(struct hint *h, const struct schedule *s, char out[SCHEDULE_PATH_BYTES])
+static const char *path_of(struct hint *h, uint64_t in, const char *file, char out[SCHEDULE_PATH_BYTES])
 {
 	char dir[HEALTH_PATH_BYTES];
 
-	health_path(h, s->dir, dir);
-	snprintf(out, SCHEDULE_PATH_BYTES, "%s%s%s", dir, s->file[0] && strcmp(dir, "/") != 0 ? "/" : "",
-	         s->file);
+	health_path(h, in, dir);
+	snprintf(out, SCHEDULE_PATH_BYTES, "%s%s%s", dir, file[0] && strcmp(dir, "/") != 0 ? "/" : "", file);
 	return out;
 }
 
@@ -41,9 +41,9 @@ static void count(void *ctx, const struct schedule *s)
 		t->first[state] = *s;
 	if (state == SCHEDULE_OK || json_array_size(t->named) == SCHEDULES_NAMED_MAX)
 		return;
-	(void)json_array_append_new(t->named, json_pack("{s:o, s:s, s:s, s:o}", "path",
-	                                                admin_path(path_of(t->h, s, path)), "every",
-	                                                schedule_period_word(s->period), "state",
+	path_of(t->h, s->dir, s->file, path);
+	(void)json_array_append_new(t->named, json_pack("{s:o, s:s, s:s, s:o}", "path", admin_path(path),
+	                                                "every", schedule_period_word(s->period), "state",
 	                                                schedule_state_word(state), "why", admin_text(s->why)));
 }
 
@@ -53,10 +53,40 @@ static void judge(json_t *status, const struct tally *t, enum schedule_state sta
 	char path[SCHEDULE_PATH_BYTES];
 
 	if (t->n[state] > 0)
-		problem_add(status, &(const struct problem){code, .name = path_of(t->h, s, path),
+		problem_add(status, &(const struct problem){code, .name = path_of(t->h, s->dir, s->file, path),
 		                                            .more = t->n[state] - 1, .detail = s->why,
 		                                            .other = schedule_period_word(s->period),
 		                                            .n = (t->now_s - MIN(t->now_s, s->turn_s)) / 3600});
+}
+
+struct interrupted {
+	struct hint *h;
+	unsigned n;
+	uint64_t first;
+	char path[SCHEDULE_PATH_BYTES];
+};
+
+/* A command that runs has the whole disk locked. */
+static void count_rollback(void *ctx, uint64_t dir, const char *file, uint64_t ino)
+{
+	struct interrupted *t = ctx;
+	struct catalog_lock lock;
+	const bool locked = catalog_locks(t->h->catalog, ino, &lock, 1) > 0;
+	const struct sess *s = locked ? sess_find(t->h, lock.session) : NULL;
+
+	if ((s && !sess_lapsed(t->h, s)) || t->n++ > 0)
+		return;
+	t->first = ino;
+	path_of(t->h, dir, file, t->path);
+}
+
+static void judge_rollbacks(struct hint *h, json_t *status, project_t project)
+{
+	struct interrupted t = {.h = h};
+
+	catalog_rollbacks(h->catalog, project, FILES_COUNTED_MAX, count_rollback, &t);
+	if (t.n > 0)
+		PROBLEM_ADD(status, ROLLBACK_INTERRUPTED, .ino = t.first, .name = t.path, .more = t.n - 1);
 }
 
 /* After a restore, restored_judge() counts them with the other damaged files. */
@@ -97,6 +127,7 @@ void health_judge_snapshots(struct hint *h, json_t *status, project_t project)
 	if (catalog_level(h->catalog) < LEVEL_SNAPSHOTS)
 		return;
 	judge_damaged(h, status, project);
+	judge_rollbacks(h, status, project);
 	t.named = json_array();
 	catalog_schedules(h->catalog, project, FILES_COUNTED_MAX, count, &t);
 	judge(status, &t, SCHEDULE_FAILED, PROBLEM_SCHEDULE_FAILED);

@@ -10,7 +10,7 @@ PART:  daily      (the default) two sites write in turn while a third takes snap
        schedules  what they keep and delete, their timer, and what status and metrics say
        space      a quota, and a full datastore
        faults     a new disk, a drain, and a takeover under local durability
-       partition  no command takes a disk from a writer whose site is cut off
+       partition  no snapshot takes a disk from a writer whose site is cut off, nor does the rollback of another disk
        loss       an accepted loss damages a snapshot that only the lost disks had
 """
 
@@ -401,6 +401,10 @@ def at_the_limit(cluster):
     expect("a schedule that keeps fewer gets below the limit", turn["taken"] and len(turn["deleted"]) == 2)
 
 
+def rollback_warning(cluster):
+    return "".join(c["text"] for c in cluster.status()["checks"] if c["code"] == "rollback-interrupted")
+
+
 def rollbacks(cluster):
     guest = mount(cluster) + "/guest"
     disks = a, b = [Image(cluster, f"/guest/{name}", 9 * MIB, 7 * MIB) for name in "ab"]
@@ -429,6 +433,11 @@ def rollbacks(cluster):
             says="This destroys")       # so that has not waited in a buffer
     expect("no disk has its name", not any(os.path.exists(disk.at(site)) for disk in disks for site in range(3)))
     expect("list tells", snapshot(cluster, "list", guest)["rolling_back"] == ["a", "b"])
+    wait_for("status to count both", lambda: "/guest/a and 1 more was interrupted" in rollback_warning(cluster), 60, 0.2)
+    warns(cluster, "rollback-interrupted", "/guest/a")
+    with open(a.at(1) + ".rollback", "r+b") as f:
+        fcntl.lockf(f, fcntl.LOCK_EX)       # as a command that runs does
+        wait_for("status to spare that one", lambda: "/guest/b was interrupted" in rollback_warning(cluster), 60, 0.2)
     for path in (guest, a.at() + ".rollback"):
         refused(cluster, "amid a rollback", "create", path, "mixed")
     command(cluster, "clone", a.at() + ".rollback", f"{guest}/mixed", well=2, says="amid a rollback")
@@ -438,7 +447,8 @@ def rollbacks(cluster):
         disk.bytes = bytearray(disk.taken["good"])
         disk.check(2)
     expect("it is the same file, and holes are holes", os.stat(a.at()).st_ino == inode and os.stat(b.at()).st_blocks * 512 <= 7 * MIB)
-    expect("nothing is left over", sorted(os.listdir(f"{guest}/.snapshots")) == ["good", "later"])
+    expect("nothing is left over", sorted(os.listdir(f"{guest}/.snapshots")) == ["good", "later"] and not os.listxattr(guest))
+    expect("nor is the warning", not rollback_warning(cluster))
 
     for image in (b, b.clone("good", "/guest-clone/disk")):
         image.take("whole")
@@ -464,6 +474,11 @@ def rollbacks(cluster):
     expect(f"Ctrl-C tells what to do: {said}", "repeat the command" in said)
     disk.roll_back("good")
     disk.check(1)
+    disk.scribble()
+    interrupted(cluster, disk.at() + ".rollback", "rollback", disk.at(), "good", "--yes")
+    warns(cluster, "rollback-interrupted", disk.path)
+    os.unlink(disk.at() + ".rollback")
+    wait_for("the warning to go with the disk", lambda: not rollback_warning(cluster), 60, 0.2)
     at_the_limit(cluster)
 
 
@@ -675,7 +690,9 @@ def faults(cluster):
 
 
 def partition(cluster):
-    disk = Image(cluster, "/cut/disk", MIB)
+    disk, other = Image(cluster, "/cut/disk", MIB), Image(cluster, "/beside/disk", MIB)
+    other.take("good")
+    other.write(0, PAGE, site=1)
     there, vm = disk.at(1), os.path.dirname(disk.at(1))
     command(cluster, "snapshot", "create", there, "--every", "day", "--keep", 1)
     (name,) = names(cluster, there)
@@ -699,7 +716,10 @@ def partition(cluster):
             refused(cluster, "do not answer", *words)
         expect("list works", names(cluster, there) == ["old"])
         same(disk.of("old", 1), disk.taken["old"])
+        command(cluster, "clone", disk.of("old", 1), other.at(1) + "2")
         expect("the writer still has the disk", file()["holder"] == access.id)
+        other.roll_back("good", site=1)
+        other.check(1)
     cluster.wait_healthy()
     command(cluster, "snapshot", "run", there)
     expect("it has met no error", writer.stop())
