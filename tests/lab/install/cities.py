@@ -85,7 +85,7 @@ class Host(Machine):
 
     def voters_have_key(self):
         """At once after a join. On a busy machine one may not answer in time."""
-        certs = self.json("cert show")["certs"]
+        certs = wait_for("the certificates", lambda: self.json("cert show").get("certs"), 60, 0.2)
         expect(all(c["tls"]["ca_key"] for c in certs if c.get("vote") and "tls" in c), f"a voter lacks the CA's key: {certs}")
 
     def is_clean(self):

@@ -283,7 +283,7 @@ def little_space(first, third):
     def is_low():
         """It writes half of what is too much, since more would be another problem. The server itself is asked: the
         leader's figure may be old."""
-        space = first.json("server show 31")["space"]
+        space = wait_for("its answer", lambda: first.json("server show 31").get("space"), 60, 0.5)
         too_much = space["free"] - space["total"] * 0.09
         if too_much > 0:
             first.run(f"dd if=/dev/zero of=/datastore/big bs=1M count={int(too_much) // (2 << 20) + 1} oflag=append "

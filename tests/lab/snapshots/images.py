@@ -17,7 +17,7 @@ from drill.guard import expect
 PAGE, MIB = 4096, 1 << 20
 PUNCH_HOLE = 3      # with FALLOC_FL_KEEP_SIZE
 # A server that stands still for two seconds is taken for silent, or has not yet seen a close.
-NOT_YET = ("its core servers do not answer", "has not paused in time", "stop its guest first")
+NOT_YET = ("its core servers do not answer", "has not paused in time", "stop its guest first", "stop what uses it there")
 
 
 def is_not_yet(said):

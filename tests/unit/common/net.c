@@ -311,9 +311,11 @@ Test(net, gives_up_an_unused_peer_that_falls_silent)
 	fd = raw_connect(b.addr);
 	raw_hello(fd, 55, CLUSTER);
 	RUN_UNTIL(b.ups == 1);
-	for (until = clock_boottime() + 20 * PING; clock_boottime() < until; uv_run(&loop, UV_RUN_ONCE)) {
+	/* The sleep only paces the pongs. On a busy machine it may last until the peer is given up. */
+	for (until = clock_boottime() + 20 * PING; clock_boottime() < until && b.downs == 0;) {
 		raw_send(fd, &pong);
 		usleep(5000);
+		uv_run(&loop, UV_RUN_ONCE);
 	}
 	RUN_UNTIL(b.downs == 1 && raw_ended(fd, &got));
 	close(fd);
