@@ -41,12 +41,19 @@ static struct kv_mem *mem_of(struct kv *kv)
 	return container_of(kv, struct kv_mem, base);
 }
 
-static int compare(struct kv_span a, struct kv_span b)
+/* Keys are short and mostly differ early, so a call of memcmp() would take longer than this. */
+static inline int compare(struct kv_span a, struct kv_span b)
 {
-	int c = memcmp(a.p, b.p, MIN(a.len, b.len));
+	const uint8_t *p = a.p, *q = b.p;
+	const size_t len = MIN(a.len, b.len);
+	size_t at = 0;
 
-	if (c != 0)
-		return c;
+	for (; at + 8 <= len; at += 8)
+		if (get_u64be(p + at) != get_u64be(q + at))
+			return get_u64be(p + at) < get_u64be(q + at) ? -1 : 1;
+	for (; at < len; at++)
+		if (p[at] != q[at])
+			return p[at] - q[at];
 	return a.len == b.len ? 0 : a.len < b.len ? -1 : 1;
 }
 
@@ -63,15 +70,16 @@ static void drop(struct kv_span s)
 /* First node with a key >= `key`; fills where each level would link to it. */
 static struct node *find(struct kv_mem *m, struct kv_span key, struct node **link[LEVELS])
 {
-	struct node **at = m->head;
+	struct node **at = m->head, *beyond = NULL;
 
 	for (unsigned level = m->levels; link && level < LEVELS; level++)
 		link[level] = &m->head[level];
 	for (unsigned level = m->levels; level-- > 0;) {
 		struct node **next = at;
 
-		while (next[level] && compare(next[level]->key, key) < 0)
+		while (next[level] != beyond && compare(next[level]->key, key) < 0)
 			next = next[level]->next;
+		beyond = next[level];
 		at = next;
 		if (link)
 			link[level] = &at[level];
