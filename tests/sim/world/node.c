@@ -14,19 +14,25 @@
 
 /* --- env --- */
 
+/* d * times / over, which are about a million. A division of 128 bits is slow. */
+static inline nsec_t scale(nsec_t d, nsec_t times, nsec_t over)
+{
+	nsec_t product;
+
+	if (__builtin_mul_overflow(d, times, &product))
+		return (nsec_t)((__int128)d * times / over);
+	return product / over;
+}
+
 nsec_t node_clock(const struct node *n)
 {
-	nsec_t d = n->c->w.now - n->clock_true;
-
-	return n->clock_local + (nsec_t)((__int128)d * (1000000 + n->clock_rate_ppm) / 1000000);
+	return n->clock_local + scale(n->c->w.now - n->clock_true, 1000000 + n->clock_rate_ppm, 1000000);
 }
 
 /* First true time at which the node's clock shows `local`. */
 static nsec_t true_time(const struct node *n, nsec_t local)
 {
-	nsec_t d = local - n->clock_local;
-
-	return n->clock_true + (nsec_t)((__int128)d * 1000000 / (1000000 + n->clock_rate_ppm)) + 1;
+	return n->clock_true + scale(local - n->clock_local, 1000000, 1000000 + n->clock_rate_ppm) + 1;
 }
 
 static nsec_t env_now(struct env *env)

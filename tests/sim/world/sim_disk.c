@@ -37,18 +37,26 @@
 
 #define FILES_MAX 8
 
+/* Writes, what reads see, the medium and its snapshot share them. */
+struct page {
+	uint64_t users;
+	uint8_t bytes[PAGE_BYTES];
+};
+
+struct pages {
+	struct page **v;
+	uint64_t n;
+};
+
+static struct page mark = {.users = 1}; /* for what is only there or not */
+
 struct sim_write {
 	struct disk_file *file;
 	uint64_t off;
 	uint64_t len;
-	uint8_t *data;
+	struct pages data;
 	uint64_t answered;          /* ticket; 0: in flight */
 	struct sim_write *prev, *next;
-};
-
-struct pages {
-	uint8_t **v;
-	uint64_t n;
 };
 
 struct disk_file {
@@ -112,29 +120,61 @@ static void pages_resize(struct pages *p, uint64_t n)
 	p->n = n;
 }
 
+static struct page *page_new(const uint8_t *bytes)
+{
+	struct page *page = mem_resize(NULL, 1, sizeof(*page));
+
+	page->users = 1;
+	if (bytes)
+		memcpy(page->bytes, bytes, PAGE_BYTES);
+	else
+		memset(page->bytes, 0, PAGE_BYTES);
+	return page;
+}
+
+/* `page` may be NULL. */
+static void page_set(struct page **at, struct page *page)
+{
+	if (page)
+		page->users++;
+	if (*at && --(*at)->users == 0)
+		mem_free(*at);
+	*at = page;
+}
+
+/* For a change that nobody else sees. */
+static uint8_t *page_own(struct page **at)
+{
+	if (!*at || (*at)->users > 1) {
+		struct page *own = page_new(*at ? (*at)->bytes : NULL);
+
+		page_set(at, NULL);
+		*at = own;
+	}
+	return (*at)->bytes;
+}
+
 static void pages_free(struct pages *p)
 {
 	for (uint64_t i = 0; i < p->n; i++)
-		mem_free(p->v[i]);
+		page_set(&p->v[i], NULL);
 	mem_free(p->v);
 	*p = (struct pages){0};
 }
 
-static void pages_put(struct pages *p, uint64_t off, const uint8_t *data, uint64_t len)
+/* Takes `len` bytes of the write, from `at` on. */
+static void pages_put(struct pages *p, const struct sim_write *w, uint64_t at, uint64_t len)
 {
 	while (len) {
-		uint64_t page = off / PAGE_BYTES, n = MIN(len, PAGE_BYTES - off % PAGE_BYTES);
+		const uint64_t page = (w->off + at) / PAGE_BYTES, in = at % PAGE_BYTES;
+		const uint64_t n = MIN(len, PAGE_BYTES - in);
 
 		CHECK(page < p->n);
-		if (!p->v[page] && n == PAGE_BYTES) {
-			p->v[page] = mem_dup(data, n);
-		} else {
-			if (!p->v[page])
-				p->v[page] = mem_new(PAGE_BYTES);
-			memcpy(p->v[page] + off % PAGE_BYTES, data, n);
-		}
-		off += n;
-		data += n;
+		if (n == PAGE_BYTES)
+			page_set(&p->v[page], w->data.v[at / PAGE_BYTES]);
+		else
+			memcpy(page_own(&p->v[page]) + in, w->data.v[at / PAGE_BYTES]->bytes + in, n);
+		at += n;
 		len -= n;
 	}
 }
@@ -142,10 +182,10 @@ static void pages_put(struct pages *p, uint64_t off, const uint8_t *data, uint64
 static void pages_get(const struct pages *p, uint64_t off, uint8_t *to, uint64_t len)
 {
 	for (; len; off += PAGE_BYTES, to += PAGE_BYTES, len -= PAGE_BYTES) {
-		const uint8_t *page = p->v[off / PAGE_BYTES];
+		const struct page *page = p->v[off / PAGE_BYTES];
 
 		if (page)
-			memcpy(to, page, PAGE_BYTES);
+			memcpy(to, page->bytes, PAGE_BYTES);
 		else
 			memset(to, 0, PAGE_BYTES);
 	}
@@ -153,12 +193,7 @@ static void pages_get(const struct pages *p, uint64_t off, uint8_t *to, uint64_t
 
 static void page_copy(struct pages *to, const struct pages *from, uint64_t i)
 {
-	if (from->v[i]) {
-		pages_put(to, i * PAGE_BYTES, from->v[i], PAGE_BYTES);
-		return;
-	}
-	mem_free(to->v[i]);
-	to->v[i] = NULL;
+	page_set(&to->v[i], from->v[i]);
 }
 
 /* Reads see the medium again, under what is still answered and unsynced. */
@@ -174,14 +209,14 @@ static void see_again(struct sim_disk *d, const struct sim_write *w)
 		uint64_t from = MAX(e->off, w->off), to = MIN(e->off + e->len, w->off + w->len);
 
 		if (e != w && e->file == f && e->answered && from < to)
-			pages_put(&f->seen, from, e->data + (from - e->off), to - from);
+			pages_put(&f->seen, e, from - e->off, to - from);
 	}
 }
 
 static void write_free(struct sim_disk *d, struct sim_write *w)
 {
 	DL_DELETE(d->log, w);
-	mem_free(w->data);
+	pages_free(&w->data);
 	mem_free(w);
 }
 
@@ -222,8 +257,7 @@ static void set_absent(struct disk_file *f, uint64_t off, uint64_t len, bool on)
 	for (uint64_t p = off / PAGE_BYTES; p < (off + len) / PAGE_BYTES; p++) {
 		if (on == (f->absent.v[p] != NULL))
 			continue;
-		mem_free(f->absent.v[p]);
-		f->absent.v[p] = on ? mem_new(1) : NULL;
+		page_set(&f->absent.v[p], on ? &mark : NULL);
 		f->absent_pages += on ? 1 : -1ull;
 	}
 }
@@ -306,10 +340,8 @@ static bool marked(const struct pages *marks, uint64_t off, uint64_t len)
 /* The disk puts another sector in its place. */
 static void make_readable(struct disk_file *f, uint64_t off, uint64_t len)
 {
-	for (uint64_t p = off / PAGE_BYTES; p < DIV_UP(off + len, PAGE_BYTES); p++) {
-		mem_free(f->unreadable.v[p]);
-		f->unreadable.v[p] = NULL;
-	}
+	for (uint64_t p = off / PAGE_BYTES; p < DIV_UP(off + len, PAGE_BYTES); p++)
+		page_set(&f->unreadable.v[p], NULL);
 }
 
 static int end_read(struct sim_disk *d, struct disk_req *r)
@@ -355,7 +387,7 @@ static int end_durable(struct sim_disk *d, struct sim_write *w)
 		    e->off >= at.off + at.len || at.off >= e->off + e->len)
 			continue;
 		if (!fail)
-			pages_put(&e->file->medium, e->off, e->data, e->len);
+			pages_put(&e->file->medium, e, 0, e->len);
 		else if (e == w)
 			see_again(d, e);
 		if (!fail || e == w)
@@ -368,7 +400,7 @@ static int refuse_write(struct sim_disk *d, struct sim_write *w)
 {
 	w->len = PAGE_BYTES * random_below(&d->random, w->len / PAGE_BYTES);
 	w->answered = ++d->tickets;
-	pages_put(&w->file->seen, w->off, w->data, w->len);
+	pages_put(&w->file->seen, w, 0, w->len);
 	if (!w->len)
 		write_free(d, w);
 	return random_below(&d->random, 2) ? -ENOSPC : -EDQUOT;
@@ -399,7 +431,7 @@ static int end_write(struct sim_disk *d, struct sim_io *io)
 			w->off = off;
 	}
 	w->answered = ++d->tickets;
-	pages_put(&w->file->seen, w->off, w->data, w->len);
+	pages_put(&w->file->seen, w, 0, w->len);
 	make_readable(w->file, w->off, w->len);
 	return io->req->durable ? end_durable(d, w) : 0;
 }
@@ -413,7 +445,7 @@ static void sync_covers(struct sim_disk *d, struct sim_io *io, bool good)
 		if (w->file != io->req->file || !w->answered || w->answered > io->ticket)
 			continue;
 		if (good)
-			pages_put(&w->file->medium, w->off, w->data, w->len);
+			pages_put(&w->file->medium, w, 0, w->len);
 		else
 			see_again(d, w);
 		write_free(d, w);
@@ -490,15 +522,16 @@ static void answer(void *arg)
 static struct sim_write *log_write(struct sim_disk *d, const struct disk_req *r)
 {
 	struct sim_write *w = mem_new(sizeof(*w));
-	uint8_t *to;
+	uint64_t pages = 0;
 
 	w->file = r->file;
 	w->off = r->off;
 	w->len = r->len;
-	to = w->data = mem_resize(NULL, r->len, 1);
+	pages_resize(&w->data, r->len / PAGE_BYTES);
 	for (unsigned i = 0; i < r->iovs; i++) {
-		memcpy(to, r->iov[i].p, r->iov[i].len);
-		to += r->iov[i].len;
+		CHECK(r->iov[i].len % PAGE_BYTES == 0);
+		for (size_t at = 0; at < r->iov[i].len; at += PAGE_BYTES)
+			w->data.v[pages++] = page_new((const uint8_t *)r->iov[i].p + at);
 	}
 	DL_APPEND(d->log, w);
 	return w;
@@ -601,7 +634,7 @@ void sim_disk_crash(struct disk *base)
 
 		for (uint64_t at = 0; at < fits; at += piece)
 			if (random_below(&d->random, 2))
-				pages_put(&w->file->medium, w->off + at, w->data + at, piece);
+				pages_put(&w->file->medium, w, at, piece);
 		write_free(d, w);
 	}
 	for (unsigned i = 0; i < FILES_MAX; i++)
@@ -627,9 +660,9 @@ uint64_t sim_disk_ops(const struct disk *base)
 
 static void flip(struct disk_file *f, uint64_t page, uint64_t byte, uint8_t mask)
 {
-	f->medium.v[page][byte] ^= mask;
+	page_own(&f->medium.v[page])[byte] ^= mask;
 	if (f->seen.v[page])
-		f->seen.v[page][byte] ^= mask;
+		page_own(&f->seen.v[page])[byte] ^= mask;
 }
 
 bool sim_disk_rot_at(struct disk *base, const char *name, uint64_t off)
@@ -652,7 +685,7 @@ unsigned sim_disk_rot_if(struct disk *base, const char *name,
 	unsigned pages = 0;
 
 	for (uint64_t p = 0; f && p < f->medium.n; p++) {
-		if (!f->medium.v[p] || !wants(ctx, f->medium.v[p]))
+		if (!f->medium.v[p] || !wants(ctx, f->medium.v[p]->bytes))
 			continue;
 		flip(f, p, random_below(&d->random, PAGE_BYTES), (uint8_t)(1u << random_below(&d->random, 8)));
 		pages++;
@@ -667,9 +700,9 @@ unsigned sim_disk_break_if(struct disk *base, const char *name,
 	unsigned pages = 0;
 
 	for (uint64_t p = 0; f && p < f->medium.n; p++) {
-		if (!f->medium.v[p] || f->unreadable.v[p] || !wants(ctx, f->medium.v[p]))
+		if (!f->medium.v[p] || f->unreadable.v[p] || !wants(ctx, f->medium.v[p]->bytes))
 			continue;
-		f->unreadable.v[p] = mem_new(1);
+		page_set(&f->unreadable.v[p], &mark);
 		pages++;
 	}
 	return pages;
