@@ -56,6 +56,9 @@ static bool put(struct op *op, const uint8_t *record, uint16_t name_len, const s
 {
 	struct nfs3_entry e = {.fileid = get_u64le(record), .cookie = get_u64le(record + 8),
 	                       .name = {record + DIRENT_HEAD_BYTES, name_len}};
+	/* For a project's client its directory is the root. */
+	const bool above = op->origin->project && op->v3.ino == project_root(op->origin->project) &&
+	                   name_len == 2 && memcmp(e.name.p, "..", 2) == 0;
 
 	if (op->of) {
 		if (!compound_put_entry(op, &op->v3.entries, e.fileid, e.cookie, e.name, plus))
@@ -63,8 +66,10 @@ static bool put(struct op *op, const uint8_t *record, uint16_t name_len, const s
 		op->v3.cookie = e.cookie;
 		return true;
 	}
+	if (above)
+		e.fileid = op->v3.ino;
 	if (plus)
-		describe(op, &e, plus->attr);
+		describe(op, &e, above ? op->v3.attr : plus->attr);
 	if (!nfs3_put_entry(&op->v3.entries, &e, plus != NULL))
 		return false;
 	op->v3.cookie = e.cookie;
