@@ -36,9 +36,11 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 	sim_isolate(dc_nbd nbd_)
 	dc_executable(sim
 		jobs_sys.c planted_bugs.c run.c sim_main.c
+		mixed/features.c mixed/mixed.c mixed/mixed_restore.c mixed/mixed_shape.c
 		world/cluster.c world/keeper.c world/node.c world/node_access.c world/node_core.c world/node_hint.c world/node_report.c
 		world/machine.c world/simlink.c world/simnet.c world/world.c
 		clients/client.c clients/client_io.c clients/client_kinds.c clients/client_lists.c clients/client_names.c
+		clients/client_nbd.c
 		clients/client_nfs.c clients/client_nfs3.c clients/client_nfs4.c clients/client_nfs4_answers.c clients/client_tree.c
 		clients/content.c clients/guests.c clients/images.c clients/images_work.c clients/load.c clients/qemu.c
 		clients/tenants.c clients/vm.c clients/vm_boot.c clients/vm_work.c
@@ -111,6 +113,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(twelve SECONDS 20 --sites 12 --seeds 1-5 --jobs 1)
 		sim_test(two SECONDS 10 --sites 2 --seeds 1-15 --jobs 1)
 		sim_scenarios(SECONDS 65 --seeds 1-1)
+		sim_test(mixed SECONDS 30 --seeds 1000000001-1000000010 --jobs 1)
 		sim_test(hostile SECONDS 60 --hostile --seeds 1-25 --jobs 1)
 	elseif(NOT DC_SANITIZE)
 		sim_seeds(seeds 150 SECONDS 60 CHECKS P1,P2,P3,P4,P5,P7,P8)
@@ -139,6 +142,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(snapshots_rooms SECONDS 6 --snapshots --shapes --seeds 101-115 --jobs 1)
 		sim_test(snapshots_upgrade SECONDS 5 --snapshots --upgrade --seeds 201-206 --jobs 1)
 		sim_test(snapshots_takeovers SECONDS 6 --snapshots --scenario local --seeds 1-12 --jobs 1)
+		sim_test(mixed QUICK SECONDS 3 --seeds 1000000001-1000000008 --jobs 1)
 		sim_test(replays_exactly QUICK SECONDS 1 --seed 3 --twice)
 		# `make test-all` runs the scenarios with sanitizers too, and `make soak` with more seeds.
 		sim_scenarios(QUICK SECONDS 25 CHECKS P6 --seeds 2-2)

@@ -16,6 +16,7 @@ struct jobs_options {
 	bool verbose;             /* replay the first failure */
 	bool quiet;               /* no line per failing seed */
 	bool stop_at_failure;     /* begin nothing more after it */
+	bool stop_when_met;       /* ... or once every pair of features has met */
 };
 
 struct jobs_result {
@@ -23,6 +24,7 @@ struct jobs_result {
 	uint64_t ops, events, leaseless, compared;
 	uint64_t hash;            /* of all seeds and their replay hashes, in whatever order they end */
 	nsec_t virtual_time;
+	struct pairs pairs;       /* of mixed runs */
 	uint64_t first_failed;    /* seed */
 	char why[160];            /* it failed; cut */
 };
@@ -31,6 +33,6 @@ struct jobs_result {
 #define JOBS_FAILED_MAX 64
 
 /* One that nobody has tried, most likely. */
-uint64_t jobs_new_seed(void);
+uint64_t jobs_new_seed(bool mixed);
 /* Prints a line per failing seed and, for the first, the last events of its run. */
 void jobs_run(const struct jobs_options *o, struct jobs_result *out);

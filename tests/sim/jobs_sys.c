@@ -12,6 +12,7 @@
 
 #include "common/base/hash.h"
 #include "common/base/mem.h"
+#include "tests/sim/mixed/mixed.h"
 
 /* What a child says of one job. A job is a seed, or with several scenarios a seed of one of them. */
 struct verdict {
@@ -35,6 +36,7 @@ struct pool {
 };
 
 #define BATCH 100
+#define SHORT_BATCH 10 /* where nobody knows beforehand which seed is the last */
 
 static uint64_t scenario_of(const struct pool *p, uint64_t job)
 {
@@ -103,12 +105,24 @@ static bool more(const struct pool *p)
 {
 	if (p->o->stop_at_failure && p->out->failed)
 		return false;
+	if (p->o->stop_when_met && pairs_complete(&p->out->pairs))
+		return false;
 	return p->end ? time(NULL) < p->end : p->next <= p->last;
+}
+
+/* Towards the end batches shrink, so that all children have work. */
+static uint64_t batch(const struct pool *p)
+{
+	if (p->o->stop_at_failure)
+		return 1;
+	if (p->end || p->o->stop_when_met)
+		return SHORT_BATCH;
+	return MIN(DIV_UP(p->last - p->next + 1, p->o->jobs), (uint64_t)BATCH);
 }
 
 static void feed(struct pool *p, struct child *ch)
 {
-	uint64_t last = p->next + (p->o->stop_at_failure ? 1 : BATCH) - 1;
+	uint64_t last = p->next + batch(p) - 1;
 
 	if (!p->end)
 		last = MIN(last, p->last);
@@ -134,6 +148,7 @@ static void count(struct pool *p, uint64_t job, bool failed, const char *why)
 	if (p->o->scenarios_n)
 		printf("%s, ", p->o->scenarios[scenario_of(p, job)]);
 	printf("seed %" PRIu64 ": %s\n", seed, why);
+	fflush(stdout);
 }
 
 /* True while the child lives. */
@@ -151,6 +166,7 @@ static bool hear(struct pool *p, struct child *ch)
 		out->leaseless += v.r.leaseless;
 		out->compared += v.r.compared;
 		out->events += v.r.events;
+		pairs_add(&out->pairs, v.r.met);
 		out->virtual_time += v.r.virtual_time;
 		ch->at = v.job + 1;
 		return true;
@@ -215,7 +231,7 @@ static void replay(const struct jobs_options *o, uint64_t seed)
 		waitpid(pid, NULL, 0);
 }
 
-uint64_t jobs_new_seed(void)
+uint64_t jobs_new_seed(bool mixed)
 {
 	uint32_t n;
 
@@ -223,7 +239,7 @@ uint64_t jobs_new_seed(void)
 		perror("getrandom");
 		exit(2);
 	}
-	return 1000000 + n % 900000000;
+	return mixed ? MIXED_FIRST_SEED + n % 3000000000u : 1000000 + n % 900000000;
 }
 
 void jobs_run(const struct jobs_options *o, struct jobs_result *out)

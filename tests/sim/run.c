@@ -13,6 +13,7 @@
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/clients/guests.h"
 #include "tests/sim/faults/lasting.h"
+#include "tests/sim/mixed/mixed.h"
 #include "tests/sim/operators/mover.h"
 #include "tests/sim/operators/renting.h"
 #include "tests/sim/scenarios/scenario.h"
@@ -113,6 +114,7 @@ void run_shape(struct shape *s, const struct run_options *o)
 	        .sites = o->sites ? o->sites : random_chance(&r, 800) ? 3 : 4 + (unsigned)random_below(&r, 4),
 	        .cores_per_site = 1 + (unsigned)random_below(&r, 2),
 	        .clients = 1 + (unsigned)random_below(&r, 2),
+	        .clone_thirds = 1,
 	        .names = random_chance(&r, 700) || o->seed % 4 > 1,
 	        .appends = random_chance(&r, 500),
 	        .locks = random_chance(&r, 300),
@@ -303,7 +305,7 @@ bool run_converge(struct cluster *c)
 }
 
 /* What was full, slow or away must not have left anything behind that stops a write. */
-static void run_go_on(struct cluster *c)
+void run_go_on(struct cluster *c)
 {
 	for (unsigned s = 1; s <= c->shape.sites; s++)
 		client_wake(client_new(c, cluster_find(c, cluster_access_id(s)), CLIENT_GO_ON), 0);
@@ -311,7 +313,7 @@ static void run_go_on(struct cluster *c)
 		tell_stuck(c, "writing after all is well again");
 }
 
-static void start_clients(struct cluster *c)
+void run_start_clients(struct cluster *c)
 {
 	for (unsigned i = 0; i < c->nodes; i++) {
 		if (c->node[i].kind == SERVER_ACCESS && !c->node[i].tenant)
@@ -324,7 +326,7 @@ static unsigned allowed(const struct cluster *c, bool local)
 {
 	const bool survives = c->shape.small ? shapes_survive_disk(&c->shape) : c->shape.sites > 2;
 
-	return survives && !local ? FAULT_ALL : FAULT_ALL & ~(FAULT_WIPE | FAULT_ROLLBACK | FAULT_ROT);
+	return survives && !local ? FAULT_ALL : FAULT_ALL & ~FAULTS_OF_LIARS;
 }
 
 static bool all_local(struct cluster *c)
@@ -346,7 +348,7 @@ static void random_run(struct cluster *c, bool local)
 	c->calm = classes == 0 && !c->shape.lone_writers && c->shape.drift_ppm == 0 &&
 	          c->shape.full_sites == 0 && !c->shape.upgrade;
 	renting_start(c, classes);
-	start_clients(c);
+	run_start_clients(c);
 	faults_start(&f, c, classes);
 	mover_start(c);
 	upgrader_start(c);
@@ -372,7 +374,7 @@ static void lasting_run(struct cluster *c)
 	if (!run_until_made(c))
 		return;
 	c->calm = false;
-	start_clients(c);
+	run_start_clients(c);
 	lasting_faults(c);
 	if (c->w.failed)
 		return;
@@ -394,7 +396,7 @@ static void hostile_run(struct cluster *c)
 	c->w.forgiving = true;
 	c->net.observe = NULL;
 	c->net.hostile.permille = 1 + (unsigned)random_below(&c->w.stream[STREAM_FAULT], 200);
-	start_clients(c);
+	run_start_clients(c);
 	faults_start(&f, c, classes);
 	voting_start(c);
 	world_run(&c->w, c->w.now + c->shape.faults_for);
@@ -426,12 +428,14 @@ void run(const struct run_options *o, struct run_result *out)
 	struct cluster *c = mem_new(sizeof(*c));
 	struct shape shape;
 
-	run_shape(&shape, o);
+	(mixed_is(o) ? mixed_shape : run_shape)(&shape, o);
 	if (o->scenario)
 		scenario_shape(o->scenario, &shape);
 	cluster_init(c, &shape, o->tracing);
 	if (o->scenario)
 		scenario_run(c, o->scenario);
+	else if (shape.mixed)
+		mixed_run(c);
 	else if (o->lasting)
 		lasting_run(c);
 	else if (o->hostile)
@@ -443,6 +447,7 @@ void run(const struct run_options *o, struct run_result *out)
 	*out = (struct run_result){
 	        .failed = c->w.failed, .hash = c->w.hash, .events = c->w.fired, .ops = c->last_value,
 	        .acks = c->wire.acks, .virtual_time = c->w.now, .longest_sync = c->longest_sync,
+	        .met = c->met_under_faults,
 	};
 	memcpy(out->failure, c->w.failure, sizeof(out->failure));
 	if (c->w.failed)

@@ -27,6 +27,7 @@ struct run_result {
 	bool failed;
 	char failure[600];
 	uint64_t hash, events, ops, acks, leaseless, compared;
+	struct met met; /* in a mixed run */
 	nsec_t virtual_time;
 	nsec_t longest_sync;
 };
@@ -37,5 +38,7 @@ void run(const struct run_options *o, struct run_result *out);
 /* The phases, also for scenarios. Each gives false after a violation. */
 void run_shape(struct shape *s, const struct run_options *o);
 bool run_until_made(struct cluster *c);       /* servers up, files made */
+void run_start_clients(struct cluster *c);    /* on every mount */
 bool run_heal(struct cluster *c);             /* wait for clients, verify from every mount */
 bool run_converge(struct cluster *c);         /* replicas equal, catalogs equal and sound, garbage gone */
+void run_go_on(struct cluster *c);            /* every mount writes again */

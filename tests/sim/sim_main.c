@@ -8,18 +8,21 @@
 #include "common/base/planted.h"
 #include "common/base/trace.h"
 #include "tests/sim/jobs.h"
+#include "tests/sim/mixed/mixed.h"
 #include "tests/sim/scenarios/scenario.h"
 
 static const char usage[] =
         "usage: sim --seed N [--trace] [options]     one run; --trace prints every event\n"
         "       sim --seeds A-B [--jobs J] [options] many runs; exit code 1 if one fails\n"
-        "       sim --soak SECONDS [--seed N]        seeds from N on, or from a new one\n"
+        "       sim --soak SECONDS [--seed N]        seeds from N on, or new ones; without options mixed\n"
         "       sim --scenario NAME                  a named schedule; --list names them\n"
         "       sim --scenarios [--seeds A-B]        all of them\n"
         "       sim --scenarios --share K/N          every Nth of them, from the Kth on\n"
         "       sim --kept FILE                      the seeds that a file lists\n"
         "       sim --bugs                           every planted bug must be found\n"
+        "seeds above 1000000000 are mixed runs, which count the pairs of features that have met\n"
         "options:\n"
+        "  --pairs       ends once every pair of features has met; exit code 1 if one has not\n"
         "  --sites N     2 to 12 sites instead of a number drawn from the seed\n"
         "  --until MS    length of the time with faults, in virtual milliseconds\n"
         "  --bug NAME    plants a bug (see --list): a run is then expected to fail\n"
@@ -49,7 +52,7 @@ static unsigned parse_number(const char *text)
 	char *end;
 	unsigned long n = strtoul(text, &end, 10);
 
-	if (*end || end == text || n > 1000000000) {
+	if (*end || end == text || n > UINT32_MAX) {
 		fprintf(stderr, "sim: \"%s\" is no number\n", text);
 		exit(2);
 	}
@@ -121,7 +124,7 @@ enum { OPT_SEED = 1, OPT_SEEDS, OPT_SOAK, OPT_SCENARIO, OPT_SITES, OPT_UNTIL, OP
        OPT_JOBS, OPT_LIST, OPT_BUGS, OPT_TWICE, OPT_SCENARIOS, OPT_KEPT, OPT_HOSTILE, OPT_NFS,
        OPT_LISTS, OPT_RESTARTS, OPT_BACKUPS,
 	OPT_SHAPES, OPT_UPGRADE, OPT_VOTES, OPT_PROJECTS, OPT_LASTING, OPT_LOCAL, OPT_SNAPSHOTS,
-	OPT_SHARE, OPT_HELP };
+	OPT_SHARE, OPT_PAIRS, OPT_HELP };
 
 static const struct option options[] = {
         {"seed", required_argument, NULL, OPT_SEED},
@@ -151,6 +154,7 @@ static const struct option options[] = {
         {"snapshots", no_argument, NULL, OPT_SNAPSHOTS},
         {"local", no_argument, NULL, OPT_LOCAL},
         {"lasting", no_argument, NULL, OPT_LASTING},
+        {"pairs", no_argument, NULL, OPT_PAIRS},
         {"help", no_argument, NULL, OPT_HELP},
         {NULL, 0, NULL, 0},
 };
@@ -248,6 +252,9 @@ static void parse_one(struct command *cmd, int opt)
 	case OPT_HOSTILE:
 		r->hostile = true;
 		break;
+	case OPT_PAIRS:
+		cmd->jobs.stop_when_met = true;
+		break;
 	case OPT_LIST:
 		list();
 		exit(0);
@@ -270,6 +277,8 @@ static int run_one(const struct command *cmd)
 	if (cmd->trace)
 		trace_live(stdout);
 	run(&o, &r);
+	if (mixed_is(&o))
+		mixed_print(&o, r.met);
 	printf("seed %" PRIu64 ": %s%s; %" PRIu64 " events, %" PRId64 " ms, %" PRIu64 " writes, %" PRIu64
 	       " acks, slowest sync %" PRId64 " ms, hash %016" PRIx64 "\n", o.seed,
 	       r.failed ? "FAILED " : "ok", r.failure, r.events, r.virtual_time / NSEC_MSEC, r.ops, r.acks,
@@ -285,14 +294,26 @@ static int run_one(const struct command *cmd)
 	return r.failed;
 }
 
+static bool is_mixed(const struct jobs_options *o)
+{
+	struct run_options first = o->run;
+
+	first.seed = o->first;
+	return mixed_is(&first);
+}
+
 static int run_many(const struct jobs_options *o)
 {
 	struct jobs_result r;
 
 	jobs_run(o, &r);
+	if (is_mixed(o))
+		pairs_print(&r.pairs);
 	printf("%" PRIu64 " passed, %" PRIu64 " failed; %.2f virtual hours, %" PRIu64 " writes, %" PRIu64
 	       " events, hash %016" PRIx64 "\n", r.passed, r.failed, (double)r.virtual_time / 3600e9, r.ops,
 	       r.events, r.hash);
+	if (o->stop_when_met && !pairs_complete(&r.pairs))
+		return 1;
 	if (!o->run.backups)
 		return r.failed != 0;
 	printf("%" PRIu64 " reads without a lease, %" PRIu64 " comparisons by the holder\n", r.leaseless,
@@ -300,11 +321,17 @@ static int run_many(const struct jobs_options *o)
 	return r.failed != 0 || r.leaseless == 0 || r.compared == 0;
 }
 
+static bool asks_for_kind(const struct run_options *o)
+{
+	return o->sites || o->scenario || o->nfs || o->lists || o->restarts || o->backups || o->shapes ||
+	       o->upgrade || o->votes || o->projects || o->local || o->snapshots || o->lasting || o->hostile;
+}
+
 /* What is known to pass proves little: it begins elsewhere each time. */
 static int soak(struct command *cmd)
 {
 	if (!cmd->seeded)
-		cmd->jobs.first = jobs_new_seed();
+		cmd->jobs.first = jobs_new_seed(!asks_for_kind(&cmd->jobs.run));
 	printf("seeds from %" PRIu64 " on, for %u s\n", cmd->jobs.first, cmd->jobs.soak_seconds);
 	fflush(stdout);
 	return run_many(&cmd->jobs);
@@ -374,7 +401,7 @@ static int find_bugs(const struct jobs_options *given)
 		struct jobs_options o = *given;
 		struct jobs_result r;
 
-		o.first = 1;
+		o.first = b->seeds < MIXED_FIRST_SEED ? 1 : MIXED_FIRST_SEED;
 		o.last = b->seeds;
 		o.quiet = true;
 		o.stop_at_failure = true;

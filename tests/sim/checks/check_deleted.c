@@ -9,6 +9,12 @@
 
 #define OWN_RECORD UINT64_MAX /* the server keeps one under the last of all ids */
 
+/* An NFS server keeps a file open for five minutes after a client has opened or written it. */
+static bool nfs_may_keep(const struct client *cl, unsigned file)
+{
+	return cl->nfs && cl->opened[file] && cl->mount == (cl->n->index << 16 | cl->n->life);
+}
+
 /* Files without a name that somebody has open: they stay. */
 static unsigned open_orphans(const struct cluster *c)
 {
@@ -18,7 +24,8 @@ static unsigned open_orphans(const struct cluster *c)
 		bool open = false;
 
 		for (unsigned i = 0; i < c->clients; i++)
-			open |= !c->client[i]->dead && c->client[i]->handle[f];
+			open |= (!c->client[i]->dead && c->client[i]->handle[f]) ||
+			        nfs_may_keep(c->client[i], f);
 		n += open && c->hist.file[f].gone;
 	}
 	return n;

@@ -13,9 +13,7 @@
 
 static bool is_zero(const uint8_t *bytes, uint64_t from, uint64_t to)
 {
-	while (from < to && bytes[from] == 0)
-		from++;
-	return from >= to;
+	return from >= to || (bytes[from] == 0 && memcmp(bytes + from, bytes + from + 1, to - from - 1) == 0);
 }
 
 static bool page_is_zero(const struct image *i, unsigned page)
@@ -128,6 +126,7 @@ void check_image_read(struct client *cl, struct image_job *job, uint64_t pages)
 		compare(cl, job, i->bytes ? i : i->like);
 	if (i->bytes)
 		return;
+	cl->c->met.features |= i->clone ? FEATURE(CLONES) : FEATURE(SNAPSHOTS);
 	i->bytes = job->bytes;
 	job->bytes = NULL;
 	i->size = job->size;
@@ -219,7 +218,7 @@ bool images_verify(struct cluster *c)
 	for (unsigned site = 1; all && site <= MIN(c->shape.sites, 3u) && !c->w.failed; site++) {
 		struct client *cl = stage_client(c, site);
 
-		if (site == 1 && c->shape.snapshots && !c->shape.upgrade)
+		if (site == 1 && c->shape.snapshots && (!c->shape.upgrade || c->shape.mixed))
 			take_last(cl);
 		for (struct image *i = all->image; i < all->image + all->n; i++)
 			if (i->state == IMAGE_MADE || site == 1)

@@ -100,19 +100,22 @@ static void look_at(struct cluster *c, struct catalog *catalog, const struct cat
 		*promise = (struct tenant_promise){sites, c->w.now, 0};
 }
 
+void projects_look(struct cluster *c)
+{
+	struct catalog *catalog = leaders_catalog(c);
+	struct catalog_project p = {0};
+
+	/* One that was just elected may not have applied what its predecessor has. */
+	while (catalog && p.number + 1 < TENANTS_CHECKED &&
+	       hint_project_next(stage_leader(c)->hint, p.number, &p, &(struct project_activity){0}) &&
+	       p.number < TENANTS_CHECKED)
+		look_at(c, catalog, &p);
+}
+
 void projects_watch(struct cluster *c, nsec_t time)
 {
-	for (const nsec_t until = c->w.now + time; c->w.now < until && !c->w.failed;
-	     stage_wait(c, LOOK_EVERY)) {
-		struct catalog *catalog = leaders_catalog(c);
-		struct catalog_project p = {0};
-
-		/* One that was just elected may not have applied what its predecessor has. */
-		while (catalog && p.number + 1 < TENANTS_CHECKED &&
-		       hint_project_next(stage_leader(c)->hint, p.number, &p, &(struct project_activity){0}) &&
-		       p.number < TENANTS_CHECKED)
-			look_at(c, catalog, &p);
-	}
+	for (const nsec_t until = c->w.now + time; c->w.now < until && !c->w.failed; stage_wait(c, LOOK_EVERY))
+		projects_look(c);
 }
 
 void projects_sites_change(struct cluster *c, project_t project)

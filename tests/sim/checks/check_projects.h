@@ -8,6 +8,7 @@ uint64_t projects_stored(struct cluster *c, project_t project);
 /* Lets time pass. Meanwhile no project stores more than its quota, and none that the leader has once found
  * within its sites is ever outside them. */
 void projects_watch(struct cluster *c, nsec_t time);
+void projects_look(struct cluster *c); /* the same, once */
 void projects_sites_change(struct cluster *c, project_t project); /* before the order */
 void check_projects_sent(struct cluster *c, const struct node *from, const struct msg *m);
 /* Once the writers rest and all is well: every project comes to lie in its sites, with all replicas, its usage

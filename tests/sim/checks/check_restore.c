@@ -96,7 +96,8 @@ static void check_name(struct restorer *r, struct catalog *catalog, uint32_t f)
 	uint64_t ino = 0;
 
 	if (catalog_path(catalog, (struct span){(const uint8_t *)path, (uint32_t)strlen(path)}, &ino) < 0 ||
-	    ino != r->c->hist.file[f].ino || (HAS(r, f, FOUND) && strncmp(path, "/lost+found/", 12) != 0))
+	    ino != r->c->hist.file[f].ino ||
+	    (HAS(r, f, FOUND) && strncmp(path + strlen(r->c->root_path), "/lost+found/", 12) != 0))
 		world_fail(&r->c->w, "P12: file %u is not at %s, where the report has it", f, path);
 }
 

@@ -10,7 +10,6 @@
 
 #define FINDING(name) (1u << RESTORE_##name)
 #define UNUSABLE (FINDING(DAMAGED) | FINDING(WAITS))
-#define LOST "/lost+found/"
 
 static struct catalog *catalog_of(struct restorer *r)
 {
@@ -41,7 +40,7 @@ static uint64_t inode_at(struct restorer *r, const char *directory, const char *
 	char path[64];
 	uint64_t ino;
 
-	snprintf(path, sizeof(path), "%s%s", directory, name);
+	snprintf(path, sizeof(path), "%s%s%s", r->c->root_path, directory, name);
 	return catalog_path(catalog_of(r), span_of(path), &ino) == 0 ? ino : 0;
 }
 
@@ -108,8 +107,8 @@ static void name_again(struct restorer *r, struct client *cl, struct restored_it
 	if (item->findings & UNUSABLE)
 		return;
 	cl->req = (struct vol_req){.op = VOL_RENAME, .ino = inode_at(r, "/lost+found", ""),
-	                           .name = span_of(item->path + strlen(LOST)), .new_ino = FILE_ROOT,
-	                           .new_name = span_of(i->name)};
+	                           .name = span_of(strrchr(item->path, '/') + 1),
+	                           .new_ino = cluster_depot(r->c), .new_name = span_of(i->name)};
 	client_submit(cl, nothing);
 	stage_expect(r->c, finish(cl) == 0, "P12: what was found can be renamed");
 	if (i->ino != item->ino) {
@@ -131,7 +130,7 @@ static void give_up(struct image *i)
 
 static void check_image(struct restorer *r, struct client *cl, struct image *i)
 {
-	const uint64_t named = inode_at(r, "/", i->name);
+	const uint64_t named = inode_at(r, r->c->depot ? "/" DEPOT "/" : "/", i->name);
 	struct restored_item *item = item_of(r, named ? named : i->ino);
 
 	if (item && item->findings & FINDING(DELETED) && i->state == IMAGE_MADE)
@@ -169,6 +168,6 @@ void check_restore_images(struct restorer *r)
 	for (const struct restored_item *item = r->item; item < r->item + r->items && !r->c->w.failed; item++)
 		if (!item->taken && !(item->findings & UNUSABLE) && is_found_snapshot(r, item, &l))
 			stage_expect(r->c, stage_call(cl, VOL_UNLINK, inode_at(r, "/lost+found", ""),
-			                              item->path + strlen(LOST)) == 0,
+			                              strrchr(item->path, '/') + 1) == 0,
 			             "P12: a snapshot that was found can be deleted");
 }

@@ -99,6 +99,7 @@ static void on_ack(struct cluster *c, const struct msg *m)
 	const struct msg_write_reply *r = &m->write_reply;
 	const struct wire_seal *s;
 
+	c->met.features |= (r->status == STATUS_NO_SPACE) * FEATURE(FULL);
 	if (r->status != STATUS_OK)
 		return;
 	c->wire.acks++;

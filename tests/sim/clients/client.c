@@ -38,6 +38,9 @@ static void step(struct client *cl)
 	case CLIENT_IMAGES:
 		client_step_images(cl);
 		break;
+	case CLIENT_NBD:
+		client_step_nbd(cl);
+		break;
 	case CLIENT_VERIFY:
 		client_step_verify(cl);
 		break;
@@ -72,6 +75,21 @@ void client_wake(struct client *cl, nsec_t delay)
 	node_event_at(cl->n, cl->c->w.now + delay, &w->ev);
 }
 
+bool clients_have_room(const struct cluster *c)
+{
+	return c->clients + (c->shape.mixed ? 4u : 1u) * CLIENTS_LAST < CLIENTS_MAX;
+}
+
+/* Every other one, unless a mixed run has drawn none for the mount. */
+static bool uses_nfs(const struct client *cl)
+{
+	const struct shape *s = &cl->c->shape;
+
+	if (!cl->n->nfs || (cl->kind != CLIENT_DATA && cl->kind != CLIENT_LOCK && cl->kind != CLIENT_LIST))
+		return false;
+	return cl->id % 2 || (s->mixed && !(s->features & FEATURE(MOUNT)));
+}
+
 struct client *client_new(struct cluster *c, struct node *n, enum client_kind kind)
 {
 	struct client *cl = mem_new(sizeof(*cl));
@@ -86,14 +104,14 @@ struct client *client_new(struct cluster *c, struct node *n, enum client_kind ki
 	                                        (c->shape.writing_site && n->site != c->shape.writing_site));
 	cl->asks = cl->read_only || cl->id % 4 == 2;
 	c->client[c->clients++] = cl;
-	if (n->nfs && cl->id % 2 && (kind == CLIENT_DATA || kind == CLIENT_LOCK || kind == CLIENT_LIST))
-		client_nfs_new(cl, kind == CLIENT_LOCK || cl->id % 4 == 1);
+	if (uses_nfs(cl))
+		client_nfs_new(cl, kind == CLIENT_LOCK || cl->id % 4 <= 1);
 	return cl;
 }
 
 static void start_kind(struct cluster *c, struct node *n, enum client_kind kind, unsigned count)
 {
-	for (unsigned i = 0; i < count && c->clients + CLIENTS_LAST < CLIENTS_MAX; i++)
+	for (unsigned i = 0; i < count && clients_have_room(c); i++)
 		client_wake(client_new(c, n, kind), world_between(&c->w, STREAM_CLIENT, 0, c->shape.think));
 }
 
@@ -148,6 +166,8 @@ void clients_free(struct cluster *c)
 	c->clients = 0;
 	images_free(c->images);
 	c->images = NULL;
+	mem_free(c->nbd_guests);
+	c->nbd_guests = NULL;
 }
 
 /* --- one operation --- */
@@ -175,6 +195,18 @@ bool client_changes(const struct client *cl)
 	return cl->req.op == VOL_WRITE || cl->req.op == VOL_SETATTR || cl->req.op == VOL_FALLOCATE;
 }
 
+static unsigned features_of(const struct client *cl)
+{
+	const enum vol_op op = cl->req.op;
+
+	if (cl->rc < 0)
+		return (cl->rc == -ENOSPC && op == VOL_WRITE) * FEATURE(FULL);
+	if (op == VOL_WRITE && cl->kind != CLIENT_NAMES)
+		return cl->nfs ? FEATURE(NFS) : cl->nbd ? FEATURE(NBD) : FEATURE(MOUNT);
+	return (op == VOL_CREATE && cl->kind == CLIENT_NAMES) * FEATURE(NAMES) |
+	       (op == VOL_SETLK && !cl->locked) * FEATURE(LOCKS);
+}
+
 static void on_done(struct vol_req *req)
 {
 	struct client *cl = container_of(req, struct client, req);
@@ -196,6 +228,7 @@ static void on_done(struct vol_req *req)
 		world_fail(w, "client %u: op %d gives %d: neither 0 nor a negative errno", cl->id,
 		           (int)req->op, req->rc);
 	check_space(cl);
+	cl->c->met.features |= features_of(cl);
 	if (client_changes(cl))
 		client_lists_forget(cl->c, cl->n, req->ino);
 	cl->data = NULL; /* of what may follow at once */
@@ -216,12 +249,14 @@ void client_submit(struct client *cl, void (*after)(struct client *cl))
 	cl->req.done = on_done;
 	cl->req.front = &cl->n->front;
 	cl->req.rc = 0;
-	cl->req.id = cl->nfs ? 0 : ++cl->n->keeper.requests;
+	cl->req.id = client_on_mount(cl) ? ++cl->n->keeper.requests : 0;
 	cl->req.flags &= ~(unsigned)VOL_F_RESUBMITTED;
 	world_trace(&cl->c->w, "client %u on %u: op %d ino %" PRIu64 " off %" PRIu64 " len %" PRIu64,
 	            cl->id, cl->n->id, (int)cl->req.op, cl->req.ino, cl->req.off, cl->req.len);
 	if (cl->nfs)
 		client_nfs_submit(cl);
+	else if (cl->nbd)
+		client_nbd_submit(cl);
 	else
 		vol_submit(cl->n->volume, &cl->req);
 }

@@ -4,6 +4,7 @@
 
 #include "access-server/volume/volume.h"
 #include "tests/sim/history/check_listing.h"
+#include "tests/sim/clients/client_nbd.h"
 #include "tests/sim/clients/client_nfs.h"
 #include "tests/sim/world/cluster.h"
 
@@ -15,6 +16,7 @@ enum client_kind {
 	CLIENT_LOCK,     /* locks, and works under the lock */
 	CLIENT_LIST,     /* lists directories, with attributes or without, and looks at what is there */
 	CLIENT_IMAGES,   /* takes, reads and deletes snapshots and clones */
+	CLIENT_NBD,      /* a thread of a guest on NBD */
 	CLIENT_VERIFY,   /* reads everything, once */
 	CLIENT_GO_ON,    /* writes to every file, once, when all is well again */
 	CLIENT_SCRIPT,   /* a scenario drives it */
@@ -28,7 +30,8 @@ struct client {
 	bool dead, busy, finished;
 	nsec_t fenced;                /* begun without a session, which was good until then; 0: with one */
 	struct vol_req req;
-	struct nfs_side *nfs;         /* NULL: it uses the volume itself */
+	struct nfs_side *nfs;         /* NULL: it uses the volume itself, */
+	struct nbd_guest *nbd;        /* ... unless it has this */
 	nsec_t begun;
 	uint32_t begun_stamp;
 	uint32_t op;                  /* in the history */
@@ -63,6 +66,12 @@ struct client {
 	void (*next)(struct client *cl);  /* ... then this */
 };
 
+static inline bool client_on_mount(const struct client *cl)
+{
+	return !cl->nfs && !cl->nbd;
+}
+
+bool clients_have_room(const struct cluster *c); /* beside those that the end of the run needs */
 struct client *client_new(struct cluster *c, struct node *n, enum client_kind kind);
 void client_rest(struct client *cl);                   /* a pause, then its next step */
 void client_wake(struct client *cl, nsec_t delay);   /* takes its next step then */

@@ -42,11 +42,17 @@ static struct span name_span(struct client *cl, unsigned i, const char *text)
 
 /* --- data --- */
 
+/* A clone that was deleted, or a file that a restore has given up. */
+static bool has_gone(const struct client *cl, uint32_t file)
+{
+	return cl->c->hist.file[file].gone && (cl->c->shape.snapshots || cl->c->restored);
+}
+
 static void data_done(struct client *cl)
 {
 	if (cl->rc == 0)
 		cl->errors = 0;
-	else if (!cl->c->hist.file[cl->file].gone || !cl->c->shape.snapshots)
+	else if (!has_gone(cl, cl->file))
 		client_failed(cl, "data operation");
 	client_rest(cl);
 }
@@ -104,6 +110,8 @@ static bool may_write(const struct client *cl, uint32_t file)
 	const uint32_t who = cl->nfs ? cl->nfs->who : cl->id;
 	const nsec_t turn = cl->c->shape.turn;
 
+	if (cl->c->shape.nbd && file == NBD_FILE)
+		return false;
 	return !cl->read_only && (!turn || ((uint64_t)(cl->c->w.now / turn) + file) % 4 == who % 4);
 }
 
@@ -120,7 +128,7 @@ void client_step_data(struct client *cl)
 	uint32_t file = draw_file(cl), unit, units;
 	uint64_t dice = draw(cl, 100);
 
-	if (cl->c->hist.file[file].gone && cl->c->shape.snapshots) {
+	if (has_gone(cl, file)) {
 		if (cl->handle[file])
 			client_close(cl, file, data_done);
 		else
@@ -360,6 +368,8 @@ static void went_on(struct client *cl)
 
 void client_step_go_on(struct client *cl)
 {
+	while (cl->step < DATA_FILES && has_gone(cl, cl->step))
+		cl->step++;
 	cl->finished = cl->step == DATA_FILES;
 	if (cl->finished)
 		return;

@@ -6,12 +6,16 @@
 
 #include <sys/stat.h>
 
+#include "tests/sim/clients/vm.h"
+
 #define LISTINGS_MAX 8u     /* of names at the same time: check_names.c judges no more */
 #define ROOM_MIN 560u       /* for one entry with attributes and a long name, also over NFS */
 #define FILES_IN_ROOT 4u    /* the first of its names, and of the history's files */
 #define NAME(s) {(const uint8_t *)(s), sizeof(s) - 1}
 
-static const struct span root_names[NAMES_MAX] = {NAME("f0"), NAME("f1"), NAME("f2"), NAME("f3"), NAME("dir")};
+enum { ROOT_DIR = FILES_IN_ROOT, ROOT_DEPOT, ROOT_GUEST, ROOT_FOUND };
+static const struct span root_names[NAMES_MAX] = {NAME("f0"),  NAME("f1"),  NAME("f2"),  NAME("f3"),
+                                                  NAME("dir"), NAME(DEPOT), NAME("dvm"), NAME("lost+found")};
 
 static uint64_t draw(struct client *cl, uint64_t below)
 {
@@ -28,7 +32,7 @@ void client_list(struct client *cl)
 	const struct name_op op = {.type = NAME_LIST, .mount = cl->n->index, .life = cl->n->life};
 	struct cluster *c = cl->c;
 
-	cl->list = (struct listing){.self = c->root, .parent = project_root(cl->n->project),
+	cl->list = (struct listing){.self = c->root, .parent = cl->nfs ? c->root : project_root(cl->n->project),
 	                            .names = root_names, .dotless = cl->nfs && cl->nfs->v4};
 	if (c->listings == LISTINGS_MAX || draw(cl, 3) == 0)
 		return;
@@ -54,7 +58,10 @@ void client_list_given_up(struct client *cl)
 static void check_root(struct client *cl)
 {
 	const struct listing *l = &cl->list;
-	bool whole = l->again == 0 && l->ino[FILES_IN_ROOT] == cl->c->dir;
+	const struct cluster *c = cl->c;
+	bool whole = l->again == 0 && l->ino[ROOT_DIR] == c->dir && l->ino[ROOT_DEPOT] == c->depot &&
+	             l->ino[ROOT_GUEST] == (c->shape.guest ? vm_group() : 0) &&
+	             (c->restored || !l->ino[ROOT_FOUND]);
 
 	for (unsigned i = 0; i < FILES_IN_ROOT; i++)
 		whole &= l->ino[i] == cl->c->hist.file[i].ino;
@@ -80,6 +87,7 @@ static void end(struct client *cl)
 	} else {
 		check_root(cl);
 	}
+	cl->c->met.features |= FEATURE(LISTS);
 	cl->list.names = NULL;
 }
 

@@ -5,11 +5,12 @@
 #include "tests/sim/clients/client_nfs.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <sys/stat.h>
 
 #include "common/base/mem.h"
 #include "tests/sim/checks/check_refused.h"
-#include "tests/sim/clients/client.h"
+#include "tests/sim/clients/images.h"
 
 #define LISTING_BYTES (16u << 10)
 #define LEASE_AT_LEAST (28 * NSEC_SEC) /* by a clock that is fast */
@@ -123,7 +124,7 @@ static void on_done(struct nfs_call *c)
 	struct sent *s = (struct sent *)c;
 	struct client *cl = s->cl;
 
-	if (!cl->dead && !s->copy && c->status != RPC_NO_CALL)
+	if (!cl->dead && !cl->n->keeper.left && !s->copy && c->status != RPC_NO_CALL)
 		(cl->nfs->v4 ? client_nfs4_answered : client_nfs3_answered)(cl, c);
 	iobuf_put(c->keep[0]);
 	iobuf_put(c->keep[1]);
@@ -155,6 +156,7 @@ static void send_one(struct client *cl, struct span bytes, bool copy)
 	s->copy = copy;
 	s->call.done = on_done;
 	s->call.from = addr_of(cl);
+	s->call.project = file_project(cl->c->root);
 	receive(bytes, &s->call.record);
 	CHECK(nfs_call_read(&s->call, &refused) == RPC_SUCCESS);
 	nfs_call(cl->n->nfs, &s->call);
@@ -216,6 +218,19 @@ void client_nfs_send(struct client *cl, struct xdr_out *x)
 	mem_free(copy);
 }
 
+bool client_nfs_name(const struct client *cl, char name[NFS_NAME_BYTES])
+{
+	const struct images *all = cl->c->images;
+
+	for (unsigned i = 0; all && cl->c->depot && i < all->n; i++)
+		if (all->image[i].file == cl->file) {
+			snprintf(name, NFS_NAME_BYTES, "%s", all->image[i].name);
+			return true;
+		}
+	snprintf(name, NFS_NAME_BYTES, "f%u", cl->file % 10);
+	return false;
+}
+
 void client_nfs_submit(struct client *cl)
 {
 	cl->req.out = (struct slice){0};
@@ -236,7 +251,7 @@ static struct node *another_server(struct cluster *c, const struct node *dead)
 	for (unsigned i = 1; i < c->nodes; i++) {
 		struct node *n = &c->node[(dead->index + i) % c->nodes];
 
-		if (n->alive && n->nfs)
+		if (n->alive && n->nfs && !n->tenant)
 			return n;
 	}
 	return NULL;
@@ -250,13 +265,12 @@ static void take_listing(struct client *next, struct client *from)
 	from->list.names = NULL;
 }
 
-void client_nfs_goes_on(struct client *cl)
+static void go_on_at(struct client *cl, struct node *n)
 {
 	struct cluster *c = cl->c;
-	struct node *n = another_server(c, cl->n);
 	struct client *next;
 
-	if (!n || c->quiet || c->clients + CLIENTS_LAST >= CLIENTS_MAX)
+	if (!n || c->quiet || !clients_have_room(c))
 		return;
 	next = client_new(c, n, cl->kind);
 	if (!next->nfs)
@@ -279,11 +293,29 @@ void client_nfs_goes_on(struct client *cl)
 	client_wake(next, world_between(&c->w, STREAM_CLIENT, 0, NSEC_SEC));
 }
 
+void client_nfs_goes_on(struct client *cl)
+{
+	go_on_at(cl, another_server(cl->c, cl->n));
+}
+
+void clients_nfs_reconnect(struct node *n)
+{
+	for (unsigned i = 0, clients = n->c->clients; i < clients; i++) {
+		struct client *cl = n->c->client[i];
+
+		if (cl->n != n || !cl->nfs || cl->dead)
+			continue;
+		cl->dead = true;
+		go_on_at(cl, n);
+		client_list_given_up(cl);
+	}
+}
+
 void client_nfs_cut(struct client *cl)
 {
 	cl->dead = true;
 	if (!cl->nfs->cut)
-		cl->nfs->cut = MAX(history_stamp(&cl->c->hist), 1);
+		cl->nfs->cut = MAX(history_stamp(&cl->c->hist), 1u);
 }
 
 bool client_nfs_missed(const struct client *cl)
@@ -309,6 +341,6 @@ uint32_t client_nfs_opened(struct client *cl, bool writes)
 	if (cl->nfs->v4)
 		return cl->opened[cl->file];
 	if (writes && !f->wrote)
-		f->wrote = now;
+		f->wrote = cl->opened[cl->file] = now;
 	return f->wrote ? f->wrote : now;
 }

@@ -8,6 +8,7 @@
 struct client;
 
 #define NFS_CALL_BYTES 4096
+#define NFS_NAME_BYTES 8
 
 struct nfs_file {
 	struct nfs3_fh fh;
@@ -25,7 +26,7 @@ struct nfs_file {
 struct nfs_side {
 	bool v4;
 	uint32_t who;       /* the id of the first client that it was: it goes on when its server has died */
-	struct nfs3_fh root, dir; /* dir: of the names */
+	struct nfs3_fh root, dir, depot; /* dir: of the names */
 	uint32_t calls;
 	uint32_t cut;       /* stamp at which its link was cut first; 0: never */
 	bool unclaimed;     /* a lock or an open that it claimed was refused */
@@ -49,6 +50,9 @@ void client_nfs_submit(struct client *cl); /* cl->req, in place of vol_submit() 
  * goes on at another access server with the file handles, opens and locks that it had. */
 void client_nfs_goes_on(struct client *cl);
 
+/* That access server has a successor. Its clients go on there in the same way. */
+void clients_nfs_reconnect(struct node *n);
+
 /* Its link is cut. Then client_nfs_missed() has its server notice that; false: not yet. */
 void client_nfs_cut(struct client *cl);
 bool client_nfs_missed(const struct client *cl);
@@ -62,6 +66,8 @@ void client_nfs4_answered(struct client *cl, struct nfs_call *c);
 struct nfs_file *client_nfs4_file(struct client *cl); /* the one it asks about, or claims */
 
 /* --- for them --- */
+/* The name of the file that it asks about. True: it is a clone in the depot. */
+bool client_nfs_name(const struct client *cl, char name[NFS_NAME_BYTES]);
 void client_nfs_send(struct client *cl, struct xdr_out *x); /* a call that was begun, now and then twice */
 void client_nfs_begin(struct client *cl, struct xdr_out *x, const struct rpc_call *rpc);
 void client_nfs_answer(struct client *cl, int rc); /* of cl->req */

@@ -1,7 +1,6 @@
 /* Version 3 of NFS, as a client of data speaks it. What it does not have (holes, locks) is asked of the
  * volume. */
 #include <errno.h>
-#include <stdio.h>
 #include <sys/stat.h>
 
 #include "tests/sim/clients/client.h"
@@ -64,6 +63,13 @@ static int take(struct client *cl, struct nfs_call *c)
 	}
 }
 
+static bool needs_depot(const struct client *cl)
+{
+	char name[NFS_NAME_BYTES];
+
+	return cl->req.op == VOL_OPEN && !cl->nfs->depot.len && client_nfs_name(cl, name);
+}
+
 void client_nfs3_answered(struct client *cl, struct nfs_call *c)
 {
 	enum nfs3_status status = c->res.nfs3.status;
@@ -77,6 +83,9 @@ void client_nfs3_answered(struct client *cl, struct nfs_call *c)
 			client_nfs_answer(cl, -EIO);
 	} else if (status == NFS3_OK && of_dir) {
 		cl->nfs->dir = c->res.nfs3.lookup.file;
+		client_nfs_again(cl, 0);
+	} else if (status == NFS3_OK && needs_depot(cl)) {
+		cl->nfs->depot = c->res.nfs3.lookup.file;
 		client_nfs_again(cl, 0);
 	} else if (status == NFS3_JUKEBOX) {
 		client_nfs_again(cl, AGAIN_AFTER);
@@ -112,10 +121,10 @@ static void mount(struct client *cl)
 
 static void lookup(struct client *cl)
 {
-	char name[4];
-	union nfs3_args a = {.lookup = {.dir = cl->nfs->root}};
+	char name[NFS_NAME_BYTES] = DEPOT;
+	const bool in_depot = !needs_depot(cl) && client_nfs_name(cl, name);
+	union nfs3_args a = {.lookup = {.dir = in_depot ? cl->nfs->depot : cl->nfs->root}};
 
-	snprintf(name, sizeof(name), "f%u", cl->file % 10);
 	a.lookup.name = (struct span){(const uint8_t *)name, (uint32_t)strlen(name)};
 	send(cl, NFS3_PROC_lookup, &a);
 }
@@ -123,7 +132,7 @@ static void lookup(struct client *cl)
 static void list(struct client *cl)
 {
 	const struct vol_req *r = &cl->req;
-	const bool root = r->ino == FILE_ROOT;
+	const bool root = r->ino == cl->c->root;
 	const struct nfs3_fh *dir = root ? &cl->nfs->root : &cl->nfs->dir;
 
 	if (!cl->nfs->root.len)

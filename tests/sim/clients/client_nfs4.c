@@ -1,7 +1,6 @@
 /* Version 4.2 of NFS, as a client of data or of locks speaks it: it makes itself known, opens what it uses, and
  * names its open with everything it asks for. */
 #include <fcntl.h>
-#include <stdio.h>
 
 #include "access-server/nfs/wire/nfs4_attrs.h"
 #include "common/base/bytes.h"
@@ -90,15 +89,20 @@ static void begin_session(struct client *cl)
 static void open_file(struct client *cl)
 {
 	struct nfs_side *side = cl->nfs;
-	char name[4];
-	struct nfs4_claim claim = {.type = NFS4_CLAIM_NULL, .name = {(const uint8_t *)name, 0}};
+	char name[NFS_NAME_BYTES];
+	const bool in_depot = client_nfs_name(cl, name);
+	const struct step first = STEP(sequence, .session = side->session, .sequence = ++side->sequence,
+	                               .cache = true);
+	const struct step open = STEP(open, .owner = owner_of(cl),
+		.access = cl->read_only ? NFS4_SHARE_READ : NFS4_SHARE_READ | NFS4_SHARE_WRITE,
+		.claim = {.type = NFS4_CLAIM_NULL, .name = {(const uint8_t *)name, (uint32_t)strlen(name)}});
 
-	claim.name.len = (uint32_t)snprintf(name, sizeof(name), "f%u", cl->file % 10);
-	SEND(cl, STEP(sequence, .session = side->session, .sequence = ++side->sequence, .cache = true),
-	     {NFS4_OP_putrootfh, {}},
-	     STEP(open, .access = cl->read_only ? NFS4_SHARE_READ : NFS4_SHARE_READ | NFS4_SHARE_WRITE,
-	          .owner = owner_of(cl), .claim = claim),
-	     {NFS4_OP_getfh, {}});
+	if (in_depot)
+		SEND(cl, first, {NFS4_OP_putrootfh, {}},
+		     STEP(lookup, .name = {(const uint8_t *)DEPOT, sizeof(DEPOT) - 1}), open,
+		     {NFS4_OP_getfh, {}});
+	else
+		SEND(cl, first, {NFS4_OP_putrootfh, {}}, open, {NFS4_OP_getfh, {}});
 }
 
 static void list(struct client *cl)
@@ -113,7 +117,7 @@ static void list(struct client *cl)
 	nfs4_add(mask, NFS4_ATTR_size);
 	nfs4_add(mask, NFS4_ATTR_rdattr_error);
 	nfs4_add(mask, NFS4_ATTR_mounted_on_fileid);
-	if (r->ino == FILE_ROOT)
+	if (r->ino == cl->c->root)
 		SEND(cl, STEP(sequence, .session = side->session, .sequence = ++side->sequence, .cache = true),
 		     {NFS4_OP_putrootfh, {}}, read);
 	else

@@ -8,7 +8,8 @@
 
 static uint64_t word(uint64_t value, uint64_t place, unsigned i)
 {
-	uint64_t x = (value + place) * K1 + (uint64_t)i * K2;
+	const unsigned mask = value >= CONTENT_SHRINKS && value % 4 ? 7 : WORDS - 1;
+	uint64_t x = (value + place) * K1 + (uint64_t)(i & mask) * K2;
 
 	return x ^ x >> 32;
 }

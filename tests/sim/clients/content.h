@@ -6,6 +6,7 @@
 
 #define CHUNK_BYTES 512u
 #define CONTENT_GARBAGE UINT64_MAX /* no write ever made this chunk here */
+#define CONTENT_SHRINKS (1u << 17) /* most writes from this number on can be compressed */
 
 /* Fills one chunk. value: the write's number, not 0. */
 void content_fill(uint8_t *chunk, uint64_t value, uint32_t file, uint64_t chunk_index);

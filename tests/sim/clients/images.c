@@ -41,7 +41,7 @@ static struct span name_of(const struct image *i)
 
 static struct vol_req *named(struct client *cl, enum vol_op op, const struct image *i)
 {
-	cl->req = (struct vol_req){.op = op, .ino = cl->c->root, .name = name_of(i)};
+	cl->req = (struct vol_req){.op = op, .ino = cluster_depot(cl->c), .name = name_of(i)};
 	return &cl->req;
 }
 
@@ -114,7 +114,7 @@ struct image *images_take(struct client *cl, const struct image_source *from, un
 		world_trace(&cl->c->w, "client %u asks for %s of %" PRIu64, cl->id, i->name,
 		            source_ino(cl->c, from));
 	}
-	cl->req = (struct vol_req){.op = VOL_SNAPSHOT, .ino = cl->c->root, .who = &root, .mode = 0644,
+	cl->req = (struct vol_req){.op = VOL_SNAPSHOT, .ino = cluster_depot(cl->c), .who = &root, .mode = 0644,
 	                           .value = {job->files, (uint32_t)(end - job->files)},
 	                           .valid = clones ? SNAPSHOT_CLONES : 0};
 	cl->next = after;

@@ -63,7 +63,7 @@ struct images {
 	unsigned n;
 	struct image_job *job[CLIENTS_MAX];
 	uint64_t (*other)(uint32_t file); /* random runs take these files instead of the history's, ... */
-	uint32_t others;                  /* ... so many */
+	uint32_t others;                  /* ... so many; mixed ones take both */
 };
 
 struct images *images_of(struct cluster *c);

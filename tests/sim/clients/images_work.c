@@ -73,19 +73,20 @@ static void take(struct client *cl)
 {
 	const struct images *all = images_of(cl->c);
 	const struct history *h = &cl->c->hist;
-	const bool clones = draw(cl, 3) == 0;
-	const uint32_t files = all->other ? all->others : h->files, first = draw(cl, files);
+	const bool clones = draw(cl, 3) < cl->c->shape.clone_thirds;
+	const bool other = all->other && (!cl->c->shape.mixed || draw(cl, 2));
+	const uint32_t files = other ? all->others : h->files, first = draw(cl, files);
 	struct image_source from[IMAGES_AT_ONCE] = {{.file = NO_FILE}};
 	unsigned n = 0, count;
 
 	if (clones && draw(cl, 2))
 		from[0].image = pick(cl, is_read_snapshot, &count);
-	if (from[0].image && (all->other || !h->file[from[0].image->source].append))
+	if (from[0].image && (from[0].image->source == NO_FILE || !h->file[from[0].image->source].append))
 		n = 1;
 	for (unsigned k = 0, want = n ? 0 : 1 + draw(cl, 2) * draw(cl, IMAGES_AT_ONCE); k < want; k++) {
 		const uint32_t f = (first + k) % files;
 
-		if (all->other)
+		if (other)
 			from[n++] = (struct image_source){NO_FILE, NULL, all->other(f)};
 		else if (!h->file[f].gone && !(clones && h->file[f].append))
 			from[n++] = (struct image_source){.file = f};

@@ -32,6 +32,8 @@ static void connect_to_server(struct qemu *q, const char *host)
 	const size_t len = strlen(q->export);
 
 	q->socket = machine_connect(q->n, q->pid, q->only);
+	q->socket->stir = q->stir;
+	q->socket->ctx = q->ctx;
 	q->greeted = q->open = q->refused = false;
 	put(q, 4, NBD_FIXED_NEWSTYLE);
 	put_option(q, NBD_OPT_STRUCTURED_REPLY, 0);
@@ -53,6 +55,10 @@ static void put_request(struct qemu *q, const struct qemu_op *op, uint64_t cooki
 	put(q, 8, cookie);
 	put(q, 8, (uint64_t)op->page * PAGE_BYTES);
 	put(q, 4, (uint64_t)op->pages * PAGE_BYTES);
+	if (op->from) {
+		stream_add(&q->socket->in, op->from, (size_t)op->pages * PAGE_BYTES);
+		return;
+	}
 	for (unsigned i = 0; i < ARRAY_LEN(page); i++)
 		page[i] = op->value;
 	for (uint32_t i = 0; op->command == NBD_CMD_WRITE && i < op->pages; i++)
@@ -91,6 +97,10 @@ static bool take_option_reply(struct qemu *q, struct cursor *c)
 static void take_pages(struct qemu *q, struct qemu_op *op, struct cursor *chunk)
 {
 	CHECK(nbd_take(chunk, 8) == (uint64_t)op->page * PAGE_BYTES && chunk->left == op->pages * PAGE_BYTES);
+	if (op->to) {
+		memcpy(op->to, chunk->p, chunk->left);
+		return;
+	}
 	for (uint32_t i = 0; i < op->pages; i++) {
 		const uint8_t *p = cursor_take(chunk, PAGE_BYTES);
 
@@ -143,8 +153,7 @@ static bool is_busy(const struct qemu *q)
 	return false;
 }
 
-/* Until the server has nothing more to say at this instant. */
-static void converse(struct qemu *q)
+void qemu_converse(struct qemu *q)
 {
 	for (bool more = true; more;) {
 		more = false;
@@ -164,19 +173,24 @@ static void converse(struct qemu *q)
 void qemu_step(struct qemu *q)
 {
 	world_run(&q->n->c->w, q->n->c->w.now + STEP);
-	converse(q);
+	qemu_converse(q);
 }
 
 /* --- what scenarios call --- */
+
+void qemu_launch(struct qemu *q, const char *host)
+{
+	q->pid = machine_spawn(q->n);
+	connect_to_server(q, host);
+	kick(q);
+}
 
 static bool shake_hands(struct qemu *q, const char *host)
 {
 	struct world *w = &q->n->c->w;
 	const nsec_t until = w->now + WAITS_FOR;
 
-	q->pid = machine_spawn(q->n);
-	connect_to_server(q, host);
-	kick(q);
+	qemu_launch(q, host);
 	while (q->socket && !q->open && !w->failed) {
 		if (w->now > until)
 			world_fail(w, "process %" PRIu64 " on %u gets no answer to its handshake", q->pid,
@@ -220,19 +234,24 @@ void qemu_quit(struct qemu *q)
 	qemu_kill(q);
 }
 
-struct qemu_op *qemu_begin(struct qemu *q, struct qemu_op op)
+void qemu_begin_at(struct qemu *q, unsigned i, struct qemu_op op)
 {
-	unsigned i = 0;
-
-	while (q->op[i].busy)
-		CHECK(++i < QEMU_DEPTH);
 	CHECK(op.command != NBD_CMD_READ || op.pages <= QEMU_PAGES_MAX);
 	q->op[i] = op;
 	q->op[i].busy = true;
 	if (q->open)
 		put_request(q, &op, i);
 	kick(q);
-	converse(q);
+	qemu_converse(q);
+}
+
+struct qemu_op *qemu_begin(struct qemu *q, struct qemu_op op)
+{
+	unsigned i = 0;
+
+	while (q->op[i].busy)
+		CHECK(++i < QEMU_DEPTH);
+	qemu_begin_at(q, i, op);
 	return &q->op[i];
 }
 

@@ -282,7 +282,7 @@ static void install_step(struct client *cl)
 
 static void make_file(struct client *cl, uint32_t file)
 {
-	struct vol_req *req = vm_request(cl, VOL_CREATE, file == VM_PLAIN ? FILE_ROOT : vm.dir, 0);
+	struct vol_req *req = vm_request(cl, VOL_CREATE, file == VM_PLAIN ? cluster_depot(vm.c) : vm.dir, 0);
 
 	req->name = file == VM_DISKS - 1 ? vm_name(VM_LINKS) : (struct span){(const uint8_t *)"wxyz" + file, 1};
 	req->mode = S_IFREG | 0644;
@@ -300,7 +300,7 @@ void vm_install(struct cluster *c, nsec_t lag)
 	struct client *cl = stage_client(c, 1);
 
 	vm = (struct vm){.c = c, .lag = lag};
-	stage_expect(c, stage_call(cl, VOL_CREATE, FILE_ROOT, &VM_PATH[1]) == 0,
+	stage_expect(c, stage_call(cl, VOL_CREATE, c->root, &VM_PATH[1]) == 0,
 	             "the guest's directory is made");
 	vm.dir = cl->req.attr.ino;
 	for (uint32_t file = 0; file < VM_FILES; file++)

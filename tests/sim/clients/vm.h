@@ -67,6 +67,10 @@ bool vm_await(nsec_t limit);  /* true: it has started */
 /* Another site than the guest's begins to read; `asks`: for the size first. NULL: it still waits for a read. */
 struct client *vm_peek(unsigned site, uint32_t file, uint32_t unit, bool asks);
 void vm_halt(void);
+/* For a restore: a catalog that is about to be lost has this sum of the disks' generations. */
+void vm_note_generations(unsigned generations);
+/* Names are those of the copy. `accepted`: the report says that commits may be missing, as after a takeover. */
+void vm_restored(bool accepted);
 
 /* --- vm_work.c --- */
 

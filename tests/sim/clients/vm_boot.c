@@ -69,7 +69,7 @@ enum {
 
 static void started(struct boot *b)
 {
-	const bool taken_over = vm.generation_found != vm.generation;
+	const bool taken_over = vm.generation_found != vm.generation || vm.untold;
 	char why[CUT_WHY_BYTES];
 	const int dropped =
 		cut_check(&vm_history, vm.found, taken_over, vm.lag / 100 * (100 + DRIFT_PERCENT), why);
@@ -81,6 +81,7 @@ static void started(struct boot *b)
 	vm.counts.dropped += (unsigned)MAX(dropped, 0);
 	vm.counts.takeovers += taken_over;
 	vm.generation = vm.generation_found;
+	vm.untold = false;
 	cut_start(&vm_history, vm.found);
 	for (uint32_t i = 0; i < CUT_CELLS; i++) {
 		vm_history.cell[i].unknown = vm.unknown[i];
@@ -143,7 +144,7 @@ static void start_step(void *ctx)
 	else if (b->step >= STEP_READ)
 		vm_request(cl, VOL_READ, vm.ino[file], b->handle[file])->len = FILE_BYTES;
 	else if (b->step == STEP_SYNC)
-		(void)vm_request(cl, VOL_SYNC, FILE_ROOT, 0);
+		(void)vm_request(cl, VOL_SYNC, vm.c->root, 0);
 	else
 		(void)vm_request(cl, VOL_OPEN, vm.ino[file], 0);
 	client_submit(cl, on_step);
@@ -188,6 +189,18 @@ void vm_halt(void)
 {
 	vm.now->state = VM_DOWN;
 	vm_close(vm.now);
+}
+
+void vm_note_generations(unsigned generations)
+{
+	vm.untold |= generations > vm.generation;
+}
+
+void vm_restored(bool accepted)
+{
+	vm.untold |= accepted;
+	for (uint32_t i = 0; i < VM_NAMES; i++)
+		vm_history.cell[NAME_CELLS + i].unknown = true;
 }
 
 /* --- readers --- */

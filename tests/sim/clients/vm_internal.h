@@ -48,6 +48,7 @@ struct vm {
 	uint64_t found[CUT_CELLS];
 	bool unknown[CUT_CELLS]; /* as of the last vm_boot() */
 	unsigned generation, generation_found; /* takeovers of all disks, by stat */
+	bool untold;            /* there was one of which a restore may have left no trace */
 	uint32_t hot;           /* the disk that gets most calls */
 	struct vm_counts counts;
 };

@@ -49,6 +49,7 @@ static void crash(struct faults *f)
 
 	if (!f->c->node[a].alive)
 		return;
+	f->c->met.faults |= FAULT_CRASH;
 	node_crash(&f->c->node[a], draw(f, 2) == 0);
 	faults_later(f, draw_length(f), faults_restart, a, 0);
 }
@@ -62,6 +63,14 @@ static void power_cut(struct faults *f, uint16_t site, nsec_t length)
 		faults_later(f, length + world_between(&f->c->w, STREAM_FAULT, 0, 300 * NSEC_MSEC),
 		             faults_restart, i, 0);
 	}
+}
+
+static void blackout(struct faults *f)
+{
+	if (draw(f, 4))
+		return;
+	f->c->met.faults |= FAULT_BLACKOUT;
+	power_cut(f, 0, draw_length(f) / 4);
 }
 
 static void site_back(struct faults *f, unsigned site, unsigned b)
@@ -100,8 +109,10 @@ static void pause_node(struct faults *f)
 	struct node *n = &f->c->node[draw(f, f->c->nodes)];
 	nsec_t until = f->c->w.now + draw_length(f);
 
-	if (n->alive)
-		node_pause(n, until);
+	if (!n->alive)
+		return;
+	f->c->met.faults |= FAULT_PAUSE;
+	node_pause(n, until);
 }
 
 /* --- links --- */
@@ -228,6 +239,8 @@ static void kill_kept(struct faults *f, unsigned a, unsigned b)
 
 static void act(struct faults *f, enum fault_class class)
 {
+	/* The others may find nothing to break. */
+	f->c->met.faults |= class & (FAULT_SITE | FAULT_CUT | FAULT_PACKETS | FAULT_SLOW);
 	switch (class) {
 	case FAULT_CRASH:
 		crash(f);
@@ -248,8 +261,7 @@ static void act(struct faults *f, enum fault_class class)
 		faults_slow(f);
 		break;
 	case FAULT_BLACKOUT:
-		if (draw(f, 4) == 0)
-			power_cut(f, 0, draw_length(f) / 4);
+		blackout(f);
 		break;
 	case FAULT_ROT:
 		faults_rot(f);

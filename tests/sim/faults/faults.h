@@ -20,7 +20,7 @@ enum fault_class {
 	FAULT_ALL = 8191,
 };
 
-#define FAULT_CLASSES 13u
+#define FAULTS_OF_LIARS (FAULT_WIPE | FAULT_ROLLBACK | FAULT_ROT) /* a disk forgets what it has confirmed */
 
 struct faults {
 	struct cluster *c;

@@ -47,6 +47,7 @@ static void fill_voters(struct faults *f)
 		struct node *n = cluster_find(f->c, cluster_hint_id(i));
 
 		if (how == 2 || (i == one) == (how == 0)) {
+			f->c->met.faults |= FAULT_FULL;
 			hint_fill(n, left);
 			faults_later(f, length, catalog_gets_space, n->index, 0);
 		}
@@ -72,6 +73,7 @@ void faults_fill(struct faults *f)
 
 		if (n->kind != SERVER_CORE || n->blank || !chosen)
 			continue;
+		f->c->met.faults |= FAULT_FULL;
 		core_fill(n, left);
 		faults_later(f, length, has_space, i, 0);
 	}
@@ -112,6 +114,7 @@ void faults_rot(struct faults *f)
 	unsigned pages = sim_disk_rot(n->disk, "data", 1 + (unsigned)draw(f, 4));
 
 	n->rotted = true;
+	f->c->met.faults |= pages ? FAULT_ROT : 0;
 	world_trace(&f->c->w, "%u pages rot on %u", pages, n->id);
 }
 
@@ -121,6 +124,7 @@ static void fail_next(struct faults *f, struct node *n)
 
 	if (!n->alive)
 		return;
+	f->c->met.faults |= n->kind == SERVER_CORE ? FAULT_SYNC : FAULT_VOTE;
 	world_trace(&f->c->w, "next %s of %u fails", write ? "write" : "fsync", n->id);
 	if (write)
 		sim_disk_fail_next_write(n->disk);
@@ -160,6 +164,7 @@ static void roll_back(struct faults *f, unsigned a, unsigned b)
 		return;
 	node_crash(n, true);
 	world_trace(&f->c->w, "disk of %u goes back to its old image", n->id);
+	f->c->met.faults |= FAULT_ROLLBACK;
 	node_restore(n);
 	faults_later(f, draw_length(f), faults_restart, a, 0);
 }
@@ -189,6 +194,7 @@ void faults_replace(struct faults *f, bool wipe)
 	}
 	node_crash(n, true);
 	world_trace(&f->c->w, "disk of %u is replaced by an empty one", n->id);
+	f->c->met.faults |= FAULT_WIPE;
 	node_wipe(n);
 	faults_later(f, draw_length(f), faults_restart, n->index, 0);
 }

@@ -106,6 +106,7 @@ void history_stamps(const struct history *h, uint32_t *begun, uint32_t *returned
 
 /* The checkers over all of it: calls world_fail() for what is broken. */
 void history_check(struct history *h, struct world *w);
+void history_check_names(struct history *h, struct world *w); /* only that of names */
 
 struct history_stats {
 	uint64_t registers, gave_up, ops;

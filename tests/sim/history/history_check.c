@@ -315,7 +315,7 @@ static void print_names(const struct history *h, struct world *w, uint32_t until
 	}
 }
 
-static void check_names(struct history *h, struct world *w)
+void history_check_names(struct history *h, struct world *w)
 {
 	struct name_report report;
 	const struct name_op *o;
@@ -355,7 +355,7 @@ void history_check(struct history *h, struct world *w)
 	if (!w->failed)
 		check_sizes(h, w);
 	if (!w->failed)
-		check_names(h, w);
+		history_check_names(h, w);
 	mem_free(s.op);
 	mem_free(s.event);
 	mem_free(s.index);

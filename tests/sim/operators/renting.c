@@ -41,6 +41,7 @@ bool renting_move_in(struct cluster *c)
 		return false;
 	tenants_init(c);
 	c->root = project_root(tenants_create(c, names[HOME], settings[draw(c, ARRAY_LEN(settings))]));
+	c->root_path = "/home";
 	if (c->w.failed || draw(c, 2))
 		return false;
 	for (unsigned site = 1; site <= c->shape.sites; site++) {
@@ -85,24 +86,40 @@ void renting_start(struct cluster *c, unsigned fault_classes)
 		tenants_write(tenants_join(c, i, GEO + i % 2, names[GEO + i % 2]), 64, true);
 }
 
-static void watch_until(struct cluster *c, nsec_t until)
+void renting_act(struct cluster *c, unsigned thirds)
 {
-	projects_watch(c, until - c->w.now);
+	if (c->shape.projects && thirds == 1)
+		change_sites(c, GEO + (project_t)draw(c, 2));
+	if (c->shape.projects && thirds == 2 && draw(c, 3) == 0) {
+		c->calm = false;
+		c->tenants->removing = true;
+		(void)tenants_try(c, PROJECT_PURGE, names[BIO], "");
+	}
 }
 
 void renting_run(struct cluster *c, nsec_t time)
 {
 	const nsec_t began = c->w.now;
 
-	watch_until(c, began + time / 3);
-	change_sites(c, GEO + (project_t)draw(c, 2));
-	watch_until(c, began + time * 2 / 3);
-	if (draw(c, 3) == 0) {
-		c->calm = false;
-		c->tenants->removing = true;
-		(void)tenants_try(c, PROJECT_PURGE, names[BIO], "");
+	for (unsigned thirds = 1; thirds <= 3; thirds++) {
+		projects_watch(c, began + time * thirds / 3 - c->w.now);
+		renting_act(c, thirds);
 	}
-	watch_until(c, began + time);
+}
+
+/* Sites go back to those of the copy. A project that was being removed may be in that, or not. */
+void renting_lose_catalog(struct cluster *c)
+{
+	if (!c->shape.projects)
+		return;
+	memset(c->tenants->promise, 0, sizeof(c->tenants->promise));
+	for (struct node *n = c->node; n < c->node + c->nodes; n++) {
+		c->tenants->writer[n->index].file_pages = 0;
+		if (n->project == BIO && c->tenants->removing)
+			n->project = 0;
+	}
+	for (struct tenant_file *f = c->tenants->file; f < c->tenants->file + c->tenants->files; f++)
+		f->removed |= c->tenants->removing && file_project(f->ino) == BIO;
 }
 
 static bool is_removed(struct cluster *c)

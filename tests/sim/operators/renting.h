@@ -9,6 +9,8 @@ void renting_draw(struct shape *s, const struct run_options *o);
 bool renting_move_in(struct cluster *c); /* before the files are made; true: mounts have started again */
 void renting_start(struct cluster *c, unsigned fault_classes);
 void renting_run(struct cluster *c, nsec_t time); /* the world, with the checker; only with projects */
+void renting_act(struct cluster *c, unsigned thirds); /* the operator of that, after so many of its time */
+void renting_lose_catalog(struct cluster *c); /* once all access servers are stopped for a restore */
 /* After healing; false after a violation. */
 bool renting_finish(struct cluster *c);
 bool renting_check(struct cluster *c);

@@ -43,18 +43,25 @@ bool restorer_can_copy(struct cluster *c)
 	return true;
 }
 
-void restorer_copy(struct restorer *r)
+bool restorer_copy(struct restorer *r)
 {
 	struct catalog_image im = {0};
 	struct node *from = NULL;
+	uint8_t *image;
 
 	FOR_EACH_NODE(r->c, n, SERVER_HINT)
 		if (!n->later && (!from || world_chance(&r->c->w, STREAM_OPERATOR, 400)))
 			from = n;
+	CHECK(from && catalog_image_encode(from->kv.below, &im, &image) == 0);
+	if (im.index < r->oldest) {
+		mem_free(image);
+		return false;
+	}
 	mem_free(r->image);
-	CHECK(from && catalog_image_encode(from->kv.below, &im, &r->image) == 0);
+	r->image = image;
 	r->image_bytes = im.bytes;
 	world_trace(&r->c->w, "a copy of the catalog of %u is kept, at entry %" PRIu64, from->id, im.index);
+	return true;
 }
 
 /* --- the loss --- */
@@ -314,7 +321,8 @@ static bool votes_are_back(struct cluster *c)
 	bool done;
 
 	FOR_EACH_NODE(c, h, SERVER_HINT)
-		wish[n++] = (struct vote_wish){h->id, HINT_GOAL_VOTE, h->addr};
+		if (!h->spare)
+			wish[n++] = (struct vote_wish){h->id, HINT_GOAL_VOTE, h->addr};
 	if (!leader)
 		return false;
 	done = hint_vote(leader->hint, wish, n, false, why) == VOTE_DONE;
@@ -334,20 +342,16 @@ static bool has_ended(struct cluster *c)
 	return s == STATUS_EXISTS;
 }
 
-void restorer_end(struct restorer *r)
+void restorer_finish(struct restorer *r)
 {
 	struct cluster *c = r->c;
 
-	if (r->given_up) {
-		restorer_free(r);
-		return;
-	}
 	if (!c->w.failed)
 		restorer_rejoin(r);
 	if (!cluster_wait(c, PATIENCE, cores_serve))
 		world_fail(&c->w, "liveness: a core server gets no session from the restored catalog");
 	FOR_EACH_NODE(c, n, SERVER_HINT) {
-		if (!n->later || c->w.failed)
+		if (!n->later || n->spare || c->w.failed)
 			continue;
 		n->later = false;
 		node_start(n);
@@ -361,8 +365,15 @@ void restorer_end(struct restorer *r)
 		check_restore_open(r);
 	if (!cluster_wait(c, PATIENCE, has_ended))
 		world_fail(&c->w, "liveness: the restore cannot be ended");
-	if (r->check_end && !c->w.failed)
-		r->check_end(c);
-	stage_end(c);
+}
+
+void restorer_end(struct restorer *r)
+{
+	if (!r->given_up) {
+		restorer_finish(r);
+		if (r->check_end && !r->c->w.failed)
+			r->check_end(r->c);
+		stage_end(r->c);
+	}
 	restorer_free(r);
 }

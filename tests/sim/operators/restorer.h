@@ -8,6 +8,7 @@ struct restorer {
 	struct cluster *c;
 	uint8_t *image;
 	size_t image_bytes;
+	uint64_t oldest; /* it takes no copy that lacks this entry */
 	bool given_up; /* the copy leads to too few core servers */
 	bool accept_loss;
 	void (*check_end)(struct cluster *c); /* once the restore is ended; may be NULL */
@@ -20,13 +21,13 @@ struct restorer {
 	struct restored_item {
 		uint64_t ino, size;
 		unsigned findings;
-		char path[48];
+		char path[160];
 		bool taken;           /* for one of the run's snapshots or clones */
 	} *item;                      /* all of the report */
 	unsigned items;
 	struct unusable_file {
 		uint64_t ino;
-		char name[48];
+		char name[160];
 	} unusable[FILES_MAX];        /* those of the report that wait, are damaged, or have a lost page */
 	unsigned unusables;
 	struct catalog_stats lost;    /* the highest numbers of the catalogs that were lost */
@@ -38,7 +39,8 @@ struct restorer {
 struct restorer *restorer_new(struct cluster *c);
 void restorer_free(struct restorer *r);
 bool restorer_can_copy(struct cluster *c); /* all hint servers have a file on their disks, and so a map */
-void restorer_copy(struct restorer *r); /* what some hint server that runs has on its disk */
+/* What some hint server that runs has on its disk. False: that is too old, and no copy is made. */
+bool restorer_copy(struct restorer *r);
 void restorer_lose(struct restorer *r, struct node *hint); /* for good; the caller may start it as a new one */
 void restorer_lose_all(struct restorer *r); /* and every access server is stopped */
 /* The result of catalog_restore(). A confirmed one that succeeds starts the hint server. */
@@ -47,7 +49,8 @@ int restorer_try(struct restorer *r, bool confirmed);
 bool restorer_restore(struct restorer *r);
 void restorer_note_unusable(struct restorer *r, uint64_t ino, const char *path);
 void restorer_rejoin(struct restorer *r); /* core servers that were absent */
-/* Rejoins, gives the votes back, ends the restore, and makes the checks that every run ends with. Frees it. */
+void restorer_finish(struct restorer *r); /* rejoins, gives the votes back, and ends the restore */
+/* The same, and then the checks that every run ends with. Frees it. */
 void restorer_end(struct restorer *r);
 
 /* --- check_restore.c --- */

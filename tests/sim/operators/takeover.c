@@ -8,7 +8,8 @@ static json_t *order(struct cluster *c, json_t *(*verb)(void *, const json_t *, 
                      const char *key)
 {
 	struct node *leader = stage_leader(c);
-	const bool awake = leader && leader->paused_until <= c->w.now;
+	const bool awake = leader && leader->paused_until <= c->w.now &&
+	                   catalog_level(hint_catalog(leader->hint)) >= LEVEL_LOCAL; /* verbs do not ask */
 	enum status status = STATUS_OK;
 	json_t *answer = awake ? verb(leader->hint, args, &status) : NULL;
 	json_t *value = status == STATUS_OK ? json_incref(json_object_get(answer, key)) : NULL;
@@ -22,8 +23,9 @@ static json_t *order(struct cluster *c, json_t *(*verb)(void *, const json_t *, 
 
 bool takeover_set(struct cluster *c, const char *path, nsec_t lag, unsigned after_s)
 {
-	json_t *args = json_pack("{s:s, s:b, s:b, s:I, s:i}", "path", path, "confirm", true, "local", lag > 0,
-	                         "lag_ms", (json_int_t)(lag / NSEC_MSEC), "takeover_s", after_s);
+	json_t *args = json_pack("{s:s+, s:b, s:b, s:I, s:i}", "path", c->root_path, path, "confirm", true,
+	                         "local", lag > 0, "lag_ms", (json_int_t)(lag / NSEC_MSEC),
+	                         "takeover_s", after_s);
 	json_t *changed = order(c, durability_run_set, args, "changed");
 	const bool done = json_is_false(changed);
 

@@ -3,7 +3,7 @@
 
 #include "tests/sim/world/cluster.h"
 
-/* lag 0: the default. True once the catalog has that setting. */
+/* `path` begins at the clients' root. lag 0: the default. True once the catalog has that setting. */
 bool takeover_set(struct cluster *c, const char *path, nsec_t lag, unsigned after_s);
 /* True if an entry was proposed. */
 bool takeover_order(struct cluster *c, uint64_t group);

@@ -2,6 +2,7 @@
 
 #include "common/base/mem.h"
 #include "hint-server/quorum/hint.h"
+#include "tests/sim/clients/tenants.h"
 #include "tests/sim/scenarios/stage.h"
 
 #define RETIRE_POLL (20 * NSEC_MSEC)
@@ -149,6 +150,8 @@ static bool finished(struct cluster *c)
 
 		if (n->installed < WIRE_LEVEL && (runs(n) || !n->alive))
 			upgrader_install(n, WIRE_LEVEL);
+		if (n->tenant && c->tenants->removing)
+			continue; /* it may get no session any more */
 		all &= n->later || n->spare || (n->alive && n->env.levels.cluster == WIRE_LEVEL);
 	}
 	if (!all && c->shape.old_programs) /* a new cluster needs no order */

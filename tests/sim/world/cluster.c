@@ -127,6 +127,7 @@ void cluster_init(struct cluster *c, const struct shape *shape, enum world_traci
 	memset(c, 0, sizeof(*c));
 	c->shape = *shape;
 	c->root = FILE_ROOT;
+	c->root_path = "";
 	CHECK(shape->sites * (shape->cores_per_site + shape->members + 2) + shape->spares <= NODES_MAX);
 	world_init(&c->w, shape->seed, tracing);
 	simnet_init(&c->net, c);
@@ -160,12 +161,14 @@ void cluster_start(struct cluster *c)
 
 bool cluster_wait(struct cluster *c, nsec_t limit, bool (*cond)(struct cluster *c))
 {
-	nsec_t until = c->w.now + limit;
+	const nsec_t began = c->w.now, until = began + limit;
 
 	while (!c->w.failed && c->w.now < until) {
+		const nsec_t pause = MAX(c->shape.mixed * (c->w.now - began) / 16, 10 * NSEC_MSEC);
+
 		if (cond(c))
 			return true;
-		world_run(&c->w, MIN(c->w.now + 10 * NSEC_MSEC, until));
+		world_run(&c->w, MIN(c->w.now + pause, until));
 	}
 	return !c->w.failed && cond(c);
 }

@@ -9,21 +9,26 @@
 #include "tests/sim/checks/check_votes.h"
 #include "tests/sim/checks/check_wire.h"
 #include "tests/sim/history/history.h"
+#include "tests/sim/mixed/features.h"
 #include "tests/sim/world/simnet.h"
 #include "tests/sim/operators/voting.h"
 
 struct client;
 struct images;
+struct nbd_guests;
 struct tenants;
 
 #define CLUSTER_ID 0xd157c10dULL
 #define SMALL_SITES 3
+#define DEPOT "depot"
 #define CLIENTS_MAX 512 /* of all lives of all mounts */
 #define CLIENTS_LAST 40 /* of these are kept for when all is well again: three for each site */
 
 /* Sizes and limits of one run, drawn from the seed or set by a scenario. */
 struct shape {
 	uint64_t seed;
+	bool mixed;                 /* a run of mixed.h, */
+	unsigned features;          /* ... which has drawn these */
 	unsigned sites;             /* 3 to 12 */
 	unsigned cores_per_site;
 	bool small;                  /* three sites have votes, and fewer may have core servers (shapes.h): */
@@ -36,6 +41,9 @@ struct shape {
 	unsigned members;           /* more access servers in each site, which come later, for projects */
 	bool projects;              /* a random run has some (renting.h) */
 	bool snapshots;             /* a random run has some, and clones (images.h) */
+	unsigned clone_thirds;      /* of these are clones */
+	bool guest;                 /* a mixed run has that of vm.h */
+	bool local_files;           /* ... gives the clients' files local durability */
 	bool names, appends, locks; /* run these kinds of clients too */
 	nsec_t faults_for;          /* length of the first phase */
 	nsec_t session_timeout, shared_timeout;
@@ -106,6 +114,7 @@ struct cluster {
 	struct check_returns returns;
 	struct tenants *tenants;    /* NULL: the run has no projects */
 	struct images *images;      /* NULL: it has no snapshots or clones */
+	struct nbd_guests *nbd_guests; /* NULL: it has none of client_nbd.h */
 	struct node node[NODES_MAX];
 	unsigned nodes;
 	struct map_site site[SITES_MAX];  /* as configured */
@@ -117,6 +126,9 @@ struct cluster {
 	bool calm;                  /* no fault in this run: clients may meet no error */
 	bool wrong_catalog;         /* a scenario has replaced the directories of all hint servers */
 	uint64_t root;              /* the directory that has the clients' files */
+	const char *root_path;      /* ... as administrators name it; "" for the datastore's root */
+	uint64_t depot;             /* a directory there for what listings do not follow; 0: the run has none */
+	bool restored;              /* so there may be a lost+found, too */
 	uint64_t dir;               /* inode of the names' directory */
 	unsigned appends;           /* begun */
 	uint64_t unknown_since[NODES_MAX]; /* names: event after which an outcome is unknown; 0 none */
@@ -130,8 +142,14 @@ struct cluster {
 	uint32_t lock_granted;      /* ... and when */
 	unsigned left_over;         /* the node that check_deleted looked at last */
 	uint64_t leaseless, compared; /* as in vol_stats, of mounts that have ended */
+	struct met met, met_under_faults;
 	nsec_t longest_sync;        /* P6: the slowest flush so far */
 };
+
+static inline uint64_t cluster_depot(const struct cluster *c)
+{
+	return c->depot ? c->depot : c->root;
+}
 
 void cluster_init(struct cluster *c, const struct shape *shape, enum world_tracing tracing);
 void cluster_fini(struct cluster *c);
@@ -145,6 +163,6 @@ server_id_t cluster_core_id(unsigned site, unsigned i);
 server_id_t cluster_access_id(unsigned site);
 struct node *cluster_member(struct cluster *c, unsigned i); /* from 0; in one site after the other */
 
-/* Runs until cond() holds, asked every 10 ms; false when `limit` of virtual time passed first or a
- * promise broke. */
+/* Runs until cond() holds, asked every 10 ms, in a mixed run ever less often; false when `limit` of virtual
+ * time passed first or a promise broke. */
 bool cluster_wait(struct cluster *c, nsec_t limit, bool (*cond)(struct cluster *c));

@@ -125,6 +125,7 @@ void keeper_after(struct node *n)
 		submit_again(cl);
 	vol_resubmit_done(n->volume);
 	machine_server_inherits(n);
+	clients_nfs_reconnect(n);
 	if (k->gap > 0 && n->paused_until < n->c->w.now + k->gap)
 		node_pause(n, n->c->w.now + k->gap);
 }

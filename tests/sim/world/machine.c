@@ -60,6 +60,12 @@ static void socket_free(struct machine *m, struct socket *s)
 
 /* --- the NBD server's wishes. A process that was killed runs to the end of its event, without an effect --- */
 
+static void stir(const struct socket *s)
+{
+	if (s->stir && !s->client_closed)
+		s->stir(s->ctx);
+}
+
 static void changed(void *ctx, void *socket)
 {
 	const struct node *n = ctx;
@@ -78,6 +84,7 @@ static void changed(void *ctx, void *socket)
 			stream_add(&s->out, span[i].p, span[i].len);
 			bytes += span[i].len;
 		}
+		stir(s);
 		nbd_conn_sent(s->conn, bytes);
 	}
 }
@@ -88,6 +95,7 @@ static void closed(void *ctx UNUSED, void *socket)
 
 	s->conn = NULL;
 	s->server_closed = true;
+	stir(s);
 }
 
 static bool hung_up(void *ctx UNUSED, void *socket)

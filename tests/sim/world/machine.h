@@ -22,6 +22,8 @@ struct socket {
 	const char *only;         /* the export that its listening socket was made for; NULL: any */
 	struct nbd_conn *conn;    /* NULL: not accepted yet, or closed */
 	bool client_closed, server_closed;
+	void (*stir)(void *ctx);  /* tells the client of bytes, and of the end; NULL: it polls */
+	void *ctx;
 	bool unread;              /* the server does not get round to reading it */
 };
 

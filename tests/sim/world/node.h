@@ -153,6 +153,7 @@ void access_start(struct node *n);
 void access_stop(struct node *n);
 void access_begin(struct node *n); /* of these two, only what concerns the process */
 void access_end(struct node *n);
+void access_note_met(const struct node *n); /* the features that its process has used */
 void access_recv(struct node *n, const struct msg *m);
 void access_peer(struct node *n, server_id_t peer, bool up);
 nsec_t access_tick(struct node *n, nsec_t now);

@@ -60,7 +60,7 @@ static bool page_locked(const struct node *n, uint64_t ino)
 	for (unsigned i = 0; i < n->c->clients; i++) {
 		const struct client *cl = n->c->client[i];
 
-		if (cl->n == n && !cl->nfs && !cl->dead && cl->busy && cl->req.op == VOL_READ &&
+		if (cl->n == n && client_on_mount(cl) && !cl->dead && cl->busy && cl->req.op == VOL_READ &&
 		    cl->req.ino == ino)
 			return true;
 	}
@@ -203,10 +203,21 @@ void access_start(struct node *n)
 		clients_start(n->c, n);
 }
 
+void access_note_met(const struct node *n)
+{
+	struct vol_stats stats;
+
+	vol_get_stats(n->volume, &stats);
+	n->c->met.features |= (stats.leaseless > 0) * FEATURE(LEASELESS) | (stats.logged > 0) * FEATURE(LOCAL) |
+	                      (stats.moves > 0) * FEATURE(MOVES) |
+	                      (n->keeper.successors > 0) * FEATURE(RESTARTS);
+}
+
 void access_end(struct node *n)
 {
 	struct vol_stats stats;
 
+	access_note_met(n);
 	vol_get_stats(n->volume, &stats);
 	n->c->leaseless += stats.leaseless;
 	n->c->compared += stats.compared;
@@ -253,7 +264,7 @@ static void let_rest(struct node *n)
 	for (unsigned i = 0; n->c->shape.rests && i < n->c->clients; i++) {
 		const struct client *cl = n->c->client[i];
 
-		if (cl->n == n && !cl->nfs && !cl->dead && !cl->busy && cl->req.ino)
+		if (cl->n == n && client_on_mount(cl) && !cl->dead && !cl->busy && cl->req.ino)
 			(void)vol_evict(n->volume, &n->front, cl->req.ino);
 	}
 }

@@ -108,6 +108,7 @@ static void transmit(struct simlink *l, struct stream *s)
 	r->free_at = MAX(r->free_at, l->c->w.now) + (nsec_t)(g->len * NSEC_SEC / l->rate);
 	r->carried += g->len;
 	node_event_at(s->to, r->free_at + l->c->net.latency[s->from->site][s->to->site], &g->ev);
+	g->ev.life = l->c->net.pair[s->from->index][s->to->index].life;
 }
 
 static void take(struct simlink *l, struct stream *s, struct msg *m)
@@ -118,7 +119,7 @@ static void take(struct simlink *l, struct stream *s, struct msg *m)
 		outbox_answer(&back->out, m, node_clock(s->to));
 	} else if (m->type == MSG_TYPE_pong) {
 		outbox_answered(&back->out, m, node_clock(s->to), s->to->env.wall(&s->to->env), 0, 0);
-	} else {
+	} else if (m->level <= s->to->env.levels.known) {
 		simnet_arrived(&l->c->net, s->from, s->to, m);
 	}
 	transmit(l, back);

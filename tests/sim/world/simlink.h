@@ -1,4 +1,4 @@
-/* Links of limited rate between sites, for scenarios. A connection over such a link is a stream of bytes
+/* Links of limited rate between sites. A connection over such a link is a stream of bytes
  * between the real outbox and the real receiver of common/net. All connections from one site to another share
  * one router, whose queue has no limit. */
 #pragma once

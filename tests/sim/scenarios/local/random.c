@@ -4,23 +4,9 @@
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/operators/mover.h"
 #include "tests/sim/operators/shapes.h"
-#include "tests/sim/scenarios/local/steps.h"
+#include "tests/sim/scenarios/local/story.h"
 
-#define TURN (10 * NSEC_MSEC)
 #define FAULTS_FOR (12 * NSEC_SEC)
-#define DISKS_LIE (FAULT_WIPE | FAULT_ROLLBACK | FAULT_ROT)
-
-struct story {
-	struct cluster *c;
-	nsec_t lag;
-	unsigned takeover_s;
-	bool takes_over;
-	unsigned home;            /* the site that is being lost; 0: none */
-	nsec_t dies_at, back_at;  /* ... NSEC_NEVER: it is only cut off */
-	unsigned calls;
-	nsec_t called_at;         /* when the guest last got on */
-	nsec_t patience;          /* then it is started elsewhere */
-};
 
 /* These runs have few other faults, and lose the home mostly while it alone has commits. */
 static bool is_aimed(const struct shape *s)
@@ -42,14 +28,15 @@ static void boot(struct story *s)
 {
 	const unsigned site = 1 + draw(s, s->c->shape.small && draw(s, 8) ? 2 : s->c->shape.sites);
 
-	if (!stage_access(s->c, site)->alive || site == s->home || vm_counts().boots > VM_BOOTS_MAX - 10)
+	if (!stage_access(s->c, site)->alive || site == s->home || vm_counts().boots > VM_BOOTS_MAX - 10 ||
+	    !clients_have_room(s->c))
 		return;
 	vm_boot(site);
 	s->called_at = s->c->w.now;
-	s->patience = NSEC_SEC + draw(s, is_aimed(&s->c->shape) ? 2000 : 6000) * NSEC_MSEC;
+	s->patience = NSEC_SEC + draw(s, s->aimed ? 2000 : 6000) * NSEC_MSEC;
 }
 
-static void watch_guest(struct story *s)
+void story_watch_guest(struct story *s)
 {
 	if (vm_counts().calls != s->calls)
 		s->called_at = s->c->w.now;
@@ -90,9 +77,9 @@ static bool is_due(const struct story *s)
 
 	if (s->home || vm_state() != VM_RUNS)
 		return false;
-	if (is_aimed(&s->c->shape))
+	if (s->aimed)
 		return vol_behind(stage_access(s->c, vm_site())->volume, &group) > 0 && draw(s, 8) == 0;
-	return s->c->w.now < s->called_at + 2 * TURN && draw(s, 100) == 0;
+	return s->c->w.now < s->called_at + 2 * STORY_TURN && draw(s, 100) == 0;
 }
 
 static void watch_home(struct story *s)
@@ -101,11 +88,11 @@ static void watch_home(struct story *s)
 
 	if (is_due(s)) {
 		s->home = vm_site();
-		s->dies_at = draw(s, 4) ? in(s, draw(s, 2) ? 3 * TURN : 2 * s->lag) : NSEC_NEVER;
+		s->dies_at = draw(s, 4) ? in(s, draw(s, 2) ? 3 * STORY_TURN : 2 * s->lag) : NSEC_NEVER;
 		s->back_at = in(s, 6 * NSEC_SEC) + NSEC_SEC;
-		if (is_aimed(&s->c->shape))
+		if (s->aimed)
 			s->back_at = in(s, NSEC_SEC) + 3 * NSEC_SEC;
-		if (draw(s, 4) || is_aimed(&s->c->shape))
+		if (draw(s, 4) || s->aimed)
 			cut_off(s, true);
 	}
 	if (s->home && now >= s->dies_at)
@@ -128,6 +115,21 @@ static void operate(struct story *s)
 	if (s->c->shape.seed % 4 && draw(s, s->c->shape.seed % 4 == 1 ? 5 : 40) == 0)
 		(void)vm_peek(1 + draw(s, s->c->shape.sites), draw(s, VM_FILES), hot[draw(s, ARRAY_LEN(hot))],
 		              draw(s, 4));
+}
+
+void story_begin(struct story *s, struct cluster *c, bool aimed)
+{
+	*s = (struct story){.c = c, .aimed = aimed, .patience = 3 * NSEC_SEC};
+	s->lag = draw(s, 2) ? NSEC_SEC : (1 + draw(s, 300)) * NSEC_MSEC;
+	s->takeover_s = draw(s, 4) == 0;
+	s->takes_over = draw(s, 5) > 0 || aimed;
+}
+
+void story_turn(struct story *s)
+{
+	story_watch_guest(s);
+	watch_home(s);
+	operate(s);
 }
 
 void shape_local_any(struct shape *s)
@@ -171,15 +173,12 @@ static void start_images(struct cluster *c)
 void scenario_local(struct cluster *c)
 {
 	const bool survives = !c->shape.small || shapes_survive_disk(&c->shape);
-	struct story s = {.c = c, .patience = 3 * NSEC_SEC};
-	unsigned classes = faults_draw(c, survives ? FAULT_ALL : FAULT_ALL & ~DISKS_LIE);
+	struct story s = {.c = c};
+	unsigned classes = faults_draw(c, survives ? FAULT_ALL : FAULT_ALL & ~FAULTS_OF_LIARS);
 	static struct faults f; /* its events outlive a schedule that is stopped */
 
 	classes &= draw(&s, 2) ? FAULT_ALL : faults_draw(c, FAULT_ALL);
-	s.lag = draw(&s, 2) ? NSEC_SEC : (1 + draw(&s, 300)) * NSEC_MSEC;
-	s.takeover_s = draw(&s, 4) == 0;
-	s.takes_over = draw(&s, 5) > 0;
-	s.takes_over |= is_aimed(&c->shape);
+	story_begin(&s, c, is_aimed(&c->shape));
 	classes &= is_aimed(&c->shape) ? FAULT_PACKETS | FAULT_CUT | FAULT_WIPE | FAULT_ROT : FAULT_ALL;
 	stage_start(c);
 	home_install(c, s.lag, s.takeover_s);
@@ -190,11 +189,8 @@ void scenario_local(struct cluster *c)
 	faults_start(&f, c, classes);
 	mover_start(c);
 	for (const nsec_t until = c->w.now + FAULTS_FOR; c->w.now < until && !c->w.failed;
-	     stage_wait(c, TURN)) {
-		watch_guest(&s);
-		watch_home(&s);
-		operate(&s);
-	}
+	     stage_wait(c, STORY_TURN))
+		story_turn(&s);
 	faults_heal(&f);
-	home_end(c, classes & DISKS_LIE);
+	home_end(c, classes & FAULTS_OF_LIARS);
 }

@@ -265,7 +265,7 @@ static void start_at_last(struct cluster *c, bool disk_lost)
 	must(c, false, "the guest fails again and again when all is well");
 }
 
-void home_end(struct cluster *c, bool disk_lost)
+void home_finish(struct cluster *c, bool disk_lost)
 {
 	stage_stop_if_failed(c);
 	vm_work(0);
@@ -283,5 +283,10 @@ void home_end(struct cluster *c, bool disk_lost)
 	}
 	must(c, cluster_wait(c, END_MAX, all_settled),
 	     "the guest's replicas become equal, and its logs are freed");
+}
+
+void home_end(struct cluster *c, bool disk_lost)
+{
+	home_finish(c, disk_lost);
 	stage_end(c);
 }

@@ -21,6 +21,7 @@ bool home_has_logs(struct cluster *c);            /* or nobody leads */
 /* Heals all, and starts the guest once more; a takeover only if `disk_lost`. Then the logs have to go, and the
  * replicas to become equal. */
 void home_end(struct cluster *c, bool disk_lost);
+void home_finish(struct cluster *c, bool disk_lost); /* the same, without stage_end() */
 
 void must(struct cluster *c, bool ok, const char *what);
 void commit(struct cluster *c, uint32_t file, uint32_t unit); /* it returns without another site */

@@ -1,0 +1,21 @@
+/* Mixed runs: each feature of features.h is drawn by itself, and all of them work under all faults. */
+#pragma once
+
+#include "tests/sim/run.h"
+
+#define MIXED_FIRST_SEED 1000000001u
+
+struct restorer;
+
+/* False for lower seeds, and for options that ask for another kind of run. The others add their feature. */
+bool mixed_is(const struct run_options *o);
+void mixed_shape(struct shape *s, const struct run_options *o);
+void mixed_print(const struct run_options *o, struct met met); /* what the run has drawn, and what has met */
+void mixed_run(struct cluster *c);
+
+/* --- mixed_restore.c --- */
+
+/* Of which the restorer takes no older copy: the run's directories and first files are in it. */
+struct restorer *mixed_restore_prepare(struct cluster *c);
+/* Loses the catalog and restores it. Mounts are without clients then. False: the run ends here. */
+bool mixed_restore(struct restorer *r);

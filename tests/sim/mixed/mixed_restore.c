@@ -1,0 +1,98 @@
+/* The loss of the catalog in a mixed run. A restore takes names and settings back to the copy, so the checkers
+ * that follow them give their verdict before, and begin anew. */
+#include "tests/sim/mixed/mixed.h"
+
+#include "hint-server/quorum/hint.h"
+#include "tests/sim/operators/renting.h"
+#include "tests/sim/operators/restorer.h"
+#include "tests/sim/scenarios/local/steps.h"
+
+static void nothing(struct client *cl UNUSED)
+{
+}
+
+static int call(struct client *cl, struct vol_req req)
+{
+	cl->req = req;
+	client_submit(cl, nothing);
+	node_after(cl->n);
+	return stage_finish(cl, STAGE_OP_MAX);
+}
+
+struct restorer *mixed_restore_prepare(struct cluster *c)
+{
+	uint64_t applied;
+	struct restorer *r;
+
+	must(c, call(stage_client(c, 1), (struct vol_req){.op = VOL_SYNC, .ino = c->root}) == 0, "a sync");
+	applied = stage_hint_status(stage_need_leader(c)).applied;
+	r = restorer_new(c);
+	r->oldest = applied;
+	return r;
+}
+
+static void forget_names(struct cluster *c)
+{
+	history_check_names(&c->hist, &c->w);
+	c->hist.name_ops = c->hist.name_events = 0;
+	memset(c->standing, 0, sizeof(c->standing));
+	memset(c->unknown_since, 0, sizeof(c->unknown_since));
+	c->dir = 0; /* so no clients start */
+}
+
+/* The old one goes to the depot with what it has. */
+static void renew_names(struct cluster *c)
+{
+	const struct span name = {(const uint8_t *)"dir", 3};
+	struct client *cl = stage_client(c, 1);
+
+	must(c, call(cl, (struct vol_req){.op = VOL_RENAME, .ino = c->root, .name = name, .new_ino = c->depot,
+	                                  .new_name = name}) == 0 &&
+	        stage_call(cl, VOL_CREATE, c->root, "dir") == 0, "P12: directories can be renamed and made");
+	c->dir = cl->req.attr.ino;
+}
+
+/* The generations of its disks tell the guest of takeovers, and go back to the copy as well. */
+static void note_takeovers(struct cluster *c)
+{
+	for (const struct node *n = c->node; n < c->node + c->nodes; n++) {
+		unsigned generations = 0, found = 0;
+		struct catalog_inode i;
+
+		for (uint32_t file = 0; n->hint && file < VM_DISKS; file++)
+			if (catalog_inode(hint_catalog(n->hint), vm_ino(file), &i)) {
+				generations += i.fields.generation;
+				found++;
+			}
+		if (found == VM_DISKS)
+			vm_note_generations(generations);
+	}
+}
+
+static bool has_accepted_loss(const struct restorer *r)
+{
+	for (uint32_t file = 0; file < VM_DISKS; file++)
+		if (restorer_findings(r, vm_ino(file)) & 1u << RESTORE_ACCEPTED)
+			return true;
+	return false;
+}
+
+bool mixed_restore(struct restorer *r)
+{
+	struct cluster *c = r->c;
+
+	if (c->shape.guest)
+		note_takeovers(c);
+	restorer_lose_all(r);
+	forget_names(c);
+	renting_lose_catalog(c);
+	c->votes = (struct check_votes){0};
+	stage_wait(c, 2 * NSEC_SEC); /* faults that have begun pass */
+	if (c->w.failed || !restorer_restore(r))
+		return false;
+	c->restored = true;
+	if (c->shape.guest)
+		vm_restored(has_accepted_loss(r));
+	renew_names(c);
+	return true;
+}
