@@ -11,6 +11,7 @@
 
 #define KILLED_AFTER (2 * NSEC_SEC) /* the deadline */
 #define ASKS_FOR_LEAST (500 * NSEC_MSEC)
+#define REVIVE_TRIES 5u
 
 #define FOR_EACH_OWN(c, running, here) \
 	for (const struct config_here *here = (c)->config->here; \
@@ -22,14 +23,26 @@ static bool revive_one(const char *config_path, const char *name, bool killed)
 	static struct config server;
 	char file[CONFIG_PATH_MAX], why[512];
 
-	if (!killed) {
-		(void)service_signal(config_path, name, SIGCONT); /* it may have ended meanwhile */
+	if (!killed && service_signal(config_path, name, SIGCONT))
 		return true;
-	}
 	config_find_file(config_path, name, file);
 	if (config_load_server(&server, file, name, 0, why, sizeof(why)) < 0)
 		return setup_fail("%s", why);
+	if (!killed)
+		return !files_in_use(server.directory); /* it has ended meanwhile */
 	return service_start_again(config_path, name, &server);
+}
+
+/* systemd does not answer at times, as while it is upgraded. */
+static bool revive_patiently(const char *config_path, const char *name, bool killed)
+{
+	for (unsigned tries = 1; !revive_one(config_path, name, killed); tries++) {
+		if (tries == REVIVE_TRIES)
+			return setup_fail("%s is not back; repeat distcloud drill revive", name);
+		sleep(1);
+	}
+	printf("the %s of %s is undone\n", killed ? "kill" : "pause", name);
+	return true;
 }
 
 static bool revive(const char *config_path)
@@ -38,10 +51,8 @@ static bool revive(const char *config_path)
 	const char *fault = text ? strtok_r(text, " ", &rest) : NULL, *name;
 	bool good = true;
 
-	while (fault && (name = strtok_r(NULL, " ", &rest))) {
-		printf("the %s of %s is undone\n", fault, name);
-		good &= revive_one(config_path, name, strcmp(fault, "kill") == 0);
-	}
+	while (fault && (name = strtok_r(NULL, " ", &rest)))
+		good &= revive_patiently(config_path, name, strcmp(fault, "kill") == 0);
 	if (fault && good)
 		(void)unlink(DRILL_BROKEN);
 	mem_free(text);
