@@ -319,8 +319,9 @@ static void carry_out(struct run *r)
 	r->load = load_start(r->plan.mount, r->watch.id);
 	if (prepare(r)) {
 		load_measure(r->load);
-		/* Without an answer it may have begun all the same, which the watch finds out. */
-		(void)drill_note(r->c, r->watch.id, json_pack("{s:s}", "phase", "fault"));
+		/* Without an answer it may have begun all the same, so it is undone like any other. */
+		if (!drill_note(r->c, r->watch.id, json_pack("{s:s}", "phase", "fault")))
+			ends(r, "aborted", "the leader has not confirmed the start of the fault");
 		r->broke_at = clock_boottime();
 		tell(r, "the fault begins: %s", r->plan.what);
 		watch_fault(r);

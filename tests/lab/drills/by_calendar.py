@@ -104,7 +104,8 @@ class Drill:
     def report(self):
         said = self.process.communicate(timeout=800)[0]
         report = json.loads(said) if said else {"result": "skipped", "why": "it was refused"}
-        expect(self.process.returncode == (report["result"] != "passed"), f"exit code {self.process.returncode}: {said}")
+        codes = (int(report["result"] != "passed"),) if said else NO + FAILED     # the latter without a leader
+        expect(self.process.returncode in codes, f"exit code {self.process.returncode}: {said}")
         print(report, flush=True)
         return report
 
