@@ -62,6 +62,14 @@ static json_t *file_report(json_t *state, json_t *report)
 	return report;
 }
 
+/* One that reaches too far is from a clock that was ahead, and would keep all drills away until that time. */
+static bool lease_lasts(struct hint *h, const json_t *running)
+{
+	const uint64_t now = drill_now_ms(h), until = drill_number(running, "until_ms");
+
+	return now <= until && until - now <= 2 * LEASE_MS;
+}
+
 /* True if the drill that runs was abandoned: it is taken out then. *report is its report, if it gets one. */
 static bool bury(struct hint *h, json_t *state, json_t **report)
 {
@@ -69,7 +77,7 @@ static bool bury(struct hint *h, json_t *state, json_t **report)
 	const json_t *running = json_object_get(state, "running");
 	json_t *o;
 
-	if (!running || drill_now_ms(h) <= drill_number(running, "until_ms"))
+	if (!running || lease_lasts(h, running))
 		return false;
 	if (!json_is_true(json_object_get(running, "by_hand"))) {
 		o = json_pack("{s:s, s:o}", "result", "failed", "why",

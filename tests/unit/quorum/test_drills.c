@@ -124,6 +124,16 @@ Test(drills, a_silent_runner_has_failed_and_makes_way)
 	cr_assert_eq(catalog_drills(catalog()).reports, 1);
 }
 
+Test(drills, a_lease_from_a_wrong_clock_keeps_nobody_away)
+{
+	skip_time(HOUR);
+	cr_assert_eq(step(BEGIN(1)), STATUS_OK);
+	skip_time(-20 * NSEC_SEC);
+	cr_assert_str_eq(shown(false), "running;");
+	skip_time(-HOUR / 2);
+	cr_assert_str_eq(shown(false), "failed;");
+}
+
 Test(drills, only_the_timer_keeps_a_schedule_from_being_overdue)
 {
 	cr_assert_eq(step("{\"step\": \"schedule\", \"schedule\": {\"period_s\": 86400}}"), STATUS_OK);
