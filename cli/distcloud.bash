@@ -33,7 +33,7 @@ _distcloud() {
 	drill\ ,*) words=$(distcloud drill --help | sed -n 's/.* distcloud drill \([a-z]*\) .*/\1/p') ;;
 	*) words=$(distcloud --help | sed -n "s/^  $command\([a-z-]*\) .*/\1/p") ;;
 	esac
-	[[ $word != -* ]] || words=$({ distcloud --help; [[ -z $command || $command = drill* ]] || distcloud $command --help; } 2>/dev/null | grep -o -- '--[a-z-]*' | sort -u)
+	[[ $word != -* ]] || words=$({ distcloud --help; [[ -z $command || $command = drill* && ! $command =~ now|schedule ]] || distcloud $command --help; } 2>/dev/null | grep -o -- '--[a-z-]*' | sort -u)
 	mapfile -t COMPREPLY < <(compgen -W "$words" -- "$word")
 }
 complete -o filenames -F _distcloud distcloud

@@ -53,12 +53,16 @@ static bool is_ours(const struct step *s, const char *part)
 	return o && drill_number(o, "id") == drill_number(s->args, "id");
 }
 
-/* Takes over the report, and returns it. */
+/* Takes over the report, and returns it. A failure stays beside it until a drill passes. */
 static json_t *file_report(json_t *state, json_t *report)
 {
 	(void)json_object_set_new(state, "last", report);
-	if (strcmp(drill_text(report, "result"), "passed") == 0)
+	if (strcmp(drill_text(report, "result"), "failed") == 0)
+		(void)json_object_set_new(state, "failed", json_deep_copy(report));
+	if (strcmp(drill_text(report, "result"), "passed") == 0) {
 		(void)json_object_set_new(state, "passed", json_deep_copy(report));
+		(void)json_object_del(state, "failed");
+	}
 	return report;
 }
 
@@ -124,6 +128,7 @@ static json_t *step_unschedule(struct step *s)
 	json_t *last = json_object_get(s->state, "last");
 
 	(void)json_object_del(s->state, "schedule");
+	(void)json_object_del(s->state, "failed");
 	if (last)
 		admin_put_bool(last, "dismissed", true);
 	return NULL;

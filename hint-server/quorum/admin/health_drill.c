@@ -42,17 +42,17 @@ static void mark_problems(json_t *status, const json_t *running)
 	problems_sum_up(status);
 }
 
-static void judge_last(json_t *status, const json_t *last)
+static void judge_reports(json_t *status, const json_t *failed, const json_t *last)
 {
-	const char *result = drill_text(last, "result"), *why = drill_text(last, "why");
+	const char *result = drill_text(last, "result");
 
-	if (!last || json_object_get(last, "dismissed") || strcmp(result, "passed") == 0)
-		return;
-	if (strcmp(result, "failed") == 0)
-		PROBLEM_ADD(status, DRILL_FAILED, .name = drill_text(last, "what"), .detail = why);
-	else
+	if (failed)
+		PROBLEM_ADD(status, DRILL_FAILED, .name = drill_text(failed, "what"),
+		            .detail = drill_text(failed, "why"));
+	if (last && !json_object_get(last, "dismissed") && strcmp(result, "passed") != 0 &&
+	    strcmp(result, "failed") != 0)
 		PROBLEM_ADD(status, DRILL_SKIPPED, .name = drill_text(last, "host"), .other = result,
-		            .detail = why);
+		            .detail = drill_text(last, "why"));
 }
 
 static void judge_schedule(struct hint *h, json_t *status, const json_t *schedule)
@@ -78,7 +78,7 @@ void health_judge_drills(struct hint *h, json_t *status)
 		            .detail = drill_text(running, "what"));
 	if (drill_number(running, "fault_ms"))
 		mark_problems(status, running);
-	judge_last(status, json_object_get(state, "last"));
+	judge_reports(status, json_object_get(state, "failed"), json_object_get(state, "last"));
 	judge_schedule(h, status, json_object_get(state, "schedule"));
 	(void)json_object_set_new(status, "drill", state);
 }

@@ -124,6 +124,15 @@ Test(drills, a_silent_runner_has_failed_and_makes_way)
 	cr_assert_eq(catalog_drills(catalog()).reports, 1);
 }
 
+Test(drills, a_skipped_drill_hides_no_failure)
+{
+	cr_assert_eq(step(END(1, "failed")), STATUS_OK);
+	cr_assert_eq(step(END(2, "skipped")), STATUS_OK);
+	cr_assert_str_eq(shown(false), "failed;skipped;");
+	cr_assert_eq(step(END(3, "passed")), STATUS_OK);
+	cr_assert_str_eq(shown(false), "");
+}
+
 Test(drills, a_lease_from_a_wrong_clock_keeps_nobody_away)
 {
 	skip_time(HOUR);
