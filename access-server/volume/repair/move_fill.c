@@ -350,6 +350,17 @@ bool fill_needs_tidying(const struct file *f)
 	       fill->plan.map->version == f->v->rpc.newest->version;
 }
 
+/* True if the file keeps its three sites, and two of them get new servers. Both must not lack a block. */
+static bool moves_two(const struct fill *fill)
+{
+	const struct file *f = fill->f;
+	bool two = false;
+
+	for (unsigned i = 1; i < fill->targets; i++)
+		two |= fill->target[i].site != fill->target[0].site;
+	return two && sites_distinct(f->blocks.site) && map_allows(fill->plan.map, f->ino, f->blocks.site);
+}
+
 /* True if the blocks that differ are few enough to be copied after the move, and the target has space for
  * those that it does not have at all. A file that keeps growing has to move in the end, too. */
 static bool leaves_to_repair(struct fill *fill, unsigned absent)
@@ -359,7 +370,7 @@ static bool leaves_to_repair(struct fill *fill, unsigned absent)
 
 	if (fill->pass >= PASSES_MAX)
 		return fill->n <= max;
-	if (fill->n > MIN(max, (unsigned)LITTLE))
+	if (fill->n > (moves_two(fill) ? 0 : MIN(max, (unsigned)LITTLE)))
 		return false;
 	return absent == 0 || space_move_defer(v, target(fill)->id, absent * file_block_bytes(fill->f));
 }
@@ -519,12 +530,14 @@ enum fill_state fill_run(struct file *f)
 }
 
 /* The sets of slots that may lack a block after a fitting move. A file that its project's list drives out of a
- * site may lose two replicas at once, and must not depend on the one that stays (P1). */
+ * site may lose two replicas at once, and so may one that has three sites before and after. It must not depend
+ * on the one that stays (P1). */
 static slot_sets_t may_lack(const struct file *f, const struct move_plan *p)
 {
 	const unsigned slots = slots_used(p->site);
 	const slot_sets_t usual = quorums_usual((struct map_layout){p->map, p->site});
-	const bool strict = !map_allows(p->map, f->ino, f->blocks.site) &&
+	const bool keeps_three = sites_distinct(f->blocks.site) && sites_distinct(p->site);
+	const bool strict = (keeps_three || !map_allows(p->map, f->ino, f->blocks.site)) &&
 	                    slots_in_site(p->site, p->site[0]) != slots && !PLANTED(VOLUME_BUG_ONE_STAYS);
 	slot_sets_t allowed = 0;
 

@@ -294,6 +294,52 @@ static bool can_go(struct hint *h, struct full_sites full, const struct catalog_
 	return true;
 }
 
+/* True if the file would still use a drained server that is down. */
+static bool keeps_dead(const struct hint *h, struct map_layout then)
+{
+	for (const struct map_server *s = then.map->server; s < then.map->server + then.map->servers; s++)
+		if (map_layout_uses(then, s->id) && !map_find_server(catalog_map(h->catalog), s->id) &&
+		    !server_up(h, s->id))
+			return true;
+	return false;
+}
+
+/* True if one of its servers is in another site now. That cannot have the replicas of both at once. */
+static bool changes_site(const struct hint *h, struct map_layout now)
+{
+	for (const struct map_server *s = now.map->server; s < now.map->server + now.map->servers; s++) {
+		const struct map_server *then = map_find_server(catalog_map(h->catalog), s->id);
+
+		if (then && then->site != s->site && map_layout_uses(now, s->id))
+			return true;
+	}
+	return false;
+}
+
+/* A step to an earlier map waits for the repair of every replica that stays, and that of a dead server never
+ * ends. So the file is fitted to the newest map instead. Access servers below LEVEL_ONE_COPY would leave a
+ * block with one replica if two move at once. */
+static void pass_dead(struct hint *h, struct catalog_move *move)
+{
+	const struct map *newest = catalog_map(h->catalog);
+	struct map *by = NULL, *to = NULL;
+	struct catalog_inode i;
+
+	if (move->from == SITE_FITTED || move->map == newest->version ||
+	    catalog_level(h->catalog) < LEVEL_ONE_COPY || !catalog_inode(h->catalog, move->ino, &i))
+		return;
+	const uint16_t site[REPLICAS] = {i.fields.site0, i.fields.site1, i.fields.site2};
+
+	if (catalog_map_get(h->catalog, move->map, &to) == 0 && keeps_dead(h, (struct map_layout){to, site}) &&
+	    catalog_map_get(h->catalog, i.fields.map, &by) == 0 &&
+	    !changes_site(h, (struct map_layout){by, site}) && can_fit(h, &i, site)) {
+		move->from = move->to = SITE_FITTED;
+		move->map = newest->version;
+	}
+	map_free(by);
+	map_free(to);
+}
+
 /* A core server that is down, of the sites that the file has or would get. */
 static server_id_t server_down(struct hint *h, const struct catalog_inode *i, const struct catalog_move *move)
 {
@@ -378,6 +424,7 @@ static bool find(struct hint *h, struct full_sites full, session_id_t asker, str
 	if (best) {
 		best->given = now + GIVEN_FOR;
 		best->by = by;
+		pass_dead(h, out);
 	}
 	hint_wake(h, now); /* the list may have room now */
 	return best != NULL;

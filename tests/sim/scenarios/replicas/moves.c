@@ -279,6 +279,35 @@ void scenario_a4_drain_dead(struct cluster *c)
 	drain_in_use(c, leader, a, dead);
 }
 
+void shape_drained_today(struct shape *s)
+{
+	shape_drained(s);
+	s->old_programs = s->upgrade = s->previous = false;
+}
+
+/* The same while another site has an earlier change of the map pending. That step cannot be taken first, since
+ * it waits for the dead replica's repair. */
+void scenario_a4_drain_behind(struct cluster *c)
+{
+	struct node *leader;
+	struct client *a;
+	server_id_t dead;
+
+	stage_start(c);
+	leader = stage_leader(c);
+	a = stage_client(c, 1);
+	stage_expect(c, stage_open(a, FILE) == 0 && stage_write(a, FILE, 0, 32, true) == 0, "first write");
+	dead = stage_replica(c, FILE, 0, 2);
+	stage_crash(c, dead, true);
+	stage_expect(c, stage_write(a, FILE, 0, 32, true) == 0, "a write that it misses");
+	stage_wait(c, 3 * NSEC_SEC);
+	stage_expect(c, leader && hint_drain(leader->hint, stage_replica(c, FILE, 0, 1), true) == STATUS_OK,
+	             "a server of another site is drained");
+	node_after(leader);
+	stage_wait(c, AGAIN);
+	drain_in_use(c, leader, a, dead);
+}
+
 /* Files without a name stay where they are, and the server is needed for them. One that gets a name after the
  * others have left goes as well. */
 void scenario_a4_nameless(struct cluster *c)
