@@ -206,9 +206,9 @@ class Cities:
                        for path in sorted(glob.glob(f"{host.base}/disk/var/log/distcloud/*.log")))
 
 
-def main(test, prepare=None):
+def main(test, prepare=None, kind=Cities):
     """Runs test(cities); prepare(cities) comes first, with this machine's network."""
-    cities = Cities(sys.argv[1], sys.argv[2])
+    cities = kind(sys.argv[1], sys.argv[2])
 
     def guarded(_cluster):
         cities.open()

@@ -1,0 +1,210 @@
+"""The cluster of the story and of the long load: bootstrapped machines in three sites with lossy links, and their guests."""
+
+import contextlib
+import ctypes.util
+import glob
+import itertools
+import os
+import shutil
+import sys
+import time
+
+import lab_paths  # noqa: F401
+import cities as world
+from cities import expect, tokens_in
+from clone import START
+from cluster import Failure, run, wait_for
+from drill import netns
+from drill.wan import Wan
+from story_guests import LAG, PATIENCE, Guest, Timer
+
+SITES = {"hiroshima": "192.0.2", "kanazawa": "198.51.100", "nara": "203.0.113"}
+LINKS = list(itertools.combinations(SITES, 2))
+DELAY, LOSS = 0.005, 0.005      # each way
+CONFIG = "/etc/distcloud/distcloud.conf"
+SKIPPED = 77
+
+
+def say(text):
+    print(f"{time.strftime('%T')} {text}", flush=True)
+
+
+class Sites(world.Cities):
+    """Each site has a router with a bridge, and a link to each other site. Links lose packets, and have no delay."""
+
+    def open(self):
+        super().open()
+        for site, network in SITES.items():
+            netns.batch([f"netns add {site}"])
+            netns.sysctl(site, ["net.ipv4.ip_forward=1"])
+            netns.batch(["link add lan type bridge", f"addr add {network}.1/24 dev lan", "link set lan up"], site)
+        for a, b in LINKS:
+            self.link(a, b)
+
+    def link(self, a, b):
+        netns.batch([f"link add name {b} type veth peer name {a} netns {b}"], a)
+        for site, other in ((a, b), (b, a)):
+            netns.batch([f"link set dev {other} up", f"route add {SITES[other]}.0/24 via {SITES[other]}.1 dev {other} onlink"], site)
+            run(netns.inside(site, ["nft", "-f", "-"]), input=(
+                "table ip loss {\n chain out {\n type filter hook forward priority 0; "
+                f'oifname "{other}" numgen random mod {round(1 / LOSS)} 0 drop\n }}\n}}\n'))
+
+    def connect(self, host, address):
+        network = address.rpartition(".")[0]
+        (host.site,) = (site for site in SITES if SITES[site] == network)
+        netns.batch([f"netns add {host.name}"])
+        netns.batch([f"link add name {host.name} type veth peer name eth0 netns {host.name}",
+                     f"link set dev {host.name} master lan up"], host.site)
+        netns.batch(["link set lo up", "link set eth0 up", f"addr add {address}/24 dev eth0", f"route add default via {network}.1"],
+                    host.name)
+        host.address = address
+        return host
+
+    def destroy(self, host):
+        netns.batch([f"link delete dev {host.name}"], host.site)    # first, so that nobody hears of its end
+        host.end()
+        os.unlink(os.path.join(host.base, "data.img"))
+
+
+class FarSites(Sites):
+    """Its links are those of distcloud-wan."""
+
+    def open(self):
+        os.makedirs(self.directory)
+        self.wan = Wan(self.directory)
+        self.wan.start(self.bindir, "story")
+        super().open()
+
+    def link(self, a, b):
+        self.wan.ask(f"link {a}-{b} {netns.path(a)} {b} {netns.path(b)} {a}")
+        for direction, (site, other) in enumerate(((a, b), (b, a))):
+            netns.batch([f"link set dev {other} mtu 1500 up", f"route add {SITES[other]}.0/24 dev {other}"], site)
+            self.wan.set(f"{a}-{b}", direction, delay=DELAY, jitter=DELAY / 20, loss=LOSS)
+
+    def set_loss(self, site, loss=LOSS):
+        for ends, direction in itertools.product(LINKS, (0, 1)):
+            if site in ends:
+                self.wan.set("-".join(ends), direction, loss=loss)
+
+
+class World:
+    def __init__(self, sites, pace):
+        self.sites, self.pace = sites, pace
+        self.hosts, self.guests, self.timer = [], [], None
+
+    def install(self, name, site):
+        self.hosts.append(self.sites.installed(name, f"{SITES[site]}.{10 + len(self.sites.hosts)}"))
+        return self.hosts[-1]
+
+    def type(self, host, command, well=(0,)):
+        """As the administrator."""
+        say(f"{host.name}# {command[:100]}")
+        said = host.run(command, well, PATIENCE)
+        print(said, end="", flush=True)
+        return said
+
+    def bootstrap(self):
+        first, *others = self.hosts
+        for host, token in zip(others, tokens_in(first.run(f"distcloud bootstrap --site {first.site}", seconds=PATIENCE))):
+            host.run(f"distcloud join {token} --site {host.site}", seconds=PATIENCE)
+        self.healthy()
+
+    def configure(self, host, *lines):
+        """The section comes last."""
+        host.run(f"grep -qFx '[server access]' {CONFIG} || echo '[server access]' >>{CONFIG}; "
+                 f"printf '%s\\n' {' '.join(map(repr, lines))} >>{CONFIG}")
+        self.restart(host, "access")
+
+    def serve_nfs(self, host):
+        self.configure(host, "nfs = yes", f"nfs_clients = {SITES[host.site]}.0/24")
+
+    def serve_nbd(self, host):
+        self.configure(host, "nbd = yes")
+
+    def restart(self, host, name):
+        """As `systemctl reload` does for an access server, and `systemctl restart` for the others."""
+        if name == "access":
+            host.run("distcloud-access --reload $(cat /run/distcloud/access.pid)", seconds=PATIENCE)
+            return
+        owner = host.run(f"stat -c '--reuid %u --regid %g' /proc/$(cat /run/distcloud/{name}.pid)").strip()
+        host.stop(name)
+        host.run(f"setsid setpriv {owner} --clear-groups {START.format(name)}")
+
+    def status(self):
+        return self.hosts[0].json("status")
+
+    def wait(self, what, condition, every=1):
+        """A guest that fails meanwhile ends it."""
+        try:
+            return wait_for(what, lambda: self.check() or condition(), PATIENCE, every)
+        except Failure as e:
+            raise Failure(f"{e}\n{self.hosts[0].run('distcloud status', range(256))}") from None
+
+    def healthy(self):
+        def is_so():
+            status = self.status()
+            return status.get("health") == "healthy" and all(server["state"] == "up" for server in status["servers"])
+        self.wait("a healthy cluster", is_so)
+
+    def new_guest(self, name, way, host, **more):
+        guest = Guest(name, way, self.pace, **more)
+        guest.create(host)
+        guest.start(host)
+        self.guests.append(guest)
+        return guest
+
+    def make_local(self, guest):
+        self.hosts[0].run(f"distcloud durability set --yes {guest.directory} local --lag {LAG}s", seconds=PATIENCE)
+        guest.is_local = True
+
+    def schedule_snapshots(self, every):
+        self.timer = Timer(self.guests, self.hosts, every)
+        for guest in self.guests:
+            self.timer.schedule(guest)
+        self.timer.begin()
+
+    def check(self):
+        for guest in self.guests:
+            if not guest.has_crashed:
+                guest.check()
+        if self.timer:
+            self.timer.check()
+
+    def all_go_on(self):
+        for guest in self.guests:
+            guest.goes_on()
+
+    @contextlib.contextmanager
+    def trouble(self):
+        """Snapshots may be refused meanwhile."""
+        self.timer.expects_refusals = True
+        yield
+        self.timer.expects_refusals = False
+
+    def compare_all(self):
+        """Stops the timer and the guests. Every host reads every disk and snapshot."""
+        self.timer.end()
+        self.check()
+        for guest in self.guests:
+            guest.shut_down()
+        for host in self.hosts:
+            for guest in self.guests:
+                guest.compare(host)
+                guest.compare_snapshots(host)
+
+    def verdict(self):
+        """On what has not stopped the run."""
+        say(f"{sum(guest.commits for guest in self.guests)} commits; {self.timer.taken} scheduled snapshots were checked, "
+            f"and {self.timer.refusals} refused")
+        expect(not self.timer.unexpected, f"snapshots were refused without a fault: {self.timer.unexpected}")
+        for path in glob.glob(f"{self.sites.directory}/*/disk/var/log/distcloud/*.log"):
+            with open(path, errors="replace") as f:
+                crashes = [line for line in f if " keeper.crash: " in line]
+            expect(not crashes, f"{path}: {crashes}")
+
+
+def main(test, sites, prepare=None):
+    if not (shutil.which("qemu-system-x86_64") and ctypes.util.find_library("nfs") and glob.glob("/usr/lib/*/faketime")):
+        print("not installed: one of qemu-system-x86, qemu-block-extra and libfaketime")
+        sys.exit(SKIPPED)
+    return world.main(test, prepare, sites)
