@@ -84,12 +84,14 @@ void alone_end(struct volume *v, struct held_dir *d)
 }
 
 /* The leader vouches for a file only if the directory in which it got its last name is held here. That one may
- * have been removed since, or be nobody's. So this directory takes its place. */
+ * have been removed since, or be nobody's. So this directory takes its place.
+ *
+ * Of a file that another server holds the leader names no directory, and would not after that change either. */
 static bool wants_home(const struct held_dir *d, const struct file *f)
 {
 	return f && f->inode.known && f->names.meta && !f->names.alone_in && !f->names.unentered &&
 	       !S_ISDIR(f->inode.catalog.mode) && f->inode.catalog.nlink > 0 &&
-	       f->inode.catalog.parent != d->ino;
+	       !f->names.holder && f->inode.catalog.parent && f->inode.catalog.parent != d->ino;
 }
 
 static bool any_wants_home(const struct alone_ask *a)

@@ -145,3 +145,17 @@ void scenario_p3_links_asked(struct cluster *c)
 	stage_expect(c, held_finish(b) == 0 && b->req.attr.nlink == 0, "P3: no name");
 	stage_end(c);
 }
+
+/* The leader vouches for neither file: one is written in site 2, and site 3 knows the other. */
+void scenario_removed_beside_writer(struct cluster *c)
+{
+	struct client *a = stage_start_at(c, 1), *writer = stage_client(c, 2);
+
+	stage_expect(c, stage_open(writer, 1) == 0 && stage_write(writer, 1, 0, 1, true) == 0, "a write");
+	stage_expect(c, stage_lookup_file(stage_client(c, 3), 2) == 0, "a look");
+	held_take_files(c, a);
+	stage_expect(c, stage_stat(a, 1, false) == 0, "the writer tells the size");
+	c->hist.file[2].gone = true;
+	stage_expect(c, stage_unlink_file(a, 2) == 0, "a file is removed beside one that is written elsewhere");
+	stage_end(c);
+}
