@@ -50,6 +50,8 @@ void check_space(const struct client *cl)
 	if ((cl->req.op == VOL_CREATE || cl->req.op == VOL_LINK || cl->req.op == VOL_SNAPSHOT) &&
 	    voter_full(cl))
 		return;
+	if (cl->nbd && client_changes(cl) && voter_full(cl))
+		return; /* the first change of a migration's target sets an extended attribute */
 	/* A cut through a page that a clone has inherited writes that page. */
 	if (cl->req.op != VOL_WRITE && !(client_changes(cl) && h->file[cl->file].first)) {
 		world_fail(&cl->c->w, "P8: client %u on %u: op %d of inode %" PRIu64 " fails with ENOSPC,"

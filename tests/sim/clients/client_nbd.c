@@ -260,13 +260,13 @@ void nbd_guests_turn(struct cluster *c)
 	runs = all->running && all->running->state == RUNS;
 	hangs = runs && c->w.now > all->running->heard_at + HANGS_AFTER;
 	if (all->coming && all->coming->state >= RUNS) {
-		if (all->coming->state == RUNS && runs && draw(c, 3))
+		if (all->coming->state == RUNS && runs && draw(c, 2))
 			all->running->state = ENDS;
 		if (all->coming->state == RUNS)
 			all->running = all->coming;
 		all->coming = NULL;
 	} else if (!all->coming && all->n < GUESTS_MAX - GUESTS_LAST && clients_have_room(c) &&
-	           draw(c, !runs ? 8 : hangs ? 20 : 150) == 0) {
+	           draw(c, !runs ? 8 : hangs ? 20 : 70) == 0) {
 		all->coming = launch(c, runs && (draw(c, 4) == 0) == hangs);
 	}
 }

@@ -71,6 +71,7 @@ void vm_halt(void);
 void vm_note_generations(unsigned generations);
 /* Names are those of the copy. `accepted`: the report says that commits may be missing, as after a takeover. */
 void vm_restored(bool accepted);
+void vm_size_guessed(uint32_t file); /* so says that report */
 
 /* --- vm_work.c --- */
 

@@ -203,6 +203,11 @@ void vm_restored(bool accepted)
 		vm_history.cell[NAME_CELLS + i].unknown = true;
 }
 
+void vm_size_guessed(uint32_t file)
+{
+	vm_history.cell[size_cell(file)].unknown = true;
+}
+
 /* --- readers --- */
 
 static void peek_step(void *ctx);

@@ -1,6 +1,8 @@
 /* The phases of a mixed run. Guests and operators that need no event of their own take turns. */
 #include "tests/sim/mixed/mixed.h"
 
+#include <sys/stat.h>
+
 #include "common/net/compressor.h"
 #include "hint-server/quorum/hint.h"
 #include "tests/sim/checks/check_projects.h"
@@ -31,6 +33,7 @@ static struct mixed {
 	struct story story;
 	struct restorer *restorer;
 	nsec_t copy_at;        /* NSEC_NEVER: it has one */
+	nsec_t space_at;       /* disks that were full from the start get space; 0: there are none */
 	nsec_t risen_at;       /* all hint servers have the new level; 0: not yet */
 	uint64_t hints;        /* version of their list when the votes began to change */
 	bool guest_is_local;
@@ -46,6 +49,18 @@ static struct node *awake_leader(struct cluster *c)
 	struct node *leader = stage_leader(c);
 
 	return leader && leader->paused_until <= c->w.now && !leader->helds ? leader : NULL;
+}
+
+static void nothing(struct client *cl UNUSED)
+{
+}
+
+int mixed_call(struct client *cl, struct vol_req req)
+{
+	cl->req = req;
+	client_submit(cl, nothing);
+	node_after(cl->n);
+	return stage_finish(cl, STAGE_OP_MAX);
 }
 
 /* --- the beginning --- */
@@ -80,14 +95,26 @@ static void install_guest(struct mixed *m)
 	images_of(c)->others = VM_FILES;
 }
 
-static void fill_disks(struct cluster *c)
+/* The disks have had little space from the start. What the first files have left of it goes to one more. */
+static void fill_disks(struct mixed *m)
 {
-	const unsigned spared = draw(c, 2) ? 1 + draw(c, c->shape.sites) : 0;
-	const unsigned left = draw(c, 2) ? draw(c, 300u << 10) : 0;
+	struct cluster *c = m->c;
+	struct client *cl = stage_client(c, 1);
+	struct vol_req req = {.op = VOL_CREATE, .ino = c->depot, .name = {(const uint8_t *)"ballast", 7},
+	                      .mode = S_IFREG | 0644};
 
-	for (struct node *n = c->node; n < c->node + c->nodes; n++)
-		if (n->kind == SERVER_CORE && !n->blank && n->site != spared)
-			core_fill(n, left);
+	must(c, mixed_call(cl, req) == 0, "the ballast is made");
+	req = (struct vol_req){.op = VOL_WRITE, .ino = cl->req.attr.ino, .handle = cl->req.out_handle,
+	                       .len = 1u << FILE_BLOCK_SHIFT};
+	for (; cl->rc == 0 && req.off < c->shape.disk_left; req.off += req.len) {
+		cl->data = iobuf_new_reserve(1u << FILE_BLOCK_SHIFT);
+		memset(cl->data->data, 'b', req.len);
+		req.data = (struct slice){cl->data, 0, (uint32_t)req.len};
+		must(c, mixed_call(cl, req) == 0 || cl->rc == -ENOSPC, "it is written");
+	}
+	req = (struct vol_req){.op = VOL_CLOSE, .ino = req.ino, .handle = req.handle};
+	must(c, mixed_call(cl, req) == 0, "and closed");
+	m->space_at = c->w.now + world_between(&c->w, STREAM_OPERATOR, 0, c->shape.faults_for);
 }
 
 static void begin(struct mixed *m)
@@ -95,6 +122,8 @@ static void begin(struct mixed *m)
 	struct cluster *c = m->c;
 
 	m->classes = faults_draw(c, allowed_faults(&c->shape));
+	if (draw(c, 5) < 2) /* with few classes more work gets done between the faults */
+		m->classes &= faults_draw(c, FAULT_ALL);
 	c->last_value = HAS(c, COMPRESSION) ? CONTENT_SHRINKS : 0;
 	(void)run_until_made(c);
 	stage_stop_if_failed(c);
@@ -102,14 +131,15 @@ static void begin(struct mixed *m)
 	make_depot(c);
 	if (c->shape.guest)
 		install_guest(m);
+	if (HAS(c, FULL))
+		fill_disks(m);
 	renting_start(c, m->classes);
 	if (HAS(c, RESTORE))
 		m->restorer = mixed_restore_prepare(c);
 	m->copy_at = c->w.now + world_between(&c->w, STREAM_OPERATOR, 0, c->shape.faults_for);
 	if (HAS(c, LINKS))
 		simlink_start(c, 1250000u << draw(c, 4));
-	if (HAS(c, FULL))
-		fill_disks(c);
+	c->met = (struct met){0};
 	run_start_clients(c);
 	faults_start(&m->faults, c, m->classes);
 	mover_start(c);
@@ -180,6 +210,14 @@ static void give_orders(struct mixed *m)
 		set_compression(c);
 }
 
+static void give_space(struct mixed *m)
+{
+	m->space_at = 0;
+	for (struct node *n = m->c->node; n < m->c->node + m->c->nodes; n++)
+		if (n->kind == SERVER_CORE)
+			core_unfill(n);
+}
+
 static void turn(struct mixed *m)
 {
 	struct cluster *c = m->c;
@@ -188,6 +226,8 @@ static void turn(struct mixed *m)
 		watch_level(m);
 		if (m->risen_at)
 			give_orders(m);
+		if (m->space_at && c->w.now >= m->space_at)
+			give_space(m);
 		if (c->shape.projects)
 			projects_look(c);
 		if (m->restorer && c->w.now >= m->copy_at && restorer_copy(m->restorer))

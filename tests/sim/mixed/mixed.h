@@ -6,12 +6,14 @@
 #define MIXED_FIRST_SEED 1000000001u
 
 struct restorer;
+struct vol_req;
 
 /* False for lower seeds, and for options that ask for another kind of run. The others add their feature. */
 bool mixed_is(const struct run_options *o);
 void mixed_shape(struct shape *s, const struct run_options *o);
 void mixed_print(const struct run_options *o, struct met met); /* what the run has drawn, and what has met */
 void mixed_run(struct cluster *c);
+int mixed_call(struct client *cl, struct vol_req req); /* waits, as the calls of stage.h do */
 
 /* --- mixed_restore.c --- */
 

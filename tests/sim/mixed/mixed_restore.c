@@ -7,24 +7,12 @@
 #include "tests/sim/operators/restorer.h"
 #include "tests/sim/scenarios/local/steps.h"
 
-static void nothing(struct client *cl UNUSED)
-{
-}
-
-static int call(struct client *cl, struct vol_req req)
-{
-	cl->req = req;
-	client_submit(cl, nothing);
-	node_after(cl->n);
-	return stage_finish(cl, STAGE_OP_MAX);
-}
-
 struct restorer *mixed_restore_prepare(struct cluster *c)
 {
 	uint64_t applied;
 	struct restorer *r;
 
-	must(c, call(stage_client(c, 1), (struct vol_req){.op = VOL_SYNC, .ino = c->root}) == 0, "a sync");
+	must(c, !mixed_call(stage_client(c, 1), (struct vol_req){.op = VOL_SYNC, .ino = c->root}), "a sync");
 	applied = stage_hint_status(stage_need_leader(c)).applied;
 	r = restorer_new(c);
 	r->oldest = applied;
@@ -46,8 +34,8 @@ static void renew_names(struct cluster *c)
 	const struct span name = {(const uint8_t *)"dir", 3};
 	struct client *cl = stage_client(c, 1);
 
-	must(c, call(cl, (struct vol_req){.op = VOL_RENAME, .ino = c->root, .name = name, .new_ino = c->depot,
-	                                  .new_name = name}) == 0 &&
+	must(c, mixed_call(cl, (struct vol_req){.op = VOL_RENAME, .ino = c->root, .name = name,
+	                                        .new_ino = c->depot, .new_name = name}) == 0 &&
 	        stage_call(cl, VOL_CREATE, c->root, "dir") == 0, "P12: directories can be renamed and made");
 	c->dir = cl->req.attr.ino;
 }
@@ -69,12 +57,18 @@ static void note_takeovers(struct cluster *c)
 	}
 }
 
-static bool has_accepted_loss(const struct restorer *r)
+static void tell_guest(const struct restorer *r)
 {
-	for (uint32_t file = 0; file < VM_DISKS; file++)
-		if (restorer_findings(r, vm_ino(file)) & 1u << RESTORE_ACCEPTED)
-			return true;
-	return false;
+	bool accepted = false;
+
+	for (uint32_t file = 0; file < VM_FILES; file++) {
+		const unsigned findings = restorer_findings(r, vm_ino(file));
+
+		accepted |= file < VM_DISKS && findings & 1u << RESTORE_ACCEPTED;
+		if (findings & 1u << RESTORE_GUESSED)
+			vm_size_guessed(file);
+	}
+	vm_restored(accepted);
 }
 
 bool mixed_restore(struct restorer *r)
@@ -92,7 +86,7 @@ bool mixed_restore(struct restorer *r)
 		return false;
 	c->restored = true;
 	if (c->shape.guest)
-		vm_restored(has_accepted_loss(r));
+		tell_guest(r);
 	renew_names(c);
 	return true;
 }

@@ -60,7 +60,7 @@ static void draw_settings(struct shape *s, struct random *r)
 	s->rests = one_in(r, 5);
 	s->reports = one_in(r, 16);
 	s->drift_ppm = below(r, 2) * 20000;
-	s->wan_ms_max = 1 + below(r, 50);
+	s->wan_ms_max = 1 + below(r, one_in(r, 2) ? 10 : 50);
 }
 
 static void draw_servers(struct shape *s, struct random *r)
@@ -82,6 +82,8 @@ static void draw_servers(struct shape *s, struct random *r)
 	s->members = s->projects;
 	s->restarts = HAS(s, RESTARTS);
 	s->notes = HAS(s, RESTORE);
+	s->disk_left = HAS(s, FULL) * (2u << 20);
+	s->full_sites = !HAS(s, FULL) ? 0 : one_in(r, 3) ? ~(1u << 3) : UINT32_MAX;
 }
 
 static void draw_clients(struct shape *s, struct random *r)

@@ -321,7 +321,7 @@ static bool votes_are_back(struct cluster *c)
 	bool done;
 
 	FOR_EACH_NODE(c, h, SERVER_HINT)
-		if (!h->spare)
+		if (!h->later)
 			wish[n++] = (struct vote_wish){h->id, HINT_GOAL_VOTE, h->addr};
 	if (!leader)
 		return false;
@@ -351,7 +351,7 @@ void restorer_finish(struct restorer *r)
 	if (!cluster_wait(c, PATIENCE, cores_serve))
 		world_fail(&c->w, "liveness: a core server gets no session from the restored catalog");
 	FOR_EACH_NODE(c, n, SERVER_HINT) {
-		if (!n->later || n->spare || c->w.failed)
+		if (!n->later || n->spare || c->w.failed || catalog_hint_removed(restored_catalog(c), n->id))
 			continue;
 		n->later = false;
 		node_start(n);

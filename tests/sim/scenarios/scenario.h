@@ -24,7 +24,7 @@ struct planted_bug {
 	const char *text;        /* the rule it breaks */
 	unsigned bugs[3];        /* from a bugs.h; most need only one */
 	const char *scenario;    /* finds it; NULL: random seeds do */
-	unsigned seeds;          /* within so many */
+	unsigned seeds;          /* from 1 or from the first mixed one, up to this one */
 };
 
 extern const struct planted_bug planted_bugs[];
