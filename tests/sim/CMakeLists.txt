@@ -143,7 +143,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_test(snapshots_upgrade SECONDS 5 --snapshots --upgrade --seeds 201-206 --jobs 1)
 		sim_test(snapshots_takeovers SECONDS 6 --snapshots --scenario local --seeds 1-12 --jobs 1)
 		sim_test(mixed QUICK SECONDS 3 --seeds 1000000001-1000000008 --jobs 1)
-		sim_test(mixed_pairs SECONDS 30 --pairs --seeds 1000000009-1000000600 --jobs 1)
+		sim_test(mixed_pairs SECONDS 60 --pairs --seeds 1000000009-1000000800 --jobs 1)
 		sim_test(replays_exactly QUICK SECONDS 1 --seed 3 --twice)
 		# `make test-all` runs the scenarios with sanitizers too, and `make soak` with more seeds.
 		sim_scenarios(QUICK SECONDS 25 CHECKS P6 --seeds 2-2)

@@ -12,11 +12,13 @@
 #include "hint-server/catalog/bugs.h"
 #include "hint-server/quorum/bugs.h"
 #include "hint-server/raft/bugs.h"
+#include "tests/sim/mixed/mixed.h"
 #include "tests/sim/scenarios/scenario.h"
 
 #define BUGS(...) .bugs = {__VA_ARGS__}
 #define BY_SCENARIO(s) .scenario = (s), .seeds = 40
 #define BY_SEEDS(n) .seeds = (n)
+#define BY_MIXED_SEEDS .seeds = (MIXED_FIRST_SEED + 400)
 
 const struct planted_bug planted_bugs[] = {
         {"rank-ignores-closed", "A1: recovery compares versions only",
@@ -728,5 +730,9 @@ const struct planted_bug planted_bugs[] = {
          BUGS(CATALOG_BUG_CLONE_UNNOTED), BY_SCENARIO("shared-pin")},
         {"fence-unasked", "P13: a rollback does not ask other sites",
          BUGS(HINT_BUG_FENCE_UNASKED), BY_SCENARIO("rollback-fence")},
+        {"mixed-runs-twice", "as runs-twice, in mixed runs", BUGS(VOLUME_BUG_RUNS_TWICE), BY_MIXED_SEEDS},
+        {"mixed-epochs-again", "as epochs-again", BUGS(CATALOG_BUG_EPOCHS_AGAIN), BY_MIXED_SEEDS},
+        {"mixed-seeks-own", "as seeks-own", BUGS(VOLUME_BUG_SEEKS_OWN), BY_MIXED_SEEDS},
+        {"mixed-nbd-checks-once", "as nbd-checks-once", BUGS(NBD_BUG_CHECKS_ONCE), BY_MIXED_SEEDS},
 };
 const unsigned planted_bugs_n = ARRAY_LEN(planted_bugs);

@@ -22,6 +22,7 @@
 #define HAS(c, name) (((c)->shape.features & FEATURE(name)) != 0)
 #define ORDER_TURNS 10               /* between two looks of the operators */
 #define AFTER_UPGRADE (2500 * NSEC_MSEC) /* faults go on, for what has only then begun to work */
+#define FOR_TAKEOVER (4 * NSEC_SEC)      /* ... and until there has been one */
 #define AFTER_RESTORE (1500 * NSEC_MSEC)
 #define SETTING_MAX (60 * NSEC_SEC)
 
@@ -246,6 +247,11 @@ static void turn_until(struct mixed *m, nsec_t until)
 		turn(m);
 }
 
+static bool awaits_takeover(const struct mixed *m)
+{
+	return HAS(m->c, TAKEOVER) && m->guest_is_local && !takeover_last(m->c, vm_group());
+}
+
 static void under_faults(struct mixed *m)
 {
 	struct cluster *c = m->c;
@@ -259,6 +265,8 @@ static void under_faults(struct mixed *m)
 		turn(m);
 	if (c->shape.upgrade && m->risen_at)
 		turn_until(m, m->risen_at + AFTER_UPGRADE);
+	for (const nsec_t until = c->w.now + FOR_TAKEOVER; c->w.now < until && awaits_takeover(m);)
+		turn(m);
 }
 
 /* --- the end --- */

@@ -16,6 +16,7 @@
 struct stream {
 	struct node *from, *to;
 	uint64_t number;
+	uint32_t life; /* of `to`, when the connection was opened */
 	struct outbox out;
 	struct rx rx;
 	uint64_t arrived;
@@ -74,7 +75,8 @@ static struct stream *stream_get(struct simlink *l, struct node *from, struct no
 	if (s)
 		return s;
 	s = l->stream[from->index][to->index] = mem_new(sizeof(*s));
-	*s = (struct stream){.from = from, .to = to, .number = ++l->streams};
+	*s = (struct stream){.from = from, .to = to, .number = ++l->streams,
+	                     .life = l->c->net.pair[from->index][to->index].life};
 	outbox_init(&s->out, from->id, &from->env.levels, &l->compressor[from->index]);
 	s->out.dst = to->id;
 	rx_init(&s->rx);
@@ -108,7 +110,7 @@ static void transmit(struct simlink *l, struct stream *s)
 	r->free_at = MAX(r->free_at, l->c->w.now) + (nsec_t)(g->len * NSEC_SEC / l->rate);
 	r->carried += g->len;
 	node_event_at(s->to, r->free_at + l->c->net.latency[s->from->site][s->to->site], &g->ev);
-	g->ev.life = l->c->net.pair[s->from->index][s->to->index].life;
+	g->ev.life = s->life;
 }
 
 static void take(struct simlink *l, struct stream *s, struct msg *m)
@@ -199,6 +201,14 @@ void simlink_connected(struct simlink *l, struct node *a, struct node *b)
 	stream_drop(l, b->index, a->index);
 	*first = (struct pings){{.fire = ping_first, .drop = drop_pings}, l, a, b};
 	world_at(&l->c->w, l->c->w.now + FIRST_PING, &first->e);
+}
+
+void simlink_process_ended(struct simlink *l, const struct node *n)
+{
+	for (unsigned i = 0; l && i < l->c->nodes; i++) {
+		stream_drop(l, n->index, i);
+		stream_drop(l, i, n->index);
+	}
 }
 
 static nsec_t stopwatch(const struct compressor *z)

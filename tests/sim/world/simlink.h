@@ -15,6 +15,7 @@ void simlink_free(struct simlink *l); /* may be NULL */
 /* True if messages between the two take such a link. `l` may be NULL. */
 bool simlink_between(const struct simlink *l, const struct node *a, const struct node *b);
 void simlink_connected(struct simlink *l, struct node *a, struct node *b); /* anew */
+void simlink_process_ended(struct simlink *l, const struct node *n);       /* `l` may be NULL */
 MUST_CHECK int simlink_send(struct simlink *l, struct node *from, struct node *to, const struct msg *m);
 
 /* As net_expedite(), net_position() and net_on_its_way(). `l` may be NULL. */

@@ -365,6 +365,7 @@ void simnet_node_died(struct simnet *s, struct node *n)
 {
 	bool reset = world_chance(&s->c->w, STREAM_NET, 500);
 
+	simlink_process_ended(s->links, n);
 	for (unsigned i = 0; i < s->c->nodes; i++) {
 		unsigned a = MIN(i, n->index), b = MAX(i, n->index);
 
@@ -380,6 +381,7 @@ void simnet_node_died(struct simnet *s, struct node *n)
 
 void simnet_node_replaced(struct simnet *s, struct node *n, nsec_t gap)
 {
+	simlink_process_ended(s->links, n);
 	for (unsigned i = 0; i < s->c->nodes; i++) {
 		if (i == n->index)
 			continue;
