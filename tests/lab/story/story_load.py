@@ -18,7 +18,7 @@ from story_guests import PATIENCE
 from story_world import SITES, World, say
 
 PACE, SNAPSHOT_EVERY, CHANGE_EVERY, TELL_EVERY = 2, 8, 45, 300    # seconds
-WARM_UP_MAX = 300
+WARM_UP_MAX, SETTLED_AFTER = 300, 20
 KIB = 1024
 # By how much each figure may have grown. The heap counts what the allocator keeps for each thread, and a hint server's log.
 SLACK = {"descriptors": 0, "threads": 8, "heap KiB": 4 * KIB, "buffers KiB": KIB, "resident KiB": 32 * KIB,
@@ -51,8 +51,16 @@ def figures(world):
     return found
 
 
-def complete(found):
-    return sum(key[2] == "heap KiB" for key in found) == 3 * len(SITES) and found
+def settled(world):
+    """The figures, once all servers answer and their space stands still."""
+    samples = [{}]
+
+    def is_so():
+        samples.append(figures(world))
+        return sum(key[2] == "heap KiB" for key in samples[-1]) == 3 * len(SITES) and all(
+            samples[-2].get(key) == number for key, number in samples[-1].items() if key[2] == "other space KiB")
+    world.wait("the figures to settle", is_so, SETTLED_AFTER)
+    return samples[-1]
 
 
 def tell(title, found):
@@ -100,9 +108,9 @@ def returns_to(world, before):
 
     def grown():
         return [f"{' '.join(key)}: {before[key]} -> {now.get(key)}" for key in before
-                if key not in now or now[key] > before[key] + SLACK[key[2]]]
+                if key not in now or now[key] > max(before[key], 0) + SLACK[key[2]]]
     try:
-        world.wait("the figures to return", lambda: now.update(figures(world)) or not grown(), 10)
+        world.wait("the figures to return", lambda: now.update(settled(world)) or not grown())
     except Failure as e:
         raise Failure("\n".join([*grown(), str(e)])) from None
     finally:
@@ -125,7 +133,7 @@ def test(sites):
     world.make_local(world.new_guest("queue", "nbd", first))
     world.schedule_snapshots(SNAPSHOT_EVERY)
     load(world, min(seconds / 10, WARM_UP_MAX), len(world.guests))
-    before = world.wait("all servers' figures", lambda: complete(figures(world)))
+    before = settled(world)
     tell("at rest before:", before)
     for guest in world.guests:
         guest.start(guest.host)
