@@ -428,7 +428,10 @@ void run(const struct run_options *o, struct run_result *out)
 	struct cluster *c = mem_new(sizeof(*c));
 	struct shape shape;
 
-	(mixed_is(o) ? mixed_shape : run_shape)(&shape, o);
+	if (mixed_is(o))
+		mixed_shape(&shape, o);
+	else
+		run_shape(&shape, o);
 	if (o->scenario)
 		scenario_shape(o->scenario, &shape);
 	cluster_init(c, &shape, o->tracing);
