@@ -87,7 +87,7 @@ static void look_at(struct cluster *c, struct catalog *catalog, const struct cat
 	if (stored > p->quota_pages)
 		world_fail(&c->w, "P11: project %s stores %" PRIu64 " pages, and may have %" PRIu64, p->name,
 		           stored, p->quota_pages);
-	if (p->files_max && u.files > p->files_max)
+	if (p->files_max && u.files > MAX(p->files_max, c->tenants->restored[p->number]))
 		world_fail(&c->w, "P11: project %s has %" PRIu64 " files, and may have %" PRIu64, p->name,
 		           u.files, p->files_max);
 	if (promise->sites == sites && outside > 0)
@@ -116,6 +116,16 @@ void projects_watch(struct cluster *c, nsec_t time)
 {
 	for (const nsec_t until = c->w.now + time; c->w.now < until && !c->w.failed; stage_wait(c, LOOK_EVERY))
 		projects_look(c);
+}
+
+void projects_restored(struct cluster *c, struct catalog *restored)
+{
+	struct project_usage u;
+
+	for (project_t p = 1; c->tenants && p < TENANTS_CHECKED; p++) {
+		catalog_usage(restored, p, &u);
+		c->tenants->restored[p] = u.files;
+	}
 }
 
 void projects_sites_change(struct cluster *c, project_t project)

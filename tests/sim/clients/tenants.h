@@ -38,6 +38,7 @@ struct tenants {
 	unsigned files;
 	bool disks_forget;    /* renting.c: in this run */
 	bool removing;        /* ... the removal of a project was ordered */
+	uint64_t restored[TENANTS_CHECKED]; /* the files that a restore has given each project */
 	struct tenant_promise { /* check_projects.c */
 		uint64_t sites;   /* the leader has said that nothing is outside these; 0: it has not */
 		nsec_t since;

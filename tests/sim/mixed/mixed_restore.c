@@ -3,6 +3,7 @@
 #include "tests/sim/mixed/mixed.h"
 
 #include "hint-server/quorum/hint.h"
+#include "tests/sim/checks/check_projects.h"
 #include "tests/sim/operators/renting.h"
 #include "tests/sim/operators/restorer.h"
 #include "tests/sim/scenarios/local/steps.h"
@@ -85,6 +86,7 @@ bool mixed_restore(struct restorer *r)
 	if (c->w.failed || !restorer_restore(r))
 		return false;
 	c->restored = true;
+	projects_restored(c, hint_catalog(stage_hint(c, 1)->hint));
 	if (c->shape.guest)
 		tell_guest(r);
 	renew_names(c);
