@@ -383,11 +383,12 @@ void lease_drop_shared(struct file *f)
 }
 
 /* Nobody uses pages of a file that is not open, and the next open drops them. An ACL goes when the kernel looks
- * up the name. */
+ * up the name. A read by NFS has no handle, and may be waiting: it has to ask for a new lease. */
 void file_expire(struct file *f)
 {
 	if (f->lease.mode == LEASE_SHARED &&
-	    (f->engine.handles || f->lease.phase != PHASE_IDLE || f->engine.inval_cookie)) {
+	    (f->engine.handles || f->engine.waiting || f->lease.phase != PHASE_IDLE ||
+	     f->engine.inval_cookie)) {
 		lease_drop_shared(f);
 	} else if (f->lease.mode == LEASE_SHARED) {
 		lease_move(f, PHASE_IDLE, LEASE_NONE);
