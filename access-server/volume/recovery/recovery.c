@@ -43,6 +43,7 @@ struct rec_server *rec_server(struct recovery *r, server_id_t id)
 
 void rec_progress(struct recovery *r)
 {
+	r->copy_failed = false;
 	timer_set(r->f->v, &r->deadline, r->f->v->now + NO_PROGRESS);
 }
 
@@ -608,8 +609,9 @@ static void on_deadline(struct volume *v UNUSED, struct vol_timer *t)
 {
 	struct recovery *r = container_of(t, struct recovery, deadline);
 
-	/* Sealing may take any time, since nothing is decided yet. */
-	if (r->phase == REC_GATHER)
+	/* Sealing may take any time, since nothing is decided yet. On a slow link one block takes longer than
+	 * this in every epoch, so a copy gets as long as its own timer allows. */
+	if (r->phase == REC_GATHER || rec_copies_travel(r))
 		rec_progress(r);
 	else
 		recovery_fail(r->f);

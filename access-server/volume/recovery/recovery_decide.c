@@ -160,6 +160,7 @@ static void on_copied(struct copy *c, enum copy_result result)
 	struct recovery *r = c->ctx;
 	struct rec_block *rb = block_of(r, c->no);
 
+	r->copy_failed |= result != COPY_DONE;
 	if (result == COPY_DONE) {
 		copy_note_lost(c);
 		rb->good |= 1u << c->to;
@@ -187,6 +188,19 @@ static bool copying(const struct recovery *r, uint64_t no)
 		if (c->no == no)
 			return true;
 	return false;
+}
+
+bool rec_copies_travel(struct recovery *r)
+{
+	bool any = false;
+	struct copy *c;
+
+	DL_FOREACH(r->copies, c) {
+		if (peer_get(r->f->v, c->server[c->from])->down || peer_get(r->f->v, c->server[c->to])->down)
+			return false;
+		any |= c->pages > 0 || c->at_once;
+	}
+	return any && !r->copy_failed;
 }
 
 static void copy_block(struct recovery *r, struct rec_block *rb)

@@ -75,6 +75,7 @@ struct recovery {
 	struct rec_block *copy_next;
 	struct copy *copies;
 	unsigned copying;
+	bool copy_failed;           /* since the last progress */
 	struct vol_timer patience;  /* ends the waiting for servers that may still answer */
 	struct vol_timer widen;     /* looks again whether the servers that are here need another quorum, */
 	nsec_t widen_at;            /* ... which is asked for from then on */
@@ -147,6 +148,7 @@ void rec_consider(struct recovery *r); /* decides, if enough servers have told t
 bool rec_partial(struct recovery *r);  /* some blocks would have to wait for missing servers */
 struct rec_server *rec_server(struct recovery *r, server_id_t id);
 struct rec_block *block_of(struct recovery *r, uint64_t no); /* makes it, if no list had it */
+bool rec_copies_travel(struct recovery *r); /* pages are on their way, and no copy is in trouble */
 void rec_decide(struct recovery *r);   /* takes over the lists, decides the blocks, and starts copying */
 void rec_decide_more(struct recovery *r); /* the same for blocks that were listed since */
 void rec_copy_some(struct recovery *r);
