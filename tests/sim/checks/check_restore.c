@@ -153,6 +153,17 @@ static bool give_up(struct cluster *c, uint64_t ino)
 	return true;
 }
 
+/* A member of one project cannot reach the files of another. */
+static struct client *client_for(struct cluster *c, uint64_t ino)
+{
+	struct node *n = stage_access(c, 1);
+
+	for (struct node *k = c->node; k < c->node + c->nodes; k++)
+		if (n->project && n->project != file_project(ino) && k->volume)
+			n = k;
+	return client_new(c, n, CLIENT_SCRIPT);
+}
+
 void check_restore_tidy(struct restorer *r)
 {
 	struct cluster *c = r->c;
@@ -160,7 +171,7 @@ void check_restore_tidy(struct restorer *r)
 
 	for (const struct unusable_file *u = r->unusable; u < r->unusable + r->unusables; u++)
 		if (give_up(c, u->ino) && catalog_inode(hint_catalog(voter(c)->hint), u->ino, &i))
-			stage_expect(c, stage_call(stage_client(c, 1), VOL_UNLINK, i.parent, u->name) == 0,
+			stage_expect(c, stage_call(client_for(c, u->ino), VOL_UNLINK, i.parent, u->name) == 0,
 			             "P12: a file that cannot be used can be deleted");
 }
 
