@@ -33,11 +33,17 @@ bool deleg_entered_since(struct volume *v, uint64_t dir, ticket_t ticket)
 	return d && revoked_mark_since(d->entered, ticket);
 }
 
+/* Those who wait may call this in every tick. So while nothing can be sent, it must not ask for another one. */
 void deleg_hurry(struct volume *v)
 {
-	deleg_of(v)->due = true;
-	deleg_of(v)->hurried = deleg_of(v)->made;
-	timer_set(v, &deleg_of(v)->push, v->now);
+	struct deleg *c = deleg_of(v);
+	const bool held_up = c->queue && c->hurried == c->made && c->push.slot &&
+	                     (!vol_session_valid(v) || !deleg_data_safe(v, c->queue));
+
+	c->due = true;
+	c->hurried = c->made;
+	if (!c->in_call && !held_up)
+		timer_set(v, &c->push, v->now);
 }
 
 /* --- entering --- */

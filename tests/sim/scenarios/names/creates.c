@@ -140,6 +140,32 @@ void scenario_a15_held(struct cluster *c)
 	stage_end(c);
 }
 
+/* A write that waits for space is tried again in every tick, and the flush of its file is looked at with it. */
+void scenario_p8_unentered(struct cluster *c)
+{
+	struct client *a, *b;
+	uint32_t file;
+
+	stage_start(c);
+	stage_drop(c, MSG_TYPE_space, cluster_access_id(1), 0);
+	stage_reboot(c, cluster_access_id(1), true); /* it has no promises any more */
+	a = stage_client(c, 1);
+	b = stage_client(c, 1);
+	stage_expect(c, stage_make(a) == 0, "make");
+	stage_wait(c, NSEC_SEC);
+	file = c->hist.files;
+	stage_expect(c, stage_look_for(a, file) == -ENOENT, "no such name");
+	stage_drop(c, MSG_TYPE_op_creates, cluster_access_id(1), 0);
+	stage_expect(c, stage_make(a) == 0 && stage_open(b, file) == 0, "make, unheard");
+	stage_begin_sync(a, file);
+	stage_begin_write(b, file, 0, 1, false);
+	stage_wait(c, NSEC_SEC);
+	stage_expect(c, a->busy && b->busy, "the flush and the write wait");
+	stage_lift(c);
+	stage_expect(c, stage_finish(a, STAGE_OP_MAX) == 0 && stage_finish(b, STAGE_OP_MAX) == 0, "both end");
+	stage_end(c);
+}
+
 /* True if the new file has a number for which that server's disk counts from the start. */
 static bool makes_whole_file(struct client *a, server_id_t core)
 {
