@@ -78,19 +78,35 @@ static void go_on(struct guests *g, nsec_t t)
 	}
 }
 
+/* A deleted file stays on a drained server for as long as it is open (the problem `stall-deleted`). */
+static bool stays_on_drained(struct catalog *catalog, uint64_t ino)
+{
+	struct catalog_move move;
+
+	return catalog_move_wanted(catalog, ino, &move) && move.nameless && !move.damaged;
+}
+
 bool guests_whole(struct cluster *c)
 {
-	struct node *leader = stage_leader(c);
+	struct catalog *catalog = stage_catalog(c);
+	uint64_t excused = 0; /* sites whose access server holds such a file */
+	struct catalog_session holder;
 	struct catalog_inode i;
 	struct vol_stats s;
 
-	for (uint32_t file = 0; leader && file < c->hist.files; file++)
-		if (catalog_inode(hint_catalog(leader->hint), c->hist.file[file].ino, &i) &&
-		    (i.fields.state & INODE_STALE || i.unclean))
-			return false;
+	for (uint32_t file = 0; catalog && file < c->hist.files; file++) {
+		if (!catalog_inode(catalog, c->hist.file[file].ino, &i))
+			continue;
+		if (!c->hist.file[file].gone || !stays_on_drained(catalog, i.fields.ino)) {
+			if (i.fields.state & INODE_STALE || i.unclean)
+				return false;
+		} else if (i.holder && catalog_session(catalog, i.holder, &holder)) {
+			excused |= (uint64_t)1 << cluster_find(c, holder.server)->site;
+		}
+	}
 	for (unsigned site = 1; site <= c->shape.sites; site++) {
 		vol_get_stats(cluster_find(c, cluster_access_id(site))->volume, &s);
-		if (s.stale_blocks)
+		if (s.stale_blocks && !(excused >> site & 1))
 			return false;
 	}
 	return replicas_settled(c);
