@@ -54,6 +54,7 @@ void recover_again(struct file *f);
 void release_unrecovered(struct file *f); /* releases the lease, and the next holder recovers */
 void recall_timer(struct file *f);
 void release_step(struct file *f); /* in PHASE_SETTLE: sends the release once all is settled */
+bool release_is_void(enum status status); /* this answer leaves the lease as it was */
 /* The release was answered. `ticket` was taken when it was sent. */
 void lease_released(struct file *f, enum status status, ticket_t ticket);
 /* How far the file's servers acknowledged writes to this server; to be freed by the caller. */

@@ -3,12 +3,19 @@
 
 #include "common/wire/release.h"
 
+bool release_is_void(enum status status)
+{
+	return status == STATUS_BUSY || status == STATUS_NOT_LEADER || status == STATUS_MOVED;
+}
+
 void lease_released(struct file *f, enum status status, ticket_t ticket)
 {
 	enum lease_mode kept;
 	struct stale_map stale;
 
-	if (status == STATUS_BUSY || status == STATUS_NOT_LEADER) {
+	if (status == STATUS_MOVED)
+		move_refused(f);
+	if (release_is_void(status)) {
 		lease_set_phase(f, PHASE_SETTLE);
 		timer_set(f->v, &f->lease.timer, f->v->now + 50 * NSEC_MSEC);
 		return;

@@ -47,7 +47,7 @@ bool resume_may_ask(const struct file *f)
 void resume_released(struct file *f, uint64_t epoch, enum status status)
 {
 	if (!f->ledger.inherited || epoch != f->lease.epoch || f->lease.mode != LEASE_NONE ||
-	    status == STATUS_BUSY || status == STATUS_NOT_LEADER)
+	    release_is_void(status))
 		return;
 	if (status != STATUS_OK && status != STATUS_STALE) {
 		lease_lost(f, "taken by another before it was given back", 0);

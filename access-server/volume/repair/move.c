@@ -99,6 +99,12 @@ bool move_go(struct file *f)
 	return false;
 }
 
+void move_refused(struct file *f)
+{
+	f->repair.to_move.wanted = false;
+	fill_stop(f);
+}
+
 static void want(struct file *f, uint16_t from, uint16_t to, uint64_t map)
 {
 	if (f->repair.to_move.wanted && f->repair.to_move.from == from && f->repair.to_move.to == to &&

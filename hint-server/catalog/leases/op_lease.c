@@ -134,21 +134,29 @@ static void take_attributes(struct catalog *c, struct inode *i, const struct msg
 	i->ctime = MAX(i->ctime, op->ctime);
 }
 
+static bool moves(const struct msg_op_release *op)
+{
+	return op->map && op->clean && op->to == LEASE_NONE;
+}
+
+static bool reshapes(const struct catalog *c, const struct msg_op_release *op)
+{
+	return moves(op) && op->from == SITE_FITTED && catalog_level(c) >= LEVEL_QUORUMS;
+}
+
 static void end_hold(struct catalog *c, struct inode *i, const struct msg_op_release *op)
 {
-	const bool moves = op->map && op->clean && op->to == LEASE_NONE;
-
 	if (!op->clean)
 		i->flags |= INO_UNCLEAN;
 	else
 		log_remove(c, i);
 	i->flags &= (uint16_t)~INO_RECOVER;
 	inode_set_holder(c, i, 0);
-	if (moves && op->from == SITE_FITTED && catalog_level(c) >= LEVEL_QUORUMS) {
+	if (reshapes(c, op)) {
 		reshape_released(c, i, op);
 	} else if (op->clean) {
 		quorums_released(c, i);
-		if (moves)
+		if (moves(op))
 			move_released(c, i, op);
 	}
 	refill_apply(c, i);
@@ -184,6 +192,10 @@ enum status op_release(struct catalog *c, const struct msg *m, struct catalog_re
 	if (shown_take(c, op->shown, c->session.project != 0) != STATUS_OK) {
 		stale_fini(&stale);
 		return STATUS_INVALID;
+	}
+	if (reshapes(c, op) && reshape_refused(c, &i, op)) {
+		stale_fini(&stale);
+		return STATUS_MOVED;
 	}
 	if (!op->clean)
 		refill_keep(c, &i); /* the holder knew less about new disks than the catalog does */

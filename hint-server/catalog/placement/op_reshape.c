@@ -3,7 +3,10 @@
  *
  * As in op_move.c, the holder has filled the new places and its release is the move. The stale map in it is
  * that of the new places, and names the blocks that were written in the last moments. Where the replicas that
- * have such a block contain no usual quorum, they are listed as one: a recovery has to meet them. */
+ * have such a block contain no usual quorum, they are listed as one: a recovery has to meet them.
+ *
+ * Such a release does not say what lags at the old places. So if the file cannot move any more, it is refused,
+ * and the holder sends an ordinary one. */
 #include "hint-server/catalog/placement/placement.h"
 #include "hint-server/catalog/records/db.h"
 #include "hint-server/catalog/snapshots/snapshots.h"
@@ -33,18 +36,37 @@ static void set_sites(struct inode *i, const uint16_t site[REPLICAS], uint32_t l
 	i->moved2 = moved[2];
 }
 
+static uint32_t last_move(const struct inode *i)
+{
+	return MAX(i->moved0, MAX(i->moved1, i->moved2));
+}
+
+/* Finds its sites by `map`. False: it may not go there. */
+static bool find_sites(struct catalog *c, const struct inode *i, const struct map *map, uint16_t site[REPLICAS])
+{
+	if (!map || map->version <= i->map || map->servers == 0 || last_move(i) == UINT32_MAX ||
+	    !inode_in_use(c, i) || catalog_refilling(c) || i->flags & INO_REFILL)
+		return false;
+	map_fit_sites(map, i->ino, INODE_SITES(i), site);
+	return site[0] && map_allows(c->map, i->ino, site); /* its project's sites may have changed meanwhile */
+}
+
+bool reshape_refused(struct catalog *c, const struct inode *i, const struct msg_op_release *op)
+{
+	uint16_t site[REPLICAS];
+
+	return catalog_level(c) >= LEVEL_ONE_COPY && inode_is(i, S_IFREG) &&
+	       !find_sites(c, i, map_cached(c, op->map), site);
+}
+
 static bool reshape(struct catalog *c, struct inode *i, const struct map *map)
 {
-	const uint32_t last = MAX(i->moved0, MAX(i->moved1, i->moved2));
+	const uint32_t last = last_move(i);
 	uint16_t site[REPLICAS];
 	struct inode next = *i;
 	slot_sets_t usual, list, in_sync;
 
-	if (map->version <= i->map || map->servers == 0 || last == UINT32_MAX || !inode_in_use(c, i) ||
-	    catalog_refilling(c) || i->flags & INO_REFILL)
-		return false;
-	map_fit_sites(map, i->ino, INODE_SITES(i), site);
-	if (!site[0] || !map_allows(c->map, i->ino, site)) /* its project's sites have changed meanwhile */
+	if (!find_sites(c, i, map, site))
 		return false;
 	set_sites(&next, site, last);
 	in_sync = quorums_in_sync(c, &next, map);
@@ -63,9 +85,7 @@ static bool reshape(struct catalog *c, struct inode *i, const struct map *map)
 
 void reshape_released(struct catalog *c, struct inode *i, const struct msg_op_release *op)
 {
-	const struct map *map = inode_is(i, S_IFREG) ? map_cached(c, op->map) : NULL;
-
-	/* The release does not say what lags where the file stays: a recovery has to find out. */
-	if (inode_is(i, S_IFREG) && (!map || !reshape(c, i, map)))
+	/* Below LEVEL_ONE_COPY nothing is refused, and a recovery has to find out what lags. */
+	if (inode_is(i, S_IFREG) && !reshape(c, i, map_cached(c, op->map)))
 		i->flags |= INO_UNCLEAN;
 }

@@ -15,6 +15,7 @@ enum status map_enter(struct catalog *c, const struct server_record *s);
 
 void inode_set_map(struct catalog *c, struct inode *i, uint64_t version); /* op_move.c */
 /* For a release with SITE_FITTED. The caller stores the inode (op_reshape.c). */
+bool reshape_refused(struct catalog *c, const struct inode *i, const struct msg_op_release *op);
 void reshape_released(struct catalog *c, struct inode *i, const struct msg_op_release *op);
 /* Moves the replica as the release says, if that is possible. The caller stores the inode (op_move.c). */
 void move_released(struct catalog *c, struct inode *i, const struct msg_op_release *op);

@@ -110,6 +110,39 @@ void scenario_a8_last_restart(struct cluster *c)
 	last_copy(c, restart_mounts);
 }
 
+static bool has_new_disk(struct cluster *c)
+{
+	struct catalog_inode i;
+
+	return stage_inode(c, 1, &i) && i.refill;
+}
+
+/* A clean file is about to leave a dead server, when another one gets a new disk. The move is off, and no
+ * recovery could do with the replica that is left. A reader waits for the file meanwhile. */
+void scenario_a8_last_move(struct cluster *c)
+{
+	struct stage_rule *release;
+	struct client *a, *b;
+	struct node *leader;
+
+	write_and_give_back(c, &a, &b);
+	stage_crash(c, cluster_core_id(1, 0), true);
+	release = stage_drop(c, MSG_TYPE_op_release, 0, 0);
+	leader = stage_need_leader(c);
+	stage_expect(c, hint_drain(leader->hint, cluster_core_id(1, 0), DRAIN_CONFIRMED) == STATUS_OK, "drain");
+	node_after(leader);
+	stage_expect(c, stage_await_hit(c, release, 400, 50 * NSEC_MSEC), "a release is to move a file");
+	stage_expect(c, cluster_wait(c, WHOLE_MAX, is_held), "this one too");
+	stage_wait(c, NSEC_SEC);
+	stage_replace_disk(c, cluster_core_id(2, 0));
+	stage_expect(c, cluster_wait(c, WHOLE_MAX, has_new_disk), "the catalog hears of the disk first");
+	stage_begin_read(b, 1, 0, UNITS);
+	stage_lift(c);
+	stage_expect(c, stage_finish(b, STAGE_OP_MAX) == 0, "the last copy is read");
+	regains(c);
+	stage_end(c);
+}
+
 /* Site 1 misses a write and stays away; site 2 gets a new disk. The file has a second copy again without any
  * reader, so that in the end site 3 may go. */
 void scenario_a8_third_away(struct cluster *c)
