@@ -11,6 +11,7 @@ struct bare {
 	struct store *store;
 	struct notes notes;
 	file_id_t complete_from; /* a later file without a record was never written here */
+	void (*work)(struct bare *b); /* returns when the store's requests to its disk are done */
 
 	struct disk disk;        /* the rest is private */
 	struct disk_req *first, *last; /* requests that are not done yet */

@@ -221,7 +221,7 @@ bool bare_open(struct bare *b, const char *dir, char *why, size_t why_size)
 {
 	bool good;
 
-	*b = (struct bare){.dir = dir, .disk.ops = &ops, .lock = bare_lock(dir)};
+	*b = (struct bare){.dir = dir, .work = run, .disk.ops = &ops, .lock = bare_lock(dir)};
 	if (b->lock == -EBUSY) {
 		snprintf(why, why_size, "is in use by a server: stop that first");
 		return false;
@@ -256,8 +256,9 @@ file_id_t bare_next_file(struct bare *b, file_id_t after)
 	return next == FILE_BOOK ? 0 : next;
 }
 
-static void on_read(struct store_read *r UNUSED)
+static void on_read(struct store_read *r)
 {
+	r->done = NULL;
 }
 
 bool bare_read(struct bare *b, struct block_name name, uint32_t first, uint32_t n, struct pages *out)
@@ -276,7 +277,8 @@ bool bare_read(struct bare *b, struct block_name name, uint32_t first, uint32_t 
 	const uint8_t *from;
 
 	store_read(b->store, &r);
-	run(b);
+	b->work(b);
+	CHECK(!r.done);
 	from = slice_data(r.data);
 	for (uint32_t i = 0; r.result == 0 && i < n; i++) {
 		out->present[first + i] = r.present[i / 8] >> i % 8 & 1;

@@ -26,6 +26,7 @@ enum store_bug {
 	STORE_BUG_STEP_MENDS,      /* S6: the first step of a copy ends a block's damage */
 	STORE_BUG_CLONE_UNMARKED,  /* S15, S18: nothing but its attribute record says that a file is a clone */
 	STORE_BUG_LIVE_INSTEAD,    /* S16: an epoch whose page is not retained gets the live one */
+	STORE_BUG_BASE_IS_HOLE,    /* S18: a rescue takes a block of a base that no store has for a hole */
 	STORE_BUG_CLONE_FILLS,     /* S20: the rest of an inherited page is filled with zeros */
 	STORE_BUG_UNSTAMPED_TAKEN, /* S23: a stamped block takes a change without stamps */
 	STORE_BUG_FORMAT_STAYS,    /* stamped records are written into a store that 0.2.0 would open */

@@ -50,7 +50,8 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		history/history_check.c
 		checks/check_catalogs.c checks/check_deleted.c checks/check_fence.c checks/check_health.c checks/check_images.c
 		checks/check_level.c
-		checks/check_projects.c checks/check_refused.c checks/check_replicas.c checks/check_restore.c checks/check_restore_images.c checks/check_returns.c
+		checks/check_projects.c checks/check_refused.c checks/check_replicas.c checks/check_rescue.c
+		checks/check_restore.c checks/check_restore_images.c checks/check_returns.c
 		checks/check_space.c checks/check_votes.c checks/check_waits.c checks/check_wire.c
 		scenarios/scenario.c scenarios/stage.c
 		scenarios/data/backup.c scenarios/data/data.c scenarios/data/ended.c scenarios/data/handles.c
@@ -68,11 +69,12 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		scenarios/servers/snapshot.c scenarios/servers/timelines.c scenarios/servers/upgrade.c scenarios/servers/votes.c
 		scenarios/servers/votes_raft.c
 		scenarios/projects/limits.c scenarios/projects/projects.c scenarios/projects/restore_projects.c
-		scenarios/snapshots/clones.c scenarios/snapshots/history.c scenarios/snapshots/restore.c scenarios/snapshots/shots.c scenarios/snapshots/taking.c
+		scenarios/snapshots/clones.c scenarios/snapshots/history.c scenarios/snapshots/places.c scenarios/snapshots/rescue.c
+		scenarios/snapshots/restore.c scenarios/snapshots/shots.c scenarios/snapshots/taking.c
 		${CMAKE_SOURCE_DIR}/access-server/volume/rights.c ${CMAKE_SOURCE_DIR}/core-server/inventory.c
 		${CMAKE_SOURCE_DIR}/core-server/notes.c ${SIM_OBJECTS}
 		LIBS dc_ledger dc_net_core dc_schedule dc_nfs_wire dc_nbd_parse dc_sim_check dc_sim_disk dc_store dc_monitor dc_stats dc_quorum dc_restore dc_catalog dc_topology dc_wire dc_kv_mem
-		dc_base PkgConfig::XXHASH)
+		dc_ctl dc_base PkgConfig::XXHASH)
 
 	# sim_test(name [QUICK] SECONDS n words...): the simulator with these words. Each run is a process of its own: with
 	# large pages it spends a third of the time. QUICK: it is a part of `make test`.
