@@ -1,5 +1,6 @@
 #include "tests/sim/history/check_names.h"
 
+#include "common/base/hash.h"
 #include "common/base/mem.h"
 
 #define SLOTS_MAX 64
@@ -25,6 +26,7 @@ struct state {
 struct set {
 	struct state *s;
 	unsigned n;
+	uint64_t *key;           /* of each state as it was added: a hash of `done` and what follows it */
 };
 
 static_assert(LISTS_MAX * NAMES_MAX <= 64, "state.shown has a bit for each");
@@ -123,14 +125,17 @@ static bool covers(const struct state *s, const struct state *t)
 
 static void emit(struct check *c, struct set *to, const struct state *s)
 {
+	const uint64_t key = hash64(&s->done, sizeof(*s) - offsetof(struct state, done));
+
 	for (unsigned i = 0; i < to->n; i++) {
-		if (covers(&to->s[i], s))
+		if (to->key[i] == key && covers(&to->s[i], s))
 			return;
 	}
 	if (to->n == STATES_MAX) {
 		c->gave_up = true;
 		return;
 	}
+	to->key[to->n] = key;
 	to->s[to->n++] = *s;
 }
 
@@ -265,7 +270,8 @@ static bool finished(const struct check *c, const struct state *s, unsigned slot
 static void search(struct check *c, unsigned slot)
 {
 	static struct state work[STATES_MAX];
-	struct set reached = {work, 0};
+	static uint64_t keys[STATES_MAX];
+	struct set reached = {work, 0, keys};
 
 	c->next.n = 0;
 	for (unsigned k = 0; k < c->now.n; k++) {
@@ -433,7 +439,8 @@ enum name_verdict names_check(const struct name_op *ops, unsigned n_ops,
                               struct name_report *report)
 {
 	static struct state a[STATES_MAX], b[STATES_MAX];
-	struct check c = {.ops = ops, .now = {a, 1}, .next = {b, 0}};
+	static uint64_t keys[2][STATES_MAX];
+	struct check c = {.ops = ops, .now = {a, 1, keys[0]}, .next = {b, 0, keys[1]}};
 	enum name_verdict verdict = NAMES_OK;
 
 	memset(&a[0], 0, sizeof(a[0]));

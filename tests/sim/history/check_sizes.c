@@ -7,6 +7,7 @@
 struct check {
 	const struct history *h;
 	uint32_t *begun, *returned; /* per op: stamps; NEVER */
+	uint32_t *cut, cuts;        /* the ops that are cuts */
 	struct size_report *out;
 };
 
@@ -51,11 +52,12 @@ static uint64_t most(const struct check *k, uint32_t stat)
 
 static bool may_be_cut(const struct check *k, uint32_t evidence, uint32_t stat, uint64_t bytes)
 {
-	for (uint32_t i = 0; i < k->h->ops; i++) {
+	for (uint32_t n = k->cuts; n-- > 0;) {
+		const uint32_t i = k->cut[n];
 		const struct hist_op *o = &k->h->op[i];
 
-		if (o->file == k->h->op[stat].file && is_cut(o) && size_of(k, o) < bytes &&
-		    k->begun[i] < k->returned[stat] && k->returned[i] >= k->begun[evidence])
+		if (k->begun[i] < k->returned[stat] && k->returned[i] >= k->begun[evidence] &&
+		    o->file == k->h->op[stat].file && size_of(k, o) < bytes)
 			return true;
 	}
 	return false;
@@ -135,12 +137,17 @@ bool sizes_check(const struct history *h, struct size_report *out)
 
 	k.begun = mem_new_array(h->ops + 1, sizeof(*k.begun));
 	k.returned = mem_new_array(h->ops + 1, sizeof(*k.returned));
+	k.cut = mem_new_array(h->ops + 1, sizeof(*k.cut));
 	history_stamps(h, k.begun, k.returned);
+	for (uint32_t i = 0; i < h->ops; i++)
+		if (is_cut(&h->op[i]))
+			k.cut[k.cuts++] = i;
 	for (uint32_t i = 0; i < h->ops && good; i++) {
 		if (h->op[i].type == HIST_STAT && k.returned[i] != NEVER && !h->file[h->op[i].file].guessed)
 			good = check_stat(&k, i);
 	}
 	mem_free(k.begun);
 	mem_free(k.returned);
+	mem_free(k.cut);
 	return good;
 }
