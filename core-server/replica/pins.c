@@ -5,14 +5,18 @@
  * begins again. It also ends with the session, since a restore may bring deleted snapshots back. */
 #include "core-server/replica/internal.h"
 
-#define PRUNES_MAX 64 /* of one file in the store at once */
+#define PRUNES_MAX 64 /* blocks of one file in a batch */
 #define LOOKS_MAX 64  /* at blocks, in one tick */
+#define REST_TIMES 3  /* as long as a batch has taken, others have the processor and the disk */
+#define REST_MAX NSEC_SEC
 
 struct pruning {
 	struct file_state *file;
 	struct origin from;       /* of the newest request */
 	uint64_t epoch;
 	unsigned storing, pruning; /* changes on their way */
+	unsigned batch;           /* blocks in it so far */
+	nsec_t begins;            /* ... and when it has begun, or will */
 	bool walked;
 	enum status status;       /* of the first that failed */
 	struct store_prune_walk walk;
@@ -81,7 +85,7 @@ void pins_change_done(struct change *c)
 /* True: there is more to do at once. */
 static bool walk(struct replica *r, struct pruning *p)
 {
-	for (unsigned looks = 0; p->pruning < PRUNES_MAX; looks++) {
+	for (unsigned looks = 0; p->batch < PRUNES_MAX; looks++) {
 		uint64_t block;
 		int rc;
 
@@ -91,12 +95,27 @@ static bool walk(struct replica *r, struct pruning *p)
 		p->walked = rc == -ENOENT;
 		if (p->walked)
 			break;
+		p->batch += rc == 0;
 		if (rc == 0)
 			prune(r, p, block);
 		else
 			looks = MIN(looks + LOOKS_MAX / 8, LOOKS_MAX - 1u);
 	}
 	return false;
+}
+
+/* Returns when it is to go on; NSEC_NEVER: when a change is done. */
+static nsec_t walk_or_rest(struct replica *r, struct pruning *p, nsec_t now)
+{
+	if (p->batch == PRUNES_MAX && !p->pruning) {
+		p->begins = now + MIN(REST_TIMES * (now - p->begins), REST_MAX);
+		p->batch = 0;
+	}
+	if (now < p->begins)
+		return p->begins;
+	if (p->batch == 0)
+		p->begins = now;
+	return walk(r, p) ? now + NSEC_MSEC : NSEC_NEVER;
 }
 
 static enum status why_not(const struct replica *r, const struct pruning *p)
@@ -115,8 +134,11 @@ nsec_t pins_tick(struct replica *r, nsec_t now)
 
 	DL_FOREACH_SAFE(r->prunings, p, next) {
 		p->status = why_not(r, p);
-		if (p->status == STATUS_OK && !p->storing && !p->walked && walk(r, p))
-			due = now + NSEC_MSEC;
+		if (p->status == STATUS_OK && !p->storing && !p->walked) {
+			const nsec_t again = walk_or_rest(r, p, now);
+
+			due = MIN(due, again);
+		}
 		if (p->storing || p->pruning || (p->status == STATUS_OK && !p->walked))
 			continue;
 		if (p->status == STATUS_OK) {

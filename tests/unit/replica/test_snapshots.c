@@ -194,6 +194,27 @@ Test(replica_snapshots, prunes_what_no_pin_sees_before_it_answers)
 	cr_assert_eq(seen(0, 0, 0), 'c');
 }
 
+/* Two whole batches and a part of one, then exactly two. */
+Test(replica_snapshots, pruning_goes_on_after_each_rest)
+{
+	for (uint64_t blocks = 131; blocks >= 128; blocks -= 3) {
+		start_again(0);
+		for (uint64_t block = 0; block < blocks; block++) {
+			rig_write(block, VERSION_NONE, ver(3, 2 * block + 1), 0, 1, 'a');
+			rig_run();
+		}
+		with.stamped = STAMP_FILE;
+		with.keep = 4;
+		for (uint64_t block = 0; block < blocks; block++) {
+			rig_write(block, ver(3, 2 * block + 1), ver(5, block + 1), 0, 1, 'b');
+			cr_assert_eq(status(), STATUS_OK);
+		}
+		cr_assert_eq(store_retained_pages(rig.store), blocks);
+		cr_assert_eq(pins(7, 0), STATUS_OK);
+		cr_assert_eq(store_retained_pages(rig.store), 0);
+	}
+}
+
 /* A new disk, closed without block 0, gets the first step of that. What does the second snapshot see? */
 static int seen_after_one_step(void)
 {
