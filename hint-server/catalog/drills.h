@@ -7,6 +7,7 @@
 #define DRILL_STATE_BYTES_MAX 32768
 #define DRILL_REPORT_BYTES_MAX 4096
 #define DRILL_REPORTS_KEPT 520 /* ten years of weekly drills */
+#define DRILL_LEASE_MS 30000u  /* whoever runs a drill renews it every few seconds */
 
 struct catalog_drills {
 	uint64_t version; /* rises with each op_drill; 0: there was none */

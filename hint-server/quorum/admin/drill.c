@@ -8,8 +8,6 @@
 
 #include <stdlib.h>
 
-#define LEASE_MS 30000u /* a runner renews it every few seconds */
-
 struct step {
 	struct hint *h;
 	const json_t *args;
@@ -71,7 +69,16 @@ static bool lease_lasts(struct hint *h, const json_t *running)
 {
 	const uint64_t now = drill_now_ms(h), until = drill_number(running, "until_ms");
 
-	return now <= until && until - now <= 2 * LEASE_MS;
+	return now <= until && until - now <= 2 * DRILL_LEASE_MS;
+}
+
+/* A restored catalog cannot know how a drill has ended that was running when its copy was made. */
+static bool ran_in_copy(struct hint *h, const json_t *running)
+{
+	const struct catalog_restored restored = catalog_restored(h->catalog);
+
+	return drill_number(running, "began_ms") < restored.wall / NSEC_MSEC &&
+	       drill_number(running, "until_ms") >= restored.source_wall / NSEC_MSEC;
 }
 
 /* True if the drill that runs was abandoned: it is taken out then. *report is its report, if it gets one. */
@@ -83,7 +90,7 @@ static bool bury(struct hint *h, json_t *state, json_t **report)
 
 	if (!running || lease_lasts(h, running))
 		return false;
-	if (!json_is_true(json_object_get(running, "by_hand"))) {
+	if (!json_is_true(json_object_get(running, "by_hand")) && !ran_in_copy(h, running)) {
 		o = json_pack("{s:s, s:o}", "result", "failed", "why",
 		              json_sprintf("the command that ran it on %s has ended, or is out of reach",
 		                           drill_text(running, "host")));
@@ -148,7 +155,7 @@ static json_t *step_begin(struct step *s)
 	running = argument(s, "drill");
 	admin_put(running, "id", drill_number(s->args, "id"));
 	admin_put(running, "began_ms", drill_now_ms(s->h));
-	admin_put(running, "until_ms", drill_now_ms(s->h) + LEASE_MS);
+	admin_put(running, "until_ms", drill_now_ms(s->h) + DRILL_LEASE_MS);
 	admin_put_text(running, "phase", "preparing");
 	(void)json_object_set_new(running, "ready", json_array());
 	(void)json_object_set_new(s->state, "running", running);
@@ -166,7 +173,7 @@ static json_t *step_note(struct step *s)
 	if (!is_ours(s, "running"))
 		return admin_refuse(s->status, STATUS_NOT_FOUND, "that drill is over");
 	if (json_is_true(json_object_get(s->args, "renew")))
-		admin_put(running, "until_ms", drill_now_ms(s->h) + LEASE_MS);
+		admin_put(running, "until_ms", drill_now_ms(s->h) + DRILL_LEASE_MS);
 	json_array_foreach(json_object_get(s->args, "ready"), i, id)
 		if (!drill_lists(running, "ready", (uint64_t)json_integer_value(id)))
 			(void)json_array_append(json_object_get(running, "ready"), id);

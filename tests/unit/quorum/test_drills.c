@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "hint-server/catalog/drills.h"
+#include "hint-server/catalog/state.h"
 #include "tests/unit/quorum/rig.h"
 
 #define HOUR (3600 * NSEC_SEC)
@@ -122,6 +123,33 @@ Test(drills, a_silent_runner_has_failed_and_makes_way)
 	cr_assert_str_eq(shown(false), "running;failed;");
 	cr_assert_eq(step("{\"step\": \"note\", \"id\": 1, \"renew\": true}"), STATUS_NOT_FOUND);
 	cr_assert_eq(catalog_drills(catalog()).reports, 1);
+}
+
+static uint64_t wall(void)
+{
+	struct env *env = &g.node[rig_leader(&g)].env;
+
+	return env->wall(env);
+}
+
+Test(drills, one_that_ran_when_the_catalog_was_copied_has_not_failed)
+{
+	uint64_t during, after;
+
+	cr_assert_eq(step(BEGIN(1)), STATUS_OK);
+	during = wall();
+	skip_time(HOUR);
+	after = wall();
+	skip_time(HOUR);
+	catalog()->restored = (struct catalog_restored){.wall = wall(), .source_wall = after};
+	cr_assert_str_eq(shown(false), "failed;", "it had died before the copy");
+	catalog()->restored.source_wall = during;
+	cr_assert_str_eq(shown(false), "");
+	cr_assert_eq(step(BEGIN(2)), STATUS_OK);
+	cr_assert_eq(step(BEGIN(2)), STATUS_OK, "it was told to come again");
+	cr_assert_eq(catalog_drills(catalog()).reports, 0);
+	skip_time(HOUR);
+	cr_assert_str_eq(shown(false), "failed;", "a later one is not excused");
 }
 
 Test(drills, a_skipped_drill_hides_no_failure)
