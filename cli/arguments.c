@@ -109,6 +109,19 @@ static const struct command *choose(char **words, struct ctl *c)
 	return fits(c, command) ? command : NULL;
 }
 
+/* True, with a message, if options stand before words that are for another program. */
+static bool has_options_before_unparsed(int argc, char **argv)
+{
+	char **words = argv + options_skip_common(argc, argv);
+
+	if (words <= argv + 1 || !find_command(words, true) || find_command(words, false) || !words[1] ||
+	    words[1][0] == '-')
+		return false;
+	fprintf(stderr, "distcloud: --config, --json and --timeout are not for \"%s %s\": leave them out; see "
+	                "distcloud %s --help\n", words[0], words[1], words[0]);
+	return true;
+}
+
 const struct command *arguments_parse(int argc, char **argv, struct ctl *c, enum ctl_exit *code)
 {
 	const struct command *unparsed = argc > 1 ? find_command(argv + 1, true) : NULL;
@@ -118,6 +131,8 @@ const struct command *arguments_parse(int argc, char **argv, struct ctl *c, enum
 		c->arguments = argv + 1;
 		return unparsed;
 	}
+	if (has_options_before_unparsed(argc, argv))
+		return NULL;
 	switch (options_read(argc, argv, c)) {
 	case OPTIONS_READ:
 		return choose(argv + optind, c);

@@ -87,6 +87,20 @@ static bool take_timeout(struct ctl *c, const char *text)
 	return false;
 }
 
+int options_skip_common(int argc, char **argv)
+{
+	struct option known[ARRAY_LEN(common) + 1] = {0};
+	int option, first;
+
+	memcpy(known, common, sizeof(common));
+	do
+		option = getopt_long(argc, argv, "+:c:jt:", known, NULL);
+	while (option == 'c' || option == 'j' || option == 't');
+	first = option < 0 ? optind : 0;
+	optind = 0; /* the next call begins anew */
+	return first;
+}
+
 enum options_result options_read(int argc, char **argv, struct ctl *c)
 {
 	struct given_option *given = mem_new(((size_t)argc + 1) * sizeof(*given));

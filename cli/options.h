@@ -13,5 +13,7 @@ enum options_result {
 
 /* Sets the common options in *c, and c->options to the others. The remaining words begin at argv[optind]. */
 enum options_result options_read(int argc, char **argv, struct ctl *c);
+/* Where the words begin if only --config, --json and --timeout precede them; 0: other options do. */
+int options_skip_common(int argc, char **argv);
 /* NULL, or a sentence on an option that is for another command, or is missing. mem_free() it. */
 char *options_mistake(const struct ctl *c, const struct command *command);

@@ -175,6 +175,9 @@ def wrong_commands(c):
     c.call(None, ["server"], CTL_USAGE, "server needs a subcommand", "list, show, drain", "undrain, forget")
     c.call(None, ["rebalance"], CTL_USAGE, "status, start, stop;")
     c.call(None, ["site", "delete", "nara"], CTL_USAGE, 'site has no subcommand "delete"; it has list, add')
+    for words in (["-c", "/nowhere", "drill", "run", "x"], ["--json", "--timeout=1s", "drill", "run", "x", "--rounds", "2"]):
+        c.call(None, words, CTL_USAGE, 'are not for "drill run": leave them out')
+    c.call(None, ["-c", "drill", "drill", "now", "--fault", "cut"], CTL_USAGE, "--fault takes")
     c.call(None, ["sites"], CTL_USAGE, "no such command")
     path = write(f"{c.root}/machine.conf", f"{CLUSTER}[machine]\nhint = 18\n")
     c.call(None, ["--config", path, "cert", "issue", "77"], CTL_FAILED, "names no server 77 on this machine")
