@@ -43,25 +43,16 @@ static enum ctl_exit ctl_policy_show(struct ctl *c, const char *none UNUSED)
 	const char *compression = ctl_value(c, &option_compression);
 	json_t *args = json_pack("{s:s*, s:s*, s:s*}", "alone", alone, "prefer", prefer, "compression",
 	                         compression);
-	json_t *reply = NULL;
-	enum ctl_exit code = CTL_OK;
-	int rc;
+	const struct shown policy = {compression ? "policy-compression" : "policy", "policy", NULL,
+	                             print_policy};
+	enum ctl_exit code;
 
 	if (!args) {
 		fputs("distcloud: --alone, --prefer and --compression take text; "
 		      "see distcloud policy set --help\n", stderr);
 		return CTL_USAGE;
 	}
-	rc = ctl_ask_leader(c, compression ? "policy-compression" : "policy", args, &reply);
-	if (rc == -EREMOTEIO)
-		fprintf(stderr, "distcloud: policy: %s\n", ctl_text(reply, "error"));
-	if (rc < 0)
-		code = CTL_FAILED;
-	else if (c->json)
-		code = ctl_print_json(reply);
-	else
-		print_policy(reply);
-	json_decref(reply);
+	code = ctl_show(c, &policy, args);
 	json_decref(args);
 	return code;
 }

@@ -144,18 +144,8 @@ static enum ctl_exit ctl_project_show(struct ctl *c, const char *name)
 
 static enum ctl_exit ctl_project_list(struct ctl *c, const char *unused UNUSED)
 {
-	json_t *reply = NULL;
-	const int rc = ctl_ask_leader(c, "project-list", NULL, &reply);
-	enum ctl_exit code = rc == 0 ? CTL_OK : CTL_FAILED;
-
-	if (rc == -EREMOTEIO)
-		fprintf(stderr, "distcloud: project list: %s\n", ctl_text(reply, "error"));
-	else if (rc == 0 && c->json)
-		code = ctl_print_json(json_object_get(reply, "projects"));
-	else if (rc == 0)
-		project_print_list(json_object_get(reply, "projects"));
-	json_decref(reply);
-	return code;
+	return ctl_show(c, &(struct shown){"project-list", "project list", "projects", project_print_list},
+	                NULL);
 }
 
 static enum ctl_exit ctl_project_create(struct ctl *c, const char *name)

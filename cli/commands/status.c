@@ -309,19 +309,14 @@ static enum ctl_exit ctl_status(struct ctl *c, const char *unused UNUSED)
 	return code == CTL_OK && !healthy ? CTL_DEGRADED : code;
 }
 
+static void print_server_list(const json_t *servers)
+{
+	table_print_widened(server_columns, servers, "addr");
+}
+
 static enum ctl_exit ctl_server_list(struct ctl *c, const char *unused UNUSED)
 {
-	json_t *status = ctl_get_status(c);
-	enum ctl_exit code = CTL_OK;
-
-	if (!status)
-		return CTL_FAILED;
-	if (c->json)
-		code = ctl_print_json(json_object_get(status, "servers"));
-	else
-		table_print_widened(server_columns, json_object_get(status, "servers"), "addr");
-	json_decref(status);
-	return code;
+	return ctl_show(c, &(struct shown){"status", "status", "servers", print_server_list}, NULL);
 }
 
 static enum ctl_exit ctl_site_list(struct ctl *c, const char *unused UNUSED)
