@@ -43,6 +43,8 @@ void drill_print_report(const json_t *report)
 	if (json_object_get(report, "recovery_ms"))
 		printf("    recovery:      %.1f s\n", seconds_of(report, "recovery_ms"));
 	print_data(report);
+	if (*ctl_text(report, "kept"))
+		printf("    its file:      kept as %s until you delete it\n", ctl_text(report, "kept"));
 }
 
 void drill_print_schedule(const char *before, const json_t *schedule)

@@ -20,7 +20,7 @@
 #define PAUSE_US 100000
 #define END_LOOKS 100
 
-enum order { ORDER_WORK, ORDER_CHECK, ORDER_REMOVE };
+enum order { ORDER_WORK, ORDER_CHECK, ORDER_REMOVE, ORDER_KEEP };
 enum operation { WRITE, READ, CHANGE };
 
 static const char *const operation_name[] = {"a write with fsync", "a read", "a change of the catalog"};
@@ -30,6 +30,7 @@ struct load {
 	pid_t pid;
 	uint64_t seed;
 	atomic_int order, state;
+	atomic_bool kept;
 	_Atomic uint64_t ino, pages;
 	_Atomic nsec_t from;  /* operations that end later count; 0: none yet */
 	_Atomic nsec_t began; /* of the present operation; 0: there is none */
@@ -109,7 +110,7 @@ static bool work(struct load *l, int fd)
 	return true;
 }
 
-/* What has that name is left from a drill that died or failed. */
+/* What has that name is left from a drill that died. */
 static int make_file(struct load *l, int dir, const char *mount)
 {
 	struct statfs fs;
@@ -132,6 +133,7 @@ static int make_file(struct load *l, int dir, const char *mount)
 
 static _Noreturn void be_child(struct load *l, const char *mount, pid_t parent)
 {
+	char kept[64];
 	int dir, fd;
 
 	if (prctl(PR_SET_PDEATHSIG, SIGKILL) < 0 || getppid() != parent)
@@ -140,9 +142,12 @@ static _Noreturn void be_child(struct load *l, const char *mount, pid_t parent)
 	dir = open(mount, O_RDONLY | O_DIRECTORY);
 	fd = make_file(l, dir, mount);
 	l->state = fd >= 0 && work(l, fd) ? LOAD_CHECKED : LOAD_FAILED;
-	while (l->order != ORDER_REMOVE)
+	while (l->order < ORDER_REMOVE)
 		usleep(PAUSE_US);
-	if (l->ino && unlinkat(dir, LOAD_FILE, 0) == 0)
+	snprintf(kept, sizeof(kept), LOAD_FILE_KEPT, l->seed);
+	if (l->ino && l->order == ORDER_KEEP)
+		l->kept = renameat(dir, LOAD_FILE, dir, kept) == 0 && fsync(dir) == 0;
+	else if (l->ino && unlinkat(dir, LOAD_FILE, 0) == 0)
 		(void)fsync(dir);
 	_exit(0);
 }
@@ -202,13 +207,16 @@ void load_get(struct load *l, struct load_figures *out)
 }
 
 /* A process that waits for the mount may outlast even SIGKILL, so nobody waits for it. */
-void load_end(struct load *l, bool keep_file)
+bool load_end(struct load *l, bool keep_file)
 {
-	if (!keep_file)
-		l->order = ORDER_REMOVE;
-	for (unsigned i = 0; !keep_file && i < END_LOOKS && !has_ended(l); i++)
+	bool kept;
+
+	l->order = keep_file ? ORDER_KEEP : ORDER_REMOVE;
+	for (unsigned i = 0; i < END_LOOKS && !has_ended(l); i++)
 		usleep(PAUSE_US);
 	if (l->pid)
 		(void)kill(l->pid, SIGKILL);
+	kept = l->kept;
 	(void)munmap(l, sizeof(*l));
+	return kept;
 }

@@ -107,10 +107,12 @@ bool drill_note(struct ctl *c, uint64_t id, json_t *args)
 	return state != NULL;
 }
 
-void drill_renew(struct ctl *c, uint64_t id, nsec_t *due)
+bool drill_renew(struct ctl *c, uint64_t id, nsec_t *due)
 {
-	if (clock_boottime() >= *due && drill_note(c, id, json_pack("{s:b}", "renew", true)))
-		*due = clock_boottime() + RENEW_EVERY;
+	if (clock_boottime() < *due || !drill_note(c, id, json_pack("{s:b}", "renew", true)))
+		return false;
+	*due = clock_boottime() + RENEW_EVERY;
+	return true;
 }
 
 /* --- the watch --- */

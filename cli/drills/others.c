@@ -2,29 +2,26 @@
 #include "cli/drills/private.h"
 
 #include "common/server/admin.h"
+#include "hint-server/catalog/drills.h"
 
 #include <poll.h>
 #include <signal.h>
 #include <unistd.h>
 
-static enum ctl_exit ctl_drill_reports(struct ctl *c, const char *unused UNUSED)
+static void print_reports(const json_t *reports)
 {
-	json_t *reply = NULL, *report;
-	const int rc = ctl_ask_leader(c, "drill-reports", NULL, &reply);
-	const json_t *reports = json_object_get(reply, "reports");
-	enum ctl_exit code = rc == 0 ? CTL_OK : CTL_FAILED;
+	const json_t *report;
 	size_t i;
 
-	if (rc == -EREMOTEIO)
-		(void)setup_fail("drill reports: %s", ctl_text(reply, "error"));
-	else if (rc == 0 && c->json)
-		code = ctl_print_json(reports);
-	else if (rc == 0 && json_array_size(reports) == 0)
+	if (json_array_size(reports) == 0)
 		puts("there has been no drill; distcloud drill schedule lets them run");
-	json_array_foreach(c->json ? NULL : reports, i, report)
+	json_array_foreach(reports, i, report)
 		drill_print_report(report);
-	json_decref(reply);
-	return code;
+}
+
+static enum ctl_exit ctl_drill_reports(struct ctl *c, const char *unused UNUSED)
+{
+	return ctl_show(c, &(struct shown){"drill-reports", "drill reports", "reports", print_reports}, NULL);
 }
 
 static enum ctl_exit ctl_drill_stop(struct ctl *c, const char *unused UNUSED)
@@ -56,41 +53,67 @@ static bool input_has_ended(void)
 	return poll(&in, 1, 0) > 0 && read(STDIN_FILENO, ignored, sizeof(ignored)) <= 0;
 }
 
-static json_t *begin_by_hand(struct ctl *c, uint64_t id, char why[WHY_BYTES])
+static bool is_taken(const char *why)
 {
-	const nsec_t end = clock_boottime() + c->timeout;
+	return strstr(why, "another drill") != NULL;
+}
+
+/* It changes nothing while the place is still ours. */
+static bool begin_by_hand(struct ctl *c, uint64_t id, char why[WHY_BYTES])
+{
 	char host[256] = "";
 	json_t *args, *state;
 
 	(void)gethostname(host, sizeof(host) - 1);
 	args = json_pack("{s:{s:b, s:s, s:o}}", "drill", "by_hand", true, "what", "by hand", "host",
 	                 admin_text(host));
-	while (!(state = drill_step(c, "begin", id, json_incref(args), why)) && strstr(why, "another drill") &&
-	       clock_boottime() < end)
-		ask_pause(c->ask, LOOK_EVERY);
-	json_decref(args);
-	return state;
+	state = drill_step(c, "begin", id, args, why);
+	json_decref(state);
+	return state != NULL;
+}
+
+/* The place is lost when its lease runs out, and then taken again. False if another drill has had it. */
+static bool keep_place(struct ctl *c, uint64_t id)
+{
+	nsec_t renew_at = 0, renewed_at = clock_boottime();
+	bool lost = false, alone = true;
+
+	for (; !drill_is_interrupted() && !input_has_ended(); ask_pause(c->ask, LOOK_EVERY)) {
+		const nsec_t asked = clock_boottime();
+		char why[WHY_BYTES] = "";
+		const bool due = asked >= renew_at, renewed = due && drill_renew(c, id, &renew_at);
+		const bool taken = due && !renewed && !begin_by_hand(c, id, why) && is_taken(why);
+
+		if (!lost && (taken || clock_boottime() - renewed_at > DRILL_LEASE_MS * NSEC_MSEC))
+			lost = !setup_fail("the leader has not heard this command for %u s, so other drills "
+			                   "may begin", DRILL_LEASE_MS / 1000);
+		if (taken && alone)
+			alone = setup_fail("%s; break nothing until that has ended", why);
+		if (renewed && lost)
+			lost = setup_fail("this command has its place again");
+		renewed_at = renewed ? asked : renewed_at;
+	}
+	return alone;
 }
 
 static enum ctl_exit ctl_drill_hold(struct ctl *c, const char *unused UNUSED)
 {
+	const nsec_t end = clock_boottime() + c->timeout;
 	const uint64_t id = drill_new_id();
 	char why[WHY_BYTES];
-	json_t *state = begin_by_hand(c, id, why);
-	nsec_t renew_at = 0;
+	bool alone;
 
-	if (!state && !setup_fail("%s", why))
-		return strstr(why, "another drill") ? CTL_DEGRADED : CTL_FAILED;
-	json_decref(state);
+	for (; !begin_by_hand(c, id, why); ask_pause(c->ask, LOOK_EVERY))
+		if ((!is_taken(why) || clock_boottime() >= end) && !setup_fail("%s", why))
+			return is_taken(why) ? CTL_DEGRADED : CTL_FAILED;
 	drill_catch_signals();
 	(void)signal(SIGPIPE, SIG_IGN);
 	puts(c->json ? "{\"held\": true}" : "no other drill begins until this command ends");
 	fflush(stdout);
 	c->timeout = LEADER_WITHIN;
-	for (; !drill_is_interrupted() && !input_has_ended(); ask_pause(c->ask, LOOK_EVERY))
-		drill_renew(c, id, &renew_at);
+	alone = keep_place(c, id);
 	json_decref(drill_step(c, "end", id, NULL, why));
-	return CTL_OK;
+	return alone ? CTL_OK : CTL_DEGRADED;
 }
 
 const struct command command_drill_reports = {
@@ -117,7 +140,9 @@ const struct command command_drill_hold = {
 	.summary = "keep other drills away while you make one by hand",
 	.help = "usage: distcloud drill hold\n\n"
 	        "Counts as a drill until Ctrl-C or the end of its input, so that no other one begins. Drills\n"
-	        "over ssh use it. Exit code 1 if another drill does not end within the timeout.\n",
+	        "over ssh use it. After 30 s out of reach it loses its place, says so, and takes it again\n"
+	        "when it can. Exit code 1 if another drill does not end within the timeout, or is found in\n"
+	        "its place.\n",
 	.flags = COMMAND_WHOLE_CLUSTER,
 	.run = ctl_drill_hold,
 };

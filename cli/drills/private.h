@@ -55,7 +55,7 @@ bool drill_lists(const json_t *o, const char *key, uint64_t id);
 /* Takes over `args`, which may be NULL. Returns the state of drills, or NULL and why. */
 json_t *drill_step(struct ctl *c, const char *step, uint64_t id, json_t *args, char why[WHY_BYTES]);
 bool drill_note(struct ctl *c, uint64_t id, json_t *args); /* the step "note" */
-void drill_renew(struct ctl *c, uint64_t id, nsec_t *due); /* if it is due */
+bool drill_renew(struct ctl *c, uint64_t id, nsec_t *due); /* true if it was due, and is done */
 const json_t *drill_running(const json_t *state, uint64_t id); /* NULL unless it is that one */
 void drill_catch_signals(void);
 bool drill_is_interrupted(void);
@@ -72,6 +72,7 @@ json_t *watch_look(struct ctl *c, struct watch *w, nsec_t lasting, char why[WHY_
 /* --- load_sys.c: a child process that works on the mount, so that the runner never waits for that --- */
 
 #define LOAD_FILE ".distcloud-drill"
+#define LOAD_FILE_KEPT LOAD_FILE "-%" PRIu64 /* with the seed */
 
 enum load_state { LOAD_STARTS, LOAD_WORKS, LOAD_CHECKED, LOAD_FAILED };
 
@@ -87,7 +88,8 @@ struct load *load_start(const char *mount, uint64_t seed);
 void load_measure(struct load *l);
 void load_check(struct load *l); /* it stops writing, and reads everything back */
 void load_get(struct load *l, struct load_figures *out);
-void load_end(struct load *l, bool keep_file);
+/* Deletes the file, or keeps it under a name that no later drill deletes. True: it has that name now. */
+bool load_end(struct load *l, bool keep_file);
 
 /* --- schedule.c --- */
 

@@ -55,7 +55,7 @@ static void put_ms(struct run *r, const char *key, nsec_t time)
 
 static void rest(struct run *r)
 {
-	drill_renew(r->c, r->watch.id, &r->renew_at);
+	(void)drill_renew(r->c, r->watch.id, &r->renew_at);
 	ask_pause(r->c->ask, LOOK_EVERY);
 }
 
@@ -328,7 +328,8 @@ static void carry_out(struct run *r)
 		order_undo(r);
 		check_data(r, wait_for_recovery(r));
 	}
-	load_end(r->load, ctl_is(r->report, "data", "wrong"));
+	if (load_end(r->load, ctl_is(r->report, "data", "wrong")))
+		json_object_set_new(r->report, "kept", json_sprintf("/" LOAD_FILE_KEPT, r->watch.id));
 }
 
 static enum ctl_exit hand_in(struct run *r)
@@ -361,13 +362,26 @@ static bool is_agreed(const struct run *r)
 	return ctl_confirm(r->c);
 }
 
+/* Without a drill, a machine that is woken does nothing. */
+static void ask_targets(struct run *r)
+{
+	char why[WHY_BYTES];
+	const json_t *s;
+	size_t i;
+
+	json_array_foreach(r->plan.targets, i, s)
+		if (!r->result && !drill_wake(r->c, s, why))
+			ends(r, "skipped", why);
+}
+
 /* A person hears a refusal, so only the timer's are reported. */
 static enum ctl_exit run_drill(struct run *r)
 {
 	const nsec_t timeout = r->c->timeout;
 	const bool scheduled = ctl_has(r->c, &option_scheduled);
 
-	(void)is_allowed(r);
+	if (is_allowed(r) && !scheduled)
+		ask_targets(r);
 	if (!scheduled && !is_agreed(r))
 		return CTL_DEGRADED;
 	/* The answer may have taken long. */

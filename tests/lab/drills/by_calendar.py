@@ -5,7 +5,7 @@ the real ones.
 usage: by_calendar.py BINDIR DIRECTORY [PART]
 
 Without PART:  a schedule, and its drill, which kills a site under a writer
-PART instead:  refused   every refusal; the warning and the alert of a skipped drill
+PART instead:  refused   every refusal; a hold that loses its place; the alerts of skipped and overdue drills
                endings   a real fault, drill stop, wrong data, a stall and a dead runner; a site of two machines
                page      the page in Chromium
 """
@@ -21,8 +21,9 @@ import cities as world
 from alarms import firing
 from browser import Browser
 from cities import Writer, expect, tokens_in
+from clone import START
 from cluster import wait_for
-from join import FOURTH, three
+from join import FOURTH, faketime, three
 from watching import PORT, need, scrape, total
 
 NO, FAILED, USAGE = (1,), (2,), (64,)
@@ -75,6 +76,12 @@ def warns(host, code, *words):
     wait_for(f"status to have {code} with {words}", lambda: any(
         c["code"] == code and all(w in c["text"] for w in words) and c["culprit"] and c["remedy"]
         for c in host.json("status").get("checks", ())), 120, 0.5)
+
+
+def alerts(cities, host, code, culprit):
+    """By the real metrics of the first machine's hint server, and the shipped rules."""
+    watched = types.SimpleNamespace(root=cities.directory, of=lambda _: [types.SimpleNamespace(address=host.address, id=18)])
+    wait_for(f"the alert of {code}", lambda: ("DistcloudWarning", code, culprit) in firing(watched), 120, 1)
 
 
 def drill_warnings(host):
@@ -175,24 +182,52 @@ def in_a_home(first, second):
     second.run("touch /run/enough; distcloud durability set --yes /datastore/fast default")
 
 
-def beside_another(first, third):
-    with subprocess.Popen(third.argv("distcloud drill hold"), stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
-        expect(holder.stdout.readline(), "drill hold has failed")
+def hold(host):
+    holder = subprocess.Popen(host.argv("echo $$ >/run/hold; exec distcloud --timeout 5min drill hold 2>/run/held"),
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    expect(holder.stdout.readline(), "drill hold has failed")
+    return holder
+
+
+def beside_another(first, second, third):
+    with hold(third) as holder:
         is_refused(first, "--yes", "another drill is running, from n1")
         first.soon_says("distcloud --timeout 1s drill hold", "another drill", well=NO)
+        third.run("kill -STOP $(cat /run/hold)")
+        try:
+            other = hold(second)    # once the lease has run out
+        finally:
+            third.run("kill -CONT $(cat /run/hold)")
+            holder.send_signal(signal.SIGCONT)      # nsenter stops with its child
+        with other:
+            third.soon_says("cat /run/held", "other drills may begin", "another drill is running, from k1")
+        third.soon_says("cat /run/held", "has its place again")
+        is_refused(first, "--yes", "another drill is running, from n1")
+    expect((holder.returncode, other.returncode) == (1, 0), f"the holds end with {holder.returncode} and {other.returncode}")
     wait_for("the hold to end", lambda: not drill_warnings(first), 120, 0.3)
 
 
-def skipped(cities, first, third):
+def overdue(cities, hosts):
+    if not faketime():
+        print("libfaketime is not installed: no drill is overdue")
+        return
+    for host in hosts:
+        owner = host.run("stat -c '--reuid %u --regid %g' /proc/$(cat /run/distcloud/hint.pid)").strip()
+        host.stop("hint")
+        host.run(f"setsid setpriv {owner} --clear-groups env {faketime('+8d')} {START.format('hint')}")
+    warns(hosts[2], "drill-overdue", "from h1", "Sun 03:00")
+    alerts(cities, hosts[0], "drill-overdue", "h1")
+
+
+def skipped(cities, first, second, third):
     first.soon_says("distcloud drill schedule", "every Sun 03:00 from h1: pause of each core and hint server in turn", well=NO)
     third.stop("core", "KILL")
     is_refused(first, "", "not healthy: core server 31 on n1 is down")
     expect(reports(first) == [], "a refusal that a person has read is reported")
     first.says("distcloud drill now --scheduled", "skipped", well=NO)
     warns(third, "drill-skipped", "from h1 was skipped", "not healthy")
-    hint = types.SimpleNamespace(address=first.address, id=18)
-    watched = types.SimpleNamespace(root=cities.directory, of=lambda _: [hint])
-    wait_for("the alert", lambda: ("DistcloudWarning", "drill-skipped", "h1") in firing(watched), 60, 1)
+    alerts(cities, first, "drill-skipped", "h1")
+    overdue(cities, (first, second, third))
     third.run("distcloud drill unschedule")
     expect(not drill_warnings(first), "the warning outlasts the schedule")
 
@@ -208,18 +243,19 @@ def refused(cities):
     join_third()
     is_refused(first, "--server 29", "29 is no core or hint server")
     is_refused(first, "--site nowhere", "no site nowhere")
+    is_refused(first, "--server 21 --yes", "takes no part in drills")
     first.soon_says("distcloud drill schedule --server 21", "server 21 on k1 in k1 takes no part in drills", well=FAILED)
     for host in (first, second, third):
         listen(host)
     first.run("distcloud project create few --sites h1,k1")
     is_refused(first, "--server 21", "project few has fewer than three sites")
     first.run("distcloud project remove few")
-    beside_another(first, third)
+    beside_another(first, second, third)
     in_a_home(first, second)
     first.run("distcloud vote add --no-vote 28; distcloud vote add --no-vote 38")
     is_refused(first, "--server 18", "no majority")
     first.run("distcloud vote add 28; distcloud vote add 38")
-    skipped(cities, first, third)
+    skipped(cities, first, second, third)
     second.run("cd /usr/local/sbin; cp distcloud-core new; mv new distcloud-core")
     is_refused(first, "", "an upgrade is not finished")
 
@@ -249,13 +285,15 @@ def stopped(first, third):
     expect(report["data"] == "intact", f"the report is {report}")
 
 
-def wrong_data(first, third):
+def wrong_data(cities, first, third):
     def spoil(drill):
         if drill.is_down(third, 31):
             first.run("echo x | dd of=/datastore/.distcloud-drill conv=notrunc,fsync status=none; distcloud drill stop", (0, 2))
-    undisturbed(first, f"--server 31 {LONG}", "failed", "byte 0 of /.distcloud-drill is not what was written", spoil)
+    report = undisturbed(first, f"--server 31 {LONG}", "failed", "byte 0 of /.distcloud-drill is not what was written", spoil)
     warns(third, "drill-failed", "pause of core server 31 on n1", "byte 0")
-    third.run("test -f /datastore/.distcloud-drill")
+    alerts(cities, first, "drill-failed", report["what"])
+    third.says("distcloud drill reports", f"kept as {report['kept']} ")
+    return report["kept"]
 
 
 def stall(first):
@@ -293,11 +331,13 @@ def two_machines(cities, first):
 
 
 def endings(cities):
+    need("promtool")
     first, second, third = cluster(cities)
     real_fault(first, second, third)
     stopped(first, third)
-    wrong_data(first, third)
+    kept = wrong_data(cities, first, third)
     stall(first)
+    expect(third.run(f"head -c 2 /datastore{kept}") == "x\n", "the next drill has not left the evidence alone")
     runner_dies(first, second, third)
     two_machines(cities, first)
 

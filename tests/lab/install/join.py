@@ -135,10 +135,10 @@ def killed_when(host, command, condition):
              "sleep 0.005; done; kill -9 $! || true")
 
 
-def faketime():
-    """Words before a command, so that its clock is two years ahead; none without libfaketime. The C library is there
+def faketime(ahead="+2y"):
+    """Words before a command, so that its clock is ahead; none without libfaketime. The C library is there
     for its malloc: jemalloc and libfaketime wait for each other."""
-    return "".join(f"LD_PRELOAD={library}:libc.so.6 FAKETIME=+2y FAKETIME_DONT_FAKE_MONOTONIC=1 "
+    return "".join(f"LD_PRELOAD={library}:libc.so.6 FAKETIME={ahead} FAKETIME_DONT_FAKE_MONOTONIC=1 "
                    for library in glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[:1])
 
 
