@@ -161,7 +161,9 @@ static bool open_directory(struct export *e)
 	if (e->dir < 0)
 		fail("%s: %s", shown(dir, NULL), err_text(-errno));
 	mem_free(dir);
-	if (e->dir >= 0 && (!*e->name || fstatat(e->dir, e->name, &st, AT_SYMLINK_NOFOLLOW) == 0))
+	if (e->dir >= 0 && (!*e->name || (fstatat(e->dir, e->name, &st, 0) == 0 && S_ISDIR(st.st_mode))))
+		return fail("%s is a directory; --to takes the name of a new file", shown(e->to, NULL));
+	if (e->dir >= 0 && fstatat(e->dir, e->name, &st, AT_SYMLINK_NOFOLLOW) == 0)
 		return fail("%s exists; an export needs a new name, since others may build on that file",
 		            shown(e->to, NULL));
 	return e->dir >= 0;
@@ -441,6 +443,8 @@ static const char *check_export(const struct ctl *c)
 {
 	if (ctl_has(c, &option_backing) && !ctl_has(c, &option_since))
 		return "--backing goes only with --since";
+	if (strcmp(ctl_value(c, &option_to), "-") == 0)
+		return "--to takes a new file, since an export cannot be written to a pipe";
 	return NULL;
 }
 

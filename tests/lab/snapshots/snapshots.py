@@ -32,13 +32,14 @@ import commits
 import homes
 import nbd_lab
 import workload
+from alarms import firing
 from cluster import Cluster, Failure, main_guard, run, wait_for
 from drain import state
 from drill.guard import expect, step
 from images import MIB, PAGE, Image, command, dies_at, in_snapshot, interrupted, names, read, refused, same, snapshot
 from projects import NFS, STALE, NfsClient, opaque
 from two_rooms import start_apart
-from watching import Writer, cut_off, host, request, serve_http
+from watching import Writer, cut_off, host, need, request, serve_http
 
 SLOTS = 16
 NOBODY = 65534
@@ -315,6 +316,8 @@ def exports(cluster):
     new, target = raw.of("day6"), f"{backups}/again.qcow2"
     refused(cluster, "unrelated", "export", new, "--since", resized.of("day0"), "--to", target)
     refused(cluster, "exists", "export", new, "--to", f"{backups}/day0.qcow2")
+    refused(cluster, "is a directory", "export", new, "--to", backups)
+    refused(cluster, "to a pipe", "export", new, "--to", "-", well=64)
     refused(cluster, "--backing", "export", new, "--since", raw.of("day0"), "--to", f"{cluster.root}/alone.qcow2")
     refused(cluster, "was not exported from", "export", new, "--since", raw.of("day0"), "--backing", "day1.qcow2", "--to", target, well=1)
     command(cluster, "snapshot", "export", new, "--to", target, well=-signal.SIGXFSZ, preexec_fn=dies_at(3 * MIB))
@@ -406,6 +409,7 @@ def rollback_warning(cluster):
 
 
 def rollbacks(cluster):
+    need("promtool")
     guest = mount(cluster) + "/guest"
     disks = a, b = [Image(cluster, f"/guest/{name}", 9 * MIB, 7 * MIB) for name in "ab"]
     command(cluster, "snapshot", "create", guest, "good")
@@ -435,6 +439,7 @@ def rollbacks(cluster):
     expect("list tells", snapshot(cluster, "list", guest)["rolling_back"] == ["a", "b"])
     wait_for("status to count both", lambda: "/guest/a and 1 more was interrupted" in rollback_warning(cluster), 60, 0.2)
     warns(cluster, "rollback-interrupted", "/guest/a")
+    wait_for("its alert", lambda: ("DistcloudWarning", "rollback-interrupted", "/guest/a") in firing(cluster), 60, 1)
     with open(a.at(1) + ".rollback", "r+b") as f:
         fcntl.lockf(f, fcntl.LOCK_EX)       # as a command that runs does
         wait_for("status to spare that one", lambda: "/guest/b was interrupted" in rollback_warning(cluster), 60, 0.2)
