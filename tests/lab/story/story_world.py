@@ -5,6 +5,7 @@ import ctypes.util
 import glob
 import itertools
 import os
+import re
 import shutil
 import sys
 import time
@@ -197,7 +198,10 @@ class World:
         say(f"{sum(guest.commits for guest in self.guests)} commits; {self.timer.taken} scheduled snapshots were checked, "
             f"and {self.timer.refusals} refused")
         expect(not self.timer.unexpected, f"snapshots were refused without a fault: {self.timer.unexpected}")
-        for path in glob.glob(f"{self.sites.directory}/*/disk/var/log/distcloud/*.log"):
+        self.wait("TLS to be demanded", lambda: re.search("tls: +demanded", self.hosts[0].run("distcloud cert show", (0, 1, 2))))
+        logs = glob.glob(f"{self.sites.directory}/*/disk/var/log/distcloud/*.log")
+        expect(logs, "the servers' logs are not found")
+        for path in logs:
             with open(path, errors="replace") as f:
                 crashes = [line for line in f if " keeper.crash: " in line]
             expect(not crashes, f"{path}: {crashes}")

@@ -11,6 +11,13 @@
 
 struct history_stats history_stats;
 
+/* That is no failure of the servers, but the run proves less than its verdict says. */
+static void give_up(const char *what)
+{
+	history_stats.gave_up++;
+	fprintf(stderr, "sim: the checker of %s gives up on a history with too many states\n", what);
+}
+
 /* --- contents: one register per unit --- */
 
 struct scratch {
@@ -240,7 +247,7 @@ static void check_unit(struct history *h, struct scratch *s, struct world *w, ui
 	case REG_OK:
 		break;
 	case REG_GAVE_UP:
-		history_stats.gave_up++;
+		give_up("a page");
 		break;
 	case REG_VIOLATION:
 		print_register(h, s, w, report.event);
@@ -324,7 +331,7 @@ void history_check_names(struct history *h, struct world *w)
 	case NAMES_OK:
 		break;
 	case NAMES_GAVE_UP:
-		history_stats.gave_up++;
+		give_up("names");
 		break;
 	case NAMES_VIOLATION:
 		print_names(h, w, report.event);
