@@ -5,7 +5,8 @@ The test itself does only what a page leaves to the reader's hands: disks, cable
 
 usage: how_to.py BINDIR DIRECTORY PAGE
 
-PAGE: replace-a-disk, replace-a-machine, site-is-gone, two-sites-lost, datastore-is-full or restore
+PAGE: replace-a-disk, replace-a-machine, site-is-gone, two-sites-lost, datastore-is-full, restore, or
+      roll-a-guest-back, which goes on with clone-a-template
 """
 
 import os
@@ -21,6 +22,7 @@ from cities import Writer, expect, tokens_in
 from cluster import Failure, wait_for
 from daily import Guest, state, stop
 from drill import netns
+from images import is_not_yet
 from join import FOURTH, SITES, lose
 from pages import Page, shows
 
@@ -107,6 +109,11 @@ class Reader:
                 self.look(step)
                 continue
             code, said = self.paste(self.hosts[step.place], step.commands)
+            for _ in range(60):     # such a refusal changes nothing, and says to repeat the command
+                if code != 2 or not is_not_yet(said):
+                    break
+                time.sleep(1)
+                code, said = self.paste(self.hosts[step.place], step.commands.splitlines(keepends=True)[-1])
             if code != exit_code or not shows(step.shown, said):
                 raise self.page.differs(step, f"{said}Its exit code is {code}.")
 
@@ -290,9 +297,36 @@ def restore(reader):
     reader.compare(first)
 
 
+def roll_back_and_clone(reader):
+    def write(host, path):
+        return host.run(f"mkdir -p $(dirname {path}); head -c 5M /dev/urandom | tee /run/new | md5sum; "
+                        f"dd if=/run/new of={path} conv=notrunc,fsync bs=1M status=none").split()[0]
+
+    first, second, third = reader.cluster()
+    disks, clone = [f"/datastore/vm/101/disk{n}.raw" for n in (0, 1)], "/datastore/vm/102/disk0.raw"
+    reader.sums.update({disk: write(second, disk) for disk in disks})
+    reader.follow("1.")
+    for disk in disks:
+        write(second, disk)
+    reader.follow("2.")
+    reader.compare(third)
+    reader.follow("3.")
+    expect(third.json("snapshot list /datastore/vm/101")["snapshots"] == [], "the snapshot stays")
+    reader.page.check_all_taken()
+
+    reader.page = Page("how-to/clone-a-template")
+    reader.sums[clone] = write(first, "/datastore/vm/100/disk0.raw")
+    reader.follow("1.", "2.")
+    expect(second.run(f"stat -c %A {clone}").startswith("-rw"), "the clone of a read-only template is not writable")
+    write(first, "/datastore/templates/debian.raw")
+    first.run("rm /datastore/templates/debian.raw")
+    reader.compare(third)
+
+
 def test(cities):
     stories = {"replace-a-disk": replace_a_disk, "replace-a-machine": replace_a_machine, "site-is-gone": site_is_gone,
-               "two-sites-lost": two_sites_lost, "datastore-is-full": datastore_is_full, "restore": restore}
+               "two-sites-lost": two_sites_lost, "datastore-is-full": datastore_is_full, "restore": restore,
+               "roll-a-guest-back": roll_back_and_clone}
     reader = Reader(cities, sys.argv[3])
     stories[sys.argv[3]](reader)
     reader.page.check_all_taken()
