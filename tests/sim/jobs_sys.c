@@ -162,6 +162,7 @@ static bool hear(struct pool *p, struct child *ch)
 
 		count(p, v.job, v.r.failed, v.r.failure);
 		out->hash += hash64_seeded(&v.r.hash, sizeof(v.r.hash), seed_of(p, v.job));
+		out->in_part += v.r.in_part;
 		out->ops += v.r.ops;
 		out->leaseless += v.r.leaseless;
 		out->compared += v.r.compared;

@@ -425,6 +425,7 @@ static void judge(struct cluster *c)
 
 void run(const struct run_options *o, struct run_result *out)
 {
+	const uint64_t gave_up = history_stats.gave_up;
 	struct cluster *c = mem_new(sizeof(*c));
 	struct shape shape;
 
@@ -450,7 +451,7 @@ void run(const struct run_options *o, struct run_result *out)
 	*out = (struct run_result){
 	        .failed = c->w.failed, .hash = c->w.hash, .events = c->w.fired, .ops = c->last_value,
 	        .acks = c->wire.acks, .virtual_time = c->w.now, .longest_sync = c->longest_sync,
-	        .met = c->met_under_faults,
+	        .met = c->met_under_faults, .in_part = history_stats.gave_up != gave_up,
 	};
 	memcpy(out->failure, c->w.failure, sizeof(out->failure));
 	if (c->w.failed)

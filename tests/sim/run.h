@@ -25,6 +25,7 @@ struct run_options {
 
 struct run_result {
 	bool failed;
+	bool in_part; /* a checker or a restore was given up, so the run proves less */
 	char failure[600];
 	uint64_t hash, events, ops, acks, leaseless, compared;
 	struct met met; /* in a mixed run */

@@ -20,7 +20,7 @@ static struct cluster *running;
 
 static void let_disk_work(struct bare *b UNUSED)
 {
-	stage_wait(running, 5 * NSEC_MSEC);
+	stage_wait(running, 5 * NSEC_MSEC); /* it has no faults */
 }
 
 /* Bit i of `subset` is the i-th core server. */

@@ -1,5 +1,5 @@
-/* Checker of `distcloud rescue` for snapshots and clones (trap S18). It runs the command's own decisions on the
- * stores of every subset of the core servers. What is not called incomplete or missing has to be right. */
+/* Checker of `distcloud rescue` for clones (trap S18). It runs the command's own decisions on the stores
+ * of every subset of the core servers. What is not called incomplete or missing has to be right. */
 #pragma once
 
 #include "tests/sim/clients/images.h"

@@ -247,6 +247,7 @@ bool restorer_restore(struct restorer *r)
 	if (restorer_try(r, false) == 0 && c->shape.seed % 4 == 0)
 		stage_expect(c, timelines_seen(c) == before, "A19: a dry run changes nothing");
 	r->given_up = c->shape.small && misses_a_core(r);
+	history_stats.gave_up += r->given_up;
 	if (r->given_up)
 		return false;
 	r->accept_loss |= r->result.needs_accept && c->shape.small && only_unused_are_absent(r);
