@@ -20,7 +20,7 @@ from story_world import SITES, World, say
 PACE, SNAPSHOT_EVERY, CHANGE_EVERY, TELL_EVERY = 2, 8, 45, 300    # seconds
 WARM_UP_MAX, SETTLED_AFTER = 300, 20
 KIB = 1024
-# By how much each figure may have grown. The heap counts what the allocator keeps for each thread, and a hint server's log.
+# By how much each figure may have grown. The heap counts a hint server's log.
 SLACK = {"descriptors": 0, "threads": 8, "heap KiB": 4 * KIB, "buffers KiB": KIB, "resident KiB": 32 * KIB,
          "other space KiB": KIB, "granted KiB": 256 * KIB, "files": 0}
 PROCESSES = {"hint": "distcloud-hint", "core": "distcloud-core", "access": "distcloud-acces", "keeper": "distcloud-keep"}
@@ -120,6 +120,8 @@ def returns_to(world, before):
 def test(sites):
     seconds, world = int(sys.argv[3]), World(sites, PACE)
     first, second, third = (world.install(f"st{n}", site) for n, site in enumerate(SITES, 1))
+    for host in world.hosts:    # the heap's figure counts what each thread caches of freed memory, which grows for an hour
+        host.run("ln -s tcache:false /etc/malloc.conf")
     world.bootstrap()
     world.type(first, "distcloud --version; distcloud policy set --compression on")
     for host in world.hosts:
