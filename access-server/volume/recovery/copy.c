@@ -148,6 +148,18 @@ static bool source_has(const struct copy *c, uint32_t p)
 	return c->present[SOURCE][p / 8] >> p % 8 & 1;
 }
 
+/* A slow replica that has become stale may still get the holder's own records before the source does. That
+ * needs no recovery. If it has moved since it was read, the next try sees to what. */
+static enum copy_result outranked(const struct copy *c)
+{
+	const struct block *b = block_find(c->f, c->no);
+	const uint64_t epoch = c->f->lease.epoch;
+
+	if (!b || b->version.epoch != epoch || version_cmp(c->at, b->version) >= 0)
+		return COPY_AHEAD;
+	return c->old.epoch == epoch || version_cmp(c->old, c->at) <= 0 ? COPY_AGAIN : COPY_AHEAD;
+}
+
 /* --- the last step --- */
 
 static bool on_installed(struct rpc *rpc, const struct msg *m)
@@ -168,7 +180,7 @@ static bool on_installed(struct rpc *rpc, const struct msg *m)
 	else if (status == STATUS_OK)
 		copy_end(c, COPY_DONE);
 	else if (status == STATUS_AHEAD)
-		copy_end(c, COPY_AHEAD);
+		copy_end(c, outranked(c));
 	else if (status == STATUS_BAD_PAGE && !c->whole)
 		copy_end(c, COPY_BAD);
 	else
@@ -499,7 +511,7 @@ static bool on_source_sums(struct rpc *rpc, const struct msg *m)
 		c->at_closed = MAX(r->closed, c->old_closed);
 	source = (struct rank){MAX(c->at_closed, c->closed), r->version};
 	if (rank_cmp(source, target) < 0 && !PLANTED(VOLUME_BUG_REPAIR_AHEAD)) {
-		copy_end(c, COPY_AHEAD);
+		copy_end(c, outranked(c));
 		return true;
 	}
 	if (history_begins(c))

@@ -103,6 +103,38 @@ void scenario_local_migration(struct cluster *c)
 	home_end(c, false);
 }
 
+static void stall(struct cluster *c, unsigned site, nsec_t sync)
+{
+	const struct sim_disk_faults faults = {.slow_sync_permille = sync ? 500 : 0, .slow_sync_ns = sync};
+
+	sim_disk_set_faults(stage_core(c, site, 0)->disk, &faults);
+}
+
+/* A replica that has become stale may still get the holder's records before the source of its repair does. */
+void scenario_local_stall(struct cluster *c)
+{
+	home_start(c, LAG, 0);
+	for (unsigned round = 0; round < 4; round++) {
+		stall(c, 1, between(c, NSEC_SEC, 5 * NSEC_SEC));
+		stall(c, 2, between(c, 0, 2 * NSEC_SEC));
+		work_for(c, 2 * NSEC_SEC, 6 * NSEC_SEC);
+		stall(c, 1, 0);
+		work_for(c, 0, 2 * NSEC_SEC);
+	}
+	stall(c, 2, 0);
+	work_for(c, 8 * NSEC_SEC, 10 * NSEC_SEC);
+	rest(c);
+	home_warm_all(c);
+	starts(c, 2);
+	for (unsigned site = 1; site <= 3; site++) {
+		struct vol_stats stats;
+
+		vol_get_stats(stage_access(c, site)->volume, &stats);
+		must(c, stats.recoveries == 0, "slow disks leave no file unclean");
+	}
+	home_end(c, false);
+}
+
 static server_id_t drained;
 
 static bool has_left(struct cluster *c)
