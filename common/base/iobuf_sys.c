@@ -1,5 +1,6 @@
 #include "common/base/iobuf_shared.h"
 
+#include "common/base/iobuf_kept.h"
 #include "common/base/mem.h"
 
 #include <pthread.h>
@@ -225,4 +226,18 @@ uint64_t iobuf_used(void)
 uint64_t iobuf_budget(void)
 {
 	return __atomic_load_n(&budget, __ATOMIC_RELAXED);
+}
+
+uint64_t iobuf_kept(void)
+{
+	uint64_t bytes;
+
+	pthread_mutex_lock(&big.lock);
+	bytes = big.bytes;
+	for (const struct iobuf *b = huge.first; b; b = b->next)
+		bytes -= b->size;
+	pthread_mutex_unlock(&big.lock);
+	for (unsigned c = 0; c < CLASS_BIG; c++)
+		bytes += (uint64_t)small[c].n << (c + CLASS_MIN_SHIFT);
+	return bytes;
 }

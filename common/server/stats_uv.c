@@ -2,6 +2,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/iobuf.h"
+#include "common/base/iobuf_kept.h"
 #include "common/base/log.h"
 #include "common/base/program.h"
 #include "common/server/heap_sys.h"
@@ -103,6 +104,7 @@ json_t *server_run_stats(void *ctx, const json_t *args, enum status *status)
 	admin_put(o, "up_seconds", (uint64_t)((clock_boottime() - s->started) / NSEC_SEC));
 	admin_put(o, "heap_bytes", heap_used());
 	admin_put(buffers, "used_bytes", iobuf_used());
+	admin_put(buffers, "kept_bytes", iobuf_kept());
 	admin_put(buffers, "budget_bytes", iobuf_budget());
 	json_object_set_new(o, "unreached_hints", unreached_hints(s));
 	json_object_set_new(o, "buffers", buffers);

@@ -20,7 +20,7 @@ from story_world import SITES, World, say
 PACE, SNAPSHOT_EVERY, CHANGE_EVERY, TELL_EVERY = 2, 8, 45, 300    # seconds
 WARM_UP_MAX, SETTLED_AFTER = 300, 20
 KIB = 1024
-# By how much each figure may have grown. The heap counts a hint server's log.
+# By how much each figure may have grown. The heap counts a hint server's log, and no buffers that are kept for reuse.
 SLACK = {"descriptors": 0, "threads": 8, "heap KiB": 4 * KIB, "buffers KiB": KIB, "resident KiB": 32 * KIB,
          "other space KiB": KIB, "granted KiB": 256 * KIB, "files": 0}
 PROCESSES = {"hint": "distcloud-hint", "core": "distcloud-core", "access": "distcloud-acces", "keeper": "distcloud-keep"}
@@ -42,7 +42,7 @@ def figures(world):
         which, shown = (world.hosts[server["id"] // 10 - 1].name, server["kind"]), world.hosts[0].json(f"server show {server['id']}")
         if not shown:
             continue
-        found[*which, "heap KiB"] = shown["heap_bytes"] // KIB
+        found[*which, "heap KiB"] = (shown["heap_bytes"] - shown["buffers"]["kept_bytes"]) // KIB
         found[*which, "buffers KiB"] = shown["buffers"]["used_bytes"] // KIB
         found[*which, "descriptors"] -= shown.get("nbd", {}).get("sockets", 0)      # an image's socket stays
         if space := shown.get("space"):
