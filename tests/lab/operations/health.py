@@ -159,6 +159,7 @@ def hanging_disks(cluster):
 
 
 def one_of_two_sites_down(cluster):
+    cluster.distcloud("policy", "set", "--alone", "wait")
     put(f"{cluster.mount(cluster.sites[0])}/file", b"data")
     for s in cluster.of("core", cluster.sites[1]):
         s.kill()
