@@ -114,6 +114,7 @@ void fill_stop(struct file *f)
 	if (!fill)
 		return;
 	f->repair.fill = NULL;
+	f->repair.repaired_at = f->v->now; /* the targets keep their copies until this epoch ends */
 	drop_pass(fill);
 	for (unsigned i = 0; i < fill->targets; i++)
 		stale_fini(&fill->target[i].lacks);

@@ -14,7 +14,7 @@
 
 struct file_repair {
 	struct repair *run;
-	nsec_t repaired_at;            /* under this lease, to the end; 0: nothing was */
+	nsec_t repaired_at;            /* under this lease, to the end, or a move stopped; 0: neither */
 	bool wanted;                   /* a reader has noticed that the file needs repair */
 	bool only;                     /* the file is held for background work and nothing else */
 	struct background *background; /* vol_repair.repairs or .moving, or NULL */

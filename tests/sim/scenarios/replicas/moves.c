@@ -428,6 +428,36 @@ void shape_follow_full(struct shape *s)
 	s->full_sites = UINT32_MAX;
 }
 
+/* A move fails, and nobody asks for the file afterwards. The target keeps its part until that epoch ends. */
+void scenario_move_given_up(struct cluster *c)
+{
+	struct store_file left;
+	struct node *target;
+	uint16_t old, new;
+	struct client *a;
+
+	stage_start(c);
+	old = c->hist.file[FILE].site[0];
+	new = mover_spare(c, FILE);
+	for (uint16_t s = 1; s <= c->shape.sites; s++)
+		if (s != new)
+			core_unfill(stage_core(c, s, 0));
+	target = stage_core(c, new, 0);
+	a = stage_client(c, old);
+	stage_expect(c, stage_open(a, FILE) == 0, "open");
+	for (unsigned n = 0; n < BLOCKS; n++)
+		stage_expect(c, stage_write(a, FILE, n * BLOCK_UNITS, BLOCK_UNITS, true) == 0, "write");
+	stage_expect(c, vol_move(a->n->volume, c->hist.file[FILE].ino, old, new, 0), "the holder moves it");
+	node_after(a->n);
+	stage_wait(c, 2 * NSEC_SEC);
+	stage_expect(c, !lives_in(c, new) && store_get_file(target->store, c->hist.file[FILE].ino, &left),
+	             "it fails, and the target knows the file");
+	stage_wait(c, 30 * NSEC_SEC);
+	stage_expect(c, !store_get_file(target->store, c->hist.file[FILE].ino, &left),
+	             "P8: what a failed move has left goes");
+	stage_end(c);
+}
+
 /* Of the three replicas two have space, and the writer's site has none. No replica moves there until it has
  * space, whoever asks. */
 void scenario_follow_full(struct cluster *c)
