@@ -24,6 +24,7 @@
 
 #define START_MAX (20 * NSEC_SEC)
 #define CALM_DOWN_MAX (30 * NSEC_SEC)
+#define UNCLAIMED_MAX (31 * NSEC_SEC) /* a successor keeps the locks of NFS clients (P10), by a slow clock */
 #define VERIFY_MAX (30 * NSEC_SEC)
 #define CONVERGE_MAX (60 * NSEC_SEC)
 /* A voter that dies while it installs a snapshot is sent the next one after 10 s. */
@@ -253,12 +254,14 @@ static void tell_stuck(struct cluster *c, const char *what)
 
 bool run_heal(struct cluster *c)
 {
+	const nsec_t unclaimed = c->shape.nfs && c->shape.restarts ? UNCLAIMED_MAX : 0;
+
 	c->quiet = true;
 	for (unsigned i = 0; i < c->clients; i++) {
 		if (!c->client[i]->dead && c->client[i]->locked)
 			client_wake(c->client[i], 0);
 	}
-	if (!cluster_wait(c, CALM_DOWN_MAX, clients_idle)) {
+	if (!cluster_wait(c, CALM_DOWN_MAX + unclaimed, clients_idle)) {
 		tell_stuck(c, "after all is well again");
 		return false;
 	}
