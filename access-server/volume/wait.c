@@ -455,6 +455,8 @@ static enum wait_reason for_sync(struct volume *v, const struct vol_req *req, st
 		return deleg_of(v)->queue ? for_leader(v, WAIT_WRITEBACK, c) : WAIT_LOOP;
 	if (f->lease.phase == PHASE_RELEASE)
 		return for_leader(v, WAIT_RELEASE, c);
+	if (f->lease.phase == PHASE_RECLAIM)
+		return for_leader(v, WAIT_RECLAIM, c);
 	if (f->blocks.unflushed)
 		return not_flushed(f, f->blocks.n, c);
 	return f->blocks.learns ? for_version(f, req, c) : WAIT_LOOP;
