@@ -278,8 +278,10 @@ void pins_released(struct catalog *c, struct inode *i, const struct msg_op_relea
 {
 	if (op->stamped && (!file_project(i->ino) || op->to != LEASE_EXCLUSIVE))
 		i->retained = MIN(op->retained, PINS_MAX * (FILE_BYTES_MAX / PAGE_BYTES));
-	if (op->map) { /* new servers have no list, and may lack whole blocks */
-		pins_due(c, i);
+	/* New servers may lack whole blocks. They have no list, and may retain pages for pins that have gone
+	 * since an earlier attempt. */
+	if (op->map) {
+		i->pinning |= inode_in_use(c, i) ? PIN_DUE : 0;
 		i->whole = 0;
 	}
 	if (!op->clean)

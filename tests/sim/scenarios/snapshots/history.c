@@ -1,4 +1,5 @@
 /* Traps S4 to S11: every replica that a reader may ask has the pages of a snapshot. */
+#include "core-server/store/store.h"
 #include "hint-server/catalog/catalog.h"
 #include "tests/sim/operators/mover.h"
 #include "tests/sim/operators/takeover.h"
@@ -237,6 +238,47 @@ void scenario_s10(struct cluster *c)
 			stage_wait(c, 2 * NSEC_SEC);
 		}
 	}
+	stage_end(c);
+}
+
+static bool retains(struct cluster *c, uint16_t site)
+{
+	struct store_block at;
+
+	return store_get_block(stage_core(c, site, 0)->store, c->hist.file[1].ino, 0, &at) && at.retained;
+}
+
+/* A move has copied retained pages when it is given up. The last snapshot goes, and then it begins again. */
+void scenario_s4_move(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES);
+	struct image *shot = shots_snapshot(a, 1);
+	struct stage_rule *last_step;
+	uint16_t from, to;
+
+	shots_write(a, 1, 0, 20);
+	shots_need(c, stage_close(a, 1) == 0 && mover_look(c), "close");
+	from = c->hist.file[1].site[1];
+	to = mover_spare(c, 1);
+	stage_drop(c, MSG_TYPE_q_files, cluster_core_id(to, 0), 0);
+	last_step = stage_drop(c, MSG_TYPE_close, 0, cluster_core_id(to, 0));
+	for (unsigned i = 0; i < 30 && !last_step->hits; i++) {
+		mover_ask(c, 1, from, to);
+		stage_wait(c, NSEC_SEC);
+	}
+	shots_need(c, last_step->hits && retains(c, to), "all is copied");
+	shots_delete(a, shot);
+	stage_wait(c, 30 * NSEC_SEC);
+	last_step->times = 0;
+	for (unsigned i = 0; i < 30 && mover_look(c) && mover_spare(c, 1) == to; i++) {
+		mover_ask(c, 1, from, to);
+		stage_wait(c, NSEC_SEC);
+	}
+	shots_need(c, mover_spare(c, 1) == from, "the replica moves");
+	for (unsigned i = 0; i < 60 && retains(c, to); i++)
+		stage_wait(c, NSEC_SEC);
+	if (retains(c, to))
+		world_fail(&c->w, "P13: the new replica retains pages that nobody needs");
 	stage_end(c);
 }
 
