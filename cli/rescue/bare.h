@@ -2,6 +2,7 @@
 #pragma once
 
 #include "core-server/notes.h"
+#include "core-server/store/bugs.h"
 #include "core-server/store/store.h"
 
 struct bare {

@@ -5,7 +5,6 @@
 #include "cli/rescue/private.h"
 
 #include "common/base/mem.h"
-#include "core-server/store/bugs.h"
 
 /* --- which layers --- */
 

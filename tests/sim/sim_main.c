@@ -313,7 +313,7 @@ static int run_many(const struct jobs_options *o)
 	       " events, hash %016" PRIx64 "\n", r.passed, r.failed, (double)r.virtual_time / 3600e9, r.ops,
 	       r.events, r.hash);
 	if (r.in_part)
-		printf("%" PRIu64 " were judged only in part: a checker or a restore was given up\n", r.in_part);
+		printf("%" PRIu64 " judged only in part: a checker or a restore was given up\n", r.in_part);
 	if (o->stop_when_met && !pairs_complete(&r.pairs))
 		return 1;
 	if (!o->run.backups)
