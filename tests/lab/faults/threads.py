@@ -16,7 +16,7 @@ import time
 
 import lab_paths  # noqa: F401
 import two_sites
-from cluster import Cluster, Failure, PROGRAM, main_guard
+from cluster import Cluster, Failure, PROGRAM, main_guard, wait_for
 from watching import host, request, serve_http
 from workload import PAGE, Writer, check, map_file, parse, record
 
@@ -84,6 +84,7 @@ def syncs(cluster, seconds):
     for w in writers:
         w.start()
     time.sleep(seconds)
+    wait_for("a record of each writer", lambda: all(w.count() > 0 or w.error for w in writers), START)
     for w in writers:
         if not w.stop() or w.error:
             raise Failure(f"synced{w.number}: {w.error or 'its writer hangs'}")
