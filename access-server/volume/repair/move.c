@@ -92,6 +92,7 @@ bool move_go(struct file *f)
 		 * next attempt needs their space. */
 		leaves_copies = (f->repair.fill && file_project(f->ino)) || fill_needs_tidying(f);
 		fill_stop(f);
+		file_settle(f); /* records that were answered during a copy of their block are still kept */
 		if (leaves_copies)
 			file_report(f, OUTCOME_RELEASE);
 		return leaves_copies;
