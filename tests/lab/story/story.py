@@ -19,10 +19,9 @@ from cluster import Failure
 from how_to import mount_disk
 from story_guests import LAG, digest, read
 from story_model import PAGE
-from story_world import CONFIG, SITES, World, say
+from story_world import CONFIG, PACE, SITES, World, say
 from upgrade import NEW_LEVEL, programs_of
 
-PACE, SNAPSHOT_EVERY = 0.4, 1    # seconds
 PROGRAMS = ("distcloud", "distcloud-hint", "distcloud-core", "distcloud-access")
 
 
@@ -100,7 +99,7 @@ class Story(World):
             self.make_local(guest)
         self.guests.append(db.clone(first, "template", "twin", "nbd"))
         self.guests[-1].start(first)
-        self.schedule_snapshots(SNAPSHOT_EVERY)
+        self.schedule_snapshots()
         self.chapter_ends("upgraded")
 
     def migrate(self):
@@ -150,15 +149,17 @@ class Story(World):
 
     def take_over(self, guests):
         """A guest whose snapshot was just taken has no log, and needs no takeover."""
+        takeovers = []
         with ThreadPoolExecutor(len(guests)) as pool:
             reads = [pool.submit(read, self.hosts[0], *guest.paths()) for guest in guests]
 
             def readable():
                 groups = self.hosts[0].json("durability show").get("groups", [])
                 if any(file["state"] == "waits" for group in groups for file in group["files"]):
-                    self.type(self.hosts[0], "distcloud durability takeover --yes /", (0, 2))
+                    takeovers.append(self.type(self.hosts[0], "distcloud durability takeover --yes /", (0, 2)))
                 return all(one.done() for one in reads)
             self.wait("the disks of the lost site's guests", readable)
+        expect(takeovers, "no disk has waited for a takeover")
 
     def lose_a_site(self):
         """Its link goes first, so that it confirms commits that no other site gets."""
@@ -192,23 +193,27 @@ class Story(World):
         self.chapter_ends("new-site")
 
     def put_snapshots_back(self, host, guest, found):
-        """found: {digest: paths in lost+found}. A snapshot that was deleted may be back, or unreadable."""
+        """found: {content: paths in lost+found}. A deleted snapshot may be back, or unreadable. A size may be guessed."""
         there = host.run(f"find {guest.directory}/.snapshots -type f").split()
         for name, digests in guest.deleted.items():
             for path, wanted in zip(guest.paths(name), digests):
                 if path in there and host.run(f"cat {path} >/dev/null 2>&1 && echo readable", (0, 1)):
-                    expect(digest(*read(host, path)) == wanted, f"{path} is back, with another content")
+                    expect(digest(*read(host, path)).content == wanted.content, f"{path} is back, with another content")
             if set(guest.paths(name)) & set(there):
                 host.run(f"rm -r {guest.directory}/.snapshots/{name}")
         for name, digests in list(guest.snapshots.items()):
             for path, origin, wanted in zip(guest.paths(name), guest.paths(), digests):
-                if path not in there and found.get(wanted):
-                    host.run(f"mkdir -p $(dirname {path}); mv '{found[wanted].pop()}' {path}")
+                if path not in there and found.get(wanted.content):
+                    host.run(f"mkdir -p $(dirname {path}); mv '{found[wanted.content].pop()}' {path}")
                 elif path not in there:     # no core server had heard of it
-                    expect(digest(*read(host, origin)) == wanted, f"{path} is gone, and its origin has changed since")
+                    expect(digest(*read(host, origin)).content == wanted.content,
+                           f"{path} is gone, and its origin has changed since")
                     guest.snapshots.pop(name, None)
             if name not in guest.snapshots:
                 host.run(f"rm -rf {guest.directory}/.snapshots/{name}")
+                continue
+            restored = map(digest, read(host, *guest.paths(name)))
+            guest.snapshots[name] = [wanted._replace(size=now.size) for wanted, now in zip(digests, restored)]
 
     def restore(self):
         """All hint servers lose their directories under running guests. The source is a core server's image."""
@@ -236,7 +241,7 @@ class Story(World):
         expect(findings <= {"found", "deleted", "damaged", "size"}, f"with all disks, the report has {findings}")
         found = {}
         for path in first.run("find /datastore -path '/datastore/lost+found/*' -type f").splitlines():
-            found.setdefault(digest(*read(first, path)), []).append(path)
+            found.setdefault(digest(*read(first, path)).content, []).append(path)
         for guest in self.guests:
             self.put_snapshots_back(first, guest, found)
         self.start_elsewhere(self.guests)
@@ -262,7 +267,7 @@ class Story(World):
 
 
 def test(sites):
-    story = Story(sites, PACE)
+    story = Story(sites)
     story.begin_with(sites.old_programs)
     story.upgrade()
     story.use_what_is_new()
@@ -282,4 +287,4 @@ def find_programs(sites):
 
 
 if __name__ == "__main__":
-    sys.exit(story_world.main(test, story_world.FarSites, find_programs))
+    sys.exit(story_world.main(test, find_programs))

@@ -1,5 +1,6 @@
 """Guests that commit all the time and note it in their models, and a timer that takes their snapshots and checks them."""
 
+import collections
 import glob
 import hashlib
 import io
@@ -26,6 +27,8 @@ PATIENCE = 900      # seconds, after which something hangs
 KEEP = 3
 LAG = 1
 
+Digest = collections.namedtuple("Digest", "content size")     # content: without the zeros at its end
+
 
 def read(host, *paths):
     """The contents of these files."""
@@ -37,8 +40,7 @@ def read(host, *paths):
 
 
 def digest(data):
-    """A restore may have to guess a size."""
-    return hashlib.md5(data.rstrip(b"\0")).hexdigest()
+    return Digest(hashlib.md5(data.rstrip(b"\0")).hexdigest(), len(data))
 
 
 class Worker:

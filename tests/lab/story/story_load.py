@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The load of story.py for a long time, without its faults: the guests commit and migrate, snapshots and clones come and go,
 and all are compared with their models. Afterwards every server's memory, descriptors and threads, and the space on the
-disks, are back where they were after a first few minutes of it. The load is light, and nothing depends on its speed.
+disks, are back where they were after a first few minutes of it. Nothing depends on its speed.
 
 usage: story_load.py BINDIR DIRECTORY SECONDS
 """
@@ -17,7 +17,7 @@ from cluster import Failure
 from story_guests import PATIENCE
 from story_world import SITES, World, say
 
-PACE, SNAPSHOT_EVERY, CHANGE_EVERY, TELL_EVERY = 2, 8, 45, 300    # seconds
+CHANGE_EVERY, TELL_EVERY = 45, 300    # seconds
 WARM_UP_MAX, SETTLED_AFTER = 300, 20
 KIB = 1024
 # By how much each figure may have grown. The heap counts a hint server's log, and no buffers that are kept for reuse.
@@ -118,7 +118,7 @@ def returns_to(world, before):
 
 
 def test(sites):
-    seconds, world = int(sys.argv[3]), World(sites, PACE)
+    seconds, world = int(sys.argv[3]), World(sites)
     first, second, third = (world.install(f"st{n}", site) for n, site in enumerate(SITES, 1))
     for host in world.hosts:    # the heap's figure counts what each thread caches of freed memory, which grows for an hour
         host.run("ln -s tcache:false /etc/malloc.conf")
@@ -133,7 +133,7 @@ def test(sites):
     world.make_local(world.new_guest("db", "mount", second, disks=2))
     world.make_local(world.new_guest("wiki", "nfs", second))
     world.make_local(world.new_guest("queue", "nbd", first))
-    world.schedule_snapshots(SNAPSHOT_EVERY)
+    world.schedule_snapshots()
     load(world, min(seconds / 10, WARM_UP_MAX), len(world.guests))
     before = settled(world)
     tell("at rest before:", before)
@@ -146,4 +146,4 @@ def test(sites):
 
 
 if __name__ == "__main__":
-    sys.exit(story_world.main(test, story_world.Sites))
+    sys.exit(story_world.main(test))

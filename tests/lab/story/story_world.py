@@ -14,7 +14,7 @@ import lab_paths  # noqa: F401
 import cities as world
 from cities import expect, tokens_in
 from clone import START
-from cluster import Failure, run, wait_for
+from cluster import Failure, wait_for
 from drill import netns
 from drill.wan import Wan
 from story_guests import LAG, PATIENCE, Guest, Timer
@@ -22,6 +22,7 @@ from story_guests import LAG, PATIENCE, Guest, Timer
 SITES = {"hiroshima": "192.0.2", "kanazawa": "198.51.100", "nara": "203.0.113"}
 LINKS = list(itertools.combinations(SITES, 2))
 DELAY, LOSS = 0.005, 0.005      # each way
+PACE, SNAPSHOT_EVERY = 0.4, 1   # seconds
 CONFIG = "/etc/distcloud/distcloud.conf"
 SKIPPED = 77
 
@@ -31,9 +32,12 @@ def say(text):
 
 
 class Sites(world.Cities):
-    """Each site has a router with a bridge, and a link to each other site. Links lose packets, and have no delay."""
+    """Each site has a router with a bridge, and a link to each other site through distcloud-wan."""
 
     def open(self):
+        os.makedirs(self.directory)
+        self.wan = Wan(self.directory)
+        self.wan.start(self.bindir, "story")
         super().open()
         for site, network in SITES.items():
             netns.batch([f"netns add {site}"])
@@ -43,12 +47,15 @@ class Sites(world.Cities):
             self.link(a, b)
 
     def link(self, a, b):
-        netns.batch([f"link add name {b} type veth peer name {a} netns {b}"], a)
-        for site, other in ((a, b), (b, a)):
-            netns.batch([f"link set dev {other} up", f"route add {SITES[other]}.0/24 via {SITES[other]}.1 dev {other} onlink"], site)
-            run(netns.inside(site, ["nft", "-f", "-"]), input=(
-                "table ip loss {\n chain out {\n type filter hook forward priority 0; "
-                f'oifname "{other}" numgen random mod {round(1 / LOSS)} 0 drop\n }}\n}}\n'))
+        self.wan.ask(f"link {a}-{b} {netns.path(a)} {b} {netns.path(b)} {a}")
+        for direction, (site, other) in enumerate(((a, b), (b, a))):
+            netns.batch([f"link set dev {other} mtu 1500 up", f"route add {SITES[other]}.0/24 dev {other}"], site)
+            self.wan.set(f"{a}-{b}", direction, delay=DELAY, jitter=DELAY / 20, loss=LOSS)
+
+    def set_loss(self, site, loss=LOSS):
+        for ends, direction in itertools.product(LINKS, (0, 1)):
+            if site in ends:
+                self.wan.set("-".join(ends), direction, loss=loss)
 
     def connect(self, host, address):
         network = address.rpartition(".")[0]
@@ -67,30 +74,9 @@ class Sites(world.Cities):
         os.unlink(os.path.join(host.base, "data.img"))
 
 
-class FarSites(Sites):
-    """Its links are those of distcloud-wan."""
-
-    def open(self):
-        os.makedirs(self.directory)
-        self.wan = Wan(self.directory)
-        self.wan.start(self.bindir, "story")
-        super().open()
-
-    def link(self, a, b):
-        self.wan.ask(f"link {a}-{b} {netns.path(a)} {b} {netns.path(b)} {a}")
-        for direction, (site, other) in enumerate(((a, b), (b, a))):
-            netns.batch([f"link set dev {other} mtu 1500 up", f"route add {SITES[other]}.0/24 dev {other}"], site)
-            self.wan.set(f"{a}-{b}", direction, delay=DELAY, jitter=DELAY / 20, loss=LOSS)
-
-    def set_loss(self, site, loss=LOSS):
-        for ends, direction in itertools.product(LINKS, (0, 1)):
-            if site in ends:
-                self.wan.set("-".join(ends), direction, loss=loss)
-
-
 class World:
-    def __init__(self, sites, pace):
-        self.sites, self.pace = sites, pace
+    def __init__(self, sites):
+        self.sites = sites
         self.hosts, self.guests, self.timer = [], [], None
 
     def install(self, name, site):
@@ -148,7 +134,7 @@ class World:
         self.wait("a healthy cluster", is_so)
 
     def new_guest(self, name, way, host, **more):
-        guest = Guest(name, way, self.pace, **more)
+        guest = Guest(name, way, PACE, **more)
         guest.create(host)
         guest.start(host)
         self.guests.append(guest)
@@ -158,8 +144,8 @@ class World:
         self.hosts[0].run(f"distcloud durability set --yes {guest.directory} local --lag {LAG}s", seconds=PATIENCE)
         guest.is_local = True
 
-    def schedule_snapshots(self, every):
-        self.timer = Timer(self.guests, self.hosts, every)
+    def schedule_snapshots(self):
+        self.timer = Timer(self.guests, self.hosts, SNAPSHOT_EVERY)
         for guest in self.guests:
             self.timer.schedule(guest)
         self.timer.begin()
@@ -207,8 +193,8 @@ class World:
             expect(not crashes, f"{path}: {crashes}")
 
 
-def main(test, sites, prepare=None):
+def main(test, prepare=None):
     if not (shutil.which("qemu-system-x86_64") and ctypes.util.find_library("nfs") and glob.glob("/usr/lib/*/faketime")):
         print("not installed: one of qemu-system-x86, qemu-block-extra and libfaketime")
         sys.exit(SKIPPED)
-    return world.main(test, prepare, sites)
+    return world.main(test, prepare, Sites)
