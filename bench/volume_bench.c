@@ -143,5 +143,6 @@ int main(int argc, char **argv)
 		fputs(ops.usage, stderr);
 		return EXIT_USAGE;
 	}
+	access_meet_keeper(&bench.access, -1);
 	return server_main(&bench.access.server, &ops, 3, (char *[]){argv[0], "--config", argv[1], NULL});
 }
