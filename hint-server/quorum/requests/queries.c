@@ -159,6 +159,17 @@ static struct sess *holder_lives(struct hint *h, session_id_t id)
 	return s;
 }
 
+/* The asker is the holder, perhaps without knowing it yet. The catalog's attributes are older than its lease,
+ * and may be older than what a dead holder flushed before. So they must not look like the holder's own. */
+static void holder_knows(const struct hint *h, struct msg_r_inode *i)
+{
+	struct catalog_inode c;
+
+	if (i->status == STATUS_OK && is_file(i) && catalog_inode(h->catalog, i->ino, &c) &&
+	    c.holder == i->session)
+		i->state &= (uint8_t)~INODE_HELD;
+}
+
 /* --- q_inodes: attributes of a directory's entries, those that come with a lease --- */
 
 /* The asker will want the attributes of these files next, one after the other. A holder that has closed such
@@ -224,6 +235,7 @@ static bool inode_leased(struct hint *h, struct request *r, uint64_t ino, struct
 	if (catalog_query(h->catalog, &q, found) || found->m.r_inode.status != STATUS_OK)
 		return false;
 	out->r_inode = found->m.r_inode;
+	holder_knows(h, &out->r_inode);
 	grant_inode(h, r, &out->r_inode);
 	if (!out->r_inode.meta)
 		ask_ahead(h, &out->r_inode);
@@ -314,17 +326,6 @@ static bool holder_decides(struct hint *h, struct request *r, const struct msg_r
 	if (holder)
 		ask_holder(h, r, holder, i->ino);
 	return true;
-}
-
-/* The asker is the holder, perhaps without knowing it yet. The catalog's attributes are older than its lease,
- * and may be older than what a dead holder flushed before. So they must not look like the holder's own. */
-static void holder_knows(const struct hint *h, struct msg_r_inode *i)
-{
-	struct catalog_inode c;
-
-	if (i->status == STATUS_OK && is_file(i) && catalog_inode(h->catalog, i->ino, &c) &&
-	    c.holder == i->session)
-		i->state &= (uint8_t)~INODE_HELD;
 }
 
 void query_attr_reply(struct hint *h, const struct msg *m)

@@ -3,6 +3,7 @@
 
 #include "tests/sim/scenarios/scenarios.h"
 
+#include "hint-server/catalog/catalog.h"
 #include "tests/sim/run.h"
 
 /* A core server loses the catalog, then the access server does: neither may go on, whoever reaches it. */
@@ -170,5 +171,49 @@ void scenario_p3_granted(struct cluster *c)
 	stage_expect(c, stage_finish(asks, STAGE_OP_MAX) == 0, "A is told a size");
 	stage_expect(c, stage_finish(a, STAGE_OP_MAX) == 0, "A writes");
 	stage_expect(c, stage_stat(asks, 1, false) == 0, "A asks again");
+	stage_end(c);
+}
+
+/* A has recovered the file, so the catalog has an old size. A gives the file back in a moment, and the next
+ * answer of that type comes only after that. Later answers have no lease, since D waits for the file. Core
+ * server 3 is away, so that A keeps no shared lease. */
+static struct client *about_to_release(struct cluster *c, enum msg_type answer)
+{
+	const server_id_t at = cluster_access_id(1);
+	struct client *a, *b, *d;
+	struct catalog_inode i;
+
+	stage_begin(c, 1, &a, 2, &b);
+	d = stage_client(c, 3);
+	stage_expect(c, stage_open(d, 1) == 0 && stage_write(b, 1, 0, 16, true) == 0, "B writes");
+	stage_crash(c, cluster_access_id(2), true);
+	stage_crash(c, cluster_core_id(3, 0), true);
+	stage_expect(c, stage_read(a, 1, 0, 16) == 0, "A recovers it");
+	stage_expect(c, stage_chmod(d, 1, 0600) == 0 && stage_close(a, 1) == 0, "A forgets the attributes");
+	stage_expect(c, stage_inode(c, 1, &i) && i.holder && i.fields.size == 0, "the size is old");
+	stage_delay(c, MSG_TYPE_holder_attr, 0, at, 60 * NSEC_MSEC);
+	stage_delay(c, MSG_TYPE_peer_attr, 0, at, 60 * NSEC_MSEC);
+	stage_delay(c, MSG_TYPE_op_lease, cluster_access_id(3), 0, 120 * NSEC_MSEC);
+	stage_delay(c, answer, 0, at, 150 * NSEC_MSEC)->times = 1;
+	stage_delay(c, MSG_TYPE_recall, 0, at, 150 * NSEC_MSEC);
+	stage_delay(c, MSG_TYPE_heartbeat_reply, 0, at, 150 * NSEC_MSEC);
+	stage_begin_stat(stage_client(c, 3), 1);
+	stage_begin_write(d, 1, 0, 1, true);
+	return a;
+}
+
+void scenario_p3_overtaken(struct cluster *c)
+{
+	struct client *a = about_to_release(c, MSG_TYPE_r_bytes);
+
+	stage_expect(c, stage_list(a, FILE_ROOT) == 0 && stage_stat(a, 1, false) == 0, "A lists and asks");
+	stage_end(c);
+}
+
+void scenario_p3_overtaken_link(struct cluster *c)
+{
+	struct client *a = about_to_release(c, MSG_TYPE_r_inode);
+
+	stage_expect(c, stage_link_other(a, 1, 2) == 0 && stage_stat(a, 1, false) == 0, "A links and asks");
 	stage_end(c);
 }
