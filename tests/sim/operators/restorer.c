@@ -250,7 +250,7 @@ bool restorer_restore(struct restorer *r)
 	history_stats.gave_up += r->given_up;
 	if (r->given_up)
 		return false;
-	r->accept_loss |= r->result.needs_accept && c->shape.small && only_unused_are_absent(r);
+	r->accept_loss |= r->result.needs_accept && only_unused_are_absent(r);
 	if (!c->w.failed && restorer_try(r, true) < 0)
 		world_fail(&c->w, "A19: the restore fails: %s", r->result.why);
 	if (c->w.failed)
