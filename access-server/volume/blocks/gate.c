@@ -98,7 +98,7 @@ enum gate_state gate_state(const struct file *f, uint64_t ticket)
 			continue;
 		if (!g->f && group_known(f))
 			return GATE_DROPPED;
-		state = GATE_SHUT;
+		state = g->f && state != GATE_DOUBTED ? GATE_SHUT : GATE_DOUBTED;
 	}
 	return state;
 }
@@ -284,6 +284,7 @@ void gate_drop(struct file *f)
 	g->f = NULL;
 	g->last = f->v->blocks.gates.ticket++;
 	f->blocks.log.own = NULL;
+	local_keep_loss(f->v);
 	wake_behind(f->v, g);
 }
 

@@ -55,7 +55,8 @@ void groups_new_session(struct volume *v);
 
 /* --- gates --- */
 
-enum gate_state { GATE_OPEN, GATE_SHUT, GATE_DROPPED };
+/* GATE_DOUBTED: shut, and dropped if the file turns out to be of the gate's group. */
+enum gate_state { GATE_OPEN, GATE_SHUT, GATE_DOUBTED, GATE_DROPPED };
 enum gate_state gate_state(const struct file *f, uint64_t ticket); /* for something of `f` with that ticket */
 bool gate_shut(const struct file *f);         /* a new record of it would wait */
 bool gate_of_another(const struct file *f);   /* ... for the log of another file */

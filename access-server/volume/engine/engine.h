@@ -163,6 +163,7 @@ struct result {
 
 void result_note(struct volume *v, struct vol_req *req, int rc); /* from its outputs */
 void result_note_cut(struct volume *v, struct vol_req *req);     /* only the change of size is done */
+void result_take_back(struct volume *v, struct vol_req *req);    /* a failure that was noted ahead */
 void result_void(struct volume *v, uint64_t request);            /* its effect was dropped */
 struct result *result_find(struct volume *v, uint64_t request);
 struct result *result_new(struct volume *v, uint64_t request, struct row_result *row);

@@ -60,6 +60,14 @@ void result_note_cut(struct volume *v, struct vol_req *req)
 	note(v, req, 0, true);
 }
 
+void result_take_back(struct volume *v, struct vol_req *req)
+{
+	if (!req->result || !req->result->row || req->result->row->rc >= 0)
+		return;
+	ledger_drop(v->config.ledger, req->result->row);
+	req->result->row = NULL;
+}
+
 void result_void(struct volume *v, uint64_t request)
 {
 	struct result *r = request ? result_find(v, request) : NULL;

@@ -15,7 +15,7 @@ static enum gate_state state_of(struct volume *v, uint64_t ino, uint64_t ticket)
 	struct file *f = file_get(v, ino);
 	const enum gate_state state = gate_state(f, ticket);
 
-	if (state == GATE_SHUT)
+	if (state == GATE_SHUT || state == GATE_DOUBTED)
 		local_ask_group(f);
 	file_put_if_unused(f);
 	return state;
@@ -61,6 +61,13 @@ bool local_holds_back(struct volume *v, struct vol_req *req)
 	return true;
 }
 
+void local_keep_loss(struct volume *v)
+{
+	for (struct vol_req *req = v->local.waiting; req; req = rs(req)->next)
+		if (state_of_change(v, req) >= GATE_DOUBTED)
+			result_note(v, req, -EIO);
+}
+
 void local_tick(struct volume *v)
 {
 	struct vol_req *req, *next;
@@ -70,7 +77,9 @@ void local_tick(struct volume *v)
 		const enum gate_state state = state_of_change(v, req);
 
 		next = rs(req)->next;
-		if (state == GATE_SHUT)
+		if (state < GATE_DOUBTED)
+			result_take_back(v, req);
+		if (state == GATE_SHUT || state == GATE_DOUBTED)
 			continue;
 		req_remove(req);
 		rs(req)->n = 0;

@@ -64,6 +64,7 @@ nsec_t local_behind(const struct file *f); /* the age of its oldest commit that 
 /* --- changes.c --- */
 
 bool local_holds_back(struct volume *v, struct vol_req *req); /* true: the request is deferred later */
+void local_keep_loss(struct volume *v); /* a gate was dropped: a successor has to fail what waits at it */
 void local_tick(struct volume *v);
 
 /* --- among the files of this room --- */

@@ -439,6 +439,24 @@ void scenario_l9(struct cluster *c)
 	lose_home_and_end(c);
 }
 
+/* The successor is killed while it notes the takeover in its ledger, and the next one gets the rename. */
+void scenario_l9_heir(struct cluster *c)
+{
+	struct client *renames;
+
+	home_start(c, LAG, 0);
+	commit_at_home(c);
+	renames = vm_begin((struct vm_op){VM_RENAME, 0, VM_LINKS, VM_LINKS + 1});
+	stage_crash(c, cluster_core_id(1, 0), true);
+	keeper_kill(stage_access(c, 1));
+	withhold_nothing();
+	stage_wait(c, 3 * NSEC_SEC);
+	stage_access(c, 1)->keeper.kill_in = 26 + (unsigned)(c->shape.seed % 20);
+	take_over(c);
+	must(c, stage_finish(renames, STAGE_OP_MAX) == -EIO, "P14: the rename fails");
+	home_end(c, false);
+}
+
 void scenario_l10(struct cluster *c)
 {
 	home_start(c, LAG, 0);
