@@ -84,5 +84,6 @@ void nfs_get_stats(const struct nfs *n, struct nfs_stats *out)
 		.repeated = n->v3.repeated + n->v4.repeated,
 		.stale = n->serve.stale,
 		.open_files = writers_count(n),
+		.reply_bytes = reply_cache_bytes(n),
 	};
 }

@@ -44,5 +44,6 @@ void nfs_answers(struct nfs *n, const struct nfs_client_addr *client); /* it ans
 
 struct nfs_stats {
 	uint64_t calls, under_way, repeated, stale, open_files;
+	uint64_t reply_bytes; /* that are kept for repeated calls of version 3 */
 };
 void nfs_get_stats(const struct nfs *n, struct nfs_stats *out);

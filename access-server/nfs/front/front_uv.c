@@ -107,6 +107,7 @@ static void report(void *self, json_t *o)
 	admin_put(o, "calls", nfs.calls);
 	admin_put(o, "in_flight", nfs.under_way);
 	admin_put(o, "repeated", nfs.repeated);
+	admin_put(o, "reply_cache_bytes", nfs.reply_bytes);
 	admin_put(o, "stale", nfs.stale);
 	admin_put(o, "files_written", nfs.open_files);
 }

@@ -153,6 +153,11 @@ void reply_cache_store(struct op *op)
 	}
 }
 
+uint64_t reply_cache_bytes(const struct nfs *n)
+{
+	return HASH_COUNT(n->v3.replies) * sizeof(struct repeat);
+}
+
 void reply_cache_free(struct nfs *n)
 {
 	while (n->v3.replies)

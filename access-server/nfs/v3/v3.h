@@ -81,6 +81,7 @@ void sattr_fill(struct vol_req *req, const struct nfs3_sattr *s); /* for VOL_SET
 /* True: the call is a retransmission. It gets the first call's reply, now or later, and the op is freed. */
 bool reply_cache_hit(struct op *op);
 void reply_cache_store(struct op *op);
+uint64_t reply_cache_bytes(const struct nfs *n);
 void reply_cache_free(struct nfs *n);
 
 /* --- callbacks into v4/, for steps only. They submit nothing and end no op. --- */

@@ -20,7 +20,8 @@ from story_world import SITES, World, say
 CHANGE_EVERY, TELL_EVERY = 45, 300    # seconds
 WARM_UP_MAX, SETTLED_AFTER = 300, 20
 KIB = 1024
-# By how much each figure may have grown. The heap counts a hint server's log, and no buffers that are kept for reuse.
+# By how much each figure may have grown. The heap counts a hint server's log, but neither the buffers that are kept for reuse
+# nor NFS' last replies. Both have a fixed limit.
 SLACK = {"descriptors": 0, "threads": 8, "heap KiB": 4 * KIB, "buffers KiB": KIB, "resident KiB": 32 * KIB,
          "other space KiB": KIB, "granted KiB": 256 * KIB, "files": 0}
 PROCESSES = {"hint": "distcloud-hint", "core": "distcloud-core", "access": "distcloud-acces", "keeper": "distcloud-keep"}
@@ -42,7 +43,8 @@ def figures(world):
         which, shown = (world.hosts[server["id"] // 10 - 1].name, server["kind"]), world.hosts[0].json(f"server show {server['id']}")
         if not shown:
             continue
-        found[*which, "heap KiB"] = (shown["heap_bytes"] - shown["buffers"]["kept_bytes"]) // KIB
+        cached = shown["buffers"]["kept_bytes"] + shown.get("nfs", {}).get("reply_cache_bytes", 0)
+        found[*which, "heap KiB"] = (shown["heap_bytes"] - cached) // KIB
         found[*which, "buffers KiB"] = shown["buffers"]["used_bytes"] // KIB
         found[*which, "descriptors"] -= shown.get("nbd", {}).get("sockets", 0)      # an image's socket stays
         if space := shown.get("space"):
