@@ -438,8 +438,35 @@ static void keep(struct check *c, const struct state *s, uint64_t value, uint32_
 	emit(c, &new);
 }
 
+static bool is_awaited(const struct check *c, const struct state *s, uint64_t value)
+{
+	for (unsigned i = 0; i < SLOTS_MAX; i++) {
+		const struct slot *t = &c->slot[i];
+
+		if (t->used && !(s->seen & (1ULL << i)) && c->ops[t->op].type == REG_READ &&
+		    c->ops[t->op].value == value)
+			return true;
+	}
+	return false;
+}
+
+/* A read that outlasts the takeover may have seen a dead write, which cannot be placed afterwards. */
+static void place_dead(struct check *c, unsigned slot)
+{
+	c->next.n = 0;
+	for (const struct state *s = c->now.s; s < c->now.s + c->now.n; s++) {
+		emit(c, s);
+		if (!(s->placed & (1ULL << slot)) && is_awaited(c, s, c->ops[c->slot[slot].op].value))
+			place(c, s, slot, 0, 0);
+	}
+	swap(c);
+}
+
 static void take_over(struct check *c)
 {
+	for (unsigned i = 0; i < SLOTS_MAX; i++)
+		if (c->slot[i].used && c->slot[i].dead)
+			place_dead(c, i);
 	for (struct slot *t = c->slot; t < c->slot + SLOTS_MAX; t++)
 		t->again |= t->used && !t->dead && c->ops[t->op].type == REG_WRITE && c->ops[t->op].sync;
 	c->next.n = 0;

@@ -187,6 +187,8 @@ Test(register, in_flight_until_the_takeover)
 	HOLDS("(1w5 x1 t r4=5 r7=5");
 	HOLDS("(1w5 x1 t r4=0");
 	BROKEN("(1w5 x1 t r4=0 t r7=5");
+	HOLDS("(1w5 (4r5 W2=6 x1 t )4 r7=6");
+	BROKEN("(1w5 W2=6 x1 t r7=6 (4r5 )4");
 }
 
 /* Trap A9: no success through a handle whose writes were dropped. */
