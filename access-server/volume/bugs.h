@@ -158,4 +158,6 @@ enum leaseless_bug {
 	VOLUME_BUG_HEIR_SILENT,  /* J3: a recovered file is reported only if it has grown */
 	VOLUME_BUG_ONE_STAYS,    /* J5: a file changes two sites, and some blocks are only in the third */
 	VOLUME_BUG_NO_OVERWRITE, /* J4: at the quota, stored pages cannot be written either */
+	VOLUME_BUG_OVERTAKEN,    /* P3: an answer counts that the own release has overtaken */
+	VOLUME_BUG_LOSS_UNKEPT,  /* L9: a successor changes names that waited at a dropped gate */
 };

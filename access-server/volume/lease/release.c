@@ -40,7 +40,8 @@ void lease_released(struct file *f, enum status status, ticket_t ticket)
 		lease_move(f, PHASE_IDLE, LEASE_SHARED);
 	}
 	stale_fini(&stale);
-	revoke_changed(f); /* answers that are on their way may have the size from before (trap A14) */
+	if (!PLANTED(VOLUME_BUG_OVERTAKEN))
+		revoke_changed(f); /* answers that are on their way may have the size from before (trap A14) */
 	if (f->repair.background)
 		background_ended(f);
 	file_wake(f);

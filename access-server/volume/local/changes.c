@@ -64,7 +64,7 @@ bool local_holds_back(struct volume *v, struct vol_req *req)
 void local_keep_loss(struct volume *v)
 {
 	for (struct vol_req *req = v->local.waiting; req; req = rs(req)->next)
-		if (state_of_change(v, req) >= GATE_DOUBTED)
+		if (state_of_change(v, req) >= GATE_DOUBTED && !PLANTED(VOLUME_BUG_LOSS_UNKEPT))
 			result_note(v, req, -EIO);
 }
 
