@@ -71,6 +71,32 @@ Test(nfs_names, a_repeated_remove_succeeds)
 	       "ask unlink 1/f\n");
 }
 
+static uint64_t reply_bytes(void)
+{
+	struct nfs_stats stats;
+
+	nfs_get_stats(server, &stats);
+	return stats.reply_bytes;
+}
+
+Test(nfs_names, the_reply_cache_counts_each_change_once)
+{
+	union nfs3_args no_handle = {.remove.name = name_of("f")}, look = {0};
+	uint64_t one;
+
+	call_nfs(1, NFS3_PROC_getattr, &look);
+	settle();
+	cr_assert_eq(reply_bytes(), 0);
+	call_nfs(2, NFS3_PROC_remove, &no_handle);
+	settle();
+	one = reply_bytes();
+	cr_assert_geq(one, sizeof(struct nfs3_res));
+	call_nfs(2, NFS3_PROC_remove, &no_handle);
+	call_nfs(3, NFS3_PROC_remove, &no_handle);
+	settle();
+	cr_assert_eq(reply_bytes(), 2 * one);
+}
+
 /* The first server removed it and died: the second one does not complain. */
 Test(nfs_names, a_remove_that_another_server_may_have_done_succeeds)
 {
