@@ -12,6 +12,7 @@
 
 #include "common/base/mem.h"
 #include "common/base/trace.h"
+#include "common/session/bugs.h"
 #include "common/topology/quorums.h"
 
 #define HEARTBEAT_DEFAULT (200 * NSEC_MSEC)
@@ -256,13 +257,11 @@ nsec_t session_tick(struct session *s, nsec_t now)
 	return due(s);
 }
 
-void session_hint_down(struct session *s, server_id_t hint)
+/* Goes on to the next hint server, if this one is in use. */
+static void leave_hint(struct session *s, server_id_t hint, nsec_t now)
 {
-	nsec_t now = now_of(s);
 	unsigned next = (s->hint + 1) % s->config.hints;
 
-	notice_lapse(s, now);
-	s->silent = false;
 	if (s->config.hint[s->hint] != hint || s->config.hints == 1)
 		return;
 	use_hint(s, next, now);
@@ -271,6 +270,15 @@ void session_hint_down(struct session *s, server_id_t hint)
 	beat(s, now);
 	if (s->hint == next)
 		calls_resend_all(s); /* beat() did it otherwise */
+}
+
+void session_hint_down(struct session *s, server_id_t hint)
+{
+	nsec_t now = now_of(s);
+
+	notice_lapse(s, now);
+	s->silent = false;
+	leave_hint(s, hint, now);
 }
 
 /* config.hints if it is not there. */
@@ -314,7 +322,7 @@ void session_hint_up(struct session *s, server_id_t hint)
 	if (i == 0 && s->hint)
 		s->next_probe = 0;
 	/* After a start the nearest hint server is preferred for a moment. Those behind it are all alike. */
-	if (i == s->hint || (!session_valid(s) && (i < s->hint || now >= s->patient_until))) {
+	if (i == s->hint || (!session_valid(s) && (i < s->hint || now >= s->patient_until || s->leaderless))) {
 		use_hint(s, i, now);
 		s->patient_until = now + FIRST_ANSWER_WITHIN;
 		beat(s, now);
@@ -504,6 +512,9 @@ static void recv_heartbeat_reply(struct session *s, const struct msg *m)
 			s->next_beat = MIN(s->next_beat, now_of(s) + BEAT_SOON);
 		if (s->leaderless++ < LEADERLESS_MAX)
 			s->unanswered = 0; /* it is alive, and passes this on once there is a leader */
+		/* A successor does not know since when that is so, and its session may be about to end. */
+		if (s->leaderless == 1 && !s->stats.answered && !PLANTED(SESSION_BUG_NO_DETOUR))
+			leave_hint(s, m->src, now_of(s));
 		return;
 	}
 	n = take_nonce(s, r->nonce);

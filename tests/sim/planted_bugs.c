@@ -6,6 +6,7 @@
 #include "access-server/volume/bugs.h"
 #include "common/disk/bugs.h"
 #include "common/schedule/bugs.h"
+#include "common/session/bugs.h"
 #include "common/wire/bugs.h"
 #include "core-server/replica/bugs.h"
 #include "core-server/store/bugs.h"
@@ -548,6 +549,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_PROVEN_UNLISTED), BY_SCENARIO("r8-proven")},
         {"successor-waits", "P10: a successor serves nothing until the kernel's attributes have expired",
          BUGS(VOLUME_BUG_SUCCESSOR_WAITS), BY_SCENARIO("p10-near")},
+        {"no-detour", "P10: a successor waits for a hint server that knows no leader",
+         BUGS(SESSION_BUG_NO_DETOUR), BY_SCENARIO("p10-detour")},
         {"asks-seldom", "P6: a room that was refused once asks again only after seconds",
          BUGS(VOLUME_BUG_ASKS_SELDOM), BY_SCENARIO("p6-rooms")},
         {"any-source", "P9: a neighbour may name another server as the source",

@@ -334,6 +334,21 @@ Test(session, leaves_a_hint_server_that_knows_no_leader)
 	cr_assert_neq(session_via(w.s), HINT_NEAR);
 }
 
+/* A new process does not wait for an election, also if the way to the leader is the last to connect. */
+Test(session, leaves_it_at_once_before_its_first_answer)
+{
+	w.down[HINT_MIDDLE] = w.down[HINT_FAR] = true;
+	run_ms(0);
+	answer_open(last(MSG_TYPE_op_session), 5);
+	answer_beat_with(last(MSG_TYPE_heartbeat), STATUS_NOT_LEADER, 0, 0);
+	cr_assert_eq(session_via(w.s), HINT_NEAR);
+	w.down[HINT_FAR] = false;
+	session_hint_up(w.s, HINT_FAR);
+	cr_assert_eq(last(MSG_TYPE_heartbeat)->via, HINT_FAR);
+	answer_beat(last(MSG_TYPE_heartbeat), 1);
+	cr_assert(session_valid(w.s));
+}
+
 /* The nearest is tried beside the one in use: trying costs nothing while it is still dead. */
 Test(session, returns_to_the_nearest_when_it_answers_again)
 {

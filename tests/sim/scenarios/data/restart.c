@@ -1,6 +1,7 @@
 /* An access server is killed while its keeper lives (P10, trap A17). A, B and C are those of sites 1 to 3. */
 #include <fcntl.h>
 
+#include "tests/sim/operators/shapes.h"
 #include "tests/sim/scenarios/scenarios.h"
 
 #define APPENDS 3 /* the file for them */
@@ -378,4 +379,26 @@ void scenario_p10_near(struct cluster *c)
 void scenario_p10_far(struct cluster *c)
 {
 	pause_at(c, 100 * NSEC_MSEC);
+}
+
+/* The link to the leader's site is cut, so the nearest hint server knows no leader. The third site has the way.
+ * Successors that each had to find that out slowly would let the session end. */
+void scenario_p10_detour(struct cluster *c)
+{
+	const nsec_t trip = 30 * NSEC_MSEC;
+	const unsigned led = stage_start_led(c)->site, site = (led + (unsigned)c->shape.seed % 2) % 3 + 1;
+	struct client *a = stage_client(c, site);
+
+	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 1, true) == 0, "A writes");
+	stage_distances(c, trip / 2);
+	c->net.connect_takes = 2 * trip;
+	shapes_cut_link(c, led, site, true);
+	stage_wait(c, 3 * NSEC_SEC);
+	stage_expect(c, stage_need_leader(c)->site == led, "the leader stays");
+	keeper_kill(a->n);
+	stage_wait(c, 6 * trip); /* two to connect, two by the third site, one to check the term */
+	stage_expect(c, session_valid(a->n->session), "P10: the successor has its session in six round trips");
+	stage_expect(c, stage_write(a, 1, 0, 1, true) == 0, "P10: A goes on");
+	shapes_cut_link(c, led, site, false);
+	stage_end(c);
 }
