@@ -49,6 +49,7 @@ struct ioctl_origin {
 
 /* On a snapshot: where it differs from an earlier one of the same origin, in whole pages up to its size. Beyond
  * its own size the earlier one counts as zeros. With since.origin 0: all that may hold data. No data is read.
+ * The earlier one may be deleted, but not lost in a restore of the catalog: changes may be missing then.
  * Call it again until `off` has reached the size; a call may bring no range. */
 struct ioctl_changes {
 	struct ioctl_point since;

@@ -97,7 +97,8 @@ static void take(struct client *cl)
 		client_rest(cl);
 }
 
-/* Mostly with an earlier snapshot of the same file, which may have been deleted. */
+/* Mostly with an earlier snapshot of the same file, which may have been deleted. After one that a restore has
+ * lost, writes may bear no stamps. */
 static void examine(struct client *cl, struct image *i)
 {
 	const struct images *all = images_of(cl->c);
@@ -105,7 +106,7 @@ static void examine(struct client *cl, struct image *i)
 	unsigned count = 1;
 
 	for (const struct image *o = all->image; o < all->image + all->n && i->bytes; o++)
-		if (!o->clone && o->bytes && o->point.origin == i->point.origin &&
+		if (!o->clone && !o->damaged && o->bytes && o->point.origin == i->point.origin &&
 		    o->point.epoch < i->point.epoch && draw(cl, ++count) < 2)
 			since = o;
 	image_examine(cl, i, since, rest);
