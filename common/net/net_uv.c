@@ -98,6 +98,8 @@ static void on_timer(uv_timer_t *timer)
 		/* If this process did not run for a while, that the peer was not heard means nothing. */
 		if (late > n->config.idle_ping)
 			c->heard = now;
+		if (late > NET_TICK && c->state < CONN_UP)
+			c->since = MIN(now, c->since + late);
 		conn_tick(c, now);
 		if (n->stopping)
 			return;

@@ -347,6 +347,23 @@ Test(net, a_server_that_is_away_is_told_of_once)
 	close(deaf);
 }
 
+/* As an access server that dials, and then takes a mount over on a slow machine. */
+Test(net, a_dial_outlasts_a_stall_of_its_own_process)
+{
+	struct log_counts before, after;
+
+	start(&a, 11);
+	start(&b, 21);
+	log_init("test", LOG_INFO);
+	log_get_counts(&before);
+	net_connect(a.net, 21, b.addr);
+	usleep(700 * 1000);
+	RUN_UNTIL(net_is_up(a.net, 21));
+	log_get_counts(&after);
+	log_init("test", LOG_ERROR);
+	cr_assert_eq(after.lines[LOG_INFO], before.lines[LOG_INFO], "it was given up as unanswered");
+}
+
 /* Both dial: one connection stays, nobody goes down, nothing is lost. */
 
 Test(net, both_may_dial)
