@@ -39,6 +39,7 @@ static void on_orphaned(void *ctx, uint64_t ino)
 
 static void on_removed(void *ctx, uint64_t ino)
 {
+	lease_inode_removed(ctx, ino);
 	removed_files_add(ctx, ino);
 }
 

@@ -281,6 +281,20 @@ void lease_exclusive_granted(struct hint *h, const struct sess *s, uint64_t ino)
 	lease_maybe_free(h, il);
 }
 
+/* Nothing can change it any more, and its number is not used again. A recall under way ends as usual. */
+void lease_inode_removed(struct hint *h, uint64_t ino)
+{
+	struct ilease *il = lease_find(h, ino);
+	struct hold *d, *next;
+
+	if (!il)
+		return;
+	DL_FOREACH_SAFE(il->holds, d, next)
+		if (!d->recall)
+			hold_drop(h, d);
+	lease_maybe_free(h, il);
+}
+
 /* --- recalling --- */
 
 /* True if another session shares the file, or waits for it. */

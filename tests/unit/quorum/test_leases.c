@@ -47,6 +47,34 @@ Test(leases, there_is_always_room_for_new_ones)
 	}
 }
 
+/* As with snapshots that a schedule makes and deletes. At its limit the reader would get recalls. */
+Test(leases, those_of_removed_files_are_forgotten)
+{
+	struct msg unlink = {.type = MSG_TYPE_op_unlink, .op_unlink = {.dir = FILE_ROOT, .name = span_of("f")}};
+
+	rig_init(&g, 3, 5, 2);
+	g.config.holds_max = 16;
+	for (unsigned i = 0; i < 3; i++)
+		rig_start(&g, i);
+	cr_assert(rig_until(&g, 10 * NSEC_SEC, rig_has_leader), "no leader");
+	for (unsigned i = 0; i < 5; i++) {
+		g.client[i].kind = i < 2 ? SERVER_ACCESS : SERVER_CORE;
+		g.client[i].not_open = true;
+		rig_open(&g, i);
+	}
+	rig_run(&g, 2 * NSEC_SEC);
+	for (unsigned i = 0; i < 20; i++) {
+		const uint64_t ino = make_file(0, "f");
+		struct msg m = unlink;
+
+		cr_assert_eq(take_lease(1, ino, LEASE_SHARED, NSEC_SEC)->granted, LEASE_SHARED);
+		cr_assert_eq(rig_call(&g, 0, &m, 5 * NSEC_SEC)->r_inode.status, STATUS_OK);
+		rig_run(&g, 2 * NSEC_SEC);
+		cr_assert_eq(g.client[2].told_gone, ino);
+	}
+	cr_assert_eq(g.client[1].recalls, 0);
+}
+
 Test(leases, a_change_waits_until_the_reader_gave_up)
 {
 	nsec_t began;
