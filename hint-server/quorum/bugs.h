@@ -33,6 +33,7 @@ enum hint_bug {
 	HINT_BUG_COPY_FORGOTTEN,      /* A8: a copy of a live server may come again */
 	HINT_BUG_PARTS_AT_ONCE,       /* P3: hands over as if shared leases had run out */
 	HINT_BUG_PARTED_GRANTS,       /* P3: leads on after it said so */
+	HINT_BUG_PARTS_AGAIN,         /* P8: says so at every attempt to hand over */
 	HINT_BUG_OVERTAKEN,           /* A8: registrations of one server overtake each other */
 	HINT_BUG_COUNTER_BACK,        /* A8: a late word sets an access server's counter back */
 	HINT_BUG_FULL_KEPT,           /* P8: a new leader takes voters for full that once were */

@@ -288,6 +288,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(HINT_BUG_PARTS_AT_ONCE), BY_SCENARIO("hand-over-cut")},
         {"parted-grants", "P3: a leader grants shared leases after it said that it does not",
          BUGS(HINT_BUG_PARTED_GRANTS), BY_SCENARIO("hand-over-lost")},
+        {"parts-again", "P8: a full leader floods the voters while it hands over",
+         BUGS(HINT_BUG_PARTS_AGAIN), BY_SCENARIO("hand-over-full")},
         {"role-decides", "A18: a server that has not heard of its promotion refuses its vote",
          BUGS(RAFT_BUG_ROLE_DECIDES), BY_SCENARIO("a18-promoted")},
         {"change-inside", "A18: a change of members is sent in the middle of a message",

@@ -55,11 +55,12 @@ bool lease_drain_pauses(const struct hint *h)
 	return d->said || (d->over_at && hint_now(h) >= d->over_at - PAUSE);
 }
 
+/* Once only: a full leader tries at every tick, and each answer brings a tick. */
 void lease_drain_say(struct hint *h)
 {
 	struct lease_drain *d = &h->leader->leases.drain;
 
-	if (!d->over_at || hint_now(h) < d->over_at)
+	if (!d->over_at || hint_now(h) < d->over_at || (d->said && !PLANTED(HINT_BUG_PARTS_AGAIN)))
 		return;
 	d->said = true;
 	d->until = hint_now(h) + h->config.election_timeout;

@@ -11,6 +11,7 @@
 #include "tests/sim/world/sim_disk.h"
 
 #define TICKS_PER_INSTANT_MAX 10000
+#define HINT_INSTANT (20 * NSEC_MSEC) /* long enough to show voters that keep each other busy */
 
 /* --- env --- */
 
@@ -399,12 +400,14 @@ static nsec_t call_tick(struct node *n)
 
 static void limit_ticks(struct node *n)
 {
-	if (n->ticked != n->c->w.now) {
+	const nsec_t span = n->kind == SERVER_HINT ? HINT_INSTANT : 1;
+
+	if (n->c->w.now >= n->ticked + span) {
 		n->ticked = n->c->w.now;
 		n->ticks_here = 0;
 	}
 	if (++n->ticks_here > TICKS_PER_INSTANT_MAX)
-		world_fail(&n->c->w, "P8: server %u spins: its tick is always due", n->id);
+		world_fail(&n->c->w, "P8: server %u spins: its tick is always due, or messages flood it", n->id);
 }
 
 static void replace_process(struct node *n, struct node_event *ev)

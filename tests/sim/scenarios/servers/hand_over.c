@@ -140,6 +140,34 @@ void scenario_hand_over_lost(struct cluster *c)
 	stage_end(c);
 }
 
+/* A leader that was told to stop finds its disk full, and so tries to hand over at every turn. The others are
+ * slow to take over. */
+void scenario_hand_over_full(struct cluster *c)
+{
+	const struct stage_rule *checks;
+	struct story s;
+
+	begin(&s, c);
+	stage_wait(c, NSEC_SEC);
+	stage_expect(c, !hint_retire(s.old->hint), "it leads on for now");
+	stage_wait(c, c->shape.shared_timeout - 300 * NSEC_MSEC);
+	hint_fill(s.old, 0);
+	work_on(&s);
+	stage_wait(c, 250 * NSEC_MSEC);
+	stage_delay(c, MSG_TYPE_raft, s.old->id, 0, 400 * NSEC_MSEC);
+	checks = stage_delay(c, MSG_TYPE_term_check, s.old->id, 0, 0);
+	for (unsigned ms = 0; ms < 2000 && checks->hits < 200; ms++)
+		stage_wait(c, NSEC_MSEC);
+	stage_expect(c, checks->hits < 200, "P8: it says once that its leases are over");
+	stage_stop_if_failed(c);
+	stage_expect(c, stage_need_leader(c) != s.old, "P6: another leads");
+	stage_lift(c);
+	hint_fill(s.old, UINT64_MAX);
+	stage_crash(c, s.old->id, false);
+	stage_expect(c, stage_finish(s.works, STAGE_OP_MAX) == 0, "the rename ends");
+	stage_end(c);
+}
+
 void shape_detour(struct shape *s)
 {
 	shape_hand_over(s);
