@@ -20,8 +20,8 @@ from story_world import SITES, World, say
 CHANGE_EVERY, TELL_EVERY = 45, 300    # seconds
 WARM_UP_MAX, SETTLED_AFTER = 300, 20
 KIB = 1024
-# By how much each figure may have grown. The heap counts a hint server's log, but neither the buffers that are kept for reuse
-# nor NFS' last replies. Both have a fixed limit.
+# By how much each figure may have grown. The heap counts a hint server's log and a core server's cache of 4,096 files, but
+# neither the buffers that are kept for reuse nor NFS' last replies. All have a fixed limit.
 SLACK = {"descriptors": 0, "threads": 8, "heap KiB": 4 * KIB, "buffers KiB": KIB, "resident KiB": 32 * KIB,
          "other space KiB": KIB, "granted KiB": 256 * KIB, "files": 0}
 PROCESSES = {"hint": "distcloud-hint", "core": "distcloud-core", "access": "distcloud-acces", "keeper": "distcloud-keep"}
