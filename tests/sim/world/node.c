@@ -407,7 +407,7 @@ static void limit_ticks(struct node *n)
 		n->ticks_here = 0;
 	}
 	if (++n->ticks_here > TICKS_PER_INSTANT_MAX)
-		world_fail(&n->c->w, "P8: server %u spins: its tick is always due, or messages flood it", n->id);
+		world_fail(&n->c->w, "P8: server %u spins, or messages flood it", n->id);
 }
 
 static void replace_process(struct node *n, struct node_event *ev)
