@@ -185,6 +185,17 @@ static void check_named(struct cluster *c, const json_t *status, const struct cl
 	           json_string_value(json_object_get(status, "health")));
 }
 
+/* True if the server has a session that it did not have at the last check. The leader may not have had a
+ * heartbeat of that one yet. */
+static bool note_session(struct cluster *c, struct node *leader, const struct node *n)
+{
+	const uint64_t before = c->health.session[n->index];
+	struct catalog_server s;
+
+	c->health.session[n->index] = catalog_server(hint_catalog(leader->hint), n->id, &s) ? s.session : 0;
+	return c->health.session[n->index] && c->health.session[n->index] != before;
+}
+
 void check_health(struct cluster *c)
 {
 	const struct client *waiting = longest_waiting(c);
@@ -194,6 +205,9 @@ void check_health(struct cluster *c)
 	if (!leader)
 		return; /* then the command names the hint servers that do not answer */
 	sample(c, leader);
+	for (const struct node *n = c->node; n < c->node + c->nodes; n++)
+		if (note_session(c, leader, n) && waiting && waiting->n == n)
+			waiting = NULL;
 	status = hint_status_json(leader->hint);
 	if (strcmp(json_string_value(json_object_get(status, "health")), "healthy") == 0)
 		check_healthy(c, leader);

@@ -4,6 +4,7 @@
  *   replicas in three sites, on servers that work, and none lacks what two had a while ago; and every vote's
  *   log is current. A replaced disk is never healthy, however new the fault is.
  * - If a client has waited for 10 s, other than for a lock, the status names a server that a fault has hit.
+ *   The first check after its access server has got a new session does not count.
  *
  * It holds from level 26 on. */
 #pragma once
@@ -17,6 +18,7 @@ struct check_health {
 	nsec_t fault_at;             /* when the last fault began */
 	nsec_t healed_at;            /* a wait counts from then on: no culprit is left to name */
 	bool hit[NODES_MAX];         /* by any fault of this run */
+	uint64_t session[NODES_MAX]; /* as the leader had them at the last check */
 	nsec_t sampled_at;
 	struct health_sample {
 		uint64_t commit;     /* of the leader */
