@@ -33,6 +33,7 @@ enum catalog_bug {
 	CATALOG_BUG_GIVEN_IDS_GONE,   /* A19: files with ids given before the copy count as deleted */
 	CATALOG_BUG_YOUNG_KEPT,       /* A19: files younger than the copy are never collected */
 	CATALOG_BUG_DELETED_STAY,     /* A19: a file that is on no disk keeps its name */
+	CATALOG_BUG_UNWRITTEN_BACK,   /* A19: a file that is unwritten in the copy, and on no disk, is clean */
 	CATALOG_BUG_HOLES_DOUBTED,    /* A19: the holes of a file that nobody has deleted count as gaps */
 	CATALOG_BUG_DISCARDS_DOUBTED, /* A19: pages that a discard has taken count as gone */
 	CATALOG_BUG_GAPS_READ,        /* A19: blocks that are gone count as holes */

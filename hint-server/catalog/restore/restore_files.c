@@ -429,8 +429,18 @@ static void leave_to_recovery(struct restore *r, struct restore_file *f)
 
 /* --- one file after the other --- */
 
-static bool is_unchanged(const struct restore_file *f)
+/* No disk has a record of a clone or thin image that was never written, nor of one that was written after the
+ * copy and then deleted. Only the core servers' word on its deletion tells them apart. */
+static bool may_be_collected(const struct restore *r, const struct restore_file *f)
 {
+	return f->holdings == 0 && f->i.size > 0 && !(f->i.sharing & SHARING_SNAPSHOT) && r->deletions_noted &&
+	       !PLANTED(CATALOG_BUG_UNWRITTEN_BACK);
+}
+
+static bool is_unchanged(const struct restore *r, const struct restore_file *f)
+{
+	if (may_be_collected(r, f))
+		return false;
 	for (unsigned i = 0; i < f->holdings; i++)
 		if (f->holding[i].file.seal > f->i.epoch)
 			return false;
@@ -535,7 +545,7 @@ static bool settle(struct restore *r, struct restore_file *f, uint64_t ino)
 		note_blank_clone(r, f);
 		return true;
 	}
-	f->unchanged = is_unchanged(f);
+	f->unchanged = is_unchanged(r, f);
 	place_file(r, f);
 	if (!f->layout.map) {
 		restore_fail(r, ERR_CORRUPT, "no map has a place for file %" PRIu64, ino);
