@@ -664,14 +664,11 @@ static bool flush_needs_repair(struct file *f)
 }
 
 /* True if repair may delay a recall. When sites take turns with a file, no holder has it long enough to
- * repair it. Background work yields at once, unless the release may be unclean: readers of a restored file's
- * snapshots would then recall it from one holder after the other. */
+ * repair it. */
 static bool in_turn(const struct file *f)
 {
-	const bool may_end_unclean = f->blocks.pinned && f->blocks.unsynced_n && !stale_empty(&f->blocks.stale);
-
-	return f->lease.epoch % TURN_EPOCHS == 0 && (!f->repair.only || may_end_unclean) &&
-	       f->v->now < f->lease.granted_at + TURN && !PLANTED(VOLUME_BUG_REPAIR_YIELDS);
+	return f->lease.epoch % TURN_EPOCHS == 0 && !f->repair.only && f->v->now < f->lease.granted_at + TURN &&
+	       !PLANTED(VOLUME_BUG_REPAIR_YIELDS);
 }
 
 nsec_t repair_turn(const struct file *f)

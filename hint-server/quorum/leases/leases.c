@@ -15,6 +15,8 @@
 
 #include <sys/stat.h>
 
+#define PATIENCE_MIN (1 * NSEC_SEC) /* with a holder of a doubted file */
+#define PATIENCE_MAX (8 * NSEC_SEC)
 #define RECALL_RESEND (100 * NSEC_MSEC)
 #define GRANT_UNDER_WAY (150 * NSEC_MSEC) /* longer than any detour through a hint server */
 #define HOLDS_LEAVING 64 /* recalled at a time from a session near its limit */
@@ -345,6 +347,22 @@ void lease_ask_back(struct hint *h, uint64_t ino, session_id_t holder)
 
 	if (s)
 		recall_exclusive(h, lease_get(h, ino), s, LEASE_NONE);
+}
+
+/* A clean release may need a repair first, and a recall stops that. */
+void lease_ask_back_doubted(struct hint *h, uint64_t ino, const struct catalog_inode *i)
+{
+	struct ilease *il = lease_get(h, ino);
+
+	if (il->doubted_epoch != i->fields.epoch) {
+		il->doubted_epoch = i->fields.epoch;
+		il->doubted_until = hint_now(h) + il->patience;
+		il->patience = MIN(MAX(2 * il->patience, PATIENCE_MIN), PATIENCE_MAX);
+	}
+	if (hint_now(h) >= il->doubted_until || PLANTED(HINT_BUG_DOUBT_IMPATIENT))
+		lease_ask_back(h, ino, i->holder);
+	else
+		lease_maybe_free(h, il);
 }
 
 void lease_ack(struct hint *h, const struct msg *m)

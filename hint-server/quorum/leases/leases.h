@@ -31,6 +31,8 @@ struct ilease {
 	uint8_t ex_to, ex_what;
 	nsec_t ex_at, ex_resend_at;
 	nsec_t ex_heard;                /* when it last reported progress */
+	uint64_t doubted_epoch;         /* the last one in which readers of its snapshots have waited */
+	nsec_t doubted_until, patience; /* when its holder is asked, and how long the next one may keep it */
 };
 
 /* The inodes and names that one change touches. All zero: none. */
@@ -101,6 +103,8 @@ bool lease_was_unlogged(const struct hint *h, const struct msg *op); /* this is 
 void lease_exclusive_granted(struct hint *h, const struct sess *s, uint64_t ino);
 bool lease_others(struct hint *h, uint64_t ino, session_id_t mine); /* others share its data, or wait for it */
 void lease_ask_back(struct hint *h, uint64_t ino, session_id_t holder); /* though nobody else needs it */
+/* The same for readers who wait for a clean release. Each further holder may keep the file twice as long. */
+void lease_ask_back_doubted(struct hint *h, uint64_t ino, const struct catalog_inode *i);
 void lease_ack(struct hint *h, const struct msg *m);
 void lease_release_proposed(struct hint *h, const struct msg *m); /* an op_release */
 void lease_release_over(struct hint *h, const struct msg *m);     /* ... was applied, or refused */

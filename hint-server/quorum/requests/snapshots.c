@@ -141,6 +141,6 @@ void base_grant(struct hint *h, struct msg_r_base *reply)
 		/* Only its release can end the doubt. */
 		if (catalog_inode(h->catalog, l->origin, &origin) && origin.doubted && origin.holder &&
 		    evidence_can_release(h, &origin))
-			lease_ask_back(h, l->origin, origin.holder);
+			lease_ask_back_doubted(h, l->origin, &origin);
 	}
 }

@@ -198,6 +198,53 @@ void scenario_s17_freed(struct cluster *c)
 	restorer_end(r);
 }
 
+/* A clone, or with NULL a file that has only a size. It is closed. */
+static uint32_t make_unwritten(struct client *cl, struct image **clone)
+{
+	struct cluster *c = cl->c;
+	const uint32_t f = c->hist.files;
+
+	if (clone)
+		(void)shots_clone(cl, 1, clone);
+	else
+		shots_need(c, stage_look_for(cl, f) == -ENOENT && stage_make(cl) == 0, "a new file");
+	c->hist.file[f].unit_bytes = PAGE_BYTES;
+	c->hist.file[f].append = false;
+	shots_need(c, (clone || stage_truncate(cl, f, ALL_PAGES) == 0) && stage_close(cl, f) == 0, "a close");
+	cl = stage_client(c, 2); /* so that the catalog is told */
+	shots_read_file(cl, f);
+	shots_need(c, stage_close(cl, f) == 0, "a close");
+	return f;
+}
+
+/* Four files are unwritten in the copy, and on no disk in the end. Two of them were written in between. */
+void scenario_s17_collected(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES);
+	struct image *clone[2];
+	struct restorer *r;
+	uint32_t f[4];
+
+	for (unsigned i = 0; i < ARRAY_LEN(f); i++)
+		f[i] = make_unwritten(a, i % 2 ? &clone[i / 2] : NULL);
+	stage_wait(c, PRUNED_AFTER);
+	r = copy_now(c);
+	for (unsigned i = 0; i < 2; i++) {
+		shots_write(a, f[i], 0, 2);
+		c->hist.file[f[i]].gone = true;
+		shots_need(c, stage_close(a, f[i]) == 0, "a close");
+	}
+	shots_need(c, stage_unlink_file(a, f[0]) == 0, "the thin image is deleted");
+	shots_delete(a, clone[0]);
+	stage_wait(c, PRUNED_AFTER);
+	if (lose_and_restore(r))
+		for (unsigned i = 0; i < ARRAY_LEN(f); i++)
+			if (r->file[f[i]].findings != (i < 2 ? FINDING(DAMAGED) : 0))
+				world_fail(&c->w, "P12: the report has %#x for file %u",
+				           r->file[f[i]].findings, f[i]);
+	restorer_end(r);
+}
+
 static void nothing(struct client *cl)
 {
 	(void)cl;
@@ -228,12 +275,53 @@ void scenario_s11_restore(struct cluster *c)
 	restorer_end(r);
 }
 
+void shape_s11_readers(struct shape *s)
+{
+	shape_shots_restore(s);
+	s->cores_per_site = 2;
+}
+
+/* The origin's first block is stale in site 3, and the server of site 2 that lacks this block has a new disk.
+ * Readers of its snapshot wait in every site, and the leader recalls it for them from whoever repairs it. */
+void scenario_s11_readers(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES), *reader[3];
+	struct image *shot = read_snapshot(a, 1);
+	const server_id_t behind = stage_replica(c, 1, 0, 3);
+	const bool first = stage_replica(c, 1, 0, 2) == cluster_core_id(2, 0);
+	struct restorer *r = copy_now(c);
+
+	stage_drop(c, MSG_TYPE_write, 0, behind);
+	stage_drop(c, MSG_TYPE_install, 0, behind);
+	shots_write(a, 1, 0, 1);
+	restorer_lose_all(r);
+	stage_replace_disk(c, cluster_core_id(2, first));
+	stage_wait(c, NSEC_SEC);
+	stage_lift(c);
+	stage_drop(c, MSG_TYPE_seal, 0, 0);
+	if (restorer_restore(r)) {
+		stage_distances(c, 60 * NSEC_MSEC);
+		for (unsigned i = 0; i < ARRAY_LEN(reader); i++) {
+			reader[i] = stage_client(c, i + 1);
+			image_examine(reader[i], shot, NULL, nothing);
+			node_after(reader[i]->n);
+		}
+		stage_wait(c, 2 * NSEC_SEC);
+		stage_lift(c);
+		for (unsigned i = 0; i < ARRAY_LEN(reader); i++)
+			if (stage_finish(reader[i], 3 * STAGE_OP_MAX) != 0)
+				world_fail(&c->w, "P8: site %u cannot read a restored snapshot", i + 1);
+	}
+	restorer_end(r);
+}
+
 /* --- at random --- */
 
 void shape_restore_shots(struct shape *s)
 {
 	shape_restore(s);
 	s->snapshots = true;
+	s->holds_max = s->holds_max ? 16 : 0; /* a reader needs one for each layer */
 	s->upgrade = s->previous = false;
 }
 
