@@ -9,6 +9,7 @@ import os
 import re
 import shutil
 import sys
+import types
 import xml.etree.ElementTree as ElementTree
 
 import lab_paths
@@ -215,6 +216,9 @@ def incidents():
         look, _ = parse_incident(["says", *said.split()], None)
         expect(f"'incident says {said}' is {well}", look(None, rnd)[0] == well)
     step("a drill may name a server's machine, or leave it out")
+    story = types.SimpleNamespace(rounds=[Round(0), Round(1)])
+    look, _ = parse_incident(["first", "says", "restarted"], None)
+    expect("'incident first says' judges the first round only", [look(story, r)[0] for r in story.rounds] == [False, True])
 
 
 def inherited(root, name, there, taken_over=True):

@@ -243,11 +243,15 @@ def parse_healthy(words, drill):
 
 
 def parse_incident(words, _drill):
+    first = words[:1] == ["first"]
+    words = words[first:]
     if len(words) < 2 or words[0] != "says":
         raise ValueError
     cause = " ".join(words[1:])
 
-    def look(_story, rnd):
+    def look(story, rnd):
+        if first and rnd is not story.rounds[0]:
+            return True, "not asked again"
         # The words may leave out a server's machine.
         found = [text for text in rnd.incidents if cause in text or cause in re.sub(r"(server \d+) on \S+", r"\1", text)]
         return bool(found), " ".join(found or rnd.incidents) or "there is none"
@@ -315,6 +319,7 @@ healthy within TIME  after the round, as status says
 """, parse_healthy)
 register("incident", """
 incident says WORDS  distcloud incidents has one of this round with these words
+incident first says WORDS  the same in the first round only, for a fault that the cluster adapts to
 """, parse_incident)
 register("warning", """
 warning says WORDS [in EVENT|after EVENT]  distcloud status has one with these words
