@@ -12,9 +12,12 @@ static bool is_lost(const struct history *h, const struct client *cl)
 	return false;
 }
 
-static bool is_other(const struct client *cl, const struct client *other)
+/* Version 3 cannot punch a hole, so a program on the server's own mount does that for the client. */
+static bool is_of_other(const struct client *cl, const struct hist_op *op)
 {
-	return !other->nfs || other->nfs->who != cl->nfs->who;
+	const struct client *other = cl->c->client[op->client];
+
+	return !other->nfs || other->nfs->who != cl->nfs->who || (!cl->nfs->v4 && op->value == 0 && !op->cut);
 }
 
 /* Since it was cut off for the first time. */
@@ -29,7 +32,7 @@ static bool others_wrote(const struct history *h, const struct client *cl)
 		const struct hist_op *op = &h->op[i];
 
 		wrote = op->type == HIST_WRITE && op->file == cl->file && returned[i] > cl->nfs->cut &&
-		        is_other(cl, cl->c->client[op->client]);
+		        is_of_other(cl, op);
 	}
 	mem_free(begun);
 	mem_free(returned);
