@@ -144,7 +144,10 @@ static void note_break(struct episode *e, const struct view_server *a, const str
 		else if (e->common[i] != a->id && e->common[i] != b->id)
 			e->common[i] = 0;
 	}
-	e->breaks = true;
+	if (e->breaks < EPISODE_BREAKS_MAX) {
+		e->ends[e->breaks][0] = a->id;
+		e->ends[e->breaks++][1] = b->id;
+	}
 	if (a->site == NO_SITE || b->site == NO_SITE)
 		return;
 	e->broken[a->site] |= (uint64_t)1 << b->site;

@@ -263,6 +263,23 @@ static void say_broken(struct words *w)
 	say(w, " were interrupted. ");
 }
 
+static bool had_outage(const struct words *w, server_id_t id)
+{
+	const struct member *s = member_find(w->m, id);
+
+	return !s || s->part[w->e->slot].silent || s->part[w->e->slot].restarts;
+}
+
+/* After a short cut of a link only those servers count as silent that were slowest to come back. */
+static bool outages_explain_breaks(const struct words *w)
+{
+	unsigned explained = 0;
+
+	for (unsigned i = 0; i < w->e->breaks; i++)
+		explained += had_outage(w, w->e->ends[i][0]) || had_outage(w, w->e->ends[i][1]);
+	return 2 * explained >= w->e->breaks;
+}
+
 static void say_cause(struct words *w)
 {
 	const uint64_t own = w->m->own_site == NO_SITE ? 0 : (uint64_t)1 << w->m->own_site;
@@ -287,7 +304,7 @@ static void say_cause(struct words *w)
 	}
 	say_servers(w, only_restarted, 0, "restarted", NULL);
 	say_servers(w, restarted_often, 0, "restarted several times", NULL);
-	if (w->len == 0)
+	if (w->len == 0 || !(silent || w->e->hints_down || outages_explain_breaks(w)))
 		say_broken(w);
 	say_servers(w, disk_slow, 0, "had a disk that did not answer", "had disks that did not answer");
 	say_servers(w, fenced, w->e->cut_off ? own : 0, "was fenced, since no leader answered it",

@@ -14,6 +14,7 @@
 #define CALM_MS 5000   /* by then a server that is back has reported what it lost */
 #define EPISODES_MAX 16 /* open at once */
 #define EPISODE_FILES_MAX 64
+#define EPISODE_BREAKS_MAX 64
 #define PATHS_KNOWN 4093
 
 struct host {
@@ -71,7 +72,8 @@ struct episode {
 	bool dropped, lost_pages;
 	server_id_t old_leader, new_leader; /* of an unplanned change */
 	uint64_t broken[SITES_MAX];         /* bit b of [a]: a connection between these sites broke */
-	bool breaks;
+	unsigned breaks;                    /* in `ends` */
+	server_id_t ends[EPISODE_BREAKS_MAX][2]; /* of the first of those connections */
 	server_id_t common[2];              /* the servers that all of those have in common, or 0 */
 	unsigned files;
 	bool more_files;

@@ -1,0 +1,77 @@
+/* Whom an incident names when connections have broken and some servers were silent. */
+#include <criterion/criterion.h>
+
+#include "common/base/mem.h"
+#include "hint-server/monitor/state.h"
+
+#define SERVERS 6 /* 1 to 3 in hiroshima, 4 to 6 in nara */
+
+static struct monitor m;
+static struct member member[SERVERS + 1];
+static struct report_link links[SERVERS + 1][SERVERS];
+
+static void start(void)
+{
+	m = (struct monitor){.now = 60000, .sites = 2, .start_judged = true, .site = {"hiroshima", "nara"}};
+	for (server_id_t id = 1; id <= SERVERS; id++) {
+		struct member *s = &member[id];
+
+		*s = (struct member){.heard = m.now, .links = SERVERS, .link = links[id]};
+		s->shown.id = id;
+		s->shown.kind = SERVER_CORE;
+		s->shown.site = id > SERVERS / 2;
+		for (server_id_t peer = 1; peer <= SERVERS; peer++)
+			s->link[peer - 1].peer = peer;
+		HASH_ADD(hh, m.members, shown.id, sizeof(s->shown.id), s);
+	}
+}
+
+static void stop(void)
+{
+	HASH_CLEAR(hh, m.members);
+}
+
+TestSuite(incident, .init = start, .fini = stop);
+
+/* Each server of hiroshima reports it of its connections to those from `first` on. */
+static void break_connections(server_id_t first)
+{
+	struct server_report *r = mem_new(sizeof(*r));
+
+	for (server_id_t peer = first; peer <= SERVERS; peer++)
+		r->link[r->links++] = (struct report_link){.peer = peer, .breaks = 1};
+	for (server_id_t id = 1; id <= SERVERS / 2; id++)
+		episode_report(&m, &member[id], r);
+	mem_free(r);
+}
+
+/* The servers from `first` on were silent. */
+static void expect_cause(server_id_t first, const char *cause)
+{
+	struct incident out = {0};
+
+	for (server_id_t id = first; id <= SERVERS; id++)
+		member[id].part[0].silent = true;
+	sentence_write(&m, &m.episode[0], false, &out);
+	cr_assert(strncmp(out.text, cause, strlen(cause)) == 0, "%s", out.text);
+	cr_assert_str_eq(out.text + strlen(cause), " Whether anything was lost is not known yet.");
+}
+
+Test(incident, a_short_cut_is_named_though_only_one_server_stayed_away_for_long)
+{
+	break_connections(4);
+	expect_cause(6, "Core server 6 in nara did not answer. "
+	                "Connections between hiroshima and nara were interrupted.");
+}
+
+Test(incident, dead_servers_explain_their_connections)
+{
+	break_connections(5);
+	expect_cause(5, "Core server 5 in nara and core server 6 in nara did not answer.");
+}
+
+Test(incident, so_does_a_dead_site)
+{
+	break_connections(4);
+	expect_cause(4, "nara did not answer.");
+}
