@@ -270,14 +270,15 @@ static bool had_outage(const struct words *w, server_id_t id)
 	return !s || s->part[w->e->slot].silent || s->part[w->e->slot].restarts;
 }
 
-/* After a short cut of a link only those servers count as silent that were slowest to come back. */
+/* After a short cut of a link only those servers count as silent that were slowest to come back. A single
+ * other connection may have broken by chance. */
 static bool outages_explain_breaks(const struct words *w)
 {
-	unsigned explained = 0;
+	unsigned others = 0;
 
 	for (unsigned i = 0; i < w->e->breaks; i++)
-		explained += had_outage(w, w->e->ends[i][0]) || had_outage(w, w->e->ends[i][1]);
-	return 2 * explained >= w->e->breaks;
+		others += !had_outage(w, w->e->ends[i][0]) && !had_outage(w, w->e->ends[i][1]);
+	return others < 2;
 }
 
 static void say_cause(struct words *w)

@@ -64,6 +64,13 @@ Test(incident, a_short_cut_is_named_though_only_one_server_stayed_away_for_long)
 	                "Connections between hiroshima and nara were interrupted.");
 }
 
+Test(incident, also_if_most_of_the_connections_were_those_of_silent_servers)
+{
+	break_connections(4);
+	expect_cause(5, "Core server 5 in nara and core server 6 in nara did not answer. "
+	                "Connections between hiroshima and nara were interrupted.");
+}
+
 Test(incident, dead_servers_explain_their_connections)
 {
 	break_connections(5);
