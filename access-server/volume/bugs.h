@@ -112,6 +112,7 @@ enum volume_bug {
 	VOLUME_BUG_LOG_UNOWED,       /* L6: handles go on although log records were dropped */
 	VOLUME_BUG_GATE_FORGIVES,    /* L6: what waits for dropped log records goes on */
 	VOLUME_BUG_GROUP_GOES_ON,    /* L6: ... or the other writers of their group do */
+	VOLUME_BUG_DROPPED_SIZE,     /* L6: ... or their releases tell the sizes that were dropped */
 	VOLUME_BUG_HEIR_GOES_ON,     /* L6: a successor's handles outlive a takeover */
 	VOLUME_BUG_LOG_PASSED_OVER,  /* L7: an unreadable log that only the home has counts as unconfirmed */
 	VOLUME_BUG_BLANK_HOME,       /* L7: a new disk stands for the home */

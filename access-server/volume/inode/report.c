@@ -8,11 +8,18 @@ bool report_suffices(const struct file *f)
 	       f->inode.trim_from == UINT64_MAX && !(f->inode.size_dirty && f->inode.ends_in_hole);
 }
 
+/* The current size may be that of a change that was dropped, perhaps behind a gate. As after a crash, the
+ * catalog keeps what it has, and the recovery decides. */
+static bool sizes_dropped(const struct file *f)
+{
+	return f->blocks.unclean && f->inode.trim_n == TRIM_DROPPED && !PLANTED(VOLUME_BUG_DROPPED_SIZE);
+}
+
 void report_fill(const struct file *f, enum report what, struct msg_op_release *m)
 {
 	const struct msg_r_inode *c = &f->inode.catalog;
 	const struct sizes old = {c->size, c->atime, c->mtime, c->ctime};
-	const bool current = what == REPORT_CURRENT;
+	const bool current = what == REPORT_CURRENT && !sizes_dropped(f);
 	const struct sizes *s = current ? &f->inode.current : &old;
 
 	m->ino = f->ino;
@@ -32,6 +39,8 @@ void report_fill(const struct file *f, enum report what, struct msg_op_release *
 	m->ctime = s->ctime;
 	m->told = current && report_suffices(f) ? (struct version){f->lease.epoch, f->blocks.n}
 	                                        : f->inode.reported;
+	if (sizes_dropped(f))
+		m->told = VERSION_NONE;
 }
 
 void catalog_takes(struct file *f, const struct sizes *s, uint64_t pages)
@@ -82,7 +91,8 @@ void report_released(struct file *f)
 	const unsigned others = f->inode.catalog.state & ~(unsigned)(INODE_HELD | INODE_STALE | INODE_CLEAN);
 
 	f->inode.catalog.state = (uint8_t)(others | (f->blocks.unclean ? 0u : INODE_CLEAN));
-	catalog_takes(f, &f->inode.current, f->blocks.pages);
+	if (!sizes_dropped(f))
+		catalog_takes(f, &f->inode.current, f->blocks.pages);
 }
 
 void report_was_taken(struct file *f)

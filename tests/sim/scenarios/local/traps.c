@@ -282,6 +282,30 @@ void scenario_l6_dropped(struct cluster *c)
 	home_end(c, false);
 }
 
+/* The same, and disk 2 grows behind the commit. Only the catalog has its size, since it was released. */
+void scenario_l6_dropped_size(struct cluster *c)
+{
+	home_start(c, LAG, 0);
+	stage_wait(c, 3 * NSEC_SEC);
+	starts(c, 2);
+	writes(c, 2, 1, 1);
+	starts(c, 1);
+	home_warm(c, 0);
+	writes(c, 2, 1, 1);
+	commit_at_home(c);
+	simnet_cut_site(&c->net, 1, true);
+	(void)vm_begin((struct vm_op){VM_TRUNCATE, 2, VM_UNITS - 1, 0});
+	stage_crash(c, cluster_core_id(1, 0), true);
+	must(c, stage_finish(vm_peek(2, 0, 1, false), 6 * NSEC_SEC) == -ETIMEDOUT, "the reader waits");
+	withhold_nothing();
+	simnet_cut_site(&c->net, 1, false);
+	stage_wait(c, 3 * NSEC_SEC);
+	take_over(c);
+	starts(c, 3);
+	must(c, vm_counts().dropped > 0, "the takeover drops a commit");
+	home_end(c, false);
+}
+
 /* The writer returns when the setting has ended, too. */
 void scenario_l6_default(struct cluster *c)
 {
