@@ -5,7 +5,8 @@
  * changes nothing drops all that nobody uses, and only these. It syncs first, so an asker does it, which takes
  * root. Files that are not open lose their cached pages with it.
  *
- * The kernel then names 65,000 inodes in each request. Those wait here for their turn. */
+ * The kernel then names up to 65,000 inodes in each FORGET, and puts 16 of these requests before any other. So
+ * reading one only queues it: if each took a turn of the loop, a write would wait for 16 turns. */
 #include "access-server/fuse/fs_internal.h"
 
 #include <string.h>
@@ -32,31 +33,29 @@ struct forgotten {
 	struct fuse_forget_data item[];
 };
 
-static unsigned turn(void)
+static void forget_some(struct fs *fs)
 {
-	return PLANTED(FS_FORGET_EARLY) ? TURN_EARLY : TURN;
-}
+	const unsigned most = PLANTED(FS_FORGET_EARLY) ? TURN_EARLY : TURN;
 
-/* True if none is left. */
-static bool forget_some(struct forgotten *f)
-{
-	for (unsigned i = 0; i < turn() && f->n > 0; i++) {
-		if (i >= TURN_MIN && clock_turn_over())
-			break;
-		f->n--;
-		known_forget(f->fs, f->item[f->n].ino, f->item[f->n].nlookup);
+	for (unsigned i = 0; i < most && fs->forgotten && (i < TURN_MIN || !clock_turn_over()); i++) {
+		struct forgotten *f = fs->forgotten;
+
+		if (f->n > 0) {
+			f->n--;
+			known_forget(fs, f->item[f->n].ino, f->item[f->n].nlookup);
+		}
+		if (f->n == 0) {
+			DL_DELETE(fs->forgotten, f);
+			mem_free(f);
+		}
 	}
-	return f->n == 0;
 }
 
 static void deliver(struct letter *letter)
 {
 	struct forgotten *f = container_of(letter, struct forgotten, letter);
 
-	if (f->n <= turn() && forget_some(f))
-		mem_free(f);
-	else
-		DL_APPEND(f->fs->forgotten, f);
+	DL_APPEND(f->fs->forgotten, f);
 }
 
 void forget_post(struct fs *fs, const struct fuse_forget_data *items, size_t n)
@@ -101,14 +100,9 @@ void forget_remounted(struct fs *fs, int rc)
 
 nsec_t forget_watch(struct fs *fs, nsec_t now)
 {
-	struct forgotten *f = fs->forgotten;
-
-	if (f && forget_some(f)) {
-		DL_DELETE(fs->forgotten, f);
-		mem_free(f);
-	}
+	forget_some(fs);
 	bound(fs, now);
-	return f ? now : NSEC_NEVER;
+	return fs->forgotten ? now : NSEC_NEVER;
 }
 
 void forget_free(struct fs *fs)
