@@ -55,7 +55,7 @@ def lose(guest, source, target):
 
 
 def takes(path):
-    """Seconds of open, read, write and fdatasync: the storage's part of the pause."""
+    """Seconds of open, read, write and fdatasync: the storage's part of the pause, but for QEMU's locks."""
     began = time.monotonic()
     f = os.open(path, os.O_RDWR)
     page = os.pread(f, 4096, 0)
