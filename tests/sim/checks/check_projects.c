@@ -237,14 +237,52 @@ static struct node *reader_of(struct cluster *c, uint64_t ino)
 	return cluster_find(c, cluster_access_id(1));
 }
 
-void projects_check_end(struct cluster *c)
+/* True if the file is held, and one of its own sites has more of it than belongs there. */
+static bool held_with_surplus(struct cluster *c, uint64_t ino)
 {
-	const nsec_t until = c->w.now + SETTLE_MAX;
+	struct catalog *catalog = leaders_catalog(c);
+	struct catalog_inode i;
+
+	if (!catalog || !catalog_inode(catalog, ino, &i) || !i.holder)
+		return false;
+	const uint16_t site[REPLICAS] = {i.fields.site0, i.fields.site1, i.fields.site2};
+
+	for (unsigned k = 0; k < REPLICAS; k++) {
+		const uint64_t due = slots_count(slots_in_site(site, site[k])) * i.fields.pages;
+
+		if (site[k] && count_pages(c, ino, site[k]).all > due)
+			return true;
+	}
+	return false;
+}
+
+/* A holder that has recovered a file keeps moved blocks from being freed (collect_moved.c). Readers on all
+ * mounts end its lease. */
+static void recall_surplus(struct cluster *c)
+{
+	for (const struct tenant_file *f = c->tenants->file; f < c->tenants->file + c->tenants->files; f++)
+		for (struct node *n = c->node; f->synced && !f->removed && n < c->node + c->nodes; n++)
+			if (n->kind == SERVER_ACCESS && n->alive && project_sees(n->project, f->ino) &&
+			    held_with_surplus(c, f->ino))
+				read_back(n, f);
+}
+
+static bool settles(struct cluster *c, nsec_t within)
+{
+	const nsec_t until = c->w.now + within;
 
 	while (!c->w.failed && !settled(c) && c->w.now < until)
 		projects_watch(c, 5 * LOOK_EVERY);
-	if (c->w.now >= until)
-		world_fail(&c->w, "P11: %s", wrong);
+	return c->w.now < until;
+}
+
+void projects_check_end(struct cluster *c)
+{
+	if (!settles(c, SETTLE_MAX / 2)) {
+		recall_surplus(c);
+		if (!settles(c, SETTLE_MAX / 2))
+			world_fail(&c->w, "P11: %s", wrong);
+	}
 	for (const struct tenant_file *f = c->tenants->file; f < c->tenants->file + c->tenants->files; f++)
 		if (f->synced && !f->removed)
 			read_back(reader_of(c, f->ino), f);
