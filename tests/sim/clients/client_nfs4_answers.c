@@ -92,6 +92,17 @@ static void claimed(struct client *cl, struct nfs_file *f)
 	c->lock_granted = cl->nfs->granted = history_stamp(&c->hist);
 }
 
+/* The call that has waited for this claim goes through the new handle too. */
+static void opened_again(struct client *cl, uint32_t file)
+{
+	struct history *h = &cl->c->hist;
+	struct hist_op *waiting = cl->op < h->ops ? &h->op[cl->op] : NULL;
+
+	cl->opened[file] = history_stamp(h);
+	if (waiting && waiting->client == cl->id && waiting->file == file && waiting->ended == NSEC_NEVER)
+		waiting->opened = cl->opened[file];
+}
+
 static int take(struct client *cl, uint32_t op, const struct nfs4_res *r)
 {
 	struct nfs_side *side = cl->nfs;
@@ -114,7 +125,7 @@ static int take(struct client *cl, uint32_t op, const struct nfs4_res *r)
 		if (side->complete)
 			*f = (struct nfs_file){0};
 		else
-			cl->opened[side->claims] = history_stamp(&cl->c->hist);
+			opened_again(cl, side->claims);
 		f->open = r->open.stateid;
 		f->claim &= (uint8_t)~NFS_CLAIM_OPEN;
 		return 0;
