@@ -161,4 +161,5 @@ enum leaseless_bug {
 	VOLUME_BUG_NO_OVERWRITE, /* J4: at the quota, stored pages cannot be written either */
 	VOLUME_BUG_OVERTAKEN,    /* P3: an answer counts that the own release has overtaken */
 	VOLUME_BUG_LOSS_UNKEPT,  /* L9: a successor changes names that waited at a dropped gate */
+	VOLUME_BUG_CLOSED_ALONE, /* A19: one of three sites is enough to close a block, although all are here */
 };

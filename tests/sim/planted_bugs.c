@@ -599,6 +599,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(CATALOG_BUG_ABSENT_CLEAN), BY_SCENARIO("a19-absent")},
         {"list-lost", "A19: a restored file has the usual quorums",
          BUGS(CATALOG_BUG_LIST_LOST), BY_SCENARIO("a19-alone")},
+        {"closed-alone", "A19: a restored block is served from the one replica that has its last write",
+         BUGS(VOLUME_BUG_CLOSED_ALONE), BY_SCENARIO("a19-rotten")},
         {"old-leases", "A19: a lease of the old catalog is served",
          BUGS(REPLICA_BUG_OLD_LEASES), BY_SCENARIO("a19-old")},
         {"old-moves", "A19: a server refuses a file for a move that the restore has undone",

@@ -5,6 +5,9 @@
  * contain none of it. Then one is added: for flushes too if the others are away and the leader agrees, or only
  * to be met by later recoveries if the others are here with new disks.
  *
+ * A restore may list one of three sites alone. Its blocks are closed on two all the same if these are here: a
+ * bad page of the one could not be read, although the stale replicas have it (trap A19).
+ *
  * While some blocks wait, no missing server can be resynced. So a partial recovery closes only on quorums that
  * confirm flushes: writes to its blocks could never end otherwise. */
 #include "access-server/volume/recovery/recovery_run.h"
@@ -77,6 +80,9 @@ bool rec_widens(struct recovery *r)
 	slot_sets_t here, have, lacking, silent;
 	bool all_meet;
 
+	f->recovery.closes = file_listed(f) & f->blocks.usual;
+	if (sites_distinct(f->blocks.site) && !rec_some_wait(r, false) && !PLANTED(VOLUME_BUG_CLOSED_ALONE))
+		return false;
 	f->recovery.closes = file_listed(f);
 	if (!file_list_varies(f) || !rec_some_wait(r, false))
 		return false;
