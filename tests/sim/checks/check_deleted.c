@@ -10,12 +10,13 @@
 #define OWN_RECORD UINT64_MAX /* the server keeps one under the last of all ids */
 
 /* An NFS server keeps a file open for five minutes after a client has opened or written it, also if the
- * client was cut off before the answer. */
+ * client was cut off before the answer, or its claim was refused. */
 static bool nfs_may_keep(const struct client *cl, unsigned file)
 {
 	const bool unanswered = cl->dead && cl->req.op == VOL_OPEN && cl->file == file;
 
-	return cl->nfs && (cl->opened[file] || unanswered) && cl->mount == (cl->n->index << 16 | cl->n->life);
+	return cl->nfs && (cl->opened[file] || cl->claimed[file] || unanswered) &&
+	       cl->mount == (cl->n->index << 16 | cl->n->life);
 }
 
 /* Files without a name that somebody has open: they stay. */

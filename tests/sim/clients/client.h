@@ -38,6 +38,7 @@ struct client {
 	uint32_t file;
 	uint64_t handle[FILES_MAX];
 	uint32_t opened[FILES_MAX];
+	bool claimed[FILES_MAX]; /* by NFS 4 at this server, whatever the answer */
 	struct iobuf *data;
 	char name[2][4];
 	unsigned step;
