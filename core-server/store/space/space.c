@@ -64,6 +64,11 @@ void space_replay_done(struct store *s)
 
 /* --- reservations --- */
 
+bool space_leaves_half_reserve(const struct store *s, uint64_t pages)
+{
+	return space_pages_left(s) >= pages + DIV_UP(s->space.granted, PAGE_BYTES) + space_kept_back(s) / 2;
+}
+
 /* Three kinds of claim: with a grant (was promised, the reserve does not concern it), privileged
  * (may use the reserve: repair and deletes must go on when all is full), and ordinary. None may
  * touch what was promised to others. */

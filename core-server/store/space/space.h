@@ -97,6 +97,7 @@ void space_init(struct store *s, uint64_t pages);
 void space_fini(struct store *s);
 MUST_CHECK int space_load(struct store *s);
 void space_replay_done(struct store *s); /* when all pages in use are marked */
+bool space_leaves_half_reserve(const struct store *s, uint64_t pages); /* ... and all that was promised */
 bool space_reserve(struct store *s, uint64_t pages, bool privileged, uint64_t grant_bytes);
 /* Unconditionally: for a page that is durable in the journal and has no place yet. */
 void space_reserve_page(struct store *s);

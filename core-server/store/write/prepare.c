@@ -457,9 +457,13 @@ static uint64_t pages_needed(struct op *op)
 }
 
 /* Repair may, and the page with a file's attributes: truncating a file writes it, and so does the flush of
- * data that has its space already. */
-static bool may_use_reserve(const struct op *op)
+ * data that has its space already. Zeros come without a grant, but need a page where they cover a part of one.
+ * They get half of the reserve, so that no number of them stops the others. */
+static bool may_use_reserve(const struct op *op, uint64_t pages)
 {
+	if (op->c.op == STORE_WRITE && op->req->zero && space_leaves_half_reserve(op->store, pages) &&
+	    !PLANTED(STORE_BUG_ZEROS_WAIT))
+		return true;
 	return op->c.op == STORE_INSTALL || op->c.block == BLOCK_ATTR;
 }
 
@@ -600,7 +604,7 @@ static bool reserve(struct op *op, struct retain_need retain)
 	struct store *s = op->store;
 	const uint64_t need = pages_needed(op) + retain.more;
 
-	if (!space_reserve(s, need, may_use_reserve(op), op->grant))
+	if (!space_reserve(s, need, may_use_reserve(op, need), op->grant))
 		return false;
 	op->reserved = need;
 	if (space_reserve(s, retain.traded, true, op->grant)) {

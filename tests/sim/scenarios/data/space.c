@@ -30,6 +30,13 @@ void shape_all_full(struct shape *s)
 	shape_full(s, 1u << 1 | 1u << 2 | 1u << 3);
 }
 
+/* Half of the reserve has room for a few attribute records and two more pages. */
+void shape_p8_zeros(struct shape *s)
+{
+	shape_all_full(s);
+	s->disk_left = 2 * LEFT;
+}
+
 /* Four pages of the two files after the other; 0, or the first error. */
 static int write_all(struct client *cl)
 {
@@ -127,6 +134,23 @@ void scenario_p8_full(struct cluster *c)
 		core_unfill(stage_core(c, s, 0));
 	stage_wait(c, 3 * NSEC_SEC);
 	stage_expect(c, write_all(b) == 0 && sync_all(b), "writes when there is space again");
+	stage_end(c);
+}
+
+/* File 0 has units of 512 bytes. Zeros that end within a page of a hole make the core servers store that page. */
+void scenario_p8_zeros(struct cluster *c)
+{
+	struct client *a = stage_start_at(c, 1);
+
+	stage_expect(c, stage_open(a, 0) == 0 && stage_write(a, 0, 100, 1, true) == 0, "a write behind a hole");
+	stage_expect(c, stage_open(a, 1) == 0 && stage_open(a, 2) == 0, "open");
+	stage_expect(c, write_all(a) == -ENOSPC && sync_all(a), "ENOSPC while the disks are full");
+	stage_expect(c, stage_punch(a, 0, 11, 2) == 0, "a punch");
+	stage_begin_sync(a, 0);
+	stage_expect(c, stage_finish(a, NSEC_SEC) == 0, "B7: it is flushed");
+	stage_expect(c, stage_truncate(a, 0, 3) == 0, "a truncate");
+	stage_begin_sync(a, 0);
+	stage_expect(c, stage_finish(a, NSEC_SEC) == 0, "B7: so is that");
 	stage_end(c);
 }
 
