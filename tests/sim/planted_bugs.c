@@ -64,6 +64,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(CATALOG_BUG_ONE_NEW_DISK), BY_SCENARIO("a8-third-away")},
         {"repairs-need-all", "A8: a new disk is not filled while a third site is away",
          BUGS(HINT_BUG_REPAIRS_NEED_ALL), BY_SCENARIO("a8-third-away")},
+        {"deleted-unfilled", "A8: a deleted file that is held stays marked for a new disk",
+         BUGS(HINT_BUG_DELETED_UNFILLED), BY_SCENARIO("a8-deleted")},
         {"setbacks-untold", "a repair fails again and again, and status does not name it",
          BUGS(VOLUME_BUG_SETBACKS_UNTOLD), BY_SCENARIO("stall-refused")},
         {"proves-dead", "a move waits for the repair of the dead replica that it replaces",

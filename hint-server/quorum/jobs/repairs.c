@@ -190,8 +190,9 @@ static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 	if (!c.unclean && !c.quorums && !(c.fields.state & INODE_STALE) && c.pins_due)
 		return !c.holder && slots_alive(h, &c.fields) == SLOTS_ALL;
 	if (c.holder == asker) {
-		/* It may be the only access server that sees the file, and has to learn of a new disk, too. */
-		if (c.refill && c.in_use)
+		/* It may be the only access server that sees the file, and has to learn of a new disk, too.
+		 * Nobody else asks for a deleted file, which would count as degraded until it is closed. */
+		if (c.refill && (c.in_use || !PLANTED(HINT_BUG_DELETED_UNFILLED)))
 			lease_ask_back(h, ino, asker);
 		return false;
 	}

@@ -120,6 +120,23 @@ void scenario_a8_only_holder(struct cluster *c)
 	stage_end(c);
 }
 
+/* The file is deleted after it was marked for the new disk, and before its holder has heard of that. */
+void scenario_a8_deleted(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, 16);
+
+	stage_drop(c, MSG_TYPE_q_repair, 0, 0);
+	stage_replace_disk(c, cluster_core_id(3, 0));
+	stage_wait(c, 5 * NSEC_SEC);
+	c->hist.file[1].gone = true;
+	stage_expect(c, stage_unlink_file(a, 1) == 0 && stage_lags(c, 1), "it is deleted, and marked");
+	stage_lift(c);
+	stage_wait(c, 15 * NSEC_SEC);
+	stage_expect(c, !stage_lags(c, 1), "A8: a deleted file that is open regains its copy");
+	stage_expect(c, stage_read(a, 1, 0, 16) == 0 && stage_close(a, 1) == 0, "and is read");
+	stage_end(c);
+}
+
 /* Site 3 acknowledges a write of which its heartbeats tell nobody, the lease is given back, and its disk
  * goes back to what heartbeats had told: nobody may read there. */
 void scenario_a8_unheard(struct cluster *c)
