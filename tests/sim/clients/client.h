@@ -39,6 +39,7 @@ struct client {
 	uint64_t handle[FILES_MAX];
 	uint32_t opened[FILES_MAX];
 	bool claimed[FILES_MAX]; /* by NFS 4 at this server, whatever the answer */
+	unsigned nfs_calls;      /* that its server works on, also if the client is cut off */
 	struct iobuf *data;
 	char name[2][4];
 	unsigned step;

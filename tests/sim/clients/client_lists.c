@@ -148,7 +148,7 @@ static bool is_changing(const struct client *cl, uint32_t file)
 	for (unsigned i = 0; i < cl->c->clients; i++) {
 		const struct client *w = cl->c->client[i];
 
-		if (w->n == cl->n && !w->dead && w->busy && client_changes(w) &&
+		if (w->n == cl->n && (w->dead ? w->nfs_calls > 0 : w->busy) && client_changes(w) &&
 		    w->req.ino == cl->c->hist.file[file].ino)
 			return true;
 	}

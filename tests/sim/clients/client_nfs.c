@@ -124,6 +124,7 @@ static void on_done(struct nfs_call *c)
 	struct sent *s = (struct sent *)c;
 	struct client *cl = s->cl;
 
+	cl->nfs_calls--;
 	if (!cl->dead && !cl->n->keeper.left && !s->copy && c->status != RPC_NO_CALL)
 		(cl->nfs->v4 ? client_nfs4_answered : client_nfs3_answered)(cl, c);
 	iobuf_put(c->keep[0]);
@@ -159,6 +160,7 @@ static void send_one(struct client *cl, struct span bytes, bool copy)
 	s->call.project = file_project(cl->c->root);
 	receive(bytes, &s->call.record);
 	CHECK(nfs_call_read(&s->call, &refused) == RPC_SUCCESS);
+	cl->nfs_calls++;
 	nfs_call(cl->n->nfs, &s->call);
 }
 
