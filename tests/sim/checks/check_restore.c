@@ -128,6 +128,18 @@ static void check_file(struct restorer *r, struct client *cl, uint32_t f)
 		check_returned(r, cl, f, i.fields.size);
 }
 
+/* The last copy of a tenant's deleted file may have rotted too, and a lost page keeps it from moving. */
+static void note_rotten_of_tenants(struct restorer *r)
+{
+	const struct tenants *t = r->c->tenants;
+
+	for (const struct restored_item *item = r->item; t && item < r->item + r->items; item++)
+		for (const struct tenant_file *f = t->file; f < t->file + t->files; f++)
+			if (f->ino == item->ino && f->removed && item->findings & 1u << RESTORE_THIN &&
+			    some_disk_has_rotted(r->c))
+				restorer_note_unusable(r, item->ino, item->path);
+}
+
 void check_restore(struct restorer *r)
 {
 	struct cluster *c = r->c;
@@ -138,6 +150,7 @@ void check_restore(struct restorer *r)
 		world_fail(&c->w, "A19: incarnation %" PRIu64 " comes twice", r->result.incarnation);
 	for (uint32_t f = 0; f < c->hist.files && !c->w.failed; f++)
 		check_file(r, cl, f);
+	note_rotten_of_tenants(r);
 	if (!catalog_inode(hint_catalog(voter(c)->hint), c->dir, &dir))
 		c->dir = FILE_ROOT; /* the copy is older than it */
 }
