@@ -126,6 +126,9 @@ void restorer_note_unusable(struct restorer *r, uint64_t ino, const char *path)
 {
 	struct unusable_file *u;
 
+	for (u = r->unusable; u < r->unusable + r->unusables; u++)
+		if (u->ino == ino)
+			return;
 	if (r->unusables == FILES_MAX)
 		return;
 	u = &r->unusable[r->unusables++];
