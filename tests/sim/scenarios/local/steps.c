@@ -261,6 +261,7 @@ static void start_at_last(struct cluster *c, bool disk_lost)
 			must(c, vm_do((struct vm_op){VM_COMMIT, file, 0, 1}) != -ETIMEDOUT, "a commit ends");
 		if (vm_state() == VM_RUNS)
 			return;
+		stage_wait(c, NSEC_SEC); /* so long a mount remembers that a disk was full */
 	}
 	must(c, false, "the guest fails again and again when all is well");
 }
