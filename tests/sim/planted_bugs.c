@@ -66,6 +66,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(HINT_BUG_REPAIRS_NEED_ALL), BY_SCENARIO("a8-third-away")},
         {"deleted-unfilled", "A8: a deleted file that is held stays marked for a new disk",
          BUGS(HINT_BUG_DELETED_UNFILLED), BY_SCENARIO("a8-deleted")},
+        {"repair-fences", "B3: a recall for a new disk ends the session of a writer that waits for it",
+         BUGS(HINT_BUG_REPAIR_FENCES), BY_SCENARIO("b3-repair")},
         {"setbacks-untold", "a repair fails again and again, and status does not name it",
          BUGS(VOLUME_BUG_SETBACKS_UNTOLD), BY_SCENARIO("stall-refused")},
         {"proves-dead", "a move waits for the repair of the dead replica that it replaces",

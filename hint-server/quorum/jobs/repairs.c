@@ -183,24 +183,20 @@ static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 	if (!catalog_inode(h->catalog, ino, &c) || c.damaged)
 		return false;
 	if (c.holder && c.pins_untold && evidence_can_release(h, &c))
-		lease_ask_back(h, ino, c.holder); /* its next grant has the new list */
+		lease_ask_back_patiently(h, ino, c.holder); /* its next grant has the new list */
 	if (c.pins_untold && !c.holder && !c.unclean) /* the servers that are up get the new list at once */
 		return true;
 	/* nothing else is wrong */
 	if (!c.unclean && !c.quorums && !(c.fields.state & INODE_STALE) && c.pins_due)
 		return !c.holder && slots_alive(h, &c.fields) == SLOTS_ALL;
-	if (c.holder == asker) {
-		/* It may be the only access server that sees the file, and has to learn of a new disk, too.
-		 * Nobody else asks for a deleted file, which would count as degraded until it is closed. */
+	s = c.holder ? sess_find(h, c.holder) : NULL;
+	if (c.holder == asker || (s && !sess_lapsed(h, s))) {
+		/* The holder may not know about a new disk. It is asked for the file once, and its next grant
+		 * tells it. A deleted file would otherwise count as degraded until it is closed. */
 		if (c.refill && (c.in_use || !PLANTED(HINT_BUG_DELETED_UNFILLED)))
-			lease_ask_back(h, ino, asker);
+			lease_ask_back_patiently(h, ino, c.holder);
 		return false;
 	}
-	s = c.holder ? sess_find(h, c.holder) : NULL;
-	/* The holder may not know about a new disk. It is asked for the file once, and its next grant tells
-	 * it. */
-	if (s && !sess_lapsed(h, s) && (!c.refill || !c.in_use))
-		return false;
 	if (((c.unclean && c.lost_by && !reclaim_grace_over(h, c.lost_by)) ||
 	     (s && sess_lapsed(h, s) && !reclaim_grace_over(h, c.holder))) && !loss_is_accepted(h, ino))
 		return false;

@@ -317,9 +317,14 @@ void recall_exclusive(struct hint *h, struct ilease *il, const struct sess *s, u
 {
 	struct catalog_inode i;
 
-	if (il->ex_id && il->ex_from == s->id)
+	if (il->ex_id && il->ex_from == s->id) {
+		if (il->ex_patient)
+			il->ex_heard = hint_now(h);
+		il->ex_patient = false;
 		return;
+	}
 	ex_clear(h, il);
+	il->ex_patient = false;
 	il->ex_id = hint_new_id(h);
 	il->ex_from = s->id;
 	il->ex_to = to;
@@ -347,6 +352,17 @@ void lease_ask_back(struct hint *h, uint64_t ino, session_id_t holder)
 
 	if (s)
 		recall_exclusive(h, lease_get(h, ino), s, LEASE_NONE);
+}
+
+void lease_ask_back_patiently(struct hint *h, uint64_t ino, session_id_t holder)
+{
+	struct sess *s = sess_find(h, holder);
+	struct ilease *il = s ? lease_get(h, ino) : NULL;
+
+	if (!il || (il->ex_id && il->ex_from == holder))
+		return;
+	recall_exclusive(h, il, s, LEASE_NONE);
+	il->ex_patient = !PLANTED(HINT_BUG_REPAIR_FENCES);
 }
 
 /* A clean release may need a repair first, and a recall stops that. */
@@ -436,7 +452,7 @@ bool lease_overdue(const struct hint *h, const struct sess *s)
 			if (d->lessee == l && now >= d->recalled_at + h->node.shared_timeout)
 				return true;
 	DL_FOREACH2(h->leader->leases.ex_recalled, il, ex_next)
-		if (il->ex_from == s->id && now >= il->ex_heard + h->node.session_timeout)
+		if (il->ex_from == s->id && !il->ex_patient && now >= il->ex_heard + h->node.session_timeout)
 			return true;
 	return false;
 }

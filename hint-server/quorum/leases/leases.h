@@ -31,6 +31,7 @@ struct ilease {
 	uint8_t ex_to, ex_what;
 	nsec_t ex_at, ex_resend_at;
 	nsec_t ex_heard;                /* when it last reported progress */
+	bool ex_patient;                /* nobody waits, so the recall is never overdue */
 	uint64_t doubted_epoch;         /* the last one in which readers of its snapshots have waited */
 	nsec_t doubted_until, patience; /* when its holder is asked, and how long the next one may keep it */
 };
@@ -103,6 +104,8 @@ bool lease_was_unlogged(const struct hint *h, const struct msg *op); /* this is 
 void lease_exclusive_granted(struct hint *h, const struct sess *s, uint64_t ino);
 bool lease_others(struct hint *h, uint64_t ino, session_id_t mine); /* others share its data, or wait for it */
 void lease_ask_back(struct hint *h, uint64_t ino, session_id_t holder); /* though nobody else needs it */
+/* The same for background work: a holder that cannot flush keeps its session (trap B3). */
+void lease_ask_back_patiently(struct hint *h, uint64_t ino, session_id_t holder);
 /* The same for readers who wait for a clean release. Each further holder may keep the file twice as long. */
 void lease_ask_back_doubted(struct hint *h, uint64_t ino, const struct catalog_inode *i);
 void lease_ack(struct hint *h, const struct msg *m);

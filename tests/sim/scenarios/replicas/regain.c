@@ -162,6 +162,27 @@ void scenario_a8_third_away(struct cluster *c)
 	stage_end(c);
 }
 
+/* One disk is dead, and another is new and slow to count. So the writer cannot flush while the leader recalls
+ * its file for the new disk. If it lost its session, the file would wait for the operator. */
+void scenario_b3_repair(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, UNITS);
+	const session_id_t session = session_id(a->n->session);
+
+	stage_wait(c, 2 * NSEC_SEC);
+	stage_drop(c, MSG_TYPE_seal, 0, cluster_core_id(2, 0));
+	stage_drop(c, MSG_TYPE_install, 0, cluster_core_id(2, 0));
+	stage_crash(c, cluster_core_id(3, 0), true);
+	stage_replace_disk(c, cluster_core_id(2, 0));
+	stage_begin_write(a, 1, 0, 1, true);
+	stage_expect(c, stage_finish(a, 12 * NSEC_SEC) == -ETIMEDOUT, "the write waits");
+	stage_expect(c, session_id(a->n->session) == session, "B3: the writer keeps its session");
+	stage_lift(c);
+	stage_expect(c, stage_finish(a, STAGE_OP_MAX) == 0, "B3: it ends once the new disk counts");
+	stage_expect(c, stage_write(a, 1, 1, 1, true) == 0, "B3: the writer goes on");
+	stage_end(c);
+}
+
 /* Site 1 misses a recovery and a write, and site 2 gets a new disk that no copy reaches. Then the writer dies
  * while only these two are there. Site 3 alone has the write, so the file has to wait for it. */
 void scenario_a8_alone(struct cluster *c)
