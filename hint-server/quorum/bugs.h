@@ -72,5 +72,5 @@ enum hint_bug {
 	HINT_BUG_DOUBT_IMPATIENT,     /* S11: a doubted origin is recalled before its holder can repair it */
 	HINT_BUG_FENCE_UNASKED,       /* a rollback does not ask who has the file open */
 	HINT_BUG_DELETED_UNFILLED,    /* A8: the holder of a deleted file is not told of a new disk */
-	HINT_BUG_REPAIR_FENCES,       /* B3: a recall for a repair ends the session of a holder that cannot flush */
+	HINT_BUG_REPAIR_FENCES,       /* B3: a recall for a repair fences a holder that cannot flush */
 };

@@ -137,7 +137,7 @@ void scenario_p8_full(struct cluster *c)
 	stage_end(c);
 }
 
-/* File 0 has units of 512 bytes. Zeros that end within a page of a hole make the core servers store that page. */
+/* File 0 has units of 512 bytes. Where zeros end within a page of a hole, the core servers store that page. */
 void scenario_p8_zeros(struct cluster *c)
 {
 	struct client *a = stage_start_at(c, 1);
