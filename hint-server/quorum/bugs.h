@@ -73,4 +73,5 @@ enum hint_bug {
 	HINT_BUG_FENCE_UNASKED,       /* a rollback does not ask who has the file open */
 	HINT_BUG_DELETED_UNFILLED,    /* A8: the holder of a deleted file is not told of a new disk */
 	HINT_BUG_REPAIR_FENCES,       /* B3: a recall for a repair fences a holder that cannot flush */
+	HINT_BUG_BEHIND_REPAIR,       /* B3: ... or has no deadline although a user waits behind it */
 };

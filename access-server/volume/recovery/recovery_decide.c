@@ -160,12 +160,13 @@ static void on_copied(struct copy *c, enum copy_result result)
 	struct recovery *r = c->ctx;
 	struct rec_block *rb = block_of(r, c->no);
 
-	r->copy_failed |= result != COPY_DONE;
+	if (result != COPY_DONE)
+		rec_copy_failed(r);
 	if (result == COPY_DONE) {
 		copy_note_lost(c);
 		rb->good |= 1u << c->to;
 		rec_progress(r);
-	} else if (result == COPY_BAD) {
+	} else if (result == COPY_BAD && copy_missing(r, rb)) {
 		on_bad(r, rb, c);
 		if (rb->no == BLOCK_ATTR && rb->good == 1u << c->from) {
 			rec_attr_wait(r);

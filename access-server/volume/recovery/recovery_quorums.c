@@ -5,8 +5,8 @@
  * contain none of it. Then one is added: for flushes too if the others are away and the leader agrees, or only
  * to be met by later recoveries if the others are here with new disks.
  *
- * A restore may list one of three sites alone. Its blocks are closed on two all the same if these are here: a
- * bad page of the one could not be read, although the stale replicas have it (trap A19).
+ * A restore may list one of three sites alone. Its blocks are closed on two all the same, unless a copy fails:
+ * a bad page of the one could not be read, although the stale replicas have it (trap A19).
  *
  * While some blocks wait, no missing server can be resynced. So a partial recovery closes only on quorums that
  * confirm flushes: writes to its blocks could never end otherwise. */
@@ -74,6 +74,13 @@ static bool all_silent_are_absent(struct recovery *r)
 	return true;
 }
 
+void rec_copy_failed(struct recovery *r)
+{
+	r->copy_failed = true;
+	if (r->only_usual && !PLANTED(VOLUME_BUG_TWO_OR_NONE))
+		r->f->recovery.closes = file_listed(r->f);
+}
+
 bool rec_widens(struct recovery *r)
 {
 	struct file *f = r->f;
@@ -81,7 +88,9 @@ bool rec_widens(struct recovery *r)
 	bool all_meet;
 
 	f->recovery.closes = file_listed(f) & f->blocks.usual;
-	if (sites_distinct(f->blocks.site) && !rec_some_wait(r, false) && !PLANTED(VOLUME_BUG_CLOSED_ALONE))
+	r->only_usual = sites_distinct(f->blocks.site) && !rec_some_wait(r, false) &&
+	                !PLANTED(VOLUME_BUG_CLOSED_ALONE);
+	if (r->only_usual)
 		return false;
 	f->recovery.closes = file_listed(f);
 	if (!file_list_varies(f) || !rec_some_wait(r, false))

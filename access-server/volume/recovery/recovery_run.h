@@ -76,6 +76,7 @@ struct recovery {
 	struct copy *copies;
 	unsigned copying;
 	bool copy_failed;           /* since the last progress */
+	bool only_usual;            /* it tries to close on the usual quorums, though more may be listed */
 	struct vol_timer patience;  /* ends the waiting for servers that may still answer */
 	struct vol_timer widen;     /* looks again whether the servers that are here need another quorum, */
 	nsec_t widen_at;            /* ... which is asked for from then on */
@@ -117,6 +118,7 @@ bool rec_decides(const struct file *f, unsigned slots); /* ... and they also hav
 bool rec_some_wait(struct recovery *r, bool closed);
 /* Before the decision. True while it has to wait for another quorum; rec_consider() is called again. */
 bool rec_widens(struct recovery *r);
+void rec_copy_failed(struct recovery *r); /* fewer replicas may be enough afterwards */
 
 /* --- recovery_log.c --- */
 

@@ -183,7 +183,7 @@ static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 	if (!catalog_inode(h->catalog, ino, &c) || c.damaged)
 		return false;
 	if (c.holder && c.pins_untold && evidence_can_release(h, &c))
-		lease_ask_back_patiently(h, ino, c.holder); /* its next grant has the new list */
+		lease_ask_back(h, ino, c.holder); /* its next grant has the new list */
 	if (c.pins_untold && !c.holder && !c.unclean) /* the servers that are up get the new list at once */
 		return true;
 	/* nothing else is wrong */

@@ -111,7 +111,7 @@ static bool clear_shared(struct hint *h, struct ilease *il, unsigned what, sessi
 	return clear;
 }
 
-static bool clear_exclusive(struct hint *h, struct ilease *il, session_id_t holder, uint8_t to)
+static bool clear_exclusive(struct hint *h, struct ilease *il, session_id_t holder, uint8_t to, bool patient)
 {
 	struct sess *s = sess_find(h, holder);
 
@@ -123,7 +123,7 @@ static bool clear_exclusive(struct hint *h, struct ilease *il, session_id_t hold
 	}
 	hint_wake(h, s->deadline);
 	if (!too_fresh(h, il->granted_at))
-		recall_exclusive(h, il, s, to);
+		recall_exclusive(h, il, s, to, patient);
 	return false;
 }
 
@@ -147,11 +147,15 @@ static bool clear_touch(struct hint *h, struct claim *c, unsigned i)
 	/* The asker's own leases end too: it has to learn the new placement, epoch or generation. */
 	bool move = c->m->type == MSG_TYPE_op_move || c->m->type == MSG_TYPE_op_snapshot ||
 	            c->m->type == MSG_TYPE_op_fence || t->what == RECALL_PLACE;
+	const bool repairs = lease && c->m->op_lease.repair;
 	bool clear = true;
 
 	if (il->claim && il->claim != c && il->claim->arrival < c->arrival &&
-	    !waits_for(il->claim, t->ino, mine))
+	    !waits_for(il->claim, t->ino, mine)) {
+		if (!repairs && !PLANTED(HINT_BUG_BEHIND_REPAIR))
+			recall_hurry(h, il);
 		return false;
+	}
 	if (lease && il->changes)
 		return false;
 	if (t->what && !(PLANTED(HINT_BUG_NO_RECALL) && t->what == RECALL_META))
@@ -160,7 +164,8 @@ static bool clear_touch(struct hint *h, struct claim *c, unsigned i)
 	if (t->holder && (t->holder != mine || move) && !(lease && t->holder == il->releasing))
 		clear &= clear_exclusive(h, il, t->holder,
 		                         lease && c->m->op_lease.mode == LEASE_SHARED ? LEASE_SHARED
-		                                                                     : LEASE_NONE);
+		                                                                     : LEASE_NONE,
+		                         repairs);
 	return clear;
 }
 

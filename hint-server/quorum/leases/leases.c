@@ -313,18 +313,24 @@ bool lease_others(struct hint *h, uint64_t ino, session_id_t mine)
 	return il->claim && il->claim->m->request.session != mine;
 }
 
-void recall_exclusive(struct hint *h, struct ilease *il, const struct sess *s, uint8_t to)
+void recall_hurry(struct hint *h, struct ilease *il)
+{
+	if (il->ex_patient)
+		il->ex_heard = hint_now(h);
+	il->ex_patient = false;
+}
+
+void recall_exclusive(struct hint *h, struct ilease *il, const struct sess *s, uint8_t to, bool patient)
 {
 	struct catalog_inode i;
 
 	if (il->ex_id && il->ex_from == s->id) {
-		if (il->ex_patient)
-			il->ex_heard = hint_now(h);
-		il->ex_patient = false;
+		if (!patient)
+			recall_hurry(h, il);
 		return;
 	}
 	ex_clear(h, il);
-	il->ex_patient = false;
+	il->ex_patient = patient && !PLANTED(HINT_BUG_REPAIR_FENCES);
 	il->ex_id = hint_new_id(h);
 	il->ex_from = s->id;
 	il->ex_to = to;
@@ -351,18 +357,15 @@ void lease_ask_back(struct hint *h, uint64_t ino, session_id_t holder)
 	struct sess *s = sess_find(h, holder);
 
 	if (s)
-		recall_exclusive(h, lease_get(h, ino), s, LEASE_NONE);
+		recall_exclusive(h, lease_get(h, ino), s, LEASE_NONE, false);
 }
 
 void lease_ask_back_patiently(struct hint *h, uint64_t ino, session_id_t holder)
 {
 	struct sess *s = sess_find(h, holder);
-	struct ilease *il = s ? lease_get(h, ino) : NULL;
 
-	if (!il || (il->ex_id && il->ex_from == holder))
-		return;
-	recall_exclusive(h, il, s, LEASE_NONE);
-	il->ex_patient = !PLANTED(HINT_BUG_REPAIR_FENCES);
+	if (s)
+		recall_exclusive(h, lease_get(h, ino), s, LEASE_NONE, true);
 }
 
 /* A clean release may need a repair first, and a recall stops that. */

@@ -38,7 +38,9 @@ struct ilease *lease_get(struct hint *h, uint64_t ino);  /* created if it is new
 void lease_maybe_free(struct hint *h, struct ilease *il);
 void hold_drop(struct hint *h, struct hold *d);          /* lease_maybe_free() comes next */
 void recall_hold(struct hint *h, struct hold *d);
-void recall_exclusive(struct hint *h, struct ilease *il, const struct sess *s, uint8_t to);
+/* `patient`: for background work. It has no deadline until recall_hurry(), or another recall that has one. */
+void recall_exclusive(struct hint *h, struct ilease *il, const struct sess *s, uint8_t to, bool patient);
+void recall_hurry(struct hint *h, struct ilease *il);
 
 /* --- trim.c --- */
 void trim_count(struct hint *h, struct lessee *s);       /* it is about to get one more hold */

@@ -183,6 +183,29 @@ void scenario_b3_repair(struct cluster *c)
 	stage_end(c);
 }
 
+/* The writer reaches no disk, and site 2 asks for the file to repair a bad page. Then a reader waits as well. */
+void scenario_b3_scrub(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, UNITS), *b = stage_client(c, 3);
+	const session_id_t session = session_id(a->n->session);
+	struct msg report = {.type = MSG_TYPE_bad_page, .dst = cluster_access_id(2)};
+	struct node *core = stage_core(c, 2, 0);
+	struct stage_rule *recalls;
+
+	stage_expect(c, stage_open(b, 1) == 0 && stage_write(a, 1, 0, 1, true) == 0, "A holds the file");
+	stage_drop(c, MSG_TYPE_write, a->n->id, 0);
+	stage_drop(c, MSG_TYPE_install, a->n->id, 0);
+	stage_begin_write(a, 1, 0, 1, true);
+	recalls = stage_delay(c, MSG_TYPE_recall, 0, a->n->id, 0);
+	report.bad_page.file = c->hist.file[1].ino;
+	core->env.send(&core->env, &report);
+	stage_wait(c, 12 * NSEC_SEC);
+	stage_expect(c, recalls->hits > 10, "the file is recalled");
+	stage_expect(c, session_id(a->n->session) == session, "B3: the writer keeps its session");
+	stage_expect(c, stage_read(b, 1, 1, 1) == 0, "B3: a reader does not wait for ever");
+	stage_end(c);
+}
+
 /* Site 1 misses a recovery and a write, and site 2 gets a new disk that no copy reaches. Then the writer dies
  * while only these two are there. Site 3 alone has the write, so the file has to wait for it. */
 void scenario_a8_alone(struct cluster *c)

@@ -527,8 +527,8 @@ void scenario_a19_alone(struct cluster *c)
 	restorer_end(r);
 }
 
-/* Only site 1 has got the last write of a block, and a synced page of that block rots there. */
-void scenario_a19_rotten(struct cluster *c)
+/* Only site 1 has got the last write of a block. A synced page of it rots there, or no other disk takes it. */
+static void last_write_alone(struct cluster *c, bool rots)
 {
 	struct client *a;
 	struct restorer *r = start_with_copy(c, &a);
@@ -538,15 +538,28 @@ void scenario_a19_rotten(struct cluster *c)
 	stage_wait(c, 200 * NSEC_MSEC);
 	restorer_lose_all(r);
 	stage_lift(c);
-	stage_rot(c, cluster_core_id(1, 0), 4, 5);
+	if (rots)
+		stage_rot(c, cluster_core_id(1, 0), 4, 5);
+	else
+		stage_drop(c, MSG_TYPE_install, 0, 0);
 	stage_drop(c, MSG_TYPE_q_repair, 0, 0);
 	if (restorer_restore(r)) {
 		a = stage_client(c, 2);
 		stage_expect(c, stage_open(a, 4) == 0, "open");
-		stage_expect(c, stage_read(a, 4, 5, 1) == 0, "A19: a page that two sites have can be read");
+		stage_expect(c, stage_read(a, 4, 5, 1) == 0, "A19: a synced page can be read");
 		stage_lift(c);
 	}
 	restorer_end(r);
+}
+
+void scenario_a19_rotten(struct cluster *c)
+{
+	last_write_alone(c, true);
+}
+
+void scenario_a19_uncopied(struct cluster *c)
+{
+	last_write_alone(c, false);
 }
 
 /* The same copy is restored twice, with a new file in between. */
