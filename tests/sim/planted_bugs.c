@@ -70,6 +70,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(HINT_BUG_REPAIR_FENCES), BY_SCENARIO("b3-repair")},
         {"behind-repair", "B3: a user waits for ever behind a repair's recall of a stuck holder",
          BUGS(HINT_BUG_BEHIND_REPAIR), BY_SCENARIO("b3-scrub")},
+        {"uncached-replaces", "P4: in a shared directory a file replaces another before its data is safe",
+         BUGS(VOLUME_BUG_UNCACHED_REPLACES), BY_SCENARIO("p4-replaced-shared")},
         {"setbacks-untold", "a repair fails again and again, and status does not name it",
          BUGS(VOLUME_BUG_SETBACKS_UNTOLD), BY_SCENARIO("stall-refused")},
         {"proves-dead", "a move waits for the repair of the dead replica that it replaces",

@@ -2,6 +2,7 @@
  * own cache follows from the reply. */
 #include "access-server/volume/names/deleg.h"
 
+#include <stdio.h>
 #include <sys/stat.h>
 
 #define NOT_KNOWN UINT64_MAX
@@ -378,7 +379,6 @@ void names_unlink(struct volume *v, struct vol_req *req)
 
 /* --- rename --- */
 
-#define RENAME_EXCHANGE 2
 
 static struct node *new_dir(const struct name_op *op)
 {
@@ -472,14 +472,58 @@ static void on_synced(struct vol_req *sync)
 		op_end(op, -EINTR);
 }
 
+/* False if the new name is known to be free, or has to be. */
+static bool may_replace(const struct name_op *op)
+{
+	const struct node *dir = op->other ? op->other : op->dir;
+	const struct item *i = item_find(op->v, dir->ino, ITEM_ENTRY, op->new_name);
+
+	if (op->req->rename_flags & RENAME_NOREPLACE)
+		return false;
+	if (!dir->leased || (i ? i->unknown : !dir->whole))
+		return !PLANTED(VOLUME_BUG_UNCACHED_REPLACES);
+	return i && i->ino;
+}
+
 /* Many programs save a file by writing a new one and renaming it over the old one. The new file is flushed
  * first, as on ext4, so that after a crash there is either the old or the new content. */
 static bool wants_flush(struct name_op *op)
 {
 	struct file *f = op->moved ? file_find(op->v, op->moved) : NULL;
-	uint64_t target = cached_ino(op->v, op->ask.op_rename.new_dir, op->new_name);
 
-	return f && target && (f->blocks.unflushed || f->inode.size_dirty || f->ledger.entries);
+	return f && may_replace(op) && (f->blocks.unflushed || f->inode.size_dirty || f->ledger.entries);
+}
+
+static void flush_and_rename(struct name_op *op)
+{
+	const struct vol_req *req = op->req;
+
+	op->answer = on_rename;
+	op->ask = (struct msg){.type = MSG_TYPE_op_rename};
+	op->ask.op_rename.dir = req->ino;
+	op->ask.op_rename.name = op->name;
+	op->ask.op_rename.new_dir = req->new_ino;
+	op->ask.op_rename.new_name = op->new_name;
+	op->ask.op_rename.flags = req->rename_flags;
+	op->ask.op_rename.now = op->v->env->wall(op->v->env);
+	if (!wants_flush(op)) {
+		send_change(op);
+		return;
+	}
+	op->sync = (struct vol_req){.op = VOL_FSYNC, .flags = VOL_F_NOT_LOCAL, .ino = op->moved,
+	                            .done = on_synced};
+	file_enqueue(file_get(op->v, op->moved), &op->sync);
+}
+
+/* Without a source it is sent all the same: a predecessor may have begun this very rename. */
+static void on_source(struct name_op *op, const struct msg *m)
+{
+	if (m->type == MSG_TYPE_r_inode && m->r_inode.status == STATUS_OK)
+		op->moved = m->r_inode.ino;
+	if (op->req)
+		flush_and_rename(op);
+	else
+		op_end(op, -EINTR);
 }
 
 void names_renamed(struct volume *v, struct vol_req *req, const struct msg_r_inode *r)
@@ -493,23 +537,17 @@ void names_rename(struct volume *v, struct vol_req *req)
 
 	if (deleg_rename(v, req))
 		return;
-	op = op_new(v, req, on_rename);
+	op = op_new(v, req, on_source);
 	op->dir = node_pin(v, req->ino);
 	if (req->new_ino != req->ino)
 		op->other = node_pin(v, req->new_ino);
 	op->moved = cached_ino(v, req->ino, req->name);
-	op->ask.type = MSG_TYPE_op_rename;
-	op->ask.op_rename.dir = req->ino;
-	op->ask.op_rename.name = op->name;
-	op->ask.op_rename.new_dir = req->new_ino;
-	op->ask.op_rename.new_name = op->new_name;
-	op->ask.op_rename.flags = req->rename_flags;
-	op->ask.op_rename.now = v->env->wall(v->env);
-	if (!wants_flush(op)) {
-		send_change(op);
+	if (op->moved || !may_replace(op)) {
+		flush_and_rename(op);
 		return;
 	}
-	op->sync = (struct vol_req){.op = VOL_FSYNC, .flags = VOL_F_NOT_LOCAL, .ino = op->moved,
-	                            .done = on_synced};
-	file_enqueue(file_get(v, op->moved), &op->sync);
+	op->ask.type = MSG_TYPE_q_lookup;
+	op->ask.q_lookup.dir = req->ino;
+	op->ask.q_lookup.name = op->name;
+	op_send(op);
 }

@@ -327,13 +327,16 @@ Test(names, what_a_rename_moved_has_another_ctime)
 	plain(VOL_GETATTR, 6, 0, 0);
 	w.len = 0;
 	renamed(1, "a", 1, "b", 2);
+	answer_inode(MSG_TYPE_q_lookup, STATUS_OK, 5, DIR_MODE, false);
+	settle();
 	w.moved = 5;
 	w.swapped = 6;
 	answer_inode(MSG_TYPE_op_rename, STATUS_OK, 0, 0, false);
 	settle();
 	plain(VOL_GETATTR, 5, 0, 0);
 	plain(VOL_GETATTR, 6, 0, 0);
-	expect("ask rename 1/a 1/b\n"
+	expect("ask lookup 1/a\n"
+	       "ask rename 1/a 1/b\n"
 	       "done rename\n"
 	       "ask q_inode\n"
 	       "ask q_inode\n");

@@ -158,6 +158,8 @@ Test(nfs_names, a_file_that_is_replaced_is_not_kept_open)
 	if (find_asked(MSG_TYPE_q_inode))
 		answer_inode(MSG_TYPE_q_inode, STATUS_OK, FILE_ROOT, DIR_MODE, true);
 	settle();
+	answer_inode(MSG_TYPE_q_lookup, STATUS_OK, 7, S_IFREG | 0644, false);
+	settle();
 	w.moved = 7;
 	w.state = INODE_ORPHAN;
 	answer_inode(MSG_TYPE_op_rename, STATUS_OK, 6, S_IFREG | 0644, false);

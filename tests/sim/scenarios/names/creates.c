@@ -13,6 +13,13 @@ void shape_creates(struct shape *s)
 	s->hold_rest = NSEC_MSEC;
 }
 
+/* The leader lets a server cache all names that it has used. */
+void shape_creates_cached(struct shape *s)
+{
+	shape_creates(s);
+	s->holds_max = 0;
+}
+
 /* Site 1 has the directory of names for itself, and makes b and c there, of which the catalog hears nothing. */
 static struct client *begin(struct cluster *c)
 {

@@ -70,6 +70,24 @@ void scenario_p4_replaced(struct cluster *c)
 	held_end(c);
 }
 
+/* The same in a directory that another site changes just before, so that neither name is cached. */
+void scenario_p4_replaced_shared(struct cluster *c)
+{
+	struct client *a = stage_start_at(c, 1), *b = stage_client(c, 2);
+	const uint32_t file = c->hist.files;
+
+	stage_expect(c, stage_look_for(a, file) == -ENOENT && stage_make(a) == 0, "make");
+	stage_expect(c, stage_sync(a, file) == 0, "its name is in the catalog");
+	stage_expect(c, stage_make_other(b, 0) == 0, "another site makes a file");
+	stage_drop(c, MSG_TYPE_write, cluster_access_id(1), 0);
+	stage_expect(c, stage_write(a, file, 0, 4, false) == 0, "write");
+	(void)stage_rename_file(a, file, 1);
+	stage_crash(c, cluster_access_id(1), false);
+	stage_expect(c, stage_lookup_file(b, 1) == 0 && b->req.attr.ino == c->hist.file[1].ino,
+	             "P4: the old one, not an empty one");
+	stage_end(c);
+}
+
 /* Site 2 has a file open. Site 1 then gets the directory for itself. */
 static void begin_open(struct cluster *c, struct client **a, struct client **b)
 {
