@@ -201,7 +201,7 @@ void scenario_shares_disk(struct cluster *c)
 	stage_wait(c, 4 * NSEC_SEC); /* until buffers are full, and the disks' windows fit their speed */
 	rate_of(many, MANY_ON_DISK);
 	load_lap(one);
-	stage_wait(c, 5 * NSEC_SEC);
+	stage_wait(c, 3 * NSEC_SEC); /* a second later the disks are full */
 	expect_near(c, load_lap(one).rate, DISK / 2, "the project with one file");
 	expect_near(c, rate_of(many, MANY_ON_DISK), DISK / 2, "the project with many files");
 	for (unsigned i = 0; i < MANY_ON_DISK; i++)

@@ -383,7 +383,7 @@ static void fill_names(struct node *n, uint64_t dir, unsigned room)
 			           rc);
 	}
 	stage_expect(n->c, call_name(n, VOL_RMDIR, dir, "d0") == 0, "rmdir at the limit");
-	stage_wait(n->c, NSEC_SEC / 2); /* nobody has it open */
+	stage_wait(n->c, 4 * NSEC_SEC); /* nobody has it open, which a new leader asks later */
 	make(n, dir, name, S_IFDIR, &rc);
 	stage_expect(n->c, rc == 0, "which makes room");
 }

@@ -183,7 +183,7 @@ void scenario_b3_repair(struct cluster *c)
 	stage_end(c);
 }
 
-/* The writer reaches no disk, and site 2 asks for the file to repair a bad page. Then a reader waits as well. */
+/* The writer reaches no disk, and site 2 asks for the file to repair a bad page. Then a reader waits too. */
 void scenario_b3_scrub(struct cluster *c)
 {
 	struct client *a = stage_start_written(c, UNITS), *b = stage_client(c, 3);

@@ -305,7 +305,9 @@ void scenario_reports_apart(struct cluster *c)
 
 	for (unsigned i = 0; i < 6; i++)
 		*next++ = replace_access_server(c, a, 900 * NSEC_MSEC);
-	*next++ = (struct happening){"Core server 211 in site2 restarted.", LOSS_NONE, c->w.now, c->w.now};
+	work(c, a, 2 * NSEC_SEC); /* outages of two servers that begin closer together may be one */
+	*next++ = (struct happening){"Core server 211 in site2 restarted.", LOSS_NONE, c->w.now,
+	                             c->w.now + NSEC_SEC}; /* its peers may need so long to connect again */
 	stage_reboot(c, cluster_core_id(2, 0), false);
 	work(c, a, 3 * NSEC_SEC);
 
