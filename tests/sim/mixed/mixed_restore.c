@@ -10,11 +10,12 @@
 
 struct restorer *mixed_restore_prepare(struct cluster *c)
 {
-	uint64_t applied;
+	uint64_t applied = 0;
 	struct restorer *r;
 
 	must(c, !mixed_call(stage_client(c, 1), (struct vol_req){.op = VOL_SYNC, .ino = c->root}), "a sync");
-	applied = stage_hint_status(stage_need_leader(c)).applied;
+	for (const struct node *n = c->node; n < c->node + c->nodes; n++) /* the leader may be changing */
+		applied = MAX(applied, n->hint ? stage_hint_status(n).applied : 0);
 	r = restorer_new(c);
 	r->oldest = applied;
 	return r;
