@@ -402,6 +402,26 @@ static bool copy_some(struct repair *r)
 
 /* --- servers that count for nothing --- */
 
+/* The install of a block ends its exception, unless it came before the CLOSE. Then the block would stay one,
+ * and no snapshot could be read there (trap S9). So it is copied once more. */
+static bool copy_exceptions_anew(struct repair *r)
+{
+	for (unsigned k = 0; k < r->excepts; k++) {
+		server_id_t server[REPLICAS];
+		struct copy *c, *next;
+
+		DL_FOREACH_SAFE(r->copies, c, next)
+			if (c->no == r->except[k] && c->server[c->to] == r->server)
+				on_copied(c, COPY_AGAIN);
+		if (!file_place(r->f, r->except[k], server))
+			return false;
+		for (unsigned i = 0; i < REPLICAS; i++)
+			if (server[i] == r->server && !lag_mark_lacking(r->f, r->except[k], i))
+				return false;
+	}
+	return true;
+}
+
 static bool on_proven(struct rpc *rpc, const struct msg *m)
 {
 	struct repair *r = rpc->ctx;
@@ -413,7 +433,7 @@ static bool on_proven(struct rpc *rpc, const struct msg *m)
 		return false;
 	r->rpc = NULL;
 	rpc_cancel(rpc);
-	if (m->close_reply.status != STATUS_OK)
+	if (m->close_reply.status != STATUS_OK || !copy_exceptions_anew(r))
 		goto out_again;
 	/* The server did not get what was written after its blocks were listed. */
 	HASH_ITER(hh, f->blocks.table, b, next)
