@@ -78,7 +78,7 @@ void scenario_a8_exposed(struct cluster *c)
 	stage_wait(c, 6 * NSEC_SEC); /* until its times are recorded */
 	to_home = stage_drop(c, MSG_TYPE_write, 0, cluster_core_id(1, 0));
 	stage_drop(c, MSG_TYPE_write, 0, cluster_core_id(3, 0));
-	stage_drop(c, MSG_TYPE_op_lease, 0, 0); /* A keeps the file */
+	stage_drop(c, MSG_TYPE_q_repair, 0, 0); /* A keeps the file */
 	stage_begin_write(a, 1, 0, 1, true);
 	stage_wait(c, 100 * NSEC_MSEC);
 	stage_crash(c, core->id, true);
