@@ -238,12 +238,15 @@ static void check_pages(struct cluster *c, unsigned file)
 
 	for (unsigned b = 0; b < BLOCKS - 1; b++) {
 		struct node *n[REPLICAS];
-		struct store_block at;
+		struct store_block at, newest = {0};
 
 		if (!find_replicas(c, file, b, n))
 			return;
-		if (store_get_block(n[0]->store, ino, b, &at))
-			stored += at.pages;
+		for (unsigned i = 0; i < REPLICAS; i++) /* one may have just moved, and be empty */
+			if (store_get_block(n[i]->store, ino, b, &at) &&
+			    version_cmp(at.version, newest.version) > 0)
+				newest = at;
+		stored += newest.pages;
 	}
 	req = (struct vol_req){.ino = ino};
 	if (ask_attr(c, &req) &&
