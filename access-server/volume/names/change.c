@@ -379,7 +379,6 @@ void names_unlink(struct volume *v, struct vol_req *req)
 
 /* --- rename --- */
 
-
 static struct node *new_dir(const struct name_op *op)
 {
 	return op->other ? op->other : op->dir;
@@ -475,7 +474,7 @@ static void on_synced(struct vol_req *sync)
 /* False if the new name is known to be free, or has to be. */
 static bool may_replace(const struct name_op *op)
 {
-	const struct node *dir = op->other ? op->other : op->dir;
+	const struct node *dir = new_dir(op);
 	const struct item *i = item_find(op->v, dir->ino, ITEM_ENTRY, op->new_name);
 
 	if (op->req->rename_flags & RENAME_NOREPLACE)
