@@ -164,4 +164,5 @@ enum leaseless_bug {
 	VOLUME_BUG_CLOSED_ALONE, /* A19: one of three sites is enough to close a block, although all are here */
 	VOLUME_BUG_TWO_OR_NONE,  /* A19: ... or is not, although no other disk takes a copy */
 	VOLUME_BUG_UNCACHED_REPLACES, /* P4: a rename over a name that is not cached does not flush first */
+	VOLUME_BUG_COPY_OVERTAKES, /* S9: a copy that came before the close is not repeated */
 };

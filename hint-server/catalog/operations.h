@@ -44,7 +44,7 @@ enum operation_slot { NO_SLOT, SLOT };
 	   .urgent = always, .applied = look_for_moves, .grant = grant_new) \
 	/* --- leases and locks --- */ \
 	OP(op_lease,       r_lease,   SLOT,    NULL,       NULL,         touch_lease,  NULL, \
-	   .urgent = lease_by_holder, .busy = lease_by_loser) \
+	   .urgent = lease_by_holder, .busy = lease_busy) \
 	OP(op_release,     r_status,  SLOT,    NULL,       NULL,         touch_release, NULL, \
 	   .urgent = always, .proposed = lease_release_proposed, .applied = release_applied, \
 	   .grant = grant_kept) \

@@ -74,4 +74,6 @@ enum hint_bug {
 	HINT_BUG_DELETED_UNFILLED,    /* A8: the holder of a deleted file is not told of a new disk */
 	HINT_BUG_REPAIR_FENCES,       /* B3: a recall for a repair fences a holder that cannot flush */
 	HINT_BUG_BEHIND_REPAIR,       /* B3: ... or has no deadline although a user waits behind it */
+	HINT_BUG_REPAIR_HIDES,        /* B3: ... on the repairer's own host */
+	HINT_BUG_PINS_FENCE,          /* S12: deleting a snapshot fences a writer that waits for a new disk */
 };

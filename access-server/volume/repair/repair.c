@@ -406,7 +406,7 @@ static bool copy_some(struct repair *r)
  * and no snapshot could be read there (trap S9). So it is copied once more. */
 static bool copy_exceptions_anew(struct repair *r)
 {
-	for (unsigned k = 0; k < r->excepts; k++) {
+	for (unsigned k = 0; k < r->excepts && !PLANTED(VOLUME_BUG_COPY_OVERTAKES); k++) {
 		server_id_t server[REPLICAS];
 		struct copy *c, *next;
 

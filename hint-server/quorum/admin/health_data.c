@@ -15,7 +15,7 @@ bool health_serves(const char *state)
 	return strcmp(state, "up") == 0 || strcmp(state, "draining") == 0 || strcmp(state, "drained") == 0;
 }
 
-bool health_is_full(struct hint *h, server_id_t core)
+bool health_is_full(const struct hint *h, server_id_t core)
 {
 	const struct sess *sess = sessions_of_server(h, core);
 

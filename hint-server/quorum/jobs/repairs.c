@@ -11,6 +11,7 @@
  * together at most a tenth of the leader's time. */
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
+#include "hint-server/quorum/admin/health.h"
 #include "hint-server/quorum/state.h"
 
 #define SCAN_MAX 1024
@@ -173,6 +174,27 @@ static bool servers_suffice(struct hint *h, const struct catalog_inode *i)
 	       slot_sets_contain(slots_left(l, is_down_for_now, h), file.quorums | quorums_usual(l));
 }
 
+static bool is_full(const void *hint, server_id_t id)
+{
+	return health_is_full(hint, id);
+}
+
+/* The holder's next grant has the new list. The recall has a deadline only if a disk is full: then the holder
+ * may wait for the very space that the list frees. */
+static void ask_back_for_pins(struct hint *h, const struct catalog_inode *i)
+{
+	struct catalog_layout file;
+	bool full = PLANTED(HINT_BUG_PINS_FENCE);
+
+	if (catalog_layout(h->catalog, i, &file))
+		full |= slots_left((struct map_layout){file.map, file.site}, is_full, h) !=
+		        slot_set(slots_used(file.site));
+	if (full)
+		lease_ask_back(h, i->fields.ino, i->holder);
+	else
+		lease_ask_back_patiently(h, i->fields.ino, i->holder);
+}
+
 /* True if the asker could repair the file now. */
 static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 {
@@ -183,7 +205,7 @@ static bool wanted(struct hint *h, uint64_t ino, session_id_t asker)
 	if (!catalog_inode(h->catalog, ino, &c) || c.damaged)
 		return false;
 	if (c.holder && c.pins_untold && evidence_can_release(h, &c))
-		lease_ask_back(h, ino, c.holder); /* its next grant has the new list */
+		ask_back_for_pins(h, &c);
 	if (c.pins_untold && !c.holder && !c.unclean) /* the servers that are up get the new list at once */
 		return true;
 	/* nothing else is wrong */

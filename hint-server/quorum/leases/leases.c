@@ -18,6 +18,7 @@
 #define PATIENCE_MIN (1 * NSEC_SEC) /* with a holder of a doubted file */
 #define PATIENCE_MAX (8 * NSEC_SEC)
 #define RECALL_RESEND (100 * NSEC_MSEC)
+#define RECALL_LINGERS (2 * NSEC_SEC)
 #define GRANT_UNDER_WAY (150 * NSEC_MSEC) /* longer than any detour through a hint server */
 #define HOLDS_LEAVING 64 /* recalled at a time from a session near its limit */
 
@@ -366,6 +367,19 @@ void lease_ask_back_patiently(struct hint *h, uint64_t ino, session_id_t holder)
 
 	if (s)
 		recall_exclusive(h, lease_get(h, ino), s, LEASE_NONE, true);
+}
+
+bool lease_recall_lingers(struct hint *h, uint64_t ino)
+{
+	const struct ilease *il = lease_find(h, ino);
+	const struct sess *s = il && il->ex_id && il->ex_patient ? sess_find(h, il->ex_from) : NULL;
+
+	if (!s || s->ending || sess_lapsed(h, s))
+		return false;
+	if (hint_now(h) >= il->ex_at + RECALL_LINGERS)
+		return true;
+	hint_wake(h, il->ex_at + RECALL_LINGERS);
+	return false;
 }
 
 /* A clean release may need a repair first, and a recall stops that. */

@@ -106,7 +106,9 @@ bool lease_others(struct hint *h, uint64_t ino, session_id_t mine); /* others sh
 void lease_ask_back(struct hint *h, uint64_t ino, session_id_t holder); /* though nobody else needs it */
 /* The same for background work: a holder that cannot flush keeps its session (trap B3). */
 void lease_ask_back_patiently(struct hint *h, uint64_t ino, session_id_t holder);
-/* The same for readers who wait for a clean release. Each further holder may keep the file twice as long. */
+/* True if a live holder has not obeyed such a recall for a while. Otherwise it wakes the leader by then. */
+bool lease_recall_lingers(struct hint *h, uint64_t ino);
+/* lease_ask_back() for readers who wait for a clean release. Each further holder gets twice as long. */
 void lease_ask_back_doubted(struct hint *h, uint64_t ino, const struct catalog_inode *i);
 void lease_ack(struct hint *h, const struct msg *m);
 void lease_release_proposed(struct hint *h, const struct msg *m); /* an op_release */

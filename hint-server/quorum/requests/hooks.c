@@ -52,6 +52,19 @@ static bool lease_by_loser(struct hint *h, const struct msg *m)
 	return evidence_outvoted(h, m->src) && !lease_by_holder(h, m);
 }
 
+/* A user on the repairer's host waits behind its request, and the leader does not hear of that. The refusal
+ * makes the host ask for the user, so that the recall gets a deadline (trap B3). */
+static bool repair_lingers(struct hint *h, const struct msg *m)
+{
+	return m->op_lease.repair && !lease_by_holder(h, m) && lease_recall_lingers(h, m->op_lease.ino) &&
+	       !PLANTED(HINT_BUG_REPAIR_HIDES);
+}
+
+static bool lease_busy(struct hint *h, const struct msg *m)
+{
+	return lease_by_loser(h, m) || repair_lingers(h, m);
+}
+
 /* True if others use the directory or wait for it: then nobody can have it for itself. */
 static bool holds_shared(struct hint *h, const struct msg *m)
 {

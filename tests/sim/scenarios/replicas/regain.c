@@ -183,10 +183,10 @@ void scenario_b3_repair(struct cluster *c)
 	stage_end(c);
 }
 
-/* The writer reaches no disk, and site 2 asks for the file to repair a bad page. Then a reader waits too. */
-void scenario_b3_scrub(struct cluster *c)
+/* The writer reaches no disk, and site 2 asks for the file to repair a bad page. Then a user waits too. */
+static void scrub(struct cluster *c, unsigned site, bool writes)
 {
-	struct client *a = stage_start_written(c, UNITS), *b = stage_client(c, 3);
+	struct client *a = stage_start_written(c, UNITS), *b = stage_client(c, site);
 	const session_id_t session = session_id(a->n->session);
 	struct msg report = {.type = MSG_TYPE_bad_page, .dst = cluster_access_id(2)};
 	struct node *core = stage_core(c, 2, 0);
@@ -202,8 +202,19 @@ void scenario_b3_scrub(struct cluster *c)
 	stage_wait(c, 12 * NSEC_SEC);
 	stage_expect(c, recalls->hits > 10, "the file is recalled");
 	stage_expect(c, session_id(a->n->session) == session, "B3: the writer keeps its session");
-	stage_expect(c, stage_read(b, 1, 1, 1) == 0, "B3: a reader does not wait for ever");
+	stage_expect(c, (writes ? stage_write(b, 1, 1, 1, true) : stage_read(b, 1, 1, 1)) == 0,
+	             "B3: a user does not wait for ever");
 	stage_end(c);
+}
+
+void scenario_b3_scrub(struct cluster *c)
+{
+	scrub(c, 3, false);
+}
+
+void scenario_b3_scrub_here(struct cluster *c)
+{
+	scrub(c, 2, true);
 }
 
 /* Site 1 misses a recovery and a write, and site 2 gets a new disk that no copy reaches. Then the writer dies

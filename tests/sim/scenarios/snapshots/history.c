@@ -210,6 +210,30 @@ void scenario_s9(struct cluster *c)
 	new_disk(c, false);
 }
 
+void shape_s9_overtaken(struct shape *s)
+{
+	shape_shots(s);
+	s->exceptions_max = 2;
+}
+
+/* The new disk lacks more blocks than a close can except. Some copies are still under way when it is listed. */
+void scenario_s9_overtaken(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, ALL_PAGES), *d = stage_client(c, 3);
+	struct image *shot = shots_snapshot(a, 1);
+
+	stage_slow(c, MSG_TYPE_install, 0, THIRD, 150 * NSEC_MSEC);
+	stage_delay(c, MSG_TYPE_close, 0, THIRD, 600 * NSEC_MSEC);
+	stage_replace_disk(c, THIRD);
+	shots_await_repair(c, 1);
+	stage_lift(c);
+	stage_wait(c, 3 * NSEC_SEC);
+	for (unsigned site = 1; site <= 2; site++)
+		stage_cut(c, d->n->id, cluster_core_id(site, 0), true);
+	stage_expect(c, shots_examine(d, shot, NULL) == 0, "S9: the new disk alone serves the snapshot");
+	stage_end(c);
+}
+
 void scenario_s6_exception(struct cluster *c)
 {
 	new_disk(c, true);

@@ -66,6 +66,30 @@ void shape_s12(struct shape *s)
 	s->recover_after = 0;
 }
 
+/* One disk is dead, and another is new and gets no copies. */
+void scenario_s12_new_disk(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, 8), *b = stage_client(c, 2);
+	struct image *shot = shots_snapshot(b, 1);
+	const session_id_t session = session_id(a->n->session);
+
+	shots_write(a, 1, 0, 2);
+	stage_wait(c, 2 * NSEC_SEC);
+	stage_drop(c, MSG_TYPE_seal, 0, cluster_core_id(2, 0));
+	stage_drop(c, MSG_TYPE_install, 0, cluster_core_id(2, 0));
+	stage_crash(c, cluster_core_id(3, 0), true);
+	stage_replace_disk(c, cluster_core_id(2, 0));
+	stage_begin_write(a, 1, 0, 1, true);
+	stage_wait(c, 3 * NSEC_SEC);
+	shots_delete(b, shot);
+	stage_expect(c, stage_finish(a, 12 * NSEC_SEC) == -ETIMEDOUT, "the write waits");
+	stage_expect(c, session_id(a->n->session) == session, "S12: the writer keeps its session");
+	stage_lift(c);
+	stage_expect(c, stage_finish(a, STAGE_OP_MAX) == 0, "S12: it ends once the new disk counts");
+	shots_write(a, 1, 1, 1);
+	stage_end(c);
+}
+
 /* A writes X, and then B writes Y, again and again. */
 void scenario_s13(struct cluster *c)
 {
