@@ -57,6 +57,7 @@ static void check_damaged(struct restorer *r, struct client *cl, uint32_t f)
 	node_after(voter(c));
 	stage_expect(c, !refused, "P12: the gaps of a damaged file can be accepted");
 	stage_wait(c, 200 * NSEC_MSEC);
+	c->hist.file[f].gone = c->hist.file[f].first != NULL; /* a clone has zeros where it inherited */
 }
 
 static bool some_disk_has_rotted(const struct cluster *c)
