@@ -5,7 +5,7 @@ the real ones.
 usage: by_calendar.py BINDIR DIRECTORY [PART]
 
 Without PART:  a schedule, and its drill, which kills a site under a writer
-PART instead:  refused   every refusal; a hold that loses its place; the alerts of skipped and overdue drills
+PART instead:  refused   refusals; a hold that loses its place; the alerts of skipped and overdue drills
                endings   a real fault, drill stop, wrong data, a stall and a dead runner; a site of two machines
                page      the page in Chromium
 """
@@ -171,6 +171,16 @@ def is_refused(host, options, *words):
     host.soon_says(f"distcloud drill now {options} </dev/null", "no drill now", *words, well=NO)
 
 
+def during_a_drain(first, third):
+    """A deleted file that is open does not move, so the drain lasts."""
+    first.run("dd if=/dev/urandom of=/datastore/open bs=4M count=4 conv=fsync status=none; exec 3</datastore/open; "
+              "rm /datastore/open; (until [ -e /run/drained ]; do sleep 0.1; done) >/dev/null 2>&1 &")
+    third.run("mkdir /srv/two; mount -t tmpfs -o size=2G none /srv/two; distcloud disk add --yes /srv/two")
+    first.run("distcloud server drain 31")
+    is_refused(first, "--server 21", "core server 31 is being drained")
+    first.run("touch /run/drained; distcloud server undrain 31")
+
+
 def in_a_home(first, second):
     first.run("mkdir /datastore/fast; distcloud durability set --yes /datastore/fast local")
     second.run("truncate -s 1M /datastore/fast/db; (exec 3</datastore/fast/db; until [ -e /run/enough ]; do "
@@ -255,6 +265,7 @@ def refused(cities):
     first.run("distcloud vote add --no-vote 28; distcloud vote add --no-vote 38")
     is_refused(first, "--server 18", "no majority")
     first.run("distcloud vote add 28; distcloud vote add 38")
+    during_a_drain(first, third)
     skipped(cities, first, second, third)
     second.run("cd /usr/local/sbin; cp distcloud-core new; mv new distcloud-core")
     is_refused(first, "", "an upgrade is not finished")

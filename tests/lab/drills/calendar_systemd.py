@@ -98,7 +98,8 @@ def dies(reader, first, second, third):
     power_cut(*amid(f"--site kanazawa {LONG}", "TT"), "a pause of 120 s, and the runner's machine dies")
     drill, since = amid(f"--site kanazawa --fault kill --length 20s {PATIENT}", "--")
     second.run("systemctl kill --signal=STOP distcloud-fault; systemctl is-enabled distcloud@core distcloud@hint")
-    expect(power_cut(drill, since, "a kill of 20 s, and the target's service hangs too") > 15, "a killed server did not stay down")
+    seconds = power_cut(drill, since, "a kill of 20 s, and the target's service hangs too")
+    expect(15 < seconds < 35, f"a kill of 20 s was undone after {seconds:.0f} s")
 
 
 def real(reader, first, second, third):
@@ -106,7 +107,7 @@ def real(reader, first, second, third):
         if drill.is_down(third, 21, 28):
             third.run("systemctl kill --signal=KILL distcloud@core; systemctl stop distcloud@core")
             since = time.monotonic()
-            wait_for("the target to undo its fault", lambda: all_run(second), 90, 0.1)
+            wait_for("the target to undo its fault", lambda: all_run(second), 20, 0.1)
             print(f"undone {time.monotonic() - since:.1f} s after a real fault", flush=True)
     writer = Writer(first, "r")
     undisturbed(first, f"--site kanazawa --fault kill {LONG}", "aborted", "core server 31 on st3 is down", strike)
