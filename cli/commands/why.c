@@ -6,6 +6,8 @@
 #include "common/base/mem.h"
 #include "common/nbd/protocol.h"
 #include "common/server/admin.h"
+#include "hint-server/catalog/schedules.h"
+#include "hint-server/problems/problems.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -394,9 +396,10 @@ static bool is_involved(const json_t *why, uint64_t id)
 }
 
 /* Adds "problems": those of the status that are about its data, or keep replicas from the servers that are
- * involved. */
+ * involved. Also an interrupted rollback, if it has the name of such a disk. */
 static void add_problems(const json_t *status, json_t *why)
 {
+	const char *ending = strrchr(ctl_text(why, "path"), '.');
 	json_t *list = json_array(), *p;
 	size_t i;
 
@@ -405,6 +408,10 @@ static void add_problems(const json_t *status, json_t *why)
 		    (ctl_number(p, "ino") == ctl_number(why, "ino") ||
 		     is_involved(why, ctl_number(p, "server")) ||
 		     (ctl_number(p, "peer") && is_involved(why, ctl_number(p, "peer")))))
+			json_array_append(list, p);
+	json_array_foreach(json_object_get(status, "checks"), i, p)
+		if (problem_is(p, PROBLEM_ROLLBACK_INTERRUPTED) && ending &&
+		    strcmp(ending, ROLLBACK_ENDING) == 0)
 			json_array_append(list, p);
 	json_object_set_new(why, "problems", list);
 }

@@ -38,6 +38,45 @@ bool snapshot_remove(const struct place *p, const struct taken *t)
 	                                        shown(p->given, NULL), err_text(rc));
 }
 
+static bool is_amid_rollback(const struct place *p, const struct member *m)
+{
+	char *hidden = mem_printf("%s" ROLLBACK_ENDING, m->name);
+	struct stat st;
+	const bool is = fstatat(p->fd, hidden, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+	                st.st_ino == m->facts.point.origin;
+
+	mem_free(hidden);
+	return is;
+}
+
+static bool has_another(const struct place *p, const struct member *of)
+{
+	struct taken *all;
+	unsigned n;
+	bool has = false;
+
+	(void)taken_all(p, &all, &n);
+	for (struct taken *t = all; t < all + n; t++) {
+		for (const struct member *m = t->file; m < t->file + t->n; m++)
+			has |= m->facts.point.origin == of->facts.point.origin &&
+			       m->facts.ino != of->facts.ino && !m->facts.damaged;
+		taken_free(t);
+	}
+	mem_free(all);
+	return has;
+}
+
+/* A half-written disk needs one snapshot to return to. Others may go, to make space for that. */
+static bool can_go(const struct place *p, const struct taken *t)
+{
+	for (const struct member *m = t->file; m < t->file + t->n; m++)
+		if (is_amid_rollback(p, m) && !m->facts.damaged && !has_another(p, m))
+			return fail("%s is amid a rollback, and %s is its last snapshot; repeat distcloud "
+			            "snapshot rollback first, or delete the file that ends in " ROLLBACK_ENDING,
+			            shown(p->dir, m->name), shown(t->name, NULL));
+	return true;
+}
+
 static bool consent(const struct ctl *c, const struct place *p, const struct taken *t)
 {
 	FILE *out = c->json ? stderr : stdout;
@@ -45,7 +84,8 @@ static bool consent(const struct ctl *c, const struct place *p, const struct tak
 	fprintf(out, "This deletes the snapshot %s, taken %s, for good:\n", shown(t->name, NULL),
 	        time_text(t->time_ms));
 	for (const struct member *m = t->file; m < t->file + t->n; m++)
-		fprintf(out, "- of %s%s\n", shown(p->dir, m->name),
+		fprintf(out, "- of %s%s%s\n", shown(p->dir, m->name),
+		        is_amid_rollback(p, m) ? ", whose rollback has not ended" : "",
 		        export_is_base(p, &m->facts) ? ": the next export cannot continue from the last" : "");
 	return ctl_confirm(c);
 }
@@ -53,8 +93,11 @@ static bool consent(const struct ctl *c, const struct place *p, const struct tak
 static enum ctl_exit delete(const struct ctl *c, const struct place *p, const struct taken *t)
 {
 	json_t *gone = taken_json(p, t);
-	enum ctl_exit code = !consent(c, p, t) ? CTL_DEGRADED : snapshot_remove(p, t) ? CTL_OK : CTL_FAILED;
+	enum ctl_exit code = CTL_FAILED;
 
+	if (can_go(p, t)) /* and again after the question, since a rollback may have begun meanwhile */
+		code = !consent(c, p, t) ? CTL_DEGRADED :
+		       can_go(p, t) && snapshot_remove(p, t) ? CTL_OK : CTL_FAILED;
 	if (code == CTL_OK && c->json)
 		code = ctl_print_json(gone);
 	else if (code == CTL_OK)
@@ -72,7 +115,8 @@ static const char help[] =
 	"usage: distcloud snapshot delete [--yes] PATH NAME\n\n"
 	"Deletes the snapshot NAME of a file, also of one that is gone, or of all files of a directory.\n"
 	"Other snapshots and clones stay as they are. It says what it deletes, and asks; --yes answers for\n"
-	"a script. Exit code 1 if the answer is no. The space is freed in the background.\n";
+	"a script. Exit code 1 if the answer is no. The space is freed in the background.\n"
+	"It refuses the last snapshot of a disk whose rollback has not ended.\n";
 
 const struct command command_snapshot_delete = {
 	.words = "snapshot delete",
