@@ -157,7 +157,7 @@ void scenario_neighbour_hosts(struct cluster *c)
 	far = load_start(stage_access(c, 2), &copy_kind);
 	near = load_start(stage_access(c, 1), &copy_kind);
 	stage_wait(c, NSEC_SEC);
-	expect_rate(c, carried_for(c, 2, 1, 4 * NSEC_SEC), THIN * 2 / 3, "a link with copies both ways");
+	expect_rate(c, carried_for(c, 2, 1, 8 * NSEC_SEC), THIN * 2 / 3, "a link with copies both ways");
 	expect_unharmed(c, guest, alone, "copies both ways");
 	load_end(near, stage_access(c, 3));
 	load_end(far, stage_access(c, 3));

@@ -188,6 +188,7 @@ void scenario_shares_disk(struct cluster *c)
 
 	c->shape.backlog_bytes = 2 * MIB; /* less would not keep a request in the disk's queue at all times */
 	tenants_begin(c, BLOCK_SHIFT_DEFAULT);
+	stage_distances(c, NSEC_MSEC); /* no write overtakes another, as over TCP */
 	geo = tenants_create(c, "geo", "");
 	bio = tenants_create(c, "bio", "");
 	a = tenants_join(c, 0, geo, "geo");

@@ -11,7 +11,7 @@
 #define FIRST_FILES 4 /* those of the clients */
 #define FILE_UNITS (FILE_BYTES / PAGE_BYTES)
 #define STEPS_MAX 24
-#define THIN_FILES 16
+#define THIN_FILES 32
 
 static uint32_t draw(struct cluster *c, uint64_t below)
 {
@@ -362,7 +362,7 @@ void scenario_a19_thin_moved(struct cluster *c)
 	c->shape.moves = true;
 	stage_expect(c, hint_drain(leader->hint, drained->id, DRAIN_SAFE) == STATUS_OK, "drain");
 	node_after(leader);
-	stage_wait(c, 15 * NSEC_SEC); /* the collector walks over all files */
+	stage_wait(c, 30 * NSEC_SEC); /* the collector walks over all files */
 	r = copy_and_trim(a);
 	for (uint32_t f = FIRST_FILES; f < ARRAY_LEN(unaware); f++) {
 		for (struct node *n = c->node; n < c->node + c->nodes; n++)

@@ -342,6 +342,7 @@ void scenario_p6_page(struct cluster *c)
 	stage_crash(c, cluster_access_id(1), true);
 	stage_begin_read(b, l.file, 16 * l.block, 16);
 	stage_expect(c, stage_read(d, l.file, 16 * other, 16) == 0, "the other block is read");
+	c->shape.clients = 0; /* each further user would cost A a recovery */
 	stage_restart(c, cluster_access_id(1));
 	stage_wait(c, NSEC_SEC);
 	a = stage_client(c, 1);

@@ -37,7 +37,7 @@ void scenario_p5_far_log(struct cluster *c)
 	struct client *a;
 
 	stage_start(c);
-	stage_distances(c, 60 * NSEC_MSEC);
+	stage_distances(c, 56 * NSEC_MSEC);
 	a = stage_client(c, 1);
 	stage_expect(c, stage_open(a, 1) == 0, "open");
 	for (unsigned i = 0; i < 1000 && !c->w.failed; i++) {

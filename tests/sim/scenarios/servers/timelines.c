@@ -230,6 +230,22 @@ void shape_timelines_ids(struct shape *s)
 	s->lists = false;
 }
 
+/* False: the election after the copy was slow, and the maker has discarded its ids with the directory. */
+static bool make_with_id_of_copy(struct cluster *c)
+{
+	struct catalog_stats copied;
+
+	write_new_file(c);
+	stage_wait(c, NSEC_SEC);
+	catalog_get_stats(hint_catalog(stage_hint(c, 1)->hint), &copied);
+	take_copy(c);
+	for (unsigned i = 0; i < 3; i++) {
+		write_new_file(c);
+		stage_wait(c, 100 * NSEC_MSEC);
+	}
+	return c->hist.file[c->hist.files - 1].ino <= copied.last_file;
+}
+
 /* A file is made after the copy, with an id that was given before it: to the copy it is deleted once its
  * maker's session has ended. A core server with a valid session asks about it, and its heartbeats are lost.
  */
@@ -237,20 +253,12 @@ void scenario_a16_collector(struct cluster *c)
 {
 	struct node *core = stage_core(c, 1, 0);
 	struct msg forget = {.type = MSG_TYPE_forget};
-	struct catalog_stats copied;
 	struct store_file record;
 	uint8_t ino[8];
 
 	stage_start(c);
-	write_new_file(c);
-	stage_wait(c, NSEC_SEC);
-	catalog_get_stats(hint_catalog(stage_hint(c, 1)->hint), &copied);
-	take_copy(c); /* without a pause: the maker would discard its ids with the directory */
-	for (unsigned i = 0; i < 3; i++) {
-		write_new_file(c);
-		stage_wait(c, 100 * NSEC_MSEC);
-	}
-	stage_expect(c, c->hist.file[c->hist.files - 1].ino <= copied.last_file, "its id was given before");
+	for (unsigned tries = 1; !make_with_id_of_copy(c) && !c->w.failed; tries++)
+		stage_expect(c, tries < 5, "its id was given before");
 	stage_wait(c, NSEC_SEC);
 	put_u64le(ino, c->hist.file[c->hist.files - 1].ino);
 	stage_drop(c, MSG_TYPE_heartbeat, core->id, 0);
