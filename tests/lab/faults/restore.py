@@ -191,9 +191,12 @@ def start_guest(cluster, number):
     return os.stat(guest.path).st_ino, guest
 
 
+def collected_by(cluster, core):
+    return json.loads(cluster.distcloud("--json", "server", "show", str(core.id)))["replica"]["files_deleted"]
+
+
 def collected(cluster, but=None):
-    return sum(json.loads(cluster.distcloud("--json", "server", "show", str(s.id)))["replica"]["files_deleted"]
-               for s in cluster.of("core") if s is not but)
+    return sum(collected_by(cluster, s) for s in cluster.of("core") if s is not but)
 
 
 def says(said, *words):
@@ -241,7 +244,7 @@ def lose_all(cluster, files, image):
     guests.update([start_guest(cluster, 3)])
     changes = Changes(cluster.mount(cluster.sites[1]), files)
     wait_for("changes", lambda: changes.done > CHANGES or changes.error, 300)
-    wait_for("deleted files to be collected", lambda: collected(cluster) > 30, 300, 0.3)
+    wait_for("every core server to collect deleted files", lambda: all(collected_by(cluster, s) > 20 for s in cluster.of("core")), 300, 0.3)
     # Not earlier: if a server stalls between close and sync, the lease is released and no path is recorded.
     files.update(sync_later(cluster, mount, close_unsynced(mount)))
     drained = cluster.of("core")[-1].id
