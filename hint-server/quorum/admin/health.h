@@ -16,7 +16,6 @@ const char *health_path(struct hint *h, uint64_t ino, char out[HEALTH_PATH_BYTES
 /* --- health_data.c --- */
 /* Space, sites and files; adds "crowded" to the status' "files". */
 void health_judge_data(struct hint *h, json_t *status, unsigned files_max);
-bool health_is_full(const struct hint *h, server_id_t core);
 bool health_serves(const char *state); /* of hint_server_state() */
 
 /* --- health_local.c; project 0: of the whole cluster --- */

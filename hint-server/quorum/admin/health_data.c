@@ -6,20 +6,12 @@
 
 #include <stdio.h>
 
-#define FULL_BYTES ((uint64_t)1 << 20)
 #define NEARLY_FULL_PART 20 /* less than one part in so many is left */
 #define LOW_PART 10
 
 bool health_serves(const char *state)
 {
 	return strcmp(state, "up") == 0 || strcmp(state, "draining") == 0 || strcmp(state, "drained") == 0;
-}
-
-bool health_is_full(const struct hint *h, server_id_t core)
-{
-	const struct sess *sess = sessions_of_server(h, core);
-
-	return sess && sess->stats.total > 0 && sess->stats.free < FULL_BYTES;
 }
 
 static void judge_repairs(struct hint *h, json_t *status)

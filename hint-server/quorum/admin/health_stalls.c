@@ -17,7 +17,7 @@ static void judge(struct hint *h, json_t *status, bool moves)
 
 	if (s.cause == SETBACK_NONE || (s.cause == SETBACK_UNREACHED && restored_needs(h, s.server)))
 		return;
-	if (s.cause == SETBACK_REFUSED && health_is_full(h, s.server)) /* copies ask for no space first */
+	if (s.cause == SETBACK_REFUSED && space_is_full(h, s.server)) /* copies ask for no space first */
 		s.cause = SETBACK_NO_SPACE;
 	problem_add(status, &(const struct problem){codes[s.cause], .server = s.server, .kind = "core",
 	                                            .ino = s.ino, .name = health_path(h, s.ino, path),

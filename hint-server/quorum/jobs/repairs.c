@@ -11,7 +11,6 @@
  * together at most a tenth of the leader's time. */
 #include "common/base/bytes.h"
 #include "common/base/mem.h"
-#include "hint-server/quorum/admin/health.h"
 #include "hint-server/quorum/state.h"
 
 #define SCAN_MAX 1024
@@ -176,7 +175,7 @@ static bool servers_suffice(struct hint *h, const struct catalog_inode *i)
 
 static bool is_full(const void *hint, server_id_t id)
 {
-	return health_is_full(hint, id);
+	return space_is_full(hint, id);
 }
 
 /* The holder's next grant has the new list. The recall has a deadline only if a disk is full: then the holder

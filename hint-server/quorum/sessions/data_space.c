@@ -110,3 +110,10 @@ struct full_sites space_full_sites(const struct hint *h)
 	}
 	return (struct full_sites){.some = full, .all = full & ~not_full};
 }
+
+bool space_is_full(const struct hint *h, server_id_t core)
+{
+	const struct sess *sess = sessions_of_server(h, core);
+
+	return sess && sess->stats.total > 0 && sess->stats.free < FULL_BYTES;
+}

@@ -8,6 +8,7 @@
 #include "hint-server/quorum/node/node.h"
 
 #define SILENT_AFTER (500 * NSEC_MSEC) /* more than two heartbeats */
+#define FULL_BYTES ((uint64_t)1 << 20) /* a core server with less free space is full */
 #define DUPLICATES_MAX 8
 #define TIMELINE_REFUSED_MAX 64
 
@@ -163,6 +164,7 @@ bool space_told(struct hint *h, project_t project, struct msg_r_statfs *r);
 void space_of_project(struct hint *h, project_t number, struct msg_r_statfs *r); /* after space_told() */
 /* The session of a core server that runs and has reported its space; else NULL. */
 const struct sess *space_heard(const struct hint *h, server_id_t core);
+bool space_is_full(const struct hint *h, server_id_t core);
 /* Sites, as bits (id - 1), in which some or all core servers of the map have no space for moves. */
 struct full_sites {
 	uint64_t some, all;
