@@ -198,6 +198,8 @@ void client_nfs3_ask(struct client *cl)
 		send(cl, NFS3_PROC_getattr, &(union nfs3_args){.getattr = {.file = f->fh}});
 		return;
 	default:
+		if (r->op == VOL_FALLOCATE) /* NFS 3 has none, so no file handle that may be stale is used */
+			cl->c->hist.op[cl->op].opened = history_stamp(&cl->c->hist);
 		cl->req.handle = 0;
 		vol_submit(cl->n->volume, &cl->req);
 	}
