@@ -165,4 +165,5 @@ enum leaseless_bug {
 	VOLUME_BUG_TWO_OR_NONE,  /* A19: ... or is not, although no other disk takes a copy */
 	VOLUME_BUG_UNCACHED_REPLACES, /* P4: a rename over a name that is not cached does not flush first */
 	VOLUME_BUG_COPY_OVERTAKES, /* S9: a copy that came before the close is not repeated */
+	VOLUME_BUG_GIVEN_UP_SERVES, /* L6: a file is read after its replayed intents were dropped */
 };

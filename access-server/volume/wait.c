@@ -289,6 +289,8 @@ static enum wait_reason in_phase(struct file *f, const struct vol_req *req, stru
 
 	switch (f->lease.phase) {
 	case PHASE_IDLE:
+		if (need != NEED_NOTHING && file_given_up(f))
+			return WAIT_RECALL;
 		break;
 	case PHASE_ASK:
 		if (f->lease.again) /* all that waited during the recall goes on waiting for the next epoch */
@@ -296,7 +298,8 @@ static enum wait_reason in_phase(struct file *f, const struct vol_req *req, stru
 		break;
 	case PHASE_INVAL:
 		if (need == NEED_NOTHING ? req->op != VOL_FSYNC
-		                         : need == NEED_EXCLUSIVE && f->lease.mode != LEASE_EXCLUSIVE)
+		                         : file_given_up(f) ||
+		                           (need == NEED_EXCLUSIVE && f->lease.mode != LEASE_EXCLUSIVE))
 			return WAIT_INVALIDATION;
 		break;
 	case PHASE_DRAIN:

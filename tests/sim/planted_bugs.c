@@ -657,6 +657,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(VOLUME_BUG_GATE_FORGIVES), BY_SCENARIO("l6-dropped")},
         {"group-goes-on", "L6: or the other writers of their group do",
          BUGS(VOLUME_BUG_GROUP_GOES_ON), BY_SCENARIO("l6-dropped")},
+        {"given-up-serves", "L6: or a file is read without the intents that were replayed and dropped",
+         BUGS(VOLUME_BUG_GIVEN_UP_SERVES), BY_SCENARIO("l6-replayed")},
         {"dropped-size", "L6: or a truncate that waited behind them reaches the catalog with a release",
          BUGS(VOLUME_BUG_DROPPED_SIZE), BY_SCENARIO("l6-dropped-size")},
         {"loss-unkept", "L9: a successor changes names that waited at a dropped gate",

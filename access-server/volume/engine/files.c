@@ -147,3 +147,8 @@ void file_waiting_end(struct file *f, int rc)
 	while ((req = req_pop(&f->engine.waiting)))
 		vol_complete(f->v, req, rc);
 }
+
+bool file_given_up(const struct file *f)
+{
+	return f->lease.given_up && f->lease.recalled && f->lease.mode == LEASE_EXCLUSIVE;
+}

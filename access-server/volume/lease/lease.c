@@ -343,7 +343,7 @@ void lease_granted(struct file *f, enum lease_mode mode)
 	holder_forget(f);
 	f->lease.granted_at = f->v->now;
 	f->lease.hold_until = f->v->now + turn(f);
-	f->lease.yields = false;
+	f->lease.yields = f->lease.given_up = false;
 	/* After an exclusive lease, a shared one is tried again. */
 	f->lease.lapses = mode == LEASE_SHARED ? 0 : MIN(f->lease.lapses, LAPSES_MAX - 1);
 	blocks_lease_begins(f);

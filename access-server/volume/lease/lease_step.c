@@ -7,6 +7,7 @@ static void give_up_writing(struct file *f)
 {
 	lag_set_unclean(f, true);
 	file_fail(f);
+	f->lease.given_up = !PLANTED(VOLUME_BUG_GIVEN_UP_SERVES);
 	lease_release(f, LEASE_NONE);
 }
 
@@ -52,6 +53,8 @@ void lease_act_on(struct file *f, unsigned outcomes)
 
 bool lease_admits(struct file *f, const struct vol_req *req, enum need need)
 {
+	if (need != NEED_NOTHING && file_given_up(f))
+		return false;
 	switch (f->lease.phase) {
 	case PHASE_IDLE:
 	case PHASE_ASK:

@@ -340,6 +340,40 @@ void scenario_l6_heir(struct cluster *c)
 	home_end(c, false);
 }
 
+/* The other sites have only the log of a commit to disk 0, and nothing of a later one to disk 1. The successor
+ * replays the first and drops it with the second. In some epochs repair delays the release after that. */
+void scenario_l6_replayed(struct cluster *c)
+{
+	home_start(c, LAG, 0);
+	for (unsigned i = 0; i < c->shape.seed % 16; i++) {
+		starts(c, 2 + i % 2);
+		writes(c, 0, 1, 1);
+	}
+	starts(c, 1);
+	home_warm_all(c);
+	home_warm(c, 0);
+	stage_wait(c, A_WHILE);
+	withhold((struct withheld){.file = 0, .parts = BLOCK_0, .sites = AWAY});
+	commit(c, 0, 30);
+	stage_wait(c, A_WHILE);
+	writes(c, 0, IN_BLOCK_1, 1);
+	stage_wait(c, A_WHILE);
+	withhold((struct withheld){.file = 1, .parts = ALL_PARTS, .sites = AWAY});
+	commit(c, 1, 1);
+	stage_crash(c, cluster_core_id(1, 0), true);
+	keeper_kill(stage_access(c, 1));
+	withhold_nothing();
+	stage_wait(c, NSEC_SEC);
+	take_over(c);
+	stage_drop(c, MSG_TYPE_seal, 0, cluster_core_id(1, 0)); /* so that its repair lasts */
+	stage_restart(c, cluster_core_id(1, 0));
+	(void)vm_do((struct vm_op){VM_READ, 0, 1, 1});
+	starts(c, 1);
+	stage_lift(c);
+	must(c, vm_counts().dropped > 0, "the takeover drops a commit");
+	home_end(c, false);
+}
+
 /* --- L7 --- */
 
 static bool is_log(void *ctx UNUSED, const uint8_t *page)
