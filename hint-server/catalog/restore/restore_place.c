@@ -279,6 +279,18 @@ static void add_to_pool(struct search *s, uint16_t site)
 		s->pool[s->sites++] = site;
 }
 
+static bool is_void(const struct inventory_block *b)
+{
+	return !b->damaged && version_eq(b->rank.version, VERSION_NONE);
+}
+
+/* A server that a move was still filling may be closed without blocks that were never its own. So a close alone
+ * hides no version here: place_is_right() asks whether it counts. */
+static bool is_newer(const struct inventory_block *a, const struct inventory_block *b)
+{
+	return is_void(a) != is_void(b) ? is_void(b) : rank_cmp(a->rank, b->rank) > 0;
+}
+
 static void merge_lists(struct restore_file *f)
 {
 	size_t all = 0;
@@ -295,7 +307,7 @@ static void merge_lists(struct restore_file *f)
 	for (size_t i = 0; i < all; i++) {
 		if (f->blocks == 0 || f->best[f->blocks - 1].no != f->best[i].no)
 			f->best[f->blocks++] = f->best[i];
-		else if (rank_cmp(f->best[i].rank, f->best[f->blocks - 1].rank) > 0)
+		else if (is_newer(&f->best[i], &f->best[f->blocks - 1]))
 			f->best[f->blocks - 1] = f->best[i];
 	}
 }
