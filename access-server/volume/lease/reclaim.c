@@ -214,7 +214,8 @@ static void on_reclaim(struct session_call *c, const struct msg *m)
 	if (!stale_empty(&f->blocks.stale) || f->blocks.unsynced_n || f->repair.only ||
 	    f->lease.recovery_untold)
 		resync_schedule(f, NSEC_SEC);
-	if (f->lease.mode == LEASE_EXCLUSIVE && f->blocks.unclean && (!f->recovery.partial || f->lease.given_up))
+	if (f->lease.mode == LEASE_EXCLUSIVE && f->blocks.unclean &&
+	    (!f->recovery.partial || f->lease.given_up))
 		lease_release(f, LEASE_NONE); /* it was given up, and that release has ended with the session */
 	locks_reclaimed(f);
 	file_wake(f);
