@@ -599,6 +599,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(CATALOG_BUG_GAPS_READ), BY_SCENARIO("a19-deleted")},
         {"place-as-copied", "A19: a file lies where the copy says",
          BUGS(CATALOG_BUG_PLACE_AS_COPIED), BY_SCENARIO("a19-moved")},
+        {"close-hides", "A19: or on a server that a recovery closed before a move had filled it",
+         BUGS(CATALOG_BUG_CLOSE_HIDES), BY_SCENARIO("a19-unfilled")},
         {"maps-again", "A19: versions of the map come twice",
          BUGS(CATALOG_BUG_MAPS_AGAIN), BY_SCENARIO("a19-moved")},
         {"epochs-again", "A19: epochs come twice",

@@ -279,16 +279,15 @@ static void add_to_pool(struct search *s, uint16_t site)
 		s->pool[s->sites++] = site;
 }
 
-static bool is_void(const struct inventory_block *b)
-{
-	return !b->damaged && version_eq(b->rank.version, VERSION_NONE);
-}
-
-/* A server that a move was still filling may be closed without blocks that were never its own. So a close alone
- * hides no version here: place_is_right() asks whether it counts. */
+/* A close also covers blocks that are not the server's own: those that a move has begun to bring, or has left
+ * behind. So it hides no later version here: place_is_right() asks whether it counts. */
 static bool is_newer(const struct inventory_block *a, const struct inventory_block *b)
 {
-	return is_void(a) != is_void(b) ? is_void(b) : rank_cmp(a->rank, b->rank) > 0;
+	const int by_version = version_cmp(a->rank.version, b->rank.version);
+
+	if (PLANTED(CATALOG_BUG_CLOSE_HIDES) || (!by_version && a->damaged == b->damaged))
+		return rank_cmp(a->rank, b->rank) > 0;
+	return by_version ? by_version > 0 : a->damaged;
 }
 
 static void merge_lists(struct restore_file *f)

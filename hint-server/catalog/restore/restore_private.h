@@ -83,7 +83,7 @@ struct restore_file {
 	struct holding *holding;
 	unsigned holdings;
 	struct history_found *history; /* NULL: it is no snapshot, and not stamped */
-	struct inventory_block *best; /* of each block the highest rank on any disk; ascending */
+	struct inventory_block *best; /* of each block the latest version on any disk; ascending */
 	size_t blocks;
 	struct layout layout;
 
@@ -162,7 +162,7 @@ struct standing {
 	bool decides;                /* those that count are enough for a recovery */
 	unsigned blank_slots, absent_slots; /* in whose site is a blank server; no other than absent ones */
 };
-/* True if the best version that any server lists wins, or a hole with which a recovery has replaced it. */
+/* True if the best version that any server lists wins, or the one with which a recovery has replaced it. */
 bool place_is_right(const struct block_view *v, const struct inventory_block *best);
 struct standing place_standing(const struct restore *r, const struct restore_file *f, const struct layout *l);
 

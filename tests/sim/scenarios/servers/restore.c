@@ -403,6 +403,53 @@ void scenario_a19_moved(struct cluster *c)
 	restorer_end(r);
 }
 
+static bool lacks_block_0(const struct node *n, uint64_t ino)
+{
+	struct store_file rec;
+
+	return store_get_file(n->store, ino, &rec) && rec.complete && store_is_exception(&rec, 0);
+}
+
+/* A drain has closed its target with an exception for block 0 of file 4, when the writer dies.
+ * The recovery in the old place closes only that server. */
+void scenario_a19_unfilled(struct cluster *c)
+{
+	struct client *a;
+	struct restorer *r = start_with_copy(c, &a);
+	const server_id_t from = stage_replica(c, 4, 0, 1);
+	struct node *to = stage_core(c, 1, from == cluster_core_id(1, 0));
+	struct stage_rule *closes;
+
+	stage_expect(c, stage_open(a, 4) == 0 && stage_write(a, 4, 0, 16, true) == 0, "a write");
+	stage_reboot(c, a->n->id, true);
+	a = stage_client(c, 2);
+	stage_expect(c, stage_open(a, 4) == 0 && stage_write(a, 4, 0, 16, true) == 0, "a recovery");
+	stage_delay(c, MSG_TYPE_list, 0, to->id, 200 * NSEC_MSEC);
+	stage_drop(c, MSG_TYPE_close_reply, to->id, 0);
+	c->shape.moves = true;
+	stage_drain(c, from);
+	for (unsigned i = 0; i < 300 && !lacks_block_0(to, c->hist.file[4].ino); i++) {
+		stage_expect(c, stage_write(a, 4, 16 * (i % 3), 1, true) == 0, "each block is written");
+		stage_wait(c, 20 * NSEC_MSEC);
+	}
+	stage_expect(c, lacks_block_0(to, c->hist.file[4].ino), "the move leaves the block for later");
+	stage_crash(c, a->n->id, true);
+	stage_lift(c);
+	closes = stage_drop(c, MSG_TYPE_close, 0, from);
+	for (unsigned site = 2; site <= 3; site++)
+		stage_drop(c, MSG_TYPE_close, 0, stage_replica(c, 4, 0, site));
+	a = stage_client(c, 3);
+	stage_expect(c, stage_open(a, 4) == 0, "open");
+	stage_begin_write(a, 4, 20, 1, true);
+	stage_expect(c, stage_await_hit(c, closes, 2000, 10 * NSEC_MSEC), "the file is recovered");
+	stage_wait(c, 100 * NSEC_MSEC);
+	stage_expect(c, !lacks_block_0(to, c->hist.file[4].ino), "that close has no exception");
+	restorer_lose_all(r);
+	stage_lift(c);
+	(void)restorer_restore(r);
+	restorer_end(r);
+}
+
 static void move_file(struct cluster *c, uint32_t f, unsigned slot, uint16_t to)
 {
 	for (unsigned i = 0; i < 10 && mover_look(c) && c->hist.file[f].site[slot] != to; i++) {
