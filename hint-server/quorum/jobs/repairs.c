@@ -173,22 +173,11 @@ static bool servers_suffice(struct hint *h, const struct catalog_inode *i)
 	       slot_sets_contain(slots_left(l, is_down_for_now, h), file.quorums | quorums_usual(l));
 }
 
-static bool is_full(const void *hint, server_id_t id)
-{
-	return space_is_full(hint, id);
-}
-
-/* The holder's next grant has the new list. The recall has a deadline only if a disk is full: then the holder
- * may wait for the very space that the list frees. */
+/* The holder's next grant has the new list. A deadline would not hasten that: a holder that cannot flush
+ * reclaims its lease in each new session. */
 static void ask_back_for_pins(struct hint *h, const struct catalog_inode *i)
 {
-	struct catalog_layout file;
-	bool full = PLANTED(HINT_BUG_PINS_FENCE);
-
-	if (catalog_layout(h->catalog, i, &file))
-		full |= slots_left((struct map_layout){file.map, file.site}, is_full, h) !=
-		        slot_set(slots_used(file.site));
-	if (full)
+	if (PLANTED(HINT_BUG_PINS_FENCE))
 		lease_ask_back(h, i->fields.ino, i->holder);
 	else
 		lease_ask_back_patiently(h, i->fields.ino, i->holder);

@@ -668,6 +668,14 @@ void stage_replace_disk(struct cluster *c, server_id_t id)
 	stage_restart(c, id);
 }
 
+void stage_leave_one_disk(struct cluster *c)
+{
+	stage_drop(c, MSG_TYPE_seal, 0, cluster_core_id(2, 0));
+	stage_drop(c, MSG_TYPE_install, 0, cluster_core_id(2, 0));
+	stage_crash(c, cluster_core_id(3, 0), true);
+	stage_replace_disk(c, cluster_core_id(2, 0));
+}
+
 void stage_lose_site(struct cluster *c, unsigned site)
 {
 	stage_crash(c, cluster_access_id(site), true);

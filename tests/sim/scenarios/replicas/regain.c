@@ -170,10 +170,7 @@ void scenario_b3_repair(struct cluster *c)
 	const session_id_t session = session_id(a->n->session);
 
 	stage_wait(c, 2 * NSEC_SEC);
-	stage_drop(c, MSG_TYPE_seal, 0, cluster_core_id(2, 0));
-	stage_drop(c, MSG_TYPE_install, 0, cluster_core_id(2, 0));
-	stage_crash(c, cluster_core_id(3, 0), true);
-	stage_replace_disk(c, cluster_core_id(2, 0));
+	stage_leave_one_disk(c);
 	stage_begin_write(a, 1, 0, 1, true);
 	stage_expect(c, stage_finish(a, 12 * NSEC_SEC) == -ETIMEDOUT, "the write waits");
 	stage_expect(c, session_id(a->n->session) == session, "B3: the writer keeps its session");

@@ -75,10 +75,7 @@ void scenario_s12_new_disk(struct cluster *c)
 
 	shots_write(a, 1, 0, 2);
 	stage_wait(c, 2 * NSEC_SEC);
-	stage_drop(c, MSG_TYPE_seal, 0, cluster_core_id(2, 0));
-	stage_drop(c, MSG_TYPE_install, 0, cluster_core_id(2, 0));
-	stage_crash(c, cluster_core_id(3, 0), true);
-	stage_replace_disk(c, cluster_core_id(2, 0));
+	stage_leave_one_disk(c);
 	stage_begin_write(a, 1, 0, 1, true);
 	stage_wait(c, 3 * NSEC_SEC);
 	shots_delete(b, shot);
@@ -87,6 +84,44 @@ void scenario_s12_new_disk(struct cluster *c)
 	stage_lift(c);
 	stage_expect(c, stage_finish(a, STAGE_OP_MAX) == 0, "S12: it ends once the new disk counts");
 	shots_write(a, 1, 1, 1);
+	stage_end(c);
+}
+
+void shape_s12_full(struct shape *s)
+{
+	shape_shots(s);
+	s->disk_left = 160u << 10;
+	s->full_sites = 1u << 1 | 1u << 2 | 1u << 3;
+}
+
+/* The core servers forget what they had promised for A's write, and B takes that space. */
+void scenario_s12_full(struct cluster *c)
+{
+	struct client *a = stage_start_written(c, 8), *b = stage_client(c, 2);
+	struct image *shot = shots_snapshot(b, 1);
+	const session_id_t session = session_id(a->n->session);
+	uint32_t unit = 0;
+
+	shots_write(a, 1, 0, 8);
+	stage_wait(c, 2 * NSEC_SEC);
+	stage_drop_writes(c, 1, 1, 3);
+	stage_expect(c, stage_write(a, 1, 8, 4, false) == 0 && stage_open(b, 2) == 0, "a write is accepted");
+	stage_cut_cores(c, 1, true);
+	for (unsigned site = 1; site <= 3; site++)
+		stage_reboot(c, cluster_core_id(site, 0), false);
+	while (unit < ALL_PAGES && stage_write(b, 2, unit, 1, true) == 0)
+		unit++;
+	stage_expect(c, b->rc == -ENOSPC, "the disks are full");
+	stage_cut_cores(c, 1, false);
+	stage_lift(c);
+	stage_begin_sync(a, 1);
+	stage_expect(c, stage_finish(a, 3 * NSEC_SEC) == -ETIMEDOUT, "its sync waits");
+	shots_delete(b, shot);
+	(void)stage_finish(a, 12 * NSEC_SEC);
+	stage_expect(c, session_id(a->n->session) == session, "S12: the writer keeps its session");
+	stage_expect(c, stage_status_says(c, "is full"), "status names the cause");
+	stage_expect(c, stage_truncate(b, 2, 0) == 0 && stage_sync(b, 2) == 0, "B frees its space");
+	stage_expect(c, stage_finish(a, STAGE_OP_MAX) == 0, "S12: the sync ends");
 	stage_end(c);
 }
 
