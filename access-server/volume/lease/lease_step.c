@@ -6,7 +6,8 @@
 static void give_up_writing(struct file *f)
 {
 	lag_set_unclean(f, true);
-	reads_abort(f); /* their answers would be completed from the records */
+	if (!PLANTED(VOLUME_BUG_GIVEN_UP_READS_ON))
+		reads_abort(f); /* their answers would be completed from the records */
 	scans_abort(f);
 	file_fail(f);
 	f->lease.given_up = !PLANTED(VOLUME_BUG_GIVEN_UP_SERVES);

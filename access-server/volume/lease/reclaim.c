@@ -215,7 +215,7 @@ static void on_reclaim(struct session_call *c, const struct msg *m)
 	    f->lease.recovery_untold)
 		resync_schedule(f, NSEC_SEC);
 	if (f->lease.mode == LEASE_EXCLUSIVE && f->blocks.unclean &&
-	    (!f->recovery.partial || f->lease.given_up))
+	    (!f->recovery.partial || (f->lease.given_up && !PLANTED(VOLUME_BUG_GIVEN_UP_STAYS))))
 		lease_release(f, LEASE_NONE); /* it was given up, and that release has ended with the session */
 	locks_reclaimed(f);
 	file_wake(f);

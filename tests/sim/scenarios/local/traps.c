@@ -341,11 +341,11 @@ void scenario_l6_heir(struct cluster *c)
 }
 
 /* The other sites have only the log of a commit to disk 0, and nothing of a later one to disk 1. The successor
- * replays the first and drops it with the second. In some epochs repair delays the release after that. */
-void scenario_l6_replayed(struct cluster *c)
+ * replays the first and drops it with the second. */
+static void kill_with_logs(struct cluster *c, unsigned epochs)
 {
 	home_start(c, LAG, 0);
-	for (unsigned i = 0; i < c->shape.seed % 16; i++) {
+	for (unsigned i = 0; i < epochs; i++) {
 		starts(c, 2 + i % 2);
 		writes(c, 0, 1, 1);
 	}
@@ -364,12 +364,33 @@ void scenario_l6_replayed(struct cluster *c)
 	keeper_kill(stage_access(c, 1));
 	withhold_nothing();
 	stage_wait(c, NSEC_SEC);
+}
+
+/* In some epochs repair delays the release after that. */
+void scenario_l6_replayed(struct cluster *c)
+{
+	kill_with_logs(c, c->shape.seed % 16);
 	take_over(c);
 	stage_drop(c, MSG_TYPE_seal, 0, cluster_core_id(1, 0)); /* so that its repair lasts */
 	stage_restart(c, cluster_core_id(1, 0));
 	(void)vm_do((struct vm_op){VM_READ, 0, 1, 1});
 	starts(c, 1);
 	stage_lift(c);
+	must(c, vm_counts().dropped > 0, "the takeover drops a commit");
+	home_end(c, false);
+}
+
+/* The leases come one by one, so disk 0 is being read when the loss of disk 1 becomes known. */
+void scenario_l6_replayed_read(struct cluster *c)
+{
+	kill_with_logs(c, 0);
+	take_over(c);
+	stage_slow(c, MSG_TYPE_r_lease, cluster_hint_id(1), HOST, 400 * NSEC_MSEC);
+	stage_delay(c, MSG_TYPE_read_reply, 0, HOST, 50 * NSEC_MSEC);
+	for (unsigned i = 0; i < 200 && vm_do((struct vm_op){VM_READ, 0, 28, 10}) == 0; i++)
+		continue;
+	stage_lift(c);
+	starts(c, 1);
 	must(c, vm_counts().dropped > 0, "the takeover drops a commit");
 	home_end(c, false);
 }

@@ -2,6 +2,7 @@
 
 #include "tests/sim/scenarios/scenarios.h"
 
+#include "hint-server/catalog/catalog.h"
 #include "tests/sim/run.h"
 
 /* Flushed on sites 1 and 2, site 3 is behind; the disk of site 1 is replaced, site 2 is cut off.
@@ -314,6 +315,15 @@ void scenario_a12_lone(struct cluster *c)
 	stage_end(c);
 }
 
+static uint32_t lone_other(struct cluster *c, struct lone l)
+{
+	uint32_t block = 0;
+
+	while (stage_replica(c, l.file, block, 2) == l.server)
+		block++;
+	return block;
+}
+
 /* Recovery serves the other blocks while one waits. */
 void shape_two_sites_partial(struct shape *s)
 {
@@ -332,8 +342,7 @@ void scenario_p6_page(struct cluster *c)
 	stage_begin(c, 1, &a, 2, &b);
 	l = lone_find(c);
 	d = stage_client(c, 2);
-	for (other = 0; stage_replica(c, l.file, other, 2) == l.server;)
-		other++;
+	other = lone_other(c, l);
 	stage_expect(c, stage_open(a, l.file) == 0 && stage_open(b, l.file) == 0 && stage_open(d, l.file) == 0,
 	             "open");
 	stage_expect(c, stage_write(a, l.file, 16 * l.block, 16, true) == 0 &&
@@ -352,6 +361,63 @@ void scenario_p6_page(struct cluster *c)
 	stage_expect(c, stage_read(d, l.file, 16 * other, 16) == 0 && b->busy, "B takes it back, and waits");
 	stage_restart(c, l.server);
 	stage_expect(c, stage_finish(b, 5 * NSEC_SEC) == 0, "P6: B reads once the server is back");
+	stage_end(c);
+}
+
+/* The volume keeps the caller's buffer for so short a write. The history does not know of it. */
+static void write_and_damage(struct client *cl, uint32_t file, uint32_t unit)
+{
+	struct iobuf *buf = iobuf_new_reserve(PAGE_BYTES);
+
+	memset(buf->data, 0, PAGE_BYTES);
+	cl->req = (struct vol_req){.op = VOL_WRITE, .ino = cl->c->hist.file[file].ino,
+	                           .handle = cl->handle[file], .off = (uint64_t)unit * PAGE_BYTES,
+	                           .len = 512, .data = {buf, 0, 512}};
+	client_submit(cl, client_rest);
+	node_after(cl->n);
+	stage_expect(cl->c, stage_finish(cl, NSEC_SEC) == 0, "a write is accepted");
+	buf->data[0] ^= 1;
+	iobuf_put(buf);
+}
+
+/* B holds the file after such a recovery. Its write is damaged in memory, so it gives the lease up. */
+void scenario_p6_given_up(struct cluster *c)
+{
+	struct client *a, *b;
+	struct catalog_inode before, after;
+	struct stage_rule *releases;
+	struct lone l;
+	uint32_t other;
+
+	stage_begin(c, 1, &a, 2, &b);
+	l = lone_find(c);
+	other = lone_other(c, l);
+	stage_expect(c, stage_open(a, l.file) == 0 && stage_open(b, l.file) == 0, "open");
+	stage_expect(c, stage_write(a, l.file, 16 * l.block, 16, true) == 0, "a write");
+	stage_expect(c, stage_open(b, 0) == 0 && stage_write(b, 0, 0, 1, true) == 0, "B holds another file");
+	stage_crash(c, l.server, true);
+	stage_crash(c, a->n->id, true);
+	stage_expect(c, stage_write(b, l.file, 16 * other, 16, true) == 0, "the other block is written");
+	stage_drop(c, MSG_TYPE_write, b->n->id, 0);
+	stage_expect(c, stage_inode(c, l.file, &before), "its epoch");
+	releases = stage_drop(c, MSG_TYPE_op_release, b->n->id, 0);
+	write_and_damage(b, l.file, 16 * other);
+	stage_expect(c, stage_await_hit(c, releases, 200, 50 * NSEC_MSEC), "the lease is given up");
+	stage_cut_hints(c, b->n->id, true);
+	c->shape.clients = 0; /* they would take the file */
+	stage_restart(c, cluster_access_id(1));
+	stage_wait(c, NSEC_SEC);
+	a = stage_client(c, 1);
+	stage_expect(c, stage_open(a, 0) == 0, "open again");
+	stage_begin_read(a, 0, 0, 1); /* this ends B's session */
+	stage_wait(c, 3 * c->shape.session_timeout);
+	stage_lift(c);
+	stage_cut_hints(c, b->n->id, false);
+	b = stage_client(c, 2);
+	stage_expect(c, stage_open(b, l.file) == 0 && stage_read(b, l.file, 16 * other, 16) == 0,
+	             "P6: the other block is read after the reclaim");
+	stage_expect(c, stage_inode(c, l.file, &after) && after.fields.epoch > before.fields.epoch,
+	             "L6: only after a recovery");
 	stage_end(c);
 }
 
