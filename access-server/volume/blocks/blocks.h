@@ -160,6 +160,8 @@ struct block {
 	bool stuck;                     /* no replica can ever take one of its records */
 	uint8_t bad;                    /* bits: has a bad page, so the whole block has to be copied */
 	uint8_t only_bad;               /* bits: stale because of a bad page only; the others can be read */
+	uint8_t stands_in;              /* bits: counts for its records, although the server is out of sync */
+	uint8_t blank;                  /* bits: cannot do that, since its disk is new */
 	nsec_t gap_at[REPLICAS];
 	unsigned retain;                /* copies under way: until they are done records are kept */
 	nsec_t copy_after;              /* after a failed copy: other blocks come first until then */
@@ -205,6 +207,9 @@ bool lag_spread_runs(struct file *f);
 void lag_prepare_release(struct file *f);
 void lag_keep(struct file *f, const struct stale_map *stale); /* a shared lease remains after the release */
 void lag_note_blank(struct file *f, server_id_t server);
+/* A server that is out of sync, but sealed and `complete`, takes the unflushed records of its blocks once these
+ * are copied to it. True: there is such a block to copy. Writing is given up if too many are not complete. */
+bool lag_stand_in(struct file *f, server_id_t server, bool complete);
 void lag_note_lost_disk(struct file *f); /* a server that is out of sync has turned out to have lost data */
 void lag_note_bad(struct file *f, uint64_t no, server_id_t server, uint32_t page); /* or PAGE_UNKNOWN */
 /* Repair examines the file after that time at the latest, if it is held exclusively. */

@@ -44,7 +44,9 @@ uint8_t stale_mask(struct file *f, uint64_t no, const server_id_t server[REPLICA
 
 uint8_t block_stale(struct file *f, const struct block *b)
 {
-	return stale_mask(f, b->no, b->server);
+	const uint8_t mask = stale_mask(f, b->no, b->server);
+
+	return b->stands_in ? (uint8_t)((mask & ~b->stands_in) | stale_get(&f->blocks.stale, b->no)) : mask;
 }
 
 static bool is_unsynced(const void *f, server_id_t s)
@@ -252,10 +254,37 @@ void lag_note_lost_disk(struct file *f)
 	f->blocks.disk_lost = true;
 }
 
+bool lag_stand_in(struct file *f, server_id_t server, bool complete)
+{
+	struct block *b, *next;
+	bool any = false;
+
+	HASH_ITER(hh, f->blocks.table, b, next)
+		for (unsigned i = 0; i < REPLICAS; i++) {
+			const uint8_t bit = (uint8_t)(1u << i);
+
+			if (b->server[i] != server)
+				continue;
+			if (!complete) {
+				b->stands_in &= (uint8_t)~bit;
+				b->blank |= bit;
+				if (b->unflushed && !slots_contain(~(unsigned)b->blank, file_counted(f)) &&
+				    !PLANTED(VOLUME_BUG_BLANKS_AWAITED))
+					file_report(f, OUTCOME_UNWRITABLE);
+			} else if (b->unflushed && !(b->stands_in & bit) && lag_mark_stale(f, b->no, i)) {
+				b->stands_in |= bit;
+				any = true;
+			}
+		}
+	return any;
+}
+
 /* The server does not have all of the file, for example because its disk is new. */
 void lag_note_blank(struct file *f, server_id_t server)
 {
 	lag_add_unsynced(f, server);
+	if (f->recovery.partial)
+		(void)lag_stand_in(f, server, false);
 	lag_note_lost_disk(f);
 	file_report(f, OUTCOME_BLANK);
 }

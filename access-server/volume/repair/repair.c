@@ -289,8 +289,10 @@ static bool copy_one(struct repair *r, uint64_t no, unsigned to, enum priority p
 
 	if (copying(r, no) || (n = sources(f, no, order, server)) == 0)
 		return false;
-	if (peer_get(f->v, server[to])->down || recovery_block_waits(f, no) ||
-	    (lag_unsynced(f, server[to]) && server[to] != r->filled))
+	if (peer_get(f->v, server[to])->down)
+		return false;
+	if (!(b && b->stands_in >> to & 1) &&
+	    (recovery_block_waits(f, no) || (lag_unsynced(f, server[to]) && server[to] != r->filled)))
 		return false;
 	if (!f->repair.only && !space_copy_may_try(f->v, server[to])) {
 		note_server(f, server[to]);
@@ -609,6 +611,15 @@ static bool on_prove_seal(struct rpc *rpc, const struct msg *m)
 	rpc_cancel(rpc);
 	if (f->recovery.log_waits && f->recovery.log_waits != LOG_WAITS_SILENT && !m->seal_reply.complete) {
 		prove_end(r); /* a new disk knows nothing of the intent log */
+		r->turn++;
+		return true;
+	}
+	/* The next recovery waits for a flush, which may need this server. It cannot be proven while blocks
+	 * wait for it, so it counts for the unflushed ones alone (trap A3). */
+	if (f->recovery.partial && f->lease.phase == PHASE_SETTLE && !PLANTED(VOLUME_BUG_NO_STAND_IN)) {
+		if (lag_stand_in(f, r->server, m->seal_reply.complete))
+			resync_schedule(f, 0);
+		prove_end(r);
 		r->turn++;
 		return true;
 	}
