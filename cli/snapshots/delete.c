@@ -40,13 +40,7 @@ bool snapshot_remove(const struct place *p, const struct taken *t)
 
 static bool is_amid_rollback(const struct place *p, const struct member *m)
 {
-	char *hidden = mem_printf("%s" ROLLBACK_ENDING, m->name);
-	struct stat st;
-	const bool is = fstatat(p->fd, hidden, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
-	                st.st_ino == m->facts.point.origin;
-
-	mem_free(hidden);
-	return is;
+	return place_hides(p, m->name, m->facts.point.origin);
 }
 
 static bool has_another(const struct place *p, const struct member *of)

@@ -34,14 +34,9 @@ static json_t *hidden_json(const struct place *p, const json_t *files)
 	json_t *hidden = json_array(), *file;
 	size_t i;
 
-	json_array_foreach(files, i, file) {
-		char *name = mem_printf("%s" ROLLBACK_ENDING, ctl_text(file, "name"));
-		struct stat st;
-
-		if (fstatat(p->fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0 && st.st_ino == ctl_number(file, "ino"))
+	json_array_foreach(files, i, file)
+		if (place_hides(p, ctl_text(file, "name"), ctl_number(file, "ino")))
 			json_array_append(hidden, json_object_get(file, "name"));
-		mem_free(name);
-	}
 	return hidden;
 }
 

@@ -197,6 +197,16 @@ bool place_denies(const struct place *p, const char *name, int rc)
 
 /* --- files --- */
 
+bool place_hides(const struct place *p, const char *file, uint64_t ino)
+{
+	char *hidden = mem_printf("%s" ROLLBACK_ENDING, file);
+	struct stat st;
+	const bool hides = fstatat(p->fd, hidden, &st, AT_SYMLINK_NOFOLLOW) == 0 && st.st_ino == ino;
+
+	mem_free(hidden);
+	return hides;
+}
+
 bool file_is_whole(const char *path)
 {
 	const char *dot = strrchr(path, '.');

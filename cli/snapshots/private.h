@@ -119,6 +119,7 @@ void place_tidy(const struct place *p, const char *name); /* removes both if the
 /* True, after saying so, if `rc` comes from a directory in which the caller may not write: the place's own,
  * .snapshots or, unless it is NULL, .snapshots/NAME. */
 bool place_denies(const struct place *p, const char *name, int rc);
+bool place_hides(const struct place *p, const char *file, uint64_t ino); /* a rollback has renamed it */
 bool file_is_whole(const char *path); /* false: a rollback has given it that name */
 bool file_open(const char *path, int *fd, struct facts *out); /* a regular file on a mount, for reading */
 
