@@ -363,8 +363,8 @@ static void random_run(struct cluster *c, bool local)
 	if (c->w.failed)
 		return;
 	faults_heal(&f);
-	if (upgrader_finish(c) && renting_finish(c) && voting_finish(c) && run_heal(c) && renting_check(c) &&
-	    run_converge(c))
+	if (upgrader_finish(c) && voting_rest(c) && renting_finish(c) && voting_finish(c) && run_heal(c) &&
+	    renting_check(c) && run_converge(c))
 		run_go_on(c);
 	if (!c->shape.projects && !local && world_chance(&c->w, STREAM_OPERATOR, 500))
 		guests_run(c, classes & FAULT_ROT);

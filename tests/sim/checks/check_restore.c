@@ -68,6 +68,37 @@ static bool some_disk_has_rotted(const struct cluster *c)
 	return false;
 }
 
+static bool is_newest_on_rotten_disk_alone(struct cluster *c, uint64_t ino, uint64_t no)
+{
+	struct version rotten = VERSION_NONE, sound = VERSION_NONE;
+	struct store_block b;
+
+	for (const struct node *k = c->node; k < c->node + c->nodes; k++) {
+		struct version *newest = k->rotted ? &rotten : &sound;
+
+		if (k->store && k->serving && store_get_block(k->store, ino, no, &b) &&
+		    version_cmp(b.version, *newest) > 0)
+			*newest = b.version;
+	}
+	return version_cmp(rotten, sound) > 0;
+}
+
+/* A restore cannot know that a write on one replica was never flushed. So a page that has rotted there is not
+ * replaced by an older one (trap R7). */
+static bool has_lost_last_write(struct cluster *c, struct client *cl, uint32_t f)
+{
+	const struct hist_file *file = &c->hist.file[f];
+	bool lone = false;
+
+	for (uint64_t no = 0; no < FILE_BYTES >> FILE_BLOCK_SHIFT; no++)
+		lone |= is_newest_on_rotten_disk_alone(c, file->ino, no);
+	if (!lone || stage_open(cl, f) != 0)
+		return false;
+	lone = stage_read(cl, f, 0, FILE_BYTES / file->unit_bytes) == -EIO;
+	(void)stage_close(cl, f);
+	return lone;
+}
+
 /* A deleted or unfinished file may return, also shorter. What it has has to be right, but its last copy may
  * have rotted. So may the only one that an unsynced write ever had. A clone's base may be pruned (trap S16). */
 static void check_returned(struct restorer *r, struct client *cl, uint32_t f, uint64_t size)
@@ -117,6 +148,10 @@ static void check_file(struct restorer *r, struct client *cl, uint32_t f)
 	file->guessed |= HAS(r, f, GUESSED);
 	/* The only copy of a block that nobody has synced may be unreadable. */
 	file->gone |= HAS(r, f, THIN) && some_disk_has_rotted(r->c) && !has_synced_data(&r->c->hist, f);
+	if (!file->gone && !HAS(r, f, WAITS) && !HAS(r, f, DAMAGED) && has_lost_last_write(r->c, cl, f)) {
+		file->gone = true;
+		return;
+	}
 	if (r->file[f].findings)
 		check_name(r, catalog, f);
 	if (incarnation_of(file->ino) < r->result.incarnation && i.fields.epoch <= r->lost_epoch)
@@ -178,14 +213,20 @@ static struct client *client_for(struct cluster *c, uint64_t ino)
 	return client_new(c, n, CLIENT_SCRIPT);
 }
 
+static bool is_named(struct cluster *c, uint64_t ino, struct catalog_inode *out)
+{
+	return catalog_inode(hint_catalog(voter(c)->hint), ino, out) && out->fields.nlink > 0;
+}
+
 void check_restore_tidy(struct restorer *r)
 {
 	struct cluster *c = r->c;
 	struct catalog_inode i;
 
 	for (const struct unusable_file *u = r->unusable; u < r->unusable + r->unusables; u++)
-		if (give_up(c, u->ino) && catalog_inode(hint_catalog(voter(c)->hint), u->ino, &i))
-			stage_expect(c, stage_call(client_for(c, u->ino), VOL_UNLINK, i.parent, u->name) == 0,
+		if (give_up(c, u->ino) && is_named(c, u->ino, &i))
+			stage_expect(c, stage_call(client_for(c, u->ino), VOL_UNLINK, i.parent, u->name) == 0 ||
+			                !is_named(c, u->ino, &i), /* a client may have come first */
 			             "P12: a file that cannot be used can be deleted");
 }
 

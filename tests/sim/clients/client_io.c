@@ -35,7 +35,7 @@ static void begin(struct client *cl, enum hist_type type, uint32_t unit, uint32_
 	};
 
 	if (cl->nfs)
-		op.opened = client_nfs_opened(cl, type == HIST_WRITE);
+		op.opened = client_nfs_opened(cl, cl->req.op == VOL_WRITE);
 	cl->op = history_begin(&cl->c->hist, &op);
 }
 

@@ -43,7 +43,8 @@ struct nfs_side {
 };
 
 void client_nfs_new(struct client *cl, bool v4);
-/* Since when the server may hold the file open for this client, as the history has it. */
+/* Since when the server may hold the file open for this client, as the history has it. With version 3 only a
+ * WRITE opens it: a change of size is durable when it is answered. */
 uint32_t client_nfs_opened(struct client *cl, bool writes);
 void client_nfs_submit(struct client *cl); /* cl->req, in place of vol_submit() */
 /* Its access server has died, or its link was cut. The client has not died: it is a new one in the history, and

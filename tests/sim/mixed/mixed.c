@@ -365,7 +365,8 @@ static void end(struct mixed *m)
 		vm_work(0);
 	/* A restore finds the tenants at work, unless it has to wait for the operators. */
 	if (!m->restorer || c->shape.upgrade || c->shape.spares)
-		must(c, upgrader_finish(c) && renting_finish(c) && voting_finish(c), "the operators finish");
+		must(c, upgrader_finish(c) && voting_rest(c) && renting_finish(c) && voting_finish(c),
+		     "the operators finish");
 	if (m->restorer && (!restore(m) || !renting_finish(c)))
 		return;
 	end_guests(m);

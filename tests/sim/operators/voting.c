@@ -238,6 +238,12 @@ static bool unfinished(struct cluster *c)
 	return !finished(c);
 }
 
+bool voting_rest(struct cluster *c)
+{
+	c->voting.finishing = true;
+	return true;
+}
+
 bool voting_finish(struct cluster *c)
 {
 	const nsec_t end = c->w.now + FINISH_MAX;

@@ -22,3 +22,5 @@ enum vote_answer voting_order(struct cluster *c);
 void voting_lose(struct node *n);      /* for good */
 void voting_start(struct cluster *c);
 bool voting_finish(struct cluster *c); /* waits for the last change, and stops those who are no members */
+/* No new orders: a verdict is lifted only by a leader that lasts. Returns true. */
+bool voting_rest(struct cluster *c);
