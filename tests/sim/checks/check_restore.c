@@ -164,15 +164,15 @@ static void check_file(struct restorer *r, struct client *cl, uint32_t f)
 		check_returned(r, cl, f, i.fields.size);
 }
 
-/* The last copy of a tenant's deleted file may have rotted too, and a lost page keeps it from moving. */
+/* The only copy of a tenant's deleted or unsynced file may have rotted too. A lost page keeps it from moving. */
 static void note_rotten_of_tenants(struct restorer *r)
 {
 	const struct tenants *t = r->c->tenants;
 
 	for (const struct restored_item *item = r->item; t && item < r->item + r->items; item++)
 		for (const struct tenant_file *f = t->file; f < t->file + t->files; f++)
-			if (f->ino == item->ino && f->removed && item->findings & 1u << RESTORE_THIN &&
-			    some_disk_has_rotted(r->c))
+			if (f->ino == item->ino && (f->removed || !f->synced) &&
+			    item->findings & 1u << RESTORE_THIN && some_disk_has_rotted(r->c))
 				restorer_note_unusable(r, item->ino, item->path);
 }
 
