@@ -279,18 +279,47 @@ static void add_to_pool(struct search *s, uint16_t site)
 		s->pool[s->sites++] = site;
 }
 
-/* A close also covers blocks that are not the server's own: those that a move has begun to bring, or has left
- * behind. So it hides no later version here: place_is_right() asks whether it counts. */
-static bool is_newer(const struct inventory_block *a, const struct inventory_block *b)
+/* True if the server has the block's place by the map that it knows. If the copy does not say how many replicas
+ * its site has, only the first one is certain. */
+static bool is_its_own(const struct restore *r, const struct restore_file *f, const struct holding *h,
+                       uint64_t no)
 {
-	const int by_version = version_cmp(a->rank.version, b->rank.version);
+	const struct map *m = r->map[maps_find(r, (uint32_t)h->file.map)].map;
+	const uint16_t own = h->core->server.site;
+	uint16_t site[REPLICAS] = {0};
+	server_id_t server[REPLICAS];
 
-	if (PLANTED(CATALOG_BUG_CLOSE_HIDES) || (!by_version && a->damaged == b->damaged))
-		return rank_cmp(a->rank, b->rank) > 0;
-	return by_version ? by_version > 0 : a->damaged;
+	if (f->known)
+		map_fit_sites(m, f->i.ino, INODE_SITES(&f->i), site);
+	if (!slots_in_site(site, own))
+		memcpy(site, (uint16_t[REPLICAS]){own}, sizeof(site));
+	if (map_place(m, site, f->i.ino, no, server) < 0)
+		return false;
+	for (unsigned k = 0; k < REPLICAS; k++)
+		if (server[k] == h->core->server.id)
+			return true;
+	return false;
 }
 
-static void merge_lists(struct restore_file *f)
+/* A close also covers blocks that a move has begun to bring to the server, or has left behind there. For these
+ * it hides no later version: place_is_right() asks whether it counts. */
+static struct inventory_block as_ranked(const struct restore *r, const struct restore_file *f,
+                                        const struct holding *h, struct inventory_block b)
+{
+	if (!f->unchanged && b.rank.closed > b.rank.version.epoch && !is_its_own(r, f, h, b.no) &&
+	    !PLANTED(CATALOG_BUG_CLOSE_HIDES))
+		b.rank.closed = 0;
+	return b;
+}
+
+static bool is_newer(const struct inventory_block *a, const struct inventory_block *b)
+{
+	const int by_rank = rank_cmp(a->rank, b->rank);
+
+	return by_rank ? by_rank > 0 : a->damaged;
+}
+
+static void merge_lists(const struct restore *r, struct restore_file *f)
 {
 	size_t all = 0;
 
@@ -301,7 +330,7 @@ static void merge_lists(struct restore_file *f)
 	for (const struct holding *h = f->holding; h < f->holding + f->holdings; h++)
 		for (size_t i = 0; i < h->blocks; i++)
 			if (h->block[i].damaged || rank_cmp(h->block[i].rank, (struct rank){0}) > 0)
-				f->best[all++] = h->block[i];
+				f->best[all++] = as_ranked(r, f, h, h->block[i]);
 	qsort(f->best, all, sizeof(*f->best), by_number);
 	for (size_t i = 0; i < all; i++) {
 		if (f->blocks == 0 || f->best[f->blocks - 1].no != f->best[i].no)
@@ -321,7 +350,7 @@ void place_file(const struct restore *r, struct restore_file *f)
 	s.f = f;
 	s.sites = s.trieds = 0;
 	s.best = (struct fit){0};
-	merge_lists(f);
+	merge_lists(r, f);
 	for (const struct holding *h = f->holding; h < f->holding + f->holdings; h++) {
 		oldest = MAX(oldest, (uint32_t)h->file.map);
 		add_to_pool(&s, h->core->server.site);

@@ -83,7 +83,7 @@ struct restore_file {
 	struct holding *holding;
 	unsigned holdings;
 	struct history_found *history; /* NULL: it is no snapshot, and not stamped */
-	struct inventory_block *best; /* of each block the latest version on any disk; ascending */
+	struct inventory_block *best; /* of each block the highest rank that counts; ascending */
 	size_t blocks;
 	struct layout layout;
 
