@@ -12,8 +12,19 @@ bool lag_unsynced(const struct file *f, server_id_t s)
 	return stale_has_server(&f->blocks.stale, s);
 }
 
+void lag_stand_down(struct block *b, unsigned i)
+{
+	if (b->stands_in >> i & 1)
+		stale_clear(&b->f->blocks.stale, b->no, b->no, i);
+	b->stands_in &= (uint8_t)~(1u << i);
+}
+
 void lag_add_unsynced(struct file *f, server_id_t s)
 {
+	for (struct block *b = f->recovery.partial ? f->blocks.table : NULL; b; b = b->hh.next)
+		for (unsigned i = 0; i < REPLICAS; i++)
+			if (b->server[i] == s)
+				lag_stand_down(b, i);
 	for (unsigned i = 0; i < f->blocks.unsynced_n; i++)
 		if (f->blocks.unsynced[i] == s)
 			return;
@@ -254,27 +265,35 @@ void lag_note_lost_disk(struct file *f)
 	f->blocks.disk_lost = true;
 }
 
+/* A block has room for one stale bit, and a stand-in that has gone down must not keep it. */
+static bool begin_stand_in(struct block *b, unsigned i)
+{
+	for (unsigned k = 0; k < REPLICAS; k++)
+		if (stale_get(&b->f->blocks.stale, b->no) >> k & 1 && peer_get(b->f->v, b->server[k])->down)
+			lag_stand_down(b, k);
+	if (b->stands_in >> i & 1 || !lag_mark_stale(b->f, b->no, i))
+		return false;
+	b->stands_in |= (uint8_t)(1u << i);
+	return true;
+}
+
 bool lag_stand_in(struct file *f, server_id_t server, bool complete)
 {
 	struct block *b, *next;
 	bool any = false;
 
 	HASH_ITER(hh, f->blocks.table, b, next)
-		for (unsigned i = 0; i < REPLICAS; i++) {
-			const uint8_t bit = (uint8_t)(1u << i);
-
+		for (unsigned i = 0; i < REPLICAS && b->unflushed; i++) {
 			if (b->server[i] != server)
 				continue;
-			if (!complete) {
-				b->stands_in &= (uint8_t)~bit;
-				b->blank |= bit;
-				if (b->unflushed && !slots_contain(~(unsigned)b->blank, file_counted(f)) &&
-				    !PLANTED(VOLUME_BUG_BLANKS_AWAITED))
-					file_report(f, OUTCOME_UNWRITABLE);
-			} else if (b->unflushed && !(b->stands_in & bit) && lag_mark_stale(f, b->no, i)) {
-				b->stands_in |= bit;
-				any = true;
-			}
+			b->blank = (uint8_t)(complete ? b->blank & ~(1u << i) : b->blank | 1u << i);
+			if (complete)
+				any |= begin_stand_in(b, i);
+			else
+				lag_stand_down(b, i);
+			if (!slots_contain(~(unsigned)b->blank, file_counted(f)) &&
+			    !PLANTED(VOLUME_BUG_BLANKS_AWAITED))
+				file_report(f, OUTCOME_UNWRITABLE);
 		}
 	return any;
 }
@@ -283,8 +302,6 @@ bool lag_stand_in(struct file *f, server_id_t server, bool complete)
 void lag_note_blank(struct file *f, server_id_t server)
 {
 	lag_add_unsynced(f, server);
-	if (f->recovery.partial)
-		(void)lag_stand_in(f, server, false);
 	lag_note_lost_disk(f);
 	file_report(f, OUTCOME_BLANK);
 }

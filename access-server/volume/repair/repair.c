@@ -199,11 +199,15 @@ static bool waits(const struct file *f)
 	return f->repair.only && !f->engine.waiting && !f->lease.recalled;
 }
 
-/* Clean replicas on connected servers, nearest first. */
+/* Clean replicas on connected servers, nearest first. Then those that stand in. */
 static unsigned sources(struct file *f, uint64_t no, unsigned order[REPLICAS], server_id_t server[REPLICAS])
 {
 	unsigned all = replicas_by_nearness(f, no, order, server), n = 0;
+	const struct block *b = f->recovery.partial ? block_find(f, no) : NULL;
 
+	for (unsigned i = 0; b && i < REPLICAS; i++)
+		if ((b->stands_in & ~block_stale(f, b)) >> i & 1)
+			order[all++] = i;
 	for (unsigned k = 0; k < all; k++)
 		if (!peer_get(f->v, server[order[k]])->down)
 			order[n++] = order[k];
@@ -260,6 +264,8 @@ static void on_copied(struct copy *c, enum copy_result result)
 	b = block_find(f, no);
 	if (b && !done)
 		b->copy_after = f->v->now + RETRY;
+	if (b && result != COPY_DONE)
+		lag_stand_down(b, to); /* another one may do */
 	if (b && again)
 		lag_set_bad(b, to, true);
 	if (b && b->records) {
@@ -286,13 +292,12 @@ static bool copy_one(struct repair *r, uint64_t no, unsigned to, enum priority p
 	server_id_t server[REPLICAS];
 	struct copy *c;
 	struct block *b = block_find(f, no);
+	const unsigned stands_in = b ? b->stands_in : 0;
 
 	if (copying(r, no) || (n = sources(f, no, order, server)) == 0)
 		return false;
-	if (peer_get(f->v, server[to])->down)
-		return false;
-	if (!(b && b->stands_in >> to & 1) &&
-	    (recovery_block_waits(f, no) || (lag_unsynced(f, server[to]) && server[to] != r->filled)))
+	if (peer_get(f->v, server[to])->down || (!stands_in && recovery_block_waits(f, no)) ||
+	    (lag_unsynced(f, server[to]) && server[to] != r->filled && !(stands_in >> to & 1)))
 		return false;
 	if (!f->repair.only && !space_copy_may_try(f->v, server[to])) {
 		note_server(f, server[to]);
@@ -609,17 +614,17 @@ static bool on_prove_seal(struct rpc *rpc, const struct msg *m)
 		return false;
 	r->rpc = NULL;
 	rpc_cancel(rpc);
-	if (f->recovery.log_waits && f->recovery.log_waits != LOG_WAITS_SILENT && !m->seal_reply.complete) {
-		prove_end(r); /* a new disk knows nothing of the intent log */
-		r->turn++;
-		return true;
-	}
 	/* The next recovery waits for a flush, which may need this server. It cannot be proven while blocks
 	 * wait for it, so it counts for the unflushed ones alone (trap A3). */
 	if (f->recovery.partial && f->lease.phase == PHASE_SETTLE && !PLANTED(VOLUME_BUG_NO_STAND_IN)) {
 		if (lag_stand_in(f, r->server, m->seal_reply.complete))
 			resync_schedule(f, 0);
 		prove_end(r);
+		r->turn++;
+		return true;
+	}
+	if (f->recovery.log_waits && f->recovery.log_waits != LOG_WAITS_SILENT && !m->seal_reply.complete) {
+		prove_end(r); /* a new disk knows nothing of the intent log */
 		r->turn++;
 		return true;
 	}
