@@ -43,6 +43,23 @@ static bool has_synced_data(const struct history *h, uint32_t file)
 	return false;
 }
 
+/* A write beyond that size was punched out again. If only the catalog had the size, no disk shows it. */
+static bool may_end_in_hole(const struct history *h, uint32_t file, uint64_t size)
+{
+	const uint64_t units = size / h->file[file].unit_bytes;
+
+	for (const struct hist_op *p = h->op; p < h->op + h->ops; p++) {
+		if (p->file != file || p->type != HIST_WRITE || p->value || p->cut)
+			continue;
+		for (const struct hist_op *w = h->op; w < h->op + h->ops; w++)
+			if (w->file == file && w->type == HIST_WRITE && w->value && w->begun <= p->ended &&
+			    w->unit + w->units > MAX(units, p->unit) &&
+			    w->unit + w->units <= p->unit + p->units)
+				return true;
+	}
+	return false;
+}
+
 /* Its reads fail, until the administrator accepts the gaps. */
 static void check_damaged(struct restorer *r, struct client *cl, uint32_t f)
 {
@@ -145,7 +162,7 @@ static void check_file(struct restorer *r, struct client *cl, uint32_t f)
 		file->gone = true;
 		return;
 	}
-	file->guessed |= HAS(r, f, GUESSED);
+	file->guessed |= HAS(r, f, GUESSED) || may_end_in_hole(&r->c->hist, f, i.fields.size);
 	/* The only copy of a block that nobody has synced may be unreadable. */
 	file->gone |= HAS(r, f, THIN) && some_disk_has_rotted(r->c) && !has_synced_data(&r->c->hist, f);
 	if (!file->gone && !HAS(r, f, WAITS) && !HAS(r, f, DAMAGED) && has_lost_last_write(r->c, cl, f)) {
@@ -164,7 +181,7 @@ static void check_file(struct restorer *r, struct client *cl, uint32_t f)
 		check_returned(r, cl, f, i.fields.size);
 }
 
-/* The only copy of a tenant's deleted or unsynced file may have rotted too. A lost page keeps it from moving. */
+/* The only copy of a tenant's deleted or unsynced file may have rotted. A lost page keeps it from moving. */
 static void note_rotten_of_tenants(struct restorer *r)
 {
 	const struct tenants *t = r->c->tenants;

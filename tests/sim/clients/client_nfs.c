@@ -286,6 +286,7 @@ static void go_on_at(struct client *cl, struct node *n)
 		struct nfs_file *f = &next->nfs->file[i];
 
 		f->wrote = 0;
+		f->write_answered = false;
 		f->claim = (uint8_t)((f->open.seqid ? NFS_CLAIM_OPEN : 0) | (f->locked ? NFS_CLAIM_LOCK : 0));
 		f->lock = (struct nfs4_stateid){0};
 		next->handle[i] = cl->handle[i];

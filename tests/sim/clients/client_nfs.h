@@ -16,6 +16,7 @@ struct nfs_file {
 	uint32_t dirty;     /* through which mount, as there was one since the last COMMIT; 0: there was none */
 	bool lost;          /* the verifier has changed since the last COMMIT */
 	uint32_t wrote;     /* version 3: stamp of the first write since it was looked up; 0: none */
+	bool write_answered;             /* the server may open the file as late as that first write ends */
 	struct nfs4_stateid open, lock; /* version 4; lock.seqid 0: none */
 	bool locked, read_lock;
 	uint8_t claim;      /* NFS_CLAIM_*: what is to be claimed from a server that died */

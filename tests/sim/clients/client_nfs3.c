@@ -50,6 +50,9 @@ static int take(struct client *cl, struct nfs_call *c)
 		return 0;
 	case NFS3_PROC_write:
 		cl->req.out_len = res->write.count;
+		if (!f->write_answered)
+			f->wrote = cl->c->hist.op[cl->op].opened = history_stamp(&cl->c->hist);
+		f->write_answered = true;
 		if (res->write.committed == NFS3_UNSTABLE)
 			return client_nfs_verify(cl, f, res->write.verifier, false);
 		return 0;

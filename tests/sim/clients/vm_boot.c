@@ -254,6 +254,8 @@ struct client *vm_peek(unsigned site, uint32_t file, uint32_t unit, bool asks)
 		return NULL;
 	if (!r->cl || r->cl->dead)
 		*r = (struct vm_reader){.cl = stage_client(vm.c, site)};
+	if (vm.c->shape.upgrade && r->handle[file] && n->volume && vol_handle_lost(n->volume, r->handle[file]))
+		r->handle[file] = 0; /* below LEVEL_USES, readers lose a file with their host */
 	r->op = (struct vm_op){VM_READ, file, unit, 1};
 	r->asks = asks;
 	r->reads = true;
