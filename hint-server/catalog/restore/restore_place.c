@@ -279,20 +279,19 @@ static void add_to_pool(struct search *s, uint16_t site)
 		s->pool[s->sites++] = site;
 }
 
-/* True if the server has the block's place by the map that it knows. If the copy does not say how many replicas
+/* True if the server has the block's place by the map that it knows. If it is not known how many replicas
  * its site has, only the first one is certain. */
 static bool is_its_own(const struct restore *r, const struct restore_file *f, const struct holding *h,
                        uint64_t no)
 {
 	const struct map *m = r->map[maps_find(r, (uint32_t)h->file.map)].map;
-	const uint16_t own = h->core->server.site;
+	const uint16_t own = h->core->server.site, first[REPLICAS] = {own};
 	uint16_t site[REPLICAS] = {0};
 	server_id_t server[REPLICAS];
 
-	if (f->known)
-		map_fit_sites(m, f->i.ino, INODE_SITES(&f->i), site);
-	if (!slots_in_site(site, own))
-		memcpy(site, (uint16_t[REPLICAS]){own}, sizeof(site));
+	map_fit_sites(m, f->i.ino, f->known ? INODE_SITES(&f->i) : first, site);
+	if (!slots_in_site(site, own) || (!f->known && sites_count(site) > 1))
+		memcpy(site, first, sizeof(site));
 	if (map_place(m, site, f->i.ino, no, server) < 0)
 		return false;
 	for (unsigned k = 0; k < REPLICAS; k++)
@@ -306,7 +305,8 @@ static bool is_its_own(const struct restore *r, const struct restore_file *f, co
 static struct inventory_block as_ranked(const struct restore *r, const struct restore_file *f,
                                         const struct holding *h, struct inventory_block b)
 {
-	if (!f->unchanged && b.rank.closed > b.rank.version.epoch && !is_its_own(r, f, h, b.no) &&
+	if (b.rank.closed > b.rank.version.epoch &&
+	    (!f->unchanged || version_eq(b.rank.version, VERSION_NONE)) && !is_its_own(r, f, h, b.no) &&
 	    !PLANTED(CATALOG_BUG_CLOSE_HIDES))
 		b.rank.closed = 0;
 	return b;
