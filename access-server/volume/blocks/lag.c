@@ -3,6 +3,7 @@
 #include "access-server/volume/blocks/writer.h"
 
 #define PLACED_MORE 64 /* stale blocks that lag_masks() examines, beyond those that two proofs can leave */
+#define BLANK_PATIENCE (10 * NSEC_SEC) /* the leader may still let a site go on alone */
 
 bool lag_unsynced(const struct file *f, server_id_t s)
 {
@@ -271,10 +272,19 @@ static bool begin_stand_in(struct block *b, unsigned i)
 	for (unsigned k = 0; k < REPLICAS; k++)
 		if (stale_get(&b->f->blocks.stale, b->no) >> k & 1 && peer_get(b->f->v, b->server[k])->down)
 			lag_stand_down(b, k);
-	if (b->stands_in >> i & 1 || !lag_mark_stale(b->f, b->no, i))
+	if (b->stands_in >> i & 1 || b->f->v->now < peer_get(b->f->v, b->server[i])->full_until ||
+	    !lag_mark_stale(b->f, b->no, i))
 		return false;
 	b->stands_in |= (uint8_t)(1u << i);
 	return true;
+}
+
+static bool needs_blank(const struct block *b)
+{
+	const struct file *f = b->f;
+
+	return f->v->now >= f->lease.settle_since + BLANK_PATIENCE &&
+	       !slots_contain(~(unsigned)b->blank, f->blocks.usual | file_counted(f));
 }
 
 bool lag_stand_in(struct file *f, server_id_t server, bool complete)
@@ -291,8 +301,7 @@ bool lag_stand_in(struct file *f, server_id_t server, bool complete)
 				any |= begin_stand_in(b, i);
 			else
 				lag_stand_down(b, i);
-			if (!slots_contain(~(unsigned)b->blank, file_counted(f)) &&
-			    !PLANTED(VOLUME_BUG_BLANKS_AWAITED))
+			if (needs_blank(b) && !PLANTED(VOLUME_BUG_BLANKS_AWAITED))
 				file_report(f, OUTCOME_UNWRITABLE);
 		}
 	return any;

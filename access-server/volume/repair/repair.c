@@ -301,6 +301,8 @@ static bool copy_one(struct repair *r, uint64_t no, unsigned to, enum priority p
 		return false;
 	if (!f->repair.only && !space_copy_may_try(f->v, server[to])) {
 		note_server(f, server[to]);
+		if (b)
+			lag_stand_down(b, to);
 		return false;
 	}
 	c = mem_new(sizeof(*c));
