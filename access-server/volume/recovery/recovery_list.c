@@ -115,6 +115,8 @@ static bool on_list(struct rpc *rpc, const struct msg *m)
 	struct file *f = s->r->f;
 	const struct msg_list_reply *l = &m->list_reply;
 
+	if (l->status == STATUS_STALE && f->ledger.inherited) /* it was collected since the seal */
+		file_report(f, OUTCOME_DELETED);
 	if (l->status != STATUS_OK && l->status != STATUS_UNKNOWN)
 		return false;
 	s->rpc = NULL;
