@@ -116,6 +116,18 @@ static bool has_lost_last_write(struct cluster *c, struct client *cl, uint32_t f
 	return lone;
 }
 
+/* A copy has stopped at a snapshot's state of a block, which later writes are missing from. */
+static bool is_half_copied(const struct cluster *c, uint64_t ino)
+{
+	struct store_block b;
+
+	for (const struct node *k = c->node; k < c->node + c->nodes; k++)
+		for (uint64_t no = 0; k->store && k->serving && no < FILE_BYTES >> FILE_BLOCK_SHIFT; no++)
+			if (store_get_block(k->store, ino, no, &b) && b.version.epoch && !b.version.n)
+				return true;
+	return false;
+}
+
 /* A deleted or unfinished file may return, also shorter. What it has has to be right, but its last copy may
  * have rotted. So may the only one that an unsynced write ever had. A clone's base may be pruned (trap S16). */
 static void check_returned(struct restorer *r, struct client *cl, uint32_t f, uint64_t size)
@@ -125,6 +137,8 @@ static void check_returned(struct restorer *r, struct client *cl, uint32_t f, ui
 	                  (some_disk_has_rotted(r->c) && !has_synced_data(&r->c->hist, f));
 	int rc = 0;
 
+	if (HAS(r, f, THIN) && is_half_copied(r->c, r->c->hist.file[f].ino))
+		return; /* that replica is all that is left, and the report says so */
 	if (units > 0 &&
 	    (stage_open(cl, f) != 0 || ((rc = stage_read(cl, f, 0, units)) != 0 && (rc != -EIO || !lone)) ||
 	     stage_close(cl, f) != 0))
