@@ -3,7 +3,7 @@ dc_library(dc_volume
 	engine/operations.c engine/request.c engine/results.c engine/revoke.c engine/server.c engine/timer.c engine/wake.c
 	rpc/catalog_call.c rpc/credits.c rpc/maps.c rpc/peers.c
 	blocks/block.c blocks/block_list.c blocks/blocks.c blocks/buffer.c blocks/coalesce.c blocks/gate.c blocks/lag.c
-	blocks/pinned.c blocks/placement.c blocks/read_reply.c blocks/scan.c blocks/unreadable.c blocks/usage.c
+	blocks/pinned.c blocks/placement.c blocks/read_reply.c blocks/scan.c blocks/stand_in.c blocks/unreadable.c blocks/usage.c
 	blocks/sums.c blocks/writer.c blocks/writer_acks.c
 	ledger/entries.c ledger/files.c
 	inode/attr_record.c inode/attrs.c inode/inode.c inode/note.c inode/report.c inode/trim.c

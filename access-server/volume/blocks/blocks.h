@@ -207,15 +207,18 @@ bool lag_spread_runs(struct file *f);
 void lag_prepare_release(struct file *f);
 void lag_keep(struct file *f, const struct stale_map *stale); /* a shared lease remains after the release */
 void lag_note_blank(struct file *f, server_id_t server);
-/* A server that is out of sync, but sealed and `complete`, takes the unflushed records of its blocks once these
- * are copied to it. True: there is such a block to copy. Writing is given up if too many are not complete. */
-bool lag_stand_in(struct file *f, server_id_t server, bool complete);
-void lag_stand_down(struct block *b, unsigned i); /* that replica does so no more, if it did */
 void lag_note_lost_disk(struct file *f); /* a server that is out of sync has turned out to have lost data */
 void lag_note_bad(struct file *f, uint64_t no, server_id_t server, uint32_t page); /* or PAGE_UNKNOWN */
 /* Repair examines the file after that time at the latest, if it is held exclusively. */
 void resync_schedule(struct file *f, nsec_t after);
 void resync_cancel(struct file *f);
+
+/* --- stand_in.c --- */
+
+/* A server that is out of sync, but sealed and `complete`, takes the unflushed records of its blocks once these
+ * are copied to it. True: there is such a block to copy. Writing is given up if too many are not complete. */
+bool lag_stand_in(struct file *f, server_id_t server, bool complete);
+void lag_stand_down(struct block *b, unsigned i); /* that replica does so no more, if it did */
 
 /* --- writer.c, writer_acks.c, coalesce.c: records --- */
 
