@@ -7,7 +7,8 @@
  *
  *   25  0.1.0 (commit 8171c3a)
  *   26  0.2.0 (commit b82d76bf)
- *   27  0.3.0
+ *   27  0.3.0 (commit 0a1e1cad)
+ *   28  0.4.0
  *
  * Greetings keep the form of WIRE_LEVEL_OLDEST for ever. */
 #pragma once
@@ -15,7 +16,7 @@
 #include <stdint.h>
 
 #define WIRE_LEVEL_OLDEST 25
-#define WIRE_LEVEL 27
+#define WIRE_LEVEL 28
 
 #define LEVEL_TIMELINES 26 /* hint-server/quorum/sessions/timeline.c */
 #define LEVEL_VOTES 26     /* common/topology/hint_list.h */

@@ -59,12 +59,13 @@ static void shape_votes(struct shape *s, const struct run_options *o)
 	s->faults_for += o->until ? 0 : 5 * NSEC_SEC;
 }
 
-/* Half of the upgrades begin at the previous release, and one other run in eleven stays there. */
+/* Half of the upgrades begin after the oldest release, and one other run in eleven stays there. */
 static void shape_previous(struct shape *s, const struct run_options *o)
 {
 	if (o->scenario || o->hostile || o->lasting)
 		return;
 	s->previous = o->upgrade ? o->seed % 2 == 0 : !s->upgrade && o->seed % 11 == 0;
+	s->earlier = o->seed % 3 == 2;
 	s->old_programs |= s->previous && !o->upgrade;
 }
 

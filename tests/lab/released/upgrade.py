@@ -28,11 +28,11 @@ from pauses import Pauses
 
 COMMIT_MAX = 0.5
 SKIPPED = 77
-NEW_LEVEL, NEW_VERSION = 27, "0.3.0"
+NEW_LEVEL, NEW_VERSION = 28, "0.4.0"
 ADVICE = f"upgrade its machine to distcloud {NEW_VERSION}"
 LEVEL_REPORTS = 26
 STAND_INS = {"previous": NEW_LEVEL - 1, "oldest": 25}      # today's code at these levels
-RELEASES = {"b82d76bf": 26, "8171c3a": 25, "4a15d32": 25}
+RELEASES = {"0a1e1cad": 27, "b82d76bf": 26, "8171c3a": 25, "4a15d32": 25}
 OLD = sys.argv[3] if len(sys.argv) > 3 else "previous"
 OLD_LEVEL = {**STAND_INS, **RELEASES}.get(OLD)
 RELEASE = OLD if OLD in RELEASES else None

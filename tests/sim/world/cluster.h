@@ -89,6 +89,7 @@ struct shape {
 	bool notes;                 /* core servers note the maps, for a restore */
 	bool old_programs;          /* all servers begin with an earlier release: */
 	bool previous;              /* ... the previous one; otherwise the oldest */
+	uint8_t earlier;            /* ... or with `previous`, so many releases before that */
 	bool upgrade;               /* catalogs begin at the oldest level, and an operator raises it */
 	unsigned drift_ppm;         /* clock rates differ by up to this */
 	unsigned wan_ms_max;
@@ -97,7 +98,7 @@ struct shape {
 /* Of the programs that the servers begin with. */
 static inline unsigned shape_first_level(const struct shape *s)
 {
-	return !s->old_programs ? WIRE_LEVEL : s->previous ? WIRE_LEVEL - 1 : WIRE_LEVEL_OLDEST;
+	return !s->old_programs ? WIRE_LEVEL : s->previous ? WIRE_LEVEL - 1u - s->earlier : WIRE_LEVEL_OLDEST;
 }
 
 struct cluster {

@@ -249,7 +249,8 @@ static uint64_t layout_hash(int level)
 /* A released level never changes: its servers run beside today's, and logs keep its entries. */
 Test(wire, a_released_level_keeps_its_layout)
 {
-	static const uint64_t released[] = {UINT64_C(0xbde517c17b50a9b2), UINT64_C(0xb51c19e41690f901)};
+	static const uint64_t released[] = {UINT64_C(0xbde517c17b50a9b2), UINT64_C(0xb51c19e41690f901),
+	                                    UINT64_C(0xcf366fc3beb713ab)};
 
 	static_assert(ARRAY_LEN(released) == WIRE_LEVEL - WIRE_LEVEL_OLDEST, "one for each closed level");
 	for (int level = WIRE_LEVEL_OLDEST; level < WIRE_LEVEL; level++)
