@@ -207,7 +207,7 @@ elseif(NOT DC_SANITIZE)
 	lab_test(nfs_session SECONDS 10)
 	lab_test(nbd_tools SECONDS 15 MEGABYTES 1200 NEEDS nbdcopy qemu-io QUICK nbd)
 	lab_test(nbd_limits SECONDS 60 MEGABYTES 1200 NEEDS qemu-io setfacl nft)
-	lab_test(migration SECONDS 40 LIMIT 1200 QUICK migration)
+	lab_test(migration SECONDS 40 LIMIT 1200 NEEDS tun bird QUICK migration)
 	lab_test(votes SECONDS 80 NEEDS loop)
 	lab_test(kill_one SECONDS 80 MEGABYTES 1300 LIMIT 3000 ENVIRONMENT KILLS=8 GAP_MAX=4 NAMES_MAX=20 QUICK P6) # waiting for a session takes 5 s
 	lab_test(kill_all SECONDS 30 LIMIT 1800 ENVIRONMENT ROUNDS=6 QUICK P1 P4)

@@ -8,12 +8,10 @@ Where the machine's libvirt is older, that of the backports is unpacked, with it
 usage: nbd_libvirt.py BINDIR DIRECTORY            exit status 77: this machine has no libvirt
 """
 
-import glob
 import itertools
 import json
 import os
 import random
-import re
 import shutil
 import subprocess
 import sys
@@ -21,6 +19,7 @@ import threading
 import time
 
 import lab_paths
+import backports
 import guest_image
 import hypervisor
 import migration
@@ -33,7 +32,6 @@ from nbd_lab import MIB, expect, expect_in
 KILLS = int(os.environ.get("KILLS", "100"))
 SOCKETS = "/run/distcloud-nbd"
 PAGE, DATA_BYTES = 4096, 1024 * MIB
-PACKAGES = ("libvirt-daemon", "libvirt-daemon-driver-qemu", "libvirt-clients", "qemu-system-x86", "qemu-utils")
 DOMAIN = """<domain type='qemu'><name>vm</name><memory unit='MiB'>192</memory><vcpu>1</vcpu>
 <os><type arch='x86_64' machine='pc'>hvm</type></os><on_reboot>destroy</on_reboot>
 <devices>{disks}<serial type='unix'><source mode='bind' path='/var/tmp/vm'/></serial></devices></domain>
@@ -43,28 +41,9 @@ LOOP = ("n=0; while [ ! -e /tmp/stop ]; do n=$((n+1)); echo $n | dd of=/dev/vdb 
         "2>/dev/null && echo w $n || echo e $n; done && echo stopped &")
 
 
-def backports(cluster):
-    """The tree of what a newer libvirt would install."""
-    tree = cluster.root + "-backports"
-    if os.path.exists(tree):
-        return tree
-    shutil.rmtree(tree + ".part", ignore_errors=True)
-    os.makedirs(tree + ".part/usr")
-    if tuple(map(int, run(["virsh", "--version"]).split("."))) < (9, 2):
-        suite = run(["sh", "-c", ". /etc/os-release; echo $VERSION_CODENAME"]).strip() + "-backports"
-        plan = run(["apt-get", "-s", "-t", suite, "--no-install-recommends", "install", *PACKAGES])
-        run(["apt-get", "-qq", "-o", "APT::Sandbox::User=root", "download",
-             *("=".join(found) for found in re.findall(r"^Inst (\S+) (?:\[\S+\] )?\((\S+)", plan, re.M))], cwd=tree + ".part")
-        for package in glob.glob(f"{tree}.part/*.deb"):
-            run(["dpkg-deb", "-x", package, tree + ".part"])
-            os.unlink(package)
-    os.rename(tree + ".part", tree)
-    return tree
-
-
 def prepare(cluster):
-    migration.kernel(cluster)
-    backports(cluster)
+    migration.kernel(cluster.root)
+    backports.fetch(cluster.root)
 
 
 def start_cluster(cluster):
@@ -87,10 +66,7 @@ def start_hosts(cluster):
     os.makedirs(f"{ours}/sbin")
     for program in f"{cluster.bindir}/distcloud", f"{lab_paths.SOURCE}/access-server/nbd/distcloud-libvirt-hook":
         shutil.copy(program, f"{ours}/sbin")
-    newer = backports(cluster)
-    first = f"mount -t overlay usr -o lowerdir={ours}:{newer}/usr:/usr /usr"
-    for modules in glob.glob(f"{newer}/usr/lib/*/libvirt") + glob.glob(f"{newer}/usr/lib/*/qemu"):  # none of the older ones
-        first += f"\nmount --bind {modules} {modules.removeprefix(newer)}"
+    first = backports.mounts(backports.fetch(cluster.root), ours)
     last = (f"mkdir -p {SOCKETS} /etc/libvirt/hooks/qemu.d; mount --bind /var/nbd {SOCKETS}\n"
             "ln -s /usr/sbin/distcloud-libvirt-hook /etc/libvirt/hooks/qemu.d/distcloud")
     return [Hypervisor(name, migration.HOSTS, cluster.root, cluster.mount(site), first=first, last=last)
@@ -174,7 +150,7 @@ def compare(cluster, guest, stream):
 def test(cluster):
     raw = os.path.join(cluster.root, "vm.raw")
     os.makedirs(cluster.root, exist_ok=True)
-    guest_image.make_image(migration.kernel(cluster), raw)
+    guest_image.make_image(migration.kernel(cluster.root), raw)
     start_cluster(cluster)
     hosts, server, guest = start_hosts(cluster), cluster.of("access")[0], migration.Guest("vm")
     try:

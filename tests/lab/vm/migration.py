@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
-"""Migration with stock libvirt: two hypervisors in two sites, and a guest that writes and syncs all the time. It moves
-there and back; then its power is cut, and both sites have everything that it was told is safe.
+"""Migration with stock libvirt: two hypervisors in two sites, and a guest that writes and syncs all the time. Its disk is qcow2.
+It moves there and back; then its power is cut, and both sites have everything
+that it was told is safe.
 
 usage: migration.py BINDIR DIRECTORY            exit status 77: this machine has no libvirt
 """
 
+import contextlib
 import os
 import socket
 import sys
@@ -14,12 +16,15 @@ import time
 import lab_paths  # noqa: F401
 import guest_image
 import hypervisor
-from cluster import Cluster, Failure, main_guard, run, wait_for
-from drill import vm
+import unequal
+from cluster import Failure, run, wait_for
+from drill import guard, vm
 from drill.vm_worker import LOOP
 from hypervisor import DATASTORE, Hypervisor
+from unequal import FAR, LEADER, NEAR
 
 SKIPPED = 77
+SHARED = {"mount_type": "fuse.glusterfs"}
 BOOT_SECONDS = 400      # without KVM, on a busy machine
 HOSTS = {"hv1": "127.1.0.101", "hv2": "127.2.0.101"}
 DOMAIN = """<domain type='qemu'><name>{name}</name><memory unit='MiB'>192</memory><vcpu>1</vcpu>
@@ -131,30 +136,20 @@ def check(guest, hosts):
         os.unlink(seen)
 
 
-def kernel(cluster):
+def kernel(root):
     os.environ["PATH"] += ":/sbin:/usr/sbin"
-    return guest_image.fetch_kernel(cluster.root + "-kernel")
+    return guest_image.fetch_kernel(root + "-kernel")
 
 
-def test(cluster):
-    raw = os.path.join(cluster.root, "vm.raw")
-    os.makedirs(cluster.root, exist_ok=True)
-    making = threading.Thread(target=guest_image.make_image, args=[kernel(cluster), raw])
-    making.start()
-    cluster.start()
-    making.join()
-    hosts = [Hypervisor(name, HOSTS, cluster.root, cluster.mount(site)) for name, site in zip(HOSTS, cluster.sites)]
+@contextlib.contextmanager
+def hypervisors(cluster, sites, apart=True, **more):
+    """hv1 and hv2, with the mounts of these sites. apart: also in their networks, and not on one loopback device."""
+    addresses, hosts = dict(zip(HOSTS, map(cluster.network.address, sites))) if apart else HOSTS, []
     try:
-        guest = Guest("vm")
-        start(guest, hosts[0], raw)
-        for source, target in (hosts, hosts[::-1]):
-            gap = move(guest, source, target)
-            print(f"moved to {target.name}; longest time without a safe write: {gap:.2f} s", flush=True)
-            if owner(target, guest) != hypervisor.USER:
-                raise Failure(f"the image belongs to {owner(target, guest)} after the move")
-        hosts[0].run("virsh", "destroy", guest.name)
-        check(guest, hosts)
-        print(f"{guest.newest} writes were safe, and both sites have them", flush=True)
+        for name, site in zip(addresses, sites):
+            within = cluster.network.command(site, ["env"]) if apart else ()
+            hosts.append(Hypervisor(name, addresses, cluster.root, cluster.mount(site), within, **more))
+        yield hosts
     except BaseException:
         for host in hosts:
             print(f"--- {host.name}\n{host.log()}", file=sys.stderr)
@@ -164,9 +159,33 @@ def test(cluster):
             host.end()
 
 
-if __name__ == "__main__":
+def test(bindir, root):
+    raw, guest = os.path.join(root, "vm.raw"), Guest("vm")
+    making = threading.Thread(target=guest_image.make_image, args=[kernel(root), raw])
+    making.start()
+    with unequal.sites(bindir, root, SHARED) as cluster:
+        sites = cluster.by_role()
+        # The hypervisors talk by loopback, so that the target is as early as it can be.
+        with hypervisors(cluster, (sites[FAR], sites[NEAR]), apart=False) as hosts:
+            making.join()
+            start(guest, hosts[0], raw)
+            for source, target in (hosts, hosts[::-1]):
+                gap = move(guest, source, target)
+                print(f"moved to {target.name}; longest time without a safe write: {gap:.2f} s", flush=True)
+                if owner(target, guest) != hypervisor.USER:
+                    raise Failure(f"the image belongs to {owner(target, guest)} after the move")
+            guard.expect("the leader has stayed", cluster.leader_site() == sites[LEADER])
+            hosts[0].run("virsh", "destroy", guest.name)
+            check(guest, hosts)
+            print(f"{guest.newest} writes were safe, and both sites have them", flush=True)
+
+
+def main(test):
     if not hypervisor.installed():
         print("skipped: libvirt is not installed; .ci/install-packages brings it")
         sys.exit(SKIPPED)
-    sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], options={"access": {"mount_type": "fuse.glusterfs"}}),
-                        prepare=kernel))
+    sys.exit(guard.main(test, kernel))
+
+
+if __name__ == "__main__":
+    main(test)
