@@ -28,12 +28,12 @@ def missing():
     return sorted(package for program, package in NEEDS.items() if not shutil.which(program, path=path))
 
 
-def network(addresses):
-    """In a network namespace of our own: the addresses at which the guest finds us."""
-    run(["ip", "tuntap", "add", "tap0", "mode", "tap"])
+def network(addresses, within=()):
+    """In a network namespace of our own, or where the command line `within` leads: the addresses at which the guest finds us."""
+    run([*within, "ip", "tuntap", "add", "tap0", "mode", "tap"])
     for address in addresses:
-        run(["ip", "addr", "add", f"{address}/24", "dev", "tap0"])
-    run(["ip", "link", "set", "tap0", "up"])
+        run([*within, "ip", "addr", "add", f"{address}/24", "dev", "tap0"])
+    run([*within, "ip", "link", "set", "tap0", "up"])
 
 
 def in_guest(*words):
@@ -53,7 +53,7 @@ def main(test, cluster, in_guest=None):
 
 
 class Guest:
-    def __init__(self, root, commands):
+    def __init__(self, root, commands, within=(), address=GUEST):
         """Boots, and runs a shell script as root."""
         self.root = os.path.join(root, "guest")
         os.makedirs(self.root, exist_ok=True)
@@ -64,11 +64,11 @@ class Guest:
         with open(script, "w") as f:
             f.write(commands)
         with open(init, "w") as f:
-            f.write(INIT.format(guest=GUEST, script=script, out=self.path("out"), status=self.path("status")))
+            f.write(INIT.format(guest=address, script=script, out=self.path("out"), status=self.path("status")))
         os.chmod(init, 0o755)
         with open(self.path("console"), "w") as console:
             self.process = subprocess.Popen(
-                ["linux.uml", "mem=512M", "root=/dev/root", "rootfstype=hostfs", "rootflags=/", "rw", f"init={init}",
+                [*within, "linux.uml", "mem=512M", "root=/dev/root", "rootfstype=hostfs", "rootflags=/", "rw", f"init={init}",
                  "con=null", "con0=null,fd:1", "vec0:transport=tap,ifname=tap0,depth=128,gro=1"],
                 stdin=subprocess.DEVNULL, stdout=console, stderr=console, start_new_session=True)
 
