@@ -116,12 +116,12 @@ def make_initramfs(tree, scratch, init=INIT, wanted=MODULES, files=()):
     return f"{scratch}/initrd"
 
 
-def make_image(tree, path, size_mib=128, init=INIT):
+def make_image(tree, path, size_mib=128, init=INIT, wanted=MODULES):
     """Writes a raw disk image to `path`, beside whatever scratch files it needs meanwhile."""
     scratch = path + ".parts"
     shutil.rmtree(scratch, ignore_errors=True)
     os.makedirs(scratch)
-    initrd = make_initramfs(tree, scratch, init)
+    initrd = make_initramfs(tree, scratch, init, wanted)
     kernel = glob.glob(f"{tree}/boot/vmlinuz-*")[0]
     with open(f"{scratch}/syslinux.cfg", "w") as f:
         f.write("DEFAULT linux\nLABEL linux\nKERNEL vmlinuz\nINITRD initrd\n"

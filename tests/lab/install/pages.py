@@ -1,7 +1,8 @@
 """The commands of a page of the manual, and the output that it shows for them.
 
 A block fenced as `sh` has commands, and one fenced as `text` right after it has their output. There `...` stands for
-any lines, or for any part of a line. Numbers and sizes may differ, but not the ids of servers, or digits in a name."""
+any lines, or for any part of a line. Numbers and sizes may differ, but not the ids of servers, or digits in a name.
+A block fenced as `xml` is for libvirt."""
 
 import collections
 import os
@@ -12,7 +13,8 @@ from cluster import Failure
 
 Step = collections.namedtuple("Step", "section place commands shown")
 PARTS = re.compile(r"^## (?P<section>[^\n]*)|\b(?:[Oo]n|[Ii]n the) `(?P<place>\w+)`|"
-                   r"^```sh\n(?P<commands>.*?)^```\n(?:\n?```text\n(?P<shown>.*?)^```\n)?|(?P<stray>^ *```|^    \S)", re.M | re.S)
+                   r"^```sh\n(?P<commands>.*?)^```\n(?:\n?```text\n(?P<shown>.*?)^```\n)?|"
+                   r"^```xml\n(?P<xml>.*?)^```\n|(?P<stray>^ *```|^    \S)", re.M | re.S)
 WORDS = re.compile(r"(?P<any>\.\.\.)|(?P<space>[ \t]+)|server \d+|\d+ (?:\(|in )|[A-Za-z]+\d+|"
                    r"(?P<number>\d+(?:\.\d+)?(?: ?[KMGT](?:iB)?\b)?)|.")
 PATTERNS = {"any": ".*", "space": r"[ \t]+", "number": r"\d+(?:\.\d+)?(?: ?[KMGT](?:iB)?)?"}
@@ -32,7 +34,7 @@ class Page:
     """A step's place is the last one that the page has named before it, as in "on `st1`" or "in the `first` terminal"."""
 
     def __init__(self, name):
-        self.name, self.steps, self.taken = f"docs/{name}.md", [], set()
+        self.name, self.steps, self.taken, self.xml = f"docs/{name}.md", [], set(), []
         with open(os.path.join(lab_paths.SOURCE, self.name)) as f:
             text = f.read()
         section = place = None
@@ -40,6 +42,8 @@ class Page:
             if part["stray"]:
                 raise Failure(f"{self.name}: {section}: a block is neither commands nor their output")
             section, place = part["section"] or section, part["place"] or place
+            if part["xml"]:
+                self.xml.append(part["xml"])
             if part["commands"]:
                 self.steps.append(Step(section, place, part["commands"], part["shown"]))
 
