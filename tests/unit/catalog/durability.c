@@ -19,7 +19,7 @@ static enum status set(uint64_t ino, uint32_t lag_ms, uint32_t takeover_s)
 static void setup(void)
 {
 	world_setup();
-	cr_assert_eq(apply(&(struct msg){.type = MSG_TYPE_op_level, .op_level.level = LEVEL_LOCAL}), STATUS_OK);
+	cr_assert_eq(apply(&(struct msg){.type = MSG_TYPE_op_level, .op_level.level = WIRE_LEVEL}), STATUS_OK);
 	vm = make(w.a, FILE_ROOT, "vm", S_IFDIR);
 	disk = make(w.a, vm, "disk", S_IFREG);
 	second = make(w.a, vm, "second", S_IFREG);
