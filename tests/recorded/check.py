@@ -6,6 +6,7 @@ usage: check.py REPLAY RECORDING.xz
 
 import itertools
 import lzma
+import os
 import sys
 
 from recording import outcome, replay, steps_of, type_names
@@ -18,6 +19,7 @@ AFTER_RESTORE = "op_restored"             # succeeds only in a catalog that no l
 INNER_FORMATS = """new_file_made new_file_directory new_file_symlink new_file_gone new_file_linked new_file_moved
     new_file_homed new_file_set release stale_run map_site map_server listed_inode raft_entry raft_append_entries
     raft_append_entries_result raft_request_vote raft_request_vote_result raft_timeout_now""".split()
+NOT_SIMULATED = {"0a1e1cad": ["new_file_homed"]}     # by that release; the recordings of earlier ones have them
 EMPTY = ("0", "0.0", "[0]")
 
 
@@ -79,18 +81,19 @@ def gaps_in_log(steps):
     yield from (f"no record '{letter}'" for letter in wanted if letter not in written)
 
 
-def gaps_in_frames(steps):
+def gaps_in_frames(steps, excused):
     frames = {step.results[1].split()[0] for step in steps if step.line.startswith("frame ") and step.results[1:]}
     inside = {result.split()[0] for step in steps for result in step.results}
     yield from (f"no frame {name}" for name in type_names(steps[0]).values() if name not in frames)
-    yield from (f"no {name}" for name in INNER_FORMATS if name not in inside)
+    yield from (f"no {name}" for name in INNER_FORMATS if name not in inside and name not in excused)
 
 
 def main(program, path):
     with lzma.open(path, "rt") as f:
         steps = steps_of(f.read())
-    gaps = gaps_in_log if path.endswith(".log.xz") else gaps_in_frames
-    found = difference(program, steps) + [f"{path} has {gap}" for gap in gaps(steps)]
+    release, what, _ = os.path.basename(path).split(".")
+    gaps = gaps_in_log(steps) if what == "log" else gaps_in_frames(steps, NOT_SIMULATED.get(release, ()))
+    found = difference(program, steps) + [f"{path} has {gap}" for gap in gaps]
     print("\n".join(found) or f"{len(steps)} steps, all {sum(len(s.results) for s in steps)} results as recorded")
     return 1 if found else 0
 
