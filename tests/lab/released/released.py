@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Today's servers, started on the directories and configuration of a release, show exactly the tree that the release
-showed, and everything in it can be written on. `upgrade --finish` and a power cut change nothing in it.
-released_make.py makes such directories.
+showed, and everything in it can be written on. Its schedules and its chain of exports go on. `upgrade --finish` and a power
+cut change nothing in it. released_make.py makes such directories.
 
 usage: released.py BINDIR DIRECTORY NAME      # released/NAME.tar.xz beside this file, such as 8171c3a-killed
 """
@@ -16,6 +16,7 @@ from cluster import Cluster, Failure, main_guard, run
 from posix_acls import ACCESS, DEFAULT
 from posix_calls import Opened, expect, read, write
 from released_dump import WHOLE_MAX, compare, digest, dump, path_of
+from released_images import TOP, Found
 
 KEPT = os.path.join(lab_paths.TESTS, "released")
 ROOT = "@DIRECTORY@"      # stands in the kept configurations for where the test runs
@@ -156,9 +157,15 @@ def test(cluster):
     first, second, third = (cluster.mount(site) for site in cluster.sites)
     compare("after the upgrade", dump(third), tree)
     check_identities(cluster)
-    write_on(tree, first, second)
+    images = f"./{TOP}" in tree and Found(cluster, tree)
+    if images:
+        images.as_left(killed=sys.argv[3].endswith("killed"))
+        images.write_on()
+    write_on({key: e for key, e in tree.items() if not key.startswith(f"./{TOP}/")}, first, second)
     cluster.wait_healthy()
     finish(cluster, third, second)
+    if images:
+        images.write_on()
     if f"./{PROJECT}" in tree:
         remove_project(cluster)
     remove_all(third, first)

@@ -5,10 +5,11 @@ usage: released_make.py COMMIT stopped|killed DIRECTORY [SEED]     # writes rele
 
 The release is built from the repository's history. The dump that is kept with the directories is what the same
 release shows on a copy of them. A release that has projects also writes a smaller tree into one, and its servers keep
-images of the catalog.
+images of the catalog. One that has snapshots also writes what released_images.py describes, which needs libfaketime.
 """
 
 import contextlib
+import glob
 import json
 import os
 import signal
@@ -18,18 +19,21 @@ import time
 
 import lab_paths  # noqa: F401
 from cluster import Failure, clear, main_guard, run
-from posix_calls import Opened
+from posix_calls import Opened, expect, read
 from released import (DUMP, KEPT, PROJECT, PROJECT_SETTINGS, ROOT, archive, check_variety, configurations,
                       kept_cluster, replace, unpack)
 from released_dump import compare, content, dump
+from released_images import EXPORTS, ONLY_LOGGED, Written
 from released_tree import Tree
 from rescuing import wait_for_images
 
 ROUNDS = 3
 
 
-def stop(cluster, tree):
+def stop(cluster, tree, images):
     tree.round()
+    if images:
+        images.go_on()
     tree.leave_open()
     tree.last_changes()
     cluster.wait_healthy()
@@ -38,14 +42,18 @@ def stop(cluster, tree):
     tree.unsynced.clear()     # a clean stop loses nothing
 
 
-def kill(cluster, tree):
+def kill(cluster, tree, images):
     """It leaves stale replicas, files to recover, and entries that are in the log but not yet in the catalog. No write
     is under way, though: else what survives would depend on which servers come up first."""
     cluster.of("core")[-1].kill()
     tree.round()
+    if images:
+        images.go_on()
     tree.leave_open()
     time.sleep(5)
     tree.last_changes()
+    if images:
+        images.leave_log()
     for server in cluster.of("core"):
         server.signal(signal.SIGSTOP)
     tree.write_open()
@@ -67,10 +75,11 @@ def write_project(cluster, twins):
 
 
 def write(cluster, twins):
-    """What the files must contain that are known to be on the disks, by inode number."""
+    """What the files must contain that are known to be on the disks, by inode number; and the images, if it has any."""
     for server, block in zip(cluster.of("access"), ("4MiB", "64KiB", "1MiB")):
         server.options["block"] = block
     has_projects = " 0.1.0" not in cluster.distcloud("--version")
+    has_snapshots = "snapshot" in cluster.distcloud("--help")
     for site in cluster.sites if has_projects else ():
         cluster.of("hint", site)[0].options["backup_every"] = "1s"
         cluster.of("core", site)[0].options["machine"] = f"{site}-1"     # instead of this host's name
@@ -79,20 +88,21 @@ def write(cluster, twins):
     os.umask(0o022)
     os.makedirs(twins)
     tree = Tree(SEED, [cluster.mount(site) for site in cluster.sites], twins)
+    images = has_snapshots and Written(cluster)
     if has_projects:
         tree.unsynced |= write_project(cluster, twins)
     tree.begin()
     for _ in range(ROUNDS - 1):
         tree.round()
-    {"stopped": stop, "killed": kill}[HOW](cluster, tree)
-    for fd in tree.open:
+    {"stopped": stop, "killed": kill}[HOW](cluster, tree, images)
+    for fd in tree.open + ([images.fd] if images and images.fd else []):
         with contextlib.suppress(OSError):     # its mount is dead
             os.close(fd)
     safe = {}
     for ino in set(map(int, os.listdir(twins))) - tree.unsynced:
         with Opened(f"{twins}/{ino}", os.O_RDONLY) as fd:
             safe[ino] = content(fd)
-    return safe
+    return safe, images
 
 
 def pack(cluster, path):
@@ -101,12 +111,12 @@ def pack(cluster, path):
     for place, _, names in os.walk(cluster.root):
         for name in {"data", "journal", "votes.log"}.intersection(names):
             run(["fallocate", "--dig-holes", os.path.join(place, name)])     # zeros that were written
-    paths = configurations(cluster) + [s.directory for s in cluster.servers]
+    paths = configurations(cluster) + [s.directory for s in cluster.servers] + glob.glob(f"{cluster.root}/{EXPORTS}")
     run(["tar", "--create", "--sparse", "--exclude=lock.mdb", "--sort=name", "--numeric-owner", "--file", path,
          "--directory", cluster.root, *(os.path.relpath(p, cluster.root) for p in paths)])
 
 
-def shown_by_copy(cluster, path, site, absent=()):
+def shown_by_copy(cluster, path, site, absent=(), images=None):
     clear(cluster)
     unpack(cluster, path)
     for server in cluster.servers:
@@ -114,6 +124,8 @@ def shown_by_copy(cluster, path, site, absent=()):
             server.start()
     cluster.wait_mounted(sites=[site])
     tree = dump(cluster.mount(site))
+    if images:
+        images.check()
     cluster.kill_all()
     return tree
 
@@ -126,9 +138,11 @@ def check_written(tree, safe):
 
 def make(cluster):
     plain = cluster.root + ".tar"
-    safe = write(cluster, f"{cluster.root}/twins")
+    safe, images = write(cluster, f"{cluster.root}/twins")
     pack(cluster, plain)
-    tree = shown_by_copy(cluster, plain, cluster.sites[0])
+    if images and HOW == "killed":
+        expect("copies of the intent log's last commit", read(plain).count(ONLY_LOGGED), 1)
+    tree = shown_by_copy(cluster, plain, cluster.sites[0], images=images)
     check_variety(tree)     # if it fails, give another seed
     check_written(tree, safe)
     hints, cores = cluster.of("hint"), cluster.of("core")

@@ -13,6 +13,7 @@ from cluster import clear, main_guard, run, wait_for
 from posix_calls import Opened, expect
 from released import archive, kept_cluster, kept_dump, unpack
 from released_dump import content
+from released_images import TOP
 from rescuing import Rescue, images, make_targets, quick_dump, refused
 
 
@@ -22,7 +23,7 @@ def after_stop(cluster):
     tree, cores, hint = kept_dump(cluster), cluster.of("core"), cluster.of("hint")[0]
     run(["mount", "--bind", "-o", "ro", cluster.root, cluster.root])
     try:
-        Rescue(cluster, cores, "--image", hint.directory, well=(0,)).compare("all disks", tree)
+        Rescue(cluster, cores, "--image", hint.directory, "--snapshots", well=(0,)).compare("all disks", tree)
         bare = Rescue(cluster, cores, well=(1,))
         refused(cluster, [hint.directory, "--to", f"{cluster.root}-targets/no"], "is not a core server's directory")
     finally:
@@ -50,8 +51,14 @@ def after_kill(cluster):
     wait_for("a leader", cluster.leader)
     cluster.distcloud("catalog", "save", image)
     cluster.kill_all()
-    for what, disks in (("all disks", cores), ("the disk that lagged and another", cores[1:])):
-        Rescue(cluster, disks, "--image", image).is_exactly(what, tree)
+    Rescue(cluster, cores, "--image", image, "--snapshots").is_exactly("all disks", tree)
+    others = Rescue(cluster, cores[1:], "--image", image, "--snapshots")
+    if logged := tree.get(f"./{TOP}/local/disk"):     # its intent log is on the first disk
+        others.compare("without the home", tree, but=[logged["ino"]])
+        expect("files in doubt", {key: others.verdict(e["ino"]) for key, e in tree.items() if "content" in e and e["blocks"] and
+                                  others.verdict(e["ino"]) != "certain"}, {f"./{TOP}/local/disk": "may be old"})
+    else:
+        others.is_exactly("the disk that lagged and another", tree)
     alone = Rescue(cluster, cores[2:], "--image", image, well=(1,))
     expect("files that one disk calls certain",
            [key for key, e in tree.items() if "content" in e and alone.verdict(e["ino"]) == "certain"], [])

@@ -154,7 +154,7 @@ class Image:
 
     def clone(self, name, path):
         """Of that snapshot; None: of the file itself."""
-        other = object.__new__(Image)
+        other = object.__new__(type(self))
         other.cluster, other.path, other.taken, other.random = self.cluster, path, {}, random.Random(path)
         other.bytes = bytearray(self.taken[name] if name else self.bytes)
         os.makedirs(os.path.dirname(other.at()), exist_ok=True)
