@@ -71,11 +71,14 @@ class Writer(threading.Thread):
     def step(self, fd):
         slot = self.seq % self.slots
         self.started[slot] = self.seq
-        os.pwrite(fd, record(self.number, self.seq, slot), slot * PAGE)
-        os.fsync(fd)
+        self.commit(fd, record(self.number, self.seq, slot), slot * PAGE)
         self.acked[slot] = self.seq
         self.times.append(time.monotonic())
         self.seq += 1
+
+    def commit(self, fd: int, data: bytes, offset: int) -> None:
+        os.pwrite(fd, data, offset)
+        os.fsync(fd)
 
     def stop(self):
         self.stopping.set()

@@ -8,8 +8,8 @@ add_library(page_size MODULE faults/page_size_sys.c)
 target_link_libraries(page_size PRIVATE dc_flags)
 set_target_properties(page_size PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 
-# Today's servers as they would be if they knew only an earlier level: `make test` needs no history to have an earlier
-# release. They lie in bin/previous-level and bin/oldest-level.
+# Today's servers as they would be if they knew only an earlier level, for tests that need no real release.
+# They lie in bin/previous-level and bin/oldest-level.
 function(earlier_servers which level)
 	dc_release(dc_release_${which} OBJECT ${level}) # an object is linked before any library
 	foreach(program distcloud-core distcloud-hint distcloud-access)
@@ -76,19 +76,24 @@ elseif(NOT DC_SANITIZE)
 	foreach(kept 8171c3a-killed 0a1e1cad-killed)
 		lab_test(released_${kept} SCRIPT released WORDS ${kept} SECONDS 15 MEGABYTES 300 QUICK upgrade)
 	endforeach()
-	lab_test(upgrade SECONDS 50 MEGABYTES 1000 QUICK upgrade)
 	lab_test(upgrade_oldest SCRIPT upgrade WORDS oldest SECONDS 50)
-	# With the real programs of the previous release, which are built once from the repository's history.
+	# With the real programs of releases, which are built once from the repository's history. `make test` builds only the previous one.
+	dc_test(build_0a1e1cad COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/released/build 0a1e1cad LABELS lab quick COMPUTES SECONDS 90)
+	lab_test(upgrade WORDS 0a1e1cad SECONDS 60 MEGABYTES 2200 ENVIRONMENT TIMED=0 QUICK upgrade)
+	lab_test(upgrade_unfinished WORDS 0a1e1cad b82d76bf SECONDS 30 MEGABYTES 400 ENVIRONMENT TIMED=0)
+	lab_test(upgrade_unsynced WORDS 0a1e1cad SECONDS 10 MEGABYTES 1200)
+	set_tests_properties(build_0a1e1cad PROPERTIES FIXTURES_SETUP 0a1e1cad)
+	set_tests_properties(lab_upgrade lab_upgrade_unfinished lab_upgrade_unsynced PROPERTIES FIXTURES_REQUIRED 0a1e1cad)
 	dc_test(build_b82d76bf COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/released/build b82d76bf LABELS lab COMPUTES SECONDS 90)
 	lab_test(upgrade_b82d76bf SCRIPT upgrade WORDS b82d76bf SECONDS 80 MEGABYTES 2200 ENVIRONMENT TIMED=0)
-	lab_test(upgrade_unfinished WORDS b82d76bf SECONDS 30 MEGABYTES 400 ENVIRONMENT TIMED=0)
-	lab_test(upgrade_unsynced WORDS b82d76bf SECONDS 10 MEGABYTES 1200)
+	lab_test(upgrade_unfinished_b82d76bf SCRIPT upgrade_unfinished WORDS b82d76bf 8171c3a SECONDS 30 MEGABYTES 400 ENVIRONMENT TIMED=0)
+	lab_test(upgrade_unsynced_b82d76bf SCRIPT upgrade_unsynced WORDS b82d76bf SECONDS 10 MEGABYTES 1200)
 	lab_test(damaged_files_b82d76bf SCRIPT damaged_files WORDS b82d76bf SECONDS 20)
 	lab_test(compression_b82d76bf SCRIPT compression WORDS b82d76bf SECONDS 30 MEGABYTES 300 NEEDS tc nft)
 	lab_test(rescue_local WORDS b82d76bf SECONDS 30 MEGABYTES 600)
 	set_tests_properties(build_b82d76bf PROPERTIES FIXTURES_SETUP b82d76bf)
-	set_tests_properties(lab_upgrade_b82d76bf lab_upgrade_unfinished lab_damaged_files_b82d76bf lab_compression_b82d76bf
-		lab_upgrade_unsynced lab_rescue_local PROPERTIES FIXTURES_REQUIRED b82d76bf)
+	set_tests_properties(lab_upgrade_b82d76bf lab_upgrade_unfinished_b82d76bf lab_damaged_files_b82d76bf lab_compression_b82d76bf
+		lab_upgrade_unsynced_b82d76bf lab_rescue_local PROPERTIES FIXTURES_REQUIRED b82d76bf)
 	lab_test(tls SECONDS 25 MEGABYTES 1000 QUICK P9)
 	lab_test(check_network SECONDS 30 NEEDS tun)
 	lab_test(lossy_link SECONDS 50 NEEDS tun)

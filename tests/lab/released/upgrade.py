@@ -2,11 +2,12 @@
 """A cluster of the previous release is upgraded server by server, as `distcloud upgrade` says, while a writer in
 each site syncs continuously. It goes back once, is upgraded again and finished. No writer meets an error and
 nothing is lost. Only a writer whose access server has no keeper, or goes back to a release without, opens its
-file again. Local durability, snapshots and clones are refused before the finish, and work after it on the same mount.
+file again. From 0.3.0 on, a QEMU writes by NBD too, one writer has local durability, and snapshots and clones are made at each
+stage. With an earlier release these are refused before the finish, and work after it on the same mount.
 
 usage: upgrade.py BINDIR DIRECTORY             # the previous release is BINDIR/previous-level
        upgrade.py BINDIR DIRECTORY oldest      # ... BINDIR/oldest-level
-       upgrade.py BINDIR DIRECTORY COMMIT      # the real programs of b82d76bf or 8171c3a; all servers go back, and
+       upgrade.py BINDIR DIRECTORY COMMIT      # the real programs of a release (RELEASES); all servers go back, and
                                                # unless TIMED=0 no commit may take more than 0.5 s
        upgrade.py BINDIR DIRECTORY 4a15d32     # the release without levels: one full stop
 """
@@ -18,9 +19,11 @@ import os
 import shutil
 import subprocess
 import sys
+import time
 
 import lab_paths
 import images
+import nbd_lab
 import successors
 import workload
 from cluster import PROGRAM, Cluster, Failure, main_guard, run, wait_for
@@ -30,13 +33,14 @@ COMMIT_MAX = 0.5
 SKIPPED = 77
 NEW_LEVEL, NEW_VERSION = 28, "0.4.0"
 ADVICE = f"upgrade its machine to distcloud {NEW_VERSION}"
-LEVEL_REPORTS = 26
+LEVEL_REPORTS, LEVEL_SNAPSHOTS = 26, 27
 STAND_INS = {"previous": NEW_LEVEL - 1, "oldest": 25}      # today's code at these levels
 RELEASES = {"0a1e1cad": 27, "b82d76bf": 26, "8171c3a": 25, "4a15d32": 25}
 OLD = sys.argv[3] if len(sys.argv) > 3 else "previous"
 OLD_LEVEL = {**STAND_INS, **RELEASES}.get(OLD)
 RELEASE = OLD if OLD in RELEASES else None
 HAS_KEEPER = OLD not in ("8171c3a", "4a15d32")
+HAS_SNAPSHOTS = OLD_LEVEL and OLD_LEVEL >= LEVEL_SNAPSHOTS      # and NBD and local durability
 TIMED = RELEASE and os.environ.get("TIMED") != "0"
 PROGRAMS = {}    # "old", "new": their directories
 
@@ -60,18 +64,44 @@ def install(server, which):
     server.program = lambda: path
 
 
+class NbdWriter(workload.Writer):
+    """The same records, by a qemu-io that stays."""
+
+    def __init__(self, server, name):
+        super().__init__(1, os.path.join(server.mount, name), pace=0.01)
+        nbd_lab.make_file(server, name, self.slots * workload.PAGE)
+        self.qemu, self.page = nbd_lab.QemuIo(nbd_lab.export(server, name)), f"{server.base}.page"
+
+    def run(self):
+        try:
+            self.times.append(time.monotonic())
+            while not self.stopping.wait(self.pace):
+                self.step(None)
+            self.qemu.quit()
+        except (Failure, OSError) as e:
+            self.error = e
+            self.qemu.kill()
+
+    def commit(self, _fd, data, offset):
+        with open(self.page, "wb") as f:
+            f.write(data)
+        self.qemu.do(f"write -s {self.page} {offset} {len(data)}")
+        self.qemu.do("flush")
+
+
 class Load:
     """A writer in each site."""
 
     def __init__(self, cluster):
         self.cluster, self.writers, self.ended = cluster, {}, []
+        self.snapshots = []     # (path, the writer as it was then)
         self.pauses = Pauses(cluster.root) if TIMED else None
         for site in cluster.sites:
             self.start(site)
 
-    def start(self, site):
+    def start(self, site, writer=None):
         name = f"image-{len(self.ended) + len(self.writers)}"
-        self.writers[site] = workload.Writer(1, os.path.join(self.cluster.mount(site), name))
+        self.writers[site] = writer or workload.Writer(1, os.path.join(self.cluster.mount(site), name))
         self.writers[site].start()
         wait_for(f"a commit in {site}", lambda: self.writers[site].count() > 0 or self.writers[site].error)
 
@@ -95,6 +125,9 @@ class Load:
             for site in self.cluster.sites:
                 problems = workload.check(os.path.join(self.cluster.mount(site), os.path.basename(writer.path)), writer)
                 expect(not problems, "\n".join(problems))
+        for path, then in self.snapshots:
+            problems = workload.check(path, then)
+            expect(not problems, "\n".join(problems))
         slowest = max(w.slowest for w in self.ended)
         print(f"{sum(w.count() for w in self.ended)} commits, the slowest took {slowest:.3f} s")
         expect(not TIMED or slowest <= COMMIT_MAX, f"a commit took {slowest:.3f} s")
@@ -256,16 +289,21 @@ def set_local(cluster, load, server, well=(0,)):
     return cluster.distcloud("durability", "set", "/" + os.path.basename(path), "local", "--yes", well=well)
 
 
-def local_durability_works(cluster, load, server):
-    """For a file that has been open since before the upgrade, if the server has a keeper."""
+def wait_local(cluster, server):
     def logs():
         (group,) = json.loads(cluster.distcloud("--json", "durability", "show", well=(0, 1)))["groups"]
         return [(f["state"], f["home"]) for f in group["files"]] == [("in-use", server.site)]
-    set_local(cluster, load, server)
     wait_for(f"{server.site} to confirm flushes by itself", logs, 60, 0.2)
+
+
+def local_durability_works(cluster, load, server):
+    """For a file that has been open since before the upgrade, if the server has a keeper."""
+    if not HAS_SNAPSHOTS:
+        set_local(cluster, load, server)
+    wait_local(cluster, server)
     if HAS_KEEPER:
         survives_kill(load, server, "old")
-        wait_for(f"{server.site} to confirm flushes again", logs, 60, 0.2)
+        wait_local(cluster, server)
     cluster.distcloud("durability", "set", "/" + os.path.basename(load.writers[server.site].path), "default")
 
 
@@ -279,18 +317,34 @@ def snapshots_are_refused(cluster, load, server):
            not os.listxattr(server.mount), "a refused command has left something")
 
 
-def snapshots_work(cluster, load, server):
+def snapshots_work(cluster, load, server, name):
     """Of a file that is as old as the cluster, and in use."""
     writer = load.writers[server.site]
-    taken = f"{cluster.mount(cluster.sites[-1])}/.snapshots/late/{os.path.basename(writer.path)}"
+    taken = f"{cluster.mount(cluster.sites[-1])}/.snapshots/{name}/{os.path.basename(writer.path)}"
     before = copy.copy(writer)
     before.acked = dict(writer.acked)
-    images.command(cluster, "snapshot", "create", writer.path, "late")
+    images.command(cluster, "snapshot", "create", writer.path, name)
     before.started = dict(writer.started)
     load.goes_on()
     images.command(cluster, "clone", taken, taken + ".clone")
-    problems = workload.check(taken, before) + workload.check(taken + ".clone", before)
-    expect(not problems, "\n".join(problems))
+    load.snapshots += [(taken, before), (taken + ".clone", before)]
+
+
+def has_one_writer(cluster, load):
+    """The lock that the old release has given to the QEMU on NBD keeps one on another site's mount out."""
+    path = os.path.join(cluster.mount(cluster.sites[-1]), os.path.basename(load.writers["NBD"].path))
+    said = run(["qemu-io", "--image-opts", f"driver=file,filename={path},locking=on", "-c", "quit"], well=(1,), timeout=60)
+    expect("lock" in said, said)
+
+
+def features_at(stage, cluster, load, server):
+    """Before the finish, the cluster has those of the old release."""
+    if not HAS_SNAPSHOTS:
+        snapshots_are_refused(cluster, load, server)
+        return
+    wait_local(cluster, server)
+    snapshots_work(cluster, load, server, stage)
+    has_one_writer(cluster, load)
 
 
 def start_old(cluster):
@@ -302,6 +356,9 @@ def start_old(cluster):
 
 
 def rolling(cluster):
+    kept, remounted = cluster.of("access")[:2]
+    if HAS_SNAPSHOTS:
+        nbd_lab.turn_on(cluster)
     start_old(cluster)
     cluster.wait_healthy()
     load = Load(cluster)
@@ -311,6 +368,10 @@ def rolling(cluster):
            "upgrade does not ask for the package")
     if RELEASE:
         new_disk_is_not_safe(cluster, load)
+    if HAS_SNAPSHOTS:
+        load.start("NBD", NbdWriter(kept, "image-nbd"))
+        set_local(cluster, load, kept)
+    features_at("old", cluster, load, kept)
     for server in cluster.servers:
         install(server, "new")
     order = [s.kind for s in follow(cluster, load)]
@@ -324,24 +385,24 @@ def rolling(cluster):
             cluster.distcloud(command, well=(0, 1))
     if RELEASE:
         old_command_works(cluster)
-    kept, remounted = cluster.of("access")[:2]
     if RELEASE and HAS_KEEPER:
         survives_kill(load, kept, "old")
         stop_and_start(cluster, load, remounted)
 
-    snapshots_are_refused(cluster, load, kept)
+    features_at("new", cluster, load, kept)
     back = cluster.servers if RELEASE else cluster.of(site=wait_for("a leader", cluster.leader).site)
     go_back(cluster, load, back)
     if RELEASE and HAS_KEEPER:
         survives_kill(load, remounted, "new")
-    snapshots_are_refused(cluster, load, kept)
+    features_at("back", cluster, load, kept)
     finish_is_refused(cluster, back[0])
     for server in back:
         install(server, "new")
     follow(cluster, load)
 
     expect(safe_plan(cluster)["next"] == "finish", "upgrade does not say to finish")
-    expect("finish the upgrade" in set_local(cluster, load, kept, well=(2,)), "local durability is not refused")
+    if not HAS_SNAPSHOTS:
+        expect("finish the upgrade" in set_local(cluster, load, kept, well=(2,)), "local durability is not refused")
     expect(f"is at level {NEW_LEVEL}" in cluster.distcloud("upgrade", "--finish"), "not finished")
     expect("nothing to do" in cluster.distcloud("upgrade", "--finish"), "finished twice")
     for server in cluster.servers:
@@ -357,8 +418,10 @@ def rolling(cluster):
     cluster.wait_healthy()
     old_servers_are_refused(cluster, load)
     cluster.wait_healthy()
-    local_durability_works(cluster, load, kept)     # last: an old core server would not even open a store that had a log
-    snapshots_work(cluster, load, kept)
+    local_durability_works(cluster, load, kept)     # last: a core server of 0.2.0 would not even open a store that had a log
+    snapshots_work(cluster, load, kept, "finished")
+    if HAS_SNAPSHOTS:
+        has_one_writer(cluster, load)
     load.verify()
 
 

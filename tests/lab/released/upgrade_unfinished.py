@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""The directories of 0.1.0 are served by a later release, whose upgrade was never finished. From there the cluster is
-upgraded server by server under load, and --finish passes over a level. The tree of 0.1.0 stays the same throughout.
+"""The directories of one release are served by a later one, whose upgrade was never finished. From there the cluster is
+upgraded server by server under load, and --finish passes over a level. The first one's tree stays the same throughout.
 
-usage: upgrade_unfinished.py BINDIR DIRECTORY RELEASE     # as for upgrade.py
+usage: upgrade_unfinished.py BINDIR DIRECTORY RELEASE FIRST     # commits, as for upgrade.py
 """
 
 import os
@@ -15,7 +15,8 @@ from released import archive, kept_cluster, kept_dump, unpack
 from released_dump import compare, dump
 from upgrade import NEW_LEVEL, expect
 
-FIRST_LEVEL = 25
+FIRST = sys.argv[4]
+FIRST_LEVEL = upgrade.RELEASES[FIRST]
 
 
 def lasting(tree):
@@ -24,7 +25,7 @@ def lasting(tree):
 
 
 def test(cluster):
-    unpack(cluster, archive("8171c3a-killed"))
+    unpack(cluster, archive(f"{FIRST}-killed"))
     tree = kept_dump(cluster)
     for server in cluster.servers:
         upgrade.install(server, "old")

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""A virtual machine writes to its disk while all servers are upgraded as `distcloud upgrade` says, go back, and are
-upgraded again. Then its access server is killed a few times, under the keeper of the old release. The guest meets no
-error, reads back what it wrote, and its filesystem is clean.
+"""Virtual machines write to their disks while all servers are upgraded as `distcloud upgrade` says, go back, and are
+upgraded again: one on the mount, and one on NBD if the old release has that. Then their access server is killed a few times,
+under the keeper of the old release. At no step does a second QEMU get a disk. The guests meet no error, read back what they
+wrote, and their filesystems are clean.
 
 usage: upgrade_guest.py BINDIR DIRECTORY [RELEASE]     # as for upgrade.py, but one with a keeper
 """
@@ -13,6 +14,7 @@ import sys
 import lab_paths  # noqa: F401
 import guest as vm
 import guest_image
+import nbd_lab
 import upgrade
 from cluster import Cluster, main_guard, run, wait_for
 
@@ -20,12 +22,21 @@ KILLS = 5
 
 
 class Load:
-    def __init__(self, guest):
-        self.guest = guest
+    def __init__(self):
+        self.guests = {}    # by their image in another site
 
     def goes_on(self):
-        count = len(self.guest.written)
-        wait_for("the guest to go on", lambda: len(self.guest.written) > count + 1, 300)
+        for there, guest in self.guests.items():
+            count = len(guest.written)
+            wait_for(f"the guest of {there} to go on", lambda: len(guest.written) > count + 1, 300)
+            vm.refused_elsewhere(there)
+
+
+def drive(server, way):
+    """What follows `file=` in QEMU's -drive."""
+    if way == "mount":
+        return f"{server.mount}/{way}.qcow2"
+    return "," + nbd_lab.qemu_options(nbd_lab.export(server, f"{way}.qcow2", "--format", "qcow2")).partition(",")[2]
 
 
 def prepare(cluster):
@@ -53,26 +64,33 @@ def test(cluster):
     scratch = cluster.root + "-scratch"
     os.makedirs(scratch, exist_ok=True)
     guest_image.make_image(vm.kernel(cluster), f"{scratch}/vm.raw")
+    if upgrade.HAS_SNAPSHOTS:
+        nbd_lab.turn_on(cluster)
     upgrade.start_old(cluster)
     cluster.wait_healthy()
-    here, there = (f"{cluster.mount(site)}/vm.qcow2" for site in cluster.sites[:2])
-    vm.qemu_img("convert", "-O", "qcow2", f"{scratch}/vm.raw", here)
-    guest = vm.Guest(here)
+    (here, other, _), load = cluster.of("access"), Load()
     try:
-        guest.ready()
-        vm.start_writer(guest)
-        disturb(cluster, Load(guest))
-        vm.refused_elsewhere(there)
-        guest.stop_writer()
-        guest.command("echo 3 >/proc/sys/vm/drop_caches")
-        print(f"{len(guest.written)} files written, the last {vm.check_files(guest, guest.written)} read back", flush=True)
-        upgrade.expect("error" not in guest.console().lower(), f"the guest says:\n{guest.console()}")
-        guest.shut_down()
+        for way in ("mount", "nbd") if upgrade.HAS_SNAPSHOTS else ("mount",):
+            vm.qemu_img("convert", "-O", "qcow2", f"{scratch}/vm.raw", f"{here.mount}/{way}.qcow2")
+            guest = load.guests[f"{other.mount}/{way}.qcow2"] = vm.Guest(drive(here, way))
+            guest.ready()
+        for guest in load.guests.values():
+            vm.start_writer(guest)
+        disturb(cluster, load)
+        for there, guest in load.guests.items():
+            guest.stop_writer()
+            guest.command("echo 3 >/proc/sys/vm/drop_caches")
+            print(f"{os.path.basename(there)}: {len(guest.written)} files written, the last "
+                  f"{vm.check_files(guest, guest.written)} read back", flush=True)
+            upgrade.expect("error" not in guest.console().lower(), f"the guest says:\n{guest.console()}")
+            guest.shut_down()
     finally:
-        guest.kill()
-    vm.qemu_img("check", "-q", there)
-    vm.qemu_img("convert", "-O", "raw", there, f"{scratch}/after.raw")
-    run(["e2fsck", "-fn", f"{scratch}/after.raw?offset={guest_image.DATA_AT}"])
+        for guest in load.guests.values():
+            guest.kill()
+    for there in load.guests:
+        vm.qemu_img("check", "-q", there)
+        vm.qemu_img("convert", "-O", "raw", there, f"{scratch}/after.raw")
+        run(["e2fsck", "-fn", f"{scratch}/after.raw?offset={guest_image.DATA_AT}"])
     shutil.rmtree(scratch)
 
 
