@@ -93,18 +93,20 @@ static void write_block(struct cluster *c, unsigned unit)
 	stage_expect(c, stage_close(a, 1) == 0, "close");
 }
 
-/* The previous release is installed everywhere. That upgrade is finished, or not, before the next one. */
+/* Each release is installed everywhere. That upgrade is finished, or not, before the next one. */
 static void upgrade_twice(struct cluster *c, bool finished)
 {
 	server_id_t culprit;
 
 	stage_start(c);
 	write_block(c, 0);
-	install_all_but(c, 0, WIRE_LEVEL - 1);
-	if (finished)
-		stage_expect(c, upgrader_order(c, &culprit) == STATUS_OK, "the first upgrade is finished");
-	stage_wait(c, 2 * NSEC_SEC);
-	write_block(c, 4);
+	for (unsigned level = WIRE_LEVEL_OLDEST + 1; level < WIRE_LEVEL; level++) {
+		install_all_but(c, 0, level);
+		if (finished)
+			stage_expect(c, upgrader_order(c, &culprit) == STATUS_OK, "that upgrade is finished");
+		stage_wait(c, 2 * NSEC_SEC);
+		write_block(c, 4);
+	}
 	install_all_but(c, 0, WIRE_LEVEL);
 	stage_expect(c, all_at(c, finished ? WIRE_LEVEL - 1 : WIRE_LEVEL_OLDEST), "no order, no rise");
 	write_block(c, 8);
