@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Everything together, with TLS over lossy links and by the commands of the manual. A cluster of an earlier release is
-upgraded under running guests. These use the mount, NFS and NBD, some with local durability, and get scheduled snapshots in
+upgraded under running guests. These use the mount, NFS and NBD, some with local durability, and then get scheduled snapshots in
 quick motion. They migrate, and go through a replaced disk, a replaced machine, a lost site and a restore of the catalog.
 Every disk and snapshot is compared with a model (story_model.py).
 
@@ -85,8 +85,10 @@ class Story(World):
             self.healthy()
         self.type(first, "distcloud upgrade --finish")
         self.wait("today's level", lambda: self.status().get("level") == NEW_LEVEL)
+        self.schedule_snapshots()
+        self.chapter_ends("upgraded")
 
-    def use_what_is_new(self):
+    def use_more_features(self):
         first, second, third = self.hosts
         db, wiki, shop = self.named("db wiki shop")
         self.type(first, "distcloud policy set --compression on")
@@ -99,8 +101,7 @@ class Story(World):
             self.make_local(guest)
         self.guests.append(db.clone(first, "template", "twin", "nbd"))
         self.guests[-1].start(first)
-        self.schedule_snapshots()
-        self.chapter_ends("upgraded")
+        self.all_go_on()
 
     def migrate(self):
         for names in ("web st3", "mail st3", "queue st2", "twin st3", "shop st1", "db st1", "wiki st1", "wiki st2"):
@@ -269,8 +270,8 @@ class Story(World):
 def test(sites):
     story = Story(sites)
     story.begin_with(sites.old_programs)
+    story.use_more_features()
     story.upgrade()
-    story.use_what_is_new()
     story.migrate()
     story.replace_a_disk()
     story.replace_a_machine()
