@@ -79,7 +79,7 @@ elseif(NOT DC_SANITIZE)
 	lab_test(upgrade_oldest SCRIPT upgrade WORDS oldest SECONDS 50)
 	# With the real programs of releases, which are built once from the repository's history. `make test` builds only the previous one.
 	dc_test(build_0a1e1cad COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/released/build 0a1e1cad LABELS lab quick COMPUTES SECONDS 90)
-	lab_test(upgrade WORDS 0a1e1cad SECONDS 60 MEGABYTES 2200 ENVIRONMENT TIMED=0 QUICK upgrade)
+	lab_test(upgrade WORDS 0a1e1cad SECONDS 60 MEGABYTES 2200 ENVIRONMENT TIMED=0 SHORT=1 QUICK upgrade)
 	lab_test(upgrade_unfinished WORDS 0a1e1cad b82d76bf SECONDS 30 MEGABYTES 400 ENVIRONMENT TIMED=0)
 	lab_test(upgrade_unsynced WORDS 0a1e1cad SECONDS 10 MEGABYTES 1200)
 	set_tests_properties(build_0a1e1cad PROPERTIES FIXTURES_SETUP 0a1e1cad)

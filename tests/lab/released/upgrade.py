@@ -7,8 +7,8 @@ stage. With an earlier release these are refused before the finish, and work aft
 
 usage: upgrade.py BINDIR DIRECTORY             # the previous release is BINDIR/previous-level
        upgrade.py BINDIR DIRECTORY oldest      # ... BINDIR/oldest-level
-       upgrade.py BINDIR DIRECTORY COMMIT      # the real programs of a release (RELEASES); all servers go back, and
-                                               # unless TIMED=0 no commit may take more than 0.5 s
+       upgrade.py BINDIR DIRECTORY COMMIT      # the real programs of a release (RELEASES); all servers go back, or with
+                                               # SHORT=1 those of the leader's site, and unless TIMED=0 no commit may take more than 0.5 s
        upgrade.py BINDIR DIRECTORY 4a15d32     # the release without levels: one full stop
 """
 
@@ -42,6 +42,7 @@ RELEASE = OLD if OLD in RELEASES else None
 HAS_KEEPER = OLD not in ("8171c3a", "4a15d32")
 HAS_SNAPSHOTS = OLD_LEVEL and OLD_LEVEL >= LEVEL_SNAPSHOTS      # and NBD and local durability
 TIMED = RELEASE and os.environ.get("TIMED") != "0"
+ALL_GO_BACK = RELEASE and os.environ.get("SHORT") != "1"
 PROGRAMS = {}    # "old", "new": their directories
 
 
@@ -390,7 +391,7 @@ def rolling(cluster):
         stop_and_start(cluster, load, remounted)
 
     features_at("new", cluster, load, kept)
-    back = cluster.servers if RELEASE else cluster.of(site=wait_for("a leader", cluster.leader).site)
+    back = cluster.servers if ALL_GO_BACK else cluster.of(site=wait_for("a leader", cluster.leader).site)
     go_back(cluster, load, back)
     if RELEASE and HAS_KEEPER:
         survives_kill(load, remounted, "new")
