@@ -36,8 +36,9 @@ while read -r line; do eval "$line"; echo "done $?"; done
 """
 
 
-def uri(server: Any, path: str) -> str:
-    said = run([os.path.join(server.cluster.bindir, "distcloud"), "--config", server.config, "--json", "nbd", "uri", path])
+def uri(server: Any, path: str, form: str = "raw") -> str:
+    said = run([os.path.join(server.cluster.bindir, "distcloud"), "--config", server.config, "--json", "nbd", "uri",
+                "--format", form, path])
     return str(json.loads(said)["uri"])
 
 
