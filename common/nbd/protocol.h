@@ -127,9 +127,6 @@ static inline struct nbd_export nbd_export_of(const char *name)
 
 /* --- locks of a writable export (access-server/nbd/writer.c) --- */
 
-/* QEMU has a read lock on the first byte while it may write, and on the second while nobody else may. */
-#define QEMU_WRITES 101
-#define QEMU_FORBIDS_WRITES 201
 /* An image has two seats. A writer has a write lock from the first byte of one on, as long as its id. */
 #define NBD_SEAT_BYTES ((uint64_t)1 << 60)
 #define NBD_SEAT(k) ((4 + (uint64_t)(k)) * NBD_SEAT_BYTES)

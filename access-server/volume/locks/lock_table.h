@@ -32,6 +32,8 @@ struct lock_op {
 	bool queued;              /* waits for another request of the same owner */
 	bool refused;             /* it has met another owner's lock, and asks until that is gone */
 	bool ready;               /* lock_ready came before the refusal */
+	nsec_t patient_until;     /* a test of QEMU's is repeated until then, ... */
+	uint64_t patient_term;    /* ... counted under this leader */
 	struct row_lock_change *row;
 	bool unclaimed;           /* a predecessor's, for a front end whose requests have ended with that */
 	unsigned inherited; /* until locks_resume(): its session_inherited_call() + 2, or 1 if it has none */
@@ -55,6 +57,8 @@ void held_clear(struct file *f, const struct msg_op_lock *l);
 bool held_overlaps(const struct file *f, const struct msg_op_lock *l);
 /* Removes one lock of the handle from the list. False: there are no more. */
 bool held_take(struct file *f, uint64_t handle, struct msg_op_lock *out);
+/* Removes the owner's other locks too, and widens `l` over them, unless one belongs to another handle. */
+void held_take_rest(struct file *f, uint64_t handle, struct msg_op_lock *l);
 bool held_take_any(struct file *f, struct msg_op_lock *out);
 void unlock_claimable(struct volume *v, const struct msg_op_lock *lock); /* in the background */
 

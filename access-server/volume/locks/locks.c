@@ -7,15 +7,20 @@
  *           -- AGAIN, may not wait --> -EAGAIN
  *           -- AGAIN ----------------> WAITING -- lock_ready, or 500 ms --> ASKING
  *
+ * close(2) returns before the kernel reports the last close, so another host can overtake what that unlocks.
+ * QEMU hands an image over in this way. So the locks go in one message, and its tests are repeated (trap M1).
+ *
  * A lock whose session ends is simply not held: asking again in the next one is safe. When it turns out
  * only then that the handle is lost, what was granted meanwhile is given back: nobody would unlock it. */
 #include "access-server/volume/locks/lock_table.h"
+#include "common/locks/qemu.h"
 
 #include <fcntl.h>
 
 #define RETRY (500 * NSEC_MSEC)
 #define BUSY_RETRY (50 * NSEC_MSEC)
 #define INTERRUPT_GRACE (500 * NSEC_MSEC)
+#define UNLOCK_MAY_TAKE (2 * NSEC_SEC) /* from another host, if it is lost a few times */
 
 void locks_init(struct volume *v)
 {
@@ -271,10 +276,31 @@ static int lock_errno(unsigned status)
 	return status == STATUS_NO_SPACE ? -ENOLCK : vol_status_errno(status);
 }
 
+/* True if a test of QEMU's has met a lock whose unlock may still be on its way. */
+static bool may_be_closed(struct lock_op *op, const struct msg_r_lock *r)
+{
+	const struct msg_op_lock *l = &op->lock;
+	struct volume *v = op->v;
+
+	if (!op->req || op->interrupted || r->type != F_RDLCK || l->flavour != LOCK_POSIX ||
+	    !qemu_lock_byte(l->start, l->end) || PLANTED(VOLUME_BUG_TESTS_ONCE))
+		return false;
+	if (!op->patient_until || op->patient_term != session_term(v->session)) {
+		op->patient_until = v->now + UNLOCK_MAY_TAKE;
+		op->patient_term = session_term(v->session);
+	}
+	return v->now < op->patient_until;
+}
+
 static void on_getlk(struct lock_op *op, const struct msg *m)
 {
 	const struct msg_r_lock *r = &m->r_lock;
 
+	if (m->type == MSG_TYPE_r_lock && r->status == STATUS_OK && may_be_closed(op, r)) {
+		op->refused = true;
+		timer_set(op->v, &op->timer, op->v->now + BUSY_RETRY);
+		return;
+	}
 	if (op->req && m->type == MSG_TYPE_r_lock && r->status == STATUS_OK) {
 		op->req->lock.type = r->type;
 		op->req->lock.start = r->start;
@@ -412,8 +438,11 @@ void locks_release(struct volume *v, struct file *f, uint64_t handle)
 {
 	struct msg_op_lock l;
 
-	while (held_take(f, handle, &l))
+	while (held_take(f, handle, &l)) {
+		if (!owner_asks(v, &l)) /* or the unlock could take a new lock in a gap with it */
+			held_take_rest(f, handle, &l);
 		unlock_behind(v, &l);
+	}
 }
 
 void locks_lost(struct file *f)

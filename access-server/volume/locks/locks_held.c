@@ -155,6 +155,22 @@ bool held_take(struct file *f, uint64_t handle, struct msg_op_lock *out)
 	return false;
 }
 
+void held_take_rest(struct file *f, uint64_t handle, struct msg_op_lock *l)
+{
+	struct held_lock *h, *list = list_of(f);
+
+	DL_FOREACH(list, h)
+		if (same_owner(h, l) && h->handle != handle)
+			return;
+	DL_FOREACH(list, h) {
+		if (!same_owner(h, l))
+			continue;
+		l->start = MIN(l->start, h->start);
+		l->end = MAX(l->end, h->end);
+	}
+	held_clear(f, l);
+}
+
 bool held_take_any(struct file *f, struct msg_op_lock *out)
 {
 	struct held_lock *list = list_of(f);

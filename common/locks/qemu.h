@@ -1,0 +1,18 @@
+/* QEMU's image locks. It takes only read locks, of one byte each: from 100 on for what it does with the image,
+ * and from 200 on for what it forbids others. Then it tests that nobody else has the opposite bytes. */
+#pragma once
+
+#include "common/base/base.h"
+
+#define QEMU_READS 100
+#define QEMU_WRITES 101
+#define QEMU_FORBIDS_READS 200
+#define QEMU_FORBIDS_WRITES 201
+#define QEMU_PERMISSIONS 5
+
+/* True for a range that is one of these bytes. SQLite locks some of those in between. */
+static inline bool qemu_lock_byte(uint64_t start, uint64_t end)
+{
+	return start == end &&
+	       (start - QEMU_READS < QEMU_PERMISSIONS || start - QEMU_FORBIDS_READS < QEMU_PERMISSIONS);
+}
