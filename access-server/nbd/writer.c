@@ -406,10 +406,12 @@ static void park(struct client *cl, struct piece *p)
 	if (cl->checking)
 		return;
 	cl->checking = true;
-	if (cl->is->fences)
-		test_source(cl, on_source_tested);
-	else
+	if (!cl->is->fences) {
 		look_for_mark(cl);
+		return;
+	}
+	vol_will_write(cl->step.n->v, cl->is->ino);
+	test_source(cl, on_source_tested);
 }
 
 /* One that is fenced looks for the mark first, or each of its tries would take the lease from the target. */

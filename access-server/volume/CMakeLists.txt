@@ -8,7 +8,7 @@ dc_library(dc_volume
 	ledger/entries.c ledger/files.c
 	inode/attr_record.c inode/attrs.c inode/inode.c inode/note.c inode/report.c inode/trim.c
 	snapshots/base_read.c snapshots/survey.c snapshots/view.c
-	locks/locks.c locks/locks_held.c locks/locks_inherit.c
+	locks/locks.c locks/locks_held.c locks/locks_inherit.c locks/turn.c
 	names/change.c names/deleg.c names/deleg_acquire.c names/deleg_inherit.c names/deleg_load.c names/deleg_move.c
 	names/deleg_prefetch.c names/deleg_private.c names/deleg_remove.c names/deleg_setattr.c
 	names/deleg_writeback.c names/dirents.c names/killpriv.c names/meta_lease.c names/meta_recall.c
@@ -23,7 +23,7 @@ dc_library(dc_volume
 	io/again.c io/close.c io/flush.c io/leaseless.c io/leaseless_read.c io/mmap_conflict.c io/ops.c io/read.c
 	io/remote_read.c io/remote_serve.c io/remote_serve_data.c io/scan_op.c io/seek.c io/truncate.c
 	io/changes.c io/lift.c io/write.c
-	lease/held.c lease/lease.c lease/lease_step.c lease/loss.c lease/orphans.c lease/phase.c
+	lease/ahead.c lease/held.c lease/lease.c lease/lease_step.c lease/loss.c lease/orphans.c lease/phase.c
 	lease/recall.c lease/reclaim.c lease/release.c lease/release_batch.c lease/resume.c lease/stale_report.c
 	lease/trim_shared.c lease/uses.c
 	check.c deliver.c evict.c evidence.c file.c front_notify.c inherit.c inspect.c inspect_local.c

@@ -171,4 +171,13 @@ enum leaseless_bug {
 	VOLUME_BUG_NO_STAND_IN,       /* A3: after a partial recovery, a flush cannot use who is back */
 	VOLUME_BUG_BLANKS_AWAITED,    /* A3: ... or waits for new disks, which only the next recovery fills */
 	VOLUME_BUG_TESTS_ONCE,        /* M1: QEMU's test fails on a lock that was closed a moment ago */
+	VOLUME_BUG_NO_TURN,           /* M2: locks are granted here although the turn was refused */
+	VOLUME_BUG_NEIGHBOUR_UNSEEN,  /* M2: a test under a turn misses the locks of this very host */
+	VOLUME_BUG_TURN_UNTOLD,       /* M3: a turn ends without its locks */
+	VOLUME_BUG_COVER_GOES,        /* M3: a lock is given back before those that it covers are told */
+	VOLUME_BUG_TURN_UNKEPT,       /* M4: a successor does not know of locks that were not told */
+	VOLUME_BUG_REFUSAL_IGNORED,   /* M5: handles go on without the locks that the catalog has refused */
+	VOLUME_BUG_TURN_LINGERS,      /* M7: a turn stays after QEMU's tests */
+	VOLUME_BUG_ANY_LOCK_WRITES,   /* M8: each of QEMU's locks announces a write */
+	VOLUME_BUG_ANY_READER,        /* M9: any reader makes a writer release its lease at close */
 };

@@ -61,6 +61,8 @@ uint64_t vol_losses(const struct volume *v);
 
 /* True if this server has the file's exclusive lease, so a write need not ask anybody. */
 bool vol_has_write_lease(struct volume *v, uint64_t ino);
+/* A write through an open handle is certain to come. The lease for it is asked for meanwhile. */
+void vol_will_write(struct volume *v, uint64_t ino);
 /* The attributes, if this server has a lease on the file's data. False: another may have newer ones. */
 bool vol_leased_attr(struct volume *v, uint64_t ino, struct msg_r_inode *out);
 /* The attributes, if they are cached and may be passed to a client. False: submit a GETATTR. */

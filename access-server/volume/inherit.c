@@ -169,7 +169,7 @@ static void resume_calls(struct volume *v)
 
 		if (m->type == MSG_TYPE_op_creates)
 			creates = &m->op_creates;
-		if (m->type != MSG_TYPE_op_lock)
+		if (m->type != MSG_TYPE_op_lock && m->type != MSG_TYPE_op_turn)
 			resume_call(v, i, m, tag);
 	}
 	deleg_inherit(v, creates);

@@ -271,6 +271,17 @@ void vol_forget(struct volume *v, struct front *front, uint64_t ino)
 	vol_step(v);
 }
 
+void vol_will_write(struct volume *v, uint64_t ino)
+{
+	struct file *f;
+
+	vol_enter(v);
+	f = file_find(v, ino);
+	if (f && vol_session_valid(v))
+		file_report(f, OUTCOME_WILL_WRITE);
+	vol_step(v);
+}
+
 /* --- messages --- */
 
 static void recall(struct volume *v, uint64_t ino, unsigned what, unsigned to, uint64_t id)

@@ -171,6 +171,8 @@ static void say_lock(const json_t *lock, struct verdict *v)
 	tell(v, "- access server %" PRIu64 "%s has ", ctl_number(holder, "id"), ctl_place(holder));
 	if (nbd_is_seat(ctl_number(lock, "start")))
 		tell(v, "it open for writing by NBD, for process %" PRIu64 " there\n", ctl_number(lock, "pid"));
+	else if (strcmp(ctl_text(lock, "kind"), "turn") == 0)
+		tell(v, "the lock turn: QEMU is opening it there, and other hosts' image locks wait\n");
 	else
 		say_range(lock, v);
 	if (is_up(holder))

@@ -16,3 +16,11 @@ static inline bool qemu_lock_byte(uint64_t start, uint64_t end)
 	return start == end &&
 	       (start - QEMU_READS < QEMU_PERMISSIONS || start - QEMU_FORBIDS_READS < QEMU_PERMISSIONS);
 }
+
+/* Lock turns (hint-server/catalog/leases/op_turn.c). The source of a migration keeps QEMU_READS, so a turn
+ * leaves that byte out. */
+#define LEVEL_TURNS 28
+#define TURN_FIRST QEMU_WRITES
+#define TURN_LAST (QEMU_FORBIDS_READS + QEMU_PERMISSIONS - 1)
+#define TURN_TOLD_FIRST QEMU_READS /* its end tells the locks from here to TURN_LAST */
+#define TURN_LOCKS_MAX 64          /* so many at most */

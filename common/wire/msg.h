@@ -144,6 +144,7 @@
 	M(op_release, 109, MSG_OP_RELEASE) /* -> r_status */ \
 	M(op_reclaim, 110, MSG_OP_RECLAIM) /* -> r_lease or LOST */ \
 	M(op_lock, 111, MSG_LOCK) /* -> r_status; type F_UNLCK unlocks */ \
+	M(op_turn, 180, MSG_OP_TURN, 28) /* -> r_status: begins or ends a lock turn */ \
 	L(op_orphan_gone, 112, MSG_INOS) /* nobody has them open */ \
 	L(op_drain, 113, MSG_OP_DRAIN) /* a core server leaves the map, or comes back */ \
 	L(op_shown, 114, MSG_OP_SHOWN) /* what core servers' heartbeats showed */ \
@@ -173,7 +174,7 @@ enum msg_type {
 #define M(name, number, fields, ...) MSG_TYPE_##name = (number),
 	MSG_LIST(M)
 #undef M
-	MSG_TYPE_MAX = 180
+	MSG_TYPE_MAX = 181
 };
 
 #define FIELD_u8(name) uint8_t name;

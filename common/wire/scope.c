@@ -88,7 +88,7 @@ static bool sources_are_own(project_t p, struct span files)
 	S(op_rename, OWN(dir) && OWN(new_dir)) S(op_setattr, OWN(ino)) S(op_setxattr, OWN(ino)) \
 	S(op_lease, OWN(ino)) S(op_release, OWN(ino)) S(op_releases, ALL_OWN(files, RELEASE_BYTES)) \
 	S(op_reclaim, OWN(ino)) S(op_lock, OWN(ino)) S(op_move, OWN(ino)) S(op_hold, OWN(ino)) \
-	S(op_creates, new_are_own(p, m->files) && ALL_OWN(back, 8)) S(op_use, OWN(ino)) \
+	S(op_creates, new_are_own(p, m->files) && ALL_OWN(back, 8)) S(op_use, OWN(ino)) S(op_turn, OWN(ino)) \
 	S(op_quorums, ALL_OWN(files, QUORUM_CHANGE_BYTES)) S(op_machine, NEVER) S(op_log, OWN(ino)) \
 	S(op_usage, ITS_PROJECT && ALL_OWN(files, USAGE_BYTES)) S(op_pinned, OWN(ino)) \
 	S(op_snapshot, OWN(dir) && sources_are_own(p, m->files)) S(op_fence, OWN(ino)) \

@@ -58,6 +58,7 @@ enum lock_flavour {
 	LOCK_POSIX = 0,
 	LOCK_FLOCK = 1,
 	LOCK_MARKER = 2, /* from level 26 on; no lock, but an open for writing: catalog/leases/markers.c */
+	LOCK_TURN = 3,   /* from level 28 on, and in no op_lock: catalog/leases/op_turn.c */
 };
 enum lock_patience { /* op_lock.wait */
 	LOCK_AT_ONCE = 0,

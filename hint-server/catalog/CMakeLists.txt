@@ -4,7 +4,7 @@ dc_library(dc_catalog
 	names/acl.c names/op_attr.c names/op_create.c names/op_delegation.c names/op_orphan.c names/op_rename.c
 	names/op_xattr.c names/schedules.c
 	leases/expired_leases.c leases/locks.c leases/markers.c leases/op_accept_loss.c leases/op_lease.c
-	leases/op_lock.c leases/reclaimable_locks.c leases/uses.c
+	leases/op_lock.c leases/op_turn.c leases/reclaimable_locks.c leases/uses.c
 	servers/hints.c servers/op_cert.c servers/op_disk_position.c servers/op_identity.c servers/op_level.c
 	servers/op_drill.c servers/op_session.c servers/op_timeline.c servers/op_token.c
 	placement/op_balance.c placement/op_drain.c placement/op_move.c placement/op_policy.c

@@ -63,4 +63,8 @@ enum catalog_bug {
 	CATALOG_BUG_PINNED_GOES,      /* S19: a deleted file is collected although it has pins */
 	CATALOG_BUG_BASE_UNCOUNTED,   /* S22: st_blocks leaves out the base */
 	CATALOG_BUG_CLONE_UNNOTED,    /* P13: a clone shares the epoch of an earlier one in spite of writes */
+	CATALOG_BUG_TURN_UNSEEN,       /* M2: other sessions lock and test during a turn */
+	CATALOG_BUG_TURN_BESIDE_LOCKS, /* M2: a turn is granted although another session has locks there */
+	CATALOG_BUG_RECLAIMS_IN_TURN,  /* M5: locks are reclaimed during another session's turn */
+	CATALOG_BUG_TURN_FENCES,       /* M6: a turn counts as a write lock against absent readers */
 };

@@ -131,7 +131,9 @@ void catalog_abort(struct catalog *c);
  *                 locks live on. LOST otherwise.
  *   op_setattr    BUSY: atime or mtime of a file that another session holds exclusively.
  *   op_lock       AGAIN: see catalog_lock_blocker(). NO_SPACE: too many locks on the file. LOST: it is claimed,
- *                 and somebody else had it since.
+ *                 and somebody else had it since. BUSY, also for q_getlk and op_reclaim: another session has
+ *                 the turn.
+ *   op_turn       AGAIN: another session has a lock there. LOST: it tells of a lock that it could not grant.
  *   op_move       BUSY: held or unclean. EXISTS: it is so. NOT_FOUND: there is no such map. MOVED: the file is
  *                 placed by a later one. INVALID: some replica would lie elsewhere.
  *   op_balance    MOVED: another map is the newest. EXISTS: it is so, or the operator said to stop.
@@ -405,6 +407,8 @@ struct catalog_lock {
 
 /* Fills up to `max` (CATALOG_LOCKS_PER_FILE_MAX holds all); returns how many. */
 unsigned catalog_locks(struct catalog *c, uint64_t ino, struct catalog_lock *out, unsigned max);
+/* The session whose lock turn the request has to wait for; 0: none. */
+session_id_t catalog_turn_in_the_way(struct catalog *c, const struct msg *m);
 /* The first lock in the way of the one that session `s` asks for by op_lock or q_getlk; false: none. */
 bool catalog_lock_blocker(struct catalog *c, session_id_t s, const struct msg_op_lock *want,
                           struct catalog_lock *out);

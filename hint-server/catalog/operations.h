@@ -56,6 +56,7 @@ enum operation_slot { NO_SLOT, SLOT };
 	   .urgent = always) \
 	OP(op_lock,        r_status,  SLOT,    NULL,       NULL,         NULL,         NULL, \
 	   .applied = lock_applied) \
+	OP(op_turn,        r_status,  SLOT,    NULL,       NULL,         NULL,         NULL) \
 	/* --- placement --- */ \
 	OP(op_move,        r_status,  SLOT,    NULL,       NULL,         touch_move,   NULL, \
 	   .busy = moves_absent, .applied = move_applied) \

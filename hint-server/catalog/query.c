@@ -290,6 +290,8 @@ static enum status q_getlk(struct catalog *c, const struct msg *q, struct catalo
 		return STATUS_STALE;
 	if (g->start > g->end || (g->type != F_RDLCK && g->type != F_WRLCK))
 		return STATUS_INVALID;
+	if (catalog_turn_in_the_way(c, q))
+		return STATUS_BUSY;
 	r->type = F_UNLCK;
 	if (catalog_lock_blocker(c, g->session, &want, &blocker)) {
 		r->type = blocker.type;

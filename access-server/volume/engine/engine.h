@@ -196,6 +196,9 @@ enum outcome {
 	OUTCOME_DOWNGRADE = 1 << 11,      /* nobody writes the file: open handles keep a shared lease */
 	OUTCOME_DAMAGED = 1 << 12,        /* a record that cannot be spared has changed in memory */
 	OUTCOME_BEHIND_LOSS = 1 << 13,    /* a record waits for a log record that was dropped */
+	OUTCOME_WILL_STAT = 1 << 14,      /* QEMU is about to ask for the size, */
+	OUTCOME_WILL_WRITE = 1 << 15,     /* ... or to write */
+	OUTCOME_REOPENED = 1 << 16,       /* a file that was only read here is opened for writing */
 };
 
 void file_wake(struct file *f);
@@ -265,6 +268,7 @@ struct handle {
 	uint64_t id;
 	struct file *f;
 	const struct front *front; /* that opened it; NULL: a predecessor's */
+	nsec_t opened_at;          /* 0: by a predecessor */
 	bool lost; /* every call through it gives -EIO */
 	bool read_only;
 	bool probes;     /* its last read was the first of QEMU's two probes (io/read.c) */

@@ -55,6 +55,7 @@ void handle_open(struct volume *v, struct file *f, struct vol_req *req)
 	struct handle *h = handle_new(f, ++v->engine.next_handle, req->flags & VOL_F_READ_ONLY);
 
 	h->front = req->front;
+	h->opened_at = v->now;
 	if (req->id)
 		vol_handle_keep(v, h->id);
 	front_knows(f, req);

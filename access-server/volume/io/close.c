@@ -1,11 +1,34 @@
 /* CLOSE and FLUSH, which close(2) sends, and the end of a file. */
 #include "access-server/volume/io/ops.h"
 
+#define REOPENED_WITHIN NSEC_SEC
+
+/* True if `h` is the last handle that writes, and a read-only one has just taken its place. So QEMU gives up an
+ * image, disk after disk, and the target need not recall each. A reader that has been there all along, such as
+ * tail -f, means nothing (trap M9). */
+static bool hands_over(const struct file *f, const struct handle *h)
+{
+	const struct handle *other;
+	bool reopened = false;
+
+	if (h->read_only || f->lease.mode != LEASE_EXCLUSIVE)
+		return false;
+	DL_FOREACH(f->engine.handles, other) {
+		if (other != h && !other->read_only)
+			return false;
+		reopened |= other->id > h->id && f->v->now < other->opened_at + REOPENED_WITHIN;
+		reopened |= other != h && PLANTED(VOLUME_BUG_ANY_READER);
+	}
+	return reopened;
+}
+
 void close_submit(struct file *f, struct vol_req *req)
 {
 	struct handle *h = handle_find(f->v, req->handle);
 
 	if (h) {
+		if (hands_over(f, h))
+			file_report(f, OUTCOME_RELEASE);
 		locks_release(f->v, f, h->id);
 		handle_close(f->v, h);
 	}

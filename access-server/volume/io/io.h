@@ -47,6 +47,7 @@ enum need op_need(const struct file *f, const struct vol_req *req);
 bool op_try(struct file *f, struct vol_req *req);
 bool truncate_in_inval(const struct file *f, const struct vol_req *req);
 /* Asks the catalog for the inode, and calls then() if it is there. */
+void inode_prefetch(struct file *f); /* for requests that are about to come */
 void inode_ask(struct file *f, struct vol_req *req, void (*then)(struct file *f, struct vol_req *req));
 void close_submit(struct file *f, struct vol_req *req);
 void flush_submit(struct file *f, struct vol_req *req);

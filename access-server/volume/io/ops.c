@@ -112,6 +112,11 @@ void inode_ask(struct file *f, struct vol_req *req, void (*then)(struct file *f,
 	req_call(f, req, &m, on_inode);
 }
 
+void inode_prefetch(struct file *f)
+{
+	req_call(f, NULL, &(struct msg){.type = MSG_TYPE_q_inode, .q_inode.ino = f->ino}, on_inode);
+}
+
 /* The answer was right at some moment during the call, which is enough. If a lease came or went meanwhile,
  * the request starts again. */
 static void getattr_answered(struct file *f, struct vol_req *req)
@@ -283,6 +288,9 @@ bool open_try(struct file *f, struct vol_req *req)
 		vol_complete(f->v, req, -ENFILE);
 		return true;
 	}
+	if (!(req->flags & VOL_F_READ_ONLY) && f->engine.handles && !handles_write(f) &&
+	    f->lease.mode != LEASE_EXCLUSIVE)
+		file_report(f, OUTCOME_REOPENED);
 	cache_opened(f, req);
 	req->keep_cache = keep;
 	handle_open(f->v, f, req);

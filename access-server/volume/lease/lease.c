@@ -163,6 +163,7 @@ static void begin_serving(struct file *f, const struct msg_r_lease *r)
 	unreadable_forget(f);
 	lag_decode(f, r->stale);
 	lease_granted(f, (enum lease_mode)r->granted);
+	ahead_granted(f);
 	if (f->lease.mode == LEASE_EXCLUSIVE && f->blocks.map && !f->repair.only)
 		block_known(f, BLOCK_ATTR); /* flushes will need it soon */
 	if (f->blocks.unclean)
@@ -299,6 +300,7 @@ void lease_ask(struct file *f, enum lease_mode mode)
 	if (mode == LEASE_EXCLUSIVE)
 		write_ahead(f);
 	f->lease.asked_use = uses_waiting(f);
+	f->lease.will_write = false;
 	if (f->ledger.inherited)
 		f->lease.asked_use = f->ledger.entries ? USE_WRITE
 		                                       : (enum file_use)MIN((uint16_t)f->lease.asked_use,

@@ -43,6 +43,7 @@ struct file_lease {
 	enum lease_mode asked;
 	enum file_use asked_use;
 	nsec_t asked_at;
+	bool will_write;    /* the next request is for the exclusive lease, and announces a write (ahead.c) */
 	unsigned lapses;    /* how many shared leases in a row had expired on arrival */
 	nsec_t reads_until; /* until then it is read under shared leases, because others want it */
 

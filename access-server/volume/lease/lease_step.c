@@ -46,6 +46,12 @@ void lease_act_on(struct file *f, unsigned outcomes)
 		stale_report_clean(f);
 	if (outcomes & OUTCOME_CLIENT_AWAY)
 		uses_forget(f);
+	if (outcomes & OUTCOME_WILL_STAT)
+		ahead_will_stat(f);
+	if (outcomes & OUTCOME_REOPENED)
+		ahead_reopened(f);
+	if (outcomes & OUTCOME_WILL_WRITE)
+		ahead_will_write(f);
 	if (outcomes & OUTCOME_ACQUIRE && f->lease.phase == PHASE_IDLE)
 		lease_ask(f, LEASE_EXCLUSIVE);
 	if (outcomes & OUTCOME_RELEASE)
@@ -89,6 +95,8 @@ static enum lease_mode lease_wanted(struct file *f)
 {
 	enum lease_mode want = LEASE_NONE;
 
+	if (ahead_wants_lease(f))
+		return LEASE_EXCLUSIVE;
 	for (struct vol_req *req = f->engine.waiting; req; req = rs(req)->next) {
 		enum need need = f->inode.known ? op_need(f, req) : NEED_NOTHING;
 

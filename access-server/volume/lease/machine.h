@@ -21,6 +21,13 @@ void lease_none(struct file *f);  /* drops everything that depended on the lease
 void lease_drop(struct file *f);  /* the same, but a reclaim goes on */
 void lease_rewind(struct file *f); /* as lease_none(), but an inherited file stays so, with its entries */
 
+/* --- ahead.c --- */
+void ahead_will_stat(struct file *f);
+void ahead_reopened(struct file *f);
+void ahead_will_write(struct file *f);
+bool ahead_wants_lease(const struct file *f); /* the exclusive one, for a write that has not come yet */
+void ahead_granted(struct file *f);           /* a lease begins to serve */
+
 /* --- loss.c --- */
 void file_fail(struct file *f); /* drops unwritten data; open handles fail from now on */
 void lease_log_loss(struct file *f, const char *why, server_id_t by);

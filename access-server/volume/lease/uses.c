@@ -25,7 +25,8 @@ static enum file_use use_of(struct file *f, const struct vol_req *req)
 
 enum file_use uses_waiting(struct file *f)
 {
-	enum file_use use = uses_known(f->v) && !file_takes_over(f) ? USE_LOOK : USE_WRITE;
+	const bool will_write = file_takes_over(f) || ahead_wants_lease(f);
+	enum file_use use = uses_known(f->v) && !will_write ? USE_LOOK : USE_WRITE;
 
 	for (struct vol_req *req = f->engine.waiting; req && f->inode.known && use != USE_WRITE;
 	     req = rs(req)->next)

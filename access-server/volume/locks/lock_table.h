@@ -1,4 +1,4 @@
-/* Locks: what this server holds (locks_held.c) and what it asks for (locks.c). */
+/* Locks: what this server holds (locks_held.c), asks for (locks.c) and grants by itself (turn.c). */
 #pragma once
 
 #include "access-server/volume/state.h"
@@ -41,6 +41,7 @@ struct lock_op {
 
 struct lock_table {
 	struct lock_op *ops;
+	struct turn *turns;
 	struct vol_timer unclaimed;
 	struct heir *heirs;
 };
@@ -60,7 +61,23 @@ bool held_take(struct file *f, uint64_t handle, struct msg_op_lock *out);
 /* Removes the owner's other locks too, and widens `l` over them, unless one belongs to another handle. */
 void held_take_rest(struct file *f, uint64_t handle, struct msg_op_lock *l);
 bool held_take_any(struct file *f, struct msg_op_lock *out);
+/* The byte-range locks in [first, last], cut to that, as locks_encode() gives them. */
+struct span held_encode_within(struct file *f, uint64_t first, uint64_t last);
+
+/* locks.c */
 void unlock_claimable(struct volume *v, const struct msg_op_lock *lock); /* in the background */
+void send_queued(struct volume *v, uint64_t ino);
+bool handle_is_lost(struct volume *v, const struct vol_req *req);
+
+/* turn.c. Each operation goes through the first three, in this order, before it is sent. */
+bool turn_answers(struct lock_op *op);          /* true: it is done, with success */
+bool turn_holds_back(const struct lock_op *op); /* true: it waits for send_queued() */
+void turn_ask(const struct lock_op *op);
+void turn_step(struct volume *v, uint64_t ino); /* an operation on the file was answered */
+void turns_session_ended(struct volume *v);
+void turn_inherit(struct volume *v, const struct row_lock *row);
+void turns_resume(struct volume *v);
+void turns_free(struct volume *v);
 
 /* locks_inherit.c */
 struct msg_op_lock lock_of_row(const struct row_lock *r);

@@ -44,6 +44,7 @@ void locks_fini(struct volume *v)
 			session_cancel(v->session, &op->call);
 		op_free(op);
 	}
+	turns_free(v);
 	heirs_free(v);
 	mem_free(v->locks.table);
 	v->locks.table = NULL;
@@ -131,21 +132,26 @@ static void op_send(struct lock_op *op)
 {
 	struct msg m = {.type = op->query ? MSG_TYPE_q_getlk : MSG_TYPE_op_lock};
 
+	if (turn_answers(op)) {
+		op_end(op, 0);
+		return;
+	}
 	op_keep(op);
-	op->queued = must_queue(op);
+	op->queued = turn_holds_back(op) || must_queue(op);
 	if (op->queued)
 		return;
+	turn_ask(op);
 	m.op_lock = op->lock;
 	op->in_call = true;
 	op->ready = false;
 	session_call(op->v->session, &op->call, &m);
 }
 
-static void send_queued(struct volume *v, uint64_t ino)
+void send_queued(struct volume *v, uint64_t ino)
 {
-	struct lock_op *op;
+	struct lock_op *op, *next;
 
-	DL_FOREACH(table_of(v)->ops, op) {
+	DL_FOREACH_SAFE(table_of(v)->ops, op, next) {
 		if (op->queued && op->lock.ino == ino)
 			op_send(op);
 	}
@@ -219,7 +225,7 @@ static void session_ended(struct lock_op *op)
 	req_defer(v, req);
 }
 
-static bool handle_is_lost(struct volume *v, const struct vol_req *req)
+bool handle_is_lost(struct volume *v, const struct vol_req *req)
 {
 	const struct handle *h = req->handle ? handle_find(v, req->handle) : NULL;
 
@@ -334,6 +340,7 @@ static void on_reply(struct session_call *call, const struct msg *m)
 
 	op->in_call = false;
 	answered(op, m);
+	turn_step(v, ino);
 	send_queued(v, ino);
 }
 
@@ -520,7 +527,7 @@ bool locks_claim(struct volume *v, struct vol_req *req)
 
 void locks_resume(struct volume *v)
 {
-	struct lock_op *op;
+	struct lock_op *op, *next;
 
 	DL_FOREACH(table_of(v)->ops, op) {
 		if (op->inherited > 1)
@@ -529,7 +536,8 @@ void locks_resume(struct volume *v)
 		op->in_call &= op->inherited != 1;
 		op->inherited = 0;
 	}
-	DL_FOREACH(table_of(v)->ops, op)
+	turns_resume(v);
+	DL_FOREACH_SAFE(table_of(v)->ops, op, next)
 		if (op->queued)
 			op_send(op);
 }

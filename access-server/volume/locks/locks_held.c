@@ -209,7 +209,7 @@ bool locks_held_through(const struct file *f, uint64_t handle)
 	return false;
 }
 
-struct span locks_encode(struct file *f)
+static struct span encode(struct file *f, uint64_t first, uint64_t last, bool all_flavours)
 {
 	struct held_locks *all = f->locks.held;
 	struct held_lock *h;
@@ -222,15 +222,27 @@ struct span locks_encode(struct file *f)
 	all->encoded = mem_resize(all->encoded, n, RECLAIM_BYTES);
 	p = all->encoded;
 	DL_FOREACH(all->list, h) {
+		if (h->start > last || h->end < first || (h->flavour != LOCK_POSIX && !all_flavours))
+			continue;
 		put_u64le(p, h->owner);
-		put_u64le(p + 8, h->start);
-		put_u64le(p + 16, h->end);
+		put_u64le(p + 8, MAX(h->start, first));
+		put_u64le(p + 16, MIN(h->end, last));
 		put_u32le(p + 24, h->pid);
 		p[28] = h->type;
 		p[29] = h->flavour;
 		p += RECLAIM_BYTES;
 	}
-	return (struct span){all->encoded, n * RECLAIM_BYTES};
+	return (struct span){all->encoded, (uint32_t)(p - all->encoded)};
+}
+
+struct span locks_encode(struct file *f)
+{
+	return encode(f, 0, UINT64_MAX, true);
+}
+
+struct span held_encode_within(struct file *f, uint64_t first, uint64_t last)
+{
+	return encode(f, first, last, false);
 }
 
 void locks_file_free(struct file *f)

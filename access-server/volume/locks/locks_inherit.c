@@ -45,6 +45,7 @@ static void on_unclaimed(struct volume *v, struct vol_timer *t UNUSED)
 
 void locks_session_ended(struct volume *v)
 {
+	turns_session_ended(v);
 	if (table_of(v)->unclaimed.slot) /* the catalog has made them claimable */
 		end_unclaimed(v, false);
 }
@@ -67,7 +68,9 @@ void locks_inherit(struct volume *v)
 		struct row_lock *row = locks.row[i];
 		const struct msg_op_lock l = lock_of_row(row);
 
-		if (handle_find(v, row->handle))
+		if (row->flavour == LOCK_TURN)
+			turn_inherit(v, row);
+		else if (handle_find(v, row->handle))
 			held_set(file_get(v, row->ino), &l, row->handle);
 		else
 			held_unclaimed(file_get(v, row->ino), &l);

@@ -377,6 +377,8 @@ bool deleg_may_go(void *ctx, const struct msg *m)
 	case REQUEST_q_getlk:
 	case REQUEST_op_lock:
 		return deleg_in_catalog(v, m->op_lock.ino);
+	case REQUEST_op_turn:
+		return deleg_in_catalog(v, m->op_turn.ino);
 	case REQUEST_op_create:
 		return deleg_in_catalog(v, m->op_create.dir);
 	case REQUEST_op_link:

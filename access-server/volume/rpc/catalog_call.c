@@ -48,8 +48,10 @@ void req_call(struct file *f, struct vol_req *req, const struct msg *m,
 	rc->call.done = on_reply;
 	if (m->type == MSG_TYPE_op_setattr && m->op_setattr.valid & ~(uint32_t)KILLS)
 		rc->call.tag = req->id;
-	rs(req)->op = rc;
-	rs(req)->flags |= REQ_IN_CALL;
+	if (req) {
+		rs(req)->op = rc;
+		rs(req)->flags |= REQ_IN_CALL;
+	}
 	file_op_begins(f);
 	DL_APPEND(f->v->rpc.calls, rc);
 	session_call(f->v->session, &rc->call, m);

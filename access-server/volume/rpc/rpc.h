@@ -170,7 +170,7 @@ void maps_free(struct volume *v);
 /* --- catalog_call.c --- */
 
 /* Calls the catalog for a request. then() gets the answer, or NULL if the session has ended, and the request,
- * or NULL if it was interrupted. */
+ * or NULL if it was interrupted. A query may be made without a request. */
 void req_call(struct file *f, struct vol_req *req, const struct msg *m,
               void (*then)(struct file *f, struct vol_req *req, const struct msg *m, ticket_t ticket));
 bool req_call_interrupt(struct volume *v, struct vol_req *req);

@@ -60,6 +60,11 @@ void left_by_sessions(struct catalog *c, uint64_t ino, struct lock_table *t);
 void left_drop(struct catalog *c, uint64_t ino);
 void locks_load(struct catalog *c, char letter, uint64_t ino, struct lock_table *t); /* op_lock.c */
 
+/* For op_turn.c. `had`: the session had locks before; `less`: waiters may get theirs now. */
+void locks_keep(struct catalog *c, uint64_t ino, const struct lock_table *t, session_id_t s, bool had,
+                bool less);
+struct catalog_lock lock_take(struct cursor *cur, session_id_t s); /* one of op_reclaim.locks */
+
 /* --- markers.c: locks that stand for opens --- */
 
 /* Gives it its range. False: it is not valid. */

@@ -147,7 +147,7 @@ void lock_table_encode(const struct lock_table *t, uint8_t *p)
 
 static bool valid(const struct catalog_lock *l)
 {
-	return l->start <= l->end && (l->type == F_RDLCK || l->type == F_WRLCK) && l->flavour <= LOCK_MARKER;
+	return l->start <= l->end && (l->type == F_RDLCK || l->type == F_WRLCK) && l->flavour <= LOCK_TURN;
 }
 
 int lock_table_decode(struct lock_table *t, const uint8_t *p, size_t len)

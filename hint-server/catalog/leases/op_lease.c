@@ -307,6 +307,8 @@ enum status op_reclaim(struct catalog *c, const struct msg *m, struct catalog_re
 	 * another one. */
 	if (op->epoch != 0 && (i.epoch != op->epoch || (!exclusive && i.holder != op->session)))
 		return STATUS_LOST;
+	if (catalog_turn_in_the_way(c, m))
+		return STATUS_BUSY;
 	status = locks_restore(c, op);
 	if (status != STATUS_OK)
 		return status == STATUS_AGAIN ? STATUS_LOST : status;

@@ -89,8 +89,8 @@ static enum status set(struct lock_table *t, const struct catalog_lock *want, un
 	return t->n > before && t->n > max ? STATUS_NO_SPACE : STATUS_OK;
 }
 
-static void keep(struct catalog *c, uint64_t ino, const struct lock_table *t, session_id_t s,
-                 bool had, bool less)
+void locks_keep(struct catalog *c, uint64_t ino, const struct lock_table *t, session_id_t s, bool had,
+                bool less)
 {
 	store(c, ino, t);
 	index_session(c, ino, t, s, had);
@@ -116,6 +116,12 @@ static bool same_client(const struct catalog_lock *a, const struct catalog_lock 
 	       (a->pid == b->pid || !((a->owner ^ b->owner) & LOCK_OWNER_CLIENT));
 }
 
+/* Markers and turns are no locks to trap A9. */
+static bool is_lock(const struct catalog_lock *l)
+{
+	return l->flavour == LOCK_POSIX || l->flavour == LOCK_FLOCK;
+}
+
 /* QEMU takes only read locks, and a second one that is paused has done nothing else yet. */
 static bool claim_refused(struct catalog *c, const struct inode *i, const struct catalog_lock *want,
                           bool reader)
@@ -130,7 +136,7 @@ static bool claim_refused(struct catalog *c, const struct inode *i, const struct
 		return marker_lost_elsewhere(c, i->ino, want); /* it shares the file, or was not missed yet */
 	load(c, i->ino, &t);
 	for (unsigned k = 0; k < t.n && !refused; k++)
-		refused = t.lock[k].flavour != LOCK_MARKER && !same_client(&t.lock[k], want);
+		refused = is_lock(&t.lock[k]) && !same_client(&t.lock[k], want);
 	lock_table_fini(&t);
 	return refused;
 }
@@ -185,6 +191,8 @@ enum status op_lock(struct catalog *c, const struct msg *m, struct catalog_reply
 		return STATUS_STALE;
 	if (claims && want.type != F_UNLCK && claim_refused(c, &i, &want, m->op_lock.reader))
 		return STATUS_LOST;
+	if (catalog_turn_in_the_way(c, m))
+		return STATUS_BUSY;
 	load(c, i.ino, &t);
 	had = lock_table_has_session(&t, want.session);
 	/* Unlocking the middle of a lock makes two of it, and programs do not expect that to fail. */
@@ -195,7 +203,7 @@ enum status op_lock(struct catalog *c, const struct msg *m, struct catalog_reply
 	else if (status == STATUS_OK && claims && t.n < CATALOG_LOCKS_NEW_MAX)
 		take_over(c, i.ino, &t, &want);
 	if (status == STATUS_OK)
-		keep(c, i.ino, &t, want.session, had, less && !marker);
+		locks_keep(c, i.ino, &t, want.session, had, less && !marker);
 	lock_table_fini(&t);
 	if (status == STATUS_OK && want.type != F_UNLCK)
 		left_granted(c, i.ino, &want, 0);
@@ -206,7 +214,7 @@ enum status op_lock(struct catalog *c, const struct msg *m, struct catalog_reply
 	return status;
 }
 
-static struct catalog_lock take_lock(struct cursor *cur, session_id_t s)
+struct catalog_lock lock_take(struct cursor *cur, session_id_t s)
 {
 	struct catalog_lock l = {.session = s};
 
@@ -225,7 +233,7 @@ static bool is_reclaimers(const struct catalog_lock *l, const struct msg_op_recl
 	bool own = l->session == op->session;
 
 	while (cur.left > 0 && !own) {
-		const struct catalog_lock mine = take_lock(&cur, op->session);
+		const struct catalog_lock mine = lock_take(&cur, op->session);
 
 		own = same_client(l, &mine);
 	}
@@ -239,7 +247,7 @@ bool locks_of_others(struct catalog *c, const struct msg_op_reclaim *op)
 
 	load(c, op->ino, &t);
 	for (unsigned k = 0; k < t.n && !any; k++)
-		any = t.lock[k].flavour != LOCK_MARKER && !is_reclaimers(&t.lock[k], op);
+		any = is_lock(&t.lock[k]) && !is_reclaimers(&t.lock[k], op);
 	lock_table_fini(&t);
 	return any && !PLANTED(CATALOG_BUG_LOCKS_UNSEEN);
 }
@@ -262,7 +270,7 @@ bool locks_passed_on(struct catalog *c, const struct msg_op_reclaim *op)
 
 	left_by_sessions(c, op->ino, &t);
 	while (cur.left > 0 && !passed) {
-		const struct catalog_lock l = take_lock(&cur, op->old_session);
+		const struct catalog_lock l = lock_take(&cur, op->old_session);
 
 		passed = l.flavour != LOCK_MARKER && !is_covered(&t, &l);
 	}
@@ -293,7 +301,7 @@ enum status locks_restore(struct catalog *c, const struct msg_op_reclaim *op)
 	load(c, ino, &t);
 	had = lock_table_has_session(&t, s);
 	while (cur.left > 0 && status == STATUS_OK) {
-		struct catalog_lock want = take_lock(&cur, s);
+		struct catalog_lock want = lock_take(&cur, s);
 
 		if (want.type == F_UNLCK || (want.flavour == LOCK_MARKER && !marker_prepare(c, &want)))
 			status = STATUS_INVALID;
@@ -301,11 +309,11 @@ enum status locks_restore(struct catalog *c, const struct msg_op_reclaim *op)
 			status = set(&t, &want, CATALOG_LOCKS_PER_FILE_MAX, &less);
 	}
 	if (status == STATUS_OK)
-		keep(c, ino, &t, s, had, less);
+		locks_keep(c, ino, &t, s, had, less);
 	lock_table_fini(&t);
 	cur = (struct cursor){locks.p, locks.len, false};
 	while (cur.left > 0 && status == STATUS_OK) {
-		struct catalog_lock l = take_lock(&cur, s);
+		struct catalog_lock l = lock_take(&cur, s);
 
 		left_granted(c, ino, &l, op->old_session);
 	}

@@ -81,6 +81,8 @@ static void add_session(struct catalog *c, uint64_t ino, const struct lock_table
 		struct catalog_lock l = held->lock[i];
 
 		l.owner = l.pid = 0;
+		if (l.flavour == LOCK_TURN) /* it stands for the read locks that were not told */
+			l = (struct catalog_lock){l.session, 0, l.start, l.end, 0, F_RDLCK, LOCK_POSIX};
 		if (l.session == s && l.flavour != LOCK_MARKER)
 			(void)lock_table_set(&t, &l);
 	}

@@ -10,7 +10,7 @@
  *   i ino               an inode                        d dir name  entry: cookie, ino, type
  *   c dir cookie        the same entry in readdir order: ino, type, name
  *   x ino name          extended attribute              y ino       a symlink's target
- *   t ino               stale map (stale.h)             l ino       locks
+ *   t ino               stale map (stale.h)             l ino       locks, markers and turns
  *   h session ino       holds it exclusively            k session ino  has locks on it
  *   o ino               orphan; "n": never named        u ino       wants repair: unclean or stale
  *   e session           ended, still named by index h and by inodes it held (expired_leases.c)

@@ -121,7 +121,9 @@ static void add_locks(struct hint *h, json_t *o, uint64_t ino)
 
 		add_server(h, lock, "holder", server_of(h, l->session));
 		admin_put_bool(lock, "write", l->type == F_WRLCK);
-		admin_put_text(lock, "kind", l->flavour == LOCK_FLOCK ? "flock" : "fcntl");
+		admin_put_text(lock, "kind", l->flavour == LOCK_FLOCK ? "flock"
+		                             : l->flavour == LOCK_TURN ? "turn"
+		                                                       : "fcntl");
 		admin_put(lock, "start", l->start);
 		admin_put(lock, "end", MIN(l->end, (uint64_t)INT64_MAX));
 		admin_put(lock, "pid", l->pid & LOCK_PID_CLAIMABLE ? 0 : l->pid);

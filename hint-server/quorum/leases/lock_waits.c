@@ -109,16 +109,17 @@ void lock_waits_freed(struct hint *h, uint64_t ino)
 		}
 }
 
-/* True if a lock of a lapsed session is in the way, even of a mere question: some programs, such as QEMU, ask
- * first and do not try if the lock is taken. That session ends. */
+/* True if a lock or turn of a lapsed session is in the way, even of a mere question: some programs, such as
+ * QEMU, ask first and do not try if the lock is taken. That session ends. */
 bool lock_waits_for_end(struct hint *h, const struct msg *m)
 {
 	const struct msg_op_lock *lock = &m->op_lock; /* q_getlk has the same fields */
-	struct catalog_lock blocker;
+	struct catalog_lock blocker = {.session = catalog_turn_in_the_way(h->catalog, m)};
 	struct sess *s;
 
-	if ((m->type != MSG_TYPE_op_lock && m->type != MSG_TYPE_q_getlk) || lock->type == F_UNLCK ||
-	    !catalog_lock_blocker(h->catalog, lock->session, lock, &blocker))
+	if (!blocker.session &&
+	    ((m->type != MSG_TYPE_op_lock && m->type != MSG_TYPE_q_getlk) || lock->type == F_UNLCK ||
+	     !catalog_lock_blocker(h->catalog, lock->session, lock, &blocker)))
 		return false;
 	s = sess_find(h, blocker.session);
 	if (!s || !sess_lapsed(h, s))
