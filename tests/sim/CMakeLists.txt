@@ -2,7 +2,7 @@
 
 # Checkers: they know histories, never a core.
 dc_library(dc_sim_check history/check_register.c history/check_names.c history/check_listing.c history/check_prefix.c
-	history/check_cut.c history/check_sizes.c history/check_tree.c history/history.c LIBS dc_base)
+	history/check_cut.c history/check_sizes.c history/check_tree.c history/check_writers.c history/history.c LIBS dc_base)
 
 dc_unit_test(sim_check_register history/check_register_test.c LIBS dc_sim_check)
 dc_unit_test(sim_check_prefix history/check_prefix_test.c LIBS dc_sim_check)
@@ -10,6 +10,7 @@ dc_unit_test(sim_check_sizes history/check_sizes_test.c LIBS dc_sim_check)
 dc_unit_test(sim_check_names history/check_names_test.c LIBS dc_sim_check)
 dc_unit_test(sim_check_listing history/check_listing_test.c LIBS dc_sim_check)
 dc_unit_test(sim_check_cut history/check_cut_test.c LIBS dc_sim_check)
+dc_unit_test(sim_check_writers history/check_writers_test.c LIBS dc_sim_check)
 
 # The simulated disk, also for the unit tests of whatever stands on struct disk.
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/world/sim_disk.c AND NOT TARGET dc_sim_disk)
@@ -43,7 +44,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		clients/client_nbd.c
 		clients/client_nfs.c clients/client_nfs3.c clients/client_nfs4.c clients/client_nfs4_answers.c clients/client_tree.c
 		clients/content.c clients/guests.c clients/images.c clients/images_work.c clients/load.c clients/qemu.c
-		clients/tenants.c clients/vm.c clients/vm_boot.c clients/vm_work.c
+		clients/qemu_mount.c clients/tenants.c clients/vm.c clients/vm_boot.c clients/vm_work.c
 		faults/faults.c faults/faults_clients.c faults/faults_disk.c faults/hostile.c faults/lasting.c
 		operators/issuing.c operators/mover.c operators/renting.c operators/restorer.c operators/shapes.c operators/upgrader.c
 		operators/takeover.c operators/voting.c
@@ -58,6 +59,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		scenarios/data/neighbours.c scenarios/data/promises.c scenarios/data/recovery.c scenarios/data/restart.c
 		scenarios/data/returns.c scenarios/data/space.c scenarios/data/told.c scenarios/data/waiting.c
 		scenarios/local/promise.c scenarios/local/random.c scenarios/local/restore.c scenarios/local/steps.c scenarios/local/traps.c
+		scenarios/migration/pause.c scenarios/migration/random.c scenarios/migration/steps.c scenarios/migration/traps.c
 		scenarios/names/catalog.c scenarios/names/creates.c scenarios/names/distance.c scenarios/names/links.c
 		scenarios/names/lists.c scenarios/names/metadata.c scenarios/names/removes.c scenarios/names/unused.c
 		scenarios/nbd/image.c scenarios/nbd/random.c scenarios/nbd/traps.c
@@ -140,6 +142,8 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		sim_seeds(local_rooms 40 SECONDS 8 --scenario local-rooms)
 		sim_seeds(local_all 24 SECONDS 8 --local)
 		sim_seeds(nbd 24 SECONDS 4 --scenario nbd)
+		sim_seeds(migrations 40 SECONDS 4 --scenario migrations)
+		sim_seeds(lock_race 120 SECONDS 12 --scenario lock-race)
 		sim_seeds(snapshots 32 SECONDS 16 CHECKS P13 --snapshots)
 		sim_test(snapshots_rooms SECONDS 6 --snapshots --shapes --seeds 101-115 --jobs 1)
 		sim_test(snapshots_upgrade SECONDS 5 --snapshots --upgrade --seeds 201-206 --jobs 1)
@@ -150,6 +154,9 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		# `make test-all` runs the scenarios with sanitizers too, and `make soak` with more seeds.
 		sim_scenarios(QUICK SECONDS 25 CHECKS P6 --seeds 2-2)
 		sim_test(kept_seeds SECONDS 30 --kept ${kept} --jobs 1)
+		sim_test(kept_even SECONDS 30 --even --kept ${kept} --jobs 1)
+		sim_test(kept_two_even SECONDS 5 --even --sites 2 --kept ${kept_two} --jobs 1)
+		sim_test(kept_nfs_even SECONDS 1 --even --nfs --kept ${kept_nfs} --jobs 1)
 		sim_test(kept_two QUICK SECONDS 5 --sites 2 --kept ${kept_two} --jobs 1)
 		sim_test(kept_nfs QUICK SECONDS 1 --nfs --kept ${kept_nfs} --jobs 1)
 		sim_test(kept_local QUICK SECONDS 1 --scenario local --kept ${CMAKE_CURRENT_SOURCE_DIR}/seeds_local.txt --jobs 1)

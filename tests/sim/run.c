@@ -437,6 +437,7 @@ void run(const struct run_options *o, struct run_result *out)
 		mixed_shape(&shape, o);
 	else
 		run_shape(&shape, o);
+	shape.regions = !o->scenario && !o->even && o->seed / 7 % 4 != 3;
 	if (o->scenario)
 		scenario_shape(o->scenario, &shape);
 	cluster_init(c, &shape, o->tracing);

@@ -11,6 +11,7 @@ struct run_options {
 	bool nfs;                    /* every other client of data by NFS */
 	bool lists;                  /* every run lists directories */
 	bool restarts;               /* in every run access servers are killed while their keepers live */
+	bool even;                   /* the distances are drawn for each link, never by regions */
 	bool backups;                /* every run has a site that reads without leases */
 	bool shapes;            /* every run has a small cluster (shapes.h) */
 	bool upgrade;                /* servers are upgraded, and the level is raised, under the faults */

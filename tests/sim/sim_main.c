@@ -31,6 +31,7 @@ static const char usage[] =
         "  --restarts    access servers are killed and go on, as in every third run above seed 1000\n"
         "  --shapes      every run has a small cluster: one or two sites with core servers\n"
         "  --backups     every run has a site that reads without leases, not only one in ten\n"
+        "  --even        no run has regions: each link's distance is drawn by itself\n"
         "  --upgrade     servers get the new release one by one, and the level is raised\n"
         "  --votes       hint servers are added, removed and lost, as in every fifth run above seed 8000000\n"
         "  --projects    every run has projects, as about every third one above seed 7400000\n"
@@ -122,7 +123,7 @@ static void parse_share(struct command *cmd, const char *text)
 
 enum { OPT_SEED = 1, OPT_SEEDS, OPT_SOAK, OPT_SCENARIO, OPT_SITES, OPT_UNTIL, OPT_BUG, OPT_TRACE,
        OPT_JOBS, OPT_LIST, OPT_BUGS, OPT_TWICE, OPT_SCENARIOS, OPT_KEPT, OPT_HOSTILE, OPT_NFS,
-       OPT_LISTS, OPT_RESTARTS, OPT_BACKUPS,
+       OPT_LISTS, OPT_RESTARTS, OPT_BACKUPS, OPT_EVEN,
 	OPT_SHAPES, OPT_UPGRADE, OPT_VOTES, OPT_PROJECTS, OPT_LASTING, OPT_LOCAL, OPT_SNAPSHOTS,
 	OPT_SHARE, OPT_PAIRS, OPT_HELP };
 
@@ -147,6 +148,7 @@ static const struct option options[] = {
         {"lists", no_argument, NULL, OPT_LISTS},
         {"restarts", no_argument, NULL, OPT_RESTARTS},
         {"backups", no_argument, NULL, OPT_BACKUPS},
+        {"even", no_argument, NULL, OPT_EVEN},
         {"shapes", no_argument, NULL, OPT_SHAPES},
         {"upgrade", no_argument, NULL, OPT_UPGRADE},
         {"votes", no_argument, NULL, OPT_VOTES},
@@ -193,6 +195,9 @@ static void parse_one(struct command *cmd, int opt)
 		break;
 	case OPT_SHAPES:
 		r->shapes = true;
+		break;
+	case OPT_EVEN:
+		r->even = true;
 		break;
 	case OPT_BACKUPS:
 		r->backups = true;

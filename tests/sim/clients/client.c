@@ -5,6 +5,7 @@
 #include "common/base/mem.h"
 #include "tests/sim/checks/check_space.h"
 #include "tests/sim/clients/images.h"
+#include "tests/sim/clients/qemu_mount.h"
 
 /* Works also when the others are quiet, until it has done what it is there for. */
 static bool has_task(const struct client *cl)
@@ -40,6 +41,9 @@ static void step(struct client *cl)
 		break;
 	case CLIENT_NBD:
 		client_step_nbd(cl);
+		break;
+	case CLIENT_QEMU:
+		client_step_qemu(cl);
 		break;
 	case CLIENT_VERIFY:
 		client_step_verify(cl);

@@ -17,6 +17,7 @@ enum client_kind {
 	CLIENT_LIST,     /* lists directories, with attributes or without, and looks at what is there */
 	CLIENT_IMAGES,   /* takes, reads and deletes snapshots and clones */
 	CLIENT_NBD,      /* a thread of a guest on NBD */
+	CLIENT_QEMU,     /* QEMU on a mount, or the kernel that closes its files */
 	CLIENT_VERIFY,   /* reads everything, once */
 	CLIENT_GO_ON,    /* writes to every file, once, when all is well again */
 	CLIENT_SCRIPT,   /* a scenario drives it */
@@ -32,6 +33,7 @@ struct client {
 	struct vol_req req;
 	struct nfs_side *nfs;         /* NULL: it uses the volume itself, */
 	struct nbd_guest *nbd;        /* ... unless it has this */
+	struct mount_qemu *qemu;      /* of CLIENT_QEMU */
 	nsec_t begun;
 	uint32_t begun_stamp;
 	uint32_t op;                  /* in the history */

@@ -352,6 +352,11 @@ static int run_request(struct client *cl)
 	return result(cl);
 }
 
+int stage_submit(struct client *cl)
+{
+	return ready(cl) ? run_request(cl) : -ETIMEDOUT;
+}
+
 int stage_lookup_file(struct client *cl, uint32_t file)
 {
 	if (!ready(cl))

@@ -87,6 +87,7 @@ int stage_rename_file(struct client *cl, uint32_t file, uint32_t over);
 int stage_link_other(struct client *cl, uint32_t file, unsigned n); /* as stage_make_other() names it */
 int stage_chmod(struct client *cl, uint32_t file, uint32_t mode);
 int stage_unlink_other(struct client *cl, unsigned n);
+int stage_submit(struct client *cl); /* cl->req, about a file that the history does not follow */
 /* Waits for what was begun. */
 int stage_finish(struct client *cl, nsec_t limit);
 int stage_finish_make(struct client *cl);

@@ -77,6 +77,30 @@ static void init_latency(struct cluster *c)
 	}
 }
 
+/* Sites of one region are 2 ms of round trip apart. One region has two sites at least, and there are two. */
+static void init_regions(struct cluster *c)
+{
+	const nsec_t max = (nsec_t)c->shape.wan_ms_max * NSEC_MSEC;
+	const unsigned sites = c->shape.sites;
+	unsigned region[SITES_MAX + 1], regions, first;
+	nsec_t far[SITES_MAX];
+	struct random r;
+
+	random_seed(&r, c->shape.seed ^ 0x4e610);
+	regions = 2 + (unsigned)random_below(&r, MAX(sites, 3u) - 2);
+	first = (unsigned)random_below(&r, sites);
+	for (unsigned i = 0; i < sites; i++) {
+		region[1 + (first + i) % sites] = i < regions ? i : (unsigned)random_below(&r, regions);
+		far[i] = max - (nsec_t)random_below(&r, (uint64_t)max / 2);
+	}
+	for (unsigned a = 1; a <= sites; a++)
+		for (unsigned b = 1; b <= sites; b++)
+			if (a != b)
+				c->net.latency[a][b] = region[a] == region[b]
+				                               ? NSEC_MSEC
+				                               : MAX(far[MAX(region[a], region[b])], NSEC_MSEC);
+}
+
 static void init_nodes(struct cluster *c)
 {
 	for (unsigned s = c->shape.sites + 1; s <= c->shape.hints; s++) /* more votes than sites */
@@ -136,6 +160,8 @@ void cluster_init(struct cluster *c, const struct shape *shape, enum world_traci
 	c->net.faults.jitter_percent = 10;
 	init_sites(c);
 	init_latency(c);
+	if (shape->regions)
+		init_regions(c);
 	init_nodes(c);
 }
 

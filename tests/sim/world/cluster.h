@@ -93,6 +93,7 @@ struct shape {
 	bool upgrade;               /* catalogs begin at the oldest level, and an operator raises it */
 	unsigned drift_ppm;         /* clock rates differ by up to this */
 	unsigned wan_ms_max;
+	bool regions;               /* some sites are neighbours, and the others that far from them */
 };
 
 /* Of the programs that the servers begin with. */
