@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Migration with stock libvirt: two hypervisors in two sites, and a guest that writes and syncs all the time. Its disk is qcow2.
-It moves there and back; then its power is cut, and both sites have everything
+It moves from a far site to one near the catalog's leader, and back; then its power is cut, and both sites have everything
 that it was told is safe.
 
 usage: migration.py BINDIR DIRECTORY            exit status 77: this machine has no libvirt
@@ -24,6 +24,7 @@ from hypervisor import DATASTORE, Hypervisor
 from unequal import FAR, LEADER, NEAR
 
 SKIPPED = 77
+DISTANCES = unequal.Distances(2, 100, 100)
 SHARED = {"mount_type": "fuse.glusterfs"}
 BOOT_SECONDS = 400      # without KVM, on a busy machine
 HOSTS = {"hv1": "127.1.0.101", "hv2": "127.2.0.101"}
@@ -169,12 +170,14 @@ def test(bindir, root):
         with hypervisors(cluster, (sites[FAR], sites[NEAR]), apart=False) as hosts:
             making.join()
             start(guest, hosts[0], raw)
+            cluster.spread(sites, DISTANCES)
             for source, target in (hosts, hosts[::-1]):
                 gap = move(guest, source, target)
                 print(f"moved to {target.name}; longest time without a safe write: {gap:.2f} s", flush=True)
                 if owner(target, guest) != hypervisor.USER:
                     raise Failure(f"the image belongs to {owner(target, guest)} after the move")
             guard.expect("the leader has stayed", cluster.leader_site() == sites[LEADER])
+            cluster.spread(sites, unequal.CLOSE)
             hosts[0].run("virsh", "destroy", guest.name)
             check(guest, hosts)
             print(f"{guest.newest} writes were safe, and both sites have them", flush=True)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Migration with stock libvirt over a distance: every cache mode that libvirt accepts, qcow2 and raw, 10, 50 and
-100 ms of round trip between three sites; hosts that die just before they would take the guest over; and the home of the
-image, which comes after the guest.
+"""Migration with stock libvirt over a distance: every cache mode that libvirt accepts, qcow2 and raw, between a site
+near the catalog's leader and one that is 10, 50 and 100 ms from both; hosts that die just before they would take the guest
+over; and the home of the image, which comes after the guest.
 
 usage: migration_far.py BINDIR DIRECTORY        exit status 77: this machine has no libvirt
 
@@ -10,20 +10,18 @@ RTTS="10 50 100" FORMATS="qcow2 raw" CACHES="default none writeback writethrough
 
 import json
 import os
-import sys
 import threading
 import time
 
-import lab_paths
+import lab_paths  # noqa: F401
 import guest_image
-import hypervisor
+import migration
+import unequal
 from cluster import Failure, run, wait_for
-from drill import guard, net, topology
-from drill.servers import NetCluster
-from hypervisor import Hypervisor
-from migration import SKIPPED, Guest, check, move, start
+from drill import guard
+from migration import Guest, check, move, start
+from unequal import FAR, NEAR
 
-TRIANGLE = os.path.join(lab_paths.TOPOLOGIES, "triangle.conf")
 RTTS = [float(word) for word in os.environ.get("RTTS", "10 50 100").split()]
 FORMATS = os.environ.get("FORMATS", "qcow2 raw").split()
 CACHES = os.environ.get("CACHES", "default none writeback writethrough directsync unsafe").split()
@@ -74,8 +72,8 @@ def waited(cluster):
     return total / 1e9 / len(cluster.servers)
 
 
-def storage_is_quick(cluster, rtt):
-    a, b = (cluster.mount(site) for site in cluster.sites[:2])
+def storage_is_quick(cluster, sites, rtt):
+    a, b = map(cluster.mount, sites)
     files = [open(f"{a}/taken{i}", "wb") for i in range(TIMES)]
     time.sleep(6)               # the directory is settled then
     took = []
@@ -100,12 +98,8 @@ def home_follows(cluster, site, path):
              lambda: json.loads(cluster.distcloud("--json", "file", "show", path))["home"] == site, 10 * FOLLOW_SECONDS, 1)
 
 
-def moves(network, cluster, raw, rtt):
-    sites = cluster.sites[:2]
-    hosts = {f"hv{i + 1}": network.topology.sites[site].addresses()["access1"] for i, site in enumerate(sites)}
-    both = [Hypervisor(name, hosts, cluster.root, cluster.mount(site), network.command(site, ["env"]))
-            for name, site in zip(hosts, sites)]
-    try:
+def moves(cluster, sites, raw, rtt):
+    with migration.hypervisors(cluster, sites) as both:
         for form in FORMATS:
             for cache in CACHES:
                 guest = Guest(f"vm-{cache}", form, None if cache == "default" else cache)
@@ -120,45 +114,20 @@ def moves(network, cluster, raw, rtt):
                 check(guest, both)
                 guard.step(f"{rtt:g} ms, {form}, cache {cache}: there and back, nothing lost; longest "
                            f"time without a safe write {max(gaps):.2f} s")
-    except BaseException:
-        for host in both:
-            print(f"--- {host.name}\n{host.log()}", file=sys.stderr)
-        raise
-    finally:
-        for host in both:
-            host.end()
-
-
-def kernel(root):
-    os.environ["PATH"] += ":/sbin:/usr/sbin"
-    return guest_image.fetch_kernel(root + "-kernel")
 
 
 def test(bindir, root):
     raw = os.path.join(root, "vm.raw")
-    guest_image.make_image(kernel(root), raw)
+    guest_image.make_image(migration.kernel(root), raw)
     for rtt in RTTS:
-        t = topology.load(TRIANGLE)
-        for link in t.links.values():
-            link.delay = rtt / 2e3
-        with net.Network(t, os.path.join(root, f"rtt{rtt:g}"), bindir) as network:
-            network.wait_converged(60)
-            cluster = NetCluster(network, {"access": {"mount_type": "fuse.glusterfs",
-                                                      "follow_writer": f"{FOLLOW_SECONDS}s"}})
-            try:
-                cluster.start()
-                cluster.wait_healthy()
-                storage_is_quick(cluster, rtt)
-                moves(network, cluster, raw, rtt)
-                if cluster.crashed():
-                    raise Failure("ended by themselves: " + "\n".join(cluster.crashed()))
-            finally:
-                cluster.remove()
+        options = {**migration.SHARED, "follow_writer": f"{FOLLOW_SECONDS}s"}
+        with unequal.sites(bindir, os.path.join(root, f"rtt{rtt:g}"), options) as cluster:
+            sites = cluster.by_role()
+            cluster.spread(sites, unequal.Distances(2, rtt, rtt))
+            storage_is_quick(cluster, (sites[FAR], sites[NEAR]), rtt)
+            moves(cluster, (sites[FAR], sites[NEAR]), raw, rtt)
     run(["rm", "-rf", raw])
 
 
 if __name__ == "__main__":
-    if not hypervisor.installed():
-        print("skipped: libvirt is not installed; .ci/install-packages brings it")
-        sys.exit(SKIPPED)
-    sys.exit(guard.main(test, kernel))
+    migration.main(test)
