@@ -104,7 +104,7 @@ class Story(World):
         self.all_go_on()
 
     def migrate(self):
-        for names in ("web st3", "mail st3", "queue st2", "twin st3", "shop st1", "db st1", "wiki st1", "wiki st2"):
+        for names in ("web st3", "web st1", "web st3", "mail st3", "queue st2", "twin st3", "shop st1", "db st1", "wiki st1", "wiki st2"):
             guest, host = self.named(names)
             say(f"{guest.name} migrates from {guest.host.name} to {host.name}")
             guest.migrate(host)

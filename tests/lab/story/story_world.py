@@ -20,8 +20,8 @@ from drill.wan import Wan
 from story_guests import LAG, PATIENCE, Guest, Timer
 
 SITES = {"hiroshima": "192.0.2", "kanazawa": "198.51.100", "nara": "203.0.113"}
-LINKS = list(itertools.combinations(SITES, 2))
-DELAY, LOSS = 0.005, 0.005      # each way
+LINKS = dict(zip(itertools.combinations(SITES, 2), (0.001, 0.015, 0.02)))   # their delays, each way: nara is far
+LOSS = 0.005
 PACE, SNAPSHOT_EVERY = 0.4, 1   # seconds
 CONFIG = "/etc/distcloud/distcloud.conf"
 SKIPPED = 77
@@ -50,7 +50,7 @@ class Sites(world.Cities):
         self.wan.ask(f"link {a}-{b} {netns.path(a)} {b} {netns.path(b)} {a}")
         for direction, (site, other) in enumerate(((a, b), (b, a))):
             netns.batch([f"link set dev {other} mtu 1500 up", f"route add {SITES[other]}.0/24 dev {other}"], site)
-            self.wan.set(f"{a}-{b}", direction, delay=DELAY, jitter=DELAY / 20, loss=LOSS)
+            self.wan.set(f"{a}-{b}", direction, delay=LINKS[a, b], jitter=LINKS[a, b] / 20, loss=LOSS)
 
     def set_loss(self, site, loss=LOSS):
         for ends, direction in itertools.product(LINKS, (0, 1)):
