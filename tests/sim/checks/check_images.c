@@ -28,7 +28,8 @@ static bool may_refuse(const struct cluster *c, unsigned refusal)
 	case REFUSED_DEPTH:
 		return true;
 	case REFUSED_LEVEL: /* a new cluster begins at the oldest level, too */
-		return c->shape.old_programs ? shape_first_level(&c->shape) < LEVEL_SNAPSHOTS : c->shape.upgrade;
+		return c->shape.old_programs ? shape_first_level(&c->shape) < LEVEL_SNAPSHOTS
+		                             : c->shape.upgrade;
 	case REFUSED_UNCLEAN:
 	case REFUSED_SILENT:
 	case REFUSED_SLOW:
