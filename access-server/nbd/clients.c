@@ -12,7 +12,7 @@
 #define LOOK_FIRST (5 * NSEC_MSEC) /* whether the process lives; it doubles */
 #define LOOK_DOUBLINGS 6
 #define TRY_AGAIN_FIRST (50 * NSEC_MSEC)
-#define TRIES_MAX 4
+#define TRIES_MAX 5 /* 1.5 to 3 s: as long as another host's goodbye may take on a lossy link (trap M1) */
 
 static struct nbd_process process_of(const struct client *cl)
 {

@@ -177,6 +177,7 @@ enum leaseless_bug {
 	VOLUME_BUG_COVER_GOES,        /* M3: a lock is given back before those that it covers are told */
 	VOLUME_BUG_TURN_UNKEPT,       /* M4: a successor does not know of locks that were not told */
 	VOLUME_BUG_REFUSAL_IGNORED,   /* M5: handles go on without the locks that the catalog has refused */
+	VOLUME_BUG_TESTS_UNRECLAIMED, /* M5: a test misses this server's own locks before they are reclaimed */
 	VOLUME_BUG_TURN_LINGERS,      /* M7: a turn stays after QEMU's tests */
 	VOLUME_BUG_ANY_LOCK_WRITES,   /* M8: each of QEMU's locks announces a write */
 	VOLUME_BUG_ANY_READER,        /* M9: any reader makes a writer release its lease at close */

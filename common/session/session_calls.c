@@ -59,7 +59,7 @@ static bool gives_back(const struct msg *m)
 {
 	return m->type == MSG_TYPE_op_release || m->type == MSG_TYPE_op_releases ||
 	       m->type == MSG_TYPE_op_creates || m->type == MSG_TYPE_op_reclaim || m->type == MSG_TYPE_op_use ||
-	       m->type == MSG_TYPE_op_quorums ||
+	       m->type == MSG_TYPE_op_quorums || (m->type == MSG_TYPE_op_turn && m->op_turn.ends) ||
 	       (m->type == MSG_TYPE_op_setattr &&
 	        m->op_setattr.valid & (SETATTR_KILL_SUID | SETATTR_KILL_CAPS));
 }

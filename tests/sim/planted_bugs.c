@@ -807,6 +807,8 @@ const struct planted_bug planted_bugs[] = {
          BUGS(CATALOG_BUG_RECLAIMS_IN_TURN), BY_SCENARIO("m5-reclaim")},
         {"refusal-ignored", "M5: a guest goes on without the locks that the catalog has refused",
          BUGS(VOLUME_BUG_REFUSAL_IGNORED), BY_SCENARIO("m5-refused")},
+        {"tests-unreclaimed", "M5: a test misses the locks that its own host has not reclaimed yet",
+         BUGS(VOLUME_BUG_TESTS_UNRECLAIMED), BY_SCENARIO("m5-neighbour")},
         {"turn-fences", "M6: a turn fences absent readers of a template",
          BUGS(CATALOG_BUG_TURN_FENCES), BY_SCENARIO("m6")},
         {"turn-lingers", "M7: a turn stays after QEMU's tests",

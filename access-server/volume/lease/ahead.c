@@ -27,7 +27,7 @@ static void ask_for_next_disks(const struct handle *first)
 	for (unsigned n = 0; n < NEXT_DISKS_MAX && (next = h->hh.next); n++, h = next) {
 		if (next->opened_at - h->opened_at > OPENED_TOGETHER)
 			return;
-		if (next->f != first->f && !handles_write(next->f))
+		if (next->f != first->f && !handles_write(next->f) && !next->f->engine.ops)
 			ahead_will_stat(next->f);
 	}
 }

@@ -121,6 +121,7 @@ void lease_step(struct file *f)
 		lease_drop_shared(f); /* it has run out since the event began */
 	if (f->ledger.inherited)
 		resume_step(f);
+	f->lease.will_write = ahead_wants_lease(f);
 	want = lease_wanted(f);
 	if (want > f->lease.mode && f->lease.phase == PHASE_IDLE) {
 		lease_ask(f, want);

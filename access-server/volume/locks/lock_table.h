@@ -32,6 +32,7 @@ struct lock_op {
 	bool queued;              /* waits for another request of the same owner */
 	bool refused;             /* it has met another owner's lock, and asks until that is gone */
 	bool ready;               /* lock_ready came before the refusal */
+	bool overtaken;           /* a test: locks were reclaimed while it was under way */
 	nsec_t patient_until;     /* a test of QEMU's is repeated until then, ... */
 	uint64_t patient_term;    /* ... counted under this leader */
 	struct row_lock_change *row;

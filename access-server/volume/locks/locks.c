@@ -87,12 +87,16 @@ static struct lock_op *op_new(struct volume *v, struct vol_req *req, uint64_t in
 
 /* Two changes of one owner on one file are not out at the same time: nothing orders them on the way,
  * and an unlock that is late would take a newer lock with it. For the same reason none is out beside
- * an op_reclaim, which would bring back what was unlocked meanwhile. */
+ * an op_reclaim, which would bring back what was unlocked meanwhile. Nor is a test: it would miss the locks of
+ * this very server (trap M5). */
 static bool must_queue(const struct lock_op *op)
 {
 	const struct file *f = file_find(op->v, op->lock.ino);
 	struct lock_op *other;
+	bool earlier = true;
 
+	if (f && f->lease.phase == PHASE_RECLAIM && !(op->query && PLANTED(VOLUME_BUG_TESTS_UNRECLAIMED)))
+		return true;
 	if (op->query) {
 		/* close(2) has returned already, so what it unlocks in the background goes first. */
 		DL_FOREACH(table_of(op->v)->ops, other)
@@ -101,10 +105,9 @@ static bool must_queue(const struct lock_op *op)
 				return true;
 		return false;
 	}
-	if (f && f->lease.phase == PHASE_RECLAIM)
-		return true;
 	DL_FOREACH(table_of(op->v)->ops, other) {
-		if (other != op && other->in_call && !other->query &&
+		earlier &= other != op;
+		if (other != op && (other->in_call || (earlier && other->queued)) && !other->query &&
 		    other->lock.ino == op->lock.ino && other->lock.owner == op->lock.owner &&
 		    other->lock.flavour == op->lock.flavour)
 			return true;
@@ -143,7 +146,7 @@ static void op_send(struct lock_op *op)
 	turn_ask(op);
 	m.op_lock = op->lock;
 	op->in_call = true;
-	op->ready = false;
+	op->ready = op->overtaken = false;
 	session_call(op->v->session, &op->call, &m);
 }
 
@@ -178,7 +181,25 @@ void unlock_claimable(struct volume *v, const struct msg_op_lock *lock)
 	unlock(v, lock, LOCK_CLAIMS);
 }
 
-static void on_timer(struct volume *v, struct vol_timer *t)
+/* Its request ends. An unlock goes on all the same, since its lock has left the held ones. */
+static void op_abandon(struct lock_op *op, int rc)
+{
+	const bool unlocks = !op->query && op->lock.type == F_UNLCK;
+	struct vol_req *req = op->req;
+
+	if (!op->in_call && !unlocks) {
+		op_end(op, rc);
+		return;
+	}
+	op->req = NULL;
+	op->interrupted &= !unlocks;
+	rs(req)->names[1] = NULL;
+	vol_complete(op->v, req, rc);
+	if (!op->in_call && !op->queued)
+		timer_set(op->v, &op->timer, op->v->now);
+}
+
+static void on_timer(struct volume *v UNUSED, struct vol_timer *t)
 {
 	struct lock_op *op = container_of(t, struct lock_op, timer);
 	struct vol_req *req = op->req;
@@ -190,13 +211,7 @@ static void on_timer(struct volume *v, struct vol_timer *t)
 	}
 	CHECK(req);
 	rs(req)->flags |= REQ_INTERRUPTED;
-	if (!op->in_call) {
-		op_end(op, -EINTR);
-		return;
-	}
-	op->req = NULL;
-	rs(req)->names[1] = NULL;
-	vol_complete(v, req, -EINTR);
+	op_abandon(op, -EINTR);
 }
 
 bool locks_interrupt(struct volume *v, struct vol_req *req)
@@ -298,10 +313,22 @@ static bool may_be_closed(struct lock_op *op, const struct msg_r_lock *r)
 	return v->now < op->patient_until;
 }
 
+/* A test that was made for the last session may have gone out in this one. */
+static bool missed_reclaim(const struct lock_op *op)
+{
+	const struct file *f = file_find(op->v, op->lock.ino);
+
+	return (op->overtaken || (f && f->lease.phase == PHASE_RECLAIM)) && !PLANTED(VOLUME_BUG_TESTS_UNRECLAIMED);
+}
+
 static void on_getlk(struct lock_op *op, const struct msg *m)
 {
 	const struct msg_r_lock *r = &m->r_lock;
 
+	if (op->req && missed_reclaim(op)) {
+		op_send(op);
+		return;
+	}
 	if (m->type == MSG_TYPE_r_lock && r->status == STATUS_OK && may_be_closed(op, r)) {
 		op->refused = true;
 		timer_set(op->v, &op->timer, op->v->now + BUSY_RETRY);
@@ -463,7 +490,7 @@ void locks_lost(struct file *f)
 	locks_file_free(f);
 	DL_FOREACH_SAFE(table_of(v)->ops, op, next) {
 		if (op->lock.ino == f->ino && !op->in_call && op->req)
-			op_end(op, -EIO);
+			op_abandon(op, -EIO);
 	}
 }
 
@@ -477,12 +504,16 @@ void locks_of_writers_lost(struct file *f)
 			locks_release(f->v, f, h->id);
 	DL_FOREACH_SAFE(table_of(f->v)->ops, op, next) {
 		if (op->lock.ino == f->ino && !op->in_call && op->req && handle_is_lost(f->v, op->req))
-			op_end(op, -EIO);
+			op_abandon(op, -EIO);
 	}
 }
 
 void locks_reclaimed(struct file *f)
 {
+	struct lock_op *op;
+
+	DL_FOREACH(table_of(f->v)->ops, op)
+		op->overtaken |= op->query && op->lock.ino == f->ino;
 	send_queued(f->v, f->ino);
 }
 

@@ -76,6 +76,24 @@ static void close_image(struct client *cl, uint64_t handle)
 	guest_need(cl->c, call(cl, (struct vol_req){.op = VOL_CLOSE, .handle = handle}) == 0, "close");
 }
 
+/* The host stays cut off. */
+static void end_session(struct cluster *c, unsigned site)
+{
+	const struct vol_req test = {.op = VOL_GETLK, .lock = {.end = UINT64_MAX, .type = F_WRLCK}};
+
+	cut_host(c, site, true);
+	stage_wait(c, SESSION_IS_OVER);
+	guest_need(c, call(stage_client(c, 3), test) == 0, "a test ends the session");
+}
+
+static struct vol_req byte_lock(uint64_t handle, uint64_t byte, uint8_t type)
+{
+	return (struct vol_req){.op = VOL_SETLK,
+	                        .ino = guest_images[0].ino,
+	                        .handle = handle,
+	                        .lock = {.owner = 7, .start = byte, .end = byte, .type = type}};
+}
+
 void scenario_m1(struct cluster *c)
 {
 	struct mount_qemu *source, *target;
@@ -138,6 +156,42 @@ void scenario_m3(struct cluster *c)
 	handle = prevent_turns(other);
 	expect_refused(guest_running(c, 1, 1), 2);
 	close_image(other, handle);
+	guest_end(c);
+}
+
+static void unheeded(struct client *cl UNUSED)
+{
+}
+
+/* Unlocks wait for the end of a turn: that of a close, and that of a call which is interrupted. */
+void scenario_m3_unlocks(struct cluster *c)
+{
+	struct client *cl, *other;
+	uint64_t first, second, others;
+
+	begin(c);
+	cl = stage_client(c, 1);
+	other = stage_client(c, 2);
+	first = open_image(cl, 0);
+	second = open_image(cl, 0);
+	others = open_image(other, 0);
+	guest_need(c, call(cl, byte_lock(first, 5000, F_WRLCK)) == 0, "a lock");
+	guest_need(c, call(cl, byte_lock(first, 101, F_RDLCK)) == 0, "and one that begins a turn");
+	close_image(cl, first);
+	guest_need(c, call(cl, byte_lock(second, 3000, F_WRLCK)) == 0, "the owner locks between the two");
+	stage_wait(c, NSEC_SEC);
+	guest_need(c, call(other, byte_lock(others, 3000, F_WRLCK)) == -EAGAIN,
+	           "the close takes no later lock");
+
+	guest_need(c, call(cl, byte_lock(second, 101, F_RDLCK)) == 0, "another turn");
+	stage_wait(c, NSEC_SEC + HALF_TRIP);
+	cl->req = byte_lock(second, 101, F_UNLCK);
+	client_submit(cl, unheeded);
+	vol_interrupt(cl->n->volume, &cl->req);
+	node_after(cl->n);
+	guest_need(c, stage_finish(cl, NSEC_SEC) == -EINTR, "an unlock is interrupted while the turn ends");
+	close_image(cl, second);
+	close_image(other, others);
 	guest_end(c);
 }
 
@@ -258,6 +312,25 @@ void scenario_m5_refused(struct cluster *c)
 	guest_end(c);
 }
 
+/* The guest is started again on its own host, which is cut off while the second one repeats its test. */
+void scenario_m5_neighbour(struct cluster *c)
+{
+	struct mount_qemu *first, *second;
+
+	begin(c);
+	first = guest_running(c, 1, 1);
+	stage_wait(c, NSEC_SEC);
+	second = guest_new(c, 1, 1);
+	mount_qemu_begin(second, QEMU_STARTS);
+	stage_wait(c, NSEC_SEC);
+	end_session(c, 1);
+	stage_drop(c, MSG_TYPE_op_reclaim, cluster_access_id(1), 0)->times = 1;
+	cut_host(c, 1, false);
+	let_both_write(first, second);
+	guest_need(c, second->rc == -EAGAIN && first->rc == 0, "the second start fails, and the first runs on");
+	guest_end(c);
+}
+
 static void expect_reads(struct mount_qemu *clone, const char *what)
 {
 	const struct vol_req read = {.op = VOL_READ, .handle = clone->disk[0].handle[0], .len = PAGE_BYTES};
@@ -268,16 +341,13 @@ static void expect_reads(struct mount_qemu *clone, const char *what)
 /* Clones' hosts are away, with their locks on the template told or not, while another one gets a turn. */
 void scenario_m6(struct cluster *c)
 {
-	const struct vol_req test = {.op = VOL_GETLK, .lock = {.end = UINT64_MAX, .type = F_WRLCK}};
 	struct mount_qemu *told, *untold;
 
 	begin(c);
 	told = guest_new(c, 1, 1);
 	guest_must(told, QEMU_OPENS | QEMU_SHARES, "a clone starts");
 	stage_wait(c, NSEC_SEC);
-	cut_host(c, 1, true);
-	stage_wait(c, SESSION_IS_OVER);
-	guest_need(c, call(stage_client(c, 3), test) == 0, "a test ends the session");
+	end_session(c, 1);
 	untold = running_untold(c, 2, QEMU_SHARES);
 	cut_host(c, 2, true);
 	guest_must(guest_new(c, 3, 1), QEMU_OPENS | QEMU_SHARES, "a third clone starts");

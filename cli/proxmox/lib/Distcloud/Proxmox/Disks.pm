@@ -136,9 +136,10 @@ sub fence (@paths) {
 }
 
 # True if a guest in any site has the disk by NBD. An export holds QEMU's lock, which Proxmox VE's own QEMU never takes.
-sub is_exported ($path) {
+# A test of that byte alone waits for a lock that may have been closed just now, which a running guest's has not.
+sub is_exported ($path, $is_running = 0) {
     sysopen(my $file, $path, O_RDONLY) or die "cannot open $path: $!\n";
-    my $lock = pack($FLOCK, F_WRLCK, SEEK_SET, $NO_OTHER_WRITER, 1, 0);
+    my $lock = pack($FLOCK, F_WRLCK, SEEK_SET, $NO_OTHER_WRITER, $is_running ? 2 : 1, 0);
     fcntl($file, $F_OFD_GETLK, $lock) or die "cannot test the locks of $path: $!\n";
     return unpack('s', $lock) != F_UNLCK;
 }

@@ -348,7 +348,7 @@ sub volume_resize ($class, $scfg, $storeid, $volname, $size, $running = undef, @
     die "$volname is a raw disk that the guest reaches by NBD, which cannot grow while it is open: stop the guest first\n"
         if $running
         && $class->_is_raw($volname)
-        && Distcloud::Proxmox::Disks::is_exported(scalar($class->filesystem_path($scfg, $volname)));
+        && Distcloud::Proxmox::Disks::is_exported(scalar($class->filesystem_path($scfg, $volname)), 1);
     return $class->SUPER::volume_resize($scfg, $storeid, $volname, $size, $running, @more);
 }
 
@@ -480,7 +480,7 @@ sub qemu_blockdev_options ($class, $scfg, $storeid, $volname, $machine, $options
         my $file = $class->SUPER::qemu_blockdev_options($scfg, $storeid, $volname, $machine, $options);
         return $file if !$class->_suits_nbd($scfg, $volname, $options);
         my ($path, $format) = ($file->{filename}, ($class->parse_volname($volname))[6]);
-        if (Distcloud::Proxmox::Disks::is_exported($path)) {
+        if (Distcloud::Proxmox::Disks::is_exported($path, _is_migration())) {
             my $nbd = _nbd_options($path, $format);
             distcloud('nbd', 'migrate', $path, '--to', 'here') if _is_migration();
             return $nbd;
