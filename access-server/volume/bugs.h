@@ -171,6 +171,7 @@ enum leaseless_bug {
 	VOLUME_BUG_NO_STAND_IN,       /* A3: after a partial recovery, a flush cannot use who is back */
 	VOLUME_BUG_BLANKS_AWAITED,    /* A3: ... or waits for new disks, which only the next recovery fills */
 	VOLUME_BUG_TESTS_ONCE,        /* M1: QEMU's test fails on a lock that was closed a moment ago */
+	VOLUME_BUG_WAITER_WINS,       /* M10: a second start takes the image from a migration */
 	VOLUME_BUG_NO_TURN,           /* M2: locks are granted here although the turn was refused */
 	VOLUME_BUG_NEIGHBOUR_UNSEEN,  /* M2: a test under a turn misses the locks of this very host */
 	VOLUME_BUG_TURN_UNTOLD,       /* M3: a turn ends without its locks */

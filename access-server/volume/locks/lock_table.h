@@ -21,6 +21,13 @@ struct held_locks {
 	uint8_t *encoded;
 };
 
+/* Of a test that has met a lock. Times are 0 until they have come. */
+struct patience {
+	nsec_t first_met, last_met, free_since;
+	nsec_t until;  /* then the lock is reported, */
+	uint64_t term; /* ... if this leader still leads */
+};
+
 struct lock_op {
 	struct lock_op *prev, *next;
 	struct session_call call;
@@ -33,8 +40,7 @@ struct lock_op {
 	bool refused;             /* it has met another owner's lock, and asks until that is gone */
 	bool ready;               /* lock_ready came before the refusal */
 	bool overtaken;           /* a test: locks were reclaimed while it was under way */
-	nsec_t patient_until;     /* a test of QEMU's is repeated until then, ... */
-	uint64_t patient_term;    /* ... counted under this leader */
+	struct patience patience;
 	struct row_lock_change *row;
 	bool unclaimed;           /* a predecessor's, for a front end whose requests have ended with that */
 	unsigned inherited; /* until locks_resume(): its session_inherited_call() + 2, or 1 if it has none */
@@ -69,6 +75,9 @@ struct span held_encode_within(struct file *f, uint64_t first, uint64_t last);
 void unlock_claimable(struct volume *v, const struct msg_op_lock *lock); /* in the background */
 void send_queued(struct volume *v, uint64_t ino);
 bool handle_is_lost(struct volume *v, const struct vol_req *req);
+
+/* patience.c. `found`: the type of lock in the catalog's answer. True: the test is made again. */
+bool test_goes_on(struct lock_op *op, uint8_t found);
 
 /* turn.c. Each operation goes through the first three, in this order, before it is sent. */
 bool turn_answers(struct lock_op *op);          /* true: it is done, with success */

@@ -8,19 +8,17 @@
  *           -- AGAIN ----------------> WAITING -- lock_ready, or 500 ms --> ASKING
  *
  * close(2) returns before the kernel reports the last close, so another host can overtake what that unlocks.
- * QEMU hands an image over in this way. So the locks go in one message, and its tests are repeated (trap M1).
+ * QEMU hands an image over in this way. So the locks go in one message, and tests are repeated (patience.c).
  *
  * A lock whose session ends is simply not held: asking again in the next one is safe. When it turns out
  * only then that the handle is lost, what was granted meanwhile is given back: nobody would unlock it. */
 #include "access-server/volume/locks/lock_table.h"
-#include "common/locks/qemu.h"
 
 #include <fcntl.h>
 
 #define RETRY (500 * NSEC_MSEC)
 #define BUSY_RETRY (50 * NSEC_MSEC)
 #define INTERRUPT_GRACE (500 * NSEC_MSEC)
-#define UNLOCK_MAY_TAKE (2 * NSEC_SEC) /* from another host, if it is lost a few times */
 
 void locks_init(struct volume *v)
 {
@@ -297,28 +295,14 @@ static int lock_errno(unsigned status)
 	return status == STATUS_NO_SPACE ? -ENOLCK : vol_status_errno(status);
 }
 
-/* True if a test of QEMU's has met a lock whose unlock may still be on its way. */
-static bool may_be_closed(struct lock_op *op, const struct msg_r_lock *r)
-{
-	const struct msg_op_lock *l = &op->lock;
-	struct volume *v = op->v;
-
-	if (!op->req || op->interrupted || r->type != F_RDLCK || l->flavour != LOCK_POSIX ||
-	    !qemu_lock_byte(l->start, l->end) || PLANTED(VOLUME_BUG_TESTS_ONCE))
-		return false;
-	if (!op->patient_until || op->patient_term != session_term(v->session)) {
-		op->patient_until = v->now + UNLOCK_MAY_TAKE;
-		op->patient_term = session_term(v->session);
-	}
-	return v->now < op->patient_until;
-}
-
 /* A test that was made for the last session may have gone out in this one. */
 static bool missed_reclaim(const struct lock_op *op)
 {
 	const struct file *f = file_find(op->v, op->lock.ino);
 
-	return (op->overtaken || (f && f->lease.phase == PHASE_RECLAIM)) && !PLANTED(VOLUME_BUG_TESTS_UNRECLAIMED);
+	if (PLANTED(VOLUME_BUG_TESTS_UNRECLAIMED))
+		return false;
+	return op->overtaken || (f && f->lease.phase == PHASE_RECLAIM);
 }
 
 static void on_getlk(struct lock_op *op, const struct msg *m)
@@ -329,7 +313,7 @@ static void on_getlk(struct lock_op *op, const struct msg *m)
 		op_send(op);
 		return;
 	}
-	if (m->type == MSG_TYPE_r_lock && r->status == STATUS_OK && may_be_closed(op, r)) {
+	if (m->type == MSG_TYPE_r_lock && r->status == STATUS_OK && test_goes_on(op, r->type)) {
 		op->refused = true;
 		timer_set(op->v, &op->timer, op->v->now + BUSY_RETRY);
 		return;

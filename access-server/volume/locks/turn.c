@@ -261,7 +261,7 @@ static bool tests(struct file *f, struct turn *t, const struct lock_op *op)
 {
 	const struct msg_op_lock *l = &op->lock;
 
-	if (!is_under(t, l) ||
+	if (!is_under(t, l) || op->patience.first_met ||
 	    (is_locked_here(f, l->start, l->end, l) && !PLANTED(VOLUME_BUG_NEIGHBOUR_UNSEEN)))
 		return false;
 	op->req->lock.type = F_UNLCK;

@@ -1,4 +1,4 @@
-/* The traps of migration and of lock turns (M1 to M9). The leader is in site 3. */
+/* The traps of migration and of lock turns (M1 to M10). The leader is in site 3. */
 #include <fcntl.h>
 
 #include "hint-server/catalog/catalog.h"
@@ -418,5 +418,30 @@ void scenario_m9(struct cluster *c)
 		           "M9: it keeps its lease");
 	}
 	close_image(cl, tail);
+	guest_end(c);
+}
+
+/* The second start is repeating its test when the switchover comes, on each host in turn. */
+void scenario_m10(struct cluster *c)
+{
+	struct mount_qemu *source, *target, *second;
+
+	begin(c);
+	source = guest_running(c, 1, 1);
+	for (unsigned site = 1; site <= 3; site++, source = target) {
+		target = guest_new(c, 3 - source->site, 1);
+		second = guest_new(c, site, 1);
+		guest_must(target, QEMU_OPENS, "the target waits");
+		stage_wait(c, NSEC_SEC);
+		mount_qemu_begin(second, QEMU_STARTS);
+		stage_wait(c, world_between(&c->w, STREAM_OPERATOR, 900 * NSEC_MSEC, 2 * NSEC_SEC));
+		guest_must(source, QEMU_GIVES_UP, "the source gives its disk up");
+		stage_wait(c, 10 * HALF_TRIP);
+		mount_qemu_begin(target, QEMU_RESUMES | QEMU_COMMITS);
+		guest_need(c, guest_finish(second, STAGE_OP_MAX) == -EAGAIN, "M10: the second start fails");
+		guest_must(second, QEMU_EXITS, "and exits");
+		guest_need(c, guest_finish(target, STAGE_OP_MAX) == 0, "M10: the guest runs on its target");
+		guest_must(source, QEMU_EXITS, "the source exits");
+	}
 	guest_end(c);
 }
