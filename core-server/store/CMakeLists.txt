@@ -2,7 +2,7 @@ dc_library(dc_store store.c
 	engine/engine.c
 	format/format.c format/grains.c format/record.c
 	journal/journal.c
-	space/bitmap.c space/capacity.c space/grow.c space/holes.c space/reuse.c space/space.c
+	space/bitmap.c space/capacity.c space/grow.c space/holes.c space/reuse.c space/runs.c space/space.c
 	index/apply.c index/cut.c index/index.c index/retained.c index/save.c index/walk.c
 	read/find.c read/read.c read/read_queue.c read/scrub.c
 	checkpoint/checkpoint.c checkpoint/pace.c

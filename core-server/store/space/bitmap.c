@@ -24,6 +24,7 @@ static size_t words(uint64_t pages)
 void space_set_pages(struct store *s, uint64_t pages)
 {
 	struct space *sp = &s->space;
+	const uint64_t before = sp->pages;
 	size_t old = words(sp->pages), new = words(pages);
 
 	if (new > old || !sp->used) {
@@ -37,6 +38,7 @@ void space_set_pages(struct store *s, uint64_t pages)
 	}
 	sp->free += pages - sp->pages;
 	sp->pages = pages;
+	runs_grown(s, before);
 }
 
 void space_mark(struct store *s, uint32_t loc, uint32_t pages)
@@ -61,7 +63,7 @@ void space_unmark(struct store *s, uint32_t loc, uint32_t pages)
 	}
 	sp->free += pages;
 	CHECK(sp->free <= sp->pages);
-	sp->cursor = MIN(sp->cursor, loc);
+	runs_freed(s, loc, pages);
 }
 
 bool space_is_free(const struct store *s, uint64_t loc)
@@ -99,53 +101,21 @@ bool space_committed(const struct store *s, uint32_t loc)
 	return loc < s->space.pages && bit(s->space.committed, loc);
 }
 
-static uint32_t run_at(const struct space *sp, uint64_t from, uint32_t want)
-{
-	uint32_t n = 0;
-
-	while (n < want && from + n < sp->pages && !bit(sp->used, from + n))
-		n++;
-	return n;
-}
-
-/* The first run of `want` free pages behind the cursor, or the longest one seen. The cursor goes back
- * to what was freed: space written before needs no work of the file system at the next sync. */
+/* The lowest place that fits: space written before needs no work of the file system at the next sync, and
+ * single pages fill the holes, which leaves the long runs to large writes. */
 uint32_t space_alloc(struct store *s, uint32_t want, uint32_t *loc)
 {
 	struct space *sp = &s->space;
-	uint64_t at = sp->cursor < sp->pages ? sp->cursor : 0, seen = 0, looked = 0;
-	uint32_t best = 0;
-	uint64_t best_at = 0;
+	uint32_t got;
 
 	CHECK(want > 0);
-	while (seen < sp->pages && best < want && looked < 4096) {
-		uint32_t n;
-
-		if (at >= sp->pages)
-			at = 0;
-		if (at % 64 == 0 && sp->used[at / 64] == UINT64_MAX) {
-			at += 64;
-			seen += 64;
-			continue;
-		}
-		n = run_at(sp, at, want);
-		if (n > best) {
-			best = n;
-			best_at = at;
-		}
-		if (n)
-			looked++;
-		at += n + 1;
-		seen += n + 1;
-	}
-	if (!best)
+	got = runs_find(s, want, loc);
+	if (!got)
 		return 0;
-	space_mark(s, (uint32_t)best_at, best);
-	CHECK(sp->reserved >= best);
-	sp->reserved -= best;
-	sp->cursor = best_at + best;
-	*loc = (uint32_t)best_at;
-	return best;
+	space_mark(s, *loc, got);
+	CHECK(sp->reserved >= got);
+	sp->reserved -= got;
+	return got;
 }
 
 /* --- the bits in the index --- */
@@ -203,11 +173,14 @@ int space_save(struct store *s)
 void space_use_committed(struct store *s)
 {
 	struct space *sp = &s->space;
+	const size_t whole = (size_t)(sp->pages / 64);
 
-	memset(sp->used, 0, words(sp->pages) * 8);
+	memset(sp->used + whole, 0, (words(sp->pages) - whole) * 8);
+	memcpy(sp->used, sp->committed, whole * 8);
+	sp->used[whole] = sp->committed[whole] & ((1ull << sp->pages % 64) - 1);
 	sp->free = sp->pages;
 	sp->reserved = 0;
-	for (uint64_t i = 0; i < sp->pages; i++)
-		if (bit(sp->committed, i))
-			space_mark(s, (uint32_t)i, 1);
+	for (size_t i = 0; i <= whole; i++)
+		sp->free -= (uint64_t)__builtin_popcountll(sp->used[i]);
+	runs_measure(s);
 }

@@ -132,6 +132,13 @@ uint64_t space_index_lacks(const struct store *s, uint64_t pages)
 	return has < need ? DIV_UP(need - has, PAGE_BYTES) : 0;
 }
 
+bool space_index_spares(const struct store *s, uint64_t pages)
+{
+	const uint64_t need = space_index_need(s, (s->space.free + pages) * PAGE_BYTES);
+
+	return index_can_have(s) >= need + pages * PAGE_BYTES;
+}
+
 /* --- the public side --- */
 
 void store_set_beside(struct store *s, uint64_t bytes)

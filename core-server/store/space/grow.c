@@ -119,14 +119,15 @@ static void on_data_grown(struct disk_req *io)
 	ended(s);
 }
 
-bool grow_data_start(struct store *s, uint64_t pages)
+/* By `lacks` pages at least. False: it cannot. */
+static bool start_data(struct store *s, uint64_t lacks)
 {
 	struct space *sp = &s->space;
 	struct growth *g = &s->space.growth;
-	uint64_t lacks = lacking(s, pages), room, more;
+	uint64_t room, more;
 
-	if (!lacks || g->data)
-		return lacks > 0;
+	if (g->data)
+		return true;
 	room = space_room(s) / PAGE_BYTES;
 	if (s->failed || now_of(s) < g->data_again ||
 	    lacks > MIN(room, sp->pages_max - sp->pages + sp->holes.given.pages))
@@ -144,6 +145,23 @@ bool grow_data_start(struct store *s, uint64_t pages)
 	g->data = true;
 	disk_submit(s->disk, &g->io);
 	return true;
+}
+
+bool grow_data_start(struct store *s, uint64_t pages)
+{
+	const uint64_t lacks = lacking(s, pages);
+
+	return lacks > 0 && start_data(s, lacks);
+}
+
+/* It takes nothing that holes.c would have to give back. */
+bool grow_run_start(struct store *s, uint32_t pages)
+{
+	uint32_t loc;
+
+	if (runs_find(s, pages, &loc) == pages || store_starved(s))
+		return false;
+	return space_index_spares(s, step_pages(s, pages)) && start_data(s, pages);
 }
 
 /* --- the index --- */

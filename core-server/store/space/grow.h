@@ -17,6 +17,8 @@ struct growth {
 
 /* Starts to make `pages` free pages exist beyond what is reserved. True: they are on their way. */
 bool grow_data_start(struct store *s, uint64_t pages);
+/* The same for free pages in a row. False: they are there, or the disk is too full for that. */
+bool grow_run_start(struct store *s, uint32_t pages);
 /* The same for the bytes that the index holds. */
 bool grow_index_start(struct store *s, uint64_t bytes);
 /* Both at once, blocking; not while anything grows in the background. True: it is there. */

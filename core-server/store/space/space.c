@@ -20,6 +20,7 @@ void space_fini(struct store *s)
 	mem_free(sp->used);
 	mem_free(sp->committed);
 	mem_free(sp->chunk_dirty);
+	mem_free(sp->longest);
 	mem_free(sp->next.v);
 	mem_free(sp->cut.v);
 	mem_free(sp->limbo.v);

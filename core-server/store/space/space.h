@@ -32,7 +32,8 @@ struct space {
 	uint64_t granted;          /* bytes, promised to peers */
 	uint64_t lost;             /* pages taken for used when the store was opened */
 	bool refused;              /* the last request for space was not granted in full */
-	uint64_t cursor;           /* next fit */
+	uint16_t *longest;         /* the tree of runs.c: node n has the children 2n and 2n + 1, ... */
+	uint64_t leaves;           /* ... and chunk c is node leaves + c */
 	uint64_t superseded;       /* committed pages that the next checkpoint gives back */
 	uint64_t cutting;          /* ... and those that the running one has not found yet */
 	uint64_t deleted;          /* pages of deleted files since the last cut, at least */
@@ -64,6 +65,15 @@ MUST_CHECK int space_save(struct store *s);
 /* After replay: nothing is reserved, and used is only what the kv refers to. */
 void space_use_committed(struct store *s);
 
+/* --- runs.c --- */
+
+/* The first run of `want` free pages, or else the first of the longest. Returns its pages, no more than a block
+ * can have; 0: nothing is free. */
+uint32_t runs_find(struct store *s, uint32_t want, uint32_t *loc);
+void runs_freed(struct store *s, uint64_t loc, uint64_t pages); /* `used` says so already */
+void runs_grown(struct store *s, uint64_t from);                /* the pages from there on are new */
+void runs_measure(struct store *s);                             /* all of `used` has changed */
+
 /* --- capacity.c --- */
 
 uint64_t space_room(const struct store *s);       /* bytes that the file system can still give */
@@ -72,6 +82,8 @@ uint64_t space_pages_left(const struct store *s); /* not used or reserved, if th
 uint64_t space_spare(const struct store *s); /* free pages of the file that nobody was promised */
 /* Pages that the index would have to take for them, and has not. */
 uint64_t space_index_lacks(const struct store *s, uint64_t pages);
+/* The data file can take so many more pages, and the index could still get what all free ones ask for. */
+bool space_index_spares(const struct store *s, uint64_t pages);
 /* Bytes that the index has to hold if `more` bytes are promised. */
 uint64_t space_index_need(const struct store *s, uint64_t more);
 /* Bytes that could still be promised if the index held so much. */

@@ -598,12 +598,25 @@ static int refusal(const struct op *op)
 	return b->damaged && !op->whole ? ERR_CORRUPT : 0;
 }
 
-/* False: nothing is reserved. */
+/* Pages of the longest run that goes to new space at once. */
+static uint32_t longest_extent(const struct op *op)
+{
+	uint32_t pages = 0;
+
+	for (unsigned i = 0; op->large && i < op->c.runs_n; i++)
+		if (op->c.runs[i].kind == RUN_JOURNAL)
+			pages = MAX(pages, op->c.runs[i].pages);
+	return pages;
+}
+
+/* False: nothing is reserved. Large data rather waits for the file to grow than be cut into pieces. */
 static bool reserve(struct op *op, struct retain_need retain)
 {
 	struct store *s = op->store;
 	const uint64_t need = pages_needed(op) + retain.more;
 
+	if (grow_run_start(s, longest_extent(op)))
+		return false;
 	if (!space_reserve(s, need, may_use_reserve(op, need), op->grant))
 		return false;
 	op->reserved = need;
