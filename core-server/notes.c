@@ -146,7 +146,7 @@ int notes_decode(struct notes *out, uint64_t disk, const uint8_t *p, size_t len)
 	*out = (struct notes){.disk = disk};
 	if (len < HEAD_BYTES + 8 || get_u64le(p + len - 8) != hash64(p, len - 8) || cursor_u64(&c) != MAGIC)
 		return ERR_CORRUPT;
-	if (cursor_u64(&c) != disk)
+	if (cursor_u64(&c) != disk && disk != NOTES_ANY_DISK)
 		return -ENOENT;
 	out->incarnation = cursor_u64(&c);
 	while (c.left) {

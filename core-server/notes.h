@@ -6,6 +6,7 @@
 #include "common/session/session.h"
 
 #define NOTES_FILE "catalog.notes"
+#define NOTES_ANY_DISK 0 /* for a reader that has not opened the store */
 
 struct notes {
 	uint64_t disk;        /* the store that they belong to */

@@ -1,5 +1,6 @@
 /* check: what a configuration says, and what is wrong with it, without starting anything. */
 #include "cli/commands/commands.h"
+#include "cli/host/hardware.h"
 #include "cli/network/network.h"
 
 #include "common/base/mem.h"
@@ -166,6 +167,8 @@ static void check_machine(struct report *r, const struct config *machine, const 
 		check_places(r, c, here->name, all, n);
 		n++;
 	}
+	if (for_this)
+		hardware_check(all, n, r);
 	/* No mistake if the file is for another machine, or the network is not up yet. */
 	if (r->worst != REPORT_ERROR && !for_this)
 		report_say(r, REPORT_NOTICE, "%s: this machine does not have the address %s: is [machine] that "
@@ -190,6 +193,8 @@ enum ctl_exit ctl_check(const char *path, bool json)
 		check_page(&r, &c, path);
 		check_mount(&r, &c, path);
 		check_directory(&r, &c, path);
+		if (c.servers == 0)
+			hardware_check(&c, 1, &r);
 	}
 	check_votes(&r, &c);
 	say_doubts(&r, &c);

@@ -151,7 +151,7 @@ bool disk_format(struct disk_work *w, bool rebuilds)
 
 	if (!disk_is_formatted(d)) {
 		setup_say(w->s, "formatting %s", dir);
-		setup_say_file_system(w->s, dir);
+		setup_say_file_system(w->s, &d->server);
 		config_find_file(w->s->path, d->name, file);
 		if ((files_exist(dir, DISK_FORMATTING) && !files_erase_server(&d->server)) ||
 		    !disk_may_format(d, "empty it") || !files_make_dir(dir, 0750) ||

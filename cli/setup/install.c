@@ -166,7 +166,7 @@ bool install_format(struct setup *s, const struct keyring *ca)
 		            : ctl_format_server(s->draft, s->config.here[i].name, true) != CTL_OK)
 			return false;
 		if (server->kind != SERVER_ACCESS)
-			setup_say_file_system(s, server->directory);
+			setup_say_file_system(s, server);
 		if (!install_certify(s, server, ca))
 			return false;
 	}

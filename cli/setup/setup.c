@@ -1,4 +1,5 @@
 #include "cli/setup/setup.h"
+#include "cli/host/hardware.h"
 
 #include "common/base/clock.h"
 #include "common/base/mem.h"
@@ -194,11 +195,17 @@ enum ctl_exit setup_end(const struct setup *s, enum ctl_exit code, bool changed,
 	return code;
 }
 
-void setup_say_file_system(const struct setup *s, const char *dir)
+void setup_say_file_system(const struct setup *s, const struct config *server)
 {
-	char *advice = file_system_advice(dir);
+	char *advice = file_system_advice(server->directory), *cut = NULL;
+	struct hardware_disk disk;
 
 	if (advice)
 		setup_say(s, "note: %s", advice);
+	if (server->kind == SERVER_CORE && hardware_measure(server, &disk))
+		cut = hardware_cut_short(&disk);
+	if (cut)
+		setup_say(s, "warning: %s", cut);
+	mem_free(cut);
 	mem_free(advice);
 }

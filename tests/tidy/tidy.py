@@ -22,7 +22,8 @@ BARE_MALLOC = re.compile(r"\b(malloc|calloc|realloc)\s*\(")
 SYSTEM_HEADERS = re.compile(r'#include <(unistd|pthread|sys/(?!stat|types)[a-z_]+|time|signal|poll|liburing|lmdb|'
                             r'netdb)\.h>')
 SERVERS = ("core-server", "access-server", "hint-server")
-READS_STORES = ("cli/rescue/bare.h", "cli/rescue/bare_sys.c")  # distcloud rescue reads the disks of core servers
+# distcloud rescue reads the disks of core servers, and distcloud check the maps that they have noted
+READS_STORES = ("cli/rescue/bare.h", "cli/rescue/bare_sys.c", "cli/host/hardware_sys.c")
 CLI_LAYERS = ("base", "rpc", "output", "host", "cert", "network", "commands", "setup", "rescue", "restore")  # bottom up
 
 

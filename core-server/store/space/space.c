@@ -1,6 +1,9 @@
 /* Promises of space: grants to peers, and reservations for changes. The data file is grown when space is
  * promised, not when it is used: what was promised is there. */
+#include "common/topology/capacity.h"
 #include "core-server/store/state.h"
+
+_Static_assert(CAPACITY_MAX / PAGE_BYTES - 1 == LOC_NONE, "distcloud check tells of this limit");
 
 void space_init(struct store *s, uint64_t pages)
 {
