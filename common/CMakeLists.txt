@@ -10,7 +10,7 @@ dc_library(dc_topology topology/hint_list.c topology/map.c topology/map_wire.c t
 	topology/quorums.c topology/shape.c topology/usable.c
 	LIBS dc_base PkgConfig::XXHASH)
 dc_library(dc_kv_mem kv/kv.c kv/kv_behind.c kv/kv_mem.c LIBS dc_base)
-dc_library(dc_kv_lmdb kv/kv_lmdb_sys.c LIBS dc_kv_mem dc_file_system PkgConfig::LMDB)
+dc_library(dc_kv_lmdb kv/kv_ahead_sys.c kv/kv_lmdb_sys.c LIBS dc_kv_mem dc_file_system PkgConfig::LMDB)
 dc_library(dc_kv_worker kv/kv_worker_uv.c LIBS dc_kv_mem PkgConfig::UV)
 
 # dc_release(name STATIC|OBJECT level): a library with this_release (base/program.h). Every build looks at the commit.

@@ -5,6 +5,7 @@
 
 #include "common/base/clock.h"
 #include "common/disk/disk_uring.h"
+#include "common/kv/kv_ahead.h"
 #include "common/server/heap_sys.h"
 
 /* Page tables take about a hundredth of the data, files of one page an eighth (space/capacity.c); LMDB keeps
@@ -41,7 +42,7 @@ static int open_kv(struct core *c, char *why, size_t why_size)
 		snprintf(why, why_size, "cannot measure the file system of %s: %s", dir->path, err_text(rc));
 		return rc;
 	}
-	rc = kv_open_lmdb(&c->kv, dir->below, kv_bytes(data));
+	rc = kv_open_lmdb_large(&c->kv, dir->below, kv_bytes(data));
 	if (rc < 0)
 		snprintf(why, why_size, "cannot open the index in %s: %s", dir->below, err_text(rc));
 	return rc;

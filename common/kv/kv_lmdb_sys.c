@@ -7,6 +7,7 @@
 
 #include "common/base/mem.h"
 #include "common/disk/file_system.h"
+#include "common/kv/kv_ahead.h"
 #include "common/kv/kv_ops.h"
 #include "common/kv/kv_view.h"
 
@@ -43,6 +44,7 @@ struct kv_lmdb {
 	struct kv_lmdb *next; /* an image that has taken the place of the file, until this follows */
 	bool exporting;       /* perhaps on another thread, beside transactions */
 	struct kv_lmdb *viewed; /* of a view: the store whose environment it uses */
+	struct kv_ahead *ahead; /* NULL: the kernel reads ahead */
 };
 
 static struct kv_lmdb *lmdb_of(struct kv *kv)
@@ -405,6 +407,20 @@ static void lmdb_abort(struct kv *kv)
 	l->write = NULL;
 }
 
+static void will_read(struct kv_lmdb *l, struct kv_span key)
+{
+	if (l->ahead)
+		kv_ahead_before(l->ahead, key);
+}
+
+/* What a write transaction has changed is not in the mapping. */
+static struct kv_span found(struct kv_lmdb *l, MDB_val value)
+{
+	if (l->ahead && !l->write)
+		kv_ahead_locate(l->ahead, value.mv_data);
+	return span(value);
+}
+
 static int lmdb_get(struct kv *kv, struct kv_span key, struct kv_span *value)
 {
 	struct kv_lmdb *l = lmdb_of(kv);
@@ -414,9 +430,10 @@ static int lmdb_get(struct kv *kv, struct kv_span key, struct kv_span *value)
 
 	if (rc < 0)
 		return rc;
+	will_read(l, key);
 	rc = mdb_get(txn, l->dbi, &k, &v);
 	if (rc == 0)
-		*value = span(v);
+		*value = found(l, v);
 	return translate(rc);
 }
 
@@ -455,17 +472,19 @@ static int cursor_for(struct kv_lmdb *l, MDB_cursor **out, bool *own)
 static int lmdb_seek(struct kv *kv, struct kv_span from, size_t prefix UNUSED, struct kv_span *key,
                      struct kv_span *value)
 {
+	struct kv_lmdb *l = lmdb_of(kv);
 	MDB_val k = val(from), v;
 	MDB_cursor *c;
 	bool own;
-	int rc = cursor_for(lmdb_of(kv), &c, &own);
+	int rc = cursor_for(l, &c, &own);
 
 	if (rc < 0)
 		return rc;
+	will_read(l, from);
 	rc = mdb_cursor_get(c, &k, &v, from.len > 0 ? MDB_SET_RANGE : MDB_FIRST);
 	if (rc == 0) {
 		*key = span(k);
-		*value = span(v);
+		*value = found(l, v);
 	}
 	if (own)
 		mdb_cursor_close(c);
@@ -480,6 +499,7 @@ static int lmdb_next(struct kv *kv, struct kv_span *key, struct kv_span *value)
 	bool own = l->write != NULL;
 	int rc = 0;
 
+	will_read(l, *key);
 	if (own) {
 		rc = cursor_for(l, &c, &own);
 		if (rc < 0)
@@ -490,7 +510,7 @@ static int lmdb_next(struct kv *kv, struct kv_span *key, struct kv_span *value)
 		rc = mdb_cursor_get(c, &k, &v, MDB_NEXT);
 	if (rc == 0) {
 		*key = span(k);
-		*value = span(v);
+		*value = found(l, v);
 	}
 	if (own)
 		mdb_cursor_close(c);
@@ -608,6 +628,9 @@ static int lmdb_import_file(struct kv *kv, const char *path)
 	next = l->next;
 	next->base = l->base;
 	next->twin = l->twin;
+	next->ahead = l->ahead;
+	if (l->ahead)
+		*l->ahead = (struct kv_ahead){0};
 	*l = *next;
 	mem_free(next);
 	return 0;
@@ -671,6 +694,7 @@ static void lmdb_close(struct kv *kv)
 	close_env(l);
 	free(l->path);
 	mem_free(l->twin);
+	mem_free(l->ahead);
 	mem_free(l);
 }
 
@@ -697,7 +721,7 @@ static const struct kv_ops ops = {
 	.held = lmdb_held,
 };
 
-int kv_open_lmdb(struct kv **out, const char *path, uint64_t map_bytes)
+static int open_lmdb(struct kv **out, const char *path, uint64_t map_bytes, bool large)
 {
 	struct kv_lmdb *l;
 	int rc;
@@ -708,16 +732,28 @@ int kv_open_lmdb(struct kv **out, const char *path, uint64_t map_bytes)
 	l->base.ops = &ops;
 	l->path = mem_printf("%s", path);
 	l->map_bytes = map_bytes;
+	l->ahead = large ? mem_new(sizeof(*l->ahead)) : NULL;
 	rc = watch_mapping(l);
 	if (rc == 0)
 		rc = open_env(l);
 	if (rc < 0) {
 		free(l->path);
+		mem_free(l->ahead);
 		mem_free(l);
 		return rc;
 	}
 	*out = &l->base;
 	return 0;
+}
+
+int kv_open_lmdb(struct kv **out, const char *path, uint64_t map_bytes)
+{
+	return open_lmdb(out, path, map_bytes, false);
+}
+
+int kv_open_lmdb_large(struct kv **out, const char *path, uint64_t map_bytes)
+{
+	return open_lmdb(out, path, map_bytes, true);
 }
 
 int kv_open_view(struct kv **out, struct kv *below)

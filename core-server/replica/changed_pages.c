@@ -17,6 +17,7 @@ struct search {
 	const struct msg_changes *q;
 	const struct file_state *f;
 	struct msg_changes_reply *reply;
+	nsec_t end;
 	uint32_t pages;            /* of a block */
 	struct candidate *found;   /* ascending */
 	unsigned n, max, blocks;
@@ -31,7 +32,8 @@ struct search {
 /* False: the reply is full, and the next one begins with this block. */
 static bool consider(struct search *s, uint64_t block, const struct store_block *b)
 {
-	if (s->n == s->max || s->blocks++ == BLOCKS_MAX) {
+	if (s->n == s->max || s->blocks++ == BLOCKS_MAX ||
+	    (block > s->q->first && replica_is_past(s->r, s->end))) {
 		s->reply->more = 1;
 		s->reply->next = block;
 		return false;
@@ -105,6 +107,7 @@ static enum status search(struct search *s)
 	const struct msg_changes *q = s->q;
 	const uint64_t last = MIN(q->last, BLOCK_LOG - 1);
 
+	s->end = replica_walk_end(s->r);
 	s->pages = (1u << q->block_shift) / PAGE_BYTES;
 	s->max = TABLES_MAX / DIV_UP(s->pages, TABLE_PAGES);
 	s->found = mem_new_array(s->max, sizeof(*s->found));
@@ -114,7 +117,7 @@ static enum status search(struct search *s)
 	for (const struct candidate *c = s->found; c < s->found + s->n; c++) {
 		if (c->b.shift && c->b.shift != q->block_shift)
 			return STATUS_INVALID;
-		if (s->runs_n >= MIN(q->max, RUNS_MAX)) {
+		if (s->runs_n >= MIN(q->max, RUNS_MAX) || (c > s->found && replica_is_past(s->r, s->end))) {
 			s->reply->more = 1;
 			s->reply->next = c->block;
 			break;

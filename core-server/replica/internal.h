@@ -230,6 +230,10 @@ enum status replica_admit(struct replica *r, file_id_t file, uint64_t map, uint6
 #define EPOCH_ANY UINT64_MAX /* for that: the reader of a snapshot has no lease */
 /* Trap S23: a reply at an older level would leave out the stamps. */
 bool replica_knows_stamps(const struct replica *r);
+/* Each page of the index that is not in memory makes the loop wait for the disk. So a walk over it pauses at
+ * the time that replica_walk_end() gave at its start. */
+nsec_t replica_walk_end(const struct replica *r);
+bool replica_is_past(const struct replica *r, nsec_t end);
 /* Counts a refusal; returns the status. */
 enum status replica_refuse(struct replica *r, enum status s);
 /* A result of the store as a verdict. */

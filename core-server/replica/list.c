@@ -28,6 +28,7 @@ struct list {
 	uint32_t n, room, max;
 	unsigned exception;        /* the next one to come */
 	unsigned looks;
+	nsec_t end;
 };
 
 static void put_entry(struct list *l, uint64_t block, const struct store_block *b)
@@ -55,7 +56,7 @@ static void put_entry(struct list *l, uint64_t block, const struct store_block *
 /* False: the reply is full, and the next one begins with this block. */
 static bool has_room(struct list *l, uint64_t block)
 {
-	if (l->n < l->max && l->looks++ < LOOKS_MAX)
+	if (l->n < l->max && l->looks++ < LOOKS_MAX && (l->looks == 1 || !replica_is_past(l->r, l->end)))
 		return true;
 	l->reply->more = 1;
 	l->reply->next = block;
@@ -101,6 +102,7 @@ static void list_range(struct list *l)
 	const struct store_file *rec = l->rec;
 	uint64_t last = l->q->last;
 
+	l->end = replica_walk_end(l->r);
 	while (l->exception < rec->exceptions && rec->exception[l->exception] < l->q->first)
 		l->exception++;
 	store_walk_blocks(l->r->store, l->q->file, l->q->first, last, on_block, l);

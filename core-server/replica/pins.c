@@ -83,13 +83,13 @@ void pins_change_done(struct change *c)
 }
 
 /* True: there is more to do at once. */
-static bool walk(struct replica *r, struct pruning *p)
+static bool walk(struct replica *r, struct pruning *p, nsec_t end)
 {
 	for (unsigned looks = 0; p->batch < PRUNES_MAX; looks++) {
 		uint64_t block;
 		int rc;
 
-		if (looks == LOOKS_MAX || r->n_changes >= CHANGES_MAX / 2)
+		if (looks == LOOKS_MAX || r->n_changes >= CHANGES_MAX / 2 || replica_is_past(r, end))
 			return true;
 		rc = store_next_prunable(r->store, p->file->file, &p->walk, &block);
 		p->walked = rc == -ENOENT;
@@ -105,7 +105,7 @@ static bool walk(struct replica *r, struct pruning *p)
 }
 
 /* Returns when it is to go on; NSEC_NEVER: when a change is done. */
-static nsec_t walk_or_rest(struct replica *r, struct pruning *p, nsec_t now)
+static nsec_t walk_or_rest(struct replica *r, struct pruning *p, nsec_t now, nsec_t end)
 {
 	if (p->batch == PRUNES_MAX && !p->pruning) {
 		p->begins = now + MIN(REST_TIMES * (now - p->begins), REST_MAX);
@@ -115,7 +115,7 @@ static nsec_t walk_or_rest(struct replica *r, struct pruning *p, nsec_t now)
 		return p->begins;
 	if (p->batch == 0)
 		p->begins = now;
-	return walk(r, p) ? now + NSEC_MSEC : NSEC_NEVER;
+	return walk(r, p, end) ? now + NSEC_MSEC : NSEC_NEVER;
 }
 
 static enum status why_not(const struct replica *r, const struct pruning *p)
@@ -129,13 +129,14 @@ static enum status why_not(const struct replica *r, const struct pruning *p)
 
 nsec_t pins_tick(struct replica *r, nsec_t now)
 {
+	const nsec_t end = r->prunings ? replica_walk_end(r) : 0; /* for all files together */
 	struct pruning *p, *next;
 	nsec_t due = NSEC_NEVER;
 
 	DL_FOREACH_SAFE(r->prunings, p, next) {
 		p->status = why_not(r, p);
 		if (p->status == STATUS_OK && !p->storing && !p->walked) {
-			const nsec_t again = walk_or_rest(r, p, now);
+			const nsec_t again = walk_or_rest(r, p, now, end);
 
 			due = MIN(due, again);
 		}

@@ -3,6 +3,8 @@
 
 #include "common/wire/inventory.h"
 
+#define WALK_MAX (30 * NSEC_MSEC)
+
 struct replica *replica_new(struct env *env, struct store *store, const struct replica_config *c)
 {
 	struct replica *r = mem_new(sizeof(*r));
@@ -151,6 +153,16 @@ static bool is_of_old_catalog(const struct replica *r, file_id_t file, uint64_t 
 
 	return incarnation > 1 && incarnation_of(file) < incarnation &&
 	       epoch < incarnation_first_epoch(incarnation) && !PLANTED(REPLICA_BUG_OLD_LEASES);
+}
+
+nsec_t replica_walk_end(const struct replica *r)
+{
+	return r->env->now(r->env) + WALK_MAX;
+}
+
+bool replica_is_past(const struct replica *r, nsec_t end)
+{
+	return r->env->now(r->env) >= end;
 }
 
 bool replica_knows_stamps(const struct replica *r)

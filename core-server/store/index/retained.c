@@ -4,7 +4,8 @@
 #include "core-server/store/format/format.h"
 
 #define RETAINED_COST (sizeof(struct retained) + 24)
-#define KEYS_AT_ONCE 8192u /* some milliseconds */
+#define KEYS_AT_ONCE 8192u /* some milliseconds, ... */
+#define KEYS_TIME_MAX (20 * NSEC_MSEC) /* ... unless they have to be read from the disk */
 
 static bool before(struct table_id a, struct table_id b)
 {
@@ -264,6 +265,8 @@ static void list_cached(const struct file *f, struct store_prune_walk *walk)
 }
 
 struct search {
+	const struct store_config *config;
+	nsec_t end;
 	const struct store_pins *pins;
 	uint64_t first, block;
 	unsigned keys;
@@ -277,7 +280,7 @@ static bool on_key(void *ctx, uint64_t block, uint64_t keep)
 	q->block = block;
 	if (!stays(q->pins, keep))
 		q->rc = 0;
-	else if (++q->keys > KEYS_AT_ONCE && block > q->first)
+	else if ((++q->keys > KEYS_AT_ONCE || q->config->now(q->config->ctx) >= q->end) && block > q->first)
 		q->rc = -EAGAIN;
 	return q->rc == -ENOENT;
 }
@@ -285,7 +288,8 @@ static bool on_key(void *ctx, uint64_t block, uint64_t keep)
 /* By the keys alone, which leaves the cache to the live pages. */
 static int next_suspect(struct store *s, struct file *f, struct store_prune_walk *walk, uint64_t *out)
 {
-	struct search q = {.pins = index_pins(s, f), .first = walk->next, .rc = -ENOENT};
+	struct search q = {.config = &s->config, .end = s->config.now(s->config.ctx) + KEYS_TIME_MAX,
+	                   .pins = index_pins(s, f), .first = walk->next, .rc = -ENOENT};
 	const int rc = f->kv_dead ? 0 : format_walk_retained(s->kv, f->id, walk->next, on_key, &q);
 
 	if (rc < 0)

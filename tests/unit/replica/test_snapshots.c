@@ -18,6 +18,7 @@ static struct {          /* of the last reply */
 	unsigned status;
 	uint64_t next, retained, stamp[PAGES];
 	char runs[256];
+	struct msg_list_reply list; /* without its spans' bytes */
 } got;
 
 static void before(struct msg *m)
@@ -62,6 +63,8 @@ static void heard(const struct msg *m)
 		got.retained = m->write_reply.retained;
 	if (m->type == MSG_TYPE_list_reply)
 		got.retained = m->list_reply.retained.len ? get_u32le(m->list_reply.retained.p) : 0;
+	if (m->type == MSG_TYPE_list_reply)
+		got.list = m->list_reply;
 	if (m->type == MSG_TYPE_changes_reply)
 		print_runs(&m->changes_reply);
 	if (m->type != MSG_TYPE_read_reply || got.status != STATUS_OK)
@@ -176,6 +179,64 @@ Test(replica_snapshots, tells_changed_pages)
 	cr_assert_str_eq(changes(4, 6, 99), "0:0+1d 1:0+16? 3:4+2d 9:0+16? ");
 }
 
+/* As if each look at the index were a seek. */
+static nsec_t waited, look = 10 * NSEC_MSEC;
+
+static nsec_t slow_now(struct env *env UNUSED)
+{
+	return rig.now + (waited += look);
+}
+
+static void retain_in(uint64_t blocks)
+{
+	for (uint64_t block = 0; block < blocks; block++) {
+		rig_write(block, VERSION_NONE, ver(3, block + 1), 0, 1, 'a');
+		rig_run();
+	}
+	with.stamped = STAMP_FILE;
+	with.keep = 4;
+	for (uint64_t block = 0; block < blocks; block++) {
+		rig_write(block, ver(3, block + 1), ver(5, block + 1), 0, 1, 'b');
+		cr_assert_eq(status(), STATUS_OK);
+	}
+}
+
+Test(replica_snapshots, slow_lists_come_in_parts_and_miss_nothing)
+{
+	char want[64];
+
+	retain_in(20);
+	rig.env.now = slow_now;
+	for (uint64_t first = 0; first < 20; first++) {
+		struct msg m = {.type = MSG_TYPE_changes};
+
+		m.changes = (struct msg_changes){FILE_7, MAP, 6, 4, SHIFT, first, BLOCK_ATTR, 99};
+		rig_send(&m);
+		snprintf(want, sizeof(want), "%" PRIu64 ":0+1d %s", first, first < 18 ? "next" : "");
+		cr_assert(strncmp(got.runs, want, strlen(want)) == 0, "%s", got.runs);
+		cr_assert(first >= 18 || strtoull(got.runs + strlen(want), NULL, 10) == first + 1);
+	}
+	for (uint64_t first = 0, n; first < 20; first += n) {
+		rig_list(5, first, 19, 64);
+		n = got.list.entries.len / LIST_ENTRY_BYTES;
+		cr_assert(got.status == STATUS_OK && n > 0 && n < 10);
+		cr_assert_eq(got.list.more ? got.list.next : 20, first + n);
+	}
+}
+
+Test(replica_snapshots, pruning_pauses_when_its_time_is_up)
+{
+	retain_in(20);
+	send_pins(7, 0);
+	rig.env.now = slow_now;
+	look = NSEC_SEC;
+	rig_advance(20 * NSEC_MSEC);
+	cr_assert(got.status == STATUS_PENDING && store_retained_pages(rig.store) == 20);
+	look = 10 * NSEC_MSEC;
+	rig_advance(NSEC_SEC);
+	cr_assert(got.status == STATUS_OK && store_retained_pages(rig.store) == 0);
+}
+
 Test(replica_snapshots, prunes_what_no_pin_sees_before_it_answers)
 {
 	history();
@@ -199,16 +260,7 @@ Test(replica_snapshots, pruning_goes_on_after_each_rest)
 {
 	for (uint64_t blocks = 131; blocks >= 128; blocks -= 3) {
 		start_again(0);
-		for (uint64_t block = 0; block < blocks; block++) {
-			rig_write(block, VERSION_NONE, ver(3, 2 * block + 1), 0, 1, 'a');
-			rig_run();
-		}
-		with.stamped = STAMP_FILE;
-		with.keep = 4;
-		for (uint64_t block = 0; block < blocks; block++) {
-			rig_write(block, ver(3, 2 * block + 1), ver(5, block + 1), 0, 1, 'b');
-			cr_assert_eq(status(), STATUS_OK);
-		}
+		retain_in(blocks);
 		cr_assert_eq(store_retained_pages(rig.store), blocks);
 		cr_assert_eq(pins(7, 0), STATUS_OK);
 		cr_assert_eq(store_retained_pages(rig.store), 0);
