@@ -12,7 +12,7 @@ struct core_backups {
 	struct server *server;
 	struct backup_stock stock;
 	int rc;               /* of the last image that was written */
-	nsec_t every;         /* the hint server writes one so often */
+	nsec_t every;         /* the hint server has one for it so often */
 	nsec_t pause;         /* this server's own, after the last image */
 	nsec_t due;           /* the next question, or the end of waiting for an answer */
 	server_id_t hint;     /* that was asked; 0: no answer is awaited */

@@ -8,6 +8,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
+#include "common/topology/map.h"
 
 #define VERB "backup-read"
 #define ADMIN_PART_BYTES (256u << 10)
@@ -27,9 +28,33 @@ struct backup_request {
 	uint64_t id;
 };
 
-static uint64_t every_ms(const struct hint_server *h)
+/* Its entry in the map, if it takes turns with the others of its site. All get an image that is small, or that
+ * may be the only one. */
+static const struct map_server *takes_turns(const struct hint_server *h, server_id_t core)
 {
-	return h->backups.period == NSEC_NEVER ? 0 : (uint64_t)(h->backups.period / NSEC_MSEC);
+	const struct hint_backups *b = &h->backups;
+	const struct catalog *c = h->hint ? hint_catalog(h->hint) : NULL;
+
+	if (!c || b->period == NSEC_NEVER || b->stock.newest.bytes <= BACKUP_PART_BYTES)
+		return NULL;
+	return map_find_server(catalog_map(c), core);
+}
+
+/* How often that server gets an image. It reports when one is long overdue. */
+static uint64_t every_ms(const struct hint_server *h, server_id_t core)
+{
+	const struct map_server *s = takes_turns(h, core);
+	const unsigned sharing = s ? map_site_servers(catalog_map(hint_catalog(h->hint)), s->site) : 1;
+
+	return h->backups.period == NSEC_NEVER ? 0 : (uint64_t)(h->backups.period / NSEC_MSEC) * sharing;
+}
+
+static bool is_offered(struct hint_server *h, server_id_t core)
+{
+	struct hint_backups *b = &h->backups;
+	const struct map_server *s = takes_turns(h, core);
+
+	return !s || backup_turns_offer(&b->turns, core, s->site, b->stock.newest.time_ms, clock_boottime());
 }
 
 static void send_reply(struct hint_server *h, struct backup_request *r)
@@ -45,7 +70,7 @@ static void send_reply(struct hint_server *h, struct backup_request *r)
 		r->reply.backup_reply.index = r->image.index;
 		r->reply.backup_reply.bytes = r->image.bytes;
 		r->reply.backup_reply.off = r->off;
-		r->reply.backup_reply.every_ms = every_ms(h);
+		r->reply.backup_reply.every_ms = every_ms(h, r->from);
 	}
 	if (!h->server.stopping && h->server.env.send(&h->server.env, &r->reply) != 0)
 		log_debug("backup.lost", "the answer to %" PRIu32 " could not be sent", r->from);
@@ -141,8 +166,11 @@ bool backup_recv(struct hint_server *h, const struct msg *m)
 	} else if (m->backup.time_ms) {
 		r.image = (struct backup){m->backup.time_ms, m->backup.index, 0};
 		r.off = m->backup.off;
+		backup_turns_part(&b->turns, m->src, r.image.time_ms,
+		                  r.off + BACKUP_PART_BYTES >= b->stock.newest.bytes, clock_boottime());
 	} else {
-		r.image = b->stock.newest;
+		if (is_offered(h, m->src))
+			r.image = b->stock.newest;
 		r.reply.backup_reply.status = r.image.time_ms ? STATUS_OK : STATUS_NOT_FOUND;
 		send_reply(h, &r);
 		return true;

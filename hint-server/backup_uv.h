@@ -7,6 +7,7 @@
 
 #include "common/server/backups.h"
 #include "common/wire/msg.h"
+#include "hint-server/backup_turns.h"
 
 struct hint_server;
 struct backup_request;
@@ -29,6 +30,7 @@ struct hint_backups {
 		bool cancelled;
 	} job;
 
+	struct backup_turns turns;
 	struct backup_request *requests; /* the first one is being read */
 	unsigned n_requests;
 	uv_work_t work;
