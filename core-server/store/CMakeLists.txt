@@ -6,6 +6,6 @@ dc_library(dc_store store.c
 	index/apply.c index/cut.c index/index.c index/retained.c index/save.c index/walk.c
 	read/find.c read/read.c read/read_queue.c read/scrub.c
 	checkpoint/checkpoint.c checkpoint/pace.c
-	write/commit.c write/op.c write/prepare.c write/retain.c write/submit.c write/throttle.c
+	write/commit.c write/op.c write/prepare.c write/relog.c write/retain.c write/submit.c write/throttle.c
 	open/open.c open/replay.c
 	LIBS dc_disk dc_wire dc_schedule dc_kv_mem)

@@ -112,6 +112,7 @@ struct file {
 	bool deleting;             /* a DELETE is on its way */
 	bool waits_growth;         /* a request waits for the data file to grow */
 	unsigned preparing;        /* requests between start and journal */
+	unsigned relogging;        /* ... of these, those that read pages to retain them */
 	struct op *waiting;        /* in order */
 	struct op *writing;        /* in order: large data of the first one is being written */
 	struct file_room room;

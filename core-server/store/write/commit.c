@@ -95,7 +95,7 @@ static uint8_t *put_pages(uint8_t *to, const struct op *op)
 	unsigned k = 0;
 
 	if (relogged)
-		memcpy(to, op->relogged->data, relogged);
+		memcpy(to, op->relog.pages->data, relogged);
 	to += relogged;
 	for (unsigned i = 0; i < op->c.runs_n; i++) {
 		const struct run *r = &op->c.runs[i];

@@ -7,6 +7,8 @@
 
 #include "common/wire/msg.h"
 
+#define SCATTERED_BYTES_MAX (1u << 20)
+
 static struct run *add_run(struct change *c, enum run_kind kind, uint32_t first, uint32_t pages,
                            uint32_t loc)
 {
@@ -23,6 +25,20 @@ static bool get_bit(struct span s, uint32_t i)
 static uint32_t op_block_pages(const struct op *op)
 {
 	return op->c.block == BLOCK_ATTR ? 1 : 1u << (op->c.shift - PAGE_SHIFT);
+}
+
+/* A copy brings the small writes between two snapshots in one INSTALL. In new space they would scatter the
+ * block, so they go through the journal as they did on the source. */
+static bool is_small_writes(const struct op *op)
+{
+	const struct store *s = op->store;
+	const uint64_t bytes = op->req->data.len;
+	uint64_t runs = 0;
+
+	for (unsigned i = 0; i < op->c.runs_n; i++)
+		runs += op->c.runs[i].kind != RUN_ZERO;
+	return op->req->keep && bytes < runs * s->config.large_bytes &&
+	       bytes <= MIN(s->journal.bytes / 16, SCATTERED_BYTES_MAX);
 }
 
 /* INSTALL, MEND: runs from the bit maps. */
@@ -50,6 +66,7 @@ static void shape_install(struct op *op)
 		else
 			last = add_run(c, kind, p, 1, 0);
 	}
+	op->large = op->large && !is_small_writes(op);
 	op->whole = c->repairs = touched == pages && c->op == STORE_INSTALL;
 }
 
@@ -393,14 +410,24 @@ static void prepare_finish(struct op *op)
 	batch_add(op);
 }
 
+void prepare_read_ended(struct op *op)
+{
+	struct store *s = op->store;
+	struct file *f = op->file;
+
+	if (--op->reads_left)
+		return;
+	DL_DELETE(s->writes.merging, op);
+	prepare_finish(op);
+	submit_pump_file(s, f);
+}
+
 static void on_old_read(struct disk_req *io)
 {
 	struct old_page *o = container_of(io, struct old_page, io);
 	struct op *op = o->op;
-	struct store *s = op->store;
-	struct file *f = op->file;
 
-	guard_end(s, &o->guard);
+	guard_end(op->store, &o->guard);
 	if (io->result == -ENOMEM) {
 		op->result = -ENOMEM;
 	} else if (io->result < 0 || (page_sum(op->c.file, op->c.block, o->page, o->mem) != o->sum &&
@@ -408,11 +435,7 @@ static void on_old_read(struct disk_req *io)
 		op->result = ERR_CORRUPT;
 		op->req->bad_page = o->page;
 	}
-	if (--op->reads_left)
-		return;
-	DL_DELETE(s->writes.merging, op);
-	prepare_finish(op);
-	submit_pump_file(s, f);
+	prepare_read_ended(op);
 }
 
 static bool has_page(struct op *op, uint32_t page)
@@ -681,6 +704,8 @@ void prepare_start(struct op *op)
 			op->req->bad_page = op->old[i].page;
 		}
 	}
+	if (!op->result)
+		relog_read(op);
 	if (--op->reads_left == 0)
 		prepare_finish(op);
 	else

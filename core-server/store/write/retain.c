@@ -1,8 +1,9 @@
 /* Changes of retained pages. All is decided here, from the durable state, and the record states the outcome in
  * full: replay may run over a newer index, so it can decide nothing (trap S2).
  *
- * A retained page takes the place of the live page that it was, and the live page gets a new one. If its bytes
- * are still in the journal, which will be cut, they are logged again instead (trap S1). */
+ * A retained page takes the place of the live page that it was, and the live page gets a new one. Its bytes are
+ * logged again instead (relog.c) if they are still in the journal, which will be cut (trap S1), or if a small
+ * write would otherwise scatter the live pages. */
 #include "core-server/store/state.h"
 
 #define RELOG_BYTES_MAX (4u << 20)
@@ -13,6 +14,8 @@
 struct builder {
 	struct change *c;
 	size_t pages, max;
+	bool to_read;              /* relog.c is to read the last run */
+	bool apart;                /* the next page begins a run of its own */
 };
 
 /* Appends page i of the table, as it is there. */
@@ -21,7 +24,7 @@ static void add_page(struct builder *b, struct run run, const struct leaf *l, un
 	struct change *c = b->c;
 	struct run *last = c->runs_n ? &c->runs[c->runs_n - 1] : NULL;
 
-	if (last && last->kind == run.kind && last->keep == run.keep &&
+	if (last && !b->apart && last->kind == run.kind && last->keep == run.keep &&
 	    last->first + last->pages == run.first &&
 	    (run.kind != RUN_MOVED || last->loc + last->pages == run.loc))
 		last->pages++;
@@ -80,33 +83,22 @@ static enum run_kind kind_of(const struct leaf *l, unsigned i)
 }
 
 /* Returns how it is retained; RUN_ZERO also if it is not. `stamp` is that of the new page. */
-static enum run_kind retain_page(struct op *op, struct builder *b, uint32_t page, uint64_t stamp)
+static enum run_kind retain_page(struct op *op, struct builder *b, uint32_t page, uint64_t stamp, bool small)
 {
 	const struct leaf *l = index_leaf(op->store, op->blk, page / LEAF_PAGES, true);
 	const unsigned i = page % LEAF_PAGES;
 	const uint64_t keep = op->req->keep;
 	const enum run_kind kind = kind_of(l, i);
+	const bool to_read = small && kind == RUN_MOVED && relog_pays(l, i) && !PLANTED(STORE_BUG_PLACE_SHARED);
 
 	if (leaf_stamp(l, i) >= keep || stamp <= keep || replaced_already(op->blk, page))
 		return RUN_ZERO;
+	b->apart = to_read != b->to_read;
+	b->to_read = to_read;
 	add_page(b, (struct run){(uint16_t)page, 1, kind, kind == RUN_MOVED ? l->loc[i] : 0, keep}, l, i);
+	if (to_read)
+		relog_want(op);
 	return kind;
-}
-
-static void relog(struct op *op, uint32_t pages)
-{
-	uint8_t *to;
-
-	op->relogged = iobuf_new_reserve(pages * PAGE_BYTES);
-	to = op->relogged->data;
-	for (unsigned i = 0; i < op->retain.runs_n; i++) {
-		const struct run *r = &op->retain.runs[i];
-
-		for (uint32_t p = r->first; r->kind == RUN_JOURNAL && p < r->first + (uint32_t)r->pages; p++) {
-			memcpy(to, leaf_memory(op->blk->leaves[p / LEAF_PAGES], p % LEAF_PAGES), PAGE_BYTES);
-			to += PAGE_BYTES;
-		}
-	}
 }
 
 struct retain_need retain_decide(struct op *op)
@@ -127,7 +119,8 @@ struct retain_need retain_decide(struct op *op)
 		const bool keeps_place = r->kind == RUN_JOURNAL && !op->large; /* so it has reserved none */
 
 		for (uint32_t p = r->first; p < r->first + (uint32_t)r->pages; p++) {
-			const enum run_kind kind = retain_page(op, &b, p, stamp ? *stamp++ : c->version.epoch);
+			const enum run_kind kind =
+				retain_page(op, &b, p, stamp ? *stamp++ : c->version.epoch, keeps_place);
 
 			relogged += kind == RUN_JOURNAL;
 			need.more += keeps_place && (kind == RUN_JOURNAL || kind == RUN_MOVED); /* trap S3 */
@@ -137,8 +130,8 @@ struct retain_need retain_decide(struct op *op)
 	need.checkpoint = (uint64_t)relogged * PAGE_BYTES > MIN(op->store->journal.bytes / 8, RELOG_BYTES_MAX);
 	if (op->blk->damaged) /* one of its tables was, just now */
 		retain_fini(op);
-	else if (relogged && !need.checkpoint)
-		relog(op, relogged);
+	else if (!need.checkpoint)
+		relog_begin(op, relogged);
 	if (PLANTED(STORE_BUG_RETAINS_FREELY))
 		need.more = need.traded = 0;
 	return need;
@@ -148,8 +141,7 @@ void retain_fini(struct op *op)
 {
 	change_fini(&op->retain);
 	op->retain = (struct change){0};
-	iobuf_put(op->relogged);
-	op->relogged = NULL;
+	relog_fini(op);
 }
 
 /* --- mending --- */

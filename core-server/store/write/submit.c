@@ -10,6 +10,8 @@
  * caller learned of it: they are links of a chain that is broken. */
 #include "core-server/store/state.h"
 
+#define RELOGGING_MAX 16u /* for each file: the commits of all others wait behind these reads */
+
 static uint64_t op_cost(const struct op *op)
 {
 	switch (op->req->op) {
@@ -194,7 +196,7 @@ void submit_pump_file(struct store *s, struct file *f)
 			continue;
 		}
 		if (f->deleting || f->waits_growth || (op->blk ? op->blk->preparing : f->preparing != 0) ||
-		    waits_for_format(op))
+		    f->relogging >= RELOGGING_MAX || waits_for_format(op))
 			break;
 		DL_DELETE(f->waiting, op);
 		f->preparing++;

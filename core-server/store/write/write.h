@@ -8,6 +8,8 @@
 #include "core-server/store/space/space.h"
 #include "core-server/store/write/throttle.h"
 
+struct leaf;
+
 /* A page that a request covers in part. */
 struct old_page {
 	struct op *op;
@@ -18,11 +20,26 @@ struct old_page {
 	uint8_t *mem;
 };
 
+/* A RUN_MOVED run of op.retain that becomes a RUN_JOURNAL one if it can be read. */
+struct old_run {
+	unsigned run, sum;         /* its index, and that of its first checksum */
+	uint8_t *mem;
+};
+
+struct relog {
+	struct iobuf *pages;       /* of the RUN_JOURNAL runs of op.retain and of those below, in order */
+	uint8_t *end;
+	struct old_run *runs;      /* not read yet */
+	unsigned n;
+	struct disk_req io;
+	struct read_guard guard;
+};
+
 /* A request on its way to the journal. */
 struct op {
 	struct change c;
 	struct change retain;      /* goes before it, if it has runs */
-	struct iobuf *relogged;    /* the pages of its RUN_JOURNAL runs */
+	struct relog relog;
 	struct store *store;
 	struct store_req *req;
 	struct file *file;
@@ -112,6 +129,15 @@ void batch_seal(struct store *s);
 void prepare_copy(struct op *op); /* copies what the request only lends */
 void prepare_start(struct op *op);
 void prepare_drop(struct op *op);
+void prepare_read_ended(struct op *op); /* one of reads_left */
+
+/* --- relog.c --- */
+
+bool relog_pays(const struct leaf *l, unsigned i); /* to keep the live page in its place */
+void relog_want(struct op *op);                    /* the page just added to op.retain is to be read */
+void relog_begin(struct op *op, uint32_t pages);   /* copies those that are in memory, which are so many */
+void relog_read(struct op *op);                    /* reads the others, as one of reads_left */
+void relog_fini(struct op *op);
 
 /* --- retain.c --- */
 

@@ -46,7 +46,7 @@ static void model_alloc(struct model *m)
 	m->store.space.reserved = want;
 	cr_assert_eq(space_alloc(&m->store, want, &loc), best);
 	cr_assert(!best || loc == best_at, "%u pages at %u, not at %u", best, loc, best_at);
-	memset(m->used + best_at, true, best);
+	memset(m->used + best_at, 1, best);
 }
 
 static void model_free(struct model *m)
@@ -96,7 +96,7 @@ Test(store_allocator, takes_the_first_run_that_fits_or_else_the_longest)
 		}
 		while (m->store.space.free > 0)
 			model_alloc(m);
-		cr_assert_null(memchr(m->used, false, m->pages), "the last page is found, too");
+		cr_assert_null(memchr(m->used, 0, m->pages), "the last page is found, too");
 		model_alloc(m);
 		space_fini(&m->store);
 		mem_free(m);
@@ -231,4 +231,170 @@ Test(store_places, does_not_grow_for_a_run_into_what_the_index_needs)
 	cr_assert(grow_run_start(rig.store, 4096));
 	rig_run(&rig);
 	cr_assert_not(grow_run_start(rig.store, 4096), "it is there");
+}
+
+/* --- snapshots --- */
+
+#define HOURS 48
+#define HOURLY 3 /* pages: about 1 % */
+
+static uint8_t fills[HOURS + 1][PAGES]; /* of each page, as the snapshot after that hour has it */
+
+static void begin_with_a_block(void)
+{
+	open_store(0);
+	cr_assert_eq(put(0, 1, 0, PAGES, 'a'), 0);
+	cr_assert_eq(rig_checkpoint(&rig), 0);
+	memset(fills, 'a', sizeof(fills));
+}
+
+static unsigned reads_checked(uint64_t epoch, const uint8_t *fill)
+{
+	const unsigned n = reads_for(0, epoch);
+
+	for (uint32_t at = 0; at < BYTES; at += PAGE_BYTES / 2)
+		cr_assert_eq(bytes[at], fill[at / PAGE_BYTES], "epoch %" PRIu64 ", byte %u", epoch, at);
+	return n;
+}
+
+Test(store_places, keeps_the_live_pages_together_under_hourly_snapshots)
+{
+	struct random r;
+
+	begin_with_a_block();
+	random_seed(&r, 1);
+	reads = writes = 0;
+	for (uint8_t hour = 1; hour <= HOURS; hour++) {
+		memcpy(fills[hour], fills[hour - 1], PAGES);
+		for (unsigned i = 0; i < HOURLY; i++) {
+			const uint32_t p = (uint32_t)random_below(&r, PAGES);
+
+			cr_assert_eq(put(0, 2u * hour + 1, p, 1, hour), 0);
+			fills[hour][p] = hour;
+		}
+		if (hour % 8 == 0)
+			cr_assert_eq(rig_crash(&rig), 0);
+		cr_assert_eq(rig_checkpoint(&rig), 0);
+	}
+	cr_assert_leq(reads, HOURS * HOURLY);
+	cr_assert_leq(writes, 2 * HOURS * HOURLY);
+	cr_assert_eq(reads_checked(0, fills[HOURS]), 1);
+	for (unsigned hour = 0; hour < HOURS; hour++)
+		(void)reads_checked(2 * hour + 2, fills[hour]);
+}
+
+Test(store_places, reads_no_old_page_unless_that_keeps_the_live_ones_together)
+{
+	begin_with_a_block();
+	cr_assert_eq(put(1, 1, 7, 1, 'a'), 0);
+	cr_assert_eq(rig_checkpoint(&rig), 0);
+	reads = 0;
+	cr_assert_eq(put(0, 1, 0, 1, 'b'), 0, "no snapshot");
+	cr_assert_eq(put(0, 3, 64, 64, 'b'), 0, "a large write");
+	cr_assert_eq(put(0, 3, 128, 2, 0), 0, "a discard");
+	cr_assert_eq(put(1, 3, 7, 1, 'b'), 0, "a page without neighbours");
+	cr_assert_eq(reads, 0);
+	cr_assert_eq(put(0, 3, 200, 8, 'b'), 0);
+	cr_assert_eq(rig_checkpoint(&rig), 0);
+	cr_assert_eq(put(0, 3, 200, 8, 'c'), 0, "retained already");
+	cr_assert_eq(reads, 1);
+}
+
+/* As a copy brings them: every fourth page from `first` on. */
+static int install(uint64_t epoch, uint32_t first, uint8_t fill)
+{
+	struct store_req r = request(0, epoch, 0, PAGES / 4, fill);
+	uint8_t set[PAGES / 8];
+	uint64_t stamps[PAGES];
+
+	memset(set, 0x11 << first, sizeof(set));
+	for (uint32_t p = 0; p < PAGES; p++)
+		stamps[p] = epoch;
+	r.op = STORE_INSTALL;
+	r.set = (struct span){set, sizeof(set)};
+	r.stamps = stamps;
+	return run(r);
+}
+
+Test(store_places, keeps_the_live_pages_together_when_a_copy_brings_their_history)
+{
+	begin_with_a_block();
+	cr_assert_eq(install(3, 1, 'b'), 0);
+	for (uint32_t p = 1; p < PAGES; p += 4)
+		fills[1][p] = 'b';
+	cr_assert_eq(rig_checkpoint(&rig), 0);
+	cr_assert_eq(reads_checked(0, fills[1]), 1);
+	(void)reads_checked(2, fills[0]);
+}
+
+static bool is_x(void *ctx UNUSED, const uint8_t *p)
+{
+	return p[0] == 'x' && p[PAGE_BYTES - 1] == 'x';
+}
+
+/* The change has good pages before and behind the bad one, and one that is only in the journal. */
+static void replace_a_bad_page(bool unreadable)
+{
+	struct store_req r;
+	const uint32_t bad = 8;
+	uint64_t sum;
+
+	begin_with_a_block();
+	cr_assert_eq(put(0, 1, bad, 1, 'x'), 0);
+	cr_assert_eq(put(0, 1, 12, 1, fills[0][12] = 'y'), 0);
+	cr_assert_eq(rig_checkpoint(&rig), 0);
+	cr_assert_eq(put(0, 1, 16, 1, fills[0][16] = 'z'), 0);
+	cr_assert_eq((unreadable ? sim_disk_break_if : sim_disk_rot_if)(rig.disk, "data", is_x, NULL), 1);
+	cr_assert_eq(install(3, 0, 'b'), 0);
+	cr_assert_eq(rig_crash(&rig), 0);
+	cr_assert_eq(rig_checkpoint(&rig), 0);
+	for (uint32_t p = 0; p < PAGES; p += 4)
+		fills[1][p] = 'b';
+	cr_assert_eq(reads_checked(0, fills[1]), 3, "only the bad page has given up its place");
+	cr_assert_eq(rig_read_epoch(&rig, FILE, 0, SHIFT, 2, bytes), ERR_CORRUPT);
+
+	r = request(0, 3, 0, 1, fills[0][bad] = 'x');
+	sum = page_sum(FILE, 0, bad, bytes);
+	r.op = STORE_MEND;
+	r.set = (struct span){(const uint8_t[]){0, 1}, 2};
+	r.sums = (const uint8_t *)&sum;
+	cr_assert_eq(run(r), 0);
+	(void)reads_checked(2, fills[0]);
+}
+
+Test(store_places, retains_a_rotten_page_where_it_is)
+{
+	replace_a_bad_page(false);
+}
+
+Test(store_places, retains_an_unreadable_page_where_it_is)
+{
+	replace_a_bad_page(true);
+}
+
+static void on_answer(struct store_req *req)
+{
+	container_of(req, struct rig_write, req)->answered = true;
+}
+
+Test(store_places, gives_the_disk_few_reads_of_one_file_at_a_time)
+{
+	enum { BLOCKS = 40 };
+	struct rig_write w[BLOCKS] = {0};
+
+	open_store(0);
+	for (uint64_t b = 0; b < BLOCKS; b++)
+		cr_assert_eq(put(b, 3, 0, 16, 'a'), 0);
+	reads = 0;
+	for (uint64_t b = 0; b < BLOCKS; b++) {
+		w[b].req = request(b, 5, 1, 1, 'b');
+		w[b].req.done = on_answer;
+		store_submit(rig.store, &w[b].req);
+		iobuf_put(w[b].req.data.buf);
+	}
+	cr_assert_eq(reads, 16);
+	rig_run(&rig);
+	cr_assert_eq(reads, BLOCKS);
+	for (uint64_t b = 0; b < BLOCKS; b++)
+		cr_assert(w[b].answered && w[b].req.result == 0);
 }

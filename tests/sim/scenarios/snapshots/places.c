@@ -27,7 +27,8 @@ void scenario_s1(struct cluster *c)
 	stage_end(c);
 }
 
-/* Overwrites after snapshots fill all disks, so that every free place is taken. Deleting makes room again. */
+/* Overwrites after snapshots fill all disks, so that every free place is taken. The large ones leave their old
+ * places to the snapshots, and the small ones keep them. Deleting makes room again. */
 void scenario_s3(struct cluster *c)
 {
 	struct client *a = stage_start_written(c, ALL_PAGES);
@@ -37,9 +38,11 @@ void scenario_s3(struct cluster *c)
 	for (unsigned site = 1; site <= 3; site++)
 		core_fill(stage_core(c, site, 0), 0);
 	for (unsigned n = 0; n < 100 && rc == 0; n++) {
+		const uint32_t pages = n % 2 ? 4 : BLOCK_PAGES;
+
 		(void)shots_snapshot(a, 1);
-		for (uint32_t page = 0; page < ALL_PAGES && rc == 0; page += 4)
-			rc = stage_write(a, 1, page, 4, true);
+		for (uint32_t page = 0; page < ALL_PAGES && rc == 0; page += pages)
+			rc = stage_write(a, 1, page, pages, true);
 	}
 	for (struct image *i = c->images->image; i < c->images->image + c->images->n; i++)
 		shots_read(a, i);
