@@ -182,4 +182,5 @@ enum leaseless_bug {
 	VOLUME_BUG_TURN_LINGERS,      /* M7: a turn stays after QEMU's tests */
 	VOLUME_BUG_ANY_LOCK_WRITES,   /* M8: each of QEMU's locks announces a write */
 	VOLUME_BUG_ANY_READER,        /* M9: any reader makes a writer release its lease at close */
+	VOLUME_BUG_COPIES_GAPS,       /* B13: a copy reads the pages between those that differ */
 };

@@ -32,10 +32,14 @@
  *
  * at, not 0: the pages as that pinned epoch sees them. With epoch 0 it needs no lease, and ignores the seal.
  * GAP: the block is an exception of the last close, and its version is older than `at`; not with READ_REPAIR.
- * NOT_FOUND: a page was overwritten since, and is not retained. */
+ * NOT_FOUND: a page was overwritten since, and is not retained.
+ *
+ * wanted, not empty: one bit per page of the range. The others are not read, and count as absent in the reply.
+ * Not with READ_STAMPS. */
+#define LEVEL_WANTED 28
 #define MSG_READ(X) \
 	X(u64, file) X(u64, map) X(u64, epoch) X(u64, block) X(u8, block_shift) X(u8, flags) \
-	X(u32, off) X(u32, len) X(ver, min) X(u64, at, 27)
+	X(u32, off) X(u32, len) X(ver, min) X(u64, at, 27) X(span, wanted, 28)
 /* present: one bit per page asked for, bit 0 of byte 0 first; sums: 8 bytes and [payload] PAGE_BYTES
  * for each present page, in order. Absent pages are zeros. version, closed: of the live block, also with `at`.
  * With READ_STAMPS: `stamps` of all pages asked for (snapshot.h), and with `at` also `next`, the last epoch

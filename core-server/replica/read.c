@@ -59,6 +59,7 @@ static void read_free(struct read_state *s)
 	iobuf_put(s->rd.data.buf);
 	free(s->rd.sums); /* made by the store with malloc */
 	mem_free(s->rd.stamps);
+	mem_free(s->rd.wanted);
 	mem_free(s);
 }
 
@@ -180,6 +181,8 @@ void replica_read(struct replica *r, const struct msg *m)
 	}
 	if (q->flags & READ_STAMPS)
 		s->rd.stamps = mem_new_array(q->len / PAGE_BYTES, sizeof(*s->rd.stamps));
+	if (q->wanted.len > 0)
+		s->rd.wanted = mem_dup(q->wanted.p, q->wanted.len);
 	consider(s, f);
 	file_put_idle(r, f);
 }

@@ -64,6 +64,8 @@ bool check_read(const struct msg *m)
 		return false;
 	if (q->off % PAGE_BYTES != 0 || q->len % PAGE_BYTES != 0 || q->at == STAMP_ABSENT)
 		return false;
+	if (q->wanted.len > 0 && (q->wanted.len != DIV_UP(q->len / PAGE_BYTES, 8) || q->flags & READ_STAMPS))
+		return false;
 	return range_fits(q->block, q->block_shift, q->off, q->len) &&
 	       (q->flags & ~(unsigned)(READ_SUMS_ONLY | READ_REPAIR | READ_BACKGROUND | READ_UNCHECKED |
 	                               READ_STAMPS)) == 0;

@@ -242,6 +242,7 @@ struct store_read {
 	                           if one of them is not here */
 	uint64_t keep;          /* for the scrubber: only the pages that are retained up to this epoch */
 	uint64_t *stamps;       /* not NULL: gets the stamp of each page asked for, holes included */
+	uint8_t *wanted;        /* not NULL: a bit for each page; the others count as holes. Not with stamps */
 	/* filled in: */
 	uint64_t next;          /* with `epoch`: the last that surely sees the same pages; 0: all are live */
 	struct store_range bad; /* with ERR_CORRUPT: of the bad page */

@@ -72,7 +72,7 @@ if(TARGET dc_store AND TARGET dc_replica AND TARGET dc_quorum AND TARGET dc_volu
 		scenarios/servers/votes_raft.c
 		scenarios/projects/limits.c scenarios/projects/projects.c scenarios/projects/restore_projects.c
 		scenarios/snapshots/clones.c scenarios/snapshots/history.c scenarios/snapshots/places.c scenarios/snapshots/rescue.c
-		scenarios/snapshots/restore.c scenarios/snapshots/shots.c scenarios/snapshots/taking.c
+		scenarios/snapshots/repair_cost.c scenarios/snapshots/restore.c scenarios/snapshots/shots.c scenarios/snapshots/taking.c
 		${CMAKE_SOURCE_DIR}/access-server/volume/rights.c ${CMAKE_SOURCE_DIR}/core-server/inventory.c
 		${CMAKE_SOURCE_DIR}/core-server/notes.c ${SIM_OBJECTS}
 		LIBS dc_ledger dc_net_core dc_schedule dc_nfs_wire dc_nbd_parse dc_sim_check dc_sim_disk dc_store dc_monitor dc_stats dc_quorum dc_restore dc_catalog dc_topology dc_wire dc_kv_mem

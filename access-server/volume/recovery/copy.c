@@ -6,8 +6,8 @@
  * bad at the source are looked for elsewhere (copy_salvage.c).
  *
  * Invariants:
- * - everything read from the source has one version; if the source changed between the steps, its pages
- *   are read once more, with their checksums in the same answer;
+ * - everything that is installed has the checksums of one version of the source; if a wanted page changed
+ *   between the steps, all are read once more, with their checksums in the same answer;
  * - the target accepts the copy only if it has not changed since the first step (INSTALL checks that);
  * - a target that outranks the source is left alone;
  * - while a held block is copied its records are kept, so that whatever follows the copied version can be
@@ -64,7 +64,7 @@ nsec_t copy_pause(const struct volume *v, unsigned busy_copies)
 void copy_pay(const struct copy *c)
 {
 	struct volume *v = c->f->v;
-	uint64_t rate = v->config.copy_rate, bytes = ((uint64_t)c->pages + c->sent) * PAGE_BYTES;
+	uint64_t rate = v->config.copy_rate, bytes = ((uint64_t)c->wanted + c->sent) * PAGE_BYTES;
 
 	if (!rate && v->env->levels.cluster < LEVEL_PARTS)
 		rate = RATE_UNSCHEDULED;
@@ -103,6 +103,7 @@ void copy_free(struct copy *c)
 	iobuf_put(c->data);
 	mem_free(c->page);
 	mem_free(c->fits);
+	mem_free(c->slot);
 	c->f->v->recovery.copies_ended++;
 	mem_free(c);
 }
@@ -201,8 +202,8 @@ static uint32_t gather_pages(struct copy *c, uint8_t *set, uint8_t *zero, uint8_
 		bit_set(set, p);
 		memcpy(sums + n * 8, c->sums[SOURCE] + p * 8, 8);
 		if (c->page[p] == PAGE_GOT) {
-			memmove(c->data->data + n * PAGE_BYTES,
-			        c->data->data + (p - c->first) * PAGE_BYTES, PAGE_BYTES);
+			memmove(c->data->data + n * PAGE_BYTES, c->data->data + c->slot[p] * PAGE_BYTES,
+			        PAGE_BYTES);
 		} else {
 			bit_set(lost, p);
 			memset(c->data->data + n * PAGE_BYTES, 0, PAGE_BYTES);
@@ -244,22 +245,28 @@ void copy_install(struct copy *c)
 
 /* --- reading --- */
 
-void copy_read(struct copy *c, unsigned replica, unsigned flags, uint32_t first, uint32_t pages,
-               bool (*done)(struct rpc *rpc, const struct msg *m))
+static struct msg read_of(const struct copy *c, unsigned replica, unsigned flags, uint32_t first,
+                          uint32_t pages)
 {
-	struct file *f = c->f;
 	struct msg m = {.type = MSG_TYPE_read, .dst = c->server[replica], .priority = c->priority};
 
-	if (c->priority == PRIORITY_BACKGROUND && f->v->env->levels.cluster >= LEVEL_PARTS)
+	if (c->priority == PRIORITY_BACKGROUND && c->f->v->env->levels.cluster >= LEVEL_PARTS)
 		flags |= READ_BACKGROUND;
-	if (block_is_stamped(f, c->no))
-		flags |= READ_STAMPS;
 	m.read.at = c->step;
 	m.read.block = c->no;
 	m.read.flags = (uint8_t)flags;
 	m.read.off = first * PAGE_BYTES;
 	m.read.len = pages * PAGE_BYTES;
-	c->rpc = file_rpc(f, &m, done, c, 0);
+	return m;
+}
+
+void copy_read(struct copy *c, unsigned replica, unsigned flags, uint32_t first, uint32_t pages,
+               bool (*done)(struct rpc *rpc, const struct msg *m))
+{
+	const struct msg m =
+		read_of(c, replica, flags | (block_is_stamped(c->f, c->no) ? READ_STAMPS : 0), first, pages);
+
+	c->rpc = file_rpc(c->f, &m, done, c, 0);
 }
 
 /* Checks an answer. False: the caller returns *finished at once, since the answer does not help or the copy
@@ -279,7 +286,7 @@ bool copy_take(struct rpc *rpc, const struct msg *m, bool *finished)
 	return true;
 }
 
-/* True if the data belongs to the checksums that were sent before. INSTALL uses those. */
+/* True if the wanted pages have the checksums that were sent before. INSTALL uses those. */
 static bool as_listed(const struct copy *c, const struct msg_read_reply *r)
 {
 	uint32_t at = 0;
@@ -287,17 +294,19 @@ static bool as_listed(const struct copy *c, const struct msg_read_reply *r)
 	if (r->off != c->page_at * PAGE_BYTES || r->len != (c->page_end - c->page_at) * PAGE_BYTES)
 		return false;
 	for (uint32_t p = c->page_at; p < c->page_end; p++) {
-		if (bit_get(r->present, p - c->page_at) != source_has(c, p))
+		const bool present = bit_get(r->present, p - c->page_at);
+
+		if (c->page[p] == PAGE_WANTED &&
+		    (!present || memcmp(r->sums.p + at * 8, c->sums[SOURCE] + p * 8, 8) != 0))
 			return false;
-		if (source_has(c, p) && memcmp(r->sums.p + at++ * 8, c->sums[SOURCE] + p * 8, 8) != 0)
-			return false;
+		at += present;
 	}
 	return true;
 }
 
 void copy_got_page(struct copy *c, uint32_t p, const uint8_t *data)
 {
-	memcpy(c->data->data + (p - c->first) * PAGE_BYTES, data, PAGE_BYTES);
+	memcpy(c->data->data + c->slot[p] * PAGE_BYTES, data, PAGE_BYTES);
 	c->page[p] = PAGE_GOT;
 }
 
@@ -305,6 +314,21 @@ void copy_got_page(struct copy *c, uint32_t p, const uint8_t *data)
 
 static bool on_data(struct rpc *rpc, const struct msg *m);
 static void read_source(struct copy *c);
+
+/* Below LEVEL_WANTED the source also sends the pages in between. */
+static void read_wanted(struct copy *c)
+{
+	const uint32_t pages = c->page_end - c->page_at;
+	struct msg m = read_of(c, c->from, 0, c->page_at, pages);
+	uint8_t wanted[BLOCK_PAGES_MAX / 8] = {0};
+
+	for (uint32_t i = 0; i < pages; i++)
+		if (c->page[c->page_at + i] == PAGE_WANTED)
+			bit_set(wanted, i);
+	if (c->f->v->env->levels.cluster >= LEVEL_WANTED && !PLANTED(VOLUME_BUG_COPIES_GAPS))
+		m.read.wanted = (struct span){wanted, DIV_UP(pages, 8)};
+	c->rpc = file_rpc(c->f, &m, on_data, c, 0);
+}
 
 /* Reads from the next wanted page up to the next one that is bad. */
 static void read_more(struct copy *c)
@@ -320,7 +344,7 @@ static void read_more(struct copy *c)
 	c->page_end = c->page_at + 1;
 	while (c->page_end < last && c->page[c->page_end] != PAGE_BAD && c->page[c->page_end] != PAGE_SKIPPED)
 		c->page_end++;
-	copy_read(c, c->from, 0, c->page_at, c->page_end - c->page_at, on_data);
+	read_wanted(c);
 }
 
 static bool bad_page_told(struct copy *c, uint32_t off)
@@ -333,14 +357,14 @@ static bool bad_page_told(struct copy *c, uint32_t off)
 	return true;
 }
 
-static void got_pages(struct copy *c, struct slice data)
+static void got_pages(struct copy *c, const struct msg *m)
 {
 	uint32_t at = 0;
 
 	for (uint32_t p = c->page_at; p < c->page_end; p++) {
 		if (c->page[p] == PAGE_WANTED)
-			copy_got_page(c, p, slice_data(data) + at * PAGE_BYTES);
-		at += source_has(c, p);
+			copy_got_page(c, p, slice_data(m->payload) + at * PAGE_BYTES);
+		at += bit_get(m->read_reply.present, p - c->page_at);
 	}
 	c->page_at = c->page_end;
 }
@@ -350,13 +374,15 @@ static void forget_source(struct copy *c)
 	iobuf_put(c->data);
 	mem_free(c->page);
 	mem_free(c->fits);
+	mem_free(c->slot);
 	c->data = NULL;
 	c->page = c->fits = NULL;
-	c->first = c->pages = 0;
+	c->slot = NULL;
+	c->first = c->pages = c->wanted = 0;
 }
 
-/* The block was written between the two steps. Checksums and data are now read together, because a block that
- * is written all the time could never be copied in two steps. */
+/* A wanted page was written between the two steps. Checksums and data are now read together, because a
+ * page that is written all the time could never be copied in two steps. */
 static void read_overtaken(struct copy *c)
 {
 	c->again = c->at_once = true;
@@ -397,17 +423,16 @@ static bool on_data(struct rpc *rpc, const struct msg *m)
 		read_more(c);
 		return true;
 	}
-	if (r->status == STATUS_OK && !same_state(c, r) && !c->again) {
+	/* In whatever version: a page with the listed checksum is the listed page. */
+	if (r->status == STATUS_OK && read_reply_good(c->f, r, m->payload) && as_listed(c, r)) {
+		got_pages(c, m);
+		read_more(c);
+	} else if (r->status == STATUS_OK && !same_state(c, r) && !c->again) {
 		read_overtaken(c);
-	} else if (r->status == STATUS_BAD_PAGE) {
-		copy_end(c, COPY_BAD);
-	} else if (r->status != STATUS_OK || !same_state(c, r)) {
-		copy_end(c, COPY_AGAIN);
-	} else if (!read_reply_good(c->f, r, m->payload) || !as_listed(c, r)) {
+	} else if (r->status == STATUS_BAD_PAGE || (r->status == STATUS_OK && same_state(c, r))) {
 		copy_end(c, COPY_BAD);
 	} else {
-		got_pages(c, m->payload);
-		read_more(c);
+		copy_end(c, COPY_AGAIN);
 	}
 	return true;
 }
@@ -419,7 +444,8 @@ static void differences(struct copy *c)
 
 	c->page = mem_new(pages);
 	c->fits = mem_new(DIV_UP(pages, 8));
-	c->first = c->pages = 0;
+	c->slot = mem_new_array(pages, sizeof(*c->slot));
+	c->first = c->pages = c->wanted = 0;
 	for (uint32_t p = 0; p < pages; p++) {
 		if (!c->whole && copy_same_sum(c, p))
 			continue;
@@ -429,10 +455,11 @@ static void differences(struct copy *c)
 		if (c->pages == 0)
 			c->first = p;
 		c->pages = p - c->first + 1;
+		c->slot[p] = (uint16_t)c->wanted++;
 	}
 	c->page_at = c->first;
 	if (c->pages > 0)
-		c->data = iobuf_new_reserve(c->pages * PAGE_BYTES);
+		c->data = iobuf_new_reserve(c->wanted * PAGE_BYTES);
 }
 
 static bool on_source_sums(struct rpc *rpc, const struct msg *m);
@@ -444,11 +471,11 @@ static void read_source(struct copy *c)
 }
 
 /* Takes all pages from an answer that has data and checksums. */
-static void take_all(struct copy *c, struct slice data)
+static void take_all(struct copy *c, const struct msg *m)
 {
 	c->page_at = 0;
 	c->page_end = block_len(c->f, c->no) / PAGE_BYTES;
-	got_pages(c, data);
+	got_pages(c, m);
 	c->page_at = c->first + c->pages;
 }
 
@@ -527,7 +554,7 @@ static bool on_source_sums(struct rpc *rpc, const struct msg *m)
 	}
 	differences(c);
 	if (c->pages > 0 && c->at_once)
-		take_all(c, m->payload);
+		take_all(c, m);
 	if (c->pages > 0)
 		read_more(c);
 	else

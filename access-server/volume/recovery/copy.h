@@ -53,7 +53,9 @@ struct copy {
 	uint32_t sent;                     /* pages of earlier steps */
 	bool comparable;               /* the target could tell its checksums */
 	uint8_t *page;                 /* enum page_state of each */
-	uint32_t first, pages;         /* the range of pages to be read; `data` has room for it */
+	uint32_t first, pages;         /* the range of pages to be read, */
+	uint32_t wanted;               /* ... and how many of these are */
+	uint16_t *slot;                /* where each is in `data`, in pages */
 	struct iobuf *data;
 	uint32_t page_at, page_end;    /* the range that is being read now */
 	unsigned spare_now;

@@ -65,7 +65,7 @@ void history_goes_on(struct copy *c, bool installed)
 	c->whole = false;
 	c->missed = 0;
 	c->replayed = c->same_until ? c->same_until : UINT64_MAX;
-	c->sent += c->pages;
+	c->sent += c->wanted;
 	(void)step_next(c);
 	copy_read_source(c);
 }

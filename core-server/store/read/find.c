@@ -75,6 +75,16 @@ static void view(struct store *s, struct blk *b, struct store_read *r, struct vi
 	}
 }
 
+/* Of the `n` pages from `p` on, which lie in one leaf. */
+static uint64_t wanted_pages(const struct store_read *r, uint32_t p, uint32_t n)
+{
+	uint64_t pages = r->wanted ? 0 : first_pages(n);
+
+	for (uint32_t i = 0, at = p - r->off / PAGE_BYTES; r->wanted && i < n; i++, at++)
+		pages |= (uint64_t)(r->wanted[at / 8] >> at % 8 & 1) << i;
+	return pages << p % LEAF_PAGES;
+}
+
 int find_pages(struct store *s, struct blk *b, struct store_read *r, struct spot *spots)
 {
 	const uint32_t first = r->off / PAGE_BYTES, end = first + r->len / PAGE_BYTES;
@@ -84,7 +94,7 @@ int find_pages(struct store *s, struct blk *b, struct store_read *r, struct spot
 		const uint32_t n = MIN(end - p, LEAF_PAGES - p % LEAF_PAGES);
 
 		v.leaf = p / LEAF_PAGES;
-		v.missing = first_pages(n) << p % LEAF_PAGES;
+		v.missing = wanted_pages(r, p, n);
 		v.present = 0;
 		view(s, b, r, &v);
 		if (v.missing && !b->damaged) {

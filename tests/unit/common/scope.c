@@ -23,6 +23,7 @@ static const char no_file[] =
 	" pages paid pos project_name rdev receipt_key session set shown site size stale stale_blocks start"
 	" sums text these timeline total trust unused unwritten used value verb wall want zero disk"
 	" at limit mend pins retained since stamps" /* epochs, sizes and counts of snapshots */
+	" wanted" /* bits of pages */
 	" setback_ino" /* which the leader ignores unless it is the sender's own (stalls.c) */
 	" wait_ino "; /* which only administrators are shown */
 
