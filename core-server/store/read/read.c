@@ -13,6 +13,8 @@
 struct piece {
 	struct reading *reading;
 	struct disk_req io;
+	bool queued;               /* it counts in the window of read_queue.c, */
+	nsec_t submitted;          /* ... since then */
 };
 
 struct reading {
@@ -20,7 +22,7 @@ struct reading {
 	struct store_read *r;
 	struct read_guard guard;
 	unsigned left;
-	unsigned pieces_n;
+	unsigned pieces_n, pieces_submitted;
 	struct piece *pieces;
 	struct later later;
 	bool guarded;
@@ -147,8 +149,12 @@ static void note_unreadable(struct reading *rd)
 
 static void on_piece(struct disk_req *io)
 {
-	struct reading *rd = container_of(io, struct piece, io)->reading;
+	const struct piece *p = container_of(io, struct piece, io);
+	struct reading *rd = p->reading;
+	struct store *s = rd->store;
 
+	if (p->queued)
+		read_queue_piece_done(s, rd->r, io->len, s->config.now(s->config.ctx) - p->submitted);
 	rd->failed = rd->failed || io->result < 0;
 	if (--rd->left)
 		return;
@@ -224,7 +230,7 @@ static int begin_read(struct reading *rd)
 	return 0;
 }
 
-void read_start(struct store *s, struct store_read *r)
+struct reading *read_begin(struct store *s, struct store_read *r)
 {
 	struct reading *rd = mem_new(sizeof(*rd));
 
@@ -243,11 +249,32 @@ void read_start(struct store *s, struct store_read *r)
 	if (r->result || !rd->pieces_n) {
 		rd->later.fn = on_read_later;
 		store_later(s, &rd->later);
-		return;
+		return NULL;
 	}
 	rd->guarded = true;
+	rd->left = rd->pieces_n;
 	guard_begin(s, &rd->guard);
-	submit_pieces(rd);
+	return rd;
+}
+
+void read_start(struct store *s, struct store_read *r)
+{
+	struct reading *rd = read_begin(s, r);
+
+	if (rd)
+		submit_pieces(rd);
+}
+
+uint64_t read_submit_next(struct reading *rd, bool *last)
+{
+	struct piece *p = &rd->pieces[rd->pieces_submitted++];
+	struct store *s = rd->store;
+
+	p->queued = true;
+	p->submitted = s->config.now(s->config.ctx);
+	*last = rd->pieces_submitted == rd->pieces_n;
+	disk_submit(s->disk, &p->io);
+	return p->io.len;
 }
 
 /* At close: nobody is called any more. */

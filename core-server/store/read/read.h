@@ -7,6 +7,7 @@
 struct reads {
 	struct fair_queue queue;
 	uint64_t bytes[PRIORITIES]; /* being read, of those that were in the queue */
+	uint64_t withheld;         /* of the window, because the disk is slow */
 	nsec_t waited_at;          /* of the last read that somebody waited for; 0: none yet */
 	struct reading *readings;  /* begun, and not answered */
 	struct scrub *scrub;
@@ -29,9 +30,13 @@ MUST_CHECK int find_pages(struct store *s, struct blk *b, struct store_read *r, 
 /* --- read.c --- */
 
 void read_start(struct store *s, struct store_read *r);
+/* The same, but the caller submits its pieces. NULL: it needs no disk, and ends by itself. */
+struct reading *read_begin(struct store *s, struct store_read *r);
+uint64_t read_submit_next(struct reading *rd, bool *last); /* returns the bytes of that piece */
 void read_free(struct store *s);
 
 /* --- read_queue.c --- */
 
+void read_queue_piece_done(struct store *s, struct store_read *r, uint64_t bytes, nsec_t took);
 void read_queue_done(struct store *s, struct store_read *r);
 void read_queue_free(struct store *s);

@@ -1,13 +1,18 @@
 /* The order of reads. Small ones that somebody waits for go to the disk at once. Large ones and those of the
- * background take turns, file by file, so that the disk has no more than a window of them: it serves in the
- * order of arrival. A read that waits here has no buffer yet, and delays no checkpoint. */
+ * background take turns, file by file and piece by piece, so that the disk has no more than a window of them:
+ * it serves in the order of arrival. A read that has not begun has no buffer yet, and delays no checkpoint.
+ *
+ * The window stands for the disk's time (trap B14). A piece counts as a least share of it, since a scattered
+ * page costs a seek. And the window shrinks while pieces take long: a commit waits as long behind them. */
 #include "core-server/store/state.h"
 
-#define READ_LEAST_SHARE 64u /* of the window: a small read takes the disk's time, too */
+#define READ_LEAST_SHARE 64u /* of the whole window */
+#define PIECE_MAY_TAKE (50 * NSEC_MSEC)
 
 struct queued_read {         /* in store_read.backend */
 	struct fair_item turn;
-	uint64_t bytes;      /* counted in reads.bytes; 0: it did not queue */
+	struct reading *reading; /* NULL: it has not begun */
+	uint64_t bytes;      /* counted in reads.bytes until its end, if it needs no disk */
 	enum priority priority;
 };
 static_assert(sizeof(struct queued_read) <= sizeof(((struct store_read *)0)->backend), "fits");
@@ -22,36 +27,57 @@ static struct store_read *read_of(struct fair_item *turn)
 	return (struct store_read *)(void *)((char *)turn - offsetof(struct store_read, backend));
 }
 
+static uint64_t cost_of(const struct store *s, uint64_t bytes)
+{
+	uint64_t least = DIV_UP(s->config.window_bytes, READ_LEAST_SHARE);
+
+	return MAX(MAX(bytes, (uint64_t)PAGE_BYTES), least);
+}
+
 /* The background gets half of the window at most, since writes want the disk as well. */
 static struct fair_item *next(struct store *s)
 {
 	struct reads *q = &s->reads;
-	uint64_t background = q->bytes[PRIORITY_BACKGROUND], window = s->config.window_bytes;
+	uint64_t background = q->bytes[PRIORITY_BACKGROUND], window = s->config.window_bytes - q->withheld;
 
 	if (q->bytes[PRIORITY_WAITED] + background >= window)
 		return NULL;
 	return fair_next_of(&q->queue, background < window / 2 ? PRIORITY_BACKGROUND : PRIORITY_WAITED);
 }
 
+/* It was queued with the cost that it has if all its pages are scattered. */
+static void serve(struct store *s, struct store_read *r)
+{
+	struct queued_read *w = queued_of(r);
+	struct reads *q = &s->reads;
+	bool last = true;
+	uint64_t cost;
+
+	if (!w->reading)
+		w->reading = read_begin(s, r);
+	if (w->reading)
+		cost = cost_of(s, read_submit_next(w->reading, &last));
+	else
+		cost = w->bytes = cost_of(s, r->len);
+	q->bytes[w->priority] += cost;
+	fair_served(&q->queue, &w->turn, cost);
+	if (last && w->turn.flow)
+		fair_remove(&q->queue, &w->turn);
+}
+
 static void pump(struct store *s)
 {
-	struct reads *q = &s->reads;
 	struct fair_item *turn;
 
-	while ((turn = next(s)) != NULL) {
-		struct store_read *r = read_of(turn);
-
-		fair_served(&q->queue, turn, turn->left);
-		q->bytes[queued_of(r)->priority] += queued_of(r)->bytes;
-		read_start(s, r);
-	}
+	while ((turn = next(s)) != NULL)
+		serve(s, read_of(turn));
 }
 
 void store_read(struct store *s, struct store_read *r)
 {
 	struct queued_read *w = queued_of(r);
 
-	w->bytes = 0;
+	*w = (struct queued_read){.priority = r->background ? PRIORITY_BACKGROUND : PRIORITY_WAITED};
 	if (!r->background && !r->sums_only)
 		s->reads.waited_at = s->config.now(s->config.ctx);
 	if (r->sums_only || (!r->background && r->len <= s->config.large_bytes)) {
@@ -60,9 +86,21 @@ void store_read(struct store *s, struct store_read *r)
 	}
 	r->data = (struct slice){0}; /* its owner may free these after store_close() */
 	r->sums = NULL;
-	w->bytes = MAX(r->len, DIV_UP(s->config.window_bytes, READ_LEAST_SHARE));
-	w->priority = r->background ? PRIORITY_BACKGROUND : PRIORITY_WAITED;
-	fair_add(&s->reads.queue, &w->turn, r->file, w->priority, w->bytes);
+	fair_add(&s->reads.queue, &w->turn, r->file, w->priority, (r->len / PAGE_BYTES + 1) * cost_of(s, 0));
+	pump(s);
+}
+
+/* Two pieces always fit. */
+void read_queue_piece_done(struct store *s, struct store_read *r, uint64_t bytes, nsec_t took)
+{
+	struct reads *q = &s->reads;
+	const uint64_t least = cost_of(s, 0), whole = s->config.window_bytes;
+
+	if (took <= PIECE_MAY_TAKE)
+		q->withheld -= MIN(q->withheld, least / 4);
+	else if (whole > 2 * least)
+		q->withheld = MIN(q->withheld + (whole - q->withheld) / 8, whole - 2 * least);
+	q->bytes[queued_of(r)->priority] -= cost_of(s, bytes);
 	pump(s);
 }
 

@@ -148,7 +148,7 @@ static void fill(struct msg *m)
 		fill_read(&m->read);
 		if (random_chance(&rnd, 500))
 			m->read = (struct msg_read){some_file(), MAP, 0, m->read.block, SHIFT, READ_STAMPS, 0,
-			                            m->read.len, VERSION_NONE, m->read.at};
+			                            m->read.len, VERSION_NONE, m->read.at, {0}};
 		break;
 	case 3:
 		m->type = MSG_TYPE_seal;

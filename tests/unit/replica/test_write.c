@@ -109,6 +109,24 @@ Test(replica_write, that_was_not_durable_can_be_sent_again_after_a_crash)
 	           "space=0 pages=1\n");
 }
 
+/* B14 */
+Test(replica_write, is_read_once_while_the_request_is_repeated)
+{
+	rig_write(0, VERSION_NONE, ver(1, 1), 0, 1, 'a');
+	rig_run();
+	rig_reopen(false);
+	rig.log_len = 0;
+	for (unsigned later = 0; later < 2; later++) {
+		for (unsigned i = 0; i < 3; i++) {
+			rig.next_id = 6;
+			rig_read(1, 0, 0, 1, ver(1, 1));
+		}
+		rig_run();
+		rig_expect("31#7 read_reply status=0 file=7 block=0 off=0 len=4096 version=1.1 closed=0 seal=1 "
+		           "present=[1] sums=[8] payload=4096\n");
+	}
+}
+
 Test(replica_write, merges_part_of_a_page_into_what_is_there)
 {
 	rig_write(0, VERSION_NONE, ver(1, 1), 0, 1, 'a');

@@ -307,6 +307,43 @@ Test(store_order, a_small_read_does_not_wait_behind_large_ones)
 	finish(&backup);
 }
 
+/* Every other page is a hole or elsewhere, so no two of a read are neighbours on the disk. */
+static void scatter(file_id_t file)
+{
+	struct load l = {.file = file};
+
+	for (uint32_t odd = 0; odd < 2; odd++) {
+		for (unsigned block = 0; block < BLOCKS; block++)
+			for (uint32_t off = odd * PAGE_BYTES; off < BLOCK_BYTES; off += 2 * PAGE_BYTES)
+				submit_at(&l, block, off, PAGE_BYTES);
+		finish(&l);
+		cr_assert_eq(rig_checkpoint(&rig), 0);
+	}
+}
+
+/* B14: with the usual window, on a disk that takes 5 ms for each request. */
+Test(store_order, a_commit_does_not_wait_behind_the_seeks_of_large_reads)
+{
+	const struct store_config usual = {.journal_bytes = 32 * MIB, .cache_bytes = 16 * MIB};
+	const struct sim_disk_faults seeks = {.serial = true, .byte_ps = 5000, .write_ns = 5 * MS,
+	                                      .read_ns = 5 * MS, .sync_ns = MS};
+	struct load backup = {.file = 2, .len = BLOCK_BYTES, .depth = 32, .reads = true};
+	struct load neighbour = {.file = 3, .len = BLOCK_BYTES, .reads = true};
+
+	start_with(&usual, &(struct sim_disk_faults){0});
+	scatter(2);
+	fill(3);
+	sim_disk_set_faults(rig.disk, &seeks);
+	start(&backup);
+	AT_MOST(guest(false, 10 * MS, 1000 * MS), 450);
+	AT_MOST(guest(false, 100 * MS, 3000 * MS), 120);
+	submit(&neighbour);
+	finish(&neighbour);
+	AT_MOST(neighbour.longest, 120);
+	cr_assert(backup.answered >= 9 && backup.answered < 16, "%" PRIu64, backup.answered);
+	finish(&backup);
+}
+
 static uint64_t reads_in(nsec_t time)
 {
 	struct load reader = {.file = 1, .len = PAGE_BYTES, .depth = 1, .reads = true};
