@@ -23,6 +23,7 @@
 #define COPIES_MAX 64
 #define COPIES_BYTES_MAX (32u << 20)
 #define COPIES_BYTES_MIN (8u << 20)
+#define CHARGE_LEAST_SHARE 8 /* so these are exceeded eightfold at most, if all steps turn large at once */
 #define COPIES_TAKE NSEC_SEC /* background copies under way, at the rate at which they end */
 #define BUSY_PAUSE (100 * NSEC_MSEC)
 #define AHEAD (20 * NSEC_MSEC) /* small copies may begin a little too early */
@@ -94,7 +95,7 @@ void copy_free(struct copy *c)
 	if (b)
 		b->retain--;
 	c->f->v->recovery.copies--;
-	c->f->v->recovery.copy_bytes -= c->bytes;
+	c->f->v->recovery.copy_bytes -= c->charge;
 	for (unsigned k = 0; k < 2; k++) {
 		mem_free(c->present[k]);
 		mem_free(c->sums[k]);
@@ -487,11 +488,26 @@ static bool any_differs(const struct copy *c)
 	return false;
 }
 
+/* Small steps take round trips and little else, so more copies of that kind can run at once. */
+static void charge_step(struct copy *c)
+{
+	struct volume *v = c->f->v;
+	const uint32_t before = c->charge;
+
+	if (!c->eased || v->env->levels.cluster < LEVEL_WANTED)
+		return;
+	c->charge = MIN(c->bytes, MAX(c->wanted * PAGE_BYTES, c->bytes / CHARGE_LEAST_SHARE));
+	v->recovery.copy_bytes = v->recovery.copy_bytes - before + c->charge;
+	if (c->charge < before)
+		c->eased(c);
+}
+
 static void step_compare(struct copy *c, const struct msg_read_reply *r)
 {
 	c->at = (struct version){c->step, 0};
 	spread(c, SOURCE, r);
 	differences(c);
+	charge_step(c);
 	if (c->pages > 0)
 		read_more(c);
 	else if (any_differs(c))
@@ -606,8 +622,8 @@ void copy_start(struct copy *c)
 	struct file *f = c->f;
 
 	f->v->recovery.copies++;
-	c->bytes = bytes_needed(f, c->no);
-	f->v->recovery.copy_bytes += c->bytes;
+	c->charge = c->bytes = bytes_needed(f, c->no);
+	f->v->recovery.copy_bytes += c->charge;
 	c->timer.fire = on_copy_timer;
 	c->began = f->v->now;
 	timer_set(f->v, &c->timer, c->began + time_for(c));

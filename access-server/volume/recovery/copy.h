@@ -36,6 +36,7 @@ struct copy {
 	bool may_lose;                 /* a page that nobody has becomes an unreadable one of the target, if
 	                                * all spares were asked and none has more than the source */
 	void (*done)(struct copy *c, enum copy_result result); /* has to call copy_free() */
+	void (*eased)(struct copy *c); /* optional: its charge has fallen, so another copy may begin */
 	void *ctx;
 
 	struct version at;             /* version of the source */
@@ -65,6 +66,7 @@ struct copy {
 	bool at_once;                  /* the source sends its pages together with the checksums */
 	bool again;                    /* it did not, and has to: the block was written in between */
 	uint32_t bytes;                /* how much memory it may need */
+	uint32_t charge;               /* what it counts as: less, while it replays small steps */
 	bool retains;                  /* the block's records are kept until the copy is done */
 	struct rpc *rpc;
 	nsec_t began;

@@ -275,6 +275,23 @@ static void on_copied(struct copy *c, enum copy_result result)
 	resync_schedule(f, done ? 0 : RETRY);
 }
 
+static void on_eased(struct copy *c)
+{
+	resync_schedule(c->f, 0);
+}
+
+/* Each copy counts by its charge. */
+static bool file_has_place(const struct repair *r)
+{
+	const uint64_t whole = 64;
+	const struct copy *c;
+	uint64_t taken = 0;
+
+	DL_FOREACH(r->copies, c)
+		taken += c->charge < c->bytes ? DIV_UP(whole * c->charge, (uint64_t)c->bytes) : whole;
+	return taken + whole <= COPIES_FILE * whole;
+}
+
 static bool copying(const struct repair *r, uint64_t no)
 {
 	struct copy *c;
@@ -317,6 +334,7 @@ static bool copy_one(struct repair *r, uint64_t no, unsigned to, enum priority p
 	c->spare = (uint8_t)(file_slots(f) & ~(1u << c->from | 1u << to));
 	c->may_lose = true;
 	c->done = on_copied;
+	c->eased = on_eased;
 	DL_APPEND(r->copies, c);
 	r->n++;
 	copy_start(c);
@@ -337,7 +355,7 @@ static void copy_first(struct repair *r, uint64_t no)
 	const struct block *b = block_find(r->f, no);
 	uint8_t mask = stale_get(&r->f->blocks.stale, no);
 
-	if (mask && r->n < COPIES_FILE && copy_has_place(r->f, no, PRIORITY_WAITED) &&
+	if (mask && file_has_place(r) && copy_has_place(r->f, no, PRIORITY_WAITED) &&
 	    !(b && r->f->v->now < b->copy_after))
 		copy_any(r, no, mask, PRIORITY_WAITED);
 }
@@ -350,9 +368,9 @@ static void copy_needed(struct repair *r)
 	uint64_t bytes = file_block_bytes(f);
 	const struct record *w = f->blocks.unflushed;
 
-	for (unsigned looked = 0; w && r->n < COPIES_FILE && looked < LOOKS_MAX; looked++, w = w->unext)
+	for (unsigned looked = 0; w && file_has_place(r) && looked < LOOKS_MAX; looked++, w = w->unext)
 		copy_first(r, w->b->no);
-	for (struct vol_req *req = f->v->blocks.unpromised; req && r->n < COPIES_FILE; req = rs(req)->next) {
+	for (struct vol_req *req = f->v->blocks.unpromised; req && file_has_place(r); req = rs(req)->next) {
 		uint64_t off = req->flags & VOL_F_APPEND ? f->inode.current.size : req->off;
 
 		for (uint64_t no = off / bytes; rs(req)->f == f && no * bytes < off + req->data.len; no++)
@@ -369,7 +387,7 @@ static bool copy_next(struct repair *r)
 	    f->lease.phase != PHASE_IDLE || f->engine.waiting ? PRIORITY_WAITED : PRIORITY_BACKGROUND;
 	struct stale_run run;
 
-	for (unsigned looked = 0; r->n < COPIES_FILE && r->rounds < 2 && looked < LOOKS_MAX; looked++) {
+	for (unsigned looked = 0; file_has_place(r) && r->rounds < 2 && looked < LOOKS_MAX; looked++) {
 		if (!stale_next(&f->blocks.stale, r->at, &run)) {
 			r->at = 0;
 			r->rounds++;
@@ -402,7 +420,7 @@ static bool copy_some(struct repair *r)
 	all = r->rounds >= 2;
 	if (all)
 		r->rounds = 0;
-	else if (place && r->n < COPIES_FILE && (r->n > 0 || f->repair.only))
+	else if (place && file_has_place(r) && (r->n > 0 || f->repair.only))
 		resync_schedule(f, LOOK_ON); /* otherwise nothing can be copied now, and nobody waits for it */
 	if (r->n == 0 && !place)
 		queue_join(r);
