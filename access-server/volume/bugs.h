@@ -183,4 +183,5 @@ enum leaseless_bug {
 	VOLUME_BUG_ANY_LOCK_WRITES,   /* M8: each of QEMU's locks announces a write */
 	VOLUME_BUG_ANY_READER,        /* M9: any reader makes a writer release its lease at close */
 	VOLUME_BUG_COPIES_GAPS,       /* B13: a copy reads the pages between those that differ */
+	VOLUME_BUG_COPY_IMPATIENT,    /* B14: a copy is given up while its source seeks */
 };

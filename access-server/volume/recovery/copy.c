@@ -604,6 +604,18 @@ static bool on_target_sums(struct rpc *rpc, const struct msg *m)
 	return true;
 }
 
+/* A slow disk takes seconds for scattered pages, and answers other requests at once meanwhile (trap B14). */
+static bool source_may_seek(const struct copy *c, const struct peer *p)
+{
+	const struct file *f = c->f;
+	const struct msg *m = &c->rpc->m;
+
+	if (m->type != MSG_TYPE_read || m->read.flags & READ_SUMS_ONLY || p->down ||
+	    PLANTED(VOLUME_BUG_COPY_IMPATIENT))
+		return false;
+	return f->v->now < p->answered + GIVE_UP || (!f->engine.waiting && !f->blocks.unflushed);
+}
+
 /* Gives up a copy from or to a server that hangs, so that others can begin. But if all servers are slow, it
  * goes on: otherwise copies would begin again and again, and none would ever end. */
 static void on_copy_timer(struct volume *v, struct vol_timer *t)
@@ -611,7 +623,8 @@ static void on_copy_timer(struct volume *v, struct vol_timer *t)
 	struct copy *c = container_of(t, struct copy, timer);
 	const struct peer *p = c->rpc ? peer_get(v, c->rpc->m.dst) : NULL;
 
-	if (p && p->lag >= SLOW && v->now < p->answered + GIVE_UP && v->now < c->began + GIVE_UP_SLOW)
+	if (p && v->now < c->began + GIVE_UP_SLOW &&
+	    ((p->lag >= SLOW && v->now < p->answered + GIVE_UP) || source_may_seek(c, p)))
 		timer_set(v, t, v->now + NSEC_SEC);
 	else
 		copy_end(c, COPY_AGAIN);
