@@ -154,25 +154,27 @@ static struct read_state *read_new(struct replica *r, const struct msg *m)
 }
 
 /* Its sender repeats a read that takes long. Doing it again would make the disk slower still (trap B14). */
-static bool is_under_way(const struct replica *r, const struct msg *m)
+static struct read_state *under_way(const struct replica *r, const struct msg *m)
 {
-	const struct read_state *s;
+	struct read_state *s;
 
 	DL_FOREACH(r->reading, s)
 		if (s->from.id == m->id && s->from.peer == m->src)
-			return true;
-	return false;
+			return s;
+	return NULL;
 }
 
 void replica_read(struct replica *r, const struct msg *m)
 {
 	const struct msg_read *q = &m->read;
 	struct file_state *f = NULL;
-	struct read_state *s;
+	struct read_state *s = under_way(r, m);
 	enum status status = STATUS_INVALID;
 
-	if (is_under_way(r, m))
+	if (s) {
+		s->from = origin_of(m); /* the first one's relay may be gone */
 		return;
+	}
 	s = read_new(r, m);
 	if (check_read(m))
 		status = replica_admit(r, q->file, q->map, s->epoch,

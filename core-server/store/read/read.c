@@ -265,6 +265,11 @@ void read_start(struct store *s, struct store_read *r)
 		submit_pieces(rd);
 }
 
+bool read_is_awaited(const struct reading *rd)
+{
+	return guard_awaited(rd->store, &rd->guard);
+}
+
 uint64_t read_submit_next(struct reading *rd, bool *last)
 {
 	struct piece *p = &rd->pieces[rd->pieces_submitted++];

@@ -33,6 +33,7 @@ void read_start(struct store *s, struct store_read *r);
 /* The same, but the caller submits its pieces. NULL: it needs no disk, and ends by itself. */
 struct reading *read_begin(struct store *s, struct store_read *r);
 uint64_t read_submit_next(struct reading *rd, bool *last); /* returns the bytes of that piece */
+bool read_is_awaited(const struct reading *rd);            /* by more than its caller */
 void read_free(struct store *s);
 
 /* --- read_queue.c --- */

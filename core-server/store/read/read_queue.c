@@ -1,6 +1,7 @@
 /* The order of reads. Small ones that somebody waits for go to the disk at once. Large ones and those of the
  * background take turns, file by file and piece by piece, so that the disk has no more than a window of them:
  * it serves in the order of arrival. A read that has not begun has no buffer yet, and delays no checkpoint.
+ * One that does delay it leaves the background.
  *
  * The window stands for the disk's time (trap B14). A piece counts as a least share of it, since a scattered
  * page costs a seek. And the window shrinks while pieces take long: a commit waits as long behind them. */
@@ -14,6 +15,7 @@ struct queued_read {         /* in store_read.backend */
 	struct reading *reading; /* NULL: it has not begun */
 	uint64_t bytes;      /* counted in reads.bytes until its end, if it needs no disk */
 	enum priority priority;
+	bool hurried;
 };
 static_assert(sizeof(struct queued_read) <= sizeof(((struct store_read *)0)->backend), "fits");
 
@@ -63,6 +65,10 @@ static void serve(struct store *s, struct store_read *r)
 	fair_served(&q->queue, &w->turn, cost);
 	if (last && w->turn.flow)
 		fair_remove(&q->queue, &w->turn);
+	if (!last && !w->hurried && read_is_awaited(w->reading)) {
+		w->hurried = true;
+		fair_hurry(&q->queue, r->file);
+	}
 }
 
 static void pump(struct store *s)

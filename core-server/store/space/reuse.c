@@ -15,6 +15,11 @@ bool guard_clear(const struct store *s, uint64_t seq)
 	return !s->space.guards || s->space.guards->seq >= seq;
 }
 
+bool guard_awaited(const struct store *s, const struct read_guard *g)
+{
+	return g->seq < s->space.cut_seq || (s->space.limbo.n && g->seq < s->space.limbo_seq);
+}
+
 /* Limbo, as far as readers allow. */
 static void release(struct store *s)
 {
@@ -52,6 +57,7 @@ void space_note_deleted(struct store *s, uint64_t pages)
 
 void space_cut(struct store *s)
 {
+	s->space.cut_seq = s->space.read_seq;
 	grains_move(&s->space.cut, &s->space.next);
 	s->space.cutting = s->space.superseded;
 	s->space.superseded = s->space.deleted = 0;

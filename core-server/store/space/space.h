@@ -44,6 +44,7 @@ struct space {
 	struct grains cut;         /* freed when the running checkpoint ends */
 	struct grains limbo;       /* freed once readers up to limbo_seq are gone */
 	uint64_t limbo_seq;
+	uint64_t cut_seq;          /* the latest checkpoint waits for the guards before it */
 	uint64_t read_seq;         /* of the next guard */
 	struct read_guard *guards; /* oldest first */
 };
@@ -95,6 +96,7 @@ bool space_index_full(const struct store *s); /* it takes no new data */
 void guard_begin(struct store *s, struct read_guard *g);
 void guard_end(struct store *s, struct read_guard *g);
 bool guard_clear(const struct store *s, uint64_t seq); /* no read older than `seq` */
+bool guard_awaited(const struct store *s, const struct read_guard *g); /* by a checkpoint, or by free space */
 void space_supersede(struct store *s, uint32_t loc);
 void space_note_deleted(struct store *s, uint64_t pages);
 void space_cut(struct store *s);       /* a checkpoint begins */

@@ -88,7 +88,7 @@ static void on_read(struct disk_req *io)
 		read_next(op);
 		return;
 	}
-	op->file->relogging--;
+	op->file->relogging -= g->counts;
 	guard_end(op->store, &g->guard);
 	prepare_read_ended(op);
 }
@@ -110,7 +110,9 @@ void relog_read(struct op *op)
 	if (!op->relog.n)
 		return;
 	op->reads_left++;
-	op->file->relogging++;
+	/* A guest's writes must not wait for copies, which may read for seconds. Their sender limits them. */
+	op->relog.counts = op->c.op != STORE_INSTALL;
+	op->file->relogging += op->relog.counts;
 	guard_begin(op->store, &op->relog.guard);
 	read_next(op);
 }

@@ -31,6 +31,7 @@ struct relog {
 	uint8_t *end;
 	struct old_run *runs;      /* not read yet */
 	unsigned n;
+	bool counts;               /* in file.relogging */
 	struct disk_req io;
 	struct read_guard guard;
 };

@@ -344,6 +344,31 @@ Test(store_order, a_commit_does_not_wait_behind_the_seeks_of_large_reads)
 	finish(&backup);
 }
 
+/* B14: the background's share would make it take a minute. */
+Test(store_order, a_checkpoint_does_not_wait_long_for_a_read_of_the_background)
+{
+	const struct store_config usual = {.journal_bytes = 32 * MIB, .cache_bytes = 16 * MIB};
+	const struct sim_disk_faults seeks = {.serial = true, .byte_ps = 5000, .write_ns = 5 * MS,
+	                                      .read_ns = 5 * MS, .sync_ns = MS};
+	struct load backup = {.file = 2, .len = BLOCK_BYTES, .depth = 32, .reads = true};
+	struct load repair = {.file = 3, .len = BLOCK_BYTES, .reads = true, .background = true};
+	nsec_t began;
+
+	start_with(&usual, &(struct sim_disk_faults){0});
+	scatter(2);
+	scatter(3);
+	sim_disk_set_faults(rig.disk, &seeks);
+	submit(&repair);
+	start(&backup);
+	(void)guest(false, 100 * MS, 300 * MS);
+	cr_assert_eq(repair.answered, 0);
+	began = rig.now;
+	cr_assert_eq(rig_checkpoint(&rig), 0);
+	AT_MOST(rig.now - began, 4000);
+	cr_assert_eq(repair.answered, 1);
+	finish(&backup);
+}
+
 static uint64_t reads_in(nsec_t time)
 {
 	struct load reader = {.file = 1, .len = PAGE_BYTES, .depth = 1, .reads = true};
