@@ -313,8 +313,10 @@ static void take_server(struct monitor *m, server_id_t id, const struct server_r
 		return;
 	if (s->shown.site == NO_SITE)
 		s->shown.site = site_index(m, f->site);
-	if (!same_process)
+	if (!same_process) {
 		s->samples = s->links = 0;
+		s->disk = (struct member_disk){0};
+	}
 	episode_report(m, s, r);
 	take_rate(s, f);
 	take_links(m, s, r);
@@ -541,6 +543,7 @@ nsec_t monitor_tick(struct monitor *m, nsec_t now)
 		forget(m);
 		age_traffic(m);
 		links_tick(m);
+		disks_tick(m);
 		tell_others(m);
 	}
 	return (m->ticked + TICK_MS) * NSEC_MSEC;

@@ -1,6 +1,6 @@
-/* Inside of the monitor. monitor.c gathers, and writes everything but the parts of paths.c, links.c and
- * episode.c. That notices trouble, belong.c sorts it into incidents, sentence.c words them, and view.c makes
- * copies.
+/* Inside of the monitor. monitor.c gathers, and writes everything but the parts of paths.c, links.c, disks.c
+ * and episode.c. That notices trouble, belong.c sorts it into incidents, sentence.c words them, and view.c
+ * makes copies.
  * Times are ms on the server's own clock. */
 #pragma once
 
@@ -52,6 +52,13 @@ struct member {
 	unsigned links, hosts;
 	struct report_link *link;
 	struct host host[REPORT_HOSTS_MAX];
+
+	struct member_disk {   /* disks.c; of this process of a core server */
+		bool began, slow;
+		struct io_sums before; /* when the period began */
+		unsigned against;      /* periods in a row that contradict `slow` */
+		uint64_t ns, usual_ns; /* for a request, when it last was slow */
+	} disk;
 
 	/* episode.c */
 	struct part part[EPISODES_MAX]; /* by the episode's slot */
@@ -134,6 +141,8 @@ struct monitor {
 		} known[PATHS_KNOWN];
 	} paths;
 
+	int64_t disks_judged;  /* disks.c */
+
 	struct {               /* links.c */
 		int64_t period, sliced;
 		struct site_link between[SITES_MAX][SITES_MAX];
@@ -194,6 +203,9 @@ bool link_is_slow(const struct monitor *m, const struct site_link *l); /* and ha
 void link_take_loss(struct site_link *l, const struct report_link *before, const struct report_link *now);
 double link_loss_percent(const struct site_link *l); /* of late */
 bool link_loses_without_bbr(const struct monitor *m, const struct member *s); /* it sends over a lossy one */
+
+/* --- disks.c --- */
+void disks_tick(struct monitor *m);
 
 /* --- paths.c --- */
 void paths_complete(struct monitor *m, uint64_t ino, char path[REPORT_PATH_BYTES]); /* replaces "inode N" */

@@ -168,6 +168,17 @@ static void warn_of_nbd(const struct monitor *m, json_t *status, const struct me
 		warn_of_server(m, status, lost, s->shown.id);
 }
 
+static void warn_of_disk(const struct monitor *m, json_t *status, const struct member *s)
+{
+	char times[80];
+
+	if (!s->disk.slow)
+		return;
+	snprintf(times, sizeof(times), "%.0f ms instead of %.1f ms", (double)s->disk.ns / 1e6,
+	         (double)s->disk.usual_ns / 1e6);
+	warn_of_server(m, status, (struct problem){PROBLEM_DISK_SLOW, .detail = times}, s->shown.id);
+}
+
 static void add_warnings(const struct monitor *m, struct view *v)
 {
 	json_t *status = json_object();
@@ -177,6 +188,7 @@ static void add_warnings(const struct monitor *m, struct view *v)
 			continue;
 		warn_of_damage(m, status, s);
 		warn_of_nbd(m, status, s);
+		warn_of_disk(m, status, s);
 	}
 	warn_of_backups(m, v, status, true);
 	warn_of_backups(m, v, status, false);

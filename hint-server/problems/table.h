@@ -41,6 +41,11 @@
 	X(LINK_SLOW, "link-slow", WARNING, NOTHING, \
 	  "the link between {name} and {other} is slow, with a round trip of {detail}", \
 	  "look for a detour or for other load on it") \
+	X(DISK_SLOW, "disk-slow", WARNING, NOTHING, \
+	  "the disk of {server} is far slower than the others: a request takes {detail}", \
+	  "look for other load on it, and check its SMART data and the kernel's log there; if it is " \
+	  "failing, mount a new disk beside it and run distcloud disk replace OLD_DIRECTORY " \
+	  "NEW_DIRECTORY on its machine") \
 	X(LINK_LOSSY, "link-lossy", WARNING, NOTHING, \
 	  "the link from {name} loses {detail} % of its packets, which slows copies and commits", \
 	  "see whether it is full or faulty; distcloud check --network measures each machine's path") \

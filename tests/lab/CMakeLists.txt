@@ -149,6 +149,7 @@ elseif(NOT DC_SANITIZE)
 	lab_test(dead_drain SECONDS 15 MEGABYTES 1200 QUICK repair)
 	lab_test(rebalance SECONDS 50 MEGABYTES 1600)
 	lab_test(health SECONDS 30 NEEDS loop)
+	lab_test(slow_disk SCRIPT health WORDS slow SECONDS 50 NEEDS loop)
 	lab_test(alarms SECONDS 60)
 	lab_test(alarms_keys SCRIPT alarms WORDS key_files_are_damaged certificate_cannot_be_stored certificate_is_revoked
 	         unused_keys_are_damaged SECONDS 45 MEGABYTES 1100)

@@ -4,6 +4,7 @@ files with odd names.
 
 usage: health.py BINDIR DIRECTORY
        health.py BINDIR DIRECTORY disks     # of disks that hang instead; needs loop devices
+       health.py BINDIR DIRECTORY slow      # of a disk that is slow; needs a loop device
        health.py BINDIR DIRECTORY two       # of a cluster with two data sites, one of which is down
 """
 
@@ -13,6 +14,7 @@ import os
 import shutil
 import subprocess
 import sys
+import time
 
 import lab_paths  # noqa: F401
 import workload
@@ -158,6 +160,26 @@ def hanging_disks(cluster):
         cluster.wait_healthy()
 
 
+def slow_disk(cluster):
+    core = cluster.of("core")[2]
+
+    def warned():
+        run(["fsfreeze", "--freeze", core.directory])
+        time.sleep(1)
+        run(["fsfreeze", "--unfreeze", core.directory])
+        return [c for c in cluster.status().get("checks", []) if c["code"] == "disk-slow"]
+    with own_disk(core):
+        cluster.wait_healthy()
+        writer = workload.Writer(1, f"{cluster.mount(cluster.sites[0])}/vm")
+        writer.start()
+        found = wait_for("status to name the slow disk", warned, 300, 0)
+        print(found, flush=True)
+        expect(len(found) == 1 and f"core server {core.id} on {HOST}" in found[0]["text"], f"wrongly blamed: {found}")
+        expect(b"distcloud disk replace" in ctl(cluster, "status")[1], "status has no remedy")
+        expect(writer.stop() and not writer.error, f"the writer did not go on: {writer.error}")
+        cluster.wait_healthy()
+
+
 def one_of_two_sites_down(cluster):
     cluster.distcloud("policy", "set", "--alone", "wait")
     put(f"{cluster.mount(cluster.sites[0])}/file", b"data")
@@ -171,7 +193,8 @@ def one_of_two_sites_down(cluster):
     wait_for("why to say so", why_says_so, 60, 0.2)
 
 
-PARTS = {"": (replaced_disk, blocked_data_port, odd_names), "disks": (hanging_disks,), "two": (one_of_two_sites_down,)}
+PARTS = {"": (replaced_disk, blocked_data_port, odd_names), "disks": (hanging_disks,), "slow": (slow_disk,),
+         "two": (one_of_two_sites_down,)}
 WORD = " ".join(sys.argv[3:])
 
 
