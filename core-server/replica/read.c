@@ -171,7 +171,7 @@ void replica_read(struct replica *r, const struct msg *m)
 	struct read_state *s = under_way(r, m);
 	enum status status = STATUS_INVALID;
 
-	if (s) {
+	if (s && !r->disk_failed && !replica_fenced(r)) {
 		s->from = origin_of(m); /* the first one's relay may be gone */
 		return;
 	}

@@ -569,6 +569,8 @@ static bool on_source_sums(struct rpc *rpc, const struct msg *m)
 		return true;
 	}
 	differences(c);
+	if (c->charge < c->bytes)
+		charge_step(c);
 	if (c->pages > 0 && c->at_once)
 		take_all(c, m);
 	if (c->pages > 0)
@@ -604,16 +606,25 @@ static bool on_target_sums(struct rpc *rpc, const struct msg *m)
 	return true;
 }
 
-/* A slow disk takes seconds for scattered pages, and answers other requests at once meanwhile (trap B14). */
-static bool source_may_seek(const struct copy *c, const struct peer *p)
+/* True if a program may be waiting for this copy, or for its place. */
+static bool holds_up(struct copy *c)
 {
 	const struct file *f = c->f;
+	const uint64_t before = c->unflushed;
+
+	c->unflushed = f->blocks.unflushed ? f->blocks.unflushed->n + 1 : 0;
+	return (c->unflushed && c->unflushed == before) || f->engine.waiting || space_waits(f) ||
+	       f->lease.phase != PHASE_IDLE;
+}
+
+/* A slow disk takes seconds for scattered pages, and answers other requests at once meanwhile (trap B14). One
+ * that hangs looks the same, so it gets that time only while nobody waits (P6). */
+static bool source_may_seek(struct copy *c, const struct peer *p)
+{
 	const struct msg *m = &c->rpc->m;
 
-	if (m->type != MSG_TYPE_read || m->read.flags & READ_SUMS_ONLY || p->down ||
-	    PLANTED(VOLUME_BUG_COPY_IMPATIENT))
-		return false;
-	return f->v->now < p->answered + GIVE_UP || (!f->engine.waiting && !f->blocks.unflushed);
+	return m->type == MSG_TYPE_read && !(m->read.flags & READ_SUMS_ONLY) && !p->down && !holds_up(c) &&
+	       !PLANTED(VOLUME_BUG_COPY_IMPATIENT);
 }
 
 /* Gives up a copy from or to a server that hangs, so that others can begin. But if all servers are slow, it

@@ -70,6 +70,7 @@ struct copy {
 	bool retains;                  /* the block's records are kept until the copy is done */
 	struct rpc *rpc;
 	nsec_t began;
+	uint64_t unflushed;            /* the oldest such record at the timer's last look, plus 1 */
 	struct vol_timer timer;
 };
 

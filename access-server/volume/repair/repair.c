@@ -761,14 +761,16 @@ static bool may_run(struct file *f)
 	return f->lease.phase == PHASE_IDLE && (!f->lease.recalled || in_turn(f) || space_waits(f));
 }
 
-/* Never while the file is being given back: then a flush waits for the repair. */
+/* Never while the file is being given back: then a flush waits for the repair. Copies have timers of their
+ * own, and those that replay many snapshots from a slow disk take long. */
 static bool hopeless(const struct repair *r)
 {
 	const struct volume *v = r->f->v;
+	const bool goes_on = r->n > 0 && r->failures == 0;
 
 	return r->f->repair.only && r->f->lease.phase != PHASE_SETTLE &&
 	       !PLANTED(VOLUME_BUG_REPAIRS_ONE) &&
-	       (r->failures >= FAILURES_MAX || v->now > r->success_at + SUCCESS_AFTER);
+	       (r->failures >= FAILURES_MAX || (v->now > r->success_at + SUCCESS_AFTER && !goes_on));
 }
 
 /* The replica that lags may be the one that is to leave, on a server that is connected but takes nothing. */
