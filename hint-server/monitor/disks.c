@@ -61,7 +61,9 @@ static struct load usual_load(const struct monitor *m)
 			weight[n++] = l.weight;
 		}
 	}
-	return n < DISKS_LEAST ? (struct load){0} : (struct load){median(ns, n), median(weight, n), 0};
+	if (n < DISKS_LEAST)
+		return (struct load){0};
+	return (struct load){.ns = median(ns, n), .weight = median(weight, n)};
 }
 
 static void judge(struct member_disk *d, struct load l, struct load usual)

@@ -105,7 +105,7 @@ static enum status check_told(const struct lock_table *t, const struct msg_op_tu
 		if (l.flavour != LOCK_POSIX || l.type != F_RDLCK || l.pid & LOCK_PID_CLAIMABLE ||
 		    l.start < TURN_TOLD_FIRST || l.start > l.end || l.end > TURN_LAST)
 			return STATUS_INVALID;
-		if (memchr(has + l.start, false, l.end + 1 - l.start))
+		if (memchr(has + l.start, 0, l.end + 1 - l.start))
 			return STATUS_LOST;
 	}
 	return STATUS_OK;
