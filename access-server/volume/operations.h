@@ -52,7 +52,8 @@ enum vol_trait {
 	X(ORIGIN,      "origin",      ROUTE_NAMES,  0) \
 	X(CHANGES,     "changes",     ROUTE_FILE,   TRAIT_READS_DATA) \
 	X(FENCE,       "fence",       ROUTE_NAMES,  0) \
-	X(SYNC, "sync", ROUTE_SYNC, 0)
+	X(SYNC, "sync", ROUTE_SYNC, 0) \
+	X(LAST_KNOWN, "last-known", ROUTE_NAMES, 0)
 
 enum vol_op {
 #define X(op, name, route, traits) VOL_##op,

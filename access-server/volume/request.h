@@ -95,10 +95,11 @@ struct vol_req {
 	struct span new_name;    /* RENAME */
 	uint32_t rename_flags;   /* RENAME_NOREPLACE, RENAME_EXCHANGE */
 	struct span value;       /* SETXATTR: the value. CREATE: the target of a symbolic link */
+	                         /* LAST_KNOWN: cursor and path; `len` is the depth, `name` the attribute */
 	uint32_t xattr_flags;    /* XATTR_CREATE, XATTR_REPLACE, VOL_XATTR_KILL_SGID */
 	uint32_t mode, uid, gid; /* CREATE, SETATTR */
 	uint32_t umask;          /* CREATE: applied to `mode`, unless the directory has a default ACL */
-	const struct who *who;       /* SNAPSHOT, FENCE: the caller (rights.h) */
+	const struct who *who;   /* SNAPSHOT, FENCE, LAST_KNOWN: the caller (rights.h) */
 	uint64_t rdev;           /* CREATE of a device */
 	unsigned valid;          /* SETATTR: enum vol_attr_valid */
 	uint64_t size, atime, mtime; /* SETATTR; times in ns since 1970 */

@@ -343,6 +343,9 @@ void vol_recv(struct volume *v, const struct msg *m)
 	case MSG_TYPE_open_check:
 		open_check_arrived(v, &m->open_check);
 		break;
+	case MSG_TYPE_writer_check:
+		writer_check_arrived(v, &m->writer_check);
+		break;
 	case MSG_TYPE_lock_ready:
 		locks_ready(v, &m->lock_ready);
 		break;

@@ -68,6 +68,20 @@ int call_level(int dir)
 	return call(dir, IOCTL_ORIGIN, &o, &o.refusal);
 }
 
+int call_last_known(int dir, const char *path, struct last_known *out)
+{
+	static struct ioctl_last_known known;
+	int rc;
+
+	known = (struct ioctl_last_known){0};
+	if (snprintf(known.path, sizeof(known.path), "%s", path) >= (int)sizeof(known.path))
+		return -ENAMETOOLONG;
+	rc = call(dir, IOCTL_LAST_KNOWN, &known, &known.refusal);
+	if (rc == 0 && !last_known_take(&(struct cursor){known.records, known.bytes, false}, out))
+		return -EIO;
+	return rc;
+}
+
 int call_snapshot(int dir, struct ioctl_snapshot *request)
 {
 	request->refusal = request->which = request->server = 0;

@@ -197,12 +197,17 @@ bool place_denies(const struct place *p, const char *name, int rc)
 
 /* --- files --- */
 
+/* By the directory alone, as in resolve(). */
 bool place_hides(const struct place *p, const char *file, uint64_t ino)
 {
 	char *hidden = mem_printf("%s" ROLLBACK_ENDING, file);
-	struct stat st;
-	const bool hides = fstatat(p->fd, hidden, &st, AT_SYMLINK_NOFOLLOW) == 0 && st.st_ino == ino;
+	struct names names;
+	bool hides = false;
 
+	if (names_read(p->fd, &names) == 0)
+		for (unsigned i = 0; i < names.n; i++)
+			hides |= names.entry[i]->d_ino == ino && strcmp(names.entry[i]->d_name, hidden) == 0;
+	names_free(&names);
 	mem_free(hidden);
 	return hides;
 }

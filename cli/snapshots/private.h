@@ -65,6 +65,8 @@ struct content {
 const char *call_why(int rc); /* completes "cannot do that to the file: " */
 MUST_CHECK int call_level(int dir);
 MUST_CHECK int call_facts(int fd, struct facts *out);
+/* Of one path below `dir`. Only root may ask. The spans live until the next call. */
+MUST_CHECK int call_last_known(int dir, const char *path, struct last_known *out);
 MUST_CHECK int call_snapshot(int dir, struct ioctl_snapshot *request);
 MUST_CHECK int call_fence(int fd, server_id_t *open_at);
 /* old NULL: all that may hold data. The last range ends at the size. */

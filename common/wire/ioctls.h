@@ -1,10 +1,11 @@
-/* The ioctls of a mount, by which `distcloud` takes snapshots and asks about them. Files are named by st_ino.
+/* The ioctls of a mount, by which `distcloud` takes snapshots and lists files. Files are named by st_ino.
  *
  * A call that returns 0 may still have been refused: `refusal` (enum snapshot_refusal) says why, and nothing
  * has changed then. Other failures are errnos. After EINTR or EIO a change may or may not have happened.
  * ENOTTY: this is no mount of distcloud, or one of a release without snapshots. */
 #pragma once
 
+#include "common/listings/last_known.h"
 #include "common/wire/snapshot.h"
 
 #include <linux/ioctl.h>
@@ -70,9 +71,24 @@ struct ioctl_fence {
 	uint32_t server; /* the access server that has it open */
 };
 
+/* On a directory, for root: what the catalog last knew of `path` and of what lies below it (last_known.h). The
+ * leader follows the path, since even the kernel's lookup can end the session of a partitioned writer.
+ * The first record is that of `path`, and a directory comes before its entries. Call it again while `more`.
+ * ENOTTY or REFUSED_LEVEL: the upgrade from 0.3.0 is not finished, and only stat(2) can tell. */
+struct ioctl_last_known {
+	uint8_t cursor[KNOWN_CURSOR_BYTES]; /* in and out; zeros at first */
+	uint32_t depth;                     /* levels of entries, up to KNOWN_DEPTH_MAX */
+	uint32_t refusal, more, bytes;      /* out */
+	char path[KNOWN_PATH_BYTES];        /* relative, without links or ".."; "": the directory itself */
+	char xattr[NAME_BYTES_MAX + 1];     /* its value comes with each record; "": none */
+	uint8_t records[KNOWN_RECORDS_BYTES];
+};
+
 #define IOCTL_SNAPSHOT _IOWR(0xDC, 0x40, struct ioctl_snapshot)
 #define IOCTL_ORIGIN _IOR(0xDC, 0x41, struct ioctl_origin)
 #define IOCTL_CHANGES _IOWR(0xDC, 0x42, struct ioctl_changes)
 #define IOCTL_FENCE _IOR(0xDC, 0x43, struct ioctl_fence)
+#define IOCTL_LAST_KNOWN _IOWR(0xDC, 0x44, struct ioctl_last_known)
 
 static_assert(sizeof(struct ioctl_snapshot) == 8480 && sizeof(struct ioctl_changes) == 12328, "a format");
+static_assert(sizeof(struct ioctl_last_known) == 16376, "a format");

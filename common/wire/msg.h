@@ -97,6 +97,8 @@
 	M(mapped_elsewhere, 70, MSG_MAPPED_ELSEWHERE) /* and so does a program on another server */ \
 	M(spare_check, 71, MSG_INOS) /* are the shared leases on these needed? SPARE_CHECK_MAX at most */ \
 	M(spare_answer, 72, MSG_INOS) /* those that were given up */ \
+	M(writer_check, 75, MSG_WRITER_CHECK, 28) /* for a listing: sizes as they are, without a flush */ \
+	M(writer_answer, 76, MSG_WRITER_ANSWER, 28) \
 	MSG_TLS(M) MSG_BACKUPS(M) MSG_SNAPSHOTS(M) \
 	MSG_QUERIES(M) \
 	MSG_CHANGES(M, M) \
@@ -128,7 +130,8 @@
 	M(q_statfs, 90, MSG_STATFS) /* -> r_statfs, of the project of that inode */ \
 	M(q_stale, 91, MSG_INO) /* -> r_bytes: stale runs (stale.h) */ \
 	M(q_inodes, 92, MSG_INOS) /* -> r_bytes: per inode that may be cached u16 length, r_inode body */ \
-	M(q_move, 93, MSG_MOVES_GET) /* what the asker should move next: -> r_bytes, Q_MOVE_BYTES each */
+	M(q_move, 93, MSG_MOVES_GET) /* what the asker should move next: -> r_bytes, Q_MOVE_BYTES each */ \
+	M(q_last_known, 94, MSG_Q_LAST_KNOWN, 28) /* -> r_bytes: last_known.h */
 
 /* Changes of the catalog, which are logged. M: other servers request them. L: the leader alone makes them. */
 #define MSG_CHANGES(M, L) \

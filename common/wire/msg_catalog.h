@@ -157,3 +157,11 @@
 /* [first, end): more ids for the session's new files, to be used in order, placed by `map`. meta = 1: with the
  * metadata lease on all the files. refused: those not entered, or not given back, REFUSED_FILE_BYTES each. */
 #define MSG_R_HOLD(X) REPLY_FIELDS(X) X(u64, first) X(u64, end) X(u64, map) X(u8, meta) X(span, refused)
+
+/* --- listings (last_known.h) --- */
+
+/* `path` below `dir`, and `depth` levels of entries. cookie: KNOWN_CURSOR_BYTES, zeros at first. name: of an
+ * extended attribute, or empty. The reply has the next cookie and then the records; next 1: there are more. */
+#define MSG_Q_LAST_KNOWN(X) OP_FIELDS(X) X(u64, dir) X(span, path) X(u8, depth) X(span, cookie) X(span, name)
+#define MSG_WRITER_CHECK(X) X(u64, id) X(span, inos)
+#define MSG_WRITER_ANSWER(X) X(u64, id) X(span, files) /* WRITER_FILE_BYTES each */

@@ -1,6 +1,7 @@
 /* One row for each message of msg.h. A message without a row does not compile. */
 #include "common/wire/scope.h"
 
+#include "common/listings/last_known.h"
 #include "common/wire/new_file.h"
 #include "common/wire/quorum_change.h"
 #include "common/wire/release.h"
@@ -77,12 +78,13 @@ static bool sources_are_own(project_t p, struct span files)
 	S(peer_attr, OWN(ino)) S(peer_attr_reply, OWN(ino)) S(mapped, OWN(ino)) S(mapped_elsewhere, NEVER) \
 	S(spare_check, NEVER) S(spare_answer, ALL_OWN(inos, 8)) \
 	S(open_check, NEVER) S(open_answer, OWN(ino)) \
+	S(writer_check, NEVER) S(writer_answer, ALL_OWN(files, WRITER_FILE_BYTES)) \
 	/* --- catalog: queries --- */ \
 	S(q_map, NO_FILE) S(q_files, NEVER) S(q_lookup, OWN(dir)) S(q_inode, OWN(ino)) \
 	S(q_inodes, ALL_OWN(inos, 8)) S(q_readdir, OWN(dir)) S(q_readlink, OWN(ino)) S(q_getxattr, OWN(ino)) \
 	S(q_listxattr, OWN(ino)) S(q_getlk, OWN(ino)) S(q_repair, OWN(ino)) S(q_statfs, OWN(ino)) \
 	S(q_stale, OWN(ino)) S(q_move, NO_FILE) S(q_share, ITS_PROJECT) S(q_exports, NO_FILE) \
-	S(q_durability, OWN(ino)) S(q_base, OWN(ino)) \
+	S(q_durability, OWN(ino)) S(q_base, OWN(ino)) S(q_last_known, OWN(dir)) \
 	/* --- catalog: changes; those of the leader need no row --- */ \
 	S(op_create, OWN(dir)) S(op_link, OWN(ino) && OWN(dir)) S(op_unlink, OWN(dir)) \
 	S(op_rename, OWN(dir) && OWN(new_dir)) S(op_setattr, OWN(ino)) S(op_setxattr, OWN(ino)) \

@@ -42,12 +42,14 @@ enum {
 	S(orphan_check, HINT) S(orphan_answer, ACCESS) S(lock_ready, HINT) \
 	S(peer_attr, ACCESS) S(peer_attr_reply, ACCESS) S(mapped, ACCESS) S(mapped_elsewhere, HINT) \
 	S(spare_check, HINT) S(spare_answer, ACCESS) S(open_check, HINT) S(open_answer, ACCESS) \
+	S(writer_check, HINT) S(writer_answer, ACCESS) \
 	/* --- catalog: queries --- */ \
 	S(q_map, CORE | ACCESS) S(q_files, CORE) \
 	S(q_lookup, ACCESS) S(q_inode, ACCESS) S(q_inodes, ACCESS) S(q_readdir, ACCESS) \
 	S(q_readlink, ACCESS) S(q_getxattr, ACCESS) S(q_listxattr, ACCESS) S(q_getlk, ACCESS) \
 	S(q_repair, ACCESS) S(q_statfs, ACCESS) S(q_stale, ACCESS) S(q_move, ACCESS) \
 	S(q_share, ACCESS) S(q_exports, ACCESS) S(q_durability, ACCESS) S(q_base, ACCESS) \
+	S(q_last_known, ACCESS) \
 	/* --- catalog: changes; those of the leader need no row --- */ \
 	S(op_create, ACCESS) S(op_link, ACCESS) S(op_unlink, ACCESS) S(op_rename, ACCESS) \
 	S(op_setattr, ACCESS) S(op_setxattr, ACCESS) S(op_lease, ACCESS) S(op_release, ACCESS) \

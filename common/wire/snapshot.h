@@ -3,6 +3,7 @@
 
 #include "common/base/bytes.h"
 #include "common/base/types.h"
+#include "common/wire/msg.h"
 
 #define SNAPSHOTS_MAX 256      /* of one file; one more with SNAPSHOT_SPARE */
 #define SNAPSHOT_FILES_MAX 32  /* at one instant */
@@ -136,3 +137,9 @@ struct snapshot_file {
 uint8_t *snapshot_file_put(uint8_t *out, const struct snapshot_file *f); /* returns the end */
 /* Returns how many there are; 0 if that makes no sense, or they are too many. */
 unsigned snapshot_files_take(struct span files, struct snapshot_file out[SNAPSHOT_FILES_MAX]);
+
+/* With those of a clone's base. A program that finds no pages takes the file for one hole (trap S22). */
+static inline uint64_t inode_pages_shown(const struct msg_r_inode *i)
+{
+	return MAX(i->pages, MIN(i->pages + i->inherited, DIV_UP(i->size, PAGE_BYTES)));
+}

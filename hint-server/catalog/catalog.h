@@ -330,6 +330,7 @@ struct catalog_server {
 };
 
 bool catalog_server(struct catalog *c, server_id_t id, struct catalog_server *out);
+server_id_t catalog_server_of(struct catalog *c, session_id_t id); /* open or ended; 0: not known any more */
 session_id_t catalog_last_session(struct catalog *c, server_id_t id); /* open or ended; 0: it never had one */
 bool catalog_knows_disk(struct catalog *c, server_id_t id, uint64_t disk); /* its own, or a replaced one */
 /* Passes over those that are forgotten. */
@@ -388,6 +389,13 @@ bool catalog_inode(struct catalog *c, uint64_t ino, struct catalog_inode *out);
  * way; 0: not yet. */
 bool catalog_accepted(struct catalog *c, uint64_t ino, uint64_t *epoch);
 bool catalog_lookup(struct catalog *c, uint64_t dir, struct span name, uint64_t *ino);
+/* The spans of these two are valid until the next call to the catalog. */
+struct catalog_entry {
+	uint64_t cookie, ino;
+	struct span name;
+};
+bool catalog_entry_next(struct catalog *c, uint64_t dir, uint64_t after, struct catalog_entry *out);
+bool catalog_xattr(struct catalog *c, uint64_t ino, struct span name, struct span *value);
 /* The file's stale map; `out` initialised by the caller, empty when there is none. */
 bool catalog_stale(struct catalog *c, uint64_t ino, struct stale_map *out);
 

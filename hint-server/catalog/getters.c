@@ -112,6 +112,45 @@ bool catalog_lookup(struct catalog *c, uint64_t dir, struct span name, uint64_t 
 	return true;
 }
 
+bool catalog_entry_next(struct catalog *c, uint64_t dir, uint64_t after, struct catalog_entry *out)
+{
+	struct entry e;
+
+	if (!entry_next(c, dir, after, &e, &out->name))
+		return false;
+	out->cookie = e.cookie;
+	out->ino = e.ino;
+	return true;
+}
+
+bool catalog_xattr(struct catalog *c, uint64_t ino, struct span name, struct span *value)
+{
+	struct kv_span v;
+	struct key k;
+
+	if (name.len == 0 || name.len > NAME_BYTES_MAX)
+		return false;
+	k = key_name('x', ino, name);
+	if (!db_get(c, &k, &v))
+		return false;
+	*value = (struct span){v.p, (uint32_t)v.len};
+	return true;
+}
+
+server_id_t catalog_server_of(struct catalog *c, session_id_t id)
+{
+	struct catalog_session session;
+	struct catalog_server s = {0};
+
+	if (catalog_session(c, id, &session))
+		return session.server;
+	while (catalog_server_next(c, s.id, &s))
+		for (unsigned i = 0; i < CATALOG_ENDED_MAX; i++)
+			if (s.ended[i] == id)
+				return s.id;
+	return 0;
+}
+
 bool catalog_stale(struct catalog *c, uint64_t ino, struct stale_map *out)
 {
 	struct key k = key1('t', ino);

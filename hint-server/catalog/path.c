@@ -24,12 +24,15 @@ static bool component(struct span *path, struct span *out)
 
 int catalog_path(struct catalog *c, struct span path, uint64_t *ino)
 {
+	return path.len == 0 || path.p[0] != '/' ? -EINVAL : catalog_path_below(c, FILE_ROOT, path, ino);
+}
+
+int catalog_path_below(struct catalog *c, uint64_t dir, struct span path, uint64_t *ino)
+{
 	struct inode i;
 	struct span name;
-	uint64_t at = FILE_ROOT;
+	uint64_t at = dir;
 
-	if (path.len == 0 || path.p[0] != '/')
-		return -EINVAL;
 	while (component(&path, &name)) {
 		if (!inode_load(c, at, &i))
 			return -ENOENT;

@@ -102,6 +102,9 @@ static void recv_for_leader(struct hint *h, const struct msg *m)
 	case MSG_TYPE_open_answer:
 		fence_answer(h, m);
 		break;
+	case MSG_TYPE_writer_answer:
+		last_known_answered(h, m);
+		break;
 	case MSG_TYPE_orphan_answer:
 		orphans_answer(h, m);
 		break;

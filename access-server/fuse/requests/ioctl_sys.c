@@ -14,6 +14,7 @@ struct ioctl_call {
 	union {
 		struct ioctl_snapshot snapshot;
 		struct ioctl_changes changes;
+		struct ioctl_last_known known;
 	};
 };
 
@@ -135,6 +136,46 @@ static void fence(fuse_req_t fuse, fuse_ino_t ino, uint64_t handle)
 	call_post(c, reply_fence);
 }
 
+static_assert(sizeof(((struct ioctl_call *)0)->value) >= KNOWN_CURSOR_BYTES + KNOWN_PATH_BYTES, "both fit");
+
+static void reply_last_known(struct call *c)
+{
+	struct ioctl_last_known *out = &ioctl_of(c)->known;
+	const struct slice page = c->req.out;
+
+	out->refusal = (uint32_t)c->req.out_len;
+	out->more = (uint32_t)c->req.out_off;
+	out->bytes = page.len ? page.len - KNOWN_CURSOR_BYTES : 0;
+	if (page.len) {
+		memcpy(out->cursor, slice_data(page), KNOWN_CURSOR_BYTES);
+		memcpy(out->records, slice_data(page) + KNOWN_CURSOR_BYTES, out->bytes);
+	}
+	reply(c, out, offsetof(struct ioctl_last_known, records) + out->bytes);
+}
+
+static void last_known(fuse_req_t fuse, fuse_ino_t dir, const void *in)
+{
+	struct ioctl_last_known arg;
+	struct ioctl_call *i;
+	struct call *c;
+
+	memcpy(&arg, in, sizeof(arg));
+	if (!memchr(arg.path, 0, sizeof(arg.path)) || !memchr(arg.xattr, 0, sizeof(arg.xattr)) ||
+	    arg.depth > KNOWN_DEPTH_MAX) {
+		fuse_reply_err(fuse, EINVAL);
+		return;
+	}
+	c = ioctl_new(fuse, VOL_LAST_KNOWN, dir);
+	i = ioctl_of(c);
+	i->known = arg;
+	memcpy(i->value, arg.cursor, sizeof(arg.cursor));
+	memcpy(i->value + sizeof(arg.cursor), arg.path, sizeof(arg.path));
+	c->req.value = (struct span){i->value, (uint32_t)(sizeof(arg.cursor) + strlen(arg.path))};
+	c->req.name = (struct span){(const uint8_t *)i->known.xattr, (uint32_t)strlen(arg.xattr)};
+	c->req.len = arg.depth;
+	call_post(c, reply_last_known);
+}
+
 void op_ioctl(fuse_req_t fuse, fuse_ino_t ino, unsigned cmd, void *arg UNUSED, struct fuse_file_info *fi,
               unsigned flags, const void *in, size_t in_len, size_t out_len)
 {
@@ -145,6 +186,8 @@ void op_ioctl(fuse_req_t fuse, fuse_ino_t ino, unsigned cmd, void *arg UNUSED, s
 		call_post(ioctl_new(fuse, VOL_ORIGIN, ino), reply_origin);
 	else if (whole && dir && cmd == IOCTL_SNAPSHOT)
 		snapshot(fuse, ino, in);
+	else if (whole && dir && cmd == IOCTL_LAST_KNOWN)
+		last_known(fuse, ino, in);
 	else if (whole && !dir && cmd == IOCTL_CHANGES)
 		changes(fuse, ino, fh_handle(fi->fh), in);
 	else if (whole && !dir && cmd == IOCTL_FENCE)

@@ -1,6 +1,8 @@
 /* The attributes of a file as programs here see them, and for how long they may be cached. */
 #include "access-server/volume/state.h"
 
+#include "common/wire/snapshot.h"
+
 static void fill_own(struct file *f, struct msg_r_inode *out)
 {
 	const struct row_file *shown = f->ledger.inherited && f->ledger.row->sized ? f->ledger.row : NULL;
@@ -23,12 +25,10 @@ static void fill_own(struct file *f, struct msg_r_inode *out)
 	out->ctime = MAX(f->inode.current.ctime, f->inode.catalog.ctime);
 }
 
-/* A program that finds no pages takes the file for one hole (trap S22). */
 void file_fill_attr(struct file *f, struct msg_r_inode *out)
 {
 	fill_own(f, out);
-	if (out->inherited)
-		out->pages = MAX(out->pages, MIN(out->pages + out->inherited, DIV_UP(out->size, PAGE_BYTES)));
+	out->pages = inode_pages_shown(out);
 }
 
 bool file_attr_cached(struct file *f)

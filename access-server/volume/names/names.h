@@ -2,7 +2,8 @@
  * under metadata leases. In a directory that is delegated to this server, names change here first and are
  * written back to the catalog afterwards (deleg.c).
  *
- * Serves LOOKUP READLINK CREATE LINK UNLINK RMDIR RENAME READDIR STATFS *XATTR SNAPSHOT ORIGIN and FENCE. */
+ * Serves LOOKUP READLINK CREATE LINK UNLINK RMDIR RENAME READDIR STATFS *XATTR SNAPSHOT ORIGIN FENCE and
+ * LAST_KNOWN. */
 #pragma once
 
 #include "access-server/volume/engine/engine.h"
@@ -51,6 +52,7 @@ void names_recall_meta(struct volume *v, uint64_t ino, uint64_t id);
 void names_shared_void(struct volume *v); /* all metadata leases have expired: drops everything cached */
 void names_invalidated(struct volume *v, uint64_t cookie); /* for cookies with COOKIE_NAMES */
 void open_check_arrived(struct volume *v, const struct msg_open_check *q); /* before a rollback elsewhere */
+void writer_check_arrived(struct volume *v, const struct msg_writer_check *q); /* for a listing */
 void names_file_free(struct file *f);                      /* the file is about to be freed */
 
 /* --- meta_lease.c: inodes in the catalog's answers --- */

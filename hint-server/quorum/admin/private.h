@@ -106,9 +106,6 @@ bool certs_leads(struct hint *h); /* it leads, and may propose changes of certif
 void certs_propose(struct hint *h, const struct msg *op); /* or drops it, if too many are on their way */
 
 /* --- hosts.c --- */
-bool report_of(const struct hint *h, server_id_t id, struct hint_report *out); /* false: it has sent none */
-/* The machine of the server with that id and address; "" if it is not known. */
-void hint_host_of(const struct hint *h, server_id_t id, const char *addr, char out[HOST_BYTES]);
 void reports_add(const struct hint *h, json_t *servers); /* the keys that problems_of_servers() reads */
 
 /* --- join.c --- */

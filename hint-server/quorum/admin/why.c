@@ -63,21 +63,6 @@ static void add_replicas(struct hint *h, json_t *o, const struct catalog_inode *
 
 /* --- who has it, or had it --- */
 
-/* The server that has or had this session; 0: not known any more. */
-static server_id_t server_of(struct hint *h, session_id_t id)
-{
-	struct catalog_session session;
-	struct catalog_server s = {0};
-
-	if (catalog_session(h->catalog, id, &session))
-		return session.server;
-	while (catalog_server_next(h->catalog, s.id, &s))
-		for (unsigned i = 0; i < CATALOG_ENDED_MAX; i++)
-			if (s.ended[i] == id)
-				return s.id;
-	return 0;
-}
-
 static void add_server(struct hint *h, json_t *o, const char *key, server_id_t id)
 {
 	struct catalog_server s;
@@ -95,9 +80,9 @@ static void add_lease(struct hint *h, json_t *o, const struct catalog_inode *i)
 	struct ilease *il;
 
 	if (i->holder)
-		add_server(h, o, "holder", server_of(h, i->holder));
+		add_server(h, o, "holder", catalog_server_of(h->catalog, i->holder));
 	if (i->unclean && i->lost_by) {
-		add_server(h, o, "lost_by", server_of(h, i->lost_by));
+		add_server(h, o, "lost_by", catalog_server_of(h->catalog, i->lost_by));
 		admin_put(o, "recovered_in_ms", (uint64_t)(reclaim_grace_left(h, i->lost_by) / NSEC_MSEC));
 	}
 	add_server(h, o, "taken_by", i->taken_by);
@@ -119,7 +104,7 @@ static void add_locks(struct hint *h, json_t *o, uint64_t ino)
 		const struct catalog_lock *l = &all[i];
 		json_t *lock = json_object();
 
-		add_server(h, lock, "holder", server_of(h, l->session));
+		add_server(h, lock, "holder", catalog_server_of(h->catalog, l->session));
 		admin_put_bool(lock, "write", l->type == F_WRLCK);
 		admin_put_text(lock, "kind", l->flavour == LOCK_FLOCK ? "flock"
 		                             : l->flavour == LOCK_TURN ? "turn"

@@ -31,6 +31,7 @@ struct request {
 	nsec_t since;                   /* snapshots.c: when it was first looked at */
 	session_id_t *closed;           /* ... and who has said that the file is not open there */
 	unsigned closed_n;
+	struct known_page *known;       /* last_known.c: the answer, while writers are asked */
 };
 
 /* --- requests.c --- */
@@ -73,6 +74,10 @@ void alone_judge(struct hint *h, const struct msg *m); /* op_quorums */
 bool snapshot_waits(struct hint *h, struct request *r); /* op_snapshot */
 bool fence_waits(struct hint *h, struct request *r);    /* op_fence */
 void base_grant(struct hint *h, struct msg_r_base *reply); /* the leases on its places, or BUSY */
+
+/* --- last_known.c --- */
+
+bool last_known_run(struct hint *h, struct request *r); /* true when answered */
 
 /* --- changes.c --- */
 void change_run(struct hint *h, struct request *r);      /* proposes it, answers it, or leaves it waiting */

@@ -432,6 +432,8 @@ bool query_run(struct hint *h, struct request *r)
 		answer_inodes(h, r);
 		return true;
 	}
+	if (r->m.type == MSG_TYPE_q_last_known)
+		return last_known_run(h, r);
 	if (question_waits(h, r))
 		return false;
 	if (r->m.type == MSG_TYPE_q_durability)

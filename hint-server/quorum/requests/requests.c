@@ -58,6 +58,7 @@ static void request_free(struct hint *h, struct request *r)
 	h->leader->requests.own -= r->own;
 	mem_free(r->body);
 	mem_free(r->closed);
+	mem_free(r->known);
 	mem_free(r);
 }
 

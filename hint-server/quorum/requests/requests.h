@@ -48,6 +48,9 @@ void requests_applied(struct hint *h, struct request *r, const struct msg *op, s
 /* --- queries.c --- */
 void query_attr_reply(struct hint *h, const struct msg *m);
 
+/* --- last_known.c --- */
+void last_known_answered(struct hint *h, const struct msg *m); /* a writer_answer */
+
 /* --- heartbeats.c --- */
 void beats_arrive(struct hint *h, const struct msg *m);
 void beats_run(struct hint *h);

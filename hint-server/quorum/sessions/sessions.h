@@ -154,6 +154,11 @@ bool evidence_outvoted(struct hint *h, server_id_t server);
 /* Neither the holder of the inode nor too many of its core servers are silent. */
 bool evidence_can_release(struct hint *h, const struct catalog_inode *i);
 
+/* --- machines.c --- */
+bool report_of(const struct hint *h, server_id_t id, struct hint_report *out); /* false: it has sent none */
+/* The machine of the server with that id and address; "" if it is not known. */
+void hint_host_of(const struct hint *h, server_id_t id, const char *addr, char out[HOST_BYTES]);
+
 /* --- clock_skew.c --- */
 /* On the leader: adds a warning that names the servers with wrong clocks. */
 void clocks_warn(const struct hint *h, json_t *status);

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "common/base/bytes.h"
+#include "common/listings/last_known.h"
 #include "common/wire/new_file.h"
 #include "common/wire/quorum_change.h"
 #include "common/wire/release.h"
@@ -23,6 +24,7 @@ static const char no_file[] =
 	" pages paid pos project_name rdev receipt_key session set shown site size stale stale_blocks start"
 	" sums text these timeline total trust unused unwritten used value verb wall want zero disk"
 	" at limit mend pins retained since stamps" /* epochs, sizes and counts of snapshots */
+	" path" /* below a directory, and without ".." */
 	" wanted" /* bits of pages */
 	" setback_ino" /* which the leader ignores unless it is the sender's own (stalls.c) */
 	" wait_ino "; /* which only administrators are shown */
@@ -90,6 +92,7 @@ static size_t record_bytes(const struct field *f)
 	return f->type == MSG_TYPE_op_releases ? RELEASE_BYTES
 	       : f->type == MSG_TYPE_op_quorums ? QUORUM_CHANGE_BYTES
 	       : f->type == MSG_TYPE_op_snapshot ? 10 /* with a name of one letter */
+	       : f->type == MSG_TYPE_writer_answer ? WRITER_FILE_BYTES
 	       : f->type == MSG_TYPE_op_usage ? USAGE_BYTES : 8;
 }
 
