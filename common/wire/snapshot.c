@@ -37,6 +37,13 @@ void base_lower(struct base *b, uint64_t limit)
 		b->layer[i].limit = MIN(b->layer[i].limit, limit);
 }
 
+uint64_t clone_pages(uint64_t own, uint64_t inherited, uint64_t size)
+{
+	const uint64_t most = size >= 2 * PAGE_BYTES ? size / PAGE_BYTES - 1 : DIV_UP(size, PAGE_BYTES);
+
+	return MAX(own, MIN(own + inherited, most));
+}
+
 /* --- pins --- */
 
 void pin_put(uint8_t out[PIN_BYTES], const struct pin *p)

@@ -70,6 +70,11 @@ struct span base_encode(const struct base *b, uint8_t out[LAYERS_MAX * LAYER_BYT
 MUST_CHECK int base_decode(struct span bytes, struct base *out); /* ERR_CORRUPT */
 void base_lower(struct base *b, uint64_t limit);                 /* no limit is above that afterwards */
 
+/* The pages that stat tells of a clone, and from LEVEL_CLONES_SPARSE on of its snapshots. Nobody counts what
+ * its punches hide. So it is always a page short of full, or cp and tar would not look for its holes. */
+#define LEVEL_CLONES_SPARSE 28
+uint64_t clone_pages(uint64_t own, uint64_t inherited, uint64_t size);
+
 /* --- pins --- */
 
 struct pin {
@@ -141,5 +146,7 @@ unsigned snapshot_files_take(struct span files, struct snapshot_file out[SNAPSHO
 /* With those of a clone's base. A program that finds no pages takes the file for one hole (trap S22). */
 static inline uint64_t inode_pages_shown(const struct msg_r_inode *i)
 {
+	if (i->sharing & SHARING_CLONE)
+		return clone_pages(i->pages, i->inherited, i->size);
 	return MAX(i->pages, MIN(i->pages + i->inherited, DIV_UP(i->size, PAGE_BYTES)));
 }

@@ -42,14 +42,16 @@ struct scan_op {
 	struct scan *scan;
 	void (*run)(struct scan_op *op);
 	/* seek.c: */
-	unsigned at, tried;
+	unsigned at, tried, reads;
 	uint64_t pos;
-	uint64_t base_at; /* a clone's base has its next data there */
+	struct extents base; /* where a clone's base has data, from the start up to base.to */
 	struct rpc *rpc;
 	struct vol_timer timer;
 };
 void scan_op_start(struct file *f, struct vol_req *req, uint64_t first, uint64_t last,
 		   void (*run)(struct scan_op *op));
+/* The same in two steps: this one scans nothing yet. */
+struct scan_op *scan_op_new(struct file *f, struct vol_req *req, void (*run)(struct scan_op *op));
 /* Scans these blocks and calls run() again. */
 void scan_op_more(struct scan_op *op, uint64_t first, uint64_t last);
 void scan_op_end(struct scan_op *op);

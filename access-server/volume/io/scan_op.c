@@ -10,6 +10,7 @@ void scan_op_end(struct scan_op *op)
 	DL_DELETE(op->f->io.scan_ops, op);
 	if (op->req)
 		rs(op->req)->op = NULL;
+	mem_free(op->base.all);
 	mem_free(op);
 }
 
@@ -34,8 +35,7 @@ static void on_scanned(struct scan *s)
 	op_run(s->ctx);
 }
 
-void scan_op_start(struct file *f, struct vol_req *req, uint64_t first, uint64_t last,
-		   void (*run)(struct scan_op *op))
+struct scan_op *scan_op_new(struct file *f, struct vol_req *req, void (*run)(struct scan_op *op))
 {
 	struct scan_op *op = mem_new(sizeof(*op));
 
@@ -45,14 +45,19 @@ void scan_op_start(struct file *f, struct vol_req *req, uint64_t first, uint64_t
 	op->run = run;
 	rs(req)->op = op;
 	DL_APPEND(f->io.scan_ops, op);
-	op->scan = scan_start(f, first, last, on_scanned, op);
-	if (op->scan->finished)
-		op->run(op);
+	return op;
+}
+
+void scan_op_start(struct file *f, struct vol_req *req, uint64_t first, uint64_t last,
+		   void (*run)(struct scan_op *op))
+{
+	scan_op_more(scan_op_new(f, req, run), first, last);
 }
 
 void scan_op_more(struct scan_op *op, uint64_t first, uint64_t last)
 {
-	scan_free(op->scan);
+	if (op->scan)
+		scan_free(op->scan);
 	op->scan = scan_start(op->f, first, last, on_scanned, op);
 	if (op->scan->finished)
 		op->run(op);

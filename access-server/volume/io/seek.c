@@ -5,24 +5,42 @@
  * many.
  *
  * For another site (VOL_F_FOR_REMOTE, leaseless.c) a block that has any page counts as data. The search for a
- * hole pauses after a few scans: it ends with -EAGAIN and the place to go on from.
+ * hole pauses after a few scans, and any search in a clone after some reads: it ends with -EAGAIN and the place
+ * to go on from.
  *
- * A snapshot has data where its base has, and a clone there too (trap S22), also if it was punched since.
+ * A snapshot has data where its base has. So has a clone (trap S22), in the pages that have no stamp.
  *
  * A write at its project's quota searches its range for a hole, and then starts again (trap J4). */
 #include "access-server/volume/io/ops.h"
 
 #define WINDOW 256
 #define LENT_BLOCKS (3 * WINDOW) /* the lists of all sites cross the links that the writer needs */
+#define LENT_READS 128
+#define BASE_EXTENTS 256         /* an operation copies so many, since another may replace the survey */
 
 static void look(struct scan_op *op);
+
+/* Whether the base has data at `pos`, and up to where that is known to stay so. */
+static bool base_run(const struct extents *base, uint64_t pos, uint64_t *end)
+{
+	const struct extent *e = extent_from(base, pos);
+	const bool data = e && e->off <= pos;
+
+	*end = MIN(base->to, !e ? UINT64_MAX : data ? e->end : e->off);
+	return data;
+}
+
+static bool base_may_show(const struct scan_op *op, uint64_t no)
+{
+	uint64_t end;
+
+	return base_run(&op->base, op->pos, &end) || end < (no + 1) * file_block_bytes(op->f);
+}
 
 static void finish(struct scan_op *op, int rc, uint64_t pos)
 {
 	struct file *f = op->f;
 	struct vol_req *req = op->req;
-
-	const uint64_t base_at = op->base_at;
 
 	scan_op_end(op);
 	if (req->op == VOL_WRITE) {
@@ -32,14 +50,10 @@ static void finish(struct scan_op *op, int rc, uint64_t pos)
 		return;
 	}
 	req->seek_off = pos;
-	if (base_at < f->inode.current.size && req->flags & VOL_F_SEEK_DATA) {
-		req->seek_off = rc == 0 ? MIN(pos, base_at) : base_at;
-		rc = 0;
-	} else if (rc == 0 && pos >= base_at && pos < f->inode.current.size) {
-		file_requeue(f, req); /* the base may have data in that hole */
-		return;
-	}
-	vol_complete(f->v, req, rc);
+	if (rc == -EAGAIN && !(req->flags & VOL_F_FOR_REMOTE))
+		file_requeue(f, req);
+	else
+		vol_complete(f->v, req, rc);
 }
 
 /* For each page the newest record counts: data if it wrote there, a hole if it zeroed the whole page. */
@@ -71,11 +85,12 @@ static bool look_in(struct scan_op *op, uint64_t no, struct span present)
 	uint64_t bytes = file_block_bytes(f), start = no * bytes;
 	unsigned pages = (unsigned)(bytes / PAGE_BYTES);
 	uint8_t *bits = mem_new(BLOCK_PAGES_MAX / 8);
+	const uint64_t end = MIN(MIN(start + bytes, f->inode.current.size), op->base.to);
 	uint64_t pos = op->pos;
 
 	memcpy(bits, present.p, MIN(present.len, BLOCK_PAGES_MAX / 8));
 	lay_over(block_find(f, no), bits, pages);
-	while (pos < start + bytes && pos < f->inode.current.size) {
+	while (pos < end) {
 		unsigned page = (unsigned)((pos - start) / PAGE_BYTES);
 
 		if ((bits[page / 8] >> page % 8 & 1) == want)
@@ -84,23 +99,31 @@ static bool look_in(struct scan_op *op, uint64_t no, struct span present)
 	}
 	mem_free(bits);
 	op->pos = pos;
-	if (pos >= f->inode.current.size || pos >= start + bytes)
+	if (pos >= end)
 		return false;
 	finish(op, 0, pos);
 	return true;
 }
 
 /* For a write at the quota, a page that it would retain is as bad as a hole (trap S24). */
-static bool hide_retained(const struct file *f, const struct msg_read_reply *r,
-                          uint8_t bits[BLOCK_PAGES_MAX / 8])
+static bool counts_as_data(const struct scan_op *op, uint64_t pos, bool present, uint64_t stamp)
+{
+	uint64_t end;
+
+	if (op->req->op == VOL_WRITE)
+		return present && (stamp > op->f->blocks.pinned->keep || PLANTED(VOLUME_BUG_RETAINS_FREE));
+	return present || (stamp == 0 && base_run(&op->base, pos, &end));
+}
+
+static bool judge_by_stamps(const struct scan_op *op, const struct msg_read_reply *r,
+                            uint8_t bits[BLOCK_PAGES_MAX / 8])
 {
 	const uint32_t pages = r->len / PAGE_BYTES;
 	uint64_t *stamp = mem_new_array(pages, sizeof(*stamp));
 	const bool good = stamps_decode(r->stamps, pages, stamp) == 0;
 
 	for (uint32_t p = 0; good && p < pages; p++)
-		if (bit_get(r->present, p) &&
-		    (stamp[p] > f->blocks.pinned->keep || PLANTED(VOLUME_BUG_RETAINS_FREE)))
+		if (counts_as_data(op, r->block * r->len + p * PAGE_BYTES, bit_get(r->present, p), stamp[p]))
 			bit_set(bits, p);
 	mem_free(stamp);
 	return good;
@@ -119,12 +142,13 @@ static bool on_sums(struct rpc *rpc, const struct msg *m)
 	op->rpc = NULL;
 	rpc_cancel(rpc);
 	if (r->status != STATUS_OK || r->len != bytes || (b && version_cmp(r->version, b->freed) < 0) ||
-	    (stamps && !hide_retained(f, r, bits))) {
+	    (stamps && !judge_by_stamps(op, r, bits))) {
 		look(op); /* the next replica */
 		return true;
 	}
 	op->tried = 0;
 	op->at++;
+	op->reads++;
 	if (!look_in(op, r->block, stamps ? (struct span){bits, sizeof(bits)} : r->present))
 		look(op);
 	file_wake(f);
@@ -160,7 +184,7 @@ static void ask(struct scan_op *op, uint64_t no)
 	m.dst = server[order[k]];
 	m.read.block = no;
 	m.read.flags = READ_SUMS_ONLY;
-	if (op->req->op == VOL_WRITE && f->blocks.pinned && f->blocks.pinned->keep)
+	if (op->req->op == VOL_WRITE ? f->blocks.pinned && f->blocks.pinned->keep : base_may_show(op, no))
 		m.read.flags |= READ_STAMPS;
 	m.read.len = (uint32_t)file_block_bytes(f);
 	op->rpc = file_rpc(f, &m, on_sums, op, 0);
@@ -175,7 +199,7 @@ static void scan_next(struct scan_op *op, uint64_t no)
 	scan_op_more(op, no, MIN(no + blocks - 1, (op->f->inode.current.size - 1) / file_block_bytes(op->f)));
 }
 
-/* Goes on from op->pos: a gap between existing blocks is a hole. */
+/* Goes on from op->pos: a gap between existing blocks is what the base has there. */
 static void look(struct scan_op *op)
 {
 	struct file *f = op->f;
@@ -186,15 +210,15 @@ static void look(struct scan_op *op)
 	timer_stop(f->v, &op->timer);
 	while (op->pos < f->inode.current.size) {
 		struct scan *s = op->scan;
-		uint64_t no = op->pos / bytes;
+		uint64_t no = op->pos / bytes, end;
 
-		if ((op->req->op == VOL_WRITE ? op->pos >= op->req->off + op->req->data.len
-		                              : op->req->seek_end && op->pos >= op->req->seek_end) ||
-		    (want && op->pos >= op->base_at)) {
+		if (op->req->op == VOL_WRITE ? op->pos >= op->req->off + op->req->data.len
+		                             : op->req->seek_end && op->pos >= op->req->seek_end) {
 			finish(op, 0, op->pos);
 			return;
 		}
-		if (no > s->last && lent && !want && no - op->req->off / bytes >= LENT_BLOCKS) {
+		if (op->pos >= op->base.to || (lent && op->reads >= LENT_READS) ||
+		    (no > s->last && lent && !want && no - op->req->off / bytes >= LENT_BLOCKS)) {
 			finish(op, -EAGAIN, op->pos);
 			return;
 		}
@@ -206,7 +230,7 @@ static void look(struct scan_op *op)
 			op->at++;
 		const struct scan_entry *e = op->at < s->n ? &s->entry[op->at] : NULL;
 
-		if (e && e->no == no && lent) {
+		if (e && e->no == no && lent && (e->pages > 0 || !base_may_show(op, no))) {
 			if ((e->pages > 0) == want) {
 				finish(op, 0, op->pos);
 				return;
@@ -218,11 +242,11 @@ static void look(struct scan_op *op)
 			ask(op, no);
 			return;
 		}
-		if (!want) {
+		if (base_run(&op->base, op->pos, &end) == want) {
 			finish(op, 0, op->pos);
 			return;
 		}
-		op->pos = e ? e->no * bytes : MIN((s->last + 1) * bytes, f->inode.current.size);
+		op->pos = MIN(end, (e ? e->no : s->last + 1) * bytes);
 	}
 	if (want)
 		finish(op, -ENXIO, 0);
@@ -230,56 +254,60 @@ static void look(struct scan_op *op)
 		finish(op, 0, f->inode.current.size);
 }
 
-/* A SEEK keeps its progress in its results: up to `seek_off` there is no hole, and from there up to `out_len`
- * the base has no data. */
+/* A SEEK keeps its progress in its result: what it looks for is not below `seek_off`. */
 static uint64_t from_of(const struct vol_req *req)
 {
 	return MAX(req->off, req->seek_off);
 }
 
-static void start(struct scan_op *op)
+/* Takes a copy of `base`. */
+static void begin(struct file *f, struct vol_req *req, uint64_t last, const struct extents *base)
 {
-	op->pos = MAX(op->pos, from_of(op->req));
-	op->base_at = op->req->op == VOL_SEEK ? op->req->out_len : UINT64_MAX;
-	look(op);
+	struct scan_op *op = scan_op_new(f, req, look);
+
+	op->pos = from_of(req);
+	op->base = *base;
+	op->base.all = base->n ? mem_dup(base->all, base->n * sizeof(*base->all)) : NULL;
+	scan_op_more(op, op->pos / file_block_bytes(f), last);
 }
+
+static const struct extents no_base = {.to = UINT64_MAX};
 
 void seek_hole_under(struct file *f, struct vol_req *write)
 {
-	const uint64_t bytes = file_block_bytes(f);
-
-	scan_op_start(f, write, write->off / bytes, (write->off + write->data.len - 1) / bytes, start);
+	begin(f, write, (write->off + write->data.len - 1) / file_block_bytes(f), &no_base);
 }
 
-/* Moves `out_len` to the next data of the base, and for SEEK_HOLE `seek_off` over that. False: it waits. */
-static bool seek_base(struct file *f, struct vol_req *req)
+/* The first extents of the base from `pos` on, valid until the next event. False: it waits. */
+static bool base_from(struct file *f, uint64_t pos, struct extents *out)
 {
+	const struct extents *all;
+	const struct extent *first;
 	uint64_t limit;
 
+	*out = no_base;
+	if (!file_has_base(f) || PLANTED(VOLUME_BUG_SEEKS_OWN))
+		return true;
 	if (!view_limit(f, &limit))
 		return false;
-	for (;;) {
-		const uint64_t at = MAX(from_of(req), req->out_len);
-		const struct extents *all = at < limit ? survey_at(f, 0, at) : NULL;
-		const struct extent *e = all ? extent_from(all, at) : NULL;
-
-		if (!all) {
-			req->out_len = at < limit ? at : UINT64_MAX;
-			return at >= limit;
-		}
-		req->out_len = e ? MAX(e->off, at) : all->to;
-		if (e && req->out_len < limit && (req->flags & VOL_F_SEEK_DATA || req->out_len > from_of(req)))
-			return true;
-		if (e && req->out_len < limit)
-			req->seek_off = MIN(e->end, ALIGN_UP(limit, PAGE_BYTES));
-	}
+	if (pos >= limit)
+		return true;
+	if (!(all = survey_at(f, 0, pos)))
+		return false;
+	out->to = MIN(all->to, ALIGN_UP(limit, PAGE_BYTES));
+	if (!(first = extent_from(all, pos)))
+		return true;
+	out->all = all->all + (first - all->all);
+	out->n = MIN(all->n - (size_t)(first - all->all), (size_t)BASE_EXTENTS);
+	if (out->n == BASE_EXTENTS)
+		out->to = MIN(out->to, first[BASE_EXTENTS - 1].end);
+	return true;
 }
 
 bool seek_try(struct file *f, struct vol_req *req)
 {
 	const uint64_t bytes = file_block_bytes(f), size = f->inode.current.size;
 	const bool data = req->flags & VOL_F_SEEK_DATA;
-	uint64_t first;
 
 	if (req->off >= f->inode.current.size) {
 		vol_complete(f->v, req, -ENXIO);
@@ -292,19 +320,25 @@ bool seek_try(struct file *f, struct vol_req *req)
 		vol_complete(f->v, req, 0);
 		return true;
 	}
-	if (!file_has_base(f) || PLANTED(VOLUME_BUG_SEEKS_OWN)) {
-		req->out_len = UINT64_MAX;
-	} else if (!seek_base(f, req)) {
-		if (view_error(f))
-			vol_complete(f->v, req, view_error(f));
-		return view_error(f) != 0;
+	while (from_of(req) < size) {
+		const uint64_t pos = from_of(req);
+		struct extents base;
+		uint64_t end;
+
+		if (!base_from(f, pos, &base)) {
+			if (view_error(f))
+				vol_complete(f->v, req, view_error(f));
+			return view_error(f) != 0;
+		}
+		if (!file_is_snapshot(f)) {
+			begin(f, req, MIN(pos / bytes + WINDOW - 1, (size - 1) / bytes), &base);
+			return true;
+		}
+		if (base_run(&base, pos, &end) == data)
+			break;
+		req->seek_off = end;
 	}
-	if (file_is_snapshot(f) || from_of(req) >= size || (data && req->out_len == req->off)) {
-		req->seek_off = data ? req->out_len : MIN(from_of(req), size);
-		vol_complete(f->v, req, data && req->seek_off >= size ? -ENXIO : 0);
-		return true;
-	}
-	first = from_of(req) / bytes;
-	scan_op_start(f, req, first, MIN(first + WINDOW - 1, (size - 1) / bytes), start);
+	req->seek_off = MIN(from_of(req), size);
+	vol_complete(f->v, req, data && req->seek_off == size ? -ENXIO : 0);
 	return true;
 }

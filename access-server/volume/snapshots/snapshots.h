@@ -53,7 +53,7 @@ struct extents {
 	size_t n;
 };
 
-/* The extents around `pos`, which is below the limit. since 0: where any layer has data. Otherwise what the
+/* The extents around `pos`, which is below the limit. since 0: where the base has data. Otherwise what the
  * first layer has changed after that epoch. NULL: they are being asked for, and the file is woken afterwards;
  * or see view_error(). The result is valid until the next event. */
 const struct extents *survey_at(struct file *f, uint64_t since, uint64_t pos);

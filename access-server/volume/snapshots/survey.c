@@ -3,7 +3,7 @@
  *
  * Layer after layer, the servers of the nearest site are asked, and all others if these are slow or not enough:
  * each block needs the reply of a replica that is not stale. A page about which one cannot tell counts as
- * data. */
+ * data. The first layer that has data or a punched hole for a page decides it. */
 #include "access-server/volume/snapshots/view.h"
 
 #include <stdlib.h>
@@ -29,6 +29,7 @@ struct survey {
 	uint32_t era;
 	struct extent *found;
 	size_t n, room;
+	size_t upper; /* the first so many are of the layers above, and tidy */
 	struct vol_timer timer;
 };
 
@@ -87,10 +88,14 @@ static void finish(struct survey *s)
 {
 	struct view *w = s->view;
 	const uint64_t bytes = file_block_bytes(w->f);
+	size_t n = 0;
 
+	for (size_t i = 0; i < s->n; i++)
+		if (s->since || !s->found[i].hole)
+			s->found[n++] = s->found[i];
 	mem_free(w->extents.all);
 	w->extents = (struct extents){s->since, s->first * bytes, s->end * bytes, s->found,
-	                              tidy(s->found, s->n, s->end * bytes)};
+	                              tidy(s->found, n, s->end * bytes)};
 	s->found = NULL;
 	survey_free(w);
 	file_wake(w->f);
@@ -141,6 +146,25 @@ static bool counts_for(const struct survey *s, server_id_t id, uint64_t no)
 	return false;
 }
 
+/* Adds the parts of it that no layer above has decided. */
+static void add(struct survey *s, struct extent e)
+{
+	while (e.off < e.end) {
+		const struct extents upper = {.all = s->found, .n = s->upper};
+		const struct extent *above = extent_from(&upper, e.off);
+		const struct extent part = {e.off, above ? MIN(above->off, e.end) : e.end, e.hole};
+
+		e.off = above ? above->end : e.end;
+		if (part.off >= part.end)
+			continue;
+		if (s->n == s->room) {
+			s->room = MAX(2 * s->room, (size_t)64);
+			s->found = mem_resize(s->found, s->room, sizeof(*s->found));
+		}
+		s->found[s->n++] = part;
+	}
+}
+
 static void take_runs(struct survey *s, server_id_t id, struct span runs)
 {
 	const uint64_t bytes = file_block_bytes(s->view->f), limit = s->view->base.layer[s->layer].limit;
@@ -155,14 +179,8 @@ static void take_runs(struct survey *s, server_id_t id, struct span runs)
 
 		counts = r.block == judged ? counts : counts_for(s, id, r.block);
 		judged = r.block;
-		if (!counts || off >= end ||
-		    (r.kind == CHANGE_HOLE && (!s->since || PLANTED(VOLUME_BUG_HOLES_UNCHANGED))))
-			continue;
-		if (s->n == s->room) {
-			s->room = MAX(2 * s->room, (size_t)64);
-			s->found = mem_resize(s->found, s->room, sizeof(*s->found));
-		}
-		s->found[s->n++] = (struct extent){off, end, r.kind == CHANGE_HOLE};
+		if (counts && !(r.kind == CHANGE_HOLE && PLANTED(VOLUME_BUG_HOLES_UNCHANGED)))
+			add(s, (struct extent){off, end, r.kind == CHANGE_HOLE});
 	}
 }
 
@@ -198,6 +216,7 @@ static bool on_changes(struct rpc *rpc, const struct msg *m)
 		take_runs(s, a->id, r->runs);
 	}
 	if (enough(s)) {
+		s->upper = s->n = tidy(s->found, s->n, s->end * file_block_bytes(s->view->f));
 		s->layer++;
 		layer_begin(s);
 	} else if (!s->widened && (!a->answered || !any_asked(s))) {

@@ -136,6 +136,8 @@ static uint64_t make(struct catalog *c, const struct msg_op_snapshot *op, const 
 	if (!inode_load(c, file->source, &source))
 		return 0;
 	i = new_inode(op, &source, dir);
+	if (source.sharing & SHARING_CLONE && catalog_level(c) >= LEVEL_CLONES_SPARSE)
+		i.inherited = MIN(i.inherited, clone_pages(source.pages, source.inherited, source.size));
 	i.ino = meta_new_file(c, file_project(op->dir));
 	if (!new_file_place(c, &i, c->map, op->home, source.block_shift, 0))
 		return 0;

@@ -48,6 +48,15 @@ static void seek_all(struct client *cl, uint32_t file)
 	           "S22: stat counts the base");
 }
 
+static void expect_data_at(struct client *cl, uint32_t file, uint64_t page)
+{
+	stage_begin_seek(cl, file, 0, ALL_PAGES);
+	shots_need(cl->c, stage_finish(cl, STAGE_OP_MAX) == 0, "a seek");
+	if (cl->req.seek_off != page * PAGE_BYTES)
+		world_fail(&cl->c->w, "P13: SEEK_DATA finds offset %" PRIu64 ", and not page %" PRIu64,
+		           cl->req.seek_off, page);
+}
+
 void scenario_s22(struct cluster *c)
 {
 	struct client *a = stage_start_at(c, 1), *b = stage_client(c, 2);
@@ -60,6 +69,13 @@ void scenario_s22(struct cluster *c)
 	shots_write(a, clone, 40, 1);
 	seek_all(a, clone);
 	seek_all(b, clone);
+	shots_need(c, stage_punch(a, clone, 16, 8) == 0, "a punch of inherited pages");
+	expect_data_at(a, clone, 24);
+	expect_data_at(b, clone, 24);
+	shots_need(c, stage_punch(a, clone, 24, 8) == 0 && stage_sync(a, clone) == 0, "a punch of the others");
+	expect_data_at(a, clone, 40);
+	shots_read(b, shots_snapshot(a, clone));
+	expect_data_at(b, clone, 40);
 	stage_end(c);
 }
 
