@@ -1,10 +1,5 @@
 /* snapshot diff and snapshot export. */
-#include "cli/snapshots/qcow2.h"
-
-#include <stdlib.h>
-#include <sys/xattr.h>
-
-#define EXPORTED_XATTR "user.distcloud.exported.%" PRIu64 /* of .snapshots, by origin: the snapshot's inode */
+#include "cli/snapshots/chain.h"
 
 static const struct command_option option_since = {.name = "since", .has_value = true};
 static const struct command_option option_to = {.name = "to", .has_value = true, .required = true};
@@ -96,48 +91,6 @@ static enum ctl_exit run_diff(struct ctl *c, const char *path)
 	return good ? CTL_OK : CTL_FAILED;
 }
 
-/* --- the base of the next export --- */
-
-bool export_is_base(const struct place *p, const struct facts *snapshot)
-{
-	const int dir = place_snapshots(p);
-	char name[64], value[24] = "";
-	bool is;
-
-	snprintf(name, sizeof(name), EXPORTED_XATTR, snapshot->point.origin);
-	if (fgetxattr(dir, name, value, sizeof(value) - 1) < 0)
-		is = errno != ENODATA; /* in doubt it stays */
-	else
-		is = strtoull(value, NULL, 10) == snapshot->ino;
-	shut(dir);
-	return is;
-}
-
-/* False if a schedule could delete it. */
-static bool note_base(const struct snapshot *s)
-{
-	char real[PATH_MAX], name[64], value[24], *taken;
-	int dir, rc;
-
-	if (!realpath(s->path, real))
-		return fail("%s is gone, so the next export cannot continue from it", shown(s->path, NULL));
-	*strrchr(real, '/') = '\0';
-	taken = strrchr(real, '/');
-	if (!taken)
-		return true;
-	*taken++ = '\0';
-	if (!strrchr(real, '/') || strcmp(strrchr(real, '/') + 1, SNAPSHOTS_DIR) != 0)
-		return true;
-	snprintf(name, sizeof(name), EXPORTED_XATTR, s->facts.point.origin);
-	snprintf(value, sizeof(value), "%" PRIu64, s->facts.ino);
-	dir = open(real, OPEN_DIR);
-	rc = dir < 0 || fsetxattr(dir, name, value, strlen(value), 0) < 0 || fsync(dir) < 0 ? -errno : 0;
-	shut(dir);
-	return rc == 0 || !schedule_owns(taken) ||
-	       fail("the export is complete, but the schedule may delete its snapshot: cannot write %s: %s",
-	            shown(real, NULL), err_text(rc));
-}
-
 /* --- the target and its backing file --- */
 
 struct export {
@@ -145,6 +98,9 @@ struct export {
 	const char *to, *name; /* its last part */
 	char *part;            /* that name while it is written */
 	char *backing;
+	struct qcow2_parent parent;
+	struct chain chain;    /* from that file on */
+	struct header inner;   /* of the disk itself */
 	int dir, fd;
 	struct ranges ranges;
 	struct qcow2 image;
@@ -169,18 +125,12 @@ static bool open_directory(struct export *e)
 	return e->dir >= 0;
 }
 
-enum kinship { KIN_ABSENT, KIN_OTHER, KIN_CHANGED, KIN_BASE };
+enum kinship { KIN_ABSENT, KIN_UNLABELLED, KIN_OTHER, KIN_CHANGED, KIN_BASE };
 
-static enum kinship kinship(const struct export *e, const char *name)
+static bool is_of(const struct header *h, const struct facts *snapshot)
 {
-	const int fd = openat(e->dir, name, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
-	struct qcow2_label label;
-	const bool is = fd >= 0 && qcow2_read_label(fd, &label) && label.ino == e->old.facts.ino &&
-	                label.taken_ms == e->old.facts.taken_ms && label.size == e->old.facts.size;
-	const enum kinship kin = !is ? KIN_OTHER : qcow2_is_unchanged(fd, &label) ? KIN_BASE : KIN_CHANGED;
-
-	shut(fd);
-	return fd < 0 ? KIN_ABSENT : kin;
+	return h->labelled && h->label.ino == snapshot->ino && h->label.taken_ms == snapshot->taken_ms &&
+	       h->label.size == snapshot->size;
 }
 
 static bool is_part(const char *name)
@@ -190,63 +140,124 @@ static bool is_part(const char *name)
 	return dot && strcmp(dot, ".part") == 0;
 }
 
-/* QEMU takes what precedes a colon for a protocol. */
-static bool name_backing(struct export *e, const char *name)
+/* Takes that file for the backing file, and checks the chain. */
+static enum kinship build_on(struct export *e, const char *name)
 {
+	const struct facts *old = &e->old.facts;
+	char *path = chain_path(e->to, name);
+	struct header h;
+	const int fd = chain_open(path, &h);
+	const bool written = h.labelled && !qcow2_is_unchanged(fd, &h.label);
+
+	shut(fd);
+	mem_free(path);
+	mem_free(e->backing);
+	/* QEMU takes what precedes a colon for a protocol. */
 	e->backing = mem_printf("%s%s", name[0] != '/' && strchr(name, ':') ? "./" : "", name);
-	return (*name && strlen(e->backing) <= QCOW2_BACKING_MAX) ||
-	       fail("the name of a backing file has from 1 to %u bytes", QCOW2_BACKING_MAX);
+	e->parent = (struct qcow2_parent){{written ? h.label.ino : old->ino,
+	                                   written ? h.label.taken_ms : old->taken_ms, old->size}, written};
+	chain_free(&e->chain);
+	chain_check(e->to, e->backing, &e->parent, &e->chain);
+	if (!h.labelled)
+		return fd < 0 ? KIN_ABSENT : KIN_UNLABELLED;
+	return written ? KIN_CHANGED : is_of(&h, old) ? KIN_BASE : KIN_OTHER;
 }
 
-static bool find_backing(struct export *e)
+/* Of several exports of one snapshot, the one with the best chain is built on. */
+static unsigned merit(const struct export *e, enum kinship kin)
 {
-	const char *changed = NULL;
+	return kin != KIN_BASE ? 1 : e->chain.broken ? 2 : e->chain.missing ? 3 : 4;
+}
+
+/* One pass over the directory. With `seeks`, *base becomes the name of the old snapshot's export, if any.
+ * Files that the caller may not read are somebody else's. */
+static bool read_neighbours(struct export *e, bool seeks, char **base)
+{
 	struct names names;
-	bool good = names_read(e->dir, &names) == 0;
+	const int rc = names_read(e->dir, &names);
+	bool good = rc == 0 || fail("cannot list the files beside %s: %s", shown(e->to, NULL), err_text(rc));
 
-	for (unsigned i = 0; good && !e->backing && i < names.n; i++) {
-		const struct dirent *entry = names.entry[i];
-		const unsigned type = entry->d_type;
-		enum kinship kin = KIN_OTHER;
+	for (unsigned i = 0, best = 0; good && i < names.n; i++) {
+		const char *name = names.entry[i]->d_name;
+		char *path = chain_path(e->to, name);
+		struct header h = {0};
+		const int fd = is_part(name) ? -ENOENT : chain_open(path, &h);
+		unsigned its;
 
-		if ((type == DT_REG || type == DT_LNK || type == DT_UNKNOWN) && !is_part(entry->d_name))
-			kin = kinship(e, entry->d_name);
-		if (kin == KIN_BASE)
-			good = name_backing(e, entry->d_name);
-		if (kin == KIN_CHANGED)
-			changed = entry->d_name;
+		if (fd == -EIO)
+			fail("warning: cannot see what %s builds on: %s", shown(path, NULL), err_text(fd));
+		shut(fd);
+		if (chain_builds_on(&h, e->to))
+			good = fail("%s builds on an earlier file called %s, and would restore a disk that "
+			            "never existed; choose a name that was never used, as with a date",
+			            shown(path, NULL), shown(e->name, NULL));
+		else if (seeks && is_of(&h, &e->old.facts) && (its = merit(e, build_on(e, name))) > best) {
+			best = its;
+			mem_free(*base);
+			*base = mem_printf("%s", name);
+		}
+		mem_free(path);
 	}
-	if (!e->backing && changed)
-		fail("%s has been written to since it was exported from %s; leave --since out to begin a new "
-		     "chain", shown(changed, NULL), shown(e->old.path, NULL));
-	else if (!e->backing)
-		fail("there is no export of %s beside %s; name it with --backing, or leave --since out",
-		     shown(e->old.path, NULL), shown(e->to, NULL));
 	names_free(&names);
-	return e->backing && good;
+	return good;
 }
 
-static enum ctl_exit choose_backing(const struct ctl *c, struct export *e)
+static bool is_unbroken(const struct export *e)
 {
-	const char *given = ctl_value(c, &option_backing);
+	return !e->chain.broken ||
+	       fail("nothing is exported, since its chain is broken: %s; put the right file there, or leave "
+	            "--since out to begin a new chain", e->chain.broken);
+}
+
+static bool build_on_found(struct export *e, const char *name)
+{
 	enum kinship kin;
 
-	if (!e->old.path)
-		return CTL_OK;
-	if (!(given ? name_backing(e, given) : find_backing(e)))
+	if (!name)
+		return fail("there is no export of %s beside %s; name it with --backing, or leave --since out",
+		            shown(e->old.path, NULL), shown(e->to, NULL));
+	kin = build_on(e, name);
+	if (!is_unbroken(e))
+		return false;
+	return kin == KIN_BASE ||
+	       fail("%s has been written to since it was exported from %s; leave --since out to begin a new "
+	            "chain", shown(name, NULL), shown(e->old.path, NULL));
+}
+
+/* The user can vouch for a file that cannot be judged, but not for one that is known to be wrong. Without
+ * --yes, every file that is not the old snapshot's export has one exit code. */
+static enum ctl_exit build_on_given(const struct ctl *c, struct export *e, const char *name)
+{
+	const enum kinship kin = build_on(e, name);
+
+	if (!*name || strlen(e->backing) > QCOW2_BACKING_MAX) {
+		fail("the name of a backing file has from 1 to %u bytes", QCOW2_BACKING_MAX);
 		return CTL_FAILED;
-	kin = given ? kinship(e, given) : KIN_BASE;
+	}
+	if (!is_unbroken(e))
+		return kin == KIN_BASE || ctl_has(c, &option_yes) ? CTL_FAILED : CTL_DEGRADED;
 	if (kin == KIN_BASE)
 		return CTL_OK;
 	fprintf(stderr,
 	        "%s, seen from the directory of %s, %s %s. Unless it has exactly the content of that "
 	        "snapshot, a restore gives a corrupt disk.\n",
-	        shown(given, NULL), shown(e->to, NULL),
+	        shown(name, NULL), shown(e->to, NULL),
 	        kin == KIN_ABSENT ? "cannot be compared with"
 	        : kin == KIN_CHANGED ? "has been written to since it was exported from"
 	        : "was not exported from",
 	        shown(e->old.path, NULL));
 	return ctl_confirm(c) ? CTL_OK : CTL_DEGRADED;
+}
+
+static enum ctl_exit join_chain(const struct ctl *c, struct export *e)
+{
+	const char *given = ctl_value(c, &option_backing);
+	char *found = NULL;
+	const bool good = read_neighbours(e, e->old.path && !given, &found) &&
+	                  (!e->old.path || given || build_on_found(e, found));
+
+	mem_free(found);
+	return !good ? CTL_FAILED : given ? build_on_given(c, e, given) : CTL_OK;
 }
 
 /* --- export --- */
@@ -321,7 +332,8 @@ static bool plan(struct export *e)
 	mem_free(changes.at);
 	add_last_page(e);
 	round_to_clusters(&e->ranges, new->size);
-	e->image = (struct qcow2){{new->ino, new->taken_ms, new->size}, e->backing, .ranges = &e->ranges};
+	e->image = (struct qcow2){{new->ino, new->taken_ms, new->size}, e->parent, e->backing,
+	                          .ranges = &e->ranges};
 	qcow2_plan(&e->image);
 	return good && (rc == 0 || fail("%s: %s", shown(e->old.path, NULL), call_why(rc)));
 }
@@ -375,19 +387,54 @@ static bool write_image(struct export *e)
 	            shown(unread ? e->new.path : e->to, NULL), err_text(rc));
 }
 
-static enum ctl_exit report(const struct ctl *c, const struct export *e)
+/* --- what a restore needs --- */
+
+/* Whether the disk is raw is not known here, and then its guest has written the header. */
+static void add_need(const struct export *e, const char *kind, const struct header_name *name, json_t *needs)
+{
+	if (!name->is_there)
+		return;
+	json_array_append_new(needs, json_pack("{s:s, s:o}", "kind", kind, "name",
+	                                       name->text[0] ? admin_path(name->text) : json_null()));
+	fail("warning: %s may be an image with a %s file%s%s%s, and the export has nothing of that. Unless the "
+	     "guest uses this disk as a raw one, back that file up too", shown(e->new.path, NULL), kind,
+	     name->text[0] ? ", \"" : " whose name cannot be read", shown(name->text, NULL),
+	     name->text[0] ? "\"" : "");
+}
+
+/* Warns of each. */
+static json_t *needs_json(struct export *e)
+{
+	json_t *needs = json_array();
+
+	if (header_read(e->new.fd, &e->inner) < 0 || e->inner.damaged)
+		e->inner.backing.is_there = true;
+	add_need(e, "backing", &e->inner.backing, needs);
+	add_need(e, "data", &e->inner.data_file, needs);
+	return needs;
+}
+
+static enum ctl_exit report(const struct ctl *c, struct export *e)
 {
 	const uint64_t size = e->new.facts.size, data = ranges_bytes(&e->ranges, true);
-	json_t *o = json_pack("{s:o, s:o, s:I, s:I, s:I}", "path", admin_path(e->to), "backing",
+	json_t *needs = needs_json(e);
+	json_t *o = json_pack("{s:o, s:o, s:I, s:I, s:I, s:o, s:o}", "path", admin_path(e->to), "backing",
 	                      e->backing ? admin_path(e->backing) : json_null(), "size", (json_int_t)size,
 	                      "data_bytes", (json_int_t)data, "file_bytes",
-	                      (json_int_t)(e->image.end << e->image.bits));
+	                      (json_int_t)(e->image.end << e->image.bits), "missing",
+	                      e->chain.missing ? admin_path(e->chain.missing) : json_null(), "may_need", needs);
 	const enum ctl_exit code = c->json ? ctl_print_json(o) : CTL_OK;
 
+	if (e->chain.missing)
+		fail("warning: %s cannot be restored without %s, which is not there; if that file is lost, "
+		     "begin a new chain without --since", shown(e->to, NULL), shown(e->chain.missing, NULL));
 	if (!c->json)
 		printf("%s has %s of data%s%s\n", shown(e->to, NULL), ctl_size_text(data),
-		       e->backing ? ", and builds on " : ", and needs no other file",
+		       e->backing ? ", and builds on "
+		       : json_array_size(needs) > 0 ? "" : ", and needs no other file",
 		       e->backing ? shown(e->backing, NULL) : "");
+	if (!c->json && e->inner.format == FORMAT_QCOW2)
+		puts("its content looks like a qcow2 image itself; qemu-img convert -O raw gives that back");
 	if (!c->json && size % QCOW2_SECTOR_BYTES)
 		printf("qemu-img fills a restored file's last sector with zeros; truncate -s %" PRIu64
 		       " removes them\n", size);
@@ -406,7 +453,7 @@ static enum ctl_exit export(const struct ctl *c, struct export *e)
 		fail("cannot lock %s: %s", shown(e->new.path, NULL), err_text(-errno));
 		return CTL_FAILED;
 	}
-	code = choose_backing(c, e);
+	code = join_chain(c, e);
 	if (code != CTL_OK)
 		return code;
 	work_if_interrupted("nothing is exported; repeat the command, which replaces %s.part, or delete that "
@@ -415,7 +462,7 @@ static enum ctl_exit export(const struct ctl *c, struct export *e)
 	work_is_over();
 	if (!written)
 		return CTL_FAILED;
-	noted = note_base(&e->new);
+	noted = export_note_base(e->new.path, &e->new.facts);
 	code = report(c, e);
 	return code == CTL_OK && !noted ? CTL_DEGRADED : code;
 }
@@ -431,6 +478,7 @@ static enum ctl_exit run_export(struct ctl *c, const char *path)
 
 	mem_free(e.ranges.at);
 	mem_free(e.backing);
+	chain_free(&e.chain);
 	mem_free(e.part);
 	shut(e.fd);
 	shut(e.dir);
@@ -467,9 +515,10 @@ static const char export_help[] =
 	"Writes the snapshot NEW, such as DIRECTORY/.snapshots/NAME/FILE, as a qcow2 image. With --since it\n"
 	"has only what has changed since that snapshot, and its backing file is the export of OLD, which is\n"
 	"looked for beside it. --backing names another, as seen from there; if that is not known to be the\n"
-	"export of OLD it asks, and --yes answers for a script. The image is FILE.qcow2.part until it is\n"
-	"complete. qemu-img convert -O raw restores the last of a chain, also if the file was a qcow2 image\n"
-	"itself.\n";
+	"export of OLD it asks, and --yes answers for a script. It refuses a broken chain, and a name on\n"
+	"which another file there builds. It warns of an older file that is not there, and of a disk that\n"
+	"may have a backing file itself. The image is FILE.qcow2.part until it is complete.\n"
+	"qemu-img convert -O raw restores the last of a chain, also if the file was a qcow2 image itself.\n";
 
 const struct command command_snapshot_export = {
 	.words = "snapshot export",

@@ -162,10 +162,21 @@ void work_is_over(void);
 bool snapshot_is_possible(const struct place *p); /* it has files, and the cluster has the level */
 MUST_CHECK int snapshot_take(const struct place *p, const char *name); /* this one says why not */
 bool snapshot_remove(const struct place *p, const struct taken *t);
+/* For a schedule: deletes what no export holds. `deleted` gets its name if that was all. `orphans` may
+ * be NULL. */
+bool snapshot_expire(const struct place *p, const struct taken *t, json_t *deleted, json_t *orphans);
 
-/* --- export.c --- */
+/* --- export_base.c --- */
 
+/* What a schedule spares of a snapshot for one of its files. While a disk is there, it can be rolled back only
+ * together with the others. An orphan is the last export of a file that is gone. */
+enum export_hold { HOLD_NOTHING, HOLD_ITSELF, HOLD_ALL };
+
+bool export_note_base(const char *path, const struct facts *snapshot); /* false: a schedule could delete it */
 bool export_is_base(const struct place *p, const struct facts *snapshot); /* of its origin's last export */
+enum export_hold export_hold(const struct place *p, const struct member *m);
+void export_add_orphans(const struct place *p, const struct taken *t, json_t *orphans);
+void export_print_orphans(const struct place *p, const json_t *orphans);
 
 /* --- schedule.c --- */
 

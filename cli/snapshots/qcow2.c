@@ -3,10 +3,6 @@
 #include "common/base/bytes.h"
 
 #define MAGIC 0x514649fbu
-#define HEADER_BYTES 104u
-#define EXTENSION_BACKING_FORMAT 0xe2792acau
-#define EXTENSION_LABEL 0xdc5a9e01u
-#define LABEL_BYTES 24u
 #define REFCOUNT_ORDER 4 /* 16 bits */
 #define ENTRY_ZERO 1u
 #define SNAPSHOT_ID "1"
@@ -164,11 +160,18 @@ static void put_snapshot(struct out *o)
 	put(o, q->entry_at, e, sizeof(e));
 }
 
+static void put_label(uint8_t *at, const struct qcow2_label *label)
+{
+	put_u64be(at, label->ino);
+	put_u64be(at + 8, label->taken_ms);
+	put_u64be(at + 16, label->size);
+}
+
 static void put_header(struct out *o)
 {
 	const struct qcow2 *q = o->q;
 	const size_t backing = q->backing ? strlen(q->backing) : 0;
-	uint8_t h[PAGE_BYTES] = {0}, *at = h + HEADER_BYTES;
+	uint8_t h[PAGE_BYTES] = {0}, *at = h + QCOW2_HEADER_BYTES;
 
 	CHECK(backing <= QCOW2_BACKING_MAX);
 	put_pair(h, MAGIC, 3);
@@ -179,14 +182,16 @@ static void put_header(struct out *o)
 	put_u64be(h + 48, q->table_at << q->bits);
 	put_pair(h + 56, q->blocks_at - q->table_at, 1);
 	put_u64be(h + 64, q->entry_at << q->bits);
-	put_pair(h + 96, REFCOUNT_ORDER, HEADER_BYTES);
-	put_pair(at, EXTENSION_LABEL, LABEL_BYTES);
-	put_u64be(at + 8, q->label.ino);
-	put_u64be(at + 16, q->label.taken_ms);
-	put_u64be(at + 24, q->label.size);
-	at += 8 + LABEL_BYTES;
+	put_pair(h + 96, REFCOUNT_ORDER, QCOW2_HEADER_BYTES);
+	put_pair(at, QCOW2_EXTENSION_LABEL, QCOW2_LABEL_BYTES);
+	put_label(at + 8, &q->label);
+	at += 8 + QCOW2_LABEL_BYTES;
+	put_pair(at, QCOW2_EXTENSION_PARENT, QCOW2_PARENT_BYTES);
+	put_label(at + 8, &q->parent.label);
+	put_u64be(at + 8 + QCOW2_LABEL_BYTES, q->parent.written);
+	at += 8 + QCOW2_PARENT_BYTES;
 	if (backing) {
-		put_pair(at, EXTENSION_BACKING_FORMAT, 5);
+		put_pair(at, QCOW2_EXTENSION_BACKING_FORMAT, 5);
 		memcpy(at + 8, "qcow2", 6);
 		at += 16 + 8; /* eight zeros end the extensions */
 		put_u64be(h + 8, (uint64_t)(at - h));
@@ -208,28 +213,7 @@ int qcow2_finish(const struct qcow2 *q, int fd)
 	return o.rc == 0 && fsync(fd) < 0 ? -errno : o.rc;
 }
 
-/* --- reading: QEMU keeps the extension, but may move it --- */
-
-bool qcow2_read_label(int fd, struct qcow2_label *out)
-{
-	uint8_t h[PAGE_BYTES];
-
-	if (pread(fd, h, sizeof(h), 0) != (ssize_t)sizeof(h) || get_u64be(h) != ((uint64_t)MAGIC << 32 | 3))
-		return false;
-	for (uint64_t at = (uint32_t)get_u64be(h + 96); at + 8 + LABEL_BYTES <= sizeof(h);) {
-		const uint64_t head = get_u64be(h + at);
-
-		if (head == ((uint64_t)EXTENSION_LABEL << 32 | LABEL_BYTES)) {
-			*out = (struct qcow2_label){get_u64be(h + at + 8), get_u64be(h + at + 16),
-			                            get_u64be(h + at + 24)};
-			return true;
-		}
-		if (head >> 32 == 0)
-			break;
-		at += 8 + ALIGN_UP(head & UINT32_MAX, 8);
-	}
-	return false;
-}
+/* --- reading --- */
 
 static bool get(int fd, uint8_t *bytes, uint64_t len, uint64_t off)
 {
@@ -240,7 +224,7 @@ bool qcow2_is_unchanged(int fd, const struct qcow2_label *label)
 {
 	const struct qcow2 q = {.label = *label, .bits = cluster_bits(label->size)};
 	const uint64_t bytes = 8 * l1_entries(&q);
-	uint8_t h[HEADER_BYTES], entry[8], now[PAGE_BYTES], then[PAGE_BYTES];
+	uint8_t h[QCOW2_HEADER_BYTES], entry[8], now[PAGE_BYTES], then[PAGE_BYTES];
 
 	if (!get(fd, h, sizeof(h), 0) || get_u64be(h + 24) != ALIGN_UP(label->size, QCOW2_SECTOR_BYTES) ||
 	    (uint32_t)get_u64be(h + 56) != 1 || !get(fd, entry, sizeof(entry), get_u64be(h + 64)) ||
