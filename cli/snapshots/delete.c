@@ -38,6 +38,31 @@ bool snapshot_remove(const struct place *p, const struct taken *t)
 	                                        shown(p->given, NULL), err_text(rc));
 }
 
+/* What is left keeps its name. A rollback refuses it, since its files are gone. */
+bool snapshot_expire(const struct place *p, const struct taken *t, json_t *deleted, json_t *orphans)
+{
+	struct taken surplus = {t->name, mem_new_array(t->n + 1, sizeof(*t->file)), .more = t->more};
+	bool good = true, spared = false;
+
+	for (const struct member *m = t->file; m < t->file + t->n; m++) {
+		const enum export_hold hold = export_hold(p, m);
+
+		if (hold == HOLD_NOTHING)
+			surplus.file[surplus.n++] = *m;
+		else
+			surplus.more = true;
+		spared |= hold == HOLD_ALL;
+	}
+	if (!spared && surplus.n > 0)
+		good = snapshot_remove(p, &surplus);
+	if (surplus.n < t->n && orphans)
+		export_add_orphans(p, t, orphans);
+	if (surplus.n == t->n && good)
+		json_array_append_new(deleted, json_string(t->name));
+	mem_free(surplus.file);
+	return good;
+}
+
 static bool is_amid_rollback(const struct place *p, const struct member *m)
 {
 	return place_hides(p, m->name, m->facts.point.origin);

@@ -106,19 +106,23 @@ static void print_list(const struct place *p, const json_t *list)
 	json_array_foreach(json_object_get(list, "rolling_back"), i, one)
 		printf("rollback: %s is out of use until distcloud snapshot rollback has run to its end\n",
 		       shown(p->dir, json_string_value(one)));
+	export_print_orphans(p, json_object_get(list, "orphans"));
 }
 
 /* --- the command --- */
 
 static enum ctl_exit list(const struct ctl *c, const struct place *p, const struct taken *all, unsigned n)
 {
-	json_t *snapshots = json_array(), *files = files_json(all, n), *o;
+	json_t *snapshots = json_array(), *files = files_json(all, n), *orphans = json_array(), *o;
 	enum ctl_exit code = CTL_OK;
 
-	for (unsigned i = 0; i < n; i++)
+	for (unsigned i = 0; i < n; i++) {
 		json_array_append_new(snapshots, taken_json(p, &all[i]));
+		export_add_orphans(p, &all[i], orphans);
+	}
 	o = json_pack("{s:o, s:o, s:o, s:o, s:o}", "path", admin_path(p->given), "snapshots", snapshots,
 	              "files", files, "schedules", schedules_json(p), "rolling_back", hidden_json(p, files));
+	json_object_set_new(o, "orphans", orphans);
 	if (n == 0 && json_array_size(json_object_get(o, "schedules")) == 0 && p->is_missing) {
 		fail("%s: %s", shown(p->given, NULL), err_text(-ENOENT));
 		code = CTL_FAILED;

@@ -188,7 +188,7 @@ static bool has_space(const struct place *p)
 }
 
 /* An export has a shared lock on its snapshot until it has noted that as the base of the next. */
-static bool prune_one(const struct place *p, const char *name, json_t *deleted)
+static bool prune_one(const struct place *p, const char *name, json_t *deleted, json_t *orphans)
 {
 	struct taken t;
 	bool good = taken_read(p, name, &t), wanted = t.n == 0;
@@ -197,10 +197,10 @@ static bool prune_one(const struct place *p, const char *name, json_t *deleted)
 
 	for (unsigned i = 0; i < t.n; i++) {
 		fd[i] = openat(dir, t.file[i].name, O_RDONLY | OPEN_FILE);
-		wanted |= flock(fd[i], LOCK_EX | LOCK_NB) < 0 || export_is_base(p, &t.file[i].facts);
+		wanted |= flock(fd[i], LOCK_EX | LOCK_NB) < 0;
 	}
-	if (good && !wanted && (good = snapshot_remove(p, &t)))
-		json_array_append_new(deleted, json_string(name));
+	if (good && !wanted)
+		good = snapshot_expire(p, &t, deleted, orphans);
 	for (unsigned i = 0; i < t.n; i++)
 		shut(fd[i]);
 	mem_free(fd);
@@ -222,7 +222,8 @@ static bool exists(const struct place *p, const char *name)
 }
 
 /* Names that a wrong clock has put into the future neither count nor go. */
-static bool prune(const struct place *p, const struct schedule *s, const char *newest, json_t *deleted)
+static bool prune(const struct place *p, const struct schedule *s, const char *newest, json_t *deleted,
+                  json_t *orphans)
 {
 	const int dir = place_snapshots(p);
 	struct names names = {0};
@@ -235,7 +236,7 @@ static bool prune(const struct place *p, const struct schedule *s, const char *n
 		if (!is_of_period(name, s->period) || strcmp(name, newest) > 0)
 			continue;
 		if (exists(p, name))
-			good &= ++seen <= s->keep || prune_one(p, name, deleted);
+			good &= ++seen <= s->keep || prune_one(p, name, deleted, orphans);
 		else if (seen > 0)
 			(void)unlinkat(dir, name, AT_REMOVEDIR); /* if a failed turn has left it empty */
 	}
@@ -251,7 +252,7 @@ static bool take(const struct place *p, const struct schedule *s, const char *na
 
 	if (rc != REFUSAL(REFUSED_LIMIT))
 		return rc == 0;
-	return prune(p, s, name, deleted) && json_array_size(deleted) > 0 && snapshot_take(p, name) == 0;
+	return prune(p, s, name, deleted, NULL) && json_array_size(deleted) > 0 && snapshot_take(p, name) == 0;
 }
 
 static void name_now(enum schedule_period period, uint64_t now, char out[32])
@@ -271,7 +272,7 @@ static enum ctl_exit turn(const struct place *p, struct schedule *s, json_t *tur
 {
 	const uint64_t now = now_s(), period = schedule_period_seconds(s->period);
 	const bool noted = s->state == SCHEDULE_OK && s->turn_s / period == now / period;
-	json_t *deleted = json_array(), *o;
+	json_t *deleted = json_array(), *orphans = json_array(), *o;
 	bool due, stored = true;
 	char name[32];
 
@@ -280,7 +281,7 @@ static enum ctl_exit turn(const struct place *p, struct schedule *s, json_t *tur
 	s->state = SCHEDULE_OK;
 	if (due && !has_space(p))
 		s->state = SCHEDULE_SKIPPED;
-	else if ((due && !take(p, s, name, deleted)) || !prune(p, s, name, deleted))
+	else if ((due && !take(p, s, name, deleted)) || !prune(p, s, name, deleted, orphans))
 		s->state = SCHEDULE_FAILED;
 	s->turn_s = now;
 	text_escape(s->why, sizeof(s->why), s->state == SCHEDULE_OK ? "" : last_failure());
@@ -289,6 +290,7 @@ static enum ctl_exit turn(const struct place *p, struct schedule *s, json_t *tur
 	o = schedule_json(p, s);
 	json_object_set_new(o, "taken", due && exists(p, name) ? json_string(name) : json_null());
 	json_object_set_new(o, "deleted", deleted);
+	json_object_set_new(o, "orphans", orphans);
 	json_array_append_new(turns, o);
 	if (!stored || s->state == SCHEDULE_FAILED)
 		return CTL_FAILED;
@@ -296,7 +298,7 @@ static enum ctl_exit turn(const struct place *p, struct schedule *s, json_t *tur
 }
 
 /* Takes over `turns`. */
-static enum ctl_exit report(const struct ctl *c, json_t *turns, enum ctl_exit code)
+static enum ctl_exit report(const struct ctl *c, const struct place *p, json_t *turns, enum ctl_exit code)
 {
 	json_t *one, *name;
 	size_t i, k;
@@ -310,6 +312,8 @@ static enum ctl_exit report(const struct ctl *c, json_t *turns, enum ctl_exit co
 			printf("the snapshot %s of %s is taken\n", ctl_text(one, "taken"), path);
 		json_array_foreach(json_object_get(one, "deleted"), k, name)
 			printf("the snapshot %s of %s is deleted\n", json_string_value(name), path);
+		if (*ctl_text(one, "taken"))
+			export_print_orphans(p, json_object_get(one, "orphans"));
 	}
 	json_decref(turns);
 	return code;
@@ -323,7 +327,7 @@ enum ctl_exit schedule_turn_now(struct ctl *c, const struct place *p)
 	if (!set(c, p, &s))
 		return CTL_FAILED;
 	turns = json_array();
-	return report(c, turns, turn(p, &s, turns));
+	return report(c, p, turns, turn(p, &s, turns));
 }
 
 /* --- the timer --- */
@@ -426,7 +430,7 @@ static enum ctl_exit run_due(struct ctl *c, const struct place *p)
 		code = CTL_DEGRADED;
 	}
 	mem_free(all.at);
-	return report(c, turns, code);
+	return report(c, p, turns, code);
 }
 
 static enum ctl_exit run_schedule(struct ctl *c, const char *path)
