@@ -257,7 +257,7 @@ def shortened(cluster):
     """By the how-to's own lines, after the disk has shrunk and grown."""
     disk, backups = Image(cluster, "/short/disk", 4 * MIB), f"{cluster.root}/short"
     os.mkdir(backups)
-    days = [f"disk0-{day}" for day in ("monday", "tuesday", "wednesday", "thursday")]
+    days = [f"disk0-2031-03-0{day}" for day in (3, 4, 5, 6)]
     for day, since, size in zip(days, [None, *days], (4 * MIB, 3 * MIB, MIB, 5 * MIB)):
         disk.resize(size)
         disk.scribble(3)
