@@ -14,6 +14,9 @@
 #define CLOSED_WITHIN (2 * NSEC_SEC)  /* the kernel reports a close some time after it has returned */
 #define UNPINNED_WITHIN (60 * NSEC_SEC)
 #define ASK_EVERY_US 50000
+#define SMALL_PART 8 /* of the free space: up to that much is not worth waiting for */
+
+static const struct command_option option_dry_run = {.name = "dry-run"};
 
 struct disk {
 	const struct member *member;
@@ -31,7 +34,9 @@ struct rollback {
 	int all; /* .snapshots */
 	struct taken *listed; /* all snapshots of the place, if space is short */
 	unsigned n_listed;
+	bool is_dry; /* it only plans, perhaps while the guest runs */
 	bool begun; /* a disk has changed */
+	uint64_t needed, available; /* bytes, by the last plan */
 };
 
 #define FOR_EACH_DISK(r, d) for (struct disk *d = (r)->disk; d < (r)->disk + (r)->taken->n; d++)
@@ -113,7 +118,7 @@ static bool find_disks(struct rollback *r)
 	bool good = true;
 
 	FOR_EACH_DISK(r, d)
-		good = good && find_disk(r, d, dir) && is_unlocked(r, d);
+		good = good && find_disk(r, d, dir) && (r->is_dry || is_unlocked(r, d));
 	shut(dir);
 	return good;
 }
@@ -345,6 +350,7 @@ static uint64_t space_available(const struct rollback *r)
 	return fstatvfs(r->place->fd, &fs) == 0 ? fs.f_bavail * fs.f_frsize : 0;
 }
 
+/* What it counts as needed is never less than it takes, so a caller can add up several rollbacks. */
 static bool plan(struct rollback *r)
 {
 	const uint64_t available = space_available(r);
@@ -362,7 +368,7 @@ static bool plan(struct rollback *r)
 		bytes = ranges_bytes(&d->plan, true);
 		most += bytes;
 		needed += bytes;
-		if (rc == 0 && bytes > available / r->taken->n)
+		if (rc == 0 && bytes > available / SMALL_PART / r->taken->n)
 			needed -= overwritten(r, d, now, &facts);
 		shut(now);
 		if (rc < 0)
@@ -372,7 +378,9 @@ static bool plan(struct rollback *r)
 		return fail("the rollback of %s needs %s, and %s are free; delete snapshots or files, or "
 		            "raise the quota. A clone of the snapshot needs no space",
 		            shown(r->place->given, NULL), ctl_size_text(needed), ctl_size_text(available));
-	if (most > available / 2)
+	r->needed = needed;
+	r->available = available;
+	if (!r->is_dry && most > available / SMALL_PART)
 		wait_unpinned(r);
 	return true;
 }
@@ -446,8 +454,16 @@ static enum ctl_exit report(const struct ctl *c, const struct rollback *r)
 		json_array_append_new(files, json_pack("{s:o, s:I, s:I}", "name", admin_path(d->member->name),
 		                                       "size", (json_int_t)d->member->facts.size, "data_bytes",
 		                                       (json_int_t)ranges_bytes(&d->plan, true)));
+	if (r->is_dry) {
+		admin_put(o, "needed_bytes", r->needed);
+		admin_put(o, "available_bytes", r->available);
+	}
 	if (c->json)
 		code = ctl_print_json(o);
+	else if (r->is_dry)
+		printf("%s can be rolled back to %s once it is closed: that needs %s, and %s are free\n",
+		       shown(r->place->given, NULL), shown(r->taken->name, NULL), ctl_size_text(r->needed),
+		       ctl_size_text(r->available));
 	else
 		printf("%s is as in the snapshot %s\n", shown(r->place->given, NULL),
 		       shown(r->taken->name, NULL));
@@ -457,7 +473,8 @@ static enum ctl_exit report(const struct ctl *c, const struct rollback *r)
 
 static enum ctl_exit ask_and_roll_back(const struct ctl *c, const struct place *p, const struct taken *t)
 {
-	struct rollback r = {p, t, mem_new_array(t->n, sizeof(*r.disk)), .all = place_snapshots(p)};
+	struct rollback r = {p, t, mem_new_array(t->n, sizeof(*r.disk)), .all = place_snapshots(p),
+	                     .is_dry = ctl_has(c, &option_dry_run)};
 	enum ctl_exit code;
 
 	for (unsigned i = 0; i < t->n; i++)
@@ -465,6 +482,8 @@ static enum ctl_exit ask_and_roll_back(const struct ctl *c, const struct place *
 		                          .snapshot = -1, .live = -1};
 	if (!find_disks(&r))
 		code = CTL_FAILED;
+	else if (r.is_dry)
+		code = plan(&r) ? report(c, &r) : CTL_FAILED;
 	else if (!consent(c, &r))
 		code = CTL_DEGRADED;
 	else
@@ -489,12 +508,14 @@ static enum ctl_exit run(struct ctl *c, const char *path)
 }
 
 static const char help[] =
-	"usage: distcloud snapshot rollback [--yes] PATH NAME\n\n"
+	"usage: distcloud snapshot rollback [--yes | --dry-run] PATH NAME\n\n"
 	"Makes a file, or the files of a directory, as they were in the snapshot NAME, by writing back what\n"
 	"has changed. All snapshots stay, also later ones. It refuses a file that is open or locked\n"
 	"anywhere, and if the space does not suffice. It says what is lost, and asks; --yes answers for a\n"
 	"script. Exit code 1 if the answer is no. Meanwhile each file is called FILE.rollback. If it is\n"
-	"interrupted, repeat it.\n";
+	"interrupted, repeat it.\n\n"
+	"--dry-run changes no file, and also works while they are open. It fails if anything else would\n"
+	"refuse the rollback, and says how much space that needs.\n";
 
 const struct command command_snapshot_rollback = {
 	.words = "snapshot rollback",
@@ -503,7 +524,7 @@ const struct command command_snapshot_rollback = {
 	.help = help,
 	.arguments_min = 2,
 	.arguments_max = 2,
-	.options = OPTIONS(&option_yes),
+	.options = OPTIONS(&option_yes, &option_dry_run),
 	.flags = COMMAND_LOCAL,
 	.run = run,
 };

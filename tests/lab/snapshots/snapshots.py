@@ -609,10 +609,15 @@ def quota(cluster):
     wait_for("the new quota", lambda: free(vm) <= 5 * MIB, 60, 0.2)
     refused(cluster, "less than 10 %", "create", vm, "--every", "hour", "--keep", 1, well=1)
     warns(cluster, "schedule-skipped", "/geo/vm")
-    refused(cluster, "needs 30.0 MiB", "rollback", vm, "old", "--yes")
+    for how in ("--dry-run", "--yes"):
+        refused(cluster, "needs 30.0 MiB", "rollback", vm, "old", how)
     expect("neither has left anything", sorted(os.listdir(f"{vm}/.snapshots")) == ["new", "old"])
     disk.check(1)
     disk.delete("new")
+    with open(disk.at(), "r+b") as f:
+        fcntl.lockf(f, fcntl.LOCK_EX)
+        command(cluster, "snapshot", "rollback", vm, "old", "--dry-run", says="that needs 0 B")
+    disk.check(1)
     disk.roll_back("old")       # no snapshot sees the pages that it replaces
     disk.take("again")
     expect("overwrites that retain pages stop at the quota", fill(disk.at()) < 40 * MIB)
