@@ -205,6 +205,8 @@ elseif(NOT DC_SANITIZE)
 	lab_test(proxmox WORDS defaults snapshots move SECONDS 10 MEGABYTES 600 QUICK proxmox)
 	lab_test(proxmox_storages SCRIPT proxmox SECONDS 30 MEGABYTES 600 NEEDS loop strace WORDS package quota conversion
 		durability interrupted_rollback templates other_storages container odd_names hung unmounted)
+	lab_test(proxmox_tasks SCRIPT proxmox SECONDS 55 MEGABYTES 700 NEEDS nft strace WORDS rollback_space
+		half_rolled_back durable_copies lost_copy large_qcow2 parallel_clones late_datastore)
 	lab_test(proxmox_moves SCRIPT proxmox SECONDS 75 MEGABYTES 600 NEEDS nft strace
 		WORDS copies refused interrupted disturbed partitioned high_availability)
 	lab_test(proxmox_guests SCRIPT proxmox WORDS by_file by_nbd qcow2_by_nbd SECONDS 70 LIMIT 1200

@@ -1,10 +1,12 @@
 #!/usr/bin/perl -T
 # A long-lived process of a Proxmox VE node, in taint mode like its own. Each line of input is a call of the storage
-# layer, and each line of output its result or error, and its warnings.
+# layer, and each line of output its result or error, and its warnings. A task is a process of its own, which makes
+# one call, or with `more` all up to the next one without that.
 
 use v5.36;
 
 use JSON::PP;
+use POSIX ();
 
 use PVE::API2::Storage::Config;
 use PVE::RESTEnvironment;
@@ -16,13 +18,25 @@ open(my $answers, '>&', \*STDOUT) or die "$!\n";
 open(STDOUT, '>', '/dev/null') or die "$!\n";
 $answers->autoflush(1);
 
+# As `pvesm import` does.
+sub receive ($volid, $stream) {
+    open(my $file, '<', $stream) or die "$stream: $!\n";
+    return PVE::Storage::volume_import(PVE::Storage::config(), $file, $volid, 'raw+size', undef, undef, 0, 0);
+}
+
 sub perform ($name, @arguments) {
     return PVE::API2::Storage::Config->$name(@arguments) if $name =~ /\A(?:create|update)\z/;
+    return $$ if $name eq 'pid';
+    return receive(@arguments) if $name eq 'receive';
     return PVE::Storage->can($name)->(PVE::Storage::config(), @arguments);
 }
 
-while (my $line = <STDIN>) {
-    my $call = decode_json(($line =~ /(.*)/)[0]);    # the API untaints its parameters, too
+sub next_call () {
+    my $line = <STDIN> // return;
+    return decode_json(($line =~ /(.*)/)[0]);    # the API untaints its parameters, too
+}
+
+sub answer ($call) {
     my @warnings;
     local $SIG{__WARN__} = sub ($text) { push(@warnings, "$text") };
     local $ENV{PVE_MIGRATED_FROM} = $call->{migrated_from} // '';
@@ -31,4 +45,17 @@ while (my $line = <STDIN>) {
     local *PVE::RESTEnvironment::is_worker = sub (@) { $call->{task} };
     my $result = eval { perform($call->{name}, $call->{arguments}->@*) };
     say {$answers} encode_json({ result => $result, error => "$@", warnings => \@warnings });
+}
+
+while (my $call = next_call()) {
+    if (!$call->{task}) {
+        answer($call);
+    } elsif (my $task = fork() // die "$!\n") {
+        waitpid($task, 0);
+        say {$answers} encode_json({ ended => $? });
+    } else {
+        answer($call);
+        answer($call) while $call->{more} && ($call = next_call());
+        POSIX::_exit(0);
+    }
 }

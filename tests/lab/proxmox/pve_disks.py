@@ -24,10 +24,11 @@ def nothing_is_left(node, storage, *vmids):
 
 
 def roll_back(node, volids, snapshot):
-    for volid in volids:
-        node("volume_rollback_is_possible", volid, snapshot, [])
-    for volid in volids:
-        node("volume_snapshot_rollback", volid, snapshot)
+    with node.task():
+        for volid in volids:
+            node("volume_rollback_is_possible", volid, snapshot, [])
+        for volid in volids:
+            node("volume_snapshot_rollback", volid, snapshot)
 
 
 def snapshots(lab):

@@ -9,6 +9,7 @@ import contextlib
 import json
 import os
 import re
+import select
 import shutil
 import subprocess
 
@@ -23,7 +24,7 @@ VERSION = int(os.environ.get("PVE_VERSION", 9))
 IS_REAL = "PVE_VERSION" in os.environ
 # What the real storage layer loads, and a directory storage never calls.
 UNUSED = ("APIClient::LWP", "DataCenterConfig", "RADOS", "RPCEnvironment", "SSHInfo", "Systemd")
-TAKE_SNAPSHOTS = ("volume_snapshot", "volume_snapshot_rollback", "vdisk_clone")
+TAKE_SNAPSHOTS = ("volume_snapshot", "volume_rollback_is_possible", "volume_snapshot_rollback", "vdisk_clone")
 
 ENTER = """set -e
 hostname "$NAME"
@@ -85,6 +86,7 @@ class Node:
         config = read(cluster.of("access", site)[0].config).replace(f"mount = {self.mount}", f"mount = {self.datastore}")
         write(f"{cluster.root}/etc-{name}/distcloud.conf", config)
         self.set_quorate(True)
+        self.in_task = self.ends_task = False
         for kind in "qemu-server", "lxc":
             os.makedirs(f"{self.etc}/nodes/{name}/{kind}", exist_ok=True)
         self.process = subprocess.Popen(
@@ -103,12 +105,33 @@ class Node:
         """task: as a task of Proxmox VE calls, and not as its status daemon or a request of the GUI.
         container: as the hook does that LXC runs at the start of this one."""
         print(json.dumps({"name": name, "arguments": arguments, "task": int(task), "migrated_from": migrated_from,
-                          "container": container}), file=self.process.stdin, flush=True)
+                          "container": container, "more": int(self.in_task)}), file=self.process.stdin, flush=True)
+        self.ends_task = task and not self.in_task
 
-    def answer(self):
+    def line(self):
         line = self.process.stdout.readline()
         expect(line, f"the daemon of {self.name} has ended")
         return json.loads(line)
+
+    def answer(self):
+        answer = self.line()
+        if "ended" in answer:
+            self.in_task = False
+            return {"result": None, "error": f"the task has ended with wait status {answer['ended']}", "warnings": []}
+        expect(not self.ends_task or self.line() == {"ended": 0}, "the task has not ended well")
+        return answer
+
+    def is_silent_for(self, seconds):
+        return not select.select([self.process.stdout], [], [], seconds)[0]
+
+    @contextlib.contextmanager
+    def task(self):
+        """One task makes all calls meanwhile. Gives its process id."""
+        self.in_task = True
+        yield self("pid")
+        if self.in_task:
+            self.in_task = False
+            self("pid")
 
     def ask(self, *call, **how):
         """{result, error, warnings}"""

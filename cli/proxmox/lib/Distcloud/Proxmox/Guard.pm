@@ -123,12 +123,12 @@ sub hangs ($key, $seconds) {
 }
 
 # Returns a reference to the list that $work returns, or undef if it makes no progress for that long, or if all slots
-# are stuck. Its warnings and its death become the caller's.
+# are stuck. A task waits for those, too. Its warnings and its death become the caller's.
 sub call ($key, $seconds, $work) {
     my $end = _now() + $seconds;
     my ($slot, $stuck) = _look($key, $SLOTS, $seconds);
     while (!$slot) {
-        return if $stuck == $SLOTS || _now() > $end;
+        return if ($stuck == $SLOTS && !is_task()) || _now() > $end;
         Time::HiRes::sleep(0.02);
         ($slot, $stuck) = _look($key, $SLOTS, $seconds);
     }

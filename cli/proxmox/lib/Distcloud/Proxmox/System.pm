@@ -1,17 +1,18 @@
 package Distcloud::Proxmox::System;
 
-# The node's mounts, whole files, and the command distcloud. A function that fails dies with a line for the user.
+# The node's mounts, whole files, and the commands distcloud and qemu-img. A function that fails dies with a line for the user.
 
 use v5.36;
 
 use Exporter qw(import);
 use Fcntl qw(O_CREAT O_RDONLY O_TRUNC O_WRONLY);
 use File::Basename qw(dirname);
+use Filesys::Df ();
 use IO::Handle;
 use JSON::PP;
 use POSIX ();
 
-our @EXPORT_OK = qw(distcloud json mount_of mounts names_in read_file sync_directory trusted write_file);
+our @EXPORT_OK = qw(distcloud json mount_of mounts names_in qemu_img read_file space sync_directory sync_file trusted write_file);
 
 sub json () {
     return JSON::PP->new->canonical->pretty->latin1;    # bytes stay as they are
@@ -30,10 +31,20 @@ sub read_file ($path) {
     return $text // '';
 }
 
-sub sync_directory ($path) {
-    sysopen(my $directory, $path, O_RDONLY) or die "cannot open $path: $!\n";
-    $directory->sync or die "cannot sync $path: $!\n";
+sub sync_file ($path) {
+    sysopen(my $file, $path, O_RDONLY) or die "cannot open $path: $!\n";
+    $file->sync or die "cannot sync $path: $!\n";
     return;
+}
+
+sub sync_directory ($path) {
+    return sync_file($path);
+}
+
+# The total, free and used bytes, as df shows them there.
+sub space ($path) {
+    my $df = Filesys::Df::df($path, 1) // die "cannot use $path: $!; see systemctl status distcloud\@access\n";
+    return $df->@{qw(blocks bavail used)};
 }
 
 # Replaces the file whole and durably. Only root can read it.
@@ -86,19 +97,19 @@ sub mount_of ($path) {
     return $at->{$path} && $at->{$path}{ours} ? $at->{$path} : undef;
 }
 
-# Runs the command without a shell, and returns its answer. Dies with what it said if it fails.
-sub distcloud (@arguments) {
+# Runs a program without a shell, and returns its answer in JSON, if it has one. Dies with what it said if it fails.
+sub _run ($program, @arguments) {
     local $ENV{PATH} = '/usr/local/sbin:/usr/sbin:/sbin:/usr/bin:/bin';
     delete local @ENV{qw(IFS CDPATH ENV BASH_ENV)};
     open(my $errors, '+>', undef) or die "cannot make a temporary file: $!\n";
     pipe(my $from, my $to) or die "cannot make a pipe: $!\n";
-    my $pid = fork() // die "cannot run distcloud: $!\n";
+    my $pid = fork() // die "cannot run $program: $!\n";
     if (!$pid) {
         POSIX::dup2(fileno($to), 1);
         POSIX::dup2(fileno($errors), 2);
         POSIX::dup2(POSIX::open('/dev/null'), 0);
-        my $why = eval { exec({'distcloud'} 'distcloud', '--json', @arguments) or "$!" } // $@;
-        syswrite($errors, "cannot run distcloud: $why");
+        my $why = eval { exec({$program} $program, @arguments) or "$!" } // $@;
+        syswrite($errors, "cannot run $program: $why");
         POSIX::_exit(127);
     }
     close($to);
@@ -106,10 +117,19 @@ sub distcloud (@arguments) {
     waitpid($pid, 0);
     my $status = $?;
     seek($errors, 0, 0);
-    my $said = join(' ', split(' ', do { local $/ = undef; <$errors> // '' }));
+    my $said = do { local $/ = undef; <$errors> // '' };
+    $said = join(' ', split(' ', $said =~ s/\A.*?^(?=\Q$program\E: )//msr));    # without the text that asks for consent
     close($errors);
-    die(($said || "distcloud @arguments: ended with wait status $status") . "\n") if $status;
-    return JSON::PP->new->decode(trusted($answer));
+    die(($said || "$program @arguments: ended with wait status $status") . "\n") if $status;
+    return length($answer) ? JSON::PP->new->decode(trusted($answer)) : {};
+}
+
+sub distcloud (@arguments) {
+    return _run('distcloud', '--json', @arguments);
+}
+
+sub qemu_img (@arguments) {
+    return _run('qemu-img', @arguments);
 }
 
 1;

@@ -7,6 +7,7 @@ use v5.36;
 use Exporter qw(import);
 use Fcntl qw(:flock);
 use JSON::PP;
+use Time::HiRes ();
 
 our @EXPORT_OK = qw(cfs_lock_file cfs_read_file cfs_register_file cfs_write_file);
 
@@ -35,11 +36,18 @@ sub cfs_write_file ($name, $content) {
     return rename("/etc/pve/$name.new", "/etc/pve/$name");
 }
 
-# A failure is left in $@.
+# A failure is left in $@. The cluster waits 10 s unless it is told otherwise.
 sub cfs_lock_file ($name, $timeout, $code, @arguments) {
     open(my $lock, '>', "/etc/pve/.lock-$name") or die "$name: $!\n";
-    flock($lock, LOCK_EX);
-    return scalar(eval { $code->(@arguments) });
+    my $end = time() + ($timeout || 10);
+    my $locked = sub {
+        until (flock($lock, LOCK_EX | LOCK_NB)) {
+            die "got lock request timeout\n" if time() > $end;
+            Time::HiRes::sleep(0.05);
+        }
+        return $code->(@arguments);
+    };
+    return scalar(eval { $locked->() });
 }
 
 sub cfs_lock_storage ($storeid, @more) {

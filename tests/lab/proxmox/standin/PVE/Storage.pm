@@ -66,7 +66,8 @@ sub activate_storage ($config, $id, $cache = {}) {
 sub _change ($config, $volid, @call) {
     my ($id) = split(/:/, $volid);
     activate_storage($config, $id);
-    my $name = _call($config, $volid, @call) // return;
+    my $plugin = plugin($config->{ids}{$id}{type});
+    my $name = $plugin->cluster_lock_storage($id, 1, undef, sub { _call($config, $volid, @call) }) // return;
     return $name =~ /\A\Q$id\E:/ ? $name : "$id:$name";
 }
 
@@ -89,9 +90,28 @@ sub activate_volumes ($config, $volids, $snapshot = undef) {
     return;
 }
 
+sub deactivate_volumes ($config, $volids) {
+    _call($config, $_, 'deactivate_volume', 'id scfg name', undef, {}) for @$volids;
+    return;
+}
+
+sub volume_import ($config, $stream, $volid, @more) {
+    my ($id, $name) = split(/:/, $volid, 2);
+    return _call($config, $id, 'volume_import', 'scfg id', $stream, $name, @more);
+}
+
+sub prune_backups ($config, $id, @more) {
+    return _call($config, $id, 'prune_backups', 'scfg id', @more);
+}
+
+sub volume_snapshot_rollback ($config, $volid, $snapshot) {
+    volume_rollback_is_possible($config, $volid, $snapshot);
+    return _call($config, $volid, 'volume_snapshot_rollback', 'scfg id name', $snapshot);
+}
+
 sub volume_list ($config, $id) {
     activate_storage($config, $id);
-    return _call($config, $id, 'list_volumes', 'id scfg', undef, ['images']);
+    return _call($config, $id, 'list_volumes', 'id scfg', undef, [grep { $config->{ids}{$id}{content}{$_} } qw(images backup)]);
 }
 
 sub vdisk_alloc ($config, $id, $vmid, $format, @more) {
@@ -132,7 +152,7 @@ sub volume_has_feature ($config, $feature, $volid, @more) {
 }
 
 for my $method (qw(qemu_blockdev_options volume_resize volume_rollback_is_possible volume_size_info volume_snapshot
-    volume_snapshot_delete volume_snapshot_needs_fsfreeze volume_snapshot_rollback))
+    volume_snapshot_delete volume_snapshot_needs_fsfreeze))
 {
     no strict 'refs';
     *$method = sub ($config, $volid, @more) { _call($config, $volid, $method, 'scfg id name', @more) };

@@ -7,7 +7,6 @@ use v5.36;
 
 use File::Basename qw(basename dirname);
 use File::Path qw(make_path);
-use Filesys::Df ();
 use List::Util qw(any first min);
 
 use PVE::INotify;
@@ -15,7 +14,9 @@ use PVE::INotify;
 use Distcloud::Proxmox::Copies;
 use Distcloud::Proxmox::Disks;
 use Distcloud::Proxmox::Guard;
-use Distcloud::Proxmox::System qw(distcloud mount_of mounts names_in trusted);
+use Distcloud::Proxmox::NewDisks;
+use Distcloud::Proxmox::Rollback;
+use Distcloud::Proxmox::System qw(distcloud mount_of mounts names_in space sync_directory sync_file trusted);
 
 use parent qw(PVE::Storage::DirPlugin);
 
@@ -23,6 +24,8 @@ my $API_NEWEST = 15;
 
 # Seconds without an answer. A task outwaits an election, and the status daemon does not.
 my %PATIENCE = (poll => 3, query => 10, task => 30, copy => 60);
+# Seconds for a storage's lock, whose holders spend round trips. A task outwaits a dead holder, and a request has 30 s.
+my %LOCK_PATIENCE = (task => 300, request => 25);
 my $NBD_SMALLEST = 16 << 20;    # the state of a TPM is smaller, and is opened twice during a backup
 
 # --- configuration ---
@@ -124,14 +127,16 @@ sub on_update_hook ($class, $storeid, $changes, @) {
 
 # --- calls that must not hang ---
 
-# The slots of a $kind are shared by the storages of one mount.
+# The slots of a $kind are shared by the storages of one mount. A task asks for itself, whatever has become of earlier
+# calls: Proxmox VE tries only once to start a guest.
 sub _guarded ($storeid, $scfg, $kind, $patience, $work) {
     my $path = $scfg->{path} // die "storage '$storeid' has no path in storage.cfg\n";
     my $mount = mount_of($path)
         // die "storage '$storeid': $path is not on a mounted datastore; see systemctl status distcloud\@access\n";
     my $seconds = $PATIENCE{$patience};
-    my $values = !Distcloud::Proxmox::Guard::hangs("probe-$mount->{device}", $seconds)
-        && Distcloud::Proxmox::Guard::call("$kind-$mount->{device}", $seconds, $work);
+    my $is_hopeless =
+        !Distcloud::Proxmox::Guard::is_task() && Distcloud::Proxmox::Guard::hangs("probe-$mount->{device}", $seconds);
+    my $values = !$is_hopeless && Distcloud::Proxmox::Guard::call("$kind-$mount->{device}", $seconds, $work);
     die "storage '$storeid': the datastore at $mount->{path} does not answer; see distcloud status\n" if !$values;
     return @$values;
 }
@@ -142,27 +147,22 @@ sub _query ($storeid, $scfg, $work) {
     return _guarded($storeid, $scfg, 'query', 'query', $work);
 }
 
-sub _space ($path) {
-    my $df = Filesys::Df::df($path, 1) // die "cannot use $path: $!; see systemctl status distcloud\@access\n";
-    return $df->@{qw(blocks bavail used)};
-}
-
 # The directory storage waits only 2 s for its path, which is less than our callers do.
 sub _activate_directory ($class, $storeid, $scfg) {
     my $activate = sub { $class->SUPER::activate_storage($storeid, $scfg, {}); 1 };
     return if eval { local $SIG{__WARN__} = sub (@) { }; $activate->() };
-    _space($scfg->{path}) if -e $scfg->{path};
+    space($scfg->{path}) if -e $scfg->{path};
     return $activate->();
 }
 
 sub activate_storage ($class, $storeid, $scfg, $cache = {}, @) {
     my $probe = sub {
-        _space(mount_of($scfg->{path})->{path});    # never answered from a cache
+        space(mount_of($scfg->{path})->{path});    # never answered from a cache
         my $is_claimed = Distcloud::Proxmox::Copies::check_owner($scfg->{path});
         Distcloud::Proxmox::Guard::progress();
         $class->_activate_directory($storeid, $scfg);
         Distcloud::Proxmox::Copies::claim($scfg->{path}) if !$is_claimed;
-        return _space($scfg->{path});
+        return space($scfg->{path});
     };
     my $patience = Distcloud::Proxmox::Guard::is_task() ? 'task' : 'poll';
     $cache->{distcloud}{space}{$storeid} = [_guarded($storeid, $scfg, 'probe', $patience, $probe)];
@@ -210,7 +210,9 @@ sub _size_info ($class, $scfg, $storeid, $volname, $timeout) {
     return ($size, 'raw', $blocks * 512, undef, $ctime);
 }
 
+# Proxmox VE asks this between a copy and its entry in the guest's configuration.
 sub volume_size_info ($class, $scfg, $storeid, $volname, $timeout = undef, @) {
+    Distcloud::Proxmox::NewDisks::sync(scalar($class->filesystem_path($scfg, $volname)));
     my @info = _query($storeid, $scfg, sub { $class->_size_info($scfg, $storeid, $volname, $timeout) });
     return wantarray ? @info : $info[0];
 }
@@ -282,10 +284,69 @@ sub find_free_diskname ($class, $storeid, $scfg, $vmid, $format = undef, $with_s
     return (($format // '') eq 'subvol' ? 'subvol' : 'vm') . "-$vmid-disk-$number" . ($with_suffix ? ".$format" : '');
 }
 
-sub alloc_image ($class, $storeid, $scfg, $vmid, @more) {
-    my $volname = $class->SUPER::alloc_image($storeid, $scfg, $vmid, @more);
+my %lock;    # {afterwards} while a storage is locked: work that needs no lock, and may outlast its 60 s
+
+sub cluster_lock_storage ($class, $storeid, $shared, $timeout, @more) {
+    $timeout ||= $LOCK_PATIENCE{ Distcloud::Proxmox::Guard::is_task() ? 'task' : 'request' };
+    my @afterwards;
+    my $result = do {
+        local $lock{afterwards} = \@afterwards;
+        $class->SUPER::cluster_lock_storage($storeid, $shared, $timeout, @more);
+    };
+    $_->() for @afterwards;
+    return $result;
+}
+
+sub _unallocated ($scfg) {
+    return { %$scfg, preallocation => 'off' };
+}
+
+sub _preallocate ($class, $storeid, $scfg, $volname, $kib) {
+    my ($path, $mode) = (scalar($class->filesystem_path($scfg, $volname)), $scfg->{preallocation} // 'metadata');
+    return if eval { Distcloud::Proxmox::NewDisks::preallocate($path, trusted($kib) . 'K', trusted($mode)); 1 };
+    my $error = $@;
+    $class->free_image($storeid, $scfg, $volname, 0, 'qcow2');
+    die("cannot create $volname: " . $error =~ s/\n\z//r . "\n");
+}
+
+sub alloc_image ($class, $storeid, $scfg, $vmid, $format, $name, $kib, @more) {
+    my $in_steps = $lock{afterwards} && $format eq 'qcow2' && ($scfg->{preallocation} // '') ne 'off';
+    my $volname = $class->SUPER::alloc_image($storeid, $scfg, $vmid, $format, $name, $in_steps ? 0 : $kib, @more);
+    push($lock{afterwards}->@*, sub { $class->_preallocate($storeid, $scfg, $volname, $kib) }) if $in_steps;
     Distcloud::Proxmox::Disks::settle($class->_directory($scfg, $vmid));
+    Distcloud::Proxmox::NewDisks::keep(scalar($class->filesystem_path($scfg, $volname)))
+        if Distcloud::Proxmox::Guard::is_task() && $format ne 'subvol';
     return $volname;
+}
+
+# The sender deletes its disk when this returns.
+sub volume_import ($class, $scfg, $storeid, @more) {
+    my $volid = $class->SUPER::volume_import(_unallocated($scfg), $storeid, @more);
+    my $path = $class->filesystem_path($scfg, $volid =~ s/\A[^:]+://r);
+    Distcloud::Proxmox::NewDisks::sync($path);
+    Distcloud::Proxmox::NewDisks::forget($path);
+    sync_file($path);
+    sync_directory(dirname($path));
+    return $volid;
+}
+
+# The last call before the source of a moved disk is deleted. Other disks are left alone: they may be in use elsewhere.
+sub deactivate_volume ($class, $storeid, $scfg, $volname, @) {
+    my $path = $class->filesystem_path($scfg, $volname);
+    Distcloud::Proxmox::NewDisks::sync($path);
+    return Distcloud::Proxmox::NewDisks::forget($path);
+}
+
+# Nothing has synced the newest backup. No backup goes until those of its guest that stay are durable.
+sub prune_backups ($class, $scfg, $storeid, $keep, $vmid = undef, $type = undef, $dry_run = undef, @more) {
+    my $plan = $class->SUPER::prune_backups($scfg, $storeid, $keep, $vmid, $type, 1, @more);
+    return $plan if $dry_run;
+    my %pruned = map { $_->{vmid} => 1 } grep { $_->{mark} eq 'remove' } @$plan;
+    for my $backup (grep { $_->{mark} ne 'remove' && $pruned{ $_->{vmid} // '' } } @$plan) {
+        sync_file(scalar($class->filesystem_path($scfg, $backup->{volid} =~ s/\A[^:]+://r)));
+    }
+    sync_directory($class->get_subdir($scfg, 'backup')) if %pruned;
+    return $class->SUPER::prune_backups($scfg, $storeid, $keep, $vmid, $type, 0, @more);
 }
 
 sub _after_removal ($class, $scfg, $vmid) {
@@ -299,6 +360,7 @@ sub _after_removal ($class, $scfg, $vmid) {
 sub free_image ($class, $storeid, $scfg, $volname, $is_base = undef, @more) {
     my ($path, $vmid, $vtype) = $class->filesystem_path($scfg, $volname);
     return $class->SUPER::free_image($storeid, $scfg, $volname, $is_base, @more) if $vtype ne 'images';
+    Distcloud::Proxmox::NewDisks::forget($path);
     for my $rest (Distcloud::Proxmox::Disks::snapshots($path), Distcloud::Proxmox::Disks::rollback_remains($path)) {
         unlink($rest) or $!{ENOENT} or die "cannot remove $rest: $!\n";
     }
@@ -344,12 +406,13 @@ sub rename_volume ($class, $scfg, $storeid, $volname, $vmid, $name = undef, @) {
     return "$storeid:$renamed";
 }
 
+# Without preallocation, as when the guest runs: an image with data needs all of QEMU's syncs, and the limit is 10 s.
 sub volume_resize ($class, $scfg, $storeid, $volname, $size, $running = undef, @more) {
     die "$volname is a raw disk that the guest reaches by NBD, which cannot grow while it is open: stop the guest first\n"
         if $running
         && $class->_is_raw($volname)
         && Distcloud::Proxmox::Disks::is_exported(scalar($class->filesystem_path($scfg, $volname)), 1);
-    return $class->SUPER::volume_resize($scfg, $storeid, $volname, $size, $running, @more);
+    return $class->SUPER::volume_resize(_unallocated($scfg), $storeid, $volname, $size, $running, @more);
 }
 
 sub volume_has_feature ($class, $scfg, $feature, $storeid, $volname, $snapshot = undef, @more) {
@@ -382,22 +445,28 @@ sub volume_snapshot ($class, $scfg, $storeid, $volname, $snapshot, @more) {
     return;
 }
 
-# Proxmox VE asks this for all disks before it stops the guest.
+# Proxmox VE asks this for all disks before it stops the guest, and again just before each one's turn.
 sub volume_rollback_is_possible ($class, $scfg, $storeid, $volname, $snapshot, @more) {
-    return $class->SUPER::volume_rollback_is_possible($scfg, $storeid, $volname, $snapshot, @more)
-        if !$class->_is_raw($volname);
-    my $path = $class->filesystem_path($scfg, $volname, $snapshot);
-    my ($found) = _query($storeid, $scfg, sub { -e $path ? 1 : 0 });
-    return $found || die "$volname has no snapshot '$snapshot'\n";
+    my ($disk, $name, $path) = $class->_paths($scfg, $volname, $snapshot);
+    return 1 if Distcloud::Proxmox::Rollback::is_asked($disk, $name);
+    my $kind = $class->_is_raw($volname) ? 'raw' : $scfg->{'snapshot-as-volume-chain'} ? 'chain' : 'qcow2';
+    my $ask = sub {
+        die "$volname has no snapshot '$snapshot'\n" if $kind eq 'raw' && !-e $path;
+        $class->SUPER::volume_rollback_is_possible($scfg, $storeid, $volname, $snapshot, @more) if $kind ne 'raw';
+        return Distcloud::Proxmox::Rollback::ask($disk, $name, $kind);
+    };
+    _query($storeid, $scfg, $ask);
+    return 1;
 }
 
 sub volume_snapshot_rollback ($class, $scfg, $storeid, $volname, $snapshot, @more) {
-    return $class->SUPER::volume_snapshot_rollback($scfg, $storeid, $volname, $snapshot, @more)
-        if !$class->_is_raw($volname);
     my ($disk, $name) = $class->_paths($scfg, $volname, $snapshot);
-    Distcloud::Proxmox::Disks::fence($disk) if -e $disk;    # the guest has only just been stopped
-    distcloud('snapshot', 'rollback', '--yes', $disk, $name);
-    return;
+    my $roll_back = sub {
+        return distcloud('snapshot', 'rollback', '--yes', $disk, $name) if $class->_is_raw($volname);
+        $class->SUPER::volume_snapshot_rollback($scfg, $storeid, $volname, $snapshot, @more);
+        return sync_file($disk);
+    };
+    return Distcloud::Proxmox::Rollback::run($disk, $roll_back);
 }
 
 # Also called to clean up after a snapshot that has failed.
@@ -428,7 +497,6 @@ sub _set_durability ($scfg, $directory) {
 }
 
 sub _why_missing ($scfg, $vmid, $path) {
-    return ': its rollback was interrupted, so roll back again' if -e "$path.rollback";
     my $move = Distcloud::Proxmox::Copies::load($scfg->{path}, "$vmid.move") // return '';
     return '' if !any { basename($_->[0]) eq basename($path) } $move->{renames}->@*;
     return ": the guest is being moved to the Proxmox cluster $move->{cluster}; see distcloud-proxmox --help"
@@ -442,6 +510,8 @@ sub activate_volume ($class, $storeid, $scfg, $volname, $snapshot = undef, $cach
     my $written = $vtype eq 'images' && !$snapshot && !$is_base && $format ne 'subvol';
     my $first = $written && !$cache->{distcloud}{guests}{ dirname($path) }++;
     my $activate = sub {
+        my $obstacle = $written && Distcloud::Proxmox::Rollback::obstacle($path);
+        die "volume '$storeid:$volname' cannot be used: $obstacle\n" if $obstacle;
         if (!-e $path) {
             die "cannot use $path: $!\n" if !$!{ENOENT};
             die "volume '$storeid:$volname' does not exist" . ($written ? _why_missing($scfg, $vmid, $path) : '') . "\n";

@@ -1,11 +1,14 @@
 package PVE::Storage::DirPlugin;
 
-# Stands in for the directory storage of Proxmox VE, as far as the tests need it: raw and qcow2 images.
+# Stands in for the directory storage of Proxmox VE, as far as the tests need it: raw and qcow2 images, and backups.
 
 use v5.36;
 
 use File::Path qw(make_path);
+use File::stat ();
 use JSON::PP;
+
+use PVE::Cluster;
 
 sub _qemu_img (@arguments) {
     open(my $output, '-|', 'qemu-img', @arguments) or die "qemu-img: $!\n";
@@ -19,7 +22,7 @@ sub type ($class) {
 }
 
 sub options ($class) {
-    return { map { $_ => {} } qw(content disable format is_mountpoint path shared) };
+    return { map { $_ => {} } qw(content disable format is_mountpoint path preallocation shared) };
 }
 
 sub get_formats ($class, @) {
@@ -42,7 +45,13 @@ sub on_add_hook (@) {
 }
 
 sub get_subdir ($class, $scfg, $kind) {
-    return "$scfg->{path}/$kind";
+    return "$scfg->{path}/" . ($kind eq 'backup' ? 'dump' : $kind);
+}
+
+sub cluster_lock_storage ($class, $id, $shared, @more) {
+    my $result = PVE::Cluster::cfs_lock_storage($id, @more);
+    die $@ if $@;
+    return $result;
 }
 
 sub activate_storage ($class, $id, $scfg, $cache) {
@@ -54,6 +63,7 @@ sub status (@) {
 }
 
 sub parse_volname ($class, $volname) {
+    return ('backup', $1, $2, undef, undef, undef, 'raw') if $volname =~ m{\Abackup/(vzdump-\w+-(\d+)-[^/]+)\z};
     my ($basevmid, $basename, $vmid, $name, $is_base, $format) =
         $volname =~ m{\A(?:(\d+)/([^/\s]+)/)?(\d+)/((base-)?[^/\s]+[.](raw|qcow2))\z} or die "bad name $volname\n";
     return ('images', $name, $vmid, $basename, $basevmid, $is_base, $format);
@@ -62,7 +72,7 @@ sub parse_volname ($class, $volname) {
 sub filesystem_path ($class, $scfg, $volname, $snapshot = undef) {
     my ($kind, $name, $vmid, undef, undef, undef, $format) = $class->parse_volname($volname);
     die "a raw image has no snapshots\n" if defined($snapshot) && $format eq 'raw';
-    my $path = "$scfg->{path}/images/$vmid/$name";
+    my $path = $class->get_subdir($scfg, $kind) . ($kind eq 'images' ? "/$vmid/$name" : "/$name");
     return wantarray ? ($path, $vmid, $kind) : $path;
 }
 
@@ -70,8 +80,32 @@ sub activate_volume ($class, $id, $scfg, $volname, @) {
     return -e $class->filesystem_path($scfg, $volname) || die "$volname does not exist\n";
 }
 
-sub list_volumes ($class, $id, $scfg, $vmid, $) {
-    return $class->list_images($id, $scfg, $vmid);
+sub _backups ($class, $id, $scfg) {
+    my %sizes = map { $_ => File::stat::stat($_)->size } glob($class->get_subdir($scfg, 'backup') . '/*');
+    return map { m{/(vzdump-\w+-(\d+)-[^/]+[.]zst)\z} ? { volid => "$id:backup/$1", vmid => $2, size => $sizes{$_} } : () }
+        sort keys %sizes;
+}
+
+sub list_volumes ($class, $id, $scfg, $vmid, $kinds) {
+    return [map { $_ eq 'backup' ? $class->_backups($id, $scfg) : $class->list_images($id, $scfg, $vmid)->@* } @$kinds];
+}
+
+sub prune_backups ($class, $scfg, $id, $keep, $vmid, $type, $dry_run, @) {
+    my @backups = reverse(grep { $_->{vmid} == $vmid } $class->list_volumes($id, $scfg, $vmid, ['backup'])->@*);
+    $backups[$_]{mark} = $_ < $keep->{'keep-last'} ? 'keep' : 'remove' for 0 .. $#backups;
+    unlink(map { scalar($class->filesystem_path($scfg, $_->{volid} =~ s/.*://r)) } grep { $_->{mark} eq 'remove' } @backups)
+        if !$dry_run;
+    return \@backups;
+}
+
+sub volume_import ($class, $scfg, $id, $stream, $volname, @) {
+    read($stream, my $size, 8);
+    my ($name, $vmid) = ($class->parse_volname($volname))[1, 2];
+    $class->alloc_image($id, $scfg, $vmid, 'raw', $name, (unpack('Q<', $size) =~ /(\d+)/)[0] >> 10);
+    open(my $file, '+<', scalar($class->filesystem_path($scfg, $volname))) or die "$volname: $!\n";
+    print {$file} <$stream>;
+    close($file) or die "$volname: $!\n";
+    return "$id:$volname";
 }
 
 sub volume_size_info ($class, $scfg, $id, $volname, $timeout = undef) {
@@ -79,12 +113,16 @@ sub volume_size_info ($class, $scfg, $id, $volname, $timeout = undef) {
     return wantarray ? $info->@{qw(virtual-size format actual-size backing-filename)} : $info->{'virtual-size'};
 }
 
+sub _preallocation ($scfg, $format) {
+    return 'preallocation=' . ($scfg->{preallocation} // ($format eq 'qcow2' ? 'metadata' : 'off'));
+}
+
 sub alloc_image ($class, $id, $scfg, $vmid, $format, $name, $kib) {
     $name //= $class->find_free_diskname($id, $scfg, $vmid, $format, 1);
     my $path = $class->filesystem_path($scfg, "$vmid/$name");
     die "$path exists\n" if -e $path;
     make_path("$scfg->{path}/images/$vmid");
-    _qemu_img('create', '-f', $format, $path, "${kib}K");
+    _qemu_img('create', '-o', _preallocation($scfg, $format), '-f', $format, $path, "${kib}K");
     return "$vmid/$name";
 }
 
@@ -95,7 +133,8 @@ sub free_image ($class, $id, $scfg, $volname, @) {
 
 sub volume_resize ($class, $scfg, $id, $volname, $bytes, $running, @) {
     my $format = ($class->parse_volname($volname))[6];
-    return $running || _qemu_img('resize', '-f', $format, scalar($class->filesystem_path($scfg, $volname)), $bytes);
+    my $path = $class->filesystem_path($scfg, $volname);
+    return $running || _qemu_img('resize', '--' . _preallocation($scfg, $format), '-f', $format, $path, $bytes);
 }
 
 sub volume_has_feature ($class, $scfg, $feature, $id, $volname, $snapshot, @) {

@@ -1,0 +1,100 @@
+package Distcloud::Proxmox::Rollback;
+
+# Makes one rollback of a guest out of the calls for its disks.
+#
+# Proxmox VE asks for each disk whether it can be rolled back, stops the guest, and rolls them back one by one, all in
+# one task. So the questions tell which disks belong together. Before the first one changes, all are checked again and
+# marked. A disk loses its mark when it is done, and no guest starts with a marked disk.
+#
+# The mark is an empty file among the disk's snapshots, so it is renamed, moved and deleted with them.
+
+use v5.36;
+
+use Fcntl qw(O_CREAT O_WRONLY);
+use File::Basename qw(basename dirname);
+use File::Path qw(make_path);
+use List::Util qw(any sum0 uniq);
+
+use Distcloud::Proxmox::Disks;
+use Distcloud::Proxmox::System qw(distcloud mount_of qemu_img space);
+
+my $HOW_TO_REPEAT = 'unlock the guest with qm unlock or pct unlock, and roll back again';
+
+my %asked;    # of this task's disks that are not done, by path: {snapshot, kind, bytes}
+my $has_begun;
+
+sub _mark ($disk) {
+    return dirname($disk) . '/.snapshots/.unfinished/' . basename($disk);
+}
+
+# Dies unless the disk can be rolled back, and returns the space that this takes. The guest may still run.
+sub _try ($disk, $snapshot, $kind) {
+    return distcloud('snapshot', 'rollback', '--dry-run', $disk, $snapshot)->{needed_bytes} if $kind eq 'raw';
+    return 0 if $kind eq 'chain';
+    my $inside = qemu_img('info', '--force-share', '--output=json', '-f', 'qcow2', $disk)->{snapshots} // [];
+    return (any { $_->{name} eq $snapshot } @$inside) ? 0 : die "$disk has no snapshot '$snapshot'\n";
+}
+
+# The disks share the space of their datastore, and of their project, which is a directory at its top.
+sub _check_space (%bytes) {
+    my %sharing;
+    for my $disk (keys %bytes) {
+        my $mount = mount_of($disk)->{path};
+        push($sharing{$_}->@*, $disk) for $mount, $disk =~ m{\A(\Q$mount\E/[^/]+)/};
+    }
+    for my $place (sort keys %sharing) {
+        my ($needed, $free) = (sum0(@bytes{ $sharing{$place}->@* }), (space($place))[1]);
+        die sprintf("the rollback of the guest's disks needs %.1f MiB, and %.1f MiB are free in %s;",
+            $needed / 2**20, $free / 2**20, $place) . " delete snapshots or files, or raise the quota\n"
+            if $needed > $free;
+    }
+    return;
+}
+
+sub is_asked ($disk, $snapshot) {
+    return $asked{$disk} && $asked{$disk}{snapshot} eq $snapshot;
+}
+
+# Dies unless this disk can be rolled back together with those that were asked for before it.
+# $kind: raw, qcow2, or chain for a qcow2 image with a volume chain.
+sub ask ($disk, $snapshot, $kind) {
+    my $bytes = _try($disk, $snapshot, $kind);
+    _check_space((map { $_ => $asked{$_}{bytes} } keys %asked), $disk => $bytes);
+    $asked{$disk} = { snapshot => $snapshot, kind => $kind, bytes => $bytes };
+    return;
+}
+
+# The guest has only just been stopped, and may have written more since the questions.
+sub _begin () {
+    my @disks = sort keys %asked;
+    Distcloud::Proxmox::Disks::fence(grep { $asked{$_}{kind} eq 'raw' && -e } @disks);
+    _check_space(map { $_ => _try($_, $asked{$_}->@{qw(snapshot kind)}) } @disks);
+    for my $mark (map { _mark($_) } @disks) {
+        make_path(dirname($mark), { error => \my $ignored });    # the next call tells
+        sysopen(my $file, $mark, O_WRONLY | O_CREAT, oct(600)) or die "cannot create $mark: $!\n";
+        close($file);
+    }
+    Distcloud::Proxmox::Disks::settle($_) for uniq(map { dirname($_) } @disks);
+    $has_begun = 1;
+    return;
+}
+
+# $work rolls one of the disks back, durably.
+sub run ($disk, $work) {
+    eval { $has_begun || _begin(); $work->(); 1 } or die($@ =~ s/\n\z//r . ". Then $HOW_TO_REPEAT\n");
+    unlink(_mark($disk)) or $!{ENOENT} or die 'cannot remove ' . _mark($disk) . ": $!\n";
+    Distcloud::Proxmox::Disks::settle(dirname($disk));
+    delete $asked{$disk};
+    $has_begun = 0 if !%asked;
+    return;
+}
+
+# Why a rollback keeps the guest from using this disk, or ''.
+sub obstacle ($disk) {
+    my $why = "its rollback was interrupted, so $HOW_TO_REPEAT";
+    return $why if -e "$disk.rollback" && !-e $disk;
+    return '' if !-e _mark($disk);
+    return "$why. To use it as it is, beside disks that may be rolled back, remove " . _mark($disk);
+}
+
+1;
