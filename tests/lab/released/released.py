@@ -15,7 +15,7 @@ import lab_paths
 from cluster import Cluster, Failure, main_guard, run
 from posix_acls import ACCESS, DEFAULT
 from posix_calls import Opened, expect, read, write
-from released_dump import WHOLE_MAX, compare, digest, dump, path_of
+from released_dump import PAGE, WHOLE_MAX, compare, digest, dump, path_of
 from released_images import TOP, Found
 
 KEPT = os.path.join(lab_paths.TESTS, "released")
@@ -144,6 +144,22 @@ def remove_all(a, b):
     expect("what is left", os.listdir(b), [])
 
 
+def with_holes_of_clones(tree, found, mount):
+    """0.3.0 showed what a clone had punched as data, and let a clone look full. Only zeros may have become holes."""
+    def pages(entry):
+        return {at for start, end in entry["extents"] for at in range(start, end, PAGE)}
+
+    tree = dict(tree)
+    for key, then in tree.items():
+        if key.startswith(f"./{TOP}/clones/") and "extents" in then and "extents" in (now := found.get(key, {})):
+            data = read(f"{mount}/{key}")
+            if pages(now) <= pages(then) and not any(any(data[at:at + PAGE]) for at in pages(then) - pages(now)):
+                tree[key] = {**tree[key], "extents": now["extents"]}
+            if now["blocks"] == then["blocks"] - PAGE // 512 and then["blocks"] * 512 == then["size"]:
+                tree[key] = {**tree[key], "blocks": now["blocks"]}
+    return tree
+
+
 def test(cluster):
     unpack(cluster, archive(sys.argv[3]))
     tree = kept_dump(cluster)
@@ -155,7 +171,8 @@ def test(cluster):
         server.start()
     cluster.wait_mounted()
     first, second, third = (cluster.mount(site) for site in cluster.sites)
-    compare("after the upgrade", dump(third), tree)
+    found = dump(third)
+    compare("after the upgrade", found, with_holes_of_clones(tree, found, third))
     check_identities(cluster)
     images = f"./{TOP}" in tree and Found(cluster, tree)
     if images:
