@@ -327,7 +327,23 @@ def has_exact_holes(cluster, path, content):
     os.unlink(copy)
 
 
+def far_apart(cluster):
+    """The writer's host has to look into more blocks than it does for one question of another site."""
+    template, gap, last = Image(cluster, "/holes/sparse", 0), 8 * MIB, 150
+    with open(template.at(), "r+b", buffering=0) as f:
+        for n in range(last + 1):
+            os.pwrite(f.fileno(), b"x" * PAGE, n * gap)
+    clone = template.clone(None, "/holes/trimmed")
+    with open(clone.at(), "r+b", buffering=0) as writer:
+        run(["fallocate", "--punch-hole", "--length", str(last * gap), clone.at()])
+        os.fsync(writer.fileno())
+        for site in (1, 0):
+            found = data_of(clone.at(site))
+            expect(f"only the last page is data: {found[:9]}", found == [(last * gap, last * gap + PAGE)])
+
+
 def holes(cluster):
+    far_apart(cluster)
     template = Image(cluster, "/holes/template", 24 * MIB)
     clone = template.clone(None, "/holes/clone")
     clone.punch(PAGE + 512, 19 * MIB)
