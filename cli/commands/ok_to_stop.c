@@ -9,13 +9,15 @@
 
 enum { SERVERS = 1, MACHINES = 2, SITES = 4 };
 
+static const struct command_option option_idle = {.name = "idle"};
+
 struct question {
 	struct ctl *c;
 	json_t *status, *machines;
 	json_t *servers; /* to be stopped */
 	char *what;      /* in words */
 	json_t *in_use;  /* [{"server", "path", "ino", "writing"}] */
-	json_t *unknown; /* access servers that run, and do not tell their files */
+	json_t *unknown; /* access servers that do not tell their files: they may only be partitioned */
 	uint64_t open, nfs_connections;
 	bool asked; /* an access server is among them */
 };
@@ -154,7 +156,7 @@ static void take_files(struct ctl *c, const json_t *server, json_t *answer, void
 	size_t i;
 
 	q->asked = true;
-	if (!answer && ctl_server_runs(server))
+	if (!answer)
 		json_array_append(q->unknown, json_object_get(server, "id"));
 	q->open += ctl_number(answer, "open");
 	q->nfs_connections += ctl_number(answer, "nfs_connections");
@@ -165,21 +167,42 @@ static void take_files(struct ctl *c, const json_t *server, json_t *answer, void
 	}
 }
 
-/* What the stop means for programs, to follow the verdict's reason. mem_free() it. */
+/* NFS 3 opens no files, so those of its clients may not be known. */
+static bool is_idle(const struct question *q)
+{
+	return !q->open && json_array_size(q->unknown) == 0 && !q->nfs_connections;
+}
+
+/* What the stop means for programs. mem_free() it. */
 static char *of_programs(const struct question *q)
 {
 	const char *nfs = q->nfs_connections ? "; its NFS clients wait, unless they have a floating IP" : "";
 
 	if (q->open)
-		return mem_printf("; but %" PRIu64 " %s in use there, and programs lose their open files: move "
+		return mem_printf("%" PRIu64 " %s in use there, and programs lose their open files: move "
 		                  "virtual machines away first, or shut them down%s",
 		                  q->open, q->open == 1 ? "file is" : "files are", nfs);
 	if (json_array_size(q->unknown) > 0)
-		return mem_printf(
-			"; but access server %" JSON_INTEGER_FORMAT " does not tell which files are "
-			"in use, and programs lose their open files: move virtual machines away first",
-			json_integer_value(json_array_get(q->unknown, 0)));
-	return mem_printf("%s%s", q->asked ? "; no file is open there" : "", nfs);
+		return mem_printf("access server %" JSON_INTEGER_FORMAT " does not tell which files are in "
+		                  "use: virtual machines may still run there, and would lose their disks%s",
+		                  json_integer_value(json_array_get(q->unknown, 0)), nfs);
+	return mem_printf("%s%s", q->asked ? "no file is open there" : "", nfs);
+}
+
+/* Why it may be stopped, or with --idle why not, if the cluster can do without it. mem_free() it. */
+static char *with_programs(const struct question *q, const char *reason, bool ok)
+{
+	const bool in_use = q->open || json_array_size(q->unknown) > 0;
+	char *programs = of_programs(q), *why;
+
+	if (!ok)
+		why = mem_printf("%s", in_use ? programs : "NFS clients are connected, and may use files");
+	else if (in_use)
+		why = mem_printf("%s; but %s (--idle makes this a no)", reason, programs);
+	else
+		why = mem_printf("%s%s%s", reason, *programs ? "; " : "", programs);
+	mem_free(programs);
+	return why;
 }
 
 /* --- the answer --- */
@@ -187,7 +210,7 @@ static char *of_programs(const struct question *q)
 static void print_details(const struct question *q)
 {
 	char *servers = machine_list_servers(q->servers);
-	const json_t *file;
+	const json_t *file, *id;
 	size_t i;
 
 	if (q->machines)
@@ -204,6 +227,10 @@ static void print_details(const struct question *q)
 	}
 	if (q->open > i)
 		printf("in use:  %" PRIu64 " more\n", q->open - i);
+	json_array_foreach(q->unknown, i, id)
+		printf("unknown: the files of access server %" JSON_INTEGER_FORMAT "%s\n",
+		       json_integer_value(id),
+		       ctl_place(problem_server(q->status, (uint64_t)json_integer_value(id))));
 	mem_free(servers);
 }
 
@@ -225,13 +252,14 @@ static enum ctl_exit print_json(const struct question *q, bool ok, const char *w
 
 static enum ctl_exit answer(struct question *q)
 {
-	char *reason, *programs, *why;
-	const bool ok = ctl_may_stop_all(q->status, q->servers, &reason);
+	char *reason, *why;
+	const bool spare = ctl_may_stop_all(q->status, q->servers, &reason);
 	enum ctl_exit code = CTL_OK;
+	bool ok;
 
 	ctl_ask_all(q->c, q->servers, "access", "open-files", NULL, take_files, q);
-	programs = of_programs(q);
-	why = mem_printf("%s%s", reason, ok ? programs : "");
+	ok = spare && (is_idle(q) || !ctl_has(q->c, &option_idle));
+	why = spare ? with_programs(q, reason, ok) : mem_printf("%s", reason);
 	if (q->c->json) {
 		code = print_json(q, ok, why);
 	} else {
@@ -240,7 +268,6 @@ static enum ctl_exit answer(struct question *q)
 		print_details(q);
 	}
 	mem_free(why);
-	mem_free(programs);
 	mem_free(reason);
 	return code == CTL_OK && !ok ? CTL_DEGRADED : code;
 }
@@ -286,23 +313,26 @@ static enum ctl_exit ctl_site_ok_to_stop(struct ctl *c, const char *first UNUSED
 #define STOP_HELP \
 	"Exit code 1 if the others could not make up for them. Where a stop can never be harmless, as\n" \
 	"with an access server or the only vote, the exit code is 0 and the sentence says what will wait.\n" \
-	"It names the files that programs have open there, such as the images of running guests.\n"
+	"It names the files that programs have open there, such as the images of running guests.\n\n" \
+	"  --idle  also say no if files are open there, if an access server there does not tell, or if it\n" \
+	"          has NFS clients; for scripts that reboot hypervisors\n"
 
 const struct command command_site_ok_to_stop = {
 	.words = "site ok-to-stop",
 	.operands = "NAME...",
 	.summary = "whether all servers of a site can be stopped now",
-	.help = "usage: distcloud site ok-to-stop NAME...\n\n"
+	.help = "usage: distcloud site ok-to-stop [--idle] NAME...\n\n"
 	        "Says whether all servers of these sites can be stopped now.\n"
 	        STOP_HELP,
 	.arguments_min = 1,
 	.arguments_max = ARGUMENTS_ANY,
+	.options = OPTIONS(&option_idle),
 	.flags = COMMAND_WHOLE_CLUSTER,
 	.run = ctl_site_ok_to_stop,
 };
 
 static const char server_ok_to_stop_help[] =
-	"usage: distcloud server ok-to-stop ID...\n\n"
+	"usage: distcloud server ok-to-stop [--idle] ID...\n\n"
 	"Says whether these servers can be stopped together now. A machine or a site may stand for an ID.\n"
 	STOP_HELP;
 
@@ -313,6 +343,7 @@ const struct command command_server_ok_to_stop = {
 	.help = server_ok_to_stop_help,
 	.arguments_min = 1,
 	.arguments_max = ARGUMENTS_ANY,
+	.options = OPTIONS(&option_idle),
 	.flags = COMMAND_WHOLE_CLUSTER,
 	.run = ctl_ok_to_stop,
 };
@@ -321,11 +352,12 @@ const struct command command_machine_ok_to_stop = {
 	.words = "machine ok-to-stop",
 	.operands = "NAME...",
 	.summary = "whether a machine can be stopped now, and which images it uses",
-	.help = "usage: distcloud machine ok-to-stop NAME...\n\n"
+	.help = "usage: distcloud machine ok-to-stop [--idle] NAME...\n\n"
 	        "Says whether all servers of these machines can be stopped now. NAME may also be an address.\n"
 	        STOP_HELP,
 	.arguments_min = 1,
 	.arguments_max = ARGUMENTS_ANY,
+	.options = OPTIONS(&option_idle),
 	.flags = COMMAND_WHOLE_CLUSTER,
 	.run = ctl_machine_ok_to_stop,
 };

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Looking does no harm: IOCTL_LAST_KNOWN agrees with stat, and no listing of the command or the page fences a partitioned
-writer or waits for a lost home. A stat does fence it.
+writer or waits for a lost home. A stat does fence it. `ok-to-stop` tells open files from unknown ones.
 
 usage: listings.py BINDIR DIRECTORY
 """
@@ -9,6 +9,7 @@ import errno
 import fcntl
 import json
 import os
+import signal
 import stat
 import struct
 import subprocess
@@ -154,6 +155,16 @@ def state_of(cluster, server):
     return next((s["state"] for s in (json.loads(said) if said.startswith("[") else ()) if s["id"] == server.id), None)
 
 
+def may_stop(cluster, server, open_files, unknown):
+    """Only --idle changes the answer."""
+    for idle in (), ("--idle",):
+        ok = not (idle and (open_files or unknown))
+        said = json.loads(cluster.distcloud("--json", "--timeout", "3s", "server", "ok-to-stop", *idle, str(server.id),
+                                            well=(0 if ok else 1,)))
+        expect((said["ok"], said["open_files"], said["unknown"]) == (ok, open_files, [server.id] * unknown) and
+               ("no file is open" in said["why"]) == (not open_files and not unknown), f"ok-to-stop {idle}: {said}")
+
+
 def partition(cluster):
     a, b = cluster.sites[:2]
     there, here, server = cluster.mount(a), cluster.mount(b), cluster.of("access", a)[0]
@@ -172,6 +183,8 @@ def partition(cluster):
     os.rename(f"{there}/rolling/disk", f"{there}/rolling/disk.rollback")
     wait_for("an intent log", lambda: all(w.commit("second") == 0 for w in writers.values()) and group.logs("in-use", a), 120)
     wait_for("no directory to be delegated", lambda: all(os.listdir(f"{here}/{os.path.dirname(name)}") for name in writers))
+    may_stop(cluster, server, len(writers), False)
+    may_stop(cluster, cluster.of("access", cluster.sites[2])[0], 0, False)
     waiting = {name: w for name, w in writers.items() if name != "near/disk"}
     with cut_off(cluster, a):
         for w in waiting.values():
@@ -206,6 +219,13 @@ def test(cluster):
     cluster.wait_healthy()
     agrees_with_stat(cluster)
     partition(cluster)
+    silent = cluster.of("access")[0]
+    silent.signal(signal.SIGSTOP)
+    try:
+        wait_for("its session to lapse", lambda: state_of(cluster, silent) == "lapsed", 60, 0.5)
+        may_stop(cluster, silent, 0, True)
+    finally:
+        silent.signal(signal.SIGCONT)
 
 
 if __name__ == "__main__":
