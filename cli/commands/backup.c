@@ -53,11 +53,11 @@ void ctl_print_backup(const json_t *status)
 	const json_t *b = json_object_get(status, "backup");
 
 	if (ctl_number(b, "time_ms"))
-		printf("backup:   the catalog as of %s ago; %" PRIu64 " of %" PRIu64 " core servers have images"
-		       "\n", ctl_age_text(ctl_number(b, "age_seconds")), ctl_number(b, "copies"),
-		       ctl_number(b, "core_servers"));
+		printf("backup:   of the catalog only, not of the files' data: %s old, on %" PRIu64 " of %"
+		       PRIu64 " core servers\n", ctl_age_text(ctl_number(b, "age_seconds")),
+		       ctl_number(b, "copies"), ctl_number(b, "core_servers"));
 	else if (b)
-		puts("backup:   no core server has an image of the catalog yet");
+		puts("backup:   no core server has a backup of the catalog yet");
 }
 
 static enum ctl_exit show(const struct ctl *c, const char *path, const char *what,

@@ -241,10 +241,10 @@ static void print_status(const json_t *status)
 	print_votes(status);
 	json_array_foreach(json_object_get(status, "votes"), i, w)
 		print_copy(w, ctl_number(status, "commit"));
-	printf("files:    %" PRIu64 ", of them %" PRIu64 " open for writing, %" PRIu64 " with stale replicas, %"
-	       PRIu64 " to recover, %" PRIu64 " deleted but open\n", ctl_number(files, "total"),
-	       ctl_number(files, "held"), ctl_number(files, "stale"), ctl_number(files, "unclean"),
-	       ctl_number(files, "orphans"));
+	printf("files:    %" PRIu64 ", of them %" PRIu64 " with a write lease (open or not), %" PRIu64
+	       " with stale replicas, %" PRIu64 " to recover, %" PRIu64 " deleted but open\n",
+	       ctl_number(files, "total"), ctl_number(files, "held"), ctl_number(files, "stale"),
+	       ctl_number(files, "unclean"), ctl_number(files, "orphans"));
 	if (catalog)
 		printf("catalog:  %s of %s\n", ctl_size_text(ctl_number(catalog, "used")),
 		       ctl_size_text(ctl_number(catalog, "total")));

@@ -127,7 +127,7 @@ static bool cluster_allows(const json_t *status, char why[WHY_BYTES])
 
 /* --- the targets --- */
 
-bool is_in_a_home(const json_t *status, uint64_t server)
+static const json_t *home_around(const json_t *status, uint64_t server)
 {
 	const char *site = ctl_text(problem_server(status, server), "site");
 	const json_t *home, *id;
@@ -136,8 +136,22 @@ bool is_in_a_home(const json_t *status, uint64_t server)
 	json_array_foreach(json_object_get(json_object_get(status, "durability"), "homes"), i, home)
 		json_array_foreach(json_object_get(home, "servers"), k, id)
 			if (ctl_is(problem_server(status, (uint64_t)json_integer_value(id)), "site", site))
-				return true;
-	return false;
+				return home;
+	return NULL;
+}
+
+bool is_in_a_home(const json_t *status, uint64_t server)
+{
+	return home_around(status, server) != NULL;
+}
+
+/* A leader of 0.3.0 names no path. */
+static bool refuse_home(const char *site, const char *path, char why[WHY_BYTES])
+{
+	return say_why(why, "%s is a home of local durability%s%.160s, which bars the whole site from drills: "
+	                    "choose a target elsewhere with --site or --server, or run distcloud durability "
+	                    "set PATH default for each path that distcloud durability show has there",
+	               site, *path ? " for " : "", path);
 }
 
 static bool keeps_majority(const json_t *status, const json_t *targets)
@@ -169,10 +183,11 @@ static bool targets_allow(const json_t *status, const json_t *targets, char why[
 	if (!keeps_majority(status, targets))
 		return say_why(why, "the other hint servers have no majority of the votes");
 	json_array_foreach(targets, i, s) {
+		const json_t *home = home_around(status, ctl_number(s, "id"));
 		const char *site = ctl_text(s, "site");
 
-		if (is_in_a_home(status, ctl_number(s, "id")))
-			return say_why(why, "%s is a home of local durability", site);
+		if (home)
+			return refuse_home(site, ctl_text(home, "path"), why);
 		if (ctl_is(s, "kind", "core") && *ctl_text(narrow, site))
 			return say_why(why, "project %s has fewer than three sites, and needs %s",
 			               ctl_text(narrow, site), site);

@@ -28,8 +28,13 @@ enum ctl_exit ctl_with_cluster(struct ctl *c, unsigned flags,
 	char why[512];
 	int rc;
 
-	if (config_load(&config, c->config_path, why, sizeof(why)) < 0) {
-		fprintf(stderr, "distcloud: %s; --config names the cluster's file\n", why);
+	rc = config_load(&config, c->config_path, why, sizeof(why));
+	if (rc < 0) {
+		const bool unset = rc == -ENOENT && !c->config_given;
+
+		fprintf(stderr, "distcloud: %s; %s--config names the cluster's file\n", why,
+		        unset ? "if this machine is in no cluster yet, distcloud bootstrap begins one and "
+		                "distcloud join enters one; otherwise " : "");
 		return CTL_FAILED;
 	}
 	for (unsigned i = 0; i < config.doubts; i++)

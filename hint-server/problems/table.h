@@ -258,7 +258,7 @@
 	  "{n} {file has|files have} a stale replica", \
 	  "wait for the resync; if the number does not fall, fix the other problems") \
 	X(BLOCKS_STALE, "blocks-stale", ERROR, DATA, \
-	  "{n} {block waits|blocks wait} for repair", \
+	  "{n} {block waits|blocks wait} for repair, counting the holes of sparse files", \
 	  "wait for the resync; if the number does not fall, fix the other problems") \
 	X(FILES_UNCLEAN, "files-unclean", ERROR, DATA, \
 	  "{n} {file waits|files wait} for recovery", \

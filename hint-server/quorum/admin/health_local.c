@@ -57,13 +57,14 @@ static void note_home(struct hint *h, json_t *homes, const struct catalog_log *l
                       const struct log_finding *found)
 {
 	const struct sess *writer = found->state == LOG_IN_USE ? local_writer(h, log) : NULL;
-	char key[40];
+	char key[40], path[HEALTH_PATH_BYTES];
 
 	snprintf(key, sizeof(key), "%u %u %u", found->server[0], found->server[1], found->server[2]);
 	if (!json_object_get(homes, key))
-		(void)json_object_set_new(homes, key, json_pack("{s:o, s:i, s:i}", "servers",
-		                                                local_servers_json(found), "in_use", 0,
-		                                                "unrecovered", 0));
+		(void)json_object_set_new(homes, key,
+		                          json_pack("{s:o, s:i, s:i, s:o}", "servers",
+		                                    local_servers_json(found), "in_use", 0, "unrecovered", 0,
+		                                    "path", admin_path(health_path(h, log->group, path))));
 	count(json_object_get(homes, key), writer && evidence_alive(h, writer) ? "in_use" : "unrecovered");
 }
 

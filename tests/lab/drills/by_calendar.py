@@ -187,7 +187,7 @@ def in_a_home(first, second):
                "dd if=/dev/urandom of=/datastore/fast/db bs=4k count=4 oflag=dsync conv=notrunc status=none; sleep 0.05; done) "
                ">/dev/null 2>&1 &")
     for options in ("--site k1", "--server 21", "--server 28"):
-        is_refused(first, options, "k1 is a home of local durability")
+        is_refused(first, options, "k1 is a home of local durability for /fast", "durability set PATH default")
     first.soon_says("distcloud drill now --site n1", "add --yes", well=NO)
     second.run("touch /run/enough; distcloud durability set --yes /datastore/fast default")
 

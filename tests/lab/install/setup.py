@@ -192,7 +192,7 @@ class Follower:
         m = self.machines["nara"]
         said = m.run("dpkg -r distcloud", (1,))
         stops = [line.strip() for line in said.splitlines() if line.startswith("  systemctl disable --now ")]
-        if len(stops) != 3 or not self.healthy(m):
+        if len(stops) != 3 or "distcloud leave" not in said or not self.healthy(m):
             raise Failure(f"removing the package while servers run:\n{said}")
         for command in [*stops, "dpkg -r distcloud", "dpkg -P distcloud"]:
             m.run(command)

@@ -121,6 +121,9 @@ def healthy_status(cluster):
     environment = dict(os.environ, DISTCLOUD_CONFIG=os.path.join(cluster.root, "distcloud.conf"))
     expect("DISTCLOUD_CONFIG names the cluster", call(cluster, "status", config="", env=environment)[0] == 0,
            environment)
+    got = call(cluster, "status", config="", env=dict(os.environ, DISTCLOUD_CONFIG=f"{cluster.root}/none.conf"))
+    expect("a machine without a cluster is told how to get one",
+           got[0] == 2 and "distcloud bootstrap" in got[2] and "distcloud join" in got[2], got)
 
 
 def file_show(cluster):

@@ -31,7 +31,7 @@ def they_come(cluster):
     wait_for("a few to be kept", lambda: all(len(images(s)) == KEPT for s in cores))
     backup = wait_for("status to know", lambda: (b := cluster.status().get("backup", {})).get("copies") == 3 and b)
     expect(backup["core_servers"] == 3 and "age_seconds" in backup, f"status has {backup}")
-    expect("s ago; 3 of 3 core servers have images" in cluster.distcloud("status", well=(0, 1)), "status lacks its line")
+    expect("s old, on 3 of 3 core servers" in cluster.distcloud("status", well=(0, 1)), "status lacks its line")
     wait_for("the metric", lambda: total(scrape(hint), "backup_time_seconds", server=str(cores[2].id)) > 1e9)
 
 
