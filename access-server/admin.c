@@ -7,6 +7,7 @@
  *   local-files those that are written with local durability (admin_local.c)
  *   invalidate  {"ino": N}: the kernel drops what it caches of the inode */
 #include "access-server/access.h"
+#include "access-server/machine_sys.h"
 
 #include <stdio.h>
 
@@ -91,6 +92,24 @@ static void add_loss(struct access *a, uint64_t ino, json_t *o)
 	json_object_set_new(o, "lost", lost);
 }
 
+/* "guests": for each of the "pids", the name of its guest or "". A member learns none of other projects. */
+static void add_guests(const struct access *a, const json_t *args, json_t *o)
+{
+	json_t *guests, *pid;
+	char name[80];
+	size_t i;
+
+	if (!json_object_get(args, "pids") ||
+	    (admin_asker(args) && admin_asker(args) != a->server.config.project))
+		return;
+	json_object_set_new(o, "guests", guests = json_array());
+	json_array_foreach(json_object_get(args, "pids"), i, pid) {
+		const bool is_guest = machine_guest_of((uint64_t)json_integer_value(pid), name, sizeof(name));
+
+		json_array_append_new(guests, admin_text(is_guest ? name : ""));
+	}
+}
+
 static json_t *run_file(void *ctx, const json_t *args, enum status *status)
 {
 	struct access *a = ctx;
@@ -103,6 +122,7 @@ static json_t *run_file(void *ctx, const json_t *args, enum status *status)
 	json_object_set_new(o, "held", json_boolean(held));
 	admin_put(o, "waiting_ms", (uint64_t)(vol_waiting(a->volume, ino) / NSEC_MSEC));
 	add_loss(a, ino, o);
+	add_guests(a, args, o);
 	if (!held)
 		return o;
 	admin_put(o, "epoch", f.epoch);

@@ -15,6 +15,7 @@
 struct guests {
 	unsigned n;
 	char name[REPORT_GUESTS_MAX][sizeof(((struct host_report *)0)->guest[0])];
+	uint64_t pid[REPORT_GUESTS_MAX];
 };
 
 /* Static, since the thread may be blocked when the server ends. The lock is held only to copy the names. */
@@ -66,7 +67,7 @@ static void look_at(const char *pid, struct guests *g)
 	for (unsigned i = 0; i < g->n; i++)
 		if (strcmp(g->name[i], g->name[g->n]) == 0)
 			return;
-	g->n++;
+	g->pid[g->n++] = strtoull(pid, NULL, 10);
 }
 
 /* The thread sanitizer sees neither opendir() nor libuv's close, and would confuse the two descriptors. */
@@ -111,6 +112,18 @@ static void start_thread(void)
 	if (pthread_create(&thread, NULL, look_for_guests, NULL) == 0)
 		pthread_detach(thread);
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
+}
+
+bool machine_guest_of(uint64_t pid, char *name, size_t size)
+{
+	bool found = false;
+
+	pthread_mutex_lock(&lock);
+	for (unsigned i = 0; i < known.n && !found; i++)
+		if ((found = known.pid[i] == pid))
+			snprintf(name, size, "%s", known.name[i]);
+	pthread_mutex_unlock(&lock);
+	return found;
 }
 
 static uint64_t kib_after(const char *text, const char *key)

@@ -4,6 +4,7 @@
 #include "cli/host/system.h"
 
 #include "common/base/mem.h"
+#include "common/locks/qemu.h"
 #include "common/nbd/protocol.h"
 #include "common/server/admin.h"
 #include "hint-server/catalog/schedules.h"
@@ -159,38 +160,70 @@ static void say_range(const json_t *lock, struct verdict *v)
 		tell(v, "it from byte %" PRIu64 " on", start);
 	else
 		tell(v, "its bytes %" PRIu64 " to %" PRIu64, start, end);
-	tell(v, " locked for %s, by %s of process %" PRIu64 " there\n",
-	     json_is_true(json_object_get(lock, "write")) ? "writing" : "reading", ctl_text(lock, "kind"),
-	     ctl_number(lock, "pid"));
+	tell(v, " locked for %s, by %s of ",
+	     json_is_true(json_object_get(lock, "write")) ? "writing" : "reading", ctl_text(lock, "kind"));
+}
+
+/* Neighbouring bytes have become one lock. */
+static bool is_qemus(const json_t *lock)
+{
+	const uint64_t start = ctl_number(lock, "start"), end = ctl_number(lock, "end");
+
+	return ctl_is(lock, "kind", "fcntl") && !json_is_true(json_object_get(lock, "write")) &&
+	       qemu_lock_byte(start, start) && qemu_lock_byte(end, end) && end - start < QEMU_PERMISSIONS;
+}
+
+static uint64_t server_of(const json_t *lock)
+{
+	return ctl_number(json_object_get(lock, "holder"), "id");
 }
 
 static void say_lock(const json_t *lock, struct verdict *v)
 {
-	const json_t *holder = json_object_get(lock, "holder");
-
-	tell(v, "- access server %" PRIu64 "%s has ", ctl_number(holder, "id"), ctl_place(holder));
-	if (nbd_is_seat(ctl_number(lock, "start")))
-		tell(v, "it open for writing by NBD, for process %" PRIu64 " there\n", ctl_number(lock, "pid"));
-	else if (strcmp(ctl_text(lock, "kind"), "turn") == 0)
+	tell(v, "- access server %" PRIu64 "%s has ", server_of(lock),
+	     ctl_place(json_object_get(lock, "holder")));
+	if (ctl_is(lock, "kind", "turn")) {
 		tell(v, "the lock turn: QEMU is opening it there, and other hosts' image locks wait\n");
+		return;
+	}
+	if (nbd_is_seat(ctl_number(lock, "start")))
+		tell(v, "it open for writing by NBD, for ");
+	else if (is_qemus(lock))
+		tell(v, "it in use with QEMU's image locks, for ");
 	else
 		say_range(lock, v);
-	if (is_up(holder))
-		return;
-	v->wrong++;
-	tell(v, "- that server has no session (%s): the lock goes to whoever asks for it\n",
-	     ctl_text(holder, "state"));
+	if (*ctl_text(lock, "guest"))
+		tell(v, "guest %s, ", ctl_text(lock, "guest"));
+	tell(v, "process %" PRIu64 " there\n", ctl_number(lock, "pid"));
 }
 
+/* One sentence for all image locks of a process, and one for a server without a session. */
 static void say_locks(const json_t *why, struct verdict *v)
 {
 	const json_t *locks = json_object_get(why, "locks");
 	uint64_t total = ctl_number(why, "locks_total");
-	json_t *l;
-	size_t i;
+	json_t *l, *other;
+	size_t i, k;
 
-	json_array_foreach(locks, i, l)
-		say_lock(l, v);
+	json_array_foreach(locks, i, l) {
+		const json_t *holder = json_object_get(l, "holder");
+		bool said = false, last = true;
+
+		json_array_foreach(locks, k, other) {
+			if (server_of(other) != server_of(l))
+				continue;
+			said |= k < i && is_qemus(l) && is_qemus(other) &&
+			        ctl_number(other, "pid") == ctl_number(l, "pid");
+			last &= k <= i;
+		}
+		if (!said)
+			say_lock(l, v);
+		if (!last || is_up(holder))
+			continue;
+		v->wrong++;
+		tell(v, "- access server %" PRIu64 " has no session (%s): its locks go to whoever asks "
+		        "for them\n", server_of(l), ctl_text(holder, "state"));
+	}
 	if (total > json_array_size(locks))
 		tell(v, "- and %" PRIu64 " other locks\n", total - json_array_size(locks));
 }
@@ -323,19 +356,42 @@ static void append_from(json_t *list, json_t *entry, const json_t *server)
 	json_array_append_new(list, entry);
 }
 
+static json_t *pids_of(const json_t *locks)
+{
+	json_t *pids = json_array(), *lock;
+	size_t i;
+
+	json_array_foreach(locks, i, lock)
+		json_array_append(pids, json_object_get(lock, "pid"));
+	return pids;
+}
+
+static void name_guests(const json_t *locks, const json_t *server, const json_t *guests)
+{
+	json_t *lock;
+	size_t i;
+
+	json_array_foreach(locks, i, lock)
+		if (server_of(lock) == ctl_number(server, "id") &&
+		    json_string_length(json_array_get(guests, i)))
+			json_object_set(lock, "guest", json_array_get(guests, i));
+}
+
 /* Adds "lost": [{"id", "site", and as the server tells}] and "waiting": [{"id", "site", "ms"}], of all access
- * servers that answer. */
+ * servers that answer, and the "guest" of their locks. */
 static void ask_access_servers(struct ctl *c, const json_t *status, json_t *why)
 {
 	json_t *lost = json_array(), *waiting = json_array(), *which, *s, *answer;
 	size_t i;
 
-	which = json_pack("{s:I}", "ino", (json_int_t)ctl_number(why, "ino"));
+	which = json_pack("{s:I, s:o}", "ino", (json_int_t)ctl_number(why, "ino"), "pids",
+	                  pids_of(json_object_get(why, "locks")));
 	json_array_foreach(json_object_get(status, "servers"), i, s) {
 		if (strcmp(ctl_text(s, "kind"), "access") != 0 || !is_up(s))
 			continue;
 		ask_connect(c->ask, (server_id_t)ctl_number(s, "id"), ctl_text(s, "addr")); /* for the waits */
 		answer = ctl_ask_server(c, s, "file", which);
+		name_guests(json_object_get(why, "locks"), s, json_object_get(answer, "guests"));
 		if (json_object_get(answer, "lost"))
 			append_from(lost, json_incref(json_object_get(answer, "lost")), s);
 		if (ctl_number(answer, "waiting_ms") >= WAIT_TOLD_MS)

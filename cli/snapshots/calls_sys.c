@@ -1,6 +1,8 @@
 /* The mount's ioctls, and their refusals in words. */
 #include "cli/snapshots/private.h"
 
+#include "common/base/text.h"
+
 #include <sys/ioctl.h>
 
 const char *call_why(int rc)
@@ -80,6 +82,22 @@ int call_last_known(int dir, const char *path, struct last_known *out)
 	if (rc == 0 && !last_known_take(&(struct cursor){known.records, known.bytes, false}, out))
 		return -EIO;
 	return rc;
+}
+
+/* The catalog knows no reader without a lock. */
+const char *call_server_text(int dir, const char *file, server_id_t server)
+{
+	static char text[160];
+	struct last_known k;
+	char host[100];
+
+	if (call_last_known(dir, file, &k) == 0 && k.server == server && k.host.len > 0)
+		snprintf(text, sizeof(text), "access server %u on %s", server,
+		         text_escape_bytes(host, sizeof(host), (const char *)k.host.p, k.host.len));
+	else
+		snprintf(text, sizeof(text), "access server %u, whose host distcloud server list names",
+		         server);
+	return text;
 }
 
 int call_snapshot(int dir, struct ioctl_snapshot *request)

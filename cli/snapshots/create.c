@@ -107,12 +107,14 @@ static int take(const struct place *p, const char *name, struct ioctl_snapshot *
 	return rc;
 }
 
-static const char *held_by(const struct ioctl_snapshot *request)
+static const char *held_by(int dir, const char *file, server_id_t server)
 {
-	static char text[48];
+	static char text[200];
 
-	snprintf(text, sizeof(text), " (access server %u has it)", request->server);
-	return request->server ? text : "";
+	if (!server)
+		return "";
+	snprintf(text, sizeof(text), " (held by %s)", call_server_text(dir, file, server));
+	return text;
 }
 
 int snapshot_take(const struct place *p, const char *name)
@@ -136,7 +138,7 @@ int snapshot_take(const struct place *p, const char *name)
 		fail("cannot take the snapshot %s of %s: %s", name, shown(p->given, NULL), call_why(rc));
 	else
 		fail("no snapshot %s of %s%s: %s", name, shown(p->dir, request.file[request.which].name),
-		     held_by(&request), call_why(rc));
+		     held_by(p->fd, request.file[request.which].name, request.server), call_why(rc));
 	return rc;
 }
 
@@ -201,6 +203,19 @@ static enum ctl_exit report_clone(const struct ctl *c, const struct place *p, co
 	return code;
 }
 
+static bool refuse_clone(const struct place *p, const char *from, server_id_t holder, int rc)
+{
+	const char *slash = strrchr(from, '/'), *name = slash ? slash + 1 : from;
+	char *parent = mem_printf("%.*s.", (int)(name - from), from);
+	const int dir = open(parent, OPEN_DIR);
+
+	fail("cannot clone %s%s to %s: %s", shown(from, NULL), held_by(dir, name, holder),
+	     shown(p->given, NULL), call_why(rc));
+	shut(dir);
+	mem_free(parent);
+	return false;
+}
+
 static bool clone_file(const struct ctl *c, const struct place *p, int source, struct stat *st)
 {
 	const char *from = c->arguments[0];
@@ -218,8 +233,7 @@ static bool clone_file(const struct ctl *c, const struct place *p, int source, s
 	request.file[0].source = st->st_ino;
 	snprintf(request.file[0].name, sizeof(request.file[0].name), "%s", p->file);
 	rc = call_snapshot(p->fd, &request);
-	return rc == 0 || fail("cannot clone %s%s to %s: %s", shown(from, NULL), held_by(&request),
-	                       shown(p->given, NULL), call_why(rc));
+	return rc == 0 || refuse_clone(p, from, request.server, rc);
 }
 
 static enum ctl_exit clone_to(struct ctl *c, const struct place *p)

@@ -67,6 +67,8 @@ MUST_CHECK int call_level(int dir);
 MUST_CHECK int call_facts(int fd, struct facts *out);
 /* Of one path below `dir`. Only root may ask. The spans live until the next call. */
 MUST_CHECK int call_last_known(int dir, const char *path, struct last_known *out);
+/* "access server 19 on st2", of one that has `file` in `dir`. It lives until the next call. */
+const char *call_server_text(int dir, const char *file, server_id_t server);
 MUST_CHECK int call_snapshot(int dir, struct ioctl_snapshot *request);
 MUST_CHECK int call_fence(int fd, server_id_t *open_at);
 /* old NULL: all that may hold data. The last range ends at the size. */

@@ -156,7 +156,7 @@ static bool consent(const struct ctl *c, const struct rollback *r)
 static bool fence(const struct rollback *r)
 {
 	const nsec_t end = clock_boottime() + CLOSED_WITHIN;
-	char why[128];
+	char why[256];
 
 	FOR_EACH_DISK(r, d) {
 		server_id_t server;
@@ -165,8 +165,10 @@ static bool fence(const struct rollback *r)
 		do
 			rc = call_fence(d->live, &server);
 		while (rc == REFUSAL(REFUSED_OPEN) && waits_until(end));
-		snprintf(why, sizeof(why), "it is open or locked at access server %u; stop its guest first",
-		         server);
+		if (rc < 0)
+			snprintf(why, sizeof(why), "it is open or locked at %s; stop its guest first",
+			         call_server_text(r->place->fd, d->is_hidden ? d->hidden : d->member->name,
+			                          server));
 		if (rc < 0)
 			return refuse(r, d, rc == REFUSAL(REFUSED_OPEN) && server ? why : call_why(rc));
 	}

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """`distcloud why` says what is wrong with a file: nothing; a holder that is gone; handles that were lost, since when
-and to whom; replicas out of reach.
+and to whom; a guest that uses it; replicas out of reach.
 
 usage: why.py BINDIR DIRECTORY
 """
@@ -124,6 +124,31 @@ def is_free(f):
     return struct.unpack("hhqqi4x", fcntl.fcntl(f, fcntl.F_GETLK, asked))[0] == fcntl.F_UNLCK
 
 
+def guest_is_named(cluster):
+    """By `why` in one sentence, and its host by a rollback."""
+    a, b = cluster.sites[:2]
+    place = f"access server {cluster.of('access', a)[0].id} on {HOST}"
+    with open(f"{cluster.mount(a)}/mail.raw", "wb") as f:
+        put(f.fileno(), bytes(1 << 20))
+    cluster.distcloud("snapshot", "create", f.name, "one")
+    guest = subprocess.Popen(["qemu-system-x86_64", "-S", "-accel", "tcg", "-nodefaults", "-display", "none", "-name", "guest=mail",
+                              "-drive", f"file={f.name},format=raw,if=virtio"])
+    try:
+        said = why(cluster, "/mail.raw", 0, f"{place} in {a} has it in use with QEMU's image locks, for guest mail, process {guest.pid}")
+        if said.count("lock") != 1:
+            raise Failure(f"more than one sentence about its locks:\n{said}")
+    finally:
+        guest.kill()
+        guest.wait()
+    with open(f.name, "r+b") as f:      # without locks, as under Proxmox VE
+        put(f.fileno(), b"in use")
+        done = subprocess.run(cluster.distcloud_argv("snapshot", "rollback", "--yes", f"{cluster.mount(b)}/mail.raw", "one"),
+                              text=True, stderr=subprocess.PIPE)
+    if f"open or locked at {place};" not in done.stderr:
+        raise Failure(f"a rollback says: {done.stderr}")
+    print("a guest is named", flush=True)
+
+
 def out_of_reach(cluster):
     """One site's core servers die, then another's; then a holder."""
     a, b, c = cluster.sites
@@ -171,6 +196,7 @@ def test(cluster):
     cluster.start()
     cluster.wait_healthy()
     lost_handle(cluster)
+    guest_is_named(cluster)
     out_of_reach(cluster)
     why(cluster, "/none", 2, "no such file or directory")
     why(cluster, "/", 0, "nothing is wrong")
