@@ -10,8 +10,8 @@
  * report.c         its reports to the hint servers (machine_sys.c: of the machine and its guests)
  * main_uv.c        its command line
  *
- * What all servers have in common is in common/server. The state directory holds only the lock and the
- * identity: an access server remembers nothing else. */
+ * What all servers have in common is in common/server. The state directory holds only the lock, the
+ * identity and a note of an orderly stop: an access server remembers nothing else. */
 #pragma once
 
 #include "access-server/front_ends.h"
@@ -81,6 +81,7 @@ struct access {
 	uint64_t acknowledged, held; /* vol_stats at the last look */
 	struct vol_req sync;
 	bool syncing, told_lost;
+	bool stopped_well;          /* the run before this one has ended with all data written */
 
 	struct leaver leaver[LEAVERS_MAX];
 	struct vol_req rescue;      /* writes unwritten data before they end */

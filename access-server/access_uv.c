@@ -285,6 +285,7 @@ int access_start(struct server *s, char *why, size_t why_size)
 		log_error("server.start", "%s", why);
 		exit(EXIT_FAILED);
 	}
+	a->stopped_well = !a->kept.successor && state_dir_take_stop(&s->dir);
 	if (rc == 0)
 		access_tell_ready(a);
 	if (a->kept.successor)

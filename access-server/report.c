@@ -25,6 +25,7 @@ void access_report(struct server *s, struct server_report *r)
 	r->figures.local_behind_ms = (uint64_t)DIV_UP(vol_behind(a->volume, &group), NSEC_MSEC);
 	if (a->kept.socket >= 0)
 		report_keeper(&a->kept.word, &r->details);
+	r->details.stopped_well = a->stopped_well && s->env.levels.cluster >= LEVEL_STOPS;
 	r->figures.project = s->config.project;
 	FOR_EACH_FRONT(a, f, report_server)
 		f->row->report_server(f->self, r);

@@ -121,6 +121,18 @@ static void start_sync(struct access *a)
 	vol_submit(a->volume, &a->sync);
 }
 
+/* For the record of incidents. A run that no hint server has seen must not hide a crash before it. Below that
+ * level the next program may be one that leaves the note in place. */
+static void note_stop(const struct access *a)
+{
+	const struct server *s = &a->server;
+	const bool seen = s->session_was_valid || s->fencings > 0;
+
+	if (a->volume && s->status == 0 && vol_losses(a->volume) == 0 &&
+	    (seen ? s->env.levels.cluster >= LEVEL_STOPS : a->stopped_well))
+		state_dir_note_stop(&s->dir);
+}
+
 static void end_if_done(struct access *a)
 {
 	struct server *s = &a->server;
@@ -128,6 +140,7 @@ static void end_if_done(struct access *a)
 	if (!a->net_gone || a->stopping > 0)
 		return;
 	a->phase = STOP_DONE;
+	note_stop(a);
 	if (a->volume)
 		vol_free(a->volume);
 	while (a->fronts > 0) {

@@ -5,6 +5,7 @@
  *                  written when it is first used
  *   DIR/tls/       its key and certificate, once the cluster has a CA (common/tls/keyring.h)
  *   DIR/hints      the hint servers as last learned (common/topology/hint_list.h), then the XXH3 of that
+ *   DIR/stopped    empty; from an access server's stop with all data written until its next start
  *   DIR/BELOW/     where the server keeps its key-value store, if it has one
  *
  * Two processes under one server id would end each other's session; a server on the directory of
@@ -36,6 +37,9 @@ struct hint_list;
 /* -ENOENT, ERR_CORRUPT ...; the list is empty then. Neither needs the directory to be held. */
 MUST_CHECK int state_dir_read_hints(const char *dir, struct hint_list *out);
 MUST_CHECK int state_dir_write_hints(const char *dir, const struct hint_list *list);
+/* Only statistics depend on these two. The second is true once after the first. */
+void state_dir_note_stop(const struct state_dir *d);
+bool state_dir_take_stop(const struct state_dir *d);
 /* Replaces a small file atomically and durably. */
 MUST_CHECK int state_dir_write(const char *dir, const char *name, const void *bytes, size_t len);
 /* Size of the file system it is on. */

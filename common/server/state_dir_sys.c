@@ -368,6 +368,21 @@ int state_dir_write_hints(const char *dir, const struct hint_list *list)
 	return state_dir_write(dir, "hints", bytes, len + 8);
 }
 
+void state_dir_note_stop(const struct state_dir *d)
+{
+	const int rc = d->foreign ? 0 : state_dir_write(d->path, "stopped", "", 0);
+
+	(void)rc; /* the stop then counts as a crash */
+}
+
+bool state_dir_take_stop(const struct state_dir *d)
+{
+	char path[PATH_BYTES];
+
+	snprintf(path, sizeof(path), "%s/stopped", d->path);
+	return unlink(path) == 0 && sync_dir(d->path) == 0;
+}
+
 int state_dir_fs_bytes(const struct state_dir *d, uint64_t *out)
 {
 	struct statvfs fs;

@@ -123,6 +123,8 @@ void code_server_report(struct coder *c, struct server_report *r)
 	}
 	for (struct report_stall *s = r->stall; s < r->stall + r->stalls; s++)
 		code_flag(c, &s->nbd);
+	if (c->writes ? r->details.stopped_well : c->in.left > 0)
+		code_flag(c, &r->details.stopped_well);
 }
 
 void code_host_report(struct coder *c, struct host_report *r)

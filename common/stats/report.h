@@ -9,6 +9,7 @@
 
 #define LEVEL_REPORTS 26 /* from this level on servers send them */
 #define LEVEL_PROBLEMS 27 /* ... with their details, and the leader's summary has the codes of problems */
+#define LEVEL_STOPS 28 /* ... and with `stopped_well` */
 
 enum report_what {
 	REPORT_SERVER = 1,   /* struct server_report, every second */
@@ -134,6 +135,7 @@ struct report_details {
 	uint64_t crashes;              /* access: that its mount has survived, */
 	int64_t crashed_ms_ago;        /* ... the last of them */
 	bool runs_previous;            /* access: a new program or configuration has failed */
+	bool stopped_well;             /* access: its last run ended with all data written; sent only if true */
 	struct report_keys keys;
 	struct report_damage damage;
 	struct report_nbd nbd;

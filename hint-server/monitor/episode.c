@@ -27,6 +27,7 @@ static void trouble(struct monitor *m, struct episode *e, int64_t began, int64_t
 	e->rough = false;
 	if (news)
 		e->news = m->now;
+	e->drill |= news && m->summary.drills.running;
 }
 
 static struct episode *effect(struct monitor *m, const struct member *s, int64_t at, bool news)
@@ -72,8 +73,9 @@ static bool takes_over(const struct monitor *m, const struct member *s, const st
 
 /* The server is back from a silence, or from a restart, or both. A successor starts at once. Any other process
  * has ended before its next report was due. */
-static void note_return(struct monitor *m, struct member *s, const struct figures *f, bool restarted)
+static void note_return(struct monitor *m, struct member *s, const struct server_report *r, bool restarted)
 {
+	const struct figures *f = &r->figures;
 	const bool successor = restarted && takes_over(m, s, f);
 	const int64_t started = MAX(s->heard, m->now - f->up_ms);
 	const int64_t began =
@@ -82,7 +84,7 @@ static void note_return(struct monitor *m, struct member *s, const struct figure
 
 	trouble(m, e, began, m->now, true);
 	s->part[e->slot].restarts += restarted;
-	s->part[e->slot].anew |= restarted && !successor;
+	s->part[e->slot].anew |= restarted && !successor && !r->details.stopped_well;
 }
 
 static void note_file(struct monitor *m, struct episode *e, server_id_t server,
@@ -233,7 +235,7 @@ void episode_report(struct monitor *m, struct member *s, const struct server_rep
 	const bool restarted = s->heard && f->boot != s->shown.figures.boot;
 
 	if (is_watched(s) && (restarted || is_silent(m, s)))
-		note_return(m, s, f, restarted);
+		note_return(m, s, r, restarted);
 	for (unsigned i = 0; i < EPISODES_MAX; i++)
 		s->part[i].away = false;
 	s->given_up = false;

@@ -215,8 +215,11 @@ MEMBER_TEST(fenced, p->fenced && !p->silent)
 MEMBER_TEST(expired, p->expired && !p->silent && !p->restarts && !p->fenced)
 MEMBER_TEST(disk_slow, p->disk_ms > 0)
 MEMBER_TEST(started_unseen, w->e->hints_down && s->heard && s->heard - s->shown.figures.up_ms > w->e->began)
+MEMBER_TEST(stopped_well, s->details.stopped_well && !p->anew && (p->restarts || started_unseen(w, s)))
+MEMBER_TEST(end_unknown, s->shown.kind == SERVER_ACCESS && !stopped_well(w, s))
 MEMBER_TEST(writer_gone, s->shown.kind == SERVER_ACCESS &&
-                         (p->anew || p->away || (p->expired && !member_heard(w->m, s)) || started_unseen(w, s)))
+                         (p->anew || p->away || (p->expired && !member_heard(w->m, s)) ||
+                          (started_unseen(w, s) && !stopped_well(w, s))))
 
 /* The sites for all of whose servers the test holds. */
 static uint64_t whole_sites(const struct words *w, member_test *test)
@@ -311,6 +314,9 @@ static void say_cause(struct words *w)
 	say_servers(w, fenced, w->e->cut_off ? own : 0, "was fenced, since no leader answered it",
 	            "were fenced, since no leader answered them");
 	say_servers(w, expired, 0, "had its session expired", "had their sessions expired");
+	say_servers(w, stopped_well, 0, "had been stopped in good order, with all writes flushed", NULL);
+	if (w->e->drill)
+		say(w, "That was during a drill: see distcloud drill reports. ");
 }
 
 /* --- what followed --- */
@@ -438,12 +444,16 @@ static void say_effects(struct words *w, bool over)
 
 /* --- what was lost --- */
 
-/* Only access servers know of unflushed data, so each has to have been heard throughout or since. */
-static bool knows_all(const struct monitor *m, const struct episode *e)
+/* Only access servers know of unflushed data, so each has to have been heard throughout or since. After
+ * an orderly shutdown of everything, they and the status tell all. */
+static bool knows_all(const struct words *w)
 {
+	const struct monitor *m = w->m;
+	const struct episode *e = w->e;
+	const bool shut_down = e->all_hints_down && !any_member(w, end_unknown) && !m->summary.problems;
 	uint64_t core_sites = 0;
 
-	if (!monitor_led(m) || m->awake_since > e->began || e->files == EPISODE_FILES_MAX)
+	if (!monitor_led(m) || (m->awake_since > e->began && !shut_down) || e->files == EPISODE_FILES_MAX)
 		return false;
 	if (m->summary.partial) /* among so many stale files a lost one may have been missed */
 		return false;
@@ -484,7 +494,7 @@ static enum loss_verdict say_loss(struct words *w)
 		say(w, "Whether writes that were not flushed are lost is not known.");
 		return LOSS_UNKNOWN;
 	}
-	if (!knows_all(w->m, w->e)) {
+	if (!knows_all(w)) {
 		say(w, "Whether anything was lost is not known.");
 		return LOSS_UNKNOWN;
 	}

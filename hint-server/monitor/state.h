@@ -75,6 +75,7 @@ struct episode {
 	int64_t began, ended;  /* of the first and the last trouble */
 	int64_t news;          /* when something last happened that had not been going on */
 	bool cut_off;
+	bool drill;            /* one was running when some of it happened */
 	bool hints_down, all_hints_down;    /* none of those that are heard ran; all are heard */
 	bool dropped, lost_pages;
 	server_id_t old_leader, new_leader; /* of an unplanned change */

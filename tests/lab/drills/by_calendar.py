@@ -159,6 +159,7 @@ def scheduled(cities):
     expect(reports(third)[-1] == report == third.json("status")["drill"]["passed"], "another machine has another report")
     third.says("distcloud drill reports", "passed: kill of the core and hint servers in k1, from h1", "longest stall: ")
     third.soon_says("distcloud status", "drill:    last passed 2")
+    third.soon_says("distcloud incidents", "That was during a drill")
     wait_for("the metrics to have it", lambda: total(metrics(first), "drill_passed_time_seconds") == report["time_ms"] // 1000, 60, 0.3)
     expect(not drill_warnings(first) and ".distcloud-drill" not in third.run("ls -A /datastore"), "the drill has left something")
     third.says("distcloud drill unschedule", "the reports stay")

@@ -2,7 +2,7 @@
 """Reloads of an access server in quick succession are an incident each, with their own times, and lose nothing. A core
 server that is away meanwhile has one incident around them all. One that no hint server has heard is named with its machine.
 
-usage: incidents.py BINDIR DIRECTORY
+usage: incidents.py BINDIR DIRECTORY [shutdown]     # instead: an orderly stop is told from a crash
 """
 
 import json
@@ -42,6 +42,38 @@ def never_heard(cluster, access):
     put(f"{cluster.mount(cluster.sites[1])}/held", b"more")
     wait_for("an incident with the machine", lambda: incidents(
         cluster, f"ccess server {access.id} on {HOST} in {access.site} had its session expired"), 60, 0.3)
+
+
+def shutdown(cluster):
+    """An orderly stop is told from a crash: of one access server, and of everything."""
+    def recorded(action, words):
+        before = len(incidents(cluster, words))
+        action()
+        wait_for(f"a record with: {words}", lambda: len(incidents(cluster, words)) > before, 90, 0.5)
+        wait_for("its end", lambda: all(i["ended_ms"] for i in incidents(cluster, "")), 90, 0.5)
+        return incidents(cluster, words)[-1]["text"]
+
+    def again(end):
+        put(f"{access.mount}/stopped", b"data")
+        end()
+        access.prepare_mount()
+        access.start()
+        cluster.wait_mounted()
+
+    cluster.start()
+    cluster.wait_healthy()
+    wait_for("the start to be over", lambda: all(i["ended_ms"] for i in incidents(cluster, "")), 90, 0.5)
+    time.sleep(3)       # as in test()
+    access, orderly = cluster.of("access")[0], "had been stopped in good order"
+    said = recorded(lambda: again(access.stop), orderly)
+    expect(said.endswith("Nothing was lost."), said)
+    said = recorded(lambda: again(access.kill), "not flushed are lost is not known")
+    expect(orderly not in said, said)
+    put(f"{access.mount}/stopped", b"recovered")
+    cluster.wait_healthy()
+    said = recorded(lambda: (cluster.stop(), cluster.start()), "All hint servers were down.")
+    expect(orderly in said and said.endswith("Nothing was lost."), said)
+    print(said, flush=True)
 
 
 def test(cluster):
@@ -85,5 +117,5 @@ def test(cluster):
 
 
 if __name__ == "__main__":
-    sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], cores=1, options={
+    sys.exit(main_guard(shutdown if sys.argv[3:] else test, Cluster(sys.argv[1], sys.argv[2], cores=1, options={
         "core": {"capacity": "1GiB", "journal": "8MiB"}, "hint": {"follow": "never", "election": "2s"}})))

@@ -71,6 +71,19 @@ Test(incident, also_if_most_of_the_connections_were_those_of_silent_servers)
 	                "Connections between hiroshima and nara were interrupted.");
 }
 
+Test(incident, a_drill_is_named_also_after_its_end)
+{
+	struct server_report *r = mem_new(sizeof(*r));
+
+	r->figures.boot = 1;
+	m.summary.drills.running = 1;
+	episode_report(&m, &member[4], r);
+	m.summary.drills.running = 0;
+	expect_cause(SERVERS + 1, "Core server 4 in nara restarted. "
+	                          "That was during a drill: see distcloud drill reports.");
+	mem_free(r);
+}
+
 Test(incident, dead_servers_explain_their_connections)
 {
 	break_connections(5);
