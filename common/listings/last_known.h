@@ -39,5 +39,7 @@ uint32_t last_known_bytes(const struct last_known *k);
 void last_known_put(uint8_t *p, const struct last_known *k); /* also over the record that it was taken from */
 bool last_known_take(struct cursor *c, struct last_known *out);
 
+#define KNOWN_FILES_MAX (KNOWN_RECORDS_BYTES / 64) /* in one answer: no record is shorter */
+
 /* In writer_answer: u64 ino, size, used, mtime, ctime; u8 open. */
 #define WRITER_FILE_BYTES 41

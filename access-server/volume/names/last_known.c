@@ -58,7 +58,7 @@ void writer_check_arrived(struct volume *v, const struct msg_writer_check *q)
 	struct msg m = {.type = MSG_TYPE_writer_answer, .dst = SERVER_LEADER};
 	uint8_t *files, *p;
 
-	if (v->env->levels.cluster < LEVEL_LAST_KNOWN)
+	if (v->env->levels.cluster < LEVEL_LAST_KNOWN || q->inos.len > 8 * KNOWN_FILES_MAX)
 		return;
 	p = files = mem_new_array(q->inos.len / 8 + 1, WRITER_FILE_BYTES);
 	for (uint32_t at = 0; at + 8 <= q->inos.len; at += 8) {

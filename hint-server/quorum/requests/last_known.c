@@ -11,14 +11,13 @@
 #include <sys/stat.h>
 
 #define WRITERS_ANSWER_WITHIN (500 * NSEC_MSEC)
-#define FILES_MAX (KNOWN_RECORDS_BYTES / 64)
 
 struct known_page {
 	uint8_t cursor[KNOWN_CURSOR_BYTES]; /* these two are the reply's bytes */
 	uint8_t records[KNOWN_RECORDS_BYTES];
 	uint32_t len;
 	bool more;
-	server_id_t awaited[FILES_MAX]; /* writers that have not answered */
+	server_id_t awaited[KNOWN_FILES_MAX]; /* writers that have not answered */
 	unsigned awaited_n;
 };
 
@@ -158,7 +157,7 @@ static void ask_writer(struct hint *h, const struct request *r, server_id_t serv
 {
 	struct cursor c = {r->known->records, r->known->len, false};
 	struct msg m = {.type = MSG_TYPE_writer_check, .dst = server};
-	uint8_t inos[8 * FILES_MAX];
+	uint8_t inos[8 * KNOWN_FILES_MAX];
 	struct last_known k;
 	uint32_t len = 0;
 
