@@ -15,6 +15,7 @@ import struct
 import subprocess
 import sys
 from collections import namedtuple
+from concurrent.futures import ThreadPoolExecutor
 
 import lab_paths  # noqa: F401
 from cluster import Cluster, main_guard, run, wait_for
@@ -133,18 +134,19 @@ def agrees_with_stat(cluster):
 
 
 def all_listings(cluster, mount, disks):
-    def distcloud(*words):
+    """Side by side, since each may first try the hint server that is cut off."""
+    def distcloud(words):
         return run(cluster.distcloud_argv(*words), (0, 1), timeout=60)
 
-    for path in (f"{mount}/{disk}" for disk in disks):
-        for words in (("snapshot", "list"), ("file", "show"), ("why",), ("durability", "show")):
-            distcloud(*words, path)
-            distcloud(*words, os.path.dirname(path))
-    for words in (("status",), ("top",), ("incidents",), ("project", "list"), ("project", "show", "team"), ("server", "list"),
-                  ("durability", "show"), ("scrub", "status"), ("rebalance", "status"), ("site", "ok-to-stop", cluster.sites[0]),
-                  ("snapshot", "diff", f"{mount}/busy/.snapshots/one/disk", f"{mount}/busy/.snapshots/two/disk")):
-        distcloud(*words)
-    expect("rollback: " in distcloud("snapshot", "list", f"{mount}/rolling"), "the interrupted rollback is not listed")
+    calls = [(*words, f"{mount}/{path}") for disk in disks for path in (disk, os.path.dirname(disk))
+             for words in (("snapshot", "list"), ("file", "show"), ("why",), ("durability", "show"))]
+    calls += [("status",), ("top",), ("incidents",), ("project", "list"), ("project", "show", "team"), ("server", "list"),
+              ("durability", "show"), ("scrub", "status"), ("rebalance", "status"), ("site", "ok-to-stop", cluster.sites[0]),
+              ("snapshot", "diff", f"{mount}/busy/.snapshots/one/disk", f"{mount}/busy/.snapshots/two/disk")]
+    with ThreadPoolExecutor(16) as pool:
+        said = dict(zip(calls, pool.map(distcloud, calls)))
+    expect("rollback: " in said["snapshot", "list", f"{mount}/rolling"], "the interrupted rollback is not listed")
+    expect("schedule: " in said["snapshot", "list", f"{mount}/busy"], "the schedule is not listed")
     for hint in cluster.of("hint"):
         for page in "/overview.json", "/history.json", "/metrics":
             expect(request(host(hint), page)[0] == 200, f"{hint} does not serve {page}")

@@ -4,6 +4,7 @@
 usage: upgrade_unsynced.py BINDIR DIRECTORY RELEASE     # as for upgrade.py
 """
 
+import errno
 import filecmp
 import os
 import sys
@@ -13,6 +14,7 @@ import successors
 import upgrade
 from cluster import Cluster, main_guard
 from damaged_buffer import INLINE_MAX, OLD, stand_still, synced_file
+from listings import error_of, last_known
 from posix_calls import read
 from upgrade import expect
 
@@ -43,6 +45,8 @@ def takes_over(cluster, which):
     for core in cluster.of("core"):
         core.start()
     os.fsync(fd)
+    expect(last_known(server.mount) is None if which == "new" else error_of(server.mount) == errno.ENOTTY,
+           f"the {which} program does not refuse a listing that the cluster's level lacks")
     os.close(fd)
     expect(read(f"{cluster.mount(cluster.sites[1])}/{which}") == wanted, f"the {which} program has stored other data")
 
