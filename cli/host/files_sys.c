@@ -315,7 +315,7 @@ bool files_erase_server(const struct config *server)
 	static const char *const stored[] = {
 		"data", "journal", "index", "catalog.seen", "catalog.notes", "catalog.notes.new",
 		"backups", "votes.log", "catalog", "snapshot.in", "snapshot.out", "incidents", "history.rrd",
-		"restores", ".restoring", "hints.new", "hints", "tls", "identity",
+		"restores", ".restoring", "hints.new", "hints", "stopped.new", "stopped", "tls", "identity",
 	};
 	const char *dir = server->directory;
 	const bool own = files_have_identity(server);
