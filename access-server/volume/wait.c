@@ -289,7 +289,7 @@ static enum wait_reason in_phase(struct file *f, const struct vol_req *req, stru
 
 	switch (f->lease.phase) {
 	case PHASE_IDLE:
-		if (need != NEED_NOTHING && file_given_up(f))
+		if (file_given_up(f) && (need != NEED_NOTHING || (req->op != VOL_FSYNC && req->op != VOL_OPEN)))
 			return WAIT_RECALL;
 		break;
 	case PHASE_ASK:

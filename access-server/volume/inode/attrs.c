@@ -35,7 +35,7 @@ bool file_attr_cached(struct file *f)
 {
 	if (f->names.statahead && f->inode.known && PLANTED(VOLUME_BUG_AHEAD_KEPT))
 		return true;
-	if (!f->inode.known || !f->names.meta || f->ledger.inherited)
+	if (!f->inode.known || !f->names.meta || f->ledger.inherited || file_given_up(f))
 		return false;
 	if (!PLANTED(VOLUME_BUG_SERVES_LAPSED) && !session_shared_valid(f->v->session))
 		return false;

@@ -129,7 +129,7 @@ static void getattr_answered(struct file *f, struct vol_req *req)
 		file_requeue(f, req);
 		return;
 	}
-	if (!f->inode.known || held_then != (f->lease.mode == LEASE_EXCLUSIVE) ||
+	if (!f->inode.known || held_then != (f->lease.mode == LEASE_EXCLUSIVE) || file_given_up(f) ||
 	    (f->lease.phase != PHASE_IDLE && f->lease.phase != PHASE_ASK && !truncate_in_inval(f, req)))
 		file_requeue(f, req);
 	else

@@ -305,7 +305,7 @@ void holder_attr_arrived(struct volume *v, const struct msg *m)
 	/* Not known yet, or on its way back after a recovery that failed; the leader asks again. */
 	bool unsure = f && (f->ledger.inherited || f->lease.phase == PHASE_ASK ||
 	                    f->lease.phase == PHASE_RECOVER || f->lease.phase == PHASE_RECLAIM ||
-	                    (peer && file_given_up(f)) ||
+	                    file_given_up(f) ||
 	                    (f->lease.unserved && !PLANTED(VOLUME_BUG_TOLD_UNRECOVERED)));
 
 	if (f)

@@ -33,6 +33,8 @@ void lease_act_on(struct file *f, unsigned outcomes)
 		lease_log_loss(f, "its unflushed writes were damaged in memory", 0);
 	if (outcomes & OUTCOME_BEHIND_LOSS && f->lease.mode == LEASE_EXCLUSIVE)
 		lease_log_loss(f, "earlier commits to another file of its group may be lost", 0);
+	if (outcomes & OUTCOME_UNWRITABLE && f->lease.mode == LEASE_EXCLUSIVE)
+		lease_log_loss(f, "too few replicas can take its unflushed writes", 0);
 	if (outcomes & (OUTCOME_UNWRITABLE | OUTCOME_DAMAGED | OUTCOME_BEHIND_LOSS) &&
 	    f->lease.mode == LEASE_EXCLUSIVE)
 		give_up_writing(f);
@@ -66,6 +68,9 @@ bool lease_admits(struct file *f, const struct vol_req *req, enum need need)
 		return false;
 	switch (f->lease.phase) {
 	case PHASE_IDLE:
+		if (file_given_up(f)) /* size and times may be those of dropped changes */
+			return req->op == VOL_FSYNC || req->op == VOL_OPEN;
+		break;
 	case PHASE_ASK:
 		break;
 	case PHASE_INVAL:

@@ -421,6 +421,42 @@ void scenario_p6_given_up(struct cluster *c)
 	stage_end(c);
 }
 
+/* A write extends the file and is damaged in memory. The release is late: first it waits for the repair's turn,
+ * which every 16th epoch has, and then for the leader. */
+void scenario_p3_given_up(struct cluster *c)
+{
+	struct client *a, *b, *here, *there;
+	struct catalog_inode i = {0};
+
+	stage_begin(c, 1, &a, 2, &b);
+	there = stage_client(c, 3);
+	stage_drop(c, MSG_TYPE_write, 0, cluster_core_id(3, 0));
+	stage_drop(c, MSG_TYPE_install, 0, cluster_core_id(3, 0));
+	for (unsigned n = 0; n < 40 && (i.fields.epoch == 0 || i.fields.epoch % 16 != 0); n++) {
+		struct client *was = a;
+
+		a = b;
+		b = was;
+		stage_expect(c, stage_write(a, 1, 0, 1, true) == 0 && stage_inode(c, 1, &i), "its turn");
+	}
+	here = stage_client(c, a->n->site);
+	stage_drop(c, MSG_TYPE_op_release, a->n->id, 0);
+	stage_drop(c, MSG_TYPE_write, a->n->id, 0);
+	write_and_damage(a, 1, 8);
+	for (unsigned n = 0; n < 5000 && vol_losses(a->n->volume) == 0; n++)
+		stage_wait(c, NSEC_MSEC);
+	stage_expect(c, vol_losses(a->n->volume) > 0, "the lease is given up");
+	stage_begin_stat(here, 1);
+	stage_begin_stat(there, 1);
+	stage_wait(c, NSEC_SEC);
+	stage_lift(c);
+	stage_expect(c, stage_finish(here, STAGE_OP_MAX) == 0 && here->req.attr.size == PAGE_BYTES,
+	             "P3: the holder's host is not told the size that was dropped");
+	stage_expect(c, stage_finish(there, STAGE_OP_MAX) == 0 && there->req.attr.size == PAGE_BYTES,
+	             "P3: nor is another one");
+	stage_end(c);
+}
+
 /* Two sites: two replicas in one of them are not enough; that site burns. */
 void scenario_a12(struct cluster *c)
 {
