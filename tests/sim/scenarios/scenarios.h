@@ -10,6 +10,12 @@
 #include "tests/sim/scenarios/table.def"
 #undef SCENARIO
 
+/* --- data/recovery.c --- */
+
+/* A block of file 1 of which two servers are away, while the attribute record and another block have two each;
+ * UINT64_MAX: not with this seed. */
+uint64_t a3_waiting_block(struct cluster *c, server_id_t away[2], uint64_t *other);
+
 /* --- names/: site 1 has a directory for itself --- */
 
 /* Starts the cluster. A client in site 1 makes names 0 to 2, slowly enough to get their directory. */

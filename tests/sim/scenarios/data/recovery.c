@@ -147,9 +147,7 @@ static bool one_is_left(struct cluster *c, uint64_t no, unsigned s, unsigned t, 
 	return away[0] != stage_replica(c, 1, no, s) || away[1] != stage_replica(c, 1, no, t);
 }
 
-/* A block of which two of its servers are away, while the attribute record and another block have two each;
- * UINT64_MAX: not with this seed. */
-static uint64_t waiting_block(struct cluster *c, server_id_t away[2], uint64_t *other)
+uint64_t a3_waiting_block(struct cluster *c, server_id_t away[2], uint64_t *other)
 {
 	for (uint64_t no = 0; no < 3; no++)
 		for (uint64_t o = 0; o < 3; o++)
@@ -174,7 +172,7 @@ static void read_waiting_block(struct cluster *c, bool wanted)
 	uint64_t no, other;
 
 	stage_start(c);
-	no = waiting_block(c, away, &other);
+	no = a3_waiting_block(c, away, &other);
 	a = stage_client(c, 1);
 	b = stage_client(c, 2);
 	d = stage_client(c, 2);
@@ -209,58 +207,6 @@ void scenario_a3_wanted(struct cluster *c)
 	read_waiting_block(c, true);
 }
 
-/* B writes a block that is there. Then that block loses the server `gone[2]`, and B's next write waits.
- * The other two were away from the start. NULL: not with this seed. */
-static struct client *wait_for_flush(struct cluster *c, server_id_t gone[3])
-{
-	struct client *a = stage_start_written(c, 48), *b = stage_client(c, 2);
-	uint64_t other;
-
-	if (waiting_block(c, gone, &other) == UINT64_MAX)
-		return NULL;
-	for (unsigned s = 1; s <= 3; s++)
-		if (stage_replica(c, 1, other, s) != gone[0] && stage_replica(c, 1, other, s) != gone[1])
-			gone[2] = stage_replica(c, 1, other, s);
-	stage_expect(c, stage_open(b, 1) == 0, "open");
-	stage_crash(c, a->n->id, true);
-	stage_crash(c, gone[0], false);
-	stage_crash(c, gone[1], false);
-	stage_expect(c, stage_write(b, 1, (uint32_t)other * 16, 1, true) == 0, "B writes");
-	stage_crash(c, gone[2], true);
-	stage_begin_write(b, 1, (uint32_t)other * 16 + 1, 1, true);
-	stage_wait(c, NSEC_SEC);
-	return b;
-}
-
-void scenario_a3_flush(struct cluster *c)
-{
-	server_id_t gone[3] = {0};
-	struct client *b = wait_for_flush(c, gone);
-
-	if (!b)
-		return;
-	if (c->shape.seed % 2)
-		stage_replace_disk(c, gone[2]);
-	stage_restart(c, gone[0]);
-	stage_restart(c, gone[1]);
-	stage_expect(c, stage_finish(b, STAGE_OP_MAX) == 0, "P6: two of three replicas are enough");
-	stage_crash(c, b->n->id, true);
-	stage_end(c);
-}
-
-/* More is lost than the file survives, so nothing is compared in the end. */
-void scenario_a3_flush_blank(struct cluster *c)
-{
-	server_id_t gone[3] = {0};
-	struct client *b = wait_for_flush(c, gone);
-
-	if (!b)
-		return;
-	for (unsigned i = 0; i < 3; i++)
-		stage_replace_disk(c, gone[i]);
-	stage_expect(c, stage_finish(b, STAGE_OP_MAX) == -EIO, "P6: a write that cannot be flushed fails");
-}
-
 /* The only server of the block that is there has a hole where the other two have flushed data. */
 void scenario_a3_seek(struct cluster *c)
 {
@@ -269,7 +215,7 @@ void scenario_a3_seek(struct cluster *c)
 	uint64_t no, other;
 
 	stage_begin(c, 1, &a, 2, &b);
-	no = waiting_block(c, away, &other);
+	no = a3_waiting_block(c, away, &other);
 	if (no == UINT64_MAX)
 		return;
 	stage_expect(c, stage_write(a, 1, 0, 48, false) == 0 && stage_punch(a, 1, (uint32_t)no * 16, 1) == 0 &&
@@ -296,7 +242,7 @@ void scenario_a3_lagging(struct cluster *c)
 	uint64_t no, other;
 
 	stage_start(c);
-	no = waiting_block(c, away, &other);
+	no = a3_waiting_block(c, away, &other);
 	a = stage_client(c, 1);
 	b = stage_client(c, 2);
 	stage_expect(c, stage_open(a, 1) == 0 && stage_write(a, 1, 0, 48, true) == 0, "first write");
