@@ -19,7 +19,7 @@ AFTER_RESTORE = "op_restored"             # succeeds only in a catalog that no l
 INNER_FORMATS = """new_file_made new_file_directory new_file_symlink new_file_gone new_file_linked new_file_moved
     new_file_homed new_file_set release stale_run map_site map_server listed_inode raft_entry raft_append_entries
     raft_append_entries_result raft_request_vote raft_request_vote_result raft_timeout_now""".split()
-NOT_SIMULATED = {"0a1e1cad": ["new_file_homed"]}     # by that release; the recordings of earlier ones have them
+NOT_SIMULATED = {"0a1e1cad": ["new_file_homed"]}     # that release lacks the scenario p3-homed; earlier ones have the format
 EMPTY = ("0", "0.0", "[0]")
 
 

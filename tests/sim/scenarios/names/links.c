@@ -1,5 +1,6 @@
 /* Links and renames in a directory that one site has for itself, before the catalog knows of them. */
 
+#include "hint-server/catalog/catalog.h"
 #include "tests/sim/scenarios/scenarios.h"
 
 /* Site 1 has the directory of names for itself, and renames b to d there. The catalog hears nothing of that. */
@@ -142,5 +143,31 @@ void scenario_p3_linked_less(struct cluster *c)
 	stage_drop(c, MSG_TYPE_op_creates, cluster_access_id(1), 0);
 	stage_expect(c, stage_unlink_other(a, 7) == 0, "unlink, unheard");
 	links_are(c, b, 1);
+	stage_end(c);
+}
+
+/* It got its last name in another directory, so the leader would ask nobody before it tells of the file. When
+ * site 1 begins to remove files, its own directory takes that place. */
+void scenario_p3_homed(struct cluster *c)
+{
+	struct client *a = stage_start_at(c, 1), *b = stage_client(c, 2);
+	struct catalog_inode i;
+	uint64_t other;
+
+	stage_expect(c, stage_open(b, 1) == 0 && stage_call(b, VOL_CREATE, c->root, "d2") == 0, "a directory");
+	other = b->req.attr.ino;
+	b->req = (struct vol_req){.op = VOL_LINK, .ino = other, .name = {(const uint8_t *)"link", 4},
+	                          .new_ino = c->hist.file[1].ino};
+	stage_expect(c, stage_submit(b) == 0, "a second name there");
+	stage_wait(c, 3 * NSEC_SEC);
+	stage_expect(c, stage_inode(c, 1, &i) && i.parent == other, "that is its directory now");
+	held_take_files(c, a);
+	stage_expect(c, stage_unlink_file(a, 2) == 0, "another file is removed");
+	c->hist.file[2].gone = true;
+	stage_wait(c, NSEC_SEC / 5);
+	stage_expect(c, stage_inode(c, 1, &i) && i.parent == c->root, "the held one takes its place");
+	stage_drop(c, MSG_TYPE_op_creates, cluster_access_id(1), 0);
+	stage_expect(c, stage_link_other(a, 1, 8) == 0, "link, unheard");
+	links_are(c, b, 3);
 	stage_end(c);
 }
