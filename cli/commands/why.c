@@ -7,7 +7,6 @@
 #include "common/locks/qemu.h"
 #include "common/nbd/protocol.h"
 #include "common/server/admin.h"
-#include "hint-server/catalog/schedules.h"
 #include "hint-server/problems/problems.h"
 
 #include <stdarg.h>
@@ -454,10 +453,10 @@ static bool is_involved(const json_t *why, uint64_t id)
 }
 
 /* Adds "problems": those of the status that are about its data, or keep replicas from the servers that are
- * involved. Also an interrupted rollback, if it has the name of such a disk. */
+ * involved. Also its interrupted rollback; a leader of 0.3.0 tells that only of the first such disk. */
 static void add_problems(const json_t *status, json_t *why)
 {
-	const char *ending = strrchr(ctl_text(why, "path"), '.');
+	const bool interrupted = json_is_true(json_object_get(why, "rollback_interrupted"));
 	json_t *list = json_array(), *p;
 	size_t i;
 
@@ -468,8 +467,8 @@ static void add_problems(const json_t *status, json_t *why)
 		     (ctl_number(p, "peer") && is_involved(why, ctl_number(p, "peer")))))
 			json_array_append(list, p);
 	json_array_foreach(json_object_get(status, "checks"), i, p)
-		if (problem_is(p, PROBLEM_ROLLBACK_INTERRUPTED) && ending &&
-		    strcmp(ending, ROLLBACK_ENDING) == 0)
+		if (problem_is(p, PROBLEM_ROLLBACK_INTERRUPTED) &&
+		    (interrupted || ctl_number(p, "ino") == ctl_number(why, "ino")))
 			json_array_append(list, p);
 	json_object_set_new(why, "problems", list);
 }

@@ -59,6 +59,13 @@ static const char *cell_file(const json_t *row, const char *key)
 	                   json_is_true(json_object_get(row, "export_base")) ? " (last export)" : "");
 }
 
+static const char *cell_origin(const json_t *row, const char *key)
+{
+	if (!json_object_get(row, "namesake"))
+		return cell_shown(row, key);
+	return cell_printf("%s (inode %" PRIu64 ")", cell_shown(row, key), ctl_number(row, "ino"));
+}
+
 static const struct column snapshot_columns[] = {
 	{"SNAPSHOT", -22, 1, cell_shown, "snapshot"},
 	{"TAKEN", -24, 1, cell_time, "time_ms"},
@@ -70,9 +77,27 @@ static const struct column snapshot_columns[] = {
 static const struct column file_columns[] = {
 	{"SNAPSHOTS", 9, 1, cell_number, "snapshots"},
 	{"THEY HOLD", 10, 2, cell_size, "retained_bytes"},
-	{"FILE", 0, 0, cell_shown, "name"},
+	{"FILE", 0, 0, cell_origin, "name"},
 	{0},
 };
+
+/* A disk that was deleted and cloned back is another file of the same name. */
+static void mark_namesakes(json_t *files)
+{
+	json_t *by_name = json_object(), *file;
+	size_t i;
+
+	json_array_foreach(files, i, file) {
+		json_t *other = json_object_get(by_name, ctl_text(file, "name"));
+
+		if (other) {
+			admin_put_bool(other, "namesake", true);
+			admin_put_bool(file, "namesake", true);
+		}
+		json_object_set(by_name, ctl_text(file, "name"), file);
+	}
+	json_decref(by_name);
+}
 
 static void print_snapshots(const json_t *list)
 {
@@ -86,6 +111,7 @@ static void print_snapshots(const json_t *list)
 		}
 	table_print(snapshot_columns, rows);
 	putchar('\n');
+	mark_namesakes(json_object_get(list, "files"));
 	table_print(file_columns, json_object_get(list, "files"));
 	json_decref(rows);
 }

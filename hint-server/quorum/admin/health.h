@@ -24,6 +24,7 @@ const char *health_local_exception(struct hint *h, project_t project); /* to fol
 
 /* --- health_snapshots.c; likewise --- */
 void health_judge_snapshots(struct hint *h, json_t *status, project_t project); /* also adds "snapshots" */
+bool health_rollback_interrupted(struct hint *h, uint64_t ino);
 
 /* --- health_drill.c --- */
 /* Comes last. Adds "drill", and gives "drill": true to the problems that a drill has caused. */

@@ -61,6 +61,7 @@ static void judge(json_t *status, const struct tally *t, enum schedule_state sta
 
 struct interrupted {
 	struct hint *h;
+	uint64_t only; /* the file that is asked for; 0: all */
 	unsigned n;
 	uint64_t first;
 	char path[SCHEDULE_PATH_BYTES];
@@ -74,10 +75,18 @@ static void count_rollback(void *ctx, uint64_t dir, const char *file, uint64_t i
 	const bool locked = catalog_locks(t->h->catalog, ino, &lock, 1) > 0;
 	const struct sess *s = locked ? sess_find(t->h, lock.session) : NULL;
 
-	if ((s && !sess_lapsed(t->h, s)) || t->n++ > 0)
+	if ((t->only && ino != t->only) || (s && !sess_lapsed(t->h, s)) || t->n++ > 0)
 		return;
 	t->first = ino;
 	path_of(t->h, dir, file, t->path);
+}
+
+bool health_rollback_interrupted(struct hint *h, uint64_t ino)
+{
+	struct interrupted t = {.h = h, .only = ino};
+
+	catalog_rollbacks(h->catalog, file_project(ino), FILES_COUNTED_MAX, count_rollback, &t);
+	return t.n > 0;
 }
 
 static void judge_rollbacks(struct hint *h, json_t *status, project_t project)

@@ -1,6 +1,7 @@
 /* What `distcloud why` asks about one file: what keeps others from using it. */
 #include "common/base/mem.h"
 #include "common/server/admin.h"
+#include "hint-server/quorum/admin/health.h"
 #include "hint-server/quorum/admin/private.h"
 
 #include <fcntl.h>
@@ -157,6 +158,7 @@ json_t *hint_why_json(struct hint *h, uint64_t ino)
 	admin_put(o, "epoch", i.fields.epoch);
 	admin_put_bool(o, "unclean", i.unclean);
 	admin_put_bool(o, "damaged", i.damaged);
+	admin_put_bool(o, "rollback_interrupted", health_rollback_interrupted(h, ino));
 	admin_put_bool(o, "lost_two_disks", hint_file_lost(h, &i));
 	if (i.fields.site0 != 0)
 		add_replicas(h, o, &i);

@@ -471,6 +471,11 @@ def rollbacks(cluster):
     refused(cluster, "distcloud clone", "rollback", b.at(), "good", "--yes")
     os.unlink(a.at())
     refused(cluster, "roll the others back one by one", "rollback", guest, "good", "--yes")
+    command(cluster, "clone", f"{guest}/.snapshots/good/a", a.at())
+    command(cluster, "snapshot", "create", a.at(), "back")
+    said = command(cluster, "snapshot", "list", guest)
+    expect(f"the list tells two files of one name apart: {said}",
+           said.count("a (inode ") == 2 and f"a (inode {os.stat(a.at()).st_ino})" in said)
 
     disk = Image(cluster, "/stopped/disk", MIB)
     disk.take("good")
@@ -484,6 +489,15 @@ def rollbacks(cluster):
     interrupted(cluster, disk.at() + ".rollback", "rollback", disk.at(), "good", "--yes")
     warns(cluster, "rollback-interrupted", disk.path)
     expect("why tells", "was interrupted" in cluster.distcloud("why", disk.path + ".rollback", well=(1,)))
+    open(disk.at() + "2.rollback", "w").close()
+    expect("not of a file that only has such a name", "interrupted" not in cluster.distcloud("why", disk.path + "2.rollback"))
+    second = Image(cluster, "/stopped/second", MIB)
+    second.take("good")
+    second.scribble()
+    interrupted(cluster, second.at() + ".rollback", "rollback", second.at(), "good", "--yes")
+    wait_for("why to tell of each such disk", lambda: all(
+        "was interrupted" in cluster.distcloud("why", one.path + ".rollback", well=(0, 1)) for one in (disk, second)), 60, 0.2)
+    second.roll_back("good")
     command(cluster, "snapshot", "delete", disk.at(), "spare", "--yes", says="whose rollback has not ended")
     refused(cluster, "is its last snapshot", "delete", disk.at(1), "good", "--yes")
     os.unlink(disk.at() + ".rollback")
