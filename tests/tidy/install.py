@@ -169,6 +169,9 @@ def check(prefix):
     code, said = run(os.path.join(sbin, "distcloud"), "drill", "list")
     if code or "hiroshima-cut" not in said:
         yield f"distcloud drill list: {code}, {said}"
+    code, said = run(os.path.join(sbin, "distcloud"), "drill", "lsit")
+    if not code or "'lsit' is no command" not in said:
+        yield f"distcloud drill lsit: {code}, {said}"
     code, said = run(os.path.join(sbin, "distcloud"), "drill", "list", env={"PATH": sbin})
     if code != 2 or "apt install python3" not in said:
         yield f"distcloud drill list without Python: {code}, {said}"
