@@ -179,7 +179,7 @@ def partition(cluster):
     k = last_known(here, "seen/disk")[""]
     expect((k.size, k.flags, k.server, k.host) == (SIZE, HELD | OPEN, server.id, HOST), f"a disk in use is {k}")
     for words in (("create", f"{there}/busy", "one"), ("create", f"{there}/rolling", "one"), ("create", f"{there}/busy", "two"),
-                  ("create", f"{there}/busy", "--every", "day", "--keep", "2")):
+                  ("create", f"{there}/near", "one"), ("create", f"{there}/busy", "--every", "day", "--keep", "2")):
         cluster.distcloud("snapshot", *words)
     expect(last_known(here, "busy/.snapshots/one/disk")[""].flags == SNAPSHOT, "a snapshot is not marked")
     os.rename(f"{there}/rolling/disk", f"{there}/rolling/disk.rollback")
