@@ -98,6 +98,8 @@ elseif(NOT DC_SANITIZE)
 	lab_test(check_network SECONDS 30 NEEDS tun)
 	lab_test(lossy_link SECONDS 50 NEEDS tun)
 	lab_test(real_networks SECONDS 35 NEEDS tun)
+	dc_test(other_systems COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/install/other_systems.py
+		LABELS lab quick COMPUTES NEEDS root namespaces apt-get)
 	lab_test(setup SECONDS 15 NEEDS loop)
 	lab_test(join SECONDS 50 NEEDS loop strace)
 	lab_test(join_project SECONDS 15 MEGABYTES 600 NEEDS loop)
