@@ -93,4 +93,5 @@ bool load_end(struct load *l, bool keep_file);
 
 /* --- schedule.c --- */
 
+bool schedule_is_due(const json_t *schedule, char why[WHY_BYTES]); /* by this machine's clock */
 bool timer_remove(void); /* this machine's, if it has one */

@@ -11,6 +11,7 @@
 #define CHECK_WITHIN (120 * NSEC_SEC)
 
 static const struct command_option option_scheduled = {.name = "scheduled"};
+static const struct command_option option_on_time = {.name = "on-time"};
 
 struct run {
 	struct ctl *c;
@@ -410,6 +411,7 @@ static enum ctl_exit ctl_drill_now(struct ctl *c, const char *unused UNUSED)
 	struct run r = {.c = c, .watch = {.id = drill_new_id()}};
 	json_t *state = drill_step(c, NULL, 0, NULL, r.why);
 	const json_t *schedule = json_object_get(state, "schedule");
+	char why[WHY_BYTES];
 	enum ctl_exit code;
 
 	if (!state && !setup_fail("no drill now: %s", r.why))
@@ -420,6 +422,8 @@ static enum ctl_exit ctl_drill_now(struct ctl *c, const char *unused UNUSED)
 	} else {
 		r.settings = settings_given(c, json_object_get(schedule, "settings"));
 		r.down = json_array();
+		if (ctl_has(c, &option_on_time) && !schedule_is_due(schedule, why))
+			ends(&r, "skipped", why);
 		code = run_drill(&r);
 	}
 	json_decref(r.report);
@@ -432,16 +436,17 @@ static enum ctl_exit ctl_drill_now(struct ctl *c, const char *unused UNUSED)
 
 static const char now_help[] =
 	"usage: distcloud drill now [--site NAME | --server ID] [--fault pause|kill] [--length TIME]\n"
-	"                           [--stall TIME] [--yes] [--scheduled]\n\n"
+	"                           [--stall TIME] [--yes] [--scheduled] [--on-time]\n\n"
 	"Pauses or kills servers of the real cluster, measures on this machine's mount, and keeps a report.\n"
 	"It asks first; --yes answers for a script. Settings that are left out are those of the schedule.\n"
-	"--scheduled is for the timer. Exit code 1 unless the drill has passed.\n\n" SETTINGS_HELP;
+	"--scheduled is for the timer, and --on-time skips the drill unless the schedule's time was within\n"
+	"the last hour. Exit code 1 unless the drill has passed.\n\n" SETTINGS_HELP;
 
 const struct command command_drill_now = {
 	.words = "drill now",
 	.summary = "pause or kill servers of the real cluster, and report",
 	.help = now_help,
-	.options = OPTIONS(SETTINGS_OPTIONS, &option_yes, &option_scheduled),
+	.options = OPTIONS(SETTINGS_OPTIONS, &option_yes, &option_scheduled, &option_on_time),
 	.flags = COMMAND_WHOLE_CLUSTER,
 	.check = settings_check,
 	.run = ctl_drill_now,

@@ -5,8 +5,10 @@
 #include "common/server/admin.h"
 
 #include <strings.h>
+#include <time.h>
 
 #define DAY_S (24 * 3600)
+#define LATE_MOST_S 3600
 #define AT_USUAL "Sun 03:00"
 
 static const struct command_option option_at = {.name = "at", .has_value = true};
@@ -32,6 +34,23 @@ static bool parse_at(const char *text, struct when *out)
 	snprintf(out->text, sizeof(out->text), "%s%s%s:%s", day, hour[1] ? "" : "0", hour, minute);
 	out->period_s = *day ? 7 * DAY_S : DAY_S;
 	return true;
+}
+
+/* Each minute of the last hour is compared as text, so time zones and summer time need no arithmetic. */
+bool schedule_is_due(const json_t *schedule, char why[WHY_BYTES])
+{
+	const char *at = ctl_text(schedule, "at");
+	const time_t now = (time_t)(clock_wall() / NSEC_SEC);
+	char text[16];
+	struct tm tm;
+
+	for (time_t t = now - LATE_MOST_S; t <= now; t += 60) {
+		strftime(text, sizeof(text), "%a %H:%M", localtime_r(&t, &tm));
+		if (strcmp(text, at) == 0 || strcmp(text + strlen("Sun "), at) == 0)
+			return true;
+	}
+	return say_why(why, "it was started on %s, and its time is %s: the clock was set, or the machine was "
+	                    "suspended", text, *at ? at : "not set");
 }
 
 static const char *at_given(const struct ctl *c)

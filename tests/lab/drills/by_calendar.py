@@ -137,11 +137,22 @@ def state_of(host, name):
 
 # --- without PART ---
 
+def clock_is_stepped(first):
+    """The timer's own command, after a step past its time."""
+    command = first.run("sed -n 's/^ExecStart=//p' /usr/local/lib/systemd/system/distcloud-drill.service").strip()
+    for late, day in ("2 hours", ""), ("-10 min", ""), ("1 day", "%a "):
+        first.soon_says(f"distcloud drill schedule --at \"$(date -d '{late} ago' '+{day}%H:%M')\"", "drills run", well=NO)
+        first.says(command, "skipped", "the clock was set", well=NO)
+    warns(first, "drill-skipped", "the clock was set")
+
+
 def scheduled(cities):
     first, second, third = cluster(cities)
     expect("drill" not in first.json("status") and reports(first) == [], "a new cluster knows of drills")
-    first.soon_says(f"distcloud drill schedule --at 'sat 2:30' --site k1 --fault kill --length 10s {PATIENT}",
+    options = f"--site k1 --fault kill --length 10s {PATIENT}"
+    first.soon_says(f"distcloud drill schedule --at 'sat 2:30' {options}",
                     "every Sat 02:30 from h1: kill of the core and hint servers in k1, for 10 s", "no timer", well=NO)
+    first.soon_says(f"distcloud drill schedule --at \"$(date -d '5 min ago' '+%a %H:%M')\" {options}", "drills run", well=NO)
     second.says("distcloud drill now --scheduled", "no drills are scheduled on this machine")
     writer, seen = Writer(second, "w"), []
 
@@ -152,7 +163,8 @@ def scheduled(cities):
                 not state_of(second, "core") and not state_of(second, "hint")
         seen.append(wait_for("the drill in the status", lambda: is_shown() or drill.process.poll() is not None and "ended", 600, 0.2))
     report = wait_for("a drill to show in the status, with its servers killed",
-                      lambda: (passed := undisturbed(first, "--scheduled", "passed", meanwhile=look)) and True in seen and passed, 120)
+                      lambda: (passed := undisturbed(first, "--scheduled --on-time", "passed", meanwhile=look)) and
+                      True in seen and passed, 120)
     writer.finish(third)
     expect(sorted(report["targets"]) == [21, 28] and report["data"] == "intact" and report["whole_replicas"] == 3 and
            report["writes"] > 0 and report["fault_ms"] == 10000 and "recovery_ms" in report, f"the report is {report}")
@@ -162,6 +174,7 @@ def scheduled(cities):
     third.soon_says("distcloud incidents", "That was during a drill")
     wait_for("the metrics to have it", lambda: total(metrics(first), "drill_passed_time_seconds") == report["time_ms"] // 1000, 60, 0.3)
     expect(not drill_warnings(first) and ".distcloud-drill" not in third.run("ls -A /datastore"), "the drill has left something")
+    clock_is_stepped(first)
     third.says("distcloud drill unschedule", "the reports stay")
     expect("schedule" not in first.json("status")["drill"], "the schedule stays")
 
