@@ -79,6 +79,7 @@
 	ROW(disk_replace, TASK_MACHINES) \
 	ROW(machine_remove, TASK_MACHINES) \
 	ROW(machine_ok_to_stop, TASK_MAINTENANCE) \
+	ROW(wait, TASK_MAINTENANCE) \
 	ROW(upgrade, TASK_MAINTENANCE) \
 	ROW(scrub, TASK_MAINTENANCE) \
 	ROW(scrub_status, TASK_MAINTENANCE) \

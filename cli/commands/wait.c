@@ -1,0 +1,177 @@
+/* wait: until guests can start on this machine. distcloud-wait.service runs it before the hypervisors.
+ *
+ * It never touches the mount, where a call could outlast the limit. The access server's session tells that the
+ * catalog answers (common/server/serving.h), and the leader's status that the data is there. */
+#include "cli/commands/commands.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "cli/host/system.h"
+#include "common/base/clock.h"
+#include "common/server/admin.h"
+#include "common/server/serving.h"
+
+#define LOOK_EVERY (500 * NSEC_MSEC)
+#define LEADER_WITHIN (4 * NSEC_SEC)
+#define LACK_BYTES 512
+
+static PRINTF(2, 3) bool lacks(char lack[LACK_BYTES], const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(lack, LACK_BYTES, fmt, ap);
+	va_end(ap);
+	return false;
+}
+
+/* --- the data --- */
+
+static bool stores(const json_t *server)
+{
+	return ctl_is(server, "kind", "core") && !ctl_is(server, "state", "drained");
+}
+
+/* A new leader calls all servers up until their sessions run out. Only one that it has heard has a size. */
+static bool cores_are_known(const json_t *servers, char lack[LACK_BYTES])
+{
+	const json_t *s;
+	size_t i;
+
+	json_array_foreach(servers, i, s)
+		if (stores(s) && ctl_server_runs(s) && ctl_number(s, "total") == 0)
+			return lacks(lack, "core server %" PRIu64 "%s is not heard yet",
+			             ctl_number(s, "id"), ctl_place(s));
+	return true;
+}
+
+/* A block needs two of its three replicas. They are in three sites, or on three disks of the only one. With
+ * local durability, the last commits are in the guest's own site alone. */
+static bool cores_suffice(const json_t *status, server_id_t access, char lack[LACK_BYTES])
+{
+	const json_t *servers = json_object_get(status, "servers"), *down = NULL, *s;
+	const char *own = ctl_text(ctl_entry(servers, access), "site"), *site = NULL;
+	const bool logs_wait = ctl_number(json_object_get(status, "durability"), "waiting_files") > 0;
+	bool one_site = true, any_runs = false;
+	size_t i;
+
+	json_array_foreach(servers, i, s) {
+		if (!stores(s))
+			continue;
+		one_site &= !site || ctl_is(s, "site", site);
+		site = ctl_text(s, "site");
+		any_runs |= ctl_server_runs(s);
+	}
+	json_array_foreach(servers, i, s) {
+		if (!stores(s) || ctl_server_runs(s))
+			continue;
+		if (down && (one_site || !ctl_is(s, "site", ctl_text(down, "site"))))
+			return lacks(lack, "core servers %" PRIu64 " and %" PRIu64 " are down",
+			             ctl_number(down, "id"), ctl_number(s, "id"));
+		if (!any_runs || (logs_wait && ctl_is(s, "site", own)))
+			return lacks(lack, "core server %" PRIu64 "%s is down", ctl_number(s, "id"),
+			             ctl_place(s));
+		down = s;
+	}
+	return true;
+}
+
+/* With two data sites, the policy and the last writes decide whether one is enough. */
+static bool policy_allows(const json_t *status, char lack[LACK_BYTES])
+{
+	const json_t *p;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "problems"), i, p)
+		if (problem_is(p, PROBLEM_FLUSHES_WAIT) || problem_is(p, PROBLEM_ALONE_SITE_DOWN))
+			return lacks(lack, "%s", ctl_text(p, "text"));
+	return true;
+}
+
+/* --- the whole --- */
+
+/* A machine without a certificate for commands has only its session to go by. */
+static bool answers(struct ctl *c, const struct config *access, char lack[LACK_BYTES])
+{
+	json_t *status;
+	bool does;
+
+	if (serving_until(access->directory) <= clock_boottime())
+		return lacks(lack, "access server %" PRIu32 " does not run, or reaches no majority of "
+		                   "the voters", access->id);
+	status = ctl_get_status(c);
+	if (!status)
+		return ask_blames_cert(ask_reason(c->ask)) || lacks(lack, "the leader does not answer");
+	does = cores_are_known(json_object_get(status, "servers"), lack) &&
+	       cores_suffice(status, access->id, lack) && policy_allows(status, lack);
+	json_decref(status);
+	return does;
+}
+
+/* The one that is called access, or else the first. */
+static bool load_access(const struct ctl *c, struct config *out)
+{
+	const char *name = "access";
+	char file[CONFIG_PATH_MAX], why[512];
+	bool named = false;
+
+	if (c->config->kind == SERVER_ACCESS) {
+		*out = *c->config;
+		return true;
+	}
+	for (unsigned i = 0; i < c->config->servers; i++) {
+		const char *its = c->config->here[i].name;
+
+		if (c->config->here[i].kind == SERVER_ACCESS && (!named || strcmp(its, "access") == 0)) {
+			name = its;
+			named = true;
+		}
+	}
+	config_find_file(c->config_path, name, file);
+	return config_load_server(out, file, named ? name : NULL, SERVER_ACCESS, why, sizeof(why)) == 0 ||
+	       setup_fail("found no access server of this machine to wait for: %s", why);
+}
+
+static enum ctl_exit ctl_wait(struct ctl *c, const char *none UNUSED)
+{
+	const nsec_t limit = c->timeout, end = clock_boottime() + limit;
+	char lack[LACK_BYTES], told[LACK_BYTES] = "";
+	static struct config server;
+	enum ctl_exit code = CTL_OK;
+	bool ready;
+	json_t *o;
+
+	if (!load_access(c, &server))
+		return CTL_FAILED;
+	if (access(server.directory, R_OK | X_OK) < 0 && errno == EACCES &&
+	    !setup_fail("%s: %s; run this as root", ctl_shown(server.directory), err_text(-EACCES)))
+		return CTL_FAILED;
+	c->timeout = MIN(limit, LEADER_WITHIN);
+	while (!(ready = answers(c, &server, lack)) && clock_boottime() < end) {
+		if (strcmp(lack, told) != 0)
+			fprintf(stderr, "distcloud: waiting: %s\n", lack);
+		memcpy(told, lack, sizeof(told));
+		ask_pause(c->ask, LOOK_EVERY);
+	}
+	o = json_pack("{s:b, s:o}", "ready", ready, "why", admin_text(ready ? "" : lack));
+	if (c->json)
+		code = ctl_print_json(o);
+	else if (ready)
+		puts("the datastore answers");
+	else
+		printf("the datastore does not answer after %g s: %s; see distcloud status, and then start "
+		       "the guests by hand\n", (double)limit / NSEC_SEC, lack);
+	json_decref(o);
+	return code == CTL_OK && !ready ? CTL_DEGRADED : code;
+}
+
+const struct command command_wait = {
+	.words = "wait",
+	.summary = "until the datastore answers on this machine, as guests do at boot",
+	.help = "usage: distcloud [--timeout TIME] wait\n\n"
+	        "Waits until this machine's access server reaches a majority of the voters, and enough core\n"
+	        "servers run for guests to read and commit. distcloud-wait.service runs this at boot, before\n"
+	        "Proxmox VE and libvirt start guests. Exit code 1 if the time is over first.\n",
+	.run = ctl_wait,
+};

@@ -1,0 +1,102 @@
+#!/usr/bin/env python3
+"""`distcloud wait` after a power cut: it ends when a guest can read and commit, and no sooner, in whatever order votes and data
+return. boot_guests.py has its service under systemd.
+
+usage: power_returns.py BINDIR DIRECTORY [two | one]      two data sites and a witness; one site with three disks
+"""
+
+import json
+import os
+import subprocess
+import sys
+
+import lab_paths  # noqa: F401
+from cluster import Cluster, main_guard, run, wait_for
+from posix_calls import expect
+
+SHAPE = "".join(sys.argv[3:])
+DATA = os.urandom(1 << 20)
+
+
+def argv(server, limit, *words):
+    return [f"{server.cluster.bindir}/distcloud", "--config", server.config, "--timeout", limit, *words, "wait"]
+
+
+class Waiter:
+    def __init__(self, server):
+        self.server, self.path = server, f"{server.cluster.root}/waiter"
+        with open(self.path, "w") as log:
+            self.process = subprocess.Popen(argv(server, "10min"), stdout=log, stderr=log)
+
+    def said(self):
+        with open(self.path) as f:
+            return f.read()
+
+    def waits_for(self, words):
+        wait_for(f"it to wait for {words}", lambda: self.process.poll() is not None or words in self.said(), 60)
+        expect(f"its exit code, after {self.said()}", self.process.poll(), None)
+
+    def ends(self):
+        wait_for("the wait to end", lambda: self.process.poll() is not None, 120)
+        expect(f"its exit code, after {self.said()}", self.process.returncode, 0)
+        with open(f"{self.server.mount}/disk", "r+b") as f:
+            expect("the disk has its data", f.read() == DATA, True)
+            os.pwrite(f.fileno(), DATA[:4096], 0)
+            os.fsync(f.fileno())
+
+
+def start(servers):
+    for server in servers:
+        server.start()
+
+
+def three_sites(cluster, access):
+    first, second, third = cluster.sites
+    start(cluster.of(site=first))
+    waiter = Waiter(access)
+    waiter.waits_for("no majority")
+    said = json.loads(run(argv(access, "1s", "--json"), (1,)).split("\n", 1)[1])
+    expect("at the limit", (said["ready"], "no majority" in said["why"]), (False, True))
+    start(cluster.of("hint", third))
+    waiter.waits_for("are down")
+    start(cluster.of("core", second))
+    waiter.ends()
+    cluster.distcloud("wait", well=(2,))    # a machine without an access server
+
+
+def two_sites(cluster, access):
+    first, second = cluster.sites
+    start([s for s in cluster.servers if s.site != second])
+    waiter = Waiter(access)
+    waiter.waits_for(f"every fsync waits for {second}")
+    start(cluster.of(site=second))
+    waiter.ends()
+
+
+def one_site(cluster, access):
+    cores = cluster.of("core")
+    start([*cluster.of("hint"), access, cores[0]])
+    waiter = Waiter(access)
+    waiter.waits_for("are down")
+    start(cores[1:2])
+    waiter.ends()
+
+
+def test(cluster):
+    cluster.start()
+    if SHAPE == "two":
+        cluster.distcloud("policy", "set", "--alone", "wait")
+    cluster.wait_healthy()
+    access = cluster.of("access")[0]
+    with open(f"{access.mount}/disk", "wb") as f:
+        f.write(DATA)
+        f.flush()
+        os.fsync(f.fileno())
+    run(argv(access, "1min"))
+    cluster.kill_all()
+    {"": three_sites, "two": two_sites, "one": one_site}[SHAPE](cluster, access)
+
+
+if __name__ == "__main__":
+    shape = {"": dict(cores=1), "two": dict(sites=2, cores=1, hints=(1, 1, 1)), "one": dict(sites=1, cores=3)}[SHAPE]
+    sys.exit(main_guard(test, Cluster(sys.argv[1], sys.argv[2], options={"core": {"capacity": "1GiB", "journal": "8MiB"}}, **shape)))
