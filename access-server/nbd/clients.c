@@ -256,22 +256,11 @@ void client_failed(struct client *cl, int rc)
 		client_refuse(cl, "it cannot be opened: %s", err_text(rc));
 }
 
-/* The size of an export cannot change, and a qcow2 file has to grow. */
-uint64_t client_size(struct nbd_export e, uint64_t file_size)
+static void finish_opening(struct client *cl, uint64_t size)
 {
-	return e.qcow2 && !e.read_only ? FILE_BYTES_MAX : file_size;
-}
+	const struct nbd *n = cl->step.n;
+	int rc;
 
-static void on_size(struct step *s)
-{
-	struct client *cl = client_of(s);
-	const struct nbd *n = s->n;
-	int rc = s->req.rc;
-
-	if (rc < 0) {
-		client_failed(cl, rc);
-		return;
-	}
 	if (!wake_waiting(cl)) {
 		client_close(cl);
 		return;
@@ -281,9 +270,28 @@ static void on_size(struct step *s)
 		client_refuse(cl, "the writer cannot be noted in nbd_directory: %s", err_text(rc));
 		return;
 	}
-	cl->is->size = client_size(cl->export, s->req.attr.size);
+	cl->is->size = size;
 	set_state(cl, ROW_NBD_OPEN);
 	client_after(cl, LOOK_FIRST, watch); /* in case its connection ends before it is attached */
+}
+
+static void on_header(struct step *s)
+{
+	finish_opening(client_of(s), size_by_header(&s->req, client_of(s)->is->size));
+}
+
+/* The target of a migration repairs nothing: the source makes the image clean before it hands it over. */
+static void on_size(struct step *s)
+{
+	struct client *cl = client_of(s);
+
+	cl->is->size = s->req.attr.size;
+	if (s->req.rc < 0)
+		client_failed(cl, s->req.rc);
+	else if (!cl->is->source && size_needs_header(cl->export, cl->is->size))
+		client_step(cl, size_header_req(cl->is->ino), on_header);
+	else
+		finish_opening(cl, size_without_header(cl->export, cl->is->size));
 }
 
 void client_locked(struct client *cl)

@@ -110,14 +110,24 @@ static void refuse_path(struct question *q, int rc)
 		                "this server's project", err_text(rc));
 }
 
-static void on_size(struct step *s)
+static void on_header(struct step *s)
 {
 	struct question *q = container_of(s, struct question, walk.step);
 
+	tell_export(q, size_by_header(&s->req, q->walk.attr.size));
+}
+
+static void on_size(struct step *s)
+{
+	struct question *q = container_of(s, struct question, walk.step);
+	const uint64_t size = q->walk.attr.size = s->req.attr.size;
+
 	if (s->req.rc < 0)
 		refuse_path(q, s->req.rc);
+	else if (q->c->phase != CONN_ENDING && size_needs_header(q->export, size))
+		step_begin(s, size_header_req(q->walk.attr.ino), on_header);
 	else
-		tell_export(q, client_size(q->export, s->req.attr.size));
+		tell_export(q, size_without_header(q->export, size));
 }
 
 static void make_socket(struct question *q)
@@ -242,17 +252,18 @@ static void ask(struct nbd_conn *c, const struct nbd_option *o)
 
 static void meta_context(struct nbd_conn *c, const struct nbd_option *o)
 {
-	static const char context[] = "\0\0\0\1" NBD_ALLOCATION;
+	uint8_t context[4 + sizeof(NBD_ALLOCATION) - 1];
+	const bool sets = o->code == NBD_OPT_SET_META_CONTEXT;
 
 	if (!c->structured) {
 		reply(c, o->code, NBD_REP_ERR_INVALID, span_of("ask for structured replies first"));
 		return;
 	}
-	if (o->code == NBD_OPT_SET_META_CONTEXT)
+	if (sets)
 		c->allocation = o->allocation;
+	memcpy(nbd_put(context, 4, sets ? ALLOCATION_ID : 0), NBD_ALLOCATION, sizeof(context) - 4);
 	if (o->allocation)
-		reply(c, o->code, NBD_REP_META_CONTEXT,
-		      (struct span){(const uint8_t *)context, sizeof(context) - 1});
+		reply(c, o->code, NBD_REP_META_CONTEXT, (struct span){context, sizeof(context)});
 	reply(c, o->code, NBD_REP_ACK, (struct span){0});
 }
 

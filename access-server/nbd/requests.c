@@ -5,7 +5,6 @@
 #define MEMORY_AGAIN (5 * NSEC_MSEC)
 #define EAGER_WITHIN (NSEC_MSEC / 4)
 #define EAGER_BYTES (64u << 10)
-#define ALLOCATION_ID 1
 
 /* --- replies --- */
 

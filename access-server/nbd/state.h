@@ -11,6 +11,7 @@
 #define PIECE_MAX (1u << 20) /* of a read or write, in one request to the volume */
 #define INPUT_BYTES (68u << 10)
 #define WHY_MAX 512
+#define ALLOCATION_ID 1 /* of the meta context, once it is set */
 #define HANDSHAKE_WITHIN (30 * NSEC_SEC)
 #define EPOCH_NONE UINT64_MAX /* no lease has it */
 
@@ -187,12 +188,18 @@ void request_abandon(struct nbd_conn *c);
 void piece_submit(struct piece *p);
 void piece_end(struct piece *p, int rc);
 
+/* --- size.c --- */
+
+bool size_needs_header(struct nbd_export e, uint64_t file_size);
+struct vol_req size_header_req(uint64_t ino);
+uint64_t size_by_header(const struct vol_req *read, uint64_t file_size);
+uint64_t size_without_header(struct nbd_export e, uint64_t file_size);
+
 /* --- clients.c --- */
 
 struct client *client_for(const struct nbd *n, struct nbd_process p, const char *name);
 void client_open(const struct question *q); /* for the file that its walk has found */
 bool clients_have_room(const struct question *q);
-uint64_t client_size(struct nbd_export e, uint64_t file_size); /* as a client is told it */
 void client_attach(struct client *cl, struct nbd_conn *c);
 void client_detach(struct nbd_conn *c);
 bool client_has_dying_conn(const struct client *cl);

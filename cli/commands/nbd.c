@@ -132,11 +132,16 @@ static enum ctl_exit print_value(const struct ctl *c, json_t *o, const char *key
 
 static enum ctl_exit print_uri(const struct ctl *c, const struct nbd_image *image, const char *socket)
 {
+	const struct nbd_export e = nbd_export_of(image->export);
+
 	if (!c->json)
 		fprintf(stderr,
 		        "distcloud: a client with only this URI does not reconnect, and fails when the access "
 		        "server is replaced; give QEMU file.reconnect-delay=%d, or use distcloud nbd xml\n",
 		        RECONNECT_SECONDS);
+	if (!c->json && e.qcow2 && !e.read_only)
+		fputs("distcloud: run qemu-img resize and check on the mount, not on this URI: they take its "
+		      "size for the file's, so they are slow, and preallocation damages the image\n", stderr);
 	return print_value(c, describe(image, socket), "uri");
 }
 
@@ -274,7 +279,8 @@ const struct command command_nbd_uri = {
 	.help = "usage: distcloud nbd uri [--format raw|qcow2] [--read-only] PATH\n\n"
 	        "Has this machine's access server make a socket that opens only this image, and prints its\n"
 	        "URI. The socket lasts until the machine restarts. The format is raw unless it is named; a\n"
-	        "qcow2 file grows as it is written. An export has one writer; --read-only takes no lock.\n",
+	        "qcow2 file grows as it is written. An export has one writer; --read-only takes no lock.\n"
+	        "Run qemu-img resize on the mount, not on this URI.\n",
 	.arguments_min = 1,
 	.arguments_max = 1,
 	.options = OPTIONS(&option_format, &option_read_only),

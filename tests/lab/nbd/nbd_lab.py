@@ -10,7 +10,7 @@ from cluster import Cluster, Failure, run, wait_for
 
 MIB = 1 << 20
 GROUP = 64055
-GO, INFO, STRUCTURED = 7, 6, 8
+GO, INFO, STRUCTURED, LIST_META_CONTEXT, SET_META_CONTEXT = 7, 6, 8, 9, 10
 READ, WRITE, DISC, FLUSH, TRIM = range(5)
 EPERM, EIO, EINVAL, ENOSPC = 1, 5, 22, 28
 
