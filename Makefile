@@ -37,6 +37,7 @@ build: deps
 # Programs, manual pages, drills and the services distcloud@hint, @core and @access; DESTDIR as usual.
 install: programs
 	@$(SUDO) env DESTDIR="$(DESTDIR)" cmake --install $(BUILD) >/dev/null
+	@[ -n "$(DESTDIR)" ] || $(SUDO) access-server/nbd/distcloud-libvirt-hook --replace-links
 
 # A Debian package in build/, for the release that runs here; SUITE=trixie or SUITE=bookworm: for that one.
 # ARCH=arm64 or ARCH=amd64: for such machines.

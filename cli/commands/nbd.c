@@ -187,7 +187,7 @@ static void warn_of_libvirt(void)
 	if (!hook_is_installed() && ctl_beside_program(hook, sizeof(hook), "distcloud-libvirt-hook") == 0)
 		fprintf(stderr,
 		        "distcloud: without its hook the guest neither migrates nor starts after a reboot; "
-		        "link %s to " HOOKS "/distcloud, and restart libvirt\n",
+		        "copy %s to " HOOKS "/distcloud, and restart libvirt\n",
 		        ctl_shown(hook));
 }
 

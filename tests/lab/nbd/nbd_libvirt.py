@@ -68,7 +68,7 @@ def start_hosts(cluster):
         shutil.copy(program, f"{ours}/sbin")
     first = backports.mounts(backports.fetch(cluster.root), ours)
     last = (f"mkdir -p {SOCKETS} /etc/libvirt/hooks/qemu.d; mount --bind /var/nbd {SOCKETS}\n"
-            "ln -s /usr/sbin/distcloud-libvirt-hook /etc/libvirt/hooks/qemu.d/distcloud")
+            "cp /usr/sbin/distcloud-libvirt-hook /etc/libvirt/hooks/qemu.d/distcloud")
     return [Hypervisor(name, migration.HOSTS, cluster.root, cluster.mount(site), first=first, last=last)
             for name, site in zip(migration.HOSTS, cluster.sites)]
 
