@@ -66,6 +66,19 @@ static int open_origin(const struct rollback *r, const struct disk *d, const cha
 	return -EEXIST;
 }
 
+/* Only root can ask the catalog. Others wait in is_recovered(), before anything has changed. */
+static bool has_home(const struct rollback *r, const struct disk *d)
+{
+	const char *const names[] = {d->member->name, d->hidden};
+	struct last_known known;
+
+	for (unsigned i = 0; i < ARRAY_LEN(names); i++)
+		if (call_last_known(r->place->fd, names[i], &known) == 0 && known.flags & KNOWN_WAITS)
+			return refuse(r, d, "it waits for its lost home; bring that back, or give up its last "
+			                    "commits with distcloud durability takeover");
+	return true;
+}
+
 static bool find_disk(struct rollback *r, struct disk *d, int dir)
 {
 	const char *name = d->member->name;
@@ -118,7 +131,9 @@ static bool find_disks(struct rollback *r)
 	bool good = true;
 
 	FOR_EACH_DISK(r, d)
-		good = good && find_disk(r, d, dir) && (r->is_dry || is_unlocked(r, d));
+		good = good && has_home(r, d);
+	FOR_EACH_DISK(r, d) /* finding it outwaits the session of a writer that has only just been lost */
+		good = good && find_disk(r, d, dir) && has_home(r, d) && (r->is_dry || is_unlocked(r, d));
 	shut(dir);
 	return good;
 }
@@ -171,6 +186,20 @@ static bool fence(const struct rollback *r)
 			                          server));
 		if (rc < 0)
 			return refuse(r, d, rc == REFUSAL(REFUSED_OPEN) && server ? why : call_why(rc));
+	}
+	return true;
+}
+
+/* A read recovers a disk whose writer has died. */
+static bool is_recovered(const struct rollback *r)
+{
+	char byte;
+
+	FOR_EACH_DISK(r, d) {
+		if (!has_home(r, d))
+			return false;
+		if (pread(d->live, &byte, 1, 0) < 0 && errno != EIO)
+			return refuse(r, d, err_text(-errno));
 	}
 	return true;
 }
@@ -423,7 +452,7 @@ static bool roll_back(struct rollback *r)
 
 	work_if_interrupted("repeat the command; until it has run to its end, the disks of %s may be half "
 	                    "written, and keep the ending " ROLLBACK_ENDING, shown(r->place->given, NULL));
-	good = has_space(r) && fence(r) && rename_all(r, true, false) && fence(r);
+	good = has_space(r) && fence(r) && is_recovered(r) && rename_all(r, true, false) && fence(r);
 	FOR_EACH_DISK(r, d)
 		good = good && open_to_write(r, d);
 	good = good && plan(r);
