@@ -214,6 +214,8 @@ elseif(NOT DC_SANITIZE)
 		durability interrupted_rollback templates other_storages container odd_names hung unmounted)
 	lab_test(proxmox_tasks SCRIPT proxmox SECONDS 55 MEGABYTES 700 NEEDS nft strace WORDS rollback_space
 		half_rolled_back durable_copies lost_copy large_qcow2 parallel_clones late_datastore)
+	lab_test(proxmox_listings SCRIPT proxmox SECONDS 45 MEGABYTES 600 NEEDS nft
+		WORDS sizes during_partition lost_home)
 	lab_test(proxmox_moves SCRIPT proxmox SECONDS 75 MEGABYTES 600 NEEDS nft strace
 		WORDS copies refused interrupted disturbed partitioned high_availability)
 	lab_test(proxmox_guests SCRIPT proxmox WORDS by_file by_nbd qcow2_by_nbd SECONDS 70 LIMIT 1200

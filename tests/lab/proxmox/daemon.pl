@@ -18,9 +18,10 @@ open(my $answers, '>&', \*STDOUT) or die "$!\n";
 open(STDOUT, '>', '/dev/null') or die "$!\n";
 $answers->autoflush(1);
 
-# As `pvesm import` does.
+# As `pvesm import` does, which runs without taint mode.
 sub receive ($volid, $stream) {
     open(my $file, '<', $stream) or die "$stream: $!\n";
+    $file->untaint;
     return PVE::Storage::volume_import(PVE::Storage::config(), $file, $volid, 'raw+size', undef, undef, 0, 0);
 }
 

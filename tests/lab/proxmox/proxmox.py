@@ -12,6 +12,7 @@ import lab_paths
 import nbd_lab
 import pve_disks
 import pve_guests
+import pve_listings
 import pve_moves
 import pve_storages
 import pve_tasks
@@ -26,6 +27,7 @@ PARTS = {part.__name__: part for part in (
     pve_disks.other_content, pve_disks.container, pve_disks.odd_names,
     pve_tasks.rollback_space, pve_tasks.half_rolled_back, pve_tasks.durable_copies, pve_tasks.lost_copy,
     pve_tasks.large_qcow2, pve_tasks.parallel_clones, pve_tasks.late_datastore,
+    pve_listings.sizes, pve_listings.during_partition, pve_listings.lost_home,
     pve_moves.copies, pve_moves.move, pve_moves.refused, pve_moves.interrupted, pve_moves.disturbed,
     pve_moves.partitioned, pve_moves.high_availability, pve_guests.by_file, pve_guests.by_nbd, pve_guests.qcow2_by_nbd,
     pve_storages.hung, pve_storages.unmounted)}

@@ -12,6 +12,7 @@ import time
 
 from cluster import run, wait_for
 from pve_disks import new_disk, nothing_is_left, roll_back
+from pve_moves import Running
 from pve_nodes import Content, Node, read, write
 from watching import cut_off, expect
 
@@ -165,11 +166,12 @@ def lost_copy(lab):
     node = lab.east1
     with node.task():
         volid = node("vdisk_alloc", "dc", 525, "raw", None, 4096)
-        here, there = node.file(volid), lab.east2.file(volid)
-        fill(here, b"held", 1)
+        copier, there = Running(node.file(volid)), lab.east2.file(volid)
+        expect(copier.commit(b"held" * 1024) == 0, "it cannot write")
         with cut_off(lab.cluster, node.site):
-            scribble(here, b"copy")
+            print((b"copy" * 1024).hex(), file=copier.process.stdin, flush=True)
             expect(read(there)[:4] == "held", "the write has arrived")
+        copier.process.communicate()
         node.refuses("the task has ended with wait status 256", "deactivate_volumes", [volid])
     lab.cluster.wait_healthy()
     node.patiently("vdisk_free", volid)

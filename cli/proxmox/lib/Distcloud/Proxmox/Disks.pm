@@ -22,9 +22,13 @@ my $IOCTL_FENCE = 0x8008_dc43;
 my ($REFUSED_LEVEL, $REFUSED_OPEN) = (1, 15);
 my $UPGRADE = 'the upgrade of distcloud is not finished; see distcloud upgrade';
 
+sub is_name ($name) {
+    return $name =~ /\A\S+[.](?:raw|qcow2|vmdk|subvol)\z/;
+}
+
 # The disks in a directory, by name.
 sub names ($directory) {
-    return grep { /\A\S+[.](?:raw|qcow2|vmdk|subvol)\z/ } names_in($directory);
+    return grep { is_name($_) } names_in($directory);
 }
 
 sub snapshot_path ($disk, $snapshot) {

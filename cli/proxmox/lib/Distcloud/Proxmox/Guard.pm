@@ -24,6 +24,12 @@ my $SLOTS = 4;
 my ($own_slot, $to_caller);    # in such a process
 my $is_command;
 
+# The node's own, in memory.
+sub directory () {
+    mkdir($RUN, oct(700));
+    return $RUN;
+}
+
 sub _now () {
     return clock_gettime(CLOCK_MONOTONIC);
 }
@@ -37,8 +43,7 @@ sub _stamp ($slot) {
 # Returns a free slot, if there is one, and how many are held without progress for that long.
 sub _look ($key, $slots, $seconds) {
     my ($free, $stuck) = (undef, 0);
-    mkdir($RUN, oct(700));
-    for my $path (map { "$RUN/$key.$_" } 1 .. $slots) {
+    for my $path (map { directory() . "/$key.$_" } 1 .. $slots) {
         sysopen(my $slot, $path, O_RDWR | O_CREAT, oct(600)) or die "cannot open $path: $!\n";
         if (flock($slot, LOCK_EX | LOCK_NB)) {
             truncate($slot, 0);    # its holder may have been killed

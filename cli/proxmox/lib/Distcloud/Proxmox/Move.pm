@@ -27,6 +27,8 @@ use PVE::Storage;
 
 use Distcloud::Proxmox::Copies;
 use Distcloud::Proxmox::Disks;
+use Distcloud::Proxmox::Homes;
+use Distcloud::Proxmox::Listing;
 use Distcloud::Proxmox::System qw(json mount_of names_in read_file sync_directory trusted);
 
 my $DISK_KEY = join('|', qw(rootfs vmstate), map { "$_\\d+" } qw(efidisk ide mp sata scsi tpmstate unused virtio));
@@ -54,18 +56,13 @@ sub _check_directory ($directory, $vmid) {
         die "the rollback of $path was interrupted: repeat it first, with distcloud snapshot rollback\n"
             if $name =~ /[.]rollback\z/;
         next if !$disks{$name};
+        Distcloud::Proxmox::Homes::take_over_if_lost($path);
         die "$path is no image file, so it cannot be moved\n" if -l $path || !-f _;
         die "$path has a backing file: move that disk to a raw image first\n"
             if Distcloud::Proxmox::Disks::backing_file($path);
     }
     return if !any { /\Abase-/ } keys %disks;
-    for my $other (map { dirname($directory) . "/$_" } names_in(dirname($directory))) {
-        for my $path (map { "$other/$_" } Distcloud::Proxmox::Disks::names($other)) {
-            die "$path has the template as its backing file: move that disk to a raw image first\n"
-                if Distcloud::Proxmox::Disks::backing_file($path) =~ m{\A[.][.]/$vmid/};
-        }
-    }
-    return;
+    return Distcloud::Proxmox::Listing::check_unused(dirname($directory), $vmid);
 }
 
 # Path by volume id, of all that the guest has in the source cluster's storages on this datastore.
@@ -420,6 +417,7 @@ sub cancel ($self) {
     die "guest $self->{vmid} has arrived in the cluster $move->{cluster}: move it on as guest $move->{vmid} of $move->{target}\n"
         if $has_arrived || $move->{state} eq 'done';
     my @moved = map { $_->[1] } grep { -e $_->[1] && !-e $_->[0] } $move->{renames}->@*;
+    Distcloud::Proxmox::Homes::take_over_if_lost($_) for _images(@moved);
     Distcloud::Proxmox::Disks::touch($_, 1) for _images(@moved);
     Distcloud::Proxmox::Disks::fence(@moved);
     Distcloud::Proxmox::Disks::take($_) for _images(@moved);

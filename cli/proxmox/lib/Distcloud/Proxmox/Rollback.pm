@@ -16,6 +16,7 @@ use File::Path qw(make_path);
 use List::Util qw(any sum0 uniq);
 
 use Distcloud::Proxmox::Disks;
+use Distcloud::Proxmox::Homes;
 use Distcloud::Proxmox::System qw(distcloud mount_of qemu_img space);
 
 my $HOW_TO_REPEAT = 'unlock the guest with qm unlock or pct unlock, and roll back again';
@@ -29,6 +30,7 @@ sub _mark ($disk) {
 
 # Dies unless the disk can be rolled back, and returns the space that this takes. The guest may still run.
 sub _try ($disk, $snapshot, $kind) {
+    Distcloud::Proxmox::Homes::refuse_if_lost($disk);
     return distcloud('snapshot', 'rollback', '--dry-run', $disk, $snapshot)->{needed_bytes} if $kind eq 'raw';
     return 0 if $kind eq 'chain';
     my $inside = qemu_img('info', '--force-share', '--output=json', '-f', 'qcow2', $disk)->{snapshots} // [];

@@ -12,7 +12,8 @@ use IO::Handle;
 use JSON::PP;
 use POSIX ();
 
-our @EXPORT_OK = qw(distcloud json mount_of mounts names_in qemu_img read_file space sync_directory sync_file trusted write_file);
+our @EXPORT_OK = qw(distcloud distcloud_report json mount_of mounts names_in qemu_img read_file space sync_directory
+    sync_file trusted write_file);
 
 sub json () {
     return JSON::PP->new->canonical->pretty->latin1;    # bytes stay as they are
@@ -98,7 +99,8 @@ sub mount_of ($path) {
 }
 
 # Runs a program without a shell, and returns its answer in JSON, if it has one. Dies with what it said if it fails.
-sub _run ($program, @arguments) {
+# $worst: the highest exit code that is no failure.
+sub _run ($worst, $program, @arguments) {
     local $ENV{PATH} = '/usr/local/sbin:/usr/sbin:/sbin:/usr/bin:/bin';
     delete local @ENV{qw(IFS CDPATH ENV BASH_ENV)};
     open(my $errors, '+>', undef) or die "cannot make a temporary file: $!\n";
@@ -120,16 +122,21 @@ sub _run ($program, @arguments) {
     my $said = do { local $/ = undef; <$errors> // '' };
     $said = join(' ', split(' ', $said =~ s/\A.*?^(?=\Q$program\E: )//msr));    # without the text that asks for consent
     close($errors);
-    die(($said || "$program @arguments: ended with wait status $status") . "\n") if $status;
+    die(($said || "$program @arguments: ended with wait status $status") . "\n") if $status & 0xff || $status >> 8 > $worst;
     return length($answer) ? JSON::PP->new->decode(trusted($answer)) : {};
 }
 
 sub distcloud (@arguments) {
-    return _run('distcloud', '--json', @arguments);
+    return _run(0, 'distcloud', '--json', @arguments);
+}
+
+# For a command that ends with 1 if what it shows is not healthy.
+sub distcloud_report (@arguments) {
+    return _run(1, 'distcloud', '--json', @arguments);
 }
 
 sub qemu_img (@arguments) {
-    return _run('qemu-img', @arguments);
+    return _run(0, 'qemu-img', @arguments);
 }
 
 1;

@@ -14,6 +14,8 @@ use PVE::INotify;
 use Distcloud::Proxmox::Copies;
 use Distcloud::Proxmox::Disks;
 use Distcloud::Proxmox::Guard;
+use Distcloud::Proxmox::Homes;
+use Distcloud::Proxmox::Listing;
 use Distcloud::Proxmox::NewDisks;
 use Distcloud::Proxmox::Rollback;
 use Distcloud::Proxmox::System qw(distcloud mount_of mounts names_in space sync_directory sync_file trusted);
@@ -61,7 +63,7 @@ sub properties (@) {
             default => 0,
         },
         'distcloud-durability' => {
-            description => "With 'local', a guest's flush waits only for its own site. Applies at its next start.",
+            description => "With 'local', a guest's flush waits only for its own site. Applies when its disks are next activated.",
             type => 'string',
             enum => [qw(default local)],
         },
@@ -186,8 +188,14 @@ sub status ($class, $storeid, $scfg, $cache = {}, @) {
     return ($cache->{distcloud}{space}{$storeid}->@*, 1);
 }
 
-sub list_volumes ($class, $storeid, $scfg, @more) {
-    return (_query($storeid, $scfg, sub { $class->SUPER::list_volumes($storeid, $scfg, @more) }))[0];
+sub _list_content ($class, $storeid, $scfg, $vmid, $type) {
+    my $stand_in = $type !~ /\A(?:images|rootdir|none)\z/
+        && Distcloud::Proxmox::Listing::stand_in($class->get_subdir($scfg, $type), $class->get_subdir({ %$scfg, path => '.' }, $type));
+    return $class->SUPER::list_volumes($storeid, $stand_in ? { %$scfg, path => "$stand_in" } : $scfg, $vmid, [$type])->@*;
+}
+
+sub list_volumes ($class, $storeid, $scfg, $vmid, $types, @) {
+    return [_query($storeid, $scfg, sub { map { $class->_list_content($storeid, $scfg, $vmid, $_) } @$types })];
 }
 
 sub get_volume_attribute ($class, $scfg, $storeid, @more) {
@@ -203,7 +211,13 @@ sub get_import_metadata ($class, $scfg, $volname, $storeid, @) {
     return (_query($storeid, $scfg, sub { $class->SUPER::get_import_metadata($scfg, $volname, $storeid) }))[0];
 }
 
+sub _refuse_if_lost ($class, $scfg, $volname) {
+    return Distcloud::Proxmox::Homes::refuse_if_lost(scalar($class->filesystem_path($scfg, $volname)));
+}
+
+# Never what was last known: resizes, moves and backups rely on it.
 sub _size_info ($class, $scfg, $storeid, $volname, $timeout) {
+    $class->_refuse_if_lost($scfg, $volname);
     return $class->SUPER::volume_size_info($scfg, $storeid, $volname, $timeout) if !$class->_is_raw($volname);
     my @stat = stat($class->filesystem_path($scfg, $volname)) or return;
     my ($size, $ctime, $blocks) = map { int(trusted($_)) } @stat[7, 10, 12];
@@ -219,27 +233,17 @@ sub volume_size_info ($class, $scfg, $storeid, $volname, $timeout = undef, @) {
 
 sub _list_guest ($class, $storeid, $scfg, $vmid) {
     my @images;
-    for my $name (Distcloud::Proxmox::Disks::names($class->_directory($scfg, $vmid))) {
-        next if $name =~ /\Asnap-.*[.]qcow2\z/;    # a part of a volume chain
-        my ($size, $format, $used, $parent, $ctime) = eval { $class->_size_info($scfg, $storeid, "$vmid/$name", undef) };
-        warn("cannot read $storeid:$vmid/$name: " . $@ =~ s/\n\z//r . "\n") if $@;
-        Distcloud::Proxmox::Guard::progress();
-        next if !defined($size);
-        my $base = ($parent // '') =~ m{\A[.][.]/(\d+/[^/]+)\z} ? "$1/" : '';
-        push(@images, {
-            volid => "$storeid:$base$vmid/$name",
-            vmid => $vmid,
-            format => $format,
-            size => $size,
-            used => $used,
-            parent => $parent,
-            ctime => $ctime,
-        });
+    for my $disk (Distcloud::Proxmox::Listing::disks($class->_directory($scfg, $vmid))) {
+        next if $disk->{name} =~ /\Asnap-.*[.]qcow2\z/;    # a part of a volume chain
+        my $base = ($disk->{parent} // '') =~ m{\A[.][.]/(\d+/[^/]+)\z} ? "$1/" : '';
+        my $volid = "$storeid:$base$vmid/$disk->{name}";
+        warn "the size and the parent of $volid are not known: see distcloud why\n" if $disk->{is_unknown};
+        push(@images, { volid => $volid, vmid => $vmid, $disk->%{qw(format size used parent ctime)} });
     }
     return @images;
 }
 
-# All formats, also those that are not offered for new disks. A raw disk costs a stat, and no process.
+# All formats, also those that are not offered for new disks.
 sub list_images ($class, $storeid, $scfg, $vmid = undef, $volids = undef, @) {
     my $list = sub {
         my @guests = grep { /\A\d+\z/a } names_in($class->get_subdir($scfg, 'images'));
@@ -303,7 +307,8 @@ sub _unallocated ($scfg) {
 
 sub _preallocate ($class, $storeid, $scfg, $volname, $kib) {
     my ($path, $mode) = (scalar($class->filesystem_path($scfg, $volname)), $scfg->{preallocation} // 'metadata');
-    return if eval { Distcloud::Proxmox::NewDisks::preallocate($path, trusted($kib) . 'K', trusted($mode)); 1 };
+    return Distcloud::Proxmox::Listing::remember($path)
+        if eval { Distcloud::Proxmox::NewDisks::preallocate($path, trusted($kib) . 'K', trusted($mode)); 1 };
     my $error = $@;
     $class->free_image($storeid, $scfg, $volname, 0, 'qcow2');
     die("cannot create $volname: " . $error =~ s/\n\z//r . "\n");
@@ -312,10 +317,11 @@ sub _preallocate ($class, $storeid, $scfg, $volname, $kib) {
 sub alloc_image ($class, $storeid, $scfg, $vmid, $format, $name, $kib, @more) {
     my $in_steps = $lock{afterwards} && $format eq 'qcow2' && ($scfg->{preallocation} // '') ne 'off';
     my $volname = $class->SUPER::alloc_image($storeid, $scfg, $vmid, $format, $name, $in_steps ? 0 : $kib, @more);
+    my $path = $class->filesystem_path($scfg, $volname);
     push($lock{afterwards}->@*, sub { $class->_preallocate($storeid, $scfg, $volname, $kib) }) if $in_steps;
+    Distcloud::Proxmox::Listing::remember($path) if !$in_steps;
     Distcloud::Proxmox::Disks::settle($class->_directory($scfg, $vmid));
-    Distcloud::Proxmox::NewDisks::keep(scalar($class->filesystem_path($scfg, $volname)))
-        if Distcloud::Proxmox::Guard::is_task() && $format ne 'subvol';
+    Distcloud::Proxmox::NewDisks::keep($path) if Distcloud::Proxmox::Guard::is_task() && $format ne 'subvol';
     return $volname;
 }
 
@@ -325,6 +331,7 @@ sub volume_import ($class, $scfg, $storeid, @more) {
     my $path = $class->filesystem_path($scfg, $volid =~ s/\A[^:]+://r);
     Distcloud::Proxmox::NewDisks::sync($path);
     Distcloud::Proxmox::NewDisks::forget($path);
+    Distcloud::Proxmox::Listing::remember($path);
     sync_file($path);
     sync_directory(dirname($path));
     return $volid;
@@ -360,6 +367,7 @@ sub _after_removal ($class, $scfg, $vmid) {
 sub free_image ($class, $storeid, $scfg, $volname, $is_base = undef, @more) {
     my ($path, $vmid, $vtype) = $class->filesystem_path($scfg, $volname);
     return $class->SUPER::free_image($storeid, $scfg, $volname, $is_base, @more) if $vtype ne 'images';
+    Distcloud::Proxmox::Listing::check_unused($class->get_subdir($scfg, 'images'), $vmid, basename($path)) if $is_base;
     Distcloud::Proxmox::NewDisks::forget($path);
     for my $rest (Distcloud::Proxmox::Disks::snapshots($path), Distcloud::Proxmox::Disks::rollback_remains($path)) {
         unlink($rest) or $!{ENOENT} or die "cannot remove $rest: $!\n";
@@ -388,6 +396,7 @@ sub clone_image ($class, $scfg, $storeid, $volname, $vmid, $snapshot = undef, @)
     my $error = eval {
         distcloud('clone', scalar($class->filesystem_path($scfg, $volname, $snapshot)), "$directory/$name");
         chmod(oct(640), "$directory/$name") or warn "cannot set the mode of $directory/$name: $!\n";
+        Distcloud::Proxmox::Listing::remember("$directory/$name");
         '';
     } // $@;
     Distcloud::Proxmox::Disks::settle($directory);
@@ -397,6 +406,7 @@ sub clone_image ($class, $scfg, $storeid, $volname, $vmid, $snapshot = undef, @)
 
 sub rename_volume ($class, $scfg, $storeid, $volname, $vmid, $name = undef, @) {
     my ($from, $old_vmid) = $class->filesystem_path($scfg, $volname);
+    Distcloud::Proxmox::Homes::refuse_if_lost($from);
     die "$volname has snapshots as a volume chain: delete them first\n"
         if Distcloud::Proxmox::Disks::backing_file($from) =~ /\Asnap-/;
     $name ||= $class->find_free_diskname($storeid, $scfg, $vmid, ($class->parse_volname($volname))[6], 1);
@@ -408,11 +418,13 @@ sub rename_volume ($class, $scfg, $storeid, $volname, $vmid, $name = undef, @) {
 
 # Without preallocation, as when the guest runs: an image with data needs all of QEMU's syncs, and the limit is 10 s.
 sub volume_resize ($class, $scfg, $storeid, $volname, $size, $running = undef, @more) {
+    my $path = $class->filesystem_path($scfg, $volname);
+    Distcloud::Proxmox::Homes::refuse_if_lost($path);
     die "$volname is a raw disk that the guest reaches by NBD, which cannot grow while it is open: stop the guest first\n"
-        if $running
-        && $class->_is_raw($volname)
-        && Distcloud::Proxmox::Disks::is_exported(scalar($class->filesystem_path($scfg, $volname)), 1);
-    return $class->SUPER::volume_resize(_unallocated($scfg), $storeid, $volname, $size, $running, @more);
+        if $running && $class->_is_raw($volname) && Distcloud::Proxmox::Disks::is_exported($path, 1);
+    my $is_left_to_qemu = $class->SUPER::volume_resize(_unallocated($scfg), $storeid, $volname, $size, $running, @more);
+    Distcloud::Proxmox::Listing::remember($path, $running ? trusted($size) : undef);
+    return $is_left_to_qemu;
 }
 
 sub volume_has_feature ($class, $scfg, $feature, $storeid, $volname, $snapshot = undef, @more) {
@@ -438,6 +450,7 @@ sub volume_snapshot_needs_fsfreeze (@) {
 }
 
 sub volume_snapshot ($class, $scfg, $storeid, $volname, $snapshot, @more) {
+    $class->_refuse_if_lost($scfg, $volname);
     return $class->SUPER::volume_snapshot($scfg, $storeid, $volname, $snapshot, @more) if !$class->_is_raw($volname);
     my ($disk, $name) = $class->_paths($scfg, $volname, $snapshot);
     Distcloud::Proxmox::Disks::touch($disk, 0);    # a snapshot recovers no file (trap S12)
@@ -464,6 +477,7 @@ sub volume_snapshot_rollback ($class, $scfg, $storeid, $volname, $snapshot, @mor
     my $roll_back = sub {
         return distcloud('snapshot', 'rollback', '--yes', $disk, $name) if $class->_is_raw($volname);
         $class->SUPER::volume_snapshot_rollback($scfg, $storeid, $volname, $snapshot, @more);
+        Distcloud::Proxmox::Listing::remember($disk);
         return sync_file($disk);
     };
     return Distcloud::Proxmox::Rollback::run($disk, $roll_back);
@@ -471,6 +485,7 @@ sub volume_snapshot_rollback ($class, $scfg, $storeid, $volname, $snapshot, @mor
 
 # Also called to clean up after a snapshot that has failed.
 sub volume_snapshot_delete ($class, $scfg, $storeid, $volname, $snapshot, @more) {
+    $class->_refuse_if_lost($scfg, $volname) if !$class->_is_raw($volname);
     return $class->SUPER::volume_snapshot_delete($scfg, $storeid, $volname, $snapshot, @more)
         if !$class->_is_raw($volname);
     my ($disk, $name, $path) = $class->_paths($scfg, $volname, $snapshot);
@@ -488,6 +503,7 @@ sub _is_migration () {
 # Each guest is a group of its own. A guest that cannot get its setting starts with the one that it has.
 sub _set_durability ($scfg, $directory) {
     my @how = $scfg->{'distcloud-durability'} // return;
+    return if Distcloud::Proxmox::Homes::any_is_lost($directory);    # that disk is about to refuse the start
     my ($lag, $takeover) = $scfg->@{qw(distcloud-lag distcloud-takeover)};
     push(@how, '--yes', '--lag', ($lag // 1000) . 'ms', '--takeover', $takeover ? "${takeover}s" : 'manual')
         if $how[0] eq 'local';
@@ -510,14 +526,19 @@ sub activate_volume ($class, $storeid, $scfg, $volname, $snapshot = undef, $cach
     my $written = $vtype eq 'images' && !$snapshot && !$is_base && $format ne 'subvol';
     my $first = $written && !$cache->{distcloud}{guests}{ dirname($path) }++;
     my $activate = sub {
+        my $may_take_over = $written && Distcloud::Proxmox::Guard::is_task() && !_is_migration();
+        Distcloud::Proxmox::Homes::take_over_if_lost($path) if $may_take_over;
+        Distcloud::Proxmox::Homes::refuse_if_lost($path) if !$may_take_over;
         my $obstacle = $written && Distcloud::Proxmox::Rollback::obstacle($path);
         die "volume '$storeid:$volname' cannot be used: $obstacle\n" if $obstacle;
         if (!-e $path) {
             die "cannot use $path: $!\n" if !$!{ENOENT};
             die "volume '$storeid:$volname' does not exist" . ($written ? _why_missing($scfg, $vmid, $path) : '') . "\n";
         }
-        # Proxmox VE reads a disk before QEMU opens it, and a reader would wait for the lost site for ever.
+        # Proxmox VE reads a disk before QEMU opens it, and a reader would wait for the lost site for ever. The catalog
+        # of an unfinished upgrade does not tell of that.
         Distcloud::Proxmox::Disks::touch($path, 1) if $written && $scfg->{'distcloud-takeover'} && !_is_migration();
+        Distcloud::Proxmox::Listing::renew($path) if $written;
         _set_durability($scfg, dirname($path)) if $first;
         return;
     };

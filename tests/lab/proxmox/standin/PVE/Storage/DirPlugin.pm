@@ -5,7 +5,6 @@ package PVE::Storage::DirPlugin;
 use v5.36;
 
 use File::Path qw(make_path);
-use File::stat ();
 use JSON::PP;
 
 use PVE::Cluster;
@@ -81,7 +80,7 @@ sub activate_volume ($class, $id, $scfg, $volname, @) {
 }
 
 sub _backups ($class, $id, $scfg) {
-    my %sizes = map { $_ => File::stat::stat($_)->size } glob($class->get_subdir($scfg, 'backup') . '/*');
+    my %sizes = map { $_ => -s } glob($class->get_subdir($scfg, 'backup') . '/*');
     return map { m{/(vzdump-\w+-(\d+)-[^/]+[.]zst)\z} ? { volid => "$id:backup/$1", vmid => $2, size => $sizes{$_} } : () }
         sort keys %sizes;
 }
