@@ -89,6 +89,9 @@ void faults_slow(struct faults *f)
 
 		d.slow_sync_permille = (unsigned)draw(f, 1001);
 		d.slow_sync_ns = world_between(&f->c->w, STREAM_FAULT, NSEC_MSEC, 2 * NSEC_SEC);
+		if (f->c->shape.mixed && d.slow_sync_permille % 3 == 0)
+			d = (struct sim_disk_faults){.tear_bytes = 512, .serial = true,
+			                             .seek_ns = d.slow_sync_ns / 100};
 		world_trace(&f->c->w, "disk of %u is slow", f->c->node[a].id);
 		sim_disk_set_faults(f->c->node[a].disk, &d);
 		faults_later(f, length, fast_again, a, 0);

@@ -24,6 +24,7 @@
  * Starved. Nothing grows, and every write gives -ENOSPC or -EDQUOT, perhaps after its first pages.
  * Wipe, rollback. Between two stores: an empty disk, or the medium as it was at a snapshot.
  * Latency. A base per kind, plus bytes, plus jitter: so requests overtake one another. Or one at a time.
+ * Seeks. The head passes over a short gap ahead of it as if it read. Any other place takes a seek.
  *
  * Not modelled: reads that change, a disk that hangs for ever (the simulator pauses nodes instead),
  * tearing below 512 bytes. */
@@ -36,6 +37,7 @@
 #include "common/base/random.h"
 
 #define FILES_MAX 8
+#define GAP_MAX (256u << 10)
 
 /* Writes, what reads see, the medium and its snapshot share them. */
 struct page {
@@ -87,7 +89,10 @@ struct sim_disk {
 	uint64_t bytes;
 	uint64_t tickets;
 	uint64_t ops;
+	uint64_t bytes_read;
 	nsec_t busy_until;
+	const struct disk_file *head_file; /* where the last request ended */
+	uint64_t head;
 	struct disk_file files[FILES_MAX];
 	struct sim_write *log;      /* unsynced writes, in order of submission */
 	struct sim_io *ios;
@@ -549,6 +554,19 @@ static nsec_t sync_latency(struct sim_disk *d)
 	return chance(d, f->slow_sync_permille) ? f->slow_sync_ns : or_default(f->sync_ns, 60000);
 }
 
+static nsec_t seek(struct sim_disk *d, const struct disk_req *r)
+{
+	const struct sim_disk_faults *f = &d->faults;
+	const bool ahead = r->file == d->head_file && r->off >= d->head && r->off - d->head <= GAP_MAX;
+	const nsec_t passing = ahead ? (nsec_t)(r->off - d->head) * or_default(f->byte_ps, 1000) / 1000 : 0;
+
+	if (!f->seek_ns || r->op == DISK_SYNC)
+		return 0;
+	d->head_file = r->file;
+	d->head = r->off + r->len;
+	return ahead ? passing : f->seek_ns;
+}
+
 static nsec_t latency(struct sim_disk *d, const struct disk_req *r)
 {
 	const struct sim_disk_faults *f = &d->faults;
@@ -571,7 +589,7 @@ static nsec_t latency(struct sim_disk *d, const struct disk_req *r)
 	case DISK_NOP:
 		return 0;
 	}
-	ns += (nsec_t)r->len * or_default(f->byte_ps, 1000) / 1000;
+	ns += seek(d, r) + (nsec_t)r->len * or_default(f->byte_ps, 1000) / 1000;
 	if (f->jitter_percent)
 		ns += (nsec_t)random_below(&d->random, (uint64_t)ns * f->jitter_percent / 100 + 1);
 	return ns;
@@ -602,6 +620,7 @@ static void sim_submit(struct disk *base, struct disk_req *r)
 		CHECK(r->off % PAGE_BYTES == 0);
 		CHECK(r->len % PAGE_BYTES == 0);
 	}
+	d->bytes_read += r->op == DISK_READ ? r->len : 0;
 	io->disk = d;
 	io->req = r;
 	io->ticket = d->tickets;
@@ -651,6 +670,11 @@ void sim_disk_crash_at(struct disk *base, uint64_t n, void (*on_crash)(void *ctx
 	d->crash_at = n;
 	d->on_crash = on_crash;
 	d->crash_ctx = ctx;
+}
+
+uint64_t sim_disk_bytes_read(const struct disk *base)
+{
+	return container_of(base, const struct sim_disk, base)->bytes_read;
 }
 
 uint64_t sim_disk_ops(const struct disk *base)

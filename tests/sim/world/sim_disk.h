@@ -19,6 +19,7 @@ struct sim_disk_faults {
 	nsec_t read_ns, write_ns, sync_ns;  /* base latencies; 0: 80 us, 20 us, 60 us */
 	nsec_t byte_ps;                     /* per byte, picoseconds; 0: 1000 (1 GB/s) */
 	bool serial;                        /* one request at a time, in the order of arrival */
+	nsec_t seek_ns;                     /* with it: unless a request begins where the last ended */
 	unsigned jitter_percent;            /* of the latency, uniform */
 	unsigned slow_sync_permille;        /* syncs that take slow_sync_ns */
 	nsec_t slow_sync_ns;
@@ -42,6 +43,7 @@ void sim_disk_crash(struct disk *d);
 /* As if power was cut just before the n-th write or sync from now is answered (0: never). on_crash
  * is called instead of that answer; it must call sim_disk_crash(). */
 void sim_disk_crash_at(struct disk *d, uint64_t n, void (*on_crash)(void *ctx), void *ctx);
+uint64_t sim_disk_bytes_read(const struct disk *d); /* since it was made */
 /* Writes and syncs answered since it was made. */
 uint64_t sim_disk_ops(const struct disk *d);
 
